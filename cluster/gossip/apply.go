@@ -7,22 +7,16 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
-// reset is a log that is being sent anew: what was not named when it ends is
-// gone. Its records are applied at once, so that nothing flaps.
+// reset tracks a log that is being sent from its beginning. Keys that were not sent are removed at its
+// end. Its records are applied immediately, so that no value flaps.
 type reset struct {
 	from Node
 	at   Seq
 	seen map[recordKey]bool
 }
 
-type recordKey struct {
-	kind Kind
-	key  string
-}
-
-// Receive takes a message from a connected peer. An error means that the peer
-// does not keep the rules, or runs under this node's identity: the link is to be
-// closed.
+// Receive handles a message from a connected peer. After an error the caller must close the link: the
+// peer violates the protocol or runs under this node's identity.
 func (t *Table) Receive(now time.Time, from Node, m Message) error {
 	p := t.peers[from]
 	if p == nil {
@@ -41,11 +35,11 @@ func (t *Table) Receive(now time.Time, from Node, m Message) error {
 
 func (t *Table) records(now time.Time, p *peer, m *Records) {
 	if m.Log.Node == t.c.Self {
-		t.returned(now, p, m)
+		t.recoverOwn(now, p, m)
 		return
 	}
 	if t.members[m.Log.Node] == nil {
-		return // has left, or its joining is not known here yet: a digest will ask again
+		return // the node has left or is not known yet; a digest will ask again
 	}
 	l, s := m.Log, t.log(m.Log)
 	if s.from == p.node && !m.More {
@@ -64,7 +58,7 @@ func (t *Table) records(now time.Time, p *peer, m *Records) {
 	case m.Merge:
 		t.apply(now, l, s, m, 0)
 	case m.Reset:
-		t.anew(now, p, s, m)
+		t.applyReset(now, p, s, m)
 	case m.Prev > s.Have:
 		t.want(now, p, l, s, s.Have, false)
 		return
@@ -80,10 +74,10 @@ func (t *Table) records(now time.Time, p *peer, m *Records) {
 	}
 }
 
-// apply takes records of another node's log, after a number. It stops before one
-// whose stamp is too far ahead, and returns false.
-func (t *Table) apply(now time.Time, l Log, s *logState, m *Records, have Seq) bool {
-	limit := ClockAt(now.Add(t.c.MaxAhead))
+// apply stores the records of another node's log that follow a number. It stops before a record with a
+// stamp too far ahead, and then returns false.
+func (ls *logSet) apply(now time.Time, l Log, s *logState, m *Records, have Seq) bool {
+	limit := ClockAt(now.Add(ls.c.MaxAhead))
 	for _, r := range m.Records {
 		if r.Seq <= have {
 			continue
@@ -92,11 +86,11 @@ func (t *Table) apply(now time.Time, l Log, s *logState, m *Records, have Seq) b
 			s.ahead = r.Stamp.Clock
 			return false
 		}
-		t.clock = max(t.clock, r.Stamp.Clock)
-		if old, had := t.st.Get(l, r.Kind, r.Key); !had || old.Seq < r.Seq || m.Reset && !old.same(&r) {
-			t.change(l, r.Kind, r.Key, func() { t.keep(l, s, r) })
+		ls.clock = max(ls.clock, r.Stamp.Clock)
+		if old, had := ls.st.Get(l, r.Kind, r.Key); !had || old.Seq < r.Seq || m.Reset && !old.same(&r) {
+			ls.change(l, r.Kind, r.Key, func() { ls.keep(l, s, r) })
 			if r.Kind&Shared != 0 && r.Op != Withdraw {
-				t.beaten(r.Kind, r.Key)
+				ls.yieldIfSuperseded(r.Kind, r.Key)
 			}
 		}
 		if have != 0 {
@@ -107,16 +101,8 @@ func (t *Table) apply(now time.Time, l Log, s *logState, m *Records, have Seq) b
 	return true
 }
 
-// beaten withdraws what the own logs say about a key if another one has a
-// greater stamp.
-func (t *Table) beaten(k Kind, key string) {
-	if e, best := t.best(k, key); e.Node != t.c.Self {
-		t.yield(k, key, best)
-	}
-}
-
-// anew takes a page of a log that is sent from its beginning.
-func (t *Table) anew(now time.Time, p *peer, s *logState, m *Records) {
+// applyReset handles a page of a log that is sent from its beginning.
+func (t *Table) applyReset(now time.Time, p *peer, s *logState, m *Records) {
 	if m.Prev == 0 {
 		s.reset = &reset{from: p.node, seen: map[recordKey]bool{}}
 	}
@@ -150,9 +136,9 @@ func (t *Table) anew(now time.Time, p *peer, s *logState, m *Records) {
 	s.reset, s.Have, s.Forgot = nil, m.Last, 0
 }
 
-// returned takes records of this node's own log from a peer: what the disk here
-// has lost, or, after a long absence, what the others still hold of it.
-func (t *Table) returned(now time.Time, p *peer, m *Records) {
+// recoverOwn handles a peer's copy of an own log. It was requested because this node's disk has lost
+// records, or after a long absence.
+func (t *Table) recoverOwn(now time.Time, p *peer, m *Records) {
 	c := p.streams[m.Log]
 	if c == nil || !c.asking {
 		return

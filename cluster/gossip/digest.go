@@ -13,31 +13,17 @@ import (
 // asked.
 const wantAgain = 2 * time.Second
 
-// marks lists what this node has, for a digest.
-func (t *Table) marks() (out []LogMark, hash uint64) {
-	for _, l := range slices.SortedFunc(maps.Keys(t.logs), Log.compare) {
-		s := t.logs[l]
-		if s.Have == 0 {
-			continue
-		}
-		out = append(out, LogMark{Log: l, Have: s.Have, Forgot: s.Forgot, Sum: s.sum})
-		for _, v := range []uint64{uint64(l.Node), uint64(s.Have), uint64(s.Forgot), s.sum} {
-			hash = mix(hash ^ v)
-		}
-	}
-	return out, hash
-}
-
 // full makes a full digest for a peer.
 func (t *Table) full(p *peer, reply bool) *Digest {
-	d := &Digest{Full: true, Reply: reply, Accepted: t.log(Log{t.c.Self, true}).Overruled, Overruled: t.peek(Log{p.node, true}).Overruled,
-		Floor: t.log(Log{t.c.Self, true}).Floor}
+	own := t.log(Log{t.c.Self, true})
+	d := &Digest{Full: true, Reply: reply, Accepted: own.Overruled, Floor: own.Floor}
+	d.Overruled = t.peek(Log{p.node, true}).Overruled
 	d.Marks, d.Hash = t.marks()
 	return d
 }
 
-// Tick does what is due: a digest to a random peer, deletions to be forgotten,
-// answers that did not come. It returns when it is due next.
+// Tick sends a digest to a random peer, forgets deletions and expires unanswered requests. It returns
+// when it is due next.
 func (t *Table) Tick(now time.Time) time.Time {
 	if now.Before(t.next) {
 		return t.next
@@ -67,24 +53,22 @@ func (t *Table) digest(now time.Time, p *peer, d *Digest) error {
 	mine, hash := t.marks()
 	m := t.members[p.node]
 	if !d.Full {
-		switch {
-		case d.Hash != hash:
-			p.owed, p.asks = true, true
-		case !d.Reply:
-			p.queue(&Digest{Hash: hash, Reply: true})
-		}
 		if d.Hash != hash {
+			p.digestDue, p.wantsReply = true, true
 			return nil
+		}
+		if !d.Reply {
+			p.queue(&Digest{Hash: hash, Reply: true})
 		}
 		d = &Digest{Full: true, Reply: true, Marks: mine, Hash: hash, Accepted: p.accepted, Overruled: p.overruled}
 	}
-	p.owed = p.owed || !d.Reply
+	p.digestDue = p.digestDue || !d.Reply
 	theirs := make(map[Log]LogMark, len(d.Marks))
 	for _, x := range d.Marks {
 		theirs[x.Log] = x
 	}
 	if m != nil {
-		m.heard = now
+		m.lastSeen = now
 		m.marks = make(map[Log]Seq, len(theirs))
 		for l, x := range theirs {
 			m.marks[l] = x.Have
@@ -93,9 +77,9 @@ func (t *Table) digest(now time.Time, p *peer, d *Digest) error {
 	p.overruled, p.accepted = d.Overruled, d.Accepted
 	p.has = append([]LogMark{}, d.Marks...)
 	t.accept(p.node, d.Accepted)
-	t.raise(d.Floor)
+	t.raiseFloor(d.Floor)
 	for _, durable := range []bool{false, true} {
-		if err := t.meet(now, p, Log{t.c.Self, durable}, theirs[Log{t.c.Self, durable}]); err != nil {
+		if err := t.startStream(now, p, Log{t.c.Self, durable}, theirs[Log{t.c.Self, durable}]); err != nil {
 			return err
 		}
 	}
@@ -109,9 +93,9 @@ func (t *Table) digest(now time.Time, p *peer, d *Digest) error {
 	return nil
 }
 
-// meet starts the stream of an own log to a peer from what it has, or, if it has
-// what this node has lost, asks for that first.
-func (t *Table) meet(now time.Time, p *peer, l Log, x LogMark) error {
+// startStream starts the stream of an own log at the peer's position. If the peer has records that
+// this node has lost, it requests those first.
+func (t *Table) startStream(now time.Time, p *peer, l Log, x LogMark) error {
 	s := t.log(l)
 	if x.Have > s.Have {
 		return fmt.Errorf("gossip: node %d has this node's log up to %v, which stands at %v: another process runs under the identity of node %d, or this one's data is older than its last run", p.node, x.Have, s.Have, t.c.Self)
@@ -132,7 +116,7 @@ func (t *Table) meet(now time.Time, p *peer, l Log, x LogMark) error {
 	case !c.ready && l.Durable && x.Have > t.ownEnd && x.Have < first:
 		c.ask(now, x.Have)
 		w := &Want{Log: l, After: t.ownEnd}
-		if x.Forgot > t.ownEnd { // what was deleted since is known by what is not there
+		if x.Forgot > t.ownEnd { // a missing key has been deleted since
 			w.After, c.kept, c.lost = 0, map[recordKey]bool{}, t.ownEnd
 		}
 		p.queue(w)
@@ -147,7 +131,7 @@ func (t *Table) meet(now time.Time, p *peer, l Log, x LogMark) error {
 	return nil
 }
 
-// compare looks at what a peer has of another node's log.
+// compare requests the records that a peer's copy of another node's log has and this copy lacks.
 func (t *Table) compare(now time.Time, p *peer, x LogMark) {
 	l := x.Log
 	if t.members[l.Node] == nil {
@@ -156,8 +140,8 @@ func (t *Table) compare(now time.Time, p *peer, x LogMark) {
 	s := t.log(l)
 	t.follow(now, l, s, x.Forgot)
 	if l.Node == p.node {
-		// It streams it. If nothing has come between two of its digests, what it
-		// streamed was not taken here.
+		// The peer streams this log. If the copy has not advanced between two of its digests, the
+		// streamed records were not applied here.
 		if x.Have > s.Have && s.behind == s.Have+1 {
 			t.want(now, p, l, s, s.Have, false)
 		}
@@ -169,13 +153,12 @@ func (t *Table) compare(now time.Time, p *peer, x LogMark) {
 	case x.Have > s.Have:
 		t.want(now, p, l, s, s.Have, false)
 	case x.Have == s.Have && x.Sum != s.sum:
-		// Nobody here can say who is right. Who has more keeps more, until the
-		// writer is back.
+		// Only the writer knows which copy is right. Until it is back, the copies are merged.
 		t.want(now, p, l, s, 0, true)
 	}
 }
 
-// Greet has a peer hear at once what this node has, so that it asks for what it lacks.
+// Greet sends a peer a full digest immediately, so that it requests the records it lacks.
 func (t *Table) Greet(n Node) {
 	if p := t.peers[n]; p != nil {
 		p.queue(t.full(p, true))
@@ -190,8 +173,8 @@ func (t *Table) Fetch(now time.Time, n Node, l Log, upTo Seq) {
 	}
 }
 
-// Current reports whether this node knows all that a peer knew when it last said what it
-// has, of its own logs too.
+// Current reports whether this node has all records that a peer's last digest listed, those of its own
+// logs included.
 func (t *Table) Current(n Node) bool {
 	p := t.peers[n]
 	if p == nil || p.has == nil {

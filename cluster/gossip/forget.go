@@ -2,16 +2,15 @@ package gossip
 
 import "time"
 
-// exempt reports whether a member was away for so long that nothing waits for
+// exempt reports whether a member has been offline for so long that deletions are forgotten without
 // it.
 func (t *Table) exempt(now time.Time, n Node, m *member) bool {
-	return t.peers[n] == nil && now.Sub(m.heard) > t.c.ForgetAfter
+	return t.peers[n] == nil && now.Sub(m.lastSeen) > t.c.ForgetAfter
 }
 
-// current reports whether this node has all of the logs of which their writers
-// have said that they exist. Only then is it known that no older record of a key
-// is still to come.
-func (t *Table) current(now time.Time) bool {
+// complete reports whether this node has every log as far as its writer has announced it. Only then
+// can no older record of a key still arrive.
+func (t *Table) complete(now time.Time) bool {
 	for n, m := range t.members {
 		for l, have := range m.marks {
 			if l.Node == n && t.peek(l).Have < have && !t.exempt(now, n, m) {
@@ -25,7 +24,7 @@ func (t *Table) current(now time.Time) bool {
 // forget removes the deletions and withdrawals of a log that every member is
 // known to hold.
 func (t *Table) forget(now time.Time, l Log, s *logState) {
-	if len(s.tombs) == 0 || !t.current(now) {
+	if len(s.tombs) == 0 || !t.complete(now) {
 		return
 	}
 	passed := s.Have
@@ -44,54 +43,54 @@ func (t *Table) forget(now time.Time, l Log, s *logState) {
 		if r.Op == Delete && x.kind&Shared != 0 && t.older(now, l, &r) {
 			break
 		}
-		t.lose(now, l, s, r)
+		t.forgetOne(now, l, s, r)
 	}
-	t.cut(l, s, n)
+	t.trimTombs(l, s, n)
 }
 
-// follow forgets what a peer has forgotten: the conditions were met there, and a
-// record that looks older than the deletion was made without knowing it.
+// follow forgets the deletions that a peer has forgotten. The conditions were met there, so a record
+// that looks older than a deletion was written without knowledge of it.
 func (t *Table) follow(now time.Time, l Log, s *logState, forgot Seq) {
 	n := 0
 	for ; n < len(s.tombs) && s.tombs[n].seq <= forgot; n++ {
 		x := s.tombs[n]
 		if r, ok := t.st.Get(l, x.kind, x.key); ok && r.Seq == x.seq {
-			t.change(l, x.kind, x.key, func() { t.lose(now, l, s, r) })
+			t.change(l, x.kind, x.key, func() { t.forgetOne(now, l, s, r) })
 		}
 	}
-	t.cut(l, s, n)
+	t.trimTombs(l, s, n)
 }
 
-// lose removes one deletion or withdrawal.
-func (t *Table) lose(now time.Time, l Log, s *logState, r Record) {
+// forgetOne removes one deletion or withdrawal.
+func (t *Table) forgetOne(now time.Time, l Log, s *logState, r Record) {
 	t.drop(l, s, r)
 	s.Forgot = max(s.Forgot, r.Seq)
 	if r.Kind&Shared != 0 && r.Op == Delete {
 		t.overrule(now, r.Stamp.Clock)
-		t.raise(r.Stamp.Epoch)
+		t.raiseFloor(r.Stamp.Epoch)
 	}
 }
 
-// cut takes the first n of the deletions that are kept off the list.
-func (t *Table) cut(l Log, s *logState, n int) {
+// trimTombs removes the first n tombstones from the list.
+func (ls *logSet) trimTombs(l Log, s *logState, n int) {
 	if n == 0 {
 		return
 	}
 	s.tombs = append(s.tombs[:0:0], s.tombs[n:]...)
-	t.st.Mark(l, s.Marks)
+	ls.st.Mark(l, s.Marks)
 }
 
-// raise notes the epoch of a forgotten deletion.
-func (t *Table) raise(epoch uint64) {
-	l := Log{t.c.Self, true}
-	if s := t.log(l); epoch > s.Floor {
+// raiseFloor records the epoch of a forgotten deletion.
+func (ls *logSet) raiseFloor(epoch uint64) {
+	l := Log{ls.c.Self, true}
+	if s := ls.log(l); epoch > s.Floor {
 		s.Floor = epoch
-		t.st.Mark(l, s.Marks)
+		ls.st.Mark(l, s.Marks)
 	}
 }
 
-// older reports whether another log has an older value of a deleted key. Those of
-// members that nothing waits for are taken out of the copy here.
+// older reports whether another log has an older value of a deleted key. It drops such values from the
+// copies of exempt members' logs.
 func (t *Table) older(now time.Time, in Log, r *Record) (found bool) {
 	for l, s := range t.logs {
 		if l == in {
@@ -110,8 +109,7 @@ func (t *Table) older(now time.Time, in Log, r *Record) (found bool) {
 	return found
 }
 
-// overrule notes for all who were away for too long that a deletion was
-// forgotten without them.
+// overrule records for each exempt member that a deletion was forgotten without it.
 func (t *Table) overrule(now time.Time, c Clock) {
 	for n, m := range t.members {
 		if t.exempt(now, n, m) {
@@ -123,26 +121,27 @@ func (t *Table) overrule(now time.Time, c Clock) {
 	}
 }
 
-// accept notes that a member has followed what was overruled.
-func (t *Table) accept(n Node, c Clock) {
+// accept records that a member has caught up with the deletions that were forgotten without it.
+func (ls *logSet) accept(n Node, c Clock) {
 	l := Log{n, true}
-	if s := t.logs[l]; s != nil && s.Overruled != 0 && c >= s.Overruled {
+	if s := ls.logs[l]; s != nil && s.Overruled != 0 && c >= s.Overruled {
 		s.Overruled = 0
-		t.st.Mark(l, s.Marks)
+		ls.st.Mark(l, s.Marks)
 	}
 }
 
-// giveUp withdraws what an own log says under shared keys since before a clock, or up to
-// a number, and a peer no longer has.
-func (t *Table) giveUp(l Log, overruled Clock, upTo Seq, kept map[recordKey]bool) {
+// giveUp withdraws own values of shared keys that a peer no longer has, if they date from up to a
+// clock or a number.
+func (ls *logSet) giveUp(l Log, overruled Clock, upTo Seq, kept map[recordKey]bool) {
 	var gone []Record
-	t.st.After(l, 0, func(r Record) bool {
-		if r.Op == Put && r.Kind&Shared != 0 && (r.Stamp.Clock <= overruled || r.Seq <= upTo) && !kept[recordKey{r.Kind, r.Key}] {
+	ls.st.After(l, 0, func(r Record) bool {
+		old := r.Stamp.Clock <= overruled || r.Seq <= upTo
+		if r.Op == Put && r.Kind&Shared != 0 && old && !kept[recordKey{r.Kind, r.Key}] {
 			gone = append(gone, r)
 		}
 		return true
 	})
 	for _, r := range gone {
-		t.change(l, r.Kind, r.Key, func() { t.add(l, Record{Kind: r.Kind, Op: Withdraw, Key: r.Key}) })
+		ls.change(l, r.Kind, r.Key, func() { ls.add(l, Record{Kind: r.Kind, Op: Withdraw, Key: r.Key}) })
 	}
 }

@@ -10,18 +10,12 @@ import (
 // tests. The zero value is ready.
 type Memory struct{ logs map[Log]*memoryLog }
 
-type memoryKey struct {
-	kind Kind
-	key  string
-}
-
-// memoryLog holds the records in the order of their numbers. A record that was
-// replaced or removed leaves a hole (Seq 0), holes are closed when they are more
-// than half.
+// memoryLog holds the records in the order of their numbers. A replaced or removed record leaves a
+// hole. Holes are closed when they are more than half.
 type memoryLog struct {
 	marks   Marks
 	records []Record
-	at      map[memoryKey]int
+	at      map[recordKey]int
 }
 
 func (m *Memory) log(l Log) *memoryLog {
@@ -30,7 +24,7 @@ func (m *Memory) log(l Log) *memoryLog {
 		if m.logs == nil {
 			m.logs = map[Log]*memoryLog{}
 		}
-		x = &memoryLog{at: map[memoryKey]int{}}
+		x = &memoryLog{at: map[recordKey]int{}}
 		m.logs[l] = x
 	}
 	return x
@@ -54,7 +48,7 @@ func (m *Memory) Get(l Log, k Kind, key string) (Record, bool) {
 	if x == nil {
 		return Record{}, false
 	}
-	i, ok := x.at[memoryKey{k, key}]
+	i, ok := x.at[recordKey{k, key}]
 	if !ok {
 		return Record{}, false
 	}
@@ -64,21 +58,21 @@ func (m *Memory) Get(l Log, k Kind, key string) (Record, bool) {
 // Put implements Storage.
 func (m *Memory) Put(l Log, r Record) {
 	x := m.log(l)
-	x.remove(memoryKey{r.Kind, r.Key})
+	x.remove(recordKey{r.Kind, r.Key})
 	i := len(x.records)
 	if i > 0 && x.records[i-1].Seq >= r.Seq {
-		// Only a log that is sent anew fills in what is older.
+		// Only a log that is sent again inserts older records.
 		i = x.find(r.Seq)
 		x.records = slices.Insert(x.records, i, r)
 		for j := i + 1; j < len(x.records); j++ {
 			if moved := x.records[j]; moved.Kind != hole {
-				x.at[memoryKey{moved.Kind, moved.Key}] = j
+				x.at[recordKey{moved.Kind, moved.Key}] = j
 			}
 		}
 	} else {
 		x.records = append(x.records, r)
 	}
-	x.at[memoryKey{r.Kind, r.Key}] = i
+	x.at[recordKey{r.Kind, r.Key}] = i
 	x.close()
 }
 
@@ -90,7 +84,7 @@ func (x *memoryLog) find(s Seq) int {
 	return i
 }
 
-func (x *memoryLog) remove(k memoryKey) {
+func (x *memoryLog) remove(k recordKey) {
 	if i, ok := x.at[k]; ok {
 		x.records[i] = Record{Seq: x.records[i].Seq, Kind: hole}
 		delete(x.at, k)
@@ -104,14 +98,14 @@ func (x *memoryLog) close() {
 	}
 	x.records = slices.Clip(slices.DeleteFunc(x.records, func(r Record) bool { return r.Kind == hole }))
 	for i, r := range x.records {
-		x.at[memoryKey{r.Kind, r.Key}] = i
+		x.at[recordKey{r.Kind, r.Key}] = i
 	}
 }
 
 // Remove implements Storage.
 func (m *Memory) Remove(l Log, k Kind, key string) {
 	if x := m.logs[l]; x != nil {
-		x.remove(memoryKey{k, key})
+		x.remove(recordKey{k, key})
 		x.close()
 	}
 }
@@ -132,8 +126,7 @@ func (m *Memory) After(l Log, after Seq, f func(Record) bool) {
 // Clear implements Storage.
 func (m *Memory) Clear(l Log) { delete(m.logs, l) }
 
-// Clone returns a copy that shares nothing that changes: what a disk holds when
-// its machine stops.
+// Clone returns an independent copy, which stands for the disk of a machine that has stopped.
 func (m *Memory) Clone() *Memory {
 	out := &Memory{logs: make(map[Log]*memoryLog, len(m.logs))}
 	for l, x := range m.logs {

@@ -3,19 +3,18 @@ package gossip
 // Message is what one node sends another: a Records, a Digest or a Want.
 type Message interface{ append(dst []byte) []byte }
 
-// Records carries what is newest in a log, in the order of the numbers.
+// Records carries the newest records of a log, in the order of their numbers.
 type Records struct {
 	Log  Log
-	Prev Seq // whoever has the log up to here ...
-	Last Seq // ... has it up to here after this message
-	// Reset says that the log is sent from its beginning: what it does not
-	// name is gone. Merge says that it is sent beside what the receiver has.
-	// More says that such a transfer, or an answer to a Want, goes on.
+	Prev Seq // a copy that is complete up to here ...
+	Last Seq // ... is complete up to here after this message
+	// With Reset the log is sent from its beginning, and the receiver removes the records that are not
+	// sent. With Merge the receiver keeps them. More is set if a further page follows.
 	Reset, Merge, More bool
 	Records            []Record
 }
 
-// LogMark is what a digest says about one log.
+// LogMark describes one log in a digest.
 type LogMark struct {
 	Log    Log
 	Have   Seq
@@ -23,12 +22,12 @@ type LogMark struct {
 	Sum    uint64 // over all puts; order does not matter
 }
 
-// Digest says what the sender has. Full digests name every log, others carry a
+// Digest describes the logs of the sender. A full digest lists every log, a short one carries only the
 // hash of that list.
 type Digest struct {
 	Hash  uint64
 	Full  bool
-	Reply bool // nothing is to be answered
+	Reply bool // the digest needs no answer
 	Marks []LogMark
 	// Overruled, in a full digest, is the clock up to which deletions were
 	// forgotten without the receiver; Accepted is the greatest such clock that
@@ -42,5 +41,5 @@ type Digest struct {
 type Want struct {
 	Log   Log
 	After Seq
-	Merge bool // all of it, beside what the sender of the Want has
+	Merge bool // the whole log, to be merged into the sender's copy
 }

@@ -6,51 +6,50 @@ import (
 	"time"
 )
 
-// peer is a connected node. What is sent to it arrives in order or not at all,
-// in which case it is disconnected.
+// peer is a connected node. Messages to it arrive in order; if one is lost, the peer is disconnected.
 type peer struct {
 	node                Node
 	out                 []Message
 	streams             map[Log]*stream // this node's own logs
-	serving             []service       // what it asked for, in order
+	serving             []service       // its requests, in order
 	overruled, accepted Clock           // of its last digest
-	has                 []LogMark       // what it had when it last said so; nil = it has not on this connection
-	owed                bool            // it is to be told what is here, behind what it is sent: else it asks for that again
-	asks                bool            // and to say what it has
+	has                 []LogMark       // of its last digest; nil = none on this connection
+	digestDue           bool            // a full digest follows the records; ahead of them it would cause a Want
+	wantsReply          bool            // that digest requests a reply
 }
 
 // stream is where the peer is in an own log.
 type stream struct {
-	ready  bool // it is known where it is
+	ready  bool // at is valid
 	at     Seq
-	reset  bool // it is sent from the beginning
-	asking bool // the peer is asked first what it has of the log
+	reset  bool // the log is sent from its beginning
+	asking bool // the peer's copy is requested first
 	asked  time.Time
-	kept   map[recordKey]bool // what it has, after a long absence or when this node's disk has lost much
-	lost   Seq                // what came after it, in the second case
+	kept   map[recordKey]bool // keys of that copy, after a long absence or a large loss on this node's disk
+	lost   Seq                // after such a loss: the last number that the disk still had
 }
 
-// ask notes that the stream begins once the peer has said what it has.
+// ask holds the stream back until the peer has sent its copy.
 func (c *stream) ask(now time.Time, at Seq) {
 	c.asking, c.ready, c.asked, c.at = true, false, now, at
 }
 
 func (p *peer) queue(m Message) { p.out = append(p.out, m) }
 
-// Connected says that a stream to a node is open, in both directions.
+// Connected records that the link to a node is open in both directions.
 func (t *Table) Connected(n Node) {
 	p := &peer{node: n, streams: map[Log]*stream{}}
 	t.peers[n] = p
 	for _, durable := range []bool{false, true} {
 		if s := t.logs[Log{n, durable}]; s != nil {
-			s.behind = 0 // what it said on the stream before has not to be followed by anything on this one
+			s.behind = 0 // digests of the previous link do not count
 		}
 	}
 	p.queue(t.full(p, false))
 }
 
-// Disconnected says that the stream is closed: what was sent last may not have
-// arrived. It may have arrived at others, whose digests are asked for at once.
+// Disconnected records that the link to a node is closed. The node's last records may have reached
+// only other peers, so their digests are requested immediately.
 func (t *Table) Disconnected(n Node) {
 	delete(t.peers, n)
 	_, hash := t.marks()
@@ -67,15 +66,14 @@ func (t *Table) Disconnected(n Node) {
 	}
 }
 
-// service is an answer to a Want: one page, or for a log that is sent anew all
-// of it.
+// service is an answer to a Want: one page, or all pages of a log that is sent from its beginning.
 type service struct {
 	Want
 	at    Seq
 	reset bool
 }
 
-// wanted notes what a peer asks for.
+// wanted records a peer's request.
 func (t *Table) wanted(p *peer, w *Want) {
 	old := w.After > 0 && w.After < t.peek(w.Log).Forgot
 	if w.Log.Node == t.c.Self {
@@ -103,7 +101,7 @@ func (t *Table) Pending(n Node) bool {
 	if p == nil {
 		return false
 	}
-	if len(p.out) > 0 || len(p.serving) > 0 || p.owed {
+	if len(p.out) > 0 || len(p.serving) > 0 || p.digestDue {
 		return true
 	}
 	for l, c := range p.streams {
@@ -114,9 +112,8 @@ func (t *Table) Pending(n Node) bool {
 	return false
 }
 
-// Outgoing returns messages for a peer, in the order in which they are to be
-// sent, and ahead of everything that was routed after what they tell. At most
-// one page of each log is among them; it is called again while Pending.
+// Outgoing returns the next messages for a peer, in order, with at most one page of each log. The
+// caller sends them ahead of everything routed after these changes, and calls again while Pending.
 func (t *Table) Outgoing(n Node) []Message {
 	p := t.peers[n]
 	if p == nil {
@@ -138,9 +135,9 @@ func (t *Table) Outgoing(n Node) []Message {
 		}
 		out = append(out, m)
 	}
-	if p.owed {
-		out = append(out, t.full(p, !p.asks))
-		p.owed, p.asks = false, false
+	if p.digestDue {
+		out = append(out, t.full(p, !p.wantsReply))
+		p.digestDue, p.wantsReply = false, false
 	}
 	if len(p.serving) > 0 {
 		x := &p.serving[0]
@@ -153,44 +150,4 @@ func (t *Table) Outgoing(n Node) []Message {
 		out = append(out, m)
 	}
 	return out
-}
-
-// Runs calls f with all that is here of the present runs of other nodes, log by log, in the
-// order in which a Storage takes it.
-func (t *Table) Runs(f func(*Records)) {
-	for _, l := range slices.SortedFunc(maps.Keys(t.logs), Log.compare) {
-		if s := t.logs[l]; l.Durable || l.Node == t.c.Self || s.Have == 0 {
-			continue
-		}
-		for m := t.page(l, 0); ; m = t.page(l, m.Last) {
-			if f(m); !m.More {
-				break
-			}
-		}
-	}
-}
-
-// page returns the records of a log after a number, as many as one message
-// takes. What came of a log that is just being sent anew is not among them: it
-// has gaps.
-func (t *Table) page(l Log, after Seq) *Records {
-	have := t.peek(l).Have
-	m := &Records{Log: l, Prev: after, Last: max(after, have)}
-	size := 0
-	t.st.After(l, after, func(r Record) bool {
-		if r.Seq > have {
-			return false
-		}
-		if size >= t.c.Page {
-			m.More = true
-			return false
-		}
-		size += len(r.Key) + len(r.Value) + 8
-		m.Records = append(m.Records, r)
-		return true
-	})
-	if m.More {
-		m.Last = m.Records[len(m.Records)-1].Seq
-	}
-	return m
 }

@@ -8,8 +8,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
-// Node and Seq are the nouns of membership: who writes a log, and how its records
-// are numbered.
+// Node and Seq identify the writer of a log and number its records.
 type (
 	Node = membership.Node
 	Seq  = membership.Seq
@@ -31,8 +30,7 @@ func (l Log) compare(o Log) int {
 	return 1
 }
 
-// Kind says what a record is about. The upper bit is set for kinds whose keys
-// several nodes may write.
+// Kind is the type of a record. The upper bit is set for kinds with keys that several nodes may write.
 type Kind uint8
 
 // Shared is the bit of kinds whose keys have one value in the whole cluster.
@@ -45,8 +43,8 @@ type Op uint8
 // What a record does.
 const (
 	Put      Op = iota // gives the key a value
-	Delete             // takes the value away, everywhere
-	Withdraw           // takes back what this log said about the key
+	Delete             // removes the value, everywhere
+	Withdraw           // cancels this log's earlier record of the key
 )
 
 // Clock is a hybrid logical clock: milliseconds since 1970 in the upper 48 bits,
@@ -86,7 +84,7 @@ func (r *Record) same(o *Record) bool {
 	return r.Seq == o.Seq && r.Op == o.Op && r.Stamp == o.Stamp && bytes.Equal(r.Value, o.Value)
 }
 
-// sum is what the record adds to the sum of its log: nothing unless it puts.
+// sum returns the record's share of the sum of its log: zero unless it is a Put.
 func (r *Record) sum() uint64 {
 	if r.Op != Put {
 		return 0

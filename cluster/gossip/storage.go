@@ -1,6 +1,6 @@
 package gossip
 
-// Marks is what there is to know of a log beside its records.
+// Marks is the state of a log beside its records.
 type Marks struct {
 	Have   Seq // everything up to here has been applied
 	Forgot Seq // deletions up to here are no longer kept
@@ -12,11 +12,10 @@ type Marks struct {
 	Floor uint64
 }
 
-// Storage keeps the logs, one's own and the copies of the others'. A Table calls
-// it with no lock but the caller's own. What a method has changed is seen by the
-// next call; when it reaches the disk is the storage's affair, but changes reach
-// it in their order, and a Mark not before the records that came before it.
-// Methods may read from disk; none may wait for another node.
+// Storage keeps the own logs and the copies of other nodes' logs. A Table calls it with no lock but
+// the caller's own. The next call sees each change. The storage decides when changes reach the disk,
+// but keeps their order, also between a Mark and earlier records. Methods may read from disk and must
+// not wait for another node.
 type Storage interface {
 	// Logs returns the marks of every log that has any.
 	Logs() map[Log]Marks
@@ -24,14 +23,14 @@ type Storage interface {
 	Mark(l Log, m Marks)
 	// Get returns the record of a key in a log.
 	Get(l Log, k Kind, key string) (Record, bool)
-	// Put adds a record in place of the one its key has. Its number is mostly
-	// the greatest of the log; only a log that is sent anew fills in others.
+	// Put adds a record in place of the one its key has. Its number is the greatest of the log, unless
+	// the log is being sent again.
 	Put(l Log, r Record)
-	// Remove takes the record of a key away.
+	// Remove removes the record of a key.
 	Remove(l Log, k Kind, key string)
 	// After calls f with the records of a log after a number, in the order of
 	// their numbers, until f returns false. f changes nothing.
 	After(l Log, after Seq, f func(Record) bool)
-	// Clear takes a log away with its marks.
+	// Clear removes a log and its marks.
 	Clear(l Log)
 }

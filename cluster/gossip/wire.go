@@ -11,11 +11,12 @@ import (
 // Layout of a message: one byte for its type, then
 //
 //	Records  log, flags (1 reset, 2 merge, 4 more), prev, last - prev, count, records
-//	Digest   flags (1 full, 2 reply), hash (8 bytes); full: count, (log, have, forgot, sum (8 bytes)) ..., overruled, accepted, floor
+//	Digest   flags (1 full, 2 reply), hash (8 bytes);
+//	         full: count, (log, have, forgot, sum (8 bytes)) ..., overruled, accepted, floor
 //	Want     log, flags (1 merge), after
 //	log      node (8 bytes), 1 byte: 1 = durable
-//	record   seq - the one before, kind, op and form (1 byte), bytes shared with the key before, rest of the key; shared kinds:
-//	         epoch, clock - the one before (zigzag), node unless it is the log's; puts: value
+//	record   seq - the one before, kind, op and form (1 byte), bytes shared with the key before, rest of the key;
+//	         shared kinds: epoch, clock - the one before (zigzag), node unless it is the log's; puts: value
 //
 // Numbers without a width are varints, keys and values carry their length.
 const (
@@ -103,7 +104,7 @@ func (m *Records) append(dst []byte) []byte {
 	return dst
 }
 
-// reader takes a message apart. After an error it yields zeros.
+// reader decodes a message. After an error it yields zeros.
 type reader struct{ wire.Reader }
 
 func (r *reader) flag(limit byte) byte {

@@ -1,0 +1,353 @@
+package gossip
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// logSet holds a node's own logs and its copies of the others. It decides which record of a shared
+// key wins, and collects the changes. It knows no members and no peers: Table runs the protocol.
+type logSet struct {
+	c       Config
+	st      Storage
+	clock   Clock // the newest stamp given or seen
+	logs    map[Log]*logState
+	changes []Change
+}
+
+// logState is the part of a log, own or copied, that is kept in memory.
+type logState struct {
+	Marks
+	sum   uint64
+	puts  int
+	tombs []tomb // deletions and withdrawals, by number
+	reset *reset // set while the log is sent from its beginning
+	ahead Clock  // of the record that is held back, 0 if none is
+	// behind is Have + 1 at the writer's last digest, so that 0 is none.
+	behind Seq
+	asked  time.Time
+	from   Node // the peer that has not answered a Want yet; 0 = none
+}
+
+type tomb struct {
+	seq  Seq
+	kind Kind
+	key  string
+}
+
+type recordKey struct {
+	kind Kind
+	key  string
+}
+
+func (s *logState) count(r *Record, n int) {
+	if r.Op == Put {
+		s.puts += n
+		s.sum += uint64(n) * r.sum()
+	}
+}
+
+// load builds the state of a stored log. Records beyond its mark count: their run ended before it
+// wrote the mark.
+func (ls *logSet) load(l Log, m Marks) {
+	s := ls.log(l)
+	s.Marks = m
+	ls.st.After(l, 0, func(r Record) bool {
+		s.count(&r, 1)
+		if r.Op != Put {
+			s.tombs = append(s.tombs, tomb{r.Seq, r.Kind, r.Key})
+		}
+		ls.clock = max(ls.clock, r.Stamp.Clock)
+		if l.Node == ls.c.Self {
+			s.Have = max(s.Have, r.Seq)
+		}
+		return true
+	})
+}
+
+func (ls *logSet) log(l Log) *logState {
+	s := ls.logs[l]
+	if s == nil {
+		s = &logState{}
+		ls.logs[l] = s
+	}
+	return s
+}
+
+// peek returns the state of a log without creating it.
+func (ls *logSet) peek(l Log) logState {
+	if s := ls.logs[l]; s != nil {
+		return *s
+	}
+	return logState{}
+}
+
+// Clock returns a stamp's clock for now: later than every clock given or seen.
+func (ls *logSet) Clock(now time.Time) Clock {
+	ls.clock = max(ls.clock+1, ClockAt(now))
+	return ls.clock
+}
+
+// Put gives a key a value in this node's log, durable or of this run. A key of a kind that is not
+// shared must stay in the same log. If a shared key has a greater stamp, Put does nothing and returns
+// false. value is retained.
+func (ls *logSet) Put(durable bool, k Kind, key string, stamp Stamp, value []byte) bool {
+	return ls.write(durable, Record{Kind: k, Op: Put, Key: key, Stamp: stamp, Value: value})
+}
+
+// Delete removes this node's value of a key, or the value of a shared key in the whole cluster unless
+// that has a greater stamp. The deletion is sent to peers even if the key has no value here.
+func (ls *logSet) Delete(durable bool, k Kind, key string, stamp Stamp) bool {
+	return ls.write(durable, Record{Kind: k, Op: Delete, Key: key, Stamp: stamp})
+}
+
+// write adds a record to an own log, unless its key is shared and has a greater stamp.
+func (ls *logSet) write(durable bool, r Record) bool {
+	l := Log{ls.c.Self, durable}
+	if r.Kind&Shared == 0 {
+		ls.add(l, r)
+		return true
+	}
+	best, _ := ls.best(r.Kind, r.Key)
+	if best.Stamp.Compare(r.Stamp) > 0 {
+		return false
+	}
+	ls.clock = max(ls.clock, r.Stamp.Clock)
+	ls.change(l, r.Kind, r.Key, func() {
+		ls.add(l, r)
+		ls.yield(r.Kind, r.Key, l)
+	})
+	return true
+}
+
+// add gives a record the next number of an own log and stores it.
+func (ls *logSet) add(l Log, r Record) {
+	s := ls.log(l)
+	r.Seq = s.Have + 1
+	ls.keep(l, s, r)
+	s.Have = r.Seq
+	ls.st.Mark(l, s.Marks)
+}
+
+// keep stores a record in place of the one its key has in that log.
+func (ls *logSet) keep(l Log, s *logState, r Record) {
+	if old, had := ls.st.Get(l, r.Kind, r.Key); had {
+		s.count(&old, -1)
+	}
+	s.count(&r, 1)
+	ls.st.Put(l, r)
+	if r.Op == Put {
+		return
+	}
+	i := len(s.tombs)
+	for i > 0 && s.tombs[i-1].seq > r.Seq {
+		i--
+	}
+	s.tombs = slices.Insert(s.tombs, i, tomb{r.Seq, r.Kind, r.Key})
+}
+
+// drop removes the record of a key from a log, as if it had never been there.
+func (ls *logSet) drop(l Log, s *logState, r Record) {
+	s.count(&r, -1)
+	ls.st.Remove(l, r.Kind, r.Key)
+}
+
+// best returns the winning record of a shared key, deletions included, and its log.
+func (ls *logSet) best(k Kind, key string) (e Entry, in Log) {
+	for l := range ls.logs {
+		r, ok := ls.st.Get(l, k, key)
+		if !ok || r.Op == Withdraw {
+			continue
+		}
+		// Equal stamps come from the two logs of one node. The choice must be the same everywhere.
+		if c := r.Stamp.Compare(e.Stamp); in.Node == 0 || c > 0 || c == 0 && l.compare(in) > 0 {
+			e, in = Entry{Node: l.Node, Stamp: r.Stamp, Present: r.Op == Put, Value: r.Value}, l
+		}
+	}
+	return e, in
+}
+
+// yield withdraws the values of a shared key from the own logs, except from the log best.
+func (ls *logSet) yield(k Kind, key string, best Log) {
+	for _, durable := range []bool{false, true} {
+		l := Log{ls.c.Self, durable}
+		if l == best {
+			continue
+		}
+		if r, ok := ls.st.Get(l, k, key); ok && r.Op == Put {
+			ls.add(l, Record{Kind: k, Op: Withdraw, Key: key})
+		}
+	}
+}
+
+// yieldIfSuperseded withdraws the own values of a key if another node has a greater stamp.
+func (ls *logSet) yieldIfSuperseded(k Kind, key string) {
+	if e, best := ls.best(k, key); e.Node != ls.c.Self {
+		ls.yield(k, key, best)
+	}
+}
+
+// Get returns the state of a shared key. A deleted key keeps its stamp until the deletion is
+// forgotten. The epoch of an unknown key is at least that of any forgotten deletion.
+func (ls *logSet) Get(k Kind, key string) Entry {
+	e, in := ls.best(k, key)
+	if in.Node == 0 {
+		e.Stamp.Epoch = ls.log(Log{ls.c.Self, true}).Floor
+	}
+	e.Volatile = e.Present && !in.Durable
+	return e
+}
+
+// Have returns the number up to which a log is here.
+func (ls *logSet) Have(l Log) Seq { return ls.peek(l).Have }
+
+// Of returns a node's value of a key of a kind that is not shared.
+func (ls *logSet) Of(n Node, k Kind, key string) Entry {
+	for _, durable := range []bool{true, false} {
+		if r, ok := ls.st.Get(Log{n, durable}, k, key); ok && r.Op == Put {
+			return Entry{Node: n, Present: true, Value: r.Value}
+		}
+	}
+	return Entry{}
+}
+
+// Changes returns the changes since the last call, in order.
+func (ls *logSet) Changes() []Change {
+	c := ls.changes
+	ls.changes = nil
+	return c
+}
+
+// void clears a log and reports the changes. A log may be very large, so only shared keys are looked
+// up in the other logs.
+func (ls *logSet) void(l Log, s *logState, unreported Kind) {
+	var shared []Record
+	var before []Entry
+	ls.st.After(l, 0, func(r Record) bool {
+		switch {
+		case r.Kind&Shared != 0:
+			shared, before = append(shared, r), append(before, ls.entry(l, r.Kind, r.Key))
+		case r.Op == Put && r.Kind != unreported:
+			old := Entry{Node: l.Node, Present: true, Value: r.Value}
+			ls.report(r.Kind, r.Key, old, Entry{Node: l.Node}, !l.Durable)
+		}
+		return true
+	})
+	ls.st.Clear(l)
+	*s = logState{}
+	for i, r := range shared {
+		ls.report(r.Kind, r.Key, before[i], ls.entry(l, r.Kind, r.Key), !l.Durable)
+	}
+}
+
+// change runs f, which modifies a key of a log, and reports the resulting change.
+func (ls *logSet) change(l Log, k Kind, key string, f func()) {
+	before := ls.entry(l, k, key)
+	f()
+	ls.report(k, key, before, ls.entry(l, k, key), false)
+}
+
+// entry returns the state of a shared key or, for other kinds, the value of the log's node.
+func (ls *logSet) entry(l Log, k Kind, key string) Entry {
+	if k&Shared != 0 {
+		e, _ := ls.best(k, key)
+		return e
+	}
+	e := ls.Of(l.Node, k, key)
+	e.Node = l.Node
+	return e
+}
+
+// report records a Change if the two entries differ.
+func (ls *logSet) report(k Kind, key string, before, now Entry, over bool) {
+	if before.Present != now.Present || now.Present &&
+		(before.Node != now.Node || before.Stamp != now.Stamp || string(before.Value) != string(now.Value)) {
+		ls.changes = append(ls.changes, Change{Kind: k, Key: key, Before: before, Now: now, Over: over})
+	}
+}
+
+// Hash returns a sum over all values in all logs, whatever their order. Equal tables have equal
+// hashes.
+func (ls *logSet) Hash() uint64 {
+	var h uint64
+	for l, s := range ls.logs {
+		if s.puts > 0 {
+			h += mix(s.sum ^ mix(uint64(l.Node)))
+		}
+	}
+	return h
+}
+
+// Stats counts what a table holds.
+type Stats struct {
+	Puts, Tombstones int
+	Ahead            []Node // nodes with stamps that are held back
+}
+
+// Stats counts what the table holds.
+func (ls *logSet) Stats() (out Stats) {
+	for l, s := range ls.logs {
+		out.Puts += s.puts
+		out.Tombstones += len(s.tombs)
+		if s.ahead != 0 && !slices.Contains(out.Ahead, l.Node) {
+			out.Ahead = append(out.Ahead, l.Node)
+		}
+	}
+	slices.Sort(out.Ahead)
+	return out
+}
+
+// marks lists the logs for a digest, and returns the hash of the list.
+func (ls *logSet) marks() (out []LogMark, hash uint64) {
+	for _, l := range slices.SortedFunc(maps.Keys(ls.logs), Log.compare) {
+		s := ls.logs[l]
+		if s.Have == 0 {
+			continue
+		}
+		out = append(out, LogMark{Log: l, Have: s.Have, Forgot: s.Forgot, Sum: s.sum})
+		for _, v := range []uint64{uint64(l.Node), uint64(s.Have), uint64(s.Forgot), s.sum} {
+			hash = mix(hash ^ v)
+		}
+	}
+	return out, hash
+}
+
+// Runs calls f with the records of the present runs of other nodes, log by log, in the order that a
+// Storage expects.
+func (ls *logSet) Runs(f func(*Records)) {
+	for _, l := range slices.SortedFunc(maps.Keys(ls.logs), Log.compare) {
+		if s := ls.logs[l]; l.Durable || l.Node == ls.c.Self || s.Have == 0 {
+			continue
+		}
+		for m := ls.page(l, 0); ; m = ls.page(l, m.Last) {
+			if f(m); !m.More {
+				break
+			}
+		}
+	}
+}
+
+// page returns the records of a log after a number, as many as fit in one message. It omits records
+// beyond Have: a log that is being sent again has gaps there.
+func (ls *logSet) page(l Log, after Seq) *Records {
+	have := ls.peek(l).Have
+	m := &Records{Log: l, Prev: after, Last: max(after, have)}
+	size := 0
+	ls.st.After(l, after, func(r Record) bool {
+		if r.Seq > have {
+			return false
+		}
+		if size >= ls.c.Page {
+			m.More = true
+			return false
+		}
+		size += len(r.Key) + len(r.Value) + 8
+		m.Records = append(m.Records, r)
+		return true
+	})
+	if m.More {
+		m.Last = m.Records[len(m.Records)-1].Seq
+	}
+	return m
+}
