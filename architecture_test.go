@@ -370,8 +370,6 @@ var present = map[string]int{
 	"cluster.peer fields":                       28,
 	"cluster.peer methods":                      62,
 	"cluster/claim wide lines":                  4,
-	"cluster/link wide lines":                   4,
-	"cluster/link words":                        3,
 	"cluster/membership/etcd wide lines":        16,
 	"cluster/membership/etcd words":             3,
 	"cluster/membership/etcd.Directory fields":  41,

@@ -10,7 +10,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
-// Kind says what a frame is for.
+// Kind is the type of a frame.
 type Kind byte
 
 // The kinds of frames. Values are part of the protocol.
@@ -18,7 +18,7 @@ const (
 	Publish0 Kind = iota + 1 // a message without a number
 	Publish1                 // a message of the stream of QoS 1
 	Publish2                 // a message of the stream of QoS 2
-	Ack1                     // everything of the stream up to a number is settled
+	Ack1                     // acknowledges the stream up to a number
 	Ack2
 	Open   // the first frame of each side: its marks and the bytes it takes
 	Credit // so many bytes more
@@ -66,7 +66,7 @@ const (
 	batchSize  = 256 << 10 // bytes that go into one write, unless one frame has more
 	Copied     = 4 << 10   // payloads of so many bytes or more are written from where they are
 	readSize   = 64 << 10
-	largest    = 1 << 30 // what a length may say, whatever is configured
+	largest    = 1 << 30 // the greatest length of a frame, whatever is configured
 	headerRoom = 1 + binary.MaxVarintLen32 + binary.MaxVarintLen64
 )
 
@@ -88,7 +88,7 @@ func lastOf(last *[4]membership.Seq, k Kind) *membership.Seq {
 	return &last[stream]
 }
 
-// Room returns how many bytes more are welcome in this batch; 0 = it is full.
+// Room returns how many more bytes fit in this batch; 0 = it is full.
 func (b *Batch) Room() int { return max(0, batchSize-b.size) }
 
 // Add appends a frame without a number whose body is head and then payload. Long
@@ -125,7 +125,7 @@ func (b *Batch) body(delta uint64, numbered bool, head, payload []byte) {
 	}
 	b.size += len(b.buf) - before + len(payload)
 	b.parts = append(b.parts, b.buf, payload)
-	b.buf = b.buf[len(b.buf):] // what is free behind it goes on
+	b.buf = b.buf[len(b.buf):] // the free capacity is used for the next frames
 }
 
 func uvarintLen(v uint64) int {
@@ -161,15 +161,15 @@ func (b *Batch) flush(w io.Writer) error {
 	return err
 }
 
-// errFrame: the other side does not speak this protocol.
+// errFrame: the peer violates the protocol.
 var errFrame = errors.New("link: malformed frame")
 
-// reader takes a connection's bytes apart.
+// reader splits a connection's bytes into frames.
 type reader struct {
 	from  io.Reader
 	limit int
 	buf   []byte
-	start int // of what has not been taken
+	start int // of the unread bytes
 	last  [4]membership.Seq
 }
 
@@ -234,8 +234,8 @@ func (r *reader) next() (f Frame, err error) {
 	}
 }
 
-// fill reads more behind what is there. The buffer grows with what has come, not
-// with what a length promises.
+// fill appends the next bytes of the connection. The buffer grows with the received bytes, not with an
+// announced length.
 func (r *reader) fill() error {
 	switch rest, free := len(r.buf)-r.start, cap(r.buf)-len(r.buf); {
 	case rest == 0 && cap(r.buf) > 4*readSize: // a large frame has passed

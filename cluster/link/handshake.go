@@ -26,7 +26,7 @@ import (
 // Patience is how long a handshake may take.
 const Patience = 5 * time.Second
 
-// Trust is how the sides of a link know each other. Immutable.
+// Trust holds the credentials with which the sides of a link authenticate. Immutable.
 type Trust struct {
 	// Secret is the common secret; empty = certificates alone, or nothing, decide.
 	Secret string
@@ -36,22 +36,22 @@ type Trust struct {
 	// be renewed; both nil = keys made for the run. Server must demand
 	// certificates of clients.
 	Server, Client func() *tls.Config
-	// Plain says that links are not encrypted. The secret is proven all the same.
+	// Plain turns encryption off. The secret must still be proven.
 	Plain bool
 }
 
 // Local is this node's part in handshakes. Safe for concurrent use if its
 // functions are.
 type Local struct {
-	Hello func() Hello // what to say now; nonce and versions are set here
+	Hello func() Hello // the hello to send; the handshake sets nonce and versions
 	Trust *Trust
-	// Judge looks at the other side once it has proven that it may talk; nil = it
-	// is welcome. An error that is no Refusal ends the handshake without a word.
+	// Judge checks the peer after authentication; nil accepts every peer. An error that is no Refusal
+	// ends the handshake without a verdict.
 	Judge func(peer *Hello) error
 
 	self *tls.Certificate
-	// route returns the part of the node that a dialler wants to reach, nil if that is not in this process. nil = always
-	// this one. The result is counted as work of its mesh.
+	// route returns the Local that a dialler wants to reach, or nil if it is not in this process. The
+	// result is counted as work of its mesh. Without route every dialler reaches this Local.
 	route func(Target) *Local
 	mesh  *Mesh // with a route: the one to which this belongs
 }
@@ -101,7 +101,7 @@ func (l *Local) config(server bool) *tls.Config {
 type shaken struct {
 	net.Conn
 	from    *bufio.Reader // what was read beyond the handshake is in it
-	sealed  *records      // what has come of it and is not decrypted; nil = plain text
+	sealed  *records      // the connection below TLS; nil = plain text
 	peer    Hello
 	version uint16
 	local   *Local        // the one that the dialler has reached
@@ -129,7 +129,7 @@ func (l *Local) accepted(ctx context.Context, nc net.Conn) (*shaken, error) {
 //	dialler: hello                  accepter: hello, verdict
 //	dialler: proof, verdict         accepter: proof, verdict
 //
-// The dialler proves first: whoever merely connects learns nothing to guess from.
+// The dialler proves first, so merely connecting yields no proof to guess the secret from.
 func (l *Local) shake(ctx context.Context, nc net.Conn, c *tls.Config, server bool, to Target) (s *shaken, err error) {
 	nc = socket.WithRawCalls(nc)
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
@@ -152,7 +152,7 @@ func (l *Local) shake(ctx context.Context, nc net.Conn, c *tls.Config, server bo
 		}
 		if err := t.HandshakeContext(ctx); err != nil {
 			if op := (*net.OpError)(nil); errors.As(err, &op) {
-				err = op.Err // without the addresses, so that the log tells once what happens again and again
+				err = op.Err // without the addresses, so that the log can merge repeated errors
 			}
 			return nil, fmt.Errorf("link: TLS: %w", err)
 		}
@@ -167,7 +167,7 @@ func (l *Local) shake(ctx context.Context, nc net.Conn, c *tls.Config, server bo
 	}
 	s = &shaken{Conn: conn, from: bufio.NewReaderSize(conn, 4<<10), sealed: sealed}
 	s.local = l
-	k := &talk{shaken: s, to: to, binding: binding, certificate: certificate, server: server}
+	k := &handshake{shaken: s, to: to, binding: binding, certificate: certificate, server: server}
 	if err := k.run(); err != nil {
 		k.release()
 		return nil, err
@@ -176,8 +176,8 @@ func (l *Local) shake(ctx context.Context, nc net.Conn, c *tls.Config, server bo
 	return s, conn.SetDeadline(time.Time{})
 }
 
-// talk is a handshake under way.
-type talk struct {
+// handshake is a handshake in progress.
+type handshake struct {
 	*shaken
 	to           Target // for a dialler
 	mine         Hello
@@ -188,7 +188,7 @@ type talk struct {
 	certificate  *x509.Certificate // of the other side, nil = made for its run
 }
 
-func (k *talk) run() error {
+func (k *handshake) run() error {
 	if k.server {
 		if err := k.readHello(); err != nil {
 			return err
@@ -197,19 +197,19 @@ func (k *talk) run() error {
 		if err := k.writeHello(); err != nil {
 			return err
 		}
-		if err := k.say(cmp.Or(found, k.compatible())); err != nil {
+		if err := k.writeVerdict(cmp.Or(found, k.compatible())); err != nil {
 			return err
 		}
 		if err := k.readProof(); err != nil {
-			return k.say(err)
+			return k.writeVerdict(err)
 		}
-		if err := k.say(k.judge()); err != nil {
+		if err := k.writeVerdict(k.judge()); err != nil {
 			return err
 		}
 		if err := k.write(k.proof(k.local.Trust.Secret, true)); err != nil {
 			return err
 		}
-		return k.hear()
+		return k.readVerdict()
 	}
 	began := time.Now()
 	if err := k.writeHello(); err != nil {
@@ -220,7 +220,7 @@ func (k *talk) run() error {
 	}
 	k.rtt = time.Since(began)
 	k.skew = k.peer.Clock.Sub(began.Add(k.rtt / 2))
-	if err := k.hear(); err != nil {
+	if err := k.readVerdict(); err != nil {
 		return err
 	}
 	if err := k.compatible(); err != nil {
@@ -229,17 +229,17 @@ func (k *talk) run() error {
 	if err := k.write(k.proof(k.local.Trust.Secret, false)); err != nil {
 		return err
 	}
-	if err := k.hear(); err != nil {
+	if err := k.readVerdict(); err != nil {
 		return err
 	}
 	if err := k.readProof(); err != nil {
-		return k.say(err)
+		return k.writeVerdict(err)
 	}
-	return k.say(k.judge())
+	return k.writeVerdict(k.judge())
 }
 
 // route finds the part of the node that the dialler wants to reach.
-func (k *talk) route() error {
+func (k *handshake) route() error {
 	if k.local.route == nil {
 		return nil
 	}
@@ -251,13 +251,13 @@ func (k *talk) route() error {
 }
 
 // release ends the work that route has counted, after an error.
-func (k *talk) release() {
+func (k *handshake) release() {
 	if k.held != nil {
 		k.held.mesh.work.Done()
 	}
 }
 
-func (k *talk) writeHello() error {
+func (k *handshake) writeHello() error {
 	k.mine = k.local.Hello()
 	k.mine.Oldest, k.mine.Newest, k.mine.To = Oldest, Newest, k.to
 	if _, err := rand.Read(k.mine.nonce[:]); err != nil {
@@ -268,7 +268,7 @@ func (k *talk) writeHello() error {
 	return k.write(append(b, k.sent...))
 }
 
-func (k *talk) readHello() (err error) {
+func (k *handshake) readHello() (err error) {
 	var head [len(magic) + 2]byte
 	if _, err := io.ReadFull(k.from, head[:]); err != nil {
 		return err
@@ -285,12 +285,12 @@ func (k *talk) readHello() (err error) {
 	return err
 }
 
-// compatible looks at what the other side says without proof.
-func (k *talk) compatible() error {
+// compatible checks the peer's hello before its proof.
+func (k *handshake) compatible() error {
 	v, ok := version(&k.mine, &k.peer)
 	k.version = v
 	proven := k.peer.Name
-	if k.local.route != nil { // nodes may run on machines of others
+	if k.local.route != nil { // a node may run on another node's machine
 		proven = cmp.Or(k.peer.Machine, proven)
 	}
 	switch {
@@ -313,15 +313,15 @@ func issuedFor(c *x509.Certificate, node string) bool {
 	return c.Subject.CommonName == node || host != "" && c.VerifyHostname(host) == nil
 }
 
-func (k *talk) judge() error {
+func (k *handshake) judge() error {
 	if k.local.Judge == nil {
 		return nil
 	}
 	return k.local.Judge(&k.peer)
 }
 
-// proof returns what only who knows the secret can say on this connection.
-func (k *talk) proof(secret string, server bool) []byte {
+// proof returns an HMAC that proves knowledge of the secret on this connection.
+func (k *handshake) proof(secret string, server bool) []byte {
 	dialler, accepter := k.sent, k.theirs
 	role := byte('d')
 	if k.server {
@@ -338,20 +338,21 @@ func (k *talk) proof(secret string, server bool) []byte {
 	return m.Sum(nil)
 }
 
-func (k *talk) readProof() error {
+func (k *handshake) readProof() error {
 	got := make([]byte, sha256.Size)
 	if _, err := io.ReadFull(k.from, got); err != nil {
 		return err
 	}
 	t := k.local.Trust
-	if hmac.Equal(got, k.proof(t.Secret, !k.server)) || t.Accepted != "" && hmac.Equal(got, k.proof(t.Accepted, !k.server)) {
+	if hmac.Equal(got, k.proof(t.Secret, !k.server)) ||
+		t.Accepted != "" && hmac.Equal(got, k.proof(t.Accepted, !k.server)) {
 		return nil
 	}
 	return WrongSecret
 }
 
-// say tells the other side the verdict, and returns it.
-func (k *talk) say(verdict error) error {
+// writeVerdict sends a verdict to the peer, and returns it.
+func (k *handshake) writeVerdict(verdict error) error {
 	var r Refusal
 	if verdict != nil && !errors.As(verdict, &r) {
 		return verdict
@@ -362,8 +363,8 @@ func (k *talk) say(verdict error) error {
 	return verdict
 }
 
-// hear reads the other side's verdict.
-func (k *talk) hear() error {
+// readVerdict reads the peer's verdict.
+func (k *handshake) readVerdict() error {
 	b, err := k.from.ReadByte()
 	if err == nil && b != 0 {
 		err = fmt.Errorf("the other side refuses: %w", Refusal(b))
@@ -371,7 +372,7 @@ func (k *talk) hear() error {
 	return err
 }
 
-func (k *talk) write(b []byte) error {
+func (k *handshake) write(b []byte) error {
 	_, err := k.Write(b)
 	return err
 }

@@ -17,7 +17,7 @@ const (
 	Newest = 6
 )
 
-// Hello is what each side says of itself before anything else.
+// Hello is the first message of each side, and describes its node.
 type Hello struct {
 	Oldest, Newest uint16 // versions of the protocol it speaks
 	Cluster        string // the cluster's name
@@ -42,8 +42,8 @@ const (
 	longHello = 8 << 10 // bytes a hello may have
 )
 
-// Fields of a hello: number, length, value. Unknown numbers are passed over, so
-// that later versions can say more.
+// Fields of a hello: number, length, value. Unknown numbers are skipped, so that later versions can
+// add fields.
 const (
 	fieldVersions = iota + 1
 	fieldCluster
@@ -175,7 +175,7 @@ func version(a, b *Hello) (uint16, bool) {
 	return v, v >= max(a.Oldest, b.Oldest)
 }
 
-// Refusal says why a side does not want the link. It is told to the other side.
+// Refusal is the reason for which a side refuses or ends a link. It is sent to the peer.
 type Refusal byte
 
 // The refusals. Values are part of the protocol.

@@ -13,33 +13,32 @@ import (
 
 // The life of a link.
 const (
-	Beat    = time.Second      // after so long without a word a side says that it is there
-	Silence = 5 * time.Second  // after so long without one the link is down
+	Beat    = time.Second      // a side that has sent nothing for this long sends a ping
+	Silence = 5 * time.Second  // a link that has received nothing for this long is down
 	compare = 60 * time.Second // between two comparisons of the clocks
 )
 
-// A write of few messages costs much more than they do, here and where they are read. A link has at most one such
-// write in each gap on average, and lets messages gather in between. The first ones after a pause go at once.
+// A write of few messages costs much more than the messages, on both nodes. On average a link makes at
+// most one such write in each gap, and batches messages in between. The first writes after a pause are
+// not delayed.
 const (
 	gap   = time.Millisecond / 2
 	burst = 100 * gap // so long the writer may be ahead of that
 	few   = 4 << 10   // bytes
 )
 
-// User is who has something to say on a link. Its methods are called by the link's
-// two goroutines: Fill by the one that writes, the others by the one that reads.
+// User produces and consumes the frames of a link. The link's writing goroutine calls Fill, its
+// reading goroutine the other methods.
 type User interface {
-	// Fill adds to an empty batch what is to be sent now, until it has no room
-	// more. What is left, or comes later, is announced by Link.Wake.
+	// Fill adds the waiting frames to an empty batch until it is full. The user calls Link.Wake for
+	// frames that remain or arrive later.
 	Fill(l *Link, b *Batch)
-	// Receive takes a frame, whose Body is valid during the call. An error ends
-	// the link; a Refusal is told to the other side.
+	// Receive handles a frame. Its Body is valid during the call. An error ends the link, and a
+	// Refusal is sent to the peer.
 	Receive(l *Link, f Frame) error
-	// Pause says that nothing more has arrived yet; the link's last call of those that
-	// read.
+	// Pause reports that no further frame has arrived yet. It is also the reader's last call.
 	Pause(l *Link)
-	// Clock says by how much the other side's clock is ahead, to within half of
-	// rtt.
+	// Clock reports how far the peer's clock is ahead, to within half of rtt.
 	Clock(l *Link, skew, rtt time.Duration)
 }
 
@@ -70,18 +69,15 @@ type Link struct {
 	once   sync.Once
 	err    error // why it ended; once ended is closed
 	answer atomic.Pointer[[]byte]
-	heard  atomic.Int64 // when a byte came last, Unix nanoseconds
-	paced  time.Time    // when the writes of few messages would have ended, one in each gap; owned by the writer
+	paced  time.Time // when the small writes would end at one per gap; owned by the writer
 }
 
 func newLink(s *shaken, dialled bool, user User, count *Counters) *Link {
-	l := &Link{Peer: s.peer, Version: s.version, Address: s.RemoteAddr(), Dialled: dialled, conn: s, user: user, count: count,
-		wake: make(chan struct{}, 1), ended: make(chan struct{})}
-	l.heard.Store(time.Now().UnixNano())
-	return l
+	return &Link{Peer: s.peer, Version: s.version, Address: s.RemoteAddr(), Dialled: dialled,
+		conn: s, user: user, count: count, wake: make(chan struct{}, 1), ended: make(chan struct{})}
 }
 
-// Wake says that Fill has something to add. It never waits.
+// Wake signals that Fill has frames to add. It never waits.
 func (l *Link) Wake() {
 	select {
 	case l.wake <- struct{}{}:
@@ -95,7 +91,7 @@ func (l *Link) End(err error) {
 		l.err = err
 		close(l.ended)
 		var r Refusal
-		if errors.As(err, &r) { // the writer says so and closes
+		if errors.As(err, &r) { // the writer sends bye and closes
 			l.Wake()
 			time.AfterFunc(Beat, func() { _ = l.conn.Close() })
 			return
@@ -103,9 +99,6 @@ func (l *Link) End(err error) {
 		_ = l.conn.Close()
 	})
 }
-
-// Heard returns when the other side said something last.
-func (l *Link) Heard() time.Time { return time.Unix(0, l.heard.Load()) }
 
 func (l *Link) over() bool {
 	select {
@@ -131,15 +124,14 @@ func (l *Link) run() error {
 	return l.err
 }
 
-// heeding reads the connection as long as something comes in time.
-type heeding struct{ *Link }
+// timedReader reads the connection, and fails after Silence without a byte.
+type timedReader struct{ *Link }
 
-func (h heeding) Read(p []byte) (int, error) {
-	_ = h.conn.SetReadDeadline(time.Now().Add(Silence))
-	n, err := h.conn.from.Read(p)
+func (r timedReader) Read(p []byte) (int, error) {
+	_ = r.conn.SetReadDeadline(time.Now().Add(Silence))
+	n, err := r.conn.from.Read(p)
 	if n > 0 {
-		h.heard.Store(time.Now().UnixNano())
-		h.count.BytesReceived.Add(int64(n))
+		r.count.BytesReceived.Add(int64(n))
 	}
 	if e := net.Error(nil); errors.As(err, &e) && e.Timeout() {
 		err = fmt.Errorf("link: nothing was heard for %v", Silence)
@@ -149,7 +141,7 @@ func (h heeding) Read(p []byte) (int, error) {
 
 func (l *Link) read() error {
 	defer l.user.Pause(l) // the last frames may have been cut off from what was to follow
-	r := newReader(heeding{l}, largest)
+	r := newReader(timedReader{l}, largest)
 	var keeps busy
 	for frames := int64(0); ; {
 		f, err := r.next()
@@ -186,8 +178,8 @@ func (l *Link) read() error {
 	}
 }
 
-// compared takes the answer to a ping: when it was sent, by our clock, and when it
-// was answered, by theirs.
+// compared handles a pong. It carries the time of the ping by this node's clock, and of the answer by
+// the peer's.
 func (l *Link) compared(body []byte) error {
 	if len(body) != 16 {
 		return fmt.Errorf("%w: pong", errFrame)
@@ -216,7 +208,7 @@ func (l *Link) write() error {
 		case <-l.ended:
 		}
 		if l.over() {
-			return l.farewell(&b)
+			return l.sendBye(&b)
 		}
 		now := time.Now()
 		if silent || now.Sub(asked) >= compare {
@@ -282,8 +274,8 @@ func (l *Link) pace(now time.Time) {
 	l.paced = l.paced.Add(gap)
 }
 
-// farewell tells the other side why, if that is a Refusal.
-func (l *Link) farewell(b *Batch) error {
+// sendBye sends the reason for the end of the link, if that is a Refusal.
+func (l *Link) sendBye(b *Batch) error {
 	var r Refusal
 	if errors.As(l.err, &r) {
 		b.Add(bye, []byte{byte(r)}, nil)
@@ -292,14 +284,14 @@ func (l *Link) farewell(b *Batch) error {
 	return nil
 }
 
-// busy is a goroutine that may always find more to do: it would never wait for anything, and
-// clients' loops would wait for the runtime to interrupt it, 10 ms each time.
+// busy makes a goroutine yield that may never block. Otherwise clients' loops would wait for the
+// runtime to preempt it, 10 ms each time.
 type busy struct{ since time.Time }
 
 // stint is for how long it keeps the processor.
 const stint = time.Millisecond / 4
 
-// yield lets others have the processor if it is their turn.
+// yield gives up the processor after each stint.
 func (b *busy) yield() {
 	if time.Since(b.since) > stint {
 		runtime.Gosched()

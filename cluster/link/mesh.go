@@ -24,17 +24,17 @@ type Peer struct {
 	Incarnation uint32 // earlier runs are refused
 }
 
-// Handler learns of links. Up and Down of a peer's links come in turn.
+// Handler is notified of links. Up and Down of a peer's links alternate.
 type Handler interface {
 	// Up returns the user of a link whose handshake is done.
 	Up(l *Link) User
-	// Down says that a link has ended and its User will not be called again.
+	// Down reports that a link has ended and its User will not be called again.
 	Down(l *Link, err error)
 }
 
-// Config is what a Mesh is made of.
+// Config configures a Mesh.
 type Config struct {
-	Local   *Local // Judge is called after what the Mesh looks at
+	Local   *Local // Judge is called after the checks of the Mesh
 	Handler Handler
 	Dial    func(ctx context.Context, address string) (net.Conn, error) // nil = TCP
 	Log     *slog.Logger
@@ -44,14 +44,13 @@ type Config struct {
 	Machine bool
 }
 
-// State is what is known of a peer's link.
+// State describes a peer's link.
 type State struct {
 	Peer
 	Up      bool
 	Since   time.Time // when it came up, or went down; zero = it was never up
 	Version uint16
 	Build   string
-	Heard   time.Time
 	Err     error // why there is no link
 	Count   *Counters
 }
@@ -76,8 +75,8 @@ type shaking struct {
 	cut bool // it had to make room for a newer one
 }
 
-// maxShakes bounds handshakes of connections that were accepted. One more ends the oldest:
-// nodes need some milliseconds, and who says nothing must not keep them out.
+// maxShakes bounds the handshakes of accepted connections. One more ends the oldest: nodes need only
+// milliseconds, and idle connections must not lock them out.
 const maxShakes = 64
 
 // peer is the state of one peer.
@@ -108,7 +107,7 @@ func New(c Config) (*Mesh, error) {
 	}
 	m := &Mesh{c: c, lookUp: lookUp, judge: c.Local.Judge, peers: map[membership.Node]*peer{}}
 	local := *c.Local
-	local.Judge = m.look
+	local.Judge = m.admit
 	m.c.Local = &local
 	if err := local.Prepare(); err != nil {
 		return nil, err
@@ -120,10 +119,10 @@ func New(c Config) (*Mesh, error) {
 	return m, nil
 }
 
-// target returns what diallers say that want to reach this mesh.
+// target returns the Target that reaches this mesh.
 func (m *Mesh) target() Target { return Target{m.c.Local.Hello().Node, m.c.Machine} }
 
-// route implements Local.route. Earlier versions do not say what they want to reach: it is the node of this process.
+// route implements Local.route. Earlier versions send no Target and reach the node of this process.
 func (m *Mesh) route(to Target) *Local {
 	if to == (Target{}) {
 		to.Node = m.c.Local.Hello().Node
@@ -134,8 +133,8 @@ func (m *Mesh) route(to Target) *Local {
 	return nil
 }
 
-// look is the mesh's judgement of who has proven that it may talk.
-func (m *Mesh) look(h *Hello) error {
+// admit checks that an authenticated node is a peer in its present run.
+func (m *Mesh) admit(h *Hello) error {
 	p := m.peer(h.Node)
 	switch {
 	case p == nil:
@@ -156,7 +155,7 @@ func (m *Mesh) peer(n membership.Node) *peer {
 	return m.peers[n]
 }
 
-// Peers says whom to keep a link with. Links to others end.
+// Peers sets the nodes to keep a link with, and ends the links to other nodes.
 func (m *Mesh) Peers(list []Peer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -164,7 +163,7 @@ func (m *Mesh) Peers(list []Peer) {
 		return
 	}
 	if m.c.Port != nil {
-		m.c.Port.add(m) // from now on others are welcome
+		m.c.Port.add(m) // from now on the port routes connections here
 	}
 	keep := map[membership.Node]bool{}
 	for _, x := range list {
@@ -220,7 +219,7 @@ func (m *Mesh) Accept(nc net.Conn) {
 			err = s.reached(m).enter(s, false)
 			s.leave()
 		}
-		if err != nil && m.ctx.Err() == nil && !idle(err) {
+		if err != nil && m.ctx.Err() == nil && !harmless(err) {
 			m.c.Log.Warn("cluster: a link was not accepted", "peer", from, "err", err)
 		}
 	})
@@ -235,10 +234,10 @@ func (m *Mesh) shaken(x *shaking) (cut bool) {
 	return x.cut
 }
 
-// idle reports whether nothing is wrong with a connection that did not become a link: both nodes have dialled at
-// once, or the other side has hung up. That looks whether somebody listens, or has not waited for a node that was
-// halted; a node that misses a link says so itself.
-func idle(err error) bool {
+// harmless reports whether a failed handshake needs no warning: both nodes have dialled at once, or
+// the dialler has hung up. Such a dialler is a port check, or a node that has timed out and logs that
+// itself.
+func harmless(err error) bool {
 	for _, x := range []error{Replaced, io.EOF, syscall.ECONNRESET, syscall.EPIPE} {
 		if errors.Is(err, x) {
 			return true
@@ -247,7 +246,7 @@ func idle(err error) bool {
 	return false
 }
 
-// enter takes a connection whose handshake is done.
+// enter passes a connection to its peer after the handshake.
 func (m *Mesh) enter(s *shaken, dialled bool) error {
 	p := m.peer(s.peer.Node)
 	if p == nil {
@@ -257,7 +256,7 @@ func (m *Mesh) enter(s *shaken, dialled bool) error {
 	return p.take(s, dialled)
 }
 
-// States returns what is known of all peers, by their names.
+// States returns the states of all peers, sorted by name.
 func (m *Mesh) States() []State {
 	m.mu.Lock()
 	peers := slices.Collect(maps.Values(m.peers))
@@ -266,7 +265,9 @@ func (m *Mesh) States() []State {
 	for i, p := range peers {
 		out[i] = p.state()
 	}
-	slices.SortFunc(out, func(a, b State) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Node, b.Node)) })
+	slices.SortFunc(out, func(a, b State) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Node, b.Node))
+	})
 	return out
 }
 
@@ -285,7 +286,7 @@ func (s *shaken) leave() {
 	}
 }
 
-// Close ends all links, telling why, and waits for all that the mesh has started.
+// Close ends all links with the reason Stopping, and waits for the mesh's goroutines.
 func (m *Mesh) Close() {
 	if m.c.Port != nil {
 		m.c.Port.remove(m)

@@ -13,12 +13,11 @@ import (
 const (
 	firstPause = 100 * time.Millisecond
 	lastPause  = 5 * time.Second
-	// shortPause is the last one of a node that cannot be reached at all: a partition ends for
-	// both sides soon after the network is whole. Nothing is asked of anybody but a packet, and of
-	// a name server where its host is.
+	// shortPause is the longest pause for a node that cannot be reached at all, so that a partition
+	// ends soon after the network is repaired. Such an attempt costs only a packet and a name lookup.
 	shortPause = 500 * time.Millisecond
-	// calling is how long a connection to one address may take to open. What is sent again later than that would
-	// have to wait for longer than a new attempt.
+	// calling is how long a connection to one address may take to open. After that a new attempt is
+	// quicker than TCP's next retransmission.
 	calling = time.Second
 	// yield is how long the node with the greater number leaves it to the other to
 	// dial first.
@@ -33,7 +32,7 @@ func (p *peer) where() Peer {
 	return p.at
 }
 
-// update takes what is new of the peer, and looks again whether to dial.
+// update stores the peer's new data and wakes keep.
 func (p *peer) update(x Peer) {
 	p.mu.Lock()
 	changed := p.at != x
@@ -67,7 +66,7 @@ func (p *peer) end(why error) {
 
 // keep dials whenever there is no link.
 func (p *peer) keep() {
-	pause, told := firstPause, false
+	pause, warned := firstPause, false
 	timer := time.NewTimer(p.yields())
 	defer timer.Stop()
 	for {
@@ -87,7 +86,7 @@ func (p *peer) keep() {
 		case <-timer.C:
 		}
 		if l := p.open(); l != nil { // look again when it has ended
-			told = false
+			warned = false
 			timer.Stop()
 			continue
 		}
@@ -103,9 +102,9 @@ func (p *peer) keep() {
 		p.mu.Lock()
 		p.err = err
 		p.mu.Unlock()
-		if !told && p.ctx.Err() == nil && !errors.Is(err, Replaced) {
+		if !warned && p.ctx.Err() == nil && !errors.Is(err, Replaced) {
 			p.mesh.c.Log.Warn("cluster: no link", "node", at.Name, "address", at.Address, "err", err)
-			told = true
+			warned = true
 		}
 		if errors.As(err, new(unreached)) || errors.Is(err, Elsewhere) { // it may run again at any moment
 			pause = wait(timer, min(pause, shortPause), time.Since(began))
@@ -115,8 +114,8 @@ func (p *peer) keep() {
 	}
 }
 
-// yields returns how long this node leaves it to the other to dial first. A link that takes the place of another one
-// interrupts sessions that are on their way.
+// yields returns how long this node lets the peer dial first. Replacing a link interrupts sessions
+// that are being moved.
 func (p *peer) yields() time.Duration {
 	if p.mesh.c.Local.Hello().Node > p.where().Node {
 		return yield
@@ -160,8 +159,8 @@ func (p *peer) connect() error {
 	return p.mesh.enter(s, true)
 }
 
-// call opens a connection. A host may have several addresses, of which some lead nowhere, and a
-// name server may take longer to say them than a connection takes.
+// call opens a connection to the first address of a host that answers. The name lookup may be slow, so
+// it does not count against the timeout of each address.
 func (m *Mesh) call(ctx context.Context, host, port string) (nc net.Conn, err error) {
 	hosts := []string{host}
 	if m.lookUp != nil {
@@ -203,8 +202,8 @@ func (p *peer) dial(ctx context.Context) (*shaken, error) {
 	return s, nil
 }
 
-// take makes a connection the peer's link, unless the one there is is preferred:
-// both sides come to the same choice.
+// take makes a connection the peer's link, unless the existing link is preferred. Both sides make the
+// same choice.
 func (p *peer) take(s *shaken, dialled bool) error {
 	p.install.Lock()
 	defer p.install.Unlock()
@@ -236,7 +235,7 @@ func (p *peer) take(s *shaken, dialled bool) error {
 	return nil
 }
 
-// errReplaced ends a link without a word: the other side has done the same.
+// errReplaced ends a link without a bye frame: the peer has replaced it too.
 var errReplaced = errors.New("link: a newer connection has taken its place")
 
 // prefers reports whether a new connection takes the place of the link there is.
@@ -244,7 +243,7 @@ func (p *peer) prefers(s *shaken, dialled bool, old *Link) bool {
 	if a, b := s.peer.Incarnation, old.Peer.Incarnation; a != b {
 		return a > b
 	}
-	if dialled == old.Dialled { // whoever dials again has lost the one before
+	if dialled == old.Dialled { // a node that dials again has lost the earlier link
 		return true
 	}
 	lower := p.mesh.c.Local.Hello().Node < s.peer.Node
@@ -279,7 +278,7 @@ func (p *peer) state() State {
 	defer p.mu.Unlock()
 	s := State{Peer: p.at, Since: p.since, Err: p.err, Count: &p.count}
 	if l := p.link; l != nil {
-		s.Up, s.Version, s.Build, s.Heard = true, l.Version, l.Peer.Build, l.Heard()
+		s.Up, s.Version, s.Build = true, l.Version, l.Peer.Build
 	}
 	return s
 }

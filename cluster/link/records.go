@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// records is a connection below TLS, on which records pass together: each has 16 KiB at most, and would be a system
-// call. As much is read at once as has come. Reading is the link's reader's alone.
+// records is the connection below TLS. It batches TLS records, which have at most 16 KiB and would
+// each cost a system call. Only the link's reader may read.
 type records struct {
 	net.Conn
 	in *bufio.Reader
@@ -16,7 +16,7 @@ type records struct {
 	mu      sync.Mutex // guards what follows, not the connection: Close must not wait for a write
 	gathers bool       // else records are written at once, as the handshake needs it
 	out     []byte     // records that are not written yet
-	spare   []byte     // memory for others
+	spare   []byte     // the buffer for the next records
 }
 
 // Write implements net.Conn.
