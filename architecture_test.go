@@ -373,7 +373,6 @@ var present = map[string]int{
 	"cluster/membership/etcd wide lines":        16,
 	"cluster/membership/etcd words":             3,
 	"cluster/membership/etcd.Directory fields":  41,
-	"cluster/membership/etcd/member wide lines": 14,
 	"cluster/membership/memory wide lines":      2,
 	"cluster/membership/memory words":           1,
 	"cluster/stream words":                      5,

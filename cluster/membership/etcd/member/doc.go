@@ -6,11 +6,10 @@
 //
 // # The first start
 //
-// A member whose data was wiped must not take part as if it were a new one: it has
-// forgotten what it promised. So each node without data draws a number, tells it to
-// the others at the port for peers, and starts etcd when all have told theirs. The
-// cluster's identity is made of all these numbers: who was wiped has another one and
-// cannot disturb the old cluster.
+// A member that has lost its data must not vote under its old identity: it has forgotten its earlier
+// votes. So each node without data draws a random number and sends it to the other nodes' peer ports.
+// It starts etcd when it has the numbers of all nodes. The cluster's identity is derived from these
+// numbers. A wiped node has a new number and cannot disturb the old cluster.
 //
 // # Later
 //
@@ -22,8 +21,8 @@
 //
 // # Trust
 //
-// Both ports speak TLS and ask for a certificate. Without configured ones each node
-// signs its own with a key that all derive from the common secret; see trust.go.
+// Both ports use TLS and require a certificate. Without configured certificates each node signs its
+// own with a key derived from the common secret; see trust.go.
 //
 // Read first: member.go.
 package member

@@ -26,7 +26,7 @@ import (
 // blankPath is where a node without data answers, at the port for peers.
 const blankPath = "/lunemq/blank"
 
-// blank is a node without data that talks to the others about the first start.
+// blank is a node without data that negotiates the first start with the other nodes.
 type blank struct {
 	self  string
 	peers []Peer
@@ -39,7 +39,7 @@ type blank struct {
 	known map[string]string
 }
 
-// Names are what a node without data says and hears.
+// names is the request and the response between nodes without data.
 type names struct {
 	From  string            `json:"from"`
 	Peers []string          `json:"peers"` // cluster.etcd.peers, of which all need the same
@@ -58,15 +58,14 @@ func newBlank(self string, peers []Peer, dir string, c *tls.Config) (*blank, err
 	return b, b.save()
 }
 
-// save puts on disk what is known. b.mu is held, or b is new.
+// save writes known to disk. b.mu is held, or b is new.
 func (b *blank) save() error { return Save(b.file, b.known) }
 
-// over forgets the number before etcd starts: if its data is gone later, this node
-// is not the same one any more.
-func (b *blank) over() error { return errors.Join(os.Remove(b.file), syncDir(filepath.Dir(b.file))) }
+// forget removes the number before etcd starts. If the data is lost later, the node draws a new one.
+func (b *blank) forget() error { return errors.Join(os.Remove(b.file), syncDir(filepath.Dir(b.file))) }
 
-// hear learns from another node: what it says of itself counts more than hearsay.
-func (b *blank) hear(n *names) error {
+// merge adds the numbers that another node has sent. Only a node itself can replace its known number.
+func (b *blank) merge(n *names) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	before := maps.Clone(b.known)
@@ -82,7 +81,7 @@ func (b *blank) hear(n *names) error {
 	return b.save()
 }
 
-func (b *blank) say() *names {
+func (b *blank) message() *names {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	n := &names{From: b.self, Known: maps.Clone(b.known)}
@@ -101,13 +100,13 @@ func (b *blank) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	err := json.NewDecoder(io.LimitReader(r.Body, 64<<10)).Decode(&n)
 	if err == nil {
-		err = b.hear(&n)
+		err = b.merge(&n)
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	_ = json.NewEncoder(w).Encode(b.say())
+	_ = json.NewEncoder(w).Encode(b.message())
 }
 
 // serve answers until the function it returns is called.
@@ -124,13 +123,13 @@ func (b *blank) serve(p *Peer, c *tls.Config) (stop func(), err error) {
 	}, nil
 }
 
-// ask talks to all others once. It returns the token of the new cluster when all
-// nodes without data know each other, else what is waited for, and whether etcd runs
-// on one of the others.
+// ask queries each other node once. It returns the token of the new cluster if all nodes have the same
+// numbers, otherwise the reason to wait. runs is set if etcd runs on another node.
 func (b *blank) ask(ctx context.Context) (token, waits string, runs bool) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: b.tls.Clone(), DisableKeepAlives: true}} // HTTP/1.1, all that etcd speaks there
+	// This transport uses HTTP/1.1, the only protocol of etcd's peer port.
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: b.tls.Clone(), DisableKeepAlives: true}}
 	answers := make([]*names, len(b.peers))
 	errs := make([]error, len(b.peers))
 	var wg sync.WaitGroup
@@ -140,7 +139,7 @@ func (b *blank) ask(ctx context.Context) (token, waits string, runs bool) {
 		}
 	}
 	wg.Wait()
-	mine := b.say()
+	mine := b.message()
 	var missing []string
 	for i, p := range b.peers {
 		a := answers[i]
@@ -166,10 +165,9 @@ func (b *blank) ask(ctx context.Context) (token, waits string, runs bool) {
 	return hex.EncodeToString(h.Sum(nil)), "", runs
 }
 
-// askOne tells another node what is known and learns what that one knows; nil = etcd
-// runs there.
+// askOne exchanges the known numbers with another node. It returns nil if etcd runs there.
 func (b *blank) askOne(ctx context.Context, c *http.Client, p *Peer) (*names, error) {
-	text, err := json.Marshal(b.say())
+	text, err := json.Marshal(b.message())
 	if err != nil {
 		return nil, err
 	}
@@ -186,8 +184,9 @@ func (b *blank) askOne(ctx context.Context, c *http.Client, p *Peer) (*names, er
 		return nil, nil
 	}
 	var n names
-	if err := json.NewDecoder(io.LimitReader(answer.Body, 64<<10)).Decode(&n); err != nil || answer.StatusCode != http.StatusOK {
+	err = json.NewDecoder(io.LimitReader(answer.Body, 64<<10)).Decode(&n)
+	if err != nil || answer.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("answers with status %d: %v", answer.StatusCode, err)
 	}
-	return &n, b.hear(&n)
+	return &n, b.merge(&n)
 }

@@ -16,11 +16,11 @@ import (
 	"go.uber.org/zap"
 )
 
-// prepare returns how to start: with the data that is there, in a new cluster when
-// all are new, or in the one the others have.
+// prepare returns the settings for a start: with existing data, in a new cluster if no node has data,
+// or in the cluster of the other nodes.
 func (m *Member) prepare() (*config.ServerConfig, error) {
 	c := m.config()
-	if m.hasData() && m.tries() >= enough && m.outdated(0) {
+	if m.hasData() && m.tries() >= maxTries && m.outdated(0) {
 		m.setAside("etcd has not started with this node's data, and the others have a working cluster")
 	}
 	if m.hasData() {
@@ -46,32 +46,34 @@ func (m *Member) prepare() (*config.ServerConfig, error) {
 			for _, p := range m.c.Peers {
 				c.InitialPeerURLsMap[string(p.Name)] = p.urls(p.Port)
 			}
-			return c, b.over()
+			return c, b.forget()
 		}
 		if runs {
 			others, err := m.join()
 			if err == nil {
 				c.NewCluster, c.InitialPeerURLsMap = false, others
-				return c, b.over()
+				return c, b.forget()
 			}
 			waits += fmt.Sprintf("; the others' etcd does not take it yet: %v", err)
 		}
 		if m.ctx.Err() != nil {
 			return nil, m.ctx.Err()
 		}
-		m.say("waits for the others: " + waits)
-		m.rest(300 * time.Millisecond)
+		m.setStatus("waits for the others: " + waits)
+		m.sleep(300 * time.Millisecond)
 	}
 }
 
-// with calls f with a client of some members.
-func (m *Member) with(endpoints []string, limit time.Duration, f func(ctx context.Context, c *clientv3.Client) error) error {
+// with calls f with a client for the given endpoints.
+func (m *Member) with(endpoints []string, limit time.Duration, f func(context.Context, *clientv3.Client) error) error {
 	if len(endpoints) == 0 {
 		return fmt.Errorf("there are no others")
 	}
 	ctx, cancel := context.WithTimeout(m.ctx, limit)
 	defer cancel()
-	c, err := clientv3.New(clientv3.Config{Endpoints: endpoints, TLS: m.tls.Clone(), Context: ctx, Logger: zap.NewNop()})
+	c, err := clientv3.New(clientv3.Config{
+		Endpoints: endpoints, TLS: m.tls.Clone(), Context: ctx, Logger: zap.NewNop(),
+	})
 	if err != nil {
 		return err
 	}
@@ -79,7 +81,7 @@ func (m *Member) with(endpoints []string, limit time.Duration, f func(ctx contex
 	return f(ctx, c)
 }
 
-// others returns where the other members' clients go.
+// others returns the client URLs of the other members.
 func (m *Member) others() (out []string) {
 	for _, p := range m.c.Peers {
 		if p.Name != m.self.Name {
@@ -89,8 +91,8 @@ func (m *Member) others() (out []string) {
 	return out
 }
 
-// join makes the node a learner of the others' cluster, in the place of the member it
-// was, and of one that is not on the list any more. It returns who is in the cluster.
+// join adds the node to the running cluster as a learner, and returns the cluster's members. It first
+// removes the members that this node replaces.
 func (m *Member) join() (cluster types.URLsMap, err error) {
 	err = m.with(m.others(), 3*time.Second, func(ctx context.Context, c *clientv3.Client) error {
 		r, err := c.MemberList(ctx)
@@ -128,14 +130,14 @@ func (m *Member) join() (cluster types.URLsMap, err error) {
 	return cluster, err
 }
 
-// replaces reports whether this node takes the place of a member: its own earlier one,
-// or one that is on nobody's list.
+// replaces reports whether this node takes the place of a member: its own earlier one, or one that is
+// not in Config.Peers.
 func (m *Member) replaces(x *etcdserverpb.Member) bool {
 	return x.Name == m.c.Name || slices.Contains(x.PeerURLs, m.self.URL()) ||
 		!slices.ContainsFunc(m.c.Peers, func(p Peer) bool { return slices.Contains(x.PeerURLs, p.URL()) })
 }
 
-// promote asks the others to count this member, which they do when it has caught up.
+// promote requests a vote for this member. The cluster grants it once the member has caught up.
 func (m *Member) promote(id uint64) {
 	_ = m.with(m.others(), 2*time.Second, func(ctx context.Context, c *clientv3.Client) error {
 		_, err := c.MemberPromote(ctx, id)
@@ -143,21 +145,22 @@ func (m *Member) promote(id uint64) {
 	})
 }
 
-// move tells the others where this member is now, if its address has changed.
-func (m *Member) move(s *etcdserver.EtcdServer) {
+// updateAddress sends this member's address to the cluster if it has changed.
+func (m *Member) updateAddress(s *etcdserver.EtcdServer) {
 	self := s.Cluster().Member(s.MemberID())
 	if self == nil || slices.Equal(self.PeerURLs, []string{m.self.URL()}) {
 		return
 	}
-	err := m.with(append(m.others(), m.self.Client()), 2*time.Second, func(ctx context.Context, c *clientv3.Client) error {
+	all := append(m.others(), m.self.Client())
+	err := m.with(all, 2*time.Second, func(ctx context.Context, c *clientv3.Client) error {
 		_, err := c.MemberUpdate(ctx, uint64(s.MemberID()), []string{m.self.URL()})
 		return err
 	})
 	m.c.Log.Info("etcd's member on this node has another address", "before", self.PeerURLs, "now", m.self.URL(), "error", err)
 }
 
-// outdated reports whether one of the others has a working cluster in which a member
-// is not; 0 = a working cluster at all.
+// outdated reports whether another node has a working cluster without the member id; 0 = any working
+// cluster.
 func (m *Member) outdated(id uint64) bool {
 	for _, e := range m.others() {
 		found := false
@@ -175,7 +178,7 @@ func (m *Member) outdated(id uint64) bool {
 	return false
 }
 
-// setAside moves the data away, so that the node joins anew. The latest is kept.
+// setAside moves the data away, so that the node joins again. Only the latest such data is kept.
 func (m *Member) setAside(why string) {
 	old := filepath.Join(m.c.Dir, "set-aside")
 	err := os.RemoveAll(old)

@@ -11,16 +11,16 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// core passes etcd's log on, a level lower: a member that is away makes etcd warn
-// without end, while the directory says it once.
+// core forwards etcd's log at a lower level. etcd warns without end about an absent member, which the
+// directory reports once.
 type core struct {
 	to     *slog.Logger
-	ends   func() bool // etcd is being closed: what it complains of is that
+	ends   func() bool // etcd is being closed, so its errors are expected
 	fields []zapcore.Field
 }
 
-// logger returns what etcd logs with. Where it would end the process it calls failed
-// and ends the goroutine: the broker goes on without its member.
+// logger returns the logger for etcd. Instead of ending the process it calls failed and ends the
+// goroutine, so the broker goes on without its member.
 func logger(to *slog.Logger, ends func() bool, failed func(text string)) *zap.Logger {
 	end := last(failed)
 	return zap.New(&core{to: to, ends: ends}, zap.WithFatalHook(end), zap.WithPanicHook(end))
@@ -86,5 +86,5 @@ func (c *core) Write(e zapcore.Entry, fields []zapcore.Field) error {
 // Sync implements zapcore.Core.
 func (*core) Sync() error { return nil }
 
-// silence is the log of a server whose callers may be anybody.
+// silence returns a log that discards everything, for a port that any host may connect to.
 func silence() *log.Logger { return log.New(io.Discard, "", 0) }

@@ -16,20 +16,20 @@ import (
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
-// Config says which member this node runs.
+// Config describes the member that this node runs.
 type Config struct {
 	Name  string // nodename; one of the peers
 	Peers []Peer // all nodes that run a member, equal on all nodes
 	Dir   string // where its data lies
 	Trust *Trust
-	// Tick is how often the leader is heard; ten times that without it and another
-	// one is elected. Disks that are busy with messages make short ones flap.
+	// Tick is the leader's heartbeat interval. Ten missed heartbeats start an election, so a short
+	// Tick makes the leader flap when the disks are busy.
 	Tick   time.Duration
 	Log    *slog.Logger
 	Alarms *alarm.List // nil = none
 }
 
-// Member is a member of etcd that looks after itself. Safe for concurrent use.
+// Member runs a member of etcd, and restarts or rejoins it when needed. Safe for concurrent use.
 type Member struct {
 	c      Config
 	self   Peer
@@ -50,17 +50,15 @@ type Member struct {
 // order asks for a start from this node's data alone.
 type order struct{ done chan error }
 
-// How long etcd may have no leader before the member asks whether others have one,
-// how long closing etcd may take, also at the end of the process, and how long of that a leader
-// waits for another member to take its place: that one may have been stopped, too.
+// Timeouts of a member.
 const (
-	lonely   = 5 * time.Second
-	closing  = 30 * time.Second
-	exiting  = 4 * time.Second
-	handover = 2 * time.Second
+	leaderless = 5 * time.Second  // without a leader, before the member asks whether the other nodes have one
+	closing    = 30 * time.Second // for closing etcd
+	exiting    = 4 * time.Second  // the same at the end of the process
+	handover   = 2 * time.Second  // for a leader to find a successor, which may have been stopped too
 )
 
-// Start begins to run the member and returns at once; Status says how far it is.
+// Start starts the member and returns immediately. Status reports its progress.
 func Start(c Config) (*Member, error) {
 	i := slices.IndexFunc(c.Peers, func(p Peer) bool { return string(p.Name) == c.Name })
 	if i < 0 {
@@ -76,13 +74,14 @@ func Start(c Config) (*Member, error) {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
-	m := &Member{c: c, self: c.Peers[i], tls: client, done: make(chan struct{}), orders: make(chan *order), gone: make(chan struct{})}
+	m := &Member{c: c, self: c.Peers[i], tls: client,
+		done: make(chan struct{}), orders: make(chan *order), gone: make(chan struct{})}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	go m.run()
 	return m, nil
 }
 
-// Status says what keeps the member from serving; empty = nothing.
+// Status returns why the member does not serve; empty = it serves.
 func (m *Member) Status() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -92,24 +91,24 @@ func (m *Member) Status() string {
 	return m.status
 }
 
-// fatal says why etcd has stopped. m.mu is held.
+// fatal returns why etcd has stopped. m.mu is held.
 func (m *Member) fatal() string {
-	if m.outdone() {
+	if m.logTruncated() {
 		return "etcd on this node has stopped: its data is older than it was, as after a backup was restored. Start the broker again: the data is then taken from the others"
 	}
 	return fmt.Sprintf("etcd on this node has stopped: %s. Start the broker again; if that does not help, remove %s while the others run", m.failed, m.data())
 }
 
-// outdone reports whether etcd has stopped because its data lacks what this member has confirmed to the
-// others. It would stop again after each start. Called with the lock held.
-func (m *Member) outdone() bool {
+// logTruncated reports whether etcd has stopped because its log lacks entries that this member has
+// acknowledged. It would stop again after each start. m.mu is held.
+func (m *Member) logTruncated() bool {
 	return strings.Contains(m.failed, "Was the raft log corrupted, truncated, or lost?")
 }
 
-// say sets the status and logs it when it is a new one.
-func (m *Member) say(status string) { m.sayAt(slog.LevelInfo, status) }
+// setStatus sets the status and logs it if it has changed.
+func (m *Member) setStatus(status string) { m.setStatusAt(slog.LevelInfo, status) }
 
-func (m *Member) sayAt(level slog.Level, status string) {
+func (m *Member) setStatusAt(level slog.Level, status string) {
 	m.mu.Lock()
 	changed := status != m.status
 	m.status = status
@@ -177,16 +176,16 @@ func (m *Member) run() {
 			now = nil
 		}
 		if err != nil {
-			m.helpless(err)
+			m.backOff(err)
 			continue
 		}
 		var stale bool
-		stale, now = m.tend()
+		stale, now = m.supervise()
 		m.mu.Lock()
-		outdone := m.outdone()
+		logTruncated := m.logTruncated()
 		m.mu.Unlock()
-		if outdone {
-			m.count(enough)
+		if logTruncated {
+			m.count(maxTries)
 		}
 		m.stop()
 		if stale {
@@ -198,8 +197,8 @@ func (m *Member) run() {
 	}
 }
 
-// helpless says that etcd does not start, and waits before the next try.
-func (m *Member) helpless(err error) {
+// backOff reports that etcd does not start, and waits before the next try.
+func (m *Member) backOff(err error) {
 	if m.ctx.Err() != nil || m.broken() {
 		return
 	}
@@ -207,22 +206,22 @@ func (m *Member) helpless(err error) {
 	if m.hasData() && !errors.Is(err, errTaken) {
 		text += fmt.Sprintf("; if it never does, remove %s while the others run", m.data())
 	}
-	m.sayAt(slog.LevelWarn, text)
+	m.setStatusAt(slog.LevelWarn, text)
 	m.c.Alarms.Raise(alarm.EtcdMemberDown, "", "it "+text)
-	m.rest(2 * time.Second)
+	m.sleep(2 * time.Second)
 }
 
-// rest waits, unless Close is called.
-func (m *Member) rest(d time.Duration) {
+// sleep waits for d or until Close.
+func (m *Member) sleep(d time.Duration) {
 	select {
 	case <-time.After(d):
 	case <-m.ctx.Done():
 	}
 }
 
-// stop closes etcd. If it does not end, its ports and files stay taken. At the end of the process that does no harm:
-// all that etcd has acknowledged is on the disk. It may wait for the versions of members that have vanished with their
-// addresses.
+// stop closes etcd, and gives up after a timeout. etcd may hang while it requests the versions of
+// members with vanished addresses. Its ports and files then stay in use. At the end of the process
+// that does no harm: all that etcd has acknowledged is on disk.
 func (m *Member) stop() {
 	m.mu.Lock()
 	e := m.etcd
@@ -230,7 +229,7 @@ func (m *Member) stop() {
 	m.mu.Unlock()
 	patience := closing
 	switch {
-	case m.broken(): // it hardly ends, and its ports and files are not asked for again
+	case m.broken(): // etcd rarely ends then, and its ports and files are not needed again
 		patience = handover
 	case m.ctx.Err() != nil:
 		patience = exiting
@@ -249,10 +248,9 @@ func (m *Member) stop() {
 	}
 }
 
-// tend looks after a running member until Close, until etcd ends, or until it is to
-// be started again. It returns whether its data is that of a cluster that goes on
-// without it.
-func (m *Member) tend() (stale bool, o *order) {
+// supervise watches a running member until Close, until etcd ends, or until a restart is due. stale is
+// set if the cluster goes on without this member.
+func (m *Member) supervise() (stale bool, o *order) {
 	m.mu.Lock()
 	s := m.etcd.Server
 	m.mu.Unlock()
@@ -268,8 +266,8 @@ func (m *Member) tend() (stale bool, o *order) {
 		case <-s.StopNotify():
 			stale = m.outdated(uint64(s.MemberID()))
 			if !stale {
-				m.say("has stopped and starts again")
-				m.rest(2 * time.Second)
+				m.setStatus("has stopped and starts again")
+				m.sleep(2 * time.Second)
 			}
 			return stale, nil
 		case <-beat.C:
@@ -281,26 +279,26 @@ func (m *Member) tend() (stale bool, o *order) {
 		}
 		switch {
 		case s.Leader() == 0:
-			if time.Since(alone) > lonely {
-				m.say("no majority of etcd's members is in reach")
+			if time.Since(alone) > leaderless {
+				m.setStatus("no majority of etcd's members is in reach")
 				if m.outdated(uint64(s.MemberID())) {
 					return true, nil
 				}
 			}
 			continue
 		case s.IsLearner():
-			m.say("catches up with the others")
+			m.setStatus("catches up with the others")
 			m.promote(uint64(s.MemberID()))
 		default:
-			m.move(s)
-			m.say("")
+			m.updateAddress(s)
+			m.setStatus("")
 		}
 		alone = time.Now()
 	}
 	return false, nil
 }
 
-// Close ends the member. The others go on if they are a majority.
+// Close ends the member. The other members go on if they are a majority.
 func (m *Member) Close() {
 	m.cancel()
 	<-m.done

@@ -98,13 +98,13 @@ func TestTaken(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(m.data(), "member", "wal", "0.wal"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for range enough {
+	for range maxTries {
 		err = m.start(m.config())
 	}
 	if !errors.Is(err, errTaken) || m.tries() != 0 {
 		t.Errorf("got %v, %d tries count", err, m.tries())
 	}
-	m.helpless(err) // it does not wait for the next try once it is closed
+	m.backOff(err) // it does not wait for the next try once it is closed
 	if text := log.String(); !strings.Contains(text, "level=WARN") || !strings.Contains(text, "end the program that has this port") || strings.Contains(text, m.data()) {
 		t.Errorf("the log says %s", text)
 	}

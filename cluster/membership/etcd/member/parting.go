@@ -9,16 +9,16 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Parting says what must be done before this node stops for good, because etcd would have no
-// majority without its member; "" = nothing.
+// Parting returns the steps that keep a majority of etcd when this node stops for good; "" = none are
+// needed.
 func (m *Member) Parting() string { return m.without(m.counts) }
 
-// Needed is Parting for when of the other nodes only those stay for which stays is true.
+// Needed is like Parting, but counts only the other nodes that stays accepts.
 func (m *Member) Needed(stays func(name string) bool) string {
 	return m.without(func(p *Peer) bool { return stays(string(p.Name)) })
 }
 
-// without says what must be done before the others are alone, of which those run for which runs is true.
+// without implements Parting and Needed. runs selects the other nodes that count.
 func (m *Member) without(runs func(p *Peer) bool) string {
 	var up, down []string
 	for _, p := range m.c.Peers {
@@ -30,7 +30,7 @@ func (m *Member) without(runs func(p *Peer) bool) string {
 			down = append(down, string(p.Name))
 		}
 	}
-	if len(up) > len(m.c.Peers)/2 || len(m.c.Peers) == 1 { // or nobody stays
+	if len(up) > len(m.c.Peers)/2 || len(m.c.Peers) == 1 { // a single member leaves no node behind
 		return ""
 	}
 	first := ""

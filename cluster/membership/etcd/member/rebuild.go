@@ -10,8 +10,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Plan says what Rebuild would do, in words for the operator who has to agree.
-// Errors: etcd works, or this node has nothing to begin from.
+// Plan describes what Rebuild would do, for the operator to confirm. Errors: etcd works, or this node
+// has no data.
 func (m *Member) Plan(ctx context.Context) (string, error) {
 	var rest []string
 	for _, p := range m.c.Peers {
@@ -22,7 +22,8 @@ func (m *Member) Plan(ctx context.Context) (string, error) {
 	if !m.hasData() {
 		return "", fmt.Errorf("etcd: %s has no data of etcd to begin from; try %s", m.c.Name, strings.Join(rest, " or "))
 	}
-	err := m.with(append(m.others(), m.self.Client()), 3*time.Second, func(ctx context.Context, c *clientv3.Client) error {
+	all := append(m.others(), m.self.Client())
+	err := m.with(all, 3*time.Second, func(ctx context.Context, c *clientv3.Client) error {
 		_, err := c.MemberList(ctx)
 		return err
 	})
@@ -39,7 +40,7 @@ func (m *Member) Plan(ctx context.Context) (string, error) {
 		m.c.Name, strings.Join(rest, " and ")), nil
 }
 
-// Rebuild does what Plan says, and waits until etcd serves.
+// Rebuild restarts etcd from this node's data alone, and waits until it serves.
 func (m *Member) Rebuild(ctx context.Context) error {
 	if _, err := m.Plan(ctx); err != nil {
 		return err

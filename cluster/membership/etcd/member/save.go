@@ -8,8 +8,7 @@ import (
 	"path/filepath"
 )
 
-// Save puts a value into a file as JSON: after a crash the file holds the old one or
-// the new one, and after Save the new one.
+// Save writes a value to a file as JSON, atomically and durably.
 func Save(path string, v any) error {
 	text, err := json.MarshalIndent(v, "", " ")
 	if err != nil {
@@ -30,7 +29,7 @@ func Save(path string, v any) error {
 	return syncDir(filepath.Dir(path))
 }
 
-// syncDir makes names in a directory last.
+// syncDir makes the entries of a directory durable.
 func syncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

@@ -41,7 +41,7 @@ func (m *Member) config() *config.ServerConfig {
 		ClientCertAuthEnabled: true,
 		NewCluster:            true,
 		TickMs:                uint(m.c.Tick.Milliseconds()),
-		MaxLearners:           most,
+		MaxLearners:           maxMembers,
 		Logger:                log,
 
 		AutoCompactionMode:      v3compactor.ModePeriodic,
@@ -104,7 +104,9 @@ func (m *Member) serve(c *config.ServerConfig) (s *server, err error) {
 	e.Start()
 	s = &server{
 		Server: e,
-		peers:  &http.Server{Handler: etcdhttp.NewPeerHandler(c.Logger, e), ReadTimeout: 5 * time.Minute, ErrorLog: silence()},
+		peers: &http.Server{
+			Handler: etcdhttp.NewPeerHandler(c.Logger, e), ReadTimeout: 5 * time.Minute, ErrorLog: silence(),
+		},
 		// Requests must end before etcd closes its database, where they would panic.
 		clients: v3rpc.Server(e, trust, nil, grpc.WaitForHandlers(true),
 			grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second})),

@@ -13,12 +13,11 @@ import (
 	"go.uber.org/zap"
 )
 
-// most is the greatest number of members that cluster.etcd.members permits.
-const most = 5
+// maxMembers is the greatest number of members that cluster.etcd.members permits.
+const maxMembers = 5
 
-// enough is how many starts in a row may fail before data that is there is taken for
-// unreadable.
-const enough = 3
+// maxTries is the number of failed starts in a row after which the data counts as unreadable.
+const maxTries = 3
 
 // tries returns how many starts in a row have not led to an etcd that serves, also
 // those of earlier processes, which may have died of it.
@@ -36,11 +35,11 @@ func (m *Member) count(tries int) {
 
 func (m *Member) triesFile() string { return filepath.Join(m.c.Dir, "tries.json") }
 
-// start starts etcd. When that cannot read its data it may end the goroutine, panic,
-// or never return: what has begun then stays, and only another process can try again.
+// start starts etcd. With unreadable data etcd may end the goroutine, panic, or never return. Its
+// resources then stay in use, and only another process can try again.
 func (m *Member) start(c *config.ServerConfig) error {
 	if err := m.vacant(); err != nil {
-		return err // which says nothing about its data
+		return err // not counted: the data is not the cause
 	}
 	m.count(m.tries() + 1)
 	if err := m.readable(); err != nil {
@@ -68,7 +67,7 @@ func (m *Member) start(c *config.ServerConfig) error {
 		r.err = errors.New("etcd has given up")
 	}
 	if m.broken() {
-		m.count(enough) // the next process need not try as often
+		m.count(maxTries) // the next process need not try as often
 	}
 	if r.err != nil {
 		return r.err
@@ -96,7 +95,7 @@ func (m *Member) vacant() error {
 	return nil
 }
 
-// readable looks through etcd's log, where etcd itself would panic.
+// readable checks etcd's log for damage at which etcd itself would panic.
 func (m *Member) readable() (err error) {
 	if !m.hasData() {
 		return nil

@@ -87,7 +87,7 @@ func TestBackup(t *testing.T) {
 	if took := time.Since(began); took > 2*handover {
 		t.Errorf("it took %v", took)
 	}
-	if m.tries() != enough || !strings.Contains(m.fatal(), "backup") {
+	if m.tries() != maxTries || !strings.Contains(m.fatal(), "backup") {
 		t.Errorf("%d tries, %s", m.tries(), m.fatal())
 	}
 }

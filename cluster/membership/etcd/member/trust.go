@@ -20,27 +20,26 @@ import (
 	"golang.org/x/crypto/argon2"
 )
 
-// Trust is how etcd's members and clients know each other: files in PEM, read anew
-// for each connection.
+// Trust names the PEM files with which etcd's members and clients authenticate each other. They are
+// read again for each connection.
 type Trust struct {
 	CAFile            string // empty = the system's authorities
-	CertFile, KeyFile string // empty = no certificate of one's own
-	// ServerName is what servers' certificates say; empty = the host that is dialled.
+	CertFile, KeyFile string // empty = this node has no certificate
+	// ServerName is the name in the servers' certificates; empty = the host that is dialled.
 	ServerName string
 }
 
 // common is the name in certificates that are made from the secret.
 const common = "lunemq-etcd"
 
-// FromSecret makes the certificates of a node, in dir, from what all nodes know.
+// FromSecret makes the certificates of a node, in dir, from the common secret.
 //
-// The authority's key is derived from the secret, so all nodes have the same one and
-// none has it on disk; each node signs a certificate with a new key. Whoever connects
-// sees a certificate so signed, and can try secrets against it at leisure: hence a
-// derivation that takes 32 MB and some hundredths of a second per try, and the advice
-// to use a long random secret.
+// The authority's key is derived from the secret, so all nodes have the same key and none has it on
+// disk. Each node signs a certificate with a new key. Any client that connects sees that certificate
+// and can test secrets against it offline. The derivation therefore takes 32 MB and some hundredths of
+// a second, and the secret should be long and random.
 //
-// accepted is a secret that others may have in place of it, "" = there is none.
+// accepted is a second secret that other nodes may use; "" = none.
 func FromSecret(secret, accepted, cluster, dir string) (*Trust, error) {
 	if secret == "" {
 		return nil, errors.New("etcd: neither a secret nor certificates protect the embedded etcd: set cluster.secret")
@@ -62,8 +61,11 @@ func FromSecret(secret, accepted, cluster, dir string) (*Trust, error) {
 	if err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
-	leaf := &x509.Certificate{SerialNumber: serial, Subject: pkix.Name{CommonName: common}, DNSNames: []string{common}, NotBefore: ca.NotBefore, NotAfter: ca.NotAfter,
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
+	leaf := &x509.Certificate{
+		SerialNumber: serial, Subject: pkix.Name{CommonName: common}, DNSNames: []string{common},
+		NotBefore: ca.NotBefore, NotAfter: ca.NotAfter, KeyUsage: x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	}
 	cert, err := x509.CreateCertificate(rand.Reader, leaf, ca, &key.PublicKey, signer)
 	if err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
@@ -72,9 +74,14 @@ func FromSecret(secret, accepted, cluster, dir string) (*Trust, error) {
 	if err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
-	t := &Trust{CAFile: filepath.Join(dir, "ca.pem"), CertFile: filepath.Join(dir, "node.pem"), KeyFile: filepath.Join(dir, "node.key"), ServerName: common}
+	t := &Trust{CAFile: filepath.Join(dir, "ca.pem"), CertFile: filepath.Join(dir, "node.pem"),
+		KeyFile: filepath.Join(dir, "node.key"), ServerName: common}
 	err = os.MkdirAll(dir, 0o700)
-	for path, text := range map[string][]byte{t.CAFile: roots, t.CertFile: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), t.KeyFile: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})} {
+	for path, text := range map[string][]byte{
+		t.CAFile:   roots,
+		t.CertFile: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}),
+		t.KeyFile:  pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
+	} {
 		_ = os.Remove(path) // so that the mode is ours
 		err = errors.Join(err, os.WriteFile(path, text, 0o600))
 	}
@@ -134,13 +141,15 @@ func (t *Trust) server() (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &tls.Config{MinVersion: tls.VersionTLS12, ClientCAs: c.RootCAs, ClientAuth: tls.RequireAndVerifyClientCert,
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.GetClientCertificate(nil) }}, nil
+	return &tls.Config{
+		MinVersion: tls.VersionTLS12, ClientCAs: c.RootCAs, ClientAuth: tls.RequireAndVerifyClientCert,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.GetClientCertificate(nil) },
+	}, nil
 }
 
 // info returns the same for etcd's servers. The addresses that clients come from are
 // not compared with their certificates: the authority is the cluster's own.
 func (t *Trust) info() transport.TLSInfo {
-	return transport.TLSInfo{CertFile: t.CertFile, KeyFile: t.KeyFile, TrustedCAFile: t.CAFile, ClientCertAuth: true, ServerName: t.ServerName,
-		SkipClientSANVerify: true, MinVersion: tls.VersionTLS12}
+	return transport.TLSInfo{CertFile: t.CertFile, KeyFile: t.KeyFile, TrustedCAFile: t.CAFile, ClientCertAuth: true,
+		ServerName: t.ServerName, SkipClientSANVerify: true, MinVersion: tls.VersionTLS12}
 }
