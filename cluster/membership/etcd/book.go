@@ -18,7 +18,7 @@ type head struct {
 	ID string `json:"id"`
 	// Revision grows with each join and leave, beyond that of all ancestors.
 	Revision int64 `json:"revision"`
-	// Ancestors says up to which revision of other books this one knows everything.
+	// Ancestors holds, for each earlier book, the revision up to which this book includes it.
 	Ancestors map[string]int64 `json:"ancestors,omitempty"`
 }
 
@@ -28,8 +28,8 @@ type record struct {
 	Version string `json:"version"`
 	// Joined names the joining: no other member has the same.
 	Joined moment `json:"joined"`
-	// Highest is the latest run, Run what tells it from another process that
-	// claims to be the same one.
+	// Highest is the latest run. Run distinguishes its process from another one with the same
+	// incarnation.
 	Highest uint32 `json:"highest"`
 	Run     string `json:"run"`
 	Address string `json:"address"`
@@ -43,7 +43,7 @@ type moment struct {
 	Revision int64  `json:"revision"`
 }
 
-// knows reports whether what happened at a moment is considered in this book.
+// knows reports whether this book includes the change made at a moment.
 func (h *head) knows(m moment) bool {
 	if m.Book == h.ID {
 		return m.Revision <= h.Revision
@@ -51,10 +51,13 @@ func (h *head) knows(m moment) bool {
 	return m.Revision <= h.Ancestors[m.Book]
 }
 
-// merge continues two books as one with a new name: the members of both, without
-// those whose joining the other one knows and who are not in it: they have left.
+// merge combines two books under a new ID. A member that one book lacks although it knows of the
+// joining has left, and is omitted.
 func merge(id string, a, b *book) *book {
-	out := &book{head: head{ID: id, Revision: max(a.Revision, b.Revision) + 1, Ancestors: map[string]int64{}}, Members: map[membership.Node]record{}}
+	out := &book{
+		head:    head{ID: id, Revision: max(a.Revision, b.Revision) + 1, Ancestors: map[string]int64{}},
+		Members: map[membership.Node]record{},
+	}
 	for _, x := range []*book{a, b} {
 		seen := maps.Clone(x.Ancestors)
 		if seen == nil {

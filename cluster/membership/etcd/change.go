@@ -12,7 +12,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
-// errStale: somebody else was faster; the next try sees what he did.
+// errStale: another node changed the book first; the next try reads that change.
 var errStale = errors.New("etcd: the members have changed meanwhile")
 
 // next returns a book to be changed: the same one revision later.
@@ -25,8 +25,8 @@ func (b *book) next() *book {
 	return n
 }
 
-// change reads the book, lets f make another one of it and writes that; f may
-// return nil if nothing is to be written.
+// change reads the book and writes the book that f derives from it. If f returns nil, nothing is
+// written.
 func (d *Directory) change(ctx context.Context, f func(b *book) (*book, error)) error {
 	return d.call(ctx, func(ctx context.Context, c *clientv3.Client) error {
 		s, err := d.read(ctx, c)
@@ -46,7 +46,7 @@ func (d *Directory) change(ctx context.Context, f func(b *book) (*book, error)) 
 		}
 		_, err = d.read(ctx, c)
 		if err != nil {
-			poke(d.news) // it is written all the same
+			poke(d.reread) // it is written all the same
 		}
 		return nil
 	})
@@ -54,7 +54,7 @@ func (d *Directory) change(ctx context.Context, f func(b *book) (*book, error)) 
 
 // Join implements membership.Directory.
 func (d *Directory) Join(ctx context.Context, m membership.Member) error {
-	before, renamed := d.copy(), false
+	before, renamed := d.disk.load(), false
 	err := d.change(ctx, func(b *book) (*book, error) {
 		if _, there := b.Members[m.ID]; there {
 			return nil, nil
@@ -65,7 +65,7 @@ func (d *Directory) Join(ctx context.Context, m membership.Member) error {
 		if m.ID == before.ID && before.Joined {
 			return nil, fmt.Errorf("%w: %s was on the book before; a node that was removed joins under a new number", membership.ErrRemoved, m.ID)
 		}
-		if m.ID != before.ID { // on disk first: after a crash the node knows under which number it may stand in the book
+		if m.ID != before.ID { // on disk first: after a crash the node must know its number in the book
 			renamed = true
 			if err := d.become(m.ID, 1, false); err != nil {
 				return nil, err
@@ -77,7 +77,7 @@ func (d *Directory) Join(ctx context.Context, m membership.Member) error {
 	})
 	switch {
 	case err == nil:
-		return d.keepState(func(s *state) { s.Joined = true })
+		return d.disk.update(func(s *state) { s.Joined = true })
 	case renamed && !errors.Is(err, membership.ErrUnreachable):
 		return errors.Join(err, d.become(before.ID, before.Incarnation, before.Joined))
 	}
@@ -117,9 +117,9 @@ func (d *Directory) SetMachine(ctx context.Context, machine string) error {
 	})
 }
 
-// become makes the node another one, or another run, on disk and for Self.
+// become sets the node's number and run, on disk and for Self.
 func (d *Directory) become(id membership.Node, incarnation uint32, joined bool) error {
-	if err := d.keepState(func(s *state) { s.ID, s.Incarnation, s.Joined = id, incarnation, joined }); err != nil {
+	if err := d.disk.update(func(s *state) { s.ID, s.Incarnation, s.Joined = id, incarnation, joined }); err != nil {
 		return err
 	}
 	d.mu.Lock()
@@ -133,13 +133,13 @@ func (d *Directory) Leave(ctx context.Context, id membership.Node) error {
 	self, _ := d.Self()
 	if id == self {
 		d.mu.Lock()
-		d.leaving = id
+		d.own.leaving = id
 		d.mu.Unlock()
 	}
 	tried := false
 	err := d.change(ctx, func(b *book) (*book, error) {
 		if _, there := b.Members[id]; !there {
-			if tried { // and it was done, though no answer came
+			if tried { // the earlier try succeeded, but its response was lost
 				return nil, nil
 			}
 			return nil, fmt.Errorf("%w: %s", membership.ErrUnknown, id)
@@ -158,14 +158,14 @@ func (d *Directory) Leave(ctx context.Context, id membership.Node) error {
 		return err
 	}
 	d.mu.Lock()
-	d.leaving = 0
+	d.own.leaving = 0
 	if err == nil {
-		d.rest()
+		d.own.withdraw()
 	}
 	d.mu.Unlock()
 	if err != nil {
 		return err
 	}
 	d.publish()
-	return d.keepState(func(s *state) { *s = state{ID: membership.NewNode(), Book: &book{}} })
+	return d.disk.update(func(s *state) { *s = state{ID: membership.NewNode(), Book: &book{}} })
 }

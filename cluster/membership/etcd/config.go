@@ -19,7 +19,7 @@ const (
 	Embedded = "embedded"
 )
 
-// Config is what the configuration says about the members' directory.
+// Config configures the directory of members.
 type Config struct {
 	_ struct{} `doc:"Cluster: members"`
 
@@ -97,8 +97,8 @@ func (c *Config) checkEndpoints(report func(key, text, remedy string)) {
 	}
 }
 
-// reach returns where etcd is and how to talk to it, nil = in plain text. In mode
-// embedded it starts this node's member, if it is to run one.
+// reach returns etcd's endpoints and the TLS configuration for them, nil = plain text. In mode
+// embedded it starts this node's member, if the node runs one.
 func (o *Options) reach() ([]string, *tls.Config, *member.Member, error) {
 	c := o.Config
 	trust := &member.Trust{CAFile: c.CAFile, CertFile: c.CertFile, KeyFile: c.KeyFile}
@@ -111,7 +111,8 @@ func (o *Options) reach() ([]string, *tls.Config, *member.Member, error) {
 	}
 	var err error
 	if c.CertFile == "" {
-		if trust, err = member.FromSecret(o.Secret.Reveal(), o.Accepted.Reveal(), o.Cluster, filepath.Join(o.Dir, "etcd", "tls")); err != nil {
+		dir := filepath.Join(o.Dir, "etcd", "tls")
+		if trust, err = member.FromSecret(o.Secret.Reveal(), o.Accepted.Reveal(), o.Cluster, dir); err != nil {
 			return nil, nil, nil, err
 		}
 		if len(o.Secret.Reveal()) < 16 {
@@ -130,6 +131,9 @@ func (o *Options) reach() ([]string, *tls.Config, *member.Member, error) {
 	if !slices.ContainsFunc(run, func(p member.Peer) bool { return string(p.Name) == o.Name }) {
 		return endpoints, t, nil, nil
 	}
-	m, err := member.Start(member.Config{Name: o.Name, Peers: run, Dir: filepath.Join(o.Dir, "etcd"), Trust: trust, Tick: o.Lease / 40, Log: o.Log, Alarms: o.Alarms})
+	m, err := member.Start(member.Config{
+		Name: o.Name, Peers: run, Dir: filepath.Join(o.Dir, "etcd"), Trust: trust,
+		Tick: o.Lease / 40, Log: o.Log, Alarms: o.Alarms,
+	})
 	return endpoints, t, m, err
 }

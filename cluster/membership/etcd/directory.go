@@ -16,15 +16,13 @@ import (
 	"sync"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/membership/etcd/member"
 	"github.com/lunemq/lunemq/conf/value"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
-// Options say which node of which cluster this is.
+// Options identify the node and its cluster.
 type Options struct {
 	Config  *Config
 	Cluster string       // cluster.name
@@ -41,59 +39,60 @@ type Options struct {
 	Lease time.Duration
 }
 
-// Directory is the book in etcd as this process has it. Implements
+// Directory is this process's access to the book in etcd. Safe for concurrent use. Implements
 // membership.Directory.
 type Directory struct {
-	o         Options
-	keys      keys
-	run       string // tells this process from others that claim to be the same node
-	endpoints []string
-	tls       *tls.Config
-	try       time.Duration  // of one call
-	member    *member.Member // nil = none in this process
+	o      Options
+	keys   keys
+	run    string // distinguishes this process from others that claim to be the same node
+	etcd   *connection
+	member *member.Member // nil = none in this process
+	disk   stateStore
 
-	cli      chan *clientv3.Client // holds the client, nil = not made yet
-	reading  chan struct{}         // full while the book is read
-	news     chan struct{}         // the book is to be read anew
-	renew    chan struct{}         // the lease is to be looked after at once
-	renewals renewals
-	ctx      context.Context // ends with Close
-	cancel   context.CancelFunc
-	done     sync.WaitGroup
-	closing  sync.Once
-	lost     chan error
+	reading chan struct{}   // full while the book is read
+	reread  chan struct{}   // wakes follow
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+	done    sync.WaitGroup
+	closing sync.Once
 
-	disk sync.Mutex // held while the state is changed; before mu
-
-	mu        sync.Mutex
-	state     *state // as on disk
-	self      membership.Member
-	book      *book
-	alive     map[membership.Node]life
-	heard     time.Time // etcd answered last
-	silent    bool      // it does not answer
-	warned    bool      // and that was logged
-	unsaved   bool      // the latest book is not on disk, which was logged
-	reason    error     // what is wrong with the way to it, if that is known
-	problem   string    // what was when it fell silent
-	lease     clientv3.LeaseID
-	until     time.Time // the lease holds at least as long
-	expiry    *time.Timer
-	announced *membership.Member
-	accepted  bool // the announcement stands in the book
-	standing  bool // keep looks after it, not a call of Announce
-	missing   bool // the lease's key is gone, or another one's
-	leaving   membership.Node
-	careful   bool // it may leave only if etcd does not need it
-	told      bool
-	view      *membership.View
-	changed   chan struct{}
+	mu      sync.Mutex
+	self    membership.Member
+	book    *book
+	alive   map[membership.Node]life
+	contact contact
+	own     announcement
+	feed    feed
 }
 
-var errDisk = errors.New("etcd: the node's own file cannot be written")
+// feed holds what the directory reports to its user: the view, its changes and the loss of
+// membership. Guarded by Directory.mu.
+type feed struct {
+	view     *membership.View
+	changed  chan struct{} // closed and replaced with each new view
+	lost     chan error    // never replaced, so reading it needs no lock
+	lostSent bool
+}
 
-// Open starts with what the node knows, and counts the start; it waits for nobody.
-// Errors: files that cannot be read or written, certificates.
+// setView makes v the present view if it differs.
+func (f *feed) setView(v *membership.View) {
+	if !reflect.DeepEqual(v, f.view) {
+		f.view = v
+		close(f.changed)
+		f.changed = make(chan struct{})
+	}
+}
+
+// reportLost sends the first error to lost and ignores later ones.
+func (f *feed) reportLost(err error) {
+	if !f.lostSent {
+		f.lostSent = true
+		f.lost <- err
+	}
+}
+
+// Open loads the node's copy of the book and counts the start. It does not wait for etcd. Errors:
+// files that cannot be read or written, certificates.
 func Open(o Options) (*Directory, error) {
 	o.Lease, o.Log = cmp.Or(o.Lease, membership.Term), cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	s, err := openState(o.Dir)
@@ -112,26 +111,33 @@ func Open(o Options) (*Directory, error) {
 func OpenGuest(host *Directory, id membership.Node, name string, incarnation uint32) (*Directory, error) {
 	o := host.o
 	o.Name, o.Dir, o.Alarms = name, filepath.Join(host.o.Dir, "guests", id.String()), nil
-	s := &state{ID: id, Incarnation: incarnation, Joined: true, Book: host.copy().Book}
+	s := &state{ID: id, Incarnation: incarnation, Joined: true, Book: host.disk.load().Book}
 	if err := errors.Join(os.MkdirAll(o.Dir, 0o700), s.write(o.Dir)); err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
-	return newDirectory(o, s, host.endpoints, host.tls, nil), nil
+	return newDirectory(o, s, host.etcd.endpoints, host.etcd.tls, nil), nil
 }
 
-// newDirectory returns a directory that has begun to talk to etcd.
+// newDirectory returns a directory with its goroutines started.
 func newDirectory(o Options, s *state, endpoints []string, t *tls.Config, m *member.Member) *Directory {
-	d := &Directory{o: o, keys: keysOf(o.Config.Prefix, o.Cluster), run: rand.Text(), try: max(o.Lease*15/100, 500*time.Millisecond),
-		cli: make(chan *clientv3.Client, 1), reading: make(chan struct{}, 1), news: make(chan struct{}, 1), renew: make(chan struct{}, 1),
-		lost: make(chan error, 1), changed: make(chan struct{}), heard: time.Now(), silent: true, view: &membership.View{},
-		state: s, book: s.Book, self: membership.Member{ID: s.ID, Incarnation: s.Incarnation},
-		endpoints: endpoints, tls: t, member: m}
-	if d.o.Config.User != "" {
-		d.try = d.o.Lease * 3 / 10 // etcd takes its time for passwords
+	d := &Directory{
+		o:       o,
+		keys:    keysOf(o.Config.Prefix, o.Cluster),
+		run:     rand.Text(),
+		etcd:    newConnection(o.Config, o.Lease, endpoints, t),
+		member:  m,
+		disk:    stateStore{dir: o.Dir},
+		reading: make(chan struct{}, 1),
+		reread:  make(chan struct{}, 1),
+		self:    membership.Member{ID: s.ID, Incarnation: s.Incarnation},
+		book:    s.Book,
+		contact: contact{last: time.Now(), down: true},
+		own:     announcement{renew: make(chan struct{}, 1)},
+		feed:    feed{view: &membership.View{}, changed: make(chan struct{}), lost: make(chan error, 1)},
 	}
-	d.cli <- nil
+	d.disk.current.Store(s)
 	d.ctx, d.cancel = context.WithCancel(context.Background())
-	d.expiry = time.AfterFunc(time.Hour, d.publish)
+	d.own.expiry = time.AfterFunc(time.Hour, d.publish)
 	d.publish()
 	d.done.Go(d.follow)
 	d.done.Go(d.watch)
@@ -150,70 +156,42 @@ func (d *Directory) Self() (membership.Node, uint32) {
 func (d *Directory) View() *membership.View {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.view
+	return d.feed.view
 }
 
 // Changed implements membership.Directory.
 func (d *Directory) Changed() <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.changed
+	return d.feed.changed
 }
 
 // Lost implements membership.Directory.
-func (d *Directory) Lost() <-chan error { return d.lost }
+func (d *Directory) Lost() <-chan error { return d.feed.lost }
 
-// copy returns what the node keeps on disk.
-func (d *Directory) copy() *state {
+// apply makes a snapshot this node's view, and checks the node's announcement against it.
+func (d *Directory) apply(s *snapshot) {
+	d.disk.saveBook(s.book, d.o.Log)
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.state
-}
-
-// keepState changes what the node keeps on disk.
-func (d *Directory) keepState(change func(s *state)) error {
-	d.disk.Lock()
-	defer d.disk.Unlock()
-	next := *d.copy()
-	change(&next)
-	if reflect.DeepEqual(&next, d.copy()) {
-		return nil
-	}
-	if err := next.write(d.o.Dir); err != nil {
-		return fmt.Errorf("%w: %w", errDisk, err)
-	}
-	d.mu.Lock()
-	d.state = &next
-	d.mu.Unlock()
-	return nil
-}
-
-// adopt makes a snapshot this node's view, and looks what it says about the node.
-func (d *Directory) adopt(s *snapshot) {
-	err := d.keepState(func(k *state) { k.Book = s.book })
-	d.mu.Lock()
-	if err != nil && !d.unsaved {
-		d.o.Log.Error("the members are not on disk: a restart without etcd would use older ones", "error", err)
-	}
-	d.unsaved = err != nil
-	if d.silent {
+	if d.contact.down {
 		d.o.Log.Info("etcd answers", "members", len(s.book.Members), "revision", s.book.Revision)
 	}
-	d.book, d.alive, d.heard, d.silent, d.warned = s.book, s.alive, time.Now(), false, false
-	if m := d.announced; m != nil && d.accepted && d.leaving != m.ID {
-		if err := s.judge(m, d.run); err != nil {
+	d.book, d.alive = s.book, s.alive
+	d.contact.last, d.contact.down, d.contact.warned = time.Now(), false, false
+	if m := d.own.member; m != nil && d.own.accepted && d.own.leaving != m.ID {
+		if err := s.check(m, d.run); err != nil {
 			d.end(err)
-		} else if l := s.alive[m.ID]; l.lease != d.lease || l.Run != d.run {
-			d.missing = true
-			poke(d.renew)
+		} else if l := s.alive[m.ID]; l.lease != d.own.lease || l.Run != d.run {
+			d.own.missing = true
+			poke(d.own.renew)
 		}
 	}
 	d.mu.Unlock()
 	d.publish()
 }
 
-// judge says whether a member may run as announced by the run of that name.
-func (s *snapshot) judge(m *membership.Member, run string) error {
+// check returns an error if a member may not run as announced by the process run.
+func (s *snapshot) check(m *membership.Member, run string) error {
 	r, ok := s.book.Members[m.ID]
 	switch {
 	case !ok:
@@ -224,41 +202,32 @@ func (s *snapshot) judge(m *membership.Member, run string) error {
 	return s.book.free(m)
 }
 
-// end gives up what was announced and tells why. d.mu is held.
+// end withdraws the announcement and reports the reason through Lost. d.mu is held.
 func (d *Directory) end(err error) {
-	d.rest()
-	if !d.told {
-		d.told = true
-		d.lost <- err
-	}
+	d.own.withdraw()
+	d.feed.reportLost(err)
 }
 
-// rest makes the node one that announces nothing. d.mu is held.
-func (d *Directory) rest() {
-	d.announced, d.accepted, d.standing, d.lease, d.until = nil, false, false, 0, time.Time{}
-}
-
-// publish makes a view of what is known, if that is a new one.
+// publish builds the view and notifies the callers of Changed if it differs.
 func (d *Directory) publish() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	v := &membership.View{Revision: d.book.Revision, Reachable: !d.silent, Lease: time.Now().Before(d.until)}
-	if d.silent {
-		v.Since, v.Problem = d.heard, d.problem
+	v := &membership.View{Revision: d.book.Revision, Reachable: !d.contact.down, Lease: time.Now().Before(d.own.until)}
+	if d.contact.down {
+		v.Since, v.Problem = d.contact.last, d.contact.problem
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.book.Members)) {
 		r := d.book.Members[id]
 		_, alive := d.alive[id]
-		v.Members = append(v.Members, membership.Member{ID: id, Name: r.Name, Version: r.Version, Highest: r.Highest, Alive: alive, Incarnation: r.Highest, Address: r.Address, TLS: r.TLS, Machine: r.Machine})
+		v.Members = append(v.Members, membership.Member{
+			ID: id, Name: r.Name, Version: r.Version, Highest: r.Highest,
+			Alive: alive, Incarnation: r.Highest, Address: r.Address, TLS: r.TLS, Machine: r.Machine,
+		})
 	}
-	if !reflect.DeepEqual(v, d.view) {
-		d.view = v
-		close(d.changed)
-		d.changed = make(chan struct{})
-	}
+	d.feed.setView(v)
 }
 
-// poke leaves word in a channel, once.
+// poke signals a channel without waiting.
 func poke(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

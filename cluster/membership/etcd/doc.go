@@ -1,5 +1,5 @@
-// Package etcd keeps the members' book in etcd: one that is there already, or one
-// whose members run inside the brokers (package member below).
+// Package etcd keeps the book, the list of the cluster's members, in etcd. That is an external etcd,
+// or one embedded in the brokers (package member).
 //
 // It knows nothing of links, gossip and MQTT, and is the only place, with member,
 // that imports etcd.
@@ -10,17 +10,16 @@
 //	PREFIX/CLUSTER/members/NODE    joined, until it leaves
 //	PREFIX/CLUSTER/alive/NODE      runs; held by a lease
 //
-// Whoever changes the members changes the book's revision in the same transaction.
-// Everybody reads all keys at once, when a watch says so and every quarter of a
-// lease; no view depends on a watch that is complete, so compaction means nothing.
+// A change of the members raises the book's revision in the same transaction. Each node reads all keys
+// at once, after an event of its watch and every quarter of a lease. No view depends on a complete
+// watch, so compaction does no harm.
 //
 // # Without etcd
 //
-// Each node keeps a copy of the book in its data directory. While etcd is out of
-// reach the copy stays in force. When etcd has lost the book, or has an older one
-// from a backup, whoever notices writes back what is missing: two books are one set
-// of members with removals, merged as in Bieniusa et al., "An optimized
-// conflict-free replicated set" (2012). Etcd's data is thus never the only copy.
+// Each node keeps a copy of the book in its data directory. While etcd is out of reach the copy stays
+// in force. When etcd has lost the book, or has an older one from a backup, the first node to notice
+// writes back what is missing. Two books are merged as sets with removals, as in Bieniusa et al., "An
+// optimized conflict-free replicated set" (2012). Etcd's data is thus never the only copy.
 //
 // # Leases
 //

@@ -58,7 +58,7 @@ func (s *servers) renewed(what string, dirs []*Directory) {
 		all := true
 		for _, d := range dirs {
 			d.mu.Lock()
-			until := d.until
+			until := d.own.until
 			d.mu.Unlock()
 			if !until.After(time.Now()) {
 				s.Fatalf("%s: %s has lost its lease after %s", what, d.o.Name, time.Since(start))

@@ -16,9 +16,37 @@ import (
 // errLease: the lease has run out.
 var errLease = errors.New("etcd: the lease is gone")
 
+// announcement is this node's claim to run as a member, and the lease that backs the claim.
+// Guarded by Directory.mu, except for renew.
+type announcement struct {
+	member   *membership.Member // nil = nothing is announced
+	accepted bool               // the book has the announcement
+	standing bool               // keep maintains it; false while Announce runs
+	missing  bool               // the lease's key is gone or belongs to another process
+	lease    clientv3.LeaseID
+	until    time.Time     // the lease holds at least until then
+	expiry   *time.Timer   // publishes the view after until
+	renew    chan struct{} // wakes keep
+
+	leaving       membership.Node // this node while Leave removes it, so that Lost stays silent; else 0
+	checkMajority bool            // Leave refuses if the embedded etcd needs this node
+}
+
+// extend records that the lease holds for some seconds from the time its request was sent. By
+// etcd's clock it ends later than that.
+func (a *announcement) extend(sent time.Time, seconds int64) {
+	a.until = sent.Add(time.Duration(seconds) * time.Second)
+	a.expiry.Reset(time.Until(a.until) + time.Millisecond)
+}
+
+// withdraw forgets the announced member and its lease.
+func (a *announcement) withdraw() {
+	a.member, a.accepted, a.standing, a.lease, a.until = nil, false, false, 0, time.Time{}
+}
+
 // Announce implements membership.Directory.
 func (d *Directory) Announce(ctx context.Context, m membership.Member) error {
-	now := d.copy()
+	now := d.disk.load()
 	joined, highest := true, m.Incarnation
 	if now.ID == m.ID {
 		joined, highest = now.Joined, max(now.Incarnation, m.Incarnation)
@@ -27,37 +55,38 @@ func (d *Directory) Announce(ctx context.Context, m membership.Member) error {
 		return err
 	}
 	d.mu.Lock()
-	d.announced, d.accepted, d.standing = &m, false, false
+	d.own.member, d.own.accepted, d.own.standing = &m, false, false
 	d.mu.Unlock()
 	err := d.call(ctx, d.claim)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.announced == &m {
+	if d.own.member == &m {
 		if err == nil || errors.Is(err, membership.ErrUnreachable) {
-			d.standing = true
-			poke(d.renew)
+			d.own.standing = true
+			poke(d.own.renew)
 		} else {
-			d.rest()
+			d.own.withdraw()
 		}
 	}
 	return err
 }
 
-// claim writes into the book that the node runs, and holds that by a lease.
+// claim writes into the book that the node runs, and attaches that to a new lease.
 func (d *Directory) claim(ctx context.Context, c *clientv3.Client) error {
 	s, err := d.read(ctx, c)
 	if err != nil {
 		return err
 	}
 	d.mu.Lock()
-	m := d.announced
+	m := d.own.member
 	d.mu.Unlock()
 	if m == nil {
 		return nil // fenced or gone meanwhile
 	}
-	if err := s.judge(m, d.run); err != nil {
+	if err := s.check(m, d.run); err != nil {
 		if _, runs := s.alive[m.ID]; !runs && errors.Is(err, membership.ErrFenced) {
-			err = errors.Join(err, d.keepState(func(k *state) { k.Incarnation = max(k.Incarnation, s.book.Members[m.ID].Highest) })) // the next start counts from there
+			highest := s.book.Members[m.ID].Highest // the next start counts from there
+			err = errors.Join(err, d.disk.update(func(k *state) { k.Incarnation = max(k.Incarnation, highest) }))
 		}
 		return err
 	}
@@ -68,12 +97,13 @@ func (d *Directory) claim(ctx context.Context, c *clientv3.Client) error {
 	}
 	r := s.book.Members[m.ID]
 	r.Name, r.Version, r.Highest, r.Run, r.Address, r.TLS = m.Name, m.Version, m.Incarnation, d.run, m.Address, m.TLS
-	ops := []clientv3.Op{put(d.keys.lease(m.ID), life{Incarnation: m.Incarnation, Run: d.run, Address: m.Address}, clientv3.WithLease(g.ID))}
+	alive := life{Incarnation: m.Incarnation, Run: d.run, Address: m.Address}
+	ops := []clientv3.Op{put(d.keys.lease(m.ID), alive, clientv3.WithLease(g.ID))}
 	if r != s.book.Members[m.ID] {
 		ops = append(ops, put(d.keys.member(m.ID), &r))
 	}
 	as := []clientv3.Cmp{s.unchanged(d.keys.member(m.ID)), s.unchanged(d.keys.lease(m.ID))}
-	if r.Name != s.book.Members[m.ID].Name { // nobody else may take that name at the same moment
+	if r.Name != s.book.Members[m.ID].Name { // no other node may take that name at the same moment
 		ops, as = append(ops, put(d.keys.book, &s.book.head)), append(as, s.unchanged(d.keys.book))
 	}
 	t, err := c.Txn(ctx).If(as...).Then(ops...).Commit()
@@ -85,41 +115,35 @@ func (d *Directory) claim(ctx context.Context, c *clientv3.Client) error {
 		return errStale
 	}
 	d.mu.Lock()
-	if d.announced == m {
-		d.accepted, d.missing, d.lease = true, false, g.ID
-		d.held(sent, g.TTL)
+	if d.own.member == m {
+		d.own.accepted, d.own.missing, d.own.lease = true, false, g.ID
+		d.own.extend(sent, g.TTL)
 	}
 	d.mu.Unlock()
 	d.publish()
-	poke(d.news)
+	poke(d.reread)
 	return nil
 }
 
-// held notes that the lease holds for some seconds from the moment the request for
-// it was sent: by etcd's clock it ends later than that. d.mu is held.
-func (d *Directory) held(sent time.Time, seconds int64) {
-	d.until = sent.Add(time.Duration(seconds) * time.Second)
-	d.expiry.Reset(time.Until(d.until) + time.Millisecond)
-}
-
-// keep looks after the lease until Close.
+// keep maintains the lease until Close.
 func (d *Directory) keep() {
+	var r renewals
 	beat := time.NewTicker(d.o.Lease / 4)
 	defer beat.Stop()
 	for {
 		select {
 		case <-beat.C:
-		case <-d.renew:
+		case <-d.own.renew:
 		case <-d.ctx.Done():
-			if d.renewals.stream != nil {
-				d.renewals.cancel()
+			if r.stream != nil {
+				r.cancel()
 			}
 			return
 		}
-		ctx, cancel := context.WithTimeout(d.ctx, 2*d.try+pause)
-		err := d.tend(ctx)
+		ctx, cancel := context.WithTimeout(d.ctx, 2*d.etcd.timeout+pause)
+		err := d.maintainLease(ctx, &r)
 		cancel()
-		if errors.Is(err, membership.ErrFenced) || errors.Is(err, membership.ErrRemoved) || errors.Is(err, membership.ErrNameTaken) {
+		if endsMembership(err) {
 			d.mu.Lock()
 			d.end(err)
 			d.mu.Unlock()
@@ -128,11 +152,11 @@ func (d *Directory) keep() {
 	}
 }
 
-// tend renews the lease, or takes a new one. An error that is no refusal is follow's
-// to report; the next beat tries again.
-func (d *Directory) tend(ctx context.Context) error {
+// maintainLease renews the lease or obtains a new one. Errors other than refusals are reported by
+// follow, and the next tick tries again.
+func (d *Directory) maintainLease(ctx context.Context, r *renewals) error {
 	d.mu.Lock()
-	standing, lease, lost := d.standing, d.lease, d.missing || !d.accepted
+	standing, lease, lost := d.own.standing, d.own.lease, d.own.missing || !d.own.accepted
 	d.mu.Unlock()
 	if !standing {
 		return nil
@@ -140,13 +164,13 @@ func (d *Directory) tend(ctx context.Context) error {
 	if !lost {
 		err := d.call(ctx, func(ctx context.Context, c *clientv3.Client) error {
 			sent := time.Now()
-			seconds, err := d.renewals.ask(ctx, c, lease)
+			seconds, err := r.ask(ctx, c, lease)
 			if err != nil {
 				return err
 			}
 			d.mu.Lock()
-			if d.lease == lease {
-				d.held(sent, seconds)
+			if d.own.lease == lease {
+				d.own.extend(sent, seconds)
 			}
 			d.mu.Unlock()
 			return nil
@@ -200,27 +224,26 @@ func (r *renewals) ask(ctx context.Context, c *clientv3.Client, lease clientv3.L
 	return a.TTL, nil
 }
 
-// Close implements membership.Directory. The view stays, and says that etcd is out
-// of reach.
+// Close implements membership.Directory. The view stays, with etcd marked as unreachable.
 func (d *Directory) Close() error {
 	d.stop(true)
 	return nil
 }
 
-// stop ends everything; the lease is given up if etcd answers at once.
+// stop ends the goroutines and the embedded member. With revoke it tries once to revoke the lease.
 func (d *Directory) stop(revoke bool) {
 	d.closing.Do(func() {
 		d.cancel()
 		d.done.Wait()
-		d.expiry.Stop()
+		d.own.expiry.Stop()
 		d.mu.Lock()
-		lease := d.lease
-		d.rest()
-		d.silent, d.heard = true, time.Now()
+		lease := d.own.lease
+		d.own.withdraw()
+		d.contact.down, d.contact.last = true, time.Now()
 		d.mu.Unlock()
-		if c := <-d.cli; c != nil {
+		if c := <-d.etcd.slot; c != nil {
 			if revoke && lease != 0 {
-				ctx, cancel := context.WithTimeout(context.Background(), d.try)
+				ctx, cancel := context.WithTimeout(context.Background(), d.etcd.timeout)
 				_, _ = c.Revoke(ctx, lease)
 				cancel()
 			}

@@ -9,8 +9,8 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
-// PlanRebuild says in words what Rebuild would do, for the operator who has to agree.
-// Errors: there is nothing to rebuild, or not on this node; the text says where.
+// PlanRebuild describes what Rebuild would do, for the operator to confirm. Errors: there is nothing
+// to rebuild, or not on this node; the text names the right nodes.
 func (d *Directory) PlanRebuild(ctx context.Context) (string, error) {
 	if err := d.rebuildable(); err != nil {
 		return "", err
@@ -28,28 +28,28 @@ func (d *Directory) Rebuild(ctx context.Context) error {
 	return d.member.Rebuild(ctx)
 }
 
-// Parting says what must be done before this node leaves, because the embedded etcd would
-// have no majority without it; "" = nothing. Leave looks again whether others have left meanwhile. With
-// all the same the node may leave in any case.
-func (d *Directory) Parting(allTheSame bool) string {
+// Parting returns the steps that keep a majority of the embedded etcd when this node leaves; "" = none
+// are needed. Leave repeats the check, because other nodes may leave meanwhile. force skips both
+// checks.
+func (d *Directory) Parting(force bool) string {
 	if d.member == nil {
 		return ""
 	}
 	d.mu.Lock()
-	d.careful = !allTheSame
+	d.own.checkMajority = !force
 	d.mu.Unlock()
-	if allTheSame {
+	if force {
 		return ""
 	}
 	return d.member.Parting()
 }
 
-// needed returns the error for which this node may not leave those in a book.
+// needed returns ErrNeeded if the other members in a book have no majority of etcd without this node.
 func (d *Directory) needed(b *book) error {
 	d.mu.Lock()
-	careful := d.careful
+	check := d.own.checkMajority
 	d.mu.Unlock()
-	if !careful {
+	if !check {
 		return nil
 	}
 	text := d.member.Needed(func(name string) bool {
@@ -71,7 +71,7 @@ func (d *Directory) rebuildable() error {
 	case d.o.Config.Mode != Embedded:
 		return errors.New("etcd: cluster.etcd.mode is not embedded: the cluster's etcd is repaired with its own tools, and its members put themselves back if it comes back empty")
 	case d.member == nil:
-		return fmt.Errorf("etcd: %s runs no member; those are at %s", d.o.Name, strings.Join(d.endpoints, " and "))
+		return fmt.Errorf("etcd: %s runs no member; those are at %s", d.o.Name, strings.Join(d.etcd.endpoints, " and "))
 	}
 	return nil
 }

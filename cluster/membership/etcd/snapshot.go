@@ -14,7 +14,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
-// keys are where things lie.
+// keys are the keys and prefixes of one cluster in etcd.
 type keys struct{ all, book, members, alive string }
 
 func keysOf(prefix, cluster string) keys {
@@ -33,17 +33,21 @@ type life struct {
 	lease       clientv3.LeaseID
 }
 
-// snapshot is all there is below the prefix at one moment.
+// snapshot is the content of all keys below the prefix at one moment.
 type snapshot struct {
 	book  *book
 	alive map[membership.Node]life
 	mod   map[string]int64 // revision of etcd that wrote each key; absent = 0
 }
 
-// parse reads what etcd has. What it cannot read is an error and changes nothing:
-// a later version of the broker may have written it.
+// parse decodes etcd's keys. An unreadable value is an error and changes nothing: a later version of
+// the broker may have written it.
 func (k *keys) parse(kvs []*mvccpb.KeyValue) (*snapshot, error) {
-	s := &snapshot{book: &book{Members: map[membership.Node]record{}}, alive: map[membership.Node]life{}, mod: map[string]int64{}}
+	s := &snapshot{
+		book:  &book{Members: map[membership.Node]record{}},
+		alive: map[membership.Node]life{},
+		mod:   map[string]int64{},
+	}
 	for _, kv := range kvs {
 		key := string(kv.Key)
 		s.mod[key] = kv.ModRevision
@@ -76,9 +80,8 @@ func parseNode(s string) (n membership.Node, err error) {
 	return n, err
 }
 
-// read returns what etcd has, after writing back what it has lost. What it finds
-// is this node's view from then on. One reads at a time, so that no older answer
-// comes after a newer one.
+// read returns a snapshot and makes it this node's view. It first writes back members that etcd has
+// lost. Reads are serialized, so that an older response never follows a newer one.
 func (d *Directory) read(ctx context.Context, c *clientv3.Client) (*snapshot, error) {
 	select {
 	case d.reading <- struct{}{}:
@@ -95,9 +98,9 @@ func (d *Directory) read(ctx context.Context, c *clientv3.Client) (*snapshot, er
 		if err != nil {
 			return nil, err
 		}
-		mine := d.copy()
+		mine := d.disk.load()
 		if !mine.Joined || mine.Book.ID == "" || s.book.knows(moment{mine.Book.ID, mine.Book.Revision}) {
-			d.adopt(s)
+			d.apply(s)
 			return s, nil
 		}
 		merged := merge(rand.Text(), s.book, mine.Book)

@@ -5,8 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"reflect"
+	"sync"
+	"sync/atomic"
 
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/membership/etcd/member"
@@ -15,12 +19,11 @@ import (
 // stateFile lies in Options.Dir.
 const stateFile = "membership.json"
 
-// state is what a node keeps of itself and of the book. Immutable once it is on
-// disk.
+// state is a node's identity and its copy of the book. Immutable once it is on disk.
 type state struct {
 	ID          membership.Node `json:"id"`
 	Incarnation uint32          `json:"incarnation"`
-	// Joined says that the number is or was on the book.
+	// Joined is set if the number is or was in the book.
 	Joined bool  `json:"joined"`
 	Book   *book `json:"book"`
 }
@@ -49,10 +52,48 @@ func openState(dir string) (*state, error) {
 	return s, s.write(dir)
 }
 
+var errDisk = errors.New("etcd: the node's own file cannot be written")
+
+// stateStore keeps the state in the node's file. Safe for concurrent use.
+type stateStore struct {
+	dir     string
+	mu      sync.Mutex            // serializes updates; readers do not wait for the disk
+	current atomic.Pointer[state] // as on disk
+	unsaved bool                  // the last saveBook failed
+}
+
+func (st *stateStore) load() *state { return st.current.Load() }
+
+// update applies change to a copy of the state, and writes the copy if it differs.
+func (st *stateStore) update(change func(s *state)) error {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	next := *st.load()
+	change(&next)
+	if reflect.DeepEqual(&next, st.load()) {
+		return nil
+	}
+	if err := next.write(st.dir); err != nil {
+		return fmt.Errorf("%w: %w", errDisk, err)
+	}
+	st.current.Store(&next)
+	return nil
+}
+
+// saveBook stores a book and logs the first of consecutive failures. The caller holds
+// Directory.reading, which guards unsaved.
+func (st *stateStore) saveBook(b *book, log *slog.Logger) {
+	err := st.update(func(s *state) { s.Book = b })
+	if err != nil && !st.unsaved {
+		log.Error("the members are not on disk: a restart without etcd would use older ones", "error", err)
+	}
+	st.unsaved = err != nil
+}
+
 func (s *state) write(dir string) error { return member.Save(filepath.Join(dir, stateFile), s) }
 
-// Renew has the node that keeps its files in dir join anew when it starts next, as a member
-// that nobody has seen: the others have taken it off the book. No process may use dir.
+// Renew gives the node with its files in dir a new number, so that it joins again at its next start.
+// It is for a node that was removed from the book. No process may use dir.
 func Renew(dir string) error {
 	path := filepath.Join(dir, stateFile)
 	if _, err := os.Stat(path); err != nil {
