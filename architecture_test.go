@@ -370,8 +370,6 @@ var present = map[string]int{
 	"cluster.peer fields":                       28,
 	"cluster.peer methods":                      62,
 	"cluster/claim wide lines":                  4,
-	"cluster/membership/memory wide lines":      2,
-	"cluster/membership/memory words":           1,
 	"cluster/stream words":                      5,
 }
 

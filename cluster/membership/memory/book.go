@@ -10,8 +10,8 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
-// Book is what all nodes write into. Safe for concurrent use: its lock guards the
-// directories too.
+// Book is the list of members that all nodes share. Safe for concurrent use: its lock also guards the
+// directories.
 type Book struct {
 	term time.Duration
 
@@ -26,7 +26,7 @@ type Book struct {
 // entry is a member.
 type entry struct {
 	membership.Member
-	holder *Directory // of the lease, nil = nobody
+	holder *Directory // of the lease; nil = there is no lease
 }
 
 // disk is what a node keeps between its runs.
@@ -40,10 +40,11 @@ type disk struct {
 // NewBook returns an empty book. A lease ends when its holder has not reached the
 // book for term; 0 = only by Expire.
 func NewBook(term time.Duration) *Book {
-	return &Book{term: term, members: map[membership.Node]*entry{}, disks: map[string]*disk{}, cut: map[string]bool{}, open: map[*Directory]bool{}}
+	return &Book{term: term, members: map[membership.Node]*entry{}, disks: map[string]*disk{},
+		cut: map[string]bool{}, open: map[*Directory]bool{}}
 }
 
-// Open starts the node with that name. What it kept from earlier runs is there.
+// Open starts the node with that name, with the state of its earlier runs.
 func (b *Book) Open(name string) *Directory {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -65,7 +66,7 @@ func (b *Book) Open(name string) *Directory {
 	return d
 }
 
-// Renew has a node that does not run start next as a member that nobody has seen.
+// Renew gives a stopped node a new number for its next start.
 func (b *Book) Renew(name string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -87,7 +88,7 @@ func (b *Book) Cut(name string, cut bool) {
 		if cut {
 			b.runOut(d)
 		} else {
-			d.settle()
+			d.reannounce()
 		}
 	}
 	b.publish()
@@ -103,7 +104,7 @@ func (b *Book) Kill(d *Directory) {
 	}
 }
 
-// Expire ends at once the leases of those who are cut off or killed.
+// Expire immediately ends the leases of nodes that are cut off or killed.
 func (b *Book) Expire() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -118,8 +119,8 @@ func (b *Book) Expire() {
 	b.publish()
 }
 
-// runOut ends a directory's lease after the term, unless it is renewed. Whoever
-// is cut off believes in its lease that long, even if another run has it by then.
+// runOut ends a directory's lease after the term, unless it is renewed. Until then a node that is cut
+// off reports its lease as held, even if another run has taken it.
 func (b *Book) runOut(d *Directory) {
 	if b.term == 0 || !d.lease {
 		return
@@ -154,7 +155,7 @@ func (e *entry) end() {
 
 func (b *Book) reaches(d *Directory) bool { return b.open[d] && !b.cut[d.name] }
 
-// publish shows each directory what it can see.
+// publish updates the view of each open directory.
 func (b *Book) publish() {
 	members := make([]membership.Member, 0, len(b.members))
 	for _, id := range slices.Sorted(maps.Keys(b.members)) {
@@ -172,8 +173,8 @@ func (b *Book) publish() {
 	}
 }
 
-// judge says whether a member may run as announced.
-func (b *Book) judge(d *Directory, m *membership.Member) error {
+// check returns an error if a member may not run as announced.
+func (b *Book) check(d *Directory, m *membership.Member) error {
 	e := b.members[m.ID]
 	switch {
 	case e == nil:

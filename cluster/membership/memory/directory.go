@@ -19,7 +19,7 @@ type Directory struct {
 	view      *membership.View
 	changed   chan struct{}
 	lost      chan error
-	told      bool               // lost has had its error
+	lostSent  bool               // an error was sent to lost
 	announced *membership.Member // nil = not yet, or not any more
 	accepted  uint32             // the incarnation the book knows this run by
 	lease     bool               // held, as far as the node can know
@@ -97,7 +97,7 @@ func (d *Directory) Announce(ctx context.Context, m membership.Member) error {
 // run takes the lease for what was announced.
 func (d *Directory) run() error {
 	m, b := d.announced, d.book
-	if err := b.judge(d, m); err != nil {
+	if err := b.check(d, m); err != nil {
 		d.announced = nil
 		return err
 	}
@@ -106,33 +106,33 @@ func (d *Directory) run() error {
 		e.holder.fence(fmt.Errorf("%w: run %d of %s is at %s", membership.ErrFenced, m.Incarnation, e.Name, m.Address))
 	}
 	d.accepted = m.Incarnation
-	e.Name, e.Version, e.Incarnation, e.Highest, e.Address, e.TLS = m.Name, m.Version, m.Incarnation, m.Incarnation, m.Address, m.TLS
+	e.Name, e.Version, e.Address, e.TLS = m.Name, m.Version, m.Address, m.TLS
+	e.Incarnation, e.Highest = m.Incarnation, m.Incarnation
 	e.grant(d)
 	return nil
 }
 
-// settle makes good what was announced while the book was out of reach.
-func (d *Directory) settle() {
+// reannounce repeats the announcement when the book is reachable again.
+func (d *Directory) reannounce() {
 	if d.announced != nil {
 		if err := d.run(); err != nil {
 			d.lease = false
-			d.tell(err)
+			d.reportLost(err)
 		}
 	}
 }
 
-// fence ends a run whose place another one takes. One that is cut off hears of it
-// when it asks again.
+// fence ends a run that was replaced or removed. A run that is cut off finds out in reannounce.
 func (d *Directory) fence(err error) {
 	if d.book.reaches(d) {
 		d.announced, d.lease = nil, false
-		d.tell(err)
+		d.reportLost(err)
 	}
 }
 
-func (d *Directory) tell(err error) {
-	if !d.told {
-		d.told = true
+func (d *Directory) reportLost(err error) {
+	if !d.lostSent {
+		d.lostSent = true
 		d.lost <- err
 	}
 }
@@ -187,7 +187,7 @@ func (d *Directory) Leave(ctx context.Context, id membership.Node) error {
 	return nil
 }
 
-// show makes a view the current one if it says something new.
+// show makes a view the current one if it differs.
 func (d *Directory) show(v *membership.View) {
 	if reflect.DeepEqual(v, d.view) {
 		return
@@ -214,8 +214,7 @@ func (d *Directory) Changed() <-chan struct{} {
 // Lost implements membership.Directory.
 func (d *Directory) Lost() <-chan error { return d.lost }
 
-// Close implements membership.Directory. It is this run's last word: the view
-// stays, and says that the book is out of reach.
+// Close implements membership.Directory. The view stays, with the book marked as unreachable.
 func (d *Directory) Close() error {
 	b := d.book
 	b.mu.Lock()

@@ -1,5 +1,5 @@
-// Package memory is a directory of members for simulated clusters: nodes of one
-// process share a Book, which can be made unreachable for some of them.
+// Package memory is a directory of members for simulated clusters. The nodes of one process share a
+// Book, which a test can make unreachable for single nodes.
 //
 // It must not know why a test does what it does. Nothing waits for real time:
 // leases end by time.AfterFunc, so inside testing/synctest they follow its clock,
