@@ -17,31 +17,29 @@ type Member struct {
 	Version string // of its build, for operators
 	// Highest is the greatest incarnation the member has started with.
 	Highest uint32
-	// Alive says that its lease holds; the fields below are those of its latest run.
-	// After a start without the directory nobody is known to be alive, but where
-	// everybody was.
+	// Alive is set while the member's lease holds. The fields below describe its latest run. After a
+	// start without the directory no member is alive, but the addresses are known.
 	Alive       bool
 	Incarnation uint32
 	Address     string // HOST:PORT where its links listen; empty before its first run
-	TLS         bool   // its links speak TLS
+	TLS         bool   // its links use TLS
 	// Machine is where the links of its machine listen, HOST:PORT. Its node may run elsewhere. Empty = the node's store
 	// has no copies.
 	Machine string
 }
 
-// View is what is known of the cluster at one moment. Immutable.
+// View is this node's knowledge of the cluster at one moment. Immutable.
 type View struct {
-	// Revision grows with every node that joins or leaves, and with nothing else:
-	// of two views the one with the greater Revision is the newer, and views with
-	// the same one have the same members, on whatever nodes.
+	// Revision grows with every node that joins or leaves. The view with the greater Revision is the
+	// newer one. Views with the same Revision have the same members, on all nodes.
 	Revision int64
 	Members  []Member // by ID
-	// Reachable says that the directory answers. While it does not, the view is
-	// the last known one, since the time Since.
+	// Reachable is set while the directory answers. Otherwise the view is the last known one, from the
+	// time Since.
 	Reachable bool
 	Since     time.Time
-	Problem   string // what was wrong when it ceased to answer, as far as that is known
-	// Lease says that this node's own lease holds.
+	Problem   string // the cause of the outage, if known
+	// Lease is set while this node's own lease holds.
 	Lease bool
 }
 
@@ -72,10 +70,10 @@ func (v *View) IDs() []Node {
 	return out
 }
 
-// What a directory refuses.
+// Errors of a directory.
 var (
-	// ErrFenced: another process holds this node's lease, or a later run of it
-	// has been seen. The error's text says which and where.
+	// ErrFenced: another process holds this node's lease, or a later run of the node has been seen.
+	// The text names the run and its address.
 	ErrFenced = errors.New("membership: fenced")
 	// ErrRemoved: the node's number is not among the members any more.
 	ErrRemoved = errors.New("membership: removed from the cluster")
@@ -84,47 +82,45 @@ var (
 	// ErrUnreachable: the directory does not answer. Nothing has changed, or it
 	// is not known whether it has.
 	ErrUnreachable = errors.New("membership: the directory does not answer")
-	// ErrNeeded: this node may not leave, since others have left meanwhile.
+	// ErrNeeded: this node may not leave, because other nodes have left meanwhile.
 	ErrNeeded = errors.New("membership: this node is needed")
 	// ErrUnknown: no member has that name or number.
 	ErrUnknown = errors.New("membership: no such member")
 )
 
-// Directory is the members' common book, as one node has it. Safe for concurrent
-// use. Methods with a context wait for the directory and return ErrUnreachable if
-// it does not answer in time; the others never wait.
+// Directory is one node's access to the book, the common list of members. Safe for concurrent use.
+// Methods with a context wait for the directory and return ErrUnreachable if it does not answer in
+// time. The other methods never wait.
 type Directory interface {
 	// Self returns the number and the incarnation to join and to announce with.
 	// Both are on this node's disk before they are returned: each start has an
 	// incarnation greater than that before, whether the directory answers or not.
 	// A node that does not find its number in View has to join.
 	Self() (Node, uint32)
-	// Join makes the node a member; ID, Name and Version are read. A number other
-	// than that of Self, made by NewNode, takes its place with incarnation 1: thus
-	// joins who was removed. A member that joins again stays as it is.
+	// Join makes the node a member; ID, Name and Version are read. A removed node joins
+	// with a number from NewNode, which replaces that of Self, with incarnation 1.
+	// A member that joins again stays as it is.
 	// Errors: ErrNameTaken; ErrRemoved if the number was on the book before.
 	Join(ctx context.Context, m Member) error
-	// Announce says that the member runs: with an incarnation greater than all
-	// before, and where; its name may be another than when it joined. From then on
-	// its lease is kept until Close, and granted anew by itself when it was lost. A
-	// node that was fenced or removed later is told by Lost. After ErrUnreachable the
-	// announcement stands: it is made when the directory answers, and Lost tells if it
-	// is refused then.
+	// Announce publishes that the member runs, with its address and an incarnation
+	// greater than all before. Its name may have changed since it joined. The directory
+	// keeps the lease until Close and replaces an expired one. Lost reports if the node
+	// is fenced or removed later. After ErrUnreachable the announcement is made as soon
+	// as the directory answers, and Lost reports a refusal.
 	// Errors: ErrFenced, ErrRemoved, ErrNameTaken.
 	Announce(ctx context.Context, m Member) error
-	// Leave takes a member off the book, this node or another one, with its
-	// lease. A node that takes itself off hears nothing of it from Lost, and
-	// starts under another number next time. Errors: ErrUnknown, ErrNeeded.
+	// Leave removes a member and its lease from the book. A node that removes itself gets no error
+	// from Lost, and has a new number at its next start. Errors: ErrUnknown, ErrNeeded.
 	Leave(ctx context.Context, id Node) error
-	// View returns what is known.
+	// View returns the present view.
 	View() *View
 	// Changed returns a channel that is closed when View returns another view.
 	Changed() <-chan struct{}
 	// Lost returns a channel that yields ErrFenced, ErrRemoved or ErrNameTaken,
 	// wrapped, at most once.
 	Lost() <-chan error
-	// Close gives up the lease, so that the others need not wait for its end,
-	// and ends everything the directory started.
+	// Close gives up the lease, so that other nodes need not wait for its expiry. It ends everything
+	// the directory started.
 	Close() error
 }
 
@@ -135,7 +131,7 @@ type MachineDirectory interface {
 	// node's disk before it returns. A node that has lost its disk becomes the member
 	// that it was.
 	Become(id Node, incarnation uint32) error
-	// SetMachine says where the machine of this member has its links, see
-	// Member.Machine. Errors: ErrUnknown.
+	// SetMachine sets the address of the links of this member's machine, see Member.Machine. Errors:
+	// ErrUnknown.
 	SetMachine(ctx context.Context, address string) error
 }

@@ -1,6 +1,6 @@
-// Package membership says who belongs to the cluster and who is alive. It holds
-// the nouns and the contract; the directory itself is in sub-packages: etcd, and
-// memory for simulated clusters. Both pass the suite of membershiptest.
+// Package membership defines the members of a cluster and their liveness. It holds the types and the
+// contract. The directories are in sub-packages: etcd, and memory for simulated clusters. Both pass
+// the suite of membershiptest.
 //
 // It knows nothing of links, gossip and MQTT.
 //

@@ -24,9 +24,9 @@ func NewNode() Node {
 // String returns 16 hexadecimal digits.
 func (n Node) String() string { return fmt.Sprintf("%016x", uint64(n)) }
 
-// Seq numbers what one node says, in order, over all its runs: its incarnation
-// in the upper 24 bits, a counter in the lower 40. It grows and is never used
-// twice, even if the node's disk has forgotten what was sent.
+// Seq numbers the records or messages of one node over all its runs: its incarnation in the upper 24
+// bits, a counter in the lower 40. It grows and is never used twice, even if the node's disk has lost
+// what was sent.
 type Seq uint64
 
 const seqBits = 40

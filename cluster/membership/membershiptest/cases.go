@@ -292,7 +292,7 @@ func leaveOther(x *bench) {
 	x.until(a, "its lease gone", func(v *membership.View) bool { return !v.Lease && len(v.Members) == 1 })
 }
 
-// rejoin: who was removed comes back under another number.
+// rejoin: a removed node comes back under another number.
 func rejoin(x *bench) {
 	a, ida := x.up("a")
 	b, _ := x.up("b")

@@ -73,7 +73,7 @@ func startUnreachable(x *bench) {
 	x.until(a, "its lease", func(v *membership.View) bool { return v.Lease && v.Reachable && v.Since.IsZero() })
 }
 
-// renamedWhileCut: who starts under a name that is taken is told so as soon as the directory answers.
+// renamedWhileCut: a node that starts under a taken name is refused as soon as the directory answers.
 func renamedWhileCut(x *bench) {
 	a, ida := x.up("a")
 	x.up("b")

@@ -188,7 +188,7 @@ func (x *bench) sees(d membership.Directory, id membership.Node, alive bool) mem
 	return m
 }
 
-// lost waits for what a node is told by Lost.
+// lost waits for a node's error from Lost.
 func (x *bench) lost(d membership.Directory, want error) {
 	x.Helper()
 	select {
@@ -200,7 +200,7 @@ func (x *bench) lost(d membership.Directory, want error) {
 	x.quiet(d)
 }
 
-// quiet demands that Lost says nothing.
+// quiet demands that Lost yields no error.
 func (x *bench) quiet(d membership.Directory) {
 	x.Helper()
 	select {
