@@ -1,7 +1,6 @@
 package stream
 
-// fifo is a queue in a slice whose front moves; it is copied together once more
-// than half of it has gone.
+// fifo is a queue in a slice with a moving front. It is compacted once more than half of it is unused.
 type fifo[T any] struct {
 	all  []T
 	head int
@@ -26,8 +25,7 @@ func (q *fifo[T]) set(items []T) {
 	q.all, q.head = items, 0
 }
 
-// remove takes out what keep refuses. It reports how many were removed before an
-// index.
+// remove removes the items that keep refuses, and returns how many of them were before an index.
 func (q *fifo[T]) remove(before int, keep func(*T) bool) (n int) {
 	kept := q.all[:0]
 	for i := range q.items() {

@@ -8,18 +8,18 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
-// Inbox is what a node has received from one peer. Owned by the holder of the
-// peer's lock.
+// Inbox tracks the messages received from one peer. Owned by the holder of the peer's lock.
 type Inbox struct {
 	received [classes]membership.Seq
-	dealt    [classes]membership.Seq // what was received up to there has been given to its receivers
+	dealt    [classes]membership.Seq // messages up to here were passed to their subscribers
 	settled  [classes]membership.Seq
-	open     [classes]fifo[open] // from the first that is not settled on, by number
+	open     [classes]fifo[open] // by number, from the first message that is not done
 	told     [classes]membership.Seq
 	before   [classes]had
 }
 
-// had is what an earlier run has stored: everything up to a number but for a few.
+// had describes the messages that an earlier run has stored: all up to a number, except the missing
+// ones.
 type had struct {
 	upTo    membership.Seq
 	missing []membership.Seq // ascending
@@ -43,9 +43,9 @@ func NewInbox(marks [2]membership.Seq) *Inbox {
 	return &Inbox{received: marks, dealt: marks, settled: marks, told: marks}
 }
 
-// Lacks says that of what is up to the mark of a class these, in ascending order, are not
-// on disk: they were in nobody's hands but this node's when it ended. It is to be called
-// before anything else. The peer sends everything from the first of them on again.
+// Lacks records the numbers up to the mark of a class that the last run did not store, in ascending
+// order. It must be called before any other method. The peer sends all messages again from the first
+// of them.
 func (b *Inbox) Lacks(k Class, missing []membership.Seq) {
 	if len(missing) > 0 {
 		b.before[k] = had{b.settled[k], missing}
@@ -53,8 +53,8 @@ func (b *Inbox) Lacks(k Class, missing []membership.Seq) {
 	}
 }
 
-// Marks returns the numbers up to which everything is settled, to be told to the
-// peer when the link opens.
+// Marks returns the numbers up to which all messages are done, to be sent to the peer when the link
+// opens.
 func (b *Inbox) Marks() [2]membership.Seq {
 	b.told = b.settled
 	return b.settled
@@ -63,8 +63,8 @@ func (b *Inbox) Marks() [2]membership.Seq {
 // Has returns the numbers up to which everything has arrived.
 func (b *Inbox) Has() [2]membership.Seq { return b.received }
 
-// Had returns the same for receivers that were here in the earlier run already, all of the
-// time: what is missing from that was on its way to others.
+// Had is like Has, for subscribers that were here during all of the earlier run. The messages that
+// this run lacks were for other subscribers.
 func (b *Inbox) Had() (marks [2]membership.Seq) {
 	for k := range marks {
 		marks[k] = max(b.received[k], b.before[k].upTo)
@@ -72,10 +72,9 @@ func (b *Inbox) Had() (marks [2]membership.Seq) {
 	return marks
 }
 
-// Received reports whether a message is new. If it is, Settled must be called for
-// it, at any time later, and its number is the mark of its class in the commit it
-// needs: those before it are in the same commit or an earlier one. An error means
-// that the peer does not keep the rules.
+// Received reports whether a message is new. If so, the caller must call Settled for it later, and
+// write its number as the mark of its class in the message's commit. Earlier messages must be in the
+// same commit or an earlier one. An error means that the peer violates the protocol.
 func (b *Inbox) Received(k Class, s membership.Seq) (fresh bool, err error) {
 	if k >= classes || s == 0 {
 		return false, fmt.Errorf("stream: number %v of class %d", s, k)
@@ -96,17 +95,16 @@ func (b *Inbox) Received(k Class, s membership.Seq) (fresh bool, err error) {
 // its copies when it ended.
 func (b *Inbox) Again(k Class, s membership.Seq) bool { return s <= b.before[k].upTo }
 
-// Dealt says that everything received has been given to its receivers, and reports whether
-// that is news.
+// Dealt records that all received messages were passed to their subscribers. It reports whether any
+// arrived since the last call.
 func (b *Inbox) Dealt() (news bool) {
 	news = b.dealt != b.received
 	b.dealt = b.received
 	return news
 }
 
-// Reached reports whether everything that the peer has numbered up to marks has
-// arrived, and has been given to its receivers. A run's first number minus one stands for
-// nothing.
+// Reached reports whether all of the peer's messages up to marks were passed to their subscribers. A
+// mark before the first number of a run is always reached.
 func (b *Inbox) Reached(marks [2]membership.Seq) bool {
 	for k, m := range marks {
 		if m > b.dealt[k] && m != membership.FirstSeq(m.Incarnation()) {
@@ -116,8 +114,8 @@ func (b *Inbox) Reached(marks [2]membership.Seq) bool {
 	return true
 }
 
-// Settled says that a message needs this node's peer no more: in stable storage
-// with the mark, delivered, or dropped under a counted reason.
+// Settled records that a message is done: stored with the mark, delivered, or dropped with a counted
+// reason. The peer need not send it again.
 func (b *Inbox) Settled(k Class, s membership.Seq) {
 	q := b.open[k].items()
 	if i, ok := slices.BinarySearchFunc(q, s, func(x open, s membership.Seq) int { return cmp.Compare(x.seq, s) }); ok {
@@ -126,7 +124,7 @@ func (b *Inbox) Settled(k Class, s membership.Seq) {
 	b.settle(k)
 }
 
-// settle moves the number up to which everything is settled.
+// settle advances the number up to which all messages are done.
 func (b *Inbox) settle(k Class) {
 	q, n := b.open[k].items(), 0
 	for n < len(q) && q[n].done {
@@ -136,11 +134,11 @@ func (b *Inbox) settle(k Class) {
 	b.open[k].drop(n)
 }
 
-// Owes reports whether the peer has yet to be told that all that has arrived is settled.
+// Owes reports whether a received message has not been acknowledged to the peer yet.
 func (b *Inbox) Owes() bool { return b.told != b.received }
 
-// Acknowledge returns the number up to which everything of a class is settled,
-// and whether the peer has not been told yet.
+// Acknowledge returns the number up to which all messages of a class are done, and whether it has yet
+// to be sent to the peer.
 func (b *Inbox) Acknowledge(k Class) (upTo membership.Seq, news bool) {
 	news = b.told[k] != b.settled[k]
 	b.told[k] = b.settled[k]

@@ -39,20 +39,19 @@ type Item[M any] struct {
 	since time.Time // when it was pushed
 }
 
-// state says what is still to happen before an item's publisher is answered and
-// before it is sent.
+// state determines when an item's publisher is answered and when the item is sent.
 type state uint8
 
 const (
-	awaiting state = iota // QoS 1: the peer's acknowledgement or the log settles it
-	logging               // its commit is under way and will settle it
-	logged                // on disk, settled
+	awaiting state = iota // QoS 1: the publisher waits for the peer's acknowledgement, or for a spill
+	logging               // the publisher waits for the commit
+	logged                // on disk; the publisher no longer waits
 )
 
-// Verdict says what becomes of a message that was pushed.
+// Verdict is the outcome of a push.
 type Verdict uint8
 
-// What Push answers.
+// The results of Push.
 const (
 	// Queued: a QoS 0 message is sent when the link takes it.
 	Queued Verdict = iota
@@ -68,7 +67,7 @@ const (
 	DropFull
 )
 
-// Outbox is what a node has for one peer. Owned by the holder of the peer's lock.
+// Outbox holds the messages for one peer. Owned by the holder of the peer's lock.
 type Outbox[M any] struct {
 	c       Config
 	next    [classes]membership.Seq
@@ -183,8 +182,8 @@ func (o *Outbox[M]) find(k Class, s membership.Seq) (*Item[M], bool) {
 	return &all[i], true
 }
 
-// Logged says that an item is on disk. An item that was acknowledged meanwhile is
-// to be removed from the log by the caller: false.
+// Logged records that an item is on disk. It returns false if the item was acknowledged meanwhile; the
+// caller must then remove it from the log.
 func (o *Outbox[M]) Logged(k Class, s membership.Seq) bool {
 	x, ok := o.find(k, s)
 	if ok {
@@ -193,8 +192,7 @@ func (o *Outbox[M]) Logged(k Class, s membership.Seq) bool {
 	return ok
 }
 
-// Unlogged says that the commit failed: the item will not be sent if it was not
-// yet, its publisher is not answered.
+// Unlogged removes an item after its commit has failed. Its publisher is not answered.
 func (o *Outbox[M]) Unlogged(k Class, s membership.Seq) {
 	o.sent[k] -= o.items[k].remove(o.sent[k], func(x *Item[M]) bool {
 		if x.Seq == s {
@@ -204,13 +202,12 @@ func (o *Outbox[M]) Unlogged(k Class, s membership.Seq) {
 	})
 }
 
-// Crowded reports whether so much waits for the peer that each publisher has to wait for it. Otherwise what
-// waits in memory would grow as long as publishers are faster than the link.
+// Crowded reports whether the backlog is so large that every publisher must wait for the peer.
+// Otherwise memory would grow while publishers are faster than the link.
 func (o *Outbox[M]) Crowded() bool { return o.waiting > o.c.QueueLimit/4 }
 
-// spill turns QoS 1 items that wait for the peer into ones that are logged, and
-// returns them; what does not fit into the log is dropped and returned apart. Messages
-// that come later are logged, too, until the peer acknowledges some.
+// spill returns the QoS 1 items that wait for the peer, to be logged. Items that do not fit in the log
+// are dropped and returned separately. Later messages are logged too, until relax ends that.
 func (o *Outbox[M]) spill() (log, dropped []Item[M]) {
 	o.spills = true
 	o.sent[QoS1] -= o.items[QoS1].remove(o.sent[QoS1], func(x *Item[M]) bool {
@@ -229,10 +226,10 @@ func (o *Outbox[M]) spill() (log, dropped []Item[M]) {
 	return log, dropped
 }
 
-// Tick returns the QoS 1 items whose publishers have waited long enough: they are
-// to be logged, all that wait with them; those that are dropped are settled. A publisher
-// waits longer for a peer that goes on acknowledging: it is busy, and a log would only add
-// to that. next is when to call again, zero if nothing waits.
+// Tick spills all waiting QoS 1 items once the oldest has waited long enough. The caller logs them,
+// and answers the publishers of the dropped ones. The wait is longer while the peer keeps
+// acknowledging: it is busy, and logging would add load. next is when to call again, zero if no item
+// waits.
 func (o *Outbox[M]) Tick(now time.Time) (log, dropped []Item[M], next time.Time) {
 	all := o.items[QoS1].items()
 	if o.spilled == len(all) {
@@ -253,9 +250,8 @@ func (o *Outbox[M]) Tick(now time.Time) (log, dropped []Item[M], next time.Time)
 	return log, dropped, time.Time{}
 }
 
-// Up says that the link is open. marks are the numbers up to which the peer has
-// everything settled, credit the bytes it takes. What Acknowledged would have
-// returned for the marks is returned.
+// Up records that the link is open, and returns the result of Acknowledged for the peer's marks.
+// credit is the number of bytes that the peer accepts.
 func (o *Outbox[M]) Up(now time.Time, marks [2]membership.Seq, credit int64) (settled, trimmed []Item[M]) {
 	o.up, o.credit = true, credit
 	for k := range classes {
@@ -267,15 +263,15 @@ func (o *Outbox[M]) Up(now time.Time, marks [2]membership.Seq, credit int64) (se
 	return settled, trimmed
 }
 
-// relax has publishers wait for the peer again, in place of the log, if what they would wait behind is soon gone.
+// relax makes publishers wait for the peer instead of the log again, once the backlog is small.
 func (o *Outbox[M]) relax() {
 	if o.up && o.waiting <= o.c.QueueLimit {
 		o.spills = false
 	}
 }
 
-// Down says that the link is closed. Publishers do not wait for it: what is
-// returned is as from Tick, and the QoS 0 messages that were not sent.
+// Down records that the link is closed, and spills as Tick does, so that no publisher waits for the
+// link. It also returns the unsent QoS 0 messages.
 func (o *Outbox[M]) Down() (log, dropped, unsent []Item[M]) {
 	o.up, o.credit = false, 0
 	o.sent = [classes]int{}
@@ -286,10 +282,9 @@ func (o *Outbox[M]) Down() (log, dropped, unsent []Item[M]) {
 	return log, dropped, unsent
 }
 
-// Acknowledged says that the peer has settled everything of a class up to a
-// number. It returns the items whose publishers waited for that, and those that
-// are to be removed from the log (what is still on its way into it is not among
-// them: Logged says so).
+// Acknowledged removes the items of a class up to a number. It returns the items with waiting
+// publishers, and the items to remove from the log. For an item with its commit in progress, Logged
+// returns false later.
 func (o *Outbox[M]) Acknowledged(now time.Time, k Class, upTo membership.Seq) (settled, trimmed []Item[M]) {
 	n := 0
 	all := o.items[k].items()
@@ -314,8 +309,7 @@ func (o *Outbox[M]) Acknowledged(now time.Time, k Class, upTo membership.Seq) (s
 // Marks returns the number of the last message of each class.
 func (o *Outbox[M]) Marks() [2]membership.Seq { return o.next }
 
-// Last returns the number of the last message of each class that the peer has not
-// settled, 0 if there is none.
+// Last returns the number of the last unacknowledged message of each class, 0 if there is none.
 func (o *Outbox[M]) Last() (marks [2]membership.Seq) {
 	for k := range o.items {
 		if all := o.items[k].items(); len(all) > 0 {
@@ -325,7 +319,7 @@ func (o *Outbox[M]) Last() (marks [2]membership.Seq) {
 	return marks
 }
 
-// Settled reports whether the peer has settled everything up to marks.
+// Settled reports whether the peer has acknowledged all messages up to marks.
 func (o *Outbox[M]) Settled(marks [2]membership.Seq) bool {
 	for k := range o.items {
 		if all := o.items[k].items(); len(all) > 0 && all[0].Seq <= marks[k] {
@@ -338,9 +332,8 @@ func (o *Outbox[M]) Settled(marks [2]membership.Seq) bool {
 // Grant adds to the bytes that the peer takes.
 func (o *Outbox[M]) Grant(bytes int64) { o.credit += bytes }
 
-// Next returns what is to be written to the link now, about as much as room
-// bytes: each class in the order of its numbers, QoS 0 in its own. A QoS 2 item
-// waits for its commit.
+// Next returns about room bytes of items to write to the link, each class and QoS 0 in order. A QoS 2
+// item waits for its commit.
 func (o *Outbox[M]) Next(room int) (out []Item[M]) {
 	if !o.up {
 		return nil
@@ -378,8 +371,7 @@ func (o *Outbox[M]) take(turn int) (x Item[M], ok bool) {
 	return all[i], true
 }
 
-// Unacknowledged calls f with what the peer has not settled, in the order of the
-// numbers, QoS 1 first.
+// Unacknowledged calls f with each unacknowledged item, in the order of the numbers, QoS 1 first.
 func (o *Outbox[M]) Unacknowledged(f func(*Item[M]) bool) {
 	for k := range o.items {
 		all := o.items[k].items()
@@ -391,8 +383,8 @@ func (o *Outbox[M]) Unacknowledged(f func(*Item[M]) bool) {
 	}
 }
 
-// Backlog returns how much waits: messages and bytes not yet settled by the peer,
-// and the bytes of them that are in the log.
+// Backlog returns the messages and bytes that are unsent or unacknowledged, and how many of those
+// bytes are in the log.
 func (o *Outbox[M]) Backlog() (messages int, bytes, inLog int64) {
 	return o.zero.len() + o.items[QoS1].len() + o.items[QoS2].len(), o.zeroing + o.waiting, o.logSize
 }
