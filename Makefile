@@ -133,7 +133,6 @@ acceptance: build image image-test binaries macos ## what takes long: all proces
 	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run Acceptance -count=1 -timeout 100m -v ./cmd/lunemq
 
 SEEDS ?= 500
-TURN ?= 0
 FAULTS ?= partitions,links cut one way,links severed,slow links,kills,stops,leaves
 FEW ?= 0
 FIRST ?= 0
@@ -143,9 +142,10 @@ simulate: simulate-clusters ## SEEDS (500) simulated clusters for each state mac
 	$(HEAVY) $(GO) test -count=1 -run '^TestPartition_Quorum$$' ./cluster -args -partitions $(SEEDS)
 
 .PHONY: simulate-clusters
-simulate-clusters: ## SEEDS (500) simulated clusters of whole nodes from the seed FIRST (0) on, each repeatable; TURN (0) has the same happen in another order, FEW (0) may have findings
-	@mkdir -p dist/exact && $(GO) run ./cluster/exacttest dist/exact >/dev/null
-	$(HEAVY) $(GO) test -tags exact -overlay dist/exact/overlay.json -count=1 -v -run '^TestSimulation$$' ./cluster/clustertest -args -apart 2 -seeds $(SEEDS) -first $(FIRST) -turn $(TURN) -few $(FEW) -faults '$(FAULTS)'
+simulate-clusters: ## SEEDS (500) simulated clusters of whole nodes from the seed FIRST (0) on; TRACE=FOLDER keeps the logs of those with findings
+	@mkdir -p dist $(TRACE)
+	$(HEAVY) $(GO) test -count=1 -timeout 60m -v -run '^TestSimulation$$' ./cluster/clustertest -args -seeds $(SEEDS) -first $(FIRST) -few $(FEW) -faults '$(FAULTS)' -trace '$(TRACE)' >dist/simulate.log; \
+	  rc=$$?; grep -v -e '^=== ' -e '--- PASS' dist/simulate.log; exit $$rc
 
 CRASHES ?= 25
 .PHONY: crashloop
@@ -173,7 +173,7 @@ bench: ## benchmarks of functions, with allocations
 
 .PHONY: bench-cluster
 bench-cluster: build ## what it costs that clients are connected to different nodes, as a table, and what a link gains by batches
-	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^Test(Cluster|Copies)Figures' -count=1 -timeout 8m -v ./cmd/lunemq
+	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^Test(Cluster|Copies)Figures' -count=1 -timeout 12m -v ./cmd/lunemq
 	$(HEAVY) $(GO) test -run '^$$' -bench Link_Batch ./cluster/link
 
 RUNS ?= 5

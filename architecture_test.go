@@ -28,14 +28,18 @@ const module = "github.com/lunemq/lunemq/"
 var layers = map[string]int{
 	"broker/mqtt": 0, "broker/quota": 0, "broker/socket": 0, "broker/guess": 0, "broker/origin": 0, "telemetry/metric": 0, "conf/value": 0, "conf/mosquitto": 0, "telemetry/alarm": 0, "telemetry/snmp/ber": 0, "cluster/membership": 0, "cluster/wire": 0,
 	"broker/topic": 1, "broker/packet": 1, "broker/queue": 1, "broker/store": 1, "broker/hook": 1, "broker/listener": 1, "broker/pressure": 1, "broker/admin": 1, "broker/systemd": 1, "broker/kubernetes": 1,
-	"cluster/gossip": 1, "cluster/stream": 1, "cluster/membership/*": 1, "cluster/membership/etcd/member": 1, "scripting/sandbox": 1, "telemetry/graphite": 1, "telemetry/snmp": 1, "telemetry/snmp/mib": 2, "telemetry/systree": 1, "telemetry/prometheus": 1, "telemetry/logs": 1,
+	"cluster/gossip": 1, "cluster/stream": 1, "cluster/call": 1, "cluster/membership/*": 1, "cluster/membership/etcd/member": 1, "scripting/sandbox": 1, "telemetry/graphite": 1, "telemetry/snmp": 1, "telemetry/snmp/mib": 2, "telemetry/systree": 1, "telemetry/prometheus": 1, "telemetry/logs": 1,
 	"broker/client": 2, "broker/session": 2, "broker/subtrie": 2, "broker/retain": 2, "broker/auth": 2, "broker/trace": 2, "broker/doctor": 2, "broker/store/*": 2, "broker/admin/*": 2, "broker/hook/schema": 2, "broker/webhook": 3,
-	"telemetry/shipped": 2, "cluster/claim": 2, "cluster/move": 1, "cluster/link": 2, "cluster/membership/etcd": 2, "scripting/luaconv": 3, "scripting/authcache": 2, "cluster/raftlog": 3, "cluster/replica": 4, "cluster/copies": 5,
+	"telemetry/shipped": 2, "cluster/claim": 2, "cluster/format": 2, "cluster/move": 1, "cluster/link": 2, "cluster/membership/etcd": 2, "scripting/luaconv": 3, "scripting/authcache": 2, "cluster/raftlog": 3, "cluster/replica": 4, "cluster/copies": 5,
 	"broker/engine": 3, "broker/router": 3, "broker/registry": 3, "broker/bridge": 3, "broker/pubsub": 3, "scripting/lualib": 4,
 	"broker/engine/*": 4, "broker/conn": 4, "cluster": 5, "scripting/lualib/*": 5, "scripting": 6,
 	"scripting/wasm/meter": 0, "scripting/wasm/layout": 3, "scripting/wasm": 4, "scripts/wasm": 0, "scripts/examples/wasm/*": 1,
 	"broker": 5, "conf": 7, "scripting/*": 7, "cmd/*": 8, "packaging/*": 8,
 }
+
+// clusterParts share the layer of package cluster. Each may also import those before it.
+var clusterParts = []string{"cluster/local", "cluster/table", "cluster/peer", "cluster/members", "cluster/routes", "cluster/wills",
+	"cluster/takeover", "cluster/recovery", "cluster/sessions", "cluster/commands", "cluster"}
 
 // pure packages contain no net, os, log, goroutine or time.Now.
 var pure = []string{"broker/mqtt", "broker/quota", "broker/topic", "broker/packet", "broker/queue", "broker/session", "broker/subtrie", "broker/retain",
@@ -147,6 +151,9 @@ func tree(t *testing.T) []*file {
 
 // layerOf finds a package in a table with /* entries.
 func layerOf(pkg string) (int, bool) {
+	if slices.Contains(clusterParts, pkg) {
+		pkg = "cluster"
+	}
 	if l, ok := layers[pkg]; ok {
 		return l, true
 	}
@@ -175,7 +182,7 @@ func checkLayers(files []*file) (bad []string) {
 		}
 		for _, i := range imports(f) {
 			pkg, ours := strings.CutPrefix(i, module)
-			if !ours {
+			if part := slices.Index(clusterParts, pkg); !ours || part >= 0 && part < slices.Index(clusterParts, f.dir()) {
 				continue
 			}
 			if l, ok := layerOf(pkg); !ok || l >= own {
@@ -360,30 +367,17 @@ func checkRoot(names []string) (bad []string) {
 // Budgets of types and packages, and the widest line apart from string literals; a tab counts 4.
 const maxTypeMethods, maxFields, maxFiles, maxColumns = 40, 20, 25, 120
 
-// present are the types and packages beyond these budgets, each with its number, which may only fall.
-var present = map[string]int{
-	"cluster files":                             46,
-	"cluster wide lines":                        75,
-	"cluster words":                             44,
-	"cluster.Cluster fields":                    61,
-	"cluster.Cluster methods":                   210,
-	"cluster.peer fields":                       28,
-	"cluster.peer methods":                      62,
-	"cluster/claim wide lines":                  4,
-	"cluster/stream words":                      5,
-}
-
-// measure returns what is beyond the budgets of types and packages: "PACKAGE.TYPE methods",
-// "PACKAGE.TYPE fields" without those that are configuration keys, "PACKAGE files", "PACKAGE wide
-// lines", and "PACKAGE words" for identifiers with one of the words that CONTRIBUTING.md lists.
-func measure(files []*file, avoid map[string]bool) map[string]int {
+// checkShapes reports what is beyond the budgets of types and packages: "PACKAGE.TYPE methods",
+// "PACKAGE.TYPE fields" without those that are configuration keys, "PACKAGE files", wide
+// lines, and "PACKAGE words" for identifiers with one of the words that CONTRIBUTING.md lists.
+func checkShapes(files []*file, avoid map[string]bool) (bad []string) {
 	n := map[string]int{}
 	for _, f := range files {
 		if f.isTest() || f.generated() {
 			continue
 		}
 		n[f.dir()+" files"]++
-		n[f.dir()+" wide lines"] += wideLines(f)
+		bad = append(bad, wideLines(f)...)
 		n[f.dir()+" words"] += privateWords(f, avoid)
 		for _, d := range f.ast.Decls {
 			switch d := d.(type) {
@@ -401,11 +395,12 @@ func measure(files []*file, avoid map[string]bool) map[string]int {
 		}
 	}
 	budgets := map[string]int{"methods": maxTypeMethods, "fields": maxFields, "files": maxFiles}
-	maps.DeleteFunc(n, func(what string, n int) bool {
-		_, excepted := exceptions[what]
-		return excepted || n <= budgets[what[strings.LastIndexByte(what, ' ')+1:]]
-	})
-	return n
+	for _, what := range slices.Sorted(maps.Keys(n)) {
+		if budget := budgets[what[strings.LastIndexByte(what, ' ')+1:]]; n[what] > budget && exceptions[what] == "" {
+			bad = append(bad, fmt.Sprintf("%s: %d, the budget is %d", what, n[what], budget))
+		}
+	}
+	return bad
 }
 
 func typeName(e ast.Expr) string {
@@ -433,8 +428,8 @@ func countFields(t ast.Expr) (n int) {
 	return n
 }
 
-// wideLines counts the lines beyond maxColumns. Texts in string literals do not count.
-func wideLines(f *file) (n int) {
+// wideLines reports the lines beyond maxColumns. Texts in string literals do not count.
+func wideLines(f *file) (bad []string) {
 	texts := map[int]int{}
 	ast.Inspect(f.ast, func(n ast.Node) bool {
 		if l, ok := n.(*ast.BasicLit); ok && l.Kind == token.STRING {
@@ -446,10 +441,10 @@ func wideLines(f *file) (n int) {
 	})
 	for i, line := range strings.Split(f.text, "\n") {
 		if utf8.RuneCountInString(strings.ReplaceAll(line, "\t", "    "))-texts[i+1] > maxColumns {
-			n++
+			bad = append(bad, fmt.Sprintf("%s:%d is wider than %d columns", f.path, i+1, maxColumns))
 		}
 	}
-	return n
+	return bad
 }
 
 // privateWords counts the identifiers that a file declares with a word to avoid. Those of local
@@ -510,23 +505,6 @@ func wordsToAvoid(text string) map[string]bool {
 		}
 	}
 	return avoid
-}
-
-// checkPresent compares what is beyond the budgets with what was so far.
-func checkPresent(got, present map[string]int) (bad []string) {
-	for _, what := range slices.Sorted(maps.Keys(got)) {
-		if n, had := got[what], present[what]; n > had {
-			bad = append(bad, fmt.Sprintf("%s: %d, that is more than the budget and more than before (%d)", what, n, had))
-		} else if n < had {
-			bad = append(bad, fmt.Sprintf("%s: %d, fewer than before: write %q: %d into present", what, n, what, n))
-		}
-	}
-	for _, what := range slices.Sorted(maps.Keys(present)) {
-		if _, is := got[what]; !is {
-			bad = append(bad, fmt.Sprintf("%s is within the budget: take it out of present", what))
-		}
-	}
-	return bad
 }
 
 // checkPaths: files and folders named in a document exist.
@@ -590,7 +568,7 @@ func TestArchitecture(t *testing.T) {
 		paths = append(paths, checkPaths(name, texts[name])...)
 	}
 	avoid := wordsToAvoid(texts["CONTRIBUTING.md"])
-	for rule, bad := range map[string][]string{"types": checkPresent(measure(files, avoid), present), "paths": paths, "layers": checkLayers(files), "homes": checkHomes(files), "purity": checkPure(files),
+	for rule, bad := range map[string][]string{"types": checkShapes(files, avoid), "paths": paths, "layers": checkLayers(files), "homes": checkHomes(files), "purity": checkPure(files),
 		"budgets": excused(checkBudgets(files)), "documents": checkDocs(files), "habits": checkHabits(files), "root": checkRoot(names)} {
 		for _, b := range bad {
 			t.Errorf("%s: %s", rule, b)
@@ -630,11 +608,14 @@ func TestRules_CanFail(t *testing.T) {
 	}
 	avoid := wordsToAvoid("| not | but |\n|---|---|\n| owe, settled | respond |\n\n")
 	shape := func(text string) func() []string {
-		return func() []string { return checkPresent(measure([]*file{parse(t, "broker/conn/x.go", text)}, avoid), nil) }
+		return func() []string { return checkShapes([]*file{parse(t, "broker/conn/x.go", text)}, avoid) }
 	}
 	for name, plant := range map[string]func() []string{
 		"upward import":    one(checkLayers, "broker/mqtt/x.go", `package mqtt; import _ "`+module+`broker/topic"`),
 		"same layer":       one(checkLayers, "broker/queue/x.go", `package queue; import _ "`+module+`broker/topic"`),
+		"later part":       one(checkLayers, "cluster/table/x.go", `package table; import _ "`+module+`cluster/peer"`),
+		"part uses broker": one(checkLayers, "cluster/peer/x.go", `package peer; import _ "`+module+`broker"`),
+		"broker uses part": one(checkLayers, "broker/x.go", `package broker; import _ "`+module+`cluster/local"`),
 		"unknown package":  one(checkLayers, "broker/elsewhere/x.go", `package elsewhere`),
 		"two homes":        one(checkHomes, "broker/router/x.go", `package router; import _ "github.com/rcrowley/go-metrics"`),
 		"net in pure":      one(checkPure, "broker/packet/x.go", `package packet; import _ "net"`),
@@ -652,7 +633,6 @@ func TestRules_CanFail(t *testing.T) {
 		"fields":           shape("package conn\ntype T struct {\n" + strings.Repeat("f int\n", maxFields+1) + "}"),
 		"wide line":        shape("package conn\n//" + strings.Repeat("x", maxColumns)),
 		"word":             shape("package conn\ntype T struct { unSettled int }"),
-		"too many before":  func() []string { return checkPresent(nil, map[string]int{"broker/conn files": 26}) },
 		"linked":           func() []string { return checkLinked([]string{"fmt", "text/template"}) },
 		"path":             func() []string { return checkPaths("x", "see `broker/nowhere.go`") },
 	} {

@@ -33,13 +33,13 @@ func TestAlarm_NodeDown(t *testing.T) {
 		pass(2 * time.Second)
 		check("stopped", false)
 		x.Node(2).Start()
-		calm(x)
+		converge(x)
 		check("started anew", false)
 		x.Node(2).Kill()
 		pass(7 * time.Second)
 		check("away", true)
 		x.Node(2).Start()
-		calm(x)
+		converge(x)
 		check("back", false)
 	})
 }
@@ -66,7 +66,7 @@ func TestAlarm_NodeDownOnce(t *testing.T) {
 			c.Subscribe(mqtt.AtLeastOnce, id)
 		}
 		x.Node(3).Connect(packet.Connect{ClientID: "clean", CleanStart: true})
-		calm(x)
+		converge(x)
 		pass(time.Minute)
 		x.Node(3).Kill()
 		pass(time.Minute)
@@ -88,7 +88,7 @@ func TestAlarm_NodeDownOnce(t *testing.T) {
 		}
 		x.Node(1).Start()
 		x.Node(3).Start()
-		calm(x)
+		converge(x)
 		if list, _ := nodeDown(x, 1, 2, 3); len(list) != 0 {
 			t.Errorf("all are back: %q", list)
 		}
@@ -109,7 +109,7 @@ func TestAlarm_NoLink(t *testing.T) {
 			t.Errorf("got %q, want %q: %+v", list, want, a)
 		}
 		x.Heal()
-		calm(x)
+		converge(x)
 		if list, _ := nodeDown(x, 1, 2, 3); len(list) != 0 {
 			t.Errorf("healed: %q", list)
 		}
@@ -155,7 +155,7 @@ func TestAlarm_Etcd(t *testing.T) {
 		c, pub := couple(x, 1, 2)
 		publish(t, pub, mqtt.ExactlyOnce)
 		c.Take()
-		calm(x)
+		converge(x)
 		c = found(t, x.Node(3))
 		publish(t, pub, mqtt.ExactlyOnce)
 		c.Take()

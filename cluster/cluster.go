@@ -1,355 +1,229 @@
 package cluster
 
 import (
-	"context"
 	"errors"
-	"log/slog"
-	"math/rand/v2"
 	"net"
-	"sync"
-	"sync/atomic"
+	"slices"
 	"time"
 
-	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/mqtt"
-	"github.com/lunemq/lunemq/broker/queue"
+	"github.com/lunemq/lunemq/broker/packet"
 	"github.com/lunemq/lunemq/broker/registry"
-	"github.com/lunemq/lunemq/broker/router"
-	"github.com/lunemq/lunemq/broker/store"
-	"github.com/lunemq/lunemq/cluster/claim"
+	"github.com/lunemq/lunemq/cluster/call"
+	"github.com/lunemq/lunemq/cluster/commands"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/link"
+	"github.com/lunemq/lunemq/cluster/local"
+	"github.com/lunemq/lunemq/cluster/members"
 	"github.com/lunemq/lunemq/cluster/membership"
-	"github.com/lunemq/lunemq/cluster/stream"
-	"github.com/lunemq/lunemq/telemetry/alarm"
+	"github.com/lunemq/lunemq/cluster/peer"
+	"github.com/lunemq/lunemq/cluster/recovery"
+	"github.com/lunemq/lunemq/cluster/routes"
+	"github.com/lunemq/lunemq/cluster/sessions"
+	"github.com/lunemq/lunemq/cluster/table"
+	"github.com/lunemq/lunemq/cluster/takeover"
+	"github.com/lunemq/lunemq/cluster/wills"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
-// Parts are what a cluster is composed with.
-type Parts struct {
-	Config    *Config
-	Directory membership.Directory
-	Name      string // nodename
-	Version   string // of the build
-	Address   string // HOST:PORT of this node's link listener, for the others
-	Trust     *link.Trust
-	Dial      func(ctx context.Context, address string) (net.Conn, error) // nil = TCP
-	// Machine is the nodename of the machine on which this node is a guest, "" = it is at home.
-	Machine string
-	// Copies is set if the stores of nodes have copies on other machines.
-	Copies *Copies
-
-	Router   *router.Router
-	Registry *registry.Registry
-	Store    store.Store
-	Metrics  *metric.Broker
-	Alarms   *alarm.List
-	Log      *slog.Logger
-	// Limits are those of the queue of a client that is offline.
-	Limits func() queue.Limits
-	// PublishWill routes a will, see registry.Deps.Publish.
-	PublishWill func(now time.Time, info *hook.Client, w *mqtt.Will, b *store.Batch) (flush func())
-	// Parting says what must be done before this node leaves, "" = nothing, as when the operator wants it
-	// all the same; nil = it never does.
-	Parting func(allTheSame bool) string
-	// Dropped is told of messages for other nodes that are dropped.
-	Dropped func(m *mqtt.Message, r mqtt.DropReason)
-}
-
-// Copies tells a node about the copies of the nodes' stores. Immutable.
-type Copies struct {
-	// Port has the links of all nodes in this process.
-	Port *link.Port
-	// Failover is the time within which the node of a lost machine runs on another one. 0 = it does not.
-	Failover time.Duration
-	// Status returns on which machine a node runs, how many current copies its store has, and how many it should have.
-	Status func(n membership.Node) (on membership.Node, current, wanted int)
-}
-
-// has reports whether a node's store has copies on other machines. If the node cannot be reached, it is about to run on
-// one of them. Two machines have one copy each.
-func (x *Copies) has(v *membership.View, n membership.Node) bool {
-	m, _ := v.Member(n)
-	return m.Machine != "" && x.Failover > 0 && len(v.Members) > 2
-}
+// What a cluster is composed of, and its configuration.
+type (
+	Parts   = local.Parts
+	Copies  = local.Copies
+	Config  = local.Config
+	TLSLink = local.TLSLink
+)
 
 // Cluster is this node's part of the cluster. Safe for concurrent use.
 type Cluster struct {
-	Parts
-	self  membership.Node
-	run   uint32
-	mesh  *link.Mesh
-	news  *news
-	kick  chan struct{} // room for one
-	work  work
-	close context.CancelFunc
-	ended <-chan struct{} // by close
-	split atomic.Pointer[split]
-
-	arrivals arrivals
-	lateKick chan struct{} // room for one
-	exit     chan struct{} // room for one: who has this node leave
-	ticked   atomic.Int64  // when the loop last ran, in ns since 1970
-	woke     atomic.Int64  // when it last did after a long silence
-
-	telling    sync.Mutex   // held from when news is taken until it has mu
-	addressing sync.RWMutex // held for reading while a message goes to one session; before mu
-
-	mu            sync.Mutex // guards what follows
-	disk          *records
-	table         *gossip.Table
-	registrar     *claim.Registrar
-	view          *membership.View
-	peers         map[membership.Node]*peer
-	gone          map[membership.Node]*absence
-	parting       map[membership.Node]time.Time  // nodes that have left the cluster; since when
-	estates       map[membership.Node]gossip.Seq // those of them whose sessions are on their way to others, behind that number
-	stale         []staleRoute
-	effects       []claim.Effect   // to be done after the lock is released
-	own           map[string]owned // this node's claims
-	leaving       map[string]leaving
-	late          map[string]*late
-	doubts        noted // sessions that may have been at another node since
-	strays        noted // late ones whose client may go on elsewhere as if it had never come here; when it did
-	debts         debts
-	waiting       map[*registry.Connection]*registration
-	calls         uint64
-	waits         map[uint64]*wait
-	settles       []asked
-	streams       streams
-	announcements announcements
-	execute       Execute       // nil = not yet
-	began         time.Time     // when it began to talk; zero = it has not
-	leased        time.Time     // when its lease began the last time; zero = it had none yet
-	placing       bool          // the owners of the sessions in the store are being determined
-	opened        chan struct{} // closed when clients may register
-	ends          bool          // this node leaves
-	early         []func()      // registrations that came before
-	giving        int           // sessions that others have claimed and the router still knows here
-	moved         map[membership.Node][]movedSession
-	movedNr       uint64                  // of the last of them
-	matching      bool                    // what waits is looked through for them
-	passes        map[membership.Node]int // how often what waits for a node is being sent on to them
-	moves         map[move]*help
-	between       map[string]leftSession
-	stays         map[string]stay // of sessions that have left this node in the last hour
-	heading       map[string]heading
-	orphans       map[string]orphan
-	orphansAt     time.Time                  // when the next of them is due
-	recalled      map[membership.Node]uint32 // runs of others that this node knows from before it was away
-	kept          []keptWill
-	mourned       map[string]struct{} // clients of which this node has said that their wills are published
+	node      *local.Node
+	table     *table.Table
+	members   *members.Members
+	calls     *call.Calls
+	own       *routes.Own
+	remote    *routes.Remote
+	retained  *routes.Retained
+	wills     *wills.Wills
+	takeovers *takeover.Takeovers
+	recovery  *recovery.Recovery
+	sessions  *sessions.Sessions
+	commands  *commands.Commands
 }
 
-// owned is a claim of this node.
-type owned struct {
-	durable bool
-	epoch   uint64
-	came    bool // from another node, in this run
-}
-
-// New reads what the store has of the cluster and puts this node's part into router
-// and registry. Nobody has used either before.
-func New(p Parts) (*Cluster, error) {
-	if p.Copies == nil {
-		p.Copies = &Copies{}
-	}
-	c := &Cluster{Parts: p, close: func() {}, kick: make(chan struct{}, 1), peers: map[membership.Node]*peer{}, gone: map[membership.Node]*absence{}, parting: map[membership.Node]time.Time{}, estates: map[membership.Node]gossip.Seq{},
-		own: map[string]owned{}, leaving: map[string]leaving{}, late: map[string]*late{}, lateKick: make(chan struct{}, 1), exit: make(chan struct{}, 1), debts: debts{},
-		waiting: map[*registry.Connection]*registration{}, waits: map[uint64]*wait{}, moved: map[membership.Node][]movedSession{}, moves: map[move]*help{},
-		passes: map[membership.Node]int{}, between: map[string]leftSession{}, stays: map[string]stay{}, heading: map[string]heading{}, orphans: map[string]orphan{}, recalled: map[membership.Node]uint32{}, mourned: map[string]struct{}{}, view: &membership.View{}, opened: make(chan struct{})}
-	c.self, c.run = p.Directory.Self()
-	c.news = newNews(c.look)
-	err := c.renew()
-	if err != nil {
+// New reads what the store has of the cluster, and connects it with router and registry. It must be called before they
+// are used.
+func New(p Parts) (c *Cluster, err error) {
+	n := local.New(p)
+	c = &Cluster{node: n}
+	if c.table, err = table.Open(n); err != nil {
 		return nil, err
 	}
-	if c.disk, err = openRecords(p.Store); err != nil {
+	c.calls = call.New(call.Config{Self: n.Self, Context: n.Context, Go: n.Go,
+		Send: func(to membership.Node, frame []byte) bool { return c.members.Peer(to).Send(link.Call, frame) }})
+	links := &peer.Links{Node: n, Table: c.table, Receive: c.receive}
+	if c.members, err = members.New(links); err != nil {
 		return nil, err
 	}
-	now := time.Now()
-	c.table = gossip.New(now, gossip.Config{Self: c.self, Incarnation: c.run, Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
-		ForgetAfter: p.Config.ForgetAfter, Inherited: func(k gossip.Kind) bool { return k == retainedMessage || k == spentWill }}, c.disk)
-	for l, m := range c.disk.Logs() {
-		if !l.Durable && l.Node != c.self {
-			c.recalled[l.Node] = m.Have.Incarnation()
-		}
-	}
-	c.disk.After(gossip.Log{Node: c.self, Durable: true}, 0, func(r gossip.Record) bool {
-		if r.Kind == session && r.Op == gossip.Put {
-			c.own[r.Key] = owned{durable: true, epoch: r.Stamp.Epoch}
-		} else if r.Kind == spentWill && r.Op == gossip.Put {
-			c.mourned[r.Key] = struct{}{}
-		}
-		return true
-	})
-	if err := errors.Join(c.readDebts(), c.readMoved(), c.readNoted(), c.readLeft()); err != nil {
+	c.own, c.remote = routes.NewOwn(n, c.table), routes.NewRemote(n, c.table, c.members)
+	c.retained, c.wills = routes.NewRetained(n, c.table), wills.New(n, c.table, c.members)
+	if c.takeovers, err = takeover.New(n, c.table, c.members, c.calls); err != nil {
 		return nil, err
 	}
-	c.registrar = newRegistrar(c)
-	local := &link.Local{Trust: p.Trust, Hello: func() link.Hello {
-		return link.Hello{Cluster: p.Config.Name, Node: c.self, Name: p.Name, Build: p.Version, Incarnation: c.run,
-			Machine: p.Machine, Revision: p.Directory.View().Revision, Clock: time.Now()}
-	}}
-	c.mesh, err = link.New(link.Config{Local: local, Handler: c, Dial: p.Dial, Log: p.Log, Port: p.Copies.Port})
-	if err != nil {
+	c.recovery = recovery.New(n, c.table, c.members, c.calls, c.takeovers, c.wills)
+	parts := sessions.Parts{Node: n, Table: c.table, Members: c.members, Calls: c.calls, Takeovers: c.takeovers,
+		Recovery: c.recovery, Wills: c.wills}
+	c.sessions, c.commands = sessions.New(parts), commands.New(parts)
+	links.Addressed, links.Hold, links.Unpublished = c.takeovers.Addressed, c.takeovers.Hold, c.retained.Unpublished
+	c.own.Changed = c.takeovers.Subscribed
+	c.table.Watch(func([]gossip.Change) { c.open() })
+	c.members.Events = members.Events{Added: c.remote.Load, Presence: c.remote.Reload, Members: c.takeovers.Members,
+		Reach: c.reach, Link: c.link, Leaving: c.recovery.Leaving, Removing: c.recovery.Removing, Removed: c.removed}
+	if err = c.members.Load(); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(c.unparted(), c.members(now)); err != nil {
-		return nil, err
-	}
-	p.Router.Join(c.news)
-	p.Router.Retained().Watch(c.news.retain)
-	p.Registry.Coordinator = c
-	p.Registry.Elsewhere, p.Registry.Part = c.elsewhere, c.part
-	p.Registry.Publish = c.lastWords
-	p.Registry.Subscribe = func(x *registry.Client, sub mqtt.Subscription) {
+	p.Router.Join(c.own, n.LastID())
+	r := p.Registry
+	r.Coordinator, r.Elsewhere, r.Part, r.Publish = c.sessions, c.takeovers.Elsewhere, c.part, c.wills.Publish
+	r.Subscribe = func(x *registry.Client, sub mqtt.Subscription) {
 		p.Router.Subscribe(x.Key().Mountpoint, sub, x, x.Session().Durable())
 	}
 	return c, nil
 }
 
-// newRegistrar returns the part of a node in registrations.
-func newRegistrar(c *Cluster) *claim.Registrar {
-	return claim.New(claim.Config{Self: c.self, OwnerTimeout: c.Config.TakeoverTimeout, LockTimeout: 5*time.Second + c.Copies.Failover,
-		// A session without expiry has ended with its node.
-		Returns: func(n gossip.Node, client string) time.Duration {
-			if c.Copies.has(c.view, n) && !c.owner(client).Volatile {
-				return c.Copies.Failover
-			}
-			return 0
-		}, Known: func(client string) (gossip.Stamp, bool) {
-			e := c.owner(client)
-			return e.Stamp, e.Present
-		}})
+// receive is peer.Links.Receive.
+func (c *Cluster) receive(from membership.Node, kind link.Kind, body []byte) error {
+	switch kind {
+	case link.Claim:
+		return c.sessions.Receive(from, body)
+	case link.Move:
+		return c.takeovers.Receive(from, body)
+	}
+	return c.calls.Receive(from, body)
 }
 
-// Run begins to talk to the other nodes: this one's sessions and retained messages
-// are there, and the directory knows it. The channel is closed when clients can register: this node has
-// then copied what the others know.
-func (c *Cluster) Run() (opened <-chan struct{}) {
-	ctx, cancel := context.WithCancel(context.Background())
-	c.close, c.ended = cancel, ctx.Done()
-	if err := c.Registry.Recall(rememberFor); err != nil {
-		c.Log.Error("cluster: what sessions that have moved were sent cannot be read: some of it may come again", "err", err)
+// link is members.Events.Link.
+func (c *Cluster) link(n membership.Node, open bool) {
+	c.wills.Link(n, open)
+	c.takeovers.Link(n, open)
+	if !open {
+		c.calls.Severed(n)
+		c.sessions.Severed(n)
 	}
-	now := time.Now()
-	c.mu.Lock()
-	c.disk.runs = true
-	c.mu.Unlock()
-	noteDeleted(c)
-	c.tell(now)
-	c.mu.Lock()
-	c.began, c.view = now, &membership.View{}
-	c.mu.Unlock()
-	c.work.Go(func() { c.loop(ctx) })
-	c.work.Go(c.lates)
-	return c.opened
+}
+
+// reach is members.Events.Reach.
+func (c *Cluster) reach() {
+	c.sessions.Reach()
+	c.open()
+	c.node.Wake()
+}
+
+// removed is members.Events.Removed.
+func (c *Cluster) removed(p *peer.Peer) {
+	for c.remote.Stale() { // no further message must be routed to the peer
+		c.remote.Turn()
+	}
+	c.recovery.Removed(p)
+}
+
+// open lets clients register if the router has the routes of the other nodes. Called with the table's lock held.
+func (c *Cluster) open() {
+	if !c.remote.Stale() {
+		c.sessions.Open(time.Now())
+	}
+}
+
+// part is registry.Deps.Part: each member begins with another part of the packet identifiers.
+func (c *Cluster) part() (part, parts int) {
+	all := c.node.Directory.View().Members
+	self := slices.IndexFunc(all, func(m membership.Member) bool { return m.ID == c.node.Self })
+	return max(0, self), max(1, len(all))
+}
+
+// Run begins to open links. It is called when sessions and retained messages are restored, and the directory has this
+// node. The channel is closed when clients can register.
+func (c *Cluster) Run() (opened <-chan struct{}) {
+	c.table.Start()
+	if err := errors.Join(c.recovery.Start(), c.takeovers.Start()); err != nil {
+		c.node.Log.Error("cluster: sessions that moved when this node ended cannot be read", "err", err)
+	}
+	c.retained.NoteDeleted()
+	c.table.Publish()
+	c.node.Start(time.Now())
+	c.node.Go(c.loop)
+	return c.sessions.Opened()
 }
 
 // Accept serves a connection to this node's link listener. It returns at once.
 func (c *Cluster) Accept(nc net.Conn) {
-	c.mu.Lock()
-	running := !c.began.IsZero()
-	c.mu.Unlock()
-	if !running {
+	if c.node.Started().IsZero() {
 		_ = nc.Close()
 		return
 	}
-	c.mesh.Accept(nc)
+	c.members.Mesh().Accept(nc)
 }
 
-// release gives the lock back and does what has come up while it was held.
-func (c *Cluster) release() {
-	effects := c.effects
-	c.effects = nil
-	c.mu.Unlock()
-	c.do(effects)
-}
+// Stopping is called before the clients of a node that stops are disconnected. Their sessions stay here.
+func (c *Cluster) Stopping() { c.takeovers.Stopping() }
 
-// Up implements link.Handler.
-func (c *Cluster) Up(l *link.Link) link.User {
-	now := time.Now()
-	c.mu.Lock()
-	p := c.peers[l.Peer.Node]
-	if p == nil { // it has left just now
-		p = &peer{c: c, node: l.Peer.Node, in: stream.NewInbox([2]membership.Seq{}), out: stream.NewOutbox[*outgoing](stream.Config{}, c.run, nil)}
+// Close gives moves to other nodes a second to end, ends all links, and waits for the cluster's goroutines. The
+// directory stays open.
+func (c *Cluster) Close() {
+	c.Stopping()
+	c.wills.Close()
+	for began := time.Now(); time.Since(began) < local.Patience; {
+		if _, wanted := c.takeovers.Count(); wanted == 0 || !c.node.Sleep(c.node.Context, 10*time.Millisecond) {
+			break
+		}
 	}
-	p.opened(l)
-	if c.recalled[p.node] == l.Peer.Incarnation { // it has not ended
-		delete(c.recalled, p.node)
-	}
-	c.anew(p.node, l.Peer.Incarnation)
-	c.table.Connected(p.node)
-	if c.peers[p.node] != nil {
-		c.presence(p.node)
-	}
-	c.reach(now)
-	c.release()
-	c.remind(p.node)
-	l.Wake()
-	return p
+	c.node.Stop()
+	c.members.Mesh().Close()
+	c.node.Wait()
+	c.table.Close()
 }
 
-// Down implements link.Handler.
-func (c *Cluster) Down(l *link.Link, _ error) {
-	n := l.Peer.Node
-	if p := c.peer(n); p != nil { // else it has left
-		p.closed()
+// Permits returns an error if a client's packet must be refused at present. It does not block.
+func (c *Cluster) Permits(t packet.Type) error { return c.members.Permits(t) }
+
+// Hash returns a number that is equal on nodes with equal tables. It includes the latest changes of this node's
+// clients.
+func (c *Cluster) Hash() uint64 {
+	c.table.Publish()
+	c.table.Lock()
+	defer c.table.Unlock()
+	return c.table.Hash()
+}
+
+// Links returns how many nodes take messages from this one.
+func (c *Cluster) Links() int { return len(c.members.Reachable()) }
+
+// Members returns all nodes of the cluster, by name.
+func (c *Cluster) Members() []members.Member { return c.members.List() }
+
+// Rows returns the metrics of the other nodes.
+func (c *Cluster) Rows() []metric.PeerRow { return c.members.Rows() }
+
+// Waiting returns how many messages other nodes have not acknowledged.
+func (c *Cluster) Waiting() int64 { return c.members.Waiting() }
+
+// Moving returns the number of sessions for which this node still passes on messages, or waits for them.
+func (c *Cluster) Moving() int {
+	n, _ := c.takeovers.Count()
+	return n + c.recovery.Drains()
+}
+
+// Commands returns the commands about the cluster. stop ends this process once its node has left. Those of a nil
+// Cluster only describe themselves.
+func (c *Cluster) Commands(stop func()) []admin.Command {
+	if c == nil {
+		c = &Cluster{}
 	}
-	now := time.Now()
-	c.mu.Lock()
-	c.table.Disconnected(n)
-	c.lost(n)
-	if p := c.peers[n]; p != nil {
-		p.lost = c.table.Clock(now)
-		c.presence(n)
-	}
-	c.effects = append(c.effects, c.registrar.Severed(now, n)...)
-	c.reach(now)
-	c.release()
+	return c.commands.List(stop)
 }
 
-// peer returns a node, nil if it does not belong to the cluster.
-func (c *Cluster) peer(n membership.Node) *peer {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.peers[n]
-}
+// Nodes returns the other nodes, for commands about all of them.
+func (c *Cluster) Nodes() admin.Nodes { return c.commands }
 
-func (c *Cluster) name(n membership.Node) string {
-	if m, ok := c.Directory.View().Member(n); ok {
-		return m.Name
-	}
-	return n.String()
-}
-
-// send says something to a node. It reports whether there is a link.
-func (c *Cluster) send(n membership.Node, s *speech) bool {
-	p := c.peer(n)
-	return p != nil && p.say(s.append(nil))
-}
-
-// commit stores a batch and waits for it.
-func (c *Cluster) commit(b *store.Batch) error {
-	done := make(chan error, 1)
-	b.Sync = true
-	b.Submit(c.Store, func(err error) { done <- err })
-	return <-done
-}
-
-// committed takes the result of a commit that nobody waits for.
-func (c *Cluster) committed(err error) {
-	if err != nil && !errors.Is(err, store.ErrEnded) {
-		c.Log.Error("cluster: the store has not taken a change", "err", err)
-	}
-}
-
-// dropped counts a message for another node that is dropped.
-func (c *Cluster) dropped(m *mqtt.Message, r mqtt.DropReason) {
-	c.Registry.CountDrops(r, 1)
-	c.Metrics.ClusterBytesDropped.Inc(int64(m.Size()))
-	if c.Dropped != nil {
-		c.Dropped(m, r)
-	}
-}
+// Serve has execute run the commands that other nodes ask for.
+func (c *Cluster) Serve(execute commands.Execute) { c.commands.Serve(execute) }

@@ -2,14 +2,18 @@ package cluster_test
 
 import (
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/packet"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 )
 
@@ -52,7 +56,7 @@ func TestCluster_OncePerNode(t *testing.T) {
 		const size = 10_000
 		crosses := func(clients int, q mqtt.QoS) {
 			t.Helper()
-			calm(x)
+			converge(x)
 			before := x.Node(1).Cluster.Rows()[0].BytesSent
 			x.Node(1).Inject(&mqtt.Message{Topic: "a/b", QoS: q, Payload: make([]byte, size)})
 			synctest.Wait()
@@ -84,13 +88,61 @@ func TestCluster_SYS(t *testing.T) {
 			c.Subscribe(mqtt.AtLeastOnce, "$SYS/#")
 			subs = append(subs, c)
 		}
-		calm(x)
+		converge(x)
 		x.Node(1).Inject(&mqtt.Message{Topic: "$SYS/node1/x", QoS: mqtt.AtLeastOnce, Retain: true, Payload: []byte("x")})
-		calm(x)
+		converge(x)
 		subs[0].Take()
 		subs[1].Quiet()
 		late, _ := x.Node(2).Connect(packet.Connect{ClientID: "late", CleanStart: true})
 		late.Subscribe(mqtt.AtLeastOnce, "$SYS/#")
 		late.Quiet()
+	})
+}
+
+// TestCluster_LostWrites: a node's disk has lost changes that the other nodes know. The tables are corrected when it returns.
+func TestCluster_LostWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var full atomic.Bool
+		x := clustertest.Open(t, 2, clustertest.Options{Disk: func(b *store.Batch) {
+			if full.Load() {
+				b.Reset()
+			}
+		}})
+		c, _ := x.Node(2).Connect(durable("c"))
+		c.Subscribe(mqtt.AtLeastOnce, "kept")
+		converge(x)
+		full.Store(true)
+		c.Subscribe(mqtt.AtLeastOnce, "lost")
+		c.Send(&packet.Unsubscribe{PacketID: 99, Filters: []string{"kept"}})
+		brokertest.Await[*packet.Unsuback](c)
+		c.Publish(packet.Publish{Topic: "r", QoS: mqtt.AtLeastOnce, Retain: true, Payload: []byte("retained")})
+		converge(x)
+		x.Node(2).Kill()
+		full.Store(false)
+		x.Node(2).Start()
+		began := time.Now()
+		if x.Together(); time.Since(began) > time.Second {
+			t.Errorf("it took %v", time.Since(began))
+		}
+		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+		for topic, want := range map[string]mqtt.ReasonCode{"kept": mqtt.Success, "lost": mqtt.NoMatchingSubscribers} {
+			if code := pub.Publish(packet.Publish{Topic: topic, QoS: mqtt.AtLeastOnce, Payload: []byte("x")}); code != want {
+				t.Errorf("%s: %v, want %v", topic, code, want)
+			}
+		}
+		if n := x.Node(2).Router.Retained().Len(); n != 1 {
+			t.Errorf("%d retained messages", n)
+		}
+	})
+}
+
+// TestCluster_SlowStop: a node stops although its periodic check runs meanwhile.
+func TestCluster_SlowStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		x := clustertest.Open(t, 2, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
+		x.Node(2).Connect(durable("c")) // it does not close its connection after DISCONNECT
+		pass(9500*time.Millisecond - time.Since(began))
+		x.Node(2).Shutdown()
 	})
 }

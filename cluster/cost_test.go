@@ -42,7 +42,7 @@ func TestGossip_Cost(t *testing.T) {
 		}
 		f := func(what string, limit float64, n int, do func()) {
 			t.Helper()
-			calm(x)
+			converge(x)
 			before := crossed()
 			do()
 			synctest.Wait()
@@ -85,12 +85,12 @@ func TestGossip_Restart(t *testing.T) {
 		subscribe(c, list[:n])
 		retain(x.Node(1), [2]string{"large", strings.Repeat("x", 100_000)})
 		for i, end := range []func(){x.Node(2).Stop, x.Node(2).Kill} {
-			calm(x)
+			converge(x)
 			before := x.Node(1).Cluster.Rows()[0].BytesSent
 			end()
 			subscribe(c, list[n+100*i:][:100])
 			x.Node(2).Start()
-			calm(x)
+			converge(x)
 			if got := x.Node(1).Cluster.Rows()[0].BytesSent - before; got > 30_000 {
 				t.Errorf("a node that has missed 100 of %d subscriptions is sent %d bytes", n, got)
 			}
@@ -107,7 +107,7 @@ func TestGossip_RestartAmidClients(t *testing.T) {
 		list := filters(n + 100)
 		c, _ := x.Node(1).Connect(packet.Connect{ClientID: "c", CleanStart: true})
 		subscribe(c, list[:n])
-		calm(x)
+		converge(x)
 		before := x.Node(1).Cluster.Rows()[0].BytesSent
 		x.Node(2).Shutdown()
 		pass(time.Second) // else some of it is sent to a link that has ended
@@ -115,7 +115,7 @@ func TestGossip_RestartAmidClients(t *testing.T) {
 		c.Send(&packet.Unsubscribe{PacketID: 60_000, Filters: list[:10]})
 		brokertest.Next[*packet.Unsuback](c)
 		x.Node(2).Start()
-		calm(x)
+		converge(x)
 		if got := x.Node(1).Cluster.Rows()[0].BytesSent - before; got > 15_000 { // all would be 110 thousand; connections that others replace take some, too
 			t.Errorf("a node that has missed 110 changes is sent %d bytes", got)
 		}
@@ -141,7 +141,7 @@ func TestGossip_Partition(t *testing.T) {
 			clients[node], _ = x.Node(node).Connect(packet.Connect{ClientID: fmt.Sprint("c", node), CleanStart: true})
 			subscribe(clients[node], list[:n])
 		}
-		calm(x)
+		converge(x)
 		part(x, 1, 3)
 		part(x, 2, 3)
 		pass(time.Minute)

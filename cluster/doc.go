@@ -1,34 +1,36 @@
-// Package cluster makes one broker of several nodes: a client may connect to any
-// of them, and messages reach it there.
+// Package cluster makes one broker of several nodes: a client may connect to any of them, and messages reach it there.
+// It only composes the packages below it, and runs their loop. To the router another node is a subscriber; to the
+// registry the cluster is the coordinator.
 //
-// It brings together what the packages below it do alone: membership says who
-// belongs, link carries frames, gossip spreads what everybody must know, stream
-// numbers and repeats messages, claim keeps sessions unique. It knows the broker
-// through the router, to which a node is a subscriber like any other, and the
-// registry, whose coordinator it is.
-//
-// # Locks
-//
-// Cluster.mu guards the table, the registrar and what belongs to them; a peer's
-// lock guards what is on its way to that node, and may be taken under Cluster.mu, not
-// the other way round. No client's lock is taken under them. The router and the registry
-// report what clients do while they hold a client's lock: that goes into news,
-// whose lock is a leaf, and is worked off by the cluster's loop.
+//	duty                                  package     pure core
+//	this node                             local
+//	which nodes belong, and are reached   members     membership
+//	connections between nodes             link, call
+//	what every node knows                 table       gossip
+//	subscriptions, retained messages      routes
+//	messages for one other node           peer        stream
+//	one session for each client           sessions    claim
+//	a session moves by consent            takeover    move
+//	its owner does not answer             recovery
+//	wills of a failed node's clients      wills
+//	administration                        commands
+//	copies of stores, guests              copies      raftlog, replica
 //
 // # Copies
 //
-// If the stores of nodes have copies on other machines (package copies), a node that cannot be reached runs on one of
-// these in a moment. So its sessions are waited for, and not claimed without it. A node that stops gives no session
-// away: it runs again at once, perhaps elsewhere. To the others that is a restart like any other.
+// If stores have copies, a node that fails runs again on another machine within seconds. To the other nodes that is a
+// restart. So its sessions are waited for, and package recovery is needed only without copies.
 //
-// # Who may wait for whom
+// # Waiting
 //
-// A publisher waits for the nodes where durable sessions want its message, and for any
-// node that much waits for, as long as they acknowledge messages. After spill_after without
-// that its own node's log takes the promise over. A CONNECT waits for the client's home and,
-// if the session is elsewhere, for its owner, up to takeover_timeout. Nothing else waits for
-// another node.
+// A publisher waits for the nodes at which durable sessions want its message, and for any node with a large backlog.
+// After cluster.spill_after without an acknowledgement, the link log takes over. A CONNECT waits for the client's home
+// and for the owner of its session. A SUBACK waits until the other nodes have the subscription, for cluster.spill_after
+// at most. Nothing else waits for another node.
 //
-// Read first: cluster.go, then peer.go (messages), session.go, transfer.go and late.go
-// (sessions), table.go (what gossip carries).
+// # Locks
+//
+// In this order: a client's, the table's, that of the takeovers, a peer's. All others are leaves.
+//
+// Read first: cluster.go. For the way of a session: the documents of sessions, move, takeover and recovery.
 package cluster

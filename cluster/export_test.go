@@ -3,11 +3,14 @@ package cluster
 import "time"
 
 // Slept has this node believe that it was halted for a while, until now.
-func (c *Cluster) Slept(d time.Duration) { c.ticked.Add(-int64(d)) }
+func (c *Cluster) Slept(d time.Duration) { c.node.Tick(time.Now().Add(-d)) }
 
-// Mourned counts the wills of which this node remembers that they were published for clients of others.
-func (c *Cluster) Mourned() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.mourned)
+// PublishedWills counts this node's records of wills that it has published for clients of others.
+func (c *Cluster) PublishedWills() int {
+	c.table.Lock()
+	defer c.table.Unlock()
+	return c.wills.Records()
 }
+
+// Parts returns what the cluster is composed of.
+func (c *Cluster) Parts() *Parts { return &c.node.Parts }

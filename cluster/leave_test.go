@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -51,7 +52,7 @@ func TestLeave_Retained(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Start(t, 3)
 			retain(x.Node(3), [2]string{"stays", "1"}, [2]string{"changes", "1"}, [2]string{"ends", "1"}, [2]string{"over", "1"}, [2]string{"over", ""})
-			calm(x)
+			converge(x)
 			if dead {
 				x.Node(3).Kill()
 				if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
@@ -60,14 +61,14 @@ func TestLeave_Retained(t *testing.T) {
 			} else if err := x.Node(3).Leave(); err != nil {
 				t.Fatal(err)
 			}
-			calm(x)
+			converge(x)
 			if got := retained(x.Node(1), x.Node(2)); got[0] != "changes=1 ends=1 stays=1" || got[1] != got[0] {
 				t.Errorf("dead %v: the others have %q", dead, got)
 			}
 			retain(x.Node(1), [2]string{"changes", "2"}, [2]string{"ends", ""}, [2]string{"new", "2"})
-			calm(x)
+			converge(x)
 			x.Node(3).Start()
-			calm(x)
+			converge(x)
 			if got := retained(x.Node(1), x.Node(2), x.Node(3)); got[0] != "changes=2 new=2 stays=1" || got[1] != got[0] || got[2] != got[0] {
 				t.Errorf("dead %v: when it is back: %q", dead, got)
 			}
@@ -84,7 +85,7 @@ func TestLeave_Back(t *testing.T) {
 		for range 2 {
 			sub, _ := x.Node(2).Connect(durable("sub"))
 			sub.Subscribe(mqtt.ExactlyOnce, "a")
-			calm(x)
+			converge(x)
 			for i := range 20 {
 				pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: []byte{byte(i)}})
 			}
@@ -93,12 +94,12 @@ func TestLeave_Back(t *testing.T) {
 					t.Fatalf("got %d, want %d", m.Payload[0], i)
 				}
 			}
-			calm(x) // they are acknowledged
+			converge(x) // they are acknowledged
 			if err := x.Node(2).Leave(); err != nil {
 				t.Fatal(err)
 			}
 			x.Node(2).Start()
-			calm(x)
+			converge(x)
 		}
 	})
 }
@@ -110,7 +111,7 @@ func TestLeave_Waits(t *testing.T) {
 		x := clustertest.Start(t, 3)
 		sub, _ := x.Node(2).Connect(durable("sub"))
 		sub.Subscribe(mqtt.AtLeastOnce, "a")
-		calm(x)
+		converge(x)
 		x.Node(2).Kill()
 		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 		pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: []byte("1")})
@@ -121,7 +122,7 @@ func TestLeave_Waits(t *testing.T) {
 			t.Errorf("a client is answered %v", ack.Code)
 		}
 		x.Node(2).Start()
-		calm(x)
+		converge(x)
 		if err := x.Node(1).Leave(); err != nil {
 			t.Fatal(err)
 		}
@@ -222,25 +223,27 @@ func TestLeave_Together(t *testing.T) {
 			c, _ := x.Node(2 + i%2).Connect(durable(fmt.Sprint("c", i)))
 			c.Subscribe(mqtt.AtLeastOnce, "a")
 		}
-		calm(x)
+		converge(x)
 		var calls sync.WaitGroup
 		for _, n := range []int{2, 3} {
 			calls.Go(func() {
-				if err := x.Node(n).Leave(); err != nil {
+				if _, err := leave(t.Context(), x.Node(n), "--timeout=10"); err != nil {
 					t.Errorf("node %d: %v", n, err)
 				}
 			})
 		}
 		calls.Wait()
+		x.Node(2).Shutdown()
+		x.Node(3).Shutdown()
 		if n := x.Node(1).Registry.Len(); n != clients {
 			t.Errorf("%d sessions are at the one that stays, want %d", n, clients)
 		}
 	})
 }
 
-// TestLeave_Rival: a client was at two nodes that could not reach each other, and has yet to be
-// told to begin anew when its node leaves. It is told where its session goes.
-func TestLeave_Rival(t *testing.T) {
+// TestLeave_BothSides: a client was on both sides of a partition, and its session's node leaves afterwards. The client
+// still gets session present 0, once.
+func TestLeave_BothSides(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 3)
 		c, _ := couple(x, 1, 1)
@@ -250,12 +253,11 @@ func TestLeave_Rival(t *testing.T) {
 		c.Close()
 		c, _ = x.Node(2).Connect(durable("c"))
 		c.Close()
-		for range 2 { // the second claim is above that of node 2
-			found(t, x.Node(1)).Close()
-		}
+		pass(time.Second)
+		found(t, x.Node(1)).Close()
 		x.Heal()
-		calm(x)
-		if err := x.Node(1).Leave(); err != nil {
+		converge(x)
+		if err := x.Node(2).Leave(); err != nil {
 			t.Fatal(err)
 		}
 		for _, present := range []bool{false, true} {
@@ -280,27 +282,26 @@ func TestLeave_Silent(t *testing.T) {
 		}
 		check("runs: say cluster leave there")
 		part(x, 1, 2)
-		between()
+		quiesce()
 		check("if it is dead, say this again in half a minute")
-		_ = x.Node(1).Cluster.Directory.Close() // it does not answer any longer
+		_ = x.Node(1).Cluster.Parts().Directory.Close() // it does not answer any longer
 		check("cluster rebuild")
 	})
 }
 
-// TestLeave_Home: the node that keeps a client's registrations apart leaves the cluster while the
-// client's session is on its way. The client comes back to its old node meanwhile, which is not
-// told to wait. What it has been sent there may be unknown where its session goes.
+// TestLeave_Home: a client's home is taken out during a move, and the client connects to the old owner meanwhile. The
+// session keeps the message that was in flight there.
 func TestLeave_Home(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var copied once
-		x := clustertest.Open(t, 4, clustertest.Options{Disk: copied.look})
+		var at trap
+		x := clustertest.Open(t, 4, clustertest.Options{Disk: at.disk})
 		id := homed(x.Node(4))
 		client := durable(id)
 		c, _ := x.Node(2).Connect(client)
 		c.Subscribe(mqtt.ExactlyOnce, "a")
-		calm(x)
+		converge(x)
 		c.Close()
-		copied.then(id, func() {
+		at.onPrepare(id, func() {
 			x.Node(4).Kill()
 			if err := x.Node(1).TakeOut(x.Node(4)); err != nil {
 				t.Error(err)
@@ -314,34 +315,39 @@ func TestLeave_Home(t *testing.T) {
 			c.Close()
 		})
 		begin(t, x.Node(3), client)
-		calm(x)
+		converge(x)
 		pass(3 * time.Second)
-		if _, ack := x.Node(3).Connect(client); ack.SessionPresent {
-			t.Error("the client is not told to begin anew")
+		c, ack := x.Node(3).Connect(client)
+		if !ack.SessionPresent {
+			t.Error("the session was not found")
 		}
+		expect(t, c, "x")
+		atRest(t, x, 4)
 	})
 }
 
-// TestLeave_Meanwhile: a node is down while another one leaves for which it had messages. They
-// are sent on when it is back, to where the sessions of that one have gone.
-func TestLeave_Meanwhile(t *testing.T) {
+// TestLeave_MemberDown: a node cannot finish leaving while a member is down that may have messages for its sessions.
+// They follow the sessions when the member is back.
+func TestLeave_MemberDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 4)
 		c, pub := couple(x, 3, 1)
 		c.Close()
 		part(x, 1, 3)
-		between()
+		quiesce()
 		publish(t, pub, mqtt.AtLeastOnce)
 		publish(t, pub, mqtt.ExactlyOnce)
 		x.Node(1).Kill()
 		x.Heal()
-		calm(x)
+		converge(x)
+		if err := x.Node(3).Leave(); err == nil || !strings.Contains(err.Error(), "may wait at node1@127.0.0.1") {
+			t.Fatalf("got %v, want an error that names node 1", err)
+		}
+		x.Node(1).Start()
 		if err := x.Node(3).Leave(); err != nil {
 			t.Fatal(err)
 		}
-		calm(x)
-		x.Node(1).Start()
-		calm(x)
+		converge(x)
 		c = found(t, x.Node(2))
 		for range 2 {
 			brokertest.Next[*packet.Publish](c)
@@ -357,7 +363,7 @@ func TestLeave_Routes(t *testing.T) {
 		c, _ := x.Node(3).Connect(packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 30})
 		pub, _ := x.Node(1).Connect(packet.Connect{Version: mqtt.V5, ClientID: "other", CleanStart: true})
 		c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
-		calm(x)
+		converge(x)
 		x.Node(3).Kill()
 		if code := pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce}); code != mqtt.Success {
 			t.Errorf("while it may come back: %v", code)
@@ -365,7 +371,7 @@ func TestLeave_Routes(t *testing.T) {
 		if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
 			t.Fatal(err)
 		}
-		calm(x)
+		converge(x)
 		pass(70 * time.Second) // its session has ended where it was taken to
 		if code := pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce}); code != mqtt.NoMatchingSubscribers {
 			t.Errorf("afterwards: %v", code)
@@ -381,13 +387,13 @@ func TestLeave_Shared(t *testing.T) {
 		gone, _ := x.Node(3).Connect(durable("gone"))
 		gone.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		calm(x)
+		converge(x)
 		x.Node(3).Kill()
 		synctest.Wait()
 		publish(t, pub, mqtt.AtLeastOnce)
 		member, _ := x.Node(2).Connect(durable("member"))
 		member.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
-		calm(x)
+		converge(x)
 		member.Quiet()
 		if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
 			t.Fatal(err)
@@ -404,7 +410,7 @@ func TestLeave_Sought(t *testing.T) {
 		last, _ := x.Node(2).Connect(packet.Connect{ClientID: "last", CleanStart: true})
 		last.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
 		pub, _ := x.Node(3).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		calm(x)
+		converge(x)
 		x.Cut(2, 3) // which does not hear that
 		last.Close()
 		synctest.Wait()
@@ -444,14 +450,14 @@ func TestLeave_Dead(t *testing.T) {
 			brief.ClientID, brief.HasSessionExpiry, brief.SessionExpiry = "brief", false, 0
 			x.Node(3).Connect(brief)
 			pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-			calm(x)
-			id, _ := x.Node(3).Cluster.Directory.Self()
+			converge(x)
+			id, _ := x.Node(3).Cluster.Parts().Directory.Self()
 			x.Node(3).Kill()
 			synctest.Wait()
 			publish(t, pub, mqtt.AtLeastOnce)
 			var err error
 			if wiped {
-				err = x.Node(1).Cluster.Directory.Leave(t.Context(), id) // as the new one does
+				err = x.Node(1).Cluster.Parts().Directory.Leave(t.Context(), id) // as the new one does
 			} else {
 				err = x.Node(1).TakeOut(x.Node(3))
 			}
@@ -459,7 +465,7 @@ func TestLeave_Dead(t *testing.T) {
 				t.Fatal(err)
 			}
 			watcher.Take() // of the client that has no session
-			calm(x)
+			converge(x)
 			publish(t, pub, mqtt.AtLeastOnce)
 			watcher.Quiet()
 			pass(time.Minute)
@@ -469,7 +475,7 @@ func TestLeave_Dead(t *testing.T) {
 				brokertest.Next[*packet.Publish](c)
 			}
 			c.Quiet()
-			calm(x)
+			converge(x)
 			if n := x.Node(1).Metrics.Dropped(int(mqtt.DropLinkDown)).Count(); n != 0 {
 				t.Errorf("wiped %v: %d messages that others have got count as dropped", wiped, n)
 			}
@@ -485,19 +491,20 @@ func TestLeave_Log(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		x := clustertest.Open(t, 2, clustertest.Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
-		calm(x)
+		converge(x)
 		if err := x.Node(2).Leave(); err != nil {
 			t.Fatal(err)
 		}
 		pass(time.Second)
 		x.Node(2).Start()
-		calm(x)
+		converge(x)
+		text := regexp.MustCompile(` self=\S+`).ReplaceAllString(log.String(), "")
 		for _, want := range []string{`has left or was taken out" node=node2@127.0.0.1 members=1`, `has joined" node=node2@127.0.0.1 members=2`} {
-			if !strings.Contains(log.String(), want) {
+			if !strings.Contains(text, want) {
 				t.Errorf("the log lacks %s", want)
 			}
 		}
-		if strings.Contains(log.String(), `has joined" node=node1@127.0.0.1`) {
+		if strings.Contains(text, `has joined" node=node1@127.0.0.1`) {
 			t.Error("of a node that was there before this one the log says that it has joined")
 		}
 	})
@@ -507,8 +514,8 @@ func TestLeave_Log(t *testing.T) {
 func TestShow_Outside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.Start(t, 1).Node(1).Cluster
-		id, _ := c.Directory.Self()
-		if err := c.Directory.Leave(t.Context(), id); err != nil {
+		id, _ := c.Parts().Directory.Self()
+		if err := c.Parts().Directory.Leave(t.Context(), id); err != nil {
 			t.Fatal(err)
 		}
 		shown, err := c.Commands(nil)[0].Run(t.Context(), new(admin.Call))
@@ -533,7 +540,7 @@ func TestLeave_Accepted(t *testing.T) {
 		c.Close()
 		sub, _ := x.Node(3).Connect(durable("sub"))
 		sub.Subscribe(mqtt.ExactlyOnce, "a")
-		calm(x)
+		converge(x)
 		part(x, 1, 2)
 		part(x, 3, 2)
 		synctest.Wait()
@@ -546,7 +553,7 @@ func TestLeave_Accepted(t *testing.T) {
 		if err := <-left; err != nil {
 			t.Fatal(err)
 		}
-		calm(x)
+		converge(x)
 		c = found(t, x.Node(2))
 		send(true, 7, "2")
 		send(false, 6, "3")
@@ -563,7 +570,7 @@ func TestLeave_Accepted(t *testing.T) {
 func TestLeave_Needed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 2)
-		x.Node(1).Cluster.Parting = func(allTheSame bool) string {
+		x.Node(1).Cluster.Parts().Parting = func(allTheSame bool) string {
 			if allTheSame {
 				return ""
 			}
@@ -588,16 +595,16 @@ func TestLeave_Unanswered(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Start(t, 2)
 			guest := x.Node(2).Cluster
-			if err := guest.Directory.(membership.MachineDirectory).SetMachine(t.Context(), "127.0.0.9:1"); err != nil {
+			if err := guest.Parts().Directory.(membership.MachineDirectory).SetMachine(t.Context(), "127.0.0.9:1"); err != nil {
 				t.Fatal(err)
 			}
-			calm(x)
+			converge(x)
 			guest.Serve(func(context.Context, []string) (admin.Result, error) {
 				x.Sever(1, 2)
 				if leaves {
 					time.AfterFunc(time.Second, func() {
-						id, _ := guest.Directory.Self()
-						if err := x.Node(1).Cluster.Directory.Leave(context.Background(), id); err != nil {
+						id, _ := guest.Parts().Directory.Self()
+						if err := x.Node(1).Cluster.Parts().Directory.Leave(context.Background(), id); err != nil {
 							t.Error(err)
 						}
 					})

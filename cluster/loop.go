@@ -1,102 +1,73 @@
 package cluster
 
 import (
-	"context"
-	"maps"
 	"time"
+
+	"github.com/lunemq/lunemq/cluster/members"
+	"github.com/lunemq/lunemq/cluster/sessions"
 )
 
-// look has the loop look for what is to be done.
-func (c *Cluster) look() {
-	select {
-	case c.kick <- struct{}{}:
-	default:
-	}
-}
-
-// Intervals of the loop.
-const (
-	busy  = 100 * time.Millisecond // while registrations are in progress
-	quiet = time.Second            // between two counts of who is online in share groups
-)
-
-// loop tells the others what is new here, and does what is due.
-func (c *Cluster) loop(ctx context.Context) {
+// loop publishes what has changed at this node, and does what is due.
+func (c *Cluster) loop() {
+	n, watcher := c.node, members.NewWatcher(c.members)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var counted, swept, ticked time.Time
-	more, faults := false, watcher{c, map[string]time.Time{}} // more wills are to be looked at
-	for {
-		changed := c.Directory.Changed() // before the view is read
-		if c.Directory.View() != c.seen() || c.awaits() {
-			if err := c.members(time.Now()); err != nil {
-				c.Log.Error("cluster: the log for a new member cannot be read", "err", err)
-			}
+	for second, minute := (time.Time{}), (time.Time{}); ; {
+		changed := n.Directory.Changed() // before the view is read
+		if err := c.members.Update(); err != nil {
+			n.Log.Error("cluster: the log for a new member cannot be read", "err", err)
 		}
 		select {
-		case <-ctx.Done():
+		case <-n.Context.Done():
 			return
 		case <-changed:
-		case <-c.kick:
+			continue
+		case <-n.Woken():
 		case <-timer.C:
 		}
 		now := time.Now()
-		if now.Sub(counted) >= quiet {
-			counted = now
-			c.news.groups()
-			faults.watch(now)
+		n.Tick(now)
+		everySecond := now.Sub(second) >= time.Second
+		if everySecond {
+			second = now
+			c.own.Recount()
+			watcher.Watch(now)
 		}
-		if again := counted.Equal(now); more || again {
-			more = c.wills(now, again)
-		}
-		c.tell(now)
-		c.lateWills(now)
-		c.rematch(now)
-		c.mu.Lock()
-		if counted.Equal(now) {
-			c.tidy(now)
-		}
-		if now.Sub(swept) > time.Minute {
-			swept = now
+		c.table.Publish()
+		more := c.wills.Turn(now, everySecond)
+		c.recovery.Turn()
+		if now.Sub(minute) > time.Minute {
+			minute = now
 			c.sweep(now)
 		}
-		next := c.table.Tick(now)
-		if now.Sub(ticked) >= busy { // there may be many registrations
-			ticked = now
-			c.effects = append(c.effects, c.registrar.Tick(now)...)
+		if next := c.tick(now); more {
+			timer.Reset(time.Millisecond)
+		} else {
+			timer.Reset(max(time.Millisecond, next.Sub(now)))
 		}
-		if c.registrar.Busy() || len(c.moved) > 0 {
-			next = now.Add(busy)
-		}
-		c.changed()
-		c.routeSome()
-		c.welcome(now)
-		if !isClosed(c.opened) {
-			next = now.Add(busy)
-		}
-		if more || len(c.stale) > 0 {
-			next = now
-		}
-		c.release()
-		timer.Reset(max(time.Millisecond, next.Sub(now)))
 	}
 }
 
-// tidy forgets sessions on their way of which nothing more is heard. Called with the lock held.
-func (c *Cluster) tidy(now time.Time) {
-	for name, x := range c.between {
-		if now.Sub(x.at) > time.Minute {
-			c.arrived(name)
-		}
+// tick does the work that needs the table's lock, and returns when it is due again.
+func (c *Cluster) tick(now time.Time) (next time.Time) {
+	c.table.Lock()
+	defer c.table.Unlock()
+	next = c.table.Tick(now)
+	if c.sessions.Tick(now) || c.members.Parting() {
+		next = now.Add(sessions.Interval)
 	}
-	maps.DeleteFunc(c.heading, func(_ string, x heading) bool { return now.Sub(x.at) > time.Minute })
+	c.remote.Turn()
+	c.table.Apply()
+	return next
 }
 
-// sweep is tidy for what may be very much. Called with the lock held.
+// sweep frees what is no longer needed.
 func (c *Cluster) sweep(now time.Time) {
-	for _, p := range c.peers {
-		p.trimCuts()
+	c.recovery.Sweep(now)
+	c.table.Lock()
+	defer c.table.Unlock()
+	c.table.Sweep(now)
+	if now.Sub(c.node.Started()) > time.Minute { // by then this node has the claims of the others
+		c.wills.Sweep(now)
 	}
-	c.forgetSpent(now)
-	maps.DeleteFunc(c.stays, func(_ string, x stay) bool { return now.Sub(x.at) > time.Hour })
 }

@@ -26,7 +26,7 @@ func TestPace(t *testing.T) {
 		c, stuck, pub := connect(2, "c"), connect(2, "stuck"), connect(1, "pub")
 		c.Subscribe(mqtt.AtLeastOnce, "a")
 		stuck.Subscribe(mqtt.AtLeastOnce, "a")
-		calm(x)
+		converge(x)
 		part(x, 1, 2)
 		pass(10 * time.Second)
 		for i := range messages {

@@ -38,7 +38,7 @@ func testQuorum(t *testing.T, r *rand.Rand, quorum bool) {
 		return ack != nil
 	}
 	connect(few[0])
-	calm(x)
+	converge(x)
 	for _, a := range few {
 		x.Node(a + 1).Blind(true)
 		for _, b := range many {
@@ -81,8 +81,10 @@ func testQuorum(t *testing.T, r *rand.Rand, quorum bool) {
 	for _, a := range few {
 		x.Node(a + 1).Blind(false)
 	}
-	calm(x)
-	found(t, x.Node(few[0]+1))
+	converge(x)
+	if _, ack := x.Node(few[0] + 1).Connect(durable("c")); ack.SessionPresent != quorum { // else it was at both generations
+		t.Errorf("%s: session present is %t", policy, ack.SessionPresent)
+	}
 }
 
 // TestPartition_Netsplit: while a member cannot be reached, each operation is refused that
@@ -115,7 +117,7 @@ func TestPartition_Netsplit(t *testing.T) {
 			pass(time.Second)
 			check("one is missing", i)
 			x.Heal()
-			calm(x)
+			converge(x)
 			check("it is back", -1)
 		})
 	}

@@ -19,7 +19,7 @@ func TestReroute(t *testing.T) {
 		list := filters(5000)
 		c, _ := x.Node(1).Connect(packet.Connect{ClientID: "c", CleanStart: true})
 		subscribe(c, list)
-		calm(x)
+		converge(x)
 		routed := func() (n int) {
 			for _, topic := range list {
 				n += x.Node(2).Inject(&mqtt.Message{Topic: topic})

@@ -193,9 +193,9 @@ func TestCluster_RetainedMeanwhile(t *testing.T) {
 			x.Node(3).Stop()
 			retain(1+round%2, "a", round)
 			retain(2-round%2, "b", round)
-			calm(x)
+			converge(x)
 			x.Node(3).Start()
-			calm(x)
+			converge(x)
 			for n := 1; n <= 3; n++ {
 				for _, topic := range []string{"a", "b"} {
 					if m := x.Node(n).Router.Retained().Get("", topic); m == nil || string(m.Payload) != fmt.Sprint(round) {
@@ -225,7 +225,7 @@ func TestCluster_RetainedDeleted(t *testing.T) {
 		x.Cut(2, 3)
 		retain(2, "")
 		x.Heal()
-		calm(x)
+		converge(x)
 		for n := 1; n <= 3; n++ {
 			if m := x.Node(n).Router.Retained().Get("", "a"); m != nil {
 				t.Errorf("node %d still has %q", n, m.Payload)
@@ -252,24 +252,24 @@ func TestCluster_RetainedLost(t *testing.T) {
 		for range 2 { // a session that has ended leaves its epoch
 			c, _ := x.Node(2).Connect(durable("pub"))
 			c.Close()
-			calm(x)
+			converge(x)
 		}
 		pub, _ = x.Node(2).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 		pass(5 * time.Second)
 		retain("a/changed", "old")
 		retain("a/deleted", "old")
 		retain("a/same", "old")
-		calm(x)
+		converge(x)
 		lost.Store(true)
 		retain("a/changed", "new")
 		retain("a/deleted", "")
 		retain("a/new", "new")
-		calm(x)
+		converge(x)
 		x.Node(2).Kill()
 		lost.Store(false)
 		x.Node(2).Refuse() // and it lacks no less when it is let in
 		x.Node(2).Start()
-		calm(x)
+		converge(x)
 		for i, got := range retained(x.Node(1), x.Node(2), x.Node(3)) {
 			if want := "a/changed=new a/new=new a/same=old"; got != want {
 				t.Errorf("node %d has %s, want %s", i+1, got, want)
@@ -295,7 +295,7 @@ func TestCluster_RetainedCrash(t *testing.T) {
 		retain("deleted", "old")
 		retain("replaced", "old")
 		retain("kept", "old")
-		calm(x)
+		converge(x)
 		part(x, 1, 2)
 		crashes.Store(true)
 		retain("deleted", "")
@@ -304,7 +304,7 @@ func TestCluster_RetainedCrash(t *testing.T) {
 		crashes.Store(false)
 		x.Heal()
 		x.Node(1).Start()
-		calm(x)
+		converge(x)
 		for i, got := range retained(x.Node(1), x.Node(2)) {
 			if want := "kept=old replaced=new"; got != want {
 				t.Errorf("node %d has %s, want %s", i+1, got, want)
@@ -330,7 +330,7 @@ func TestCluster_RetainedSince(t *testing.T) {
 			pub.Close()
 		}
 		retain(1, "old", "old")
-		calm(x)
+		converge(x)
 		part(x, 1, 2)
 		crashes.Store(true)
 		retain(1, "", "new")
@@ -340,7 +340,7 @@ func TestCluster_RetainedSince(t *testing.T) {
 		pass(time.Second)
 		retain(2, "newest", "newest")
 		x.Node(1).Start()
-		calm(x)
+		converge(x)
 		for i, got := range retained(x.Node(1), x.Node(2)) {
 			if want := "deleted=newest replaced=newest"; got != want {
 				t.Errorf("node %d has %s, want %s", i+1, got, want)

@@ -32,7 +32,7 @@ func TestMove_Interrupted(t *testing.T) {
 			}})
 			c, _ := x.Node(1).Connect(durable("c"))
 			c.Subscribe(mqtt.ExactlyOnce, "a/+")
-			calm(x)
+			converge(x)
 			c.Close()
 			var sent atomic.Int64
 			var ended atomic.Bool
@@ -57,7 +57,7 @@ func TestMove_Interrupted(t *testing.T) {
 			pass(500 * time.Millisecond)
 			ended.Store(true)
 			all.Wait()
-			if got := gather(t, int(sent.Load()), c); len(got) != int(sent.Load()) {
+			if got := receiveAll(t, c); len(got) != int(sent.Load()) {
 				t.Errorf("%d breaks: got %d messages of %d", breaks, len(got), sent.Load())
 			}
 		})

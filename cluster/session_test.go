@@ -193,9 +193,9 @@ func TestCluster_CleanStart(t *testing.T) {
 		t.Error("session present after a clean start")
 	}
 	brokertest.Eventually(t, func() bool { return x.Node(1).Registry.Get(mqtt.SessionKey{ClientID: "c"}) == nil })
-	if code := pub.Publish(packet.Publish{Topic: "a", QoS: 1, Payload: []byte("new")}); code != mqtt.NoMatchingSubscribers {
-		t.Errorf("PUBACK %v", code)
-	}
+	brokertest.Eventually(t, func() bool { // the old owner takes part in routing until the move is complete
+		return pub.Publish(packet.Publish{Topic: "a", QoS: 1, Payload: []byte("new")}) == mqtt.NoMatchingSubscribers
+	})
 	c.Quiet()
 }
 
@@ -303,7 +303,7 @@ func TestCluster_RetainedAtOnce(t *testing.T) {
 			}
 		}
 		x.Heal()
-		calm(x)
+		converge(x)
 	})
 }
 
@@ -336,11 +336,11 @@ func TestCluster_DeadNode(t *testing.T) {
 	}
 	send("new")
 	got := map[string]int{}
+	got[string(c.Take().Payload)]++
+	x.Node(3).Start()
 	for range 2 {
 		got[string(c.Take().Payload)]++
 	}
-	x.Node(3).Start()
-	got[string(c.Take().Payload)]++
 	if want := map[string]int{"on its disk": 1, "in the log": 1, "new": 1}; !maps.Equal(got, want) {
 		t.Errorf("got %v", got)
 	}
@@ -386,7 +386,7 @@ func TestCluster_Storm(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Latency: time.Millisecond, Log: slog.New(slog.DiscardHandler)})
 		first, _ := x.Node(1).Connect(durable("c"))
 		first.Subscribe(mqtt.AtLeastOnce, "a")
-		calm(x)
+		converge(x)
 		for i := range 2000 {
 			begin(t, x.Node(1+i%3), durable("c"))
 			pass(time.Millisecond)
@@ -396,9 +396,9 @@ func TestCluster_Storm(t *testing.T) {
 		if took := time.Since(began); took > time.Second || !ack.SessionPresent {
 			t.Errorf("connected after %v, session present: %v", took, ack.SessionPresent)
 		}
-		calm(x) // connections from before may still have come
+		converge(x) // connections from before may still have come
 		c, _ := x.Node(1).Connect(durable("c"))
-		calm(x)
+		converge(x)
 		at := 0
 		for n := 1; n <= 3; n++ {
 			if x.Node(n).Registry.Get(mqtt.SessionKey{ClientID: "c"}) != nil {

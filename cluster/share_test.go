@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
@@ -80,7 +81,7 @@ func TestShare_Policies(t *testing.T) {
 					}
 				}()
 			}
-			calm(x)
+			converge(x)
 			pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 			for range messages {
 				publish(t, pub, mqtt.AtLeastOnce)
@@ -101,4 +102,60 @@ func TestShare_Policies(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestShare_KilledWhileHolding: a node is killed while it holds messages of a share group that it could not pass on, and
+// after it has stored a later message. It receives them again.
+func TestShare_KilledWhileHolding(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const n = 20
+		x := clustertest.Start(t, 3)
+		member, _ := x.Node(2).Connect(durable("member2"))
+		member.Subscribe(mqtt.AtLeastOnce, "$share/g/s")
+		stored, _ := x.Node(2).Connect(durable("stored"))
+		stored.Subscribe(mqtt.AtLeastOnce, "d")
+		other, _ := x.Node(3).Connect(durable("member3"))
+		other.Subscribe(mqtt.AtLeastOnce, "$share/g/s")
+		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+		converge(x)
+		x.Cut(2, 3)
+		member.Close()
+		synctest.Wait()
+		for i, p := range numbers(n) { // half of them go to node 2, which has no member online
+			pub.Send(&packet.Publish{Topic: "s", QoS: mqtt.AtLeastOnce, PacketID: uint16(1 + i), Payload: []byte(p)})
+		}
+		pub.Send(&packet.Publish{Topic: "d", QoS: mqtt.AtLeastOnce, PacketID: n + 1})
+		synctest.Wait()
+		x.Node(2).Kill()
+		x.Heal()
+		x.Node(2).Start()
+		x.Together()
+		member, _ = x.Node(2).Connect(durable("member2"))
+		got := append(receiveAll(t, member), receiveAll(t, other)...)
+		if len(distinct(got)) != n {
+			t.Errorf("got %v", got)
+		}
+	})
+}
+
+// TestShare_NextMember: a message reaches a node just after the last member of its share group has left. The next member
+// receives it.
+func TestShare_NextMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 2)
+		c, _ := x.Node(1).Connect(durable("c"))
+		c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		pub, _ := x.Node(2).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+		converge(x)
+		x.Cut(1, 2) // node 2 does not learn of the UNSUBSCRIBE
+		c.Send(&packet.Unsubscribe{PacketID: 9, Filters: []string{"$share/g/a"}})
+		brokertest.Next[*packet.Unsuback](c)
+		publish(t, pub, mqtt.AtLeastOnce)
+		synctest.Wait()
+		c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		c.Take()
+		x.Heal()
+		converge(x)
+		c.Quiet()
+	})
 }

@@ -21,7 +21,7 @@ func TestSpill_Once(t *testing.T) {
 			c, pub := couple(x, 3, 1)
 			other, _ := x.Node(2).Connect(packet.Connect{ClientID: "other", CleanStart: true})
 			other.Subscribe(mqtt.AtLeastOnce, "b")
-			calm(x)
+			converge(x)
 			if dead {
 				x.Node(3).Kill()
 			} else {
@@ -50,7 +50,7 @@ func TestSpill_Once(t *testing.T) {
 				x.Node(3).Start()
 			}
 			x.Heal()
-			calm(x)
+			converge(x)
 			if dead {
 				c = found(t, x.Node(3))
 			}
@@ -70,7 +70,7 @@ func TestSpill_Crowded(t *testing.T) {
 		sub, _ := x.Node(2).Connect(packet.Connect{ClientID: "sub", CleanStart: true})
 		sub.Subscribe(mqtt.AtLeastOnce, "a")
 		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		calm(x)
+		converge(x)
 		const size = 1 << 20
 		send := func(n int, want time.Duration) {
 			t.Helper()
@@ -95,7 +95,7 @@ func TestSpill_Crowded(t *testing.T) {
 		if n := x.Node(1).Cluster.Rows()[0].LogBytes; n > 0 {
 			t.Errorf("%d bytes went to the log of a link that works", n)
 		}
-		calm(x)
+		converge(x)
 		stand()
 		send(3, 0)
 		pass(150 * time.Millisecond)
@@ -123,7 +123,7 @@ func TestSpill_Limit(t *testing.T) {
 					t.Fatal(code)
 				}
 			}
-			between()
+			quiesce()
 		}
 		check := func(when string, raised, drops bool) {
 			t.Helper()
@@ -147,7 +147,7 @@ func TestSpill_Limit(t *testing.T) {
 		for range 19 {
 			c.Take()
 		}
-		calm(x)
+		converge(x)
 		check("it is back", false, true)
 	})
 }

@@ -53,7 +53,7 @@ func TestWill_NodeReturns(t *testing.T) {
 			c := willed(2)
 			dies, _ := x.Node(3).Connect(c)
 			dies.Close()
-			calm(x)
+			converge(x)
 			x.Node(3).Kill()
 			if back {
 				x.Node(2).Connect(durable("c"))
@@ -63,7 +63,7 @@ func TestWill_NodeReturns(t *testing.T) {
 				watcher.Take()
 			}
 			x.Node(3).Start()
-			calm(x)
+			converge(x)
 			watcher.Quiet()
 		})
 	}
@@ -81,12 +81,12 @@ func TestWill_SessionEnds(t *testing.T) {
 			c := willed(60)
 			old, _ := x.Node(3).Connect(c)
 			old.Close()
-			calm(x)
+			converge(x)
 			x.Node(node).Connect(packet.Connect{ClientID: "c", CleanStart: true})
 			if m := watcher.Take(); string(m.Payload) != "gone" {
 				t.Errorf("got %q", m.Payload)
 			}
-			calm(x)
+			converge(x)
 			watcher.Quiet()
 		})
 	}
@@ -100,9 +100,9 @@ func TestWill_Suppressed(t *testing.T) {
 			watcher := mourner(x)
 			c := willed(0)
 			x.Node(3).Connect(c)
-			calm(x)
+			converge(x)
 			x.Node(node).Connect(durable("c"))
-			calm(x)
+			converge(x)
 			watcher.Quiet()
 		})
 	}
@@ -116,7 +116,7 @@ func TestWill_LinkCut(t *testing.T) {
 		watcher, _ := x.Node(3).Connect(durable("watcher"))
 		watcher.Subscribe(mqtt.AtLeastOnce, "will")
 		crowd(x.Node(4))
-		calm(x)
+		converge(x)
 		part(x, 1, 2)
 		x.Node(4).Kill()
 		pass(4 * time.Second)
@@ -136,7 +136,7 @@ func TestWill_Silent(t *testing.T) {
 			x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)}) // cluster.node_down_after is 15 s
 			watcher := mourner(x)
 			crowd(x.Node(3))
-			calm(x)
+			converge(x)
 			silent := time.Now()
 			part(x, 1, 3)
 			part(x, 2, 3)
@@ -168,13 +168,13 @@ func TestWill_NodeStops(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Set: []string{"cluster.node_down_after=1s"}, Log: slog.New(slog.DiscardHandler)})
 		watcher := mourner(x)
 		x.Node(3).Connect(packet.Connect{ClientID: "c", CleanStart: true, Will: &packet.Will{Topic: "will", Payload: []byte("gone"), QoS: 1}})
-		calm(x)
+		converge(x)
 		x.Node(3).Shutdown()
 		watcher.Take()
 		pass(4 * time.Second)
 		watcher.Quiet()
 		x.Node(3).Start()
-		calm(x)
+		converge(x)
 		watcher.Quiet()
 	})
 }
@@ -205,7 +205,7 @@ func TestWill_NodeRestarts(t *testing.T) {
 					p = packet.Connect{ClientID: "c", CleanStart: true, Will: p.Will}
 				}
 				c, _ := x.Node(3).Connect(p)
-				calm(x)
+				converge(x)
 				if q.away {
 					c.Close()
 					pass(time.Second)
@@ -235,11 +235,11 @@ func TestWill_Meanwhile(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
 		watcher := mourner(x)
 		crowd(x.Node(3))
-		calm(x)
+		converge(x)
 		x.Node(2).Shutdown()
 		x.Node(3).Kill()
 		x.Node(3).Start()
-		calm(x)
+		converge(x)
 		for range clients {
 			watcher.Take()
 		}
@@ -248,7 +248,7 @@ func TestWill_Meanwhile(t *testing.T) {
 		x.Node(2).Start()
 		pass(4 * time.Second)
 		x.Heal()
-		calm(x)
+		converge(x)
 		watcher.Quiet()
 	})
 }
@@ -260,7 +260,7 @@ func TestWill_BackTogether(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
 		watcher := mourner(x)
 		crowd(x.Node(3))
-		calm(x)
+		converge(x)
 		x.Node(2).Shutdown()
 		x.Node(3).Kill()
 		x.Node(2).Start()
@@ -281,7 +281,7 @@ func TestWill_Frozen(t *testing.T) {
 			x := clustertest.Open(t, 3, clustertest.Options{Set: []string{"cluster.node_down_after=1s"}, Log: slog.New(slog.DiscardHandler)})
 			watcher := mourner(x)
 			c, _ := x.Node(3).Connect(willed(0))
-			calm(x)
+			converge(x)
 			asleep := 5 * time.Second
 			part(x, 3, 1)
 			part(x, 3, 2)
@@ -301,7 +301,7 @@ func TestWill_Frozen(t *testing.T) {
 			synctest.Wait()
 			x.Node(3).Blind(false)
 			x.Heal()
-			calm(x)
+			converge(x)
 			pass(10 * time.Second)
 			if q.is {
 				watcher.Take()
@@ -318,7 +318,7 @@ func TestWill_FrozenStops(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
 		watcher := mourner(x)
 		c, _ := x.Node(3).Connect(willed(0))
-		calm(x)
+		converge(x)
 		x.Node(3).Cluster.Slept(5 * time.Second)
 		c.Close()
 		synctest.Wait()
@@ -351,7 +351,7 @@ func TestWill_BackElsewhere(t *testing.T) {
 		pass(3 * time.Second)
 		x.Node(3).Blind(false)
 		x.Heal()
-		calm(x)
+		converge(x)
 		watcher.Quiet()
 	})
 }
@@ -364,7 +364,7 @@ func TestWill_NoQuorum(t *testing.T) {
 			x := clustertest.Open(t, 3, clustertest.Options{Set: []string{"cluster.node_down_after=1s", "cluster.wills_without_quorum=" + on}, Log: slog.New(slog.DiscardHandler)})
 			watcher := mourner(x)
 			x.Node(3).Connect(willed(0))
-			calm(x)
+			converge(x)
 			x.Node(1).Blind(true)
 			part(x, 1, 2)
 			part(x, 1, 3)
@@ -393,7 +393,7 @@ func TestWill_Once(t *testing.T) {
 					c, _ := dies.Connect(p)
 					c.Close()
 				}
-				calm(x)
+				converge(x)
 				dies.Kill()
 				pass(4 * time.Second)
 				for range clients {
@@ -417,14 +417,14 @@ func TestWill_Once(t *testing.T) {
 				x.Node(1).Start()
 				watcher, _ = x.Node(1).Connect(durable("watcher"))
 				dies.Start()
-				calm(x)
+				converge(x)
 				pass(time.Minute)
 				watcher.Quiet()
 				for i := range clients {
 					x.Node(1).Connect(durable(fmt.Sprint("c", i)))
 				}
 				pass(2 * time.Minute)
-				if n := x.Node(1).Cluster.Mourned(); n > 0 {
+				if n := x.Node(1).Cluster.PublishedWills(); n > 0 {
 					t.Errorf("%d wills are remembered", n)
 				}
 			})
@@ -438,7 +438,7 @@ func TestCluster_Halted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		x := clustertest.Open(t, 2, clustertest.Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
-		calm(x)
+		converge(x)
 		x.Node(2).Cluster.Slept(20 * time.Second)
 		pass(5 * time.Second)
 		synctest.Wait()
@@ -474,7 +474,7 @@ func TestWill_OneCommit(t *testing.T) {
 			c.Subscribe(mqtt.AtLeastOnce, "will")
 		}
 		crowd(x.Node(3))
-		calm(x)
+		converge(x)
 		x.Node(3).Kill()
 		pass(4 * time.Second)
 		if n := commits.Load(); n != clients {
@@ -492,7 +492,7 @@ func TestWill_Last(t *testing.T) {
 			c, _ := x.Node(2).Connect(durable("c"))
 			c.Subscribe(q, "a")
 			pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true, Will: &packet.Will{Topic: "a", QoS: q, Payload: []byte("will")}})
-			calm(x)
+			converge(x)
 			part(x, 1, 2)
 			pass(time.Second)
 			want := []string{"0", "1", "2", "3", "will"}

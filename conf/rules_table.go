@@ -42,6 +42,7 @@ var rules = []rule{
 	{"allow_unsubscribe_during_netsplit", "*", noCluster, ""},
 	{"trade_consistency", "off", "later versions of VerneMQ have four keys for it", "write allow_register_during_netsplit, allow_publish_during_netsplit, allow_subscribe_during_netsplit and allow_unsubscribe_during_netsplit"},
 	{"metadata_plugin", "*", ownMeta, ""},
+	{"cluster.late_messages", "*", "messages that waited on a node without copies are delivered when it is back", ""},
 	{"cluster.preview", "*", "clusters are no preview any longer", ""},
 	{"outgoing_clustering_buffer_size", "*", linkBounds, ""},
 	{"incoming_clustering_buffer_size", "*", linkBounds, ""},

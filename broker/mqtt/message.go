@@ -34,6 +34,8 @@ type Message struct {
 	// Owner is equal for all messages of one user that are to be retained, see retain.Owner; 0 =
 	// the user is not known.
 	Owner uint16
+	// Origin is the cluster node to which the message was published, as package cluster counts nodes; 0 = this one.
+	Origin uint32
 }
 
 // Expired reports whether the message's time has passed.

@@ -120,6 +120,9 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	}
 	if ends {
 		c.endLocked(&late, b)
+		if x := c.transit(); x != nil {
+			x.Ended()
+		}
 	} else if !isNew && late.tookOver {
 		late.wentOffline = true
 	}
@@ -141,10 +144,8 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 		c.st.PutRecord(b, true)
 	}
 	r.stopTimer(c)
-	present = !isNew && !ends
 	c.mu.Unlock()
-	flush = r.HandOver(now, c, true, late.moved, b)
-	if late.will != nil {
+	if flush = r.HandOver(now, c, true, late.moved, b); late.will != nil {
 		flush = both(flush, r.Publish(now, late.info, late.will, b))
 	}
 	r.finish(c.key, &late)
@@ -152,7 +153,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	if !waits && n.Ready != nil {
 		n.Ready()
 	}
-	return c, present, flush
+	return c, !isNew && !ends, flush
 }
 
 // aftermath collects the work that follows after the lock is released.
@@ -278,7 +279,7 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, late *aftermat
 		return
 	}
 	late.wentOffline, late.reason = true, mqtt.DropQueueFull
-	late.moved = c.unsent(nil, b)
+	late.moved = c.st.Unsent(nil, b)
 	c.dropQoS0(now, r)
 	c.st.Queue.Trim(c.limits(), func(it mqtt.Queued) {
 		c.st.Complete(it, b)

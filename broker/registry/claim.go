@@ -1,6 +1,10 @@
 package registry
 
-import "github.com/lunemq/lunemq/broker/store"
+import (
+	"time"
+
+	"github.com/lunemq/lunemq/broker/store"
+)
 
 // Claim prepares Attach if the client is connected: the present connection may only be ended once
 // the store has accepted the new session record. It returns an error if the store will refuse the
@@ -50,4 +54,17 @@ func (r *Registry) Cancel(n *Connection) {
 	}
 	c.mu.Unlock()
 	r.commit(&b, nil)
+}
+
+// outlives sets the session expiry interval. Other nodes are told if the session
+// thereby begins to outlive its connection, or ceases to. Called with the lock held.
+func (c *Client) outlives(expiry time.Duration) {
+	durable := c.st.Durable()
+	c.st.Expiry = expiry
+	if c.reg.Subscribe == nil || durable == c.st.Durable() {
+		return
+	}
+	for _, sub := range c.st.Subscriptions() {
+		c.reg.Subscribe(c, sub)
+	}
 }

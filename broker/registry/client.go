@@ -41,18 +41,9 @@ type Attachment interface {
 	Idle(f func()) bool
 }
 
-// Client is one client identifier with its session and its connection. It is built in layers, each
-// of which uses only those before it:
-//
-//	clientState  the lock and the fields that it guards
-//	moving       transfer of the session between nodes
-//	Client       deliveries, and the start and end of sessions and connections
-//
-// Safe for concurrent use.
-type Client struct{ moving }
-
-// moving is the part of a client that transfers its session between nodes.
-type moving struct{ clientState }
+// Client is one client identifier with its session and its connection. Its own methods deliver messages, and begin and
+// end sessions and connections. Safe for concurrent use.
+type Client struct{ clientState }
 
 // clientState holds the fields of a client.
 type clientState struct {
@@ -135,10 +126,10 @@ func (c *Client) giveBack(items []mqtt.Queued, b *store.Batch) (lost []mqtt.Queu
 func (c *Client) TakeUnsent(of *mqtt.Share, b *store.Batch) []mqtt.Queued {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.dead || c.online || c.pending != nil && c.pending.leaving != nil { // they move with the session
+	if c.dead || c.online || c.moves() { // they move with the session
 		return nil
 	}
-	return c.unsent(of, b)
+	return c.st.Unsent(of, b)
 }
 
 // Durable reports whether QoS 1 and 2 messages for the client must be stored.
@@ -213,30 +204,16 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 	if c.dead {
 		return outcome{to: sessionEnded}
 	}
-	if c.pending != nil {
-		if d.Share == nil && !c.pending.alone && c.pending.bars(m.ID) {
-			c.reg.Metrics.CopiesHandedOver.Inc(1)
-			return outcome{to: expected}
-		}
-		if g := c.pending.gathering; g != nil {
-			return g.gather(gathered{m: m, d: d, alone: c.pending.alone}, b)
-		}
-		if x := c.pending.memory; x != nil && m.ID != 0 {
-			if d.Share == nil && x.has(m.ID) {
-				c.reg.Metrics.CopiesHandedOver.Inc(1)
-				return outcome{to: expected}
-			}
-			x.learn(c, m.ID, d, b)
-		}
-	}
 	it := mqtt.Queued{Number: c.st.NextNumber(d.QoS), Message: m, Delivery: d}
-	if c.pending != nil && c.pending.leaving != nil && it.Number != 0 {
-		c.pending.leaving.note(it)
-	}
 	if d.QoS > mqtt.AtMostOnce && c.st.Durable() {
 		b.Add(store.Op{Kind: store.Append, Key: c.key, Entry: store.Entry{Queued: it}})
 		b.Sync = true
 		it.Ticket = b.Ticket()
+	}
+	if x := c.transit(); x != nil {
+		if x.Queued(it); c.arrives() {
+			return c.pending.arriving.keep(it)
+		}
 	}
 	if c.online && c.conn.Deliver(now, it, b) {
 		was := c.dirty && (it.Ticket == nil || it.Ticket.Number == c.behind)
@@ -264,6 +241,12 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 //
 // Spec: MQTT 5.0 §4.8.2.
 func (c *Client) deliverEnded(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (flush bool) {
+	c.mu.Lock()
+	x := c.transit()
+	c.mu.Unlock()
+	if x != nil && x.Forward(now, m, d, b) {
+		return false
+	}
 	if d.Share == nil {
 		c.reg.Dropped(c.key, m, mqtt.DropSessionEnded)
 		return false
@@ -326,8 +309,8 @@ func (c *Client) redistributeUnsent(now time.Time) {
 	var late aftermath
 	var b store.Batch
 	c.mu.Lock()
-	if !c.online && !c.dead {
-		late.moved = c.unsent(nil, &b)
+	if !c.online && !c.dead && !c.moves() {
+		late.moved = c.st.Unsent(nil, &b)
 	}
 	c.mu.Unlock()
 	if len(late.moved) > 0 {

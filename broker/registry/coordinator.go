@@ -28,6 +28,6 @@ type Coordinator interface {
 	// Will says which will a client has from now on, nil = none: it has no connection
 	// with one, or its will was published. Called with the client's lock held.
 	Will(key mqtt.SessionKey, w *mqtt.Will)
-	// Ended says that a session has ended. Called with the client's lock held.
+	// Ended says that a session has ended and is no longer in the registry. Called with the client's lock held.
 	Ended(key mqtt.SessionKey)
 }

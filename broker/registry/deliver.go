@@ -42,7 +42,11 @@ func (c *Client) deliverSome(now time.Time, run *packet.Run, from int, d mqtt.De
 	}
 	ready = true
 	for ready && from+n < run.Count && (o.to == dirtyConnection || n == 0) {
-		o = c.deliverLocked(now, run.Message(from+n), d, b)
+		if m := run.Message(from + n); c.counts(m, d) {
+			o = c.deliverLocked(now, m, d, b)
+		} else {
+			o = outcome{to: expected}
+		}
 		n++
 		ready = least <= mqtt.Offline || c.readinessLocked() >= least
 	}
@@ -82,7 +86,7 @@ func (c *clientState) Readiness() mqtt.Readiness {
 // readinessLocked is Readiness for callers that hold the lock.
 func (c *clientState) readinessLocked() mqtt.Readiness {
 	switch {
-	case c.pending != nil && c.pending.gathering != nil:
+	case c.arrives():
 		return mqtt.Arriving
 	case !c.online:
 		return mqtt.Offline

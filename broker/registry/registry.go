@@ -144,8 +144,14 @@ func (r *Registry) locked(key mqtt.SessionKey) (c *Client, isNew bool) {
 
 // forget removes a client. Called with its lock held.
 func (r *clients) forget(c *Client) {
-	if r.Coordinator != nil && (c.pending == nil || c.pending.leaving == nil) {
-		r.Coordinator.Ended(c.key)
+	if c.pending == nil || !c.pending.left { // else another node has the session
+		if x := c.transit(); x != nil {
+			c.pending.transit = nil
+			x.Ended()
+		}
+		if r.Coordinator != nil {
+			defer r.Coordinator.Ended(c.key)
+		}
 	}
 	c.dead = true
 	for n := c.st.Number(); ; {

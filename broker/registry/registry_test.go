@@ -323,24 +323,3 @@ func TestDeliver_Flush(t *testing.T) {
 		}
 	}
 }
-
-// TestAccepted: a session learns which packet identifiers its client has used elsewhere while that is
-// away. One that is here knows better.
-func TestAccepted(t *testing.T) {
-	r, e := newTest()
-	c, d, _ := attach(r, e, time.Hour, nil)
-	var had [][]uint16
-	for _, id := range []uint16{7, 9, 8} {
-		r.Accepted(c.Key(), []uint16{id})
-		ids, err := r.Store.Queue(c.Key(), 0, func(store.Entry) bool { return true })
-		if err != nil {
-			t.Fatal(err)
-		}
-		if had = append(had, ids); len(had) == 1 {
-			r.Detach(time.Now(), c, d, false)
-		}
-	}
-	if got := fmt.Sprint(had); got != "[[] [9] [8]]" {
-		t.Errorf("got %s", got)
-	}
-}

@@ -41,7 +41,7 @@ func (c *Client) take(page []Held, b *store.Batch) (items []mqtt.Queued, err err
 	switch {
 	case c.dead:
 		return nil, nil
-	case c.pending != nil && (c.pending.leaving != nil || c.pending.gathering != nil):
+	case c.moves():
 		return nil, errMoving
 	}
 	type id struct {

@@ -136,7 +136,7 @@ func (r *Registry) due(now time.Time, c *Client) {
 	var late aftermath
 	var b store.Batch
 	c.mu.Lock()
-	if c.dead || c.conn != nil {
+	if c.dead || c.conn != nil || c.moves() {
 		c.mu.Unlock()
 		return
 	}

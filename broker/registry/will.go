@@ -125,36 +125,12 @@ func (r *Registry) DiscardWill(c *Client, a Attachment) {
 // has published the will or taken over the client.
 func (r *Registry) DropWill(key mqtt.SessionKey) {
 	var b store.Batch
-	r.takeWill(key, &b)
+	r.with(key, func(c *Client) {
+		if c.conn == nil && c.will != nil {
+			c.dropDelayedWill(&b)
+		}
+	})
 	r.commit(&b, nil)
-}
-
-// PublishWill publishes the delayed will of an offline client, if there is one, since its session
-// ends.
-//
-// Spec: MQTT 5.0 §3.1.2.5 [MQTT-3.1.2-8].
-func (r *Registry) PublishWill(now time.Time, key mqtt.SessionKey) {
-	var b store.Batch
-	if w := r.takeWill(key, &b); w != nil {
-		flush := r.Publish(now, nil, w, &b)
-		r.commit(&b, nil)
-		flush()
-	}
-}
-
-// takeWill removes and returns the will of an offline client, nil if there is none.
-func (r *clients) takeWill(key mqtt.SessionKey, b *store.Batch) (w *mqtt.Will) {
-	c := r.Get(key)
-	if c == nil {
-		return nil
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.dead && c.conn == nil && c.will != nil {
-		w = c.will
-		c.dropDelayedWill(b)
-	}
-	return w
 }
 
 // dropDelayedWill removes the will of an offline client. Called with the lock held.

@@ -1,7 +1,6 @@
 package router
 
 import (
-	"math/rand/v2"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -33,10 +32,11 @@ type cluster struct {
 	sections  sections
 }
 
-// Join makes the router a part of a cluster. It must be called before the first client connects.
-func (r *Router) Join(a Announcer) {
+// Join makes the router a part of a cluster. Messages get identifiers above lastID, which no other run and no other
+// node may use. It must be called before the first client connects.
+func (r *Router) Join(a Announcer, lastID uint64) {
 	r.cluster = &cluster{announcer: a, sections: sections{waits: make(chan struct{}, 1)}}
-	r.cluster.ids.Store(rand.Uint64())
+	r.cluster.ids.Store(lastID)
 }
 
 // setID assigns consecutive identifiers to the messages of a run of this node.
@@ -164,23 +164,21 @@ func (r *Router) ReceiveRun(now time.Time, run *packet.Run, b *Batch) (copies in
 // matchLocal finds the clients of this node that match m.
 func (r *Router) matchLocal(m *mqtt.Message, b *Batch) {
 	now := matched{r, m.Mountpoint, r.subs.Changes(), true}
-	if b.matched == now && string(b.topic) == m.Topic && b.Only == nil {
+	if b.matched == now && string(b.topic) == m.Topic {
 		return
 	}
 	b.result.Reset()
 	b.topic = append(b.topic[:0], m.Topic...)
 	r.subs.Match(m.Mountpoint, m.Topic, &b.result)
 	b.keepLocal()
-	if b.matched = now; b.Only != nil {
-		b.matched = matched{}
-	}
+	b.matched = now
 }
 
 // keepLocal removes other nodes from the result.
 func (b *Batch) keepLocal() {
 	here := b.result.Plain[:0]
 	for _, x := range b.result.Plain {
-		if x.Options.Flags&subtrie.Remote == 0 && (b.Only == nil || b.Only(x.Subscriber)) {
+		if x.Options.Flags&subtrie.Remote == 0 {
 			here = append(here, x)
 		}
 	}
@@ -220,12 +218,14 @@ func (r *Router) forwardShared(now time.Time, m *mqtt.Message, g *subtrie.Group[
 	return b.deliver(now, packet.Single(m), to.Subscriber, d, mqtt.Offline)
 }
 
-// Barrier waits until all messages whose routing has begun are delivered. Later messages use the
+// Barrier waits until all messages whose routing has begun are delivered. Those with identifiers above lastID use the
 // present routing table.
-func (r *Router) Barrier() {
-	if r.cluster != nil {
-		r.cluster.sections.wait()
+func (r *Router) Barrier() (lastID uint64) {
+	if r.cluster == nil {
+		return 0
 	}
+	r.cluster.sections.wait()
+	return r.cluster.ids.Load()
 }
 
 // sections counts running operations, so that wait can wait for those that have begun before

@@ -15,9 +15,6 @@ type Batch struct {
 	Store store.Batch
 	// NoAck is set if no publisher waits for an acknowledgement of the next messages.
 	NoAck bool
-	// Only, if set, selects the subscribers for messages from other nodes. It does not
-	// apply to share groups.
-	Only func(Subscriber) bool
 
 	changes     []change
 	flushList   []Subscriber
@@ -58,8 +55,8 @@ func (r *Router) Publish(now time.Time, m *mqtt.Message, b *Batch) (copies int) 
 // Spec: MQTT 5.0 §3.3.4 [MQTT-3.3.4-2].
 func (r *Router) PublishRun(now time.Time, run *packet.Run, b *Batch) (copies int) {
 	if r.cluster != nil {
-		r.cluster.setID(run)
 		defer r.cluster.sections.leave(r.cluster.sections.enter())
+		r.cluster.setID(run) // after enter, so that Barrier waits for all messages that have one
 	}
 	r.match(run.Like, b)
 	if run.Like.Retain {

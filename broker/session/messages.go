@@ -94,16 +94,12 @@ func (s *Messages) PutIdentifiers(b *store.Batch) {
 	})
 }
 
-// Accepted replaces the known packet identifiers of inbound QoS 2 messages.
-func (s *Messages) Accepted(ids []uint16, b *store.Batch) {
+// ForgetInbound drops the packet identifiers of inbound QoS 2 messages.
+func (s *Messages) ForgetInbound(b *store.Batch) {
 	for _, id := range s.inbound.all() {
 		b.Add(store.Op{Kind: store.DropInbound, Key: *s.Key, PacketID: id})
 	}
 	s.inbound = nil
-	for _, id := range ids {
-		s.accept(id)
-		b.Add(store.Op{Kind: store.PutInbound, Key: *s.Key, PacketID: id})
-	}
 }
 
 // accept remembers an inbound QoS 2 identifier.

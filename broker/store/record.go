@@ -15,6 +15,14 @@ func (b *Batch) PutRecord(name string, value []byte) {
 	b.Add(Op{Kind: PutRetained, Lazy: true, Message: &mqtt.Message{Mountpoint: Own, Topic: name, Payload: value}})
 }
 
+// PinRecord is PutRecord for a small record without which the rest of the batch would be wrong. It is stored
+// even if the disk is nearly full, and only together with the rest.
+func (b *Batch) PinRecord(name string, value []byte) {
+	b.PutRecord(name, value)
+	op := &b.Ops[len(b.Ops)-1]
+	op.Lazy, op.Replaces = false, true
+}
+
 // DropRecord adds the deletion of a record of the broker itself.
 func (b *Batch) DropRecord(name string) {
 	b.Add(Op{Kind: DropRetained, Lazy: true, Message: &mqtt.Message{Mountpoint: Own, Topic: name}})

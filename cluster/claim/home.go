@@ -81,12 +81,13 @@ func (r *Registrar) grant(now time.Time, client string, l *lock) {
 		return
 	}
 	l.holder, l.queue = l.queue[0], l.queue[1:]
-	stands, present := r.known(client)
+	stands, present := r.c.Known(client)
 	if l.last.Compare(stands) > 0 {
 		stands, present = l.last, true
 	}
 	l.highest = max(l.highest, stands.Epoch, l.holder.best.Epoch) + 1
-	r.send(l.holder.from, Message{Type: Grant, Client: client, ID: l.holder.id, Revision: r.revision, Epoch: l.highest, Stamp: stands, Present: present})
+	r.send(l.holder.from, Message{Type: Grant, Client: client, ID: l.holder.id, Revision: r.revision,
+		Epoch: l.highest, Stamp: stands, Present: present})
 }
 
 // released takes the end of a registration as home.

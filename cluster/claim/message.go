@@ -1,6 +1,12 @@
 package claim
 
-import "github.com/lunemq/lunemq/cluster/gossip"
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/lunemq/lunemq/cluster/gossip"
+	"github.com/lunemq/lunemq/cluster/wire"
+)
 
 // Message is what one node sends another about a client. Messages between two
 // nodes arrive in order or not at all.
@@ -11,16 +17,13 @@ type Message struct {
 	ID uint64
 	// Revision is that of the membership the sender goes by.
 	Revision int64
-	// Stamp: in Ask the greatest claim the asker knows; in Grant the claim that
-	// stands, with Epoch beside it; in Release the claim that was made, zero if
-	// none was; in Session, not Found, the claim by which it was given up.
+	// Stamp is, in Ask, the greatest claim that the asker knows; in Grant, the claim in force; in Release, the claim
+	// that was made, or zero.
 	Stamp gossip.Stamp
-	// Epoch is what the registration may claim with.
+	// Epoch is, in Grant, that with which the registration may claim.
 	Epoch uint64
-	// Present: in Grant, somebody owns the session; in Session, it was found.
+	// Present says in Grant that Stamp is no deletion.
 	Present bool
-	// Body is the session, in a Session.
-	Body any
 }
 
 // Type says what a Message is.
@@ -32,21 +35,44 @@ const (
 	Queued                  // home to asker: others are before you
 	Stale                   // home to asker: the membership has a newer revision
 	Grant                   // home to asker
-	Fetch                   // asker to owner
-	Session                 // owner to asker
 	Release                 // asker to home
 )
 
 func (t Type) String() string {
-	return [...]string{"none", "ask", "queued", "stale", "grant", "fetch", "session", "release"}[t]
+	return [...]string{"none", "ask", "queued", "stale", "grant", "release"}[t]
+}
+
+// Append appends the message: type 1 | ID | revision | epoch | stamp | present | client.
+func (m *Message) Append(b []byte) []byte {
+	b = append(b, byte(m.Type))
+	present := uint64(0)
+	if m.Present {
+		present = 1
+	}
+	for _, n := range [...]uint64{m.ID, uint64(m.Revision), m.Epoch, m.Stamp.Epoch, uint64(m.Stamp.Clock),
+		uint64(m.Stamp.Node), present} {
+		b = binary.AppendUvarint(b, n)
+	}
+	return append(b, m.Client...)
+}
+
+// Parse reads what Message.Append has written.
+func Parse(b []byte) (*Message, error) {
+	r := wire.Reader{Rest: b}
+	m := &Message{Type: Type(r.Byte()), ID: r.Uvarint(), Revision: int64(r.Uvarint()), Epoch: r.Uvarint()}
+	m.Stamp = gossip.Stamp{Epoch: r.Uvarint(), Clock: gossip.Clock(r.Uvarint()), Node: gossip.Node(r.Uvarint())}
+	if m.Present = r.Uvarint() != 0; r.Bad || m.Type == 0 || m.Type > Release {
+		return nil, errors.New("claim: malformed message")
+	}
+	m.Client = string(r.Rest)
+	return m, nil
 }
 
 // Effect is what is to be done outside: exactly one field is set.
 type Effect struct {
-	Send      *Send
-	Admit     *Admit
-	Surrender *Surrender
-	Refuse    *Refuse
+	Send   *Send
+	Admit  *Admit
+	Refuse *Refuse
 }
 
 // Send sends a message to a reachable node.
@@ -55,33 +81,15 @@ type Send struct {
 	Message Message
 }
 
-// Admit gives a connection its session. The session is to be stored and claimed
-// with the epoch, after which Registrar.Claimed is to be called.
+// Admit gives a connection its turn. The caller gets the session, claims it, and then calls Registrar.Claimed.
 type Admit struct {
 	Client string
-	Token  any    // of Connect
-	Epoch  uint64 // for the claim
-	// From is the node the session comes from: this one, another, or 0 if there
-	// is none. Without says that it was claimed without its owner, which could
-	// not be reached.
-	From    gossip.Node
-	Body    any // from another node
-	Without bool
+	Token  any         // of Connect
+	Epoch  uint64      // for the claim
+	Owner  gossip.Node // that has claimed the session; 0 = there is none
 }
 
-// Surrender ends a client's connection here, if there is one (0x8E), and gives
-// its session up to another node. Registrar.Surrendered is to be called with what
-// there was. Without To nobody has asked: a greater claim was seen, and the
-// session is to be offered to the node that made it.
-type Surrender struct {
-	Client string
-	To     gossip.Node
-	ID     uint64
-	Stamp  gossip.Stamp // of the claim that won, if it was made
-}
-
-// Refuse ends a connection that waited: a newer one of the client has come, or the
-// node may not serve.
+// Refuse ends a connection that waited: a newer one of the client has come.
 type Refuse struct {
 	Client string
 	Token  any

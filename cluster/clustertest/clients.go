@@ -78,7 +78,7 @@ func (r *roamer) connect() (present bool, err error) {
 	if r.opened++; ack.SessionPresent && r.node != node {
 		r.w.cover("takeovers")
 	} else if !ack.SessionPresent && !r.clean && r.opened > 1 {
-		r.w.cover("sessions claimed without their owner")
+		r.w.cover("sessions replaced")
 	}
 	r.node = node
 	return ack.SessionPresent, nil

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"fmt"
+	"log/slog"
 	"sync"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -20,7 +21,7 @@ const (
 	Opened                     // Present: CONNACK
 	Got                        // Message, QoS: the application has it
 	Confused                   // Message: discarded as a repeat of another one with its packet identifier
-	Parted                     // a node has said that the session came without the rest of its queue, or that another one may have had it
+	Replaced                   // a node has replaced the session without the consent of its owner
 	Broken                     // Node and Other, 0 = all, may not reach each other until Healed
 	Healed                     // all nodes reach each other and know the same
 	Killed                     // Node; it is back when all are healed
@@ -31,6 +32,11 @@ const (
 	Started                    // Node, which was killed just now
 	Mourned                    // who has no connection had none for longer than any will's delay
 )
+
+func (k Kind) String() string {
+	return [...]string{"none", "subscribed", "sent", "repeated", "acked", "asked", "opened", "got", "confused", "replaced", "broken", "healed",
+		"killed", "kept", "willed", "left", "closed", "started", "mourned"}[k]
+}
 
 // Event is one thing that has happened to a client, in the order in which the test
 // has seen it.
@@ -54,6 +60,7 @@ type Event struct {
 type History struct {
 	mu     sync.Mutex
 	events []Event
+	log    *slog.Logger // gets each event; nil = none
 }
 
 // Add adds an event behind the others.
@@ -62,6 +69,9 @@ func (h *History) Add(e Event) {
 	defer h.mu.Unlock()
 	if h.events == nil {
 		h.events = make([]Event, 0, 1<<14)
+	}
+	if h.log != nil {
+		h.log.Debug("event", "at", len(h.events), "what", fmt.Sprintf("%+v", e))
 	}
 	h.events = append(h.events, e)
 }
@@ -81,7 +91,7 @@ type facts struct {
 	lately  map[int]int       // place of the last one
 	acked   map[int]int       // place of Acked
 	healed  []int             // places of Healed
-	breaks  map[string][]span // where a session may have been claimed without its owner
+	breaks  map[string][]span // where a session was replaced
 	members map[string]string // group of a client
 }
 
@@ -108,13 +118,9 @@ func read(events []Event) *facts {
 			f.acked[e.Message] = i
 		case Healed:
 			f.healed = append(f.healed, i)
-		case Parted:
+		case Replaced:
 			f.broken(e.Client, span{i, i})
 		case Asked:
-			// A CONNECT without an answer may have had one that was lost.
-			if at, open := asked[e.Client]; open && had[e.Client] {
-				f.broken(e.Client, span{at, i})
-			}
 			asked[e.Client] = i
 		case Opened:
 			if had[e.Client] && !e.Present {
@@ -122,11 +128,6 @@ func read(events []Event) *facts {
 			}
 			delete(asked, e.Client)
 			had[e.Client] = true
-		}
-	}
-	for client, at := range asked {
-		if had[client] {
-			f.broken(client, span{at, len(events)})
 		}
 	}
 	return f
@@ -146,11 +147,9 @@ func (f *facts) reader(client string) string {
 	return client
 }
 
-// excused reports whether a message that a reader got at a place may be a repeat, or
-// late: its session was claimed without its owner before, and when the message was
-// sent not all nodes had found each other since, so that a copy may have waited on
-// the old owner or on its way there.
-func (f *facts) excused(reader string, message, at int) bool {
+// replaced reports whether a message that a reader got at a place may have reached two generations of its session. The
+// message was sent before all nodes had found each other after the replacement.
+func (f *facts) replaced(reader string, message, at int) bool {
 	sent := f.sent[message]
 	for _, b := range f.breaks[reader] {
 		if b.from > at {
@@ -168,32 +167,6 @@ func (f *facts) excused(reader string, message, at int) bool {
 		}
 	}
 	return false
-}
-
-// doubled reports whether a message may have been taken twice from its publisher, whose
-// session was claimed without its owner: the publisher went back to the old one and
-// repeated what that had never had.
-func (f *facts) doubled(message int) bool {
-	at, again := f.again[message]
-	return again && f.excused(f.events[at].Client, message, at)
-}
-
-// stranded reports whether a message that a client got at a place may have been on its way to
-// that node since before the session came there: the node where it was sent could not reach that
-// one, and has gone since, so that nobody can say for whom the message was meant.
-func (f *facts) stranded(message, at int) bool {
-	from, to := f.events[f.sent[message]].Node, f.events[at].Node
-	cut, gone := false, false
-	for _, e := range f.events[:at] {
-		switch {
-		case e.Kind == Healed:
-			cut, gone = false, false
-		case e.Kind == Broken && e.Node == from:
-			cut = cut || e.Other == to
-			gone = gone || cut && e.Other == 0
-		}
-	}
-	return gone
 }
 
 // Missing returns the messages of QoS 1 and 2 that were acknowledged and that a
@@ -230,8 +203,8 @@ func Missing(events []Event) (bad []string) {
 	return bad
 }
 
-// Twice returns the messages that a reader got more than once with QoS 2, without an
-// excuse.
+// Twice returns the messages that a reader got more than once with QoS 2. That is allowed only if the
+// session of the reader was replaced, or that of a publisher that has repeated the message.
 func Twice(events []Event) (bad []string) {
 	f := read(events)
 	first := map[string]map[int]int{}
@@ -246,17 +219,16 @@ func Twice(events []Event) (bad []string) {
 		at, had := first[who][e.Message]
 		if !had {
 			first[who][e.Message] = i
-		} else if !f.excused(who, e.Message, i) && !f.doubled(e.Message) && !f.stranded(e.Message, i) {
+		} else if again := f.again[e.Message]; !f.replaced(who, e.Message, i) && (again == 0 || !f.replaced(events[again].Client, e.Message, again)) {
 			bad = append(bad, fmt.Sprintf("%s got message %d of QoS 2 at %d and again at %d (sent at %d)", who, e.Message, at, i, f.sent[e.Message]))
 		}
 	}
 	return bad
 }
 
-// late reports whether a message that a client got at a place may have waited while the
-// session moved on: the node where it was sent and those that have had the session since
-// all nodes knew the same did not all reach each other in between.
-func (f *facts) late(client string, message, at int) bool {
+// bypassed reports whether a session may have moved without waiting for the node at which a message was sent. That is
+// so if this node and the owners did not all reach each other. Its earlier messages then come by way of an earlier owner.
+func (f *facts) bypassed(client string, message, at int) bool {
 	sent, last := f.sent[message], 0
 	broken, had := map[[2]int]bool{}, map[int]bool{}
 	for i, e := range f.events[:at] {
@@ -314,12 +286,25 @@ func Inverted(events []Event) (bad []string) {
 		s := events[f.sent[e.Message]]
 		in := flow{e.Client, s.Connection, s.Topic, s.QoS}
 		if before, is := last[in]; is && f.sent[before] > f.sent[e.Message] {
-			if !f.excused(e.Client, e.Message, i) && !f.late(e.Client, e.Message, i) {
+			if !f.replaced(e.Client, e.Message, i) && !f.bypassed(e.Client, e.Message, i) {
 				bad = append(bad, fmt.Sprintf("%s got message %d (QoS %d, %s) at %d behind message %d", e.Client, e.Message, s.QoS, s.Topic, i, before))
 			}
 			continue
 		}
 		last[in] = e.Message
+	}
+	return bad
+}
+
+// Absent returns the subscribers that got session present 0 after all nodes knew their sessions.
+func Absent(events []Event) (bad []string) {
+	known := map[string]bool{}
+	for i, e := range events {
+		if e.Kind == Subscribed {
+			known[e.Client] = true
+		} else if e.Kind == Opened && !e.Present && known[e.Client] {
+			bad = append(bad, fmt.Sprintf("%s did not find its session at %d", e.Client, i))
+		}
 	}
 	return bad
 }

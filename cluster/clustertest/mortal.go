@@ -3,6 +3,7 @@ package clustertest
 import (
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -72,7 +73,11 @@ func (w *world) mourn() (bad []string) {
 	}
 	w.Add(Event{Kind: Healed})
 	w.broken(dies, 0)
-	switch long := w.rand.IntN(3); long {
+	long := w.rand.IntN(3)
+	if w.o.Failover > 0 { // another machine runs the node
+		long = 2
+	}
+	switch long {
 	case 0:
 		w.cover("nodes stopped for long")
 		w.Node(dies).Shutdown()
@@ -91,12 +96,14 @@ func (w *world) mourn() (bad []string) {
 		w.Node(dies).Start()
 	}
 	<-time.After(death / 10)
+	var back sync.WaitGroup // each may wait for the node
 	for _, m := range all {
 		if m.at > 0 {
 			m.at = 0
-			m.again()
+			back.Go(m.again)
 		}
 	}
+	back.Wait()
 	<-time.After(death)
 	w.Add(Event{Kind: Mourned})
 	if w.Node(dies).Broker == nil {

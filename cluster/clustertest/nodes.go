@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"strings"
@@ -28,6 +29,8 @@ import (
 type Options struct {
 	Set []string // KEY=VALUE, of the broker and of the cluster
 	Log *slog.Logger
+	// Trace, if set, gets the history of a simulation with the logs of its nodes.
+	Trace io.Writer
 	// Faults of a simulation; nil = all. Patience is how long the healed cluster may
 	// take until everything is as it should be; 0 = 10 s.
 	Faults   []string
@@ -185,8 +188,8 @@ func (n *Node) begin() (links *port) {
 
 func (n *Node) prepare(b *broker.Broker) {
 	c, err := cluster.New(cluster.Parts{Config: Config(n.nodes.t, n.nodes.own...), Directory: n.dir, Name: n.Name, Address: n.links.address.String(), Trust: &link.Trust{Plain: true, Secret: "secret"},
-		Dial: func(_ context.Context, address string) (net.Conn, error) { return n.nodes.net.dial(n.Name, address) }, Router: b.Router, Registry: b.Registry, Store: b.Store, Metrics: b.Metrics, Alarms: b.Alarms, PublishWill: b.Server.PublishWill, Log: b.Log,
-		Copies: &cluster.Copies{Failover: n.nodes.o.Failover}, Limits: func() queue.Limits { return queue.Limits{Messages: 100000} }})
+		Dial: func(_ context.Context, address string) (net.Conn, error) { return n.nodes.net.dial(n.Name, address) }, Router: b.Router, Registry: b.Registry, Store: b.Store, Metrics: b.Metrics, Alarms: b.Alarms, PublishWill: b.Server.PublishWill, Log: b.Log.With("self", n.Name),
+		Copies: cluster.Copies{Failover: n.nodes.o.Failover}, Limits: func() queue.Limits { return queue.Limits{Messages: 100000} }})
 	if err != nil {
 		n.nodes.t.Fatal(err)
 	}
@@ -299,6 +302,15 @@ func (n *Node) Admin(words ...string) error {
 	return err
 }
 
+// Unplug cuts a running node off its disk and ends its links. It does not block, so Options.Disk may call it. Kill must
+// follow.
+func (n *Node) Unplug() {
+	n.power.off.Store(true)
+	n.nodes.net.close(n.Name)
+	n.nodes.net.sever(n.Name, "")
+	_ = n.links.Close()
+}
+
 // Kill ends a node as SIGKILL would: what its store has at that moment is what the
 // next run finds, nobody hears a word of it any more, and its lease has ended.
 func (n *Node) Kill() {
@@ -307,10 +319,7 @@ func (n *Node) Kill() {
 	if n.Broker == nil {
 		return
 	}
-	n.power.off.Store(true)
-	n.nodes.net.close(n.Name)
-	n.nodes.net.sever(n.Name, "")
-	_ = n.links.Close()
+	n.Unplug()
 	n.nodes.book.Kill(n.dir)
 	n.nodes.book.Expire()
 	n.Cluster.Close()

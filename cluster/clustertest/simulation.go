@@ -57,7 +57,14 @@ func (w *world) running() (list []int) {
 // and killed, leave and come back, and links are cut, as chosen by seed. It heals it, and
 // returns what it has covered and which invariants do not hold.
 func Simulate(t testing.TB, seed uint64, o Options) (covered map[string]int, bad []string) {
-	o.Set = append([]string{"max_offline_messages=-1", "max_online_messages=-1", "cluster.spill_after=30", "cluster.takeover_timeout=2000", "cluster.node_down_after=1"}, o.Set...)
+	timeout := 2000
+	switch {
+	case seed%3 == 0 && o.Copies == 0: // faults last longer, so that sessions are replaced
+		timeout = 200
+	case seed%3 == 1 || o.Copies > 1: // as with copies: no session is replaced
+		o.Failover = 15 * time.Second
+	}
+	o.Set = append([]string{"max_offline_messages=-1", "max_online_messages=-1", "cluster.spill_after=30", fmt.Sprint("cluster.takeover_timeout=", timeout), "cluster.node_down_after=1"}, o.Set...)
 	w := &world{rand: rand.New(rand.NewPCG(seed, 6)), covered: map[string]int{}}
 	if o.Faults == nil {
 		o.Faults = Faults
@@ -65,7 +72,12 @@ func Simulate(t testing.TB, seed uint64, o Options) (covered map[string]int, bad
 	if o.Patience == 0 {
 		o.Patience = 10 * time.Second
 	}
-	o.Log = slog.New(&witness{&w.History})
+	logs := slog.DiscardHandler
+	if o.Trace != nil {
+		logs = slog.NewTextHandler(o.Trace, &slog.HandlerOptions{Level: slog.LevelDebug})
+		w.History.log = slog.New(logs)
+	}
+	o.Log = slog.New(slog.NewMultiHandler(logs, witness{&w.History}))
 	o.Latency, o.Seed = 2*time.Millisecond, seed
 	w.Nodes = Open(t, 3+w.rand.IntN(5), o)
 	w.people()
@@ -246,6 +258,9 @@ func (w *world) check() (bad []string) {
 	for kind, n := range fates(events) {
 		w.covered["wills "+kind] += n
 	}
+	if w.o.Failover > 0 {
+		bad = append(bad, Absent(events)...)
+	}
 	for _, s := range w.subscribers {
 		if s := s.holds(); s != "" {
 			bad = append(bad, s)
@@ -277,6 +292,9 @@ func (w *world) unrest() string {
 		if k := n.Cluster.Waiting(); k > 0 {
 			return fmt.Sprintf("%s keeps %d messages for others", n.Name, k)
 		}
+		if k := n.Cluster.Moving(); k > 0 {
+			return fmt.Sprintf("%s is not done with %d sessions that have moved", n.Name, k)
+		}
 		if s := n.Imbalance(); s != "" {
 			return n.Name + ": " + s
 		}
@@ -295,28 +313,25 @@ func (w *world) unrest() string {
 	return ""
 }
 
-// witness writes into the history what nodes say of sessions in their log, and drops
-// the rest.
+// witness adds an event to the history when a node logs that it replaces a session.
 type witness struct{ *History }
 
 // Enabled implements slog.Handler.
-func (*witness) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelWarn }
+func (witness) Enabled(_ context.Context, l slog.Level) bool { return l == slog.LevelInfo }
 
 // Handle implements slog.Handler.
-func (h *witness) Handle(_ context.Context, r slog.Record) error {
-	if strings.Contains(r.Message, "without the rest of its queue") || strings.Contains(r.Message, "may come again") {
-		r.Attrs(func(a slog.Attr) bool {
-			if a.Key == "client_id" {
-				h.Add(Event{Kind: Parted, Client: a.Value.String()})
-			}
-			return true
-		})
-	}
+func (h witness) Handle(_ context.Context, r slog.Record) error {
+	r.Attrs(func(a slog.Attr) bool {
+		if a.Key == "client_id" && strings.Contains(r.Message, "session is replaced") {
+			h.Add(Event{Kind: Replaced, Client: a.Value.String()})
+		}
+		return true
+	})
 	return nil
 }
 
 // WithAttrs implements slog.Handler.
-func (h *witness) WithAttrs([]slog.Attr) slog.Handler { return h }
+func (h witness) WithAttrs([]slog.Attr) slog.Handler { return h }
 
 // WithGroup implements slog.Handler.
-func (h *witness) WithGroup(string) slog.Handler { return h }
+func (h witness) WithGroup(string) slog.Handler { return h }

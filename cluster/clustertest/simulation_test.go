@@ -1,13 +1,11 @@
 package clustertest
 
 import (
-	"encoding/json"
 	"flag"
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
-	"reflect"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -23,14 +21,11 @@ import (
 )
 
 var (
-	seeds   = flag.Int("seeds", 3, "clusters to simulate")
-	first   = flag.Int("first", 0, "the first seed")
-	few     = flag.Int("few", 0, "so many clusters may have findings, which are printed all the same")
-	only    = flag.String("faults", strings.Join(Faults, ","), "what breaks; empty = clients move, and nothing breaks")
-	apart   = flag.Int("apart", 0, "so many processes simulate one cluster after the other, each anew; with the overlay of exacttest a seed is the same run each time")
-	turn    = flag.Int("turn", 0, "with the overlay of exacttest: the same clients and faults for a seed, and another order in which goroutines run")
-	returns = flag.Duration("returns", 0, "Options.Failover")
-	print   = flag.Bool("print", false, "print the result as JSON, for apart")
+	seeds = flag.Int("seeds", 3, "clusters to simulate")
+	first = flag.Int("first", 0, "the first seed")
+	few   = flag.Int("few", 0, "so many clusters may have findings, which are printed all the same")
+	trace = flag.String("trace", "", "folder for the history and logs of clusters with findings")
+	only  = flag.String("faults", strings.Join(Faults, ","), "what breaks; empty = clients move, and nothing breaks")
 )
 
 // result is what a simulation covers, and what is wrong.
@@ -39,55 +34,23 @@ type result struct {
 	Bad     []string
 }
 
-// begin has what the runtime draws begin anew, if that is possible.
-var begin = func(int) {}
-
-// simulate runs a cluster in this process.
+// simulate runs a cluster.
 func simulate(t *testing.T, seed int, faults []string) (r result) {
-	synctest.Test(t, func(t *testing.T) {
-		begin(seed | *turn<<32)
-		r.Covered, r.Bad = Simulate(t, uint64(seed), Options{Faults: faults, Failover: *returns})
-	})
-	if *print {
-		b, _ := json.Marshal(r)
-		fmt.Printf("\n%s%s\n", printed, b)
-	}
-	return r
-}
-
-const printed = "RESULT "
-
-// simulateApart runs a cluster in a process of its own, on one processor and without
-// collecting garbage, neither of which is the same twice.
-func simulateApart(t *testing.T, seed int) (r result) {
-	cmd := exec.Command(os.Args[0], "-test.run", "^TestSimulation$", "-test.timeout", "2m", "-seeds", "1", "-first", fmt.Sprint(seed), "-few", "1", "-turn", fmt.Sprint(*turn), "-faults", *only, "-print")
-	folder, err := os.MkdirTemp("", "simulation") // names of temporary folders would be taken by others, or not
-	if err != nil {
-		t.Error(err)
-		return r
-	}
-	defer os.RemoveAll(folder)
-	cmd.Env = append(os.Environ(), "TMPDIR="+folder, "GOMAXPROCS=1", "GOGC=off", "GODEBUG=asyncpreemptoff=1")
-	out, err := cmd.CombinedOutput()
-	_, text, found := strings.Cut(string(out), "\n"+printed)
-	if line, _, _ := strings.Cut(text, "\n"); !found || json.Unmarshal([]byte(line), &r) != nil {
-		t.Errorf("seed %d: %v\n%s", seed, err, out[max(0, len(out)-4000):])
-	}
-	return r
-}
-
-// repeatable reports whether two of a few runs of a seed are the same. Which addresses objects have
-// is not quite: a node with many connections may end them in one of two orders.
-func repeatable(t *testing.T, seed int) bool {
-	var had []result
-	for range 5 {
-		r := simulateApart(t, seed)
-		if slices.ContainsFunc(had, func(o result) bool { return reflect.DeepEqual(o, r) }) {
-			return true
+	o := Options{Faults: faults}
+	name := filepath.Join(*trace, fmt.Sprintf("%d.%d.log", seed, time.Now().UnixNano()))
+	if *trace != "" {
+		f, err := os.Create(name)
+		if err != nil {
+			t.Fatal(err)
 		}
-		had = append(had, r)
+		defer f.Close()
+		o.Trace = f
 	}
-	return false
+	synctest.Test(t, func(t *testing.T) { r.Covered, r.Bad = Simulate(t, uint64(seed), o) })
+	if *trace != "" && len(r.Bad) == 0 {
+		_ = os.Remove(name)
+	}
+	return r
 }
 
 // TestSimulation: whatever happens to nodes and links, clients lose nothing, and see
@@ -96,22 +59,11 @@ func TestSimulation(t *testing.T) {
 	faults := strings.FieldsFunc(*only, func(r rune) bool { return r == ',' })
 	var mu sync.Mutex
 	total, found := map[string]int{}, map[int][]string{}
-	slots := make(chan struct{}, max(1, *apart))
 	t.Run("seeds", func(t *testing.T) {
 		for seed := *first; seed < *first+*seeds; seed++ {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
-				var r result
-				if *apart > 0 {
-					slots <- struct{}{}
-					r = simulateApart(t, seed)
-					if seed == *first && !repeatable(t, seed) {
-						t.Errorf("no run of seed %d was like another one: is the overlay of exacttest missing?", seed)
-					}
-					<-slots
-				} else {
-					r = simulate(t, seed, faults)
-				}
+				r := simulate(t, seed, faults)
 				mu.Lock()
 				defer mu.Unlock()
 				if len(r.Bad) > 0 {
@@ -134,7 +86,7 @@ func TestSimulation(t *testing.T) {
 		t.Logf("%5d %s", total[k], k)
 	}
 	for _, k := range append(faults, "takeovers", "repeats by clients", "repeats to clients", "wills published", "wills forgotten") {
-		if total[k] < *seeds/4 && !*print {
+		if total[k] < *seeds/4 {
 			t.Errorf("%d clusters cover %d times %q", *seeds, total[k], k)
 		}
 	}

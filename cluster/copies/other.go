@@ -28,9 +28,6 @@ type other struct {
 	space   space // on the other machine's disk
 }
 
-// spaces is the version of the protocol from which on reports begin with the disk space.
-const spaces = 6
-
 // report is what another machine has sent about its copy of a node's store.
 type report struct {
 	id      uint64
@@ -120,11 +117,7 @@ func (o *other) Fill(l *link.Link, b *link.Batch) {
 	}
 	if !o.sent && o.status != nil {
 		o.sent = true
-		if l.Version >= spaces {
-			b.Add(link.Copies, o.status, nil)
-		} else {
-			b.Add(link.Copies, o.status[1:], nil)
-		}
+		b.Add(link.Copies, o.status, nil)
 	}
 	for len(o.frames) > 0 && b.Room() > 0 {
 		b.Add(link.Log, nil, o.frames[0])
@@ -144,11 +137,8 @@ func (o *other) Receive(l *link.Link, f link.Frame) error {
 		defer o.m.c.Disk.Stored(2 * len(f.Body))
 		return o.m.log.Receive(o.node, f.Body)
 	case link.Copies:
-		copies, free := map[membership.Node]report{}, enough
 		r := &wire.Reader{Rest: f.Body}
-		if l.Version >= spaces {
-			free = space(r.Byte())
-		}
+		copies, free := map[membership.Node]report{}, space(r.Byte())
 		for len(r.Rest) > 0 {
 			node := membership.Node(r.Uvarint())
 			x := report{id: r.Uint64(), changed: r.Uvarint()}

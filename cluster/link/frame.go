@@ -27,12 +27,15 @@ const (
 	ping
 	pong
 	bye   // the reason for which the sender ends the link
-	Quote // the next message has the payload of an earlier one; since version 2
+	Quote // the next message has the payload of an earlier one
 	// Between machines, see package copies:
 	Log    // of the stores of nodes
 	Copies // a report about them
 
-	Run // messages without numbers that differ only in their payloads; since version 5
+	Run // messages without numbers that differ only in their payloads
+
+	Move // of package takeover
+	Call // of package call
 	kinds
 )
 
@@ -40,7 +43,7 @@ func (k Kind) String() string {
 	if k == 0 || k >= kinds {
 		return fmt.Sprintf("kind %d", byte(k))
 	}
-	return [...]string{"", "publish 0", "publish 1", "publish 2", "ack 1", "ack 2", "open", "credit", "gossip", "claim", "ping", "pong", "bye", "quote", "log", "copies", "run"}[k]
+	return [...]string{"", "publish 0", "publish 1", "publish 2", "ack 1", "ack 2", "open", "credit", "gossip", "claim", "ping", "pong", "bye", "quote", "log", "copies", "run", "move", "call"}[k]
 }
 
 // numbered reports whether frames of the kind have a number, and in which stream.

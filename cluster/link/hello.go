@@ -9,12 +9,10 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
-// Versions of the protocol that this build speaks. 2 has Quote frames, and entries of the
-// table that quote; 3 tells of clients that were at two nodes, 4 of what they have sent there;
-// 5 has Run frames; 6 has disk space in Copies frames.
+// Versions of the protocol that this build speaks. No release had a version before 7.
 const (
-	Oldest = 1
-	Newest = 6
+	Oldest = 7
+	Newest = 7
 )
 
 // Hello is the first message of each side, and describes its node.

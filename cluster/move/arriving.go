@@ -19,6 +19,28 @@ func (m *Machine) Connect(client string, owner Node) []Effect {
 	return m.done(s)
 }
 
+// Abandon forgets a session that is here, or was, because another one has replaced it without consent. A move to this
+// node continues.
+func (m *Machine) Abandon(client string) []Effect {
+	s := m.get(client)
+	m.refuse(s, s.leaving)
+	m.refuse(s, s.waiting)
+	s.leaving, s.waiting, s.Record = request{}, request{}, Record{Arrival: s.Arrival}
+	m.save(s, Save)
+	return m.done(s)
+}
+
+// Replace is Abandon for the node that replaces the session, because the owner does not answer. It also ends the move
+// to this node. A prepared session is not dropped: it may be the only copy.
+func (m *Machine) Replace(client string) []Effect {
+	s := m.get(client)
+	if a := s.Arrival; a != nil && s.stage != prepared {
+		m.send(s, a.From, Message{Type: Cancel, ID: a.ID})
+	}
+	s.Arrival, s.stage = nil, asking
+	return m.Abandon(client)
+}
+
 // Cancel says that the client has gone before it was admitted. A session that is prepared comes all the same.
 func (m *Machine) Cancel(client string) []Effect {
 	s := m.get(client)
@@ -44,18 +66,6 @@ func (m *Machine) ask(s *session, owner, asked Node) {
 	m.send(s, owner, Message{Type: Ask, ID: m.lastID})
 }
 
-// drop ends a move that the old owner has not agreed to.
-func (m *Machine) drop(s *session) {
-	was := s.stage
-	s.Arrival, s.stage = nil, asking
-	if was == prepared {
-		m.save(s, Drop)
-	}
-	if was != asking && s.Next == 0 {
-		m.do(s, Withdraw)
-	}
-}
-
 // answered takes what the old owner answers.
 func (m *Machine) answered(s *session, x *Message) {
 	a := s.Arrival
@@ -63,25 +73,12 @@ func (m *Machine) answered(s *session, x *Message) {
 		return
 	}
 	switch x.Type {
-	case Moved:
+	case Moved, Retry:
 		m.ask(s, x.Node, a.From)
 	case Ready:
-		s.stage, a.Former, a.Paths = gathering, slices.Clone(x.Former), Paths{}
-		for _, n := range m.members {
-			a.Paths[n] = x.Paths[n].after(Former{a.From, a.ID})
-		}
-		m.do(s, Subscribe).Message = *x
-		if len(x.Returns) > 0 { // the paths stay as they are
-			m.fetch(s)
-			return
-		}
-		m.do(s, Timer).ID = a.ID
-		m.announceAll(s)
+		m.gather(s, x)
 	case Marked:
-		if s.stage == gathering {
-			a.Paths[x.Member].mark(x)
-			m.announce(s, x.Member)
-		}
+		m.marked(s, x)
 	case Queue:
 		s.stage = prepared
 		m.save(s, Prepare).Message = *x
@@ -92,6 +89,30 @@ func (m *Machine) answered(s *session, x *Message) {
 	case Released:
 		m.own(s, x.Returns)
 	}
+}
+
+// marked notes that the messages of a member have come to the old owner.
+func (m *Machine) marked(s *session, x *Message) {
+	if s.stage == gathering {
+		s.Arrival.Paths[x.Member].mark(x)
+		m.announce(s, x.Member)
+	}
+}
+
+// gather has this node take part in routing for a session as the old owner describes it.
+func (m *Machine) gather(s *session, x *Message) {
+	a := s.Arrival
+	s.stage, a.Former, a.Paths = gathering, slices.Clone(x.Former), Paths{}
+	for _, n := range m.members {
+		a.Paths[n] = x.Paths[n].after(Former{a.From, a.ID})
+	}
+	m.do(s, Subscribe).Message = *x
+	if len(x.Returns) > 0 { // the paths stay as they are
+		m.fetch(s)
+		return
+	}
+	m.do(s, Timer).ID = a.ID
+	m.announceAll(s)
 }
 
 // awaits reports whether the queue has to wait for a member's Mark, so that its messages keep their order.
@@ -179,8 +200,9 @@ func (m *Machine) line(s *session, from Node, x *Message) {
 		}
 		m.announce(s, from)
 	case x.Owner && p.direct():
-		delete(s.Paths, from)
-		m.finish(s)
+		if delete(s.Paths, from); len(s.Paths) == 0 { // until then a restart only repeats the Announce
+			m.finish(s)
+		}
 	}
 }
 
@@ -207,17 +229,5 @@ func (m *Machine) mark(s *session, x *Message) {
 			m.save(s, Save)
 			m.announce(s, x.Member)
 		}
-	}
-}
-
-// finish saves the record. It tells earlier owners if no message comes by way of them any longer.
-func (m *Machine) finish(s *session) {
-	var former []Former
-	if len(s.Paths) == 0 {
-		former, s.Former = s.Former, nil
-	}
-	m.save(s, Save)
-	for _, f := range former {
-		m.send(s, f.Node, Message{Type: Forget, ID: f.ID})
 	}
 }

@@ -2,7 +2,7 @@
 // state machine. Events are its inputs; messages, entries for the store and timers are its results.
 //
 // It does not know registry, links, topics or packets. Package claim says which node has a session, and lets the
-// clients of one identifier register in turn.
+// clients of one identifier register in turn. Package takeover carries out the effects.
 //
 // # Course of a move
 //
@@ -38,7 +38,7 @@
 //
 //   - Complete the effects of a client in their order. Commit a logged message with the entry before it.
 //   - Answer Announce when the sender's subscriptions are stored here and, from an owner, its claim. Read the number
-//     after router.Router.Barrier. Numbers grow, also over restarts.
+//     with local.Node.Line. Numbers grow, also over restarts.
 //   - Give each copy for a session that is or was here to Machine.Take, and for one on its way here to Machine.Gather.
 //   - Have an earlier owner take part in routing until Withdraw: messages come by way of it. A new subscription applies
 //     to a member's messages as soon as the member knows it from the nodes on their path.
@@ -60,50 +60,11 @@
 //	full disk at the old owner      its decision only deletes
 //	node leaves the cluster         the others call Connect for its sessions, without a client; it leaves when it has
 //	                                neither a session nor a Record
+//	owner does not answer           the user ends the move with Replace, and begins another session; a node that then
+//	                                learns of it calls Abandon. See package recovery
 //	owner never comes back          Absent when it is no member any longer: package claim names another owner, or the
 //	                                client begins a new session
 //	earlier owner never comes back  when it is no member any longer, messages on their way there are lost with it
-//
-// # Use by package cluster
-//
-// No package uses this one yet. These functions are to call the events:
-//
-//	Connect     Cluster.admit: claim.Grant has the owner, and Fetch and Session of package claim go. Also Cluster.move
-//	            for cluster leave: no client waits there
-//	Cancel      new: nothing reports that a connection has ended that waits. Also after takeover_timeout
-//	End         Cluster.Ended. After a clean start it comes before the first subscription
-//	Subscribed  Cluster.tell, for sessions with a Record. Gossip of each session's subscriptions can go then
-//	Members     Cluster.members
-//	Linked      Cluster.reached
-//	Severed     Cluster.Down
-//	Receive     Cluster.spoken; peer.receiveAddressed for logged messages
-//	Expired     Cluster.loop
-//	Take        Client.Deliver of package registry, and Cluster.address
-//	Gather      Client.Deliver, in place of gathering.gather
-//	Wanted      Registry.due, before it ends a session or publishes a will. When it turns false: Registry.Retain
-//
-// These are to carry out the effects:
-//
-//	Send        peer.say; peer.pass for logged messages. A Ready has the record of Registry.Surrender and the claim.
-//	            Cluster.copyQueue and Cluster.pulled copy the queue in pages, with packet identifiers of QoS 2
-//	Prepare     the last batch of copyQueue. It deletes from earlier pages what Arrival.Direct accepts
-//	Leave       Registry.Forget. New: until Withdraw, a subscriber without a session stays and calls Take
-//	Own         Registry.Arrive, and a claim above that in Ready: by Cluster.claim if no client waits
-//	Drop        Registry.Dismiss
-//	Disconnect  Registry.Surrender
-//	Subscribe   Registry.Expect, then Registry.Subscribe, which is also for Resubscribe
-//	Withdraw    Registry.Withdraw
-//	Admit       registration.then; with errNewer for Refuse
-//
-// This has to change first:
-//
-//   - Copy.Number is the ID of mqtt.Message. Router.Join has it begin at random, not at membership.FirstSeq. From then
-//     on it is unique for its node only. Frames of peer.pass have to carry the Copy.
-//   - Router.PublishRun calls setID before sections.enter. Barrier does not wait for a message that is between the two.
-//   - A queue on disk has no numbers. Those noted since Surrender are enough: Direct is false for older messages.
-//   - QoS 1 and 2 have streams of their own, and logged messages take that of QoS 2. So a Mark has to wait until the
-//     peer has acknowledged earlier messages of QoS 1. peer.after also ends with the link, which is too early.
-//   - Take is called with a client's lock held. So Machine needs a lock below those, and effects follow after both.
 //
 // Spec: MQTT 5.0 §3.1.4 (takeover), §4.3 (delivery), §4.6 (order).
 //

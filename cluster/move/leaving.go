@@ -53,13 +53,6 @@ func (m *Machine) forget(s *session) {
 // messages that it has passed on are to come back.
 func (s *session) busy() bool { return s.stage == prepared || len(s.Returns) > 0 }
 
-// limitWait has a request wait for a second at most until the messages are back.
-func (m *Machine) limitWait(s *session) {
-	if len(s.Returns) > 0 && s.waiting.from != 0 {
-		m.do(s, Timer).ID = s.waiting.id
-	}
-}
-
 // answer agrees to prepare a move, or names the node to ask.
 func (m *Machine) answer(s *session, r request) {
 	switch {
@@ -73,15 +66,6 @@ func (m *Machine) answer(s *session, r request) {
 	default:
 		m.send(s, r.from, Message{Type: Moved, ID: r.id, Node: s.Next})
 	}
-}
-
-func (m *Machine) refuse(s *session, r request) {
-	m.send(s, r.from, Message{Type: Refused, ID: r.id})
-}
-
-// restart has a node ask anew: what it has prepared is out of date.
-func (m *Machine) restart(s *session, r request) {
-	m.send(s, r.from, Message{Type: Moved, ID: r.id, Node: m.self})
 }
 
 // abort ends the preparation of a move. Meanwhile the paths of the session have not changed.
@@ -99,25 +83,8 @@ func (m *Machine) release(s *session, r request, x *Message) {
 		e := m.save(s, Leave)
 		e.To, e.Message = r.from, released
 	case s.Next != r.from || s.ID != r.id: // else the answer is in the link log
-		m.restart(s, r)
+		m.send(s, r.from, Message{Type: Retry, ID: r.id, Node: m.self}) // behind a Released from before Abandon
 	}
-}
-
-// announced answers a node that has subscribed for a session.
-func (m *Machine) announced(s *session, from Node, x *Message) {
-	if x.Node == 0 {
-		m.send(s, from, Message{Type: Line, ID: x.ID, Owner: x.Owner})
-		return
-	}
-	m.send(s, x.Node, Message{Type: Mark, ID: x.ID, Node: x.Node, Member: m.self})
-	m.out[len(m.out)-1].After = from
-}
-
-// Wanted reports whether a client waits at another node for a session of this one. Until that ends, the session must
-// not expire, and its will must not be published.
-func (m *Machine) Wanted(client string) bool {
-	s := m.sessions[client]
-	return s != nil && s.leaving.from|s.waiting.from != 0
 }
 
 // Subscribed says that a session of this node has other subscriptions than before. Earlier owners need them as long as

@@ -7,13 +7,11 @@ import (
 
 // Machine is a node's part in all moves. Owned by the holder of one lock.
 type Machine struct {
-	self     Node
+	outbox
 	has      func(client string) bool
 	lastID   uint64
 	members  []Node
-	linked   map[Node]bool
 	sessions map[string]*session
-	out      []Effect
 }
 
 // session is one that moves, or has moved lately.
@@ -46,8 +44,8 @@ const (
 // New returns the Machine of a run. has reports whether a client's session is stored here and is this node's. From
 // firstID on, the machine numbers moves: no other run of any node may use the same numbers.
 func New(self Node, firstID uint64, has func(client string) bool, records map[string]Record) *Machine {
-	m := &Machine{self: self, has: has, lastID: firstID}
-	m.linked, m.sessions = map[Node]bool{self: true}, map[string]*session{}
+	m := &Machine{has: has, lastID: firstID, sessions: map[string]*session{}}
+	m.self, m.linked = self, map[Node]bool{self: true}
 	for client, r := range records {
 		s := m.get(client)
 		if s.Record = r; r.Arrival != nil {
@@ -68,27 +66,6 @@ func (m *Machine) get(client string) *session {
 
 func (m *Machine) owns(s *session) bool {
 	return s.Next == 0 && (s.ID != 0 || s.leaving.from != 0 || m.has(s.client))
-}
-
-func (m *Machine) do(s *session, a Action) *Effect {
-	m.out = append(m.out, Effect{Do: a, Client: s.client})
-	return &m.out[len(m.out)-1]
-}
-
-func (m *Machine) send(s *session, to Node, x Message) {
-	if x.Client = s.client; to != 0 && (m.linked[to] || x.Type.Logged()) {
-		e := m.do(s, Send)
-		e.To, e.Message = to, x
-	}
-}
-
-// save makes an entry.
-func (m *Machine) save(s *session, a Action) *Effect {
-	e := m.do(s, a)
-	if e.Record = s.Record; s.stage != prepared {
-		e.Record.Arrival = nil
-	}
-	return e
 }
 
 // done returns the effects of an event, with what had to wait for it. It forgets the session if that is at rest.
@@ -168,7 +145,44 @@ func (m *Machine) Severed(n Node) []Effect {
 		if s.leaving.from == n {
 			m.abort(s)
 		}
+		if a := s.Arrival; a != nil && a.From == n && s.stage != prepared {
+			m.withdraw(s) // until the owner can be asked anew
+		}
 	})
+}
+
+// State says how far a session is that moves, or has moved lately.
+type State struct {
+	Known    bool // else all copies of messages count
+	From     Node // the node that is asked for the session; 0 = it is not on its way here
+	Gathers  bool // the session is on its way here and takes part in routing: Gather is to be called
+	Prepared bool // all of it is stored here
+	Left     bool // another node has the session, and its messages still come here: Take is to be called
+	Came     bool // the session has come here lately
+	Wanted   bool // a client waits at another node: until that ends, the session and its will stay as they are
+	// To may copy the queue, by the move ID. Both are 0 if no node may.
+	To Node
+	ID uint64
+}
+
+// State returns the state of a session, zero for one that does not move.
+func (m *Machine) State(client string) State {
+	s := m.sessions[client]
+	if s == nil {
+		return State{}
+	}
+	x := State{Known: true, Left: s.Next != 0, Came: s.ID != 0 && s.Next == 0,
+		Wanted: s.leaving.from|s.waiting.from != 0, To: s.leaving.from, ID: s.leaving.id}
+	if a := s.Arrival; a != nil {
+		x.From, x.Gathers, x.Prepared = a.From, s.stage != asking, s.stage == prepared
+	}
+	return x
+}
+
+// Owns reports whether a session is this node's.
+func (m *Machine) Owns(client string) bool {
+	s := m.sessions[client]
+	return s != nil && m.owns(s) || s == nil && m.has(client)
 }
 
 // Expired says that a second has passed since a Timer.
@@ -207,6 +221,8 @@ func (m *Machine) Take(client string, c *Copy) (to Node) {
 		}
 	case m.owns(s) && (c.Number == 0 || c.By == by || direct && by.Node == m.self):
 		return m.self
+	case s.Arrival != nil && c.Number == 0: // it was on its way when the session had left
+		return s.Arrival.From
 	}
 	return 0
 }

@@ -26,8 +26,8 @@ func TestStale(t *testing.T) {
 	m := start(1, true, Record{})
 	m.Receive(2, &Message{Type: Ask, Client: "c", ID: 5})
 	got := m.Receive(2, &Message{Type: Release, Client: "c", ID: 4})
-	if find(got, Leave, Released) != nil || find(got, Send, Moved) == nil {
-		t.Errorf("Release: got %+v, want Moved", got)
+	if find(got, Leave, Released) != nil || find(got, Send, Retry) == nil {
+		t.Errorf("Release: got %+v, want Retry", got)
 	}
 	m = start(2, true, Record{ID: 7, Paths: Paths{3: {{By: Former{1, 7}, Line: 5}, {Line: open}}}, Former: []Former{{1, 7}}})
 	if got := m.Receive(1, &Message{Type: Mark, Client: "c", ID: 6, Node: 1, Member: 3, Number: 9}); len(got) != 0 {
@@ -62,7 +62,7 @@ func TestAsk_Undecided(t *testing.T) {
 		t.Errorf("got %+v, want Refused for node 3", got)
 	}
 	got = m.Receive(1, &Message{Type: Released, Client: "c", ID: 7})
-	if e := find(got, Send, Ready); find(got, Own, 0) == nil || e == nil || e.To != 1 || !m.Wanted("c") {
+	if e := find(got, Send, Ready); find(got, Own, 0) == nil || e == nil || e.To != 1 || !m.State("c").Wanted {
 		t.Errorf("got %+v, want Own, and Ready for node 1", got)
 	}
 }
@@ -73,7 +73,7 @@ func TestSubscribed(t *testing.T) {
 	m := start(2, true, Record{ID: 7, Paths: Paths{3: {{Line: open}}}, Former: []Former{{1, 7}}})
 	m.Receive(3, &Message{Type: Ask, Client: "c", ID: 9})
 	got := m.Subscribed("c")
-	if e := find(got, Send, Moved); e == nil || e.To != 3 || e.Message.Node != 2 || m.Wanted("c") {
+	if e := find(got, Send, Moved); e == nil || e.To != 3 || e.Message.Node != 2 || m.State("c").Wanted {
 		t.Errorf("got %+v, want Moved to this node", got)
 	}
 	e := find(got, Send, Subscribed)
@@ -197,5 +197,67 @@ func TestTake_Single(t *testing.T) {
 	}
 	if c = (Copy{Origin: 3, By: Former{1, 7}}); New(2, 100, func(string) bool { return true }, nil).Take("c", &c) != 2 {
 		t.Error("an owner for a long time does not keep what was passed on")
+	}
+}
+
+// TestAbandon: nodes that want a replaced session are refused. A move to this node continues.
+func TestAbandon(t *testing.T) {
+	m := start(1, true, Record{ID: 7, Paths: Paths{3: {{Line: open}}}})
+	m.Receive(2, &Message{Type: Ask, Client: "c", ID: 9})
+	got := m.Abandon("c")
+	if e := find(got, Save, 0); e == nil || !e.Record.Idle() || find(got, Send, Refused) == nil || m.State("c").Known {
+		t.Errorf("got %+v, want Refused and an idle record", got)
+	}
+	m = start(1, false, Record{ID: 7, Next: 2, Arrival: &Arrival{ID: 9, From: 2}})
+	if m.Abandon("c"); m.State("c").Left || find(m.Receive(2, &Message{Type: Released, Client: "c", ID: 9}), Own, 0) == nil {
+		t.Error("the session counts as left, or does not arrive")
+	}
+}
+
+// TestAbandon_AfterLeave: the prepared session is the only copy after Leave. So the answer to a repeated Release must
+// not overtake Released, even if the old owner has forgotten the move.
+func TestAbandon_AfterLeave(t *testing.T) {
+	old, next := start(1, true, Record{}), start(2, false, Record{Arrival: &Arrival{ID: 9, From: 1}})
+	old.Receive(2, &Message{Type: Ask, Client: "c", ID: 9})
+	log := old.Receive(2, &Message{Type: Release, Client: "c", ID: 9})
+	old.Abandon("c")
+	next.Severed(1)
+	var got []Effect
+	for _, e := range old.Receive(2, &find(next.Linked(1), Send, Release).Message) {
+		if e.Message.Type.Logged() {
+			log = append(log, e)
+		} else {
+			got = append(got, next.Receive(1, &e.Message)...)
+		}
+	}
+	for _, e := range log {
+		got = append(got, next.Receive(1, &e.Message)...)
+	}
+	if find(got, Drop, 0) != nil || find(got, Own, 0) == nil || !next.Owns("c") {
+		t.Errorf("got %+v, want Own without Drop", got)
+	}
+}
+
+// TestRetry: the new owner drops its prepared session and asks again.
+func TestRetry(t *testing.T) {
+	got := start(2, false, Record{Arrival: &Arrival{ID: 9, From: 1}}).Receive(1, &Message{Type: Retry, Client: "c", ID: 9, Node: 1})
+	if e := find(got, Send, Ask); find(got, Drop, 0) == nil || e == nil || e.To != 1 {
+		t.Errorf("got %+v, want Drop, and Ask for node 1", got)
+	}
+}
+
+// TestReplace: the move to this node ends. A prepared session is neither dropped nor owned later.
+func TestReplace(t *testing.T) {
+	m := start(2, false, Record{})
+	m.Connect("c", 1)
+	if got := m.Replace("c"); find(got, Send, Cancel) == nil || m.State("c").Known {
+		t.Errorf("got %+v, want Cancel", got)
+	}
+	m = start(2, false, Record{Arrival: &Arrival{ID: 9, From: 1}})
+	if got := m.Replace("c"); len(got) != 1 || got[0].Do != Save || !got[0].Record.Idle() {
+		t.Errorf("prepared: got %+v, want only an idle record", got)
+	}
+	if got := m.Receive(1, &Message{Type: Released, Client: "c", ID: 9}); len(got) != 0 {
+		t.Errorf("Released: got %+v", got)
 	}
 }

@@ -53,13 +53,14 @@ const (
 	Line                       // member to new owner: what has a greater number is sent to you, too
 	Mark                       // member to owner, by way of an earlier one: all up to the number is ahead of this
 	Released                   // old owner to new: the session is yours
+	Retry                      // old owner to new: the session stays, ask again
 	Subscribed                 // owner to earlier owner: the session has these subscriptions now
 	Forget                     // owner to earlier owner: no more messages come by way of you
 )
 
 func (t Type) String() string {
 	return [...]string{"none", "ask", "moved", "ready", "announce", "marked", "fetch", "queue", "release", "refused",
-		"cancel", "line", "mark", "released", "subscribed", "forget"}[t]
+		"cancel", "line", "mark", "released", "retry", "subscribed", "forget"}[t]
 }
 
 // Logged reports whether a message must go through the link log, in order with the messages of clients. It is
@@ -137,6 +138,14 @@ type Effect struct {
 
 // Action says what an Effect is.
 type Action uint8
+
+func (a Action) String() string {
+	return [...]string{"none", "send", "save", "prepare", "leave", "own", "drop", "disconnect", "subscribe",
+		"resubscribe", "withdraw", "admit", "refuse", "absent", "timer"}[a]
+}
+
+// Entry reports whether the action stores the Record.
+func (a Action) Entry() bool { return a >= Save && a <= Drop }
 
 // The actions. Save to Drop are entries: each is committed at once, with the Record, in place of the one before.
 const (

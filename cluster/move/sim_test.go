@@ -71,7 +71,7 @@ func (w *world) events() (out []event) {
 		if n.waiting && w.left.leave > 0 {
 			add(chance, fmt.Sprintf("client leaves %d", i), func(w *world) { w.left.leave--; w.leave(i) })
 		}
-		if n.up && w.left.expire > 0 && n.here && !n.conn && !n.m.Wanted(client) {
+		if n.up && w.left.expire > 0 && n.here && !n.conn && !n.m.State(client).Wanted {
 			add(chance, fmt.Sprintf("the session at %d expires", i), func(w *world) { w.left.expire--; w.expired = true; w.end(i) })
 		}
 		if n.up && w.left.kill > 0 {

@@ -271,7 +271,7 @@ func (w *world) do(i int, effects []Effect) {
 			n.timers = append(slices.Clip(n.timers), e.ID)
 		}
 	}
-	if !n.m.Wanted(client) {
+	if !n.m.State(client).Wanted {
 		n.unnumbered = -1
 	}
 	if again {

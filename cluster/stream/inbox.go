@@ -11,10 +11,9 @@ import (
 // Inbox tracks the messages received from one peer. Owned by the holder of the peer's lock.
 type Inbox struct {
 	received [classes]membership.Seq
-	dealt    [classes]membership.Seq // messages up to here were passed to their subscribers
-	settled  [classes]membership.Seq
+	done     [classes]membership.Seq
 	open     [classes]fifo[open] // by number, from the first message that is not done
-	told     [classes]membership.Seq
+	acked    [classes]membership.Seq
 	before   [classes]had
 }
 
@@ -40,7 +39,7 @@ type open struct {
 
 // NewInbox makes the Inbox of a run. marks are those on disk.
 func NewInbox(marks [2]membership.Seq) *Inbox {
-	return &Inbox{received: marks, dealt: marks, settled: marks, told: marks}
+	return &Inbox{received: marks, done: marks, acked: marks}
 }
 
 // Lacks records the numbers up to the mark of a class that the last run did not store, in ascending
@@ -48,31 +47,19 @@ func NewInbox(marks [2]membership.Seq) *Inbox {
 // of them.
 func (b *Inbox) Lacks(k Class, missing []membership.Seq) {
 	if len(missing) > 0 {
-		b.before[k] = had{b.settled[k], missing}
-		b.received[k], b.dealt[k], b.settled[k], b.told[k] = missing[0]-1, missing[0]-1, missing[0]-1, missing[0]-1
+		b.before[k] = had{b.done[k], missing}
+		b.received[k], b.done[k], b.acked[k] = missing[0]-1, missing[0]-1, missing[0]-1
 	}
 }
 
 // Marks returns the numbers up to which all messages are done, to be sent to the peer when the link
 // opens.
 func (b *Inbox) Marks() [2]membership.Seq {
-	b.told = b.settled
-	return b.settled
+	b.acked = b.done
+	return b.done
 }
 
-// Has returns the numbers up to which everything has arrived.
-func (b *Inbox) Has() [2]membership.Seq { return b.received }
-
-// Had is like Has, for subscribers that were here during all of the earlier run. The messages that
-// this run lacks were for other subscribers.
-func (b *Inbox) Had() (marks [2]membership.Seq) {
-	for k := range marks {
-		marks[k] = max(b.received[k], b.before[k].upTo)
-	}
-	return marks
-}
-
-// Received reports whether a message is new. If so, the caller must call Settled for it later, and
+// Received reports whether a message is new. If so, the caller must call Done for it later, and
 // write its number as the mark of its class in the message's commit. Earlier messages must be in the
 // same commit or an earlier one. An error means that the peer violates the protocol.
 func (b *Inbox) Received(k Class, s membership.Seq) (fresh bool, err error) {
@@ -86,61 +73,38 @@ func (b *Inbox) Received(k Class, s membership.Seq) (fresh bool, err error) {
 	has := b.before[k].has(s)
 	b.open[k].push(open{seq: s, done: has})
 	if has {
-		b.settle(k)
+		b.advance(k)
 	}
 	return !has, nil
 }
 
-// Again reports whether a message was here in an earlier run, which had not stored all of
-// its copies when it ended.
-func (b *Inbox) Again(k Class, s membership.Seq) bool { return s <= b.before[k].upTo }
-
-// Dealt records that all received messages were passed to their subscribers. It reports whether any
-// arrived since the last call.
-func (b *Inbox) Dealt() (news bool) {
-	news = b.dealt != b.received
-	b.dealt = b.received
-	return news
-}
-
-// Reached reports whether all of the peer's messages up to marks were passed to their subscribers. A
-// mark before the first number of a run is always reached.
-func (b *Inbox) Reached(marks [2]membership.Seq) bool {
-	for k, m := range marks {
-		if m > b.dealt[k] && m != membership.FirstSeq(m.Incarnation()) {
-			return false
-		}
-	}
-	return true
-}
-
-// Settled records that a message is done: stored with the mark, delivered, or dropped with a counted
+// Done records that a message is done: stored with the mark, delivered, or dropped with a counted
 // reason. The peer need not send it again.
-func (b *Inbox) Settled(k Class, s membership.Seq) {
+func (b *Inbox) Done(k Class, s membership.Seq) {
 	q := b.open[k].items()
 	if i, ok := slices.BinarySearchFunc(q, s, func(x open, s membership.Seq) int { return cmp.Compare(x.seq, s) }); ok {
 		q[i].done = true
 	}
-	b.settle(k)
+	b.advance(k)
 }
 
-// settle advances the number up to which all messages are done.
-func (b *Inbox) settle(k Class) {
+// advance raises the number up to which all messages are done.
+func (b *Inbox) advance(k Class) {
 	q, n := b.open[k].items(), 0
 	for n < len(q) && q[n].done {
-		b.settled[k] = q[n].seq
+		b.done[k] = q[n].seq
 		n++
 	}
 	b.open[k].drop(n)
 }
 
-// Owes reports whether a received message has not been acknowledged to the peer yet.
-func (b *Inbox) Owes() bool { return b.told != b.received }
+// Pending reports whether a received message has not been acknowledged to the peer yet.
+func (b *Inbox) Pending() bool { return b.acked != b.received }
 
 // Acknowledge returns the number up to which all messages of a class are done, and whether it has yet
 // to be sent to the peer.
-func (b *Inbox) Acknowledge(k Class) (upTo membership.Seq, news bool) {
-	news = b.told[k] != b.settled[k]
-	b.told[k] = b.settled[k]
-	return b.settled[k], news
+func (b *Inbox) Acknowledge(k Class) (upTo membership.Seq, changed bool) {
+	changed = b.acked[k] != b.done[k]
+	b.acked[k] = b.done[k]
+	return b.done[k], changed
 }

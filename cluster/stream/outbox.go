@@ -252,15 +252,15 @@ func (o *Outbox[M]) Tick(now time.Time) (log, dropped []Item[M], next time.Time)
 
 // Up records that the link is open, and returns the result of Acknowledged for the peer's marks.
 // credit is the number of bytes that the peer accepts.
-func (o *Outbox[M]) Up(now time.Time, marks [2]membership.Seq, credit int64) (settled, trimmed []Item[M]) {
+func (o *Outbox[M]) Up(now time.Time, marks [2]membership.Seq, credit int64) (awaited, trimmed []Item[M]) {
 	o.up, o.credit = true, credit
 	for k := range classes {
 		s, t := o.Acknowledged(now, k, marks[k])
-		settled, trimmed = append(settled, s...), append(trimmed, t...)
+		awaited, trimmed = append(awaited, s...), append(trimmed, t...)
 		o.sent[k] = 0
 	}
 	o.relax()
-	return settled, trimmed
+	return awaited, trimmed
 }
 
 // relax makes publishers wait for the peer instead of the log again, once the backlog is small.
@@ -285,13 +285,13 @@ func (o *Outbox[M]) Down() (log, dropped, unsent []Item[M]) {
 // Acknowledged removes the items of a class up to a number. It returns the items with waiting
 // publishers, and the items to remove from the log. For an item with its commit in progress, Logged
 // returns false later.
-func (o *Outbox[M]) Acknowledged(now time.Time, k Class, upTo membership.Seq) (settled, trimmed []Item[M]) {
+func (o *Outbox[M]) Acknowledged(now time.Time, k Class, upTo membership.Seq) (awaited, trimmed []Item[M]) {
 	n := 0
 	all := o.items[k].items()
 	for ; n < len(all) && all[n].Seq <= upTo; n++ {
 		switch all[n].state {
 		case awaiting:
-			settled = append(settled, all[n])
+			awaited = append(awaited, all[n])
 		case logged:
 			trimmed = append(trimmed, all[n])
 		}
@@ -303,24 +303,14 @@ func (o *Outbox[M]) Acknowledged(now time.Time, k Class, upTo membership.Seq) (s
 		o.moved = now
 		o.relax()
 	}
-	return settled, trimmed
+	return awaited, trimmed
 }
 
 // Marks returns the number of the last message of each class.
 func (o *Outbox[M]) Marks() [2]membership.Seq { return o.next }
 
-// Last returns the number of the last unacknowledged message of each class, 0 if there is none.
-func (o *Outbox[M]) Last() (marks [2]membership.Seq) {
-	for k := range o.items {
-		if all := o.items[k].items(); len(all) > 0 {
-			marks[k] = all[len(all)-1].Seq
-		}
-	}
-	return marks
-}
-
-// Settled reports whether the peer has acknowledged all messages up to marks.
-func (o *Outbox[M]) Settled(marks [2]membership.Seq) bool {
+// Done reports whether the peer has acknowledged all messages up to marks.
+func (o *Outbox[M]) Done(marks [2]membership.Seq) bool {
 	for k := range o.items {
 		if all := o.items[k].items(); len(all) > 0 && all[0].Seq <= marks[k] {
 			return false

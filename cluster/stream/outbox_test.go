@@ -165,9 +165,6 @@ func TestInbox_Lacks(t *testing.T) {
 	if m := b.Marks(); m != [2]membership.Seq{14, 9} {
 		t.Fatalf("the peer is told %v", m)
 	}
-	if got := b.Had(); got != [2]membership.Seq{20, 9} {
-		t.Errorf("at first whoever was here has had %v", got)
-	}
 	var fresh []membership.Seq
 	for s := membership.Seq(15); s <= 21; s++ {
 		if is, err := b.Received(QoS1, s); err != nil {
@@ -179,20 +176,8 @@ func TestInbox_Lacks(t *testing.T) {
 	if !slices.Equal(fresh, []membership.Seq{15, 18, 21}) {
 		t.Errorf("%v are new", fresh)
 	}
-	if got := b.Has(); got != [2]membership.Seq{21, 9} {
-		t.Errorf("%v has arrived", got)
-	}
-	if b.Reached([2]membership.Seq{21}) || !b.Dealt() || !b.Reached([2]membership.Seq{21}) || b.Dealt() {
-		t.Error("what has arrived is not reached before it was dealt with")
-	}
-	if got := b.Had(); got != [2]membership.Seq{21, 9} {
-		t.Errorf("whoever was here has had %v", got)
-	}
-	if !b.Again(QoS1, 18) || b.Again(QoS1, 21) {
-		t.Error("18 was here before, 21 was not")
-	}
 	for _, x := range []struct{ settled, upTo membership.Seq }{{18, 14}, {15, 20}, {21, 21}} {
-		b.Settled(QoS1, x.settled)
+		b.Done(QoS1, x.settled)
 		if got, _ := b.Acknowledge(QoS1); got != x.upTo {
 			t.Errorf("with %d everything is settled up to %d, want %d", x.settled, got, x.upTo)
 		}

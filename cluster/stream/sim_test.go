@@ -176,7 +176,7 @@ func (w *world) step(t *testing.T) {
 			if w.fault != "no mark" {
 				w.marks[x.Class] = x.Seq
 			}
-			w.in.Settled(x.Class, x.Seq)
+			w.in.Done(x.Class, x.Seq)
 		}
 	}
 	if !w.up {
@@ -221,7 +221,7 @@ func (w *world) arrive(t *testing.T, x Item[int]) {
 			return
 		}
 		if w.fault == "acknowledged before the commit" {
-			w.in.Settled(x.Class, x.Seq)
+			w.in.Done(x.Class, x.Seq)
 		}
 	}
 	at := w.soon(30)

@@ -187,7 +187,7 @@ func (n *nodes) parts(s *server, b *broker.Broker, d membership.Directory, name 
 		if cfg.Copies.Replicas < 3 {
 			failover = 0
 		}
-		p.Copies = &cluster.Copies{Port: n.copies.port, Failover: failover,
+		p.Copies = cluster.Copies{Port: n.copies.port, Failover: failover,
 			Status: func(node membership.Node) (on membership.Node, current, wanted int) {
 				s := n.copies.Overview()[node]
 				return s.On, len(s.Current), s.Wanted

@@ -80,7 +80,7 @@ type witness struct {
 	rest []byte // a line that has not ended
 }
 
-var partedLine = regexp.MustCompile(`without the rest of its queue.* client_id=(\S+)`)
+var replacedLine = regexp.MustCompile(`session is replaced.* client_id=(\S+)`)
 
 func (w *witness) Write(p []byte) (int, error) {
 	w.rest = append(w.rest, p...)
@@ -89,8 +89,8 @@ func (w *witness) Write(p []byte) (int, error) {
 		if !ended {
 			return w.log.Write(p)
 		}
-		if m := partedLine.FindSubmatch(line); m != nil {
-			w.seen.Add(clustertest.Event{Kind: clustertest.Parted, Client: string(m[1])})
+		if m := replacedLine.FindSubmatch(line); m != nil {
+			w.seen.Add(clustertest.Event{Kind: clustertest.Replaced, Client: string(m[1])})
 		}
 		w.rest = rest
 	}

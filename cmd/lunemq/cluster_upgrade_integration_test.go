@@ -20,7 +20,7 @@ import (
 func TestIntegration_ClusterUpgrade(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := newTrio(t)
-	x.replicas, x.set = 0, []string{"cluster.preview=on"} // which the earlier version asks for
+	x.replicas = 0
 	older := [4]bool{1: true, 2: true, 3: true}
 	x.prepare = func(i int, cmd *exec.Cmd) {
 		if older[i] {

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -62,15 +63,20 @@ func TestCopiesFigures(t *testing.T) {
 	}
 }
 
-// TestCopiesFigures_Death prints how long clients wait for their sessions, and publishers at other nodes for their
-// acknowledgements, when a node is killed to which 20 thousand clients are connected, or as many as the limit of open
-// files permits. `make bench-cluster` runs it.
-func TestCopiesFigures_Death(t *testing.T) {
+// TestCopiesFigures_Moves prints how long the clients of a node wait for their sessions at other nodes, and how long
+// publishers there wait for their acknowledgements meanwhile. `make bench-cluster` runs it.
+func TestCopiesFigures_Moves(t *testing.T) {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		t.Fatal(err)
 	}
-	clients := int(min(20000, files.Cur/4*3))
+	t.Run("runs", func(t *testing.T) { moveClients(t, "", 5000, 500) })
+	t.Run("stopped", func(t *testing.T) { moveClients(t, "stopped", 5000, 500) })
+	t.Run("killed", func(t *testing.T) { moveClients(t, "killed", int(min(20000, files.Cur/4*3)), 500) })
+}
+
+// moveClients has durable clients of node 3 connect to the others, so many at a time, after a fault of that node if any.
+func moveClients(t *testing.T, fault string, clients, together int) {
 	x := newTrio(t)
 	x.replicas, x.set = 0, []string{"listener.max_connections=infinity"}
 	x.start(1, 2, 3)
@@ -79,11 +85,11 @@ func TestCopiesFigures_Death(t *testing.T) {
 	dial := func(node, i int) (*client.Conn, *packet.Connack, error) {
 		return dialDurable(t.Context(), x.nodes[node].ready["tcp.default"], i)
 	}
-	each := func(f func(i int) error) {
+	each := func(together int, f func(i int) error) {
 		t.Helper()
 		var all sync.WaitGroup
 		var next atomic.Int64
-		for range 50 {
+		for range together {
 			all.Go(func() {
 				for i := int(next.Add(1)) - 1; i < clients && !t.Failed(); i = int(next.Add(1)) - 1 {
 					if err := f(i); err != nil {
@@ -97,7 +103,7 @@ func TestCopiesFigures_Death(t *testing.T) {
 		}
 	}
 	conns := make([]*client.Conn, clients)
-	each(func(i int) (err error) {
+	each(50, func(i int) (err error) {
 		if conns[i], _, err = dial(3, i); err == nil {
 			sub := &packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: fmt.Sprint("t/", i), QoS: 1}}}
 			if err = conns[i].Send(sub); err == nil {
@@ -129,9 +135,11 @@ func TestCopiesFigures_Death(t *testing.T) {
 	}
 	<-time.After(time.Second)
 	usual := longest.Swap(0)
-	x.fail(3, "killed")
+	if fault != "" {
+		x.fail(3, fault)
+	}
 	began, absent := time.Now(), atomic.Int64{}
-	each(func(i int) error {
+	each(together, func(i int) error {
 		_ = conns[i].Close()
 		for {
 			c, ack, err := dial(1+i%2, i)
@@ -150,8 +158,8 @@ func TestCopiesFigures_Death(t *testing.T) {
 	took := time.Since(began)
 	end()
 	publishers.Wait()
-	fmt.Printf("a node with %d clients is killed: the last one has its session after %.1f s (%d new ones); a publisher waits %v at most, before %v\n",
-		clients, took.Seconds(), absent.Load(), time.Duration(longest.Load()).Round(time.Millisecond), time.Duration(usual).Round(time.Millisecond))
+	fmt.Printf("%d clients leave a node (%s): the last one has its session after %.1f s (%d new ones); a publisher waits %v at most, before %v\n",
+		clients, cmp.Or(fault, "it runs"), took.Seconds(), absent.Load(), time.Duration(longest.Load()).Round(time.Millisecond), time.Duration(usual).Round(time.Millisecond))
 	for _, c := range conns {
 		_ = c.Close()
 	}

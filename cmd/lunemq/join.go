@@ -29,7 +29,7 @@ func (s *server) joinCluster(ctx context.Context) error {
 	s.broker.Stage(conf.Section[clusterConfig](s.res).startStage())
 	err := n.outside
 	if err == nil && !n.alone {
-		err = join(ctx, s, n.cluster.Config.StartAlone)
+		err = join(ctx, s, conf.Section[clusterConfig](s.res).Cluster.StartAlone)
 	}
 	switch {
 	case errors.Is(err, errOutside):

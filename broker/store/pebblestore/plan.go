@@ -271,7 +271,10 @@ func (p *plan) stamp(t time.Time) {
 func (p *plan) retain(m *mqtt.Message, put bool) error {
 	name := mqtt.SessionKey{Mountpoint: m.Mountpoint, ClientID: m.Topic}
 	k := p.retained[name]
-	if k == nil {
+	if k == nil && m.Mountpoint == store.Own { // a record never shares its message, so the old one need not be read
+		k = &keptMessage{}
+		p.retained[name] = k
+	} else if k == nil {
 		k = &keptMessage{}
 		p.key = appendName(p.key[:0], tagRetained, name)
 		v, c, err := p.db.Get(p.key)

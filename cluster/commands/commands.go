@@ -1,0 +1,142 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/cluster/members"
+	"github.com/lunemq/lunemq/cluster/sessions"
+)
+
+// Commands are those of one node. It implements admin.Nodes. Safe for concurrent use.
+type Commands struct {
+	sessions.Parts
+	departing chan struct{} // capacity 1; full while this node leaves
+}
+
+// New returns the commands of a node.
+func New(p sessions.Parts) *Commands { return &Commands{p, make(chan struct{}, 1)} }
+
+// List returns the commands about the cluster. stop ends this process once its node has left.
+func (c *Commands) List(stop func()) []admin.Command {
+	node := admin.Flag{Name: "node", Short: "n", Kind: admin.FlagValue, Doc: "nodename of the node"}
+	return []admin.Command{
+		{
+			Path: "cluster show", Doc: "Show the nodes of the cluster\n\nRunning says whether this node has a link to the other one. Waiting are messages\nthat the other node has not taken yet; Logged are bytes of them on this node's disk.\nCopies are the machines that have all of a node's durable data, of those that should\n(cluster.replicas). After the loss of a machine its node runs on another one.\n\nBefore you restart the next machine, run cluster show --wait=300.",
+			Columns: clusterColumns,
+			Flags: []admin.Flag{{Name: "wait", Short: "w", Kind: admin.FlagValue,
+				Doc: "wait up to so many seconds until all nodes take messages and run on their own machines, and all copies are complete"}},
+			Run: c.showWhenWhole,
+		},
+		{
+			Path: "cluster join", Doc: "Say whether a node belongs to this cluster\n\nNodes join by themselves when they start with the same cluster.etcd.* keys.", Changes: true,
+			Args:  []admin.Arg{{Name: "discovery-node", Doc: "nodename of a node of the cluster"}},
+			Flags: []admin.Flag{{Name: "discovery-node", Short: "d", Kind: admin.FlagValue, Doc: "nodename of a node of the cluster"}},
+			Run:   func(_ context.Context, x *admin.Call) (admin.Result, error) { return c.join(x) },
+		},
+		{
+			Path: "cluster leave", Doc: "Take a node out of the cluster\n\nA node that runs hands its sessions with their messages to the others, and stops.\nOf one that does not, the others take the sessions with their subscriptions; what waits\non its disk for them comes if it takes part again, after lunemq rejoin on its machine.\n\nIf this command is broken off (^C, a lost terminal), the node stays, takes clients again,\nand keeps what it has not handed over yet. Say it again to go on.", Changes: true,
+			Args: []admin.Arg{{Name: "node", Doc: "nodename of the node"}},
+			Flags: []admin.Flag{node,
+				{Name: "kill_sessions", Short: "k", Kind: admin.FlagBool, Doc: "close the connections of clients too; without it a node that has any refuses"},
+				{Name: "yes", Short: "y", Kind: admin.FlagBool, Doc: "leave although the embedded etcd has no majority then, or although what waits on a dead node with copies is lost; without it the answer says what to do first"},
+				{Name: "summary-interval", Short: "i", Kind: admin.FlagValue, Doc: "seconds between two lines about how much is still here, 5 unless given"},
+				{Name: "timeout", Short: "t", Kind: admin.FlagValue, Doc: "seconds that handing over may take, 60 unless given"}},
+			Run: func(ctx context.Context, x *admin.Call) (admin.Result, error) {
+				return c.leave(ctx, x, stop)
+			},
+		},
+	}
+}
+
+var clusterColumns = []string{"Node", "Running", "Address", "Since", "Waiting", "Logged", "Version", "Copies", "Problem"}
+
+// showWhenWhole implements cluster show. With --wait it fails if a node or a copy is still missing at the end.
+func (c *Commands) showWhenWhole(ctx context.Context, x *admin.Call) (admin.Result, error) {
+	seconds, err := x.Int("wait", 0, 0)
+	if err != nil {
+		return nil, err
+	}
+	for late := time.Now().Add(time.Duration(seconds) * time.Second); ; {
+		t, whole := c.show()
+		if seconds == 0 || whole {
+			return t, nil
+		}
+		if time.Now().After(late) {
+			t.Failed, t.Note = true, strings.TrimPrefix(t.Note+"\nstill incomplete: see the columns Running, Copies and Problem", "\n")
+			return t, nil
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// show returns the nodes. whole is set if all run on their own machines, and all copies are complete.
+func (c *Commands) show() (t admin.Table, whole bool) {
+	t = admin.Table{Columns: clusterColumns}
+	whole = true
+	if v := c.Node.Directory.View(); !v.Reachable {
+		t.Note = "etcd does not answer since " + v.Since.UTC().Format(time.RFC3339) + ": the members known then stay in force; joining and leaving wait for it"
+	}
+	list := c.Members.List()
+	if !slices.ContainsFunc(list, func(m members.Member) bool { return m.Self }) {
+		whole = false
+		t.Rows = append(t.Rows, []any{c.Node.Name, true, c.Node.Address, "", 0, int64(0), c.Node.Version, "",
+			"this node is not a member yet: it joins when etcd answers"})
+	}
+	for _, m := range list {
+		since, problem := "", ""
+		if !m.Since.IsZero() {
+			since = m.Since.UTC().Format(time.RFC3339)
+		}
+		if m.Err != nil && !m.Linked && !m.Self {
+			problem = m.Err.Error()
+		}
+		copies := ""
+		if c.Node.Copies.Status != nil && m.Machine == "" && m.Self { // others may have no copies
+			whole = false
+		}
+		if c.Node.Copies.Status != nil && m.Machine != "" {
+			on, current, wanted := c.Node.Copies.Status(m.ID)
+			copies = fmt.Sprintf("%d of %d", current, wanted)
+			whole = whole && on == m.ID && current == wanted
+			if on != m.ID && on != 0 {
+				problem = strings.TrimSuffix("runs on the machine of "+c.Node.NameOf(on)+"; "+problem, "; ")
+			}
+		}
+		running := m.Self || m.Linked
+		whole = whole && (m.Self || m.Takes)
+		t.Rows = append(t.Rows,
+			[]any{m.Name, running, m.Address, since, m.Waiting, m.Logged, m.Version, copies, problem})
+	}
+	return t, whole
+}
+
+// join implements VerneMQ's command. Nodes join by themselves, so it only checks the list of members.
+func (c *Commands) join(x *admin.Call) (admin.Result, error) {
+	name := argument(x, "discovery-node")
+	switch _, found := c.Node.Directory.View().Named(name); {
+	case name == "":
+		return nil, fmt.Errorf("%w: cluster join needs discovery-node=NAME@HOST", admin.ErrUsage)
+	case name == c.Node.Name:
+		return nil, fmt.Errorf("self_join: %s is this node", name)
+	case found:
+		return admin.Done, nil
+	}
+	return nil, fmt.Errorf("not_reachable: %s is not in the list of members that this node uses; a node joins by itself when it starts with the same cluster.name, cluster.secret and cluster.etcd.* as the others", name)
+}
+
+// argument returns what was given as NAME=VALUE or --NAME=VALUE.
+func argument(x *admin.Call, name string) string {
+	if v, given := x.Flag(name); given {
+		return v
+	}
+	return x.Arg(name)
+}

@@ -1,0 +1,258 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/registry"
+	"github.com/lunemq/lunemq/cluster/call"
+	"github.com/lunemq/lunemq/cluster/format"
+	"github.com/lunemq/lunemq/cluster/local"
+	"github.com/lunemq/lunemq/cluster/members"
+	"github.com/lunemq/lunemq/cluster/membership"
+)
+
+// pause is the time between two checks while a node leaves.
+const pause = 20 * time.Millisecond
+
+// leave takes a node out of the cluster: this one after it has moved its sessions, another one only if it does not run.
+func (c *Commands) leave(ctx context.Context, x *admin.Call, stop func()) (admin.Result, error) {
+	name, force := argument(x, "node"), x.Bool("yes", false)
+	limit, err := x.Int("timeout", 60, 1)
+	if err != nil {
+		return nil, err
+	}
+	every, err := x.Int("summary-interval", 5, 1)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(limit)*time.Second)
+	defer cancel()
+	switch m, found := c.Node.Directory.View().Named(name); {
+	case name == "":
+		return nil, fmt.Errorf("%w: cluster leave needs node=NAME@HOST", admin.ErrUsage)
+	case !found:
+		return nil, fmt.Errorf("%s is not a member of the cluster; cluster show lists them", name)
+	case m.ID != c.Node.Self:
+		return c.takeOut(ctx, x, m, force)
+	}
+	if c.Node.Parting != nil {
+		if first := c.Node.Parting(force); first != "" {
+			return nil, errors.New(first + ". --yes leaves all the same")
+		}
+	}
+	defer c.report(time.Duration(every)*time.Second, x.Progress)()
+	if err = c.depart(ctx, x.Bool("kill_sessions", false)); err != nil {
+		return nil, err
+	}
+	time.AfterFunc(100*time.Millisecond, stop) // the answer goes first
+	return admin.Done, nil
+}
+
+// takeOut takes another node out of the cluster.
+func (c *Commands) takeOut(ctx context.Context, x *admin.Call, m membership.Member, force bool) (admin.Result, error) {
+	switch up := c.Members.Peer(m.ID).Up(); {
+	case up && m.Machine != "" && m.Address != m.Machine: // it runs as a guest
+		answer, err := c.Run(ctx, m.Name, x.Line())
+		if err != nil && leaves(ctx, c.Node.Directory, m.ID) {
+			return admin.Done, nil
+		}
+		return answer, err
+	case up:
+		return nil, fmt.Errorf("%s runs: say cluster leave there, so that it hands its sessions over", m.Name)
+	case !c.Node.Directory.View().Reachable:
+		return nil, errors.New("etcd does not answer, so that no node can be taken off: start its other members; if most of them are gone for good, cluster rebuild begins it anew")
+	case m.Alive:
+		return nil, fmt.Errorf("%s has no link to this node, but its lease in etcd still holds: if it is dead, say this again in half a minute; if it runs, say cluster leave there", m.Name)
+	case c.Node.HasCopies(m.ID) && !force:
+		return nil, fmt.Errorf("%s has copies of its store on other machines, and runs nowhere at present: wait until it does, or see cluster rebuild; with --yes it leaves, and what waits for its clients is lost", m.Name)
+	}
+	count, err := c.Recovery.ReassignDead(ctx, m.ID)
+	if err == nil {
+		err = strike(ctx, c.Node.Directory, m.ID)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return admin.Text(fmt.Sprintf("Done. Durable sessions of %s that continue at the other nodes: %d. Messages that wait on its disk are delivered if it joins again (lunemq rejoin on its machine).", m.Name, count)), nil
+}
+
+// leaves reports whether a node leaves the cluster within a lease. Its link may end before its answer arrives.
+func leaves(ctx context.Context, d membership.Directory, id membership.Node) bool {
+	late := time.NewTimer(membership.Term)
+	defer late.Stop()
+	for {
+		changed := d.Changed() // before the view is read
+		if _, is := d.View().Member(id); !is {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		case <-late.C:
+			return false
+		}
+	}
+}
+
+// depart moves the sessions of this node, and takes it off the list of members. After an error the node continues with
+// the sessions that it still has.
+func (c *Commands) depart(ctx context.Context, kill bool) error {
+	n := c.Node
+	select {
+	case c.departing <- struct{}{}: // an earlier command may not have noticed yet that it was broken off
+		defer func() { <-c.departing }()
+	case <-ctx.Done():
+		return errors.New("this node leaves already: another cluster leave is running")
+	}
+	if _, is := n.Directory.View().Member(n.Self); !is {
+		return nil
+	}
+	err := c.mayDepart(ctx, kill)
+	if err == nil {
+		c.Members.SetLeaving(true)
+		err = c.empty(ctx)
+	}
+	if err == nil {
+		err = strike(ctx, n.Directory, n.Self)
+	}
+	if err == nil {
+		n.Log.Info("cluster: this node has left and stops")
+		return nil
+	}
+	c.Members.SetLeaving(false)
+	if errors.Is(err, membership.ErrNeeded) {
+		return fmt.Errorf("%w. --yes leaves all the same", err)
+	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		n.Log.Warn("cluster: this node does not leave, since cluster leave was broken off; it takes clients again", "sessions_left", n.Registry.Len())
+	}
+	return err
+}
+
+// strike takes a node off the list of members. Only the deadline of ctx ends it: after a cancellation it would be
+// unknown whether the node is still a member.
+func strike(ctx context.Context, d membership.Directory, id membership.Node) error {
+	until, _ := ctx.Deadline()
+	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), until)
+	defer cancel()
+	return d.Leave(ctx, id)
+}
+
+// report calls progress, if not nil, every so often with what is still here, until end is called.
+func (c *Commands) report(every time.Duration, progress func(string)) (end func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var reporting sync.WaitGroup
+	reporting.Go(func() {
+		for progress != nil && c.Node.Sleep(ctx, every) {
+			sessions := c.Node.Registry.Len()
+			text := fmt.Sprintf("%d sessions and %d messages are still here", sessions, c.Members.Waiting())
+			if why := c.unfinished(); sessions == 0 && why != "" {
+				text += ": " + why
+			}
+			progress(text)
+		}
+	})
+	return func() {
+		cancel()
+		reporting.Wait()
+	}
+}
+
+// mayDepart returns an error if clients are connected that must not be disconnected, or if no other node is there.
+func (c *Commands) mayDepart(ctx context.Context, kill bool) error {
+	connected := false
+	c.Node.Registry.Each(func(x *registry.Client) bool {
+		i, ok := x.Info(false)
+		connected = ok && i.Online
+		return !connected
+	})
+	if connected && !kill {
+		return errors.New("clients are connected to this node: --kill_sessions closes their connections, they find their sessions on the other nodes")
+	}
+	for began := time.Now(); len(c.Members.Reachable()) == 0; { // this node may have just started
+		if time.Since(began) > 2*local.Patience || !c.Node.Sleep(ctx, pause) {
+			return errors.New("no other node can be reached that could take the sessions of this one")
+		}
+	}
+	return nil
+}
+
+// empty returns once the other nodes have all sessions and messages of this one, and send it no more.
+func (c *Commands) empty(ctx context.Context) error {
+	n := c.Node
+	began, all := time.Now(), n.Registry.Len()
+	for round := 0; ; round++ {
+		var names []string
+		n.Registry.Each(func(x *registry.Client) bool {
+			if n.Registry.Disconnect(time.Now(), x.Key(), mqtt.UseAnotherServer, false); x.Durable() {
+				names = append(names, format.SessionName(x.Key()))
+			}
+			return true
+		})
+		c.Recovery.Reassign(ctx, n.Self, names, round)
+		why := c.unfinished()
+		if why == "" {
+			why = c.flush(ctx)
+		}
+		if why == "" {
+			if why = c.unfinished(); why == "" {
+				return nil
+			}
+		}
+		if n.Sleep(ctx, pause) {
+			continue
+		}
+		if left := n.Registry.Len(); left > 0 {
+			return fmt.Errorf("%d of %d sessions are still here after %v; say it again to go on", left, all, time.Since(began).Round(time.Second))
+		}
+		return fmt.Errorf("this node is not done yet: %s; say it again to go on", why)
+	}
+}
+
+// flush waits until the members that run know that this node has no subscribers, and have sent their earlier messages.
+// It returns what has failed, "" = nothing.
+func (c *Commands) flush(ctx context.Context) string {
+	c.Table.Publish()
+	var nodes []membership.Node
+	for _, m := range c.Members.List() {
+		if !m.Self && (m.Alive || m.Linked) {
+			nodes = append(nodes, m.ID)
+		}
+	}
+	errs := call.Each(nodes, func(n membership.Node) error { return c.Recovery.Flush(ctx, n) })
+	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
+		return c.Node.NameOf(nodes[i]) + " has not answered"
+	}
+	return ""
+}
+
+// unfinished says what the other nodes still need of this one, "" = nothing.
+func (c *Commands) unfinished() string {
+	const remedy = "which cannot be reached: start it, or take it out with cluster leave node=%[1]s"
+	list := c.Members.List()
+	for _, m := range list {
+		switch {
+		case m.Waiting > 0 && !m.Linked:
+			return fmt.Sprintf("%[2]d messages wait here for %[1]s, "+remedy, m.Name, m.Waiting)
+		case m.Waiting > 0:
+			return fmt.Sprintf("%d messages are on their way to %s", m.Waiting, m.Name)
+		case m.Receiving:
+			return "messages of " + m.Name + " are still on their way to others"
+		}
+	}
+	if moving, _ := c.Takeovers.Count(); moving+c.Recovery.Drains()+c.Node.Registry.Len() == 0 {
+		return ""
+	}
+	if i := slices.IndexFunc(list, func(m members.Member) bool { return !m.Self && !m.Linked }); i >= 0 {
+		return fmt.Sprintf("messages for the sessions of this node may wait at %[1]s, "+remedy, list[i].Name)
+	}
+	return "sessions are still on their way"
+}

@@ -1,0 +1,97 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/cluster/call"
+	"github.com/lunemq/lunemq/cluster/membership"
+)
+
+// Execute runs an administration command on this node for another one.
+type Execute func(ctx context.Context, words []string) (admin.Result, error)
+
+// Serve has execute run the commands that other nodes ask for. Until then they are refused.
+func (c *Commands) Serve(execute Execute) {
+	c.Calls.Handle(call.Command, func(ctx context.Context, _ membership.Node, request []byte, w io.Writer) error {
+		// A command continues if its link ends: cluster leave ends links.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+		defer cancel()
+		result, err := execute(ctx, strings.Split(string(request), "\x00"))
+		if err == nil {
+			_, err = w.Write(appendResult(nil, result))
+		}
+		return err
+	})
+	c.Calls.Handle(call.Follow, func(ctx context.Context, _ membership.Node, request []byte, w io.Writer) error {
+		result, err := execute(ctx, strings.Split(string(request), "\x00"))
+		if err != nil {
+			return err
+		}
+		switch r := result.(type) {
+		case admin.Stream:
+			return r.Run(ctx, w)
+		case admin.Alert:
+			return errors.New(strings.Join(r, "; "))
+		}
+		return fmt.Errorf("the node has answered with a %s", result.Type())
+	})
+}
+
+// Others implements admin.Nodes.
+func (c *Commands) Others() (names []string) {
+	for _, m := range c.Node.Directory.View().Members {
+		if m.ID != c.Node.Self {
+			names = append(names, m.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Run implements admin.Nodes.
+func (c *Commands) Run(ctx context.Context, node string, words []string) (admin.Result, error) {
+	m, found := c.Node.Directory.View().Named(node)
+	if !found {
+		return nil, fmt.Errorf("%s is not a member of the cluster", node)
+	}
+	var answer []byte
+	switch err := c.Calls.Call(ctx, m.ID, call.Command, []byte(strings.Join(words, "\x00")), func(part []byte) error {
+		answer = part
+		return nil
+	}); {
+	case err == nil:
+		return parseResult(answer)
+	case errors.Is(err, call.ErrNoLink):
+		return nil, err
+	case errors.Is(err, ctx.Err()):
+		return nil, errors.New("it has not answered in time")
+	default:
+		return admin.Alert{err.Error()}, nil
+	}
+}
+
+// Follow implements admin.Nodes.
+func (c *Commands) Follow(ctx context.Context, node string, words []string, w io.Writer) error {
+	m, found := c.Node.Directory.View().Named(node)
+	if !found {
+		return fmt.Errorf("%w: it is not a member of the cluster", admin.ErrUnreachable)
+	}
+	err := c.Calls.Call(ctx, m.ID, call.Follow, []byte(strings.Join(words, "\x00")), func(part []byte) error {
+		_, err := w.Write(part)
+		return err
+	})
+	switch {
+	case errors.Is(err, call.ErrNoLink):
+		return fmt.Errorf("%w: %w", admin.ErrUnreachable, err)
+	case errors.Is(err, ctx.Err()):
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,37 @@
+package format
+
+import "github.com/lunemq/lunemq/broker/mqtt"
+
+// AppendRetained appends a retained message without mountpoint and topic:
+//
+//	QoS 1 | expiry | publisher | properties | payload
+func AppendRetained(b []byte, m *mqtt.Message) []byte {
+	b = AppendTime(append(b, byte(m.QoS)), m.Expires)
+	b = AppendBytes(AppendBytes(b, m.Publisher.Mountpoint), m.Publisher.ClientID)
+	return append(AppendBytes(b, m.Properties), m.Payload...)
+}
+
+// ParseRetained reads what AppendRetained has written. The message refers to p.
+func ParseRetained(p []byte) (*mqtt.Message, error) {
+	r := Read(p)
+	m := &mqtt.Message{Retain: true, QoS: min(mqtt.QoS(r.Byte()), mqtt.ExactlyOnce), Expires: r.Time()}
+	m.Publisher = mqtt.SessionKey{Mountpoint: r.String(), ClientID: r.String()}
+	if properties := r.Bytes(); len(properties) > 0 {
+		m.Properties = properties
+	}
+	if m.Payload = r.Rest; r.Bad || len(m.Payload) == 0 {
+		return nil, ErrMalformed
+	}
+	return m, nil
+}
+
+// RetainedPayload returns the offset of the payload in what AppendRetained has written.
+func RetainedPayload(p []byte) int {
+	r := Read(p)
+	r.Byte()
+	r.Varint()
+	for range 3 {
+		r.Bytes()
+	}
+	return len(p) - len(r.Rest)
+}

@@ -1,0 +1,415 @@
+package cluster_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/packet"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster/clustertest"
+)
+
+// TestMove_LargeQueue: a queue of many pages moves whole and in order.
+func TestMove_LargeQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 3)
+		c, pub := couple(x, 1, 3)
+		c.Close()
+		var want []string
+		for i := range 300 {
+			want = append(want, fmt.Sprintf("%-20000d", i))
+		}
+		publishEach(t, pub, want...)
+		if got := receiveAll(t, found(t, x.Node(2))); !slices.Equal(got, want) {
+			t.Errorf("got %d messages, want %d in order", len(got), len(want))
+		}
+		atRest(t, x, 3)
+	})
+}
+
+// killedMove is a move from node 1 to node 2 during which one of them was killed.
+type killedMove struct {
+	*clustertest.Nodes
+	c, pub   *brokertest.Client // c has sent CONNECT to node 2; pub is at node 3
+	prepared bool               // node 2 had stored the whole queue
+}
+
+// killAtEachCommit kills a node at the first commit of a move, in a new cluster at the second, and so on. It calls then
+// for each. The queue has the messages 0, 1 and 2.
+func killAtEachCommit(t *testing.T, victim int, then func(t *testing.T, m killedMove)) {
+	for commit, done := int64(1), false; !done; commit++ {
+		done = true
+		t.Run(fmt.Sprintf("node %d commit %d", victim, commit), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var m killedMove
+				var at trap
+				var left atomic.Int64
+				var prepared atomic.Bool
+				unplugged := make(chan bool, 1)
+				m.Nodes = clustertest.Open(t, 3, clustertest.Options{Disk: func(b *store.Batch) {
+					if at.disk(b); left.Add(-1) == 0 {
+						was := prepared.Load() // the end of the link deletes the draft, too
+						m.Node(victim).Unplug()
+						unplugged <- was
+					}
+				}})
+				m.c, m.pub = couple(m.Nodes, 1, 3)
+				m.c.Close()
+				converge(m.Nodes)
+				publishEach(t, m.pub, numbers(3)...)
+				converge(m.Nodes)
+				at.onPrepare("c", func() { prepared.Store(true) })
+				left.Store(commit)
+				m.c = begin(t, m.Node(2), durable("c"))
+				select {
+				case m.prepared = <-unplugged:
+					done = false
+					m.Node(victim).Kill()
+					then(t, m)
+				case <-time.After(100 * time.Millisecond):
+					if left.Store(0); commit < 5 {
+						t.Errorf("the move has only %d commits", commit-1)
+					}
+				}
+			})
+		})
+	}
+}
+
+// TestMove_Killed: either node is killed at any commit of a move, and restarts. The client finds its session at any
+// node, and receives each message once.
+func TestMove_Killed(t *testing.T) {
+	for victim := 1; victim <= 2; victim++ {
+		killAtEachCommit(t, victim, func(t *testing.T, m killedMove) {
+			m.c.Close()
+			publishEach(t, m.pub, "3")
+			m.Node(victim).Start()
+			m.Together()
+			c := found(t, m.Node(1+rand.IntN(3)))
+			publishEach(t, m.pub, "4")
+			expect(t, c, numbers(5)...)
+			atRest(t, m.Nodes, 3)
+		})
+	}
+}
+
+// TestMove_NewOwnerStops: the new owner stops before it has copied the queue. The session stays with the old owner.
+func TestMove_NewOwnerStops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 3)
+		id := homed(x.Node(1))
+		c, _ := x.Node(1).Connect(durable(id))
+		c.Subscribe(mqtt.ExactlyOnce, "a")
+		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+		other, _ := x.Node(2).Connect(durable("other"))
+		other.Subscribe(mqtt.ExactlyOnce, "a")
+		converge(x)
+		x.Cut(3, 2) // the move waits a second for node 3
+		begin(t, x.Node(2), durable(id))
+		synctest.Wait()
+		publishEach(t, pub, "x")
+		other.Take()
+		synctest.Wait()
+		x.Node(2).Stop()
+		x.Heal()
+		x.Node(2).Start()
+		atRest(t, x, 3)
+		if key := (mqtt.SessionKey{ClientID: id}); x.Node(1).Registry.Get(key) == nil || x.Node(2).Registry.Get(key) != nil {
+			t.Error("the session has left its node")
+		}
+		c, _ = x.Node(1).Connect(durable(id))
+		expect(t, c, "x")
+		other, _ = x.Node(2).Connect(durable("other"))
+		expect(t, other)
+	})
+}
+
+// TestMove_ClientReturns: the link ends during a move, and the client connects to the old owner again. Its earlier
+// CONNECT does not take the session when the link is back.
+func TestMove_ClientReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 3, clustertest.Options{Failover: 5 * time.Second})
+		id := homed(x.Node(1))
+		c, _ := x.Node(1).Connect(durable(id))
+		c.Subscribe(mqtt.ExactlyOnce, "a")
+		pub, _ := x.Node(3).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+		converge(x)
+		x.Cut(3, 2) // the move waits a second for node 3
+		earlier := begin(t, x.Node(2), durable(id))
+		pass(100 * time.Millisecond)
+		part(x, 1, 2)
+		pass(2 * time.Second)
+		c, _ = x.Node(1).Connect(durable(id))
+		x.Heal()
+		if p, _ := earlier.Receive(); p != nil && !p.(*packet.Connack).Code.IsError() {
+			t.Fatal("the earlier connection has got the session")
+		}
+		publishEach(t, pub, "x")
+		expect(t, c, "x")
+		atRest(t, x, 3)
+	})
+}
+
+// TestMove_MemberDown: a member is down during two moves, with messages for the first owner in its link log. It has
+// delivered one of them. The others follow the session when the member is back.
+func TestMove_MemberDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 4)
+		c, pub := couple(x, 1, 4)
+		x.Cut(1, 4) // the acknowledgement is lost
+		publishEach(t, pub, "delivered")
+		c.Take()
+		x.Cut(4, 1)
+		publishEach(t, pub, "0", "1")
+		pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: []byte("2")})
+		x.Node(4).Kill()
+		x.Heal()
+		found(t, x.Node(2))
+		c = found(t, x.Node(3))
+		quiesce()
+		x.Node(4).Start()
+		expect(t, c, numbers(3)...)
+		atRest(t, x, 4)
+	})
+}
+
+// TestMove_MemberReturns: a member restarts after the queue was copied, and sends its link log to the old owner. The
+// messages follow the session.
+func TestMove_MemberReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var at trap
+		x := clustertest.Open(t, 3, clustertest.Options{Disk: at.disk})
+		_, pub := couple(x, 1, 3)
+		x.Cut(3, 1)
+		publishEach(t, pub, "0", "1")
+		x.Node(3).Stop()
+		x.Heal()
+		quiesce()
+		at.onPrepare("c", func() {
+			x.Node(3).Start()
+			pass(time.Second)
+		})
+		expect(t, found(t, x.Node(2)), "0", "1")
+		atRest(t, x, 3)
+	})
+}
+
+// TestMove_MemberCutOff: a member has no link to the new owner, from before the move or from its middle. The member's
+// messages come by way of the old owner, also for a share group.
+func TestMove_MemberCutOff(t *testing.T) {
+	for _, filter := range []string{"a", "$share/g/a"} {
+		for _, early := range []bool{true, false} {
+			synctest.Test(t, func(t *testing.T) {
+				var at trap
+				x := clustertest.Open(t, 3, clustertest.Options{Disk: at.disk})
+				c, _ := x.Node(1).Connect(durable("c"))
+				c.Subscribe(mqtt.ExactlyOnce, filter)
+				pub, _ := x.Node(3).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+				converge(x)
+				if at.onPrepare("c", func() { part(x, 2, 3) }); early {
+					part(x, 2, 3)
+					quiesce()
+				}
+				c = found(t, x.Node(2))
+				publishEach(t, pub, "0", "1")
+				if early {
+					expect(t, c, "0", "1")
+				}
+				if x.Heal(); early {
+					expect(t, c)
+				} else {
+					expect(t, c, "0", "1")
+				}
+				atRest(t, x, 3)
+			})
+		}
+	}
+}
+
+// TestMove_LinkLogOfOthers: a link log has a message for another client of the new owner. The session has received it
+// at the old owner, and does not receive it again, even if the sender restarts or the session moves back.
+func TestMove_LinkLogOfOthers(t *testing.T) {
+	for _, way := range [][]int{{2}, {2, 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			x := clustertest.Start(t, 3)
+			other, _ := x.Node(2).Connect(durable("other"))
+			other.Subscribe(mqtt.ExactlyOnce, "a")
+			c, pub := couple(x, 1, 3)
+			x.Cut(3, 2)
+			publishEach(t, pub, "x")
+			c.Take()
+			synctest.Wait()
+			for _, n := range way {
+				c = found(t, x.Node(n))
+				quiesce()
+			}
+			x.Node(3).Kill()
+			x.Heal()
+			x.Node(3).Start()
+			expect(t, other, "x")
+			expect(t, c)
+			atRest(t, x, 3)
+		})
+	}
+}
+
+// TestMove_SameOwnerTwice: a session leaves a node twice while a member cannot reach that node. The member is killed,
+// and its messages from before each move still arrive.
+func TestMove_SameOwnerTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 3)
+		_, pub := couple(x, 1, 3)
+		part(x, 1, 3)
+		publish(t, pub, mqtt.AtLeastOnce)
+		x.Node(2).Connect(durable("c"))
+		x.Node(1).Connect(durable("c"))
+		synctest.Wait()
+		publish(t, pub, mqtt.AtLeastOnce)
+		c, _ := x.Node(2).Connect(durable("c"))
+		pass(10 * time.Millisecond)
+		x.Node(3).Kill()
+		x.Heal()
+		x.Node(3).Start()
+		c.Take()
+		c.Take()
+		pass(5 * time.Second)
+		c.Quiet()
+		atRest(t, x, 3)
+	})
+}
+
+// TestMove_MemberOutOfDate: a member restarts during a move, without the latest claims. Its messages go to both owners,
+// and arrive once.
+func TestMove_MemberOutOfDate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 4)
+		id := homed(x.Node(2), x.Node(3))
+		c, _ := x.Node(3).Connect(durable(id))
+		c.Subscribe(mqtt.ExactlyOnce, "a")
+		converge(x)
+		x.Node(1).Stop()
+		for range 2 {
+			c.Close()
+			c, _ = x.Node(3).Connect(durable(id))
+		}
+		for _, n := range []int{3, 4} {
+			x.Cut(1, n)
+			x.Cut(n, 1)
+		}
+		x.Cut(4, 2) // the move waits a second for node 4
+		c = begin(t, x.Node(2), durable(id))
+		synctest.Wait()
+		x.Slow(50 * time.Millisecond) // node 2's own records arrive before those of other nodes
+		x.Node(1).Start()
+		const n = 100
+		for i := range n {
+			x.Node(1).Inject(&mqtt.Message{Topic: "a", QoS: mqtt.ExactlyOnce, Payload: fmt.Append(nil, i)})
+			pass(5 * time.Millisecond)
+		}
+		x.Heal()
+		brokertest.Next[*packet.Connack](c)
+		expect(t, c, numbers(n)...)
+		atRest(t, x, 4)
+	})
+}
+
+// TestMove_Swap: sessions that swap nodes under load do not wait for each other.
+func TestMove_Swap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 3, clustertest.Options{Latency: time.Millisecond, Set: []string{"max_offline_messages=-1"}})
+		x.Together()
+		var clients [4]*brokertest.Client
+		for i := range clients {
+			clients[i], _ = x.Node(1 + i%2).Connect(durable(fmt.Sprint("c", i)))
+			clients[i].Subscribe(mqtt.ExactlyOnce, "a")
+			clients[i].Close()
+		}
+		converge(x)
+		var over atomic.Bool
+		for n := 1; n <= 3; n++ {
+			pub, _ := x.Node(n).Connect(packet.Connect{ClientID: fmt.Sprint("pub", n), CleanStart: true})
+			go func() {
+				for i := uint16(1); !over.Load(); i++ {
+					pub.Send(&packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, PacketID: i, Payload: []byte("x")})
+					pass(100 * time.Microsecond)
+				}
+			}()
+		}
+		pass(50 * time.Millisecond)
+		began, acks := time.Now(), make(chan time.Duration, len(clients))
+		for i := range clients {
+			go func() {
+				c := begin(t, x.Node(2-i%2), durable(fmt.Sprint("c", i)))
+				if ack := brokertest.Next[*packet.Connack](c); !ack.SessionPresent {
+					t.Errorf("client %d: the session was not found", i)
+				}
+				acks <- time.Since(began)
+			}()
+		}
+		for range clients {
+			if d := <-acks; d > 500*time.Millisecond {
+				t.Errorf("a session came after %v", d)
+			}
+		}
+		over.Store(true)
+		pass(time.Second)
+	})
+}
+
+// TestMove_AfterRestart: a killed node has forgotten the last messages of its clean sessions. A move to it does not wait
+// for them.
+func TestMove_AfterRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 3)
+		c, pub := couple(x, 2, 1)
+		c.Close()
+		lives, _ := x.Node(3).Connect(packet.Connect{ClientID: "lives", CleanStart: true})
+		lives.Subscribe(mqtt.AtLeastOnce, "b")
+		converge(x)
+		pub.Publish(packet.Publish{Topic: "b", QoS: mqtt.AtLeastOnce, Payload: []byte("x")})
+		lives.Take()
+		converge(x)
+		x.Node(3).Kill()
+		x.Node(3).Start()
+		converge(x)
+		began := time.Now()
+		found(t, x.Node(3))
+		if took := time.Since(began); took > 500*time.Millisecond {
+			t.Errorf("the client had to wait for %v", took)
+		}
+	})
+}
+
+// TestMove_SharedKilled: the new owner is killed during a move of a share group's only member. The member receives each
+// message of the group once.
+func TestMove_SharedKilled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 4)
+		id := homed(x.Node(1))
+		c, _ := x.Node(1).Connect(durable(id))
+		c.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
+		c.Close()
+		near, _ := x.Node(2).Connect(durable("near"))
+		far, _ := x.Node(3).Connect(durable("far"))
+		converge(x)
+		x.Cut(4, 2) // the move waits a second for node 4
+		begin(t, x.Node(2), durable(id))
+		synctest.Wait()
+		publishEach(t, near, "0", "1")
+		publishEach(t, far, "2", "3")
+		x.Node(2).Kill()
+		x.Heal()
+		x.Node(2).Start()
+		x.Together()
+		c, _ = x.Node(1).Connect(durable(id))
+		expect(t, c, numbers(4)...)
+		atRest(t, x, 4)
+	})
+}

@@ -1,0 +1,20 @@
+// Package peer exchanges messages with one other node. To the router a Peer is a subscriber; to the link it is the
+// user. It carries out what package stream decides: in frames, in the link log, and in acknowledgements to publishers.
+//
+// # Order on a link
+//
+// Gossip comes first, then frames of Peer.Send, then messages. So a node knows a subscription before it gets a request
+// that depends on it, and has a retained message before its subscribers get the same message. Messages begin when the
+// other side has sent Open, which it does once its table is current.
+//
+// # Addressed messages
+//
+// A message normally goes to all subscribers of the other node that match. One that has an Address is for a single
+// session, or is about one. It goes through the link log, and Links.Addressed takes it.
+//
+// # Locks
+//
+// A peer's lock may be taken while that of the table or of a client is held, never the other way round.
+//
+// Read first: peer.go, then send.go and receive.go.
+package peer

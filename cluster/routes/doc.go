@@ -1,0 +1,13 @@
+// Package routes gives the router of each node what it needs of the others: their subscriptions and retained messages.
+//
+// A route is the combined interest of a node's clients in a filter or share group. It makes that node a subscriber of
+// the router, so that a message crosses a link once, however many clients want it. Routes of sessions without expiry
+// are void when their node is gone. Routes of durable sessions stay, and messages for them wait in the link log.
+//
+// Every node has all retained messages. Of two for one topic the later one wins. Topics that begin with $ are each
+// node's own, for routes as well.
+//
+// The package does not know which node has which session.
+//
+// Read first: own.go, then remote.go.
+package routes

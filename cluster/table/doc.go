@@ -1,0 +1,16 @@
+// Package table has what every node knows of all others: routes, retained messages, claims of sessions, wills. It
+// connects package gossip with the store, and with the packages that give the records their meaning.
+//
+// # Use
+//
+// A package that writes records registers a Source, and collects changes under a lock of its own until Publish. So a
+// client never waits for the table. A package that reads records registers a watcher.
+//
+// # Lock
+//
+// The table's lock also guards the state of packages members, routes, wills and sessions, which changes with the
+// records. It may be taken while a client's lock is held, never the other way round. Work that needs a client's lock is
+// passed to Later, or to a goroutine.
+//
+// Read first: table.go, then claim.go.
+package table

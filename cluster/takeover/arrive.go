@@ -1,0 +1,154 @@
+package takeover
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster/format"
+	"github.com/lunemq/lunemq/cluster/membership"
+	"github.com/lunemq/lunemq/cluster/move"
+)
+
+// answer ends the wait of the client's connection, after the commit.
+func (w *worker) answer(err error) {
+	if failed := w.commit(); err == nil {
+		err = failed
+	}
+	var x *Wait
+	w.locked(func() {
+		if x, w.wait = w.wait, nil; x != nil && err == nil {
+			w.t.admitted[w.name] = make(chan struct{})
+		}
+	})
+	if x != nil {
+		x.then(err)
+	}
+}
+
+// fail ends a move that this node cannot complete, and refuses the client.
+func (w *worker) fail(err error) {
+	w.t.event(w.name, func(m *move.Machine) []move.Effect { return m.Cancel(w.name) })
+	w.answer(err)
+}
+
+// absent asks the next node, if one has claimed a session that the last one does not know. Else there is no session.
+func (w *worker) absent(asked membership.Node) {
+	t, again := w.t, false
+	if owner := t.Owner(t.table.Lookup(w.name)); owner != 0 && owner != asked {
+		w.locked(func() {
+			if again = w.wait != nil; again {
+				t.take(w.name, t.machine.Connect(w.name, owner))
+			}
+		})
+	}
+	if !again {
+		w.answer(nil)
+	}
+}
+
+// subscribe has this node take part in routing for the session of a Ready. Share groups follow when the session is
+// here, since their messages have only one copy.
+func (w *worker) subscribe(m *move.Message) {
+	w.cancelArrival()
+	r := format.Read(m.Body.([]byte))
+	w.claim = readClaim(&r)
+	rec := r.Session(w.key)
+	err := r.End()
+	if err == nil {
+		err = w.beginArrival(rec, m.Number)
+	}
+	if err != nil {
+		w.fail(err)
+		return
+	}
+	w.route(w.client, slices.DeleteFunc(rec.Subscriptions, isShared), true)
+}
+
+func isShared(sub mqtt.Subscription) bool { return sub.ShareName != "" }
+
+// beginArrival adds a session to the registry, and then as a draft to the store.
+func (w *worker) beginArrival(rec *store.Session, last uint64) (err error) {
+	w.locked(func() { w.arriving = true })
+	if w.client, err = w.moves.BeginArrival(time.Now(), rec, last, w.session); err != nil {
+		w.locked(func() { w.arriving = false })
+		return err
+	}
+	w.attached = true
+	w.b.AddSession(rec)
+	w.setRecord(format.Draft, []byte{})
+	w.setRecord(format.NextClaim, appendClaim(nil, &w.claim))
+	return w.commit()
+}
+
+// prepare completes the copy of a queue. It deletes the copied messages that count as sent here directly.
+func (w *worker) prepare(record []byte) {
+	r, _ := move.ParseRecord(record)
+	for i := range w.copied {
+		if n := &w.copied[i]; r.Arrival.Direct(n.Origin, n.Copy.Number) {
+			w.b.Add(store.Op{Kind: store.Complete, Key: w.key, Entry: store.Entry{Queued: n.Queued}})
+		}
+	}
+	w.copied = nil
+	w.setRecord(format.Draft, nil)
+}
+
+// cancelArrival deletes a session that has not come, if there is one.
+func (w *worker) cancelArrival() {
+	if w.client == nil {
+		return
+	}
+	if rec, err := w.t.node.Store.Session(w.key); err == nil && rec != nil {
+		w.route(w.client, rec.Subscriptions, false)
+	}
+	w.moves.CancelArrival(w.key, &w.b)
+	w.setRecord(format.Draft, nil)
+	w.setRecord(format.NextClaim, nil)
+	_ = w.commit()
+	w.client, w.copied, w.attached = nil, nil, false
+	w.locked(func() { w.arriving = false })
+}
+
+// own completes a session that has come, and claims it.
+func (w *worker) own() {
+	if err := w.endArrival(); err != nil {
+		w.answer(err)
+		return
+	}
+	w.putClaim()
+}
+
+// endArrival gives the registry the whole session, and the routing table all its subscriptions.
+func (w *worker) endArrival() error {
+	n := w.t.node
+	w.setRecord(format.Draft, nil)
+	err := w.commit()
+	if err == nil {
+		err = w.moves.EndArrival(time.Now(), w.key, n.Limits(), n.Context.Done())
+	}
+	if err != nil {
+		return err
+	}
+	w.client = nil
+	w.moves.Resubscribe(w.key)
+	return nil
+}
+
+// putClaim claims a session above the claim of its last owner. A greater one means that the session was replaced while
+// it moved.
+func (w *worker) putClaim() {
+	t := w.t
+	t.table.Publish() // a node that has the claim has the subscriptions
+	t.table.Lock()
+	defer t.table.Unlock()
+	w.locked(func() { w.arriving = false })
+	if !t.table.PutClaim(w.name, w.claim.Stamp.Epoch+1, true, &w.claim.Facts) {
+		t.Abandon(w.name, w.claim.Facts)
+	}
+	t.table.Later(func() { // behind the claim
+		var b store.Batch
+		b.DropRecord(format.NextClaim + w.name)
+		b.Submit(t.node.Store, t.node.Committed)
+	})
+}
