@@ -19,7 +19,7 @@
 // # Copies
 //
 // If stores have copies, a node that fails runs again on another machine within seconds. To the other nodes that is a
-// restart. So its sessions are waited for, and package recovery is needed only without copies.
+// restart. So its sessions are waited for. They are replaced only without copies, or for a clean start.
 //
 // # Waiting
 //

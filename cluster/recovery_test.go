@@ -51,13 +51,13 @@ func TestRecovery_Connect(t *testing.T) {
 		name        string
 		clean       bool
 		failover    time.Duration
-		fault       func(nodes) // nil = the owner's disk is busy
+		fault       func(nodes) // nil = a disk is busy
 		want        string
 		least, most time.Duration
 	}{
 		{name: "no expiry, owner dead", clean: true, fault: kill, want: "new"},
 		{name: "no expiry, links stall", clean: true, fault: stall(2, 3), want: "new", most: takeoverTimeout},
-		{name: "owner busy", want: "present", least: busy, most: busy},
+		{name: "slow move", want: "present", least: busy, most: busy},
 		{name: "copies", failover: failover, fault: kill, want: "refused", least: failover, most: failover + takeoverTimeout},
 		{name: "one link down", fault: func(x nodes) { part(x, 1, 2) }, want: "refused", most: takeoverTimeout},
 		{name: "one link stalls", fault: stall(2), want: "refused", most: takeoverTimeout},
@@ -76,7 +76,7 @@ func TestRecovery_Connect(t *testing.T) {
 					}
 					x.Node(1).Connect(p)
 					if converge(x); row.fault == nil {
-						at.onRelease(p.ClientID, func() { pass(busy) })
+						at.onPrepare(p.ClientID, func() { pass(busy) })
 					} else {
 						row.fault(x)
 					}

@@ -121,7 +121,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	if ends {
 		c.endLocked(&late, b)
 		if x := c.transit(); x != nil {
-			x.Ended()
+			x.Ended(true)
 		}
 	} else if !isNew && late.tookOver {
 		late.wentOffline = true

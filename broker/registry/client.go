@@ -204,6 +204,13 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 	if c.dead {
 		return outcome{to: sessionEnded}
 	}
+	switch {
+	case !c.arrives():
+	case d.QoS == mqtt.AtMostOnce:
+		return outcome{refused, m, mqtt.DropOffline}
+	case !c.pending.arriving.fits(m, c.limits()):
+		return outcome{refused, m, mqtt.DropQueueFull}
+	}
 	it := mqtt.Queued{Number: c.st.NextNumber(d.QoS), Message: m, Delivery: d}
 	if d.QoS > mqtt.AtMostOnce && c.st.Durable() {
 		b.Add(store.Op{Kind: store.Append, Key: c.key, Entry: store.Entry{Queued: it}})

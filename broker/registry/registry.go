@@ -147,7 +147,7 @@ func (r *clients) forget(c *Client) {
 	if c.pending == nil || !c.pending.left { // else another node has the session
 		if x := c.transit(); x != nil {
 			c.pending.transit = nil
-			x.Ended()
+			defer x.Ended(false)
 		}
 		if r.Coordinator != nil {
 			defer r.Coordinator.Ended(c.key)

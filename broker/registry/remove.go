@@ -124,6 +124,9 @@ func (r commands) recipient(key mqtt.SessionKey) Recipient {
 // commit. It returns their number.
 func (c *Client) move(ctx context.Context, to Recipient, is func(*Held) bool) (n int, err error) {
 	err = c.edit(ctx, is, func(page []Held) error {
+		if local, is := to.(*Client); is && local.moving() {
+			return errMoving
+		}
 		var b store.Batch
 		c.mu.Lock()
 		items, err := c.take(page, &b)
@@ -132,7 +135,9 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*Held) bool) (n
 		for ; i < len(items) && to.Room(); i++ {
 			it := &items[i]
 			d := mqtt.Delivery{QoS: it.Delivery.QoS, Retain: it.Delivery.Retain}
-			to.Deliver(now, packet.Single(it.Message), d, mqtt.Offline, &b)
+			m := *it.Message
+			m.ID = 0 // else it could be taken for a second copy of a message that was routed to the recipient
+			to.Deliver(now, packet.Single(&m), d, mqtt.Offline, &b)
 		}
 		if n += i; i < len(items) {
 			err = errors.Join(err, errFull)
@@ -145,6 +150,13 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*Held) bool) (n
 		return err
 	})
 	return n, err
+}
+
+// moving is moves for callers that do not hold the lock.
+func (c *clientState) moving() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.moves()
 }
 
 // Room reports whether the client's queue takes one more message.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"time"
+	"unique"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/queue"
@@ -18,10 +19,10 @@ type Transit interface {
 	Counts(m *mqtt.Message, d mqtt.Delivery) bool
 	// Queued is called for each message that the session has taken.
 	Queued(it mqtt.Queued)
-	// Busy reports whether another node wants the session, which must not end meanwhile.
+	// Busy reports whether a client waits for the session, here or at another node. It must not end meanwhile.
 	Busy() bool
-	// Ended is called when the session has ended, or begins anew.
-	Ended()
+	// Ended is called when the session has ended. anew says that the client has begun another one.
+	Ended(anew bool)
 	// Forward takes a copy for a session that has left this node, unless it returns false.
 	Forward(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool
 }
@@ -164,28 +165,37 @@ func (v Moves) Stored(key mqtt.SessionKey, stop <-chan struct{}) (upTo uint64, o
 	}
 }
 
-// EndDeparture deletes an offline session in b, since another node has its messages. Before that it calls rest with the
-// client's lock held and the number of the last message; if rest returns false, the session stays. The subscriptions
-// stay in the routing table with the subscriber former, whose messages go to Transit.Forward.
-func (v Moves) EndDeparture(key mqtt.SessionKey, b *store.Batch, rest func(last uint64) bool) (former *Client,
-	subs []mqtt.Subscription) {
+// EndDeparture deletes an offline session, since another node has its messages. Before that it calls rest with the
+// client's lock held, the number of the last message and the subscriptions; if rest returns false, the session stays.
+// The subscriptions stay in the routing table with the subscriber former, whose messages go to Transit.Forward.
+//
+// It commits b with the deletion, ahead of all that follows from it, and waits for the result.
+func (v Moves) EndDeparture(key mqtt.SessionKey, b *store.Batch,
+	rest func(last uint64, subs []mqtt.Subscription) bool) (former *Client, err error) {
+	done := make(chan error, 1)
 	v.r.with(key, func(c *Client) {
-		if c.conn != nil || !rest(c.st.Number()) {
-			return
-		}
+		var subs []mqtt.Subscription
 		for _, sub := range c.st.Subscriptions() {
 			subs = append(subs, sub)
+		}
+		if c.conn != nil || !rest(c.st.Number(), subs) {
+			return
 		}
 		n := c.st.LoseBacklog()
 		c.st.End(func(mqtt.Queued) { n++ }, func(mqtt.Queued) { n++ })
 		v.r.Metrics.CopiesHandedOver.Inc(int64(n))
 		c.setWill(nil, nil)
-		c.st.Expiry = 0
+		c.st.Expiry, b.Sync = 0, true
 		c.st.PutRecord(b, true)
+		v.r.commit(b, func(err error) { done <- err })
 		c.ensurePending().left, former = true, c
 		v.r.forget(c)
 	})
-	return former, subs
+	if former != nil {
+		err = <-done
+		b.Reset()
+	}
+	return former, err
 }
 
 // Former returns a subscriber like that of EndDeparture. The caller subscribes it.
@@ -200,21 +210,24 @@ func (v Moves) Former(key mqtt.SessionKey, x Transit) *Client {
 type arriving struct {
 	items   []mqtt.Queued
 	counted int  // copies in the store that are in the metrics already, but for items
+	bytes   int  // of all messages that it has taken
 	ending  bool // items must stay, since the store is being read
 }
 
 // manyArriving is how many messages are kept in memory for a session on its way, if the store has them.
 const manyArriving = 1000
 
+// fits reports whether the session takes one more message.
+func (a *arriving) fits(m *mqtt.Message, l queue.Limits) bool {
+	return l.Fits(a.counted+len(a.items), a.bytes, m.Size())
+}
+
 func (a *arriving) keep(it mqtt.Queued) outcome {
-	if it.Delivery.QoS == mqtt.AtMostOnce {
-		return outcome{to: refused, lost: it.Message, reason: mqtt.DropOffline}
-	}
 	for len(a.items) >= manyArriving && !a.ending && !a.items[0].Ticket.Pending() {
 		a.items = a.items[1:]
 		a.counted++
 	}
-	a.items = append(a.items, it)
+	a.items, a.bytes = append(a.items, it), a.bytes+it.Message.Size()
 	return outcome{to: expected}
 }
 
@@ -225,8 +238,9 @@ var (
 
 // BeginArrival adds a client whose session is on its way here, with its record in the store. It numbers messages far
 // above last, so that the older part of the queue has its place before them, also if it grows. The caller subscribes
-// it.
-func (v Moves) BeginArrival(now time.Time, rec *store.Session, last uint64, x Transit) (*Client, error) {
+// it. limits apply to the messages that it takes until EndArrival.
+func (v Moves) BeginArrival(now time.Time, rec *store.Session, last uint64, limits queue.Limits, x Transit) (*Client,
+	error) {
 	c, isNew := v.r.locked(rec.Key)
 	defer c.mu.Unlock()
 	if !isNew {
@@ -234,7 +248,7 @@ func (v Moves) BeginArrival(now time.Time, rec *store.Session, last uint64, x Tr
 	}
 	c.begin(now, last+1<<32)
 	c.st.Username, c.st.Owned = store.User(rec.Username)
-	c.st.Expiry = rec.Expiry
+	c.st.Expiry, c.offline = rec.Expiry, unique.Make(limits)
 	c.ensurePending().transit, c.pending.arriving = x, &arriving{}
 	return c, nil
 }

@@ -20,7 +20,7 @@ type transit struct{ e *events }
 func (transit) Counts(m *mqtt.Message, _ mqtt.Delivery) bool { return m.Topic != "copy" }
 func (transit) Queued(mqtt.Queued)                           {}
 func (transit) Busy() bool                                   { return true }
-func (transit) Ended()                                       {}
+func (transit) Ended(bool)                                   {}
 func (x transit) Forward(_ time.Time, m *mqtt.Message, _ mqtt.Delivery, _ *store.Batch) bool {
 	x.e.add("forward " + m.Topic)
 	return true
@@ -49,22 +49,23 @@ func beginArrival(t *testing.T, r *Registry, e *events) *Client {
 	var b store.Batch
 	b.AddSession(rec)
 	b.Submit(r.Store, func(error) {})
-	c, err := r.Moves().BeginArrival(time.Now(), rec, 1, transit{e})
+	c, err := r.Moves().BeginArrival(time.Now(), rec, 1, queue.Limits{Messages: 2}, transit{e})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return c
 }
 
-// TestMoves_Arrival: the old owner's queue comes first, then messages from before EndArrival, then later ones.
+// TestMoves_Arrival: the old owner's queue comes first, then messages from before EndArrival as far as they fit, then
+// later ones.
 func TestMoves_Arrival(t *testing.T) {
 	r, e := newTest()
 	defer r.Close()
 	c := beginArrival(t, r, e)
-	if _, err := r.Moves().BeginArrival(time.Now(), &store.Session{Key: moving}, 0, transit{e}); err != errHere {
+	if _, err := r.Moves().BeginArrival(time.Now(), &store.Session{Key: moving}, 0, queue.Limits{}, transit{e}); err != errHere {
 		t.Errorf("a second arrival: got %v", err)
 	}
-	deliverTo(c, "before", "copy")
+	deliverTo(c, "before", "copy", "second", "too many")
 	old := mqtt.Queued{Number: 1, Message: &mqtt.Message{Topic: "old", QoS: 1}, Delivery: mqtt.Delivery{QoS: 1}}
 	var b store.Batch
 	b.Add(store.Op{Kind: store.Append, Key: moving, Entry: store.Entry{Queued: old}})
@@ -76,7 +77,7 @@ func TestMoves_Arrival(t *testing.T) {
 	var queued []string
 	note := func(it mqtt.Queued) { queued = append(queued, it.Message.Topic) }
 	c.st.End(note, note)
-	if got := fmt.Sprint(queued, storedTopics(r)); got != "[old before after] [old before after]" {
+	if got := fmt.Sprint(queued, storedTopics(r)); got != "[old before second after] [old before second after]" {
 		t.Errorf("in memory and in the store: %s", got)
 	}
 }
@@ -109,12 +110,11 @@ func TestMoves_Departure(t *testing.T) {
 		deliverTo(c, "before")
 		e.expect(t, "offline c", "disconnected")
 		var b store.Batch
-		if former, _ := r.Moves().EndDeparture(moving, &b, func(uint64) bool { return false }); former != nil || d.evicted != mqtt.SessionTakenOver {
+		if former, _ := r.Moves().EndDeparture(moving, &b, func(uint64, []mqtt.Subscription) bool { return false }); former != nil || d.evicted != mqtt.SessionTakenOver {
 			t.Fatalf("the session has left without consent, or was evicted with %v", d.evicted)
 		}
 		_, want := r.Moves().Record(moving)
-		former, _ := r.Moves().EndDeparture(moving, &b, func(last uint64) bool { return last == want })
-		b.Submit(r.Store, func(error) {})
+		former, _ := r.Moves().EndDeparture(moving, &b, func(last uint64, _ []mqtt.Subscription) bool { return last == want })
 		if rec, _ := r.Store.Session(moving); former != c || rec != nil || r.Len() != 0 {
 			t.Fatalf("left are %v and %d clients", rec, r.Len())
 		}

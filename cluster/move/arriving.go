@@ -82,7 +82,7 @@ func (m *Machine) answered(s *session, x *Message) {
 	case Queue:
 		s.stage = prepared
 		m.save(s, Prepare).Message = *x
-		m.send(s, a.From, Message{Type: Release, ID: a.ID, Number: x.Number})
+		m.send(s, a.From, Message{Type: Release, ID: a.ID, Number: x.Number, Paths: a.Paths})
 	case Refused:
 		m.drop(s)
 		m.do(s, Refuse)

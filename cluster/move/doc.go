@@ -28,11 +28,12 @@
 //
 // The queue is copied when all linked members have sent their Marks, which keeps the order of messages. A member that
 // does not answer within a second delays no move. Its messages go on coming by way of A, perhaps behind newer ones,
-// until it answers. The session may move on meanwhile: Record.Paths and Record.Former go with it.
+// until it answers. The session may move on meanwhile: Record.Paths and Record.Former go with it. A passes on
+// only the messages of such members; Record.Onward names them.
 //
 // If the session returns to A before A has forgotten it, A sends a Mark behind all that it has passed on. Until that is
 // back, the paths stay as they are. Another node that asks for the session waits for it, but no longer than a second. A
-// copy that A had passed on earlier is no copy of A's next stay: Copy.By names the move by which the session left.
+// may then be an earlier owner twice. Copy.By tells the two apart: it names the move by which the session left.
 //
 // # What the user has to do
 //
@@ -48,8 +49,9 @@
 //	two nodes are asked in turn     the latest request counts, the one before is Refused; a request to a node that is
 //	                                prepared waits
 //	client returns to its owner     Connect ends the move there
-//	clean start during a move       the session comes as usual, then the user calls End: copies that earlier owners
-//	                                pass on are dropped
+//	clean start during a move       the session comes as usual, then the user calls End: messages by way of earlier
+//	                                owners no longer count
+//	session ends                    the user calls Remove, and earlier owners forget it
 //	partition                       the session stays with its owner, or Released waits in the link log; the user ends
 //	                                a CONNECT that waits too long with Cancel
 //	restart, also as a guest        the Record has all that is needed; what was not prepared begins anew

@@ -13,11 +13,11 @@ var errFormat = errors.New("move: malformed message or record")
 
 // Append appends the record in the form that ParseRecord reads:
 //
-//	ID | Next | Paths | Former | Returns | and if there is an Arrival: ID | From | Paths | Former
+//	ID | Next | Paths | Onward | Former | Returns | and if there is an Arrival: ID | From | Paths | Former
 //
 // Numbers are varints. Before a list is its length.
 func (r *Record) Append(b []byte) []byte {
-	b = appendFormer(appendPaths(appendNumbers(b, r.ID, uint64(r.Next)), r.Paths), r.Former)
+	b = appendFormer(appendPaths(appendPaths(appendNumbers(b, r.ID, uint64(r.Next)), r.Paths), r.Onward), r.Former)
 	b = appendList(b, r.Returns)
 	if a := r.Arrival; a != nil {
 		b = appendFormer(appendPaths(appendNumbers(b, a.ID, uint64(a.From)), a.Paths), a.Former)
@@ -28,7 +28,7 @@ func (r *Record) Append(b []byte) []byte {
 // ParseRecord reads what Record.Append has written.
 func ParseRecord(b []byte) (r Record, err error) {
 	d := &wire.Reader{Rest: b}
-	r = Record{ID: d.Uvarint(), Next: Node(d.Uvarint()), Paths: readPaths(d)}
+	r = Record{ID: d.Uvarint(), Next: Node(d.Uvarint()), Paths: readPaths(d), Onward: readPaths(d)}
 	r.Former, r.Returns = readFormer(d), readList(d)
 	if len(d.Rest) > 0 {
 		r.Arrival = &Arrival{ID: d.Uvarint(), From: Node(d.Uvarint()), Paths: readPaths(d), Former: readFormer(d)}

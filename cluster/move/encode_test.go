@@ -9,9 +9,9 @@ import (
 func TestEncode(t *testing.T) {
 	paths := Paths{3: {{By: Former{1, 8}, Line: 300, Done: true}, {Line: open}}, 9: {{By: Former{2, 1 << 50}, Line: open}}}
 	for _, want := range []Record{
-		{ID: 7, Next: 2, Paths: Paths{}},
-		{ID: 1 << 60, Returns: []uint64{5, 1 << 50}, Paths: paths, Former: []Former{{1, 7}, {1 << 40, 9}}},
-		{Paths: Paths{}, Arrival: &Arrival{ID: 8, From: 1, Paths: paths, Former: []Former{{2, 5}}}},
+		{ID: 7, Next: 2, Paths: Paths{}, Onward: paths},
+		{ID: 1 << 60, Returns: []uint64{5, 1 << 50}, Paths: paths, Onward: Paths{}, Former: []Former{{1, 7}, {1 << 40, 9}}},
+		{Paths: Paths{}, Onward: Paths{}, Arrival: &Arrival{ID: 8, From: 1, Paths: paths, Former: []Former{{2, 5}}}},
 	} {
 		b := want.Append(nil)
 		if got, err := ParseRecord(b); err != nil || !reflect.DeepEqual(got, want) {

@@ -79,7 +79,7 @@ func (m *Machine) release(s *session, r request, x *Message) {
 	switch {
 	case s.leaving == r:
 		released := Message{Type: Released, Client: s.client, ID: r.id, Number: x.Number, Returns: s.Returns}
-		s.leaving, s.Record = request{}, Record{ID: r.id, Next: r.from, Paths: s.Paths}
+		s.leaving, s.Record = request{}, Record{ID: r.id, Next: r.from, Paths: s.Paths, Onward: x.Paths}
 		e := m.save(s, Leave)
 		e.To, e.Message = r.from, released
 	case s.Next != r.from || s.ID != r.id: // else the answer is in the link log
@@ -101,8 +101,18 @@ func (m *Machine) Subscribed(client string) []Effect {
 	return m.done(s)
 }
 
-// End says that a session of this node has ended: it has expired, was deleted, or is to begin anew. What earlier owners
-// pass on is not for the next one.
+// Remove says that a session of this node has expired or was deleted. Earlier owners forget it at once.
+func (m *Machine) Remove(client string) []Effect {
+	s := m.get(client)
+	if m.owns(s) {
+		m.restart(s, s.leaving)
+		s.leaving, s.Record = request{}, Record{Former: s.Former}
+		m.finish(s)
+	}
+	return m.done(s)
+}
+
+// End says that a client begins its session at this node anew. What earlier owners pass on is not for the new one.
 func (m *Machine) End(client string) []Effect {
 	s := m.get(client)
 	m.restart(s, s.leaving)

@@ -128,7 +128,7 @@ func (m *Machine) Linked(n Node) []Effect {
 		case a.From != n:
 			m.announce(s, n)
 		case s.stage == prepared:
-			m.send(s, n, Message{Type: Release, ID: a.ID})
+			m.send(s, n, Message{Type: Release, ID: a.ID, Paths: a.Paths})
 		default:
 			m.ask(s, n, n)
 		}
@@ -213,6 +213,9 @@ func (m *Machine) Take(client string, c *Copy) (to Node) {
 	by := s.Paths.by(c.Origin, c.Number)
 	switch {
 	case s.Next != 0:
+		if c.Number != 0 && s.Onward[c.Origin] != nil && s.Onward.by(c.Origin, c.Number) == (Former{}) {
+			return 0
+		}
 		if direct {
 			c.By = s.By(m.self, c.Origin, c.Number)
 		}

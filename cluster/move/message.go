@@ -101,6 +101,8 @@ type Record struct {
 	Next Node   // 0 = the session is here, or was never
 	// Paths are those to the session while it is, or was, here.
 	Paths Paths
+	// Onward are the paths at Next. Messages that go there directly need not be passed on. Immutable.
+	Onward Paths
 	// Former has the earlier owners that still pass on messages, in the order in which the session has left them.
 	Former []Former
 	// Returns has the moves by which the session has returned to an earlier owner, each until all has arrived that

@@ -470,7 +470,7 @@ func (w *world) begin(i int) {
 func (w *world) end(i int) {
 	n := &w.nodes[i]
 	n.here, n.queue, n.has.topics = false, nil, 0
-	w.do(i, n.m.End(client))
+	w.do(i, n.m.Remove(client))
 }
 
 // deliver takes the first item off a link.

@@ -201,20 +201,20 @@ func (p *Peer) After(f func()) {
 	p.passFences()
 }
 
+// passFences calls the functions that are due. Later fences have greater marks.
 func (p *Peer) passFences() {
-	var due []func()
 	p.mu.Lock()
-	p.fences = slices.DeleteFunc(p.fences, func(x fence) bool {
-		is := p.out.Done(x.marks)
-		if is {
-			due = append(due, x.f)
-		}
-		return is
-	})
-	p.mu.Unlock()
-	for _, f := range due {
-		f()
+	n := 0
+	for n < len(p.fences) && p.out.Done(p.fences[n].marks) {
+		n++
 	}
+	due := p.fences[:n]
+	p.fences = p.fences[n:]
+	p.mu.Unlock()
+	for _, x := range due {
+		x.f()
+	}
+	clear(due)
 }
 
 // Attach returns the user of a link that has opened.

@@ -30,6 +30,10 @@ func (s *Sessions) await(x *registration, w *takeover.Wait, discards bool) {
 	takenOut := x.conn == nil && p.Owner == x.from && !member.Alive && !s.Members.Peer(p.Owner).Up()
 	switch left := time.Until(s.deadline(x, p, discards)); {
 	case p.Over:
+	case time.Since(x.began) > longestWait:
+		w.Refuse(errors.New("cluster: the session of this client has not come in time; the client can try again"))
+	case !discards && s.Node.Store.Refuses(false) != nil: // this node is cut off from its copies
+		w.Refuse(s.Node.Store.Refuses(false))
 	case p.Owner == 0 || left > 0 && !takenOut:
 		again(min(max(left, time.Millisecond), s.Recovery.Step())) // the owner or its link may change
 	case discards:
@@ -38,11 +42,11 @@ func (s *Sessions) await(x *registration, w *takeover.Wait, discards bool) {
 	default:
 		s.Node.Go(func() {
 			switch reach := s.Recovery.Probe(p.Owner); {
-			case reach == recovery.Direct && time.Since(x.began) < longestWait:
+			case reach == recovery.Direct:
 				again(s.Recovery.Step())
 			case reach == recovery.Indirect:
 				w.Refuse(fmt.Errorf("cluster: the session of this client is at %s, which only other nodes reach; the client can connect to one of them", member.Name))
-			case reach == recovery.Direct || !takenOut && (x.conn == nil || s.Node.HasCopies(p.Owner)):
+			case !takenOut && (x.conn == nil || s.Node.HasCopies(p.Owner)):
 				w.Refuse(fmt.Errorf("cluster: the session of this client is at %s, which does not answer; the client can try again", member.Name))
 			default:
 				s.Recovery.Replace(w, x.name, p.Owner)

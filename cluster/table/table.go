@@ -261,7 +261,7 @@ func (t *Table) Await(ctx context.Context, from membership.Node, m Marks) error 
 			t.Fetch(time.Now(), from, gossip.Log{Node: n, Durable: true}, upTo)
 		}
 		t.awaited = append(t.awaited, a)
-		t.Apply()
+		t.node.Wake()
 	}
 	t.Unlock()
 	select {

@@ -34,11 +34,14 @@ func (w *worker) fail(err error) {
 }
 
 // absent asks the next node, if one has claimed a session that the last one does not know. Else there is no session.
+// Each claim is followed once: its node may name the last one again.
 func (w *worker) absent(asked membership.Node) {
 	t, again := w.t, false
-	if owner := t.Owner(t.table.Lookup(w.name)); owner != 0 && owner != asked {
+	c := t.table.Lookup(w.name)
+	if owner := t.Owner(c); owner != 0 && owner != asked {
 		w.locked(func() {
-			if again = w.wait != nil; again {
+			if again = w.wait != nil && w.wait.followed != c.Stamp; again {
+				w.wait.followed = c.Stamp
 				t.take(w.name, t.machine.Connect(w.name, owner))
 			}
 		})
@@ -71,7 +74,7 @@ func isShared(sub mqtt.Subscription) bool { return sub.ShareName != "" }
 // beginArrival adds a session to the registry, and then as a draft to the store.
 func (w *worker) beginArrival(rec *store.Session, last uint64) (err error) {
 	w.locked(func() { w.arriving = true })
-	if w.client, err = w.moves.BeginArrival(time.Now(), rec, last, w.session); err != nil {
+	if w.client, err = w.moves.BeginArrival(time.Now(), rec, last, w.t.node.Limits(), w.session); err != nil {
 		w.locked(func() { w.arriving = false })
 		return err
 	}

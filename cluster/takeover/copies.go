@@ -55,15 +55,22 @@ func (s *session) Queued(it mqtt.Queued) {
 
 // Busy implements registry.Transit.
 func (s *session) Busy() (is bool) {
-	s.locked(func() { is = s.state.Wanted || s.state.Left || s.replacing > 0 })
+	s.locked(func() {
+		is = s.busy()
+		s.held = s.held || is
+	})
 	return is
 }
 
 // Ended implements registry.Transit.
-func (s *session) Ended() {
+func (s *session) Ended(anew bool) {
 	s.locked(func() {
-		if !s.state.Left && !s.arriving {
+		switch {
+		case s.state.Left || s.arriving:
+		case anew:
 			s.t.take(s.name, s.t.machine.End(s.name))
+		default:
+			s.t.take(s.name, s.t.machine.Remove(s.name))
 		}
 	})
 }
@@ -173,7 +180,7 @@ func (t *Takeovers) deliver(now time.Time, client string, p passed, m *mqtt.Mess
 	taken := false
 	flush, found := t.node.Registry.Moves().DeliverPassed(now, format.ParseSession(client), m,
 		mqtt.Delivery{QoS: d.QoS, Retain: d.Retain}, b, func(wanted bool) bool {
-			to, taken = t.takePassed(client, c, wanted || !old)
+			to, taken = t.takePassed(client, c, wanted || p.operator || !old && p.Number != 0)
 			return taken
 		})
 	if !found {
@@ -223,9 +230,13 @@ func (t *Takeovers) Addressed(now time.Time, from membership.Node, to peer.Addre
 		return err
 	}
 	x.Body = body
-	if x.Type == move.Mark && !t.knows(x.Client) {
-		// This node passes on nothing more, and the owner must not wait for it.
-		t.log(t.table.Lookup(x.Client).Node, x, nil, &b.Store)
+	switch owner := t.table.Lookup(x.Client).Node; {
+	case t.knows(x.Client):
+	case x.Type == move.Mark: // this node passes on nothing more, and the owner must not wait for it
+		t.log(owner, x, nil, &b.Store)
+		return nil
+	case x.Type == move.Released && owner == from: // the session was discarded here, and no claim says so
+		t.log(from, &move.Message{Type: move.Forget, Client: x.Client, ID: x.ID}, nil, &b.Store)
 		return nil
 	}
 	done := b.Store.AwaitOther() // the other node keeps the message until its effects are stored

@@ -37,7 +37,7 @@ func (w *worker) describe(m *move.Message) []byte {
 	rec, last := w.moves.Record(w.key)
 	c := w.t.table.Lookup(w.name)
 	if rec == nil {
-		w.Ended()
+		w.Ended(false)
 		return nil
 	}
 	w.locked(func() { w.generation = c.Generation })
@@ -50,7 +50,8 @@ func (w *worker) leave(x *step) {
 	t, now := w.t, time.Now()
 	r, _ := move.ParseRecord(x.record)
 	t.log(x.To, &x.Message, nil, &w.b)
-	w.former, w.subs = w.moves.EndDeparture(w.key, &w.b, func(uint64) bool {
+	former, err := w.moves.EndDeparture(w.key, &w.b, func(_ uint64, subs []mqtt.Subscription) bool {
+		w.saveFormer(subs)
 		var notes []note
 		var p passed
 		w.locked(func() { notes, p.generation, w.noting, w.notes = w.notes, w.generation, false, nil })
@@ -64,9 +65,8 @@ func (w *worker) leave(x *step) {
 		}
 		return true
 	})
-	w.attached = false
-	w.saveFormer()
-	_ = w.commit()
+	w.former, w.attached = former, false
+	w.report(err)
 }
 
 // notifyFormers has earlier owners learn the present subscriptions.
@@ -93,8 +93,7 @@ func (w *worker) resubscribe(body []byte) {
 	w.route(w.former, slices.DeleteFunc(w.subs, func(sub mqtt.Subscription) bool {
 		return kept[mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}]
 	}), false)
-	w.subs = subs
-	w.saveFormer()
+	w.saveFormer(subs)
 }
 
 // removeFormer removes that subscriber. Other nodes know subscriptions by client and filter, so those of a session that
@@ -105,6 +104,6 @@ func (w *worker) removeFormer() {
 	}
 	w.route(w.former, w.subs, false)
 	w.former, w.subs = nil, nil
-	w.saveFormer()
+	w.setRecord(format.Former, nil)
 	w.moves.Resubscribe(w.key)
 }

@@ -72,6 +72,9 @@ func (t *Takeovers) sendQueue(ctx context.Context, from membership.Node, request
 	if !ok {
 		return errNotLeaving
 	}
+	if err := t.node.Commit(&store.Batch{}); err != nil { // the client's last acknowledgements
+		return err
+	}
 	return eachPage(t.node.Store, key, 0, upTo, func(p *page) error {
 		b := binary.AppendUvarint(binary.AppendUvarint(nil, upTo), uint64(len(p.inbound)))
 		for _, id := range p.inbound {

@@ -24,14 +24,12 @@ func (w *worker) setRecord(letter string, value []byte) {
 	}
 }
 
-// saveFormer adds the record of the subscriber for a session that has left: generation | session.
-func (w *worker) saveFormer() {
+// saveFormer notes the subscriptions of a session that has left, and adds their record: generation | session.
+func (w *worker) saveFormer(subs []mqtt.Subscription) {
 	var value []byte
-	if w.former != nil {
-		w.locked(func() { value = binary.AppendUvarint(nil, uint64(w.generation)) })
-		value = format.AppendSession(value, &store.Session{Subscriptions: w.subs})
-	}
-	w.setRecord(format.Former, value)
+	w.locked(func() { value = binary.AppendUvarint(nil, uint64(w.generation)) })
+	w.subs = subs
+	w.setRecord(format.Former, format.AppendSession(value, &store.Session{Subscriptions: subs}))
 }
 
 // appendClaim appends what the next owner needs of a claim: epoch | facts.
@@ -118,6 +116,8 @@ func (w *worker) resume(claims bool) {
 				return !isShared(sub)
 			}), false)
 		}
+	case x.Came && t.node.Registry.Get(w.key) == nil: // it has ended with the last run
+		w.Ended(false)
 	case x.Came:
 		if w.attach(); claims && t.table.Lookup(w.name).Node != t.node.Self {
 			w.putClaim()

@@ -79,14 +79,12 @@ func (t *Takeovers) watch(changes []gossip.Change) {
 		if x.Before.Present && x.Before.Node == t.node.Self && x.Now.Stamp.Node != 0 && x.Now.Node != t.node.Self {
 			t.Abandon(x.Key, table.ClaimOf(x.Before).Facts)
 		}
-		if x.Now.Present {
-			t.checkFormer(x.Key)
-		}
+		t.checkFormer(x.Key)
 	}
 }
 
-// checkFormer abandons the subscriber for a session that has left, if the claim is of another generation. Called with
-// the table's lock held.
+// checkFormer abandons the subscriber for a session that has left, if the claim is deleted or of another
+// generation. Called with the table's lock held.
 func (t *Takeovers) checkFormer(client string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -94,7 +92,7 @@ func (t *Takeovers) checkFormer(client string) {
 	if s == nil || !s.state.Left {
 		return
 	}
-	if c := t.table.Claim(client); c.Node != 0 && c.Generation != s.generation {
+	if c := t.table.Claim(client); c.Stamp.Node != 0 && c.Generation != s.generation {
 		s.abandonFormer()
 		t.take(client, t.machine.Abandon(client))
 	}
@@ -176,9 +174,10 @@ func (w *worker) surrender(old table.Facts) {
 			return w.commit()
 		})
 		if err == nil {
-			if c, _ := w.moves.EndDeparture(w.key, &w.b, func(last uint64) bool { return last == upTo }); c != nil {
+			empty := func(last uint64, _ []mqtt.Subscription) bool { return last == upTo }
+			if c, err := w.moves.EndDeparture(w.key, &w.b, empty); c != nil {
 				w.attached = false
-				_ = w.commit()
+				w.report(err)
 				return
 			}
 			after = upTo

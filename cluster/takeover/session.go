@@ -33,6 +33,7 @@ type session struct {
 	working    bool  // a goroutine carries out steps
 	wait       *Wait // nil = no connection waits
 	arriving   bool  // the registry's session is on its way here
+	held       bool  // the registry was told that the session is busy
 	subscribed bool  // a step for changed subscriptions is pending
 	replacing  int   // steps of replace.go that are pending
 	// generation is that of the session that has left, or is about to.
@@ -114,15 +115,23 @@ func (s *session) follow() {
 	}
 	if s.state.Wanted && !x.Wanted && !x.Left {
 		s.noting, s.notes = false, nil
+	}
+	if s.state = x; s.held && !s.busy() {
+		s.held = false
 		s.push(step{do: (*worker).attach}) // the session may end again
 	}
-	switch s.state = x; {
-	case s.working || s.wait != nil || x.Known:
+	switch {
+	case s.working || x.Known || s.busy():
 	case s.attached:
 		s.push(step{do: (*worker).detach})
 	default:
 		delete(s.t.sessions, s.name)
 	}
+}
+
+// busy reports whether a client waits for the session, or it has left. Called with the lock held.
+func (s *session) busy() bool {
+	return s.state.Wanted || s.state.Left || s.replacing > 0 || s.wait != nil || s.t.admitted[s.name] != nil
 }
 
 // worker carries out the steps of a session, one after the other.
@@ -167,10 +176,15 @@ func (w *worker) commit() error {
 	}
 	err := w.t.node.Commit(&w.b)
 	w.b.Reset()
+	w.report(err)
+	return err
+}
+
+// report logs the error of a commit.
+func (w *worker) report(err error) {
 	if err != nil && !errors.Is(err, store.ErrEnded) {
 		w.t.node.Log.Error("cluster: the store has not taken a change of a session that moves", "client_id", w.key.ClientID, "err", err)
 	}
-	return err
 }
 
 func (w *worker) carry(x *step) {
@@ -260,8 +274,8 @@ func (w *worker) send(x *step) {
 			return
 		}
 	case m.Type == move.Moved && m.Node == 0:
-		if owner := t.Owner(t.table.Lookup(w.name)); owner != t.node.Self {
-			m.Node = owner
+		if c := t.table.Lookup(w.name); c.Stamp.Node != 0 { // the other node may not know this claim yet
+			marks = t.table.Marks(c.Stamp.Node)
 		}
 	case m.Type == move.Announce && x.To != t.node.Self:
 		t.table.Publish()

@@ -11,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/registry"
 	"github.com/lunemq/lunemq/cluster/call"
 	"github.com/lunemq/lunemq/cluster/format"
+	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/link"
 	"github.com/lunemq/lunemq/cluster/local"
 	"github.com/lunemq/lunemq/cluster/members"
@@ -159,9 +160,10 @@ var ErrNewer = errors.New("cluster: a newer connection of the client has come")
 
 // Wait is a connection that waits for its session.
 type Wait struct {
-	s     *session
-	then  func(error)
-	began time.Time
+	s        *session
+	then     func(error)
+	began    time.Time
+	followed gossip.Stamp // of the last claim that absent has followed
 }
 
 // Connect brings the session of a client here. owner is the node that has claimed it, 0 = none. then is called once,
@@ -177,7 +179,7 @@ func (t *Takeovers) Connect(client string, owner membership.Node, then func(erro
 	}
 	defer t.mu.Unlock()
 	s := t.get(client)
-	s.wait = &Wait{s, then, time.Now()}
+	s.wait = &Wait{s: s, then: then, began: time.Now()}
 	t.take(client, t.machine.Connect(client, owner))
 	return s.wait
 }
@@ -189,6 +191,9 @@ func (t *Takeovers) Attached(client string) {
 	if c := t.admitted[client]; c != nil {
 		close(c)
 		delete(t.admitted, client)
+	}
+	if s := t.sessions[client]; s != nil {
+		s.follow()
 	}
 }
 
@@ -223,6 +228,8 @@ func (w *Wait) Refuse(err error) {
 // Receive takes a frame of kind link.Move:
 //
 //	marks of the table | message of package move | body
+//
+// The message waits until this node's table has reached the marks.
 func (t *Takeovers) Receive(from membership.Node, frame []byte) error {
 	r := format.Read(frame)
 	marks := table.ReadMarks(&r)
@@ -230,14 +237,14 @@ func (t *Takeovers) Receive(from membership.Node, frame []byte) error {
 	if err != nil {
 		return err
 	}
-	if x.Body = append([]byte(nil), body...); x.Type != move.Announce {
+	if x.Body = append([]byte(nil), body...); len(marks) == 0 {
 		t.message(from, x)
 		return nil
 	}
 	t.node.Go(func() {
 		ctx, cancel := context.WithTimeout(t.node.Context, time.Minute) // the next link repeats it
 		defer cancel()
-		if t.table.Await(ctx, from, marks) == nil {
+		if t.table.Await(ctx, from, marks) == nil || x.Type == move.Moved {
 			t.message(from, x)
 		}
 	})
