@@ -106,10 +106,7 @@ func (r *Recovery) Turn() {
 	if r.Drains() == 0 {
 		return
 	}
-	nodes := []membership.Node{r.node.Self}
-	for n := range r.members.Peers() {
-		nodes = append(nodes, n)
-	}
+	nodes := r.nodes()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	waiting := map[membership.Node][]*drain{}
@@ -144,6 +141,7 @@ func (r *Recovery) flush(n membership.Node, nodes []membership.Node, list []*dra
 			f(d)
 		}
 	}
+	r.catchUp(ctx) // messages may reach the present generation only by way of its earlier owners
 	err := r.line(ctx, n, r.table.Marks(nodes...), true, func(line uint64) {
 		each(func(d *drain) {
 			if _, known := d.lines[n]; !known {

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -166,19 +167,40 @@ func (r *Recovery) line(ctx context.Context, n membership.Node, marks table.Mark
 	})
 }
 
+// catchUp returns when this node has the records that the members it reaches have now. It does not wait for slow ones.
+func (r *Recovery) catchUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, r.Step())
+	defer cancel()
+	call.Each(r.members.Reachable(), func(n membership.Node) error {
+		var marks table.Marks
+		err := r.calls.Call(ctx, n, call.Line, marks.Append(format.AppendFlag(nil, false)), func(part []byte) error {
+			in := format.Read(part)
+			in.Uvarint()
+			marks = table.ReadMarks(&in)
+			return in.End()
+		})
+		return errors.Join(err, r.table.Await(ctx, n, marks))
+	})
+}
+
+// nodes returns all members.
+func (r *Recovery) nodes() []membership.Node {
+	return slices.AppendSeq([]membership.Node{r.node.Self}, maps.Keys(r.members.Peers()))
+}
+
 // Flush returns when a member has this node's records, and this node has acknowledged all that it has sent before.
 func (r *Recovery) Flush(ctx context.Context, n membership.Node) error {
 	return r.line(ctx, n, r.table.Marks(r.node.Self), true, func(uint64) {})
 }
 
-// serveLine handles call.Line. The request is: flush 1 | marks.
+// serveLine handles call.Line. The request is: flush 1 | marks. The answer is: line | this node's marks.
 func (r *Recovery) serveLine(ctx context.Context, from membership.Node, request []byte, w io.Writer) error {
 	in := format.Read(request)
 	flush, marks := in.Byte() != 0, table.ReadMarks(&in)
 	if err := errors.Join(in.End(), r.table.Await(ctx, from, marks)); err != nil {
 		return err
 	}
-	_, err := w.Write(binary.AppendUvarint(nil, r.node.Line()))
+	_, err := w.Write(r.table.Marks(r.nodes()...).Append(binary.AppendUvarint(nil, r.node.Line())))
 	if p := r.members.Peer(from); flush && p != nil && err == nil {
 		done := make(chan struct{})
 		p.After(func() { close(done) })

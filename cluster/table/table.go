@@ -244,7 +244,7 @@ type awaited struct {
 // reached reports whether this node has the records that a call of Await waits for, and ends the call then.
 func (t *Table) reached(a *awaited) bool {
 	for n, upTo := range a.marks {
-		if t.Have(gossip.Log{Node: n, Durable: true}) < upTo {
+		if t.Keeps(n) && t.Have(gossip.Log{Node: n, Durable: true}) < upTo {
 			return false
 		}
 	}

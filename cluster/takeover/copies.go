@@ -176,11 +176,13 @@ func (t *Takeovers) deliver(now time.Time, client string, p passed, m *mqtt.Mess
 	default: // the paths of this generation do not apply
 		c = move.Copy{}
 	}
+	// Messages from a queue or for a share group need no subscription in a replacement: it may not have recalled all.
+	due := p.operator || !old && p.Number != 0 || p.Number == 0 && claim.Without != 0 && p.generation != claim.Generation
 	var to membership.Node
 	taken := false
 	flush, found := t.node.Registry.Moves().DeliverPassed(now, format.ParseSession(client), m,
 		mqtt.Delivery{QoS: d.QoS, Retain: d.Retain}, b, func(wanted bool) bool {
-			to, taken = t.takePassed(client, c, wanted || p.operator || !old && p.Number != 0)
+			to, taken = t.takePassed(client, c, wanted || due)
 			return taken
 		})
 	if !found {
