@@ -33,6 +33,7 @@ type drain struct {
 	forked  bool                       // the present owner has yet to learn that the client was here
 	lines   map[membership.Node]uint64 // of members that know the present generation
 	flushed map[membership.Node]bool
+	retry   map[membership.Node]time.Time // when a member that has failed is asked again
 }
 
 // addDrain is takeover.Takeovers.Drain.
@@ -62,6 +63,7 @@ func (r *Recovery) Start() error {
 func (d *drain) start() {
 	r := d.r
 	d.lines, d.flushed = map[membership.Node]uint64{}, map[membership.Node]bool{}
+	d.retry = map[membership.Node]time.Time{}
 	for _, sub := range d.subs {
 		r.node.Router.Subscribe(d.Key().Mountpoint, sub, d, true)
 	}
@@ -113,8 +115,8 @@ func (r *Recovery) Turn() {
 	for d := range r.drains {
 		done := true
 		for _, n := range nodes {
-			if !d.flushed[n] {
-				waiting[n], done = append(waiting[n], d), false
+			if done = done && d.flushed[n]; !d.flushed[n] && !time.Now().Before(d.retry[n]) {
+				waiting[n] = append(waiting[n], d)
 			}
 		}
 		if done {
@@ -154,13 +156,14 @@ func (r *Recovery) flush(n membership.Node, nodes []membership.Node, list []*dra
 			d.reportFork(ctx)
 		}
 	}
-	again := err != nil
+	const pause = 100 * time.Millisecond
+	again := false
 	each(func(d *drain) {
 		d.flushed[n] = err == nil && !(n == r.node.Self && d.forked)
-		again = again || !d.flushed[n]
+		again, d.retry[n] = again || !d.flushed[n], time.Now().Add(pause)
 	})
 	if again {
-		r.node.Sleep(r.node.Context, 100*time.Millisecond)
+		time.AfterFunc(pause, r.node.Wake)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -27,6 +27,16 @@ func (w *worker) answer(err error) {
 	}
 }
 
+// admit gives the client its session. If that was replaced meanwhile, it asks for the replacement.
+func (w *worker) admit() {
+	var replaced bool
+	if w.locked(func() { replaced = w.replacing > 0 }); replaced {
+		w.absent(w.t.node.Self)
+	} else {
+		w.answer(nil)
+	}
+}
+
 // fail ends a move that this node cannot complete, and refuses the client.
 func (w *worker) fail(err error) {
 	w.t.event(w.name, func(m *move.Machine) []move.Effect { return m.Cancel(w.name) })

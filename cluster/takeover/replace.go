@@ -128,12 +128,16 @@ func (s *session) abandon(do func(w *worker)) {
 func (t *Takeovers) Hold() bool { return t.holds.Load() > 0 }
 
 // Abandon gives up a session of this node, if it has one, because a greater claim is in force. Its connection ends, and
-// its messages go to the session of that claim. old are the facts of this node's claim. It does not block.
+// its messages go to the session of that claim. old are the facts of this node's claim. Called with the table's lock
+// held.
 func (t *Takeovers) Abandon(client string, old table.Facts) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if s := t.sessions[client]; !t.machine.Owns(client) || s != nil && s.arriving { // else putClaim decides
 		return
+	}
+	if t.admitted[client] != nil { // the claim does not show this connection yet
+		old.Connected = t.table.Clock(time.Now())
 	}
 	t.get(client).abandon(func(w *worker) { w.surrender(old) })
 	t.take(client, t.machine.Abandon(client))

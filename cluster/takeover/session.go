@@ -217,7 +217,7 @@ func (w *worker) carry(x *step) {
 	case move.Own:
 		w.own()
 	case move.Admit:
-		w.answer(nil)
+		w.admit()
 	case move.Refuse:
 		w.answer(ErrNewer)
 	case move.Absent:
@@ -272,6 +272,13 @@ func (w *worker) send(x *step) {
 	case m.Type == move.Ready:
 		if body = w.describe(m); body == nil {
 			return
+		}
+		if len(m.Former) > 0 { // who learns of the next claim from that node can learn of the earlier owners, too
+			nodes := []membership.Node{t.node.Self}
+			for _, f := range m.Former {
+				nodes = append(nodes, f.Node)
+			}
+			marks = t.table.Marks(nodes...)
 		}
 	case m.Type == move.Moved && m.Node == 0:
 		if c := t.table.Lookup(w.name); c.Stamp.Node != 0 { // the other node may not know this claim yet

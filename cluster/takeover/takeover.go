@@ -244,7 +244,7 @@ func (t *Takeovers) Receive(from membership.Node, frame []byte) error {
 	t.node.Go(func() {
 		ctx, cancel := context.WithTimeout(t.node.Context, time.Minute) // the next link repeats it
 		defer cancel()
-		if t.table.Await(ctx, from, marks) == nil || x.Type == move.Moved {
+		if t.table.Await(ctx, from, marks) == nil || x.Type != move.Announce {
 			t.message(from, x)
 		}
 	})
