@@ -120,8 +120,9 @@ func Simulate(t testing.TB, seed uint64, o Options) (covered map[string]int, bad
 		if !w.wait(func() bool { return w.apart() == "" }) {
 			bad = append(bad, w.apart())
 		}
+		<-time.After(50 * time.Millisecond) // drains draw their lines, see package recovery
 		w.Add(Event{Kind: Healed})
-		<-time.After(200 * time.Millisecond)
+		<-time.After(150 * time.Millisecond)
 	}
 	w.roams.Store(false)
 	close(ebbs)
