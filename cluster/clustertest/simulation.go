@@ -239,9 +239,8 @@ func (w *world) wait(f func() bool) bool {
 
 // check returns the invariants that do not hold once everything is at rest.
 func (w *world) check() (bad []string) {
-	w.wait(func() bool { return w.unrest() == "" })
-	if s := w.unrest(); s != "" {
-		bad = append(bad, s)
+	if !w.wait(func() bool { return w.unrest() == "" }) {
+		bad = append(bad, w.unrest())
 	}
 	for seen := -1; seen != len(w.Events()); { // messages are under way to clients
 		seen = len(w.Events())
