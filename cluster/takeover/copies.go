@@ -177,7 +177,8 @@ func (t *Takeovers) deliver(now time.Time, client string, p passed, m *mqtt.Mess
 		c = move.Copy{}
 	}
 	// Messages from a queue or for a share group need no subscription in a replacement: it may not have recalled all.
-	due := p.operator || !old && p.Number != 0 || p.Number == 0 && claim.Without != 0 && p.generation != claim.Generation
+	replaced := claim.Without != 0 && p.generation != claim.Generation
+	due := p.operator || !old && p.Number != 0 || replaced && p.Number == 0
 	var to membership.Node
 	taken := false
 	flush, found := t.node.Registry.Moves().DeliverPassed(now, format.ParseSession(client), m,
