@@ -56,8 +56,8 @@ func TestMove_ToEarlierOwnerOfEndedSession(t *testing.T) {
 // TestMove_LongerThanExpiry: a session does not expire while its client waits for it.
 func TestMove_LongerThanExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Open(t, 3, clustertest.Options{Failover: shortFailover, Latency: 5 * time.Millisecond,
-			Disk: func(*store.Batch) {}})
+		var at trap
+		x := clustertest.Open(t, 3, clustertest.Options{Failover: shortFailover, Disk: at.disk})
 		p := durable(homed(x.Node(1)))
 		p.SessionExpiry = 1
 		c, _ := x.Node(1).Connect(p)
@@ -65,9 +65,8 @@ func TestMove_LongerThanExpiry(t *testing.T) {
 		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 		converge(x)
 		publishEach(t, pub, "x")
-		x.Cut(3, 2) // the move waits a second for node 3
+		at.onClaim(p.ClientID, func() { pass(3 * time.Second) })
 		c, ack := x.Node(2).Connect(p)
-		x.Heal()
 		if got := receiveAll(t, c); !ack.SessionPresent || len(got) != 1 {
 			t.Errorf("got %+v and %q", ack, got)
 		}

@@ -183,6 +183,11 @@ func (p *trap) onRelease(id string, act func()) {
 	p.armed.Store(&trigger{store.PutRetained, format.Former + format.SessionName(mqtt.SessionKey{ClientID: id}), act})
 }
 
+// onClaim runs act when the new owner has claimed a client's session, before it admits the client.
+func (p *trap) onClaim(id string, act func()) {
+	p.armed.Store(&trigger{store.DropRetained, format.NextClaim + format.SessionName(mqtt.SessionKey{ClientID: id}), act})
+}
+
 // disk is clustertest.Options.Disk.
 func (p *trap) disk(b *store.Batch) {
 	x := p.armed.Load()
