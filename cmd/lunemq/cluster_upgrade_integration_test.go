@@ -33,6 +33,7 @@ func TestIntegration_ClusterUpgrade(t *testing.T) {
 	x.together()
 	var down time.Duration
 	for i := 3; i > 0; i-- {
+		x.whole() // else no other machine could run the node
 		next, last := 1+i%3, 1+(i+1)%3
 		l := x.publish(mqtt.ExactlyOnce, next, last)
 		l.more(200)
