@@ -34,7 +34,7 @@ func begin(t *testing.T, n *clustertest.Node, p packet.Connect) *brokertest.Clie
 	return c
 }
 
-// homed returns a client identifier whose first homes are these nodes, in this order.
+// homed returns a client identifier that has these nodes as its first homes, in this order.
 func homed(nodes ...*clustertest.Node) string {
 	ids := map[string]membership.Node{}
 	for _, m := range nodes[0].Cluster.Members() {

@@ -121,7 +121,7 @@ func (v Moves) ForgetInbound(key mqtt.SessionKey) {
 	v.r.commit(&b, nil)
 }
 
-// BeginDeparture ends the connection of a client whose session another node wants. It calls then, perhaps before it
+// BeginDeparture ends the connection of a session that another node wants. It calls then, perhaps before it
 // returns, once all packets of the connection are processed. The session continues to queue messages.
 //
 // Spec: MQTT 5.0 §3.1.4 [MQTT-3.1.4-3].
@@ -167,7 +167,7 @@ func (v Moves) Stored(key mqtt.SessionKey, stop <-chan struct{}) (upTo uint64, o
 
 // EndDeparture deletes an offline session, since another node has its messages. Before that it calls rest with the
 // client's lock held, the number of the last message and the subscriptions; if rest returns false, the session stays.
-// The subscriptions stay in the routing table with the subscriber former, whose messages go to Transit.Forward.
+// The subscriptions stay in the routing table with the subscriber former. Its messages go to Transit.Forward.
 //
 // It commits b with the deletion, ahead of all that follows from it, and waits for the result.
 func (v Moves) EndDeparture(key mqtt.SessionKey, b *store.Batch,
@@ -236,7 +236,7 @@ var (
 	errLost = errors.New("registry: the session that has come from another node is not in the store")
 )
 
-// BeginArrival adds a client whose session is on its way here, with its record in the store. It numbers messages far
+// BeginArrival adds a session that is on its way here, with its record in the store. It numbers messages far
 // above last, so that the older part of the queue has its place before them, also if it grows. The caller subscribes
 // it. limits apply to the messages that it takes until EndArrival.
 func (v Moves) BeginArrival(now time.Time, rec *store.Session, last uint64, limits queue.Limits, x Transit) (*Client,
@@ -300,7 +300,7 @@ func (v Moves) EndArrival(now time.Time, key mqtt.SessionKey, limits queue.Limit
 	return err
 }
 
-// CancelArrival removes a client whose session was to arrive, and deletes the session in b. The node that keeps the
+// CancelArrival removes a session that was to arrive, and deletes it in b. The node that keeps the
 // session has its messages, too.
 func (v Moves) CancelArrival(key mqtt.SessionKey, b *store.Batch) {
 	v.r.with(key, func(c *Client) {

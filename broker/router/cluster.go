@@ -218,7 +218,7 @@ func (r *Router) forwardShared(now time.Time, m *mqtt.Message, g *subtrie.Group[
 	return b.deliver(now, packet.Single(m), to.Subscriber, d, mqtt.Offline)
 }
 
-// Barrier waits until all messages whose routing has begun are delivered. Those with identifiers above lastID use the
+// Barrier waits until all messages that are being routed are delivered. Those with identifiers above lastID use the
 // present routing table.
 func (r *Router) Barrier() (lastID uint64) {
 	if r.cluster == nil {

@@ -194,7 +194,7 @@ func (c *Calls) Receive(from membership.Node, frame []byte) error {
 	return nil
 }
 
-// Severed ends the calls from and to a node whose link has ended.
+// Severed ends the calls from and to a node after its link has ended.
 func (c *Calls) Severed(n membership.Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

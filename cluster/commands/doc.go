@@ -2,7 +2,7 @@
 //
 //	commands.go  cluster show, cluster join
 //	leave.go     cluster leave
-//	remote.go    commands for all nodes, and those whose answer is a stream
+//	remote.go    commands for all nodes, and commands that answer with a stream
 //	result.go    answers on the link
 //
 // It does not know how commands reach the broker.

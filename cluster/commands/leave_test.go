@@ -8,7 +8,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
-// cancelling is a directory whose caller cancels during Leave.
+// cancelling is a directory that cancels the caller during Leave.
 type cancelling struct {
 	membership.Directory
 	cancel context.CancelFunc

@@ -222,7 +222,7 @@ func (n *Node) Commit(b *store.Batch) error {
 	return <-done
 }
 
-// EachRecord calls f with the stored records whose names begin with a letter of package format, without the letter.
+// EachRecord calls f with the stored records under a letter of package format. The names lack the letter.
 func (n *Node) EachRecord(letter string, f func(name string, value []byte) error) (err error) {
 	failed := n.Store.Records(letter, func(name string, value []byte) bool {
 		if err = f(name[len(letter):], value); err != nil {

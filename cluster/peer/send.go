@@ -210,7 +210,7 @@ func (p *Peer) tickIn(d time.Duration) {
 	}
 }
 
-// tick moves messages to the log whose publishers have waited too long for the peer.
+// tick moves messages to the log if their publishers have waited too long for the peer.
 func (p *Peer) tick() {
 	now := time.Now()
 	p.mu.Lock()

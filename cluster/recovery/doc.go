@@ -1,4 +1,4 @@
-// Package recovery serves clients whose session is at a node that does not answer and has no copies. With copies
+// Package recovery serves clients with a session at a node that does not answer and has no copies. With copies
 // (cluster.replicas = 3) such a node runs again on another machine, and its clients wait for that instead.
 //
 // # A new generation

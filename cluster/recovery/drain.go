@@ -190,7 +190,7 @@ func (d *drain) reportFork(ctx context.Context) {
 
 var errMoving = errors.New("the session is moving")
 
-// serveFork handles call.Fork. The request is the name of a session whose client was at another generation.
+// serveFork handles call.Fork. The request names a session. Its client was at another generation.
 func (r *Recovery) serveFork(_ context.Context, from membership.Node, request []byte, _ io.Writer) error {
 	name := string(request)
 	key := format.ParseSession(name)

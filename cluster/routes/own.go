@@ -28,7 +28,7 @@ type Own struct {
 	mu      sync.Mutex
 	counts  map[string]*counts  // by key of the route
 	groups  map[string]struct{} // keys of share groups
-	changed map[string]struct{} // keys whose records are out of date
+	changed map[string]struct{} // keys of records that are out of date
 	subs    []subscription      // changes of durable sessions, in order
 }
 

@@ -106,7 +106,7 @@ func (s *Sessions) do(effects []claim.Effect) {
 	}
 }
 
-// admit gets the session for a registration whose turn it is. Called with the table's lock held.
+// admit gets the session for the registration that is next. Called with the table's lock held.
 func (s *Sessions) admit(x *registration, a *claim.Admit) {
 	x.epoch = a.Epoch
 	c := s.Table.Claim(x.name)
@@ -131,7 +131,7 @@ func (s *Sessions) admit(x *registration, a *claim.Admit) {
 	})
 }
 
-// arrived continues a registration whose session is here, or cannot be had.
+// arrived continues a registration when its session is here, or cannot be had.
 func (s *Sessions) arrived(x *registration, err error) {
 	if err != nil || x.conn == nil {
 		s.release(x, err == nil)

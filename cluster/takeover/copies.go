@@ -151,7 +151,7 @@ func (t *Takeovers) pass(now time.Time, to membership.Node, client string, p pas
 	}
 }
 
-// drop counts a message whose session has ended.
+// drop counts a message for a session that has ended.
 func (t *Takeovers) drop(client string, m *mqtt.Message) {
 	t.node.Metrics.CopiesMade.Inc(1)
 	t.node.Registry.Dropped(format.ParseSession(client), m, mqtt.DropSessionEnded)

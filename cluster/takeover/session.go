@@ -273,7 +273,7 @@ func (w *worker) send(x *step) {
 		if body = w.describe(m); body == nil {
 			return
 		}
-		if len(m.Former) > 0 { // who learns of the next claim from that node can learn of the earlier owners, too
+		if len(m.Former) > 0 { // the next owner relays the records of earlier owners with its claim
 			nodes := []membership.Node{t.node.Self}
 			for _, f := range m.Former {
 				nodes = append(nodes, f.Node)

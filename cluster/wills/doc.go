@@ -1,4 +1,4 @@
-// Package wills publishes the wills of clients whose node has failed. Each node puts the wills of its clients into the
+// Package wills publishes the wills of the clients of a failed node. Each node puts the wills of its clients into the
 // table, so that a will costs no disk write.
 //
 //	the node stays gone     after cluster.node_down_after, the first member in the client's order publishes (dead.go)

@@ -17,7 +17,7 @@ const (
 	holdMost  = 10 * time.Second
 )
 
-// heldWill is the will of a client whose connection this node found ended after a halt.
+// heldWill is the will of a connection that this node found ended after a halt.
 type heldWill struct {
 	due
 	at   time.Time

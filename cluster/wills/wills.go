@@ -164,7 +164,7 @@ func (w *Wills) Cancel(name string, claim gossip.Stamp) {
 	w.table.Apply()
 }
 
-// Pending returns the unpublished will of a client whose node is gone, and when it is due. It returns nil if there is
+// Pending returns the unpublished will of a client of a failed node, and when it is due. It returns nil if there is
 // none.
 func (w *Wills) Pending(n membership.Node, name string) (*mqtt.Will, time.Time) {
 	since, gone := w.members.Gone()[n]
