@@ -63,6 +63,9 @@ func (d *decoder) version() {
 
 // uvarint reads a number no greater than limit.
 func (d *decoder) uvarint(limit uint64) uint64 {
+	if len(d.s) > 0 && uint64(d.s[0]) <= min(limit, 0x7f) { // most numbers have one byte
+		return uint64(d.byte())
+	}
 	v, n := binary.Uvarint(unsafe.Slice(unsafe.StringData(d.s), min(len(d.s), binary.MaxVarintLen64)))
 	switch {
 	case n == 0:
@@ -73,6 +76,14 @@ func (d *decoder) uvarint(limit uint64) uint64 {
 		return 0
 	}
 	d.s = d.s[n:]
+	return v
+}
+
+// uint64 reads 8 bytes, big endian.
+func (d *decoder) uint64() (v uint64) {
+	for _, b := range []byte(d.take(8)) {
+		v = v<<8 | uint64(b)
+	}
 	return v
 }
 
@@ -182,16 +193,16 @@ func appendMessage(b []byte, m *mqtt.Message) []byte {
 
 // message reads what appendMessage wrote. The result does not refer to the record: its strings
 // share one allocation, its slices another.
-func (d *decoder) message() *mqtt.Message {
+func (d *decoder) message() *mqtt.Message { return d.messageInto(&mqtt.Message{}, true) }
+
+// messageInto reads a message into m, which must be zero, and returns it. Without clone it refers to the record.
+func (d *decoder) messageInto(m *mqtt.Message, clone bool) *mqtt.Message {
 	const most = 1 << 32
-	m := &mqtt.Message{}
 	flags := d.flags(msgKnown)
 	m.Retain = flags&msgRetain != 0
 	m.QoS = d.qos(flags >> msgQoSShift & 3)
 	if flags&msgID != 0 {
-		for range 8 {
-			m.ID = m.ID<<8 | uint64(d.byte())
-		}
+		m.ID = d.uint64()
 	}
 	if flags&msgExpires != 0 {
 		m.Expires = d.time()
@@ -202,10 +213,13 @@ func (d *decoder) message() *mqtt.Message {
 		n[2], n[3] = d.uvarint(most), d.uvarint(most)
 	}
 	n[4], n[5] = d.uvarint(most), d.uvarint(most)
-	names := strings.Clone(d.take(n[0] + n[1] + n[2] + n[3]))
-	data := []byte(d.take(n[4] + n[5]))
+	names, rest := d.take(n[0]+n[1]+n[2]+n[3]), d.take(n[4]+n[5])
 	if d.err != nil {
 		return nil
+	}
+	data := unsafe.Slice(unsafe.StringData(rest), len(rest))
+	if clone {
+		names, data = strings.Clone(names), []byte(rest)
 	}
 	m.Mountpoint, names = names[:n[0]], names[n[0]:]
 	m.Topic, names = names[:n[1]], names[n[1]:]

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/sstable"
 )
 
 // Journal is a database for logs that other machines rely on. Each write is synced. Safe for concurrent
@@ -23,9 +22,9 @@ type Journal struct {
 	failed  func(error)
 }
 
-// Change sets the value of a key. If Below is set, it deletes the keys from Key on and below Below.
+// Change sets a key to Value, followed by Tail. If Below is set, it deletes the keys from Key on and below Below.
 type Change struct {
-	Key, Value, Below []byte
+	Key, Value, Tail, Below []byte
 }
 
 // Size of a table, and number of tables that are not compacted. Most of what is in them is deleted before
@@ -83,7 +82,6 @@ func (j *Journal) open(o Options) error {
 		L0CompactionThreshold: journalTables, L0CompactionFileThreshold: journalTables,
 		L0StopWritesThreshold: 4 * journalTables,
 	}
-	config.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
 	config.Experimental.CompactionScheduler = newScheduler(j.failing)
 	config.EnsureDefaults()
 	if j.db, err = pebble.Open(j.dir, config); err != nil || d.Exists {
@@ -130,7 +128,10 @@ func (j *Journal) Write(changes []Change) error {
 		if c.Below != nil {
 			err = b.DeleteRange(c.Key, c.Below, nil)
 		} else {
-			err = b.Set(c.Key, c.Value, nil)
+			op := b.SetDeferred(len(c.Key), len(c.Value)+len(c.Tail))
+			copy(op.Key, c.Key)
+			copy(op.Value[copy(op.Value, c.Value):], c.Tail)
+			err = op.Finish()
 		}
 		if err != nil {
 			return err

@@ -1,6 +1,7 @@
 package pebblestore
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
@@ -171,17 +172,30 @@ func (s *Store) openDB(exists bool) (db *pebble.DB, err error) {
 		FS: s.guard, Lock: s.lock, Logger: logger{s.log}, EventListener: listener(s.fail),
 		CacheSize: s.o.CacheBytes + memTables*int64(s.o.MemTableBytes), MemTableSize: uint64(s.o.MemTableBytes),
 		MemTableStopWritesThreshold: memTables,
-		L0CompactionThreshold:       newTables, L0StopWritesThreshold: 4 * newTables, LBaseMaxBytes: levelBytes,
+		L0CompactionThreshold:       newTables, L0CompactionFileThreshold: 4 * newTables,
+		L0StopWritesThreshold: 4 * newTables, LBaseMaxBytes: levelBytes,
 		MaxOpenFiles: s.o.MaxOpenFiles, FormatMajorVersion: pebble.FormatWALSyncChunks,
 		ErrorIfNotExists: exists, ErrorIfExists: !exists,
 	}
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}
+	o.Experimental.SpanPolicyFunc = tableEnd
 	o.Experimental.CompactionScheduler = newScheduler(s.failing)
 	o.WALMinSyncInterval = func() time.Duration { return s.pace.next(time.Now()) }
 	o.EnsureDefaults()
 	return pebble.Open(s.dir, o)
+}
+
+// tableEnd returns the key before which a table must end. Entries and shared messages get tables of their own. Their
+// numbers rise, so a new table of a growing queue overlaps no older one, and is not merged with them.
+func tableEnd(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+	for _, tag := range [...]byte{tagEntry, tagEntry + 1, tagMessage, tagMessage + 1} {
+		if end = []byte{tag}; bytes.Compare(first, end) < 0 {
+			return pebble.SpanPolicy{}, end, nil
+		}
+	}
+	return pebble.SpanPolicy{}, nil, nil
 }
 
 // inspect reports whether dir holds a store. It returns an error if this program must not open it.

@@ -73,20 +73,26 @@ func AppendOps(b []byte, ops []store.Op) []byte {
 	return b
 }
 
-// ReadOps adds the operations that AppendOps has encoded to a batch. They do not refer to b.
+// ReadOps adds the operations that AppendOps has encoded to a batch. Their messages refer to b, which
+// must not change until the batch is committed.
 func ReadOps(b []byte, to *store.Batch) error {
 	d := view(b)
 	d.version()
-	var messages []*mqtt.Message
+	n := d.uvarint(uint64(len(d.s)))
+	var messages []mqtt.Message
 	message := func() *mqtt.Message {
+		if messages == nil {
+			messages = make([]mqtt.Message, 0, n) // an operation has one at most
+		}
 		place := d.uvarint(uint64(len(messages)))
 		if place == uint64(len(messages)) {
-			messages = append(messages, d.message())
+			messages = messages[:place+1]
+			d.messageInto(&messages[place], false)
 		}
-		return messages[place]
+		return &messages[place]
 	}
 	var key mqtt.SessionKey
-	for n := d.uvarint(uint64(len(d.s))); n > 0 && d.err == nil; n-- {
+	for ; n > 0 && d.err == nil; n-- {
 		head := d.byte()
 		if head&opSameKey == 0 {
 			key = mqtt.SessionKey{Mountpoint: strings.Clone(d.string()), ClientID: strings.Clone(d.string())}

@@ -34,6 +34,7 @@ type plan struct {
 
 // entry is the planned state of one message of one session.
 type entry struct {
+	session *session
 	at      place       // its kind is that of the record to write
 	item    store.Entry // Message is set only if fresh
 	mid     uint64      // shared message, 0 = stored inside the entry
@@ -136,7 +137,7 @@ func (p *plan) append(s *session, e *store.Entry) error {
 		x = &p.entries[len(p.entries)-1]
 	}
 	was := x.disk
-	*x = entry{at: place{s.sid, kindInline, e.Number}, item: *e, disk: was, fresh: true}
+	*x = entry{session: s, at: place{s.sid, kindInline, e.Number}, item: *e, disk: was, fresh: true}
 	x.tracked = e.Delivery.QoS == mqtt.ExactlyOnce
 	x.state = e.PacketID != 0 || e.Released
 	if x.mid = p.share.refer(&p.ids, e.Message); x.mid != 0 {
@@ -150,13 +151,13 @@ func (p *plan) append(s *session, e *store.Entry) error {
 // find returns an entry from the group or the database, or nil if there is none. The result is
 // valid until the next call.
 func (p *plan) find(s *session, number uint64) (*entry, error) {
-	if i, ok := p.index[place{sid: s.sid, number: number}]; ok {
-		return &p.entries[i], nil
-	}
 	if number > s.last { // nothing with such a number was ever appended
 		return nil, nil
 	}
-	x := entry{at: place{s.sid, kindInline, number}}
+	if i, ok := p.index[place{sid: s.sid, number: number}]; ok {
+		return &p.entries[i], nil
+	}
+	x := entry{session: s, at: place{s.sid, kindInline, number}}
 	r, found := p.recent[place{sid: s.sid, number: number}]
 	var err error
 	if found {
@@ -241,7 +242,8 @@ func (p *plan) complete(s *session, number uint64) error {
 	at := place{sid: s.sid, number: number}
 	if _, planned := p.index[at]; !planned && !s.shares && number <= s.last {
 		r, found := p.recent[at]
-		p.touch(entry{at: place{s.sid, kindInline, number}, tracked: r.tracked || !found, gone: true})
+		tracked := r.tracked || !found && number <= s.plainAfter
+		p.touch(entry{session: s, at: place{s.sid, kindInline, number}, tracked: tracked, gone: true})
 		return nil
 	}
 	x, err := p.find(s, number)

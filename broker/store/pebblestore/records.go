@@ -181,10 +181,7 @@ func appendSession(b []byte, sid uint64, r *store.Session) []byte {
 // sessionNumber reads the version and number at the start of a session's record.
 func (d *decoder) sessionNumber() (sid uint64) {
 	d.version()
-	for range 8 {
-		sid = sid<<8 | uint64(d.byte())
-	}
-	return sid
+	return d.uint64()
 }
 
 // decodeSession reads the record of a session.

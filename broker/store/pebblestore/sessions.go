@@ -19,6 +19,8 @@ type session struct {
 	shares bool   // entries may refer to shared messages
 	// subscribed is set if the session may have subscriptions.
 	subscribed bool
+	// Entries with numbers above plainAfter contain their messages and are not tracked. plan.recent omits them.
+	plainAfter uint64
 }
 
 // sessions caches the sessions in use. The committer owns the map byKey. Readers share hints.
@@ -134,6 +136,7 @@ func (p *plan) session(key mqtt.SessionKey) (*session, error) {
 	if err := p.readSession(s); err != nil {
 		return nil, err
 	}
+	s.plainAfter = s.last
 	p.known.remember(key, s)
 	return s, nil
 }

@@ -204,7 +204,7 @@ func TestOpen_PartOfSnapshot(t *testing.T) {
 	}
 }
 
-// TestReadOps_OwnMemory: operations do not change with the bytes from which they were read.
+// TestReadOps_OwnMemory: only the messages of operations refer to the bytes from which they were read.
 func TestReadOps_OwnMemory(t *testing.T) {
 	op := add(key(1), 1, message(10))
 	op.Entry.Delivery.Share = &mqtt.Share{Name: "share", Filter: "a/+"}

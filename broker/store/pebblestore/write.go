@@ -2,6 +2,7 @@ package pebblestore
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 )
 
@@ -13,7 +14,11 @@ func (p *plan) remember() {
 	for i := range p.entries {
 		x := &p.entries[i]
 		at := place{sid: x.at.sid, number: x.at.number}
+		if !x.gone && (x.mid != 0 || x.tracked) {
+			x.session.plainAfter = math.MaxUint64
+		}
 		switch {
+		case x.at.number > x.session.plainAfter:
 		case x.gone:
 			delete(p.recent, at)
 		case x.fresh || x.state:
