@@ -233,9 +233,5 @@ func (c *core) send(to, group membership.Node, m *pb.Message) {
 		c.out.frames = append(c.out.frames, frame{to: to})
 	}
 	f := &c.out.frames[i]
-	encoded, err := proto.Marshal(m)
-	if err != nil {
-		panic(err) // raft's own messages are valid
-	}
-	f.data = appendMessage(f.data, group, encoded)
+	f.data = appendMessage(f.data, group, m)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/wire"
@@ -146,8 +147,12 @@ func encodeEntry(list []proposal) (entry []byte, n int) {
 
 // appendMessage adds a message of a group to a frame for another node. A frame is a list of them, each
 // with the group and its length before it.
-func appendMessage(frame []byte, group membership.Node, encoded []byte) []byte {
-	return append(appendUints(frame, uint64(group), uint64(len(encoded))), encoded...)
+func appendMessage(frame []byte, group membership.Node, m *pb.Message) []byte {
+	frame, err := proto.MarshalOptions{}.MarshalAppend(appendUints(frame, uint64(group), uint64(proto.Size(m))), m)
+	if err != nil {
+		panic(err) // raft's own messages are valid
+	}
+	return frame
 }
 
 func wrap(group membership.Node, err error) error {

@@ -153,9 +153,8 @@ func (l *entries) append(list []*pb.Entry) {
 	for _, e := range list {
 		l.recentBytes += len(e.GetData())
 		l.sinceSync += len(e.GetData())
-		value := appendUints(make([]byte, 0, len(e.GetData())+12), e.GetTerm(), uint64(e.GetType()))
-		value = append(value, e.GetData()...)
-		l.writes = append(l.writes, pebblestore.Change{Key: l.key(1, e.GetIndex()), Value: value})
+		l.writes = append(l.writes, pebblestore.Change{Key: l.key(1, e.GetIndex()),
+			Value: appendUints(nil, e.GetTerm(), uint64(e.GetType())), Tail: e.GetData()})
 		l.last = e.GetIndex()
 	}
 }

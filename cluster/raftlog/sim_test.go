@@ -47,7 +47,7 @@ func (d *memory) write(changes []pebblestore.Change) {
 			d.keys = slices.Insert(d.keys, i, string(c.Key))
 			fallthrough
 		default:
-			d.values[string(c.Key)] = c.Value
+			d.values[string(c.Key)] = slices.Concat(c.Value, c.Tail)
 		}
 	}
 }

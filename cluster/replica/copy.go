@@ -2,6 +2,7 @@ package replica
 
 import (
 	"io"
+	"sync"
 	"sync/atomic"
 
 	"github.com/lunemq/lunemq/broker/store"
@@ -51,17 +52,21 @@ func (c *Copy) Refuse(err error) {
 	}
 }
 
+// batches has empty batches with the capacity of earlier ones.
+var batches = sync.Pool{New: func() any { return &store.Batch{} }}
+
 // Apply implements raftlog.StateMachine.
 func (c *Copy) Apply(bodies [][]byte, mark []byte) error {
-	var b store.Batch
+	b := batches.Get().(*store.Batch)
+	defer func() { b.Reset(); batches.Put(b) }()
 	for _, body := range bodies {
-		if err := pebblestore.ReadOps(body, &b); err != nil {
+		if err := pebblestore.ReadOps(body, b); err != nil {
 			return err
 		}
 	}
 	b.PutRecord(markName, mark)
 	done := make(chan error, 1)
-	c.store.Load().Commit(&b, func(err error) { done <- err })
+	c.store.Load().Commit(b, func(err error) { done <- err })
 	return <-done
 }
 

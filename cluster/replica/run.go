@@ -43,9 +43,13 @@ type Run struct {
 type proposal struct {
 	ops   []store.Op
 	done  []func(error)
+	body  []byte // ops, encoded
 	bytes int
 	due   bool // must not wait for further batches
 }
+
+// proposals has empty proposals with the capacity of earlier ones.
+var proposals = sync.Pool{New: func() any { return &proposal{} }}
 
 // StartRun returns the store of a run that has begun on this copy's group.
 func (c *Copy) StartRun(log *raftlog.Run) *Run {
@@ -81,7 +85,7 @@ func (r *Run) Commit(b *store.Batch, done func(error)) {
 	if n := len(r.waiting); n > 0 && r.waiting[n-1].bytes < proposalBytes {
 		p = r.waiting[n-1]
 	} else {
-		p = &proposal{}
+		p = proposals.Get().(*proposal)
 		r.waiting = append(r.waiting, p)
 	}
 	p.ops = append(p.ops, b.Ops...)
@@ -96,8 +100,10 @@ func (r *Run) Commit(b *store.Batch, done func(error)) {
 		time.AfterFunc(gatherFor, func() {
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			p.due = true
-			r.changed.Broadcast()
+			if len(r.waiting) > 0 { // only the last one can be gathering
+				r.waiting[len(r.waiting)-1].due = true
+				r.changed.Broadcast()
+			}
 		})
 	}
 	r.mu.Unlock()
@@ -106,7 +112,8 @@ func (r *Run) Commit(b *store.Batch, done func(error)) {
 // proposes proposes what waits until the run is closed.
 func (r *Run) proposes() {
 	for p := r.next(); p != nil; p = r.next() {
-		r.log.Propose(pebblestore.AppendOps(make([]byte, 0, p.bytes), p.ops), func(err error) { r.finish(p, err) })
+		p.body = pebblestore.AppendOps(p.body, p.ops)
+		r.log.Propose(p.body, func(err error) { r.finish(p, err) })
 	}
 }
 
@@ -136,6 +143,10 @@ func (r *Run) finish(p *proposal, err error) {
 		done(err)
 	}
 	r.bytes.Add(-int64(p.bytes))
+	clear(p.ops)
+	clear(p.done)
+	*p = proposal{ops: p.ops[:0], done: p.done[:0], body: p.body[:0]}
+	proposals.Put(p)
 	r.mu.Lock()
 	r.underWay--
 	r.changed.Broadcast()
