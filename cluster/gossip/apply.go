@@ -77,7 +77,7 @@ func (t *Table) records(now time.Time, p *peer, m *Records) {
 // apply stores the records of another node's log that follow a number. It stops before a record with a
 // stamp too far ahead, and then returns false.
 func (ls *logSet) apply(now time.Time, l Log, s *logState, m *Records, have Seq) bool {
-	limit := ClockAt(now.Add(ls.c.MaxAhead))
+	limit := ClockAt(now.Add(maxAhead))
 	for _, r := range m.Records {
 		if r.Seq <= have {
 			continue

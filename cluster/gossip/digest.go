@@ -28,13 +28,13 @@ func (t *Table) Tick(now time.Time) time.Time {
 	if now.Before(t.next) {
 		return t.next
 	}
-	t.next = now.Add(t.c.DigestEvery)
+	t.next = now.Add(digestEvery)
 	for _, l := range slices.SortedFunc(maps.Keys(t.logs), Log.compare) {
 		s := t.logs[l]
 		if s.from != 0 && now.Sub(s.asked) >= wantAgain {
 			s.from = 0
 		}
-		if s.ahead != 0 && s.ahead <= ClockAt(now.Add(t.c.MaxAhead)) {
+		if s.ahead != 0 && s.ahead <= ClockAt(now.Add(maxAhead)) {
 			if p := t.peers[l.Node]; p != nil {
 				t.want(now, p, l, s, s.Have, false)
 			}

@@ -247,12 +247,12 @@ func TestAbsence(t *testing.T) {
 		b.t.Delete(true, kindSession, key, Stamp{2, b.t.Clock(w.now), b.id})
 	}
 	pass(5 * time.Second)
-	if n := b.t.Stats().Tombstones; n != 10 {
+	if _, n := count(b.t); n != 10 {
 		t.Errorf("while a member is away: got %d deletions, want 10", n)
 	}
 	w.now = w.now.Add(2 * time.Minute)
 	pass(5 * time.Second)
-	if n := b.t.Stats().Tombstones; n != 0 {
+	if _, n := count(b.t); n != 0 {
 		t.Errorf("after ForgetAfter: got %d deletions, want 0", n)
 	}
 	w.start(a)

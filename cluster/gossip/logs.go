@@ -279,25 +279,6 @@ func (ls *logSet) Hash() uint64 {
 	return h
 }
 
-// Stats counts what a table holds.
-type Stats struct {
-	Puts, Tombstones int
-	Ahead            []Node // nodes with stamps that are held back
-}
-
-// Stats counts what the table holds.
-func (ls *logSet) Stats() (out Stats) {
-	for l, s := range ls.logs {
-		out.Puts += s.puts
-		out.Tombstones += len(s.tombs)
-		if s.ahead != 0 && !slices.Contains(out.Ahead, l.Node) {
-			out.Ahead = append(out.Ahead, l.Node)
-		}
-	}
-	slices.Sort(out.Ahead)
-	return out
-}
-
 // marks lists the logs for a digest, and returns the hash of the list.
 func (ls *logSet) marks() (out []LogMark, hash uint64) {
 	for _, l := range slices.SortedFunc(maps.Keys(ls.logs), Log.compare) {

@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 )
 
@@ -125,12 +124,3 @@ func (m *Memory) After(l Log, after Seq, f func(Record) bool) {
 
 // Clear implements Storage.
 func (m *Memory) Clear(l Log) { delete(m.logs, l) }
-
-// Clone returns an independent copy, which stands for the disk of a machine that has stopped.
-func (m *Memory) Clone() *Memory {
-	out := &Memory{logs: make(map[Log]*memoryLog, len(m.logs))}
-	for l, x := range m.logs {
-		out.logs[l] = &memoryLog{marks: x.marks, records: slices.Clone(x.records), at: maps.Clone(x.at)}
-	}
-	return out
-}

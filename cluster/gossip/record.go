@@ -3,6 +3,8 @@ package gossip
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
+	"hash/fnv"
 	"time"
 
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -54,9 +56,6 @@ type Clock uint64
 // ClockAt returns the first stamp of a moment.
 func ClockAt(t time.Time) Clock { return Clock(t.UnixMilli()) << 16 }
 
-// Time returns the moment of the clock, to the millisecond.
-func (c Clock) Time() time.Time { return time.UnixMilli(int64(c >> 16)) }
-
 // Stamp orders records of one shared key: the epoch first, then the clock, then
 // the node. Kinds of one writer have the zero stamp.
 type Stamp struct {
@@ -89,27 +88,15 @@ func (r *Record) sum() uint64 {
 	if r.Op != Put {
 		return 0
 	}
-	// FNV-1a, 64 bits, and a last mixing, so that sums of many spread.
-	h := uint64(14695981039346656037)
-	step := func(b byte) { h = (h ^ uint64(b)) * 1099511628211 }
-	number := func(v uint64) {
-		for range 8 {
-			step(byte(v))
-			v >>= 8
-		}
+	b := append(make([]byte, 0, 256), byte(r.Kind))
+	b = append(binary.LittleEndian.AppendUint64(b, uint64(len(r.Key))), r.Key...)
+	for _, n := range [...]uint64{r.Stamp.Epoch, uint64(r.Stamp.Clock), uint64(r.Stamp.Node)} {
+		b = binary.LittleEndian.AppendUint64(b, n)
 	}
-	step(byte(r.Kind))
-	number(uint64(len(r.Key)))
-	for i := range len(r.Key) {
-		step(r.Key[i])
-	}
-	number(r.Stamp.Epoch)
-	number(uint64(r.Stamp.Clock))
-	number(uint64(r.Stamp.Node))
-	for _, b := range r.Value {
-		step(b)
-	}
-	return mix(h)
+	h := fnv.New64a()
+	_, _ = h.Write(b)
+	_, _ = h.Write(r.Value)
+	return mix(h.Sum64()) // so that sums of many spread
 }
 
 // mix spreads a number over 64 bits.

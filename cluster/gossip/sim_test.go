@@ -172,7 +172,7 @@ func (w *world) stop(h *host, power bool) {
 	h.up, h.t, h.down = false, nil, w.now
 	if power {
 		h.disk, w.lossy[h.id] = h.synced, true
-		h.synced = h.disk.Clone()
+		h.synced = clone(h.disk)
 	}
 	w.trace("stop %d power loss %v", h.id, power)
 }
@@ -242,7 +242,7 @@ func (w *world) step(t *testing.T) {
 		}
 		w.changes(h)
 		if w.rand.IntN(40) == 0 {
-			h.synced = h.disk.Clone()
+			h.synced = clone(h.disk)
 		}
 	}
 }
@@ -341,4 +341,21 @@ func (w *world) disturb() {
 			w.covered["skew"]++
 		}
 	}
+}
+
+// clone returns an independent copy of a disk.
+func clone(m *Memory) *Memory {
+	out := &Memory{logs: map[Log]*memoryLog{}}
+	for l, x := range m.logs {
+		out.logs[l] = &memoryLog{marks: x.marks, records: slices.Clone(x.records), at: maps.Clone(x.at)}
+	}
+	return out
+}
+
+// count returns how many values and deletions a table holds.
+func count(t *Table) (puts, tombs int) {
+	for _, s := range t.logs {
+		puts, tombs = puts+s.puts, tombs+len(s.tombs)
+	}
+	return puts, tombs
 }

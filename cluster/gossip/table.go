@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -8,14 +9,17 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
+const (
+	digestEvery = time.Second
+	maxAhead    = time.Minute // stamps further ahead are held back
+)
+
 // Config configures a Table.
 type Config struct {
 	Self        Node
 	Incarnation uint32        // greater than in every run before, at least 1
 	Rand        *rand.Rand    // chooses the peer for a digest
-	DigestEvery time.Duration // 0 = 1 s
 	ForgetAfter time.Duration // 0 = 24 h
-	MaxAhead    time.Duration // stamps further ahead are held back; 0 = 60 s
 	Page        int           // bytes of records in one message; 0 = 64 kB
 	// Inherited reports whether the records of a shared kind stay after their writer has left the
 	// cluster; nil = no kind does.
@@ -68,22 +72,12 @@ func New(now time.Time, c Config, st Storage) *Table {
 	if c.Self == 0 || c.Incarnation == 0 || c.Rand == nil {
 		panic(fmt.Sprintf("gossip: incomplete config %+v", c))
 	}
-	def := func(d *time.Duration, v time.Duration) {
-		if *d == 0 {
-			*d = v
-		}
-	}
-	def(&c.DigestEvery, time.Second)
-	def(&c.ForgetAfter, 24*time.Hour)
-	def(&c.MaxAhead, time.Minute)
-	if c.Page == 0 {
-		c.Page = 64 << 10
-	}
+	c.ForgetAfter, c.Page = cmp.Or(c.ForgetAfter, 24*time.Hour), cmp.Or(c.Page, 64<<10)
 	t := &Table{
 		logSet:  logSet{c: c, st: st, logs: map[Log]*logState{}},
 		members: map[Node]*member{},
 		peers:   map[Node]*peer{},
-		next:    now.Add(c.DigestEvery),
+		next:    now.Add(digestEvery),
 	}
 	for l, m := range st.Logs() {
 		if !l.Durable && l.Node == c.Self {

@@ -58,10 +58,10 @@ func (w *world) check() (wrong []string) {
 		if h.t.Hash() != first.t.Hash() {
 			bad("the table of %d differs from that of %d", h.id, first.id)
 		}
-		if s := h.t.Stats(); s.Tombstones > 0 || len(s.Ahead) > 0 {
-			bad("node %d keeps %d deletions and holds back %v", h.id, s.Tombstones, s.Ahead)
-		}
-		for l := range h.t.logs {
+		for l, s := range h.t.logs {
+			if len(s.tombs) > 0 || s.ahead != 0 {
+				bad("node %d keeps %d deletions of %d and holds back clock %d", h.id, len(s.tombs), l.Node, s.ahead)
+			}
 			if w.nodes[l.Node] == nil {
 				bad("node %d has a log of %d, which has left", h.id, l.Node)
 			}
@@ -183,7 +183,7 @@ func TestMembers_Inherited(t *testing.T) {
 				for name, e := range h.seen {
 					got[name] = string(e.Value)
 				}
-				if puts := h.t.Stats().Puts; !maps.Equal(got, want) || puts != len(want) {
+				if puts, _ := count(h.t); !maps.Equal(got, want) || puts != len(want) {
 					t.Fatalf("seed %d, %d left: node %d has %v with %d records, want %v", seed, len(w.nodes), h.id, got, puts, want)
 				}
 			}
