@@ -54,27 +54,23 @@ func (r *Registrar) asked(now time.Time, from gossip.Node, m *Message) {
 		l = &lock{}
 		r.locks[m.Client] = l
 	}
-	a := asking{from, m.ID, m.Stamp}
 	// A node has one registration of a client at a time: this one is in the
 	// place of what it asked before.
 	if l.holder.from == from {
 		l.holder = asking{}
 	}
 	l.queue = slices.DeleteFunc(l.queue, func(x asking) bool { return x.from == from })
+	l.queue = append(l.queue, asking{from, m.ID, m.Stamp})
 	if l.holder.from != 0 {
-		l.queue = append(l.queue, a)
 		r.send(from, Message{Type: Queued, Client: m.Client, ID: m.ID})
 		return
 	}
-	l.queue = append(l.queue, a)
 	r.grant(now, m.Client, l)
 }
 
-// grant gives a free lock to the first that waits for it.
+// grant frees a lock, and gives it to the first request that waits.
 func (r *Registrar) grant(now time.Time, client string, l *lock) {
-	if l.holder.from != 0 {
-		return
-	}
+	l.holder = asking{}
 	l.until = now.Add(r.c.LockTimeout)
 	r.ends = append(r.ends, end{client, l.until})
 	if len(l.queue) == 0 {
@@ -102,7 +98,6 @@ func (r *Registrar) released(now time.Time, from gossip.Node, m *Message) {
 	same := func(x asking) bool { return x.from == from && x.id == m.ID }
 	l.queue = slices.DeleteFunc(l.queue, same)
 	if same(l.holder) {
-		l.holder = asking{}
 		r.grant(now, m.Client, l)
 	}
 }
@@ -113,7 +108,6 @@ func (r *Registrar) ended(now time.Time, n gossip.Node) {
 		l := r.locks[client]
 		l.queue = slices.DeleteFunc(l.queue, func(x asking) bool { return x.from == n })
 		if l.holder.from == n {
-			l.holder = asking{}
 			r.grant(now, client, l)
 		}
 	}
@@ -138,7 +132,6 @@ func (r *Registrar) expire(now time.Time) {
 			delete(r.locks, client)
 			continue
 		}
-		l.holder = asking{}
 		r.grant(now, client, l)
 	}
 }

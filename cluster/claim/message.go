@@ -70,9 +70,10 @@ func Parse(b []byte) (*Message, error) {
 
 // Effect is what is to be done outside: exactly one field is set.
 type Effect struct {
-	Send   *Send
-	Admit  *Admit
-	Refuse *Refuse
+	Send  *Send
+	Admit *Admit
+	// Refuse is the token of a connection that waited and must end: a newer one of the client has come.
+	Refuse any
 }
 
 // Send sends a message to a reachable node.
@@ -87,10 +88,4 @@ type Admit struct {
 	Token  any         // of Connect
 	Epoch  uint64      // for the claim
 	Owner  gossip.Node // that has claimed the session; 0 = there is none
-}
-
-// Refuse ends a connection that waited: a newer one of the client has come.
-type Refuse struct {
-	Client string
-	Token  any
 }

@@ -9,14 +9,15 @@ import (
 	"github.com/lunemq/lunemq/cluster/gossip"
 )
 
+// homeTimeout is how long a home may be silent before the next one is asked.
+const homeTimeout = time.Second
+
 // Config is what a Registrar needs to know.
 type Config struct {
 	Self gossip.Node
 	// Known returns the claim that stands for a client, as gossip has it, and
 	// whether a session stands behind it.
 	Known func(client string) (s gossip.Stamp, present bool)
-	// HomeTimeout is how long a home may be silent before the next one is asked; 0 = 1 s.
-	HomeTimeout time.Duration
 	// LockTimeout is how long a registration may take before the home lets the next one begin; 0 = 5 s.
 	LockTimeout time.Duration
 }
@@ -55,7 +56,7 @@ const (
 
 // New returns a Registrar that reaches no other node yet.
 func New(c Config) *Registrar {
-	c.HomeTimeout, c.LockTimeout = cmp.Or(c.HomeTimeout, time.Second), cmp.Or(c.LockTimeout, 5*time.Second)
+	c.LockTimeout = cmp.Or(c.LockTimeout, 5*time.Second)
 	return &Registrar{c: c, reach: []gossip.Node{c.Self},
 		running: map[string]*registration{}, locks: map[string]*lock{}}
 }
@@ -90,25 +91,25 @@ func (r *Registrar) Connect(now time.Time, client string, token any) []Effect {
 		r.running[client] = x
 		r.ask(now, client, x)
 	case x.phase == claiming:
-		r.refuse(client, x.waiting)
+		r.refuse(x.waiting)
 		x.waiting = token
 	default:
-		r.refuse(client, x.token)
+		r.refuse(x.token)
 		x.token = token
 	}
 	return r.done(now)
 }
 
-func (r *Registrar) refuse(client string, token any) {
+func (r *Registrar) refuse(token any) {
 	if token != nil {
-		r.out = append(r.out, Effect{Refuse: &Refuse{Client: client, Token: token}})
+		r.out = append(r.out, Effect{Refuse: token})
 	}
 }
 
 // ask asks the first home that can be reached and is not known to be silent.
 func (r *Registrar) ask(now time.Time, client string, x *registration) {
 	r.nextID++
-	x.id, x.phase, x.due = r.nextID, atHome, now.Add(r.c.HomeTimeout)
+	x.id, x.phase, x.due = r.nextID, atHome, now.Add(homeTimeout)
 	homes := Order(client, r.reach)
 	x.home = homes[0]
 	for _, n := range homes {
@@ -175,9 +176,9 @@ func (r *Registrar) receive(now time.Time, from gossip.Node, m *Message) {
 	}
 	switch {
 	case m.Type == Queued && x.phase == atHome:
-		x.due = now.Add(r.c.LockTimeout + r.c.HomeTimeout)
+		x.due = now.Add(r.c.LockTimeout + homeTimeout)
 	case m.Type == Stale && x.phase == atHome:
-		x.phase, x.due = stale, now.Add(r.c.HomeTimeout)
+		x.phase, x.due = stale, now.Add(homeTimeout)
 		if m.Revision <= r.revision {
 			r.ask(now, m.Client, x)
 		}

@@ -159,7 +159,7 @@ func (w *world) do(h *host, effects []Effect) {
 			}
 		case e.Refuse != nil:
 			w.covered["refuse"]++
-			w.answer(h, e.Refuse.Token)
+			w.answer(h, e.Refuse)
 		default:
 			w.admit(h, e.Admit)
 		}

@@ -99,7 +99,7 @@ func (s *Sessions) do(effects []claim.Effect) {
 		case e.Send != nil:
 			s.Members.Peer(e.Send.To).Send(link.Claim, e.Send.Message.Append(nil))
 		case e.Refuse != nil:
-			s.Table.Later(func() { e.Refuse.Token.(*registration).then(false, takeover.ErrNewer) })
+			s.Table.Later(func() { e.Refuse.(*registration).then(false, takeover.ErrNewer) })
 		case e.Admit != nil:
 			s.admit(e.Admit.Token.(*registration), e.Admit)
 		}
