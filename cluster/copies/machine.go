@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -68,15 +69,16 @@ type Machine struct {
 	stop   context.CancelFunc
 	ended  <-chan struct{} // by stop
 	orders chan order      // room for one
+	// view has the members of the last Update, and nothing else.
+	view atomic.Pointer[membership.View]
 	// peers are the machines with which this one keeps a link. Owned by run.
 	peers []link.Peer
 	// since has the beginnings of the faults that alarms are about. Owned by run.
 	since map[fault]time.Time
 
-	mu      sync.Mutex // guards the fields below
-	members []membership.Member
-	copies  map[membership.Node]*localCopy // on this machine, by node
-	others  map[membership.Node]*other
+	mu     sync.Mutex                     // guards the fields below
+	copies map[membership.Node]*localCopy // on this machine, by node
+	others map[membership.Node]*other
 }
 
 // localCopy is a copy on this machine.
@@ -116,6 +118,7 @@ func New(c Config) (*Machine, error) {
 	}
 	m := &Machine{c: c, kick: make(chan struct{}, 1), orders: make(chan order, 1), since: map[fault]time.Time{}}
 	m.copies, m.others = map[membership.Node]*localCopy{}, map[membership.Node]*other{}
+	m.view.Store(&membership.View{})
 	var err error
 	m.log, err = raftlog.Open(filepath.Join(c.Dir, "log"), raftlog.Options{Self: c.Self.ID, Send: m.send,
 		FailoverAfter: c.FailoverAfter, Failed: c.Failed, Low: c.Disk.LowDisk, Log: c.Log, FS: c.Store.FS})
@@ -137,10 +140,7 @@ func New(c Config) (*Machine, error) {
 func (m *Machine) dial(ctx context.Context, address string) (net.Conn, error) {
 	nc, err := m.c.Dial(ctx, address)
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		m.mu.Lock()
-		members := m.members
-		m.mu.Unlock()
-		for _, x := range members {
+		for _, x := range m.view.Load().Members {
 			if x.Machine == address {
 				m.log.Refused(x.ID)
 			}
@@ -154,9 +154,7 @@ func (m *Machine) Accept(nc net.Conn) { m.mesh.Accept(nc) }
 
 // Update sets the members of the cluster. The store of a node that is not among them any more is deleted.
 func (m *Machine) Update(members []membership.Member) {
-	m.mu.Lock()
-	m.members = members
-	m.mu.Unlock()
+	m.view.Store(&membership.View{Members: members})
 	m.look()
 }
 

@@ -2,6 +2,7 @@ package copies
 
 import (
 	"context"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -56,9 +57,7 @@ func machines(members []membership.Member, node membership.Node, copies int) (li
 // place opens the copies that this machine has or should have, has the groups that it leads add and remove copies, and
 // deletes what is not needed any more.
 func (m *Machine) place() {
-	m.mu.Lock()
-	members := m.members
-	m.mu.Unlock()
+	members := m.view.Load().Members
 	m.connect(members)
 	if len(members) == 0 {
 		return
@@ -146,22 +145,15 @@ func (m *Machine) stored() (list []membership.Node) {
 }
 
 // nodes returns the nodes that have a copy open on this machine.
-func (m *Machine) nodes() (list []membership.Node) {
+func (m *Machine) nodes() []membership.Node {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for node := range m.copies {
-		list = append(list, node)
-	}
-	slices.Sort(list)
-	return list
+	return slices.Sorted(maps.Keys(m.copies))
 }
 
 // open opens this machine's copy of a node's store, unless it is open. join may be nil.
 func (m *Machine) open(node membership.Node, join func(membership.Node, raftlog.StateMachine) (*raftlog.Group, error)) {
-	m.mu.Lock()
-	_, is := m.copies[node]
-	m.mu.Unlock()
-	if is {
+	if m.local(node) != nil {
 		return
 	}
 	ctx, end := context.WithCancel(context.Background())

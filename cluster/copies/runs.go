@@ -112,40 +112,29 @@ func (m *Machine) awaitLeader(ctx context.Context, node membership.Node, h *loca
 
 // begin begins a run of a node. It returns nil if there is none.
 func (m *Machine) begin(node membership.Node, h *localCopy) (stop func()) {
-	m.mu.Lock()
-	after := uint32(0)
-	for _, x := range m.members {
-		if x.ID == node {
-			after = x.Highest
-		}
-	}
-	m.mu.Unlock()
-	type result struct {
-		run *replica.Run
-		err error
-	}
-	begun := make(chan result, 1)
-	h.group.Begin(after, func(r *raftlog.Run, err error) {
+	member, _ := m.view.Load().Member(node)
+	begun := make(chan *replica.Run, 1)
+	h.group.Begin(member.Incarnation, func(r *raftlog.Run, err error) {
 		if err != nil {
-			begun <- result{nil, err}
+			begun <- nil
 			return
 		}
-		begun <- result{h.copy.StartRun(r), nil}
+		begun <- h.copy.StartRun(r)
 	})
-	r := <-begun
-	if r.err != nil { // the leadership is lost again
+	run := <-begun
+	if run == nil { // the leadership is lost again
 		return nil
 	}
-	end, err := m.c.Run(node, r.run)
+	end, err := m.c.Run(node, run)
 	if err != nil {
 		m.c.Log.Error("a node cannot run on this machine; another one with a copy of its store takes it", "node", node, "err", err)
-		_ = r.run.Close()
+		_ = run.Close()
 		time.Sleep(interval) // there may be no other
 		h.group.Transfer(0)
 		return nil
 	}
 	return func() {
 		end()
-		_ = r.run.Close() // its error is that of a run that has ended
+		_ = run.Close() // its error is that of a run that has ended
 	}
 }

@@ -45,7 +45,7 @@ func (m *Machine) disks() disks {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	d := disks{}
-	for _, x := range m.members {
+	for _, x := range m.view.Load().Members {
 		if o := m.others[x.ID]; o != nil {
 			d[x.ID] = disk{x.Name, o.space, o.link != nil || time.Since(o.ended) < leaderPatience}
 		}

@@ -18,9 +18,7 @@ type NodeStatus struct {
 
 // Overview returns the status of each node that has copies of its store. It is as new as the last reports.
 func (m *Machine) Overview() map[membership.Node]NodeStatus {
-	m.mu.Lock()
-	members := m.members
-	m.mu.Unlock()
+	members := m.view.Load().Members
 	all := map[membership.Node]NodeStatus{}
 	for _, x := range members {
 		s := NodeStatus{Wanted: len(machines(members, x.ID, m.c.Copies))}

@@ -24,14 +24,10 @@ const (
 
 // watch raises and clears the alarms about the nodes that this machine knows of.
 func (m *Machine) watch(now time.Time) {
-	m.mu.Lock()
-	members := m.members
-	m.mu.Unlock()
+	members := m.view.Load().Members
 	name := func(n membership.Node) string {
-		for _, x := range members {
-			if x.ID == n {
-				return x.Name
-			}
+		if x, is := m.view.Load().Member(n); is {
+			return x.Name
 		}
 		return n.String()
 	}
@@ -74,15 +70,10 @@ func (m *Machine) watch(now time.Time) {
 // Summary says how many copies of a node's store are current, and what the loss of one more machine would cost. healthy
 // is false if copies are missing, or if the node runs elsewhere or nowhere.
 func (m *Machine) Summary(node membership.Node) (text string, healthy bool) {
-	m.mu.Lock()
-	members := m.members
-	m.mu.Unlock()
 	s := m.Overview()[node]
-	text = summary(members, node, m.c.Copies, s)
-	for _, x := range members {
-		if x.ID == s.On && x.ID != node {
-			text = "it runs on the machine of " + x.Name + "; " + text
-		}
+	text = summary(m.view.Load().Members, node, m.c.Copies, s)
+	if host, is := m.view.Load().Member(s.On); is && s.On != node {
+		text = "it runs on the machine of " + host.Name + "; " + text
 	}
 	return text, s.On == node && len(s.Current) == s.Wanted
 }
