@@ -15,12 +15,10 @@ type Member struct {
 	ID      Node
 	Name    string // the key nodename: lunemq@10.0.0.1
 	Version string // of its build, for operators
-	// Highest is the greatest incarnation the member has started with.
-	Highest uint32
 	// Alive is set while the member's lease holds. The fields below describe its latest run. After a
 	// start without the directory no member is alive, but the addresses are known.
 	Alive       bool
-	Incarnation uint32
+	Incarnation uint32 // the greatest that the member has started with
 	Address     string // HOST:PORT where its links listen; empty before its first run
 	TLS         bool   // its links use TLS
 	// Machine is where the links of its machine listen, HOST:PORT. Its node may run elsewhere. Empty = the node's store
@@ -59,15 +57,6 @@ func (v *View) Named(name string) (Member, bool) {
 		return Member{}, false
 	}
 	return v.Members[i], true
-}
-
-// IDs returns the members' numbers in ascending order.
-func (v *View) IDs() []Node {
-	out := make([]Node, len(v.Members))
-	for i, m := range v.Members {
-		out[i] = m.ID
-	}
-	return out
 }
 
 // Errors of a directory.

@@ -163,7 +163,7 @@ func (s *server) enroll(ctx context.Context) error {
 			s.log.Warn("cluster: this machine has lost the data of its node, which is copied from other machines",
 				"node", n.member.Name)
 			n.member.ID = old.ID
-			return n.directory.(membership.MachineDirectory).Become(old.ID, old.Highest)
+			return n.directory.(membership.MachineDirectory).Become(old.ID, old.Incarnation)
 		}
 		if !old.Alive {
 			s.log.Warn("cluster: this node was a member before its data was lost; it joins as a new member", "node", n.member.Name)

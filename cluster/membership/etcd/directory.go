@@ -220,7 +220,7 @@ func (d *Directory) publish() {
 		r := d.book.Members[id]
 		_, alive := d.alive[id]
 		v.Members = append(v.Members, membership.Member{
-			ID: id, Name: r.Name, Version: r.Version, Highest: r.Highest,
+			ID: id, Name: r.Name, Version: r.Version,
 			Alive: alive, Incarnation: r.Highest, Address: r.Address, TLS: r.TLS, Machine: r.Machine,
 		})
 	}

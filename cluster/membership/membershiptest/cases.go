@@ -50,7 +50,7 @@ func joining(x *bench) {
 		ids := []membership.Node{ida, idb}
 		slices.Sort(ids)
 		m, ok := v.Named("b")
-		if !slices.Equal(v.IDs(), ids) || !ok || !v.Reachable || v.Lease || m != (membership.Member{ID: idb, Name: "b", Version: "1.0"}) {
+		if v.Members[0].ID != ids[0] || v.Members[1].ID != ids[1] || !ok || !v.Reachable || v.Lease || m != (membership.Member{ID: idb, Name: "b", Version: "1.0"}) {
 			x.Fatalf("got %+v", *v)
 		}
 	}
@@ -108,7 +108,7 @@ func announcing(x *bench) {
 	a, ida := x.up("a")
 	b := x.start("b")
 	want := as(ida, 1, "a")
-	want.Highest, want.Alive = 1, true
+	want.Alive = true
 	for _, d := range []membership.Directory{a, b} {
 		if got := x.sees(d, ida, true); got != want {
 			x.Fatalf("got %+v, want %+v", got, want)
@@ -204,7 +204,7 @@ func restart(x *bench) {
 	if _, n := a.Self(); again != ida || n != 2 {
 		x.Fatalf("%s starts again as %s with incarnation %d", ida, again, n)
 	}
-	if m := x.sees(b, ida, true); m.Incarnation != 2 || m.Highest != 2 || m.Address != "a:2" {
+	if m := x.sees(b, ida, true); m.Incarnation != 2 || m.Address != "a:2" {
 		x.Fatalf("got %+v", m)
 	}
 }
@@ -218,7 +218,7 @@ func killed(x *bench) {
 	a, _ = x.up("a")
 	x.until(b, "run 2", func(v *membership.View) bool { m, _ := v.Member(ida); return m.Alive && m.Incarnation == 2 })
 	x.w.Kill(a)
-	if m := x.sees(b, ida, false); m.Highest != 2 {
+	if m := x.sees(b, ida, false); m.Incarnation != 2 {
 		x.Fatalf("got %+v", m)
 	}
 }

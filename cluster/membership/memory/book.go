@@ -179,8 +179,8 @@ func (b *Book) check(d *Directory, m *membership.Member) error {
 	switch {
 	case e == nil:
 		return fmt.Errorf("%w: %s", membership.ErrRemoved, m.ID)
-	case m.Incarnation < e.Highest || m.Incarnation == e.Highest && d.accepted != m.Incarnation:
-		return fmt.Errorf("%w: run %d of %s has been seen at %s, this is run %d", membership.ErrFenced, e.Highest, e.Name, e.Address, m.Incarnation)
+	case m.Incarnation < e.Incarnation || m.Incarnation == e.Incarnation && d.accepted != m.Incarnation:
+		return fmt.Errorf("%w: run %d of %s has been seen at %s, this is run %d", membership.ErrFenced, e.Incarnation, e.Name, e.Address, m.Incarnation)
 	}
 	return b.free(m)
 }

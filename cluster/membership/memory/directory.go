@@ -107,7 +107,7 @@ func (d *Directory) run() error {
 	}
 	d.accepted = m.Incarnation
 	e.Name, e.Version, e.Address, e.TLS = m.Name, m.Version, m.Address, m.TLS
-	e.Incarnation, e.Highest = m.Incarnation, m.Incarnation
+	e.Incarnation = m.Incarnation
 	e.grant(d)
 	return nil
 }
