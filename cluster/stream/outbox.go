@@ -88,15 +88,8 @@ type Outbox[M any] struct {
 // NewOutbox makes the Outbox of a run. restored is what the log holds, in the
 // order of the numbers, from earlier runs.
 func NewOutbox[M any](c Config, incarnation uint32, restored []Item[M]) *Outbox[M] {
-	if c.SpillAfter == 0 {
-		c.SpillAfter = 200 * time.Millisecond
-	}
-	if c.SpillLimit == 0 {
-		c.SpillLimit = 1 << 30
-	}
-	if c.QueueLimit == 0 {
-		c.QueueLimit = 16 << 20
-	}
+	c.SpillAfter = cmp.Or(c.SpillAfter, 200*time.Millisecond)
+	c.SpillLimit, c.QueueLimit = cmp.Or(c.SpillLimit, 1<<30), cmp.Or(c.QueueLimit, 16<<20)
 	o := &Outbox[M]{c: c, spills: true}
 	for k := range o.next {
 		o.next[k] = membership.FirstSeq(incarnation)
