@@ -1,6 +1,7 @@
 package memstore
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -135,15 +136,7 @@ func (l *log) search(n uint64) (int, bool) {
 	case l.entries[0].Number == n:
 		return 0, true
 	}
-	return slices.BinarySearchFunc(l.entries, n, func(e store.Entry, n uint64) int {
-		switch {
-		case e.Number < n:
-			return -1
-		case e.Number > n:
-			return 1
-		}
-		return 0
-	})
+	return slices.BinarySearchFunc(l.entries, n, func(e store.Entry, n uint64) int { return cmp.Compare(e.Number, n) })
 }
 
 // session returns the record with the subscriptions.
@@ -201,11 +194,7 @@ func (s *Store) Queue(key mqtt.SessionKey, after uint64, f func(store.Entry) boo
 		s.mu.Unlock()
 		return nil, nil
 	}
-	entries := slices.Clone(l.entries)
-	var inbound []uint16
-	for id := range l.inbound {
-		inbound = append(inbound, id)
-	}
+	entries, inbound := slices.Clone(l.entries), slices.Collect(maps.Keys(l.inbound))
 	s.mu.Unlock()
 	for _, e := range entries {
 		if e.Number > after && !f(e) {
@@ -218,10 +207,7 @@ func (s *Store) Queue(key mqtt.SessionKey, after uint64, f func(store.Entry) boo
 // Retained implements store.Reader.
 func (s *Store) Retained(f func(*mqtt.Message) bool) error {
 	s.mu.Lock()
-	all := make([]*mqtt.Message, 0, len(s.retained))
-	for _, m := range s.retained {
-		all = append(all, m)
-	}
+	all := slices.Collect(maps.Values(s.retained))
 	s.mu.Unlock()
 	for _, m := range all {
 		if !f(m) {
