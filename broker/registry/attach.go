@@ -106,16 +106,15 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 		return nil, false, nil
 	}
 	c.claim = n.claim
-	old := c.info
-	if c.conn != nil {
+	old, tookOver := c.info, c.conn != nil
+	if tookOver {
 		c.evict(now, mqtt.SessionTakenOver, "")
-		late.tookOver = true
 	}
 	ends := !isNew && (n.CleanStart || !c.st.Durable())
 	switch {
 	case c.will == nil:
-	case late.tookOver && n.SuppressWills:
-	case late.tookOver && (c.will.Delay == 0 || ends), !late.tookOver && ends:
+	case tookOver && n.SuppressWills:
+	case tookOver && (c.will.Delay == 0 || ends), !tookOver && ends:
 		late.will, late.info = c.will, old // [MQTT-3.1.2-8], §3.1.2.5: or the session ends
 	}
 	if ends {
@@ -123,7 +122,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 		if x := c.transit(); x != nil {
 			x.Ended(true)
 		}
-	} else if !isNew && late.tookOver {
+	} else if !isNew && tookOver {
 		late.wentOffline = true
 	}
 	if isNew || ends {
@@ -149,7 +148,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 		flush = both(flush, r.Publish(now, late.info, late.will, b))
 	}
 	r.finish(c.key, &late)
-	r.chain().OnClientWakeup(c.key)
+	r.Chain().OnClientWakeup(c.key)
 	if !waits && n.Ready != nil {
 		n.Ready()
 	}
@@ -158,7 +157,6 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 
 // aftermath collects the work that follows after the lock is released.
 type aftermath struct {
-	tookOver    bool
 	fresh       bool // a session began
 	ended       bool // a session ended
 	wentOffline bool
@@ -169,7 +167,7 @@ type aftermath struct {
 	dropped     []mqtt.Queued
 	reason      mqtt.DropReason
 	moved       []mqtt.Queued                        // messages of share groups, for other members
-	subscribed  iter.Seq2[string, mqtt.Subscription] // for unsubscribe; nil = none
+	subscribed  iter.Seq2[string, mqtt.Subscription] // that endSession has left in the routing table; nil = none
 	unread      int                                  // number of dropped messages that were only in the store
 }
 
@@ -181,7 +179,7 @@ func (r *clients) finish(key mqtt.SessionKey, f *aftermath) {
 	if f.unread > 0 {
 		r.CountDrops(f.reason, f.unread)
 	}
-	ch := r.chain()
+	ch := r.Chain()
 	if f.ended {
 		r.Metrics.QueueTeardown.Inc(1)
 		ch.OnTopicUnsubscribed(key, nil)
@@ -232,16 +230,21 @@ func (r *clients) HandOver(now time.Time, c *Client, forGood bool, items []mqtt.
 	}
 }
 
-// handOverAndCommit does the work in f that changes b: subscriptions, share groups, the will. Then it
-// commits b. done, if not nil, is called with the result of the commit. The caller then calls finish.
-func (r *clients) handOverAndCommit(now time.Time, c *Client, f *aftermath, b *store.Batch, done func(error)) {
-	r.unsubscribe(c, f)
+// commitAndFinish does the work in f that changes b: subscriptions, share groups, the will. Then it commits b and calls
+// finish. done, if not nil, is called with the result of the commit. Called without any lock.
+func (r *clients) commitAndFinish(now time.Time, c *Client, f *aftermath, b *store.Batch, done func(error)) {
+	if f.subscribed != nil {
+		for _, sub := range f.subscribed {
+			r.Unsubscribe(c, sub)
+		}
+	}
 	flush := r.HandOver(now, c, f.ended, f.moved, b)
 	if f.will != nil {
 		f.published = r.Publish(now, f.info, f.will, b)
 	}
 	r.commit(b, done)
 	flush()
+	r.finish(c.key, f)
 }
 
 // Detach removes a connection that has ended. Unless withWill is false, the will is published,
@@ -261,8 +264,7 @@ func (r *Registry) Detach(now time.Time, c *Client, a Attachment, withWill bool)
 	c.awaitIdle(a)
 	r.leave(now, c, withWill, &late, &b)
 	c.mu.Unlock()
-	r.handOverAndCommit(now, c, &late, &b, nil)
-	r.finish(c.key, &late)
+	r.commitAndFinish(now, c, &late, &b, nil)
 }
 
 // leave updates the client after the end of its connection. Called with the lock held.
@@ -280,61 +282,54 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, late *aftermat
 	}
 	late.wentOffline, late.reason = true, mqtt.DropQueueFull
 	late.moved = c.st.Unsent(nil, b)
-	c.dropQoS0(now, r)
+	c.dropQoS0()
 	c.st.Queue.Trim(c.limits(), func(it mqtt.Queued) {
 		c.st.Complete(it, b)
 		late.dropped = append(late.dropped, it)
 	})
-	if c.away == nil {
-		c.away = &away{}
-	}
-	c.left = now
-	if c.st.Expiry != store.Forever {
-		c.expires = now.Add(c.st.Expiry)
-	}
+	c.setOffline(now, c.st.Expiry)
 	if c.will != nil {
 		c.storeWill(nil, b) // the session record contains it
-		c.willDue = now.Add(c.will.Delay)
-		if !c.expires.IsZero() && c.expires.Before(c.willDue) {
-			c.willDue = c.expires
-		}
+		c.delayWill(now)
 	}
 	c.st.PutIdentifiers(b)
 	if r.SpillsNow() {
 		c.st.Spill(c.limits())
 	}
-	rec := c.st.Record()
-	rec.Offline, rec.Will, rec.WillDue = now, c.will, c.willDue
-	c.st.PutAs(b, rec)
+	c.putOffline(b)
 	b.Sync = c.will != nil
 	r.startTimer(c)
 }
 
+// setOffline records since when the client is offline, and when its session expires. Called with the lock held.
+func (c *Client) setOffline(since time.Time, expiry time.Duration) {
+	if c.away == nil {
+		c.away = &away{}
+	}
+	if c.left = since; expiry != store.Forever {
+		c.expires = since.Add(expiry)
+	}
+}
+
+// putOffline adds the session record of an offline client to b, with its delayed will. Called with the lock held.
+func (c *Client) putOffline(b *store.Batch) {
+	rec := c.st.Record()
+	rec.Offline, rec.Will, rec.WillDue = c.left, c.will, c.willDue
+	c.st.PutAs(b, rec)
+}
+
 // dropQoS0 drops the QoS 0 messages in the queue of a client that went offline. It counts them, but
 // does not call hooks. Called with the lock held.
-func (c *Client) dropQoS0(_ time.Time, r *Registry) {
-	var kept []mqtt.Queued
-	found := false
-	c.st.Queue.Each(func(it mqtt.Queued) bool {
-		found = found || it.Delivery.QoS == mqtt.AtMostOnce
-		return !found
-	})
-	if !found {
+func (c *Client) dropQoS0() {
+	n := c.st.Queue.AtMostOnce()
+	if n == 0 {
 		return
 	}
-	for {
-		it, ok := c.st.Queue.Pop(false)
-		if !ok {
-			break
+	c.reg.CountDrops(mqtt.DropOffline, n)
+	for range c.st.Queue.Len() { // one rotation keeps the order
+		if it, _ := c.st.Queue.Pop(false); it.Delivery.QoS > mqtt.AtMostOnce {
+			c.st.Queue.Push(it, queue.Limits{Messages: -1})
 		}
-		if it.Delivery.QoS > mqtt.AtMostOnce {
-			kept = append(kept, it)
-			continue
-		}
-		r.CountDrops(mqtt.DropOffline, 1)
-	}
-	for _, it := range kept {
-		c.st.Queue.Push(it, queue.Limits{Messages: -1})
 	}
 }
 
@@ -377,18 +372,14 @@ func (r *Registry) disconnect(now time.Time, key mqtt.SessionKey, only *hook.Cli
 		c.mu.Unlock()
 		return false
 	}
-	had := c.conn != nil
-	if had {
+	if c.conn != nil {
 		c.evict(now, code, "")
 	}
 	if cleanup {
 		c.st.Expiry = 0
 	}
-	if had || cleanup {
-		r.leave(now, c, code != mqtt.SessionTakenOver || r.SuppressWills == nil || !r.SuppressWills(), &late, &b)
-	}
+	r.leave(now, c, code != mqtt.SessionTakenOver || r.SuppressWills == nil || !r.SuppressWills(), &late, &b)
 	c.mu.Unlock()
-	r.handOverAndCommit(now, c, &late, &b, done)
-	r.finish(c.key, &late)
+	r.commitAndFinish(now, c, &late, &b, done)
 	return true
 }

@@ -321,7 +321,7 @@ func (c *Client) redistributeUnsent(now time.Time) {
 	}
 	c.mu.Unlock()
 	if len(late.moved) > 0 {
-		c.reg.handOverAndCommit(now, c, &late, &b, nil)
+		c.reg.commitAndFinish(now, c, &late, &b, nil)
 	}
 }
 

@@ -71,7 +71,7 @@ func (c *Client) delivered(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *s
 		c.reg.Dropped(c.key, o.lost, o.reason)
 	}
 	if o.to == offline {
-		c.reg.chain().OnOfflineMessage(c.key, d, m)
+		c.reg.Chain().OnOfflineMessage(c.key, d, m)
 	}
 	return false
 }

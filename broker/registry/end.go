@@ -14,7 +14,7 @@ func (c *Client) endLocked(f *aftermath, b *store.Batch) {
 	c.drop(f, b)
 }
 
-// drop is empty without the removal of subscriptions. Called with the lock held.
+// drop is endLocked without the removal of subscriptions. Called with the lock held.
 func (c *Client) drop(f *aftermath, b *store.Batch) {
 	f.ended, f.reason = true, mqtt.DropSessionEnded
 	f.unread = c.st.LoseBacklog()
@@ -28,8 +28,8 @@ func (c *Client) drop(f *aftermath, b *store.Batch) {
 // lock. A longer removal would block publishers.
 const manySubscriptions = 1000
 
-// endSession ends the session and removes the client. The caller then calls unsubscribe without the
-// lock. Called with the lock held.
+// endSession ends the session and removes the client. The caller then calls commitAndFinish without
+// the lock. Called with the lock held.
 func (r *Registry) endSession(c *Client, f *aftermath, b *store.Batch) {
 	if c.st.SubscriptionCount() > manySubscriptions {
 		f.subscribed = c.st.TakeSubscriptions()
@@ -38,15 +38,4 @@ func (r *Registry) endSession(c *Client, f *aftermath, b *store.Batch) {
 		c.endLocked(f, b)
 	}
 	r.forget(c)
-}
-
-// unsubscribe removes the subscriptions that endSession has left. Called without the lock.
-func (r *clients) unsubscribe(c *Client, f *aftermath) {
-	if f.subscribed == nil {
-		return
-	}
-	for _, sub := range f.subscribed {
-		r.Unsubscribe(c, sub)
-	}
-	f.subscribed = nil
 }

@@ -63,43 +63,13 @@ var fields = []field{
 	{"queue_bytes", query.Number, of(func(i *Info) query.Value { return query.Int(i.QueueBytes) })},
 
 	{"user", query.Text, of(func(i *Info) query.Value { return query.String(i.Username) })},
-	{"peer_host", query.Text, of(func(i *Info) query.Value {
-		if !i.hasPeer() {
-			return query.Value{}
-		}
-		return query.String(i.Client.Peer.Addr().String())
-	})},
-	{"peer_port", query.Number, of(func(i *Info) query.Value {
-		if !i.hasPeer() {
-			return query.Value{}
-		}
-		return query.Int(i.Client.Peer.Port())
-	})},
-	{"listener", query.Text, of(func(i *Info) query.Value {
-		if !i.Online || i.Client == nil {
-			return query.Value{}
-		}
-		return query.String(i.Client.Through().Name)
-	})},
-	{"protocol", query.Number, of(func(i *Info) query.Value {
-		if !i.Online || i.Client == nil {
-			return query.Value{}
-		}
-		return query.Int(i.Client.Version)
-	})},
+	{"peer_host", query.Text, ofIf(hasPeer, func(i *Info) query.Value { return query.String(i.Client.Peer.Addr().String()) })},
+	{"peer_port", query.Number, ofIf(hasPeer, func(i *Info) query.Value { return query.Int(i.Client.Peer.Port()) })},
+	{"listener", query.Text, ofIf(isOnline, func(i *Info) query.Value { return query.String(i.Client.Through().Name) })},
+	{"protocol", query.Number, ofIf(isOnline, func(i *Info) query.Value { return query.Int(i.Client.Version) })},
 	{"waiting_acks", query.Number, of(func(i *Info) query.Value { return query.Int(i.Inflight) })},
-	{"session_started_at", query.Number, of(func(i *Info) query.Value {
-		if !i.Online {
-			return query.Value{}
-		}
-		return milliseconds(i.Started)
-	})},
-	{"offline_since", query.Number, of(func(i *Info) query.Value {
-		if i.Left.IsZero() {
-			return query.Value{}
-		}
-		return milliseconds(i.Left)
-	})},
+	{"session_started_at", query.Number, ofIf(isOnline, func(i *Info) query.Value { return milliseconds(i.Started) })},
+	{"offline_since", query.Number, ofIf(hasLeft, func(i *Info) query.Value { return milliseconds(i.Left) })},
 
 	{"topic", query.Text, ofSub(func(r *row) query.Value { return query.String(r.sub.sent) })},
 	{"qos", query.Number, ofSub(func(r *row) query.Value { return query.Int(r.sub.QoS) })},
@@ -137,7 +107,9 @@ func names(from, to string) (list []string) {
 
 func nothing(*row) query.Value { return query.Value{} }
 
-func (i *Info) hasPeer() bool { return i.Online && i.Client != nil && i.Client.Peer.IsValid() }
+func isOnline(i *Info) bool { return i.Online && i.Client != nil }
+func hasPeer(i *Info) bool  { return isOnline(i) && i.Client.Peer.IsValid() }
+func hasLeft(i *Info) bool  { return !i.Left.IsZero() }
 
 // of returns a field that is read under the client's lock.
 func of(f func(*Info) query.Value) func(*row) query.Value {
@@ -148,6 +120,16 @@ func of(f func(*Info) query.Value) func(*row) query.Value {
 		}
 		return f(&r.info)
 	}
+}
+
+// ofIf is of for a field that is empty unless has accepts the client.
+func ofIf(has func(*Info) bool, f func(*Info) query.Value) func(*row) query.Value {
+	return of(func(i *Info) query.Value {
+		if !has(i) {
+			return query.Value{}
+		}
+		return f(i)
+	})
 }
 
 func state(online bool) string {

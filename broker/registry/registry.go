@@ -104,8 +104,6 @@ func (r *clients) Abandon() {
 	r.Close()
 }
 
-func (r *clients) chain() *hook.Chain { return r.Deps.Chain() }
-
 // at returns the shard of a key.
 func (r *clients) at(key mqtt.SessionKey) *shard {
 	return &r.shard[maphash.Comparable(r.seed, key)%shards]
@@ -229,7 +227,7 @@ func (r *clients) CountDrops(reason mqtt.DropReason, n int) {
 // Dropped counts a dropped copy, and passes it to hooks and log. Called without any client's lock.
 func (r *clients) Dropped(key mqtt.SessionKey, m *mqtt.Message, reason mqtt.DropReason) {
 	r.CountDrops(reason, 1)
-	if ch := r.chain(); ch.HasOnMessageDrop() {
+	if ch := r.Chain(); ch.HasOnMessageDrop() {
 		ch.OnMessageDrop(&hook.Drop{Key: key, Message: m, Reason: reason})
 	}
 	if r.OnDrop != nil {

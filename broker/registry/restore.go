@@ -2,9 +2,11 @@ package registry
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 	"unique"
 
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/queue"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
@@ -21,10 +23,7 @@ type Kept struct {
 // Read reads a session's queue from the store. It loads all messages that may have been in flight,
 // and the next ones up to a page. With a shared subscription it loads the whole queue.
 func Read(rec *store.Session, queue store.QueueReader) (k Kept, err error) {
-	whole := false
-	for _, sub := range rec.Subscriptions {
-		whole = whole || sub.ShareName != ""
-	}
+	whole := slices.ContainsFunc(rec.Subscriptions, func(sub mqtt.Subscription) bool { return sub.ShareName != "" })
 	k, left, err := read(queue, whole, 0)
 	if err == nil && left && rec.Offline.IsZero() { // more than a page was in flight
 		k, _, err = read(queue, whole, k.Sent)
@@ -90,16 +89,12 @@ func (c *Client) restore(now time.Time, rec *store.Session, kept Kept, limits qu
 	}
 	c.st.Restore(rec, kept.Entries, kept.Inbound, kept.More, kept.MoreBytes, sent)
 	c.st.Continue(kept.Last, rec.Offline.IsZero())
-	if c.away == nil {
-		c.away = &away{}
+	c.offline = unique.Make(limits)
+	since := rec.Offline
+	if since.IsZero() {
+		since = now
 	}
-	c.offline, c.left = unique.Make(limits), rec.Offline
-	if c.left.IsZero() {
-		c.left = now
-	}
-	if rec.Expiry != store.Forever {
-		c.expires = c.left.Add(rec.Expiry)
-	}
+	c.setOffline(since, rec.Expiry)
 	c.setWill(rec.Will, nil)
 	c.willDue = rec.WillDue
 	c.reg.startTimer(c)

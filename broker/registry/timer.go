@@ -151,8 +151,7 @@ func (r *Registry) due(now time.Time, c *Client) {
 		r.startTimer(c)
 	}
 	c.mu.Unlock()
-	r.handOverAndCommit(now, c, &late, &b, nil)
-	r.finish(c.key, &late)
+	r.commitAndFinish(now, c, &late, &b, nil)
 }
 
 // timerHeap orders timers by due time.

@@ -88,13 +88,9 @@ func (r *Registry) PublishLost(now time.Time, lost LostWills) {
 				continue
 			}
 			if waits = !c.dead && w.Delay > 0; waits {
-				c.will, c.willDue = w, now.Add(w.Delay)
-				if !c.expires.IsZero() && c.expires.Before(c.willDue) {
-					c.willDue = c.expires
-				}
-				rec := c.st.Record()
-				rec.Offline, rec.Will, rec.WillDue = c.left, w, c.willDue
-				c.st.PutAs(&b, rec)
+				c.will = w
+				c.delayWill(now)
+				c.putOffline(&b)
 				r.startTimer(c)
 			}
 			c.mu.Unlock()
@@ -133,13 +129,20 @@ func (r *Registry) DropWill(key mqtt.SessionKey) {
 	r.commit(&b, nil)
 }
 
+// delayWill sets when the will of an offline client is due: after its delay, or when the session expires. Called with
+// the lock held.
+func (c *Client) delayWill(now time.Time) {
+	c.willDue = now.Add(c.will.Delay)
+	if !c.expires.IsZero() && c.expires.Before(c.willDue) {
+		c.willDue = c.expires
+	}
+}
+
 // dropDelayedWill removes the will of an offline client. Called with the lock held.
 func (c *Client) dropDelayedWill(b *store.Batch) {
 	c.setWill(nil, nil)
 	c.willDue = time.Time{}
-	rec := c.st.Record()
-	rec.Offline = c.left
-	c.st.PutAs(b, rec)
+	c.putOffline(b)
 }
 
 // RefuseWill drops a will that the client may no longer publish, unless the client has a new one.
