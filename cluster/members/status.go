@@ -177,14 +177,14 @@ func (w *Watcher) missing(now time.Time, x *Member, first bool) {
 	}
 	switch {
 	case runs:
-		text += "; this node refuses clients whose durable sessions are there, and keeps messages for them"
+		text += "; this node refuses clients with a durable session there, and keeps messages for them"
 	case n.HasCopies(x.ID):
 		text += "; its clients get their sessions when it runs again, perhaps on another machine"
 	default:
 		text += "; its clients can connect to the other nodes, where they find their subscriptions and new messages; earlier messages come when it is back"
 	}
 	n.Go(func() {
-		cost := fmt.Sprintf("durable sessions whose clients have not connected elsewhere: %d; messages that wait for them on this node: %d", len(w.m.Sessions(x.ID)), x.Waiting)
+		cost := fmt.Sprintf("clients with a durable session that have not connected elsewhere: %d; messages that wait for them on this node: %d", len(w.m.Sessions(x.ID)), x.Waiting)
 		n.Alarms.Raise(alarm.NodeDown, x.Name, text, alarm.Cause{Cost: cost})
 	})
 }
