@@ -1,7 +1,6 @@
 package claim
 
 import (
-	"encoding/binary"
 	"errors"
 
 	"github.com/lunemq/lunemq/cluster/gossip"
@@ -44,23 +43,19 @@ func (t Type) String() string {
 
 // Append appends the message: type 1 | ID | revision | epoch | stamp | present | client.
 func (m *Message) Append(b []byte) []byte {
-	b = append(b, byte(m.Type))
-	present := uint64(0)
+	present := byte(0)
 	if m.Present {
 		present = 1
 	}
-	for _, n := range [...]uint64{m.ID, uint64(m.Revision), m.Epoch, m.Stamp.Epoch, uint64(m.Stamp.Clock),
-		uint64(m.Stamp.Node), present} {
-		b = binary.AppendUvarint(b, n)
-	}
-	return append(b, m.Client...)
+	b = wire.AppendUvarints(append(b, byte(m.Type)), m.ID, uint64(m.Revision), m.Epoch)
+	return append(append(m.Stamp.Append(b), present), m.Client...)
 }
 
 // Parse reads what Message.Append has written.
 func Parse(b []byte) (*Message, error) {
 	r := wire.Reader{Rest: b}
 	m := &Message{Type: Type(r.Byte()), ID: r.Uvarint(), Revision: int64(r.Uvarint()), Epoch: r.Uvarint()}
-	m.Stamp = gossip.Stamp{Epoch: r.Uvarint(), Clock: gossip.Clock(r.Uvarint()), Node: gossip.Node(r.Uvarint())}
+	m.Stamp = gossip.ReadStamp(&r)
 	if m.Present = r.Uvarint() != 0; r.Bad || m.Type == 0 || m.Type > Release {
 		return nil, errors.New("claim: malformed message")
 	}

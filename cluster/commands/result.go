@@ -9,6 +9,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/cluster/format"
+	"github.com/lunemq/lunemq/cluster/wire"
 )
 
 // appendResult writes the answer of a command: its kind, then
@@ -51,9 +52,7 @@ func appendOrder(b []byte, o *admin.Order) []byte {
 	for _, down := range o.Down {
 		b = format.AppendFlag(b, down)
 	}
-	for _, n := range []int{o.Offset, o.Limit, o.Total} {
-		b = binary.AppendUvarint(b, uint64(n))
-	}
+	b = wire.AppendUvarints(b, uint64(o.Offset), uint64(o.Limit), uint64(o.Total))
 	if o.Sums == nil {
 		return append(b, 0)
 	}
@@ -70,9 +69,7 @@ func readOrder(r *format.Reader, columns int) *admin.Order {
 		return nil
 	}
 	o := &admin.Order{Same: r.Byte() != 0}
-	for n := r.Uvarint(); n > 0 && !r.Bad; n-- {
-		o.Down = append(o.Down, r.Byte() != 0)
-	}
+	o.Down = wire.List(&r.Reader, func() bool { return r.Byte() != 0 })
 	o.Offset, o.Limit, o.Total = int(r.Uvarint()), int(r.Uvarint()), int(r.Uvarint())
 	if n := r.Uvarint(); n > 0 {
 		o.Sums = []int{}

@@ -88,7 +88,7 @@ func (m *Machine) report() {
 			continue
 		}
 		b = binary.BigEndian.AppendUint64(binary.AppendUvarint(b, uint64(node)), s.Self.ID)
-		b = binary.AppendUvarint(binary.AppendUvarint(b, s.Changed), uint64(len(s.Copies)))
+		b = wire.AppendUvarints(b, s.Changed, uint64(len(s.Copies)))
 		for _, c := range s.Copies {
 			b = binary.BigEndian.AppendUint64(b, c.ID)
 		}
@@ -141,13 +141,8 @@ func (o *other) Receive(l *link.Link, f link.Frame) error {
 		copies, free := map[membership.Node]report{}, space(r.Byte())
 		for len(r.Rest) > 0 {
 			node := membership.Node(r.Uvarint())
-			x := report{id: r.Uint64(), changed: r.Uvarint()}
-			for n := r.Uvarint(); n > 0 && !r.Bad; n-- {
-				x.counts = append(x.counts, r.Uint64())
-			}
-			for n := r.Uvarint(); n > 0 && !r.Bad; n-- {
-				x.current = append(x.current, membership.Node(r.Uint64()))
-			}
+			x := report{id: r.Uint64(), changed: r.Uvarint(), counts: wire.List(r, r.Uint64)}
+			x.current = wire.List(r, func() membership.Node { return membership.Node(r.Uint64()) })
 			copies[node] = x
 		}
 		if r.Bad {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
-	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/wire"
 )
 
@@ -57,16 +56,6 @@ func AppendFlag(b []byte, is bool) []byte {
 	return append(b, 0)
 }
 
-// AppendStamp appends a stamp: epoch | clock | node.
-func AppendStamp(b []byte, s gossip.Stamp) []byte {
-	return binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(b, s.Epoch), uint64(s.Clock)), uint64(s.Node))
-}
-
-// ReadStamp reads what AppendStamp has written.
-func ReadStamp(r *Reader) gossip.Stamp {
-	return gossip.Stamp{Epoch: r.Uvarint(), Clock: gossip.Clock(r.Uvarint()), Node: gossip.Node(r.Uvarint())}
-}
-
 // AppendStrings appends a list behind its length.
 func AppendStrings(b []byte, list []string) []byte {
 	b = binary.AppendUvarint(b, uint64(len(list)))
@@ -77,12 +66,7 @@ func AppendStrings(b []byte, list []string) []byte {
 }
 
 // Strings reads what AppendStrings has written.
-func (r *Reader) Strings() (list []string) {
-	for n := r.Uvarint(); n > 0 && !r.Bad; n-- {
-		list = append(list, r.String())
-	}
-	return list
-}
+func (r *Reader) Strings() []string { return wire.List(&r.Reader, r.String) }
 
 // SessionName returns the name by which nodes know a session: mountpoint, zero byte, client identifier.
 func SessionName(key mqtt.SessionKey) string { return key.Mountpoint + "\x00" + key.ClientID }

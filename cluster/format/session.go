@@ -7,6 +7,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/topic"
+	"github.com/lunemq/lunemq/cluster/wire"
 )
 
 // AppendSession appends the record of a session:
@@ -56,14 +57,14 @@ func (r *Reader) Will() *mqtt.Will {
 //
 //	number | packet identifier | released 1 | ID | delivery | message
 func AppendEntry(b []byte, e *store.Entry) []byte {
-	b = binary.AppendUvarint(binary.AppendUvarint(b, e.Number), uint64(e.PacketID))
+	b = wire.AppendUvarints(b, e.Number, uint64(e.PacketID))
 	b = binary.AppendUvarint(AppendFlag(b, e.Released), e.Message.ID)
 	d := &e.Delivery
 	b = AppendFlag(AppendFlag(append(b, byte(d.QoS)), d.Retain), d.Share != nil)
 	if d.Share != nil {
 		b = AppendBytes(AppendBytes(b, d.Share.Name), d.Share.Filter)
 	}
-	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(d.SubscriptionID)), uint64(len(d.MoreIDs)))
+	b = wire.AppendUvarints(b, uint64(d.SubscriptionID), uint64(len(d.MoreIDs)))
 	for _, id := range d.MoreIDs {
 		b = binary.AppendUvarint(b, uint64(id))
 	}
@@ -79,9 +80,7 @@ func (r *Reader) Entry() (e store.Entry) {
 		e.Delivery.Share = &mqtt.Share{Name: r.String(), Filter: r.String()}
 	}
 	e.Delivery.SubscriptionID = uint32(r.Uvarint())
-	for n := r.Uvarint(); n > 0 && !r.Bad; n-- {
-		e.Delivery.MoreIDs = append(e.Delivery.MoreIDs, uint32(r.Uvarint()))
-	}
+	e.Delivery.MoreIDs = wire.List(&r.Reader, func() uint32 { return uint32(r.Uvarint()) })
 	e.Message = r.Message()
 	e.Message.ID = id
 	return e

@@ -58,21 +58,15 @@ func (m *Digest) append(dst []byte) []byte {
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(m.Marks)))
 	for _, x := range m.Marks {
-		dst = binary.AppendUvarint(x.Log.append(dst), uint64(x.Have))
-		dst = binary.AppendUvarint(dst, uint64(x.Forgot))
+		dst = wire.AppendUvarints(x.Log.append(dst), uint64(x.Have), uint64(x.Forgot))
 		dst = binary.BigEndian.AppendUint64(dst, x.Sum)
 	}
-	for _, v := range []uint64{uint64(m.Overruled), uint64(m.Accepted), m.Floor} {
-		dst = binary.AppendUvarint(dst, v)
-	}
-	return dst
+	return wire.AppendUvarints(dst, uint64(m.Overruled), uint64(m.Accepted), m.Floor)
 }
 
 func (m *Records) append(dst []byte) []byte {
 	dst = append(m.Log.append(append(dst, typeRecords)), flags(m.Reset, m.Merge, m.More))
-	dst = binary.AppendUvarint(dst, uint64(m.Prev))
-	dst = binary.AppendUvarint(dst, uint64(m.Last-m.Prev))
-	dst = binary.AppendUvarint(dst, uint64(len(m.Records)))
+	dst = wire.AppendUvarints(dst, uint64(m.Prev), uint64(m.Last-m.Prev), uint64(len(m.Records)))
 	seq, clock, key := m.Prev, Clock(0), ""
 	for i := range m.Records {
 		r := &m.Records[i]
@@ -85,8 +79,7 @@ func (m *Records) append(dst []byte) []byte {
 			same++
 		}
 		dst = append(binary.AppendUvarint(dst, uint64(r.Seq-seq)), byte(r.Kind), form)
-		dst = binary.AppendUvarint(dst, uint64(same))
-		dst = binary.AppendUvarint(dst, uint64(len(r.Key)-same))
+		dst = wire.AppendUvarints(dst, uint64(same), uint64(len(r.Key)-same))
 		dst = append(dst, r.Key[same:]...)
 		seq, key = r.Seq, r.Key
 		if r.Kind&Shared != 0 && r.Op != Withdraw {
@@ -102,6 +95,16 @@ func (m *Records) append(dst []byte) []byte {
 		}
 	}
 	return dst
+}
+
+// Append appends the stamp for other formats than that of gossip: epoch | clock | node.
+func (s Stamp) Append(b []byte) []byte {
+	return wire.AppendUvarints(b, s.Epoch, uint64(s.Clock), uint64(s.Node))
+}
+
+// ReadStamp reads what Stamp.Append has written.
+func ReadStamp(r *wire.Reader) Stamp {
+	return Stamp{Epoch: r.Uvarint(), Clock: Clock(r.Uvarint()), Node: Node(r.Uvarint())}
 }
 
 // reader decodes a message. After an error it yields zeros.
@@ -129,10 +132,7 @@ func Decode(p []byte) (Message, error) {
 	var m Message
 	switch t := r.Byte(); t {
 	case typeWant:
-		w := &Want{Log: r.log()}
-		w.Merge = r.flag(2) == 1
-		w.After = Seq(r.Uvarint())
-		m = w
+		m = &Want{Log: r.log(), Merge: r.flag(2) == 1, After: Seq(r.Uvarint())}
 	case typeDigest:
 		m = r.digest()
 	case typeRecords:
@@ -152,13 +152,9 @@ func (r *reader) digest() *Digest {
 	if !d.Full {
 		return d
 	}
-	for n := r.Uvarint(); n > 0 && !r.Bad; n-- {
-		x := LogMark{Log: r.log()}
-		x.Have = Seq(r.Uvarint())
-		x.Forgot = Seq(r.Uvarint())
-		x.Sum = r.Uint64()
-		d.Marks = append(d.Marks, x)
-	}
+	d.Marks = wire.List(&r.Reader, func() LogMark {
+		return LogMark{Log: r.log(), Have: Seq(r.Uvarint()), Forgot: Seq(r.Uvarint()), Sum: r.Uint64()}
+	})
 	d.Overruled, d.Accepted, d.Floor = Clock(r.Uvarint()), Clock(r.Uvarint()), r.Uvarint()
 	return d
 }

@@ -1,13 +1,13 @@
 package table
 
 import (
-	"encoding/binary"
 	"maps"
 	"time"
 
 	"github.com/lunemq/lunemq/cluster/format"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/membership"
+	"github.com/lunemq/lunemq/cluster/wire"
 )
 
 // Claim says which node has a session. Of two claims the one with the greater stamp is in force.
@@ -58,10 +58,8 @@ func (f *Facts) Had(origin membership.Node, number uint64) bool {
 //
 //	generation | cleared | connected | expiry in seconds | without | copied | of | anew 1 | user | lines
 func (f *Facts) Append(b []byte) []byte {
-	for _, n := range [...]uint64{uint64(f.Generation), uint64(f.Cleared), uint64(f.Connected),
-		uint64(f.Expiry / time.Second), uint64(f.Without), f.Copied, uint64(f.CopiedOf)} {
-		b = binary.AppendUvarint(b, n)
-	}
+	b = wire.AppendUvarints(b, uint64(f.Generation), uint64(f.Cleared), uint64(f.Connected),
+		uint64(f.Expiry/time.Second), uint64(f.Without), f.Copied, uint64(f.CopiedOf))
 	return appendNumbers(format.AppendBytes(format.AppendFlag(b, f.Anew), f.User), f.Lines)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/format"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/membership"
+	"github.com/lunemq/lunemq/cluster/wire"
 )
 
 // records keeps the logs of gossip in memory, and the durable ones in the broker's store, too. Changes are added to a
@@ -46,7 +47,7 @@ func openRecords(st store.Reader) (*records, error) {
 		case format.GossipRecord:
 			x := gossip.Record{Kind: gossip.Kind(name[9]), Key: name[10:]}
 			x.Seq, x.Op = gossip.Seq(v.Uvarint()), gossip.Op(v.Byte())
-			x.Stamp = format.ReadStamp(&v)
+			x.Stamp = gossip.ReadStamp(&v.Reader)
 			if x.Op == gossip.Put {
 				x.Value = bytes.Clone(v.Rest)
 			}
@@ -98,8 +99,7 @@ func (r *records) Mark(l gossip.Log, m gossip.Marks) {
 }
 
 func appendLogMarks(m gossip.Marks) []byte {
-	v := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(m.Have)), uint64(m.Forgot))
-	return binary.AppendUvarint(binary.AppendUvarint(v, uint64(m.Overruled)), m.Floor)
+	return wire.AppendUvarints(nil, uint64(m.Have), uint64(m.Forgot), uint64(m.Overruled), m.Floor)
 }
 
 // keepRuns stores the logs of other nodes' present runs.
@@ -120,7 +120,7 @@ func (r *records) keepRuns(t *gossip.Table, commit func()) {
 func (r *records) Put(l gossip.Log, x gossip.Record) {
 	r.Memory.Put(l, x)
 	if l.Durable {
-		v := format.AppendStamp(append(binary.AppendUvarint(nil, uint64(x.Seq)), byte(x.Op)), x.Stamp)
+		v := x.Stamp.Append(append(binary.AppendUvarint(nil, uint64(x.Seq)), byte(x.Op)))
 		r.b.PutRecord(recordName(l, x.Kind, x.Key), append(v, x.Value...))
 	}
 }

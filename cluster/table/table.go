@@ -13,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/local"
 	"github.com/lunemq/lunemq/cluster/membership"
+	"github.com/lunemq/lunemq/cluster/wire"
 )
 
 // The kinds of records. Values are part of the protocol. A name is that of format.SessionName.
@@ -219,7 +220,7 @@ func ReadMarks(r *format.Reader) Marks { return readNumbers[gossip.Seq](r) }
 func appendNumbers[N ~uint64](b []byte, m map[membership.Node]N) []byte {
 	b = binary.AppendUvarint(b, uint64(len(m)))
 	for n, v := range m {
-		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(n)), uint64(v))
+		b = wire.AppendUvarints(b, uint64(n), uint64(v))
 	}
 	return b
 }

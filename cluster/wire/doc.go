@@ -1,5 +1,5 @@
 // Package wire reads what nodes send each other and keep on disk: numbers and byte strings, one after
-// another. Writers use encoding/binary.
+// another. Writers use AppendUvarints and encoding/binary.
 //
 // Read first: reader.go.
 package wire

@@ -69,3 +69,19 @@ func (r *Reader) Uint64() uint64 {
 	}
 	return 0
 }
+
+// List reads a count, and then calls read for each element. It returns nil for an empty list.
+func List[T any](r *Reader, read func() T) (list []T) {
+	for n := r.Uvarint(); n > 0 && !r.Bad; n-- {
+		list = append(list, read())
+	}
+	return list
+}
+
+// AppendUvarints appends each number as an unsigned varint.
+func AppendUvarints(b []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		b = binary.AppendUvarint(b, n)
+	}
+	return b
+}
