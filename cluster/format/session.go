@@ -113,33 +113,14 @@ func (r *Reader) Message() *mqtt.Message {
 	return m
 }
 
-// Flags of a subscription; bits 0 and 1 are its QoS.
-const (
-	subNoLocal = 1 << (iota + 2)
-	subRetainAsPublished
-	subUpgrade
-	subHandling = 5 // shift of the retain handling
-)
-
 // AppendSubscription appends the options of a subscription: flags 1 | identifier.
 func AppendSubscription(b []byte, s *mqtt.Subscription) []byte {
-	f := byte(s.QoS) | byte(s.RetainHandling)<<subHandling
-	if s.NoLocal {
-		f |= subNoLocal
-	}
-	if s.RetainAsPublished {
-		f |= subRetainAsPublished
-	}
-	if s.UpgradeQoS {
-		f |= subUpgrade
-	}
-	return binary.AppendUvarint(append(b, f), uint64(s.ID))
+	return binary.AppendUvarint(append(b, store.Options(s)), uint64(s.ID))
 }
 
 // Subscription reads what AppendSubscription has written.
-func (r *Reader) Subscription() (s mqtt.Subscription) {
-	f := r.Byte()
-	return mqtt.Subscription{QoS: min(mqtt.QoS(f&3), mqtt.ExactlyOnce), NoLocal: f&subNoLocal != 0,
-		RetainAsPublished: f&subRetainAsPublished != 0, UpgradeQoS: f&subUpgrade != 0,
-		RetainHandling: mqtt.RetainHandling(f >> subHandling & 3), ID: uint32(r.Uvarint())}
+func (r *Reader) Subscription() mqtt.Subscription {
+	s := store.ParseOptions(r.Byte())
+	s.QoS, s.ID = min(s.QoS, mqtt.ExactlyOnce), uint32(r.Uvarint())
+	return s
 }

@@ -12,15 +12,6 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// Flags of a subscription; bits 0 and 1 are its QoS, 5 and 6 the retain handling.
-const (
-	subNoLocal     = 1 << 2
-	subAsPublished = 1 << 3
-	subUpgrade     = 1 << 4
-	subRHShift     = 5
-	subKnown       = 0x7f
-)
-
 // Bytes that end a session's name in the keys of its subscriptions. So no name is a prefix of
 // another, and the subscriptions have the order of the sessions' records.
 const (
@@ -53,27 +44,13 @@ func appendSubscriptionKey(b, owner []byte, s *mqtt.Subscription) []byte {
 
 // appendSubscription writes version 1 | flags 1 | identifier.
 func appendSubscription(b []byte, s *mqtt.Subscription) []byte {
-	flags := byte(s.QoS) | byte(s.RetainHandling)<<subRHShift
-	if s.NoLocal {
-		flags |= subNoLocal
-	}
-	if s.RetainAsPublished {
-		flags |= subAsPublished
-	}
-	if s.UpgradeQoS {
-		flags |= subUpgrade
-	}
-	return binary.AppendUvarint(append(b, codecVersion, flags), uint64(s.ID))
+	return binary.AppendUvarint(append(b, codecVersion, store.Options(s)), uint64(s.ID))
 }
 
 // options reads flags and identifier.
 func (d *decoder) options() mqtt.Subscription {
-	flags := d.flags(subKnown)
-	s := mqtt.Subscription{
-		QoS: d.qos(flags & 3), NoLocal: flags&subNoLocal != 0, RetainAsPublished: flags&subAsPublished != 0,
-		UpgradeQoS: flags&subUpgrade != 0, RetainHandling: mqtt.RetainHandling(flags >> subRHShift),
-	}
-	if s.RetainHandling > mqtt.DoNotSendRetained {
+	s := store.ParseOptions(d.flags(store.KnownOptions))
+	if s.QoS > mqtt.ExactlyOnce || s.RetainHandling > mqtt.DoNotSendRetained {
 		d.fail(errValue)
 	}
 	s.ID = uint32(d.uvarint(1<<32 - 1))
