@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -71,6 +72,7 @@ func TestCopiesFigures_Moves(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Run("runs", func(t *testing.T) { moveClients(t, "", 5000, 500) })
+	t.Run("all at once", func(t *testing.T) { moveClients(t, "", 5000, 5000) })
 	t.Run("stopped", func(t *testing.T) { moveClients(t, "stopped", 5000, 500) })
 	t.Run("killed", func(t *testing.T) { moveClients(t, "killed", int(min(20000, files.Cur/4*3)), 500) })
 }
@@ -114,27 +116,9 @@ func moveClients(t *testing.T, fault string, clients, together int) {
 	})
 	x.together()
 	x.whole()
-	var longest atomic.Int64 // wait of a publisher, ns
-	ctx, end := context.WithCancel(t.Context())
-	var publishers sync.WaitGroup
-	for n := 1; n <= 2; n++ {
-		publishers.Go(func() {
-			c, _, err := dial(n, clients+n)
-			for i := 0; err == nil && ctx.Err() == nil; i = (i + 7919) % clients {
-				began := time.Now()
-				if err = c.Send(&packet.Publish{Topic: fmt.Sprint("t/", i), QoS: 1, PacketID: 1}); err == nil {
-					_, err = c.Receive()
-				}
-				longest.Store(max(longest.Load(), int64(time.Since(began))))
-				<-time.After(time.Millisecond)
-			}
-			if err != nil {
-				t.Errorf("publisher at node %d: %v", n, err)
-			}
-		})
-	}
+	waits := [...]func() time.Duration{startPublisher(t, x.nodes[1], clients, clients+1), startPublisher(t, x.nodes[2], clients, clients+2)}
 	<-time.After(time.Second)
-	usual := longest.Swap(0)
+	usual := max(waits[0](), waits[1]())
 	if fault != "" {
 		x.fail(3, fault)
 	}
@@ -156,13 +140,60 @@ func moveClients(t *testing.T, fault string, clients, together int) {
 		}
 	})
 	took := time.Since(began)
-	end()
-	publishers.Wait()
-	fmt.Printf("%d clients leave a node (%s): the last one has its session after %.1f s (%d new ones); a publisher waits %v at most, before %v\n",
-		clients, cmp.Or(fault, "it runs"), took.Seconds(), absent.Load(), time.Duration(longest.Load()).Round(time.Millisecond), time.Duration(usual).Round(time.Millisecond))
+	fmt.Printf("%d clients leave a node (%s), %d at a time: the last one has its session after %.1f s (%d new ones); a publisher waits %v at most, before %v\n",
+		clients, cmp.Or(fault, "it runs"), together, took.Seconds(), absent.Load(), max(waits[0](), waits[1]()), usual)
 	for _, c := range conns {
 		_ = c.Close()
 	}
+}
+
+// startPublisher has client number id publish to the topics of so many clients until the test ends. The result returns
+// its longest wait for an acknowledgement since the last call. It has a process of its own: here it would wait behind
+// the goroutines of all other clients, for half a second.
+func startPublisher(t *testing.T, d *daemon, clients, id int) (longest func() time.Duration) {
+	cmd := exec.Command(os.Args[0], "-test.run=^TestPublisherProcess$")
+	cmd.Env = append(os.Environ(), fmt.Sprint("TEST_PUBLISHER=", d.ready["tcp.default"], " ", clients, " ", id))
+	cmd.Stderr = os.Stderr
+	in, _ := cmd.StdinPipe()
+	out, _ := cmd.StdoutPipe()
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
+	return func() (wait time.Duration) {
+		_, _ = fmt.Fprintln(in)
+		if _, err := fmt.Fscanln(out, &wait); err != nil {
+			t.Fatalf("publisher %d: %v", id, err)
+		}
+		return wait.Round(time.Millisecond)
+	}
+}
+
+// TestPublisherProcess is the process of startPublisher. It answers each line with the longest wait in ns.
+func TestPublisherProcess(t *testing.T) {
+	var address string
+	var clients, id int
+	if _, err := fmt.Sscan(os.Getenv("TEST_PUBLISHER"), &address, &clients, &id); err != nil {
+		return
+	}
+	var longest atomic.Int64
+	go func() {
+		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
+			fmt.Println(longest.Swap(0))
+		}
+		os.Exit(0)
+	}()
+	c, _, err := dialDurable(t.Context(), address, id)
+	for i := 0; err == nil; i = (i + 7919) % clients {
+		began := time.Now()
+		if err = c.Send(&packet.Publish{Topic: fmt.Sprint("t/", i), QoS: 1, PacketID: 1}); err == nil {
+			_, err = c.Receive()
+		}
+		longest.Store(max(longest.Load(), int64(time.Since(began))))
+		<-time.After(time.Millisecond)
+	}
+	fmt.Fprintln(os.Stderr, "publisher:", err)
+	os.Exit(1)
 }
 
 // dialDurable connects a client with a durable session.
