@@ -127,8 +127,7 @@ func (o *Own) take() func(time.Time) {
 			delete(o.groups, key)
 		}
 	}
-	clear(o.changed)
-	o.subs = nil
+	o.changed, o.subs = map[string]struct{}{}, nil // a cleared map would keep its size, and be slow to walk
 	o.mu.Unlock()
 	keys := slices.Sorted(maps.Keys(changed)) // neighbours share the beginning of their names on the link
 	routes := make([][2]route, len(keys))

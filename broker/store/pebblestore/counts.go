@@ -33,10 +33,6 @@ const maxCounts = 1 << 16
 // sharedSoon marks a message that has no number yet.
 const sharedSoon = 1<<64 - 1
 
-func newCounts() counts {
-	return counts{cache: map[uint64]*count{}, seen: map[*mqtt.Message]uint64{}}
-}
-
 // findShared finds the messages to which several changes of a batch refer.
 func (c *counts) findShared(ops []store.Op) {
 	clear(c.seen)

@@ -19,6 +19,7 @@ type plan struct {
 	known *sessions
 	share counts
 
+	groups   uint64  // begun so far
 	entries  []entry // touched by the group
 	index    map[place]int32
 	recent   map[place]stored // cache of stored entries
@@ -61,15 +62,23 @@ type keptMessage struct {
 }
 
 func newPlan(db *pebble.DB, known *sessions) *plan {
-	return &plan{db: db, known: known, share: newCounts(), index: map[place]int32{}, recent: map[place]stored{},
-		retained: map[mqtt.SessionKey]*keptMessage{}}
+	return &plan{db: db, known: known, share: counts{cache: map[uint64]*count{}}, recent: map[place]stored{}}
 }
+
+// renewEvery is the number of groups that share their maps. A map keeps its size, and clearing it takes as long after
+// a small group as after the largest.
+const renewEvery = 64
 
 // begin starts a group.
 func (p *plan) begin() error {
 	p.b = p.db.NewBatch()
 	clear(p.entries)
 	p.entries = p.entries[:0]
+	if p.groups%renewEvery == 0 {
+		p.index, p.retained = map[place]int32{}, map[mqtt.SessionKey]*keptMessage{}
+		p.share.seen = map[*mqtt.Message]uint64{}
+	}
+	p.groups++
 	clear(p.index)
 	clear(p.retained)
 	p.known.trim()
