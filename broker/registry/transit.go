@@ -236,21 +236,29 @@ var (
 	errLost = errors.New("registry: the session that has come from another node is not in the store")
 )
 
-// BeginArrival adds a session that is on its way here, with its record in the store. It numbers messages far
-// above last, so that the older part of the queue has its place before them, also if it grows. The caller subscribes
-// it. limits apply to the messages that it takes until EndArrival.
-func (v Moves) BeginArrival(now time.Time, rec *store.Session, last uint64, limits queue.Limits, x Transit) (*Client,
-	error) {
+// BeginArrival adds a session that is on its way here. It numbers messages far above last, so that the older part of
+// the queue has its place before them, also if it grows. The caller subscribes it. limits apply to the messages that it
+// takes until EndArrival.
+//
+// It commits b with the session's record, ahead of the first message, and waits for the result. The client is nil if
+// there is a session already. After any other error the caller calls CancelArrival.
+func (v Moves) BeginArrival(now time.Time, rec *store.Session, last uint64, limits queue.Limits, x Transit,
+	b *store.Batch) (*Client, error) {
 	c, isNew := v.r.locked(rec.Key)
-	defer c.mu.Unlock()
 	if !isNew {
+		c.mu.Unlock()
 		return nil, errHere
 	}
 	c.begin(now, last+1<<32)
 	c.st.Username, c.st.Owned = store.User(rec.Username)
 	c.st.Expiry, c.offline = rec.Expiry, unique.Make(limits)
 	c.ensurePending().transit, c.pending.arriving = x, &arriving{}
-	return c, nil
+	b.AddSession(rec)
+	b.Sync = true
+	done := make(chan error, 1)
+	v.r.commit(b, func(err error) { done <- err })
+	c.mu.Unlock()
+	return c, <-done
 }
 
 // ResumeArrival is BeginArrival after a restart, for a session that was restored from the store.

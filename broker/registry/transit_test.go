@@ -46,10 +46,7 @@ func storedTopics(r *Registry) (topics []string) {
 func beginArrival(t *testing.T, r *Registry, e *events) *Client {
 	r.Part = func() (int, int) { return 0, 1 }
 	rec := &store.Session{Key: moving, Expiry: time.Hour, Offline: time.Now()}
-	var b store.Batch
-	b.AddSession(rec)
-	b.Submit(r.Store, func(error) {})
-	c, err := r.Moves().BeginArrival(time.Now(), rec, 1, queue.Limits{Messages: 2}, transit{e})
+	c, err := r.Moves().BeginArrival(time.Now(), rec, 1, queue.Limits{Messages: 2}, transit{e}, &store.Batch{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +59,7 @@ func TestMoves_Arrival(t *testing.T) {
 	r, e := newTest()
 	defer r.Close()
 	c := beginArrival(t, r, e)
-	if _, err := r.Moves().BeginArrival(time.Now(), &store.Session{Key: moving}, 0, queue.Limits{}, transit{e}); err != errHere {
+	if _, err := r.Moves().BeginArrival(time.Now(), &store.Session{Key: moving}, 0, queue.Limits{}, transit{e}, nil); err != errHere {
 		t.Errorf("a second arrival: got %v", err)
 	}
 	deliverTo(c, "before", "copy", "second", "too many")

@@ -81,18 +81,22 @@ func (w *worker) subscribe(m *move.Message) {
 
 func isShared(sub mqtt.Subscription) bool { return sub.ShareName != "" }
 
-// beginArrival adds a session to the registry, and then as a draft to the store.
+// beginArrival adds a session to the registry, and as a draft to the store.
 func (w *worker) beginArrival(rec *store.Session, last uint64) (err error) {
+	before := len(w.b.Ops)
 	w.locked(func() { w.arriving = true })
-	if w.client, err = w.moves.BeginArrival(time.Now(), rec, last, w.t.node.Limits(), w.session); err != nil {
+	w.setRecord(format.Draft, []byte{})
+	w.setRecord(format.NextClaim, appendClaim(nil, &w.claim))
+	w.client, err = w.moves.BeginArrival(time.Now(), rec, last, w.t.node.Limits(), w.session, &w.b)
+	if w.client == nil {
+		w.b.Ops = w.b.Ops[:before]
 		w.locked(func() { w.arriving = false })
 		return err
 	}
+	w.b.Reset()
 	w.attached = true
-	w.b.AddSession(rec)
-	w.setRecord(format.Draft, []byte{})
-	w.setRecord(format.NextClaim, appendClaim(nil, &w.claim))
-	return w.commit()
+	w.report(err)
+	return err
 }
 
 // prepare completes the copy of a queue. It deletes the copied messages that count as sent here directly.
