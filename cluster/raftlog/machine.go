@@ -30,7 +30,7 @@ type Copy struct {
 type StateMachine interface {
 	// Apply executes the bodies of proposals in their order. It stores mark with what they change in
 	// one atomic write, which need not be synced. When it returns, readers see the result. The bodies
-	// are valid during the call. There may be none.
+	// never change, so the state machine may keep them. There may be none.
 	Apply(bodies [][]byte, mark []byte) error
 	// Mark returns the mark of the present state: that of the last Apply that has survived, or of the
 	// snapshot that was restored. nil = the state has none.

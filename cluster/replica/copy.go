@@ -55,10 +55,12 @@ func (c *Copy) Refuse(err error) {
 // batches has empty batches with the capacity of earlier ones.
 var batches = sync.Pool{New: func() any { return &store.Batch{} }}
 
+// maxSpareOps is the largest capacity of such a batch.
+const maxSpareOps = 1 << 13
+
 // Apply implements raftlog.StateMachine.
 func (c *Copy) Apply(bodies [][]byte, mark []byte) error {
 	b := batches.Get().(*store.Batch)
-	defer func() { b.Reset(); batches.Put(b) }()
 	for _, body := range bodies {
 		if err := pebblestore.ReadOps(body, b); err != nil {
 			return err
@@ -67,6 +69,9 @@ func (c *Copy) Apply(bodies [][]byte, mark []byte) error {
 	b.PutRecord(markName, mark)
 	done := make(chan error, 1)
 	c.store.Load().Commit(b, func(err error) { done <- err })
+	if b.Reset(); cap(b.Ops) <= maxSpareOps {
+		batches.Put(b)
+	}
 	return <-done
 }
 

@@ -143,10 +143,12 @@ func (r *Run) finish(p *proposal, err error) {
 		done(err)
 	}
 	r.bytes.Add(-int64(p.bytes))
-	clear(p.ops)
-	clear(p.done)
-	*p = proposal{ops: p.ops[:0], done: p.done[:0], body: p.body[:0]}
-	proposals.Put(p)
+	if p.bytes <= 2*proposalBytes { // a larger one would keep its memory for as long as messages flow
+		clear(p.ops)
+		clear(p.done)
+		*p = proposal{ops: p.ops[:0], done: p.done[:0], body: p.body[:0]}
+		proposals.Put(p)
+	}
 	r.mu.Lock()
 	r.underWay--
 	r.changed.Broadcast()

@@ -79,17 +79,17 @@ func ReadOps(b []byte, to *store.Batch) error {
 	d := view(b)
 	d.version()
 	n := d.uvarint(uint64(len(d.s)))
-	var messages []mqtt.Message
+	var messages []*mqtt.Message
+	var spare []mqtt.Message
 	message := func() *mqtt.Message {
-		if messages == nil {
-			messages = make([]mqtt.Message, 0, n) // an operation has one at most
-		}
 		place := d.uvarint(uint64(len(messages)))
 		if place == uint64(len(messages)) {
-			messages = messages[:place+1]
-			d.messageInto(&messages[place], false)
+			if len(spare) == 0 { // twice as many each time; an operation has one at most
+				spare = make([]mqtt.Message, min(n, place+1))
+			}
+			messages, spare = append(messages, d.messageInto(&spare[0], false)), spare[1:]
 		}
-		return &messages[place]
+		return messages[place]
 	}
 	var key mqtt.SessionKey
 	for ; n > 0 && d.err == nil; n-- {

@@ -52,7 +52,7 @@ type stored struct {
 	tracked bool
 }
 
-// maxRecent is the number of stored entries in the cache. Their completion needs no read.
+// maxRecent is the number of stored entries in the cache. It omits those above session.plainAfter.
 const maxRecent = 1 << 17
 
 // keptMessage is the planned state of a retained message.
@@ -245,11 +245,11 @@ func (p *plan) assign(s *session, op *store.Op) error {
 	return err
 }
 
-// complete removes an entry from its queue. If the session has no references to shared messages, it
-// does not read the entry first: deleting a missing key is harmless.
+// complete removes an entry from its queue. If the entry cannot refer to a shared message, it is not
+// read first: deleting a missing key is harmless.
 func (p *plan) complete(s *session, number uint64) error {
 	at := place{sid: s.sid, number: number}
-	if _, planned := p.index[at]; !planned && !s.shares && number <= s.last {
+	if _, planned := p.index[at]; !planned && (!s.shares || number > s.plainAfter) && number <= s.last {
 		r, found := p.recent[at]
 		tracked := r.tracked || !found && number <= s.plainAfter
 		p.touch(entry{session: s, at: place{s.sid, kindInline, number}, tracked: tracked, gone: true})
