@@ -18,15 +18,17 @@
 //
 // # Copies
 //
-// If stores have copies, a node that fails runs again on another machine within seconds. To the other nodes that is a
-// restart. So its sessions are waited for. They are replaced only without copies, or for a clean start.
+// If stores have copies, a node that fails runs again on another machine within seconds, as a guest. To the other nodes
+// that is a restart. So its sessions are waited for. They are replaced only without copies, for a clean start, or when
+// the node is removed from the cluster.
 //
 // # Waiting
 //
 // A publisher waits for the nodes at which durable sessions want its message, and for any node with a large backlog.
-// After cluster.spill_after without an acknowledgement, the link log takes over. A CONNECT waits for the client's home
-// and for the owner of its session. A SUBACK waits until the other nodes have the subscription, for cluster.spill_after
-// at most. Nothing else waits for another node.
+// After cluster.spill_after without an acknowledgement, the link log takes over: it stores messages for another node
+// until that acknowledges them (package stream). A CONNECT waits for the client's home and for the owner of its
+// session. If the session moves, it also waits up to a second for the linked members. A SUBACK waits until the other
+// nodes have the subscription, for cluster.spill_after at most. Nothing else waits for another node.
 //
 // # Locks
 //

@@ -22,7 +22,7 @@ type Message struct {
 	// Member is the one that has sent a Mark, in Mark and Marked.
 	Member Node
 	// Number is, in Line and Mark, the last message that the member has numbered; in Queue and Release, the last
-	// entry of the copied queue. The user fills it in when it sends a Line, a Mark or a Queue.
+	// entry of the copied queue. The caller fills it in when it sends a Line, a Mark or a Queue.
 	Number uint64
 	// Owner says in an Announce that the sender owns the session. It comes back in the Line. In a Mark it says that the
 	// sender was an earlier owner, and all that it has passed on is ahead of this.
@@ -31,7 +31,7 @@ type Message struct {
 	Former  []Former
 	Returns []uint64
 	// Body is the session without its queue in a Ready, the queue in a Queue, and the subscriptions in a Subscribed.
-	// The user fills it in.
+	// The caller fills it in.
 	Body any
 }
 
@@ -122,7 +122,7 @@ func (r *Record) Idle() bool {
 	return r.Next == 0 && r.Arrival == nil && len(r.Paths)+len(r.Former) == 0
 }
 
-// Effect is something that the user has to do. The effects of a client are to be completed in their order.
+// Effect is something that the caller has to do. The effects of a client are to be completed in their order.
 type Effect struct {
 	Do     Action
 	Client string

@@ -4,9 +4,9 @@
 // # A new generation
 //
 // If no member reaches the owner, the client's node replaces the session with a new generation (replace.go). That has
-// the subscriptions from the table, and no queue. The client gets session present 0. Each member that answers names a
-// line: its later messages go to the new generation. The claim carries the lines, and its epoch is so much higher that
-// the earlier owner cannot win by further connections.
+// the subscriptions from the table, and no queue unless a move had copied all of it. The client gets session present 0.
+// Each member that answers names a line: its later messages go to the new generation. The claim carries the lines, and
+// its epoch is so much higher that the earlier owner cannot win by further connections.
 //
 // A new session without subscriptions would be simpler. But a client of MQTT 3.1 does not see session present, and
 // would never subscribe again.
