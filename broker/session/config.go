@@ -36,7 +36,7 @@ type Config struct {
 
 	MaxOnline      int            `key:"max_online_messages" default:"1000" range:"-1..2147483647" unit:"messages" reload:"new sessions" doc:"Messages waiting for a connected client beside those in flight. -1 = unlimited, 0 = none wait."`
 	MaxOffline     int            `key:"max_offline_messages" default:"1000" range:"-1..2147483647" unit:"messages" reload:"new sessions" doc:"Messages kept for a session without a connection. -1 = unlimited, 0 = none are kept."`
-	OverrideOnline bool           `key:"override_max_online_messages" default:"off" reload:"new sessions" doc:"When a client returns, keep its backlog even above max_online_messages."`
+	OverrideOnline bool           `key:"override_max_online_messages" default:"on" vernemq:"off" reload:"new sessions" doc:"When a client returns, keep its backlog even above max_online_messages. off: the newest messages above that limit are dropped, although max_offline_messages had room for them."`
 	QueueType      string         `key:"queue_type" default:"fifo" enum:"fifo,lifo" reload:"new sessions" doc:"fifo: a full queue drops the arriving message. lifo: newest first, and the oldest is dropped."`
 	MaxQueueBytes  value.ByteSize `key:"max_queue_bytes" default:"64MB" range:"0..1099511627776" unit:"bytes" reload:"new sessions" doc:"Bytes one session's queue may hold, beside the limits in messages. 0 = unlimited."`
 	MaxOutputBytes value.ByteSize `key:"max_output_bytes" default:"1MB" range:"1024..1073741824" unit:"bytes" reload:"new sessions" doc:"Bytes waiting for one connection's socket; QoS 0 messages beyond are dropped and counted, others wait in the queue."`
