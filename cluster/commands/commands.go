@@ -100,15 +100,14 @@ func (c *Commands) show() (t admin.Table, whole bool) {
 			problem = m.Err.Error()
 		}
 		copies := ""
-		if c.Node.Copies.Status != nil && m.Machine == "" && m.Self { // others may have no copies
-			whole = false
-		}
-		if c.Node.Copies.Status != nil && m.Machine != "" {
-			on, current, wanted := c.Node.Copies.Status(m.ID)
-			copies = fmt.Sprintf("%d of %d", current, wanted)
-			whole = whole && on == m.ID && current == wanted
-			if on != m.ID && on != 0 {
-				problem = strings.TrimSuffix("runs on the machine of "+c.Node.NameOf(on)+"; "+problem, "; ")
+		switch summary := c.Node.Copies.Summary; {
+		case summary == nil:
+		case m.Machine == "":
+			copies, whole = "none", whole && !m.Self // others may have cluster.replicas = 1
+		default:
+			var lacks string
+			if copies, lacks = summary(m.ID); lacks != "" {
+				problem, whole = strings.TrimSuffix(lacks+"; "+problem, "; "), false
 			}
 		}
 		running := m.Self || m.Linked

@@ -48,20 +48,31 @@ func (c *Commands) leave(ctx context.Context, x *admin.Call, stop func()) (admin
 		}
 	}
 	defer c.report(time.Duration(every)*time.Second, x.Progress)()
+	text := c.outcome(c.Node.Self)
 	if err = c.depart(ctx, x.Bool("kill_sessions", false)); err != nil {
 		return nil, err
 	}
 	time.AfterFunc(100*time.Millisecond, stop) // the answer goes first
-	return admin.Done, nil
+	return text, nil
+}
+
+// outcome returns the answer for a running node that is about to leave. Its last line is that of VerneMQ.
+func (c *Commands) outcome(n membership.Node) admin.Text {
+	text := fmt.Sprintf("Durable sessions that continue at the other nodes, with their messages: %d.\n", len(c.Members.Sessions(n)))
+	if c.Node.HasCopies(n) && len(c.Node.Directory.View().Members) == 3 {
+		text += "Two nodes remain, and keep no copies: until a third one joins, a lost disk loses what waits on it.\n"
+	}
+	return admin.Text(text + "Done")
 }
 
 // takeOut takes another node out of the cluster.
 func (c *Commands) takeOut(ctx context.Context, x *admin.Call, m membership.Member, force bool) (admin.Result, error) {
 	switch up := c.Members.Peer(m.ID).Up(); {
 	case up && m.Machine != "" && m.Address != m.Machine: // it runs as a guest
+		text := c.outcome(m.ID)
 		answer, err := c.Run(ctx, m.Name, x.Line())
 		if err != nil && leaves(ctx, c.Node.Directory, m.ID) {
-			return admin.Done, nil
+			return text, nil
 		}
 		return answer, err
 	case up:

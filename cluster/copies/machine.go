@@ -177,6 +177,9 @@ func (m *Machine) Withdraw() { m.mesh.Close() }
 func (m *Machine) Close() error {
 	m.stop()
 	m.work.Wait()
+	for _, node := range m.Lost() { // its run would wait for commits until the leader gives up
+		m.local(node).group.Close()
+	}
 	for _, h := range m.copies {
 		h.close()
 	}

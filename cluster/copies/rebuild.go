@@ -13,7 +13,8 @@ type order struct {
 	done  chan struct{}
 }
 
-// Lost returns the nodes that run nowhere, since most machines with a copy of their stores cannot be reached from here.
+// Lost returns the nodes that cannot store anything, since most machines with a copy of their stores cannot be reached
+// from here. Their leaders take some seconds to notice that.
 func (m *Machine) Lost() (list []membership.Node) {
 	for _, node := range m.nodes() {
 		s, _ := m.Status(node)
@@ -26,7 +27,7 @@ func (m *Machine) Lost() (list []membership.Node) {
 				reached++
 			}
 		}
-		if s.Leader == 0 && voters > 0 && reached <= voters/2 {
+		if !m.Reaches(s.Leader) && voters > 0 && reached <= voters/2 {
 			list = append(list, node)
 		}
 	}

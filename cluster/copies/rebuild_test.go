@@ -26,7 +26,7 @@ func TestMachine_Rebuild(t *testing.T) {
 		<-time.After(time.Second) // the others may have been quicker to store it
 		s.stop(3, false)
 		s.stop(2, false)
-		<-time.After(time.Minute)
+		<-time.After(time.Second) // the first machine still takes itself for a leader
 		lost := s.all[0].Lost()
 		if want := []membership.Node{1, 2, 3}; !slices.Equal(lost, want) {
 			t.Fatalf("nodes %v are said to be lost, want %v", lost, want)

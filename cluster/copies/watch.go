@@ -24,7 +24,6 @@ const (
 
 // watch raises and clears the alarms about the nodes that this machine knows of.
 func (m *Machine) watch(now time.Time) {
-	members := m.view.Load().Members
 	name := func(n membership.Node) string {
 		if x, is := m.view.Load().Member(n); is {
 			return x.Name
@@ -49,7 +48,8 @@ func (m *Machine) watch(now time.Time) {
 			raise(alarm.NodeGuest, node, 0, "it runs on the machine of "+name(m.c.Self.ID))
 		}
 		if here && len(s.Current) < s.Wanted {
-			raise(alarm.CopiesMissing, node, missingPatience, summary(members, node, m.c.Copies, s))
+			raise(alarm.CopiesMissing, node, missingPatience,
+				fmt.Sprintf("%d of %d copies are current; %s", len(s.Current), s.Wanted, m.risk(node, s)))
 		}
 		if has && own.Leader == 0 && own.Changed > 0 {
 			var on []string
@@ -67,28 +67,27 @@ func (m *Machine) watch(now time.Time) {
 	}
 }
 
-// Summary says how many copies of a node's store are current, and what the loss of one more machine would cost. healthy
-// is false if copies are missing, or if the node runs elsewhere or nowhere.
-func (m *Machine) Summary(node membership.Node) (text string, healthy bool) {
+// Summary says how many copies of a node's store are current, as "2 of 3". problem is "" if that is all of them, and the
+// node runs on its own machine.
+func (m *Machine) Summary(node membership.Node) (copies, problem string) {
 	s := m.Overview()[node]
-	text = summary(m.view.Load().Members, node, m.c.Copies, s)
-	if host, is := m.view.Load().Member(s.On); is && s.On != node {
-		text = "it runs on the machine of " + host.Name + "; " + text
+	copies = fmt.Sprintf("%d of %d", len(s.Current), s.Wanted)
+	if s.On == 0 {
+		return fmt.Sprintf("? of %d", s.Wanted), m.whyUnknown(node)
 	}
-	return text, s.On == node && len(s.Current) == s.Wanted
+	if host, is := m.view.Load().Member(s.On); is && s.On != node {
+		problem = "runs on the machine of " + host.Name + "; "
+	}
+	if s.On != node || len(s.Current) != s.Wanted {
+		problem += m.risk(node, s)
+	}
+	return copies, problem
 }
 
-// summary says which copies are current, and what the loss of one more machine would cost.
-func summary(members []membership.Member, node membership.Node, copies int, s NodeStatus) string {
-	if s.On == 0 {
-		return "it runs nowhere, as far as this machine knows"
-	}
-	var missing []string
-	wanted := machines(members, node, copies)
-	for _, x := range members {
-		if slices.Contains(wanted, x.ID) && !slices.Contains(s.Current, x.ID) {
-			missing = append(missing, x.Name)
-		}
+// risk says which copies are not current, and what the loss of one more machine would cost.
+func (m *Machine) risk(node membership.Node, s NodeStatus) (text string) {
+	if _, missing := m.split(node, func(n membership.Node) bool { return slices.Contains(s.Current, n) }); missing != nil {
+		text = "no current copy on " + strings.Join(missing, ", ") + "; "
 	}
 	cost := "nothing"
 	switch {
@@ -97,9 +96,32 @@ func summary(members []membership.Member, node membership.Node, copies int, s No
 	case len(s.Current) <= s.Wanted/2+1 && len(s.Current) < s.Wanted:
 		cost = "the service of this node until another one is back"
 	}
-	text := fmt.Sprintf("%d of %d copies are current", len(s.Current), s.Wanted)
-	if len(missing) > 0 {
-		text += ", those on " + strings.Join(missing, ", ") + " are not"
+	return text + "the loss of one more machine costs " + cost
+}
+
+// whyUnknown explains why no leader has reported the copies of a node's store.
+func (m *Machine) whyUnknown(node membership.Node) string {
+	up, down := m.split(node, func(n membership.Node) bool { return n == m.c.Self.ID || m.Reaches(n) })
+	if len(up) > len(down) {
+		return "its copies are being changed, or elect a leader; if that lasts, see the alarm no_majority"
 	}
-	return text + "; the loss of one more machine costs " + cost
+	text := "most machines with its copies do not answer: " + strings.Join(down, ", ")
+	if up != nil {
+		text += "; if they are gone for good, run cluster rebuild on " + up[0]
+	}
+	return text
+}
+
+// split returns the names of the machines that should have a copy of a node's store: those that f accepts, and the
+// rest.
+func (m *Machine) split(node membership.Node, f func(machine membership.Node) bool) (accepted, rest []string) {
+	v := m.view.Load()
+	for _, machine := range machines(v.Members, node, m.c.Copies) {
+		if x, _ := v.Member(machine); f(machine) {
+			accepted = append(accepted, x.Name)
+		} else {
+			rest = append(rest, x.Name)
+		}
+	}
+	return accepted, rest
 }

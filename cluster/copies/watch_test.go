@@ -33,10 +33,19 @@ func TestMachine_Alarms(t *testing.T) {
 				t.Errorf("the alarms of machine 1 are %s, want %s", got, strings.Join(list, ", "))
 			}
 		}
+		summary := func(want string) {
+			t.Helper()
+			if copies, problem := s.all[0].Summary(1); copies+": "+problem != want {
+				t.Errorf("got %s: %s, want %s", copies, problem, want)
+			}
+		}
 		<-time.After(2 * missingPatience)
 		want()
+		summary("3 of 3: ")
 		s.stop(2, false)
 		s.awaitRun(2, true)
+		<-time.After(2 * time.Second)
+		summary("2 of 3: no current copy on node2; the loss of one more machine costs the service of this node until another one is back")
 		<-time.After(2 * missingPatience)
 		missing := slices.Concat(s.alarmedOf(1, alarm.CopiesMissing), s.alarmedOf(3, alarm.CopiesMissing))
 		slices.Sort(missing)
@@ -49,6 +58,7 @@ func TestMachine_Alarms(t *testing.T) {
 		s.stop(3, false)
 		<-time.After(time.Minute)
 		want("no_majority node1", "no_majority node2", "no_majority node3")
+		summary("? of 3: most machines with its copies do not answer: node2, node3; if they are gone for good, run cluster rebuild on node1")
 		s.start(2, false)
 		s.start(3, false)
 		s.update(3)

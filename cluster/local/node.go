@@ -62,8 +62,8 @@ type Copies struct {
 	Port *link.Port
 	// Failover is the time within which the node of a lost machine runs on another one. 0 = it does not.
 	Failover time.Duration
-	// Status returns the machine on which a node runs, and how many current copies its store has and should have.
-	Status func(n membership.Node) (on membership.Node, current, wanted int)
+	// Summary is copies.Machine.Summary.
+	Summary func(n membership.Node) (copies, problem string)
 }
 
 // Node is this node. Safe for concurrent use; its lock is a leaf.

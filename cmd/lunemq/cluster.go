@@ -187,11 +187,7 @@ func (n *nodes) parts(s *server, b *broker.Broker, d membership.Directory, name 
 		if cfg.Copies.Replicas < 3 {
 			failover = 0
 		}
-		p.Copies = cluster.Copies{Port: n.copies.port, Failover: failover,
-			Status: func(node membership.Node) (on membership.Node, current, wanted int) {
-				s := n.copies.Overview()[node]
-				return s.On, len(s.Current), s.Wanted
-			}}
+		p.Copies = cluster.Copies{Port: n.copies.port, Failover: failover, Summary: n.copies.Summary}
 	}
 	if n.alone { // other nodes must not see this run, which has no number of its own
 		p.Copies.Port = nil

@@ -148,11 +148,12 @@ func TestIntegration_CopiesLater(t *testing.T) {
 	x.replicas = 0
 	for n := 1; n <= 3; n++ {
 		x.fail(n, "stopped")
-		x.start(n)
-		x.together()
-		x.whole()
+		if x.start(n); n < 3 {
+			x.together()
+			x.whole()
+		}
 	}
-	if out, err := x.admin(1, "cluster", "show"); err != nil || strings.Count(out, "3 of 3") != 3 {
+	if out, err := x.admin(1, "cluster", "show", "--wait=60"); err != nil || strings.Count(out, "3 of 3") != 3 {
 		t.Errorf("%v\n%s", err, out)
 	}
 	x.fail(3, "killed with its disk")

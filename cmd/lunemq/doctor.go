@@ -106,8 +106,12 @@ func copiesFindings(s *server) (out []doctor.Finding) {
 	}
 	for _, m := range list {
 		f := doctor.Finding{Check: "copies", What: m.Name, State: doctor.Good}
-		healthy := false
-		if f.Text, healthy = s.nodes.copies.Summary(m.ID); !healthy {
+		copies, problem := s.nodes.copies.Summary(m.ID)
+		if f.Text = copies + " copies are current"; len(list) < 3 {
+			f.Text += "; with fewer than three nodes, a lost disk loses what waits on it"
+		}
+		if problem != "" {
+			f.Text += "; " + problem
 			f.State, f.Remedy = doctor.Doubt, "start the machines that do not run; cluster show --wait=60 returns when all copies are current"
 		}
 		out = append(out, f)

@@ -320,6 +320,8 @@ func (s *server) rebuildCommand() admin.Command {
 			}
 			plan, err := d.PlanRebuild(ctx)
 			switch {
+			case err != nil && lost == nil && m != nil:
+				return nil, fmt.Errorf("%w. No node needs the copies on this machine; cluster show says if one needs those on another", err)
 			case err != nil && lost == nil:
 				return nil, err
 			case !c.Bool("yes", false):
@@ -329,8 +331,8 @@ func (s *server) rebuildCommand() admin.Command {
 			default:
 				err = nil // only copies are missing
 			}
-			if err == nil && lost != nil {
-				m.Rebuild(lost)
+			if err == nil && m != nil {
+				m.Rebuild(m.Lost()) // links to silent machines may have ended meanwhile
 			}
 			if err != nil {
 				return nil, err

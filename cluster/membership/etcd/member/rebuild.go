@@ -28,7 +28,7 @@ func (m *Member) Plan(ctx context.Context) (string, error) {
 		return err
 	})
 	if err == nil {
-		return "", errors.New("etcd: a majority of the members works, there is nothing to rebuild: who comes back joins by itself")
+		return "", errors.New("etcd: a majority of the members works, there is nothing to rebuild")
 	}
 	if ctx.Err() != nil {
 		return "", ctx.Err()
