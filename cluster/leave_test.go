@@ -104,6 +104,23 @@ func TestLeave_Back(t *testing.T) {
 	})
 }
 
+// TestLeave_BackWithLinkLog: a node that was taken out drops its link logs when it joins again, and accounts for them.
+func TestLeave_BackWithLinkLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 3)
+		_, pub := couple(x, 1, 3)
+		isolate(x, 3)
+		publishEach(t, pub, "x")
+		x.Node(3).Kill()
+		x.Heal()
+		if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
+			t.Fatal(err)
+		}
+		x.Node(3).Start()
+		atRest(t, x, 3)
+	})
+}
+
 // TestLeave_Waits: a node with messages for one that cannot be reached does not leave, says so,
 // and serves its clients again.
 func TestLeave_Waits(t *testing.T) {
