@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -169,7 +170,7 @@ type trap struct{ armed atomic.Pointer[trigger] }
 
 type trigger struct {
 	kind   store.OpKind
-	record string
+	record string // the beginning of its name
 	act    func()
 }
 
@@ -188,10 +189,13 @@ func (p *trap) onClaim(id string, act func()) {
 	p.armed.Store(&trigger{store.DropRetained, format.NextClaim + format.SessionName(mqtt.SessionKey{ClientID: id}), act})
 }
 
+// onDrain runs act when an earlier owner has found a greater claim, before it passes messages on.
+func (p *trap) onDrain(act func()) { p.armed.Store(&trigger{store.PutRetained, format.Drain, act}) }
+
 // disk is clustertest.Options.Disk.
 func (p *trap) disk(b *store.Batch) {
 	x := p.armed.Load()
-	matches := func(op store.Op) bool { return op.Kind == x.kind && op.Message.Topic == x.record }
+	matches := func(op store.Op) bool { return op.Kind == x.kind && strings.HasPrefix(op.Message.Topic, x.record) }
 	if x != nil && slices.ContainsFunc(b.Ops, matches) && p.armed.CompareAndSwap(x, nil) {
 		x.act()
 	}

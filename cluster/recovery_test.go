@@ -349,3 +349,39 @@ func TestRecovery_MemberCutOff(t *testing.T) {
 		})
 	}
 }
+
+// TestRecovery_NewGenerationHasMoved: the earlier owner learns of a new generation that has moved since. A member's
+// messages have to go by way of a node of which both lack the records. None of them is lost.
+func TestRecovery_NewGenerationHasMoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var at trap
+		x := clustertest.Open(t, 4, clustertest.Options{Disk: at.disk, Latency: 20 * time.Millisecond})
+		c, pub := couple(x, 3, 4)
+		c.Close()
+		partition := func() {
+			part(x, 1, 4)
+			part(x, 2, 3)
+			part(x, 2, 4)
+		}
+		partition()
+		part(x, 1, 3)
+		replaced(t, x.Node(2))
+		c = found(t, x.Node(1))
+		drained := make(chan struct{})
+		at.onDrain(func() {
+			x.Cut(1, 3) // before it sends the records of node 2
+			close(drained)
+		})
+		x.Heal()
+		partition()
+		<-drained
+		quiesce()
+		publishEach(t, pub, "x")
+		x.Heal()
+		converge(x)
+		if got := receiveAll(t, c); len(distinct(got)) != 1 {
+			t.Errorf("got %q", got)
+		}
+		atRest(t, x, 4)
+	})
+}

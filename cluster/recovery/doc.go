@@ -18,7 +18,8 @@
 // messages up to the member's line. So nothing is lost, and only these messages may come twice:
 //
 //   - those that were in flight when the owner failed;
-//   - those that reached both generations during the moments in which a line was drawn.
+//   - those that reached both generations until a line was drawn. That takes moments, once the drain's node reaches the
+//     present owner or all other members.
 //
 // If the client was at the earlier owner again meanwhile, its packet identifiers are of that generation. Then its
 // connection ends once more, and it gets session present 0.

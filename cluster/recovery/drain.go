@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -143,10 +144,17 @@ func (r *Recovery) flush(n membership.Node, nodes []membership.Node, list []*dra
 			f(d)
 		}
 	}
-	r.catchUp(ctx) // messages may reach the present generation only by way of its earlier owners
+	// Messages may reach the present generation only by way of its earlier owners, so a line needs their records. Each
+	// of them has its own, and the present owner has all.
+	owners := map[*drain]membership.Node{}
+	for _, d := range list {
+		owners[d] = r.table.Lookup(d.name).Node
+	}
+	silent := r.catchUp(ctx, nodes)
+	complete := func(d *drain) bool { return len(silent) < 2 || !slices.Contains(silent, owners[d]) }
 	err := r.line(ctx, n, r.table.Marks(nodes...), true, func(line uint64) {
 		each(func(d *drain) {
-			if _, known := d.lines[n]; !known {
+			if _, known := d.lines[n]; !known && complete(d) {
 				d.lines[n] = line
 			}
 		})
@@ -156,10 +164,10 @@ func (r *Recovery) flush(n membership.Node, nodes []membership.Node, list []*dra
 			d.reportFork(ctx)
 		}
 	}
-	const pause = 100 * time.Millisecond
+	pause := 20*time.Millisecond + time.Duration(len(list))*10*time.Microsecond // messages may come twice meanwhile
 	again := false
 	each(func(d *drain) {
-		d.flushed[n] = err == nil && !(n == r.node.Self && d.forked)
+		d.flushed[n] = err == nil && complete(d) && !(n == r.node.Self && d.forked)
 		again, d.retry[n] = again || !d.flushed[n], time.Now().Add(pause)
 	})
 	if again {

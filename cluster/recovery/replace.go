@@ -167,11 +167,11 @@ func (r *Recovery) line(ctx context.Context, n membership.Node, marks table.Mark
 	})
 }
 
-// catchUp returns when this node has the records that the members it reaches have now. It does not wait for slow ones.
-func (r *Recovery) catchUp(ctx context.Context) {
+// catchUp fetches the records that some members have now. It returns the members that have not answered in time.
+func (r *Recovery) catchUp(ctx context.Context, nodes []membership.Node) (silent []membership.Node) {
 	ctx, cancel := context.WithTimeout(ctx, r.Step())
 	defer cancel()
-	call.Each(r.members.Reachable(), func(n membership.Node) error {
+	errs := call.Each(nodes, func(n membership.Node) error {
 		var marks table.Marks
 		err := r.calls.Call(ctx, n, call.Line, marks.Append(format.AppendFlag(nil, false)), func(part []byte) error {
 			in := format.Read(part)
@@ -181,6 +181,12 @@ func (r *Recovery) catchUp(ctx context.Context) {
 		})
 		return errors.Join(err, r.table.Await(ctx, n, marks))
 	})
+	for i, err := range errs {
+		if err != nil {
+			silent = append(silent, nodes[i])
+		}
+	}
+	return silent
 }
 
 // nodes returns all members.
