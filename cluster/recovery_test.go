@@ -385,3 +385,24 @@ func TestRecovery_NewGenerationHasMoved(t *testing.T) {
 		atRest(t, x, 4)
 	})
 }
+
+// TestRecovery_OwnerWithoutRecords: a session has moved to a node that stalls before its records reach the client's next
+// node. The new generation has the subscriptions of the owner before.
+func TestRecovery_OwnerWithoutRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 3)
+		p := durable(homed(x.Node(1)))
+		c, _ := x.Node(1).Connect(p)
+		c.Subscribe(mqtt.ExactlyOnce, "a")
+		pub, _ := x.Node(3).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+		converge(x)
+		part(x, 2, 3)
+		pass(takeoverTimeout)
+		x.Node(2).Connect(p)
+		synctest.Wait()
+		x.Cut(1, 2) // at the end of a link, node 1 would offer the records
+		c, _ = x.Node(3).Connect(p)
+		publishEach(t, pub, "x")
+		expect(t, c, "x")
+	})
+}

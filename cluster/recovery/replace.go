@@ -126,12 +126,12 @@ func (r *Recovery) serveReach(ctx context.Context, _ membership.Node, request []
 
 // Replace ends a wait with a new generation of the session that a silent owner has.
 func (r *Recovery) Replace(w *takeover.Wait, name string, owner membership.Node) {
-	rec := &store.Session{Key: format.ParseSession(name), Offline: time.Now(),
-		Subscriptions: r.subscriptions(owner, name)}
+	rec := &store.Session{Key: format.ParseSession(name), Offline: time.Now()}
 	r.table.Lock()
 	old := r.table.Claim(name)
 	rec.Will, rec.WillDue = r.wills.Pending(owner, name)
 	r.table.Unlock()
+	rec.Subscriptions = r.subscriptions(cmp.Or(old.Node, owner), name) // this node may have no records of the owner
 	rec.Username, rec.Expiry = cmp.Or(old.User, store.Unknown), cmp.Or(old.Expiry, store.Forever)
 	w.Replace(owner, rec, func() (uint64, table.Facts) {
 		f := table.Facts{Connected: old.Connected, Expiry: old.Expiry, User: old.User, Anew: true, Without: owner,
@@ -227,7 +227,7 @@ type index struct {
 	subs map[string][]mqtt.Subscription
 }
 
-// subscriptions returns those that a session has at another node.
+// subscriptions returns those that a session has at a node.
 func (r *Recovery) subscriptions(n membership.Node, name string) []mqtt.Subscription {
 	r.indexing.Lock()
 	defer r.indexing.Unlock()
