@@ -406,3 +406,29 @@ func TestRecovery_OwnerWithoutRecords(t *testing.T) {
 		expect(t, c, "x")
 	})
 }
+
+// TestRecovery_OwnerDiesWithDrain: an earlier owner dies before a member knows the new generation. The member still has
+// the subscriptions for another one.
+func TestRecovery_OwnerDiesWithDrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var at trap
+		x := clustertest.Open(t, 3, clustertest.Options{Disk: at.disk})
+		c, pub := couple(x, 1, 3)
+		c.Close()
+		isolate(x, 2)
+		replaced(t, x.Node(2))
+		drained := make(chan struct{})
+		at.onDrain(func() {
+			x.Cut(3, 1) // so node 3 cannot ask for the records of node 2
+			close(drained)
+		})
+		x.Heal()
+		part(x, 2, 3)
+		<-drained
+		quiesce()
+		x.Node(1).Kill()
+		c = replaced(t, x.Node(3))
+		publishEach(t, pub, "x")
+		expect(t, c, "x")
+	})
+}

@@ -38,7 +38,7 @@ type drain struct {
 }
 
 // addDrain is takeover.Takeovers.Drain.
-func (r *Recovery) addDrain(name string, old table.Facts, subs []mqtt.Subscription) {
+func (r *Recovery) addDrain(name string, old table.Facts, subs []mqtt.Subscription, withdraw func()) {
 	now := r.table.Lookup(name)
 	d := &drain{r: r, record: string(binary.BigEndian.AppendUint64(nil, rand.Uint64())) + name, name: name,
 		generation: old.Generation, subs: subs, forked: old.Connected > max(now.Generation, now.Cleared)}
@@ -46,7 +46,9 @@ func (r *Recovery) addDrain(name string, old table.Facts, subs []mqtt.Subscripti
 	var b store.Batch
 	b.PinRecord(format.Drain+d.record, format.AppendSession(value, &store.Session{Subscriptions: subs}))
 	r.node.Committed(r.node.Commit(&b))
-	d.start()
+	d.subscribe()
+	withdraw()
+	d.start() // publishes them anew: other nodes know them by client and filter, and may have to replace the session
 }
 
 // Start restores the drains of the last run. It is called before the first link.
@@ -63,15 +65,19 @@ func (r *Recovery) Start() error {
 
 func (d *drain) start() {
 	r := d.r
-	d.lines, d.flushed = map[membership.Node]uint64{}, map[membership.Node]bool{}
-	d.retry = map[membership.Node]time.Time{}
-	for _, sub := range d.subs {
-		r.node.Router.Subscribe(d.Key().Mountpoint, sub, d, true)
-	}
+	d.subscribe()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	d.lines, d.flushed = map[membership.Node]uint64{}, map[membership.Node]bool{}
+	d.retry = map[membership.Node]time.Time{}
 	r.drains[d] = struct{}{}
 	r.node.Wake()
+}
+
+func (d *drain) subscribe() {
+	for _, sub := range d.subs {
+		d.r.node.Router.Subscribe(d.Key().Mountpoint, sub, d, true)
+	}
 }
 
 func (d *drain) Key() mqtt.SessionKey      { return format.ParseSession(d.name) }

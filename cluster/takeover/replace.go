@@ -104,8 +104,7 @@ func (s *session) abandonFormer() {
 	s.abandon(func(w *worker) {
 		if w.former != nil {
 			s.t.node.Log.Debug("cluster: a session that has left was replaced", "client_id", w.key.ClientID)
-			s.t.Drain(s.name, old, w.subs)
-			w.removeFormer()
+			s.t.Drain(s.name, old, w.subs, w.removeFormer)
 		}
 	})
 }
@@ -157,8 +156,7 @@ func (w *worker) surrender(old table.Facts) {
 	}
 	t.node.Log.Debug("cluster: a session was replaced at another node, and passes its messages on", "client_id", w.key.ClientID)
 	t.node.Registry.DropWill(w.key)
-	t.Drain(w.name, old, rec.Subscriptions)
-	w.moves.Withdraw(w.key)
+	t.Drain(w.name, old, rec.Subscriptions, func() { w.moves.Withdraw(w.key) })
 	t.node.Router.Barrier()
 	after := uint64(0)
 	if winner.CopiedOf == old.Generation {

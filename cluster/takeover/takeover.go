@@ -23,10 +23,10 @@ import (
 // Takeovers are this node's part in all takeovers. Sessions are named as by format.SessionName. Safe for concurrent
 // use.
 type Takeovers struct {
-	// Drain takes the subscriptions of a session of an earlier generation that is here, or was. It returns when they
-	// are in the store and the routing table. Of a session that was here, old has only the generation. Set before
-	// Start.
-	Drain func(client string, old table.Facts, subs []mqtt.Subscription)
+	// Drain takes the subscriptions of a session of an earlier generation that is here, or was. It calls withdraw
+	// when they are in the store and the routing table, to remove their previous subscriber. Of a session that was
+	// here, old has only the generation. Set before Start.
+	Drain func(client string, old table.Facts, subs []mqtt.Subscription, withdraw func())
 
 	node     *local.Node
 	table    *table.Table
