@@ -48,8 +48,9 @@ func (m *Machine) watch(now time.Time) {
 			raise(alarm.NodeGuest, node, 0, "it runs on the machine of "+name(m.c.Self.ID))
 		}
 		if here && len(s.Current) < s.Wanted {
+			risk := placementOf(m.view.Load(), node, m.c.Copies).risk(s)
 			raise(alarm.CopiesMissing, node, missingPatience,
-				fmt.Sprintf("%d of %d copies are current; %s", len(s.Current), s.Wanted, m.risk(node, s)))
+				fmt.Sprintf("%d of %d copies are current; %s", len(s.Current), s.Wanted, risk))
 		}
 		if has && own.Leader == 0 && own.Changed > 0 {
 			var on []string
@@ -67,26 +68,37 @@ func (m *Machine) watch(now time.Time) {
 	}
 }
 
-// Summary says how many copies of a node's store are current, as "2 of 3". problem is "" if that is all of them, and the
-// node runs on its own machine.
+// Summary says how many copies of a node's store are current, as "2 of 3". problem is "" if that is all of them, and
+// the node runs on its own machine.
 func (m *Machine) Summary(node membership.Node) (copies, problem string) {
-	s := m.Overview()[node]
-	copies = fmt.Sprintf("%d of %d", len(s.Current), s.Wanted)
+	s, p := m.Overview()[node], placementOf(m.view.Load(), node, m.c.Copies)
 	if s.On == 0 {
-		return fmt.Sprintf("? of %d", s.Wanted), m.whyUnknown(node)
+		reached := func(n membership.Node) bool { return n == m.c.Self.ID || m.Reaches(n) }
+		return fmt.Sprintf("? of %d", s.Wanted), p.whyUnknown(reached)
 	}
 	if host, is := m.view.Load().Member(s.On); is && s.On != node {
 		problem = "runs on the machine of " + host.Name + "; "
 	}
 	if s.On != node || len(s.Current) != s.Wanted {
-		problem += m.risk(node, s)
+		problem += p.risk(s)
 	}
-	return copies, problem
+	return fmt.Sprintf("%d of %d", len(s.Current), s.Wanted), problem
+}
+
+// placement has the machines that should have a copy of a node's store.
+type placement []membership.Member
+
+func placementOf(v *membership.View, node membership.Node, copies int) (p placement) {
+	for _, machine := range machines(v.Members, node, copies) {
+		x, _ := v.Member(machine)
+		p = append(p, x)
+	}
+	return p
 }
 
 // risk says which copies are not current, and what the loss of one more machine would cost.
-func (m *Machine) risk(node membership.Node, s NodeStatus) (text string) {
-	if _, missing := m.split(node, func(n membership.Node) bool { return slices.Contains(s.Current, n) }); missing != nil {
+func (p placement) risk(s NodeStatus) (text string) {
+	if _, missing := p.split(func(n membership.Node) bool { return slices.Contains(s.Current, n) }); missing != nil {
 		text = "no current copy on " + strings.Join(missing, ", ") + "; "
 	}
 	cost := "nothing"
@@ -100,8 +112,8 @@ func (m *Machine) risk(node membership.Node, s NodeStatus) (text string) {
 }
 
 // whyUnknown explains why no leader has reported the copies of a node's store.
-func (m *Machine) whyUnknown(node membership.Node) string {
-	up, down := m.split(node, func(n membership.Node) bool { return n == m.c.Self.ID || m.Reaches(n) })
+func (p placement) whyUnknown(reached func(membership.Node) bool) string {
+	up, down := p.split(reached)
 	if len(up) > len(down) {
 		return "its copies are being changed, or elect a leader; if that lasts, see the alarm no_majority"
 	}
@@ -112,12 +124,10 @@ func (m *Machine) whyUnknown(node membership.Node) string {
 	return text
 }
 
-// split returns the names of the machines that should have a copy of a node's store: those that f accepts, and the
-// rest.
-func (m *Machine) split(node membership.Node, f func(machine membership.Node) bool) (accepted, rest []string) {
-	v := m.view.Load()
-	for _, machine := range machines(v.Members, node, m.c.Copies) {
-		if x, _ := v.Member(machine); f(machine) {
+// split returns the names of the machines that f accepts, and of the rest.
+func (p placement) split(f func(membership.Node) bool) (accepted, rest []string) {
+	for _, x := range p {
+		if f(x.ID) {
 			accepted = append(accepted, x.Name)
 		} else {
 			rest = append(rest, x.Name)

@@ -35,14 +35,17 @@ func TestServe_DamagedStore(t *testing.T) {
 	if len(tables) == 0 {
 		t.Fatal("no table")
 	}
-	data, err := os.ReadFile(tables[0])
-	if err != nil {
-		t.Fatal(err)
+	var sessions string // the largest table
+	var data []byte
+	for _, name := range tables {
+		if b, err := os.ReadFile(name); err == nil && len(b) > len(data) {
+			sessions, data = name, b
+		}
 	}
 	for i := range 64 {
 		data[len(data)/2+i] ^= 0x5a
 	}
-	if err := os.WriteFile(tables[0], data, 0o600); err != nil {
+	if err := os.WriteFile(sessions, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var out, log brokertest.Output
