@@ -53,9 +53,33 @@ func TestBacklog(t *testing.T) {
 	b.Balanced()
 }
 
+// TestBacklog_AboveOnlineLimit: a client that returns loses neither its backlog nor the messages behind it.
+func TestBacklog_AboveOnlineLimit(t *testing.T) {
+	b := brokertest.Start(t, brokertest.Options{Set: []string{"max_offline_messages=100", "max_online_messages=10"}})
+	con := packet.Connect{ClientID: "s", SessionExpiry: 1000, HasSessionExpiry: true, ReceiveMaximum: 1}
+	sub, _ := b.Connect(con)
+	sub.Subscribe(mqtt.AtLeastOnce, "t")
+	sub.Send(&packet.Disconnect{})
+	sub.Ended()
+	pub, _ := b.Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+	for n := range 110 {
+		if n == 100 {
+			sub, _ = b.Connect(con)
+		}
+		pub.Publish(packet.Publish{QoS: 1, Topic: "t", Payload: fmt.Append(nil, n)})
+	}
+	for n := range 110 {
+		if p := sub.Take(); string(p.Payload) != fmt.Sprint(n) {
+			t.Fatalf("got %s at %d", p.Payload, n)
+		}
+	}
+	b.Balanced()
+}
+
 // TestBacklog_Ends: what is only in the store is counted when it is dropped.
 func TestBacklog_Ends(t *testing.T) {
-	b := brokertest.Start(t, brokertest.Options{Set: []string{"max_offline_messages=100", "max_online_messages=40"}})
+	b := brokertest.Start(t, brokertest.Options{Set: []string{"max_offline_messages=100", "max_online_messages=40",
+		"override_max_online_messages=off"}})
 	con := packet.Connect{ClientID: "s", SessionExpiry: 1000, HasSessionExpiry: true, ReceiveMaximum: 1}
 	sub, _ := b.Connect(con)
 	sub.Subscribe(mqtt.AtLeastOnce, "t")

@@ -164,7 +164,9 @@ func (m *Machine) Accept(now time.Time, st *State, a Accepted, b *store.Batch) *
 		m.ensureExtra().nextRetry = now.Add(m.params.RetryInterval)
 	}
 	m.dropOversized(now, b)
-	if !m.cfg.OverrideOnline {
+	if m.cfg.OverrideOnline {
+		m.keepBacklog()
+	} else {
 		m.trim(b)
 	}
 	return nil
@@ -261,4 +263,18 @@ func (m *Machine) refuse(ack *packet.Connack) {
 		m.did().code(packet.TypeConnack, ack.Code)
 	}
 	m.phase = Ended
+}
+
+// keepBacklog raises the connection's limit by a backlog above max_online_messages. New messages would otherwise be
+// dropped until the client has read most of it.
+func (m *Machine) keepBacklog() {
+	limit := m.params.Online.Messages
+	if n, _ := m.st.Queued(); limit > 0 && n > limit {
+		if m.cfg.MaxOffline >= 0 { // or each takeover would raise it further
+			n = min(n, m.cfg.MaxOffline)
+		}
+		own := *m.params
+		own.Online.Messages += n
+		m.params = &own
+	}
 }
