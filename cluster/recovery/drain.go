@@ -151,20 +151,27 @@ func (r *Recovery) flush(n membership.Node, nodes []membership.Node, list []*dra
 		}
 	}
 	// Messages may reach the present generation only by way of its earlier owners, so a line needs their records. Each
-	// of them has its own, and the present owner has all.
+	// earlier owner has its own records, and the present owner has those of all earlier owners.
 	owners := map[*drain]membership.Node{}
 	for _, d := range list {
 		owners[d] = r.table.Lookup(d.name).Node
 	}
-	silent := r.catchUp(ctx, nodes)
-	complete := func(d *drain) bool { return len(silent) < 2 || !slices.Contains(silent, owners[d]) }
-	err := r.line(ctx, n, r.table.Marks(nodes...), true, func(line uint64) {
-		each(func(d *drain) {
-			if _, known := d.lines[n]; !known && complete(d) {
-				d.lines[n] = line
-			}
-		})
+	silent := slices.DeleteFunc(slices.Clone(nodes), func(n membership.Node) bool {
+		p := r.members.Peer(n)
+		return p == nil || p.Status().Run != 0
 	})
+	complete := func(d *drain) bool { return len(silent) < 2 || !slices.Contains(silent, owners[d]) }
+	err := call.ErrNoLink
+	if slices.ContainsFunc(list, complete) { // else the calls would cost commits for as long as the links are down
+		silent = r.catchUp(ctx, nodes)
+		err = r.line(ctx, n, r.table.Marks(nodes...), true, func(line uint64) {
+			each(func(d *drain) {
+				if _, known := d.lines[n]; !known && complete(d) {
+					d.lines[n] = line
+				}
+			})
+		})
+	}
 	if n == r.node.Self {
 		for _, d := range list {
 			d.reportFork(ctx)
