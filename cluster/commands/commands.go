@@ -102,8 +102,8 @@ func (c *Commands) show() (t admin.Table, whole bool) {
 		copies := ""
 		switch summary := c.Node.Copies.Summary; {
 		case summary == nil:
-		case m.Machine == "":
-			copies, whole = "none", whole && !m.Self // others may have cluster.replicas = 1
+		case m.Machine == "": // it may have cluster.replicas = 1, but only if etcd's answer is about its present run
+			copies, whole = "none", whole && !m.Self && m.Incarnation == m.Run
 		default:
 			var lacks string
 			if copies, lacks = summary(m.ID); lacks != "" {

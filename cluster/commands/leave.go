@@ -56,11 +56,11 @@ func (c *Commands) leave(ctx context.Context, x *admin.Call, stop func()) (admin
 	return text, nil
 }
 
-// outcome returns the answer for a running node that is about to leave. Its last line is that of VerneMQ.
+// outcome returns the answer for a running node that is about to leave. The last line is VerneMQ's answer.
 func (c *Commands) outcome(n membership.Node) admin.Text {
 	text := fmt.Sprintf("Durable sessions that continue at the other nodes, with their messages: %d.\n", len(c.Members.Sessions(n)))
 	if c.Node.HasCopies(n) && len(c.Node.Directory.View().Members) == 3 {
-		text += "Two nodes remain, and keep no copies: until a third one joins, a lost disk loses what waits on it.\n"
+		text += "Two nodes remain, and keep no copies. Until a third node joins, messages on a lost disk are lost.\n"
 	}
 	return admin.Text(text + "Done")
 }

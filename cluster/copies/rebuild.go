@@ -13,8 +13,8 @@ type order struct {
 	done  chan struct{}
 }
 
-// Lost returns the nodes that cannot store anything, since most machines with a copy of their stores cannot be reached
-// from here. Their leaders take some seconds to notice that.
+// Lost returns the nodes for which this machine reaches no majority of the copies. Such a node cannot store anything,
+// although its leader takes some seconds to notice that.
 func (m *Machine) Lost() (list []membership.Node) {
 	for _, node := range m.nodes() {
 		s, _ := m.Status(node)

@@ -107,12 +107,16 @@ func copiesFindings(s *server) (out []doctor.Finding) {
 	for _, m := range list {
 		f := doctor.Finding{Check: "copies", What: m.Name, State: doctor.Good}
 		copies, problem := s.nodes.copies.Summary(m.ID)
-		if f.Text = copies + " copies are current"; len(list) < 3 {
-			f.Text += "; with fewer than three nodes, a lost disk loses what waits on it"
-		}
-		if problem != "" {
-			f.Text += "; " + problem
-			f.State, f.Remedy = doctor.Doubt, "start the machines that do not run; cluster show --wait=60 returns when all copies are current"
+		switch {
+		case m.Machine == "":
+			f.State, f.Text, f.Remedy = doctor.Doubt, "it has no copies", "set the same cluster.replicas on all nodes"
+		case problem != "":
+			f.State, f.Text = doctor.Doubt, copies+" copies are current: "+problem
+			f.Remedy = "start the machines that do not run; cluster show --wait=60 returns when all copies are current"
+		case strings.HasSuffix(copies, " of 1"):
+			f.Text = "only its own disk has its messages: copies need three nodes"
+		default:
+			f.Text = copies + " copies are current: the loss of one machine costs nothing"
 		}
 		out = append(out, f)
 	}

@@ -306,7 +306,7 @@ func explainRemoval(err error) error {
 func (s *server) rebuildCommand() admin.Command {
 	return admin.Command{
 		Path: "cluster rebuild", Changes: true,
-		Doc:   "Go on with what this machine has, after most others are gone for good\n\nThe embedded etcd begins anew from the data of this node, and nodes that run nowhere from the\ncopies of their stores on this machine. Without --yes the command only shows what it would do.",
+		Doc:   "Go on with what this machine has, after most others are gone for good\n\nThe embedded etcd begins anew from the data of this node, and nodes without a majority of their\ncopies from the copies on this machine. Without --yes the command only shows what it would do.",
 		Flags: []admin.Flag{{Name: "yes", Short: "y", Kind: admin.FlagBool, Doc: "do it"}},
 		Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
 			d, ok := s.nodes.directory.(*etcd.Directory)
@@ -321,7 +321,7 @@ func (s *server) rebuildCommand() admin.Command {
 			plan, err := d.PlanRebuild(ctx)
 			switch {
 			case err != nil && lost == nil && m != nil:
-				return nil, fmt.Errorf("%w. No node needs the copies on this machine; cluster show says if one needs those on another", err)
+				return nil, fmt.Errorf("%w. At present no node needs the copies on this machine; cluster show names the machine where a rebuild is needed", err)
 			case err != nil && lost == nil:
 				return nil, err
 			case !c.Bool("yes", false):
@@ -342,7 +342,7 @@ func (s *server) rebuildCommand() admin.Command {
 	}
 }
 
-// planCopies says what would become of nodes that run nowhere.
+// planCopies says what would become of nodes without a majority of their copies.
 func planCopies(s *server, lost []membership.Node) string {
 	if lost == nil {
 		return ""

@@ -101,13 +101,7 @@ func (m *machine) awaitStore(ctx context.Context, id membership.Node) (store.Sto
 	s, n := m.s, &m.s.nodes
 	defer serveWaiting(ctx, s)()
 	for waited := time.NewTicker(10 * time.Second); ; {
-		changed, v := n.directory.Changed(), n.directory.View()
-		me, member := v.Member(id)
-		if v.Reachable && !member {
-			return nil, fmt.Errorf("cluster: %w", explainRemoval(membership.ErrRemoved))
-		}
 		select {
-		case <-changed:
 		case r := <-m.own:
 			waited.Stop()
 			if s.disk = r.Store; r.Failed() != nil {
@@ -119,11 +113,15 @@ func (m *machine) awaitStore(ctx context.Context, id membership.Node) (store.Sto
 				return nil, err
 			}
 			n.member.Incarnation = r.Incarnation()
-			if me.Machine == "" { // else cluster show --wait takes this node for one that needs no copies
+			if !n.copied() { // else cluster show --wait takes this node for one that needs no copies
 				m.publish(n.member.Address)
 			}
 			return r, nil
 		case <-waited.C:
+			v := n.directory.View()
+			if _, member := v.Member(id); v.Reachable && !member {
+				return nil, fmt.Errorf("cluster: %w", explainRemoval(membership.ErrRemoved))
+			}
 			s.log.Warn("this node waits for its store: it is ready when most machines with a copy run, and this copy is current; if those are gone for good, say cluster rebuild")
 		case <-ctx.Done():
 			return nil, errStopped

@@ -71,7 +71,7 @@ func waitingCommand(s *server) admin.Command {
 		Run: func(context.Context, *admin.Call) (admin.Result, error) {
 			v := n.directory.View()
 			t := admin.Table{Columns: columns, Failed: true,
-				Note: "this node serves no clients yet: it waits until most machines with a copy of its store run. If those are gone for good, see cluster rebuild. If no copy is left, run cluster leave --yes for this node on another one"}
+				Note: "this node serves no clients yet: it waits until most machines with a copy of its store run. If those are gone for good, see cluster rebuild. If no copy is left, run cluster leave --yes for this node on a running node"}
 			if _, is := v.Member(n.member.ID); !is {
 				t.Note = conf.Section[clusterConfig](s.res).joinNote()
 			}

@@ -52,7 +52,7 @@ type stored struct {
 	tracked bool
 }
 
-// maxRecent is the number of stored entries in the cache. It omits those above session.plainAfter.
+// maxRecent is the number of stored entries in the cache. Entries above session.plainAfter are not cached.
 const maxRecent = 1 << 17
 
 // keptMessage is the planned state of a retained message.
