@@ -74,6 +74,12 @@ func (x *release) validate() {
 	x.t.Helper()
 	monitors := filepath.Join(os.Getenv("MONITORS"), "example/prometheus-operator-crd/monitoring.coreos.com_servicemonitors.yaml")
 	x.kubectl("apply --server-side -f " + monitors)
+	eventually(x.t, func() string { // kubectl wait fails as long as a new definition has no conditions
+		if x.kubectl("get crd/servicemonitors.monitoring.coreos.com -o jsonpath={.status.acceptedNames.kind}") == "" {
+			return "the definition of ServiceMonitor is not accepted"
+		}
+		return ""
+	})
 	x.kubectl("wait --for=condition=Established crd/servicemonitors.monitoring.coreos.com")
 	for _, values := range []string{"", "testdata/all.yaml"} {
 		manifests := x.must(helm(x.t, "template", "all", chart(x.t), "--values", values))
