@@ -9,15 +9,20 @@ import (
 	"github.com/lunemq/lunemq/broker/packet"
 )
 
+// subscribeAndLeave has a client subscribe to the topic "t" and disconnect.
+func subscribeAndLeave(b *brokertest.Broker, con packet.Connect, qos mqtt.QoS) {
+	sub, _ := b.Connect(con)
+	sub.Subscribe(qos, "t")
+	sub.Send(&packet.Disconnect{})
+	sub.Ended()
+}
+
 // TestBacklog: messages of an offline session that are left to the store, and
 // those that come after, reach the client in order when it returns.
 func TestBacklog(t *testing.T) {
 	b := brokertest.Start(t, brokertest.Options{Set: []string{"max_offline_messages=-1", "max_online_messages=-1"}})
 	con := packet.Connect{ClientID: "s", SessionExpiry: 1000, HasSessionExpiry: true, ReceiveMaximum: 10}
-	sub, _ := b.Connect(con)
-	sub.Subscribe(mqtt.ExactlyOnce, "t")
-	sub.Send(&packet.Disconnect{})
-	sub.Ended()
+	subscribeAndLeave(b, con, mqtt.ExactlyOnce)
 	pub, _ := b.Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 	sent := 0
 	publish := func(n int) {
@@ -34,7 +39,7 @@ func TestBacklog(t *testing.T) {
 		t.Fatalf("%d queued, %d in memory", i.Queued, c.InMemory())
 	}
 	b.Balanced()
-	sub, _ = b.Connect(con)
+	sub, _ := b.Connect(con)
 	for n := range 100 {
 		if p := sub.Take(); string(p.Payload) != fmt.Sprint(n) {
 			t.Fatalf("got %s at %d", p.Payload, n)
@@ -57,11 +62,9 @@ func TestBacklog(t *testing.T) {
 func TestBacklog_AboveOnlineLimit(t *testing.T) {
 	b := brokertest.Start(t, brokertest.Options{Set: []string{"max_offline_messages=100", "max_online_messages=10"}})
 	con := packet.Connect{ClientID: "s", SessionExpiry: 1000, HasSessionExpiry: true, ReceiveMaximum: 1}
-	sub, _ := b.Connect(con)
-	sub.Subscribe(mqtt.AtLeastOnce, "t")
-	sub.Send(&packet.Disconnect{})
-	sub.Ended()
+	subscribeAndLeave(b, con, mqtt.AtLeastOnce)
 	pub, _ := b.Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+	var sub *brokertest.Client
 	for n := range 110 {
 		if n == 100 {
 			sub, _ = b.Connect(con)
@@ -81,10 +84,7 @@ func TestBacklog_Ends(t *testing.T) {
 	b := brokertest.Start(t, brokertest.Options{Set: []string{"max_offline_messages=100", "max_online_messages=40",
 		"override_max_online_messages=off"}})
 	con := packet.Connect{ClientID: "s", SessionExpiry: 1000, HasSessionExpiry: true, ReceiveMaximum: 1}
-	sub, _ := b.Connect(con)
-	sub.Subscribe(mqtt.AtLeastOnce, "t")
-	sub.Send(&packet.Disconnect{})
-	sub.Ended()
+	subscribeAndLeave(b, con, mqtt.AtLeastOnce)
 	pub, _ := b.Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 	for n := range 150 {
 		if n == 80 {
@@ -95,7 +95,7 @@ func TestBacklog_Ends(t *testing.T) {
 	if i, _ := b.Registry.Get(mqtt.SessionKey{ClientID: "s"}).Info(false); i.Queued != 100 {
 		t.Errorf("%d queued, the limit is 100", i.Queued)
 	}
-	sub, _ = b.Connect(con)
+	sub, _ := b.Connect(con)
 	for n := range 40 { // what is above max_online_messages is dropped
 		if p := sub.Take(); string(p.Payload) != fmt.Sprint(n) {
 			t.Fatalf("got %s at %d", p.Payload, n)
