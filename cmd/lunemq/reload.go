@@ -51,8 +51,8 @@ func (s *server) reload() ([]conf.Change, error) {
 	file := s.res.Sources().File
 	if err != nil {
 		s.broker.Metrics.ConfigReloadErrors.Inc(1)
-		s.log.Error("configuration not reloaded, the previous one stays in force", "err", err)
 		s.broker.Alarms.Raise(alarm.ConfigReloadFailed, file, "the previous configuration stays in force: "+err.Error())
+		s.log.Error("configuration not reloaded, the previous one stays in force", "err", err)
 		return nil, err
 	}
 	s.broker.Alarms.Clear(alarm.ConfigReloadFailed, file)

@@ -12,6 +12,8 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -83,10 +85,14 @@ func (r *running) end(want int) {
 	}
 }
 
-// reload has the configuration read again. It returns when that is done, as a second signal is taken only then.
+// reload sends the signal to read the configuration again, and waits until the log has the result.
 func (r *running) reload() {
+	r.t.Helper()
+	result := regexp.MustCompile(`msg="configuration (not )?reloaded`)
+	results := func() int { return len(result.FindAllString(r.log.String(), -1)) }
+	before := results()
 	r.hup <- os.Interrupt
-	r.hup <- os.Interrupt
+	r.await("the result of a reload", func() bool { return results() > before })
 }
 
 // admin runs one command over the admin socket.
@@ -111,9 +117,15 @@ func (r *running) admin(command string) string {
 // describe.
 func (r *running) logged(text string) {
 	r.t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !strings.Contains(r.log.String(), text); <-time.After(time.Millisecond) {
+	r.await(strconv.Quote(text), func() bool { return strings.Contains(r.log.String(), text) })
+}
+
+// await waits until isLogged reports true. It fails after ten seconds and names what the log lacks.
+func (r *running) await(what string, isLogged func() bool) {
+	r.t.Helper()
+	for deadline := time.Now().Add(10 * time.Second); !isLogged(); <-time.After(time.Millisecond) {
 		if time.Now().After(deadline) {
-			r.t.Fatalf("the log lacks %q:\n%s", text, r.log)
+			r.t.Fatalf("the log lacks %s:\n%s", what, r.log)
 		}
 	}
 }
@@ -225,14 +237,13 @@ func TestReload(t *testing.T) {
 	before := r.log.String()
 	write(file, base+"allow_anonymous = on\nlistener.ws.new = 127.0.0.1:0\nlistener.tcp.default.max_connections = 7\n")
 	r.reload()
-	r.logged("changed=2")
 	log := strings.TrimPrefix(r.log.String(), before)
 	for _, want := range []string{`takes effect only after a restart" key=listener.ws.new value=127.0.0.1:0 remedy="lunemq-admin listener start opens a listener without a restart"`, `changed" key=listener.tcp.default.max_connections old=10000 new=7 for=live`} {
 		if !strings.Contains(log, want) {
 			t.Errorf("no %q in %s", want, log)
 		}
 	}
-	if strings.Count(log, "\n") != 3+strings.Count(log, "changed=0") || !strings.Contains(log, `configuration reloaded" file=`+file+" changed=2") {
+	if strings.Count(log, "\n") != 3 || !strings.Contains(log, `configuration reloaded" file=`+file+" changed=2") {
 		t.Errorf("want a line for each of two changes, and one that counts them: %s", log)
 	}
 	write(file, base) // somebody shuts the door, a typing error elsewhere or not
