@@ -110,7 +110,8 @@ release-test: ## follow the README.md of such a release, as root: apt, dnf, cont
 
 .PHONY: race
 race: ## the fast tests under the race detector, but those that measure memory
-	$(HEAVY) .ci/race $(GO) test -race -skip '^TestHostile$$|^TestMesh_Partition$$' ./...
+	$(HEAVY) .ci/race $(GO) test -race -skip '^TestHostile$$' $$($(GO) list ./... | grep -v '/cluster\b')
+	$(HEAVY) .ci/race $(GO) test -race -cpu 1 ./cluster/...
 
 # The version before this one. Its nodes are to work with those of this one.
 .PHONY: previous
