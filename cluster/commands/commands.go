@@ -26,7 +26,7 @@ func (c *Commands) List(stop func()) []admin.Command {
 	node := admin.Flag{Name: "node", Short: "n", Kind: admin.FlagValue, Doc: "nodename of the node"}
 	return []admin.Command{
 		{
-			Path: "cluster show", Doc: "Show the nodes of the cluster\n\nRunning says whether this node has a link to the other one. Waiting are messages\nthat the other node has not taken yet; Logged are bytes of them on this node's disk.\nCopies are the machines that have all of a node's durable data, of those that should\n(cluster.replicas). After the loss of a machine its node runs on another one.\n\nBefore you restart the next machine, run cluster show --wait=300.",
+			Path: "cluster show", Doc: "Show the nodes of the cluster\n\nRunning says whether this node has a link to the other one. Waiting are messages\nthat the other node has not taken yet; Logged are bytes of them on this node's disk.\nCopies are the machines that have all of a node's durable data, of those that should\n(cluster.replicas). After the loss of a machine its node runs on another one.\n\nBefore you restart the next machine, run cluster show --wait=300. With lunemq-admin,\nthat also waits for a node that is still starting.",
 			Columns: clusterColumns,
 			Flags: []admin.Flag{{Name: "wait", Short: "w", Kind: admin.FlagValue,
 				Doc: "wait up to so many seconds until all nodes take messages and run on their own machines, and all copies are complete"}},

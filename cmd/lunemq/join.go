@@ -286,6 +286,9 @@ func prestop(ctx context.Context, p process) int {
 	case why == kubernetes.Removed:
 		return admin("cluster", "leave", "node="+cfg.NodeName.String(), "--kill_sessions", fmt.Sprint("--timeout=", o.timeout))
 	case why == kubernetes.Restarted && conf.Section[clusterConfig](res).Copies.Replicas != 1:
+		if admin("cluster", "show") != 0 { // --wait would wait for a node that has not started
+			return 1
+		}
 		return admin("cluster", "show", fmt.Sprint("--wait=", min(o.timeout, wholeWithin)))
 	}
 	return 0

@@ -67,7 +67,7 @@ func waitingCommand(s *server) admin.Command {
 	columns := []string{"Node", "Running", "Address", "Problem"}
 	return admin.Command{
 		Path: "cluster show", Doc: "Show the machines for which this node waits", Columns: columns,
-		Flags: []admin.Flag{{Name: "wait", Short: "w", Kind: admin.FlagValue, Doc: "has no effect before the node has its store"}},
+		Flags: []admin.Flag{{Name: "wait", Short: "w", Kind: admin.FlagValue, Doc: "lunemq-admin repeats the command for up to so many seconds, until the node has started"}},
 		Run: func(context.Context, *admin.Call) (admin.Result, error) {
 			v := n.directory.View()
 			t := admin.Table{Columns: columns, Failed: true,

@@ -90,7 +90,7 @@ func call(o options, words []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "%s: %v\n", program(), err)
 		return exitFailed
 	}
-	resp, err := send(o, words, stderr)
+	resp, err := sendUntilStarted(words, stderr, func(w []string) (*http.Response, error) { return send(o, w, stderr) })
 	if err != nil {
 		fmt.Fprintf(stderr, "%s: %v\n", program(), err)
 		return exitFailed

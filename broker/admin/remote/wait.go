@@ -1,0 +1,73 @@
+package remote
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// retryPause is the time between two attempts of cluster show --wait.
+const retryPause = 250 * time.Millisecond
+
+// sendUntilStarted calls send. For cluster show --wait=SECONDS it repeats the call until the node has started or the
+// time is over. A node cannot wait for its own start: it opens its admin socket anew once it has its store.
+func sendUntilStarted(words []string, progress io.Writer,
+	send func(words []string) (*http.Response, error)) (*http.Response, error) {
+	limit, rest := cutWait(words)
+	end := time.Now().Add(limit)
+	for reported := false; ; reported = true {
+		resp, err := send(words)
+		if time.Until(end) < retryPause || !isStarting(resp, err) {
+			return resp, err
+		}
+		if err == nil {
+			resp.Body.Close()
+			err = errors.New("the node waits for other machines, which cluster show without --wait names")
+		}
+		if !reported {
+			fmt.Fprintf(progress, "%s: %v; trying again for up to %v\n", program(), err, time.Until(end).Round(time.Second))
+		}
+		time.Sleep(retryPause)
+		words = append(slices.Clip(rest), fmt.Sprintf("--wait=%.0f", max(1, math.Ceil(time.Until(end).Seconds()))))
+	}
+}
+
+// cutWait returns the time of cluster show --wait, and the words without that flag. limit is 0 for other commands, and
+// for a value that the broker refuses.
+func cutWait(words []string) (limit time.Duration, rest []string) {
+	if len(words) < 2 || words[0] != "cluster" || words[1] != "show" {
+		return 0, words
+	}
+	for i, w := range words {
+		name, value, joined := strings.Cut(w, "=")
+		if name != "--wait" && name != "-w" {
+			continue
+		}
+		next := i + 1
+		if !joined && next < len(words) {
+			value, next = words[next], next+1
+		}
+		if seconds, err := strconv.ParseUint(value, 10, 31); err == nil {
+			return time.Duration(seconds) * time.Second, slices.Concat(words[:i], words[next:])
+		}
+	}
+	return 0, words
+}
+
+// isStarting reports whether the result of cluster show --wait may be that of a node that starts. A node that runs
+// sends a failed table only when the time is over.
+func isStarting(resp *http.Response, err error) bool {
+	if err == nil {
+		return resp.Header.Get(resultHeader) == failedTable
+	}
+	absent := []error{fs.ErrNotExist, syscall.ECONNREFUSED, syscall.ECONNRESET, syscall.EPIPE, io.EOF}
+	return slices.ContainsFunc(absent, func(x error) bool { return errors.Is(err, x) })
+}
