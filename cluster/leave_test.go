@@ -19,7 +19,6 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
-	"github.com/lunemq/lunemq/cluster/membership"
 )
 
 // retain has a client of a node retain messages, "" deletes.
@@ -610,11 +609,8 @@ func TestLeave_Needed(t *testing.T) {
 func TestLeave_Unanswered(t *testing.T) {
 	for _, leaves := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			x := clustertest.Start(t, 2)
+			x := clustertest.Open(t, 2, clustertest.Options{Machine: "lunemq@127.0.0.9"})
 			guest := x.Node(2).Cluster
-			if err := guest.Parts().Directory.(membership.MachineDirectory).SetMachine(t.Context(), "127.0.0.9:1"); err != nil {
-				t.Fatal(err)
-			}
 			converge(x)
 			guest.Serve(func(context.Context, []string) (admin.Result, error) {
 				x.Sever(1, 2)

@@ -49,6 +49,8 @@ type Options struct {
 	Copies int
 	// Failover is how long a node that dies is waited for, as if another machine took it. 0 = not at all.
 	Failover time.Duration
+	// Machine is cluster.Parts.Machine of all nodes: they are guests there, which the directory does not know.
+	Machine string
 }
 
 // Nodes is a cluster under test.
@@ -189,7 +191,7 @@ func (n *Node) begin() (links *port) {
 func (n *Node) prepare(b *broker.Broker) {
 	c, err := cluster.New(cluster.Parts{Config: Config(n.nodes.t, n.nodes.own...), Directory: n.dir, Name: n.Name, Address: n.links.address.String(), Trust: &link.Trust{Plain: true, Secret: "secret"},
 		Dial: func(_ context.Context, address string) (net.Conn, error) { return n.nodes.net.dial(n.Name, address) }, Router: b.Router, Registry: b.Registry, Store: b.Store, Metrics: b.Metrics, Alarms: b.Alarms, PublishWill: b.Server.PublishWill, Log: b.Log.With("self", n.Name),
-		Copies: cluster.Copies{Failover: n.nodes.o.Failover}, Limits: func() queue.Limits { return queue.Limits{Messages: 100000} }})
+		Machine: n.nodes.o.Machine, Copies: cluster.Copies{Failover: n.nodes.o.Failover}, Limits: func() queue.Limits { return queue.Limits{Messages: 100000} }})
 	if err != nil {
 		n.nodes.t.Fatal(err)
 	}

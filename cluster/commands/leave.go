@@ -67,8 +67,9 @@ func (c *Commands) outcome(n membership.Node) admin.Text {
 
 // takeOut takes another node out of the cluster.
 func (c *Commands) takeOut(ctx context.Context, x *admin.Call, m membership.Member, force bool) (admin.Result, error) {
-	switch up := c.Members.Peer(m.ID).Up(); {
-	case up && m.Machine != "" && m.Address != m.Machine: // it runs as a guest
+	p := c.Members.Peer(m.ID)
+	switch up := p.Up(); {
+	case up && p.Status().Guest: // the directory lags if the lost machine was etcd's leader
 		text := c.outcome(m.ID)
 		answer, err := c.Run(ctx, m.Name, x.Line())
 		if err != nil && leaves(ctx, c.Node.Directory, m.ID) {

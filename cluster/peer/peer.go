@@ -133,6 +133,7 @@ func (p *Peer) Up() bool {
 // Status describes a peer.
 type Status struct {
 	Run     uint32    // the incarnation at the other end of the link; 0 = there is no link
+	Guest   bool      // that run is on another node's machine
 	Takes   bool      // messages; that begins a moment after the link
 	Added   time.Time // when this run learned of the peer
 	Changed time.Time // when the last link began or ended; zero = there was none in this run
@@ -149,7 +150,7 @@ func (p *Peer) Status() Status {
 	defer p.mu.Unlock()
 	s := Status{Takes: p.takes, Added: p.added, Changed: p.changed, Receiving: p.conn != nil && p.in.Pending()}
 	if s.Waiting, s.Bytes, s.Logged = p.out.Backlog(); p.conn != nil {
-		s.Run = p.conn.link.Peer.Incarnation
+		s.Run, s.Guest = p.conn.link.Peer.Incarnation, p.conn.link.Peer.Machine != ""
 	}
 	return s
 }
