@@ -207,8 +207,11 @@ func (m *Machine) drop(node membership.Node) {
 	}
 }
 
-// complete has a group that this machine leads keep the copies on the wanted machines, once it knows them all. This
-// machine keeps its copy as long as it leads, in place of the last one, but never of the one at home.
+// complete has a group that this machine leads keep the copies on the wanted machines, once it knows them all. A
+// rebuilt group that lacks copies adds each machine as soon as it has reported. Otherwise the first machine that is
+// replaced would wait for its store until the last one is.
+//
+// This machine keeps its copy as long as it leads, in place of the last one, but never of the one at home.
 func (m *Machine) complete(node membership.Node, wanted []membership.Node, status raftlog.Status) {
 	if !slices.Contains(wanted, m.c.Self.ID) {
 		wanted = append(slices.Clone(wanted[:max(1, len(wanted)-1)]), m.c.Self.ID)
@@ -234,9 +237,17 @@ func (m *Machine) complete(node membership.Node, wanted []membership.Node, statu
 	}
 	group := m.copies[node].group
 	m.mu.Unlock()
-	if len(list) == len(wanted) {
-		group.SetCopies(list)
+	if len(list) < len(wanted) {
+		for _, x := range status.Copies { // none is removed before all machines are known
+			if !slices.ContainsFunc(list, func(c raftlog.Copy) bool { return c.Node == x.Node }) {
+				list = append(list, x.Copy)
+			}
+		}
+		if raftlog.Generation(status.Changed) == 0 || len(list) > len(wanted) {
+			return
+		}
 	}
+	group.SetCopies(list)
 }
 
 // resign gives the leadership of a group to a machine in to, if one can take it. The run here ends before, so that
