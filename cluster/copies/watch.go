@@ -52,7 +52,7 @@ func (m *Machine) watch(now time.Time) {
 			raise(alarm.CopiesMissing, node, missingPatience,
 				fmt.Sprintf("%d of %d copies are current; %s", len(s.Current), s.Wanted, risk))
 		}
-		if has && own.Leader == 0 && own.Changed > 0 {
+		if has && own.Leader == 0 && own.Changed > 0 && s.On == 0 { // else the group has removed this copy
 			var on []string
 			for _, c := range own.Copies {
 				on = append(on, name(c.Node))
@@ -73,6 +73,10 @@ func (m *Machine) watch(now time.Time) {
 func (m *Machine) Summary(node membership.Node) (copies, problem string) {
 	s, p := m.Overview()[node], placementOf(m.view.Load(), node, m.c.Copies)
 	if s.On == 0 {
+		if x, is := m.view.Load().Member(node); is && allEmpty(m, node) {
+			return fmt.Sprintf("0 of %d", s.Wanted), "no copy of its store is left: run cluster leave node=" + x.Name +
+				" --yes, then lunemq rejoin on its machine"
+		}
 		reached := func(n membership.Node) bool { return n == m.c.Self.ID || m.Reaches(n) }
 		return fmt.Sprintf("? of %d", s.Wanted), p.whyUnknown(reached)
 	}
@@ -83,6 +87,30 @@ func (m *Machine) Summary(node membership.Node) (copies, problem string) {
 		problem += p.risk(s)
 	}
 	return fmt.Sprintf("%d of %d", len(s.Current), s.Wanted), problem
+}
+
+// allEmpty reports whether all members have reported, and no machine has data of a node's store. Any member may have a
+// copy from an earlier placement.
+func allEmpty(m *Machine, node membership.Node) bool {
+	own, has := m.Status(node)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	opened := map[membership.Node]bool{m.c.Self.ID: has}
+	for _, o := range m.others {
+		x, reported := o.reports[node]
+		if opened[o.node] = reported; x.changed > 0 {
+			return false
+		}
+	}
+	members := m.view.Load().Members
+	for _, x := range members {
+		o := m.others[x.ID]
+		if x.ID != m.c.Self.ID && (o == nil || o.link == nil || o.reports == nil) {
+			return false
+		}
+	}
+	unopened := func(machine membership.Node) bool { return !opened[machine] }
+	return own.Changed == 0 && !slices.ContainsFunc(machines(members, node, m.c.Copies), unopened)
 }
 
 // placement has the machines that should have a copy of a node's store.

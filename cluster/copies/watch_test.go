@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
@@ -76,4 +77,71 @@ func (s *site) alarmedOf(machine int, name alarm.Name) (list []string) {
 		}
 	}
 	return list
+}
+
+// TestMachine_AlarmsWithFewerCopies: the machines are restarted with one copy, one after the other. A copy that its group
+// has removed has no leader, and that is no fault.
+func TestMachine_AlarmsWithFewerCopies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		defer s.close()
+		s.found(3)
+		s.await(3)
+		s.copies = 1
+		for n := membership.Node(1); n <= 3; n++ {
+			s.stop(n, false)
+			s.again(3, 2*missingPatience, n)
+			for machine := 1; machine <= 3; machine++ {
+				if got := s.alarmed(machine); got != "" {
+					t.Errorf("after the restart of machine %d, machine %d has the alarms %s", n, machine, got)
+				}
+			}
+		}
+		for n := membership.Node(1); n <= 3; n++ {
+			s.awaitCurrent(n, n)
+		}
+	})
+}
+
+// TestMachine_NoCopyLeft: three of four machines come back with empty disks. Only when the last of them is back is it
+// known that the store of the second node is lost.
+func TestMachine_NoCopyLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		defer s.close()
+		s.found(4)
+		s.await(4)
+		for n := membership.Node(2); n <= 4; n++ {
+			s.stop(n, true)
+		}
+		for n := membership.Node(2); n <= 4; n++ {
+			s.again(4, time.Minute, n)
+			for node := membership.Node(1); node <= 4; node++ {
+				copies, problem := s.all[0].Summary(node)
+				if lost := node == 2 && n == 4; strings.Contains(problem, "no copy of its store is left") != lost {
+					t.Errorf("machine %d is back, and node %d has %s: %s", n, node, copies, problem)
+				}
+			}
+		}
+	})
+}
+
+// TestMachine_CopyLeftElsewhere: the machines that should have a store are empty, and two members of its earlier
+// placement do not run. The store is not said to be lost.
+func TestMachine_CopyLeftElsewhere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		defer s.close()
+		s.found(3)
+		s.await(3)
+		s.stop(1, false)
+		s.stop(2, false)
+		s.stop(3, true)
+		s.start(4, true)
+		s.start(5, true)
+		s.again(5, time.Minute, 3)
+		if copies, problem := s.all[3].Summary(3); copies != "? of 3" {
+			t.Errorf("got %s: %s", copies, problem)
+		}
+	})
 }

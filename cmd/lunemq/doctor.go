@@ -110,6 +110,9 @@ func copiesFindings(s *server) (out []doctor.Finding) {
 		switch {
 		case m.Machine == "":
 			f.State, f.Text, f.Remedy = doctor.Doubt, "it has no copies", "set the same cluster.replicas on all nodes"
+		case strings.HasPrefix(copies, "0 of "):
+			f.State = doctor.Bad
+			f.Text, f.Remedy, _ = strings.Cut(problem, ": ")
 		case problem != "":
 			f.State, f.Text = doctor.Doubt, copies+" copies are current: "+problem
 			f.Remedy = "start the machines that do not run; cluster show --wait=60 returns when all copies are current"
