@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -323,6 +326,78 @@ func TestIntegration_CopiesRebuild(t *testing.T) {
 	x.whole()
 }
 
+// TestIntegration_CopiesAllLost: three of four machines are lost with their disks, and with all copies of one store. The
+// machine of that node starts with an empty disk. An operator follows its advice until it is a member again.
+func TestIntegration_CopiesAllLost(t *testing.T) {
+	t.Parallel() // it mostly waits
+	x := newTrio(t)
+	x.replicas, x.peers = 0, 1
+	var lines [5][]string
+	x.prepare = func(i int, cmd *exec.Cmd) { lines[i] = slices.Clone(cmd.Args) }
+	x.start(1)
+	x.start(2, 3, 4)
+	x.together()
+	x.whole()
+	for n := 2; n <= 4; n++ {
+		x.fail(n, "killed with its disk")
+	}
+	var shown string
+	x.until("the first machine goes on alone", func() bool {
+		_, _ = x.admin(1, "cluster", "rebuild", "--yes") // fails if it is too early, or done
+		shown, _ = x.admin(1, "cluster", "show")
+		return strings.Count(shown, "1 of 3") == 3
+	})
+	lost := 0 // depends on the order of the members, which is random
+	for n := 2; n <= 4; n++ {
+		if regexp.MustCompile(`(?m)^\| ` + x.name(n) + ` .*\? of 3`).MatchString(shown) {
+			lost = n
+		}
+	}
+	x.start(slices.DeleteFunc([]int{2, 3, 4}, func(n int) bool { return n == lost })...)
+	line := lines[lost]
+	if err := mkdir(x.data(lost)); err != nil {
+		t.Fatal(err)
+	}
+	exited := make(chan string, 1)
+	go func() {
+		out, _ := exec.CommandContext(t.Context(), line[0], line[1:]...).CombinedOutput()
+		exited <- string(out)
+	}()
+	advice := "run cluster leave node=" + x.name(lost) + " --yes, then lunemq rejoin"
+	x.until("cluster show advises cluster leave", func() bool {
+		out, _ := x.admin(1, "cluster", "show")
+		return strings.Contains(out, advice)
+	})
+	x.until("doctor advises the same", func() bool {
+		out, _ := x.admin(1, "doctor")
+		return strings.Contains(out, advice)
+	})
+	x.until("the node is taken out", func() bool {
+		_, err := x.admin(1, "cluster", "leave", "node="+x.name(lost), "--yes")
+		return err == nil
+	})
+	x.until("the node exits", func() bool { return len(exited) > 0 })
+	if out := <-exited; !strings.Contains(out, "run lunemq rejoin to make it a new member") {
+		t.Fatalf("the node exits without advice:\n%s", out)
+	}
+	line[slices.Index(line, "serve")] = "rejoin"
+	if out, err := exec.Command(line[0], line[1:]...).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	waited := make(chan error, 1)
+	go func() { // begins before the node has its admin socket
+		_, err := x.admin(lost, "cluster", "show", "--wait=85")
+		waited <- err
+	}()
+	x.start(lost)
+	if err := <-waited; err != nil {
+		t.Errorf("cluster show --wait does not outlast the start: %v", err)
+	}
+	x.together()
+	x.whole()
+	x.copies(4)
+}
+
 // TestIntegration_CopiesLeave: the machine of a node is gone for good. The node leaves the cluster from where it runs as a guest.
 // Its sessions move to the others with what waits for their clients. Its machine joins again as a new member.
 func TestIntegration_CopiesLeave(t *testing.T) {
@@ -334,6 +409,10 @@ func TestIntegration_CopiesLeave(t *testing.T) {
 	x.until("the node runs as a guest", func() bool {
 		out, err := x.admin(1, "cluster", "show")
 		return err == nil && strings.Contains(out, "runs on the machine of") && strings.Count(out, "true") == 3
+	})
+	x.until("doctor names the missing copies", func() bool {
+		out, _ := x.admin(1, "doctor")
+		return strings.Count(out, "2 of 3 copies are current") == 3
 	})
 	if out, err := x.admin(1, "cluster", "leave", "node="+x.name(3), "--kill_sessions"); err != nil {
 		t.Fatalf("%v\n%s\n%s\n%s", err, out, x.nodes[1].log, x.nodes[2].log)
@@ -368,8 +447,12 @@ func TestIntegration_CopiesGrow(t *testing.T) {
 	x.queue(subs)
 	for n := 5; n > 1; n-- {
 		d := x.nodes[n]
-		if out, err := x.admin(n, "cluster", "leave", "node="+x.name(n)); err != nil {
+		out, err := x.admin(n, "cluster", "leave", "node="+x.name(n))
+		if err != nil {
 			t.Fatalf("%v\n%s\n%s", err, out, d.log)
+		}
+		if n == 5 && !strings.Contains(out, "with their messages: 1.") || strings.Contains(out, "keep no copies") != (n == 3) {
+			t.Errorf("one of %d nodes leaves, and answers %s", n, out)
 		}
 		if err := d.cmd.Wait(); err != nil {
 			t.Errorf("%v\n%s", err, d.log)
@@ -384,10 +467,14 @@ func TestIntegration_CopiesGrow(t *testing.T) {
 // copies checks that each of some nodes has as many copies as it should have.
 func (x *trio) copies(nodes int) {
 	x.t.Helper()
-	of := 1
+	of, finding := 1, "copies need three nodes"
 	if nodes > 2 {
-		of = 3
+		of, finding = 3, "the loss of one machine costs nothing"
 	}
+	x.until("doctor says of each node: "+finding, func() bool {
+		out, _ := x.admin(1, "doctor") // other findings may fail it
+		return strings.Count(out, finding) == nodes
+	})
 	if out, err := x.admin(1, "cluster", "show"); err != nil || strings.Count(out, fmt.Sprintf("%d of %d", of, of)) != nodes {
 		x.t.Errorf("%v, want %d of %d copies of %d nodes\n%s", err, of, of, nodes, out)
 	}
