@@ -28,7 +28,8 @@ type Config struct {
 	// Founds is set if the node of this machine has no group yet: its store becomes the first copy. If a group
 	// exists and Founds is set, the node has two stores from then on.
 	Founds bool
-	// Copies is the number of machines that keep the store of a node, if there are so many.
+	// Copies is the number of machines that keep the store of this machine's node, if there are so many. It also holds
+	// for another node until there was a link with the machine of that node.
 	Copies int
 	// FailoverAfter is the silence after which a group replaces its leader. Default 5 s.
 	FailoverAfter time.Duration
@@ -125,7 +126,11 @@ func New(c Config) (*Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	local := &link.Local{Hello: c.Hello, Trust: c.Trust}
+	local := &link.Local{Trust: c.Trust, Hello: func() link.Hello {
+		h := c.Hello()
+		h.Replicas = uint8(c.Copies)
+		return h
+	}}
 	m.mesh, err = link.New(link.Config{Local: local, Handler: m, Dial: m.dial, Log: c.Log, Port: c.Port, Machine: true})
 	if err != nil {
 		return nil, errors.Join(err, m.log.Close())

@@ -15,6 +15,8 @@ import (
 type other struct {
 	m    *Machine
 	node membership.Node
+	// copies is Config.Copies of that machine; 0 = unknown.
+	copies int
 
 	// Guarded by Machine.mu.
 	link   *link.Link // nil = none
@@ -61,7 +63,7 @@ func (m *Machine) send(to membership.Node, frame []byte) {
 func (m *Machine) Up(l *link.Link) link.User {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	o := &other{m: m, node: l.Peer.Node, link: l}
+	o := &other{m: m, node: l.Peer.Node, copies: int(l.Peer.Replicas), link: l}
 	if before := m.others[o.node]; before != nil {
 		o.reports, o.space = before.reports, before.space
 	}

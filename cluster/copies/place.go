@@ -54,6 +54,17 @@ func machines(members []membership.Member, node membership.Node, copies int) (li
 	return list
 }
 
+// copiesOf returns the number of copies that a node's store should have. The node's own machine decides, so that all
+// machines agree while the setting is changed on one after the other.
+func copiesOf(m *Machine, node membership.Node) int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if o := m.others[node]; o != nil && o.copies > 0 {
+		return o.copies
+	}
+	return m.c.Copies
+}
+
 // place opens the copies that this machine has or should have, has the groups that it leads add and remove copies, and
 // deletes what is not needed any more.
 func (m *Machine) place() {
@@ -67,13 +78,13 @@ func (m *Machine) place() {
 		m.open(node, nil)
 	}
 	for _, x := range members {
-		if slices.Contains(machines(members, x.ID, m.c.Copies), m.c.Self.ID) {
+		if slices.Contains(machines(members, x.ID, copiesOf(m, x.ID)), m.c.Self.ID) {
 			m.open(x.ID, nil)
 		}
 	}
 	left, disks := len(machines(members, m.c.Self.ID, 1)) == 0, m.disks()
 	for _, node := range m.nodes() {
-		wanted := machines(members, node, m.c.Copies)
+		wanted := machines(members, node, copiesOf(m, node))
 		status, ok := m.Status(node)
 		others, _ := disks.majority(status)
 		m.local(node).group.Suspend(others && disks[m.c.Self.ID].space == full)

@@ -21,7 +21,7 @@ func (m *Machine) Overview() map[membership.Node]NodeStatus {
 	members := m.view.Load().Members
 	all := map[membership.Node]NodeStatus{}
 	for _, x := range members {
-		s := NodeStatus{Wanted: len(machines(members, x.ID, m.c.Copies))}
+		s := NodeStatus{Wanted: len(machines(members, x.ID, copiesOf(m, x.ID)))}
 		if own, ok := m.Status(x.ID); ok {
 			s.Current = m.current(own)
 		}

@@ -48,7 +48,7 @@ func (m *Machine) watch(now time.Time) {
 			raise(alarm.NodeGuest, node, 0, "it runs on the machine of "+name(m.c.Self.ID))
 		}
 		if here && len(s.Current) < s.Wanted {
-			risk := placementOf(m.view.Load(), node, m.c.Copies).risk(s)
+			risk := placementOf(m.view.Load(), node, copiesOf(m, node)).risk(s)
 			raise(alarm.CopiesMissing, node, missingPatience,
 				fmt.Sprintf("%d of %d copies are current; %s", len(s.Current), s.Wanted, risk))
 		}
@@ -71,8 +71,9 @@ func (m *Machine) watch(now time.Time) {
 // Summary says how many copies of a node's store are current, as "2 of 3". problem is "" if that is all of them, and
 // the node runs on its own machine.
 func (m *Machine) Summary(node membership.Node) (copies, problem string) {
-	s, p := m.Overview()[node], placementOf(m.view.Load(), node, m.c.Copies)
-	if s.On == 0 {
+	s, p := m.Overview()[node], placementOf(m.view.Load(), node, copiesOf(m, node))
+	lost := s.On == m.c.Self.ID && slices.Contains(m.Lost(), node) // the leader takes seconds to notice that
+	if s.On == 0 || lost {
 		if x, is := m.view.Load().Member(node); is && allEmpty(m, node) {
 			return fmt.Sprintf("0 of %d", s.Wanted), "no copy of its store is left: run cluster leave node=" + x.Name +
 				" --yes, then lunemq rejoin on its machine"
@@ -93,6 +94,8 @@ func (m *Machine) Summary(node membership.Node) (copies, problem string) {
 // copy from an earlier placement.
 func allEmpty(m *Machine, node membership.Node) bool {
 	own, has := m.Status(node)
+	members := m.view.Load().Members
+	wanted := machines(members, node, copiesOf(m, node))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	opened := map[membership.Node]bool{m.c.Self.ID: has}
@@ -102,7 +105,6 @@ func allEmpty(m *Machine, node membership.Node) bool {
 			return false
 		}
 	}
-	members := m.view.Load().Members
 	for _, x := range members {
 		o := m.others[x.ID]
 		if x.ID != m.c.Self.ID && (o == nil || o.link == nil || o.reports == nil) {
@@ -110,7 +112,7 @@ func allEmpty(m *Machine, node membership.Node) bool {
 		}
 	}
 	unopened := func(machine membership.Node) bool { return !opened[machine] }
-	return own.Changed == 0 && !slices.ContainsFunc(machines(members, node, m.c.Copies), unopened)
+	return own.Changed == 0 && !slices.ContainsFunc(wanted, unopened)
 }
 
 // placement has the machines that should have a copy of a node's store.
@@ -145,9 +147,9 @@ func (p placement) whyUnknown(reached func(membership.Node) bool) string {
 	if len(up) > len(down) {
 		return "its copies are being changed, or elect a leader; if that lasts, see the alarm no_majority"
 	}
-	text := "most machines with its copies do not answer: " + strings.Join(down, ", ")
+	text := "most machines with its copies do not answer: " + strings.Join(down, ", ") + "; start them"
 	if up != nil {
-		text += "; if they are gone for good, run cluster rebuild on " + up[0]
+		text += ", or if they are gone for good, run cluster rebuild on " + up[0]
 	}
 	return text
 }

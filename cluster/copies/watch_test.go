@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -57,9 +58,11 @@ func TestMachine_Alarms(t *testing.T) {
 			t.Errorf("%v are said to be guests, want node2", guests)
 		}
 		s.stop(3, false)
-		<-time.After(time.Minute)
+		for _, wait := range []time.Duration{time.Second, time.Minute} { // before and after the leader gives up
+			<-time.After(wait)
+			summary("? of 3: most machines with its copies do not answer: node2, node3; start them, or if they are gone for good, run cluster rebuild on node1")
+		}
 		want("no_majority node1", "no_majority node2", "no_majority node3")
-		summary("? of 3: most machines with its copies do not answer: node2, node3; if they are gone for good, run cluster rebuild on node1")
 		s.start(2, false)
 		s.start(3, false)
 		s.update(3)
@@ -79,26 +82,31 @@ func (s *site) alarmedOf(machine int, name alarm.Name) (list []string) {
 	return list
 }
 
-// TestMachine_AlarmsWithFewerCopies: the machines are restarted with one copy, one after the other. A copy that its group
-// has removed has no leader, and that is no fault.
-func TestMachine_AlarmsWithFewerCopies(t *testing.T) {
+// TestMachine_RollingChange: the machines are restarted one after the other with one copy, and then with three again.
+// After each restart, all machines report that all stores are complete.
+func TestMachine_RollingChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		defer s.close()
 		s.found(3)
 		s.await(3)
-		s.copies = 1
-		for n := membership.Node(1); n <= 3; n++ {
-			s.stop(n, false)
-			s.again(3, 2*missingPatience, n)
-			for machine := 1; machine <= 3; machine++ {
-				if got := s.alarmed(machine); got != "" {
-					t.Errorf("after the restart of machine %d, machine %d has the alarms %s", n, machine, got)
+		want := map[membership.Node]int{1: 3, 2: 3, 3: 3}
+		for _, s.copies = range []int{1, 3} {
+			for n := membership.Node(1); n <= 3; n++ {
+				s.stop(n, false)
+				s.again(3, 2*missingPatience, n)
+				want[n] = s.copies
+				for i, h := range s.all {
+					if got := s.alarmed(i + 1); got != "" {
+						t.Errorf("with %v, machine %d has the alarms %s", want, i+1, got)
+					}
+					for node, count := range want {
+						if got, problem := h.Summary(node); got != fmt.Sprint(count, " of ", count) || problem != "" {
+							t.Errorf("with %v, machine %d reports of node %d %s: %s", want, i+1, node, got, problem)
+						}
+					}
 				}
 			}
-		}
-		for n := membership.Node(1); n <= 3; n++ {
-			s.awaitCurrent(n, n)
 		}
 	})
 }

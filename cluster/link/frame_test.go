@@ -146,7 +146,7 @@ func FuzzFrames(f *testing.F) {
 }
 
 func FuzzHello(f *testing.F) {
-	h := Hello{Oldest: 1, Newest: 4, Cluster: "lunemq", Node: 7, Name: "lunemq@10.0.0.1", Build: "1.0", Incarnation: 3, Revision: 12}
+	h := Hello{Oldest: 1, Newest: 4, Cluster: "lunemq", Node: 7, Name: "lunemq@10.0.0.1", Build: "1.0", Incarnation: 3, Revision: 12, Replicas: 3}
 	f.Add(h.append(nil))
 	f.Fuzz(func(t *testing.T, p []byte) {
 		h, err := parseHello(p)

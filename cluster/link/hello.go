@@ -27,6 +27,8 @@ type Hello struct {
 	Clock          time.Time
 	// Machine is the nodename of the machine on which the node runs; "" = its own.
 	Machine string
+	// Replicas is cluster.replicas of the machine, on links between machines; 0 = unknown.
+	Replicas uint8
 	// To is what the dialler wants to reach; zero = the node that has the address.
 	To Target
 
@@ -53,7 +55,8 @@ const (
 	fieldClock
 	fieldTo // may be missing
 	fieldNonce
-	fieldMachine // may be missing
+	fieldMachine  // may be missing
+	fieldReplicas // may be missing
 )
 
 // append appends the hello without magic and length.
@@ -74,6 +77,9 @@ func (h *Hello) append(dst []byte) []byte {
 	field(fieldNonce, h.nonce[:])
 	if h.Machine != "" {
 		field(fieldMachine, []byte(h.Machine))
+	}
+	if h.Replicas != 0 {
+		field(fieldReplicas, []byte{h.Replicas})
 	}
 	if h.To != (Target{}) {
 		field(fieldTo, append(binary.BigEndian.AppendUint64(nil, uint64(h.To.Node)), flag(h.To.Machine)))
@@ -133,6 +139,11 @@ func (h *Hello) set(n byte, v []byte) bool {
 		return text(&h.Build)
 	case fieldMachine:
 		return text(&h.Machine)
+	case fieldReplicas:
+		if len(v) != 1 {
+			return false
+		}
+		h.Replicas = v[0]
 	case fieldTo:
 		if len(v) != 9 {
 			return false

@@ -165,6 +165,29 @@ func TestIntegration_CopiesLater(t *testing.T) {
 	x.whole()
 }
 
+// TestIntegration_CopiesOffAndOn: a cluster goes from three copies to one and back, by restarts of one node after the
+// other. cluster show --wait returns after each restart, and no waiting message is lost.
+func TestIntegration_CopiesOffAndOn(t *testing.T) {
+	x := startCopies(t)
+	subs := x.takers(3, 3)
+	x.together()
+	x.queue(subs)
+	for _, x.replicas = range []int{1, 3} {
+		for n := 1; n <= 3; n++ {
+			x.fail(n, "stopped")
+			x.start(n)
+			x.together()
+			x.whole()
+		}
+		want := fmt.Sprint(x.replicas, " of ", x.replicas)
+		if out, err := x.admin(1, "cluster", "show", "--wait=60"); err != nil || strings.Count(out, want) != 3 {
+			t.Errorf("%v, want %s\n%s", err, want, out)
+		}
+	}
+	x.fail(3, "killed with its disk")
+	x.intact(subs, 1)
+}
+
 // TestIntegration_MajorityLost: two of three machines are killed at once. The third serves clients without durable
 // sessions. When another one is back, all is there again.
 func TestIntegration_MajorityLost(t *testing.T) {
