@@ -110,6 +110,9 @@ func (c *Commands) show() (t admin.Table, whole bool) {
 				problem, whole = strings.TrimSuffix(lacks+"; "+problem, "; "), false
 			}
 		}
+		if m.Self { // the directory may still have the machine on which it was a guest
+			m.Address = c.Node.Address
+		}
 		running := m.Self || m.Linked
 		whole = whole && (m.Self || m.Takes)
 		t.Rows = append(t.Rows,

@@ -191,7 +191,9 @@ func (n *nodes) parts(s *server, b *broker.Broker, d membership.Directory, name 
 	}
 	if n.alone { // other nodes must not see this run, which has no number of its own
 		p.Copies.Port = nil
-		p.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.New("this node starts anew first") }
+		p.Dial = func(context.Context, string) (net.Conn, error) {
+			return nil, errors.New("the local node has started alone, and serves only clients without durable sessions")
+		}
 	}
 	return p
 }

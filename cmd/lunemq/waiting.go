@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -71,12 +72,12 @@ func waitingCommand(s *server) admin.Command {
 		Run: func(context.Context, *admin.Call) (admin.Result, error) {
 			v := n.directory.View()
 			t := admin.Table{Columns: columns, Failed: true,
-				Note: "this node serves no clients yet: it waits until most machines with a copy of its store run. If those are gone for good, see cluster rebuild. If no copy is left, run cluster leave --yes for this node on a running node"}
+				Note: "this node serves no clients yet: it waits until most machines with a copy of its store run. If those are gone for good, see cluster rebuild. If no copy is left, cluster show on a running node says what to do"}
 			if _, is := v.Member(n.member.ID); !is {
 				t.Note = conf.Section[clusterConfig](s.res).joinNote()
 			}
 			if !v.Reachable {
-				t.Note = "etcd does not answer: " + v.Problem + "\n" + t.Note
+				t.Note = strings.TrimSuffix("etcd does not answer: "+v.Problem, ": ") + "\n" + t.Note
 			}
 			for _, m := range v.Members {
 				runs, problem := m.ID == n.member.ID || n.copies != nil && n.copies.Reaches(m.ID), ""

@@ -30,10 +30,9 @@ func sendUntilStarted(words []string, progress io.Writer,
 		}
 		if err == nil {
 			resp.Body.Close()
-			err = errors.New("the node waits for other machines, which cluster show without --wait names")
 		}
 		if !reported {
-			fmt.Fprintf(progress, "%s: %v; trying again for up to %v\n", program(), err, time.Until(end).Round(time.Second))
+			fmt.Fprintf(progress, "%s: waiting up to %v for the node to start\n", program(), time.Until(end).Round(time.Second))
 		}
 		time.Sleep(retryPause)
 		words = append(slices.Clip(rest), fmt.Sprintf("--wait=%.0f", max(1, math.Ceil(time.Until(end).Seconds()))))

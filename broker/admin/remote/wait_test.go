@@ -46,7 +46,7 @@ func TestSendUntilStarted(t *testing.T) {
 			if took := time.Since(began); last != x.last || took != x.took || (err != nil) != x.fails {
 				t.Errorf("%s: sent %q after %v, and returned %v", x.command, last, took, err)
 			}
-			if got := strings.Count(progress.String(), "trying again"); got != min(1, int(x.took)) {
+			if got := strings.Count(progress.String(), "waiting up to"); got != min(1, int(x.took)) {
 				t.Errorf("%s: printed %q", x.command, &progress)
 			}
 		})
