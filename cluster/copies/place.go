@@ -222,10 +222,19 @@ func (m *Machine) drop(node membership.Node) {
 // rebuilt group that lacks copies adds each machine as soon as it has reported. Otherwise the first machine that is
 // replaced would wait for its store until the last one is.
 //
-// This machine keeps its copy as long as it leads, in place of the last one, but never of the one at home.
+// This machine keeps its copy as long as it leads, in place of the last one. If only the copy at home is wanted, a
+// guest keeps all.
 func (m *Machine) complete(node membership.Node, wanted []membership.Node, status raftlog.Status) {
-	if !slices.Contains(wanted, m.c.Self.ID) {
-		wanted = append(slices.Clone(wanted[:max(1, len(wanted)-1)]), m.c.Self.ID)
+	switch {
+	case slices.Contains(wanted, m.c.Self.ID):
+	case len(wanted) > 1:
+		wanted = append(slices.Clone(wanted[:len(wanted)-1]), m.c.Self.ID)
+	default: // the copy at home may be stale, so copies are removed only once that machine leads
+		for _, x := range status.Copies {
+			if !slices.Contains(wanted, x.Node) {
+				wanted = append(slices.Clip(wanted), x.Node)
+			}
+		}
 	}
 	var list []raftlog.Copy
 	m.mu.Lock()

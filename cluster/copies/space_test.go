@@ -69,3 +69,28 @@ func TestMachine_HomeWithoutSpace(t *testing.T) {
 		s.awaitRun(1, false)
 	})
 }
+
+// TestMachine_OneCopyAtFullHome: a machine comes back with one copy configured, and its disk is too full to catch up.
+// Its node keeps the other copies, and survives the loss of the machine on which it is a guest.
+func TestMachine_OneCopyAtFullHome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		defer s.close()
+		s.found(3)
+		s.await(3)
+		s.stop(1, false)
+		s.awaitRun(1, true)
+		s.put(1, 0)
+		s.all[0].space.SetDisk(1<<28, 1<<30)
+		s.copies = 1
+		s.again(3, time.Minute, 1)
+		if copies, problem := s.all[1].Summary(1); copies != "2 of 3" {
+			t.Errorf("got %s: %s", copies, problem)
+		}
+		s.stop(s.all[1].Overview()[1].On, true)
+		s.all[0].space.SetDisk(1<<32, 1<<30)
+		s.awaitRun(1, false)
+		s.has(1, 1)
+		s.awaitCurrent(1, 1)
+	})
+}

@@ -30,6 +30,9 @@ func (m *Machine) Overview() map[membership.Node]NodeStatus {
 		} else {
 			s.On, s.Current = m.reported(x.ID)
 		}
+		if s.Wanted == 1 && s.On != 0 && s.On != x.ID { // a guest keeps its copies, see complete
+			s.Wanted = len(machines(members, x.ID, 3))
+		}
 		all[x.ID] = s
 	}
 	return all
