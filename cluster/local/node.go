@@ -62,6 +62,8 @@ type Copies struct {
 	Port *link.Port
 	// Failover is the time within which the node of a lost machine runs on another one. 0 = it does not.
 	Failover time.Duration
+	// Alone is set if the node runs without other machines. It stores nothing, and has no links.
+	Alone bool
 	// Summary is copies.Machine.Summary.
 	Summary func(n membership.Node) (copies, problem string)
 }

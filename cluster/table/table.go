@@ -57,7 +57,7 @@ type Table struct {
 	withdrawn  map[string]withdrawn
 }
 
-// Open reads the records from the store.
+// Open reads the records from the store. If the node runs alone, it raises n.Run above the runs in the store.
 func Open(n *local.Node) (*Table, error) {
 	if err := renew(n); err != nil {
 		return nil, err
@@ -65,6 +65,9 @@ func Open(n *local.Node) (*Table, error) {
 	disk, err := openRecords(n.Store)
 	if err != nil {
 		return nil, err
+	}
+	if n.Copies.Alone { // the directory has not counted the runs on other machines
+		n.Run = max(n.Run, disk.Logs()[gossip.Log{Node: n.Self, Durable: true}].Have.Incarnation()+1)
 	}
 	c := gossip.Config{Self: n.Self, Incarnation: n.Run, Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		ForgetAfter: n.Config.ForgetAfter,

@@ -190,7 +190,7 @@ func (n *nodes) parts(s *server, b *broker.Broker, d membership.Directory, name 
 		p.Copies = cluster.Copies{Port: n.copies.port, Failover: failover, Summary: n.copies.Summary}
 	}
 	if n.alone { // other nodes must not see this run, which has no number of its own
-		p.Copies.Port = nil
+		p.Copies.Port, p.Copies.Alone = nil, true
 		p.Dial = func(context.Context, string) (net.Conn, error) {
 			return nil, errors.New("the local node has started alone, and serves only clients without durable sessions")
 		}
