@@ -153,6 +153,9 @@ func (r *reader) run(line string) string {
 	if err != nil {
 		r.t.Errorf("%s: %v\n%s", line, err, out)
 	}
+	if m := regexp.MustCompile(`^kill -9 \$\(cat (\S+)\)$`).FindStringSubmatch(line); m != nil {
+		awaitUnlocked(r.t, filepath.Join(r.dir, m[1]))
+	}
 	if m := regexp.MustCompile(`^mosquitto_pub -h \S+ -t (\S+) -m '(.*)' -q 1`).FindStringSubmatch(line); m != nil {
 		until(r.t, r.said, m[1]+" "+m[2])
 		return ""
@@ -162,6 +165,22 @@ func (r *reader) run(line string) string {
 		r.behind = false
 	}
 	return string(out)
+}
+
+// awaitUnlocked waits until a killed broker has released its lock file. That takes long if it was writing to a busy disk.
+func awaitUnlocked(t *testing.T, path string) {
+	t.Helper()
+	f, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX); err == nil {
+		err = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) // a child that is being started may share the descriptor
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // publishes has a client publish until stop is called.
