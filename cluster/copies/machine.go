@@ -28,8 +28,8 @@ type Config struct {
 	// Founds is set if the node of this machine has no group yet: its store becomes the first copy. If a group
 	// exists and Founds is set, the node has two stores from then on.
 	Founds bool
-	// Copies is the number of machines that keep the store of this machine's node, if there are so many. It also holds
-	// for another node until there was a link with the machine of that node.
+	// Copies is the number of machines that keep the store of this machine's node, if there are so many. Other nodes
+	// get the same number until their machines have sent their own.
 	Copies int
 	// FailoverAfter is the silence after which a group replaces its leader. Default 5 s.
 	FailoverAfter time.Duration

@@ -222,8 +222,8 @@ func (m *Machine) drop(node membership.Node) {
 // rebuilt group that lacks copies adds each machine as soon as it has reported. Otherwise the first machine that is
 // replaced would wait for its store until the last one is.
 //
-// This machine keeps its copy as long as it leads, in place of the last one. If only the copy at home is wanted, a
-// guest keeps all.
+// This machine keeps its copy as long as it leads, in place of the last wanted machine. If only the copy at home is
+// wanted, a guest keeps all copies.
 func (m *Machine) complete(node membership.Node, wanted []membership.Node, status raftlog.Status) {
 	switch {
 	case slices.Contains(wanted, m.c.Self.ID):

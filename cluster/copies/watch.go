@@ -52,7 +52,7 @@ func (m *Machine) watch(now time.Time) {
 			raise(alarm.CopiesMissing, node, missingPatience,
 				fmt.Sprintf("%d of %d copies are current; %s", len(s.Current), s.Wanted, risk))
 		}
-		if has && own.Leader == 0 && own.Changed > 0 && s.On == 0 { // else the group has removed this copy
+		if has && own.Leader == 0 && own.Changed > 0 && s.On == 0 { // a removed copy has no leader either
 			var on []string
 			for _, c := range own.Copies {
 				on = append(on, name(c.Node))
@@ -72,7 +72,7 @@ func (m *Machine) watch(now time.Time) {
 // the node runs on its own machine.
 func (m *Machine) Summary(node membership.Node) (copies, problem string) {
 	s, p := m.Overview()[node], placementOf(m.view.Load(), node, copiesOf(m, node))
-	lost := s.On == m.c.Self.ID && slices.Contains(m.Lost(), node) // the leader takes seconds to notice that
+	lost := s.On == m.c.Self.ID && slices.Contains(m.Lost(), node) // a leader notices a lost majority late
 	if s.On == 0 || lost {
 		if x, is := m.view.Load().Member(node); is && allEmpty(m, node) {
 			return fmt.Sprintf("0 of %d", s.Wanted), "no copy of its store is left: run cluster leave node=" + x.Name +

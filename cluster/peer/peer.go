@@ -133,7 +133,7 @@ func (p *Peer) Up() bool {
 // Status describes a peer.
 type Status struct {
 	Run     uint32    // the incarnation at the other end of the link; 0 = there is no link
-	Guest   bool      // that run is on another node's machine
+	Guest   bool      // the peer runs on another node's machine
 	Takes   bool      // messages; that begins a moment after the link
 	Added   time.Time // when this run learned of the peer
 	Changed time.Time // when the last link began or ended; zero = there was none in this run
