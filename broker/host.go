@@ -118,6 +118,11 @@ func (h *Host) HooksChanged() {
 // Stop, Reload or Hooks.
 func (h *Host) ApplyHooks() { h.broker.plugins.rebuild() }
 
+// OnSink calls the hook on_sink of the enabled plugins, see hook.Chain.OnSink. It may block until ctx ends.
+func (h *Host) OnSink(ctx context.Context, s *hook.Sink) (hook.Verdict, *hook.SinkResult) {
+	return h.broker.core.Chain().OnSink(ctx, s)
+}
+
 // Review revokes the connections, subscriptions and wills that clients of this node have lost by a change of the
 // plugin's rules, unless another plugin permits them. It returns immediately. Once the broker is ready and all
 // sessions have been checked, it calls done, which may be nil.

@@ -219,6 +219,21 @@ type DeliverResult struct {
 	Properties *[]byte
 }
 
+// Sink is the argument of OnSink.
+type Sink struct {
+	Name    string    // as in sink.NAME
+	ID      string    // identifies the message; the same in every repeat
+	Time    time.Time // when the broker received the message
+	Message *mqtt.Message
+}
+
+// SinkResult carries the modifiers of a message for one sink; nil fields change nothing.
+type SinkResult struct {
+	Topic   *string
+	Payload *[]byte
+	Fields  map[string]any // values of the sink's fields by name: string, float64 or bool
+}
+
 // Auth is the argument of OnAuth: one step of enhanced authentication.
 //
 // Spec: MQTT 5.0 §4.12.

@@ -37,6 +37,7 @@ var Points = []Point{
 	{"on_unsubscribe", true, AllTillOK, "filters are about to be unsubscribed; cannot be vetoed"},
 	{"on_topic_unsubscribed", false, All, "subscriptions were removed"},
 	{"on_deliver", true, AllTillOK, "a message is about to be sent to a client; may be rewritten or dropped"},
+	{"on_sink", false, AllTillOK, "a sink with hook = on is about to send a message to its target; may be rewritten or skipped"},
 	{"on_offline_message", false, All, "a message was put into an offline queue"},
 	{"on_client_wakeup", false, All, "a connection was attached to a session"},
 	{"on_client_offline", false, All, "a client disconnected and its session is kept"},
@@ -71,6 +72,11 @@ type (
 	// blocks, only that client waits.
 	OnDeliver interface {
 		OnDeliver(ctx context.Context, d *Deliver) (Verdict, *DeliverResult)
+	}
+	// OnSink may rewrite a message that a sink is about to send. Deny skips the message. After Next, or with an
+	// Outage, the sink keeps it. The hook may block, and may be called more than once for a message.
+	OnSink interface {
+		OnSink(ctx context.Context, s *Sink) (Verdict, *SinkResult)
 	}
 	// OnUnsubscribe may replace the filters to unsubscribe; Deny is ignored.
 	OnUnsubscribe interface {

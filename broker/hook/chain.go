@@ -24,6 +24,7 @@ type Chain struct {
 	authOnPublish   []entry[AuthOnPublish]
 	authOnSubscribe []entry[AuthOnSubscribe]
 	onDeliver       []entry[OnDeliver]
+	onSink          []entry[OnSink]
 	onUnsubscribe   []entry[OnUnsubscribe]
 	register        []entry[OnRegister]
 	publish         []entry[OnPublish]
@@ -124,6 +125,7 @@ func build(all, auth, authz []Plugin, onPanic func(plugin, point string, v any))
 	}
 	for _, p := range all {
 		add(c, &c.onDeliver, "on_deliver", p)
+		add(c, &c.onSink, "on_sink", p)
 		add(c, &c.onUnsubscribe, "on_unsubscribe", p)
 		add(c, &c.register, "on_register", p)
 		add(c, &c.publish, "on_publish", p)
@@ -325,6 +327,19 @@ func (c *Chain) OnDeliver(ctx context.Context, d *Deliver) (Verdict, *DeliverRes
 		}
 	}
 	return Accept, nil
+}
+
+// OnSink decides whether and how a sink sends a message. It stops at a plugin that fails, even if that one passes the
+// question on. The decision is Next if no plugin has answered.
+func (c *Chain) OnSink(ctx context.Context, s *Sink) (Verdict, *SinkResult) {
+	if c != nil {
+		for i := range c.onSink {
+			if v, res := callHook(ctx, c, &c.onSink[i], "on_sink", nil, OnSink.OnSink, s); v.Decision != Next || v.Outage != 0 {
+				return v, res
+			}
+		}
+	}
+	return Verdict{}, nil
 }
 
 // OnUnsubscribe returns the filters of the first plugin that replaces them, otherwise those of u.

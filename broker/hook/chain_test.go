@@ -342,7 +342,7 @@ func TestPoints_Complete(t *testing.T) {
 		reflect.TypeFor[OnAuth](), reflect.TypeFor[AuthOnRegister](), reflect.TypeFor[OnRegister](),
 		reflect.TypeFor[AuthOnPublish](), reflect.TypeFor[OnPublish](), reflect.TypeFor[AuthOnSubscribe](),
 		reflect.TypeFor[OnSubscribe](), reflect.TypeFor[OnUnsubscribe](), reflect.TypeFor[OnTopicUnsubscribed](),
-		reflect.TypeFor[OnDeliver](), reflect.TypeFor[OnOfflineMessage](), reflect.TypeFor[OnClientWakeup](),
+		reflect.TypeFor[OnDeliver](), reflect.TypeFor[OnSink](), reflect.TypeFor[OnOfflineMessage](), reflect.TypeFor[OnClientWakeup](),
 		reflect.TypeFor[OnClientOffline](), reflect.TypeFor[OnClientGone](), reflect.TypeFor[OnSessionExpired](),
 		reflect.TypeFor[OnMessageDrop](), reflect.TypeFor[OnConfigChange](),
 	}

@@ -11,7 +11,7 @@ import (
 const sampleInterval = 64
 
 // perMessage are the points that are called for each message.
-var perMessage = map[string]bool{"auth_on_publish": true, "on_publish": true, "on_deliver": true, "on_offline_message": true, "on_message_drop": true}
+var perMessage = map[string]bool{"auth_on_publish": true, "on_publish": true, "on_deliver": true, "on_sink": true, "on_offline_message": true, "on_message_drop": true}
 
 // begin counts a call. It returns the start time if the call is to be timed.
 func (e *entry[T]) begin() (began time.Time) {

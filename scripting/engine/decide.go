@@ -353,6 +353,12 @@ func (h *Hooks) OnDeliver(ctx context.Context, d *hook.Deliver) (hook.Verdict, *
 	return v, r
 }
 
+// OnSink implements hook.OnSink.
+func (h *Hooks) OnSink(ctx context.Context, s *hook.Sink) (hook.Verdict, *hook.SinkResult) {
+	return ask(h.engine(), h.engine().messageContext(ctx, s.Message), onSink, nil, func(v *schema.Values) { v.OnSink(s) },
+		func(a *schema.Answer) *hook.SinkResult { return a.Sink })
+}
+
 // OnAuth implements hook.OnAuth.
 func (h *Hooks) OnAuth(ctx context.Context, q *hook.Auth) (v hook.Verdict, r *hook.AuthResult) {
 	return ask(h.engine(), lualib.WithClient(ctx, q.Client), onAuth+m5, q.Data, func(v *schema.Values) { v.OnAuth(q) },

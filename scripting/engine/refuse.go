@@ -25,8 +25,9 @@ func (v *version) warnInvalidResult(k slot, kind string, at sandbox.Position) {
 // verdict returns the decision for a call that has failed. Deciding hooks refuse. on_deliver drops
 // the message for the client, because the script may have had to hide it. on_unsubscribe cannot
 // refuse, so the UNSUBSCRIBE is processed unchanged.
+// on_sink always reports the failure, so that the sink keeps the message.
 func (c *call) verdict() hook.Verdict {
-	if c.v.cfg.Load().OnError == "next" || !c.slot.decides() {
+	if c.slot != onSink && (c.v.cfg.Load().OnError == "next" || !c.slot.decides()) {
 		return hook.Verdict{Outage: hook.PluginOutage}
 	}
 	return hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage,

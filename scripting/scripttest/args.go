@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	lua "github.com/yuin/gopher-lua"
 
@@ -43,6 +44,7 @@ func (e *Event) values() (*schema.Values, error) {
 		Key: mqtt.SessionKey{ClientID: "test-client"}, Client: &hook.Client{Version: mqtt.V311,
 			Peer: netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), 0)},
 		Register: &hook.Register{CleanStart: true}, Properties: &hook.Properties{}, Message: &mqtt.Message{Topic: "test/topic"},
+		Sink: hook.Sink{Name: "test-sink", Time: time.Unix(0, 0)},
 	}
 	if strings.HasSuffix(e.Hook, "_m5") {
 		x.Client.Version = mqtt.V5

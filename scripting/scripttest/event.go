@@ -122,6 +122,9 @@ func (e *Event) call(h *engine.Hooks) (out outcome, err error) {
 		v, mods = h.AuthOnSubscribe(ctx, subscribe)
 	case "on_deliver":
 		v, mods = h.OnDeliver(ctx, &hook.Deliver{Client: c, Message: m, QoS: x.QoS, Retain: x.Retain})
+	case "on_sink":
+		m.Mountpoint, m.Publisher, x.Sink.Message = c.Key.Mountpoint, c.Key, m
+		v, mods = h.OnSink(ctx, &x.Sink)
 	case "on_unsubscribe":
 		v, mods = h.OnUnsubscribe(ctx, &hook.Unsubscribe{Client: c, Filters: x.Filters, Properties: props})
 	case "on_auth":

@@ -67,6 +67,11 @@ func (c comparison) compare(fill func(*schema.Values)) {
 	}
 	*c.calls++
 	got, want := object(c.in.memory.bytes, at, h.Arguments), luaconv.Event(h.Hook, &c.in.values)
+	for _, f := range h.Hook.Arguments.Members {
+		if f.LuaOnly {
+			delete(want, f.Name)
+		}
+	}
 	if !reflect.DeepEqual(got, want) {
 		c.t.Errorf("%s: got\n%s\nwant\n%s", h.Name, hooktest.Show(h.Name, got), hooktest.Show(h.Name, want))
 	}
@@ -139,6 +144,11 @@ func (c comparison) OnAuth(_ context.Context, q *hook.Auth) (v hook.Verdict, r *
 
 func (c comparison) OnDeliver(_ context.Context, q *hook.Deliver) (v hook.Verdict, r *hook.DeliverResult) {
 	c.compare(func(v *schema.Values) { v.OnDeliver(q) })
+	return v, r
+}
+
+func (c comparison) OnSink(_ context.Context, q *hook.Sink) (v hook.Verdict, r *hook.SinkResult) {
+	c.compare(func(v *schema.Values) { v.OnSink(q) })
 	return v, r
 }
 

@@ -104,6 +104,14 @@ func ask(h any, name string, c *hook.Client) (v hook.Verdict, r any, decides boo
 			&hook.Unsubscribe{Client: c, Filters: []string{"a/#", "$share/g/b"}, Properties: Properties()})
 	case "on_deliver":
 		v, r = h.(hook.OnDeliver).OnDeliver(ctx, &hook.Deliver{Client: c, Message: Message(), QoS: 2, Retain: false})
+	case "on_sink":
+		o, has := h.(hook.OnSink)
+		if !has {
+			return v, nil, false
+		}
+		m := Message()
+		m.Mountpoint, m.Publisher = c.Key.Mountpoint, c.Key
+		v, r = o.OnSink(ctx, &hook.Sink{Name: "db", ID: "00000000-0000-0001-0000-000000000002", Time: time.UnixMicro(1700000000123456), Message: m})
 	default:
 		return v, nil, false
 	}

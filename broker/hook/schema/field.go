@@ -32,6 +32,7 @@ const (
 	Topics         // has entries with the members topic, qos and, for 5.0, options
 	UserProperties // has entries with the members key and val
 	Changes        // is Values.Changes
+	Scalars        // has members of any name, each a string, a number or a boolean
 )
 
 // Value is one value, in the form in which all formats get and return it. They return Text for
@@ -61,6 +62,7 @@ type Field struct {
 	Webhook  string // its name in requests of webhooks, "" = Name
 	Kind     Kind
 	Optional bool // the argument may be absent
+	LuaOnly  bool // the records of WebAssembly cannot hold it
 	Null     bool // requests of webhooks have null in place of an absent argument
 	Doc      string
 	Members  []*Field
@@ -130,6 +132,8 @@ func (f *Field) Get(v *Values) Value {
 		return Value{Kind: Integer, Number: float64(*p)}
 	case *bool:
 		return boolean(*p)
+	case *time.Time:
+		return Value{Kind: Integer, Number: float64(p.UnixMicro())}
 	case *Values:
 		return Value{Kind: f.Kind}
 	case *netip.AddrPort:
@@ -187,6 +191,10 @@ func (f *Field) set(v *Values, x Value) error {
 	switch p := p.(type) {
 	case *netip.AddrPort:
 		return f.setAddress(p, x)
+	case *time.Time:
+		n, err := f.integer(x)
+		*p = time.UnixMicro(n)
+		return err
 	case *mqtt.ReasonCode:
 		return setReasonCode(p, x)
 	case *hook.Topic:

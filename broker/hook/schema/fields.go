@@ -49,6 +49,13 @@ var (
 	reason = &Field{Name: "reason", Kind: Text, Doc: "why the message was dropped",
 		at: func(v *Values) any { return &v.Reason }}
 
+	sinkName = &Field{Name: "sink", Kind: Text, Doc: "name of the sink",
+		at: func(v *Values) any { return &v.Sink.Name }}
+	sinkID = &Field{Name: "id", Kind: Text, Doc: "identifies the message; the same in every repeat",
+		at: func(v *Values) any { return &v.Sink.ID }}
+	sinkTime = &Field{Name: "ts", Kind: Integer, LuaOnly: true, max: 1 << 53, Doc: "time of arrival in Unix microseconds; only in Lua",
+		at: func(v *Values) any { return &v.Sink.Time }}
+
 	topics3 = &Field{Name: "topics", Kind: Topics, Doc: topicsDoc, only: mqtt.V311,
 		Members: []*Field{filter, topicQoS}, at: itself, list: topicList}
 	topics5 = &Field{Name: "topics", Kind: Topics, Doc: topicsDoc, only: mqtt.V5,

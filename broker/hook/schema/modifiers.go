@@ -169,6 +169,14 @@ var (
 			Doc:  "properties for SUBACK",
 			done: func(v *Values) error { v.Answer.Subscribe.UserProperties = v.own.User; return nil }},
 	}
+	sinkModifiers = []*Field{
+		{Name: "topic", Kind: Text, check: validName, Doc: "replaces the topic name",
+			at: func(v *Values) any { return &v.Answer.Sink.Topic }},
+		{Name: "payload", Kind: Bytes, Doc: "replaces the payload",
+			at: func(v *Values) any { return &v.Answer.Sink.Payload }},
+		{Name: "fields", Kind: Scalars, LuaOnly: true, Doc: "values of the sink's fields by name: strings, numbers or booleans; only in Lua",
+			at: func(v *Values) any { return &v.Answer.Sink.Fields }},
+	}
 	unsubscribeModifiers = []*Field{{Name: "topics", Kind: List, Doc: "replaces the topic filters, by position", Members: filters.Members, at: func(v *Values) any {
 		v.Answer.Filters = []string{}
 		return v

@@ -34,6 +34,8 @@ func read[V any](v *Values, in Format[V], f *Field, x V) error {
 		if value, err = in.Value(f, x); err == nil {
 			err = f.set(v, value)
 		}
+	case f.Kind == Scalars:
+		err = scalars(f.at(v).(*map[string]any), in, f, x)
 	case f.list != nil:
 		err = entries(v, in, f, x)
 	default:
@@ -44,6 +46,25 @@ func read[V any](v *Values, in Format[V], f *Field, x V) error {
 		err = f.done(v)
 	}
 	return err
+}
+
+func scalars[V any](to *map[string]any, in Format[V], f *Field, x V) error {
+	*to = map[string]any{}
+	return in.Members(f, x, func(name string, x V) error {
+		value, err := in.Value(f, x)
+		switch {
+		case err != nil:
+		case value.Kind == Text:
+			(*to)[name] = value.Text
+		case value.Kind == Integer:
+			(*to)[name] = value.Number
+		case value.Kind == Boolean:
+			(*to)[name] = value.Number != 0
+		default:
+			err = fmt.Errorf("want a string, a number or a boolean, got %s", value)
+		}
+		return within(name, err)
+	})
 }
 
 func entries[V any](v *Values, in Format[V], f *Field, x V) error {

@@ -101,6 +101,11 @@ var table = map[string]row{
 		begin:     func(a *Answer) { a.Publish = &hook.PublishResult{} }, end: (*Values).endDeliver,
 		refusal: refusal(0, serverReference),
 	},
+	"on_sink": {
+		arguments: []*Field{sinkName, sinkID, sinkTime, mountpoint, clientID, qos, topicName, payload, retain, messageProperties},
+		modifiers: sinkModifiers, begin: func(a *Answer) { a.Sink = &hook.SinkResult{} },
+		refusal: refusal(0, serverReference),
+	},
 	"on_auth": {
 		arguments: []*Field{username, mountpoint, clientID, properties},
 		modifiers: authModifiers, begin: func(a *Answer) { a.Auth = &hook.AuthResult{} }, end: (*Values).endAuth,

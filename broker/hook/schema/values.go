@@ -25,6 +25,7 @@ type Values struct {
 	Filters    []string // nil = all of the session
 	Reason     string   // why a message was dropped
 	Changes    map[string]string
+	Sink       hook.Sink // without its message
 
 	// Webhook selects the answer format of VerneMQ's webhooks: properties replace all those of the message
 	// instead of being merged, and client_id and mountpoint are top-level modifiers.
@@ -42,6 +43,7 @@ type Answer struct {
 	Register  *hook.RegisterResult
 	Publish   *hook.PublishResult
 	Deliver   *hook.DeliverResult
+	Sink      *hook.SinkResult
 	Subscribe *hook.SubscribeResult
 	Auth      *hook.AuthResult
 	Filters   []string
@@ -121,6 +123,13 @@ func (v *Values) OnDeliver(d *hook.Deliver) {
 func (v *Values) OnOfflineMessage(key mqtt.SessionKey, d mqtt.Delivery, m *mqtt.Message) {
 	v.OnSession(key)
 	v.Message, v.QoS, v.Retain, v.Will = m, d.QoS, d.Retain, nil
+}
+
+// OnSink sets the arguments of that hook.
+func (v *Values) OnSink(s *hook.Sink) {
+	m := s.Message
+	v.OnOfflineMessage(mqtt.SessionKey{Mountpoint: m.Mountpoint, ClientID: m.Publisher.ClientID}, mqtt.Delivery{QoS: m.QoS, Retain: m.Retain}, m)
+	v.Sink = hook.Sink{Name: s.Name, ID: s.ID, Time: s.Time}
 }
 
 // OnMessageDrop sets the arguments of that hook.

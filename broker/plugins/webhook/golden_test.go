@@ -65,6 +65,9 @@ func TestGolden(t *testing.T) {
 	}
 	var asked, changed, refused strings.Builder
 	for _, c := range hooktest.Calls() {
+		if c.Name == "on_sink" { // only for scripts
+			continue
+		}
 		r.answers(200, `{"result":"ok","modifiers":{`+full[c.Name]+`}}`)
 		v, result := c.Do(r.hooks)
 		var fields map[string]any

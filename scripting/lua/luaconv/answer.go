@@ -126,7 +126,7 @@ func (x format) Members(f *schema.Field, v lua.LValue, member func(string, lua.L
 		return topic(t, member)
 	}
 	k, v := t.Next(lua.LNil)
-	if k == lua.LNil && !x.empty {
+	if k == lua.LNil && !x.empty && f.Kind != schema.Scalars {
 		return errors.New("the table is empty")
 	}
 	for ; k != lua.LNil && err == nil; k, v = t.Next(k) {

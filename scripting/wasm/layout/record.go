@@ -66,13 +66,15 @@ func record(five, old, own *schema.Field) (cells []Cell) {
 		cells = append(cells, Cell{f.Name, f.Kind, f.Doc, here, record(f, other, here)})
 	}
 	for _, f := range five.Effective(false) {
-		add(f, nil)
+		if !f.LuaOnly {
+			add(f, nil)
+		}
 	}
 	if old == nil {
 		return cells
 	}
 	for _, f := range old.Effective(false) {
-		if find(five, f.Name) == nil {
+		if find(five, f.Name) == nil && !f.LuaOnly {
 			add(f, nil)
 		}
 	}
