@@ -1,0 +1,203 @@
+package jsonpath
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"unsafe"
+)
+
+// MaxDepth is the maximum nesting depth of arrays and objects.
+const MaxDepth = 64
+
+// Errors of a document.
+var (
+	ErrSyntax = errors.New("invalid JSON")
+	ErrDepth  = fmt.Errorf("JSON is nested more than %d deep", MaxDepth)
+)
+
+// Path selects a value of a document. The zero value selects the whole document. Immutable.
+type Path struct{ steps []step }
+
+// step selects a member by its name, or an element by its index.
+type step struct {
+	name  string
+	index int // -1 if name is not a number
+}
+
+// Parse parses a path. Dots separate the names. An array index counts from 0 and is written as list[0]
+// or list.0. A backslash makes the next character part of the name.
+func Parse(text string) (Path, error) {
+	var p Path
+	for rest := text; rest != ""; {
+		var name string
+		if rest[0] == '[' {
+			var closed bool
+			if name, rest, closed = strings.Cut(rest[1:], "]"); !closed || index(name) < 0 {
+				return Path{}, fmt.Errorf("invalid path %q: want an index from 0 in brackets, such as list[0]", text)
+			}
+		} else {
+			if len(p.steps) > 0 {
+				if rest[0] != '.' {
+					return Path{}, fmt.Errorf("invalid path %q: want a dot after ]", text)
+				}
+				rest = rest[1:]
+			}
+			if name, rest = cutName(rest); name == "" {
+				return Path{}, fmt.Errorf(`invalid path %q: a name is empty; write \. for a dot in a name`, text)
+			}
+		}
+		p.steps = append(p.steps, step{name, index(name)})
+	}
+	return p, nil
+}
+
+// cutName returns the name at the beginning of a path, and the rest.
+func cutName(path string) (name, rest string) {
+	var b strings.Builder
+	i := 0
+	for ; i < len(path) && path[i] != '.' && path[i] != '['; i++ {
+		if path[i] == '\\' && i+1 < len(path) {
+			i++
+		}
+		b.WriteByte(path[i])
+	}
+	return b.String(), path[i:]
+}
+
+func index(name string) int {
+	n, err := strconv.ParseUint(name, 10, 31)
+	if err != nil {
+		return -1
+	}
+	return int(n)
+}
+
+// Kind is the type of a value.
+type Kind uint8
+
+// Kinds. Missing means that the document has no value at the path.
+const (
+	Missing Kind = iota
+	Null
+	Bool
+	Number
+	String
+	Array
+	Object
+)
+
+// Value is a value in a valid document.
+type Value struct {
+	Kind Kind
+	Raw  string // its JSON text, which shares the memory of the document
+}
+
+// Float returns a number. ok is false for other kinds, and for numbers beyond the range of float64.
+func (v Value) Float() (f float64, ok bool) {
+	if v.Kind != Number {
+		return 0, false
+	}
+	f, err := strconv.ParseFloat(v.Raw, 64)
+	return f, err == nil
+}
+
+// Text returns the content of a string, or Raw for other kinds. It may share the memory of the document.
+func (v Value) Text() string {
+	if v.Kind != String {
+		return v.Raw
+	}
+	return unquote(v.Raw)
+}
+
+// Get returns the value at the path. If an object has a name twice, the last one counts. The error is
+// ErrSyntax or ErrDepth.
+func (p Path) Get(document string) (Value, error) {
+	s := search{text: document}
+	end := s.value(SkipSpace(document, 0), 0, p.steps, true)
+	switch {
+	case end == tooDeep:
+		return Value{}, ErrDepth
+	case end < 0 || SkipSpace(document, end) != len(document):
+		return Value{}, ErrSyntax
+	}
+	return s.found, nil
+}
+
+// GetBytes is Get for a payload, which must not change while the Value is in use.
+func (p Path) GetBytes(document []byte) (Value, error) {
+	return p.Get(unsafe.String(unsafe.SliceData(document), len(document)))
+}
+
+// search is one pass over a document. Its methods take the offset of a value and return the offset
+// after it, or invalid or tooDeep. onPath means that the value is on the path, of which rest remains.
+type search struct {
+	text  string
+	found Value
+}
+
+const (
+	invalid = -1
+	tooDeep = -2
+)
+
+func (s *search) value(at, depth int, rest []step, onPath bool) int {
+	var kind Kind
+	var end int
+	if onPath {
+		s.found = Value{} // a later member replaces an earlier one of the same name
+	}
+	if at < len(s.text) && (s.text[at] == '{' || s.text[at] == '[') {
+		kind, end = s.container(at, depth, rest)
+	} else {
+		kind, end = Scalar(s.text, at)
+	}
+	if onPath && len(rest) == 0 && end >= 0 {
+		s.found = Value{kind, s.text[at:end]}
+	}
+	return end
+}
+
+func (s *search) container(at, depth int, rest []step) (Kind, int) {
+	text := s.text
+	kind, closing := Array, byte(']')
+	if text[at] == '{' {
+		kind, closing = Object, '}'
+	}
+	if depth >= MaxDepth {
+		return kind, tooDeep
+	}
+	if at = SkipSpace(text, at+1); at < len(text) && text[at] == closing {
+		return kind, at + 1
+	}
+	for i := 0; ; i++ {
+		onPath := len(rest) > 0 && rest[0].index == i
+		if kind == Object {
+			end, escaped := stringEnd(text, at)
+			if end < 0 {
+				return kind, invalid
+			}
+			onPath = len(rest) > 0 && (!escaped && text[at+1:end-1] == rest[0].name || escaped && unquote(text[at:end]) == rest[0].name)
+			if at = SkipSpace(text, end); at == len(text) || text[at] != ':' {
+				return kind, invalid
+			}
+			at = SkipSpace(text, at+1)
+		}
+		var below []step
+		if onPath {
+			below = rest[1:]
+		}
+		if at = s.value(at, depth+1, below, onPath); at < 0 {
+			return kind, at
+		}
+		switch at = SkipSpace(text, at); {
+		case at < len(text) && text[at] == ',':
+			at = SkipSpace(text, at+1)
+		case at < len(text) && text[at] == closing:
+			return kind, at + 1
+		default:
+			return kind, invalid
+		}
+	}
+}
