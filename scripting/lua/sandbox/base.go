@@ -159,7 +159,7 @@ func rawLen(L *lua.LState) int {
 // getMetatable returns a metatable, except those of the host.
 func getMetatable(L *lua.LState) int {
 	v := L.CheckAny(1)
-	if t, ok := v.(*lua.LTable); ok && From(L).lazyTables.owns(t) {
+	if t, ok := v.(*lua.LTable); ok && (IsArray(t) || From(L).lazyTables.owns(t)) {
 		L.Push(lua.LNil)
 		return 1
 	}

@@ -73,6 +73,9 @@ func (s *State) Freeze() {
 	}
 	w.walk(s.L.G.Global)
 	w.walk(s.loaded)
+	for _, v := range s.roots {
+		w.walk(v)
+	}
 	j.entries, j.snapshots, j.metas = j.entries[:0], j.snapshots[:0], j.metas[:0]
 }
 
@@ -189,7 +192,7 @@ func (w *walker) walk(v lua.LValue) {
 		}
 		switch x := v.(type) {
 		case *lua.LTable:
-			if x == nil || w.seenT[x] {
+			if x == nil || x == arrayMark || w.seenT[x] {
 				continue
 			}
 			w.seenT[x] = true
@@ -231,7 +234,12 @@ type kept struct {
 // bytes, 0 = no limit. roots has functions that the host uses and that may not be reachable from
 // globals.
 func (s *State) Keep(maxLive int64, roots ...*lua.LFunction) {
-	s.keeps, s.maxLive, s.roots = true, maxLive, roots
+	s.keeps, s.maxLive = true, maxLive
+	for _, fn := range roots {
+		if fn != nil {
+			s.Root(fn)
+		}
+	}
 }
 
 // withinLiveLimit reports whether the kept data are below the limit of Keep. It measures them only after
@@ -269,10 +277,8 @@ func (s *State) withinLiveLimit() bool {
 	}
 	w.walk(s.L.G.Global)
 	w.walk(s.loaded)
-	for _, fn := range s.roots {
-		if fn != nil {
-			w.walk(fn)
-		}
+	for _, v := range s.roots {
+		w.walk(v)
 	}
 	return live <= s.maxLive
 }

@@ -34,9 +34,9 @@ type State struct {
 	L *lua.LState
 
 	opts       Options
-	keeps      bool  // changes of calls are kept
-	maxLive    int64 // maximum size of kept data in bytes, 0 = unlimited
-	roots      []*lua.LFunction
+	keeps      bool         // changes of calls are kept
+	maxLive    int64        // maximum size of kept data in bytes, 0 = unlimited
+	roots      []lua.LValue // values that the host holds
 	account    *account
 	journal    journal
 	lazyTables lazyTables
@@ -91,6 +91,10 @@ func From(L *lua.LState) *State {
 func (s *State) SetGlobal(name string, v lua.LValue) {
 	s.L.G.Global.RawSetString(name, v)
 }
+
+// Root declares a value that the host holds and that globals may not lead to, such as a callback.
+// It must be called before Freeze or Keep.
+func (s *State) Root(v lua.LValue) { s.roots = append(s.roots, v) }
 
 // Global returns a global variable without metamethods.
 func (s *State) Global(name string) lua.LValue { return s.L.G.Global.RawGetString(name) }
