@@ -76,6 +76,10 @@ var areas = []area{
 	{13, "Scripts", "Lua scripts"}, {14, "Listeners", "listeners"}, {15, "Exporters", "targets of metrics and notifications"},
 	{16, "Alarms", "alarms"}, {17, "Limits", "configured limits and their usage"}, {18, "Node", "the node itself"},
 	{19, "Histograms", "distributions of durations"}, {20, "Notify", "what notifications carry"},
+	{21, "Records", "records that all nodes share"}, {22, "Tenants", "tenants"}, {23, "Users", "users and roles"},
+	{24, "Jwt", "authentication with JSON Web Tokens"}, {25, "Ldap", "authentication with LDAP"}, {26, "Bans", "bans"},
+	{27, "Spools", "spools"}, {28, "Delayed", "delayed messages"}, {29, "Sinks", "sinks"},
+	{30, "Custom", "metrics that scripts and topic_metric define"},
 }
 
 // camel joins words with underscores, hyphens or spaces between them: "Socket"
