@@ -25,7 +25,7 @@ const module = "github.com/lunemq/lunemq/"
 // stands for the packages in that directory which are not listed themselves.
 var layers = [][]string{
 	{"broker/admin/progress", "broker/limits/backoff", "broker/limits/portguard", "broker/limits/quota", "broker/mqtt",
-		"broker/mqtt/acl", "broker/mqtt/jsonpath", "broker/transport/engine", "broker/transport/origin", "broker/transport/socket", "cluster/membership",
+		"broker/mqtt/acl", "broker/mqtt/jsonpath", "broker/shared", "broker/transport/engine", "broker/transport/origin", "broker/transport/socket", "cluster/membership",
 		"cluster/transport/wire", "cmd/internal/kubernetes", "cmd/internal/version", "conf/atomicfile", "conf/mosquitto",
 		"conf/tlsconfig", "conf/value", "scripting/lua/lualib/bundled", "scripting/lua/sandbox", "scripting/wasm/meter",
 		"telemetry/alarm", "telemetry/metric", "telemetry/snmp/ber"},

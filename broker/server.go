@@ -20,6 +20,7 @@ import (
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/datadir"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
@@ -60,6 +61,7 @@ type Broker struct {
 	log        *logging
 	core       *core.Broker
 	plugins    pluginSet
+	shared     *shared.Replica
 	keys       *admin.Keys
 	audit      audit
 	registry   *admin.Registry
@@ -137,7 +139,7 @@ func (p *Program) New(cfg *conf.Result, o Options) (*Broker, error) {
 	if err := cfg.Err(); err != nil {
 		return nil, err
 	}
-	b := &Broker{program: p, options: o, initial: cfg}
+	b := &Broker{program: p, options: o, initial: cfg, shared: shared.New()}
 	b.setConfigLocked(cfg)
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.close = sync.OnceValue(b.shutDown)
@@ -260,6 +262,9 @@ func (b *Broker) openDataDir(cfg *core.Config) error {
 	}
 	b.crashedPID = died
 	b.onClose(unlock)
+	if err := b.openShared(cfg.DataDir); err != nil {
+		return err
+	}
 	b.keys, err = admin.OpenKeys(filepath.Join(cfg.DataDir, datadir.Keys), keysConfig(cfg.Admin), rand.Reader)
 	return err
 }

@@ -61,6 +61,10 @@ type Command struct {
 	// "". Such calls are accepted on the admin socket only, not with an API key. nil accepts all
 	// calls.
 	SocketOnly func(c *Call) (what string)
+	// Confine restricts a call to one mountpoint, for an API key that is bound to it. It rewrites the call, before
+	// that is sent to any node, so that it reads and changes nothing else, or returns an error that wraps
+	// ErrForbidden. nil refuses the command to such keys. See ConfineArg and ConfineFlag.
+	Confine func(c *Call, mountpoint string) error
 	// Run executes the command. It may block, and must return when ctx ends. It is called
 	// concurrently, with a Call of its own. The operator sees its error as an alert. An error that
 	// wraps ErrUsage means that the call was malformed.

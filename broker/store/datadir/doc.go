@@ -9,7 +9,8 @@ const (
 	Store      = "store"        // sessions, their messages and retained messages of this node
 	Replicas   = "copies"       // replicas of the stores of other nodes
 	Cluster    = "cluster"      // the identity of this node, and the embedded etcd
-	Keys       = "apikeys.json" // API keys
+	Keys       = "apikeys.json" // API keys to be added to the shared records
+	Shared     = "shared.db"    // the shared records
 	BackupFile = "backup.json"  // a BackupInfo
 	LockFile   = "lock"         // see Lock
 )

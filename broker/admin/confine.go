@@ -1,0 +1,60 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// ErrForbidden is wrapped by errors for calls that the API key does not permit. The HTTP status is then 403.
+var ErrForbidden = errors.New("forbidden")
+
+// Confine restricts a call to a mountpoint, see Command.Confine. Help is always permitted.
+func (c *Call) Confine(mountpoint string) error {
+	switch {
+	case c.help:
+		return nil
+	case c.Command.Confine == nil:
+		return fmt.Errorf("%w: the API key is bound to the mountpoint %q, and %s is not limited to a mountpoint",
+			ErrForbidden, mountpoint, c.Command.Path)
+	}
+	return c.Command.Confine(c, mountpoint)
+}
+
+// OtherMountpoint returns the error for a request that names another mountpoint than that of its API key.
+func OtherMountpoint(own, other string) error {
+	return fmt.Errorf("%w: the API key is bound to the mountpoint %q, and has no access to %q", ErrForbidden, own, other)
+}
+
+// ConfineArg returns the Command.Confine of a command that touches only the mountpoint in its argument name. It sets that
+// argument, and refuses another value.
+func ConfineArg(name string) func(c *Call, mountpoint string) error {
+	return func(c *Call, mountpoint string) error {
+		v, given := c.Args[name]
+		switch {
+		case given && v != mountpoint:
+			return OtherMountpoint(mountpoint, v)
+		case given:
+			return nil
+		case c.Args == nil:
+			c.Args = map[string]string{}
+		}
+		c.Args[name], c.Keys = mountpoint, append(c.Keys, name)
+		return nil
+	}
+}
+
+// ConfineFlag is like ConfineArg for the flag --name=MOUNTPOINT.
+func ConfineFlag(name string) func(c *Call, mountpoint string) error {
+	return func(c *Call, mountpoint string) error {
+		for _, o := range c.Options {
+			if o.Name == name && o.Set && o.Value != mountpoint {
+				return OtherMountpoint(mountpoint, o.Value)
+			}
+		}
+		if own := (Option{Name: name, Value: mountpoint, Set: true}); !slices.Contains(c.Options, own) {
+			c.Options = append(c.Options, own)
+		}
+		return nil
+	}
+}

@@ -1,0 +1,147 @@
+package shared
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Replica has all shared records of one machine. Safe for concurrent use.
+type Replica struct {
+	current atomic.Pointer[state]
+	cluster atomic.Pointer[Sync] // nil = a standalone broker
+	now     func() time.Time
+
+	collections sync.Map // name: *Collection
+
+	mu       sync.Mutex // held while a change is made, stored and shown to the watchers
+	file     *file      // nil = the records are in memory only
+	writer   writer     // 0 until the first change
+	watchers []*watcher
+	closed   bool
+}
+
+type watcher struct {
+	ctx        context.Context
+	collection string
+	f          func(Event)
+}
+
+var errClosed = errors.New("shared records: the broker is stopping")
+
+// New returns a replica without records, which keeps them in memory only.
+func New() *Replica {
+	r := &Replica{now: time.Now}
+	r.current.Store(newState())
+	return r
+}
+
+// Open returns the replica that is stored in a file. A missing file has no records; the first change creates it with
+// the mode 0600. The error for a file that cannot be decoded wraps ErrDamaged.
+func Open(path string) (*Replica, error) {
+	r := New()
+	s, size, err := readFile(path)
+	if err == nil {
+		r.current.Store(s)
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	r.file = &file{path, size}
+	return r, nil
+}
+
+// Close waits for a change that is being stored, and makes later ones fail. Records can still be read.
+func (r *Replica) Close() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.closed = true
+}
+
+// Collection returns the collection with a name. It is empty until a record is put.
+func (r *Replica) Collection(name string) *Collection {
+	c, _ := r.collections.LoadOrStore(name, &Collection{r, name})
+	return c.(*Collection)
+}
+
+// Collections returns the sorted names of the collections that have records.
+func (r *Replica) Collections() []string {
+	trees := r.current.Load().trees
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(trees)), func(name string) bool { return trees[name].Len() == 0 })
+}
+
+// Status describes the content of a replica.
+type Status struct {
+	Records, Bytes int64
+	// Checksum is equal on replicas with the same records.
+	Checksum uint64
+}
+
+// Status returns the present status. It does not block.
+func (r *Replica) Status() Status {
+	s := r.current.Load()
+	status := Status{Bytes: s.bytes, Checksum: s.sum}
+	for _, t := range s.trees {
+		status.Records += int64(t.Len())
+	}
+	return status
+}
+
+// Backup writes the present records to a file that Open accepts. Changes continue meanwhile.
+func (r *Replica) Backup(path string) error {
+	s := *r.current.Load()
+	s.member = "" // a node that is restored from it joins as a new member
+	_, err := writeFile(path, &s)
+	return err
+}
+
+// modify lets f build the next state, stores it, makes it visible and calls the watchers.
+func (r *Replica) modify(f func(d *draft) error) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed {
+		return errClosed
+	}
+	d := r.current.Load().draft()
+	if err := f(d); err != nil {
+		return err
+	}
+	if len(d.edits) == 0 && d.member == d.base.member && maps.Equal(d.seen, d.base.seen) {
+		return nil
+	}
+	for collection := range d.edits {
+		d.edits[collection] = d.netEdits(collection)
+	}
+	if r.file != nil {
+		if err := r.file.commit(d); err != nil {
+			r.writer = 0 // the file may have the change, so its ID must not be implied by a later one
+			return fmt.Errorf("cannot store the shared records: %w", err)
+		}
+	}
+	next := d.state // a copy, which keeps neither the edits nor the base alive
+	r.current.Store(&next)
+	r.watchers = slices.DeleteFunc(r.watchers, func(w *watcher) bool { return w.ctx.Err() != nil })
+	for _, w := range r.watchers {
+		if edits := d.edits[w.collection]; len(edits) > 0 {
+			w.f(Event{Changes: changes(edits)})
+		}
+	}
+	return nil
+}
+
+// nextID returns the ID of a new change of this replica. The caller holds r.mu.
+func (r *Replica) nextID(d *draft) changeID {
+	kind := standaloneWriter
+	if r.cluster.Load() != nil {
+		kind = memberWriter
+	}
+	if r.writer == 0 || r.writer.kind() != kind {
+		r.writer = newWriter(kind)
+	}
+	return changeID{r.writer, d.nextStamp(uint64(max(1, r.now().UnixMicro())))}
+}
