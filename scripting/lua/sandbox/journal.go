@@ -129,6 +129,9 @@ func (s *State) Reset() (ok bool) {
 	if s.keeps {
 		return !s.tainted && s.withinLiveLimit()
 	}
+	if s.outliving != nil && !s.withinLiveLimit() {
+		return false
+	}
 	s.account.start(s.account.Context, Limits{})
 	j := &s.journal
 	for i := len(j.entries) - 1; i >= 0; i-- {
@@ -278,6 +281,9 @@ func (s *State) withinLiveLimit() bool {
 	w.walk(s.L.G.Global)
 	w.walk(s.loaded)
 	for _, v := range s.roots {
+		w.walk(v)
+	}
+	for _, v := range s.outlivingValues() {
 		w.walk(v)
 	}
 	return live <= s.maxLive

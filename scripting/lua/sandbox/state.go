@@ -37,6 +37,7 @@ type State struct {
 	keeps      bool         // changes of calls are kept
 	maxLive    int64        // maximum size of kept data in bytes, 0 = unlimited
 	roots      []lua.LValue // values that the host holds
+	outliving  func() []any // see Outlive
 	account    *account
 	journal    journal
 	lazyTables lazyTables
