@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"slices"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -14,12 +15,12 @@ import (
 // or properties, one that is refused, and one about which a plugin must know more than the topic name. Called
 // without the lock.
 func (in *reader) publishBursts(now time.Time, p []byte) (n int) {
-	if in.oneByOne || in.conn.client.Load() == nil || in.conn.srv.Trace.On() || in.chain.HasOnPublish() || !in.conn.srv.Gate.Opened() {
+	if in.oneByOne || in.conn.client.Load() == nil || in.conn.srv.Trace.On() || !in.conn.srv.Gate.Opened() {
 		return 0
 	}
 	var topics [router.MaxAhead]string
 	for {
-		found := packet.Topics(p[n:], topics[:])
+		found := in.burstTopics(p[n:], topics[:])
 		if found > 1 {
 			in.conn.srv.Router.MatchAhead(in.conn.info.Key.Mountpoint, topics[:found], &in.batch)
 		}
@@ -33,6 +34,21 @@ func (in *reader) publishBursts(now time.Time, p []byte) (n int) {
 			return n
 		}
 	}
+}
+
+// burstTopics is packet.Topics, up to the first topic of which a plugin must see each message.
+func (in *reader) burstTopics(p []byte, list []string) (found int) {
+	if !in.chain.SelectsTopics() {
+		return packet.Topics(p, list)
+	}
+	if packet.Topics(p, list[:1]) == 0 || in.chain.SelectsPublish(list[0]) { // do not scan ahead for each such message
+		return 0
+	}
+	found = packet.Topics(p, list)
+	if i := slices.IndexFunc(list[1:found], in.chain.SelectsPublish); i >= 0 {
+		return i + 1
+	}
+	return found
 }
 
 // publishBurst is publishBursts for consecutive packets to one topic, which is that of the first.
@@ -65,7 +81,7 @@ func (in *reader) publishBurst(now time.Time, name string, p []byte) (size int) 
 // slot is that of the first response.
 func (in *reader) acceptBurst(now time.Time) (slot session.Slot, ok bool) {
 	burst, m := &in.burst, &in.template
-	if !in.conn.srv.mayAcknowledge(burst.QoS) || reserved(m) || in.chain.BlocksPublish(burst.Largest) || !in.chain.PermitsTopic(in.conn.info, m.Topic, &in.hooks) ||
+	if !in.conn.srv.mayAcknowledge(burst.QoS) || reserved(m) || in.chain.BlocksPublish(m.Topic, burst.Largest) || !in.chain.PermitsTopic(in.conn.info, m.Topic, &in.hooks) ||
 		in.conn.srv.Unstorable(burst.QoS, func() bool { return true }, m, &in.batch) != nil {
 		return 0, false
 	}

@@ -164,6 +164,9 @@ func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
 		n += c.reader.publishBursts(now, p[n:])
 		k, ev, stopped = c.reader.take(now, p[n:])
 		n += k
+		if len(c.reader.acked) > 0 {
+			c.reader.reportAcks()
+		}
 		if more = ev.Kind != session.None; more {
 			c.reader.handle(now, ev)
 		}

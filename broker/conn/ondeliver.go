@@ -12,6 +12,13 @@ import (
 // needsVerdicts reports whether plugins decide on each message for the client.
 func (c *Conn) needsVerdicts() bool { return c.listener.Chain().HasOnDeliver() }
 
+// needsVerdict reports whether a new message must wait for on_deliver: because a plugin decides on it, or may
+// decide on one ahead of it. Called with the lock held.
+func (c *Conn) needsVerdict(topic string) bool {
+	chain := c.listener.Chain()
+	return chain.HasOnDeliver() && (chain.DecidesDelivery(topic) || c.m.Backlogged())
+}
+
 // thenOnDeliver returns a function that calls first, which may be nil, and then asks on_deliver about
 // waiting messages. With async, or if a plugin may block, another goroutine asks, at most one per
 // connection. Called with the lock held; the caller calls the result without it.
@@ -66,7 +73,7 @@ func (c *Conn) callOnDeliver(most int, async bool) {
 			return
 		}
 		it, chain := &q.Item, c.listener.Chain()
-		blocks := chain.BlocksDeliver(len(it.Message.Payload))
+		blocks := chain.BlocksDeliver(it.Message.Topic, len(it.Message.Payload))
 		if !async && (blocks || n > most) {
 			c.send(time.Now()) // permitted messages do not wait for the next answer
 			c.spawn(c.callOnDeliverAsync)

@@ -22,7 +22,7 @@ func (c *Conn) Deliver(now time.Time, it mqtt.Queued, b *store.Batch) (taken boo
 	if c.pending != nil && c.pending.live != nil && it.Message.Retain && len(c.pending.live) < maxLiveTopics {
 		c.pending.live[it.Message.Topic] = liveSum(it.Message)
 	}
-	c.m.RequireVerdicts(c.needsVerdicts())
+	c.m.RequireVerdicts(c.needsVerdict(it.Message.Topic))
 	c.lendBuffer()
 	had := c.m.Held()
 	if c.OverShare() {
@@ -41,7 +41,7 @@ func (c *Conn) DeliverBurst(burst *packet.Burst, d mqtt.Delivery) (taken bool) {
 		return false
 	}
 	c.writeIfNearlyFull()
-	c.m.RequireVerdicts(c.needsVerdicts())
+	c.m.RequireVerdicts(c.needsVerdict(burst.Template.Topic))
 	if !c.m.TakesBurst(burst, d) {
 		return false
 	}

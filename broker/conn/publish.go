@@ -23,7 +23,7 @@ func (in *reader) publish(now time.Time, ev session.Event) {
 		in.awaitLease(ev, m)
 		return
 	}
-	if !in.chain.BlocksPublish(len(m.Payload)) {
+	if !in.chain.BlocksPublish(m.Topic, len(m.Payload)) {
 		in.authorizePublish(now, ev, m)
 		return
 	}
@@ -65,6 +65,9 @@ func (in *reader) authorizePublish(now time.Time, ev session.Event, m *mqtt.Mess
 		}
 		in.burst = *packet.Single(m)
 		in.route(now, ev.Slot, qos)
+		if in.chain.HasOnPublish() {
+			in.chain.OnPublish(&in.hookArgs)
+		}
 	}
 	in.paceMessages(now)
 }
@@ -77,9 +80,6 @@ func (in *reader) route(now time.Time, slot session.Slot, qos mqtt.QoS) {
 	}
 	in.batch.NoAck = qos == mqtt.AtMostOnce
 	deliveries := in.conn.srv.Router.PublishBurst(now, &in.burst, &in.batch)
-	if in.chain.HasOnPublish() {
-		in.chain.OnPublish(&in.hookArgs)
-	}
 	if qos > mqtt.AtMostOnce {
 		s := reply{slot: slot, more: in.burst.Count - 1, kind: session.WantPublish}
 		s.stored = in.batch.Store.NumPending() > before

@@ -26,6 +26,7 @@ type reader struct {
 	oneByOne    bool                  // in this batch, packets must be routed one by one
 	hooks       hook.Counts           // of the batch
 	received    packetCounts          // in the batch
+	acked       []hook.Ack            // for on_message_acked, see reportAcks
 	next        *reservation          // for the next packet of the input; nil = none
 	reserved    []*reservation        // for packets of the batch
 	bytesRead   int                   // bytes of the packets of the batch
@@ -44,6 +45,9 @@ func (c *Conn) borrowReader() {
 	c.reader.conn = c
 	c.reader.dec.Version, c.reader.next = c.level, c.reservation()
 	c.reader.chain = c.listener.Chain() // plugins may have been switched meanwhile
+	if c.reader.chain.HasOnMessageAcked() {
+		c.m.ObserveAcks((*ackCollector)(c))
+	}
 	c.reader.batch.SetPolicy(nil)
 	if c.extra != nil {
 		c.reader.batch.SetPolicy(c.extra.policy)

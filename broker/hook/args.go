@@ -253,6 +253,20 @@ type AuthResult struct {
 	UserProperties []mqtt.UserProperty
 }
 
+// Ack is the argument of OnMessageAcked: a delivery that the client has accepted with PUBACK or PUBREC. An
+// acknowledgement with an error code is a Drop instead.
+//
+// Spec: MQTT 5.0 §4.3.2, §4.3.3.
+type Ack struct {
+	Client *Client // the subscriber
+	// Message is the message as it was routed, without the changes of OnDeliver. Read-only. It lacks payload and
+	// properties if it was moved out of memory while the client was offline, and the client acknowledges it before
+	// it is sent again.
+	Message *mqtt.Message
+	QoS     mqtt.QoS // of the delivery
+	Retain  bool
+}
+
 // Drop is the argument of OnMessageDrop. Message is read-only.
 type Drop struct {
 	Key     mqtt.SessionKey

@@ -9,10 +9,14 @@ func (c *Chain) PermitsTopic(client *Client, topic string, t *Counts) bool {
 		return false
 	}
 	for i := range c.authOnPublish {
-		if c.authOnPublish[i].byTopic == nil {
+		e, n := &c.authOnPublish[i], t.of(c, i)
+		if n.skipped = !e.wants(topic); n.skipped {
+			continue
+		}
+		if e.byTopic == nil {
 			return false
 		}
-		switch d, known := c.askTopic(client, topic, t, i); {
+		switch d, known := askTopic(e, n, client, topic); {
 		case !known || d == Deny:
 			return false
 		case d == OK:
@@ -23,9 +27,8 @@ func (c *Chain) PermitsTopic(client *Client, topic string, t *Counts) bool {
 	return false
 }
 
-// askTopic calls ByTopic of the i-th plugin.
-func (c *Chain) askTopic(client *Client, topic string, t *Counts, i int) (d Decision, known bool) {
-	e, n := &c.authOnPublish[i], t.of(c, i)
+// askTopic calls ByTopic of a plugin.
+func askTopic(e *entry[AuthOnPublish], n *counts, client *Client, topic string) (d Decision, known bool) {
 	if n.next == 0 && e.stats != nil {
 		n.next = sampleInterval
 		began := time.Now()
@@ -38,6 +41,9 @@ func (c *Chain) askTopic(client *Client, topic string, t *Counts, i int) (d Deci
 // Permitted counts n messages that the last call of PermitsTopic has permitted.
 func (t *Counts) Permitted(n int) {
 	for i := range t.list[:t.permitting+1] {
+		if t.list[i].skipped {
+			continue
+		}
 		d := Next
 		if i == t.permitting {
 			d = OK

@@ -38,6 +38,7 @@ var Points = []Point{
 	{"on_topic_unsubscribed", false, All, "subscriptions were removed"},
 	{"on_deliver", true, AllTillOK, "a message is about to be sent to a client; may be rewritten or dropped"},
 	{"on_sink", false, AllTillOK, "a sink with hook = on is about to send a message to its target; may be rewritten or skipped"},
+	{"on_message_acked", false, All, "a subscriber has acknowledged a message of QoS 1 (PUBACK) or QoS 2 (PUBREC)"},
 	{"on_offline_message", false, All, "a message was put into an offline queue"},
 	{"on_client_wakeup", false, All, "a connection was attached to a session"},
 	{"on_client_offline", false, All, "a client disconnected and its session is kept"},
@@ -94,6 +95,9 @@ type (
 	OnTopicUnsubscribed interface {
 		OnTopicUnsubscribed(key mqtt.SessionKey, filters []string)
 	}
+	// OnMessageAcked observes a delivery that its receiver has acknowledged. It is called for one client in the
+	// order of the acknowledgements.
+	OnMessageAcked interface{ OnMessageAcked(a *Ack) }
 	// OnOfflineMessage observes a message put into an offline queue.
 	OnOfflineMessage interface {
 		OnOfflineMessage(key mqtt.SessionKey, d mqtt.Delivery, m *mqtt.Message)
@@ -124,6 +128,13 @@ type Plugin struct {
 	// its loop. nil = none. Has and Blocks are called when the chain is built. If their results change, the
 	// chain must be rebuilt.
 	Blocks func(point string) bool
+	// Topics returns which messages a hook of MessagePoints is called for, by their topic names; nil, or a nil
+	// result, = all. For other messages the plugin counts as having answered Next, so filters never permit
+	// anything, and the broker routes them as if the plugin did not exist. Topics is called when the chain is
+	// built. Its result must neither block nor keep the name; see topic.Filters.Matcher.
+	Topics func(point string) func(topic string) bool
+	// BlockingTopics is like Topics for the messages on which a hook that Blocks may wait; nil = Topics.
+	BlockingTopics func(point string) func(topic string) bool
 	// Large is the payload, in bytes, from which the hooks of a message may take
 	// long and are called outside the loop too; 0 = none.
 	Large int

@@ -3,7 +3,6 @@ package hook
 import (
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -35,14 +34,17 @@ type Chain struct {
 	offline         []entry[OnClientOffline]
 	gone            []entry[OnClientGone]
 	expired         []entry[OnSessionExpired]
+	acked           []entry[OnMessageAcked]
 	drop            []entry[OnMessageDrop]
 	config          []entry[OnConfigChange]
 	mayReceive      []func(*Client, string) bool // see Plugin.MayReceive
 
 	blocks                  map[string]bool // points whose chain may wait
-	largePublish            int             // payload from which auth_on_publish may wait or take long, 0 = any
-	largeDeliver            int             // and on_deliver
-	authListed, authzListed bool            // by the listener
+	slowPublish             slowMessages
+	slowDeliver             slowMessages
+	slowAck                 slowMessages
+	selects                 bool // see SelectsTopics
+	authListed, authzListed bool // by the listener
 }
 
 // entry is one hook of one plugin.
@@ -52,6 +54,7 @@ type entry[T any] struct {
 	stats   *metric.HookRow                        // nil = its calls are not counted
 	sampled bool                                   // not each call is timed
 	byTopic func(*Client, string) (Decision, bool) // see Plugin.ByTopic
+	topics  func(string) bool                      // see Plugin.Topics; nil = all
 	noUsers func() bool                            // see Plugin.NoUsers
 }
 
@@ -136,29 +139,19 @@ func build(all, auth, authz []Plugin, onPanic func(plugin, point string, v any))
 		add(c, &c.offline, "on_client_offline", p)
 		add(c, &c.gone, "on_client_gone", p)
 		add(c, &c.expired, "on_session_expired", p)
+		add(c, &c.acked, "on_message_acked", p)
 		add(c, &c.drop, "on_message_drop", p)
 		add(c, &c.config, "change_config", p)
 	}
 	// The observing hooks of a message are called where it is routed.
-	c.largePublish = min(large("auth_on_publish", authz), large("on_publish", all), large("on_offline_message", all))
-	if c.blocks["auth_on_publish"] {
-		c.largePublish = 0
-	}
-	if c.largeDeliver = large("on_deliver", all); c.blocks["on_deliver"] {
-		c.largeDeliver = 0
-	}
+	c.slowPublish, c.slowDeliver, c.slowAck = noSlowMessages(), noSlowMessages(), noSlowMessages()
+	c.slowPublish.add("auth_on_publish", true, authz)
+	c.slowPublish.add("on_publish", false, all)
+	c.slowPublish.add("on_offline_message", false, all)
+	c.slowDeliver.add("on_deliver", true, all)
+	c.slowAck.add("on_message_acked", false, all)
+	c.selects = len(c.publish) > 0 || slices.ContainsFunc(c.authOnPublish, func(e entry[AuthOnPublish]) bool { return e.topics != nil })
 	return c
-}
-
-// large returns the payload size from which a hook of the plugins may be slow.
-func large(point string, plugins []Plugin) int {
-	least := math.MaxInt
-	for _, p := range plugins {
-		if p.Large > 0 && slices.Contains(p.Points(), point) {
-			least = min(least, p.Large)
-		}
-	}
-	return least
 }
 
 // add appends p to list if it has the hook T.
@@ -167,7 +160,7 @@ func add[T any](c *Chain, list *[]entry[T], point string, p Plugin) {
 	if !has || !p.has(point) {
 		return
 	}
-	e := entry[T]{hook: h, plugin: p.Name, sampled: perMessage[point], byTopic: p.ByTopic, noUsers: p.NoUsers}
+	e := entry[T]{hook: h, plugin: p.Name, sampled: perMessage[point], byTopic: p.ByTopic, topics: p.topics(point), noUsers: p.NoUsers}
 	if p.Stats != nil {
 		e.stats = p.Stats(point)
 	}
@@ -188,9 +181,11 @@ func (c *Chain) ChecksUsers() bool {
 		func(e entry[AuthOnRegister]) bool { return e.noUsers == nil || !e.noUsers() })
 }
 
-// BlocksPublish reports whether AuthOnPublish may block for a message with a payload
+// BlocksPublish reports whether AuthOnPublish may block for a message with a topic name and a payload
 // of that many bytes.
-func (c *Chain) BlocksPublish(payload int) bool { return c != nil && payload >= c.largePublish }
+func (c *Chain) BlocksPublish(topic string, payload int) bool {
+	return c != nil && c.slowPublish.has(topic, payload)
+}
 
 // BlocksSubscribe reports whether AuthOnSubscribe may block.
 func (c *Chain) BlocksSubscribe() bool { return c != nil && c.blocks["auth_on_subscribe"] }
@@ -198,9 +193,17 @@ func (c *Chain) BlocksSubscribe() bool { return c != nil && c.blocks["auth_on_su
 // BlocksUnsubscribe reports whether OnUnsubscribe may block.
 func (c *Chain) BlocksUnsubscribe() bool { return c != nil && c.blocks["on_unsubscribe"] }
 
-// BlocksDeliver reports whether OnDeliver may block for a message with a payload of
+// BlocksDeliver reports whether OnDeliver may block for a message with a topic name and a payload of
 // that many bytes.
-func (c *Chain) BlocksDeliver(payload int) bool { return c != nil && payload >= c.largeDeliver }
+func (c *Chain) BlocksDeliver(topic string, payload int) bool {
+	return c != nil && c.slowDeliver.has(topic, payload)
+}
+
+// BlocksAck reports whether OnMessageAcked may take long for a message with a topic name and a payload of
+// that many bytes.
+func (c *Chain) BlocksAck(topic string, payload int) bool {
+	return c != nil && c.slowAck.has(topic, payload)
+}
 
 // guard turns a panic or an invalid decision of a hook into a refusal.
 func (c *Chain) guard(plugin, point string, v *Verdict) {
@@ -251,6 +254,10 @@ func (c *Chain) AuthOnPublish(ctx context.Context, q *Publish) (Verdict, *Publis
 	}
 	var last passed
 	for i := range c.authOnPublish {
+		if e := &c.authOnPublish[i]; e.topics != nil && !e.topics(q.Message.Topic) {
+			q.Record.skipped("auth_on_publish", e.plugin)
+			continue
+		}
 		v, res := c.askPublish(ctx, i, q)
 		if v.Decision != Next {
 			return v, res
@@ -320,6 +327,10 @@ func (c *Chain) OnAuth(ctx context.Context, a *Auth) (Verdict, *AuthResult) {
 func (c *Chain) OnDeliver(ctx context.Context, d *Deliver) (Verdict, *DeliverResult) {
 	if c != nil {
 		for i := range c.onDeliver {
+			if e := &c.onDeliver[i]; e.topics != nil && !e.topics(d.Message.Topic) {
+				d.Record.skipped("on_deliver", e.plugin)
+				continue
+			}
 			v, res := callHook(ctx, c, &c.onDeliver[i], "on_deliver", d.Record, OnDeliver.OnDeliver, d)
 			if v.Decision != Next {
 				return v, res

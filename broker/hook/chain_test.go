@@ -272,7 +272,7 @@ func TestChain_Blocks(t *testing.T) {
 	f := func(want string, plugins ...Plugin) {
 		t.Helper()
 		c := NewChain(plugins, nil)
-		if got := fmt.Sprint(c.BlocksRegister(), c.BlocksPublish(0), c.BlocksSubscribe()); got != want {
+		if got := fmt.Sprint(c.BlocksRegister(), c.BlocksPublish("a", 0), c.BlocksSubscribe()); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
@@ -286,22 +286,22 @@ func TestChain_Blocks(t *testing.T) {
 	f("false false false", Plugin{Name: "w", Hooks: &watcher{}, Blocks: all})
 
 	c, err := NewChain([]Plugin{quick, slow}, nil).Restrict([]string{"quick"}, []string{"slow"})
-	if err != nil || c.BlocksRegister() || !c.BlocksPublish(0) || !c.BlocksSubscribe() {
-		t.Errorf("restricted: got %t %t %t, %v", c.BlocksRegister(), c.BlocksPublish(0), c.BlocksSubscribe(), err)
+	if err != nil || c.BlocksRegister() || !c.BlocksPublish("a", 0) || !c.BlocksSubscribe() {
+		t.Errorf("restricted: got %t %t %t, %v", c.BlocksRegister(), c.BlocksPublish("a", 0), c.BlocksSubscribe(), err)
 	}
 	large := Plugin{Name: "large", Hooks: decider{"large", Accept, &calls}, Large: 100}
 	larger := Plugin{Name: "larger", Hooks: decider{"larger", Accept, &calls}, Large: 200}
 	elsewhere := Plugin{Name: "r", Hooks: registerOnly{}, Large: 1}
-	if c := NewChain([]Plugin{quick, larger, large, elsewhere}, nil); c.BlocksPublish(99) || !c.BlocksPublish(100) || c.BlocksSubscribe() {
+	if c := NewChain([]Plugin{quick, larger, large, elsewhere}, nil); c.BlocksPublish("a", 99) || !c.BlocksPublish("a", 100) || c.BlocksSubscribe() {
 		t.Error("large payloads")
 	}
-	if c := NewChain([]Plugin{elsewhere}, nil); c.BlocksPublish(1<<30) || c.BlocksDeliver(1<<30) {
+	if c := NewChain([]Plugin{elsewhere}, nil); c.BlocksPublish("a", 1<<30) || c.BlocksDeliver("a", 1<<30) {
 		t.Error("hooks without a message block for its payload")
 	}
-	if c := NewChain([]Plugin{{Name: "w", Hooks: &watcher{}, Large: 100}}, nil); c.BlocksPublish(99) || !c.BlocksPublish(100) {
+	if c := NewChain([]Plugin{{Name: "w", Hooks: &watcher{}, Large: 100}}, nil); c.BlocksPublish("a", 99) || !c.BlocksPublish("a", 100) {
 		t.Error("large payloads of observers")
 	}
-	if c := (*Chain)(nil); c.BlocksRegister() || c.BlocksPublish(1<<30) || c.BlocksDeliver(1<<30) || c.BlocksSubscribe() {
+	if c := (*Chain)(nil); c.BlocksRegister() || c.BlocksPublish("a", 1<<30) || c.BlocksDeliver("a", 1<<30) || c.BlocksSubscribe() {
 		t.Error("nil chain blocks")
 	}
 }
@@ -342,7 +342,7 @@ func TestPoints_Complete(t *testing.T) {
 		reflect.TypeFor[OnAuth](), reflect.TypeFor[AuthOnRegister](), reflect.TypeFor[OnRegister](),
 		reflect.TypeFor[AuthOnPublish](), reflect.TypeFor[OnPublish](), reflect.TypeFor[AuthOnSubscribe](),
 		reflect.TypeFor[OnSubscribe](), reflect.TypeFor[OnUnsubscribe](), reflect.TypeFor[OnTopicUnsubscribed](),
-		reflect.TypeFor[OnDeliver](), reflect.TypeFor[OnSink](), reflect.TypeFor[OnOfflineMessage](), reflect.TypeFor[OnClientWakeup](),
+		reflect.TypeFor[OnDeliver](), reflect.TypeFor[OnSink](), reflect.TypeFor[OnMessageAcked](), reflect.TypeFor[OnOfflineMessage](), reflect.TypeFor[OnClientWakeup](),
 		reflect.TypeFor[OnClientOffline](), reflect.TypeFor[OnClientGone](), reflect.TypeFor[OnSessionExpired](),
 		reflect.TypeFor[OnMessageDrop](), reflect.TypeFor[OnConfigChange](),
 	}

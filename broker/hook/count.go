@@ -11,7 +11,7 @@ import (
 const sampleInterval = 64
 
 // perMessage are the points that are called for each message.
-var perMessage = map[string]bool{"auth_on_publish": true, "on_publish": true, "on_deliver": true, "on_sink": true, "on_offline_message": true, "on_message_drop": true}
+var perMessage = map[string]bool{"auth_on_publish": true, "on_publish": true, "on_deliver": true, "on_sink": true, "on_offline_message": true, "on_message_drop": true, "on_message_acked": true}
 
 // begin counts a call. It returns the start time if the call is to be timed.
 func (e *entry[T]) begin() (began time.Time) {
@@ -60,6 +60,8 @@ type counts struct {
 	calls uint32
 	by    [failed + 1]uint32 // of these by their Decision, and failed ones
 	next  uint32             // calls until one is timed
+	// skipped is set if the topic filters of the plugin did not match in the last call of PermitsTopic.
+	skipped bool
 }
 
 // failed is the index of failed calls, after those of the decisions.

@@ -28,6 +28,7 @@ var implements = map[string]func(any) bool{
 	"on_topic_unsubscribed": is[OnTopicUnsubscribed],
 	"on_deliver":            is[OnDeliver],
 	"on_sink":               is[OnSink],
+	"on_message_acked":      is[OnMessageAcked],
 	"on_offline_message":    is[OnOfflineMessage],
 	"on_client_wakeup":      is[OnClientWakeup],
 	"on_client_offline":     is[OnClientOffline],

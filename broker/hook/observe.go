@@ -8,6 +8,9 @@ func (c *Chain) HasOnDeliver() bool { return c != nil && len(c.onDeliver) > 0 }
 // HasOnRegister reports whether any plugin has OnRegister.
 func (c *Chain) HasOnRegister() bool { return c != nil && len(c.register) > 0 }
 
+// HasOnMessageAcked reports whether any plugin has OnMessageAcked.
+func (c *Chain) HasOnMessageAcked() bool { return c != nil && len(c.acked) > 0 }
+
 // HasOnPublish reports whether any plugin has OnPublish.
 func (c *Chain) HasOnPublish() bool { return c != nil && len(c.publish) > 0 }
 
@@ -15,9 +18,15 @@ func (c *Chain) HasOnPublish() bool { return c != nil && len(c.publish) > 0 }
 func (c *Chain) HasOnMessageDrop() bool { return c != nil && len(c.drop) > 0 }
 
 // each calls f for every observer. A panic in one does not affect the others.
-func each[T any](c *Chain, point string, list []entry[T], f func(T)) {
+func each[T any](c *Chain, point string, list []entry[T], f func(T)) { eachFor(c, point, list, nil, f) }
+
+// eachFor is each for the observers whose topic filters match a message.
+func eachFor[T any](c *Chain, point string, list []entry[T], m *mqtt.Message, f func(T)) {
 	for i := range list {
 		o := &list[i]
+		if o.topics != nil && !o.topics(m.Topic) {
+			continue
+		}
 		func() {
 			var v Verdict
 			defer o.end(o.begin(), &v)
@@ -43,7 +52,7 @@ func (c *Chain) OnRegister(cl *Client, props *Properties) {
 // OnPublish reports that a message was routed.
 func (c *Chain) OnPublish(p *Publish) {
 	if c != nil {
-		each(c, "on_publish", c.publish, func(h OnPublish) { h.OnPublish(p) })
+		eachFor(c, "on_publish", c.publish, p.Message, func(h OnPublish) { h.OnPublish(p) })
 	}
 }
 
@@ -61,10 +70,17 @@ func (c *Chain) OnTopicUnsubscribed(key mqtt.SessionKey, filters []string) {
 	}
 }
 
+// OnMessageAcked reports that a client has acknowledged a delivery.
+func (c *Chain) OnMessageAcked(a *Ack) {
+	if c != nil {
+		eachFor(c, "on_message_acked", c.acked, a.Message, func(h OnMessageAcked) { h.OnMessageAcked(a) })
+	}
+}
+
 // OnOfflineMessage reports that a message was put into an offline queue.
 func (c *Chain) OnOfflineMessage(key mqtt.SessionKey, d mqtt.Delivery, m *mqtt.Message) {
 	if c != nil && len(c.offlineMessage) > 0 {
-		each(c, "on_offline_message", c.offlineMessage, func(h OnOfflineMessage) { h.OnOfflineMessage(key, d, m) })
+		eachFor(c, "on_offline_message", c.offlineMessage, m, func(h OnOfflineMessage) { h.OnOfflineMessage(key, d, m) })
 	}
 }
 
@@ -99,7 +115,7 @@ func (c *Chain) OnSessionExpired(key mqtt.SessionKey) {
 // OnMessageDrop reports a dropped message.
 func (c *Chain) OnMessageDrop(d *Drop) {
 	if c != nil {
-		each(c, "on_message_drop", c.drop, func(h OnMessageDrop) { h.OnMessageDrop(d) })
+		eachFor(c, "on_message_drop", c.drop, d.Message, func(h OnMessageDrop) { h.OnMessageDrop(d) })
 	}
 }
 

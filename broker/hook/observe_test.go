@@ -34,6 +34,7 @@ func (w *watcher) OnClientWakeup(mqtt.SessionKey)   { w.tell("on_client_wakeup")
 func (w *watcher) OnClientOffline(mqtt.SessionKey)  { w.tell("on_client_offline") }
 func (w *watcher) OnClientGone(mqtt.SessionKey)     { w.tell("on_client_gone") }
 func (w *watcher) OnSessionExpired(mqtt.SessionKey) { w.tell("on_session_expired") }
+func (w *watcher) OnMessageAcked(*Ack)              { w.tell("on_message_acked") }
 func (w *watcher) OnMessageDrop(*Drop)              { w.tell("on_message_drop") }
 func (w *watcher) OnConfigChange(map[string]string) { w.tell("change_config") }
 
@@ -44,6 +45,7 @@ func tellAll(c *Chain) {
 	c.OnPublish(&Publish{})
 	c.OnSubscribe(&Subscribe{})
 	c.OnTopicUnsubscribed(key, nil)
+	c.OnMessageAcked(&Ack{})
 	c.OnOfflineMessage(key, mqtt.Delivery{}, nil)
 	c.OnClientWakeup(key)
 	c.OnClientOffline(key)

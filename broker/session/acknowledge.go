@@ -8,6 +8,22 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 )
 
+// AckObserver learns which deliveries the client has accepted: with PUBACK for QoS 1, and with the first PUBREC
+// for QoS 2. It must not block or call the machine.
+type AckObserver interface {
+	Acknowledged(it *mqtt.Queued)
+}
+
+// ObserveAcks makes Receive and Acknowledge call o.
+func (m *Machine) ObserveAcks(o AckObserver) { m.ensureExtra().acks = o }
+
+// accepted tells the AckObserver that the client has accepted a message.
+func (m *Machine) accepted(f *inflight) {
+	if m.extra != nil && m.extra.acks != nil {
+		m.extra.acks.Acknowledged(&f.item)
+	}
+}
+
 // puback completes an outgoing QoS 1 message, see effects.
 //
 // Spec: MQTT 5.0 §3.4, §4.3.2.
@@ -27,6 +43,9 @@ func (m *Machine) complete(f *inflight, code mqtt.ReasonCode, b *store.Batch) {
 	if code.IsError() {
 		m.end(f, mqtt.DropClientRejected, b)
 		return
+	}
+	if f.item.Delivery.QoS == mqtt.AtLeastOnce {
+		m.accepted(f)
 	}
 	it := m.remove(f)
 	m.ensureTally().Completed++
@@ -89,6 +108,7 @@ func (m *Machine) pubrec(p *packet.Pubrec, b *store.Batch) (Event, error) {
 // release notes that the client has a QoS 2 message. PUBREL is about to be sent, so this connection need
 // not retransmit anything for it.
 func (m *Machine) release(f *inflight) {
+	m.accepted(f)
 	f.step = stepReleased
 	if !f.onWire {
 		f.onWire = true

@@ -13,7 +13,8 @@ type extra struct {
 	aliasIn    map[uint16]string // topic names by alias
 	aliasOut   map[string]uint16
 	authMethod string
-	filter     Filter // nil = the client may receive all messages
+	filter     Filter      // nil = the client may receive all messages
+	acks       AckObserver // nil = none
 	nextRetry  time.Time
 	retryMark  uint64 // sequence numbers below were sent before the last retry
 }

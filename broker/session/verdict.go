@@ -27,6 +27,11 @@ type Verdict struct {
 // sent before need none.
 func (m *Machine) RequireVerdicts(on bool) { m.needsVerdicts = on }
 
+// Backlogged reports whether a new message would have to wait behind others.
+func (m *Machine) Backlogged() bool {
+	return m.resume || m.st.Queue.Len() > 0 || m.st.backlog.len() > 0
+}
+
 // Undecided returns the next message that needs a verdict. It returns none while the client or the
 // store must do something first. The message stays the same until Decide is called.
 func (m *Machine) Undecided() (q Undecided, ok bool) {

@@ -133,6 +133,8 @@ func tell(h any, name string, c *hook.Client) {
 		h.(hook.OnPublish).OnPublish(p)
 	case "on_subscribe":
 		h.(hook.OnSubscribe).OnSubscribe(&hook.Subscribe{Client: c, Topics: Topics(), Properties: Properties()})
+	case "on_message_acked":
+		h.(hook.OnMessageAcked).OnMessageAcked(&hook.Ack{Client: c, Message: Message(), QoS: 2})
 	case "on_offline_message":
 		h.(hook.OnOfflineMessage).OnOfflineMessage(c.Key, mqtt.Delivery{QoS: 2}, Message())
 	case "on_client_wakeup":

@@ -111,6 +111,8 @@ var table = map[string]row{
 		modifiers: authModifiers, begin: func(a *Answer) { a.Auth = &hook.AuthResult{} }, end: (*Values).endAuth,
 		refusal: refusal(0, serverReference),
 	},
+	"on_message_acked": {arguments: []*Field{username, mountpoint, clientID, qos, topicName, payload, retain, messageProperties}},
+
 	"on_offline_message": {arguments: []*Field{mountpoint, clientID, qos, topicName, payload, retain}},
 	"on_client_wakeup":   {arguments: session},
 	"on_client_offline":  {arguments: session},

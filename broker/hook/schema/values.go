@@ -119,6 +119,12 @@ func (v *Values) OnDeliver(d *hook.Deliver) {
 	v.Message, v.QoS, v.Retain, v.Will = d.Message, d.QoS, d.Retain, nil
 }
 
+// OnMessageAcked sets the arguments of that hook.
+func (v *Values) OnMessageAcked(a *hook.Ack) {
+	v.ofClient(a.Client)
+	v.Message, v.QoS, v.Retain, v.Will = a.Message, a.QoS, a.Retain, nil
+}
+
 // OnOfflineMessage sets the arguments of that hook.
 func (v *Values) OnOfflineMessage(key mqtt.SessionKey, d mqtt.Delivery, m *mqtt.Message) {
 	v.OnSession(key)
