@@ -33,7 +33,10 @@ func ask[R any](h *Hooks, ctx context.Context, name string, fill func(*schema.Va
 	var f fields
 	var v schema.Values
 	for _, t := range (*h.e.targets.Load())[name] {
-		if fill(&v); f == nil {
+		if fill(&v); v.Message != nil && !t.Topics.Match(v.Message.Topic) {
+			continue
+		}
+		if f == nil {
 			f = arguments(name, &v)
 		}
 		a, finish, err := h.answer(ctx, t, f, &v)

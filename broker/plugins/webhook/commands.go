@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	showColumns  = []string{"hook", "endpoint", "base64payload", "response_timeout", "no_payload", "state", "requests", "errors", "dropped", "average_us", "error"}
+	showColumns  = []string{"hook", "endpoint", "base64payload", "response_timeout", "no_payload", "state", "requests", "errors", "dropped", "average_us", "error", "topic_filters"}
 	cacheColumns = []string{"stat", "endpoint", "hook", "value"}
 )
 
@@ -59,6 +59,7 @@ func Commands(running func() *Engine) []admin.Command {
 				{Name: "base64payload", Kind: admin.FlagOptional, Doc: "encode payloads in base64 (default true)"},
 				{Name: "no_payload", Kind: admin.FlagOptional, Doc: "omit the payload from requests of auth hooks"},
 				{Name: "response_timeout", Kind: admin.FlagValue, Doc: "timeout of a request in ms (default 5000)"},
+				{Name: "topic_filters", Kind: admin.FlagValue, Doc: "call the endpoint only for messages that match one of these filters, separated by commas"},
 			}},
 		{Path: "webhooks deregister", Doc: "Remove an endpoint from a hook", Args: which, Redact: shown, Changes: true, Scope: admin.ScopeSelected,
 			Run: change((*Engine).Deregister)},
@@ -80,6 +81,11 @@ func Commands(running func() *Engine) []admin.Command {
 // fromCall returns the webhook that the arguments of a command describe.
 func fromCall(c *admin.Call) (Webhook, error) {
 	w := Webhook{Hook: c.Arg("hook"), Base64: true}
+	if list, given := c.Flag("topic_filters"); given {
+		for filter := range strings.SplitSeq(list, ",") {
+			w.Topics = append(w.Topics, strings.TrimSpace(filter))
+		}
+	}
 	err := w.Endpoint.UnmarshalText([]byte(c.Arg("endpoint")))
 	if err == nil {
 		err = w.check()
@@ -113,8 +119,12 @@ func fromCall(c *admin.Call) (Webhook, error) {
 func Options(c *admin.Call) ([]string, error) {
 	w, err := fromCall(c)
 	onOff := map[bool]string{true: "on", false: "off"}
-	return []string{"hook=" + w.Hook, "endpoint=" + w.Endpoint.text, "base64encode=" + onOff[w.Base64], "no_payload=" + onOff[w.NoPayload],
-		"response_timeout=" + strconv.FormatInt(w.Timeout.Milliseconds(), 10)}, err
+	options := []string{"hook=" + w.Hook, "endpoint=" + w.Endpoint.text, "base64encode=" + onOff[w.Base64], "no_payload=" + onOff[w.NoPayload],
+		"response_timeout=" + strconv.FormatInt(w.Timeout.Milliseconds(), 10)}
+	if len(w.Topics) > 0 {
+		options = append(options, "topic_filters="+strings.Join(w.Topics, ","))
+	}
+	return options, err
 }
 
 func (e *Engine) show() admin.Table {
@@ -122,7 +132,7 @@ func (e *Engine) show() admin.Table {
 	for _, x := range e.inUse() {
 		r := x.stats.row()
 		t.Rows = append(t.Rows, []any{x.Hook, x.Endpoint.String(), x.Base64, x.Timeout.Milliseconds(), x.NoPayload,
-			r.State, r.Requests, r.Errors, r.Dropped, r.Elapsed / max(1, r.Requests), r.Error})
+			r.State, r.Requests, r.Errors, r.Dropped, r.Elapsed / max(1, r.Requests), r.Error, strings.Join(x.Topics, ",")})
 	}
 	return t
 }

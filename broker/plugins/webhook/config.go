@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/conf/value"
 )
 
@@ -42,8 +44,9 @@ type Security struct {
 
 // HookConfig is the configuration of one webhooks.NAME.
 type HookConfig struct {
-	Hook      string        `key:"hook" enum:"auth_on_register,auth_on_register_m5,auth_on_publish,auth_on_publish_m5,auth_on_subscribe,auth_on_subscribe_m5,on_auth_m5,on_register,on_register_m5,on_publish,on_publish_m5,on_subscribe,on_subscribe_m5,on_unsubscribe,on_unsubscribe_m5,on_deliver,on_deliver_m5,on_topic_unsubscribed,on_offline_message,on_message_drop,on_client_wakeup,on_client_offline,on_client_gone,on_session_expired,on_config_change" doc:"Name of the hook. Hooks that end in _m5 apply to MQTT 5.0 clients, the others to MQTT 3.1 and 3.1.1 clients."`
+	Hook      string        `key:"hook" enum:"auth_on_register,auth_on_register_m5,auth_on_publish,auth_on_publish_m5,auth_on_subscribe,auth_on_subscribe_m5,on_auth_m5,on_register,on_register_m5,on_publish,on_publish_m5,on_subscribe,on_subscribe_m5,on_unsubscribe,on_unsubscribe_m5,on_deliver,on_deliver_m5,on_topic_unsubscribed,on_offline_message,on_message_drop,on_message_acked,on_client_wakeup,on_client_offline,on_client_gone,on_session_expired,on_config_change" doc:"Name of the hook. Hooks that end in _m5 apply to MQTT 5.0 clients, the others to MQTT 3.1 and 3.1.1 clients."`
 	Endpoint  URL           `key:"endpoint" protects:"webhooks.verify_peer,webhooks.tls_version,webhooks.use_crls,webhooks.depth" doc:"URL of the endpoint: http://HOST:PORT/PATH or https://..."`
+	Topics    []string      `key:"topic_filters" doc:"Topic filters, separated by commas; put the value in single quotes if it has a #. The endpoint is called only for messages that match one of them; if empty, for all. For other messages the next webhook or plugin decides. Applies to auth_on_publish, on_publish, on_deliver, their _m5 variants, on_message_acked, on_offline_message and on_message_drop."`
 	Base64    bool          `key:"base64encode" default:"on" doc:"Encode payloads in base64, in requests and responses. off = send them as text; a payload that is not UTF-8 is then sent as payload_base64."`
 	NoPayload bool          `key:"no_payload" default:"off" doc:"Omit the payload from requests of auth hooks, such as auth_on_publish."`
 	Timeout   time.Duration `key:"response_timeout" default:"5000" unit:"ms" range:"1..10min" doc:"Timeout of a request, including the time to connect."`
@@ -58,6 +61,13 @@ func (c *Config) CheckConfig(report func(key, text, remedy string)) {
 			report(key+".endpoint", key+" has no hook", "set "+key+".hook, such as auth_on_register")
 		case h.Endpoint == URL{}:
 			report(key+".hook", key+" has no endpoint", "set "+key+".endpoint to http://HOST:PORT/PATH")
+		default:
+			if err := checkTopics(h.Hook, h.Topics); err != nil {
+				report(key+".topic_filters", key+".topic_filters: "+err.Error(), "fix or remove the setting")
+			} else if n := len(h.Topics); n > 0 && strings.HasSuffix(h.Topics[n-1], "/") { // the endpoint would be bypassed
+				report(key+".topic_filters", key+".topic_filters ends with /, probably because # starts a comment",
+					"put the value in single quotes, such as 'plant/#'; for an empty last level write +")
+			}
 		}
 	}
 	if s := c.Security; (s.CertFile == "") != (s.KeyFile == "") {
@@ -67,6 +77,14 @@ func (c *Config) CheckConfig(report func(key, text, remedy string)) {
 		}
 		report(key, key+" is set and "+other+" is not", "set both, or neither")
 	}
+}
+
+// checkTopics checks the topic filters of a webhook.
+func checkTopics(name string, filters topic.Filters) error {
+	if h := hookOf(name); len(filters) > 0 && h != nil && !slices.Contains(hook.MessagePoints, h.Point) {
+		return fmt.Errorf("the hook %s has no message; topic filters apply to %s", name, strings.Join(hook.MessagePoints, ", "))
+	}
+	return filters.Validate()
 }
 
 // Authorizes reports whether an endpoint decides about publishing or subscribing.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/conf/value"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
@@ -26,6 +27,7 @@ type Webhook struct {
 	Base64    bool // payloads in base64
 	NoPayload bool // requests of deciding hooks omit the payload
 	Timeout   time.Duration
+	Topics    topic.Filters // the messages that it is called for
 
 	decides bool // the endpoint's answer is used
 }
@@ -119,8 +121,10 @@ func (e *Engine) Configure(cfg *Config) error {
 func (e *Engine) refreshLocked() {
 	next, used := targets{}, map[URL]bool{}
 	add := func(w Webhook) {
-		if slices.ContainsFunc(next[w.Hook], func(t *target) bool { return t.Endpoint == w.Endpoint }) {
-			return // registered by a command and then added to the configuration
+		if i := slices.IndexFunc(next[w.Hook], func(t *target) bool { return t.Endpoint == w.Endpoint }); i >= 0 {
+			// It is configured twice, or was registered by a command and then added to the configuration.
+			next[w.Hook][i].Topics = topic.Union(next[w.Hook][i].Topics, w.Topics)
+			return
 		}
 		w.decides = hookOf(w.Hook).Modifiers != nil
 		next[w.Hook] = append(next[w.Hook], &target{w, e.statsOfLocked(w)})
@@ -129,7 +133,7 @@ func (e *Engine) refreshLocked() {
 	var removed []Webhook // a removal is obsolete when the configuration lacks the webhook
 	for _, name := range slices.Sorted(maps.Keys(e.cfg.Hooks)) {
 		h := e.cfg.Hooks[name]
-		w := Webhook{Hook: h.Hook, Endpoint: h.Endpoint, Base64: h.Base64, NoPayload: h.NoPayload, Timeout: h.Timeout}
+		w := Webhook{Hook: h.Hook, Endpoint: h.Endpoint, Base64: h.Base64, NoPayload: h.NoPayload, Timeout: h.Timeout, Topics: h.Topics}
 		if slices.ContainsFunc(e.deps.Edits.removed, w.same) {
 			removed = append(removed, w)
 			continue
@@ -145,9 +149,18 @@ func (e *Engine) refreshLocked() {
 		p.use(used[u])
 	}
 	before := e.targets.Swap(&next)
-	if !maps.EqualFunc(*before, next, func(a, b []*target) bool { return len(a) > 0 == (len(b) > 0) }) {
+	if !maps.EqualFunc(*before, next, func(a, b []*target) bool { return slices.Equal(topicsOf(a), topicsOf(b)) }) {
 		e.deps.Changed()
 	}
+}
+
+// topicsOf returns the messages that any of the webhooks is called for.
+func topicsOf(list []*target) topic.Filters {
+	all := make([]topic.Filters, len(list))
+	for i, t := range list {
+		all[i] = t.Topics
+	}
+	return topic.Union(all...)
 }
 
 // same reports whether two webhooks are the same endpoint of the same hook.
@@ -274,7 +287,8 @@ func (e *Engine) inUse() []*target {
 // Plugin returns the engine as a plugin for the hook chain.
 func (e *Engine) Plugin() hook.Plugin {
 	points := map[string]bool{} // by hook point: the answer is used
-	for name, list := range *e.targets.Load() {
+	all := *e.targets.Load()
+	for name, list := range all {
 		if len(list) > 0 {
 			points[hookOf(name).Point] = hookOf(name).Modifiers != nil
 		}
@@ -283,6 +297,9 @@ func (e *Engine) Plugin() hook.Plugin {
 		Name: "webhooks", Hooks: &Hooks{e: e},
 		Has:    func(point string) bool { _, has := points[point]; return has },
 		Blocks: func(point string) bool { return points[point] },
+		Topics: func(point string) func(string) bool {
+			return topicsOf(slices.Concat(all[point], all[point+"_m5"])).Matcher()
+		},
 		DryRun: func() any { return &Hooks{e: e, dryRun: true} },
 	}
 }
@@ -291,7 +308,8 @@ func (e *Engine) Plugin() hook.Plugin {
 func (w Webhook) check() error {
 	return cmp.Or(
 		when(!slices.Contains(HookNames(), w.Hook), "unknown hook "+w.Hook+" for webhooks; valid: "+strings.Join(HookNames(), ", ")),
-		when(w.Endpoint == URL{}, "endpoint= is empty"))
+		when(w.Endpoint == URL{}, "endpoint= is empty"),
+		checkTopics(w.Hook, w.Topics))
 }
 
 func when(bad bool, text string) error {

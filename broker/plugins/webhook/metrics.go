@@ -16,7 +16,7 @@ var hookNames = [...]string{
 	"auth_on_register", "auth_on_register_m5", "auth_on_publish", "auth_on_publish_m5", "auth_on_subscribe", "auth_on_subscribe_m5", "on_auth_m5",
 	"on_register", "on_register_m5", "on_publish", "on_publish_m5", "on_subscribe", "on_subscribe_m5", "on_unsubscribe", "on_unsubscribe_m5",
 	"on_deliver", "on_deliver_m5", "on_topic_unsubscribed", "on_offline_message", "on_message_drop", "on_client_wakeup", "on_client_offline",
-	"on_client_gone", "on_session_expired", "on_config_change",
+	"on_client_gone", "on_session_expired", "on_config_change", "on_message_acked",
 }
 
 // HookNames returns the hooks that can be HTTP requests, by VerneMQ's names;

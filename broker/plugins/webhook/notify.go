@@ -24,6 +24,9 @@ func (h *Hooks) notify(key mqtt.SessionKey, name string, m *mqtt.Message, fill f
 		return
 	}
 	for _, t := range (*h.e.targets.Load())[name] {
+		if m != nil && !t.Topics.Match(m.Topic) {
+			continue
+		}
 		s, at, size := t.stats, time.Now(), 0
 		if m != nil {
 			size = len(m.Payload)
@@ -90,6 +93,12 @@ func (h *Hooks) OnSubscribe(s *hook.Subscribe) {
 // OnTopicUnsubscribed implements hook.OnTopicUnsubscribed.
 func (h *Hooks) OnTopicUnsubscribed(key mqtt.SessionKey, filters []string) {
 	h.notify(key, "on_topic_unsubscribed", nil, func(v *schema.Values) { v.OnSession(key); v.Filters = filters })
+}
+
+// OnMessageAcked implements hook.OnMessageAcked.
+func (h *Hooks) OnMessageAcked(a *hook.Ack) {
+	ack := *a
+	h.notify(ack.Client.Key, "on_message_acked", ack.Message, func(v *schema.Values) { v.OnMessageAcked(&ack) })
 }
 
 // OnOfflineMessage implements hook.OnOfflineMessage.
