@@ -18,7 +18,7 @@ import (
 )
 
 // columns has the first columns of "script show". Columns for the hooks follow.
-var columns = []string{"path", "status", "hash", "errors", "problem"}
+var columns = []string{"path", "status", "hash", "errors", "problem", "last_error"}
 
 // hookColumns has the columns of "script show --hooks".
 var hookColumns = []string{"path", "status", "hash", "hook", "calls", "average_us", "accepted", "refused", "next", "errors", "breaches", "runs", "states", "loaded", "problem"}
@@ -53,10 +53,14 @@ func Commands(running func() *Engine) []admin.Command {
 	}
 	return append(deployCommands(on), []admin.Command{
 		{Path: "script show", Doc: "Show the scripts in the order in which they are called, with their hooks and errors\n\nEach hook of a script is a column with the average time of a call in µs.\nErrors are those of all its hooks, including exceeded limits. The hash is that of the\nactive version. A note lists the scripts that differ between nodes.",
-			Flags:   []admin.Flag{{Name: "hooks", Kind: admin.FlagBool, Doc: "a row for each hook, with the results of its calls"}},
-			Columns: slices.Concat(columns, hookColumns[3:len(hookColumns)-1], slices.Sorted(maps.Keys(slotsByName))),
+			Flags: []admin.Flag{{Name: "hooks", Kind: admin.FlagBool, Doc: "a row for each hook, with the results of its calls"},
+				{Name: "errors", Kind: admin.FlagBool, Doc: "a row for each of the last ten different errors of each script, with hook, client and line"}},
+			Columns: slices.Concat(columns, hookColumns[3:len(hookColumns)-1], errorColumns[1:2], errorColumns[3:], slices.Sorted(maps.Keys(slotsByName))),
 			Scope:   admin.ScopeAll, Compare: noteDifferences,
 			Run: with(func(e *Engine, c *admin.Call) (admin.Result, error) {
+				if c.Bool("errors", false) {
+					return e.showErrors(), nil
+				}
 				if c.Bool("hooks", false) {
 					return e.showHooks(), nil
 				}
@@ -106,7 +110,7 @@ func (e *Engine) show() admin.Table {
 				row[slices.Index(t.Columns, name)] = average
 			}
 		}
-		copy(row, []any{s.name, status, hash, errs, problem})
+		copy(row, []any{s.name, status, hash, errs, problem, s.lastError()})
 		t.Rows = append(t.Rows, row)
 	}
 	return t

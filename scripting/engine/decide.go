@@ -9,6 +9,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/schema"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/scripting/lua/luaconv"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
@@ -22,14 +23,15 @@ func (h *Hooks) engine() *Engine { return (*Engine)(h) }
 
 // call is one call of a script's hook. Its methods are called in the order begin, run, end.
 type call struct {
-	ctx   context.Context
-	e     *Engine
-	s     *Script
-	v     *version
-	in    *instance
-	slot  slot
-	began time.Time
-	err   error
+	ctx    context.Context
+	e      *Engine
+	s      *Script
+	v      *version
+	in     *instance
+	slot   slot
+	client mqtt.SessionKey // zero = none
+	began  time.Time
+	err    error
 
 	recorded recorded // zero unless the call is recorded
 }
@@ -47,14 +49,21 @@ const (
 	stuckCall = 2 * time.Second
 )
 
-// begin takes a state of a script for one call. ok is false if the script does not have the hook.
-func (e *Engine) begin(ctx context.Context, s *Script, k slot) (c call, ok bool) {
+// about says what a call is about. Both parts are zero if the hook has none.
+type about struct {
+	client mqtt.SessionKey
+	topic  string // of the message
+}
+
+// begin takes a state of a script for one call. ok is false if the script does not have the hook, or its topic
+// filters do not match.
+func (e *Engine) begin(ctx context.Context, s *Script, k slot, a about) (c call, ok bool) {
 	for {
 		v := s.current.Load()
-		if v == nil || !v.has[k] {
+		if v == nil || !v.has[k] || !v.topics[k].Match(a.topic) {
 			return call{}, false
 		}
-		c = call{ctx: ctx, e: e, s: s, v: v, slot: k, began: time.Now()}
+		c = call{ctx: ctx, e: e, s: s, v: v, slot: k, client: a.client, began: time.Now()}
 		from := v.poolFor(k)
 		if c.in = from.ready(); c.in == nil {
 			if c.in, c.err = from.take(v.cfg.Load().Timeout); c.err == errRetired {
@@ -88,6 +97,9 @@ func (c *call) end(d hook.Decision) {
 	}
 	if c.recorded.to != nil {
 		c.recordEnd(d)
+	}
+	if c.err != nil {
+		c.keepError()
 	}
 	steps := int64(0)
 	if c.in != nil {
@@ -124,6 +136,9 @@ func (e *core) failed(c *call) {
 	st.Errors.Inc(1)
 	e.deps.HookErrors.Inc(1)
 	attrs := []any{"script", c.s.name, "hook", c.slot.name(), "err", c.err.Error()}
+	if c.client.ClientID != "" {
+		attrs = append(attrs, "client_id", c.client.ClientID)
+	}
 	var limit *sandbox.LimitError
 	var inLua *sandbox.ScriptError
 	stack := ""
@@ -166,10 +181,10 @@ func (c *call) addPosition(v *hook.Verdict) {
 
 // ask calls a hook of all scripts in turn and returns the first decision. fill sets the arguments,
 // and result selects the modifiers from the answer. Errors do not show secret.
-func ask[R any](e *Engine, ctx context.Context, k slot, secret []byte, fill func(*schema.Values),
+func ask[R any](e *Engine, ctx context.Context, k slot, a about, secret []byte, fill func(*schema.Values),
 	result func(*schema.Answer) R) (v hook.Verdict, r R) {
 	for _, s := range *e.scripts.Load() {
-		c, ok := e.begin(ctx, s, k)
+		c, ok := e.begin(ctx, s, k, a)
 		if !ok && s.failsClosed(k) && e.cfg.Load().OnError != "next" {
 			return failClosedVerdict(s, k), r
 		}
@@ -223,7 +238,7 @@ func (c *call) answer(v *hook.Verdict) (changed bool) {
 // AuthOnRegister implements hook.AuthOnRegister.
 func (h *Hooks) AuthOnRegister(ctx context.Context, q *hook.Register) (hook.Verdict, *hook.RegisterResult) {
 	k := slotOf(authOnRegister, q.Client)
-	v, r := ask(h.engine(), lualib.WithClient(ctx, q.Client), k, q.Password,
+	v, r := ask(h.engine(), lualib.WithClient(ctx, q.Client), k, about{client: q.Client.Key}, q.Password,
 		func(v *schema.Values) { v.AuthOnRegister(q) },
 		func(a *schema.Answer) *hook.RegisterResult { return a.Register })
 	return h.engine().explainNext(v, k, q.Record), r
@@ -245,7 +260,7 @@ func (h *Hooks) AuthOnPublish(ctx context.Context, p *hook.Publish) (v hook.Verd
 	}
 	k := slotOf(authOnPublish, p.Client)
 	for _, s := range *e.scripts.Load() { // ask, inlined by hand: calling it takes 10 % longer
-		c, ok := e.begin(ctx, s, k)
+		c, ok := e.begin(ctx, s, k, about{p.Client.Key, p.Message.Topic})
 		if !ok && s.failsClosed(k) && e.cfg.Load().OnError != "next" {
 			return failClosedVerdict(s, k), nil
 		}
@@ -279,7 +294,7 @@ func (h *Hooks) AuthOnSubscribe(ctx context.Context, q *hook.Subscribe) (hook.Ve
 	if q.Again {
 		ctx = lualib.WithReauthorization(ctx, e.logAuthLoop)
 	}
-	v, r := ask(e, ctx, k, nil, func(v *schema.Values) { v.OnSubscribe(q) },
+	v, r := ask(e, ctx, k, about{client: q.Client.Key}, nil, func(v *schema.Values) { v.OnSubscribe(q) },
 		func(a *schema.Answer) *hook.SubscribeResult { return a.Subscribe })
 	return e.explainNext(v, k, q.Record), r
 }
@@ -338,13 +353,13 @@ func (e *core) cachedSubscribe(q *hook.Subscribe) (v hook.Verdict, r *hook.Subsc
 
 // OnUnsubscribe implements hook.OnUnsubscribe.
 func (h *Hooks) OnUnsubscribe(ctx context.Context, u *hook.Unsubscribe) (hook.Verdict, []string) {
-	return ask(h.engine(), ctx, slotOf(onUnsubscribe, u.Client), nil, func(v *schema.Values) { v.OnUnsubscribe(u) },
+	return ask(h.engine(), ctx, slotOf(onUnsubscribe, u.Client), about{client: u.Client.Key}, nil, func(v *schema.Values) { v.OnUnsubscribe(u) },
 		func(a *schema.Answer) []string { return a.Filters })
 }
 
 // OnDeliver implements hook.OnDeliver.
 func (h *Hooks) OnDeliver(ctx context.Context, d *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
-	v, r := ask(h.engine(), h.engine().messageContext(ctx, d.Message), slotOf(onDeliver, d.Client), nil,
+	v, r := ask(h.engine(), h.engine().messageContext(ctx, d.Message), slotOf(onDeliver, d.Client), about{d.Client.Key, d.Message.Topic}, nil,
 		func(v *schema.Values) { v.OnDeliver(d) },
 		func(a *schema.Answer) *hook.DeliverResult { return a.Deliver })
 	if v.Decision == hook.Deny && !h.engine().cfg.Load().Filters {
@@ -355,12 +370,12 @@ func (h *Hooks) OnDeliver(ctx context.Context, d *hook.Deliver) (hook.Verdict, *
 
 // OnSink implements hook.OnSink.
 func (h *Hooks) OnSink(ctx context.Context, s *hook.Sink) (hook.Verdict, *hook.SinkResult) {
-	return ask(h.engine(), h.engine().messageContext(ctx, s.Message), onSink, nil, func(v *schema.Values) { v.OnSink(s) },
+	return ask(h.engine(), h.engine().messageContext(ctx, s.Message), onSink, about{client: s.Message.Publisher}, nil, func(v *schema.Values) { v.OnSink(s) },
 		func(a *schema.Answer) *hook.SinkResult { return a.Sink })
 }
 
 // OnAuth implements hook.OnAuth.
 func (h *Hooks) OnAuth(ctx context.Context, q *hook.Auth) (v hook.Verdict, r *hook.AuthResult) {
-	return ask(h.engine(), lualib.WithClient(ctx, q.Client), onAuth+m5, q.Data, func(v *schema.Values) { v.OnAuth(q) },
+	return ask(h.engine(), lualib.WithClient(ctx, q.Client), onAuth+m5, about{client: q.Client.Key}, q.Data, func(v *schema.Values) { v.OnAuth(q) },
 		func(a *schema.Answer) *hook.AuthResult { return a.Auth })
 }

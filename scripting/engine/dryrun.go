@@ -36,7 +36,7 @@ func (e *Engine) dryRun() any {
 
 // dryRun returns a copy of the version for another engine, without states.
 func (v *version) dryRun(e *Engine) *version {
-	x := &version{engine: e, name: v.name, sum: v.sum, program: v.program, has: v.has}
+	x := &version{engine: e, name: v.name, sum: v.sum, program: v.program, has: v.has, topics: v.topics}
 	x.cfg.Store(v.cfg.Load())
 	x.onWorkers.Store(true) // the caller of a dry run may block
 	x.pool = x.newPool()

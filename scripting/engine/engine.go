@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -50,7 +51,8 @@ type Engine struct {
 
 	cfg       atomic.Pointer[Config]
 	observers observers
-	lastRows  atomic.Pointer[[]FileRow] // the last result of rows; never nil
+	topics    atomic.Pointer[map[string]pointTopics] // the topic filters as the hook chain knows them
+	lastRows  atomic.Pointer[[]FileRow]              // the last result of rows; never nil
 
 	mu            sync.Mutex
 	dirUnreadable bool            // the folder of scripts could not be read
@@ -80,6 +82,7 @@ func Start(cfg *Config, d Deps) (*Engine, error) {
 	e.deps, e.host = d, d.Host
 	e.scripts.Store(&[]*Script{})
 	e.mask.Store(&[slots]hookStatus{})
+	e.topics.Store(new(e.topicsLocked()))
 	e.cfg.Store(cfg)
 	first, err := createDir(cfg, d.Log)
 	if err != nil {
@@ -326,9 +329,11 @@ func (e *Engine) announceLocked() {
 			now[i].has = now[i].has || s.failsClosed(slot(i))
 		}
 	}
-	if *e.mask.Load() == now {
+	topics := e.topicsLocked()
+	if *e.mask.Load() == now && reflect.DeepEqual(*e.topics.Load(), topics) {
 		return
 	}
+	e.topics.Store(&topics)
 	e.mask.Store(&now)
 	if e.deps.Changed != nil {
 		e.deps.Changed()
@@ -355,7 +360,7 @@ const largePayload = 32 << 10
 
 // Plugin returns the engine as a plugin for the hook chain.
 func (e *Engine) Plugin() hook.Plugin {
-	mask := *e.mask.Load()
+	mask, topics := *e.mask.Load(), *e.topics.Load()
 	at := func(point string) hookStatus {
 		i := slices.Index(pointNames[:], point)
 		if i < 0 {
@@ -373,11 +378,13 @@ func (e *Engine) Plugin() hook.Plugin {
 	asked := mask[authOnPublish].has || mask[authOnPublish|m5].has
 	return hook.Plugin{
 		Name: "lua", Hooks: (*Hooks)(e),
-		Has:     func(point string) bool { return at(point).has },
-		Blocks:  func(point string) bool { return at(point).waits },
-		Large:   largePayload,
-		ByTopic: func(*hook.Client, string) (hook.Decision, bool) { return hook.Next, !asked && !e.host.Cache.Used() },
-		DryRun:  e.dryRun,
+		Has:            func(point string) bool { return at(point).has },
+		Blocks:         func(point string) bool { return at(point).waits },
+		Large:          largePayload,
+		Topics:         func(point string) func(string) bool { return e.topicMatcher(point, topics[point].called) },
+		BlockingTopics: func(point string) func(string) bool { return topics[point].waits.Matcher() },
+		ByTopic:        func(*hook.Client, string) (hook.Decision, bool) { return hook.Next, !asked && !e.host.Cache.Used() },
+		DryRun:         e.dryRun,
 	}
 }
 

@@ -126,6 +126,12 @@ func (in *luaState) start(p *luaProgram) (set properties, err error) {
 	if err := in.hooks(v.name); err != nil {
 		return set, err
 	}
+	if err := in.unify(); err != nil {
+		return set, err
+	}
+	if err := set.topics.read(s.Global("topic_filters")); err != nil {
+		return set, fmt.Errorf("%s: topic_filters: %w", v.name, err)
+	}
 	for i, fn := range in.fns {
 		set.has[i] = fn != nil
 	}
@@ -194,6 +200,7 @@ type luaState struct {
 	state   *sandbox.State
 	args    *luaconv.Args
 	fns     [slots]*lua.LFunction
+	unified bool // see unify
 }
 
 // hooks reads the functions from the global table hooks.
@@ -228,7 +235,7 @@ func (in *luaState) Begin(ctx context.Context, l sandbox.Limits) { in.state.Begi
 
 // Run implements runner.
 func (in *luaState) Run(i int) (d hook.Decision, changed bool, err error) {
-	k := slot(i)
+	k := in.form(slot(i))
 	ret, err := in.state.Run(in.fns[k], in.args.Table(luaHooks[k]))
 	if err != nil || !k.answers() {
 		return hook.Next, false, err

@@ -13,25 +13,25 @@ import (
 // are scripts that may publish or disconnect clients: that can cause another notification, which
 // would wait for the Lua state of this call.
 func (e *Engine) notify(key mqtt.SessionKey, k slot, fill func(*schema.Values)) {
-	e.notifyWith(e.observers.ctx, key, k, fill)
+	e.notifyWith(e.observers.ctx, about{client: key}, k, fill)
 }
 
-func (e *Engine) notifyWith(ctx context.Context, key mqtt.SessionKey, k slot, fill func(*schema.Values)) {
+func (e *Engine) notifyWith(ctx context.Context, a about, k slot, fill func(*schema.Values)) {
 	for _, s := range *e.scripts.Load() {
 		v := s.current.Load()
-		if v == nil || !v.has[k] {
+		if v == nil || !v.has[k] || !v.topics[k].Match(a.topic) {
 			continue
 		}
 		if (v.onWorkers.Load() || v.hasSideEffects) && !e.deps.Inline {
-			e.observers.enqueue(s, key, func() { e.notifyScript(ctx, s, k, fill) })
+			e.observers.enqueue(s, a.client, func() { e.notifyScript(ctx, s, k, a, fill) })
 			continue
 		}
-		e.notifyScript(ctx, s, k, fill)
+		e.notifyScript(ctx, s, k, a, fill)
 	}
 }
 
-func (e *Engine) notifyScript(ctx context.Context, s *Script, k slot, fill func(*schema.Values)) {
-	c, ok := e.begin(ctx, s, k)
+func (e *Engine) notifyScript(ctx context.Context, s *Script, k slot, a about, fill func(*schema.Values)) {
+	c, ok := e.begin(ctx, s, k, a)
 	if !ok {
 		return
 	}
@@ -59,7 +59,7 @@ func (e *core) logPublishLoop(script, topic string) {
 	e.deps.Metrics.Loops.Inc(1)
 	e.loopLog.Log(logBurst, logEvery, func(n int64) {
 		e.deps.Log.Warn("a message of the script is not published: it would cause an endless loop", "script", script, "topic", topic, "not_logged", n,
-			"remedy", "make on_offline_message and on_deliver ignore the topics to which they publish")
+			"remedy", "make on_offline_message, on_deliver and on_message_acked ignore the topics to which they publish")
 	})
 }
 
@@ -85,7 +85,7 @@ func (h *Hooks) OnPublish(p *hook.Publish) {
 	e := h.engine()
 	if k := slotOf(onPublish, p.Client); e.any(k) {
 		q := *p
-		e.notify(q.Client.Key, k, func(v *schema.Values) { v.OnPublish(&q) })
+		e.notifyWith(e.observers.ctx, about{q.Client.Key, q.Message.Topic}, k, func(v *schema.Values) { v.OnPublish(&q) })
 	}
 }
 
@@ -95,10 +95,17 @@ func (h *Hooks) OnSubscribe(s *hook.Subscribe) {
 	h.engine().notify(q.Client.Key, slotOf(onSubscribe, q.Client), func(v *schema.Values) { v.OnSubscribe(&q) })
 }
 
+// OnMessageAcked implements hook.OnMessageAcked.
+func (h *Hooks) OnMessageAcked(a *hook.Ack) {
+	e, ack := h.engine(), *a
+	e.notifyWith(e.messageContext(e.observers.ctx, ack.Message), about{ack.Client.Key, ack.Message.Topic}, onMessageAcked,
+		func(v *schema.Values) { v.OnMessageAcked(&ack) })
+}
+
 // OnOfflineMessage implements hook.OnOfflineMessage.
 func (h *Hooks) OnOfflineMessage(key mqtt.SessionKey, d mqtt.Delivery, m *mqtt.Message) {
 	if e := h.engine(); e.any(onOfflineMessage) {
-		e.notifyWith(e.messageContext(e.observers.ctx, m), key, onOfflineMessage,
+		e.notifyWith(e.messageContext(e.observers.ctx, m), about{key, m.Topic}, onOfflineMessage,
 			func(v *schema.Values) { v.OnOfflineMessage(key, d, m) })
 	}
 }

@@ -18,6 +18,7 @@ type Script struct {
 	stats         [slots]*HookStats
 	slow          atomic.Int32 // calls that ran more than slowCall instructions on a loop of the engine
 	errorLog      logs.Limit   // limits the log lines about failed calls
+	recent        recentErrors
 	notifications notifications
 	limits        limitsAlarm
 	// refusesAll is set if the script could not be loaded when the plugin started. All deciding

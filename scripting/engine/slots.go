@@ -23,6 +23,7 @@ const (
 	onDeliver
 	onAuth
 	onSink
+	onMessageAcked
 	onOfflineMessage
 	onClientWakeup
 	onClientOffline
@@ -35,7 +36,7 @@ const (
 // pointNames has the hook points of the slots, indexed by slot/2.
 var pointNames = [slots / 2]string{
 	"auth_on_register", "on_register", "auth_on_publish", "on_publish", "auth_on_subscribe", "on_subscribe", "on_unsubscribe",
-	"on_deliver", "on_auth", "on_sink", "on_offline_message", "on_client_wakeup", "on_client_offline", "on_client_gone", "on_session_expired",
+	"on_deliver", "on_auth", "on_sink", "on_message_acked", "on_offline_message", "on_client_wakeup", "on_client_offline", "on_client_gone", "on_session_expired",
 }
 
 // name returns the name of the hook in scripts.

@@ -63,6 +63,7 @@ type version struct {
 	sum     [32]byte
 	program program
 	has     [slots]bool
+	topics  hookTopics
 	pool    *pool
 	// registerPool has the instances for auth_on_register and on_auth, so that slow registrations do
 	// not use the instances of other calls. It equals pool if the script keeps its state or never
@@ -89,6 +90,7 @@ const maxStates = 10_000
 // properties describes the hooks and instances that a loaded script declares.
 type properties struct {
 	has    [slots]bool
+	topics hookTopics
 	keep   bool // a fixed number of instances keep their state
 	states int  // that number
 	heavy  bool // creating an instance is expensive
@@ -115,7 +117,7 @@ func (e *Engine) newVersion(cfg *Config, name string, f source) (*version, error
 		}
 		return nil, err
 	}
-	v.has = set.has
+	v.has, v.topics = set.has, set.topics
 	v.pool = v.newPool()
 	v.pool.keep = set.keep
 	if v.registerPool = v.pool; !set.keep && !set.single {

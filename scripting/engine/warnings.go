@@ -21,7 +21,7 @@ func (e *core) warnMistakes(s *Script, v, next *version) {
 	}
 	for _, k := range next.oneVersionHooks() {
 		e.deps.Log.Warn("the script applies only to clients of some versions of MQTT", "script", s.name,
-			"has", k.name(), "lacks", (k ^ m5).name(), "remedy", "give "+(k^m5).name()+" a function too, unless another script has it")
+			"has", k.name(), "lacks", (k ^ m5).name(), "remedy", "give "+(k^m5).name()+" a function too, unless another script has it; or set unified_hooks = true")
 	}
 	in := next.pool.grab()
 	if in == nil {

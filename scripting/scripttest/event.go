@@ -135,6 +135,8 @@ func (e *Event) call(h *engine.Hooks) (out outcome, err error) {
 		h.OnPublish(publish)
 	case "on_subscribe":
 		h.OnSubscribe(subscribe)
+	case "on_message_acked":
+		h.OnMessageAcked(&hook.Ack{Client: c, Message: m, QoS: x.QoS, Retain: x.Retain})
 	case "on_offline_message":
 		h.OnOfflineMessage(c.Key, mqtt.Delivery{QoS: x.QoS, Retain: x.Retain}, m)
 	case "on_client_wakeup":

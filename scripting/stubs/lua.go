@@ -59,7 +59,7 @@ func Lua(w io.Writer) error {
 		}
 		fmt.Fprintf(&b, "---@field %s? fun(m: lunemq.%s)%s %s\n", name, name, result, p.Doc)
 	}
-	b.WriteString("\n---@type lunemq.hooks\nhooks = {}\n\n---How many Lua states a script that keeps its state has.\n---@type integer?\nnum_states = nil\n\n---Whether what a call changes stays for the next one.\n---@type boolean?\nkeep_state = nil\n\n---Number of this Lua state, from 1.\n---@type integer\n__SCRIPT_INSTANCE_ID__ = 1\n")
+	b.WriteString("\n---@type lunemq.hooks\nhooks = {}\n\n---How many Lua states a script that keeps its state has.\n---@type integer?\nnum_states = nil\n\n---Whether what a call changes stays for the next one.\n---@type boolean?\nkeep_state = nil\n\n---The messages that the hooks are called for: topic filters, or topic filters by hook name.\n---@type string[]|table<string, string[]>|nil\ntopic_filters = nil\n\n---Whether each function serves all MQTT versions, with the arguments and results of its _m5 variant.\n---@type boolean?\nunified_hooks = nil\n\n---Number of this Lua state, from 1.\n---@type integer\n__SCRIPT_INSTANCE_ID__ = 1\n")
 	for i := range lualib.Modules {
 		writeModule(&b, &lualib.Modules[i])
 	}

@@ -147,6 +147,10 @@ func (c comparison) OnDeliver(_ context.Context, q *hook.Deliver) (v hook.Verdic
 	return v, r
 }
 
+func (c comparison) OnMessageAcked(a *hook.Ack) {
+	c.compare(func(v *schema.Values) { v.OnMessageAcked(a) })
+}
+
 func (c comparison) OnSink(_ context.Context, q *hook.Sink) (v hook.Verdict, r *hook.SinkResult) {
 	c.compare(func(v *schema.Values) { v.OnSink(q) })
 	return v, r

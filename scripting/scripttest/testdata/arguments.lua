@@ -11,7 +11,7 @@ local function shown(v)
 end
 hooks = {}
 for _, name in ipairs { "on_auth", "auth_on_register", "on_register", "auth_on_publish", "on_publish", "auth_on_subscribe", "on_subscribe",
-  "on_unsubscribe", "on_deliver", "on_sink", "on_offline_message", "on_client_wakeup", "on_client_offline", "on_client_gone", "on_session_expired" } do
+  "on_unsubscribe", "on_deliver", "on_sink", "on_message_acked", "on_offline_message", "on_client_wakeup", "on_client_offline", "on_client_gone", "on_session_expired" } do
   hooks[name] = function(m)
     if m.password then m.password = obf.decrypt(m.password) end
     log.info(json.encode(shown(m)))
