@@ -118,7 +118,7 @@ const (
 func (p *plugin) tryCommand(host *broker.Host) admin.Command {
 	return admin.Command{
 		Path: "script try", Changes: true, Secret: true, // events have data of clients
-		Doc: "Show what a script would return for events, without activating it\n\nThe events have the format that script record prints. The script cannot reach databases or\nHTTP servers: functions that need them fail.",
+		Doc: "Show what a script would return for events, without activating it\n\nThe events have the format that script record prints. The script cannot reach databases or\nHTTP servers: functions that need them fail. What it would publish is shown, not published.",
 		Args: []admin.Arg{
 			{Name: "path", Doc: "name of the script", Required: true},
 			{Name: "source", Doc: "text of the script; lunemq-admin reads it from a file: source=@FILE", Required: true, Secret: true},
@@ -133,13 +133,14 @@ func (p *plugin) tryCommand(host *broker.Host) admin.Command {
 			if err != nil {
 				return nil, err
 			}
-			return p.try(host.Config(), name, source, c.Arg("events"))
+			return p.try(host, name, source, c.Arg("events"))
 		},
 	}
 }
 
 // try runs a script in a temporary folder, with links to the modules of the active scripts.
-func (p *plugin) try(res *conf.Result, name, text, events string) (admin.Result, error) {
+func (p *plugin) try(host *broker.Host, name, text, events string) (admin.Result, error) {
+	res := host.Config()
 	cfg := *conf.Section[engine.Config](res)
 	dir, err := os.MkdirTemp("", "lunemq-try")
 	if err != nil {
@@ -156,7 +157,7 @@ func (p *plugin) try(res *conf.Result, name, text, events string) (admin.Result,
 	failed, err := scripttest.Run(scripttest.Options{File: file, Events: list, Bundled: cfg.BundledDir, Config: cfg,
 		Out: &out, Start: time.Now(), CacheDir: compiledDir(res),
 		Host: func(log *slog.Logger) *lualib.Host {
-			h := p.newLibraries(log, res, nil).DryRun()
+			h := p.newLibraries(log, res, host).DryRun()
 			h.Log = log
 			return h
 		}})

@@ -23,6 +23,7 @@ var testLimits = sandbox.Limits{Time: time.Minute, Instructions: 1e8, Memory: 25
 //
 //	test.script(path)        loads a script, path relative to the test
 //	test.call(hook, fields)  calls a hook; returns {verdict, modifiers, error, log}
+//	test.published()         returns the messages that the script has published since the last such call
 //	test.advance(seconds)    lets virtual time pass
 //	test.equal(got, want)    fails with both values shown
 //
@@ -51,6 +52,11 @@ func (r *runner) luaTest(path string) error {
 			return 0
 		},
 		"call": r.luaCall,
+		"published": func(L *lua.LState) int {
+			L.Push(toLua(r.published))
+			r.published = nil
+			return 1
+		},
 		"advance": func(L *lua.LState) int {
 			r.now = r.now.Add(time.Duration(float64(L.CheckNumber(1)) * float64(time.Second)))
 			return 0

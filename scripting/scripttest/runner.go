@@ -26,7 +26,7 @@ type Options struct {
 	Bundled string // second folder of require
 	// Config has the limits. Its folders are replaced.
 	Config engine.Config
-	// Host returns the host for the libraries. It must use the given log.
+	// Host returns the host for the libraries. It must use the given log. Its Broker may be nil, and is never changed.
 	Host func(*slog.Logger) *lualib.Host
 	Out  io.Writer
 	// CacheDir is as in engine.Deps.
@@ -80,17 +80,18 @@ func exists(path string) bool {
 
 // runner is one run. Owned by its goroutine.
 type runner struct {
-	o      Options
-	now    time.Time // virtual
-	engine *engine.Engine
-	name   string          // path of the script in the engine
-	errors *metric.Counter // failed calls of hooks
-	hosts  []*lualib.Host
-	logged []string // lines of the call in progress
-	err    string   // of the call in progress
-	ran    map[string]map[int]bool
-	lines  map[string][]int
-	calls  int
+	o         Options
+	now       time.Time // virtual
+	engine    *engine.Engine
+	name      string          // path of the script in the engine
+	errors    *metric.Counter // failed calls of hooks
+	hosts     []*lualib.Host
+	logged    []string // lines of the call in progress
+	published []any    // messages of the script that a test in Lua has not been given yet
+	err       string   // of the call in progress
+	ran       map[string]map[int]bool
+	lines     map[string][]int
+	calls     int
 	// connections is reset when a script is loaded.
 	connections connections
 	failed      bool
@@ -119,6 +120,7 @@ func (r *runner) load(path string) error {
 	log := slog.New(&handler{r: r})
 	r.errors, r.connections = new(metric.Counter), connections{}
 	host := r.o.Host(log)
+	host.Broker = recorder{r, host.Broker}
 	r.hosts = append(r.hosts, host)
 	e, err := engine.Start(&cfg, engine.Deps{Log: log, Metrics: new(engine.Metrics), HookErrors: r.errors, Host: host, OnlyFiles: true, CacheDir: r.o.CacheDir,
 		Inline: true,

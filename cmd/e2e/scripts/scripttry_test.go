@@ -27,6 +27,12 @@ func TestScriptTry(t *testing.T) {
 	f(hook("log.info('asked') return m.topic ~= shared.word"), events, "event:1: auth_on_publish: deny\n    info: asked\nevent:2: auth_on_publish: ok")
 	f(hook("return true"), events, "FAIL expected deny")
 	f(hook("http.get('p', 'http://127.0.0.1:1/') return false"), events, "this is a dry run")
+	f(hook("return lunemq.publish{topic = 'copy/' .. m.topic, payload = 'p', retain = true} and m.topic == 'free'"), events,
+		`event:2: auth_on_publish: ok`+"\n"+`    publish: {payload="p" qos=0 retain=true topic="copy/free"}`)
+	if got := r.Command("retain", "show"); strings.Contains(got, "copy/") {
+		t.Error("the message was published:", got)
+	}
+	f(hook("log.info(lunemq.disconnect_by_subscriber_id{client_id = 'nobody'})"), events, "disconnect: {client_id=\"nobody\" do_cleanup=false mountpoint=\"\"}\n    info: not_found")
 	f("hooks = {", events, "hello.lua:1")
 	f(hook("return true"), "{", "event:1")
 	f(hook("return true"), strings.Repeat("\n", 1000+1), "more than 1000 lines")
