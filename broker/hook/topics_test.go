@@ -14,9 +14,15 @@ func only(filters ...string) func(string) func(string) bool {
 	return func(string) func(string) bool { return topic.Filters(filters).Matcher() }
 }
 
+type permitsAll struct{}
+
+func (permitsAll) AuthOnPublish(context.Context, *Publish) (Verdict, *PublishResult) {
+	return Accept, nil
+}
+
 // TestTopics_NeverPermit: a plugin that permits everything it is asked about permits nothing outside its filters.
 func TestTopics_NeverPermit(t *testing.T) {
-	c := NewChain([]Plugin{{Name: "p", Hooks: permissive{}, Topics: only("a/#")}}, nil)
+	c := NewChain([]Plugin{{Name: "p", Hooks: permitsAll{}, Topics: only("a/#")}}, nil)
 	for name, want := range map[string]Decision{"a/b": OK, "b": Deny} {
 		var calls []Call
 		v, _ := c.AuthOnPublish(context.Background(), &Publish{Client: &Client{}, Message: &mqtt.Message{Topic: name},

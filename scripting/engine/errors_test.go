@@ -13,7 +13,7 @@ func TestShowErrors(t *testing.T) {
 	r := start(t, map[string]string{"lib/x.lua": "return function()\n error('in module')\nend", "a.lua": `local x = require "lib.x"
 		hooks = { auth_on_publish = function(m)
 		  if m.topic == "module" then x() end
-		  if m.topic == "library" then json.decode("{") end
+		  if m.topic == "library" then kv.lookup("none", 1) end
 		  if m.topic == "answer" then return { qos = 7 } end
 		  while m.topic == "loop" do end
 		  error(m.topic)

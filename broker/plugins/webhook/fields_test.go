@@ -70,6 +70,9 @@ func TestRequests(t *testing.T) {
 		{"on_client_gone", `{"mountpoint":"m","client_id":"c"}`, func() { h.OnClientGone(key) }},
 		{"on_session_expired", `{"mountpoint":"m","client_id":"c"}`, func() { h.OnSessionExpired(key) }},
 		{"on_topic_unsubscribed", `{"mountpoint":"m","client_id":"c","topics":"all_topics"}`, func() { h.OnTopicUnsubscribed(key, nil) }},
+		{"on_message_acked", `{"username":"u","mountpoint":"m","client_id":"c","qos":1,"topic":"a/b","payload":"cA==","retain":false,"properties":{}}`, func() {
+			h.OnMessageAcked(&hook.Ack{Client: client(mqtt.V5), Message: message("p"), QoS: 1})
+		}},
 		{"on_message_drop", `{"mountpoint":"m","client_id":"c",` + message5 + `,"reason":"queue_full","properties":{}}`, func() { h.OnMessageDrop(&hook.Drop{Key: key, Message: m, Reason: mqtt.DropQueueFull}) }},
 		{"on_config_change", `{"changed":{"a":"b"}}`, func() { h.OnConfigChange(map[string]string{"a": "b"}) }},
 	} {
