@@ -8,8 +8,8 @@ import (
 
 // Parts of URLs that may be secret: the user name with or without a password, and the query.
 var (
-	userinfo = regexp.MustCompile(`(?i)(https?://)[^\s/?#@"]*@`)
-	queries  = regexp.MustCompile(`(?i)(https?://[^\s?]*\?)\S+?("?(?:\s|$))`)
+	userinfo = regexp.MustCompile(`(?i)([a-z]://)[^\s/?#@"]*@`)
+	queries  = regexp.MustCompile(`(?i)([a-z]://[^\s?]*\?)\S+?("?(?:\s|$))`)
 )
 
 // HideURLSecrets hides the user name, password and query of each URL in a text, for logs, metrics
