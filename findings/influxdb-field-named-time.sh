@@ -4,7 +4,7 @@
 #
 # Expected: an error, as for a line in which it is the only field.
 # Seen: the write succeeds with 204, and only the other field is stored.
-# LuneMQ has no exporter for the line protocol; this concerns programs that forward its messages.
+# LuneMQ's sinks do not accept a field named time.
 set -euo pipefail
 work=$(mktemp -d)
 trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT

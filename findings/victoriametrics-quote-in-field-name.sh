@@ -6,7 +6,7 @@
 # no escape for a quote in a field name.
 # Seen: the write succeeds with 204. The field with the quote is stored as 0 at the time of arrival,
 # and the field after it is lost.
-# LuneMQ has no exporter for the line protocol; this concerns programs that forward its messages.
+# LuneMQ's sinks do not accept a quote in the name of a field.
 set -euo pipefail
 work=$(mktemp -d)
 trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT
