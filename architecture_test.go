@@ -36,13 +36,14 @@ var layers = [][]string{
 		"telemetry/logs", "telemetry/snmp/agent"},
 	{"broker/admin/alarms", "broker/admin/debug", "broker/admin/diagnose", "broker/admin/history", "broker/admin/query", "broker/admin/remote",
 		"broker/admin/web", "broker/hook/schema", "broker/hook/trace", "broker/mqtt/client", "broker/plugins/internal/watched",
+		"broker/plugins/sink/target",
 		"broker/routing/retain", "broker/routing/subtrie", "broker/session", "broker/store/memstore", "broker/store/pebblestore",
 		"cluster/handover/ownership", "cluster/membership/etcd", "cluster/transport/format", "scripting/lua/authcache",
 		"telemetry/snmp/mib"},
-	{"broker/routing/router", "broker/session/registry", "broker/store/datadir", "cluster/replication/raftlog",
+	{"broker/plugins/sink/internal/httppost", "broker/routing/router", "broker/session/registry", "broker/store/datadir", "cluster/replication/raftlog",
 		"cmd/lunemq-bench/load", "scripting/lua/luaconv", "scripting/wasm/layout"},
-	{"broker/conn", "broker/store/mosquittodb", "cluster/internal/local", "cluster/replication/replica", "scripting/lua/lualib", "scripting/wasm"},
-	{"broker/core", "cluster/gossip/table", "cluster/replication/placement", "scripting/engine", "scripting/lua/lualib/memcached",
+	{"broker/conn", "broker/plugins/sink/*", "broker/store/mosquittodb", "cluster/internal/local", "cluster/replication/replica", "scripting/lua/lualib", "scripting/wasm"},
+	{"broker/core", "broker/plugins/sink/targets", "cluster/gossip/table", "cluster/replication/placement", "scripting/engine", "scripting/lua/lualib/memcached",
 		"scripting/lua/lualib/mongodb", "scripting/lua/lualib/mysql", "scripting/lua/lualib/postgres", "scripting/lua/lualib/redis"},
 	{"scripting/scripttest", "broker", "cluster/forward/peer", "scripting/stubs"},
 	{"broker/plugins/*", "cluster/forward/members", "docs/examples/custom/*", "scripting", "telemetry/graphite",
@@ -75,7 +76,7 @@ var pure = []string{"broker/mqtt", "broker/mqtt/acl", "broker/limits/quota", "br
 // shells are the files of pure packages that connect them with the network, the disk and the clock.
 var shells = []string{"cluster/replication/raftlog/log.go", "cluster/replication/raftlog/worker.go"}
 
-// singleHome: third-party modules that appear in one package only.
+// singleHome: third-party modules that appear in one package only, or in those separated by spaces.
 var singleHome = map[string]string{
 	"github.com/google/renameio":         "conf/atomicfile",
 	"github.com/fxamacker/cbor":          "cluster/transport/wire",
@@ -90,7 +91,8 @@ var singleHome = map[string]string{
 	"github.com/yuin/gopher-lua":         "scripting",
 	"github.com/tetratelabs/wazero":      "scripting/wasm",
 	"github.com/gosnmp/gosnmp":           "telemetry/snmp/agent",
-	"github.com/jackc/pgx":               "scripting/lua/lualib/postgres",
+	"github.com/jackc/pgx":               "scripting/lua/lualib/postgres broker/plugins/sink/postgres",
+	"github.com/twmb/franz-go":           "broker/plugins/sink/kafka",
 	"github.com/go-sql-driver/mysql":     "scripting/lua/lualib/mysql",
 	"github.com/gomodule/redigo":         "scripting/lua/lualib/redis",
 	"github.com/bradfitz/gomemcache":     "scripting/lua/lualib/memcached",
@@ -232,7 +234,7 @@ func checkHomes(files []*file) (bad []string) {
 	for _, f := range files {
 		for _, i := range imports(f) {
 			for lib, home := range singleHome {
-				if strings.HasPrefix(i, lib) && !strings.HasPrefix(f.dir(), home) && !f.isTest() {
+				if strings.HasPrefix(i, lib) && !slices.ContainsFunc(strings.Fields(home), func(h string) bool { return strings.HasPrefix(f.dir(), h) }) && !f.isTest() {
 					bad = append(bad, f.path+" imports "+i+", whose home is "+home)
 				}
 			}

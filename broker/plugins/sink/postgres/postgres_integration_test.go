@@ -1,0 +1,168 @@
+//go:build integration
+
+package postgres
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/plugins/sink/target"
+	"github.com/lunemq/lunemq/broker/plugins/sink/targettest"
+	"github.com/lunemq/lunemq/scripting/lua/lualib/dbtest"
+)
+
+// server is PostgreSQL, with psql as an independent reader.
+type server struct {
+	*dbtest.Server
+	url string
+}
+
+func (s server) sql(t *testing.T, statements string) string {
+	t.Helper()
+	out, err := exec.Command("psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-c", "SET timezone = 'UTC'", "-c", statements, s.url+"?client_encoding=UTF8").CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", statements, err, out)
+	}
+	return strings.TrimSuffix(string(out), "\n")
+}
+
+func (s server) open(t *testing.T, settings ...string) *targettest.Target {
+	t.Helper()
+	return targettest.Open(t, Driver(), append([]string{"url=" + s.url}, settings...)...)
+}
+
+func TestIntegration_Postgres(t *testing.T) {
+	t.Parallel()
+	s := server{Server: dbtest.Postgres(t)}
+	s.url = fmt.Sprintf("postgres://%s:%s@%s/%s", s.User, s.Password, s.Address(), s.Database)
+	t.Run("types", s.types)
+	t.Run("settings", s.settings)
+	t.Run("constraints", s.constraints)
+	t.Run("schema changes", s.schemaChanges)
+	s.sql(t, "CREATE TABLE suite (id uuid PRIMARY KEY, n int)")
+	targettest.Run(t, targettest.Server{Driver: Driver(), Settings: []string{"url=" + s.url, "table=suite"}, DropsRepeats: true, Stop: s.Stop, Start: s.Start,
+		Stored: func() (list []int) {
+			for _, line := range strings.Fields(s.sql(t, "SELECT n FROM suite")) {
+				n, _ := strconv.Atoi(line)
+				list = append(list, n)
+			}
+			return list
+		}})
+}
+
+func (s server) types(t *testing.T) {
+	s.sql(t, "CREATE TYPE mood AS ENUM ('ok'); CREATE DOMAIN short AS varchar(3); CREATE DOMAIN stamp AS timestamptz")
+	for i, tt := range []struct {
+		column, source string
+		stored         map[string]string // by payload; ! and a part of the reason if it is refused
+	}{
+		{"int", "payload", map[string]string{"21": "21", "21.0": "21", "1e3": "1000", `"7"`: "7", "true": "1", "21.5": "!whole number", "3000000000": "!out of range", "": "!whole number", "null": "NULL"}},
+		{"bigint", "payload.v", map[string]string{`{"v": 9007199254740993}`: "9007199254740993", `{}`: "NULL", `{"v": []}`: "!whole number"}},
+		{"double precision", "payload", map[string]string{"21.5": "21.5", "+21.5\n": "21.5", "NaN": "!finite", "1e999": "!out of range", "warm": "!finite"}},
+		{"numeric", "payload", map[string]string{"0.12345678901234567890123": "0.12345678901234567890123", "false": "0"}},
+		{"boolean", "payload", map[string]string{"true": "true", "0": "false", "ON": "true", "2": "!invalid input"}},
+		{"text", "payload", map[string]string{`{"a": "ü\n"}`: `{"a": "ü\n"}`, `"},{"c0":"`: `"},{"c0":"`, "": "", "a\x00": "!bytea", "\xff": "!bytea"}},
+		{"text", "payload.v", map[string]string{`{"v": "a\tb"}`: "a\tb", `{"v": {"a": 1}}`: `{"a": 1}`, `{"v": "\u0000"}`: "!NUL"}},
+		{"char(3)", "payload", map[string]string{"abc": "abc", "abcd": "!too long"}},
+		{"short", "payload", map[string]string{"abc": "abc", "abcd": "!too long"}},
+		{"bytea", "payload", map[string]string{"\x00\xff\\": `\x00ff5c`}},
+		{"jsonb", "payload", map[string]string{`{"a":1}`: `{"a": 1}`, `"s"`: `"s"`, `1},{"c0":2`: "!not JSON", `"\u0000"`: "!Unicode"}},
+		{"jsonb", "payload.v", map[string]string{`{"v": "s"}`: `"s"`, `{"v": [1]}`: "[1]"}},
+		{"float8[]", "payload", map[string]string{"[1, 2.5]": "{1,2.5}", `["x"]`: "!invalid input"}},
+		{"stamp", "payload", map[string]string{"1700000000123": "2023-11-14 22:13:20.123+00", "2023-11-14 22:13:20": "2023-11-14 22:13:20+00", "soon": "!invalid input"}},
+		{"timestamp", "payload", map[string]string{"2023-11-14T23:13:20+01:00": "2023-11-14 22:13:20"}},
+		{"timestamptz", "ts", map[string]string{"": "2023-11-14 22:13:20.123456+00"}},
+		{"bigint", "ts", map[string]string{"": "1700000000123456"}},
+		{"mood", "payload", map[string]string{"ok": "ok", "sad": "!invalid input"}},
+		{"int NOT NULL DEFAULT 5", "payload.v", map[string]string{"{}": "5"}},
+		{"int NOT NULL", "payload.v", map[string]string{"{}": "!NOT NULL"}},
+	} {
+		table := fmt.Sprint("types", i)
+		s.sql(t, fmt.Sprintf("CREATE TABLE %s (id serial, v %s)", table, tt.column))
+		x := s.open(t, "table="+table, "field.v="+tt.source)
+		var want []string
+		for payload, stored := range tt.stored {
+			r := targettest.Record("t", payload)
+			r.Arrival = time.Unix(1700000000, 123456789)
+			if reason, refused := strings.CutPrefix(stored, "!"); refused {
+				x.Refuses(r, reason)
+			} else {
+				x.Accepts(r)
+				want = append(want, stored)
+			}
+		}
+		x.Close()
+		if got := s.sql(t, "SELECT coalesce(v::text, 'NULL') FROM "+table+" ORDER BY id"); got != strings.Join(want, "\n") {
+			t.Errorf("%s from %s: got %q, want %q", tt.column, tt.source, got, want)
+		}
+	}
+}
+
+// settings: no mistake in the settings or the database blames a record.
+func (s server) settings(t *testing.T) {
+	s.sql(t, `CREATE TABLE "Plant" (id text UNIQUE, ts timestamptz, topic text, payload text, n int, total int GENERATED ALWAYS AS (n) STORED);
+		CREATE TABLE strict (topic text, site text NOT NULL); CREATE UNLOGGED TABLE risky (topic text); CREATE USER guest PASSWORD 'guest-password'`)
+	r, table := targettest.Record("a/b", "x"), `table="Plant"`
+	s.open(t, "table=Plant").Fails(r, "sink.test.table: the table Plant does not exist", "double quotes")
+	s.open(t, "table=a.b.c.d").Fails(r, "sink.test.table: ")
+	s.open(t, table, "field.celsius=payload").Fails(r, "sink.test.field.celsius: ", "use one of id, ts, topic")
+	s.open(t, table, "field.n=ts").Fails(r, "sink.test.field.n: ")
+	s.open(t, table, "field.total=payload").Fails(r, "sink.test.field.total: ")
+	s.open(t, "table=strict").Fails(r, "sink.test.field.site: ", "NOT NULL")
+	s.open(t, table, "password=wrong").Fails(r, "sink.test.password: ")
+	s.open(t, table, "username=guest", "password=guest-password").Fails(r, "GRANT INSERT, SELECT")
+	s.open(t, table, "url="+s.url+"x").Fails(r, "create the database")
+	s.open(t, table, "url="+s.url+"?default_transaction_read_only=on").Fails(r, "name the primary")
+	s.open(t, table, "cafile="+s.Certs.OtherCA).Fails(r, "sink.test.cafile: ")
+	targettest.Invalid(t, Driver(), "sink.test.table", "url="+s.url)
+	targettest.Invalid(t, Driver(), "sink.test.url", "url="+s.url+"?passfile=/etc/passwd", table)
+	targettest.Invalid(t, Driver(), "sink.test.url", "url="+s.url+"?sslmode=maybe", table)
+
+	s.open(t, table, "cafile="+s.Certs.CA, "url="+strings.Replace(s.url, "@", "@127.0.0.1:1,", 1)+"?synchronous_commit=off").Accepts(r, r)
+	if got := s.sql(t, `SELECT id, ts IS NOT NULL, topic, payload FROM "Plant"`); got != r.ID+"|t|a/b|x" {
+		t.Errorf("columns with the names of sources: got %s", got)
+	}
+	x := s.open(t, "table=risky")
+	if x.Accepts(r); len(x.Target.(target.Warner).Warnings()) != 2 {
+		t.Errorf("got the warnings %v", x.Target.(target.Warner).Warnings())
+	}
+}
+
+func (s server) constraints(t *testing.T) {
+	s.sql(t, `CREATE TABLE once (id uuid PRIMARY KEY, payload text UNIQUE CHECK (payload <> 'bad'));
+		CREATE TABLE parts (id uuid, ts timestamptz, PRIMARY KEY (id, ts)) PARTITION BY RANGE (ts)`)
+	x, r := s.open(t, "table=once"), targettest.Record("t", "a")
+	x.Accepts(r)
+	x.Accepts(r)
+	x.Refuses(targettest.Record("t", "a"), "duplicate key") // another message must not pass for a repeat
+	x.Refuses(targettest.Record("t", "bad"), "check constraint")
+
+	x = s.open(t, "table=parts")
+	if e, ok := errors.AsType[*target.Rejection](x.Send(r)); !ok || !e.Ambiguous {
+		t.Errorf("a missing partition: got %v", e)
+	}
+	s.sql(t, "CREATE TABLE part PARTITION OF parts DEFAULT")
+	x.Accepts(r)
+	if x.Accepts(r); s.sql(t, "SELECT count(*) FROM parts") != "1" {
+		t.Error("the partitioned table has a repeat")
+	}
+}
+
+func (s server) schemaChanges(t *testing.T) {
+	s.sql(t, "CREATE TABLE changing (payload int)")
+	x, r := s.open(t, "table=changing"), targettest.Record("t", "21.5")
+	x.Refuses(r, "whole number")
+	s.sql(t, "ALTER TABLE changing ALTER payload TYPE real")
+	x.Accepts(r)
+	s.sql(t, "TRUNCATE changing; ALTER TABLE changing ADD site text NOT NULL")
+	x.Fails(r, "sink.test.field.site")
+	s.sql(t, "ALTER TABLE changing DROP site")
+	x.Accepts(r)
+	s.sql(t, "DROP TABLE changing")
+	x.Fails(r, "sink.test.table")
+}

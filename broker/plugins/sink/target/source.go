@@ -1,0 +1,162 @@
+package target
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/lunemq/lunemq/broker/mqtt/jsonpath"
+)
+
+// sourceKind is the part of a message that a Source selects.
+type sourceKind uint8
+
+const (
+	fromNothing sourceKind = iota
+	fromID
+	fromArrival
+	fromTopic
+	fromLevel
+	fromClientID
+	fromMountpoint
+	fromQoS
+	fromRetain
+	fromPayload
+	fromPath
+	fromContentType
+	fromResponseTopic
+	fromCorrelationData
+	fromUserProperty
+	fromUserProperties
+	fromHook
+	fromTemplate
+)
+
+// plainSources are the sources without a parameter.
+var plainSources = map[string]sourceKind{"id": fromID, "ts": fromArrival, "topic": fromTopic, "client_id": fromClientID,
+	"mountpoint": fromMountpoint, "qos": fromQoS, "retain": fromRetain, "payload": fromPayload,
+	"property.content_type": fromContentType, "property.response_topic": fromResponseTopic,
+	"property.correlation_data": fromCorrelationData, "user_properties": fromUserProperties, "hook": fromHook}
+
+const acceptedSources = `id, ts, topic, topic.N, client_id, mountpoint, qos, retain, payload, payload.PATH, property.content_type, ` +
+	`property.response_topic, property.correlation_data, user_property.NAME, user_properties, hook, or a "text" in double quotes`
+
+// Source selects a value of a message. Immutable. The zero value selects nothing.
+type Source struct {
+	text     string
+	kind     sourceKind
+	level    int    // from 1; from the end if it is negative
+	name     string // of a user property
+	path     jsonpath.Path
+	template Template
+}
+
+// ParseSource parses the written form, such as topic.2 or payload.engine.rpm.
+func ParseSource(text string) (s Source, err error) {
+	s = Source{text: text, kind: plainSources[text]}
+	first, rest, _ := strings.Cut(text, ".")
+	switch {
+	case s.kind != fromNothing:
+	case len(text) >= 2 && text[0] == '"' && text[len(text)-1] == '"':
+		s.kind, err = fromTemplate, s.template.UnmarshalText([]byte(text[1:len(text)-1]))
+	case first == "topic":
+		s.kind = fromLevel
+		if s.level, err = strconv.Atoi(rest); err != nil || s.level == 0 {
+			err = fmt.Errorf("%q is not a topic level; accepted: topic.1 for the first level, topic.-1 for the last, and so on", text)
+		}
+	case first == "payload" && rest != "" || strings.HasPrefix(text, "payload["):
+		s.kind = fromPath
+		s.path, err = jsonpath.Parse(strings.TrimPrefix(text[len("payload"):], "."))
+	case first == "user_property" && rest != "":
+		s.kind, s.name = fromUserProperty, rest
+	default:
+		err = fmt.Errorf("%q is not a source; accepted: %s", text, acceptedSources)
+	}
+	return s, err
+}
+
+// Builtin returns the source with a name that is known to be valid.
+func Builtin(name string) Source { return Source{text: name, kind: plainSources[name]} }
+
+// UnmarshalText parses the written form. An empty text gives the zero value.
+func (s *Source) UnmarshalText(text []byte) (err error) {
+	if *s = (Source{}); len(text) > 0 {
+		*s, err = ParseSource(string(text))
+	}
+	return err
+}
+
+// MarshalText returns String.
+func (s Source) MarshalText() ([]byte, error) { return []byte(s.text), nil }
+
+// String returns the written form.
+func (s Source) String() string { return s.text }
+
+// IsZero reports whether the source selects nothing.
+func (s Source) IsZero() bool { return s.kind == fromNothing }
+
+// Template is a text with sources in braces, such as plant.{topic.2}. Immutable. The zero value is empty.
+type Template struct {
+	text     string
+	literals []string // around the sources: one more than these
+	sources  []Source
+}
+
+// UnmarshalText parses the written form.
+func (t *Template) UnmarshalText(text []byte) error {
+	if *t = (Template{text: string(text)}); len(text) == 0 {
+		return nil
+	}
+	for rest := t.text; ; {
+		literal, after, found := strings.Cut(rest, "{")
+		if t.literals = append(t.literals, literal); !found {
+			return nil
+		}
+		var name string
+		if name, rest, found = strings.Cut(after, "}"); !found {
+			return fmt.Errorf("%q has { without }; accepted: a text with sources in braces, such as plant.{topic.2}", text)
+		}
+		s, err := ParseSource(name)
+		if err != nil {
+			return err
+		}
+		if s.kind == fromHook {
+			return fmt.Errorf("%q has the source hook in braces; accepted: any other source; on_sink can change the topic or the payload instead", text)
+		}
+		t.sources = append(t.sources, s)
+	}
+}
+
+// MarshalText returns String.
+func (t Template) MarshalText() ([]byte, error) { return []byte(t.text), nil }
+
+// String returns the written form.
+func (t Template) String() string { return t.text }
+
+// IsZero reports whether the template is empty.
+func (t Template) IsZero() bool { return t.text == "" }
+
+// Literals returns the texts around the sources.
+func (t Template) Literals() []string { return t.literals }
+
+// Expand appends the text for a record to b. add appends the value of a source; nil appends it unchanged. It is an error
+// if the message lacks a value.
+func (t Template) Expand(b []byte, r *Record, add func(b []byte, s Source, text string) []byte) ([]byte, error) {
+	for i, literal := range t.literals {
+		if b = append(b, literal...); i == len(t.sources) {
+			break
+		}
+		v, err := r.get(&t.sources[i])
+		switch {
+		case err != nil:
+			return b, err
+		case v.Kind == Missing:
+			return b, fmt.Errorf("the message has no %s", t.sources[i])
+		case add == nil:
+			b = append(b, v.String()...)
+		default:
+			b = add(b, t.sources[i], v.String())
+		}
+	}
+	return b, nil
+}
