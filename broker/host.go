@@ -11,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/datadir"
 	"github.com/lunemq/lunemq/conf"
@@ -127,6 +128,23 @@ func (h *Host) OnSink(ctx context.Context, s *hook.Sink) (hook.Verdict, *hook.Si
 // plugin's rules, unless another plugin permits them. It returns immediately. Once the broker is ready and all
 // sessions have been checked, it calls done, which may be nil.
 func (h *Host) Review(x hook.Revocation, done func()) { h.broker.core.Review(x, done) }
+
+// RecheckAdmission disconnects the clients of this node that a hook.Plugin.Admit now refuses, and returns their
+// number. It visits all sessions before it returns, and must not be called from a hook.
+func (h *Host) RecheckAdmission() (disconnected int) {
+	c := h.broker.core
+	c.Registry.Each(func(cl *registry.Client) bool {
+		if c.Server.RecheckAdmission(cl) {
+			disconnected++
+		}
+		return true
+	})
+	return disconnected
+}
+
+// ForgetRefusals makes the broker ask the plugins again about logins that it has just refused, see
+// login_refusal_memory. A plugin calls it when it has learned of new users or keys. Review and reloads do the same.
+func (h *Host) ForgetRefusals() { h.broker.core.Server.ForgetRefusals() }
 
 // Reauthorize calls auth_on_subscribe for each subscription of a client, and removes those that are refused. It
 // returns immediately.

@@ -27,8 +27,9 @@ type attachment struct {
 	requestedExpiry time.Duration // session expiry interval of the CONNECT
 	// authData is that of the last step of enhanced authentication.
 	authData    []byte
-	sessionLost bool // the session was created without the node that owned it
-	reported    bool // the coordinator has been told the result
+	expires     time.Time // of the client's credential; zero = never
+	sessionLost bool      // the session was created without the node that owned it
+	reported    bool      // the coordinator has been told the result
 }
 
 // reportAttach tells the coordinator the result of an attachment. Only the first call has an effect.
@@ -118,6 +119,7 @@ func (a *attachment) attach(now time.Time) {
 		return
 	}
 	a.conn.m.SetParams(a.conn.srv.params.of(a.params))
+	a.conn.m.SetExpiry(now, a.expires)
 	a.conn.busy += 2 // undone by accept and resumeInput
 	a.conn.setupMu.Unlock()
 	a.reg.Ready = a.conn.resumeInput
@@ -194,7 +196,9 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 		return
 	}
 	var tooLarge *mqtt.Error
-	if err == nil {
+	// RecheckAdmission finds the client from now on. It may have missed it while it was being authenticated.
+	admission := a.conn.srv.admits(a.conn.listener, a.conn.info)
+	if err == nil && admission.Decision == hook.OK {
 		a.conn.lendBuffer()
 		cl.Session().Keep()
 		if a.conn.listener.Chain().FiltersDeliveries() {
@@ -202,7 +206,7 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 		}
 		tooLarge = a.conn.m.Accept(now, cl.Session(), w, &a.conn.buf.own)
 	}
-	if err != nil || tooLarge != nil {
+	if err != nil || tooLarge != nil || admission.Decision != hook.OK {
 		// The client does not connect: it has no session, and its will was not accepted.
 		if !w.SessionPresent {
 			cl.Session().Expiry = 0
@@ -211,6 +215,8 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 	switch {
 	case err != nil:
 		a.conn.leaveUnanswered(now, hook.Verdict{Outage: hook.StoreOutage, Reason: err.Error()})
+	case admission.Decision != hook.OK:
+		a.conn.refuseLocked(now, admission)
 	case tooLarge != nil:
 		a.conn.logFail(tooLarge)
 		a.conn.finish(now, tooLarge, false, func() { a.conn.m.Fail(tooLarge) })

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -15,9 +16,12 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/routing/retain"
 	"github.com/lunemq/lunemq/broker/routing/router"
+	"github.com/lunemq/lunemq/broker/session/registry"
 )
 
 // The functions of this file decide what clients may do. Connections call them, and so does the command explain.
+
+var reservedID = hook.Verdict{Decision: hook.Deny, Code: mqtt.ClientIdentifierNotValid, Reason: "the client identifier is in use by a bridge of this broker"}
 
 // MayConnect decides whether a client may connect through a listener at present, regardless of its permissions.
 func (s *Server) MayConnect(d *Listener, c *hook.Client) hook.Verdict {
@@ -29,7 +33,7 @@ func (s *Server) MayConnect(d *Listener, c *hook.Client) hook.Verdict {
 		return hook.Verdict{Decision: hook.Deny, Code: mqtt.UnsupportedProtocolVersion, Reason: "not in allowed_protocol_versions of " + d.Info.Name}
 	}
 	if !d.InProcess && s.IsReserved(c.Key) {
-		return hook.Verdict{Decision: hook.Deny, Code: mqtt.ClientIdentifierNotValid, Reason: "the client identifier is in use by a bridge of this broker"}
+		return reservedID
 	}
 	if s.Pressure.Level() >= pressure.Full {
 		return hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage, Reason: "memory_limit is nearly reached"}
@@ -37,12 +41,49 @@ func (s *Server) MayConnect(d *Listener, c *hook.Client) hook.Verdict {
 	if err := s.permits(packet.TypeConnect); err != nil {
 		return hook.Verdict{Decision: hook.Deny, Outage: hook.ClusterOutage, Reason: err.Error()}
 	}
-	return hook.Accept
+	return s.admits(d, c)
+}
+
+// admits asks the plugins that may refuse any client, see hook.Plugin.Admit.
+func (s *Server) admits(d *Listener, c *hook.Client) hook.Verdict {
+	if d.InProcess {
+		return hook.Accept
+	}
+	return s.Chain().Admit(c)
+}
+
+// RecheckAdmission disconnects a client that hook.Plugin.Admit now refuses, and reports whether it did.
+func (s *Server) RecheckAdmission(cl *registry.Client) bool {
+	cl.Lock()
+	c, _ := cl.Connection().(*Conn)
+	cl.Unlock()
+	if c == nil {
+		return false
+	}
+	v := s.admits(c.listener, c.info)
+	if v.Decision == hook.OK || v.Outage != 0 || !s.Registry.DisconnectClient(time.Now(), c.info, mqtt.NotAuthorized) {
+		return false
+	}
+	c.recordAnswer("connection", "", "disconnected", v)
+	c.log(slog.LevelInfo, "client disconnected: it is no longer admitted", withReason(v)...)
+	return true
+}
+
+// expired reports whether a credential has expired; the zero time never does.
+func expired(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }
+
+// expiredVerdict is the refusal of a client that a plugin has accepted with v, but only until t.
+func expiredVerdict(v hook.Verdict, t time.Time) hook.Verdict {
+	return hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized, File: v.File, Line: v.Line,
+		Reason: "the credential expired at " + t.UTC().Format(time.RFC3339)}
 }
 
 // needsAuth reports whether plugins decide on a client. Where anonymous clients are accepted, they are
 // asked only about a user name that they can check and that is not proven.
 func (s *Server) needsAuth(d *Listener, chain *hook.Chain, c *hook.Client) bool {
+	if d.acceptsIdentity(c) {
+		return false
+	}
 	cfg := s.Settings.Load()
 	if d.InProcess || !cfg.AllowAnonymous && !d.Anonymous.Load() {
 		return true
@@ -54,6 +95,9 @@ func (s *Server) needsAuth(d *Listener, chain *hook.Chain, c *hook.Client) bool 
 // plugin can check the user name, the client becomes anonymous.
 func (s *Server) MayRegister(ctx context.Context, d *Listener, chain *hook.Chain,
 	q *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	if d.acceptsIdentity(q.Client) {
+		return hook.Verdict{Decision: hook.OK, Reason: "the user name comes from a client certificate, and accept_certificate_identity is on for " + d.Info.Name}, nil
+	}
 	if !s.needsAuth(d, chain, q.Client) {
 		v := hook.Verdict{Decision: hook.OK, Reason: "allow_anonymous is on: authentication plugins are skipped"}
 		if c := q.Client; c.HasUser && !c.Proven && s.Settings.Load().CheckUsernames {
@@ -70,6 +114,36 @@ func (s *Server) MayRegister(ctx context.Context, d *Listener, chain *hook.Chain
 		v.Code = mqtt.BadUserNameOrPassword
 	default:
 		v.Code = mqtt.NotAuthorized
+	}
+	if v.Decision != hook.OK || mod == nil {
+		return v, mod
+	}
+	return s.checkModifiers(d, q.Client, v, mod)
+}
+
+// checkModifiers checks a client as the plugin that has accepted it with v has changed it.
+func (s *Server) checkModifiers(d *Listener, c *hook.Client, v hook.Verdict,
+	mod *hook.RegisterResult) (hook.Verdict, *hook.RegisterResult) {
+	if expired(mod.Expires) {
+		return expiredVerdict(v, mod.Expires), nil
+	}
+	if mod.Key == nil && mod.Username == nil {
+		return v, mod
+	}
+	if d.ClientIDs.FromUsername && mod.Key == nil && *mod.Username != "" {
+		own := *mod // a plugin may return the same modifiers for several clients
+		own.Key = &mqtt.SessionKey{Mountpoint: c.Key.Mountpoint, ClientID: *mod.Username}
+		mod = &own
+	}
+	renamed := &hook.Client{Key: c.Key, Username: c.Username, HasUser: c.HasUser || mod.Username != nil, Proven: c.Proven,
+		Version: c.Version, Bridge: c.Bridge, Peer: c.Peer, Listener: c.Listener}
+	set(&renamed.Key, mod.Key)
+	set(&renamed.Username, mod.Username)
+	if !d.InProcess && s.IsReserved(renamed.Key) {
+		return reservedID, nil
+	}
+	if refusal := s.admits(d, renamed); refusal.Decision != hook.OK {
+		return refusal, nil
 	}
 	return v, mod
 }
@@ -89,6 +163,8 @@ func (s *Server) MayAuthenticate(ctx context.Context, chain *hook.Chain,
 		v.Code = wireCode(by, v.Code)
 	case r == nil:
 		r = &hook.AuthResult{}
+	case !r.Continue && expired(r.Expires):
+		return expiredVerdict(v, r.Expires), nil
 	}
 	return v, r
 }

@@ -68,7 +68,7 @@ func (in *reader) callAuthOnRegister(now time.Time, p *packet.Connect, login Log
 		r.Password = p.Password
 	}
 	named := in.conn.info.HasUser
-	v, mod := in.conn.srv.MayRegister(context.Background(), in.conn.listener, in.chain, r)
+	v, mod := login.register(context.Background(), &in.conn.endpoint, in.chain, r, in.conn.assignedID)
 	login.End(&v, r.Gone)
 	if v.Decision != hook.OK {
 		in.conn.refuse(now, v)
@@ -93,9 +93,12 @@ func (c *Conn) gone() bool {
 func (c *Conn) refuse(now time.Time, v hook.Verdict) {
 	cl := c.lock()
 	defer c.unlock(cl)
-	if c.ended {
-		return
+	if !c.ended {
+		c.refuseLocked(now, v)
 	}
+}
+
+func (c *Conn) refuseLocked(now time.Time, v hook.Verdict) {
 	if v.Outage != 0 {
 		c.leaveUnanswered(now, v)
 		return
@@ -106,6 +109,9 @@ func (c *Conn) refuse(now time.Time, v hook.Verdict) {
 
 // noteRefusedLogin logs a refused login and records it for "explain last".
 func (e *endpoint) noteRefusedLogin(v hook.Verdict) {
+	if v.Code == mqtt.Banned {
+		e.srv.Metrics.ConnectBanned.Inc(1)
+	}
 	e.recordRefusal("connect", "", v.Code, v)
 	e.log(slog.LevelWarn, "client refused", withReason(v, slog.String("reason_code", v.Code.String()))...)
 }
@@ -205,8 +211,14 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 		}
 	}
 	a := &attachment{conn: in.conn, connect: p, mod: mod, reg: reg, params: params, requestedExpiry: asked}
+	if mod != nil {
+		a.expires = mod.Expires
+	}
 	if x := in.conn.extra; x != nil && x.auth != nil {
 		a.authData = x.auth.last
+		if t := x.auth.expires; !t.IsZero() && (a.expires.IsZero() || t.Before(a.expires)) {
+			a.expires = t
+		}
 	}
 	if in.conn.srv.Gate.Opened() {
 		a.coordinate(now)
@@ -260,6 +272,7 @@ func seconds(s uint32) time.Duration {
 type authentication struct {
 	connect *packet.Connect // held until authentication has finished; nil once connected
 	last    []byte          // data of the last step, for CONNACK
+	expires time.Time       // hook.AuthResult.Expires of the last step before CONNACK
 }
 
 // handleAuth handles an AUTH packet.
@@ -315,10 +328,12 @@ func (in *reader) callOnAuth(now time.Time, a *hook.Auth, login LoginAttempt) {
 	case r.Continue:
 		err = in.conn.m.Challenge(next)
 	case p != nil:
-		x.connect, x.last = nil, r.Data
+		x.connect, x.last, x.expires = nil, r.Data, r.Expires
 		err = in.conn.m.Authenticated(session.Step{})
 	default:
 		err = in.conn.m.Authenticated(next)
+		in.conn.m.SetExpiry(now, r.Expires)
+		in.conn.arm()
 	}
 	if err != nil {
 		in.conn.fail(now, err)

@@ -55,6 +55,9 @@ func (c *Conn) checkDeadlines(now time.Time) error {
 		}
 		c.srv.Metrics.ClientKeepaliveExpired.For(c.v5()).Inc(1)
 	}
+	if e != nil && e.Code == mqtt.MaximumConnectTime {
+		c.srv.Metrics.ClientCredentialExpired.Inc(1)
+	}
 	return err
 }
 

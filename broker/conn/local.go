@@ -175,8 +175,8 @@ func (c *Local) Login(ctx context.Context, as Credentials) error {
 		return ctx.Err()
 	}
 	defer login.End(nil, nil)
-	v, mod := c.srv.MayRegister(ctx, c.listener, c.listener.Chain(),
-		&hook.Register{Client: info, Password: p.Password, CleanStart: true, Record: c.recorder("")})
+	v, mod := login.register(ctx, &c.endpoint, c.listener.Chain(),
+		&hook.Register{Client: info, Password: p.Password, CleanStart: true, Record: c.recorder("")}, p.ClientID == "")
 	login.End(&v, gone)
 	if v.Decision != hook.OK {
 		return c.refuseLogin(v)

@@ -46,6 +46,9 @@ func (c *Conn) logFail(e *mqtt.Error) {
 	if e.Code == mqtt.KeepAliveTimeout && !c.srv.Settings.Load().Session.KeepAliveWarning {
 		level = slog.LevelDebug
 	}
+	if e.Code == mqtt.MaximumConnectTime && c.login == connected { // tokens expire all the time
+		level = slog.LevelInfo
+	}
 	if e.Code != mqtt.KeepAliveTimeout && e.Code != mqtt.AdministrativeAction { // else nothing was refused
 		c.recordRefusal("connection", "", e.Code, hook.Verdict{Reason: e.Error()})
 	}

@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"context"
 	"math"
 	"net/netip"
 	"sync"
@@ -254,6 +255,42 @@ func (s *Server) BeginLogin(now time.Time, x backoff.Login) LoginAttempt {
 // Wait blocks until the secret may be checked. It returns false once gone reports that the client has
 // left.
 func (a LoginAttempt) Wait(gone func() bool) bool { return a.attempt.Wait(gone) }
+
+// register is Server.MayRegister, except that it repeats a recent refusal of the same credentials without asking the
+// plugins. assignedID says that the client has sent no identifier.
+func (a LoginAttempt) register(ctx context.Context, e *endpoint, chain *hook.Chain, q *hook.Register,
+	assignedID bool) (hook.Verdict, *hook.RegisterResult) {
+	s, c := e.srv, q.Client
+	memory := s.Settings.Load().RefusalMemory
+	if a.attempt == nil || memory == 0 || q.Properties.AuthMethod != "" {
+		return s.MayRegister(ctx, e.listener, chain, q)
+	}
+	x := backoff.Credentials{From: c.Peer.Addr(), Listener: e.listener.Info.Name, Mountpoint: c.Key.Mountpoint, Username: c.Username,
+		Password: string(q.Password), Version: uint8(c.Version)}
+	if cert := c.Through().Cert; cert != nil {
+		x.Certificate = string(cert.Signature)
+	}
+	if !assignedID {
+		x.ClientID = c.Key.ClientID
+	}
+	check := s.refusals.Begin(x)
+	if v, refused := check.Recall(time.Now(), memory); refused {
+		s.Metrics.ConnectRefusedFromMemory.Inc(1)
+		v.Reason += " (not checked again: the same credentials were just refused, see login_refusal_memory)"
+		return v, nil
+	}
+	v, mod := s.MayRegister(ctx, e.listener, chain, q)
+	switch {
+	case v.Decision == hook.OK:
+		check.Accepted()
+	case v.Outage == 0 && !v.Undecided:
+		check.Refused(time.Now(), memory, v)
+	}
+	return v, mod
+}
+
+// ForgetRefusals empties the memory of refused logins, so that the plugins are asked about each one again.
+func (s *Server) ForgetRefusals() { s.refusals.Clear() }
 
 // End records the verdict; nil means that there is none. gone reports whether the client has left. Only
 // the first call has an effect, so a deferred End(nil, nil) covers panics.

@@ -32,6 +32,7 @@ type Settings struct {
 	IgnoreRefusedWill bool          // refuse_unauthorized_will = off
 	ShareConnections  bool          // see MayKeepConnection
 	ConnectTimeout    time.Duration // until CONNECT is complete
+	RefusalMemory     time.Duration // login_refusal_memory
 }
 
 // Server is what all connections share. Its fields are set before the first
@@ -74,6 +75,7 @@ type Server struct {
 	paces           paces
 	warnedUsernames atomic.Bool // the warning about ignored user names has been logged
 	logins          backoff.Logins
+	refusals        backoff.Refusals[hook.Verdict]
 	params          internTable[session.Params]
 	endings         endings
 	tasks           sync.WaitGroup // workers, loaders, and what follows the end of a connection
@@ -83,16 +85,17 @@ type Server struct {
 // and before the store is.
 func (s *Server) Wait() { s.tasks.Wait() }
 
-// Listener is a listener as its connections see it. Its exported fields are immutable, except Anonymous.
+// Listener is a listener as its connections see it. Its exported fields are immutable, except the atomic ones.
 type Listener struct {
-	Info       hook.ListenerInfo
-	Mountpoint string
-	Versions   []int       // allowed level bytes: 3, 4, 5, 131, 132
-	Anonymous  atomic.Bool // allow_anonymous_override
-	ClientIDs  ClientIDs
-	InProcess  bool // its clients are within the broker: its chain is asked even where anonymous clients are accepted
-	WebSocket  bool // of its connections, for counting
-	Lifetime   time.Duration
+	Info           hook.ListenerInfo
+	Mountpoint     string
+	Versions       []int       // allowed level bytes: 3, 4, 5, 131, 132
+	Anonymous      atomic.Bool // allow_anonymous_override
+	AcceptIdentity atomic.Bool // accept_certificate_identity
+	ClientIDs      ClientIDs
+	InProcess      bool // its clients are within the broker: its chain is asked even where anonymous clients are accepted
+	WebSocket      bool // of its connections, for counting
+	Lifetime       time.Duration
 	// Chain returns the listener's active chain.
 	Chain func() *hook.Chain
 	// Free returns how many more connections the listener takes, and the limit that says so;
@@ -103,6 +106,9 @@ type Listener struct {
 	logins  logins
 	holders holders
 }
+
+// acceptsIdentity reports whether a client is authenticated by its certificate alone.
+func (d *Listener) acceptsIdentity(c *hook.Client) bool { return c.Proven && d.AcceptIdentity.Load() }
 
 // At returns Info with the address that a client has connected to, and the client's certificate, if
 // any.

@@ -229,7 +229,7 @@ func (b *Broker) apply(cfg *Config) {
 	}
 	b.settings.Store(&conn.Settings{Session: &sessions, AllowAnonymous: cfg.Access.AllowAnonymous, IgnoreRefusedWill: !cfg.Access.RefuseWill,
 		CheckUsernames:   cfg.Access.CheckUsernames,
-		ShareConnections: cfg.Listeners.Share, ConnectTimeout: cfg.Listeners.ConnectTimeout})
+		ShareConnections: cfg.Listeners.Share, ConnectTimeout: cfg.Listeners.ConnectTimeout, RefusalMemory: cfg.Access.RefusalMemory})
 }
 
 // Go runs f in a goroutine that Stop waits for before it closes the store.

@@ -21,10 +21,11 @@ type Config struct {
 	ShutdownTimeout time.Duration  `key:"shutdown_timeout" default:"15" unit:"s" range:"1s..1h" reload:"live" doc:"Time limit for a graceful shutdown, during which clients are disconnected and persistent data is written."`
 
 	Access struct {
-		_              struct{} `doc:"Access control"`
-		AllowAnonymous bool     `key:"allow_anonymous" default:"off" reload:"live" doc:"Accept clients without a user name and skip authentication for them. They still need permission from a plugin, such as the ACL, to publish and subscribe."`
-		CheckUsernames bool     `key:"check_usernames" default:"on" vernemq:"off" risk:"where anonymous clients are accepted, a client has the rights of any user name that it sends" when:"allow_anonymous,allow_anonymous_override" reload:"live" doc:"Authenticate clients that send a user name even where anonymous clients are accepted. on: plugins check the user name and password and refuse the client if they are wrong; if no plugin can check them, the client is anonymous. off: every client gets the permissions of the user name that it sends."`
-		RefuseWill     bool     `key:"refuse_unauthorized_will" default:"on" mosquitto:"off" reload:"live" doc:"Refuse a client that may not publish its will. off: the client connects without a will."`
+		_              struct{}      `doc:"Access control"`
+		AllowAnonymous bool          `key:"allow_anonymous" default:"off" reload:"live" doc:"Accept clients without a user name and skip authentication for them. They still need permission from a plugin, such as the ACL, to publish and subscribe."`
+		CheckUsernames bool          `key:"check_usernames" default:"on" vernemq:"off" risk:"where anonymous clients are accepted, a client has the rights of any user name that it sends" when:"allow_anonymous,allow_anonymous_override" reload:"live" doc:"Authenticate clients that send a user name even where anonymous clients are accepted. on: plugins check the user name and password and refuse the client if they are wrong; if no plugin can check them, the client is anonymous. off: every client gets the permissions of the user name that it sends."`
+		RefuseWill     bool          `key:"refuse_unauthorized_will" default:"on" mosquitto:"off" reload:"live" doc:"Refuse a client that may not publish its will. off: the client connects without a will."`
+		RefusalMemory  time.Duration `key:"login_refusal_memory" default:"10" unit:"s" range:"0..1h" reload:"live" doc:"After the same user name and password from the same address were refused three times in a row, refuse them for this long without asking the authentication plugins. This protects a database or directory from devices that retry with an old password. 0 = always ask."`
 		// Plugins by name.
 		Plugins map[string]PluginConfig `key:"plugins.NAME" names:"" native:"true" reload:"live" doc:"Plugins to enable. They are called in order of priority, lowest first; plugins without a priority follow, sorted by name."`
 	}

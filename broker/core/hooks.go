@@ -68,6 +68,7 @@ func (b *Broker) buildChains(cfg *Config, list []hook.Plugin) error {
 		d.chain.Store(chains[i])
 	}
 	b.chain.Store(chain)
+	b.Server.ForgetRefusals()
 	b.Router.SetFiltered(chain.FiltersDeliveries())
 	b.warnUnreachable(chain)
 	if cfg.Access.AllowAnonymous {

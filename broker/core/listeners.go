@@ -167,6 +167,7 @@ func (ls *Listeners) addCallbacks(s listener.Spec) listener.Spec {
 			Reason: "the limit " + why.String() + " is reached on " + s.Name})
 		ls.log.Warn("connection refused", "listener", s.Name, "peer", peer.String(), "limit", why.String())
 	}
+	s.Events.Throttled = func() { ls.metrics.MaxConnectionRateReached.Inc(1) }
 	s.Events.Failed = func(err error) {
 		ls.metrics.SocketError.Inc(1)
 		ls.log.Error("connection not accepted", "err", err)
@@ -221,6 +222,7 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 	}
 	settings.ClientIDs = conn.ClientIDs{Required: !c.EmptyClientID, Prefix: c.ClientIDPrefix, FromUsername: c.UsernameAsID}
 	settings.Anonymous.Store(c.Anonymous)
+	settings.AcceptIdentity.Store(c.AcceptIdentity)
 	d.settings = settings
 	ls.opened.Store(spec.Name, &settings.Info)
 	serve := func(nc engine.NetConn, p listener.Peer) {
@@ -249,12 +251,14 @@ func (ls *Listeners) applySpecs(cfg *Config) {
 			if declared.Client != nil && d.settings != nil {
 				d.client.Anonymous = declared.Client.Anonymous
 				d.settings.Anonymous.Store(d.client.Anonymous)
+				d.client.AcceptIdentity = declared.Client.AcceptIdentity
+				d.settings.AcceptIdentity.Store(d.client.AcceptIdentity)
 			}
 		}
 		spec.Refresh, spec.Timeout = cfg.Listeners.Refresh, cfg.Listeners.ConnectTimeout
 		_ = ls.applySpec(d, spec) // applySpec reports the error
 		d.spec.TLS, d.spec.Identity, d.spec.WebSocket = spec.TLS, spec.Identity, spec.WebSocket
-		d.spec.Proxy, d.spec.MaxConnections = spec.Proxy, spec.MaxConnections
+		d.spec.Proxy, d.spec.MaxConnections, d.spec.MaxRate = spec.Proxy, spec.MaxConnections, spec.MaxRate
 		d.spec.Refresh, d.spec.Timeout = spec.Refresh, spec.Timeout
 	}
 	ls.limits.Set(cfg.Listeners.MaxTotal, cfg.Listeners.MaxPerIP)
@@ -265,6 +269,8 @@ type ClientListener struct {
 	*conn.Listener
 	// Proven is true if the listener takes user names from client certificates.
 	Proven bool
+	// NeedsCertificate is true if it accepts no client without one.
+	NeedsCertificate bool
 }
 
 // Lookup returns the listener for clients with a name such as "tcp.default", or the first one for "".
@@ -273,7 +279,7 @@ func (ls *Listeners) Lookup(name string) (e ClientListener, found bool) {
 	defer ls.mu.Unlock()
 	for _, d := range ls.all {
 		if d.settings != nil && (name == "" || name == d.name) {
-			return ClientListener{d.settings, d.spec.Identity}, true
+			return ClientListener{d.settings, d.spec.Identity, d.spec.TLS != nil && d.spec.TLS.Require}, true
 		}
 	}
 	return e, false

@@ -202,6 +202,7 @@ const (
 // plugin permits it. It returns immediately. Once the broker is ready and all sessions have been checked,
 // it calls done, which may be nil.
 func (b *Broker) Review(x hook.Revocation, done func()) {
+	b.Server.ForgetRefusals() // the change may also have added users
 	b.finishing.Go(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()

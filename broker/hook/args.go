@@ -131,6 +131,9 @@ type RegisterResult struct {
 	QueueType                *string             // fifo or lifo
 	SharedSubscriptionPolicy *string             // for messages of the client, not for its will
 	UserProperties           []mqtt.UserProperty // to CONNACK
+	// Expires is when the client's credential expires; zero = never. The broker then closes the connection, unless the
+	// client has re-authenticated. A time that has passed refuses the client.
+	Expires time.Time
 }
 
 // Publish is the argument of AuthOnPublish and OnPublish. Hooks must not change the message.
@@ -251,6 +254,9 @@ type AuthResult struct {
 	Data           []byte
 	ReasonString   string
 	UserProperties []mqtt.UserProperty
+	// Expires is like RegisterResult.Expires, and counts in the last step only. At a login the earlier of the two
+	// applies. A re-authentication replaces the expiry, also with zero.
+	Expires time.Time
 }
 
 // Ack is the argument of OnMessageAcked: a delivery that the client has accepted with PUBACK or PUBREC. An

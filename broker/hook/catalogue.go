@@ -147,6 +147,11 @@ type Plugin struct {
 	// dropped as no_permission. It is called with the client's lock held, so it must neither block nor call the
 	// broker. nil = the client receives whatever its subscriptions match.
 	MayReceive func(c *Client, topic string) bool
+	// Admit refuses a client with Deny, whoever authenticates it. The broker calls it for all clients except trusted
+	// in-process ones, on all listeners: before authentication, again if a plugin has changed the client's names, before
+	// CONNACK, and at Host.RecheckAdmission. It may be called with the client's lock held, so it must neither block nor
+	// call the broker, and it must have no side effects. nil = all clients are admitted.
+	Admit func(c *Client) Verdict
 	// NoUsers reports whether AuthOnRegister knows no user at present, and so can check no
 	// user name. Called for each client that connects with one; nil = it can.
 	NoUsers func() bool

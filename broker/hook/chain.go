@@ -37,7 +37,8 @@ type Chain struct {
 	acked           []entry[OnMessageAcked]
 	drop            []entry[OnMessageDrop]
 	config          []entry[OnConfigChange]
-	mayReceive      []func(*Client, string) bool // see Plugin.MayReceive
+	mayReceive      []func(*Client, string) bool   // see Plugin.MayReceive
+	admit           []entry[func(*Client) Verdict] // see Plugin.Admit
 
 	blocks                  map[string]bool // points whose chain may wait
 	slowPublish             slowMessages
@@ -127,6 +128,9 @@ func build(all, auth, authz []Plugin, onPanic func(plugin, point string, v any))
 		}
 	}
 	for _, p := range all {
+		if p.Admit != nil {
+			c.admit = append(c.admit, entry[func(*Client) Verdict]{hook: p.Admit, plugin: p.Name})
+		}
 		add(c, &c.onDeliver, "on_deliver", p)
 		add(c, &c.onSink, "on_sink", p)
 		add(c, &c.onUnsubscribe, "on_unsubscribe", p)
@@ -229,6 +233,24 @@ func callHook[T, Q, R any](ctx context.Context, c *Chain, e *entry[T], point str
 	}
 	defer c.guard(e.plugin, point, &v)
 	return call(e.hook, ctx, q)
+}
+
+// Admit returns the first refusal of a Plugin.Admit, with the name of the plugin before its reason, or Accept.
+func (c *Chain) Admit(client *Client) Verdict {
+	if c != nil {
+		for i := range c.admit {
+			if v := c.callAdmit(&c.admit[i], client); v.Decision == Deny {
+				v.Reason = c.admit[i].plugin + ": " + v.Reason
+				return v
+			}
+		}
+	}
+	return Accept
+}
+
+func (c *Chain) callAdmit(e *entry[func(*Client) Verdict], client *Client) (v Verdict) {
+	defer c.guard(e.plugin, "admit", &v)
+	return e.hook(client)
 }
 
 // AuthOnRegister decides whether a client may connect. Without a permission it is refused.

@@ -13,8 +13,9 @@ type extra struct {
 	aliasIn    map[uint16]string // topic names by alias
 	aliasOut   map[string]uint16
 	authMethod string
-	filter     Filter      // nil = the client may receive all messages
-	acks       AckObserver // nil = none
+	filter     Filter        // nil = the client may receive all messages
+	acks       AckObserver   // nil = none
+	expires    time.Duration // of the client's credential, relative to Machine.opened; 0 = never
 	nextRetry  time.Time
 	retryMark  uint64 // sequence numbers below were sent before the last retry
 }

@@ -197,10 +197,26 @@ func (m *Machine) NextDeadline() time.Time {
 	if m.params.Lifetime > 0 {
 		add(m.opened.Add(m.params.Lifetime))
 	}
+	if m.extra != nil && m.extra.expires != 0 {
+		add(m.opened.Add(m.extra.expires))
+	}
 	if m.extra != nil && !m.extra.nextRetry.IsZero() {
 		add(m.extra.nextRetry)
 	}
 	return d
+}
+
+// maxExpiry keeps deadlines within the range of a time.Duration.
+const maxExpiry = 100 * 365 * 24 * time.Hour
+
+// SetExpiry sets the time at which the client's credential expires; zero = never. The time that is left at now is
+// what counts, so a later step of the wall clock has no effect.
+func (m *Machine) SetExpiry(now, expires time.Time) {
+	if !expires.IsZero() {
+		m.ensureExtra().expires = max(1, m.Since(now)+min(expires.Sub(now), maxExpiry))
+	} else if m.extra != nil {
+		m.extra.expires = 0
+	}
 }
 
 // Since returns t relative to the opening of the connection.
@@ -212,13 +228,16 @@ func (m *Machine) RestartKeepAlive(now time.Time) { m.lastReceive = m.Since(now)
 // keepAliveLimit returns how long the client may send nothing, 0 = forever.
 func (m *Machine) keepAliveLimit() time.Duration { return m.KeepAlive() * 3 / 2 }
 
-// Deadline does what is due at now. An error ends the connection: KeepAliveTimeout, or
-// AdministrativeAction at the end of max_connection_lifetime.
+// Deadline does what is due at now. An error ends the connection: KeepAliveTimeout, MaximumConnectTime when the
+// credential has expired (MQTT 5.0 §3.14.2.1), or AdministrativeAction at the end of max_connection_lifetime.
 //
 // Spec: MQTT 5.0 §3.1.2.10 [MQTT-3.1.2-22].
 func (m *Machine) Deadline(now time.Time) error {
 	if m.phase < Connected || m.phase == Ended {
 		return nil
+	}
+	if x := m.extra; x != nil && x.expires != 0 && m.Since(now) >= x.expires {
+		return mqtt.Errorf("session: authentication", mqtt.MaximumConnectTime, "the client's credential has expired")
 	}
 	if ka := m.keepAliveLimit(); ka > 0 && m.Since(now)-m.lastReceive >= ka {
 		return mqtt.Errorf("session: keep alive", mqtt.KeepAliveTimeout, "nothing received for %s", ka)

@@ -44,7 +44,7 @@ func modifiers(result any) map[string]any {
 
 // names has the fields whose names in scripts are different.
 var names = map[string]string{"key": "subscriber_id", "max_inflight": "max_inflight_messages", "upgrade_qo_s": "upgrade_qos",
-	"qo_s": "qos", "expiry": "p_message_expiry_interval", "session_expiry": "p_session_expiry_interval", "will_delay": "p_will_delay_interval"}
+	"expires": "expire_at", "qo_s": "qos", "expiry": "p_message_expiry_interval", "session_expiry": "p_session_expiry_interval", "will_delay": "p_will_delay_interval"}
 
 func snake(name string) string {
 	var b strings.Builder
@@ -72,6 +72,8 @@ func plain(v reflect.Value) any {
 			return []any{x.Filter, float64(x.Code)}
 		}
 		return []any{x.Filter, float64(x.Subscription.QoS)}
+	case time.Time:
+		return float64(x.Unix())
 	case time.Duration:
 		return x.Seconds()
 	case []byte:

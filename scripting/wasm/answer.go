@@ -12,7 +12,7 @@ import (
 
 // read reads the record of an answer into Values.Answer.
 func (in *Instance) read(h *layout.Hook, d hook.Decision, at uint32) error {
-	x, from := value{first: at, cells: h.Modifiers}, &format{in.memory.bytes, len(in.memory.bytes) + maxRepeated}
+	x, from := value{first: at, cells: h.Modifiers}, &format{in.memory.bytes, len(in.memory.bytes) + maxRepeated, in.abi}
 	switch {
 	case d == hook.OK:
 		return schema.Read(&in.values, from, h.Hook.Modifiers, x)
@@ -29,6 +29,7 @@ func (in *Instance) read(h *layout.Hook, d hook.Decision, at uint32) error {
 type format struct {
 	memory []byte
 	left   int // number of bytes that the answer may still have
+	abi    int // the version of package layout that the module was built for
 }
 
 // maxRepeated is the size by which an answer may exceed the memory. Its parts can overlap: without a limit
@@ -84,6 +85,9 @@ func (m *format) Members(f *schema.Field, x value, member func(string, value) er
 	n := 0
 	for i := range x.cells {
 		c := &x.cells[i]
+		if c.Since > m.abi {
+			break
+		}
 		v, err := m.cell(x.first+uint32(i)*layout.CellSize, c.Members)
 		if err != nil {
 			return err

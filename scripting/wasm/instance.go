@@ -19,6 +19,7 @@ import (
 // Instance is an instance of a module with its memory. It executes one call at a time. Owned by the
 // caller.
 type Instance struct {
+	abi       int // the version of package layout that the module was built for
 	module    *Module
 	raw       api.Module
 	functions []api.Function // by the index of the hook
@@ -56,7 +57,8 @@ func (in *Instance) start(l sandbox.Limits) error {
 	if err := in.call(in.raw.ExportedFunction(exportVersion), exportVersion); err != nil {
 		return err
 	}
-	if v := uint32(in.stack[0]); v < 1 || v > layout.Version {
+	in.abi = int(uint32(in.stack[0]))
+	if v := in.abi; v < 1 || v > layout.Version {
 		return fmt.Errorf("it was built for version %d of the interface, this broker supports versions up to %d",
 			v, layout.Version)
 	}

@@ -1,6 +1,8 @@
 -- Authenticates clients whose password is a JSON Web Token (RFC 7519) signed with
 -- HS256. The claim sub must be the user name; the claims pub and sub_to are
--- arrays of topic filters that the client may publish and subscribe to.
+-- arrays of topic filters that the client may publish and subscribe to. The
+-- connection is closed when the token expires. For tokens of an identity
+-- provider, use the plugin jwt instead.
 
 local secret = "change me: at least 32 random bytes"
 
@@ -43,7 +45,7 @@ local function register(reg)
     return false
   end
   auth_cache.insert(reg.mountpoint, reg.client_id, reg.username, rules(c.pub), rules(c.sub_to))
-  return true
+  return {expire_at = math.min(math.floor(c.exp), 2^32 - 1)}
 end
 
 local function refuse() return false end

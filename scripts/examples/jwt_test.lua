@@ -16,6 +16,8 @@ test.equal(register(token(secret, { alg = "none" }, good)), "deny")
 test.equal(register("no token"), "deny")
 test.equal(register(token(secret, { alg = "HS256" }, good), "eve"), "deny")
 test.equal(register(token(secret, { alg = "HS256" }, good)), "ok")
+local login = test.call("auth_on_register", { client_id = "c1", username = "bob", password = token(secret, { alg = "HS256" }, good) })
+test.equal(login.modifiers.expire_at, good.exp, "the connection ends with the token")
 
 local function publish(topic)
   return test.call("auth_on_publish", { client_id = "c1", username = "bob", topic = topic }).verdict

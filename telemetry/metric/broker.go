@@ -11,6 +11,8 @@ type Broker struct {
 	ConnectionsShed                                          Counter // ended because memory_limit was nearly reached
 	// times a client was not read for the rest of a second
 	MaxMessageRateReached Counter
+	// times a listener paused for max_connection_rate
+	MaxConnectionRateReached Counter
 
 	// Queues: one unit is a session's queue, or a message in it.
 	QueueSetup, QueueInitializedFromStorage, QueueTeardown Counter
@@ -48,7 +50,8 @@ type Broker struct {
 	MQTTPubcompInvalidError                      Versioned
 	ClientKeepaliveExpired                       Versioned
 	ConnectUnanswered                            Outages
-	ConnectDelayed                               Counter
+	ConnectDelayed, ConnectRefusedFromMemory     Counter
+	ConnectBanned, ClientCredentialExpired       Counter
 
 	// The message balance. When the broker is idle:
 	//	MessagesReceived = MessagesRefused + MessagesRouted + MessagesUnrouted

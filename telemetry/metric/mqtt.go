@@ -90,4 +90,7 @@ var mqttEntries = []Entry{
 	{Name: "mqtt_connack_bad_credentials_sent", Field: "MQTTConnackSent.bad_username_or_password", Unit: packets, Labels: byVersion, Table: "packet", OID: "2.38", Help: "MQTT 3.x CONNACK packets that refuse the user name or password. See mqtt_connack_sent for all return codes."},
 	{Name: "mqtt_connack_not_authorized_sent", Field: "MQTTConnackSent.not_authorized", Unit: packets, Labels: byVersion, Table: "packet", OID: "2.39", Help: "MQTT 3.x CONNACK packets that report the client as not authorized. See mqtt_connack_sent for all return codes."},
 	{Name: "connect_delayed", Field: "ConnectDelayed", Unit: "connections", OID: "2.40", Help: "Logins that were delayed after repeated failures from the same address or for the same user name."},
+	{Name: "connect_refused_from_memory", Field: "ConnectRefusedFromMemory", Unit: "connections", OID: "2.41", Help: "Logins that were refused without asking the plugins, because the same credentials had just been refused; see login_refusal_memory."},
+	{Name: "client_credential_expired", Field: "ClientCredentialExpired", Unit: "connections", OID: "2.42", Help: "Connections closed because the client's token or other credential expired."},
+	{Name: "connect_banned", Field: "ConnectBanned", Unit: "connections", OID: "2.43", Help: "Logins that were refused because the client is banned, over MQTT and HTTP."},
 }

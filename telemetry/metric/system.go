@@ -35,6 +35,7 @@ var socketEntries = []Entry{
 	{Name: "total_active_connections", Field: "TotalActiveConnections", Kind: KindGauge, Unit: "connections", OID: "1.10", Help: "Clients connected over any transport."},
 	{Name: "connections_shed", Field: "ConnectionsShed", Unit: "connections", OID: "1.11", Help: "Network connections closed because memory_limit was nearly reached and they or their user used much of it."},
 	{Name: "max_message_rate_reached", Field: "MaxMessageRateReached", Unit: "pauses", OID: "1.12", Help: "How often a client reached max_message_rate and was throttled for the rest of the second."},
+	{Name: "max_connection_rate_reached", Field: "MaxConnectionRateReached", Unit: "pauses", OID: "1.13", Help: "How often a listener reached max_connection_rate and paused before it accepted the next connection."},
 }
 
 var alarmEntries = []Entry{

@@ -27,9 +27,10 @@ import (
 //	subscribe to told/...        the SUBACK carries a user property
 //	connect as CODE              refused with that reason code, with a server reference
 //	connect as outage            the plugin fails
+//	connect as for-DURATION      the credential expires after that time
 //	deliver of out/drop/...      dropped, with "hooks deliver"
 //	deliver of out/mine/TOPIC    becomes TOPIC with the payload FOR CLIENT, for 5.0 with a user property too
-//	authenticate with SCRIPTED   data "again" asks for more, "yes" ends it, all else is refused
+//	authenticate with SCRIPTED   data "again" asks for more, "yes" or "for-DURATION" ends it, all else is refused
 type scripted struct{}
 
 // AuthOnPublish implements hook.AuthOnPublish.
@@ -85,6 +86,9 @@ func (scripted) AuthOnRegister(_ context.Context, r *hook.Register) (hook.Verdic
 		v.InvalidCredentials = v.Code == mqtt.BadUserNameOrPassword
 		return v, nil
 	}
+	if t := expiry(r.Client.Username); !t.IsZero() {
+		return hook.Accept, &hook.RegisterResult{Expires: t}
+	}
 	return hook.Accept, &hook.RegisterResult{UserProperties: []mqtt.UserProperty{{Key: "from", Value: "hook"}}}
 }
 
@@ -95,6 +99,8 @@ func (scripted) OnAuth(_ context.Context, a *hook.Auth) (hook.Verdict, *hook.Aut
 		return hook.Verdict{}, nil
 	case bytes.Equal(a.Data, []byte("again")):
 		return hook.Accept, &hook.AuthResult{Continue: true, Data: []byte("more")}
+	case !expiry(string(a.Data)).IsZero():
+		return hook.Accept, &hook.AuthResult{Expires: expiry(string(a.Data))}
 	case bytes.Equal(a.Data, []byte("yes")):
 		return hook.Accept, &hook.AuthResult{Data: []byte("done")}
 	}
@@ -118,6 +124,15 @@ func (scripted) OnDeliver(_ context.Context, d *hook.Deliver) (hook.Verdict, *ho
 		return hook.Accept, mod
 	}
 	return hook.Verdict{}, nil
+}
+
+// expiry returns the time that "for-DURATION" stands for, and zero for other texts.
+func expiry(text string) time.Time {
+	rest, has := strings.CutPrefix(text, "for-")
+	if d, err := time.ParseDuration(rest); has && err == nil {
+		return time.Now().Add(d)
+	}
+	return time.Time{}
 }
 
 func refusal(name string) hook.Verdict {

@@ -66,6 +66,7 @@ type Field struct {
 	Null     bool // requests of webhooks have null in place of an absent argument
 	Doc      string
 	Members  []*Field
+	Since    int // the version of the WebAssembly ABI that added the field; 0 = the first
 
 	only    mqtt.Version // V5, or V311 for all older ones; 0 = all versions
 	webhook bool         // a modifier that only webhooks may answer
@@ -133,7 +134,7 @@ func (f *Field) Get(v *Values) Value {
 	case *bool:
 		return boolean(*p)
 	case *time.Time:
-		return Value{Kind: Integer, Number: float64(p.UnixMicro())}
+		return Value{Kind: Integer, Number: float64(p.UnixMicro() / f.microseconds())}
 	case *Values:
 		return Value{Kind: f.Kind}
 	case *netip.AddrPort:
@@ -153,6 +154,9 @@ func (f *Field) Get(v *Values) Value {
 		return f.reflected(reflect.Indirect(reflect.ValueOf(p)))
 	}
 }
+
+// microseconds returns the unit of an integer that is a Unix time, 1 unless the field has one.
+func (f *Field) microseconds() int64 { return max(1, f.unit.Microseconds()) }
 
 func boolean(b bool) Value {
 	if b {
@@ -193,7 +197,7 @@ func (f *Field) set(v *Values, x Value) error {
 		return f.setAddress(p, x)
 	case *time.Time:
 		n, err := f.integer(x)
-		*p = time.UnixMicro(n)
+		*p = time.UnixMicro(n * f.microseconds())
 		return err
 	case *mqtt.ReasonCode:
 		return setReasonCode(p, x)

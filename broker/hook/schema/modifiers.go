@@ -39,6 +39,7 @@ var registerModifiers = []*Field{
 	{Name: "max_connection_lifetime", Kind: Integer, max: maxInterval, unit: time.Second,
 		Doc: "time after which the connection is closed",
 		at:  func(v *Values) any { return &v.Answer.Register.MaxConnectionLifetime }},
+	expireAt(func(v *Values) *time.Time { return &v.Answer.Register.Expires }),
 	{Name: "retry_interval", Kind: Integer, max: maxInterval, unit: time.Millisecond,
 		Doc: "time after which an unacknowledged message is sent again; no effect with MQTT 5.0",
 		at:  func(v *Values) any { return &v.Answer.Register.RetryInterval }},
@@ -66,6 +67,13 @@ var registerModifiers = []*Field{
 	ignored("allow_subscribe", Boolean), ignored("allow_unsubscribe", Boolean),
 	// Queues are not drained in steps here.
 	ignored("max_drain_time", Integer), ignored("max_msgs_per_drain_step", Integer),
+}
+
+// expireAt returns the modifier for the expiry of a client's credential.
+func expireAt(at func(v *Values) *time.Time) *Field {
+	return &Field{Name: "expire_at", Kind: Integer, max: maxInterval, unit: time.Second, Since: 2,
+		Doc: "Unix time at which the credential expires and the connection is closed, unless the client re-authenticates",
+		at:  func(v *Values) any { return v.given(!at(v).IsZero(), at(v)) }}
 }
 
 // ignored returns a modifier of VerneMQ that is checked and has no effect here.
@@ -190,5 +198,6 @@ var (
 		{Name: "properties", Kind: Object, Doc: "properties for AUTH or CONNACK",
 			at: beginProperties, done: (*Values).endAuthProperties,
 			Members: []*Field{authMethod, authData, reasonString, users}},
+		expireAt(func(v *Values) *time.Time { return &v.Answer.Auth.Expires }),
 	}
 )

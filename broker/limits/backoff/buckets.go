@@ -9,7 +9,7 @@ import (
 )
 
 // maxKeys is how many addresses, user names or secrets are remembered. At the limit, keys with a count of 0
-// are removed, or all keys if there is no such key.
+// are removed, or all keys if that frees less than a tenth: otherwise each further key would scan them all again.
 const maxKeys = 10_000
 
 // Buckets counts recent events by key. A count is the number of tokens missing from a token bucket,
@@ -47,8 +47,11 @@ func (b *Buckets[K]) Add(now time.Time, key K, perSecond, limit int) float64 {
 				delete(*b, k)
 			}
 		}
+		if len(*b) > maxKeys*9/10 {
+			*b = nil
+		}
 	}
-	if *b == nil || len(*b) >= maxKeys {
+	if *b == nil {
 		*b = Buckets[K]{}
 	}
 	l := (*b)[key]

@@ -17,14 +17,16 @@ type Login struct {
 	Continued bool
 }
 
-// Logins slows down guessing in two ways, and refuses no login.
+// Logins slows down guessing in three ways, and refuses no login.
 //
 //   - Delay: after many failures from an address or for a user name, a login waits before its
 //     password is checked, whether it is right or wrong. Disconnecting early therefore reveals nothing.
 //   - Pace: an address has a budget of wrong passwords, which also covers checks in progress. Beyond it,
 //     logins wait in a queue, so more connections give no more guesses.
+//   - Shared pace: addresses with several recent failures also share one budget, so that the work for a storm does
+//     not grow with the number of its addresses. Other addresses never wait for it.
 //
-// A client that has logged in from the same address before has a pass and skips both. Because that
+// A client that has logged in from the same address before has a pass and skips all of them. Because that
 // reveals whether a password is right, another password for the same client suspends the pass.
 //
 // Safe for concurrent use; the lock is a leaf. The zero value is ready.
@@ -37,10 +39,12 @@ type Logins struct {
 	users     Buckets[uint64]     // the same by digest of the name, which may be long
 	spent     Buckets[netip.Addr] // of the budget
 	queues    map[netip.Addr]*waitQueue
-	passes    recent[pass]     // by digest of address, client and user
-	probes    Buckets[uint64]  // suspended passes, by digest of address and user
-	wrong     recent[struct{}] // by digest of address, user and password
-	logged    time.Time        // when End last returned true
+	passes    recent[pass]      // by digest of address, client and user
+	probes    Buckets[uint64]   // suspended passes, by digest of address and user
+	wrong     recent[struct{}]  // by digest of address, user and password
+	suspects  recent[suspicion] // by digest of address
+	shared    sharedBudget
+	logged    time.Time // when End last returned true
 }
 
 // pass is the last successful login of a client.
@@ -90,8 +94,8 @@ type Attempt struct {
 	paced                    bool // needs a turn
 	ended                    bool
 
-	hasTurn bool          // guarded by l.mu
-	granted chan struct{} // closed when a waiting attempt gets its turn
+	hasTurn, shares bool          // guarded by l.mu; shares = the turn counts in Logins.shared
+	granted         chan struct{} // closed when a waiting attempt gets its turn
 }
 
 // Begin returns the attempt for a login. It holds no resources before Start or Wait.
@@ -173,6 +177,13 @@ func (a *Attempt) End(now time.Time, r Result) (log bool) {
 	repeated = repeated && !a.continued // the same answer to another challenge is another guess
 	if a.paced && !repeated && (r == Wrong || r == Abandoned) {
 		l.spent.Add(now, a.from, guessesPerSecond, budget)
+		l.suspect(now, a.from, 1)
+		if a.shares {
+			l.shared.spend(now)
+		}
+	}
+	if a.paced && r == Right {
+		l.suspect(now, a.from, -1)
 	}
 	l.leave(now, a)
 	switch {
@@ -192,8 +203,10 @@ func (l *Logins) failed(now time.Time, a *Attempt) (log bool) {
 		l.passes.delete(a.client) // the password has changed
 	}
 	l.wrong.put(a.text, struct{}{}, maxWrong)
-	n := max(l.addresses.Add(now, a.from, failuresPerSecond, maxFailures),
-		l.users.Add(now, a.user, failuresPerSecond, maxFailures))
+	n := l.addresses.Add(now, a.from, failuresPerSecond, maxFailures)
+	if a.user != digest("") { // clients with tokens need no user name, and have nothing else in common
+		n = max(n, l.users.Add(now, a.user, failuresPerSecond, maxFailures))
+	}
 	if n <= freeFailures || !l.logged.IsZero() && now.Sub(l.logged) < logAgain {
 		return false
 	}

@@ -16,9 +16,9 @@ type waitQueue struct {
 }
 
 const (
-	// pollInterval is how often a delayed attempt looks for a client that has left, and a queue for new budget.
+	// pollInterval is how often a queue looks for new budget, and how soon a delayed attempt looks for a client that has left.
 	pollInterval = 100 * time.Millisecond
-	// linePollInterval is pollInterval for a queued attempt, where a whole fleet behind one address may wait.
+	// queuePollInterval is pollInterval for attempts that wait long, of which there may be a whole fleet.
 	queuePollInterval = time.Second
 )
 
@@ -34,8 +34,7 @@ func (a *Attempt) Start(now time.Time) bool {
 	defer a.l.mu.Unlock()
 	q := a.l.queueOf(a.from)
 	if q.order.Len() == 0 && a.l.hasBudget(now, a.from, q) {
-		a.hasTurn = true
-		q.checking++
+		a.l.grant(now, a, q)
 	}
 	a.l.advance(now, a.from, q)
 	return a.hasTurn
@@ -47,14 +46,14 @@ func (a *Attempt) Wait(gone func() bool) bool {
 	if a.Start(time.Now()) {
 		return true
 	}
-	for d := a.delay; d > 0; d -= pollInterval {
+	for left, step := a.delay, pollInterval; left > 0; left, step = left-step, min(2*step, queuePollInterval) {
 		if gone() {
 			return false
 		}
-		time.Sleep(min(d, pollInterval))
+		time.Sleep(min(left, step))
 	}
 	if !a.paced {
-		return true
+		return !gone()
 	}
 	l := a.l
 	l.mu.Lock()
@@ -99,7 +98,16 @@ func (l *Logins) queueOf(from netip.Addr) *waitQueue {
 }
 
 func (l *Logins) hasBudget(now time.Time, from netip.Addr, q *waitQueue) bool {
-	return float64(q.checking+1)+l.spent.Count(now, from) <= budget
+	return float64(q.checking+1)+l.spent.Count(now, from) <= budget && (!l.suspected(now, from) || l.shared.available(now))
+}
+
+// grant gives an attempt its turn.
+func (l *Logins) grant(now time.Time, a *Attempt, q *waitQueue) {
+	a.hasTurn, a.shares = true, l.suspected(now, a.from)
+	q.checking++
+	if a.shares {
+		l.shared.checking++
+	}
 }
 
 // advance gives out as many turns as the budget allows, and removes an empty queue.
@@ -108,8 +116,7 @@ func (l *Logins) advance(now time.Time, from netip.Addr, q *waitQueue) {
 		first := q.order.Front()
 		q.order.MoveToBack(first)
 		a := q.remove(first.Value.(*list.List).Front())
-		a.hasTurn = true
-		q.checking++
+		l.grant(now, a, q)
 		close(a.granted)
 	}
 	switch {
@@ -132,6 +139,9 @@ func (l *Logins) leave(now time.Time, a *Attempt) {
 		q := l.queues[a.from]
 		a.hasTurn = false
 		q.checking--
+		if a.shares {
+			l.shared.checking--
+		}
 		l.advance(now, a.from, q)
 	}
 }

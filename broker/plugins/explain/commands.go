@@ -24,8 +24,8 @@ There is a row for each plugin that is called, with its result and the file and 
 the rule, and a last row with the decision. For a connected client the answer is about its
 current connection, on any node. With username=, address= or --listener it is about a new
 connection. Nothing is changed: scripts run in a new state, with copies of kv
-and auth_cache. If a script needs a database or HTTP server, or a webhook would
-be called, the answer is "undecided". --live calls them for real, with all side effects.`
+and auth_cache. If a script needs a database or HTTP server, or a webhook, LDAP server
+or identity provider would be called, the answer is "undecided". --live calls them for real, with all side effects.`
 
 // question adds the rows of one explain command. The client is connected by then.
 type question func(ctx context.Context, x *explanation, c *admin.Call) error
@@ -125,12 +125,13 @@ func (e explainer) commands() []admin.Command {
 	}
 	flags := []admin.Flag{
 		{Name: "password", Kind: admin.FlagValue, Secret: true, Doc: "password of the client"},
+		{Name: "certificate", Kind: admin.FlagValue, Doc: "client certificate as PEM text; it is not verified"},
 		{Name: "mountpoint", Kind: admin.FlagValue, Doc: "mountpoint of the client (default: that of the listener)"},
 		{Name: "listener", Kind: admin.FlagValue, Doc: "listener, such as tcp.default (default: the first)"},
 		{Name: "protocol", Kind: admin.FlagValue, Doc: "MQTT version: 3, 4 (3.1.1, the default) or 5"},
 		{Name: "connected", Kind: admin.FlagBool, Doc: "only if the client is connected to this node"},
 		{Name: "limit", Kind: admin.FlagValue, Doc: "maximum number of receivers per node (default 100, 0 = all)"},
-		{Name: "live", Kind: admin.FlagBool, Doc: "run scripts and webhooks with their side effects"},
+		{Name: "live", Kind: admin.FlagBool, Doc: "contact other servers, and run scripts and webhooks with their side effects"},
 	}
 	qos := admin.Flag{Name: "qos", Kind: admin.FlagValue, Doc: "0, 1 or 2 (default 0)"}
 	command := func(what, doc string, args []admin.Arg, flags []admin.Flag, ask question) admin.Command {

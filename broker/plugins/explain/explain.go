@@ -2,6 +2,8 @@ package explain
 
 import (
 	"context"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"net/netip"
 	"time"
@@ -238,7 +240,7 @@ func (x *explanation) subscribe(ctx context.Context, f packet.TopicFilter) bool 
 }
 
 // explain starts an explanation. It is about the connected client, or about a new connection if the
-// call contains a user name, address or listener.
+// call contains a user name, password, certificate, address or listener.
 func (e explainer) explain(c *admin.Call) (*explanation, error) {
 	key := mqtt.SessionKey{ClientID: c.Arg("client-id")}
 	key.Mountpoint, _ = c.Flag("mountpoint")
@@ -247,7 +249,9 @@ func (e explainer) explain(c *admin.Call) (*explanation, error) {
 		x.table.Columns = append([]string{"node"}, explainColumns...)
 	}
 	named, _ := c.Flag("listener")
-	if x.hypothetical = c.Arg("username") != "" || c.Arg("address") != "" || named != ""; !x.hypothetical {
+	_, hasPassword := c.Flag("password")
+	certificate, hasCertificate := c.Flag("certificate")
+	if x.hypothetical = c.Arg("username") != "" || c.Arg("address") != "" || named != "" || hasPassword || hasCertificate; !x.hypothetical {
 		if cl := e.Registry.Get(key); cl != nil {
 			cl.Lock()
 			x.conn, _ = cl.Connection().(*conn.Conn)
@@ -283,6 +287,18 @@ func (e explainer) explain(c *admin.Call) (*explanation, error) {
 	x.client = &hook.Client{Key: key, Username: c.Arg("username"), HasUser: c.Arg("username") != "", Proven: lis.Proven,
 		Version:  mqtt.Version(version),
 		Listener: &x.listener.Info}
+	if _, enhanced := c.Flag("auth-method"); !lis.NeedsCertificate && (hasPassword || enhanced || !x.client.HasUser) {
+		x.client.Proven = false // a client that logs in without a certificate
+	}
+	if hasCertificate {
+		cert, err := parseCertificate(certificate)
+		if err != nil {
+			return nil, err
+		}
+		if x.client.Listener = x.listener.At(x.listener.Info.Addr, cert); lis.Proven {
+			x.client.Username, x.client.HasUser, x.client.Proven = cert.Subject.CommonName, true, true
+		}
+	}
 	if a := c.Arg("address"); a != "" {
 		ip, err := netip.ParseAddr(a)
 		if err != nil {
@@ -291,4 +307,14 @@ func (e explainer) explain(c *admin.Call) (*explanation, error) {
 		x.client.Peer = netip.AddrPortFrom(ip, 0)
 	}
 	return x, nil
+}
+
+// parseCertificate returns the first certificate of a PEM text.
+func parseCertificate(text string) (*x509.Certificate, error) {
+	if block, _ := pem.Decode([]byte(text)); block != nil {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
+			return cert, nil
+		}
+	}
+	return nil, fmt.Errorf(`%w: --certificate is not a certificate in PEM; pass the content of the file, as in --certificate="$(cat FILE)"`, admin.ErrUsage)
 }

@@ -24,7 +24,7 @@ type Config struct {
 	Mode       string              `key:"http_pub.mqtt_auth.mode" default:"on-behalf-of" enum:"on-behalf-of,predefined" reload:"live" doc:"Identity under which POST /restmqtt/api/v1/publish publishes, see lunemq(8). on-behalf-of: each request contains user, password and client_id, and plugins decide as if that client connected and published. predefined: all requests use the identity below."`
 	Plugin     string              `key:"http_pub.mqtt_auth.auth_plugin" default:"mqtt" enum:"mqtt" hidden:"true" reload:"live" doc:"How callers are authenticated: by the same plugins as MQTT clients."`
 	User       string              `key:"http_pub.mqtt_auth.user" reload:"live" doc:"User name for the mode predefined."`
-	Password   value.Secret        `key:"http_pub.mqtt_auth.password" login:"true" protects:"webhooks." reload:"live" doc:"Password for the mode predefined."`
+	Password   value.Secret        `key:"http_pub.mqtt_auth.password" login:"true" protects:"webhooks.,ldap." reload:"live" doc:"Password for the mode predefined."`
 	ClientID   string              `key:"http_pub.mqtt_auth.client_id" reload:"live" doc:"Client identifier for the mode predefined."`
 	Check      bool                `key:"http_pub.check_anonymous" default:"on" vernemq:"off" risk:"where anonymous clients are accepted, messages published over HTTP may have any topic" when:"allow_anonymous" reload:"live" doc:"Authorize messages published over HTTP even if allow_anonymous = on. off: plugins are skipped, and client_id may be omitted."`
 	Mountpoint listener.Mountpoint `key:"http_pub.mountpoint" default:"off" reload:"live" doc:"Mountpoint of the messages."`

@@ -53,7 +53,7 @@ type SSL struct {
 	Client
 	Proxy
 	TLS
-	Identity bool `key:"use_identity_as_username" default:"off" reload:"live" doc:"Use the common name of the client certificate as the user name, instead of the one in CONNECT. Plugins still authenticate the client."`
+	Identity bool `key:"use_identity_as_username" default:"off" reload:"live" doc:"Use the common name of the client certificate as the user name, instead of the one in CONNECT. Plugins still authenticate the client, unless accept_certificate_identity is on."`
 }
 
 // WS is one listener.ws.NAME.
@@ -70,7 +70,7 @@ type WSS struct {
 	Client
 	Proxy
 	TLS
-	Identity bool `key:"use_identity_as_username" default:"off" reload:"live" doc:"Use the common name of the client certificate as the user name, instead of the one in CONNECT. Plugins still authenticate the client."`
+	Identity bool `key:"use_identity_as_username" default:"off" reload:"live" doc:"Use the common name of the client certificate as the user name, instead of the one in CONNECT. Plugins still authenticate the client, unless accept_certificate_identity is on."`
 	WebSocket
 }
 
@@ -78,11 +78,14 @@ type WSS struct {
 type Client struct {
 	// MaxConnections of 0 is unlimited.
 	MaxConnections int           `key:"max_connections" default:"10000" mosquitto:"infinity" range:"0.." words:"infinity=0" reload:"live" doc:"Maximum number of concurrent connections. Further connections wait in the accept queue. A single user can use nine tenths of them; the rest is reserved for others, see share_connections."`
+	MaxRate        int           `key:"max_connection_rate" default:"0" range:"0..1000000" unit:"connections" words:"infinity=0" reload:"live" doc:"Maximum number of new connections per second. Further connections wait in the accept queue, before any TLS handshake or login. 0 = unlimited."`
 	Lifetime       time.Duration `key:"max_connection_lifetime" default:"0" unit:"s" range:"0.." doc:"Close connections that have been open for longer than this. 0 = unlimited."`
 	Mountpoint     Mountpoint    `key:"mountpoint" default:"off" doc:"Topic namespace of the listener. Clients on different mountpoints are isolated from each other."`
 	// Versions are protocol levels; 131 and 132 are 3 and 4 with the flag of bridges.
 	Versions  []int `key:"allowed_protocol_versions" default:"3,4,5,131,132" enum:"3,4,5,131,132" doc:"3 is MQTT 3.1, 4 is 3.1.1, 5 is 5.0; 131 and 132 are bridges that speak 3.1 and 3.1.1. Without these two, messages can loop forever between brokers that bridge to each other."`
 	Anonymous bool  `key:"allow_anonymous_override" default:"off" reload:"live" doc:"Accept anonymous clients on this listener, as allow_anonymous does on all listeners."`
+	// AcceptIdentity skips authentication for clients with a Peer.Identity.
+	AcceptIdentity bool `key:"accept_certificate_identity" default:"off" reload:"live" doc:"Accept a client without asking authentication plugins if its user name comes from its certificate, through use_identity_as_username or a trusted proxy. Other clients are authenticated as usual, for example with a password or a token."`
 
 	EmptyClientID  bool   `key:"allow_zero_length_clientid" default:"on" doc:"Accept clients without a client identifier, and assign them one."`
 	ClientIDPrefix string `key:"clientid_prefix" doc:"Accept only clients whose client identifier begins with this text."`
@@ -99,7 +102,7 @@ type Client struct {
 // spec returns the part of a Spec that all listeners for clients share.
 func (c *Client) spec(name, kind string, a value.Address) Spec {
 	a.IPv6Only = c.IPv6Only
-	return Spec{Name: name, Type: kind, Address: a, MaxConnections: c.MaxConnections, Buffers: c.Buffers}
+	return Spec{Name: name, Type: kind, Address: a, MaxConnections: c.MaxConnections, MaxRate: c.MaxRate, Buffers: c.Buffers}
 }
 
 // HTTP is one listener.http.NAME. Package broker/admin/web serves it.
@@ -123,7 +126,7 @@ type Publish struct {
 	Mode       string       `key:"mqtt_auth.mode" enum:"on-behalf-of,predefined" doc:"Identity used for messages published over HTTP; see http_pub.mqtt_auth.mode. MODULE is http_pub. If unset, the global setting applies."`
 	Plugin     string       `key:"mqtt_auth.auth_plugin" enum:"mqtt" hidden:"true" doc:"How callers are authenticated: by the same plugins as MQTT clients."`
 	User       string       `key:"mqtt_auth.user" doc:"User name for the mode predefined. If unset, the global setting applies."`
-	Password   value.Secret `key:"mqtt_auth.password" login:"true" protects:"webhooks." doc:"Password for the mode predefined. If unset, the global setting applies."`
+	Password   value.Secret `key:"mqtt_auth.password" login:"true" protects:"webhooks.,ldap." doc:"Password for the mode predefined. If unset, the global setting applies."`
 	ClientID   string       `key:"mqtt_auth.client_id" doc:"Client identifier for the mode predefined. If unset, the global setting applies."`
 	Mountpoint string       `key:"mountpoint" doc:"Mountpoint that messages are published in, off for none. If unset, the global setting applies."`
 }

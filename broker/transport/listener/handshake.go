@@ -32,12 +32,13 @@ type handshake struct {
 // settings can be changed by Apply while the listener runs. Immutable.
 type settings struct {
 	timeout time.Duration // of a PROXY header and of a WebSocket's handshake
+	maxRate int
 	proxy   Proxy
 	ws      *WebSocket
 }
 
 func newSettings(s Spec) *settings {
-	return &settings{timeout: s.Timeout, proxy: s.Proxy, ws: s.WebSocket}
+	return &settings{timeout: s.Timeout, maxRate: s.MaxRate, proxy: s.Proxy, ws: s.WebSocket}
 }
 
 // proxyNamesClient reports whether the client's address comes from a proxy, and so is not known
@@ -194,7 +195,7 @@ func (e *handshake) setRemote(to netip.AddrPort) Refusal {
 	return e.limit
 }
 
-// Apply changes MaxConnections, TLS, WebSocket, Proxy and Timeout of a running listener. The new values apply
+// Apply changes MaxConnections, MaxRate, TLS, WebSocket, Proxy and Timeout of a running listener. The new values apply
 // to new connections. If TLS files are invalid, Apply returns an error and the old ones stay active, while
 // all other changes take effect.
 func (l *Listener) Apply(s Spec) error {

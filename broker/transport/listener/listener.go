@@ -25,6 +25,8 @@ type Spec struct {
 	// MaxConnections limits open connections; 0 is unlimited. Further ones wait in
 	// the system's queue. Connections that linger do not count.
 	MaxConnections int
+	// MaxRate limits new connections per second; 0 is unlimited. Further ones wait in the system's queue.
+	MaxRate int
 	// MaxDescriptor is the lowest file descriptor number that is refused; 0 is unlimited. The system assigns
 	// the lowest free number, so all below are in use then. After a refusal the listener pauses briefly.
 	MaxDescriptor int
@@ -64,6 +66,8 @@ type Events struct {
 	// Dropped is called for each connection that ended during its handshakes. A
 	// timeout is os.ErrDeadlineExceeded. See also ErrHealthCheck.
 	Dropped func(peer netip.AddrPort, err error)
+	// Throttled is called each time the listener pauses for MaxRate.
+	Throttled func()
 	// Failed is called when the system cannot accept connections, at most about
 	// once a second.
 	Failed func(err error)
@@ -340,10 +344,12 @@ func (l *Listener) Resume() error {
 func (l *Listener) acceptAll(socket net.Listener, stop <-chan struct{}, done chan<- struct{}) {
 	defer close(done)
 	var pause time.Duration
-	for l.waitForRoom(socket) {
+	var pace pacer
+	for l.waitForRate(&pace, stop) && l.waitForRoom(socket) {
 		err := l.acceptOne(socket)
 		if err == nil {
 			pause = 0
+			pace.accepted(l.live.Load().maxRate)
 			continue
 		}
 		select {

@@ -8,7 +8,7 @@ import (
 )
 
 // Version is the version of all records. A module states the version that it was built for.
-const Version = 1
+const Version = 2
 
 // CellSize is the size of a cell in bytes.
 const CellSize = 8
@@ -21,6 +21,7 @@ type Cell struct {
 	// Field reads or checks the value. nil = clients of the hook's version of MQTT lack it.
 	Field   *schema.Field
 	Members []Cell // of an object, or of an entry of a list
+	Since   int    // records of earlier versions end before this cell
 }
 
 // Hook has the records of one hook. Immutable.
@@ -49,7 +50,7 @@ func Of(name string) *Hook {
 }
 
 // record returns the record of an object: the fields for MQTT 5.0, then further ones of older
-// versions. own has the fields of the current hook.
+// versions, then those that later versions of the ABI have added. own has the fields of the current hook.
 func record(five, old, own *schema.Field) (cells []Cell) {
 	find := func(in *schema.Field, name string) *schema.Field {
 		if in == nil {
@@ -63,20 +64,20 @@ func record(five, old, own *schema.Field) (cells []Cell) {
 	}
 	add := func(f, other *schema.Field) {
 		here := find(own, f.Name)
-		cells = append(cells, Cell{f.Name, f.Kind, f.Doc, here, record(f, other, here)})
+		cells = append(cells, Cell{f.Name, f.Kind, f.Doc, here, record(f, other, here), f.Since})
 	}
 	for _, f := range five.Effective(false) {
 		if !f.LuaOnly {
 			add(f, nil)
 		}
 	}
-	if old == nil {
-		return cells
-	}
-	for _, f := range old.Effective(false) {
-		if find(five, f.Name) == nil && !f.LuaOnly {
-			add(f, nil)
+	if old != nil {
+		for _, f := range old.Effective(false) {
+			if find(five, f.Name) == nil && !f.LuaOnly {
+				add(f, nil)
+			}
 		}
 	}
+	slices.SortStableFunc(cells, func(a, b Cell) int { return a.Since - b.Since })
 	return cells
 }
