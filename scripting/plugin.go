@@ -61,6 +61,11 @@ func (*plugin) Alarms() []alarm.Name {
 func (p *plugin) Start(_ context.Context, host *broker.Host) error {
 	cfg := host.Config()
 	libraries := p.newLibraries(host.Log, cfg, host)
+	for _, other := range host.Program().Plugins {
+		if bans, ok := other.(lualib.Bans); ok {
+			libraries.Bans = bans
+		}
+	}
 	if p.cache != nil {
 		p.cache.Resume()
 		libraries.Cache = p.cache

@@ -5,6 +5,7 @@ package main
 import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/plugins/acl"
+	"github.com/lunemq/lunemq/broker/plugins/ban"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
 	"github.com/lunemq/lunemq/broker/plugins/dashboard"
 	"github.com/lunemq/lunemq/broker/plugins/doctor"
@@ -30,6 +31,7 @@ func plugins() []broker.Plugin {
 		passwd.Plugin(),
 		scripting.Plugin(databases.All()...),
 		webhook.Plugin(),
+		ban.Plugin(),
 		bridge.Plugin(),
 		httppub.Plugin(),
 		httpapi.Plugin(),

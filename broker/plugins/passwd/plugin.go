@@ -121,7 +121,7 @@ func (*plugin) Examine(_ context.Context, cfg *conf.Result) []diagnose.Finding {
 // Status says how to add the first user if there is none and nothing else can admit a client, as after an installation.
 func (*plugin) Status(cfg *conf.Result) string {
 	all, own := broker.Core(cfg), conf.Section[Config](cfg)
-	others := slices.DeleteFunc(all.PluginOrder(), func(name string) bool { return name == "acl" || name == "passwd" })
+	others := slices.DeleteFunc(all.PluginOrder(), func(name string) bool { return name == "acl" || name == "ban" || name == "passwd" })
 	anonymous := func(d listener.Declared) bool { return d.Client != nil && d.Client.Anonymous }
 	if all.Access.AllowAnonymous || len(own.Users)+len(own.Listeners.Paths()) > 0 || len(others) > 0 || slices.ContainsFunc(all.Listeners.Declared(), anonymous) {
 		return ""

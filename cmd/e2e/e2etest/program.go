@@ -6,6 +6,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/plugins/acl"
+	"github.com/lunemq/lunemq/broker/plugins/ban"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
 	"github.com/lunemq/lunemq/broker/plugins/dashboard"
 	"github.com/lunemq/lunemq/broker/plugins/doctor"
@@ -32,6 +33,7 @@ func Program() *broker.Program {
 		passwd.Plugin(),
 		scripting.Plugin(databases.All()...),
 		webhook.Plugin(),
+		ban.Plugin(),
 		bridge.Plugin(),
 		httppub.Plugin(),
 		httpapi.Plugin(),

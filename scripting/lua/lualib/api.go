@@ -22,6 +22,10 @@ var apiModule = Module{
 			Doc: `Calls auth_on_subscribe again for each subscription of a client, removes those that are refused, and returns "ok".`},
 		{Name: "publish", Params: []Param{{"message", "table", "topic and payload; qos, retain, mountpoint and properties as in modifiers"}}, Returns: "boolean",
 			Doc: "Publishes a message without calling hooks. Returns false if it was not published: because it exceeds max_message_size, max_packet_size or topic_max_depth, or because that could cause an endless loop: the hook on_offline_message or on_deliver was called for a message that followed in the same way from another one."},
+		{Name: "ban", Params: []Param{{"ban", "table", "one of client_id, username, network and certificate; optionally mountpoint, duration in seconds and reason"}}, Returns: "boolean",
+			Doc: "Bans clients and disconnects them: on this node at once, and on all others as soon as the ban is stored. Returns true, or false and a message."},
+		{Name: "unban", Params: []Param{{"ban", "table", "one of client_id, username, network and certificate; optionally mountpoint"}}, Returns: "boolean",
+			Doc: "Lifts a ban on all nodes, without waiting for that. Returns true, or false and a message."},
 		{Name: "subscriptions", Params: []Param{apiClient}, Returns: "table|boolean",
 			Doc: "Returns what a client is subscribed to as an array of {topic, qos}, or false if there is no such client."},
 	},
@@ -36,6 +40,7 @@ var apiModule = Module{
 		}
 		return map[string]lua.LGFunction{
 			"disconnect_by_subscriber_id": guarded(b.apiDisconnect), "reauthorize_subscriptions": guarded(b.apiReauthorize),
+			"ban": guarded(b.apiBan), "unban": guarded(b.apiUnban),
 			"publish": guarded(b.apiPublish), "subscriptions": guarded(b.apiSubscriptions),
 		}
 	},

@@ -35,7 +35,7 @@ func (h *Host) DryRun() *Host {
 		kv:     &kvStore{max: h.kv.max, parent: h.kv, tables: map[string]*kvTable{}}, hasher: h.hasher,
 		dryRun: &dryRun{}}
 	if h.Broker != nil {
-		x.Broker = readOnlyBroker{h.Broker}
+		x.Broker, x.Bans = readOnlyBroker{h.Broker}, ignoredBans{}
 	}
 	x.once.Do(func() {}) // the shared data exist already
 	return x

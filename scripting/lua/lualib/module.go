@@ -87,6 +87,7 @@ type Host struct {
 	Cache   *authcache.Cache
 	Secrets *luaconv.Obfuscation
 	Broker  Broker // nil = vmq_api raises errors
+	Bans    Bans   // nil = vmq_api.ban raises an error
 	// Databases has the drivers by the names of their modules. A module without a driver raises an
 	// error when it is used.
 	Databases map[string]Database

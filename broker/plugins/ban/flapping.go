@@ -1,0 +1,77 @@
+package ban
+
+import (
+	"fmt"
+	"hash/maphash"
+	"sync"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/hook"
+)
+
+// Bounds on the memory for flapping clients. Beyond them, further clients are not counted or not banned.
+const (
+	maxCounted   = 1_000_000
+	maxAutomatic = 100_000
+)
+
+// connects counts the logins of each client in a window that begins with its first one. Safe for concurrent use; its
+// lock is a leaf. The zero value is empty.
+type connects struct {
+	mu          sync.Mutex
+	now, before map[uint64]window // by digest of the client; before is dropped one window after now was made
+	rotated     time.Time
+}
+
+type window struct {
+	began int64 // Unix nanoseconds
+	count int
+}
+
+var seed = maphash.MakeSeed()
+
+// exceeds counts a login, and reports whether it is beyond limit. The count then starts again.
+func (t *connects) exceeds(now time.Time, c *hook.Client, limit int, length time.Duration) bool {
+	key := maphash.Comparable(seed, [...]string{c.Key.Mountpoint, c.Key.ClientID, c.Username})
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if now.Sub(t.rotated) >= length {
+		t.now, t.before, t.rotated = map[uint64]window{}, t.now, now
+	}
+	w, known := t.now[key]
+	if !known {
+		if w = t.before[key]; len(t.now) >= maxCounted {
+			return false
+		}
+	}
+	if now.Sub(time.Unix(0, w.began)) >= length {
+		w = window{began: now.UnixNano()}
+	}
+	if w.count++; w.count > limit {
+		t.now[key] = window{}
+		return true
+	}
+	t.now[key] = w
+	return false
+}
+
+// OnRegister bans a client that connects too often. Only successful logins count: otherwise anybody could get a client
+// banned by sending its identifier.
+func (r *running) OnRegister(c *hook.Client, _ *hook.Properties) {
+	cfg, now := r.config.Load(), time.Now()
+	if cfg.MaxConnects == 0 || !r.connects.exceeds(now, c, cfg.MaxConnects, cfg.Window) {
+		return
+	}
+	if _, automatic := r.bans.size(); automatic >= maxAutomatic {
+		return
+	}
+	b := &ban{target: target{kind: byClientID, value: c.Key.ClientID, scoped: true, mountpoint: c.Key.Mountpoint}, user: c.Username,
+		until: endAfter(now, cfg.Duration), details: details{Since: now.Unix(), Source: fromFlapping,
+			Reason: fmt.Sprintf("connected more than %d times within %s", cfg.MaxConnects, cfg.Window)}}
+	r.bans.add(b)
+	r.metrics.flapping.Inc(1)
+	r.host.Log.Warn("flapping client banned", "client_id", c.Key.ClientID, "mountpoint", c.Key.Mountpoint, "user", c.Username,
+		"peer", c.Peer.String(), "reason", b.Reason, "duration", cfg.Duration,
+		"remedy", "check whether two devices share the client identifier; lunemq-admin ban delete lifts the ban")
+	signal(r.changed)
+}

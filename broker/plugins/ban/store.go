@@ -1,0 +1,184 @@
+package ban
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/shared"
+)
+
+// put stores a ban in place of others for its target.
+func put(tx *shared.Tx, b *ban) {
+	key, value := b.record()
+	for other := range tx.Scan(b.prefix()) {
+		if other != key {
+			tx.Delete(other)
+		}
+	}
+	tx.Put(key, value)
+}
+
+// erase deletes the records for a target, and reports whether one of them was active.
+func erase(tx *shared.Tx, t target, now time.Time) (had bool) {
+	for key, value := range tx.Scan(t.prefix()) {
+		if b := parseRecord(key, value); b != nil && b.active(now) {
+			had = true
+		}
+		tx.Delete(key)
+	}
+	return had
+}
+
+// lift removes the automatic bans for a target from this node, and reports whether there were any.
+func (r *running) lift(t target) bool {
+	defer signal(r.changed)
+	return r.bans.remove(t, func(b *ban) bool { return b.automatic() && (!t.scoped || b.target == t) }) > 0
+}
+
+// scriptQueue has the changes that scripts have made and that are not stored yet: a hook cannot wait for the cluster.
+type scriptQueue struct {
+	mu      sync.Mutex
+	changes []scriptChange
+	ready   chan struct{}
+}
+
+// scriptChange adds a ban or, if that is nil, deletes those for a target.
+type scriptChange struct {
+	target target
+	ban    *ban
+}
+
+const maxQueued = 10_000
+
+// Ban adds a ban for a script. args are those of the command ban add. It does not block: the ban applies on this node at
+// once, and on the others when it is stored.
+func (p *plugin) Ban(args map[string]string) error {
+	b, err := parseBan(time.Now(), args, fromScript)
+	if err != nil {
+		return err
+	}
+	return p.enqueue(scriptChange{b.target, b})
+}
+
+// Unban deletes a ban for a script, as the command ban delete does. It does not wait for that.
+func (p *plugin) Unban(args map[string]string) error {
+	t, err := parseTarget(args)
+	if err != nil {
+		return err
+	}
+	return p.enqueue(scriptChange{target: t})
+}
+
+func (p *plugin) enqueue(c scriptChange) error {
+	r := p.run.Load()
+	if r == nil {
+		return errOff
+	}
+	q := &r.scripted
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.changes) >= maxQueued {
+		return fmt.Errorf("%d earlier changes of bans are not stored yet", maxQueued)
+	}
+	q.changes = append(q.changes, c)
+	if c.ban != nil {
+		r.bans.add(c.ban)
+		signal(r.added)
+	} else {
+		r.lift(c.target)
+	}
+	signal(q.ready)
+	return nil
+}
+
+// storeScripted stores the queued changes in one commit. After an error they stay queued.
+func (r *running) storeScripted(ctx context.Context) error {
+	q := &r.scripted
+	q.mu.Lock()
+	batch := slices.Clone(q.changes)
+	q.mu.Unlock()
+	if len(batch) == 0 {
+		return nil
+	}
+	_, err := r.records.Update(ctx, func(tx *shared.Tx) error {
+		for _, c := range batch {
+			if c.ban != nil {
+				put(tx, c.ban)
+			} else {
+				erase(tx, c.target, time.Now())
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.changes = slices.Clone(q.changes[len(batch):])
+	for _, c := range batch { // a ban that a later change of the batch has replaced never became a record
+		if c.ban != nil {
+			r.bans.remove(c.target, func(b *ban) bool {
+				key, _ := b.record()
+				_, stored := r.records.Get(key)
+				return b == c.ban && !stored
+			})
+		}
+	}
+	for _, c := range q.changes { // the batch may have deleted a record that equals a queued ban
+		if c.ban != nil {
+			r.bans.add(c.ban)
+		}
+	}
+	signal(r.changed)
+	return nil
+}
+
+const (
+	retryInterval = time.Second
+	purgeInterval = time.Minute
+	// purgeAfter is how long the record of an expired ban is kept, in case the clock of this node is ahead.
+	purgeAfter = 10 * time.Minute
+)
+
+// store writes the changes of scripts and deletes expired records, until ctx ends.
+func (r *running) store(ctx context.Context) {
+	defer r.host.Alarms.Clear(AlarmNotStored, "")
+	purge := time.NewTicker(purgeInterval)
+	defer purge.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-purge.C:
+			r.purge(ctx, time.Now().Add(-purgeAfter))
+		case <-r.scripted.ready:
+			err := r.storeScripted(ctx)
+			if err == nil {
+				r.host.Alarms.Clear(AlarmNotStored, "")
+			} else if ctx.Err() == nil {
+				r.host.Alarms.Raise(AlarmNotStored, "", "bans of scripts apply only on this node for now: "+err.Error())
+				signal(r.scripted.ready)
+				pause(ctx, retryInterval)
+			}
+		}
+	}
+}
+
+// purge deletes the records of bans that had expired at a time.
+func (r *running) purge(ctx context.Context, at time.Time) {
+	expired := slices.DeleteFunc(r.bans.all(), func(b *ban) bool { return b.automatic() || b.active(at) })
+	if len(expired) == 0 {
+		return
+	}
+	_, _ = r.records.Update(ctx, func(tx *shared.Tx) error { // after an error the next purge finds them again
+		for _, b := range expired {
+			key, _ := b.record()
+			tx.Delete(key)
+		}
+		return nil
+	})
+}
