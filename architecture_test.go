@@ -35,7 +35,7 @@ var layers = [][]string{
 		"cluster/membership/memory", "cluster/transport/call", "cluster/transport/link", "cmd/internal/systemd", "conf",
 		"telemetry/logs", "telemetry/snmp/agent"},
 	{"broker/admin/alarms", "broker/admin/debug", "broker/admin/diagnose", "broker/admin/history", "broker/admin/query", "broker/admin/remote",
-		"broker/admin/web", "broker/hook/schema", "broker/hook/trace", "broker/mqtt/client", "broker/plugins/internal/watched",
+		"broker/admin/web", "broker/hook/schema", "broker/hook/trace", "broker/mqtt/client", "broker/plugins/internal/pwhash", "broker/plugins/internal/watched",
 		"broker/plugins/sink/target",
 		"broker/routing/retain", "broker/routing/subtrie", "broker/session", "broker/store/memstore", "broker/store/pebblestore",
 		"cluster/handover/ownership", "cluster/membership/etcd", "cluster/transport/format", "scripting/lua/authcache",

@@ -16,7 +16,8 @@ import (
 // Plugin is a feature of the broker. One value belongs to one broker.
 //
 // Everything beyond its life cycle is optional. A plugin may implement [SettingsProvider], [Reloader],
-// [HookProvider], [DefaultEnabled], [CommandProvider], [SubcommandProvider], [MetricProvider],
+// [HookProvider], [DefaultEnabled], [DefaultPrioritized], [RuleGranter], [SettingHasher],
+// [CommandProvider], [SubcommandProvider], [MetricProvider],
 // [AlarmProvider], [RouteProvider], [AddressProvider], [Exporter], [Checker], [Warner], [ChangeWarner],
 // [Examiner] and [StatusReporter].
 //
@@ -64,6 +65,24 @@ type HookProvider interface {
 // DefaultEnabled is a plugin with hooks for which plugins.NAME may be on by default.
 type DefaultEnabled interface {
 	EnabledByDefault() bool
+}
+
+// DefaultPrioritized is a plugin with hooks for which plugins.NAME.priority has a default other than 0.
+type DefaultPrioritized interface {
+	DefaultPriority() int
+}
+
+// RuleGranter is a plugin that returns acl.Grants with rules. While it is enabled, the plugin users takes part in
+// decisions even if it has no users or roles.
+type RuleGranter interface {
+	GrantsRules()
+}
+
+// SettingHasher is a plugin with settings that may be passwords in clear text.
+type SettingHasher interface {
+	// HashSetting returns the value that the command set applies and stores for a setting. It returns other
+	// settings, and values that are hashes already, unchanged.
+	HashSetting(key, value string) string
 }
 
 // CommandProvider is a plugin with commands for lunemq-admin and the HTTP API.

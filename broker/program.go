@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -32,7 +33,7 @@ func (p *Program) FullVersion() string { return strings.TrimSpace(p.Version + " 
 
 // Sections returns the declarations of all settings, for conf.New.
 func (p *Program) Sections() []any {
-	switches := conf.Names{Pattern: "plugins.NAME", Defaults: map[string]string{}}
+	switches := conf.Names{Pattern: "plugins.NAME", Defaults: map[string]string{}, Options: map[string]string{}}
 	all := []any{&core.Config{}, &pebblestore.Config{}}
 	for _, x := range p.Plugins {
 		if s, ok := x.(SettingsProvider); ok {
@@ -44,6 +45,9 @@ func (p *Program) Sections() []any {
 		switches.Names = append(switches.Names, x.Name())
 		if d, ok := x.(DefaultEnabled); ok && d.EnabledByDefault() {
 			switches.Defaults[x.Name()] = "on"
+		}
+		if d, ok := x.(DefaultPrioritized); ok {
+			switches.Options["plugins."+x.Name()+".priority"] = strconv.Itoa(d.DefaultPriority())
 		}
 	}
 	if p.Cluster != nil {

@@ -172,6 +172,10 @@ func (l *loader) fill(g *group, v reflect.Value, at []string, bare *string) {
 			val.Origin.Name = otherBrokers[l.compatibility]
 		}
 		text := d.defText
+		if own, ok := l.schema.entryDefaults[val.Key]; ok {
+			text, val.Default = own, own
+			val.set, _ = f.parse(text)
+		}
 		if f.key == "" {
 			from = at[:1]
 			if bare != nil {

@@ -289,6 +289,11 @@ func (a *attachment) resume(now time.Time) {
 	a.conn.unlock(cl)
 	a.conn.spawn(func() {
 		defer a.conn.resumeInput()
+		if user, _ := owner.User(); user != "" && user == a.reg.Info.Username { // only the grants differ
+			a.conn.srv.Restrict(a.reg.Info)
+			a.reserveSession(time.Now())
+			return
+		}
 		q := resumeRequest(owner, a.reg.Info)
 		v, mod := a.conn.srv.MaySubscribe(context.Background(), a.conn.listener.Chain(), q)
 		if v.Decision == hook.OK && mod != nil && mod.Topics != nil {
@@ -327,8 +332,8 @@ func requireUnchanged(v hook.Verdict, asked []hook.Topic, answer *hook.Subscribe
 }
 
 // otherOwner returns the client whose session a connection would resume, if another user had it
-// last. A user does not resume a session of anonymous clients: these could have subscribed to
-// anything for it.
+// last, or the same user with other grants. A user does not resume a session of anonymous clients: these could have
+// subscribed to anything for it.
 func (s *Server) otherOwner(n *registry.Connection) *registry.Client {
 	cl := s.Registry.Get(n.Info.Key)
 	if cl == nil || n.CleanStart {
@@ -337,10 +342,10 @@ func (s *Server) otherOwner(n *registry.Connection) *registry.Client {
 	cl.Lock()
 	defer cl.Unlock()
 	st := cl.Session()
-	if st == nil || !st.Persistent() || st.Username == n.Info.Username {
+	if st == nil || !st.Persistent() || st.Username == n.Info.Username && st.Grants.Equal(n.Info.Grants()) {
 		return nil
 	}
-	if n.Owns && st.Owned {
+	if n.Owns && st.Owned && st.Username != n.Info.Username {
 		n.CleanStart = true
 		return nil
 	}

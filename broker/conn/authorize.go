@@ -95,10 +95,10 @@ func (s *Server) needsAuth(d *Listener, chain *hook.Chain, c *hook.Client) bool 
 // plugin can check the user name, the client becomes anonymous.
 func (s *Server) MayRegister(ctx context.Context, d *Listener, chain *hook.Chain,
 	q *hook.Register) (hook.Verdict, *hook.RegisterResult) {
-	if d.acceptsIdentity(q.Client) {
+	if q.AuthState == nil && d.acceptsIdentity(q.Client) {
 		return hook.Verdict{Decision: hook.OK, Reason: "the user name comes from a client certificate, and accept_certificate_identity is on for " + d.Info.Name}, nil
 	}
-	if !s.needsAuth(d, chain, q.Client) {
+	if q.AuthState == nil && !s.needsAuth(d, chain, q.Client) {
 		v := hook.Verdict{Decision: hook.OK, Reason: "allow_anonymous is on: authentication plugins are skipped"}
 		if c := q.Client; c.HasUser && !c.Proven && s.Settings.Load().CheckUsernames {
 			v.Reason = "allow_anonymous is on, and no plugin can check the user name: the client is anonymous"
@@ -278,9 +278,25 @@ var reservedTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.TopicNameInvali
 func (s *Server) MayPublish(ctx context.Context, chain *hook.Chain,
 	q *hook.Publish) (hook.Verdict, *hook.PublishResult) {
 	if reserved(q.Message) {
+		if service, plugin := chain.Service(q.Message.Topic); service != nil && !q.Will {
+			return mayRequest(service, plugin, q), nil
+		}
 		return s.mayPublishState(ctx, chain, q)
 	}
 	return s.askPublish(ctx, chain, q)
+}
+
+// mayRequest decides whether a client may send a request to the service of a plugin.
+func mayRequest(service hook.Service, plugin string, q *hook.Publish) hook.Verdict {
+	began := time.Now()
+	v := service.Authorize(q.Client)
+	if v.Decision != hook.OK {
+		v.Decision = hook.Deny
+	}
+	if q.Record != nil {
+		q.Record(hook.Call{Point: "auth_on_publish", Plugin: plugin, Verdict: v, Began: began, Took: time.Since(began)})
+	}
+	return v
 }
 
 // askPublish asks the plugins about a message and checks their changes.

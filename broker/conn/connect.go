@@ -51,7 +51,7 @@ func (in *reader) connect(now time.Time, p *packet.Connect) {
 // authenticateClient asks the plugins about the client, on a worker if they may block or the password must
 // wait.
 func (in *reader) authenticateClient(now time.Time, p *packet.Connect) {
-	blocks := in.chain.BlocksRegister() && in.conn.srv.needsAuth(in.conn.listener, in.chain, in.conn.info)
+	blocks := in.chain.BlocksRegister() && (in.conn.authState() != nil || in.conn.srv.needsAuth(in.conn.listener, in.chain, in.conn.info))
 	blocks = blocks || p.Will != nil && in.chain.BlocksPublish(p.Will.Topic, len(p.Will.Payload))
 	var login LoginAttempt
 	if p.HasPassword {
@@ -63,7 +63,7 @@ func (in *reader) authenticateClient(now time.Time, p *packet.Connect) {
 // callAuthOnRegister asks the plugins about the client.
 func (in *reader) callAuthOnRegister(now time.Time, p *packet.Connect, login LoginAttempt) {
 	r := &hook.Register{Client: in.conn.info, CleanStart: p.CleanStart, Properties: connectProperties(p),
-		Record: in.conn.recorder(""), Gone: in.conn.gone}
+		Record: in.conn.recorder(""), Gone: in.conn.gone, AuthState: in.conn.takeAuthState()}
 	if p.HasPassword {
 		r.Password = p.Password
 	}
@@ -273,17 +273,37 @@ type authentication struct {
 	connect *packet.Connect // held until authentication has finished; nil once connected
 	last    []byte          // data of the last step, for CONNACK
 	expires time.Time       // hook.AuthResult.Expires of the last step before CONNACK
+	state   any             // hook.AuthResult.State of the last step
+}
+
+// authState returns what a plugin has kept from the last step of enhanced authentication.
+func (c *Conn) authState() any {
+	if c.extra == nil || c.extra.auth == nil {
+		return nil
+	}
+	return c.extra.auth.state
+}
+
+// takeAuthState is like authState, and forgets the state.
+func (c *Conn) takeAuthState() (state any) {
+	if state = c.authState(); state != nil {
+		c.extra.auth.state = nil
+	}
+	return state
 }
 
 // handleAuth handles an AUTH packet.
 func (in *reader) handleAuth(now time.Time, p *packet.Auth) {
+	if p.Code == mqtt.Reauthenticate {
+		in.conn.takeAuthState()
+	}
 	in.authStep(now, p.Method, p.Data, in.conn.extra == nil || in.conn.extra.auth == nil || in.conn.extra.auth.connect == nil, true)
 }
 
 // authStep asks the plugins about one step of enhanced authentication, on a worker if they may block or
 // the step must wait. continued is set for AUTH, as opposed to CONNECT.
 func (in *reader) authStep(now time.Time, method string, data []byte, again, continued bool) {
-	a := &hook.Auth{Client: in.conn.info, Method: method, Data: data, Again: again, Record: in.conn.recorder("")}
+	a := &hook.Auth{Client: in.conn.info, Method: method, Data: data, Again: again, State: in.conn.takeAuthState(), Record: in.conn.recorder("")}
 	x := Login(in.conn.info, in.conn.info.Username, string(data))
 	x.ClientID += "\x00" + method // keeps these steps apart from the client's password
 	x.Continued = continued
@@ -320,7 +340,13 @@ func (in *reader) callOnAuth(now time.Time, a *hook.Auth, login LoginAttempt) {
 		x = in.conn.extra.auth
 	}
 	if x != nil {
-		p = x.connect
+		if p = x.connect; p != nil || r.Continue {
+			x.state = r.State
+		}
+	}
+	regranted := a.Again && !r.Continue && r.Grants != nil && cl != nil && !r.Grants.Equal(in.conn.info.Grants())
+	if regranted {
+		cl.ReplaceGrants(in.conn, r.Grants)
 	}
 	var err error
 	switch {
@@ -343,6 +369,9 @@ func (in *reader) callOnAuth(now time.Time, a *hook.Auth, login LoginAttempt) {
 	in.conn.unlock(cl)
 	if after != nil {
 		after()
+	}
+	if regranted {
+		in.conn.srv.GrantsChanged(in.conn.info.Key)
 	}
 	if ready && p != nil {
 		in.authenticateClient(now, p)

@@ -293,6 +293,10 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 	if v.Decision != hook.OK {
 		return 0, c.refusePublish(m, v)
 	}
+	if service, _ := chain.Service(m.Topic); service != nil {
+		service.Serve(ctx, c.info, m.Payload)
+		return 0, nil
+	}
 	if mod != nil {
 		Rewrite(now, m, mod)
 		c.srv.paces.throttle(now, c.info, mod.Throttle)

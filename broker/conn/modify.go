@@ -24,6 +24,7 @@ func applyRegister(mod *hook.RegisterResult, reg *registry.Connection, p *sessio
 	if mod.Username != nil {
 		reg.Info.Username, reg.Info.HasUser = *mod.Username, true
 	}
+	reg.Info.SetGrants(mod.Grants)
 	set(&reg.CleanStart, mod.CleanStart)
 	set(&reg.Expiry, mod.SessionExpiry)
 	if mod.CleanStart != nil && !v5 {

@@ -53,6 +53,12 @@ func (in *reader) authorizePublish(now time.Time, ev session.Event, m *mqtt.Mess
 		in.refusePublish(now, ev, m, v, reserved(m))
 		return
 	}
+	if reserved(m) {
+		if service, _ := in.chain.Service(m.Topic); service != nil {
+			in.serve(ev, service, m)
+			return
+		}
+	}
 	qos := m.QoS // the packet's QoS determines the response
 	if mod != nil {
 		in.modify(now, m, mod)
@@ -70,6 +76,21 @@ func (in *reader) authorizePublish(now time.Time, ev session.Event, m *mqtt.Mess
 		}
 	}
 	in.paceMessages(now)
+}
+
+// serve passes an authorized request to a service on a worker, and then acknowledges it.
+func (in *reader) serve(ev session.Event, service hook.Service, m *mqtt.Message) {
+	slot := ev.Slot
+	in.runOnWorker(func(now time.Time) {
+		service.Serve(context.Background(), in.conn.info, m.Payload)
+		if m.QoS == mqtt.ExactlyOnce {
+			in.storePacketID(slot)
+		}
+		if m.QoS > mqtt.AtMostOnce {
+			in.replies = append(in.replies, reply{slot: slot, kind: session.WantPublish, stored: m.QoS == mqtt.ExactlyOnce})
+		}
+		in.paceMessages(now)
+	})
 }
 
 // route routes in.burst. qos is that of its packets, and slot that of the first response.

@@ -60,6 +60,11 @@ type Server struct {
 	Journal trace.Journal
 	// Chain returns the active global chain, for wills and observers.
 	Chain func() *hook.Chain
+	// Restrict removes the subscriptions of a session that its next client is not authorized for, with their queued
+	// messages. It may block.
+	Restrict func(next *hook.Client)
+	// GrantsChanged is called after a re-authentication has changed the permissions of a client. It must not block.
+	GrantsChanged func(key mqtt.SessionKey)
 
 	// Connected counts accepted connections, ConnectedWS those of them that came
 	// over WebSocket.

@@ -52,6 +52,12 @@ func (in *reader) removeSubscriptions(now time.Time, slot session.Slot, kind ses
 		if i%filterChunk == filterChunk-1 && !in.yieldLock(cl) {
 			break
 		}
+		if code := in.chain.RefusesUnsubscribe(in.conn.info, f); code.IsError() {
+			if i < len(codes) {
+				codes[i] = code
+			}
+			continue
+		}
 		if !in.removeSubscription(cl, f, &set) && i < len(codes) {
 			codes[i] = session.Missing(f)
 		}

@@ -167,7 +167,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.Router = router.New(b.Metrics, cfg.Sessions.Overlapping == "each", p.Pressure.RoomForRetained)
 	b.drops = &dropLog{log: p.Log.With("area", "clients"), peer: b.peerOf}
 	b.Server = &conn.Server{Router: b.Router, Store: p.Store, StoreReader: p.Store, Metrics: b.Metrics, Log: p.Log.With("area", "clients"),
-		Settings: &b.settings, Chain: chain, Pressure: p.Pressure}
+		Settings: &b.settings, Chain: chain, Pressure: p.Pressure, Restrict: b.restrict, GrantsChanged: b.grantsChanged}
 	b.Registry = registry.New(registry.Deps{
 		Store: p.Store, Metrics: b.Metrics, Chain: chain,
 		Unsubscribe: func(c *registry.Client, sub mqtt.Subscription) {

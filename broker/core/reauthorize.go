@@ -30,7 +30,23 @@ func (b *Broker) reauthorize(ctx context.Context, username string, key mqtt.Sess
 	if !ok {
 		return 0, false, nil
 	}
-	client := identity(&info, username)
+	changed, err = b.reauthorizeAs(ctx, c, &info, identity(&info, username), about)
+	return changed, true, err
+}
+
+// restrict implements conn.Server.Restrict.
+func (b *Broker) restrict(next *hook.Client) {
+	if c := b.Registry.Get(next.Key); c != nil {
+		if info, ok := c.Info(true); ok {
+			_, _ = b.reauthorizeAs(context.Background(), c, &info, next, nil) // a store that fails also refuses the client
+		}
+	}
+}
+
+// reauthorizeAs is reauthorize for the session c, with the permissions of client.
+func (b *Broker) reauthorizeAs(ctx context.Context, c *registry.Client, info *registry.Info, client *hook.Client,
+	about func(client *hook.Client, sent string) bool) (changed int, err error) {
+	key := info.Key
 	var refused []string // filters
 	for sent, sub := range info.Subscriptions {
 		if about != nil && !about(client, sent) {
@@ -60,12 +76,13 @@ func (b *Broker) reauthorize(ctx context.Context, username string, key mqtt.Sess
 			refused = append(refused, sub.Filter)
 		}
 	}
-	return changed, true, errors.Join(err, b.dropRefused(ctx, c, refused))
+	return changed, errors.Join(err, b.dropRefused(ctx, c, refused))
 }
 
 // identity returns the client for questions to plugins, connected or not.
 func identity(info *registry.Info, username string) *hook.Client {
 	client := &hook.Client{Key: info.Key, Version: mqtt.V311, Username: username, HasUser: username != ""}
+	client.SetGrants(info.Grants)
 	if i := info.Client; i != nil {
 		client.Version, client.Bridge, client.Peer, client.Listener = i.Version, i.Bridge, i.Peer, i.Listener
 	}
@@ -222,9 +239,10 @@ func (b *Broker) Review(x hook.Revocation, done func()) {
 		had := dropped.Count()
 		clients, subscriptions := b.reviewAll(ctx, x)
 		if subscriptions > 0 {
-			b.Log.Warn("ACL file changed: removed subscriptions that it no longer permits", "clients", clients, "subscriptions", subscriptions,
-				"messages_dropped", dropped.Count()-had, "remedy", "explain last lists them; if the change was a mistake, fix the "+
-					"file and have the clients subscribe again")
+			changed, _ := describe(x)
+			b.Log.Warn(changed+" changed: removed subscriptions that it no longer permits", "clients", clients, "subscriptions", subscriptions,
+				"messages_dropped", dropped.Count()-had, "remedy", "explain last lists them; if the change was a mistake, undo "+
+					"it and have the clients subscribe again")
 		}
 		if done != nil && ctx.Err() == nil {
 			done()
@@ -239,6 +257,32 @@ func (b *Broker) Review(x hook.Revocation, done func()) {
 // refused. It returns immediately.
 func (b *Broker) Reauthorize(username string, key mqtt.SessionKey) {
 	b.background.Go(func() { _, _, _ = b.reauthorize(context.Background(), username, key, nil) })
+}
+
+// grantsChanged authorizes the subscriptions and the will of a client again.
+func (b *Broker) grantsChanged(key mqtt.SessionKey) {
+	b.background.Go(func() {
+		if c := b.Registry.Get(key); c != nil {
+			if info, ok := c.Info(false); ok {
+				b.revoke(context.Background(), c, &info, allPermissions{})
+			}
+		}
+	})
+}
+
+// allPermissions is the hook.Revocation that selects each subscription and will.
+type allPermissions struct{}
+
+func (allPermissions) Connection(*hook.Client) bool           { return false }
+func (allPermissions) Subscription(*hook.Client, string) bool { return true }
+func (allPermissions) Will(*hook.Client, string) bool         { return true }
+
+// describe returns the texts of hook.Described.
+func describe(x hook.Revocation) (changed, disconnected string) {
+	if d, ok := x.(hook.Described); ok {
+		return d.Describe()
+	}
+	return "ACL file", "its user was removed from the password file, or has a new password"
 }
 
 // lockUnless locks mu unless stop is closed first. The caller that closes stop may hold the lock and wait
@@ -326,12 +370,13 @@ func (b *Broker) revoke(ctx context.Context, c *registry.Client, info *registry.
 	}
 	changed, _, err := b.reauthorize(ctx, info.Username, key, x.Subscription)
 	if err != nil && ctx.Err() == nil {
-		b.Log.Error("cannot remove some subscriptions that the ACL file no longer permits", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "err", err, "remedy", "lunemq-admin session reauthorize")
+		b.Log.Error("cannot remove some subscriptions that are no longer permitted", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "err", err, "remedy", "lunemq-admin session reauthorize")
 	}
 	if info.Client != nil && x.Connection(info.Client) &&
 		b.Registry.DisconnectClient(time.Now(), info.Client, mqtt.NotAuthorized) {
-		b.Log.Info("client disconnected: its user was removed from the password file, or has a new password", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "username", info.Username)
-		b.recordRevocation(info.Client, "connection", "", "disconnected", hook.Verdict{Reason: "the user was removed from the password file, or has a new password"})
+		_, why := describe(x)
+		b.Log.Info("client disconnected: "+why, "client_id", key.ClientID, "mountpoint", key.Mountpoint, "username", info.Username)
+		b.recordRevocation(info.Client, "connection", "", "disconnected", hook.Verdict{Reason: why})
 	}
 	return changed
 }

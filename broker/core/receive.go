@@ -3,12 +3,14 @@ package core
 import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
 )
 
 // mightReceive implements registry.Deps.MightReceive. The store does not record the listener of a session, so a
 // message is queued if any listener would deliver it. Sessions of bridges are not restricted.
-func (b *Broker) mightReceive(key mqtt.SessionKey, username, topic string) bool {
+func (b *Broker) mightReceive(key mqtt.SessionKey, username string, grants *acl.Grants, topic string) bool {
 	client := &hook.Client{Key: key, Username: username, HasUser: username != ""}
+	client.SetGrants(grants)
 	permitted := true // until a listener is open
 	b.Listeners.opened.Range(func(_, info any) bool {
 		client.Listener = info.(*hook.ListenerInfo)

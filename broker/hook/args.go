@@ -7,10 +7,11 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
 )
 
 // Client describes a client to hooks. There is one per network connection. Immutable once the
-// client is registered.
+// client is registered, except for its Grants.
 type Client struct {
 	Key      mqtt.SessionKey
 	Username string
@@ -22,9 +23,16 @@ type Client struct {
 	Peer     netip.AddrPort // zero for Unix sockets
 	Listener *ListenerInfo  // read-only, shared between clients; nil = none, see Through
 
-	kept  atomic.Pointer[any]
-	Proof uint64 // see Verdict.Proof; set before the client is registered
+	grants atomic.Pointer[acl.Grants]
+	kept   atomic.Pointer[any]
+	Proof  uint64 // see Verdict.Proof; set before the client is registered
 }
+
+// Grants returns the permissions that the client got when it authenticated, nil if it got none.
+func (c *Client) Grants() *acl.Grants { return c.grants.Load() }
+
+// SetGrants is called by the broker. Plugins return Grants in RegisterResult and AuthResult.
+func (c *Client) SetGrants(g *acl.Grants) { c.grants.Store(g) }
 
 // Through returns the listener the client came through, a zero one for none.
 func (c *Client) Through() ListenerInfo {
@@ -110,13 +118,22 @@ type Register struct {
 	// Gone reports whether the client has closed the connection, so that
 	// the answer is not needed; nil = unknown. It may be called at any time.
 	Gone func() bool
+	// AuthState is AuthResult.State of the last step of enhanced authentication, nil without one.
+	AuthState any
+
+	beforeRefusal []func()
 }
+
+// BeforeRefusal makes the chain call f if no plugin accepts the client. A plugin that passes on an unknown user
+// can so take as long as for a wrong password, without delaying the users of later plugins.
+func (r *Register) BeforeRefusal(f func()) { r.beforeRefusal = append(r.beforeRefusal, f) }
 
 // RegisterResult carries the modifiers of an accepted registration; nil fields
 // change nothing.
 type RegisterResult struct {
 	Key                      *mqtt.SessionKey
 	Username                 *string
+	Grants                   *acl.Grants // replace the roles that a stored user of the same name has
 	CleanStart               *bool
 	SessionExpiry            *time.Duration
 	MaxMessageSize           *int
@@ -245,12 +262,19 @@ type Auth struct {
 	Method string
 	Data   []byte
 	Again  bool // re-authentication of a connected client
+	State  any  // AuthResult.State of the previous step; nil for the first one
 	Record Recorder
 }
 
 // AuthResult is the answer to the client. Continue requests another step.
 type AuthResult struct {
-	Continue       bool
+	Continue bool
+	// State is passed to the next step, and after the last one to AuthOnRegister. If it is not nil then, plugins
+	// are asked about the client even where anonymous clients are accepted.
+	State any
+	// Grants, if not nil, replace those of the client after the last step of a re-authentication. The broker then
+	// authorizes its subscriptions and its will again.
+	Grants         *acl.Grants
 	Data           []byte
 	ReasonString   string
 	UserProperties []mqtt.UserProperty

@@ -152,6 +152,11 @@ type Plugin struct {
 	// CONNACK, and at Host.RecheckAdmission. It may be called with the client's lock held, so it must neither block nor
 	// call the broker, and it must have no side effects. nil = all clients are admitted.
 	Admit func(c *Client) Verdict
+	// MayUnsubscribe reports whether a client may end a subscription, on listeners where the plugin authorizes. It
+	// must not block. nil = it may.
+	MayUnsubscribe func(c *Client, filter string) bool
+	// Services handle the messages that clients publish to topic names below ControlPrefix.
+	Services map[string]Service
 	// NoUsers reports whether AuthOnRegister knows no user at present, and so can check no
 	// user name. Called for each client that connects with one; nil = it can.
 	NoUsers func() bool

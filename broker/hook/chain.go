@@ -254,10 +254,18 @@ func (c *Chain) callAdmit(e *entry[func(*Client) Verdict], client *Client) (v Ve
 }
 
 // AuthOnRegister decides whether a client may connect. Without a permission it is refused.
-func (c *Chain) AuthOnRegister(ctx context.Context, r *Register) (Verdict, *RegisterResult) {
+func (c *Chain) AuthOnRegister(ctx context.Context, r *Register) (final Verdict, _ *RegisterResult) {
 	if c == nil {
 		return noPlugin, nil
 	}
+	defer func() {
+		for _, f := range r.beforeRefusal {
+			if final.Decision != OK {
+				f()
+			}
+		}
+		r.beforeRefusal = nil
+	}()
 	var last passed
 	for i := range c.authOnRegister {
 		v, res := callHook(ctx, c, &c.authOnRegister[i], "auth_on_register", r.Record, AuthOnRegister.AuthOnRegister, r)

@@ -11,3 +11,9 @@ type Revocation interface {
 	// Will reports whether the change affects the topic of a will.
 	Will(c *Client, topic string) bool
 }
+
+// Described is a Revocation that names its cause, for the log and for explain last.
+type Described interface {
+	// Describe returns what has changed, such as "ACL file", and why Connection has selected a client.
+	Describe() (changed, disconnected string)
+}

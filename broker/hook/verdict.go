@@ -43,7 +43,7 @@ type Verdict struct {
 	// wrong password, or the code reveals which users exist.
 	InvalidCredentials bool
 	// Proof identifies the password that the client authenticated with, if the plugin can later report that
-	// it is no longer valid; otherwise 0.
+	// it is no longer valid; otherwise 0. The plugin passwd sets one of the two lowest bits, and users neither.
 	Proof uint64
 	// ReasonString and ServerReference are sent to 5.0 clients that asked for
 	// problem information, on Deny.

@@ -2,6 +2,7 @@ package session
 
 import (
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -11,7 +12,13 @@ func (s *State) Persistent() bool { return s.Expiry > 0 }
 
 // Record returns the session record for the store, without the subscriptions.
 func (s *State) Record() *store.Session {
-	return &store.Session{Key: *s.Key, Username: store.Owner(s.Username, s.Owned), Expiry: s.Expiry}
+	return &store.Session{Key: *s.Key, Username: store.WithGrants(store.Owner(s.Username, s.Owned), s.Grants.Encode()), Expiry: s.Expiry}
+}
+
+// RestoreUser sets the user of the session and its permissions from a record.
+func (s *State) RestoreUser(r *store.Session) {
+	s.Username, s.Owned = store.User(r.Username)
+	s.Grants = acl.DecodeGrants(store.Grants(r.Username))
 }
 
 // PutAs stores r as the session's record, in place of what Record returns. put is its number: while

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/session/queue"
@@ -20,6 +21,7 @@ import (
 type State struct {
 	Key      *mqtt.SessionKey // read-only; shared with the client
 	Username string           // of the last client
+	Grants   *acl.Grants      // of the last client
 	// Expiry is how long the session outlives its connection: 0 = it ends with the connection,
 	// store.Forever = it never expires.
 	Expiry time.Duration
@@ -118,7 +120,7 @@ func (s *State) PutRecord(b *store.Batch, sync bool) {
 //
 // Spec: MQTT 3.1.1 §4.6 [MQTT-4.6.0-1].
 func (s *State) Restore(r *store.Session, entries []store.Entry, inbound []uint16, more, moreBytes int, sent uint64) {
-	s.Username, s.Owned = store.User(r.Username)
+	s.RestoreUser(r)
 	s.Expiry, s.stored, s.kept = r.Expiry, true, true
 	s.subscriptions.grow(len(r.Subscriptions))
 	for _, sub := range r.Subscriptions {

@@ -12,7 +12,7 @@ import (
 // Session is the record of a persistent session, without its messages and packet identifiers.
 type Session struct {
 	Key           mqtt.SessionKey
-	Username      string              // see User
+	Username      string              // see User and Grants
 	Subscriptions []mqtt.Subscription // as read; PutSession ignores them, see Batch.AddSession
 	Expiry        time.Duration       // session expiry interval; Forever = never
 	Offline       time.Time           // when the connection ended; zero while connected
@@ -41,7 +41,31 @@ func Owner(name string, owned bool) string {
 
 // User returns the user name in Session.Username, and whether only this user may resume the
 // session.
-func User(username string) (name string, owned bool) { return strings.CutPrefix(username, OwnedPrefix) }
+func User(username string) (name string, owned bool) {
+	if i := strings.LastIndex(username, grantsSeparator); i >= 0 {
+		username = username[:i]
+	}
+	return strings.CutPrefix(username, OwnedPrefix)
+}
+
+// grantsSeparator precedes the grants in Session.Username.
+const grantsSeparator = "\x00\x01"
+
+// WithGrants appends encoded acl.Grants, which may be "", to a result of Owner.
+func WithGrants(owner, grants string) string {
+	if grants == "" && !strings.Contains(owner, grantsSeparator) { // a plugin may have set any name
+		return owner
+	}
+	return owner + grantsSeparator + grants
+}
+
+// Grants returns what WithGrants has appended to Session.Username.
+func Grants(username string) string {
+	if i := strings.LastIndex(username, grantsSeparator); i >= 0 {
+		return username[i+len(grantsSeparator):]
+	}
+	return ""
+}
 
 // Entry is a stored message of a session's queue.
 type Entry struct {

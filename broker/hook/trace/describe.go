@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"strconv"
@@ -16,9 +17,9 @@ import (
 // withheld replaces a client's secret.
 const withheld = "withheld"
 
-// withhold returns a packet without its secrets: passwords and the data of enhanced authentication.
-// changed reports whether it is a copy.
-func withhold(p packet.Packet) (clean packet.Packet, changed bool) {
+// withhold returns a packet without its secrets: passwords, the data of enhanced authentication, and requests to
+// services. topic is the name that a topic alias stands for. changed reports whether it is a copy.
+func withhold(p packet.Packet, topic string) (clean packet.Packet, changed bool) {
 	hide := func(b *[]byte) {
 		if *b != nil {
 			*b, changed = []byte(withheld), true
@@ -38,6 +39,12 @@ func withhold(p packet.Packet) (clean packet.Packet, changed bool) {
 		x := *p
 		hide(&x.Data)
 		clean = &x
+	case *packet.Publish:
+		if strings.HasPrefix(cmp.Or(p.Topic, topic), hook.ControlPrefix) {
+			x := *p
+			hide(&x.Payload)
+			clean = &x
+		}
 	}
 	if !changed {
 		return p, false

@@ -135,7 +135,7 @@ func (w *tracer) received(now time.Time, c *hook.Client, key mqtt.SessionKey, v 
 
 // show encodes one packet without its secrets.
 func (w *tracer) show(f *flow, e *event) []byte {
-	if p, changed := withhold(e.packet); changed {
+	if p, changed := withhold(e.packet, e.topic); changed {
 		e.packet, e.raw = p, p.Append(nil, f.version)
 	}
 	out := w.w.packet(f, e)

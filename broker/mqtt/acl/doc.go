@@ -6,5 +6,5 @@
 // docs/guides/authentication.md has the rules for operators. The package has no state and does not store rules.
 //
 // Spec: MQTT 5.0 §4.7 (topic filters), §4.8.2 (shared subscriptions).
-// Read first: match.go.
+// Read first: match.go. grants.go has the permissions that a client gets when it authenticates.
 package acl

@@ -117,6 +117,7 @@ func (x *explanation) connect(ctx context.Context, limits *listener.Limits, p *p
 			x.client.Username, x.client.HasUser = *mod.Username, true
 		}
 		x.client.Keep(nil)
+		x.client.SetGrants(mod.Grants)
 	}
 	if v.Decision == hook.OK {
 		n := &registry.Connection{Info: x.client, Owns: x.b.Settings().Session.OwnedByUser()}

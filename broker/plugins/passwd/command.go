@@ -3,7 +3,6 @@ package passwd
 import (
 	"bufio"
 	"bytes"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +13,8 @@ import (
 	"syscall"
 
 	"golang.org/x/term"
+
+	"github.com/lunemq/lunemq/broker/plugins/internal/pwhash"
 )
 
 const passwdUsage = `Usage: lunemq passwd [-c [-f]] FILE USER    set the password of a user
@@ -115,7 +116,7 @@ func setPassword(c passwdCall, stdin io.Reader, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	line := c.user + ":" + HashPassword(password, newSalt())
+	line := c.user + ":" + HashPassword(password, pwhash.NewSalt())
 	if at := f.Find(c.user); at >= 0 {
 		f.Lines[at] = line
 	} else {
@@ -166,7 +167,7 @@ func upgradePasswords(file string) error {
 	}
 	var bad []error
 	for i, line := range f.Lines {
-		if f.Lines[i], err = HashLine(strings.TrimSuffix(line, "\r"), newSalt()); err != nil {
+		if f.Lines[i], err = HashLine(strings.TrimSuffix(line, "\r"), pwhash.NewSalt()); err != nil {
 			bad = append(bad, fmt.Errorf("%s:%d: %w", file, i+1, err))
 		}
 	}
@@ -174,12 +175,6 @@ func upgradePasswords(file string) error {
 		return errors.Join(append(bad, errors.New("nothing was changed"))...)
 	}
 	return f.Write()
-}
-
-func newSalt() []byte {
-	salt := make([]byte, 16)
-	rand.Read(salt) // never fails
-	return salt
 }
 
 // askPassword reads the password twice: from a terminal without echo, otherwise from two lines of

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/plugins/internal/pwhash"
 	"github.com/lunemq/lunemq/broker/plugins/internal/watched"
 )
 
@@ -20,8 +21,7 @@ type Passwd struct {
 	open         func(setting, path string, reload time.Duration) (*watched.File[users], error)
 	changed      func(*Change) // may be nil
 	settingUsers atomic.Pointer[settingUsers]
-	hashQueue    hashQueue
-	verified     verifiedCache
+	checker      pwhash.Checker
 	upgrader     upgrader
 }
 
@@ -116,7 +116,7 @@ func (p *Passwd) find(u *users, name string) (h hash, at hook.Verdict, known boo
 // slowest returns the hash that takes most time to check.
 func (p *Passwd) slowest(u *users) hash {
 	h, named := u.slowest, p.settingUsers.Load().slowest
-	if named.iterations > h.iterations {
+	if named.Cost() > h.Cost() {
 		return named
 	}
 	return h
@@ -150,24 +150,15 @@ func (p *Passwd) AuthOnRegister(_ context.Context, r *hook.Register) (hook.Verdi
 	h, at, known := p.find(u, r.Client.Username)
 	slowest := p.slowest(u)
 	if !known {
-		p.hashQueue.check(&slowest, r)
+		p.checker.Delay(&slowest.Hash, r)
 		return hook.Verdict{File: at.File, Reason: "the user is not in the password file", InvalidCredentials: true}, nil
 	}
-	at.Decision, at.Proof = hook.OK, h.proof()
-	slow := h.iterations >= slowHash
-	right, gone := slow && p.verified.has(&h, r.Password), false
-	if !right {
-		if right, gone = p.hashQueue.check(&h, r); right && slow {
-			p.verified.add(&h, r.Password)
-		}
-	}
+	at.Decision, at.Proof = hook.OK, h.Proof()
+	right, gone := p.checker.Check(&h.Hash, &slowest.Hash, r)
 	if gone {
 		return hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: "the client disconnected before its password was checked"}, nil
 	}
 	if !right {
-		if 2*h.iterations < slowest.iterations {
-			p.hashQueue.check(&slowest, r)
-		}
 		at.Decision, at.Code, at.InvalidCredentials = hook.Deny, mqtt.BadUserNameOrPassword, true
 		at.Reason = fmt.Sprintf("wrong password for user %q", r.Client.Username)
 		return at, nil
@@ -176,6 +167,41 @@ func (p *Passwd) AuthOnRegister(_ context.Context, r *hook.Register) (hook.Verdi
 		p.upgrader.add(time.Now(), r.Client.Username, &h, r.Password)
 	}
 	return at, nil
+}
+
+// hash is a hashed password and its line in the password file.
+type hash struct {
+	pwhash.Hash
+	line int32
+}
+
+// syntaxError is a watched.LineError without its position.
+type syntaxError struct{ problem, remedy string }
+
+func parseHash(text string) (hash, *syntaxError) {
+	h, err := pwhash.Parse(text)
+	if err != nil {
+		return hash{}, &syntaxError{err.Error(), "set the password again with lunemq passwd"}
+	}
+	return hash{Hash: h}, nil
+}
+
+// HashPassword returns the Argon2id hash of a password as a password file has it. The salt should be 16 random
+// bytes.
+func HashPassword(password, salt []byte) string { return pwhash.New(password, salt) }
+
+// Hashes returns the hashed passwords of a password file by user name. The error joins a *watched.LineError for each
+// invalid line.
+func Hashes(path, text string) (map[string]string, error) {
+	if _, err := parseUsers(path, text); err != nil {
+		return nil, err
+	}
+	all := map[string]string{}
+	for _, line := range watched.Lines(text) {
+		name, secret, _ := strings.Cut(line, ":")
+		all[name] = secret
+	}
+	return all, nil
 }
 
 // users is the content of a password file:
@@ -211,7 +237,7 @@ func parseUsers(path, text string) (*users, error) {
 		}
 		h.line = int32(n)
 		u.byName[strings.Clone(name)] = h // a substring would keep the whole text in memory
-		if h.iterations > u.slowest.iterations {
+		if h.Cost() > u.slowest.Cost() {
 			u.slowest = h
 		}
 	}
@@ -268,7 +294,7 @@ func HashLine(line string, salt []byte) (string, error) {
 	switch {
 	case password == "":
 		return "", fmt.Errorf("auth: user %q has an empty password", name)
-	case strings.HasPrefix(password, "$argon2id$"), strings.HasPrefix(password, "$6$"), strings.HasPrefix(password, "$7$"):
+	case pwhash.Is(password):
 		if _, f := parseHash(strings.TrimRight(password, " \t")); f != nil {
 			return "", fmt.Errorf("auth: user %q: %s", name, f.problem)
 		}

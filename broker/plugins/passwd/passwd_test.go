@@ -82,7 +82,7 @@ func TestPasswd_AuthOnRegister(t *testing.T) {
 func TestPasswd_UnknownUserCostsTheSame(t *testing.T) {
 	f := func(text string, iterations int32) {
 		t.Helper()
-		if got := passwdOf(t, text).file.Current.Load().slowest.iterations; got != iterations {
+		if got := passwdOf(t, text).file.Current.Load().slowest.Cost(); got != iterations {
 			t.Errorf("got %d iterations, want %d", got, iterations)
 		}
 	}
@@ -237,7 +237,7 @@ func FuzzParseUsers(f *testing.F) {
 				t.Fatalf("%q: %q: %v", line, hashed, err)
 			}
 			name, password, _ := strings.Cut(line, ":")
-			if h, known := u.byName[name]; known && hashed != line && !h.matches([]byte(password)) {
+			if h, known := u.byName[name]; known && hashed != line && !h.Matches([]byte(password)) {
 				t.Fatalf("%q: %q does not let %q in", line, hashed, password)
 			}
 		}
@@ -249,7 +249,7 @@ func TestHash_KeepsPassword(t *testing.T) {
 	backing := []byte("secretXXXXXXXXXXXXXXXX")
 	p := passwdOf(t, ann)
 	h := p.file.Current.Load().byName["ann"]
-	if !h.matches(backing[:6]) || !bytes.Equal(backing, []byte("secretXXXXXXXXXXXXXXXX")) {
+	if !h.Matches(backing[:6]) || !bytes.Equal(backing, []byte("secretXXXXXXXXXXXXXXXX")) {
 		t.Errorf("got %q", backing)
 	}
 }

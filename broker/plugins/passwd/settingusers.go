@@ -1,10 +1,10 @@
 package passwd
 
 import (
-	"crypto/rand"
 	"errors"
 	"maps"
 
+	"github.com/lunemq/lunemq/broker/plugins/internal/pwhash"
 	"github.com/lunemq/lunemq/conf/value"
 )
 
@@ -28,7 +28,7 @@ func (k *settingUsers) update(passwords map[string]value.Secret) (*settingUsers,
 			}
 		}
 		next.hashes[name] = h
-		if h.iterations > next.slowest.iterations {
+		if h.Cost() > next.slowest.Cost() {
 			next.slowest = h
 		}
 	}
@@ -37,9 +37,7 @@ func (k *settingUsers) update(passwords map[string]value.Secret) (*settingUsers,
 
 // hashOf returns the hash of a password that is in clear text or a hash already.
 func hashOf(name, password string) (h hash, err error) {
-	salt := make([]byte, 16)
-	rand.Read(salt) // never fails
-	line, err := HashLine(name+":"+password, salt)
+	line, err := HashLine(name+":"+password, pwhash.NewSalt())
 	if err != nil {
 		return h, err
 	}

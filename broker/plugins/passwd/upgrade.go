@@ -48,7 +48,7 @@ func (r *upgrader) configure(path string, on bool) {
 
 // add queues a new hash for a user that h has accepted, if h is weak.
 func (r *upgrader) add(now time.Time, name string, h *hash, password []byte) {
-	if !h.weak() || len(h.salt) < minSalt || !r.mu.TryLock() { // the next login tries again
+	if !h.Weak() || len(h.Salt()) < minSalt || !r.mu.TryLock() { // the next login tries again
 		return
 	}
 	defer r.mu.Unlock()
@@ -58,8 +58,8 @@ func (r *upgrader) add(now time.Time, name string, h *hash, password []byte) {
 	if r.waiting == nil {
 		r.waiting = map[string]newHash{}
 	}
-	// the salt stays, see samePassword
-	r.waiting[name] = newHash{before: h.proof(), hash: HashPassword(password, h.salt)}
+	// the salt stays, see pwhash.SamePassword
+	r.waiting[name] = newHash{before: h.Proof(), hash: HashPassword(password, h.Salt())}
 	r.notUntil = time.Now().Add(upgradePause)
 	if r.timer == nil {
 		r.timer = time.AfterFunc(upgradeInterval, r.write)
@@ -100,7 +100,7 @@ func replaceHashes(path string, waiting map[string]newHash) error {
 			continue
 		}
 		name, h, bad := parseUser(strings.TrimRight(line, " \t\r"))
-		if x, waits := waiting[name]; waits && bad == nil && h.proof() == x.before {
+		if x, waits := waiting[name]; waits && bad == nil && h.Proof() == x.before {
 			f.Lines[i], changed = name+":"+x.hash, true
 		}
 	}

@@ -140,6 +140,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	c.setExpiry(n.Expiry)
 	c.charge(0)
 	c.st.Username, c.st.Owned, c.st.Started = n.Info.Username, n.Owns, uint32(now.Unix())
+	c.st.Grants = n.Info.Grants()
 	c.Account()
 	c.confine()
 	if c.st != n.session || c.st.LastPut() != n.record { // otherwise Reserve has stored it

@@ -3,6 +3,7 @@ package registry
 import (
 	"strings"
 
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -17,7 +18,7 @@ func (c *Client) forbids(topic string) bool {
 	case strings.HasPrefix(c.st.Username, store.UnknownUser): // its permissions are not known before it connects
 		return false
 	}
-	return c.reg.MightReceive != nil && !c.reg.MightReceive(c.key, c.st.Username, topic)
+	return c.reg.MightReceive != nil && !c.reg.MightReceive(c.key, c.st.Username, c.st.Grants, topic)
 }
 
 // MayReceive implements router.Restricted: it reports whether plugins permit the client to receive messages with a topic name.
@@ -25,4 +26,17 @@ func (c *Client) MayReceive(topic string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.forbids(topic)
+}
+
+// ReplaceGrants gives new permissions to the connection a and to its session. Called with the lock held.
+func (c *Client) ReplaceGrants(a Attachment, g *acl.Grants) {
+	if !c.Attached(a) {
+		return
+	}
+	c.info.SetGrants(g)
+	c.st.Grants = g
+	c.Account()
+	var b store.Batch
+	c.st.PutRecord(&b, true)
+	c.reg.commit(&b, nil) // the record is written again when the client disconnects
 }

@@ -255,7 +255,7 @@ func (v Migrations) BeginArrival(now time.Time, rec *store.Session, last uint64,
 		return nil, errHere
 	}
 	c.begin(now, last+1<<32)
-	c.st.Username, c.st.Owned = store.User(rec.Username)
+	c.st.RestoreUser(rec)
 	c.st.Expiry, c.offline = rec.Expiry, unique.Make(limits)
 	c.ensurePending().transit, c.pending.arriving = x, &arriving{}
 	b.AddSession(rec)

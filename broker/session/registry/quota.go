@@ -45,7 +45,7 @@ var ErrRoom = errors.New("registry: max_session_memory or memory_limit is nearly
 func (c *Client) footprint() int64 {
 	n := c.st.Bytes() + willBytes(c.will)
 	if c.st.Persistent() {
-		n += sessionBytes + int64(len(c.key.ClientID)+len(c.st.Username))
+		n += sessionBytes + int64(len(c.key.ClientID)+len(c.st.Username)+c.st.Grants.Bytes())
 	}
 	return n
 }

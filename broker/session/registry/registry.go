@@ -10,6 +10,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
@@ -57,7 +58,7 @@ type Deps struct {
 	Memory func() (sessions, limit int64)
 	// MightReceive reports whether a session whose client has not connected since the start may receive a topic
 	// on any listener. Called with the client's lock held; nil = it may.
-	MightReceive func(key mqtt.SessionKey, username, topic string) bool
+	MightReceive func(key mqtt.SessionKey, username string, grants *acl.Grants, topic string) bool
 	// OnDrop is called for each drop. It must not block.
 	OnDrop func(key mqtt.SessionKey, m *mqtt.Message, r mqtt.DropReason)
 }

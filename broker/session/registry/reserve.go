@@ -32,7 +32,7 @@ func (r *Registry) Reserve(n *Connection, b *store.Batch) error {
 	}
 	rec := c.st.Record()
 	if persistent && !n.CleanStart && c.st.Persistent() { // the session is resumed and keeps its record
-		rec.Username, rec.Expiry = store.Owner(n.Info.Username, n.Owns), n.Expiry
+		rec.Username, rec.Expiry = store.WithGrants(store.Owner(n.Info.Username, n.Owns), n.Info.Grants().Encode()), n.Expiry
 		n.session = c.st
 	}
 	n.record = c.st.PutAs(b, rec)

@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker/admin/query"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -154,6 +155,7 @@ type Info struct {
 	Will          *mqtt.Will   // of the connection, or delayed after it
 	Key           mqtt.SessionKey
 	Username      string
+	Grants        *acl.Grants
 	Online        bool
 	Persistent    bool
 	Queued        int
@@ -174,7 +176,7 @@ func (c *Client) Info(subscriptions bool) (i Info, ok bool) {
 	}
 	s := c.st
 	queued, bytes := s.Queued()
-	i = Info{Client: c.info, Will: c.will, Key: c.key, Username: strings.TrimPrefix(s.Username, store.UnknownUser),
+	i = Info{Client: c.info, Will: c.will, Grants: s.Grants, Key: c.key, Username: strings.TrimPrefix(s.Username, store.UnknownUser),
 		Online: c.online, Persistent: s.Persistent(), Queued: queued,
 		QueueBytes: bytes, Inflight: s.Inflight(), Since: time.Unix(int64(s.Since), 0),
 		Started: time.Unix(int64(s.Started), 0)}

@@ -1,4 +1,4 @@
-package passwd
+package pwhash
 
 import (
 	"cmp"
@@ -34,7 +34,7 @@ type waiter struct {
 
 // check waits until the hash may be computed, and reports whether the password of r matches h. gone
 // reports that the client has disconnected meanwhile.
-func (t *hashQueue) check(h *hash, r *hook.Register) (right, gone bool) {
+func (t *hashQueue) check(h *Hash, r *hook.Register) (right, gone bool) {
 	if h.iterations >= slowHash {
 		user, network := r.Client.Username, r.Client.Network()
 		t.begin(user, network)
@@ -43,7 +43,7 @@ func (t *hashQueue) check(h *hash, r *hook.Register) (right, gone bool) {
 			return false, true
 		}
 	}
-	return h.matches(r.Password), false
+	return h.Matches(r.Password), false
 }
 
 // begin waits until a hash may be computed.

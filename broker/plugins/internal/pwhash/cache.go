@@ -1,4 +1,4 @@
-package passwd
+package pwhash
 
 import (
 	"crypto/rand"
@@ -18,7 +18,7 @@ type verifiedCache struct {
 }
 
 // digest returns the checksum of a password and the hash that it matched.
-func (r *verifiedCache) digest(h *hash, password []byte) *[sha512.Size]byte {
+func (r *verifiedCache) digest(h *Hash, password []byte) *[sha512.Size]byte {
 	r.once.Do(func() { rand.Read(r.key[:]) }) // never fails
 	text := make([]byte, 0, 256)
 	text = append(append(append(text, r.key[:]...), h.sum[:]...), password...)
@@ -27,12 +27,12 @@ func (r *verifiedCache) digest(h *hash, password []byte) *[sha512.Size]byte {
 }
 
 // has reports whether password is known to match h.
-func (r *verifiedCache) has(h *hash, password []byte) bool {
+func (r *verifiedCache) has(h *Hash, password []byte) bool {
 	was := r.digests[h.sum[0]].Load()
 	return was != nil && subtle.ConstantTimeCompare(was[:], r.digest(h, password)[:]) == 1
 }
 
 // add stores that password matches h.
-func (r *verifiedCache) add(h *hash, password []byte) {
+func (r *verifiedCache) add(h *Hash, password []byte) {
 	r.digests[h.sum[0]].Store(r.digest(h, password))
 }
