@@ -202,7 +202,7 @@ func (b *Broker) set(c *admin.Call) (admin.Result, error) {
 	}
 	var assignments []string
 	for k, v := range c.Args {
-		assignments = append(assignments, k+"="+v)
+		assignments = append(assignments, k+"="+b.hashSetting(k, v))
 	}
 	sort.Strings(assignments)
 	persist := c.Bool("persist", false)

@@ -91,3 +91,13 @@ func loginSecretElsewhere(c *admin.Call, own *conf.Result) string {
 	}
 	return ""
 }
+
+// hashSetting returns the value of a setting as it may be stored, see SettingHasher.
+func (b *Broker) hashSetting(key, text string) string {
+	for _, x := range b.program.Plugins {
+		if h, ok := x.(SettingHasher); ok {
+			text = h.HashSetting(key, text)
+		}
+	}
+	return text
+}

@@ -6,11 +6,13 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin/diagnose"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/plugins/internal/pwhash"
 	"github.com/lunemq/lunemq/broker/plugins/internal/watched"
 	"github.com/lunemq/lunemq/broker/transport/listener"
 	"github.com/lunemq/lunemq/conf"
@@ -26,7 +28,7 @@ type Config struct {
 	Reload time.Duration `key:"passwd.password_reload_interval" default:"10" unit:"s" range:"0..86400" reload:"live" doc:"How often passwd.password_file is checked for changes. 0 = only when the configuration is reloaded."`
 	Skip   bool          `key:"passwd.skip_bad_lines" default:"off" vernemq:"on" mosquitto:"on" reload:"restart" doc:"Skip invalid lines, like acl.skip_bad_lines. If it is on and a user has several lines, the last one applies."`
 	// Users has passwords in clear text, or hashed as in the file.
-	Users   map[string]value.Secret `key:"passwd.user.NAME" reload:"live" doc:"Password of the user NAME, in addition to those of passwd.password_file. It may also be a hash from such a file."`
+	Users   map[string]value.Secret `key:"passwd.user.NAME" reload:"live" doc:"Password of the user NAME, in addition to those of passwd.password_file. It may also be a hash from such a file. The command set stores a hash."`
 	Upgrade bool                    `key:"passwd.upgrade_hashes" default:"on" vernemq:"off" mosquitto:"off" reload:"live" doc:"Rehash a password with Argon2id when its user connects, if it is stored in an older format and the broker can write the file and its directory. VerneMQ, and Mosquitto before 2.1, cannot read the new format."`
 
 	Listeners watched.ListenerFiles `key:"passwd.listener" reload:"live"`
@@ -38,8 +40,9 @@ const listenerPrefix = "passwd.listener."
 func Plugin() broker.Plugin { return new(plugin) }
 
 type plugin struct {
-	host  *broker.Host
-	users *Passwd
+	host    *broker.Host
+	users   *Passwd
+	running atomic.Pointer[Passwd] // users, for calls that are concurrent with Start
 
 	reloads, reloadErrors metric.Counter
 }
@@ -56,7 +59,51 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) (err error) {
 	}
 	p.host = host
 	p.users, err = Open(ctx, *conf.Section[Config](host.Config()), d, func(x *Change) { host.Review(x, nil) })
-	return err
+	if err != nil {
+		return err
+	}
+	p.running.Store(p.users)
+	host.OnReady(ctx, func() { host.Go(func() { p.hashPersisted(host) }) })
+	return nil
+}
+
+// HashSetting implements broker.SettingHasher. The present password of a user keeps its salt, so that setting it
+// again disconnects no client.
+func (p *plugin) HashSetting(key, text string) string {
+	name, isUser := strings.CutPrefix(strings.TrimPrefix(strings.TrimSpace(key), "vmq_"), "passwd.user.")
+	password := strings.TrimSpace(text)
+	if !isUser || password == "" || password == `""` || pwhash.Is(password) {
+		return text
+	}
+	salt := pwhash.NewSalt()
+	if users := p.running.Load(); users != nil {
+		h, known := users.settingUsers.Load().hashes[strings.ReplaceAll(name, `\.`, ".")]
+		if known && len(h.Salt()) >= minSalt && h.Matches([]byte(password)) {
+			salt = h.Salt()
+		}
+	}
+	return pwhash.New([]byte(password), salt)
+}
+
+// hashPersisted replaces the passwords that earlier versions have saved in clear text with set --persist.
+func (p *plugin) hashPersisted(host *broker.Host) {
+	entries, path, err := host.Persisted()
+	var hashed []string
+	for _, e := range entries {
+		active, _ := host.ActiveConfig().Get(e.Key)
+		if text := p.HashSetting(e.Key, e.Value); text != e.Value && active.Origin.Kind == conf.FromRuntimeFile {
+			hashed = append(hashed, e.Key+"="+text)
+		}
+	}
+	if len(hashed) == 0 {
+		return
+	}
+	if err == nil {
+		err = host.Persist(hashed...)
+	}
+	if err != nil {
+		host.Log.Warn("cannot replace clear-text passwords with hashes", "file", path, "err", err, "remedy", "set them again with set --persist")
+	}
 }
 
 func (p *plugin) Reload(context.Context) error {
@@ -121,7 +168,7 @@ func (*plugin) Examine(_ context.Context, cfg *conf.Result) []diagnose.Finding {
 // Status says how to add the first user if there is none and nothing else can admit a client, as after an installation.
 func (*plugin) Status(cfg *conf.Result) string {
 	all, own := broker.Core(cfg), conf.Section[Config](cfg)
-	others := slices.DeleteFunc(all.PluginOrder(), func(name string) bool { return name == "acl" || name == "ban" || name == "passwd" })
+	others := slices.DeleteFunc(all.PluginOrder(), func(name string) bool { return slices.Contains([]string{"acl", "ban", "passwd", "users"}, name) })
 	anonymous := func(d listener.Declared) bool { return d.Client != nil && d.Client.Anonymous }
 	if all.Access.AllowAnonymous || len(own.Users)+len(own.Listeners.Paths()) > 0 || len(others) > 0 || slices.ContainsFunc(all.Listeners.Declared(), anonymous) {
 		return ""
