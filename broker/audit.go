@@ -84,3 +84,7 @@ func (a *audit) command() admin.Command {
 		},
 	}
 }
+
+// Audit adds an action to the audit log, for a plugin that takes commands in another way than as admin commands.
+// x.Command must not contain secrets.
+func (h *Host) Audit(x web.Action) { h.broker.audit.note(x) }

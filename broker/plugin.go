@@ -81,7 +81,7 @@ type RuleGranter interface {
 // SettingHasher is a plugin with settings that may be passwords in clear text.
 type SettingHasher interface {
 	// HashSetting returns the value that the command set applies and stores for a setting. It returns other
-	// settings, and values that are hashes already, unchanged.
+	// settings, and values that are hashes already, unchanged. key and value are as the operator has written them.
 	HashSetting(key, value string) string
 }
 

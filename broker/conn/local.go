@@ -181,6 +181,7 @@ func (c *Local) Login(ctx context.Context, as Credentials) error {
 	if v.Decision != hook.OK {
 		return c.refuseLogin(v)
 	}
+	info.Proof = v.Proof
 	reg := registry.Connection{Info: info, Owns: c.cfg.OwnedByUser()}
 	c.params = *c.m.Params()
 	if mod != nil {

@@ -24,6 +24,7 @@ type Client struct {
 	Listener *ListenerInfo  // read-only, shared between clients; nil = none, see Through
 
 	grants atomic.Pointer[acl.Grants]
+	policy atomic.Pointer[any]
 	kept   atomic.Pointer[any]
 	Proof  uint64 // see Verdict.Proof; set before the client is registered
 }
@@ -75,6 +76,17 @@ func (c *Client) Keep(v any) {
 // Kept returns the value of the last Keep, nil if there is none.
 func (c *Client) Kept() any {
 	if p := c.kept.Load(); p != nil {
+		return *p
+	}
+	return nil
+}
+
+// KeepPolicy is like Keep, for the plugin that enforces roles and Grants. The broker never removes the value.
+func (c *Client) KeepPolicy(v any) { c.policy.Store(&v) }
+
+// KeptPolicy returns the value of the last KeepPolicy, nil if there is none.
+func (c *Client) KeptPolicy() any {
+	if p := c.policy.Load(); p != nil {
 		return *p
 	}
 	return nil

@@ -152,6 +152,9 @@ type Plugin struct {
 	// CONNACK, and at Host.RecheckAdmission. It may be called with the client's lock held, so it must neither block nor
 	// call the broker, and it must have no side effects. nil = all clients are admitted.
 	Admit func(c *Client) Verdict
+	// AllowsReceive reports whether a rule of the plugin lets a client receive a topic name, even if MayReceive of a
+	// later plugin refuses it. It is called like MayReceive. nil = it has no such rules.
+	AllowsReceive func(c *Client, topic string) bool
 	// MayUnsubscribe reports whether a client may end a subscription, on listeners where the plugin authorizes. It
 	// must not block. nil = it may.
 	MayUnsubscribe func(c *Client, filter string) bool

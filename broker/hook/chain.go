@@ -120,11 +120,11 @@ func build(all, auth, authz []Plugin, onPanic func(plugin, point string, v any))
 		add(c, &c.authOnRegister, "auth_on_register", p)
 		add(c, &c.onAuth, "on_auth", p)
 	}
-	for _, p := range authz {
+	for i, p := range authz {
 		add(c, &c.authOnPublish, "auth_on_publish", p)
 		add(c, &c.authOnSubscribe, "auth_on_subscribe", p)
 		if p.MayReceive != nil {
-			c.mayReceive = append(c.mayReceive, p.MayReceive)
+			c.mayReceive = append(c.mayReceive, receiveFilter(p.MayReceive, authz[:i]))
 		}
 	}
 	for _, p := range all {

@@ -18,3 +18,13 @@ func (c *Client) MayReceive(topic string) bool {
 	}
 	return true
 }
+
+// receiveFilter returns a filter that also permits what an earlier plugin allows.
+func receiveFilter(permits func(*Client, string) bool, earlier []Plugin) func(*Client, string) bool {
+	for _, p := range earlier {
+		if own, allows := permits, p.AllowsReceive; allows != nil {
+			permits = func(c *Client, topic string) bool { return own(c, topic) || allows(c, topic) }
+		}
+	}
+	return permits
+}

@@ -91,8 +91,20 @@ func matchesPattern(pattern, name string, id *acl.Identity) bool {
 
 // parseMosquitto is parseRules for acl.format = mosquitto.
 func parseMosquitto(path, text string) (*rules, error) {
-	m := &mosquittoRules{users: map[string]userRules{}}
-	allow, deny := map[string][]rule{}, map[string][]rule{}
+	m, allow, deny, err := readMosquitto(path, text)
+	for name, list := range allow {
+		m.users[name] = userRules{allow: newScope(list)}
+	}
+	for name, list := range deny {
+		m.users[name] = userRules{allow: m.users[name].allow, deny: newScope(list)}
+	}
+	return &rules{path: path, text: unchecked, mosquitto: m, none: len(allow)+len(m.allow) == 0}, err
+}
+
+// readMosquitto returns the patterns of a file in m, and its topic lines by user.
+func readMosquitto(path, text string) (m *mosquittoRules, allow, deny map[string][]rule, err error) {
+	m = &mosquittoRules{users: map[string]userRules{}}
+	allow, deny = map[string][]rule{}, map[string][]rule{}
 	var bad watched.BadLines
 	user := ""
 	for n, line := range watched.Lines(text) {
@@ -125,13 +137,7 @@ func parseMosquitto(path, text string) (*rules, error) {
 			bad.Add(&watched.LineError{File: path, Line: n, Text: line, Problem: f.problem, Remedy: f.remedy})
 		}
 	}
-	for name, list := range allow {
-		m.users[name] = userRules{allow: newScope(list)}
-	}
-	for name, list := range deny {
-		m.users[name] = userRules{allow: m.users[name].allow, deny: newScope(list)}
-	}
-	return &rules{path: path, text: unchecked, mosquitto: m, none: len(allow)+len(m.allow) == 0}, bad.Err()
+	return m, allow, deny, bad.Err()
 }
 
 // parseMosquittoRule parses the text after "topic" or "pattern". Only a space ends the access type.

@@ -25,6 +25,7 @@ import (
 // explanation collects the rows of an explain command. It asks the same functions as a connection
 // (conn/authorize.go), and decides nothing itself.
 type explanation struct {
+	authState    any // see hook.AuthResult.State
 	b            *core.Broker
 	client       *hook.Client
 	listener     *conn.Listener
@@ -106,9 +107,10 @@ func (x *explanation) connect(ctx context.Context, limits *listener.Limits, p *p
 			return x.addVerdict("connect", v)
 		}
 	}
-	q := &hook.Register{Client: x.client, Password: p.Password, CleanStart: true, Record: x.addCall,
+	q := &hook.Register{Client: x.client, Password: p.Password, AuthState: x.authState, CleanStart: true, Record: x.addCall,
 		Properties: hook.Properties{AuthMethod: p.AuthMethod, AuthData: p.AuthData}}
 	v, mod := x.b.Server.MayRegister(ctx, x.listener, x.chain, q)
+	x.client.Proof = v.Proof
 	if v.Decision == hook.OK && mod != nil {
 		if mod.Key != nil {
 			x.client.Key = *mod.Key
@@ -153,11 +155,14 @@ func (x *explanation) authenticate(ctx context.Context, method string, again boo
 		}
 	}
 	for i := 0; ; i++ {
-		a := &hook.Auth{Client: x.client, Method: method, Again: again, Record: x.addCall}
+		a := &hook.Auth{Client: x.client, Method: method, Again: again, State: x.authState, Record: x.addCall}
 		if i < len(data) {
 			a.Data = []byte(data[i])
 		}
 		v, r := x.b.Server.MayAuthenticate(ctx, x.chain, a)
+		if v.Decision == hook.OK {
+			x.authState = r.State
+		}
 		if v.Decision != hook.OK || !r.Continue {
 			x.addVerdict("authenticate", v)
 			return v
@@ -198,6 +203,9 @@ func (x *explanation) publish(ctx context.Context, now time.Time, m *mqtt.Messag
 	}
 	if !x.addVerdict("publish", v) {
 		return false
+	}
+	if service, _ := x.chain.Service(m.Topic); service != nil { // requests are not routed
+		return true
 	}
 	if err := x.b.Server.MayRetain(m); err != nil {
 		x.addVerdict("retain", hook.Verdict{Decision: hook.Deny, Reason: err.Error()})
