@@ -8,6 +8,7 @@ import (
 	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/conf"
@@ -33,7 +34,8 @@ type Cluster interface {
 	Attach(c *core.Broker) (addresses []string, err error)
 	// ServeCommands adds the commands of the cluster to a registry, and lets its commands reach the other nodes.
 	ServeCommands(r *admin.Registry) error
-	// Join is called once the sessions are restored. It returns when clients can register.
+	// Join is called once the sessions are restored. It returns when clients can register, and the node has
+	// the shared records of the reachable members.
 	Join(ctx context.Context) error
 	// Ready is called when the broker serves clients.
 	Ready()
@@ -51,7 +53,7 @@ type Parent struct {
 	Log      *slog.Logger
 	Alarms   *alarm.List
 	Pressure *pressure.Watch
-	Keys     *admin.Keys
+	Shared   *shared.Replica
 
 	broker *Broker
 }
@@ -62,6 +64,9 @@ func (p *Parent) Stop(cause error) { p.broker.requestStop(cause) }
 // OnClose calls f when the broker has stopped or its start has failed, before the functions that were added earlier.
 // It must be called during the start.
 func (p *Parent) OnClose(f func()) { p.broker.onClose(f) }
+
+// SetAside implements shared.SyncConfig.SetAside.
+func (p *Parent) SetAside(save func(path string) error) error { return p.broker.setAside(save) }
 
 // ServeAdmin serves commands on the admin socket until ctx ends, for the time in which the broker waits for its
 // store. notReady is the answer to health checks.

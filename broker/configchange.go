@@ -121,10 +121,7 @@ func (b *Broker) newWarningsLocked(before *conf.Result) string {
 // other commands have persisted stay unless their settings are named: removing a webhook that decides
 // could permit all clients.
 func (b *Broker) reset(c *admin.Call) (admin.Result, error) {
-	keys := c.Words
-	if key, given := c.Flag("key"); given {
-		keys = append(keys, key)
-	}
+	keys := resetKeys(c)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	more := ""
@@ -146,6 +143,15 @@ func (b *Broker) reset(c *admin.Call) (admin.Result, error) {
 		return nil, err
 	}
 	return b.answerChangeLocked(changes, keys, more+b.newWarningsLocked(before)), nil
+}
+
+// resetKeys returns the settings that a call of config reset names.
+func resetKeys(c *admin.Call) []string {
+	keys := slices.Clone(c.Words)
+	if key, given := c.Flag("key"); given {
+		keys = append(keys, key)
+	}
+	return keys
 }
 
 // splitByOwner splits the canonical names of settings into those written by the command set, and the

@@ -18,7 +18,7 @@ import (
 // commands returns the admin commands of the core and of the plugins, and those about the configuration.
 func (b *Broker) commands() []admin.Command {
 	all := slices.Concat(b.withPersistFlag(b.core.Commands()), b.PluginCommands(), b.storeCommands(), b.log.commands(),
-		debug.Commands(b.program.FullVersion(), b.log.recent.Bytes), b.switchCommands())
+		debug.Commands(b.program.FullVersion(), b.log.recent.Bytes), b.switchCommands(), b.recordsCommands())
 	return append(all, b.audit.command(),
 		admin.Command{
 			Path: "config show", Doc: "Show every setting with its value, origin and default\n\nThe column after_restart shows the value after the next restart, if it differs. That is the\ncase for values changed by set without --persist, for settings that take effect only at\nstart, and for lines of the configuration file that changed after it was loaded.",
@@ -44,7 +44,7 @@ func (b *Broker) commands() []admin.Command {
 			Path: "config reset", Doc: "Reset settings to their values in files and flags\n\nRemoves values changed by set, including those saved with --persist. Webhooks, listeners and\nplugins are unchanged unless you name their settings.",
 			Args: []admin.Arg{{Name: "app", Doc: "has no effect; accepted for scripts written for VerneMQ"}}, Words: "KEY",
 			Flags:   []admin.Flag{{Name: "key", Short: "k", Kind: admin.FlagValue, Doc: "the setting to reset (default: all settings changed by set)"}},
-			Changes: true, Scope: admin.ScopeSelected, SocketOnly: b.protectedReset,
+			Changes: true, Scope: admin.ScopeSelected, SocketOnly: b.protectedReset, Share: b.shareReset,
 			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) { return b.reset(c) },
 		},
 		admin.Command{
@@ -56,10 +56,10 @@ func (b *Broker) commands() []admin.Command {
 			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) { return b.describe(c) },
 		},
 		admin.Command{
-			Path: "set", Doc: "Change settings of the running broker\n\nMost apply to new sessions only. Without --persist the values are lost at\nthe next restart.", FreeArgs: true, Changes: true, Scope: admin.ScopeSelected, Redact: b.shown,
-			SocketOnly: b.confined,
-			Flags:      []admin.Flag{{Name: "persist", Kind: admin.FlagBool, Doc: "keep the values after a restart, in DATA_DIR/runtime.conf"}},
-			Run:        func(_ context.Context, c *admin.Call) (admin.Result, error) { return b.set(c) },
+			Path: "set", Doc: "Change settings of the running broker\n\nMost apply to new sessions only. Without --persist the values are lost at\nthe next restart. With --all, nodes that are unreachable receive the change later.", FreeArgs: true, Changes: true, Scope: admin.ScopeSelected, Redact: b.shown,
+			SocketOnly: b.confined, Share: b.shareSet,
+			Flags: []admin.Flag{{Name: "persist", Kind: admin.FlagBool, Doc: "keep the values after a restart, in DATA_DIR/runtime.conf"}},
+			Run:   func(_ context.Context, c *admin.Call) (admin.Result, error) { return b.set(c) },
 		})
 }
 
@@ -224,10 +224,8 @@ func (b *Broker) set(c *admin.Call) (admin.Result, error) {
 		}
 	}
 	before := b.res
-	// With bad certificates a reload keeps the previous ones and logs it. The sender of this command would
-	// not see the log, and a persisted value would prevent the next start.
-	if bad := Core(next).Listeners.CheckChanged(&b.config().Listeners); bad != nil {
-		return nil, fmt.Errorf("%w; nothing was changed; set related files, such as a certificate and its key, in one command", errors.Join(bad...))
+	if err := b.checkCertificatesLocked(next); err != nil {
+		return nil, err
 	}
 	if err := b.applyConfigLocked(next); err != nil {
 		return nil, err
@@ -239,4 +237,13 @@ func (b *Broker) set(c *admin.Call) (admin.Result, error) {
 	}
 	more := b.newWarningsLocked(before) + scopeOfChange(changes, persist)
 	return b.answerChangeLocked(changes, slices.Sorted(maps.Keys(c.Args)), more), nil
+}
+
+// checkCertificatesLocked returns an error if a change of settings names bad certificates. A reload would keep the
+// previous ones and only log that, and a persisted value would prevent the next start.
+func (b *Broker) checkCertificatesLocked(next *conf.Result) error {
+	if bad := Core(next).Listeners.CheckChanged(&b.config().Listeners); bad != nil {
+		return fmt.Errorf("%w; nothing was changed; set related files, such as a certificate and its key, in one command", errors.Join(bad...))
+	}
+	return nil
 }

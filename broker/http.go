@@ -37,6 +37,7 @@ func (b *Broker) openAdmin(cfg *core.Config) (addresses []string, err error) {
 	}
 	b.registry = commands
 	o := b.webOptions(commands)
+	o.KeysCurrent = b.core.Server.Admission.Opened
 	o.Limit, o.Hosts = &web.Limiter{PerSecond: b.core.RequestRate}, b.core.HostNames
 	o.Health = web.Health{Live: b.core.Live, Ready: b.core.Ready, Listeners: b.core.Listeners.Down, Everyone: clusterProblems(commands)}
 	socket, err := web.ListenUnix(cfg.Admin.Socket, socketMode)

@@ -13,7 +13,7 @@ import (
 // protectedSetting implements admin.Command.SocketOnly for a call that changes these settings. It refuses
 // those that could send a stored secret elsewhere, see conf.Result.ProtectedBy.
 func (b *Broker) protectedSetting(c *admin.Call, keys []string) string {
-	elsewhere := len(otherTargets(c)) > 0
+	elsewhere := len(otherTargets(c)) > 0 || c.Bool("all", false) && b.clustered() // also nodes that join later
 	all := b.configurations()
 	for _, key := range keys {
 		for _, res := range all {
@@ -46,11 +46,7 @@ func (b *Broker) configurations() []*conf.Result {
 // protectedReset implements admin.Command.SocketOnly for config reset. Without names it resets secrets
 // together with their addresses, which is safe.
 func (b *Broker) protectedReset(c *admin.Call) string {
-	keys := slices.Clone(c.Words)
-	if key, given := c.Flag("key"); given {
-		keys = append(keys, key)
-	}
-	return b.protectedSetting(c, keys)
+	return b.protectedSetting(c, resetKeys(c))
 }
 
 // guardLoginHook implements Host.GuardLoginHook.
@@ -70,8 +66,11 @@ func (b *Broker) guardLoginHook(c *admin.Call) string {
 }
 
 // loginSecretElsewhere asks the other nodes of a call whether they have a secret that clients log in with.
-// Nodes without a link are left out, since the call cannot reach them either.
+// Nodes without a link are left out: they check for themselves when they receive the shared record.
 func loginSecretElsewhere(c *admin.Call, own *conf.Result) string {
+	if len(otherTargets(c)) == 0 {
+		return ""
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	replies, err := c.On(ctx, otherTargets(c), "config", "show", "--changed")

@@ -62,6 +62,7 @@ type Broker struct {
 	core       *core.Broker
 	plugins    pluginSet
 	shared     *shared.Replica
+	mirrors    mirrors
 	keys       *admin.Keys
 	audit      audit
 	registry   *admin.Registry
@@ -140,6 +141,7 @@ func (p *Program) New(cfg *conf.Result, o Options) (*Broker, error) {
 		return nil, err
 	}
 	b := &Broker{program: p, options: o, initial: cfg, shared: shared.New()}
+	b.mirrors.ready = make(chan struct{})
 	b.setConfigLocked(cfg)
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.close = sync.OnceValue(b.shutDown)
@@ -225,7 +227,11 @@ func (b *Broker) start() (err error) {
 	if err := b.assemble(parts); err != nil {
 		return err
 	}
-	if err := b.listen(cfg); err != nil {
+	b.mirror(b.ctx, settingsCollection, b.applySettings)
+	if !b.clustered() {
+		b.caughtUp()
+	}
+	if err := b.listen(Core(b.Config())); err != nil {
 		return err
 	}
 	if err := b.load(cfg, gc); err != nil {
@@ -236,6 +242,9 @@ func (b *Broker) start() (err error) {
 		if err := cluster.Join(b.ctx); err != nil {
 			return err
 		}
+	}
+	if b.clustered() && b.ctx.Err() == nil {
+		b.caughtUp()
 	}
 	b.core.SetReady()
 	if cluster != nil {
@@ -265,8 +274,8 @@ func (b *Broker) openDataDir(cfg *core.Config) error {
 	if err := b.openShared(cfg.DataDir); err != nil {
 		return err
 	}
-	b.keys, err = admin.OpenKeys(filepath.Join(cfg.DataDir, datadir.Keys), keysConfig(cfg.Admin), rand.Reader)
-	return err
+	b.keys = admin.NewKeys(b.shared, keysConfig(cfg.Admin), rand.Reader)
+	return b.keys.ImportFile(filepath.Join(cfg.DataDir, datadir.Keys))
 }
 
 // openParts opens what the core is made of. In a cluster it may wait for other nodes.
@@ -275,7 +284,7 @@ func (b *Broker) openParts(cfg *core.Config) (p core.Parts, err error) {
 	p.Pressure = pressure.New(&cfg.Pressure, cfg.DataDir, p.Alarms)
 	b.onClose(p.Pressure.Close)
 	if cluster := b.program.Cluster; cluster != nil {
-		parent := &Parent{Config: b.res, Version: p.Version, Log: p.Log, Alarms: p.Alarms, Pressure: p.Pressure, Keys: b.keys, broker: b}
+		parent := &Parent{Config: b.res, Version: p.Version, Log: p.Log, Alarms: p.Alarms, Pressure: p.Pressure, Shared: b.shared, broker: b}
 		if err := cluster.Open(parent); err != nil {
 			return p, err
 		}
@@ -293,6 +302,7 @@ func (b *Broker) openParts(cfg *core.Config) (p core.Parts, err error) {
 // assemble creates the core and starts the plugins. After an error the engine and the store are closed, and b.core is nil.
 func (b *Broker) assemble(parts core.Parts) error {
 	parts.ParseListeners = conf.Fill[listener.Config]
+	parts.Shared = b.shared
 	parts.PluginMetrics = b.program.pluginMetrics()
 	var c *core.Broker
 	var err error

@@ -1,10 +1,14 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store/datadir"
 )
@@ -28,4 +32,116 @@ func (b *Broker) openShared(dir string) error {
 	b.shared = r
 	b.onClose(r.Close)
 	return nil
+}
+
+// caughtUp is called once, when the node has the shared records of the reachable members, or has none to ask.
+func (b *Broker) caughtUp() {
+	b.applyMirrors()
+	close(b.mirrors.ready)
+	b.core.Server.Admission.Open()
+}
+
+// setAside implements shared.SyncConfig.SetAside.
+func (b *Broker) setAside(save func(path string) error) error {
+	path := filepath.Join(Core(b.Config()).DataDir, datadir.Shared+datadir.AsideSuffix())
+	if err := save(path); err != nil {
+		return fmt.Errorf("cannot set the shared records of this node aside: %w", err)
+	}
+	b.log.Warn("this node has joined a cluster that has other shared records (users, API keys and more): its own were set aside",
+		"file", path, "remedy", "to add them to those of the cluster: lunemq-admin records import "+path)
+	return nil
+}
+
+var recordsColumns = []string{"collection", "records"}
+
+// recordsCommands returns the commands about the shared records.
+func (b *Broker) recordsCommands() []admin.Command {
+	return []admin.Command{
+		{
+			Path: "records show", Scope: admin.ScopeAll, Columns: append(slices.Clone(recordsColumns), "bytes", "checksum"),
+			Doc:   "Show the shared records of each node\n\nShared records are users, API keys and other data that is the same on all nodes. Nodes\nwith the same records have the same checksum.",
+			Flags: []admin.Flag{{Name: "collections", Doc: "a row for each collection"}},
+			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) {
+				if !c.Bool("collections", false) {
+					s := b.shared.Status()
+					return admin.Table{Columns: []string{"records", "bytes", "checksum"},
+						Rows: [][]any{{s.Records, s.Bytes, fmt.Sprintf("%016x", s.Checksum)}}}, nil
+				}
+				t := admin.Table{Columns: recordsColumns}
+				for _, name := range b.shared.Collections() {
+					t.Rows = append(t.Rows, []any{name, b.shared.Collection(name).Len()})
+				}
+				return t, nil
+			},
+		},
+		{
+			Path: "records import", Words: "FILE", Changes: true, SocketOnly: admin.NamesFiles, Columns: []string{"collection", "added", "skipped"},
+			Doc: "Add the shared records of a file that are missing here\n\nFILE is shared.db of a backup, or a file that a node has set aside when it joined. Existing\n" +
+				"records are not changed. Records that were deleted since are added again. Without --yes the\ncommand only counts.",
+			Flags: []admin.Flag{{Name: "collection", Kind: admin.FlagValue, Doc: "only these collections, separated by commas"},
+				{Name: "yes", Short: "y", Doc: "add the records"}},
+			Run: b.importRecords,
+		},
+		{
+			Path: "records apply", Internal: true, Changes: true, Doc: "Wait until this node has applied the shared settings and scripts",
+			Run: func(context.Context, *admin.Call) (admin.Result, error) {
+				select {
+				case <-b.mirrors.ready:
+					b.applyMirrors()
+				default: // the start applies them
+				}
+				return admin.Done, nil
+			},
+		},
+	}
+}
+
+// errDryRun ends a transaction that only counts.
+var errDryRun = errors.New("dry run")
+
+// importRecords implements the command records import.
+func (b *Broker) importRecords(ctx context.Context, c *admin.Call) (admin.Result, error) {
+	if len(c.Words) != 1 {
+		return nil, fmt.Errorf("%w: records import needs the path of one file", admin.ErrUsage)
+	}
+	if _, err := os.Stat(c.Words[0]); err != nil {
+		return nil, err
+	}
+	from, err := shared.Open(c.Words[0])
+	if err != nil {
+		return nil, err
+	}
+	names := from.Collections()
+	if only := c.List("collection"); only != nil {
+		for _, name := range only {
+			if !slices.Contains(names, name) {
+				return nil, fmt.Errorf("%w: the file has no collection %q%s", admin.ErrUsage, name, admin.Suggest(name, names))
+			}
+		}
+		names = only
+	}
+	t := admin.Table{Columns: c.Command.Columns, Note: "nothing was changed; add --yes to add the records"}
+	for _, name := range names {
+		added, source := 0, from.Collection(name)
+		receipt, err := b.shared.Collection(name).Update(ctx, func(tx *shared.Tx) error {
+			for key, value := range source.Scan("") {
+				if _, exists := tx.Get(key); !exists {
+					tx.Put(key, value)
+					added++
+				}
+			}
+			if !c.Bool("yes", false) {
+				return errDryRun
+			}
+			return nil
+		})
+		if err == nil {
+			t.Note = receipt.Note()
+		} else if !errors.Is(err, errDryRun) {
+			t.Failed, t.Note = true, name+": "+err.Error()
+			break
+		}
+		t.Rows = append(t.Rows, []any{name, added, source.Len() - added})
+	}
+	return t, nil
 }

@@ -77,7 +77,10 @@ func (b *Broker) backup(_ context.Context, d *pebblestore.Store, c *admin.Call) 
 	b.mu.Unlock()
 	defer c.ReportEvery(time.Second, func() string { return fmt.Sprintf("%d MB written", sizeOf(dir)>>20) })()
 	err = d.Backup(filepath.Join(dir, datadir.Store))
-	for _, name := range []string{datadir.Keys, conf.RuntimeFile} {
+	if err == nil {
+		err = b.shared.Backup(filepath.Join(dir, datadir.Shared))
+	}
+	for _, name := range []string{datadir.SettingsApplied, conf.RuntimeFile} {
 		if err == nil {
 			err = datadir.CopyFile(filepath.Join(from, name), filepath.Join(dir, name))
 		}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"net"
 	"slices"
@@ -23,6 +24,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/handover/wills"
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
+	"github.com/lunemq/lunemq/cluster/records"
 	"github.com/lunemq/lunemq/cluster/transport/call"
 	"github.com/lunemq/lunemq/cluster/transport/link"
 	"github.com/lunemq/lunemq/telemetry/metric"
@@ -51,6 +53,7 @@ type Cluster struct {
 	recovery *recovery.Recovery
 	sessions *sessions.Sessions
 	commands *commands.Commands
+	records  *records.Records // nil without Parts.Shared
 }
 
 // New reads what the store has of the cluster, and connects it with router and registry. It must be called before they
@@ -67,6 +70,7 @@ func New(p Parts) (c *Cluster, err error) {
 	if c.members, err = members.New(links); err != nil {
 		return nil, err
 	}
+	c.records = records.New(n, c.members, c.calls)
 	c.lease = lease.New(n, c.table, c.members, c.calls)
 	c.local, c.remote = routes.NewLocal(n, c.table), routes.NewRemote(n, c.table, c.members)
 	if c.retained, err = routes.NewRetained(n, c.table, c.members); err != nil {
@@ -123,6 +127,7 @@ func (c *Cluster) link(n membership.Node, open bool) {
 func (c *Cluster) reach() {
 	c.sessions.Reach()
 	c.lease.Wake()
+	c.records.Wake()
 	c.open()
 	c.node.Wake()
 }
@@ -162,8 +167,12 @@ func (c *Cluster) Run() (opened <-chan struct{}) {
 	c.node.Go(c.loop)
 	c.node.Go(c.members.StepAside)
 	c.node.Go(c.lease.Run)
+	c.records.Start()
 	return c.sessions.Opened()
 }
+
+// CatchUp returns when this node has the shared records of the reachable members, or ctx ends. It is called after Run.
+func (c *Cluster) CatchUp(ctx context.Context) { c.records.CatchUp(ctx) }
 
 // Accept serves a connection to this node's link listener. It returns at once.
 func (c *Cluster) Accept(nc net.Conn) {
@@ -194,6 +203,7 @@ func (c *Cluster) Close() {
 		}
 	}
 	c.node.Stop()
+	c.records.Close()
 	c.members.Mesh().Close()
 	c.node.Wait()
 	c.table.Publish()

@@ -26,6 +26,7 @@
 //	handover/migration *   its protocol
 //	handover/recovery      sessions whose owner does not answer
 //	handover/wills         wills of a failed node's clients
+//	records                shared records between machines
 //	commands               administration
 //	internal/local         identity, settings and goroutines of this node
 //	clustertest            simulated clusters

@@ -60,7 +60,7 @@ func restore(ctx context.Context, p process, o options) int {
 		err = datadir.Restore(ctx, data, p.args[0], o.replace, status.Writer(p.stdout), cluster.PrepareRestore)
 		status.Stop()
 		// A failed restore may have created the lock file.
-		for _, name := range []string{datadir.LockFile, datadir.Store, datadir.Keys, conf.RuntimeFile} {
+		for _, name := range []string{datadir.LockFile, datadir.Store, datadir.Keys, datadir.Shared, datadir.SettingsApplied, conf.RuntimeFile} {
 			if e := copyOwner(data, data, filepath.Join(data, name)); err == nil && !errors.Is(e, fs.ErrNotExist) {
 				err = e
 			}

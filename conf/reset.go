@@ -19,6 +19,20 @@ func (s *Schema) canonical(key string) string {
 	return key
 }
 
+// Canonical returns the native spelling of a setting's name.
+func (r *Result) Canonical(key string) string { return r.schema.canonical(key) }
+
+// RunTimeValue returns the text that a command has last set for a setting. Secrets are not hidden.
+func (r *Result) RunTimeValue(key string) (text string, ok bool) {
+	key = r.schema.canonical(key)
+	for _, e := range slices.Backward(r.entries) {
+		if e.Origin.setAtRunTime() && r.schema.canonical(e.Key) == key {
+			return e.Value, true
+		}
+	}
+	return "", false
+}
+
 // setAtRunTime reports whether a value was set by a command.
 func (o Origin) setAtRunTime() bool { return o.Kind == FromSet || o.Kind == FromRuntimeFile }
 

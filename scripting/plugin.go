@@ -58,7 +58,7 @@ func (*plugin) Alarms() []alarm.Name {
 	return []alarm.Name{engine.AlarmFailed, engine.AlarmLimits, engine.AlarmFailing}
 }
 
-func (p *plugin) Start(_ context.Context, host *broker.Host) error {
+func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	cfg := host.Config()
 	libraries := p.newLibraries(host.Log, cfg, host)
 	for _, other := range host.Program().Plugins {
@@ -78,6 +78,7 @@ func (p *plugin) Start(_ context.Context, host *broker.Host) error {
 	}
 	p.host, p.libraries, p.cache = host, libraries, libraries.Cache
 	p.engine.Store(e)
+	host.Mirror(ctx, deployedCollection, applyDeployments(host, e))
 	return nil
 }
 
@@ -108,11 +109,14 @@ func (p *plugin) Stop(context.Context) error {
 func (p *plugin) Commands(host *broker.Host) []admin.Command {
 	list := engine.Commands(p.engine.Load)
 	for i := range list {
-		if list[i].Path == "script deploy" {
-			list[i].SocketOnly = host.GuardLoginHook
+		switch list[i].Path {
+		case "script deploy":
+			list[i].SocketOnly, list[i].Share = host.GuardLoginHook, p.share(host)
+		case "script revert", "script undeploy":
+			list[i].Share = p.share(host)
 		}
 	}
-	return append(list, p.tryCommand(host))
+	return append(list, p.tryCommand(host), forgetCommand(host))
 }
 
 // compiledDir returns the directory for compiled WebAssembly modules.

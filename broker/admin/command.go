@@ -65,6 +65,8 @@ type Command struct {
 	// that is sent to any node, so that it reads and changes nothing else, or returns an error that wraps
 	// ErrForbidden. nil refuses the command to such keys. See ConfineArg and ConfineFlag.
 	Confine func(c *Call, mountpoint string) error
+	// Share, if set, makes a change with --all, or on a standalone broker, reach nodes that are away or join later.
+	Share ShareFunc
 	// Run executes the command. It may block, and must return when ctx ends. It is called
 	// concurrently, with a Call of its own. The operator sees its error as an alert. An error that
 	// wraps ErrUsage means that the call was malformed.

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
 // ErrForbidden is wrapped by errors for calls that the API key does not permit. The HTTP status is then 403.
@@ -57,4 +60,13 @@ func ConfineFlag(name string) func(c *Call, mountpoint string) error {
 		}
 		return nil
 	}
+}
+
+// ValidateMountpoint returns an error that wraps ErrUsage unless a mountpoint can be that of a tenant. A leading "~"
+// would make it a regular expression in the filters of commands.
+func ValidateMountpoint(name string) error {
+	if name == "" || len(name) > 255 || name[0] == '~' || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
+		return fmt.Errorf("%w: mountpoint=%q must have 1 to 255 bytes without control characters, and must not begin with ~", ErrUsage, name)
+	}
+	return nil
 }

@@ -5,7 +5,7 @@
 // line, help, completion, HTTP API and dashboard are derived from it. Words, flags and columns are those of
 // vmq-admin.
 //
-// The package also stores the API keys (Keys). It must not know HTTP and MQTT.
+// The package also has the API keys (Keys), which are shared records. It must not know HTTP and MQTT.
 //
 // Read first: command.go.
 package admin

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,38 +13,40 @@ import (
 func KeyCommands(keys *Keys, now func() time.Time) []Command {
 	scope := Arg{Name: "scope", Doc: "comma-separated list of " + strings.Join(validScopes(), ", ") + "; default mgmt; view allows only the read-only commands of mgmt, which can show message payloads"}
 	expires := Arg{Name: "expires", Doc: "YYYY-MM-DDThh:mm:ss in UTC; default never"}
-	return append([]Command{keys.showCommand(now),
+	mountpoint := Arg{Name: "mountpoint", Doc: "bind the key to this mountpoint, so that it sees and changes nothing else; default: no restriction"}
+	return []Command{keys.showCommand(now),
 		{
 			Path:    "api-key create",
 			Doc:     "Create an API key and print it\n\nThe broker stores only a hash, so the key cannot be shown again. In a cluster the key is\nvalid on all nodes. Unreachable nodes are listed and receive the key later.",
-			Args:    []Arg{scope, expires},
+			Args:    []Arg{scope, expires, mountpoint},
 			Changes: true, Secret: true,
 			Run: func(ctx context.Context, c *Call) (Result, error) {
-				at, err := parseExpiry(c.Arg("expires"))
+				g, err := grantOf(c)
 				if err != nil {
 					return nil, err
 				}
-				key, err := keys.Create(now(), scopesOf(c), at)
+				key, receipt, err := keys.Create(ctx, now(), g)
 				if err != nil {
 					return nil, err
 				}
-				return keys.syncAll(ctx, c, key), nil
+				return Text(receipt.Text(key)), nil
 			},
 		},
 		{
 			Path:    "api-key add",
 			Doc:     "Add an API key of your own",
-			Args:    []Arg{{Name: "key", Doc: "the key, without \":\"", Required: true, Secret: true}, scope, expires},
+			Args:    []Arg{{Name: "key", Doc: "the key, without \":\"", Required: true, Secret: true}, scope, expires, mountpoint},
 			Changes: true,
 			Run: func(ctx context.Context, c *Call) (Result, error) {
-				at, err := parseExpiry(c.Arg("expires"))
-				if err == nil {
-					err = keys.Add(now(), c.Arg("key"), scopesOf(c), at)
-				}
+				g, err := grantOf(c)
 				if err != nil {
 					return nil, err
 				}
-				return keys.syncAll(ctx, c, "ok"), nil
+				receipt, err := keys.Add(ctx, now(), c.Arg("key"), g)
+				if err != nil {
+					return nil, err
+				}
+				return Text(receipt.Text("ok")), nil
 			},
 		},
 		{
@@ -52,17 +55,17 @@ func KeyCommands(keys *Keys, now func() time.Time) []Command {
 			Args:    []Arg{{Name: "key", Doc: "the key or its ID as api-key show prints it", Required: true, Secret: true}, {Name: "scope", Doc: "only this scope; default all"}},
 			Changes: true,
 			Run: func(ctx context.Context, c *Call) (Result, error) {
-				n, err := keys.Delete(now(), c.Arg("key"), c.Arg("scope"))
-				if err == nil && n == 0 {
-					err = fmt.Errorf("admin: unknown API key")
+				receipt, err := keys.Delete(ctx, c.Arg("key"), c.Arg("scope"))
+				if errors.Is(err, ErrKeyUnknown) {
+					err = errors.New("admin: unknown API key")
 				}
 				if err != nil {
 					return nil, err
 				}
-				return keys.syncAll(ctx, c, "ok"), nil
+				return Text(receipt.Text("ok")), nil
 			},
 		},
-	}, keys.internalCommands()...)
+	}
 }
 
 // showCommand returns the command "api-key show".
@@ -78,28 +81,13 @@ func (k *Keys) showCommand(now func() time.Time) Command {
 	}
 }
 
-// internalCommands returns the internal commands for the synchronization of keys.
-func (k *Keys) internalCommands() []Command {
-	return []Command{
-		{
-			Path: "api-key compare", Internal: true, Doc: "Synchronize API keys with another node", Changes: true, Secret: true,
-			Args: []Arg{{Name: "node", Required: true}, {Name: "digest", Required: true}},
-			Run:  k.compare,
-		},
-		{
-			Path: "api-key export", Internal: true, Doc: "Return the API keys of this node to another node", Secret: true,
-			Run: func(context.Context, *Call) (Result, error) {
-				text, err := k.export()
-				return Text(text), err
-			},
-		},
-	}
-}
-
-var keyColumns = []string{"Key", "Scope", "Expires (UTC)", "has expired"}
+var keyColumns = []string{"Key", "Scope", "Expires (UTC)", "has expired", "mountpoint"}
 
 func showKeys(keys []Key, scope string, now time.Time) Table {
 	t := Table{Columns: keyColumns}
+	if !slices.ContainsFunc(keys, func(k Key) bool { return k.Mountpoint != "" }) { // VerneMQ's columns
+		t.Columns = keyColumns[:len(keyColumns)-1]
+	}
 	for _, k := range keys {
 		if scope != "" && !slices.Contains(strings.Split(scope, ","), k.Scope) {
 			continue
@@ -108,16 +96,24 @@ func showKeys(keys []Key, scope string, now time.Time) Table {
 		if !k.Expires.IsZero() {
 			expires = k.Expires
 		}
-		t.Rows = append(t.Rows, []any{k.ID, k.Scope, expires, k.expired(now)})
+		t.Rows = append(t.Rows, []any{k.ID, k.Scope, expires, k.expired(now), k.Mountpoint}[:len(t.Columns)])
 	}
 	return t
 }
 
-func scopesOf(c *Call) []string {
+func grantOf(c *Call) (g Grant, err error) {
+	g.Scopes = []string{"mgmt"}
 	if s := c.Arg("scope"); s != "" {
-		return strings.Split(s, ",")
+		g.Scopes = strings.Split(s, ",")
 	}
-	return []string{"mgmt"}
+	var bound bool
+	if g.Mountpoint, bound = c.Args["mountpoint"]; bound { // an empty variable in a script must not create a key for everything
+		if err := ValidateMountpoint(g.Mountpoint); err != nil {
+			return g, err
+		}
+	}
+	g.Expires, err = parseExpiry(c.Arg("expires"))
+	return g, err
 }
 
 func parseExpiry(s string) (time.Time, error) {

@@ -9,38 +9,40 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/shared"
 )
 
 var keyNow = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
+// openKeys returns the API keys in a file of shared records.
 func openKeys(t *testing.T, path string, config KeysConfig) *Keys {
 	t.Helper()
-	k, err := OpenKeys(path, config, rand.Reader)
+	r, err := shared.Open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return k
+	return NewKeys(r, config, rand.Reader)
+}
+
+func checkKey(k *Keys, at time.Time, key, scope string) error {
+	_, err := k.Check(at, key, scope)
+	return err
 }
 
 func TestKeys_SurviveOpening(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "apikeys.json")
+	path := filepath.Join(t.TempDir(), "shared.db")
 	k := openKeys(t, path, KeysConfig{})
-	key, err := k.Create(keyNow, []string{"mgmt", "metrics"}, keyNow.Add(time.Hour))
+	key, _, err := k.Create(t.Context(), keyNow, Grant{Scopes: []string{"mgmt", "metrics"}, Expires: keyNow.Add(time.Hour)})
 	if err != nil || len(key) < 43 {
 		t.Fatalf("got %q, %v", key, err)
 	}
-	if err := k.Add(keyNow, "own", []string{"health"}, time.Time{}); err != nil {
+	if _, err := k.Add(t.Context(), keyNow.Add(time.Second), "own-key", Grant{Scopes: []string{"health"}}); err != nil {
 		t.Fatal(err)
 	}
 	data, err := os.ReadFile(path)
-	if err != nil || bytes.Contains(data, []byte(key)) || bytes.Contains(data, []byte(`"own"`)) {
+	if err != nil || bytes.Contains(data, []byte(key)) || bytes.Contains(data, []byte("own-key")) {
 		t.Errorf("the file holds a key in clear text: %v\n%s", err, data)
-	}
-	if i, err := os.Stat(path); err != nil || i.Mode().Perm() != 0o600 {
-		t.Errorf("mode: got %v, %v", i.Mode(), err)
-	}
-	if left, _ := os.ReadDir(filepath.Dir(path)); len(left) != 1 {
-		t.Errorf("got %d files, want only the key file", len(left))
 	}
 	k = openKeys(t, path, KeysConfig{})
 	for _, c := range []struct {
@@ -54,19 +56,19 @@ func TestKeys_SurviveOpening(t *testing.T) {
 		{key, "mgmt", keyNow.Add(time.Hour), ErrKeyExpired},
 		{key + "x", "mgmt", keyNow, ErrKeyUnknown},
 		{"", "mgmt", keyNow, ErrKeyUnknown},
-		{"own", "health", keyNow.AddDate(100, 0, 0), nil},
+		{"own-key", "health", keyNow.AddDate(100, 0, 0), nil},
 	} {
-		if got := k.Check(c.at, c.key, c.scope); got != c.want {
+		if got := checkKey(k, c.at, c.key, c.scope); got != c.want {
 			t.Errorf("Check(%.5s, %s): got %v, want %v", c.key, c.scope, got, c.want)
 		}
 	}
-	if n, err := k.Delete(keyNow, key, "mgmt"); n != 1 || err != nil {
-		t.Errorf("Delete: got %d, %v", n, err)
+	if _, err := k.Delete(t.Context(), key, "mgmt"); err != nil {
+		t.Errorf("Delete: %v", err)
 	}
-	if n, err := k.Delete(keyNow, k.List()[0].ID, ""); n != 1 || err != nil {
-		t.Errorf("Delete by ID: got %d, %v", n, err)
+	if _, err := k.Delete(t.Context(), k.List()[0].ID, ""); err != nil {
+		t.Errorf("Delete by ID: %v", err)
 	}
-	if err := openKeys(t, path, KeysConfig{}).Check(keyNow, key, "metrics"); err != ErrKeyUnknown {
+	if err := checkKey(openKeys(t, path, KeysConfig{}), keyNow, key, "metrics"); err != ErrKeyUnknown {
 		t.Errorf("a deleted key: got %v", err)
 	}
 }
@@ -78,7 +80,7 @@ func TestKeys_Limits(t *testing.T) {
 	day := 24 * time.Hour
 	f := func(want, key, scope string, expires time.Time) {
 		t.Helper()
-		err := k.Add(keyNow, key, strings.Fields(scope), expires)
+		_, err := k.Add(t.Context(), keyNow, key, Grant{Scopes: strings.Fields(scope), Expires: expires})
 		if !errors.Is(err, ErrUsage) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
@@ -90,18 +92,18 @@ func TestKeys_Limits(t *testing.T) {
 	f("is in the past", "12345678", "mgmt", keyNow)
 	f("max_apikey_expiry_days is 30", "12345678", "mgmt", keyNow.Add(31*day))
 	f("max_apikey_expiry_days is 30", "12345678", "mgmt", time.Time{})
-	if err := k.Add(keyNow, "12345678", []string{"mgmt"}, keyNow.Add(30*day)); err != nil {
+	if _, err := k.Add(t.Context(), keyNow, "12345678", Grant{Scopes: []string{"mgmt"}, Expires: keyNow.Add(30 * day)}); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestOpenKeys_RefusesDamage(t *testing.T) {
+func TestImportFile_RefusesDamage(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "apikeys.json")
-	for _, data := range []string{"{", `{"version":2}`, ""} {
+	for _, data := range []string{"{", `{"version":2}`, "", `{"version":1,"keys":[{"scope":"mgmt"}]}`} {
 		if err := os.WriteFile(path, []byte(data), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := OpenKeys(path, KeysConfig{}, rand.Reader); err == nil || !strings.Contains(err.Error(), path) {
+		if err := NewKeys(shared.New(), KeysConfig{}, rand.Reader).ImportFile(path); err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("%q: got %v", data, err)
 		}
 	}
@@ -109,10 +111,10 @@ func TestOpenKeys_RefusesDamage(t *testing.T) {
 
 func TestKeys_FailedWriteChangesNothing(t *testing.T) {
 	k := openKeys(t, filepath.Join(t.TempDir(), "missing", "apikeys.json"), KeysConfig{})
-	if err := k.Add(keyNow, "key", []string{"mgmt"}, time.Time{}); err == nil || errors.Is(err, ErrUsage) {
+	if _, err := k.Add(t.Context(), keyNow, "key", Grant{Scopes: []string{"mgmt"}}); err == nil || errors.Is(err, ErrUsage) {
 		t.Errorf("got %v", err)
 	}
-	if k.Check(keyNow, "key", "mgmt") != ErrKeyUnknown {
+	if checkKey(k, keyNow, "key", "mgmt") != ErrKeyUnknown {
 		t.Error("a key that was not written is in force")
 	}
 }
@@ -133,9 +135,10 @@ func TestKeyCommands(t *testing.T) {
 		return got
 	}
 	key := string(must("api-key create scope=metrics,health expires=2026-03-02T00:00:00").(Text))
-	if err := k.Check(now, key, "health"); err != nil {
+	if err := checkKey(k, now, key, "health"); err != nil {
 		t.Error(err)
 	}
+	now = now.Add(time.Second)
 	if got := must("api-key add key=mykey"); got != Text("ok") {
 		t.Errorf("add: got %v", got)
 	}
@@ -158,23 +161,31 @@ func TestKeyCommands(t *testing.T) {
 	}
 }
 
-// TestKeys_Clear: clear-text keys in the file work, and are replaced by hashes when the file is
-// read.
-func TestKeys_Clear(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "keys")
-	if err := os.WriteFile(path, []byte(`{"version":1,"keys":[{"key":"open-sesame","scope":"mgmt"}]}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for range 2 {
-		k, err := OpenKeys(path, KeysConfig{}, rand.Reader)
-		if err != nil {
+// TestImportFile: the keys of an earlier version and keys in clear text work, no clear text stays, and the file of an
+// older backup does not revive a deleted key.
+func TestImportFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "apikeys.json")
+	k := NewKeys(shared.New(), KeysConfig{}, rand.Reader)
+	importFile := func(entries string) {
+		t.Helper()
+		if err := errors.Join(os.WriteFile(path, []byte(`{"version":1,`+entries+`}`), 0o600), k.ImportFile(path)); err != nil {
 			t.Fatal(err)
 		}
-		if err := k.Check(time.Now(), "open-sesame", "mgmt"); err != nil {
-			t.Error(err)
-		}
-		if text, _ := os.ReadFile(path); strings.Contains(string(text), "sesame") {
-			t.Errorf("still in clear: %s", text)
-		}
+	}
+	hashed := func(key string) string { return `{"hash":"` + hashKey(key) + `","scope":"mgmt"}` }
+	importFile(`"keys":[{"key":"open-sesame","scope":"mgmt"},` + hashed("old") + `],"deleted":[` + hashed("gone") + `]`)
+	if err := errors.Join(checkKey(k, keyNow, "open-sesame", "mgmt"), checkKey(k, keyNow, "old", "mgmt")); err != nil {
+		t.Error(err)
+	}
+	text, err := os.ReadFile(path + ".imported")
+	if _, left := os.Stat(path); err != nil || left == nil || strings.Contains(string(text), "sesame") {
+		t.Errorf("the file was not replaced by one with hashes: %v\n%s", err, text)
+	}
+	if _, err := k.Delete(t.Context(), "old", ""); err != nil {
+		t.Fatal(err)
+	}
+	importFile(`"keys":[` + hashed("old") + `,` + hashed("gone") + `]`)
+	if list := k.List(); len(list) != 1 {
+		t.Errorf("got %v", list)
 	}
 }

@@ -171,8 +171,10 @@ func (r *Registry) executeAll(ctx context.Context, c *Call, others []string) (Re
 // executeSelected runs a call on the nodes that --node and --all select.
 func (r *Registry) executeSelected(ctx context.Context, c *Call, others []string) (Result, error) {
 	node, given := c.Flag("node")
-	switch {
-	case c.Bool("all", c.Command.Scope == ScopeAllByDefault && !given) && len(others) > 0:
+	switch all := c.Bool("all", c.Command.Scope == ScopeAllByDefault && !given); {
+	case c.Command.Share != nil && (all || c.Standalone()):
+		return r.executeShared(ctx, c, others)
+	case all && len(others) > 0:
 		return r.executeAll(ctx, c, others)
 	case !given || node == r.self || r.self == "":
 		return r.ExecuteLocal(ctx, c)
@@ -181,6 +183,46 @@ func (r *Registry) executeSelected(ctx context.Context, c *Call, others []string
 	}
 	a := r.fanOut(ctx, c, []string{node})[0]
 	return a.Result, a.Err
+}
+
+// ShareFunc calls run at most once, which runs a call on all nodes and returns their answers, that of this node first.
+// It reports whether it has stored the change in the shared records, from which the other nodes then receive it.
+type ShareFunc func(ctx context.Context, c *Call, run func() []Reply) (recorded bool, err error)
+
+// Later adds to the error of a node that has not answered that it receives the change from the shared records.
+func (a *Reply) Later() {
+	if a.NoAnswer {
+		a.Err = fmt.Errorf("%w; it receives the change when it is reachable again", a.Err)
+	}
+}
+
+// Standalone reports whether this node has no cluster.
+func (c *Call) Standalone() bool { return c.registry == nil || c.registry.nodes == nil }
+
+// executeShared runs a call on all nodes through Command.Share.
+func (r *Registry) executeShared(ctx context.Context, c *Call, others []string) (Result, error) {
+	var list []Reply
+	recorded, err := c.Command.Share(ctx, c, func() []Reply {
+		if len(others) > 0 {
+			list = r.fanOut(ctx, c, append([]string{r.self}, others...))
+		} else {
+			res, err := r.ExecuteLocal(ctx, c)
+			list = []Reply{{Node: r.self, Result: res, Err: err}}
+		}
+		return list
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(others) == 0 || errors.Is(list[0].Err, ErrUsage) {
+		return list[0].Result, list[0].Err
+	}
+	for i := range list {
+		if recorded {
+			list[i].Later()
+		}
+	}
+	return merge(list), nil
 }
 
 // Reply is the answer of one node.

@@ -19,6 +19,10 @@ import (
 
 // connect checks a CONNECT and asks the plugins about the client. Called without the lock.
 func (in *reader) connect(now time.Time, p *packet.Connect) {
+	if !in.conn.srv.Admission.Opened() {
+		in.awaitAdmission(p)
+		return
+	}
 	info := in.conn.info
 	info.Version, info.Bridge = p.Version, p.Bridge
 	if !info.HasUser { // else the listener has proven the user name

@@ -160,6 +160,9 @@ func (c *Local) Login(ctx context.Context, as Credentials) error {
 		}
 		return c.invalid("connect", "", err)
 	}
+	if err := c.srv.Admission.Wait(ctx); err != nil {
+		return err
+	}
 	info := c.info
 	info.Key = mqtt.SessionKey{Mountpoint: c.listener.Mountpoint, ClientID: p.ClientID}
 	info.Username, info.HasUser = p.Username, p.HasUsername

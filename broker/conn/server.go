@@ -47,6 +47,7 @@ type Server struct {
 	Settings    *atomic.Pointer[Settings]
 	Pressure    *pressure.Watch // nil = none
 	Gate        *Gate           // nil = open
+	Admission   *Admission      // nil = open
 	// Fetch restores a client's session from the store while the gate is closed. ends is true if the
 	// connection may end the session. Fetch may block for the disk or, if other sessions are needed first,
 	// until all are restored.

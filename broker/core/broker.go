@@ -21,6 +21,7 @@ import (
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/session/queue"
 	"github.com/lunemq/lunemq/broker/session/registry"
+	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/transport/engine"
 	"github.com/lunemq/lunemq/broker/transport/engine/epoll"
@@ -41,6 +42,8 @@ type Parts struct {
 	Store   store.Store
 	Engine  engine.Engine
 	Keys    *admin.Keys
+	// Shared has the shared records; may be nil. If they are those of a cluster, the caller opens Server.Admission.
+	Shared *shared.Replica
 	// Pressure may be nil; memory and disk then have no limits.
 	Pressure *pressure.Watch
 	// Sockets keeps the sockets of the configured listeners over a restart; may be nil.
@@ -78,6 +81,7 @@ type Broker struct {
 	// Set it before Open; it may be nil.
 	Drained func()
 
+	shared         *shared.Replica
 	alarmNames     []alarm.Name
 	history        *history.History
 	start          *startup
@@ -157,7 +161,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	w := new(pendingCommits)
 	p.Store = diskGuard{storeTimer{p.Store, metrics, p.Alarms, w}, p.Pressure, metrics}
 	b := &Broker{Version: p.Version, Log: p.Log, Store: p.Store, Engine: p.Engine, Keys: p.Keys, Pressure: p.Pressure,
-		Alarms: p.Alarms, alarmNames: p.AlarmNames, Metrics: metrics, pendingCommits: w, started: time.Now(),
+		Alarms: p.Alarms, shared: p.Shared, alarmNames: p.AlarmNames, Metrics: metrics, pendingCommits: w, started: time.Now(),
 		serving: make(chan struct{}), stopping: make(chan struct{})}
 	b.config.Store(cfg)
 	b.Failovers.host = b
@@ -182,6 +186,9 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		Redistribute: b.redistribute,
 	})
 	b.Server.Registry = b.Registry
+	if p.Shared != nil && p.Shared.Clustered() {
+		b.Server.Admission = conn.NewAdmission()
+	}
 	b.Listeners = &Listeners{log: p.Log, alarms: p.Alarms, metrics: metrics, engine: p.Engine, server: b.Server,
 		sockets: p.Sockets, parse: p.ParseListeners, hostNames: b.HostNames, config: &b.config, chain: &b.chain,
 		stopping: b.stopping, mu: &b.mu, certificatesChanged: make(chan struct{}, 1), stateChanged: make(chan struct{}, 1)}

@@ -3,9 +3,11 @@ package core
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/admin/query"
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/transport/engine/goroutine"
@@ -17,6 +19,8 @@ type Failovers struct {
 
 	mu   sync.Mutex
 	list []*Broker // immutable
+	// recent has the revocations of the last recentFor. A machine may have failed before it saw them.
+	recent []hook.Revocation
 }
 
 // New composes the broker of another node. It has the sessions of that node and no listeners. Plugins, configuration,
@@ -37,7 +41,32 @@ func (g *Failovers) New(s store.Store) (*Broker, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.list = append(slices.Clone(g.list), b)
+	for _, x := range g.recent {
+		b.Go(b.reviewer(x, nil))
+	}
 	return b, nil
+}
+
+// recentFor is longer than the time from the failure of a machine to the failover of its node.
+const recentFor = time.Minute
+
+// review applies a revocation to the sessions of the nodes that have failed over to this machine, or do so soon.
+func (g *Failovers) review(x hook.Revocation) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, b := range g.list {
+		b.Go(b.reviewer(x, nil)) // b leaves the list before it waits for its goroutines
+	}
+	if r := g.host.shared; r == nil || !r.Clustered() {
+		return
+	}
+	g.recent = append(g.recent, x)
+	time.AfterFunc(recentFor, func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.recent[0] = nil
+		g.recent = g.recent[1:]
+	})
 }
 
 // Commands returns the commands about the sessions of b, the failed-over broker of the named node.

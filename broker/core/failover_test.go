@@ -1,10 +1,12 @@
 package core_test
 
 import (
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store/memstore"
@@ -52,5 +54,37 @@ func TestFailovers(t *testing.T) {
 	sessions(1)
 	if s, err := disk.Session(mqtt.SessionKey{ClientID: "c"}); err != nil || s == nil {
 		t.Errorf("the store has %+v, %v", s, err)
+	}
+}
+
+// revokeAll revokes every subscription.
+type revokeAll struct{}
+
+func (revokeAll) Connection(*hook.Client) bool           { return false }
+func (revokeAll) Subscription(*hook.Client, string) bool { return true }
+func (revokeAll) Will(*hook.Client, string) bool         { return false }
+
+// TestFailovers_Review: a revocation reaches the sessions of a node that has failed over.
+func TestFailovers_Review(t *testing.T) {
+	disk := &fuse{Store: memstore.New()}
+	disk.left.Store(100)
+	other := brokertest.Start(t, brokertest.Options{Store: disk})
+	c, _ := other.Connect(packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 60})
+	c.Subscribe(mqtt.AtLeastOnce, "a")
+	other.Stop()
+
+	host := brokertest.Start(t, brokertest.Options{})
+	failover, err := host.Failovers.New(disk)
+	if err == nil {
+		err = errors.Join(failover.Load(t.Context()), host.SetHooks(nil)) // no plugin permits anything
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	failover.SetReady()
+	host.Review(revokeAll{}, nil)
+	brokertest.Eventually(t, func() bool { return failover.Router.Subscriptions() == 0 })
+	if err := failover.Abandon(10 * time.Second); err != nil {
+		t.Error(err)
 	}
 }

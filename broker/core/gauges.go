@@ -74,6 +74,10 @@ func (b *Broker) gauges() *metric.Gauges {
 		LimitDescriptors:     func() int64 { limit, _ := pressure.Descriptors(); return int64(limit) },
 		LimitDescriptorsUsed: func() int64 { return int64(pressure.OpenDescriptors()) },
 	}
+	if r := b.shared; r != nil {
+		g.SharedRecords = func() int64 { return r.Status().Records }
+		g.SharedRecordsBytes = func() int64 { return r.Status().Bytes }
+	}
 	if w := b.Pressure; w != nil {
 		g.LimitMemory = func() int64 { _, limit := w.Memory(); return limit }
 		g.LimitMemoryUsed = func() int64 { used, _ := w.Memory(); return used }

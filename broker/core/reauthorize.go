@@ -215,12 +215,18 @@ const (
 	reviewers = 32
 )
 
-// Review revokes what the clients of this node have lost by a change of a plugin's rules, unless another
+// Review revokes what the clients of this node, and of nodes that have failed over to it, have lost by a change of a plugin's rules, unless another
 // plugin permits it. It returns immediately. Once the broker is ready and all sessions have been checked,
 // it calls done, which may be nil.
 func (b *Broker) Review(x hook.Revocation, done func()) {
 	b.Server.ForgetRefusals() // the change may also have added users
-	b.finishing.Go(func() {
+	b.finishing.Go(b.reviewer(x, done))
+	b.Failovers.review(x)
+}
+
+// reviewer returns the function that applies a revocation to the sessions of b. It returns when b stops.
+func (b *Broker) reviewer(x hook.Revocation, done func()) func() {
+	return func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
 		go func() {
@@ -250,7 +256,7 @@ func (b *Broker) Review(x hook.Revocation, done func()) {
 		if b.sleep(reviewRepeatDelay) {
 			b.reviewAll(ctx, x)
 		}
-	})
+	}
 }
 
 // Reauthorize checks a client's subscriptions again with auth_on_subscribe, and removes those that are

@@ -166,6 +166,8 @@ func (c *Collection) Update(ctx context.Context, f func(tx *Tx) error) (Receipt,
 	err := ctx.Err()
 	if err == nil && cluster != nil {
 		reached, err = cluster.prepare(ctx)
+	} else if err == nil && r.Clustered() {
+		err = errNotJoined
 	}
 	if err != nil {
 		return Receipt{}, fmt.Errorf("%w; nothing was changed", err)
@@ -186,6 +188,9 @@ func (c *Collection) Update(ctx context.Context, f func(tx *Tx) error) (Receipt,
 		made := change{id: tx.id, collection: c.name, writes: make([]write, len(edits))}
 		for i, e := range edits {
 			made.writes[i] = write{e.record(), e.after == ""}
+		}
+		if cluster == nil {
+			d.member = "" // if it was a member, it has to join again
 		}
 		size = made.size()
 		d.log(made)

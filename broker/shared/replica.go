@@ -16,6 +16,7 @@ import (
 type Replica struct {
 	current atomic.Pointer[state]
 	cluster atomic.Pointer[Sync] // nil = a standalone broker
+	member  atomic.Bool          // see ExpectCluster
 	now     func() time.Time
 
 	collections sync.Map // name: *Collection
@@ -55,6 +56,12 @@ func Open(path string) (*Replica, error) {
 	r.file = &file{path, size}
 	return r, nil
 }
+
+// ExpectCluster makes changes fail with ErrNoQuorum until Join is called.
+func (r *Replica) ExpectCluster() { r.member.Store(true) }
+
+// Clustered reports whether ExpectCluster or Join was called.
+func (r *Replica) Clustered() bool { return r.member.Load() }
 
 // Close waits for a change that is being stored, and makes later ones fail. Records can still be read.
 func (r *Replica) Close() {

@@ -24,6 +24,8 @@ type Network interface {
 // ErrUnsupported is the error of Network.Call for a member of an earlier version. It does not count for the quorum.
 var ErrUnsupported = errors.New("it runs an earlier version")
 
+var errNotJoined = fmt.Errorf("%w: this node has not joined its cluster yet", ErrNoQuorum)
+
 // SyncConfig configures Replica.Join.
 type SyncConfig struct {
 	Network Network
@@ -85,6 +87,7 @@ func (r *Replica) Join(config SyncConfig) *Sync {
 		pulling: map[string]chan struct{}{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	r.cluster.Store(s)
+	r.member.Store(true)
 	return s
 }
 
@@ -164,7 +167,7 @@ func (s *Sync) each(members []string, f func(member string) error) <-chan result
 func (s *Sync) round(ctx context.Context, hurry bool) (reached []string, err error) {
 	others, ok := s.config.Network.Others()
 	if !ok {
-		return nil, fmt.Errorf("%w: this node has not joined its cluster yet", ErrNoQuorum)
+		return nil, errNotJoined
 	}
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -175,7 +178,7 @@ func (s *Sync) round(ctx context.Context, hurry bool) (reached []string, err err
 	}
 	voters, problems, late := len(others)+1, map[string]error{}, false
 	quorum := func() bool { return 2*(len(reached)+1) > voters }
-	for pending := len(others); pending > 0 && !(late && quorum()); {
+	for pending := len(others); pending > 0 && (!late || !quorum()); {
 		select {
 		case r := <-results:
 			pending--

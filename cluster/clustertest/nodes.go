@@ -18,6 +18,7 @@ import (
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/session/queue"
+	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster"
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -58,6 +59,8 @@ type Options struct {
 	Replicas func(name string, c *cluster.Replication)
 	// Machine is cluster.Parts.Machine of all nodes: they have failed over to it, which the directory does not know.
 	Machine string
+	// Records gives each node shared records, which survive its restarts.
+	Records bool
 }
 
 // Nodes is a cluster under test.
@@ -77,6 +80,7 @@ type Node struct {
 	*brokertest.Broker
 	Cluster *cluster.Cluster
 	Name    string
+	Shared  *shared.Replica // nil without Options.Records
 
 	nodes *Nodes
 	disk  disk
@@ -108,6 +112,9 @@ func Open(t testing.TB, n int, o Options) *Nodes {
 	x.o = o
 	for i := range n {
 		node := &Node{nodes: x, Name: fmt.Sprintf("node%d@127.0.0.1", i+1), disk: newDisk(t, o.ReplicaCount)}
+		if o.Records {
+			node.Shared = shared.New()
+		}
 		x.all = append(x.all, node)
 		node.Start()
 	}
@@ -202,7 +209,7 @@ func (n *Node) prepare(b *core.Broker) {
 	}
 	c, err := cluster.New(cluster.Parts{Config: Config(n.nodes.t, n.nodes.own...), Directory: n.dir, Name: n.Name, Address: n.links.address.String(), Trust: &link.Trust{Plain: true, Secret: "secret"},
 		Dial: func(_ context.Context, address string) (net.Conn, error) { return n.nodes.net.dial(n.Name, address) }, Router: b.Router, Registry: b.Registry, Store: b.Store, Metrics: b.Metrics, Alarms: b.Alarms, PublishWill: b.Server.PublishWill, Log: b.Log.With("self", n.Name),
-		StoreFailing: n.power.ended, Machine: n.nodes.o.Machine, Replication: replicas, Limits: func() queue.Limits { return queue.Limits{Messages: 100000} }})
+		Shared: n.Shared, StoreFailing: n.power.ended, Machine: n.nodes.o.Machine, Replication: replicas, Limits: func() queue.Limits { return queue.Limits{Messages: 100000} }})
 	if err != nil {
 		n.nodes.t.Fatal(err)
 	}

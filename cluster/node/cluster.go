@@ -20,6 +20,7 @@ func (n *node) Attach(b *core.Broker) (addresses []string, err error) {
 		return nil, nil
 	}
 	p := n.parts(b, n.directory, n.member.Name)
+	p.Shared, p.SetAside = n.parent.Shared, n.parent.SetAside
 	if d, is := n.directory.(*etcd.Directory); is {
 		p.Parting, p.Pending = d.Parting, d.Pending
 	}

@@ -38,19 +38,6 @@ func (n *node) connectRegistry(r *admin.Registry) {
 	})
 }
 
-// syncKeys keeps the API keys of all nodes the same, until ctx ends.
-func (n *node) syncKeys(ctx context.Context) {
-	if n.cluster == nil {
-		return
-	}
-	done := make(chan struct{})
-	n.parent.OnClose(func() { <-done })
-	go func() {
-		defer close(done)
-		n.parent.Keys.Sync(ctx, n.commands)
-	}()
-}
-
 // clusterCommands returns the commands of the cluster. Without a cluster, they return an error that
 // says so.
 func (n *node) clusterCommands() []admin.Command {

@@ -18,7 +18,6 @@ func (n *node) Join(ctx context.Context) error {
 	if n.cluster == nil {
 		return nil
 	}
-	n.syncKeys(ctx)
 	n.broker.Stage(n.config.startStage())
 	err := n.notJoined
 	if err == nil && !n.standalone {
@@ -55,6 +54,8 @@ func (n *node) Join(ctx context.Context) error {
 	case <-opened:
 	case <-ctx.Done():
 	}
+	n.broker.Stage("starting: fetching the shared records from the other nodes")
+	n.cluster.CatchUp(ctx)
 	return nil
 }
 

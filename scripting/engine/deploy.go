@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"unicode"
 
 	"github.com/lunemq/lunemq/conf/atomicfile"
 )
@@ -34,9 +33,8 @@ func (e *Engine) locateLocked(name string) (p scriptFile, err error) {
 		if rel, err := filepath.Rel(cfg.BundledDir, p.path); err == nil && filepath.IsLocal(rel) {
 			return p, fmt.Errorf("scripting: %s is bundled with the broker and cannot be changed; copy it to %s under another name", p.path, cfg.Dir)
 		}
-	} else if filepath.Base(name) != name || !isScript(name) || strings.HasSuffix(name, "_test.lua") ||
-		strings.HasPrefix(name, ".") || strings.ContainsFunc(name, unicode.IsControl) {
-		return p, fmt.Errorf("scripting: %q is not a valid script name: use a name such as first.lua or first.wasm, without a directory", name)
+	} else if !validName(name) {
+		return p, fmt.Errorf("scripting: %q is not a valid script name: use a name such as first.lua or first.wasm, or lib/util.lua for a module", name)
 	}
 	if p.file, err = filepath.EvalSymlinks(p.path); err != nil {
 		p.file = p.path
@@ -79,7 +77,11 @@ func (e *Engine) Source(name string, old bool) (string, error) {
 		return "", err
 	}
 	if !old {
-		return "", errUnknown(name)
+		f, err := readSource(p.file)
+		if errors.Is(err, fs.ErrNotExist) {
+			err = errUnknown(name)
+		}
+		return encodeSource(name, f.text), err
 	}
 	f, err := readSource(p.previousPath())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -88,8 +90,21 @@ func (e *Engine) Source(name string, old bool) (string, error) {
 	return encodeSource(name, f.text), err
 }
 
+// File returns the name under which script show lists a script or would list a module, and the content of its file, nil
+// if there is none.
+func (e *Engine) File(name string) (canonical string, text []byte, err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	p, err := e.locateLocked(name)
+	if err != nil {
+		return "", nil, err
+	}
+	text, err = read(p.file)
+	return shortName(e.cfg.Load(), p.path), text, err
+}
+
 // Try loads a text as the script with the given name, without activating it. It returns its hooks, and
-// the names of functions for unknown hooks.
+// the names of functions for unknown hooks. Of a module it checks only the syntax.
 func (e *Engine) Try(name, text string) (hooks, unknown []string, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -101,6 +116,8 @@ func (e *Engine) Try(name, text string) (hooks, unknown []string, err error) {
 		return nil, nil, fmt.Errorf("%s is empty; use script unload to remove a script", name)
 	case len(text) > maxFileSize(name):
 		return nil, nil, fmt.Errorf("%s is larger than %d bytes", name, maxFileSize(name))
+	case e.isModule(name):
+		return nil, nil, checkSyntax(name, text)
 	}
 	v, err := e.newVersion(e.cfg.Load(), name, source{text, sum([]byte(text))})
 	if err != nil {
@@ -110,7 +127,8 @@ func (e *Engine) Try(name, text string) (hooks, unknown []string, err error) {
 	return hookNames(v), v.unknownHooks(), nil
 }
 
-// Deploy writes a text to a script's file, which may be new, and loads it. The previous text is
+// Deploy writes a text to the file of a script or module, which may be new, and loads it. Scripts that require it are
+// loaded again, and must accept it. The previous text is
 // kept for Revert. After an error nothing has changed. changed is false if the file had this text
 // already.
 func (e *Engine) Deploy(name, text string) (changed bool, err error) {
@@ -120,6 +138,14 @@ func (e *Engine) Deploy(name, text string) (changed bool, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.exchangeLocked(name, []byte(text), false)
+}
+
+// Undeploy removes the file of a script or module, if it exists. Revert restores it. After an error nothing has changed.
+func (e *Engine) Undeploy(name string) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	_, err := e.exchangeLocked(name, nil, false)
+	return err
 }
 
 // Revert exchanges a script's file with its previous version, so a second call undoes the first.
@@ -132,7 +158,7 @@ func (e *Engine) Revert(name string) error {
 }
 
 // exchangeLocked replaces a script's file by a text, or by the previous version if revert is set, and
-// loads it.
+// loads it. A nil text removes the file.
 func (e *Engine) exchangeLocked(name string, text []byte, revert bool) (changed bool, err error) {
 	p, err := e.locateLocked(name)
 	if err != nil {
@@ -154,7 +180,15 @@ func (e *Engine) exchangeLocked(name string, text []byte, revert bool) (changed 
 	if text != nil && bytes.Equal(now, text) {
 		return false, e.applyFileLocked(name, &p, true)
 	}
-	err = p.put(p.previousPath(), append([]byte{}, now...))
+	if text == nil && now == nil && !revert {
+		return false, nil
+	}
+	if e.isModule(name) {
+		err = os.MkdirAll(filepath.Dir(p.file), 0o750)
+	}
+	if err == nil {
+		err = p.put(p.previousPath(), append([]byte{}, now...))
+	}
 	if err == nil {
 		err = p.put(p.file, text)
 	}
@@ -169,8 +203,11 @@ func (e *Engine) exchangeLocked(name string, text []byte, revert bool) (changed 
 }
 
 // applyFileLocked loads the script of a file that was written, or unloads the script of a removed
-// file, depending on exists.
+// file, depending on exists. It first reloads the scripts that require the file.
 func (e *Engine) applyFileLocked(name string, p *scriptFile, exists bool) error {
+	if err := e.reloadDependentsLocked(p); err != nil || e.isModule(name) {
+		return err
+	}
 	s := e.script(name)
 	if s != nil && exists {
 		cfg := e.cfg.Load()

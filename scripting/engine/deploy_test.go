@@ -215,3 +215,46 @@ func TestDeploy_Unwritable(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestDeploy_Module: the scripts that require a module use its new version when Deploy returns, and can refuse it.
+func TestDeploy_Module(t *testing.T) {
+	r := start(t, map[string]string{"other.lua": refusing("other")})
+	deploy := func(name, text string) error {
+		_, err := r.Deploy(name, text)
+		return err
+	}
+	refuses := func(topic string) {
+		t.Helper()
+		if got := r.publish(alice, topic); got != "deny" {
+			t.Fatalf("%s: got %s", topic, got)
+		}
+	}
+	if err := errors.Join(deploy("lib/rules.lua", refusing("one")), deploy("a.lua", `require("lib.rules")`)); err != nil {
+		t.Fatal(err)
+	}
+	refuses("one")
+	if err := deploy("lib/rules.lua", refusing("two")); err != nil {
+		t.Fatal(err)
+	}
+	refuses("two")
+	for want, err := range map[string]error{
+		"lib/rules.lua:1":              deploy("lib/rules.lua", "return {"),
+		"a.lua requires lib/rules.lua": deploy("lib/rules.lua", "error('on purpose')"),
+		"not found":                    r.Undeploy("lib/rules.lua"),
+		"not a valid script name":      deploy("lib/../../x.lua", "return 1"),
+	} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	if text, err := r.Source("lib/rules.lua", false); err != nil || text != refusing("two") {
+		t.Errorf("got %q, %v", text, err)
+	}
+	if err := r.Revert("lib/rules.lua"); err != nil {
+		t.Fatal(err)
+	}
+	refuses("one")
+	if err := errors.Join(r.Undeploy("a.lua"), r.Undeploy("lib/rules.lua")); err != nil || r.publish(alice, "one") != "next" {
+		t.Errorf("after Undeploy: %v", err)
+	}
+}

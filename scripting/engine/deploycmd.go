@@ -12,7 +12,7 @@ import (
 
 // deployCommands returns the commands that show, check and replace scripts.
 func deployCommands(running func() (*Engine, error)) []admin.Command {
-	path := admin.Arg{Name: "path", Doc: "name of the script as script show prints it, or that of a new one", Required: true}
+	path := admin.Arg{Name: "path", Doc: "name of the script as script show prints it, or that of a new one; a module is in a subdirectory: lib/util.lua", Required: true}
 	text := admin.Arg{Name: "source", Doc: "text of the script; lunemq-admin reads it from a file: source=@FILE", Required: true, Secret: true}
 	type run = func(context.Context, *admin.Call) (admin.Result, error)
 	with := func(f func(e *Engine, c *admin.Call) (string, error)) run {
@@ -66,6 +66,16 @@ func deployCommands(running func() (*Engine, error)) []admin.Command {
 		},
 		deployCommand(path, text, deployLocal),
 		{
+			Path: "script undeploy", Doc: "Remove the file of a script or module\n\nscript revert restores it. A module that a script requires cannot be removed.", Args: []admin.Arg{path}, Scope: admin.ScopeSelected, Changes: true,
+			Run: with(func(e *Engine, c *admin.Call) (string, error) {
+				name, text, err := e.File(c.Arg("path"))
+				if err != nil || text == nil {
+					return unchanged, err
+				}
+				return "removed", e.Undeploy(name)
+			}),
+		},
+		{
 			Path: "script revert", Doc: "Restore the version of a script from before the last script deploy\n\nA second call undoes the first.", Args: []admin.Arg{path}, Scope: admin.ScopeSelected, Changes: true,
 			Run: with(func(e *Engine, c *admin.Call) (string, error) { return "returned", e.Revert(c.Arg("path")) }),
 		},
@@ -76,13 +86,15 @@ func deployCommands(running func() (*Engine, error)) []admin.Command {
 func deployCommand(path, text admin.Arg, deployLocal func(context.Context, *admin.Call) (admin.Result, error)) admin.Command {
 	return admin.Command{
 		Path: "script deploy", Args: []admin.Arg{path, text}, Changes: true, Columns: []string{"node", "result"},
-		Doc: "Replace a script, or create a new one\n\nOnly this node gets it, unless --all or --node is given. With --all, all nodes check it\n" +
+		Doc: "Replace a script or module, or create a new one\n\nOnly this node gets it, unless --all or --node is given. With --all, all nodes check it\n" +
 			"first: if one refuses it, no node deploys it. Nodes that do not answer are listed and\n" +
-			"skipped. script revert restores the previous version.",
+			"receive it when they are back. script revert restores the previous version.",
 		Flags: []admin.Flag{{Name: "node", Kind: admin.FlagValue, Doc: "on this node of the cluster"}, {Name: "all", Kind: admin.FlagBool, Doc: "on all nodes of the cluster"}},
 		Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
 			node, given := c.Flag("node")
 			switch all := c.Nodes(); {
+			case c.Command.Share != nil && (c.Bool("all", false) || c.Standalone() && !given):
+				return deployShared(ctx, c, deployLocal)
 			case c.Bool("all", false):
 				return deployOn(ctx, c, all)
 			case !given:
@@ -93,6 +105,37 @@ func deployCommand(path, text admin.Arg, deployLocal func(context.Context, *admi
 			return deployOn(ctx, c, []string{node})
 		},
 	}
+}
+
+// deployShared deploys a script on all nodes through admin.Command.Share.
+func deployShared(ctx context.Context, c *admin.Call, deployLocal admin.RunFunc) (admin.Result, error) {
+	var res admin.Result
+	var failed error
+	var replies []admin.Reply
+	recorded, err := c.Command.Share(ctx, c, func() []admin.Reply {
+		if c.Standalone() {
+			res, failed = deployLocal(ctx, c)
+			replies = []admin.Reply{{Node: c.LocalNode(), Result: res, Err: failed}}
+		} else {
+			replies, failed = deployToNodes(ctx, c, c.Nodes())
+		}
+		return replies
+	})
+	switch {
+	case err != nil || failed != nil:
+		return nil, errors.Join(failed, err)
+	case !c.Bool("all", false):
+		return res, nil
+	}
+	if !recorded {
+		return deployTable(replies), nil
+	}
+	for i := range replies {
+		replies[i].Later()
+	}
+	t := deployTable(replies)
+	t.Note = "" // there is no need to deploy it again
+	return t, nil
 }
 
 // unchanged is the result of a node that has the same script already.
@@ -109,8 +152,17 @@ func describeHooks(hooks, unknown []string) string {
 	return text
 }
 
-// deployOn deploys a script on all nodes that answer. If one of them refuses it, none keeps it.
+// deployOn deploys a script on some nodes, and returns the table of their answers.
 func deployOn(ctx context.Context, c *admin.Call, nodes []string) (admin.Result, error) {
+	replies, err := deployToNodes(ctx, c, nodes)
+	if err != nil {
+		return nil, err
+	}
+	return deployTable(replies), nil
+}
+
+// deployToNodes deploys a script on all nodes that answer. If one of them refuses it, none keeps it.
+func deployToNodes(ctx context.Context, c *admin.Call, nodes []string) ([]admin.Reply, error) {
 	path, text := "path="+c.Arg("path"), "source="+c.Arg("source")
 	checked, err := c.On(ctx, nodes, "script", "check", path, text)
 	if err != nil {
@@ -135,9 +187,12 @@ func deployOn(ctx context.Context, c *admin.Call, nodes []string) (admin.Result,
 		_, stuck := splitReplies(back)
 		return nil, fmt.Errorf("not deployed; the previous version is active again: %w", errors.Join(bad, stuck))
 	}
+	return append(done, slices.DeleteFunc(checked, func(r admin.Reply) bool { return !r.NoAnswer })...), nil
+}
+
+func deployTable(replies []admin.Reply) admin.Table {
 	t := admin.Table{Columns: []string{"node", "result"}}
-	silent := slices.DeleteFunc(checked, func(r admin.Reply) bool { return !r.NoAnswer })
-	for _, r := range append(done, silent...) {
+	for _, r := range replies {
 		switch text, ok := r.Result.(admin.Text); {
 		case r.Err != nil:
 			t.Failed, t.Rows = true, append(t.Rows, []any{r.Node, r.Err.Error()})
@@ -150,7 +205,7 @@ func deployOn(ctx context.Context, c *admin.Call, nodes []string) (admin.Result,
 	if t.Failed {
 		t.Note = "deploy it again when all nodes answer; until then script show lists the difference"
 	}
-	return t, nil
+	return t
 }
 
 // splitReplies returns the nodes that have succeeded, and the errors of those that have refused. It omits

@@ -130,4 +130,14 @@ var (
 		Help:    "A replica on this machine is damaged or was rolled back. It is set aside and rebuilt from the other machines as soon as they can do without it. Clears ten minutes after it is healthy again.",
 		Remedy:  "check this machine's disk (dmesg, smartctl), and start the other machines if the replica waits for them; if there is no other replica, stop the broker and run lunemq store repair",
 		Command: "cluster show"})
+
+	SharedRecordsStale = declare(Entry{Text: "shared_records_stale", Number: 80, Severity: Warning,
+		Help:    "Users, API keys and other shared records may be outdated. This node cannot synchronize them with a quorum of the machines. It decides by what it last knew, and refuses changes. Clears when a quorum answers.",
+		Remedy:  "start the other machines or repair the network to them; remove a machine that is lost with cluster leave",
+		Command: "records show"})
+
+	SharedRecordNotApplied = declare(Entry{Text: "shared_record_not_applied", Number: 81, Severity: Warning, Subject: "collection",
+		Help:    "This node cannot apply a change that was made with --all. It keeps its previous setting or script, and tries again every minute. Clears when that succeeds.",
+		Remedy:  "fix what the alarm names on this node, or undo the change with --all",
+		Command: "alarm show"})
 )

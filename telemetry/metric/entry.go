@@ -63,7 +63,7 @@ func coreEntries() []Entry {
 	for _, area := range [][]Entry{
 		socketEntries, mqttEntries, queueEntries, routerEntries, retainEntries,
 		systemEntries, storeEntries, hookEntries, balanceEntries, clusterEntries,
-		listenerEntries, exporterEntries, alarmEntries, limitEntries,
+		listenerEntries, exporterEntries, alarmEntries, limitEntries, recordsEntries,
 	} {
 		all = append(all, area...)
 	}

@@ -25,6 +25,8 @@ type Gauges struct {
 	LimitDiskAvailable      func() int64 // bytes free
 	LimitDescriptors        func() int64 // descriptors, 0 = not known
 	LimitDescriptorsUsed    func() int64 // descriptors
+	SharedRecords           func() int64 // records
+	SharedRecordsBytes      func() int64 // bytes
 	ClusterMembers          func() int64 // nodes
 	ClusterHash             func() int64 // equal on nodes that have converged
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/admin/web"
+	"github.com/lunemq/lunemq/broker/shared"
 )
 
 // release ends the command endless.
@@ -31,12 +32,9 @@ func start(t *testing.T) (socket, url, key string) {
 	t.Helper()
 	dir := t.TempDir()
 	now := func() time.Time { return time.Unix(1000, 0) }
-	keys, err := admin.OpenKeys(filepath.Join(dir, "keys"), admin.KeysConfig{}, rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	keys := admin.NewKeys(shared.New(), admin.KeysConfig{}, rand.Reader)
 	reg := admin.NewRegistry()
-	err = reg.Add(append(admin.KeyCommands(keys, now),
+	err := reg.Add(append(admin.KeyCommands(keys, now),
 		admin.Command{Path: "cluster show", Doc: "Show the nodes", Run: func(context.Context, *admin.Call) (admin.Result, error) {
 			return admin.Table{Columns: []string{"Node", "Running"}, Rows: [][]any{{"a", true}}}, nil
 		}},
@@ -75,7 +73,7 @@ func start(t *testing.T) (socket, url, key string) {
 			}}, nil
 		}})...)
 	if err == nil {
-		key, err = keys.Create(now(), []string{"mgmt"}, time.Time{})
+		key, _, err = keys.Create(t.Context(), now(), admin.Grant{Scopes: []string{"mgmt"}})
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -47,9 +47,15 @@ func callerOf(r *http.Request) string {
 	return "anonymous"
 }
 
-// Run runs a command and records it in the audit log.
-func (o Options) Run(r *http.Request, call *admin.Call) (admin.Result, error) {
-	result, err := o.Registry.Execute(r.Context(), call)
+// Run runs a command and records it in the audit log. It confines the call to the mountpoint of the request's API key,
+// or returns an error that wraps admin.ErrForbidden.
+func (o Options) Run(r *http.Request, call *admin.Call) (result admin.Result, err error) {
+	if mountpoint := Mountpoint(r); mountpoint != "" {
+		err = call.Confine(mountpoint)
+	}
+	if err == nil {
+		result, err = o.Registry.Execute(r.Context(), call)
+	}
 	if o.Audit == nil || call.Command == nil {
 		return result, err
 	}

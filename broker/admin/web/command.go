@@ -64,6 +64,8 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 	result, err := o.Run(r, call)
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	switch {
+	case errors.Is(err, admin.ErrForbidden):
+		answer(w, r, http.StatusForbidden, admin.Alert{err.Error()})
 	case errors.Is(err, admin.ErrUsage):
 		answer(w, r, http.StatusBadRequest, withoutURLSecrets(admin.Alert{err.Error()}))
 	case err != nil:
@@ -90,6 +92,7 @@ func (o Options) mayRun(w http.ResponseWriter, r *http.Request, call *admin.Call
 		why = "only other nodes of the cluster may run " + c.Path
 	case c.Secret && readOnly(r):
 		why = "the API key is read-only (scope view); " + c.Path + " requires a key with scope mgmt"
+	case Mountpoint(r) != "" && c.Confine == nil: // Run refuses it; the reason of SocketOnly would tell of other settings
 	case c.SocketOnly != nil:
 		if what := c.SocketOnly(call); what != "" {
 			why = what + ": run lunemq-admin on the node itself, which uses the admin socket"

@@ -173,7 +173,7 @@ func TestSocketOnly(t *testing.T) {
 		admin.Command{Path: "hook fail", Doc: "d", Run: func(context.Context, *admin.Call) (admin.Result, error) {
 			return nil, errors.New("no answer from http://abc@x/y?token=abc")
 		}},
-	), o.Keys.(*admin.Keys).Add(o.Now(), "looks", []string{admin.ViewScope}, time.Time{}))
+	), addViewKey(t, o, "looks"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,7 +218,7 @@ func TestAudit_URLs(t *testing.T) {
 func TestView(t *testing.T) {
 	var n int
 	o := fixture(t, &n)
-	if err := o.Keys.(*admin.Keys).Add(now, "eyes", []string{admin.ViewScope}, time.Time{}); err != nil {
+	if err := addViewKey(t, o, "eyes"); err != nil {
 		t.Fatal(err)
 	}
 	h := New(o)
@@ -239,4 +239,9 @@ func TestView(t *testing.T) {
 	if n != 1 {
 		t.Errorf("%d changes, want 1", n)
 	}
+}
+
+func addViewKey(t *testing.T, o Options, key string) error {
+	_, err := o.Keys.(*admin.Keys).Add(t.Context(), o.Now(), key, admin.Grant{Scopes: []string{admin.ViewScope}})
+	return err
 }

@@ -12,11 +12,11 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/backoff"
 )
 
-// KeyChecker checks API keys; *admin.Keys implements it. Check returns nil if the key is valid for
-// the scope at that time. It is called concurrently, for each request and each part of a stream, and
+// KeyChecker checks API keys; *admin.Keys implements it. Check returns no error if the key is valid for
+// the scope at that time, and the mountpoint to which it is bound, if any. It is called concurrently, for each request and each part of a stream, and
 // must not block for long.
 type KeyChecker interface {
-	Check(now time.Time, key, scope string) error
+	Check(now time.Time, key, scope string) (mountpoint string, err error)
 }
 
 // Route is a handler of another module.
@@ -26,6 +26,9 @@ type Route struct {
 	Module  string
 	Pattern string // for http.ServeMux, without method: "/metrics"
 	Handler http.Handler
+	// Confined is set if Handler shows and changes nothing outside of Mountpoint(r). Other routes refuse API keys that
+	// are bound to a mountpoint.
+	Confined bool
 }
 
 // Options configures the handler of a listener.
@@ -34,8 +37,10 @@ type Options struct {
 	Registry *admin.Registry
 	Modules  Modules
 	Keys     KeyChecker // may be nil if no module has the mode apikey
-	Now      func() time.Time
-	Health   Health
+	// KeysCurrent reports whether Keys may be used yet. nil = always.
+	KeysCurrent func() bool
+	Now         func() time.Time
+	Health      Health
 	// Routes returns the paths that are served in addition to the health checks. It gets the final options of the
 	// handler, and may be nil.
 	Routes func(Options) []Route
@@ -62,11 +67,11 @@ type Health struct {
 // New returns the handler of a listener. Safe for concurrent use.
 func New(o Options) http.Handler {
 	routes := []Route{
-		{"health", "/health", check(o.Health.Ready, o.Health.Listeners)},
-		{"health", "/health/ping", check(o.Health.Live)},
-		{"health", "/health/ready", check(o.Health.Ready)},
-		{"health", "/health/listeners", check(o.Health.Listeners)},
-		{"health", "/health/listeners_full_cluster", check(o.Health.Listeners, o.Health.Everyone)},
+		{Module: "health", Pattern: "/health", Handler: check(o.Health.Ready, o.Health.Listeners)},
+		{Module: "health", Pattern: "/health/ping", Handler: check(o.Health.Live)},
+		{Module: "health", Pattern: "/health/ready", Handler: check(o.Health.Ready)},
+		{Module: "health", Pattern: "/health/listeners", Handler: check(o.Health.Listeners)},
+		{Module: "health", Pattern: "/health/listeners_full_cluster", Handler: check(o.Health.Listeners, o.Health.Everyone)},
 	}
 	if o.Routes != nil {
 		routes = append(routes, o.Routes(o)...)
@@ -80,7 +85,7 @@ func New(o Options) http.Handler {
 		case route.Module != "" && mode == "":
 			mux.Handle(route.Pattern, notServed(route.Module))
 		case route.Module != "":
-			mux.Handle(route.Pattern, o.guard(route.Module, mode, route.Handler))
+			mux.Handle(route.Pattern, o.guard(route.Module, mode, route.confine()))
 		case o.mode("mgmt") != "" || o.mode("status") != "":
 			mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) {
 				if o.allow(w, r) {
@@ -90,6 +95,27 @@ func New(o Options) http.Handler {
 		}
 	}
 	return mux
+}
+
+// confine returns the handler of the route, which refuses API keys that are bound to a mountpoint unless it is Confined.
+func (route Route) confine() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if mountpoint := Mountpoint(r); mountpoint != "" && !route.Confined {
+			Answer(w, r, http.StatusForbidden, admin.Alert{fmt.Sprintf(
+				"forbidden: the API key is bound to the mountpoint %q, and %s is not limited to a mountpoint", mountpoint, route.Pattern)})
+			return
+		}
+		route.Handler.ServeHTTP(w, r)
+	})
+}
+
+// mountpointKey is the context key for the mountpoint of a request's API key.
+type mountpointKey struct{}
+
+// Mountpoint returns the mountpoint to which the API key of a request is bound, "" if there is none.
+func Mountpoint(r *http.Request) string {
+	mountpoint, _ := r.Context().Value(mountpointKey{}).(string)
+	return mountpoint
 }
 
 // NewLocal returns the handler of the admin socket. It serves the commands and all modules without API keys. The file
@@ -109,7 +135,7 @@ func (o Options) mode(module string) Mode {
 
 // CommandRoute returns the route that runs the commands of the registry: /api/v1/WORD/WORD?key=value&--flag=value.
 func (o Options) CommandRoute() Route {
-	return Route{"mgmt", "/api/v1/", http.HandlerFunc(o.serveCommand)}
+	return Route{Module: "mgmt", Pattern: "/api/v1/", Handler: http.HandlerFunc(o.serveCommand), Confined: true}
 }
 
 // guard returns a handler that passes a request to h only if it is permitted for the module. It
@@ -124,6 +150,11 @@ func (o Options) guard(module string, mode Mode, h http.Handler) http.Handler {
 		}
 		if r.Method == http.MethodOptions {
 			preflight(w, mode)
+			return
+		}
+		if mode != NoAuth && module != "health" && o.KeysCurrent != nil && !o.KeysCurrent() {
+			w.Header().Set("Retry-After", "1")
+			Answer(w, r, http.StatusServiceUnavailable, admin.Alert{"the node is starting, and has not fetched the API keys of its cluster yet"})
 			return
 		}
 		if mode != NoAuth {
@@ -189,7 +220,11 @@ func (o Options) checkAgain(r *http.Request) error {
 	if readOnly(r) {
 		scope = admin.ViewScope
 	}
-	return o.Keys.Check(o.Now(), keyOf(r), scope)
+	mountpoint, err := o.Keys.Check(o.Now(), keyOf(r), scope)
+	if err == nil && mountpoint != Mountpoint(r) {
+		return admin.ErrKeyScope
+	}
+	return err
 }
 
 // authorized checks the API key of a request. It returns the request with the key's ID as caller, or
@@ -208,14 +243,15 @@ func (o Options) authorized(r *http.Request, module string) (known *http.Request
 	defer func() { attempt.End(time.Now(), result) }()
 	now := o.Now()
 	known = withCaller(r, apiKeyPrefix+admin.KeyID(key))
-	err := o.Keys.Check(now, key, module)
-	good := err == nil
-	if !good && module == "mgmt" && o.Keys.Check(now, key, admin.ViewScope) == nil {
-		good, known = true, known.WithContext(context.WithValue(known.Context(), viewKey{}, true))
+	mountpoint, err := o.Keys.Check(now, key, module)
+	if err != nil && module == "mgmt" {
+		if own, viewErr := o.Keys.Check(now, key, admin.ViewScope); viewErr == nil {
+			mountpoint, err, known = own, nil, known.WithContext(context.WithValue(known.Context(), viewKey{}, true))
+		}
 	}
-	if good {
+	if err == nil {
 		result = backoff.Right
-		return known, 0
+		return known.WithContext(context.WithValue(known.Context(), mountpointKey{}, mountpoint)), 0
 	}
 	if errors.Is(err, admin.ErrKeyUnknown) {
 		result = backoff.Wrong

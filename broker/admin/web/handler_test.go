@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/shared"
 )
 
 var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -40,21 +40,14 @@ func fixture(t *testing.T, changed *int) Options {
 	if err != nil {
 		t.Fatal(err)
 	}
-	keys, err := admin.OpenKeys(filepath.Join(t.TempDir(), "k"), admin.KeysConfig{}, rand.Reader)
-	if err == nil {
-		err = keys.Add(now, "good", []string{"mgmt"}, time.Time{})
-	}
-	if err == nil {
-		err = keys.Add(now, "good2", []string{"mgmt"}, time.Time{})
-	}
-	if err == nil {
-		err = keys.Add(now, "old", []string{"mgmt"}, now.Add(time.Second))
-	}
-	if err == nil {
-		err = keys.Add(now, "other", []string{"metrics"}, time.Time{})
-	}
-	if err != nil {
-		t.Fatal(err)
+	keys := admin.NewKeys(shared.New(), admin.KeysConfig{}, rand.Reader)
+	for key, g := range map[string]admin.Grant{
+		"good": {Scopes: []string{"mgmt"}}, "good2": {Scopes: []string{"mgmt"}},
+		"old": {Scopes: []string{"mgmt"}, Expires: now.Add(time.Second)}, "other": {Scopes: []string{"metrics"}},
+	} {
+		if _, err := keys.Add(t.Context(), now, key, g); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return Options{Registry: reg, Routes: routes, Keys: keys, Hosts: func() []string { return []string{"example.com", "host"} }, Modules: DefaultModules(), Now: func() time.Time { return now.Add(time.Minute) }}
 }
@@ -64,8 +57,8 @@ func routes(o Options) []Route {
 	text := func(s string) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, s) })
 	}
-	return []Route{o.CommandRoute(), {"mgmt", "/api/openapi.json", text("{}")}, {"api2", "/api/v2/disconnect", text("{}")},
-		{"status", "/status.json", text(`[{"num_online":1}]`)}, {"metrics", "/metrics", text("m")}}
+	return []Route{o.CommandRoute(), {Module: "mgmt", Pattern: "/api/openapi.json", Handler: text("{}")}, {Module: "api2", Pattern: "/api/v2/disconnect", Handler: text("{}")},
+		{Module: "status", Pattern: "/status.json", Handler: text(`[{"num_online":1}]`)}, {Module: "metrics", Pattern: "/metrics", Handler: text("m")}}
 }
 
 func do(h http.Handler, method, target string, header ...string) *httptest.ResponseRecorder {

@@ -100,7 +100,7 @@ func TestStream_KeyDeleted(t *testing.T) {
 			if _, err := io.WriteString(w, "before"); err != nil {
 				t.Error(err)
 			}
-			if _, err := o.Keys.(*admin.Keys).Delete(o.Now(), "good", ""); err != nil {
+			if _, err := o.Keys.(*admin.Keys).Delete(t.Context(), "good", ""); err != nil {
 				t.Error(err)
 			}
 			_, err := io.WriteString(w, "after")

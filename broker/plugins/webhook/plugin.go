@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -35,12 +34,13 @@ func (*plugin) Settings() []any {
 	return []any{&Config{}, conf.CrossCheck(warnDisabled), conf.CrossCheck(warnUncheckedVersions)}
 }
 
-func (p *plugin) Start(_ context.Context, host *broker.Host) error {
+func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	e, err := Start(conf.Section[Config](host.Config()), Deps{Edits: &p.edits, Log: host.Log, Metrics: &p.metrics,
 		Alarms: host.Alarms, Changed: host.HooksChanged})
 	if err == nil {
 		p.host = host
 		p.engine.Store(e)
+		host.Mirror(ctx, sharedCollection, p.applyShared(ctx, host, e))
 	}
 	return err
 }
@@ -104,11 +104,12 @@ func (p *plugin) Commands(host *broker.Host) []admin.Command {
 		switch c.Path {
 		case "webhooks register":
 			c.Doc += "\n\nWithout --persist, the webhook is lost when the broker restarts."
-			c.SocketOnly = host.GuardLoginHook
+			c.SocketOnly, c.Share = host.GuardLoginHook, share(host, true)
 			c.AddPersist("keep it after a restart, in DATA_DIR/runtime.conf", persister{host, &p.persisting}.register)
 			c.Run = p.warnAfter(host, c.Run)
 		case "webhooks deregister":
 			c.Doc += "\n\nA webhook defined in the configuration file returns after a restart."
+			c.Share = share(host, false)
 			c.AddPersist("remove it from DATA_DIR/runtime.conf as well", persister{host, &p.persisting}.deregister)
 			c.Run = p.warnAfter(host, c.Run)
 		}
@@ -166,22 +167,7 @@ func (p persister) deregister(ctx context.Context, c *admin.Call, run admin.RunF
 	if err != nil {
 		return nil, err
 	}
-	values := map[string]string{}
-	for _, e := range kept {
-		values[e.Key] = e.Value
-	}
-	var forget []string
-	for key, v := range values {
-		name, ok := strings.CutSuffix(key, ".endpoint")
-		if !ok || v != c.Arg("endpoint") || values[name+".hook"] != c.Arg("hook") {
-			continue
-		}
-		for k := range values {
-			if strings.HasPrefix(k, name+".") {
-				forget = append(forget, k)
-			}
-		}
-	}
+	forget := persistedSettings(kept, c)
 	if forget == nil && absent != nil {
 		return nil, absent
 	}

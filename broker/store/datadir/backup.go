@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/conf"
@@ -71,6 +72,9 @@ func Restore(ctx context.Context, data, from string, replace bool, out io.Writer
 	if err != nil {
 		return fmt.Errorf("%s was not written by store backup: %w", from, err)
 	}
+	if _, err := shared.Open(filepath.Join(from, Shared)); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(data, 0o750); err != nil {
 		return err
 	}
@@ -99,7 +103,9 @@ func Restore(ctx context.Context, data, from string, replace bool, out io.Writer
 		return errors.Join(err, os.RemoveAll(fresh))
 	}
 	aside := AsideSuffix()
-	for _, name := range []string{Store, Replicas, Cluster, Keys, conf.RuntimeFile} {
+	replaced := []string{Store, Replicas, Cluster, Keys, Shared, conf.RuntimeFile}
+	applied, _ := fs.Glob(os.DirFS(data), "*"+AppliedSuffix) // the pattern is valid
+	for _, name := range append(replaced, applied...) {
 		old := filepath.Join(data, name)
 		if err := os.Rename(old, old+aside); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
@@ -112,7 +118,7 @@ func Restore(ctx context.Context, data, from string, replace bool, out io.Writer
 	if err := os.Rename(fresh, final); err != nil {
 		return err
 	}
-	for _, name := range []string{Keys, conf.RuntimeFile} {
+	for _, name := range []string{Keys, Shared, SettingsApplied, conf.RuntimeFile} {
 		if err := CopyFile(filepath.Join(from, name), filepath.Join(data, name)); err != nil {
 			return err
 		}

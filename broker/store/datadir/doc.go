@@ -4,7 +4,7 @@
 // Read first: doc.go for the layout, then backup.go.
 package datadir
 
-// Names in data_dir. A backup has Store, Keys, conf.RuntimeFile and BackupFile.
+// Names in data_dir. A backup has Store, Shared, SettingsApplied, conf.RuntimeFile and BackupFile.
 const (
 	Store      = "store"        // sessions, their messages and retained messages of this node
 	Replicas   = "copies"       // replicas of the stores of other nodes
@@ -13,4 +13,8 @@ const (
 	Shared     = "shared.db"    // the shared records
 	BackupFile = "backup.json"  // a BackupInfo
 	LockFile   = "lock"         // see Lock
+
+	// A file COLLECTION.applied says which shared records the node has applied to its files, see broker.Host.Mirror.
+	AppliedSuffix   = ".applied"
+	SettingsApplied = "settings" + AppliedSuffix
 )

@@ -16,6 +16,7 @@ import (
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/session/queue"
 	"github.com/lunemq/lunemq/broker/session/registry"
+	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/link"
@@ -46,6 +47,10 @@ type Parts struct {
 	Metrics  *metric.Broker
 	Alarms   *alarm.List
 	Log      *slog.Logger
+	// Shared has the shared records of the machine. It is nil for a node that has failed over. SetAside is
+	// shared.SyncConfig.SetAside.
+	Shared   *shared.Replica
+	SetAside func(save func(path string) error) error
 	// StoreFailing is closed when Store cannot commit for the rest of this incarnation; nil = never.
 	StoreFailing <-chan struct{}
 	// Limits returns the limits of an offline client's queue.

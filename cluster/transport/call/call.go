@@ -25,6 +25,7 @@ const (
 	Take                  // sessions
 	Command               // commands
 	Follow                // commands
+	Records               // records
 	methods
 )
 

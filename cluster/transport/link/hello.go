@@ -12,12 +12,15 @@ import (
 // Versions of the protocol that this build speaks. No release had a version before 8.
 const (
 	Oldest = 8
-	Newest = 9
+	Newest = 10
 )
 
 // RetainedPositions is the first version whose nodes read mqtt.Subscription.Retained in replicated changes and in
 // migrating sessions.
 const RetainedPositions = 9
+
+// SharedRecords is the first version whose nodes answer call.Records.
+const SharedRecords = 10
 
 // Hello is the first message of each side, and describes its node.
 type Hello struct {

@@ -1,0 +1,181 @@
+package broker
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/shared"
+	"github.com/lunemq/lunemq/conf"
+)
+
+// settingsCollection has the changes of settings that were made with --all. The key is the name of the setting. That of
+// a change without --persist has temporaryPrefix, so that it does not hide a persistent one.
+const (
+	settingsCollection = "settings"
+	temporaryPrefix    = "temporary "
+)
+
+// sharedSetting is a record of settingsCollection.
+type sharedSetting struct {
+	Value string `json:"value,omitempty"`
+	Reset bool   `json:"reset,omitempty"`
+	// At is the time of the command. It tells repetitions apart, and identifies the settings that belong together.
+	At time.Time `json:"at"`
+}
+
+func (s sharedSetting) put(tx *shared.Tx, key string, persist bool) {
+	text, _ := json.Marshal(s) // it always encodes
+	if !persist {
+		tx.Put(temporaryPrefix+key, string(text))
+		return
+	}
+	tx.Delete(temporaryPrefix + key)
+	tx.Put(key, string(text))
+}
+
+// clustered reports whether the configuration has a cluster.
+func (b *Broker) clustered() bool { return b.shared.Clustered() }
+
+// shareSet implements admin.Command.Share for set.
+func (b *Broker) shareSet(ctx context.Context, c *admin.Call, run func() []admin.Reply) (recorded bool, err error) {
+	if !b.clustered() {
+		run()
+		return false, nil
+	}
+	values := map[string]string{}
+	runAndRead := func() []admin.Reply {
+		replies := run()
+		if res := b.Config(); replies[0].Err == nil {
+			for key := range c.Args { // the values as they were stored: passwords are hashed
+				if v, ok := res.RunTimeValue(key); ok {
+					values[res.Canonical(key)] = v
+				}
+			}
+		}
+		return replies
+	}
+	err = b.share(ctx, c, settingsCollection, runAndRead, func(tx *shared.Tx, _ []admin.Reply) error {
+		now := time.Now()
+		for key, value := range values {
+			sharedSetting{Value: value, At: now}.put(tx, key, c.Bool("persist", false))
+		}
+		return nil
+	})
+	return len(values) > 0, err
+}
+
+// shareReset implements admin.Command.Share for config reset.
+func (b *Broker) shareReset(ctx context.Context, c *admin.Call, run func() []admin.Reply) (recorded bool, err error) {
+	if !b.clustered() {
+		run()
+		return false, nil
+	}
+	res, keys := b.Config(), resetKeys(c)
+	if len(keys) == 0 {
+		keys = res.RunTimeSettings()
+		for key := range b.shared.Collection(settingsCollection).Scan("") {
+			keys = append(keys, strings.TrimPrefix(key, temporaryPrefix))
+		}
+		keys, _ = splitByOwner(keys)
+	}
+	err = b.share(ctx, c, settingsCollection, run, func(tx *shared.Tx, replies []admin.Reply) error {
+		recorded = slices.ContainsFunc(replies, func(r admin.Reply) bool { return r.Err == nil })
+		now := time.Now()
+		for _, key := range keys {
+			key = res.Canonical(key)
+			if _, had := tx.Get(key); had || recorded {
+				sharedSetting{Reset: true, At: now}.put(tx, key, true)
+			}
+		}
+		return nil
+	})
+	return recorded, err
+}
+
+// applySettings implements Applier. Settings may depend on each other, so it tries all together first, and then those of
+// each command by themselves. Changes without --persist end with a restart, and so do not apply to a node that starts.
+func (b *Broker) applySettings(records map[string]string) map[string]error {
+	failed, all := map[string]error{}, map[string]sharedSetting{}
+	starting := true
+	select {
+	case <-b.mirrors.ready:
+		starting = false
+	default:
+	}
+	for key, text := range records {
+		var s sharedSetting
+		if err := json.Unmarshal([]byte(text), &s); err != nil {
+			failed[key] = err
+		} else if !starting || !strings.HasPrefix(key, temporaryPrefix) {
+			all[key] = s
+		}
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(all) == 0 || b.applySettingsLocked(all) == nil {
+		return failed
+	}
+	commands := map[int64]map[string]sharedSetting{}
+	for key, s := range all {
+		at := s.At.UnixNano()
+		if commands[at] == nil {
+			commands[at] = map[string]sharedSetting{}
+		}
+		commands[at][key] = s
+	}
+	for _, at := range slices.Sorted(maps.Keys(commands)) {
+		if err := b.applySettingsLocked(commands[at]); err != nil {
+			for key := range commands[at] {
+				failed[key] = err
+			}
+		}
+	}
+	return failed
+}
+
+func (b *Broker) applySettingsLocked(list map[string]sharedSetting) error {
+	var reset, forget, persistent, temporary []string
+	for _, key := range slices.Sorted(maps.Keys(list)) {
+		s := list[key]
+		switch name, isTemporary := strings.CutPrefix(key, temporaryPrefix); {
+		case s.Reset:
+			forget = append(forget, name)
+			if _, set := b.res.RunTimeValue(name); set {
+				reset = append(reset, name)
+			}
+		case isTemporary:
+			temporary = append(temporary, name+"="+s.Value)
+		default:
+			persistent = append(persistent, name+"="+s.Value)
+		}
+	}
+	before := b.res
+	next, _, err := before.Reset(reset...)
+	if err == nil {
+		next, _, err = next.Set(slices.Concat(persistent, temporary)...)
+	}
+	if err == nil {
+		err = b.checkCertificatesLocked(next)
+	}
+	if err != nil {
+		return err
+	}
+	if len(conf.Changes(before, next)) > 0 {
+		err = b.applyConfigLocked(next)
+	} else {
+		b.keepIdentityLocked(next)
+		b.setConfigLocked(next)
+	}
+	if err == nil && len(forget) > 0 {
+		err = before.Forget(b.runtimeFile(), forget...)
+	}
+	if err == nil && len(persistent) > 0 {
+		err = conf.Persist(b.runtimeFile(), persistent...)
+	}
+	return err
+}
