@@ -1,10 +1,28 @@
 package store
 
-import "github.com/lunemq/lunemq/broker/mqtt"
+import (
+	"strings"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
 
 // InternalMountpoint is the mountpoint of the broker's own records. They are stored among sessions and
 // retained messages. No listener uses this mountpoint.
 const InternalMountpoint = "\x00own"
+
+// SpoolPrefix begins the names of the sessions and records of InternalMountpoint that belong to spools. They hold
+// messages of clients, so unlike the data of the cluster they stay when a node rejoins or is restored from a backup.
+const SpoolPrefix = "Q"
+
+// IsSpool reports whether a session is a spool.
+func IsSpool(key mqtt.SessionKey) bool {
+	return key.Mountpoint == InternalMountpoint && strings.HasPrefix(key.ClientID, SpoolPrefix)
+}
+
+// IsHandoffQueue reports whether a session holds messages for another node.
+func IsHandoffQueue(key mqtt.SessionKey) bool {
+	return key.Mountpoint == InternalMountpoint && !IsSpool(key)
+}
 
 // PutRecord adds a record of the broker itself to the batch. Records are stored as retained messages of
 // InternalMountpoint; Reader.Retained returns them, too.
@@ -26,4 +44,15 @@ func (b *Batch) PinRecord(name string, value []byte) {
 // DropRecord adds the deletion of a record of the broker itself.
 func (b *Batch) DropRecord(name string) {
 	b.Add(Op{Kind: DropRetained, Lazy: true, Message: &mqtt.Message{Mountpoint: InternalMountpoint, Topic: name}})
+}
+
+// ReadRecord returns a copy of the record of the broker itself with this name, or nil if there is none.
+func ReadRecord(r Reader, name string) (value []byte, err error) {
+	err = r.Records(name, func(found string, v []byte) bool {
+		if found == name {
+			value = append([]byte(nil), v...)
+		}
+		return value == nil
+	})
+	return value, err
 }

@@ -95,6 +95,9 @@ const (
 	DropInbound        // PacketID: its PUBREL was received
 	PutRetained        // Message
 	DropRetained       // Message (Mountpoint, Topic)
+	// Entry.Number: completes all entries up to this number, at a cost that does not depend on how many they are.
+	// Complete is cheaper for a few.
+	Trim
 )
 
 // Op is one change.
@@ -230,6 +233,16 @@ func (b *Batch) Submit(c Committer, done func(error)) {
 	})
 	t.Submitted()
 }
+
+// Discard gives up a batch that will not be submitted. The functions of Then get err.
+func (b *Batch) Discard(err error) { b.Submit(refuser{err}, func(error) {}) }
+
+// refuser is a Committer that fails all commits.
+type refuser struct{ err error }
+
+func (r refuser) Commit(_ *Batch, done func(error)) { done(r.err) }
+func (refuser) Busy() bool                          { return false }
+func (r refuser) Refuses(bool) error                { return r.err }
 
 // Add appends one change.
 func (b *Batch) Add(op Op) { b.Ops = append(b.Ops, op) }

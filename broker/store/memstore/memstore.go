@@ -31,6 +31,22 @@ type log struct {
 	subs    map[mqtt.Share]mqtt.Subscription // key: share name and filter
 	entries []store.Entry
 	inbound map[uint16]struct{}
+	readers *int // calls of Queue that use the array of entries; nil = none
+}
+
+// unshare must be called before an element of entries is changed.
+func (l *log) unshare() {
+	if l.readers != nil && *l.readers > 0 {
+		l.entries, l.readers = slices.Clone(l.entries), nil
+	}
+}
+
+// dropFirst removes the first n entries.
+func (l *log) dropFirst(n int) {
+	if l.readers == nil || *l.readers == 0 {
+		clear(l.entries[:n])
+	}
+	l.entries = l.entries[n:]
 }
 
 // New returns an empty store.
@@ -106,11 +122,15 @@ func (l *log) apply(op *store.Op) {
 		delete(l.inbound, op.PacketID)
 	case store.Append:
 		i, found := l.search(op.Entry.Number)
+		if i < len(l.entries) {
+			l.unshare()
+		}
 		if !found {
 			l.entries = slices.Insert(l.entries, i, op.Entry)
 		}
 	case store.Assign, store.Release:
 		if i, found := l.search(op.Entry.Number); found {
+			l.unshare()
 			if op.Kind == store.Assign || op.Entry.PacketID != 0 {
 				l.entries[i].PacketID = op.Entry.PacketID
 			}
@@ -119,11 +139,13 @@ func (l *log) apply(op *store.Op) {
 	case store.Complete:
 		switch i, found := l.search(op.Entry.Number); {
 		case found && i == 0:
-			l.entries[0] = store.Entry{}
-			l.entries = l.entries[1:]
+			l.dropFirst(1)
 		case found:
+			l.unshare()
 			l.entries = slices.Delete(l.entries, i, i+1)
 		}
+	case store.Trim:
+		l.dropFirst(l.above(op.Entry.Number))
 	}
 }
 
@@ -137,6 +159,15 @@ func (l *log) search(n uint64) (int, bool) {
 		return 0, true
 	}
 	return slices.BinarySearchFunc(l.entries, n, func(e store.Entry, n uint64) int { return cmp.Compare(e.Number, n) })
+}
+
+// above returns the index of the first entry with a number greater than n.
+func (l *log) above(n uint64) int {
+	i, found := l.search(n)
+	if found {
+		i++
+	}
+	return i
 }
 
 // session returns the record with the subscriptions.
@@ -194,10 +225,19 @@ func (s *Store) Queue(key mqtt.SessionKey, after uint64, f func(store.Entry) boo
 		s.mu.Unlock()
 		return nil, nil
 	}
-	entries, inbound := slices.Clone(l.entries), slices.Collect(maps.Keys(l.inbound))
+	if l.readers == nil {
+		l.readers = new(int)
+	}
+	entries, inbound, readers := l.entries[l.above(after):], slices.Collect(maps.Keys(l.inbound)), l.readers
+	*readers++
 	s.mu.Unlock()
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		*readers--
+	}()
 	for _, e := range entries {
-		if e.Number > after && !f(e) {
+		if !f(e) {
 			break
 		}
 	}

@@ -61,7 +61,7 @@ func AppendOps(b []byte, ops []store.Op) []byte {
 			b = binary.AppendUvarint(b, uint64(op.Entry.PacketID))
 			b = appendDelivery(b, &op.Entry.Delivery, false)
 			message(op.Entry.Message)
-		case store.Assign, store.Release, store.Complete:
+		case store.Assign, store.Release, store.Complete, store.Trim:
 			b = binary.AppendUvarint(b, op.Entry.Number)
 			b = binary.AppendUvarint(b, uint64(op.Entry.PacketID))
 		case store.PutInbound, store.DropInbound:
@@ -117,7 +117,7 @@ func ReadOps(b []byte, to *store.Batch) error {
 			op.Entry.Number, op.Entry.PacketID = d.uvarint(1<<64-1), uint16(d.uvarint(1<<16-1))
 			op.Entry.Delivery, _ = d.delivery()
 			op.Entry.Message = message()
-		case store.Assign, store.Release, store.Complete:
+		case store.Assign, store.Release, store.Complete, store.Trim:
 			op.Entry.Number, op.Entry.PacketID = d.uvarint(1<<64-1), uint16(d.uvarint(1<<16-1))
 		case store.PutInbound, store.DropInbound:
 			op.PacketID = uint16(d.uvarint(1<<16 - 1))

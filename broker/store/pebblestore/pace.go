@@ -48,7 +48,7 @@ const (
 // would delay their receivers.
 func (p *syncPacer) note(ops []store.Op) {
 	for i := range ops {
-		if ops[i].Kind == store.Append && ops[i].Key.Mountpoint == store.InternalMountpoint {
+		if ops[i].Kind == store.Append && store.IsHandoffQueue(ops[i].Key) {
 			p.urgent.Store(time.Now().UnixNano())
 			return
 		}

@@ -131,6 +131,8 @@ func (p *plan) op(op *store.Op) error {
 		return p.assign(s, op)
 	case store.Complete:
 		return p.complete(s, op.Entry.Number)
+	case store.Trim:
+		return p.trim(s, op.Entry.Number)
 	case store.PutInbound:
 		p.key = recordKey{s.sid, kindInbound, uint64(op.PacketID)}.append(p.key[:0])
 		return p.b.Set(p.key, nil, nil)
@@ -175,6 +177,9 @@ func (p *plan) find(s *session, number uint64) (*entry, error) {
 	}
 	if i, ok := p.index[recordKey{sid: s.sid, number: number}]; ok {
 		return &p.entries[i], nil
+	}
+	if number <= s.trimmed {
+		return nil, nil
 	}
 	x := entry{session: s, at: recordKey{s.sid, kindInline, number}}
 	r, found := p.recent[recordKey{sid: s.sid, number: number}]

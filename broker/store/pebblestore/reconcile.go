@@ -247,6 +247,9 @@ func (r *reconciler) losses() (list []string) {
 }
 
 func describeSession(name mqtt.SessionKey) string {
+	if store.IsSpool(name) {
+		return fmt.Sprintf("the spool %q", name.ClientID[len(store.SpoolPrefix):])
+	}
 	if name.Mountpoint == store.InternalMountpoint {
 		return fmt.Sprintf("the handoff queue %q", name.ClientID)
 	}

@@ -21,6 +21,11 @@ type session struct {
 	subscribed bool
 	// Entries with numbers above plainAfter contain their messages and are not tracked. plan.recent omits them.
 	plainAfter uint64
+	// cached is set if plan.recent may have entries of the session.
+	cached bool
+	// Entries up to trimmed are deleted, or will be by the current group. Only plan.entries may have newer ones with
+	// such numbers.
+	trimmed uint64
 }
 
 // sessionCache caches the sessions in use. The committer owns the map byKey. Readers share hints.
@@ -132,7 +137,7 @@ func (p *plan) session(key mqtt.SessionKey) (*session, error) {
 	if err != nil || !found {
 		return nil, err
 	}
-	s := &session{sid: sid, subscribed: true}
+	s := &session{sid: sid, subscribed: true, cached: len(p.recent) > 0}
 	if err := p.readSession(s); err != nil {
 		return nil, err
 	}

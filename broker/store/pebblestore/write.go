@@ -17,12 +17,15 @@ func (p *plan) remember() {
 		if !x.gone && (x.mid != 0 || x.tracked) {
 			x.session.plainAfter = math.MaxUint64
 		}
+		if !x.gone && x.at.number <= x.session.trimmed {
+			x.session.trimmed = 0
+		}
 		switch {
 		case x.at.number > x.session.plainAfter:
 		case x.gone:
 			delete(p.recent, at)
 		case x.fresh || x.state:
-			p.recent[at] = stored{x.mid, x.tracked}
+			p.recent[at], x.session.cached = stored{x.mid, x.tracked}, true
 		}
 	}
 }

@@ -69,6 +69,8 @@ func (s *modelSession) apply(op store.Op) {
 		}
 	case store.Complete:
 		delete(s.entries, op.Entry.Number)
+	case store.Trim:
+		maps.DeleteFunc(s.entries, func(n uint64, _ store.Entry) bool { return n <= op.Entry.Number })
 	case store.PutInbound:
 		s.inbound[op.PacketID] = true
 	case store.DropInbound:
@@ -249,6 +251,12 @@ func (g *Random) ops() (ops []store.Op) {
 		ops = append(ops, number(store.Assign, k, n, id))
 		if g.r.IntN(2) == 0 {
 			ops = append(ops, number(store.Release, k, n, id))
+		}
+	case p < 68:
+		n := g.existing(k) + g.r.Uint64N(3)
+		ops = append(ops, number(store.Trim, k, n, 0))
+		if g.r.IntN(3) == 0 && n > 0 && n <= g.next[k] { // a number that was trimmed may be used again
+			ops = append(ops, add(k, n, g.message()))
 		}
 	case p < 88:
 		ops = append(ops, complete(k, g.existing(k)))

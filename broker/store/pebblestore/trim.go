@@ -1,0 +1,67 @@
+package pebblestore
+
+import (
+	"maps"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// flushAfterTrim is the time after a range deletion at which the memtable is flushed. An idle store would otherwise
+// keep the deleted entries on the disk.
+const flushAfterTrim = time.Minute
+
+// trim removes the entries of a session up to a number. Those that contain their messages and are not in flight are
+// deleted as one range, without being read.
+func (p *plan) trim(s *session, through uint64) error {
+	through = min(through, s.last)
+	for i := range p.entries {
+		if x := &p.entries[i]; x.at.sid == s.sid && x.at.number <= through && !x.gone {
+			if err := p.remove(x); err != nil {
+				return err
+			}
+		}
+	}
+	if through <= s.trimmed {
+		return nil
+	}
+	// The range begins where the last one has ended: for readers, n overlapping tombstones split into n² fragments.
+	bounds := func(k kind) (from, to []byte) {
+		return recordKey{s.sid, k, s.trimmed + 1}.append(nil), append(recordKey{s.sid, k, through}.append(nil), 0)
+	}
+	for _, k := range [...]kind{kindState, kindShared} {
+		from, to := bounds(k)
+		if err := p.completeRange(s, from, to); err != nil {
+			return err
+		}
+	}
+	if s.cached {
+		s.cached = false
+		maps.DeleteFunc(p.recent, func(at recordKey, _ stored) bool {
+			s.cached = s.cached || at.sid == s.sid && at.number > through
+			return at.sid == s.sid && at.number <= through
+		})
+	}
+	from, to := bounds(kindInline)
+	s.trimmed = through
+	return p.b.DeleteRange(from, to, nil)
+}
+
+// completeRange completes each entry of a session that has a record between two keys.
+func (p *plan) completeRange(s *session, from, to []byte) error {
+	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
+	if err != nil {
+		return err
+	}
+	defer it.Close()
+	for ok := it.First(); ok; ok = it.Next() {
+		at, err := parseRecordKey(it.Key())
+		if err == nil {
+			err = p.complete(s, at.number)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return it.Error()
+}
