@@ -22,7 +22,8 @@ import (
 // Host is a plugin's access to its broker. It stays the same when the plugin is stopped and started again. Safe
 // for concurrent use.
 //
-// Its methods are grouped by file: the in-process client in client.go, changes of settings in hostconfig.go.
+// Its methods are grouped by file: the in-process client in client.go, changes of settings in hostconfig.go, services
+// and spools in services.go.
 type Host struct {
 	Log *slog.Logger
 	// Metrics has the instruments of the broker, and Catalogue takes snapshots of all metrics.
@@ -56,6 +57,7 @@ func (h *Host) start() error {
 	run.ctx, run.cancel = context.WithCancel(context.Background())
 	if err := h.plugin.Start(run.ctx, h); err != nil {
 		run.cancel()
+		h.broker.core.Services.Stop(run.ctx, h.plugin.Name(), false)
 		return err
 	}
 	h.run.Store(run)
@@ -64,6 +66,7 @@ func (h *Host) start() error {
 
 func (h *Host) stop(ctx context.Context) {
 	h.run.Swap(nil).cancel()
+	h.broker.core.Services.Stop(ctx, h.plugin.Name(), h.broker.plugins.closing)
 	if err := h.plugin.Stop(ctx); err != nil {
 		h.Log.Error("a plugin did not stop cleanly", "plugin", h.plugin.Name(), "err", err)
 	}

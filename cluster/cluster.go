@@ -21,6 +21,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/handover/migrator"
 	"github.com/lunemq/lunemq/cluster/handover/recovery"
 	"github.com/lunemq/lunemq/cluster/handover/sessions"
+	"github.com/lunemq/lunemq/cluster/handover/spools"
 	"github.com/lunemq/lunemq/cluster/handover/wills"
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -52,6 +53,7 @@ type Cluster struct {
 	migrator *migrator.Migrator
 	recovery *recovery.Recovery
 	sessions *sessions.Sessions
+	spools   *spools.Mover
 	commands *commands.Commands
 	records  *records.Records // nil without Parts.Shared
 }
@@ -83,7 +85,8 @@ func New(p Parts) (c *Cluster, err error) {
 	c.recovery = recovery.New(n, c.table, c.members, c.calls, c.migrator, c.wills)
 	parts := sessions.Parts{Node: n, Table: c.table, Members: c.members, Calls: c.calls, Migrator: c.migrator,
 		Recovery: c.recovery, Wills: c.wills, Lease: c.lease}
-	c.sessions, c.commands = sessions.New(parts), commands.New(parts)
+	c.spools = spools.New(n, c.members, c.calls)
+	c.sessions, c.commands = sessions.New(parts), commands.New(parts, c.spools)
 	links.Addressed, links.Hold, links.Unpublished = c.migrator.Addressed, c.migrator.Hold, c.retained.Unpublished
 	c.wills.TakenOver = c.sessions.TakenOver
 	c.local.Changed = c.migrator.Subscribed
@@ -168,6 +171,7 @@ func (c *Cluster) Run() (opened <-chan struct{}) {
 	c.node.Go(c.members.StepAside)
 	c.node.Go(c.lease.Run)
 	c.records.Start()
+	c.node.Go(c.spools.Finish)
 	return c.sessions.Opened()
 }
 

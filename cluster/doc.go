@@ -25,6 +25,7 @@
 //	handover/migrator      session migration
 //	handover/migration *   its protocol
 //	handover/recovery      sessions whose owner does not answer
+//	handover/spools        the spools of a node that leaves; calls between services
 //	handover/wills         wills of a failed node's clients
 //	records                shared records between machines
 //	commands               administration

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -9,19 +10,19 @@ import (
 )
 
 // PrepareRestore prepares a backup of the time made for the start of a new member. It deletes the records and messages
-// about other nodes, and returns their number. It marks the retained messages, so that they do not undo what a surviving
+// about other nodes, and returns their number. Spools stay. It marks the retained messages, so that they do not undo what a surviving
 // cluster has changed since.
 func PrepareRestore(st store.Store, made time.Time) (deleted int, err error) {
 	b := store.Batch{Sync: true}
 	err = st.Sessions(func(r *store.Session) bool {
-		if r.Key.Mountpoint == store.InternalMountpoint {
+		if store.IsHandoffQueue(r.Key) {
 			b.Add(store.Op{Kind: store.DeleteSession, Key: r.Key})
 		}
 		return true
 	})
 	if err == nil {
 		err = st.Retained(func(m *mqtt.Message) bool {
-			if m.Mountpoint == store.InternalMountpoint {
+			if m.Mountpoint == store.InternalMountpoint && !strings.HasPrefix(m.Topic, store.SpoolPrefix) {
 				b.DropRecord(m.Topic)
 			}
 			return true

@@ -41,6 +41,9 @@ type Command struct {
 	Timeline string
 	// Scope selects the nodes that run the command.
 	Scope Scope
+	// PerNode is set for a command about the data of a node, as opposed to its machine. A node that has failed over
+	// then answers it too, and broker.Host.Node tells Run which node is meant.
+	PerNode bool
 	// Idempotent applies to ScopeAny: if every node returns ErrNotFound, the result is Done and not an error.
 	Idempotent bool
 	// Compare, if set, may add findings to the merged table that follow only from the results of all nodes

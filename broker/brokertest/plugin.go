@@ -2,6 +2,7 @@ package brokertest
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -27,6 +28,21 @@ func (p hooksOnly) Name() string                            { return p.name }
 func (hooksOnly) Start(context.Context, *broker.Host) error { return nil }
 func (hooksOnly) Stop(context.Context) error                { return nil }
 func (p hooksOnly) Hooks() hook.Plugin                      { return hook.Plugin{Hooks: p.hooks} }
+
+// Services returns a plugin that has nothing but services.
+func Services(byName map[string]broker.Service) broker.Plugin { return servicesOnly(byName) }
+
+type servicesOnly map[string]broker.Service
+
+func (servicesOnly) Name() string               { return "services" }
+func (servicesOnly) Stop(context.Context) error { return nil }
+
+func (p servicesOnly) Start(_ context.Context, host *broker.Host) (err error) {
+	for name, s := range p {
+		err = errors.Join(err, host.SetService(name, s))
+	}
+	return err
+}
 
 // Admin runs an admin command, such as "session show", and returns its output or the text of its error.
 func (b *Broker) Admin(line string) string {

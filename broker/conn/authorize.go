@@ -218,7 +218,7 @@ func (s *Server) MayWill(ctx context.Context, now time.Time, chain *hook.Chain, 
 		WillExpiry: will.Expiry, Record: record})
 	switch {
 	case v.Decision == hook.OK:
-	case reserved(m), v.Outage == 0 && s.Settings.Load().IgnoreRefusedWill:
+	case s.reserved(m), v.Outage == 0 && s.Settings.Load().IgnoreRefusedWill:
 		v.Decision = hook.OK
 		return nil, v, nil
 	default:
@@ -232,6 +232,9 @@ func (s *Server) MayWill(ctx context.Context, now time.Time, chain *hook.Chain, 
 		set(&will.Expiry, mod.Expiry) // from its publication on
 		set(&will.Delay, mod.WillDelay)
 		m.Expires = time.Time{}
+	}
+	if r := s.divertedRefusal(m); r != nil && r.Code == mqtt.TopicNameInvalid {
+		return nil, hook.Verdict{Decision: hook.Deny, Code: r.Code, Reason: r.Reason, ReasonString: r.Reason}, nil
 	}
 	if limit, ok := s.Settings.Load().Session.MaxWillDelay.Limit(); ok {
 		will.Delay = min(will.Delay, limit)
@@ -253,9 +256,12 @@ func (s *Server) MayDeliver(ctx context.Context, chain *hook.Chain,
 	return v, rewritten(d.Message, r)
 }
 
-// reserved reports whether a message has a topic name of the broker's own, with "$" at the
-// beginning. Its refusal never ends a connection.
-func reserved(m *mqtt.Message) bool { return strings.HasPrefix(m.Topic, "$") }
+// special reports whether the topic name of a message begins with "$".
+func special(m *mqtt.Message) bool { return strings.HasPrefix(m.Topic, "$") }
+
+// reserved reports whether a message has a topic name of the broker's own: one with "$" at the
+// beginning that is not diverted. Its refusal never ends a connection.
+func (s *Server) reserved(m *mqtt.Message) bool { return special(m) && !s.diverted(m) }
 
 // isBridgeState reports whether a bridge publishes that it is connected ("1") or not ("0"), or
 // removes that: retained, without properties, on $SYS/broker/connection/BRIDGE/state. Mosquitto's
@@ -277,13 +283,16 @@ var reservedTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.TopicNameInvali
 // something that no client could publish refuses it.
 func (s *Server) MayPublish(ctx context.Context, chain *hook.Chain,
 	q *hook.Publish) (hook.Verdict, *hook.PublishResult) {
-	if reserved(q.Message) {
-		if service, plugin := chain.Service(q.Message.Topic); service != nil && !q.Will {
-			return mayRequest(service, plugin, q), nil
-		}
-		return s.mayPublishState(ctx, chain, q)
+	if !special(q.Message) {
+		return s.askPublish(ctx, chain, q)
 	}
-	return s.askPublish(ctx, chain, q)
+	if head, target, ok := s.Router.SplitDiverted(q.Message.Topic); ok {
+		return s.mayPublishDiverted(ctx, chain, q, head, target)
+	}
+	if service, plugin := chain.Service(q.Message.Topic); service != nil && !q.Will {
+		return mayRequest(service, plugin, q), nil
+	}
+	return s.mayPublishState(ctx, chain, q)
 }
 
 // mayRequest decides whether a client may send a request to the service of a plugin.
@@ -365,10 +374,13 @@ func Rewrite(now time.Time, m *mqtt.Message, mod *hook.PublishResult) {
 }
 
 // Unstorable returns an error if a message must be refused before it is routed: because other nodes
-// cannot be reached, or because the store fails. qos is that of the packet. remembers reports
+// cannot be reached, the store fails, or a spool does not take it. qos is that of the packet. remembers reports
 // whether the packet identifier must be stored.
 func (s *Server) Unstorable(qos mqtt.QoS, remembers func() bool, m *mqtt.Message, b *router.Batch) error {
-	if err := s.permits(packet.TypePublish); err != nil || qos == mqtt.AtMostOnce {
+	if err := s.permits(packet.TypePublish); err != nil || qos == mqtt.AtMostOnce && !s.diverted(m) {
+		return err
+	}
+	if err := s.Router.TapRefuses(m, b); err != nil || qos == mqtt.AtMostOnce {
 		return err
 	}
 	if err := s.MayRetain(m); err != nil {

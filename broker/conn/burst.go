@@ -81,7 +81,7 @@ func (in *reader) publishBurst(now time.Time, name string, p []byte) (size int) 
 // slot is that of the first response.
 func (in *reader) acceptBurst(now time.Time) (slot session.Slot, ok bool) {
 	burst, m := &in.burst, &in.template
-	if !in.conn.srv.mayAcknowledge(burst.QoS) || reserved(m) || in.chain.BlocksPublish(m.Topic, burst.Largest) || !in.chain.PermitsTopic(in.conn.info, m.Topic, &in.hooks) ||
+	if !in.conn.srv.mayAcknowledge(burst.QoS) || special(m) || in.chain.BlocksPublish(m.Topic, burst.Largest) || !in.chain.PermitsTopic(in.conn.info, m.Topic, &in.hooks) ||
 		in.conn.srv.Unstorable(burst.QoS, func() bool { return true }, m, &in.batch) != nil {
 		return 0, false
 	}

@@ -219,6 +219,7 @@ func (c *Conn) abortReceive() {
 	cl := c.lock()
 	c.receiving = false
 	if c.reader != nil {
+		defer c.reader.batch.Store.Discard(errPanic) // without the lock; a spool would wait for its result
 		c.busy -= int32(len(c.reader.tasks))
 		c.srv.reservations.release(c.reader.reserved...)
 		c.reader = nil

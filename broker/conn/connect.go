@@ -56,7 +56,7 @@ func (in *reader) connect(now time.Time, p *packet.Connect) {
 // wait.
 func (in *reader) authenticateClient(now time.Time, p *packet.Connect) {
 	blocks := in.chain.BlocksRegister() && (in.conn.authState() != nil || in.conn.srv.needsAuth(in.conn.listener, in.chain, in.conn.info))
-	blocks = blocks || p.Will != nil && in.chain.BlocksPublish(p.Will.Topic, len(p.Will.Payload))
+	blocks = blocks || p.Will != nil && in.chain.BlocksPublish(in.conn.srv.hookTopic(p.Will.Topic), len(p.Will.Payload))
 	var login LoginAttempt
 	if p.HasPassword {
 		login = in.conn.srv.BeginLogin(now, Login(in.conn.info, p.Username, string(p.Password)))

@@ -318,7 +318,7 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 	batch.SetPolicy(c.policy)
 	if err := c.srv.Unstorable(qos, func() bool { return false }, m, &batch); err != nil {
 		c.noteUnstored(m, err)
-		return 0, &Refusal{Cause: Unavailable, Text: err.Error()}
+		return 0, unstored(err)
 	}
 	if m.Retain && qos == mqtt.AtMostOnce {
 		c.warnUnretained(m)
@@ -335,7 +335,7 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 		})
 	}
 	batch.Flush(now, c.srv.Router)
-	chain.OnPublish(q)
+	c.srv.onPublish(chain, q)
 	// A busy store holds back a network client's QoS 0 messages too, or they would fill the memory.
 	if qos > mqtt.AtMostOnce || c.srv.Store.Busy() {
 		if err := <-committed; err != nil && qos > mqtt.AtMostOnce {
@@ -345,12 +345,24 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 	return deliveries, nil
 }
 
+// unstored returns the refusal for an error of Server.Unstorable.
+func unstored(err error) *Refusal {
+	switch r := spoolRefusal(err); {
+	case r == nil:
+		return &Refusal{Cause: Unavailable, Text: err.Error()}
+	case r.Code == mqtt.TopicNameInvalid:
+		return &Refusal{Cause: Invalid, Text: r.Reason}
+	default:
+		return &Refusal{Cause: Unavailable, Text: r.Reason}
+	}
+}
+
 // refusePublish records why the client may not publish a message.
 func (c *Local) refusePublish(m *mqtt.Message, v hook.Verdict) error {
-	c.noteDenied(m, v, reserved(m))
+	c.noteDenied(m, v, c.srv.reserved(m))
 	c.recordRefusal("publish", m.Topic, wireCode(packet.TypePuback, v.Code), v)
 	switch {
-	case reserved(m):
+	case c.srv.reserved(m):
 		return &Refusal{Cause: Forbidden, Text: reservedTopic.Reason}
 	case failed(&v):
 		return &Refusal{Cause: Unavailable, Text: "a plugin failed to authorize the message; try again"}
@@ -457,6 +469,58 @@ func NewTrusted(s *Server, name string) *Trusted {
 // max_qos and clears RETAIN if retain_available is off. It returns a *Refusal for a message above the
 // limits on size and topic depth. The caller must not change m afterwards.
 func (c *Trusted) Publish(now time.Time, m *mqtt.Message) error {
+	if err := c.prepare(m); err != nil {
+		return err
+	}
+	c.endpoint.srv.Inject(now, nil, m, nil)
+	return nil
+}
+
+// busyPause is the time between two checks of a busy store.
+const busyPause = 2 * time.Millisecond
+
+// PublishConfirmed is Publish for a caller that needs the guarantee of an acknowledgement. It waits while the node
+// has no lease or the store is busy, and refuses what a client would be refused. Unless it returns an error, it calls
+// done with the result of the commit, perhaps before it returns. done must not block. The gate must be open.
+func (c *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done func(error)) error {
+	s := c.endpoint.srv
+	for s.Store.Busy() {
+		select {
+		case <-time.After(busyPause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	if err := c.prepare(m); err != nil {
+		return err
+	}
+	batch := router.Batch{NoAck: m.QoS == mqtt.AtMostOnce}
+	var err error
+	if !s.mayAcknowledge(m.QoS) {
+		err = s.Lease.Wait(ctx)
+	}
+	if err == nil {
+		err = s.Unstorable(m.QoS, func() bool { return false }, m, &batch)
+	}
+	if err != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.endpoint.noteUnstored(m, err)
+		return unstored(err)
+	}
+	now := time.Now()
+	s.Router.Publish(now, m, &batch)
+	if batch.Store.Empty() {
+		done(nil)
+	} else {
+		batch.Submit(s.Router, s.Store, done)
+	}
+	batch.Flush(now, s.Router)
+	return nil
+}
+
+// prepare applies the limits to a message, and accounts for it.
+func (c *Trusted) prepare(m *mqtt.Message) error {
 	s := c.endpoint.srv
 	cfg := s.Settings.Load().Session
 	m.QoS, m.Retain = min(m.QoS, mqtt.QoS(cfg.MaxQoS)), m.Retain && cfg.RetainAvailable
@@ -465,13 +529,12 @@ func (c *Trusted) Publish(now time.Time, m *mqtt.Message) error {
 		defer c.mu.Unlock()
 		return c.endpoint.invalid("publish", m.Topic, err)
 	}
-	if m.Retain {
+	if m.Retain || s.diverted(m) {
 		m.Owner = s.OwnerOf(&c.owner)
 		c.mu.Lock()
 		c.endpoint.warnUnretained(m)
 		c.mu.Unlock()
 	}
 	s.Pressure.AddReceived(m.Size())
-	s.Inject(now, nil, m, nil)
 	return nil
 }

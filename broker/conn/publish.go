@@ -23,7 +23,7 @@ func (in *reader) publish(now time.Time, ev session.Event) {
 		in.awaitLease(ev, m)
 		return
 	}
-	if !in.chain.BlocksPublish(m.Topic, len(m.Payload)) {
+	if !in.chain.BlocksPublish(in.conn.srv.hookTopic(m.Topic), len(m.Payload)) {
 		in.authorizePublish(now, ev, m)
 		return
 	}
@@ -50,10 +50,10 @@ func (in *reader) authorizePublish(now time.Time, ev session.Event, m *mqtt.Mess
 	in.hookArgs = hook.Publish{Client: in.conn.info, Message: m, Counts: &in.hooks, Record: in.conn.recorder(m.Topic)}
 	v, mod := in.conn.srv.MayPublish(context.Background(), in.chain, &in.hookArgs)
 	if v.Decision != hook.OK {
-		in.refusePublish(now, ev, m, v, reserved(m))
+		in.refusePublish(now, ev, m, v, in.conn.srv.reserved(m))
 		return
 	}
-	if reserved(m) {
+	if in.conn.srv.reserved(m) {
 		if service, _ := in.chain.Service(m.Topic); service != nil {
 			in.serve(ev, service, m)
 			return
@@ -72,7 +72,7 @@ func (in *reader) authorizePublish(now time.Time, ev session.Event, m *mqtt.Mess
 		in.burst = *packet.Single(m)
 		in.route(now, ev.Slot, qos)
 		if in.chain.HasOnPublish() {
-			in.chain.OnPublish(&in.hookArgs)
+			in.conn.srv.onPublish(in.chain, &in.hookArgs)
 		}
 	}
 	in.paceMessages(now)
@@ -134,7 +134,11 @@ func (in *reader) refuseUnstorable(now time.Time, ev session.Event, m *mqtt.Mess
 	defer in.conn.unlock(cl)
 	in.conn.m.Forget(ev.Slot)
 	if in.conn.v5() {
-		in.replies = append(in.replies, reply{slot: ev.Slot, kind: ev.Kind, code: storeCode(err)})
+		s := reply{slot: ev.Slot, kind: ev.Kind, code: storeCode(err)}
+		if r := spoolRefusal(err); r != nil {
+			s.reason = r.Reason
+		}
+		in.replies = append(in.replies, s)
 		return
 	}
 	in.conn.fail(now, mqtt.Errorf("conn: store", storeCode(err), "%v", err))
@@ -148,6 +152,9 @@ func (e *endpoint) noteUnstored(m *mqtt.Message, err error) {
 	mt.MQTTPublishError.For(e.v5()).Inc(1)
 	if errors.Is(err, errRetained) {
 		mt.RetainRefused.Inc(1)
+	}
+	if r := spoolRefusal(err); r != nil {
+		r.Count()
 	}
 	e.recordRefusal("publish", m.Topic, storeCode(err), hook.Verdict{Reason: err.Error()})
 	e.logRefusal("publish that requires storage", m.Topic, hook.Verdict{Reason: err.Error()})

@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -195,6 +196,8 @@ func (in *reader) worker() {
 	c.ec.Wake()
 }
 
+var errPanic = errors.New("conn: the batch was discarded after a panic")
+
 // task runs one task. A panic ends this connection, not the broker.
 func (in *reader) task(f func(now time.Time)) {
 	defer func() {
@@ -202,6 +205,7 @@ func (in *reader) task(f func(now time.Time)) {
 			in.conn.srv.Metrics.HookErrors.Inc(1)
 			in.conn.panicked(r)
 			in.conn.srv.reservations.release(in.reserved...)
+			in.batch.Store.Discard(errPanic)
 			fresh := reader{} // the task may have left any state behind
 			fresh.conn, fresh.tasks = in.conn, in.tasks
 			*in = fresh

@@ -74,11 +74,13 @@ func (in *reader) replyNow(now time.Time) {
 }
 
 // asyncCommitCallback returns the callback for a batch that no reply waits for. If the store is busy and
-// the batch retains messages, further input waits for it. Otherwise unwritten messages would fill
-// the memory.
+// the batch retains messages or appends them to a spool, further input waits for it. Otherwise unwritten messages
+// would fill the memory.
 func (in *reader) asyncCommitCallback() func(error) {
-	retains := func(op store.Op) bool { return op.Kind == store.PutRetained || op.Kind == store.DropRetained }
-	if !in.conn.srv.Store.Busy() || !slices.ContainsFunc(in.batch.Store.Ops, retains) {
+	keeps := func(op store.Op) bool {
+		return op.Kind == store.PutRetained || op.Kind == store.DropRetained || store.IsSpool(op.Key)
+	}
+	if !in.conn.srv.Store.Busy() || !slices.ContainsFunc(in.batch.Store.Ops, keeps) {
 		return in.conn.srv.committed
 	}
 	what := weight{bytes: in.weigh().bytes}

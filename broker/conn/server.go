@@ -230,13 +230,16 @@ func (s *Server) route(now time.Time, info *hook.Client, m *mqtt.Message, will *
 	return deliveries, func() {
 		routed.Flush(now, s.Router)
 		if info != nil {
-			s.Chain().OnPublish(&hook.Publish{Client: info, Message: m, Will: will != nil})
+			s.onPublish(s.Chain(), &hook.Publish{Client: info, Message: m, Will: will != nil})
 		}
 	}
 }
 
 // storeCode returns the reason code for a failed commit.
 func storeCode(err error) mqtt.ReasonCode {
+	if r := spoolRefusal(err); r != nil {
+		return r.Code
+	}
 	if errors.Is(err, store.ErrFull) || errors.Is(err, errRetained) {
 		return mqtt.QuotaExceeded
 	}

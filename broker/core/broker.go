@@ -76,7 +76,9 @@ type Broker struct {
 	Server    *conn.Server
 	Listeners *Listeners
 	Failovers Failovers
-	Cluster   Cluster // nil = not in a cluster; set before Open
+	Services  *Services // of the machine
+	Node      *Node     // this broker, as services see it
+	Cluster   Cluster   // nil = not in a cluster; set before Open
 	// Drained is called by Stop and Abandon after the last client has gone, while the store is still open.
 	// Set it before Open; it may be nil.
 	Drained func()
@@ -147,6 +149,11 @@ func New(cfg *Config, p Parts) (*Broker, error) {
 	if err := b.SetHooks(nil); err != nil {
 		return nil, err
 	}
+	if err := b.openNode(newServices(), b.NodeName(), false); err != nil {
+		return nil, err
+	}
+	b.Metrics.Spools.Set(b.Services.spoolRows)
+	b.background.Go(b.watchSpools)
 	b.checkClock(kept)
 	b.background.Go(b.purge)
 	b.history = history.New(b.Catalogue)
@@ -353,6 +360,7 @@ func (b *Broker) stop(limit time.Duration, end func(now time.Time)) error {
 	b.Stage("stopping")
 	b.ready.Store(false)
 	b.start.fail(errShutdown)
+	b.Node.update(func() { b.Node.stopped = true })
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, d := range b.Listeners.all {
@@ -380,6 +388,7 @@ func (b *Broker) stop(limit time.Duration, end func(now time.Time)) error {
 		if b.Cluster != nil {
 			b.Cluster.Close()
 		}
+		b.Node.spools.Close()
 		done <- b.Store.Close()
 	}()
 	select {

@@ -35,6 +35,12 @@
 // and SUBSCRIBE packets stay unread, and wills, session expiry and the broker's own
 // messages wait.
 //
+// # Services
+//
+// A plugin's Service runs once for each Node of this machine, which includes nodes that have failed over to it. Its
+// spools are connected with the node's router before the gate opens, and stay so until the last client has gone.
+// Services.mu is taken after Broker.mu, and before the locks of package spool.
+//
 // # Alarms
 //
 // The code that detects a fault raises the alarm in Broker.Alarms, and clears it: storeTimer, checkClock,

@@ -23,9 +23,9 @@ type Failovers struct {
 	recent []hook.Revocation
 }
 
-// New composes the broker of another node. It has the sessions of that node and no listeners. Plugins, configuration,
+// New composes the broker of another node. It has the sessions and spools of that node and no listeners. Plugins, configuration,
 // alarms, limits and metrics are those of the host. Load and Abandon are called as for other brokers.
-func (g *Failovers) New(s store.Store) (*Broker, error) {
+func (g *Failovers) New(name string, s store.Store) (*Broker, error) {
 	h := g.host
 	p := Parts{Version: h.Version, Log: h.Log, Keys: h.Keys, Pressure: h.Pressure, Alarms: h.Alarms,
 		Store: s, Engine: goroutine.New(goroutine.Options{})}
@@ -36,6 +36,10 @@ func (g *Failovers) New(s store.Store) (*Broker, error) {
 	}
 	b.Drained = func() { g.remove(b) }
 	b.apply(cfg)
+	if err := b.openNode(h.Services, name, true); err != nil {
+		b.Registry.Close()
+		return nil, err
+	}
 	b.checkClock(s)
 	b.background.Go(b.purge)
 	g.mu.Lock()
@@ -80,6 +84,7 @@ func (g *Failovers) remove(b *Broker) {
 	g.mu.Lock()
 	g.list = slices.DeleteFunc(slices.Clone(g.list), func(x *Broker) bool { return x == b })
 	g.mu.Unlock()
+	g.host.Services.remove(b.Node)
 	t := new(tally)
 	t.add(b)
 	g.host.Metrics.DeliveriesHandedOver.Inc(t.queued + t.inflight + b.fromCluster(Cluster.Waiting))

@@ -28,7 +28,7 @@ func TestFailovers(t *testing.T) {
 
 	host := brokertest.Start(t, brokertest.Options{})
 	host.Connect(packet.Connect{ClientID: "online", CleanStart: true})
-	failover, err := host.Failovers.New(disk)
+	failover, err := host.Failovers.New("other@host", disk)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestFailovers_Review(t *testing.T) {
 	other.Stop()
 
 	host := brokertest.Start(t, brokertest.Options{})
-	failover, err := host.Failovers.New(disk)
+	failover, err := host.Failovers.New("other@host", disk)
 	if err == nil {
 		err = errors.Join(failover.Load(t.Context()), host.SetHooks(nil)) // no plugin permits anything
 	}

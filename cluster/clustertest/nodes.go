@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/core"
@@ -33,6 +34,8 @@ type Options struct {
 	Pressure map[string]*pressure.Watch
 	Set      []string // KEY=VALUE, of the broker and of the cluster
 	Log      *slog.Logger
+	// Plugins, if set, returns the plugins of a node each time that it starts, see brokertest.Options.
+	Plugins func() []broker.Plugin
 	// Trace, if set, gets the history of a simulation with the logs of its nodes.
 	Trace io.Writer
 	// Faults of a simulation; nil = all. Patience is how long the healed cluster may
@@ -198,7 +201,11 @@ func (n *Node) begin() (links *port) {
 	n.links = links
 	n.dir = n.nodes.book.Open(n.Name)
 	n.power = &power{Store: n.disk.open(), spoil: n.nodes.o.Disk, ended: make(chan struct{})}
-	n.Broker = brokertest.Start(n.nodes.t, brokertest.Options{Store: n.power, Set: n.nodes.o.Set, Log: n.nodes.o.Log, Pressure: n.nodes.o.Pressure[n.Name], Prepare: n.prepare, Network: clients})
+	var plugins []broker.Plugin
+	if n.nodes.o.Plugins != nil {
+		plugins = n.nodes.o.Plugins()
+	}
+	n.Broker = brokertest.Start(n.nodes.t, brokertest.Options{Plugins: plugins, Store: n.power, Set: n.nodes.o.Set, Log: n.nodes.o.Log, Pressure: n.nodes.o.Pressure[n.Name], Prepare: n.prepare, Network: clients})
 	return links
 }
 
@@ -208,7 +215,7 @@ func (n *Node) prepare(b *core.Broker) {
 		n.nodes.o.Replicas(n.Name, &replicas)
 	}
 	c, err := cluster.New(cluster.Parts{Config: Config(n.nodes.t, n.nodes.own...), Directory: n.dir, Name: n.Name, Address: n.links.address.String(), Trust: &link.Trust{Plain: true, Secret: "secret"},
-		Dial: func(_ context.Context, address string) (net.Conn, error) { return n.nodes.net.dial(n.Name, address) }, Router: b.Router, Registry: b.Registry, Store: b.Store, Metrics: b.Metrics, Alarms: b.Alarms, PublishWill: b.Server.PublishWill, Log: b.Log.With("self", n.Name),
+		Dial: func(_ context.Context, address string) (net.Conn, error) { return n.nodes.net.dial(n.Name, address) }, Router: b.Router, Registry: b.Registry, Services: b.Control(), Store: b.Store, Metrics: b.Metrics, Alarms: b.Alarms, PublishWill: b.Server.PublishWill, Log: b.Log.With("self", n.Name),
 		Shared: n.Shared, StoreFailing: n.power.ended, Machine: n.nodes.o.Machine, Replication: replicas, Limits: func() queue.Limits { return queue.Limits{Messages: 100000} }})
 	if err != nil {
 		n.nodes.t.Fatal(err)

@@ -11,16 +11,20 @@ import (
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/cluster/forward/members"
 	"github.com/lunemq/lunemq/cluster/handover/sessions"
+	"github.com/lunemq/lunemq/cluster/handover/spools"
 )
 
 // Commands are those of one node. It implements admin.Nodes. Safe for concurrent use.
 type Commands struct {
 	sessions.Parts
+	spools    *spools.Mover
 	departing chan struct{} // capacity 1; full while this node leaves
 }
 
 // New returns the commands of a node.
-func New(p sessions.Parts) *Commands { return &Commands{p, make(chan struct{}, 1)} }
+func New(p sessions.Parts, mover *spools.Mover) *Commands {
+	return &Commands{p, mover, make(chan struct{}, 1)}
+}
 
 // List returns the commands about the cluster. stop ends this process once its node has left.
 func (c *Commands) List(stop func()) []admin.Command {
@@ -47,7 +51,7 @@ func (c *Commands) List(stop func()) []admin.Command {
 		},
 		{
 			Path: "cluster leave", Doc: "Remove a node from the cluster\n\n" +
-				"A running node migrates its sessions and their messages to the other nodes, then stops.\n" +
+				"A running node migrates its sessions, their messages and its spools to the other nodes, then stops.\n" +
 				"If the node is down, the other nodes take over its sessions and subscriptions; messages on\n" +
 				"its disk are delivered if it rejoins later (lunemq rejoin on its machine).\n\n" +
 				"If this command is interrupted (^C, a lost terminal), the node stays in the cluster, accepts\n" +
@@ -57,7 +61,7 @@ func (c *Commands) List(stop func()) []admin.Command {
 				{Name: "kill_sessions", Short: "k", Kind: admin.FlagBool, Doc: "disconnect connected clients; without this flag, a node that has any refuses to leave"},
 				{Name: "yes", Short: "y", Kind: admin.FlagBool, Doc: "leave even if the embedded etcd loses its quorum, or if messages queued on a failed node with replicas are lost; without this flag, the error says what to do first"},
 				{Name: "summary-interval", Short: "i", Kind: admin.FlagValue, Doc: "seconds between updates of the progress on a terminal (default 1)"},
-				{Name: "timeout", Short: "t", Kind: admin.FlagValue, Doc: "time limit for migrating the sessions, in seconds (default 60)"}},
+				{Name: "timeout", Short: "t", Kind: admin.FlagValue, Doc: "time limit for migrating the sessions and spools, in seconds (default 60)"}},
 			Run: func(ctx context.Context, x *admin.Call) (admin.Result, error) {
 				return c.leave(ctx, x, stop)
 			},

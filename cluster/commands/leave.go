@@ -83,7 +83,7 @@ func (c *Commands) takeOut(ctx context.Context, x *admin.Call, m membership.Memb
 	case m.Alive:
 		return nil, fmt.Errorf("%s has no link to this node, but its lease in etcd has not expired: if it is down, try again in half a minute; if it is running, run cluster leave on that node", m.Name)
 	case c.Node.HasReplicas(m.ID) && !force:
-		return nil, fmt.Errorf("%s has replicas on other machines and is not running anywhere: wait for its failover (cluster show says what it needs); with --yes it leaves, and messages queued for its clients are lost", m.Name)
+		return nil, fmt.Errorf("%s has replicas on other machines and is not running anywhere: wait for its failover (cluster show says what it needs); with --yes it leaves, and messages queued for its clients or in its spools are lost", m.Name)
 	}
 	count, err := c.Recovery.ReassignDead(ctx, m.ID)
 	if err == nil {
@@ -130,6 +130,9 @@ func (c *Commands) depart(ctx context.Context, kill bool) error {
 	err := c.mayDepart(ctx, kill)
 	if err == nil {
 		c.Members.SetLeaving(true)
+		err = c.spools.Begin(ctx)
+	}
+	if err == nil {
 		err = c.empty(ctx)
 	}
 	if err == nil {
@@ -140,6 +143,7 @@ func (c *Commands) depart(ctx context.Context, kill bool) error {
 		return nil
 	}
 	c.Members.SetLeaving(false)
+	c.spools.Abort()
 	if errors.Is(err, membership.ErrNeeded) {
 		return fmt.Errorf("%w. Use --yes to leave anyway", err)
 	}
@@ -165,7 +169,7 @@ func (c *Commands) report(every time.Duration, progress func(string)) (end func(
 	reporting.Go(func() {
 		for progress != nil && c.Node.Sleep(ctx, every) {
 			sessions := c.Node.Registry.Len()
-			text := fmt.Sprintf("%d sessions and %d messages remain on this node", sessions, c.Members.Waiting())
+			text := fmt.Sprintf("%d sessions and %d messages remain on this node", sessions, c.Members.Waiting()+c.spools.Remaining())
 			if why := c.unfinished(); sessions == 0 && why != "" {
 				text += ": " + why
 			}
@@ -197,7 +201,7 @@ func (c *Commands) mayDepart(ctx context.Context, kill bool) error {
 	return nil
 }
 
-// empty returns once the other nodes have all sessions and messages of this one, and send it no more.
+// empty returns once the other nodes have all sessions, messages and spools of this one, and send it no more.
 func (c *Commands) empty(ctx context.Context) error {
 	n := c.Node
 	began, all := time.Now(), n.Registry.Len()
@@ -215,9 +219,15 @@ func (c *Commands) empty(ctx context.Context) error {
 			why = c.flush(ctx)
 		}
 		if why == "" {
-			if why = c.unfinished(); why == "" {
-				return nil
+			why = c.unfinished()
+		}
+		if why == "" { // last, because the wills of its clients may still have been appended
+			if why = c.spools.Move(ctx); why == "" {
+				why = c.unfinished()
 			}
+		}
+		if why == "" {
+			return nil
 		}
 		if n.Sleep(ctx, pause) {
 			continue

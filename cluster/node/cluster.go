@@ -48,7 +48,7 @@ func (n *node) parts(b *core.Broker, d membership.Directory, name string) cluste
 	cfg := n.config
 	p := cluster.Parts{Config: &cfg.Cluster, Directory: d, Name: name,
 		Version: n.parent.Version, Address: n.member.Address,
-		Trust: trust(&cfg.Cluster), Router: b.Router, Registry: b.Registry, Store: b.Store, Metrics: b.Metrics,
+		Trust: trust(&cfg.Cluster), Router: b.Router, Registry: b.Registry, Services: b.Control(), Store: b.Store, Metrics: b.Metrics,
 		Alarms: b.Alarms, PublishWill: b.Server.PublishWill, Log: n.log.With("area", "cluster"), Limits: b.OfflineLimits,
 		Dropped: func(m *mqtt.Message, r mqtt.DropReason) { b.Registry.OnDrop(mqtt.SessionKey{}, m, r) }}
 	if n.replication != nil {

@@ -47,7 +47,7 @@ func (n *node) runFailover(ctx context.Context, id membership.Node, r *replica.S
 	case n.broker.Pressure.Level() >= pressure.High:
 		return nil, errors.New("this machine has too little memory left: see memory_limit")
 	}
-	b, err := n.broker.Failovers.New(r)
+	b, err := n.broker.Failovers.New(member.Name, r)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func (n *node) runFailover(ctx context.Context, id membership.Node, r *replica.S
 	return end, nil
 }
 
-// serveFailoverCommands lets other nodes run the commands about the sessions of a node that has failed over.
+// serveFailoverCommands lets other nodes run the commands about the sessions and spools of a node that has failed over.
 func (n *node) serveFailoverCommands(b *core.Broker, f *failoverNode, name string) error {
 	registry := admin.NewRegistry()
 	all := append(n.broker.Failovers.Commands(b, name), f.Commands(func() {})...)
@@ -106,6 +106,8 @@ func (n *node) serveFailoverCommands(b *core.Broker, f *failoverNode, name strin
 		switch call, err := n.commands.Parse(words); {
 		case err != nil:
 			return nil, err
+		case call.Command.PerNode:
+			return n.commands.ExecuteLocal(core.WithNode(ctx, b.Node), call)
 		case call.Command.Scope == admin.ScopeAny:
 			return nil, admin.ErrNotFound
 		}

@@ -140,4 +140,24 @@ var (
 		Help:    "This node cannot apply a change that was made with --all. It keeps its previous setting or script, and tries again every minute. Clears when that succeeds.",
 		Remedy:  "fix what the alarm names on this node, or undo the change with --all",
 		Command: "alarm show"})
+
+	SpoolFilling = declare(Entry{Text: "spool_filling", Number: 95, Severity: Warning, Subject: "spool",
+		Help:    "A spool uses over 80 % of its max_bytes. Its sink or bridge is down or too slow, or many messages are delayed. Clears below 70 %.",
+		Remedy:  "repair the target of the sink or bridge, or raise its max_bytes",
+		Command: "spool show"})
+
+	SpoolFull = declare(Entry{Text: "spool_full", Number: 96, Severity: Critical, Subject: "spool",
+		Help:    "A spool is full. Publishers to its topics are refused, or with when_full = drop_oldest its oldest messages are deleted. Clears when it has room and has dropped nothing for a minute.",
+		Remedy:  "repair the target of the sink or bridge, raise its max_bytes, or delete the backlog with spool purge",
+		Command: "spool show"})
+
+	SpoolDeadLetters = declare(Entry{Text: "spool_dead_letters", Number: 97, Severity: Warning, Subject: "spool",
+		Help:    "The target of a sink or bridge has rejected messages. They are kept in a dead-letter spool; other messages are not affected. Clears when that is empty.",
+		Remedy:  "fix the cause that the command shows and run spool retry, or delete the messages with spool purge",
+		Command: "spool list name=SUBJECT.rejected"})
+
+	SpoolUnused = declare(Entry{Text: "spool_unused", Number: 98, Severity: Warning, Subject: "spool",
+		Help:    "A spool has messages but is not configured on this machine. They stay on disk and are not delivered. Clears when it is configured again or empty.",
+		Remedy:  "configure the sink or bridge on all machines, or delete the messages with spool purge",
+		Command: "spool show"})
 )

@@ -86,6 +86,7 @@ type Broker struct {
 	Listeners     Rows[ListenerRow]
 	Exporters     Rows[ExporterRow]
 	AlarmRows     Rows[AlarmRow]
+	Spools        Rows[SpoolRow]
 	PluginMetrics Rows[PluginMetricRow] // set by NewCatalogue
 
 	// Store: commits, and the time of its operations in microseconds.

@@ -63,7 +63,7 @@ func coreEntries() []Entry {
 	for _, area := range [][]Entry{
 		socketEntries, mqttEntries, queueEntries, routerEntries, retainEntries,
 		systemEntries, storeEntries, hookEntries, balanceEntries, clusterEntries,
-		listenerEntries, exporterEntries, alarmEntries, limitEntries, recordsEntries,
+		listenerEntries, exporterEntries, alarmEntries, limitEntries, recordsEntries, spoolEntries,
 	} {
 		all = append(all, area...)
 	}

@@ -59,6 +59,9 @@ var tables = []Table{
 		{Name: "text", Field: "Text", Number: 4, Help: "The problem, and what the broker does about it."},
 		{Name: "since", Field: "Since", Time: true, Number: 5, Help: "When it was raised."},
 	}, Help: "Active alarms."},
+	{Name: "spool", OID: "27.100", Field: "Spools", Index: []Column{
+		{Name: "spool", Field: "Name", Number: 1, Help: "Name of the spool, such as sink.db; that of its dead letters ends in .rejected."},
+	}, Help: "Spools: the stored backlogs of sinks, bridges and delayed messages."},
 }
 
 // versionWords are the values of the label mqtt_version.

@@ -201,6 +201,13 @@ func nodeOf(s router.Subscriber) string {
 
 // receivers explains what happens to the deliveries of a message, on this node and on others.
 func (x *explanation) receivers(ctx context.Context, now time.Time, m *mqtt.Message) {
+	spools, diverted := x.b.Router.Recorders(m)
+	for _, name := range spools {
+		x.addRow("to spool "+name, "stores it", "", "")
+	}
+	if diverted {
+		return
+	}
 	list := x.b.Router.DryRun(now, m, nil)
 	if len(list) == 0 {
 		x.addRow("receivers", "none", "", "no subscription matches "+m.Topic)

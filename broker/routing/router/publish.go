@@ -28,6 +28,7 @@ type Batch struct {
 	mergedIndex map[mergeKey]int // of a delivery in merged
 	merged      []mergedDelivery
 	remote      []subtrie.Match[Subscriber] // scratch
+	tapped      subtrie.Result[*Tap]        // scratch
 	counts      counts
 
 	policy *Policy // of the publisher, nil = the router's
@@ -59,10 +60,18 @@ func (r *Router) Publish(now time.Time, m *mqtt.Message, b *Batch) (deliveries i
 }
 
 // PublishBurst routes the messages of a burst and returns the number of deliveries. The batch collects the
-// subscribers to flush.
+// subscribers to flush. A message that a Tap stores counts as a delivery in the result, but not in the metrics.
 //
 // Spec: MQTT 5.0 §3.3.4 [MQTT-3.3.4-2].
 func (r *Router) PublishBurst(now time.Time, burst *packet.Burst, b *Batch) (deliveries int) {
+	tapped := 0
+	if t := r.taps.Load(); t.mayMatch(burst.Template.Topic) {
+		var diverted bool
+		if tapped, diverted = t.take(now, burst, b); diverted {
+			b.count(burst.Count, 0, tapped)
+			return tapped
+		}
+	}
 	if r.cluster != nil {
 		defer r.cluster.sections.leave(r.cluster.sections.enter())
 		r.cluster.setID(burst) // after enter, so that Barrier waits for all messages that have one
@@ -76,8 +85,8 @@ func (r *Router) PublishBurst(now time.Time, burst *packet.Burst, b *Batch) (del
 	for i := range b.result.Groups {
 		deliveries += r.share(now, *burst, &b.result.Groups[i], b)
 	}
-	b.count(burst.Count, deliveries)
-	return deliveries
+	b.count(burst.Count, deliveries, tapped)
+	return deliveries + tapped
 }
 
 // Fanout returns the approximate number of deliveries of m.
@@ -142,8 +151,8 @@ func (r *Router) plain(now time.Time, burst *packet.Burst, b *Batch) (deliveries
 
 // count adds routed messages to the metrics. There are fewer deliveries than messages if a share group has
 // lost its last member meanwhile.
-func (b *Batch) count(messages, deliveries int) {
-	routed := min(messages, deliveries)
+func (b *Batch) count(messages, deliveries, tapped int) {
+	routed := min(messages, deliveries+tapped)
 	b.counts.received += int64(messages)
 	b.counts.routed += int64(routed)
 	b.counts.unrouted += int64(messages - routed)

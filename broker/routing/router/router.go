@@ -39,8 +39,9 @@ type Router struct {
 	metrics  *metric.Broker
 	each     bool // overlapping_subscriptions = each
 	policy   atomic.Uint32
-	filtered atomic.Bool // see SetFiltered
-	cluster  *cluster    // nil without other nodes
+	filtered atomic.Bool              // see SetFiltered
+	cluster  *cluster                 // nil without other nodes
+	taps     atomic.Pointer[tapTable] // nil = none
 }
 
 // New returns an empty router. With each, a message that matches several subscriptions of a session

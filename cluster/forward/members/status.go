@@ -51,6 +51,28 @@ func (m *Members) Speak(version uint16) bool {
 	return speak(version, self, m.node.Directory.View().Members, m.mesh.States)
 }
 
+// LinkSpeaks reports whether there is a link to a node that uses at least a version of the protocol. It needs no lock.
+func (m *Members) LinkSpeaks(n membership.Node, version uint16) bool {
+	return slices.ContainsFunc(m.mesh.States(), func(s link.State) bool { return s.Node == n && s.Up && s.Version >= version })
+}
+
+// MachinesSpeak is Speak for the machines of the other members, which keep replicas of this node's store. The link to a
+// node that has failed over says nothing about its machine. It needs no lock.
+func (m *Members) MachinesSpeak(version uint16) bool {
+	links := m.mesh.States()
+	for _, x := range m.node.Directory.View().Members {
+		speaks := x.ID == m.node.Self && m.node.Machine == "" || x.Version == m.node.Version
+		i := slices.IndexFunc(links, func(s link.State) bool { return s.Node == x.ID && s.Up })
+		if p := m.Peer(x.ID); i >= 0 && p != nil && !p.Status().FailedOver {
+			speaks = links[i].Version >= version
+		}
+		if !speaks {
+			return false
+		}
+	}
+	return true
+}
+
 // speak implements Speak. A member without a link is known to speak the version only if it runs the same build.
 func speak(version uint16, self membership.Member, all []membership.Member, links func() []link.State) bool {
 	for _, x := range all {

@@ -13,7 +13,7 @@ import (
 )
 
 // renew deletes the cluster's records from the store if another member wrote them: this node has left or was taken out,
-// and rejoins. Sessions stay, and so do messages that were retained here since.
+// and rejoins. Sessions and spools stay, and so do messages that were retained here since.
 func renew(c *local.Node) error {
 	was := membership.Node(0)
 	if err := c.Store.Records(format.Identity, func(name string, value []byte) bool {
@@ -49,7 +49,7 @@ func renew(c *local.Node) error {
 func renounce(c *local.Node, b *store.Batch) error {
 	var logs []mqtt.SessionKey
 	if err := c.Store.Sessions(func(s *store.Session) bool {
-		if s.Key.Mountpoint == store.InternalMountpoint {
+		if store.IsHandoffQueue(s.Key) {
 			logs = append(logs, s.Key)
 		}
 		return true

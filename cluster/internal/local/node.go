@@ -17,6 +17,7 @@ import (
 	"github.com/lunemq/lunemq/broker/session/queue"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/shared"
+	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/link"
@@ -43,6 +44,7 @@ type Parts struct {
 
 	Router   *router.Router
 	Registry *registry.Registry
+	Services Services
 	Store    store.Store
 	Metrics  *metric.Broker
 	Alarms   *alarm.List
@@ -63,6 +65,24 @@ type Parts struct {
 	Pending func(context.Context) string
 	// Dropped, if set, is called for each dropped message that was meant for another node.
 	Dropped func(m *mqtt.Message, r mqtt.DropReason)
+}
+
+// Services are the services of the node's plugins, and their spools. core.Control implements it.
+type Services interface {
+	Spools() *spool.Set
+	// Connect gives the services access to those of other nodes.
+	Connect(Peers)
+	// Pause ends the services and waits for them. Resume starts them again.
+	Pause(ctx context.Context) error
+	Resume()
+	// Serve answers the call of a service on another node. served is false if the service does not run here.
+	Serve(ctx context.Context, from, service string, request []byte) (answer []byte, served bool, err error)
+}
+
+// Peers is core.Peers.
+type Peers = interface {
+	Others() []string
+	Call(ctx context.Context, node, service string, request []byte) (answer []byte, served bool, err error)
 }
 
 // Replication describes the replicas of the nodes' stores. Immutable.

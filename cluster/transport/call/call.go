@@ -26,6 +26,8 @@ const (
 	Command               // commands
 	Follow                // commands
 	Records               // records
+	Parcel                // spools; from link.Spools on
+	Service               // spools; from link.Spools on
 	methods
 )
 

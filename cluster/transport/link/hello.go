@@ -22,6 +22,9 @@ const RetainedPositions = 9
 // SharedRecords is the first version whose nodes answer call.Records.
 const SharedRecords = 10
 
+// Spools is the first version whose replicas apply store.Trim, and whose nodes know call.Parcel and call.Service.
+const Spools = 10
+
 // Hello is the first message of each side, and describes its node.
 type Hello struct {
 	Oldest, Newest uint16 // versions of the protocol it speaks

@@ -1,0 +1,330 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/conn"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/routing/router"
+	"github.com/lunemq/lunemq/broker/spool"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// Node is a node that runs on this machine, as services see it: the machine's own, or one that has failed over to it.
+// Each failover has a Node of its own. Safe for concurrent use.
+type Node struct {
+	broker     *Broker
+	services   *Services
+	name       string
+	failedOver bool
+	spools     *spool.Set
+	publisher  *conn.Trusted
+	peers      atomic.Pointer[Peers]
+
+	// These fields are guarded by services.mu.
+	ready, paused, stopped bool
+	configured             []string        // names of spools and schedules
+	runs                   map[string]*run // the latest of each service
+}
+
+// Peers are the other nodes of a cluster. It is an alias, so that the cluster can name the same type without importing
+// this package.
+type Peers = interface {
+	// Others returns their names, sorted.
+	Others() []string
+	// Call runs Control.Serve on one of them. served is false if the service does not run there. An error that wraps
+	// admin.ErrUnreachable means that there was no answer.
+	Call(ctx context.Context, node, service string, request []byte) (answer []byte, served bool, err error)
+}
+
+// ErrNoService is the error of Node.Call if the service does not run on the other node. The request had no effect.
+var ErrNoService = errors.New("the service does not run on that node")
+
+// openNode opens the spools of b, and connects them with its router.
+func (b *Broker) openNode(s *Services, name string, failedOver bool) error {
+	spools, err := spool.Open(b.Store, s.wake)
+	if err != nil {
+		return err
+	}
+	n := &Node{broker: b, services: s, name: name, failedOver: failedOver, spools: spools, runs: map[string]*run{},
+		publisher: conn.NewTrusted(b.Server, "service")}
+	if err := s.add(n); err != nil {
+		spools.Close()
+		return err
+	}
+	b.Node, b.Services = n, s
+	b.OnReady(func() {
+		if p := spools.Outbox(); p != nil && b.Cluster == nil { // of a node that was in a cluster
+			b.Go(func() { _ = spools.TakeBack(p) }) // the store reports its failure
+		}
+		// A node that has started without its replicas cannot record any progress.
+		n.update(func() { n.ready = !errors.Is(b.Store.Refuses(false), store.ErrFenced) })
+	})
+	return nil
+}
+
+// Name returns the nodename.
+func (n *Node) Name() string { return n.name }
+
+// FailedOver reports whether the node belongs to another machine.
+func (n *Node) FailedOver() bool { return n.failedOver }
+
+// Spool returns a spool or dead-letter spool of this node. It returns nil if none of that name is configured or stored.
+func (n *Node) Spool(name string) *spool.Spool {
+	s, _ := n.spools.Get(name).(*spool.Spool)
+	return s
+}
+
+// Schedule is Spool for a schedule.
+func (n *Node) Schedule(name string) *spool.Schedule {
+	s, _ := n.spools.Get(name).(*spool.Schedule)
+	return s
+}
+
+// Publish routes m on this node as a trusted publisher: limits apply, but no ACL and no hook. The caller sets
+// m.Mountpoint and m.Publisher, and must not change m afterwards. Messages of one goroutine keep their order.
+//
+// It blocks only while the node has no lease or its store is busy. Unless it returns an error, it calls done once, in
+// any goroutine, with nil when a client would get its PUBACK. done must not block. The error is that of ctx,
+// ErrNotServing, or a *conn.Refusal. After one with the cause conn.Unavailable the caller may try again later.
+func (n *Node) Publish(ctx context.Context, m *mqtt.Message, done func(error)) error {
+	if !n.broker.Server.Gate.Opened() {
+		return ErrNotServing
+	}
+	m.ID, m.Origin = 0, 0
+	return n.publisher.PublishConfirmed(ctx, m, done)
+}
+
+// PublishDue publishes some of the entries of a schedule that are due, in the commit that removes them, and returns
+// their number. Like wills they are not authorized again, and their expiry interval begins now. It returns an error
+// while the node could not acknowledge a client's message.
+func (n *Node) PublishDue(ctx context.Context, s *spool.Schedule) (int, error) {
+	b := n.broker
+	err := b.Store.Refuses(true)
+	if err == nil && b.Server.Permits != nil {
+		err = b.Server.Permits(packet.TypePublish)
+	}
+	if lease := b.Server.Lease; err == nil && lease != nil && !lease.Held() {
+		err = lease.Wait(ctx)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return s.Release(time.Now(), func(due []spool.Entry, removal *store.Batch) error {
+		now, batch := time.Now(), router.Batch{Store: *removal}
+		for i := range due {
+			m := *due[i].Message
+			if m.ID = 0; !m.Expires.IsZero() {
+				m.Expires = m.Expires.Add(now.Sub(due[i].Due))
+			}
+			b.Pressure.AddReceived(m.Size())
+			b.Router.PublishViaHandoff(now, &m, &batch)
+		}
+		// Only this store is awaited: a slow node must not hold back the next messages.
+		committed := make(chan error, 1)
+		batch.Store.Then(func(err error) { committed <- err })
+		batch.Submit(b.Router, b.Store, func(error) {})
+		batch.Flush(now, b.Router)
+		return <-committed
+	})
+}
+
+// Dial opens the connection of a trusted client to this node, see broker.Host.Dial. name is shown as its listener.
+func (n *Node) Dial(name, mountpoint string, hooks any) (net.Conn, error) {
+	return n.broker.DialTrusted(name, mountpoint, hooks)
+}
+
+// statePrefix begins the names of the records of SaveState.
+const statePrefix = "N"
+
+// LoadState returns what SaveState has stored, or nil. It may block for the disk.
+func (n *Node) LoadState(key string) ([]byte, error) {
+	return store.ReadRecord(n.broker.Store, statePrefix+key)
+}
+
+// SaveState keeps a small value in the store of this node, and returns the result of the commit. An empty value
+// deletes it. key should begin with the name of the plugin. The value fails over with the node, but does not move when
+// the node leaves, and is not restored from a backup. The caller must not change it afterwards.
+func (n *Node) SaveState(key string, value []byte) error {
+	b := store.Batch{Sync: true}
+	if len(value) == 0 {
+		b.DropRecord(statePrefix + key)
+	} else {
+		b.PinRecord(statePrefix+key, value)
+	}
+	done := make(chan error, 1)
+	b.Submit(n.broker.Store, func(err error) { done <- err })
+	return <-done
+}
+
+// Others returns the sorted names of the other members of the cluster, including unreachable ones.
+func (n *Node) Others() []string {
+	if p := n.peers.Load(); p != nil {
+		return (*p).Others()
+	}
+	return nil
+}
+
+// Call sends a request to Service.Serve on another node, wherever that runs, and returns its answer. The error is
+// ErrNoService, that of ctx, or has the text of the other side's error. If it wraps admin.ErrUnreachable, the request
+// may or may not have had an effect.
+func (n *Node) Call(ctx context.Context, node, service string, request []byte) ([]byte, error) {
+	p := n.peers.Load()
+	if p == nil {
+		return nil, fmt.Errorf("%w: this node has no cluster", admin.ErrUnreachable)
+	}
+	answer, served, err := (*p).Call(ctx, node, service, request)
+	if err == nil && !served {
+		return nil, ErrNoService
+	}
+	return answer, err
+}
+
+// tapLocked configures the spools of all services, and connects them with the router.
+func (n *Node) tapLocked() error {
+	if n.stopped { // its spools are fed until its last client has gone
+		return nil
+	}
+	var taps []router.Tap
+	var names []string
+	downstream := func(m *mqtt.Message) error { return n.broker.Router.TapRefuses(m, &router.Batch{}) }
+	for _, name := range slices.Sorted(maps.Keys(n.services.byName)) {
+		x := n.services.byName[name]
+		names = append(names, x.names()...)
+		for _, c := range x.Spools {
+			s, err := n.spools.Configure(&c)
+			if err != nil {
+				return err
+			}
+			taps = append(taps, router.Tap{Mountpoint: c.Mountpoint, Filters: c.Filters, Accept: c.Accept, To: s})
+		}
+		for _, c := range x.Schedules {
+			s, err := n.spools.ConfigureSchedule(c, downstream)
+			if err != nil {
+				return err
+			}
+			taps = append(taps, router.Tap{Prefix: c.Prefix, To: s})
+		}
+	}
+	n.broker.Router.SetTaps(taps)
+	for _, name := range n.configured {
+		if !slices.Contains(names, name) {
+			n.spools.Unconfigure(name)
+		}
+	}
+	n.configured = names
+	return nil
+}
+
+// update changes the state of the node, and starts or ends its services accordingly.
+func (n *Node) update(change func()) {
+	n.services.mu.Lock()
+	defer n.services.mu.Unlock()
+	change()
+	n.runLocked()
+}
+
+// runLocked ends the runs that are out of date, and starts those that are missing.
+func (n *Node) runLocked() {
+	active := n.ready && !n.paused && !n.stopped
+	for name, r := range n.runs {
+		if !active || r.service != n.services.byName[name] || r.service.retired {
+			r.cancel()
+		}
+	}
+	for name, x := range n.services.byName {
+		if previous := n.runs[name]; active && !x.retired && (previous == nil || previous.ctx.Err() != nil) {
+			n.runs[name] = n.start(x, previous)
+		}
+	}
+}
+
+// start runs a service once the previous run, which may be nil, is done.
+func (n *Node) start(x *service, previous *run) *run {
+	r := &run{service: x, began: make(chan struct{}), done: make(chan struct{})}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	n.broker.Go(func() {
+		defer close(r.done)
+		if previous != nil {
+			<-previous.done
+		}
+		close(r.began)
+		if x.Run != nil && r.ctx.Err() == nil {
+			x.Run(r.ctx, n)
+		}
+		<-r.ctx.Done()
+		r.serving.Wait()
+	})
+	return r
+}
+
+// Control is the access of the cluster to a Node.
+type Control struct{ node *Node }
+
+// Control returns the access of the cluster to the node of b.
+func (b *Broker) Control() Control { return Control{b.Node} }
+
+// Spools returns all spools of the node.
+func (c Control) Spools() *spool.Set { return c.node.spools }
+
+// Connect sets the other nodes, before the node is ready.
+func (c Control) Connect(p Peers) { c.node.peers.Store(&p) }
+
+// Pause ends the services of the node and waits for them, or returns the error of ctx. Their spools are still fed.
+func (c Control) Pause(ctx context.Context) error {
+	n := c.node
+	var ending []*run
+	n.update(func() { n.paused, ending = true, slices.Collect(maps.Values(n.runs)) })
+	return awaitRuns(ctx, ending)
+}
+
+// Resume undoes Pause.
+func (c Control) Resume() { c.node.update(func() { c.node.paused = false }) }
+
+// Serve answers a Node.Call of another node. served is false if the service does not run.
+func (c Control) Serve(ctx context.Context, from, service string, request []byte) (answer []byte, served bool, err error) {
+	n := c.node
+	n.services.mu.Lock()
+	r := n.runs[service]
+	if r == nil || r.ctx.Err() != nil || r.service.Serve == nil {
+		n.services.mu.Unlock()
+		return nil, false, nil
+	}
+	r.serving.Add(1) // runs are cancelled under the lock, so Wait has not been called
+	n.services.mu.Unlock()
+	defer r.serving.Done()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.ctx, cancel)()
+	select {
+	case <-r.began:
+	case <-ctx.Done():
+		return nil, false, nil
+	}
+	answer, err = r.service.Serve(ctx, n, from, request)
+	return answer, true, err
+}
+
+type nodeKey struct{}
+
+// WithNode returns the context for a command with admin.Command.PerNode that is about n.
+func WithNode(ctx context.Context, n *Node) context.Context {
+	return context.WithValue(ctx, nodeKey{}, n)
+}
+
+// NodeOf returns the node that a command is about: that of WithNode, or else that of b.
+func (b *Broker) NodeOf(ctx context.Context) *Node {
+	if n, ok := ctx.Value(nodeKey{}).(*Node); ok {
+		return n
+	}
+	return b.Node
+}

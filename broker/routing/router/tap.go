@@ -1,0 +1,148 @@
+package router
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/routing/subtrie"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// Tap selects messages that are published on this node. Unlike a subscription it is not announced to other nodes,
+// and never gets their messages. Immutable.
+type Tap struct {
+	// A message of Mountpoint that matches any of Filters is given to To once, if Accept is nil or returns true.
+	// Accept must not block or keep the message, whose payload may be missing.
+	Mountpoint string
+	Filters    []string
+	Accept     func(*mqtt.Message) bool
+	// Prefix, such as "$delayed/", is used instead of the fields above. It begins with "$". Messages of any mountpoint
+	// whose topic name begins with it go to To and nowhere else. Their names have the form PREFIX ARGUMENT/TOPIC, see
+	// SplitDiverted.
+	Prefix string
+	To     Recorder
+}
+
+// Recorder stores the messages of a Tap. Implementations are safe for concurrent use and do not block.
+type Recorder interface {
+	Name() string
+	// Refuses returns an error if m must be refused. The payload of m may be missing.
+	Refuses(m *mqtt.Message) error
+	// Record adds the messages of a burst to b, and returns their number. It may drop them only if acked is false.
+	Record(now time.Time, burst *packet.Burst, acked bool, b *store.Batch) int
+}
+
+// tapTable has all taps. Immutable; nil has none.
+type tapTable struct {
+	filters  *subtrie.Trie[*Tap] // nil = none
+	prefixed []*Tap
+}
+
+// SetTaps replaces all taps. Each message passes either the previous ones or these. The filters must be valid.
+func (r *Router) SetTaps(taps []Tap) {
+	if len(taps) == 0 {
+		r.taps.Store(nil)
+		return
+	}
+	t := &tapTable{}
+	for _, x := range taps {
+		if x.Prefix != "" {
+			t.prefixed = append(t.prefixed, &x)
+		}
+		for _, f := range x.Filters {
+			if t.filters == nil {
+				t.filters = subtrie.New[*Tap]()
+			}
+			t.filters.Put(x.Mountpoint, mqtt.Share{Filter: f}, subtrie.Options{}, &x)
+		}
+	}
+	r.taps.Store(t)
+}
+
+// mayMatch is a quick test that is true for each topic name that has a tap.
+func (t *tapTable) mayMatch(name string) bool {
+	return t != nil && (t.filters != nil || strings.HasPrefix(name, "$"))
+}
+
+// diverter returns the tap whose prefix a topic name has, or nil.
+func (t *tapTable) diverter(name string) *Tap {
+	if t == nil {
+		return nil
+	}
+	for _, x := range t.prefixed {
+		if strings.HasPrefix(name, x.Prefix) {
+			return x
+		}
+	}
+	return nil
+}
+
+// match returns the taps that get m. The result is valid until the next call.
+func (t *tapTable) match(m *mqtt.Message, b *Batch) (list []subtrie.Match[*Tap], diverted bool) {
+	b.tapped.Reset()
+	if x := t.diverter(m.Topic); x != nil {
+		b.tapped.Plain = append(b.tapped.Plain, subtrie.Match[*Tap]{Subscriber: x})
+		return b.tapped.Plain, true
+	}
+	if t.filters != nil {
+		t.filters.Match(m.Mountpoint, m.Topic, &b.tapped)
+	}
+	list = b.tapped.Plain[:0]
+	for _, x := range b.tapped.Plain {
+		if accept := x.Subscriber.Accept; (b.tapped.Filters == 1 || !slices.Contains(list, x)) && (accept == nil || accept(m)) {
+			list = append(list, x)
+		}
+	}
+	return list, false
+}
+
+// take gives a burst to its taps, and returns the number of messages that they have stored.
+func (t *tapTable) take(now time.Time, burst *packet.Burst, b *Batch) (stored int, diverted bool) {
+	list, diverted := t.match(burst.Template, b)
+	for _, x := range list {
+		stored += x.Subscriber.To.Record(now, burst, !b.NoAck && burst.Template.QoS > mqtt.AtMostOnce, &b.Store)
+	}
+	return stored, diverted
+}
+
+// TapRefuses returns an error if a tap refuses m. It changes nothing.
+func (r *Router) TapRefuses(m *mqtt.Message, b *Batch) error {
+	t := r.taps.Load()
+	if !t.mayMatch(m.Topic) {
+		return nil
+	}
+	list, _ := t.match(m, b)
+	for _, x := range list {
+		if err := x.Subscriber.To.Refuses(m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Recorders returns the names of the recorders that would get m, and whether no subscriber would.
+func (r *Router) Recorders(m *mqtt.Message) (names []string, diverted bool) {
+	t := r.taps.Load()
+	if !t.mayMatch(m.Topic) {
+		return nil, false
+	}
+	list, diverted := t.match(m, &Batch{})
+	for _, x := range list {
+		names = append(names, x.Subscriber.To.Name())
+	}
+	return names, diverted
+}
+
+// SplitDiverted splits a topic name that begins with the Prefix of a tap into "PREFIX ARGUMENT/" and TOPIC, the topic
+// that the message is meant for. target is "" if it is missing, and ok is false for other names.
+func (r *Router) SplitDiverted(name string) (head, target string, ok bool) {
+	x := r.taps.Load().diverter(name)
+	if x == nil {
+		return "", "", false
+	}
+	_, target, _ = strings.Cut(name[len(x.Prefix):], "/")
+	return name[:len(name)-len(target)], target, true
+}

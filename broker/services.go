@@ -1,0 +1,35 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/lunemq/lunemq/broker/core"
+)
+
+// Service is work that a plugin does for each node that runs on this machine, with the spools that it needs.
+type Service = core.Service
+
+// Node is a node that runs on this machine: its own, or one that has failed over to it.
+type Node = core.Node
+
+// ErrNoService is the error of Node.Call if the service does not run on the other node.
+var ErrNoService = core.ErrNoService
+
+// SetService adds or replaces a service. name is unique in the broker, and should begin with that of the plugin. When
+// it returns, the service's spools are fed on all nodes; a replacement neither misses nor repeats a message. It restarts
+// Service.Run, and does not wait for it. It fails if a spool is invalid, belongs to another service, or cannot be read.
+//
+// The services of a plugin end, and their functions have returned, before Plugin.Stop is called.
+func (h *Host) SetService(name string, s Service) error {
+	return h.broker.core.Services.Set(h.plugin.Name(), name, s)
+}
+
+// RemoveService ends a service, if it exists. Its spools are no longer fed, and keep their entries.
+func (h *Host) RemoveService(name string) { h.broker.core.Services.Remove(h.plugin.Name(), name) }
+
+// Nodes returns the nodes that run on this machine, its own first. The caller must not change the list.
+func (h *Host) Nodes() []*Node { return h.broker.core.Services.Nodes() }
+
+// Node returns the node that a command is about, see admin.Command.PerNode. For any other context it returns the
+// machine's own node.
+func (h *Host) Node(ctx context.Context) *Node { return h.broker.core.NodeOf(ctx) }

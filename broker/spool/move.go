@@ -1,0 +1,186 @@
+package spool
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// Entries move to another node in parcels, one at a time:
+//
+//  1. Export takes a page out of a spool, and stores it as a parcel for one node, in one commit.
+//  2. That node calls Import, which appends the entries to its spool of the same name and notes the parcel's ID, in
+//     one commit. It ignores a parcel that it has taken before.
+//  3. Delivered deletes the parcel. If the other node has refused it or is gone for good, TakeBack appends the entries
+//     here again.
+//
+// Step 2 is repeated until it has a result, also after a restart. So an entry is never in two spools, whichever
+// node fails.
+
+// movable is the part of a Queue that moves entries.
+type movable interface {
+	// export removes the first page of entries, and returns their number. f adds changes to the same commit.
+	export(f func([]Entry, *store.Batch)) (int, error)
+	// adopt adds entries of another node to a batch, regardless of the limit.
+	adopt([]Entry, *store.Batch)
+	// settled reports whether all appends have a result.
+	settled() bool
+}
+
+// Parcel is a page of entries on its way to another node. Immutable.
+type Parcel struct {
+	To   uint64 // the node, as the caller of Export names it
+	Data []byte // for Import: ID 8 | kind 1 | length of the name | name | entries
+}
+
+// ErrDeclined is wrapped by the errors of Import after which it is certain that the node does not have the parcel.
+var ErrDeclined = errors.New("declined")
+
+func (s *Set) loadOutbox() error {
+	b, err := s.record(outboxRecord)
+	if len(b) > 8 {
+		s.outbox = &Parcel{binary.BigEndian.Uint64(b), b[8:]}
+	}
+	return err
+}
+
+// Seal makes all spools refuse new messages, or with false take them again.
+func (s *Set) Seal(on bool) {
+	s.moving.Lock()
+	defer s.moving.Unlock()
+	s.sealed.Store(on)
+}
+
+// Backlog returns the totals of all spools.
+func (s *Set) Backlog() (entries, bytes int64) {
+	for _, q := range s.All() {
+		x := q.Stats()
+		entries, bytes = entries+x.Entries, bytes+x.Bytes
+	}
+	return entries, bytes
+}
+
+// Outbox returns the parcel that is on its way, or nil.
+func (s *Set) Outbox() *Parcel {
+	s.moving.Lock()
+	defer s.moving.Unlock()
+	return s.outbox
+}
+
+// Export returns the parcel that is on its way, or else makes one for a node. It returns nil if there are no committed
+// entries. empty is then set if the set is sealed and no more can appear. No consumer may run.
+func (s *Set) Export(to uint64) (p *Parcel, empty bool, err error) {
+	s.moving.Lock()
+	defer s.moving.Unlock()
+	if s.outbox != nil {
+		return s.outbox, false, nil
+	}
+	all := s.All()
+	empty = s.sealed.Load() && !slices.ContainsFunc(all, func(q Queue) bool { return !q.settled() })
+	for _, kind := range [...]byte{kindSchedule, kindSpool} { // delayed messages are the more urgent
+		for _, q := range all {
+			if _, is := q.(*Schedule); is != (kind == kindSchedule) {
+				continue
+			}
+			n, err := q.export(func(entries []Entry, b *store.Batch) {
+				record := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, to), rand.Uint64())
+				record = append(binary.AppendUvarint(append(record, kind), uint64(len(q.Name()))), q.Name()...)
+				record = AppendEntries(record, entries)
+				b.PinRecord(outboxRecord, record)
+				b.Then(func(err error) { // export waits for the commit
+					if err == nil {
+						s.outbox = &Parcel{to, record[8:]}
+					}
+				})
+			})
+			if n > 0 || err != nil {
+				return s.outbox, false, err
+			}
+		}
+	}
+	return nil, empty, nil
+}
+
+// Import appends the entries of a parcel that a node has exported, and waits for the commit. With decline it takes no
+// new parcel. The caller must not change data afterwards.
+func (s *Set) Import(from uint64, data []byte, decline bool) error {
+	s.moving.Lock()
+	defer s.moving.Unlock()
+	if len(data) < 8 {
+		return errMalformed
+	}
+	name := string(binary.BigEndian.AppendUint64([]byte(inboxRecord), from))
+	last, err := s.record(name)
+	if err == nil {
+		err = s.store.Refuses(false) // a store that has failed over may not know the last parcel
+	}
+	if err != nil || bytes.Equal(last, data[:8]) {
+		return err
+	}
+	if err = s.store.Refuses(true); decline || s.sealed.Load() {
+		err = ErrLeaving
+	}
+	var b store.Batch
+	if err == nil {
+		err = s.unpack(data, &b)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrDeclined, err)
+	}
+	b.PinRecord(name, bytes.Clone(data[:8]))
+	return s.commit(&b)
+}
+
+// unpack adds the entries of a parcel to b.
+func (s *Set) unpack(data []byte, b *store.Batch) error {
+	if len(data) < 10 || data[8] != kindSpool && data[8] != kindSchedule {
+		return errMalformed
+	}
+	kind, rest := data[8], data[9:]
+	size, n := binary.Uvarint(rest)
+	if n <= 0 || size > uint64(len(rest)-n) {
+		return errMalformed
+	}
+	entries, err := ParseEntries(rest[n+int(size):])
+	if err != nil {
+		return err
+	}
+	q, err := s.open(string(rest[n:n+int(size)]), kind)
+	if err != nil {
+		return err
+	}
+	q.adopt(entries, b)
+	b.Admitted = true
+	return nil
+}
+
+// Delivered deletes a parcel that the other node has imported.
+func (s *Set) Delivered(p *Parcel) error { return s.closeParcel(p, false) }
+
+// TakeBack returns the entries of a parcel to the end of their spool.
+func (s *Set) TakeBack(p *Parcel) error { return s.closeParcel(p, true) }
+
+func (s *Set) closeParcel(p *Parcel, unpack bool) error {
+	s.moving.Lock()
+	defer s.moving.Unlock()
+	if s.outbox != p {
+		return nil
+	}
+	b := store.Batch{Indivisible: true}
+	if unpack {
+		if err := s.unpack(p.Data, &b); err != nil {
+			return err
+		}
+	}
+	b.DropRecord(outboxRecord)
+	if err := s.commit(&b); err != nil {
+		return err
+	}
+	s.outbox = nil
+	return nil
+}

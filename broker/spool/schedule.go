@@ -1,0 +1,385 @@
+package spool
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/quota"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// ScheduleConfig describes a Schedule.
+type ScheduleConfig struct {
+	Name string
+	// MaxBytes limits the sum of mqtt.Message.Size on each node; 0 = DefaultMaxBytes. Users share it as package quota
+	// describes.
+	MaxBytes int64
+	// Prefix begins with "$" and ends with "/". A message that is published on the node to PREFIX ARGUMENT/TOPIC is
+	// stored for TOPIC. With "" the schedule takes no new messages.
+	Prefix string
+	// Due returns the time at which a message is due, before the year 2106. Its error is shown to the publisher. It is
+	// called concurrently and must not block.
+	Due func(now time.Time, argument string) (time.Time, error)
+}
+
+// Schedule is a queue of messages in the order of the second in which they are due, and within a second in the order
+// of their arrival. Safe for concurrent use.
+//
+// The number of an entry is that second, followed by a counter of 32 bits.
+type Schedule struct {
+	queue
+	// downstream returns an error if a message to its final topic would be refused now.
+	downstream func(*mqtt.Message) error
+
+	config   ScheduleConfig
+	counter  uint32
+	reserved uint32           // the stored counter: the next start continues there
+	owners   map[uint16]int64 // bytes by mqtt.Message.Owner
+	pending  int              // batches without a result
+	// No entry is at or below low, so readers need not step over the tombstones of removed entries. lowest is the
+	// same for the entries that were committed since the last read began.
+	low, lowest uint64
+	waitsFor    uint64 // the first entry at that read; only an earlier one must wake the reader
+}
+
+// counterBlock is how many numbers are reserved at a time.
+const counterBlock = 1 << 16
+
+func (s *Schedule) configure(c ScheduleConfig, downstream func(*mqtt.Message) error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stats.MaxBytes = c.MaxBytes; c.Prefix != "" { // a publisher may still be using the previous prefix
+		s.config, s.downstream = c, downstream
+	}
+}
+
+// load reads the counter. It counts the entries in the background, so that the limits may be exceeded for a moment
+// after a start.
+func (s *Schedule) load() error {
+	b, err := s.set.record(stateRecord + s.name)
+	if len(b) >= 4 {
+		s.counter = binary.BigEndian.Uint32(b)
+	}
+	if s.reserved = s.counter; err != nil {
+		return err
+	}
+	began := make(chan error, 1) // the reader has its snapshot, which must not include later changes
+	begin := sync.OnceFunc(func() { began <- err })
+	if !s.set.spawn(func() {
+		defer begin()
+		if failed := s.scan(0, func(e Entry) bool {
+			begin()
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.countLocked(e.Message, 1)
+			return !s.set.closed.Load()
+		}); failed != nil {
+			err = failed
+		}
+		s.set.changed()
+	}) {
+		return nil
+	}
+	return <-began
+}
+
+// countLocked adds a message to the totals, or with -1 subtracts it.
+func (s *Schedule) countLocked(m *mqtt.Message, sign int64) {
+	size := sign * int64(m.Size())
+	s.stats.Entries += sign
+	s.stats.Bytes += size
+	if s.owners[m.Owner] += size; s.owners[m.Owner] == 0 {
+		delete(s.owners, m.Owner)
+	}
+}
+
+// parseLocked returns m as it is to be stored, and its due time.
+func (s *Schedule) parseLocked(now time.Time, m *mqtt.Message) (mqtt.Message, time.Time, error) {
+	argument, target, _ := strings.Cut(strings.TrimPrefix(m.Topic, s.config.Prefix), "/")
+	due, err := s.config.Due(now, argument)
+	switch {
+	case err != nil:
+	case target == "":
+		err = fmt.Errorf("a topic must follow %s%s/", s.config.Prefix, argument)
+	case target[0] == '$':
+		err = errors.New("topic names beginning with $ are reserved for the broker")
+	}
+	if err != nil {
+		return mqtt.Message{}, due, &Refusal{mqtt.TopicNameInvalid, err.Error(), &s.queue, err}
+	}
+	if due.Before(now) {
+		due = now
+	}
+	stored := *m
+	if stored.Topic = target; !m.Expires.IsZero() {
+		stored.Expires = m.Expires.Add(due.Sub(now))
+	}
+	return stored, due, nil
+}
+
+// roomLocked returns an error if m would exceed the limit, or its user's share of it.
+func (s *Schedule) roomLocked(m *mqtt.Message) error {
+	switch free := s.stats.MaxBytes - s.stats.Bytes; {
+	case int64(m.Size()) > free:
+		return &Refusal{mqtt.QuotaExceeded, "too many messages are delayed", &s.queue, ErrFull}
+	case !quota.May(s.owners[m.Owner], free):
+		return &Refusal{mqtt.QuotaExceeded, "this user has too many delayed messages", &s.queue,
+			fmt.Errorf("%w for this user", ErrFull)}
+	}
+	return nil
+}
+
+// Refuses implements router.Recorder. It also refuses a message while a spool of its final topic is full: at its due
+// time nobody can be refused, and it is appended above the limit.
+func (s *Schedule) Refuses(m *mqtt.Message) error {
+	s.mu.Lock()
+	stored, _, err := s.parseLocked(time.Now(), m)
+	if err == nil {
+		err = s.roomLocked(&stored)
+	}
+	downstream := s.downstream
+	s.mu.Unlock()
+	if err == nil {
+		err = s.unavailable()
+	}
+	if err == nil && m.QoS > mqtt.AtMostOnce {
+		err = downstream(&stored)
+	}
+	return err
+}
+
+// Record implements router.Recorder.
+func (s *Schedule) Record(now time.Time, burst *packet.Burst, acked bool, b *store.Batch) (n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.admitLocked(burst.Count, acked, b) {
+		return 0
+	}
+	for i := range burst.Count {
+		m, due, err := s.parseLocked(now, burst.Message(i))
+		switch {
+		case err != nil:
+			if s.stats.Refused++; acked { // the configuration has changed since Refuses
+				b.AddDependency()(err)
+			}
+		case !acked && s.roomLocked(&m) != nil:
+			s.stats.DroppedFull++
+			s.set.changed()
+		default:
+			s.appendLocked(Entry{ID: s.ids.next(now), Message: &m, Due: due}, acked, b)
+			b.Sync = b.Sync || m.QoS > mqtt.AtMostOnce
+			n++
+		}
+	}
+	return n
+}
+
+// adopt implements movable.
+func (s *Schedule) adopt(entries []Entry, b *store.Batch) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range entries {
+		s.appendLocked(e, true, b)
+	}
+}
+
+func (s *Schedule) appendLocked(e Entry, acked bool, b *store.Batch) {
+	if s.counter == s.reserved {
+		// This commit is ahead of all batches that use the new numbers. If it fails, they do too.
+		var reservation store.Batch
+		s.reserved += counterBlock
+		reservation.PinRecord(stateRecord+s.name, binary.BigEndian.AppendUint32(nil, s.reserved))
+		s.set.store.Commit(&reservation, func(error) {})
+	}
+	s.counter++
+	e.Number = uint64(min(max(e.Due.Unix(), 1), math.MaxUint32))<<32 | uint64(s.counter)
+	m := new(mqtt.Message)
+	s.createLocked(b)
+	b.Add(e.op(s.key, m))
+	s.countLocked(m, 1)
+	s.pending++
+	b.Then(func(err error) { s.committed(e.Number, m, acked, err) })
+}
+
+func (s *Schedule) committed(number uint64, m *mqtt.Message, acked bool, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.pending--; err != nil {
+		if s.countLocked(m, -1); !acked {
+			s.stats.DroppedStore++
+		}
+		return
+	}
+	s.stored, s.low, s.lowest = true, min(s.low, number-1), min(s.lowest, number-1)
+	s.stats.Appended++
+	if number < s.waitsFor {
+		s.notifyLocked()
+	}
+	s.set.changed()
+}
+
+// Each calls f for the entries in order until it returns false. It may block for the disk.
+func (s *Schedule) Each(f func(Entry) bool) error {
+	s.mu.Lock()
+	low := s.low
+	s.mu.Unlock()
+	return s.scan(low, f)
+}
+
+// head returns the first entries, as far as they are due at a time. next is the due time of the one that follows, zero
+// if there is none. changed is closed when an entry is added before that one. Called with s.removing held.
+func (s *Schedule) head(now time.Time, limit int) (list []Entry, next time.Time, changed <-chan struct{}, err error) {
+	s.mu.Lock()
+	low := s.low
+	s.lowest, s.waitsFor, changed = math.MaxUint64, math.MaxUint64, s.changedLocked()
+	s.mu.Unlock()
+	first, following, room := uint64(math.MaxUint64), uint64(math.MaxUint64), pageBytes
+	err = s.scan(low, func(e Entry) bool {
+		if first = min(first, e.Number); len(list) == limit || room <= 0 || e.Due.After(now) {
+			next, following = e.Due, e.Number
+			return false
+		}
+		list, room = append(list, e), room-e.Message.Size()
+		return true
+	})
+	if err != nil {
+		return nil, next, changed, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.low, s.waitsFor = min(first-1, s.lowest), following
+	return list, next, changed, nil
+}
+
+// removeInto adds the removal of entries to b.
+func (s *Schedule) removeInto(list []Entry, b *store.Batch) {
+	for i := range list {
+		s.complete(list[i].Number, b)
+	}
+	b.Sync, b.Admitted = true, true
+	b.Then(func(err error) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for i := 0; err == nil && i < len(list); i++ {
+			s.countLocked(list[i].Message, -1)
+		}
+		s.set.changed()
+	})
+}
+
+// releasePage is the number of messages that are published in one commit.
+const releasePage = 256
+
+// Wait returns nil once an entry is due, or the error of ctx or of the store.
+func (s *Schedule) Wait(ctx context.Context) error {
+	for ctx.Err() == nil {
+		s.removing.Lock()
+		_, next, changed, err := s.head(time.Time{}, 0)
+		s.removing.Unlock()
+		wait, overdue := time.Until(next), time.Time{}
+		if !next.IsZero() && wait <= 0 {
+			overdue = next
+		}
+		s.mu.Lock()
+		s.stats.Oldest = overdue
+		s.mu.Unlock()
+		if err != nil || !overdue.IsZero() {
+			return err
+		}
+		var due <-chan time.Time
+		if !next.IsZero() {
+			due = time.After(min(wait, time.Second)) // timers do not follow changes of the clock
+		}
+		select {
+		case <-changed:
+		case <-due:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+// Release removes some entries that are due. If there are any, it calls publish, which must submit b with the effects of
+// their messages and wait for the result. So a message is published in the commit that removes it.
+func (s *Schedule) Release(now time.Time, publish func(due []Entry, b *store.Batch) error) (int, error) {
+	s.removing.Lock()
+	defer s.removing.Unlock()
+	list, _, _, err := s.head(now, releasePage)
+	if len(list) == 0 {
+		return 0, err
+	}
+	var b store.Batch
+	s.removeInto(list, &b)
+	return len(list), publish(list, &b)
+}
+
+// Delete deletes the entries that match, and returns their number, also after an error. An entry is either deleted or
+// released, never both.
+func (s *Schedule) Delete(ctx context.Context, match func(*Entry) bool) (total int, err error) {
+	s.mu.Lock()
+	after := s.low
+	s.mu.Unlock()
+	for after < math.MaxUint64 && err == nil {
+		if err = ctx.Err(); err == nil {
+			var n int
+			n, after, err = s.deletePage(after, match)
+			total += n
+		}
+	}
+	return total, err
+}
+
+// deletePage is Delete for the page that follows a number. last is where the next one begins.
+func (s *Schedule) deletePage(after uint64, match func(*Entry) bool) (n int, last uint64, err error) {
+	s.removing.Lock()
+	defer s.removing.Unlock()
+	list, err := s.page(after, math.MaxUint64, pageEntries, pageBytes)
+	if err != nil || len(list) == 0 {
+		return 0, math.MaxUint64, err
+	}
+	last = list[len(list)-1].Number
+	if list = slices.DeleteFunc(list, func(e Entry) bool { return !match(&e) }); len(list) == 0 {
+		return 0, last, nil
+	}
+	var b store.Batch
+	s.removeInto(list, &b)
+	if err := s.set.commit(&b); err != nil {
+		return 0, last, fmt.Errorf("spool %s: %w", s.name, err)
+	}
+	return len(list), last, nil
+}
+
+// Purge deletes all entries, and returns their number, also after an error.
+func (s *Schedule) Purge(ctx context.Context) (int, error) {
+	return s.Delete(ctx, func(*Entry) bool { return true })
+}
+
+// export implements movable.
+func (s *Schedule) export(f func([]Entry, *store.Batch)) (int, error) {
+	s.removing.Lock()
+	defer s.removing.Unlock()
+	list, _, _, err := s.head(time.Unix(0, math.MaxInt64), pageEntries)
+	if len(list) == 0 {
+		return 0, err
+	}
+	var b store.Batch
+	f(list, &b)
+	s.removeInto(list, &b)
+	return len(list), s.set.commit(&b)
+}
+
+// settled implements movable.
+func (s *Schedule) settled() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.pending == 0
+}

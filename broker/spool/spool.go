@@ -1,0 +1,277 @@
+package spool
+
+import (
+	"context"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// Config describes a Spool.
+type Config struct {
+	// Name is the same on all nodes, and by convention the prefix of the spool's settings: "sink.db". It must not end
+	// in DeadLetterSuffix.
+	Name string
+	// MaxBytes limits the sum of mqtt.Message.Size on each node; 0 = DefaultMaxBytes. Messages that were accepted
+	// at the same time, and entries of a node that leaves, may exceed it.
+	MaxBytes int64
+	// DropOldest makes a full spool delete its oldest entries. Otherwise it refuses publishers, and drops messages
+	// that have no acknowledgement.
+	DropOldest bool
+	// The spool gets each message of Mountpoint that is published on its node and matches any of Filters, once.
+	Mountpoint string
+	Filters    []string
+	// Accept, if set, selects among those messages. It is called concurrently while they are routed, perhaps twice
+	// for a message. It must not block or keep m, and m.Payload may be missing.
+	Accept func(m *mqtt.Message) bool
+}
+
+// DeadLetterSuffix ends the name of the spool that has the rejected entries of another one.
+const DeadLetterSuffix = ".rejected"
+
+// Spool is a queue of messages in the order of their arrival. Safe for concurrent use, but it has one consumer: Trim
+// removes entries for all readers.
+type Spool struct {
+	queue
+	dead *Spool // nil in a dead-letter spool
+
+	dropOldest   bool
+	assigned     uint64 // the last number given to an entry
+	newest       uint64 // the last entry that readers may see
+	trimmed      uint64 // entries up to this number are removed
+	pending      []*run // entries above newest, in order
+	pendingBytes int64
+	unsaved      int64  // bytes appended since the last checkpoint
+	marks        []mark // the entries that follow trimmed, as far as they were read
+	maintaining  bool
+}
+
+// run is a series of entries that one batch appends.
+type run struct {
+	ticket         *mqtt.Ticket
+	last           uint64 // number
+	arrival        uint64 // of the first
+	entries, bytes int64
+	unacked        int64
+	done, failed   bool
+}
+
+// DeadLetters returns the spool that has the rejected entries of s. It has the same limit, and drops its oldest
+// entries. A dead-letter spool has none itself.
+func (s *Spool) DeadLetters() *Spool { return s.dead }
+
+// configure sets the limit; 0 = the spool is not configured.
+func (s *Spool) configure(maxBytes int64, dropOldest bool) {
+	s.mu.Lock()
+	s.stats.MaxBytes, s.dropOldest = maxBytes, dropOldest
+	s.maintainLocked()
+	s.mu.Unlock()
+	if s.dead != nil {
+		s.dead.configure(maxBytes, true)
+	}
+}
+
+// Full reports whether the spool refuses publishers because of its limit.
+func (s *Spool) Full() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.fullLocked()
+}
+
+func (s *Spool) fullLocked() bool {
+	return !s.dropOldest && s.stats.MaxBytes > 0 && s.stats.Bytes+s.pendingBytes >= s.stats.MaxBytes
+}
+
+// Refuses implements router.Recorder.
+func (s *Spool) Refuses(*mqtt.Message) error {
+	if s.Full() {
+		return &Refusal{mqtt.QuotaExceeded, "the broker's backlog for this topic is full; try again later", &s.queue, ErrFull}
+	}
+	return s.unavailable()
+}
+
+// Record implements router.Recorder.
+func (s *Spool) Record(now time.Time, burst *packet.Burst, acked bool, b *store.Batch) (n int) {
+	burst.Message(0) // copies all payloads, outside the lock
+	messages := make([]mqtt.Message, burst.Count)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.admitLocked(burst.Count, acked, b) {
+		return 0
+	}
+	for ; n < burst.Count; n++ {
+		if !acked && s.fullLocked() {
+			s.stats.DroppedFull += int64(burst.Count - n)
+			s.set.changed()
+			break
+		}
+		id := s.ids.next(now)
+		s.appendLocked(id.Time, Entry{ID: id, Message: burst.Message(n)}, &messages[n], acked, b)
+	}
+	b.Sync = b.Sync || n > 0 && burst.Template.QoS > mqtt.AtMostOnce
+	return n
+}
+
+// appendLocked adds an entry with a number of at least now to b. m gets the stored message.
+func (s *Spool) appendLocked(now uint64, e Entry, m *mqtt.Message, acked bool, b *store.Batch) {
+	var r *run
+	if n := len(s.pending); n > 0 && s.pending[n-1].ticket == b.Ticket() {
+		r = s.pending[n-1]
+	} else {
+		r = s.beginRunLocked(e.ID.Time, b)
+	}
+	s.assigned = max(s.assigned+1, now)
+	e.Number = s.assigned
+	b.Add(e.op(s.key, m))
+	size := int64(m.Size())
+	r.last, r.entries, r.bytes = e.Number, r.entries+1, r.bytes+size
+	s.pendingBytes += size
+	if !acked {
+		r.unacked++
+	}
+}
+
+func (s *Spool) beginRunLocked(arrival uint64, b *store.Batch) *run {
+	r := &run{ticket: b.Ticket(), arrival: arrival}
+	s.pending = append(s.pending, r)
+	s.createLocked(b)
+	b.Then(func(err error) { s.committed(r, err) })
+	return r
+}
+
+// committed records the result of a run, and shows readers the entries that no longer follow a pending one.
+func (s *Spool) committed(r *run, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r.done, r.failed = true, err != nil
+	if s.pending[0] != r {
+		return
+	}
+	for ; len(s.pending) > 0 && s.pending[0].done; s.pending = s.pending[1:] {
+		r, s.pending[0] = s.pending[0], nil
+		s.pendingBytes -= r.bytes
+		if r.failed {
+			s.stats.DroppedStore += r.unacked
+			continue
+		}
+		if s.stats.Oldest.IsZero() {
+			s.stats.Oldest = time.Unix(0, int64(r.arrival))
+		}
+		s.stored, s.newest = true, r.last
+		s.stats.Entries += r.entries
+		s.stats.Appended += r.entries
+		s.stats.Bytes += r.bytes
+		s.unsaved += r.bytes
+	}
+	s.notifyLocked()
+	s.maintainLocked()
+}
+
+// Append appends messages that do not come from the router, and waits for the commit. It returns the error of
+// Refuses, which may wrap ErrFull, or that of the store. The caller must not change the messages afterwards.
+func (s *Spool) Append(messages ...*mqtt.Message) error {
+	entries, now := make([]Entry, len(messages)), time.Now()
+	s.mu.Lock()
+	for i, m := range messages {
+		entries[i] = Entry{ID: s.ids.next(now), Message: m}
+	}
+	s.mu.Unlock()
+	return s.Adopt(entries)
+}
+
+// Adopt is Append for entries of another spool, which keep their IDs.
+func (s *Spool) Adopt(entries []Entry) error {
+	if err := s.Refuses(nil); err != nil {
+		return err
+	}
+	var b store.Batch
+	s.mu.Lock()
+	if s.admitLocked(len(entries), true, &b) {
+		s.adoptLocked(entries, &b)
+	}
+	s.mu.Unlock()
+	return s.set.commit(&b)
+}
+
+// adopt adds entries of another spool to b, regardless of the limit.
+func (s *Spool) adopt(entries []Entry, b *store.Batch) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.adoptLocked(entries, b)
+}
+
+func (s *Spool) adoptLocked(entries []Entry, b *store.Batch) {
+	now, messages := nanos(time.Now()), make([]mqtt.Message, len(entries))
+	for i, e := range entries {
+		s.appendLocked(now, e, &messages[i], true, b)
+	}
+}
+
+// Wait returns nil once there is a committed entry with a number above after, or the error of ctx. Read may still
+// return nothing if the entry is removed meanwhile.
+func (s *Spool) Wait(ctx context.Context, after uint64) error {
+	for ctx.Err() == nil {
+		s.mu.Lock()
+		if s.newest > max(after, s.trimmed) {
+			s.mu.Unlock()
+			return nil
+		}
+		changed := s.changedLocked()
+		s.mu.Unlock()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+// Read returns committed entries with numbers above after, in order: at most limit, and no more once they have
+// maxBytes, but at least one if there is any. It may block for the disk, and does not wait for new entries. An entry's
+// number is never below its arrival time in nanoseconds since 1970, unless it comes from a node whose clock is ahead.
+func (s *Spool) Read(after uint64, limit, maxBytes int) ([]Entry, error) {
+	list, missing, err := s.read(after, limit, maxBytes)
+	if missing { // a removal may be under way
+		s.removing.Lock()
+		defer s.removing.Unlock()
+		return s.readRemoving(after, limit, maxBytes)
+	}
+	return list, err
+}
+
+// read implements Read. missing is set if it has found nothing although there should be entries.
+func (s *Spool) read(after uint64, limit, maxBytes int) (list []Entry, missing bool, err error) {
+	from, to := s.bounds()
+	if after = max(after, from); after >= to {
+		return nil, false, nil
+	}
+	if list, err = s.page(after, to, limit, maxBytes); err != nil {
+		return nil, false, err
+	}
+	s.remember(after, list)
+	return list, len(list) == 0, nil
+}
+
+// readRemoving is Read with s.removing held. It corrects the totals if store repair has given up the last entries.
+func (s *Spool) readRemoving(after uint64, limit, maxBytes int) ([]Entry, error) {
+	_, newest := s.bounds()
+	list, missing, err := s.read(after, limit, maxBytes)
+	if missing {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.newest == newest {
+			s.newest = max(after, s.trimmed)
+			s.applyLocked(s.totalsLocked(0, nil))
+		}
+	}
+	return list, err
+}
+
+// bounds returns the number before the first entry, and that of the last one that readers may see.
+func (s *Spool) bounds() (trimmed, newest uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.trimmed, s.newest
+}

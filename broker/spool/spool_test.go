@@ -1,0 +1,406 @@
+package spool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/broker/store/memstore"
+	"github.com/lunemq/lunemq/broker/store/pebblestore"
+)
+
+// disk is a store that counts its work, and can be made to fail.
+type disk struct {
+	store.Store
+	mu    sync.Mutex
+	err   error
+	read  int
+	kinds map[store.OpKind]int
+}
+
+func newDisk() *disk { return &disk{Store: memstore.New(), kinds: map[store.OpKind]int{}} }
+
+func (d *disk) fail(err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.err = err
+}
+
+func (d *disk) Refuses(bool) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.err
+}
+
+func (d *disk) Commit(b *store.Batch, done func(error)) {
+	if err := d.Refuses(true); err != nil {
+		done(err)
+		return
+	}
+	d.mu.Lock()
+	for i := range b.Ops {
+		d.kinds[b.Ops[i].Kind]++
+	}
+	d.mu.Unlock()
+	d.Store.Commit(b, done)
+}
+
+func (d *disk) Queue(key mqtt.SessionKey, after uint64, f func(store.Entry) bool) ([]uint16, error) {
+	return d.Store.Queue(key, after, func(e store.Entry) bool {
+		d.mu.Lock()
+		d.read++
+		d.mu.Unlock()
+		return f(e)
+	})
+}
+
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func open(t testing.TB, st store.Store, c Config) (*Set, *Spool) {
+	set := must(Open(st, func() {}))
+	t.Cleanup(set.Close)
+	c.Name = "s"
+	return set, must(set.Configure(&c))
+}
+
+func message(payload string) *mqtt.Message {
+	return &mqtt.Message{Topic: "t", Payload: []byte(payload), QoS: mqtt.AtLeastOnce}
+}
+
+// record returns a batch that appends a message.
+func record(s *Spool, now time.Time, payload string, acked bool) *store.Batch {
+	b := &store.Batch{}
+	s.Record(now, packet.Single(message(payload)), acked, b)
+	return b
+}
+
+func fill(s *Spool, n, size int) {
+	list := make([]*mqtt.Message, n)
+	for i := range list {
+		list[i] = message(fmt.Sprintf("%0*d", size, i))
+	}
+	check(s.Append(list...))
+}
+
+func all(s *Spool) []Entry { return must(s.Read(0, 1<<30, 1<<30)) }
+
+func payloads(entries []Entry) string {
+	var list []string
+	for _, e := range entries {
+		list = append(list, string(e.Message.Payload))
+	}
+	return strings.Join(list, " ")
+}
+
+// exact checks that the statistics are those of the entries.
+func exact(t *testing.T, s *Spool) {
+	t.Helper()
+	var want Stats
+	for _, e := range all(s) {
+		if want.Entries == 0 {
+			want.Oldest = e.Time()
+		}
+		want.Entries, want.Bytes = want.Entries+1, want.Bytes+int64(e.Message.Size())
+	}
+	if got := s.Stats(); got.Entries != want.Entries || got.Bytes != want.Bytes || !got.Oldest.Equal(want.Oldest) {
+		t.Errorf("statistics %+v, but the entries have %+v", got, want)
+	}
+}
+
+func TestRead_StopsAtAnEntryThatIsNotCommitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		set, s := open(t, newDisk(), Config{})
+		seventh, eighth := record(s, time.Now(), "7", true), record(s, time.Now(), "8", true)
+		failed, tenth := record(s, time.Now(), "9", false), record(s, time.Now(), "10", true)
+		check(errors.Join(set.commit(eighth), set.commit(tenth), s.Trim(1<<63)))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if got := all(s); len(got) > 0 || s.Wait(ctx, 0) == nil {
+			t.Fatalf("a reader has passed a pending entry: %q", payloads(got))
+		}
+		go func() { check(set.commit(seventh)) }()
+		check(s.Wait(t.Context(), 0))
+		if got := payloads(all(s)); got != "7 8" {
+			t.Errorf("got %q", got)
+		}
+		failed.Discard(store.ErrFull)
+		if got := payloads(all(s)); got != "7 8 10" || s.Stats().DroppedStore != 1 {
+			t.Errorf("after a failed commit: %q, %+v", got, s.Stats())
+		}
+		exact(t, s)
+	})
+}
+
+func TestNumbers_ContinueWhenTheClockIsBehind(t *testing.T) {
+	d, now := newDisk(), time.Now()
+	set, s := open(t, d, Config{})
+	check(set.commit(record(s, now.Add(time.Hour), "ahead", true)))
+	first := all(s)[0]
+	check(s.Trim(first.Number))
+
+	set, s = open(t, d, Config{}) // on another machine, and empty
+	check(set.commit(record(s, now, "behind", true)))
+	check(set.commit(record(s, now.Add(-time.Hour), "set back", true)))
+	got := must(s.Read(first.Number, 10, 1<<20))
+	if len(got) != 2 || !got[0].Time().Equal(now) || !got[1].Time().Equal(now.Add(-time.Hour)) ||
+		got[0].ID.Origin == first.ID.Origin || got[0].ID.Origin == got[1].ID.Origin {
+		t.Errorf("after %+v: %+v", first, got)
+	}
+}
+
+func TestRead_SeeksByTime(t *testing.T) {
+	set, s := open(t, newDisk(), Config{})
+	now := time.Now()
+	for i := range 5 {
+		check(set.commit(record(s, now.Add(time.Duration(i)*time.Second), fmt.Sprint(i), true)))
+	}
+	if got := payloads(must(s.Read(uint64(now.Add(1500*time.Millisecond).UnixNano()), 2, 1<<20))); got != "2 3" {
+		t.Errorf("got %q", got)
+	}
+	if got := payloads(must(s.Read(0, 10, 1))); got != "0" {
+		t.Errorf("with a limit of one byte: %q", got)
+	}
+}
+
+func TestTrim_DeadLettersKeepTheirIDs(t *testing.T) {
+	st := must(pebblestore.Open("store", pebblestore.Options{FS: vfs.NewMem()}))
+	t.Cleanup(func() { check(st.Close()) })
+	_, s := open(t, st, Config{})
+	fill(s, 200, 3)
+	page := must(s.Read(0, 150, 1<<20))
+	bad := Rejected{page[7], "no such column"}
+	check(errors.Join(s.Trim(page[99].Number, bad), s.Trim(page[99].Number, bad)))
+
+	_, s = open(t, st, Config{})
+	dead := all(s.DeadLetters())
+	if len(dead) != 1 || dead[0].ID != bad.Entry.ID || dead[0].Reason != bad.Reason || all(s)[0].ID != page[100].ID {
+		t.Fatalf("dead letters after a restart: %+v", dead)
+	}
+	if n := must(s.Retry(t.Context())); n != 1 || len(all(s.DeadLetters())) != 0 {
+		t.Errorf("%d retried", n)
+	}
+	if last := all(s)[100]; last.ID != bad.Entry.ID || last.Reason != "" || string(last.Message.Payload) != "007" {
+		t.Errorf("the retried entry is %+v", last)
+	}
+	exact(t, s)
+	exact(t, s.DeadLetters())
+	if n := must(s.Purge(t.Context())); n != 101 {
+		t.Errorf("%d purged", n)
+	}
+	exact(t, s)
+}
+
+func TestTrim_OfMoreThanWasRead(t *testing.T) {
+	_, s := open(t, newDisk(), Config{})
+	fill(s, maxMarks+10, 1)
+	list := all(s)
+	check(s.Trim(list[maxMarks+4].Number, Rejected{list[1], "a"}, Rejected{list[maxMarks+2], "b"}))
+	if got := s.Stats().Entries; got != 5 || s.DeadLetters().Stats().Entries != 2 {
+		t.Errorf("%d entries are left", got)
+	}
+	exact(t, s)
+}
+
+func TestTrim_FailsOnAFencedStore(t *testing.T) {
+	d := newDisk()
+	_, s := open(t, d, Config{})
+	fill(s, 3, 1)
+	page := all(s)
+	d.fail(store.ErrFenced)
+	if err := s.Trim(page[1].Number, Rejected{page[0], "bad"}); !errors.Is(err, store.ErrFenced) {
+		t.Errorf("got %v", err)
+	}
+	if got := payloads(all(s)); got != "0 1 2" || s.DeadLetters().Stats().Entries != 0 {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestTrim_WithoutRangesForOlderReplicas(t *testing.T) {
+	d, upgraded := newDisk(), false
+	set, s := open(t, d, Config{})
+	set.TrimIf(func() bool { return upgraded })
+	fill(s, 300, 1)
+	page := all(s)
+	check(s.Trim(page[99].Number))
+	upgraded = true
+	check(s.Trim(page[199].Number))
+	if d.kinds[store.Complete] != 100 || d.kinds[store.Trim] != 1 || len(all(s)) != 100 {
+		t.Errorf("operations: %v", d.kinds)
+	}
+}
+
+func TestFull_RefusesOrDrops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		set, s := open(t, newDisk(), Config{MaxBytes: 3 * int64(message("0").Size())})
+		fill(s, 3, 1)
+		if err := s.Append(message("x")); !errors.Is(err, ErrFull) || !errors.Is(err, store.ErrFull) {
+			t.Errorf("got %v", err)
+		}
+		if b := record(s, time.Now(), "x", false); !b.Empty() || s.Stats().DroppedFull != 1 {
+			t.Errorf("a message without an acknowledgement: %+v", s.Stats())
+		}
+		must(set.Configure(&Config{Name: "s", MaxBytes: s.Stats().MaxBytes, DropOldest: true}))
+		check(s.Append(message("3"), message("4")))
+		synctest.Wait()
+		if got := payloads(all(s)); got != "2 3 4" || s.Stats().DroppedOldest != 2 {
+			t.Errorf("with drop_oldest: %q, %+v", got, s.Stats())
+		}
+		exact(t, s)
+	})
+}
+
+func TestOpen_ReadsOnlyTheEndOfABacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisk()
+		_, s := open(t, d, Config{})
+		for range 50 {
+			fill(s, 10, 100<<10)
+			synctest.Wait()
+		}
+		d.read = 0
+		_, s = open(t, d, Config{})
+		if d.read > checkpointBytes/(100<<10)+1 {
+			t.Errorf("a start has read %d of 500 entries", d.read)
+		}
+		exact(t, s)
+	})
+}
+
+func TestRead_AfterRepairHasGivenUpEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisk()
+		set, s := open(t, d, Config{})
+		fill(s, 4, 1)
+		list := all(s)
+		check(s.Trim(list[0].Number))
+		var b store.Batch
+		s.complete(list[2].Number, &b)
+		s.complete(list[3].Number, &b)
+		check(set.commit(&b))
+
+		_, s = open(t, d, Config{})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		for rounds := 0; s.Wait(ctx, 0) == nil; rounds++ {
+			if page := all(s); len(page) > 0 {
+				check(s.Trim(page[len(page)-1].Number))
+			}
+			if rounds > 2 {
+				t.Fatal("the consumer spins")
+			}
+		}
+		exact(t, s)
+	})
+}
+
+func TestConcurrent_EachEntryOnceAndInOrder(t *testing.T) {
+	st := must(pebblestore.Open("store", pebblestore.Options{FS: vfs.NewMem()}))
+	t.Cleanup(func() { check(st.Close()) })
+	set, s := open(t, st, Config{})
+	const publishers, each = 4, 500
+	var work sync.WaitGroup
+	for p := range publishers {
+		work.Go(func() {
+			for i := range each {
+				check(set.commit(record(s, time.Now(), fmt.Sprint(p, " ", i), true)))
+			}
+		})
+	}
+	var next [publishers]int
+	for after, n := uint64(0), 0; n < publishers*each; {
+		check(s.Wait(t.Context(), after))
+		for _, e := range must(s.Read(after, 100, 1<<20)) {
+			var p, i int
+			must(fmt.Sscan(string(e.Message.Payload), &p, &i))
+			if i != next[p] {
+				t.Errorf("publisher %d: got %d, want %d", p, i, next[p])
+			}
+			after, n, next[p] = e.Number, n+1, i+1
+		}
+		check(s.Trim(after))
+	}
+	work.Wait()
+	exact(t, s)
+}
+
+func TestMove_SurvivesARestartAtEachStep(t *testing.T) {
+	from, to := newDisk(), newDisk()
+	a, s := open(t, from, Config{})
+	fill(s, pageEntries+5, 1)
+	want := all(s)
+	check(s.Trim(want[0].Number, Rejected{want[0], "bad"}))
+	b, _ := open(t, to, Config{MaxBytes: 1})
+	first, _, err := a.Export(2)
+	check(errors.Join(err, b.Import(1, first.Data, false)))
+
+	a, s = open(t, from, Config{})
+	b, arrived := open(t, to, Config{MaxBytes: 1})
+	if p := a.Outbox(); p == nil || p.To != 2 || s.Stats().Entries != 4 {
+		t.Fatalf("after a restart: parcel %v, %+v", p != nil, s.Stats())
+	}
+	check(b.Import(1, a.Outbox().Data, true)) // it has the parcel, so it must not decline it
+	late := record(s, time.Now(), "late", true)
+	a.Seal(true)
+	if err := a.commit(record(s, time.Now(), "too late", true)); !errors.Is(err, ErrLeaving) || !errors.Is(s.Refuses(nil), ErrLeaving) {
+		t.Errorf("a sealed spool: %v", err)
+	}
+	for {
+		p, empty, err := a.Export(2)
+		if check(err); empty {
+			break
+		} else if p == nil {
+			check(a.commit(late))
+			continue
+		}
+		check(errors.Join(b.Import(1, p.Data, false), a.Delivered(p)))
+	}
+	got := all(arrived)
+	if !slices.EqualFunc(got[:len(got)-1], want[1:], func(x, y Entry) bool { return x.ID == y.ID }) || payloads(got[len(got)-1:]) != "late" {
+		t.Errorf("%d entries have arrived, want %d", len(got), len(want))
+	}
+	if dead := all(arrived.DeadLetters()); len(dead) != 1 || dead[0].Reason != "bad" || dead[0].ID != want[0].ID {
+		t.Errorf("dead letters: %+v", dead)
+	}
+	exact(t, arrived)
+	exact(t, s)
+}
+
+func TestMove_ADeclinedParcelComesBack(t *testing.T) {
+	full := newDisk()
+	a, s := open(t, newDisk(), Config{})
+	b, _ := open(t, full, Config{})
+	fill(s, 3, 1)
+	p, _, err := a.Export(2)
+	check(err)
+	if err := b.Import(1, p.Data, true); !errors.Is(err, ErrDeclined) {
+		t.Errorf("got %v", err)
+	}
+	full.fail(store.ErrFenced)
+	if err := b.Import(1, p.Data, false); err == nil || errors.Is(err, ErrDeclined) {
+		t.Errorf("a fenced node cannot know whether it has the parcel: %v", err)
+	}
+	check(errors.Join(a.TakeBack(p), a.TakeBack(p)))
+	if got := payloads(all(s)); got != "0 1 2" || a.Outbox() != nil {
+		t.Errorf("got %q", got)
+	}
+}

@@ -1,0 +1,339 @@
+package spool
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// Rejected is an entry that the consumer cannot deliver, and the reason for operators.
+type Rejected struct {
+	Entry  Entry
+	Reason string
+}
+
+// maxReason is the length in bytes at which a reason is cut off.
+const maxReason = 1024
+
+// mark is what the removal of an entry needs to know of it.
+type mark struct {
+	number uint64
+	size   int64
+}
+
+// maxMarks is the number of marks that are kept in memory, and of entries that one commit removes.
+const maxMarks = 1 << 15
+
+// minRange is the number of entries from which a range deletion is cheaper for the store than single deletions.
+const minRange = 64
+
+// remember keeps the marks of the entries that follow after, so that Trim need not read them again.
+func (s *Spool) remember(after uint64, list []Entry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	last := s.trimmed
+	if n := len(s.marks); n > 0 {
+		last = s.marks[n-1].number
+	}
+	for i := 0; after <= last && i < len(list) && len(s.marks) < maxMarks; i++ {
+		if e := &list[i]; e.Number > last {
+			s.marks = append(s.marks, mark{e.Number, int64(e.Message.Size())})
+		}
+	}
+}
+
+// first returns the marks of the first entries up to a number, and no more once they have maxBytes. It returns fewer
+// only if there are maxMarks. through must not be above s.newest. Called with s.removing held.
+func (s *Spool) first(through uint64, maxBytes int64) (list []mark, err error) {
+	add := func(m mark) bool {
+		if m.number > through {
+			return false
+		}
+		list, maxBytes = append(list, m), maxBytes-m.size
+		return m.number < through && maxBytes > 0 && len(list) < maxMarks
+	}
+	s.mu.Lock()
+	after, known := s.trimmed, s.marks // only a removal changes these elements
+	s.mu.Unlock()
+	for _, m := range known {
+		if after = m.number; !add(m) {
+			return list, nil
+		}
+	}
+	err = s.scan(after, func(e Entry) bool { return add(mark{e.Number, int64(e.Message.Size())}) })
+	return list, err
+}
+
+// Trim removes all entries up to a number. In the same commit it appends those of them that are rejected to the
+// dead-letter spool. It waits for the commit, and works on a nearly full disk. Entries that are already removed are
+// ignored.
+//
+// After an error, such as store.ErrFenced, another machine may have continued with the spool. The consumer must then
+// deliver no further entries until a repeated call succeeds.
+func (s *Spool) Trim(through uint64, rejected ...Rejected) error {
+	s.removing.Lock()
+	defer s.removing.Unlock()
+	for {
+		from, newest := s.bounds()
+		if through = min(through, newest); through <= from {
+			return s.set.store.Refuses(false)
+		}
+		list, err := s.first(through, math.MaxInt64)
+		if err != nil {
+			return err
+		}
+		to := through
+		if len(list) == maxMarks {
+			to = list[maxMarks-1].number
+		}
+		var b store.Batch
+		var letters []Entry
+		for _, r := range rejected {
+			if e := r.Entry; e.Number > from && e.Number <= to {
+				e.Reason = r.Reason[:min(len(r.Reason), maxReason)]
+				letters = append(letters, e)
+			}
+		}
+		if len(letters) > 0 && s.dead != nil {
+			s.dead.adopt(letters, &b)
+		}
+		if err := s.remove(to, list, &b); err != nil || to == through {
+			return err
+		}
+	}
+}
+
+// remove commits b together with the removal of the entries up to a number, whose marks are list. Called with
+// s.removing held.
+func (s *Spool) remove(through uint64, list []mark, b *store.Batch) error {
+	if len(list) >= minRange && s.set.canTrim() {
+		b.Add(store.Op{Kind: store.Trim, Key: s.key, Entry: store.Entry{Queued: mqtt.Queued{Number: through}}})
+	} else {
+		for _, m := range list {
+			s.complete(m.number, b)
+		}
+	}
+	s.mu.Lock()
+	b.PinRecord(stateRecord+s.name, s.totalsLocked(through, list).encode())
+	s.unsaved = 0
+	s.mu.Unlock()
+	b.Admitted = true // what it appends takes no more space than what it removes
+	if err := s.set.commit(b); err != nil {
+		return fmt.Errorf("spool %s: %w", s.name, err)
+	}
+	s.mu.Lock()
+	s.applyLocked(s.totalsLocked(through, list))
+	s.mu.Unlock()
+	return s.findOldest()
+}
+
+// findOldest updates Stats.Oldest. Called with s.removing held.
+func (s *Spool) findOldest() error {
+	from, to := s.bounds()
+	if from >= to {
+		return nil
+	}
+	return s.scan(from, func(e Entry) bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.stats.Oldest = e.Time()
+		return false
+	})
+}
+
+// totals are the checkpoint of a spool: it has these entries and bytes above trimmed and up to newest.
+type totals struct {
+	trimmed, newest uint64
+	entries, bytes  int64
+}
+
+// totalsLocked returns the totals after the removal of the entries up to a number, whose marks are list.
+func (s *Spool) totalsLocked(through uint64, list []mark) totals {
+	t := totals{max(s.trimmed, through), s.newest, s.stats.Entries - int64(len(list)), s.stats.Bytes}
+	for _, m := range list {
+		t.bytes -= m.size
+	}
+	if t.trimmed >= t.newest { // store repair may have given up entries that are still counted
+		t.entries, t.bytes = 0, 0
+	}
+	return t
+}
+
+func (s *Spool) applyLocked(t totals) {
+	s.trimmed, s.newest, s.stats.Entries, s.stats.Bytes = t.trimmed, t.newest, t.entries, t.bytes
+	n, found := slices.BinarySearchFunc(s.marks, t.trimmed, func(m mark, n uint64) int { return cmp.Compare(m.number, n) })
+	if found {
+		n++
+	}
+	if s.marks = s.marks[n:]; t.trimmed >= t.newest {
+		s.marks, s.stats.Oldest = nil, time.Time{}
+	}
+	s.set.changed()
+}
+
+func (t totals) encode() (b []byte) {
+	for _, n := range [...]uint64{t.trimmed, t.newest, uint64(t.entries), uint64(t.bytes)} {
+		b = binary.BigEndian.AppendUint64(b, n)
+	}
+	return b
+}
+
+// load reads the last checkpoint, and counts the entries that follow it.
+func (s *Spool) load() error {
+	b, err := s.set.record(stateRecord + s.name)
+	if err != nil {
+		return err
+	}
+	var t totals
+	if len(b) >= 32 {
+		at := func(i int) uint64 { return binary.BigEndian.Uint64(b[8*i:]) }
+		t = totals{at(0), at(1), int64(at(2)), int64(at(3))}
+	}
+	if err := s.scan(t.newest, func(e Entry) bool {
+		size := int64(e.Message.Size())
+		t.newest, t.entries, t.bytes, s.unsaved = e.Number, t.entries+1, t.bytes+size, s.unsaved+size
+		return true
+	}); err != nil {
+		return err
+	}
+	s.assigned = t.newest
+	s.applyLocked(t)
+	return s.findOldest()
+}
+
+// checkpointBytes is the size of new entries after which the totals are stored.
+const checkpointBytes = 4 << 20
+
+// excessLocked returns how many bytes of the oldest entries must be dropped, if that is positive.
+func (s *Spool) excessLocked() int64 {
+	if !s.dropOldest || s.stats.MaxBytes == 0 {
+		return 0
+	}
+	return s.stats.Bytes - s.stats.MaxBytes
+}
+
+// maintainLocked starts a goroutine that drops the oldest entries or stores a checkpoint, if either is due.
+func (s *Spool) maintainLocked() {
+	if !s.maintaining && (s.excessLocked() > 0 || s.unsaved >= checkpointBytes) {
+		s.maintaining = s.set.spawn(func() {
+			err := s.maintain()
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if s.maintaining = false; err == nil { // otherwise the store reports its failure, and the next entry retries
+				s.maintainLocked()
+			}
+		})
+	}
+}
+
+func (s *Spool) maintain() (err error) {
+	s.removing.Lock()
+	defer s.removing.Unlock()
+	s.mu.Lock()
+	excess, newest := s.excessLocked(), s.newest
+	s.mu.Unlock()
+	var list []mark
+	through := uint64(0)
+	if excess > 0 {
+		if list, err = s.first(newest, excess); err != nil {
+			return err
+		}
+		if through = newest; len(list) > 0 {
+			through = list[len(list)-1].number
+		}
+	}
+	if err := s.remove(through, list, &store.Batch{}); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stats.DroppedOldest += int64(len(list))
+	s.set.changed()
+	return nil
+}
+
+// takePage removes the first entries up to a number, and returns how many. f may add changes to the same commit.
+func (s *Spool) takePage(through uint64, f func([]Entry, *store.Batch)) (int, error) {
+	s.removing.Lock()
+	defer s.removing.Unlock()
+	entries, err := s.readRemoving(0, pageEntries, pageBytes)
+	entries = slices.DeleteFunc(entries, func(e Entry) bool { return e.Number > through })
+	if len(entries) == 0 {
+		return 0, err
+	}
+	list := make([]mark, len(entries))
+	for i, e := range entries {
+		list[i] = mark{e.Number, int64(e.Message.Size())}
+	}
+	var b store.Batch
+	f(entries, &b)
+	if err := s.remove(list[len(list)-1].number, list, &b); err != nil {
+		return 0, err
+	}
+	return len(list), nil
+}
+
+// Purge deletes the entries that the spool has at the time of the call, and returns their number, also after an error.
+func (s *Spool) Purge(ctx context.Context) (total int, err error) {
+	_, newest := s.bounds()
+	for ctx.Err() == nil {
+		n, err := s.takePage(newest, func([]Entry, *store.Batch) {})
+		if total += n; n == 0 {
+			return total, err
+		}
+	}
+	return total, ctx.Err()
+}
+
+// Retry moves the present dead letters to the end of the spool, with their IDs. It returns their number, also after an
+// error. It stops with ErrFull when the spool has reached its limit.
+func (s *Spool) Retry(ctx context.Context) (total int, err error) {
+	if s.dead == nil {
+		return 0, errors.New("a dead-letter spool has no dead letters of its own")
+	}
+	_, last := s.dead.bounds()
+	for ctx.Err() == nil {
+		if trimmed, _ := s.dead.bounds(); trimmed >= last {
+			return total, nil
+		}
+		if err := s.Refuses(nil); err != nil {
+			return total, err
+		}
+		n, err := s.retryPage(last)
+		if total += n; n == 0 {
+			return total, err
+		}
+	}
+	return total, ctx.Err()
+}
+
+func (s *Spool) retryPage(through uint64) (int, error) {
+	s.set.moving.Lock() // a node that leaves must find each entry in one of the two spools
+	defer s.set.moving.Unlock()
+	return s.dead.takePage(through, func(entries []Entry, b *store.Batch) {
+		for i := range entries {
+			entries[i].Reason = ""
+		}
+		s.adopt(entries, b)
+	})
+}
+
+// export implements movable.
+func (s *Spool) export(f func([]Entry, *store.Batch)) (int, error) {
+	return s.takePage(math.MaxUint64, f)
+}
+
+// settled implements movable.
+func (s *Spool) settled() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.pending) == 0
+}

@@ -1,0 +1,172 @@
+package spools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/spool"
+	"github.com/lunemq/lunemq/cluster/forward/members"
+	"github.com/lunemq/lunemq/cluster/internal/local"
+	"github.com/lunemq/lunemq/cluster/membership"
+	"github.com/lunemq/lunemq/cluster/transport/call"
+	"github.com/lunemq/lunemq/cluster/transport/link"
+)
+
+// Mover moves the spools of this node, and takes those of others. Safe for concurrent use.
+type Mover struct {
+	node    *local.Node
+	members *members.Members
+	calls   *call.Calls
+	set     *spool.Set
+	leaving atomic.Bool
+
+	sending sync.Mutex // held while a parcel is sent, so that it is not taken back meanwhile
+}
+
+// New returns the mover of a node, and connects its services with the other nodes.
+func New(n *local.Node, m *members.Members, calls *call.Calls) *Mover {
+	x := &Mover{node: n, members: m, calls: calls, set: n.Services.Spools()}
+	x.set.TrimIf(func() bool { return m.MachinesSpeak(link.Spools) })
+	calls.Handle(call.Parcel, x.receive)
+	calls.Handle(call.Service, x.serve)
+	n.Services.Connect(x)
+	return x
+}
+
+// receive handles call.Parcel. The answer is empty, or the reason why this node declines the parcel.
+func (x *Mover) receive(_ context.Context, from membership.Node, parcel []byte, w io.Writer) error {
+	err := x.set.Import(uint64(from), parcel, x.leaving.Load())
+	if errors.Is(err, spool.ErrDeclined) {
+		_, err = io.WriteString(w, err.Error())
+	}
+	return err
+}
+
+// retryAfter is the time between two attempts to finish an interrupted move.
+const retryAfter = time.Second
+
+// Finish sends the parcel of an interrupted move, if there is one, until it has a result or the node stops.
+func (x *Mover) Finish() {
+	for p := x.set.Outbox(); p != nil && p == x.set.Outbox(); {
+		if _, err := x.send(x.node.Context, p); err == nil || !x.node.Sleep(x.node.Context, retryAfter) {
+			return
+		}
+	}
+}
+
+// send sends a parcel to its node. If that declines it or is no longer a member, send takes it back and says why. After
+// an error the parcel is still on its way.
+func (x *Mover) send(ctx context.Context, p *spool.Parcel) (declined string, err error) {
+	x.sending.Lock()
+	defer x.sending.Unlock()
+	if x.set.Outbox() != p {
+		return "", nil
+	}
+	to := membership.Node(p.To)
+	if _, is := x.node.Directory.View().Member(to); !is || to == x.node.Self {
+		declined = "it has left the cluster"
+	} else if !x.members.LinkSpeaks(to, link.Spools) {
+		return "", call.ErrNoLink
+	} else if err := x.calls.Call(ctx, to, call.Parcel, p.Data, func(part []byte) error {
+		declined = string(part)
+		return nil
+	}); err != nil {
+		return "", err
+	}
+	if declined != "" {
+		return declined, x.set.TakeBack(p)
+	}
+	return "", x.set.Delivered(p)
+}
+
+// Begin ends the services of this node, which is about to leave. The caller calls Abort if it stays.
+func (x *Mover) Begin(ctx context.Context) error {
+	x.leaving.Store(true)
+	if err := x.node.Services.Pause(ctx); err != nil {
+		return errors.New("sinks or bridges of this node have not stopped in time; run the command again")
+	}
+	return nil
+}
+
+// Abort makes the node continue with the entries that it still has.
+func (x *Mover) Abort() {
+	x.leaving.Store(false)
+	x.set.Seal(false)
+	x.node.Services.Resume()
+	x.node.Go(x.Finish)
+}
+
+// Remaining returns the number of entries on this node.
+func (x *Mover) Remaining() int64 {
+	entries, _ := x.set.Backlog()
+	return entries
+}
+
+// sealBelow is the backlog in bytes below which the spools refuse new messages, so that the move ends.
+const sealBelow = 8 << 20
+
+// Move moves all spools, after Begin. It returns what remains to be done, "" = nothing: then the spools are empty and
+// refuse new messages.
+func (x *Mover) Move(ctx context.Context) (remains string) {
+	targets, refusal := x.targets(), "no other node with this version of LuneMQ is reachable"
+	for ctx.Err() == nil {
+		if _, bytes := x.set.Backlog(); bytes < sealBelow {
+			x.set.Seal(true)
+		}
+		to := x.node.Self // without a target, Export only finds out whether there is anything to move
+		if len(targets) > 0 {
+			to = targets[0]
+		} else if x.Remaining() > 0 {
+			return x.remains(refusal)
+		}
+		p, empty, err := x.set.Export(uint64(to))
+		switch {
+		case err != nil:
+			return x.remains(err.Error())
+		case empty:
+			return ""
+		case p == nil:
+			return "messages are still being stored in its spools"
+		}
+		to = membership.Node(p.To)
+		declined, err := x.send(ctx, p)
+		switch {
+		case ctx.Err() != nil:
+		case err != nil:
+			return x.remains(fmt.Sprintf("%s has not confirmed the last of them: %v", x.node.NameOf(to), err))
+		case declined != "" && to == x.node.Self:
+			return x.remains(refusal)
+		case declined != "":
+			targets = slices.DeleteFunc(targets, func(n membership.Node) bool { return n == to })
+			refusal = x.node.NameOf(to) + " has " + declined
+		}
+	}
+	return x.remains("the time was too short, see --timeout")
+}
+
+func (x *Mover) remains(why string) string {
+	return fmt.Sprintf("%d messages of sinks, bridges or delayed publishes remain in its spools (%s)", x.Remaining(), why)
+}
+
+// targets returns the nodes that can take spools. All entries go to the first one that accepts them, so that they keep
+// their order. Nodes that run on their own machines come first.
+func (x *Mover) targets() (list []membership.Node) {
+	var failedOver []membership.Node
+	for _, n := range x.members.Reachable() {
+		_, member := x.node.Directory.View().Member(n)
+		switch p := x.members.Peer(n); {
+		case p == nil || !member || !x.members.LinkSpeaks(n, link.Spools):
+		case p.Status().FailedOver:
+			failedOver = append(failedOver, n)
+		default:
+			list = append(list, n)
+		}
+	}
+	return append(list, failedOver...)
+}
