@@ -24,6 +24,7 @@ type row struct {
 	lunemq    []string // lines of LuneMQ's configuration that this row needs
 	mosquitto string   // line of Mosquitto's configuration that this row needs
 	script    string   // Lua script for LuneMQ; no other peer runs this row
+	newAPI    bool     // the script needs a function that the build of --before may lack
 	quick     string   // flags that replace some of command in quick runs
 	tls       string   // value of --tls; "" = connections are not encrypted
 }
@@ -33,6 +34,8 @@ func (r row) suits(p peer) bool {
 	switch {
 	case p.name == "relay":
 		return r.relay
+	case p.name == "before" && r.newAPI:
+		return false
 	case p.name == "mochi" && r.tls != "":
 		return false
 	}
@@ -69,7 +72,7 @@ var (
 
 // rows returns the rows of the table. Their targets are for LuneMQ.
 func rows() []row {
-	plain := slices.Concat(trafficRows(), scatteredRows(), realisticRows(), stateRows())
+	plain := slices.Concat(trafficRows(), scatteredRows(), realisticRows(), hookRows(), stateRows())
 	return append(plain, tlsRows(plain)...)
 }
 
@@ -125,6 +128,34 @@ func realisticRows() []row {
 	}
 	for i := range list {
 		list[i].measures, list[i].lunemq, list[i].mosquitto, list[i].quick = saturated("", ""), online, unlimited, "--count 5000"
+	}
+	return list
+}
+
+// hookRows returns rows in which a Lua hook works on each message. Each message goes to another topic and
+// has a JSON payload. The targets compare with commit fca582a4.
+func hookRows() (list []row) {
+	for _, h := range []struct {
+		name, target, body string
+		newAPI             bool
+	}{
+		{name: "none"},
+		{name: "checks the topic's first character", target: "≤ 0.65 × before", body: `return m.topic:sub(1, 1) == "b"`},
+		{name: "json.decode, compares two fields", target: "≤ 0.5 × before",
+			body: `local d = json.decode(m.payload) return d.temp < 100 and d.site.id == "plant-7/hall2"`},
+		{name: "decodes, changes two fields, encodes", target: "≤ 0.5 × before",
+			body: `local d = json.decode(m.payload) d.temp, d.unit = d.temp * 1.8 + 32, "F" return { payload = json.encode(d) }`},
+		{name: "checksum over 64 bytes", target: "≤ 0.5 × before",
+			body: `local p, sum = m.payload, 0 for i = 1, 64 do sum = (sum * 31 + p:byte(i)) % 65521 end return sum >= 0`},
+		{name: "two fields by json.get", target: "≤ 2 × no hook", newAPI: true,
+			body: `return json.get(m.payload, "temp") < 100 and json.get(m.payload, "site.id") == "plant-7/hall2"`},
+	} {
+		r := row{name: "hook: " + h.name, measures: []measure{{"cpu", "CPU µs per message", h.target}}, lunemq: online, newAPI: h.newAPI,
+			command: "subscriptions --subscribers 10 --pause 0s --filters exact --count 20000 --json-payload"}
+		if h.body != "" {
+			r.script = "hooks = { auth_on_publish = function(m) " + h.body + " end }\n"
+		}
+		list = append(list, r)
 	}
 	return list
 }

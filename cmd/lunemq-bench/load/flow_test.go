@@ -2,6 +2,7 @@ package load
 
 import (
 	"bytes"
+	"encoding/json"
 	"os"
 	"syscall"
 	"testing"
@@ -195,5 +196,19 @@ func TestTemplate_PropertiesAndRandomPayloads(t *testing.T) {
 			t.Errorf("payload % x after % x", pub.Payload, previous)
 		}
 		previous = pub.Payload
+	}
+}
+
+// TestTemplate_JSON: the stamp of a JSON payload is still found after the members were reordered.
+func TestTemplate_JSON(t *testing.T) {
+	tmpl := newTemplate("a", false, &options{version: mqtt.V311, jsonPayload: true})
+	payload := tmpl.append(nil, stamp{1, 2, 3}, 0)[tmpl.payload:]
+	var members map[string]any
+	if err := json.Unmarshal(payload, &members); err != nil || len(payload) != 115 {
+		t.Fatalf("%s has %d bytes: %v", payload, len(payload), err)
+	}
+	sorted, _ := json.Marshal(members)
+	if b := jsonStamp(new([stampSize]byte), sorted); b == nil || readStamp(b) != (stamp{1, 2, 3}) {
+		t.Errorf("got the stamp %x from %s", b, sorted)
 	}
 }

@@ -115,6 +115,9 @@ func (t *traffic) deleteSessions() {
 
 // arrive counts one delivery, unless it is a duplicate.
 func (t *traffic) arrive(subscriber int, payload []byte, now int64) {
+	if t.o.jsonPayload {
+		payload = jsonStamp(new([stampSize]byte), payload)
+	}
 	if len(payload) < stampSize {
 		return // from another publisher
 	}

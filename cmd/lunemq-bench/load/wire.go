@@ -4,6 +4,7 @@ import (
 	"bytes"
 	cryptorand "crypto/rand"
 	"encoding/binary"
+	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
 
@@ -79,6 +80,23 @@ func readStamp(p []byte) stamp {
 	return stamp{int64(e.Uint64(p)), e.Uint32(p[8:]), e.Uint64(p[12:])}
 }
 
+// jsonPayload is the payload of --json-payload. The stamp follows stampField in hexadecimal, so that it
+// survives a script that decodes and encodes the payload.
+const (
+	stampField  = `"stamp":"`
+	jsonPayload = `{` + stampField + `0000000000000000000000000000000000000000","temp":21.5,"unit":"C","ok":true,"site":{"id":"plant-7/hall2"}}`
+)
+
+// jsonStamp decodes the stamp of a JSON payload into dst. It returns nil if there is none.
+func jsonStamp(dst *[stampSize]byte, payload []byte) []byte {
+	_, digits, _ := bytes.Cut(payload, []byte(stampField))
+	n, _ := hex.Decode(dst[:], digits[:min(len(digits), 2*stampSize)])
+	if n < stampSize {
+		return nil
+	}
+	return dst[:]
+}
+
 // delivery has the fields of a PUBLISH that a subscriber needs.
 type delivery struct {
 	qos        mqtt.QoS
@@ -133,6 +151,7 @@ type template struct {
 	payload    int           // offset of the payload
 	digits     int           // offset of the number in the topic
 	properties int           // length of the properties in bytes
+	json       bool          // the payload is jsonPayload
 	random     *rand.ChaCha8 // source of payloads; nil = all are the same
 }
 
@@ -155,15 +174,18 @@ func newTemplate(topic string, retain bool, o *options) template {
 	for i := range payload {
 		payload[i] = byte('a' + i%26)
 	}
+	if o.jsonPayload {
+		payload = []byte(jsonPayload)
+	}
 	p := packet.Publish{Topic: topic, QoS: o.qos, PacketID: 1, Retain: retain, Payload: payload}
 	if o.properties {
 		p.MessageExpiry, p.HasMessageExpiry = 3600, true
 		p.Properties = sensorProperties.Append(nil)
 	}
-	t := template{bytes: p.Append(nil, o.version)}
+	t := template{bytes: p.Append(nil, o.version), json: o.jsonPayload}
 	head, body, n, _ := cut(t.bytes)
 	d, _ := parseDelivery(head, body, o.version)
-	t.payload, t.properties = n-o.size, d.properties
+	t.payload, t.properties = n-len(payload), d.properties
 	t.digits = bytes.Index(t.bytes, []byte("/00000000")) + 1
 	if o.qos > 0 {
 		t.id = n - len(body) + 2 + len(topic)
@@ -188,6 +210,12 @@ func (t *template) append(dst []byte, s stamp, id uint16) []byte {
 	dst = append(dst, t.bytes...)
 	if t.id > 0 {
 		binary.BigEndian.PutUint16(dst[at+t.id:], id)
+	}
+	if t.json {
+		var b [stampSize]byte
+		s.put(b[:])
+		hex.Encode(dst[at+t.payload+len(`{`+stampField):], b[:])
+		return dst
 	}
 	s.put(dst[at+t.payload:])
 	if t.random != nil {
