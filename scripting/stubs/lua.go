@@ -3,6 +3,7 @@ package stubs
 import (
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -74,6 +75,9 @@ func writeModule(b *strings.Builder, m *lualib.Module) {
 		waits = " Its functions may wait: a script that mentions it has its hooks called on workers."
 	}
 	fmt.Fprintf(b, "\n---%s%s\n---@class lunemq.lib.%s\n%s = {}\n", m.Doc, waits, m.Name, m.Name)
+	for _, name := range slices.Sorted(maps.Keys(m.Values)) {
+		fmt.Fprintf(b, "\n---@type any\n%s.%s = {}\n", m.Name, name)
+	}
 	for _, f := range m.Functions {
 		fmt.Fprintf(b, "\n---%s\n", f.Doc)
 		var params []string

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/schema"
+	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
 
 // Plain returns the decision of a result without modifiers: true, false, or none. If the result is
@@ -104,7 +105,7 @@ func length(t *lua.LTable) (int, error) {
 		whole = whole && t.RawGetInt(i) != lua.LNil
 	}
 	if n > 0 {
-		last = number(float64(n))
+		last = sandbox.Number(float64(n))
 	}
 	if other, _ := t.Next(last); other != lua.LNil || !whole {
 		return 0, errors.New("want an array, got a table with other keys")

@@ -76,28 +76,13 @@ func (a *Args) ofClient(c *hook.Client) *[3]lua.LValue {
 	return made
 }
 
-// numbers has small numbers as Lua values, which saves allocations.
-var numbers = func() (n [256]lua.LValue) {
-	for i := range n {
-		n[i] = lua.LNumber(i)
-	}
-	return n
-}()
-
-func number(n float64) lua.LValue {
-	if i := int(n); i >= 0 && i < len(numbers) {
-		return numbers[i]
-	}
-	return lua.LNumber(n)
-}
-
 // value returns the Lua value of a field. It charges strings inside tables.
 func (a *Args) value(f *schema.Field) lua.LValue {
 	switch x := f.Get(&a.Values); x.Kind {
 	case schema.Absent:
 		return lua.LNil
 	case schema.Integer:
-		return number(x.Number)
+		return sandbox.Number(x.Number)
 	case schema.Boolean:
 		return lua.LBool(x.Number != 0)
 	case schema.Object:

@@ -80,7 +80,7 @@ func (b *binding) apiDisconnect(L *lua.LState) int {
 func (b *binding) apiReauthorize(L *lua.LState) int {
 	key := b.apiKey(L, 2, "vmq_api.reauthorize_subscriptions")
 	b.state.Spend(L, 100)
-	b.state.Charge(L, len(text(L, 1)))
+	b.state.Hold(L, len(text(L, 1)))
 	if b.mayReauthorize() {
 		b.Broker.Reauthorize(strings.Clone(text(L, 1)), key)
 	}
@@ -140,7 +140,7 @@ func checkMessage(L *lua.LState, t *lua.LTable) {
 func (b *binding) chargeMessage(L *lua.LState, v lua.LValue, depth int) {
 	switch x := v.(type) {
 	case lua.LString:
-		b.state.Charge(L, 4*len(x)+costItem)
+		b.state.Hold(L, 4*len(x)+costItem)
 	case *lua.LTable:
 		if depth > maxDepth {
 			L.RaiseError("vmq_api.publish: tables are nested more than %d deep, or contain themselves", maxDepth)

@@ -73,7 +73,8 @@ func exactOption(L *lua.LState, i int) bool {
 func ArrayLen(L *lua.LState, s *sandbox.State, t *lua.LTable) (n int, isArray bool) {
 	s.Complete(L, t)
 	count := 0
-	for k, _ := t.Next(lua.LNil); k != lua.LNil; k, _ = t.Next(k) {
+	s.Spend(L, t.Len()/16) // for holes
+	for k := range sandbox.Entries(t) {
 		i, ok := k.(lua.LNumber)
 		if !ok || i < 1 || i > math.MaxInt32 || i != lua.LNumber(int(i)) {
 			return 0, false
@@ -81,7 +82,7 @@ func ArrayLen(L *lua.LState, s *sandbox.State, t *lua.LTable) (n int, isArray bo
 		s.Spend(L, 1)
 		n, count = max(n, int(i)), count+1
 	}
-	return n, sandbox.IsArray(t) || count > 0 && n <= 4*count+16
+	return n, sandbox.IsArray(t) && n == t.Len() || count > 0 && n <= 4*count+16
 }
 
 // exactMeta is the metatable of Null and of exact integers. Immutable.

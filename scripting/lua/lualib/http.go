@@ -128,11 +128,15 @@ func (b *binding) httpDo(L *lua.LState, what, method string) int {
 // names maps the canonical form of a name to that in the table.
 func (b *binding) caseInsensitiveMeta(L *lua.LState, names map[string]string) *lua.LTable {
 	meta := NewTable(L, b.state, 0, 1)
-	meta.RawSetString("__index", L.NewFunction(func(L *lua.LState) int {
+	canonical := NewTable(L, b.state, 0, len(names))
+	for name, written := range names {
+		canonical.RawSetString(name, Text(L, b.state, written))
+	}
+	meta.RawSetString("__index", L.NewClosure(func(L *lua.LState) int {
 		name := http.CanonicalHeaderKey(lua.LVAsString(L.Get(2)))
-		L.Push(L.CheckTable(1).RawGetString(names[name]))
+		L.Push(L.CheckTable(1).RawGet(canonical.RawGetString(name)))
 		return 1
-	}))
+	}, canonical))
 	return meta
 }
 

@@ -1,238 +1,187 @@
 package lualib
 
 import (
-	"strconv"
+	"errors"
+	"math"
 	"strings"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/lunemq/lunemq/broker/mqtt/jsonpath"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
 
-// jsonReader parses one text. Its methods return false for invalid JSON. They raise an error if the
+// costMember is the memory for doubling jsonReader.open, for each of its members.
+const costMember = 64
+
+var errJSONRange = errors.New("a number in the JSON is too large")
+
+// jsonReader parses one text. Its methods return an error for invalid JSON. They raise one if the
 // call exceeds its memory or instructions.
 type jsonReader struct {
-	L    *lua.LState
-	s    *sandbox.State
-	text string
-	at   int
+	L     *lua.LState
+	s     *sandbox.State
+	exact bool
+	text  string
+	at    int
+	names *[128]lua.LValue
+	open  []sandbox.Member // of the objects that have not ended, so that each table gets its size at once
 }
 
-// decodeJSON returns the value of a JSON text, or nil if it is invalid.
-func decodeJSON(L *lua.LState, s *sandbox.State, text string) lua.LValue {
-	s.Spend(L, len(text)/32)
-	if !utf8.ValidString(text) {
-		return lua.LNil
+// read returns the value of a JSON text.
+func (j *jsonLib) read(L *lua.LState, text string, exact bool) (lua.LValue, error) {
+	j.s.Spend(L, len(text)/32)
+	spare := j.buffers()
+	defer clear(spare.members[:])
+	r := jsonReader{L: L, s: j.s, exact: exact, text: text, names: &spare.names, open: spare.members[:0]}
+	v, err := r.value(0)
+	if err == nil && jsonpath.SkipSpace(text, r.at) != len(text) {
+		err = jsonpath.ErrSyntax
 	}
-	r := jsonReader{L: L, s: s, text: text}
-	r.blank()
-	v, ok := r.value(0)
-	r.blank()
-	if !ok || r.at != len(text) {
-		return lua.LNil
-	}
-	return v
+	return v, err
 }
 
+// peek skips white space and returns the next byte, or 0.
 func (r *jsonReader) peek() byte {
-	if r.at < len(r.text) {
+	if r.at = jsonpath.SkipSpace(r.text, r.at); r.at < len(r.text) {
 		return r.text[r.at]
 	}
 	return 0
 }
 
-func (r *jsonReader) blank() {
-	for r.at < len(r.text) && strings.IndexByte(" \t\r\n", r.text[r.at]) >= 0 {
-		r.at++
+// token scans a scalar. Its kind is Missing if there is none.
+func (r *jsonReader) token() jsonpath.Value {
+	from := r.at
+	kind, end := jsonpath.Scalar(r.text, from)
+	if end < 0 {
+		return jsonpath.Value{}
 	}
+	r.at = end
+	return jsonpath.Value{Kind: kind, Raw: r.text[from:end]}
 }
 
-func (r *jsonReader) word(w string, v lua.LValue) (lua.LValue, bool) {
-	if !strings.HasPrefix(r.text[r.at:], w) {
-		return nil, false
-	}
-	r.at += len(w)
-	return v, true
-}
-
-func (r *jsonReader) value(depth int) (lua.LValue, bool) {
+func (r *jsonReader) value(depth int) (lua.LValue, error) {
 	r.s.Spend(r.L, 2)
-	switch c := r.peek(); {
-	case c == '{':
-		return r.object(depth)
-	case c == '[':
-		return r.array(depth)
-	case c == '"':
-		return r.string()
-	case c == 't':
-		return r.word("true", lua.LTrue)
-	case c == 'f':
-		return r.word("false", lua.LFalse)
-	case c == 'n':
-		return r.word("null", lua.LNil)
+	c := r.peek()
+	if c != '{' && c != '[' {
+		return r.scalar(r.token())
 	}
-	return r.number()
+	if depth >= jsonpath.MaxDepth {
+		return nil, jsonpath.ErrDepth
+	}
+	if c == '{' {
+		return r.object(depth)
+	}
+	return r.array(depth)
 }
 
-// members parses the elements between two brackets. It calls member for each.
-func (r *jsonReader) members(end byte, depth int, member func(i int) bool) bool {
-	if depth >= maxDepth {
-		return false
-	}
-	r.at++
-	if r.blank(); r.peek() == end {
+// elements calls element for what is between an opening bracket and closing.
+func (r *jsonReader) elements(closing byte, element func() error) error {
+	if r.at++; r.peek() == closing {
 		r.at++
-		return true
+		return nil
 	}
-	for i := 1; ; i++ {
-		r.blank()
-		if !member(i) {
-			return false
+	for {
+		if err := element(); err != nil {
+			return err
 		}
-		r.blank()
 		c := r.peek()
 		r.at++
-		if c != ',' {
-			return c == end
-		}
-	}
-}
-
-func (r *jsonReader) object(depth int) (lua.LValue, bool) {
-	t := NewTable(r.L, r.s, 0, 0)
-	ok := r.members('}', depth, func(int) bool {
-		if r.peek() != '"' {
-			return false
-		}
-		name, ok := r.string()
-		if r.blank(); !ok || r.peek() != ':' {
-			return false
-		}
-		r.at++
-		r.blank()
-		v, ok := r.value(depth + 1)
-		if ok {
-			r.s.Put(r.L, t, name, v)
-		}
-		return ok
-	})
-	return t, ok
-}
-
-func (r *jsonReader) array(depth int) (lua.LValue, bool) {
-	t := NewTable(r.L, r.s, 0, 0)
-	ok := r.members(']', depth, func(i int) bool {
-		v, ok := r.value(depth + 1)
-		if ok && v != lua.LNil {
-			r.s.Put(r.L, t, lua.LNumber(i), v)
-		}
-		return ok
-	})
-	return t, ok
-}
-
-// number parses -?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?.
-func (r *jsonReader) number() (lua.LValue, bool) {
-	start := r.at
-	digits := func() bool {
-		from := r.at
-		for c := r.peek(); c >= '0' && c <= '9'; c = r.peek() {
-			r.at++
-		}
-		return r.at > from
-	}
-	if r.peek() == '-' {
-		r.at++
-	}
-	if r.peek() == '0' {
-		r.at++
-	} else if !digits() {
-		return nil, false
-	}
-	if r.peek() == '.' {
-		if r.at++; !digits() {
-			return nil, false
-		}
-	}
-	if c := r.peek(); c == 'e' || c == 'E' {
-		r.at++
-		if c := r.peek(); c == '+' || c == '-' {
-			r.at++
-		}
-		if !digits() {
-			return nil, false
-		}
-	}
-	f, err := strconv.ParseFloat(r.text[start:r.at], 64)
-	return lua.LNumber(f), err == nil
-}
-
-// string parses a string and returns a copy.
-func (r *jsonReader) string() (lua.LValue, bool) {
-	r.at++
-	w := buffer{L: r.L, s: r.s}
-	for {
-		from := r.at
-		for r.at < len(r.text) && r.text[r.at] != '"' && r.text[r.at] != '\\' && r.text[r.at] >= 0x20 {
-			r.at++
-		}
-		run := r.text[from:r.at]
-		switch r.peek() {
-		case '"':
-			r.at++
-			if w.b == nil {
-				r.s.Charge(r.L, len(run)+costString)
-				return lua.LString(strings.Clone(run)), true
-			}
-			w.text(run)
-			return w.value(), true
-		case '\\':
-			c, ok := r.escape()
-			if !ok {
-				return nil, false
-			}
-			w.grow(len(run) + utf8.UTFMax)
-			w.b = utf8.AppendRune(append(w.b, run...), c)
+		switch c {
+		case closing:
+			return nil
+		case ',':
 		default:
-			return nil, false
+			return jsonpath.ErrSyntax
 		}
 	}
 }
 
-func (r *jsonReader) escape() (rune, bool) {
-	r.at++
-	c := r.peek()
-	r.at++
-	if i := strings.IndexByte(`"\/bfnrt`, c); i >= 0 && c != 0 {
-		return rune("\"\\/\b\f\n\r\t"[i]), true
+func (r *jsonReader) object(depth int) (lua.LValue, error) {
+	first := len(r.open)
+	err := r.elements('}', func() error {
+		r.peek()
+		name := r.token()
+		if name.Kind != jsonpath.String || r.peek() != ':' {
+			return jsonpath.ErrSyntax
+		}
+		r.at++
+		v, err := r.value(depth + 1)
+		if len(r.open) == cap(r.open) {
+			r.s.Charge(r.L, len(r.open)*costMember)
+			r.open = append(make([]sandbox.Member, 0, 2*len(r.open)), r.open...)
+		}
+		r.open = append(r.open, sandbox.Member{Name: r.name(name), Value: v})
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
-	if c != 'u' {
-		return 0, false
-	}
-	a, ok := r.hex4()
-	if !ok || !utf16.IsSurrogate(a) {
-		return a, ok
-	}
-	if !strings.HasPrefix(r.text[r.at:], `\u`) {
-		return utf8.RuneError, true
-	}
-	back := r.at
-	r.at += 2
-	b, ok := r.hex4()
-	both := utf16.DecodeRune(a, b)
-	if both == utf8.RuneError {
-		r.at = back
-	}
-	return both, ok
+	t := r.s.NewObject(r.L, r.open[first:])
+	r.open = r.open[:first]
+	return t, nil
 }
 
-func (r *jsonReader) hex4() (rune, bool) {
-	if r.at+4 > len(r.text) {
-		return 0, false
+func (r *jsonReader) array(depth int) (lua.LValue, error) {
+	t, n := r.s.NewTable(r.L, 4, 0), 0
+	sandbox.MarkArray(t)
+	return t, r.elements(']', func() error {
+		v, err := r.value(depth + 1)
+		if n++; err == nil {
+			r.s.Charge(r.L, costItem)
+			t.RawSetInt(n, v) // also nil, so that the table does not become sparse
+		}
+		return err
+	})
+}
+
+// maxCachedName is the maximum length of a cached name in bytes.
+const maxCachedName = 32
+
+// name returns the name of a member. Most payloads have the names of the previous ones.
+func (r *jsonReader) name(token jsonpath.Value) lua.LValue {
+	if len(token.Raw) > maxCachedName {
+		return r.string(token)
 	}
-	n, err := strconv.ParseUint(r.text[r.at:r.at+4], 16, 16)
-	r.at += 4
-	return rune(n), err == nil
+	text, hash := token.Text(), uint(0)
+	for i := range len(text) {
+		hash = hash*31 + uint(text[i])
+	}
+	slot := &r.names[hash%uint(len(r.names))]
+	if cached, ok := (*slot).(lua.LString); !ok || string(cached) != text {
+		*slot = r.string(token)
+	}
+	return *slot
+}
+
+// string returns a copy, which does not keep the payload in memory.
+func (r *jsonReader) string(token jsonpath.Value) lua.LValue {
+	r.s.Charge(r.L, len(token.Raw)+costString)
+	return lua.LString(strings.Clone(token.Text()))
+}
+
+func (r *jsonReader) scalar(token jsonpath.Value) (lua.LValue, error) {
+	switch token.Kind {
+	case jsonpath.String:
+		return r.string(token), nil
+	case jsonpath.Bool:
+		return lua.LBool(token.Raw == "true"), nil
+	case jsonpath.Null:
+		if r.exact {
+			return Null, nil
+		}
+		return lua.LNil, nil
+	case jsonpath.Number:
+		f, ok := token.Float()
+		if !ok {
+			return nil, errJSONRange
+		}
+		if r.exact && math.Abs(f) >= maxExact {
+			if v, ok := parseInteger(r.L, r.s, token.Raw); ok {
+				return v, nil
+			}
+		}
+		return sandbox.Number(f), nil
+	}
+	return nil, jsonpath.ErrSyntax
 }

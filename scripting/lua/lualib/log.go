@@ -28,7 +28,7 @@ var logModule = Module{
 					text = text[:maxLogLine] + "..."
 				}
 				b.state.Spend(L, 100)
-				b.state.Charge(L, 8*len(text)) // for the shortened copy and the escapes
+				b.state.Hold(L, 8*len(text)) // for the shortened copy and the escapes
 				b.Log.Log(context.Background(), level, text, "script", b.script)
 				return 0
 			}

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	lua "github.com/yuin/gopher-lua"
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -148,8 +149,8 @@ func TestJSON(t *testing.T) {
 json.encode({print}) -- a function cannot be encoded
 json.encode({0/0}) -- cannot be encoded
 local t = {} ; t.t = t ; json.encode(t) -- contain themselves
-local s = "[" .. string.rep('"aaaaaaaaaaaa",', 100000) .. "1]" ; json.decode(s) -- bytes
-local t = {} ; for i = 1, 50000 do t[i] = "aaaaaaaaaaaaaaaaa" end ; for i = 1, 100 do json.encode(t) end -- bytes
+local s = "[" .. string.rep('"aaaaaaaaaaaa",', 200000) .. "1]" ; json.decode(s) -- bytes
+local t = {} ; for i = 1, 50000 do t[i] = "aaaaaaaaaaaaaaaaa" end ; local all = {} ; for i = 1, 100 do all[i] = json.encode(t) end -- bytes
 `)
 }
 
@@ -161,14 +162,15 @@ func FuzzJSON(f *testing.F) {
 		s := sandbox.New(sandbox.Options{})
 		defer s.Close()
 		s.Begin(context.Background(), sandbox.Limits{})
-		v := decodeJSON(s.L, s, text)
-		if v.String() == "nil" {
+		j := jsonLib{s: s}
+		v, err := j.read(s.L, text, false)
+		if err != nil || v == lua.LNil {
 			return
 		}
 		c := Copy(s.L, s, "x", v)
 		w := jsonWriter{buffer{L: s.L, s: s}}
 		w.value(v, 0)
-		again := decodeJSON(s.L, s, string(w.b))
+		again, _ := j.read(s.L, string(w.b), false)
 		if !reflect.DeepEqual(Copy(s.L, s, "x", again), c) && !strings.Contains(text, "null") {
 			t.Errorf("%q becomes %q", text, w.b)
 		}
@@ -241,7 +243,7 @@ crypto.hash("rot13", "x") -- unknown algorithm "rot13"
 crypto.hash("md5", {}) -- bad argument #2 (data)
 crypto.random(1e6) -- want 1 to 1024
 crypto.random(1.5) -- bad argument #1 (n) to crypto.random: want integer
-local s = string.rep("x", 1e6) for i = 1, 1e4 do crypto.base64_encode(s) end -- bytes
+local s = string.rep("x", 1e6) local t = {} for i = 1, 1e4 do t[i] = crypto.base64_encode(s) end -- bytes
 `)
 }
 

@@ -24,6 +24,8 @@ type Module struct {
 	Waits     bool
 	Doc       string
 	Functions []Function
+	// Values has the fields that are not functions. The states share them, so they must be immutable.
+	Values map[string]lua.LValue
 	// open returns the functions for one state.
 	open func(b *binding) map[string]lua.LGFunction
 }
@@ -139,10 +141,20 @@ func (h *Host) Open(s *sandbox.State, script string) {
 			}
 			t.RawSetString(f.Name, s.L.NewFunction(f.checked(m.Name, made[f.Name])))
 		}
+		for name, v := range m.Values {
+			t.RawSetString(name, v)
+		}
 		s.SetGlobal(m.Name, t)
 	}
 	s.SetGlobal("lunemq", s.Global("vmq_api"))
+	for _, name := range reserved {
+		s.Reserve(name)
+	}
 }
+
+// reserved has the libraries that a module of the same name does not replace in require. Scripts for VerneMQ rely on
+// them. Other libraries must not break a script that brings its own cbor.lua or metrics.lua.
+var reserved = strings.Fields("auth_cache bcrypt cockroachdb crypto http json kv log lunemq memcached mongodb mysql mysql2 obf postgres redis vmq_api")
 
 // checked returns a function that checks the arguments before it calls call.
 func (f *Function) checked(module string, call lua.LGFunction) lua.LGFunction {
@@ -163,6 +175,9 @@ func (f *Function) checked(module string, call lua.LGFunction) lua.LGFunction {
 // accepts reports whether a value has a type in LuaLS notation. As in Lua's own libraries, a number
 // is accepted as a string.
 func accepts(types string, v lua.LValue) bool {
+	if _, isString := v.(lua.LString); types == "any" || isString && types == "string" { // the most frequent cases
+		return true
+	}
 	types, optional := strings.CutSuffix(types, "?")
 	if optional && v == lua.LNil {
 		return true

@@ -149,7 +149,7 @@ func ToLua(L *lua.LState, s *sandbox.State, v any) lua.LValue {
 	case *Table:
 		t := itemsToLua(L, s, x.Items, len(x.Keys))
 		for _, e := range x.Keys {
-			t.RawSet(ToLua(L, s, e.Key), ToLua(L, s, e.Value))
+			s.Put(L, t, ToLua(L, s, e.Key), ToLua(L, s, e.Value))
 		}
 		return t
 	}

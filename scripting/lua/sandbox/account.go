@@ -11,7 +11,7 @@ import (
 type Limits struct {
 	Time         time.Duration
 	Instructions int64
-	Memory       int64 // bytes of Lua values that the call creates, including freed ones
+	Memory       int64 // bytes of Lua values that the call has created and still holds
 	// Shared limits the memory of all calls in progress that have the same value. nil = no limit.
 	Shared *Memory
 }
@@ -93,15 +93,22 @@ const quantum = 64
 // account is the budget of the current call. gopher-lua calls Done before each instruction, which
 // counts it. After a breach Done returns a closed channel, so that this and every later instruction
 // raises an error. A pcall therefore cannot continue the script. Owned by the caller of the State.
+//
+// Memory is charged when it is allocated. Only when the charges reach the limit does the account measure
+// what the call still holds, and refund the rest.
 type account struct {
 	context.Context // of the caller; libraries that wait use it
 
-	step     int64 // remaining instructions of the quantum; negative after a breach
-	left     int64 // remaining instructions after the quantum
-	memory   int64 // remaining bytes
-	mark     int64 // value of memory below which more shared memory must be reserved
-	granted  int64 // reserved bytes of the shared memory
-	deadline time.Time
+	step     int64                       // remaining instructions of the quantum; negative after a breach
+	left     int64                       // remaining instructions after the quantum
+	memory   int64                       // remaining bytes
+	mark     int64                       // value of memory below which more shared memory must be reserved
+	granted  int64                       // reserved bytes of the shared memory
+	fresh    int64                       // bytes charged since the last instruction: a library may hold them where held does not look
+	pinned   int64                       // bytes that libraries hold beyond an instruction
+	refunded int64                       // bytes of all refunds
+	held     func() (bytes, steps int64) // State.held
+	deadline time.Time                   // zero until the first check of the time: most calls end before it
 	breach   Breach
 	limits   Limits
 	closed   chan struct{} // always closed
@@ -124,23 +131,45 @@ const (
 func (a *account) start(ctx context.Context, l Limits) {
 	a.release()
 	a.Context, a.limits, a.breach = ctx, l, NoBreach
-	a.step, a.left, a.memory, a.deadline = quantum, l.Instructions, l.Memory, time.Time{}
+	a.step, a.left, a.deadline = quantum, l.Instructions, time.Time{}
+	a.fresh, a.pinned, a.refunded = 0, 0, 0
 	if l.Instructions == 0 {
 		a.left = 1 << 62
 	}
-	if l.Memory == 0 {
-		a.memory = 1 << 62
+	a.setUsed(0)
+}
+
+// maxMemory returns the memory limit.
+func (a *account) maxMemory() int64 {
+	if a.limits.Memory == 0 {
+		return 1 << 62
 	}
-	if a.mark = 0; l.Shared != nil {
-		a.mark = max(0, a.memory-sharedFrom)
+	return a.limits.Memory
+}
+
+// setUsed sets the memory that the call uses. No shared memory is reserved.
+func (a *account) setUsed(n int64) {
+	a.memory, a.mark = a.maxMemory()-n, 0
+	if a.limits.Shared != nil {
+		a.mark = max(0, a.maxMemory()-sharedFrom)
 	}
-	if l.Time > 0 {
-		a.deadline = time.Now().Add(l.Time)
+}
+
+// expired reports whether the time of the call is over. The first check starts the clock.
+func (a *account) expired() bool {
+	if a.limits.Time == 0 {
+		return false
 	}
+	if a.deadline.IsZero() {
+		a.deadline = time.Now().Add(a.limits.Time)
+		return false
+	}
+	return time.Until(a.deadline) <= 0
 }
 
 // Done implements context.Context for the interpreter.
 func (a *account) Done() <-chan struct{} {
+	a.fresh = 0
 	a.step--
 	if a.step >= 0 {
 		return nil
@@ -155,7 +184,7 @@ func (a *account) checkLimits() <-chan struct{} {
 		switch {
 		case a.left < 0:
 			a.breach = InstructionBreach
-		case !a.deadline.IsZero() && !time.Now().Before(a.deadline):
+		case a.expired():
 			a.breach = TimeBreach
 		case a.Context.Err() != nil:
 			a.breach = CancelBreach
@@ -175,21 +204,48 @@ func (a *account) Err() error { return &LimitError{Breach: a.breach, Limits: a.l
 
 // charge subtracts n bytes. It returns false if a limit is exceeded.
 func (a *account) charge(n int64) bool {
-	if a.memory -= n; a.memory >= a.mark {
+	a.fresh += n
+	a.memory -= n
+	return a.memory >= a.mark || a.overdrawn()
+}
+
+const (
+	// reserve is the fraction of the limit that must be free after a refund, so that a call at the limit
+	// does not measure again and again.
+	reserve = 16
+	// bytesPerStep is the number of refunded bytes that count as one instruction.
+	bytesPerStep = 256
+)
+
+// overdrawn handles charges beyond the mark. It returns false if a limit is exceeded.
+func (a *account) overdrawn() bool {
+	if a.breach != NoBreach {
+		return false
+	}
+	if a.memory >= 0 && a.reserveShared() {
 		return true
 	}
-	return a.reserveShared()
+	used, steps := a.held()
+	used += a.fresh + a.pinned
+	limit := a.maxMemory()
+	if used > limit-limit/reserve {
+		a.setBreach(MemoryBreach)
+		return false
+	}
+	refund := max(0, limit-a.memory-used)
+	a.refunded += refund
+	a.release()
+	if a.setUsed(used); a.memory < a.mark && !a.reserveShared() {
+		a.setBreach(SharedBreach)
+		return false
+	}
+	return a.spend(steps + refund/bytesPerStep)
 }
 
 // reserveShared reserves shared memory for what the call has used since the last reservation.
 func (a *account) reserveShared() bool {
-	if a.memory < 0 {
-		a.setBreach(MemoryBreach)
-		return false
-	}
 	n := (a.mark-a.memory)/sharedBlock*sharedBlock + sharedBlock
 	if !a.limits.Shared.Take(n) {
-		a.setBreach(SharedBreach)
 		return false
 	}
 	a.granted += n

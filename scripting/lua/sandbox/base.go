@@ -1,7 +1,7 @@
 package sandbox
 
 import (
-	"fmt"
+	"cmp"
 	"maps"
 	"strings"
 
@@ -28,7 +28,7 @@ func openLibraries(s *State) {
 		L.Call(0, 0)
 	}
 	g := L.G.Global
-	for _, name := range []string{"_printregs", "_GOPHER_LUA_VERSION", "collectgarbage", "module", "newproxy", "setfenv", "getfenv", "package"} {
+	for _, name := range []string{"_printregs", "_GOPHER_LUA_VERSION", "collectgarbage", "newproxy"} {
 		g.RawSetString(name, lua.LNil)
 	}
 	g.RawSetString("pcall", L.NewFunction(baseLib{s}.protected(g.RawGetString("pcall").(*lua.LFunction).GFunction)))
@@ -53,30 +53,24 @@ func openLibraries(s *State) {
 	g.RawSetString("string", str)
 	meta := L.NewTable()
 	meta.RawSetString("__index", str)
-	meta.RawSetString("__metatable", lua.LFalse) // hides the metatable from scripts
 	for name, f := range operations {
 		meta.RawSetString("__"+name, L.NewFunction(arithmetic(name, f)))
 	}
-	L.SetMetatable(lua.LString(""), meta)
+	s.setTypeMeta(lua.LString(""), meta)
 	g.RawSetString("table", s.library(tableLib{s}.tables()))
 	g.RawSetString("os", s.library(osLib{s}.os()))
-	g.RawSetString("io", s.library(osLib{s}.io()))
-	g.RawSetString("package", packages(L))
+	g.RawSetString("io", osLib{s}.io())
+	g.RawSetString("package", packageLib{s}.packages())
 	g.RawSetString("utf8", utf8Lib{s}.utf8())
 	g.RawSetString("bit32", s.library(bit32))
 	g.RawSetString("coroutine", s.library(coroutineLib{s}.coroutines(g.RawGetString("coroutine").(*lua.LTable))))
-	g.RawSetString("debug", s.library(functions{"getmetatable": getMetatable, "setmetatable": baseLib{s}.setMetatable, "traceback": traceback}))
+	g.RawSetString("debug", s.library(debugLib{s}.debug()))
 	g.RawSetString("_VERSION", lua.LString("Lua 5.1"))
-}
-
-// packages returns the table package, for scripts that change its paths. require ignores it.
-func packages(L *lua.LState) *lua.LTable {
-	t := L.NewTable()
-	t.RawSetString("path", lua.LString("./?.lua"))
-	t.RawSetString("cpath", lua.LString(""))
-	t.RawSetString("loaded", L.NewTable())
-	t.RawSetString("preload", L.NewTable())
-	return t
+	for k, v := range Entries(g) {
+		if v.Type() == lua.LTTable {
+			s.loaded.RawSet(k, v)
+		}
+	}
 }
 
 // baseLib has the functions without a library.
@@ -86,7 +80,8 @@ type baseLib struct{ *State }
 func (s baseLib) base() functions {
 	f := functions{
 		"assert": assert, "error": raise, "next": s.next, "pairs": s.pairs, "rawget": s.rawGet, "rawset": s.rawSetLib, "rawlen": rawLen,
-		"getmetatable": getMetatable, "setmetatable": s.setMetatable, "print": s.print, "require": s.require,
+		"getmetatable": s.getMetatable, "setmetatable": s.setMetatable, "print": s.print, "require": packageLib(s).require,
+		"module": packageLib(s).module, "getfenv": debugLib(s).getfenv, "setfenv": debugLib(s).setfenv,
 		"tostring": toString, "tonumber": toNumber, "load": s.load, "loadstring": s.load, "unpack": s.unpack, "collectgarbage": collectGarbage,
 	}
 	maps.Copy(f, refusals("dofile", "loadfile"))
@@ -122,10 +117,10 @@ func (s baseLib) pairs(L *lua.LState) int {
 	}
 	t := L.CheckTable(1)
 	s.Complete(L, t)
-	if s.journal.next == nil {
-		s.journal.next = L.NewFunction(s.next)
+	if s.State.next == nil {
+		s.State.next = L.NewFunction(s.next)
 	}
-	L.Push(s.journal.next)
+	L.Push(s.State.next)
 	L.Push(t)
 	L.Push(lua.LNil)
 	return 3
@@ -134,7 +129,7 @@ func (s baseLib) pairs(L *lua.LState) int {
 func (s baseLib) rawGet(L *lua.LState) int {
 	t := L.CheckTable(1)
 	s.Complete(L, t)
-	L.Push(t.RawGet(L.CheckAny(2)))
+	L.Push(get(t, L.CheckAny(2)))
 	return 1
 }
 
@@ -156,57 +151,56 @@ func rawLen(L *lua.LState) int {
 	return 1
 }
 
-// getMetatable returns a metatable, except those of the host.
-func getMetatable(L *lua.LState) int {
-	v := L.CheckAny(1)
-	if t, ok := v.(*lua.LTable); ok && (IsArray(t) || From(L).lazyTables.owns(t)) {
-		L.Push(lua.LNil)
-		return 1
+// metatable returns the metatable of a value, except those of the host. It ignores __metatable for all types
+// but userdata, whose metatables the States may share.
+func (s *State) metatable(v lua.LValue) lua.LValue {
+	switch x := v.(type) {
+	case *lua.LTable:
+		if IsArray(x) || s.lazyTables.owns(x) {
+			return lua.LNil
+		}
+		return metatableOf(x)
+	case *lua.LUserData:
+		return s.L.GetMetatable(x)
 	}
-	if hidden := L.GetMetaField(v, "__metatable"); hidden != lua.LNil {
-		L.Push(hidden)
-		return 1
+	return cmp.Or(s.typeMetas[v.Type()], lua.LNil)
+}
+
+func (s baseLib) getMetatable(L *lua.LState) int {
+	v := L.GetMetaField(L.CheckAny(1), "__metatable")
+	if v == lua.LNil {
+		v = s.metatable(L.Get(1))
 	}
-	L.Push(L.GetMetatable(v))
+	L.Push(v)
 	return 1
 }
 
 func (s baseLib) setMetatable(L *lua.LState) int {
-	t := L.CheckTable(1)
-	m := L.Get(2)
-	if m != lua.LNil && m.Type() != lua.LTTable {
-		L.ArgError(2, "nil or table expected")
-	}
-	s.Complete(L, t)
+	t, m := L.CheckTable(1), checkMetatable(L)
 	if L.GetMetaField(t, "__metatable") != lua.LNil {
 		errorf(L, "cannot change a protected metatable")
 	}
-	s.journal.noteMeta(t)
-	if l := s.lazyTables.find(t); l != nil {
-		l.dirty = true
-	}
-	t.Metatable = m
+	s.replaceMetatable(t, m)
 	L.SetTop(1)
 	return 1
 }
 
-func traceback(L *lua.LState) int {
-	msg := ""
-	if v, ok := L.Get(1).(lua.LString); ok {
-		msg = string(v) + "\n"
+// checkMetatable returns the second argument, which must be a table or nil.
+func checkMetatable(L *lua.LState) lua.LValue {
+	m := L.Get(2)
+	if m != lua.LNil && m.Type() != lua.LTTable {
+		L.ArgError(2, "nil or table expected")
 	}
-	var out []string
-	for i := 1; i < 20; i++ {
-		d, ok := L.GetStack(i)
-		if !ok {
-			break
-		}
-		if _, err := L.GetInfo("Sl", d, lua.LNil); err == nil && d.CurrentLine > 0 {
-			out = append(out, fmt.Sprintf("\t%s:%d", d.Source, d.CurrentLine))
-		}
+	return m
+}
+
+// replaceMetatable sets the metatable of a table for the script.
+func (s *State) replaceMetatable(t *lua.LTable, m lua.LValue) {
+	s.Complete(s.L, t)
+	if l := s.lazyTables.find(t); l != nil {
+		l.dirty = true
 	}
-	L.Push(lua.LString(msg + "stack traceback:\n" + strings.Join(out, "\n")))
-	return 1
+	s.setMeta(t, m, isSparse(t))
 }
 
 // print writes its arguments, separated by tabs, as one line.
@@ -214,7 +208,7 @@ func (s baseLib) print(L *lua.LState) int {
 	var parts []string
 	for i := 1; i <= L.GetTop(); i++ {
 		v := stringOf(L, L.Get(i))
-		s.Charge(L, 2*len(v)+costString) // for the joined text
+		s.Hold(L, 2*len(v)+costString) // for the joined text
 		parts = append(parts, v)
 	}
 	if s.opts.Print != nil {
@@ -244,7 +238,8 @@ func toString(L *lua.LState) int {
 	return 1
 }
 
-// load compiles source: a string, or a function that returns its parts.
+// load compiles source: a string, or a function that returns its parts. Like Lua 5.2 it takes a mode and
+// an environment.
 func (s baseLib) load(L *lua.LState) int {
 	var source string
 	switch v := L.CheckAny(1).(type) {
@@ -254,7 +249,7 @@ func (s baseLib) load(L *lua.LState) int {
 		var b strings.Builder
 		for {
 			L.Push(v)
-			L.Call(0, 1)
+			s.holding(b.Cap(), func() { L.Call(0, 1) })
 			part, ok := L.Get(-1).(lua.LString)
 			L.Pop(1)
 			if !ok || part == "" {
@@ -267,9 +262,12 @@ func (s baseLib) load(L *lua.LState) int {
 	default:
 		L.ArgError(1, "string or function expected")
 	}
-	name := strings.TrimPrefix(L.OptString(2, "=(load)"), "=")
-	if L.GetTop() >= 4 && L.Get(4) != lua.LNil {
-		errorf(L, "load: an environment is not supported")
+	name := strings.Clone(clip(strings.TrimLeft(L.OptString(2, "=(load)"), "=@")))
+	env := L.OptTable(4, L.G.Global)
+	if mode := L.OptString(3, "t"); !strings.Contains(mode, "t") {
+		L.Push(lua.LNil)
+		L.Push(lua.LString("attempt to load a text chunk (mode is '" + clip(mode) + "')"))
+		return 2
 	}
 	s.Charge(L, costProgram+200*len(source)) // parser, syntax tree and code
 	s.Spend(L, 10*len(source))
@@ -279,6 +277,8 @@ func (s baseLib) load(L *lua.LState) int {
 		L.Push(lua.LString(err.Error()))
 		return 2
 	}
-	L.Push(s.instantiate(L, p))
+	fn := s.instantiate(L, p)
+	fn.Env = env
+	L.Push(fn)
 	return 1
 }

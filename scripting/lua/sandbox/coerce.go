@@ -98,6 +98,22 @@ func AppendNumber(b []byte, n float64) []byte {
 	return strconv.AppendFloat(b, n, 'g', 14, 64)
 }
 
+// Values that are boxed once: converting a number or a string to an LValue allocates.
+var smallNumbers, characters = func() (numbers, characters [256]lua.LValue) {
+	for i := range numbers {
+		numbers[i], characters[i] = lua.LNumber(i), lua.LString([]byte{byte(i)})
+	}
+	return numbers, characters
+}()
+
+// Number returns a number as a Lua value. Small integers need no allocation.
+func Number(n float64) lua.LValue {
+	if i := uint8(n); float64(i) == n && i != 0 { // 0 needs none anyway, and may be -0
+		return smallNumbers[i]
+	}
+	return lua.LNumber(n)
+}
+
 // Text returns a value as a string. Numbers have the format of AppendNumber.
 func Text(v lua.LValue) string {
 	if n, ok := v.(lua.LNumber); ok {
@@ -108,8 +124,11 @@ func Text(v lua.LValue) string {
 
 // checkString returns an argument that must be a string or a number.
 func checkString(L *lua.LState, arg int) string {
-	if n, ok := L.Get(arg).(lua.LNumber); ok {
-		return Text(n)
+	switch v := L.Get(arg).(type) {
+	case lua.LString:
+		return string(v)
+	case lua.LNumber:
+		return Text(v)
 	}
 	return L.CheckString(arg)
 }
@@ -149,14 +168,19 @@ func checkNumber(L *lua.LState, arg int) float64 {
 
 // checkInt returns an integer argument, which may be a string with a number.
 func checkInt(L *lua.LState, arg int) int {
+	if n, ok := L.Get(arg).(lua.LNumber); ok {
+		return int(n)
+	}
 	checkNumeric(L, arg)
 	return L.CheckInt(arg)
 }
 
 // optInt returns an optional integer argument, or otherwise.
 func optInt(L *lua.LState, arg, otherwise int) int {
-	checkNumeric(L, arg)
-	return L.OptInt(arg, otherwise)
+	if L.Get(arg) == lua.LNil {
+		return otherwise
+	}
+	return checkInt(L, arg)
 }
 
 // arithmetic returns the arithmetic metamethod of strings. It calls the metamethod of the other
@@ -215,6 +239,12 @@ var operators = map[string]string{"+": "add", "-": "sub", "*": "mul", "/": "div"
 //
 // Source: Lua 5.1 §2.5.1.
 func modulo(a, b float64) float64 {
+	if x, y := uint32(a), uint32(b); float64(x) == a && float64(y) == b && y != 0 { // math.Mod is a slow loop
+		return float64(x % y)
+	}
+	if x, y := int64(a), int64(b); math.Abs(a) < 1<<62 && float64(x) == a && y > 0 && y < 1<<62 && float64(y) == b {
+		return float64((x%y + y) % y)
+	}
 	if a != math.Trunc(a) || b != math.Trunc(b) || math.IsInf(b, 0) {
 		return a - math.Floor(a/b)*b
 	}
@@ -226,14 +256,14 @@ func modulo(a, b float64) float64 {
 }
 
 // rewriteArithmetic returns the replacement of an arithmetic expression whose operands were rewritten.
-// gopher-lua's % is correct for whole numbers only.
+// gopher-lua's % is slow, and correct for whole numbers only.
 func rewriteArithmetic(x *ast.ArithmeticOpExpr) ast.Expr {
 	a, constantA := constant(x.Lhs)
 	b, constantB := constant(x.Rhs)
 	switch {
 	case constantA && constantB:
 		return constantOf(operations[operators[x.Operator]](a, b), x)
-	case x.Operator != "%" || constantB && b == math.Trunc(b) && b != 0:
+	case x.Operator != "%":
 		return x
 	}
 	return guard(nameMod, x, single(x.Lhs), single(x.Rhs))

@@ -27,10 +27,11 @@ type Program struct {
 	// Differs has the places that probably rely on a difference from Lua 5.1, see Differences.
 	Differs []Call
 
-	proto    *lua.FunctionProto
-	mentions map[string]bool // global names read, and names of fields
-	names    map[string]bool // constant strings
-	boxes    bool            // functions share a local variable that is assigned more than once
+	proto     *lua.FunctionProto
+	functions []*lua.FunctionProto // of the chunk, in the order of the source
+	mentions  map[string]bool      // global names read, and names of fields
+	names     map[string]bool      // constant strings
+	source    string
 }
 
 // Mentions reports whether the source reads the global name.
@@ -79,36 +80,56 @@ func compile(name, source string, r rewriter) (*Program, error) {
 	if strings.HasPrefix(source, "#") {           // skip a line for shells
 		source = "--" + source
 	}
-	old, escapes := unescape(source)
-	old, marked := markOperators(old)
-	chunk, err := parse.Parse(strings.NewReader(old), name)
-	if err != nil {
-		return nil, explain(name, source, err)
-	}
 	r.file, r.missing.read = name, map[string]bool{}
-	for _, line := range escapes {
-		r.differs = append(r.differs, Call{Position{name, line}, "string", `\x, \u and \z are escape sequences here; Lua 5.1 reads the letter`})
-	}
 	r.mentions, r.names, r.lines = map[string]bool{}, map[string]bool{}, map[int]bool{}
 	proto, err := protected(func() (*lua.FunctionProto, error) {
-		if marked {
-			(&replacer{each: combine, chain: func(list []ast.Expr) ast.Expr {
-				return combineChain(list,
-					0)
-			}}).stmts(chunk)
+		chunk, escapes, err := parseChunk(name, source)
+		if err != nil {
+			return nil, err
+		}
+		for _, line := range escapes {
+			r.differs = append(r.differs, Call{Position{name, line}, "string", `\x, \u and \z are escape sequences here; Lua 5.1 reads the letter`})
 		}
 		return lua.Compile(r.chunk(chunk), name)
 	})
 	if err != nil {
 		return nil, explain(name, source, err)
 	}
+	chunkOf(proto).LineDefined = 0 // as in Lua
 	p := &Program{Name: name, proto: proto, mentions: r.mentions, names: r.names, Missing: r.missing.list(),
-		Differs: r.differs, boxes: r.boxes}
+		Differs: r.differs, source: source}
+	p.addFunctions(chunkOf(proto))
 	for l := range r.lines {
 		p.Lines = append(p.Lines, l)
 	}
 	slices.Sort(p.Lines)
 	return p, nil
+}
+
+// addFunctions adds a function and those inside of it. It frees the spare capacity that gopher-lua reserves for each.
+func (p *Program) addFunctions(f *lua.FunctionProto) {
+	f.Code, f.Constants, f.FunctionPrototypes = slices.Clone(f.Code), slices.Clone(f.Constants), slices.Clone(f.FunctionPrototypes)
+	f.DbgSourcePositions, f.DbgCalls = slices.Clone(f.DbgSourcePositions), append([]lua.DbgCall(nil), f.DbgCalls...)
+	p.functions = append(p.functions, f)
+	for _, inner := range f.FunctionPrototypes {
+		p.addFunctions(inner)
+	}
+}
+
+// parseChunk returns the syntax tree of a source, and the lines with escape sequences of later versions. It may
+// panic with errDeep.
+func parseChunk(name, source string) (chunk []ast.Stmt, escapes []int, err error) {
+	old, escapes := unescape(source)
+	old, marked := markOperators(old)
+	if chunk, err = parse.Parse(strings.NewReader(old), name); err == nil && marked {
+		(&replacer{each: combine, chain: func(list []ast.Expr) ast.Expr { return combineChain(list, 0) }}).stmts(chunk)
+	}
+	return chunk, escapes, err
+}
+
+// chunkOf returns the chunk within the functions that rewriter.chunk puts around it.
+func chunkOf(p *lua.FunctionProto) *lua.FunctionProto {
+	return p.FunctionPrototypes[0].FunctionPrototypes[0]
 }
 
 // protected returns a panic of the compiler as an error.

@@ -40,12 +40,12 @@ func (s coroutineLib) coroutines(lib *lua.LTable) functions {
 	f["resume"] = func(L *lua.LState) int {
 		s.enter(L, L.CheckThread(1))
 		defer s.leave()
-		return resume(L)
+		return s.chargeError(L, resume(L))
 	}
 	f["wrap"] = func(L *lua.LState) int {
 		s.create(L, create)
 		th := L.Get(-1).(*lua.LState)
-		L.Push(L.NewFunction(func(L *lua.LState) int {
+		L.Push(L.NewClosure(func(L *lua.LState) int {
 			s.enter(L, th)
 			defer s.leave()
 			L.Insert(th, 1)
@@ -54,7 +54,7 @@ func (s coroutineLib) coroutines(lib *lua.LTable) functions {
 				L.Error(withPosition(L, L.Get(-1), 1), 0)
 			}
 			return n - 1
-		}))
+		}, th))
 		return 1
 	}
 	return f
@@ -100,6 +100,7 @@ func (s coroutineLib) create(L *lua.LState, create lua.LGFunction) {
 	L.SetContext(ctx)
 	th := L.Get(-1).(*lua.LState)
 	th.SetContext(ctx)
+	th.Push(L.Get(1)) // into the unused place of the function, where walk finds it
 	if j := &s.journal; j.old == nil && !s.keeps {
 		if j.threads == nil {
 			j.threads = map[*lua.LState]struct{}{}

@@ -10,8 +10,9 @@ import (
 
 // TestTableCost: tables count with at least the memory that they use.
 func TestTableCost(t *testing.T) {
-	L := lua.NewState()
-	defer L.Close()
+	s := New(Options{})
+	defer s.Close()
+	L := s.L
 	for _, tt := range []struct{ items, keys int }{{0, 0}, {0, 1}, {0, 2}, {0, 7}, {0, 8}, {0, 20}, {0, 100}, {1, 0}, {5, 0}, {100, 0}, {3, 3}} {
 		for name, make := range map[string]func() *lua.LTable{
 			"made with room":   func() *lua.LTable { return L.CreateTable(tt.items, tt.keys) },
@@ -29,20 +30,17 @@ func TestTableCost(t *testing.T) {
 			for i := range list {
 				x := make()
 				for k := range tt.items {
-					x.RawSetInt(k+1, lua.LTrue)
+					s.put(x, Number(float64(k+1)), lua.LTrue)
 				}
 				for k := range tt.keys {
-					x.RawSetString(names[k], lua.LTrue)
+					s.put(x, lua.LString(names[k]), lua.LTrue)
 				}
 				list[i] = x
 			}
 			runtime.GC()
 			runtime.ReadMemStats(&after)
 			took := int(after.HeapAlloc-before.HeapAlloc) / n
-			charged := TableCost(tt.items, tt.keys)
-			if name == "made to be grown" {
-				charged = grownCost(tt.items, tt.keys)
-			}
+			charged := tableSize(list[0])
 			t.Logf("%s: %d items, %d keys: %d bytes, charged %d", name, tt.items, tt.keys, took, charged)
 			if took > charged {
 				t.Errorf("%s: %d items and %d keys take %d bytes, %d are charged", name, tt.items, tt.keys, took, charged)
@@ -50,16 +48,4 @@ func TestTableCost(t *testing.T) {
 			runtime.KeepAlive(list)
 		}
 	}
-}
-
-// grownCost returns the memory counted for storing elements one after another.
-func grownCost(items, keys int) int {
-	c := costTable
-	if items > 0 {
-		c += costArray + items*costItem
-	}
-	if keys > 0 {
-		c += costDict + keys*costEntry
-	}
-	return c
 }

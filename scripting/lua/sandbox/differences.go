@@ -19,30 +19,31 @@ var Differences = []Difference{
 	{`print(0 * -1)`, "-0", "0", "There is no minus zero."},
 	{`print("\x41\u{42}")`, "x41u{42}", "AB", `Strings have the escape sequences \x, \u and \z of later versions.`},
 	{`print(#setmetatable({}, {__len = function() return 7 end}))`, "0", "7", "The metamethods __len and __pairs of later versions count."},
-	{`print((pcall(load, "return 1")))`, "false", "true", "Library functions take what those of later versions take: load a string, xpcall arguments for the function, string.rep a separator."},
+	{`print((pcall(load, "return 1")))`, "false", "true", "Library functions take what those of later versions take: load a string and an environment, xpcall arguments for the function, string.rep a separator."},
 	{`print(collectgarbage("count") > 0)`, "true", "false", "Scripts neither see nor control how memory is freed."},
 	{`setmetatable({}, {__mode = "k"})`, "a weak table", "a table", "Keys and values stay, and __gc is never called."},
-	{`t = {}; t[1000000] = true`, "40 bytes", "24 MB", "A table with holes takes the memory of one without, for keys up to 67108863. Use strings as keys, as in t[tostring(id)]."},
+	{`string.dump(f)`, "bytecode", "12 bytes", "There is no bytecode. The result is only its header, from which libraries read the size of a number; load refuses it."},
+	{`debug.sethook(f, "l")`, "sets a hook", "an error", "There are no debug hooks: debug.gethook returns nil, and debug.sethook can only clear the hook. debug.getinfo has no names of functions."},
+	{`setfenv(0, t)`, "sets the globals of the thread", "an error", "Only functions written in Lua have an environment of their own."},
+	{`string.format("%d", 1e19)`, "a wrong number", "an error", "A number that does not fit into 64 bits is refused as an integer."},
 	{`nil + 1`, "attempt to perform arithmetic on a nil value", "cannot perform add operation between nil and number", "Texts of errors that the engine raises differ, those of the script's own errors do not."},
 	{`function f(n) return n == 0 and 0 or 1 + f(n - 1) end; f(3000)`, "3000", "an error", "Calls may be nested 2000 deep, coroutines 32. A tail call, as in return f(x), does not count."},
 }
 
 // Remedies for functions of Lua 5.1 that are missing.
 const (
-	noFiles       = "scripts have no access to files and processes"
-	noEnvironment = "all functions have the same globals; give the function a table"
-	noDebugger    = "remove the call"
-	useRequire    = "scripts have no access to files; put the code into a module and use require"
+	noFiles    = "scripts have no access to files and processes"
+	noDebugger = "remove the call"
+	useRequire = "scripts have no access to files; put the code into a module and use require"
 )
 
 // Missing has the functions of Lua 5.1 that scripts cannot use, with the reason or a replacement.
 var Missing = map[string]string{
-	"dofile": useRequire, "loadfile": useRequire, "module": "have the module return a table, and use require", "package.seeall": "have the module return a table",
-	"setfenv": noEnvironment, "getfenv": noEnvironment, "debug.setfenv": noEnvironment, "debug.getfenv": noEnvironment,
-	"string.dump": "there is no bytecode here; use load with the source", "newproxy": "use a table", "gcinfo": noDebugger, "table.setn": noDebugger,
-	"debug.debug": noDebugger, "debug.gethook": noDebugger, "debug.getinfo": noDebugger, "debug.getlocal": noDebugger, "debug.getregistry": noDebugger,
-	"debug.getupvalue": noDebugger, "debug.sethook": noDebugger, "debug.setlocal": noDebugger, "debug.setupvalue": noDebugger,
-	"io.open": noFiles, "io.close": noFiles, "io.lines": noFiles, "io.popen": noFiles, "io.read": noFiles, "io.input": noFiles, "io.output": noFiles, "io.tmpfile": noFiles, "io.type": noFiles,
+	"dofile": useRequire, "loadfile": useRequire,
+	"newproxy": "use a table", "gcinfo": noDebugger, "table.setn": noDebugger,
+	"debug.debug": noDebugger, "debug.getlocal": noDebugger, "debug.getregistry": noDebugger,
+	"debug.getupvalue": noDebugger, "debug.setlocal": noDebugger, "debug.setupvalue": noDebugger,
+	"io.open": noFiles, "io.close": noFiles, "io.lines": noFiles, "io.popen": noFiles, "io.read": noFiles, "io.input": noFiles, "io.output": noFiles, "io.tmpfile": noFiles,
 	"os.execute": noFiles, "os.exit": noFiles, "os.remove": noFiles, "os.rename": noFiles, "os.tmpname": noFiles, "os.setlocale": noFiles, "package.loadlib": noFiles,
 }
 
@@ -72,19 +73,6 @@ func (r *rewriter) noteString(x *ast.StringExpr) {
 func (r *rewriter) noteNumber(x *ast.NumberExpr) {
 	if n, err := strconv.ParseFloat(x.Value, 64); err == nil && n >= 1e15 && n <= 1<<53 {
 		r.differ(x, x.Value, "as text, the number has all its digits")
-	}
-}
-
-// costlyKey is the smallest key for which a table with only this key needs much more memory than in
-// Lua 5.1.
-const costlyKey = 100000
-
-// noteKey records a constant key from costlyKey on.
-func (r *rewriter) noteKey(key ast.Expr) {
-	if x, ok := key.(*ast.NumberExpr); ok {
-		if n, err := strconv.ParseFloat(x.Value, 64); err == nil && n >= costlyKey {
-			r.differ(x, x.Value, "a table with this key takes the memory of all keys below it; use a string")
-		}
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package sandbox runs untrusted Lua. Scripts cannot ACL files, processes, the environment or
+// Package sandbox runs untrusted Lua. Scripts cannot access files, processes, the environment or
 // bytecode. Each call has limits for time, instructions and memory, which no pcall, coroutine or
 // metamethod can evade.
 //
@@ -7,7 +7,9 @@
 // manual demands (scope.go). Concatenations, table constructors, closures and assignments to tables
 // become calls of functions that charge the account of the call (account.go). These functions also
 // record overwritten values (journal.go), so that Reset can restore the State after the call.
-// Library functions charge the same account.
+// Library functions charge the same account. When the charges reach the limit, what the call still holds
+// is measured, and the rest is refunded (measure.go). Large integer keys stay out of the array part of a table
+// (table.go).
 //
 // Tables that the broker passes get their fields when a script reads them (lazy.go). Without this, a
 // call takes twice the processor time.

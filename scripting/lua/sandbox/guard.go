@@ -3,6 +3,7 @@ package sandbox
 import (
 	"math"
 	"slices"
+	"unsafe"
 
 	lua "github.com/yuin/gopher-lua"
 )
@@ -10,17 +11,19 @@ import (
 // Memory that is charged for values, in bytes. It is at least what Go allocates, see TestTableCost.
 // Libraries use TableCost.
 const (
-	costString  = 32      // in addition to its bytes
-	costTable   = 128     // without entries
-	costArray   = 32 * 16 // first element of an array that is stored later: gopher-lua allocates 32
-	costItem    = 24      // another element at the end of an array
-	costHash    = 640     // first entry of a table that was created for entries
-	costDict    = 2560    // first entry that is stored later: gopher-lua allocates 32
-	costEntry   = 152     // another key: map entry, key list and index
-	costClosure = 160
-	costShared  = 64 // a local variable of an enclosing function
-	costThread  = 48 << 10
-	costProgram = 16 << 10
+	costString      = 32  // in addition to its bytes
+	costTable       = 128 // without entries
+	costSlot        = 16  // a place in an array or on a stack
+	costItem        = 24  // another element at the end of an array
+	costHash        = 640 // first entry of the hash part
+	costEntry       = 152 // another key: map entry, key list and index
+	costRecord      = 96  // an entry of the journal, whose list grows
+	costClosure     = 160
+	costShared      = 64 // a local variable of an enclosing function
+	costThread      = 48 << 10
+	costProgram     = 16 << 10
+	costProto       = 2 << 10 // a compiled function, without its instructions
+	costInstruction = 32      // with its line and other debug information
 )
 
 // TableCost returns the memory of a table with room for array elements and other entries, in bytes.
@@ -43,30 +46,32 @@ func (s *State) NewTable(L *lua.LState, items, keys int) *lua.LTable {
 // Put stores an entry in a table that a library creates, without metamethods. It charges the same
 // memory as an assignment in a script.
 func (s *State) Put(L *lua.LState, t *lua.LTable, key, value lua.LValue) {
-	s.Charge(L, keyCost(t, key))
-	t.RawSet(key, value)
+	s.Charge(L, storeCost(t, key))
+	s.put(t, key, value)
 }
 
 // guardLib has the functions that rewritten code calls for operations that need memory.
 type guardLib struct{ *State }
 
-// guards returns these functions in the order of guardNames.
-func (s guardLib) guards(file string) []lua.LValue {
-	L := s.L
-	if s.journal.guards == nil {
-		s.journal.guards = []lua.LValue{
-			L.NewFunction(s.concat), L.NewFunction(s.store), L.NewFunction(s.global), L.NewFunction(s.table),
-			L.NewFunction(s.closure),
-			L.NewFunction(s.mod), L.NewFunction(bound), L.NewFunction(operateNumbers), L.G.Global,
+// internal returns a function that stands for a part of the interpreter. It has no environment, and does
+// not count as a level of the stack.
+func internal(f lua.LGFunction) *lua.LFunction { return &lua.LFunction{IsG: true, GFunction: f} }
+
+// functions returns these functions in the order of guardNames.
+func (s guardLib) functions(file string) []lua.LValue {
+	if s.guards == nil {
+		s.guards = []lua.LValue{
+			internal(s.concat), internal(s.store), internal(s.global), internal(s.table), internal(constructorKey), internal(s.closure),
+			internal(s.mod), internal(bound), internal(operateNumbers), s.L.G.Global,
 		}
 	}
-	line := L.NewFunction(func(L *lua.LState) int {
+	line := internal(func(L *lua.LState) int {
 		if s.opts.Line != nil {
 			s.opts.Line(file, int(L.Get(1).(lua.LNumber)))
 		}
 		return 0
 	})
-	return append(slices.Clip(s.journal.guards), line, lua.LNil)
+	return append(slices.Clip(s.guards), line, lua.LNil)
 }
 
 // concat implements a .. b .. c.
@@ -83,9 +88,8 @@ func (s guardLib) concat(L *lua.LState) int {
 			return s.concatMeta(L, n)
 		}
 	}
-	s.Charge(L, size+costString)
-	buf := make([]byte, 0, size)
-	for i := 1; i <= n; i++ {
+	buf := s.concatBuffer(L, size)
+	for i := 1 + min(len(buf), 1); i <= n; i++ {
 		switch v := L.Get(i).(type) {
 		case lua.LString:
 			buf = append(buf, v...)
@@ -93,8 +97,32 @@ func (s guardLib) concat(L *lua.LState) int {
 			buf = AppendNumber(buf, float64(v))
 		}
 	}
-	L.Push(lua.LString(buf))
+	if len(buf) >= minAppend {
+		s.lastConcat = buf
+	}
+	L.Push(lua.LString(unsafe.String(unsafe.SliceData(buf), len(buf))))
 	return 1
+}
+
+// minAppend is the length from which a result of concat may be extended in place.
+const minAppend = 256
+
+// concatBuffer returns a buffer for a result of size bytes. If the first operand is the previous result, as in
+// s = s .. x, the buffer already contains it and has spare capacity, so that such a loop takes linear time.
+// The bytes of existing strings never change.
+func (s guardLib) concatBuffer(L *lua.LState, size int) []byte {
+	first, _ := L.Get(1).(lua.LString)
+	last := s.lastConcat
+	switch {
+	case len(first) < minAppend || len(first) != len(last) || unsafe.StringData(string(first)) != &last[0]:
+		s.Charge(L, size+costString)
+		return make([]byte, 0, size)
+	case size <= cap(last):
+		s.Charge(L, costString)
+		return last
+	}
+	s.Charge(L, size+size/8+costString)
+	return append(make([]byte, 0, size+size/8), last...)
 }
 
 // concatMeta implements concat if an operand has a metamethod. It concatenates from the right.
@@ -142,7 +170,7 @@ func (s guardLib) store(L *lua.LState) int {
 func (s guardLib) setIndex(L *lua.LState, object, key, value lua.LValue) {
 	for range maxIndexLoop {
 		t, ok := object.(*lua.LTable)
-		if ok && (t.Metatable == lua.LNil || t.RawGet(key) != lua.LNil) {
+		if ok && (t.Metatable == lua.LNil || get(t, key) != lua.LNil) {
 			s.rawSet(L, t, key, value)
 			return
 		}
@@ -188,36 +216,18 @@ func (s *State) rawSet(L *lua.LState, t *lua.LTable, key, value lua.LValue) {
 	if t.Metatable != lua.LNil && s.lazyTables.owns(t) {
 		s.changed(L, t, value)
 	}
-	old := t.RawGet(key)
+	old := get(t, key)
+	cost := s.journal.note(t, key, old)
 	if old == lua.LNil && value != lua.LNil {
-		s.Charge(L, keyCost(t, key))
+		cost += storeCost(t, key)
 	}
-	s.journal.note(t, key, old)
-	t.RawSet(key, value)
-}
-
-// keyCost returns the memory for a new key. For a number after the end of an array, all elements up
-// to it are allocated.
-func keyCost(t *lua.LTable, key lua.LValue) int {
-	k, ok := key.(lua.LNumber)
-	if !ok || k < 1 || k >= lua.LNumber(lua.MaxArrayIndex) || k != lua.LNumber(int(k)) {
-		if first, _ := t.Next(lua.LNumber(t.MaxN())); first == lua.LNil {
-			return costDict + costEntry
-		}
-		return costEntry
-	}
-	switch {
-	case k == 1 && t.MaxN() == 0:
-		return costArray + costItem
-	case k == 1 || t.RawGetInt(int(k)-1) != lua.LNil:
-		return costItem
-	}
-	return (int(k) - min(t.MaxN(), int(k)) + 1) * costItem
+	s.Charge(L, cost)
+	s.put(t, key, value)
 }
 
 // global implements name = value for a global variable.
 func (s guardLib) global(L *lua.LState) int {
-	s.setIndex(L, L.G.Global, L.Get(1), L.Get(2))
+	s.setIndex(L, threadOf(L).currentFrame.Parent.Fn.Env, L.Get(1), L.Get(2))
 	return 0
 }
 
@@ -228,18 +238,24 @@ func (s guardLib) table(L *lua.LState) int {
 	for i := 3; i <= L.GetTop(); i++ {
 		t.RawSetInt(int(L.Get(2).(lua.LNumber))+i-3, L.Get(i))
 	}
-	n, keys := t.MaxN(), 0
-	t.ForEach(func(lua.LValue, lua.LValue) { keys++ })
-	s.Charge(L, TableCost(n, max(0, keys-n)))
+	if raw(t).dict != nil {
+		s.storePending(t)
+	}
+	s.Charge(L, tableSize(t))
 	L.SetTop(1)
 	return 1
 }
 
+// maxTailCalls is the number of consecutive tail calls that a frame remembers. The interpreter's stack trace has a
+// line for each.
+const maxTailCalls = 100
+
 // closure charges a new function and gives it the values of the local variables around it. Without
-// an argument it charges a tail call.
+// an argument it announces a tail call.
 func (s guardLib) closure(L *lua.LState) int {
 	if L.GetTop() == 0 {
-		s.Charge(L, costClosure)
+		caller := threadOf(L).currentFrame.Parent
+		caller.TailCall = min(caller.TailCall, maxTailCalls)
 		return 0
 	}
 	s.captureLocals(L, L.Get(1).(*lua.LFunction))
@@ -252,7 +268,7 @@ func (s guardLib) mod(L *lua.LState) int {
 	a, isNumber := L.Get(1).(lua.LNumber)
 	b, too := L.Get(2).(lua.LNumber)
 	if isNumber && too {
-		L.Push(lua.LNumber(modulo(float64(a), float64(b))))
+		L.Push(Number(modulo(float64(a), float64(b))))
 		return 1
 	}
 	if meta := L.GetMetaField(L.Get(1), "__mod"); meta != lua.LNil {

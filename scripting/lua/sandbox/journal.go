@@ -1,7 +1,8 @@
 package sandbox
 
 import (
-	"strings"
+	"maps"
+	"slices"
 
 	lua "github.com/yuin/gopher-lua"
 )
@@ -9,74 +10,99 @@ import (
 // journal records what a call changes in data that existed before, and restores it. Owned by its
 // State.
 type journal struct {
-	old     map[*lua.LTable]struct{} // tables that existed at Freeze
-	threads map[*lua.LState]struct{} // coroutines that existed at Freeze
-	locals  []entry                  // variables that functions share and change, with their values at Freeze
+	old       map[*lua.LTable]struct{}       // tables that existed at Freeze
+	functions map[*lua.LFunction]*lua.LTable // functions that existed at Freeze, with their environments
+	threads   map[*lua.LState]struct{}       // coroutines that existed at Freeze
+	variables []entry                        // boxes of the variables that functions share and change, with their values at Freeze
+	typeMetas typeMetas                      // at Freeze
 
 	entries   []entry
-	snapshots []tableSnapshot
-	metas     []meta
-	newKeys   int  // new keys in old tables since Freeze; removed keys still need memory
-	boxes     bool // a program has such variables
-
-	guards []lua.LValue
-	kept   kept
-	next   *lua.LFunction // for pairs
+	snapshots map[*lua.LTable]*lua.LTable // original content of tables that were rearranged
+	metas     map[*lua.LTable]lua.LValue  // original metatables
+	envs      bool                        // the environment of an old function or the metatable of a type was changed
 }
 
 // entry is an overwritten value.
 type entry struct {
 	t        *lua.LTable
 	key, old lua.LValue
+	items    int // length of the array part
 }
 
-// tableSnapshot is a copy of a table before a library has rearranged it.
-type tableSnapshot struct {
-	t    *lua.LTable
-	copy *lua.LTable
-}
-
-type meta struct {
-	t   *lua.LTable
-	old lua.LValue
-}
-
-// maxNewKeys is the number of new keys in old tables after which the State is replaced.
-const maxNewKeys = 4096
-
-// note records t[key] before it is overwritten.
-func (j *journal) note(t *lua.LTable, key, old lua.LValue) {
+// note records t[key] before it is overwritten. It returns the memory of the record.
+func (j *journal) note(t *lua.LTable, key, old lua.LValue) int {
 	if _, is := j.old[t]; !is {
-		return
+		return 0
 	}
-	if old == lua.LNil {
-		j.newKeys++
-	}
-	j.entries = append(j.entries, entry{t, key, old})
+	j.entries = append(j.entries, entry{t, key, old, len(raw(t).array)})
+	return costRecord
 }
 
 // noteMeta records a metatable before it is replaced.
 func (j *journal) noteMeta(t *lua.LTable) {
-	if _, is := j.old[t]; is {
-		j.metas = append(j.metas, meta{t, t.Metatable})
+	if _, is := j.old[t]; is && j.metas[t] == nil {
+		j.metas[t] = t.Metatable
 	}
+}
+
+// deduplicate keeps only the first record of each key, so that the journal does not hold values that the
+// call has stored and replaced.
+func (j *journal) deduplicate() {
+	seen := map[cell]bool{}
+	j.entries = slices.DeleteFunc(j.entries, func(e entry) bool {
+		again := seen[cell{e.t, e.key}]
+		seen[cell{e.t, e.key}] = true
+		return again
+	})
+}
+
+// cell is a place in a table.
+type cell struct {
+	t   *lua.LTable
+	key lua.LValue
+}
+
+// addTo passes the values that the journal holds to a walker.
+func (j *journal) addTo(w *walker) {
+	w.size += int64(len(j.entries)) * costRecord
+	for _, e := range j.entries {
+		w.add(e.t, e.key, e.old)
+	}
+	for t, c := range j.snapshots {
+		w.add(t, c)
+	}
+	for t, meta := range j.metas {
+		w.add(t, meta)
+	}
+	for _, v := range j.variables {
+		w.add(v.t, v.old)
+	}
+	for fn, env := range j.functions {
+		w.add(fn, env)
+	}
+	w.add(j.typeMetas[:]...)
 }
 
 // Freeze ends the loading. Each call then finds the current state, because Reset restores it.
 // States that keep the changes of calls use Keep instead.
 func (s *State) Freeze() {
-	j := &s.journal
-	j.old = map[*lua.LTable]struct{}{}
-	w := walker{tables: func(t *lua.LTable) { j.old[t] = struct{}{} }}
-	if j.boxes {
-		w.boxes = func(t *lua.LTable) { j.locals = append(j.locals, entry{t, lua.LNumber(1), t.RawGetInt(1)}) }
+	j := journal{old: map[*lua.LTable]struct{}{}, functions: map[*lua.LFunction]*lua.LTable{}, threads: s.journal.threads,
+		typeMetas: s.typeMetas, snapshots: map[*lua.LTable]*lua.LTable{}, metas: map[*lua.LTable]lua.LValue{}}
+	boxes := map[*lua.LTable]lua.LValue{}
+	w := walker{
+		tables: func(t *lua.LTable) { j.old[t] = struct{}{} },
+		boxes:  func(t *lua.LTable) { boxes[t] = t.RawGetInt(1) },
 	}
-	w.walk(s.L.G.Global)
-	w.walk(s.loaded)
-	for _, v := range s.roots {
-		w.walk(v)
+	s.walk(&w)
+	for v := range w.seen {
+		if fn, ok := v.(*lua.LFunction); ok && !fn.IsG {
+			j.functions[fn] = fn.Env
+		}
 	}
-	j.entries, j.snapshots, j.metas = j.entries[:0], j.snapshots[:0], j.metas[:0]
+	for t, v := range boxes {
+		j.variables = append(j.variables, entry{t: t, old: v})
+	}
+	s.journal, s.baseline = j, w.size
 }
 
 // Touch records the content of a table that existed before the call. Libraries must call it before
@@ -85,38 +111,47 @@ func (s *State) Touch(L *lua.LState, t *lua.LTable) {
 	if s.lazyTables.owns(t) {
 		s.changed(L, t, lua.LNil)
 	}
-	if _, is := s.journal.old[t]; !is {
-		return
-	}
-	for _, w := range s.journal.snapshots {
-		if w.t == t {
-			return
-		}
-	}
-	c := s.journal.originalContent(t)
-	n := 0
-	c.ForEach(func(lua.LValue, lua.LValue) { n++ })
-	s.Charge(L, TableCost(c.MaxN(), max(0, n-c.MaxN())))
-	s.journal.snapshots = append(s.journal.snapshots, tableSnapshot{t, c})
+	s.snapshot(t)
 }
 
-// originalContent returns a copy of t with its content at the beginning of the call. It undoes all
-// changes, copies the table, and repeats them.
-func (j *journal) originalContent(t *lua.LTable) *lua.LTable {
-	var again []entry
-	for i := len(j.entries) - 1; i >= 0; i-- {
-		if e := j.entries[i]; e.t == t {
-			again = append(again, entry{t, e.key, t.RawGet(e.key)})
-			t.RawSet(e.key, e.old)
+// snapshot records the original content of an old table. A breach takes effect at the next instruction.
+func (s *State) snapshot(t *lua.LTable) {
+	j := &s.journal
+	if _, is := j.old[t]; !is || j.snapshots[t] != nil {
+		return
+	}
+	c, r := &lua.LTable{}, raw(t)
+	*raw(c) = rawTable{lua.LNil, slices.Clone(r.array), maps.Clone(r.dict), maps.Clone(r.strdict), slices.Clone(r.keys), maps.Clone(r.k2i)}
+	for _, e := range slices.Backward(j.entries) {
+		if e.t == t {
+			s.undo(c, e)
 		}
 	}
-	c := &lua.LTable{Metatable: lua.LNil}
-	t.ForEach(func(k, v lua.LValue) { c.RawSet(k, v) })
-	for i := len(again) - 1; i >= 0; i-- {
-		t.RawSet(again[i].key, again[i].old)
-	}
-	return c
+	j.snapshots[t] = c
+	s.account.spend(int64(len(j.entries) / 16))
+	s.Take(tableSize(c))
 }
+
+// undo reverts an assignment in t. The later ones have been reverted.
+func (s *State) undo(t *lua.LTable, e entry) {
+	r := raw(t)
+	if len(r.array) > e.items {
+		clear(r.array[e.items:])
+		r.array = r.array[:e.items]
+	}
+	if i, ok := arrayIndex(e.key); ok && i <= len(r.array) {
+		r.array[i-1] = e.old
+		return
+	}
+	s.putHash(t, e.key, e.old)
+	if last := len(r.keys) - 1; e.old == lua.LNil && last >= 0 && r.keys[last] == e.key {
+		delete(r.k2i, e.key)
+		r.keys = slices.Delete(r.keys, last, last+1)
+	}
+}
+
+// maxJournal is the number of records whose memory is kept for the next call.
+const maxJournal = 1024
 
 // Reset restores the state before the call. It returns false if that is impossible; the State must
 // then be discarded. After Keep it only takes back lazy tables and checks the size of the kept
@@ -125,41 +160,54 @@ func (s *State) Reset() (ok bool) {
 	s.L.SetTop(0)
 	s.account.release()
 	s.lazyTables.reset()
-	s.nested = 0
+	s.nested, s.lastConcat = 0, nil
 	if s.keeps {
 		return !s.tainted && s.withinLiveLimit()
 	}
-	if s.outliving != nil && !s.withinLiveLimit() {
-		return false
-	}
-	s.account.start(s.account.Context, Limits{})
 	j := &s.journal
-	for i := len(j.entries) - 1; i >= 0; i-- {
-		e := j.entries[i]
-		e.t.RawSet(e.key, e.old)
-	}
-	for i := len(j.snapshots) - 1; i >= 0; i-- {
-		restore(j.snapshots[i].t, j.snapshots[i].copy)
-	}
-	for i := len(j.metas) - 1; i >= 0; i-- {
-		j.metas[i].t.Metatable = j.metas[i].old
-	}
-	for _, l := range j.locals {
-		if l.t.RawGetInt(1) != l.old {
-			l.t.RawSetInt(1, l.old)
+	if len(j.entries) > 0 {
+		for _, e := range slices.Backward(j.entries) {
+			s.undo(e.t, e)
+		}
+		clear(j.entries)
+		if j.entries = j.entries[:0]; cap(j.entries) > maxJournal {
+			j.entries = nil
 		}
 	}
-	clear(j.entries)
-	clear(j.snapshots)
-	j.entries, j.snapshots, j.metas = j.entries[:0], j.snapshots[:0], j.metas[:0]
-	return !s.tainted && j.newKeys < maxNewKeys
+	for _, v := range j.variables {
+		raw(v.t).array[0] = v.old
+	}
+	if len(j.snapshots)+len(j.metas)+len(s.views) > 0 || j.envs {
+		s.restoreStructure()
+	}
+	return !s.tainted && s.withinLiveLimit()
 }
 
-// restore replaces the content of t by that of c.
-func restore(t, c *lua.LTable) {
-	m := t.Metatable
-	*t = *c
-	t.Metatable = m
+// restoreStructure reverts the changes that few calls make.
+func (s *State) restoreStructure() {
+	j := &s.journal
+	for t, c := range j.snapshots {
+		c.Metatable = t.Metatable
+		*t = *c
+	}
+	for t, meta := range j.metas {
+		t.Metatable = meta
+	}
+	clear(j.snapshots)
+	clear(j.metas)
+	maps.DeleteFunc(s.views, func(meta, _ *lua.LTable) bool {
+		_, old := j.old[meta]
+		return !old && s.outliving == nil
+	})
+	if j.envs {
+		for fn, env := range j.functions {
+			fn.Env = env
+		}
+		for _, v := range typeSamples {
+			s.setTypeMeta(v, j.typeMetas[v.Type()])
+		}
+		j.envs = false
+	}
 }
 
 // resumed reports whether a resumed coroutine existed before the call. Its state cannot be
@@ -167,138 +215,4 @@ func restore(t, c *lua.LTable) {
 func (j *journal) resumed(th *lua.LState) (old bool) {
 	_, old = j.threads[th]
 	return old
-}
-
-// walker visits all values that can be reached from a value. Its functions may be nil.
-type walker struct {
-	tables func(*lua.LTable)
-	boxes  func(*lua.LTable) // of boxed variables
-	value  func(lua.LValue) (goOn bool)
-
-	seenT map[*lua.LTable]bool
-	seenF map[*lua.LFunction]bool
-	seenU map[*lua.Upvalue]bool
-	stop  bool
-}
-
-func (w *walker) walk(v lua.LValue) {
-	if w.seenT == nil {
-		w.seenT, w.seenF, w.seenU = map[*lua.LTable]bool{}, map[*lua.LFunction]bool{}, map[*lua.Upvalue]bool{}
-	}
-	todo := []lua.LValue{v}
-	for len(todo) > 0 && !w.stop {
-		v := todo[len(todo)-1]
-		todo = todo[:len(todo)-1]
-		if w.value != nil && !w.value(v) {
-			w.stop = true
-			return
-		}
-		switch x := v.(type) {
-		case *lua.LTable:
-			if x == nil || x == arrayMark || w.seenT[x] {
-				continue
-			}
-			w.seenT[x] = true
-			if w.tables != nil {
-				w.tables(x)
-			}
-			todo = append(todo, x.Metatable)
-			x.ForEach(func(k, v lua.LValue) { todo = append(todo, k, v) })
-		case *lua.LFunction:
-			if x == nil || w.seenF[x] {
-				continue
-			}
-			w.seenF[x] = true
-			for i, u := range x.Upvalues {
-				if u == nil || w.seenU[u] {
-					continue
-				}
-				w.seenU[u] = true
-				v := u.Value()
-				if t, ok := v.(*lua.LTable); ok && w.boxes != nil && !w.seenT[t] && !x.IsG &&
-					strings.HasPrefix(x.Proto.DbgUpvalues[i], boxPrefix) {
-					w.boxes(t)
-				}
-				todo = append(todo, v)
-			}
-		}
-	}
-}
-
-// measureInterval is the number of bytes that calls must allocate before the kept data are measured again.
-const measureInterval = 1 << 20
-
-// kept has the measurements of a State after Keep.
-type kept struct {
-	charged int64 // bytes since the last measurement
-}
-
-// Keep ends the loading. Changes of calls are kept. Reset fails if the kept data exceed maxLive
-// bytes, 0 = no limit. roots has functions that the host uses and that may not be reachable from
-// globals.
-func (s *State) Keep(maxLive int64, roots ...*lua.LFunction) {
-	s.keeps, s.maxLive = true, maxLive
-	for _, fn := range roots {
-		if fn != nil {
-			s.Root(fn)
-		}
-	}
-}
-
-// withinLiveLimit reports whether the kept data are below the limit of Keep. It measures them only after
-// enough allocations, and then also compacts tables with removed keys.
-func (s *State) withinLiveLimit() bool {
-	if s.maxLive == 0 {
-		return true
-	}
-	used := s.account.limits.Memory - s.account.memory
-	s.journal.kept.charged += max(used, 0)
-	if s.journal.kept.charged < min(measureInterval, s.maxLive/2) {
-		return true
-	}
-	s.journal.kept.charged = 0
-	live := int64(0)
-	w := walker{
-		value: func(v lua.LValue) bool {
-			switch x := v.(type) {
-			case lua.LString:
-				live += int64(len(x)) + costString
-			case *lua.LFunction:
-				live += costClosure
-			case *lua.LState:
-				live += costThread
-			}
-			return live <= s.maxLive
-		},
-		tables: func(t *lua.LTable) {
-			n := 0
-			t.ForEach(func(lua.LValue, lua.LValue) { n++ })
-			items := t.MaxN()
-			live += int64(TableCost(items, max(0, n-items)))
-			compact(t, n)
-		},
-	}
-	w.walk(s.L.G.Global)
-	w.walk(s.loaded)
-	for _, v := range s.roots {
-		w.walk(v)
-	}
-	for _, v := range s.outlivingValues() {
-		w.walk(v)
-	}
-	return live <= s.maxLive
-}
-
-// compact frees the memory of removed keys, which gopher-lua keeps.
-func compact(t *lua.LTable, n int) {
-	if n == t.MaxN() {
-		if n == 0 {
-			m := t.Metatable
-			*t = lua.LTable{Metatable: m}
-		}
-		return
-	}
-	c := &lua.LTable{Metatable: lua.LNil}
-	t.ForEach(func(k, v lua.LValue) { c.RawSet(k, v) })
-	restore(t, c)
 }

@@ -83,7 +83,7 @@ func (s *State) Lazy(f Filler) *lua.LTable {
 	}
 	if z.meta == nil {
 		z.meta = s.L.NewTable()
-		z.meta.RawSetString("__index", s.L.NewFunction(s.lazyIndex))
+		z.meta.RawSetString("__index", internal(s.lazyIndex))
 	}
 	l := z.take(shape)
 	l.f, l.t.Metatable = f, z.meta

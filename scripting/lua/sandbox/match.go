@@ -117,7 +117,7 @@ func (s stringLib) gmatch(L *lua.LState) int {
 	src, pat := checkString(L, 1), checkString(L, 2)
 	s.Charge(L, costClosure+costTable)
 	at := 0
-	L.Push(L.NewFunction(func(L *lua.LState) int {
+	L.Push(L.NewClosure(func(L *lua.LState) int {
 		m := &matcher{L: L, s: s.State, src: src, pat: pat}
 		from, to := m.search(at, 0, false)
 		if from < 0 {
@@ -129,7 +129,7 @@ func (s stringLib) gmatch(L *lua.LState) int {
 			at++
 		}
 		return m.push(L, from, to)
-	}))
+	}, L.Get(1), L.Get(2)))
 	return 1
 }
 
@@ -182,11 +182,11 @@ func (s stringLib) replace(L *lua.LState, m *matcher, out *strings.Builder, with
 	var v lua.LValue
 	switch w := with.(type) {
 	case *lua.LTable:
-		v = L.GetTable(w, m.first(L, i, e))
+		s.holding(out.Cap(), func() { v = L.GetTable(w, m.first(L, i, e)) })
 	case *lua.LFunction:
 		L.Push(w)
 		n := m.push(L, i, e)
-		L.Call(n, 1)
+		s.holding(out.Cap(), func() { L.Call(n, 1) })
 		v = L.Get(-1)
 		L.Pop(1)
 	default:

@@ -9,11 +9,16 @@ import (
 
 var inf = math.Inf(1)
 
+// isInteger reports whether a number is whole and between math.mininteger and math.maxinteger.
+func isInteger(n lua.LNumber) bool {
+	return float64(n) == math.Trunc(float64(n)) && math.Abs(float64(n)) <= 1<<53
+}
+
 // mathExtras has functions of Lua 5.3.
 var mathExtras = functions{
 	"tointeger": func(L *lua.LState) int {
 		n, ok := L.CheckAny(1).(lua.LNumber)
-		if !ok || float64(n) != math.Trunc(float64(n)) || math.Abs(float64(n)) > 1<<53 {
+		if !ok || !isInteger(n) {
 			L.Push(lua.LNil)
 			return 1
 		}
@@ -25,7 +30,7 @@ var mathExtras = functions{
 		switch {
 		case !ok:
 			L.Push(lua.LNil)
-		case float64(n) == math.Trunc(float64(n)):
+		case isInteger(n):
 			L.Push(lua.LString("integer"))
 		default:
 			L.Push(lua.LString("float"))
@@ -33,18 +38,23 @@ var mathExtras = functions{
 		return 1
 	},
 	"ult": func(L *lua.LState) int {
+		for arg := 1; arg <= 2; arg++ {
+			if !isInteger(L.CheckNumber(arg)) {
+				L.ArgError(arg, "number has no integer representation")
+			}
+		}
 		L.Push(lua.LBool(uint64(L.CheckInt64(1)) < uint64(L.CheckInt64(2))))
 		return 1
 	},
 }
 
-// bits returns an argument as 32 bits, modulo 2^32.
-func bits(L *lua.LState, arg int) uint32 {
-	return uint32(int64(math.Mod(math.Floor(checkNumber(L, arg)), 1<<32)))
+// toBits returns an argument as 32 bits, modulo 2^32.
+func toBits(L *lua.LState, arg int) uint32 {
+	return uint32(int64(modulo(math.Floor(checkNumber(L, arg)), 1<<32)))
 }
 
 func pushBits(L *lua.LState, v uint32) int {
-	L.Push(lua.LNumber(v))
+	L.Push(Number(float64(v)))
 	return 1
 }
 
@@ -52,7 +62,7 @@ func fold(start uint32, f func(a, b uint32) uint32) lua.LGFunction {
 	return func(L *lua.LState) int {
 		v := start
 		for i := 1; i <= L.GetTop(); i++ {
-			v = f(v, bits(L, i))
+			v = f(v, toBits(L, i))
 		}
 		return pushBits(L, v)
 	}
@@ -87,19 +97,19 @@ var bit32 = functions{
 	"band": fold(^uint32(0), and),
 	"bor":  fold(0, func(a, b uint32) uint32 { return a | b }),
 	"bxor": fold(0, func(a, b uint32) uint32 { return a ^ b }),
-	"bnot": func(L *lua.LState) int { return pushBits(L, ^bits(L, 1)) },
+	"bnot": func(L *lua.LState) int { return pushBits(L, ^toBits(L, 1)) },
 	"btest": func(L *lua.LState) int {
 		fold(^uint32(0), and)(L)
 		v := L.Get(-1)
 		L.Push(lua.LBool(v != lua.LNumber(0)))
 		return 1
 	},
-	"lshift":  func(L *lua.LState) int { return pushBits(L, shift(bits(L, 1), checkInt(L, 2))) },
-	"rshift":  func(L *lua.LState) int { return pushBits(L, shift(bits(L, 1), -checkInt(L, 2))) },
-	"lrotate": func(L *lua.LState) int { return pushBits(L, rotate(bits(L, 1), checkInt(L, 2))) },
-	"rrotate": func(L *lua.LState) int { return pushBits(L, rotate(bits(L, 1), -checkInt(L, 2))) },
+	"lshift":  func(L *lua.LState) int { return pushBits(L, shift(toBits(L, 1), checkInt(L, 2))) },
+	"rshift":  func(L *lua.LState) int { return pushBits(L, shift(toBits(L, 1), -checkInt(L, 2))) },
+	"lrotate": func(L *lua.LState) int { return pushBits(L, rotate(toBits(L, 1), checkInt(L, 2))) },
+	"rrotate": func(L *lua.LState) int { return pushBits(L, rotate(toBits(L, 1), -checkInt(L, 2))) },
 	"arshift": func(L *lua.LState) int {
-		v, n := int32(bits(L, 1)), checkInt(L, 2)
+		v, n := int32(toBits(L, 1)), checkInt(L, 2)
 		if n < 0 {
 			return pushBits(L, shift(uint32(v), -n))
 		}
@@ -107,11 +117,11 @@ var bit32 = functions{
 	},
 	"extract": func(L *lua.LState) int {
 		from, mask := field(L, 2)
-		return pushBits(L, bits(L, 1)>>from&mask)
+		return pushBits(L, toBits(L, 1)>>from&mask)
 	},
 	"replace": func(L *lua.LState) int {
 		from, mask := field(L, 3)
-		return pushBits(L, bits(L, 1)&^(mask<<from)|(bits(L, 2)&mask)<<from)
+		return pushBits(L, toBits(L, 1)&^(mask<<from)|(toBits(L, 2)&mask)<<from)
 	},
 }
 
@@ -222,7 +232,7 @@ func (s utf8Lib) utf8Offset(L *lua.LState) int {
 func (s utf8Lib) codes(L *lua.LState) int {
 	v := checkString(L, 1)
 	s.Charge(L, costClosure)
-	L.Push(L.NewFunction(func(L *lua.LState) int {
+	L.Push(L.NewClosure(func(L *lua.LState) int {
 		i := checkInt(L, 2)
 		if i > 0 {
 			_, size := utf8.DecodeRuneInString(v[min(i-1, len(v)):])
@@ -238,7 +248,7 @@ func (s utf8Lib) codes(L *lua.LState) int {
 		L.Push(lua.LNumber(i + 1))
 		L.Push(lua.LNumber(r))
 		return 2
-	}))
+	}, L.Get(1)))
 	L.Push(lua.LString(v))
 	L.Push(lua.LNumber(0))
 	return 3

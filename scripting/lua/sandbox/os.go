@@ -22,25 +22,50 @@ func (s osLib) os() functions {
 	return f
 }
 
-// io returns the functions of the library io that VerneMQ's engine has. They write lines to the
-// log. Functions that ACL files raise an error with the reason.
-func (s osLib) io() functions {
+// io returns the library io. Its functions, and the files stdout and stderr, write lines to the log. Functions
+// that access other files raise an error with the reason.
+func (s osLib) io() *lua.LTable {
+	meta := s.L.CreateTable(0, 1)
+	succeed := func(L *lua.LState) int {
+		L.Push(lua.LTrue)
+		return 1
+	}
+	meta.RawSetString("__index", s.library(functions{"flush": succeed, "setvbuf": succeed, "write": func(L *lua.LState) int {
+		s.write(L, 2)
+		L.SetTop(1)
+		return 1
+	}}))
 	f := refusals("io.open", "io.close", "io.lines", "io.popen", "io.read", "io.input", "io.output", "io.tmpfile")
-	maps.Copy(f, functions{"write": s.write, "flush": func(*lua.LState) int { return 0 }})
-	return f
+	f["flush"] = succeed
+	f["write"] = func(L *lua.LState) int {
+		s.write(L, 1)
+		return succeed(L)
+	}
+	f["type"] = func(L *lua.LState) int {
+		if u, ok := L.CheckAny(1).(*lua.LUserData); ok && u.Metatable == lua.LValue(meta) {
+			L.Push(lua.LString("file"))
+		} else {
+			L.Push(lua.LNil)
+		}
+		return 1
+	}
+	t := s.library(f)
+	t.RawSetString("stdout", &lua.LUserData{Metatable: meta})
+	t.RawSetString("stderr", &lua.LUserData{Metatable: meta})
+	return t
 }
 
-func (s osLib) write(L *lua.LState) int {
+// write logs the arguments from first on as one line.
+func (s osLib) write(L *lua.LState, first int) {
 	var text strings.Builder
-	for i := 1; i <= L.GetTop(); i++ {
+	for i := first; i <= L.GetTop(); i++ {
 		part := checkString(L, i)
-		s.Charge(L, 2*len(part)+costString)
+		s.Hold(L, 2*len(part)+costString)
 		text.WriteString(part)
 	}
 	if line := strings.TrimSuffix(text.String(), "\n"); line != "" && s.opts.Print != nil {
 		s.opts.Print(line)
 	}
-	return 0
 }
 
 // getenv returns a variable of the broker's environment. It returns nil for variables that hold settings,

@@ -166,7 +166,7 @@ func (s stringLib) pack(L *lua.LState) int {
 			continue
 		case 'i', 'u':
 			n := checkNumber(L, arg)
-			if n != math.Trunc(n) {
+			if n != math.Trunc(n) || n < -1<<63 || n >= 1<<64 || o.kind == 'i' && n >= 1<<63 {
 				L.ArgError(arg, "number has no integer representation")
 			}
 			v := int64(n)

@@ -21,16 +21,9 @@ func withPosition(L *lua.LState, message lua.LValue, level int) lua.LValue {
 	if !lua.LVCanConvToString(message) || level < 1 {
 		return message
 	}
-	if above, ok := L.GetStack(level - 1); ok && level > 1 {
-		if _, err := L.GetInfo("S", above, lua.LNil); err == nil && above.What == "tail" {
-			return lua.LString(Text(message)) // the caller is no longer on the stack
-		}
-	}
 	where := ""
-	if d, ok := L.GetStack(level); ok {
-		if _, err := L.GetInfo("Sl", d, lua.LNil); err == nil && d.CurrentLine > 0 {
-			where = d.Source + ":" + strconv.Itoa(d.CurrentLine) + ": "
-		}
+	if f, _ := frameAt(L, level); f != nil && f.line() > 0 {
+		where = f.Fn.Proto.SourceName + ":" + strconv.Itoa(f.line()) + ": "
 	}
 	return lua.LString(where + Text(message))
 }
@@ -69,7 +62,7 @@ const nameless = " to (anonymous) ("
 func (s baseLib) protected(call lua.LGFunction) lua.LGFunction {
 	return func(L *lua.LState) int {
 		fn, _ := L.Get(1).(*lua.LFunction)
-		n := call(L)
+		n := s.chargeError(L, call(L))
 		if n != 2 || fn == nil || !fn.IsG || L.Get(-2) != lua.LFalse {
 			return n
 		}
@@ -84,6 +77,14 @@ func (s baseLib) protected(call lua.LGFunction) lua.LGFunction {
 		}
 		return n
 	}
+}
+
+// chargeError charges the message if the n results of a protected call are false and a string. It returns n.
+func (s *State) chargeError(L *lua.LState, n int) int {
+	if text, ok := L.Get(-1).(lua.LString); ok && n == 2 && L.Get(-2) == lua.LFalse {
+		s.Charge(L, len(text)+costString)
+	}
+	return n
 }
 
 // xpcall implements the function xpcall. Unlike gopher-lua's it passes the arguments after the

@@ -14,6 +14,7 @@ const (
 	nameStore  = "(store)"
 	nameGlobal = "(global)"
 	nameTable  = "(table)"
+	nameKey    = "(key)"
 	nameFunc   = "(function)"
 	nameLine   = "(line)"
 	nameMod    = "(mod)"
@@ -28,7 +29,7 @@ const (
 )
 
 // guardNames has the parameters of the function around the chunk.
-var guardNames = []string{nameConcat, nameStore, nameGlobal, nameTable, nameFunc, nameMod, nameNumber, nameOperate,
+var guardNames = []string{nameConcat, nameStore, nameGlobal, nameTable, nameKey, nameFunc, nameMod, nameNumber, nameOperate,
 	nameGlobals, nameLine, nameReturn}
 
 // fieldPrefix is the prefix of field names in mentions.
@@ -58,7 +59,6 @@ type rewriter struct {
 	mentions map[string]bool
 	names    map[string]bool
 	lines    map[int]bool
-	boxes    bool
 	coverage bool
 	file     string
 	tested   ast.Expr // the expression that is being compared with nil
@@ -224,8 +224,7 @@ func (r *rewriter) table(x *ast.TableExpr) ast.Expr {
 	items := 0
 	for i, f := range x.Fields {
 		if f.Key != nil {
-			r.noteKey(f.Key)
-			f.Key, f.Value = r.expr(f.Key), single(r.expr(f.Value)) // otherwise further values become elements
+			f.Key, f.Value = r.key(f.Key), single(r.expr(f.Value)) // otherwise further values become elements
 			continue
 		}
 		f.Value = r.expr(f.Value)
@@ -240,6 +239,16 @@ func (r *rewriter) table(x *ast.TableExpr) ast.Expr {
 		f.Key, f.Value = place, single(f.Value)
 	}
 	return guard(nameTable, x, x)
+}
+
+// key rewrites a key of a table constructor. The interpreter must not store a large integer key itself.
+func (r *rewriter) key(e ast.Expr) ast.Expr {
+	e = r.expr(e)
+	_, isString := e.(*ast.StringExpr)
+	if n, isNumber := constant(e); isString || isNumber && n <= maxGap {
+		return e
+	}
+	return guard(nameKey, e, single(e))
 }
 
 // isMultiValue reports whether an expression may yield more than one value.

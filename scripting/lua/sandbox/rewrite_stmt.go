@@ -167,7 +167,6 @@ func (r *rewriter) target(l ast.Expr) place {
 	r.noteUse(l)
 	switch x := l.(type) {
 	case *ast.AttrGetExpr:
-		r.noteKey(x.Key)
 		return place{object: single(r.expr(x.Object)), key: single(r.expr(x.Key))}
 	case *ast.IdentExpr:
 		return place{local: r.scopes.uses[x].variable, global: x.Value}

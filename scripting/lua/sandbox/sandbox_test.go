@@ -90,11 +90,11 @@ func TestLanguage(t *testing.T) {
 		`print(type(os.getenv("PATH")), os.getenv("NO_SUCH_VARIABLE"), pcall(os.getenv))`:                                                "string\tnil\tfalse\t*",
 		`print(pcall(os.execute, "ls"))`:                                                                                                 "*os.execute is not available",
 		`print(pcall(loadfile, "x"))`:                                                                                                    "*not available",
-		`print(debug.getinfo, string.dump and "d", newproxy, setfenv)`:                                                                   "nil\td\tnil\tnil",
+		`print(debug.getlocal, string.dump and "d", newproxy, gcinfo)`:                                                                   "nil\td\tnil\tnil",
 		`io.write("a", 1, "\n") io.write("") io.flush() io.write("b") print((select(2, pcall(io.open, "x"))))`:                           "a1|b|test.lua:1: io.open is not available: scripts have no access to files and processes",
 		`package.path = package.path .. ";/x/?.lua" package.cpath = "y" package.loaded.z = nil print(package.path)`:                      "./?.lua;/x/?.lua",
-		`print(getmetatable("x"))`: "false",
-		`print(...)`:               "",
+		`print(getmetatable("x").__index == string)`:                                                                                     "true",
+		`print(...)`: "",
 		`local s = 0 for i = 10, 1, -3 do s = s + i end print(s)`:                               "22",
 		`local t = setmetatable({}, {__index = function(_, k) return k .. "!" end}) print(t.x)`: "x!",
 		`print("\x41\u{e4}", #"\x00")`:                                                          "Aä\t1",
@@ -168,7 +168,10 @@ func TestReset(t *testing.T) {
 		local hidden, cache = 0, {}
 		meta = setmetatable({}, {__index = {v = 1}})
 		shared = coroutine.wrap(function() local n = 0 while true do n = n + 1 coroutine.yield(n) end end)
+		sparse = setmetatable({[100] = 1}, {__call = function() return "called" end})
 		function show()
+			assert(("x"):len() == 1 and getmetatable(nil) == nil and require("string") == string)
+			assert(#sparse == 0 and sparse[100] == 1 and next(sparse) == 100 and not next(sparse, 100) and sparse() == "called" and not config.list[1e6])
 			return table.concat({tostring(counter), config.deep.n, table.concat(config.list, ","), hidden, tostring(cache.x), string.format("%d", 7),
 				tostring(fresh), tostring(meta.v), tostring(print ~= nil), #config.list, tostring(config.list.extra), tostring(next(cache))}, " ")
 		end
@@ -202,6 +205,16 @@ func TestReset(t *testing.T) {
 			function() load("counter = 5")() end,
 			function() debug.setmetatable(meta, nil) end,
 			function() local f = function() hidden = 77 end f() end,
+			function() setfenv(show, {}) end,
+			function() getmetatable("").__index = nil end,
+			function() debug.setmetatable("", nil) debug.setmetatable(nil, {__index = print}) end,
+			function() package.loaded.string = nil module("config") list = 1 end,
+			function() config.list[1e6] = 1 config.list[20] = 1 end,
+			function() for i = 4, 200 do config.list[i] = i sparse[i - 3] = i end end,
+			function() for i = 99, 4, -1 do sparse[i] = i end sparse[100] = nil end,
+			function() getmetatable(sparse).__call = nil setmetatable(sparse, nil) end,
+			function() for i = 1, 5000 do cache[i], cache[i - 1] = i, nil end end,
+			function() for i = 1, 300 do counter = ("x"):rep(1e5) end end,
 		}`
 	p, err := Compile("reset.lua", setup)
 	if err != nil {
@@ -221,6 +234,9 @@ func TestReset(t *testing.T) {
 		return v.String()
 	}
 	want := show()
+	if !strings.HasPrefix(want, "0 1 3,1,2") {
+		t.Fatal(want)
+	}
 	s.Reset()
 	n := s.Global("changes").(*lua.LTable).Len()
 	for i := 1; i <= n; i++ {

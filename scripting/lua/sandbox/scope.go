@@ -26,9 +26,10 @@ type function struct {
 // scopes maps names to local variables. A name that is missing in uses is a global.
 type scopes struct {
 	depth
-	fn     *function // the innermost function
-	uses   map[*ast.IdentExpr]use
-	locals map[ast.PositionHolder][]*variable // by the statement or function that declares them
+	fn        *function           // the innermost function
+	functions []*ast.FunctionExpr // in the order of the source
+	uses      map[*ast.IdentExpr]use
+	locals    map[ast.PositionHolder][]*variable // by the statement or function that declares them
 }
 
 // use is an occurrence of a local variable.
@@ -189,6 +190,7 @@ func (z *scopes) expr(e ast.Expr) {
 }
 
 func (z *scopes) function(x *ast.FunctionExpr) {
+	z.functions = append(z.functions, x)
 	z.fn = &function{outer: z.fn}
 	z.open()
 	z.declare(x, x.ParList.Names...)
@@ -222,7 +224,6 @@ func boxed(value ast.Expr, origin ast.PositionHolder) ast.Expr {
 func (r *rewriter) box(by ast.PositionHolder) (out []ast.Stmt) {
 	for _, v := range r.scopes.locals[by] {
 		if v.boxed() {
-			r.boxes = true
 			out = append(out, at(&ast.LocalAssignStmt{Names: []string{boxPrefix + v.name},
 				Exprs: []ast.Expr{boxed(ident(v.name, by), by)}}, by))
 		}
@@ -252,7 +253,6 @@ func (r *rewriter) localAssign(x *ast.LocalAssignStmt) []ast.Stmt {
 			out = append(out, at(&ast.LocalAssignStmt{Names: []string{boxPrefix + v.name},
 				Exprs: []ast.Expr{boxed(ident(v.name, x), x)}}, x))
 		}
-		r.boxes = true
 	}
 	return out
 }
@@ -264,7 +264,6 @@ func (r *rewriter) localFunction(x *ast.LocalAssignStmt, v *variable) []ast.Stmt
 	if !v.boxed() {
 		return []ast.Stmt{x, at(&ast.FuncCallStmt{Expr: guard(nameFunc, x, ident(v.name, x))}, x)}
 	}
-	r.boxes = true
 	empty := boxed(at(&ast.NilExpr{}, x), x)
 	return []ast.Stmt{
 		at(&ast.LocalAssignStmt{Names: []string{boxPrefix + v.name}, Exprs: []ast.Expr{empty}}, x),

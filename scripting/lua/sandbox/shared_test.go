@@ -50,7 +50,7 @@ func TestShared(t *testing.T) {
 	if err := run(three, 5<<20); err != nil {
 		t.Error(err)
 	}
-	if err := run(three, 12<<20); !errors.As(err, &limit) || limit.Breach != MemoryBreach {
+	if err := run(three, 17<<20); !errors.As(err, &limit) || limit.Breach != MemoryBreach {
 		t.Errorf("got %v", err)
 	}
 	three.Close()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,7 +17,7 @@ type Options struct {
 	// Print gets the lines of print. nil discards them.
 	Print func(line string)
 	// Require returns a module by its name. nil = there are no modules. The error has the searched
-	// paths.
+	// paths, and wraps ErrNoModule if none of them exists.
 	Require func(name string) (*Program, error)
 	// Line is called before each statement of programs compiled for coverage.
 	Line func(file string, line int)
@@ -41,10 +40,20 @@ type State struct {
 	account    *account
 	journal    journal
 	lazyTables lazyTables
-	loading    []string // modules that are being loaded
-	loaded     *lua.LTable
-	tainted    bool // Reset cannot restore the state
-	nested     int  // number of nested resumed coroutines
+	loading    []string                    // modules that are being loaded
+	loaded     *lua.LTable                 // package.loaded
+	preload    *lua.LTable                 // package.preload
+	views      map[*lua.LTable]*lua.LTable // by the metatable that they stand for, see table.go
+	libraries  *lua.LTable                 // of the host, by name
+	programs   map[*Program]bool           // the script and its modules
+	typeMetas  typeMetas
+	guards     []lua.LValue
+	next       *lua.LFunction // for pairs
+	baseline   int64          // bytes that the State held before the call
+	unmeasured int64          // bytes that calls have allocated since kept data were measured
+	lastConcat []byte         // the last long result of the operator .., with its spare capacity
+	tainted    bool           // Reset cannot restore the state
+	nested     int            // number of nested resumed coroutines
 	waiter     Waiter
 	began      time.Time    // start time of os.clock
 	returned   *lua.Upvalue // nameReturn of all programs, nil = no program has a return
@@ -72,12 +81,14 @@ func New(o Options) *State {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	s := &State{L: lua.NewState(stackOptions), opts: o, account: newAccount(), began: o.Now()}
+	s := &State{L: lua.NewState(stackOptions), opts: o, account: newAccount(), began: o.Now(), programs: map[*Program]bool{},
+		views: map[*lua.LTable]*lua.LTable{}}
+	s.account.held = s.held
 	self := s.L.NewUserData()
 	self.Value = s
 	s.L.G.Registry.RawSetString(stateKey, self)
 	s.L.SetContext(s.account)
-	s.loaded = s.L.NewTable()
+	s.loaded, s.libraries, s.preload = s.L.NewTable(), s.L.NewTable(), s.L.CreateTable(0, 0)
 	s.account.start(context.Background(), Limits{})
 	openLibraries(s)
 	return s
@@ -88,10 +99,17 @@ func From(L *lua.LState) *State {
 	return L.G.Registry.RawGetString(stateKey).(*lua.LUserData).Value.(*State)
 }
 
-// SetGlobal sets a global variable of the host.
+// SetGlobal sets a global variable of the host. A table is a library, which require returns unless there is a
+// module of that name.
 func (s *State) SetGlobal(name string, v lua.LValue) {
+	if v.Type() == lua.LTTable {
+		s.libraries.RawSetString(name, v)
+	}
 	s.L.G.Global.RawSetString(name, v)
 }
+
+// Reserve makes require return the library of SetGlobal even if there is a module of that name.
+func (s *State) Reserve(name string) { s.loaded.RawSetString(name, s.Global(name)) }
 
 // Root declares a value that the host holds and that globals may not lead to, such as a callback.
 // It must be called before Freeze or Keep.
@@ -104,23 +122,31 @@ func (s *State) Global(name string) lua.LValue { return s.L.G.Global.RawGetStrin
 func (s *State) Load(ctx context.Context, l Limits, p *Program) error {
 	s.account.start(ctx, l)
 	defer s.account.release()
+	s.addProgram(p)
 	_, err := s.call(s.instantiate(s.L, p))
 	return err
 }
 
+// addProgram records a program of the host, as opposed to one of load.
+func (s *State) addProgram(p *Program) {
+	if !s.programs[p] {
+		s.programs[p] = true
+		s.lazyTables.addConstants(p.names)
+	}
+}
+
 // instantiate returns the function of a program.
 func (s *State) instantiate(L *lua.LState, p *Program) *lua.LFunction {
-	s.journal.boxes = s.journal.boxes || p.boxes
-	s.lazyTables.addConstants(p.names)
 	// The chunk returns a function that takes the guards and returns the program. Neither runs code
 	// of the script.
 	outer := L.NewFunctionFromProto(p.proto)
+	outer.Env = L.G.Global
 	L.Push(outer)
 	L.Call(0, 1)
 	wrap := L.Get(-1)
 	L.Pop(1)
 	L.Push(wrap)
-	for _, g := range (guardLib{s}).guards(p.Name) {
+	for _, g := range (guardLib{s}).functions(p.Name) {
 		L.Push(g)
 	}
 	L.Call(len(guardNames), 1)
@@ -295,11 +321,25 @@ func clean(trace string) string {
 }
 
 // Charge charges n bytes to the call. It raises an error if a limit is exceeded. Libraries call it
-// before they create values.
+// before they create values. After the library has returned, the bytes count only as long as the script can
+// reach them, so a function in Go must have the values that it keeps as upvalues.
 func (s *State) Charge(L *lua.LState, n int) {
 	if !s.account.charge(int64(n)) {
 		L.RaiseError("%s", s.account.Err().Error())
 	}
+}
+
+// Hold is Charge for bytes that leave the State, such as messages and log lines. They count until the
+// call ends.
+func (s *State) Hold(L *lua.LState, n int) {
+	s.Charge(L, n)
+	s.account.fresh -= int64(n)
+	s.account.pinned += int64(n)
+}
+
+// Allocated returns the bytes that were charged to the call, including those that it no longer holds.
+func (s *State) Allocated() int64 {
+	return s.account.refunded + s.account.maxMemory() - s.account.memory
 }
 
 // Spend charges n steps of a library as instructions of the call. It raises an error if a limit is
@@ -315,7 +355,7 @@ func (s *State) Context() (context.Context, context.CancelFunc) {
 	if s.waiter != nil {
 		s.waiter()
 	}
-	if s.account.deadline.IsZero() {
+	if s.account.expired(); s.account.deadline.IsZero() {
 		return context.WithCancel(s.account.Context)
 	}
 	return context.WithDeadline(s.account.Context, s.account.deadline)
@@ -335,50 +375,6 @@ func (s *State) Steps() int64 { return s.account.limits.Instructions - s.account
 func (s *State) Close() {
 	s.account.release()
 	s.L.Close()
-}
-
-// require implements the function require.
-func (s *State) require(L *lua.LState) int {
-	name := L.CheckString(1)
-	if v := s.loaded.RawGetString(name); v != lua.LNil {
-		L.Push(v)
-		return 1
-	}
-	if v := s.Global(name); v.Type() == lua.LTTable { // a library of the host
-		L.Push(v)
-		return 1
-	}
-	if slices.Contains(s.loading, name) {
-		L.RaiseError("require %q: the module requires itself (%s)", name, strings.Join(append(s.loading, name), " -> "))
-	}
-	if s.opts.Require == nil {
-		L.RaiseError("require %q: there are no modules here", name)
-	}
-	p, err := s.opts.Require(name)
-	if err != nil {
-		L.RaiseError("require %q: %s", name, err.Error())
-	}
-	s.loading = append(s.loading, name)
-	depth := len(s.loading)
-	defer func() { s.loading = s.loading[:min(depth-1, len(s.loading))] }()
-	L.Push(s.instantiate(L, p))
-	L.Push(lua.LString(name))
-	L.Call(1, 1)
-	v := L.Get(-1)
-	if v == lua.LNil {
-		v = lua.LTrue
-	}
-	s.Touch(L, s.loaded)
-	s.loaded.RawSetString(name, v)
-	L.Push(v)
-	return 1
-}
-
-// Modules returns the sorted names of the loaded modules.
-func (s *State) Modules() []string {
-	names := map[string]bool{}
-	s.loaded.ForEach(func(k, _ lua.LValue) { names[k.String()] = true })
-	return slices.Sorted(maps.Keys(names))
 }
 
 // errorf raises an error with the position of the caller.

@@ -2,8 +2,8 @@ package sandbox
 
 import (
 	"fmt"
-	"maps"
 	"math"
+	"math/bits"
 	"strconv"
 	"strings"
 
@@ -15,13 +15,19 @@ type stringLib struct{ *State }
 
 // strings returns the functions of the library string.
 func (s stringLib) strings() functions {
-	f := functions{
-		"byte": s.strByte, "char": s.strChar, "find": s.find, "match": s.match, "gmatch": s.gmatch, "gsub": s.gsub,
+	return functions{
+		"dump": dump, "byte": s.strByte, "char": s.strChar, "find": s.find, "match": s.match, "gmatch": s.gmatch, "gsub": s.gsub,
 		"format": s.format, "len": strLen, "lower": s.mapped(lower), "upper": s.mapped(upper),
 		"rep": s.rep, "reverse": s.reverse, "sub": s.sub, "pack": s.pack, "unpack": s.unpackBytes, "packsize": packSize,
 	}
-	maps.Copy(f, refusals("string.dump"))
-	return f
+}
+
+// dump returns only the header of Lua 5.1's bytecode for a little-endian 64-bit machine. Libraries read the
+// size of a number from it.
+func dump(L *lua.LState) int {
+	L.CheckFunction(1)
+	L.Push(lua.LString("\x1bLua\x51\x00\x01\x04\x08\x04\x08\x00"))
+	return 1
 }
 
 // pushString pushes a string and charges its memory.
@@ -84,20 +90,20 @@ func (s stringLib) sub(L *lua.LState) int {
 	return 1
 }
 
-// shortString is the length up to which a copy of a string costs little more than its header.
-const shortString = 256
-
-// substring returns a part of a string as a Lua value and charges its memory. The part shares the
-// bytes of the whole, unless the state is kept between calls and the part is short or at most half
-// of the whole: a field that a script stores must not keep a payload in memory. Longer parts are
-// not copied, because a loop that cuts pieces off the front would need quadratic memory.
-func (s *State) substring(L *lua.LState, whole, part string) lua.LString {
-	if s.keeps && len(part) < len(whole) && len(part) <= max(shortString, len(whole)/2) {
-		s.Charge(L, len(part)+costString)
-		return lua.LString(strings.Clone(part))
+// substring returns a part of a string as a Lua value and charges its memory. A short part must not keep
+// a long string in memory, and a loop that cuts pieces off the front must not take quadratic time. So the
+// part shares the bytes of the whole only if the three highest bits of their lengths are the same. After
+// any number of cuts it then has at least four fifths of the bytes that it keeps in memory.
+func (s *State) substring(L *lua.LState, whole, part string) lua.LValue {
+	if len(part) == 1 {
+		return characters[part[0]]
 	}
-	s.Charge(L, costString)
-	return lua.LString(part)
+	if low := max(0, bits.Len(uint(len(whole)))-3); len(part)>>low == len(whole)>>low {
+		s.Charge(L, costString)
+		return lua.LString(part)
+	}
+	s.Charge(L, len(part)+costString)
+	return lua.LString(strings.Clone(part))
 }
 
 // maxResults is the maximum number of values that a function may return.
@@ -113,8 +119,8 @@ func (s stringLib) strByte(L *lua.LState) int {
 	if to-from > maxResults {
 		errorf(L, "string.byte: more than %d results", maxResults)
 	}
-	for _, c := range []byte(v[from:to]) {
-		L.Push(lua.LNumber(c))
+	for i := from; i < to; i++ {
+		L.Push(smallNumbers[v[i]])
 	}
 	return to - from
 }
@@ -198,7 +204,9 @@ func (s stringLib) format(L *lua.LState) int {
 		}
 		spec, verb, end := directive(L, text, i)
 		arg++
-		write(formatOne(L, spec, verb, arg))
+		var part string
+		s.holding(b.Cap(), func() { part = formatOne(L, spec, verb, arg) })
+		write(part)
 		i = end
 	}
 	s.Charge(L, costString)
@@ -249,11 +257,15 @@ func formatOne(L *lua.LState, spec string, verb byte, arg int) string {
 		if verb == 'c' {
 			return fmt.Sprintf(strings.ReplaceAll(spec, "0", "")+"s", string([]byte{byte(int64(n))}))
 		}
-		if math.IsNaN(n) || math.IsInf(n, 0) { // fractions are truncated, as in Lua 5.1
+		signed := verb == 'd' || verb == 'i'
+		if !(n >= -1<<63 && n < 1<<64) || signed && n >= 1<<63 { // fractions are truncated, as in Lua 5.1
 			L.ArgError(arg, "number has no integer representation")
 		}
 		if verb == 'i' || verb == 'u' {
 			verb = 'd'
+		}
+		if n >= 1<<63 {
+			return fmt.Sprintf(spec+string(verb), uint64(n))
 		}
 		if n < 0 && verb != 'd' {
 			return fmt.Sprintf(spec+string(verb), uint64(int64(n)))

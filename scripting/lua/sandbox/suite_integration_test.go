@@ -22,13 +22,13 @@ type left struct {
 // files, processes, the debug library, weak tables and the texts of errors.
 var suite = map[string][]left{
 	"calls.lua":      {{241, 241, "debug.getinfo"}},
-	"closure.lua":    {{164, 178, "getfenv"}, {277, 278, "debug.getinfo"}, {412, 422, "getfenv"}},
+	"closure.lua":    {{164, 178, "environments of threads"}, {277, 278, "debug.getinfo of a coroutine"}, {412, 422, "environments of threads"}},
 	"constructs.lua": {{189, 189, "debug.getinfo"}},
-	"events.lua":     {{5, 14, "setfenv"}, {22, 22, "__tostring that returns nil"}, {294, 299, "getfenv"}, {330, 357, "metatables of numbers"}},
-	"literals.lua":   {{100, 119, "debug.getinfo"}, {160, 173, "os.setlocale"}},
-	"locals.lua":     {{54, 83, "getfenv"}},
+	"events.lua":     {{22, 22, "__tostring that returns nil"}, {294, 299, "newproxy"}},
+	"literals.lua":   {{160, 173, "os.setlocale"}},
+	"locals.lua":     {{81, 83, "environments of threads"}},
 	"math.lua":       {{126, 145, "io.tmpfile"}, {164, 165, "io.open"}},
-	"nextvar.lua":    {{234, 246, "setfenv"}, {284, 287, "arrays with holes take the memory of full ones"}},
+	"nextvar.lua":    nil,
 	"pm.lua":         nil,
 	"sort.lua":       nil,
 	"strings.lua":    {{144, 165, "os.setlocale"}},

@@ -77,16 +77,16 @@ func (s tableLib) tableConcat(L *lua.LState) int {
 	i, j := optInt(L, 3, 1), optInt(L, 4, t.Len())
 	var b strings.Builder
 	for k := i; k <= j; k++ {
-		v := t.RawGet(lua.LNumber(k))
+		v := Item(t, k)
 		if !lua.LVCanConvToString(v) {
 			errorf(L, "invalid value (%s) at index %d in table for 'concat'", v.Type().String(), k)
 		}
 		text := Text(v)
-		if k > i {
-			text = sep + text
-		}
 		s.Spend(L, 1)
-		s.Charge(L, 2*len(text)) // for the growing builder
+		s.Charge(L, 2*(len(sep)+len(text))) // for the growing builder
+		if k > i {
+			b.WriteString(sep)
+		}
 		b.WriteString(text)
 	}
 	s.Charge(L, costString)
@@ -111,9 +111,15 @@ func (s tableLib) insert(L *lua.LState) int {
 			return 0
 		}
 		s.Touch(L, t)
-		s.Charge(L, costItem)
 		s.Spend(L, (n-pos)/16)
-		t.Insert(pos, L.Get(3))
+		s.Charge(L, costItem)
+		r := raw(t)
+		if n == len(r.array) {
+			r.array = append(r.array, lua.LNil)
+			absorb(r)
+		}
+		copy(r.array[pos:n+1], r.array[pos-1:n])
+		r.array[pos-1] = L.Get(3)
 	default:
 		errorf(L, "wrong number of arguments to 'insert'")
 	}
@@ -145,13 +151,14 @@ func (s tableLib) sort(L *lua.LState) int {
 	less := L.OptFunction(2, nil)
 	n := t.Len()
 	s.Touch(L, t)
+	sorted := s.NewTable(L, 0, 0)
 	s.Charge(L, n*costItem)
-	list := make([]lua.LValue, n)
-	for i := range list {
-		if list[i] = t.RawGetInt(i + 1); list[i] == lua.LNil {
-			errorf(L, "attempt to sort an array with holes (index %d is nil)", i+1)
-		}
+	list := slices.Clone(raw(t).array[:n])
+	if i := slices.Index(list, lua.LNil); i >= 0 {
+		errorf(L, "attempt to sort an array with holes (index %d is nil)", i+1)
 	}
+	raw(sorted).array = list
+	L.Push(sorted) // where walk finds the elements, even if the comparison function removes them from t
 	before := func(a, b lua.LValue) bool {
 		s.Spend(L, 4)
 		if less == nil {
@@ -175,7 +182,7 @@ func (s tableLib) sort(L *lua.LState) int {
 		return 0
 	})
 	for i, v := range list {
-		t.RawSetInt(i+1, v)
+		s.put(t, Number(float64(i+1)), v)
 	}
 	return 0
 }
@@ -202,7 +209,7 @@ func (s *State) unpack(L *lua.LState) int {
 		errorf(L, "too many results to unpack")
 	}
 	for k := i; k <= j; k++ {
-		L.Push(t.RawGet(lua.LNumber(k)))
+		L.Push(Item(t, k))
 	}
 	return j - i + 1
 }
@@ -213,7 +220,7 @@ func (s tableLib) move(L *lua.LState) int {
 	dst := L.OptTable(5, from)
 	if e >= f {
 		s.Spend(L, max(e-f, 0))
-		set := func(k int) { s.rawSet(L, dst, lua.LNumber(to+k), from.RawGet(lua.LNumber(f+k))) }
+		set := func(k int) { s.rawSet(L, dst, lua.LNumber(to+k), Item(from, f+k)) }
 		if to > e || to <= f || dst != from {
 			for k := 0; k <= e-f; k++ {
 				set(k)
