@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	lua "github.com/yuin/gopher-lua"
 
@@ -163,9 +164,10 @@ func (p *luaProgram) require(v *version, name string) (*sandbox.Program, error) 
 		return nil, errors.New("want the path of a file below script.script_dir without .lua, such as auth/auth_commons")
 	}
 	cfg := v.cfg.Load()
-	for _, path := range modulePaths(cfg, rel, filepath.FromSlash(literal)+".lua") {
+	for _, path := range modulePaths(cfg, rel, filepath.FromSlash(literal)+".lua", filepath.Join(strings.TrimSuffix(rel, ".lua"), "init.lua")) {
 		f, err := readSource(path)
-		if errors.Is(err, fs.ErrNotExist) {
+		// A script named timer.lua that requires "timer" means the library.
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || shortName(cfg, path) == v.name {
 			continue
 		}
 		if err != nil {
@@ -178,11 +180,12 @@ func (p *luaProgram) require(v *version, name string) (*sandbox.Program, error) 
 		p.modules[name] = &module{path, f.sum, x}
 		return x, nil
 	}
-	return nil, fmt.Errorf("%s not found in %s or %s", rel, cfg.Dir, cfg.BundledDir)
+	return nil, fmt.Errorf("%s %w in %s or %s", rel, sandbox.ErrNoModule, cfg.Dir, cfg.BundledDir)
 }
 
 // modulePaths returns the possible paths of a module in the order of the search. In Lua a dot in the
-// name stands for a slash, but files may also have dots in their names.
+// name stands for a slash, but files may also have dots in their names. A directory is a module if it has
+// an init.lua.
 func modulePaths(cfg *Config, names ...string) (paths []string) {
 	for _, dir := range []string{cfg.Dir, cfg.BundledDir} {
 		for _, name := range names {

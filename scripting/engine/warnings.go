@@ -57,6 +57,9 @@ func (p *luaProgram) warn(e *core, v *version, r runner) {
 		e.deps.Log.Info("the script relies on something that differs from Lua 5.1", "script", v.name,
 			"at", fmt.Sprintf("%s:%d", c.File, c.Line), "name", c.Function, "here", c.Remedy+"; see lunemq-lua(7)")
 	}
+	if !v.pool.keep {
+		p.warnDiscarded(e, v, in)
+	}
 	if unset := in.unsetHooks(p.main); len(unset) > 0 {
 		e.deps.Log.Warn("the script mentions hooks without functions: they are never called", "script", v.name, "hooks", strings.Join(unset, " "),
 			"remedy", "define the functions before the table hooks, and check the spelling of their names")
@@ -64,6 +67,22 @@ func (p *luaProgram) warn(e *core, v *version, r runner) {
 	if name := in.misplacedGlobal(); name != "" {
 		e.deps.Log.Warn("the script has no hooks: it is never called", "script", v.name, "global", name,
 			"remedy", "set the global table hooks, such as hooks = { auth_on_publish = auth_on_publish }; see lunemq-lua(7)")
+	}
+}
+
+// maxDiscarded is the maximum number of warnings of warnDiscarded for one script.
+const maxDiscarded = 10
+
+// warnDiscarded warns about each line where a hook changes data that is restored after the call.
+func (p *luaProgram) warnDiscarded(e *core, v *version, in *luaState) {
+	writes := in.state.DiscardedWrites(in.fns[:])
+	inModule := func(w sandbox.Write) bool { return w.File != p.main.Name }
+	own := slices.DeleteFunc(slices.Clone(writes), inModule)
+	writes = append(own, slices.DeleteFunc(writes, func(w sandbox.Write) bool { return !inModule(w) })...)
+	for _, w := range writes[:min(len(writes), maxDiscarded)] {
+		e.deps.Log.Warn("a hook changes state that is discarded after each call", "script", v.name,
+			"at", fmt.Sprintf("%s:%d", w.File, w.Line), "name", w.Name,
+			"remedy", "set keep_state = true in the script, or use the kv library; if the value is not needed later, make it a local variable of the function; see lunemq-lua(7)")
 	}
 }
 

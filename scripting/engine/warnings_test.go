@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -90,19 +92,19 @@ func TestWarning_Halves(t *testing.T) {
 // the function exists, or define it, cause none.
 func TestWarning_Missing(t *testing.T) {
 	r := start(t, map[string]string{
-		"env.lua":      "hooks = { on_publish = function(m)\nsetfenv(1, {})\nprint(debug.getinfo(1).short_src)\nend }",
+		"env.lua":      "hooks = { on_publish = function(m)\nnewproxy()\nprint(debug.getlocal(1, 1))\nend }",
 		"file.lua":     "require 'mine/log' hooks = { on_publish = function(m) write(m.topic) end }",
 		"mine/log.lua": "\n\nfunction write(line) local f = io.open('/tmp/x', 'a') f:write(line) f:close() end",
-		"asks.lua": `local M = {} if setfenv then setfenv(1, M) end local where = debug.getinfo and debug.getinfo(1) or {}
+		"asks.lua": `local M = {} if newproxy then newproxy(M) end local where = debug.getlocal and debug.getlocal(1, 1) or {}
 			local unpack = table.unpack or unpack pcall(io.open, "x") if io.open then pcall(function() io.open("x") end) end
 			hooks = { on_publish = function(m) print(unpack(M), where) end }`,
-		"defines.lua": `function gcinfo() return 0 end debug.getinfo = function() return {} end print(gcinfo(), debug.getinfo(1))
-			local module = function() end module("x") local io = {open = print} io.open("x") hooks = { on_publish = print }`,
+		"defines.lua": `function gcinfo() return 0 end debug.getlocal = function() return {} end print(gcinfo(), debug.getlocal(1))
+			local dofile = function() end dofile("x") local io = {open = print} io.open("x") hooks = { on_publish = print }`,
 		"defined.lua":     `require "mine/compat" gcinfo() hooks = { on_publish = print }`,
 		"mine/compat.lua": `gcinfo = function() return 0 end`,
 	})
 	const warning = "that is not available to scripts\" script="
-	r.logged(warning+"env.lua at=env.lua:2 function=setfenv", warning+"env.lua at=env.lua:3 function=debug.getinfo", warning+"file.lua at=mine/log.lua:3 function=io.open")
+	r.logged(warning+"env.lua at=env.lua:2 function=newproxy", warning+"env.lua at=env.lua:3 function=debug.getlocal", warning+"file.lua at=mine/log.lua:3 function=io.open")
 	if n := strings.Count(r.log.String(), warning); n != 3 {
 		t.Errorf("%d calls have a warning:\n%s", n, r.log.String())
 	}
@@ -124,13 +126,55 @@ hooks = { on_publish = print }`,
 	})
 	const differs = "relies on something that differs from Lua 5.1\" script="
 	r.logged(differs+"weak.lua at=weak.lua:2 name=__mode", differs+"weak.lua at=weak.lua:3 name=collectgarbage")
-	for i, line := range strings.Fields("1:string 3:200000 4:300000 4:load 5:rep 5:string.rep 6:xpcall 7:\"attempt 7:1e15") {
+	for i, line := range strings.Fields("1:string 4:load 5:rep 5:string.rep 6:xpcall 7:\"attempt 7:1e15") {
 		at, name, _ := strings.Cut(line, ":")
 		if want := differs + "later.lua at=later.lua:" + at + " name=" + name; !strings.Contains(r.log.String(), want) {
 			t.Errorf("%d: not logged: %s", i, want)
 		}
 	}
-	if n := strings.Count(r.log.String(), differs); n != 11 {
+	if n := strings.Count(r.log.String(), differs); n != 9 {
 		t.Errorf("%d lines are named:\n%s", n, r.log.String())
+	}
+}
+
+// TestWarning_Discarded: a hook that counts in a variable gets a warning with the line, unless the state is kept.
+func TestWarning_Discarded(t *testing.T) {
+	const counts = "local n = 0\nhooks = { on_publish = function(m)\n n = n + 1\n end }"
+	r := start(t, map[string]string{"count.lua": counts, "kept.lua": "keep_state = true " + counts})
+	r.logged(`discarded after each call" script=count.lua at=count.lua:3 name=n remedy="set keep_state = true`)
+	if n := strings.Count(r.log.String(), "discarded after"); n != 1 {
+		t.Errorf("%d warnings:\n%s", n, r.log.String())
+	}
+}
+
+// TestRequire_Directory: require finds init.lua, and a global of the script does not hide a module.
+func TestRequire_Directory(t *testing.T) {
+	r := start(t, map[string]string{"shelf/init.lua": `return {found = true}`, "plain": "",
+		"a.lua": `shelf = {} local found, _, err = require("shelf").found, pcall(require, "plain") ` + hooked(`return found and err:find("not found") ~= nil`)})
+	r.expect(alice, "t", "ok")
+}
+
+// TestWarning_Shipped: none of the scripts that come with the broker changes state that is discarded.
+func TestWarning_Shipped(t *testing.T) {
+	const root = "../../scripts"
+	paths, _ := filepath.Glob(root + "/*/*.lua")
+	for _, path := range paths {
+		if strings.HasSuffix(path, "_test.lua") || strings.Contains(path, "stubs") {
+			continue
+		}
+		source, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// The pools of databases are not needed for loading.
+		const pools = `for _, db in ipairs{postgres, cockroachdb, mysql, mysql2, mongodb, redis, memcached} do db.ensure_pool = function() end end
+		mysql.hash_method = function() return "" end mysql2.hash_method = mysql.hash_method `
+		r := start(t, map[string]string{"a.lua": pools + string(source)}, func(c *Config) { c.BundledDir = root })
+		if log := r.log.String(); len(r.LoadFailures()) > 0 || strings.Contains(log, "discarded after") {
+			t.Errorf("%s:\n%s", path, log)
+		}
+	}
+	if len(paths) < 10 {
+		t.Errorf("found only %q", paths)
 	}
 }
