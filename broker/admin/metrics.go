@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -28,21 +29,22 @@ func MetricsCommands(catalogue *metric.Catalogue, now func() time.Time) []Comman
 	return []Command{
 		{
 			Path:  "metrics show",
-			Doc:   "Show the metrics of this node, all or those named\n\nAll values come from one snapshot. Without a filter, the first line is the snapshot number;\nall exporters show the same values for the same number.",
+			Doc:   "Show the metrics of this node, all or those named\n\nAll values come from one snapshot. Without a filter, the first line is the snapshot number;\nall exporters show the same values for the same number. Metrics that scripts and topic_metric\ndefine have the prefix custom_, and are never summed over labels.",
 			Words: "NAME",
 			Flags: flags,
 			Scope: ScopeSelected, TableForJSON: true,
 			Run: func(_ context.Context, c *Call) (Result, error) {
-				if err := resolveMetricNames(c.Words, catalogue.Names()); err != nil {
+				s := catalogue.Snapshot(now())
+				if err := resolveMetricNames(c.Words, append(catalogue.Names(), customNames(s)...)); err != nil {
 					return nil, err
 				}
-				s := catalogue.Snapshot(now())
 				if err := checkLabels(s, c); err != nil {
 					return nil, err
 				}
 				return showMetrics(s, c), nil
 			},
 		},
+		customCommand(catalogue, now),
 		{
 			Path:    "metrics reset",
 			Doc:     "Set counters and histograms to 0\n\nThe message balance counters and the process metrics are not reset: they count\nfrom the start of the process.",
@@ -56,7 +58,7 @@ func MetricsCommands(catalogue *metric.Catalogue, now func() time.Time) []Comman
 }
 
 // printed matches the suffixes under which the values of a histogram are printed.
-var printed = regexp.MustCompile(`_(count|sum|bucket_\w+)$`)
+var printed = regexp.MustCompile(`_(count|sum|bucket_[\w.+-]+)$`)
 
 // resolveMetricNames replaces names in their printed form by those of the metrics. It returns an error for
 // an unknown name, because a misspelt metric would look like one without values.
@@ -65,12 +67,13 @@ func resolveMetricNames(names, known []string) error {
 		return nil
 	}
 	for i, name := range names {
-		if !slices.Contains(known, name) {
-			names[i] = printed.ReplaceAllString(name, "")
-		}
-		if !slices.Contains(known, names[i]) {
+		bare := printed.ReplaceAllString(name, "")
+		forms := []string{name, bare, metric.CustomPrefix + name, metric.CustomPrefix + bare}
+		k := slices.IndexFunc(forms, func(form string) bool { return slices.Contains(known, form) })
+		if k < 0 {
 			return fmt.Errorf("%w: unknown metric %q%s", ErrUsage, name, Suggest(name, known))
 		}
+		names[i] = forms[k]
 	}
 	return nil
 }
@@ -89,7 +92,7 @@ func checkLabels(s *metric.Snapshot, c *Call) error {
 			}
 		}
 		for _, v := range wanted {
-			if !slices.Contains(known, v) {
+			if !slices.Contains(known, v) && !hasCustomLabel(s, l, v) {
 				return fmt.Errorf("%w: no metric has %s=%s%s", ErrUsage, l, v, Suggest(v, known))
 			}
 		}
@@ -116,8 +119,9 @@ func showMetrics(s *metric.Snapshot, c *Call) Result {
 	if c.Bool("aggregate", true) {
 		rows = metric.Sum(rows)
 	}
+	custom := selectCustom(s, c)
 	if c.Format == FormatJSON {
-		return metricsTable(rows, c.Bool("with-descriptions", false))
+		return metricsTable(rows, custom, c.Bool("with-descriptions", false))
 	}
 	var b strings.Builder
 	if !filtered {
@@ -131,11 +135,17 @@ func showMetrics(s *metric.Snapshot, c *Call) Result {
 		}
 		writeMetric(&b, &rows[i])
 	}
+	for i := range custom {
+		if c.Bool("with-descriptions", false) {
+			fmt.Fprintf(&b, "# %s\n", cmp.Or(custom[i].Help, "Defined by "+custom[i].Source+"."))
+		}
+		writeCustom(&b, &custom[i])
+	}
 	return Text(b.String())
 }
 
 // metricsTable returns a row for each line that writeMetric would write.
-func metricsTable(rows []metric.Row, descriptions bool) Table {
+func metricsTable(rows []metric.Row, custom []metric.CustomMetric, descriptions bool) Table {
 	t := Table{Columns: []string{"name", "kind", "labels", "value"}}
 	if descriptions {
 		t.Columns = append(t.Columns, "description")
@@ -145,6 +155,12 @@ func metricsTable(rows []metric.Row, descriptions bool) Table {
 		for name, value := range samples(r) {
 			row := []any{name, r.Kind.String(), labelPairs(r), value, r.Help}
 			t.Rows = append(t.Rows, row[:len(t.Columns)])
+		}
+	}
+	for i := range custom {
+		m := &custom[i]
+		for x := range customSamples(m) {
+			t.Rows = append(t.Rows, []any{x.name, m.Kind.String(), x.labels, x.value, m.Help}[:len(t.Columns)])
 		}
 	}
 	return t

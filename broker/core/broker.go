@@ -145,6 +145,7 @@ func New(cfg *Config, p Parts) (*Broker, error) {
 	}
 	b.Metrics.Listeners.Set(b.Listeners.listenerRows)
 	b.Metrics.AlarmRows.Set(b.alarmRows)
+	b.Metrics.Custom.OnOverflow = b.Listeners.stateChange
 	b.apply(cfg)
 	if err := b.SetHooks(nil); err != nil {
 		return nil, err
@@ -229,6 +230,7 @@ func (b *Broker) redistribute(now time.Time, from *registry.Client, permanent bo
 // apply applies the settings that take effect for new connections.
 func (b *Broker) apply(cfg *Config) {
 	b.config.Store(cfg)
+	b.Metrics.Custom.SetLimit(cfg.Metrics.MaxSeries)
 	for _, g := range b.Failovers.all() {
 		g.apply(cfg)
 	}

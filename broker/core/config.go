@@ -41,6 +41,11 @@ type Config struct {
 
 	Pressure pressure.Config
 
+	Metrics struct {
+		_         struct{} `doc:"Custom metrics"`
+		MaxSeries int      `key:"metrics.max_series" default:"10000" range:"1..1000000" unit:"series" reload:"live" doc:"Maximum number of series of all metrics that scripts and topic_metric define. A series of a histogram counts as its number of buckets plus 3. Updates that need a further series are dropped and counted. Lowering the limit removes no series."`
+	}
+
 	Alarms AlarmConfig
 	Admin  AdminConfig
 	Log    LogConfig

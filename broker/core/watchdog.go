@@ -40,6 +40,7 @@ type readings struct {
 	uses                  map[string]use // by listener, "" = all; and descriptors
 	memory, retained      use            // bytes
 	down                  map[string]string
+	overflowing           map[string]string // custom metrics, each with the limit that it has reached
 }
 
 // descriptors is the subject of connections_high for file descriptors.
@@ -145,6 +146,14 @@ func (w *watchdog) check(now time.Time, c *AlarmConfig, v readings) {
 	for name, state := range v.down {
 		w.set(now, alarm.ListenerDown, name, true, "the listener is "+state+" and accepts no connections", 0)
 	}
+	for name := range w.last.overflowing {
+		if _, still := v.overflowing[name]; !still {
+			w.set(now, alarm.MetricSeriesLimit, name, false, "", 0)
+		}
+	}
+	for name, limit := range v.overflowing {
+		w.set(now, alarm.MetricSeriesLimit, name, true, "updates for new label values are dropped: the metric has reached "+limit, 0)
+	}
 	w.last, w.at = v, now
 	w.alarms.Explain(w.cause)
 }
@@ -201,7 +210,7 @@ func (b *Broker) watch() {
 	}
 }
 
-// stateChange wakes the watchdog, so that the alarm about a listener or memory follows immediately.
+// stateChange wakes the watchdog, so that the alarm about a listener, memory or a metric follows immediately.
 func (ls *Listeners) stateChange() {
 	select {
 	case ls.stateChanged <- struct{}{}:
@@ -220,7 +229,8 @@ func (b *Broker) levelChange(l pressure.Level) {
 // readings returns the present readings.
 func (b *Broker) readings() (*AlarmConfig, readings) {
 	m := b.Metrics
-	v := readings{drops: m.QueueMessageDrop.Count(), uses: map[string]use{}, down: map[string]string{}}
+	v := readings{drops: m.QueueMessageDrop.Count(), uses: map[string]use{}, down: map[string]string{},
+		overflowing: m.Custom.Overflowing(time.Now())}
 	for _, code := range []uint8{4, 5} { // MQTT 3.1.1 §3.2.2.3: bad user name or password, not authorized
 		v.refusals += m.MQTTConnackSent.ForReturn(code).Count()
 	}

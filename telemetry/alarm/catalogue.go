@@ -31,6 +31,11 @@ var (
 		Remedy:  "find out why the clients with the largest queues are not reading, delete their sessions, or raise memory_limit",
 		Command: "query SELECT client_id, queue_bytes FROM queues ORDER BY queue_bytes DESC LIMIT 10"})
 
+	MetricSeriesLimit = declare(Entry{Text: "metric_series_limit", Number: 70, Severity: Warning, Subject: "metric",
+		Help:    "A custom metric has too many series. Updates for new label values are dropped and counted; existing series are still updated. Clears after a minute without a dropped update.",
+		Remedy:  "use labels with fewer values, let silent series expire, or raise the limit named in the alarm",
+		Command: "metrics custom SUBJECT"})
+
 	ClockSkew = declare(Entry{Text: "clock_skew", Number: 14, Severity: Warning,
 		Help:    "The system clock disagrees with the store. At startup, it was earlier than the newest timestamp in the store, or more than a day later. Expiry is suspended for a minute; then the broker trusts the clock.",
 		Remedy:  "correct the clock if it is wrong, and run chrony or systemd-timesyncd",

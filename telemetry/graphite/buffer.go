@@ -9,7 +9,7 @@ import (
 // point is one value with its full name.
 type point struct {
 	name  string
-	value int64
+	value Value
 }
 
 // round holds the points of one snapshot.

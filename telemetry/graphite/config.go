@@ -31,9 +31,10 @@ type Default struct {
 	Prefix    string        `key:"graphite_prefix" default:"" reload:"live" doc:"Prefix of all names, such as lunemq.node1."`
 	APIKey    value.Secret  `key:"graphite_api_key" protects:"graphite_" reload:"live" doc:"API key of a hosted Graphite service, prepended to each metric name."`
 	Labels    bool          `key:"graphite_include_labels" default:"off" reload:"live" doc:"Also send a series for each label value, under the name of the total: mqtt.publish.received.mqtt_version_5."`
+	Tags      bool          `key:"graphite_tags" default:"off" reload:"live" doc:"Send the labels of custom metrics as tags, custom.gauge.temp;device=b1, instead of in the path, custom.gauge.temp.device_b1. Needs Graphite 1.1 or later."`
 	Connect   time.Duration `key:"graphite_connect_timeout" default:"5000" unit:"ms" range:"1..10min" reload:"live" doc:"Timeout for connecting, and for each write."`
 	Reconnect time.Duration `key:"graphite_reconnect_timeout" default:"15000" unit:"ms" range:"1..1h" reload:"live" doc:"Maximum delay between connection attempts; the delay starts shorter and doubles."`
-	Buffer    int           `key:"graphite_buffer" default:"100000" range:"1000..10000000" unit:"points" reload:"live" doc:"Number of points buffered while the target is unreachable. They are sent later with their original timestamps. When the buffer is full, the oldest are dropped. A point takes about 24 bytes."`
+	Buffer    int           `key:"graphite_buffer" default:"100000" range:"1000..10000000" unit:"points" reload:"live" doc:"Number of points buffered while the target is unreachable. They are sent later with their original timestamps. When the buffer is full, the oldest are dropped. A point takes about 32 bytes."`
 }
 
 // Target is one graphite.NAME.
@@ -46,6 +47,7 @@ type Target struct {
 	Prefix    string        `key:"prefix" default:"" doc:"Prefix of all names."`
 	APIKey    value.Secret  `key:"api_key" doc:"API key of a hosted Graphite service, prepended to each metric name."`
 	Labels    bool          `key:"include_labels" default:"off" doc:"Also send a series for each label value."`
+	Tags      bool          `key:"tags" default:"off" doc:"See graphite_tags."`
 	Connect   time.Duration `key:"connect_timeout" default:"5000" unit:"ms" range:"1..10min" doc:"Timeout for connecting, and for each write."`
 	Reconnect time.Duration `key:"reconnect_timeout" default:"15000" unit:"ms" range:"1..1h" doc:"Maximum delay between connection attempts."`
 	Buffer    int           `key:"buffer" default:"100000" range:"1000..10000000" unit:"points" doc:"See graphite_buffer."`

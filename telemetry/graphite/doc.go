@@ -7,6 +7,7 @@
 //	....script.calls.script_a_lua.hook_on_publish 3 1700000000     for values with several labels, too
 //	....storage.write.microseconds.bucket.1000 9 1700000000        .count, .sum, .bucket.infinity
 //	....snapshot.number 4711 1700000000                            of the snapshot, for comparisons
+//	....custom.gauge.temp.device_b1 21.5 1700000000                a custom metric; with tags: temp;device=b1
 //
 // Each target has two goroutines. One takes a round of points per interval, at
 // moments that are multiples of it, so that each falls into a slot of carbon's

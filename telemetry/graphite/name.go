@@ -15,6 +15,7 @@ const maxSegment = 200
 type namer struct {
 	prefix string // API key and prefix, each with its dot
 	labels bool
+	tags   bool
 	names  map[string]string // names of the previous round, which shares their memory
 	index  map[string]int    // index of each name in the round under construction
 	out    []point
@@ -22,7 +23,7 @@ type namer struct {
 }
 
 func newNamer(t *Target) *namer {
-	n := &namer{labels: t.Labels}
+	n := &namer{labels: t.Labels, tags: t.Tags}
 	for _, part := range []string{t.APIKey.Reveal(), t.Prefix} {
 		if part != "" {
 			n.prefix += part + "."
@@ -52,6 +53,9 @@ func (n *namer) points(s *metric.Snapshot) []point {
 		if len(r.Labels) > 1 {
 			n.row(r, r.Labels)
 		}
+	}
+	for i := range s.Custom {
+		n.custom(&s.Custom[i])
 	}
 	n.names = n.next
 	return n.out
@@ -87,15 +91,20 @@ func (n *namer) row(r *metric.Row, labels []metric.Label) {
 
 func (n *namer) put(name string, v int64) {
 	if i, again := n.index[name]; again {
-		n.out[i].value += v
+		n.out[i].value.bits += uint64(v)
 		return
 	}
+	n.index[name] = len(n.out)
+	n.putValue(name, Int(v))
+}
+
+// putValue adds a value whose name is unique.
+func (n *namer) putValue(name string, v Value) {
 	full, known := n.names[name]
 	if !known {
 		full = n.prefix + name
 	}
 	n.next[name] = full
-	n.index[name] = len(n.out)
 	n.out = append(n.out, point{full, v})
 }
 

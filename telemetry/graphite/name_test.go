@@ -107,7 +107,7 @@ func TestNames_Catalogue(t *testing.T) {
 
 // TestPickle reads a batch as Python's pickle machine does.
 func TestPickle(t *testing.T) {
-	batch := []Metric{{"a.b", 7, 1_700_000_000}, {"é", -1, 1 << 33}, {"", 1 << 62, 0}, {"m", -1 << 62, 1}}
+	batch := []Metric{{"a.b", Int(7), 1_700_000_000}, {"é", Int(-1), 1 << 33}, {"", Int(1 << 62), 0}, {"m", Int(-1 << 62), 1}}
 	b := appendPickle([]byte("before"), batch)[6:]
 	if int(binary.BigEndian.Uint32(b)) != len(b)-4 || !bytes.HasPrefix(b[4:], []byte("\x80\x02](")) || !bytes.HasSuffix(b, []byte("e.")) {
 		t.Fatalf("got % x", b)
@@ -133,7 +133,7 @@ func TestPickle(t *testing.T) {
 		}
 	}
 	for i, m := range batch {
-		if got, want := stack[i], any([2]any{m.Name, [2]any{m.Time, m.Value}}); got != want {
+		if got, want := stack[i], any([2]any{m.Name, [2]any{m.Time, int64(m.Value.bits)}}); got != want {
 			t.Errorf("got %v, want %v", got, want)
 		}
 	}
@@ -179,7 +179,7 @@ func TestUDP_Closed(t *testing.T) {
 	if err := sink.Connect(); err != nil {
 		t.Fatal(err)
 	}
-	if err := sink.SendMetrics([]Metric{{"a", 1, 2}}); err != nil {
+	if err := sink.SendMetrics([]Metric{{"a", Int(1), 2}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-sink.lost; err == nil || !strings.Contains(err.Error(), "refused") || received[0] {
@@ -199,7 +199,7 @@ func TestSink_Pickles(t *testing.T) {
 	}
 	list := make([]Metric, 1200)
 	for i := range list {
-		list[i] = Metric{fmt.Sprint("name", i), int64(i), 1}
+		list[i] = Metric{fmt.Sprint("name", i), Int(int64(i)), 1}
 	}
 	go func() { _ = sink.SendMetrics(list) }()
 	for _, want := range []int{500, 500, 200} {

@@ -15,7 +15,7 @@ const maxBatch = 500
 //	80 02          protocol            58 LEN4 UTF-8   text, length little endian
 //	5D 28 ... 65   list of all marked  4A INT4         integer, 4 bytes little endian
 //	2E             end                 8A 08 INT8      integer, 8 bytes little endian
-//	86             the two things before become a pair
+//	86             pair of the last two  47 FLOAT8     IEEE 754 double, big endian
 //
 // Spec: carbon, "The pickle protocol"; Python pickletools.
 func appendPickle(b []byte, batch []Metric) []byte {
@@ -25,7 +25,11 @@ func appendPickle(b []byte, batch []Metric) []byte {
 		b = append(b, 'X')
 		b = binary.LittleEndian.AppendUint32(b, uint32(len(m.Name)))
 		b = append(b, m.Name...)
-		b = appendInt(appendInt(b, m.Time), m.Value)
+		if b = appendInt(b, m.Time); m.Value.float {
+			b = binary.BigEndian.AppendUint64(append(b, 'G'), m.Value.bits)
+		} else {
+			b = appendInt(b, int64(m.Value.bits))
+		}
 		b = append(b, 0x86, 0x86)
 	}
 	b = append(b, 'e', '.')

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
 // Sink sends metrics to a server. One goroutine calls its methods; any goroutine may call
@@ -25,9 +28,21 @@ type Sink interface {
 // Metric is one value at one time.
 type Metric struct {
 	Name  string
-	Value int64
+	Value Value
 	Time  int64 // Unix seconds
 }
+
+// Value is an integer, or a finite floating-point number.
+type Value struct {
+	bits  uint64
+	float bool
+}
+
+// Int returns an integer as a Value.
+func Int(n int64) Value { return Value{bits: uint64(n)} }
+
+// Float returns a floating-point number as a Value.
+func Float(f float64) Value { return Value{math.Float64bits(f), true} }
 
 // Limits of one write.
 const (
@@ -155,7 +170,12 @@ func (c *carbon) lines(list []Metric, size int) error {
 // appendLine appends NAME VALUE TIME and a line feed.
 func appendLine(b []byte, m *Metric) []byte {
 	b = append(append(b, m.Name...), ' ')
-	b = append(strconv.AppendInt(b, m.Value, 10), ' ')
+	if m.Value.float {
+		b = append(b, metric.FormatValue(math.Float64frombits(m.Value.bits))...)
+	} else {
+		b = strconv.AppendInt(b, int64(m.Value.bits), 10)
+	}
+	b = append(b, ' ')
 	return append(strconv.AppendInt(b, m.Time, 10), '\n')
 }
 

@@ -79,6 +79,9 @@ type Broker struct {
 	ConfigReloads, ConfigReloadErrors Counter
 	CertificateReloadErrors           Counter
 
+	// Custom has the metrics that are defined at run time.
+	Custom Custom
+
 	// Alarms, a change of text not counted.
 	AlarmsRaised Counter
 

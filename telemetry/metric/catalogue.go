@@ -22,6 +22,7 @@ type Catalogue struct {
 	schema   *Schema
 	series   []series
 	tables   []tableSource
+	custom   *Custom
 	registry metrics.Registry
 	declared map[string]bool // names in schema
 
@@ -53,9 +54,10 @@ type tableSource struct {
 // NewCatalogue binds the metrics of the core to b and g. It panics when a declaration
 // names no instrument, which the package's tests exclude.
 func NewCatalogue(b *Broker, g *Gauges) *Catalogue {
-	c := &Catalogue{process: newProcess(), registry: metrics.NewRegistry(), declared: map[string]bool{},
+	c := &Catalogue{process: newProcess(), custom: &b.Custom, registry: metrics.NewRegistry(), declared: map[string]bool{},
 		schema: &Schema{coreEntries(), slices.Clone(tables)}}
-	places := []reflect.Value{reflect.ValueOf(b).Elem(), reflect.ValueOf(g).Elem(), reflect.ValueOf(c.process).Elem()}
+	places := []reflect.Value{reflect.ValueOf(b).Elem(), reflect.ValueOf(g).Elem(), reflect.ValueOf(c.process).Elem(),
+		reflect.ValueOf(c.custom).Elem()}
 	for i := range tables {
 		t := &tables[i]
 		if f := field(places, t.Field); f.IsValid() {
@@ -196,5 +198,6 @@ func (c *Catalogue) Reset() {
 			s.clear()
 		}
 	}
+	c.custom.reset()
 	c.last, c.reset = nil, time.Now()
 }

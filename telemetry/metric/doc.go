@@ -7,6 +7,9 @@
 // plugin, or in the table of its area. It has VerneMQ's name if VerneMQ has the metric. Its OID
 // never changes once published.
 //
+// Metrics whose names and labels are only known at run time, such as those of scripts, are in Custom. They have
+// floating-point values, and a bounded number of series that may expire.
+//
 // Snapshots read the instruments from a go-metrics registry, in which plugins may register their
 // own: see Catalogue.Registry.
 //

@@ -18,7 +18,7 @@ type Entry struct {
 	// Name is the metric's name in all exporters, VerneMQ's where it has one;
 	// words are separated by underscores.
 	Name string
-	// Field is the instrument: the name of a field of Broker or Gauges, or of
+	// Field is the instrument: the name of a field of Broker, Gauges or Custom, or of
 	// the process statistics that the package reads itself. INSTRUMENT.FIELD
 	// is a field of the rows of a Rows or a Vector; of Connacks it is the packets with
 	// one return code, by its name. For a metric of a plugin it is Definition.Field.
@@ -64,6 +64,7 @@ func coreEntries() []Entry {
 		socketEntries, mqttEntries, queueEntries, routerEntries, retainEntries,
 		systemEntries, storeEntries, hookEntries, balanceEntries, clusterEntries,
 		listenerEntries, exporterEntries, alarmEntries, limitEntries, recordsEntries, spoolEntries,
+		customEntries,
 	} {
 		all = append(all, area...)
 	}

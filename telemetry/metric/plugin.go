@@ -92,6 +92,8 @@ func (s *Schema) add(d Definition) (err error) {
 	switch {
 	case !validName.MatchString(d.Name):
 		return errors.New("use lower-case words, separated by underscores")
+	case strings.HasPrefix(d.Name, CustomPrefix):
+		return errors.New("the prefix " + CustomPrefix + " is reserved for metrics that are defined at run time")
 	case slices.ContainsFunc(s.Entries, func(o Entry) bool { return o.Name == d.Name }):
 		return errors.New("it already exists; prefix it with the plugin's name")
 	case !s.isFree(d.OID):

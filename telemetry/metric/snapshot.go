@@ -74,6 +74,8 @@ type Snapshot struct {
 	// Tables are the tables with an instrument for their rows, in the order of the
 	// catalogue.
 	Tables []TableRows
+	// Custom has the metrics that are defined at run time, ordered by name.
+	Custom []CustomMetric
 
 	sourceRows map[string][]reflect.Value // source rows of Tables by name; nil once the snapshot is complete
 }
@@ -92,6 +94,7 @@ func (c *Catalogue) Snapshot(now time.Time) *Snapshot {
 	c.number++
 	s := &Snapshot{Number: c.number, Time: now, Reset: c.reset, Rows: make([]Row, 0, len(c.series)),
 		sourceRows: map[string][]reflect.Value{}}
+	s.Custom = c.custom.Snapshot(now) // first, so that the rows count what expires
 	for _, t := range c.tables {
 		rows := t.rows()
 		s.sourceRows[t.table.Name] = rows

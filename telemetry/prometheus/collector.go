@@ -23,15 +23,23 @@ func (c collector) Collect(out chan<- prom.Metric) {
 	for i := range c.snapshot.Rows {
 		out <- c.convert(&c.snapshot.Rows[i])
 	}
+	for i := range c.snapshot.Custom {
+		c.collectCustom(&c.snapshot.Custom[i], out)
+	}
+}
+
+// labelName returns the name under which a label is exported: node and le are reserved.
+func labelName(name string) string {
+	if name == "node" || name == "le" {
+		return "exported_" + name
+	}
+	return name
 }
 
 func (c collector) convert(r *metric.Row) prom.Metric {
 	labels := prom.Labels{"node": c.node}
 	for _, l := range r.Labels {
-		if l.Name == "node" || l.Name == "le" { // reserved
-			l.Name = "exported_" + l.Name
-		}
-		labels[l.Name] = strings.ToValidUTF8(l.Value, "\ufffd")
+		labels[labelName(l.Name)] = strings.ToValidUTF8(l.Value, "\ufffd")
 	}
 	desc := prom.NewDesc(c.namespace+Name(r.Name, r.Kind), r.Help, nil, labels)
 	var m prom.Metric

@@ -54,6 +54,7 @@ func (c *catalogue) storageAggregation() string {
 		}
 		b.WriteString("[" + name + "]\npattern = " + pattern + "\nxFilesFactor = 0\naggregationMethod = " + method + "\n\n")
 	}
+	b.WriteString("[lunemq_custom_gauges]\npattern = ^lunemq\\.([^.]+\\.)*custom\\.gauge\\.\nxFilesFactor = 0\naggregationMethod = average\n\n")
 	section("lunemq_least", least, "min")
 	section("lunemq_gauges", gauges, "average")
 	section("lunemq_counters", nil, "last")

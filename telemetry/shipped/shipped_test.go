@@ -139,7 +139,7 @@ func TestCarbon_Aggregation(t *testing.T) {
 			sections[len(sections)-1].method = v
 		}
 	}
-	if len(sections) != 3 {
+	if len(sections) != 4 {
 		t.Fatalf("%d sections", len(sections))
 	}
 	f := func(name, want string) {
@@ -154,6 +154,9 @@ func TestCarbon_Aggregation(t *testing.T) {
 		}
 		t.Errorf("%s: no section", name)
 	}
+	f("lunemq.n1.custom.gauge.temp.device_b1", "average")
+	f("lunemq.custom.gauge.temp;device=b1", "average")
+	f("lunemq.n1.custom.counter.readings.device_b1", "last")
 	for _, e := range telemetrytest.Metrics().Entries {
 		dotted := strings.ReplaceAll(e.Name, "_", ".")
 		labels := strings.Repeat(".a_b", len(e.Labels))

@@ -4,8 +4,10 @@
 //	$SYS/NODE/snapshot/time             its time in milliseconds since 1970
 //	$SYS/NODE/mqtt/publish/received     the metric mqtt_publish_received
 //	$SYS/NODE/store/commit/microseconds/count, /sum, /bucket/10 ... /bucket/infinity
+//	$SYS/NODE/custom/temp/b1,north      the custom metric temp with the label values b1 and north
 //
-// Values are decimal text, summed over labels; buckets are cumulative. All values
+// Values are decimal text, summed over labels unless the metric is a custom one;
+// buckets are cumulative. All values
 // between two numbers belong to one snapshot, so that a reader can compare them
 // with other exporters. With systree_mosquitto_names the same snapshot is published
 // under Mosquitto's names ($SYS/broker/clients/connected and so on), too, retained

@@ -144,6 +144,29 @@ func (w *writer) verneMQ(s *metric.Snapshot, sums []metric.Row) {
 			put(topic+"/bucket/"+bound, seen)
 		}
 	}
+	for i := range s.Custom {
+		w.custom(root+"custom/", &s.Custom[i])
+	}
+}
+
+// custom publishes the series of a custom metric. All label values are in one level, so that no topic exceeds the default
+// of topic_max_depth.
+func (w *writer) custom(root string, m *metric.CustomMetric) {
+	for i := range m.Series {
+		s, topic := &m.Series[i], root+m.Name
+		if len(s.Labels) > 0 {
+			topic += "/" + s.Key()
+		}
+		if m.Kind != metric.KindHistogram {
+			w.put(topic, metric.FormatValue(s.Value), w.cfg.Retain)
+			continue
+		}
+		w.put(topic+"/count", strconv.FormatInt(s.Count(), 10), w.cfg.Retain)
+		w.put(topic+"/sum", metric.FormatValue(s.Value), w.cfg.Retain)
+		for k, n := range s.Buckets {
+			w.put(topic+"/bucket/"+strings.ReplaceAll(m.Bound(k), "+", ""), strconv.FormatInt(n, 10), w.cfg.Retain)
+		}
+	}
 }
 
 // lifetime is the expiry interval of retained messages, in intervals.

@@ -11,6 +11,7 @@
 //	.1.AREA.N.1.C columns of tables, N from 100 on; C from 101 on repeats the index as texts
 //	.1.AREA.N     N from 201 on: the scalar N-200 of bytes, in megabytes
 //	.1.18         the node, .1.19 histograms, .1.20 objects of notifications
+//	.1.30.100     series of custom metrics, .1.30.101 their buckets (custom.go)
 //	.2            conformance: .1 compliances, .2 groups
 //
 // Spec: RFC 2578, RFC 2579, RFC 2580.

@@ -148,6 +148,9 @@ func busy() (*View, *metric.Catalogue) {
 	c, plugins := telemetrytest.Catalogue(b, &metric.Gauges{LimitMemory: func() int64 { return 1 << 40 }, RouterSubscriptions: func() int64 { return 1 << 40 }},
 		metric.Definition{Name: "plugin_wait", Unit: "microseconds", Instrument: new(metric.Histogram)},
 		metric.Definition{Name: "plugin_rows", Instrument: &labelled, Field: "N", Table: &metric.Table{Name: "plugin", Index: []metric.Column{{Name: "name", Field: "Name"}}}})
+	if f, err := b.Custom.Declare("script a.lua", metric.Spec{Name: "size", Kind: metric.KindHistogram, Buckets: []float64{1}}); err == nil {
+		f.Observe(time.Unix(1, 0), 2)
+	}
 	b.MQTTPublishReceived.V4.Inc(3)
 	b.MQTTPubackSent.For(0x97).Inc(4)
 	b.MQTTPubackSent.For(0x10).Inc(1)

@@ -163,6 +163,7 @@ func (m *Module) objects() []object {
 	all = append(all, m.packetTypeObjects()...)
 	all = append(all, histogramObjects()...)
 	all = append(all, notifyObjects()...)
+	all = append(all, customObjects()...)
 	for i := range all {
 		o := &all[i]
 		o.area, _, _ = strings.Cut(o.oid, ".")

@@ -29,7 +29,7 @@ type View struct {
 
 	mu   sync.Mutex
 	from *metric.Snapshot // source of tree
-	tree tree
+	tree agent.Tree
 }
 
 // NewView returns a View of the snapshots of source, below the enterprise's OID.
@@ -95,7 +95,7 @@ func (b *builder) add(oid string, v agent.Value) {
 }
 
 // build makes the tree of a snapshot.
-func (v *View) build(s *metric.Snapshot) tree {
+func (v *View) build(s *metric.Snapshot) agent.Tree {
 	b := &builder{root: v.objects, tables: v.tables, rows: make([]agent.VarBind, 0, 2*len(s.Rows)), named: map[string]string{}}
 	v.addNode(b, s)
 	rows := slices.DeleteFunc(slices.Clone(s.Rows), func(r metric.Row) bool { return r.OID == "" }) // not in the MIB
@@ -126,7 +126,8 @@ func (v *View) build(s *metric.Snapshot) tree {
 			b.addFacts(&s.Tables[i])
 		}
 	}
-	return tree{agent.NewSorted(b.rows), v.objects, v.accessible()}
+	series, buckets := customTrees(v.objects, s.Custom)
+	return agent.Join(tree{agent.NewSorted(b.rows), v.objects, v.accessible()}, series, buckets)
 }
 
 func (v *View) addNode(b *builder, s *metric.Snapshot) {

@@ -9,6 +9,7 @@ import * as login from "./login.js";
 import * as explain from "./explain.js";
 import * as overview from "./overview.js";
 import * as listeners from "./listeners.js";
+import * as metrics from "./metrics.js";
 import * as queues from "./queues.js";
 import * as retained from "./retained.js";
 import * as script from "./script.js";
@@ -21,8 +22,8 @@ import * as trace from "./trace.js";
 import { watch } from "./state.js";
 
 // views have a title and open(place, parameters, signal), which fills place until signal ends.
-const views = { "": overview, sessions, queues, subscriptions, retained, scripts, listeners, trace, client, configuration, session, script, explain };
-const menu = ["", "sessions", "queues", "subscriptions", "retained", "scripts", "listeners", "trace", "client", "configuration"];
+const views = { "": overview, sessions, queues, subscriptions, retained, scripts, listeners, trace, client, configuration, metrics, session, script, explain };
+const menu = ["", "sessions", "queues", "subscriptions", "retained", "scripts", "listeners", "trace", "client", "configuration", "metrics"];
 const under = { session: "sessions", script: "scripts", explain: "" };
 
 const main = document.getElementById("main");
@@ -34,7 +35,7 @@ function route() {
   const [name, query] = location.hash.replace(/^#\/?/, "").split("?");
   const view = views[name] || overview;
   const current = under[name] ?? (views[name] ? name : "");
-  put(nav, menu.map((m, i) => el("a", { href: "#/" + m, "aria-current": m === current ? "page" : null, title: "key " + ((i + 1) % 10) }, views[m].title)),
+  put(nav, menu.map((m, i) => el("a", { href: "#/" + m, "aria-current": m === current ? "page" : null, title: i < 10 ? "key " + ((i + 1) % 10) : null }, views[m].title)),
     key.get() ? el("a", { href: "#/leave", class: "leave" }, "Log out") : null);
   show(view, new URLSearchParams(query));
 }
