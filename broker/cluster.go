@@ -23,6 +23,8 @@ type Cluster interface {
 	Examiner
 	// ID implements Host.ClusterID.
 	ID(cfg *conf.Result) string
+	// Leader implements Host.Leader. It is only called after Ready.
+	Leader() bool
 
 	// Open opens the listeners for other nodes and the membership, if the configuration has a cluster.
 	Open(p *Parent) error

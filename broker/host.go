@@ -26,7 +26,8 @@ import (
 // and spools in services.go.
 type Host struct {
 	Log *slog.Logger
-	// Metrics has the instruments of the broker, and Catalogue takes snapshots of all metrics.
+	// Metrics has the instruments of the broker. Metrics.Custom takes metrics whose names or labels are only known at
+	// run time. Catalogue takes snapshots of all metrics.
 	Metrics   *metric.Broker
 	Catalogue *metric.Catalogue
 	Alarms    *alarm.List
@@ -88,6 +89,15 @@ func (h *Host) ClusterID() string {
 		return c.ID(h.Config())
 	}
 	return ""
+}
+
+// Leader reports whether this node is the one that does work which must not be done twice in a cluster. At any moment that
+// is at most one node, and never one that is cut off from etcd or from most other nodes. After a failure of the leader
+// there is none until its lease has expired. A broker without a cluster is the leader. Leader returns false until
+// Broker.Start has returned, and does not block.
+func (h *Host) Leader() bool {
+	c := h.broker.program.Cluster
+	return h.broker.serving.Load() && (c == nil || c.Leader())
 }
 
 // Started returns the time at which the broker has started.

@@ -92,6 +92,25 @@ func (n *node) Close() {
 // Waiting implements core.Cluster.
 func (n *node) Waiting() int64 { return n.cluster.Waiting() }
 
+// Leader implements broker.Cluster.
+func (n *node) Leader() bool {
+	if n.cluster == nil {
+		return true
+	}
+	// The lease of the replicas ends before this node can fail over, which lets the next node in etcd lead.
+	d, _ := n.directory.(*etcd.Directory)
+	if d == nil || n.standalone || !n.cluster.Lease().Held() || !d.Leader() {
+		return false
+	}
+	alive := 0
+	for _, m := range d.View().Members {
+		if m.Alive {
+			alive++
+		}
+	}
+	return 2*(1+n.cluster.Links()) >= alive // a node may reach etcd and still be cut off from the others
+}
+
 // Members implements core.Cluster.
 func (n *node) Members() int64 { return int64(len(n.directory.View().Members)) }
 

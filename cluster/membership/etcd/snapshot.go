@@ -32,6 +32,7 @@ type life struct {
 	Run         string `json:"run"`
 	Address     string `json:"address"`
 	lease       clientv3.LeaseID
+	revision    int64 // of etcd, at which the lease was acquired
 }
 
 // snapshot is the content of all keys below the prefix at one moment.
@@ -65,7 +66,7 @@ func (k *keys) parse(kvs []*mvccpb.KeyValue) (*snapshot, error) {
 			err = errors.Join(err, json.Unmarshal(kv.Value, &r))
 			s.book.Members[id] = r
 		} else if name, ok := strings.CutPrefix(key, k.alive); ok {
-			l := life{lease: clientv3.LeaseID(kv.Lease)}
+			l := life{lease: clientv3.LeaseID(kv.Lease), revision: kv.ModRevision}
 			id, err = parseNode(name)
 			err = errors.Join(err, json.Unmarshal(kv.Value, &l))
 			s.alive[id] = l
