@@ -33,7 +33,7 @@ var layers = [][]string{
 		"broker/store", "broker/transport/engine/epoll", "broker/transport/engine/goroutine", "broker/transport/listener",
 		"cluster/forward/stream", "cluster/gossip", "cluster/handover/migration", "cluster/membership/etcd/member",
 		"cluster/membership/memory", "cluster/transport/call", "cluster/transport/link", "cmd/internal/systemd", "conf",
-		"telemetry/logs", "telemetry/snmp/agent"},
+		"scripting/resources", "telemetry/logs", "telemetry/snmp/agent"},
 	{"broker/admin/alarms", "broker/admin/debug", "broker/admin/diagnose", "broker/admin/history", "broker/admin/query", "broker/admin/remote",
 		"broker/admin/web", "broker/hook/schema", "broker/hook/trace", "broker/mqtt/client", "broker/plugins/internal/pwhash", "broker/plugins/internal/watched",
 		"broker/plugins/sink/target",

@@ -34,7 +34,8 @@ NAME_test.lua, or a script: then its own NAME_test.lua is run, or the events of
 
 The fields are those of the hook's argument table. {"base64": "..."} stands for
 a string that is not UTF-8. lunemq-admin script record prints such events of the
-running broker.
+running broker. "after" lets time pass before the call, and calls the timers that
+become due; a line may have just this field.
 
 FILE may be a module in WebAssembly, NAME.wasm, as well.
 
@@ -111,6 +112,7 @@ func (p *plugin) script(_ context.Context, proc *broker.Process) int {
 const (
 	maxTryEvents = 1000
 	tryTimeout   = time.Second
+	tryTimers    = 10 * time.Second // for all timers together
 )
 
 // tryCommand returns the command that shows what a script would answer to events, without
@@ -155,7 +157,7 @@ func (p *plugin) try(host *broker.Host, name, text, events string) (admin.Result
 	cfg.Timeout = min(cfg.Timeout, tryTimeout)
 	var out bytes.Buffer
 	failed, err := scripttest.Run(scripttest.Options{File: file, Events: list, Bundled: cfg.BundledDir, Config: cfg,
-		Out: &out, Start: time.Now(), CacheDir: compiledDir(res),
+		Out: &out, Start: time.Now(), TimerLimit: tryTimers, CacheDir: compiledDir(res),
 		Host: func(log *slog.Logger) *lualib.Host {
 			h := p.newLibraries(log, res, host).DryRun()
 			h.Log = log

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync/atomic"
+	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
@@ -14,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/scripting/lua/authcache"
 	"github.com/lunemq/lunemq/scripting/lua/luaconv"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
+	"github.com/lunemq/lunemq/scripting/resources"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
@@ -35,10 +37,12 @@ func Plugin(drivers ...Driver) broker.Plugin { return &plugin{drivers: drivers} 
 type plugin struct {
 	drivers []Driver
 	metrics engine.Metrics
+	stats   resources.Stats
 	engine  atomic.Pointer[engine.Engine] // nil while the plugin is off
 
 	host      *broker.Host
 	libraries *lualib.Host     // nil while the plugin is off
+	resources *resources.Host  // it outlives the engine, whose on_stop may still run when the next one starts
 	cache     *authcache.Cache // permissions that scripts gave to connected clients; it outlives the engine
 }
 
@@ -52,10 +56,13 @@ func (p *plugin) Settings() []any {
 	return list
 }
 
-func (p *plugin) Metrics() []metric.Definition { return p.metrics.Definitions() }
+func (p *plugin) Metrics() []metric.Definition {
+	return append(p.metrics.Definitions(), p.stats.Definitions()...)
+}
 
 func (*plugin) Alarms() []alarm.Name {
-	return []alarm.Name{engine.AlarmFailed, engine.AlarmLimits, engine.AlarmFailing}
+	return []alarm.Name{engine.AlarmFailed, engine.AlarmLimits, engine.AlarmFailing, engine.AlarmCallback,
+		resources.AlarmWarning, resources.AlarmCritical}
 }
 
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
@@ -70,8 +77,14 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		p.cache.Resume()
 		libraries.Cache = p.cache
 	}
+	if p.resources == nil {
+		ready := make(chan struct{})
+		host.OnReady(context.Background(), func() { close(ready) })
+		p.resources = &resources.Host{Metrics: &host.Metrics.Custom, Alarms: host.Alarms, Stats: &p.stats, Now: time.Now, Ready: ready,
+			Leader: host.Leader}
+	}
 	e, err := engine.Start(conf.Section[engine.Config](cfg), engine.Deps{Log: host.Log, Metrics: &p.metrics, Alarms: host.Alarms,
-		HookErrors: &host.Metrics.HookErrors, Host: libraries, Changed: host.HooksChanged, CacheDir: compiledDir(cfg)})
+		Resources: p.resources, HookErrors: &host.Metrics.HookErrors, Host: libraries, Changed: host.HooksChanged, CacheDir: compiledDir(cfg)})
 	if err != nil {
 		libraries.Close()
 		return err

@@ -38,6 +38,9 @@ func published(f manual.Facts) (lines []string) {
 				line += " " + p.Name
 			}
 			lines = append(lines, line)
+			for _, method := range fn.Methods {
+				lines = append(lines, "method "+fn.Returns+":"+method.Name)
+			}
 		}
 	}
 	for name := range schema.Hooks {

@@ -55,7 +55,7 @@ func Commands(running func() *Engine) []admin.Command {
 		{Path: "script show", Doc: "Show the scripts in the order in which they are called, with their hooks and errors\n\nEach hook of a script is a column with the average time of a call in µs.\nErrors are those of all its hooks, including exceeded limits. The hash is that of the\nactive version. A note lists the scripts that differ between nodes.",
 			Flags: []admin.Flag{{Name: "hooks", Kind: admin.FlagBool, Doc: "a row for each hook, with the results of its calls"},
 				{Name: "errors", Kind: admin.FlagBool, Doc: "a row for each of the last ten different errors of each script, with hook, client and line"}},
-			Columns: slices.Concat(columns, hookColumns[3:len(hookColumns)-1], errorColumns[1:2], errorColumns[3:], slices.Sorted(maps.Keys(slotsByName))),
+			Columns: slices.Concat(columns, hookColumns[3:len(hookColumns)-1], errorColumns[1:2], errorColumns[3:], slices.Sorted(maps.Keys(slotsByName)), callbackNames),
 			Scope:   admin.ScopeAll, Compare: noteDifferences,
 			Run: with(func(e *Engine, c *admin.Call) (admin.Result, error) {
 				if c.Bool("errors", false) {
@@ -101,13 +101,12 @@ func (e *Engine) show() admin.Table {
 		if v != nil {
 			hash = v.hash()
 			for _, name := range hookNames(v) {
-				average := int64(0)
-				if k, ok := slotsByName[name]; ok {
-					d := s.stats[k].Latency.Distribution()
-					average = int64(d.Sum / max(1, d.Count()))
-					errs += int64(s.stats[k].Errors.Count())
+				st := e.deps.Metrics.Hooks.Row(s.name, name)
+				d := st.Latency.Distribution()
+				errs += st.Errors.Count()
+				if i := slices.Index(t.Columns, name); i >= 0 { // its first timer may have fired just now
+					row[i] = d.Sum / max(1, d.Count())
 				}
-				row[slices.Index(t.Columns, name)] = average
 			}
 		}
 		copy(row, []any{s.name, status, hash, errs, problem, s.lastError()})
@@ -134,8 +133,8 @@ func (e *Engine) showHooks() admin.Table {
 		where, loaded := v.executionMode(), s.loaded.Format(time.RFC3339)
 		for _, name := range hooks {
 			row := []any{s.name, status, v.hash(), name, 0, 0, 0, 0, 0, 0, 0, where, v.instanceCount(), loaded, problem}
-			if k, ok := slotsByName[name]; ok {
-				st := s.stats[k]
+			if name != "" {
+				st := e.deps.Metrics.Hooks.Row(s.name, name)
 				d := st.Latency.Distribution()
 				copy(row[4:], []any{st.Calls.Count(), d.Sum / max(1, d.Count()), st.Accepted.Count(),
 					st.Refused.Count(), st.Next.Count(), st.Errors.Count(), st.Breaches.Count()})

@@ -132,28 +132,32 @@ func (c *call) end(d hook.Decision) {
 
 // failed counts the error of a call and logs it.
 func (e *core) failed(c *call) {
-	st := c.s.stats[c.slot]
+	e.reportFailure(c.s, c.s.stats[c.slot], c.slot.name(), c.client.ClientID, c.err)
+}
+
+// reportFailure counts and logs the error of a hook or a callback. clientID may be empty.
+func (e *core) reportFailure(s *Script, st *HookStats, name, clientID string, err error) {
 	st.Errors.Inc(1)
 	e.deps.HookErrors.Inc(1)
-	attrs := []any{"script", c.s.name, "hook", c.slot.name(), "err", c.err.Error()}
-	if c.client.ClientID != "" {
-		attrs = append(attrs, "client_id", c.client.ClientID)
+	attrs := []any{"script", s.name, "hook", name, "err", err.Error()}
+	if clientID != "" {
+		attrs = append(attrs, "client_id", clientID)
 	}
 	var limit *sandbox.LimitError
 	var inLua *sandbox.ScriptError
 	stack := ""
 	switch {
-	case errors.As(c.err, &limit):
+	case errors.As(err, &limit):
 		st.Breaches.Inc(1)
-		c.s.raiseLimitsAlarm()
+		s.raiseLimitsAlarm()
 		stack = limit.Stack
-	case errors.As(c.err, &inLua):
+	case errors.As(err, &inLua):
 		stack = inLua.Stack
 	}
 	if stack != "" {
 		attrs = append(attrs, "stack", stack)
 	}
-	c.s.errorLog.Log(logBurst, logEvery, func(n int64) {
+	s.errorLog.Log(logBurst, logEvery, func(n int64) {
 		if n > 0 {
 			attrs = append(attrs, "not_logged", n)
 		}

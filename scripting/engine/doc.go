@@ -10,6 +10,9 @@
 // is restored afterwards unless the script keeps its state. Scripts that may block or are slow run on workers
 // (hook.Plugin.Blocks), all others on the connection's event loop.
 //
+// Timers, on_start and on_stop of a version are called by one goroutine (callbacks.go). Package resources has its
+// timers, metrics and alarms.
+//
 // Locks: Engine.mu is held while scripts are loaded, but never during a call of a hook. No other
 // lock is taken while pool.mu is held.
 //

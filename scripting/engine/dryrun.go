@@ -3,6 +3,7 @@ package engine
 import (
 	"log/slog"
 
+	"github.com/lunemq/lunemq/scripting/resources"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
@@ -38,6 +39,7 @@ func (e *Engine) dryRun() any {
 func (v *version) dryRun(e *Engine) *version {
 	x := &version{engine: e, name: v.name, sum: v.sum, program: v.program, has: v.has, topics: v.topics}
 	x.cfg.Store(v.cfg.Load())
+	x.callbacks = &callbacks{v: x, resources: resources.Detached(v.name)}
 	x.onWorkers.Store(true) // the caller of a dry run may block
 	x.pool = x.newPool()
 	x.registerPool = x.pool

@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
+	"github.com/lunemq/lunemq/scripting/resources"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/logs"
 	"github.com/lunemq/lunemq/telemetry/metric"
@@ -28,7 +29,10 @@ type Deps struct {
 	HookErrors *metric.Counter
 	Alarms     *alarm.List // nil = none
 	Host       *lualib.Host
-	// Inline makes the engine call observing hooks synchronously, even for scripts that may block.
+	// Resources keeps the metrics, alarms and timers of scripts; nil = nothing exports their metrics.
+	Resources *resources.Host
+	// Inline makes the engine call observing hooks synchronously, even for scripts that may block. Timers are then
+	// called only by RunTimer.
 	Inline bool
 	// OnlyFiles loads the scripts of Config.Files, but not those of Config.Dir.
 	OnlyFiles bool
@@ -63,11 +67,12 @@ type Engine struct {
 
 // core is the part of the engine that calls of scripts use.
 type core struct {
-	deps    Deps
-	host    *lualib.Host
-	scripts atomic.Pointer[[]*Script]         // in the order in which they are called; immutable
-	mask    atomic.Pointer[[slots]hookStatus] // the hooks as the hook chain knows them
-	loopLog logs.Limit                        // limits warnings about scripts that cause endless loops
+	deps     Deps
+	host     *lualib.Host
+	scripts  atomic.Pointer[[]*Script]         // in the order in which they are called; immutable
+	mask     atomic.Pointer[[slots]hookStatus] // the hooks as the hook chain knows them
+	timerLog logs.Limit                        // limits warnings about lost timers
+	loopLog  logs.Limit                        // limits warnings about scripts that cause endless loops
 }
 
 // hookStatus says whether any script implements a hook, and whether that hook may block.
@@ -78,6 +83,9 @@ func Start(cfg *Config, d Deps) (*Engine, error) {
 	e := &Engine{sharedMemory: sandbox.NewMemory(int64(cfg.TotalMemory)), unloaded: map[string]bool{}}
 	if d.HookErrors == nil {
 		d.HookErrors = new(metric.Counter)
+	}
+	if d.Resources == nil {
+		d.Resources = resources.NewHost(d.Now, d.Alarms)
 	}
 	e.deps, e.host = d, d.Host
 	e.scripts.Store(&[]*Script{})
@@ -114,8 +122,8 @@ func Start(cfg *Config, d Deps) (*Engine, error) {
 func (e *Engine) Close() { e.Shutdown()() }
 
 // Shutdown stops watching the files and removes the engine's metrics and alarms, so that another engine
-// can start immediately. It does not wait. finish drains queued notifications for a few seconds
-// at most. Deciding hooks in progress complete.
+// can start immediately. It stops the timers, and does not wait. finish waits for on_stop, and drains queued
+// notifications for a few seconds at most. Deciding hooks in progress complete.
 func (e *Engine) Shutdown() (finish func()) {
 	e.deps.Metrics.Files.Set(nil)
 	e.watch.close()
@@ -128,9 +136,13 @@ func (e *Engine) Shutdown() (finish func()) {
 		s.clearLimitsAlarm()
 		if v := s.current.Load(); v != nil {
 			v.clearAlarms()
+			v.callbacks.halt()
 		}
 	}
-	return func() { e.observers.close(*e.scripts.Load()) }
+	return func() {
+		e.awaitCallbacks()
+		e.observers.close(*e.scripts.Load())
+	}
 }
 
 // Configure applies a configuration. servers are the databases whose settings have changed, see
@@ -240,6 +252,11 @@ func (e *Engine) updateLocked(cfg *Config, s *Script, force bool) error {
 	if err == nil {
 		next, err = e.newVersion(cfg, s.name, f)
 	}
+	if err == nil {
+		if err = next.callbacks.activate(s); err != nil {
+			next.retire()
+		}
+	}
 	if err != nil {
 		known := s.failed != nil && s.failed.Error() == err.Error() && !force
 		if s.failed = err; known {
@@ -286,7 +303,7 @@ func hookNames(v *version) (names []string) {
 			names = append(names, slot(i).name())
 		}
 	}
-	return names
+	return append(names, v.callbacks.names()...)
 }
 
 // reportLocked reports a script that failed to load.

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"github.com/lunemq/lunemq/scripting/lua/luaconv"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
+	"github.com/lunemq/lunemq/scripting/resources"
 )
 
 // luaProgram is a script in Lua with the modules that it requires. It implements program.
@@ -99,7 +101,7 @@ func (p *luaProgram) files() map[string][32]byte {
 func (p *luaProgram) load(v *version) (runner, properties, error) {
 	s := sandbox.New(sandbox.Options{Print: v.print, Now: v.engine.deps.Now, Line: v.engine.deps.Line,
 		Require: func(name string) (*sandbox.Program, error) { return p.require(v, name) }})
-	in := &luaState{version: v, state: s, args: luaconv.NewArgs(s, v.engine.host.Secrets)}
+	in := &luaState{version: v, state: s, port: v.callbacks.resources.NewPort(), args: luaconv.NewArgs(s, v.engine.host.Secrets)}
 	set, err := in.start(p)
 	if err != nil {
 		s.Close()
@@ -118,13 +120,14 @@ func (p *luaProgram) load(v *version) (runner, properties, error) {
 // start runs the script and reads its global variables.
 func (in *luaState) start(p *luaProgram) (set properties, err error) {
 	v, s := in.version, in.state
-	v.engine.host.Open(s, v.name)
+	v.engine.host.OpenWith(s, v.name, in.port)
 	s.SetGlobal("__SCRIPT_INSTANCE_ID__", lua.LNumber(p.lastInstanceID.Add(1)))
 	cfg := v.cfg.Load()
 	if err := s.Load(context.Background(), v.withSharedMemory(cfg.loadLimits()), p.main); err != nil {
 		return set, fmt.Errorf("%s failed to initialize: %w", v.name, withPosition(err))
 	}
-	if err := in.hooks(v.name); err != nil {
+	in.port.Loaded()
+	if err := cmp.Or(in.hooks(v.name), in.readCallbacks()); err != nil {
 		return set, err
 	}
 	if err := in.unify(); err != nil {
@@ -204,6 +207,9 @@ type luaState struct {
 	args    *luaconv.Args
 	fns     [slots]*lua.LFunction
 	unified bool // see unify
+
+	port      *resources.Port
+	callbacks map[string]any // on_start and on_stop, if it has them
 }
 
 // hooks reads the functions from the global table hooks.
@@ -288,4 +294,7 @@ func (in *luaState) Steps() int64 { return in.state.Steps() }
 func (in *luaState) Reset() bool { return in.state.Reset() }
 
 // Close implements runner.
-func (in *luaState) Close() { in.state.Close() }
+func (in *luaState) Close() {
+	in.port.Close()
+	in.state.Close()
+}

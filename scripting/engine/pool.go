@@ -23,6 +23,7 @@ type pool struct {
 	replace func(func())
 	failed  func(error)
 
+	wish       atomic.Pointer[wish] // see claim
 	retired    atomic.Bool
 	maxWaiting int          // maximum number of waiting calls
 	waiting    atomic.Int64 // number of waiting calls
@@ -155,7 +156,7 @@ func (p *pool) leave(mine chan *instance, have *instance) *instance {
 
 // put returns a state to the pool.
 func (p *pool) put(in *instance) {
-	if p.handToWaiter(in) {
+	if p.handToClaim(in) || p.handToWaiter(in) {
 		return
 	}
 	if p.retired.Load() {

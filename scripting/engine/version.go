@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/schema"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
+	"github.com/lunemq/lunemq/scripting/resources"
 )
 
 // program is the compiled content of a script's file, in Lua or WebAssembly. Safe for concurrent
@@ -25,6 +26,8 @@ type program interface {
 	hasSideEffects() bool
 	// mentions reports whether the script uses one of the libraries.
 	mentions(names []string) bool
+	// uses reports whether the script may declare metrics, and raise or clear alarms.
+	uses() resources.Uses
 	// files returns the files of its modules with the hashes of their contents.
 	files() map[string][32]byte
 	// lines returns the line numbers of statements in each of its files.
@@ -46,6 +49,12 @@ type runner interface {
 	// verdict of a refusal with a reason code. Errors are a *sandbox.LimitError or a
 	// *sandbox.ScriptError.
 	Run(slot int) (d hook.Decision, changed bool, err error)
+	// Port is its access to metrics, alarms and timers.
+	Port() *resources.Port
+	// Callback returns the callback on_start or on_stop, or nil. Invoke calls such a callback, or that of a timer, in
+	// place of Run.
+	Callback(name string) any
+	Invoke(callback any) error
 	// Position returns the line that has decided, or Line 0 if only the file is known.
 	Position(slot int, err error) sandbox.Position
 	// Steps returns the duration of the call in instructions of Lua.
@@ -69,6 +78,7 @@ type version struct {
 	// not use the instances of other calls. It equals pool if the script keeps its state or never
 	// waits.
 	registerPool *pool
+	callbacks    *callbacks
 
 	// onWorkers is set if the hooks are called on workers instead of loops. workerReason says why.
 	onWorkers    atomic.Bool
@@ -101,6 +111,7 @@ type properties struct {
 func (e *Engine) newVersion(cfg *Config, name string, f source) (*version, error) {
 	v := &version{engine: e, name: name, sum: f.sum}
 	v.cfg.Store(cfg)
+	v.callbacks = newCallbacks(v)
 	var err error
 	if v.program, err = e.compile(name, f.text); err != nil {
 		return nil, err
@@ -135,7 +146,7 @@ func (e *Engine) newVersion(cfg *Config, name string, f source) (*version, error
 	}
 	v.pool.created.Store(1)
 	v.pool.put(&instance{first})
-	if err := cmp.Or(v.pool.prefill(advance-1), v.registerPool.prefill(forRegister)); err != nil {
+	if err := cmp.Or(v.callbacks.prepare(first), v.pool.prefill(advance-1), v.registerPool.prefill(forRegister)); err != nil {
 		v.retire()
 		return nil, err
 	}
@@ -182,14 +193,16 @@ func (v *version) instanceCount() int64 {
 	if v.registerPool != v.pool {
 		n += v.registerPool.created.Load()
 	}
+	if own := v.callbacks.pool; own != v.pool {
+		n += own.created.Load()
+	}
 	return n
 }
 
 // retire takes the version out of service. Calls in progress complete.
 func (v *version) retire() {
 	v.clearAlarms()
-	v.pool.retire()
-	v.registerPool.retire()
+	v.callbacks.retire()
 }
 
 // usesDatabase reports whether the version may have connections to one of the databases.

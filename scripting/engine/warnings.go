@@ -75,7 +75,7 @@ const maxDiscarded = 10
 
 // warnDiscarded warns about each line where a hook changes data that is restored after the call.
 func (p *luaProgram) warnDiscarded(e *core, v *version, in *luaState) {
-	writes := in.state.DiscardedWrites(in.fns[:])
+	writes := in.state.DiscardedWrites(in.entryPoints())
 	inModule := func(w sandbox.Write) bool { return w.File != p.main.Name }
 	own := slices.DeleteFunc(slices.Clone(writes), inModule)
 	writes = append(own, slices.DeleteFunc(writes, func(w sandbox.Write) bool { return !inModule(w) })...)
@@ -113,7 +113,7 @@ func (in *luaState) unsetHooks(p *sandbox.Program) (names []string) {
 func (*luaProgram) unknown(r runner) (names []string) {
 	if t, ok := r.(*luaState).state.Global("hooks").(*lua.LTable); ok {
 		t.ForEach(func(k, f lua.LValue) {
-			if _, known := slotsByName[k.String()]; !known && f.Type() == lua.LTFunction {
+			if _, known := slotsByName[k.String()]; !known && f.Type() == lua.LTFunction && r.Callback(k.String()) == nil {
 				names = append(names, k.String())
 			}
 		})
@@ -155,7 +155,7 @@ func (in *luaState) misplacedGlobal() string {
 	if in.state.Global("hooks") != lua.LNil {
 		return ""
 	}
-	for _, name := range append(slices.Sorted(maps.Keys(slotsByName)), "hook", "Hooks") {
+	for _, name := range append(slices.Sorted(maps.Keys(slotsByName)), onStart, onStop, "hook", "Hooks") {
 		if in.state.Global(name) != lua.LNil {
 			return name
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
+	"github.com/lunemq/lunemq/scripting/resources"
 	"github.com/lunemq/lunemq/scripting/wasm"
 )
 
@@ -70,7 +71,8 @@ func (p wasmProgram) load(v *version) (runner, properties, error) {
 	l := v.withSharedMemory(v.cfg.Load().loadLimits())
 	l.Memory = int64(v.cfg.Load().MaxMemory) // an instance keeps its memory
 	log, name := v.engine.deps.Log, v.name   // not v, see wasm.Host
-	in, err := p.New(l, wasm.Host{Print: func(line string) { log.Info(line, "script", name) }, Now: v.engine.deps.Now})
+	in, err := p.New(l, wasm.Host{Print: func(line string) { log.Info(line, "script", name) }, Now: v.engine.deps.Now,
+		Port: v.callbacks.resources.NewPort()})
 	if err != nil {
 		return nil, set, err
 	}
@@ -86,6 +88,7 @@ func (p wasmProgram) load(v *version) (runner, properties, error) {
 	return in, set, nil
 }
 
+func (p wasmProgram) uses() resources.Uses     { return p.Uses() }
 func (wasmProgram) waits() string              { return "" }
 func (wasmProgram) hasSideEffects() bool       { return false }
 func (wasmProgram) mentions([]string) bool     { return false }

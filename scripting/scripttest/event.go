@@ -52,22 +52,29 @@ func newEvent(m map[string]any) (*Event, error) {
 	if err := e.arguments(m); err != nil {
 		return nil, err
 	}
-	switch v := m["after"].(type) {
+	var err error
+	if e.After, err = delay(m["after"]); err != nil {
+		return nil, err
+	}
+	e.want, err = expected(m["expect"])
+	return e, err
+}
+
+// delay returns the value of the field "after", which may be missing.
+func delay(after any) (time.Duration, error) {
+	switch v := after.(type) {
 	case nil:
+		return 0, nil
 	case float64:
-		e.After = time.Duration(v * float64(time.Second))
+		return time.Duration(v * float64(time.Second)), nil
 	case string:
 		d, err := time.ParseDuration(v)
 		if err != nil {
-			return nil, fmt.Errorf(`"after": %w`, err)
+			return 0, fmt.Errorf(`"after": %w`, err)
 		}
-		e.After = d
-	default:
-		return nil, fmt.Errorf(`"after": want seconds or a duration such as "10s", got %v`, v)
+		return d, nil
 	}
-	var err error
-	e.want, err = expected(m["expect"])
-	return e, err
+	return 0, fmt.Errorf(`"after": want seconds or a duration such as "10s", got %v`, after)
 }
 
 // verdicts has the values that an event may expect.

@@ -24,7 +24,9 @@ var testLimits = sandbox.Limits{Time: time.Minute, Instructions: 1e8, Memory: 25
 //	test.script(path)        loads a script, path relative to the test
 //	test.call(hook, fields)  calls a hook; returns {verdict, modifiers, error, log}
 //	test.published()         returns the messages that the script has published since the last such call
-//	test.advance(seconds)    lets virtual time pass
+//	test.advance(seconds)    lets virtual time pass, and calls the timers that become due
+//	test.metric(name, ...)   returns the value of the series with these label values, or nil
+//	test.alarms()            returns the texts of the script's active alarms by name
 //	test.equal(got, want)    fails with both values shown
 //
 // and the libraries that scripts have.
@@ -51,14 +53,14 @@ func (r *runner) luaTest(path string) error {
 			}
 			return 0
 		},
-		"call": r.luaCall,
+		"call": r.luaCall, "metric": r.luaMetric, "alarms": r.luaAlarms,
 		"published": func(L *lua.LState) int {
 			L.Push(toLua(r.published))
 			r.published = nil
 			return 1
 		},
 		"advance": func(L *lua.LState) int {
-			r.now = r.now.Add(time.Duration(float64(L.CheckNumber(1)) * float64(time.Second)))
+			r.advance(time.Duration(float64(L.CheckNumber(1)) * float64(time.Second)))
 			return 0
 		},
 		"equal": func(L *lua.LState) int {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lunemq/lunemq/scripting/engine"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
+	"github.com/lunemq/lunemq/scripting/resources"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
@@ -33,6 +34,8 @@ type Options struct {
 	CacheDir string
 	// Start is the initial virtual time.
 	Start time.Time
+	// TimerLimit is the real time that the calls of all timers may take, 0 = any.
+	TimerLimit time.Duration
 }
 
 // Run runs the script or test and prints each verdict with its modifiers and log lines, and the
@@ -60,7 +63,11 @@ func Run(o Options) (failed bool, err error) {
 	if err != nil {
 		return true, err
 	}
-	if r.calls == 0 && !r.failed {
+	if o.Events != "" && r.engine != nil {
+		r.printResources()
+	}
+	r.keepLines()
+	if r.close(); r.calls == 0 && !r.failed {
 		r.failed = true
 		fmt.Fprintf(o.Out, "nothing was tested: %s\n", remedy)
 	}
@@ -95,11 +102,16 @@ type runner struct {
 	// connections is reset when a script is loaded.
 	connections connections
 	failed      bool
+
+	resources                *resources.Host // of the current script
+	timerCalls, printedCalls int
+	timerTime                time.Duration // real time
 }
 
 func (r *runner) close() {
 	if r.engine != nil {
-		r.engine.Close()
+		r.callback("on_stop", false, r.engine.Close)
+		r.engine = nil
 	}
 }
 
@@ -123,8 +135,8 @@ func (r *runner) load(path string) error {
 	host.Broker = recorder{r, host.Broker}
 	r.hosts = append(r.hosts, host)
 	e, err := engine.Start(&cfg, engine.Deps{Log: log, Metrics: new(engine.Metrics), HookErrors: r.errors, Host: host, OnlyFiles: true, CacheDir: r.o.CacheDir,
-		Inline: true,
-		Now:    func() time.Time { return r.now },
+		Inline: true, Resources: r.newResources(),
+		Now: func() time.Time { return r.now },
 		Line: func(file string, line int) {
 			if r.ran[file] == nil {
 				r.ran[file] = map[int]bool{}
@@ -135,6 +147,7 @@ func (r *runner) load(path string) error {
 		return err
 	}
 	r.engine, r.name = e, path
+	r.callback("on_start", false, func() { e.NextTimer(path) })
 	return e.Problem(path)
 }
 
@@ -153,7 +166,7 @@ func (r *runner) keepLines() {
 
 // call executes an event and returns its result and log lines.
 func (r *runner) call(e *Event) (outcome, []string, error) {
-	r.now = r.now.Add(e.After)
+	r.advance(e.After)
 	r.logged, r.err = nil, ""
 	before := r.errors.Count()
 	e.connections = r.connections
@@ -186,6 +199,14 @@ func (r *runner) events(path string) error {
 		var fields map[string]any
 		if err := json.Unmarshal(line, &fields); err != nil {
 			return fmt.Errorf("%s:%d: %w", path, n, err)
+		}
+		if after, only := fields["after"]; only && len(fields) == 1 {
+			d, err := delay(after)
+			if err != nil {
+				return fmt.Errorf("%s:%d: %w", path, n, err)
+			}
+			r.advance(d)
+			continue
 		}
 		e, err := newEvent(fields)
 		if err == nil {
@@ -232,7 +253,6 @@ func (r *runner) fail(format string, args ...any) {
 
 // coverage prints the lines of each file that were not executed.
 func (r *runner) coverage() {
-	r.keepLines()
 	files := make([]string, 0, len(r.lines))
 	for f := range r.lines {
 		files = append(files, f)

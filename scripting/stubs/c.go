@@ -81,6 +81,7 @@ func C(w io.Writer) error {
 		}
 		fmt.Fprintf(&b, "} lunemq_%s;\n", joined(r.name))
 	}
+	b.WriteString(cResources)
 	b.WriteString("\n#endif\n")
 	_, err := io.WriteString(w, b.String())
 	return err

@@ -60,6 +60,8 @@ func Lua(w io.Writer) error {
 		}
 		fmt.Fprintf(&b, "---@field %s? fun(m: lunemq.%s)%s %s\n", name, name, result, p.Doc)
 	}
+	b.WriteString("---@field on_start? fun() This version of the script has become active.\n" +
+		"---@field on_stop? fun() This version of the script is replaced or unloaded, or the broker shuts down.\n")
 	b.WriteString("\n---@type lunemq.hooks\nhooks = {}\n\n---How many Lua states a script that keeps its state has.\n---@type integer?\nnum_states = nil\n\n---Whether what a call changes stays for the next one.\n---@type boolean?\nkeep_state = nil\n\n---The messages that the hooks are called for: topic filters, or topic filters by hook name.\n---@type string[]|table<string, string[]>|nil\ntopic_filters = nil\n\n---Whether each function serves all MQTT versions, with the arguments and results of its _m5 variant.\n---@type boolean?\nunified_hooks = nil\n\n---Number of this Lua state, from 1.\n---@type integer\n__SCRIPT_INSTANCE_ID__ = 1\n")
 	for i := range lualib.Modules {
 		writeModule(&b, &lualib.Modules[i])
@@ -78,7 +80,18 @@ func writeModule(b *strings.Builder, m *lualib.Module) {
 	for _, name := range slices.Sorted(maps.Keys(m.Values)) {
 		fmt.Fprintf(b, "\n---@type any\n%s.%s = {}\n", m.Name, name)
 	}
+	writeFunctions(b, m.Name+".", m.Functions)
 	for _, f := range m.Functions {
+		if f.Methods != nil {
+			fmt.Fprintf(b, "\n---@class %s\nlocal %s = {}\n", f.Returns, f.Name)
+			writeFunctions(b, f.Name+":", f.Methods)
+		}
+	}
+}
+
+// writeFunctions writes the functions of a table. prefix is its name with a dot, or for methods with a colon.
+func writeFunctions(b *strings.Builder, prefix string, list []lualib.Function) {
+	for _, f := range list {
 		fmt.Fprintf(b, "\n---%s\n", f.Doc)
 		var params []string
 		for _, p := range f.Params {
@@ -93,6 +106,6 @@ func writeModule(b *strings.Builder, m *lualib.Module) {
 		if f.Returns != "" {
 			fmt.Fprintf(b, "---@return %s\n", f.Returns)
 		}
-		fmt.Fprintf(b, "function %s.%s(%s) end\n", m.Name, f.Name, strings.Join(params, ", "))
+		fmt.Fprintf(b, "function %s%s(%s) end\n", prefix, f.Name, strings.Join(params, ", "))
 	}
 }

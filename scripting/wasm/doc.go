@@ -2,6 +2,7 @@
 // limits, and passes arguments and answers of hooks through the memory of an instance.
 //
 // Package layout defines the ABI of arguments and answers; lunemq-wasm(7) describes it for authors.
+// imports.go has the functions that modules import for metrics, alarms and timers.
 // Package meter makes modules count their instructions. A module has no access to files, the
 // network or the environment.
 //

@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/schema"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
+	"github.com/lunemq/lunemq/scripting/resources"
 	"github.com/lunemq/lunemq/scripting/wasm/layout"
 	"github.com/lunemq/lunemq/scripting/wasm/meter"
 )
@@ -26,6 +27,7 @@ type Instance struct {
 	reserve   api.Function
 	variables []api.MutableGlobal
 	*host
+	callContext context.Context // has the host, for hostFunctions
 
 	args   arguments
 	values schema.Values
@@ -39,6 +41,8 @@ type host struct {
 	budget budget
 	memory memory
 	output output
+	port   *resources.Port
+	misuse error // why one of hostFunctions has failed the call in progress
 }
 
 // start initialises the module.
@@ -62,6 +66,12 @@ func (in *Instance) start(l sandbox.Limits) error {
 		return fmt.Errorf("it was built for version %d of the interface, this broker supports versions up to %d",
 			v, layout.Version)
 	}
+	if f := in.raw.ExportedFunction(exportInit); f != nil {
+		if err := in.call(f, exportInit); err != nil {
+			return err
+		}
+	}
+	in.port.Loaded()
 	if err := in.allocate(minBuffer); err != nil {
 		return err
 	}
@@ -131,7 +141,7 @@ func (in *Instance) Run(i int) (d hook.Decision, changed bool, err error) {
 
 // call calls a function with the operands in stack. name is its name for errors.
 func (in *Instance) call(f api.Function, name string) error {
-	err := f.CallWithStack(context.Background(), in.stack[:])
+	err := f.CallWithStack(in.callContext, in.stack[:])
 	if err == nil && in.budget.breach == sandbox.NoBreach {
 		in.output.end()
 		return nil
@@ -151,6 +161,9 @@ func (in *Instance) failed(err error, name string) error {
 	}
 	text, stack, _ := strings.Cut(text, "\nwasm stack trace:\n")
 	stack = strings.ReplaceAll(strings.TrimSpace(stack), "\n\t", "\n")
+	if in.misuse != nil {
+		text, in.misuse = in.misuse.Error(), nil
+	}
 	written := in.output.take()
 	stack = strings.Join(append(written, stack), "\n")
 	if in.budget.breach != sandbox.NoBreach {
@@ -181,10 +194,14 @@ func (in *Instance) Reset() bool {
 	in.memory.end()
 	in.budget.ctx = nil // it may refer to the Instance
 	if in.broken {
+		in.port.Reset()
 		in.broken = !in.restore(in.module.initial.Load())
 	}
 	return !in.broken
 }
 
 // Close frees the instance.
-func (in *Instance) Close() { _ = in.raw.Close(context.Background()) }
+func (in *Instance) Close() {
+	in.port.Close()
+	_ = in.raw.Close(context.Background())
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/tetratelabs/wazero/imports/wasi_snapshot_preview1"
 
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
+	"github.com/lunemq/lunemq/scripting/resources"
 	"github.com/lunemq/lunemq/scripting/wasm/layout"
 	"github.com/lunemq/lunemq/scripting/wasm/meter"
 )
@@ -44,6 +45,8 @@ type Host struct {
 	Print func(line string)
 	// Now is the clock of the module, nil = the system's.
 	Now func() time.Time
+	// Port is the instance's access to metrics, alarms and timers, nil = they have no effect.
+	Port *resources.Port
 }
 
 // Module is a compiled module. Safe for concurrent use. The garbage collector frees it after its
@@ -56,6 +59,7 @@ type Module struct {
 	minMemory int64                    // memory of a new instance in bytes
 	hooks     []*layout.Hook           // nil = the module does not have the hook
 	exports   []string                 // names of their functions
+	imports   []string                 // functions that it imports from importModule
 	initial   atomic.Pointer[snapshot] // of the first instance after its start
 }
 
@@ -89,7 +93,8 @@ func compile(name string, binary []byte, o Options, cfg wazero.RuntimeConfig) (*
 	}
 	ctx := context.Background()
 	m := &Module{o: o, name: name, runtime: wazero.NewRuntimeWithConfig(ctx, cfg)}
-	if _, err = wasi_snapshot_preview1.Instantiate(charging(ctx), m.runtime); err == nil {
+	_, err = wasi_snapshot_preview1.Instantiate(charging(ctx), m.runtime)
+	if err = errors.Join(err, provideImports(ctx, m.runtime)); err == nil {
 		if m.compiled, err = m.runtime.CompileModule(ctx, metered); err == nil {
 			err = m.check()
 		}
@@ -107,7 +112,7 @@ func (m *Module) Has(i int) bool { return m.hooks[i] != nil }
 func (m *Module) check() error {
 	for _, f := range m.compiled.ImportedFunctions() {
 		from, name, _ := f.Import()
-		if from != wasi_snapshot_preview1.ModuleName {
+		if from != wasi_snapshot_preview1.ModuleName && from != importModule {
 			return fmt.Errorf("it imports the function %s.%s, which the broker does not provide", from, name)
 		}
 	}
@@ -120,7 +125,9 @@ func (m *Module) check() error {
 		return errors.New(`it lacks the export "memory"`)
 	}
 	m.minMemory = int64(memory.Min()) * pageSize
-	i32, i64 := api.ValueTypeI32, api.ValueTypeI64
+	if err := m.checkResources(exports); err != nil {
+		return err
+	}
 	if err := signature(exports, exportVersion, true, nil, i32); err != nil {
 		return err
 	}
@@ -179,7 +186,8 @@ func types(params, results []api.ValueType) string {
 // Unknown returns the sorted names of exported functions that begin like hooks and are none.
 func (m *Module) Unknown() (names []string) {
 	for name := range m.compiled.ExportedFunctions() {
-		if (strings.HasPrefix(name, "on_") || strings.HasPrefix(name, "auth_on_")) && !slices.Contains(m.exports, name) {
+		if (strings.HasPrefix(name, "on_") || strings.HasPrefix(name, "auth_on_")) && !slices.Contains(m.exports, name) &&
+			name != OnStart && name != OnStop {
 			names = append(names, name)
 		}
 	}
@@ -192,7 +200,11 @@ func (m *Module) New(l sandbox.Limits, h Host) (*Instance, error) {
 	if h.Now == nil {
 		h.Now = time.Now
 	}
-	in := &Instance{module: m, host: &host{}}
+	if h.Port == nil {
+		h.Port = resources.Detached(m.name).NewPort()
+	}
+	in := &Instance{module: m, host: &host{port: h.Port}}
+	in.callContext = context.WithValue(context.Background(), hostKey{}, in.host)
 	in.memory.budget = &in.budget
 	if in.memory.begin(&l); m.minMemory > in.memory.limit {
 		return nil, fmt.Errorf("%s needs %d bytes of memory to start, more than script.max_memory", m.name, m.minMemory)

@@ -17,6 +17,9 @@
 //
 //	GOOS=wasip1 GOARCH=wasm go build -buildmode=c-shared -o first.wasm .
 //
+// NewCounter, NewGauge and NewHistogram declare metrics, RaiseAlarm raises alarms, and Every and After start timers.
+// Functions without parameters that are exported as on_start and on_stop are called when the plugin starts and stops.
+//
 // lunemq-wasm(7) describes hooks, limits and errors.
 //
 // Read first: answer.go, then hooks.go.

@@ -26,6 +26,7 @@ import (
 	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 	"github.com/lunemq/lunemq/scripting/engine"
+	"github.com/lunemq/lunemq/scripting/resources"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/telemetrytest"
 )
@@ -131,6 +132,7 @@ func causes(x *traffic) map[alarm.Name][2]func() {
 	nothing := func() {}
 	admin := func(words ...string) func() { return func() { x.Admin(x.t, words...) } }
 	file := func(name, text string) func() { return func() { x.write(name, text); x.Hangup() } }
+	script := func(text string) func() { return func() { x.write("lua/custom.lua", text) } }
 	passwords := func() { x.write("passwd", ""); addUser(x.t, x.Dir+"/passwd", "file", "secret"); x.Hangup() }
 	return map[alarm.Name][2]func(){
 		alarm.ClockSkew:               {nothing, nil},
@@ -151,8 +153,13 @@ func causes(x *traffic) map[alarm.Name][2]func() {
 				x.client(packet.Connect{}).Publish(packet.Publish{Topic: "open/told", QoS: 1})
 			}
 		}, func() { x.Admin(x.t, "script", "unload", "path="+filepath.Join(x.Dir, "failing.lua")) }},
-		alarm.ListenerDown:    {admin("listener", "stop", "address=127.0.0.1", "port="+x.Port("tcp.ends")), admin("listener", "restart", "address=127.0.0.1", "port="+x.Port("tcp.ends"))},
-		alarm.ConnectionsHigh: {func() { x.dial("tcp.one", packet.Connect{}) }, nil},
+		alarm.MetricSeriesLimit: {script(`local c = metrics.counter("c", {labels = {"l"}, max_series = 1})
+			hooks = {on_start = function() c:inc("a") c:inc("b") end}`), nil},
+		resources.AlarmWarning:  {script(`hooks = {on_start = function() alarm.raise("w") end}`), script("hooks = {}")},
+		resources.AlarmCritical: {script(`timer.after(0, function() alarm.raise("c", "text", {severity = "critical"}) end)`), script("hooks = {}")},
+		engine.AlarmCallback:    {script(`timer.every(0.05, function() error("on purpose") end)`), script("hooks = {}")},
+		alarm.ListenerDown:      {admin("listener", "stop", "address=127.0.0.1", "port="+x.Port("tcp.ends")), admin("listener", "restart", "address=127.0.0.1", "port="+x.Port("tcp.ends"))},
+		alarm.ConnectionsHigh:   {func() { x.dial("tcp.one", packet.Connect{}) }, nil},
 		alarm.RetainedHigh: {func() { // it ends a minute later
 			x.Admin(x.t, "set", "max_retained_memory=1")
 			brokertest.Eventually(x.t, func() bool { return strings.Contains(strings.Join(x.Admin(x.t, "alarm", "show"), ""), "retained_high") })

@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/scripting/lua/authcache"
 	"github.com/lunemq/lunemq/scripting/lua/luaconv"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
+	"github.com/lunemq/lunemq/scripting/resources"
 )
 
 // Module is a library: a global table of functions.
@@ -36,12 +37,14 @@ type Function struct {
 	Params  []Param
 	Returns string // type in LuaLS notation, "" = nothing
 	Doc     string
+	// Methods are those of the object that the function returns, whose type is Returns.
+	Methods []Function
 }
 
 // Param is one parameter.
 type Param struct {
 	Name string // "..." for any number of arguments
-	Type string // any, string, number, integer, boolean, table, or several with |; a trailing ? makes it optional
+	Type string // any, string, number, integer, boolean, table, function, or several with |; a trailing ? makes it optional
 	Doc  string
 }
 
@@ -124,12 +127,20 @@ type binding struct {
 	*Host
 	state  *sandbox.State
 	script string // file name for the log
+	port   *resources.Port
 }
 
-// Open adds all libraries to a state.
+// Open adds all libraries to a state whose metrics, alarms and timers have no effect.
 func (h *Host) Open(s *sandbox.State, script string) {
+	port := resources.Detached(script).NewPort()
+	port.Loaded()
+	h.OpenWith(s, script, port)
+}
+
+// OpenWith adds all libraries to a state. port is its access to metrics, alarms and timers.
+func (h *Host) OpenWith(s *sandbox.State, script string, port *resources.Port) {
 	h.start()
-	b := &binding{h, s, script}
+	b := &binding{h, s, script, port}
 	for i := range Modules {
 		m := &Modules[i]
 		t := s.L.NewTable()
@@ -200,6 +211,8 @@ func accepts(types string, v lua.LValue) bool {
 			ok = v.Type() == lua.LTBool
 		case "table":
 			ok = v.Type() == lua.LTTable
+		case "function":
+			ok = v.Type() == lua.LTFunction
 		}
 		if ok {
 			return true

@@ -3,6 +3,7 @@ package wasmtest
 import (
 	"encoding/binary"
 	"slices"
+	"strings"
 )
 
 // Types of values.
@@ -25,7 +26,7 @@ type Function struct {
 type Module struct {
 	Pages     int        // initial size of the memory, at least 2
 	Data      string     // content of the memory at DataAt
-	Imports   []Function // functions of WASI; their indexes are before those of Functions
+	Imports   []Function // functions of WASI, or named MODULE.NAME; their indexes are before those of Functions
 	Functions []Function
 	Without   []string // exports that it lacks
 }
@@ -70,7 +71,11 @@ func (m Module) Bytes() []byte {
 	var types, imports, functions, exports, code [][]byte
 	for i, f := range m.Imports {
 		types = append(types, f.signature())
-		imports = append(imports, slices.Concat(text("wasi_snapshot_preview1"), text(f.Name), []byte{0}, unsigned(i)))
+		from, name, other := strings.Cut(f.Name, ".")
+		if !other {
+			from, name = "wasi_snapshot_preview1", f.Name
+		}
+		imports = append(imports, slices.Concat(text(from), text(name), []byte{0}, unsigned(i)))
 	}
 	if !slices.Contains(m.Without, "memory") {
 		exports = append(exports, append(text("memory"), 2, 0))

@@ -1,0 +1,291 @@
+package resources
+
+import (
+	"container/heap"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+)
+
+// Limits of timers.
+const (
+	// MinDelay is the shortest interval of a repeating timer. Shorter delays of other timers are rounded up to it.
+	MinDelay = 10 * time.Millisecond
+	MaxDelay = 366 * 24 * time.Hour
+	// maxInitial is the maximum number of timers that the top level of a script starts.
+	maxInitial = 1000
+	// restartDelay is the time after the loss of its state at which on_start is called again.
+	restartDelay = time.Second
+)
+
+// lastID numbers the timers of the process, so that an identifier that has outlived its version cancels nothing.
+var lastID atomic.Int64
+
+// Schedule says when a timer fires.
+type Schedule struct {
+	Delay  time.Duration
+	Repeat bool
+	// Singleton timers fire only on the leader of a cluster. Repeating ones fire at multiples of Delay since 1970, so that
+	// a change of the leader does not repeat a call.
+	Singleton bool
+}
+
+// Timer is a timer of a script. Its exported fields are immutable.
+type Timer struct {
+	Schedule
+	ID int64
+	// Port is the state in which a call has started the timer. It is nil for a timer of the top level, which all states have.
+	Port *Port
+	// Restart is set if it is not a timer of the script, but the time to call on_start again.
+	Restart bool
+
+	callback any // if Port is set
+	ordinal  int // otherwise: the index in Port.callbacks
+
+	// Guarded by Set.mu.
+	due      time.Time
+	index    int // in Set.queue, -1 = not queued
+	failures int // consecutive ones
+}
+
+// Start starts a timer and returns its identifier, or 0 if the script has too many. The engine gives callback back to the
+// state when the timer fires. While the state loads, Start only records the callback, and the timer starts with Set.Begin.
+func (p *Port) Start(when Schedule, callback any) (id int64, err error) {
+	switch {
+	case when.Delay < 0 || when.Delay > MaxDelay:
+		return 0, errors.New("the time must be from 0 to 366 days")
+	case when.Repeat && when.Delay < MinDelay:
+		return 0, fmt.Errorf("the interval must be at least %v", MinDelay)
+	case p.loading && len(p.callbacks) >= maxInitial:
+		return 0, fmt.Errorf("a script may start at most %d timers while it loads", maxInitial)
+	}
+	when.Delay = max(when.Delay, MinDelay)
+	s := p.set
+	t := &Timer{Schedule: when, ID: lastID.Add(1), index: -1}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case p.loading:
+		t.ordinal, p.callbacks = len(p.callbacks), append(p.callbacks, callback)
+		if p.first {
+			s.initial, s.pending[t.ID] = append(s.initial, t), t
+		} else if t.ordinal < len(s.initial) {
+			return s.initial[t.ordinal].ID, nil
+		}
+	case s.halted:
+	case len(s.pending) >= s.maxTimers():
+		s.host.Stats.TimersRefused.Inc(1)
+		return 0, nil
+	default:
+		t.Port, t.callback = p, callback
+		p.timers[t] = struct{}{}
+		s.scheduleLocked(t)
+	}
+	return t.ID, nil
+}
+
+// Cancel stops a timer of the version, whichever state has started it. It reports whether the timer was pending.
+func (p *Port) Cancel(id int64) bool {
+	s := p.set
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.pending[id]
+	if t == nil || t.Restart {
+		return false
+	}
+	if !p.loading || p.first {
+		s.removeLocked(t)
+	}
+	return true
+}
+
+// Callback returns what this state has passed to Start for a timer.
+func (p *Port) Callback(t *Timer) (any, error) {
+	switch {
+	case t.Port != nil:
+		return t.callback, nil
+	case t.ordinal < len(p.callbacks):
+		return p.callbacks[t.ordinal], nil
+	}
+	return nil, errors.New("the script did not start this timer when it was loaded again; it must start the same timers each time")
+}
+
+// Initial returns the callbacks of the timers that the top level has started in this state.
+func (p *Port) Initial() []any { return p.callbacks }
+
+// Pending returns the callbacks of the pending timers that calls in this state have started.
+func (p *Port) Pending() (callbacks []any) {
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	for t := range p.timers {
+		callbacks = append(callbacks, t.callback)
+	}
+	return callbacks
+}
+
+// Started says that on_start has succeeded in this state. If it has started timers, Reset has it called again.
+func (p *Port) Started() {
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	p.restart = len(p.timers) > 0
+}
+
+// Reset says that the state has lost everything since it was loaded. The timers that its calls have started are dropped.
+func (p *Port) Reset() {
+	s := p.set
+	s.mu.Lock()
+	lost := len(p.timers)
+	for t := range p.timers {
+		s.removeLocked(t)
+	}
+	if p.restart && !s.halted {
+		s.scheduleLocked(&Timer{Schedule: Schedule{Delay: restartDelay}, ID: lastID.Add(1), Restart: true})
+	}
+	p.restart = false
+	s.mu.Unlock()
+	if lost > 0 {
+		s.host.Stats.TimersLost.Add(lost)
+		s.lost(lost)
+	}
+}
+
+// HasInitial reports whether the top level has started timers.
+func (s *Set) HasInitial() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.initial) > 0
+}
+
+// Begin starts the timers of the top level. It is called once.
+func (s *Set) Begin() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, t := range s.initial {
+		if s.pending[t.ID] != nil {
+			s.scheduleLocked(t)
+		}
+	}
+}
+
+// Halt stops all timers, including those that are started later.
+func (s *Set) Halt() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.halted = true
+	for _, t := range s.pending {
+		s.removeLocked(t)
+	}
+}
+
+// Changed returns a channel that receives a value when First may return an earlier timer than before.
+func (s *Set) Changed() <-chan struct{} { return s.wake }
+
+// First returns the timer that is due first with its time, or nil.
+func (s *Set) First() (*Timer, time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.queue) == 0 {
+		return nil, time.Time{}
+	}
+	return s.queue[0], s.queue[0].due
+}
+
+// Fire ends a timer that is due, or schedules its next call. It reports whether the callback must be called: not if the
+// timer has been cancelled meanwhile, or is for another node.
+func (s *Set) Fire(t *Timer) bool {
+	here := !t.Singleton || s.host.Leader()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t.index < 0 {
+		return false
+	}
+	if !t.Repeat {
+		s.removeLocked(t)
+		return here
+	}
+	missed := max(0, s.host.Now().Sub(t.due)/t.Delay)
+	s.host.Stats.TicksSkipped.Inc(int64(missed))
+	if t.due = t.due.Add((missed + 1) * t.Delay); t.Singleton {
+		t.due = t.due.Add(t.Delay/2 - t.phase(t.due.Add(t.Delay/2))) // to the nearest multiple: the wall clock may have been adjusted
+	}
+	if heap.Fix(&s.queue, t.index); !here {
+		t.failures = 0
+	}
+	return here
+}
+
+// phase returns the time since the last multiple of the interval.
+func (t *Timer) phase(at time.Time) time.Duration { return time.Duration(at.UnixNano()) % t.Delay }
+
+// failureThreshold is the number of consecutive failures after which a repeating timer is failing.
+const failureThreshold = 3
+
+// Record records the result of a timer's call. It reports whether the timer has just begun to be failing.
+func (s *Set) Record(t *Timer, ok bool) (began bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t.failures++; ok {
+		t.failures = 0
+	}
+	return t.failures == failureThreshold
+}
+
+// Failing reports whether a timer is pending, and its last calls have failed.
+func (s *Set) Failing(t *Timer) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return t.index >= 0 && t.failures >= failureThreshold
+}
+
+func (s *Set) scheduleLocked(t *Timer) {
+	now := s.host.Now()
+	if t.due = now.Add(t.Delay); t.Repeat && t.Singleton {
+		t.due = t.due.Add(-t.phase(now))
+	}
+	s.pending[t.ID] = t
+	s.host.Stats.Timers.Add(1)
+	if heap.Push(&s.queue, t); t.index == 0 {
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func (s *Set) removeLocked(t *Timer) {
+	delete(s.pending, t.ID)
+	if t.Port != nil {
+		delete(t.Port.timers, t)
+	}
+	if t.index >= 0 {
+		heap.Remove(&s.queue, t.index)
+		s.host.Stats.Timers.Add(-1)
+	}
+}
+
+// timerQueue implements heap.Interface. Timers with the same time fire in the order in which they were started.
+type timerQueue []*Timer
+
+func (q timerQueue) Len() int { return len(q) }
+
+func (q timerQueue) Less(i, j int) bool {
+	return q[i].due.Before(q[j].due) || q[i].due.Equal(q[j].due) && q[i].ID < q[j].ID
+}
+
+func (q timerQueue) Swap(i, j int) {
+	q[i], q[j] = q[j], q[i]
+	q[i].index, q[j].index = i, j
+}
+
+func (q *timerQueue) Push(x any) {
+	t := x.(*Timer)
+	t.index, *q = len(*q), append(*q, t)
+}
+
+func (q *timerQueue) Pop() any {
+	last := len(*q) - 1
+	t := (*q)[last]
+	(*q)[last], *q, t.index = nil, (*q)[:last], -1
+	return t
+}
