@@ -9,6 +9,9 @@ import (
 // Service is work that a plugin does for each node that runs on this machine, with the spools that it needs.
 type Service = core.Service
 
+// Observer is a part of a Service that sees messages without storing them.
+type Observer = core.Observer
+
 // Node is a node that runs on this machine: its own, or one that has failed over to it.
 type Node = core.Node
 

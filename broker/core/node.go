@@ -207,6 +207,9 @@ func (n *Node) tapLocked() error {
 			}
 			taps = append(taps, router.Tap{Mountpoint: c.Mountpoint, Filters: c.Filters, Accept: c.Accept, To: s})
 		}
+		for _, o := range x.Observers {
+			taps = append(taps, router.Tap{Mountpoint: o.Mountpoint, Filters: []string{o.Filter}, Observe: o.Observe})
+		}
 		for _, c := range x.Schedules {
 			s, err := n.spools.ConfigureSchedule(c, downstream)
 			if err != nil {

@@ -6,7 +6,9 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
+	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
@@ -17,6 +19,8 @@ type Service struct {
 	// has disconnected its last client. That does not depend on Run.
 	Spools    []spool.Config
 	Schedules []spool.ScheduleConfig
+	// Observers are called for as long as the spools are fed.
+	Observers []Observer
 	// Run, if set, is called in a goroutine for each node once that is ready. ctx ends when the service is replaced or
 	// removed, the plugin stops, or the node stops on this machine, as it does when it is fenced. It also ends when the
 	// node begins to leave the cluster; if that is interrupted, Run is called again. Run must then return soon, and may
@@ -25,6 +29,14 @@ type Service struct {
 	// Serve, if set, answers Node.Call of other nodes, concurrently. It is called only while the context of Run lasts,
 	// and ctx ends with that. from is the name of the calling node.
 	Serve func(ctx context.Context, n *Node, from string, request []byte) ([]byte, error)
+}
+
+// Observer sees the messages that are published on a node and match a topic filter, but not those that other nodes forward
+// to it. So a cluster observes each message once.
+type Observer struct {
+	Mountpoint, Filter string
+	// Observe is called concurrently, while the message is routed. It must not block, or keep its arguments.
+	Observe func(now time.Time, topic string, payload []byte)
 }
 
 // names returns the names of the service's spools and schedules.
@@ -98,6 +110,11 @@ func (s *Services) checkLocked(owner, name string, x *Service) error {
 	for i := range x.Schedules {
 		if err := x.Schedules[i].Check(); err != nil {
 			return err
+		}
+	}
+	for _, o := range x.Observers {
+		if err := (topic.Filters{o.Filter}).Validate(); err != nil {
+			return fmt.Errorf("service %s: %w", name, err)
 		}
 	}
 	names := x.names()

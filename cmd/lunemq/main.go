@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/httppub"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
 	"github.com/lunemq/lunemq/broker/plugins/pubsub"
+	"github.com/lunemq/lunemq/broker/plugins/topicmetric"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
 	"github.com/lunemq/lunemq/cmd"
 	"github.com/lunemq/lunemq/scripting"
@@ -29,6 +30,7 @@ func plugins() []broker.Plugin {
 	return []broker.Plugin{
 		acl.Plugin(),
 		passwd.Plugin(),
+		topicmetric.Plugin(),
 		scripting.Plugin(databases.All()...),
 		webhook.Plugin(),
 		ban.Plugin(),

@@ -24,6 +24,9 @@ type Tap struct {
 	// SplitDiverted.
 	Prefix string
 	To     Recorder
+	// Observe is used instead of To by a tap with Filters that stores nothing. It is called concurrently for each message
+	// that is routed, and must not block or keep its arguments.
+	Observe func(now time.Time, topic string, payload []byte)
 }
 
 // Recorder stores the messages of a Tap. Implementations are safe for concurrent use and do not block.
@@ -103,7 +106,16 @@ func (t *tapTable) match(m *mqtt.Message, b *Batch) (list []subtrie.Match[*Tap],
 func (t *tapTable) take(now time.Time, burst *packet.Burst, b *Batch) (stored int, diverted bool) {
 	list, diverted := t.match(burst.Template, b)
 	for _, x := range list {
-		stored += x.Subscriber.To.Record(now, burst, !b.NoAck && burst.Template.QoS > mqtt.AtMostOnce, &b.Store)
+		switch tap, m := x.Subscriber, burst.Template; {
+		case tap.To != nil:
+			stored += tap.To.Record(now, burst, !b.NoAck && m.QoS > mqtt.AtMostOnce, &b.Store)
+		case burst.Packets == nil:
+			tap.Observe(now, m.Topic, m.Payload)
+		default:
+			for _, payload := range burst.Payloads() {
+				tap.Observe(now, m.Topic, payload)
+			}
+		}
 	}
 	return stored, diverted
 }
@@ -116,6 +128,9 @@ func (r *Router) TapRefuses(m *mqtt.Message, b *Batch) error {
 	}
 	list, _ := t.match(m, b)
 	for _, x := range list {
+		if x.Subscriber.To == nil {
+			continue
+		}
 		if err := x.Subscriber.To.Refuses(m); err != nil {
 			return err
 		}
@@ -131,7 +146,9 @@ func (r *Router) Recorders(m *mqtt.Message) (names []string, diverted bool) {
 	}
 	list, diverted := t.match(m, &Batch{})
 	for _, x := range list {
-		names = append(names, x.Subscriber.To.Name())
+		if x.Subscriber.To != nil {
+			names = append(names, x.Subscriber.To.Name())
+		}
 	}
 	return names, diverted
 }
