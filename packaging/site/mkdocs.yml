@@ -46,6 +46,7 @@ nav:
   - Getting started:
       - getting-started/install.md
       - getting-started/tutorial.md
+      - getting-started/sensors.md
   - Security:
       - guides/authentication.md
       - guides/tls.md
@@ -62,6 +63,7 @@ nav:
   - Operations:
       - guides/command-line.md
       - guides/monitoring.md
+      - guides/custom-metrics.md
       - runbooks.md
       - guides/troubleshooting.md
       - guides/backup.md
@@ -70,6 +72,7 @@ nav:
       - guides/store-repair.md
   - Integration:
       - guides/lua.md
+      - guides/timers.md
       - guides/webhooks.md
       - guides/webassembly.md
       - guides/bridges.md
