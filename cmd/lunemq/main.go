@@ -14,6 +14,8 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/httppub"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
 	"github.com/lunemq/lunemq/broker/plugins/pubsub"
+	"github.com/lunemq/lunemq/broker/plugins/sink"
+	"github.com/lunemq/lunemq/broker/plugins/sink/targets"
 	"github.com/lunemq/lunemq/broker/plugins/topicmetric"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
 	"github.com/lunemq/lunemq/cmd"
@@ -35,6 +37,7 @@ func plugins() []broker.Plugin {
 		webhook.Plugin(),
 		ban.Plugin(),
 		bridge.Plugin(),
+		sink.Plugin(targets.All()...),
 		httppub.Plugin(),
 		httpapi.Plugin(),
 		dashboard.Plugin(),

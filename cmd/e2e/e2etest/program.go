@@ -15,6 +15,8 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/httppub"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
 	"github.com/lunemq/lunemq/broker/plugins/pubsub"
+	"github.com/lunemq/lunemq/broker/plugins/sink"
+	"github.com/lunemq/lunemq/broker/plugins/sink/targets"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
 	"github.com/lunemq/lunemq/cmd"
 	"github.com/lunemq/lunemq/scripting"
@@ -35,6 +37,7 @@ func Program() *broker.Program {
 		webhook.Plugin(),
 		ban.Plugin(),
 		bridge.Plugin(),
+		sink.Plugin(targets.All()...),
 		httppub.Plugin(),
 		httpapi.Plugin(),
 		dashboard.Plugin(),

@@ -1,0 +1,44 @@
+package sink
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/admin"
+)
+
+var columns = []string{"node", "name", "target", "state", "since", "backlog", "oldest", "sent", "dead_letters", "dropped", "errors", "error"}
+
+// Commands implements broker.CommandProvider. The commands about spools list, retry and delete the messages of a sink.
+func (p *plugin) Commands(host *broker.Host) []admin.Command {
+	return []admin.Command{{Path: "sink show", Columns: columns, Scope: admin.ScopeAllByDefault, PerNode: true,
+		Doc: "Show sinks with their backlogs and errors\n\n" +
+			"backlog counts the messages that the target has not confirmed, and oldest is the arrival of\n" +
+			"the first. To see, resend or delete dead letters, use spool list, spool retry or spool purge\n" +
+			"with name=sink.NAME.rejected.",
+		Run: func(ctx context.Context, _ *admin.Call) (admin.Result, error) { return p.show(host.Node(ctx)), nil }}}
+}
+
+func (p *plugin) show(n *broker.Node) admin.Table {
+	t := admin.Table{Columns: columns}
+	for _, s := range p.running() {
+		backlog := n.Spool(s.spoolName())
+		if backlog == nil { // the sink has just been removed
+			continue
+		}
+		now, stats := s.status.of(n.Name()), backlog.Stats()
+		t.Rows = append(t.Rows, []any{n.Name(), s.config.Name, s.config.URL.Server(), cmp.Or(now.state, "starting"), moment(now.since),
+			stats.Entries, moment(stats.Oldest), now.sent, backlog.DeadLetters().Stats().Entries, stats.Dropped(), now.errors, now.err})
+	}
+	return t
+}
+
+// moment returns a time for a table, or nil for the zero time.
+func moment(t time.Time) any {
+	if t.IsZero() {
+		return nil
+	}
+	return t.Truncate(time.Second)
+}

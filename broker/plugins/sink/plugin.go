@@ -1,0 +1,160 @@
+package sink
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/plugins/sink/target"
+	"github.com/lunemq/lunemq/broker/spool"
+	"github.com/lunemq/lunemq/conf"
+	"github.com/lunemq/lunemq/conf/value"
+	"github.com/lunemq/lunemq/telemetry/metric"
+)
+
+// Plugin returns the plugin sink with drivers for its targets, such as targets.All().
+func Plugin(drivers ...target.Driver) broker.Plugin {
+	return &plugin{drivers: drivers, sinks: map[string]*sink{}}
+}
+
+type plugin struct {
+	drivers []target.Driver
+	rows    metric.Rows[Row]
+	host    *broker.Host // for Start and Reload
+
+	mu    sync.Mutex // guards sinks; no other lock is taken while it is held
+	sinks map[string]*sink
+}
+
+func (*plugin) Name() string    { return "sink" }
+func (*plugin) Settings() []any { return []any{&Config{}, conf.CrossCheck(warnWithoutScripts)} }
+
+func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
+	p.host = host
+	p.rows.Set(p.machineRows)
+	return p.Reload(ctx)
+}
+
+// Reload restarts the sinks whose settings have changed. Their backlogs are written with the new settings.
+func (p *plugin) Reload(context.Context) error {
+	var next []*sink
+	for _, c := range conf.Section[Config](p.host.Config()).list() {
+		d, err := driverFor(p.drivers, c)
+		if err != nil {
+			return settingError(c, err)
+		}
+		next = append(next, &sink{config: c, driver: d, onSink: p.host.OnSink})
+	}
+	for _, s := range p.running() {
+		if !slices.ContainsFunc(next, func(n *sink) bool { return n.config.Name == s.config.Name }) {
+			p.remove(s)
+			p.host.Log.Info("a sink was removed; its backlog stays until spool purge deletes it", "sink", s.config.Name)
+		}
+	}
+	for _, s := range next {
+		old := p.find(s.config.Name)
+		switch {
+		case old == nil:
+			s.status = &status{name: s.config.Name, log: p.host.Log, alarms: p.host.Alarms}
+		case reflect.DeepEqual(old.config, s.config):
+			continue
+		default:
+			s.status = old.status
+		}
+		if err := p.host.SetService(s.spoolName(), s.service()); err != nil {
+			return err
+		}
+		p.mu.Lock()
+		p.sinks[s.config.Name] = s
+		p.mu.Unlock()
+	}
+	return nil
+}
+
+func (p *plugin) remove(s *sink) {
+	p.host.RemoveService(s.spoolName())
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.sinks, s.config.Name)
+}
+
+func (p *plugin) Stop(context.Context) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	clear(p.sinks)
+	return nil
+}
+
+// running returns the active sinks, sorted by name.
+func (p *plugin) running() []*sink {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.SortedFunc(maps.Values(p.sinks), func(a, b *sink) int { return strings.Compare(a.config.Name, b.config.Name) })
+}
+
+// find returns an active sink, or nil.
+func (p *plugin) find(name string) *sink {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.sinks[name]
+}
+
+// Check implements broker.Checker. It does not connect to the targets; doctor does.
+func (p *plugin) Check(cfg *conf.Result) (bad []error) {
+	for _, c := range conf.Section[Config](cfg).list() {
+		if c.URL.IsZero() { // CheckConfig has reported that
+			continue
+		}
+		_, err := driverFor(p.drivers, c)
+		if err == nil {
+			_, err = c.TLSConfig()
+		}
+		if err != nil {
+			bad = append(bad, settingError(c, err))
+		}
+	}
+	return bad
+}
+
+// ChangeWarnings implements broker.ChangeWarner.
+func (p *plugin) ChangeWarnings(before, after *conf.Result) []string {
+	return broker.NewErrors(p.Check(before), p.Check(after))
+}
+
+// settingError returns an error that is reported at the line of its setting.
+func settingError(c *target.Config, err error) error {
+	setting := c.Key("url")
+	if e, ok := errors.AsType[*target.Error](err); ok {
+		setting = e.Setting
+	}
+	return &value.SettingError{Setting: setting, Err: errors.New(describe(c, err))}
+}
+
+// describe returns the text of an error in one line and without secrets.
+func describe(c *target.Config, err error) string {
+	return strings.Join(strings.Fields(c.Redact(err.Error())), " ")
+}
+
+func (s *sink) spoolName() string { return "sink." + s.config.Name }
+
+func (s *sink) service() broker.Service {
+	c := s.config
+	return broker.Service{
+		Spools: []spool.Config{{Name: s.spoolName(), MaxBytes: int64(c.MaxBytes), DropOldest: c.WhenFull == "drop_oldest",
+			Mountpoint: c.Mountpoint, Filters: c.Topics}},
+		Run: func(ctx context.Context, n *broker.Node) {
+			var comparing sync.WaitGroup
+			if !n.FailedOver() { // a failed-over node has the settings of this machine
+				comparing.Go(func() { s.compareDefinitions(ctx, n) })
+			}
+			s.newWorker(n.Name(), n.Spool(s.spoolName())).run(ctx)
+			comparing.Wait()
+		},
+		Serve: func(context.Context, *broker.Node, string, []byte) ([]byte, error) { return s.definition(), nil },
+	}
+}

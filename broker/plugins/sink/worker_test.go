@@ -1,0 +1,362 @@
+package sink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/plugins/sink/target"
+	"github.com/lunemq/lunemq/broker/plugins/sink/targettest"
+	"github.com/lunemq/lunemq/broker/spool"
+	"github.com/lunemq/lunemq/telemetry/alarm"
+)
+
+// rig is a worker in simulated time, with a spool and a target in memory. The target finds payloads that begin with
+// "invalid" invalid, and rejects batches with one that begins with "rejected" or "ambiguous".
+type rig struct {
+	t    *testing.T
+	sink *sink
+	stop func()
+
+	mu       sync.Mutex
+	appended chan struct{} // is closed and replaced
+	last     uint64
+	entries  []spool.Entry
+	stored   []string // payloads
+	dead     []string
+	fault    error // of all writes
+	trimErr  error
+	latency  time.Duration
+	script   func(payload string) (hook.Verdict, *hook.SinkResult)
+}
+
+func simulate(t *testing.T, f func(r *rig), settings ...string) {
+	c := targettest.Config(t, append(settings, "url=test://a", "password=s3cret")...)
+	synctest.Test(t, func(t *testing.T) {
+		r := &rig{t: t, appended: make(chan struct{})}
+		r.sink = &sink{config: c, onSink: r.onSink, driver: &target.Driver{New: func(*target.Config) (target.Target, error) { return r, nil }},
+			status: &status{name: c.Name, log: slog.New(slog.DiscardHandler), alarms: new(alarm.List)}}
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { r.sink.newWorker("n", r).run(ctx) })
+		r.stop = func() { cancel(); running.Wait() }
+		defer r.stop()
+		synctest.Wait()
+		f(r)
+	})
+}
+
+func (r *rig) with(f func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f()
+}
+
+func (r *rig) publish(payloads ...string) {
+	r.with(func() {
+		for _, p := range payloads {
+			r.last += 3
+			r.entries = append(r.entries, spool.Entry{Number: r.last, ID: spool.ID{Time: uint64(time.Now().UnixNano())}, Message: &mqtt.Message{Payload: []byte(p)}})
+		}
+		close(r.appended)
+		r.appended = make(chan struct{})
+	})
+}
+
+// after lets time pass, and checks the payloads in the target, in the dead letters and in the backlog.
+func (r *rig) after(d time.Duration, stored, dead string, backlog int) {
+	r.t.Helper()
+	<-time.After(d)
+	synctest.Wait()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if strings.Join(r.stored, " ") != stored || strings.Join(r.dead, " ") != dead || len(r.entries) != backlog {
+		r.t.Fatalf("got %q, dead letters %q, backlog %d; want %q, %q, %d", r.stored, r.dead, len(r.entries), stored, dead, backlog)
+	}
+}
+
+// alarm checks that an alarm with a text is active, or none for "".
+func (r *rig) alarm(want string) {
+	r.t.Helper()
+	got := r.sink.status.alarms.Active()
+	if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || !strings.Contains(got[0].Text, want)) {
+		r.t.Errorf("got the alarms %v, want %q", got, want)
+	}
+}
+
+func (r *rig) Read(after uint64, limit, _ int) (page []spool.Entry, _ error) {
+	r.with(func() {
+		for _, e := range r.entries {
+			if e.Number > after && len(page) < limit {
+				page = append(page, e)
+			}
+		}
+	})
+	return page, nil
+}
+
+func (r *rig) Wait(ctx context.Context, after uint64) error {
+	for {
+		r.mu.Lock()
+		has, appended := len(r.entries) > 0 && r.last > after, r.appended
+		if r.mu.Unlock(); has {
+			return nil
+		}
+		select {
+		case <-appended:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (r *rig) Trim(through uint64, rejected ...spool.Rejected) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.trimErr == nil {
+		r.entries = slices.DeleteFunc(r.entries, func(e spool.Entry) bool { return e.Number <= through })
+		for _, x := range rejected {
+			r.dead = append(r.dead, string(x.Entry.Message.Payload))
+		}
+	}
+	return r.trimErr
+}
+
+func (r *rig) Stats() spool.Stats {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := spool.Stats{Entries: int64(len(r.entries)), MaxBytes: 1 << 30}
+	if s.Entries > 0 {
+		s.Oldest = r.entries[0].Time()
+	}
+	return s
+}
+
+func (*rig) Connect(context.Context) error { return nil }
+func (*rig) Close()                        {}
+
+func (r *rig) Write(ctx context.Context, records []*target.Record) error {
+	var latency time.Duration
+	r.with(func() { latency = r.latency })
+	if sleep(ctx, latency); ctx.Err() != nil {
+		return ctx.Err()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	err := r.fault
+	var valid []string
+	for _, x := range records {
+		switch p := string(x.Message.Payload); {
+		case strings.HasPrefix(p, "invalid"):
+			x.Invalid = errors.New("no number")
+		case strings.HasPrefix(p, "rejected"), strings.HasPrefix(p, "ambiguous"):
+			err = &target.Rejection{Err: errors.New("status 400"), Ambiguous: p[0] == 'a'}
+		default:
+			valid = append(valid, p)
+		}
+	}
+	if err == nil {
+		r.stored = append(r.stored, valid...)
+	}
+	return err
+}
+
+func (r *rig) onSink(_ context.Context, s *hook.Sink) (hook.Verdict, *hook.SinkResult) {
+	var script func(string) (hook.Verdict, *hook.SinkResult)
+	if r.with(func() { script = r.script }); script == nil {
+		return hook.Verdict{}, nil
+	}
+	return script(string(s.Message.Payload))
+}
+
+func TestBatching(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.publish("a")
+		r.after(60*time.Millisecond, "", "", 1)
+		r.publish("b")
+		r.after(41*time.Millisecond, "a b", "", 0)
+		r.publish("c", "d", "e", "f")
+		r.after(time.Millisecond, "a b c d e", "", 1)
+		r.after(time.Second, "a b c d e f", "", 0)
+		if got := r.sink.status.total().counts; got != (counts{sent: 6, batches: 3}) {
+			t.Errorf("got %+v", got)
+		}
+	}, "batch_size=3")
+}
+
+func TestOutage(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.publish("a")
+		r.after(time.Second, "a", "", 0)
+		r.with(func() { r.fault = errors.New("wrong\npassword s3cret") })
+		r.publish("b", "invalid", "c")
+		r.after(5*time.Second, "a", "", 3)
+		r.alarm("")
+		r.after(24*time.Hour, "a", "", 3)
+		r.alarm("wrong password ********")
+		r.with(func() { r.fault, r.latency = nil, time.Hour })
+		r.after(time.Minute, "a", "", 3)
+		r.alarm("sink.test.timeout")
+		r.with(func() { r.latency = 0 })
+		r.after(40*time.Second, "a b c", "invalid", 0)
+		r.alarm("")
+	})
+}
+
+func TestBadMessagesAreFound(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.publish("invalid1", "a", "rejected1", "rejected2", "b", "ambiguous", "c", "rejected3")
+		r.after(time.Second, "a b c", "invalid1 rejected1 rejected2 ambiguous rejected3", 0)
+		r.publish("invalid2")
+		r.after(time.Second, "a b c", "invalid1 rejected1 rejected2 ambiguous rejected3 invalid2", 0)
+		if got := r.sink.status.total(); got.rejected != 6 || got.errors != 0 {
+			t.Errorf("got %+v", got)
+		}
+	})
+}
+
+// TestWrongSettingsMakeNoDeadLetters: if no message has ever fitted, the settings may be wrong.
+func TestWrongSettingsMakeNoDeadLetters(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.publish("invalid", "rejected", "invalid", "invalid", "invalid")
+		r.after(time.Hour, "", "", 5)
+		r.alarm("no number")
+		r.publish("a")
+		r.after(10*time.Second, "a", "invalid rejected invalid invalid invalid", 0)
+		r.alarm("")
+	}, "batch_size=2")
+}
+
+// TestTargetThatRejectsEverything: a fault that looks like bad data delays the messages, and keeps their order.
+func TestTargetThatRejectsEverything(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.publish("a")
+		r.after(time.Second, "a", "", 0)
+		r.with(func() { r.fault = &target.Rejection{Err: errors.New("status 400"), Ambiguous: true} })
+		r.publish("b", "c", "d", "e", "f")
+		r.after(time.Hour, "a", "", 5)
+		r.alarm("status 400")
+		r.with(func() { r.fault = nil })
+		r.after(10*time.Second, "a b c d e f", "", 0)
+	}, "batch_size=2")
+}
+
+// TestLongRunOfBadMessages: the search for a witness takes several rounds, and sends nothing twice.
+func TestLongRunOfBadMessages(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.with(func() { r.latency = 200 * time.Millisecond })
+		bad := slices.Repeat([]string{"ambiguous"}, 50)
+		r.publish(append(bad, "a", "b", "ambiguous", "c", "ambiguous")...)
+		r.after(10*time.Minute, "a b c", strings.Join(bad, " ")+" ambiguous", 1)
+	}, "batch_size=8")
+}
+
+func TestHook(t *testing.T) {
+	failure := hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage, Reason: "line 3"}
+	simulate(t, func(r *rig) {
+		r.publish("a", "skip", "poison", "unknown", "b")
+		r.after(time.Hour, "", "", 5)
+		r.alarm("no script answered")
+		r.with(func() {
+			r.script = func(p string) (hook.Verdict, *hook.SinkResult) {
+				if p == "skip" {
+					return hook.Refuse, nil
+				}
+				return failure, nil
+			}
+		})
+		r.after(time.Hour, "", "", 5)
+		r.alarm("line 3")
+		r.with(func() {
+			r.script = func(p string) (hook.Verdict, *hook.SinkResult) {
+				switch p {
+				case "skip":
+					return hook.Refuse, nil
+				case "poison":
+					return failure, nil
+				case "unknown":
+					return hook.Accept, &hook.SinkResult{Fields: map[string]any{"y": 1.0}}
+				}
+				return hook.Accept, &hook.SinkResult{Payload: new([]byte(strings.ToUpper(p))), Fields: map[string]any{"x": 1.0}}
+			}
+		})
+		r.after(10*time.Second, "A B", "poison unknown", 0)
+		if got := r.sink.status.total(); got.skipped != 1 {
+			t.Errorf("got %+v", got)
+		}
+	}, "field.x=hook")
+}
+
+// TestFencedNodeStops: a machine that cannot commit any more writes at most one batch.
+func TestFencedNodeStops(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.with(func() { r.trimErr = errors.New("fenced") })
+		r.publish("a", "b", "c")
+		r.after(time.Hour, "a b", "", 3)
+		r.alarm("fenced")
+		r.with(func() { r.trimErr = nil })
+		r.after(10*time.Second, "a b c", "", 0)
+	}, "batch_size=2")
+}
+
+// TestStopFinishesTheWrite: a reload or restart repeats nothing.
+func TestStopFinishesTheWrite(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.with(func() { r.latency = time.Second })
+		r.publish("a", "b")
+		r.after(time.Millisecond, "", "", 2)
+		r.stop()
+		r.after(0, "a", "", 1)
+	}, "batch_size=1")
+}
+
+// otherNode answers with a definition, or with an error.
+type otherNode struct {
+	mu         sync.Mutex
+	definition []byte
+	err        error
+}
+
+func (*otherNode) Others() []string { return []string{"b"} }
+
+func (o *otherNode) Call(context.Context, string, string, []byte) ([]byte, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.definition, o.err
+}
+
+func TestDefinitionsAreCompared(t *testing.T) {
+	different := targettest.Config(t, "topic=a", "field.x=topic")
+	simulate(t, func(r *rig) {
+		ctx, cancel := context.WithCancel(r.t.Context())
+		defer cancel()
+		other := &otherNode{}
+		go r.sink.compareDefinitions(ctx, other)
+		for _, step := range []struct {
+			definition []byte
+			err        error
+			want       string
+		}{
+			{nil, errors.New("unreachable"), ""},
+			{nil, fmt.Errorf("call: %w", broker.ErrNoService), "does not run on b"},
+			{(&sink{config: different, driver: r.sink.driver}).definition(), nil, "sink.test.field.x differs on b"},
+			{r.sink.definition(), nil, ""},
+		} {
+			other.mu.Lock()
+			other.definition, other.err = step.definition, step.err
+			other.mu.Unlock()
+			r.after(2*compareInterval, "", "", 0)
+			r.alarm(step.want)
+		}
+	}, "topic=a")
+}
