@@ -229,6 +229,10 @@ bench-cluster: build ## what it costs that clients are connected to different no
 	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^TestBench(Cluster|Replicas)' -count=1 -timeout 12m -v ./cmd/e2e/cluster
 	$(HEAVY) $(GO) test -run '^$$' -bench Link_Batch ./cluster/transport/link
 
+.PHONY: bench-sinks
+bench-sinks: build ## a PostgreSQL sink beside a Lua hook that inserts and beside a persistent subscriber, as a table
+	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^TestBenchSink$$' -count=1 -timeout 20m -v ./cmd/e2e/delivery
+
 .PHONY: benchpeers
 benchpeers: build
 	@$(GO) build -o dist/tools/ ./packaging/benchpeers

@@ -15,6 +15,13 @@ func (s *Server) Address() string { return fmt.Sprint("127.0.0.1:", s.Port) }
 // Dir returns the folder with the server's files.
 func (s *Server) Dir() string { return s.dir }
 
+// Restart kills the server, and starts it with further arguments.
+func (s *Server) Restart(args ...string) {
+	s.Stop()
+	s.args = append(s.args, args...)
+	s.Start()
+}
+
 // Shutdown is like Stop, but sends a signal that lets the server save its data.
 func (s *Server) Shutdown(sig syscall.Signal) {
 	if err := s.cmd.Process.Signal(sig); err != nil {
