@@ -75,6 +75,7 @@ nav:
       - guides/timers.md
       - guides/webhooks.md
       - guides/webassembly.md
+      - guides/sinks.md
       - guides/bridges.md
       - guides/http-publish.md
       - guides/plugins.md
