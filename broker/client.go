@@ -88,15 +88,15 @@ func (permitAll) AuthOnSubscribe(context.Context, *hook.Subscribe) (hook.Verdict
 	return hook.Accept, nil
 }
 
-// Dial opens the connection of a trusted client for a plugin that speaks MQTT 5.0 itself, for example to keep a
-// persistent session. hooks narrow what the client may do: they implement interfaces of package hook, replace all
-// plugins, and must not block. Dial fails before the broker is ready.
-func (h *Host) Dial(mountpoint string, hooks any) (net.Conn, error) {
-	return h.broker.core.DialTrusted(h.plugin.Name(), mountpoint, hooks)
-}
-
 // Reserve reserves a client identifier ID, and each ID:SUFFIX, for trusted clients.
 func (h *Host) Reserve(key mqtt.SessionKey) { h.broker.core.Server.Reserve(key) }
+
+// OpenTopics lets clients publish to topics that begin with "$" if they match one of these valid filters, which are
+// listed by mountpoint. ACL rules and hooks apply as to any topic. Such messages stay on their node. Each call replaces
+// the plugin's earlier filters, and the plugin must remove them when it stops.
+func (h *Host) OpenTopics(filters map[string][]string) {
+	h.broker.core.Server.OpenTopics(h.plugin.Name(), filters)
+}
 
 // Publish publishes as a trusted client without a session. It does not block and does not wait for the store, so
 // hooks may call it, and the topic may begin with "$". It returns a *conn.Refusal for a message above the limits. The

@@ -185,16 +185,6 @@ func (h *Host) Subscriptions(key mqtt.SessionKey) ([]mqtt.Subscription, bool) {
 	return list, ok
 }
 
-// Queue returns the numbers of queued and in-flight messages of a session. limit is the default size of an
-// offline queue in messages, -1 if it is unlimited.
-func (h *Host) Queue(key mqtt.SessionKey) (queued, inflight, limit int) {
-	if c := h.broker.core.Registry.Get(key); c != nil {
-		i, _ := c.Info(false)
-		queued, inflight = i.Queued, i.Inflight
-	}
-	return queued, inflight, h.broker.core.OfflineLimits().Messages
-}
-
 // TopicDepth returns topic_max_depth.
 func (h *Host) TopicDepth() int { return h.broker.core.Settings().Session.TopicMaxDepth }
 

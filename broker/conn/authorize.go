@@ -260,8 +260,22 @@ func (s *Server) MayDeliver(ctx context.Context, chain *hook.Chain,
 func special(m *mqtt.Message) bool { return strings.HasPrefix(m.Topic, "$") }
 
 // reserved reports whether a message has a topic name of the broker's own: one with "$" at the
-// beginning that is not diverted. Its refusal never ends a connection.
-func (s *Server) reserved(m *mqtt.Message) bool { return special(m) && !s.diverted(m) }
+// beginning that is neither diverted nor opened. Its refusal never ends a connection.
+func (s *Server) reserved(m *mqtt.Message) bool { return special(m) && !s.diverted(m) && !s.opened(m) }
+
+// OpenTopics lets clients publish to the topics with "$" that match some filters, like to any other topic. filters are
+// by mountpoint, and replace the earlier ones of the same owner. The caller must not change them afterwards.
+func (s *Server) OpenTopics(owner string, filters map[string][]string) {
+	s.openTopics.Store(owner, filters)
+}
+
+func (s *Server) opened(m *mqtt.Message) (is bool) {
+	s.openTopics.Range(func(_, filters any) bool {
+		is = slices.ContainsFunc(filters.(map[string][]string)[m.Mountpoint], func(f string) bool { return topic.Match(f, m.Topic) })
+		return !is
+	})
+	return is
+}
 
 // isBridgeState reports whether a bridge publishes that it is connected ("1") or not ("0"), or
 // removes that: retained, without properties, on $SYS/broker/connection/BRIDGE/state. Mosquitto's
@@ -283,7 +297,7 @@ var reservedTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.TopicNameInvali
 // something that no client could publish refuses it.
 func (s *Server) MayPublish(ctx context.Context, chain *hook.Chain,
 	q *hook.Publish) (hook.Verdict, *hook.PublishResult) {
-	if !special(q.Message) {
+	if !special(q.Message) || s.opened(q.Message) {
 		return s.askPublish(ctx, chain, q)
 	}
 	if head, target, ok := s.Router.SplitDiverted(q.Message.Topic); ok {

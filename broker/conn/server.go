@@ -72,6 +72,7 @@ type Server struct {
 	Connected, ConnectedWS atomic.Int64
 
 	reservedIDs     sync.Map // of struct{}, by mqtt.SessionKey: see Reserve
+	openTopics      sync.Map // of map[string][]string, by owner: see OpenTopics
 	partials        partials
 	reservations    reservations
 	loads           loadSlots

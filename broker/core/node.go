@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"net"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/routing/retain"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/broker/store"
@@ -138,9 +140,41 @@ func (n *Node) PublishDue(ctx context.Context, s *spool.Schedule) (int, error) {
 	})
 }
 
-// Dial opens the connection of a trusted client to this node, see broker.Host.Dial. name is shown as its listener.
+// Dial opens the connection of a trusted client for a plugin that speaks MQTT 5.0 itself, for example to keep a
+// persistent session. name is shown as its listener. hooks narrow what the client may do: they implement interfaces of
+// package hook, replace all plugins, and must not block. Dial fails before the node is ready.
 func (n *Node) Dial(name, mountpoint string, hooks any) (net.Conn, error) {
 	return n.broker.DialTrusted(name, mountpoint, hooks)
+}
+
+// Session returns the subscriptions of a session of this node, and the number of its queued and in-flight messages.
+func (n *Node) Session(key mqtt.SessionKey) (subscriptions []mqtt.Subscription, messages int) {
+	c := n.broker.Registry.Get(key)
+	if c == nil {
+		return nil, 0
+	}
+	info, _ := c.Info(true)
+	for _, s := range info.Subscriptions {
+		subscriptions = append(subscriptions, s)
+	}
+	return subscriptions, info.Queued + info.Inflight
+}
+
+// Retained returns the retained messages that match a valid filter, in the order of their topics. They are read-only.
+// One that changes meanwhile may be missed.
+func (n *Node) Retained(mountpoint, filter string) iter.Seq[*mqtt.Message] {
+	return func(yield func(*mqtt.Message) bool) {
+		var page []*mqtt.Message
+		var cursor retain.Cursor
+		for more := true; more; {
+			page, cursor, more = n.broker.Router.Retained().Page(time.Now(), mountpoint, filter, cursor, 256, page[:0])
+			for _, m := range page {
+				if !yield(m) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // statePrefix begins the names of the records of SaveState.

@@ -187,7 +187,7 @@ func (s *Set) Configure(c *Config) (*Spool, error) {
 		return nil, err
 	}
 	x := q.(*Spool)
-	x.configure(cmp.Or(c.MaxBytes, DefaultMaxBytes), c.DropOldest)
+	x.configure(cmp.Or(c.MaxBytes, DefaultMaxBytes), c.MaxEntries, c.DropOldest)
 	return x, nil
 }
 
@@ -208,7 +208,7 @@ func (s *Set) ConfigureSchedule(c ScheduleConfig, downstream func(*mqtt.Message)
 func (s *Set) Unconfigure(name string) {
 	switch x := s.Get(name).(type) {
 	case *Spool:
-		x.configure(0, false)
+		x.configure(0, 0, false)
 	case *Schedule:
 		x.configure(ScheduleConfig{}, nil)
 	}

@@ -20,6 +20,9 @@ type Config struct {
 	// DropOldest makes a full spool delete its oldest entries. Otherwise it refuses publishers, and drops messages
 	// that have no acknowledgement.
 	DropOldest bool
+	// MaxEntries, unless it is 0, makes the spool drop new messages while it has that many, without refusing their
+	// publishers. Append and Adopt return ErrFull then.
+	MaxEntries int64
 	// The spool gets each message of Mountpoint that is published on its node and matches any of Filters, once.
 	Mountpoint string
 	Filters    []string
@@ -37,15 +40,17 @@ type Spool struct {
 	queue
 	dead *Spool // nil in a dead-letter spool
 
-	dropOldest   bool
-	assigned     uint64 // the last number given to an entry
-	newest       uint64 // the last entry that readers may see
-	trimmed      uint64 // entries up to this number are removed
-	pending      []*run // entries above newest, in order
-	pendingBytes int64
-	unsaved      int64  // bytes appended since the last checkpoint
-	marks        []mark // the entries that follow trimmed, as far as they were read
-	maintaining  bool
+	dropOldest     bool
+	maxEntries     int64
+	assigned       uint64 // the last number given to an entry
+	newest         uint64 // the last entry that readers may see
+	trimmed        uint64 // entries up to this number are removed
+	pending        []*run // entries above newest, in order
+	pendingBytes   int64
+	pendingEntries int64
+	unsaved        int64  // bytes appended since the last checkpoint
+	marks          []mark // the entries that follow trimmed, as far as they were read
+	maintaining    bool
 }
 
 // run is a series of entries that one batch appends.
@@ -63,13 +68,13 @@ type run struct {
 func (s *Spool) DeadLetters() *Spool { return s.dead }
 
 // configure sets the limit; 0 = the spool is not configured.
-func (s *Spool) configure(maxBytes int64, dropOldest bool) {
+func (s *Spool) configure(maxBytes, maxEntries int64, dropOldest bool) {
 	s.mu.Lock()
-	s.stats.MaxBytes, s.dropOldest = maxBytes, dropOldest
+	s.stats.MaxBytes, s.maxEntries, s.dropOldest = maxBytes, maxEntries, dropOldest
 	s.maintainLocked()
 	s.mu.Unlock()
 	if s.dead != nil {
-		s.dead.configure(maxBytes, true)
+		s.dead.configure(maxBytes, 0, true)
 	}
 }
 
@@ -82,6 +87,10 @@ func (s *Spool) Full() bool {
 
 func (s *Spool) fullLocked() bool {
 	return !s.dropOldest && s.stats.MaxBytes > 0 && s.stats.Bytes+s.pendingBytes >= s.stats.MaxBytes
+}
+
+func (s *Spool) atMaxEntriesLocked() bool {
+	return s.maxEntries > 0 && s.stats.Entries+s.pendingEntries >= s.maxEntries
 }
 
 // Refuses implements router.Recorder.
@@ -102,7 +111,7 @@ func (s *Spool) Record(now time.Time, burst *packet.Burst, acked bool, b *store.
 		return 0
 	}
 	for ; n < burst.Count; n++ {
-		if !acked && s.fullLocked() {
+		if !acked && s.fullLocked() || s.atMaxEntriesLocked() {
 			s.stats.DroppedFull += int64(burst.Count - n)
 			s.set.changed()
 			break
@@ -128,6 +137,7 @@ func (s *Spool) appendLocked(now uint64, e Entry, m *mqtt.Message, acked bool, b
 	size := int64(m.Size())
 	r.last, r.entries, r.bytes = e.Number, r.entries+1, r.bytes+size
 	s.pendingBytes += size
+	s.pendingEntries++
 	if !acked {
 		r.unacked++
 	}
@@ -152,6 +162,7 @@ func (s *Spool) committed(r *run, err error) {
 	for ; len(s.pending) > 0 && s.pending[0].done; s.pending = s.pending[1:] {
 		r, s.pending[0] = s.pending[0], nil
 		s.pendingBytes -= r.bytes
+		s.pendingEntries -= r.entries
 		if r.failed {
 			s.stats.DroppedStore += r.unacked
 			continue
@@ -188,6 +199,10 @@ func (s *Spool) Adopt(entries []Entry) error {
 	}
 	var b store.Batch
 	s.mu.Lock()
+	if s.atMaxEntriesLocked() {
+		s.mu.Unlock()
+		return ErrFull
+	}
 	if s.admitLocked(len(entries), true, &b) {
 		s.adoptLocked(entries, &b)
 	}

@@ -190,7 +190,7 @@ var options = []option{
 
 	{name: "address", example: "10.0.0.2:1883", part: bridge},
 	{name: "addresses", example: "10.0.0.2:1883", part: bridge},
-	{name: "bridge_alpn", example: "mqtt", part: bridgeTLS, unsupported: "a bridge sends no ALPN; connect to a port that does not need it, usually 8883"},
+	{name: "bridge_alpn", example: "mqtt", part: bridgeTLS, to: same("alpn")},
 	{name: "bridge_attempt_unsubscribe", example: "false", part: bridge, syntax: boolean, same: "true",
 		differs: "a bridge always removes the subscriptions that it no longer needs"},
 	{name: "bridge_bind_address", example: "10.0.0.1", part: bridge, differs: "the operating system chooses the source address"},
@@ -203,8 +203,7 @@ var options = []option{
 	{name: "bridge_insecure", example: "true", part: bridgeTLS, syntax: boolean,
 		to: converted(words("true", "off", "false", "on"), "verify_hostname")},
 	{name: "bridge_keyfile", example: "/etc/mosquitto/client.key", part: bridgeTLS, to: same("keyfile")},
-	{name: "bridge_max_packet_size", example: "10000", part: bridge, syntax: integer, same: "0",
-		differs: "a bridge obeys only the limit that the other broker announces, which needs bridge_protocol_version mqttv50"},
+	{name: "bridge_max_packet_size", example: "10000", part: bridge, syntax: integer, to: same("max_packet_size")},
 	{name: "bridge_max_topic_alias", example: "10", part: bridge, syntax: integer, unneeded: "a bridge uses no topic aliases"},
 	{name: "bridge_outgoing_retain", example: "false", part: bridge, syntax: boolean},
 	{name: "bridge_protocol_version", example: "mqttv50", part: bridge, syntax: word, values: "mqttv31|mqttv311|mqttv50",

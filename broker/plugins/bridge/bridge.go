@@ -1,64 +1,64 @@
 package bridge
 
 import (
-	"context"
+	"errors"
 	"fmt"
-	"log/slog"
-	"math/rand/v2"
 	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
-// bridge is one enabled bridge. The goroutine of run owns all fields without another comment.
+// bridge is one enabled bridge, shared by the nodes that run on this machine. Safe for concurrent use.
 type bridge struct {
-	spec     Spec
-	topics   []Topic
-	key      mqtt.SessionKey // of the local session
-	clientID string          // at the other broker
-	mark     []byte          // see markOf
-	set      *Bridges
-	broker   Broker
-	log      *slog.Logger
-	alarms   *alarm.List
+	spec    Spec
+	topics  []Topic
+	mark    []byte // see markOf
+	set     *Bridges
+	history *history
 
-	noBridgeFlag  bool     // the other broker refuses CONNECT with the bridge flag
-	subscribed    bool     // this process has subscribed at the other broker
-	formerFilters []string // filters of the last configuration, to be unsubscribed there
+	unstarted bool // SetService has failed; guarded by Bridges.mu
 
-	// Safe for concurrent use.
-	unusedIDs packetIDSet // not used at the other broker since the local session was created
-	echoes    echoes
-	peer      atomic.Pointer[string]         // broker ID of the other broker, nil = unknown
-	localAddr atomic.Pointer[netip.AddrPort] // of the connection to the other broker
-	count     counts
-	looped    atomic.Int64 // messages dropped by loop detection
+	clientID  atomic.Pointer[string]         // at the remote broker; never nil
+	peer      atomic.Pointer[string]         // broker ID of the remote broker, nil = unknown
+	localAddr atomic.Pointer[netip.AddrPort] // of the connection to the remote broker
+	active    atomic.Int32                   // nodes of this machine that are the active one
+	inFlight  atomic.Int64
+	retries   atomic.Int64 // calls of bridge retry
 	retryNow  chan struct{}
+	echoes    echoes
+	handovers handovers
+	status    status
+}
 
-	status status
+// history is what a bridge keeps when its settings change. Safe for concurrent use.
+type history struct {
+	out, in [3]atomic.Int64 // messages, by QoS at the remote broker
+	dropped atomic.Int64
+	looped  atomic.Int64 // messages dropped by loop detection
+	errors  atomic.Int64
+	filters sync.Map // keys: topic filters that the remote session may have
 }
 
 // status is the state of a bridge for operators. Safe for concurrent use.
 type status struct {
 	mu       sync.Mutex // guards the fields below; no other lock is taken under it
-	state    string     // up, down or starting
-	since    time.Time  // of state
-	err      string     // last error, "" after success
-	lastDrop string     // last logged reason for a drop
+	state    string
+	since    time.Time // of state; a change between down and degraded keeps it
+	err      string    // last error, "" after success
+	lastDrop string    // last logged reason for a drop
 
 	shortConns  int         // consecutive short connections
 	firstLoss   time.Time   // end of the first of them
 	stableTimer *time.Timer // calls recovered, nil = not needed
 }
 
-// counts are messages since the bridge was switched on.
-type counts struct {
-	out, in [3]atomic.Int64 // by QoS at the other broker
-	dropped atomic.Int64
+func (s *status) get() (state string, since time.Time, err string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state, s.since, s.err
 }
 
 // States of a bridge.
@@ -66,10 +66,8 @@ const (
 	starting = "starting"
 	up       = "up"
 	down     = "down"
+	degraded = "degraded" // connected, but a subscription is not granted
 )
-
-// DefaultAlarmDelay is the default of Deps.AlarmDelay.
-const DefaultAlarmDelay = 30 * time.Second
 
 // A connection counts as stable after this time. After maxShortConns shorter ones in a row an alarm is
 // raised.
@@ -78,47 +76,7 @@ const (
 	maxShortConns = 3
 )
 
-// initialBackoff is the delay after the first failure. It doubles up to restart_timeout.
-const initialBackoff = 200 * time.Millisecond
-
-// run keeps the bridge connected until ctx ends.
-func (b *bridge) run(ctx context.Context) {
-	defer b.recovered()
-	select {
-	case <-ctx.Done():
-		return
-	case <-b.broker.Reserve(mqtt.SessionKey{Mountpoint: b.key.Mountpoint, ClientID: clientPrefix + b.spec.Name}):
-	}
-	prepared := false
-	for wait := time.Duration(0); ctx.Err() == nil; {
-		began := time.Now()
-		var err error
-		if !prepared {
-			err = b.prepareSession()
-			prepared = err == nil
-		}
-		if err == nil {
-			err = b.relayOnce(ctx)
-		}
-		if ctx.Err() != nil {
-			return
-		}
-		if b.failed(err); time.Since(began) > b.spec.Restart {
-			wait = 0
-		}
-		wait = min(max(initialBackoff, 2*wait), b.spec.Restart)
-		t := time.NewTimer(wait - time.Duration(rand.Int64N(int64(wait/4))))
-		select {
-		case <-ctx.Done():
-		case <-t.C:
-		case <-b.retryNow:
-			wait = 0
-		}
-		t.Stop()
-	}
-}
-
-// up records that both sides are connected.
+// up records that the bridge is connected and has all its subscriptions.
 func (b *bridge) up(private bool) {
 	b.status.mu.Lock()
 	b.status.state, b.status.since, b.status.err = up, time.Now(), ""
@@ -128,9 +86,9 @@ func (b *bridge) up(private bool) {
 	}
 	b.status.mu.Unlock()
 	if lasts {
-		b.alarms.Clear(AlarmDown, b.spec.Name)
+		b.set.alarms.Clear(AlarmDown, b.spec.Name)
 	}
-	b.log.Info("bridge connected", "bridge", b.spec.Name, "remote", b.spec.Remote.String(), "private", private)
+	b.set.log.Info("bridge connected", "bridge", b.spec.Name, "remote", b.spec.Remote.String(), "private", private)
 }
 
 // recovered clears the alarm and the count of short connections.
@@ -140,77 +98,106 @@ func (b *bridge) recovered() {
 		b.status.stableTimer.Stop()
 	}
 	b.status.mu.Unlock()
-	b.alarms.Clear(AlarmDown, b.spec.Name)
+	b.set.alarms.Clear(AlarmDown, b.spec.Name)
 }
 
 // failed records that the bridge is down. It raises the alarm if it has been down for
-// Deps.AlarmDelay, or if no connection has lasted for that long.
+// Timing.Alarm, or if no connection has lasted for that long.
 func (b *bridge) failed(err error) {
-	now, text := time.Now(), "is unreachable; messages for it are queued: "
-	since, repeated := b.disconnected(now)
-	if repeated {
+	text := "is unreachable; messages for it are queued: "
+	since, repeated := b.leaveUp(down)
+	if errors.As(err, new(*blamed)) {
+		text = "closes the connection: "
+	} else if repeated {
 		text = "closes each connection shortly after it opens: "
-		err = fmt.Errorf("%w; if another client there has the client identifier %q, such as a bridge of another broker with the same configuration, set client_id", err, b.clientID)
+		err = fmt.Errorf("%w; if another client there has the client identifier %q, such as a bridge of another broker with the same configuration, set client_id", err, *b.clientID.Load())
 	}
+	b.report("bridge is down", since, text, err)
+}
+
+// lacksSubscription records that the bridge is connected, but a subscription is not granted.
+func (b *bridge) lacksSubscription(err error) {
+	since, _ := b.leaveUp(degraded)
+	b.report("bridge is connected, but lacks a subscription", since, "has not granted a subscription: ", err)
+}
+
+// report counts an error, logs it if it differs from the last one, and raises the alarm if the fault is old enough.
+func (b *bridge) report(message string, since time.Time, text string, err error) {
+	b.history.errors.Add(1)
 	b.status.mu.Lock()
 	changed := b.status.err != err.Error()
 	b.status.err = err.Error()
 	b.status.mu.Unlock()
 	if changed {
-		b.log.Warn("bridge is down", "bridge", b.spec.Name, "remote", b.spec.Remote.String(), "err", err)
+		b.set.log.Warn(message, "bridge", b.spec.Name, "remote", b.spec.Remote.String(), "err", err)
 	}
-	if now.Sub(since) >= b.set.deps.AlarmDelay {
-		queued, _, _ := b.broker.Queue(b.key)
-		b.alarms.Raise(AlarmDown, b.spec.Name, "the broker at "+b.spec.Remote.String()+" "+text+err.Error(), alarm.Cause{
-			Cost:    fmt.Sprintf("messages waiting: %d", queued),
-			Clients: []alarm.Client{{ID: b.key.ClientID, Mountpoint: b.key.Mountpoint, Events: int64(queued)}}})
+	if time.Since(since) >= b.set.timing.Alarm {
+		b.set.alarms.Raise(AlarmDown, b.spec.Name, "the broker at "+b.spec.Remote.String()+" "+text+err.Error(),
+			alarm.Cause{Cost: fmt.Sprintf("messages waiting: %d", b.waiting())})
 	}
 }
 
-// disconnected records the end of a connection and returns since when the bridge is down. repeated
+// waiting returns the number of messages in the bridge's spools on this machine.
+func (b *bridge) waiting() (n int64) {
+	for _, node := range b.set.nodes() {
+		for _, s := range b.spoolsOf(node) {
+			n += s.Stats().Entries
+		}
+	}
+	return n
+}
+
+// leaveUp sets the state down or degraded, and returns since when the bridge is not up. repeated
 // reports that several connections in a row were short. since is then the end of the first one.
-func (b *bridge) disconnected(now time.Time) (since time.Time, repeated bool) {
-	b.status.mu.Lock()
-	defer b.status.mu.Unlock()
-	if b.status.stableTimer != nil {
-		b.status.stableTimer.Stop()
+func (b *bridge) leaveUp(state string) (since time.Time, repeated bool) {
+	s, now := &b.status, time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stableTimer != nil {
+		s.stableTimer.Stop()
 	}
-	if b.status.state == down {
-		return b.status.since, false
+	was, lasted := s.state, now.Sub(s.since)
+	if s.state = state; was == down || was == degraded {
+		return s.since, false
 	}
-	was, lasted := b.status.state, now.Sub(b.status.since)
-	b.status.state, b.status.since = down, now
-	if was != up {
+	if s.since = now; was != up {
 		return now, false
 	}
 	if lasted >= stableAfter {
-		b.status.shortConns = 0
+		s.shortConns = 0
 	}
-	if b.status.shortConns++; b.status.shortConns == 1 {
-		b.status.firstLoss = now
+	if s.shortConns++; s.shortConns == 1 {
+		s.firstLoss = now
 	}
-	if b.status.shortConns < maxShortConns {
+	if s.shortConns < maxShortConns {
 		return now, false
 	}
-	return b.status.firstLoss, true
+	return s.firstLoss, true
 }
 
-// reportPartial records an error of a bridge that is up.
-func (b *bridge) reportPartial(err error) {
+// mirror shows the state of the active node, which runs on another machine. That node logs and raises alarms.
+func (b *bridge) mirror(state, err string) {
 	b.status.mu.Lock()
-	b.status.err = err.Error()
-	b.status.mu.Unlock()
-	b.log.Warn("bridge is connected, but reported an error", "bridge", b.spec.Name, "err", err)
+	defer b.status.mu.Unlock()
+	if b.status.state != state {
+		b.status.state, b.status.since = state, time.Now()
+	}
+	b.status.err = err
 }
 
-// drop counts a message that is not forwarded. It logs the reason if it differs from the last one.
+// drop counts a message that is not forwarded.
 func (b *bridge) drop(name, why string) {
-	b.count.dropped.Add(1)
+	b.history.dropped.Add(1)
+	b.logOnce("bridge is dropping messages", name, why)
+}
+
+// logOnce logs what happens to a message, if the reason differs from the last one.
+func (b *bridge) logOnce(message, name, why string) {
 	b.status.mu.Lock()
 	changed := b.status.lastDrop != why
 	b.status.lastDrop = why
 	b.status.mu.Unlock()
 	if changed {
-		b.log.Warn("bridge is dropping messages", "bridge", b.spec.Name, "topic", name, "reason", why)
+		b.set.log.Warn(message, "bridge", b.spec.Name, "topic", name, "reason", why)
 	}
 }

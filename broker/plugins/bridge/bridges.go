@@ -3,249 +3,255 @@ package bridge
 import (
 	"context"
 	"crypto/rand"
+	"errors"
+	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/shared"
+	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
-// Broker has what bridges need from the local broker. Safe for concurrent use. Only Dial may
-// block.
-type Broker interface {
-	// Reserve reserves a client identifier ID for the bridge, and ID:NODE for the same bridge on
-	// all nodes. serving is closed when clients may connect.
-	Reserve(key mqtt.SessionKey) (serving <-chan struct{})
-	// Dial opens a connection to the broker. hooks replace the plugins.
-	// It fails when the broker stops.
-	Dial(mountpoint string, hooks any) (net.Conn, error)
-	// Subscriptions returns the subscriptions of a session, false if it does not exist.
-	Subscriptions(key mqtt.SessionKey) ([]mqtt.Subscription, bool)
-	// Queue returns the numbers of queued messages and of those in flight, and the
-	// limit for queued ones.
-	Queue(key mqtt.SessionKey) (queued, inflight, limit int)
-	// Disconnect disconnects a client. With cleanup it deletes the session too.
-	Disconnect(key mqtt.SessionKey, cleanup bool) bool
-	// Publish publishes a message of the broker itself.
-	Publish(now time.Time, m *mqtt.Message) error
-	// TopicDepth returns topic_max_depth.
-	TopicDepth() int
-	// MaxMessageSize returns max_message_size in bytes, 0 for no limit.
-	MaxMessageSize() int
+// Timing has the delays of bridges. A zero field selects its default.
+type Timing struct {
+	Alarm    time.Duration // until a fault raises an alarm; 30 s
+	Takeover time.Duration // until another node replaces an active node that does not answer; 10 s
+	Ack      time.Duration // until a missing acknowledgement ends the connection; 30 s
 }
 
-// Deps holds the dependencies of Bridges.
-type Deps struct {
-	Broker Broker
-	Log    *slog.Logger
-	Alarms *alarm.List
-	// BrokerID identifies this broker, or its cluster, among all brokers with bridges. If it is
-	// "", Start generates one, and the bridges can prove that it is theirs.
-	BrokerID string
-	// Node is the name of this node in a cluster, or "". Each node has its own session for
-	// a bridge.
-	Node string
-	// AlarmDelay is the time after which a bridge that is down raises an alarm. 0 selects
-	// DefaultAlarmDelay.
-	AlarmDelay time.Duration
-}
-
-// Bridges are all enabled bridges. Safe for concurrent use.
+// Bridges are all enabled bridges of a machine. Safe for concurrent use.
 type Bridges struct {
-	deps        Deps
-	proof       string // from which deps.BrokerID is derived, see brokerIDOf; "" if the caller has set that
+	host   *broker.Host
+	log    *slog.Logger
+	alarms *alarm.List
+	claims *shared.Collection
+	nodes  func() []*broker.Node // that run on this machine
+	timing Timing
+
+	// brokerID identifies this broker, or its cluster, among all brokers with bridges.
+	brokerID    string
+	proof       string // from which brokerID is derived, see brokerIDOf; "" in a cluster
 	peerClients peerClients
 
-	mu   sync.Mutex                 // held during changes of list
-	list atomic.Pointer[[]*running] // in the order of Config.Specs; never nil
+	mu   sync.Mutex                // held during changes of list
+	list atomic.Pointer[[]*bridge] // in the order of Config.Specs; never nil
 }
 
-// running is a bridge with its goroutine.
-type running struct {
-	bridge *bridge
-	stop   context.CancelFunc
-	done   chan struct{}
-}
-
-func (r *running) start() {
-	ctx, stop := context.WithCancel(context.Background())
-	r.stop = stop
-	go func() {
-		defer close(r.done)
-		r.bridge.run(ctx)
-	}()
-}
-
-func (r *running) end() {
-	r.stop()
-	<-r.done
-}
-
-// Start starts the bridges of a configuration. It does not wait for their connections.
-func Start(cfg *Config, d Deps) *Bridges {
-	if d.AlarmDelay == 0 {
-		d.AlarmDelay = DefaultAlarmDelay
-	}
-	s := &Bridges{deps: d}
-	if d.BrokerID == "" {
+// New returns a set without bridges. They run as services of host, and so end when its plugin stops.
+func New(host *broker.Host, t Timing) *Bridges {
+	s := &Bridges{host: host, log: host.Log, alarms: host.Alarms, claims: host.Shared("bridges"), nodes: host.Nodes,
+		timing: t.withDefaults(), brokerID: host.ClusterID()}
+	if s.brokerID == "" {
 		s.proof = rand.Text()
-		s.deps.BrokerID = brokerIDOf(s.proof)
+		s.brokerID = brokerIDOf(s.proof)
 	}
-	s.list.Store(new([]*running))
-	s.Configure(cfg)
+	s.list.Store(new([]*bridge))
 	return s
 }
 
-// Configure applies another configuration. It reconnects only bridges that differ. Queued messages
-// of a bridge are kept unless the bridge is removed.
-func (s *Bridges) Configure(cfg *Config) {
+func (t Timing) withDefaults() Timing {
+	if t.Alarm == 0 {
+		t.Alarm = 30 * time.Second
+	}
+	if t.Takeover == 0 {
+		t.Takeover = 10 * time.Second
+	}
+	if t.Ack == 0 {
+		t.Ack = 30 * time.Second
+	}
+	return t
+}
+
+func (s *Bridges) clustered() bool { return s.proof == "" }
+
+// Configure applies a configuration. It reconnects only bridges that differ, and does not wait for their
+// connections. The spool of a removed bridge keeps its entries.
+func (s *Bridges) Configure(cfg *Config) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	old := *s.list.Load()
-	var list, fresh []*running
-	add := func(b *bridge) {
-		r := &running{bridge: b, done: make(chan struct{})}
-		list, fresh = append(list, r), append(fresh, r)
-	}
+	old := slices.Clone(*s.list.Load())
+	var list, changed []*bridge
 	for _, spec := range cfg.Specs() {
-		i := slices.IndexFunc(old, func(r *running) bool { return r.bridge.spec.Name == spec.Name })
-		if i < 0 {
-			add(s.make(spec))
-			continue
+		b := s.newBridge(spec)
+		if i := slices.IndexFunc(old, func(b *bridge) bool { return b.spec.Name == spec.Name }); i >= 0 {
+			before := old[i]
+			old = slices.Delete(old, i, i+1)
+			if reflect.DeepEqual(before.spec, spec) && !before.unstarted {
+				list = append(list, before)
+				continue
+			}
+			b.history = before.history
 		}
-		before := old[i]
-		old = slices.Delete(slices.Clone(old), i, i+1)
-		if reflect.DeepEqual(before.bridge.spec, spec) {
-			list = append(list, before)
-			continue
-		}
-		before.end()
-		next := s.make(spec)
-		next.continueFrom(before.bridge)
-		add(next)
+		list, changed = append(list, b), append(changed, b)
 	}
-	for _, r := range old {
-		r.end()
-		s.deps.Broker.Disconnect(r.bridge.key, true)
+	for _, b := range old {
+		s.host.RemoveService(b.service())
+		s.host.Go(func() { s.forget(b) })
 	}
 	s.list.Store(&list) // before they connect, because OnRegister uses it
-	for _, r := range fresh {
-		r.start()
-	}
-}
-
-// Close disconnects all bridges. Their queued messages are kept.
-func (s *Bridges) Close() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	list := *s.list.Swap(new([]*running))
-	for _, r := range list {
-		r.stop()
-	}
-	for _, r := range list {
-		<-r.done
-	}
-}
-
-// OnMessageDrop implements hook.OnMessageDrop. It counts dropped messages of the bridges' sessions.
-func (s *Bridges) OnMessageDrop(d *hook.Drop) {
-	if !strings.HasPrefix(d.Key.ClientID, clientPrefix) || d.Reason == mqtt.DropClientRejected ||
-		d.Reason == mqtt.DropHook {
-		return // the hooks count the last two
-	}
-	for _, r := range *s.list.Load() {
-		if r.bridge.key == d.Key {
-			r.bridge.count.dropped.Add(1)
+	var errs []error
+	for _, b := range changed {
+		s.host.Reserve(mqtt.SessionKey{Mountpoint: b.spec.mountpoint(), ClientID: clientPrefix + b.spec.Name})
+		err := s.host.SetService(b.service(), broker.Service{Spools: b.spools(), Run: b.run, Serve: b.serve})
+		if b.unstarted = err != nil; err != nil {
+			errs = append(errs, fmt.Errorf("bridge %s: %w", b.spec.Name, err))
 		}
 	}
+	s.host.OpenTopics(reservedFilters(list))
+	return errors.Join(errs...)
+}
+
+// Close empties the set. The broker has ended the services of a plugin before it calls Stop.
+func (s *Bridges) Close() {
+	s.list.Store(new([]*bridge))
+	s.host.OpenTopics(nil)
+}
+
+// forget deletes the local session of a removed bridge. The last node that had the bridge deletes its claim too.
+func (s *Bridges) forget(b *bridge) {
+	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	defer cancel()
+	nodes := s.nodes()
+	if len(nodes) == 0 || s.find(b.spec.Name) != nil {
+		return
+	}
+	s.host.Disconnect(b.sessionKey(nodes[0]), true)
+	for _, other := range nodes[0].Others() {
+		if _, err := b.askStatus(ctx, nodes[0], other); !errors.Is(err, broker.ErrNoService) {
+			return
+		}
+	}
+	// A claim that remains only keeps a bridge of the same name from sending the retained messages again.
+	_, _ = s.claims.Update(ctx, func(tx *shared.Tx) error {
+		if s.find(b.spec.Name) == nil {
+			tx.Delete(b.spec.Name)
+		}
+		return nil
+	})
+}
+
+// find returns a bridge by name, or nil.
+func (s *Bridges) find(name string) *bridge {
+	for _, b := range *s.list.Load() {
+		if b.spec.Name == name {
+			return b
+		}
+	}
+	return nil
 }
 
 // clientPrefix begins the client identifiers of bridges at the local broker.
 const clientPrefix = "bridge:"
 
-func (s *Bridges) make(spec Spec) *bridge {
-	d := &s.deps
-	b := &bridge{spec: spec, topics: spec.ordered(),
-		key:      mqtt.SessionKey{Mountpoint: spec.mountpoint(), ClientID: clientPrefix + spec.Name},
-		clientID: spec.ClientID,
-		mark:     markOf(d.BrokerID, spec.Name), set: s, broker: d.Broker, log: d.Log, alarms: d.Alarms,
+func (s *Bridges) newBridge(spec Spec) *bridge {
+	b := &bridge{spec: spec, topics: spec.ordered(), set: s, mark: markOf(s.brokerID, spec.Name), history: new(history),
 		retryNow: make(chan struct{}, 1), status: status{state: starting, since: time.Now()}}
-	if d.Node != "" {
-		b.key.ClientID += ":" + d.Node
-	}
-	if spec.ClientID == "auto" {
-		host, _ := os.Hostname()
-		b.clientID = host + "." + spec.Name
-	}
+	id := b.configuredClientID()
+	b.clientID.Store(&id)
 	return b
 }
 
-// continueFrom takes counters and subscriptions of the stopped bridge that had the same name.
-func (b *bridge) continueFrom(before *bridge) {
-	for i := range b.count.out {
-		b.count.out[i].Store(before.count.out[i].Load())
-		b.count.in[i].Store(before.count.in[i].Load())
+// configuredClientID returns the client identifier that this machine's settings give.
+func (b *bridge) configuredClientID() string {
+	if b.spec.ClientID != "auto" {
+		return b.spec.ClientID
 	}
-	b.count.dropped.Store(before.count.dropped.Load())
-	if before.key != b.key {
-		b.broker.Disconnect(before.key, true)
-	}
-	b.unusedIDs.set = before.unusedIDs.set
-	wanted := func(f string) bool {
-		return slices.ContainsFunc(b.topics, func(t Topic) bool { return t.In && t.remote() == f })
-	}
-	for _, t := range before.topics {
-		if f := t.remote(); t.In && !wanted(f) {
-			b.formerFilters = append(b.formerFilters, f)
-		}
-	}
+	host, _ := os.Hostname()
+	return host + "." + b.spec.Name
 }
 
-// Retry makes bridges that are down connect at once, and returns their number. Empty name selects
-// all.
+// Retry makes bridges that are down connect at once, and returns their number. An empty name selects all.
 func (s *Bridges) Retry(name string) (n int) {
-	for _, r := range *s.list.Load() {
-		if name == "" || r.bridge.spec.Name == name {
-			signal(r.bridge.retryNow)
+	for _, b := range *s.list.Load() {
+		if name == "" || b.spec.Name == name {
+			signal(b.retryNow)
 			n++
 		}
 	}
 	return n
 }
 
-// Rows returns the table of bridges for metrics.
+// Rows returns the table of bridges for metrics. Queues are those of all nodes that run on this machine.
 func (s *Bridges) Rows() (list []Row) {
-	for _, r := range *s.list.Load() {
-		list = append(list, r.bridge.row())
+	for _, b := range *s.list.Load() {
+		list = append(list, b.row())
 	}
 	return list
 }
 
-// row returns the current state of the bridge.
 func (b *bridge) row() Row {
-	queued, inflight, limit := b.broker.Queue(b.key)
+	h := b.history
+	row := Row{Name: b.spec.Name, Remote: b.spec.Remote.String(), ClientID: *b.clientID.Load(),
+		Out0: h.out[0].Load(), Out1: h.out[1].Load(), Out2: h.out[2].Load(),
+		In0: h.in[0].Load(), In1: h.in[1].Load(), In2: h.in[2].Load(),
+		Dropped: h.dropped.Load(), Looped: h.looped.Load(), Errors: h.errors.Load(), InFlight: b.inFlight.Load(), MaxWaiting: -1}
 	if b.spec.Buffered > 0 {
-		limit = b.spec.Buffered
+		row.MaxWaiting = int64(b.spec.Buffered)
 	}
-	c := &b.count
-	b.status.mu.Lock()
-	defer b.status.mu.Unlock()
-	row := Row{Name: b.spec.Name, Remote: b.spec.Remote.String(), State: b.status.state, Error: b.status.err,
-		Since: b.status.since,
-		Out0:  c.out[0].Load(), Out1: c.out[1].Load(), Out2: c.out[2].Load(), In0: c.in[0].Load(),
-		In1: c.in[1].Load(), In2: c.in[2].Load(),
-		Dropped: c.dropped.Load(), Looped: b.looped.Load(), Waiting: int64(queued), InFlight: int64(inflight),
-		MaxWaiting: int64(limit)}
-	if b.status.state == up {
+	if b.set.clustered() {
+		row.Active = b.claim().Node
+	}
+	for _, n := range b.set.nodes() {
+		for _, s := range b.spoolsOf(n) {
+			st := s.Stats()
+			row.Waiting += st.Entries
+			row.Dropped += st.Dropped()
+			row.DeadLetters += s.DeadLetters().Stats().Entries
+			if st.Entries > 0 {
+				row.OldestSeconds = max(row.OldestSeconds, int64(time.Since(st.Oldest)/time.Second))
+			}
+		}
+	}
+	row.Waiting = max(0, row.Waiting-row.InFlight)
+	row.State, row.Since, row.Error = b.status.get()
+	if row.State == up {
 		row.Up = 1
 	}
 	return row
+}
+
+// service returns the name of the bridge's service and of its spool.
+func (b *bridge) service() string { return "bridge." + b.spec.Name }
+
+// initialSuffix ends the name of the spool for messages that precede those of the bridge's spool, see initial.go.
+const initialSuffix = ".initial"
+
+// spools returns the definitions of the bridge's spools.
+func (b *bridge) spools() []spool.Config {
+	main := spool.Config{Name: b.service(), Mountpoint: b.spec.mountpoint(), Accept: b.accept,
+		MaxBytes: int64(b.spec.MaxBytes), MaxEntries: int64(b.spec.Buffered), DropOldest: b.spec.WhenFull == "drop_oldest"}
+	for i := range b.topics {
+		if t := &b.topics[i]; t.Out {
+			main.Filters = append(main.Filters, t.Local+t.Pattern)
+		}
+	}
+	// The initial messages are in the store already, so a limit would only lose them.
+	return []spool.Config{{Name: b.service() + initialSuffix, MaxBytes: 1 << 50}, main}
+}
+
+// spoolsOf returns the bridge's spools on a node, in the order in which they are sent.
+func (b *bridge) spoolsOf(n *broker.Node) (list []*spool.Spool) {
+	for _, name := range []string{b.service() + initialSuffix, b.service()} {
+		if s := n.Spool(name); s != nil {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// sessionKey returns the key of the bridge's local session on a node.
+func (b *bridge) sessionKey(n *broker.Node) mqtt.SessionKey {
+	key := mqtt.SessionKey{Mountpoint: b.spec.mountpoint(), ClientID: clientPrefix + b.spec.Name}
+	if b.set.clustered() {
+		key.ClientID += ":" + n.Name()
+	}
+	return key
 }

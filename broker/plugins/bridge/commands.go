@@ -9,32 +9,39 @@ import (
 )
 
 // columns are those of bridge show. VerneMQ's come first.
-var columns = []string{"name", "endpoint", "buffer_size", "buffer_max", "buffer_dropped_msgs", "mqtt_process_mailbox_len", "state", "since", "error"}
+var columns = []string{"name", "endpoint", "buffer_size", "buffer_max", "buffer_dropped_msgs", "mqtt_process_mailbox_len", "state", "since", "error",
+	"dead_letters", "client_id", "active_node"}
 
 // Commands returns the commands about bridges. running returns the bridges, or nil while the plugin
 // is disabled.
 func Commands(running func() *Bridges) []admin.Command {
-	with := func(f func(s *Bridges, c *admin.Call) (admin.Result, error)) func(context.Context,
+	with := func(f func(ctx context.Context, s *Bridges, c *admin.Call) (admin.Result, error)) func(context.Context,
 		*admin.Call) (admin.Result, error) {
-		return func(_ context.Context, c *admin.Call) (admin.Result, error) {
+		return func(ctx context.Context, c *admin.Call) (admin.Result, error) {
 			s := running()
 			if s == nil {
 				return nil, errors.New("the plugin bridge is disabled; plugin enable --name=bridge enables it")
 			}
-			return f(s, c)
+			return f(ctx, s, c)
 		}
 	}
 	return []admin.Command{
 		{Path: "bridge show", Columns: columns, Scope: admin.ScopeAll,
-			Doc: "Show bridges to other brokers with their queues and errors\n\nbuffer_size is the number of queued messages, buffer_max its limit (-1 = none), and\nmqtt_process_mailbox_len the number of messages sent and not acknowledged.\nbuffer_dropped_msgs counts messages beyond the limit and those that cannot be sent.",
-			Run: with(func(s *Bridges, _ *admin.Call) (admin.Result, error) { return s.show(), nil })},
+			Doc: "Show bridges to other brokers with their queues and errors\n\nbuffer_size is the number of queued messages, buffer_max its limit (-1 = none), and\nmqtt_process_mailbox_len the number of messages sent and not acknowledged.\nbuffer_dropped_msgs counts lost messages, and dead_letters is the number of those that\nthe remote broker did not accept. In a cluster only active_node is connected, and all\nnodes show its state.",
+			Run: with(func(_ context.Context, s *Bridges, _ *admin.Call) (admin.Result, error) { return s.show(), nil })},
 		{Path: "bridge start", Args: []admin.Arg{{Name: "name", Doc: "name of the bridge, as in bridge.tcp.NAME (default all)"}}, Changes: true, Scope: admin.ScopeSelected,
 			Doc: "Reconnect disconnected bridges immediately\n\nOtherwise they retry within restart_timeout.",
-			Run: with(func(s *Bridges, c *admin.Call) (admin.Result, error) {
+			Run: with(func(_ context.Context, s *Bridges, c *admin.Call) (admin.Result, error) {
 				if name := c.Arg("name"); s.Retry(name) == 0 && name != "" {
 					return nil, fmt.Errorf("unknown bridge %q; bridge show lists them", name)
 				}
 				return admin.Done, nil
+			})},
+		{Path: "bridge retry", Args: []admin.Arg{{Name: "name", Required: true, Doc: "name of the bridge, as in bridge.tcp.NAME"}}, Changes: true,
+			Scope: admin.ScopeAll, PerNode: true, Columns: retryColumns,
+			Doc: "Send the dead letters of a bridge again\n\nspool list name=bridge.NAME.rejected shows them with their reasons.",
+			Run: with(func(ctx context.Context, s *Bridges, c *admin.Call) (admin.Result, error) {
+				return s.retryDeadLetters(ctx, c.Arg("name"))
 			})},
 	}
 }
@@ -43,7 +50,26 @@ func (s *Bridges) show() admin.Table {
 	t := admin.Table{Columns: columns}
 	for _, r := range s.Rows() {
 		t.Rows = append(t.Rows, []any{r.Name, r.Remote, r.Waiting, r.MaxWaiting, r.Dropped, r.InFlight, r.State,
-			r.Since, r.Error})
+			r.Since, r.Error, r.DeadLetters, r.ClientID, r.Active})
 	}
 	return t
+}
+
+var retryColumns = []string{"name", "messages"}
+
+// retryDeadLetters moves the dead letters of the command's node back to the bridge's spools.
+func (s *Bridges) retryDeadLetters(ctx context.Context, name string) (admin.Result, error) {
+	b := s.find(name)
+	if b == nil {
+		return nil, fmt.Errorf("unknown bridge %q; bridge show lists them", name)
+	}
+	b.retries.Add(1)
+	total := 0
+	for _, spool := range b.spoolsOf(s.host.Node(ctx)) {
+		n, err := spool.Retry(ctx)
+		if total += n; err != nil {
+			return nil, err
+		}
+	}
+	return admin.Table{Columns: retryColumns, Rows: [][]any{{name, total}}}, nil
 }

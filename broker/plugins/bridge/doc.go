@@ -1,15 +1,18 @@
 // Package bridge forwards messages between this broker and others.
 //
-// A bridge relays packets between two MQTT sessions. It is a client of this broker with a persistent session,
-// and a client of the other broker. Packet identifiers are the same on both sides, and a message is
-// acknowledged to one side after the other one has acknowledged it. So sessions provide queues, order, limits
-// and persistence: while the other broker is unreachable, messages are queued in the local session.
+// Outgoing messages are appended to a spool in the commit of their publisher. The outbox reads the spool, sends
+// the messages, and trims the spool when the remote broker has acknowledged them. A message that the remote broker
+// does not accept moves to the dead-letter spool.
 //
-// QoS 2 messages are delivered exactly once while both sessions exist. If the other broker has lost its session,
-// unfinished messages are sent again and may be delivered twice.
+// Incoming messages are relayed to a local session under their packet identifiers, and acknowledged to the remote
+// broker when that session has acknowledged them.
 //
-// The interface Broker declares what a bridge needs from the local broker; plugin.go implements it with broker.Host.
+// In a cluster one node, the active one, is connected to the remote broker. The other nodes hand the entries of
+// their spools over to it. A shared record names the active node, so a bridge fails over with that node.
+//
+// QoS 2 messages are delivered exactly once while the remote broker keeps the session and the active node
+// stays the same.
 //
 // Spec: MQTT 5.0 §4.3, §4.4.
-// Read first: plugin.go and relay.go, then message.go and link.go.
+// Read first: bridges.go and runner.go, then relay.go and outbox.go.
 package bridge

@@ -50,7 +50,7 @@ func AddErrors(list []diagnose.Finding, rows []Row) {
 		for i := range list {
 			if f := &list[i]; f.Check == "bridges" && f.What == r.Name && f.State == diagnose.Good && r.Error != "" {
 				f.State, f.Text, f.Remedy = diagnose.Bad, r.Error, "fix it on the remote broker or in the bridge configuration"
-				if r.Up == 0 {
+				if r.State == down {
 					f.Remedy += "; messages for it are queued"
 				}
 			}

@@ -8,7 +8,7 @@ func (s *Bridges) Twins() int {
 }
 
 // BrokerID returns the name by which other brokers know this one.
-func (s *Bridges) BrokerID() string { return s.deps.BrokerID }
+func (s *Bridges) BrokerID() string { return s.brokerID }
 
 // Proven returns the client identifier of the bridge that has proven an ID, or "".
 func (s *Bridges) Proven(brokerID string) string {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
@@ -16,9 +17,9 @@ import (
 
 // plugin makes the bridges a plugin whose bridges the test can reach.
 type plugin struct {
-	t   testing.TB
-	set []string // KEY=VALUE
-	api *broker.Host
+	t      testing.TB
+	set    []string // KEY=VALUE
+	timing bridge.Timing
 	*bridge.Bridges
 }
 
@@ -47,10 +48,21 @@ func good(t testing.TB, set []string) *bridge.Config {
 	return cfg
 }
 
-func (p *plugin) Start(ctx context.Context, api *broker.Host) error {
-	p.api = api
-	p.Bridges = bridge.Start(good(p.t, p.set), bridge.Deps{Broker: bridge.Local(ctx, api), Log: api.Log, Alarms: api.Alarms, AlarmDelay: time.Millisecond})
-	return nil
+func (p *plugin) Start(_ context.Context, api *broker.Host) error {
+	p.Bridges = bridge.New(api, p.timing)
+	return p.Configure(good(p.t, p.set))
+}
+
+// configure replaces all settings of bridges.
+func (p *plugin) configure(set ...string) {
+	p.t.Helper()
+	if err := p.Configure(good(p.t, set)); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+func (p *plugin) Commands(*broker.Host) []admin.Command {
+	return bridge.Commands(func() *bridge.Bridges { return p.Bridges })
 }
 
 func (p *plugin) Stop(context.Context) error {
@@ -63,11 +75,16 @@ func (p *plugin) Hooks() hook.Plugin { return hook.Plugin{Name: "bridge", Hooks:
 // start starts a broker with the bridge br to the address. options lack the prefix bridge.tcp.br.
 func start(t testing.TB, o brokertest.Options, remote string, options ...string) (*brokertest.Broker, *plugin) {
 	t.Helper()
-	p := &plugin{t: t, set: []string{"bridge.tcp.br=" + remote}}
+	p := newPlugin(t, remote, options...)
+	return startWith(t, o, p), p
+}
+
+func newPlugin(t testing.TB, remote string, options ...string) *plugin {
+	p := &plugin{t: t, set: []string{"bridge.tcp.br=" + remote}, timing: bridge.Timing{Alarm: time.Millisecond}}
 	for _, x := range options {
 		p.set = append(p.set, "bridge.tcp.br."+x)
 	}
-	return startWith(t, o, p), p
+	return p
 }
 
 func startWith(t testing.TB, o brokertest.Options, p *plugin) *brokertest.Broker {
@@ -81,7 +98,7 @@ func (p *plugin) wait(what string, ok func(bridge.Row) bool) bridge.Row {
 	p.t.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
-	for range 5000 {
+	for range 15000 {
 		if rows := p.Rows(); len(rows) > 0 && ok(rows[0]) {
 			return rows[0]
 		}

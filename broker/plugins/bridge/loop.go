@@ -16,7 +16,7 @@ import (
 )
 
 // MarkName is the user property in which messages of MQTT 5.0 list the bridges that they have
-// passed. Its values are BROKER_ID/BRIDGE, see Deps.
+// passed. Its values are BROKER_ID/BRIDGE.
 const MarkName = "lunemq-bridge"
 
 // markOf returns the encoded user property of a bridge.
@@ -39,7 +39,7 @@ func (b *bridge) addMark(properties []byte) []byte {
 	return append(properties[:len(properties):len(properties)], b.mark...)
 }
 
-// echoes recognizes messages that the other broker returns to the bridge, by topic name and
+// echoes recognizes messages that the remote broker returns to the bridge, by topic name and
 // payload. MQTT 3.x has no other way. Each message sent is expected back once, within a minute.
 // Safe for concurrent use. The zero value is ready.
 type echoes struct {
@@ -95,25 +95,22 @@ func (e *echoes) returned(name string, payload []byte, now time.Time) bool {
 	return false
 }
 
-// idQueryPrefix begins the topic by which bridges of MQTT 3.x detect that the other broker has a
+// idQueryPrefix begins the topic by which bridges of MQTT 3.x detect that the remote broker has a
 // bridge to this one. A bridge subscribes to the prefix and its ID, and receives the other
 // broker's ID. Clients cannot publish to this topic.
 const idQueryPrefix = "$lunemq-bridge/"
 
-// queryBrokerID asks the other broker for its ID. A refusal has no effect.
-func (b *bridge) queryBrokerID(there *wire) {
-	there.send(&packet.Subscribe{PacketID: idQueryPacketID,
-		Topics: []packet.TopicFilter{{Filter: idQueryPrefix + b.set.deps.BrokerID}}})
-}
+// idProofPacketID is the packet identifier of the UNSUBSCRIBE of proveBrokerID.
+const idProofPacketID = firstRequestID - 1
 
 // idProofPrefix begins the topic filter in which a bridge proves its ID.
 const idProofPrefix = "$lunemq-bridge-proof/"
 
-// proveBrokerID ends the subscription of queryBrokerID after its answer, and shows that the ID in it was
+// proveBrokerID ends the subscription of queryID after its answer, and shows that the ID in it was
 // this broker's: any client can learn an ID and query with it. The proof is a second filter of the
 // UNSUBSCRIBE, which needs no ACL rule, is not stored, and is ignored by brokers that do not know it.
 func (b *bridge) proveBrokerID(there *wire) {
-	p := &packet.Unsubscribe{PacketID: idProofPacketID, Filters: []string{idQueryPrefix + b.set.deps.BrokerID}}
+	p := &packet.Unsubscribe{PacketID: idProofPacketID, Filters: []string{idQueryPrefix + b.set.brokerID}}
 	if b.set.proof != "" {
 		p.Filters = append(p.Filters, idProofPrefix+b.set.proof)
 	}
@@ -131,19 +128,19 @@ func (s *Bridges) OnUnsubscribe(_ context.Context, u *hook.Unsubscribe) (hook.Ve
 	return hook.Verdict{}, nil
 }
 
-// handleIDAnswer reports whether p is the answer to queryBrokerID, and stores it.
+// handleIDAnswer reports whether p is the answer to queryID, and stores it.
 func (b *bridge) handleIDAnswer(p *packet.Publish) bool {
-	if p.Topic != idQueryPrefix+b.set.deps.BrokerID {
+	if p.Topic != idQueryPrefix+b.set.brokerID {
 		return false
 	}
 	b.setPeer(string(p.Payload))
 	return true
 }
 
-// setPeer stores the other broker's ID.
+// setPeer stores the remote broker's ID.
 func (b *bridge) setPeer(brokerID string) {
-	if brokerID == b.set.deps.BrokerID && !b.isLoopback() {
-		b.log.Warn("the bridge connects back to this broker or its cluster: clients may receive messages twice", "bridge", b.spec.Name, "remote", b.spec.Remote.String(),
+	if brokerID == b.set.brokerID && !b.isLoopback() {
+		b.set.log.Warn("the bridge connects back to this broker or its cluster: clients may receive messages twice", "bridge", b.spec.Name, "remote", b.spec.Remote.String(),
 			"remedy", "correct its address or remove the bridge")
 	}
 	b.peer.Store(&brokerID)
@@ -151,12 +148,12 @@ func (b *bridge) setPeer(brokerID string) {
 
 // OnRegister implements hook.OnRegister. A client with the address of an outgoing bridge connection
 // is that bridge, which thus leads back to this broker. This detects bridges that cannot use
-// queryBrokerID.
+// queryID.
 func (s *Bridges) OnRegister(c *hook.Client, _ *hook.Properties) {
 	peer := netip.AddrPortFrom(c.Peer.Addr().Unmap(), c.Peer.Port())
-	for _, r := range *s.list.Load() {
-		if from := r.bridge.localAddr.Load(); from != nil && *from == peer && r.bridge.clientID == c.Key.ClientID {
-			r.bridge.setPeer(s.deps.BrokerID)
+	for _, b := range *s.list.Load() {
+		if from := b.localAddr.Load(); from != nil && *from == peer && *b.clientID.Load() == c.Key.ClientID {
+			b.setPeer(s.brokerID)
 		}
 	}
 }
@@ -164,14 +161,14 @@ func (s *Bridges) OnRegister(c *hook.Client, _ *hook.Properties) {
 // isLoopback reports whether the bridge leads back to this broker or its cluster.
 func (b *bridge) isLoopback() bool {
 	peer := b.peer.Load()
-	return peer != nil && *peer == b.set.deps.BrokerID
+	return peer != nil && *peer == b.set.brokerID
 }
 
 // isLoopClient reports whether a client is the other end of a bridge that leads back. Two such
 // bridges must not exchange messages.
 func (s *Bridges) isLoopClient(client mqtt.SessionKey) bool {
 	return slices.ContainsFunc(*s.list.Load(),
-		func(r *running) bool { return r.bridge.clientID == client.ClientID && r.bridge.isLoopback() })
+		func(b *bridge) bool { return *b.clientID.Load() == client.ClientID && b.isLoopback() })
 }
 
 // recordEcho records a message from a bridge that leads back, which the other such bridges receive
@@ -181,25 +178,25 @@ func (r *relay) recordEcho(name string, payload []byte, now time.Time) {
 		return
 	}
 	for _, other := range *r.b.set.list.Load() {
-		if t, _ := matchIn(other.bridge.topics, name); t != nil && other.bridge.isLoopback() && (other.bridge != r.b || r.echoed(t)) {
-			other.bridge.echoes.sent(name, payload, now)
+		if t, _ := matchIn(other.topics, name); t != nil && other.isLoopback() && (other != r.b || r.b.echoed(t, r.link.noEcho)) {
+			other.echoes.sent(name, payload, now)
 		}
 	}
 }
 
-// peerClient returns the client by which the other broker is connected here. For a bridge that
+// peerClient returns the client by which the remote broker is connected here. For a bridge that
 // leads back that is its own other end.
 func (b *bridge) peerClient() (mqtt.SessionKey, bool) {
 	if brokerID := b.peer.Load(); brokerID != nil {
-		if *brokerID == b.set.deps.BrokerID {
-			return mqtt.SessionKey{Mountpoint: b.key.Mountpoint, ClientID: b.clientID}, true
+		if *brokerID == b.set.brokerID {
+			return mqtt.SessionKey{Mountpoint: b.spec.mountpoint(), ClientID: *b.clientID.Load()}, true
 		}
 		return b.set.peerClients.of(*brokerID)
 	}
 	return mqtt.SessionKey{}, false
 }
 
-// AuthOnSubscribe implements hook.AuthOnSubscribe. It permits the subscription of queryBrokerID without
+// AuthOnSubscribe implements hook.AuthOnSubscribe. It permits the subscription of queryID without
 // an ACL rule, since loop detection must not depend on one. All that it delivers is this broker's
 // ID, and it does not displace a bridge that has proven its own.
 func (s *Bridges) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
@@ -211,16 +208,16 @@ func (s *Bridges) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (hook.Ve
 	return hook.Verdict{}, nil
 }
 
-// OnSubscribe implements hook.OnSubscribe. It answers queryBrokerID.
+// OnSubscribe implements hook.OnSubscribe. It answers queryID.
 func (s *Bridges) OnSubscribe(q *hook.Subscribe) {
 	for _, t := range q.Topics {
 		if brokerID, ok := queriedBrokerID(t.Filter); ok {
-			if brokerID != s.deps.BrokerID {
+			if brokerID != s.brokerID {
 				s.peerClients.add(strings.Clone(brokerID), peerClient{key: q.Client.Key})
 			}
 			// The broker logs and counts a refusal.
-			_ = s.deps.Broker.Publish(time.Now(), &mqtt.Message{Mountpoint: q.Client.Key.Mountpoint,
-				Topic: t.Filter, Payload: []byte(s.deps.BrokerID)})
+			_ = s.host.Publish(time.Now(), &mqtt.Message{Mountpoint: q.Client.Key.Mountpoint,
+				Topic: t.Filter, Payload: []byte(s.brokerID)})
 		}
 	}
 }
@@ -231,18 +228,13 @@ type localHooks struct{ b *bridge }
 
 // AuthOnRegister implements hook.AuthOnRegister.
 func (r localHooks) AuthOnRegister(context.Context, *hook.Register) (hook.Verdict, *hook.RegisterResult) {
-	upgrade, none, limit := true, 0, uint16(65535)
-	_, _, wait := r.b.broker.Queue(r.b.key)
-	if r.b.spec.Buffered > 0 {
-		wait = r.b.spec.Buffered
-	}
-	// The limits are the same online and offline, so that a reconnect drops no messages.
-	// publishLocal applies max_message_size: in MQTT 5.0 it would limit the SUBSCRIBE too.
-	return hook.Accept, &hook.RegisterResult{UpgradeQoS: &upgrade, MaxMessageSize: &none,
-		ReceiveMaximum: &limit, MaxOnlineMessages: &wait, MaxOfflineMessages: &wait}
+	none, unlimited, window := 0, -1, uint16(65535)
+	// publishLocal applies max_message_size. The queue has no limit, so that importSession loses nothing.
+	return hook.Accept, &hook.RegisterResult{MaxMessageSize: &none, ReceiveMaximum: &window,
+		MaxOnlineMessages: &unlimited, MaxOfflineMessages: &unlimited}
 }
 
-// AuthOnPublish implements hook.AuthOnPublish. If the other broker has a bridge to this one, that
+// AuthOnPublish implements hook.AuthOnPublish. If the remote broker has a bridge to this one, that
 // bridge becomes the publisher. So the message is not sent back.
 func (r localHooks) AuthOnPublish(context.Context, *hook.Publish) (hook.Verdict, *hook.PublishResult) {
 	if peer, ok := r.b.peerClient(); ok {
@@ -251,29 +243,30 @@ func (r localHooks) AuthOnPublish(context.Context, *hook.Publish) (hook.Verdict,
 	return hook.Accept, nil
 }
 
-// AuthOnSubscribe implements hook.AuthOnSubscribe.
-func (localHooks) AuthOnSubscribe(context.Context, *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
-	return hook.Accept, nil
-}
-
-// loopHooks are the hooks of bridges with MQTT 3.x, whose messages cannot be marked, and of those
-// that lead back.
-type loopHooks struct{ localHooks }
-
-// OnDeliver implements hook.OnDeliver. It does not return messages to the broker from which they
-// came, by whichever bridge.
-func (w loopHooks) OnDeliver(_ context.Context, d *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
-	from := d.Message.Publisher
-	if peer, ok := w.b.peerClient(); ok && from == peer || w.b.isOwnClient(from) || w.b.isLoopback() &&
-		w.b.set.isLoopClient(from) {
-		w.b.looped.Add(1)
-		return hook.Verdict{Decision: hook.Deny, Reason: "the message came from the remote broker"}, nil
+// accept implements spool.Config.Accept. It skips what the bridge has published itself, and what another bridge of
+// the same share group takes.
+func (b *bridge) accept(m *mqtt.Message) bool {
+	if name, ok := strings.CutPrefix(m.Publisher.ClientID, clientPrefix); ok {
+		if name, _, _ = strings.Cut(name, ":"); name == b.spec.Name {
+			return false
+		}
 	}
-	return hook.Accept, nil
+	if len(b.spec.Turns) == 0 {
+		return true
+	}
+	t, _ := matchOut(b.topics, m.Topic)
+	return t == nil || b.spec.Turns[t.local()].takes(m.Topic)
 }
 
-// isOwnClient reports whether a client is this bridge, or the one of the same name on another node.
-func (b *bridge) isOwnClient(key mqtt.SessionKey) bool {
-	name, ok := strings.CutPrefix(key.ClientID, clientPrefix+b.spec.Name)
-	return ok && key.Mountpoint == b.key.Mountpoint && (name == "" || name[0] == ':')
+// wouldLoop reports whether a message has come from the remote broker, by whichever bridge. Messages of MQTT 3.x cannot
+// be marked, so their publisher decides.
+func (b *bridge) wouldLoop(m *mqtt.Message) bool {
+	if b.hasMark(m.Properties) {
+		return true
+	}
+	if b.spec.Version == int(mqtt.V5) && !b.isLoopback() {
+		return false
+	}
+	peer, known := b.peerClient()
+	return known && m.Publisher.ClientID == peer.ClientID || b.isLoopback() && b.set.isLoopClient(m.Publisher)
 }

@@ -17,8 +17,8 @@ import (
 func TestBridge_SelfCopies(t *testing.T) {
 	far := brokertest.Start(t, brokertest.Options{Set: []string{"listener.tcp.default.allowed_protocol_versions=3,4,5"}}) // it sends back what it gets
 	a, p := start(t, brokertest.Options{}, nowhere)
-	p.Bridges.Configure(good(t, []string{"bridge.tcp.br=" + a.Addr, "bridge.tcp.br.topic.1=* in 1 copy/ $empty", "bridge.tcp.br.mqtt_version=4",
-		"bridge.tcp.far=" + far.Addr, "bridge.tcp.far.topic.1=* both 1", "bridge.tcp.far.mqtt_version=4"}))
+	p.configure("bridge.tcp.br="+a.Addr, "bridge.tcp.br.topic.1=* in 1 copy/ $empty", "bridge.tcp.br.mqtt_version=4",
+		"bridge.tcp.far="+far.Addr, "bridge.tcp.far.topic.1=* both 1", "bridge.tcp.far.mqtt_version=4")
 	p.wait("up", func(bridge.Row) bool {
 		return !slices.ContainsFunc(p.Rows(), func(r bridge.Row) bool { return r.State != "up" })
 	})
@@ -86,8 +86,8 @@ func TestGreeting_Impostor(t *testing.T) {
 			}
 			impersonate("early")
 			for p, to := range map[*plugin]string{pa: b.Addr, pb: a.Addr} {
-				p.Bridges.Configure(good(t, []string{"bridge.tcp.br=" + to, "bridge.tcp.br.topic.1=t/* " + direction + " 1",
-					"bridge.tcp.br.mqtt_version=4", "bridge.tcp.br.client_id=real"}))
+				p.configure("bridge.tcp.br="+to, "bridge.tcp.br.topic.1=t/* "+direction+" 1",
+					"bridge.tcp.br.mqtt_version=4", "bridge.tcp.br.client_id=real")
 			}
 			for p, other := range map[*plugin]*plugin{pa: pb, pb: pa} {
 				p.wait("proven", func(r bridge.Row) bool { return isUp(r) && p.Proven(other.BrokerID()) == "real" })

@@ -32,7 +32,7 @@ func brokerIDOf(proof string) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:12])
 }
 
-// queriedBrokerID returns the ID in the topic filter of queryBrokerID. ok is false for other filters,
+// queriedBrokerID returns the ID in the topic filter of queryID. ok is false for other filters,
 // also for wildcards, which would receive the answers to other bridges.
 func queriedBrokerID(filter string) (brokerID string, ok bool) {
 	brokerID, ok = strings.CutPrefix(filter, idQueryPrefix)

@@ -8,7 +8,6 @@ import (
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/admin/diagnose"
 	"github.com/lunemq/lunemq/broker/hook"
-	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
@@ -25,12 +24,11 @@ type plugin struct {
 func (*plugin) Name() string    { return "bridge" }
 func (*plugin) Settings() []any { return []any{&Config{}, conf.CrossCheck(warnDisabled)} }
 
-func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
-	d := Deps{Broker: Local(ctx, host), Log: host.Log, Alarms: host.Alarms, BrokerID: host.ClusterID()}
-	if d.BrokerID != "" {
-		d.Node = host.NodeName()
+func (p *plugin) Start(_ context.Context, host *broker.Host) error {
+	all := New(host, Timing{})
+	if err := all.Configure(conf.Section[Config](host.Config())); err != nil {
+		return err
 	}
-	all := Start(conf.Section[Config](host.Config()), d)
 	p.rows.Set(all.Rows)
 	p.host = host
 	p.bridges.Store(all)
@@ -38,8 +36,7 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 }
 
 func (p *plugin) Reload(context.Context) error {
-	p.bridges.Load().Configure(conf.Section[Config](p.host.Config()))
-	return nil
+	return p.bridges.Load().Configure(conf.Section[Config](p.host.Config()))
 }
 
 func (p *plugin) Hooks() hook.Plugin { return hook.Plugin{Hooks: p.bridges.Load(), OwnTopics: true} }
@@ -79,22 +76,4 @@ func warnDisabled(cfg *conf.Result, report func(key, text, remedy string)) {
 		keys = append(keys, "bridge.ssl."+name)
 	}
 	broker.WarnDisabled(cfg, "bridge", keys, report)
-}
-
-// Local returns the broker of a plugin that runs until ctx ends.
-func Local(ctx context.Context, host *broker.Host) Broker {
-	l := local{host, make(chan struct{})}
-	host.OnReady(ctx, func() { close(l.ready) })
-	return l
-}
-
-// local implements Broker.
-type local struct {
-	*broker.Host
-	ready chan struct{}
-}
-
-func (l local) Reserve(key mqtt.SessionKey) <-chan struct{} {
-	l.Host.Reserve(key)
-	return l.ready
 }

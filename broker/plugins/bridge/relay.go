@@ -4,46 +4,44 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
-// relay forwards packets between the two sessions of a bridge while both are connected. A message
-// has the same packet identifier on both sides. After a reconnect its session sends it again with
-// that identifier, by which the other session recognizes it. So a relay leaves no state.
-//
-// fromLocal and fromRemote run in one goroutine each. mu guards what both use.
+// relay is one connection to the remote broker. The goroutine of run drives the outbox and the subscriptions. Two
+// others read: fromRemote passes incoming messages to the local session under their packet identifiers, and fromLocal
+// returns the acknowledgements. After a reconnect the remote broker repeats a message with the same identifier, by
+// which the local session recognizes it.
 //
 // Spec: MQTT 5.0 §4.3, §4.4.
 type relay struct {
-	b              *bridge
-	topics         []Topic
-	local, remote  *wire // to the local broker, and to the other one
-	localLimits    limits
-	remoteLimits   limits
-	keepAlive      time.Duration
-	noEcho         bool // the other broker does not return messages of this connection
-	stop           chan struct{}
-	pendingSubacks atomic.Int32 // of both brokers
-	subscribeErr   atomic.Pointer[error]
+	b           *bridge
+	remote      *wire
+	local       *wire // nil without incoming patterns
+	localLimits limits
+	keepAlive   time.Duration
+	link        link
+	out         *outbox
+	subs        *subscriptions
+	answers     chan answer   // from fromRemote to run
+	stop        chan struct{} // closed when the connection ends
 
 	mu       sync.Mutex
-	out      map[uint16]flow     // messages for the other broker
-	released map[uint16]struct{} // messages of the other broker whose PUBREL was forwarded
+	released map[uint16]struct{} // incoming messages whose PUBREL was forwarded
 }
 
-// flow is an unfinished message of the local broker.
-type flow struct {
-	received, sent mqtt.QoS
-	released       bool // PUBREL was forwarded
-	freed          bool // PUBREL was sent before the message, and is answered, too
+// answer is a packet of the remote broker that answers one of the bridge.
+type answer struct {
+	kind    packet.Type
+	ack     packet.Ack
+	refusal error // of a SUBACK
 }
 
-// limits are what a broker accepts according to its CONNACK.
+// limits are what a broker accepts.
 type limits struct {
 	qos     mqtt.QoS
 	retain  bool
@@ -60,54 +58,153 @@ func limitsOf(c *packet.Connack) limits {
 	return l
 }
 
+// closed is the end of a connection for which the remote broker is responsible. code is its reason code, or
+// UnspecifiedError if it gave none.
+type closed struct {
+	code mqtt.ReasonCode
+	text string
+}
+
+// Error implements error.
+func (c *closed) Error() string { return "bridge: " + c.text }
+
+// mayBeMessage reports whether a message of the bridge may have ended a connection with this error.
+func mayBeMessage(err error) bool {
+	c := (*closed)(nil)
+	if !errors.As(err, &c) {
+		return false
+	}
+	switch c.code {
+	case mqtt.UnspecifiedError, mqtt.MalformedPacket, mqtt.ProtocolError, mqtt.ImplementationSpecificError,
+		mqtt.ReceiveMaximumExceeded, mqtt.RetainNotSupported, mqtt.QoSNotSupported:
+		return true
+	}
+	return isPermanent(c.code)
+}
+
 // run relays until a connection ends, and returns the cause, or until ctx ends.
 func (r *relay) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var all sync.WaitGroup
-	for _, f := range []func() error{
-		func() error { return r.local.write(r.stop) },
-		func() error { return r.remote.write(r.stop) },
-		func() error { return receiveAll("the local broker", r.local, r.fromLocal) },
-		func() error { return receiveAll("the remote broker", r.remote, r.fromRemote) },
-		r.ping,
-	} {
+	start := func(f func() error) {
 		all.Go(func() {
 			if err := f(); err != nil {
 				cancel(err)
 			}
 		})
 	}
-	<-ctx.Done()
+	wires := []*wire{r.remote}
+	start(r.readRemote)
+	start(func() error {
+		if err := r.remote.write(r.stop); err != nil {
+			sleep(ctx, 100*time.Millisecond) // the reader may find acknowledgements, or a DISCONNECT with the reason
+			return &closed{mqtt.UnspecifiedError, "the connection to the remote broker was closed: " + err.Error()}
+		}
+		return nil
+	})
+	if r.local != nil {
+		wires = append(wires, r.local)
+		start(r.readLocal)
+		start(func() error { return r.local.write(r.stop) })
+	}
+	if err := r.loop(ctx); err != nil {
+		r.remote.setReason(err)
+		cancel(err)
+	}
 	close(r.stop)
-	for _, w := range []*wire{r.local, r.remote} {
+	for _, w := range wires {
 		_ = w.nc.SetReadDeadline(time.Now())
+		w.hurry()
 	}
 	all.Wait()
-	r.remote.disconnect()
-	r.local.disconnect()
-	return context.Cause(ctx)
+	for _, w := range wires {
+		w.disconnect()
+	}
+	_ = r.handleAnswers(time.Now()) // those that arrived before the end need not be repeated
+	err := context.Cause(ctx)
+	subscribing := r.subs.pending != nil
+	if errors.As(err, new(*closed)) {
+		err = r.subs.disconnected(err, time.Now())
+	}
+	r.subs.pending = nil
+	return r.out.disconnected(err, !subscribing && mayBeMessage(err))
 }
 
-// receiveAll passes the packets of a connection to f.
-func receiveAll(broker string, w *wire, f func(packet.Packet) error) error {
-	for {
-		p, err := w.next()
+// loop sends subscriptions, messages and PINGREQ until ctx ends or there is an error.
+func (r *relay) loop(ctx context.Context) error {
+	tick := time.NewTicker(min(time.Second/2, r.b.set.timing.Ack))
+	defer tick.Stop()
+	var trim <-chan time.Time
+	for sending, state := false, ""; ; {
+		now := time.Now()
+		if p := r.subs.next(now, r.localLimits.qos); p != nil {
+			r.remote.send(p)
+		}
+		// Messages wait for the first round of subscriptions: the answer to queryID tells which of them would loop.
+		if settled, missing := r.subs.settled(); settled {
+			if missing == nil && state != up {
+				state = up
+				r.b.up(r.link.noEcho)
+			} else if missing != nil && state == "" {
+				state = degraded
+				r.b.lacksSubscription(missing)
+			}
+			sending = true
+		}
+		if sending {
+			if err := r.out.flush(now); err != nil {
+				return err
+			}
+		}
+		if trim == nil && r.out.finished > 0 {
+			trim = time.After(trimDelay)
+		}
+		var err error
+		select {
+		case <-ctx.Done():
+			return nil
+		case a := <-r.answers:
+			if err = r.handle(a, time.Now()); err == nil {
+				err = r.handleAnswers(time.Now())
+			}
+		case <-r.out.sources.ready:
+		case <-r.remote.written:
+		case <-trim:
+			trim, err = nil, r.out.trim()
+		case now := <-tick.C:
+			if err = r.ping(); err == nil && len(r.answers) == 0 {
+				err = r.out.overdue(now)
+			}
+		}
 		if err != nil {
-			w.setReason(err)
-			return fmt.Errorf("bridge: the connection to %s was closed: %w", broker, err)
-		}
-		if d, ok := p.(*packet.Disconnect); ok {
-			return fmt.Errorf("bridge: %s closed the connection: %s %s", broker, d.Code, d.ReasonString)
-		}
-		if err := f(p); err != nil {
-			w.setReason(err)
-			return fmt.Errorf("bridge: %s: %w", broker, err)
+			return err
 		}
 	}
 }
 
-// ping sends PINGREQ if necessary, and fails if the other broker does not answer.
+// handleAnswers handles the answers that are waiting.
+func (r *relay) handleAnswers(now time.Time) error {
+	for range len(r.answers) {
+		if err := r.handle(<-r.answers, now); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *relay) handle(a answer, now time.Time) error {
+	r.link.healthy = true
+	switch a.kind {
+	case packet.TypeSuback, packet.TypeUnsuback:
+		r.subs.answered(a.ack.PacketID, a.refusal, now)
+	case packet.TypePuback, packet.TypePubrec, packet.TypePubcomp:
+		return r.out.acknowledged(a.kind, a.ack, now)
+	}
+	return nil
+}
+
+// ping sends PINGREQ if necessary, and fails if the remote broker does not answer.
 //
 // Spec: MQTT 5.0 §3.1.2.10.
 func (r *relay) ping() error {
@@ -115,20 +212,44 @@ func (r *relay) ping() error {
 	if span == 0 {
 		return nil
 	}
-	t := time.NewTicker(span / 2)
-	defer t.Stop()
+	silent, idle := r.remote.lastRead.since(), r.remote.lastWrite.since()
+	if silent >= span+span/2 {
+		return fmt.Errorf("bridge: the remote broker has not answered for %s", silent.Round(time.Second))
+	}
+	if max(silent, idle) >= span/2 && r.remote.lastPing.since() >= span/2 {
+		r.remote.lastPing.set()
+		r.remote.send(&packet.Pingreq{})
+	}
+	return nil
+}
+
+func (r *relay) readRemote() error {
 	for {
-		select {
-		case <-r.stop:
-			return nil
-		case now := <-t.C:
-			silent := now.Sub(time.Unix(0, r.remote.lastRead.Load()))
-			if silent >= span+span/2 {
-				return fmt.Errorf("bridge: the remote broker has not answered for %s", silent.Round(time.Second))
-			}
-			if silent >= span/2 || now.Sub(time.Unix(0, r.remote.lastWrite.Load())) >= span/2-span/16 {
-				r.remote.send(&packet.Pingreq{})
-			}
+		p, err := r.remote.next()
+		if err != nil && !errors.As(err, new(*mqtt.Error)) {
+			return &closed{mqtt.UnspecifiedError, "the connection to the remote broker was closed: " + err.Error()}
+		}
+		if d, ok := p.(*packet.Disconnect); ok {
+			return &closed{d.Code, "the remote broker closed the connection: " + withReason(d.Code, d.ReasonString)}
+		}
+		if err == nil {
+			err = r.fromRemote(p)
+		}
+		if err != nil {
+			r.remote.setReason(err)
+			return fmt.Errorf("bridge: the remote broker: %w", err)
+		}
+	}
+}
+
+func (r *relay) readLocal() error {
+	for {
+		p, err := r.local.next()
+		if err == nil {
+			err = r.fromLocal(p)
+		}
+		if err != nil {
+			return fmt.Errorf("bridge: the local broker: %w", err)
 		}
 	}
 }
@@ -136,14 +257,10 @@ func (r *relay) ping() error {
 // fromLocal handles a packet of the local broker.
 func (r *relay) fromLocal(p packet.Packet) error {
 	switch p := p.(type) {
-	case *packet.Publish:
-		r.sendRemote(p)
 	case *packet.Puback:
 		return r.forwardAck(p.Ack, func(a packet.Ack) { r.remote.send(&packet.Puback{Ack: a}) })
 	case *packet.Pubrec:
 		return r.forwardAck(p.Ack, func(a packet.Ack) { r.remote.send(&packet.Pubrec{Ack: a}) })
-	case *packet.Pubrel:
-		r.release(p.PacketID)
 	case *packet.Pubcomp:
 		r.mu.Lock()
 		_, asked := r.released[p.PacketID]
@@ -152,128 +269,72 @@ func (r *relay) fromLocal(p packet.Packet) error {
 		if asked {
 			r.remote.send(&packet.Pubcomp{Ack: packet.Ack{PacketID: p.PacketID}})
 		}
-	case *packet.Suback:
-		if err := refused(p); err != nil {
-			return err
-		}
-		r.subackReceived(1)
+	case *packet.Disconnect:
+		return errors.New("it closed the connection: " + withReason(p.Code, p.ReasonString))
 	}
 	return nil
 }
 
-// fromRemote handles a packet of the other broker.
+// fromRemote handles a packet of the remote broker.
 func (r *relay) fromRemote(p packet.Packet) error {
+	a := answer{kind: p.Type()}
 	switch p := p.(type) {
 	case *packet.Publish:
 		if err := checkPublish(p); err != nil {
 			return err
 		}
 		r.publishLocal(p)
-	case *packet.Puback:
-		return r.complete(p.Type(), p.Ack)
-	case *packet.Pubrec:
-		return r.complete(p.Type(), p.Ack)
+		return nil
 	case *packet.Pubrel:
-		r.mu.Lock()
-		r.released[p.PacketID] = struct{}{}
-		r.mu.Unlock()
-		r.local.send(&packet.Pubrel{Ack: packet.Ack{PacketID: p.PacketID}})
+		r.release(packet.Ack{PacketID: p.PacketID})
+		return nil
+	case *packet.Puback:
+		a.ack = copyAck(p.Ack)
+	case *packet.Pubrec:
+		a.ack = copyAck(p.Ack)
 	case *packet.Pubcomp:
-		r.mu.Lock()
-		f := r.out[p.PacketID]
-		if f.released {
-			delete(r.out, p.PacketID)
-		}
-		r.mu.Unlock()
-		if f.released {
-			r.local.send(&packet.Pubcomp{Ack: packet.Ack{PacketID: p.PacketID}})
-		}
-		return f.checkAck(p.Type(), p.PacketID)
+		a.ack = copyAck(p.Ack)
 	case *packet.Suback:
-		if err := refused(p); err != nil && p.PacketID != idQueryPacketID {
-			r.subscribeErr.Store(&err) // the other subscriptions are still useful
-		}
-		r.subackReceived(1)
-	case *packet.Unsuback, *packet.Pingresp:
+		a.ack.PacketID, a.refusal = p.PacketID, refusalOf(p)
+	case *packet.Unsuback:
+		a.ack.PacketID = p.PacketID
+	case *packet.Pingresp:
 	default:
 		return mqtt.Errorf("bridge: receive", mqtt.ProtocolError, "%s from a server", p.Type())
 	}
-	return nil
-}
-
-// subackReceived counts n answered subscriptions. The bridge is up after the last one.
-func (r *relay) subackReceived(n int32) {
-	if r.pendingSubacks.Add(-n) > 0 {
-		return
-	}
-	r.b.up(r.noEcho)
-	if err := r.subscribeErr.Load(); err != nil {
-		r.b.reportPartial(*err)
-	}
-}
-
-func refused(p *packet.Suback) error {
-	for i, code := range p.Codes {
-		if code.IsError() {
-			return fmt.Errorf("subscription %d of %d was refused: %s %s", i+1, len(p.Codes), code, p.ReasonString)
-		}
+	select {
+	case r.answers <- a:
+	case <-r.stop:
 	}
 	return nil
 }
 
-// complete handles PUBACK or PUBREC for a sent message.
-func (r *relay) complete(t packet.Type, a packet.Ack) error {
-	r.mu.Lock()
-	f := r.out[a.PacketID]
-	err := f.checkAck(t, a.PacketID)
-	if err == nil && f.sent > mqtt.AtMostOnce && (f.received == mqtt.AtLeastOnce || a.Code.IsError()) {
-		delete(r.out, a.PacketID)
-	}
-	r.mu.Unlock()
-	if err != nil || f.sent == mqtt.AtMostOnce {
-		return err
-	}
-	return r.forwardAck(a, func(a packet.Ack) {
-		if f.received == mqtt.AtLeastOnce {
-			r.local.send(&packet.Puback{Ack: a})
-		} else {
-			r.local.send(&packet.Pubrec{Ack: a})
-		}
-	})
+// copyAck returns an acknowledgement that does not refer to the buffer of its connection.
+func copyAck(a packet.Ack) packet.Ack {
+	return packet.Ack{PacketID: a.PacketID, Code: a.Code, ReasonString: strings.Clone(a.ReasonString)}
 }
 
-// release handles PUBREL of the local broker.
-func (r *relay) release(id uint16) {
-	r.mu.Lock()
-	f, known := r.out[id]
-	if known && f.sent != mqtt.ExactlyOnce {
-		delete(r.out, id)
-	} else { // an unknown one belongs to an earlier connection
-		r.out[id] = flow{received: mqtt.ExactlyOnce, sent: mqtt.ExactlyOnce, released: true}
-	}
-	r.mu.Unlock()
-	a := packet.Ack{PacketID: id}
-	if known && f.sent != mqtt.ExactlyOnce {
-		r.local.send(&packet.Pubcomp{Ack: a})
+// release handles PUBREL of the remote broker.
+func (r *relay) release(a packet.Ack) {
+	if r.local == nil {
+		r.remote.send(&packet.Pubcomp{Ack: a})
 		return
 	}
-	r.remote.send(&packet.Pubrel{Ack: a})
+	r.mu.Lock()
+	r.released[a.PacketID] = struct{}{}
+	r.mu.Unlock()
+	r.local.send(&packet.Pubrel{Ack: a})
 }
 
-// errResend ends a connection to have a message sent again.
-var errResend = errors.New("a message was refused and will be sent again")
-
-// forwardAck forwards an acknowledgement. If the code refuses the message for good, the message is
-// dropped. After any other error the connection ends, and the message is sent again on the next
-// one.
+// forwardAck forwards an acknowledgement of the local broker. If the code refuses the message for good, the message is
+// dropped. After any other error the connection ends, and the remote broker repeats the message on the next one.
 func (r *relay) forwardAck(a packet.Ack, send func(packet.Ack)) error {
-	switch a.Code {
-	case mqtt.NotAuthorized, mqtt.TopicNameInvalid, mqtt.PayloadFormatInvalid, mqtt.PacketTooLarge:
-		r.b.drop("", "it was refused: "+a.Code.String()+" "+a.ReasonString)
+	switch {
+	case isPermanent(a.Code):
+		r.b.drop("", "the local broker refused it: "+withReason(a.Code, a.ReasonString))
+	case a.Code.IsError():
+		return errors.New("a message was refused and will be received again: " + withReason(a.Code, a.ReasonString))
 	default:
-		if a.Code.IsError() {
-			return fmt.Errorf("%w: %s %s", errResend, a.Code, a.ReasonString)
-		}
 		a.Code = mqtt.Success
 	}
 	send(packet.Ack{PacketID: a.PacketID, Code: a.Code})

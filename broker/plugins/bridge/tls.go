@@ -18,7 +18,8 @@ type TLS struct {
 	Insecure   bool     `key:"insecure" default:"off" doc:"Do not verify the remote broker's certificate. Any server at the address can then read the user name, password and messages."`
 	VerifyName bool     `key:"verify_hostname" default:"on" doc:"Require the remote broker's certificate to have its host name. off: any certificate signed by a trusted CA is accepted."`
 	Versions   []string `key:"tls_version" default:"tlsv1.2,tlsv1.3" enum:"tlsv1,tlsv1.1,tlsv1.2,tlsv1.3" doc:"TLS versions. All versions between the oldest and the newest in the list are allowed."`
-	Depth      int      `key:"depth" default:"100" vernemq:"1" range:"0..100" doc:"Maximum number of intermediate CAs between the remote broker's certificate and a CA in cafile."`
+	Depth      int      `key:"depth" default:"100" range:"0..100" doc:"Maximum number of intermediate CAs between the remote broker's certificate and a CA in cafile."`
+	ALPN       []string `key:"alpn" doc:"Application protocols for ALPN, such as x-amzn-mqtt-ca for port 443 of AWS IoT Core. If empty, none is sent."`
 	SNI        string   `key:"sni" doc:"Server name for SNI, which the remote broker's certificate must match. If empty, the host of the address is used."`
 }
 
@@ -44,6 +45,7 @@ func (t *TLS) config(host string) (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("bridge: %w", err)
 	}
+	c.NextProtos = t.ALPN
 	return c, nil
 }
 
@@ -51,6 +53,8 @@ func (t *TLS) config(host string) (*tls.Config, error) {
 func remedy(err error) string {
 	name, authority := x509.HostnameError{}, x509.UnknownAuthorityError{}
 	switch {
+	case errors.As(err, &name) && len(name.Certificate.DNSNames)+len(name.Certificate.IPAddresses) == 0:
+		return "; the certificate has no subject alternative name: issue one that has, or set verify_hostname = off"
 	case errors.As(err, &name):
 		return "; set sni to a name in the certificate"
 	case errors.As(err, &authority):

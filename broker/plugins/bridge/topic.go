@@ -3,6 +3,7 @@ package bridge
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -116,11 +117,11 @@ func (t Topic) direction() string {
 // local returns the topic filter for the local broker.
 func (t *Topic) local() string { return topic.Join(t.Share, t.Local+t.Pattern) }
 
-// remote returns the topic filter for the other broker.
+// remote returns the topic filter for the remote broker.
 func (t *Topic) remote() string { return topic.Join(t.Share, t.Remote+t.Pattern) }
 
 // matchOut returns the first pattern that sends a topic of the local broker, or nil. there is the
-// topic name at the other broker, or "" if it has none.
+// topic name at the remote broker, or "" if it has none.
 func matchOut(topics []Topic, name string) (t *Topic, there string) {
 	for i := range topics {
 		if t := &topics[i]; t.Out && topic.Match(t.Local+t.Pattern, name) {
@@ -130,7 +131,7 @@ func matchOut(topics []Topic, name string) (t *Topic, there string) {
 	return nil, ""
 }
 
-// matchIn is matchOut for messages of the other broker.
+// matchIn is matchOut for messages of the remote broker.
 func matchIn(topics []Topic, name string) (t *Topic, here string) {
 	for i := range topics {
 		if t := &topics[i]; t.In && topic.Match(t.Remote+t.Pattern, name) {
@@ -147,4 +148,27 @@ func replacePrefix(name, from, to string) string {
 		return to + rest
 	}
 	return strings.TrimSuffix(to, "/")
+}
+
+// brokerLevels are the first levels of the topics that belong to this broker. A bridge cannot open them.
+var brokerLevels = []string{"$SYS", "$share", "$CONTROL", "$delayed", "$stream", "$queue", "$sparkplug"}
+
+// isBrokerTopic reports whether a topic name or filter is among those of this broker itself.
+func isBrokerTopic(name string) bool {
+	first, _, _ := strings.Cut(name, "/")
+	return slices.Contains(brokerLevels, first) || strings.HasPrefix(first, "$lunemq")
+}
+
+// reservedFilters returns the local filters of bridges that begin with $, by mountpoint. They are topics of the remote
+// broker, such as $aws/things/+/shadow/#, which local clients may then use.
+func reservedFilters(list []*bridge) map[string][]string {
+	open := map[string][]string{}
+	for _, b := range list {
+		for _, t := range b.topics {
+			if f := t.Local + t.Pattern; strings.HasPrefix(f, "$") && !isBrokerTopic(f) {
+				open[b.spec.mountpoint()] = append(open[b.spec.mountpoint()], f)
+			}
+		}
+	}
+	return open
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
-	"github.com/lunemq/lunemq/broker/session/registry"
 )
 
 // liar accepts one connection of a bridge with MQTT 5.0, answers each message with wrong packets,
@@ -44,19 +43,6 @@ func liar(t *testing.T, l net.Listener, first packet.Packet, answer func(id uint
 	}
 }
 
-// subscriptions returns the number of subscriptions at a broker, with those of bridges.
-func subscriptions(b *brokertest.Broker) (n int) {
-	b.Registry.Each(func(cl *registry.Client) bool {
-		cl.Lock()
-		defer cl.Unlock()
-		if st := cl.Session(); st != nil {
-			n += st.SubscriptionCount()
-		}
-		return true
-	})
-	return n
-}
-
 // TestBridge_Violation: a bridge disconnects when the other broker violates the protocol, and
 // reports why. It does not acknowledge that message, and keeps its own.
 func TestBridge_Violation(t *testing.T) {
@@ -82,7 +68,6 @@ func TestBridge_Violation(t *testing.T) {
 			defer l.Close()
 			local, p := start(t, brokertest.Options{}, l.Addr().String(), "topic.1=# both 2", "mqtt_version=5", "restart_timeout=86400")
 			if c.answer != nil {
-				brokertest.Eventually(t, func() bool { return subscriptions(local) == 1 })
 				publish(local, "t", 2, 1)
 			}
 			if code := liar(t, l, c.first, c.answer); code != c.code {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,8 +23,8 @@ type wire struct {
 	in  []byte // received; in[decoded:filled] is not decoded yet
 	// decoded and filled are positions in in.
 	decoded, filled int
-	lastRead        atomic.Int64    // Unix nanoseconds
-	reason          mqtt.ReasonCode // see setReason
+	lastRead        instant
+	reason          atomic.Uint32 // a reason code, see setReason
 	// maxPacket is the size in bytes above which next does not keep a packet in memory; 0 = any size.
 	maxPacket int
 	skipped   bool // the last PUBLISH was above maxPacket, and lacks its properties and payload
@@ -33,12 +34,14 @@ type wire struct {
 	spare     []byte
 	wake      chan struct{} // out is not empty; capacity 1
 	written   chan struct{} // out was written; capacity 1
-	lastWrite atomic.Int64  // Unix nanoseconds
+	lastWrite instant
+	lastPing  instant
+	closing   atomic.Bool // see hurry
 }
 
 // Limits of a wire.
 const (
-	maxQueued     = 8 << 20 // from there on QoS 0 messages are dropped
+	maxQueued     = 8 << 20 // bytes of output, see room
 	writeTimeout  = 30 * time.Second
 	answerTimeout = 10 * time.Second // for CONNACK, SUBACK and the TLS handshake
 	maxKeptBuffer = 256 << 10        // larger buffers are freed
@@ -47,8 +50,20 @@ const (
 func newWire(nc net.Conn, v mqtt.Version) *wire {
 	w := &wire{nc: nc, dec: packet.Decoder{Version: v}, in: make([]byte, 4096), wake: make(chan struct{}, 1),
 		written: make(chan struct{}, 1)}
-	w.lastRead.Store(time.Now().UnixNano())
+	w.lastRead.set()
+	w.lastPing.set()
 	return w
+}
+
+// instant is a time of the monotonic clock, which a change of the system time does not affect. Safe for concurrent use.
+type instant struct{ sinceEpoch atomic.Int64 }
+
+var epoch = time.Now()
+
+func (i *instant) set() { i.sinceEpoch.Store(int64(time.Since(epoch))) }
+
+func (i *instant) since() time.Duration {
+	return time.Since(epoch) - time.Duration(i.sinceEpoch.Load())
 }
 
 // next returns the next packet. It is valid until the next call.
@@ -78,7 +93,7 @@ func (w *wire) next() (packet.Packet, error) {
 			return nil, withoutSource(err)
 		}
 		w.filled += n
-		w.lastRead.Store(time.Now().UnixNano())
+		w.lastRead.set()
 	}
 }
 
@@ -105,7 +120,7 @@ func (w *wire) skip(head []byte) (packet.Packet, error) {
 		if left -= n; n == 0 && err != nil {
 			return nil, withoutSource(err)
 		}
-		w.lastRead.Store(time.Now().UnixNano())
+		w.lastRead.set()
 	}
 	w.skipped = true
 	checked, _, err := w.dec.Decode(p.Append(nil, w.dec.Version))
@@ -127,18 +142,7 @@ func signal(c chan struct{}) {
 	}
 }
 
-// waitForRoom waits until room returns true or stop is closed. Only one goroutine may call it.
-func (w *wire) waitForRoom(stop <-chan struct{}) {
-	for !w.room() {
-		select {
-		case <-w.written:
-		case <-stop:
-			return
-		}
-	}
-}
-
-// room reports whether a QoS 0 message may be queued.
+// room reports whether another message may be queued.
 func (w *wire) room() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -165,11 +169,15 @@ func (w *wire) flush() error {
 	w.out, w.spare = w.spare[:0], nil
 	w.mu.Unlock()
 	if len(p) > 0 {
-		_ = w.nc.SetWriteDeadline(time.Now().Add(writeTimeout))
-		if _, err := w.nc.Write(p); err != nil {
-			return withoutSource(err)
+		for part := range slices.Chunk(p, maxKeptBuffer) { // so that a slow network is no timeout
+			if _ = w.nc.SetWriteDeadline(time.Now().Add(writeTimeout)); w.closing.Load() {
+				w.hurry()
+			}
+			if _, err := w.nc.Write(part); err != nil {
+				return withoutSource(err)
+			}
+			w.lastWrite.set()
 		}
-		w.lastWrite.Store(time.Now().UnixNano())
 		signal(w.written)
 	}
 	if cap(p) <= maxKeptBuffer {
@@ -178,6 +186,12 @@ func (w *wire) flush() error {
 		w.mu.Unlock()
 	}
 	return nil
+}
+
+// hurry limits the time for writing the remaining output, before the connection is closed.
+func (w *wire) hurry() {
+	w.closing.Store(true)
+	_ = w.nc.SetWriteDeadline(time.Now().Add(time.Second))
 }
 
 // withoutSource removes the local port from an error. The port differs each time, and repeated
@@ -229,17 +243,16 @@ func (w *wire) connect(p *packet.Connect) (*packet.Connack, error) {
 	}
 }
 
-// setReason sets the reason code of disconnect after a protocol error. Called by the goroutine that
-// reads.
+// setReason sets the reason code of disconnect after a protocol error.
 func (w *wire) setReason(err error) {
 	if e := (*mqtt.Error)(nil); errors.As(err, &e) {
-		w.reason = e.Code
+		w.reason.Store(uint32(e.Code))
 	}
 }
 
 // disconnect sends DISCONNECT and closes the connection. No other goroutine may use it any more.
 func (w *wire) disconnect() {
 	_ = w.nc.SetWriteDeadline(time.Now().Add(time.Second))
-	_, _ = w.nc.Write((&packet.Disconnect{Code: w.reason}).Append(nil, w.dec.Version))
+	_, _ = w.nc.Write((&packet.Disconnect{Code: mqtt.ReasonCode(w.reason.Load())}).Append(nil, w.dec.Version))
 	_ = w.nc.Close()
 }

@@ -1,0 +1,291 @@
+package bridge
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/shared"
+	"github.com/lunemq/lunemq/broker/spool"
+)
+
+// claim is the shared record of a bridge.
+type claim struct {
+	// Node is the active node. It stays so when it restarts or fails over. "" without a cluster.
+	Node string `json:"node,omitempty"`
+	// ClientID is that of the session at the remote broker. It is kept when the active node changes, so that the
+	// new one receives what waits in that session.
+	ClientID string `json:"client_id,omitempty"`
+	// Retained are the local filters whose retained messages have been queued.
+	Retained []string `json:"retained,omitempty"`
+}
+
+func parseClaim(value string, _ bool) (c claim) {
+	_ = json.Unmarshal([]byte(value), &c) // a missing record is the zero claim
+	return c
+}
+
+func (b *bridge) claim() claim { return parseClaim(b.set.claims.Get(b.spec.Name)) }
+
+func (b *bridge) updateClaim(ctx context.Context, change func(*claim)) error {
+	_, err := b.set.claims.Update(ctx, func(tx *shared.Tx) error {
+		c := parseClaim(tx.Get(b.spec.Name))
+		change(&c)
+		value, err := json.Marshal(c)
+		tx.Put(b.spec.Name, string(value))
+		return err
+	})
+	return err
+}
+
+// Delays between nodes.
+const (
+	pollInterval = time.Second
+	callTimeout  = 5 * time.Second
+	claimStagger = 300 * time.Millisecond // between nodes that find no active one
+)
+
+// runInCluster leads or follows, as the claim says, until ctx ends.
+func (r *runner) runInCluster(ctx context.Context) {
+	r.persist(ctx, "storing its client identifier", func() error { return r.applyClientID(ctx) })
+	for ctx.Err() == nil {
+		c := r.claim()
+		if c.ClientID != "" {
+			r.clientID.Store(&c.ClientID)
+		}
+		term, end := context.WithCancel(ctx)
+		r.set.claims.Watch(term, func(shared.Event) {
+			if now := r.claim(); now.Node != c.Node || now.ClientID != c.ClientID {
+				end()
+			}
+		})
+		var all sync.WaitGroup
+		if c.Node == r.node.Name() {
+			all.Go(func() { r.compareSettings(term) })
+			r.lead(term)
+		} else {
+			all.Go(func() { r.handOver(term, c.Node) })
+			if r.awaitVacancy(term, c.Node) {
+				r.takeOver(ctx, c)
+			}
+		}
+		end()
+		all.Wait()
+	}
+}
+
+// applyClientID writes client_id to the claim if the setting has changed on this machine. Machines may differ in it,
+// with auto for example, so a mere difference from the claim means nothing.
+func (r *runner) applyClientID(ctx context.Context) error {
+	key := r.service() + "/client_id"
+	before, err := r.node.LoadState(key)
+	if err != nil || r.node.FailedOver() || string(before) == r.spec.ClientID {
+		return err
+	}
+	if before != nil {
+		if err := r.updateClaim(ctx, func(c *claim) { c.ClientID = r.configuredClientID() }); err != nil {
+			return err
+		}
+	}
+	return r.node.SaveState(key, []byte(r.spec.ClientID))
+}
+
+// awaitVacancy mirrors the state of the active node. It returns true when this node should replace it, and false when
+// ctx ends.
+func (r *runner) awaitVacancy(ctx context.Context, active string) bool {
+	for seen := time.Now(); slices.Contains(r.node.Others(), active) && time.Since(seen) < r.set.timing.Takeover; {
+		s, err := r.askStatus(ctx, r.node, active)
+		wait := pollInterval
+		if err == nil {
+			seen = time.Now()
+		} else {
+			s = nodeStatus{State: down, Error: fmt.Sprintf("the active node %s does not answer: %v", active, err)}
+		}
+		if s.State != up {
+			wait /= 5
+		}
+		if r.active.Load() == 0 && ctx.Err() == nil {
+			r.mirror(s.State, s.Error)
+		}
+		if !sleep(ctx, wait) {
+			return false
+		}
+	}
+	rank, _ := slices.BinarySearch(r.node.Others(), r.node.Name())
+	return sleep(ctx, time.Duration(rank)*claimStagger)
+}
+
+// takeOver makes this node the active one, unless the claim has changed. Of two nodes that do so at the same time, the
+// shared record keeps one.
+func (r *runner) takeOver(ctx context.Context, before claim) {
+	err := r.updateClaim(ctx, func(c *claim) {
+		if c.Node != before.Node {
+			return
+		}
+		if c.Node = r.node.Name(); c.ClientID == "" {
+			c.ClientID = r.configuredClientID()
+		}
+	})
+	if err != nil && ctx.Err() == nil {
+		r.mirror(down, "no node is active, and this one cannot take over: "+err.Error())
+		sleep(ctx, pollInterval)
+	} else if c := r.claim(); before.Node != "" && c.Node == r.node.Name() {
+		r.set.log.Warn("this node has taken over a bridge", "bridge", r.spec.Name, "node", c.Node, "from", before.Node)
+	}
+}
+
+// Requests between the nodes of a bridge. The first byte is the kind.
+const (
+	statusRequest   = 's' // answered with a nodeStatus in JSON
+	handoverRequest = 'h' // followed by entries
+)
+
+// nodeStatus is what a node knows about a bridge.
+type nodeStatus struct {
+	State    string `json:"state"`
+	Error    string `json:"error,omitempty"`
+	Outgoing string `json:"outgoing"` // mountpoint and outgoing patterns
+}
+
+func (b *bridge) askStatus(ctx context.Context, from *broker.Node, node string) (s nodeStatus, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	answer, err := from.Call(ctx, node, b.service(), []byte{statusRequest})
+	if err == nil {
+		err = json.Unmarshal(answer, &s)
+	}
+	return s, err
+}
+
+// serve implements broker.Service.Serve.
+func (b *bridge) serve(_ context.Context, n *broker.Node, from string, request []byte) ([]byte, error) {
+	switch {
+	case len(request) == 1 && request[0] == statusRequest:
+		s := nodeStatus{Outgoing: b.outgoing()}
+		s.State, _, s.Error = b.status.get()
+		return json.Marshal(s)
+	case len(request) == 0 || request[0] != handoverRequest:
+		return nil, errors.New("bridge: unknown request")
+	case b.claim().Node != n.Name():
+		return nil, errors.New("this node is not the active one")
+	}
+	entries, err := spool.ParseEntries(request[1:])
+	if err != nil {
+		return nil, err
+	}
+	return nil, b.handovers.adopt(n.Spool(b.service()), from, entries)
+}
+
+// outgoing describes what the bridge takes from the local broker.
+func (b *bridge) outgoing() string {
+	list := []string{b.spec.mountpoint()}
+	for i := range b.topics {
+		if t := &b.topics[i]; t.Out {
+			list = append(list, t.Local+t.Pattern)
+		}
+	}
+	return strings.Join(list, " ")
+}
+
+// handovers recognizes entries that a node sends again because it has missed the answer. Safe for concurrent use.
+type handovers struct {
+	mu   sync.Mutex                   // held during the commit, so that a repeated request waits for the first one
+	last map[string]map[position]bool // by node: its last request
+}
+
+// position identifies an entry in a spool. A dead letter that is retried has the same ID, but another number.
+type position struct {
+	id     spool.ID
+	number uint64
+}
+
+func (h *handovers) adopt(to *spool.Spool, from string, entries []spool.Entry) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	all := make(map[position]bool, len(entries))
+	fresh := slices.DeleteFunc(entries, func(e spool.Entry) bool {
+		p := position{e.ID, e.Number}
+		all[p] = true
+		return h.last[from][p]
+	})
+	if len(fresh) > 0 {
+		if err := to.Adopt(fresh); err != nil {
+			return err
+		}
+	}
+	if h.last == nil {
+		h.last = map[string]map[position]bool{}
+	}
+	h.last[from] = all
+	return nil
+}
+
+// Limits of one request of handOver.
+const (
+	handoverEntries = 1000
+	handoverBytes   = 512 << 10
+)
+
+// handOver moves the entries of this node's spools to the active node until ctx ends.
+func (r *runner) handOver(ctx context.Context, active string) {
+	if active == "" {
+		return
+	}
+	sources := newSources(r.spoolsOf(r.node))
+	defer sources.close()
+	for failing := false; ctx.Err() == nil; {
+		src, page, err := sources.read(handoverEntries, handoverBytes)
+		if err == nil && len(page) == 0 {
+			select {
+			case <-ctx.Done():
+			case <-sources.ready:
+			}
+			continue
+		}
+		if err == nil {
+			call, cancel := context.WithTimeout(ctx, 6*callTimeout)
+			_, err = r.node.Call(call, active, r.service(), spool.AppendEntries([]byte{handoverRequest}, page))
+			cancel()
+		}
+		if err == nil {
+			err = src.spool.Trim(page[len(page)-1].Number)
+		}
+		if err != nil && !failing && ctx.Err() == nil {
+			r.history.errors.Add(1)
+			r.set.log.Warn("bridge cannot hand its messages over to the active node; they stay queued", "bridge", r.spec.Name, "active", active, "err", err)
+		}
+		if failing = err != nil; failing {
+			sources.rewind()
+			sleep(ctx, pollInterval/2)
+		}
+	}
+}
+
+// compareSettings raises an alarm while a node does not queue the messages that the active node expects.
+func (r *runner) compareSettings(ctx context.Context) {
+	defer r.set.alarms.Clear(AlarmIncomplete, r.spec.Name)
+	if !r.hasOutgoing() {
+		return
+	}
+	for since := time.Now(); sleep(ctx, max(r.set.timing.Alarm/3, pollInterval/5)); {
+		var differ []string
+		for _, other := range r.node.Others() {
+			if s, err := r.askStatus(ctx, r.node, other); errors.Is(err, broker.ErrNoService) || err == nil && s.Outgoing != r.outgoing() {
+				differ = append(differ, other)
+			}
+		}
+		if len(differ) == 0 {
+			since = time.Now()
+			r.set.alarms.Clear(AlarmIncomplete, r.spec.Name)
+		} else if time.Since(since) >= r.set.timing.Alarm {
+			r.set.alarms.Raise(AlarmIncomplete, r.spec.Name, "the bridge is missing, or has other outgoing patterns, on "+
+				strings.Join(differ, ", ")+"; messages that are published there may not be forwarded")
+		}
+	}
+}

@@ -1,0 +1,179 @@
+package bridge
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+)
+
+// neverExpires is the session expiry interval of sessions that never expire.
+const neverExpires = 0xFFFFFFFF
+
+// defaultWindow limits the messages in flight to a broker that announces no limit. It is Mosquitto's default.
+const defaultWindow = 20
+
+// relayOnce connects to the remote broker, and relays until the connection or ctx ends.
+func (r *runner) relayOnce(ctx context.Context, out *outbox, subs *subscriptions) error {
+	remote, ack, private, err := r.connectRemote(ctx)
+	if err != nil {
+		return err
+	}
+	x := &relay{b: r.bridge, remote: remote, out: out, subs: subs, keepAlive: r.spec.KeepAlive,
+		link:    link{send: remote.send, room: remote.room, limits: limitsOf(ack), window: r.window(ack), noEcho: private},
+		answers: make(chan answer, 3*maxInFlight), stop: make(chan struct{}), released: map[uint16]struct{}{}}
+	if ack.HasServerKeepAlive { // [MQTT-3.1.2-21]
+		x.keepAlive = time.Duration(ack.ServerKeepAlive) * time.Second
+	}
+	if own, limit := int(r.spec.MaxPacketSize), &x.link.limits.packet; own > 0 && (*limit == 0 || own < *limit) {
+		*limit = own
+	}
+	remote.maxPacket = maxHeader // without incoming patterns, messages are only acknowledged
+	if r.hasIncoming() {
+		var own *packet.Connack
+		if x.local, own, err = r.connectLocal(r.sessionKey(r.node)); err != nil {
+			remote.disconnect()
+			return err
+		}
+		x.localLimits = limitsOf(own)
+		x.localLimits.depth, x.localLimits.message = r.set.host.TopicDepth(), r.set.host.MaxMessageSize()
+		if remote.maxPacket = 0; x.localLimits.packet > 0 { // the local topic name may be shorter
+			remote.maxPacket = x.localLimits.packet + maxHeader
+		}
+	}
+	subs.connected(ack.SessionPresent, private)
+	out.connected(&x.link, !r.spec.CleanSession && (ack.SessionPresent || r.spec.Version == int(mqtt.V31)))
+	return x.run(ctx)
+}
+
+// window returns the number of messages that may be in flight to the remote broker.
+//
+// Spec: MQTT 5.0 §4.9.
+func (b *bridge) window(ack *packet.Connack) int {
+	n := b.spec.MaxInFlight
+	if n == 0 && b.spec.Version == int(mqtt.V5) {
+		n = maxInFlight
+	} else if n == 0 {
+		n = defaultWindow
+	}
+	if ack.ReceiveMaximum > 0 {
+		n = min(n, int(ack.ReceiveMaximum))
+	}
+	return n
+}
+
+// connectRemote connects to the remote broker. private reports that it does not return messages of
+// this connection.
+func (r *runner) connectRemote(ctx context.Context) (w *wire, ack *packet.Connack, private bool, err error) {
+	for _, as := range r.bridgeFlags() {
+		if w, err = r.dial(ctx); err != nil {
+			return nil, nil, false, err
+		}
+		p := r.connectPacket()
+		p.Bridge = as
+		cut := context.AfterFunc(ctx, func() { _ = w.nc.Close() })
+		ack, err = w.connect(p)
+		cut()
+		if err == nil {
+			r.noBridgeFlag = r.noBridgeFlag || !as && r.spec.TryPrivate && p.Version < mqtt.V5
+			return w, ack, as || p.Version == mqtt.V5, nil
+		}
+		_ = w.nc.Close()
+		if refused := (*refusal)(nil); errors.As(err, &refused) && refused.code != mqtt.UnsupportedProtocolVersion || ctx.Err() != nil {
+			break // another flag would not help
+		}
+	}
+	return nil, nil, false, err
+}
+
+// bridgeFlags returns the values of CONNECT's bridge flag in the order in which they are tried.
+func (r *runner) bridgeFlags() []bool {
+	if r.spec.Version == int(mqtt.V5) || !r.spec.TryPrivate || r.noBridgeFlag {
+		return []bool{false}
+	}
+	return []bool{true, false}
+}
+
+func (b *bridge) connectPacket() *packet.Connect {
+	s := &b.spec
+	p := &packet.Connect{Version: mqtt.Version(s.Version), CleanStart: s.CleanSession,
+		KeepAlive: uint16(s.KeepAlive / time.Second), ClientID: *b.clientID.Load(),
+		HasUsername: s.Username != "", Username: s.Username}
+	if secret := s.Password.Reveal(); secret != "" {
+		p.HasPassword, p.Password = true, []byte(secret)
+	}
+	if p.Version == mqtt.V5 {
+		p.ReceiveMaximum = maxInFlight
+		if !s.CleanSession {
+			p.HasSessionExpiry, p.SessionExpiry = true, neverExpires
+		}
+	}
+	return p
+}
+
+// dial opens the network connection to the remote broker.
+func (b *bridge) dial(ctx context.Context) (*wire, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	s := &b.spec
+	network := s.Remote.Network()
+	if n := map[string]string{"inet": "tcp4", "inet6": "tcp6"}[s.INet]; n != "" && network == "tcp" {
+		network = n
+	}
+	var d net.Dialer
+	nc, err := d.DialContext(ctx, network, s.Remote.HostPort())
+	if err != nil {
+		return nil, fmt.Errorf("bridge: %w", err)
+	}
+	if a, ok := nc.LocalAddr().(*net.TCPAddr); ok {
+		from := netip.AddrPortFrom(a.AddrPort().Addr().Unmap(), uint16(a.Port))
+		b.localAddr.Store(&from)
+	}
+	if s.TLS != nil {
+		cfg, err := s.TLS.config(s.Remote.Host)
+		if err != nil {
+			_ = nc.Close()
+			return nil, err
+		}
+		secure := tls.Client(nc, cfg)
+		if err := secure.HandshakeContext(ctx); err != nil {
+			_ = nc.Close()
+			return nil, fmt.Errorf("bridge: TLS: %w%s", withoutSource(err), remedy(err))
+		}
+		nc = secure
+	}
+	return newWire(nc, mqtt.Version(s.Version)), nil
+}
+
+// connectLocal connects to a persistent session of the local broker.
+func (r *runner) connectLocal(key mqtt.SessionKey) (*wire, *packet.Connack, error) {
+	nc, err := r.node.Dial("bridge", key.Mountpoint, localHooks{r.bridge})
+	if err != nil {
+		return nil, nil, err
+	}
+	w := newWire(nc, mqtt.V5)
+	ack, err := w.connect(&packet.Connect{Version: mqtt.V5, ClientID: key.ClientID, ReceiveMaximum: maxInFlight,
+		HasSessionExpiry: true, SessionExpiry: neverExpires})
+	if err != nil {
+		_ = nc.Close()
+		return nil, nil, fmt.Errorf("bridge: the local broker: %w", err)
+	}
+	return w, ack, nil
+}
+
+// hasOutgoing reports whether a pattern sends messages to the remote broker.
+func (b *bridge) hasOutgoing() bool {
+	return slices.ContainsFunc(b.topics, func(t Topic) bool { return t.Out })
+}
+
+// hasIncoming reports whether a pattern receives messages from the remote broker.
+func (b *bridge) hasIncoming() bool {
+	return slices.ContainsFunc(b.topics, func(t Topic) bool { return t.In })
+}

@@ -1,0 +1,86 @@
+package bridge
+
+import (
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/mqtt/topic"
+)
+
+// echoed reports whether the remote broker returns the bridge's messages to a subscription. Shared subscriptions
+// cannot exclude them.
+func (b *bridge) echoed(t *Topic, noEcho bool) bool {
+	return !noEcho || t.Share != "" && b.spec.Version != int(mqtt.V5)
+}
+
+// checkPublish returns the error for a PUBLISH that violates the protocol. The bridge allows no
+// topic aliases.
+//
+// Spec: MQTT 5.0 §3.3.2.1 [MQTT-3.3.2-2], §3.1.2.11.5 [MQTT-3.1.2-27]; MQTT 3.1.1 §4.8.
+func checkPublish(p *packet.Publish) error {
+	if p.HasTopicAlias {
+		return mqtt.Errorf("bridge: publish", mqtt.TopicAliasInvalid, "topic alias %d, the bridge allows none", p.TopicAlias)
+	}
+	return topic.ValidateName(p.Topic, 0)
+}
+
+// publishLocal publishes a message of the remote broker.
+func (r *relay) publishLocal(p *packet.Publish) {
+	if !r.remote.skipped && r.b.handleIDAnswer(p) {
+		r.b.proveBrokerID(r.remote)
+		return
+	}
+	t, name := matchIn(r.b.topics, p.Topic)
+	q := *p
+	q.Topic, q.SubscriptionIDs = name, nil
+	if t != nil {
+		q.Retain = p.Retain && t.Retain && r.localLimits.retain
+		q.Properties = r.b.addMark(p.Properties)
+	}
+	why := ""
+	switch {
+	case t == nil || name == "":
+		why = "its topic no longer matches an incoming pattern"
+	case isBrokerTopic(name):
+		why = "its topic name is reserved for this broker; give the pattern a local prefix"
+	case topic.ValidateName(name, 0) != nil:
+		why = "its topic name is too long with the prefix"
+	case topic.ValidateName(name, r.localLimits.depth) != nil:
+		why = "its topic name has more than topic_max_depth levels"
+	case r.remote.skipped || r.localLimits.packet > 0 && q.Size(mqtt.V5) > r.localLimits.packet:
+		why = "it exceeds max_packet_size"
+	case r.localLimits.message > 0 && p.Size(r.remote.dec.Version) > r.localLimits.message:
+		why = "it exceeds max_message_size"
+	case p.QoS == mqtt.AtMostOnce && !r.local.room():
+		why = "the remote broker sends faster than messages can be routed"
+	case r.b.hasMark(p.Properties) || (r.b.echoed(t, r.link.noEcho) || r.b.isLoopback()) &&
+		r.b.echoes.returned(p.Topic, p.Payload, time.Now()):
+		r.b.history.looped.Add(1)
+		r.ackRemote(p)
+		return
+	}
+	if why != "" {
+		r.b.drop(p.Topic, why)
+		r.ackRemote(p)
+		return
+	}
+	if p.QoS == mqtt.ExactlyOnce && !p.Dup {
+		// A new message. If the local session knows its identifier, that is from a session
+		// which the remote broker has lost.
+		r.local.send(&packet.Pubrel{Ack: packet.Ack{PacketID: p.PacketID}})
+	}
+	r.recordEcho(q.Topic, q.Payload, time.Now())
+	r.local.send(&q)
+	r.b.history.in[p.QoS].Add(1)
+}
+
+// ackRemote acknowledges a message of the remote broker that is not published here.
+func (r *relay) ackRemote(p *packet.Publish) {
+	switch a := (packet.Ack{PacketID: p.PacketID}); p.QoS {
+	case mqtt.AtLeastOnce:
+		r.remote.send(&packet.Puback{Ack: a})
+	case mqtt.ExactlyOnce: // its PUBREL is answered like any unknown one
+		r.remote.send(&packet.Pubrec{Ack: a})
+	}
+}

@@ -1,0 +1,413 @@
+package bridge
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/spool"
+)
+
+// outbox sends the entries of a bridge's spools to the remote broker. It outlives connections, so that it can repeat
+// unacknowledged messages under their packet identifiers. One goroutine owns it.
+//
+// Spec: MQTT 5.0 §4.3, §4.4, §4.9.
+type outbox struct {
+	b       *bridge
+	sources *sources
+	journal journal
+	ids     packetIDs
+	search  search
+
+	items []*item // read from the sources, and not yet trimmed
+	bytes int     // of their messages
+	next  int     // items before this index are in flight or finished
+
+	link     *link   // nil between connections
+	inFlight int     // items with that flag
+	finished int     // items that have finished since the last trim
+	releases []*item // PUBREL is due once the journal is saved
+}
+
+// link is what the outbox needs of a connection.
+type link struct {
+	send   func(packet.Packet)
+	room   func() bool // more output may be queued
+	limits limits
+	window int  // messages in flight
+	noEcho bool // the remote broker does not return messages of this connection
+	// healthy is set once the remote broker has answered a packet after CONNECT.
+	healthy bool
+}
+
+// phase is the progress of an item.
+type phase uint8
+
+const (
+	unsent   phase = iota
+	sent           // PUBLISH may have reached the remote broker
+	received       // PUBREC has arrived; PUBREL is repeated, not PUBLISH
+	finished
+)
+
+// item is an entry on its way to the remote broker.
+type item struct {
+	spool.Entry         // zero if only a PUBREL is due, see journal
+	from        *source // nil likewise
+	pattern     *Topic  // nil if none matches any more
+	topic       string  // at the remote broker
+
+	phase    phase
+	qos      mqtt.QoS
+	id       uint16    // packet identifier, 0 = none
+	inFlight bool      // sent on the current connection, and not finished
+	waitsAt  time.Time // since when its acknowledgement is due
+	rejected string    // why it becomes a dead letter
+	suspicion
+}
+
+// Limits of the entries that an outbox keeps in memory. It reads at least one.
+const (
+	maxItems = 2 * maxInFlight
+	maxBytes = 16 << 20
+)
+
+func newOutbox(b *bridge, store stateStore, spools []*spool.Spool) *outbox {
+	return &outbox{b: b, sources: newSources(spools), journal: journal{store: store, key: b.journalKey()}}
+}
+
+// load reads the journal.
+func (o *outbox) load() error {
+	orphans, err := o.journal.load()
+	for _, id := range orphans {
+		it := &item{phase: received, qos: mqtt.ExactlyOnce, id: id}
+		o.items = append(o.items, it)
+		o.ids.assign(it)
+	}
+	for _, r := range o.journal.restored {
+		o.ids.reserve(r.id)
+	}
+	return err
+}
+
+// close removes the finished entries from the spools. If that fails, they are sent again later.
+func (o *outbox) close() {
+	_ = o.trim()
+	o.sources.close()
+}
+
+// connected starts a connection. sessionMayExist is false if the remote broker has no packet identifiers in use.
+func (o *outbox) connected(l *link, sessionMayExist bool) {
+	o.link, o.next = l, 0
+	o.ids.connected(sessionMayExist)
+	l.window = o.search.limit(l.window)
+	if head := o.head(); head != nil && head.cuts > 0 {
+		l.send(&packet.Pingreq{}) // see link.healthy
+	}
+}
+
+// disconnected ends a connection. If a message may have caused that, suspect is true, and the returned error may name it.
+func (o *outbox) disconnected(err error, suspect bool) error {
+	var flying []*item
+	for _, it := range o.items {
+		if it.inFlight && it.phase == sent {
+			flying = append(flying, it)
+		}
+		it.inFlight = false
+	}
+	o.setInFlight(0)
+	o.releases = nil
+	if suspect && len(flying) > 0 {
+		err = o.blame(flying, err)
+	}
+	o.link = nil
+	_ = o.trim() // the next connection tries again
+	return err
+}
+
+func (o *outbox) setInFlight(n int) {
+	o.inFlight = n
+	o.b.inFlight.Store(int64(n))
+}
+
+// head returns the first item that has not finished, or nil.
+func (o *outbox) head() *item {
+	for _, it := range o.items {
+		if it.phase != finished {
+			return it
+		}
+	}
+	return nil
+}
+
+// fill reads entries while there is room for them.
+func (o *outbox) fill() error {
+	for len(o.items) <= maxItems/2+o.link.window/2 && o.bytes < maxBytes {
+		src, page, err := o.sources.read(maxItems-len(o.items), maxBytes-o.bytes)
+		if err != nil {
+			return fmt.Errorf("bridge: reading the spool: %w", err)
+		}
+		if len(page) == 0 {
+			for _, r := range o.journal.dropRestored() { // their entries were purged
+				o.ids.unreserve(r.id)
+			}
+			return nil
+		}
+		for _, e := range page {
+			it := &item{Entry: e, from: src}
+			if it.pattern, it.topic = matchOut(o.b.topics, e.Message.Topic); it.pattern != nil {
+				it.qos = it.pattern.QoS
+			}
+			if o.journal.restore(it); it.id != 0 {
+				o.ids.assign(it)
+			}
+			if it.phase == finished {
+				o.finished++
+			}
+			o.items, o.bytes = append(o.items, it), o.bytes+e.Message.Size()
+		}
+	}
+	return nil
+}
+
+// flush sends what the window permits.
+func (o *outbox) flush(now time.Time) error {
+	if err := o.fill(); err != nil {
+		return err
+	}
+	batch := o.nextBatch(now)
+	if err := o.journal.save(o.items); err != nil {
+		return err
+	}
+	for _, it := range o.releases {
+		o.link.send(&packet.Pubrel{Ack: packet.Ack{PacketID: it.id}})
+	}
+	o.releases = o.releases[:0]
+	for _, it := range batch {
+		o.transmit(it, now)
+	}
+	if o.finished < trimAfter {
+		return nil
+	}
+	signal(o.sources.ready) // there will be room for more
+	return o.trim()
+}
+
+// nextBatch selects the items to send, and gives them packet identifiers.
+func (o *outbox) nextBatch(now time.Time) (batch []*item) {
+	for o.link.room() && o.inFlight < o.link.window {
+		it, alone := o.pick()
+		if it == nil {
+			break
+		}
+		if it.phase != received && !o.admit(it, now) {
+			continue
+		}
+		if it.qos > mqtt.AtMostOnce {
+			if it.id == 0 && !o.ids.allocate(it, o.link.send) {
+				break
+			}
+			o.journal.dirty = o.journal.dirty || it.qos == mqtt.ExactlyOnce && it.phase == unsent
+			it.inFlight, it.waitsAt = true, now
+			o.setInFlight(o.inFlight + 1)
+		} else {
+			o.finish(it)
+		}
+		if batch = append(batch, it); alone && it.inFlight {
+			break
+		}
+	}
+	return batch
+}
+
+// pick returns the next item to send, or nil. alone is true if no other message may be in flight with it.
+func (o *outbox) pick() (it *item, alone bool) {
+	for o.next < len(o.items) && (o.items[o.next].inFlight || o.items[o.next].phase == finished) {
+		o.next++
+	}
+	if o.search.probe != nil && o.search.probe.inFlight || o.next == len(o.items) {
+		return nil, false
+	}
+	if it = o.items[o.next]; it.phase == received || !it.suspected() {
+		return it, false
+	}
+	if o.inFlight > 0 || !o.link.healthy {
+		return nil, false
+	}
+	o.search.probe = o.probeFor(it)
+	return o.search.probe, true
+}
+
+// admit reports whether an item is to be sent. If not, it finishes it.
+func (o *outbox) admit(it *item, now time.Time) bool {
+	m, limits := it.Message, &o.link.limits
+	switch {
+	case it.pattern == nil || it.topic == "":
+		o.reject(it, "its topic matches no outgoing pattern")
+	case o.b.wouldLoop(m):
+		o.b.history.looped.Add(1)
+		o.finish(it)
+	case it.phase == unsent && m.Expired(now):
+		o.b.drop(m.Topic, "it has expired")
+		o.finish(it)
+	case len(it.topic) > math.MaxUint16:
+		o.reject(it, "its topic name is too long with the prefix")
+	default:
+		it.qos = min(it.qos, limits.qos)
+		p := o.publish(it, now)
+		if size := p.Size(mqtt.Version(o.b.spec.Version)); limits.packet > 0 && size > limits.packet {
+			o.reject(it, fmt.Sprintf("it exceeds the maximum packet size of the remote broker, %d bytes", limits.packet))
+		} else if o.search.isRefused(it, now, o.b.retries.Load()) {
+			o.reject(it, "the remote broker has just closed the connection for a message with this topic that was no larger")
+		} else {
+			return true
+		}
+	}
+	return false
+}
+
+// publish returns the packet of an item.
+func (o *outbox) publish(it *item, now time.Time) packet.Publish {
+	m := it.Message
+	p := packet.Publish{Topic: it.topic, QoS: it.qos, Payload: m.Payload, Properties: o.b.addMark(m.Properties),
+		Retain: m.Retain && it.pattern.Retain && o.link.limits.retain}
+	if it.qos > mqtt.AtMostOnce {
+		p.PacketID, p.Dup = it.id, it.phase == sent
+	}
+	if !m.Expires.IsZero() { // [MQTT-3.3.2-6]
+		left := (m.Expires.Sub(now) + time.Second - 1) / time.Second
+		p.HasMessageExpiry, p.MessageExpiry = true, uint32(min(max(1, int64(left)), math.MaxUint32))
+	}
+	return p
+}
+
+func (o *outbox) transmit(it *item, now time.Time) {
+	if it.phase == received {
+		o.link.send(&packet.Pubrel{Ack: packet.Ack{PacketID: it.id}})
+		return
+	}
+	p := o.publish(it, now)
+	if it.phase == unsent {
+		it.phase = sent
+	}
+	if back, _ := matchIn(o.b.topics, it.topic); back != nil && o.b.echoed(back, o.link.noEcho) {
+		o.b.echoes.sent(p.Topic, p.Payload, now)
+	}
+	o.link.send(&p)
+	o.b.history.out[p.QoS].Add(1)
+}
+
+// acknowledged handles PUBACK, PUBREC or PUBCOMP. An error ends the connection.
+//
+// Spec: MQTT 5.0 §4.3, §4.13; MQTT 3.1.1 §4.8.
+func (o *outbox) acknowledged(t packet.Type, a packet.Ack, now time.Time) error {
+	if t == packet.TypePubcomp && o.ids.released(a.PacketID) {
+		return nil
+	}
+	it := o.ids.inUse[a.PacketID]
+	if it == nil || !it.inFlight {
+		return nil // it belongs to an earlier connection
+	}
+	switch {
+	case it.qos == mqtt.AtLeastOnce && t == packet.TypePuback:
+	case it.qos == mqtt.ExactlyOnce && (t == packet.TypePubrec || t == packet.TypePubcomp && it.phase == received):
+	default:
+		return mqtt.Errorf("bridge: acknowledge", mqtt.ProtocolError, "%s for packet identifier %d, a message of QoS %d", t, a.PacketID, it.qos)
+	}
+	progress(o.items, it, now)
+	switch {
+	case t == packet.TypePubcomp:
+		o.ids.confirm(it.id)
+		o.finish(it)
+	case it.phase == received: // a repeated PUBREC
+	case isPermanent(a.Code):
+		o.reject(it, "the remote broker refused it: "+withReason(a.Code, a.ReasonString))
+	case a.Code.IsError():
+		return o.refusedForNow(it, a)
+	case t == packet.TypePubrec:
+		o.search.accepted(it)
+		it.phase, it.waitsAt, o.journal.dirty = received, now, true
+		o.releases = append(o.releases, it)
+	default:
+		o.search.accepted(it)
+		o.finish(it)
+	}
+	return nil
+}
+
+// isPermanent reports whether a reason code refuses a message for good.
+func isPermanent(code mqtt.ReasonCode) bool {
+	return code == mqtt.NotAuthorized || code == mqtt.TopicNameInvalid || code == mqtt.PayloadFormatInvalid || code == mqtt.PacketTooLarge
+}
+
+// refusedForNow returns the error that ends the connection, so that the message is sent again on the next one, in order.
+func (o *outbox) refusedForNow(it *item, a packet.Ack) error {
+	if a.Code == mqtt.PacketIDInUse {
+		o.ids.free(it)
+		it.phase = unsent
+	}
+	return &closed{code: a.Code, text: "a message was refused and will be sent again: " + withReason(a.Code, a.ReasonString)}
+}
+
+// overdue returns an error if the oldest message in flight has waited too long for its acknowledgement.
+func (o *outbox) overdue(now time.Time) error {
+	for _, it := range o.items {
+		if !it.inFlight {
+			continue
+		}
+		if now.Sub(it.waitsAt) > o.b.set.timing.Ack {
+			return &closed{code: mqtt.UnspecifiedError, text: fmt.Sprintf("the remote broker has not acknowledged a message within %s", o.b.set.timing.Ack)}
+		}
+		break
+	}
+	return nil
+}
+
+// reject finishes an item as a dead letter.
+func (o *outbox) reject(it *item, why string) {
+	it.rejected = why
+	o.finish(it)
+	o.b.history.errors.Add(1)
+	o.b.logOnce("bridge is moving messages to its dead-letter spool", it.Message.Topic, why)
+}
+
+func (o *outbox) finish(it *item) {
+	if it.inFlight {
+		o.setInFlight(o.inFlight - 1)
+	}
+	o.ids.free(it)
+	it.phase, it.inFlight = finished, false
+	o.finished++
+}
+
+// Finished entries are trimmed when there are trimAfter of them, or after trimDelay.
+const (
+	trimAfter = 256
+	trimDelay = 20 * time.Millisecond
+)
+
+// trim removes the finished items at the front from memory and from their spools.
+func (o *outbox) trim() error {
+	o.finished = 0
+	for len(o.items) > 0 && o.items[0].phase == finished {
+		src, n, bytes := o.items[0].from, 0, 0
+		var rejected []spool.Rejected
+		for ; n < len(o.items) && o.items[n].phase == finished && o.items[n].from == src; n++ {
+			if it := o.items[n]; src != nil {
+				if bytes += it.Message.Size(); it.rejected != "" {
+					rejected = append(rejected, spool.Rejected{Entry: it.Entry, Reason: it.rejected})
+				}
+			}
+		}
+		if src == nil {
+			o.journal.dirty = true
+		} else if err := src.spool.Trim(o.items[n-1].Number, rejected...); err != nil {
+			return fmt.Errorf("bridge: removing sent messages from the spool: %w", err)
+		}
+		clear(o.items[:n])
+		o.items, o.bytes, o.next = o.items[n:], o.bytes-bytes, max(0, o.next-n)
+	}
+	return nil
+}

@@ -1,0 +1,98 @@
+package bridge
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+)
+
+// runner runs a bridge on one node. The goroutine of bridge.run owns it.
+type runner struct {
+	*bridge
+	node *broker.Node
+	// imported are the local filters whose retained messages were sent through the session that importSession found.
+	imported     map[string]bool
+	noBridgeFlag bool // the remote broker refuses CONNECT with the bridge flag
+}
+
+// initialBackoff is the delay after the first failure. It doubles up to restart_timeout.
+const initialBackoff = 200 * time.Millisecond
+
+// run implements broker.Service.Run.
+func (b *bridge) run(ctx context.Context, n *broker.Node) {
+	r := &runner{bridge: b, node: n, imported: map[string]bool{}}
+	if !r.persist(ctx, "importing the queue of its local session", func() error { return r.importSessions(ctx) }) {
+		return
+	}
+	if !b.set.clustered() {
+		r.lead(ctx)
+		return
+	}
+	r.runInCluster(ctx)
+}
+
+// persist calls f, which uses the store, until it succeeds. It returns false if ctx ends first.
+func (r *runner) persist(ctx context.Context, what string, f func() error) bool {
+	for logged := false; ctx.Err() == nil; logged = true {
+		err := f()
+		if err == nil {
+			return true
+		}
+		if !logged && ctx.Err() == nil {
+			r.set.log.Warn("bridge is waiting for the store", "bridge", r.spec.Name, "task", what, "err", err)
+		}
+		sleep(ctx, time.Second)
+	}
+	return false
+}
+
+// sleep waits for d, and returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-ctx.Done():
+		return false
+	case <-t.C:
+		return true
+	}
+}
+
+// lead keeps the bridge connected to the remote broker until ctx ends.
+func (r *runner) lead(ctx context.Context) {
+	r.active.Add(1)
+	defer r.active.Add(-1)
+	defer r.recovered()
+	r.mirror(starting, "")
+	if err := r.queueRetained(ctx); err != nil && ctx.Err() == nil {
+		// The backlog must be sent all the same: that may be what frees the disk.
+		r.set.log.Warn("bridge could not queue the existing retained messages, and tries again at its next start", "bridge", r.spec.Name, "err", err)
+	}
+	out := newOutbox(r.bridge, r.node, r.spoolsOf(r.node))
+	if !r.persist(ctx, "reading its state", out.load) {
+		return
+	}
+	defer out.close()
+	subs := newSubscriptions(r.bridge)
+	for wait := time.Duration(0); ; {
+		began := time.Now()
+		err := r.relayOnce(ctx, out, subs)
+		if ctx.Err() != nil {
+			return
+		}
+		if r.failed(err); time.Since(began) > r.spec.Restart || out.searching() {
+			wait = 0
+		}
+		wait = min(max(initialBackoff, 2*wait), r.spec.Restart)
+		t := time.NewTimer(wait - rand.N(wait/4))
+		select {
+		case <-ctx.Done():
+		case <-t.C:
+		case <-r.retryNow:
+			wait = 0
+		}
+		t.Stop()
+	}
+}
