@@ -32,7 +32,7 @@ type destination struct {
 }
 
 // destinations start the servers of TestIntegration_NothingIsLost.
-var destinations = []func(*testing.T) destination{postgresSink}
+var destinations = []func(*testing.T) destination{postgresSink, mosquittoBridge}
 
 // TestIntegration_NothingIsLost: three nodes under load deliver every acknowledged message, while the destinations
 // restart and machines are lost with their disks.
