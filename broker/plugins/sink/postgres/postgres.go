@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/url"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -21,15 +22,16 @@ func Driver() target.Driver {
 		Accepts:  func(c *target.Config) bool { return c.URL.Scheme() == "postgres" || c.URL.Scheme() == "postgresql" }}
 }
 
-// maxBuffer is the largest buffer that is kept for the next batch, in bytes.
+// maxBuffer is the largest buffer of a column that is kept for the next batch, in bytes.
 const maxBuffer = 4 << 20
 
 // database implements target.Target.
 type database struct {
-	config *target.Config
-	conn   *pgconn.PgConn // nil while it is disconnected
-	table  *table         // as read over conn
-	buffer []byte
+	config  *target.Config
+	conn    *pgconn.PgConn // nil while it is disconnected
+	table   *table         // as read over conn
+	rows    rows
+	repeats bool // the next batch may have been written before: it follows a connect, an error or a repeat
 }
 
 // fileParameters are the parameters of a URL that name files. Only settings may do that, so that an API key cannot.
@@ -109,7 +111,9 @@ func (d *database) Connect(ctx context.Context) error {
 		return d.fail(err)
 	}
 	if d.table, err = describe(ctx, d.conn, d.config); err == nil {
-		err = d.insert(ctx, []byte("[]"))
+		d.rows.encode(d.table, nil)
+		d.repeats = true
+		err = d.insert(ctx)
 	}
 	if err != nil {
 		return d.fail(err)
@@ -117,27 +121,41 @@ func (d *database) Connect(ctx context.Context) error {
 	return nil
 }
 
-// insert runs the statement in a transaction of its own. It is not prepared, so that it works through PgBouncer.
-func (d *database) insert(ctx context.Context, rows []byte) error {
-	_, err := d.conn.ExecParams(ctx, d.table.insert, [][]byte{rows}, nil, nil, nil).Close()
+// insert writes the rows. ON CONFLICT nearly doubles the server's work for a row, so it is left out while no repeats are
+// expected, and added if there is one after all.
+func (d *database) insert(ctx context.Context) error {
+	if d.table.onConflict != "" && !d.repeats {
+		_, err := d.exec(ctx, d.table.insert)
+		if e, ok := errors.AsType[*pgconn.PgError](err); !ok || !strings.HasPrefix(e.Code, "23") { // a repeat may violate any unique or exclusion constraint
+			return err
+		}
+	}
+	inserted, err := d.exec(ctx, d.table.insert+d.table.onConflict)
+	d.repeats = err != nil || inserted == 0 || inserted < d.rows.count
 	return err
 }
 
+// exec runs a statement in a transaction of its own. It is not prepared, so that it works through PgBouncer.
+func (d *database) exec(ctx context.Context, sql string) (inserted int, err error) {
+	tag, err := d.conn.ExecParams(ctx, sql, d.rows.arrays, nil, []int16{1}, nil).Close() // all parameters are binary
+	return int(tag.RowsAffected()), err
+}
+
 func (d *database) Write(ctx context.Context, records []*target.Record) error {
-	rows, valid := d.encode(records)
-	if valid < len(records) { // the operator may have changed a column's type to accept such values
+	d.rows.encode(d.table, records)
+	if d.rows.count < len(records) { // the operator may have changed a column's type to accept such values
 		changed, err := d.refresh(ctx)
 		if err != nil {
 			return d.fail(err)
 		}
 		if changed {
-			rows, valid = d.encode(records)
+			d.rows.encode(d.table, records)
 		}
 	}
-	if valid == 0 {
+	if d.rows.count == 0 {
 		return nil
 	}
-	err := d.insert(ctx, rows)
+	err := d.insert(ctx)
 	if err == nil {
 		return nil
 	}
@@ -149,7 +167,7 @@ func (d *database) Write(ctx context.Context, records []*target.Record) error {
 	if rejection == nil {
 		return d.fail(err)
 	}
-	if valid == 1 { // the table may have changed so that no row fits, for example by a new NOT NULL column
+	if d.rows.count == 1 { // the table may have changed so that no row fits, for example by a new NOT NULL column
 		changed, err := d.refresh(ctx)
 		if err != nil {
 			return d.fail(err)
@@ -161,21 +179,13 @@ func (d *database) Write(ctx context.Context, records []*target.Record) error {
 	return rejection
 }
 
-func (d *database) encode(records []*target.Record) (rows []byte, valid int) {
-	rows, valid = target.Encode(append(d.buffer[:0], '['), records, d.table.appendRow)
-	if rows[len(rows)-1] = ']'; cap(rows) <= maxBuffer {
-		d.buffer = rows
-	}
-	return rows, valid
-}
-
 // refresh reads the table's definition again.
 func (d *database) refresh(ctx context.Context) (changed bool, err error) {
 	old := d.table
 	if d.table, err = describe(ctx, d.conn, d.config); err != nil {
 		return false, err
 	}
-	return d.table.insert != old.insert || !slices.EqualFunc(d.table.columns, old.columns, func(a, b column) bool { return a.required == b.required }), nil
+	return d.table.onConflict != old.onConflict || !reflect.DeepEqual(d.table.columns, old.columns), nil
 }
 
 // classify returns a Rejection if a row may have caused an error, otherwise nil.

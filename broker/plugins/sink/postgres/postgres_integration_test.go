@@ -74,6 +74,9 @@ func (s server) types(t *testing.T) {
 		{"jsonb", "payload", map[string]string{`{"a":1}`: `{"a": 1}`, `"s"`: `"s"`, `1},{"c0":2`: "!not JSON", `"\u0000"`: "!Unicode"}},
 		{"jsonb", "payload.v", map[string]string{`{"v": "s"}`: `"s"`, `{"v": [1]}`: "[1]"}},
 		{"float8[]", "payload", map[string]string{"[1, 2.5]": "{1,2.5}", `["x"]`: "!invalid input"}},
+		{"varchar(2)[]", "payload", map[string]string{`["a\"", null]`: `{"a\"",NULL}`, "{b}": "{b}", `["abc"]`: "!too long", "null": "NULL"}},
+		{"bit(2)", "payload", map[string]string{"10": "10", "101": "!does not match"}},
+		{"short DEFAULT 'x'", "payload.v", map[string]string{"{}": "x", `{"v": "abcd"}`: "!too long"}},
 		{"stamp", "payload", map[string]string{"1700000000123": "2023-11-14 22:13:20.123+00", "2023-11-14 22:13:20": "2023-11-14 22:13:20+00", "soon": "!invalid input"}},
 		{"timestamp", "payload", map[string]string{"2023-11-14T23:13:20+01:00": "2023-11-14 22:13:20"}},
 		{"timestamptz", "ts", map[string]string{"": "2023-11-14 22:13:20.123456+00"}},
@@ -138,7 +141,10 @@ func (s server) constraints(t *testing.T) {
 		CREATE TABLE parts (id uuid, ts timestamptz, PRIMARY KEY (id, ts)) PARTITION BY RANGE (ts)`)
 	x, r := s.open(t, "table=once"), targettest.Record("t", "a")
 	x.Accepts(r)
-	x.Accepts(r)
+	x.Accepts(r, targettest.Record("t", "b")) // a repeat that the sink does not expect
+	if got := s.sql(t, "SELECT string_agg(payload, '' ORDER BY id) FROM once"); got != "ab" {
+		t.Errorf("got %s", got)
+	}
 	x.Refuses(targettest.Record("t", "a"), "duplicate key") // another message must not pass for a repeat
 	x.Refuses(targettest.Record("t", "bad"), "check constraint")
 

@@ -13,9 +13,11 @@ import (
 
 // table is the definition of the sink's table, with the source of each column. Immutable.
 type table struct {
-	columns  []column // those that the sink writes
-	insert   string   // its parameter is a JSON array of objects, whose members are named by column.key
-	warnings []*target.Error
+	columns []column // those that the sink writes
+	insert  string   // its parameters are rows.arrays
+	// onConflict is the clause that drops repeats, or "". It names its index, so that a violation of another one is reported.
+	onConflict string
+	warnings   []*target.Error
 }
 
 // column is a column of the table.
@@ -30,7 +32,7 @@ type column struct {
 	required     bool   // NOT NULL without a default
 
 	field target.Field
-	key   string // "cN"
+	key   string // its name in the statement
 }
 
 // implicit are the sources that fill a column of the same name if no setting does.
@@ -84,15 +86,16 @@ func describe(ctx context.Context, conn *pgconn.PgConn, c *target.Config) (*tabl
 	if err != nil {
 		return nil, err
 	}
-	unique := t.uniqueKey(indexes)
-	if unique == nil {
+	if unique := t.uniqueKey(indexes); unique != nil {
+		t.onConflict = " ON CONFLICT (" + strings.Join(unique, ", ") + ") DO NOTHING"
+	} else {
 		t.warnings = append(t.warnings, c.Errorf("table", "add the column id uuid PRIMARY KEY",
 			"the table %s has no unique index on a column with the source id, so it keeps the repeats that follow a failure", c.Table))
 	}
 	if unlogged {
 		t.warnings = append(t.warnings, c.Errorf("table", "ALTER TABLE "+c.Table+" SET LOGGED", "the table %s is unlogged, so a crash of the server empties it", c.Table))
 	}
-	t.insert = t.statement(name, unique, asynchronous)
+	t.insert = t.statement(name, asynchronous)
 	return t, nil
 }
 
@@ -123,7 +126,7 @@ func assign(c *target.Config, all []column) (columns []column, err error) {
 		}
 		switch {
 		case !x.field.Source.IsZero():
-			x.key = fmt.Sprintf(`"c%d"`, len(columns))
+			x.key = fmt.Sprintf("c%d", len(columns))
 			columns = append(columns, x)
 		case x.required:
 			return nil, c.Errorf("field."+x.name, "set its source, or give the column a default", "the column %s of %s is NOT NULL and has no source", x.name, c.Table)
@@ -153,24 +156,17 @@ func (t *table) uniqueKey(indexes [][][]byte) []string {
 	return nil
 }
 
-// statement returns the INSERT. json_to_recordset checks each value as if it were a literal; a cast would cut texts to
-// the length of the column. ON CONFLICT names its index, so that a violation of another one is reported.
-func (t *table) statement(name string, unique []string, asynchronous bool) string {
-	var names, values, types []string
-	for _, x := range t.columns {
-		value := "r." + x.key
-		if x.fallback != "" {
-			value = "coalesce(" + value + ", " + x.fallback + ")"
-		}
-		names, values, types = append(names, x.quoted), append(values, value), append(types, x.key+" "+x.sqlType)
+// statement returns the INSERT.
+func (t *table) statement(name string, asynchronous bool) string {
+	var names, values, arrays, keys []string
+	for i, x := range t.columns {
+		names, values = append(names, x.quoted), append(values, x.expression())
+		arrays, keys = append(arrays, fmt.Sprintf("$%d::text[]", i+1)), append(keys, x.key)
 	}
-	sql := fmt.Sprintf("INSERT INTO %s (%s) SELECT %s FROM json_to_recordset($1::json) AS r(%s)",
-		name, strings.Join(names, ", "), strings.Join(values, ", "), strings.Join(types, ", "))
+	sql := fmt.Sprintf("INSERT INTO %s (%s) SELECT %s FROM unnest(%s) AS r(%s)",
+		name, strings.Join(names, ", "), strings.Join(values, ", "), strings.Join(arrays, ", "), strings.Join(keys, ", "))
 	if asynchronous { // the sink deletes what is confirmed, so the commit must wait for the disk
 		sql += ", set_config('synchronous_commit', 'local', true)"
-	}
-	if unique != nil {
-		sql += " ON CONFLICT (" + strings.Join(unique, ", ") + ") DO NOTHING"
 	}
 	return sql
 }
