@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -84,6 +85,10 @@ func importFile(ctx context.Context, path string, res *conf.Result, o options, s
 	if err != nil {
 		return err
 	}
+	if bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
+		return fmt.Errorf("%s is JSON, not a mosquitto.db; nothing was changed; to import a dynamic-security.json, name it in "+
+			"users.dynamic_security_file, or run lunemq-admin user import source=@%[1]s", path)
+	}
 	file, err := mosquittodb.Parse(data)
 	switch {
 	case err != nil:
@@ -125,6 +130,9 @@ func importFile(ctx context.Context, path string, res *conf.Result, o options, s
 		if !served[name] {
 			fmt.Fprintf(out, "Warning: no listener has the mountpoint %q, so clients cannot reach the data that was imported there. See --mountpoint.\n", name)
 		}
+	}
+	if users, _ := res.Get("users.dynamic_security_file"); users.Value != "" {
+		fmt.Fprintf(out, "The users and roles in %s are imported at the first start.\n", users.Value)
 	}
 	if kept != "" {
 		fmt.Fprintf(out, "The previous store is kept as %s.\n", kept)

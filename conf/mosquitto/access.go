@@ -15,17 +15,21 @@ const allowAll = "allow_all"
 type plugin struct {
 	loaded line
 	kind   string // a value of knownPlugins, "" = unsupported
-	file   line   // its ACL file or password file
+	file   line   // its ACL file, password file or dynamic-security.json
 }
 
-// knownPlugins has the plugins of Mosquitto 2.1 that do the work of an option, with that option.
+// dynamicSecurity is the kind of the dynamic security plugin, and the name of its option.
+const dynamicSecurity = "config_file"
+
+// knownPlugins has the plugins of Mosquitto that LuneMQ replaces, with the option whose work they do.
 var knownPlugins = map[string]string{
-	"mosquitto_acl_file":       "acl_file",
-	"mosquitto_password_file":  "password_file",
-	"mosquitto_persist_sqlite": "persistence",
+	"mosquitto_dynamic_security": dynamicSecurity,
+	"mosquitto_acl_file":         "acl_file",
+	"mosquitto_password_file":    "password_file",
+	"mosquitto_persist_sqlite":   "persistence",
 }
 
-const otherPlugin = "LuneMQ cannot load Mosquitto's plugins, except that it replaces the acl-file, password-file and " +
+const otherPlugin = "LuneMQ cannot load Mosquitto's plugins, except that it replaces the dynamic security, acl-file, password-file and " +
 	"persist-sqlite plugins; use a Lua script, a WebAssembly module or a webhook"
 
 // takePlugin handles an option about plugins. to is the section that security options apply to.
@@ -81,6 +85,7 @@ func (c *converter) takePluginOption(l line, p *plugin) {
 type security struct {
 	anonymous      line // its value is "true" if clients without a user name may connect
 	acl, passwords line
+	dynamic        line // names dynamic-security.json
 }
 
 // securityOf returns the security options of a listener.
@@ -89,6 +94,7 @@ func (c *converter) securityOf(s *section) security {
 		anonymous: cmp.Or(s.last("allow_anonymous", "listener_allow_anonymous"), c.general.last("allow_anonymous")),
 		acl:       c.fileOf(s, "acl_file"),
 		passwords: c.fileOf(s, "password_file"),
+		dynamic:   c.fileOf(s, dynamicSecurity),
 	}
 }
 
@@ -124,6 +130,7 @@ func (c *converter) warnOfSecurity(x security, listener line) {
 		return c.absent(option)
 	}
 	switch {
+	case x.dynamic.present():
 	case !x.acl.present():
 		c.warn(at("acl_file"), "it is not set, so every client that can connect may read and write all topics and read $SYS, as in Mosquitto; add an ACL file to restrict them")
 	case x.anonymous.value == "true" && !x.passwords.present():
@@ -147,9 +154,56 @@ func (c *converter) setSharedSecurity(x security) {
 		c.set(x.passwords, "passwd.password_file", x.passwords.value)
 	} else {
 		c.set(line{}, "plugins.passwd", "off")
-		c.set(line{}, "check_usernames", "off")
+		if !x.dynamic.present() {
+			c.set(line{}, "check_usernames", "off")
+		}
+	}
+	if x.dynamic.present() && !x.acl.present() {
+		c.set(line{}, "plugins.acl", "off")
+		return
 	}
 	c.set(x.acl, "acl.acl_file", cmp.Or(x.acl.value, allowAll))
+}
+
+// setDynamicSecurity adds the settings for the dynamic security plugin, if a listener has it.
+func (c *converter) setDynamicSecurity(s *section, x security) {
+	switch file := x.dynamic; {
+	case !file.present():
+		return
+	case !c.dynamic.present():
+		c.dynamic = file
+		c.set(file, "users.dynamic_security", "on")
+		c.set(file, "users.dynamic_security_file", file.value)
+		c.warn(file, "LuneMQ imports this file at its first start, and then keeps users and roles in data_dir; it never writes the file")
+	case file.value != c.dynamic.value:
+		c.refuse(s, file, "LuneMQ imports only one such file; give the listener a mountpoint, and use lunemq-admin user import mountpoint=NAME")
+	}
+	if l := s.last("mount_point"); l.present() {
+		c.warn(l, "each mountpoint has its own users; import "+x.dynamic.value+" for this one with lunemq-admin user import mountpoint=NAME")
+	}
+}
+
+// choosePlugins restricts a listener to the plugins that do the work of its own, so that the users of dynamic security
+// do not apply to other listeners, and no file permits what their roles do not.
+func (c *converter) choosePlugins(name string, x security) {
+	auth, authz := "passwd", "acl"
+	if x.dynamic.present() {
+		if auth, authz = "users", "users"; x.passwords.present() {
+			auth += ",passwd"
+		}
+		if x.acl.present() {
+			authz += ",acl"
+		}
+	}
+	c.set(x.dynamic, "listener."+name+".auth_plugins", auth)
+	c.set(x.dynamic, "listener."+name+".authz_plugins", authz)
+}
+
+// usesDynamicSecurity reports whether any listener has the plugin.
+func (c *converter) usesDynamicSecurity() bool {
+	return slices.ContainsFunc(append(slices.Clone(c.listeners), &c.implicit, &c.general), func(s *section) bool {
+		return slices.ContainsFunc(s.plugins, func(p *plugin) bool { return p.kind == dynamicSecurity })
+	})
 }
 
 // setOwnSecurity adds the settings for the security options of one listener, whose name is like "tcp.default".
@@ -164,4 +218,7 @@ func (c *converter) setOwnSecurity(name string, x security) {
 	}
 	c.set(x.passwords, "passwd.listener."+name, passwords)
 	c.set(x.acl, "acl.listener."+name, cmp.Or(x.acl.value, allowAll))
+	if c.usesDynamicSecurity() {
+		c.choosePlugins(name, x)
+	}
 }

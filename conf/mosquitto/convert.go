@@ -68,6 +68,7 @@ type converter struct {
 	listeners   []*section
 	bridges     []*section
 	perListener bool               // per_listener_settings
+	dynamic     line               // names the dynamic-security.json that is imported
 	named       map[string]*plugin // by plugin_load
 }
 

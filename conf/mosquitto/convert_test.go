@@ -123,8 +123,13 @@ func TestConvert(t *testing.T) {
 			[]string{"acl.acl_file = /a", "passwd.password_file = /p", "!refused"}},
 		"named plugins": {"plugin_load x mosquitto_acl_file.so\nplugin_opt_acl_file /a\nlistener 1\nplugin_use x\nlistener 2\n",
 			[]string{"acl.listener.tcp.port1 = /a", "acl.listener.tcp.port2 = allow_all"}},
-		"two ACL files": {"listener 1\nacl_file /b\nplugin mosquitto_acl_file.so\nplugin_opt_acl_file /a\n", []string{"main.conf:4 plugin_opt_acl_file refused"}},
-		"other plugin":  {"listener 1\nallow_anonymous true\nplugin mosquitto_dynamic_security.so\nplugin_opt_config_file /c\n", []string{"main.conf:3 plugin refused", "# listener.tcp.default = :1"}},
+		"dynamic security": {"listener 1\nplugin /lib/mosquitto_dynamic_security.so\nplugin_opt_config_file /c\n", []string{"users.dynamic_security = on",
+			"users.dynamic_security_file = /c", "plugins.acl = off", "!allow_all", "!check_usernames", "!refused"}},
+		"dynamic security on one listener": {"per_listener_settings true\nlistener 1\nplugin mosquitto_dynamic_security.so\nplugin_opt_config_file /c\nlistener 2\n", []string{
+			"listener.tcp.port1.auth_plugins = users", "listener.tcp.port1.authz_plugins = users", "listener.tcp.port2.auth_plugins = passwd", "!refused"}},
+		"dynamic security without a file": {"listener 1\nplugin mosquitto_dynamic_security.so\n", []string{"main.conf:2 plugin refused", "# listener.tcp.default = :1"}},
+		"two ACL files":                   {"listener 1\nacl_file /b\nplugin mosquitto_acl_file.so\nplugin_opt_acl_file /a\n", []string{"main.conf:4 plugin_opt_acl_file refused"}},
+		"other plugin":                    {"listener 1\nallow_anonymous true\nplugin go-auth.so\nplugin_opt_config_file /c\n", []string{"main.conf:3 plugin refused", "# listener.tcp.default = :1"}},
 	} {
 		t.Run(name, func(t *testing.T) { expect(t, convert(t, map[string]string{"main.conf": tt.text}), tt.want...) })
 	}

@@ -27,6 +27,7 @@ func (c *converter) convertListeners() {
 		if !c.ownSecurity() {
 			shared = x
 		}
+		c.setDynamicSecurity(s, x)
 		c.warnOfSecurity(x, s.last("listener", "port"))
 		for _, address := range c.addresses(s) {
 			c.convertListener(s, c.listenerName(s, address, names), address, x)
