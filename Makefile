@@ -224,6 +224,10 @@ fuzz: ## each fuzz target with FUZZTIME inputs (500000x)
 bench: ## benchmarks of functions, with allocations
 	$(HEAVY) $(GO) test -run '^$$' -bench . -benchmem ./...
 
+.PHONY: bench-users
+bench-users: ## what a login costs with a million users and with ten, and the memory of a user
+	$(HEAVY) $(GO) test -run '^$$' -bench ManyUsers -benchtime 1x ./broker/plugins/users
+
 .PHONY: bench-cluster
 bench-cluster: build ## what it costs that clients are connected to different nodes, as a table, and what a link gains by batches
 	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^TestBench(Cluster|Replicas)' -count=1 -timeout 12m -v ./cmd/e2e/cluster

@@ -48,7 +48,7 @@ var layers = [][]string{
 	{"scripting/scripttest", "broker", "cluster/forward/peer", "scripting/stubs"},
 	{"broker/plugins/*", "cluster/forward/members", "docs/examples/custom/*", "scripting", "telemetry/graphite",
 		"telemetry/prometheus", "telemetry/snmp", "telemetry/systree"},
-	{"cluster/gossip/lease", "cluster/gossip/routes", "cluster/handover/migrator", "cluster/handover/spools", "cluster/records", "scripting/databases", "telemetry/shipped"},
+	{"broker/plugins/users", "cluster/gossip/lease", "cluster/gossip/routes", "cluster/handover/migrator", "cluster/handover/spools", "cluster/records", "scripting/databases", "telemetry/shipped"},
 	{"cluster/handover/wills"},
 	{"cluster/handover/recovery"},
 	{"cluster/handover/sessions"},

@@ -158,6 +158,7 @@ func (p *Program) Assemble(cfg *conf.Result, parts core.Parts) (*Broker, error) 
 	}
 	b.started.Store(true)
 	b.log = &logging{Log: &logs.Log{Logger: parts.Log}}
+	b.audit.log = b.log
 	if err := b.assemble(parts); err != nil {
 		return nil, err
 	}
@@ -208,9 +209,6 @@ func (b *Broker) start() (err error) {
 	}
 	b.onClose(b.log.close)
 	b.audit.log = b.log
-	if first := b.program.status(b.res); first != "" {
-		b.log.Warn(first)
-	}
 	if err := b.openDataDir(cfg); err != nil {
 		return err
 	}
@@ -230,6 +228,9 @@ func (b *Broker) start() (err error) {
 	b.mirror(b.ctx, settingsCollection, b.applySettings)
 	if !b.clustered() {
 		b.caughtUp()
+	}
+	if first := b.pluginStatus(b.Config()); first != "" {
+		b.log.Warn(first)
 	}
 	if err := b.listen(Core(b.Config())); err != nil {
 		return err
@@ -401,7 +402,15 @@ func (b *Broker) setConfigLocked(cfg *conf.Result) {
 func (b *Broker) Status() string { return b.statusOf(b.Config()) }
 
 func (b *Broker) statusOf(cfg *conf.Result) string {
-	return cmp.Or(b.program.status(cfg), "serves "+Core(cfg).NodeName.String())
+	return cmp.Or(b.pluginStatus(cfg), "serves "+Core(cfg).NodeName.String())
+}
+
+// pluginStatus returns the status of a StatusReporter, unless there are users that the configuration does not show.
+func (b *Broker) pluginStatus(cfg *conf.Result) string {
+	if b.core != nil && b.core.Chain().ChecksUsers() {
+		return ""
+	}
+	return b.program.status(cfg)
 }
 
 // Commands returns the commands that lunemq-admin can run.

@@ -88,7 +88,7 @@ func (s *Server) needsAuth(d *Listener, chain *hook.Chain, c *hook.Client) bool 
 	if d.InProcess || !cfg.AllowAnonymous && !d.Anonymous.Load() {
 		return true
 	}
-	return c.Username != "" && !c.Proven && cfg.CheckUsernames && chain.ChecksUsers()
+	return c.Username != "" && !c.Proven && (cfg.CheckUsernames && chain.ChecksUsers() || chain.Protects(c))
 }
 
 // MayRegister decides whether a client may connect. Code is the reason code of a refusal. If no

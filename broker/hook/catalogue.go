@@ -160,6 +160,9 @@ type Plugin struct {
 	MayUnsubscribe func(c *Client, filter string) bool
 	// Services handle the messages that clients publish to topic names below ControlPrefix.
 	Services map[string]Service
+	// Protects reports whether a client's user name must be authenticated even with check_usernames = off. It must not
+	// block. nil = no name must.
+	Protects func(c *Client) bool
 	// NoUsers reports whether AuthOnRegister knows no user at present, and so can check no
 	// user name. Called for each client that connects with one; nil = it can.
 	NoUsers func() bool

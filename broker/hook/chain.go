@@ -179,6 +179,18 @@ func (c *Chain) BlocksRegister() bool {
 	return c != nil && (c.blocks["auth_on_register"] || c.blocks["on_auth"])
 }
 
+// Protects reports whether Plugin.Protects of a plugin that authenticates reports true.
+func (c *Chain) Protects(client *Client) bool {
+	if c != nil {
+		for i := range c.auth {
+			if protects := c.auth[i].Protects; protects != nil && protects(client) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // ChecksUsers reports whether AuthOnRegister can check user names at present.
 func (c *Chain) ChecksUsers() bool {
 	return c != nil && slices.ContainsFunc(c.authOnRegister,

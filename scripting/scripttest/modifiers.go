@@ -10,6 +10,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
@@ -32,6 +33,10 @@ func modifiers(result any) map[string]any {
 		name := snake(v.Type().Field(i).Name)
 		if raw, ok := f.Interface().(*[]byte); ok && name == "properties" {
 			out[name] = properties(*raw)
+			continue
+		}
+		if g, ok := f.Interface().(*acl.Grants); ok {
+			out["roles"] = plain(reflect.ValueOf(g.Roles))
 			continue
 		}
 		out[name] = plain(f)

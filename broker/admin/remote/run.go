@@ -54,6 +54,10 @@ func Run(version string, args []string, stdin io.Reader, stdout, stderr io.Write
 		fmt.Fprintln(stdout, program(), version)
 		return exitOK
 	}
+	if words, err = withPassword(words, stdin, stderr); err != nil {
+		fmt.Fprintf(stderr, "%s: %v\n", program(), err)
+		return exitUsage
+	}
 	o.accept = format(stdout)
 	if len(words) == 0 {
 		help(o, nil, stderr, stderr)

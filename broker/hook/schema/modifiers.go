@@ -6,6 +6,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
 )
 
 // The greatest numbers in answers.
@@ -20,6 +21,27 @@ var registerModifiers = []*Field{
 		Doc: "new identity of the session; Lua scripts must set both mountpoint and client_id",
 		at:  itself, Members: []*Field{newMountpoint, newClientID, webhookOnly(newUsername)}},
 	webhookOnly(newMountpoint), webhookOnly(newClientID), newUsername,
+	{Name: "roles", Kind: List, Since: 2, Members: filters.Members,
+		Doc: "names of roles that decide what the client may do, instead of those of a stored user with its name",
+		at: func(v *Values) any {
+			if v.reading {
+				v.Answer.Register.Grants = new(acl.Grants)
+			}
+			return v.given(v.Answer.Register.Grants != nil, v)
+		}, list: &list{
+			get: func(v *Values, i int) bool {
+				roles := v.Answer.Register.Grants.Roles
+				if i < len(roles) {
+					v.filter = roles[i]
+				}
+				return i < len(roles)
+			},
+			add: func(v *Values) error {
+				g := v.Answer.Register.Grants
+				g.Roles = append(g.Roles, v.filter)
+				return nil
+			},
+		}},
 	{Name: "clean_session", Kind: Boolean, only: mqtt.V311,
 		Doc: "replaces the clean session flag",
 		at:  func(v *Values) any { return &v.Answer.Register.CleanStart }},

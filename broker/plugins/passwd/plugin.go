@@ -182,9 +182,9 @@ func (*plugin) Status(cfg *conf.Result) string {
 			return ""
 		}
 	}
-	status := fmt.Sprintf("no client can connect yet: add a user with `lunemq passwd %s NAME` or `lunemq-admin set --persist passwd.user.NAME=PASSWORD`", own.File)
+	status := fmt.Sprintf("no client can connect yet: add a user with `lunemq-admin user add username=NAME password=-` or `lunemq passwd %s NAME`", own.File)
 	if rules, linked := cfg.Get("acl.acl_file"); linked {
-		status += ", and allow topics in " + rules.Value
+		status += ", and allow topics with `lunemq-admin role allow` or in " + rules.Value
 	}
 	return status
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/pubsub"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
 	"github.com/lunemq/lunemq/broker/plugins/sink/targets"
+	"github.com/lunemq/lunemq/broker/plugins/users"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
 	"github.com/lunemq/lunemq/cmd"
 	"github.com/lunemq/lunemq/scripting"
@@ -33,6 +34,7 @@ func Program() *broker.Program {
 	return cmd.NewProgram(
 		acl.Plugin(),
 		passwd.Plugin(),
+		users.Plugin(),
 		scripting.Plugin(databases.All()...),
 		webhook.Plugin(),
 		ban.Plugin(),

@@ -1,0 +1,248 @@
+package users
+
+import (
+	"crypto/rand"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/shared"
+)
+
+// records is a shared.View or a *shared.Tx.
+type records interface {
+	Get(key string) (string, bool)
+	Scan(prefix string) iter.Seq2[string, string]
+}
+
+// directory reads the users, groups and roles of one mountpoint. The caller owns the values that it returns.
+type directory struct {
+	records    records
+	mountpoint string
+}
+
+// missingError is about a user, group or role that does not exist.
+type missingError struct {
+	kind kind
+	name string
+}
+
+func (e *missingError) Error() string {
+	return fmt.Sprintf("%s %q does not exist; %[1]s add creates it", e.kind, e.name)
+}
+
+func (*missingError) Unwrap() error { return admin.ErrNotFound }
+
+// existsError is about a name that is taken.
+type existsError missingError
+
+func (e *existsError) Error() string { return fmt.Sprintf("%s %q already exists", e.kind, e.name) }
+
+func (d directory) get(k kind, name string) (string, error) {
+	record, ok := d.records.Get(k.key(d.mountpoint, name))
+	if !ok {
+		return "", &missingError{k, name}
+	}
+	return record, nil
+}
+
+// absent returns an error if the name is taken.
+func (d directory) absent(k kind, name string) error {
+	if _, err := d.get(k, name); err == nil {
+		return &existsError{k, name}
+	}
+	return nil
+}
+
+// exist returns an error unless all names exist.
+func (d directory) exist(k kind, names ...string) error {
+	for _, name := range names {
+		if _, err := d.get(k, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d directory) user(name string) (*user, error) {
+	record, err := d.get(kindUser, name)
+	return decodeUser(record), err
+}
+
+func (d directory) group(name string) (*group, error) {
+	record, err := d.get(kindGroup, name)
+	return decode[group](record), err
+}
+
+func (d directory) role(name string) (*role, error) {
+	record, err := d.get(kindRole, name)
+	return decode[role](record), err
+}
+
+func (d directory) defaults() *defaults {
+	record, _ := d.get(kindDefaults, "")
+	return decode[defaults](record)
+}
+
+// all yields names and records, ordered by name.
+func (d directory) all(k kind) iter.Seq2[string, string] {
+	prefix := k.key(d.mountpoint, "")
+	return func(yield func(string, string) bool) {
+		for key, record := range d.records.Scan(prefix) {
+			if !yield(key[len(prefix):], record) {
+				return
+			}
+		}
+	}
+}
+
+// mentioning yields the users that may refer to a name. It does not decode the others, of which there can be millions.
+func (d directory) mentioning(name string) iter.Seq2[string, *user] {
+	quoted := encode(name)
+	return func(yield func(string, *user) bool) {
+		for username, record := range d.all(kindUser) {
+			if strings.Contains(record, quoted) && !yield(username, decodeUser(record)) {
+				return
+			}
+		}
+	}
+}
+
+// members returns the names of the users of each group, in order.
+func (d directory) members() map[string][]string {
+	members := map[string][]string{}
+	for name, u := range d.mentioning("groups") { // the name of the field
+		for _, g := range u.Groups {
+			members[g.Name] = append(members[g.Name], name)
+		}
+	}
+	return members
+}
+
+// editor changes a directory in a transaction, which is discarded after an error. No record refers to one that does
+// not exist.
+type editor struct {
+	directory
+	tx *shared.Tx
+}
+
+func (e editor) put(k kind, name, record string) { e.tx.Put(k.key(e.mountpoint, name), record) }
+
+// dropDangling removes references to records that another node has deleted at the moment when they were added.
+func (d directory) dropDangling(k kind, l *refs) {
+	*l = slices.DeleteFunc(*l, func(r ref) bool { return d.exist(k, r.Name) != nil })
+}
+
+func (e editor) putUser(name string, u *user) error {
+	if err := e.exist(kindRole, u.Roles.names()...); err != nil {
+		return err
+	}
+	if err := e.exist(kindGroup, u.Groups.names()...); err != nil {
+		return err
+	}
+	if _, ok := e.tx.Get(keySecret); !ok && u.scram != "" {
+		e.tx.Put(keySecret, rand.Text())
+	}
+	e.put(kindUser, name, u.encode())
+	return nil
+}
+
+func (e editor) putGroup(name string, g *group) error {
+	if err := e.exist(kindRole, g.Roles.names()...); err != nil {
+		return err
+	}
+	e.put(kindGroup, name, encode(g))
+	return nil
+}
+
+func (e editor) putRole(name string, r *role) {
+	r.sort()
+	e.put(kindRole, name, encode(r))
+}
+
+// editUser stores what edit makes of an existing user.
+func (e editor) editUser(name string, edit func(*user) error) error {
+	u, err := e.user(name)
+	if err == nil {
+		e.dropDangling(kindRole, &u.Roles)
+		e.dropDangling(kindGroup, &u.Groups)
+		err = edit(u)
+	}
+	if err != nil {
+		return err
+	}
+	return e.putUser(name, u)
+}
+
+func (e editor) editGroup(name string, edit func(*group) error) error {
+	g, err := e.group(name)
+	if err == nil {
+		e.dropDangling(kindRole, &g.Roles)
+		err = edit(g)
+	}
+	if err != nil {
+		return err
+	}
+	return e.putGroup(name, g)
+}
+
+func (e editor) editRole(name string, edit func(*role) error) error {
+	r, err := e.role(name)
+	if err == nil {
+		err = edit(r)
+	}
+	if err == nil {
+		e.putRole(name, r)
+	}
+	return err
+}
+
+func (e editor) editDefaults(edit func(*defaults)) {
+	d := e.defaults()
+	edit(d)
+	if record := encode(d); record != encode(defaults{}) {
+		e.put(kindDefaults, "", record)
+	} else {
+		e.tx.Delete(kindDefaults.key(e.mountpoint, ""))
+	}
+}
+
+// delete deletes a user, group or role, and the references to it.
+func (e editor) delete(k kind, name string) error {
+	if err := e.exist(k, name); err != nil {
+		return err
+	}
+	e.tx.Delete(k.key(e.mountpoint, name))
+	switch k {
+	case kindGroup:
+		e.removeMembers(name)
+		e.editDefaults(func(d *defaults) {
+			if d.AnonymousGroup == name {
+				d.AnonymousGroup = ""
+			}
+		})
+	case kindRole:
+		for username, u := range e.mentioning(name) {
+			if u.Roles.remove(name) {
+				e.put(kindUser, username, u.encode())
+			}
+		}
+		for groupName, record := range e.all(kindGroup) {
+			if g := decode[group](record); g.Roles.remove(name) {
+				e.put(kindGroup, groupName, encode(g))
+			}
+		}
+		e.editDefaults(func(d *defaults) { d.Everyone.remove(name) })
+	}
+	return nil
+}
+
+func (e editor) removeMembers(group string) {
+	for username, u := range e.mentioning(group) {
+		if u.Groups.remove(group) {
+			e.put(kindUser, username, u.encode())
+		}
+	}
+}

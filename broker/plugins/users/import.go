@@ -1,0 +1,338 @@
+package users
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
+	aclfile "github.com/lunemq/lunemq/broker/plugins/acl"
+	"github.com/lunemq/lunemq/broker/plugins/internal/watched"
+	"github.com/lunemq/lunemq/broker/plugins/passwd"
+	"github.com/lunemq/lunemq/conf"
+	"github.com/lunemq/lunemq/conf/value"
+)
+
+// imported is the content of a file.
+type imported struct {
+	roles    map[string]*role
+	groups   map[string]*group
+	users    map[string]*user
+	defaults func(*defaults) // may be nil
+	// merge is nil if users are complete. Otherwise it adds what the file says about a user to a stored one, and reports
+	// whether that replaces something.
+	merge func(stored, given *user) (replaces bool)
+	notes []string
+}
+
+func newImported() *imported {
+	return &imported{roles: map[string]*role{}, groups: map[string]*group{}, users: map[string]*user{}}
+}
+
+func (x *imported) String() string {
+	summary := fmt.Sprintf("Imported %d users, %d groups and %d roles", len(x.users), len(x.groups), len(x.roles))
+	return strings.Join(append([]string{summary}, x.notes...), "\n")
+}
+
+// store adds the content to a directory. Unless replace is set, a stored record that differs is an error.
+func (x *imported) store(e editor, replace bool) error {
+	conflict := func(k kind, name string) error {
+		return fmt.Errorf("%w and differs from the file; nothing was imported; user import --replace overwrites it", &existsError{k, name})
+	}
+	differs := func(k kind, name, record string) bool {
+		stored, err := e.get(k, name)
+		return !replace && err == nil && stored != record
+	}
+	for _, name := range slices.Sorted(maps.Keys(x.roles)) {
+		if x.roles[name].sort(); differs(kindRole, name, encode(x.roles[name])) {
+			return conflict(kindRole, name)
+		}
+		e.putRole(name, x.roles[name])
+	}
+	for _, name := range slices.Sorted(maps.Keys(x.groups)) {
+		if differs(kindGroup, name, encode(x.groups[name])) {
+			return conflict(kindGroup, name)
+		}
+		if err := e.putGroup(name, x.groups[name]); err != nil {
+			return fmt.Errorf("group %q: %w", name, err)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(x.users)) {
+		u := x.users[name]
+		if record, err := e.get(kindUser, name); err == nil {
+			replaces := record != u.encode()
+			if x.merge != nil {
+				stored := decodeUser(record)
+				replaces, u = x.merge(stored, u), stored
+			}
+			if replaces && !replace {
+				return conflict(kindUser, name)
+			}
+		}
+		if err := e.putUser(name, u); err != nil {
+			return fmt.Errorf("user %q: %w", name, err)
+		}
+	}
+	if x.defaults != nil {
+		e.editDefaults(x.defaults)
+	}
+	return nil
+}
+
+func readPasswords(path, text string) (*imported, error) {
+	hashes, err := passwd.Hashes(path, text)
+	if err != nil {
+		return nil, err
+	}
+	x := newImported()
+	for name, hash := range hashes {
+		if err := errors.Join(checkName(name), checkGivenHash(hash)); err != nil {
+			return nil, fmt.Errorf("%s: user %q: %w", path, name, err)
+		}
+		x.users[name] = &user{credentials: credentials{hash: hash}}
+	}
+	x.merge = func(stored, given *user) (replaces bool) {
+		if stored.hash != given.hash {
+			replaces, stored.credentials = stored.hash != "", given.credentials
+		}
+		return replaces
+	}
+	return x, nil
+}
+
+// The roles and the group that an ACL file becomes.
+const (
+	everyoneRole   = "acl-everyone"
+	anonymousRole  = "acl-anonymous"
+	userRolePrefix = "acl-user-"
+)
+
+func readACL(path, text string, mosquitto bool) (*imported, error) {
+	lines, err := aclfile.Lines(path, text, mosquitto)
+	if err != nil {
+		return nil, err
+	}
+	x := newImported()
+	var bad watched.BadLines
+	for _, l := range lines {
+		if err := checkLine(l); err != nil {
+			bad.Add(&watched.LineError{File: path, Line: l.Number, Problem: err.Error(), Remedy: "change or remove the line"})
+			continue
+		}
+		name := userRolePrefix + l.User
+		switch {
+		case l.Everyone:
+			name = everyoneRole
+		case l.User == "":
+			name = anonymousRole
+			x.groups[name] = &group{Roles: refsTo([]string{name})}
+		default:
+			x.users[l.User] = &user{Roles: refsTo([]string{name})}
+		}
+		if x.roles[name] == nil {
+			x.roles[name] = new(role)
+		}
+		priority := 0
+		if l.Deny { // not overriding: the lines of a user take precedence over patterns
+			priority = 1
+		}
+		x.roles[name].Rules = append(x.roles[name].Rules, expand(l.Rule, priority)...)
+	}
+	x.merge = func(stored, given *user) bool { stored.Roles.add(given.Roles[0]); return false }
+	x.defaults = func(d *defaults) {
+		if x.roles[everyoneRole] != nil {
+			d.Everyone.add(ref{everyoneRole, noPriority})
+		}
+		if x.groups[anonymousRole] != nil {
+			d.AnonymousGroup = anonymousRole
+		}
+	}
+	if mosquitto {
+		x.notes = append(x.notes, "unlike Mosquitto's ACL file, roles permit a subscription only if a rule covers its whole filter")
+	}
+	return x, bad.Err()
+}
+
+// checkLine returns why a line of an ACL file cannot become a rule of a role.
+func checkLine(l aclfile.Line) error {
+	if l.User != "" {
+		if err := checkName(userRolePrefix + l.User); err != nil {
+			return fmt.Errorf("its user: %w", err)
+		}
+	}
+	if l.Pattern {
+		return checkRule(l.Rule)
+	}
+	for level := range strings.SplitSeq(l.Filter, "/") {
+		if slices.Contains(acl.Placeholders[:], level) {
+			return fmt.Errorf("the level %s is ordinary text here, but would be a placeholder in a role", level)
+		}
+	}
+	return nil
+}
+
+func (p *plugin) importCommand() admin.Command {
+	return admin.Command{Path: "user import", Changes: true, Run: p.runImport,
+		Doc: "Import a password file, an ACL file or Mosquitto's dynamic-security.json\n\nThe file is imported as a whole, or not at all. Users and roles that it does not\nmention stay as they are.",
+		Args: []admin.Arg{
+			{Name: "source", Secret: true, Doc: "the content of the file; with @FILE lunemq-admin reads it"},
+			{Name: "path", Doc: "instead of source, the path of a file that the broker reads; for files above 30 MB"},
+			{Name: "type", Doc: "passwd, acl, mosquitto-acl or dynamic-security; by default it is detected, and an ACL file has the meaning of acl.format"}},
+		Flags: []admin.Flag{{Name: "replace", Doc: "overwrite passwords, users, groups and roles that differ from the file"}},
+		SocketOnly: func(c *admin.Call) string {
+			if _, given := c.Args["path"]; given {
+				return admin.NamesFiles(c)
+			}
+			return ""
+		}}
+}
+
+func (p *plugin) runImport(ctx context.Context, c *admin.Call) (admin.Result, error) {
+	text, hasText := c.Args["source"]
+	path, hasPath := c.Args["path"]
+	switch {
+	case !p.running.Load():
+		return nil, errOff
+	case hasText == hasPath:
+		return nil, fmt.Errorf("%w: user import needs either source=@FILE or path=", admin.ErrUsage)
+	case hasText:
+		path = "source"
+	default:
+		data, err := os.ReadFile(path)
+		if err != nil {
+			return nil, fmt.Errorf("path=: %w", err)
+		}
+		text = string(data)
+	}
+	fileType, given := c.Args["type"]
+	if !given {
+		fileType = detect(text, p.host.Load().ActiveConfig())
+	}
+	var x *imported
+	var err error
+	switch fileType {
+	case "passwd":
+		x, err = readPasswords(path, text)
+	case "acl", "mosquitto-acl":
+		x, err = readACL(path, text, fileType != "acl")
+	case "dynamic-security":
+		x, err = readDynamicSecurity(path, text)
+	default:
+		return nil, usageError("type", fmt.Errorf("%q is not passwd, acl, mosquitto-acl or dynamic-security", fileType))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w\nnothing was imported; the file was read as type=%s", err, fileType)
+	}
+	return p.change(ctx, c, x.String(), func(e editor) error { return x.store(e, c.Bool("replace", false)) })
+}
+
+// detect returns the type of a file by its first line.
+func detect(text string, cfg *conf.Result) string {
+	for _, line := range watched.Lines(text) {
+		words := strings.Fields(line)
+		switch format, _ := cfg.Get("acl.format"); {
+		case len(words) == 0:
+			continue
+		case strings.HasPrefix(words[0], "{"):
+			return "dynamic-security"
+		case !slices.Contains([]string{"topic", "user", "pattern"}, words[0]) || strings.Contains(line, ":$"):
+			return "passwd"
+		case format.Value == "mosquitto":
+			return "mosquitto-acl"
+		}
+		return "acl"
+	}
+	return "passwd"
+}
+
+const importRetry = 5 * time.Second
+
+// startImport imports users.dynamic_security_file unless this or another node has done so.
+func (p *plugin) startImport(ctx context.Context, host *broker.Host) {
+	path := conf.Section[Config](host.Config()).File
+	if _, done := host.Shared(pluginName).Get(keyImported); done || path == "" {
+		return
+	}
+	tried := make(chan struct{})
+	p.importing.Store(&tried)
+	host.OnReady(ctx, func() {
+		host.Go(func() {
+			defer host.Alarms.Clear(AlarmImportFailed, path)
+			err := p.importOnce(ctx, path)
+			p.importing.CompareAndSwap(&tried, nil)
+			close(tried)
+			for ; err != nil && ctx.Err() == nil; err = p.importOnce(ctx, path) {
+				host.Alarms.Raise(AlarmImportFailed, path, err.Error())
+				select {
+				case <-time.After(importRetry):
+				case <-ctx.Done():
+				}
+			}
+		})
+	})
+}
+
+// awaitImport delays a login until the first attempt to import the file has ended. Many clients never try again after
+// a refusal.
+func (p *plugin) awaitImport(ctx context.Context) {
+	if tried := p.importing.Load(); tried != nil {
+		select {
+		case <-*tried:
+		case <-ctx.Done():
+		case <-time.After(importRetry):
+		}
+	}
+}
+
+func (p *plugin) importOnce(ctx context.Context, path string) error {
+	x, readErr := readDynamicSecurityFile(path)
+	first := false
+	_, err := p.update(ctx, "", func(e editor) error {
+		if _, done := e.tx.Get(keyImported); done {
+			return nil
+		}
+		if readErr != nil {
+			return readErr
+		}
+		first = true
+		e.tx.Put(keyImported, path)
+		return x.store(e, false)
+	})
+	if err == nil && first {
+		p.host.Load().Log.Info("imported users.dynamic_security_file; later changes of the file are ignored", "file", path, "result", x.String())
+	}
+	return err
+}
+
+func readDynamicSecurityFile(path string) (*imported, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return readDynamicSecurity(path, string(data))
+}
+
+// Warnings implements broker.Warner. A problem of the file is no error, since it is not needed after its import.
+func (*plugin) Warnings(cfg *conf.Result) []conf.Problem {
+	const setting = "users.dynamic_security_file"
+	path := conf.Section[Config](cfg).File
+	if path == "" {
+		return nil
+	}
+	_, err := readDynamicSecurityFile(path)
+	if err == nil {
+		return nil
+	}
+	problems := cfg.Explain(&value.SettingError{Setting: setting, Err: err})
+	for i := range problems {
+		problems[i].Severity, problems[i].Remedy = conf.Warning, "fix the file, or remove the setting if the file has been imported"
+	}
+	return problems
+}

@@ -1,0 +1,133 @@
+package users
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/plugins/internal/pwhash"
+	"github.com/lunemq/lunemq/conf"
+)
+
+// newCredentials hashes a password, which takes some milliseconds.
+func (p *plugin) newCredentials(password string) (credentials, error) {
+	switch {
+	case password == "":
+		return credentials{}, errors.New("the password is empty")
+	case len(password) > math.MaxUint16:
+		return credentials{}, fmt.Errorf("the password has more than %d bytes", math.MaxUint16)
+	}
+	c := credentials{hash: pwhash.New([]byte(password), pwhash.NewSalt())}
+	var err error
+	if iterations := conf.Section[Config](p.host.Load().ActiveConfig()).ScramIterations; iterations > 0 {
+		c.scram, err = newVerifier(password, max(iterations, minIterations))
+	}
+	return c, err
+}
+
+// proofOf returns the hook.Verdict.Proof for a hash, which may be the zero one.
+func proofOf(h *pwhash.Hash) uint64 { return h.Proof()&^3 | 4 }
+
+func (c credentials) proof() uint64 {
+	var h pwhash.Hash
+	if c.hash != "" {
+		h, _ = pwhash.Parse(c.hash) // it was checked before it was stored
+	}
+	return proofOf(&h)
+}
+
+// authenticatedHere reports whether this plugin has accepted a client.
+func authenticatedHere(c *hook.Client) bool { return c.Proof != 0 && c.Proof&3 == 0 }
+
+// refusal returns why a user may not connect with a client identifier, or "".
+func (u *user) refusal(clientID string) string {
+	switch {
+	case u.Disabled:
+		return "the user is disabled"
+	case u.ClientID != "" && u.ClientID != clientID:
+		return fmt.Sprintf("the user may connect only with the client identifier %q", u.ClientID)
+	}
+	return ""
+}
+
+// admit returns the verdict on a client that has proven to be the user.
+func (u *user) admit(name string, c *hook.Client, proof uint64, how string) hook.Verdict {
+	if why := u.refusal(c.Key.ClientID); why != "" {
+		return hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized, File: "user " + name, Reason: why}
+	}
+	return hook.Verdict{Decision: hook.OK, Proof: proof, File: "user " + name, Reason: how}
+}
+
+func badCredentials(name, reason string) hook.Verdict {
+	return hook.Verdict{Decision: hook.Deny, Code: mqtt.BadUserNameOrPassword, InvalidCredentials: true, File: "user " + name, Reason: reason}
+}
+
+// AuthOnRegister accepts a stored user with the right password, and refuses a wrong or missing one. It leaves other
+// names, and users without a password, to the next plugin.
+//
+// Neither the reason code nor the duration of a refusal reveals which users exist.
+func (p *plugin) AuthOnRegister(ctx context.Context, r *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	if login, ok := r.AuthState.(*scramLogin); ok {
+		return p.registerSCRAM(login, r)
+	}
+	c := r.Client
+	if !c.HasUser {
+		return hook.Verdict{Reason: "the client sent no user name"}, nil
+	}
+	p.awaitImport(ctx)
+	s := p.current.Load()
+	u := new(user)
+	record := s.user(c.Key.Mountpoint, c.Username)
+	if record != "" {
+		u = decodeUser(record)
+	}
+	switch {
+	case u.hash != "":
+		return p.checkPassword(s, c.Username, u, r), nil
+	case record != "" && (c.Proven || u.refusal(c.Key.ClientID) != ""):
+		return u.admit(c.Username, c, u.proof(), "the listener has proven the name, and the user has no password"), nil
+	case s.users == 0:
+		return hook.Verdict{}, nil
+	}
+	v := hook.Verdict{Reason: "no such user in this mountpoint (user show)", InvalidCredentials: r.Password != nil}
+	if record != "" {
+		v.File, v.Reason = "user "+c.Username, "the user has no password"
+	}
+	if r.Password != nil {
+		r.BeforeRefusal(func() { p.checker.Delay(&s.slowest, r) })
+	}
+	return v, nil
+}
+
+func (p *plugin) checkPassword(s *snapshot, name string, u *user, r *hook.Register) hook.Verdict {
+	if r.Password == nil { // a later plugin must not give the user's roles to a client that only knows the name
+		return hook.Verdict{Decision: hook.Deny, File: "user " + name, Reason: "the client sent no password"}
+	}
+	h, _ := pwhash.Parse(u.hash) // it was checked before it was stored
+	switch right, gone := p.checker.Check(&h, &s.slowest, r); {
+	case gone:
+		return hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: "the client disconnected before its password was checked"}
+	case !right:
+		return badCredentials(name, fmt.Sprintf("wrong password for user %q", name))
+	}
+	return u.admit(name, r.Client, proofOf(&h), "the password is correct")
+}
+
+// admit implements hook.Plugin.Admit for clients whose certificate spares them authentication.
+func (p *plugin) admit(c *hook.Client) hook.Verdict {
+	if c.Proven {
+		if record := p.current.Load().recordOf(c); record != "" {
+			return decodeUser(record).admit(c.Username, c, 0, "")
+		}
+	}
+	return hook.Accept
+}
+
+// protects implements hook.Plugin.Protects.
+func (p *plugin) protects(c *hook.Client) bool {
+	record := p.current.Load().recordOf(c)
+	return record != "" && (record[0] != 0 || decodeUser(record).refusal(c.Key.ClientID) != "") // it begins with the hash
+}

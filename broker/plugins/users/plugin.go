@@ -1,0 +1,159 @@
+package users
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/plugins/internal/pwhash"
+	"github.com/lunemq/lunemq/broker/shared"
+	"github.com/lunemq/lunemq/conf"
+	"github.com/lunemq/lunemq/telemetry/metric"
+)
+
+// Config has the settings of the plugin users. Immutable.
+type Config struct {
+	_ struct{} `doc:"Users and roles"`
+
+	ScramIterations int    `key:"users.scram_iterations" default:"4096" range:"0..1000000" reload:"live" doc:"Iterations of PBKDF2 in the SCRAM-SHA-256 verifier that is stored when a password is set. Values from 1 to 4095 count as 4096, the least that clients accept. 0 = store no verifier, so that the user cannot use SCRAM."`
+	DynamicSecurity bool   `key:"users.dynamic_security" default:"off" reload:"live" doc:"Answer Mosquitto's dynamic security protocol on $CONTROL/dynamic-security/v1, so that mosquitto_ctrl can manage users, groups and roles. A client needs a role that allows it to write that topic."`
+	File            string `key:"users.dynamic_security_file" reload:"restart" doc:"Mosquitto's dynamic-security.json. It is imported into the default mountpoint once, when the broker or cluster first starts with this setting. It is never written, and later changes of it are ignored."`
+}
+
+// Plugin returns the plugin users.
+func Plugin() broker.Plugin {
+	p := new(plugin)
+	p.current.Store(new(snapshot))
+	return p
+}
+
+const pluginName = "users"
+
+type plugin struct {
+	host    atomic.Pointer[broker.Host]
+	running atomic.Bool
+	current atomic.Pointer[snapshot]
+
+	checker    pwhash.Checker
+	reviewer   reviewer
+	requesting sync.Map // the *hook.Client of each request whose reply may not have been sent
+	// importing is closed after the first attempt to import users.dynamic_security_file; nil = nothing waits.
+	importing atomic.Pointer[chan struct{}]
+
+	hooksMu sync.Mutex // held while the chain is rebuilt
+	applied shape      // of the chain that syncHooks has last waited for
+	built   atomic.Pointer[shape]
+
+	userCount, roleCount     metric.Gauge
+	requests, failedRequests metric.Counter
+}
+
+func (*plugin) Name() string           { return pluginName }
+func (*plugin) EnabledByDefault() bool { return true }
+func (*plugin) Settings() []any        { return []any{&Config{}} }
+
+// DefaultPriority puts the plugin before the ACL file, which would otherwise allow what a role denies.
+func (*plugin) DefaultPriority() int { return 100 }
+
+func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
+	p.host.Store(host)
+	records := host.Shared(pluginName)
+	records.Watch(ctx, func(e shared.Event) {
+		before := p.current.Load()
+		if e.Initial {
+			before = new(snapshot)
+		}
+		after := before.next(records.View(), e.Changes)
+		p.current.Store(after)
+		p.userCount.Update(int64(after.users))
+		p.roleCount.Update(int64(after.roles))
+		if !e.Initial {
+			p.review(func(x *revocation) { x.add(before, after, e.Changes) })
+		}
+	})
+	p.running.Store(true)
+	p.startImport(ctx, host)
+	return nil
+}
+
+func (p *plugin) Stop(context.Context) error {
+	p.running.Store(false)
+	return nil
+}
+
+// shape is what the hooks depend on besides the configuration.
+type shape struct {
+	stored  bool // there are users or roles
+	filters bool // messages may be kept from subscribers
+}
+
+func (p *plugin) shape() shape {
+	s := p.current.Load()
+	return shape{stored: s.users+len(s.realms) > 0 || p.importing.Load() != nil, filters: s.filtering > 0}
+}
+
+// Hooks returns no hooks while the plugin has nothing to decide, so that it costs nothing then.
+func (p *plugin) Hooks() hook.Plugin {
+	host, now := p.host.Load(), p.shape()
+	p.built.Store(&now)
+	cfg := host.Config()
+	dynamic := conf.Section[Config](cfg).DynamicSecurity
+	granted := slices.ContainsFunc(host.Program().Plugins, func(x broker.Plugin) bool {
+		_, grants := x.(broker.RuleGranter)
+		return grants && broker.Enabled(cfg, x.Name())
+	})
+	h := hook.Plugin{Hooks: p, Has: func(string) bool { return false }}
+	if now.stored || granted {
+		h = hook.Plugin{Hooks: p, ByTopic: p.byTopic, AllowsReceive: p.allowsReceive, MayUnsubscribe: p.mayUnsubscribe,
+			Admit: p.admit, Protects: p.protects,
+			Has:     func(point string) bool { return now.stored || point != "auth_on_register" && point != "on_auth" },
+			Blocks:  func(point string) bool { return point == "auth_on_register" || point == "on_auth" },
+			NoUsers: func() bool { return p.current.Load().users == 0 && p.importing.Load() == nil },
+			DryRun:  func() any { return dryRun{p} }}
+	}
+	if now.filters || dynamic {
+		h.MayReceive = p.mayReceive
+	}
+	if dynamic {
+		h.Services = map[string]hook.Service{requestTopic: service{p}}
+	}
+	return h
+}
+
+// syncHooks returns when the chain fits the records. Watchers must not call it, since a start of a plugin waits for them.
+func (p *plugin) syncHooks() {
+	p.hooksMu.Lock()
+	defer p.hooksMu.Unlock()
+	if want, built := p.shape(), p.built.Load(); want != p.applied || built != nil && want != *built {
+		p.host.Load().ApplyHooks()
+		p.applied = want
+	}
+}
+
+var errOff = errors.New("the plugin users is off; set plugins.users = on")
+
+// read returns the directory of a mountpoint as it is now.
+func (p *plugin) read(mountpoint string) (directory, error) {
+	if !p.running.Load() {
+		return directory{}, errOff
+	}
+	return directory{p.current.Load().view, mountpoint}, nil
+}
+
+// update changes a mountpoint on all nodes, or nothing after an error. New connections to this node see the change
+// when it returns.
+func (p *plugin) update(ctx context.Context, mountpoint string, edit func(editor) error) (shared.Receipt, error) {
+	if !p.running.Load() {
+		return shared.Receipt{}, errOff
+	}
+	receipt, err := p.host.Load().Shared(pluginName).Update(ctx, func(tx *shared.Tx) error { return edit(editor{directory{tx, mountpoint}, tx}) })
+	if err == nil {
+		p.syncHooks()
+		p.host.Load().ForgetRefusals()
+	}
+	return receipt, err
+}

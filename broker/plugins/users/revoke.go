@@ -1,0 +1,159 @@
+package users
+
+import (
+	"iter"
+	"slices"
+	"sync"
+
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt/topic"
+	"github.com/lunemq/lunemq/broker/shared"
+)
+
+// revocation is the hook.Revocation of one or more changes. It compares the snapshots before them with the one that is
+// current when it is asked, so that it leaves alone what other plugins have permitted. Immutable once it is reviewed.
+type revocation struct {
+	plugin *plugin
+	users  map[string][]*snapshot // by the key of a changed user
+	realms map[string][]*snapshot // by a mountpoint in which all clients may be affected
+}
+
+// manyUsers is the number of users in one change from which it counts as a change of their mountpoints.
+const manyUsers = 1000
+
+// add notes the changes that may take something from a client.
+func (x *revocation) add(before, after *snapshot, changes iter.Seq[shared.Change]) {
+	note := func(all map[string][]*snapshot, key string) {
+		if list := all[key]; len(list) == 0 || list[len(list)-1] != before {
+			all[key] = append(list, before)
+		}
+	}
+	users := 0
+	for c := range changes {
+		switch k, mountpoint, _ := parseKey(c.Key); {
+		case k == 0:
+		case k != kindUser && k != kindDefaults && !c.Existed && !after.realm(mountpoint).denies:
+		case k != kindUser || users >= manyUsers:
+			note(x.realms, mountpoint)
+		case c.Existed || after.realm(mountpoint).denies || decodeUser(c.New).refusal("") != "":
+			note(x.users, c.Key)
+			users++
+		}
+	}
+}
+
+func (*revocation) Describe() (changed, disconnected string) {
+	return "a user or role", "its user was deleted or disabled, or has a new password or client identifier"
+}
+
+// before returns the snapshots before the changes that may affect a client.
+func (x *revocation) before(c *hook.Client) []*snapshot {
+	if len(x.users) == 0 || !c.HasUser {
+		return x.realms[c.Key.Mountpoint]
+	}
+	return slices.Concat(x.realms[c.Key.Mountpoint], x.users[kindUser.key(c.Key.Mountpoint, c.Username)])
+}
+
+func (x *revocation) Connection(c *hook.Client) bool {
+	if len(x.before(c)) == 0 {
+		return false
+	}
+	_, awaitsReply := x.plugin.requesting.Load(c)
+	return !awaitsReply && x.plugin.current.Load().rejects(c)
+}
+
+// rejects reports whether a connected client could not log in again.
+func (s *snapshot) rejects(c *hook.Client) bool {
+	record := s.recordOf(c)
+	if record == "" {
+		return authenticatedHere(c)
+	}
+	u := decodeUser(record)
+	return u.refusal(c.Key.ClientID) != "" || authenticatedHere(c) && u.proof() != c.Proof
+}
+
+func (x *revocation) Subscription(c *hook.Client, filter string) bool {
+	return x.lost(c, subscribePattern, filter)
+}
+
+func (x *revocation) Will(c *hook.Client, topic string) bool {
+	return x.lost(c, send, topic) || len(x.before(c)) > 0 && x.plugin.current.Load().policyOf(c).disabled
+}
+
+// lost reports whether the roles of a client have stopped to allow something, or have begun to deny it.
+func (x *revocation) lost(c *hook.Client, a action, topic string) bool {
+	earlier := x.before(c)
+	if len(earlier) == 0 {
+		return false
+	}
+	now := x.plugin.current.Load().policyOf(c).decide(a, topic, nil).Decision
+	return now == hook.Deny || now == hook.Next && slices.ContainsFunc(earlier, func(s *snapshot) bool {
+		return s.newPolicy(c, s.recordOf(c)).decide(a, topic, nil).Decision == hook.OK
+	})
+}
+
+// reviewer checks the sessions after changes. One review runs at a time, and the next one covers all changes that were
+// made meanwhile. Safe for concurrent use.
+type reviewer struct {
+	mu      sync.Mutex
+	running bool
+	pending *revocation // nil = none
+}
+
+// review calls note with the next revocation, and has the sessions checked against it.
+func (p *plugin) review(note func(*revocation)) {
+	r := &p.reviewer
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.pending == nil {
+		r.pending = &revocation{plugin: p, users: map[string][]*snapshot{}, realms: map[string][]*snapshot{}}
+	}
+	if note(r.pending); !r.running {
+		r.running = true
+		p.host.Load().Go(p.reviewPending)
+	}
+}
+
+func (p *plugin) reviewPending() {
+	for {
+		r := &p.reviewer
+		r.mu.Lock()
+		x := r.pending
+		r.pending, r.running = nil, x != nil
+		r.mu.Unlock()
+		if x == nil {
+			return
+		}
+		p.syncHooks()
+		p.host.Load().ForgetRefusals()
+		if len(x.users)+len(x.realms) > 0 {
+			p.host.Load().Review(x, p.reviewPending)
+			return
+		}
+	}
+}
+
+// reviewUser disconnects the clients of a user if they could not log in again.
+func (p *plugin) reviewUser(c *hook.Client) {
+	if s := p.current.Load(); s.rejects(c) {
+		key := kindUser.key(c.Key.Mountpoint, c.Username)
+		p.review(func(x *revocation) { x.users[key] = append(x.users[key], s) })
+	}
+}
+
+// OnRegister applies changes that no review has seen: those made during the login, and those made while the session
+// was on no running node.
+func (p *plugin) OnRegister(c *hook.Client, _ *hook.Properties) {
+	if !authenticatedHere(c) && c.Grants() == nil {
+		return
+	}
+	p.reviewUser(c)
+	host := p.host.Load()
+	subscriptions, _ := host.Subscriptions(c.Key)
+	for _, sub := range subscriptions {
+		if p.current.Load().policyOf(c).subscribe(topic.Join(sub.ShareName, sub.Filter), uint8(sub.QoS)).Decision != hook.OK {
+			host.Reauthorize(c.Username, c.Key)
+			return
+		}
+	}
+}

@@ -1,0 +1,174 @@
+package users
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/plugins/internal/pwhash"
+	"github.com/lunemq/lunemq/broker/shared"
+)
+
+// snapshot has the records at one moment, with roles and groups ready for decisions. Users are read from the view when
+// they are needed, so that they take no further memory. Immutable.
+type snapshot struct {
+	version uint64 // differs from that of all other snapshots
+	view    shared.View
+	realms  map[string]*realm // by mountpoint; only those with roles, groups or defaults
+
+	users, roles int
+	verifiers    int                // users with a SCRAM verifier
+	hashes       map[string]hashUse // by hashParameters
+	slowest      pwhash.Hash        // the hash that takes most time to check
+	filtering    int                // realms that keep messages from subscribers
+}
+
+// hashUse counts the hashes that take equally long to check.
+type hashUse struct {
+	users   int
+	example pwhash.Hash
+}
+
+var versions atomic.Uint64
+
+// realm has the roles, groups and defaults of a mountpoint. Immutable.
+type realm struct {
+	roles    map[string]*compiledRole
+	groups   map[string]refs // their roles
+	defaults defaults
+	denies   bool // a role may refuse something
+	filters  bool // messages may be kept from subscribers
+}
+
+var emptyRealm = new(realm)
+
+func (s *snapshot) realm(mountpoint string) *realm {
+	if r := s.realms[mountpoint]; r != nil {
+		return r
+	}
+	return emptyRealm
+}
+
+// user returns the record of a user, or "".
+func (s *snapshot) user(mountpoint, name string) string {
+	record, _ := s.view.Get(kindUser.key(mountpoint, name))
+	return record
+}
+
+// next returns the snapshot of view, which differs from that of s by changes.
+func (s *snapshot) next(view shared.View, changes iter.Seq[shared.Change]) *snapshot {
+	n := *s
+	n.version, n.view, n.hashes = versions.Add(1), view, map[string]hashUse{}
+	maps.Copy(n.hashes, s.hashes)
+	changed := map[string]*realm{}
+	for c := range changes {
+		switch k, mountpoint, name := parseKey(c.Key); k {
+		case kindUser:
+			if c.Existed {
+				n.countUser(c.Old, -1)
+			}
+			if !c.Deleted {
+				n.countUser(c.New, 1)
+			}
+		case kindRole, kindGroup, kindDefaults:
+			if changed[mountpoint] == nil {
+				changed[mountpoint] = s.realm(mountpoint).clone()
+			}
+			changed[mountpoint].apply(k, name, c)
+		}
+	}
+	if len(changed) > 0 {
+		n.replaceRealms(changed)
+	}
+	n.slowest = pwhash.Hash{}
+	for _, use := range n.hashes {
+		if use.example.Cost() > n.slowest.Cost() {
+			n.slowest = use.example
+		}
+	}
+	return &n
+}
+
+// countUser adds 1 or -1 users.
+func (s *snapshot) countUser(record string, n int) {
+	c, _ := splitUser(record)
+	if s.users += n; c.scram != "" {
+		s.verifiers += n
+	}
+	if c.hash == "" {
+		return
+	}
+	key := hashParameters(c.hash)
+	use, known := s.hashes[key]
+	if !known {
+		use.example, _ = pwhash.Parse(c.hash) // it was checked before it was stored
+	}
+	if use.users += n; use.users > 0 {
+		s.hashes[key] = use
+	} else {
+		delete(s.hashes, key)
+	}
+}
+
+// hashParameters returns a hash without its salt and sum.
+func hashParameters(hash string) string {
+	for range 2 {
+		hash = hash[:max(0, strings.LastIndexByte(hash, '$'))]
+	}
+	return hash
+}
+
+func (s *snapshot) replaceRealms(changed map[string]*realm) {
+	all := map[string]*realm{}
+	maps.Copy(all, s.realms)
+	for mountpoint, r := range changed {
+		r.summarize()
+		if all[mountpoint] = r; len(r.roles)+len(r.groups) == 0 && encode(r.defaults) == encode(defaults{}) {
+			delete(all, mountpoint)
+		}
+	}
+	s.realms, s.roles, s.filtering = all, 0, 0
+	for _, r := range all {
+		if s.roles += len(r.roles); r.filters {
+			s.filtering++
+		}
+	}
+}
+
+func (r *realm) clone() *realm {
+	c := &realm{roles: map[string]*compiledRole{}, groups: map[string]refs{}, defaults: r.defaults}
+	maps.Copy(c.roles, r.roles)
+	maps.Copy(c.groups, r.groups)
+	return c
+}
+
+// apply changes a realm that is not in use yet.
+func (r *realm) apply(k kind, name string, c shared.Change) {
+	switch {
+	case k == kindDefaults && c.Deleted:
+		r.defaults = defaults{}
+	case k == kindDefaults:
+		r.defaults = *decode[defaults](c.New)
+	case k == kindGroup && c.Deleted:
+		delete(r.groups, name)
+	case k == kindGroup:
+		r.groups[name] = decode[group](c.New).Roles
+	case c.Deleted:
+		delete(r.roles, name)
+	default:
+		r.roles[name] = compile(name, decode[role](c.New))
+	}
+}
+
+func (r *realm) summarize() {
+	denies := func(x compiledRule) bool { return x.verdict.Decision != hook.OK }
+	r.filters = r.defaults.DenyReceive
+	for _, role := range r.roles {
+		r.filters = r.filters || slices.ContainsFunc(role.rules[receive], denies)
+		r.denies = r.denies || role.noWildcards != nil || slices.ContainsFunc(role.rules[send], denies) ||
+			slices.ContainsFunc(role.rules[subscribeLiteral], denies) || slices.ContainsFunc(role.rules[subscribePattern], denies)
+	}
+}
