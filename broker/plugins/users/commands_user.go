@@ -111,7 +111,7 @@ func (p *plugin) credentialsIn(c *admin.Call) (credentials, error) {
 }
 
 // maxCost limits stored hashes to about 0.2 s of a processor. Each refusal of a login takes as long as the slowest
-// hash, in all mountpoints, so one tenant must not be able to make that long.
+// hash of its mountpoint, and holds up the logins of all others.
 const maxCost = 400_000
 
 // checkGivenHash checks a hash that was made elsewhere.

@@ -87,7 +87,7 @@ func (p *plugin) AuthOnRegister(ctx context.Context, r *hook.Register) (hook.Ver
 	switch {
 	case u.hash != "":
 		return p.checkPassword(s, c.Username, u, r), nil
-	case record != "" && (c.Proven || u.refusal(c.Key.ClientID) != ""):
+	case record != "" && c.Proven:
 		return u.admit(c.Username, c, u.proof(), "the listener has proven the name, and the user has no password"), nil
 	case s.users == 0:
 		return hook.Verdict{}, nil
@@ -96,8 +96,11 @@ func (p *plugin) AuthOnRegister(ctx context.Context, r *hook.Register) (hook.Ver
 	if record != "" {
 		v.File, v.Reason = "user "+c.Username, "the user has no password"
 	}
+	if why := u.refusal(c.Key.ClientID); why != "" { // with the code for an unknown user
+		v.Decision, v.Reason = hook.Deny, why
+	}
 	if r.Password != nil {
-		r.BeforeRefusal(func() { p.checker.Delay(&s.slowest, r) })
+		r.BeforeRefusal(func() { p.checker.Delay(s.slowest(c.Key.Mountpoint), r) })
 	}
 	return v, nil
 }
@@ -107,7 +110,7 @@ func (p *plugin) checkPassword(s *snapshot, name string, u *user, r *hook.Regist
 		return hook.Verdict{Decision: hook.Deny, File: "user " + name, Reason: "the client sent no password"}
 	}
 	h, _ := pwhash.Parse(u.hash) // it was checked before it was stored
-	switch right, gone := p.checker.Check(&h, &s.slowest, r); {
+	switch right, gone := p.checker.Check(&h, s.slowest(r.Client.Key.Mountpoint), r); {
 	case gone:
 		return hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: "the client disconnected before its password was checked"}
 	case !right:

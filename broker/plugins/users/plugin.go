@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/hook"
@@ -44,9 +45,7 @@ type plugin struct {
 	// importing is closed after the first attempt to import users.dynamic_security_file; nil = nothing waits.
 	importing atomic.Pointer[chan struct{}]
 
-	hooksMu sync.Mutex // held while the chain is rebuilt
-	applied shape      // of the chain that syncHooks has last waited for
-	built   atomic.Pointer[shape]
+	built atomic.Pointer[shape] // at the last call of Hooks
 
 	userCount, roleCount     metric.Gauge
 	requests, failedRequests metric.Counter
@@ -72,6 +71,8 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		p.userCount.Update(int64(after.users))
 		p.roleCount.Update(int64(after.roles))
 		if !e.Initial {
+			p.syncHooks()
+			host.ForgetRefusals()
 			p.review(func(x *revocation) { x.add(before, after, e.Changes) })
 		}
 	})
@@ -99,7 +100,9 @@ func (p *plugin) shape() shape {
 // Hooks returns no hooks while the plugin has nothing to decide, so that it costs nothing then.
 func (p *plugin) Hooks() hook.Plugin {
 	host, now := p.host.Load(), p.shape()
-	p.built.Store(&now)
+	if p.built.Store(&now); now != p.shape() {
+		host.HooksChanged()
+	}
 	cfg := host.Config()
 	dynamic := conf.Section[Config](cfg).DynamicSecurity
 	granted := slices.ContainsFunc(host.Program().Plugins, func(x broker.Plugin) bool {
@@ -124,13 +127,20 @@ func (p *plugin) Hooks() hook.Plugin {
 	return h
 }
 
-// syncHooks returns when the chain fits the records. Watchers must not call it, since a start of a plugin waits for them.
+// syncHooks is called after a change, and returns when the chain fits the records. It waits only for a limited time,
+// because a plugin that is starting holds up the chain, and may itself be waiting for the records.
 func (p *plugin) syncHooks() {
-	p.hooksMu.Lock()
-	defer p.hooksMu.Unlock()
-	if want, built := p.shape(), p.built.Load(); want != p.applied || built != nil && want != *built {
-		p.host.Load().ApplyHooks()
-		p.applied = want
+	if built := p.built.Load(); built != nil && *built == p.shape() {
+		return
+	}
+	host, done := p.host.Load(), make(chan struct{})
+	host.Go(func() {
+		host.ApplyHooks()
+		close(done)
+	})
+	select {
+	case <-done:
+	case <-time.After(time.Second):
 	}
 }
 
@@ -144,16 +154,10 @@ func (p *plugin) read(mountpoint string) (directory, error) {
 	return directory{p.current.Load().view, mountpoint}, nil
 }
 
-// update changes a mountpoint on all nodes, or nothing after an error. New connections to this node see the change
-// when it returns.
+// update changes a mountpoint on all nodes, or nothing after an error.
 func (p *plugin) update(ctx context.Context, mountpoint string, edit func(editor) error) (shared.Receipt, error) {
 	if !p.running.Load() {
 		return shared.Receipt{}, errOff
 	}
-	receipt, err := p.host.Load().Shared(pluginName).Update(ctx, func(tx *shared.Tx) error { return edit(editor{directory{tx, mountpoint}, tx}) })
-	if err == nil {
-		p.syncHooks()
-		p.host.Load().ForgetRefusals()
-	}
-	return receipt, err
+	return p.host.Load().Shared(pluginName).Update(ctx, func(tx *shared.Tx) error { return edit(editor{directory{tx, mountpoint}, tx}) })
 }

@@ -124,8 +124,6 @@ func (p *plugin) reviewPending() {
 		if x == nil {
 			return
 		}
-		p.syncHooks()
-		p.host.Load().ForgetRefusals()
 		if len(x.users)+len(x.realms) > 0 {
 			p.host.Load().Review(x, p.reviewPending)
 			return

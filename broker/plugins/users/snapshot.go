@@ -20,11 +20,13 @@ type snapshot struct {
 	realms  map[string]*realm // by mountpoint; only those with roles, groups or defaults
 
 	users, roles int
-	verifiers    int                // users with a SCRAM verifier
-	hashes       map[string]hashUse // by hashParameters
-	slowest      pwhash.Hash        // the hash that takes most time to check
-	filtering    int                // realms that keep messages from subscribers
+	verifiers    int                 // users with a SCRAM verifier
+	hashes       map[string]hashUses // by mountpoint
+	filtering    int                 // realms that keep messages from subscribers
 }
+
+// hashUses has the kinds of hashes in a mountpoint, by hashParameters.
+type hashUses map[string]hashUse
 
 // hashUse counts the hashes that take equally long to check.
 type hashUse struct {
@@ -61,17 +63,21 @@ func (s *snapshot) user(mountpoint, name string) string {
 // next returns the snapshot of view, which differs from that of s by changes.
 func (s *snapshot) next(view shared.View, changes iter.Seq[shared.Change]) *snapshot {
 	n := *s
-	n.version, n.view, n.hashes = versions.Add(1), view, map[string]hashUse{}
+	n.version, n.view, n.hashes = versions.Add(1), view, map[string]hashUses{}
 	maps.Copy(n.hashes, s.hashes)
-	changed := map[string]*realm{}
+	changed, copied := map[string]*realm{}, map[string]bool{}
 	for c := range changes {
 		switch k, mountpoint, name := parseKey(c.Key); k {
 		case kindUser:
+			if !copied[mountpoint] {
+				n.hashes[mountpoint], copied[mountpoint] = hashUses{}, true
+				maps.Copy(n.hashes[mountpoint], s.hashes[mountpoint])
+			}
 			if c.Existed {
-				n.countUser(c.Old, -1)
+				n.countUser(mountpoint, c.Old, -1)
 			}
 			if !c.Deleted {
-				n.countUser(c.New, 1)
+				n.countUser(mountpoint, c.New, 1)
 			}
 		case kindRole, kindGroup, kindDefaults:
 			if changed[mountpoint] == nil {
@@ -83,17 +89,27 @@ func (s *snapshot) next(view shared.View, changes iter.Seq[shared.Change]) *snap
 	if len(changed) > 0 {
 		n.replaceRealms(changed)
 	}
-	n.slowest = pwhash.Hash{}
-	for _, use := range n.hashes {
-		if use.example.Cost() > n.slowest.Cost() {
-			n.slowest = use.example
+	for mountpoint := range copied {
+		if len(n.hashes[mountpoint]) == 0 {
+			delete(n.hashes, mountpoint)
 		}
 	}
 	return &n
 }
 
+// slowest returns the hash of a mountpoint that takes most time to check.
+func (s *snapshot) slowest(mountpoint string) *pwhash.Hash {
+	slowest := new(pwhash.Hash)
+	for _, use := range s.hashes[mountpoint] {
+		if use.example.Cost() > slowest.Cost() {
+			*slowest = use.example
+		}
+	}
+	return slowest
+}
+
 // countUser adds 1 or -1 users.
-func (s *snapshot) countUser(record string, n int) {
+func (s *snapshot) countUser(mountpoint, record string, n int) {
 	c, _ := splitUser(record)
 	if s.users += n; c.scram != "" {
 		s.verifiers += n
@@ -102,14 +118,14 @@ func (s *snapshot) countUser(record string, n int) {
 		return
 	}
 	key := hashParameters(c.hash)
-	use, known := s.hashes[key]
+	use, known := s.hashes[mountpoint][key]
 	if !known {
 		use.example, _ = pwhash.Parse(c.hash) // it was checked before it was stored
 	}
 	if use.users += n; use.users > 0 {
-		s.hashes[key] = use
+		s.hashes[mountpoint][key] = use
 	} else {
-		delete(s.hashes, key)
+		delete(s.hashes[mountpoint], key)
 	}
 }
 

@@ -137,7 +137,7 @@ func TestLogin(t *testing.T) {
 	r.connack(login("file"), mqtt.Success)
 	r.connack(login("bare"), mqtt.Success) // by the password file
 	r.do("user disable username=bare")
-	r.connack(login("bare"), mqtt.NotAuthorized)
+	r.connack(login("bare"), mqtt.BadUserNameOrPassword)
 	r.says("explain connect client-id=x username=ann --password=pw-ann", "users", "user ann", "the password is correct")
 	r.says("explain connect client-id=x username=bound --password=pw-bound", "user bound", `only with the client identifier "other"`)
 	for _, record := range r.plugin.current.Load().view.Scan("") {
