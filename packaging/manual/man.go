@@ -28,7 +28,7 @@ var manPages = []manPage{
 	{"lunemq.conf.5", "configuration file of LuneMQ", []string{"reference/settings.md"}},
 	{"lunemq-bench.1", "benchmark an MQTT broker", []string{"guides/benchmark.md"}},
 	{"lunemq-tutorial.7", "first steps with LuneMQ", []string{"getting-started/tutorial.md"}},
-	{"lunemq-auth.7", "authentication, users and ACLs in LuneMQ", []string{"guides/authentication.md"}},
+	{"lunemq-auth.7", "authentication, users and ACLs in LuneMQ", []string{"guides/authentication.md", "guides/users.md", "guides/dynamic-security.md"}},
 	{"lunemq-tls.7", "TLS and client certificates in LuneMQ", []string{"guides/tls.md"}},
 	{"lunemq-hardening.7", "secure a LuneMQ broker, and its firewall ports", []string{"guides/hardening.md", "guides/firewall.md"}},
 	{"lunemq-lua.7", "Lua scripts, hooks and libraries of LuneMQ", []string{"guides/lua.md", "guides/timers.md", "reference/hooks.md", "reference/lua-api.md"}},

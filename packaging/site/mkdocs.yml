@@ -33,7 +33,8 @@ extra:
   generator: false
   # A search for one of these words lists the page first. Many other pages mention them too.
   keywords:
-    guides/authentication.md: [ACL, password, users, permissions]
+    guides/authentication.md: [ACL, password, permissions]
+    guides/users.md: [users, roles, SCRAM]
     guides/cluster.md: [replica, replication, failover, quorum]
     guides/backup.md: [backup, restore]
     guides/tls.md: [TLS, SSL, certificate, mTLS]
@@ -49,6 +50,8 @@ nav:
       - getting-started/sensors.md
   - Security:
       - guides/authentication.md
+      - guides/users.md
+      - guides/dynamic-security.md
       - guides/tls.md
       - guides/firewall.md
       - guides/hardening.md
