@@ -3,7 +3,6 @@ package admin
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -55,9 +54,7 @@ func ConfineFlag(name string) func(c *Call, mountpoint string) error {
 				return OtherMountpoint(mountpoint, o.Value)
 			}
 		}
-		if own := (Option{Name: name, Value: mountpoint, Set: true}); !slices.Contains(c.Options, own) {
-			c.Options = append(c.Options, own)
-		}
+		c.Options = append(c.Options, Option{Name: name, Value: mountpoint, Set: true}) // the last one counts
 		return nil
 	}
 }

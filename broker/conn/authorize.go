@@ -415,6 +415,9 @@ var errRetained = errors.New("conn: no memory for the retained message: max_reta
 // Spec: MQTT 3.1.1 §3.3.1.3 [MQTT-3.3.1-7].
 func (s *Server) MayRetain(m *mqtt.Message) error {
 	if m.Retain && len(m.Payload) > 0 && !s.Router.Retained().Room(m) {
+		if !s.Router.Retained().RoomInMountpoint(m) {
+			return tenantRetainedError(m.Mountpoint)
+		}
 		return errRetained
 	}
 	return nil

@@ -190,10 +190,14 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 	if mod != nil {
 		applyRegister(mod, &reg, &params, p)
 	}
+	reg.Expiry = in.conn.sessionExpiry(reg.Expiry)
 	reg.Offline.KeepsBacklog = cfg.KeepsBacklog(params.Online.Messages, reg.Offline.Messages)
 	in.applyInputLimits(cfg, mod)
 	if !in.reserveSlot(now) {
 		return
+	}
+	if wait := in.conn.account().Wait(now); wait > 0 { // or each new connection would add a message to the rate
+		in.conn.throttle(now, wait)
 	}
 	if p.Will != nil {
 		if err := params.TakesWill(p.Will, p.Version); err != nil {
@@ -251,7 +255,7 @@ func (in *reader) disconnect(now time.Time, p *packet.Disconnect) {
 		return
 	}
 	if cl != nil && cl.Attached(in.conn) && p.HasSessionExpiry {
-		cl.Session().Expiry = seconds(p.SessionExpiry)
+		cl.Session().Expiry = in.conn.sessionExpiry(seconds(p.SessionExpiry))
 	}
 	in.conn.log(slog.LevelInfo, "client disconnected", slog.String("reason_code", p.Code.String()))
 	in.conn.end()

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/session"
@@ -166,6 +167,7 @@ func (r *rate) rest(now time.Time) time.Duration { return r.since.Add(time.Secon
 // paceMessages counts a message. At max_message_rate, the client is not read for the rest of the
 // second. The log says so once per connection.
 func (in *reader) paceMessages(now time.Time) {
+	in.paceTenant(now)
 	if in.conn.extra == nil || !in.conn.extra.published.exceeded(now) {
 		return
 	}
@@ -198,5 +200,6 @@ func (e *endpoint) ensureExtra() *optionalState {
 
 // routesSingly reports whether each message of the client must be routed alone.
 func (c *Conn) routesSingly() bool {
-	return c.extra != nil && (c.extra.published.limit > 0 || c.extra.policy != nil)
+	return c.extra != nil && (c.extra.published.limit > 0 || c.extra.policy != nil) ||
+		c.account().Limits().MessageRate != tenancy.Unlimited
 }

@@ -200,6 +200,9 @@ func (c *Local) Login(ctx context.Context, as Credentials) error {
 	return nil
 }
 
+// Mountpoint returns the mountpoint of the client after Login. A plugin may have changed it.
+func (c *Local) Mountpoint() string { return c.info.Key.Mountpoint }
+
 // receiveConnect passes a CONNECT through the decoder and the session machine, which check its strings
 // and sizes.
 func (c *Local) receiveConnect(p *packet.Connect) error {
@@ -289,8 +292,15 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 		c.traceReceived(now, mqtt.V311, p, p.Append(nil, mqtt.V311), m.Topic)
 	}
 	if wait := c.srv.paces.take(now, c.info, c.rate); wait > 0 {
-		return 0, c.tooFast(m, wait)
+		c.srv.Metrics.MaxMessageRateReached.Inc(1)
+		return 0, c.tooFast(m, wait, "the client has reached max_message_rate, or a plugin has throttled it")
 	}
+	account := c.account()
+	if wait := account.Wait(now); wait > 0 {
+		account.Throttled.Add(1)
+		return 0, c.tooFast(m, wait, "the tenant has reached its max_message_rate")
+	}
+	account.Pace(now)
 	m.Mountpoint, m.Publisher = c.info.Key.Mountpoint, c.info.Key
 	q := &hook.Publish{Client: c.info, Message: m, Record: c.recorder(m.Topic)}
 	v, mod := c.srv.MayPublish(ctx, chain, q)
@@ -325,6 +335,7 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 	}
 	c.srv.Pressure.AddReceived(m.Size())
 	deliveries = c.srv.Router.Publish(now, m, &batch)
+	c.countRouted(1, deliveries)
 	committed := make(chan error, 1)
 	if batch.Store.Empty() {
 		committed <- nil
@@ -371,12 +382,10 @@ func (c *Local) refusePublish(m *mqtt.Message, v hook.Verdict) error {
 }
 
 // tooFast records a message above the client's rate.
-func (c *Local) tooFast(m *mqtt.Message, wait time.Duration) error {
+func (c *Local) tooFast(m *mqtt.Message, wait time.Duration, text string) error {
 	mt := c.srv.Metrics
 	mt.MessagesReceived.Inc(1)
 	mt.MessagesRefused.Inc(1)
-	mt.MaxMessageRateReached.Inc(1)
-	text := "the client has reached max_message_rate, or a plugin has throttled it"
 	c.recordRefusal("publish", m.Topic, mqtt.MessageRateTooHigh, hook.Verdict{Reason: text})
 	return &Refusal{Cause: TooFast, Text: fmt.Sprintf("%s; try again in %s", text, wait.Round(time.Millisecond)), RetryAfter: wait}
 }

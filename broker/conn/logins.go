@@ -171,6 +171,9 @@ func (c *Conn) refuseLogin(now time.Time, v hook.Verdict) {
 // connection is open already. When few are left, users and networks with many get no more, except
 // to replace a connection of the same client.
 func (s *Server) MayKeepConnection(d *Listener, c *hook.Client, own int) hook.Verdict {
+	if own == 0 && s.Tenants.Full(c.Key.Mountpoint) && !s.exemptFromTenantLimit(d, c) { // else reserveSlot checks and counts at once
+		return tenantFull(c)
+	}
 	cfg := s.Settings.Load()
 	if d.Free == nil || !cfg.ShareConnections {
 		return hook.Accept
@@ -205,11 +208,19 @@ func (in *reader) reserveSlot(now time.Time) bool {
 		in.conn.refuse(now, v)
 		return false
 	}
+	srv, info, account := in.conn.srv, in.conn.info, in.conn.account()
+	if !srv.Tenants.Connect(info.Key.Mountpoint, account == nil || srv.exemptFromTenantLimit(in.conn.listener, info)) {
+		account.ConnectionsRefused.Add(1)
+		in.conn.refuse(now, tenantFull(info))
+		return false
+	}
 	cl := in.conn.lock()
 	defer in.conn.unlock(cl)
-	if !in.conn.ended {
+	if in.conn.ended {
+		srv.Tenants.Disconnect(info.Key.Mountpoint)
+	} else {
 		in.conn.login = admitted
-		in.conn.listener.holders.add(in.conn.info, 1)
+		in.conn.listener.holders.add(info, 1)
 	}
 	return true
 }
@@ -222,6 +233,7 @@ func (c *Conn) releaseSlot() {
 	}
 	if c.login >= admitted {
 		c.listener.holders.add(c.info, -1)
+		c.srv.Tenants.Disconnect(c.info.Key.Mountpoint)
 	}
 	if c.login == connected {
 		c.srv.count(c.listener, -1)

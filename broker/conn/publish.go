@@ -101,6 +101,7 @@ func (in *reader) route(now time.Time, slot session.Slot, qos mqtt.QoS) {
 	}
 	in.batch.NoAck = qos == mqtt.AtMostOnce
 	deliveries := in.conn.srv.Router.PublishBurst(now, &in.burst, &in.batch)
+	in.conn.countRouted(in.burst.Count, deliveries)
 	if qos > mqtt.AtMostOnce {
 		s := reply{slot: slot, more: in.burst.Count - 1, kind: session.WantPublish}
 		s.stored = in.batch.Store.NumPending() > before
@@ -152,6 +153,7 @@ func (e *endpoint) noteUnstored(m *mqtt.Message, err error) {
 	mt.MQTTPublishError.For(e.v5()).Inc(1)
 	if errors.Is(err, errRetained) {
 		mt.RetainRefused.Inc(1)
+		e.srv.countUnretained(err)
 	}
 	if r := spoolRefusal(err); r != nil {
 		r.Count()
@@ -163,6 +165,7 @@ func (e *endpoint) noteUnstored(m *mqtt.Message, err error) {
 // warnUnretained logs that a message of QoS 0 is delivered, but not retained.
 func (e *endpoint) warnUnretained(m *mqtt.Message) {
 	if err := e.srv.MayRetain(m); err != nil {
+		e.srv.countUnretained(err)
 		v := hook.Verdict{Reason: err.Error()}
 		e.recordRefusal("retain", m.Topic, storeCode(err), v)
 		e.logRefusal("retain", m.Topic, v)

@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook/trace"
 	"github.com/lunemq/lunemq/broker/limits/backoff"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
@@ -45,9 +46,10 @@ type Server struct {
 	Metrics     *metric.Broker
 	Log         *slog.Logger
 	Settings    *atomic.Pointer[Settings]
-	Pressure    *pressure.Watch // nil = none
-	Gate        *Gate           // nil = open
-	Admission   *Admission      // nil = open
+	Pressure    *pressure.Watch   // nil = none
+	Gate        *Gate             // nil = open
+	Tenants     *tenancy.Accounts // nil = none
+	Admission   *Admission        // nil = open
 	// Fetch restores a client's session from the store while the gate is closed. ends is true if the
 	// connection may end the session. Fetch may block for the disk or, if other sessions are needed first,
 	// until all are restored.

@@ -98,6 +98,7 @@ func isAbout(a *alarm.Alarm, r *trace.Refusal) bool {
 	switch a.Name {
 	case alarm.QueueDrops:
 		return drop && (r.Answer == droppedFor(mqtt.DropQueueFull) || r.Answer == droppedFor(mqtt.DropUserFull) ||
+			r.Answer == droppedFor(mqtt.DropTenantFull) ||
 			r.Answer == droppedFor(mqtt.DropOutputFull))
 	case alarm.AuthFailures:
 		return r.What == "connect" &&

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
@@ -56,6 +58,8 @@ type Parts struct {
 	AlarmNames []alarm.Name
 	// ParseListeners parses lines of the configuration, for the command listener start.
 	ParseListeners func(lines ...string) (*listener.Config, error)
+
+	tenants *tenancy.Accounts // of the host; nil = new ones
 }
 
 // Broker is a running broker. Safe for concurrent use.
@@ -76,9 +80,10 @@ type Broker struct {
 	Server    *conn.Server
 	Listeners *Listeners
 	Failovers Failovers
-	Services  *Services // of the machine
-	Node      *Node     // this broker, as services see it
-	Cluster   Cluster   // nil = not in a cluster; set before Open
+	Services  *Services         // of the machine
+	Node      *Node             // this broker, as services see it
+	Cluster   Cluster           // nil = not in a cluster; set before Open
+	Tenants   *tenancy.Accounts // shared with the nodes that have failed over to this one
 	// Drained is called by Stop and Abandon after the last client has gone, while the store is still open.
 	// Set it before Open; it may be nil.
 	Drained func()
@@ -173,15 +178,17 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		serving: make(chan struct{}), stopping: make(chan struct{})}
 	b.config.Store(cfg)
 	b.Failovers.host = b
+	b.Tenants = cmp.Or(p.tenants, new(tenancy.Accounts))
 	if chain == nil {
 		chain = b.chain.Load
 	}
 	b.Router = router.New(b.Metrics, cfg.Sessions.Overlapping == "each", p.Pressure.RoomForRetained)
+	b.Router.Retained().LimitMountpoints(func(mountpoint string) int64 { return b.Tenants.Of(mountpoint).Limits().RetainedBytes })
 	b.drops = &dropLog{log: p.Log.With("area", "clients"), peer: b.peerOf}
 	b.Server = &conn.Server{Router: b.Router, Store: p.Store, StoreReader: p.Store, Metrics: b.Metrics, Log: p.Log.With("area", "clients"),
-		Settings: &b.settings, Chain: chain, Pressure: p.Pressure, Restrict: b.restrict, GrantsChanged: b.grantsChanged}
+		Settings: &b.settings, Chain: chain, Pressure: p.Pressure, Tenants: b.Tenants, Restrict: b.restrict, GrantsChanged: b.grantsChanged}
 	b.Registry = registry.New(registry.Deps{
-		Store: p.Store, Metrics: b.Metrics, Chain: chain,
+		Store: p.Store, Metrics: b.Metrics, Chain: chain, Tenants: b.Tenants,
 		Unsubscribe: func(c *registry.Client, sub mqtt.Subscription) {
 			b.Router.Unsubscribe(c.Key().Mountpoint, sub, c)
 		},

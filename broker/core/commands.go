@@ -191,7 +191,7 @@ func (b *Broker) subscriptionCommands() []admin.Command {
 	id := admin.Arg{Name: "client-id", Doc: "client identifier", Required: true}
 	return []admin.Command{
 		{
-			Path: "session unsubscribe", Changes: true, Scope: admin.ScopeAny,
+			Path: "session unsubscribe", Confine: admin.ConfineFlag("mountpoint"), Changes: true, Scope: admin.ScopeAny,
 			Doc:  "Remove a subscription of a client\n\nThe client is not notified. It may subscribe again.",
 			Args: []admin.Arg{id, {Name: "topic", Doc: "topic filter as the client sent it, with $share/NAME/", Required: true}},
 			Flags: []admin.Flag{mountpoint,

@@ -198,6 +198,7 @@ const (
 	DropLinkDown                  // QoS 0 for a node that cannot be reached
 	DropLinkFull                  // the send queue or the handoff queue for a node is full
 	DropUserFull                  // room for queues is short, and this client or its user has more than a fair share
+	DropTenantFull                // the queues of the mountpoint have reached the max_queued_bytes of its tenant
 	dropReasons
 )
 
@@ -206,7 +207,7 @@ const DropReasons = int(dropReasons)
 
 var dropNames = [...]string{"none", "queue_full", "expired", "session_ended", "no_permission",
 	"max_packet_size_exceeded", "output_full", "offline", "operator", "store_failed", "client_rejected", "hook", "link_down", "link_full",
-	"user_full"}
+	"user_full", "tenant_full"}
 
 // String returns the name used in logs, hooks and metric labels.
 func (r DropReason) String() string {

@@ -16,6 +16,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/pubsub"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
 	"github.com/lunemq/lunemq/broker/plugins/sink/targets"
+	"github.com/lunemq/lunemq/broker/plugins/tenant"
 	"github.com/lunemq/lunemq/broker/plugins/topicmetric"
 	"github.com/lunemq/lunemq/broker/plugins/users"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
@@ -40,6 +41,7 @@ func plugins() []broker.Plugin {
 		ban.Plugin(),
 		bridge.Plugin(),
 		sink.Plugin(targets.All()...),
+		tenant.Plugin(),
 		httppub.Plugin(),
 		httpapi.Plugin(),
 		dashboard.Plugin(),

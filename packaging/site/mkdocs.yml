@@ -55,6 +55,7 @@ nav:
       - guides/tls.md
       - guides/firewall.md
       - guides/hardening.md
+      - guides/tenants.md
   - Deployment:
       - guides/systemd.md
       - guides/containers.md
@@ -93,6 +94,7 @@ nav:
       - concepts/delivery.md
       - concepts/queues.md
       - concepts/cluster-guarantees.md
+      - concepts/shared-records.md
       - concepts/self-healing.md
       - concepts/memory.md
       - concepts/performance.md

@@ -66,6 +66,7 @@ type Drops struct{ reasons [16]Counter }
 var dropReasons = [...]string{
 	"none", "queue_full", "expired", "session_ended", "no_permission", "max_packet_size_exceeded",
 	"output_full", "offline", "operator", "store_failed", "client_rejected", "hook", "link_down", "link_full", "user_full",
+	"tenant_full",
 }
 
 // DropReasons returns the names of the reasons by index; 0, "none", is not a

@@ -183,3 +183,18 @@ func tableNamed(name string) *Table {
 	}
 	return nil
 }
+
+// The table TenantTable has a row for each tenant, with its mountpoint as the label TenantLabel.
+const (
+	TenantTable = "tenant"
+	TenantLabel = "mountpoint"
+)
+
+// Tenant returns the mountpoint of a row of TenantTable, otherwise "". An API key that is bound to a mountpoint may
+// read only its rows.
+func (r *Row) Tenant() string {
+	if r.entry == nil || r.entry.Table != TenantTable {
+		return ""
+	}
+	return r.Label(TenantLabel)
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
@@ -60,7 +61,23 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r = r.Clone(r.Context()) // codings are case-insensitive (RFC 9110 §8.4.1), but not for promhttp
 	r.Header.Set("Accept-Encoding", strings.ToLower(strings.Join(r.Header.Values("Accept-Encoding"), ",")))
 	gather := prom.GathererFunc(func() ([]*dto.MetricFamily, error) { return h.gather(s), nil })
+	if mountpoint := web.Mountpoint(r); mountpoint != "" {
+		gather = h.tenant(s, mountpoint).Gather
+	}
 	promhttp.HandlerFor(gather, promhttp.HandlerOpts{}).ServeHTTP(w, r)
+}
+
+// tenant returns the metrics of one tenant.
+func (h *Handler) tenant(s *metric.Snapshot, mountpoint string) prom.Gatherer {
+	own := &metric.Snapshot{}
+	for _, row := range s.Rows {
+		if row.Tenant() == mountpoint {
+			own.Rows = append(own.Rows, row)
+		}
+	}
+	registry := prom.NewRegistry()
+	registry.MustRegister(collector{own, *h.namespace.Load(), h.node})
+	return registry
 }
 
 // gather returns the families of a snapshot, followed by those of the process. They are gathered

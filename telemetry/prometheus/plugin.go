@@ -32,5 +32,5 @@ func (p *plugin) Reload(context.Context) error {
 }
 
 func (p *plugin) Routes(broker.HTTPListener) []web.Route {
-	return []web.Route{{Module: "metrics", Pattern: "/metrics", Handler: p.handler}}
+	return []web.Route{{Module: "metrics", Pattern: "/metrics", Handler: p.handler, Confined: true}}
 }

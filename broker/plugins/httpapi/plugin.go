@@ -35,8 +35,8 @@ func (o api) routes(node string) []web.Route {
 	return []web.Route{
 		o.CommandRoute(),
 		{Module: "mgmt", Pattern: "/api/openapi.json", Handler: http.HandlerFunc(o.serveOpenAPI)},
-		{Module: "api2", Pattern: "/api/v2/client", Handler: http.HandlerFunc(o.serveClient)},
-		{Module: "api2", Pattern: "/api/v2/disconnect", Handler: http.HandlerFunc(o.serveDisconnect)},
+		{Module: "api2", Pattern: "/api/v2/client", Handler: http.HandlerFunc(o.serveClient), Confined: true},
+		{Module: "api2", Pattern: "/api/v2/disconnect", Handler: http.HandlerFunc(o.serveDisconnect), Confined: true},
 		{Module: "status", Pattern: "/status.json", Handler: http.HandlerFunc(serveStatus)},
 	}
 }

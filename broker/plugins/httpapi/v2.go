@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -28,7 +29,7 @@ func (o api) serveClient(w http.ResponseWriter, r *http.Request) {
 		web.Answer(w, r, http.StatusBadRequest, admin.Alert{"client_id= is missing"})
 		return
 	}
-	words := []string{"session", "show", "--client_id=" + q.Get("client_id"), "--mountpoint=" + q.Get("mountpoint"), "--limit=0", "--is_online"}
+	words := []string{"session", "show", "--client_id=" + q.Get("client_id"), mountpointFlag(r), "--limit=0", "--is_online"}
 	topics := flag(q, "topics")
 	if topics {
 		words = append(words, "--topic", "--qos")
@@ -39,7 +40,7 @@ func (o api) serveClient(w http.ResponseWriter, r *http.Request) {
 		err = errors.New("session show has no table")
 	}
 	if err != nil {
-		web.Answer(w, r, http.StatusInternalServerError, admin.Alert{err.Error()})
+		web.Answer(w, r, statusOf(err), admin.Alert{err.Error()})
 		return
 	}
 	status, list := "unknown", map[string]any{}
@@ -79,15 +80,28 @@ func (o api) serveDisconnect(w http.ResponseWriter, r *http.Request) {
 		web.Answer(w, r, http.StatusBadRequest, admin.Alert{"client_id= is missing"})
 		return
 	}
-	words := []string{"session", "disconnect", "client-id=" + q.Get("client_id"), "--mountpoint=" + q.Get("mountpoint")}
+	words := []string{"session", "disconnect", "client-id=" + q.Get("client_id"), mountpointFlag(r)}
 	if flag(q, "cleanup") {
 		words = append(words, "--cleanup")
 	}
 	switch _, err := o.command(r, words...); {
 	case errors.Is(err, context.Canceled):
 	case err != nil:
-		web.Answer(w, r, http.StatusInternalServerError, admin.Alert{err.Error()})
+		web.Answer(w, r, statusOf(err), admin.Alert{err.Error()})
 	default:
 		web.WriteJSON(w, http.StatusOK, map[string]any{"result": "ok"})
 	}
+}
+
+// mountpointFlag returns the flag for the mountpoint of a request. The default is that of its API key.
+func mountpointFlag(r *http.Request) string {
+	return "--mountpoint=" + cmp.Or(r.URL.Query().Get("mountpoint"), web.Mountpoint(r))
+}
+
+// statusOf returns the HTTP status for the error of a command.
+func statusOf(err error) int {
+	if errors.Is(err, admin.ErrForbidden) {
+		return http.StatusForbidden
+	}
+	return http.StatusInternalServerError
 }

@@ -1,6 +1,7 @@
 package httppub
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/transport/listener"
@@ -100,7 +102,8 @@ func publish(host *broker.Host, w http.ResponseWriter, r *http.Request, own list
 	active := host.ActiveConfig()
 	cfg := conf.Section[Config](active).withOverrides(own)
 	checked := cfg.Check || !broker.Core(active).Access.AllowAnonymous
-	peer := broker.RequestOptions{Kind: "http", Mountpoint: string(cfg.Mountpoint), Proven: cfg.Mode == "predefined"}
+	bound := web.Mountpoint(r)
+	peer := broker.RequestOptions{Kind: "http", Mountpoint: cmp.Or(bound, string(cfg.Mountpoint)), Proven: cfg.Mode == "predefined"}
 	peer.From, _ = netip.ParseAddrPort(r.RemoteAddr)
 	if !checked {
 		peer.Hooks = func(plugins *hook.Chain) any { return unchecked{plugins} }
@@ -131,6 +134,9 @@ func publish(host *broker.Host, w http.ResponseWriter, r *http.Request, own list
 	}
 	if err := client.Login(r.Context(), as); err != nil {
 		return 0, body.withHint(err)
+	}
+	if bound != "" && client.Mountpoint() != bound {
+		return 0, refuse(http.StatusForbidden, "the client belongs to another mountpoint than the API key")
 	}
 	data, err := body.all()
 	if err != nil {

@@ -30,8 +30,9 @@ type Store struct {
 	origins  origins
 	// reverted has messages that were reverted after another one had replaced them,
 	// and the messages before them.
-	reverted map[messageID]predecessor
-	limit    func() int64 // see Limit
+	reverted   map[messageID]predecessor
+	limit      func() int64                  // see Limit
+	spaceLimit func(mountpoint string) int64 // see LimitMountpoints
 
 	// round increases with the first change after a Join. So messages stored after a Join
 	// are of a later round.
@@ -44,6 +45,7 @@ type Store struct {
 // space holds the messages of one mountpoint.
 type space struct {
 	mountpoint string
+	bytes      int64
 	byTopic    map[string]*entry
 	most       int                   // largest length of byTopic since it was made
 	sorted     *btree.BTreeG[*entry] // by compare
@@ -149,19 +151,20 @@ func (s *Store) putLocked(m *mqtt.Message, before *origin) (old Snapshot) {
 		sp.sorted.ReplaceOrInsert(e)
 	} else {
 		old = Snapshot{*e, sp.mountpoint}
-		s.add(e, -1)
+		s.add(sp, e, -1)
 		*e = entryOf(m, before)
 		e.name = old.e.name // byTopic refers to it
 	}
-	s.add(e, 1)
+	s.add(sp, e, 1)
 	return old
 }
 
 // add counts an entry (by = 1) or removes it from the counts (by = -1).
-func (s *Store) add(e *entry, by int) {
+func (s *Store) add(sp *space, e *entry, by int) {
 	s.count += by
 	n := e.bytes() * int64(by)
 	s.bytes += n
+	sp.bytes += n
 	if o := e.origin.owner(); o > 0 {
 		s.owned[o] += n
 	}
@@ -205,7 +208,7 @@ func (s *Store) deleteLocked(mountpoint, topic string, only *mqtt.Message) (old 
 		return old
 	}
 	s.changed()
-	s.add(e, -1)
+	s.add(sp, e, -1)
 	delete(sp.byTopic, topic)
 	if n := len(sp.byTopic); 8*n < sp.most { // Go's maps never shrink
 		smaller := make(map[string]*entry, n)

@@ -18,7 +18,7 @@ func Commands(r *Router, node string, st store.Committer) []admin.Command {
 	return []admin.Command{
 		r.subscriptionShow(node),
 		{
-			Path: "retain show", Doc: "Show retained messages\n\n--payload, --topic and --mountpoint select columns, by default payload and topic. With a value\nthey also filter. Topics that begin with $ are shown only if the value of --topic begins with $\nor is a regular expression.",
+			Path: "retain show", Confine: admin.ConfineFlag("mountpoint"), Doc: "Show retained messages\n\n--payload, --topic and --mountpoint select columns, by default payload and topic. With a value\nthey also filter. Topics that begin with $ are shown only if the value of --topic begins with $\nor is a regular expression.",
 			Flags: []admin.Flag{
 				{Name: "limit", Kind: admin.FlagValue, Doc: "maximum number of rows (default 100, 0 = all)"},
 				{Name: "after", Kind: admin.FlagValue, Doc: "only topics after this one, for the next page"},
@@ -33,7 +33,7 @@ func Commands(r *Router, node string, st store.Committer) []admin.Command {
 			},
 		},
 		{
-			Path: "retain delete", Doc: "Delete retained messages\n\nWith a topic name the message is deleted at once. With a filter (a/#, a/+) the command\nshows the matching messages, and deletes them only with --yes.", Changes: true,
+			Path: "retain delete", Confine: admin.ConfineFlag("mountpoint"), Doc: "Delete retained messages\n\nWith a topic name the message is deleted at once. With a filter (a/#, a/+) the command\nshows the matching messages, and deletes them only with --yes.", Changes: true,
 			Args: []admin.Arg{{Name: "topic", Doc: "topic name or filter"}},
 			Flags: []admin.Flag{{Name: "topic", Short: "t", Kind: admin.FlagValue, Doc: "topic name or filter"}, mountpoint,
 				{Name: "yes", Short: "y", Kind: admin.FlagBool, Doc: "delete all messages that match the filter"}},

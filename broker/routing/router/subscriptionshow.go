@@ -70,7 +70,7 @@ func (r *Router) subscribers(node, of string) query.Source {
 func (r *Router) subscriptionShow(node string) admin.Command {
 	fields := r.subscribers(node, "")
 	c := admin.Command{
-		Path: "subscription show",
+		Path: "subscription show", Confine: admin.ConfineFlag("mountpoint"),
 		Doc: "Show the subscriptions to a topic, on all nodes\n\n" +
 			"For a topic name, shows the subscriptions that match it. For a filter (a/#), shows all\n" +
 			"subscriptions that overlap with it. In a shared subscription, one member receives each\n" +

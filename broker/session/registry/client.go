@@ -210,9 +210,15 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 	if c.dead {
 		return outcome{to: sessionEnded}
 	}
+	account := c.account()
 	switch {
 	case c.forbids(m.Topic):
 		return outcome{refused, m, mqtt.DropNoPermission}
+	case c.overTenantLimit(account, m, d):
+		if m.Retain {
+			c.st.MissedRetained()
+		}
+		return outcome{refused, m, mqtt.DropTenantFull}
 	case c.st.Confined && c.pins(m, d):
 		return outcome{refused, m, mqtt.DropUserFull}
 	case !c.arriving():
@@ -233,6 +239,7 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 		}
 	}
 	if c.online && c.conn.Deliver(now, it, b) {
+		c.chargeTenant(account)
 		was := c.dirty && (it.Ticket == nil || it.Ticket.Number == c.flushTicket)
 		if c.dirty = true; was {
 			return outcome{to: dirtyConnection}
@@ -243,6 +250,7 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 		return outcome{to: connection}
 	}
 	out, reason := c.keep(it, b)
+	c.chargeTenant(account)
 	if reason != mqtt.DropNone && out.Message.Retain {
 		c.st.MissedRetained()
 	}

@@ -21,7 +21,7 @@ func Commands(r *Registry, node string) []admin.Command {
 	cleanup := admin.Flag{Name: "cleanup", Short: "c", Kind: admin.FlagBool, Doc: "also delete the session with its subscriptions and messages"}
 	sessions := &Sources(r, node)[0]
 	show := admin.Command{
-		Path: "session show",
+		Path: "session show", Confine: admin.ConfineFlag("mountpoint"),
 		Doc: "Show sessions and their connections, subscriptions and messages\n\n" +
 			"--FIELD shows a column, --FIELD=VALUE shows only rows with that value,\n" +
 			"--FIELD=~REGEX those that match. With fields of subscriptions or messages there is\n" +
@@ -41,7 +41,7 @@ func Commands(r *Registry, node string) []admin.Command {
 	}
 	return append(commands{r}.queueCommands(), show,
 		admin.Command{
-			Path: "session disconnect", Doc: "Disconnect a client", Changes: true, Scope: admin.ScopeAny, Idempotent: true,
+			Path: "session disconnect", Confine: admin.ConfineFlag("mountpoint"), Doc: "Disconnect a client", Changes: true, Scope: admin.ScopeAny, Idempotent: true,
 			Args:  []admin.Arg{{Name: "client-id", Doc: "client identifier", Required: true}},
 			Flags: []admin.Flag{mountpoint, cleanup},
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
@@ -55,13 +55,13 @@ func Commands(r *Registry, node string) []admin.Command {
 			},
 		},
 		admin.Command{
-			Path: "session disconnect clients", Doc: "Disconnect several clients", Changes: true,
+			Path: "session disconnect clients", Confine: admin.ConfineFlag("mountpoint"), Doc: "Disconnect several clients", Changes: true,
 			Args:  []admin.Arg{{Name: "client-ids", Doc: "client identifiers, separated by commas", Required: true}},
 			Flags: []admin.Flag{mountpoint, cleanup},
 			Run:   disconnectEach,
 		},
 		admin.Command{
-			Path: "session disconnect batch", Changes: true, Scope: admin.ScopeSelected,
+			Path: "session disconnect batch", Confine: admin.ConfineFlag("mountpoint"), Changes: true, Scope: admin.ScopeSelected,
 			Doc:  "Disconnect up to a number of clients, in no particular order\n\nWith --all, up to that number on each node.",
 			Args: []admin.Arg{{Name: "count", Doc: "maximum number of clients", Required: true}},
 			Flags: []admin.Flag{mountpoint, cleanup,

@@ -17,6 +17,8 @@ func (c *Client) DropReason(m *mqtt.Message, d mqtt.Delivery) mqtt.DropReason {
 		return mqtt.DropSessionEnded
 	case c.forbids(m.Topic):
 		return mqtt.DropNoPermission
+	case c.overTenantLimit(c.account(), m, d):
+		return mqtt.DropTenantFull
 	case c.st.Confined && c.pins(m, d), c.online && c.conn.OverShare():
 		return mqtt.DropUserFull
 	case c.online:

@@ -32,7 +32,7 @@ func (r commands) queueCommands() []admin.Command {
 	yes := admin.Flag{Name: "yes", Short: "y", Kind: admin.FlagBool, Doc: "apply the change instead of only showing it"}
 	return []admin.Command{
 		{
-			Path: "queue show", Doc: "Show the messages of a session\n\nMessages in flight come first, then the queue in order.",
+			Path: "queue show", Confine: admin.ConfineFlag("mountpoint"), Doc: "Show the messages of a session\n\nMessages in flight come first, then the queue in order.",
 			Args: []admin.Arg{id}, Flags: append(slices.Clone(flags), limit, after), Columns: messageColumns,
 			Scope: admin.ScopeAny,
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
@@ -40,7 +40,7 @@ func (r commands) queueCommands() []admin.Command {
 			},
 		},
 		{
-			Path: "queue peek", Doc: "Show payloads and properties of the messages of a session\n\nPayloads that are not text are shown in hexadecimal.",
+			Path: "queue peek", Confine: admin.ConfineFlag("mountpoint"), Doc: "Show payloads and properties of the messages of a session\n\nPayloads that are not text are shown in hexadecimal.",
 			Args: []admin.Arg{id}, Columns: peekColumns, Scope: admin.ScopeAny,
 			Flags: append(slices.Clone(flags), limit, after, admin.Flag{Name: "trunc-payload", Kind: admin.FlagValue, Doc: "maximum number of payload bytes (default 200, 0 = all)"}),
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
@@ -52,7 +52,7 @@ func (r commands) queueCommands() []admin.Command {
 			},
 		},
 		{
-			Path: "queue drop", Doc: "Drop queued messages of a client\n\nMessages in flight are kept. Without --yes, only shows what would be dropped.", Changes: true, Scope: admin.ScopeAny,
+			Path: "queue drop", Confine: admin.ConfineFlag("mountpoint"), Doc: "Drop queued messages of a client\n\nMessages in flight are kept. Without --yes, only shows what would be dropped.", Changes: true, Scope: admin.ScopeAny,
 			Args: []admin.Arg{id}, Flags: append(slices.Clone(flags), yes),
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
 				return r.queueEdit(ctx, c, "dropped", func(from *Client, is func(*QueuedMessage) bool) (int, error) {
@@ -61,7 +61,7 @@ func (r commands) queueCommands() []admin.Command {
 			},
 		},
 		{
-			Path: "queue move", Changes: true, Scope: admin.ScopeAny,
+			Path: "queue move", Confine: admin.ConfineFlag("mountpoint"), Changes: true, Scope: admin.ScopeAny,
 			Doc:  "Move queued messages to another client\n\nBoth clients must have the same mountpoint; they may be on different nodes. Messages in\nflight and messages that do not fit in the target queue are not moved. Without --yes, only\nshows what would be moved.",
 			Args: []admin.Arg{id, {Name: "to", Doc: "client identifier of the receiver", Required: true}}, Flags: append(slices.Clone(flags), yes),
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/store"
@@ -59,6 +60,8 @@ type Deps struct {
 	// MightReceive reports whether a session whose client has not connected since the start may receive a topic
 	// on any listener. Called with the client's lock held; nil = it may.
 	MightReceive func(key mqtt.SessionKey, username string, grants *acl.Grants, topic string) bool
+	// Tenants has the limits of mountpoints; nil = none.
+	Tenants *tenancy.Accounts
 	// OnDrop is called for each drop. It must not block.
 	OnDrop func(key mqtt.SessionKey, m *mqtt.Message, r mqtt.DropReason)
 }
@@ -155,6 +158,9 @@ func (r *Registry) forget(c *Client) {
 		}
 	}
 	c.charge(0)
+	if a := c.account(); a != nil {
+		a.Charge(c, 0)
+	}
 	c.dead = true
 	for n := c.st.Number(); ; {
 		if old := r.reached.Load(); old >= n || r.reached.CompareAndSwap(old, n) {
@@ -219,7 +225,7 @@ func (r *Registry) SpillAll() {
 func (r *Registry) CountDrops(reason mqtt.DropReason, n int) {
 	r.Metrics.Dropped(int(reason)).Inc(int64(n))
 	switch reason {
-	case mqtt.DropQueueFull, mqtt.DropUserFull, mqtt.DropOutputFull:
+	case mqtt.DropQueueFull, mqtt.DropUserFull, mqtt.DropTenantFull, mqtt.DropOutputFull:
 		r.Metrics.QueueMessageDrop.Inc(int64(n))
 	case mqtt.DropExpired:
 		r.Metrics.QueueMessageExpired.Inc(int64(n))
@@ -231,6 +237,9 @@ func (r *Registry) CountDrops(reason mqtt.DropReason, n int) {
 // Dropped counts a dropped delivery, and passes it to hooks and log. Called without any client's lock.
 func (r *Registry) Dropped(key mqtt.SessionKey, m *mqtt.Message, reason mqtt.DropReason) {
 	r.CountDrops(reason, 1)
+	if a := r.Tenants.Of(key.Mountpoint); a != nil {
+		a.Dropped.Add(1)
+	}
 	if ch := r.Chain(); ch.HasOnMessageDrop() {
 		ch.OnMessageDrop(&hook.Drop{Key: key, Message: m, Reason: reason})
 	}

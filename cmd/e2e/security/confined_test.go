@@ -52,7 +52,7 @@ func TestConfined_Commands(t *testing.T) {
 	r := e2etest.AdminBroker(t)
 	key := strings.TrimSpace(r.Command("api-key", "create", "scope=mgmt"))
 	for _, call := range []string{"config/check?lunemq.conf", "store/backup?/tmp/x", "set?script.script_dir=/tmp", "script/load?path=/tmp/x.lua", "script/load?path=key.pem", "tls/check?--certfile=cert.pem",
-		"listener/start?address=127.0.0.1&port=1&--ssl&--certfile=cert.pem&--keyfile=key.pem", "api-key/export"} {
+		"listener/start?address=127.0.0.1&port=1&--ssl&--certfile=cert.pem&--keyfile=key.pem", "records/apply", "records/import?/tmp/x"} {
 		req, err := http.NewRequest("POST", "http://"+r.Ready["http.default"]+"/api/v1/"+call, nil)
 		if err != nil {
 			t.Fatal(err)

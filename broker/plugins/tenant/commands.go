@@ -1,0 +1,145 @@
+package tenant
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
+	"github.com/lunemq/lunemq/broker/shared"
+)
+
+var usageColumns = []string{"mountpoint", "connections", "sessions", "queued_bytes", "retained_messages", "retained_bytes",
+	"messages_received", "deliveries", "connections_refused", "throttled", "messages_dropped", "retain_refused"}
+
+// Commands implements broker.CommandProvider.
+func (*plugin) Commands(host *broker.Host) []admin.Command {
+	x := commands{host, host.Shared(collection)}
+	which := admin.Arg{Name: "mountpoint", Doc: "mountpoint of the tenant", Required: true}
+	only := []admin.Arg{{Name: "mountpoint", Doc: "only this tenant"}}
+	withLimits, columns := []admin.Arg{which}, []string{"mountpoint"}
+	for _, l := range limits {
+		withLimits, columns = append(withLimits, admin.Arg{Name: l.name, Doc: l.doc + "; or " + unlimited}), append(columns, l.name)
+	}
+	return []admin.Command{
+		{Path: "tenant add", Args: withLimits, Changes: true, Run: x.add,
+			Doc: "Make a mountpoint a tenant, with limits and metrics\n\nLimits that are not given are unlimited. In a cluster the tenant exists on all nodes."},
+		{Path: "tenant set", Args: withLimits, Changes: true, Run: x.set,
+			Doc: "Change limits of a tenant\n\nOther limits stay as they are. A lower limit disconnects no client and deletes no message."},
+		{Path: "tenant delete", Args: []admin.Arg{which}, Changes: true, Run: x.delete,
+			Doc: "Delete the limits and metrics of a tenant\n\nIts clients, sessions, retained messages, users and API keys stay."},
+		{Path: "tenant show", Args: only, Columns: columns, Confine: admin.ConfineArg("mountpoint"), Run: x.show,
+			Doc: "Show the tenants with their limits"},
+		{Path: "tenant usage", Args: only, Columns: usageColumns, Confine: admin.ConfineArg("mountpoint"), Scope: admin.ScopeAllByDefault, Run: x.usage,
+			Doc: "Show what the tenants use on each node, and how often they have reached a limit"},
+	}
+}
+
+type commands struct {
+	host    *broker.Host
+	records *shared.Collection
+}
+
+func errUnknown(mountpoint string) error {
+	return fmt.Errorf("%w: the mountpoint %q is not a tenant; tenant add makes it one", admin.ErrNotFound, mountpoint)
+}
+
+// change calls f with the record of the call's tenant in a transaction.
+func (x commands) change(ctx context.Context, c *admin.Call,
+	f func(tx *shared.Tx, mountpoint string, l *tenancy.Limits, exists bool) error) (admin.Result, error) {
+	mountpoint := c.Arg("mountpoint")
+	if err := admin.ValidateMountpoint(mountpoint); err != nil {
+		return nil, err
+	}
+	receipt, err := x.records.Update(ctx, func(tx *shared.Tx) error {
+		record, exists := tx.Get(mountpoint)
+		l := decode(record)
+		if err := applyArgs(&l, c); err != nil {
+			return err
+		}
+		return f(tx, mountpoint, &l, exists)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return admin.Text(receipt.Text(string(admin.Done))), nil
+}
+
+func (x commands) add(ctx context.Context, c *admin.Call) (admin.Result, error) {
+	return x.change(ctx, c, func(tx *shared.Tx, mountpoint string, l *tenancy.Limits, exists bool) error {
+		if exists {
+			return fmt.Errorf("the tenant %q exists; tenant set changes its limits", mountpoint)
+		}
+		tx.Put(mountpoint, encode(*l))
+		return nil
+	})
+}
+
+func (x commands) set(ctx context.Context, c *admin.Call) (admin.Result, error) {
+	if len(c.Args) < 2 {
+		return nil, fmt.Errorf("%w: tenant set needs a limit, such as max_connections=100", admin.ErrUsage)
+	}
+	return x.change(ctx, c, func(tx *shared.Tx, mountpoint string, l *tenancy.Limits, exists bool) error {
+		if !exists {
+			return errUnknown(mountpoint)
+		}
+		tx.Put(mountpoint, encode(*l))
+		return nil
+	})
+}
+
+func (x commands) delete(ctx context.Context, c *admin.Call) (admin.Result, error) {
+	return x.change(ctx, c, func(tx *shared.Tx, mountpoint string, _ *tenancy.Limits, exists bool) error {
+		if !exists {
+			return errUnknown(mountpoint)
+		}
+		tx.Delete(mountpoint)
+		return nil
+	})
+}
+
+// selected returns the tenant that a call names, "" for all.
+func (x commands) selected(c *admin.Call) (string, error) {
+	mountpoint, given := c.Args["mountpoint"]
+	if _, exists := x.records.Get(mountpoint); given && !exists {
+		return "", errUnknown(mountpoint)
+	}
+	return mountpoint, nil
+}
+
+func (x commands) show(_ context.Context, c *admin.Call) (admin.Result, error) {
+	only, err := x.selected(c)
+	if err != nil {
+		return nil, err
+	}
+	t := admin.Table{Columns: c.Command.Columns}
+	for mountpoint, record := range x.records.Scan(only) {
+		if only != "" && mountpoint != only {
+			break
+		}
+		l, row := decode(record), []any{mountpoint}
+		for _, limit := range limits {
+			if n := *limit.field(&l); n == tenancy.Unlimited {
+				row = append(row, unlimited)
+			} else {
+				row = append(row, limit.cell(n))
+			}
+		}
+		t.Rows = append(t.Rows, row)
+	}
+	return t, nil
+}
+
+func (x commands) usage(_ context.Context, c *admin.Call) (admin.Result, error) {
+	only, err := x.selected(c)
+	if err != nil {
+		return nil, err
+	}
+	t := admin.Table{Columns: usageColumns}
+	for _, r := range usage(x.host, only) {
+		t.Rows = append(t.Rows, []any{r.Mountpoint, r.Connections, r.Sessions, r.QueuedBytes, r.RetainedMessages, r.RetainedBytes,
+			r.Received, r.Deliveries, r.ConnectionsRefused, r.Throttled, r.Dropped, r.RetainRefused})
+	}
+	return t, nil
+}

@@ -1,0 +1,83 @@
+package security
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
+)
+
+// TestTenantKey: an API key that is bound to a mountpoint works there, and sees and changes nothing else.
+func TestTenantKey(t *testing.T) {
+	r := e2etest.ServeWithACL(t, "topic #\n", "listener.tcp.acme=127.0.0.1:0", "listener.tcp.acme.mountpoint=acme",
+		"listener.tcp.rival=127.0.0.1:0", "listener.tcp.rival.mountpoint=rival", "http_modules=[vmq_metrics_http,vmq_http_mgmt_api,vmq_status_http,vmq_http_v2_api,vmq_http_pub]",
+		"http_module.vmq_metrics_http.auth.mode=apikey", "http_module.vmq_status_http.auth.mode=apikey")
+	clients := map[string]*brokertest.Client{}
+	for listener, name := range map[string]string{"acme": "own", "rival": "foreign", "default": "foreign"} {
+		c, _ := brokertest.Connect(t, r.Ready["tcp."+listener], packet.Connect{Version: mqtt.V5, ClientID: name, CleanStart: true})
+		c.Publish(packet.Publish{Topic: name, Payload: []byte(name), QoS: mqtt.AtLeastOnce, Retain: true})
+		c.Subscribe(mqtt.AtMostOnce, "in")
+		clients[listener] = c
+	}
+	r.Says("tenant add mountpoint=acme", "Done")
+	r.Says("tenant add mountpoint=rival", "Done")
+	r.Says("api-key add key=k mountpoint=", "mountpoint=")
+	key := strings.TrimSpace(r.Command("api-key", "create", "mountpoint=acme", "scope=mgmt,metrics,status,api2,httppub"))
+	r.Says("api-key show", "acme")
+	f := func(path string, status int, want string) {
+		t.Helper()
+		method := http.MethodPost
+		if path == "/metrics" {
+			method = http.MethodGet
+		}
+		q, _ := http.NewRequest(method, "http://"+r.Ready["http.default"]+path, nil)
+		q.Header.Set("X-Api-Key", key)
+		resp, err := http.DefaultClient.Do(q)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		raw, _ := io.ReadAll(resp.Body)
+		body := string(raw)
+		leaks := status == http.StatusOK && (strings.Contains(body, "foreign") || strings.Contains(body, "rival") || strings.Contains(body, "socket_open"))
+		if resp.StatusCode != status || !strings.Contains(body, want) || leaks {
+			t.Errorf("%s: status %d, want %d and %q:\n%s", path, resp.StatusCode, status, want, body)
+		}
+	}
+	for path, want := range map[string]string{
+		"session/show": "own", "session/show?--mountpoint&--client_id": "own", "subscription/show?topic=in": "own",
+		"retain/show": "own", "retain/show?--mountpoint=acme&--mountpoint&--topic": "own", "retain/show?--topic=~.": "own",
+		"query?SELECT%20client_id%20FROM%20sessions%20WHERE%20client_id!='x'%20OR%20mountpoint='rival'": "own",
+		"query?SELECT%20topic%20FROM%20retain_srv":                                                      "own", "tenant/show": "acme", "tenant/usage": "acme",
+		"session/disconnect?client-id=foreign&--cleanup": "", "retain/delete?topic=foreign": "",
+	} {
+		f("/api/v1/"+path, http.StatusOK, want)
+	}
+	for _, path := range []string{"session/show?--mountpoint=rival", "session/show?--mountpoint=", "retain/show?--mountpoint=~.*",
+		"session/disconnect?client-id=foreign&-m=rival", "query?SELECT%20*%20FROM%20sessions&--mountpoint=rival", "tenant/show?mountpoint=rival",
+		"tenant/set?mountpoint=acme&max_connections=9", "api-key/create", "set?allow_anonymous=on", "metrics/show", "publish?topic=in", "audit/show"} {
+		f("/api/v1/"+path, http.StatusForbidden, "bound to the mountpoint")
+	}
+	f("/status.json", http.StatusForbidden, "bound to the mountpoint")
+	f("/api/v2/client?client_id=own", http.StatusOK, "online")
+	f("/api/v2/disconnect?client_id=foreign&mountpoint=rival", http.StatusForbidden, "bound to the mountpoint")
+	brokertest.Eventually(t, func() bool { // a snapshot of the metrics is kept for a moment
+		body, _ := r.Metrics("http.default", "X-Api-Key", key)
+		return body != ""
+	})
+	f("/metrics", http.StatusOK, `tenant_connections{mountpoint="acme"`)
+	f("/restmqtt/api/v1/publish?topic=in&client_id=web&payload=hi", http.StatusOK, `"copies":1`)
+	if got := clients["acme"].Take(); string(got.Payload) != "hi" {
+		t.Errorf("got %+v", got)
+	}
+	clients["rival"].Quiet()
+	clients["default"].Quiet()
+	r.Says("query SELECT COUNT(*) FROM retain_srv WHERE topic='foreign'", "2")
+	f("/api/v1/session/disconnect/batch?count=9", http.StatusOK, "1 disconnected")
+	r.Says("audit show", "forbidden")
+}
