@@ -43,6 +43,7 @@ type plugin struct {
 	host      *broker.Host
 	libraries *lualib.Host     // nil while the plugin is off
 	resources *resources.Host  // it outlives the engine, whose on_stop may still run when the next one starts
+	kv        *lualib.KV       // nil until the first start
 	cache     *authcache.Cache // permissions that scripts gave to connected clients; it outlives the engine
 }
 
@@ -61,18 +62,23 @@ func (p *plugin) Metrics() []metric.Definition {
 }
 
 func (*plugin) Alarms() []alarm.Name {
-	return []alarm.Name{engine.AlarmFailed, engine.AlarmLimits, engine.AlarmFailing, engine.AlarmCallback,
+	return []alarm.Name{engine.AlarmFailed, engine.AlarmLimits, engine.AlarmFailing, engine.AlarmCallback, alarmUnsaved,
 		resources.AlarmWarning, resources.AlarmCritical}
 }
 
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	cfg := host.Config()
+	kv, err := p.openKV(host)
+	if err != nil {
+		return err
+	}
 	libraries := p.newLibraries(host.Log, cfg, host)
 	for _, other := range host.Program().Plugins {
 		if bans, ok := other.(lualib.Bans); ok {
 			libraries.Bans = bans
 		}
 	}
+	libraries.KV = kv
 	if p.cache != nil {
 		p.cache.Resume()
 		libraries.Cache = p.cache
@@ -114,6 +120,7 @@ func (p *plugin) Stop(context.Context) error {
 	p.libraries = nil
 	p.host.Go(func() { // scripts may take seconds to end
 		finish()
+		libraries.KV.Save()
 		libraries.Close()
 	})
 	return nil

@@ -28,8 +28,10 @@ type luaProgram struct {
 	main           *sandbox.Program
 	lastInstanceID atomic.Int64 // number of states created so far
 
-	mu      sync.Mutex // guards modules; no other lock is taken while it is held
+	mu      sync.Mutex // guards the fields below; no other lock is taken while it is held
 	modules map[string]*module
+	data    map[string]dataFile // by path below the folder
+	library *lualib.Files
 }
 
 // module is a module that a script requires. Immutable.
@@ -94,6 +96,9 @@ func (p *luaProgram) files() map[string][32]byte {
 	for _, m := range p.modules {
 		all[m.path] = m.sum
 	}
+	for _, f := range p.data {
+		all[f.path] = f.sum
+	}
 	return all
 }
 
@@ -120,7 +125,7 @@ func (p *luaProgram) load(v *version) (runner, properties, error) {
 // start runs the script and reads its global variables.
 func (in *luaState) start(p *luaProgram) (set properties, err error) {
 	v, s := in.version, in.state
-	v.engine.host.OpenWith(s, v.name, in.port)
+	v.engine.host.OpenWith(s, v.name, in.port, p.libraryFiles(v.cfg.Load()))
 	s.SetGlobal("__SCRIPT_INSTANCE_ID__", lua.LNumber(p.lastInstanceID.Add(1)))
 	cfg := v.cfg.Load()
 	if err := s.Load(context.Background(), v.withSharedMemory(cfg.loadLimits()), p.main); err != nil {

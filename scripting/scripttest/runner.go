@@ -132,6 +132,7 @@ func (r *runner) load(path string) error {
 	log := slog.New(&handler{r: r})
 	r.errors, r.connections = new(metric.Counter), connections{}
 	host := r.o.Host(log)
+	host.SetClock(func() time.Time { return r.now })
 	host.Broker = recorder{r, host.Broker}
 	r.hosts = append(r.hosts, host)
 	e, err := engine.Start(&cfg, engine.Deps{Log: log, Metrics: new(engine.Metrics), HookErrors: r.errors, Host: host, OnlyFiles: true, CacheDir: r.o.CacheDir,

@@ -42,11 +42,12 @@ var (
 )
 
 var cryptoModule = Module{
-	Name: "crypto", Doc: "Digests and encodings. Results of hash and hmac are raw bytes.",
+	Name: "crypto", Doc: "Digests, signatures and encodings. Results of hash and hmac are raw bytes.",
 	Functions: []Function{
 		{Name: "hash", Params: []Param{cryptoAlgorithm, cryptoData}, Returns: "string", Doc: "Returns the digest of data as raw bytes."},
 		{Name: "hmac", Params: []Param{cryptoAlgorithm, {"key", "string", "secret bytes"}, cryptoData}, Returns: "string",
 			Doc: "Returns the HMAC (RFC 2104) of data as raw bytes."},
+		cryptoVerify, cryptoReadKey,
 		{Name: "equal", Params: []Param{{"a", "string", "bytes"}, {"b", "string", "bytes"}}, Returns: "boolean",
 			Doc: "Compares two strings in constant time."},
 		{Name: "random", Params: []Param{{"n", "integer", "how many bytes, 1 to 1024"}}, Returns: "string", Doc: "Returns cryptographically secure random bytes."},
@@ -74,6 +75,7 @@ var cryptoModule = Module{
 			return 1
 		}
 		return map[string]lua.LGFunction{
+			"verify": b.verify, "read_key": b.readKey,
 			"hash": func(L *lua.LState) int { return push(L, digest(L, text(L, 1))(), text(L, 2)) },
 			"hmac": func(L *lua.LState) int {
 				b.state.Charge(L, len(text(L, 2)))

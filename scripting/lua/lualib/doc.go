@@ -1,5 +1,6 @@
-// Package lualib provides the libraries for hook scripts: json, http, kv, log, bcrypt, crypto, obf,
-// auth_cache, metrics, alarm, timer, vmq_api (also as lunemq) and the databases. Names and arguments are those of
+// Package lualib provides the libraries for hook scripts: json, cbor, msgpack, protobuf, jsonschema, http,
+// kv, log, bcrypt, crypto, obf, auth_cache, metrics, alarm, timer, vmq_api (also as lunemq) and the databases.
+// Names and arguments are those of
 // VerneMQ's Lua plugin.
 //
 // Modules is the list of all libraries, with their functions and parameters. Arguments are checked

@@ -3,8 +3,6 @@ package lualib
 import (
 	"fmt"
 	"log/slog"
-	"maps"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -32,8 +30,9 @@ func (h *Host) DryRun() *Host {
 	h.start()
 	x := &Host{Log: slog.New(slog.DiscardHandler), Cache: h.Cache.Overlay(), Secrets: h.Secrets, Databases: h.Databases,
 		Config: h.Config,
-		kv:     &kvStore{max: h.kv.max, parent: h.kv, tables: map[string]*kvTable{}}, hasher: h.hasher,
-		dryRun: &dryRun{}}
+		hasher: h.hasher, dryRun: &dryRun{}}
+	x.KV = newKV(h.KV.max, h.KV.clock)
+	x.KV.parent = h.KV
 	if h.Broker != nil {
 		x.Broker, x.Bans = readOnlyBroker{h.Broker}, ignoredBans{}
 	}
@@ -94,23 +93,3 @@ func (readOnlyBroker) Reauthorize(string, mqtt.SessionKey) {}
 
 // Publish does nothing.
 func (readOnlyBroker) Publish(time.Time, *mqtt.Message) error { return nil }
-
-// copyFromParentLocked copies a table of the parent store into this store and returns it, or nil if it does not
-// exist.
-func (s *kvStore) copyFromParentLocked(name string) *kvTable {
-	if s.parent == nil {
-		return nil
-	}
-	t := s.parent.table(name)
-	if t == nil {
-		return nil
-	}
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	x := &kvTable{kind: t.kind, rows: maps.Clone(t.rows)}
-	for k, v := range x.rows {
-		x.rows[k] = slices.Clip(v)
-	}
-	s.tables[name] = x
-	return x
-}

@@ -170,7 +170,7 @@ func TestKV_Concurrent(t *testing.T) {
 	}
 	all.Wait()
 	r.passes(`assert(kv.lookup("n", "sum")[1] == 4000) kv.delete_all("bag") kv.delete_all("n")`)
-	if used := r.kv.used.Load(); used > 3000 {
+	if used := r.KV.used.Load(); used > 3000 {
 		t.Errorf("%d bytes are accounted for after everything was deleted", used)
 	}
 }

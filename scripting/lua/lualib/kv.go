@@ -1,43 +1,65 @@
 package lualib
 
 import (
-	"fmt"
-	"reflect"
+	"math"
+	"math/bits"
 	"slices"
-	"sync"
-	"sync/atomic"
+	"strings"
+	"time"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
 
 var (
-	kvName = Param{"name", "string", "name of the table"}
-	kvKey  = Param{"key", "string|number|boolean", "key of the value"}
+	kvName    = Param{"name", "string", "name of the table"}
+	kvKey     = Param{"key", "string|number|boolean", "key of the value"}
+	kvEntries = Param{"entries", "table", "values by key"}
+	kvTTL     = Param{"ttl", "number?", "seconds after which the keys expire (default: the ttl of the table, or never)"}
+	kvPrefix  = Param{"prefix", "string?", "only keys that are strings and begin with it"}
 )
 
 var kvModule = Module{
-	Name: "kv", Doc: "In-memory tables shared by all scripts on this node. They survive reloads, but not a restart.",
+	Name: "kv", Doc: "In-memory tables shared by all scripts on this node. They survive reloads, and persistent ones also survive a restart.",
 	Functions: []Function{
-		{Name: "ensure_table", Params: []Param{{"options", "table", "name, and type: set (default), ordered_set, bag or duplicate_bag"}}, Returns: "boolean",
-			Doc: "Creates a table unless one with that name exists."},
-		{Name: "insert", Params: []Param{kvName, {"entries", "table", "values by key"}}, Returns: "boolean",
-			Doc: "Stores each entry. In a set it replaces the value of the key, in a bag it is added to the values."},
-		{Name: "insert_new", Params: []Param{kvName, {"entries", "table", "values by key"}}, Returns: "boolean",
+		{Name: "ensure_table", Params: []Param{{"options", "table", "name; type: set (default), ordered_set, bag or duplicate_bag; ttl: default lifetime of keys in seconds, 0 = unlimited; persistent: true or false"}},
+			Returns: "boolean", Doc: "Creates a table unless one with that name exists. ttl and persistent, if they are given, also change an existing table."},
+		{Name: "insert", Params: []Param{kvName, kvEntries, kvTTL}, Returns: "boolean",
+			Doc: "Stores each entry. In a set it replaces the value of the key, in a bag it is added to the values. The lifetime of the key starts again."},
+		{Name: "insert_new", Params: []Param{kvName, kvEntries, kvTTL}, Returns: "boolean",
 			Doc: "Stores all entries, or none and returns false if one of the keys exists."},
 		{Name: "lookup", Params: []Param{kvName, kvKey}, Returns: "table", Doc: "Returns the array of values of a key, empty if there are none."},
 		{Name: "delete", Params: []Param{kvName, kvKey}, Returns: "boolean", Doc: "Removes a key with its values."},
 		{Name: "delete_all", Params: []Param{kvName}, Returns: "boolean", Doc: "Empties a table."},
-		{Name: "incr", Params: []Param{kvName, kvKey, {"by", "number?", "increment (default 1)"}}, Returns: "number",
-			Doc: "Adds to the number of a key in a set, atomically, and returns the sum. A missing number counts as 0."},
+		{Name: "incr", Params: []Param{kvName, kvKey, {"by", "number?", "increment (default 1)"}, kvTTL}, Returns: "number",
+			Doc: "Adds to the number of a key in a set, atomically, and returns the sum. A missing number counts as 0. Only a new key gets the ttl, so that it counts a fixed period."},
+		{Name: "expire", Params: []Param{kvName, kvKey, {"ttl", "number?", "seconds from now; nil = never"}}, Returns: "boolean",
+			Doc: "Sets the lifetime of a key. Returns false if the key does not exist."},
+		{Name: "ttl", Params: []Param{kvName, kvKey}, Returns: "number?",
+			Doc: "Returns the seconds until a key expires, math.huge if it never does, and nil if it does not exist."},
+		{Name: "count", Params: []Param{kvName}, Returns: "integer", Doc: "Returns the number of keys."},
+		{Name: "keys", Params: []Param{kvName, kvPrefix}, Returns: "table", Doc: "Returns the sorted array of the keys: numbers, then strings, then booleans."},
+		{Name: "pairs", Params: []Param{kvName, kvPrefix}, Returns: "function",
+			Doc: "Returns an iterator over the keys that exist now, in the order of keys, and their values. For a bag a value is an array. The loop may change the table."},
 	},
 	open: func(b *binding) map[string]lua.LGFunction {
 		return map[string]lua.LGFunction{
 			"ensure_table": b.kvEnsure, "lookup": b.kvLookup, "delete": b.kvDelete, "incr": b.kvIncr,
+			"expire": b.kvExpire, "ttl": b.kvTTL, "pairs": b.kvPairs,
 			"insert":     func(L *lua.LState) int { return b.kvInsert(L, "kv.insert", false) },
 			"insert_new": func(L *lua.LState) int { return b.kvInsert(L, "kv.insert_new", true) },
 			"delete_all": func(L *lua.LState) int {
-				b.kv.clear(b.kvTable(L, "kv.delete_all"))
+				b.kvTable(L, "kv.delete_all").clear()
 				L.Push(lua.LTrue)
+				return 1
+			},
+			"count": func(L *lua.LState) int {
+				L.Push(lua.LNumber(b.kvTable(L, "kv.count").count()))
+				return 1
+			},
+			"keys": func(L *lua.LState) int {
+				L.Push(b.kvKeys(L, b.kvTable(L, "kv.keys")))
 				return 1
 			},
 		}
@@ -58,25 +80,60 @@ func (b *binding) kvEnsure(L *lua.LState) int {
 	default:
 		L.RaiseError("kv.ensure_table: type is %s, want set, ordered_set, bag or duplicate_bag", clip(formValue(kind)))
 	}
-	if err := b.kv.ensure(name, kind.(string)); err != nil {
+	var ttl *time.Duration
+	switch v := o.Field("ttl"); v {
+	case nil:
+	case 0.0:
+		ttl = new(time.Duration)
+	default:
+		seconds, _ := v.(float64)
+		ttl = new(lifetime(L, "kv.ensure_table", lua.LNumber(seconds)))
+	}
+	var persistent *bool
+	if v := o.Field("persistent"); v != nil {
+		on, ok := v.(bool)
+		if persistent = &on; !ok {
+			L.RaiseError("kv.ensure_table: persistent is %s, want true or false", clip(formValue(v)))
+		}
+	}
+	t, err := b.KV.ensure(name, kind.(string))
+	if err != nil {
 		L.RaiseError("kv.ensure_table: %s", err.Error())
 	}
+	t.configure(ttl, persistent)
 	L.Push(lua.LTrue)
 	return 1
+}
+
+// maxTTL is the longest lifetime of a key in seconds, about 100 years.
+const maxTTL = 3e9
+
+// lifetime returns the duration of an argument ttl, 0 for nil.
+func lifetime(L *lua.LState, what string, v lua.LValue) time.Duration {
+	seconds, given := v.(lua.LNumber)
+	if given && !(seconds > 0 && seconds <= maxTTL) {
+		L.RaiseError("%s: want a ttl above 0 and up to %.0f seconds", what, maxTTL)
+	}
+	return time.Duration(math.Ceil(float64(seconds) * float64(time.Second)))
 }
 
 // kvTable returns the table that the first argument names, or raises an error.
 func (b *binding) kvTable(L *lua.LState, what string) *kvTable {
 	name := text(L, 1)
-	t := b.kv.table(name)
+	t := b.KV.table(name)
 	if t == nil {
 		L.RaiseError("%s: unknown table %q; create it with kv.ensure_table", what, clip(name))
 	}
 	return t
 }
 
+// kvRow returns the table and the key of the first two arguments.
+func (b *binding) kvRow(L *lua.LState, what string) (*kvTable, any) {
+	return b.kvTable(L, what), Copy(L, b.state, what, L.Get(2))
+}
+
 func (b *binding) kvInsert(L *lua.LState, what string, onlyNew bool) int {
-	t := b.kvTable(L, what)
+	t, ttl := b.kvTable(L, what), lifetime(L, what, L.Get(3))
 	entries := Copy(L, b.state, what, L.Get(2)).(*Table)
 	list := entries.Keys
 	for i, v := range entries.Items {
@@ -86,10 +143,14 @@ func (b *binding) kvInsert(L *lua.LState, what string, onlyNew bool) int {
 	}
 	if t.kind == "bag" {
 		for _, e := range list {
-			b.state.Spend(L, len(t.get(e.Key)))
+			values, _ := t.get(e.Key)
+			b.state.Spend(L, len(values))
 		}
 	}
-	ok, err := b.kv.insert(t, list, onlyNew)
+	ok, err := t.insert(list, onlyNew, ttl)
+	if err != nil && b.KV.removeExpired() {
+		ok, err = t.insert(list, onlyNew, ttl)
+	}
 	if err != nil {
 		L.RaiseError("%s: %s", what, err.Error())
 	}
@@ -98,25 +159,32 @@ func (b *binding) kvInsert(L *lua.LState, what string, onlyNew bool) int {
 }
 
 func (b *binding) kvLookup(L *lua.LState) int {
-	t := b.kvTable(L, "kv.lookup")
-	L.Push(itemsToLua(L, b.state, t.get(Copy(L, b.state, "kv.lookup", L.Get(2))), 0))
+	t, key := b.kvRow(L, "kv.lookup")
+	values, _ := t.get(key)
+	L.Push(itemsToLua(L, b.state, values, 0))
 	return 1
 }
 
 func (b *binding) kvDelete(L *lua.LState) int {
-	t := b.kvTable(L, "kv.delete")
-	b.kv.delete(t, Copy(L, b.state, "kv.delete", L.Get(2)))
+	t, key := b.kvRow(L, "kv.delete")
+	t.delete(key)
 	L.Push(lua.LTrue)
 	return 1
 }
 
 func (b *binding) kvIncr(L *lua.LState) int {
-	t := b.kvTable(L, "kv.incr")
-	by := 1.0
+	t, key := b.kvRow(L, "kv.incr")
+	by, ttl := 1.0, lifetime(L, "kv.incr", L.Get(4))
 	if n, ok := L.Get(3).(lua.LNumber); ok {
 		by = float64(n)
 	}
-	sum, err := b.kv.incr(t, Copy(L, b.state, "kv.incr", L.Get(2)), by)
+	if n, ok := key.(float64); ok && math.IsNaN(n) { // it could never be found or removed
+		L.RaiseError("kv.incr: the key is NaN")
+	}
+	sum, err := t.incr(key, by, ttl)
+	if err != nil && b.KV.removeExpired() {
+		sum, err = t.incr(key, by, ttl)
+	}
 	if err != nil {
 		L.RaiseError("kv.incr: %s", err.Error())
 	}
@@ -124,172 +192,63 @@ func (b *binding) kvIncr(L *lua.LState) int {
 	return 1
 }
 
-// kvStore has all tables. Safe for concurrent use. No other lock is taken while its locks are held,
-// except that a dry run reads the tables of its parent.
-type kvStore struct {
-	max  int64
-	used atomic.Int64 // bytes
-	// parent is set in a dry run. Its tables are copied when they are first used.
-	parent *kvStore
-
-	mu     sync.RWMutex
-	tables map[string]*kvTable
+func (b *binding) kvExpire(L *lua.LState) int {
+	t, key := b.kvRow(L, "kv.expire")
+	L.Push(lua.LBool(t.expire(key, lifetime(L, "kv.expire", L.Get(3)))))
+	return 1
 }
 
-// kvTable is one table. Values are immutable.
-type kvTable struct {
-	kind string
-	mu   sync.RWMutex
-	rows map[any][]any
-}
-
-func newKV(limit int64) *kvStore { return &kvStore{max: limit, tables: map[string]*kvTable{}} }
-
-// kvTableCost is the memory that is counted for an empty table, in bytes.
-const kvTableCost = 512
-
-// kvCost returns the memory that is counted for a value, in bytes.
-func kvCost(v any) int64 {
-	switch x := v.(type) {
-	case string:
-		return int64(len(x)) + costString
-	case *Table:
-		n := int64(costTable)
-		for _, i := range x.Items {
-			n += kvCost(i) + costItem
-		}
-		for _, e := range x.Keys {
-			n += kvCost(e.Key) + kvCost(e.Value) + costItem
-		}
-		return n
+func (b *binding) kvTTL(L *lua.LState) int {
+	t, key := b.kvRow(L, "kv.ttl")
+	switch values, expires := t.get(key); {
+	case values == nil:
+		L.Push(lua.LNil)
+	case expires == 0:
+		L.Push(lua.LNumber(math.Inf(1)))
+	default:
+		L.Push(lua.LNumber(max(0, time.Duration(expires-b.KV.now()).Seconds())))
 	}
-	return costItem
+	return 1
 }
 
-// take counts n more bytes, or returns an error if the limit is exceeded.
-func (s *kvStore) take(n int64) error {
-	if s.used.Add(n) > s.max && n > 0 {
-		s.used.Add(-n)
-		return fmt.Errorf("the tables are full: they hold %d of %d bytes, and %d are to be added; delete something or raise script.kv_max_memory", s.used.Load(), s.max, n)
-	}
-	return nil
+// kvKeys returns the sorted keys of a table that have the prefix in the second argument.
+func (b *binding) kvKeys(L *lua.LState, t *kvTable) *lua.LTable {
+	prefix, all := text(L, 2), L.Get(2) == lua.LNil
+	b.state.Spend(L, 2*t.count())
+	keys := t.keys(func(key any) bool {
+		s, ok := key.(string)
+		return all || ok && strings.HasPrefix(s, prefix)
+	})
+	b.state.Spend(L, len(keys)*bits.Len(uint(len(keys))))
+	slices.SortFunc(keys, compareKeys)
+	list := itemsToLua(L, b.state, keys, 0)
+	sandbox.MarkArray(list)
+	return list
 }
 
-func (s *kvStore) ensure(name, kind string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.tables[name] != nil || s.copyFromParentLocked(name) != nil {
-		return nil
-	}
-	if err := s.take(kvTableCost + int64(len(name))); err != nil {
-		return err
-	}
-	s.tables[name] = &kvTable{kind: kind, rows: map[any][]any{}}
-	return nil
-}
-
-func (s *kvStore) table(name string) *kvTable {
-	if s.parent != nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if t := s.tables[name]; t != nil {
-			return t
-		}
-		return s.copyFromParentLocked(name)
-	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.tables[name]
-}
-
-// get returns the values of a key. The caller must not change the slice.
-func (t *kvTable) get(key any) []any {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return t.rows[key]
-}
-
-func (s *kvStore) insert(t *kvTable, list []Entry, onlyNew bool) (ok bool, err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	cost := int64(0)
-	for _, e := range list {
-		old, there := t.rows[e.Key]
-		if there && onlyNew {
-			return false, nil
-		}
-		cost += kvCost(e.Value)
-		switch {
-		case !there:
-			cost += costEntry + kvCost(e.Key)
-		case t.replaces():
-			cost -= kvCost(old[0])
+func (b *binding) kvPairs(L *lua.LState) int {
+	t, at := b.kvTable(L, "kv.pairs"), 0
+	next := func(L *lua.LState) int {
+		for keys := L.Get(lua.UpvalueIndex(1)).(*lua.LTable); ; {
+			at++
+			key := sandbox.Item(keys, at)
+			if key == lua.LNil {
+				return 0
+			}
+			b.state.Spend(L, 4)
+			values, _ := t.get(Copy(L, b.state, "kv.pairs", key))
+			if values == nil { // removed meanwhile
+				continue
+			}
+			if L.Push(key); t.replaces() {
+				L.Push(ToLua(L, b.state, values[0]))
+			} else {
+				L.Push(itemsToLua(L, b.state, values, 0))
+			}
+			return 2
 		}
 	}
-	if err := s.take(cost); err != nil {
-		return false, err
-	}
-	for _, e := range list {
-		old := t.rows[e.Key]
-		switch {
-		case t.replaces():
-			t.rows[e.Key] = []any{e.Value}
-		case t.kind == "bag" && slices.ContainsFunc(old, func(v any) bool { return reflect.DeepEqual(v, e.Value) }):
-			s.used.Add(-kvCost(e.Value))
-		default:
-			t.rows[e.Key] = append(old, e.Value)
-		}
-	}
-	return true, nil
-}
-
-// replaces reports whether each key has a single value.
-func (t *kvTable) replaces() bool { return t.kind == "set" || t.kind == "ordered_set" }
-
-func (s *kvStore) incr(t *kvTable, key any, by float64) (float64, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !t.replaces() {
-		return 0, fmt.Errorf("the table is a %s, want a set", t.kind)
-	}
-	old := t.rows[key]
-	if old == nil {
-		if err := s.take(costEntry + kvCost(key) + kvCost(by)); err != nil {
-			return 0, err
-		}
-		old = []any{0.0}
-	}
-	n, ok := old[0].(float64)
-	if !ok {
-		return 0, fmt.Errorf("the value of the key is not a number")
-	}
-	t.rows[key] = []any{n + by}
-	return n + by, nil
-}
-
-// free subtracts the memory of a key and its values.
-func (s *kvStore) free(key any, values []any) {
-	n := costEntry + kvCost(key)
-	for _, v := range values {
-		n += kvCost(v)
-	}
-	s.used.Add(-n)
-}
-
-func (s *kvStore) delete(t *kvTable, key any) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if old, ok := t.rows[key]; ok {
-		delete(t.rows, key)
-		s.free(key, old)
-	}
-}
-
-func (s *kvStore) clear(t *kvTable) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for k, old := range t.rows {
-		s.free(k, old)
-	}
-	t.rows = map[any][]any{}
+	b.state.Charge(L, 2*costTable)
+	L.Push(L.NewClosure(next, b.kvKeys(L, t)))
+	return 1
 }

@@ -215,7 +215,7 @@ kv.incr("set", "copy") -- not a number
 for i = 1, 1e6 do kv.insert("set", {["k" .. i] = "0123456789"}) end -- the tables are full
 `)
 	r.passes(`kv.delete_all("set")  kv.insert("set", {room = "again"})`)
-	if used := r.kv.used.Load(); used > 10_000 {
+	if used := r.KV.used.Load(); used > 10_000 {
 		t.Errorf("%d bytes are accounted for after everything was deleted", used)
 	}
 }

@@ -90,6 +90,7 @@ func (s *Settings[C]) Update(next *Settings[C]) (changed bool) {
 type Host struct {
 	Log     *slog.Logger
 	Cache   *authcache.Cache
+	KV      *KV // nil = empty tables that are never saved
 	Secrets *luaconv.Obfuscation
 	Broker  Broker // nil = vmq_api raises errors
 	Bans    Bans   // nil = vmq_api.ban raises an error
@@ -101,7 +102,6 @@ type Host struct {
 	dryRun *dryRun // nil = this is not a dry run
 
 	once   sync.Once
-	kv     *kvStore
 	hasher *hasher
 	http   Pools[httpOptions, *httpPool]
 }
@@ -109,9 +109,17 @@ type Host struct {
 // start creates the shared data once.
 func (h *Host) start() {
 	h.once.Do(func() {
-		h.kv = newKV(int64(h.Config.kvMaxMemory()))
+		if h.KV == nil {
+			h.KV = newKV(int64(h.Config.kvMaxMemory()), nil)
+		}
 		h.hasher = newHasher(h.Config.bcryptWorkers(), h.Config.bcryptRounds())
 	})
+}
+
+// SetClock replaces the clock by which the keys of kv expire. It must be called before the first Open.
+func (h *Host) SetClock(now func() time.Time) {
+	h.start()
+	h.KV.clock = now
 }
 
 // Close closes all pools. Calls in progress fail or complete.
@@ -128,19 +136,21 @@ type binding struct {
 	state  *sandbox.State
 	script string // file name for the log
 	port   *resources.Port
+	files  *Files // nil = there are none
 }
 
 // Open adds all libraries to a state whose metrics, alarms and timers have no effect.
 func (h *Host) Open(s *sandbox.State, script string) {
 	port := resources.Detached(script).NewPort()
 	port.Loaded()
-	h.OpenWith(s, script, port)
+	h.OpenWith(s, script, port, nil)
 }
 
 // OpenWith adds all libraries to a state. port is its access to metrics, alarms and timers.
-func (h *Host) OpenWith(s *sandbox.State, script string, port *resources.Port) {
+// files may be nil.
+func (h *Host) OpenWith(s *sandbox.State, script string, port *resources.Port, files *Files) {
 	h.start()
-	b := &binding{h, s, script, port}
+	b := &binding{h, s, script, port, files}
 	for i := range Modules {
 		m := &Modules[i]
 		t := s.L.NewTable()

@@ -1,0 +1,28 @@
+package scripting
+
+import (
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/conf"
+	"github.com/lunemq/lunemq/scripting/lua/lualib"
+	"github.com/lunemq/lunemq/telemetry/alarm"
+)
+
+var alarmUnsaved = alarm.New(alarm.Entry{Text: "script_kv_unsaved", Number: 75, Severity: alarm.Warning,
+	Help:    "Changes of persistent kv tables cannot be saved. Scripts still see them, but a restart would lose them. The broker tries again every second. Clears when they are saved.",
+	Remedy:  "repair the store or free disk space before the next restart",
+	Command: "alarms show"})
+
+// openKV returns the tables of the library kv. They outlive the engine, so that scripts of a stopped engine and of its
+// successor never write the same records from different copies.
+func (p *plugin) openKV(host *broker.Host) (kv *lualib.KV, err error) {
+	if p.kv == nil {
+		p.kv, err = lualib.OpenKV(conf.Section[lualib.Config](host.Config()), host, func(err error) {
+			if err != nil {
+				host.Alarms.Raise(alarmUnsaved, "", err.Error())
+			} else {
+				host.Alarms.Clear(alarmUnsaved, "")
+			}
+		})
+	}
+	return p.kv, err
+}

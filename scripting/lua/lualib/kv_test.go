@@ -1,0 +1,136 @@
+package lualib
+
+import (
+	"errors"
+	"maps"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestKV_Expiry(t *testing.T) {
+	r, now := newRig(t), time.Unix(1e9, 0)
+	r.SetClock(func() time.Time { return now })
+	r.passes(`kv.ensure_table{name = "t", ttl = 10} kv.ensure_table{name = "bag", type = "bag"}
+		kv.insert("t", {default = 1, renewed = 1, forever = 1}) kv.insert("t", {long = 1}, 20) kv.incr("t", "n", 1, 5) kv.insert("bag", {k = "old"}, 5)
+		assert(kv.expire("t", "forever") and not kv.expire("t", "none", 1))
+		assert(kv.ttl("t", "default") == 10 and kv.ttl("t", "forever") == math.huge and kv.ttl("t", "none") == nil)`)
+	now = now.Add(4 * time.Second)
+	r.passes(`assert(kv.incr("t", "n", 1, 5) == 2 and kv.ttl("t", "n") == 1) kv.insert("t", {renewed = 2}) assert(not kv.insert_new("t", {default = 2}))`)
+	now = now.Add(6 * time.Second)
+	r.passes(`assert(#kv.lookup("t", "default") == 0 and kv.ttl("t", "n") == nil)
+		assert(table.concat(kv.keys("t"), " ") == "forever long renewed" and kv.count("t") == 3)
+		assert(kv.incr("t", "n") == 1 and kv.insert_new("t", {default = 2}))
+		kv.insert("bag", {k = "new"}) assert(#kv.lookup("bag", "k") == 1 and kv.ttl("bag", "k") == math.huge)`)
+	r.fails(`kv.insert("t", {a = 1}, 0) -- want a ttl above 0
+		kv.expire("t", "a", 0/0) -- want a ttl above 0
+		kv.ensure_table{name = "x", ttl = "1h"} -- want a ttl above 0
+		kv.ensure_table{name = "x", persistent = "yes"} -- want true or false
+		kv.incr("t", 0/0) -- the key is NaN`)
+	now = now.Add(time.Hour)
+	r.passes(`kv.delete("t", "forever") kv.delete("bag", "k") assert(kv.count("t") == 0)`)
+	if used := r.KV.used.Load(); used != 2*kvTableCost+4 {
+		t.Errorf("%d bytes are in use", used)
+	}
+}
+
+// TestKV_ExpiredKeysMakeRoom: also those of a table that is no longer used.
+func TestKV_ExpiredKeysMakeRoom(t *testing.T) {
+	r, now := newRig(t), time.Unix(1e9, 0)
+	r.Config.KVMaxMemory = 64 << 10
+	r.SetClock(func() time.Time { return now })
+	r.fails(`kv.ensure_table{name = "a", ttl = 1} kv.ensure_table{name = "b"} for i = 1, 1e4 do kv.incr("a", i) end -- the tables are full`)
+	now = now.Add(time.Second)
+	r.passes(`kv.insert("b", {k = ("x"):rep(6e4)})`)
+}
+
+func TestKV_Iteration(t *testing.T) {
+	newRig(t).passes(`kv.ensure_table{name = "t"} kv.ensure_table{name = "bag", type = "bag"}
+		kv.insert("t", {["d/2"] = 2, ["d/1"] = {1}, ["d/3"] = 3, other = 4, [7] = false})
+		local seen = {}
+		for k, v in kv.pairs("t", "d/") do
+			seen[#seen + 1] = k .. "=" .. type(v)
+			kv.delete("t", "d/2") kv.insert("t", {["d/4"] = 4})
+		end
+		assert(table.concat(seen, " ") == "d/1=table d/3=number", table.concat(seen, " "))
+		assert(table.concat(kv.keys("t"), " ") == "7 d/1 d/3 d/4 other")
+		kv.insert("bag", {k = 1}) kv.insert("bag", {k = 2})
+		for k, v in kv.pairs("bag") do assert(k == "k" and #v == 2) end`)
+}
+
+// memoryRecords implements Records.
+type memoryRecords struct {
+	mu      sync.Mutex
+	records map[string][]byte
+	fails   error
+	result  error // as it was last reported
+}
+
+func (m *memoryRecords) LoadRecords(f func(string, []byte)) error {
+	for name, value := range m.records {
+		f(name, value)
+	}
+	return nil
+}
+
+func (m *memoryRecords) SaveRecords(changes map[string][]byte) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.fails == nil {
+		maps.Copy(m.records, changes)
+		maps.DeleteFunc(m.records, func(_ string, value []byte) bool { return value == nil })
+	}
+	return m.fails
+}
+
+// after lets time pass, and returns the number of records and the last result. Saving then fails with next.
+func (m *memoryRecords) after(d time.Duration, next error) (records int, result error) {
+	<-time.After(d)
+	synctest.Wait()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.fails = next
+	return len(m.records), m.result
+}
+
+func (m *memoryRecords) open(t *testing.T) *rig {
+	r := newRig(t)
+	var err error
+	if r.KV, err = OpenKV(&r.Config, m, func(err error) { m.mu.Lock(); m.result = err; m.mu.Unlock() }); err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestKV_Persistence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, full := &memoryRecords{records: map[string][]byte{}}, errors.New("the disk is full")
+		r := m.open(t)
+		r.passes(`kv.ensure_table{name = "volatile"} kv.insert("volatile", {k = 1})
+			kv.ensure_table{name = "p"} kv.insert("p", {before = 1}) kv.ensure_table{name = "p", persistent = true} kv.ensure_table{name = "p"}
+			kv.insert("p", {nested = {1, nil, "\0\255", x = {[true] = -0.5}}, gone = 1}) kv.incr("p", 0) kv.insert("p", {short = 1}, 5) kv.insert("p", {long = 1}, 60)
+			kv.ensure_table{name = "bag", type = "bag", persistent = true} kv.insert("bag", {k = {1}}) kv.insert("bag", {k = 2})`)
+		if n, err := m.after(saveInterval, full); n != 7 || err != nil {
+			t.Fatalf("got %d records, %v", n, err)
+		}
+		r.passes(`kv.delete("p", "gone") kv.incr("p", -1 * tonumber("0"))`)
+		r.DryRun().KV.table("p").clear()
+		if n, err := m.after(5*saveInterval/2, nil); n != 7 || err != full {
+			t.Fatalf("while the store fails: got %d records, %v", n, err)
+		}
+		if n, err := m.after(13*saveInterval/2, nil); n != 6 || err != nil {
+			t.Fatalf("after the failure: got %d records, %v", n, err)
+		}
+
+		r = m.open(t)
+		r.passes(`assert(not pcall(kv.count, "volatile"))
+			assert(table.concat(kv.keys("p"), " ") == "0 before long nested" and kv.lookup("p", 0)[1] == 2 and kv.ttl("p", "long") == 50)
+			local v = kv.lookup("p", "nested")[1] assert(v[1] == 1 and v[3] == "\0\255" and v.x[true] == -0.5)
+			kv.insert("bag", {k = {1}}) assert(#kv.lookup("bag", "k") == 2)
+			kv.delete_all("bag") kv.ensure_table{name = "p", persistent = false} assert(kv.count("p") == 4) kv.delete_all("p")`)
+		if n, _ := m.after(saveInterval, nil); n != 0 || r.KV.used.Load() != 2*kvTableCost+4 {
+			t.Errorf("%d records and %d bytes are left", n, r.KV.used.Load())
+		}
+	})
+}
