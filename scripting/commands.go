@@ -40,17 +40,18 @@ become due; a line may have just this field.
 FILE may be a module in WebAssembly, NAME.wasm, as well.
 
 lunemq script stubs prints annotations for editors that use LuaLS. stubs c prints
-the header lunemq.h for modules in C, stubs go the types for modules in Go.
+the header lunemq.h for modules in C, stubs go and stubs rust the types for
+modules in Go and Rust.
 
 Exit status: 0 all answers were as expected, 1 some were not or no hook was called,
 2 wrong usage.
 `
 
 // stubGenerators maps the arguments of lunemq script stubs to their generators.
-var stubGenerators = map[string]func(io.Writer) error{"stubs": stubs.Lua, "stubs c": stubs.C, "stubs go": stubs.Go}
+var stubGenerators = map[string]func(io.Writer) error{"stubs": stubs.Lua, "stubs c": stubs.C, "stubs go": stubs.Go, "stubs rust": stubs.Rust}
 
 func (p *plugin) Subcommands() []broker.Subcommand {
-	return []broker.Subcommand{{Name: "script", Args: "test FILE [--events FILE] | stubs [c | go]", Summary: "Run a script's hooks outside the broker", Run: p.script}}
+	return []broker.Subcommand{{Name: "script", Args: "test FILE [--events FILE] | stubs [c | go | rust]", Summary: "Run a script's hooks outside the broker", Run: p.script}}
 }
 
 // script implements lunemq script.

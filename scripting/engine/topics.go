@@ -9,6 +9,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
+	"github.com/lunemq/lunemq/scripting/wasm"
 )
 
 // hookTopics has the topic filters that a script declares, by slot. Only hooks of hook.MessagePoints have any.
@@ -30,8 +31,20 @@ func (t *hookTopics) set(point string, filters topic.Filters) error {
 	return filters.Validate()
 }
 
+// ask reads the topic filters of a module in WebAssembly.
+func (t *hookTopics) ask(name string, in *wasm.Instance) error {
+	filters, declared, err := in.TopicFilters(maxFilters)
+	if err == nil && declared {
+		err = t.set("", filters)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: topic filters: %w", name, err)
+	}
+	return nil
+}
+
 // read reads the global topic_filters of a script in Lua: an array of filters, or such arrays by hook point.
-func (t *hookTopics) read(global lua.LValue) (err error) {
+func (t *hookTopics) read(global lua.LValue) error {
 	if global == lua.LNil {
 		return nil
 	}

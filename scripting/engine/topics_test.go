@@ -8,6 +8,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/scripting/wasm/wasmtest"
 )
 
 // TestTopicFilters_PerScript: each script has its own filters, only those of a script that waits send messages to
@@ -98,5 +99,23 @@ func TestUnifiedHooks(t *testing.T) {
 	}
 	if strings.Contains(r.log.String(), "level=WARN") {
 		t.Errorf("got a warning: %s", r.log.String())
+	}
+}
+
+func TestTopicFilters_Wasm(t *testing.T) {
+	module := func(data string) map[string]string {
+		return map[string]string{"a.wasm": string(wasmtest.Module{Data: data, Functions: []wasmtest.Function{
+			wasmtest.Hook("auth_on_publish", wasmtest.Answer(1, 0)...),
+			{Name: "lunemq_topic_filters", Results: []byte{wasmtest.I32}, Body: wasmtest.Const(wasmtest.DataAt)}}}.Bytes())}
+	}
+	r := start(t, module(wasmtest.Cells(wasmtest.DataAt+8, 0)+"a/#"))
+	if publishTo(r, "a/b").Decision != hook.OK || publishTo(r, "b").Decision != hook.Next {
+		t.Error("the filter is not applied")
+	}
+	for data, want := range map[string]string{wasmtest.Cells(0): "want 1 to 100", wasmtest.Cells(1 << 31): "inside the memory",
+		wasmtest.Cells(wasmtest.DataAt+8, 0) + "a#": `"a#"`} {
+		if err := start(t, module(data)).Problem("a.wasm"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
 	}
 }

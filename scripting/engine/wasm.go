@@ -81,6 +81,9 @@ func (p wasmProgram) load(v *version) (runner, properties, error) {
 	if set.keep = set.states != 0; err == nil && (set.states < 0 || set.states > maxStates) {
 		err = fmt.Errorf("%s: lunemq_instances returned %d, want a number from 0 to %d", v.name, set.states, maxStates)
 	}
+	if err == nil {
+		err = set.topics.ask(v.name, in)
+	}
 	if in.Reset(); err != nil {
 		in.Close()
 		return nil, set, err

@@ -45,11 +45,33 @@ typedef uint64_t lunemq_answer;
 /* Functions that the broker needs. */
 LUNEMQ_HOOK(lunemq_abi) uint32_t lunemq_abi(void) { return %d; }
 
+/* The buffer for arguments comes from malloc if the module has one: some versions of it take all memory that exists at
+   their first call, also pages that others have added. A module with another allocator of that kind defines
+   LUNEMQ_OWN_BUFFER and exports lunemq_buffer itself. */
+#ifndef LUNEMQ_OWN_BUFFER
+static void *lunemq_malloc(size_t size) __attribute__((weakref("malloc")));
+static void lunemq_free(void *p) __attribute__((weakref("free")));
+
 LUNEMQ_HOOK(lunemq_buffer) void *lunemq_buffer(uint32_t size) {
+  static void *buffer;
+  if (lunemq_malloc) {
+    if (lunemq_free && buffer) lunemq_free(buffer);
+    if (!(buffer = lunemq_malloc(size))) __builtin_trap();
+    return buffer;
+  }
   size_t pages = __builtin_wasm_memory_grow(0, size / 65536 + 1);
   if (pages == (size_t)-1) __builtin_trap();
   return (void *)(pages * 65536);
 }
+#endif
+
+/* Declares topic filters, such as LUNEMQ_TOPIC_FILTERS("plant/+/temp", "alerts/#"). Hooks are then only called for
+   messages that match one of them. */
+#define LUNEMQ_TOPIC_FILTERS(...) \
+  LUNEMQ_HOOK(lunemq_topic_filters) const char *const *lunemq_topic_filters(void) { \
+    static const char *const list[] = {__VA_ARGS__, NULL}; \
+    return list; \
+  }
 
 /* lunemq_log writes a line to the log of the broker. */
 __attribute__((import_module("wasi_snapshot_preview1"), import_name("fd_write")))

@@ -91,6 +91,8 @@ func compile(name string, binary []byte, o Options, cfg wazero.RuntimeConfig) (*
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+	// The offsets in DWARF are those of the code without the counter, and would name wrong lines.
+	cfg = cfg.WithDebugInfoEnabled(false)
 	ctx := context.Background()
 	m := &Module{o: o, name: name, runtime: wazero.NewRuntimeWithConfig(ctx, cfg)}
 	_, err = wasi_snapshot_preview1.Instantiate(charging(ctx), m.runtime)
@@ -135,6 +137,9 @@ func (m *Module) check() error {
 		return err
 	}
 	if err := signature(exports, exportInstances, false, nil, i32); err != nil {
+		return err
+	}
+	if err := signature(exports, exportFilters, false, nil, i32); err != nil {
 		return err
 	}
 	m.hooks, m.exports = make([]*layout.Hook, len(m.o.Hooks)), make([]string, len(m.o.Hooks))

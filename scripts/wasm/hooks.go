@@ -7,7 +7,7 @@ package wasm
 import "structs"
 
 // version is the version of the types below.
-const version = 1
+const version = 2
 
 // UserProperty is a part of another type.
 type UserProperty struct {
@@ -70,11 +70,13 @@ func (r *OnAuthModifiersProperties) encode(c *cells) {
 type OnAuthModifiers struct {
 	ReasonCode *int // success, continue_authentication, or a reason code that refuses the client
 	Properties *OnAuthModifiersProperties
+	ExpireAt   *int // Unix time at which the credential expires and the connection is closed, unless the client re-authenticates
 }
 
 func (r *OnAuthModifiers) encode(c *cells) {
 	c.integer(r.ReasonCode)
 	object(c, r.Properties)
+	c.integer(r.ExpireAt)
 }
 
 // AuthOnRegister is the arguments of auth_on_register.
@@ -134,6 +136,7 @@ type AuthOnRegisterModifiers struct {
 	SharedSubscriptionPolicy *string // how the client's messages are distributed in shared subscriptions
 	Properties               *AuthOnRegisterModifiersProperties
 	CleanSession             *bool // replaces the clean session flag
+	ExpireAt                 *int  // Unix time at which the credential expires and the connection is closed, unless the client re-authenticates
 }
 
 func (r *AuthOnRegisterModifiers) encode(c *cells) {
@@ -152,6 +155,7 @@ func (r *AuthOnRegisterModifiers) encode(c *cells) {
 	c.text(r.SharedSubscriptionPolicy)
 	object(c, r.Properties)
 	c.boolean(r.CleanSession)
+	c.integer(r.ExpireAt)
 }
 
 // AuthOnRegisterRefusalProperties is a part of another type.
@@ -394,6 +398,34 @@ func (r *OnDeliverModifiers) encode(c *cells) {
 	c.text(r.Payload)
 	object(c, r.Properties)
 }
+
+// OnSink is the arguments of on_sink.
+type OnSink struct {
+	_          structs.HostLayout
+	Sink       Text   // name of the sink
+	ID         Text   // identifies the message; the same in every repeat
+	Mountpoint Text   // mountpoint, usually empty
+	ClientID   Text   // client identifier
+	QoS        Number // 0, 1 or 2
+	Topic      Text   // topic name
+	Payload    Text   // payload, any bytes
+	Retain     Number // retain flag
+	Properties Object[AuthOnPublishProperties]
+}
+
+// OnSinkModifiers is what on_sink may change.
+type OnSinkModifiers struct {
+	Topic   *string // replaces the topic name
+	Payload *string // replaces the payload
+}
+
+func (r *OnSinkModifiers) encode(c *cells) {
+	c.text(r.Topic)
+	c.text(r.Payload)
+}
+
+// OnMessageAcked is the arguments of on_message_acked.
+type OnMessageAcked = AuthOnPublish
 
 // OnOfflineMessage is the arguments of on_offline_message.
 type OnOfflineMessage struct {

@@ -31,13 +31,35 @@ typedef uint64_t lunemq_answer;
 #define LUNEMQ_REFUSE_WITH(refusal) (LUNEMQ_REFUSE | (lunemq_answer)(uintptr_t)(refusal) << 32)
 
 /* Functions that the broker needs. */
-LUNEMQ_HOOK(lunemq_abi) uint32_t lunemq_abi(void) { return 1; }
+LUNEMQ_HOOK(lunemq_abi) uint32_t lunemq_abi(void) { return 2; }
+
+/* The buffer for arguments comes from malloc if the module has one: some versions of it take all memory that exists at
+   their first call, also pages that others have added. A module with another allocator of that kind defines
+   LUNEMQ_OWN_BUFFER and exports lunemq_buffer itself. */
+#ifndef LUNEMQ_OWN_BUFFER
+static void *lunemq_malloc(size_t size) __attribute__((weakref("malloc")));
+static void lunemq_free(void *p) __attribute__((weakref("free")));
 
 LUNEMQ_HOOK(lunemq_buffer) void *lunemq_buffer(uint32_t size) {
+  static void *buffer;
+  if (lunemq_malloc) {
+    if (lunemq_free && buffer) lunemq_free(buffer);
+    if (!(buffer = lunemq_malloc(size))) __builtin_trap();
+    return buffer;
+  }
   size_t pages = __builtin_wasm_memory_grow(0, size / 65536 + 1);
   if (pages == (size_t)-1) __builtin_trap();
   return (void *)(pages * 65536);
 }
+#endif
+
+/* Declares topic filters, such as LUNEMQ_TOPIC_FILTERS("plant/+/temp", "alerts/#"). Hooks are then only called for
+   messages that match one of them. */
+#define LUNEMQ_TOPIC_FILTERS(...) \
+  LUNEMQ_HOOK(lunemq_topic_filters) const char *const *lunemq_topic_filters(void) { \
+    static const char *const list[] = {__VA_ARGS__, NULL}; \
+    return list; \
+  }
 
 /* lunemq_log writes a line to the log of the broker. */
 __attribute__((import_module("wasi_snapshot_preview1"), import_name("fd_write")))
@@ -86,6 +108,7 @@ typedef struct {
 typedef struct {
   lunemq_number reason_code; /* success, continue_authentication, or a reason code that refuses the client */
   const lunemq_on_auth_modifiers_properties *properties; uint32_t properties_given;
+  lunemq_number expire_at; /* Unix time at which the credential expires and the connection is closed, unless the client re-authenticates */
 } lunemq_on_auth_modifiers;
 
 /* The arguments of auth_on_register */
@@ -132,6 +155,7 @@ typedef struct {
   lunemq_text shared_subscription_policy; /* how the client's messages are distributed in shared subscriptions */
   const lunemq_auth_on_register_modifiers_properties *properties; uint32_t properties_given;
   lunemq_number clean_session; /* replaces the clean session flag */
+  lunemq_number expire_at; /* Unix time at which the credential expires and the connection is closed, unless the client re-authenticates */
 } lunemq_auth_on_register_modifiers;
 
 typedef struct {
@@ -266,6 +290,28 @@ typedef struct {
   lunemq_text payload; /* replaces the payload */
   const lunemq_on_deliver_modifiers_properties *properties; uint32_t properties_given;
 } lunemq_on_deliver_modifiers;
+
+/* The arguments of on_sink */
+typedef struct {
+  lunemq_text sink; /* name of the sink */
+  lunemq_text id; /* identifies the message; the same in every repeat */
+  lunemq_text mountpoint; /* mountpoint, usually empty */
+  lunemq_text client_id; /* client identifier */
+  lunemq_number qos; /* 0, 1 or 2 */
+  lunemq_text topic; /* topic name */
+  lunemq_text payload; /* payload, any bytes */
+  lunemq_number retain; /* retain flag */
+  const lunemq_auth_on_publish_properties *properties; uint32_t properties_given;
+} lunemq_on_sink;
+
+/* What on_sink may change */
+typedef struct {
+  lunemq_text topic; /* replaces the topic name */
+  lunemq_text payload; /* replaces the payload */
+} lunemq_on_sink_modifiers;
+
+/* The arguments of on_message_acked */
+typedef lunemq_auth_on_publish lunemq_on_message_acked;
 
 /* The arguments of on_offline_message */
 typedef struct {

@@ -67,7 +67,8 @@ func startShell(t *testing.T, dir string) *shell {
 	cmd := exec.Command("bash", "--norc")
 	cmd.Dir, cmd.Stdout, cmd.SysProcAttr = dir, w, &syscall.SysProcAttr{Setsid: true}
 	// The lock for heavy jobs is in TMPDIR, and make integration holds the usual one. QUICK shortens make bench-peers.
-	cmd.Env = append(os.Environ(), "TMPDIR="+s.scratch, "SNMP_PERSISTENT_DIR="+s.scratch, "QUICK=1")
+	cmd.Env = append(os.Environ(), "TMPDIR="+s.scratch, "SNMP_PERSISTENT_DIR="+s.scratch, "QUICK=1",
+		"PATH=/opt/conda-forge-rust/bin:"+os.Getenv("PATH")) // .ci/run installs Rust with its target for WebAssembly there
 	input, err := cmd.StdinPipe()
 	if err == nil {
 		err = cmd.Start()

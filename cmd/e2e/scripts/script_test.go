@@ -48,9 +48,10 @@ var rewriteStubs = flag.Bool("rewrite-stubs", false, "write the files of lunemq 
 // TestStubs: the files for authors of scripts agree with the catalogues.
 func TestStubs(t *testing.T) {
 	for file, what := range map[string]struct{ words, want string }{
-		e2etest.Path("scripts/stubs/lunemq.lua"): {"stubs", "---@class lunemq.auth_on_publish_m5 redis.cmd( kv.insert( ---@field on_deliver_m5?"},
-		e2etest.Path("scripts/wasm/lunemq.h"):    {"stubs c", "lunemq_auth_on_publish_modifiers; lunemq_on_client_gone;"},
-		e2etest.Path("scripts/wasm/hooks.go"):    {"stubs go", "AuthOnPublishModifiers OnClientGone"},
+		e2etest.Path("scripts/stubs/lunemq.lua"):       {"stubs", "---@class lunemq.auth_on_publish_m5 redis.cmd( kv.insert( ---@field on_deliver_m5?"},
+		e2etest.Path("scripts/wasm/lunemq.h"):          {"stubs c", "lunemq_auth_on_publish_modifiers; lunemq_on_client_gone;"},
+		e2etest.Path("scripts/wasm/rust/src/hooks.rs"): {"stubs rust", "AuthOnPublishModifiers OnMessageAcked"},
+		e2etest.Path("scripts/wasm/hooks.go"):          {"stubs go", "AuthOnPublishModifiers OnClientGone"},
 	} {
 		out, status := e2etest.Command(append([]string{"script"}, strings.Fields(what.words)...)...)
 		if status != 0 {
