@@ -10,7 +10,7 @@ import (
 var alarmUnsaved = alarm.New(alarm.Entry{Text: "script_kv_unsaved", Number: 75, Severity: alarm.Warning,
 	Help:    "Changes of persistent kv tables cannot be saved. Scripts still see them, but a restart would lose them. The broker tries again every second. Clears when they are saved.",
 	Remedy:  "repair the store or free disk space before the next restart",
-	Command: "alarms show"})
+	Command: "alarm show"})
 
 // openKV returns the tables of the library kv. They outlive the engine, so that scripts of a stopped engine and of its
 // successor never write the same records from different copies.

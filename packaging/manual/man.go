@@ -31,7 +31,7 @@ var manPages = []manPage{
 	{"lunemq-auth.7", "authentication, users and ACLs in LuneMQ", []string{"guides/authentication.md", "guides/users.md", "guides/dynamic-security.md"}},
 	{"lunemq-tls.7", "TLS and client certificates in LuneMQ", []string{"guides/tls.md"}},
 	{"lunemq-hardening.7", "secure a LuneMQ broker, and its firewall ports", []string{"guides/hardening.md", "guides/firewall.md"}},
-	{"lunemq-lua.7", "Lua scripts, hooks and libraries of LuneMQ", []string{"guides/lua.md", "guides/timers.md", "reference/hooks.md", "reference/lua-api.md"}},
+	{"lunemq-lua.7", "Lua scripts, hooks and libraries of LuneMQ", []string{"guides/lua.md", "guides/timers.md", "guides/codecs.md", "reference/hooks.md", "reference/lua-api.md"}},
 	{"lunemq-webhooks.7", "webhooks of LuneMQ", []string{"guides/webhooks.md", "reference/hooks.md"}},
 	{"lunemq-wasm.7", "WebAssembly plugins for LuneMQ", []string{"guides/webassembly.md"}},
 	{"lunemq-bridge.7", "bridge LuneMQ to other MQTT brokers", []string{"guides/bridges.md"}},

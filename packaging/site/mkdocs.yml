@@ -77,6 +77,7 @@ nav:
   - Integration:
       - guides/lua.md
       - guides/timers.md
+      - guides/codecs.md
       - guides/webhooks.md
       - guides/webassembly.md
       - guides/sinks.md
