@@ -8,6 +8,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/ban"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
 	"github.com/lunemq/lunemq/broker/plugins/dashboard"
+	"github.com/lunemq/lunemq/broker/plugins/delayed"
 	"github.com/lunemq/lunemq/broker/plugins/doctor"
 	"github.com/lunemq/lunemq/broker/plugins/explain"
 	"github.com/lunemq/lunemq/broker/plugins/httpapi"
@@ -42,6 +43,7 @@ func plugins() []broker.Plugin {
 		bridge.Plugin(),
 		sink.Plugin(targets.All()...),
 		tenant.Plugin(),
+		delayed.Plugin(),
 		httppub.Plugin(),
 		httpapi.Plugin(),
 		dashboard.Plugin(),

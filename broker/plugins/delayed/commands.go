@@ -1,0 +1,122 @@
+package delayed
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/mqtt/topic"
+	"github.com/lunemq/lunemq/broker/spool"
+)
+
+var (
+	showColumns   = []string{"node", "id", "due", "topic", "qos", "retain", "size", "client_id", "mountpoint", "arrived"}
+	deleteColumns = []string{"node", "cancelled"}
+)
+
+// Commands implements broker.CommandProvider.
+func (p *plugin) Commands(host *broker.Host) []admin.Command {
+	selectors := []admin.Arg{
+		{Name: "id", Doc: "only the message with this ID"},
+		{Name: "topic", Doc: "only messages whose final topic matches this filter; # is all"},
+		{Name: "client-id", Doc: "only messages that this client has published"},
+	}
+	mountpoint := admin.Flag{Name: "mountpoint", Short: "m", Kind: admin.FlagValue, Doc: "only messages of this mountpoint (default: of all)"}
+	return []admin.Command{
+		{
+			Path: "delayed show", Doc: "Show delayed messages, the next one first", Args: selectors,
+			Flags:   []admin.Flag{mountpoint, {Name: "limit", Short: "l", Kind: admin.FlagValue, Doc: "messages of each node (default 100)"}},
+			Columns: showColumns, Timeline: "due", Scope: admin.ScopeAllByDefault, PerNode: true,
+			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) { return show(ctx, c, host.Node(ctx)) },
+		},
+		{
+			Path: "delayed delete", Args: selectors, Flags: []admin.Flag{mountpoint}, Changes: true,
+			Doc: "Cancel delayed messages\n\n" +
+				"It needs id=, topic= or client-id=; a message must match all that are given. A message\n" +
+				"that is counted as cancelled is not published.",
+			Columns: deleteColumns, Scope: admin.ScopeAllByDefault, PerNode: true,
+			Compare: func(t *admin.Table, _ []string) { noteIfNone(t) },
+			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
+				return p.cancel(ctx, c, host.Node(ctx))
+			},
+		},
+	}
+}
+
+// selection returns the test for the messages that a call is about.
+func selection(c *admin.Call) (match func(*spool.Entry) bool, err error) {
+	var id spool.ID
+	text, filter, client := c.Arg("id"), c.Arg("topic"), c.Arg("client-id")
+	if text != "" {
+		id, err = spool.ParseID(text)
+	}
+	if err == nil && filter != "" {
+		err = topic.ValidateFilter(filter, 0)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", admin.ErrUsage, err)
+	}
+	mountpoint, oneMountpoint := c.Flag("mountpoint")
+	return func(e *spool.Entry) bool {
+		m := e.Message
+		return (text == "" || e.ID == id) && (filter == "" || topic.Match(filter, m.Topic)) &&
+			(client == "" || m.Publisher.ClientID == client) && (!oneMountpoint || m.Mountpoint == mountpoint)
+	}, nil
+}
+
+func show(ctx context.Context, c *admin.Call, n *broker.Node) (admin.Result, error) {
+	match, err := selection(c)
+	if err != nil {
+		return nil, err
+	}
+	limit, err := c.Int("limit", 100, 1)
+	if err != nil {
+		return nil, err
+	}
+	t := admin.Table{Columns: showColumns}
+	err = n.Schedule(name).Each(func(e spool.Entry) bool {
+		switch m := e.Message; {
+		case !match(&e):
+		case len(t.Rows) == limit:
+			t.Note = "more messages match; see --limit"
+			return false
+		default:
+			t.Rows = append(t.Rows, []any{n.Name(), e.ID.String(), e.Due.Truncate(time.Second), m.Topic, int(m.QoS), m.Retain,
+				len(m.Payload), m.Publisher.ClientID, m.Mountpoint, e.Time().Truncate(time.Second)})
+		}
+		return ctx.Err() == nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return t, ctx.Err()
+}
+
+func (p *plugin) cancel(ctx context.Context, c *admin.Call, n *broker.Node) (admin.Result, error) {
+	if c.Arg("id")+c.Arg("topic")+c.Arg("client-id") == "" {
+		return nil, fmt.Errorf("%w: delayed delete needs id=, topic= or client-id=; topic=# cancels all messages", admin.ErrUsage)
+	}
+	match, err := selection(c)
+	if err != nil {
+		return nil, err
+	}
+	count, err := n.Schedule(name).Delete(ctx, match)
+	if p.cancelled.Inc(int64(count)); err != nil {
+		return nil, fmt.Errorf("stopped after %d messages: %w", count, err)
+	}
+	t := admin.Table{Columns: deleteColumns, Rows: [][]any{{n.Name(), count}}}
+	if len(c.Others()) == 0 {
+		noteIfNone(&t)
+	}
+	return t, nil
+}
+
+// noteIfNone makes delayed delete fail if all nodes have answered, and none had such a message.
+func noteIfNone(t *admin.Table) {
+	if !t.Failed && !slices.ContainsFunc(t.Rows, func(row []any) bool { return fmt.Sprint(row[len(row)-1]) != "0" }) {
+		t.Failed, t.Note = true, "no delayed message matches; it may have been published already"
+	}
+}

@@ -1,0 +1,122 @@
+package delayed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/spool"
+	"github.com/lunemq/lunemq/conf"
+	"github.com/lunemq/lunemq/conf/value"
+	"github.com/lunemq/lunemq/telemetry/metric"
+)
+
+// Config has the settings of the plugin. Immutable.
+type Config struct {
+	_        struct{}       `doc:"Delayed messages"`
+	Enabled  bool           `key:"delayed.enabled" default:"on" reload:"live" doc:"Accept messages to $delayed/SECONDS/TOPIC, and publish them to TOPIC after that delay. With off they are refused; those that are already stored are still published."`
+	MaxDelay time.Duration  `key:"delayed.max_delay" default:"42949669" unit:"s" range:"1s..3650d" reload:"live" doc:"Refuse delayed messages that are due later than this. The default is about 497 days, as in EMQX."`
+	MaxBytes value.ByteSize `key:"delayed.max_bytes" default:"100MB" range:"1KB.." reload:"live" doc:"Limit of the delayed messages that each node stores. One user can use 90 % of it, and less while others use it too. Further messages are refused."`
+}
+
+// name is that of the plugin, its service and its spool.
+const name = "delayed"
+
+// prefix begins the topic names of delayed messages.
+const prefix = "$delayed/"
+
+// firstTimestamp is the lowest number that is a Unix time and not a delay.
+const firstTimestamp = 42949670
+
+// due returns the time that the level after prefix stands for.
+func (c *Config) due(now time.Time, level string) (time.Time, error) {
+	n, err := strconv.ParseUint(level, 10, 32)
+	if errors.Is(err, strconv.ErrSyntax) {
+		return now, errors.New("the topic must be " + prefix + "SECONDS/TOPIC, with a whole number of seconds or a Unix time")
+	}
+	due := now.Add(time.Duration(n) * time.Second)
+	if n >= firstTimestamp {
+		due = time.Unix(int64(n), 0)
+	}
+	if err != nil || due.Sub(now) > c.MaxDelay {
+		return now, fmt.Errorf("the delay is longer than delayed.max_delay, %d seconds", c.MaxDelay/time.Second)
+	}
+	return due, nil
+}
+
+// Plugin returns the plugin delayed.
+func Plugin() broker.Plugin { return new(plugin) }
+
+type plugin struct {
+	host                 *broker.Host
+	config               Config
+	published, cancelled metric.Counter
+}
+
+func (*plugin) Name() string               { return name }
+func (*plugin) Settings() []any            { return []any{&Config{}} }
+func (*plugin) Stop(context.Context) error { return nil }
+
+func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
+	p.host, p.config = host, Config{}
+	return p.Reload(ctx)
+}
+
+func (p *plugin) Reload(context.Context) error {
+	c := conf.Section[Config](p.host.Config())
+	if *c == p.config {
+		return nil
+	}
+	schedule := spool.ScheduleConfig{Name: name, MaxBytes: int64(c.MaxBytes), Due: c.due}
+	if c.Enabled {
+		schedule.Prefix = prefix
+	}
+	if err := p.host.SetService(name, broker.Service{Schedules: []spool.ScheduleConfig{schedule}, Run: p.run}); err != nil {
+		return err
+	}
+	p.config = *c
+	return nil
+}
+
+// retryAfter is the pause after a node could not publish.
+const retryAfter = 250 * time.Millisecond
+
+// run publishes the messages of a node when they are due.
+func (p *plugin) run(ctx context.Context, n *broker.Node) {
+	s, failing := n.Schedule(name), false
+	for {
+		published, err := 0, s.Wait(ctx)
+		if err == nil {
+			published, err = n.PublishDue(ctx, s)
+		}
+		if err == nil {
+			p.published.Inc(int64(published))
+			failing = false
+			continue
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		if !failing {
+			p.host.Log.Warn("delayed messages are due but cannot be published yet; they are kept", "node", n.Name(), "err", err)
+		}
+		failing = true
+		select {
+		case <-time.After(retryAfter):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Metrics implements broker.MetricProvider. The backlog and the refusals are those of the spool.
+func (p *plugin) Metrics() []metric.Definition {
+	return []metric.Definition{
+		{Name: "delayed_published", OID: "28.1", Unit: "messages", Instrument: &p.published,
+			Help: "Delayed messages that were published when they were due."},
+		{Name: "delayed_cancelled", OID: "28.2", Unit: "messages", Instrument: &p.cancelled,
+			Help: "Delayed messages that were cancelled with delayed delete."},
+	}
+}
