@@ -122,18 +122,27 @@ func (s *Set) Import(from uint64, data []byte, decline bool) error {
 	if err != nil || bytes.Equal(last, data[:8]) {
 		return err
 	}
-	if err = s.store.Refuses(true); decline || s.sealed.Load() {
-		err = ErrLeaving
+	if err := s.Declines(decline); err != nil {
+		return err
 	}
 	var b store.Batch
-	if err == nil {
-		err = s.unpack(data, &b)
-	}
-	if err != nil {
+	if err := s.unpack(data, &b); err != nil {
 		return fmt.Errorf("%w: %w", ErrDeclined, err)
 	}
 	b.PinRecord(name, bytes.Clone(data[:8]))
 	return s.commit(&b)
+}
+
+// Declines returns the error with which Import would decline a new parcel now, or nil.
+func (s *Set) Declines(decline bool) error {
+	err := s.store.Refuses(true)
+	if decline || s.sealed.Load() {
+		err = ErrLeaving
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrDeclined, err)
+	}
+	return nil
 }
 
 // unpack adds the entries of a parcel to b.

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -205,7 +206,7 @@ func (c *Commands) mayDepart(ctx context.Context, kill bool) error {
 func (c *Commands) empty(ctx context.Context) error {
 	n := c.Node
 	began, all := time.Now(), n.Registry.Len()
-	for round := 0; ; round++ {
+	for round, unmoved := 0, ""; ; round++ {
 		var names []string
 		n.Registry.Each(func(x *registry.Client) bool {
 			if n.Registry.Disconnect(time.Now(), x.Key(), mqtt.UseAnotherServer, false); x.Persistent() {
@@ -222,9 +223,12 @@ func (c *Commands) empty(ctx context.Context) error {
 			why = c.unfinished()
 		}
 		if why == "" { // last, because the wills of its clients may still have been appended
-			if why = c.spools.Move(ctx); why == "" {
-				why = c.unfinished()
+			if why = c.spools.Move(ctx); why == "" || unmoved == "" || ctx.Err() == nil {
+				unmoved = why
 			}
+		}
+		if why == "" {
+			why = c.unfinished()
 		}
 		if why == "" {
 			return nil
@@ -235,7 +239,8 @@ func (c *Commands) empty(ctx context.Context) error {
 		if left := n.Registry.Len(); left > 0 {
 			return fmt.Errorf("%d of %d sessions remain on this node after %v; run the command again to continue", left, all, time.Since(began).Round(time.Second))
 		}
-		return fmt.Errorf("this node is not done yet: %s; run the command again to continue", why)
+		// The timeout may have interrupted the last round, which then does not tell the cause.
+		return fmt.Errorf("this node is not done yet: %s; run the command again to continue", cmp.Or(unmoved, why))
 	}
 }
 

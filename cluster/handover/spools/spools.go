@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,9 +38,13 @@ func New(n *local.Node, m *members.Members, calls *call.Calls) *Mover {
 	return x
 }
 
-// receive handles call.Parcel. The answer is empty, or the reason why this node declines the parcel.
+// receive handles call.Parcel. The answer is empty, or the reason why this node declines the parcel. An empty parcel
+// only asks for that.
 func (x *Mover) receive(_ context.Context, from membership.Node, parcel []byte, w io.Writer) error {
-	err := x.set.Import(uint64(from), parcel, x.leaving.Load())
+	err := x.set.Declines(x.leaving.Load())
+	if len(parcel) > 0 {
+		err = x.set.Import(uint64(from), parcel, x.leaving.Load())
+	}
 	if errors.Is(err, spool.ErrDeclined) {
 		_, err = io.WriteString(w, err.Error())
 	}
@@ -70,19 +73,26 @@ func (x *Mover) send(ctx context.Context, p *spool.Parcel) (declined string, err
 	}
 	to := membership.Node(p.To)
 	if _, is := x.node.Directory.View().Member(to); !is || to == x.node.Self {
-		declined = "it has left the cluster"
-	} else if !x.members.LinkSpeaks(to, link.Spools) {
-		return "", call.ErrNoLink
-	} else if err := x.calls.Call(ctx, to, call.Parcel, p.Data, func(part []byte) error {
-		declined = string(part)
-		return nil
-	}); err != nil {
+		declined = "not another member of the cluster"
+	} else if declined, err = x.offer(ctx, to, p.Data); err != nil {
 		return "", err
 	}
 	if declined != "" {
 		return declined, x.set.TakeBack(p)
 	}
 	return "", x.set.Delivered(p)
+}
+
+// offer calls receive on a node.
+func (x *Mover) offer(ctx context.Context, to membership.Node, parcel []byte) (declined string, err error) {
+	if !x.members.LinkSpeaks(to, link.Spools) {
+		return "", call.ErrNoLink
+	}
+	err = x.calls.Call(ctx, to, call.Parcel, parcel, func(part []byte) error {
+		declined = string(part)
+		return nil
+	})
+	return declined, err
 }
 
 // Begin ends the services of this node, which is about to leave. The caller calls Abort if it stays.
@@ -114,16 +124,17 @@ const sealBelow = 8 << 20
 // Move moves all spools, after Begin. It returns what remains to be done, "" = nothing: then the spools are empty and
 // refuse new messages.
 func (x *Mover) Move(ctx context.Context) (remains string) {
-	targets, refusal := x.targets(), "no other node with this version of LuneMQ is reachable"
+	to := x.node.Self // until a node is needed; Export then only confirms that there is nothing to move
 	for ctx.Err() == nil {
-		if _, bytes := x.set.Backlog(); bytes < sealBelow {
-			x.set.Seal(true)
+		entries, bytes := x.set.Backlog()
+		if entries > 0 && to == x.node.Self {
+			var err error
+			if to, err = x.choose(ctx); err != nil {
+				return x.remains(err.Error())
+			}
 		}
-		to := x.node.Self // without a target, Export only finds out whether there is anything to move
-		if len(targets) > 0 {
-			to = targets[0]
-		} else if x.Remaining() > 0 {
-			return x.remains(refusal)
+		if bytes < sealBelow {
+			x.set.Seal(true)
 		}
 		p, empty, err := x.set.Export(uint64(to))
 		switch {
@@ -134,20 +145,30 @@ func (x *Mover) Move(ctx context.Context) (remains string) {
 		case p == nil:
 			return "messages are still being stored in its spools"
 		}
-		to = membership.Node(p.To)
-		declined, err := x.send(ctx, p)
-		switch {
+		switch declined, err := x.send(ctx, p); {
 		case ctx.Err() != nil:
 		case err != nil:
-			return x.remains(fmt.Sprintf("%s has not confirmed the last of them: %v", x.node.NameOf(to), err))
-		case declined != "" && to == x.node.Self:
-			return x.remains(refusal)
+			return x.remains(fmt.Sprintf("%s has not confirmed the last of them: %v", x.node.NameOf(membership.Node(p.To)), err))
 		case declined != "":
-			targets = slices.DeleteFunc(targets, func(n membership.Node) bool { return n == to })
-			refusal = x.node.NameOf(to) + " has " + declined
+			return x.remains(x.node.NameOf(membership.Node(p.To)) + ": " + declined)
 		}
 	}
 	return x.remains("the time was too short, see --timeout")
+}
+
+// choose returns a node that takes parcels. It asks first, because a parcel that comes back loses its place in the order.
+func (x *Mover) choose(ctx context.Context) (membership.Node, error) {
+	err := errors.New("no other node with this version of LuneMQ is reachable")
+	for _, n := range x.targets() {
+		var declined string
+		if declined, err = x.offer(ctx, n, nil); err == nil && declined == "" {
+			return n, nil
+		} else if err == nil {
+			err = errors.New(declined)
+		}
+		err = fmt.Errorf("%s: %w", x.node.NameOf(n), err)
+	}
+	return 0, err
 }
 
 func (x *Mover) remains(why string) string {
