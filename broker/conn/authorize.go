@@ -297,11 +297,14 @@ var reservedTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.TopicNameInvali
 // something that no client could publish refuses it.
 func (s *Server) MayPublish(ctx context.Context, chain *hook.Chain,
 	q *hook.Publish) (hook.Verdict, *hook.PublishResult) {
-	if !special(q.Message) || s.opened(q.Message) {
+	if !special(q.Message) {
 		return s.askPublish(ctx, chain, q)
 	}
 	if head, target, ok := s.Router.SplitDiverted(q.Message.Topic); ok {
 		return s.mayPublishDiverted(ctx, chain, q, head, target)
+	}
+	if s.opened(q.Message) { // only now: the router diverts a topic even if it is opened
+		return s.askPublish(ctx, chain, q)
 	}
 	if service, plugin := chain.Service(q.Message.Topic); service != nil && !q.Will {
 		return mayRequest(service, plugin, q), nil

@@ -175,6 +175,7 @@ func TestPluginsSeeTheFinalTopic(t *testing.T) {
 			Plugins: []broker.Plugin{brokertest.Hooks("rewriter", hooks)}})
 		sub, pub := connect(b, "sub"), connect(b, "pub")
 		sub.Subscribe(mqtt.AtLeastOnce, "#")
+		b.Server.OpenTopics("bridge", map[string][]string{"": {prefix + "#"}})
 		began := time.Now()
 		if ack := send(pub, prefix+"1/secret", "x"); ack.Code != mqtt.NotAuthorized {
 			t.Errorf("got %+v", ack)
