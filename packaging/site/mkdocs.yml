@@ -83,6 +83,7 @@ nav:
       - guides/sinks.md
       - guides/bridges.md
       - guides/http-publish.md
+      - guides/delayed-publish.md
       - guides/plugins.md
       - guides/embedding.md
   - Migration:
@@ -94,6 +95,7 @@ nav:
       - concepts/sessions.md
       - concepts/delivery.md
       - concepts/queues.md
+      - concepts/spools.md
       - concepts/cluster-guarantees.md
       - concepts/shared-records.md
       - concepts/self-healing.md
