@@ -4,6 +4,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/plugins/acl"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
+	"github.com/lunemq/lunemq/broker/plugins/delayed"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
@@ -15,7 +16,7 @@ import (
 
 // program has the plugins with numbers in the MIB. A test of cmd/lunemq checks that none is missing.
 func program() *broker.Program {
-	return &broker.Program{Plugins: []broker.Plugin{acl.Plugin(), passwd.Plugin(), scripting.Plugin(), webhook.Plugin(), bridge.Plugin(),
+	return &broker.Program{Plugins: []broker.Plugin{acl.Plugin(), passwd.Plugin(), scripting.Plugin(), webhook.Plugin(), bridge.Plugin(), delayed.Plugin(),
 		sink.Plugin()}}
 }
 
