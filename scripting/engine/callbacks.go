@@ -143,8 +143,7 @@ func (c *callbacks) run(previous <-chan struct{}) {
 			return
 		default:
 		}
-		c.begin()
-		t, due := c.resources.First()
+		t, due := c.next()
 		if sleep.Stop(); t != nil {
 			wait := time.Until(due)
 			if wait <= 0 {
@@ -158,15 +157,6 @@ func (c *callbacks) run(previous <-chan struct{}) {
 		case <-c.resources.Changed():
 		case <-c.halted:
 		}
-	}
-}
-
-// begin calls on_start and starts the timers of the top level, unless that has happened.
-func (c *callbacks) begin() {
-	if !c.started {
-		c.started = true
-		c.start()
-		c.resources.Begin()
 	}
 }
 
@@ -206,16 +196,26 @@ func (c *callbacks) fire(t *resources.Timer) {
 	if !fired {
 		c.resources.Fire(t)
 	}
-	subject := c.v.name + " " + onTimer
 	if c.resources.Record(t, err == nil) && c.resources.Failing(t) {
 		c.failing = append(c.failing, t)
-		c.v.engine.deps.Alarms.Raise(AlarmCallback, subject, "it keeps failing: "+err.Error())
+		c.v.engine.deps.Alarms.Raise(AlarmCallback, c.v.name+" "+onTimer, "it keeps failing: "+err.Error())
+	}
+}
+
+// next returns the timer that is due first, or nil. Before that it calls on_start if necessary, and clears the alarm about
+// timers that have succeeded or were cancelled.
+func (c *callbacks) next() (*resources.Timer, time.Time) {
+	if !c.started {
+		c.started = true
+		c.start()
+		c.resources.Begin()
 	}
 	if len(c.failing) > 0 {
 		if c.failing = slices.DeleteFunc(c.failing, func(t *resources.Timer) bool { return !c.resources.Failing(t) }); len(c.failing) == 0 {
-			c.v.engine.deps.Alarms.Clear(AlarmCallback, subject)
+			c.v.engine.deps.Alarms.Clear(AlarmCallback, c.v.name+" "+onTimer)
 		}
 	}
+	return c.resources.First()
 }
 
 // halt stops the timers. A call in progress completes, and on_stop follows.
@@ -346,8 +346,7 @@ func (e *Engine) NextTimer(name string) (due time.Time, ok bool) {
 	if c == nil {
 		return due, false
 	}
-	c.begin()
-	t, due := c.resources.First()
+	t, due := c.next()
 	return due, t != nil
 }
 

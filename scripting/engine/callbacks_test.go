@@ -215,6 +215,13 @@ func TestTimers_HaveTheLimitsOfHooks(t *testing.T) {
 	}
 }
 
+func TestTimers_CancelClearsTheAlarm(t *testing.T) {
+	r := start(t, map[string]string{"a.lua": `local id = timer.every(0.01, function() error("on purpose") end)` + "\n" + hooked(`return timer.cancel(id)`)})
+	brokertest.Eventually(t, func() bool { return r.raised() == "script_timer_failing a.lua timer" })
+	r.expect(alice, "t", "ok")
+	brokertest.Eventually(t, func() bool { return r.raised() == "" })
+}
+
 // A timer gets its state although hooks compete for it, and versions tick strictly one after the other.
 func TestTimers_ReloadUnderLoad(t *testing.T) {
 	script := func(n int) string {

@@ -129,6 +129,10 @@ func (e *Engine) newVersion(cfg *Config, name string, f source) (*version, error
 		return nil, err
 	}
 	v.has, v.topics = set.has, set.topics
+	if set.keep && v.hasSideEffects && (v.has[onDeliver] || v.has[onDeliver|m5]) && v.onWorkers.CompareAndSwap(false, true) {
+		// Called directly, on_deliver would wait for the state of the call that has published the message.
+		v.workerReason = "it keeps its state, may publish, and has on_deliver"
+	}
 	v.pool = v.newPool()
 	v.pool.keep = set.keep
 	if v.registerPool = v.pool; !set.keep && !set.single {

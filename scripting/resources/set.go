@@ -76,7 +76,7 @@ type Set struct {
 	// maxTimers returns the limit of pending timers, and lost is told how many were dropped with a state.
 	maxTimers func() int
 	lost      func(timers int)
-	wake      chan struct{} // capacity 1: the first timer has changed
+	wake      chan struct{} // capacity 1; see Changed
 	released  chan struct{}
 
 	metrics atomic.Pointer[[]*Metric] // by handle; replaced under Host.mu

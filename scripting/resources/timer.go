@@ -178,7 +178,8 @@ func (s *Set) Halt() {
 	}
 }
 
-// Changed returns a channel that receives a value when First may return an earlier timer than before.
+// Changed returns a channel that receives a value when First may return an earlier timer than before, or a failing
+// timer has been removed.
 func (s *Set) Changed() <-chan struct{} { return s.wake }
 
 // First returns the timer that is due first with its time, or nil.
@@ -246,15 +247,21 @@ func (s *Set) scheduleLocked(t *Timer) {
 	s.pending[t.ID] = t
 	s.host.Stats.Timers.Add(1)
 	if heap.Push(&s.queue, t); t.index == 0 {
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		s.signal()
+	}
+}
+
+func (s *Set) signal() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
 	}
 }
 
 func (s *Set) removeLocked(t *Timer) {
-	delete(s.pending, t.ID)
+	if delete(s.pending, t.ID); t.failures >= failureThreshold {
+		s.signal()
+	}
 	if t.Port != nil {
 		delete(t.Port.timers, t)
 	}
