@@ -48,7 +48,7 @@ func TestIntegration_CustomMetrics(t *testing.T) {
 	certtest.Write(t, dir, "rules", []byte("topic #\ntopic read $SYS/#\n"))
 	set := []string{"acl.acl_file=" + dir + "/rules", "systree_interval=1000", "snmp.listen=127.0.0.1:0",
 		"snmp.user.noc.auth=sha256:correct horse", "snmp.user.noc.priv=aes:battery staple"}
-	for name, more := range map[string][]string{"line": {"port=" + g.line}, "pickle": {"port=" + g.pickle, "protocol=pickle"}, "tags": {"port=" + g.line, "tags=on"}} {
+	for name, more := range map[string][]string{"line": {"port=" + g.line}, "pickle": {"port=" + g.pickle, "protocol=pickle"}, "tagged": {"port=" + g.line, "tags=on"}} {
 		for _, option := range append(more, "host=127.0.0.1", "interval=1000", "prefix=lunemq."+name) {
 			set = append(set, "graphite."+name+"."+option)
 		}
