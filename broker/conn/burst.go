@@ -15,7 +15,11 @@ import (
 // or properties, one that is refused, and one about which a plugin must know more than the topic name. Called
 // without the lock.
 func (in *reader) publishBursts(now time.Time, p []byte) (n int) {
-	if in.oneByOne || in.conn.client.Load() == nil || in.conn.srv.Trace.On() || !in.conn.srv.Gate.Opened() {
+	if in.oneByOne {
+		in.matchAhead(p)
+		return 0
+	}
+	if in.conn.client.Load() == nil || in.conn.srv.Trace.On() || !in.conn.srv.Gate.Opened() {
 		return 0
 	}
 	var topics [router.MaxAhead]string
@@ -49,6 +53,20 @@ func (in *reader) burstTopics(p []byte, list []string) (found int) {
 		return i + 1
 	}
 	return found
+}
+
+// matchAhead finds the subscriptions for the next packets together although they are routed one by one. It is called
+// for each packet, with the input from that packet on.
+func (in *reader) matchAhead(p []byte) {
+	if in.matchedAhead > 0 {
+		in.matchedAhead--
+		return
+	}
+	var topics [router.MaxAhead]string
+	if found := packet.Topics(p, topics[:]); found > 1 {
+		in.conn.srv.Router.MatchAhead(in.conn.info.Key.Mountpoint, topics[:found], &in.batch)
+		in.matchedAhead = found - 1
+	}
 }
 
 // publishBurst is publishBursts for consecutive packets to one topic, which is that of the first.

@@ -16,21 +16,22 @@ import (
 // to be stored, answered and flushed. A connection borrows one from a pool when Receive begins. It
 // returns it when Receive ends or, if input is parked for a worker, when that worker ends.
 type reader struct {
-	conn        *Conn
-	dec         packet.Decoder
-	chain       *hook.Chain // as it was when Receive began
-	batch       router.Batch
-	replies     []reply
-	moreReplies int                   // responses beyond the first of each reply
-	tasks       []func(now time.Time) // for a worker
-	flushes     []func()              // to be called once the batch is submitted
-	oneByOne    bool                  // in this batch, packets must be routed one by one
-	hooks       hook.Counts           // of the batch
-	received    packetCounts          // in the batch
-	acked       []hook.Ack            // for on_message_acked, see reportAcks
-	next        *reservation          // for the next packet of the input; nil = none
-	reserved    []*reservation        // for packets of the batch
-	bytesRead   int                   // bytes of the packets of the batch
+	conn         *Conn
+	dec          packet.Decoder
+	chain        *hook.Chain // as it was when Receive began
+	batch        router.Batch
+	replies      []reply
+	moreReplies  int                   // responses beyond the first of each reply
+	tasks        []func(now time.Time) // for a worker
+	flushes      []func()              // to be called once the batch is submitted
+	matchedAhead int                   // further packets that matchAhead has covered
+	oneByOne     bool                  // in this batch, packets must be routed one by one
+	hooks        hook.Counts           // of the batch
+	received     packetCounts          // in the batch
+	acked        []hook.Ack            // for on_message_acked, see reportAcks
+	next         *reservation          // for the next packet of the input; nil = none
+	reserved     []*reservation        // for packets of the batch
+	bytesRead    int                   // bytes of the packets of the batch
 
 	// Scratch space for the PUBLISH packets that are being routed.
 	hookArgs hook.Publish

@@ -31,7 +31,7 @@ type reply struct {
 func (in *reader) endBatch(now time.Time, later router.Postponer) {
 	b := &in.batch
 	in.hooks.Flush()
-	in.oneByOne = false
+	in.oneByOne, in.matchedAhead = false, 0
 	in.releaseAfterCommit()
 	if len(in.replies) > 0 { // receivers that acknowledge need their messages soon
 		later = nil
