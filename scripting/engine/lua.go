@@ -264,7 +264,7 @@ func (in *luaState) Run(i int) (d hook.Decision, changed bool, err error) {
 	if t == nil {
 		return d, false, nil
 	}
-	if strings.HasPrefix(k.name(), "auth_") && t.RawGetString("reason_code") != lua.LNil {
+	if strings.HasPrefix(pointNames[k/2], "auth_") && t.RawGetString("reason_code") != lua.LNil {
 		err = luaconv.ReadRefusal(&in.args.Values, luaHooks[k].Hook, t)
 	} else {
 		err = luaconv.ReadModifiers(&in.args.Values, luaHooks[k].Hook, t)

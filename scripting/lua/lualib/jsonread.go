@@ -156,6 +156,9 @@ func (r *jsonReader) name(token jsonpath.Value) lua.LValue {
 
 // string returns a copy, which does not keep the payload in memory.
 func (r *jsonReader) string(token jsonpath.Value) lua.LValue {
+	if len(token.Raw) == len(`"c"`) {
+		return sandbox.Character(token.Raw[1])
+	}
 	r.s.Charge(r.L, len(token.Raw)+costString)
 	return lua.LString(strings.Clone(token.Text()))
 }

@@ -50,6 +50,7 @@ func openLibraries(s *State) {
 	math.RawSetString("mininteger", lua.LNumber(-1<<53))
 	str := s.library(stringLib{s}.strings())
 	str.RawSetString("gfind", str.RawGetString("gmatch")) // the old name of gmatch
+	s.stringByte = str.RawGetString("byte")
 	g.RawSetString("string", str)
 	meta := L.NewTable()
 	meta.RawSetString("__index", str)

@@ -114,6 +114,9 @@ func Number(n float64) lua.LValue {
 	return lua.LNumber(n)
 }
 
+// Character returns the string of one byte without an allocation.
+func Character(c byte) lua.LValue { return characters[c] }
+
 // Text returns a value as a string. Numbers have the format of AppendNumber.
 func Text(v lua.LValue) string {
 	if n, ok := v.(lua.LNumber); ok {
@@ -249,6 +252,9 @@ func modulo(a, b float64) float64 {
 		return a - math.Floor(a/b)*b
 	}
 	v := math.Mod(a, b)
+	if v == 0 {
+		return 0 // not -0
+	}
 	if b > 0 && v < 0 || b < 0 && v > 0 {
 		v += b
 	}

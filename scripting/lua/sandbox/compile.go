@@ -29,8 +29,9 @@ type Program struct {
 
 	proto     *lua.FunctionProto
 	functions []*lua.FunctionProto // of the chunk, in the order of the source
-	mentions  map[string]bool      // global names read, and names of fields
-	names     map[string]bool      // constant strings
+	formulas  []*formula
+	mentions  map[string]bool // global names read, and names of fields
+	names     map[string]bool // constant strings
 	source    string
 }
 
@@ -97,7 +98,7 @@ func compile(name, source string, r rewriter) (*Program, error) {
 	}
 	chunkOf(proto).LineDefined = 0 // as in Lua
 	p := &Program{Name: name, proto: proto, mentions: r.mentions, names: r.names, Missing: r.missing.list(),
-		Differs: r.differs, source: source}
+		Differs: r.differs, source: source, formulas: r.formulas}
 	p.addFunctions(chunkOf(proto))
 	for l := range r.lines {
 		p.Lines = append(p.Lines, l)

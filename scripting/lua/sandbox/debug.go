@@ -108,7 +108,7 @@ var typeSamples = []lua.LValue{lua.LNil, lua.LTrue, lua.LNumber(0), lua.LString(
 
 // setTypeMeta sets the metatable of the type of v.
 func (s *State) setTypeMeta(v, meta lua.LValue) {
-	s.typeMetas[v.Type()] = meta
+	s.typeMetas[v.Type()], s.byteIsMethod = meta, false
 	s.L.SetMetatable(v, cmp.Or(meta, lua.LNil))
 }
 

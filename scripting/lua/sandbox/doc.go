@@ -14,6 +14,8 @@
 // Tables that the broker passes get their fields when a script reads them (lazy.go). Without this, a
 // call takes twice the processor time.
 //
+// Arithmetic with %, bitwise operators or string.byte is computed in one step where possible (formula.go, loop.go).
+//
 // The package is independent of MQTT and hooks. Package scripting/engine decides what is called.
 //
 // Source: Lua 5.1 Reference Manual; 5.2 and 5.3 for the library functions that scripts written for

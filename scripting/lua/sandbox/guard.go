@@ -58,20 +58,21 @@ type guardLib struct{ *State }
 func internal(f lua.LGFunction) *lua.LFunction { return &lua.LFunction{IsG: true, GFunction: f} }
 
 // functions returns these functions in the order of guardNames.
-func (s guardLib) functions(file string) []lua.LValue {
+func (s guardLib) functions(p *Program) []lua.LValue {
 	if s.guards == nil {
 		s.guards = []lua.LValue{
 			internal(s.concat), internal(s.store), internal(s.global), internal(s.table), internal(constructorKey), internal(s.closure),
 			internal(s.mod), internal(bound), internal(operateNumbers), s.L.G.Global,
 		}
 	}
+	file := p.Name
 	line := internal(func(L *lua.LState) int {
 		if s.opts.Line != nil {
 			s.opts.Line(file, int(L.Get(1).(lua.LNumber)))
 		}
 		return 0
 	})
-	return append(slices.Clip(s.guards), line, lua.LNil)
+	return append(slices.Clip(s.guards), internal(s.formulas(p.formulas)), line, lua.LNil)
 }
 
 // concat implements a .. b .. c.

@@ -28,6 +28,7 @@ var hostile = []string{
 	`while true do xpcall(function() error("x") end, function() while true do end end) end`,
 	`goto a ::a:: goto a`,
 	`repeat until false`,
+	`local x = 0 for i = 1, math.huge do x = (x + i) % 7 end`,
 	`local t = setmetatable({}, {}) getmetatable(t).__index = t return t.x`,
 	`local t = setmetatable({}, {__index = function(t, k) return t[k] end}) return t.x`,
 	`local t = setmetatable({}, {__newindex = function(t, k, v) t[k] = v end}) t.x = 1`,

@@ -160,6 +160,7 @@ func (s *State) Reset() (ok bool) {
 	s.L.SetTop(0)
 	s.account.release()
 	s.lazyTables.reset()
+	s.objects.reset()
 	s.nested, s.lastConcat = 0, nil
 	if s.keeps {
 		return !s.tainted && s.withinLiveLimit()

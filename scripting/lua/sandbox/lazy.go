@@ -23,7 +23,8 @@ type lazy struct {
 	t      *lua.LTable
 	shape  *Shape
 	f      Filler // nil once complete
-	filled []int  // created fields, which are removed before the next use
+	eager  []int  // see eagerFields; nil = not looked up yet
+	listed uint64 // a bit for each field that an earlier call has added to the list of keys of t
 	dirty  bool   // the script has stored something in the table
 }
 
@@ -35,8 +36,7 @@ type lazyTables struct {
 	list      []*lazy
 	used      int
 	meta      *lua.LTable
-	constants map[string]bool  // constant strings of all loaded programs
-	eager     map[*Shape][]int // by shape: fields that are created immediately
+	constants map[string]bool // constant strings of all loaded programs
 }
 
 // addConstants adds the constant strings of a program.
@@ -47,25 +47,26 @@ func (z *lazyTables) addConstants(names map[string]bool) {
 	for n := range names {
 		z.constants[n] = true
 	}
-	z.eager = map[*Shape][]int{}
+	for _, l := range z.list {
+		l.eager = nil
+	}
 }
 
 // Mentions reports whether a text is a constant in one of the loaded programs. It then comes from
 // the author of the script, and not from a client.
 func (s *State) Mentions(text string) bool { return s.lazyTables.constants[text] }
 
-// eagerFields returns the fields of a shape that are created immediately.
-func (z *lazyTables) eagerFields(shape *Shape) []int {
-	list, ok := z.eager[shape]
-	if !ok {
-		for i, k := range shape.Keys {
+// eagerFields returns the fields of a table that are created immediately.
+func (z *lazyTables) eagerFields(l *lazy) []int {
+	if l.eager == nil {
+		l.eager = []int{}
+		for i, k := range l.shape.Keys {
 			if z.constants[k] {
-				list = append(list, i)
+				l.eager = append(l.eager, i)
 			}
 		}
-		z.eager[shape] = list
 	}
-	return list
+	return l.eager
 }
 
 // Lazy returns a table with the fields of f. They are created when they are read, or immediately if
@@ -87,7 +88,7 @@ func (s *State) Lazy(f Filler) *lua.LTable {
 	}
 	l := z.take(shape)
 	l.f, l.t.Metatable = f, z.meta
-	for _, i := range z.eagerFields(shape) {
+	for _, i := range z.eagerFields(l) {
 		s.fill(l, i)
 	}
 	return l.t
@@ -113,8 +114,15 @@ func (z *lazyTables) take(shape *Shape) *lazy {
 func (s *State) fill(l *lazy, i int) lua.LValue {
 	v := s.createField(l.f, i)
 	if v != lua.LNil {
-		l.t.RawSetString(l.shape.Keys[i], v)
-		l.filled = append(l.filled, i)
+		if bit := uint64(1) << i; l.listed&bit != 0 && !l.dirty {
+			raw(l.t).strdict[l.shape.Keys[i]] = v
+		} else {
+			if r := raw(l.t); r.strdict == nil {
+				r.strdict = map[string]lua.LValue{} // small maps need no hashing
+			}
+			l.t.RawSetString(l.shape.Keys[i], v)
+			l.listed |= bit
+		}
 	}
 	return v
 }
@@ -189,13 +197,11 @@ func (s *State) changed(L *lua.LState, t *lua.LTable, value lua.LValue) {
 func (z *lazyTables) reset() {
 	for i, l := range z.list[:z.used] {
 		if l.dirty || l.f == nil {
-			z.list[i] = &lazy{t: &lua.LTable{}, shape: l.shape}
+			z.list[i] = &lazy{t: &lua.LTable{}, shape: l.shape, eager: l.eager}
 			continue
 		}
-		for _, k := range l.filled {
-			l.t.RawSetString(l.shape.Keys[k], lua.LNil)
-		}
-		l.filled, l.f = l.filled[:0], nil
+		clear(raw(l.t).strdict)
+		l.f = nil
 	}
 	z.used = 0
 }

@@ -156,6 +156,7 @@ func tableSize(t *lua.LTable) int {
 // effort of finding out in instructions.
 func (s *State) held() (bytes, steps int64) {
 	s.journal.deduplicate()
+	s.objects = objectPool{} // it must not hold what the script has discarded
 	var w walker
 	s.walk(&w)
 	return max(0, w.size-s.baseline), w.values / 4

@@ -164,30 +164,36 @@ func operateNumbers(L *lua.LState) int {
 	if !okA || !okB {
 		errorf(L, "cannot perform %s operation between %s and %s", operator, L.Get(2).Type(), L.Get(3).Type())
 	}
-	if operator == "//" {
-		L.Push(lua.LNumber(math.Floor(a / b)))
-		return 1
-	}
-	if a != math.Trunc(a) || b != math.Trunc(b) || math.Abs(a) > 1<<53 || math.Abs(b) > 1<<53 {
+	n, ok := compute(operator, a, b, L.GetTop() == 2)
+	if !ok {
 		errorf(L, "the operator %s takes whole numbers up to 2^53", operator)
 	}
-	x, y := int64(a), int64(b)
-	switch operator {
-	case "&":
-		x &= y
-	case "|":
-		x |= y
-	case "~":
-		if x ^= y; L.GetTop() == 2 {
-			x = ^x
-		}
-	case "<<":
-		L.Push(lua.LNumber(math.Floor(math.Ldexp(a, int(y)))))
-		return 1
-	case ">>":
-		L.Push(lua.LNumber(math.Floor(math.Ldexp(a, -int(y)))))
-		return 1
-	}
-	L.Push(lua.LNumber(x))
+	L.Push(Number(n))
 	return 1
+}
+
+// compute applies an operator of operateNumbers. ok is false if it needs integers and does not get them.
+func compute(operator string, a, b float64, unary bool) (n float64, ok bool) {
+	if operator == "//" {
+		return math.Floor(a / b), true
+	}
+	if !isInteger(lua.LNumber(a)) || !isInteger(lua.LNumber(b)) {
+		return 0, false
+	}
+	x, y := int64(a), int64(b)
+	switch {
+	case unary:
+		x = ^x
+	case operator == "&":
+		x &= y
+	case operator == "|":
+		x |= y
+	case operator == "~":
+		x ^= y
+	case operator == "<<":
+		return math.Floor(math.Ldexp(a, int(y))), true
+	default:
+		return math.Floor(math.Ldexp(a, -int(y))), true
+	}
+	return float64(x), true
 }

@@ -159,3 +159,57 @@ func TestDiscardedWrites(t *testing.T) {
 		}
 	}
 }
+
+// TestFormula: an expression that is computed in one step has the result that the interpreter computes in several.
+func TestFormula(t *testing.T) {
+	for _, e := range []string{"(X * 31 + p:byte(Y)) % 65521", "(X << 8 | Y) & 0xfff ~ ~X >> 1", "X // Y + X % Y", "1 / (X % 2 * -Y % 3)",
+		"string.byte(p, Y) ^ X % #p", "t[X % 2 + 1] % Y"} {
+		fused := strings.NewReplacer("X", "x", "Y", "y").Replace(e)
+		plain := strings.NewReplacer("X", "same(x)", "Y", "same(y)").Replace(e)
+		if p, _ := Compile("a.lua", "local x, y, p, t return "+fused); len(p.formulas) != 1 {
+			t.Errorf("%s is not a formula", e)
+		}
+		_, err := run(t, `local p, t, values = "abc", {7, "8"}, {0, 1, -1, 2, 2.5, -7, 4, 2^53, 1e300, math.huge, 0/0, "2", "x", false, {}}
+			local function same(v) return v end
+			for _, x in ipairs(values) do for _, y in ipairs(values) do
+				local _, got = pcall(function() return `+fused+` end) local _, want = pcall(function() return `+plain+` end)
+				assert(tostring(got) == tostring(want), ("%s, %s: got %s, want %s"):format(x, y, got, want))
+			end end`)
+		if err != nil {
+			t.Errorf("%s: %v", e, err)
+		}
+	}
+}
+
+// TestNewObject_Reused: a table that is reused has nothing of the previous call, and one that outlives its call is not reused.
+func TestNewObject_Reused(t *testing.T) {
+	s := loaded(t, `function go(t, change)
+		local n = 0 for _ in pairs(t) do n = n + 1 end
+		assert(n == 1 and t.a == 1 and t.b == nil and #t == 0 and getmetatable(t) == nil)
+		load(change, "change", "t", {t = t, setmetatable = setmetatable})()
+	end`)
+	s.Freeze()
+	object := func() *lua.LTable { return s.NewObject(s.L, []Member{{lua.LString("a"), lua.LNumber(1)}}) }
+	for _, change := range []string{"", "t.a = nil", "t.b = 2", "t[1] = 1", "t[1e6] = 1", "t[true] = 1", "setmetatable(t, {__index = {b = 2}})", ""} {
+		s.Begin(context.Background(), roomy)
+		if _, err := s.Run(s.Global("go").(*lua.LFunction), object(), lua.LString(change)); err != nil || !s.Reset() {
+			t.Fatalf("before %q: %v", change, err)
+		}
+	}
+	kept := object()
+	s.Outlive(s.L, func() []any { return nil })
+	if s.Reset(); kept.RawGetString("a") != lua.LNumber(1) || object() == kept {
+		t.Error("a table that outlives its call was reused")
+	}
+}
+
+// TestFormula_Loop: a loop that is computed in one step leaves its variables as the interpreter does, also after an error.
+func TestFormula_Loop(t *testing.T) {
+	got, err := run(t, `local p, sum, last = "abc", 0, "none"
+		for i = 1, #p do local b = p:byte(i) sum = (sum * 31 + b) % 65521 end print(sum)
+		for i = 1, 0 do last = i % 2 end print(last)
+		print((pcall(function() for i = 1, 4 do last = p:byte(i) + 1 end end)), last)`)
+	if want := "30833|none|false\t100"; got != want || err != nil {
+		t.Errorf("got %q, %v, want %q", got, err, want)
+	}
+}

@@ -11,6 +11,7 @@ func (s *State) Outlive(L *lua.LState, held func() []any) {
 	for i := 0; i < s.lazyTables.used; i++ { // completing a table may add others
 		s.Complete(L, s.lazyTables.list[i].t)
 	}
+	s.objects = objectPool{}
 	if s.outliving = held; !s.keeps {
 		s.maxLive = s.account.limits.Memory
 	}

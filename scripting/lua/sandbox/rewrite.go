@@ -21,6 +21,8 @@ const (
 	nameNumber = "(number)"
 	// nameOperate computes an operator of newer versions.
 	nameOperate = "(operate)"
+	// nameFormula computes an arithmetic expression, see formula.go.
+	nameFormula = "(formula)"
 	// nameGlobals is the table of globals.
 	nameGlobals = "(globals)"
 	// nameReturn is a variable with the position of the last return.
@@ -30,7 +32,7 @@ const (
 
 // guardNames has the parameters of the function around the chunk.
 var guardNames = []string{nameConcat, nameStore, nameGlobal, nameTable, nameKey, nameFunc, nameMod, nameNumber, nameOperate,
-	nameGlobals, nameLine, nameReturn}
+	nameGlobals, nameFormula, nameLine, nameReturn}
 
 // fieldPrefix is the prefix of field names in mentions.
 const fieldPrefix = "."
@@ -55,15 +57,17 @@ func (d *depth) deeper() func() {
 // rewriter rewrites one chunk. Owned by compile.
 type rewriter struct {
 	depth
-	scopes   *scopes
-	mentions map[string]bool
-	names    map[string]bool
-	lines    map[int]bool
-	coverage bool
-	file     string
-	tested   ast.Expr // the expression that is being compared with nil
-	missing  missing
-	differs  []Call
+	scopes    *scopes
+	mentions  map[string]bool
+	names     map[string]bool
+	lines     map[int]bool
+	coverage  bool
+	file      string
+	tested    ast.Expr // the expression that is being compared with nil
+	missing   missing
+	formulas  []*formula
+	inFormula bool // the current expression is part of a formula
+	differs   []Call
 }
 
 // chunk returns a function with the guards as parameters. It returns the chunk as a function.
@@ -122,6 +126,11 @@ func (r *rewriter) exprs(list []ast.Expr) {
 // expr rewrites an expression.
 func (r *rewriter) expr(e ast.Expr) ast.Expr {
 	defer r.deeper()()
+	if call := r.formula(e); call != nil {
+		r.inFormula = true
+		defer func() { r.inFormula = false }()
+		return at(&ast.LogicalOpExpr{Operator: "or", Lhs: call, Rhs: r.expr(e)}, e)
+	}
 	r.noteUse(e)
 	switch x := e.(type) {
 	case *ast.StringExpr:

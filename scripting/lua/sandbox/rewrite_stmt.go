@@ -93,11 +93,7 @@ func (r *rewriter) stmt(s ast.Stmt) ast.Stmt {
 		x.Condition = branch(r.expr(x.Condition), false)
 		x.Then, x.Else = r.block(x.Then), r.block(x.Else)
 	case *ast.NumberForStmt:
-		x.Init, x.Limit = r.bound(x.Init, "initial value"), r.bound(x.Limit, "limit")
-		if x.Step != nil {
-			x.Step = r.bound(x.Step, "step")
-		}
-		x.Stmts = append(r.box(x), r.block(x.Stmts)...)
+		return r.numericFor(x)
 	case *ast.GenericForStmt:
 		r.exprs(x.Exprs)
 		x.Stmts = append(r.box(x), r.block(x.Stmts)...)

@@ -32,31 +32,34 @@ type State struct {
 	// coroutine. From returns its State.
 	L *lua.LState
 
-	opts       Options
-	keeps      bool         // changes of calls are kept
-	maxLive    int64        // maximum size of kept data in bytes, 0 = unlimited
-	roots      []lua.LValue // values that the host holds
-	outliving  func() []any // see Outlive
-	account    *account
-	journal    journal
-	lazyTables lazyTables
-	loading    []string                    // modules that are being loaded
-	loaded     *lua.LTable                 // package.loaded
-	preload    *lua.LTable                 // package.preload
-	views      map[*lua.LTable]*lua.LTable // by the metatable that they stand for, see table.go
-	libraries  *lua.LTable                 // of the host, by name
-	programs   map[*Program]bool           // the script and its modules
-	typeMetas  typeMetas
-	guards     []lua.LValue
-	next       *lua.LFunction // for pairs
-	baseline   int64          // bytes that the State held before the call
-	unmeasured int64          // bytes that calls have allocated since kept data were measured
-	lastConcat []byte         // the last long result of the operator .., with its spare capacity
-	tainted    bool           // Reset cannot restore the state
-	nested     int            // number of nested resumed coroutines
-	waiter     Waiter
-	began      time.Time    // start time of os.clock
-	returned   *lua.Upvalue // nameReturn of all programs, nil = no program has a return
+	opts         Options
+	keeps        bool         // changes of calls are kept
+	maxLive      int64        // maximum size of kept data in bytes, 0 = unlimited
+	roots        []lua.LValue // values that the host holds
+	outliving    func() []any // see Outlive
+	account      *account
+	journal      journal
+	lazyTables   lazyTables
+	loading      []string                    // modules that are being loaded
+	loaded       *lua.LTable                 // package.loaded
+	preload      *lua.LTable                 // package.preload
+	views        map[*lua.LTable]*lua.LTable // by the metatable that they stand for, see table.go
+	libraries    *lua.LTable                 // of the host, by name
+	programs     map[*Program]bool           // the script and its modules
+	stringByte   lua.LValue                  // the library's string.byte
+	byteIsMethod bool                        // strings are known to have stringByte as their method byte
+	objects      objectPool
+	typeMetas    typeMetas
+	guards       []lua.LValue
+	next         *lua.LFunction // for pairs
+	baseline     int64          // bytes that the State held before the call
+	unmeasured   int64          // bytes that calls have allocated since kept data were measured
+	lastConcat   []byte         // the last long result of the operator .., with its spare capacity
+	tainted      bool           // Reset cannot restore the state
+	nested       int            // number of nested resumed coroutines
+	waiter       Waiter
+	began        time.Time    // start time of os.clock
+	returned     *lua.Upvalue // nameReturn of all programs, nil = no program has a return
 }
 
 // Position is a line of a file. Lines begin with 1.
@@ -146,7 +149,7 @@ func (s *State) instantiate(L *lua.LState, p *Program) *lua.LFunction {
 	wrap := L.Get(-1)
 	L.Pop(1)
 	L.Push(wrap)
-	for _, g := range (guardLib{s}).functions(p.Name) {
+	for _, g := range (guardLib{s}).functions(p) {
 		L.Push(g)
 	}
 	L.Call(len(guardNames), 1)

@@ -214,6 +214,9 @@ func (s *State) putHash(t *lua.LTable, key, value lua.LValue) {
 	if isName && len(s.views) > 0 && strings.HasPrefix(string(name), "__") {
 		s.updateView(t, string(name), value)
 	}
+	if name == "byte" || name == "__index" {
+		s.byteIsMethod = false
+	}
 	before := len(r.strdict) + len(r.dict)
 	switch {
 	case isName && value == lua.LNil:
@@ -375,22 +378,6 @@ func (s *State) shrink(t *lua.LTable) {
 			s.putHash(t, lua.LNumber(i+1), all[i])
 		}
 	}
-}
-
-// Member is an entry of a table with a string as its key.
-type Member struct{ Name, Value lua.LValue }
-
-// NewObject returns a table with the members, and charges its memory. A later member replaces an earlier
-// one of the same name.
-func (s *State) NewObject(L *lua.LState, members []Member) *lua.LTable {
-	t := s.NewTable(L, 0, len(members))
-	if len(members) > 0 {
-		raw(t).keys, raw(t).k2i = make([]lua.LValue, 0, len(members)), make(map[lua.LValue]int, len(members))
-	}
-	for _, m := range members {
-		s.putHash(t, m.Name, m.Value)
-	}
-	return t
 }
 
 // pendingKey stands for a large integer key while the interpreter executes a table constructor.
