@@ -19,6 +19,7 @@ const patience = time.Second
 type batch struct {
 	worker    *worker
 	items     []item
+	full      bool      // it has reached batch_size or batchBytes
 	witness   uint64    // that of the worker before the attempt
 	lastTried uint64    // all entries up to this number have a result
 	failing   time.Time // since when all messages fail without evidence; zero = the last one did not

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -58,10 +59,12 @@ type worker struct {
 	target target.Target
 	fields []target.Field // all that the settings declare
 
-	trimmed uint64             // number of the last entry that it has removed
-	witness uint64             // highest number that the target has confirmed
-	probed  uint64             // the search for a witness continues after this number
-	settled map[uint64]outcome // entries that are finished, but cannot be removed before an earlier one is
+	removal   sync.WaitGroup     // the Trim that is under way
+	abandoned bool               // a removal has failed for good; a later one would delete its dead letters
+	trimmed   uint64             // number of the last entry that it has removed, or is removing
+	witness   uint64             // highest number that the target has confirmed
+	probed    uint64             // the search for a witness continues after this number
+	settled   map[uint64]outcome // entries that are finished, but cannot be removed before an earlier one is
 }
 
 func (s *sink) newWorker(node string, b backlog) *worker {
@@ -75,6 +78,7 @@ func (w *worker) run(ctx context.Context) {
 	status.set(w.node, "starting", "")
 	defer status.set(w.node, "", "")
 	defer w.target.Close()
+	defer w.removal.Wait()
 	for pause := minPause; ; {
 		err := w.round(ctx)
 		switch {
@@ -126,14 +130,16 @@ func (w *worker) round(ctx context.Context) error {
 	}
 	b, err := w.read(w.trimmed)
 	if err != nil || len(b.items) == 0 {
+		w.removal.Wait()
 		return err
 	}
 	witness := w.witness
 	err = b.send(ctx)
-	held, trimErr := w.trim(ctx, b)
+	held := w.trim(ctx, b)
+	if err != nil || held != nil || !b.full || w.spool.Stats().Entries < 2*int64(len(b.items)) {
+		w.removal.Wait() // only another full batch is written meanwhile
+	}
 	switch {
-	case trimErr != nil:
-		return trimErr
 	case err != nil || held == nil:
 		return err
 	case w.witness > max(witness, held.entry.Number) || held.failure == nil:
@@ -167,15 +173,18 @@ func (w *worker) read(after uint64) (*batch, error) {
 		return nil, fmt.Errorf("the backlog cannot be read: %w", err)
 	}
 	b := &batch{worker: w, witness: w.witness, items: make([]item, len(entries)), lastTried: after}
+	size := 0
 	for i := range entries {
+		size += entries[i].Message.Size()
 		b.items[i].entry, b.items[i].outcome = &entries[i], w.settled[entries[i].Number]
 	}
+	b.full = len(entries) == w.sink.config.BatchSize || size >= batchBytes
 	return b, nil
 }
 
-// trim removes the finished entries at the beginning of a batch, and returns the first other one, or nil. It retries
-// until the commit succeeds or ctx ends: a machine that is cut off from its cluster must not go on writing.
-func (w *worker) trim(ctx context.Context, b *batch) (held *item, err error) {
+// trim starts to remove the finished entries at the beginning of a batch, and returns the first other one, or nil. It
+// waits for the previous removal, so a machine that is cut off from its cluster stops writing after two batches.
+func (w *worker) trim(ctx context.Context, b *batch) (held *item) {
 	through, skipped := w.trimmed, int64(0)
 	var rejected []spool.Rejected
 	for i := range b.items {
@@ -196,23 +205,28 @@ func (w *worker) trim(ctx context.Context, b *batch) (held *item, err error) {
 			w.settled[x.entry.Number] = x.outcome
 		}
 	}
-	if through == w.trimmed {
-		return held, nil
+	if w.removal.Wait(); through > w.trimmed && !w.abandoned {
+		w.removal.Go(func() { w.remove(ctx, through, rejected, skipped) })
+		w.trimmed = through
+		maps.DeleteFunc(w.settled, func(number uint64, _ outcome) bool { return number <= through })
 	}
+	return held
+}
+
+// remove trims the spool. It retries until the commit succeeds or ctx ends.
+func (w *worker) remove(ctx context.Context, through uint64, rejected []spool.Rejected, skipped int64) {
 	for pause := minPause; ; pause = min(2*pause, maxPause) {
-		if err = w.spool.Trim(through, rejected...); err == nil {
-			break
+		err := w.spool.Trim(through, rejected...)
+		if err == nil {
+			w.sink.status.count(w.node, counts{skipped: skipped, rejected: int64(len(rejected))})
+			return
 		}
-		if ctx.Err() != nil {
-			return nil, err
+		if w.abandoned = ctx.Err() != nil; w.abandoned {
+			return
 		}
 		w.failed(fmt.Errorf("the written messages cannot be removed from the backlog: %w", err))
 		sleep(ctx, pause)
 	}
-	w.trimmed = through
-	maps.DeleteFunc(w.settled, func(number uint64, _ outcome) bool { return number <= through })
-	w.sink.status.count(w.node, counts{skipped: skipped, rejected: int64(len(rejected))})
-	return held, nil
 }
 
 // findWitness sends entries after a number until the target confirms one, for about the time of patience. The next call

@@ -28,16 +28,17 @@ type rig struct {
 	sink *sink
 	stop func()
 
-	mu       sync.Mutex
-	appended chan struct{} // is closed and replaced
-	last     uint64
-	entries  []spool.Entry
-	stored   []string // payloads
-	dead     []string
-	fault    error // of all writes
-	trimErr  error
-	latency  time.Duration
-	script   func(payload string) (hook.Verdict, *hook.SinkResult)
+	mu        sync.Mutex
+	appended  chan struct{} // is closed and replaced
+	last      uint64
+	entries   []spool.Entry
+	stored    []string // payloads
+	dead      []string
+	fault     error // of all writes
+	trimErr   error
+	failBelow uint64 // trimErr applies only below this number; 0 = to all
+	latency   time.Duration
+	script    func(payload string) (hook.Verdict, *hook.SinkResult)
 }
 
 func simulate(t *testing.T, f func(r *rig), settings ...string) {
@@ -123,13 +124,14 @@ func (r *rig) Wait(ctx context.Context, after uint64) error {
 func (r *rig) Trim(through uint64, rejected ...spool.Rejected) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.trimErr == nil {
-		r.entries = slices.DeleteFunc(r.entries, func(e spool.Entry) bool { return e.Number <= through })
-		for _, x := range rejected {
-			r.dead = append(r.dead, string(x.Entry.Message.Payload))
-		}
+	if r.trimErr != nil && (r.failBelow == 0 || through < r.failBelow) {
+		return r.trimErr
 	}
-	return r.trimErr
+	r.entries = slices.DeleteFunc(r.entries, func(e spool.Entry) bool { return e.Number <= through })
+	for _, x := range rejected {
+		r.dead = append(r.dead, string(x.Entry.Message.Payload))
+	}
+	return nil
 }
 
 func (r *rig) Stats() spool.Stats {
@@ -297,15 +299,26 @@ func TestHook(t *testing.T) {
 	}, "field.x=hook")
 }
 
-// TestFencedNodeStops: a machine that cannot commit any more writes at most one batch.
+// TestFencedNodeStops: a machine that cannot commit any more writes at most two batches.
 func TestFencedNodeStops(t *testing.T) {
 	simulate(t, func(r *rig) {
 		r.with(func() { r.trimErr = errors.New("fenced") })
-		r.publish("a", "b", "c")
-		r.after(time.Hour, "a b", "", 3)
+		r.publish("a", "b", "c", "d", "e")
+		r.after(time.Hour, "a b c d", "", 5)
 		r.alarm("fenced")
 		r.with(func() { r.trimErr = nil })
-		r.after(10*time.Second, "a b c", "", 0)
+		r.after(10*time.Second, "a b c d e", "", 0)
+	}, "batch_size=2")
+}
+
+// TestStopAfterFailedTrim: the removal of the next batch must not take the dead letters of the failed one with it.
+func TestStopAfterFailedTrim(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.with(func() { r.trimErr, r.failBelow = errors.New("busy"), 9 })
+		r.publish("a", "invalid", "b", "c")
+		r.after(time.Second, "a b c", "", 4)
+		r.stop()
+		r.after(0, "a b c", "", 4)
 	}, "batch_size=2")
 }
 
