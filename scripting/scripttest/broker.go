@@ -2,6 +2,7 @@ package scripttest
 
 import (
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -16,6 +17,9 @@ type recorder struct {
 	clients lualib.Broker
 }
 
+// maxShown is the number of bytes of a payload that the output has.
+const maxShown = 1000
+
 // Publish implements lualib.Broker.
 func (b recorder) Publish(now time.Time, m *mqtt.Message) error {
 	fields := map[string]any{"topic": m.Topic, "payload": string(m.Payload), "qos": float64(m.QoS), "retain": m.Retain}
@@ -28,7 +32,12 @@ func (b recorder) Publish(now time.Time, m *mqtt.Message) error {
 			all["p_message_expiry_interval"] = m.Expires.Sub(now).Seconds()
 		}
 	}
-	b.r.published = append(b.r.published, fields)
+	if b.r.o.Events == "" { // only a test in Lua can ask for them
+		b.r.published = append(b.r.published, maps.Clone(fields))
+	}
+	if len(m.Payload) > maxShown {
+		fields["payload"] = fmt.Sprintf("%s... (%d bytes)", m.Payload[:maxShown], len(m.Payload))
+	}
 	b.r.logged = append(b.r.logged, "publish: "+show(fields))
 	return nil
 }

@@ -21,10 +21,10 @@ func TestPersistentKV(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, n := range []int{1, 3} {
-		r := e2etest.Serve(t, e2etest.Quickstart, append([]string{"data_dir=" + filepath.Join(dir, "data"), "script.script_dir=" + dir}, e2etest.AnyPort...)...)
+		r := e2etest.ServeWithACL(t, "topic #\n", "plugins.lua=on", "data_dir="+filepath.Join(dir, "data"), "script.script_dir="+dir)
 		r.Logged(fmt.Sprintf("load %d with 2 keys, volatile 1", n))
-		r.Admin("plugin disable --name=lua")
-		r.Admin("plugin enable --name=lua")
+		r.Says("plugin disable --name=lua", "Done")
+		r.Says("plugin enable --name=lua", "Done")
 		r.Logged(fmt.Sprintf("load %d with 2 keys", n+1))
 		if got := r.Metric("retain_messages"); got != "0" {
 			t.Errorf("got %s retained messages", got)
