@@ -9,8 +9,20 @@ import (
 	"github.com/lunemq/lunemq/broker/session"
 )
 
-// needsVerdicts reports whether plugins decide on each message for the client.
-func (c *Conn) needsVerdicts() bool { return c.listener.Chain().HasOnDeliver() }
+// requireVerdicts tells the machine on which queued messages plugins decide. Called with the lock held.
+func (c *Conn) requireVerdicts() {
+	chain := c.listener.Chain()
+	if c.m.RequireVerdicts(chain.HasOnDeliver()); chain.HasOnDeliver() && chain.SelectsDeliveries() {
+		c.m.SelectVerdicts((*verdictSelector)(c))
+	}
+}
+
+// verdictSelector implements session.VerdictSelector with the active plugins of a connection.
+type verdictSelector Conn
+
+func (c *verdictSelector) NeedsVerdict(topic string) bool {
+	return c.listener.Chain().DecidesDelivery(topic)
+}
 
 // needsVerdict reports whether a new message must wait for on_deliver: because a plugin decides on it, or may
 // decide on one ahead of it. Called with the lock held.

@@ -143,7 +143,7 @@ func (c *Conn) flush(now time.Time) (after func()) {
 		return c.tryClose(now, false)
 	}
 	assigns := false
-	c.m.RequireVerdicts(c.needsVerdicts())
+	c.requireVerdicts()
 	for !c.ended {
 		if c.accepted() {
 			c.lendBuffer()

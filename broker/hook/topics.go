@@ -54,6 +54,11 @@ func (c *Chain) SelectsPublish(topic string) bool {
 	return anyWants(c.publish, topic)
 }
 
+// SelectsDeliveries reports whether a plugin with OnDeliver has topic filters.
+func (c *Chain) SelectsDeliveries() bool {
+	return c != nil && slices.ContainsFunc(c.onDeliver, func(e entry[OnDeliver]) bool { return e.topics != nil })
+}
+
 // DecidesDelivery reports whether OnDeliver calls a plugin for messages with a topic name.
 func (c *Chain) DecidesDelivery(topic string) bool { return c != nil && anyWants(c.onDeliver, topic) }
 

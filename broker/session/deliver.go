@@ -199,7 +199,7 @@ func (m *Machine) Flow(now time.Time, b *store.Batch) (assigns bool) {
 	}
 	for {
 		it := m.next()
-		if it == nil || m.needsVerdicts && !it.Message.Expired(now) {
+		if it == nil || m.awaitsVerdict(it.Message) && !it.Message.Expired(now) {
 			break
 		}
 		m.emit(now, it, nil, b)

@@ -13,9 +13,10 @@ type extra struct {
 	aliasIn    map[uint16]string // topic names by alias
 	aliasOut   map[string]uint16
 	authMethod string
-	filter     Filter        // nil = the client may receive all messages
-	acks       AckObserver   // nil = none
-	expires    time.Duration // of the client's credential, relative to Machine.opened; 0 = never
+	filter     Filter          // nil = the client may receive all messages
+	acks       AckObserver     // nil = none
+	expires    time.Duration   // of the client's credential, relative to Machine.opened; 0 = never
+	verdicts   VerdictSelector // nil = all messages
 	nextRetry  time.Time
 	retryMark  uint64 // sequence numbers below were sent before the last retry
 }

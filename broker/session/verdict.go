@@ -27,6 +27,19 @@ type Verdict struct {
 // sent before need none.
 func (m *Machine) RequireVerdicts(on bool) { m.needsVerdicts = on }
 
+// VerdictSelector says which messages need a verdict, by their topic names. It must not block.
+type VerdictSelector interface {
+	NeedsVerdict(topic string) bool
+}
+
+// SelectVerdicts makes Flow send queued messages that s does not select without a verdict.
+func (m *Machine) SelectVerdicts(s VerdictSelector) { m.ensureExtra().verdicts = s }
+
+// awaitsVerdict reports whether a queued message needs a verdict.
+func (m *Machine) awaitsVerdict(msg *mqtt.Message) bool {
+	return m.needsVerdicts && (m.extra == nil || m.extra.verdicts == nil || m.extra.verdicts.NeedsVerdict(msg.Topic))
+}
+
 // Backlogged reports whether a new message would have to wait behind others.
 func (m *Machine) Backlogged() bool {
 	return m.resume || m.st.Queue.Len() > 0 || m.st.backlog.len() > 0

@@ -80,13 +80,14 @@ func TestTopicFilters_MixedTraffic(t *testing.T) {
 		  on_publish = function(m) log.info("published " .. m.topic .. " " .. m.payload) end,
 		  on_deliver = function(m) return { payload = m.payload .. "d" } end,
 		}`, open...)
-	for _, v := range []mqtt.Version{mqtt.V311, mqtt.V5} {
-		pub, sub := l.client("pub", v, true), l.client("sub", v, true)
-		sub.Subscribe(0, "#")
+	for i, v := range []mqtt.Version{mqtt.V5, mqtt.V311} {
+		qos := mqtt.QoS(i) // with QoS 1 the session is persistent, so that messages pass through its queue
+		pub, sub := l.client("pub", v, true), l.client("sub", v, i == 0)
+		sub.Subscribe(qos, "#")
 		topics := []string{"x", "x", "auth/1", "y", "seen", "out/1", "x", "y", "out/1", "out/2", "auth", "x"}
 		var wire []byte
 		for i := range 120 {
-			wire = (&packet.Publish{Topic: topics[i%len(topics)], Payload: fmt.Append(nil, i)}).Append(wire, v)
+			wire = (&packet.Publish{Topic: topics[i%len(topics)], Payload: fmt.Append(nil, i), QoS: qos, PacketID: uint16(i + 1)}).Append(wire, v)
 		}
 		pub.Raw(wire)
 		for i := range 120 {
@@ -95,6 +96,9 @@ func TestTopicFilters_MixedTraffic(t *testing.T) {
 			if p := sub.Take(); p.Topic != name || string(p.Payload) != want {
 				t.Fatalf("got %s %s, want %s %s", p.Topic, p.Payload, name, want)
 			}
+		}
+		for range 120 * int(qos) {
+			brokertest.Next[*packet.Puback](pub)
 		}
 		pub.Quiet()
 	}
