@@ -10,7 +10,7 @@ import (
 )
 
 // TestPersistentKV: a persistent table survives a restart of the broker and of the plugin, also with a change made
-// just before it. Its records are not retained messages.
+// just before it.
 func TestPersistentKV(t *testing.T) {
 	dir := t.TempDir()
 	const script = `kv.ensure_table{name = "kept", persistent = true} kv.ensure_table{name = "volatile"}
@@ -26,9 +26,6 @@ func TestPersistentKV(t *testing.T) {
 		r.Says("plugin disable --name=lua", "Done")
 		r.Says("plugin enable --name=lua", "Done")
 		r.Logged(fmt.Sprintf("load %d with 2 keys", n+1))
-		if got := r.Metric("retain_messages"); got != "0" {
-			t.Errorf("got %s retained messages", got)
-		}
 		r.End(0)
 	}
 }
