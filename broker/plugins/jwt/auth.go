@@ -1,0 +1,153 @@
+package jwt
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
+
+// settings are the active providers and methods. Immutable.
+type settings struct {
+	providers []*provider // by name
+	methods   []string
+}
+
+// authenticator has the hooks of the plugin.
+type authenticator struct {
+	settings *atomic.Pointer[settings]
+	metrics  *metrics
+	dry      bool // it contacts no provider
+}
+
+// AuthOnRegister decides about a client whose password is a token, and passes on all others.
+func (a authenticator) AuthOnRegister(ctx context.Context, r *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	l, checked := r.AuthState.(*login)
+	switch {
+	case checked:
+	case r.Properties.AuthMethod != "": // re-authentication by that method would replace the expiry of the token
+		return hook.Verdict{Reason: "the client uses another method of enhanced authentication"}, nil
+	default:
+		var v hook.Verdict
+		if l, v = a.check(ctx, r.Password, r.Client, false); l == nil {
+			return v, nil
+		}
+	}
+	result := &hook.RegisterResult{Username: &l.username, Grants: l.grants, Expires: l.expires}
+	if l.key != r.Client.Key {
+		result.Key = &l.key
+	}
+	return l.verdict(), result
+}
+
+// OnAuth checks a token that is the data of enhanced authentication, in one step.
+//
+// Spec: MQTT 5.0 §4.12, §4.12.1.
+func (a authenticator) OnAuth(ctx context.Context, q *hook.Auth) (hook.Verdict, *hook.AuthResult) {
+	if !slices.Contains(a.settings.Load().methods, q.Method) {
+		return hook.Verdict{}, nil
+	}
+	l, v := a.check(ctx, q.Data, q.Client, q.Again)
+	switch {
+	case l != nil:
+		return l.verdict(), &hook.AuthResult{State: l, Grants: l.grants, Expires: l.expires}
+	case v.Outage != 0 && q.Again:
+		v.Code = mqtt.ServerBusy // the client should connect again
+	case v.Decision == hook.Next:
+		v.Decision = hook.Deny
+	}
+	return v, nil
+}
+
+// check returns the login for a token, or nil and the verdict. again is set if the client is connected already.
+func (a authenticator) check(ctx context.Context, text []byte, c *hook.Client, again bool) (*login, hook.Verdict) {
+	t := parseToken(text)
+	if t == nil {
+		return nil, hook.Verdict{Reason: "the client sent no JSON Web Token"}
+	}
+	providers := slices.DeleteFunc(slices.Clone(a.settings.Load().providers), func(p *provider) bool { return !p.issued(t) })
+	if len(providers) == 0 {
+		issuer, _ := t.claims["iss"].(string)
+		return nil, hook.Verdict{InvalidCredentials: true, Reason: fmt.Sprintf("no jwt.NAME.issuer is %.200q, the issuer of the token", issuer)}
+	}
+	l, r := a.try(ctx, providers, t, c)
+	switch {
+	case l == nil:
+	case (again || c.Proven) && l.username != c.Username:
+		r = l.provider.refuse("username", fmt.Errorf("the token is for the user %q, but the client is %q", l.username, c.Username))
+	case again && l.key != c.Key:
+		r = l.provider.refuse("client_id", fmt.Errorf("the token is for the client %q in the mountpoint %q", l.key.ClientID, l.key.Mountpoint))
+	default:
+		a.metrics.accepted.Inc(1)
+		return l, hook.Accept
+	}
+	a.metrics.count(r.class)
+	v := hook.Verdict{Decision: hook.Deny, File: r.rule, Reason: r.err.Error()}
+	switch r.class {
+	case outage:
+		v.Outage = hook.PluginOutage
+	case undecided:
+		v.Undecided = true
+	case expired:
+		v.InvalidCredentials, v.ReasonString = true, "the token has expired"
+	default:
+		v.InvalidCredentials = true
+	}
+	return nil, v
+}
+
+// try returns the login from the first provider that accepts a token, or the most telling refusal. It waits for no
+// provider if the cached keys of another one verify the token.
+func (a authenticator) try(ctx context.Context, providers []*provider, t *token, c *hook.Client) (l *login, worst *refusal) {
+	passed := func(r *refusal) bool {
+		if r != nil && (worst == nil || r.class >= worst.class) {
+			worst = r
+		}
+		return r == nil
+	}
+	accepts := func(p *provider) bool {
+		var r *refusal
+		l, r = p.accept(time.Now(), t, c)
+		return passed(r)
+	}
+	var unknown []*provider
+	for _, p := range providers {
+		if !passed(p.checkHeader(t)) {
+			continue
+		}
+		if valid, _ := p.verifyCached(t); !valid {
+			unknown = append(unknown, p)
+		} else if accepts(p) {
+			return l, nil
+		}
+	}
+	if worst != nil && worst.class >= invalid {
+		return nil, worst
+	}
+	for _, p := range unknown {
+		if passed(p.verifyFresh(ctx, t, a.dry)) && accepts(p) {
+			return l, nil
+		}
+	}
+	return nil, worst
+}
+
+// verdict accepts the client, and tells the operator what the token has given it.
+func (l *login) verdict() hook.Verdict {
+	reason := fmt.Sprintf("valid token: user %q, client %q", l.username, l.key.ClientID)
+	if len(l.grants.Roles) > 0 {
+		reason += ", roles " + strings.Join(l.grants.Roles, ",")
+	}
+	if n := len(l.grants.Rules); n > 0 {
+		reason += fmt.Sprintf(", ACL rules: %d", n)
+	}
+	if !l.expires.IsZero() {
+		reason += ", until " + l.expires.UTC().Format(time.RFC3339)
+	}
+	return hook.Verdict{Decision: hook.OK, File: l.provider.rule(""), Reason: reason}
+}

@@ -1,0 +1,226 @@
+package jwt
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/users"
+	"github.com/lunemq/lunemq/conf"
+)
+
+const secret = "a secret of at least thirty-two bytes"
+
+func start(t *testing.T, set ...string) *brokertest.Broker {
+	return brokertest.Start(t, brokertest.Options{Plugins: []broker.Plugin{Plugin(), users.Plugin()}, ACL: "topic public/#\n",
+		Set: append([]string{"allow_anonymous=off", "plugins.jwt=on"}, set...)})
+}
+
+func in(d time.Duration) int64 { return time.Now().Add(d).Unix() }
+
+// valid returns a token for ann that lasts an hour. more are further claims, which may replace those.
+func valid(more string) string {
+	return sign("HS256", "", []byte(secret), strings.Replace(fmt.Sprintf(`{"sub":"ann","exp":%d,%s}`, in(time.Hour), more), ",}", "}", 1))
+}
+
+func withPassword(text string) packet.Connect {
+	return packet.Connect{ClientID: "c", CleanStart: true, HasUsername: true, Username: "admin", HasPassword: true, Password: []byte(text)}
+}
+
+func explains(t *testing.T, b *brokertest.Broker, token string, want ...string) {
+	t.Helper()
+	got := b.Admin("explain connect client-id=c --password=" + token)
+	for _, w := range want {
+		if !strings.Contains(strings.Join(strings.Fields(got), " "), w) {
+			t.Errorf("%q is not in\n%s", w, got)
+		}
+	}
+}
+
+func TestClaims(t *testing.T) {
+	b := start(t, "jwt.a.secret="+secret, "jwt.a.issuer=one", "jwt.a.audience=mqtt,broker", "jwt.a.clock_skew=600",
+		"jwt.a.require_claims=scope=connect,app.verified=true", "jwt.a.client_id=dev-${device}", "jwt.a.roles_claim=https://example.com/app.roles",
+		"jwt.b.secret=another "+secret, "jwt.b.issuer=one")
+	const base = `"iss":"one","aud":["x","mqtt"],"scope":"read connect","app":{"verified":true},"device":12345678901234567890,"https://example.com/app":{"roles":["b","a"]},`
+	for more, want := range map[string][]string{
+		"":                                        {"accepted", "jwt.a", `user "ann", client "dev-12345678901234567890", roles a,b`},
+		fmt.Sprint(`"exp":`, in(-time.Minute)):    {"accepted"},
+		fmt.Sprint(`"nbf":`, in(time.Minute)):     {"accepted"},
+		fmt.Sprint(`"exp":`, in(-time.Hour)):      {"refused", "the token expired at"},
+		fmt.Sprint(`"nbf":`, in(time.Hour)):       {"jwt.a.clock_skew", "not valid before"},
+		fmt.Sprint(`"exp":`, 1000*in(-time.Hour)): {"refused", "exp is not a Unix time in seconds"},
+		`"exp":0`:             {"the token expired at 1970"},
+		`"exp":null`:          {"exp is not a Unix time"},
+		`"aud":"other"`:       {"jwt.a.audience"},
+		`"iss":["one"]`:       {"no jwt.NAME.issuer is"},
+		`"scope":"connected"`: {"jwt.a.require_claims", "scope=connect"},
+		`"sub":""`:            {"jwt.a.username", "the claim sub is missing"},
+		`"sub":"a\u0000"`:     {"jwt.a.username", "control characters"},
+		`"device":["a","b"]`:  {"jwt.a.client_id", "several values"},
+	} {
+		explains(t, b, valid(base+more), want...)
+	}
+	explains(t, b, sign("HS256", "", []byte("another "+secret), `{"iss":"one","sub":"ann"}`), "jwt.b.require_expiry")
+	explains(t, b, sign("HS256", "", []byte("guess"), `{"iss":"one"}`), "signature is invalid")
+	explains(t, b, encode([]byte(`{"alg":"none"}`))+"."+encode([]byte(`{"iss":"one"}`))+".", `the algorithm "none"`)
+	explains(t, b, encode([]byte(`{"alg":"HS256","crit":["x"]}`))+"."+encode([]byte(`{"iss":"one"}`))+".", "critical header")
+	explains(t, b, "an.ordinary.password", "pass", "no JSON Web Token")
+}
+
+// permissions returns what a client may do of actions such as "pub a", "pub2 a", "retain a" and "sub a".
+func permissions(c *brokertest.Client, actions string) (allowed string) {
+	var list []string
+	for action := range strings.SplitSeq(actions, ", ") {
+		verb, topic, _ := strings.Cut(action, " ")
+		var code mqtt.ReasonCode
+		switch verb {
+		case "sub":
+			code = c.Subscribe(0, topic)[0]
+		case "pub2":
+			code = c.Publish(packet.Publish{Topic: topic, QoS: 2})
+		default:
+			code = c.Publish(packet.Publish{Topic: topic, QoS: 1, Retain: verb == "retain"})
+		}
+		if !code.IsError() {
+			list = append(list, action)
+		}
+	}
+	return strings.Join(list, ", ")
+}
+
+func TestRules(t *testing.T) {
+	b := start(t, "jwt.a.secret="+secret, "jwt.a.publish=devices/${sub}/state,${site}/in", "jwt.a.subscribe=rooms/${rooms}/#")
+	for _, c := range [][3]string{ // claims, allowed, denied
+		{`"rooms":["a",7]`, "pub devices/ann/state, sub rooms/a/#, sub rooms/7/x, pub public/x", "pub devices/admin/state, sub devices/ann/state, sub rooms/+/x, pub /in"},
+		{`"acl":{"pub":["a/${username}"],"sub":["eq b/#"],"all":["c/${clientid}-x"]}`, "pub a/ann, sub b/#, pub c/c-x, sub c/c-x, pub devices/ann/state", "sub a/ann, sub b/1, pub public/x"},
+		{`"acl":[{"permission":"allow","action":"all","topic":"a/1"},{"permission":"deny","action":"all","topic":"a/#"},{"permission":"allow","action":"all","topic":"+/+"}]`,
+			"pub a/1, sub a/1, pub b/2, pub public/x/y", "pub a/2, sub +/2"},
+		{`"acl":[{"permission":"deny","action":"publish","topic":"#","retain":true},{"permission":"allow","action":"publish","topic":"a","qos":[0,1]}]`,
+			"pub a", "retain a, pub2 a, retain devices/ann/state"},
+	} {
+		client, ack := b.Connect(withPassword(valid(c[0])))
+		if ack.Code != mqtt.Success {
+			t.Fatalf("%s: %s", c[0], ack.Code)
+		}
+		if got := permissions(client, c[1]+", "+c[2]); got != c[1] {
+			t.Errorf("%s: allows %s, want %s", c[0], got, c[1])
+		}
+	}
+	for claims, want := range map[string]string{
+		`"sub":"+"`: "jwt.a.publish", `"sub":"a/b"`: "jwt.a.publish", `"sub":"%c"`: "jwt.a.publish", `"site":"$SYS"`: "jwt.a.publish", `"site":"$share"`: "jwt.a.publish",
+		`"rooms":["a","#"]`: "jwt.a.subscribe", `"rooms":[""]`: "jwt.a.subscribe", `"rooms":{"a":1}`: "jwt.a.subscribe",
+		`"acl":"all"`: "want an array of rules", `"acl":{"publish":["a"]}`: "want an array of rules", `"acl":{"pub":["a/#/b"]}`: "is not a topic filter",
+		`"acl":[{"permission":"Deny","action":"all","topic":"a"}]`:            "rule 1: permission",
+		`"acl":[{"permission":"allow","action":"all","topic":"a","qos":[3]}]`: "rule 1: qos",
+		`"acl":[{"permission":"allow","action":"all","topic":"${peerhost}"}]`: "unknown placeholder",
+	} {
+		explains(t, b, valid(claims), "refused", want)
+	}
+	hostile := withPassword(valid(`"acl":{"sub":["c/${clientid}"]}`))
+	hostile.ClientID = "#"
+	if _, ack := b.Connect(hostile); ack.Code == mqtt.Success {
+		t.Error("a client identifier widens a rule")
+	}
+}
+
+func TestReauthentication(t *testing.T) {
+	b := start(t, "allow_anonymous=on", "jwt.a.secret="+secret, "jwt.a.clock_skew=0", "jwt.a.publish=${sub}/${room}")
+	connect := func() *brokertest.Client {
+		c, ack := b.Connect(packet.Connect{ClientID: "c", CleanStart: true, AuthMethod: "JWT", AuthData: []byte(valid(`"room":"a"`))})
+		if ack.Code != mqtt.Success {
+			t.Fatal(ack.Code)
+		}
+		return c
+	}
+	renew := func(c *brokertest.Client, token string) {
+		c.Send(&packet.Auth{Code: mqtt.Reauthenticate, HasMethod: true, Method: "JWT", Data: []byte(token)})
+	}
+	c := connect()
+	renew(c, valid(`"room":"b"`))
+	brokertest.Next[*packet.Auth](c)
+	if got := permissions(c, "pub ann/a, pub ann/b"); got != "pub ann/b" {
+		t.Errorf("the new token allows %s", got)
+	}
+	for _, token := range []string{valid(`"sub":"bob"`), valid(`"exp":1`), "no token"} {
+		c := connect()
+		if renew(c, token); c.Ended().Code != mqtt.NotAuthorized {
+			t.Errorf("%s is not refused", token)
+		}
+	}
+}
+
+// While the provider is down, cached keys work, also after a restart, and other clients get no CONNACK.
+func TestOutage(t *testing.T) {
+	cached, unknown := edKey(), edKey()
+	var down atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if down.Load() {
+			w.WriteHeader(http.StatusBadGateway)
+		}
+		_, _ = w.Write(setOf(jwkOf("cached", cached)))
+	}))
+	defer server.Close()
+	b := start(t, "jwt.a.jwks_url="+server.URL, "jwt.a.require_expiry=off", "jwt.a.timeout=1min")
+	good, other := sign("EdDSA", "cached", cached, `{"sub":"ann"}`), sign("EdDSA", "unknown", unknown, `{"sub":"ann"}`)
+	accepted := func() {
+		t.Helper()
+		if _, ack := b.Connect(withPassword(good)); ack.Code != mqtt.Success {
+			t.Fatal(ack.Code)
+		}
+	}
+	accepted()
+	explains(t, b, other, "undecided", "--live")
+	down.Store(true)
+	b.Set("plugins.jwt=off") // as a restart, this leaves only what the plugin has stored
+	b.Set("plugins.jwt=on")
+	accepted()
+	if _, ack := b.TryConnect(withPassword(other)); ack != nil {
+		t.Errorf("got CONNACK %s", ack.Code)
+	}
+	if alarms := b.Alarms.Active(); len(alarms) != 1 || alarms[0].Name != AlarmKeysUnavailable || !strings.Contains(b.Admin("jwt show"), "status 502") {
+		t.Errorf("alarms %v\n%s", alarms, b.Admin("jwt show"))
+	}
+	down.Store(false)
+	if _, ack := b.Connect(withPassword(other)); ack.Code != mqtt.BadUserNameOrPassword || b.Alarms.Len() != 0 {
+		t.Errorf("after the outage: %s, alarms %v", ack.Code, b.Alarms.Active())
+	}
+}
+
+func TestConfig(t *testing.T) {
+	for line, want := range map[string]string{
+		"jwt.a.audience=x":                            "jwt.a.issuer is not a URL",
+		"jwt.a.jwks_url=example.com":                  "jwt.a.jwks_url is not a URL",
+		"jwt.a.jwks_url=https://x jwt.a.secret=s":     "jwt.a.secret cannot be combined",
+		"jwt.a.secret=s jwt.a.algorithms=RS256":       "jwt.a.algorithms has RS256",
+		"jwt.a.secret=! jwt.a.secret_base64=on":       "jwt.a.secret is not base64",
+		"jwt.a.secret=s jwt.a.publish=a/${sub":        "jwt.a.publish is invalid",
+		"jwt.a.secret=s jwt.a.subscribe=${sub}+":      "jwt.a.subscribe is invalid",
+		"jwt.a.secret=s jwt.a.require_claims=x":       "jwt.a.require_claims has",
+		"jwt.a.secret=s":                              "jwt.a.secret is short",
+		"jwt.a.issuer=http://example.com":             "jwt.a.issuer uses http",
+		"jwt.a.issuer=https://example.com":            "jwt.a.audience is not set",
+		"jwt.a.issuer=https://x plugins.jwt=off":      "the plugin jwt is off",
+		"jwt.a.issuer=https://x plugins.users=off":    "the plugin users is off",
+		"jwt.a.key_file=doc.go":                       "jwt.a.key_file: doc.go: want public keys",
+		"jwt.a.issuer=https://x jwt.a.cafile=missing": "jwt.a.cafile: ",
+	} {
+		p := new(plugin)
+		program := &broker.Program{Plugins: []broker.Plugin{p, users.Plugin()}}
+		cfg, err := program.Load(conf.Sources{Set: strings.Fields("plugins.jwt=on " + line), ReadFile: func(string) ([]byte, error) { return nil, os.ErrNotExist }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(cfg.Problems, p.Check(cfg)); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", line, got, want)
+		}
+	}
+}

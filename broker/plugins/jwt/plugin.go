@@ -1,0 +1,235 @@
+package jwt
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/conf"
+)
+
+// Plugin returns the plugin jwt.
+func Plugin() broker.Plugin { return new(plugin) }
+
+type plugin struct {
+	host     *broker.Host
+	settings atomic.Pointer[settings] // it stays after Stop, for hooks that still run
+	metrics  metrics
+
+	mu      sync.Mutex         // guards loaders and their results
+	loaders map[string]*loader // by name of the provider; nil while the plugin is off
+
+	saving sync.Mutex        // guards saved, and is held while it is stored
+	saved  map[string][]byte // the last key set from each source.String
+}
+
+// loader keeps the keys of a provider up to date.
+type loader struct {
+	source source
+	cache  *keyCache
+	stop   context.CancelFunc
+
+	succeeded time.Time // the last load that did
+	err       error     // of the last load
+}
+
+func (*plugin) Name() string { return "jwt" }
+
+func (*plugin) Settings() []any { return []any{&Config{}, conf.CrossCheck(warnUnused)} }
+
+// GrantsRules implements broker.RuleGranter.
+func (*plugin) GrantsRules() {}
+
+func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
+	p.saving.Lock()
+	p.saved = map[string][]byte{}
+	if state, _ := host.LoadState(); state != nil {
+		_ = json.Unmarshal(state, &p.saved) // they only help during an outage
+	}
+	p.saving.Unlock()
+	if p.host == nil { // goroutines from before a Stop may read it
+		p.host = host
+	}
+	return p.Reload(ctx)
+}
+
+// Reload keeps the cached keys of providers whose source is the same, and loads them again.
+func (p *plugin) Reload(ctx context.Context) error {
+	cfg := conf.Section[Config](p.host.Config())
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	unchanged := func(name string, s source) bool { return p.loaders[name] != nil && p.loaders[name].source == s }
+	for _, name := range cfg.names() {
+		if x := cfg.Providers[name]; x.Secret.IsZero() && !unchanged(name, x.source()) {
+			if err := x.source().checkFiles(name); err != nil {
+				return err
+			}
+		}
+	}
+	next, loaders := &settings{methods: cfg.Methods}, map[string]*loader{}
+	for _, name := range cfg.names() {
+		x := &provider{Provider: cfg.Providers[name], name: name}
+		next.providers = append(next.providers, x)
+		switch {
+		case !x.Secret.IsZero():
+			secret, err := x.secret()
+			x.hmac = new(keySet)
+			x.hmac.add("", "", secret, err) // CheckConfig has seen that it is valid
+			continue
+		case unchanged(name, x.source()):
+			loaders[name] = p.loaders[name]
+			loaders[name].cache.request()
+		default:
+			loaders[name] = p.startLoader(ctx, name, x.source())
+		}
+		x.cache = loaders[name].cache
+	}
+	p.settings.Store(next)
+	p.replaceLoadersLocked(loaders)
+	return nil
+}
+
+func (p *plugin) Stop(context.Context) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.replaceLoadersLocked(nil)
+	return nil
+}
+
+func (p *plugin) replaceLoadersLocked(next map[string]*loader) {
+	for name, l := range p.loaders {
+		if next[name] != l {
+			l.stop()
+			p.host.Alarms.Clear(AlarmKeysUnavailable, "jwt."+name)
+		}
+	}
+	p.loaders = next
+	p.countKeysLocked()
+}
+
+func (p *plugin) countKeysLocked() {
+	n := 0
+	for _, l := range p.loaders {
+		if set := l.cache.keys.Load(); set != nil {
+			n += len(set.keys)
+		}
+	}
+	p.metrics.keys.Update(int64(n))
+}
+
+func (p *plugin) startLoader(ctx context.Context, name string, s source) *loader {
+	l := &loader{source: s, cache: newKeyCache(s.load, s.refresh)}
+	p.saving.Lock()
+	l.cache.saved, _ = parseJWKS(p.saved[s.String()]) // nil if there is none
+	p.saving.Unlock()
+	l.cache.loaded = func(before, after *keySet, err error) {
+		changed := after != nil && (before == nil || !bytes.Equal(before.text, after.text))
+		if p.report(name, l, changed, err) && changed {
+			p.host.ForgetRefusals()
+			p.save(s, after)
+		}
+	}
+	ctx, l.stop = context.WithCancel(ctx)
+	p.host.Go(func() { l.cache.run(ctx) })
+	return l
+}
+
+// report records the result of a load, and returns false if the loader is no longer in use.
+func (p *plugin) report(name string, l *loader, changed bool, err error) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.loaders[name] != l {
+		return false
+	}
+	p.metrics.loads.Inc(1)
+	p.countKeysLocked()
+	if l.err = err; err != nil {
+		p.metrics.loadErrors.Inc(1)
+		p.host.Alarms.Raise(AlarmKeysUnavailable, "jwt."+name, err.Error())
+		return true
+	}
+	l.succeeded = time.Now()
+	p.host.Alarms.Clear(AlarmKeysUnavailable, "jwt."+name)
+	if set := l.cache.keys.Load(); changed {
+		p.host.Log.Info("keys of a token provider loaded", "provider", name, "keys", len(set.keys))
+		if len(set.skipped) > 0 {
+			p.host.Log.Warn("some keys of a token provider are unusable; tokens signed with them are refused", "provider", name,
+				"reason", strings.Join(set.skipped, "; "))
+		}
+	}
+	return true
+}
+
+// save stores the keys from a URL, so that they are still in use if the broker restarts during an outage of the provider.
+func (p *plugin) save(s source, set *keySet) {
+	cfg := conf.Section[Config](p.host.Config())
+	p.saving.Lock()
+	defer p.saving.Unlock()
+	if s.file != "" || bytes.Equal(p.saved[s.String()], set.text) {
+		return
+	}
+	kept := map[string][]byte{s.String(): set.text}
+	for _, x := range cfg.Providers {
+		if at := x.source().String(); kept[at] == nil && p.saved[at] != nil {
+			kept[at] = p.saved[at]
+		}
+	}
+	p.saved = kept
+	state, _ := json.Marshal(kept) // strings and bytes cannot fail
+	_ = p.host.SaveState(state)    // the broker counts a failed commit
+}
+
+func (p *plugin) Hooks() hook.Plugin {
+	return hook.Plugin{Hooks: authenticator{settings: &p.settings, metrics: &p.metrics},
+		Blocks:  func(string) bool { return true }, // a signature takes up to milliseconds, and an unknown key a request
+		NoUsers: func() bool { return len(p.settings.Load().providers) == 0 },
+		DryRun:  func() any { return authenticator{settings: &p.settings, metrics: new(metrics), dry: true} }}
+}
+
+var columns = []string{"provider", "source", "keys", "unusable", "loaded", "error"}
+
+// Commands implements broker.CommandProvider.
+func (p *plugin) Commands(*broker.Host) []admin.Command {
+	return []admin.Command{{Path: "jwt show", Doc: "List the token providers, their keys, and when these were last loaded",
+		Columns: columns, Scope: admin.ScopeSelected, Run: p.show}}
+}
+
+func (p *plugin) show(context.Context, *admin.Call) (admin.Result, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.loaders == nil {
+		return nil, errors.New("the plugin jwt is off; set plugins.jwt = on")
+	}
+	t := admin.Table{Columns: columns}
+	for _, x := range p.settings.Load().providers {
+		l := p.loaders[x.name]
+		if l == nil {
+			t.Rows = append(t.Rows, []any{x.name, "secret", nil, nil, nil, nil})
+			continue
+		}
+		var keys, skipped admin.Lines
+		if set := l.cache.keys.Load(); set != nil {
+			for _, k := range set.keys {
+				keys = append(keys, strings.TrimSpace(k.id+" "+strings.Join(k.algorithms, ",")))
+			}
+			skipped = set.skipped
+		}
+		var loaded, problem any
+		if !l.succeeded.IsZero() {
+			loaded = l.succeeded
+		}
+		if l.err != nil {
+			problem = l.err.Error()
+		}
+		t.Rows = append(t.Rows, []any{x.name, l.source.String(), keys, skipped, loaded, problem})
+	}
+	return t, nil
+}

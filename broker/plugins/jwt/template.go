@@ -1,0 +1,111 @@
+package jwt
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
+)
+
+// variable matches ${NAME} in a template.
+var variable = regexp.MustCompile(`\$\{([^{}]+)\}`)
+
+// maxRules bounds the rules of one client, and the expansions of one template.
+const maxRules = 1000
+
+func checkTemplate(template string) error {
+	if strings.Contains(variable.ReplaceAllString(template, "x"), "${") {
+		return fmt.Errorf("%.200q has ${ without a name and }", template)
+	}
+	return nil
+}
+
+func checkFilterTemplate(template string) error {
+	if err := checkTemplate(template); err != nil {
+		return err
+	}
+	return acl.Rule{Filter: variable.ReplaceAllString(template, "x"), Read: true}.Validate()
+}
+
+// lookup returns the values of a variable: none if it is missing, several for an array.
+type lookup func(name string) ([]string, error)
+
+// expand returns a text for each combination of the values of a template's variables. Values are not expanded again.
+func expand(template string, values lookup) ([]string, error) {
+	results, end := []string{""}, 0
+	for _, at := range variable.FindAllStringSubmatchIndex(template, -1) {
+		list, err := values(template[at[2]:at[3]])
+		if err != nil {
+			return nil, err
+		}
+		if len(results)*len(list) > maxRules {
+			return nil, fmt.Errorf("%.200q expands to more than %d values", template, maxRules)
+		}
+		var next []string
+		for _, r := range results {
+			for _, v := range list {
+				next = append(next, r+template[end:at[0]]+v)
+			}
+		}
+		results, end = next, at[1]
+	}
+	for i := range results {
+		results[i] += template[end:]
+	}
+	return results, nil
+}
+
+// maxName is the size limit of a name from claims, in bytes.
+const maxName = 1024
+
+// expandName returns the user name, client identifier or mountpoint that a template stands for.
+func expandName(template string, c claims) (string, error) {
+	names, err := expand(template, func(name string) ([]string, error) {
+		list, err := c.texts(name)
+		if err == nil && (len(list) != 1 || list[0] == "") {
+			err = fmt.Errorf("the claim %s is missing or empty, or has several values", name)
+		}
+		return list, err
+	})
+	if err != nil {
+		return "", err
+	}
+	if len(names[0]) > maxName || strings.ContainsFunc(names[0], unicode.IsControl) {
+		return "", fmt.Errorf("%s has control characters or more than %d bytes", template, maxName)
+	}
+	return names[0], nil
+}
+
+// expandFilter returns the topic filters that a template stands for. A value can never change the structure of a
+// filter: it adds no level, wildcard or placeholder, and does not lead into the topics that begin with "$".
+func expandFilter(template string, values lookup) ([]string, error) {
+	filters, err := expand(template, func(name string) ([]string, error) {
+		list, err := values(name)
+		for _, v := range list {
+			if v == "" || strings.ContainsAny(v, "/+#\x00") {
+				return nil, fmt.Errorf("${%s} is %.80q, which cannot be part of a topic level", name, v)
+			}
+		}
+		return list, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	shape := variable.ReplaceAllString(template, "x")
+	want, _ := acl.Classify(shape)
+	levels := strings.Split(shape, "/")
+	for _, f := range filters {
+		got, _ := acl.Classify(f)
+		widened := got != want || strings.HasPrefix(template, "${") && strings.HasPrefix(f, "$")
+		for i, level := range strings.Split(f, "/") {
+			widened = widened || level != levels[i] && slices.Contains(acl.Placeholders[:], level)
+		}
+		if widened {
+			return nil, fmt.Errorf("%.200q expands to %.200q, which has a placeholder or a $ from a value", template, f)
+		}
+	}
+	return filters, nil
+}

@@ -1,0 +1,138 @@
+package jwt
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	jwtlib "github.com/golang-jwt/jwt/v5"
+)
+
+// token is a JWS in compact form whose signature may not be verified yet.
+//
+// Spec: RFC 7515 §7.1.
+type token struct {
+	algorithm, keyID string
+	critical         bool // the header lists extensions that a verifier must understand
+	claims           claims
+	signed           string
+	signature        []byte
+}
+
+// parseToken returns nil for a text that is not a token, such as an ordinary password. Unlike the parser of golang-jwt
+// it accepts any algorithm, so that the operator learns which one is not supported.
+func parseToken(text []byte) *token {
+	parts := strings.SplitN(string(bytes.TrimSpace(text)), ".", 4)
+	if len(parts) != 3 {
+		return nil
+	}
+	header := decodeObject(parts[0])
+	t := &token{claims: decodeObject(parts[1]), signed: parts[0] + "." + parts[1], signature: decodeMember(parts[2])}
+	algorithm, _ := header["alg"].(string)
+	if algorithm == "" || t.claims == nil {
+		return nil
+	}
+	t.algorithm = canonicalAlgorithm(algorithm)
+	t.keyID, _ = header["kid"].(string)
+	_, t.critical = header["crit"]
+	return t
+}
+
+func decodeObject(part string) (object map[string]any) {
+	d := json.NewDecoder(bytes.NewReader(decodeMember(part)))
+	d.UseNumber() // identifiers may have more digits than a float64
+	if d.Decode(&object) != nil {
+		return nil
+	}
+	return object
+}
+
+// verify reports whether a key of set, which may be nil, has signed the token. It tries all keys that fit: several may
+// have the same identifier, and the token or a key may have none. named reports whether one has the token's identifier.
+func (t *token) verify(set *keySet) (valid, named bool) {
+	if set == nil {
+		return false, false
+	}
+	for i := range set.keys {
+		k := &set.keys[i]
+		if t.keyID != "" && k.id != "" && t.keyID != k.id {
+			continue
+		}
+		named = named || t.keyID != "" && k.id != ""
+		if slices.Contains(k.algorithms, t.algorithm) && jwtlib.GetSigningMethod(t.algorithm).Verify(t.signed, t.signature, k.public) == nil {
+			return true, named
+		}
+	}
+	return false, named
+}
+
+// claims are the members of a token's payload, with numbers as json.Number.
+type claims map[string]any
+
+// find returns a claim, or nil. Dots separate the names of nested objects, but may also be a part of a name.
+func (c claims) find(path string) any {
+	if v, has := c[path]; has {
+		return v
+	}
+	for i := range len(path) {
+		if path[i] != '.' {
+			continue
+		}
+		if inner, is := c[path[:i]].(map[string]any); is {
+			if v := claims(inner).find(path[i+1:]); v != nil {
+				return v
+			}
+		}
+	}
+	return nil
+}
+
+// texts returns the value of a claim, or its elements if it is an array. A missing claim has none.
+func (c claims) texts(path string) ([]string, error) {
+	v := c.find(path)
+	list, isArray := v.([]any)
+	if !isArray && v != nil {
+		list = []any{v}
+	}
+	var texts []string
+	for _, element := range list {
+		switch x := element.(type) {
+		case string:
+			if path == "scope" || path == "scp" { // RFC 8693 §4.2
+				texts = append(texts, strings.Fields(x)...)
+			} else {
+				texts = append(texts, x)
+			}
+		case json.Number:
+			texts = append(texts, x.String())
+		case bool:
+			texts = append(texts, strconv.FormatBool(x))
+		default:
+			return nil, fmt.Errorf("the claim %s is not a string, a number or an array of these", path)
+		}
+	}
+	return texts, nil
+}
+
+// maxDate is the last second of the year 9999.
+const maxDate = 253402300799
+
+// date returns a claim that is a number of seconds, or zero if it is missing.
+//
+// Spec: RFC 7519 §2.
+func (c claims) date(name string) (time.Time, error) {
+	v, has := c[name]
+	if !has {
+		return time.Time{}, nil
+	}
+	n, _ := v.(json.Number)
+	seconds, err := n.Float64()
+	if err != nil || seconds < 0 || seconds > maxDate { // milliseconds would never expire
+		return time.Time{}, fmt.Errorf("the claim %s is not a Unix time in seconds", name)
+	}
+	return time.UnixMilli(int64(seconds * 1000)), nil
+}
