@@ -98,6 +98,8 @@ var singleHome = map[string]string{
 	"github.com/bradfitz/gomemcache":     "scripting/lua/lualib/memcached",
 	"go.mongodb.org/mongo-driver":        "scripting/lua/lualib/mongodb",
 	"github.com/fsnotify/fsnotify":       "scripting",
+	"github.com/golang-jwt/jwt":          "broker/plugins/jwt",
+	"github.com/go-ldap/ldap":            "broker/plugins/ldap",
 	"github.com/gobwas/ws":               "broker/transport/listener",
 	"github.com/pires/go-proxyproto":     "broker/transport/listener",
 	"go.etcd.io/etcd":                    "cluster/membership/etcd",

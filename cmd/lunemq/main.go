@@ -13,6 +13,8 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/explain"
 	"github.com/lunemq/lunemq/broker/plugins/httpapi"
 	"github.com/lunemq/lunemq/broker/plugins/httppub"
+	"github.com/lunemq/lunemq/broker/plugins/jwt"
+	"github.com/lunemq/lunemq/broker/plugins/ldap"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
 	"github.com/lunemq/lunemq/broker/plugins/pubsub"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
@@ -39,6 +41,8 @@ func plugins() []broker.Plugin {
 		users.Plugin(),
 		scripting.Plugin(databases.All()...),
 		webhook.Plugin(),
+		jwt.Plugin(),
+		ldap.Plugin(),
 		ban.Plugin(),
 		bridge.Plugin(),
 		sink.Plugin(targets.All()...),
