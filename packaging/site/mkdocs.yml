@@ -36,6 +36,7 @@ extra:
     guides/authentication.md: [ACL, password, permissions]
     guides/users.md: [users, roles, SCRAM]
     guides/cluster.md: [replica, replication, failover, quorum]
+    guides/jwt.md: [JWT, JWKS, OIDC, OAuth, token]
     guides/backup.md: [backup, restore]
     guides/tls.md: [TLS, SSL, certificate, mTLS]
     guides/monitoring.md: [Prometheus, Graphite, SNMP, Grafana]
@@ -52,6 +53,9 @@ nav:
       - guides/authentication.md
       - guides/users.md
       - guides/dynamic-security.md
+      - guides/jwt.md
+      - guides/ldap.md
+      - guides/bans.md
       - guides/tls.md
       - guides/firewall.md
       - guides/hardening.md
