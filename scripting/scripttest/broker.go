@@ -3,6 +3,7 @@ package scripttest
 import (
 	"fmt"
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -10,7 +11,7 @@ import (
 )
 
 // recorder takes the place of the broker. It changes nothing, and adds what the script would do to the output of the
-// call in progress. It implements lualib.Broker.
+// call in progress. It implements lualib.Broker and lualib.Bans.
 type recorder struct {
 	r *runner
 	// clients answers questions about clients; nil = there are only those of the events, without subscriptions.
@@ -47,6 +48,21 @@ func (b recorder) Disconnect(key mqtt.SessionKey, cleanup bool) bool {
 	b.r.logged = append(b.r.logged, fmt.Sprintf("disconnect: {client_id=%q do_cleanup=%t mountpoint=%q}", key.ClientID, cleanup, key.Mountpoint))
 	_, found := b.Subscriptions(key)
 	return found
+}
+
+// Ban implements lualib.Bans.
+func (b recorder) Ban(args map[string]string) error { return b.recordBan("ban", args) }
+
+// Unban implements lualib.Bans.
+func (b recorder) Unban(args map[string]string) error { return b.recordBan("unban", args) }
+
+func (b recorder) recordBan(what string, args map[string]string) error {
+	fields := map[string]any{}
+	for name, value := range args {
+		fields[strings.ReplaceAll(name, "-", "_")] = value
+	}
+	b.r.logged = append(b.r.logged, what+": "+show(fields))
+	return nil
 }
 
 // Reauthorize implements lualib.Broker.

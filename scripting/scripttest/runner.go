@@ -133,7 +133,7 @@ func (r *runner) load(path string) error {
 	r.errors, r.connections = new(metric.Counter), connections{}
 	host := r.o.Host(log)
 	host.SetClock(func() time.Time { return r.now })
-	host.Broker = recorder{r, host.Broker}
+	host.Broker, host.Bans = recorder{r, host.Broker}, recorder{r: r}
 	r.hosts = append(r.hosts, host)
 	e, err := engine.Start(&cfg, engine.Deps{Log: log, Metrics: new(engine.Metrics), HookErrors: r.errors, Host: host, OnlyFiles: true, CacheDir: r.o.CacheDir,
 		Inline: true, Resources: r.newResources(),

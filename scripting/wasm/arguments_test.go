@@ -202,3 +202,24 @@ func TestRestore(t *testing.T) {
 		}
 	}
 }
+
+// The record of a module for version 1 ends before the cells of later versions, whatever follows it in memory.
+func TestAnswer_EarlierVersion(t *testing.T) {
+	h := layout.Of("auth_on_register")
+	memory := make([]byte, (1+len(h.Modifiers))*layout.CellSize)
+	at := slices.IndexFunc(h.Modifiers, func(c layout.Cell) bool { return c.Name == "expire_at" })
+	if at < slices.IndexFunc(h.Modifiers, func(c layout.Cell) bool { return c.Name == "clean_session" }) {
+		t.Fatal("expire_at does not follow the last cell of version 1")
+	}
+	binary.LittleEndian.PutUint64(memory[(1+at)*layout.CellSize:], 1<<32|4_000_000_000)
+	for abi, want := range map[int]bool{1: false, 2: true} {
+		var v schema.Values
+		v.AuthOnRegister(&hook.Register{Client: hooktest.Client(mqtt.V311)})
+		if err := schema.Read(&v, &format{memory, len(memory), abi}, h.Hook.Modifiers, value{first: layout.CellSize, cells: h.Modifiers}); err != nil {
+			t.Fatal(err)
+		}
+		if got := v.Answer.Register.Expires; (got.Unix() == 4_000_000_000) != want {
+			t.Errorf("version %d: got %s", abi, got)
+		}
+	}
+}
