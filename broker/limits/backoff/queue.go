@@ -123,7 +123,11 @@ func (l *Logins) advance(now time.Time, from netip.Addr, q *waitQueue) {
 	case q.order.Len() == 0 && q.checking == 0:
 		delete(l.queues, from)
 	case q.order.Len() > 0 && q.refill == nil:
-		q.refill = time.AfterFunc(pollInterval, func() {
+		wait := pollInterval
+		if l.suspected(now, from) && !l.shared.available(now) { // thousands of addresses may wait for that budget
+			wait = queuePollInterval
+		}
+		q.refill = time.AfterFunc(wait, func() {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			if q.refill = nil; q.order.Len() > 0 { // else the address may have another queue by now

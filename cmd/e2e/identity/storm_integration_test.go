@@ -47,8 +47,8 @@ func TestAcceptance_LoginStorm(t *testing.T) {
 	for _, storm := range []struct {
 		name      string
 		addresses int
-		repeated  bool
-	}{{"guesses from 10 addresses", 10, false}, {"guesses from 250 addresses", 250, false}, {"one old password from 10 addresses", 10, true}} {
+		repeated  bool // one user and one password; otherwise each attempt has its own
+	}{{"guesses from 10 addresses", 10, false}, {"guesses from 1000 addresses", 1000, false}, {"one old password from 1000 addresses", 1000, true}} {
 		t.Run(storm.name, func(t *testing.T) {
 			d := e2etest.StartPrepared(t, t.TempDir(), func(cmd *exec.Cmd) { cmd.Stderr = nil }, set...)
 			address := d.Ready["tcp.default"]
@@ -58,13 +58,22 @@ func TestAcceptance_LoginStorm(t *testing.T) {
 			var sent atomic.Int64
 			began := time.Now()
 			attackers.Go(func() {
+				open := make(chan struct{}, *stormRate) // a machine that cannot keep up sends fewer
 				for i, tick := 0, time.Tick(2*time.Millisecond); ctx.Err() == nil; <-tick {
-					for ; float64(i) < time.Since(began).Seconds()*float64(*stormRate); i++ {
-						from, id, password := net.IPv4(127, 0, 1, byte(1+i%storm.addresses)), fmt.Sprint("bad", i), fmt.Sprint("guess", i)
-						if storm.repeated {
-							password = "old"
+					for due := int(time.Since(began).Seconds() * float64(*stormRate)); i < due; i++ {
+						if len(open) == cap(open) {
+							continue
 						}
-						attackers.Go(func() { _ = login(address, from, id, "victim", password, patience, &sent) })
+						open <- struct{}{}
+						n := i % storm.addresses
+						from, id, user, password := net.IPv4(127, 1, byte(n/250), byte(1+n%250)), fmt.Sprint("bad", n), fmt.Sprint("user", i), fmt.Sprint("guess", i)
+						if storm.repeated {
+							user, password = "victim", "old"
+						}
+						attackers.Go(func() {
+							_ = login(address, from, id, user, password, patience, &sent)
+							<-open
+						})
 					}
 				}
 			})
