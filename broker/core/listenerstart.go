@@ -18,6 +18,7 @@ func listenerStartFlags() []admin.Flag {
 	return []admin.Flag{
 		{Name: "mountpoint", Short: "m", Kind: admin.FlagValue, Doc: "mountpoint of the listener's clients"},
 		val("max_connections", "maximum number of connections (default 10000; 0 or infinity = unlimited)"),
+		val("max_connection_rate", "maximum number of new connections per second (default 0 = unlimited)"),
 		val("nr_of_acceptors", "accepted for compatibility; has no effect"),
 		val("allowed_protocol_versions", "protocol levels, separated by commas (default 3,4,5,131,132)"),
 		on("allow_anonymous_override", "accept anonymous clients"),
@@ -53,6 +54,7 @@ func listenerStartFlags() []admin.Flag {
 		val("tls_record_size", "maximum bytes of data in a TLS record (default 16384)"),
 		on("require_certificate", "accept only clients with a certificate"),
 		on("use_identity_as_username", "use the certificate's common name as user name"),
+		on("accept_certificate_identity", "accept a client by that name alone, without authentication plugins"),
 		on("psk_support", "not supported: Go's TLS has no pre-shared keys"),
 		val("pskfile", "accepted for compatibility; has no effect"),
 	}
@@ -100,7 +102,7 @@ func (ls *Listeners) listenerStart(c *admin.Call) (admin.Result, error) {
 var (
 	notOptions = []string{"persist", "http", "https", "ssl", "websocket", "nr_of_acceptors", "config_mod", "config_fun", "psk_support", "pskfile"}
 	webOnly    = []string{"http_modules", "config_mod", "config_fun"}
-	clientOnly = []string{"mountpoint", "allowed_protocol_versions", "allow_anonymous_override", "auth_plugins", "authz_plugins", "forward_connection_opts",
+	clientOnly = []string{"mountpoint", "max_connection_rate", "accept_certificate_identity", "allowed_protocol_versions", "allow_anonymous_override", "auth_plugins", "authz_plugins", "forward_connection_opts",
 		"ipv6_only", "websocket", "websocket_paths", "allowed_origins", "proxy_xff_support", "proxy_xff_trusted_intermediate", "proxy_xff_use_cn_as_username", "proxy_xff_cn_header",
 		"proxy_protocol_use_cn_as_username", "use_identity_as_username"}
 	socketOnly = []string{"websocket_paths", "allowed_origins", "proxy_xff_support", "proxy_xff_trusted_intermediate", "proxy_xff_use_cn_as_username", "proxy_xff_cn_header"}

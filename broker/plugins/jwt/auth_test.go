@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -158,7 +159,7 @@ func TestReauthentication(t *testing.T) {
 	}
 }
 
-// While the provider is down, cached keys work, also after a restart, and other clients get no CONNACK.
+// While the provider is down, cached keys work, also after a restart of the plugin, and other clients get no CONNACK.
 func TestOutage(t *testing.T) {
 	cached, unknown := edKey(), edKey()
 	var down atomic.Bool
@@ -179,8 +180,9 @@ func TestOutage(t *testing.T) {
 	}
 	accepted()
 	explains(t, b, other, "undecided", "--live")
+	brokertest.Eventually(t, func() bool { return regexp.MustCompile(`\d\d:\d\d:\d\d`).MatchString(b.Admin("jwt show")) }) // the load is recorded
 	down.Store(true)
-	b.Set("plugins.jwt=off") // as a restart, this leaves only what the plugin has stored
+	b.Set("plugins.jwt=off")
 	b.Set("plugins.jwt=on")
 	accepted()
 	if _, ack := b.TryConnect(withPassword(other)); ack != nil {

@@ -24,11 +24,11 @@ type plugin struct {
 	settings atomic.Pointer[settings] // it stays after Stop, for hooks that still run
 	metrics  metrics
 
-	mu      sync.Mutex         // guards loaders and their results
+	mu      sync.Mutex         // guards loaders, their results, and saved
 	loaders map[string]*loader // by name of the provider; nil while the plugin is off
+	saved   map[string][]byte  // the last key set from each source.String
 
-	saving sync.Mutex        // guards saved, and is held while it is stored
-	saved  map[string][]byte // the last key set from each source.String
+	saving sync.Mutex // held while saved is stored; taken before mu
 }
 
 // loader keeps the keys of a provider up to date.
@@ -49,14 +49,10 @@ func (*plugin) Settings() []any { return []any{&Config{}, conf.CrossCheck(warnUn
 func (*plugin) GrantsRules() {}
 
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
-	p.saving.Lock()
-	p.saved = map[string][]byte{}
-	if state, _ := host.LoadState(); state != nil {
-		_ = json.Unmarshal(state, &p.saved) // they only help during an outage
-	}
-	p.saving.Unlock()
-	if p.host == nil { // goroutines from before a Stop may read it
+	if p.host == nil { // the first start
 		p.host = host
+		state, _ := host.LoadState()
+		_ = json.Unmarshal(state, &p.saved) // they only help during an outage
 	}
 	return p.Reload(ctx)
 }
@@ -88,7 +84,7 @@ func (p *plugin) Reload(ctx context.Context) error {
 			loaders[name] = p.loaders[name]
 			loaders[name].cache.request()
 		default:
-			loaders[name] = p.startLoader(ctx, name, x.source())
+			loaders[name] = p.startLoaderLocked(ctx, name, x.source())
 		}
 		x.cache = loaders[name].cache
 	}
@@ -125,25 +121,26 @@ func (p *plugin) countKeysLocked() {
 	p.metrics.keys.Update(int64(n))
 }
 
-func (p *plugin) startLoader(ctx context.Context, name string, s source) *loader {
+func (p *plugin) startLoaderLocked(ctx context.Context, name string, s source) *loader {
 	l := &loader{source: s, cache: newKeyCache(s.load, s.refresh)}
-	p.saving.Lock()
 	l.cache.saved, _ = parseJWKS(p.saved[s.String()]) // nil if there is none
-	p.saving.Unlock()
 	l.cache.loaded = func(before, after *keySet, err error) {
 		changed := after != nil && (before == nil || !bytes.Equal(before.text, after.text))
-		if p.report(name, l, changed, err) && changed {
+		if changed {
 			p.host.ForgetRefusals()
-			p.save(s, after)
+		}
+		if p.report(name, l, changed, err) {
+			p.host.OnReady(ctx, func() { p.host.Go(p.save) })
 		}
 	}
-	ctx, l.stop = context.WithCancel(ctx)
-	p.host.Go(func() { l.cache.run(ctx) })
+	loading, stop := context.WithCancel(ctx)
+	l.stop = stop
+	p.host.Go(func() { l.cache.run(loading) })
 	return l
 }
 
-// report records the result of a load, and returns false if the loader is no longer in use.
-func (p *plugin) report(name string, l *loader, changed bool, err error) bool {
+// report records the result of a load, and reports whether there are new keys to save.
+func (p *plugin) report(name string, l *loader, changed bool, err error) (unsaved bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.loaders[name] != l {
@@ -151,10 +148,11 @@ func (p *plugin) report(name string, l *loader, changed bool, err error) bool {
 	}
 	p.metrics.loads.Inc(1)
 	p.countKeysLocked()
+	unsaved = changed && p.rememberLocked(l.source, l.cache.keys.Load())
 	if l.err = err; err != nil {
 		p.metrics.loadErrors.Inc(1)
 		p.host.Alarms.Raise(AlarmKeysUnavailable, "jwt."+name, err.Error())
-		return true
+		return unsaved
 	}
 	l.succeeded = time.Now()
 	p.host.Alarms.Clear(AlarmKeysUnavailable, "jwt."+name)
@@ -165,26 +163,32 @@ func (p *plugin) report(name string, l *loader, changed bool, err error) bool {
 				"reason", strings.Join(set.skipped, "; "))
 		}
 	}
+	return unsaved
+}
+
+// rememberLocked notes the keys from a URL, drops those of providers that are gone, and reports whether that is a change.
+func (p *plugin) rememberLocked(s source, set *keySet) bool {
+	if s.file != "" || bytes.Equal(p.saved[s.String()], set.text) {
+		return false
+	}
+	kept := map[string][]byte{}
+	for _, l := range p.loaders {
+		if text := p.saved[l.source.String()]; text != nil {
+			kept[l.source.String()] = text
+		}
+	}
+	kept[s.String()], p.saved = set.text, kept
 	return true
 }
 
-// save stores the keys from a URL, so that they are still in use if the broker restarts during an outage of the provider.
-func (p *plugin) save(s source, set *keySet) {
-	cfg := conf.Section[Config](p.host.Config())
+// save stores the remembered keys, so that they are still in use if the broker restarts during an outage of a provider.
+func (p *plugin) save() {
 	p.saving.Lock()
 	defer p.saving.Unlock()
-	if s.file != "" || bytes.Equal(p.saved[s.String()], set.text) {
-		return
-	}
-	kept := map[string][]byte{s.String(): set.text}
-	for _, x := range cfg.Providers {
-		if at := x.source().String(); kept[at] == nil && p.saved[at] != nil {
-			kept[at] = p.saved[at]
-		}
-	}
-	p.saved = kept
-	state, _ := json.Marshal(kept) // strings and bytes cannot fail
-	_ = p.host.SaveState(state)    // the broker counts a failed commit
+	p.mu.Lock()
+	state, _ := json.Marshal(p.saved) // strings and bytes cannot fail
+	p.mu.Unlock()
+	_ = p.host.SaveState(state) // the broker counts a failed commit
 }
 
 func (p *plugin) Hooks() hook.Plugin {

@@ -41,6 +41,7 @@ func (p *plugin) AuthOnRegister(ctx context.Context, r *hook.Register) (v hook.V
 	if len(d.servers) == 0 {
 		return hook.Verdict{Reason: "ldap.url is not set"}, nil
 	}
+	ctx = context.WithoutCancel(ctx) // a client that leaves must not look like a server that fails
 	err := d.ask(func(s *server) (err error) {
 		v, result, err = s.login(ctx, d.config, r.Client.Username, string(r.Password))
 		return err
