@@ -100,6 +100,9 @@ func permissions(c *brokertest.Client, actions string) (allowed string) {
 
 func TestRules(t *testing.T) {
 	b := start(t, "jwt.a.secret="+secret, "jwt.a.publish=devices/${sub}/state,${site}/in", "jwt.a.subscribe=rooms/${rooms}/#")
+	if got := b.Admin("user add username=admin password=secret"); !strings.Contains(b.Admin("user show"), "admin") { // the name that the clients send
+		t.Fatal(got)
+	}
 	for _, c := range [][3]string{ // claims, allowed, denied
 		{`"rooms":["a",7]`, "pub devices/ann/state, sub rooms/a/#, sub rooms/7/x, pub public/x", "pub devices/admin/state, sub devices/ann/state, sub rooms/+/x, pub /in"},
 		{`"acl":{"pub":["a/${username}"],"sub":["eq b/#"],"all":["c/${clientid}-x"]}`, "pub a/ann, sub b/#, pub c/c-x, sub c/c-x, pub devices/ann/state", "sub a/ann, sub b/1, pub public/x"},

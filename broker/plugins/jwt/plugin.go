@@ -45,6 +45,9 @@ func (*plugin) Name() string { return "jwt" }
 
 func (*plugin) Settings() []any { return []any{&Config{}, conf.CrossCheck(warnUnused)} }
 
+// DefaultPriority puts the plugin before those with passwords, which would take a token for a wrong password of their user.
+func (*plugin) DefaultPriority() int { return 90 }
+
 // GrantsRules implements broker.RuleGranter.
 func (*plugin) GrantsRules() {}
 
