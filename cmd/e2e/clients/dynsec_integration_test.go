@@ -138,7 +138,7 @@ func TestIntegration_DynamicSecurity_Ctrl(t *testing.T) {
 	} {
 		line, want, _ := strings.Cut(step, " => ")
 		got := x.same(line, func(broker int) string { return ctrl(broker, line) })
-		if _, got, _ = strings.Cut(got, "in use."); !strings.Contains(got, want) || want == "" && got != "" { // after its warning about TLS
+		if _, got, _ = strings.Cut(got, "including passwords."); !strings.Contains(got, want) || want == "" && got != "" { // after its warning about TLS
 			t.Errorf("%s: got %q", step, got)
 		}
 	}
