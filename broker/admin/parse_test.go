@@ -108,7 +108,7 @@ func TestParse_Refuses(t *testing.T) {
 		"version":                          `unknown command "version": node show shows`,
 		"top":                              `unknown command "top": session show --order_by=queue_size:desc --watch`,
 		"restart":                          `systemctl restart lunemq`,
-		"user add bob":                     `unknown command "user": lunemq passwd FILE USER adds`,
+		"user add bob":                     `unknown command "user": user add, user passwd`,
 		"kick bob":                         `unknown command "kick": session disconnect client-id=ID closes`,
 		"serve":                            `unknown command "serve": lunemq serve`,
 		"session disconnect client-id=x y": `session disconnect does not take "y"`,

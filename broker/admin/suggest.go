@@ -21,9 +21,9 @@ func Equivalent(word string) string {
 	case "reload":
 		return "config reload reloads the configuration, ACL and password files; config check FILE previews the changes"
 	case "user", "users", "passwd", "password":
-		return "lunemq passwd FILE USER adds a user or changes a password, lunemq passwd -D FILE USER deletes one"
+		return "user add, user passwd and user show manage stored users; lunemq passwd FILE USER edits a password file"
 	case "acl":
-		return "ACL rules are in the file acl.acl_file, which is reloaded when it changes; explain publish shows which rule applies"
+		return "ACL rules are in the file acl.acl_file, which is reloaded when it changes, and in roles (role show); explain publish shows which rule applies"
 	case "kick", "disconnect", "ban":
 		return "session disconnect client-id=ID closes a connection; --cleanup also deletes the session"
 	case "topics", "subscriptions":

@@ -7,6 +7,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/delayed"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
+	"github.com/lunemq/lunemq/broker/plugins/users"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
 	"github.com/lunemq/lunemq/scripting"
 	"github.com/lunemq/lunemq/scripting/engine"
@@ -16,7 +17,7 @@ import (
 
 // program has the plugins with numbers in the MIB. A test of cmd/lunemq checks that none is missing.
 func program() *broker.Program {
-	return &broker.Program{Plugins: []broker.Plugin{acl.Plugin(), passwd.Plugin(), scripting.Plugin(), webhook.Plugin(), bridge.Plugin(), delayed.Plugin(),
+	return &broker.Program{Plugins: []broker.Plugin{acl.Plugin(), passwd.Plugin(), users.Plugin(), scripting.Plugin(), webhook.Plugin(), bridge.Plugin(), delayed.Plugin(),
 		sink.Plugin()}}
 }
 
