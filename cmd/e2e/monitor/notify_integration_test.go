@@ -3,8 +3,11 @@
 package monitor
 
 import (
+	"bytes"
 	"crypto/x509"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -134,7 +137,19 @@ func causes(x *traffic) map[alarm.Name][2]func() {
 	file := func(name, text string) func() { return func() { x.write(name, text); x.Hangup() } }
 	script := func(text string) func() { return func() { x.write("lua/custom.lua", text) } }
 	passwords := func() { x.write("passwd", ""); addUser(x.t, x.Dir+"/passwd", "file", "secret"); x.Hangup() }
+	rejects := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadRequest) }))
+	x.t.Cleanup(rejects.Close)
+	spool := func(name, url string, size int) func() {
+		return func() {
+			x.Admin(x.t, "set", "sink."+name+".topic=open/"+name, "sink."+name+".url="+url, "sink."+name+".max_bytes=1kB")
+			x.client(packet.Connect{}).Publish(packet.Publish{Topic: "open/" + name, QoS: 1, Payload: bytes.Repeat([]byte("x"), size)})
+		}
+	}
 	return map[alarm.Name][2]func(){
+		alarm.SpoolFilling:            {spool("backlog", "http://127.0.0.1:1/", 1000), nil},
+		alarm.SpoolFull:               {nothing, nil}, // by the one before
+		alarm.SpoolDeadLetters:        {spool("bad", rejects.URL, 1), admin("spool", "purge", "name=sink.bad.rejected")},
+		alarm.SpoolUnused:             {admin("config", "reset", "sink.backlog.topic", "sink.backlog.url", "sink.backlog.max_bytes"), admin("spool", "purge", "name=sink.backlog")},
 		alarm.ClockSkew:               {nothing, nil},
 		alarm.CertificateExpiring:     {nothing, nil},
 		alarm.CertificateExpired:      {nothing, nil},
