@@ -45,7 +45,7 @@ func Import(ctx context.Context, data string, replace bool, fill func(*pebblesto
 		if used, err := hasClientData(final); err != nil {
 			return "", fmt.Errorf("%w; use --replace to set this store aside", err)
 		} else if used {
-			return "", fmt.Errorf("%s already has sessions or retained messages, and an import does not merge: "+
+			return "", fmt.Errorf("%s already has sessions, spools or retained messages, and an import does not merge: "+
 				"use --replace to replace it and keep the old one next to it", final)
 		}
 	}
@@ -113,7 +113,7 @@ func hasClientData(dir string) (used bool, err error) {
 		return false, err
 	}
 	err = errors.Join(st.Sessions(func(s *store.Session) bool {
-		used = used || s.Key.Mountpoint != store.InternalMountpoint
+		used = used || !store.IsHandoffQueue(s.Key)
 		return !used
 	}), st.Retained(func(m *mqtt.Message) bool {
 		used = used || m.Mountpoint != store.InternalMountpoint
