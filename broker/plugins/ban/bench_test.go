@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"runtime"
+	"runtime/debug"
 	"syscall"
 	"testing"
 	"time"
@@ -24,7 +26,7 @@ func cpuTime() time.Duration {
 }
 
 // BenchmarkConnect reports the CPU time of a connect with 100,000 bans as a ratio to that with none. Both brokers and the
-// client run in this process, in turns. An iteration is 200 connects to each.
+// client run in this process, in turns; garbage collection is not counted. An iteration is 200 connects to each.
 func BenchmarkConnect(b *testing.B) {
 	var brokers [2]*brokertest.Broker
 	for i, count := range []int{0, 100_000} {
@@ -51,7 +53,12 @@ func BenchmarkConnect(b *testing.B) {
 	const turn = 200
 	var cpu [2]time.Duration
 	n := 0
+	// The brokers share one heap, so a collection would be charged to whichever has its turn.
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	for b.Loop() {
+		if n%(20*turn) == 0 {
+			runtime.GC()
+		}
 		for i, x := range brokers {
 			began := cpuTime()
 			for range turn {
