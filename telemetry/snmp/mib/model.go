@@ -80,6 +80,7 @@ var areas = []area{
 	{24, "Jwt", "authentication with JSON Web Tokens"}, {25, "Ldap", "authentication with LDAP"}, {26, "Bans", "bans"},
 	{27, "Spools", "spools"}, {28, "Delayed", "delayed messages"}, {29, "Sinks", "sinks"},
 	{30, "Custom", "metrics that scripts and topic_metric define"},
+	{31, "Streams", "streams"}, {32, "WorkQueues", "work queues"}, {33, "Sparkplug", "Sparkplug B"},
 }
 
 // camel joins words with underscores, hyphens or spaces between them: "Socket"
