@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/core"
 )
 
@@ -11,6 +12,29 @@ type Service = core.Service
 
 // Observer is a part of a Service that sees messages without storing them.
 type Observer = core.Observer
+
+// Feed is a part of a Service that supplies the messages of the subscriptions with a prefix such as "$stream/". The
+// connection pulls them when its client has room.
+type Feed = core.Feed
+
+// Types that a Feed uses.
+type (
+	FeedRequest = conn.FeedRequest
+	FeedError   = conn.FeedError
+	FeedReader  = conn.FeedReader
+	FeedMessage = conn.FeedMessage
+	FeedResult  = conn.FeedResult
+	FeedOutcome = conn.FeedOutcome
+)
+
+// Values of FeedOutcome.
+const (
+	FeedAcknowledged = conn.FeedAcknowledged
+	FeedRefused      = conn.FeedRefused
+	FeedSkipped      = conn.FeedSkipped
+	FeedAbandoned    = conn.FeedAbandoned
+	FeedUnsent       = conn.FeedUnsent
+)
 
 // Node is a node that runs on this machine: its own, or one that has failed over to it.
 type Node = core.Node

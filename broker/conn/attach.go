@@ -224,6 +224,7 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 		groups = shares(cl.Session().Subscriptions())
 		cl.Accepted()
 		retained = a.conn.resumeRetained(cl)
+		a.conn.resumeFeeds(cl)
 		a.conn.srv.count(a.conn.listener, 1)
 		a.conn.login = connected
 		a.conn.listener.logins.leave(a.conn)

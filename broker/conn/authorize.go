@@ -438,6 +438,15 @@ func (s *Server) OwnerOf(c *hook.Client) uint16 {
 // MaySubscribe asks the plugins about the topics that session.Machine.Check has not refused.
 func (s *Server) MaySubscribe(ctx context.Context, chain *hook.Chain,
 	q *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
+	if s.hasFeed(q.Topics) {
+		return s.maySubscribeWithFeeds(ctx, chain, q)
+	}
+	return s.askSubscribe(ctx, chain, q)
+}
+
+// askSubscribe is MaySubscribe without regard to feeds.
+func (s *Server) askSubscribe(ctx context.Context, chain *hook.Chain,
+	q *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
 	for _, t := range q.Topics {
 		if !t.Code.IsError() {
 			v, mod := chain.AuthOnSubscribe(ctx, q)

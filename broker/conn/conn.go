@@ -70,6 +70,7 @@ type pendingWork struct {
 	outbox    *outgoing          // head of the list of batches for the store; nil if empty
 	changes   map[string]*change // the latest uncommitted change, by filter as sent
 	jobs      *retainJobs        // nil = none
+	feeds     *feedings          // nil = none
 	live      map[string]uint64  // liveSum by topic, see noteLive; nil = not noted
 	idle      []func()           // called once no input of the client is being processed
 	throttled time.Time          // input is paused until this time
@@ -90,7 +91,7 @@ func (c *Conn) ensurePending() *pendingWork {
 
 // releasePending drops c.pending if it is empty. Called with the lock held.
 func (c *Conn) releasePending() {
-	if x := c.pending; x != nil && x.outbox == nil && x.changes == nil && x.jobs == nil && x.live == nil &&
+	if x := c.pending; x != nil && x.outbox == nil && x.changes == nil && x.jobs == nil && x.live == nil && x.feeds == nil &&
 		x.idle == nil && x.throttled.IsZero() && x.stuck.IsZero() && x.ending == nil && x.reservation == nil && x.charged == 0 {
 		c.pending = nil
 	}
@@ -270,6 +271,7 @@ func (c *Conn) close(now time.Time) (first bool) {
 		after()
 	}()
 	c.srv.reservations.release(c.takeReservation()...)
+	c.endFeeds()
 	c.chargeQueue(0)
 	c.forgetEnding()
 	c.m.Abandon()

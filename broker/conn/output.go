@@ -148,6 +148,7 @@ func (c *Conn) flush(now time.Time) (after func()) {
 		if c.accepted() {
 			c.lendBuffer()
 			assigns = c.m.Flow(now, &c.buf.own) || assigns
+			c.flowFeeds(now)
 		}
 		if !c.write(now) {
 			break

@@ -14,16 +14,17 @@ import (
 
 // reply is the response to a packet, due at the end of its batch.
 type reply struct {
-	slot   session.Slot
-	more   int // number of identical responses that follow
-	code   mqtt.ReasonCode
-	reason string
-	subs   []mqtt.ReasonCode   // of SUBSCRIBE and UNSUBSCRIBE
-	user   []mqtt.UserProperty // to SUBACK
-	kind   session.EventKind
-	stored bool        // of PUBLISH, SUBSCRIBE and UNSUBSCRIBE: the response depends on the commit
-	jobs   []retainJob // subscriptions that get retained messages after the SUBACK
-	made   []*change   // subscription changes, reverted if the commit fails
+	slot     session.Slot
+	more     int // number of identical responses that follow
+	code     mqtt.ReasonCode
+	reason   string
+	subs     []mqtt.ReasonCode   // of SUBSCRIBE and UNSUBSCRIBE
+	user     []mqtt.UserProperty // to SUBACK
+	kind     session.EventKind
+	stored   bool        // of PUBLISH, SUBSCRIBE and UNSUBSCRIBE: the response depends on the commit
+	jobs     []retainJob // subscriptions that get retained messages after the SUBACK
+	feedings []*feeding  // subscriptions to feeds that start after the SUBACK
+	made     []*change   // subscription changes, reverted if the commit fails
 }
 
 // endBatch commits what the packets of one read have changed, answers them, and flushes the
@@ -147,6 +148,9 @@ func (c *Conn) sendReplies(now time.Time, list []reply, commit error) (sent func
 				c.endLive()
 			}
 			c.m.RespondSubscribe(s.slot, s.subs, s.reason, s.user)
+			for _, f := range s.feedings {
+				f.held = false
+			}
 		case session.WantUnsubscribe:
 			if err != nil {
 				refuseAll(s.subs, mqtt.ImplementationSpecificError)

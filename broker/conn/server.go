@@ -75,6 +75,7 @@ type Server struct {
 
 	reservedIDs     sync.Map // of struct{}, by mqtt.SessionKey: see Reserve
 	openTopics      sync.Map // of map[string][]string, by owner: see OpenTopics
+	feeds           atomic.Pointer[map[string]Feed]
 	partials        partials
 	reservations    reservations
 	loads           loadSlots

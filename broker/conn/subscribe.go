@@ -36,7 +36,8 @@ func (in *reader) yieldLock(cl *registry.Client) bool {
 func (in *reader) subscribe(now time.Time, ev session.Event) {
 	p := ev.Packet.(*packet.Subscribe)
 	if len(p.Topics) <= filterChunk {
-		in.checkFilters(now, ev.Slot, p, in.chain.BlocksSubscribe())
+		in.checkFilters(now, ev.Slot, p, in.chain.BlocksSubscribe() ||
+			slices.ContainsFunc(p.Topics, func(f packet.TopicFilter) bool { return in.conn.srv.feedOf(f.Filter) != nil }))
 		return
 	}
 	own := *p
@@ -81,6 +82,7 @@ func (in *reader) checkFilters(now time.Time, slot session.Slot, p *packet.Subsc
 // authorizeSubscribe asks the plugins and makes the subscriptions that they permit.
 func (in *reader) authorizeSubscribe(now time.Time, slot session.Slot, q *hook.Subscribe) {
 	codes := make([]mqtt.ReasonCode, len(q.Topics))
+	onWorker := slices.ContainsFunc(q.Topics, func(t hook.Topic) bool { return in.conn.srv.feedOf(t.Filter) != nil })
 	v, mod := in.conn.srv.MaySubscribe(context.Background(), in.chain, q)
 	byPlugin := applyVerdicts(q, v, mod)
 	var user []mqtt.UserProperty
@@ -109,9 +111,15 @@ func (in *reader) authorizeSubscribe(now time.Time, slot session.Slot, q *hook.S
 		}
 		byPlugin, reason = nil, ""
 	}
-	set, granted := in.addSubscriptions(q.Topics, codes, byPlugin)
+	var feeds openedFeeds
+	if onWorker { // a filter that a plugin has rewritten to a feed is otherwise opened later
+		feeds = in.conn.openFeeds(q)
+		reason = cmp.Or(reason, feeds.reason)
+	}
+	set, granted := in.addSubscriptions(q.Topics, codes, byPlugin, feeds)
+	feeds.closeUnused()
 	in.replies = append(in.replies, reply{slot: slot, kind: session.WantSubscribe, subs: codes, user: user,
-		reason: reason, jobs: set.jobs, made: set.made, stored: len(set.made) > 0})
+		reason: reason, jobs: set.jobs, feedings: set.feedings, made: set.made, stored: len(set.made) > 0})
 	in.finishRemoval(now, &set)
 	if len(granted) > 0 {
 		in.announce(len(set.made) > 0)
@@ -171,7 +179,8 @@ func applyVerdicts(q *hook.Subscribe, v hook.Verdict, mod *hook.SubscribeResult)
 // If a plugin refuses a filter, an existing subscription to it ends, so that the client gets only what SUBACK
 // says. It stays if the plugin has failed, or if the broker itself refuses the filter.
 func (in *reader) addSubscriptions(topics []hook.Topic, codes []mqtt.ReasonCode,
-	byPlugin []*hook.Verdict) (set changeSet, granted []hook.Topic) {
+	byPlugin []*hook.Verdict, feeds openedFeeds) (set changeSet, granted []hook.Topic) {
+	set.feeds = feeds
 	k := in.conn.srv.Registry.Coordinator
 	positions := k == nil || k.ReadsPositions()
 	cl := in.conn.lock()
@@ -208,10 +217,14 @@ func (in *reader) addSubscriptions(topics []hook.Topic, codes []mqtt.ReasonCode,
 			if byPlugin != nil {
 				why = byPlugin[i]
 			}
+			noRoom = cmp.Or(noRoom, feeds.errs[t.Filter])
 			if in.recordDeniedFilter(t, why, noRoom); why != nil && why.Outage == 0 {
 				in.removeSubscription(cl, t.Filter, &set)
 			}
 			continue
+		}
+		if in.conn.srv.feedOf(t.Subscription.Filter) != nil {
+			t.Subscription.QoS = min(t.Subscription.QoS, mqtt.AtLeastOnce)
 		}
 		in.addSubscription(cl, t.Subscription, positions, &set)
 		answer(i, mqtt.ReasonCode(t.Subscription.QoS))
@@ -238,7 +251,11 @@ func (in *reader) addSubscription(cl *registry.Client, sub mqtt.Subscription, po
 		set.made = append(set.made, in.conn.beginChange(st, sent))
 	}
 	isNew := st.Subscribed(sent, sub)
-	if sub.ShareName != "" || sub.RetainHandling == mqtt.DoNotSendRetained ||
+	fed := in.conn.isFed(cl, sent)
+	if fed {
+		in.conn.addFeeding(cl, sub, set)
+	}
+	if fed || sub.ShareName != "" || sub.RetainHandling == mqtt.DoNotSendRetained ||
 		sub.RetainHandling == mqtt.SendRetainedIfNew && !isNew {
 		in.conn.srv.Router.Subscribe(in.conn.info.Key.Mountpoint, sub, cl, st.Persistent())
 	} else if from, has := in.conn.srv.Router.SubscribeRetained(in.conn.info.Key.Mountpoint, sub, cl, st.Persistent()); has {
@@ -256,7 +273,7 @@ func (in *reader) addSubscription(cl *registry.Client, sub mqtt.Subscription, po
 }
 
 // recordDeniedFilter records why a topic is refused. byPlugin is nil if the broker itself refuses it. noRoom is
-// the result of registry.Client.MaySubscribe. Called with the lock held.
+// the error of registry.Client.MaySubscribe or Feed.Open. Called with the lock held.
 func (in *reader) recordDeniedFilter(t hook.Topic, byPlugin *hook.Verdict, noRoom error) {
 	var why hook.Verdict
 	switch {

@@ -70,10 +70,12 @@ func (in *reader) removeSubscriptions(now time.Time, slot session.Slot, kind ses
 
 // changeSet is what a SUBSCRIBE or UNSUBSCRIBE changes.
 type changeSet struct {
-	made    []*change     // what is to be stored
-	jobs    []retainJob   // subscriptions that get retained messages
-	removed []string      // filters, as the client sent them, of subscriptions that have ended
-	unsent  []mqtt.Queued // unsent messages of their share groups
+	made     []*change   // what is to be stored
+	jobs     []retainJob // subscriptions that get retained messages
+	feeds    openedFeeds
+	feedings []*feeding    // new subscriptions to feeds
+	removed  []string      // filters, as the client sent them, of subscriptions that have ended
+	unsent   []mqtt.Queued // unsent messages of their share groups
 }
 
 // removeSubscription ends the subscription to a filter as the client sent it, and reports whether there was
@@ -88,6 +90,7 @@ func (in *reader) removeSubscription(cl *registry.Client, sent string, set *chan
 		set.made = append(set.made, in.conn.beginChange(st, sent))
 	}
 	st.Unsubscribed(sent)
+	in.conn.SyncFeed(sent)
 	cl.Account()
 	st.PutSubscription(&in.batch.Store, sent, false)
 	in.conn.srv.Router.Unsubscribe(in.conn.info.Key.Mountpoint, sub, cl)
@@ -116,6 +119,7 @@ type change struct {
 	sent       string
 	old        mqtt.Subscription
 	had        bool
+	position   []byte  // of old, in a feed
 	prev, next *change // of the same filter, to be committed before and after it
 }
 
@@ -124,6 +128,7 @@ type change struct {
 func (c *Conn) beginChange(st *session.State, sent string) *change {
 	x := &change{st: st, sent: sent}
 	x.old, x.had = st.Subscription(sent)
+	x.position, _ = st.FeedPosition(sent)
 	if x.prev = c.ensurePending().changes[sent]; x.prev != nil {
 		x.prev.next = x
 	}
@@ -166,7 +171,7 @@ func (c *Conn) finishChanges(cl *registry.Client, list []reply, err error) {
 			case err == nil:
 				x.next.prev = nil
 			default:
-				x.next.prev, x.next.old, x.next.had = x.prev, x.old, x.had
+				x.next.prev, x.next.old, x.next.had, x.next.position = x.prev, x.old, x.had, x.position
 			}
 		}
 		list[i].made = nil
@@ -179,11 +184,14 @@ func (c *Conn) revertChange(cl *registry.Client, x *change) {
 		return
 	}
 	if x.had {
-		x.st.Subscribed(x.sent, x.old)
+		if x.st.Subscribed(x.sent, x.old) && x.position != nil {
+			x.st.SetFeedPosition(x.sent, x.position)
+		}
 		c.srv.Router.Subscribe(c.info.Key.Mountpoint, x.old, cl, x.st.Persistent())
 	} else if now, has := x.st.Unsubscribed(x.sent); has {
 		c.srv.Router.Unsubscribe(c.info.Key.Mountpoint, now, cl)
 	}
+	c.SyncFeed(x.sent)
 	cl.Account()
 }
 

@@ -253,6 +253,7 @@ func (n *Node) tapLocked() error {
 		}
 	}
 	n.broker.Router.SetTaps(taps)
+	n.setFeedsLocked()
 	for _, name := range n.configured {
 		if !slices.Contains(names, name) {
 			n.spools.Unconfigure(name)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/trace"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -94,7 +95,7 @@ func identity(info *registry.Info, username string) *hook.Client {
 func (b *Broker) checkSubscription(ctx context.Context, client *hook.Client, sent string,
 	sub mqtt.Subscription) (now *mqtt.Subscription, why hook.Verdict) {
 	q := &hook.Subscribe{Client: client, Again: true, Topics: []hook.Topic{{Filter: sent, Subscription: sub}}}
-	v, mod := b.Listeners.chainFor(client).AuthOnSubscribe(ctx, q)
+	v, mod := b.Server.MaySubscribe(ctx, b.Listeners.chainFor(client), q)
 	switch {
 	case v.Decision == hook.OK && (mod == nil || mod.Topics == nil):
 	case v.Decision == hook.OK:
@@ -186,6 +187,11 @@ func (b *Broker) resubscribe(key mqtt.SessionKey, sent string, sub *mqtt.Subscri
 		if sub != nil {
 			st.Subscribed(topic.Join(sub.ShareName, sub.Filter), *sub)
 			b.Router.Subscribe(key.Mountpoint, *sub, c, st.Persistent())
+		}
+	}
+	if online, ok := c.Connection().(*conn.Conn); ok {
+		if online.SyncFeed(sent); sub != nil {
+			online.SyncFeed(topic.Join(sub.ShareName, sub.Filter))
 		}
 	}
 	c.Account()
@@ -317,6 +323,7 @@ func (b *Broker) sleep(d time.Duration) bool {
 // reviewAll checks all sessions against a change. Plugins are asked only about affected ones. It returns the
 // number of changed subscriptions and of their clients.
 func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, subscriptions int64) {
+	x = feedRevocation{x, b.Server}
 	var work sync.WaitGroup
 	var n, changed atomic.Int64
 	slots := make(chan struct{}, reviewers)

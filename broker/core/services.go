@@ -21,6 +21,9 @@ type Service struct {
 	Schedules []spool.ScheduleConfig
 	// Observers are called for as long as the spools are fed.
 	Observers []Observer
+	// Feeds serve the subscriptions whose topic filter begins with the key, which has the form "$NAME/". When a feed is
+	// replaced or removed, its readers continue until they return an error.
+	Feeds map[string]Feed
 	// Run, if set, is called in a goroutine for each node once that is ready. ctx ends when the service is replaced or
 	// removed, the plugin stops, or the node stops on this machine, as it does when it is fenced. It also ends when the
 	// node begins to leave the cluster; if that is interrupted, Run is called again. Run must then return soon, and may
@@ -116,6 +119,9 @@ func (s *Services) checkLocked(owner, name string, x *Service) error {
 		if err := (topic.Filters{o.Filter}).Validate(); err != nil {
 			return fmt.Errorf("service %s: %w", name, err)
 		}
+	}
+	if err := s.checkFeedsLocked(name, x); err != nil {
+		return err
 	}
 	names := x.names()
 	for other, y := range s.byName {

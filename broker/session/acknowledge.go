@@ -40,6 +40,9 @@ func (m *Machine) puback(p *packet.Puback, b *store.Batch) error {
 //
 // Spec: MQTT 5.0 §4.4 (no retransmission after an error code).
 func (m *Machine) complete(f *inflight, code mqtt.ReasonCode, b *store.Batch) {
+	if m.completeFed(f, code) {
+		return
+	}
 	if code.IsError() {
 		m.end(f, mqtt.DropClientRejected, b)
 		return

@@ -15,6 +15,7 @@ type extra struct {
 	authMethod string
 	filter     Filter          // nil = the client may receive all messages
 	acks       AckObserver     // nil = none
+	feeds      FeedObserver    // nil = none
 	expires    time.Duration   // of the client's credential, relative to Machine.opened; 0 = never
 	verdicts   VerdictSelector // nil = all messages
 	nextRetry  time.Time

@@ -16,7 +16,7 @@ import (
 //
 // Spec: MQTT 5.0 §3.3.1.3 [MQTT-3.3.1-9], §4.1.
 type RetainedCursor struct {
-	After string // topic name up to which the messages have been queued; "" = none
+	After string // topic name up to which the messages have been queued; "" = none. See also feedMark
 	// Round excludes the messages that were retained after the subscription, and so were delivered live; see
 	// retain.Cursor. It is valid in this process only. 0 excludes none.
 	Round uint64
@@ -94,9 +94,7 @@ func (s *State) AdvanceRetained(filter string, c *RetainedCursor, after string, 
 	default:
 		s.subscriptions.dropCursor(filter)
 	}
-	sync := b.Sync // if the change is lost, messages are only sent again
-	s.PutSubscription(b, filter, false)
-	b.Sync = sync
+	s.PutPosition(filter, b)
 }
 
 // MissedRetained notes that a live message with RETAIN was dropped. It may have replaced one that a cursor has not reached,
@@ -117,6 +115,9 @@ func (s *State) ResumeRetained() iter.Seq2[mqtt.Subscription, *RetainedCursor] {
 		}
 		for _, filter := range slices.Sorted(maps.Keys(more.cursors.byFilter)) {
 			c := more.cursors.byFilter[filter]
+			if c.fed() {
+				continue
+			}
 			if more.cursors.missed {
 				c.Round = 0
 			}

@@ -1,0 +1,509 @@
+package conn
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/session/registry"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+const (
+	// feedOpenTimeout limits the calls of Feed.Open for one packet.
+	feedOpenTimeout = 5 * time.Second
+	// feedRetry is the least time between two calls of Feed.Open for a subscription.
+	feedRetry = time.Second
+	// positionDelay is how long a changed position may wait until it is stored. It bounds the commits of a fast reader,
+	// and the messages that are repeated after a crash.
+	positionDelay = 100 * time.Millisecond
+)
+
+// feedings are the subscriptions of a connection to feeds. Guarded by the client's lock.
+type feedings struct {
+	srv      *Server
+	session  *session.State
+	active   []*feeding
+	turn     int                    // index of the subscription that sends first
+	inflight map[uint64]fedInflight // by session number, also of subscriptions that have ended
+	saving   bool                   // a timer is going to store the positions
+}
+
+// feeding is one subscription to a feed, which has a goroutine. Guarded by the client's lock.
+type feeding struct {
+	sub    mqtt.Subscription
+	ctx    context.Context // ends with the subscription or the connection
+	cancel context.CancelFunc
+	wake   chan struct{} // capacity 1; for the goroutine
+
+	reader   FeedReader // nil while none is open
+	held     bool       // SUBACK has not been sent
+	wantRoom bool       // the goroutine waits until the client can take more
+	moved    bool       // the position may have changed since it was stored
+	waiting  []fedOffer // not sent yet
+	inflight int
+}
+
+// fedOffer is a message with the verdict of on_deliver.
+type fedOffer struct {
+	message FeedMessage
+	verdict session.Verdict
+}
+
+type fedInflight struct {
+	from    *feeding
+	message FeedMessage
+}
+
+func (f *feeding) signal() {
+	select {
+	case f.wake <- struct{}{}:
+	default:
+	}
+}
+
+// feedings returns the connection's subscriptions to feeds, or nil. Called with the lock held.
+func (c *Conn) feedings() *feedings {
+	if c.pending == nil {
+		return nil
+	}
+	return c.pending.feeds
+}
+
+// find returns the subscription to a filter, or nil. l may be nil.
+func (l *feedings) find(filter string) *feeding {
+	if l != nil {
+		for _, f := range l.active {
+			if f.sub.Filter == filter {
+				return f
+			}
+		}
+	}
+	return nil
+}
+
+// finish reports the result of a message to its reader.
+func (l *feedings) finish(f *feeding, m FeedMessage, r FeedResult) {
+	f.reader.Done(m, r)
+	if f.moved = true; r.Outcome == FeedAcknowledged {
+		l.srv.Metrics.DeliveriesMade.Inc(1)
+		l.srv.Metrics.DeliveriesCompleted.Inc(1)
+	}
+}
+
+// land reports the result of a message in flight.
+func (l *feedings) land(number uint64, r FeedResult) (fed bool) {
+	x, fed := l.inflight[number]
+	if !fed {
+		return false
+	}
+	delete(l.inflight, number)
+	l.finish(x.from, x.message, r)
+	if x.from.inflight--; x.from.inflight == 0 {
+		x.from.signal()
+	}
+	return true
+}
+
+// Answered implements session.FeedObserver.
+func (l *feedings) Answered(number uint64, code mqtt.ReasonCode) bool {
+	if code.IsError() {
+		return l.land(number, FeedResult{Outcome: FeedRefused, Code: code})
+	}
+	return l.land(number, FeedResult{})
+}
+
+// stop ends a subscription. Its messages in flight stay.
+func (l *feedings) stop(f *feeding) {
+	f.cancel()
+	for _, o := range f.waiting {
+		l.finish(f, o.message, FeedResult{Outcome: FeedUnsent})
+	}
+	f.waiting = nil
+}
+
+// save stores the positions that have changed. A position is stored with its subscription, so it is submitted with the
+// lock held, before any later removal of that subscription.
+func (l *feedings) save() {
+	var b store.Batch
+	for _, f := range l.active {
+		if f.moved && f.reader != nil && l.session.SetFeedPosition(f.sub.Filter, f.reader.Position()) {
+			l.session.PutPosition(f.sub.Filter, &b)
+		}
+		f.moved = false
+	}
+	if !b.Empty() {
+		b.Submit(l.srv.Store, l.srv.committed)
+	}
+}
+
+// openedFeeds are the results of Feed.Open for one SUBSCRIBE.
+type openedFeeds struct {
+	readers map[string]FeedReader // by filter, until a subscription takes them
+	errs    map[string]error      // by filter as sent
+	reason  string                // for SUBACK
+}
+
+func (o *openedFeeds) closeUnused() {
+	for _, r := range o.readers {
+		r.Close()
+	}
+}
+
+// openFeeds opens readers for the new subscriptions to feeds among the topics of q, and refuses those that fail. Called on a
+// worker, without the lock.
+func (c *Conn) openFeeds(q *hook.Subscribe) openedFeeds {
+	ctx, cancel := context.WithTimeout(context.Background(), feedOpenTimeout)
+	defer cancel()
+	o := openedFeeds{readers: map[string]FeedReader{}, errs: map[string]error{}}
+	for i := range q.Topics {
+		t := &q.Topics[i]
+		sub, feed := t.Subscription, c.srv.feedOf(t.Subscription.Filter)
+		if feed == nil || t.Code.IsError() || sub.ShareName != "" || o.readers[sub.Filter] != nil {
+			continue
+		}
+		cl := c.lock()
+		exists := c.ended || c.feedings().find(sub.Filter) != nil
+		c.unlock(cl)
+		if exists {
+			continue
+		}
+		sub.QoS = min(sub.QoS, mqtt.AtLeastOnce)
+		r, err := feed.Open(ctx, &FeedRequest{Client: c.info, Subscription: sub, Properties: q.Properties.User})
+		if err != nil {
+			v := feedRefusal(err)
+			t.Code, o.errs[t.Filter], o.reason = v.SubscribeCode(), err, cmp.Or(o.reason, v.ReasonString)
+			continue
+		}
+		o.readers[sub.Filter] = r
+	}
+	return o
+}
+
+// addFeeding starts a subscription to a feed that the session has just got, or updates its options. It takes its reader out
+// of set.feeds.readers. Called with the lock held.
+func (c *Conn) addFeeding(cl *registry.Client, sub mqtt.Subscription, set *changeSet) {
+	if f := c.feedings().find(sub.Filter); f != nil {
+		f.sub = sub
+		return
+	}
+	r := set.feeds.readers[sub.Filter]
+	delete(set.feeds.readers, sub.Filter)
+	if r != nil {
+		cl.Session().SetFeedPosition(sub.Filter, r.Position())
+	}
+	if f := c.startFeeding(cl, sub, r); f != nil {
+		f.held, set.feedings = true, append(set.feedings, f)
+	} else if r != nil {
+		set.feeds.readers[sub.Filter] = r
+	}
+}
+
+// startFeeding starts the goroutine of a subscription, unless the connection has ended. Without a reader, that opens one.
+// Called with the lock held.
+func (c *Conn) startFeeding(cl *registry.Client, sub mqtt.Subscription, r FeedReader) *feeding {
+	if c.ended {
+		return nil
+	}
+	if c.feedings() == nil {
+		c.ensurePending().feeds = &feedings{srv: c.srv, session: cl.Session(), inflight: map[uint64]fedInflight{}}
+		c.m.ObserveFeeds(c.pending.feeds)
+	}
+	f := &feeding{sub: sub, reader: r, wake: make(chan struct{}, 1)}
+	f.ctx, f.cancel = context.WithCancel(context.Background())
+	c.pending.feeds.active = append(c.pending.feeds.active, f)
+	c.spawn(func() { c.runFeeding(f, r) })
+	return f
+}
+
+// resumeFeeds starts the session's subscriptions to feeds on a new connection. Called with the lock held.
+func (c *Conn) resumeFeeds(cl *registry.Client) {
+	for sent, sub := range cl.Session().Subscriptions() {
+		if c.isFed(cl, sent) {
+			c.startFeeding(cl, sub, nil)
+		}
+	}
+}
+
+// isFed reports whether a subscription of the session belongs to a feed, which may be missing at present.
+func (c *Conn) isFed(cl *registry.Client, sent string) bool {
+	_, fed := cl.Session().FeedPosition(sent)
+	return fed || c.srv.feedOf(sent) != nil
+}
+
+// SyncFeed starts, updates or stops the messages of a feed after the session's subscription to a filter has changed. It
+// does nothing for other filters. Called with the lock held.
+func (c *Conn) SyncFeed(sent string) {
+	cl, l := c.client.Load(), c.feedings()
+	if c.ended || !c.accepted() || !cl.Attached(c) {
+		return
+	}
+	sub, subscribed := cl.Session().Subscription(sent)
+	switch f := l.find(sent); {
+	case f == nil && subscribed && c.isFed(cl, sent):
+		c.startFeeding(cl, sub, nil)
+	case f == nil:
+	case subscribed:
+		f.sub = sub
+	default:
+		l.stop(f)
+		l.active = slices.DeleteFunc(l.active, func(x *feeding) bool { return x == f })
+	}
+}
+
+// endFeeds returns the unfinished messages to their feeds, and stores the positions. Called with the lock held, when the
+// connection ends.
+func (c *Conn) endFeeds() {
+	l := c.feedings()
+	if l == nil {
+		return
+	}
+	c.m.ForgetFed(func(number uint64) bool { return l.land(number, FeedResult{Outcome: FeedAbandoned}) })
+	for number := range l.inflight { // the session has ended first
+		l.land(number, FeedResult{Outcome: FeedAbandoned})
+	}
+	for _, f := range l.active {
+		l.stop(f)
+	}
+	l.save()
+	c.pending.feeds = nil
+	c.releasePending()
+}
+
+// flowFeeds sends the waiting messages of feeds as far as the client has room, and has more read. The subscriptions take
+// turns. Called with the lock held.
+func (c *Conn) flowFeeds(now time.Time) {
+	l := c.feedings()
+	if l == nil {
+		return
+	}
+	first, moved := l.turn, false
+	for i := range l.active {
+		at := (first + i) % len(l.active)
+		f := l.active[at]
+		if c.sendFed(now, l, f) > 0 {
+			l.turn = at + 1
+		}
+		if f.wantRoom && c.feedRoom(f) > 0 {
+			f.wantRoom = false
+			f.signal()
+		}
+		moved = moved || f.moved
+	}
+	if moved && !l.saving && l.session.Recorded() {
+		l.saving = true
+		time.AfterFunc(positionDelay, c.savePositions)
+	}
+}
+
+// feedRoom returns how many more messages of a subscription could be sent at once.
+func (c *Conn) feedRoom(f *feeding) int {
+	if f.held || len(f.waiting) > 0 {
+		return 0
+	}
+	return c.m.FeedRoom(min(f.sub.QoS, mqtt.AtLeastOnce))
+}
+
+// sendFed sends the waiting messages of one subscription, and returns how many.
+func (c *Conn) sendFed(now time.Time, l *feedings, f *feeding) (sent int) {
+	d := mqtt.Delivery{QoS: min(f.sub.QoS, mqtt.AtLeastOnce), SubscriptionID: f.sub.ID}
+	for len(f.waiting) > 0 && c.m.FeedRoom(d.QoS) > 0 {
+		o := f.waiting[0]
+		if f.waiting[0], f.waiting = (fedOffer{}), f.waiting[1:]; len(f.waiting) == 0 {
+			f.waiting = nil
+		}
+		if f.sub.NoLocal && o.message.Message.Publisher == c.info.Key { // [MQTT-3.8.3-3]
+			l.finish(f, o.message, FeedResult{Outcome: FeedSkipped})
+			continue
+		}
+		number, skipped := uint64(0), mqtt.DropHook
+		if !o.verdict.Drop {
+			number, skipped = c.m.SendFed(now, o.message.Message, o.verdict.Message, d)
+		}
+		if skipped != mqtt.DropNone {
+			l.finish(f, o.message, FeedResult{Outcome: FeedSkipped, Drop: skipped})
+			continue
+		}
+		if sent++; d.QoS == mqtt.AtMostOnce {
+			l.finish(f, o.message, FeedResult{})
+			continue
+		}
+		l.inflight[number] = fedInflight{f, o.message}
+		f.inflight++
+	}
+	if sent > 0 {
+		c.srv.Metrics.QueueMessageIn.Inc(int64(sent))
+	}
+	return sent
+}
+
+func (c *Conn) savePositions() {
+	cl := c.lock()
+	defer c.unlock(cl)
+	if l := c.feedings(); l != nil {
+		l.saving = false
+		l.save()
+		cl.Account()
+	}
+}
+
+// runFeeding is the goroutine of a subscription. r is its first reader, or nil.
+func (c *Conn) runFeeding(f *feeding, r FeedReader) {
+	for warned := false; ; r = nil {
+		began := time.Now()
+		if r == nil {
+			var v hook.Verdict
+			if r, v = c.reopenFeed(f); r == nil && !warned && f.ctx.Err() == nil {
+				c.recordAnswer("subscribe", c.subscriptionOf(f).Filter, "suspended", v)
+				c.log(slog.LevelWarn, "subscription suspended", withReason(v, slog.String("topic", c.subscriptionOf(f).Filter))...)
+			}
+		}
+		if warned = r == nil; r != nil {
+			c.pullFeed(f, r)
+			c.closeFeed(f, r)
+		}
+		select {
+		case <-f.ctx.Done():
+			return
+		case <-time.After(feedRetry - time.Since(began)):
+		}
+	}
+}
+
+func (c *Conn) subscriptionOf(f *feeding) mqtt.Subscription {
+	cl := c.lock()
+	defer c.unlock(cl)
+	sub := f.sub
+	sub.QoS = min(sub.QoS, mqtt.AtLeastOnce)
+	return sub
+}
+
+// reopenFeed authorizes an existing subscription and opens a reader at its position, or returns why it cannot. The
+// definition of the feed may have changed since the subscription was made.
+func (c *Conn) reopenFeed(f *feeding) (FeedReader, hook.Verdict) {
+	request := &FeedRequest{Client: c.info, Subscription: c.subscriptionOf(f), Resumed: true}
+	cl := c.lock()
+	if f.ctx.Err() == nil {
+		request.Position, _ = cl.Session().FeedPosition(f.sub.Filter)
+	}
+	c.unlock(cl)
+	feed := c.srv.feedOf(request.Subscription.Filter)
+	if feed == nil || f.ctx.Err() != nil {
+		return nil, hook.Verdict{Reason: "no plugin serves this topic filter"}
+	}
+	filters, err := feed.Resolve(request)
+	if err != nil {
+		return nil, feedRefusal(err)
+	}
+	q := &hook.Subscribe{Client: c.info, Again: true}
+	if v := c.srv.permitsFilters(f.ctx, c.listener.Chain(), q, filters, &request.Subscription); v.Decision != hook.OK {
+		if v.Outage == 0 && f.ctx.Err() == nil {
+			c.srv.GrantsChanged(c.info.Key) // removes the subscription
+		}
+		return nil, v
+	}
+	ctx, cancel := context.WithTimeout(f.ctx, feedOpenTimeout)
+	defer cancel()
+	r, err := feed.Open(ctx, request)
+	if err != nil {
+		return nil, feedRefusal(err)
+	}
+	if now, _ := feed.Resolve(request); !slices.Equal(now, filters) {
+		r.Close()
+		return nil, hook.Verdict{Reason: "its definition has just changed"}
+	}
+	cl = c.lock()
+	defer c.unlock(cl)
+	f.reader, f.moved = r, true
+	return r, hook.Accept
+}
+
+// pullFeed hands the messages of a reader to the connection, until the reader fails or the subscription ends.
+func (c *Conn) pullFeed(f *feeding, r FeedReader) {
+	for {
+		room, qos := c.awaitFeedRoom(f)
+		if room == 0 {
+			return
+		}
+		page, err := r.Next(f.ctx, room)
+		if err != nil {
+			if f.ctx.Err() == nil {
+				c.log(slog.LevelDebug, "subscription interrupted", slog.String("topic", c.subscriptionOf(f).Filter), slog.Any("err", err))
+			}
+			return
+		}
+		offers := c.decideFed(f.ctx, page, qos)
+		cl := c.lock()
+		if f.waiting, f.moved = offers, true; f.ctx.Err() != nil {
+			for _, o := range offers {
+				r.Done(o.message, FeedResult{Outcome: FeedUnsent})
+			}
+			f.waiting = nil
+		}
+		c.unlock(cl)
+		c.send(time.Now())
+	}
+}
+
+// awaitFeedRoom waits until the client can take more messages of a subscription. It returns 0 if that has ended.
+func (c *Conn) awaitFeedRoom(f *feeding) (room int, qos mqtt.QoS) {
+	for {
+		cl := c.lock()
+		if f.ctx.Err() == nil {
+			room, qos = c.feedRoom(f), min(f.sub.QoS, mqtt.AtLeastOnce)
+		}
+		f.wantRoom = room == 0
+		c.unlock(cl)
+		if room > 0 {
+			return room, qos
+		}
+		select {
+		case <-f.wake:
+		case <-f.ctx.Done():
+			return 0, 0
+		}
+	}
+}
+
+// decideFed asks on_deliver about the messages of a page.
+func (c *Conn) decideFed(ctx context.Context, page []FeedMessage, qos mqtt.QoS) []fedOffer {
+	offers, chain, bytes := make([]fedOffer, len(page)), c.listener.Chain(), 0
+	for i, m := range page {
+		offers[i].message, bytes = m, bytes+m.Message.Size()
+		if !chain.HasOnDeliver() || !chain.DecidesDelivery(m.Message.Topic) || ctx.Err() != nil {
+			continue
+		}
+		v, as := c.srv.MayDeliver(context.Background(), chain,
+			&hook.Deliver{Client: c.info, Message: m.Message, QoS: qos, Record: c.recorder(m.Message.Topic)})
+		if offers[i].verdict = (session.Verdict{Drop: v.Decision == hook.Deny, Message: as}); v.Decision == hook.Deny {
+			c.recordDeliveryDrop(m.Message.Topic, v)
+		}
+	}
+	c.srv.Pressure.AddReceived(bytes)
+	return offers
+}
+
+// closeFeed closes a reader once none of its messages is in flight. If the subscription continues, it keeps the position.
+func (c *Conn) closeFeed(f *feeding, r FeedReader) {
+	for {
+		cl := c.lock()
+		idle := f.inflight == 0
+		if idle && f.ctx.Err() == nil {
+			c.feedings().save()
+		}
+		if idle {
+			f.reader = nil
+		}
+		c.unlock(cl)
+		if idle {
+			r.Close()
+			return
+		}
+		<-f.wake
+	}
+}
