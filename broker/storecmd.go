@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store/datadir"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/conf"
@@ -125,7 +126,9 @@ func (b *Broker) verify(ctx context.Context, d *pebblestore.Store, c *admin.Call
 	case 0:
 		err = d.Backup(copied)
 	case 1:
-		err = datadir.CopyStore(filepath.Join(c.Words[0], datadir.Store), copied)
+		if _, err = shared.Open(filepath.Join(c.Words[0], datadir.Shared)); err == nil {
+			err = datadir.CopyStore(filepath.Join(c.Words[0], datadir.Store), copied)
+		}
 	default:
 		err = fmt.Errorf("%w: store verify takes one directory", admin.ErrUsage)
 	}

@@ -52,7 +52,7 @@ func TestRecords_NodeAway(t *testing.T) {
 		}
 		b.Start()
 		x.Together()
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		if stale(c) || hasUser(c, "bob") {
 			t.Fatalf("with a quorum: alarm %v, bob %v", stale(c), hasUser(c, "bob"))
 		}

@@ -23,7 +23,7 @@ var (
 )
 
 // Collection is a named, sorted map of records that is the same on all nodes. Keys and values are arbitrary bytes. The
-// strings that it returns point into the stored record, so keeping them costs no memory. A record needs about 60 bytes
+// strings that it returns point into the stored record, so keeping them costs no memory. A record needs about 70 bytes
 // in addition to its key and value. Safe for concurrent use.
 type Collection struct {
 	replica *Replica

@@ -95,7 +95,7 @@ func (n *network) isolate(name string, err error) {
 
 func (n *network) expectAll(want string) {
 	n.t.Helper()
-	time.Sleep(time.Second)
+	<-time.After(time.Second)
 	synctest.Wait()
 	for _, x := range n.nodes {
 		if got := content(x.Collection); got != want {
@@ -181,7 +181,7 @@ func TestSync_NodeAway(t *testing.T) {
 			if err := c.sync.CatchUp(t.Context()); !errors.Is(err, ErrNoQuorum) {
 				t.Errorf("%v: catching up alone: %v", fault, err)
 			}
-			time.Sleep(2 * answerWait)
+			<-time.After(2 * answerWait)
 			synctest.Wait()
 			if expect(t, c.Collection, "ann=1 bob=1"); c.report == nil || a.report != nil {
 				t.Errorf("%v: the reports are %v and %v", fault, c.report, a.report)
@@ -297,7 +297,7 @@ func TestSync_BulkImportThenSmallChange(t *testing.T) {
 		n.bytes = 0
 		n.mu.Unlock()
 		apply(t, n.nodes["b"].Collection, "x=1")
-		time.Sleep(5 * time.Second)
+		<-time.After(5 * time.Second)
 		synctest.Wait()
 		if n.bytes > 1000 {
 			t.Errorf("a change has cost %d bytes", n.bytes)
@@ -345,7 +345,7 @@ func TestSync_RandomHistories(t *testing.T) {
 			for name := range n.nodes {
 				n.isolate(name, nil)
 			}
-			time.Sleep(3 * time.Second)
+			<-time.After(3 * time.Second)
 			n.expectAll(content(n.nodes["a"].Collection))
 			for key, value := range n.nodes["a"].Scan("") {
 				if incarnation, _, _ := strings.Cut(value, "/"); deleted[incarnation] {

@@ -5,8 +5,9 @@
 //	$SYS/NODE/mqtt/publish/received     the metric mqtt_publish_received
 //	$SYS/NODE/store/commit/microseconds/count, /sum, /bucket/10 ... /bucket/infinity
 //	$SYS/NODE/custom/temp/b1,north      the custom metric temp with the label values b1 and north
+//	$SYS/NODE/tenants/acme/connections  the metric tenant_connections of the tenant acme, which is percent-encoded
 //
-// Values are decimal text, summed over labels unless the metric is a custom one;
+// Values are decimal text, summed over labels except in the last two forms;
 // buckets are cumulative. All values
 // between two numbers belong to one snapshot, so that a reader can compare them
 // with other exporters. With systree_mosquitto_names the same snapshot is published

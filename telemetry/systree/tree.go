@@ -1,6 +1,7 @@
 package systree
 
 import (
+	"net/url"
 	"strconv"
 	"strings"
 	"sync"
@@ -142,6 +143,12 @@ func (w *writer) verneMQ(s *metric.Snapshot, sums []metric.Row) {
 				bound = strconv.FormatInt(bounds[j], 10)
 			}
 			put(topic+"/bucket/"+bound, seen)
+		}
+	}
+	for i := range s.Rows {
+		if r := &s.Rows[i]; r.Tenant() != "" {
+			level := strings.ReplaceAll(url.PathEscape(r.Tenant()), "+", "%2B")
+			put("tenants/"+level+"/"+strings.TrimPrefix(r.Name, "tenant_"), r.Value)
 		}
 	}
 	for i := range s.Custom {
