@@ -56,8 +56,17 @@ require (
 )
 
 require (
-	github.com/fxamacker/cbor/v2 v2.10.0
-	github.com/gomodule/redigo v1.9.3
+	github.com/bufbuild/protocompile v0.14.1 // compiles .proto files for Lua scripts, without protoc
+	github.com/fxamacker/cbor/v2 v2.10.0 // CBOR for scripts, and control messages between nodes
+	github.com/go-ldap/ldap/v3 v3.4.15 // LDAP authentication
+	github.com/golang-jwt/jwt/v5 v5.3.1 // parses and verifies tokens
+	github.com/gomodule/redigo v1.9.3 // Redis for Lua scripts
+	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3 // JSON Schema for Lua scripts
+	github.com/twmb/franz-go v1.22.3 // the Kafka sink, in Go
+	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c // tests only: stands in for a Kafka server
+	github.com/twmb/franz-go/pkg/kmsg v1.15.1 // Kafka's requests, for the checks of doctor
+	github.com/vmihailenco/msgpack/v5 v5.4.1 // MessagePack for Lua scripts
+	github.com/xdg-go/scram v1.4.0 // SCRAM-SHA-256
 	go.etcd.io/etcd/client/pkg/v3 v3.7.3
 	golang.org/x/sys v0.49.0
 )
@@ -69,7 +78,6 @@ require (
 	github.com/RaduBerinde/axisds v0.1.0 // indirect
 	github.com/RaduBerinde/btreemap v0.0.0-20250419174037-3d62b7205d54 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
-	github.com/bufbuild/protocompile v0.14.1 // indirect
 	github.com/cenkalti/backoff/v5 v5.0.3 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/cockroachdb/crlib v0.0.0-20241112164430-1264a2edc35b // indirect
@@ -82,14 +90,12 @@ require (
 	github.com/getsentry/sentry-go v0.27.0 // indirect
 	github.com/go-asn1-ber/asn1-ber v1.5.8 // indirect
 	github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
-	github.com/go-ldap/ldap/v3 v3.4.15 // indirect
 	github.com/go-logr/logr v1.4.4 // indirect
 	github.com/go-logr/stdr v1.2.2 // indirect
 	github.com/go-openapi/jsonpointer v0.22.5 // indirect
 	github.com/go-openapi/swag/jsonname v0.25.5 // indirect
 	github.com/gobwas/httphead v0.1.0 // indirect
 	github.com/gogo/protobuf v1.3.2 // indirect
-	github.com/golang-jwt/jwt/v5 v5.3.1 // indirect
 	github.com/golang/protobuf v1.5.4 // indirect
 	github.com/golang/snappy v0.0.5-0.20231225225746-43d5d4cd4e0e // indirect
 	github.com/google/go-cmp v0.7.0 // indirect
@@ -120,17 +126,11 @@ require (
 	github.com/rivo/uniseg v0.4.7 // indirect
 	github.com/rogpeppe/go-internal v1.14.1 // indirect
 	github.com/rs/xid v1.4.0 // indirect
-	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3 // indirect
 	github.com/sirupsen/logrus v1.9.4 // indirect
 	github.com/soheilhy/cmux v0.1.5 // indirect
 	github.com/tmc/grpc-websocket-proxy v0.0.0-20220101234140-673ab2c3ae75 // indirect
-	github.com/twmb/franz-go v1.22.3 // indirect
-	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c // indirect
-	github.com/twmb/franz-go/pkg/kmsg v1.15.1 // indirect
-	github.com/vmihailenco/msgpack/v5 v5.4.1 // indirect
 	github.com/vmihailenco/tagparser/v2 v2.0.0 // indirect
 	github.com/x448/float16 v0.8.4 // indirect
-	github.com/xdg-go/scram v1.4.0 // indirect
 	github.com/xdg-go/stringprep v1.0.4 // indirect
 	github.com/xiang90/probing v0.0.0-20221125231312-a49e3df8f510 // indirect
 	go.etcd.io/bbolt v1.5.0 // indirect

@@ -62,6 +62,10 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.1.12
         type: counter
         help: "How often a client reached max_message_rate and was throttled for the rest of the second."
+      - name: lmqMaxConnectionRateReached
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.1.13
+        type: counter
+        help: "How often a listener reached max_connection_rate and paused before it accepted the next connection."
       - name: lmqMqttConnectReceived
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.2.1
         type: counter
@@ -222,6 +226,18 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.2.40
         type: counter
         help: "Logins that were delayed after repeated failures from the same address or for the same user name."
+      - name: lmqConnectRefusedFromMemory
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.2.41
+        type: counter
+        help: "Logins that were refused without asking the plugins, because the same credentials had just been refused; see login_refusal_memory."
+      - name: lmqClientCredentialExpired
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.2.42
+        type: counter
+        help: "Connections closed because the client's token or other credential expired."
+      - name: lmqConnectBanned
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.2.43
+        type: counter
+        help: "Logins that were refused because the client is banned, over MQTT and HTTP."
       - name: lmqPacketName
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.2.100.1.4
         type: DisplayString
@@ -851,7 +867,7 @@ modules:
       - name: lmqVmqBridgeDroppedMsgs
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.7
         type: counter
-        help: "Messages that a bridge dropped because its queue was full or a broker refused them. The sum of all rows."
+        help: "Messages that a bridge dropped because its queue was full, they had expired, or the local broker refused them. The sum of all rows."
       - name: lmqBridgeLoopedTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.8
         type: counter
@@ -867,7 +883,19 @@ modules:
       - name: lmqBridgeUpTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.11
         type: gauge
-        help: "Bridges that are connected to the remote broker. The sum of all rows."
+        help: "Bridges that are connected to the remote broker and have all their subscriptions. Each node of a cluster shows the state of the active node. The sum of all rows."
+      - name: lmqBridgeOldestSecondsTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.12
+        type: gauge
+        help: "Age of the oldest message that is queued for the remote broker, 0 if there is none. The sum of all rows."
+      - name: lmqBridgeDeadLettersTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.13
+        type: gauge
+        help: "Messages in the dead-letter spool of a bridge, which the remote broker did not accept. The sum of all rows."
+      - name: lmqBridgeErrorsTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.14
+        type: counter
+        help: "Failed and lost connections, refused subscriptions and rejected messages of a bridge. The sum of all rows."
       - name: lmqBridgeRemote
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.100.1.2
         type: DisplayString
@@ -877,7 +905,7 @@ modules:
       - name: lmqBridgeState
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.100.1.3
         type: gauge
-        help: "Whether both brokers are connected."
+        help: "Whether the bridge is connected; degraded = connected, but a subscription is not granted."
         indexes:
           - {labelname: lmqBridgeBridge, type: DisplayString}
       - name: lmqBridgeSince
@@ -931,7 +959,7 @@ modules:
       - name: lmqBridgeVmqBridgeDroppedMsgs
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.100.1.12
         type: counter
-        help: "Messages that a bridge dropped because its queue was full or a broker refused them."
+        help: "Messages that a bridge dropped because its queue was full, they had expired, or the local broker refused them."
         indexes:
           - {labelname: lmqBridgeBridge, type: DisplayString}
       - name: lmqBridgeLooped
@@ -955,7 +983,25 @@ modules:
       - name: lmqBridgeUp
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.100.1.16
         type: gauge
-        help: "Bridges that are connected to the remote broker."
+        help: "Bridges that are connected to the remote broker and have all their subscriptions. Each node of a cluster shows the state of the active node."
+        indexes:
+          - {labelname: lmqBridgeBridge, type: DisplayString}
+      - name: lmqBridgeOldestSeconds
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.100.1.17
+        type: gauge
+        help: "Age of the oldest message that is queued for the remote broker, 0 if there is none."
+        indexes:
+          - {labelname: lmqBridgeBridge, type: DisplayString}
+      - name: lmqBridgeDeadLetters
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.100.1.18
+        type: gauge
+        help: "Messages in the dead-letter spool of a bridge, which the remote broker did not accept."
+        indexes:
+          - {labelname: lmqBridgeBridge, type: DisplayString}
+      - name: lmqBridgeErrors
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.100.1.19
+        type: counter
+        help: "Failed and lost connections, refused subscriptions and rejected messages of a bridge."
         indexes:
           - {labelname: lmqBridgeBridge, type: DisplayString}
       - name: lmqBridgeName
@@ -1433,6 +1479,18 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.12.443
         type: counter
         help: "Bytes of the bodies of requests for the hook on_config_change."
+      - name: lmqWhOnMessageAckedRequests
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.12.451
+        type: counter
+        help: "Requests for the hook on_message_acked, to all its endpoints."
+      - name: lmqWebhooksOnMessageAckedErrors
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.12.452
+        type: counter
+        help: "Requests for the hook on_message_acked that failed."
+      - name: lmqWhOnMessageAckedBytesSent
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.12.453
+        type: counter
+        help: "Bytes of the bodies of requests for the hook on_message_acked."
       - name: lmqScriptCalls
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.1
         type: counter
@@ -1489,6 +1547,26 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.14
         type: counter
         help: "Messages of scripts that were not published because they would loop: on_offline_message or on_deliver was called for a message that it had published."
+      - name: lmqScriptTimers
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.40
+        type: gauge
+        help: "Pending timers of scripts."
+      - name: lmqScriptTimersRefused
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.41
+        type: counter
+        help: "Timers that were not started because their script had script.max_timers."
+      - name: lmqScriptTimersLost
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.42
+        type: counter
+        help: "Timers that were dropped because the Lua state or instance that had started them was discarded."
+      - name: lmqScriptTicksSkipped
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.43
+        type: counter
+        help: "Calls of repeating timers that were skipped because the timer was late by more than its interval."
+      - name: lmqScriptAlarmsDropped
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.44
+        type: counter
+        help: "Alarms of scripts that were not raised because 500 were active."
       - name: lmqScriptState
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.100.1.2
         type: gauge
@@ -1968,3 +2046,358 @@ modules:
           - {labelname: lmqBucketNumber, type: gauge}
           - {labelname: lmqBucketRow, type: DisplayString}
           - {labelname: lmqBucketIndex, type: gauge}
+      - name: lmqSharedRecords
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.21.1
+        type: gauge
+        help: "Shared records: users, API keys and other data that is the same on all nodes."
+      - name: lmqSharedRecordsBytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.21.2
+        type: gauge
+        help: "Size of the shared records."
+      - name: lmqSharedRecordsMegabytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.21.202
+        type: gauge
+        help: "Size of the shared records. In megabytes of 1048576 bytes."
+      - name: lmqUsersStored
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.23.1
+        type: gauge
+        help: "Users of the plugin users, in all mountpoints."
+      - name: lmqUsersRoles
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.23.2
+        type: gauge
+        help: "Roles of the plugin users, in all mountpoints."
+      - name: lmqDynamicSecurityCommands
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.23.3
+        type: counter
+        help: "Commands of Mosquitto's dynamic security protocol that were answered."
+      - name: lmqDynamicSecurityErrors
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.23.4
+        type: counter
+        help: "Commands of Mosquitto's dynamic security protocol that were answered with an error."
+      - name: lmqSpoolEntriesTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.1
+        type: gauge
+        help: "Messages in a spool, on the nodes that run on this machine. The sum of all rows."
+      - name: lmqSpoolBytesTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.2
+        type: gauge
+        help: "Size of the messages in a spool, as its max_bytes counts it. The sum of all rows."
+      - name: lmqSpoolMaxBytesTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.3
+        type: gauge
+        help: "Limit of spool_bytes; 0 for a spool that is no longer configured. The sum of all rows."
+      - name: lmqSpoolOldestSecondsTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.4
+        type: gauge
+        help: "Age of the oldest message in a spool, 0 if it is empty. For delayed messages, how long the first one is overdue. The sum of all rows."
+      - name: lmqSpoolAppendedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.5
+        type: counter
+        help: "Messages stored in a spool. The sum of all rows."
+      - name: lmqSpoolRefusedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.6
+        type: counter
+        help: "Messages whose publishers were refused because of a spool, usually because it was full. The sum of all rows."
+      - name: lmqSpoolDroppedFullTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.7
+        type: counter
+        help: "Messages without an acknowledgement (QoS 0, wills, messages of scripts) that were not stored because a spool was full. The sum of all rows."
+      - name: lmqSpoolDroppedOldestTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.8
+        type: counter
+        help: "Messages deleted from a full spool with when_full = drop_oldest, or from a full dead-letter spool. The sum of all rows."
+      - name: lmqSpoolDroppedStoreTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.9
+        type: counter
+        help: "Messages without an acknowledgement that were not stored in a spool because the disk was full, the store had failed, or the node was leaving the cluster. The sum of all rows."
+      - name: lmqSpoolEntries
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.2
+        type: gauge
+        help: "Messages in a spool, on the nodes that run on this machine."
+        indexes:
+          - {labelname: lmqSpoolSpool, type: DisplayString}
+      - name: lmqSpoolBytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.3
+        type: gauge
+        help: "Size of the messages in a spool, as its max_bytes counts it."
+        indexes:
+          - {labelname: lmqSpoolSpool, type: DisplayString}
+      - name: lmqSpoolMaxBytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.4
+        type: gauge
+        help: "Limit of spool_bytes; 0 for a spool that is no longer configured."
+        indexes:
+          - {labelname: lmqSpoolSpool, type: DisplayString}
+      - name: lmqSpoolOldestSeconds
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.5
+        type: gauge
+        help: "Age of the oldest message in a spool, 0 if it is empty. For delayed messages, how long the first one is overdue."
+        indexes:
+          - {labelname: lmqSpoolSpool, type: DisplayString}
+      - name: lmqSpoolAppended
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.6
+        type: counter
+        help: "Messages stored in a spool."
+        indexes:
+          - {labelname: lmqSpoolSpool, type: DisplayString}
+      - name: lmqSpoolRefused
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.7
+        type: counter
+        help: "Messages whose publishers were refused because of a spool, usually because it was full."
+        indexes:
+          - {labelname: lmqSpoolSpool, type: DisplayString}
+      - name: lmqSpoolDroppedFull
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.8
+        type: counter
+        help: "Messages without an acknowledgement (QoS 0, wills, messages of scripts) that were not stored because a spool was full."
+        indexes:
+          - {labelname: lmqSpoolSpool, type: DisplayString}
+      - name: lmqSpoolDroppedOldest
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.9
+        type: counter
+        help: "Messages deleted from a full spool with when_full = drop_oldest, or from a full dead-letter spool."
+        indexes:
+          - {labelname: lmqSpoolSpool, type: DisplayString}
+      - name: lmqSpoolDroppedStore
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.10
+        type: counter
+        help: "Messages without an acknowledgement that were not stored in a spool because the disk was full, the store had failed, or the node was leaving the cluster."
+        indexes:
+          - {labelname: lmqSpoolSpool, type: DisplayString}
+      - name: lmqSpoolName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.101
+        type: DisplayString
+        help: "Name of the spool, such as sink.db; that of its dead letters ends in .rejected."
+        indexes:
+          - {labelname: lmqSpoolSpool, type: DisplayString}
+      - name: lmqSpoolMegabytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.202
+        type: gauge
+        help: "Size of the messages in a spool, as its max_bytes counts it. The sum of all rows. In megabytes of 1048576 bytes."
+      - name: lmqSpoolMaxMegabytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.203
+        type: gauge
+        help: "Limit of spool_bytes; 0 for a spool that is no longer configured. The sum of all rows. In megabytes of 1048576 bytes."
+      - name: lmqDelayedPublished
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.28.1
+        type: counter
+        help: "Delayed messages that were published when they were due."
+      - name: lmqDelayedCancelled
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.28.2
+        type: counter
+        help: "Delayed messages that were cancelled with delayed delete."
+      - name: lmqSinkSentTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.1
+        type: counter
+        help: "Messages that the target of a sink has confirmed. The sum of all rows."
+      - name: lmqSinkSkippedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.2
+        type: counter
+        help: "Messages for which the hook on_sink returned false. The sum of all rows."
+      - name: lmqSinkRejectedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.3
+        type: counter
+        help: "Messages that a sink has moved to its dead letters. The sum of all rows."
+      - name: lmqSinkBatchesTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.4
+        type: counter
+        help: "Writes of a sink that the target has confirmed. The sum of all rows."
+      - name: lmqSinkErrorsTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.5
+        type: counter
+        help: "Attempts of a sink to connect or write that failed and are retried. The sum of all rows."
+      - name: lmqSinkUpTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.6
+        type: gauge
+        help: "Sinks whose last attempt to connect or write has succeeded. The sum of all rows."
+      - name: lmqSinkTarget
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.2
+        type: DisplayString
+        help: "Scheme and hosts of the target."
+        indexes:
+          - {labelname: lmqSinkSink, type: DisplayString}
+      - name: lmqSinkState
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.3
+        type: gauge
+        help: "Whether the last attempt to connect or write has succeeded."
+        indexes:
+          - {labelname: lmqSinkSink, type: DisplayString}
+      - name: lmqSinkSince
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.4
+        type: DateAndTime
+        help: "When it entered that state."
+        indexes:
+          - {labelname: lmqSinkSink, type: DisplayString}
+      - name: lmqSinkError
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.5
+        type: DisplayString
+        help: "Why the sink is down, otherwise empty."
+        indexes:
+          - {labelname: lmqSinkSink, type: DisplayString}
+      - name: lmqSinkSent
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.6
+        type: counter
+        help: "Messages that the target of a sink has confirmed."
+        indexes:
+          - {labelname: lmqSinkSink, type: DisplayString}
+      - name: lmqSinkSkipped
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.7
+        type: counter
+        help: "Messages for which the hook on_sink returned false."
+        indexes:
+          - {labelname: lmqSinkSink, type: DisplayString}
+      - name: lmqSinkRejected
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.8
+        type: counter
+        help: "Messages that a sink has moved to its dead letters."
+        indexes:
+          - {labelname: lmqSinkSink, type: DisplayString}
+      - name: lmqSinkBatches
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.9
+        type: counter
+        help: "Writes of a sink that the target has confirmed."
+        indexes:
+          - {labelname: lmqSinkSink, type: DisplayString}
+      - name: lmqSinkErrors
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.10
+        type: counter
+        help: "Attempts of a sink to connect or write that failed and are retried."
+        indexes:
+          - {labelname: lmqSinkSink, type: DisplayString}
+      - name: lmqSinkUp
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.11
+        type: gauge
+        help: "Sinks whose last attempt to connect or write has succeeded."
+        indexes:
+          - {labelname: lmqSinkSink, type: DisplayString}
+      - name: lmqSinkName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.101
+        type: DisplayString
+        help: "Name of the sink."
+        indexes:
+          - {labelname: lmqSinkSink, type: DisplayString}
+      - name: lmqMetricSeries
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.1
+        type: gauge
+        help: "Series of custom metrics, as metrics.max_series counts them."
+      - name: lmqMetricSeriesOverflow
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.2
+        type: counter
+        help: "Updates of custom metrics that were dropped because they needed a new series beyond a limit."
+      - name: lmqMetricSeriesExpired
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.3
+        type: counter
+        help: "Series of custom metrics that were removed because they had no update within their expiry time."
+      - name: lmqMetricUpdatesInvalid
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.4
+        type: counter
+        help: "Updates of custom metrics that were dropped because the value was not a finite number, or would have decreased a counter."
+      - name: lmqCustomKind
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.100.1.3
+        type: gauge
+        help: "Kind of the metric."
+        indexes:
+          - {labelname: lmqCustomMetric, type: DisplayString}
+          - {labelname: lmqCustomSeries, type: DisplayString}
+      - name: lmqCustomValue
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.100.1.4
+        type: gauge
+        help: "The value, multiplied by ten to the power of lmqCustomDecimals and rounded: with 3 decimals, -21.5 is -21500. Of a histogram, the mean. A value beyond the range of the type is shown as its lowest or highest number."
+        indexes:
+          - {labelname: lmqCustomMetric, type: DisplayString}
+          - {labelname: lmqCustomSeries, type: DisplayString}
+      - name: lmqCustomDecimals
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.100.1.5
+        type: gauge
+        help: "Number of decimal places in lmqCustomValue, and in lmqCustomCount of a counter. It is a part of the metric's definition and does not depend on the value."
+        indexes:
+          - {labelname: lmqCustomMetric, type: DisplayString}
+          - {labelname: lmqCustomSeries, type: DisplayString}
+      - name: lmqCustomText
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.100.1.6
+        type: DisplayString
+        help: "The same value as a decimal number, neither scaled nor limited."
+        indexes:
+          - {labelname: lmqCustomMetric, type: DisplayString}
+          - {labelname: lmqCustomSeries, type: DisplayString}
+      - name: lmqCustomCount
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.100.1.7
+        type: counter
+        help: "Of a counter, its value, scaled like lmqCustomValue. Of a histogram, the number of observations. Of a gauge, 0."
+        indexes:
+          - {labelname: lmqCustomMetric, type: DisplayString}
+          - {labelname: lmqCustomSeries, type: DisplayString}
+      - name: lmqCustomSum
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.100.1.8
+        type: DisplayString
+        help: "Of a histogram, the sum of the observations as a decimal number. Empty for other kinds."
+        indexes:
+          - {labelname: lmqCustomMetric, type: DisplayString}
+          - {labelname: lmqCustomSeries, type: DisplayString}
+      - name: lmqCustomUnit
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.100.1.9
+        type: DisplayString
+        help: "Unit of the metric."
+        indexes:
+          - {labelname: lmqCustomMetric, type: DisplayString}
+          - {labelname: lmqCustomSeries, type: DisplayString}
+      - name: lmqCustomSource
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.100.1.10
+        type: DisplayString
+        help: "The scripts or settings that define the metric."
+        indexes:
+          - {labelname: lmqCustomMetric, type: DisplayString}
+          - {labelname: lmqCustomSeries, type: DisplayString}
+      - name: lmqCustomHelp
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.100.1.11
+        type: DisplayString
+        help: "Description of the metric."
+        indexes:
+          - {labelname: lmqCustomMetric, type: DisplayString}
+          - {labelname: lmqCustomSeries, type: DisplayString}
+      - name: lmqCustomName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.100.1.101
+        type: DisplayString
+        help: "Name of the metric."
+        indexes:
+          - {labelname: lmqCustomMetric, type: DisplayString}
+          - {labelname: lmqCustomSeries, type: DisplayString}
+      - name: lmqCustomLabels
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.100.1.102
+        type: DisplayString
+        help: "Labels of the series as NAME=VALUE, separated by commas."
+        indexes:
+          - {labelname: lmqCustomMetric, type: DisplayString}
+          - {labelname: lmqCustomSeries, type: DisplayString}
+      - name: lmqCustomBucketBound
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.101.1.4
+        type: DisplayString
+        help: "Largest value that counts in this bucket, or infinity."
+        indexes:
+          - {labelname: lmqCustomBucketMetric, type: DisplayString}
+          - {labelname: lmqCustomBucketSeries, type: DisplayString}
+          - {labelname: lmqCustomBucketIndex, type: gauge}
+      - name: lmqCustomBucketCount
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.101.1.5
+        type: counter
+        help: "Observations up to the bound."
+        indexes:
+          - {labelname: lmqCustomBucketMetric, type: DisplayString}
+          - {labelname: lmqCustomBucketSeries, type: DisplayString}
+          - {labelname: lmqCustomBucketIndex, type: gauge}
+      - name: lmqCustomBucketName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.101.1.101
+        type: DisplayString
+        help: "Name of the metric."
+        indexes:
+          - {labelname: lmqCustomBucketMetric, type: DisplayString}
+          - {labelname: lmqCustomBucketSeries, type: DisplayString}
+          - {labelname: lmqCustomBucketIndex, type: gauge}
+      - name: lmqCustomBucketLabels
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.101.1.102
+        type: DisplayString
+        help: "Labels of the series as NAME=VALUE, separated by commas."
+        indexes:
+          - {labelname: lmqCustomBucketMetric, type: DisplayString}
+          - {labelname: lmqCustomBucketSeries, type: DisplayString}
+          - {labelname: lmqCustomBucketIndex, type: gauge}

@@ -99,6 +99,16 @@
 ---@field retain boolean retain flag
 ---@field properties table<string, any> properties of MQTT 5.0 by name, such as p_user_property
 
+---@class lunemq.on_message_acked
+---@field username? string user name
+---@field mountpoint string mountpoint, usually empty
+---@field client_id string client identifier
+---@field qos integer 0, 1 or 2
+---@field topic string topic name
+---@field payload string payload, any bytes
+---@field retain boolean retain flag
+---@field properties table<string, any> properties of MQTT 5.0 by name, such as p_user_property
+
 ---@class lunemq.on_offline_message
 ---@field mountpoint string mountpoint, usually empty
 ---@field client_id string client identifier
@@ -145,6 +155,18 @@
 ---@field mountpoint string mountpoint, usually empty
 ---@field client_id string client identifier
 
+---@class lunemq.on_sink
+---@field sink string name of the sink
+---@field id string identifies the message; the same in every repeat
+---@field ts integer time of arrival in Unix microseconds; only in Lua
+---@field mountpoint string mountpoint, usually empty
+---@field client_id string client identifier
+---@field qos integer 0, 1 or 2
+---@field topic string topic name
+---@field payload string payload, any bytes
+---@field retain boolean retain flag
+---@field properties table<string, any> properties of MQTT 5.0 by name, such as p_user_property
+
 ---@class lunemq.on_subscribe
 ---@field username? string user name
 ---@field mountpoint string mountpoint, usually empty
@@ -188,16 +210,20 @@
 ---@field on_client_wakeup? fun(m: lunemq.on_client_wakeup) a connection was attached to a session
 ---@field on_deliver? fun(m: lunemq.on_deliver): boolean|table|nil a message is about to be sent to a client; may be rewritten or dropped
 ---@field on_deliver_m5? fun(m: lunemq.on_deliver_m5): boolean|table|nil a message is about to be sent to a client; may be rewritten or dropped
+---@field on_message_acked? fun(m: lunemq.on_message_acked) a subscriber has acknowledged a message of QoS 1 (PUBACK) or QoS 2 (PUBREC)
 ---@field on_offline_message? fun(m: lunemq.on_offline_message) a message was put into an offline queue
 ---@field on_publish? fun(m: lunemq.on_publish) a message was routed
 ---@field on_publish_m5? fun(m: lunemq.on_publish_m5) a message was routed
 ---@field on_register? fun(m: lunemq.on_register) a client has connected
 ---@field on_register_m5? fun(m: lunemq.on_register_m5) a client has connected
 ---@field on_session_expired? fun(m: lunemq.on_session_expired) an offline session expired and was removed
+---@field on_sink? fun(m: lunemq.on_sink): boolean|table|nil a sink with hook = on is about to send a message to its target; may be rewritten or skipped
 ---@field on_subscribe? fun(m: lunemq.on_subscribe) a client has subscribed
 ---@field on_subscribe_m5? fun(m: lunemq.on_subscribe_m5) a client has subscribed
 ---@field on_unsubscribe? fun(m: lunemq.on_unsubscribe): boolean|table|nil filters are about to be unsubscribed; cannot be vetoed
 ---@field on_unsubscribe_m5? fun(m: lunemq.on_unsubscribe_m5): boolean|table|nil filters are about to be unsubscribed; cannot be vetoed
+---@field on_start? fun() This version of the script has become active.
+---@field on_stop? fun() This version of the script is replaced or unloaded, or the broker shuts down.
 
 ---@type lunemq.hooks
 hooks = {}
@@ -209,6 +235,14 @@ num_states = nil
 ---Whether what a call changes stays for the next one.
 ---@type boolean?
 keep_state = nil
+
+---The messages that the hooks are called for: topic filters, or topic filters by hook name.
+---@type string[]|table<string, string[]>|nil
+topic_filters = nil
+
+---Whether each function serves all MQTT versions, with the arguments and results of its _m5 variant.
+---@type boolean?
+unified_hooks = nil
 
 ---Number of this Lua state, from 1.
 ---@type integer
@@ -248,40 +282,63 @@ function obf.encrypt(value) end
 ---@return string
 function obf.decrypt(value) end
 
----Reads and writes JSON (RFC 8259).
+---Reads and writes JSON (RFC 8259), nested at most 64 deep. The value json.null stands for null.
 ---@class lunemq.lib.json
 json = {}
 
----Returns the JSON text of a table, without spaces and with sorted keys. An empty table is {}.
+---@type any
+json.null = {}
+
+---Returns the JSON text of a table, without spaces and with sorted keys. An empty table is {}, unless it was decoded from an array or marked by json.array.
 ---@param value any a table; anything else gives nil
 ---@return string?
 function json.encode(value) end
 
----Returns the decoded value, or nil for null and invalid JSON. Null members are omitted; [] is an empty table.
+---Returns the decoded value, or nil and a message for invalid JSON. By default null becomes nil, and integers beyond 2^53 are rounded.
 ---@param text any a JSON text; any other type gives nil
+---@param options any with {exact = true}, null becomes json.null, and integers beyond 2^53 are those of json.integer
 ---@return any
-function json.decode(text) end
+function json.decode(text, options) end
 
----In-memory tables shared by all scripts on this node. They survive reloads, but not a restart.
+---Returns one value of a JSON text without decoding the rest, nil if there is none at the path, or nil and a message for invalid JSON.
+---@param text any a JSON text; any other type gives nil
+---@param path string names separated by dots, and array indexes from 0, such as site.id or readings[0].value; \. is a dot in a name
+---@param options any with {exact = true}, null becomes json.null, and integers beyond 2^53 are those of json.integer
+---@return any
+function json.get(text, path, options) end
+
+---Marks a table as an array, so that it is encoded as [] when it is empty, and returns it.
+---@param table? table a table without a metatable; the default is a new one
+---@return table
+function json.array(table) end
+
+---Returns an integer that is encoded without rounding: a number up to 2^53, and beyond that a value that supports tostring, .., and comparison with others of its kind.
+---@param digits string a decimal integer from -2^63 to 2^64-1
+---@return any
+function json.integer(digits) end
+
+---In-memory tables shared by all scripts on this node. They survive reloads, and persistent ones also survive a restart.
 ---@class lunemq.lib.kv
 kv = {}
 
----Creates a table unless one with that name exists.
----@param options table name, and type: set (default), ordered_set, bag or duplicate_bag
+---Creates a table unless one with that name exists. ttl and persistent, if they are given, also change an existing table.
+---@param options table name; type: set (default), ordered_set, bag or duplicate_bag; ttl: default lifetime of keys in seconds, 0 = unlimited; persistent: true or false
 ---@return boolean
 function kv.ensure_table(options) end
 
----Stores each entry. In a set it replaces the value of the key, in a bag it is added to the values.
+---Stores each entry. In a set it replaces the value of the key, in a bag it is added to the values. The lifetime of the key starts again.
 ---@param name string name of the table
 ---@param entries table values by key
+---@param ttl? number seconds after which the keys expire (default: the ttl of the table, or never)
 ---@return boolean
-function kv.insert(name, entries) end
+function kv.insert(name, entries, ttl) end
 
 ---Stores all entries, or none and returns false if one of the keys exists.
 ---@param name string name of the table
 ---@param entries table values by key
+---@param ttl? number seconds after which the keys expire (default: the ttl of the table, or never)
 ---@return boolean
-function kv.insert_new(name, entries) end
+function kv.insert_new(name, entries, ttl) end
 
 ---Returns the array of values of a key, empty if there are none.
 ---@param name string name of the table
@@ -300,14 +357,45 @@ function kv.delete(name, key) end
 ---@return boolean
 function kv.delete_all(name) end
 
----Adds to the number of a key in a set, atomically, and returns the sum. A missing number counts as 0.
+---Adds to the number of a key in a set, atomically, and returns the sum. A missing number counts as 0. Only a new key gets the ttl, so that it counts a fixed period.
 ---@param name string name of the table
 ---@param key string|number|boolean key of the value
 ---@param by? number increment (default 1)
+---@param ttl? number seconds after which the keys expire (default: the ttl of the table, or never)
 ---@return number
-function kv.incr(name, key, by) end
+function kv.incr(name, key, by, ttl) end
 
----Digests and encodings. Results of hash and hmac are raw bytes.
+---Sets the lifetime of a key. Returns false if the key does not exist.
+---@param name string name of the table
+---@param key string|number|boolean key of the value
+---@param ttl? number seconds from now; nil = never
+---@return boolean
+function kv.expire(name, key, ttl) end
+
+---Returns the seconds until a key expires, math.huge if it never does, and nil if it does not exist.
+---@param name string name of the table
+---@param key string|number|boolean key of the value
+---@return number?
+function kv.ttl(name, key) end
+
+---Returns the number of keys.
+---@param name string name of the table
+---@return integer
+function kv.count(name) end
+
+---Returns the sorted array of the keys: numbers, then strings, then booleans.
+---@param name string name of the table
+---@param prefix? string only keys that are strings and begin with it
+---@return table
+function kv.keys(name, prefix) end
+
+---Returns an iterator over the keys that exist now, in the order of keys, and their values. For a bag a value is an array. The loop may change the table.
+---@param name string name of the table
+---@param prefix? string only keys that are strings and begin with it
+---@return function
+function kv.pairs(name, prefix) end
+
+---Digests, signatures and encodings. Results of hash and hmac are raw bytes.
 ---@class lunemq.lib.crypto
 crypto = {}
 
@@ -323,6 +411,19 @@ function crypto.hash(algorithm, data) end
 ---@param data string bytes
 ---@return string
 function crypto.hmac(algorithm, key, data) end
+
+---Returns true if the signature of data is valid. Otherwise, also for an unusable key or algorithm, it returns false and the reason.
+---@param algorithm string RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512, EdDSA or Ed25519
+---@param key string|table a public key or a certificate in PEM, or a JWK as JSON or as a table
+---@param data string bytes
+---@param signature string raw bytes; for ECDSA either r and s as in JWS, or DER as OpenSSL writes it
+---@return boolean, string?
+function crypto.verify(algorithm, key, data, signature) end
+
+---Returns the text of a file with a public key for verify. Call it when the script loads. The script is reloaded when the file changes.
+---@param file string path below script.script_dir
+---@return string
+function crypto.read_key(file) end
 
 ---Compares two strings in constant time.
 ---@param a string bytes
@@ -422,10 +523,20 @@ function vmq_api.disconnect_by_subscriber_id(subscriber_id, options) end
 ---@return string
 function vmq_api.reauthorize_subscriptions(username, subscriber_id, options) end
 
----Publishes a message without calling hooks. Returns false if it was not published: because it exceeds max_message_size, max_packet_size or topic_max_depth, or because that could cause an endless loop: the hook on_offline_message or on_deliver was called for a message that followed in the same way from another one.
+---Publishes a message without calling hooks. Returns false if it was not published: because it exceeds max_message_size, max_packet_size or topic_max_depth, or because that could cause an endless loop: the hook on_offline_message, on_deliver or on_message_acked was called for a message that followed in the same way from another one.
 ---@param message table topic and payload; qos, retain, mountpoint and properties as in modifiers
 ---@return boolean
 function vmq_api.publish(message) end
+
+---Bans clients and disconnects them: on this node at once, and on all others as soon as the ban is stored. Returns true, or false and a message.
+---@param ban table one of client_id, username, network and certificate; optionally mountpoint, duration in seconds and reason
+---@return boolean
+function vmq_api.ban(ban) end
+
+---Lifts a ban on all nodes, without waiting for that. Returns true, or false and a message.
+---@param ban table one of client_id, username, network and certificate; optionally mountpoint
+---@return boolean
+function vmq_api.unban(ban) end
 
 ---Returns what a client is subscribed to as an array of {topic, qos}, or false if there is no such client.
 ---@param subscriber_id table mountpoint and client_id
@@ -477,6 +588,246 @@ function http.delete(pool_id, url, body, headers) end
 ---@param ref string ref of a response
 ---@return string
 function http.body(ref) end
+
+---Custom metrics, which all exporters show. They keep their values when the script is reloaded.
+---@class lunemq.lib.metrics
+metrics = {}
+
+---Declares a counter, a number that only rises.
+---@param name string letters, digits and underscores
+---@param options? table labels (array of names), help, unit, expire (seconds without an update after which a series is removed; default never), max_series (default 1000), decimals (places in the integers of SNMP; default 0 for a counter, otherwise 3)
+---@return lunemq.counter
+function metrics.counter(name, options) end
+
+---Declares a gauge, a number that rises and falls.
+---@param name string letters, digits and underscores
+---@param options? table as for metrics.counter
+---@return lunemq.gauge
+function metrics.gauge(name, options) end
+
+---Declares a histogram, which counts values in buckets.
+---@param name string letters, digits and underscores
+---@param options table buckets (array of 1 to 32 ascending upper bounds), and those of metrics.counter
+---@return lunemq.histogram
+function metrics.histogram(name, options) end
+
+---@class lunemq.counter
+local counter = {}
+
+---Adds 1. The result is false if the update was dropped because of a limit or its value.
+---@param ... string|number|boolean|table a value for each label in their order, or one table of values by label name
+---@return boolean
+function counter:inc(...) end
+
+---Adds an amount that is not negative. The result is false if the update was dropped because of a limit or its value.
+---@param amount number a finite number
+---@param ... string|number|boolean|table a value for each label in their order, or one table of values by label name
+---@return boolean
+function counter:add(amount, ...) end
+
+---Returns the value of a series on this node, or nil if it does not exist. Of a histogram it returns the number of observations.
+---@param ... string|number|boolean|table a value for each label in their order, or one table of values by label name
+---@return number?
+function counter:get(...) end
+
+---Removes a series. Returns false if it did not exist.
+---@param ... string|number|boolean|table a value for each label in their order, or one table of values by label name
+---@return boolean
+function counter:remove(...) end
+
+---@class lunemq.gauge
+local gauge = {}
+
+---Sets the value. The result is false if the update was dropped because of a limit or its value.
+---@param value number a finite number
+---@param ... string|number|boolean|table a value for each label in their order, or one table of values by label name
+---@return boolean
+function gauge:set(value, ...) end
+
+---Adds 1. The result is false if the update was dropped because of a limit or its value.
+---@param ... string|number|boolean|table a value for each label in their order, or one table of values by label name
+---@return boolean
+function gauge:inc(...) end
+
+---Subtracts 1. The result is false if the update was dropped because of a limit or its value.
+---@param ... string|number|boolean|table a value for each label in their order, or one table of values by label name
+---@return boolean
+function gauge:dec(...) end
+
+---Adds an amount, which may be negative. The result is false if the update was dropped because of a limit or its value.
+---@param amount number a finite number
+---@param ... string|number|boolean|table a value for each label in their order, or one table of values by label name
+---@return boolean
+function gauge:add(amount, ...) end
+
+---Returns the value of a series on this node, or nil if it does not exist. Of a histogram it returns the number of observations.
+---@param ... string|number|boolean|table a value for each label in their order, or one table of values by label name
+---@return number?
+function gauge:get(...) end
+
+---Removes a series. Returns false if it did not exist.
+---@param ... string|number|boolean|table a value for each label in their order, or one table of values by label name
+---@return boolean
+function gauge:remove(...) end
+
+---@class lunemq.histogram
+local histogram = {}
+
+---Counts a value. The result is false if the update was dropped because of a limit or its value.
+---@param value number a finite number
+---@param ... string|number|boolean|table a value for each label in their order, or one table of values by label name
+---@return boolean
+function histogram:observe(value, ...) end
+
+---Returns the value of a series on this node, or nil if it does not exist. Of a histogram it returns the number of observations.
+---@param ... string|number|boolean|table a value for each label in their order, or one table of values by label name
+---@return number?
+function histogram:get(...) end
+
+---Removes a series. Returns false if it did not exist.
+---@param ... string|number|boolean|table a value for each label in their order, or one table of values by label name
+---@return boolean
+function histogram:remove(...) end
+
+---Alarms that are logged, listed and sent to SNMP receivers like those of the broker. They stay active when the script is reloaded.
+---@class lunemq.lib.alarm
+alarm = {}
+
+---Raises an alarm. If it is active, its text is replaced at most once a minute. The result is false if scripts already have 500 active alarms.
+---@param name string identifies the alarm within the script, such as "silent/boiler1"
+---@param text? string what is wrong
+---@param options? table severity: "warning" (default) or "critical"
+---@return boolean
+function alarm.raise(name, text, options) end
+
+---Clears an alarm. The result is false if it was not active.
+---@param name string identifies the alarm within the script, such as "silent/boiler1"
+---@return boolean
+function alarm.clear(name) end
+
+---Returns the sorted array of the names of the script's active alarms.
+---@return table
+function alarm.active() end
+
+---Calls functions later. The timers of a script run one at a time, and stop when it is reloaded or removed.
+---@class lunemq.lib.timer
+timer = {}
+
+---Calls a function repeatedly. The result identifies the timer, or is false if the script already has script.max_timers.
+---@param seconds number the interval, at least 0.01
+---@param callback function called without arguments, with the limits of a hook
+---@param options? table singleton = true calls it on one node of a cluster only
+---@return integer|false
+function timer.every(seconds, callback, options) end
+
+---Calls a function once. The result is as for timer.every.
+---@param seconds number the delay
+---@param callback function called without arguments, with the limits of a hook
+---@param options? table singleton = true calls it on one node of a cluster only
+---@return integer|false
+function timer.after(seconds, callback, options) end
+
+---Stops a timer. The result is false if it was not pending.
+---@param id? integer|boolean a result of timer.every or timer.after
+---@return boolean
+function timer.cancel(id) end
+
+---Reads and writes CBOR (RFC 8949).
+---@class lunemq.lib.cbor
+cbor = {}
+
+---Returns the decoded value, or nil and a message if the data is malformed. A value with an unknown tag becomes {cbor_tag = number, value = value}.
+---@param data string encoded bytes, such as a payload
+---@param options? table exact = true keeps null as json.null, and does not round integers beyond 2^53
+---@return any, string?
+function cbor.decode(data, options) end
+
+---Returns the encoding of a value, with sorted keys. A string is text if it is UTF-8, and bytes otherwise.
+---@param value any nil, a boolean, a number, a string, or a table of them
+---@return string
+function cbor.encode(value) end
+
+---Returns a value that encode writes as a byte string.
+---@param data string bytes
+---@return table
+function cbor.bytes(data) end
+
+---Returns a value that encode writes with a tag.
+---@param number integer number of the tag
+---@param value any its content
+---@return table
+function cbor.tag(number, value) end
+
+---Reads and writes MessagePack.
+---@class lunemq.lib.msgpack
+msgpack = {}
+
+---Returns the decoded value, or nil and a message if the data is malformed. A timestamp becomes seconds since 1970, and an unknown extension {msgpack_ext = type, data = bytes}.
+---@param data string encoded bytes, such as a payload
+---@param options? table exact = true keeps null as json.null, and does not round integers beyond 2^53
+---@return any, string?
+function msgpack.decode(data, options) end
+
+---Returns the encoding of a value, with sorted keys. A string is text if it is UTF-8, and bytes otherwise.
+---@param value any nil, a boolean, a number, a string, or a table of them
+---@return string
+function msgpack.encode(value) end
+
+---Returns a value that encode writes as bytes.
+---@param data string bytes
+---@return table
+function msgpack.bytes(data) end
+
+---Returns a value that encode writes as an extension.
+---@param type integer type of the extension, -128 to 127
+---@param data string bytes
+---@return table
+function msgpack.ext(type, data) end
+
+---Reads and writes Protocol Buffers, with .proto files in script.script_dir. A script is reloaded when one of its files changes.
+---@class lunemq.lib.protobuf
+protobuf = {}
+
+---Returns a message type of a file or its imports. Call it when the script loads, so that an error in the file keeps the previous version active.
+---@param file string path of a .proto file below script.script_dir
+---@param name string full name of a message, such as plant.Reading
+---@return userdata
+function protobuf.type(file, name) end
+
+---Returns the fields of a message by their names in the file, or nil and a message if the data is malformed. Enums are names. Unknown fields are dropped.
+---@param type any a result of protobuf.type
+---@param data string encoded bytes, such as a payload
+---@param options? table exact = true does not round integers beyond 2^53
+---@return table?, string?
+function protobuf.decode(type, data, options) end
+
+---Returns the encoding of a message. An unknown field or a value that does not fit its field raises an error.
+---@param type any a result of protobuf.type
+---@param message table fields by their names in the file
+---@return string
+function protobuf.encode(type, message) end
+
+---Validates values against JSON Schema, drafts 4 to 2020-12 (the default). References may name files in script.script_dir, and are never fetched from a network.
+---@class lunemq.lib.jsonschema
+jsonschema = {}
+
+---Returns the schema in a file. Call it when the script loads. The script is reloaded when the file changes.
+---@param file string path below script.script_dir
+---@param options? table assert_format = true also checks format in drafts 2019-09 and 2020-12, where it is only an annotation
+---@return userdata
+function jsonschema.load(file, options) end
+
+---Returns the schema in a string.
+---@param text string a schema in JSON
+---@param options? table assert_format = true also checks format in drafts 2019-09 and 2020-12, where it is only an annotation
+---@return userdata
+function jsonschema.compile(text, options) end
+
+---Returns true, or false and a message with the place of a violation. Malformed JSON is a violation.
+---@param schema any a result of load or compile
+---@param value any a JSON text, or a value such as a decoded table
+---@return boolean, string?
+function jsonschema.validate(schema, value) end
 
 ---PostgreSQL. Its functions may wait: a script that mentions it has its hooks called on workers.
 ---@class lunemq.lib.postgres

@@ -136,7 +136,8 @@ type AuthOnRegisterModifiers struct {
 	SharedSubscriptionPolicy *string // how the client's messages are distributed in shared subscriptions
 	Properties               *AuthOnRegisterModifiersProperties
 	CleanSession             *bool // replaces the clean session flag
-	ExpireAt                 *int  // Unix time at which the credential expires and the connection is closed, unless the client re-authenticates
+	Roles                    []string
+	ExpireAt                 *int // Unix time at which the credential expires and the connection is closed, unless the client re-authenticates
 }
 
 func (r *AuthOnRegisterModifiers) encode(c *cells) {
@@ -155,6 +156,7 @@ func (r *AuthOnRegisterModifiers) encode(c *cells) {
 	c.text(r.SharedSubscriptionPolicy)
 	object(c, r.Properties)
 	c.boolean(r.CleanSession)
+	c.texts(r.Roles)
 	c.integer(r.ExpireAt)
 }
 

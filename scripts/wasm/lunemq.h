@@ -155,6 +155,7 @@ typedef struct {
   lunemq_text shared_subscription_policy; /* how the client's messages are distributed in shared subscriptions */
   const lunemq_auth_on_register_modifiers_properties *properties; uint32_t properties_given;
   lunemq_number clean_session; /* replaces the clean session flag */
+  const lunemq_text *roles; uint32_t roles_count;
   lunemq_number expire_at; /* Unix time at which the credential expires and the connection is closed, unless the client re-authenticates */
 } lunemq_auth_on_register_modifiers;
 

@@ -3,7 +3,6 @@ package ban
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -155,13 +154,13 @@ const recheckPause = 200 * time.Millisecond
 
 // disconnectBanned closes the connections that new bans match.
 func (r *running) disconnectBanned(ctx context.Context) {
-	for {
+	for first := true; ; first = false {
 		select {
 		case <-ctx.Done():
 			return
 		case <-r.added:
 		}
-		if !r.awaitHooks(ctx) {
+		if first && !r.awaitHooks(ctx) {
 			return
 		}
 		r.metrics.disconnected.Inc(int64(r.host.RecheckAdmission()))
@@ -173,10 +172,15 @@ func (r *running) disconnectBanned(ctx context.Context) {
 
 // awaitHooks waits until the broker asks this plugin. If it is enabled at run time, that is only after Start.
 func (r *running) awaitHooks(ctx context.Context) bool {
-	for !slices.ContainsFunc(r.host.Core().Chain().Plugins(), func(p hook.Plugin) bool { return p.Hooks == any(r) }) {
-		if !pause(ctx, recheckPause) {
-			return false
-		}
+	applied := make(chan struct{})
+	r.host.Go(func() { // not among the tasks: Stop waits for those, and ApplyHooks waits for Stop
+		r.host.ApplyHooks()
+		close(applied)
+	})
+	select {
+	case <-applied:
+		return true
+	case <-ctx.Done():
+		return false
 	}
-	return true
 }

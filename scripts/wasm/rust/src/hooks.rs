@@ -197,6 +197,7 @@ pub struct AuthOnRegisterModifiers {
     pub properties: Option<AuthOnRegisterModifiersProperties>,
     /// replaces the clean session flag
     pub clean_session: Option<bool>,
+    pub roles: Option<Vec<String>>,
     /// Unix time at which the credential expires and the connection is closed, unless the client re-authenticates, in seconds
     pub expire_at: Option<u32>,
 }
@@ -218,6 +219,7 @@ impl Encode for AuthOnRegisterModifiers {
         cells.bytes(&self.shared_subscription_policy);
         cells.object(&self.properties);
         cells.number(&self.clean_session);
+        cells.list(&self.roles);
         cells.number(&self.expire_at);
     }
 }
