@@ -79,7 +79,7 @@ func (b *binding) metricDeclare(L *lua.LState, kind metric.Kind) int {
 	self := b.state.NewTable(L, 0, len(methods))
 	b.state.Charge(L, len(methods)*costMethod)
 	for _, f := range methods {
-		self.RawSetString(f.Name, L.NewFunction(b.metricMethod(m, self, f.Name)))
+		self.RawSetString(f.Name, L.NewClosure(b.metricMethod(m, self, f.Name), self))
 	}
 	L.Push(self)
 	return 1

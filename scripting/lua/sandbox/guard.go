@@ -61,7 +61,7 @@ func internal(f lua.LGFunction) *lua.LFunction { return &lua.LFunction{IsG: true
 func (s guardLib) functions(p *Program) []lua.LValue {
 	if s.guards == nil {
 		s.guards = []lua.LValue{
-			internal(s.concat), internal(s.store), internal(s.global), internal(s.table), internal(constructorKey), internal(s.closure),
+			internal(s.concat), internal(s.store), internal(s.global), internal(s.table), internal(s.object), internal(constructorKey), internal(s.closure),
 			internal(s.mod), internal(bound), internal(operateNumbers), s.L.G.Global,
 		}
 	}

@@ -36,6 +36,7 @@ var idioms = []struct {
 	{`local p, x, y = S, M, 0 local V = plain(select(2, pcall(function() for i = small(N) - 1, 4, 0.5 + small(N) do local v = p:byte(i) y = y + v % 16 x = (x * 3 + y) % 251 end end))) show(x, y)`, mixed},
 	{`local V, t = 1, {N, 2, "3", 4} for j = 1, 2 do for i = small(N), 1, -1 do V = (V + t[i]) % 97 local V = i % 2 i = V end end`, num},
 	{`local V = 0 while V < 3 do V = V + 1 for i = 1, small(N) do local x = i % 2 end end`, num},
+	{`local V = {x = M, y = unpack({N, N}), x = M, z = nil} V.w = 1 show(V) V = V.y`, num},
 	{`local V = S V = V and V:match("^%s*(.-)%s*$") or V`, text},
 	{`local V = C V = M and C V = V and true or false`, logical},
 	{`local V = N > N and N or N`, num},

@@ -4,13 +4,14 @@ import (
 	"slices"
 
 	lua "github.com/yuin/gopher-lua"
+	"github.com/yuin/gopher-lua/ast"
 )
 
 // Member is an entry of a table with a string as its key.
 type Member struct{ Name, Value lua.LValue }
 
 // objectPool has the first small tables that NewObject has returned in a call. Reset makes them unreachable, and the
-// next payload usually has the same names, so the next call reuses them with their maps and their list of keys.
+// next call usually has the same names, so it reuses them with their maps and their list of keys.
 type objectPool struct {
 	list [16]*lua.LTable
 	used int // by the current call
@@ -54,6 +55,30 @@ func (s *State) newObject(members []Member) *lua.LTable {
 		s.putHash(t, m.Name, m.Value)
 	}
 	return t
+}
+
+// maxObjectFields is the number of fields up to which a table constructor becomes a call of guardLib.object. Each
+// field needs two registers.
+const maxObjectFields = 4
+
+// isObject reports whether a table constructor has a few names with plain values, like the modifiers that a hook
+// returns. Nested constructors would run out of registers.
+func isObject(x *ast.TableExpr) bool {
+	return len(x.Fields) > 0 && len(x.Fields) <= maxObjectFields && !slices.ContainsFunc(x.Fields, func(f *ast.Field) bool {
+		_, named := f.Key.(*ast.StringExpr)
+		_, nested := f.Value.(*ast.TableExpr)
+		return !named || nested
+	})
+}
+
+// object implements such a constructor. It gets names and values in turn.
+func (s guardLib) object(L *lua.LState) int {
+	members := make([]Member, 0, maxObjectFields)
+	for i := 1; i < L.GetTop(); i += 2 {
+		members = append(members, Member{L.Get(i), L.Get(i + 1)})
+	}
+	L.Push(s.NewObject(L, members))
+	return 1
 }
 
 // reset empties the tables of a call, and drops those that are no longer small objects.

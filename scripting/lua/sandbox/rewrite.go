@@ -14,6 +14,7 @@ const (
 	nameStore  = "(store)"
 	nameGlobal = "(global)"
 	nameTable  = "(table)"
+	nameObject = "(object)"
 	nameKey    = "(key)"
 	nameFunc   = "(function)"
 	nameLine   = "(line)"
@@ -31,7 +32,7 @@ const (
 )
 
 // guardNames has the parameters of the function around the chunk.
-var guardNames = []string{nameConcat, nameStore, nameGlobal, nameTable, nameKey, nameFunc, nameMod, nameNumber, nameOperate,
+var guardNames = []string{nameConcat, nameStore, nameGlobal, nameTable, nameObject, nameKey, nameFunc, nameMod, nameNumber, nameOperate,
 	nameGlobals, nameFormula, nameLine, nameReturn}
 
 // fieldPrefix is the prefix of field names in mentions.
@@ -230,6 +231,13 @@ func single(e ast.Expr) ast.Expr {
 const maxItems = 49
 
 func (r *rewriter) table(x *ast.TableExpr) ast.Expr {
+	if isObject(x) {
+		var args []ast.Expr
+		for _, f := range x.Fields {
+			args = append(args, r.expr(f.Key), single(r.expr(f.Value)))
+		}
+		return guard(nameObject, x, args...)
+	}
 	items := 0
 	for i, f := range x.Fields {
 		if f.Key != nil {
