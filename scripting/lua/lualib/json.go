@@ -93,7 +93,7 @@ func (j *jsonLib) get(L *lua.LState) int {
 		L.Push(lua.LNil)
 		return 1
 	}
-	j.s.Spend(L, len(document)/16)
+	j.s.Spend(L, len(document)/8)
 	found, err := path.Get(string(document))
 	if err != nil || found.Kind == jsonpath.Missing {
 		return pushJSON(L, lua.LNil, err)

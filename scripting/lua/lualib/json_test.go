@@ -48,6 +48,6 @@ func TestJSON_Get(t *testing.T) {
 	`)
 	r.fails(`
 json.get("{}", "a..b") -- invalid path
-local s = "[" .. ("1,"):rep(1e6) .. "1]" for i = 1, 1000 do json.get(s, "0") end -- instructions
+local s = ("x"):rep(1e6) for i = 1, 1000 do json.get(s, "0") end -- instructions
 `)
 }
