@@ -69,6 +69,7 @@ compile:
 .PHONY: generate
 generate: ## regenerate what is derived: conf/lunemq.conf, docs/reference, manual pages, completions, the MIB, and packaging/ for carbon, Graphite, Grafana, Prometheus
 	$(GO) test -vet=off ./cmd/lunemq -run 'ShippedConf|Manual|Published' -rewrite
+	$(GO) test -vet=off ./cmd/e2e/scripts -run Stubs -rewrite-stubs
 	$(GO) test -vet=off ./telemetry/shipped -run Files -rewrite
 	$(GO) test -vet=off ./telemetry/metric -run NumbersStay -rewrite
 	$(GO) test -vet=off ./telemetry/snmp/mib -run 'Shipped|Objects' -rewrite

@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
@@ -138,6 +139,19 @@ var registerCases = map[string]struct {
 		w.publish(2)
 		brokertest.Next[*packet.Publish](w.c)
 		w.c.Quiet()
+	}},
+	"Grants": {hook.RegisterResult{Grants: &acl.Grants{Roles: []string{"reader"}}}, packet.Connect{Version: 5}, func(w *world) {
+		cl := w.b.Registry.Get(mqtt.SessionKey{ClientID: w.id})
+		cl.Lock()
+		defer cl.Unlock()
+		if g := cl.Session().Grants; g == nil || len(g.Roles) != 1 {
+			w.Errorf("the session has %+v", g)
+		}
+	}},
+	"Expires": {hook.RegisterResult{Expires: time.Unix(1, 0)}, packet.Connect{Version: 5}, func(w *world) {
+		if !w.ack.Code.IsError() {
+			w.Error("a client with an expired credential is accepted")
+		}
 	}},
 	"MaxConnectionLifetime": {hook.RegisterResult{MaxConnectionLifetime: ptr(30 * time.Millisecond)}, packet.Connect{Version: 5}, func(w *world) {
 		if d := w.c.Ended(); d == nil || d.Code != mqtt.AdministrativeAction {

@@ -349,12 +349,13 @@ func TestMove_SurvivesARestartAtEachStep(t *testing.T) {
 	fill(s, pageEntries+5, 1)
 	want := all(s)
 	check(s.Trim(want[0].Number, Rejected{want[0], "bad"}))
-	b, _ := open(t, to, Config{MaxBytes: 1})
+	small := Config{MaxBytes: 1000} // room for the dead letter, but not for the entries
+	b, _ := open(t, to, small)
 	first, _, err := a.Export(2)
 	check(errors.Join(err, b.Import(1, first.Data, false)))
 
 	a, s = open(t, from, Config{})
-	b, arrived := open(t, to, Config{MaxBytes: 1})
+	b, arrived := open(t, to, small)
 	if p := a.Outbox(); p == nil || p.To != 2 || s.Stats().Entries != 4 {
 		t.Fatalf("after a restart: parcel %v, %+v", p != nil, s.Stats())
 	}

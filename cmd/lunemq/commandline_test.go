@@ -50,6 +50,9 @@ func TestCommands_AllSpellings(t *testing.T) {
 			}
 			for _, spelling := range []string{strings.ReplaceAll(name, "_", "-"), strings.ReplaceAll(name, "-", "_")} {
 				forms := []string{"%s=true", "--%s=true"}
+				if c.Path == "query" { // its other words are the query
+					forms = forms[1:]
+				}
 				if isArg {
 					forms = append(forms, "--%s true")
 				}

@@ -3,10 +3,15 @@ package telemetrytest
 import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/plugins/acl"
+	"github.com/lunemq/lunemq/broker/plugins/ban"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
 	"github.com/lunemq/lunemq/broker/plugins/delayed"
+	"github.com/lunemq/lunemq/broker/plugins/jwt"
+	"github.com/lunemq/lunemq/broker/plugins/ldap"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
+	"github.com/lunemq/lunemq/broker/plugins/tenant"
+	"github.com/lunemq/lunemq/broker/plugins/topicmetric"
 	"github.com/lunemq/lunemq/broker/plugins/users"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
 	"github.com/lunemq/lunemq/scripting"
@@ -18,7 +23,8 @@ import (
 // program has the plugins with numbers in the MIB. A test of cmd/lunemq checks that none is missing.
 func program() *broker.Program {
 	return &broker.Program{Plugins: []broker.Plugin{acl.Plugin(), passwd.Plugin(), users.Plugin(), scripting.Plugin(), webhook.Plugin(), bridge.Plugin(), delayed.Plugin(),
-		sink.Plugin()}}
+		sink.Plugin(),
+		jwt.Plugin(), ldap.Plugin(), ban.Plugin(), tenant.Plugin(), topicmetric.Plugin()}}
 }
 
 // Metrics returns the declarations of the published metrics.
@@ -38,7 +44,9 @@ type Plugins struct {
 // Catalogue returns a catalogue of the published metrics and of more. b and g are the instruments of the core.
 func Catalogue(b *metric.Broker, g *metric.Gauges, more ...metric.Definition) (c *metric.Catalogue, p Plugins) {
 	for _, x := range program().Plugins {
-		more = append(more, x.(broker.MetricProvider).Metrics()...)
+		if provider, ok := x.(broker.MetricProvider); ok {
+			more = append(more, provider.Metrics()...)
+		}
 	}
 	for _, d := range more {
 		switch in := d.Instrument.(type) {

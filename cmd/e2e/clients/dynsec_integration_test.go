@@ -156,7 +156,9 @@ func TestIntegration_DynamicSecurity_Decisions(t *testing.T) {
 	pick := func(list ...string) string { return list[random.IntN(len(list))] }
 	topics, filters := []string{"a", "a/b", "a/c", "b/b", "a/b/c"}, []string{"a", "a/b", "b/b", "a/+", "+/b", "a/b/#", "a/#", "#"}
 	var setup []string
-	add := func(format string, args ...any) { setup = append(setup, fmt.Sprintf(`{"command":`+format+`}`, args...)) }
+	add := func(format string, args ...any) {
+		setup = append(setup, fmt.Sprintf(`{"command":`+format+`}`, args...))
+	}
 	for role := range 8 {
 		add(`"createRole","rolename":"r%d"`, role)
 		for range 10 {

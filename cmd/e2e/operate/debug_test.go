@@ -75,6 +75,7 @@ func TestDebugBundle(t *testing.T) {
 	t.Chdir(t.TempDir())
 	lines := []string{"listener.tcp.default = 127.0.0.1:0", "persistence.engine = memory", "log.console.level = debug",
 		"plugins.acl = off", "passwd.password_file = passwd", "plugins.webhooks = on", "plugins.bridge = on", "cluster.etcd.user = u",
+		"ldap.bind_dn = cn=broker",
 		"webhooks.w.hook = auth_on_register_m5",
 		fmt.Sprintf("webhooks.w.endpoint = http://%[1]s:%[1]s@127.0.0.1:1/%[1]s?token=%[1]s", secret),
 		"bridge.tcp.b = 127.0.0.1:1", "bridge.tcp.b.topic.1 = a out", "bridge.tcp.b.username = u", "bridge.tcp.b.password = " + secret,

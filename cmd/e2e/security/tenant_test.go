@@ -16,7 +16,7 @@ import (
 func TestTenantKey(t *testing.T) {
 	r := e2etest.ServeWithACL(t, "topic #\n", "listener.tcp.acme=127.0.0.1:0", "listener.tcp.acme.mountpoint=acme",
 		"listener.tcp.rival=127.0.0.1:0", "listener.tcp.rival.mountpoint=rival", "http_modules=[vmq_metrics_http,vmq_http_mgmt_api,vmq_status_http,vmq_http_v2_api,vmq_http_pub]",
-		"http_module.vmq_metrics_http.auth.mode=apikey", "http_module.vmq_status_http.auth.mode=apikey")
+		"http_module.vmq_metrics_http.auth.mode=apikey", "http_module.vmq_status_http.auth.mode=apikey", "admin.rate_limit=0")
 	clients := map[string]*brokertest.Client{}
 	for listener, name := range map[string]string{"acme": "own", "rival": "foreign", "default": "foreign"} {
 		c, _ := brokertest.Connect(t, r.Ready["tcp."+listener], packet.Connect{Version: mqtt.V5, ClientID: name, CleanStart: true})
