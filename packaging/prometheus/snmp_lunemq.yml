@@ -2058,6 +2058,130 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.21.202
         type: gauge
         help: "Size of the shared records. In megabytes of 1048576 bytes."
+      - name: lmqTenantConnectionsTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.1
+        type: gauge
+        help: "Connections of a tenant. The sum of all rows."
+      - name: lmqTenantSessionsTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.2
+        type: gauge
+        help: "Sessions of a tenant, connected or not. The sum of all rows."
+      - name: lmqTenantQueuedBytesTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.3
+        type: gauge
+        help: "Size of the messages in the queues of a tenant. The sum of all rows."
+      - name: lmqTenantRetainedMessagesTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.4
+        type: gauge
+        help: "Retained messages of a tenant. The sum of all rows."
+      - name: lmqTenantRetainedBytesTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.5
+        type: gauge
+        help: "Memory of the retained messages of a tenant. The sum of all rows."
+      - name: lmqTenantMessagesReceivedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.6
+        type: counter
+        help: "Messages that clients of a tenant have published and the broker has accepted. The sum of all rows."
+      - name: lmqTenantDeliveriesTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.7
+        type: counter
+        help: "Deliveries that these messages have caused. Another node counts as one receiver. The sum of all rows."
+      - name: lmqTenantConnectionsRefusedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.8
+        type: counter
+        help: "Clients that were refused because of the tenant's max_connections. The sum of all rows."
+      - name: lmqTenantThrottledTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.9
+        type: counter
+        help: "Messages after which a publisher had to wait because of the tenant's max_message_rate. The sum of all rows."
+      - name: lmqTenantMessagesDroppedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.10
+        type: counter
+        help: "Messages for clients of a tenant that were dropped, for any reason. The sum of all rows."
+      - name: lmqTenantRetainRefusedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.11
+        type: counter
+        help: "Messages that were not retained because of the tenant's max_retained_bytes. The sum of all rows."
+      - name: lmqTenantConnections
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.2
+        type: gauge
+        help: "Connections of a tenant."
+        indexes:
+          - {labelname: lmqTenantMountpoint, type: DisplayString}
+      - name: lmqTenantSessions
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.3
+        type: gauge
+        help: "Sessions of a tenant, connected or not."
+        indexes:
+          - {labelname: lmqTenantMountpoint, type: DisplayString}
+      - name: lmqTenantQueuedBytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.4
+        type: gauge
+        help: "Size of the messages in the queues of a tenant."
+        indexes:
+          - {labelname: lmqTenantMountpoint, type: DisplayString}
+      - name: lmqTenantRetainedMessages
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.5
+        type: gauge
+        help: "Retained messages of a tenant."
+        indexes:
+          - {labelname: lmqTenantMountpoint, type: DisplayString}
+      - name: lmqTenantRetainedBytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.6
+        type: gauge
+        help: "Memory of the retained messages of a tenant."
+        indexes:
+          - {labelname: lmqTenantMountpoint, type: DisplayString}
+      - name: lmqTenantMessagesReceived
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.7
+        type: counter
+        help: "Messages that clients of a tenant have published and the broker has accepted."
+        indexes:
+          - {labelname: lmqTenantMountpoint, type: DisplayString}
+      - name: lmqTenantDeliveries
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.8
+        type: counter
+        help: "Deliveries that these messages have caused. Another node counts as one receiver."
+        indexes:
+          - {labelname: lmqTenantMountpoint, type: DisplayString}
+      - name: lmqTenantConnectionsRefused
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.9
+        type: counter
+        help: "Clients that were refused because of the tenant's max_connections."
+        indexes:
+          - {labelname: lmqTenantMountpoint, type: DisplayString}
+      - name: lmqTenantThrottled
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.10
+        type: counter
+        help: "Messages after which a publisher had to wait because of the tenant's max_message_rate."
+        indexes:
+          - {labelname: lmqTenantMountpoint, type: DisplayString}
+      - name: lmqTenantMessagesDropped
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.11
+        type: counter
+        help: "Messages for clients of a tenant that were dropped, for any reason."
+        indexes:
+          - {labelname: lmqTenantMountpoint, type: DisplayString}
+      - name: lmqTenantRetainRefused
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.12
+        type: counter
+        help: "Messages that were not retained because of the tenant's max_retained_bytes."
+        indexes:
+          - {labelname: lmqTenantMountpoint, type: DisplayString}
+      - name: lmqTenantMountpointName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.101
+        type: DisplayString
+        help: "Mountpoint of the tenant."
+        indexes:
+          - {labelname: lmqTenantMountpoint, type: DisplayString}
+      - name: lmqTenantQueuedMegabytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.203
+        type: gauge
+        help: "Size of the messages in the queues of a tenant. The sum of all rows. In megabytes of 1048576 bytes."
+      - name: lmqTenantRetainedMegabytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.205
+        type: gauge
+        help: "Memory of the retained messages of a tenant. The sum of all rows. In megabytes of 1048576 bytes."
       - name: lmqUsersStored
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.23.1
         type: gauge
@@ -2074,6 +2198,62 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.23.4
         type: counter
         help: "Commands of Mosquitto's dynamic security protocol that were answered with an error."
+      - name: lmqJwtAccepted
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.24.1
+        type: counter
+        help: "Valid tokens, at logins and re-authentications."
+      - name: lmqJwtInvalid
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.24.2
+        type: counter
+        help: "Tokens refused for their signature or their claims, other than expiry."
+      - name: lmqJwtExpired
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.24.3
+        type: counter
+        help: "Tokens refused because they had expired."
+      - name: lmqJwtUnchecked
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.24.4
+        type: counter
+        help: "Tokens that could not be checked because the keys of their provider could not be loaded."
+      - name: lmqJwtKeyLoads
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.24.5
+        type: counter
+        help: "Attempts to load the public keys of a token provider."
+      - name: lmqJwtKeyLoadErrors
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.24.6
+        type: counter
+        help: "Attempts to load the public keys of a token provider that failed or found no usable key."
+      - name: lmqJwtKeys
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.24.7
+        type: gauge
+        help: "Public keys of all token providers that are in use."
+      - name: lmqLdapAccepted
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.25.1
+        type: counter
+        help: "Logins that the LDAP directory has accepted."
+      - name: lmqLdapRefused
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.25.2
+        type: counter
+        help: "Logins of users in the LDAP directory that were refused, mostly for a wrong password."
+      - name: lmqLdapUnknown
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.25.3
+        type: counter
+        help: "Logins with a user name that the LDAP directory does not have; the next plugin decides."
+      - name: lmqLdapUnchecked
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.25.4
+        type: counter
+        help: "Logins that could not be checked because no LDAP server answered."
+      - name: lmqBanActive
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.26.1
+        type: gauge
+        help: "Bans that apply on this node, including automatic ones."
+      - name: lmqBanDisconnected
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.26.2
+        type: counter
+        help: "Connections closed because a new ban matched them."
+      - name: lmqBanFlapping
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.26.3
+        type: counter
+        help: "Automatic bans of clients that connected too often."
       - name: lmqSpoolEntriesTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.1
         type: gauge
