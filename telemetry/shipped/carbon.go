@@ -37,6 +37,14 @@ func (c *catalogue) storageAggregation() string {
 			gauges = append(gauges, name)
 		}
 	}
+	var longer []string // counters that the pattern of a gauge would take for its labels
+	for _, e := range c.entries {
+		name := regexp.QuoteMeta(strings.ReplaceAll(e.Name, "_", "."))
+		if e.Kind != metric.KindGauge && slices.ContainsFunc(gauges, func(g string) bool { return strings.HasPrefix(name, g+`\.`) }) {
+			longer = append(longer, name)
+		}
+	}
+	slices.Sort(longer)
 	slices.Sort(least)
 	slices.Sort(gauges)
 	var b strings.Builder
@@ -55,6 +63,9 @@ func (c *catalogue) storageAggregation() string {
 		b.WriteString("[" + name + "]\npattern = " + pattern + "\nxFilesFactor = 0\naggregationMethod = " + method + "\n\n")
 	}
 	b.WriteString("[lunemq_custom_gauges]\npattern = ^lunemq\\.([^.]+\\.)*custom\\.gauge\\.\nxFilesFactor = 0\naggregationMethod = average\n\n")
+	if longer != nil {
+		section("lunemq_counters_below_gauges", longer, "last")
+	}
 	section("lunemq_least", least, "min")
 	section("lunemq_gauges", gauges, "average")
 	section("lunemq_counters", nil, "last")

@@ -1,6 +1,8 @@
 package telemetrytest
 
 import (
+	"reflect"
+
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/plugins/acl"
 	"github.com/lunemq/lunemq/broker/plugins/ban"
@@ -39,6 +41,24 @@ type Plugins struct {
 	ScriptFiles *metric.Rows[engine.FileRow]
 	Webhooks    *metric.Rows[webhook.Row]
 	Bridges     *metric.Rows[bridge.Row]
+
+	definitions []metric.Definition
+}
+
+// FillRows gives each table of a plugin that is a metric.Rows one row, with "x" in the fields of its index.
+func (p Plugins) FillRows() {
+	for _, d := range p.definitions {
+		set := reflect.ValueOf(d.Instrument).MethodByName("Set")
+		if d.Table == nil || !set.IsValid() {
+			continue
+		}
+		source := set.Type().In(0)
+		rows := reflect.MakeSlice(source.Out(0), 1, 1)
+		for _, c := range d.Table.Index {
+			rows.Index(0).FieldByName(c.Field).SetString("x")
+		}
+		set.Call([]reflect.Value{reflect.MakeFunc(source, func([]reflect.Value) []reflect.Value { return []reflect.Value{rows} })})
+	}
 }
 
 // Catalogue returns a catalogue of the published metrics and of more. b and g are the instruments of the core.
@@ -60,6 +80,7 @@ func Catalogue(b *metric.Broker, g *metric.Gauges, more ...metric.Definition) (c
 			p.Bridges = in
 		}
 	}
+	p.definitions = more
 	c = metric.NewCatalogue(b, g)
 	return must(c, c.Define(more)), p
 }

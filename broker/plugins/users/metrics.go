@@ -21,7 +21,7 @@ func (p *plugin) Metrics() []metric.Definition {
 
 // AlarmImportFailed is the alarm users_import_failed.
 var AlarmImportFailed = alarm.New(alarm.Entry{Text: "users_import_failed", Number: 85, Severity: alarm.Critical, Subject: "file",
-	Help:    "The file in users.dynamic_security_file has not been imported, so its users cannot connect. Clears when the import succeeds.",
+	Help:    "A dynamic security file has not been imported. The users in users.dynamic_security_file cannot connect. Clears when the import succeeds.",
 	Remedy:  "fix what the alarm names; the broker tries again every 5 seconds",
 	Command: "doctor"})
 

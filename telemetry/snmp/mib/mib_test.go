@@ -151,6 +151,8 @@ func busy() (*View, *metric.Catalogue) {
 	if f, err := b.Custom.Declare("script a.lua", metric.Spec{Name: "size", Kind: metric.KindHistogram, Buckets: []float64{1}}); err == nil {
 		f.Observe(time.Unix(1, 0), 2)
 	}
+	plugins.FillRows()
+	b.Spools.Set(func() []metric.SpoolRow { return []metric.SpoolRow{{Name: "sink.db"}} })
 	b.MQTTPublishReceived.V4.Inc(3)
 	b.MQTTPubackSent.For(0x97).Inc(4)
 	b.MQTTPubackSent.For(0x10).Inc(1)
