@@ -139,7 +139,7 @@ func TestCarbon_Aggregation(t *testing.T) {
 			sections[len(sections)-1].method = v
 		}
 	}
-	if len(sections) != 4 {
+	if len(sections) != 5 {
 		t.Fatalf("%d sections", len(sections))
 	}
 	f := func(name, want string) {

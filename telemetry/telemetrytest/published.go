@@ -2,6 +2,7 @@ package telemetrytest
 
 import (
 	"reflect"
+	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/plugins/acl"
@@ -45,17 +46,22 @@ type Plugins struct {
 	definitions []metric.Definition
 }
 
-// FillRows gives each table of a plugin that is a metric.Rows one row, with "x" in the fields of its index.
+// FillRows gives each published table that is a metric.Rows one row, with "x" in the fields of its index.
 func (p Plugins) FillRows() {
 	for _, d := range p.definitions {
 		set := reflect.ValueOf(d.Instrument).MethodByName("Set")
-		if d.Table == nil || !set.IsValid() {
+		if d.OID == "" || d.Table == nil || !set.IsValid() {
 			continue
 		}
 		source := set.Type().In(0)
 		rows := reflect.MakeSlice(source.Out(0), 1, 1)
 		for _, c := range d.Table.Index {
 			rows.Index(0).FieldByName(c.Field).SetString("x")
+		}
+		for _, c := range d.Table.Facts {
+			if c.Time {
+				rows.Index(0).FieldByName(c.Field).Set(reflect.ValueOf(time.Unix(1, 0)))
+			}
 		}
 		set.Call([]reflect.Value{reflect.MakeFunc(source, func([]reflect.Value) []reflect.Value { return []reflect.Value{rows} })})
 	}
