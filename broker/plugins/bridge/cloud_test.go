@@ -110,7 +110,12 @@ func (f *fussy) answer(p packet.Packet) (answer packet.Packet, open bool) {
 		if code == mqtt.Success {
 			f.messages = append(f.messages, fmt.Sprintf("%s=%d", p.Topic, len(p.Payload)))
 		}
+		if p.QoS == mqtt.ExactlyOnce {
+			return &packet.Pubrec{Ack: packet.Ack{PacketID: p.PacketID, Code: code}}, true
+		}
 		return &packet.Puback{Ack: packet.Ack{PacketID: p.PacketID, Code: code}}, true
+	case *packet.Pubrel:
+		return &packet.Pubcomp{Ack: packet.Ack{PacketID: p.PacketID}}, true
 	case *packet.Pingreq:
 		return &packet.Pingresp{}, true
 	}

@@ -26,6 +26,8 @@ func (r *runner) relayOnce(ctx context.Context, out *outbox, subs *subscriptions
 	if err != nil {
 		return err
 	}
+	r.sessionLost = r.sessionLost || r.spec.CleanSession || !ack.SessionPresent && r.spec.Version != int(mqtt.V31)
+	r.resubscribe = r.resubscribe || !ack.SessionPresent
 	x := &relay{b: r.bridge, remote: remote, out: out, subs: subs, keepAlive: r.spec.KeepAlive,
 		link:    link{send: remote.send, room: remote.room, limits: limitsOf(ack), window: r.window(ack), noEcho: private},
 		answers: make(chan answer, 3*maxInFlight), stop: make(chan struct{}), released: map[uint16]struct{}{}}
@@ -48,8 +50,9 @@ func (r *runner) relayOnce(ctx context.Context, out *outbox, subs *subscriptions
 			remote.maxPacket = x.localLimits.packet + maxHeader
 		}
 	}
-	subs.connected(ack.SessionPresent, private)
-	out.connected(&x.link, !r.spec.CleanSession && (ack.SessionPresent || r.spec.Version == int(mqtt.V31)))
+	subs.connected(!r.resubscribe, private)
+	out.connected(&x.link, !r.sessionLost)
+	r.sessionLost, r.resubscribe = false, false
 	return x.run(ctx)
 }
 
@@ -86,7 +89,9 @@ func (r *runner) connectRemote(ctx context.Context) (w *wire, ack *packet.Connac
 			return w, ack, as || p.Version == mqtt.V5, nil
 		}
 		_ = w.nc.Close()
-		if refused := (*refusal)(nil); errors.As(err, &refused) && refused.code != mqtt.UnsupportedProtocolVersion || ctx.Err() != nil {
+		refused, answered := errors.AsType[*refusal](err)
+		r.resubscribe = r.resubscribe || !answered // the missing CONNACK may have reported a new session
+		if answered && refused.code != mqtt.UnsupportedProtocolVersion || ctx.Err() != nil {
 			break // another flag would not help
 		}
 	}

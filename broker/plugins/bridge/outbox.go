@@ -3,6 +3,7 @@ package bridge
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -65,6 +66,8 @@ type item struct {
 	inFlight bool      // sent on the current connection, and not finished
 	waitsAt  time.Time // since when its acknowledgement is due
 	rejected string    // why it becomes a dead letter
+	pubacked bool      // the remote broker has accepted it with QoS 1
+	passed   bool      // a later message of its topic was acknowledged first
 	suspicion
 }
 
@@ -101,10 +104,28 @@ func (o *outbox) close() {
 // connected starts a connection. sessionMayExist is false if the remote broker has no packet identifiers in use.
 func (o *outbox) connected(l *link, sessionMayExist bool) {
 	o.link, o.next = l, 0
+	if !sessionMayExist {
+		o.republish()
+	}
 	o.ids.connected(sessionMayExist)
 	l.window = o.search.limit(l.window)
-	if head := o.head(); head != nil && head.cuts > 0 {
+	if slices.ContainsFunc(o.items, func(it *item) bool { return it.phase == sent && it.cuts > 0 }) {
 		l.send(&packet.Pingreq{}) // see link.healthy
+	}
+}
+
+// republish makes the QoS 2 messages that wait for PUBCOMP start again with PUBLISH. Some brokers, such as Mosquitto,
+// deliver a message only at PUBREL, and lose it with the session.
+func (o *outbox) republish() {
+	for _, it := range o.items {
+		if it.phase == received && it.from != nil {
+			it.phase, o.journal.dirty = sent, true
+		}
+	}
+	for k, r := range o.journal.restored {
+		if r.phase == received {
+			o.journal.restored[k], o.journal.dirty = record{sent, r.id}, true
+		}
 	}
 }
 
@@ -130,16 +151,6 @@ func (o *outbox) disconnected(err error, suspect bool) error {
 func (o *outbox) setInFlight(n int) {
 	o.inFlight = n
 	o.b.inFlight.Store(int64(n))
-}
-
-// head returns the first item that has not finished, or nil.
-func (o *outbox) head() *item {
-	for _, it := range o.items {
-		if it.phase != finished {
-			return it
-		}
-	}
-	return nil
 }
 
 // fill reads entries while there is room for them.
@@ -205,6 +216,9 @@ func (o *outbox) nextBatch(now time.Time) (batch []*item) {
 		if it.phase != received && !o.admit(it, now) {
 			continue
 		}
+		if it.passed && it.phase != received {
+			o.repeatAfter(it)
+		}
 		if it.qos > mqtt.AtMostOnce {
 			if it.id == 0 && !o.ids.allocate(it, o.link.send) {
 				break
@@ -220,6 +234,17 @@ func (o *outbox) nextBatch(now time.Time) (batch []*item) {
 		}
 	}
 	return batch
+}
+
+// repeatAfter queues the QoS 1 messages again that have passed an item of their topic, so that the newest one arrives
+// last. They are still in the spool, because the item precedes them.
+func (o *outbox) repeatAfter(first *item) {
+	first.passed = false
+	for _, it := range o.items[slices.Index(o.items, first)+1:] {
+		if it.pubacked && it.topic == first.topic {
+			it.phase, it.pubacked, it.suspicion = sent, false, suspicion{}
+		}
+	}
 }
 
 // pick returns the next item to send, or nil. alone is true if no other message may be in flight with it.
@@ -332,6 +357,7 @@ func (o *outbox) acknowledged(t packet.Type, a packet.Ack, now time.Time) error 
 		o.releases = append(o.releases, it)
 	default:
 		o.search.accepted(it)
+		it.pubacked = true
 		o.finish(it)
 	}
 	return nil
@@ -390,7 +416,6 @@ const (
 
 // trim removes the finished items at the front from memory and from their spools.
 func (o *outbox) trim() error {
-	o.finished = 0
 	for len(o.items) > 0 && o.items[0].phase == finished {
 		src, n, bytes := o.items[0].from, 0, 0
 		var rejected []spool.Rejected
@@ -409,5 +434,6 @@ func (o *outbox) trim() error {
 		clear(o.items[:n])
 		o.items, o.bytes, o.next = o.items[n:], o.bytes-bytes, max(0, o.next-n)
 	}
+	o.finished = 0 // not after an error, so that the next connection tries again
 	return nil
 }

@@ -15,6 +15,10 @@ type runner struct {
 	// imported are the local filters whose retained messages were sent through the session that importSession found.
 	imported     map[string]bool
 	noBridgeFlag bool // the remote broker refuses CONNECT with the bridge flag
+
+	// Only one CONNACK reports that the remote session is new. These flags keep that until a connection is used.
+	sessionLost bool // it is certain
+	resubscribe bool // it is possible
 }
 
 // initialBackoff is the delay after the first failure. It doubles up to restart_timeout.

@@ -156,6 +156,7 @@ func progress(items []*item, acknowledged *item, now time.Time) {
 	at := slices.Index(items, acknowledged)
 	for _, it := range items[:at] {
 		it.overtaken = it.overtaken || it.inFlight && it.phase == sent && it.qos == acknowledged.qos
+		it.passed = it.passed || it.phase <= sent && it.topic == acknowledged.topic
 	}
 	for _, it := range items[at+1:] {
 		if it.inFlight {
