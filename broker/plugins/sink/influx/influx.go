@@ -16,7 +16,7 @@ import (
 
 // Driver returns the driver for http and https URLs with the formats influxdb and victoriametrics.
 func Driver() target.Driver {
-	return target.Driver{Name: "influxdb", Example: "http://HOST:8086/write?db=NAME", New: newServer,
+	return target.Driver{Name: "influxdb", Example: "http://HOST:8086/write", New: newServer,
 		Settings: append([]string{"measurement", "tag", "time", "max_ahead", "max_age"}, httppost.Settings...),
 		Accepts:  func(c *target.Config) bool { return httppost.IsHTTP(c) && httppost.IsLineProtocol(c) }}
 }

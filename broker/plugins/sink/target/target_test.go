@@ -82,7 +82,7 @@ func TestURL_HidesSecrets(t *testing.T) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
-	for _, text := range []string{"db/plant", "postgres://ann:s3cret/x@db/plant", "postgres://ann:s3cret#x@db", "postgres://ann:s3cret%zz@db", "http://a:0/", "http://a:70000/?p=s3cret"} {
+	for _, text := range []string{"db/plant", "host=db password=s3cret", "postgres://ann:s3cret", "postgres://ann:s3cret/x@db/plant", "postgres://ann:s3cret#x@db", "postgres://ann:s3cret%zz@db", "http://a:0/", "http://a:70000/?p=s3cret"} {
 		if err := new(target.URL).UnmarshalText([]byte(text)); err == nil || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%s: got %v", text, err)
 		}

@@ -1,7 +1,7 @@
 package target
 
 import (
-	"fmt"
+	"errors"
 	"net"
 	"net/url"
 	"slices"
@@ -19,18 +19,19 @@ type URL struct{ text value.Secret }
 var publicParameters = []string{"db", "rp", "org", "orgID", "bucket", "precision", "consistency", "u", "database", "query", "extra_label",
 	"host", "port", "user", "dbname", "sslmode", "application_name", "connect_timeout", "target_session_attrs", "search_path"}
 
-// UnmarshalText parses SCHEME://[USER[:PASSWORD]@]HOST[:PORT][,HOST[:PORT]...][/PATH][?QUERY].
+// UnmarshalText parses SCHEME://[USER[:PASSWORD]@]HOST[:PORT][,HOST[:PORT]...][/PATH][?QUERY]. Its errors do not repeat
+// the text, in which a password may be anywhere.
 func (u *URL) UnmarshalText(text []byte) error {
 	if *u = (URL{}); len(text) == 0 {
 		return nil
 	}
 	parsed, hosts := split(string(text))
 	if parsed == nil {
-		return fmt.Errorf("%s is not a valid URL; accepted: SCHEME://HOST:PORT/PATH, with special characters of a password percent-encoded", value.QuoteURL(string(text)))
+		return errors.New("this is not a valid URL; accepted: SCHEME://HOST:PORT/PATH, with special characters of a password percent-encoded")
 	}
 	for _, h := range hosts {
 		if n, err := strconv.ParseUint(h.Port(), 10, 16); h.Port() != "" && (err != nil || n == 0) {
-			return fmt.Errorf("invalid port in %s; accepted: 1 to 65535", value.QuoteURL(string(text)))
+			return errors.New("the URL has an invalid port; accepted: 1 to 65535")
 		}
 	}
 	u.text = value.NewSecret(string(text))
