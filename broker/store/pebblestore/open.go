@@ -152,7 +152,7 @@ func (s *Store) load() error {
 		}
 	}
 	var err error
-	s.plan = newPlan(s.db, s.sessionCache)
+	s.plan = newPlan(s.db, s.sessionCache, &s.trimEnds)
 	if err := s.plan.ids.read(s.db); err != nil {
 		return err
 	}
@@ -208,7 +208,7 @@ func (s *Store) openDB(exists bool) (db *pebble.DB, err error) {
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}
-	o.Experimental.SpanPolicyFunc = tableEnd
+	o.Experimental.SpanPolicyFunc = s.tableEnd
 	o.Experimental.CompactionScheduler = newScheduler(s.failing)
 	o.WALMinSyncInterval = func() time.Duration { return s.pace.next(time.Now()) }
 	o.EnsureDefaults()
@@ -216,8 +216,12 @@ func (s *Store) openDB(exists bool) (db *pebble.DB, err error) {
 }
 
 // tableEnd returns the key before which a table must end. Entries and shared messages get tables of their own. Their
-// numbers rise, so a new table of a growing queue overlaps no older one, and is not merged with them.
-func tableEnd(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+// numbers rise, so a new table of a growing queue overlaps no older one, and is not merged with them. A table
+// also ends where a queue was trimmed: with the range deletion and the newest entries it would span the whole queue.
+func (s *Store) tableEnd(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+	if end = s.trimEnds.after(first); end != nil {
+		return pebble.SpanPolicy{}, end, nil
+	}
 	for _, tag := range [...]byte{tagEntry, tagEntry + 1, tagMessage, tagMessage + 1} {
 		if end = []byte{tag}; bytes.Compare(first, end) < 0 {
 			return pebble.SpanPolicy{}, end, nil

@@ -17,6 +17,7 @@ type plan struct {
 	b            *pebble.Batch // of the current group
 	ids          idAllocator
 	sessionCache *sessionCache
+	trimEnds     *trimEnds
 	refs         refCounts
 
 	groups   uint64  // begun so far
@@ -61,8 +62,8 @@ type plannedRetained struct {
 	mid     uint64        // shared message, 0 = none
 }
 
-func newPlan(db *pebble.DB, known *sessionCache) *plan {
-	return &plan{db: db, sessionCache: known, refs: refCounts{cache: map[uint64]*refCount{}}, recent: map[recordKey]stored{}}
+func newPlan(db *pebble.DB, known *sessionCache, ends *trimEnds) *plan {
+	return &plan{db: db, sessionCache: known, trimEnds: ends, refs: refCounts{cache: map[uint64]*refCount{}}, recent: map[recordKey]stored{}}
 }
 
 // renewEvery is the number of groups after which the maps are reallocated. A map never shrinks, so clearing

@@ -67,6 +67,10 @@ func busyStore(t *testing.T, seed uint64) (*vfs.MemFS, []string) {
 	}
 	for { // until no compaction has left unfinished or obsolete tables
 		s.db.TestOnlyWaitForCleaning()
+		dir, err := mem.OpenDir("store") // a clone has the deleted files until their directory is synced
+		if err != nil || dir.Sync() != nil || dir.Close() != nil {
+			t.Fatal("the directory cannot be synced:", err)
+		}
 		fs := killed(mem)
 		m, _, err := (&files{dir: "store", o: Options{FS: fs}}).readManifest(currentManifest(t, fs), syncState{}, false)
 		if err != nil {

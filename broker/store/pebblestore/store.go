@@ -31,6 +31,8 @@ type Store struct {
 
 	busy atomic.Bool // more than MaxWaiting bytes are queued
 
+	trimEnds trimEnds // for tableEnd
+
 	// Batches that are not committed yet. Guarded by files.mu.
 	waiting *commitQueue
 	later   *time.Timer // calls takeWaiting

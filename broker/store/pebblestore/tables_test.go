@@ -1,8 +1,10 @@
 package pebblestore
 
 import (
+	"slices"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -31,6 +33,30 @@ func TestTables_Backlog(t *testing.T) {
 	m := s.db.Metrics()
 	if flushed, read := m.Levels[0].TableBytesFlushed, m.Total().TableBytesRead; read > flushed/2 {
 		t.Errorf("compactions have read %d bytes, of %d that were written", read, flushed)
+	}
+}
+
+// TestTables_TrimmedBacklog: a queue is trimmed while it grows. No new table overlaps the entries in between, which
+// compactions would then rewrite.
+func TestTables_TrimmedBacklog(t *testing.T) {
+	s := openMem(t)
+	trim := store.Op{Kind: store.Trim, Key: key(1), Entry: store.Entry{Queued: mqtt.Queued{Number: 1}}}
+	for _, ops := range [][]store.Op{
+		{put(key(1)), add(key(1), 1, message(1)), add(key(1), 2, message(1)), add(key(1), 3, message(1))},
+		{trim, add(key(1), 4, message(1))},
+	} {
+		do(t, s, ops...)
+		if err := s.db.Flush(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	sid, _, err := readNumber(s.db, appendName(nil, tagSession, key(1)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	levels, err := s.db.SSTables(pebble.WithKeyRangeFilter(recordKey{sid, kindInline, 2}.append(nil), recordKey{sid, kindInline, 3}.append(nil)))
+	if n := len(slices.Concat(levels...)); err != nil || n != 1 {
+		t.Errorf("%d tables overlap the backlog, %v", n, err)
 	}
 }
 

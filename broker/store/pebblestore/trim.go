@@ -1,7 +1,9 @@
 package pebblestore
 
 import (
+	"bytes"
 	"maps"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -10,6 +12,37 @@ import (
 // flushAfterTrim is the time after a range deletion at which the memtable is flushed. An idle store would otherwise
 // keep the deleted entries on the disk.
 const flushAfterTrim = time.Minute
+
+// trimEnds has the end of the last range deletion of each session that was trimmed. Only spools are, so they are few.
+// Safe for concurrent use. The zero value is ready.
+type trimEnds struct {
+	mu    sync.Mutex // no other lock is taken with it
+	bySID map[uint64][]byte
+}
+
+func (t *trimEnds) set(sid uint64, end []byte) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.bySID == nil {
+		t.bySID = map[uint64][]byte{}
+	}
+	t.bySID[sid] = end
+}
+
+// after returns the first end above the key of an entry. It returns nil if there is none, and for other keys.
+func (t *trimEnds) after(key []byte) (first []byte) {
+	if len(key) == 0 || key[0] != tagEntry {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, end := range t.bySID {
+		if bytes.Compare(key, end) < 0 && (first == nil || bytes.Compare(end, first) < 0) {
+			first = end
+		}
+	}
+	return first
+}
 
 // trim removes the entries of a session up to a number. Those that contain their messages and are not in flight are
 // deleted as one range, without being read.
@@ -44,6 +77,7 @@ func (p *plan) trim(s *session, through uint64) error {
 	}
 	from, to := bounds(kindInline)
 	s.trimmed = through
+	p.trimEnds.set(s.sid, to)
 	return p.b.DeleteRange(from, to, nil)
 }
 
