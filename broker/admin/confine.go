@@ -59,9 +59,15 @@ func ConfineFlag(name string) func(c *Call, mountpoint string) error {
 	}
 }
 
+// DefaultMountpoint is how the configuration and some commands name the mountpoint "".
+const DefaultMountpoint = "off"
+
 // ValidateMountpoint returns an error that wraps ErrUsage unless a mountpoint can be that of a tenant. A leading "~"
 // would make it a regular expression in the filters of commands.
 func ValidateMountpoint(name string) error {
+	if name == DefaultMountpoint {
+		return fmt.Errorf("%w: mountpoint=%s names the default mountpoint, which cannot be a tenant or have its own API keys", ErrUsage, name)
+	}
 	if name == "" || len(name) > 255 || name[0] == '~' || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
 		return fmt.Errorf("%w: mountpoint=%q must have 1 to 255 bytes without control characters, and must not begin with ~", ErrUsage, name)
 	}

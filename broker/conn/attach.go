@@ -281,7 +281,7 @@ func (s *Server) MayUseSession(n *registry.Connection) hook.Verdict {
 // Spec: MQTT 5.0 §5.4.2.
 func (a *attachment) resume(now time.Time) {
 	owner := a.conn.srv.otherOwner(&a.reg)
-	if owner == nil {
+	if owner == nil && !a.needsRecheck() {
 		a.reserveSession(now)
 		return
 	}
@@ -290,7 +290,12 @@ func (a *attachment) resume(now time.Time) {
 	a.conn.unlock(cl)
 	a.conn.spawn(func() {
 		defer a.conn.resumeInput()
-		if user, _ := owner.User(); user != "" && user == a.reg.Info.Username { // only the grants differ
+		same := owner == nil
+		if !same {
+			user, _ := owner.User()
+			same = user != "" && user == a.reg.Info.Username // only the grants differ
+		}
+		if same {
 			a.conn.srv.Restrict(a.reg.Info)
 			a.reserveSession(time.Now())
 			return
@@ -312,6 +317,29 @@ func (a *attachment) resume(now time.Time) {
 		}
 		a.reserveSession(time.Now())
 	})
+}
+
+// needsRecheck reports whether the client resumes a session with a subscription that may no longer be permitted, see
+// hook.Plugin.Recheck.
+func (a *attachment) needsRecheck() bool {
+	chain := a.conn.listener.Chain()
+	if a.reg.CleanStart || a.conn.listener.InProcess || !chain.HasRecheck() {
+		return false
+	}
+	cl := a.conn.srv.Registry.Get(a.reg.Info.Key)
+	if cl == nil {
+		return false
+	}
+	cl.Lock()
+	defer cl.Unlock()
+	if st := cl.Session(); st != nil && st.Persistent() {
+		for sent, sub := range st.Subscriptions() {
+			if chain.Recheck(a.reg.Info, sent, uint8(sub.QoS)) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // requireUnchanged returns v if the plugins grant all topics unchanged, otherwise a refusal.

@@ -69,6 +69,19 @@ func (s *Server) RecheckAdmission(cl *registry.Client) bool {
 	return true
 }
 
+// FilterQueues makes the connected clients check each queued message before it is sent. It is called when the first
+// plugin gets hook.Plugin.MayReceive; later connections do so from their start.
+func (s *Server) FilterQueues() {
+	s.Registry.Each(func(cl *registry.Client) bool {
+		cl.Lock()
+		defer cl.Unlock()
+		if c, _ := cl.Connection().(*Conn); c != nil && c.listener.Chain().FiltersDeliveries() {
+			c.m.SetFilter(c.info)
+		}
+		return true
+	})
+}
+
 // expired reports whether a credential has expired; the zero time never does.
 func expired(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }
 
@@ -115,34 +128,34 @@ func (s *Server) MayRegister(ctx context.Context, d *Listener, chain *hook.Chain
 	default:
 		v.Code = mqtt.NotAuthorized
 	}
-	if v.Decision != hook.OK || mod == nil {
+	if v.Decision != hook.OK {
 		return v, mod
 	}
-	return s.checkModifiers(d, q.Client, v, mod)
+	return s.checkAccepted(d, q.Client, v, mod)
 }
 
-// checkModifiers checks a client as the plugin that has accepted it with v has changed it.
-func (s *Server) checkModifiers(d *Listener, c *hook.Client, v hook.Verdict,
+// checkAccepted checks a client that a plugin has accepted with v, after the changes of mod, which may be nil.
+func (s *Server) checkAccepted(d *Listener, c *hook.Client, v hook.Verdict,
 	mod *hook.RegisterResult) (hook.Verdict, *hook.RegisterResult) {
-	if expired(mod.Expires) {
-		return expiredVerdict(v, mod.Expires), nil
-	}
-	if mod.Key == nil && mod.Username == nil {
-		return v, mod
-	}
-	if d.ClientIDs.FromUsername && mod.Key == nil && *mod.Username != "" {
-		own := *mod // a plugin may return the same modifiers for several clients
-		own.Key = &mqtt.SessionKey{Mountpoint: c.Key.Mountpoint, ClientID: *mod.Username}
-		mod = &own
-	}
-	renamed := &hook.Client{Key: c.Key, Username: c.Username, HasUser: c.HasUser || mod.Username != nil, Proven: c.Proven,
+	accepted := &hook.Client{Key: c.Key, Username: c.Username, HasUser: c.HasUser, Proven: true,
 		Version: c.Version, Bridge: c.Bridge, Peer: c.Peer, Listener: c.Listener}
-	set(&renamed.Key, mod.Key)
-	set(&renamed.Username, mod.Username)
-	if !d.InProcess && s.IsReserved(renamed.Key) {
-		return reservedID, nil
+	if mod != nil {
+		if expired(mod.Expires) {
+			return expiredVerdict(v, mod.Expires), nil
+		}
+		if d.ClientIDs.FromUsername && mod.Key == nil && mod.Username != nil && *mod.Username != "" {
+			own := *mod // a plugin may return the same modifiers for several clients
+			own.Key = &mqtt.SessionKey{Mountpoint: c.Key.Mountpoint, ClientID: *mod.Username}
+			mod = &own
+		}
+		set(&accepted.Key, mod.Key)
+		set(&accepted.Username, mod.Username)
+		accepted.HasUser = c.HasUser || mod.Username != nil
+		if mod.Key != nil && !d.InProcess && s.IsReserved(accepted.Key) {
+			return reservedID, nil
+		}
 	}
-	if refusal := s.admits(d, renamed); refusal.Decision != hook.OK {
+	if refusal := s.admits(d, accepted); refusal.Decision != hook.OK {
 		return refusal, nil
 	}
 	return v, mod

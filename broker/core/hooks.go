@@ -67,9 +67,12 @@ func (b *Broker) buildChains(cfg *Config, list []hook.Plugin) error {
 	for i, d := range b.Listeners.all {
 		d.chain.Store(chains[i])
 	}
-	b.chain.Store(chain)
+	before := b.chain.Swap(chain)
 	b.Server.ForgetRefusals()
 	b.Router.SetFiltered(chain.FiltersDeliveries())
+	if chain.FiltersDeliveries() && !before.FiltersDeliveries() {
+		b.Server.FilterQueues()
+	}
 	b.warnUnreachable(chain)
 	if cfg.Access.AllowAnonymous {
 		b.warnAnonymous(chain, cfg.Access.CheckUsernames)

@@ -148,10 +148,14 @@ type Plugin struct {
 	// broker. nil = the client receives whatever its subscriptions match.
 	MayReceive func(c *Client, topic string) bool
 	// Admit refuses a client with Deny, whoever authenticates it. The broker calls it for all clients except trusted
-	// in-process ones, on all listeners: before authentication, again if a plugin has changed the client's names, before
-	// CONNACK, and at Host.RecheckAdmission. It may be called with the client's lock held, so it must neither block nor
-	// call the broker, and it must have no side effects. nil = all clients are admitted.
+	// in-process ones, on all listeners: before authentication, after a plugin has accepted the client (with its final
+	// names, and with Proven set), before CONNACK, and at Host.RecheckAdmission. It may be called with the client's lock
+	// held, so it must neither block nor call the broker, and it must have no side effects. nil = all clients are admitted.
 	Admit func(c *Client) Verdict
+	// Recheck reports whether a client may have lost the permission for a subscription of the session that it resumes.
+	// The broker then authorizes all its subscriptions again before it sends any message. It is called like MayReceive.
+	// nil = never.
+	Recheck func(c *Client, filter string, qos uint8) bool
 	// AllowsReceive reports whether a rule of the plugin lets a client receive a topic name, even if MayReceive of a
 	// later plugin refuses it. It is called like MayReceive. nil = it has no such rules.
 	AllowsReceive func(c *Client, topic string) bool

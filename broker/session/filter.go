@@ -11,7 +11,7 @@ type Filter interface {
 }
 
 // SetFilter makes the machine drop the messages that f does not permit instead of sending them. This covers
-// messages that were queued under other rules, or for another user of the session. Call it before Accept.
+// messages that were queued under other rules, or for another user of the session.
 func (m *Machine) SetFilter(f Filter) { m.ensureExtra().filter = f }
 
 // forbidden reports whether the filter keeps a message from the client.

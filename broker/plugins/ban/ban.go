@@ -14,6 +14,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/conf/value"
 )
 
@@ -72,12 +73,9 @@ func (t target) String() string {
 	return s
 }
 
-// defaultMountpoint is how the configuration writes the mountpoint "".
-const defaultMountpoint = "off"
-
 func mountpointName(m string) string {
 	if m == "" {
-		return defaultMountpoint
+		return admin.DefaultMountpoint
 	}
 	return m
 }
@@ -154,7 +152,7 @@ func parseTarget(args map[string]string) (t target, err error) {
 	if err != nil {
 		return t, fmt.Errorf("%s: %w", t.kind, err)
 	}
-	if t.mountpoint, t.scoped = args["mountpoint"]; t.mountpoint == "" || t.mountpoint == defaultMountpoint {
+	if t.mountpoint, t.scoped = args["mountpoint"]; t.mountpoint == "" || t.mountpoint == admin.DefaultMountpoint {
 		t.mountpoint = ""
 	} else if err := checkName(t.mountpoint); err != nil {
 		return t, fmt.Errorf("mountpoint: %w", err)

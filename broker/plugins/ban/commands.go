@@ -23,7 +23,7 @@ func (p *plugin) Commands(*broker.Host) []admin.Command {
 		{Name: byClientID, Doc: "client identifier"},
 		{Name: byUsername, Doc: "user name"},
 		{Name: byNetwork, Doc: "IP address, or network such as 192.0.2.0/24"},
-		{Name: byCertificate, Doc: "SHA-256 fingerprint of a client certificate"},
+		{Name: byCertificate, Doc: "SHA-256 fingerprint of a client certificate; behind a proxy that terminates TLS, ban its common name as username"},
 		{Name: "mountpoint", Doc: "only in this mountpoint, off for the default one (default: in all)"},
 	}
 	list := []admin.Command{

@@ -22,6 +22,9 @@ func (p *plugin) Commands(*broker.Host) []admin.Command {
 			if err := checkArgs(call); err != nil {
 				return nil, err
 			}
+			if call.Arg("mountpoint") == admin.DefaultMountpoint {
+				call.Args["mountpoint"] = ""
+			}
 			return run(ctx, call)
 		}
 	}

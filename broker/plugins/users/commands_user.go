@@ -114,11 +114,17 @@ func (p *plugin) credentialsIn(c *admin.Call) (credentials, error) {
 // hash of its mountpoint, and holds up the logins of all others.
 const maxCost = 400_000
 
+// maxMemory limits the memory of stored hashes, in KiB. Any client can have one computed on half of the processors.
+const maxMemory = 64 << 10
+
 // checkGivenHash checks a hash that was made elsewhere.
 func checkGivenHash(hash string) error {
 	h, err := pwhash.Parse(hash)
 	if err == nil && h.Cost() > maxCost {
 		return errors.New("the hash takes too long to check; set the password instead")
+	}
+	if err == nil && h.Memory() > maxMemory {
+		return errors.New("the hash needs more than 64 MiB to check; set the password instead")
 	}
 	return err
 }

@@ -119,7 +119,8 @@ func (p *plugin) checkPassword(s *snapshot, name string, u *user, r *hook.Regist
 	return u.admit(name, r.Client, proofOf(&h), "the password is correct")
 }
 
-// admit implements hook.Plugin.Admit for clients whose certificate spares them authentication.
+// admit implements hook.Plugin.Admit. It applies the restrictions of a user to clients that have proven its name by a
+// certificate or to another plugin.
 func (p *plugin) admit(c *hook.Client) hook.Verdict {
 	if c.Proven {
 		if record := p.current.Load().recordOf(c); record != "" {
@@ -132,5 +133,8 @@ func (p *plugin) admit(c *hook.Client) hook.Verdict {
 // protects implements hook.Plugin.Protects.
 func (p *plugin) protects(c *hook.Client) bool {
 	record := p.current.Load().recordOf(c)
-	return record != "" && (record[0] != 0 || decodeUser(record).refusal(c.Key.ClientID) != "") // it begins with the hash
+	return hasPassword(record) || record != "" && decodeUser(record).refusal(c.Key.ClientID) != ""
 }
+
+// hasPassword reports whether the record of a user, which may be "", begins with a hash.
+func hasPassword(record string) bool { return record != "" && record[0] != 0 }

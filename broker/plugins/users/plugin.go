@@ -73,7 +73,11 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		if !e.Initial {
 			p.syncHooks()
 			host.ForgetRefusals()
-			p.review(func(x *revocation) { x.add(before, after, e.Changes) })
+			unchecked := !broker.Core(host.ActiveConfig()).Access.CheckUsernames
+			p.review(func(x *revocation) {
+				x.unchecked = x.unchecked || unchecked
+				x.add(before, after, e.Changes)
+			})
 		}
 	})
 	p.running.Store(true)
@@ -112,7 +116,7 @@ func (p *plugin) Hooks() hook.Plugin {
 	h := hook.Plugin{Hooks: p, Has: func(string) bool { return false }}
 	if now.stored || granted {
 		h = hook.Plugin{Hooks: p, ByTopic: p.byTopic, AllowsReceive: p.allowsReceive, MayUnsubscribe: p.mayUnsubscribe,
-			Admit: p.admit, Protects: p.protects,
+			Admit: p.admit, Protects: p.protects, Recheck: p.recheck,
 			Has:     func(point string) bool { return now.stored || point != "auth_on_register" && point != "on_auth" },
 			Blocks:  func(point string) bool { return point == "auth_on_register" || point == "on_auth" },
 			NoUsers: func() bool { return p.current.Load().users == 0 && p.importing.Load() == nil },

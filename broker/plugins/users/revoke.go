@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/lunemq/lunemq/broker/hook"
-	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/shared"
 )
 
@@ -16,6 +15,8 @@ type revocation struct {
 	plugin *plugin
 	users  map[string][]*snapshot // by the key of a changed user
 	realms map[string][]*snapshot // by a mountpoint in which all clients may be affected
+	// unchecked is set with check_usernames = off. Clients may then have names that nothing has authenticated.
+	unchecked bool
 }
 
 // manyUsers is the number of users in one change from which it counts as a change of their mountpoints.
@@ -35,7 +36,7 @@ func (x *revocation) add(before, after *snapshot, changes iter.Seq[shared.Change
 		case k != kindUser && k != kindDefaults && !c.Existed && !after.realm(mountpoint).denies:
 		case k != kindUser || users >= manyUsers:
 			note(x.realms, mountpoint)
-		case c.Existed || after.realm(mountpoint).denies || decodeUser(c.New).refusal("") != "":
+		case c.Existed || x.unchecked || after.realm(mountpoint).denies || decodeUser(c.New).refusal("") != "":
 			note(x.users, c.Key)
 			users++
 		}
@@ -55,16 +56,22 @@ func (x *revocation) before(c *hook.Client) []*snapshot {
 }
 
 func (x *revocation) Connection(c *hook.Client) bool {
-	if len(x.before(c)) == 0 {
+	earlier := x.before(c)
+	if len(earlier) == 0 {
 		return false
 	}
+	now := x.plugin.current.Load()
+	if x.unchecked && c.Proof == 0 && !c.Proven && hasPassword(now.recordOf(c)) &&
+		slices.ContainsFunc(earlier, func(s *snapshot) bool { return !hasPassword(s.recordOf(c)) }) {
+		return true // it would have the roles of the user without knowing the password
+	}
 	_, awaitsReply := x.plugin.requesting.Load(c)
-	return !awaitsReply && x.plugin.current.Load().rejects(c)
+	return !awaitsReply && now.rejects(c)
 }
 
 // rejects reports whether a connected client could not log in again.
 func (s *snapshot) rejects(c *hook.Client) bool {
-	record := s.recordOf(c)
+	record := s.user(c.Key.Mountpoint, c.Username) // also for a client with grants
 	if record == "" {
 		return authenticatedHere(c)
 	}
@@ -139,19 +146,13 @@ func (p *plugin) reviewUser(c *hook.Client) {
 	}
 }
 
-// OnRegister applies changes that no review has seen: those made during the login, and those made while the session
-// was on no running node.
-func (p *plugin) OnRegister(c *hook.Client, _ *hook.Properties) {
-	if !authenticatedHere(c) && c.Grants() == nil {
-		return
-	}
-	p.reviewUser(c)
-	host := p.host.Load()
-	subscriptions, _ := host.Subscriptions(c.Key)
-	for _, sub := range subscriptions {
-		if p.current.Load().policyOf(c).subscribe(topic.Join(sub.ShareName, sub.Filter), uint8(sub.QoS)).Decision != hook.OK {
-			host.Reauthorize(c.Username, c.Key)
-			return
-		}
-	}
+// OnRegister applies changes of the user that were made during the login.
+func (p *plugin) OnRegister(c *hook.Client, _ *hook.Properties) { p.reviewUser(c) }
+
+// recheck implements hook.Plugin.Recheck. It covers changes that no review has applied to a session yet, or ever will
+// after a crash. Clients that the plugin does not know are left alone unless a role denies the filter.
+func (p *plugin) recheck(c *hook.Client, filter string, qos uint8) bool {
+	policy := p.current.Load().policyOf(c)
+	d := policy.subscribe(filter, qos).Decision
+	return d == hook.Deny || d != hook.OK && (policy.record != "" || policy.grants != nil)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
+	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store/memstore"
 )
@@ -80,8 +81,8 @@ func (r *rig) connect(name string) *brokertest.Client {
 
 func (r *rig) connack(c packet.Connect, want mqtt.ReasonCode) {
 	r.t.Helper()
-	client, ack := r.TryConnect(c)
-	defer client.Close()
+	conn, ack := r.TryConnect(c)
+	defer conn.Close()
 	if ack == nil || ack.Code != want {
 		r.t.Errorf("%q with %q: got %+v, want %v", c.Username, c.Password, ack, want)
 	}
@@ -151,7 +152,45 @@ func TestLogin(t *testing.T) {
 func TestLogin_UncheckedNames(t *testing.T) {
 	r := start(t, brokertest.Options{Set: []string{"allow_anonymous=on", "check_usernames=off"}}, "user add username=ann password=other")
 	r.connack(login("ann"), mqtt.BadUserNameOrPassword)
-	r.connack(login("bob"), mqtt.Success)
+	bob := r.connect("bob")
+	r.do("user add username=bob password=other")
+	if d := bob.Ended(); d == nil || d.Code != mqtt.NotAuthorized {
+		t.Errorf("the client that has only claimed the name got %+v", d)
+	}
+}
+
+// TestLogin_OtherPlugins: a disabled user is refused whichever plugin authenticates its name.
+func TestLogin_OtherPlugins(t *testing.T) {
+	o := withTokens(brokertest.Options{})
+	o.Set = append(append(o.Set, brokertest.Passwords(t, "bob:pw-bob")...), "plugins.passwd.priority=2")
+	r := start(t, o, "user add username=ann", "user add username=bob", "user disable username=bob")
+	r.connack(login("bob"), mqtt.NotAuthorized)
+	ann, _ := r.Connect(token("ann", acl.Grants{}))
+	r.do("user disable username=ann")
+	ann.Ended()
+	r.connack(token("ann", acl.Grants{}), mqtt.NotAuthorized)
+}
+
+// TestDeny_ConnectedClient: the first deny rule also applies to what is queued or retained for a connected client.
+func TestDeny_ConnectedClient(t *testing.T) {
+	r := start(t, brokertest.Options{}, "role add role=r", "role allow role=r topic=#", "user add username=ann password=pw-ann roles=r",
+		"user add username=bob password=pw-bob roles=r")
+	slow := login("ann")
+	slow.ReceiveMaximum = 1
+	ann, _ := r.Connect(slow)
+	ann.Subscribe(1, "a/#")
+	bob := r.connect("bob")
+	r.may(bob, "pub a/first", "pub a/secret", "pub a/last")
+	bob.Publish(packet.Publish{Topic: "b/secret", QoS: 1, Retain: true, Payload: []byte("x")})
+	first := brokertest.Await[*packet.Publish](ann)
+	r.do("role deny role=r topic=+/secret")
+	r.plugin.host.Load().ApplyHooks() // the command waits only for a second
+	ann.Send(client.Answer(first))
+	if got := ann.Take().Topic; got != "a/last" {
+		t.Errorf("got %s", got)
+	}
+	r.may(ann, "sub b/#")
+	ann.Quiet()
 }
 
 func TestRoles(t *testing.T) {
@@ -238,6 +277,7 @@ func TestMountpoints(t *testing.T) {
 	r.may(r.connect("bob"), "pub acme/a", "!pub a")
 	r.says("user show mountpoint=acme", "bob", "!ann")
 	r.says("user show mountpoint=acm", "!bob")
+	r.says("user show mountpoint=off", "ann", "!bob")
 	for _, c := range r.plugin.Commands(nil) {
 		call := &admin.Call{Args: map[string]string{"mountpoint": "other"}}
 		if c.Confine(call, "acme") == nil {
@@ -255,21 +295,23 @@ func TestBadInput(t *testing.T) {
 		"user add username=b mountpoint=a\x00": "mountpoint=",
 		"user add username=b password=":        "password=: the password is empty",
 		"user add username=b hash=secret":      "hash=: unknown hash type",
-		"user add username=b hash=$7$9000000$YQ==$" + strings.Repeat("A", 86) + "==": "hash=: the hash takes too long",
-		"user add username=b roles=r,typo":                                           `role "typo" does not exist`,
-		"user add username=b roles=r,":                                               "roles=: the name is empty",
-		"user add username=ann password=x":                                           `user "ann" already exists`,
-		"user passwd username=ann":                                                   "needs password=",
-		"user grant username=ann role=r group=typo":                                  `group "typo" does not exist`,
-		"user revoke username=ann role=r":                                            `does not have the role "r"`,
-		"user delete username=typo":                                                  `user "typo" does not exist`,
-		"role allow role=r topic=a/#/b":                                              "topic=: \"a/#/b\" is not a topic filter",
-		"role allow role=r topic=dev-%u":                                             "topic=: %u must be a whole level",
-		"role allow role=r topic=$share/g":                                           "topic=: write $share/NAME/FILTER",
-		"role deny role=r topic=a access=all":                                        "access=",
-		"role remove role=r topic=a":                                                 "no such rule",
-		"role set role=typo --everyone":                                              `role "typo" does not exist`,
-		"group add group=g roles=typo --anonymous":                                   `role "typo" does not exist`,
+		"user add username=b hash=$7$9000000$YQ==$" + strings.Repeat("A", 86) + "==":   "hash=: the hash takes too long",
+		"user add username=b hash=" + strings.Replace(argon2Hash, "2048", "100000", 1): "hash=: the hash needs more than 64 MiB",
+		"api-key create mountpoint=off":                                                "names the default mountpoint",
+		"user add username=b roles=r,typo":                                             `role "typo" does not exist`,
+		"user add username=b roles=r,":                                                 "roles=: the name is empty",
+		"user add username=ann password=x":                                             `user "ann" already exists`,
+		"user passwd username=ann":                                                     "needs password=",
+		"user grant username=ann role=r group=typo":                                    `group "typo" does not exist`,
+		"user revoke username=ann role=r":                                              `does not have the role "r"`,
+		"user delete username=typo":                                                    `user "typo" does not exist`,
+		"role allow role=r topic=a/#/b":                                                "topic=: \"a/#/b\" is not a topic filter",
+		"role allow role=r topic=dev-%u":                                               "topic=: %u must be a whole level",
+		"role allow role=r topic=$share/g":                                             "topic=: write $share/NAME/FILTER",
+		"role deny role=r topic=a access=all":                                          "access=",
+		"role remove role=r topic=a":                                                   "no such rule",
+		"role set role=typo --everyone":                                                `role "typo" does not exist`,
+		"group add group=g roles=typo --anonymous":                                     `role "typo" does not exist`,
 		"user import":                                 "needs either",
 		"user import source=x type=yaml":              "type=",
 		"user import path=" + file(t, "a:secret\n"):   ":1",
@@ -391,16 +433,26 @@ func TestGrants_Restart(t *testing.T) {
 	r.awaitSubscriptions("ann-1", "b")
 }
 
-// TestResumeAppliesMissedChanges: a subscription that no review has seen is removed when its client returns.
+// TestResumeAppliesMissedChanges: a subscription that no review has seen is removed when its client returns, and
+// its queued messages are not delivered.
 func TestResumeAppliesMissedChanges(t *testing.T) {
 	o := brokertest.Options{Store: keptOpen{memstore.New()}}
 	common := []string{"role add role=r", "role allow role=r topic=b", "user add username=ann password=pw-ann roles=r"}
 	r := start(t, o, append(common, "role allow role=r topic=a")...)
 	c, _ := r.Connect(persistent(login("ann")))
-	r.may(c, "sub a", "sub b")
+	c.Subscribe(1, "a", "b")
+	c.Send(&packet.Disconnect{})
+	c.Ended()
+	other := login("ann")
+	other.ClientID = "other"
+	c, _ = r.Connect(other)
+	r.may(c, "pub a", "pub b")
 	r.Stop()
 	r = start(t, o, common...)
-	r.Connect(persistent(login("ann")))
+	c, _ = r.Connect(persistent(login("ann")))
+	if got := c.Take().Topic; got != "b" {
+		t.Errorf("got a message of %s", got)
+	}
 	r.awaitSubscriptions("ann-1", "b")
 }
 

@@ -103,6 +103,9 @@ func Is(text string) bool {
 // Cost returns the time that a check takes, in iterations of PBKDF2.
 func (h *Hash) Cost() int32 { return h.iterations }
 
+// Memory returns the memory that a check needs, in KiB.
+func (h *Hash) Memory() uint32 { return h.memory }
+
 // Salt returns the salt, which the caller must not change.
 func (h *Hash) Salt() []byte { return h.salt }
 
