@@ -3,14 +3,15 @@
 package identity
 
 import (
-	"context"
+	"bufio"
 	"flag"
 	"fmt"
+	"io"
 	"net"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -39,6 +40,10 @@ const (
 // TestAcceptance_LoginStorm prints the p99 of good logins during storms of wrong passwords, as a ratio to that
 // without one. make bench-logins runs it.
 func TestAcceptance_LoginStorm(t *testing.T) {
+	if order := os.Getenv(stormVariable); order != "" {
+		attack(t, order)
+		return
+	}
 	var users []string
 	for i := range goodUsers {
 		users = append(users, fmt.Sprintf("good%d:right", i))
@@ -53,39 +58,76 @@ func TestAcceptance_LoginStorm(t *testing.T) {
 			d := e2etest.StartPrepared(t, t.TempDir(), func(cmd *exec.Cmd) { cmd.Stderr = nil }, set...)
 			address := d.Ready["tcp.default"]
 			calm := goodLogins(t, address, *stormDuration)
-			ctx, stop := context.WithCancel(t.Context())
-			var attackers sync.WaitGroup
-			var sent atomic.Int64
-			began := time.Now()
-			attackers.Go(func() {
-				open := make(chan struct{}, *stormRate) // a machine that cannot keep up sends fewer
-				for i, tick := 0, time.Tick(2*time.Millisecond); ctx.Err() == nil; <-tick {
-					for due := int(time.Since(began).Seconds() * float64(*stormRate)); i < due; i++ {
-						if len(open) == cap(open) {
-							continue
-						}
-						open <- struct{}{}
-						n := i % storm.addresses
-						from, id, user, password := net.IPv4(127, 1, byte(n/250), byte(1+n%250)), fmt.Sprint("bad", n), fmt.Sprint("user", i), fmt.Sprint("guess", i)
-						if storm.repeated {
-							user, password = "victim", "old"
-						}
-						attackers.Go(func() {
-							_ = login(address, from, id, user, password, patience, &sent)
-							<-open
-						})
-					}
-				}
-			})
+			stop := startStorm(t, address, storm.addresses, storm.repeated)
 			early, steady := goodLogins(t, address, onset), goodLogins(t, address, *stormDuration)
-			rate := float64(sent.Load()) / time.Since(began).Seconds()
-			stop()
-			attackers.Wait()
+			rate := stop()
 			t.Logf("%.0f wrong passwords a second: p99 of good logins %s, without them %s: ratio %.2f (median %.2f; p99 in the first %s %.2f)",
 				rate, percentile(steady, 99), percentile(calm, 99), ratio(steady, calm, 99), ratio(steady, calm, 50), onset, ratio(early, calm, 99))
 			t.Log(strings.Join(d.Admin(t, "metrics", "show", "connect_refused_from_memory"), " "))
 		})
 	}
+}
+
+// stormVariable makes the test program attack a broker. Its value is the argument of attack.
+const stormVariable = "LUNEMQ_TEST_STORM"
+
+// startStorm attacks a broker until stop is called, which returns the attempts per second. The attackers stand for other
+// machines. So they run in their own process and at the lowest priority: otherwise their thousands of goroutines and
+// their garbage collection would count as time of the good logins.
+func startStorm(t *testing.T, address string, addresses int, repeated bool) (stop func() (rate float64)) {
+	cmd := exec.Command(e2etest.Tool(t, "nice"), "-n", "19", os.Args[0], "-test.run=^TestAcceptance_LoginStorm$", fmt.Sprint("-storm.rate=", *stormRate))
+	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %d %t", stormVariable, address, addresses, repeated))
+	in, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	out := bufio.NewReader(e2etest.StartOutput(t, cmd))
+	if line, err := out.ReadString('\n'); line != "begun\n" {
+		t.Fatalf("the attackers: %q, %v", line, err)
+	}
+	return func() (rate float64) {
+		_ = in.Close()
+		if _, err := fmt.Fscan(out, &rate); err != nil {
+			t.Fatalf("the attackers: %v", err)
+		}
+		return rate
+	}
+}
+
+// attack sends wrong passwords until standard input ends, and then prints their rate.
+func attack(t *testing.T, order string) {
+	var address string
+	var addresses int
+	var repeated bool
+	if _, err := fmt.Sscan(order, &address, &addresses, &repeated); err != nil {
+		t.Fatal(err)
+	}
+	var ended atomic.Bool
+	go func() {
+		_, _ = io.Copy(io.Discard, os.Stdin)
+		ended.Store(true)
+	}()
+	fmt.Println("begun")
+	var sent atomic.Int64
+	began, open := time.Now(), make(chan struct{}, *stormRate) // a machine that cannot keep up sends fewer
+	for i, tick := 0, time.Tick(2*time.Millisecond); !ended.Load(); <-tick {
+		for due := int(time.Since(began).Seconds() * float64(*stormRate)); i < due; i++ {
+			if len(open) == cap(open) {
+				continue
+			}
+			open <- struct{}{}
+			n := i % addresses
+			from, id, user, password := net.IPv4(127, 1, byte(n/250), byte(1+n%250)), fmt.Sprint("bad", n), fmt.Sprint("user", i), fmt.Sprint("guess", i)
+			if repeated {
+				user, password = "victim", "old"
+			}
+			go func() {
+				_ = login(address, from, id, user, password, patience, &sent)
+				<-open
+			}()
+		}
+	}
+	fmt.Println(float64(sent.Load()) / time.Since(began).Seconds())
 }
 
 // login sends a CONNECT from an address, counts it, and waits for CONNACK.
