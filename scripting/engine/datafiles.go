@@ -1,10 +1,13 @@
 package engine
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 )
@@ -13,6 +16,26 @@ import (
 type dataFile struct {
 	path string
 	source
+}
+
+// dataExtensions has the extensions of the schemas and keys that can be deployed.
+var dataExtensions = []string{".proto", ".json", ".jwk", ".pem", ".crt", ".pub"}
+
+func isData(name string) bool { return slices.Contains(dataExtensions, filepath.Ext(name)) }
+
+// checkData checks a schema or key before it is deployed. The scripts that read it check the rest. A private key would be
+// copied to all nodes and into backups.
+func checkData(name, text string) error {
+	var jwk struct{ Kty, D string }
+	if _ = json.Unmarshal([]byte(text), &jwk); jwk.Kty != "" && jwk.D != "" || strings.Contains(text, "PRIVATE KEY-----") {
+		return fmt.Errorf("%s contains a private key; scripts need only the public key", name)
+	}
+	if ext := filepath.Ext(name); ext == ".json" || ext == ".jwk" {
+		if err := json.Unmarshal([]byte(text), new(json.RawMessage)); err != nil {
+			return fmt.Errorf("%s is not valid JSON: %w", name, err)
+		}
+	}
+	return nil
 }
 
 // libraryFiles returns the files for the libraries of all states of the program.

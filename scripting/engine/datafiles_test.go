@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -28,6 +29,40 @@ func TestDataFiles_Reload(t *testing.T) {
 	await("SECOND/true")
 	r.write("s.json", "false")
 	await("SECOND/false")
+}
+
+// TestDataFiles_Deploy: schemas and keys are deployed like modules.
+func TestDataFiles_Deploy(t *testing.T) {
+	r := start(t, map[string]string{"other.lua": refusing("other")})
+	deploy := func(name, text string) error {
+		_, err := r.Deploy(name, text)
+		return err
+	}
+	expect := func(err error, want string) {
+		t.Helper()
+		if got := r.publish(alice, "t"); err != nil || !strings.HasSuffix(got, want) {
+			t.Fatalf("got %s, %v, want %s", got, err, want)
+		}
+	}
+	const proto = `syntax = "proto3"; enum E { FIRST = 0; } message M { E e = 1; }`
+	expect(errors.Join(deploy("proto/m.proto", proto), deploy("s.json", "true"), deploy("a.lua",
+		`local M, schema = protobuf.type("proto/m.proto", "M"), jsonschema.load("s.json")
+		hooks = { auth_on_publish = function() return { topic = protobuf.decode(M, "").e .. "/" .. tostring(jsonschema.validate(schema, "1")) } end }`)),
+		"FIRST/true")
+	expect(errors.Join(deploy("proto/m.proto", strings.Replace(proto, "FIRST", "SECOND", 1)), deploy("s.json", "false")), "SECOND/false")
+	for want, err := range map[string]error{
+		"a.lua requires proto/m.proto": deploy("proto/m.proto", "enum {"),
+		"b.json is not valid JSON":     deploy("b.json", "{"),
+		"k.pem contains a private key": deploy("k.pem", "-----BEGIN EC PRIVATE KEY-----"),
+		"k.jwk contains a private key": deploy("k.jwk", `{"kty": "OKP", "d": "AA"}`),
+		"a.lua requires s.json":        r.Undeploy("s.json"),
+		`"../s.json" is not a valid`:   deploy("../s.json", "true"),
+	} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	expect(r.Revert("s.json"), "SECOND/true")
 }
 
 func TestDataFiles_StayInTheFolder(t *testing.T) {

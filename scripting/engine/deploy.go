@@ -34,7 +34,7 @@ func (e *Engine) locateLocked(name string) (p scriptFile, err error) {
 			return p, fmt.Errorf("scripting: %s is bundled with the broker and cannot be changed; copy it to %s under another name", p.path, cfg.Dir)
 		}
 	} else if !validName(name) {
-		return p, fmt.Errorf("scripting: %q is not a valid script name: use a name such as first.lua or first.wasm, or lib/util.lua for a module", name)
+		return p, fmt.Errorf("scripting: %q is not a valid script name: use a name such as first.lua or first.wasm, lib/util.lua for a module, or for a schema or key a name that ends with %s", name, strings.Join(dataExtensions, ", "))
 	}
 	if p.file, err = filepath.EvalSymlinks(p.path); err != nil {
 		p.file = p.path

@@ -12,7 +12,7 @@ import (
 
 // deployCommands returns the commands that show, check and replace scripts.
 func deployCommands(running func() (*Engine, error)) []admin.Command {
-	path := admin.Arg{Name: "path", Doc: "name of the script as script show prints it, or that of a new one; a module is in a subdirectory: lib/util.lua", Required: true}
+	path := admin.Arg{Name: "path", Doc: "name of the script as script show prints it, or that of a new one; a module is in a subdirectory: lib/util.lua; a schema or public key ends with " + strings.Join(dataExtensions, ", "), Required: true}
 	text := admin.Arg{Name: "source", Doc: "text of the script; lunemq-admin reads it from a file: source=@FILE", Required: true, Secret: true}
 	type run = func(context.Context, *admin.Call) (admin.Result, error)
 	with := func(f func(e *Engine, c *admin.Call) (string, error)) run {
@@ -66,7 +66,7 @@ func deployCommands(running func() (*Engine, error)) []admin.Command {
 		},
 		deployCommand(path, text, deployLocal),
 		{
-			Path: "script undeploy", Doc: "Remove the file of a script or module\n\nscript revert restores it. A module that a script requires cannot be removed.", Args: []admin.Arg{path}, Scope: admin.ScopeSelected, Changes: true,
+			Path: "script undeploy", Doc: "Remove the file of a script, module, schema or key\n\nscript revert restores it. A file that a script needs cannot be removed.", Args: []admin.Arg{path}, Scope: admin.ScopeSelected, Changes: true,
 			Run: with(func(e *Engine, c *admin.Call) (string, error) {
 				name, text, err := e.File(c.Arg("path"))
 				if err != nil || text == nil {
@@ -86,7 +86,7 @@ func deployCommands(running func() (*Engine, error)) []admin.Command {
 func deployCommand(path, text admin.Arg, deployLocal func(context.Context, *admin.Call) (admin.Result, error)) admin.Command {
 	return admin.Command{
 		Path: "script deploy", Args: []admin.Arg{path, text}, Changes: true, Columns: []string{"node", "result"},
-		Doc: "Replace a script or module, or create a new one\n\nOnly this node gets it, unless --all or --node is given. With --all, all nodes check it\n" +
+		Doc: "Replace a script, module, schema or key, or create a new one\n\nOnly this node gets it, unless --all or --node is given. With --all, all nodes check it\n" +
 			"first: if one refuses it, no node deploys it. Nodes that do not answer are listed and\n" +
 			"receive it when they are back. script revert restores the previous version.",
 		Flags: []admin.Flag{{Name: "node", Kind: admin.FlagValue, Doc: "on this node of the cluster"}, {Name: "all", Kind: admin.FlagBool, Doc: "on all nodes of the cluster"}},

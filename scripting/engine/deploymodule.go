@@ -9,19 +9,20 @@ import (
 	"unicode"
 )
 
-// isModule reports whether a name is that of a Lua file in a subdirectory of Config.Dir, which only require loads.
+// isModule reports whether a name is that of a file which only scripts load: a Lua file in a subdirectory of Config.Dir, or
+// a schema or key.
 func (e *Engine) isModule(name string) bool {
-	return strings.Contains(name, "/") && e.script(name) == nil
+	return (strings.Contains(name, "/") || isData(name)) && e.script(name) == nil
 }
 
-// validName reports whether a new script or module may have a name.
+// validName reports whether a new script, module, schema or key may have a name.
 func validName(name string) bool {
 	dirs := strings.Split(name, "/")
 	if slices.ContainsFunc(dirs, func(s string) bool { return s == "" || s[0] == '.' }) ||
 		strings.ContainsFunc(name, unicode.IsControl) || !filepath.IsLocal(name) {
 		return false
 	}
-	return isScript(name) && !strings.HasSuffix(name, "_test.lua") && (len(dirs) == 1 || !isWasm(name))
+	return isData(name) || isScript(name) && !strings.HasSuffix(name, "_test.lua") && (len(dirs) == 1 || !isWasm(name))
 }
 
 // reloadDependentsLocked reloads the scripts that require a file which was written or removed. It returns the errors of

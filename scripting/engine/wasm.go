@@ -47,6 +47,9 @@ func DecodeSource(name, argument string) (string, error) {
 
 // checkSyntax returns the error of a file that is not well formed.
 func checkSyntax(name, text string) error {
+	if isData(name) {
+		return checkData(name, text)
+	}
 	if isWasm(name) {
 		return wasm.Check(name, []byte(text), wasmHooks)
 	}
