@@ -174,3 +174,12 @@ func BenchmarkCustom_Set(b *testing.B) {
 		f.Set(epoch, 21.5, "north", "boiler1")
 	}
 }
+
+// TestPrintable_Noncharacters: libmosquitto disconnects when a topic in $SYS has one.
+func TestPrintable_Noncharacters(t *testing.T) {
+	for _, text := range []string{"a\uFFFF", "a\uFDD0", "a\U0001FFFE"} {
+		if got := Printable(text, maxLabelValue); !strings.HasPrefix(got, "a?~") {
+			t.Errorf("%+q: got %+q", text, got)
+		}
+	}
+}

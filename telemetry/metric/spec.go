@@ -153,18 +153,27 @@ func FormatValue(v float64) string {
 // hashLength is the length of the suffix with which Printable keeps changed texts distinct.
 const hashLength = 17
 
-// Printable returns text if that is UTF-8 without control characters and has at most limit bytes. Otherwise it replaces
-// such characters by "?", truncates the text, and appends "~" and a hash of the original. limit must be at least 17.
+// unprintable reports whether r is a control character or a noncharacter. A client may close its connection when it
+// receives a topic with one, and label values become topics in $SYS.
+//
+// Spec: MQTT 5.0 §1.5.4.
+func unprintable(r rune) bool {
+	return unicode.IsControl(r) || unicode.Is(unicode.Noncharacter_Code_Point, r)
+}
+
+// Printable returns text if that is UTF-8 without control characters and noncharacters, and has at most limit bytes.
+// Otherwise it replaces such characters by "?", truncates the text, and appends "~" and a hash of the original. limit must
+// be at least 17.
 func Printable(text string, limit int) string {
 	plain := len(text) <= limit
 	for i := 0; i < len(text) && plain; i++ {
 		plain = text[i] >= ' ' && text[i] < 0x7f
 	}
-	if plain || len(text) <= limit && utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl) {
+	if plain || len(text) <= limit && utf8.ValidString(text) && !strings.ContainsFunc(text, unprintable) {
 		return text
 	}
 	visible := strings.Map(func(r rune) rune {
-		if r == utf8.RuneError || unicode.IsControl(r) {
+		if r == utf8.RuneError || unprintable(r) {
 			return '?'
 		}
 		return r
