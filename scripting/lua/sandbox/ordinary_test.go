@@ -213,3 +213,21 @@ func TestFormula_Loop(t *testing.T) {
 		t.Errorf("got %q, %v, want %q", got, err, want)
 	}
 }
+
+// TestMemory_ErrorsCount: an error message is a new string, wherever the script receives it.
+func TestMemory_ErrorsCount(t *testing.T) {
+	for _, body := range []string{
+		`t[i] = select(2, pcall(fail))`,
+		`xpcall(fail, function(e) t[i] = e end)`,
+		`xpcall(function() return i[text] end, function(e) t[i] = e end)`,
+		`t[i] = select(2, coroutine.resume(coroutine.create(fail)))`,
+	} {
+		s := loaded(t, `local text = ("x"):rep(1e5) local function fail() error(text) end
+			function go() local t = {} for i = 1, 100 do `+body+` end end`)
+		s.Freeze()
+		s.Begin(context.Background(), Limits{Memory: 1 << 20})
+		if _, err := s.Run(s.Global("go").(*lua.LFunction)); err == nil || !strings.Contains(err.Error(), "script.max_memory") {
+			t.Errorf("%s: got %v", body, err)
+		}
+	}
+}

@@ -98,7 +98,15 @@ func xpcall(L *lua.LState) int {
 	for i := 3; i <= top; i++ {
 		L.Push(L.Get(i))
 	}
-	if err := L.PCall(top-2, lua.MultRet, handler); err != nil {
+	charged := internal(func(L *lua.LState) int {
+		if text, ok := L.Get(1).(lua.LString); ok { // the handler may keep it
+			From(L).Take(len(text) + costString)
+		}
+		L.Insert(handler, 1)
+		L.Call(1, 1)
+		return 1
+	})
+	if err := L.PCall(top-2, lua.MultRet, charged); err != nil {
 		L.Push(lua.LFalse)
 		if raised, ok := err.(*lua.ApiError); ok {
 			L.Push(raised.Object)
