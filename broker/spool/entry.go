@@ -70,7 +70,13 @@ type Entry struct {
 	Message *mqtt.Message
 	Reason  string    // why a dead letter was rejected
 	Due     time.Time // of an entry of a Schedule, otherwise zero
+	// Note is what Config.Note has returned when the message arrived. It stays with the entry like its ID, and counts
+	// towards the limit of the spool.
+	Note []byte
 }
+
+// size returns the bytes that the entry counts in a Spool.
+func (e *Entry) size() int64 { return int64(e.Message.Size() + len(e.Note)) }
 
 // Time returns when the message arrived at the broker.
 func (e *Entry) Time() time.Time { return time.Unix(0, int64(e.ID.Time)) }
@@ -79,17 +85,19 @@ func (e *Entry) Time() time.Time { return time.Unix(0, int64(e.ID.Time)) }
 // queue would be stored apart from its entry, and could not be deleted as part of a range.
 //
 // The stored form uses only fields that all versions of the store have. Message.ID is ID.Origin. Unless ID.Time is the
-// number and there is nothing else, Delivery.Share has ID.Time and Due as its name, and Reason as its filter.
+// number and there is nothing else, Delivery.Share has ID.Time, Due and Note as its name, and Reason as its filter.
 func (e *Entry) op(key mqtt.SessionKey, m *mqtt.Message) store.Op {
 	*m = *e.Message
 	m.ID, m.Origin = e.ID.Origin, 0
 	q := mqtt.Queued{Number: e.Number, Message: m}
-	if e.ID.Time != e.Number || e.Reason != "" || !e.Due.IsZero() {
+	if e.ID.Time != e.Number || e.Reason != "" || !e.Due.IsZero() || len(e.Note) > 0 {
 		times := binary.BigEndian.AppendUint64(make([]byte, 0, 16), e.ID.Time)
 		if !e.Due.IsZero() {
 			times = binary.BigEndian.AppendUint64(times, nanos(e.Due))
+		} else if len(e.Note) > 0 {
+			times = binary.BigEndian.AppendUint64(times, 0)
 		}
-		q.Delivery.Share = &mqtt.Share{Name: string(times), Filter: e.Reason}
+		q.Delivery.Share = &mqtt.Share{Name: string(append(times, e.Note...)), Filter: e.Reason}
 	}
 	return store.Op{Kind: store.Append, Key: key, Entry: store.Entry{Queued: q}}
 }
@@ -98,9 +106,14 @@ func (e *Entry) op(key mqtt.SessionKey, m *mqtt.Message) store.Op {
 func entryOf(x *store.Entry) Entry {
 	e := Entry{Number: x.Number, ID: ID{x.Number, x.Message.ID}, Message: x.Message}
 	if note := x.Delivery.Share; note != nil && len(note.Name) >= 8 {
-		e.ID.Time, e.Reason = binary.BigEndian.Uint64([]byte(note.Name)), note.Filter
+		e.ID.Time, e.Reason = binary.BigEndian.Uint64([]byte(note.Name[:8])), note.Filter
 		if len(note.Name) >= 16 {
-			e.Due = time.Unix(0, int64(binary.BigEndian.Uint64([]byte(note.Name[8:]))))
+			if due := binary.BigEndian.Uint64([]byte(note.Name[8:16])); due != 0 {
+				e.Due = time.Unix(0, int64(due))
+			}
+		}
+		if len(note.Name) > 16 {
+			e.Note = []byte(note.Name[16:])
 		}
 	}
 	return e

@@ -186,7 +186,7 @@ func (q *queue) page(after, through uint64, limit, maxBytes int) (list []Entry, 
 		if e.Number > through {
 			return false
 		}
-		list, maxBytes = append(list, e), maxBytes-e.Message.Size()
+		list, maxBytes = append(list, e), maxBytes-int(e.size())
 		return len(list) < limit && maxBytes > 0 && e.Number < through
 	})
 	return list, err

@@ -187,6 +187,8 @@ func (s *Set) Configure(c *Config) (*Spool, error) {
 		return nil, err
 	}
 	x := q.(*Spool)
+	note := c.Note
+	x.note.Store(&note)
 	x.configure(cmp.Or(c.MaxBytes, DefaultMaxBytes), c.MaxEntries, c.DropOldest)
 	return x, nil
 }

@@ -2,6 +2,7 @@ package spool
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -29,6 +30,9 @@ type Config struct {
 	// Accept, if set, selects among those messages. It is called concurrently while they are routed, perhaps twice
 	// for a message. It must not block or keep m, and m.Payload may be missing.
 	Accept func(m *mqtt.Message) bool
+	// Note, if set, returns the Entry.Note of each of those messages. It is called concurrently while they are routed, and
+	// must not block.
+	Note func(m *mqtt.Message) []byte
 }
 
 // DeadLetterSuffix ends the name of the spool that has the rejected entries of another one.
@@ -50,7 +54,9 @@ type Spool struct {
 	pendingEntries int64
 	unsaved        int64  // bytes appended since the last checkpoint
 	marks          []mark // the entries that follow trimmed, as far as they were read
+	sparse         bool   // Remove is in use, so marks would become outdated
 	maintaining    bool
+	note           atomic.Pointer[func(*mqtt.Message) []byte] // Config.Note
 }
 
 // run is a series of entries that one batch appends.
@@ -105,6 +111,7 @@ func (s *Spool) Refuses(*mqtt.Message) error {
 func (s *Spool) Record(now time.Time, burst *packet.Burst, acked bool, b *store.Batch) (n int) {
 	burst.Message(0) // copies all payloads, outside the lock
 	messages := make([]mqtt.Message, burst.Count)
+	notes := s.notes(burst)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.admitLocked(burst.Count, acked, b) {
@@ -117,10 +124,28 @@ func (s *Spool) Record(now time.Time, burst *packet.Burst, acked bool, b *store.
 			break
 		}
 		id := s.ids.next(now)
-		s.appendLocked(id.Time, Entry{ID: id, Message: burst.Message(n)}, &messages[n], acked, b)
+		e := Entry{ID: id, Message: burst.Message(n)}
+		if notes != nil {
+			e.Note = notes[n]
+		}
+		s.appendLocked(id.Time, e, &messages[n], acked, b)
 	}
 	b.Sync = b.Sync || n > 0 && burst.Template.QoS > mqtt.AtMostOnce
 	return n
+}
+
+// notes returns the notes of the messages of a burst, or nil if all are empty.
+func (s *Spool) notes(burst *packet.Burst) (list [][]byte) {
+	f := s.note.Load()
+	for i := 0; f != nil && *f != nil && i < burst.Count; i++ {
+		if note := (*f)(burst.Message(i)); len(note) > 0 {
+			if list == nil {
+				list = make([][]byte, burst.Count)
+			}
+			list[i] = note
+		}
+	}
+	return list
 }
 
 // appendLocked adds an entry with a number of at least now to b. m gets the stored message.
@@ -134,7 +159,7 @@ func (s *Spool) appendLocked(now uint64, e Entry, m *mqtt.Message, acked bool, b
 	s.assigned = max(s.assigned+1, now)
 	e.Number = s.assigned
 	b.Add(e.op(s.key, m))
-	size := int64(m.Size())
+	size := e.size()
 	r.last, r.entries, r.bytes = e.Number, r.entries+1, r.bytes+size
 	s.pendingBytes += size
 	s.pendingEntries++

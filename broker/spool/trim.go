@@ -43,9 +43,9 @@ func (s *Spool) remember(after uint64, list []Entry) {
 	if n := len(s.marks); n > 0 {
 		last = s.marks[n-1].number
 	}
-	for i := 0; after <= last && i < len(list) && len(s.marks) < maxMarks; i++ {
+	for i := 0; !s.sparse && after <= last && i < len(list) && len(s.marks) < maxMarks; i++ {
 		if e := &list[i]; e.Number > last {
-			s.marks = append(s.marks, mark{e.Number, int64(e.Message.Size())})
+			s.marks = append(s.marks, mark{e.Number, e.size()})
 		}
 	}
 }
@@ -68,7 +68,7 @@ func (s *Spool) first(through uint64, maxBytes int64) (list []mark, err error) {
 			return list, nil
 		}
 	}
-	err = s.scan(after, func(e Entry) bool { return add(mark{e.Number, int64(e.Message.Size())}) })
+	err = s.scan(after, func(e Entry) bool { return add(mark{e.Number, e.size()}) })
 	return list, err
 }
 
@@ -121,6 +121,15 @@ func (s *Spool) remove(through uint64, list []mark, b *store.Batch) error {
 			s.complete(m.number, b)
 		}
 	}
+	if err := s.commitRemoval(through, list, b); err != nil {
+		return err
+	}
+	return s.findOldest()
+}
+
+// commitRemoval commits b, which removes the entries of list, with the new totals. Afterwards there is no entry up to
+// through. Called with s.removing held.
+func (s *Spool) commitRemoval(through uint64, list []mark, b *store.Batch) error {
 	s.mu.Lock()
 	b.PinRecord(stateRecord+s.name, s.totalsLocked(through, list).encode())
 	s.unsaved = 0
@@ -132,7 +141,7 @@ func (s *Spool) remove(through uint64, list []mark, b *store.Batch) error {
 	s.mu.Lock()
 	s.applyLocked(s.totalsLocked(through, list))
 	s.mu.Unlock()
-	return s.findOldest()
+	return nil
 }
 
 // findOldest updates Stats.Oldest. Called with s.removing held.
@@ -198,7 +207,7 @@ func (s *Spool) load() error {
 		t = totals{at(0), at(1), int64(at(2)), int64(at(3))}
 	}
 	if err := s.scan(t.newest, func(e Entry) bool {
-		size := int64(e.Message.Size())
+		size := e.size()
 		t.newest, t.entries, t.bytes, s.unsaved = e.Number, t.entries+1, t.bytes+size, s.unsaved+size
 		return true
 	}); err != nil {
@@ -271,7 +280,7 @@ func (s *Spool) takePage(through uint64, f func([]Entry, *store.Batch)) (int, er
 	}
 	list := make([]mark, len(entries))
 	for i, e := range entries {
-		list[i] = mark{e.Number, int64(e.Message.Size())}
+		list[i] = mark{e.Number, e.size()}
 	}
 	var b store.Batch
 	f(entries, &b)

@@ -1,0 +1,44 @@
+package spool
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
+
+func TestRemove_InAnyOrder(t *testing.T) {
+	d := newDisk()
+	_, s := open(t, d, Config{})
+	fill(s, 6, 1)
+	e := all(s)
+	if n := must(s.Remove([]Entry{e[5], e[1]}, []Rejected{{e[3], "bad"}})); n != 1 || payloads(all(s)) != "0 2 4" || payloads(all(s.DeadLetters())) != "3" {
+		t.Fatalf("%d rejected; left: %s", n, payloads(all(s)))
+	}
+	exact(t, s)
+	_, s = open(t, d, Config{})
+	exact(t, s)
+	must(s.Remove(e[:1], nil))
+	if removed, _ := s.Span(); removed != e[2].Number-1 || payloads(all(s)) != "2 4" {
+		t.Errorf("removed through %d; left: %s", removed, payloads(all(s)))
+	}
+	exact(t, s)
+	must(s.Purge(t.Context()))
+	fill(s, 1, 2)
+	if n := must(s.Remove(e[2:3], []Rejected{{e[4], "purged"}})); n != 0 || payloads(all(s)) != "00" {
+		t.Errorf("%d rejected; left: %s", n, payloads(all(s)))
+	}
+	exact(t, s)
+}
+
+func TestNote_StaysWithItsEntryAndCounts(t *testing.T) {
+	set, s := open(t, newDisk(), Config{Note: func(m *mqtt.Message) []byte { return append([]byte("on "), m.Payload...) }})
+	check(set.commit(record(s, time.Now(), "x", true)))
+	e := all(s)[0]
+	check(s.Trim(e.Number, Rejected{e, "bad"}))
+	must(s.Retry(t.Context()))
+	moved := must(ParseEntries(AppendEntries(nil, all(s))))[0]
+	if string(moved.Note) != "on x" || moved.ID != e.ID || !moved.Due.IsZero() || s.Stats().Bytes != int64(e.Message.Size()+4) {
+		t.Errorf("got %+v with %+v", moved, s.Stats())
+	}
+}
