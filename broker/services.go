@@ -5,6 +5,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/core"
+	"github.com/lunemq/lunemq/broker/routing/router"
 )
 
 // Service is work that a plugin does for each node that runs on this machine, with the spools that it needs.
@@ -35,6 +36,9 @@ const (
 	FeedAbandoned    = conn.FeedAbandoned
 	FeedUnsent       = conn.FeedUnsent
 )
+
+// Interceptor is a part of a Service that publishes further messages with those of some topics, or changes their wills.
+type Interceptor = router.Interceptor
 
 // Node is a node that runs on this machine: its own, or one that has failed over to it.
 type Node = core.Node

@@ -227,7 +227,7 @@ func (s *Server) route(now time.Time, info *hook.Client, m *mqtt.Message, will *
 	b *store.Batch) (deliveries int, flush func()) {
 	routed, publish := router.Batch{Store: *b, NoAck: true}, s.Router.Publish
 	if will != nil {
-		routed.WillClock, publish = will.Clock, s.Router.PublishViaHandoff
+		m, routed.WillClock, publish = s.Router.AmendWill(now, m), will.Clock, s.Router.PublishViaHandoff
 	}
 	deliveries = publish(now, m, &routed)
 	*b = routed.Store

@@ -177,6 +177,15 @@ func (n *Node) Retained(mountpoint, filter string) iter.Seq[*mqtt.Message] {
 	}
 }
 
+// RetainedMessage returns the retained message of a topic name, or nil. It is read-only. It does not block, and may be
+// called while a message is routed.
+func (n *Node) RetainedMessage(mountpoint, topic string) *mqtt.Message {
+	if m := n.broker.Router.Retained().Get(mountpoint, topic); m != nil && (m.Expires.IsZero() || !m.Expired(time.Now())) {
+		return m
+	}
+	return nil
+}
+
 // statePrefix begins the names of the records of SaveState.
 const statePrefix = "N"
 
@@ -229,6 +238,7 @@ func (n *Node) tapLocked() error {
 		return nil
 	}
 	var taps []router.Tap
+	var interceptors []router.Interceptor
 	var names []string
 	downstream := func(m *mqtt.Message) error { return n.broker.Router.TapRefuses(m, &router.Batch{}) }
 	for _, name := range slices.Sorted(maps.Keys(n.services.byName)) {
@@ -241,6 +251,7 @@ func (n *Node) tapLocked() error {
 			}
 			taps = append(taps, router.Tap{Mountpoint: c.Mountpoint, Filters: c.Filters, Accept: c.Accept, To: s})
 		}
+		interceptors = append(interceptors, x.Interceptors...)
 		for _, o := range x.Observers {
 			taps = append(taps, router.Tap{Mountpoint: o.Mountpoint, Filters: []string{o.Filter}, Observe: o.Observe})
 		}
@@ -252,7 +263,7 @@ func (n *Node) tapLocked() error {
 			taps = append(taps, router.Tap{Prefix: c.Prefix, To: s})
 		}
 	}
-	n.broker.Router.SetTaps(taps)
+	n.broker.Router.SetTaps(taps, interceptors...)
 	n.setFeedsLocked()
 	for _, name := range n.configured {
 		if !slices.Contains(names, name) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
+	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
@@ -19,8 +20,9 @@ type Service struct {
 	// has disconnected its last client. That does not depend on Run.
 	Spools    []spool.Config
 	Schedules []spool.ScheduleConfig
-	// Observers are called for as long as the spools are fed.
-	Observers []Observer
+	// Observers and Interceptors are called for as long as the spools are fed.
+	Observers    []Observer
+	Interceptors []router.Interceptor
 	// Feeds serve the subscriptions whose topic filter begins with the key, which has the form "$NAME/". When a feed is
 	// replaced or removed, its readers continue until they return an error.
 	Feeds map[string]Feed

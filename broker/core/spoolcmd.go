@@ -22,7 +22,7 @@ func (b *Broker) spoolCommands() []admin.Command {
 	list := []admin.Command{
 		{
 			Path: "spool show", Columns: spoolColumns,
-			Doc: "Show the backlogs of sinks, bridges and delayed messages\n\n" +
+			Doc: "Show the backlogs of sinks, bridges, work queues and delayed messages\n\n" +
 				"Each node has its own part of a spool. The state is ok, full, or unused if the spool is no\n" +
 				"longer configured. refused and dropped count since the node has started.",
 			Run: func(ctx context.Context, _ *admin.Call) (admin.Result, error) { return b.NodeOf(ctx).showSpools(), nil },

@@ -64,17 +64,18 @@ func (r *Router) Publish(now time.Time, m *mqtt.Message, b *Batch) (deliveries i
 //
 // Spec: MQTT 5.0 §3.3.4 [MQTT-3.3.4-2].
 func (r *Router) PublishBurst(now time.Time, burst *packet.Burst, b *Batch) (deliveries int) {
+	if r.cluster != nil { // before the taps, whose copies of the messages are also those of the subscribers
+		defer r.cluster.sections.leave(r.cluster.sections.enter())
+		r.cluster.setID(burst) // after enter, so that Barrier waits for all messages that have one
+	}
 	tapped := 0
 	if t := r.taps.Load(); t.mayMatch(burst.Template.Topic) {
+		r.derive(t.interceptors, now, burst, b)
 		var diverted bool
 		if tapped, diverted = t.take(now, burst, b); diverted {
 			b.count(burst.Count, 0, tapped)
 			return tapped
 		}
-	}
-	if r.cluster != nil {
-		defer r.cluster.sections.leave(r.cluster.sections.enter())
-		r.cluster.setID(burst) // after enter, so that Barrier waits for all messages that have one
 	}
 	r.match(burst.Template, b)
 	if burst.Template.Retain {

@@ -8,7 +8,7 @@ import (
 )
 
 // Replicator orders the writes of retained messages in a cluster, stores them, and sends them to the other nodes.
-// Topics that begin with $ are local to each node and bypass it. Implementations are safe for concurrent use.
+// Topics for which NodeLocal is true bypass it. Implementations are safe for concurrent use.
 type Replicator interface {
 	// Write calls change, which modifies the router's retained messages and returns the topic's new message, empty
 	// for a deletion. Every call is a write, even if it leaves this node's message as it was: another node may have
@@ -24,7 +24,13 @@ type Replicator interface {
 
 // replicates reports whether the Replicator is responsible for a topic's retained message.
 func (r *Router) replicates(topic string) bool {
-	return r.cluster != nil && !strings.HasPrefix(topic, "$")
+	return r.cluster != nil && !NodeLocal(topic)
+}
+
+// NodeLocal reports whether a topic name or filter exists separately on each node of a cluster, so that its messages are
+// neither forwarded nor replicated. That is true of all that begin with $, except for the birth certificates of Sparkplug.
+func NodeLocal(topic string) bool {
+	return strings.HasPrefix(topic, "$") && !strings.HasPrefix(topic, "$sparkplug/")
 }
 
 // retainReplicated is retain for a replicated topic.

@@ -40,17 +40,18 @@ type Recorder interface {
 
 // tapTable has all taps. Immutable; nil has none.
 type tapTable struct {
-	filters  *subtrie.Trie[*Tap] // nil = none
-	prefixed []*Tap
+	filters      *subtrie.Trie[*Tap] // nil = none
+	prefixed     []*Tap
+	interceptors []Interceptor
 }
 
-// SetTaps replaces all taps. Each message passes either the previous ones or these. The filters must be valid.
-func (r *Router) SetTaps(taps []Tap) {
-	if len(taps) == 0 {
+// SetTaps replaces all taps and interceptors. Each message passes either the previous ones or these. The filters must be valid.
+func (r *Router) SetTaps(taps []Tap, interceptors ...Interceptor) {
+	if len(taps)+len(interceptors) == 0 {
 		r.taps.Store(nil)
 		return
 	}
-	t := &tapTable{}
+	t := &tapTable{interceptors: interceptors}
 	for _, x := range taps {
 		if x.Prefix != "" {
 			t.prefixed = append(t.prefixed, &x)
@@ -65,9 +66,9 @@ func (r *Router) SetTaps(taps []Tap) {
 	r.taps.Store(t)
 }
 
-// mayMatch is a quick test that is true for each topic name that has a tap.
+// mayMatch is a quick test that is true for each topic name that has a tap or an interceptor.
 func (t *tapTable) mayMatch(name string) bool {
-	return t != nil && (t.filters != nil || strings.HasPrefix(name, "$"))
+	return t != nil && (t.filters != nil || t.interceptors != nil || strings.HasPrefix(name, "$"))
 }
 
 // diverter returns the tap whose prefix a topic name has, or nil.

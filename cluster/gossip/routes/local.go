@@ -59,7 +59,7 @@ func NewLocal(n *local.Node, t *table.Table) *Local {
 
 // Subscribed implements router.Announcer.
 func (o *Local) Subscribed(key mqtt.SessionKey, sub mqtt.Subscription, before, now *router.Interest) {
-	if strings.HasPrefix(sub.Filter, "$") {
+	if router.NodeLocal(sub.Filter) {
 		return
 	}
 	name := key.Mountpoint + "\x00" + sub.ShareName + "\x00" + sub.Filter

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/forward/members"
 	"github.com/lunemq/lunemq/cluster/gossip"
@@ -54,7 +55,7 @@ type place struct{ mountpoint, topic string }
 func (p place) key() string { return p.mountpoint + "\x00" + p.topic }
 
 // local reports whether the message is not replicated.
-func (p place) local() bool { return strings.HasPrefix(p.topic, "$") }
+func (p place) local() bool { return router.NodeLocal(p.topic) }
 
 func placeOf(key string) (p place) {
 	p.mountpoint, p.topic, _ = strings.Cut(key, "\x00")
