@@ -25,7 +25,7 @@ const module = "github.com/lunemq/lunemq/"
 // stands for the packages in that directory which are not listed themselves.
 var layers = [][]string{
 	{"broker/admin/progress", "broker/limits/backoff", "broker/limits/portguard", "broker/limits/quota", "broker/limits/tenancy", "broker/mqtt",
-		"broker/mqtt/acl", "broker/mqtt/jsonpath", "broker/shared", "broker/transport/engine", "broker/transport/origin", "broker/transport/socket", "cluster/membership",
+		"broker/mqtt/acl", "broker/mqtt/jsonpath", "broker/mqtt/sparkplug", "broker/shared", "broker/transport/engine", "broker/transport/origin", "broker/transport/socket", "cluster/membership",
 		"cluster/transport/wire", "cmd/internal/kubernetes", "cmd/internal/version", "conf/atomicfile", "conf/mosquitto",
 		"conf/tlsconfig", "conf/value", "scripting/lua/lualib/bundled", "scripting/lua/sandbox", "scripting/wasm/meter",
 		"telemetry/alarm", "telemetry/metric", "telemetry/snmp/ber"},
@@ -104,7 +104,7 @@ var singleHome = map[string]string{
 	"github.com/pires/go-proxyproto":     "broker/transport/listener",
 	"go.etcd.io/etcd":                    "cluster/membership/etcd",
 	"go.etcd.io/raft":                    "cluster/replication/raftlog",
-	"google.golang.org/protobuf":         "cluster/replication/raftlog scripting/lua/lualib",
+	"google.golang.org/protobuf":         "cluster/replication/raftlog scripting/lua/lualib broker/mqtt/sparkplug",
 	"github.com/bufbuild/protocompile":   "scripting/lua/lualib",
 	"github.com/santhosh-tekuri":         "scripting/lua/lualib",
 	"go.uber.org/zap":                    "cluster/membership/etcd",

@@ -4,7 +4,7 @@
 # Expected: the cell is 7 with each column type. Sparkplug B allows all of them in a DataSet.
 # Seen: UInt32, Int64 and Double work. With Int16, Int32 or UInt64 the decoder reports the cell as
 # invalid, and returns none of the payload.
-# LuneMQ does not decode Sparkplug payloads, and delivers them unchanged.
+# LuneMQ's own decoder reads all of these types, and subscribers get the payload unchanged.
 set -euo pipefail
 work=$(mktemp -d)
 trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT

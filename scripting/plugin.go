@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/scripting/engine"
 	"github.com/lunemq/lunemq/scripting/lua/authcache"
@@ -76,6 +77,9 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	for _, other := range host.Program().Plugins {
 		if bans, ok := other.(lualib.Bans); ok {
 			libraries.Bans = bans
+		}
+		if births, ok := other.(sparkplug.Births); ok {
+			libraries.Births = births
 		}
 	}
 	libraries.KV = kv

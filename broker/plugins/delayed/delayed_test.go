@@ -2,15 +2,11 @@ package delayed
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,46 +22,8 @@ import (
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 )
 
-// pipes is a network in memory.
-type pipes struct {
-	accepted chan net.Conn
-	closed   chan struct{}
-	once     sync.Once
-}
-
-func (p *pipes) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1883} }
-
-func (p *pipes) Close() error {
-	p.once.Do(func() { close(p.closed) })
-	return nil
-}
-
-func (p *pipes) Accept() (net.Conn, error) {
-	select {
-	case c := <-p.accepted:
-		return c, nil
-	case <-p.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (p *pipes) Dial() (net.Conn, error) {
-	client, server := net.Pipe()
-	p.accepted <- stream{server}
-	return client, nil
-}
-
-// stream gives a pipe the methods of a socket.
-type stream struct{ net.Conn }
-
-func (stream) SetReadBuffer(int) error               { return nil }
-func (stream) SetWriteBuffer(int) error              { return nil }
-func (stream) SyscallConn() (syscall.RawConn, error) { return nil, errors.ErrUnsupported }
-func (stream) CloseRead() error                      { return nil }
-func (s stream) CloseWrite() error                   { return s.Close() }
-
 func start(t *testing.T, o brokertest.Options) *brokertest.Broker {
-	o.Network = &pipes{accepted: make(chan net.Conn), closed: make(chan struct{})}
+	o.Network = brokertest.Pipes()
 	o.Plugins = append(o.Plugins, Plugin())
 	return brokertest.Start(t, o)
 }

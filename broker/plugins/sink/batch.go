@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/broker/spool"
 )
@@ -68,7 +69,10 @@ func (b *batch) send(ctx context.Context) (err error) {
 			continue
 		}
 		x.record = target.Record{ID: x.entry.ID.String(), Arrival: x.entry.Time(), Message: x.entry.Message}
-		if usesHook {
+		if s.config.Decode == "sparkplug" {
+			b.decode(x)
+		}
+		if usesHook && !x.finished {
 			err = b.callHook(ctx, x)
 		}
 		if !x.finished && x.failure == nil {
@@ -88,12 +92,21 @@ func (b *batch) send(ctx context.Context) (err error) {
 	return err
 }
 
+// decode converts the payload of an item. A malformed one is the message's fault, whatever the target would say.
+func (b *batch) decode(x *item) {
+	var err error
+	if x.record.Message, err = b.worker.sink.decodeSparkplug(x.entry.Message, x.entry.Note); err != nil {
+		x.outcome = outcome{finished: true, reason: err.Error()}
+	}
+}
+
 var errNoAnswer = errors.New("no script answered on_sink; it must return true, false or a table of modifiers")
 
 // callHook asks on_sink, and applies its answer. It returns an error if ctx has ended.
 func (b *batch) callHook(ctx context.Context, x *item) error {
 	s, r := b.worker.sink, &x.record
-	v, result := s.onSink(ctx, &hook.Sink{Name: s.config.Name, ID: r.ID, Time: r.Arrival, Message: r.Message})
+	v, result := s.onSink(sparkplug.WithStored(ctx, &sparkplug.Stored{Topic: r.Message.Topic, Excerpt: x.entry.Note}),
+		&hook.Sink{Name: s.config.Name, ID: r.ID, Time: r.Arrival, Message: r.Message})
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()

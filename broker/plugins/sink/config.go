@@ -76,6 +76,15 @@ func (c *Config) ConfigWarnings(report func(key, text, remedy string)) {
 	}
 }
 
+// warnWithoutBirths warns of sinks that could not resolve aliases.
+func warnWithoutBirths(cfg *conf.Result, report func(key, text, remedy string)) {
+	for _, s := range conf.Section[Config](cfg).list() {
+		if aware, exists := cfg.Get("sparkplug.enabled"); exists && s.Decode == "sparkplug" && aware.Value != "on" {
+			report(s.Key("decode"), "the sink "+s.Name+" decodes Sparkplug payloads, but births are not kept, so aliases get no names", "set sparkplug.enabled = on")
+		}
+	}
+}
+
 // warnWithoutScripts warns of sinks that would wait for on_sink for ever.
 func warnWithoutScripts(cfg *conf.Result, report func(key, text, remedy string)) {
 	for _, s := range conf.Section[Config](cfg).list() {

@@ -29,6 +29,7 @@ func (s *sink) settings() map[string]string {
 	all := map[string]string{c.Key("topic"): strings.Join(slices.Sorted(slices.Values(c.Topics)), ","), c.Key("mountpoint"): c.Mountpoint,
 		c.Key("url"): s.driver.Name, c.Key("table"): c.Table, c.Key("measurement"): c.Measurement.String(),
 		c.Key("metric"): c.Metric.String(), c.Key("hook"): fmt.Sprint(c.UsesHook())}
+	all[c.Key("decode")] = c.Decode
 	for _, f := range c.AllFields() {
 		all[f.Setting] = f.Source.String()
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/conf"
@@ -25,17 +26,25 @@ func Plugin(drivers ...target.Driver) broker.Plugin {
 type plugin struct {
 	drivers []target.Driver
 	rows    metric.Rows[Row]
-	host    *broker.Host // for Start and Reload
+	host    *broker.Host     // for Start and Reload
+	births  sparkplug.Births // nil if the program lacks the plugin sparkplug
 
 	mu    sync.Mutex // guards sinks; no other lock is taken while it is held
 	sinks map[string]*sink
 }
 
-func (*plugin) Name() string    { return "sink" }
-func (*plugin) Settings() []any { return []any{&Config{}, conf.CrossCheck(warnWithoutScripts)} }
+func (*plugin) Name() string { return "sink" }
+func (*plugin) Settings() []any {
+	return []any{&Config{}, conf.CrossCheck(warnWithoutScripts), conf.CrossCheck(warnWithoutBirths)}
+}
 
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	p.host = host
+	for _, other := range host.Program().Plugins {
+		if births, ok := other.(sparkplug.Births); ok {
+			p.births = births
+		}
+	}
 	p.rows.Set(p.machineRows)
 	return p.Reload(ctx)
 }
@@ -48,7 +57,7 @@ func (p *plugin) Reload(context.Context) error {
 		if err != nil {
 			return settingError(c, err)
 		}
-		next = append(next, &sink{config: c, driver: d, onSink: p.host.OnSink})
+		next = append(next, &sink{config: c, driver: d, onSink: p.host.OnSink, births: p.births})
 	}
 	for _, s := range p.running() {
 		if !slices.ContainsFunc(next, func(n *sink) bool { return n.config.Name == s.config.Name }) {
@@ -146,7 +155,7 @@ func (s *sink) service() broker.Service {
 	c := s.config
 	return broker.Service{
 		Spools: []spool.Config{{Name: s.spoolName(), MaxBytes: int64(c.MaxBytes), DropOldest: c.WhenFull == "drop_oldest",
-			Mountpoint: c.Mountpoint, Filters: c.Topics}},
+			Mountpoint: c.Mountpoint, Filters: c.Topics, Note: s.noteBirth}},
 		Run: func(ctx context.Context, n *broker.Node) {
 			var comparing sync.WaitGroup
 			if !n.FailedOver() { // a failed-over node has the settings of this machine

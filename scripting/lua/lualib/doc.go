@@ -1,4 +1,4 @@
-// Package lualib provides the libraries for hook scripts: json, cbor, msgpack, protobuf, jsonschema, http,
+// Package lualib provides the libraries for hook scripts: json, cbor, msgpack, protobuf, sparkplug, jsonschema, http,
 // kv, log, bcrypt, crypto, obf, auth_cache, metrics, alarm, timer, vmq_api (also as lunemq) and the databases.
 // Names and arguments are those of
 // VerneMQ's Lua plugin.

@@ -29,7 +29,7 @@ type dryRun struct {
 func (h *Host) DryRun() *Host {
 	h.start()
 	x := &Host{Log: slog.New(slog.DiscardHandler), Cache: h.Cache.Overlay(), Secrets: h.Secrets, Databases: h.Databases,
-		Config: h.Config,
+		Config: h.Config, Births: h.Births,
 		hasher: h.hasher, dryRun: &dryRun{}}
 	x.KV = newKV(h.KV.max, h.KV.clock)
 	x.KV.parent = h.KV

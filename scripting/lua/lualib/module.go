@@ -11,6 +11,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 	"github.com/lunemq/lunemq/scripting/lua/authcache"
 	"github.com/lunemq/lunemq/scripting/lua/luaconv"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
@@ -92,8 +93,9 @@ type Host struct {
 	Cache   *authcache.Cache
 	KV      *KV // nil = empty tables that are never saved
 	Secrets *luaconv.Obfuscation
-	Broker  Broker // nil = vmq_api raises errors
-	Bans    Bans   // nil = vmq_api.ban raises an error
+	Broker  Broker           // nil = vmq_api raises errors
+	Bans    Bans             // nil = vmq_api.ban raises an error
+	Births  sparkplug.Births // nil = sparkplug.decode resolves no alias
 	// Databases has the drivers by the names of their modules. A module without a driver raises an
 	// error when it is used.
 	Databases map[string]Database

@@ -4,6 +4,6 @@ package lualib
 var Modules = []Module{
 	logModule, obfModule, jsonModule, kvModule, cryptoModule, bcryptModule, authCacheModule, apiModule, httpModule,
 	metricsModule, alarmModule, timerModule,
-	cborModule, msgpackModule, protobufModule, jsonschemaModule,
+	cborModule, msgpackModule, protobufModule, sparkplugModule, jsonschemaModule,
 	postgresModule, cockroachModule, mysqlModule, mysql2Module, mongoModule, redisModule, memcachedModule,
 }

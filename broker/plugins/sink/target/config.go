@@ -28,6 +28,7 @@ type Config struct {
 	BatchSize  int            `key:"batch_size" default:"1000" range:"1..10000" unit:"messages" doc:"Maximum number of messages in one write. A batch also ends at about 1 MB."`
 	BatchDelay time.Duration  `key:"batch_delay" default:"100" unit:"ms" range:"0..1min" doc:"How long a message may wait for others to fill its batch."`
 	Timeout    time.Duration  `key:"timeout" default:"30" unit:"s" range:"1..3600" doc:"Time limit for connecting and for one write. The sink then tries again."`
+	Decode     string         `key:"decode" default:"none" enum:"none,sparkplug" doc:"sparkplug: convert Sparkplug B payloads to JSON before fields and on_sink see them. Aliases are resolved if sparkplug.enabled is on. A malformed payload becomes a dead letter."`
 	Hook       bool           `key:"hook" default:"off" doc:"Call the hook on_sink for each message before it is sent. Messages wait while no script answers. The source hook turns this on, too."`
 
 	Fields      map[string]Source `key:"field.FIELD" doc:"Source of a column or field: id, ts, topic, topic.N, client_id, mountpoint, qos, retain, payload, payload.PATH, property.NAME, user_property.NAME, user_properties, hook, or a text in double quotes with sources in braces."`
