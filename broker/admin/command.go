@@ -49,6 +49,9 @@ type Command struct {
 	// Compare, if set, may add findings to the merged table that follow only from the results of all nodes
 	// together. nodes are those that have answered.
 	Compare func(t *Table, nodes []string)
+	// Otherwise is the path of a command that a call means if it lacks the first argument and is valid for that command.
+	// So "queue show" is about a session with client-id=, and about work queues without.
+	Otherwise string
 	// Removed is the reason why the command does not exist any more, with its replacement. Every call returns
 	// it as an error, and lists omit the command.
 	Removed string

@@ -46,6 +46,11 @@ func (r *Registry) Parse(tokens []string) (*Call, error) {
 		}
 		return nil, fmt.Errorf("%w: %s does not take %q%s", ErrUsage, command.Path, word, hint)
 	}
+	if command.Otherwise != "" { // that command does not have the first argument of this one
+		if other, err := r.Parse(append(strings.Fields(command.Otherwise), tokens[n:]...)); err == nil {
+			return other, nil
+		}
+	}
 	c.Words = slices.Clone(rest)
 	if err := c.parse(tokens[n:]); err != nil {
 		return nil, err

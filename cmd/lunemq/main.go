@@ -19,10 +19,12 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/pubsub"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
 	"github.com/lunemq/lunemq/broker/plugins/sink/targets"
+	"github.com/lunemq/lunemq/broker/plugins/sparkplug"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
 	"github.com/lunemq/lunemq/broker/plugins/topicmetric"
 	"github.com/lunemq/lunemq/broker/plugins/users"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
+	"github.com/lunemq/lunemq/broker/plugins/workqueue"
 	"github.com/lunemq/lunemq/cmd"
 	"github.com/lunemq/lunemq/scripting"
 	"github.com/lunemq/lunemq/scripting/databases"
@@ -48,6 +50,8 @@ func plugins() []broker.Plugin {
 		sink.Plugin(targets.All()...),
 		tenant.Plugin(),
 		delayed.Plugin(),
+		workqueue.Plugin(),
+		sparkplug.Plugin(),
 		httppub.Plugin(),
 		httpapi.Plugin(),
 		dashboard.Plugin(),

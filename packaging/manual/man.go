@@ -23,7 +23,7 @@ type manPage struct {
 // manPages are all manual pages. Messages, packages and unit files refer to them by name.
 var manPages = []manPage{
 	{"lunemq.8", "MQTT broker with Lua hooks, SNMP and Graphite", []string{"reference/lunemq.md", "guides/systemd.md", "concepts/sessions.md", "concepts/delivery.md",
-		"reference/limits.md", "guides/http-publish.md", "guides/delayed-publish.md", "concepts/spools.md", "guides/from-vernemq.md", "reference/vernemq-defaults.md", "concepts/versions.md"}},
+		"reference/limits.md", "guides/work-queues.md", "guides/http-publish.md", "guides/delayed-publish.md", "concepts/spools.md", "guides/from-vernemq.md", "reference/vernemq-defaults.md", "concepts/versions.md"}},
 	{"lunemq-admin.8", "administer a running LuneMQ broker", []string{"reference/lunemq-admin.md", "guides/command-line.md", "reference/http-api.md"}},
 	{"lunemq.conf.5", "configuration file of LuneMQ", []string{"reference/settings.md"}},
 	{"lunemq-bench.1", "benchmark an MQTT broker", []string{"guides/benchmark.md"}},
@@ -32,7 +32,7 @@ var manPages = []manPage{
 		"guides/jwt.md", "guides/ldap.md", "guides/bans.md"}},
 	{"lunemq-tls.7", "TLS and client certificates in LuneMQ", []string{"guides/tls.md"}},
 	{"lunemq-hardening.7", "secure a LuneMQ broker, and its firewall ports", []string{"guides/hardening.md", "guides/firewall.md"}},
-	{"lunemq-lua.7", "Lua scripts, hooks and libraries of LuneMQ", []string{"guides/lua.md", "guides/timers.md", "guides/codecs.md", "reference/hooks.md", "reference/lua-api.md"}},
+	{"lunemq-lua.7", "Lua scripts, hooks and libraries of LuneMQ", []string{"guides/lua.md", "guides/timers.md", "guides/codecs.md", "guides/sparkplug.md", "reference/hooks.md", "reference/lua-api.md"}},
 	{"lunemq-webhooks.7", "webhooks of LuneMQ", []string{"guides/webhooks.md", "reference/hooks.md"}},
 	{"lunemq-wasm.7", "WebAssembly plugins for LuneMQ", []string{"guides/webassembly.md"}},
 	{"lunemq-bridge.7", "bridge LuneMQ to other MQTT brokers", []string{"guides/bridges.md"}},

@@ -85,6 +85,8 @@ nav:
       - guides/webhooks.md
       - guides/webassembly.md
       - guides/sinks.md
+      - guides/work-queues.md
+      - guides/sparkplug.md
       - guides/bridges.md
       - guides/http-publish.md
       - guides/delayed-publish.md

@@ -13,10 +13,12 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/ldap"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
+	"github.com/lunemq/lunemq/broker/plugins/sparkplug"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
 	"github.com/lunemq/lunemq/broker/plugins/topicmetric"
 	"github.com/lunemq/lunemq/broker/plugins/users"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
+	"github.com/lunemq/lunemq/broker/plugins/workqueue"
 	"github.com/lunemq/lunemq/scripting"
 	"github.com/lunemq/lunemq/scripting/engine"
 	"github.com/lunemq/lunemq/telemetry/alarm"
@@ -26,7 +28,7 @@ import (
 // program has the plugins with numbers in the MIB. A test of cmd/lunemq checks that none is missing.
 func program() *broker.Program {
 	return &broker.Program{Plugins: []broker.Plugin{acl.Plugin(), passwd.Plugin(), users.Plugin(), scripting.Plugin(), webhook.Plugin(), bridge.Plugin(), delayed.Plugin(),
-		sink.Plugin(),
+		sink.Plugin(), workqueue.Plugin(), sparkplug.Plugin(),
 		jwt.Plugin(), ldap.Plugin(), ban.Plugin(), tenant.Plugin(), topicmetric.Plugin()}}
 }
 

@@ -32,8 +32,9 @@ func (r commands) queueCommands() []admin.Command {
 	yes := admin.Flag{Name: "yes", Short: "y", Kind: admin.FlagBool, Doc: "apply the change instead of only showing it"}
 	return []admin.Command{
 		{
-			Path: "queue show", Confine: admin.ConfineFlag("mountpoint"), Doc: "Show the messages of a session\n\nMessages in flight come first, then the queue in order.",
-			Args: []admin.Arg{id}, Flags: append(slices.Clone(flags), limit, after), Columns: messageColumns,
+			Path: "queue show", Confine: admin.ConfineFlag("mountpoint"), Doc: "Show the messages of a session\n\nMessages in flight come first, then the queue in order. Without client-id it shows the work\nqueues, as queue list does.",
+			Otherwise: "queue list",
+			Args:      []admin.Arg{id}, Flags: append(slices.Clone(flags), limit, after), Columns: messageColumns,
 			Scope: admin.ScopeAny,
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
 				return r.queueShow(ctx, c, messageColumns, describe)

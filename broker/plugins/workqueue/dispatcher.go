@@ -1,0 +1,423 @@
+package workqueue
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/spool"
+)
+
+const (
+	// A dispatcher reads this far ahead, and leases no more bytes in one take.
+	pageEntries, pageBytes = 256, 1 << 20
+	// It leases no new jobs while this many wait for another attempt, since those are in memory.
+	maxReturned, maxReturnedBytes = 10_000, 64 << 20
+	// It leases nothing while this many finished jobs wait for their removal. That stops a machine that is cut off.
+	maxUnremoved = 4096
+	// minSkipDelay is the least time before a subscriber is offered a job again that it could not receive.
+	minSkipDelay = time.Second
+)
+
+// job is an entry of the spool that has been leased, and is not finished.
+type job struct {
+	entry    spool.Entry
+	failures int
+
+	pool, serial, subscriber uint64 // of the lease; pool is 0 without one
+
+	notBefore time.Time
+	// avoid has the subscribers that must not get it, each with the time at which that ends; zero = never.
+	avoid map[uint64]time.Time
+}
+
+// dispatcher leases the jobs of one node's spool. Safe for concurrent use.
+type dispatcher struct {
+	queue *queue
+	node  string
+	wake  chan struct{} // for run
+	// inProgress is the number of leased jobs. Metrics read it without waiting for the disk.
+	inProgress atomic.Int64
+
+	mu       sync.Mutex   // held while the spool is read
+	spool    *spool.Spool // nil while run does not run
+	version  uint64
+	changed  chan struct{} // closed when version changes; nil if no call waits
+	cursor   uint64        // number of the last entry that was read
+	removed  uint64        // no job is at or below this number
+	fresh    []spool.Entry // read, and never leased
+	jobs     map[uint64]*job
+	returned []*job               // the jobs without a lease, in the order of their return
+	pools    map[uint64]time.Time // when each has last called
+	due      time.Time            // the next end of a delay; zero = none
+
+	// finished and rejected wait for their removal, which includes a commit that is under way.
+	finished []spool.Entry
+	rejected []spool.Rejected
+	failing  bool // the last removal has failed
+}
+
+func newDispatcher(q *queue, node string) *dispatcher {
+	return &dispatcher{queue: q, node: node, wake: make(chan struct{}, 1), version: rand.Uint64()>>1 + 1,
+		jobs: map[uint64]*job{}, pools: map[uint64]time.Time{}}
+}
+
+// run serves the jobs of s until ctx ends. The leases stay for the next call.
+func (d *dispatcher) run(ctx context.Context, s *spool.Spool) {
+	d.mu.Lock()
+	d.spool = s
+	d.offerLocked()
+	d.mu.Unlock()
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for newest := uint64(0); s.Wait(ctx, newest) == nil; {
+			_, newest = s.Span()
+			d.mu.Lock()
+			d.offerLocked()
+			d.mu.Unlock()
+		}
+	})
+	for ctx.Err() == nil {
+		if !d.remove(s) {
+			sleep(ctx, retryPause)
+			continue
+		}
+		select {
+		case <-d.wake:
+		case <-at(d.expire(time.Now())):
+		case <-ctx.Done():
+		}
+	}
+	watching.Wait()
+	d.mu.Lock()
+	d.spool = nil
+	d.offerLocked()
+	d.mu.Unlock()
+	d.remove(s)
+}
+
+// offerLocked ends the calls of wait.
+func (d *dispatcher) offerLocked() {
+	if d.version++; d.changed != nil {
+		close(d.changed)
+		d.changed = nil
+	}
+}
+
+// remove removes the finished jobs from the spool in one commit, and reports whether that has succeeded.
+func (d *dispatcher) remove(s *spool.Spool) bool {
+	d.mu.Lock()
+	finished, rejected := d.finished, d.rejected // others only append
+	d.mu.Unlock()
+	if len(finished)+len(rejected) == 0 {
+		return true
+	}
+	letters, err := s.Remove(finished, rejected)
+	d.mu.Lock()
+	defer d.unlock()
+	if err != nil {
+		if !d.failing {
+			d.queue.log.Warn("a work queue cannot remove finished jobs; it gives out no more until it can", "queue", d.queue.name, "node", d.node, "err", err)
+		}
+		d.failing = true
+		return false
+	}
+	if d.stalledLocked() {
+		d.offerLocked()
+	}
+	d.queue.counts.rejected.Add(int64(letters))
+	d.finished, d.rejected, d.failing = slices.Clone(d.finished[len(finished):]), slices.Clone(d.rejected[len(rejected):]), false
+	return true
+}
+
+func (d *dispatcher) stalledLocked() bool {
+	return d.failing || len(d.finished)+len(d.rejected) >= maxUnremoved
+}
+
+// expire ends the leases of silent pools, and the delays that are over. It returns when it must be called again.
+func (d *dispatcher) expire(now time.Time) (next time.Time) {
+	d.mu.Lock()
+	defer d.unlock()
+	for pool, seen := range d.pools {
+		if end := seen.Add(leaseTime); end.After(now) {
+			next = earliest(next, end)
+			continue
+		}
+		delete(d.pools, pool)
+		d.releaseLocked(func(j *job) bool { return j.pool == pool })
+	}
+	if !d.due.IsZero() && !d.due.After(now) {
+		d.due = time.Time{}
+		for _, j := range d.returned {
+			for _, end := range append(slices.Collect(maps.Values(j.avoid)), j.notBefore) {
+				if end.After(now) {
+					d.due = earliest(d.due, end)
+				}
+			}
+		}
+		d.offerLocked()
+	}
+	if !d.due.IsZero() {
+		next = earliest(next, d.due)
+	}
+	return next
+}
+
+// releaseLocked ends some leases without counting an attempt.
+func (d *dispatcher) releaseLocked(match func(*job) bool) {
+	var numbers []uint64
+	for number, j := range d.jobs {
+		if j.pool != 0 && match(j) {
+			numbers = append(numbers, number)
+		}
+	}
+	slices.Sort(numbers)
+	for _, number := range numbers {
+		d.returnLocked(d.jobs[number])
+	}
+}
+
+func (d *dispatcher) returnLocked(j *job) {
+	j.pool, d.returned = 0, append(d.returned, j)
+	d.offerLocked()
+}
+
+// serve answers a call of a pool.
+func (d *dispatcher) serve(ctx context.Context, r *request) (*answer, error) {
+	settings, now := d.queue.settings.Load(), time.Now()
+	d.mu.Lock()
+	defer d.unlock()
+	switch {
+	case r.Wait == nil && r.Take == nil && r.Report == nil:
+		return &answer{Definition: settings.definition}, nil
+	case d.spool == nil:
+		return nil, errStopped
+	case r.Report == nil && r.Definition != settings.definition:
+		return nil, errDiffers
+	case r.Wait != nil:
+		d.waitLocked(ctx, *r.Wait)
+		return &answer{Version: d.version}, nil
+	}
+	if _, known := d.pools[r.Pool]; !known {
+		signal(d.wake)
+	}
+	d.pools[r.Pool] = now
+	d.forgetRemovedLocked()
+	if r.Take != nil {
+		return d.takeLocked(now, settings, r.Pool, r.Take)
+	}
+	for _, x := range r.Report.Results {
+		d.settleLocked(now, settings, r.Pool, x)
+	}
+	if r.Report.Settled != 0 {
+		slices.Sort(r.Report.Held)
+		d.releaseLocked(func(j *job) bool {
+			_, held := slices.BinarySearch(r.Report.Held, j.entry.Number)
+			return j.pool == r.Pool && j.serial <= r.Report.Settled && !held
+		})
+	}
+	return &answer{}, nil
+}
+
+// waitLocked waits without the lock until the version differs from the given one, for longPoll at most.
+func (d *dispatcher) waitLocked(ctx context.Context, version uint64) {
+	if d.version != version {
+		return
+	}
+	if d.changed == nil {
+		d.changed = make(chan struct{})
+	}
+	changed := d.changed
+	d.mu.Unlock()
+	defer d.mu.Lock()
+	select {
+	case <-changed:
+	case <-time.After(longPoll):
+	case <-ctx.Done():
+	}
+}
+
+// forgetRemovedLocked forgets the jobs that were purged, dropped from a full spool, or moved to another node.
+func (d *dispatcher) forgetRemovedLocked() {
+	removed, _ := d.spool.Span()
+	if removed == d.removed {
+		return
+	}
+	d.removed = removed
+	maps.DeleteFunc(d.jobs, func(number uint64, _ *job) bool { return number <= removed })
+	d.returned = slices.DeleteFunc(d.returned, func(j *job) bool { return j.entry.Number <= removed })
+	for len(d.fresh) > 0 && d.fresh[0].Number <= removed {
+		d.fresh = d.fresh[1:]
+	}
+}
+
+// settleLocked applies the result of an attempt.
+func (d *dispatcher) settleLocked(now time.Time, settings *active, pool uint64, x result) {
+	j := d.jobs[x.Number]
+	switch {
+	case j == nil:
+		return
+	case x.Outcome == completed: // even after the end of its lease
+		d.queue.counts.completed.Add(1)
+		d.finishLocked(j, "")
+		return
+	case j.pool != pool || j.serial != x.Serial:
+		return
+	case x.Outcome == expired:
+		d.queue.counts.expired.Add(1)
+		d.finishLocked(j, "")
+		return
+	}
+	_, again := j.avoid[j.subscriber]
+	if j.avoid == nil && (x.Outcome == skipped || x.Outcome == timedOut) {
+		j.avoid = map[uint64]time.Time{}
+	}
+	switch x.Outcome {
+	case refused:
+		j.notBefore = now.Add(settings.RetryDelay)
+		d.due = earliest(d.due, j.notBefore)
+	case skipped:
+		j.avoid[j.subscriber] = now.Add(max(settings.RetryDelay, minSkipDelay))
+		d.due = earliest(d.due, j.avoid[j.subscriber])
+	case timedOut:
+		j.avoid[j.subscriber] = time.Time{}
+	}
+	signal(d.wake)
+	// The first skip by each subscriber is free, so that a few of them cannot use up the attempts before a suitable
+	// one has had its turn.
+	if x.Outcome != unsent && (x.Outcome != skipped || again || len(j.avoid) > pageEntries) {
+		d.queue.counts.failed.Add(1)
+		if j.failures++; j.failures >= settings.MaxAttempts {
+			d.finishLocked(j, fmt.Sprintf("attempt %d of %d failed: %s", j.failures, settings.MaxAttempts, x.Reason))
+			return
+		}
+	}
+	d.returnLocked(j)
+}
+
+// finishLocked has a job removed. With a reason it becomes a dead letter.
+func (d *dispatcher) finishLocked(j *job, reason string) {
+	if delete(d.jobs, j.entry.Number); j.pool == 0 {
+		d.returned = slices.DeleteFunc(d.returned, func(x *job) bool { return x == j })
+		d.offerLocked() // there may be room for new jobs
+	}
+	d.discardLocked(j.entry, reason)
+}
+
+func (d *dispatcher) discardLocked(e spool.Entry, reason string) {
+	if reason == "" {
+		d.finished = append(d.finished, e)
+	} else {
+		d.rejected = append(d.rejected, spool.Rejected{Entry: e, Reason: reason})
+	}
+	signal(d.wake)
+}
+
+// discardsLocked has an entry removed if no subscriber may get it, and reports whether it is so.
+func (d *dispatcher) discardsLocked(now time.Time, settings *active, e spool.Entry) bool {
+	switch {
+	case e.Message.Expired(now):
+		d.queue.counts.expired.Add(1)
+		d.discardLocked(e, "")
+	case !settings.selects(e.Message): // the subscribers are authorized for the present topics only
+		d.discardLocked(e, "it does not match the present topics and mountpoint of the queue")
+	default:
+		return false
+	}
+	return true
+}
+
+// takeLocked leases jobs: first those that were returned, then new ones.
+func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t *take) (*answer, error) {
+	a := &answer{Version: d.version}
+	if d.stalledLocked() {
+		return a, nil
+	}
+	wants, room, bytes := slices.Clone(t.Wants), 0, 0
+	for _, w := range wants {
+		room += w.Room
+	}
+	open := func() bool { return room > 0 && bytes < pageBytes }
+	lease := func(j *job) bool {
+		last := j.failures > 0 && j.failures+1 >= settings.MaxAttempts
+		w := choose(now, wants, j, last)
+		if w == nil {
+			return false
+		}
+		w.Room, w.Load, w.Repeats, w.Last = w.Room-1, w.Load+1, w.Repeats || j.failures > 0, w.Last || last
+		room, bytes = room-1, bytes+j.entry.Message.Size()
+		j.pool, j.serial, j.subscriber, d.jobs[j.entry.Number] = pool, t.Serial, w.Subscriber, j
+		a.Grants, a.entries = append(a.Grants, grant{w.Subscriber, j.failures + 1, last}), append(a.entries, j.entry)
+		return true
+	}
+	waitingBytes := 0
+	d.returned = slices.DeleteFunc(d.returned, func(j *job) bool {
+		if open() && !j.notBefore.After(now) {
+			if d.discardsLocked(now, settings, j.entry) {
+				delete(d.jobs, j.entry.Number)
+				return true
+			}
+			if lease(j) {
+				return true
+			}
+			a.Withheld = true
+		}
+		waitingBytes += j.entry.Message.Size()
+		return false
+	})
+	if len(d.returned) >= maxReturned || waitingBytes >= maxReturnedBytes {
+		a.More, a.Withheld = !open(), true
+		return a, nil
+	}
+	read := false
+	for open() {
+		if len(d.fresh) == 0 && read {
+			break
+		}
+		if len(d.fresh) == 0 {
+			var err error
+			if d.fresh, err = d.spool.Read(d.cursor, pageEntries, pageBytes); err != nil {
+				return nil, err // the next heartbeat of the pool ends the leases above
+			}
+			if read = true; len(d.fresh) == 0 {
+				return a, nil
+			}
+			d.cursor = d.fresh[len(d.fresh)-1].Number
+		}
+		e := d.fresh[0]
+		if d.fresh[0], d.fresh = (spool.Entry{}), d.fresh[1:]; !d.discardsLocked(now, settings, e) {
+			lease(&job{entry: e}) // any subscriber with room can have it
+		}
+	}
+	_, newest := d.spool.Span()
+	a.More = len(d.fresh) > 0 || newest > d.cursor || !open() && len(d.returned) > 0
+	return a, nil
+}
+
+// choose returns the subscriber with the fewest jobs that can have j, or nil.
+//
+// A job that kills its worker takes the worker's other jobs with it, and they would all return together until all are
+// dead letters. So for its last attempt a job does not share a subscriber with another one that has failed before.
+func choose(now time.Time, wants []want, j *job, last bool) (best *want) {
+	for i := range wants {
+		w := &wants[i]
+		end, avoided := j.avoid[w.Subscriber]
+		switch {
+		case w.Room <= 0, avoided && (end.IsZero() || end.After(now)), last && w.Repeats, j.failures > 0 && w.Last:
+		case best == nil || w.Load < best.Load:
+			best = w
+		}
+	}
+	return best
+}
+
+// unlock updates inProgress, and releases the lock.
+func (d *dispatcher) unlock() {
+	d.inProgress.Store(int64(len(d.jobs) - len(d.returned)))
+	d.mu.Unlock()
+}

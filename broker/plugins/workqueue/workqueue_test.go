@@ -1,0 +1,294 @@
+package workqueue
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/store/pebblestore"
+)
+
+// rig is a broker with the queue q for jobs/+, in simulated time.
+type rig struct {
+	*brokertest.Broker
+	t         *testing.T
+	plugin    *plugin
+	publisher *brokertest.Client
+}
+
+func start(t *testing.T, o brokertest.Options) *rig {
+	r := &rig{t: t, plugin: Plugin().(*plugin)}
+	if o.ACL == "" {
+		o.ACL = "topic #\ntopic read $queue/#\n"
+	}
+	o.Network, o.Plugins, o.Set = brokertest.Pipes(), []broker.Plugin{r.plugin}, append([]string{"queue.q.topic=jobs/+"}, o.Set...)
+	r.Broker = brokertest.Start(t, o)
+	r.publisher, _ = r.Connect(packet.Connect{ClientID: "publisher", CleanStart: true})
+	return r
+}
+
+func simulate(t *testing.T, set string, f func(r *rig)) {
+	synctest.Test(t, func(t *testing.T) { f(start(t, brokertest.Options{Set: strings.Fields(set)})) })
+}
+
+func (r *rig) publish(payloads string) {
+	r.t.Helper()
+	for payload := range strings.FieldsSeq(payloads) {
+		if code := r.publisher.Publish(packet.Publish{Topic: "jobs/x", Payload: []byte(payload), QoS: 1, PacketID: 1}); code != mqtt.Success {
+			r.t.Fatalf("PUBACK has %v", code)
+		}
+	}
+}
+
+func (r *rig) worker(c packet.Connect, qos mqtt.QoS) *brokertest.Client {
+	r.t.Helper()
+	w, _ := r.Connect(c)
+	if codes := w.Subscribe(qos, "$queue/q"); codes[0] != mqtt.ReasonCode(min(qos, 1)) {
+		r.t.Fatalf("SUBACK has %v", codes)
+	}
+	return w
+}
+
+func named(id string) packet.Connect { return packet.Connect{ClientID: id, CleanStart: true} }
+
+// receive checks the next jobs of a worker, and that no other follows at once. It does not acknowledge them.
+func (r *rig) receive(w *brokertest.Client, payloads string) (jobs []*packet.Publish) {
+	r.t.Helper()
+	for want := range strings.FieldsSeq(payloads) {
+		m := brokertest.Next[*packet.Publish](w)
+		if jobs = append(jobs, m); string(m.Payload) != want || m.Topic != "jobs/x" {
+			r.t.Fatalf("got %s at %s, want %s of %s", m.Payload, m.Topic, want, payloads)
+		}
+	}
+	synctest.Wait()
+	w.Quiet()
+	return jobs
+}
+
+func ack(w *brokertest.Client, code mqtt.ReasonCode, jobs ...*packet.Publish) {
+	for _, m := range jobs {
+		w.Send(&packet.Puback{Ack: packet.Ack{PacketID: m.PacketID, Code: code}})
+	}
+}
+
+func (r *rig) counts(want Row) {
+	r.t.Helper()
+	<-time.After(100 * time.Millisecond)
+	if want.Name = "q"; r.plugin.machineRows()[0] != want {
+		r.t.Errorf("got  %+v\nwant %+v", r.plugin.machineRows()[0], want)
+	}
+}
+
+func (r *rig) says(command, want string) {
+	r.t.Helper()
+	<-time.After(100 * time.Millisecond)
+	if got := r.Admin(command); !strings.Contains(got, want) {
+		r.t.Errorf("%s lacks %q:\n%s", command, want, got)
+	}
+}
+
+func TestJobsWaitAndGoToOneSubscriberEach(t *testing.T) {
+	simulate(t, "queue.q.prefetch=2", func(r *rig) {
+		r.publish("1 2 3 4 5")
+		r.counts(Row{Waiting: 5})
+		a := r.worker(packet.Connect{Version: mqtt.V311, ClientID: "a"}, 2)
+		first := r.receive(a, "1 2")
+		b := r.worker(named("b"), 1)
+		second := r.receive(b, "3 4")
+		r.counts(Row{Subscribers: 2, Waiting: 1, InProgress: 4})
+		ack(a, 0, first[1])
+		r.receive(a, "5")
+		a.Close()
+		ack(b, 0, second...)
+		again := r.receive(b, "1 5")
+		if p, _ := packet.DecodeProperties(again[0].Properties); len(p.UserProperties) != 3 || p.UserProperties[2] != (mqtt.UserProperty{Key: "attempt", Value: "2"}) {
+			t.Errorf("got %+v", p)
+		}
+		a, _ = r.Connect(packet.Connect{Version: mqtt.V311, ClientID: "a"}) // its session has the subscription, and no job
+		r.publish("6")
+		ack(a, 0, r.receive(a, "6")...)
+		ack(b, 0, again...)
+		r.counts(Row{Subscribers: 2, Completed: 6, Failed: 2})
+		r.publish("7 8")
+		r.receive(b, "7")
+		r.receive(a, "8")
+		r.says("queue show", "jobs/+")
+		r.says("queue show client-id=nobody", "not found")
+		r.says("queue list name=other", "no work queue")
+	})
+}
+
+func TestQoS0AndExpiry(t *testing.T) {
+	simulate(t, "queue.q.prefetch=1", func(r *rig) {
+		r.publisher.Publish(packet.Publish{Topic: "jobs/x", Payload: []byte("old"), HasMessageExpiry: true, MessageExpiry: 5})
+		r.publish("1 2 3")
+		<-time.After(time.Minute)
+		r.receive(r.worker(named("w"), 0), "1 2 3")
+		r.counts(Row{Subscribers: 1, Completed: 3, Expired: 1})
+	})
+}
+
+func TestAJobThatKillsWorkersBecomesTheOnlyDeadLetter(t *testing.T) {
+	simulate(t, "queue.q.max_attempts=3", func(r *rig) {
+		r.publish("poison 1 2")
+		for _, want := range []string{"poison 1 2", "poison 1 2", "poison"} {
+			w := r.worker(named("w"), 1)
+			r.receive(w, want)
+			w.Close()
+			synctest.Wait()
+		}
+		w := r.worker(named("w"), 1)
+		ack(w, 0, r.receive(w, "1")...)
+		ack(w, 0, r.receive(w, "2")...)
+		r.counts(Row{Subscribers: 1, Completed: 2, Failed: 7, Rejected: 1})
+		r.says("spool list name=queue.q.rejected", `attempt 3 of 3 failed: client "w" disconnected`)
+		r.says("queue retry name=q", "1")
+		r.receive(w, "poison")
+		r.says("queue purge name=q", "1")
+		w.Close()
+		r.receive(r.worker(named("next"), 1), "")
+		r.counts(Row{Subscribers: 1, Completed: 2, Failed: 7, Rejected: 1})
+	})
+}
+
+func TestRefusedJobsWaitWithoutBlockingOthers(t *testing.T) {
+	simulate(t, "queue.q.max_attempts=2 queue.q.prefetch=1", func(r *rig) {
+		r.publish("bad good")
+		w := r.worker(named("w"), 1)
+		ack(w, mqtt.UnspecifiedError, r.receive(w, "bad")...)
+		began := time.Now()
+		ack(w, 0, r.receive(w, "good")...)
+		if ack(w, mqtt.UnspecifiedError, r.receive(w, "bad")...); time.Since(began) != time.Second {
+			t.Errorf("offered again after %v", time.Since(began))
+		}
+		r.says("spool list name=queue.q.rejected", "reason code 0x80")
+		r.says("queue purge name=q --dead-letters", "1")
+	})
+}
+
+func TestJobsThatASubscriberCannotReceive(t *testing.T) {
+	simulate(t, "", func(r *rig) {
+		large := strings.Repeat("x", 300)
+		small := r.worker(packet.Connect{ClientID: "small", MaximumPacketSize: 200}, 1)
+		r.publish(large + " 1")
+		ack(small, 0, r.receive(small, "1")...)
+		other := r.worker(named("other"), 1)
+		ack(other, 0, r.receive(other, large)...)
+		other.Close()
+		r.counts(Row{Subscribers: 1, Completed: 2})
+		r.publish(large)
+		<-time.After(10 * time.Second)
+		r.says("spool list name=queue.q.rejected", `client "small" cannot receive it`)
+	})
+}
+
+func TestAStuckJobKeepsNoOtherInTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		open := func() *rig {
+			st, err := pebblestore.Open("store", pebblestore.Options{FS: disk})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return start(t, brokertest.Options{Store: st, Set: []string{"queue.q.ack_timeout=60", "queue.q.max_bytes=2kB"}})
+		}
+		r := open()
+		r.publish("stuck")
+		w := r.worker(named("w"), 1)
+		r.receive(w, "stuck")
+		for i := range 50 { // more than max_bytes
+			r.publish(fmt.Sprint(i))
+			ack(w, 0, r.receive(w, fmt.Sprint(i))...)
+		}
+		r.counts(Row{Subscribers: 1, InProgress: 1, Completed: 50})
+		r.Stop()
+		r = open()
+		w = r.worker(named("w"), 1)
+		late := r.receive(w, "stuck")
+		<-time.After(70 * time.Second)
+		r.receive(w, "")
+		r.receive(r.worker(named("other"), 1), "stuck")
+		ack(w, 0, late...)
+		r.counts(Row{Subscribers: 2, Completed: 1, Failed: 1})
+	})
+}
+
+func TestSubscribeErrors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, brokertest.Options{ACL: "topic jobs/#\ntopic read $queue/q\ntopic read $queue/secret\n",
+			Set: []string{"queue.secret.topic=secret/+", "queue.unlisted.topic=jobs/a", "queue.foreign.topic=jobs/+", "queue.foreign.mountpoint=m"}})
+		w, _ := r.Connect(named("w"))
+		got := w.Subscribe(1, "$queue/q/jobs/+", "$queue/q/jobs/a", "$queue/none", "$queue/foreign", "$share/g/$queue/q", "$queue/secret", "$queue/unlisted")
+		if !slices.Equal(got, []mqtt.ReasonCode{1, 0x8F, 0x8F, 0x8F, 0x8F, 0x87, 0x87}) {
+			t.Errorf("got %v", got)
+		}
+		r.says("explain subscribe client-id=w topic=$queue/none", `no work queue named "none"`)
+		r.says("explain subscribe client-id=w topic=$queue/secret", "secret/+")
+	})
+}
+
+func TestReload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, brokertest.Options{ACL: "topic jobs/#\ntopic write secret/#\ntopic read $queue/q\n", Set: []string{"queue.q.prefetch=1"}})
+		r.publish("1 2 3")
+		w := r.worker(named("w"), 1)
+		held := r.receive(w, "1")
+		r.Set("queue.q.prefetch=2")
+		ack(w, 0, append(held, r.receive(w, "2")...)...)
+		ack(w, 0, r.receive(w, "3")...)
+		r.counts(Row{Subscribers: 1, Completed: 3})
+
+		r.Set("queue.q.topic=secret/+")
+		r.publisher.Publish(packet.Publish{Topic: "secret/x", QoS: 1, PacketID: 1})
+		w.Silent(5 * time.Second)
+		r.Set("queue.q.topic=jobs/+")
+		r.publish("4")
+		r.receive(r.worker(named("next"), 1), "4")
+		r.says("spool list name=queue.q.rejected", "does not match")
+	})
+}
+
+// TestLeasesOfOtherNodes plays a pool whose answers are lost, and that then falls silent.
+func TestLeasesOfOtherNodes(t *testing.T) {
+	simulate(t, "queue.q.max_attempts=1", func(r *rig) {
+		r.publish("1 2 3")
+		q := r.plugin.find("q")
+		d := q.part(r.Node).dispatcher
+		call := func(x request) *answer {
+			x.Pool, x.Definition = 7, q.settings.Load().definition
+			a, err := d.serve(r.t.Context(), &x)
+			if err != nil {
+				r.t.Fatal(err)
+			}
+			return a
+		}
+		synctest.Wait()
+		if _, err := d.serve(r.t.Context(), &request{Pool: 7, Definition: "other", Take: &take{1, []want{{Room: 1}}}}); err != errDiffers {
+			t.Errorf("got %v", err)
+		}
+		held := call(request{Take: &take{1, []want{{Room: 1}}}}).entries[0].Number
+		call(request{Take: &take{2, []want{{Room: 1}}}}) // lost
+		call(request{Take: &take{3, []want{{Room: 1}}}}) // under way
+		w := r.worker(named("w"), 1)
+		r.receive(w, "")
+		call(request{Report: &report{Settled: 2, Held: []uint64{held}}})
+		began := time.Now()
+		r.receive(w, "2")
+		w.Silent(leaseTime - time.Second)
+		if r.receive(w, "1 3"); time.Since(began) != leaseTime {
+			t.Errorf("the leases ended after %v", time.Since(began))
+		}
+		call(request{Report: &report{Results: []result{{Number: held, Serial: 1, Outcome: abandoned}}}})
+		<-time.After(time.Minute)
+		r.counts(Row{Subscribers: 1, InProgress: 3})
+	})
+}
