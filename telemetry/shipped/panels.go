@@ -67,6 +67,7 @@ var areas = map[string]string{
 	"9": "Balance", "10": "Cluster", "11": "Bridges", "12": "Webhooks", "13": "Scripts", "14": "Listeners", "15": "Exporters", "16": "Alarms", "17": "Limits",
 	"21": "Shared records", "22": "Tenants", "23": "Users", "24": "JWT", "25": "LDAP", "26": "Bans", "27": "Spools", "28": "Delayed messages",
 	"29": "Sinks", "30": "Custom metrics",
+	"32": "Work queues", "33": "Sparkplug",
 }
 
 // panels returns the chosen panels, and for each area, kind and unit one with the other

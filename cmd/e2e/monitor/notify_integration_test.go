@@ -24,6 +24,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
+	"github.com/lunemq/lunemq/broker/plugins/workqueue"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
@@ -262,7 +263,7 @@ func TestIntegration_Notifications(t *testing.T) {
 	by := causes(x)
 	names := slices.DeleteFunc(telemetrytest.Alarms(), func(a alarm.Name) bool {
 		n := a.Entry().Number // those of the cluster are raised in its own tests
-		return a == alarm.StoreFailing || n >= 40 && n < 60
+		return a == alarm.StoreFailing || a == workqueue.AlarmDiffers || n >= 40 && n < 60
 	})
 	for _, name := range append(names, alarm.StoreFailing) {
 		do, ok := by[name]
