@@ -87,6 +87,18 @@ func (l *feedings) find(filter string) *feeding {
 	return nil
 }
 
+// bytes estimates the memory of the messages that are not sent yet. A reader may have read as much again. l may be nil.
+func (l *feedings) bytes() (n int) {
+	if l != nil {
+		for _, f := range l.active {
+			for _, o := range f.waiting {
+				n += 2 * o.message.Message.Size()
+			}
+		}
+	}
+	return n
+}
+
 // finish reports the result of a message to its reader.
 func (l *feedings) finish(f *feeding, m FeedMessage, r FeedResult) {
 	f.reader.Done(m, r)
@@ -155,6 +167,9 @@ func (o *openedFeeds) closeUnused() {
 	}
 }
 
+// errOldNodes refuses a subscription whose position some replica might be unable to read.
+var errOldNodes = &FeedError{mqtt.ImplementationSpecificError, "this subscription is not available until all nodes of the cluster are upgraded"}
+
 // openFeeds opens readers for the new subscriptions to feeds among the topics of q, and refuses those that fail. Called on a
 // worker, without the lock.
 func (c *Conn) openFeeds(q *hook.Subscribe) openedFeeds {
@@ -174,7 +189,10 @@ func (c *Conn) openFeeds(q *hook.Subscribe) openedFeeds {
 			continue
 		}
 		sub.QoS = min(sub.QoS, mqtt.AtLeastOnce)
-		r, err := feed.Open(ctx, &FeedRequest{Client: c.info, Subscription: sub, Properties: q.Properties.User})
+		r, err := FeedReader(nil), error(errOldNodes)
+		if k := c.srv.Registry.Coordinator; k == nil || k.ReadsPositions() {
+			r, err = feed.Open(ctx, &FeedRequest{Client: c.info, Subscription: sub, Properties: q.Properties.User})
+		}
 		if err != nil {
 			v := feedRefusal(err)
 			t.Code, o.errs[t.Filter], o.reason = v.SubscribeCode(), err, cmp.Or(o.reason, v.ReasonString)

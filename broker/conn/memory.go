@@ -253,7 +253,7 @@ func connectionMemory(cl *registry.Client, now time.Time) (c *Conn, bytes int, s
 	if c == nil {
 		return nil, 0, false
 	}
-	bytes = max(c.m.Held(), c.m.Pending()) + c.m.NameBytes() + cl.ConnectionMemory()
+	bytes = max(c.m.Held(), c.m.Pending()) + c.m.NameBytes() + cl.ConnectionMemory() + c.feedings().bytes()
 	if c.pending != nil && c.pending.jobs != nil {
 		for i := range c.pending.jobs.list {
 			bytes += itemBytes + len(c.pending.jobs.list[i].sub.Filter)
