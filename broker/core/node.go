@@ -92,6 +92,12 @@ func (n *Node) Schedule(name string) *spool.Schedule {
 	return s
 }
 
+// Log is Spool for a log.
+func (n *Node) Log(name string) *spool.Log { return n.spools.Log(name) }
+
+// Logs returns the logs of this node that are configured or stored, by name.
+func (n *Node) Logs() []*spool.Log { return n.spools.Logs() }
+
 // Publish routes m on this node as a trusted publisher: limits apply, but no ACL and no hook. The caller sets
 // m.Mountpoint and m.Publisher, and must not change m afterwards. Messages of one goroutine keep their order.
 //
@@ -252,6 +258,13 @@ func (n *Node) tapLocked() error {
 			taps = append(taps, router.Tap{Mountpoint: c.Mountpoint, Filters: c.Filters, Accept: c.Accept, To: s})
 		}
 		interceptors = append(interceptors, x.Interceptors...)
+		for _, c := range x.Logs {
+			s, err := n.spools.ConfigureLog(&c)
+			if err != nil {
+				return err
+			}
+			taps = append(taps, router.Tap{Mountpoint: c.Mountpoint, Filters: c.Filters, To: s})
+		}
 		for _, o := range x.Observers {
 			taps = append(taps, router.Tap{Mountpoint: o.Mountpoint, Filters: []string{o.Filter}, Observe: o.Observe})
 		}

@@ -16,10 +16,11 @@ import (
 // Service is work that a plugin does for each node that runs on this machine: the machine's own node, and each node
 // that has failed over to it.
 type Service struct {
-	// Spools and Schedules are fed on each node from before its first publish, until the service is removed or the node
-	// has disconnected its last client. That does not depend on Run.
+	// Spools, Schedules and Logs are fed on each node from before its first publish, until the service is removed or the
+	// node has disconnected its last client. That does not depend on Run.
 	Spools    []spool.Config
 	Schedules []spool.ScheduleConfig
+	Logs      []spool.LogConfig
 	// Observers and Interceptors are called for as long as the spools are fed.
 	Observers    []Observer
 	Interceptors []router.Interceptor
@@ -44,13 +45,16 @@ type Observer struct {
 	Observe func(now time.Time, topic string, payload []byte)
 }
 
-// names returns the names of the service's spools and schedules.
+// names returns the names of the service's spools, schedules and logs.
 func (s *Service) names() (list []string) {
 	for i := range s.Spools {
 		list = append(list, s.Spools[i].Name)
 	}
 	for i := range s.Schedules {
 		list = append(list, s.Schedules[i].Name)
+	}
+	for i := range s.Logs {
+		list = append(list, s.Logs[i].Name)
 	}
 	return list
 }
@@ -114,6 +118,11 @@ func (s *Services) checkLocked(owner, name string, x *Service) error {
 	}
 	for i := range x.Schedules {
 		if err := x.Schedules[i].Check(); err != nil {
+			return err
+		}
+	}
+	for i := range x.Logs {
+		if err := x.Logs[i].Check(); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
-// Package spool keeps backlogs of messages in a node's store, for sinks, bridges and delayed messages.
+// Package spool keeps backlogs of messages in a node's store, for sinks, bridges, streams and delayed messages.
 //
-// A Spool is a queue without a client, and a Schedule is one that is ordered by due time. A message is appended in the
+// A Spool is a queue without a client, and a Schedule is one that is ordered by due time. A Log is a history for many
+// readers, whose partitions are stored like spools with the name NAME@ID. A message is appended in the
 // batch of its publisher, so its acknowledgement covers the entry, and in a cluster the entry is replicated and fails
 // over with the node. Entries are not kept in memory. Plugins get their spools from broker.Host.SetService.
 //
@@ -25,5 +26,5 @@
 // In this order: Set.moving, queue.removing, Set.mu, queue.mu. Publishers take only the last, which is not held while
 // the store is read or a commit is awaited.
 //
-// Read first: spool.go, then trim.go, schedule.go and move.go.
+// Read first: spool.go, then trim.go, schedule.go, move.go and log.go.
 package spool

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/lunemq/lunemq/broker/store"
@@ -20,7 +19,7 @@ import (
 //     here again.
 //
 // Step 2 is repeated until it has a result, also after a restart. So an entry is never in two spools, whichever
-// node fails.
+// node fails. The partitions of a Log use the same calls, but are copied.
 
 // movable is the part of a Queue that moves entries.
 type movable interface {
@@ -36,6 +35,8 @@ type movable interface {
 type Parcel struct {
 	To   uint64 // the node, as the caller of Export names it
 	Data []byte // for Import: ID 8 | kind 1 | length of the name | name | entries
+
+	delivered func() // of a copy, which is not stored: notes that the other node has it
 }
 
 // ErrDeclined is wrapped by the errors of Import after which it is certain that the node does not have the parcel.
@@ -44,7 +45,7 @@ var ErrDeclined = errors.New("declined")
 func (s *Set) loadOutbox() error {
 	b, err := s.record(outboxRecord)
 	if len(b) > 8 {
-		s.outbox = &Parcel{binary.BigEndian.Uint64(b), b[8:]}
+		s.outbox = &Parcel{To: binary.BigEndian.Uint64(b), Data: b[8:]}
 	}
 	return err
 }
@@ -53,14 +54,22 @@ func (s *Set) loadOutbox() error {
 func (s *Set) Seal(on bool) {
 	s.moving.Lock()
 	defer s.moving.Unlock()
-	s.sealed.Store(on)
+	if s.sealed.Store(on); !on {
+		for _, p := range s.allPartitions() {
+			p.unconfirm()
+		}
+	}
 }
 
-// Backlog returns the totals of all spools.
+// Backlog returns the totals of all spools, and of what no other node has of the logs.
 func (s *Set) Backlog() (entries, bytes int64) {
 	for _, q := range s.All() {
 		x := q.Stats()
 		entries, bytes = entries+x.Entries, bytes+x.Bytes
+	}
+	for _, p := range s.allPartitions() {
+		n, size := p.uncopied()
+		entries, bytes = entries+n, bytes+size
 	}
 	return entries, bytes
 }
@@ -80,27 +89,31 @@ func (s *Set) Export(to uint64) (p *Parcel, empty bool, err error) {
 	if s.outbox != nil {
 		return s.outbox, false, nil
 	}
-	all := s.All()
-	empty = s.sealed.Load() && !slices.ContainsFunc(all, func(q Queue) bool { return !q.settled() })
+	all, partitions := s.All(), s.allPartitions()
+	empty = s.sealed.Load() && !slices.ContainsFunc(all, func(q Queue) bool { return !q.settled() }) &&
+		!slices.ContainsFunc(partitions, func(p *Partition) bool { return !p.spool.settled() })
 	for _, kind := range [...]byte{kindSchedule, kindSpool} { // delayed messages are the more urgent
 		for _, q := range all {
 			if _, is := q.(*Schedule); is != (kind == kindSchedule) {
 				continue
 			}
 			n, err := q.export(func(entries []Entry, b *store.Batch) {
-				record := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, to), rand.Uint64())
-				record = append(binary.AppendUvarint(append(record, kind), uint64(len(q.Name()))), q.Name()...)
-				record = AppendEntries(record, entries)
+				record := appendParcel(binary.BigEndian.AppendUint64(nil, to), kind, q.Name(), entries)
 				b.PinRecord(outboxRecord, record)
 				b.Then(func(err error) { // export waits for the commit
 					if err == nil {
-						s.outbox = &Parcel{to, record[8:]}
+						s.outbox = &Parcel{To: to, Data: record[8:]}
 					}
 				})
 			})
 			if n > 0 || err != nil {
 				return s.outbox, false, err
 			}
+		}
+	}
+	for _, p := range partitions {
+		if s.outbox, err = p.export(to); s.outbox != nil || err != nil {
+			return s.outbox, false, err
 		}
 	}
 	return nil, empty, nil
@@ -147,7 +160,7 @@ func (s *Set) Declines(decline bool) error {
 
 // unpack adds the entries of a parcel to b.
 func (s *Set) unpack(data []byte, b *store.Batch) error {
-	if len(data) < 10 || data[8] != kindSpool && data[8] != kindSchedule {
+	if len(data) < 10 || data[8] != kindSpool && data[8] != kindSchedule && data[8] != kindLog {
 		return errMalformed
 	}
 	kind, rest := data[8], data[9:]
@@ -159,7 +172,12 @@ func (s *Set) unpack(data []byte, b *store.Batch) error {
 	if err != nil {
 		return err
 	}
-	q, err := s.open(string(rest[n:n+int(size)]), kind)
+	var q interface{ adopt([]Entry, *store.Batch) }
+	if name := string(rest[n : n+int(size)]); kind == kindLog {
+		q, err = s.openPartition(name)
+	} else {
+		q, err = s.open(name, kind)
+	}
 	if err != nil {
 		return err
 	}
@@ -178,6 +196,12 @@ func (s *Set) closeParcel(p *Parcel, unpack bool) error {
 	s.moving.Lock()
 	defer s.moving.Unlock()
 	if s.outbox != p {
+		return nil
+	}
+	if p.delivered != nil {
+		if s.outbox = nil; !unpack {
+			p.delivered()
+		}
 		return nil
 	}
 	b := store.Batch{Indivisible: true}

@@ -85,14 +85,17 @@ func (r *Refusal) Count() {
 const (
 	kindSpool    byte = 1
 	kindSchedule byte = 2
+	kindLog      byte = 3 // a Partition
 )
 
 // queue is what a Spool and a Schedule have in common.
 type queue struct {
-	set  *Set
-	name string
-	kind byte
-	key  mqtt.SessionKey
+	set   *Set
+	name  string
+	kind  byte
+	key   mqtt.SessionKey
+	log   *Log   // nil unless it is a Partition
+	owner string // of the node's own Partition: the record that names it
 
 	// removing is held from the choice of entries to remove until the result of the commit.
 	removing sync.Mutex
@@ -130,6 +133,9 @@ func (q *queue) createLocked(b *store.Batch) {
 	q.creator = b.Ticket()
 	b.AddSession(&store.Session{Key: q.key, Expiry: store.Forever})
 	b.PinRecord(kindRecord+q.name, []byte{q.kind})
+	if q.owner != "" {
+		b.PinRecord(q.owner, []byte(q.name))
+	}
 }
 
 // changedLocked returns a channel that notifyLocked closes.
@@ -144,6 +150,10 @@ func (q *queue) notifyLocked() {
 	if q.wake != nil {
 		close(q.wake)
 		q.wake = nil
+	}
+	if q.log != nil {
+		q.log.notify()
+		return
 	}
 	q.set.changed()
 }

@@ -46,6 +46,7 @@ type Set struct {
 
 	mu     sync.Mutex
 	queues map[string]Queue
+	logs   map[string]*Log
 
 	spawning sync.Mutex // a leaf
 	work     sync.WaitGroup
@@ -54,15 +55,19 @@ type Set struct {
 // Open returns the spools that a store has, none of them configured. It reads a few megabytes of each at most. changed
 // is called when statistics may have changed. It must not block, or call this package.
 func Open(st store.Store, changed func()) (*Set, error) {
-	s := &Set{store: st, changed: changed, queues: map[string]Queue{}}
+	s := &Set{store: st, changed: changed, queues: map[string]Queue{}, logs: map[string]*Log{}}
 	kinds := map[string]byte{}
 	err := st.Records(kindRecord, func(name string, value []byte) bool {
 		kinds[name[len(kindRecord):]] = value[0]
 		return true
 	})
 	for name, kind := range kinds {
-		if err == nil && (kind == kindSpool || kind == kindSchedule) { // others are of a later version
+		switch { // other kinds are of a later version
+		case err != nil:
+		case kind == kindSpool || kind == kindSchedule:
 			_, err = s.open(name, kind)
+		case kind == kindLog:
+			_, err = s.openPartition(name)
 		}
 	}
 	if err == nil {
@@ -206,13 +211,18 @@ func (s *Set) ConfigureSchedule(c ScheduleConfig, downstream func(*mqtt.Message)
 	return x, nil
 }
 
-// Unconfigure marks a spool or schedule as not configured. It keeps its entries.
+// Unconfigure marks a spool, schedule or log as not configured. It keeps its entries.
 func (s *Set) Unconfigure(name string) {
 	switch x := s.Get(name).(type) {
 	case *Spool:
 		x.configure(0, 0, false)
 	case *Schedule:
 		x.configure(ScheduleConfig{}, nil)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l := s.logs[name]; l != nil {
+		l.configure(0)
 	}
 }
 

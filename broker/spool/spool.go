@@ -49,6 +49,7 @@ type Spool struct {
 	assigned       uint64 // the last number given to an entry
 	newest         uint64 // the last entry that readers may see
 	trimmed        uint64 // entries up to this number are removed
+	trimming       uint64 // the highest number up to which a removal was submitted
 	pending        []*run // entries above newest, in order
 	pendingBytes   int64
 	pendingEntries int64

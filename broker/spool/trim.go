@@ -132,7 +132,7 @@ func (s *Spool) remove(through uint64, list []mark, b *store.Batch) error {
 func (s *Spool) commitRemoval(through uint64, list []mark, b *store.Batch) error {
 	s.mu.Lock()
 	b.PinRecord(stateRecord+s.name, s.totalsLocked(through, list).encode())
-	s.unsaved = 0
+	s.unsaved, s.trimming = 0, max(s.trimming, through)
 	s.mu.Unlock()
 	b.Admitted = true // what it appends takes no more space than what it removes
 	if err := s.set.commit(b); err != nil {
@@ -226,7 +226,11 @@ func (s *Spool) excessLocked() int64 {
 	if !s.dropOldest || s.stats.MaxBytes == 0 {
 		return 0
 	}
-	return s.stats.Bytes - s.stats.MaxBytes
+	excess := s.stats.Bytes - s.stats.MaxBytes
+	if excess > 0 && s.log != nil { // a log is full most of the time, and must not need a removal for each commit
+		excess += min(s.stats.MaxBytes/100, checkpointBytes)
+	}
+	return excess
 }
 
 // maintainLocked starts a goroutine that drops the oldest entries or stores a checkpoint, if either is due.

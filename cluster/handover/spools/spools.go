@@ -172,7 +172,7 @@ func (x *Mover) choose(ctx context.Context) (membership.Node, error) {
 }
 
 func (x *Mover) remains(why string) string {
-	return fmt.Sprintf("%d messages of sinks, bridges or delayed publishes remain in its spools (%s)", x.Remaining(), why)
+	return fmt.Sprintf("%d messages of sinks, bridges, streams, queues or delayed publishes remain in its spools (%s)", x.Remaining(), why)
 }
 
 // targets returns the nodes that can take spools. All entries go to the first one that accepts them, so that they keep
