@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"io"
 	"strings"
 )
@@ -56,6 +57,8 @@ type Stream struct {
 	// File is the name of the file in which the caller stores the output, or "-" for its standard
 	// output. "" means lines that the caller prints.
 	File string
+	// MediaType is that of the file; "" = application/octet-stream.
+	MediaType string
 	// Size is the length of the file in bytes, or 0 if it is not known in advance.
 	Size int
 	// Run writes the output and returns soon after ctx has ended. Each Write is sent immediately.
@@ -66,6 +69,9 @@ type Stream struct {
 	// messages.
 	Note func(text string) []byte
 }
+
+// ErrIncomplete is wrapped by an error of Stream.Run after which the file lacks data. lunemq-admin then exits with 1.
+var ErrIncomplete = errors.New("the output is incomplete")
 
 // Done is the result of successful commands without output.
 const Done Text = "Done"

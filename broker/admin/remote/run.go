@@ -115,6 +115,9 @@ func call(o options, words []string, stdout, stderr io.Writer) int {
 	for _, note := range slices.Concat(resp.Header.Values(noteHeader), resp.Trailer.Values(noteHeader)) {
 		fmt.Fprintf(stderr, "%s: %s\n", program(), note)
 	}
+	if resp.Trailer.Get(incompleteTrailer) != "" {
+		return exitFailed
+	}
 	return status
 }
 
@@ -145,6 +148,8 @@ const (
 	resultHeader = "X-LuneMQ-Result"
 	noteHeader   = "X-LuneMQ-Note"
 	failedTable  = "failed"
+	// incompleteTrailer follows a file that lacks data.
+	incompleteTrailer = "X-LuneMQ-Incomplete"
 )
 
 func exitStatus(resp *http.Response) int {

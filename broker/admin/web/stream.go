@@ -1,7 +1,9 @@
 package web
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"io"
 	"mime"
 	"net/http"
@@ -19,6 +21,9 @@ const streamWriteTimeout = 30 * time.Second
 // and as a trailer the error of a command that streams a file.
 const noteHeader = "X-LuneMQ-Note"
 
+// incompleteTrailer is set after a file that lacks data, see admin.ErrIncomplete.
+const incompleteTrailer = "X-LuneMQ-Incomplete"
+
 // stream writes a continuous answer. Lines are sent as text to clients that accept plain text, and
 // otherwise as one JSON object per line: {"type":"text",...}. A file is sent as bytes, with its
 // name in Content-Disposition and its final error in a trailer. The stream ends when the client
@@ -31,7 +36,7 @@ func (o Options) stream(w http.ResponseWriter, r *http.Request, s admin.Stream, 
 	out := &streamWriter{w: w, control: http.NewResponseController(w)}
 	switch {
 	case s.File != "":
-		h.Set("Content-Type", "application/octet-stream")
+		h.Set("Content-Type", cmp.Or(s.MediaType, "application/octet-stream"))
 		if s.Size > 0 {
 			h.Set("Content-Length", strconv.Itoa(s.Size))
 		} else {
@@ -67,6 +72,9 @@ func (o Options) stream(w http.ResponseWriter, r *http.Request, s admin.Stream, 
 		_, _ = io.WriteString(out, err.Error())
 	default:
 		h.Set(noteHeader, strings.Join(strings.Fields(err.Error()), " "))
+		if errors.Is(err, admin.ErrIncomplete) {
+			h.Set(http.TrailerPrefix+incompleteTrailer, "true")
+		}
 	}
 }
 
