@@ -20,6 +20,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/sink"
 	"github.com/lunemq/lunemq/broker/plugins/sink/targets"
 	"github.com/lunemq/lunemq/broker/plugins/sparkplug"
+	"github.com/lunemq/lunemq/broker/plugins/stream"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
 	"github.com/lunemq/lunemq/broker/plugins/topicmetric"
 	"github.com/lunemq/lunemq/broker/plugins/users"
@@ -52,6 +53,7 @@ func plugins() []broker.Plugin {
 		delayed.Plugin(),
 		workqueue.Plugin(),
 		sparkplug.Plugin(),
+		stream.Plugin(),
 		httppub.Plugin(),
 		httpapi.Plugin(),
 		dashboard.Plugin(),

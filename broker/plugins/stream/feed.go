@@ -1,0 +1,259 @@
+package stream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/spool"
+)
+
+const (
+	// offsetProperty is the user property of SUBSCRIBE that EMQX uses for START.
+	offsetProperty = "stream-offset"
+	// patience is how long a subscription waits for a node before it continues with the others.
+	patience = time.Second
+	// clockSkew is how far the clock of a node that joins may be behind without a gap for readers that began at latest.
+	clockSkew = time.Minute
+)
+
+// feed implements broker.Feed.
+type feed struct{ plugin *plugin }
+
+// subscription is a parsed $stream/NAME[@START][/FILTER].
+type subscription struct {
+	stream  *stream
+	start   uint64 // see parseTime
+	filters []string
+}
+
+func (f feed) parse(r *broker.FeedRequest, now time.Time) (subscription, error) {
+	invalid := func(format string, args ...any) (subscription, error) {
+		return subscription{}, &broker.FeedError{Code: mqtt.TopicFilterInvalid, Reason: fmt.Sprintf(format, args...)}
+	}
+	head, filter, hasFilter := strings.Cut(strings.TrimPrefix(r.Subscription.Filter, feedPrefix), "/")
+	name, start, hasStart := strings.Cut(head, "@")
+	s := f.plugin.configured()[name]
+	if s == nil || s.Mountpoint != r.Client.Key.Mountpoint {
+		return invalid("there is no stream %.64q; the form is $stream/NAME[@START][/FILTER]", name)
+	}
+	for _, p := range r.Properties {
+		if p.Key == offsetProperty && !hasStart {
+			start, hasStart = p.Value, true
+		}
+	}
+	sub := subscription{stream: s, start: latest, filters: s.Topics}
+	if hasStart {
+		var err error
+		if sub.start, err = parseTime(start, now); err != nil {
+			return invalid("%v", err)
+		}
+	}
+	if hasFilter && filter == "" {
+		return invalid("the topic filter after %s%s/ is empty", feedPrefix, name)
+	} else if hasFilter {
+		sub.filters = []string{filter}
+	}
+	return sub, nil
+}
+
+// Resolve implements broker.Feed. A reader gets only messages that match the filters for which it has permission, even
+// if the stream has kept others under earlier settings.
+func (f feed) Resolve(r *broker.FeedRequest) ([]string, error) {
+	sub, err := f.parse(r, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	return append([]string{feedPrefix + sub.stream.name}, sub.filters...), nil
+}
+
+// Open implements broker.Feed.
+func (f feed) Open(ctx context.Context, n *broker.Node, r *broker.FeedRequest) (broker.FeedReader, error) {
+	now := time.Now()
+	sub, err := f.parse(r, now)
+	if err != nil {
+		return nil, err
+	}
+	s, use := sub.stream, f.plugin.usageOf(sub.stream.name, n)
+	if use.readers.Add(1) > int64(s.MaxReaders) {
+		use.readers.Add(-1)
+		return nil, &broker.FeedError{Code: mqtt.QuotaExceeded,
+			Reason: fmt.Sprintf("the stream %s has reached max_readers = %d on this node", s.name, s.MaxReaders)}
+	}
+	at, stored := decodePosition(r.Position)
+	switch {
+	case stored:
+		at.prune(nanos(now.Add(-s.MaxAge)))
+	case sub.start == latest:
+		at = f.plugin.end(ctx, n, s.name, now)
+	default:
+		at = newPosition(max(sub.start, 1)-1, now)
+	}
+	client, logged := r.Client.Key, false
+	gap := func() {
+		if use.gaps.Add(1); !logged {
+			logged = true
+			f.plugin.host.Log.Warn("a reader has missed messages of a stream, because they were deleted before it read them", "stream", s.name,
+				"client_id", client.ClientID, "mountpoint", client.Mountpoint, "remedy", "raise max_age or max_bytes of the stream")
+		}
+	}
+	query := request{Stream: s.name, From: at.clone(), Mountpoint: &s.Mountpoint, Filters: sub.filters, Wait: true}
+	return &reader{stream: s, usage: use, merger: newMerger(n, query, patience, gap), annotates: r.Client.Version == mqtt.V5,
+		finished: at, freed: make(chan struct{}, 1)}, nil
+}
+
+// end returns the position behind the last message of a stream. It asks the nodes, because their clocks may differ.
+func (p *plugin) end(ctx context.Context, n *broker.Node, name string, now time.Time) position {
+	at := newPosition(nanos(now.Add(-clockSkew)), now)
+	for _, d := range append(describeOthers(ctx, n, name, patience), p.describe(n, name)) {
+		if d.err != nil {
+			at.Start = nanos(now)
+		}
+		for id, number := range d.Last {
+			at.advance(id, number)
+		}
+	}
+	return at
+}
+
+// reader implements broker.FeedReader.
+type reader struct {
+	stream    *stream
+	usage     *usage
+	merger    *merger
+	annotates bool          // messages get the user properties ts and id
+	freed     chan struct{} // capacity 1; signals that open is no longer too long
+
+	mu       sync.Mutex
+	finished position   // the client needs nothing up to here again
+	open     []openStep // the steps behind finished, in order
+	first    uint64     // FeedMessage.Number of open[0]
+}
+
+// openStep is a step that Position does not include yet.
+type openStep struct {
+	partition, number uint64
+	done              bool
+}
+
+// maxOpen is the number of steps behind an unacknowledged message at which a reader pauses. It is above the number of
+// packet identifiers, so only a client that leaves out a message reaches it.
+const maxOpen = 1 << 17
+
+var errChanged = errors.New("the stream was changed or removed")
+
+// Next implements broker.FeedReader.
+func (r *reader) Next(ctx context.Context, _ int) ([]broker.FeedMessage, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.stream.ctx, cancel)()
+	for r.crowded() && ctx.Err() == nil {
+		select {
+		case <-r.freed:
+		case <-ctx.Done():
+		}
+	}
+	steps, err := r.merger.next(ctx)
+	if r.stream.ctx.Err() != nil {
+		return nil, errChanged
+	}
+	if err != nil {
+		return nil, err
+	}
+	page := make([]broker.FeedMessage, 0, len(steps))
+	r.mu.Lock()
+	for _, x := range steps {
+		if x.entry != nil {
+			page = append(page, broker.FeedMessage{Message: x.entry.Message, Number: r.first + uint64(len(r.open))})
+		}
+		r.open = append(r.open, openStep{x.partition, x.number, x.entry == nil})
+	}
+	r.advanceLocked()
+	r.mu.Unlock()
+	if r.annotates {
+		annotate(page, steps)
+	}
+	return page, nil
+}
+
+func (r *reader) crowded() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.open) >= maxOpen
+}
+
+// annotate replaces the messages of a page by copies with the user properties ts and id.
+func annotate(page []broker.FeedMessage, steps []step) {
+	copies, properties := make([]mqtt.Message, 0, len(page)), make([]byte, 0, len(page)*64)
+	for _, x := range steps {
+		if x.entry == nil {
+			continue
+		}
+		m, from := *x.entry.Message, len(properties)
+		properties = appendAnnotations(append(properties, m.Properties...), x.entry)
+		m.Properties = properties[from:len(properties):len(properties)]
+		copies = append(copies, m)
+		page[len(copies)-1].Message = &copies[len(copies)-1]
+	}
+}
+
+// appendAnnotations appends the user properties of an entry in their wire format.
+//
+// Spec: MQTT 5.0 §3.3.2.3.7, §1.5.7.
+func appendAnnotations(b []byte, e *spool.Entry) []byte {
+	const userProperty = 0x26
+	var text [32]byte
+	ts := strconv.AppendUint(text[:0], e.ID.Time/1000, 10)
+	b = append(append(b, userProperty, 0, 2, 't', 's', 0, byte(len(ts))), ts...)
+	id, _ := e.ID.AppendText(text[:0])
+	return append(append(b, userProperty, 0, 2, 'i', 'd', 0, byte(len(id))), id...)
+}
+
+// Done implements broker.FeedReader.
+func (r *reader) Done(m broker.FeedMessage, result broker.FeedResult) {
+	switch result.Outcome {
+	case broker.FeedAbandoned, broker.FeedUnsent:
+		return // the next connection begins before it
+	case broker.FeedAcknowledged:
+		r.usage.delivered.Add(1)
+	default:
+		r.usage.skipped.Add(1)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.open[m.Number-r.first].done = true
+	r.advanceLocked()
+}
+
+// advanceLocked moves the position over the steps that are done, up to the first one that is not.
+func (r *reader) advanceLocked() {
+	crowded := len(r.open) >= maxOpen
+	for ; len(r.open) > 0 && r.open[0].done; r.open, r.first = r.open[1:], r.first+1 {
+		r.finished.Last[r.open[0].partition] = r.open[0].number
+	}
+	if crowded {
+		select {
+		case r.freed <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Position implements broker.FeedReader.
+func (r *reader) Position() []byte {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.finished.encode()
+}
+
+// Close implements broker.FeedReader.
+func (r *reader) Close() {
+	r.merger.close()
+	r.usage.readers.Add(-1)
+}

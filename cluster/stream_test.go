@@ -1,0 +1,336 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/stream"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/telemetry/alarm"
+)
+
+// history is the stream s of the topic a on all nodes.
+type history struct {
+	t *testing.T
+
+	mu    sync.Mutex
+	acked []string
+}
+
+func openWithStream(t *testing.T, nodes int, o clustertest.Options) (*clustertest.Nodes, *history) {
+	rules := filepath.Join(t.TempDir(), "acl")
+	if err := os.WriteFile(rules, []byte("topic #\ntopic read $stream/#\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	o.Set = append(o.Set, "stream.s.topic=a", "acl.acl_file="+rules)
+	o.Plugins = func() []broker.Plugin { return []broker.Plugin{stream.Plugin()} }
+	x := clustertest.Open(t, nodes, o)
+	converge(x)
+	return x, &history{t: t}
+}
+
+// fill publishes count messages with padding at each node in turn, one per millisecond.
+func (h *history) fill(name string, count, padding int, nodes ...*clustertest.Node) {
+	for i := range count {
+		text := fmt.Sprint(name, "-", i)
+		m := &mqtt.Message{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: []byte(text + strings.Repeat(" ", padding))}
+		_ = nodes[i%len(nodes)].Node.Publish(context.Background(), m, func(err error) { // a refused message is not acknowledged
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			if err == nil {
+				h.acked = append(h.acked, text)
+			}
+		})
+		pass(time.Millisecond)
+	}
+}
+
+// follow subscribes a new client to the stream.
+func follow(n *clustertest.Node, id, start string) *brokertest.Client {
+	c, _ := n.Connect(packet.Connect{ClientID: id, CleanStart: true})
+	c.Subscribe(mqtt.AtLeastOnce, "$stream/s@"+start)
+	return c
+}
+
+func takeTexts(c *brokertest.Client, count int) (texts []string) {
+	for range count {
+		texts = append(texts, strings.TrimSpace(string(c.Take().Payload)))
+	}
+	return texts
+}
+
+// check checks that a client, which has got some messages, gets each acknowledged one once. It returns them all.
+func (h *history) check(c *brokertest.Client, got ...string) []string {
+	h.t.Helper()
+	h.mu.Lock()
+	want := slices.Clone(h.acked)
+	h.mu.Unlock()
+	got = append(got, takeTexts(c, len(want)-len(got))...)
+	if !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) || len(want) == 0 {
+		h.t.Fatalf("got %q\nwant %q", got, want)
+	}
+	c.Silent(3 * time.Second)
+	return got
+}
+
+// checkOrder is check for the order of publication.
+func (h *history) checkOrder(c *brokertest.Client, got ...string) {
+	h.t.Helper()
+	if got = h.check(c, got...); !slices.Equal(got, h.acked) {
+		h.t.Errorf("out of order: %q", got)
+	}
+}
+
+// export runs stream read on a node, and calls meanwhile after it has begun.
+func export(t *testing.T, n *clustertest.Node, meanwhile func(), args ...string) (lines int, err error) {
+	commands := admin.NewRegistry()
+	if err := commands.Add(n.Broker.Commands()...); err != nil {
+		t.Fatal(err)
+	}
+	call, err := commands.Parse(append([]string{"stream", "read", "name=s"}, args...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	result, err := commands.Execute(t.Context(), call)
+	if err != nil {
+		return 0, err
+	}
+	meanwhile()
+	var out strings.Builder
+	err = result.(admin.Stream).Run(t.Context(), &out)
+	return strings.Count(out.String(), `"topic":"a"`), err
+}
+
+func streamMetric(n *clustertest.Node, name string) int64 {
+	return int64(n.Catalogue.Snapshot(time.Now()).Get("stream_" + name).Value)
+}
+
+func TestStream_MergesNodesByArrival(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, h := openWithStream(t, 3, clustertest.Options{Latency: 5 * time.Millisecond})
+		h.fill("alone", 100, 4<<10, x.Node(3))
+		h.fill("all", 400, 4<<10, x.Node(1), x.Node(2), x.Node(2), x.Node(3))
+		c := follow(x.Node(1), "c", "earliest")
+		h.checkOrder(c)
+		live := follow(x.Node(2), "live", "latest")
+		h.acked = nil
+		h.fill("live", 30, 0, x.Node(1), x.Node(2), x.Node(3))
+		h.check(c)
+		h.check(live)
+		if n, err := export(t, x.Node(2), func() {}); n != 530 || err != nil {
+			t.Errorf("%d lines, %v", n, err)
+		}
+	})
+}
+
+func TestStream_SessionResumesOnAnyNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, h := openWithStream(t, 3, clustertest.Options{ReplicaCount: 3, Failover: 15 * time.Second})
+		c, _ := x.Node(1).Connect(durable("c"))
+		c.Subscribe(mqtt.AtLeastOnce, "$stream/s")
+		c.Close()
+		h.fill("m", 120, 0, x.Node(1), x.Node(2), x.Node(3))
+		var got []string
+		for _, at := range []int{2, 3, 1} {
+			c = found(t, x.Node(at))
+			got = append(got, takeTexts(c, 30)...)
+			pass(time.Second)
+		}
+		x.Node(1).Kill() // with its disk
+		x.Node(1).Start()
+		converge(x)
+		h.checkOrder(found(t, x.Node(2)), got...)
+	})
+}
+
+func TestStream_NodeIsAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, h := openWithStream(t, 3, clustertest.Options{})
+		h.fill("m", 30, 0, x.Node(1), x.Node(2), x.Node(3))
+		if n, err := export(t, x.Node(1), x.Node(3).Kill); n != 20 || !errors.Is(err, admin.ErrIncomplete) {
+			t.Errorf("%d lines, %v", n, err)
+		}
+		if _, err := export(t, x.Node(1), func() {}); !errors.Is(err, admin.ErrUnreachable) {
+			t.Errorf("got %v", err)
+		}
+		if n, err := export(t, x.Node(1), func() {}, "--partial"); n != 20 || err == nil || errors.Is(err, admin.ErrIncomplete) {
+			t.Errorf("%d lines, %v", n, err)
+		}
+		began := time.Now()
+		c, live := follow(x.Node(1), "c", "earliest"), follow(x.Node(1), "live", "latest")
+		got := takeTexts(c, 20)
+		if took := time.Since(began); took > 5*time.Second {
+			t.Errorf("the other nodes' messages took %v", took)
+		}
+		x.Node(3).Start()
+		converge(x)
+		h.fill("later", 3, 0, x.Node(3))
+		h.check(c, got...)
+		h.acked = h.acked[30:]
+		h.check(live)
+	})
+}
+
+func TestStream_NodesLeave(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, h := openWithStream(t, 4, clustertest.Options{Latency: 2 * time.Millisecond})
+		h.fill("m", 400, 32<<10, x.Node(1), x.Node(2), x.Node(3), x.Node(4))
+		done, slow := follow(x.Node(4), "done", "earliest"), follow(x.Node(4), "slow", "earliest")
+		all, some := h.check(done), takeTexts(slow, 50)
+		for _, n := range []*clustertest.Node{x.Node(2), x.Node(1)} { // the second has the partition of the first
+			var load sync.WaitGroup
+			load.Go(func() { h.fill(n.Name, 300, 0, n, x.Node(3)) })
+			pass(50 * time.Millisecond)
+			if err := n.Admin("cluster", "leave", "node="+n.Name); err != nil {
+				t.Fatal(err)
+			}
+			load.Wait()
+			n.Shutdown()
+		}
+		pass(2 * time.Second)
+		h.check(done, all...)
+		h.check(slow, some...)
+		x.Node(3).Kill()
+		x.Node(3).Start()
+		converge(x)
+		h.checkOrder(follow(x.Node(4), "new", "earliest"))
+		if gaps := streamMetric(x.Node(4), "gaps"); gaps != 0 {
+			t.Errorf("%d gaps", gaps)
+		}
+	})
+}
+
+// TestStream_LeaveIsInterrupted: the other node has committed the beginning of the partition, but its answer is lost.
+func TestStream_LeaveIsInterrupted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var strike atomic.Pointer[func()]
+		x, h := openWithStream(t, 2, clustertest.Options{Disk: func(b *store.Batch) {
+			if slices.ContainsFunc(b.Ops, func(op store.Op) bool {
+				return op.Kind == store.PutRetained && strings.HasPrefix(op.Message.Topic, store.SpoolPrefix+"i")
+			}) {
+				if f := strike.Swap(nil); f != nil {
+					(*f)()
+				}
+			}
+		}})
+		n := x.Node(2)
+		h.fill("m", 100, 64<<10, n)
+		strike.Store(new(func() { part(x, 1, 2) }))
+		if err := n.Admin("cluster", "leave", "node="+n.Name, "--timeout=2"); err == nil {
+			t.Fatal("the node has left")
+		}
+		x.Heal()
+		converge(x)
+		h.fill("after", 5, 0, n)
+		c := follow(x.Node(1), "c", "earliest")
+		if h.checkOrder(c); streamMetric(x.Node(1), "messages") == 0 {
+			t.Error("nothing was copied")
+		}
+		if err := n.Leave(); err != nil {
+			t.Fatal(err)
+		}
+		n.Shutdown()
+		c.Silent(3 * time.Second)
+		h.checkOrder(follow(x.Node(1), "new", "earliest"))
+	})
+}
+
+// TestStream_NodeIsRestored: a backup from before a node left brings back a part of what another node has.
+func TestStream_NodeIsRestored(t *testing.T) {
+	for _, restored := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			x, h := openWithStream(t, 3, clustertest.Options{})
+			n := x.Node(3)
+			h.fill("before", 5, 0, n)
+			backup := n.Backup()
+			h.fill("later", 5, 0, n)
+			c := follow(x.Node(2), "c", "earliest")
+			got := h.check(c)
+			if err := n.Leave(); err != nil {
+				t.Fatal(err)
+			}
+			if n.Shutdown(); restored {
+				n.Restore(backup)
+			}
+			n.Start()
+			converge(x)
+			h.fill("after", 5, 0, n)
+			h.checkOrder(c, got...)
+			h.checkOrder(follow(n, "new", "earliest"))
+			if got := len(n.Node.Log("stream.s").Partitions()); got != 2 {
+				t.Errorf("restored %t: %d partitions", restored, got)
+			}
+		})
+	}
+}
+
+func TestStream_ExpiresOnAllNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, h := openWithStream(t, 3, clustertest.Options{Set: []string{"stream.s.max_age=1min"}})
+		c, _ := x.Node(1).Connect(durable("c"))
+		c.Subscribe(mqtt.AtLeastOnce, "$stream/s")
+		c.Close()
+		h.fill("old", 200, 0, x.Node(2), x.Node(3))
+		if err := x.Node(3).Leave(); err != nil {
+			t.Fatal(err)
+		}
+		x.Node(3).Shutdown()
+		pass(40 * time.Second)
+		if n, err := export(t, x.Node(1), func() {}); n != 200 || err != nil {
+			t.Errorf("%d lines, %v", n, err)
+		}
+		h.acked = nil
+		pass(30 * time.Second)
+		h.fill("new", 2, 0, x.Node(2))
+		pass(45 * time.Second)
+		h.checkOrder(found(t, x.Node(1)))
+		expired := streamMetric(x.Node(1), "expired") + streamMetric(x.Node(2), "expired")
+		if gaps := streamMetric(x.Node(1), "gaps"); gaps == 0 || expired != 200 || len(x.Node(1).Node.Log("stream.s").Partitions()) != 1 {
+			t.Errorf("%d gaps, %d expired", gaps, expired)
+		}
+	})
+}
+
+// TestStream_ClocksDiffer: node 2 has a message from when its clock was ahead.
+func TestStream_ClocksDiffer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, h := openWithStream(t, 2, clustertest.Options{})
+		x.Node(2).Server.Inject(time.Now().Add(time.Hour), nil, &mqtt.Message{Topic: "a", QoS: mqtt.AtLeastOnce}, nil)
+		converge(x)
+		c := follow(x.Node(1), "c", "latest")
+		x.Node(2).Kill()
+		x.Node(2).Start()
+		converge(x)
+		h.fill("m", 4, 0, x.Node(2), x.Node(1))
+		h.check(c)
+	})
+}
+
+func TestStream_DefinitionsDiffer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _ := openWithStream(t, 2, clustertest.Options{})
+		for _, topic := range []string{"b", "a"} {
+			x.Node(2).Set("stream.s.topic=" + topic)
+			pass(65 * time.Second)
+			if slices.ContainsFunc(x.Node(1).Alarms.Active(), func(a alarm.Alarm) bool { return a.Name == stream.AlarmDiffers }) != (topic == "b") {
+				t.Errorf("%s: %v", topic, x.Node(1).Alarms.Active())
+			}
+		}
+	})
+}
