@@ -238,6 +238,10 @@ bench-cluster: build ## what it costs that clients are connected to different no
 bench-sinks: build ## a PostgreSQL sink beside a Lua hook that inserts and beside a persistent subscriber, as a table
 	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^TestBenchSink$$' -count=1 -timeout 20m -v ./cmd/e2e/delivery
 
+.PHONY: bench-streams
+bench-streams: build ## publishing into a stream beside an offline session, replay beside NATS, and seeking in ten million messages, as ratios
+	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^TestBenchStream$$' -count=1 -timeout 30m -v ./cmd/e2e/cluster
+
 .PHONY: bench-logins
 bench-logins: build ## what 100,000 bans add to a connect, and what 5,000 wrong passwords a second add to good logins, as ratios
 	$(HEAVY) $(GO) test -run '^$$' -bench Connect -benchtime 20s ./broker/plugins/ban

@@ -232,8 +232,8 @@ func fill(t *testing.T, url string, pids []int, count int) (r stored) {
 	return r
 }
 
-// startNATSCluster starts three servers that store messages as safely as LuneMQ does with three replicas.
-func startNATSCluster(t *testing.T) (url string, pids []int) {
+// installNATS builds nats-server, and returns its path.
+func installNATS(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	install := exec.CommandContext(t.Context(), "go", "install", natsModule)
@@ -242,6 +242,13 @@ func startNATSCluster(t *testing.T) (url string, pids []int) {
 	if said, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("go install %s: %v\n%s", natsModule, err, said)
 	}
+	return filepath.Join(dir, "nats-server")
+}
+
+// startNATSCluster starts three servers that store messages as safely as LuneMQ does with three replicas.
+func startNATSCluster(t *testing.T) (url string, pids []int) {
+	t.Helper()
+	dir, server := t.TempDir(), installNATS(t)
 	var ports []string // of each server: clients, its own protocol, other servers
 	for range 9 {
 		ports = append(ports, e2etest.FreePort(t, ports...))
@@ -261,7 +268,7 @@ mqtt { host: 127.0.0.1, port: %s, stream_replicas: 3, max_ack_pending: 65535 }
 		if err != nil {
 			t.Fatal(err)
 		}
-		cmd := exec.CommandContext(t.Context(), filepath.Join(dir, "nats-server"), "-c", conf)
+		cmd := exec.CommandContext(t.Context(), server, "-c", conf)
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
