@@ -90,6 +90,7 @@ nav:
       - guides/bridges.md
       - guides/http-publish.md
       - guides/delayed-publish.md
+      - guides/streams.md
       - guides/plugins.md
       - guides/embedding.md
   - Migration:
