@@ -273,7 +273,7 @@ func TestStream_NodeIsRestored(t *testing.T) {
 			h.fill("after", 5, 0, n)
 			h.checkOrder(c, got...)
 			h.checkOrder(follow(n, "new", "earliest"))
-			if got := len(n.Node.Log("stream.s").Partitions()); got != 2 {
+			if got := len(n.Node.Log("stream.s").Partitions()); (got == 2) != restored {
 				t.Errorf("restored %t: %d partitions", restored, got)
 			}
 		})

@@ -53,7 +53,7 @@ var ErrNoService = errors.New("the service does not run on that node")
 
 // openNode opens the spools of b, and connects them with its router.
 func (b *Broker) openNode(s *Services, name string, failedOver bool) error {
-	spools, err := spool.Open(b.Store, s.wake)
+	spools, err := spool.Open(b.Store, name, s.wake)
 	if err != nil {
 		return err
 	}

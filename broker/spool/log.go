@@ -65,9 +65,9 @@ type copyProgress struct {
 	confirmed      bool // that node has answered during the present attempt to leave
 }
 
-// ownerRecord begins the name of the record with the name of a log's own partition. Like those of Node.SaveState, it fails
-// over with the node, but is deleted when the node rejoins or is restored into a cluster: the same data may then be on
-// another node as well, so this one must begin a new partition.
+// ownerRecord, followed by the names of the node and of a log, is the record with the name of that node's own partition.
+// Like those of Node.SaveState it fails over with the node, but is not restored from a backup into a cluster. So a restored
+// node begins a new partition, and so does a copy of the store that runs under another name.
 const ownerRecord = "N\x00log "
 
 // logLocked returns a log, and creates it if necessary. Called with s.mu held.
@@ -75,7 +75,8 @@ func (s *Set) logLocked(name string) (*Log, error) {
 	if l := s.logs[name]; l != nil {
 		return l, nil
 	}
-	own, err := s.record(ownerRecord + name)
+	owner := ownerRecord + s.node + " " + name
+	own, err := s.record(owner)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +88,7 @@ func (s *Set) logLocked(name string) (*Log, error) {
 	if l.own, err = l.partition(id); err != nil {
 		return nil, err
 	}
-	l.own.spool.owner = ownerRecord + name
+	l.own.spool.owner = owner
 	s.logs[name] = l
 	return l, nil
 }

@@ -36,6 +36,7 @@ type Queue interface {
 // Set has the spools of one node. Safe for concurrent use.
 type Set struct {
 	store   store.Store
+	node    string // its name
 	changed func()
 	trims   atomic.Pointer[func() bool]
 	sealed  atomic.Bool
@@ -52,10 +53,10 @@ type Set struct {
 	work     sync.WaitGroup
 }
 
-// Open returns the spools that a store has, none of them configured. It reads a few megabytes of each at most. changed
+// Open returns the spools in the store of a node, none of them configured. It reads a few megabytes of each at most. changed
 // is called when statistics may have changed. It must not block, or call this package.
-func Open(st store.Store, changed func()) (*Set, error) {
-	s := &Set{store: st, changed: changed, queues: map[string]Queue{}, logs: map[string]*Log{}}
+func Open(st store.Store, node string, changed func()) (*Set, error) {
+	s := &Set{store: st, node: node, changed: changed, queues: map[string]Queue{}, logs: map[string]*Log{}}
 	kinds := map[string]byte{}
 	err := st.Records(kindRecord, func(name string, value []byte) bool {
 		kinds[name[len(kindRecord):]] = value[0]

@@ -77,7 +77,7 @@ func check(err error) {
 }
 
 func open(t testing.TB, st store.Store, c Config) (*Set, *Spool) {
-	set := must(Open(st, func() {}))
+	set := must(Open(st, "node", func() {}))
 	t.Cleanup(set.Close)
 	c.Name = "s"
 	return set, must(set.Configure(&c))
