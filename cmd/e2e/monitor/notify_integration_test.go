@@ -23,6 +23,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/acl"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
+	"github.com/lunemq/lunemq/broker/plugins/stream"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
 	"github.com/lunemq/lunemq/broker/plugins/workqueue"
 	"github.com/lunemq/lunemq/broker/store"
@@ -146,7 +147,13 @@ func causes(x *traffic) map[alarm.Name][2]func() {
 			x.client(packet.Connect{}).Publish(packet.Publish{Topic: "open/" + name, QoS: 1, Payload: bytes.Repeat([]byte("x"), size)})
 		}
 	}
+	removeStream := func() {
+		x.Admin(x.t, "set", "stream.old.topic=open/old")
+		x.client(packet.Connect{}).Publish(packet.Publish{Topic: "open/old", QoS: 1})
+		x.Admin(x.t, "config", "reset", "stream.old.topic")
+	}
 	return map[alarm.Name][2]func(){
+		stream.AlarmUnused:            {removeStream, admin("stream", "purge", "name=old")},
 		alarm.SpoolFilling:            {spool("backlog", "http://127.0.0.1:1/", 1000), nil},
 		alarm.SpoolFull:               {nothing, nil}, // by the one before
 		alarm.SpoolDeadLetters:        {spool("bad", rejects.URL, 1), admin("spool", "purge", "name=sink.bad.rejected")},
@@ -263,7 +270,7 @@ func TestIntegration_Notifications(t *testing.T) {
 	by := causes(x)
 	names := slices.DeleteFunc(telemetrytest.Alarms(), func(a alarm.Name) bool {
 		n := a.Entry().Number // those of the cluster are raised in its own tests
-		return a == alarm.StoreFailing || a == workqueue.AlarmDiffers || n >= 40 && n < 60
+		return a == alarm.StoreFailing || a == workqueue.AlarmDiffers || a == stream.AlarmDiffers || n >= 40 && n < 60
 	})
 	for _, name := range append(names, alarm.StoreFailing) {
 		do, ok := by[name]
