@@ -103,11 +103,14 @@ func (n *Node) showSpools() admin.Table {
 				continue
 			}
 		}
-		var oldest any
+		var limit, oldest any
+		if x.MaxBytes != spool.Unlimited {
+			limit = x.MaxBytes
+		}
 		if !x.Oldest.IsZero() {
 			oldest = x.Oldest.Truncate(time.Second)
 		}
-		t.Rows = append(t.Rows, []any{n.name, q.Name(), state, x.Entries, x.Bytes, x.MaxBytes, oldest, dead.Entries,
+		t.Rows = append(t.Rows, []any{n.name, q.Name(), state, x.Entries, x.Bytes, limit, oldest, dead.Entries,
 			x.Refused, x.Dropped() + dead.Dropped()})
 	}
 	return t

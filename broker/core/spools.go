@@ -32,6 +32,9 @@ func (s *Services) spoolRows() (rows []metric.SpoolRow) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(sums)) {
 		if x := sums[name]; x.Entries > 0 || x.MaxBytes > 0 {
+			if x.MaxBytes >= spool.Unlimited {
+				x.MaxBytes = 0 // it would dominate the sum of all spools
+			}
 			rows = append(rows, metric.SpoolRow{Name: name, Entries: x.Entries, Bytes: x.Bytes, MaxBytes: x.MaxBytes,
 				OldestSeconds: int64(now.Sub(x.Oldest) / time.Second), Appended: x.Appended, Refused: x.Refused,
 				DroppedFull: x.DroppedFull, DroppedOldest: x.DroppedOldest, DroppedStore: x.DroppedStore})

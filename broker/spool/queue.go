@@ -13,6 +13,9 @@ import (
 // DefaultMaxBytes is the limit of a spool whose configuration has none.
 const DefaultMaxBytes = 1 << 30
 
+// Unlimited is the MaxBytes of a spool without a limit.
+const Unlimited = 1 << 50
+
 // Stats describe a spool on one node.
 type Stats struct {
 	Entries, Bytes int64 // committed

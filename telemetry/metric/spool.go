@@ -10,7 +10,7 @@ type SpoolRow struct {
 var spoolEntries = []Entry{
 	{Name: "spool_entries", Field: "Spools.Entries", Labels: []string{"spool"}, Table: "spool", Column: 2, Kind: KindGauge, Unit: "messages", OID: "27.1", Help: "Messages in a spool, on the nodes that run on this machine."},
 	{Name: "spool_bytes", Field: "Spools.Bytes", Labels: []string{"spool"}, Table: "spool", Column: 3, Kind: KindGauge, Unit: "bytes", OID: "27.2", Help: "Size of the messages in a spool, as its max_bytes counts it."},
-	{Name: "spool_max_bytes", Field: "Spools.MaxBytes", Labels: []string{"spool"}, Table: "spool", Column: 4, Kind: KindGauge, Unit: "bytes", OID: "27.3", Help: "Limit of spool_bytes; 0 for a spool that is no longer configured."},
+	{Name: "spool_max_bytes", Field: "Spools.MaxBytes", Labels: []string{"spool"}, Table: "spool", Column: 4, Kind: KindGauge, Unit: "bytes", OID: "27.3", Help: "Limit of spool_bytes; 0 for a spool that has no limit or is no longer configured."},
 	{Name: "spool_oldest_seconds", Field: "Spools.OldestSeconds", Labels: []string{"spool"}, Table: "spool", Column: 5, Kind: KindGauge, Unit: "seconds", OID: "27.4", Help: "Age of the oldest message in a spool, 0 if it is empty. For delayed messages, how long the first one is overdue."},
 	{Name: "spool_appended", Field: "Spools.Appended", Labels: []string{"spool"}, Table: "spool", Column: 6, Unit: "messages", noReset: true, OID: "27.5", Help: "Messages stored in a spool."},
 	{Name: "spool_refused", Field: "Spools.Refused", Labels: []string{"spool"}, Table: "spool", Column: 7, Unit: "messages", noReset: true, OID: "27.6", Help: "Messages whose publishers were refused because of a spool, usually because it was full."},

@@ -234,7 +234,7 @@ func (b *bridge) spools() []spool.Config {
 		}
 	}
 	// The initial messages are in the store already, so a limit would only lose them.
-	return []spool.Config{{Name: b.service() + initialSuffix, MaxBytes: 1 << 50}, main}
+	return []spool.Config{{Name: b.service() + initialSuffix, MaxBytes: spool.Unlimited}, main}
 }
 
 // spoolsOf returns the bridge's spools on a node, in the order in which they are sent.
