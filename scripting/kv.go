@@ -7,7 +7,8 @@ import (
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
-var alarmUnsaved = alarm.New(alarm.Entry{Text: "script_kv_unsaved", Number: 75, Severity: alarm.Warning,
+// AlarmUnsaved is the alarm script_kv_unsaved.
+var AlarmUnsaved = alarm.New(alarm.Entry{Text: "script_kv_unsaved", Number: 75, Severity: alarm.Warning,
 	Help:    "Changes of persistent kv tables cannot be saved. Scripts still see them, but a restart would lose them. The broker tries again every second. Clears when they are saved.",
 	Remedy:  "repair the store or free disk space before the next restart",
 	Command: "alarm show"})
@@ -18,9 +19,9 @@ func (p *plugin) openKV(host *broker.Host) (kv *lualib.KV, err error) {
 	if p.kv == nil {
 		p.kv, err = lualib.OpenKV(conf.Section[lualib.Config](host.Config()), host, func(err error) {
 			if err != nil {
-				host.Alarms.Raise(alarmUnsaved, "", err.Error())
+				host.Alarms.Raise(AlarmUnsaved, "", err.Error())
 			} else {
-				host.Alarms.Clear(alarmUnsaved, "")
+				host.Alarms.Clear(AlarmUnsaved, "")
 			}
 		})
 	}

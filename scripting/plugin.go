@@ -63,7 +63,7 @@ func (p *plugin) Metrics() []metric.Definition {
 }
 
 func (*plugin) Alarms() []alarm.Name {
-	return []alarm.Name{engine.AlarmFailed, engine.AlarmLimits, engine.AlarmFailing, engine.AlarmCallback, alarmUnsaved,
+	return []alarm.Name{engine.AlarmFailed, engine.AlarmLimits, engine.AlarmFailing, engine.AlarmCallback, AlarmUnsaved,
 		resources.AlarmWarning, resources.AlarmCritical}
 }
 

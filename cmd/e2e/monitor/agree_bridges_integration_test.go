@@ -11,9 +11,9 @@ import (
 )
 
 // bridges starts two bridges that forward messages in both directions to another broker. That
-// broker sends messages of one bridge back over the other, and then stops.
+// broker sends messages of one bridge back over the other, refuses a large one, and then stops.
 func (x *agreeing) bridges() {
-	other := e2etest.StartProcess(x.t, x.t.TempDir())
+	other := e2etest.StartProcess(x.t, x.t.TempDir(), "max_packet_size=10kB")
 	set := []string{"set", "plugins.bridge=on"}
 	for _, name := range []string{"one", "two"} {
 		key := "bridge.tcp." + name
@@ -35,10 +35,12 @@ func (x *agreeing) bridges() {
 		}
 	}
 	x.await("counter.bridge_looped{bridge=one}", some)
+	here.Publish(packet.Publish{Topic: "open/over1/large", QoS: mqtt.AtLeastOnce, Payload: make([]byte, 20<<10)})
+	x.await("gauge.bridge_dead_letters{bridge=one}", some)
 	other.Kill()
-	x.await("gauge.alarm_active{alarm=bridge_down,subject=one}", some)
+	x.await("gauge.bridge_up{bridge=one}", func(n int64) bool { return n == 0 })
 	for range 10 {
 		here.Publish(packet.Publish{Topic: "open/over1/there", QoS: mqtt.AtLeastOnce})
 	}
-	x.await("counter.vmq_bridge_dropped_msgs{bridge=one}", some)
+	x.expect("counter.vmq_bridge_dropped_msgs{bridge=one}", "gauge.bridge_waiting{bridge=one}", "gauge.bridge_oldest_seconds{bridge=one}")
 }

@@ -179,6 +179,7 @@ func agree(lines map[string][]string) (cells map[string]int64, bad []string) {
 	for i := range entries {
 		x.entry(&entries[i])
 	}
+	x.custom()
 	x.rest()
 	slices.Sort(x.bad)
 	return x.cells, x.bad
@@ -198,7 +199,7 @@ func (x *checker) entry(e *metric.Entry) {
 			c := cell{e, l, part}
 			want := map[string]string{byPrometheus: c.prometheus(), byRows: c.command()}
 			if l != "" {
-				want[byGraphite], want[bySNMP] = c.path(), c.oid(x.codes)
+				want[byGraphite], want[bySNMP], want[bySystree] = c.path(), c.oid(x.codes), c.tenantTopic()
 			} else if e.Kind == metric.KindHistogram && e.Labels == nil {
 				want[bySNMP] = c.oid(nil)
 			}

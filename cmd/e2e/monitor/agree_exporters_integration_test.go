@@ -51,9 +51,6 @@ var stillMetrics = []still{
 	{"messages_dropped{reason=no_permission}", false, "an access file that changes while messages wait: tests of package broker have one"},
 	{"messages_dropped{reason=operator}", false, "no command deletes single copies: session disconnect --cleanup ends the session"},
 	{"messages_dropped{reason=user_full}", false, "a disk that is nearly full: TestMemory_Users has one in memory"},
-	{"messages_dropped{reason=tenant_full}", false, "there is no tenant: the tests of the plugin tenant have one"},
-	{"tenant_*", false, "as before"},
-	{"shared_records*", true, "they move with API keys and deployed scripts"},
 	{"messages_dropped{reason=store_failed}", false, "a store that lost what it has counted: broker/conn's tests have one"},
 	{"*reason_code=other}", false, "the decoder refuses codes that the standard does not permit, and none is sent"},
 	{"mqtt_puback_sent{mqtt_version=5,reason_code=unspecified_error}", false, "the broker has no use for it"},
@@ -151,7 +148,12 @@ type agreeing struct {
 	ca      *certtest.CA
 	cert    *certtest.Pair
 	options []string
+	// expected has the rows of metrics show that must be above 0 before the next reading.
+	expected []string
 }
+
+// expect notes rows that will soon be above 0. The next steps run meanwhile.
+func (x *agreeing) expect(names ...string) { x.expected = append(x.expected, names...) }
 
 // startAgreeing starts a broker that finds a session with messages in its store,
 // and has every kind of listener and target.
@@ -176,6 +178,7 @@ func startAgreeing(t *testing.T) *agreeing {
 		"listener.cafile=" + x.ca.CertFile, "listener.certfile=" + x.cert.CertFile, "listener.keyfile=" + x.cert.KeyFile,
 		"listener.ssl.t=127.0.0.1:0", "listener.ws.t=127.0.0.1:0", "listener.wss.t=127.0.0.1:0", "listener.https.t=127.0.0.1:0",
 		"listener.tcp.one=127.0.0.1:0", "listener.tcp.one.max_connections=1",
+		"listener.tcp.acme=127.0.0.1:0", "listener.tcp.acme.mountpoint=acme",
 		"listener.tcp.old=127.0.0.1:0", "listener.tcp.old.allowed_protocol_versions=4",
 		"mqtt_connect_timeout=3000", "max_packet_size=256kB", "max_output_bytes=64kB", "max_offline_messages=10", "max_subscriptions_per_client=5",
 		"systree_interval=1000", "graphite_enabled=on", "graphite_host=127.0.0.1", "graphite_port=" + graphite, "graphite_prefix=agree",
@@ -293,6 +296,8 @@ func (x *agreeing) limits() {
 			_, _ = c.Receive()
 		}
 	}
+	x.client(packet.Connect{}).Publish(packet.Publish{Topic: "open/sink/web"})
+	x.await("counter.spool_dropped_store{spool=sink.web}", some)
 	_, _, big := x.dial("tcp.default", packet.Connect{})
 	if _, err := big.Write(append([]byte{0x30, 0x80, 0x80, 0x0C}, make([]byte, 150<<10)...)); err != nil { // a part of 192 kB
 		x.t.Fatal(err)
@@ -328,6 +333,10 @@ func testAgreement(t *testing.T, planted int) {
 	var last *reading
 	take := func() {
 		t.Helper()
+		for _, name := range x.expected {
+			x.await(name, some)
+		}
+		x.expected = nil
 		last = x.read(t)
 		cells, bad := agree(last.lines)
 		for _, b := range bad[:min(len(bad), 30)] {
@@ -338,10 +347,11 @@ func testAgreement(t *testing.T, planted int) {
 	}
 	take()
 	x.client(packet.Connect{ClientID: "stored", HasSessionExpiry: true, SessionExpiry: 10000}).Take()
-	for _, step := range []func(){x.sessions, x.answers, x.refusals, x.drops, x.listeners, x.scripts, x.files, x.webhooks, x.bridges} {
+	for _, step := range []func(){x.sessions, x.answers, x.refusals, x.drops, x.listeners, x.scripts, x.files, x.webhooks, x.bridges,
+		x.custom, x.sinks, x.delayed, x.users, x.tokens, x.bans, x.tenants, x.directory} {
 		step()
 	}
-	x.await("counter.exporter_dropped{exporter=graphite,target=away}", some)
+	x.expect("counter.exporter_dropped{exporter=graphite,target=away}")
 	take()
 	x.limits()
 	take()

@@ -29,7 +29,11 @@ function hooks.auth_on_register(m)
   if m.username == "later" then return { reason_code = "server_unavailable" } end
   if m.username == "fast" then return { max_message_rate = 1 } end
   if m.username == "error" then error("as asked") end
-  if m.username == "endless" then while true do end end
+  if m.username == "endless" then
+    timer.after(3600, function() end) -- it is lost with the state
+    while true do end
+  end
+  if m.username == "expiring" then return { expire_at = os.time() + 3 } end
   if m.username == "cached" then
     auth_cache.insert(m.mountpoint, m.client_id, m.username, { { pattern = "cached/#" } }, { { pattern = "cached/#" } })
     return true
@@ -46,6 +50,7 @@ function hooks.on_publish(m)
   if m.topic == "open/flood" then spin(20000) end
 end
 hooks.on_publish_m5 = hooks.on_publish
+function hooks.on_sink(m) return m.payload ~= "skip" end
 function hooks.on_auth_m5(m)
   if m.properties.p_authentication_method == "webhook" then return end
   return { reason_code = tonumber(m.properties.p_authentication_data) }

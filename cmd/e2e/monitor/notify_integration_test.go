@@ -3,11 +3,8 @@
 package monitor
 
 import (
-	"bytes"
 	"crypto/x509"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -21,15 +18,21 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/acl"
+	"github.com/lunemq/lunemq/broker/plugins/ban"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
+	"github.com/lunemq/lunemq/broker/plugins/jwt"
+	"github.com/lunemq/lunemq/broker/plugins/ldap"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
+	"github.com/lunemq/lunemq/broker/plugins/sink"
 	"github.com/lunemq/lunemq/broker/plugins/stream"
+	"github.com/lunemq/lunemq/broker/plugins/users"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
 	"github.com/lunemq/lunemq/broker/plugins/workqueue"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
+	"github.com/lunemq/lunemq/scripting"
 	"github.com/lunemq/lunemq/scripting/engine"
 	"github.com/lunemq/lunemq/scripting/resources"
 	"github.com/lunemq/lunemq/telemetry/alarm"
@@ -117,6 +120,10 @@ func startNotifying(t *testing.T) (*traffic, *notifications) {
 	set := []string{"allow_anonymous=off", "plugins.passwd=on", "plugins.lua=on", "plugins.lua.priority=1", "passwd.password_file=" + dir + "/passwd", "acl.acl_file=" + dir + "/rules",
 		"acl.acl_reload_interval=0", "passwd.password_reload_interval=0", "alarm.queue_drops=1", "alarm.auth_failures=1", "max_offline_messages=5",
 		"listener.tcp.one=127.0.0.1:0", "listener.tcp.one.max_connections=1", "listener.tcp.ends=127.0.0.1:0",
+		"users.dynamic_security_file=" + dir + "/dynamic-security.json",
+		// The alarms of these two have a delay, which passes while others are raised.
+		"plugins.bridge=on", "bridge.tcp.away=127.0.0.1:1", "bridge.tcp.away.topic.1=open/over/*", "bridge.tcp.away.restart_timeout=1",
+		"sink.away.topic=open/away", "sink.away.url=http://127.0.0.1:1/",
 		"snmp.target.noc=" + received.addr, "snmp.target.noc.community=told", "snmp.target.noc.kind=inform"}
 	for name, left := range map[string]time.Duration{"good": 100 * 24 * time.Hour, "soon": 5 * 24 * time.Hour, "over": -30 * time.Minute} {
 		p := ca.Issue(t, name, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(left) })
@@ -128,6 +135,7 @@ func startNotifying(t *testing.T) (*traffic, *notifications) {
 	addUser(t, dir+"/passwd", "file", "secret")
 	certtest.Write(t, dir, "lua/agree.lua", []byte(agreeScript))
 	x := &traffic{Process: e2etest.StartProcess(t, dir, set...), t: t}
+	x.client(packet.Connect{}).Publish(packet.Publish{Topic: "open/away", QoS: 1})
 	return x, received
 }
 
@@ -139,12 +147,14 @@ func causes(x *traffic) map[alarm.Name][2]func() {
 	file := func(name, text string) func() { return func() { x.write(name, text); x.Hangup() } }
 	script := func(text string) func() { return func() { x.write("lua/custom.lua", text) } }
 	passwords := func() { x.write("passwd", ""); addUser(x.t, x.Dir+"/passwd", "file", "secret"); x.Hangup() }
-	rejects := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadRequest) }))
-	x.t.Cleanup(rejects.Close)
-	spool := func(name, url string, size int) func() {
+	target := startTarget(x.t)
+	spool := func(name, url string, payloads ...string) func() {
 		return func() {
 			x.Admin(x.t, "set", "sink."+name+".topic=open/"+name, "sink."+name+".url="+url, "sink."+name+".max_bytes=1kB")
-			x.client(packet.Connect{}).Publish(packet.Publish{Topic: "open/" + name, QoS: 1, Payload: bytes.Repeat([]byte("x"), size)})
+			from := x.client(packet.Connect{})
+			for _, p := range payloads {
+				from.Publish(packet.Publish{Topic: "open/" + name, QoS: 1, Payload: []byte(p)})
+			}
 		}
 	}
 	removeStream := func() {
@@ -154,9 +164,9 @@ func causes(x *traffic) map[alarm.Name][2]func() {
 	}
 	return map[alarm.Name][2]func(){
 		stream.AlarmUnused:            {removeStream, admin("stream", "purge", "name=old")},
-		alarm.SpoolFilling:            {spool("backlog", "http://127.0.0.1:1/", 1000), nil},
+		alarm.SpoolFilling:            {spool("backlog", "http://127.0.0.1:1/", strings.Repeat("x", 1000)), nil},
 		alarm.SpoolFull:               {nothing, nil}, // by the one before
-		alarm.SpoolDeadLetters:        {spool("bad", rejects.URL, 1), admin("spool", "purge", "name=sink.bad.rejected")},
+		alarm.SpoolDeadLetters:        {spool("bad", target, "wrong", "right"), admin("spool", "purge", "name=sink.bad.rejected")},
 		alarm.SpoolUnused:             {admin("config", "reset", "sink.backlog.topic", "sink.backlog.url", "sink.backlog.max_bytes"), admin("spool", "purge", "name=sink.backlog")},
 		alarm.ClockSkew:               {nothing, nil},
 		alarm.CertificateExpiring:     {nothing, nil},
@@ -208,12 +218,21 @@ func causes(x *traffic) map[alarm.Name][2]func() {
 			x.Admin(x.t, "webhooks", "register", "hook=on_publish_m5", "endpoint=http://127.0.0.1:1/")
 			x.client(packet.Connect{}).Publish(packet.Publish{Topic: "open/told", QoS: 1})
 		}, admin("webhooks", "deregister", "hook=on_publish_m5", "endpoint=http://127.0.0.1:1/")},
-		bridge.AlarmDown:   {admin("set", "plugins.bridge=on", "bridge.tcp.away=127.0.0.1:1", "bridge.tcp.away.topic.1=open/over/*"), admin("set", "plugins.bridge=off")},
-		alarm.StoreSlow:    {x.freeze, nil},
-		alarm.DiskLow:      {admin("set", "min_free_disk=100%"), admin("set", "min_free_disk=1")},
-		alarm.MemoryHigh:   {admin("set", "memory_limit=20MB"), admin("set", "memory_limit=8GB")},
-		alarm.MemorySevere: {nothing, nil},                   // by the one before
-		alarm.StoreFailing: {func() { x.breakStore() }, nil}, // the last: after a failed fsync it takes a restart
+		bridge.AlarmDown:         {nothing, admin("set", "plugins.bridge=off")},
+		sink.AlarmDown:           {nothing, admin("set", "sink.away.url="+target)},
+		users.AlarmImportFailed:  {nothing, func() { x.write("dynamic-security.json", `{"clients": [], "groups": [], "roles": []}`) }},
+		jwt.AlarmKeysUnavailable: {admin("set", "plugins.jwt=on", "jwt.away.audience=mqtt", "jwt.away.jwks_url=https://127.0.0.1:1/"), admin("set", "plugins.jwt=off")},
+		ldap.AlarmUnavailable:    {admin("set", "plugins.ldap=on", "ldap.url=ldap://127.0.0.1:1,ldap://127.0.0.1:2", "ldap.base_dn=dc=example"), nothing},
+		ldap.AlarmServerDown:     {nothing, admin("set", "plugins.ldap=off")}, // ends the one before too
+		ban.AlarmFlapping:        {func() { x.flap("nervous") }, admin("ban", "delete", "client-id=nervous")},
+		alarm.StoreSlow:          {x.freeze, nil},
+		alarm.DiskLow:            {admin("set", "min_free_disk=100%"), admin("set", "min_free_disk=1")},
+		alarm.MemoryHigh:         {admin("set", "memory_limit=20MB"), admin("set", "memory_limit=8GB")},
+		alarm.MemorySevere:       {nothing, nil}, // by the one before
+		alarm.StoreFailing:       {x.breakStore, nil},
+		ban.AlarmNotStored:       {script(`hooks = {on_start = function() vmq_api.ban({client_id = "fox"}) end}`), nil},
+		scripting.AlarmUnsaved: {script(`kv.ensure_table({name = "t", persistent = true})
+			hooks = {on_start = function() kv.insert("t", {key = 1}) end}`), nil},
 	}
 }
 
@@ -235,16 +254,9 @@ func (x *traffic) freeze() {
 			}
 		})
 	}
-	signal := func(s syscall.Signal) {
-		if err := x.Cmd.Process.Signal(s); err != nil {
-			x.t.Error(err)
-		}
-	}
 	for range 3 {
 		<-time.After(50 * time.Millisecond)
-		signal(syscall.SIGSTOP)
-		<-time.After(1300 * time.Millisecond)
-		signal(syscall.SIGCONT)
+		x.suspend(1300 * time.Millisecond)
 	}
 	close(stop)
 	busy.Wait()
@@ -259,6 +271,17 @@ func (x *traffic) breakStore() {
 	c.Send(&packet.Publish{Topic: "open/kept", QoS: 1, Retain: true, PacketID: 1, Payload: make([]byte, 1000)})
 }
 
+// clusterAlarms need a cluster, like the alarms with the numbers 40 to 59. Other tests raise them.
+var clusterAlarms = []alarm.Name{
+	alarm.SharedRecordsStale,                                                                        // in cmd/e2e/cluster/records_integration_test.go
+	alarm.SharedRecordNotApplied, bridge.AlarmIncomplete, sink.AlarmDiffers, workqueue.AlarmDiffers, // TestIntegration_NodesDisagree
+	stream.AlarmDiffers, // in the simulated cluster of cluster/stream_test.go
+}
+
+// lastAlarms are raised after the others: first the one with the longest delay, then those of a failed store, which only a
+// restart repairs.
+var lastAlarms = []alarm.Name{bridge.AlarmDown, alarm.StoreFailing, ban.AlarmNotStored, scripting.AlarmUnsaved}
+
 // TestIntegration_Notifications raises every alarm by its cause, then stops the broker: snmptrapd receives the
 // start, the stop, and each alarm with its severity and its end, and no number is missing.
 func TestIntegration_Notifications(t *testing.T) {
@@ -269,10 +292,16 @@ func TestIntegration_Notifications(t *testing.T) {
 	received.await("lmqCertificateExpiredAlarm", "ssl.over")
 	by := causes(x)
 	names := slices.DeleteFunc(telemetrytest.Alarms(), func(a alarm.Name) bool {
-		n := a.Entry().Number // those of the cluster are raised in its own tests
-		return a == alarm.StoreFailing || a == workqueue.AlarmDiffers || a == stream.AlarmDiffers || n >= 40 && n < 60
+		n := a.Entry().Number
+		return n >= 40 && n < 60 || slices.Contains(clusterAlarms, a) || slices.Contains(lastAlarms, a)
 	})
-	for _, name := range append(names, alarm.StoreFailing) {
+	var ended []alarm.Name
+	for _, name := range append(names, lastAlarms...) {
+		if name == alarm.StoreFailing { // some alarms need the store to end
+			for _, name := range ended {
+				received.await(notificationName(name), "cleared(1)")
+			}
+		}
 		do, ok := by[name]
 		if !ok {
 			t.Errorf("%s has no cause here", name)
@@ -286,11 +315,7 @@ func TestIntegration_Notifications(t *testing.T) {
 		}
 		if do[1] != nil {
 			do[1]()
-		}
-	}
-	for _, name := range names {
-		if by[name][1] != nil {
-			received.await(notificationName(name), "cleared(1)")
+			ended = append(ended, name)
 		}
 	}
 	if err := x.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
