@@ -383,8 +383,12 @@ func (o *outbox) overdue(now time.Time) error {
 		if !it.inFlight {
 			continue
 		}
-		if now.Sub(it.waitsAt) > o.b.set.timing.Ack {
-			return &closed{code: mqtt.UnspecifiedError, text: fmt.Sprintf("the remote broker has not acknowledged a message within %s", o.b.set.timing.Ack)}
+		limit := o.b.set.timing.Ack
+		if it.phase == sent { // time to transmit it, at about 1 kB/s
+			limit += limit * time.Duration(len(it.Message.Payload)/largeMessage)
+		}
+		if now.Sub(it.waitsAt) > limit {
+			return &closed{code: mqtt.UnspecifiedError, text: fmt.Sprintf("the remote broker has not acknowledged a message within %s", limit)}
 		}
 		break
 	}
