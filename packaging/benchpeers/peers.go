@@ -160,26 +160,21 @@ func (c *comparison) measure(ctx context.Context, p peer, r row) (rep load.Repor
 		return nil, fmt.Errorf("bench: %w", err)
 	}
 	defer os.RemoveAll(dir)
-	free, err := freePorts(3)
-	if err != nil {
-		return nil, err
-	}
-	words, err := p.command(c, r, dir, free)
-	if err != nil {
-		return nil, fmt.Errorf("bench: %w", err)
-	}
-	s, err := launch(ctx, dir, free[0], words...)
-	if err != nil {
-		return nil, err
-	}
+	addr, servers, err := c.start(ctx, p, r, dir)
 	defer func() {
-		if stop := s.stop(); err == nil {
+		if stop := stopAll(servers); err == nil {
 			err = stop
 		}
 	}()
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, rowTime)
 	defer cancel()
-	words = append(c.command(r), "--url", free[0], "--pid", fmt.Sprint(s.cmd.Process.Pid), "--prefix", "bench", "--json")
+	words := append(c.command(r), "--url", addr, "--prefix", "bench", "--json")
+	for _, s := range servers {
+		words = append(words, "--pid", fmt.Sprint(s.cmd.Process.Pid))
+	}
 	cmd := exec.CommandContext(ctx, c.bench, words...)
 	var output bytes.Buffer
 	cmd.Stderr = &output

@@ -26,6 +26,7 @@ type row struct {
 	script    string   // Lua script for LuneMQ; no other peer runs this row
 	newAPI    bool     // the script needs a function that the build of --before may lack
 	quick     string   // flags that replace some of command in quick runs
+	nodes     int      // of a cluster of LuneMQ; 0 = one broker. No other peer runs this row
 	tls       string   // value of --tls; "" = connections are not encrypted
 }
 
@@ -36,10 +37,12 @@ func (r row) suits(p peer) bool {
 		return r.relay
 	case p.name == "before" && r.newAPI:
 		return false
+	case p.name == "lunemq-memory" && r.nodes > 0:
+		return false
 	case p.name == "mochi" && r.tls != "":
 		return false
 	}
-	return r.script == "" || strings.HasPrefix(p.column, "LuneMQ")
+	return r.script == "" && r.nodes == 0 || strings.HasPrefix(p.column, "LuneMQ")
 }
 
 // saturated returns the measures of rows in which publishers send as fast as they can, paced those
@@ -117,17 +120,36 @@ func scatteredRows() (list []row) {
 	return list
 }
 
-// realisticRows returns rows with the traffic of an MQTT 5 fleet: each message has another topic, a
-// payload that does not compress, an expiry interval, a content type and two user properties.
+// realisticRows returns rows with the traffic of a fleet: payloads do not compress, and the lengths of topics, payloads and
+// properties vary. Properties are an expiry interval, a content type and two user properties. The targets compare with
+// commit fca582a4.
 func realisticRows() []row {
-	const fleet = "subscriptions --subscribers 10 --pause 0s --filters exact --version 5.0 --properties --random "
+	const (
+		scattered = "subscriptions --subscribers 10 --pause 0s --filters exact --version 5.0 --varied "
+		backlog   = "drain --varied --pause 4s --count "
+	)
+	scatter := func(name, flags, target string) row {
+		return row{name: name, command: scattered + flags, measures: saturated(target, ""), lunemq: online, mosquitto: unlimited, quick: "--count 5000"}
+	}
+	queue := append([]string{"max_queue_bytes=0"}, offline...)
 	list := []row{
-		{name: "realistic: 100 thousand topics, properties, QoS 0", command: fleet + "--count 100000"},
-		{name: "realistic: 100 thousand topics, properties, QoS 1", command: fleet + "--count 100000 --qos 1"},
-		{name: "realistic: 20 thousand topics, properties, QoS 1, persistent sessions", command: fleet + "--count 20000 --qos 1 --durable"},
+		scatter("100 thousand topics, no properties, QoS 0", "--count 100000", "≤ 1.0 × before"),
+		scatter("100 thousand topics, properties, QoS 0", "--count 100000 --properties", "≤ 0.6 × before"),
+		scatter("100 thousand topics, properties, QoS 1", "--count 100000 --properties --qos 1", "≤ 0.6 × before"),
+		scatter("20 thousand topics, properties, QoS 1, persistent sessions", "--count 20000 --properties --qos 1 --durable", "≤ 0.5 × before"),
+		{name: "5000 devices at 1/s, QoS 1, to one persistent session", command: "fan-in --varied --publishers 5000 --rate 1 --qos 1 --durable",
+			measures: paced("≤ 0.6 × before", "≤ 3000"), lunemq: online, mosquitto: unlimited, quick: "--publishers 500"},
+		{name: "50 pairs at 200/s, QoS 0", command: "pair --varied --pairs 50 --rate 200", measures: paced("≤ 0.8 × before", "")},
+		{name: "connect and disconnect", command: "connect --version 5.0", measures: []measure{{"cpu", "CPU µs per connection", "≤ 0.75 × before"}}},
+		{name: "300 thousand messages of 256 B for an offline client", command: backlog + "300000",
+			measures: []measure{{"resident for the queue", "resident added, MB", "≤ 0.4 × before"}}, lunemq: queue, quick: "--count 10000 --pause 1s"},
+		{name: "3 million messages of 256 B for an offline client", command: backlog + "3000000",
+			measures: []measure{{"resident for the queue", "resident added, MB", "as for 300 thousand"}}, lunemq: queue, quick: "--count 100000 --pause 1s"},
+		{name: "idle cluster of three", command: "idle --count 0 --pause 10s", nodes: 3,
+			measures: []measure{{"idle CPU", "CPU ms/s of all nodes", "≤ 0.25 × before"}}, quick: "--pause 2s"},
 	}
 	for i := range list {
-		list[i].measures, list[i].lunemq, list[i].mosquitto, list[i].quick = saturated("", ""), online, unlimited, "--count 5000"
+		list[i].name = "realistic: " + list[i].name
 	}
 	return list
 }

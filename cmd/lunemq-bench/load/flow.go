@@ -10,7 +10,8 @@ type publisher struct {
 	index int
 	name  string
 	c     *conn
-	tmpl  template
+	// templates has a list for each tail of a picked topic, or one list. The templates of a list take turns.
+	templates [][]template
 	// sent and acked count messages; arrived counts the deliveries that subscribers received.
 	sent, acked, arrived uint64
 	assumedLost          uint64                     // assumed to be lost, so that the window does not stay full
@@ -23,7 +24,7 @@ type publisher struct {
 // room returns how many messages may be sent now.
 func (p *publisher) room() uint64 {
 	finished := p.arrived / p.t.topology.fanout
-	if p.tmpl.id > 0 && (p.acked < finished || p.t.acksOnly) {
+	if p.t.o.qos > 0 && (p.acked < finished || p.t.acksOnly) {
 		finished = p.acked
 	}
 	if under := p.sent - min(finished+p.assumedLost, p.sent); under < p.window {
@@ -34,15 +35,22 @@ func (p *publisher) room() uint64 {
 
 // emit appends the next message to dst. at is the time at which it should be sent.
 func (p *publisher) emit(dst []byte, at int64) []byte {
-	if p.tmpl.id > 0 {
+	if p.t.o.qos > 0 {
 		if p.lastID++; p.lastID == 0 {
 			p.lastID = 1
 		}
 	}
-	begin := len(dst)
-	dst = p.tmpl.append(dst, stamp{at, uint32(p.index), p.sent}, p.lastID)
+	begin, topic := len(dst), uint64(0)
 	if p.pick != nil {
-		p.tmpl.number(dst[begin:], p.pick(p.sent))
+		topic = p.pick(p.sent)
+	}
+	tmpl := &p.templates[0][0]
+	if p.t.o.varied {
+		tmpl = &p.templates[topic%uint64(len(p.templates))][(p.sent+uint64(p.index))%shapes]
+	}
+	dst = tmpl.append(dst, stamp{at, uint32(p.index), p.sent}, p.lastID)
+	if p.pick != nil {
+		tmpl.number(dst[begin:], topic)
 	}
 	p.sent++
 	return dst
@@ -117,7 +125,7 @@ func (s *subscriber) take(c *conn, head byte, body []byte) error {
 		c.out = appendAck(c.out, headPubrec, d.id)
 	}
 	// A message that arrives without its properties counts as lost.
-	if !s.t.o.properties || d.properties >= s.t.pubs[0].tmpl.properties {
+	if !s.t.o.properties || d.properties >= s.t.pubs[0].templates[0][0].properties {
 		s.t.arrive(s.index, d.payload, s.t.loop.now)
 	}
 	return err

@@ -212,3 +212,18 @@ func TestTemplate_JSON(t *testing.T) {
 		t.Errorf("got the stamp %x from %s", b, sorted)
 	}
 }
+
+func TestTemplates_Varied(t *testing.T) {
+	list := newTemplates("a", false, &options{size: 120, version: mqtt.V5, properties: true, varied: true})
+	sizes, properties, sum := map[int]bool{}, map[int]bool{}, 0
+	for _, x := range list {
+		size := len(x.bytes) - x.payload
+		sizes[size], properties[x.properties], sum = true, true, sum+size
+		if x.random == nil || x.properties < list[0].properties {
+			t.Errorf("got %+v, want a random payload and at least the properties of the first", x)
+		}
+	}
+	if len(sizes) != shapes || len(properties) < shapes-2 || sum != 120*shapes {
+		t.Errorf("payload sizes %v, sizes of properties %v", sizes, properties)
+	}
+}

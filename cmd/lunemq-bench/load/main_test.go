@@ -41,6 +41,7 @@ func TestScenarios_Traffic(t *testing.T) {
 		"pair --version 5.0 --qos 2 --durable", "pair --version 3.1 --qos 1 --durable", "pair --size 16384 --window 32",
 		"fan-in --publishers 20", "fan-in --publishers 20 --qos 1", "fan-out --subscribers 30", "fan-out --subscribers 30 --rate 100",
 		"fan-out --subscribers 3 --publishers 3 --qos 2", "shared --version 5.0 --qos 1", "shared", "subscribe --pairs 3",
+		"pair --varied", "fan-in --publishers 20 --qos 1 --version 5.0 --properties --varied",
 	} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
@@ -62,6 +63,7 @@ func plausible(t *testing.T, r Report) {
 func TestScenarios_Subscriptions(t *testing.T) {
 	for _, line := range []string{"subscriptions --count 2000 --subscribers 7", "subscriptions --count 100 --version 5.0 --qos 1",
 		"subscriptions --count 100 --filters exact", "subscriptions --count 100 --filters wildcard --qos 1",
+		"subscriptions --count 100 --version 5.0 --properties --varied --qos 1", "subscriptions --count 100 --varied --size 20",
 		"subscriptions --count 100 --version 5.0 --properties --random", "subscriptions --count 100 --version 5.0 --properties --qos 1 --durable"} {
 		r := bench(t, line, "--url", broker(t), "--prefix", "test")
 		plausible(t, r)
@@ -79,7 +81,7 @@ func TestScenarios_State(t *testing.T) {
 		"idle --count 50":                   {"resident per connection", "wake-ups"},
 		"connect":                           {"p99"},
 		"drain --count 500 --version 5.0":   {"load"},
-		"drain --count 500 --subscribers 2": {"load", "load CPU"},
+		"drain --count 500 --subscribers 2": {"load", "load CPU", "resident for the queue"},
 	} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()

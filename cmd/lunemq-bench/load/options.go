@@ -30,6 +30,8 @@ type options struct {
 	persistent  bool
 	properties  bool // messages carry MQTT 5 properties
 	random      bool // payloads do not compress
+	varied      bool // messages differ in the lengths of topic, payload and properties
+	shape       int  // of one template, see newTemplates
 	jsonPayload bool // payloads are JSON objects
 	version     mqtt.Version
 	count       int    // connections, filters or messages
@@ -100,6 +102,7 @@ func (o *options) define(f *pflag.FlagSet) {
 	f.BoolVar(&o.persistent, "durable", false, "subscribers use persistent sessions")
 	f.BoolVar(&o.properties, "properties", false, "messages have an expiry interval, a content type and two user properties; needs --version 5.0")
 	f.BoolVar(&o.random, "random", false, "give each message a different random payload, so that a store cannot compress it")
+	f.BoolVar(&o.varied, "varied", false, "vary the lengths of topics and properties, and payloads from half to one and a half times --size; implies --random")
 	f.BoolVar(&o.jsonPayload, "json-payload", false, "each payload is a JSON object of 115 bytes with the fields stamp, temp, unit, ok and site.id; replaces --size")
 	f.Func("version", "protocol `VERSION`: 3.1, 3.1.1 or 5.0 (default 3.1.1)", func(s string) error {
 		all := []mqtt.Version{mqtt.V31, mqtt.V311, mqtt.V5}
@@ -130,8 +133,8 @@ func (o *options) check(args []string) error {
 		return fmt.Errorf("--size %d: the payload holds a timestamp and needs %d bytes", o.size, stampSize)
 	case o.properties && o.version < mqtt.V5:
 		return fmt.Errorf("--properties: MQTT %v has none; add --version 5.0", o.version)
-	case o.jsonPayload && o.random:
-		return errors.New("--json-payload and --random exclude each other")
+	case o.jsonPayload && (o.random || o.varied):
+		return errors.New("--json-payload excludes --random and --varied")
 	case filterKinds[o.filters] == nil:
 		return fmt.Errorf("--filters %q: exact, wildcard or mixed", o.filters)
 	case min(o.publishers, o.subscribers, o.window, o.threads) < 1:

@@ -21,7 +21,7 @@ var resultUnits = [][2]string{
 	{"resident per connection", "kB"}, {"wake-ups", "per second"}, {"idle CPU", "ms per second"},
 	{"resident per subscription", "bytes"}, {"CPU per entry", "µs"}, {"entries", "per second"},
 	{"resident per message", "bytes"}, {"load", "acknowledged per second"}, {"load CPU", "µs per message"},
-	{"traffic alone", "µs per message"},
+	{"resident for the queue", "MB"}, {"traffic alone", "µs per message"},
 }
 
 // newReport returns a report with the rate, the broker's CPU time and memory, and latencies.

@@ -85,9 +85,13 @@ func runDrain(o *options) (Report, error) {
 		_ = c.Close()
 	})
 	t.connectPublishers()
+	before := t.loop.meter.anonymousRSS()
 	in := t.fill()
+	time.Sleep(o.pause)
+	after := t.loop.meter.anonymousRSS()
 	out := t.drain(func() { t.connect(len(t.subs), t.dial, t.receive) })
 	r := t.stored(in, out)
+	r["resident for the queue"] = (after - before) / (1 << 20)
 	t.deleteSessions()
 	return r, t.loop.meter.err
 }

@@ -11,17 +11,17 @@ import (
 )
 
 // filterKinds has functions that make the i-th filter; filters of several kinds take turns. A
-// message whose topic has the number i matches only the i-th filter.
-var filterKinds = map[string][]func(prefix string, i uint64) string{
+// message whose topic has the number i matches only the i-th filter. last is the last level of that topic.
+var filterKinds = map[string][]func(prefix, last string, i uint64) string{
 	"exact":    {exactFilter},
 	"wildcard": {plusFilter, hashFilter, leadingPlusFilter},
 	"mixed":    {plusFilter, hashFilter, leadingPlusFilter, exactFilter, exactFilter},
 }
 
-func exactFilter(prefix string, i uint64) string  { return numbered(prefix, "/t", i) }
-func plusFilter(prefix string, i uint64) string   { return numbered(prefix, "/+", i) }
-func hashFilter(prefix string, i uint64) string   { return numbered(prefix, "/#", i) }
-func leadingPlusFilter(_ string, i uint64) string { return numbered("+", "/t", i) }
+func exactFilter(prefix, last string, i uint64) string  { return numbered(prefix, last, i) }
+func plusFilter(prefix, _ string, i uint64) string      { return numbered(prefix, "/+", i) }
+func hashFilter(prefix, _ string, i uint64) string      { return numbered(prefix, "/#", i) }
+func leadingPlusFilter(_, last string, i uint64) string { return numbered("+", last, i) }
 
 // entries is the number of filters in one SUBSCRIBE.
 const entries = 100
@@ -32,7 +32,7 @@ func (o *options) load(c *client.Conn, from, to int) error {
 	for from < to {
 		var filters []string
 		for ; from < to && len(filters) < entries; from++ {
-			filters = append(filters, kinds[from%len(kinds)](o.prefix, uint64(from)))
+			filters = append(filters, kinds[from%len(kinds)](o.prefix, "/t"+o.tail(uint64(from)), uint64(from)))
 		}
 		if err := errors.Join(c.Send(o.subscription(filters...)), granted(c)); err != nil {
 			return err
@@ -50,6 +50,9 @@ func runSubscriptions(o *options) (Report, error) {
 	}
 	defer t.loop.close()
 	for i, p := range t.pubs {
+		for n := 1; o.varied && n < len(tails); n++ {
+			p.templates = append(p.templates, newTemplates(topic(i)+tails[n], false, o))
+		}
 		// Multiplying by a large prime visits the filters in an order that defeats caches. Each
 		// publisher begins at another filter.
 		p.pick = func(n uint64) uint64 {

@@ -47,7 +47,7 @@ func newTraffic(o *options, t topology) (*traffic, error) {
 	x := &traffic{topology: t, o: o, loop: l, stopped: true, lat: newHistogram()}
 	for i := range o.publishers {
 		x.pubs = append(x.pubs, &publisher{t: x, index: i, name: fmt.Sprintf("%s-p%d", o.prefix, i),
-			window: uint64(o.window), limit: math.MaxUint64, tmpl: newTemplate(t.topic(i), t.retain, o)})
+			window: uint64(o.window), limit: math.MaxUint64, templates: [][]template{newTemplates(t.topic(i), t.retain, o)}})
 	}
 	for i := range o.subscribers {
 		x.subs = append(x.subs, &subscriber{t: x, index: i, name: fmt.Sprintf("%s-s%d", o.prefix, i)})
@@ -282,8 +282,10 @@ func runTraffic(o *options, shape func(o *options) topology) (Report, error) {
 }
 
 // ownTopic returns the topic of a publisher, allTopics a filter that matches all these topics.
-func (o *options) ownTopic(i int) string { return fmt.Sprintf("%s/%d", o.prefix, i) }
-func (o *options) allTopics(int) string  { return o.prefix + "/+" }
+func (o *options) ownTopic(i int) string {
+	return fmt.Sprintf("%s/%d%s", o.prefix, i, o.tail(uint64(i)))
+}
+func (o *options) allTopics(int) string { return o.prefix + "/+" }
 
 // pairs connects each publisher to one subscriber.
 func pairs(o *options) topology {

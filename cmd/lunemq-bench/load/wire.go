@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -168,6 +169,33 @@ func (t *template) number(p []byte, n uint64) {
 	}
 }
 
+// tails are what --varied appends to the last level of topics, by their numbers.
+var tails = [...]string{"", "emp", "-humidity", "-battery-voltage", "x", "-vibration-spectrum-of-the-main-bearing", "-état", "-firmware-update-progress"}
+
+// tail returns the end of the topic with a number.
+func (o *options) tail(n uint64) string {
+	if !o.varied {
+		return ""
+	}
+	return tails[n%uint64(len(tails))]
+}
+
+// shapes is the number of payload sizes and sets of properties with --varied. It is coprime with the number of tails.
+const shapes = 7
+
+// newTemplates returns the templates for a topic: one, or one of each shape. The first has the shortest properties.
+func newTemplates(topic string, retain bool, o *options) (list []template) {
+	if !o.varied {
+		return []template{newTemplate(topic, retain, o)}
+	}
+	for i := range shapes {
+		own := *o
+		own.size, own.random, own.shape = max(stampSize, o.size/2+o.size*(i*3%shapes)/(shapes-1)), true, i
+		list = append(list, newTemplate(topic, retain, &own))
+	}
+	return list
+}
+
 // newTemplate encodes a PUBLISH with a payload of o.size bytes.
 func newTemplate(topic string, retain bool, o *options) template {
 	payload := make([]byte, o.size)
@@ -179,8 +207,9 @@ func newTemplate(topic string, retain bool, o *options) template {
 	}
 	p := packet.Publish{Topic: topic, QoS: o.qos, PacketID: 1, Retain: retain, Payload: payload}
 	if o.properties {
-		p.MessageExpiry, p.HasMessageExpiry = 3600, true
-		p.Properties = sensorProperties.Append(nil)
+		p.MessageExpiry, p.HasMessageExpiry = uint32(3600+600*o.shape), true
+		properties := sensorProperties(o.shape)
+		p.Properties = properties.Append(nil)
 	}
 	t := template{bytes: p.Append(nil, o.version), json: o.jsonPayload}
 	head, body, n, _ := cut(t.bytes)
@@ -198,10 +227,15 @@ func newTemplate(topic string, retain bool, o *options) template {
 	return t
 }
 
-// sensorProperties are what --properties adds to each message, besides an expiry interval.
-var sensorProperties = packet.MessageProperties{
-	ContentType: "application/json", HasContentType: true,
-	UserProperties: []mqtt.UserProperty{{Key: "site", Value: "plant-7/hall-2"}, {Key: "firmware", Value: "4.11.2"}},
+// sensorProperties returns what --properties adds to a message of a shape, besides an expiry interval.
+func sensorProperties(shape int) packet.MessageProperties {
+	return packet.MessageProperties{
+		ContentType: [...]string{"application/json", "application/octet-stream", "application/x-protobuf"}[shape%3], HasContentType: true,
+		UserProperties: []mqtt.UserProperty{
+			{Key: "site", Value: "plant-7/hall-2" + strings.Repeat("/line-4", shape%4)},
+			{Key: "firmware", Value: "4.11.2" + strings.Repeat("-rc1", shape%2)},
+		},
+	}
 }
 
 // append appends the packet with a stamp and a packet identifier.
