@@ -2265,7 +2265,7 @@ modules:
       - name: lmqSpoolMaxBytesTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.3
         type: gauge
-        help: "Limit of spool_bytes; 0 for a spool that is no longer configured. The sum of all rows."
+        help: "Limit of spool_bytes; 0 for a spool that has no limit or is no longer configured. The sum of all rows."
       - name: lmqSpoolOldestSecondsTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.4
         type: gauge
@@ -2305,7 +2305,7 @@ modules:
       - name: lmqSpoolMaxBytes
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.4
         type: gauge
-        help: "Limit of spool_bytes; 0 for a spool that is no longer configured."
+        help: "Limit of spool_bytes; 0 for a spool that has no limit or is no longer configured."
         indexes:
           - {labelname: lmqSpoolSpool, type: DisplayString}
       - name: lmqSpoolOldestSeconds
@@ -2357,7 +2357,7 @@ modules:
       - name: lmqSpoolMaxMegabytes
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.203
         type: gauge
-        help: "Limit of spool_bytes; 0 for a spool that is no longer configured. The sum of all rows. In megabytes of 1048576 bytes."
+        help: "Limit of spool_bytes; 0 for a spool that has no limit or is no longer configured. The sum of all rows. In megabytes of 1048576 bytes."
       - name: lmqDelayedPublished
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.28.1
         type: counter
@@ -2581,3 +2581,229 @@ modules:
           - {labelname: lmqCustomBucketMetric, type: DisplayString}
           - {labelname: lmqCustomBucketSeries, type: DisplayString}
           - {labelname: lmqCustomBucketIndex, type: gauge}
+      - name: lmqStreamMessagesTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.1
+        type: gauge
+        help: "Messages that a stream holds. The sum of all rows."
+      - name: lmqStreamBytesTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.2
+        type: gauge
+        help: "Size of the messages that a stream holds. The sum of all rows."
+      - name: lmqStreamMaxBytesTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.3
+        type: gauge
+        help: "Size at which a stream deletes its oldest messages. The sum of all rows."
+      - name: lmqStreamOldestSecondsTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.4
+        type: gauge
+        help: "Age of the oldest message of a stream. The sum of all rows."
+      - name: lmqStreamReadersTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.5
+        type: gauge
+        help: "Subscriptions of connected clients to a stream. The sum of all rows."
+      - name: lmqStreamStoredTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.6
+        type: counter
+        help: "Messages that were added to a stream. The sum of all rows."
+      - name: lmqStreamDroppedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.7
+        type: counter
+        help: "Messages without an acknowledgement that a stream could not store, because the store refused them or the node was leaving. The sum of all rows."
+      - name: lmqStreamExpiredTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.8
+        type: counter
+        help: "Messages that a stream has deleted because of max_age. The sum of all rows."
+      - name: lmqStreamEvictedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.9
+        type: counter
+        help: "Messages that a stream has deleted because of max_bytes. The sum of all rows."
+      - name: lmqStreamDeliveredTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.10
+        type: counter
+        help: "Messages of a stream that readers have acknowledged, or were sent with QoS 0. The sum of all rows."
+      - name: lmqStreamSkippedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.11
+        type: counter
+        help: "Messages of a stream that a reader refused or was not sent: expired, too large, denied by an ACL or a hook, or its own with No Local. The sum of all rows."
+      - name: lmqStreamGapsTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.12
+        type: counter
+        help: "Times that messages of a stream were deleted before a subscription had read them. The sum of all rows."
+      - name: lmqStreamMessages
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.2
+        type: gauge
+        help: "Messages that a stream holds."
+        indexes:
+          - {labelname: lmqStreamStream, type: DisplayString}
+      - name: lmqStreamBytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.3
+        type: gauge
+        help: "Size of the messages that a stream holds."
+        indexes:
+          - {labelname: lmqStreamStream, type: DisplayString}
+      - name: lmqStreamMaxBytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.4
+        type: gauge
+        help: "Size at which a stream deletes its oldest messages."
+        indexes:
+          - {labelname: lmqStreamStream, type: DisplayString}
+      - name: lmqStreamOldestSeconds
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.5
+        type: gauge
+        help: "Age of the oldest message of a stream."
+        indexes:
+          - {labelname: lmqStreamStream, type: DisplayString}
+      - name: lmqStreamReaders
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.6
+        type: gauge
+        help: "Subscriptions of connected clients to a stream."
+        indexes:
+          - {labelname: lmqStreamStream, type: DisplayString}
+      - name: lmqStreamStored
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.7
+        type: counter
+        help: "Messages that were added to a stream."
+        indexes:
+          - {labelname: lmqStreamStream, type: DisplayString}
+      - name: lmqStreamDropped
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.8
+        type: counter
+        help: "Messages without an acknowledgement that a stream could not store, because the store refused them or the node was leaving."
+        indexes:
+          - {labelname: lmqStreamStream, type: DisplayString}
+      - name: lmqStreamExpired
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.9
+        type: counter
+        help: "Messages that a stream has deleted because of max_age."
+        indexes:
+          - {labelname: lmqStreamStream, type: DisplayString}
+      - name: lmqStreamEvicted
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.10
+        type: counter
+        help: "Messages that a stream has deleted because of max_bytes."
+        indexes:
+          - {labelname: lmqStreamStream, type: DisplayString}
+      - name: lmqStreamDelivered
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.11
+        type: counter
+        help: "Messages of a stream that readers have acknowledged, or were sent with QoS 0."
+        indexes:
+          - {labelname: lmqStreamStream, type: DisplayString}
+      - name: lmqStreamSkipped
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.12
+        type: counter
+        help: "Messages of a stream that a reader refused or was not sent: expired, too large, denied by an ACL or a hook, or its own with No Local."
+        indexes:
+          - {labelname: lmqStreamStream, type: DisplayString}
+      - name: lmqStreamGaps
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.13
+        type: counter
+        help: "Times that messages of a stream were deleted before a subscription had read them."
+        indexes:
+          - {labelname: lmqStreamStream, type: DisplayString}
+      - name: lmqStreamName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.101
+        type: DisplayString
+        help: "Name of the stream."
+        indexes:
+          - {labelname: lmqStreamStream, type: DisplayString}
+      - name: lmqStreamMegabytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.202
+        type: gauge
+        help: "Size of the messages that a stream holds. The sum of all rows. In megabytes of 1048576 bytes."
+      - name: lmqStreamMaxMegabytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.203
+        type: gauge
+        help: "Size at which a stream deletes its oldest messages. The sum of all rows. In megabytes of 1048576 bytes."
+      - name: lmqWorkqueueSubscribersTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.1
+        type: gauge
+        help: "Connected subscribers of a work queue. The sum of all rows."
+      - name: lmqWorkqueueWaitingTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.2
+        type: gauge
+        help: "Jobs of a work queue that wait for a subscriber. The sum of all rows."
+      - name: lmqWorkqueueInProgressTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.3
+        type: gauge
+        help: "Jobs of a work queue that a subscriber has and has not acknowledged. The sum of all rows."
+      - name: lmqWorkqueueCompletedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.4
+        type: counter
+        help: "Jobs that a subscriber has acknowledged, or that were sent to one with QoS 0. The sum of all rows."
+      - name: lmqWorkqueueFailedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.5
+        type: counter
+        help: "Attempts of jobs that failed: the subscriber disconnected, refused the job, could not receive it, or exceeded ack_timeout. The sum of all rows."
+      - name: lmqWorkqueueExpiredTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.6
+        type: counter
+        help: "Jobs that were deleted because their message expiry interval had passed. The sum of all rows."
+      - name: lmqWorkqueueRejectedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.7
+        type: counter
+        help: "Jobs that a work queue has moved to its dead letters. The sum of all rows."
+      - name: lmqWorkqueueSubscribers
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.100.1.2
+        type: gauge
+        help: "Connected subscribers of a work queue."
+        indexes:
+          - {labelname: lmqWorkqueueQueue, type: DisplayString}
+      - name: lmqWorkqueueWaiting
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.100.1.3
+        type: gauge
+        help: "Jobs of a work queue that wait for a subscriber."
+        indexes:
+          - {labelname: lmqWorkqueueQueue, type: DisplayString}
+      - name: lmqWorkqueueInProgress
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.100.1.4
+        type: gauge
+        help: "Jobs of a work queue that a subscriber has and has not acknowledged."
+        indexes:
+          - {labelname: lmqWorkqueueQueue, type: DisplayString}
+      - name: lmqWorkqueueCompleted
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.100.1.5
+        type: counter
+        help: "Jobs that a subscriber has acknowledged, or that were sent to one with QoS 0."
+        indexes:
+          - {labelname: lmqWorkqueueQueue, type: DisplayString}
+      - name: lmqWorkqueueFailed
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.100.1.6
+        type: counter
+        help: "Attempts of jobs that failed: the subscriber disconnected, refused the job, could not receive it, or exceeded ack_timeout."
+        indexes:
+          - {labelname: lmqWorkqueueQueue, type: DisplayString}
+      - name: lmqWorkqueueExpired
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.100.1.7
+        type: counter
+        help: "Jobs that were deleted because their message expiry interval had passed."
+        indexes:
+          - {labelname: lmqWorkqueueQueue, type: DisplayString}
+      - name: lmqWorkqueueRejected
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.100.1.8
+        type: counter
+        help: "Jobs that a work queue has moved to its dead letters."
+        indexes:
+          - {labelname: lmqWorkqueueQueue, type: DisplayString}
+      - name: lmqWorkqueueQueueName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.100.1.101
+        type: DisplayString
+        help: "Name of the work queue."
+        indexes:
+          - {labelname: lmqWorkqueueQueue, type: DisplayString}
+      - name: lmqSparkplugBirths
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.33.1
+        type: counter
+        help: "Sparkplug NBIRTH and DBIRTH messages that were published as certificates."
+      - name: lmqSparkplugDeaths
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.33.2
+        type: counter
+        help: "Sparkplug NDEATH wills whose timestamp was corrected."
+      - name: lmqSparkplugMalformed
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.33.3
+        type: counter
+        help: "Sparkplug NDEATH wills and births that could not be read. They are delivered unchanged."
+      - name: lmqSparkplugUnknownAliases
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.33.4
+        type: counter
+        help: "Sparkplug metrics that scripts and sinks have decoded without a name, because no birth defined their alias."

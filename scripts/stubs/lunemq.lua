@@ -807,6 +807,16 @@ function protobuf.decode(type, data, options) end
 ---@return string
 function protobuf.encode(type, message) end
 
+---Reads Sparkplug B payloads. Aliases are resolved if sparkplug.enabled is on.
+---@class lunemq.lib.sparkplug
+sparkplug = {}
+
+---Returns timestamp, seq, the list metrics, and values by the names of the metrics; or nil and a message if the topic or the payload is not Sparkplug B. Names and data types come from the last birth, and in on_sink from the birth that was valid when the message arrived.
+---@param message table the argument of a hook, or another table with the strings topic, payload and optionally mountpoint
+---@param options? table exact = true keeps null as json.null, and does not round integers beyond 2^53
+---@return table?, string?
+function sparkplug.decode(message, options) end
+
 ---Validates values against JSON Schema, drafts 4 to 2020-12 (the default). References may name files in script.script_dir, and are never fetched from a network.
 ---@class lunemq.lib.jsonschema
 jsonschema = {}
