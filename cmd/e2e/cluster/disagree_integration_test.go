@@ -17,7 +17,7 @@ func TestIntegration_NodesDisagree(t *testing.T) {
 	x := e2etest.NewCluster(t)
 	x.Set = []string{"plugins.bridge=on", "bridge.tcp.up=127.0.0.1:1", "sink.web.url=http://127.0.0.1:1/"}
 	topics := func(topic string) []string {
-		return []string{"bridge.tcp.up.topic.1=" + topic + " out 1", "sink.web.topic=" + topic}
+		return []string{"bridge.tcp.up.topic.1=" + topic + " out 1", "sink.web.topic=" + topic, "queue.jobs.topic=" + topic}
 	}
 	extra := []string{"topic_metric.temp.filter=temp"} // the third node lacks it
 	x.Prepare = func(i int, cmd *exec.Cmd) {
@@ -35,7 +35,7 @@ func TestIntegration_NodesDisagree(t *testing.T) {
 
 	await := func(state string) {
 		t.Helper()
-		for _, name := range []string{"shared_record_not_applied", "sink_differs", "bridge_incomplete"} {
+		for _, name := range []string{"shared_record_not_applied", "sink_differs", "bridge_incomplete", "queue_differs"} {
 			x.Until(name+" is "+state, func() bool {
 				for _, d := range x.Nodes[1:4] {
 					for line := range strings.Lines(d.Log.String()) {

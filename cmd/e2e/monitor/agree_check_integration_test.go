@@ -242,10 +242,11 @@ func (x *checker) labelSets(e *metric.Entry) []string {
 	set := map[string]bool{}
 	part := partsOf(e)[0]
 	for exporter, name := range map[string]string{byPrometheus: (cell{e, "", part}).prometheus(), byRows: (cell{e, "", part}).command()} {
+		prefix := name + "{"
 		for address := range x.said[exporter].values {
 			if address == name {
 				set[""] = true
-			} else if labels, ok := strings.CutPrefix(address, name+"{"); ok {
+			} else if labels, ok := strings.CutPrefix(address, prefix); ok {
 				set[strings.TrimSuffix(labels, "}")] = true
 			}
 		}
@@ -315,9 +316,9 @@ func (x *checker) snmpOnly() {
 	for t := 1; t < len(words); t++ {
 		for i, direction := range []string{"received", "sent"} {
 			for version := 4; version <= 5; version++ {
-				sum := int64(0)
+				sum, prefix := int64(0), fmt.Sprintf("mqtt_%s_%s{mqtt_version=%d", words[t], direction, version)
 				for name, v := range x.cells {
-					if rest, ok := strings.CutPrefix(name, fmt.Sprintf("mqtt_%s_%s{mqtt_version=%d", words[t], direction, version)); ok && (rest[0] == '}' || rest[0] == ',') {
+					if rest, ok := strings.CutPrefix(name, prefix); ok && (rest[0] == '}' || rest[0] == ',') {
 						sum += v
 					}
 				}
@@ -358,15 +359,17 @@ func (x *checker) percentiles(row string) {
 
 // isFact reports whether a cell is in a column that is no metric.
 func isFact(oid string) bool {
+	return slices.ContainsFunc(factColumns(), func(prefix string) bool { return strings.HasPrefix(oid, prefix) })
+}
+
+var factColumns = sync.OnceValue(func() (prefixes []string) {
 	for _, t := range catalogue().Tables {
 		for _, f := range t.Facts {
-			if strings.HasPrefix(oid, fmt.Sprintf("%s.1.%d.", t.OID, f.Number)) {
-				return true
-			}
+			prefixes = append(prefixes, fmt.Sprintf("%s.1.%d.", t.OID, f.Number))
 		}
 	}
-	return false
-}
+	return prefixes
+})
 
 // catalogue returns the metrics of the shipped plugins and the core. It is needed for each number that is compared.
 var catalogue = sync.OnceValue(telemetrytest.Metrics)

@@ -297,7 +297,9 @@ func (x *agreeing) limits() {
 		}
 	}
 	x.client(packet.Connect{}).Publish(packet.Publish{Topic: "open/sink/web"})
+	x.client(packet.Connect{}).Publish(packet.Publish{Topic: "open/stream/ring"})
 	x.await("counter.spool_dropped_store{spool=sink.web}", some)
+	x.await("counter.stream_dropped{stream=ring}", some)
 	_, _, big := x.dial("tcp.default", packet.Connect{})
 	if _, err := big.Write(append([]byte{0x30, 0x80, 0x80, 0x0C}, make([]byte, 150<<10)...)); err != nil { // a part of 192 kB
 		x.t.Fatal(err)
@@ -348,7 +350,7 @@ func testAgreement(t *testing.T, planted int) {
 	take()
 	x.client(packet.Connect{ClientID: "stored", HasSessionExpiry: true, SessionExpiry: 10000}).Take()
 	for _, step := range []func(){x.sessions, x.answers, x.refusals, x.drops, x.listeners, x.scripts, x.files, x.webhooks, x.bridges,
-		x.custom, x.sinks, x.delayed, x.users, x.tokens, x.bans, x.tenants, x.directory} {
+		x.jobs, x.custom, x.sinks, x.delayed, x.streams, x.sparkplug, x.users, x.tokens, x.bans, x.tenants, x.directory, x.worker} {
 		step()
 	}
 	x.expect("counter.exporter_dropped{exporter=graphite,target=away}")

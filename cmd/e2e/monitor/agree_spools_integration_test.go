@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
@@ -48,4 +49,61 @@ func (x *agreeing) delayed() {
 	from.Publish(packet.Publish{Topic: "$delayed/3600/open/never", QoS: 1})
 	x.admin(x.t, "delayed", "delete", "topic=open/never")
 	x.expect("counter.delayed_published")
+}
+
+// streams makes one stream delete messages by age, and another by size while its reader is offline.
+func (x *agreeing) streams() {
+	x.admin(x.t, "set", "stream.brief.topic=open/stream/brief", "stream.brief.max_age=1s", "stream.ring.topic=open/stream/ring", "stream.ring.max_bytes=1kB")
+	session := packet.Connect{ClientID: "reader", HasSessionExpiry: true, SessionExpiry: 1000}
+	reader, from := x.client(session), x.client(packet.Connect{})
+	reader.Subscribe(1, "$stream/ring@earliest")
+	from.Publish(packet.Publish{Topic: "open/stream/brief", QoS: 1})
+	from.Publish(packet.Publish{Topic: "open/stream/ring", QoS: 1})
+	reader.Take()
+	reader.Send(&packet.Disconnect{})
+	reader.Ended()
+	for range 10 {
+		from.Publish(packet.Publish{Topic: "open/stream/ring", QoS: 1, Payload: make([]byte, 300)})
+	}
+	x.await("counter.stream_evicted{stream=ring}", func(n int64) bool { return n > 1 })
+	x.client(session).Take()
+	x.client(packet.Connect{MaximumPacketSize: 100}).Subscribe(1, "$stream/ring@earliest") // it can receive none
+	x.expect("counter.stream_expired{stream=brief}", "counter.stream_gaps{stream=ring}", "counter.stream_skipped{stream=ring}",
+		"counter.stream_delivered{stream=ring}", "gauge.stream_readers{stream=ring}", "gauge.stream_oldest_seconds{stream=ring}")
+}
+
+// jobs fills a work queue for worker. The first job expires meanwhile.
+func (x *agreeing) jobs() {
+	x.admin(x.t, "set", "queue.jobs.topic=open/jobs", "queue.jobs.prefetch=1", "queue.jobs.max_attempts=1")
+	from := x.client(packet.Connect{})
+	from.Publish(packet.Publish{Topic: "open/jobs", QoS: 1, HasMessageExpiry: true, MessageExpiry: 1})
+	for range 4 {
+		from.Publish(packet.Publish{Topic: "open/jobs", QoS: 1})
+	}
+}
+
+// worker completes one job, refuses one, keeps one in progress and leaves one waiting.
+func (x *agreeing) worker() {
+	x.await("gauge.spool_oldest_seconds{spool=queue.jobs}", func(n int64) bool { return n >= 2 })
+	c := x.client(packet.Connect{})
+	c.Subscribe(1, "$queue/jobs")
+	c.Take()
+	c.Send(&packet.Puback{Ack: packet.Ack{PacketID: brokertest.Next[*packet.Publish](c).PacketID, Code: mqtt.QuotaExceeded}})
+	brokertest.Next[*packet.Publish](c)
+	for _, name := range []string{"counter.workqueue_completed", "counter.workqueue_rejected", "counter.workqueue_expired",
+		"gauge.workqueue_subscribers", "gauge.workqueue_in_progress", "gauge.workqueue_waiting"} {
+		x.expect(name + "{queue=jobs}")
+	}
+}
+
+// sparkplug publishes a birth that defines the alias 1, data with the alias 2 for a sink, a death, and a malformed death.
+func (x *agreeing) sparkplug() {
+	x.admin(x.t, "set", "sparkplug.enabled=on", "sink.plant.topic=spBv1.0/+/NDATA/+", "sink.plant.url="+startTarget(x.t), "sink.plant.decode=sparkplug")
+	edge := x.client(packet.Connect{})
+	edge.Publish(packet.Publish{Topic: "spBv1.0/plant/NBIRTH/oven", QoS: 1, Payload: []byte("\x12\x0c\x0a\x04temp\x10\x01\x20\x01\x50\x05")})
+	edge.Publish(packet.Publish{Topic: "spBv1.0/plant/NDATA/oven", QoS: 1, Payload: []byte("\x12\x04\x10\x02\x50\x05")})
+	for _, payload := range []string{"\x08\x01", "\xff"} {
+		x.client(packet.Connect{Will: &packet.Will{Topic: "spBv1.0/plant/NDEATH/oven", Payload: []byte(payload)}}).Close()
+	}
+	x.expect("counter.sparkplug_deaths", "counter.sparkplug_malformed", "counter.sparkplug_unknown_aliases")
 }

@@ -66,8 +66,8 @@ end
 hooks.on_deliver_m5 = hooks.on_deliver
 `
 
-// agreeACL permits everything below the topic open, and reading $SYS.
-const agreeACL = "topic open/#\ntopic read $SYS/#\n"
+// agreeACL permits everything below the topics open and spBv1.0, and reading $SYS, streams and work queues.
+const agreeACL = "topic open/#\ntopic read $SYS/#\ntopic spBv1.0/#\ntopic read $stream/#\ntopic read $queue/#\n"
 
 // traffic moves metrics. Its clients' time is that of the test.
 type traffic struct {
