@@ -138,10 +138,10 @@ func TestWasm_Invalid(t *testing.T) {
 		`a.wasm: it lacks the export "memory"`:        {Functions: []wasmtest.Function{accept}, Without: []string{"memory"}},
 		"the function auth_on_publish has the type () -> (i32), want (i32) -> (i64)": {Functions: []wasmtest.Function{
 			{Name: "auth_on_publish", Results: []byte{wasmtest.I32}, Body: wasmtest.Const(1)}}},
-		"it is a program with a main function": {Functions: []wasmtest.Function{accept, {Name: "_start"}}},
+		"it is a program with a main function":  {Functions: []wasmtest.Function{accept, {Name: "_start"}}},
 		"built for version 99 of the interface": {Functions: []wasmtest.Function{accept, abi(99)}},
-		"a.wasm needs 19660800 bytes":          {Functions: []wasmtest.Function{accept}, Pages: 300},
-		"_initialize failed: unreachable":      {Functions: []wasmtest.Function{accept, {Name: "_initialize", Body: []byte{0}}}},
+		"a.wasm needs 19660800 bytes":           {Functions: []wasmtest.Function{accept}, Pages: 300},
+		"_initialize failed: unreachable":       {Functions: []wasmtest.Function{accept, {Name: "_initialize", Body: []byte{0}}}},
 	} {
 		r := start(t, map[string]string{"a.wasm": string(m.Bytes())})
 		if got := r.Problem("a.wasm"); got == nil || !strings.Contains(got.Error(), want) {
