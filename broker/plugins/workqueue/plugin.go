@@ -125,6 +125,9 @@ func (p *plugin) Resolve(r *broker.FeedRequest) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	if filter := q.forbidden(r.Client, settings); filter != "" {
+		return nil, &broker.FeedError{Code: mqtt.NotAuthorized, Reason: "the subscription needs permission for " + filter}
+	}
 	return append([]string{prefix + q.name}, settings.Topics...), nil
 }
 
@@ -134,5 +137,5 @@ func (p *plugin) Open(_ context.Context, n *broker.Node, r *broker.FeedRequest) 
 	if err != nil {
 		return nil, err
 	}
-	return q.part(n).subscribe(r.Client.Key.ClientID, settings)
+	return q.part(n).subscribe(r.Client, settings)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
@@ -104,8 +105,19 @@ func (q *queue) part(n *broker.Node) *part {
 	return q.parts[n]
 }
 
+// forbidden returns a topic filter of the queue that a client may not receive, or "". Some ACLs grant every subscription
+// and check only messages. That is not enough for a queue: a subscriber that skips jobs uses up their attempts.
+func (q *queue) forbidden(c *hook.Client, settings *active) string {
+	for _, filter := range append([]string{prefix + q.name}, settings.Topics...) {
+		if !c.MayReceive(filter) {
+			return filter
+		}
+	}
+	return ""
+}
+
 // subscribe adds a subscriber that is authorized for some settings.
-func (p *part) subscribe(clientID string, settings *active) (broker.FeedReader, error) {
+func (p *part) subscribe(c *hook.Client, settings *active) (broker.FeedReader, error) {
 	q := p.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -117,7 +129,7 @@ func (p *part) subscribe(clientID string, settings *active) (broker.FeedReader, 
 		p.pool = started
 		defer q.pools.Go(func() { started.run(q.ctx) })
 	}
-	x := &subscriber{pool: p.pool, id: rand.Uint64(), clientID: clientID, settings: settings, wake: make(chan struct{}, 1),
+	x := &subscriber{pool: p.pool, id: rand.Uint64(), client: c, clientID: c.Key.ClientID, settings: settings, wake: make(chan struct{}, 1),
 		jobs: map[uint64]*delivery{}}
 	p.pool.mu.Lock()
 	defer p.pool.mu.Unlock()

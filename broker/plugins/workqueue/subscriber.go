@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/spool"
@@ -19,6 +20,7 @@ import (
 type subscriber struct {
 	pool     *pool
 	id       uint64
+	client   *hook.Client
 	clientID string
 	settings *active       // under which it was authorized
 	wake     chan struct{} // for Next
@@ -82,6 +84,7 @@ func (x *subscriber) Next(ctx context.Context, room int) ([]broker.FeedMessage, 
 	defer p.mu.Unlock()
 	x.asks = room
 	p.changedLocked()
+	forbidden := false // the permission may be revoked while it waits
 	for len(x.inbox) == 0 && ctx.Err() == nil && x.settings.valid.Err() == nil {
 		p.mu.Unlock()
 		select {
@@ -89,9 +92,10 @@ func (x *subscriber) Next(ctx context.Context, room int) ([]broker.FeedMessage, 
 		case <-ctx.Done():
 		case <-x.settings.valid.Done():
 		}
+		forbidden = p.part.queue.forbidden(x.client, x.settings) != ""
 		p.mu.Lock()
 	}
-	if x.asks = 0; ctx.Err() != nil || x.settings.valid.Err() != nil {
+	if x.asks = 0; forbidden || ctx.Err() != nil || x.settings.valid.Err() != nil {
 		x.stopLocked()
 		return nil, errChanged
 	}

@@ -2,6 +2,8 @@ package workqueue
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -233,6 +235,31 @@ func TestSubscribeErrors(t *testing.T) {
 		}
 		r.says("explain subscribe client-id=w topic=$queue/none", `no work queue named "none"`)
 		r.says("explain subscribe client-id=w topic=$queue/secret", "secret/+")
+	})
+}
+
+func TestAnACLThatGrantsAllSubscriptionsStillProtectsJobs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const others = "topic write jobs/#\npattern read $queue/%c\n"
+		r := start(t, brokertest.Options{ACL: others + "topic read jobs/#\ntopic read $queue/secret\n",
+			Set: []string{"acl.format=mosquitto", "queue.q.max_attempts=1", "queue.secret.topic=secret/+"}})
+		w, _ := r.Connect(named("w"))
+		if got := w.Subscribe(1, "$queue/q", "$queue/secret"); !slices.Equal(got, []mqtt.ReasonCode{0x87, 0x87}) {
+			t.Errorf("got %v", got)
+		}
+		r.says("explain subscribe client-id=w topic=$queue/secret", "secret/+")
+		w = r.worker(named("q"), 1)
+		r.publish("1")
+		ack(w, 0, r.receive(w, "1")...)
+
+		revoked := filepath.Join(t.TempDir(), "acl")
+		if err := os.WriteFile(revoked, []byte(others), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		r.Set("acl.acl_file=" + revoked)
+		r.publish("2")
+		w.Silent(10 * time.Second)
+		r.counts(Row{Waiting: 1, Completed: 1})
 	})
 }
 
