@@ -149,7 +149,7 @@ func (p placement) risk(s NodeStatus) (text string) {
 	if _, missing := p.split(func(n membership.Node) bool { return slices.Contains(s.Current, n) }); missing != nil {
 		text = "no current replica on " + strings.Join(missing, ", ") + "; "
 	}
-	cost := "nothing"
+	cost := "be tolerated"
 	switch {
 	case len(s.Current) == 1:
 		cost = "lose the messages queued on this node, if the disk is lost"
