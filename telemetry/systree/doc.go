@@ -5,7 +5,8 @@
 //	$SYS/NODE/mqtt/publish/received     the metric mqtt_publish_received
 //	$SYS/NODE/store/commit/microseconds/count, /sum, /bucket/10 ... /bucket/infinity
 //	$SYS/NODE/custom/temp/b1,north      the custom metric temp with the label values b1 and north
-//	$SYS/NODE/tenants/acme/connections  the metric tenant_connections of the tenant acme, which is percent-encoded
+//	$SYS/NODE/tenants/acme/connections  the metric tenant_connections of the tenant acme, which is percent-encoded;
+//	                                    likewise spools, sinks, bridges, streams and queues
 //
 // Values are decimal text, summed over labels except in the last two forms;
 // buckets are cumulative. All values

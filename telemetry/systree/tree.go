@@ -146,9 +146,11 @@ func (w *writer) verneMQ(s *metric.Snapshot, sums []metric.Row) {
 		}
 	}
 	for i := range s.Rows {
-		if r := &s.Rows[i]; r.Tenant() != "" {
-			level := strings.ReplaceAll(url.PathEscape(r.Tenant()), "+", "%2B")
-			put("tenants/"+level+"/"+strings.TrimPrefix(r.Name, "tenant_"), r.Value)
+		if r := &s.Rows[i]; len(r.Labels) == 1 {
+			if folder, name := itemized(r.Name); folder != "" {
+				level := strings.ReplaceAll(url.PathEscape(r.Labels[0].Value), "+", "%2B")
+				put(folder+"/"+level+"/"+name, r.Value)
+			}
 		}
 	}
 	for i := range s.Custom {
@@ -186,4 +188,19 @@ func (w *writer) put(topic, text string, retain bool) {
 		m.Expires = w.now.Add(lifetime * w.cfg.interval())
 	}
 	w.deps.Publish(w.now, m)
+}
+
+// folders are the levels below which each row of a metric is published, by the prefix of the metric's name. The operator
+// names these rows, so there are few.
+var folders = [][2]string{{"tenant_", "tenants"}, {"spool_", "spools"}, {"sink_", "sinks"}, {"stream_", "streams"},
+	{"workqueue_", "queues"}, {"bridge_", "bridges"}, {"vmq_bridge_", "bridges"}}
+
+// itemized returns the folder of a metric and its name there, or "" if only its sum is published.
+func itemized(metric string) (folder, name string) {
+	for _, f := range folders {
+		if name, ok := strings.CutPrefix(metric, f[0]); ok {
+			return f[1], name
+		}
+	}
+	return "", ""
 }

@@ -199,7 +199,7 @@ func (x *checker) entry(e *metric.Entry) {
 			c := cell{e, l, part}
 			want := map[string]string{byPrometheus: c.prometheus(), byRows: c.command()}
 			if l != "" {
-				want[byGraphite], want[bySNMP], want[bySystree] = c.path(), c.oid(x.codes), c.tenantTopic()
+				want[byGraphite], want[bySNMP], want[bySystree] = c.path(), c.oid(x.codes), c.rowTopic()
 			} else if e.Kind == metric.KindHistogram && e.Labels == nil {
 				want[bySNMP] = c.oid(nil)
 			}

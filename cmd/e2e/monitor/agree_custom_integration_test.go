@@ -97,11 +97,12 @@ func (x *checker) custom() {
 	}
 }
 
-// tenantTopic is the address in $SYS of a row of a tenant's metric; "" for other cells.
-func (c cell) tenantTopic() string {
-	name, ok := strings.CutPrefix(c.e.Name, "tenant_")
-	if !ok {
+// rowTopic is the address in $SYS of a row of a metric; "" if $SYS has only the sum.
+func (c cell) rowTopic() string {
+	folder := map[string]string{"tenant": "tenants", "spool": "spools", "sink": "sinks", "bridge": "bridges", "stream": "streams", "workqueue": "queues"}[c.e.Table]
+	if folder == "" {
 		return ""
 	}
-	return "$SYS/lunemq@127.0.0.1/tenants/" + c.values()[0] + "/" + name
+	_, name, _ := strings.Cut(c.e.Name, c.e.Table+"_")
+	return "$SYS/lunemq@127.0.0.1/" + folder + "/" + c.values()[0] + "/" + name
 }
