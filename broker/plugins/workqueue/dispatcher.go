@@ -1,6 +1,7 @@
 package workqueue
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -52,7 +53,7 @@ type dispatcher struct {
 	removed  uint64        // no job is at or below this number
 	fresh    []spool.Entry // read, and never leased
 	jobs     map[uint64]*job
-	returned []*job               // the jobs without a lease, in the order of their return
+	returned []*job               // the jobs without a lease, oldest first
 	pools    map[uint64]time.Time // when each has last called
 	due      time.Time            // the next end of a delay; zero = none
 
@@ -183,7 +184,8 @@ func (d *dispatcher) releaseLocked(match func(*job) bool) {
 }
 
 func (d *dispatcher) returnLocked(j *job) {
-	j.pool, d.returned = 0, append(d.returned, j)
+	i, _ := slices.BinarySearchFunc(d.returned, j.entry.Number, func(x *job, n uint64) int { return cmp.Compare(x.entry.Number, n) })
+	j.pool, d.returned = 0, slices.Insert(d.returned, i, j)
 	d.offerLocked()
 }
 
