@@ -38,7 +38,7 @@ cluster: build ## build and start a cluster of three nodes on this machine; Ctrl
 	@packaging/local-cluster
 
 .PHONY: test
-test: ## the fast tests: Go and loopback only, under two minutes once compiled
+test: ## the fast tests: Go and loopback only, a few minutes once compiled
 	$(GO) test -vet=off -p $(WAITING) ./... # vet is part of make check; here it would analyse all libraries first
 	$(GO) -C scripts/wasm test ./...
 
