@@ -153,7 +153,7 @@ func TestShipped(t *testing.T) {
 	if fmt.Sprint(got) != fmt.Sprint(want) || len(problems) != 0 {
 		t.Errorf("quickstart.conf: got %v, %v", got, problems)
 	}
-	for file, rules := range map[string]int{"quickstart.acl": 2, "lunemq.acl": 0, "lunemq.passwd": 0} {
+	for file, rules := range map[string]int{"quickstart.acl": 3, "lunemq.acl": 0, "lunemq.passwd": 0} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
