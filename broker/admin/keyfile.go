@@ -25,7 +25,7 @@ type keyFile struct {
 
 // ImportFile adds the API keys of a file, if it exists, and replaces the file by PATH.imported, which has only hashes. A
 // key that was imported on any node and then deleted is not added again, unless the file has it in clear text and was
-// written anew. An error means that the file is unreadable, is not JSON, or has a later version.
+// rewritten. An error means that the file is unreadable, is not JSON, or has a later version.
 func (k *Keys) ImportFile(path string) error {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
