@@ -24,10 +24,11 @@ const module = "github.com/lunemq/lunemq/"
 // layers lists all packages from the bottom up. A package imports only packages of earlier layers. A trailing /*
 // stands for the packages in that directory which are not listed themselves.
 var layers = [][]string{
+	{"broker/beat"},
 	{"broker/admin/progress", "broker/limits/backoff", "broker/limits/portguard", "broker/limits/quota", "broker/limits/tenancy", "broker/mqtt",
 		"broker/mqtt/acl", "broker/mqtt/jsonpath", "broker/mqtt/sparkplug", "broker/shared", "broker/transport/engine", "broker/transport/origin", "broker/transport/socket", "cluster/membership",
 		"cluster/transport/wire", "cmd/internal/kubernetes", "cmd/internal/version", "conf/atomicfile", "conf/mosquitto",
-		"conf/tlsconfig", "conf/value", "scripting/lua/lualib/bundled", "scripting/lua/sandbox", "scripting/wasm/meter",
+		"conf/tlsconfig", "conf/value", "docs", "scripting/lua/lualib/bundled", "scripting/lua/sandbox", "scripting/wasm/meter",
 		"telemetry/alarm", "telemetry/metric", "telemetry/snmp/ber"},
 	{"broker/admin", "broker/hook", "broker/limits/pressure", "broker/mqtt/packet", "broker/mqtt/topic", "broker/session/queue",
 		"broker/store", "broker/transport/engine/epoll", "broker/transport/engine/goroutine", "broker/transport/listener",

@@ -9,7 +9,7 @@ import (
 	"github.com/lunemq/lunemq/broker/admin/web"
 )
 
-// keptActions limits the changes that the command audit show lists, and keptRefusals the requests
+// maxActions limits the changes that the command audit show lists, and maxRefusals the requests
 // with a wrong API key. Refusals have a separate limit, so that many of them do not replace the
 // changes.
 const (
@@ -31,7 +31,7 @@ type audit struct {
 // level debug.
 func (a *audit) note(x web.Action) {
 	line := []any{"who", x.Caller, "from", x.From, "command", x.Command, "result", x.Result}
-	if !x.Changes && !(x.Failed && x.Caller != "anonymous") {
+	if !x.Changes && !(x.Denied && x.Caller != "anonymous") {
 		a.log.Debug("admin command", line...)
 		return
 	}
@@ -59,11 +59,12 @@ func keep(list []web.Action, x web.Action, most int) []web.Action {
 
 // command returns the command audit show.
 func (a *audit) command() admin.Command {
-	columns := []string{"time", "who", "from", "command", "result"}
+	columns := []string{"time", "who", "from", "command", "result", "failed"}
 	return admin.Command{
 		Path: "audit show", Columns: columns, Timeline: "time", Scope: admin.ScopeAll,
-		Doc:   "Show the audit log of changes, newest last\n\nLists commands received on the admin socket, with the user ID, and over HTTP, with the API\nkey ID. Secrets are redacted. The broker's log has the same entries and goes back further.",
-		Flags: []admin.Flag{{Name: "limit", Kind: admin.FlagValue, Doc: "number of rows (default 100); 0 = all, up to 1000 changes and 100 refused requests"}},
+		Doc: "Show the audit log of changes, newest last\n\nLists commands received on the admin socket, with the user ID, and over HTTP, with the ID and\nname of the API key. Secrets are redacted. Each node lists what it has received since it\nstarted. The broker's log has the same entries and goes back further.",
+		Flags: []admin.Flag{{Name: "limit", Kind: admin.FlagValue, Doc: "number of rows (default 100); 0 = all, up to 1000 changes and 100 refused requests"},
+			admin.SearchFlag("caller, address, command or result")},
 		Run: func(_ context.Context, c *admin.Call) (admin.Result, error) {
 			limit, err := c.Int("limit", 100, 0)
 			if err != nil {
@@ -72,13 +73,15 @@ func (a *audit) command() admin.Command {
 			a.mu.Lock()
 			defer a.mu.Unlock()
 			list := slices.Concat(a.last, a.refused)
+			search := c.Search()
+			list = slices.DeleteFunc(list, func(x web.Action) bool { return !search.Matches(x.Caller, x.From, x.Command, x.Result) })
 			slices.SortStableFunc(list, func(x, y web.Action) int { return x.At.Compare(y.At) })
 			if limit > 0 && len(list) > limit {
 				list = list[len(list)-limit:]
 			}
 			t := admin.Table{Columns: columns}
 			for _, x := range list {
-				t.Rows = append(t.Rows, []any{x.At, x.Caller, x.From, x.Command, x.Result})
+				t.Rows = append(t.Rows, []any{x.At, x.Caller, x.From, x.Command, x.Result, x.Failed})
 			}
 			return t, nil
 		},

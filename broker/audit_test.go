@@ -20,8 +20,9 @@ func TestAudit_Refused(t *testing.T) {
 	now := time.Now()
 	a.note(web.Action{At: now, Caller: "uid 0", Command: "set max_qos=1", Changes: true})
 	for i := range 2 * maxActions {
-		a.note(web.Action{At: now.Add(time.Duration(i+1) * time.Second), Caller: "key x", Command: "GET /api/v1/set", Failed: true})
+		a.note(web.Action{At: now.Add(time.Duration(i+1) * time.Second), Caller: "key x", Command: "GET /api/v1/set", Failed: true, Denied: true})
 	}
+	a.note(web.Action{At: now.Add(-time.Second), Caller: "key x", Command: "queue show", Result: "no such session", Failed: true}) // not listed
 	c := a.command()
 	all, err := c.Run(t.Context(), &admin.Call{Command: &c, Options: []admin.Option{{Name: "limit", Value: "0", Set: true}}})
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 func (b *Broker) commands() []admin.Command {
 	all := slices.Concat(b.withPersistFlag(b.core.Commands()), b.PluginCommands(), b.storeCommands(), b.log.commands(),
 		debug.Commands(b.program.FullVersion(), b.log.recent.Bytes), b.switchCommands(), b.recordsCommands())
-	return append(all, b.audit.command(),
+	return append(all, b.audit.command(), b.exporterCommand(),
 		admin.Command{
 			Path: "config show", Doc: "Show every setting with its value, origin and default\n\nThe column after_restart shows the value after the next restart, if it differs. That is the\ncase for values changed by set without --persist, for settings that take effect only at\nstart, and for lines of the configuration file that changed after it was loaded.",
 			Args: []admin.Arg{{Name: "app", Doc: "has no effect; accepted for scripts written for VerneMQ"}}, Words: "KEY",
@@ -162,6 +162,15 @@ func (b *Broker) describe(c *admin.Call) (admin.Result, error) {
 			map[string]string{"live": "immediately", "new sessions": "for new sessions", "restart": "at the next start"}[v.Reload])
 		if next.Key != "" {
 			fmt.Fprintf(&out, "  after a restart: %s\n", next.New)
+		}
+		if choices := v.Choices(); len(choices) > 0 {
+			fmt.Fprintf(&out, "  one of: %s\n", strings.Join(choices, ", "))
+		}
+		if limits := v.Range(); limits != "" {
+			fmt.Fprintf(&out, "  range: %s\n", limits)
+		}
+		if b.res.LocalOnly(v.Key) {
+			out.WriteString("  API keys cannot change it: it refers to a local file or directory, or holds a secret\n")
 		}
 	}
 	return admin.Text(out.String()), nil

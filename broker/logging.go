@@ -156,7 +156,7 @@ func (l *logging) close() {
 // area returns the logger of a part of the broker. Their names are in logs.Areas.
 func (l *logging) area(name string) *slog.Logger { return l.With("area", name) }
 
-// commands returns the commands log show config and log level.
+// commands returns the commands log tail, log show config and log level.
 func (l *logging) commands() []admin.Command {
 	areas := ""
 	for _, a := range logs.Areas {
@@ -164,6 +164,7 @@ func (l *logging) commands() []admin.Command {
 	}
 	columns := []string{"logger", "level", "form", "about"}
 	return []admin.Command{
+		l.tailCommand(),
 		{
 			Path: "log show config", Doc: "Show the log outputs and the log level of each component", Columns: columns,
 			Run: func(context.Context, *admin.Call) (admin.Result, error) {

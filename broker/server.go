@@ -28,7 +28,6 @@ import (
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/logs"
-	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
 var (
@@ -319,12 +318,7 @@ func (b *Broker) assemble(parts core.Parts) error {
 	for _, x := range b.program.Plugins {
 		b.plugins.hosts = append(b.plugins.hosts, newHost(b, x))
 	}
-	c.Metrics.Exporters.Set(func() (rows []metric.ExporterRow) {
-		for _, x := range running[Exporter](&b.plugins) {
-			rows = append(rows, x.Targets()...)
-		}
-		return rows
-	})
+	c.Metrics.Exporters.Set(b.exporterTargets)
 	if err := b.plugins.start(b.res); err != nil {
 		_ = c.Stop(b.config().ShutdownTimeout) // err is the cause
 		b.core = nil

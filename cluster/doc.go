@@ -43,10 +43,10 @@
 // A publisher waits for the nodes at which persistent sessions want its message, and for any node with a large backlog.
 // After cluster.spill_after without an acknowledgement, the handoff queue takes over: it stores messages for another
 // node until that acknowledges them (package stream). A CONNECT waits for the client's coordinator and for the owner of
-// its session. If the session migrates, it also waits up to a second for the linked members. A SUBACK waits until the
-// other nodes have the subscription, for cluster.spill_after at most. With replicas, a publisher also waits while its
-// node has no lease, and the SUBACK of a persistent session until the leases of silent nodes have expired. Nothing else
-// waits for another node.
+// its session. If the session migrates, it also waits up to a second for the linked members, but not for its backlog:
+// newer messages of QoS 1 and 2 wait for that. A SUBACK waits until the other nodes have the subscription, for
+// cluster.spill_after at most. With replicas, a publisher also waits while its node has no lease, and the SUBACK of a
+// persistent session until the leases of silent nodes have expired. Nothing else waits for another node.
 //
 // # Locks
 //

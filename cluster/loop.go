@@ -3,6 +3,7 @@ package cluster
 import (
 	"time"
 
+	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/cluster/forward/members"
 	"github.com/lunemq/lunemq/cluster/handover/sessions"
 )
@@ -12,7 +13,7 @@ func (c *Cluster) loop() {
 	n, watcher := c.node, members.NewWatcher(c.members)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for second, minute := (time.Time{}), (time.Time{}); ; {
+	for nextSecond, minute := (time.Time{}), (time.Time{}); ; {
 		changed := n.Directory.Changed() // before the view is read
 		if err := c.members.Update(); err != nil {
 			n.Log.Error("cluster: cannot read the log for a new member", "err", err)
@@ -27,9 +28,9 @@ func (c *Cluster) loop() {
 		}
 		now := time.Now()
 		n.Tick(now)
-		everySecond := now.Sub(second) >= time.Second
+		everySecond := !now.Before(nextSecond)
 		if everySecond {
-			second = now
+			nextSecond = beat.Next(now, time.Second)
 			c.local.Recount()
 			watcher.Watch(now)
 		}

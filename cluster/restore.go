@@ -10,8 +10,8 @@ import (
 )
 
 // PrepareRestore prepares a backup of the time made for the start of a new member. It deletes the records and messages
-// about other nodes, and returns their number. Spools stay. It marks the retained messages, so that they do not undo
-// what a surviving cluster has changed since.
+// about other nodes, and returns their number. Spools and backlogs in transit stay. It marks the retained messages, so that
+// they do not undo what a surviving cluster has changed since.
 func PrepareRestore(st store.Store, made time.Time) (deleted int, err error) {
 	b := store.Batch{Sync: true}
 	err = st.Sessions(func(r *store.Session) bool {
@@ -22,7 +22,8 @@ func PrepareRestore(st store.Store, made time.Time) (deleted int, err error) {
 	})
 	if err == nil {
 		err = st.Retained(func(m *mqtt.Message) bool {
-			if m.Mountpoint == store.InternalMountpoint && !strings.HasPrefix(m.Topic, store.SpoolPrefix) {
+			if m.Mountpoint == store.InternalMountpoint && !strings.HasPrefix(m.Topic, store.SpoolPrefix) &&
+				!strings.HasPrefix(m.Topic, store.BacklogPrefix) {
 				b.DropRecord(m.Topic)
 			}
 			return true

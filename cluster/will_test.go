@@ -554,3 +554,43 @@ func TestWill_HeldAndCancelled(t *testing.T) {
 		watcher.Quiet()
 	})
 }
+
+// TestWill_HeldAndRefused: that also holds if the client is refused there, because its session is with the holder.
+func TestWill_HeldAndRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 3, clustertest.Options{Set: []string{"cluster.takeover_timeout=200"}})
+		watcher := mourner(x)
+		old, _ := x.Node(3).Connect(willed(0))
+		converge(x)
+		part(x, 2, 3)
+		pass(time.Second)
+		old.Close()
+		pass(100 * time.Millisecond)
+		if p, err := begin(t, x.Node(2), durable("c")).Receive(); err == nil && !p.(*packet.Connack).Code.IsError() {
+			t.Fatal("the client was accepted")
+		}
+		x.Heal()
+		pass(20 * time.Second)
+		watcher.Take()
+		watcher.Quiet()
+	})
+}
+
+// TestWill_HeldAndMigrated: a held will is published if its session migrates without the client.
+func TestWill_HeldAndMigrated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 3, clustertest.Options{})
+		watcher := mourner(x)
+		x.Node(3).Connect(willed(0))
+		converge(x)
+		part(x, 2, 3)
+		pass(100 * time.Millisecond)
+		time.AfterFunc(time.Second, x.Heal)
+		if err := x.Node(3).Leave(); err != nil {
+			t.Fatal(err)
+		}
+		pass(20 * time.Second)
+		watcher.Take()
+		watcher.Quiet()
+	})
+}

@@ -39,6 +39,21 @@ type Value struct {
 	leaf *leaf
 }
 
+// Choices returns all valid values of the setting. It returns nil for a list, and for a setting that is not limited to a
+// few words.
+func (v Value) Choices() []string {
+	switch {
+	case v.leaf.typ.Kind() == reflect.Bool:
+		return []string{"on", "off"}
+	case v.leaf.typ.Kind() == reflect.Slice:
+		return nil
+	}
+	return slices.Clone(v.leaf.enum)
+}
+
+// Range describes the limits of a numeric setting, such as "from 1 to 65535". It returns "" if there are none.
+func (v Value) Range() string { return strings.TrimSpace(rangeWords(v.leaf.rng)) }
+
 // Checker is implemented by a pointer to a Config struct with rules for several fields. Load calls
 // it when the struct is filled, even after errors. report adds an error at the line of a setting.
 // CheckConfig must not block, change the struct or keep report.

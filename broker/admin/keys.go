@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/lunemq/lunemq/broker/shared"
 )
@@ -50,6 +52,16 @@ type Key struct {
 	Changed int64     `json:"changed,omitempty"` // time of its creation, in milliseconds since 1970
 	// Mountpoint is the only one that the key has access to; "" = all, and the broker itself.
 	Mountpoint string `json:"mountpoint,omitempty"`
+	// Name says who uses the key; "" = none. It is the same for all scopes of a key.
+	Name string `json:"name,omitempty"`
+}
+
+// Label returns the ID of the key, followed by its name in parentheses if it has one.
+func (e *Key) Label() string {
+	if e.Name == "" {
+		return e.ID
+	}
+	return e.ID + " (" + e.Name + ")"
 }
 
 func (e *Key) recordKey() string { return e.Hash + "/" + e.Scope }
@@ -75,6 +87,7 @@ type Grant struct {
 	Scopes     []string
 	Expires    time.Time // zero = never
 	Mountpoint string    // see Key
+	Name       string    // see Key; "" keeps the name of a key that exists
 }
 
 // Keys has the API keys of a node or cluster, with one shared record per key and scope. Safe for concurrent use.
@@ -107,7 +120,7 @@ func (k *Keys) Create(ctx context.Context, now time.Time, g Grant) (string, shar
 }
 
 // Add adds an API key that the operator has chosen. An error for an invalid argument wraps
-// ErrUsage: the scope is unknown, the key is too short or contains ":" (which basic authentication
+// ErrUsage: the name is invalid or taken, the scope is unknown, the key is too short or contains ":" (which basic authentication
 // cannot transport), or the expiry is in the past or too late. Others are those of shared.Collection.Update.
 // After an error nothing is stored.
 func (k *Keys) Add(ctx context.Context, now time.Time, key string, g Grant) (shared.Receipt, error) {
@@ -116,13 +129,19 @@ func (k *Keys) Add(ctx context.Context, now time.Time, key string, g Grant) (sha
 	}
 	hash := hashKey(key)
 	return k.records.Update(ctx, func(tx *shared.Tx) error {
+		if err := checkKeyName(tx, hash, g.Name); err != nil {
+			return err
+		}
 		for _, e := range decodeKeys(tx.Scan(hash + "/")) {
 			if e.Mountpoint != g.Mountpoint {
 				return fmt.Errorf("%w: this key exists with another mountpoint=; delete it first", ErrUsage)
 			}
+			g.Name = cmp.Or(g.Name, e.Name)
+			e.Name = g.Name
+			tx.Put(e.recordKey(), e.recordValue())
 		}
 		for _, s := range g.Scopes {
-			e := Key{ID: hash[:12], Hash: hash, Scope: s, Expires: g.Expires.UTC(), Changed: now.UnixMilli(), Mountpoint: g.Mountpoint}
+			e := Key{ID: hash[:12], Hash: hash, Scope: s, Expires: g.Expires.UTC(), Changed: now.UnixMilli(), Mountpoint: g.Mountpoint, Name: g.Name}
 			tx.Put(e.recordKey(), e.recordValue())
 		}
 		return nil
@@ -130,7 +149,7 @@ func (k *Keys) Add(ctx context.Context, now time.Time, key string, g Grant) (sha
 }
 
 func (k *Keys) validate(now time.Time, key string, g Grant) error {
-	config, scopes, expires := k.config.Load(), g.Scopes, g.Expires
+	config := k.config.Load()
 	if g.Mountpoint != "" {
 		if err := ValidateMountpoint(g.Mountpoint); err != nil {
 			return err
@@ -142,6 +161,13 @@ func (k *Keys) validate(now time.Time, key string, g Grant) error {
 	if strings.Contains(key, ":") {
 		return fmt.Errorf("%w: key must not contain \":\"", ErrUsage)
 	}
+	if err := checkScopes(g.Scopes); err != nil {
+		return err
+	}
+	return k.checkExpiry(now, now, g.Expires)
+}
+
+func checkScopes(scopes []string) error {
 	if len(scopes) == 0 {
 		return fmt.Errorf("%w: no scope given; valid: %s", ErrUsage, strings.Join(validScopes(), ", "))
 	}
@@ -150,25 +176,141 @@ func (k *Keys) validate(now time.Time, key string, g Grant) error {
 			return fmt.Errorf("%w: unknown scope %q%s", ErrUsage, s, Suggest(s, validScopes()))
 		}
 	}
+	return nil
+}
+
+// checkExpiry checks the expiry of a key, whose lifetime counts from its creation.
+func (k *Keys) checkExpiry(now, created, expires time.Time) error {
 	if !expires.IsZero() && !expires.After(now) {
 		return fmt.Errorf("%w: expires=%s is in the past", ErrUsage, cell(expires))
 	}
-	if days := config.MaxDays; days > 0 {
-		if last := now.AddDate(0, 0, days); expires.IsZero() || expires.After(last) {
+	if days := k.config.Load().MaxDays; days > 0 {
+		if last := created.AddDate(0, 0, days); expires.IsZero() || expires.After(last) {
 			return fmt.Errorf("%w: expires= must be at most %s (max_apikey_expiry_days is %d)", ErrUsage, cell(last), days)
 		}
 	}
 	return nil
 }
 
-// Delete removes an API key from a scope, or from all if scope is "". It accepts the key or its ID, and returns
+// maxKeyName is the maximum length of a key's name in bytes.
+const maxKeyName = 64
+
+// checkKeyName returns an error that wraps ErrUsage unless the key with a hash may get a name. "" is no name.
+func checkKeyName(tx *shared.Tx, hash, name string) error {
+	switch {
+	case name == "":
+		return nil
+	case len(name) > maxKeyName || !utf8.ValidString(name) || name != strings.TrimSpace(name) ||
+		strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }):
+		return fmt.Errorf("%w: name= must have at most %d bytes of printable text, without spaces at its ends", ErrUsage, maxKeyName)
+	}
+	for _, e := range decodeKeys(tx.Scan("")) {
+		if e.Name == name && e.Hash != hash {
+			return fmt.Errorf("%w: the API key %s already has the name %q; choose another name, or rename that key", ErrUsage, e.ID, name)
+		}
+	}
+	if hashKey(name) == hash {
+		return fmt.Errorf("%w: name= must not be the key itself, because lists and logs show it", ErrUsage)
+	}
+	return nil
+}
+
+// findKey returns the entries of one API key, which ref names by the key itself, its ID, or else its name. It returns
 // ErrKeyUnknown if there is none.
-func (k *Keys) Delete(ctx context.Context, keyOrID, scope string) (shared.Receipt, error) {
-	hash := hashKey(keyOrID)
+func findKey(records iter.Seq2[string, string], ref string) ([]Key, error) {
+	var found, named []Key
+	hash := hashKey(ref)
+	for _, e := range decodeKeys(records) {
+		if e.Hash == hash || e.ID == ref {
+			found = append(found, e)
+		} else if e.Name == ref && ref != "" {
+			named = append(named, e)
+		}
+	}
+	switch {
+	case len(found) > 0:
+		return found, nil
+	case len(named) == 0:
+		return nil, ErrKeyUnknown
+	case named[0].Hash != named[len(named)-1].Hash: // two nodes have given out the name at the same moment
+		return nil, fmt.Errorf("%w: several API keys have this name; use the ID that api-key show prints", ErrUsage)
+	}
+	return named, nil
+}
+
+// KeyChange is a change of an API key. Fields that are nil stay as they are.
+type KeyChange struct {
+	Name    *string    // "" removes the name
+	Scopes  []string   // replace those of the key
+	Expires *time.Time // zero = never
+}
+
+// Change changes an API key, which ref names as for Delete. It returns ErrKeyUnknown if there is none, and otherwise
+// the errors of Add.
+func (k *Keys) Change(ctx context.Context, now time.Time, ref string, c KeyChange) (shared.Receipt, error) {
 	return k.records.Update(ctx, func(tx *shared.Tx) error {
-		err := ErrKeyUnknown
-		for _, e := range decodeKeys(tx.Scan("")) {
-			if (e.Hash == hash || e.ID == keyOrID) && (scope == "" || e.Scope == scope) {
+		entries, err := findKey(tx.Scan(""), ref)
+		if err != nil {
+			return err
+		}
+		if c.Scopes != nil {
+			if entries, err = changeScopes(tx, entries, c.Scopes); err != nil {
+				return err
+			}
+		}
+		for _, e := range entries {
+			if c.Name != nil {
+				if err := checkKeyName(tx, e.Hash, *c.Name); err != nil {
+					return err
+				}
+				e.Name = *c.Name
+			}
+			if c.Expires != nil {
+				if err := k.checkExpiry(now, time.UnixMilli(cmp.Or(e.Changed, now.UnixMilli())).UTC(), *c.Expires); err != nil {
+					return err
+				}
+				e.Expires = c.Expires.UTC()
+			}
+			tx.Put(e.recordKey(), e.recordValue())
+		}
+		return nil
+	})
+}
+
+// changeScopes deletes the entries of a key that are not in scopes, and returns one for each scope. New ones get the
+// earliest expiry of the key.
+func changeScopes(tx *shared.Tx, entries []Key, scopes []string) (wanted []Key, err error) {
+	template := entries[0]
+	for _, e := range entries {
+		if !e.Expires.IsZero() && (template.Expires.IsZero() || e.Expires.Before(template.Expires)) {
+			template = e
+		}
+		if !slices.Contains(scopes, e.Scope) {
+			tx.Delete(e.recordKey())
+		}
+	}
+	for _, scope := range scopes {
+		e := template
+		if i := slices.IndexFunc(entries, func(e Key) bool { return e.Scope == scope }); i >= 0 {
+			e = entries[i]
+		}
+		e.Scope = scope
+		wanted = append(wanted, e)
+	}
+	return wanted, checkScopes(scopes)
+}
+
+// Delete removes an API key from a scope, or from all if scope is "". ref is the key, its ID or its name. It returns
+// ErrKeyUnknown if there is none.
+func (k *Keys) Delete(ctx context.Context, ref, scope string) (shared.Receipt, error) {
+	return k.records.Update(ctx, func(tx *shared.Tx) error {
+		entries, err := findKey(tx.Scan(""), ref)
+		if err != nil {
+			return err
+		}
+		err = ErrKeyUnknown
+		for _, e := range entries {
+			if scope == "" || e.Scope == scope {
 				tx.Delete(e.recordKey())
 				err = nil
 			}
@@ -202,6 +344,14 @@ func (k *Keys) Check(now time.Time, key, scope string) (mountpoint string, err e
 }
 
 func (e *Key) expired(now time.Time) bool { return !e.Expires.IsZero() && !now.Before(e.Expires) }
+
+// Label returns what logs show instead of a key: Key.Label if it exists, and otherwise KeyID. It does not block.
+func (k *Keys) Label(key string) string {
+	if list := decodeKeys(k.records.Scan(hashKey(key) + "/")); len(list) > 0 {
+		return list[0].Label()
+	}
+	return KeyID(key)
+}
 
 // KeyID returns the ID of a key, which lists and logs show instead of the key.
 func KeyID(key string) string { return hashKey(key)[:12] }

@@ -189,3 +189,43 @@ func TestImportFile(t *testing.T) {
 		t.Errorf("got %v", list)
 	}
 }
+
+// TestKeyCommands_Names: a key is found by its name, keeps it in all scopes, and can be changed without a new secret.
+func TestKeyCommands_Names(t *testing.T) {
+	r, k := NewRegistry(), NewKeys(shared.New(), KeysConfig{}, rand.Reader)
+	if err := r.Add(KeyCommands(k, func() time.Time { return keyNow })...); err != nil {
+		t.Fatal(err)
+	}
+	for _, x := range [][2]string{
+		{"api-key add key=first name=ci expires=2099-01-01T00:00:00", ""},
+		{"api-key add key=first scope=metrics", ""},
+		{"api-key add key=second name=ci", "already has the name"},
+		{"api-key add key=second name=second", "must not be the key"},
+		{"api-key add key=second name=" + strings.Repeat("n", 65), "at most 64"},
+		{"api-key add key=second name=a\x1bb", "printable"},
+		{"api-key add key=second", ""},
+		{"api-key set key=second", "needs name="},
+		{"api-key set key=second expires=", "is empty"},
+		{"api-key set key=second name=ci", "already has the name"},
+		{"api-key set key=ci scope=everything", "unknown scope"},
+		{"api-key set key=nobody name=x", "unknown API key"},
+		{"api-key set key=ci name=deploy scope=view,mgmt", ""},
+		{"api-key set key=second name=old", ""},
+		{"api-key delete key=old", ""},
+	} {
+		if _, err := run(r, x[0]); (err == nil) != (x[1] == "") || err != nil && !strings.Contains(err.Error(), x[1]) {
+			t.Errorf("%s: got %v, want %q", x[0], err, x[1])
+		}
+	}
+	if got, want := k.Label("first"), KeyID("first")+" (deploy)"; got != want || len(k.List()) != 2 {
+		t.Errorf("got %q, want %q; keys: %v", got, want, k.List())
+	}
+	if checkKey(k, keyNow, "first", "metrics") != ErrKeyScope || checkKey(k, keyNow.AddDate(100, 0, 0), "first", "view") != ErrKeyExpired {
+		t.Errorf("the scopes were not replaced, or a new one lacks the expiry: %v", k.List())
+	}
+	k.Apply(KeysConfig{MaxDays: 30})
+	later := keyNow.AddDate(0, 0, 40)
+	if _, err := k.Change(t.Context(), keyNow.AddDate(0, 0, 20), "deploy", KeyChange{Expires: &later}); !errors.Is(err, ErrUsage) {
+		t.Errorf("extending a key beyond its maximum lifetime: got %v", err)
+	}
+}

@@ -11,7 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// loadBacklog retries if the store does not have the queued messages yet, because their commit may be pending.
+// loadBacklog retries if the store does not have the queued messages. It waits for pending commits without a limit.
 const (
 	loadRetryDelay = 2 * time.Millisecond
 	loadTries      = 5000 // ten seconds in total
@@ -34,11 +34,15 @@ func (c *Conn) loadBacklog() {
 		case err != nil:
 			return
 		case progress:
-			tries = 0
+			if tries = 0; c.srv.Store.Busy() { // expired messages are completed as fast as they are read
+				<-time.After(loadRetryDelay)
+			}
+		case want.before != math.MaxUint64:
+			<-time.After(loadRetryDelay)
 		default:
-			if tries++; tries > loadTries {
-				c.dropMissingBacklog()
-				return
+			if tries++; tries > loadTries || !want.inflight && want.after >= want.newest {
+				tries = 0
+				c.dropMissingBacklog(want)
 			}
 			<-time.After(loadRetryDelay)
 		}
@@ -46,10 +50,11 @@ func (c *Conn) loadBacklog() {
 }
 
 // backlogRange is the part of a queue that loadBacklog reads next: the numbers between after and before, both
-// exclusive.
+// exclusive, and up to newest.
 type backlogRange struct {
 	after, before uint64
-	inflight      bool // for messages in flight, see session.Machine.WantsReload
+	newest        uint64 // number of the session's newest message
+	inflight      bool   // for messages in flight, see session.Machine.WantsReload
 }
 
 // loadSlots limits how many connections read the store at a time, since a page can be as large as a
@@ -78,7 +83,8 @@ func (c *Conn) readBacklog(want backlogRange) (page []store.Entry, err error) {
 		<-slots.used
 	}()
 	_, err = c.srv.StoreReader.Queue(c.info.Key, want.after, func(e store.Entry) bool {
-		if e.Number >= want.before {
+		// Messages that have come since are committed in any order: the store may lack one and have the next.
+		if e.Number >= want.before || e.Number > want.newest {
 			return false
 		}
 		page, bytes = append(page, e), bytes+e.Message.Size()
@@ -100,8 +106,9 @@ func (c *Conn) continueLoading() (want backlogRange, ok bool) {
 
 // nextBacklogPage returns the page that the session needs, if any. Called with the lock held.
 func (c *Conn) nextBacklogPage(cl *registry.Client) (want backlogRange, ok bool) {
+	want.newest = cl.Session().Number()
 	if number, ok := c.m.WantsReload(); ok {
-		return backlogRange{after: number - 1, before: math.MaxUint64, inflight: true}, true
+		return backlogRange{after: number - 1, before: math.MaxUint64, newest: want.newest, inflight: true}, true
 	}
 	want.after, want.before, ok = cl.Session().WantsLoad()
 	return want, ok
@@ -123,18 +130,23 @@ func (c *Conn) backlogLoaded(want backlogRange, page []store.Entry, err error) (
 		c.m.Reloaded(time.Now(), want.after+1, page, &c.buf.own)
 		return true
 	}
-	return c.m.Loaded(page, &c.buf.own)
+	progress = c.m.Loaded(page, &c.buf.own) || len(page) == 0 && cl.Session().SkipToGap(want.after, want.before)
+	return cl.Session().CatchUp(want.before) || progress
 }
 
-// dropMissingBacklog counts messages as dropped that are missing in the store.
-func (c *Conn) dropMissingBacklog() {
+// dropMissingBacklog counts messages as dropped that are missing in the store, unless the queue has changed
+// since want was read.
+func (c *Conn) dropMissingBacklog(want backlogRange) {
 	cl := c.lock()
 	n := 0
 	if !c.ended && cl.Attached(c) {
-		n = cl.Session().LoseBacklog()
+		if now, _ := c.nextBacklogPage(cl); now == want {
+			n = cl.Session().LoseBacklog()
+		}
 	}
-	c.loading = false
-	c.unlock(cl)
+	if c.unlock(cl); n == 0 {
+		return
+	}
 	c.srv.Registry.Lost(n)
 	c.log(slog.LevelError, "messages counted in the queue are not in the store", slog.Any("messages", n))
 }

@@ -1,6 +1,7 @@
 package conn_test
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -17,21 +18,26 @@ import (
 // lateStore is a store that can be told to end a commit late.
 type lateStore struct {
 	*memstore.Store
-	hold bool
+	hold atomic.Bool // applies to batches with a session record; plugins commit others at any time
 	held []func()
 	// panics makes the reading of queues panic.
 	panics atomic.Bool
+	// reading is called once, before the next queue is read.
+	reading atomic.Pointer[func()]
 }
 
 func (s *lateStore) Queue(key mqtt.SessionKey, after uint64, f func(store.Entry) bool) ([]uint16, error) {
 	if s.panics.Load() {
 		panic("on purpose")
 	}
+	if f := s.reading.Swap(nil); f != nil {
+		(*f)()
+	}
 	return s.Store.Queue(key, after, f)
 }
 
 func (s *lateStore) Commit(b *store.Batch, done func(error)) {
-	if !s.hold {
+	if !s.hold.Load() || !slices.ContainsFunc(b.Ops, func(op store.Op) bool { return op.Kind == store.PutSession }) {
 		s.Store.Commit(b, done)
 		return
 	}
@@ -60,9 +66,9 @@ func TestBacklog_NotAccepted(t *testing.T) {
 	s.h = c
 	t.Cleanup(func() { c.Closed(time.Now(), nil) })
 	con.SessionExpiry = 2000 // so that the record is stored again
-	st.hold = true
+	st.hold.Store(true)
 	s.feed(con.Append(nil, mqtt.V5))
-	st.hold = false
+	st.hold.Store(false)
 	if len(st.held) == 0 || s.out.Len() > 0 {
 		t.Fatalf("%d commits are late, %d bytes are sent", len(st.held), s.out.Len())
 	}
@@ -77,6 +83,44 @@ func TestBacklog_NotAccepted(t *testing.T) {
 		got += len(s.publishes())
 		return got == 10
 	})
+}
+
+// TestBacklog_CommitsOutOfOrder: two publishers add to a backlog just before a page of it is read, and only the later
+// message is committed by then. The earlier one must not be skipped.
+func TestBacklog_CommitsOutOfOrder(t *testing.T) {
+	st := &lateStore{Store: memstore.New()}
+	b := brokertest.Start(t, brokertest.Options{Store: st})
+	con := packet.Connect{ClientID: "s", HasSessionExpiry: true, SessionExpiry: 1000}
+	sub, _ := b.Connect(con)
+	sub.Subscribe(mqtt.AtLeastOnce, "t")
+	sub.Send(&packet.Disconnect{})
+	sub.Ended()
+	message := func(payload string) *mqtt.Message {
+		return &mqtt.Message{Topic: "t", QoS: mqtt.AtLeastOnce, Payload: []byte(payload)}
+	}
+	b.Inject(message("1"))
+	b.Registry.SpillAll()
+
+	client := b.Registry.Get(mqtt.SessionKey{ClientID: "s"})
+	late := make(chan *store.Batch, 1)
+	st.reading.Store(new(func() {
+		var slow, fast store.Batch
+		d := mqtt.Delivery{QoS: mqtt.AtLeastOnce}
+		client.Deliver(time.Now(), packet.Single(message("2")), d, mqtt.Offline, &slow)
+		client.Deliver(time.Now(), packet.Single(message("3")), d, mqtt.Offline, &fast)
+		fast.Submit(st, func(error) {})
+		late <- &slow
+	}))
+	sub, _ = b.Connect(con)
+	for _, want := range []string{"1", "2", "3"} {
+		if p := sub.Take(); string(p.Payload) != want {
+			t.Fatalf("got message %s, want %s", p.Payload, want)
+		}
+		if want == "1" {
+			(<-late).Submit(st, func(error) {})
+			client.Flush(time.Now())
+		}
+	}
 }
 
 // TestBacklog_Panics: a panic while a backlog is read ends that connection, not

@@ -34,6 +34,7 @@ type Conn struct {
 	uncommitted      weight        // of the batches that wait for their commit
 	busy             int32         // workers and commits that input waits for
 	uncountedOut     int32         // bytes queued or encoded but not yet reported to Server.Pressure
+	writesPaid       uint16        // see DelayFlush; in units of writeInterval since the start of the machine, modulo 2^16
 	level            mqtt.Version  // as detected by the decoder
 	login            loginState    // which connection counts include this one
 	ended            bool          // no more input is processed and no more messages are delivered
@@ -145,7 +146,7 @@ func (c *Conn) unlock(cl *registry.Client) {
 
 // Receive implements engine.Handler.
 func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
-	goOn, park := c.beginReceive()
+	goOn, park := c.beginReceive(now)
 	switch {
 	case park:
 		return 0, true
@@ -162,14 +163,13 @@ func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
 	for more := true; more; {
 		var ev session.Event
 		var k int
-		n += c.reader.publishBursts(now, p[n:])
 		k, ev, stopped = c.reader.take(now, p[n:])
 		n += k
 		if len(c.reader.acked) > 0 {
 			c.reader.reportAcks()
 		}
 		if more = ev.Kind != session.None; more {
-			c.reader.handle(now, ev)
+			n += c.reader.handle(now, ev, p[n-c.reader.packetSize:])
 		}
 	}
 	c.srv.Metrics.BytesReceived.Inc(int64(n))
@@ -177,7 +177,7 @@ func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
 	c.reader.accountInput(now, len(p), n)
 	later, _ := c.ec.(engine.Postponer)
 	c.reader.endBatch(now, later)
-	park, idle := c.endReceive(now, arrived, stopped)
+	park, idle := c.endReceive(now, n, arrived, stopped)
 	whole = true
 	c.reader.startWork()
 	idle()
@@ -185,7 +185,7 @@ func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
 }
 
 // beginReceive reports whether Receive may proceed. Otherwise park says whether input must stay parked.
-func (c *Conn) beginReceive() (goOn, park bool) {
+func (c *Conn) beginReceive(now time.Time) (goOn, park bool) {
 	cl := c.lock()
 	defer c.unlock(cl)
 	if c.ended || c.busy > 0 {
@@ -193,14 +193,17 @@ func (c *Conn) beginReceive() (goOn, park bool) {
 	}
 	c.receiving = true
 	c.borrowReader()
+	c.reader.slow = now.Sub(c.m.LastReceive()) >= slowPublisher
 	return true, false
 }
 
-// endReceive ends a Receive. arrived says that it got new bytes, and stopped that it left packets unread. The caller
-// calls idle without the lock.
-func (c *Conn) endReceive(now time.Time, arrived, stopped bool) (park bool, idle func()) {
+// endReceive ends a Receive that has consumed n bytes. arrived says that it got new bytes, and stopped that it left packets
+// unread. The caller calls idle without the lock.
+func (c *Conn) endReceive(now time.Time, n int, arrived, stopped bool) (park bool, idle func()) {
 	cl := c.lock()
 	defer c.unlock(cl)
+	c.count(session.BytesReceived, n)
+	c.count(session.MessagesReceived, c.reader.published)
 	if arrived && c.unread > 0 { // a client cannot send PINGREQ in the middle of a packet
 		c.m.RestartKeepAlive(now)
 		c.waitedForReservation() // a wait that is over does not count in the new period
@@ -255,12 +258,12 @@ func (c *Conn) Closed(now time.Time, err error) {
 			c.detach(now, true)
 		}
 	}()
-	first = c.close(now)
+	first = c.close(now, err)
 }
 
 // close ends the machine. first reports that the client or the network ended the connection, not
 // the broker.
-func (c *Conn) close(now time.Time) (first bool) {
+func (c *Conn) close(now time.Time, err error) (first bool) {
 	cl := c.lock()
 	first = !c.ended
 	after := func() {}
@@ -270,6 +273,7 @@ func (c *Conn) close(now time.Time) (first bool) {
 		c.unlock(cl)
 		after()
 	}()
+	c.noteClosed(now, err)
 	c.srv.reservations.release(c.takeReservation()...)
 	c.endFeeds()
 	c.chargeQueue(0)

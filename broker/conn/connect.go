@@ -192,6 +192,8 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 	}
 	reg.Expiry = in.conn.sessionExpiry(reg.Expiry)
 	reg.Offline.KeepsBacklog = cfg.KeepsBacklog(params.Online.Messages, reg.Offline.Messages)
+	// Only a queue in memory can be cut to max_offline_messages when the client disconnects.
+	params.Online.Spills = !params.Online.LIFO && (reg.Offline.Messages < 0 || reg.Offline.KeepsBacklog)
 	in.applyInputLimits(cfg, mod)
 	if !in.reserveSlot(now) {
 		return
@@ -258,6 +260,7 @@ func (in *reader) disconnect(now time.Time, p *packet.Disconnect) {
 		cl.Session().Expiry = in.conn.sessionExpiry(seconds(p.SessionExpiry))
 	}
 	in.conn.log(slog.LevelInfo, "client disconnected", slog.String("reason_code", p.Code.String()))
+	in.conn.noteDisconnect(now, "client_disconnect", disconnectDetail(p))
 	in.conn.end()
 	in.conn.unlock(cl)
 	in.conn.detach(now, withWill) // before the client can connect again
@@ -335,6 +338,7 @@ func (in *reader) callOnAuth(now time.Time, a *hook.Auth, login LoginAttempt) {
 		in.conn.log(slog.LevelWarn, "re-authentication refused", slog.String("reason", v.Reason))
 		if !in.conn.ended {
 			m := in.conn.m
+			in.conn.noteDisconnect(now, v.Code.String(), "re-authentication refused: "+v.Reason)
 			in.conn.finish(now, errEnded, true, func() { m.Disconnect(v.Code, v.ReasonString) })
 		}
 		in.conn.unlock(cl)

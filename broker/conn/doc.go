@@ -5,8 +5,9 @@
 // The only lock is that of the client (registry.Client), or the connection's own while there is no
 // client yet. No plugin, store or routing is waited for under it.
 //
-// Messages are routed in bursts (packet.Burst): one message, or consecutive ones to one topic if no feature
-// needs to see each of them. A feature that does must be checked in publishBursts or acceptBurst.
+// Every PUBLISH takes the same steps, see reader.decide. Its message points into the input until something has to keep
+// it or to see more than its topic name (reader.detach). While it does, the packets behind it that differ only in their
+// payloads are routed with it, as one packet.Burst.
 //
 // What a client may do is decided in authorize.go, so that the command explain gives the same answers.
 // Publishers without a connection, such as HTTP requests, scripts and $SYS, enter through local.go.

@@ -35,13 +35,13 @@ func (s *Server) LeaseErr() error {
 
 var errClosedWithoutLease = errors.New("conn: the connection was closed while this node waited for a quorum of the cluster")
 
-// awaitLease parks further input until the message can be routed. If that takes too long, it closes the
+// awaitLease parks further input until the message of in.burst can be routed. If that takes too long, it closes the
 // connection. The client then sends the message again, perhaps to another node; after a reason code it
 // would discard it. Called without the lock.
 //
 // Spec: MQTT 5.0 §4.4 [MQTT-4.4.0-2].
-func (in *reader) awaitLease(ev session.Event, m *mqtt.Message) {
-	ev.Packet = nil // not valid outside this call
+func (in *reader) awaitLease(slot session.Slot) {
+	m := in.detach()
 	in.runOnWorker(func(time.Time) {
 		err, now := in.conn.srv.Lease.Wait(context.Background()), time.Now()
 		cl := in.conn.lock()
@@ -49,7 +49,7 @@ func (in *reader) awaitLease(ev session.Event, m *mqtt.Message) {
 			err = errClosedWithoutLease
 		}
 		if err != nil {
-			in.conn.m.Forget(ev.Slot)
+			in.conn.m.Forget(slot)
 			in.conn.fail(now, mqtt.Errorf("conn: publish", mqtt.ServerBusy, "%v", err))
 		}
 		in.conn.unlock(cl)
@@ -57,6 +57,6 @@ func (in *reader) awaitLease(ev session.Event, m *mqtt.Message) {
 			in.conn.noteUnstored(m, err)
 			return
 		}
-		in.authorizePublish(now, ev, m)
+		in.decide(now, slot, nil)
 	})
 }

@@ -40,7 +40,7 @@ func (in *reader) acknowledged(batch *int64, all *metric.Reasoned, code mqtt.Rea
 	all.ForVersion(in.conn.level == mqtt.V5, uint8(code)).Inc(1)
 }
 
-// countPacket counts a packet that was decoded. publishBurst counts those of a burst.
+// countPacket counts a packet that was decoded. extend counts the further packets of a burst.
 func (in *reader) countPacket(t packet.Type, p packet.Packet) {
 	if t == packet.TypePublish {
 		in.received.publish++
@@ -112,6 +112,7 @@ func (c *Conn) flushTally() (drops []session.Drop) {
 	plain(packet.TypePingresp, &m.MQTTPingrespSent)
 	if n := t.Sent[packet.TypePublish]; n > 0 {
 		m.QueueMessageOut.Inc(int64(n))
+		c.count(session.MessagesSent, int(n))
 	}
 	if t.Completed > 0 {
 		m.DeliveriesCompleted.Inc(int64(t.Completed))

@@ -25,9 +25,11 @@ func (c *Conn) Deliver(now time.Time, it mqtt.Queued, b *store.Batch) (taken boo
 	c.m.RequireVerdicts(c.needsVerdict(it.Message.Topic))
 	c.lendBuffer()
 	had := c.m.Held()
-	if c.OverShare() {
+	switch short := c.OverShare(); {
+	case c.m.Spill(&it, short, b):
+	case short:
 		c.m.Overflow(it, mqtt.DropUserFull, b)
-	} else {
+	default:
 		c.m.Deliver(now, it, b)
 	}
 	c.chargeQueue(c.longQueueBytes())
@@ -36,23 +38,23 @@ func (c *Conn) Deliver(now time.Time, it mqtt.Queued, b *store.Batch) (taken boo
 }
 
 // DeliverBurst implements registry.Attachment.
-func (c *Conn) DeliverBurst(burst *packet.Burst, d mqtt.Delivery) (taken bool) {
+func (c *Conn) DeliverBurst(now time.Time, burst *packet.Burst, d mqtt.Delivery) (taken bool) {
 	if c.ended {
 		return false
 	}
 	c.writeIfNearlyFull()
 	c.m.RequireVerdicts(c.needsVerdict(burst.Template.Topic))
-	if !c.m.TakesBurst(burst, d) {
+	if !c.m.TakesBurst(now, burst, d) {
 		return false
 	}
-	written := c.writeThrough(burst)
+	written := c.writeThrough(burst, d)
 	if written == len(burst.Packets) {
-		c.m.DeliverBurst(burst, written)
+		c.m.DeliverBurst(now, burst, d, written)
 		return true
 	}
 	c.lendBuffer()
 	had := c.m.Held()
-	c.m.DeliverBurst(burst, written)
+	c.m.DeliverBurst(now, burst, d, written)
 	c.countDelivered((burst.Count-1)*itemBytes + c.m.Held() - had)
 	return true
 }
@@ -70,8 +72,8 @@ const minWriteThrough = 16 << 10
 
 // writeThrough writes the output and a large burst after it. It returns how many bytes of the burst were
 // written. Called with the lock held.
-func (c *Conn) writeThrough(burst *packet.Burst) (written int) {
-	if len(burst.Packets) < minWriteThrough || c.blocked || burst.V5 != c.v5() || c.srv.Trace.On() {
+func (c *Conn) writeThrough(burst *packet.Burst, d mqtt.Delivery) (written int) {
+	if len(burst.Packets) < minWriteThrough || c.blocked || !c.m.Verbatim(burst, d) || c.srv.Trace.On() {
 		return 0
 	}
 	had := c.m.Pending()
@@ -209,6 +211,7 @@ func (c *Conn) writeOnce(behind []byte) int {
 	had := c.m.Pending()
 	n, offered := c.writeSocket(behind)
 	c.srv.Metrics.BytesSent.Inc(int64(n))
+	c.count(session.BytesSent, n)
 	c.blocked = n < offered
 	c.m.Taken(min(n, had))
 	c.midPacket = n < had || n > had && n < had+len(behind)
@@ -336,6 +339,7 @@ func (c *Conn) fail(now time.Time, err error) {
 		c.m.SetVersion(c.level)
 	}
 	c.logFail(e)
+	c.noteDisconnect(now, e.Code.String(), e.Error())
 	c.finish(now, e, true, func() { c.m.Fail(e) })
 }
 
@@ -348,5 +352,6 @@ func (c *Conn) Evict(now time.Time, code mqtt.ReasonCode, reason string) {
 	if code == mqtt.SessionTakenOver {
 		c.reportConflict(now)
 	}
+	c.noteDisconnect(now, code.String(), reason)
 	c.finish(now, errEnded, true, func() { c.m.Disconnect(code, reason) })
 }

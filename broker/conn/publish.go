@@ -11,76 +11,139 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// publish authorizes and routes the message of a PUBLISH. If a plugin may block, a worker does so, and
-// further input is parked. Called without the lock.
-func (in *reader) publish(now time.Time, ev session.Event) {
-	m := in.message(now, ev)
-	if !in.conn.srv.mayAcknowledge(m.QoS) {
-		in.awaitLease(ev, m)
-		return
-	}
-	if !in.chain.BlocksPublish(in.conn.srv.hookTopic(m.Topic), len(m.Payload)) {
-		in.authorizePublish(now, ev, m)
-		return
-	}
-	ev.Packet = nil // not valid outside this call
-	in.runOnWorker(func(now time.Time) { in.authorizePublish(now, ev, m) })
-}
-
-// message returns the message of a PUBLISH.
-func (in *reader) message(now time.Time, ev session.Event) *mqtt.Message {
-	p := ev.Packet.(*packet.Publish)
-	m := packet.Copy(&mqtt.Message{Mountpoint: in.conn.info.Key.Mountpoint, Topic: ev.Topic, Payload: p.Payload,
-		Properties: p.Properties, Publisher: in.conn.info.Key, QoS: p.QoS, Retain: p.Retain})
+// publish authorizes and routes the message of a PUBLISH, which is the first in.packetSize bytes of input. It returns the
+// length of the further packets that it has routed in the same burst. If it must wait, a worker continues, and further
+// input is parked. Called without the lock.
+func (in *reader) publish(now time.Time, ev session.Event, input []byte) (more int) {
+	p, m := ev.Packet.(*packet.Publish), &in.template
+	*m = mqtt.Message{Mountpoint: in.conn.info.Key.Mountpoint, Topic: ev.Topic, Payload: p.Payload,
+		Properties: p.Properties, Publisher: in.conn.info.Key, QoS: p.QoS, Retain: p.Retain}
 	if p.Retain {
 		m.Owner = in.conn.srv.OwnerOf(in.conn.info)
 	}
 	if p.HasMessageExpiry {
 		m.Expires = now.Add(time.Duration(p.MessageExpiry) * time.Second)
 	}
-	return m
+	in.burst.Begin(m, p, input[:in.packetSize], in.dec.Version)
+	switch {
+	case !in.conn.srv.mayAcknowledge(m.QoS):
+		in.awaitLease(ev.Slot)
+	case in.chain.BlocksPublish(in.conn.srv.hookTopic(m.Topic), len(m.Payload)):
+		in.detach()
+		slot := ev.Slot
+		in.runOnWorker(func(now time.Time) { in.decide(now, slot, nil) })
+	default:
+		in.matchAhead(input)
+		in.decide(now, ev.Slot, input)
+	}
+	return max(0, len(in.burst.Packets)-in.packetSize)
 }
 
-// authorizePublish asks the plugins about a message and routes it.
-func (in *reader) authorizePublish(now time.Time, ev session.Event, m *mqtt.Message) {
-	in.hookArgs = hook.Publish{Client: in.conn.info, Message: m, Counts: &in.hooks, Record: in.conn.recorder(m.Topic)}
-	v, mod := in.conn.srv.MayPublish(context.Background(), in.chain, &in.hookArgs)
-	if v.Decision != hook.OK {
-		in.refusePublish(now, ev, m, v, in.conn.srv.reserved(m))
+// detach copies the message of in.burst out of the input, unless that has been done, and returns it. The message may then
+// be kept, and changed until it is routed.
+func (in *reader) detach() *mqtt.Message {
+	in.burst = *packet.Single(in.burst.Message(0))
+	return in.burst.Template
+}
+
+// matchAhead finds the subscriptions for the packets that input begins with together, unless an earlier call has.
+func (in *reader) matchAhead(input []byte) {
+	if in.matchedAhead > 0 {
+		in.matchedAhead--
 		return
 	}
-	if in.conn.srv.reserved(m) {
-		if service, _ := in.chain.Service(m.Topic); service != nil {
-			in.serve(ev, service, m)
-			return
-		}
+	var topics [router.MaxAhead]string
+	if found := packet.Topics(input, topics[:]); found > 1 {
+		in.conn.srv.Router.MatchAhead(in.conn.info.Key.Mountpoint, topics[:found], &in.batch)
+		in.matchedAhead = found - 1
 	}
-	qos := m.QoS // the packet's QoS determines the response
-	if mod != nil {
-		in.modify(now, m, mod)
+}
+
+// decide authorizes the message of in.burst, checks that it can be stored, and routes it. slot is that of its response.
+// input begins with its packet, unless the message is detached.
+func (in *reader) decide(now time.Time, slot session.Slot, input []byte) {
+	srv, m := in.conn.srv, in.burst.Template
+	qos := m.QoS // the packet's QoS determines the response, whatever plugins change
+	byTopic := !special(m) && !srv.Trace.On() && !in.chain.SelectsPublish(m.Topic) && in.chain.PermitsTopic(in.conn.info, m.Topic, &in.hooks)
+	if !byTopic || m.Retain {
+		m = in.detach()
 	}
-	if err := in.conn.srv.Unstorable(qos, func() bool { return in.storesPacketID(ev.Slot) }, m, &in.batch); err != nil {
-		in.refuseUnstorable(now, ev, m, err)
+	if !byTopic && !in.askPlugins(now, slot, m) {
+		return
+	}
+	if err := srv.Unstorable(qos, func() bool { return in.storesPacketID(slot) }, m, &in.batch); err != nil {
+		in.refuseUnstorable(now, slot, in.detach(), err)
 	} else {
 		if m.Retain && qos == mqtt.AtMostOnce {
 			in.conn.warnUnretained(m)
 		}
-		in.burst = *packet.Single(m)
-		in.route(now, ev.Slot, qos)
-		if in.chain.HasOnPublish() {
-			in.conn.srv.onPublish(in.chain, &in.hookArgs)
+		in.extend(input)
+		in.route(now, slot, qos)
+		if !byTopic && in.chain.HasOnPublish() {
+			srv.onPublish(in.chain, &in.hookArgs)
 		}
+	}
+	if byTopic {
+		in.hooks.Permitted(in.burst.Count)
 	}
 	in.paceMessages(now)
 }
 
+// askPlugins shows a detached message to the plugins, and applies their changes. It returns false if the message is not
+// to be routed: it was refused, or is a request to a service.
+func (in *reader) askPlugins(now time.Time, slot session.Slot, m *mqtt.Message) bool {
+	in.hookArgs = hook.Publish{Client: in.conn.info, Message: m, Counts: &in.hooks, Record: in.conn.recorder(m.Topic)}
+	v, mod := in.conn.srv.MayPublish(context.Background(), in.chain, &in.hookArgs)
+	if v.Decision != hook.OK {
+		in.refusePublish(now, slot, m, v, in.conn.srv.reserved(m))
+		return false
+	}
+	if in.conn.srv.reserved(m) {
+		if service, _ := in.chain.Service(m.Topic); service != nil {
+			in.serve(slot, service, m)
+			return false
+		}
+	}
+	if mod != nil {
+		in.modify(now, m, mod)
+	}
+	return true
+}
+
+// maxAckedBurst is the maximum number of packets in a burst of QoS 1 or 2. Each needs an acknowledgement.
+const maxAckedBurst = 256
+
+// extend adds the packets to in.burst that follow it in input and differ only in payload and packet identifier. The
+// decision on the first holds for them, because nothing has looked at its payload: otherwise it would be detached.
+func (in *reader) extend(input []byte) {
+	c, burst := in.conn, &in.burst
+	otherTopic := in.matchedAhead > 0 // of the next packet
+	if burst.Packets == nil || otherTopic || !burst.Continues(input) || c.routesSingly() {
+		return
+	}
+	most := 1 + maxDeliveries/max(1, c.srv.Router.Fanout(burst.Template, &in.batch))
+	if burst.QoS > mqtt.AtMostOnce {
+		most = min(most, maxAckedBurst)
+	}
+	cl := c.lock()
+	defer c.unlock(cl)
+	if c.ended || c.inputPaused() {
+		return
+	}
+	burst.Extend(input, most, func(id uint16, size int) bool {
+		return size < largeCost && !in.chain.BlocksPublish(burst.Template.Topic, size) && c.m.ReceiveAlike(burst.QoS, id, size)
+	})
+	in.received.publish += int64(burst.Count - 1)
+	in.bytesRead += len(burst.Packets) - in.packetSize
+}
+
 // serve passes an authorized request to a service on a worker, and then acknowledges it.
-func (in *reader) serve(ev session.Event, service hook.Service, m *mqtt.Message) {
-	slot := ev.Slot
+func (in *reader) serve(slot session.Slot, service hook.Service, m *mqtt.Message) {
 	in.runOnWorker(func(now time.Time) {
 		service.Serve(context.Background(), in.conn.info, m.Payload)
 		if m.QoS == mqtt.ExactlyOnce {
@@ -103,17 +166,30 @@ func (in *reader) route(now time.Time, slot session.Slot, qos mqtt.QoS) {
 	deliveries := in.conn.srv.Router.PublishBurst(now, &in.burst, &in.batch)
 	in.conn.countRouted(in.burst.Count, deliveries)
 	if qos > mqtt.AtMostOnce {
-		s := reply{slot: slot, more: in.burst.Count - 1, kind: session.WantPublish}
-		s.stored = in.batch.Store.NumPending() > before
-		if s.stored && qos == mqtt.ExactlyOnce {
+		code, stored := mqtt.Success, in.batch.Store.NumPending() > before
+		if stored && qos == mqtt.ExactlyOnce {
 			in.batch.Store.Admitted = true
 		}
 		if deliveries == 0 && in.conn.v5() {
-			s.code = mqtt.NoMatchingSubscribers
+			code = mqtt.NoMatchingSubscribers
 		}
-		in.replies = append(in.replies, s)
-		in.moreReplies += s.more
+		in.acknowledge(slot, in.burst.Count, code, stored)
 	}
+}
+
+// acknowledge adds the responses to n PUBLISH packets from slot on. It extends the last reply if that is the same.
+func (in *reader) acknowledge(slot session.Slot, n int, code mqtt.ReasonCode, stored bool) {
+	if len(in.replies) > 0 {
+		last := &in.replies[len(in.replies)-1]
+		if last.kind == session.WantPublish && last.slot+session.Slot(last.more)+1 == slot &&
+			last.code == code && last.stored == stored && last.reason == "" {
+			last.more += n
+			in.moreReplies += n
+			return
+		}
+	}
+	in.replies = append(in.replies, reply{slot: slot, more: n - 1, kind: session.WantPublish, code: code, stored: stored})
+	in.moreReplies += n - 1
 }
 
 // storesPacketID reports whether the identifier of a QoS 2 message must be stored.
@@ -126,16 +202,16 @@ func (in *reader) storesPacketID(slot session.Slot) bool {
 
 // refuseUnstorable refuses a message that the store cannot take. 3.x clients are disconnected without an
 // acknowledgement, and may send it again.
-func (in *reader) refuseUnstorable(now time.Time, ev session.Event, m *mqtt.Message, err error) {
+func (in *reader) refuseUnstorable(now time.Time, slot session.Slot, m *mqtt.Message, err error) {
 	in.conn.noteUnstored(m, err)
 	if m.QoS == mqtt.AtMostOnce { // no response is due
 		return
 	}
 	cl := in.conn.lock()
 	defer in.conn.unlock(cl)
-	in.conn.m.Forget(ev.Slot)
+	in.conn.m.Forget(slot)
 	if in.conn.v5() {
-		s := reply{slot: ev.Slot, kind: ev.Kind, code: storeCode(err)}
+		s := reply{slot: slot, kind: session.WantPublish, code: storeCode(err)}
 		if r := spoolRefusal(err); r != nil {
 			s.reason = r.Reason
 		}
@@ -188,7 +264,7 @@ func (in *reader) storePacketID(slot session.Slot) {
 // With quiet all 3.x clients get an acknowledgement. After the failure of a plugin none does.
 //
 // Spec: MQTT 5.0 §3.4.2.1; MQTT 3.1.1 §3.3.5 [MQTT-3.3.5-2].
-func (in *reader) refusePublish(now time.Time, ev session.Event, m *mqtt.Message, v hook.Verdict, quiet bool) {
+func (in *reader) refusePublish(now time.Time, slot session.Slot, m *mqtt.Message, v hook.Verdict, quiet bool) {
 	in.conn.noteDenied(m, v, quiet)
 	code := wireCode(packet.TypePuback, v.Code)
 	key, closes := in.disconnectSetting()
@@ -200,7 +276,7 @@ func (in *reader) refusePublish(now time.Time, ev session.Event, m *mqtt.Message
 	if closes || in.conn.v5() {
 		cl := in.conn.lock()
 		defer in.conn.unlock(cl)
-		in.conn.m.Forget(ev.Slot)
+		in.conn.m.Forget(slot)
 	}
 	if closes {
 		err := undecided
@@ -215,11 +291,11 @@ func (in *reader) refusePublish(now time.Time, ev session.Event, m *mqtt.Message
 		return
 	}
 	if m.QoS > mqtt.AtMostOnce {
-		s := reply{slot: ev.Slot, kind: ev.Kind, code: code, reason: v.ReasonString}
+		s := reply{slot: slot, kind: session.WantPublish, code: code, reason: v.ReasonString}
 		if !in.conn.v5() {
 			s.code = mqtt.Success
 			if m.QoS == mqtt.ExactlyOnce {
-				in.storePacketID(ev.Slot)
+				in.storePacketID(slot)
 				s.stored = true
 			}
 		}

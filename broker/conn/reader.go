@@ -25,18 +25,21 @@ type reader struct {
 	tasks        []func(now time.Time) // for a worker
 	flushes      []func()              // to be called once the batch is submitted
 	matchedAhead int                   // further packets that matchAhead has covered
-	oneByOne     bool                  // in this batch, packets must be routed one by one
+	slow         bool                  // the client had been silent for slowPublisher when Receive began
+	paced        pacedReceivers        // for its batches
 	hooks        hook.Counts           // of the batch
 	received     packetCounts          // in the batch
+	published    int                   // PUBLISH packets since Receive began
 	acked        []hook.Ack            // for on_message_acked, see reportAcks
 	next         *reservation          // for the next packet of the input; nil = none
 	reserved     []*reservation        // for packets of the batch
+	packetSize   int                   // bytes of the packet that was decoded last
 	bytesRead    int                   // bytes of the packets of the batch
 
 	// Scratch space for the PUBLISH packets that are being routed.
 	hookArgs hook.Publish
 	burst    packet.Burst
-	template mqtt.Message // for the messages of burst, if they are routed straight from the input
+	template mqtt.Message // of burst, while that points into the input
 }
 
 var readers = sync.Pool{New: func() any { return new(reader) }}
@@ -65,6 +68,7 @@ func (in *reader) release() {
 	in.received.flush(in.conn.srv.Metrics, in.conn.level == mqtt.V5) // of a batch that ended in a panic
 	in.conn, in.tasks, in.hookArgs, in.chain, in.burst, in.template = nil, nil, hook.Publish{}, nil, packet.Burst{}, mqtt.Message{}
 	in.bytesRead, in.moreReplies, in.next = 0, 0, nil
+	in.published = 0
 	in.dec.Release()
 	if cap(in.replies) <= maxReplies && cap(in.batch.Store.Ops) <= maxReplies {
 		readers.Put(in)
@@ -83,10 +87,10 @@ func (in *reader) take(now time.Time, p []byte) (n int, ev session.Event, stoppe
 		typ := packet.Type(p[n] >> 4)
 		if typ != packet.TypePublish { // its response needs the buffer later
 			in.conn.lendBuffer()
-		}
-		if k := in.acks(now, p[n:]); k > 0 {
-			n, in.bytesRead = n+k, in.bytesRead+k
-			continue
+			if k := in.acks(now, p[n:]); k > 0 {
+				n, in.bytesRead = n+k, in.bytesRead+k
+				continue
+			}
 		}
 		var key string
 		in.dec.MaxSize, key = in.conn.m.PacketLimit(typ)
@@ -108,7 +112,7 @@ func (in *reader) take(now time.Time, p []byte) (n int, ev session.Event, stoppe
 		if k == 0 {
 			break
 		}
-		n, in.bytesRead = n+k, in.bytesRead+k
+		n, in.bytesRead, in.packetSize = n+k, in.bytesRead+k, k
 		if in.next != nil {
 			in.consumeReservation()
 		}
@@ -127,11 +131,12 @@ func (in *reader) take(now time.Time, p []byte) (n int, ev session.Event, stoppe
 	return n, ev, stopped
 }
 
-// handle processes the event of a packet. Called without the lock.
-func (in *reader) handle(now time.Time, ev session.Event) {
+// handle processes the event of the packet that input begins with. It returns the length of the further packets that it
+// has consumed. Called without the lock.
+func (in *reader) handle(now time.Time, ev session.Event, input []byte) (more int) {
 	switch ev.Kind {
 	case session.WantPublish:
-		in.publish(now, ev)
+		return in.publish(now, ev, input)
 	case session.WantCommit:
 		in.replies = append(in.replies, reply{slot: ev.Slot, kind: ev.Kind})
 	case session.WantSubscribe:
@@ -145,6 +150,7 @@ func (in *reader) handle(now time.Time, ev session.Event) {
 	case session.WantDisconnect:
 		in.disconnect(now, ev.Packet.(*packet.Disconnect))
 	}
+	return 0
 }
 
 // acks consumes the expected acknowledgements at the beginning of p, and returns their

@@ -29,14 +29,18 @@ type reply struct {
 
 // endBatch commits what the packets of one read have changed, answers them, and flushes the
 // receivers. If later is not nil and no packet needs an answer, the receivers are flushed later.
+// Those of a slow publisher are paced instead (pace.go).
 func (in *reader) endBatch(now time.Time, later router.Postponer) {
 	b := &in.batch
 	in.hooks.Flush()
-	in.oneByOne, in.matchedAhead = false, 0
+	in.matchedAhead = 0
 	in.releaseAfterCommit()
-	if len(in.replies) > 0 { // receivers that acknowledge need their messages soon
+	if in.slow {
+		in.paced.now, later = now, &in.paced
+	} else if len(in.replies) > 0 { // receivers that acknowledge need their messages soon
 		later = nil
 	}
+	in.published += int(in.received.publish)
 	in.received.flush(in.conn.srv.Metrics, in.conn.level == mqtt.V5)
 	switch {
 	case b.Store.Empty():

@@ -293,6 +293,7 @@ func (s *Server) collect(now time.Time, mountpoint string, share mqtt.Share) {
 			b.Submit(s.Store, s.committed)
 		}
 		flush()
+		member.PassOn(share, false)
 	})
 }
 

@@ -76,6 +76,7 @@ type changeSet struct {
 	feedings []*feeding    // new subscriptions to feeds
 	removed  []string      // filters, as the client sent them, of subscriptions that have ended
 	unsent   []mqtt.Queued // unsent messages of their share groups
+	groups   []mqtt.Share  // these groups
 }
 
 // removeSubscription ends the subscription to a filter as the client sent it, and reports whether there was
@@ -96,8 +97,8 @@ func (in *reader) removeSubscription(cl *registry.Client, sent string, set *chan
 	in.conn.srv.Router.Unsubscribe(in.conn.info.Key.Mountpoint, sub, cl)
 	set.removed = append(set.removed, sent)
 	if sub.ShareName != "" {
-		set.unsent = append(set.unsent, st.Unsent(&mqtt.Share{Name: sub.ShareName, Filter: sub.Filter},
-			&in.batch.Store)...)
+		group := mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}
+		set.unsent, set.groups = append(set.unsent, st.Unsent(&group, &in.batch.Store)...), append(set.groups, group)
 	}
 	return true
 }
@@ -109,6 +110,9 @@ func (in *reader) finishRemoval(now time.Time, set *changeSet) {
 		return
 	}
 	in.flushes = append(in.flushes, in.conn.srv.Registry.HandOver(now, in.conn.client.Load(), true, set.unsent, &in.batch.Store))
+	for _, group := range set.groups {
+		in.conn.client.Load().PassOn(group, true)
+	}
 	in.chain.OnTopicUnsubscribed(in.conn.info.Key, set.removed)
 }
 

@@ -3,7 +3,6 @@ package core
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -75,8 +74,12 @@ func (b *Broker) journalCause(a *alarm.Alarm) alarm.Cause {
 func (b *Broker) LimitRemedy(reached string, cluster bool) string {
 	a, c := alarm.Alarm{Name: alarm.QueueDrops}, b.settings.Load().Session
 	name, _, _ := strings.Cut(reached, " = ")
+	queue, stored := c.MaxQueueBytes.Bytes()
+	if reached == name+" = "+formatLimit(name, stored) {
+		queue = stored
+	}
 	limit := map[string]int{"max_offline_messages": c.MaxOffline, "max_online_messages": c.MaxOnline,
-		"max_queue_bytes": int(min(c.MaxQueueBytes, math.MaxInt)), "max_output_bytes": int(c.MaxOutputBytes)}[name]
+		"max_queue_bytes": queue, "max_output_bytes": int(c.MaxOutputBytes)}[name]
 	text := "What to do: " + a.Remedy() + ". "
 	if now := name + " = " + formatLimit(name, limit); now != reached {
 		return text + "The configuration has " + now + ", which applies when a client connects, unless a plugin sets another limit."
@@ -89,7 +92,7 @@ func (b *Broker) LimitRemedy(reached string, cluster bool) string {
 		a.CommandLine(alarms.Program(b.Config().Admin.Socket))
 }
 
-// minProposedLimit is the lowest limit that LimitRemedy proposes: the default of max_offline_messages.
+// minProposedLimit is the lowest limit that LimitRemedy proposes.
 const minProposedLimit = 1000
 
 // isAbout reports whether an alarm is about a refusal or drop.

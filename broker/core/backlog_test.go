@@ -7,6 +7,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/session"
 )
 
 // subscribeAndLeave has a client subscribe to the topic "t" and disconnect.
@@ -45,7 +46,7 @@ func TestBacklog(t *testing.T) {
 			t.Fatalf("got %s at %d", p.Payload, n)
 		}
 	}
-	if n := c.InMemory(); n > 200 {
+	if n := c.InMemory(); n > 2*session.LoadPage {
 		t.Errorf("%d of the backlog are in memory at once", n)
 	}
 	publish(50) // behind what waits

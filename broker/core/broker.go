@@ -199,6 +199,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		Room:         p.Pressure.Room,
 		Memory:       p.Pressure.SessionMemory,
 		Redistribute: b.redistribute,
+		Members:      b.members,
 	})
 	b.Server.Registry = b.Registry
 	if p.Shared != nil && p.Shared.Clustered() {
@@ -232,6 +233,16 @@ func (b *Broker) redistribute(now time.Time, from *registry.Client, permanent bo
 			s.Flush(now)
 		}
 	}
+}
+
+// members implements registry.Deps.
+func (b *Broker) members(mountpoint string, share mqtt.Share) (list []*registry.Client) {
+	b.Router.Members(mountpoint, share, func(s router.Subscriber) {
+		if c, ok := s.(*registry.Client); ok {
+			list = append(list, c)
+		}
+	})
+	return list
 }
 
 // apply applies the settings that take effect for new connections.
@@ -349,12 +360,7 @@ const maxLinger = time.Second
 //
 // Spec: MQTT 5.0 §3.14 (0x8B).
 func (b *Broker) Stop(limit time.Duration) error {
-	return b.stop(limit, func(now time.Time) {
-		b.Registry.Each(func(c *registry.Client) bool {
-			b.Registry.Disconnect(now, c.Key(), mqtt.ServerShuttingDown, false)
-			return true
-		})
-	})
+	return b.stop(limit, func(now time.Time) { b.Registry.DisconnectAll(now, mqtt.ServerShuttingDown) })
 }
 
 // Abandon ends the broker as a crash would, but within limit and with all its goroutines. Connections

@@ -234,3 +234,58 @@ func TestBurst_Topics(t *testing.T) {
 		}
 	}
 }
+
+// TestBurst_Properties: messages that arrive together reach each kind of receiver with their own properties, also if they
+// use a topic alias, and wait in a queue until the read buffer has been reused. Expired ones are dropped.
+func TestBurst_Properties(t *testing.T) {
+	for q := range mqtt.QoS(3) {
+		b := brokertest.Start(t, brokertest.Options{Set: []string{"topic_alias_max_broker=5", "topic_alias_max_client=5"}})
+		connect := func(id string, c packet.Connect) *brokertest.Client {
+			c.ClientID, c.CleanStart = id, true
+			who, _ := b.Connect(c)
+			return who
+		}
+		subs := map[string]*brokertest.Client{"old": connect("old", packet.Connect{Version: mqtt.V311}),
+			"plain": connect("plain", packet.Connect{Version: mqtt.V5}),
+			"slow":  connect("slow", packet.Connect{Version: mqtt.V5, ReceiveMaximum: 1}),
+			"alias": connect("alias", packet.Connect{Version: mqtt.V5, TopicAliasMaximum: 5})}
+		for _, c := range subs {
+			c.Subscribe(min(q, 1), "t")
+		}
+		properties := func(i int) []byte {
+			return (&packet.MessageProperties{UserProperties: []mqtt.UserProperty{{Key: "k", Value: fmt.Sprint(i / 3)}}}).Append(nil)
+		}
+		const count = 18
+		var all []byte
+		for i := range count + 2 {
+			p := packet.Publish{QoS: q, PacketID: uint16(i + 1), Topic: "t", Payload: fmt.Append(nil, i), Properties: properties(i),
+				HasMessageExpiry: true, MessageExpiry: 1000, HasTopicAlias: i >= 6 && i < 12, TopicAlias: 2}
+			if i > 6 && i < 12 {
+				p.Topic = ""
+			}
+			if i >= count {
+				p.MessageExpiry = 0
+			}
+			all = p.Append(all, mqtt.V5)
+		}
+		pub := connect("pub", packet.Connect{Version: mqtt.V5})
+		for _, raw := range [][]byte{all, (&packet.Publish{Topic: "other", Payload: make([]byte, len(all))}).Append(nil, mqtt.V5)} {
+			pub.Raw((&packet.Pingreq{}).Append(raw, mqtt.V5))
+			brokertest.Await[*packet.Pingresp](pub)
+		}
+		for name, c := range subs {
+			for i := range count {
+				p := c.Take()
+				ok := string(p.Payload) == fmt.Sprint(i) && p.HasTopicAlias == (name == "alias") && (p.Topic == "t" || name == "alias" && i > 0)
+				if name != "old" {
+					ok = ok && slices.Equal(p.Properties, properties(i)) && p.MessageExpiry > 900 && p.MessageExpiry <= 1000
+				}
+				if !ok {
+					t.Fatalf("QoS %d, %s: message %d is %+v", q, name, i, p)
+				}
+			}
+			c.Quiet()
+		}
+		b.Balanced()
+	}
+}

@@ -26,7 +26,7 @@ func (b *Broker) Commands() []admin.Command {
 	all = b.start.afterStart(all)
 	all = append(all, b.nodeCommands()...)
 	all = append(all, b.spoolCommands()...)
-	all = append(append(all, admin.MetricsCommands(b.Catalogue, time.Now)...), b.history.Command(time.Now))
+	all = append(append(all, admin.MetricsCommands(b.Catalogue, time.Now)...), b.history.Command(time.Now), b.history.SeriesCommand(time.Now))
 	all = append(all, alarms.Commands(b.Alarms, b.alarmNames, alarms.Program(b.Config().Admin.Socket))...)
 	all = append(all, admin.KeyCommands(b.Keys, time.Now)...)
 	all = append(all, b.Listeners.listenerCommands()...)

@@ -75,7 +75,7 @@ func (g *Failovers) review(x hook.Revocation) {
 
 // Commands returns the commands about the sessions of b, the failed-over broker of the named node.
 func (*Failovers) Commands(b *Broker, node string) []admin.Command {
-	return append(registry.Commands(b.Registry, node), query.Command(registry.Sources(b.Registry, node)))
+	return append(registry.Commands(b.Registry, node), query.Command(registry.Sources(b.Registry, node)), b.Router.SubscriptionShow(node))
 }
 
 // remove removes a stopped broker from the host's metrics. Its pending deliveries stay in its store, and
@@ -85,7 +85,7 @@ func (g *Failovers) remove(b *Broker) {
 	g.list = slices.DeleteFunc(slices.Clone(g.list), func(x *Broker) bool { return x == b })
 	g.mu.Unlock()
 	g.host.Services.remove(b.Node)
-	t := new(tally)
+	var t totals
 	t.add(b)
 	g.host.Metrics.DeliveriesHandedOver.Inc(t.queued + t.inflight + b.fromCluster(Cluster.Waiting))
 }

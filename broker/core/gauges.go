@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/pressure"
@@ -13,27 +14,50 @@ import (
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
-// tally holds the results of one pass over all clients. Owned by the catalogue, which reads its metrics one at a time.
+// totals are the results of one pass over all clients.
+type totals struct{ queued, inflight, offline int64 }
+
+// tally keeps the totals between passes. Safe for concurrent use.
 type tally struct {
-	at                        time.Time
-	queued, inflight, offline int64
+	mu       sync.Mutex
+	last     totals
+	expires  time.Time
+	counting bool // a pass runs in the background
 }
 
-// tallyAge is the maximum age of a tally. It is shorter than the time between two snapshots, so
-// that each snapshot has its own pass.
-const tallyAge = 500 * time.Millisecond
+const (
+	// tallyAge is how long totals stay valid. It is shorter than the time between two snapshots, so that each snapshot
+	// has its own pass.
+	tallyAge = 500 * time.Millisecond
+	// With more than manySessions, a pass would delay the snapshot. It then runs in the background, and is followed by a
+	// pause of tallyPause times its duration.
+	manySessions = 200_000
+	tallyPause   = 20
+)
 
-// count passes over the clients unless the tally is still valid.
-func (t *tally) count(b *Broker) *tally {
-	if now := time.Now(); t.at.IsZero() || now.Sub(t.at) > tallyAge {
-		*t = tally{at: now}
-		b.Failovers.sum(t.add)
+// get returns the totals of a number of sessions. It calls pass if they have expired.
+func (t *tally) get(sessions int64, pass func() totals) totals {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch began := time.Now(); {
+	case t.counting || began.Before(t.expires):
+	case sessions <= manySessions:
+		t.last = pass()
+		t.expires = time.Now().Add(tallyAge)
+	default:
+		t.counting = true
+		go func() {
+			sum := pass()
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			t.last, t.counting, t.expires = sum, false, time.Now().Add(max(tallyAge, tallyPause*time.Since(began)))
+		}()
 	}
-	return t
+	return t.last
 }
 
 // add adds the clients of a broker.
-func (t *tally) add(b *Broker) int64 {
+func (t *totals) add(b *Broker) int64 {
 	b.Registry.Each(func(c *registry.Client) bool {
 		if i, ok := c.Info(false); ok {
 			t.queued += int64(i.Queued)
@@ -47,27 +71,33 @@ func (t *tally) add(b *Broker) int64 {
 	return 0
 }
 
+// countClients passes over the clients, including those of failed-over nodes.
+func (b *Broker) countClients() (t totals) {
+	b.Failovers.sum(t.add)
+	return t
+}
+
 // gauges returns the metrics that are computed when they are read.
 func (b *Broker) gauges() *metric.Gauges {
-	t := new(tally)
+	var t tally
+	sessions := func() int64 { return b.Failovers.sum(func(b *Broker) int64 { return int64(b.Registry.Len()) }) }
+	count := func() totals { return t.get(sessions(), b.countClients) }
 	g := &metric.Gauges{
 		ActiveMQTTConnections:   func() int64 { return b.Server.Connected.Load() - b.Server.ConnectedWS.Load() },
 		ActiveMQTTWSConnections: b.Server.ConnectedWS.Load,
 		TotalActiveConnections:  b.Server.Connected.Load,
-		QueueProcesses: func() int64 {
-			return b.Failovers.sum(func(b *Broker) int64 { return int64(b.Registry.Len()) })
-		},
-		SessionsOffline:     func() int64 { return t.count(b).offline },
-		RouterSubscriptions: func() int64 { return int64(b.Router.Subscriptions()) },
-		RouterMemory:        b.Router.Memory,
-		RetainMessages:      func() int64 { return int64(b.Router.Retained().Len()) },
-		RetainMemory:        b.Router.Retained().Bytes,
+		QueueProcesses:          sessions,
+		SessionsOffline:         func() int64 { return count().offline },
+		RouterSubscriptions:     func() int64 { return int64(b.Router.Subscriptions()) },
+		RouterMemory:            b.Router.Memory,
+		RetainMessages:          func() int64 { return int64(b.Router.Retained().Len()) },
+		RetainMemory:            b.Router.Retained().Bytes,
 		DeliveriesQueued: func() int64 {
-			return t.count(b).queued + b.Failovers.sum(func(b *Broker) int64 { return b.fromCluster(Cluster.Waiting) })
+			return count().queued + b.Failovers.sum(func(b *Broker) int64 { return b.fromCluster(Cluster.Waiting) })
 		},
 		ClusterMembers:       func() int64 { return b.fromCluster(Cluster.Members) },
 		ClusterHash:          func() int64 { return b.fromCluster(Cluster.Hash) },
-		DeliveriesInflight:   func() int64 { return t.count(b).inflight },
+		DeliveriesInflight:   func() int64 { return count().inflight },
 		AlarmsActive:         func() int64 { return int64(b.Alarms.Len()) },
 		LimitConnections:     func() int64 { return int64(b.Listeners.limits.Total()) },
 		LimitConnectionsUsed: func() int64 { return int64(b.Listeners.limits.Open()) },

@@ -287,17 +287,14 @@ func TestMemory_FanOutAfterRestart(t *testing.T) {
 	b = startLimited(t, dir, 64<<20)
 	distinct := map[*mqtt.Message]bool{}
 	b.Registry.Each(func(c *registry.Client) bool {
-		c.Lock()
-		defer c.Unlock()
-		c.Session().Each(func(it mqtt.Queued) { distinct[it.Message] = true })
-		return true
+		return c.Messages(t.Context(), func(m registry.QueuedMessage) bool { distinct[m.Message] = true; return true }) == nil
 	})
 	if len(distinct) != 1 {
 		t.Errorf("%d messages are in memory", len(distinct))
 	}
 }
 
-// TestMemory_PinnedMessages: messages for share groups cannot be spilled. While memory is short, a user
+// TestMemory_PinnedMessages: the first messages for share groups are not spilled. While memory is short, a user
 // that pins much of it gets no further ones.
 func TestMemory_PinnedMessages(t *testing.T) {
 	const limit = 4 << 20
@@ -311,8 +308,12 @@ func TestMemory_PinnedMessages(t *testing.T) {
 	publish := func(name string, size int) {
 		pub.Publish(packet.Publish{QoS: 1, Topic: name, Payload: make([]byte, size)})
 	}
-	for range 6 {
-		publish("much", 200<<10)
+	for i := range 6 { // each session pins one page
+		id := fmt.Sprint("much", i)
+		c, _ := b.Connect(persistent("much", id))
+		c.Subscribe(mqtt.AtLeastOnce, "$share/g/"+id)
+		hangUp(t, b, c, id)
+		publish(id, 200<<10)
 	}
 	b.Pressure.SetUsed(limit/100*80 + 1000)
 	dropped := b.Metrics.Dropped(int(mqtt.DropUserFull))

@@ -192,6 +192,11 @@ func (n *Node) RetainedMessage(mountpoint, topic string) *mqtt.Message {
 	return nil
 }
 
+// NextRetainedBranch walks one level of the tree of retained topics, see retain.Store.NextBranch. It does not block.
+func (n *Node) NextRetainedBranch(mountpoint, prefix string, behind *string, limit int) (b retain.Branch, ok bool) {
+	return n.broker.Router.Retained().NextBranch(time.Now(), mountpoint, prefix, behind, limit)
+}
+
 // statePrefix begins the names of the records of SaveState.
 const statePrefix = "N"
 

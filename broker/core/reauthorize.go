@@ -208,6 +208,9 @@ func (b *Broker) resubscribe(key mqtt.SessionKey, sent string, sub *mqtt.Subscri
 		batch.Submit(b.Store, func(err error) { done <- err })
 	}
 	flush()
+	if old.ShareName != "" && (sub == nil || topic.Join(sub.ShareName, sub.Filter) != sent) {
+		c.PassOn(mqtt.Share{Name: old.ShareName, Filter: old.Filter}, true)
+	}
 	return true, <-done
 }
 

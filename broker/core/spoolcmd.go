@@ -1,24 +1,32 @@
 package core
 
 import (
+	"bytes"
 	"context"
+	"encoding/base64"
+	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
 var (
 	spoolColumns      = []string{"node", "name", "state", "entries", "bytes", "max_bytes", "oldest", "dead_letters", "refused", "dropped"}
 	spoolEntryColumns = []string{"node", "id", "arrived", "client_id", "mountpoint", "topic", "qos", "size", "payload", "reason"}
+	spoolFullColumns  = append(slices.Clip(spoolEntryColumns), "encoding", "properties")
 	spoolCountColumns = []string{"node", "messages"}
 )
 
 // spoolCommands returns the commands about spools.
 func (b *Broker) spoolCommands() []admin.Command {
 	name := []admin.Arg{{Name: "name", Doc: "name of the spool, as spool show lists it; NAME.rejected for its dead letters", Required: true}}
+	deadLetter := append(slices.Clip(name), admin.Arg{Name: "id", Doc: "only the dead letter with this ID, as spool list shows it"})
 	list := []admin.Command{
 		{
 			Path: "spool show", Columns: spoolColumns,
@@ -28,26 +36,40 @@ func (b *Broker) spoolCommands() []admin.Command {
 			Run: func(ctx context.Context, _ *admin.Call) (admin.Result, error) { return b.NodeOf(ctx).showSpools(), nil },
 		},
 		{
-			Path: "spool list", Doc: "Show the oldest messages of a spool, or its dead letters with their reasons", Args: name,
-			Flags:   []admin.Flag{{Name: "limit", Short: "l", Kind: admin.FlagValue, Doc: "messages of each node (default 20)"}},
-			Columns: spoolEntryColumns, Timeline: "arrived", Secret: true,
+			Path: "spool list", Args: append(slices.Clip(name), admin.Arg{Name: "id", Doc: "only the message with this ID"}),
+			Doc: "Show the oldest messages of a spool, or its dead letters with their reasons\n\n" +
+				"It shows 200 bytes of each payload. With id= it shows up to 1 MiB, with the encoding text or\n" +
+				"base64, and the MQTT 5.0 properties.",
+			Flags: []admin.Flag{{Name: "limit", Short: "l", Kind: admin.FlagValue, Doc: "messages of each node (default 20)"},
+				admin.SearchFlag("topic, client identifier or reason")},
+			Columns: spoolFullColumns, Timeline: "arrived", Secret: true,
 			Run: b.withSpool(spoolEntryColumns, listSpool),
 		},
 		{
-			Path: "spool retry", Args: name, Changes: true, Columns: spoolCountColumns,
+			Path: "spool retry", Args: deadLetter, Changes: true, Columns: spoolCountColumns,
 			Doc: "Deliver the dead letters of a spool again\n\nThey move to the end of the spool, and keep their IDs and arrival times.",
 			Run: b.withSpool(spoolCountColumns, func(ctx context.Context, c *admin.Call, n *Node, _ spool.Queue) (admin.Result, error) {
 				s := n.Spool(strings.TrimSuffix(c.Arg("name"), spool.DeadLetterSuffix))
 				if s == nil {
 					return nil, fmt.Errorf("%s has no dead letters", c.Arg("name"))
 				}
+				if _, one := c.Args["id"]; one {
+					return n.changeDeadLetter(ctx, c, s.RetryOne)
+				}
 				return n.counted(s.Retry(ctx))
 			}),
 		},
 		{
-			Path: "spool purge", Args: name, Changes: true, Columns: spoolCountColumns,
+			Path: "spool purge", Args: deadLetter, Changes: true, Columns: spoolCountColumns,
 			Doc: "Delete all messages of a spool\n\nThey are not delivered. Its dead letters stay, unless you name NAME.rejected.",
-			Run: b.withSpool(spoolCountColumns, func(ctx context.Context, _ *admin.Call, n *Node, q spool.Queue) (admin.Result, error) {
+			Run: b.withSpool(spoolCountColumns, func(ctx context.Context, c *admin.Call, n *Node, q spool.Queue) (admin.Result, error) {
+				if _, one := c.Args["id"]; one {
+					owner, dead := strings.CutSuffix(q.Name(), spool.DeadLetterSuffix)
+					if s := n.Spool(owner); dead && s != nil {
+						return n.changeDeadLetter(ctx, c, s.DeleteDeadLetter)
+					}
+					return nil, fmt.Errorf("%w: id= selects a dead letter; use it with name=NAME.rejected", admin.ErrUsage)
+				}
 				count, err := q.Purge(ctx)
 				if count > 0 {
 					b.Log.Warn("messages of a spool were deleted by an operator", "spool", q.Name(), "node", n.name, "messages", count)
@@ -76,6 +98,19 @@ func (b *Broker) withSpool(columns []string, run func(context.Context, *admin.Ca
 		}
 		return nil, fmt.Errorf("%w: %s", admin.ErrNotFound, text)
 	}
+}
+
+// changeDeadLetter applies f to the dead letter of the argument id. In a cluster only one node has it.
+func (n *Node) changeDeadLetter(ctx context.Context, c *admin.Call, f func(context.Context, spool.ID) (int, error)) (admin.Result, error) {
+	id, err := spool.ParseID(c.Arg("id"))
+	if err != nil {
+		return nil, fmt.Errorf("%w: id=: %w", admin.ErrUsage, err)
+	}
+	count, err := f(ctx, id)
+	if count == 0 && err == nil && len(c.Others()) == 0 {
+		return nil, fmt.Errorf("%w: no dead letter has the ID %s; spool list shows them", admin.ErrNotFound, id)
+	}
+	return n.counted(count, err)
 }
 
 // counted returns the result of a command that has changed a number of messages.
@@ -116,37 +151,87 @@ func (n *Node) showSpools() admin.Table {
 	return t
 }
 
-// Limits of spool list: the bytes that it shows of a payload, and that it reads of all.
+// Limits of spool list: the bytes that it shows of each payload, and of that of a single message.
 const (
 	shownPayload = 200
-	listedBytes  = 64 << 20
+	fullPayload  = 1 << 20
 )
 
-func listSpool(_ context.Context, c *admin.Call, n *Node, q spool.Queue) (admin.Result, error) {
+func listSpool(ctx context.Context, c *admin.Call, n *Node, q spool.Queue) (admin.Result, error) {
+	if _, one := c.Args["id"]; one {
+		return showSpoolEntry(ctx, c, n, q)
+	}
 	limit, err := c.Int("limit", 20, 1)
 	if err != nil {
 		return nil, err
 	}
-	t := admin.Table{Columns: spoolEntryColumns}
-	add := func(e spool.Entry) bool {
-		m := e.Message
-		t.Rows = append(t.Rows, []any{n.name, e.ID.String(), e.Time().Truncate(time.Millisecond), m.Publisher.ClientID,
-			m.Mountpoint, m.Topic, int(m.QoS), len(m.Payload),
-			strings.ToValidUTF8(string(m.Payload[:min(len(m.Payload), shownPayload)]), "\uFFFD"), strings.ToValidUTF8(e.Reason, "\uFFFD")})
-		return len(t.Rows) < limit
-	}
-	switch s := q.(type) {
-	case *spool.Schedule:
-		err = s.Each(add)
-	case *spool.Spool:
-		var entries []spool.Entry
-		entries, err = s.Read(0, limit, listedBytes)
-		for _, e := range entries {
-			add(e)
+	t, search := admin.Table{Columns: spoolEntryColumns}, c.Search()
+	err = eachEntry(ctx, q, func(e spool.Entry) bool {
+		if m := e.Message; search.Matches(m.Topic, m.Publisher.ClientID, e.Reason) {
+			t.Rows = append(t.Rows, n.entryRow(e, strings.ToValidUTF8(string(m.Payload[:min(len(m.Payload), shownPayload)]), "\uFFFD")))
 		}
-	}
-	if more := q.Stats().Entries - int64(len(t.Rows)); more > 0 {
+		return len(t.Rows) < limit
+	})
+	if more := q.Stats().Entries - int64(len(t.Rows)); more > 0 && search == "" {
 		t.Note = fmt.Sprintf("%d more messages are not shown", more)
+	} else if more > 0 && len(t.Rows) == limit {
+		t.Note = "more messages may match"
 	}
 	return t, err
+}
+
+func showSpoolEntry(ctx context.Context, c *admin.Call, n *Node, q spool.Queue) (admin.Result, error) {
+	id, err := spool.ParseID(c.Arg("id"))
+	if err != nil {
+		return nil, fmt.Errorf("%w: id=: %w", admin.ErrUsage, err)
+	}
+	t := admin.Table{Columns: spoolFullColumns}
+	err = eachEntry(ctx, q, func(e spool.Entry) bool {
+		if e.ID != id {
+			return true
+		}
+		shown := e.Message.Payload[:min(len(e.Message.Payload), fullPayload)]
+		payload, encoding := strings.ToValidUTF8(string(shown), ""), "text" // the limit may have cut a character
+		if !utf8.Valid(e.Message.Payload) || bytes.ContainsRune(shown, 0) {
+			payload, encoding = base64.StdEncoding.EncodeToString(shown), "base64"
+		}
+		t.Rows = append(t.Rows, append(n.entryRow(e, payload), encoding, propertyLines(e.Message.Properties)))
+		return false
+	})
+	return t, err
+}
+
+func eachEntry(ctx context.Context, q spool.Queue, f func(spool.Entry) bool) error {
+	switch s := q.(type) {
+	case *spool.Schedule:
+		return s.Each(f)
+	case *spool.Spool:
+		return s.Each(ctx, f)
+	}
+	return nil
+}
+
+// entryRow returns the values of spoolEntryColumns.
+func (n *Node) entryRow(e spool.Entry, payload string) []any {
+	m := e.Message
+	return []any{n.name, e.ID.String(), e.Time().Truncate(time.Millisecond), m.Publisher.ClientID, m.Mountpoint, m.Topic, int(m.QoS),
+		len(m.Payload), payload, strings.ToValidUTF8(e.Reason, "\uFFFD")}
+}
+
+// propertyLines returns NAME=VALUE for each of the encoded properties of a message.
+func propertyLines(encoded []byte) (lines admin.Lines) {
+	p, err := packet.DecodeProperties(encoded)
+	if err != nil {
+		return nil
+	}
+	for _, x := range [][2]string{{"content_type", p.ContentType}, {"response_topic", p.ResponseTopic},
+		{"correlation_data", hex.EncodeToString(p.CorrelationData)}} {
+		if x[1] != "" {
+			lines = append(lines, x[0]+"="+x[1])
+		}
+	}
+	for _, u := range p.UserProperties {
+		lines = append(lines, u.Key+"="+u.Value)
+	}
+	return lines
 }

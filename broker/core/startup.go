@@ -177,7 +177,7 @@ func (s *startup) load() error {
 			return inner == nil
 		}
 		x := stored{rec: rec}
-		if x.kept, inner = registry.Read(rec, queue, s.budget); inner != nil {
+		if x.kept, inner = registry.Read(rec, queue, limits, s.budget); inner != nil {
 			return false
 		}
 		if list = append(list, x); len(list) == loadPageSize {
@@ -309,13 +309,14 @@ func (s *startup) read(key mqtt.SessionKey) error {
 	if err != nil || rec == nil {
 		return err
 	}
+	limits := s.b.OfflineLimits()
 	kept, err := registry.Read(rec, func(f func(store.Entry) bool) ([]uint16, error) {
 		return s.b.Store.Queue(key, 0, f)
-	}, s.budget)
+	}, limits, s.budget)
 	if err != nil {
 		return err
 	}
-	s.restore(time.Now(), stored{rec: rec, kept: kept}, s.b.settings.Load().Session.OfflineLimits())
+	s.restore(time.Now(), stored{rec: rec, kept: kept}, limits)
 	return nil
 }
 

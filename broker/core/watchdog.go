@@ -194,6 +194,9 @@ func (b *Broker) watch() {
 			return
 		}
 		b.Registry.CountUsers()
+		for _, f := range b.Failovers.all() {
+			f.Registry.CountUsers()
+		}
 		c, v := b.readings()
 		select {
 		case <-b.stopping: // the listeners close because of the stop

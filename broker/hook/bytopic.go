@@ -27,15 +27,22 @@ func (c *Chain) PermitsTopic(client *Client, topic string, t *Counts) bool {
 	return false
 }
 
-// askTopic calls ByTopic of a plugin.
+// askTopic calls ByTopic of a plugin. If the plugin needs the message, the call of AuthOnPublish is timed instead.
 func askTopic(e *entry[AuthOnPublish], n *counts, client *Client, topic string) (d Decision, known bool) {
-	if n.next == 0 && e.stats != nil {
+	timed := n.next == 0 && e.stats != nil
+	var began time.Time
+	if timed {
+		began = time.Now()
+	}
+	if d, known = e.byTopic(client, topic); !known {
+		return d, false
+	}
+	if timed {
 		n.next = sampleInterval
-		began := time.Now()
-		defer func() { e.stats.Latency.Observe(time.Since(began)) }()
+		e.stats.Latency.Observe(time.Since(began))
 	}
 	n.next--
-	return e.byTopic(client, topic)
+	return d, true
 }
 
 // Permitted counts n messages that the last call of PermitsTopic has permitted.

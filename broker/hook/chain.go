@@ -44,7 +44,6 @@ type Chain struct {
 	slowPublish             slowMessages
 	slowDeliver             slowMessages
 	slowAck                 slowMessages
-	selects                 bool // see SelectsTopics
 	authListed, authzListed bool // by the listener
 }
 
@@ -154,7 +153,6 @@ func build(all, auth, authz []Plugin, onPanic func(plugin, point string, v any))
 	c.slowPublish.add("on_offline_message", false, all)
 	c.slowDeliver.add("on_deliver", true, all)
 	c.slowAck.add("on_message_acked", false, all)
-	c.selects = len(c.publish) > 0 || slices.ContainsFunc(c.authOnPublish, func(e entry[AuthOnPublish]) bool { return e.topics != nil })
 	return c
 }
 

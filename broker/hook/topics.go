@@ -37,9 +37,6 @@ func (r Recorder) skipped(point, plugin string) {
 	}
 }
 
-// SelectsTopics reports whether SelectsPublish is true for any topic name.
-func (c *Chain) SelectsTopics() bool { return c != nil && c.selects }
-
 // SelectsPublish reports whether a plugin must see each message with a topic name: in OnPublish, or in an
 // AuthOnPublish whose topic filters match.
 func (c *Chain) SelectsPublish(topic string) bool {

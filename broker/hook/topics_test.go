@@ -47,14 +47,14 @@ func TestTopics_OthersStayOnTheFastPath(t *testing.T) {
 	}, nil)
 	var n Counts
 	if !c.PermitsTopic(&Client{}, "b", &n) || c.BlocksPublish("b", 100) || c.SelectsPublish("b") || c.ObservesAck("b") {
-		t.Error("b is not on the fast path")
+		t.Error("b needs more than its topic name")
 	}
 	n.Permitted(5)
 	if n.Flush(); row.Calls.Count() != 0 {
 		t.Errorf("got %d calls of the plugin", row.Calls.Count())
 	}
 	if c.PermitsTopic(&Client{}, "a", &n) || !c.BlocksPublish("a", 0) || !c.SelectsPublish("a") || !c.SelectsPublish("o") {
-		t.Error("a selected topic is on the fast path")
+		t.Error("a selected topic is decided by its name alone")
 	}
 }
 

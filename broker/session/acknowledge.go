@@ -143,6 +143,9 @@ func (m *Machine) acknowledged(t packet.Type, id uint16) (*inflight, effect) {
 	f := m.st.window.find(id)
 	if f != nil {
 		m.st.window.progress = m.lastReceive
+		if timer := &m.st.window.timer; timer.id == id && f.onWire {
+			timer.stop(m.lastReceive)
+		}
 	}
 	return f, effects[t][f.awaited()]
 }
@@ -156,4 +159,48 @@ func (m *Machine) unexpectedAck(t packet.Type, id uint16, action effect) error {
 	}
 	due := awaitedNames[m.st.window.find(id).awaited()]
 	return mqtt.Errorf("session: acknowledge", mqtt.ProtocolError, "%s for packet identifier %d, which needs %s", t, id, due)
+}
+
+// Acknowledge takes acknowledgements as Receive would take each of them, and returns how many. The
+// next one needs Receive.
+//
+// Spec: MQTT 5.0 §3.4 to §3.7, §4.3.
+func (m *Machine) Acknowledge(now time.Time, acks packet.Acks, b *store.Batch) (n int) {
+	if acks.Len() == 0 || !mayArrive(m.phase, acks.Type()) {
+		return 0
+	}
+	m.lastReceive = m.Since(now)
+	for n < acks.Len() && m.fastAck(acks.Type(), acks.ID(n), b) {
+		n++
+	}
+	return n
+}
+
+// fastAck processes one acknowledgement if it is expected and its answer needs no commit.
+func (m *Machine) fastAck(t packet.Type, id uint16, b *store.Batch) bool {
+	answers := !m.st.stored && m.responses.empty() // at once
+	if t == packet.TypePubrel {
+		return answers && m.fastPubrel(id)
+	}
+	switch f, action := m.acknowledged(t, id); {
+	case action == completes:
+		m.complete(f, mqtt.Success, b)
+	case action == releases && answers:
+		m.release(f)
+		m.acknowledge(packet.TypePubrel, id, mqtt.Success)
+	default:
+		return false
+	}
+	return true
+}
+
+// fastPubrel is the fast path of pubrel.
+func (m *Machine) fastPubrel(id uint16) bool {
+	if !m.st.inbound.has(id) {
+		return false
+	}
+	m.st.inbound.remove(id)
+	m.awaiting = max(0, m.awaiting-1)
+	m.acknowledge(packet.TypePubcomp, id, mqtt.Success)
+	return true
 }

@@ -2,6 +2,7 @@ package session
 
 import (
 	"math"
+	"slices"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/queue"
@@ -14,8 +15,11 @@ type backlog struct {
 	count       int
 	bytes       int
 	after       uint64       // number of the newest message that is, or was, in memory
+	last        uint64       // number of a message that is known to be in the backlog, usually the newest; 0 = none
+	shared      bool         // it may have messages for share groups
 	drop        int          // number of the newest messages that exceed max_online_messages
 	corrections *corrections // nil if there are none, which is the common case
+	gap         *Gap         // nil if the store has all messages; count and bytes include those of the gap
 }
 
 // corrections say how the messages in the store differ from the backlog.
@@ -23,8 +27,27 @@ type corrections struct {
 	// pending are the messages that readers of the store may not see yet, in order. Batches of different
 	// publishers are committed in any order, so nothing after the first of them may be read.
 	pending []pending
+	// recent are the newest pending messages of a connected client, see CatchUp. Of an offline client it has those for
+	// share groups, see TakeBacklog.
+	recent []mqtt.Queued
 	// gone were removed, but readers of the store may see them.
 	gone map[uint64]struct{}
+	// settled are those of gone whose removal is committed. Only a page that is being read may still have them.
+	settled []uint64
+}
+
+// forgetSettled removes settled from gone. No page may be in progress that matters for the backlog.
+func (l *backlog) forgetSettled() {
+	x := l.corrections
+	if x == nil {
+		return
+	}
+	for _, number := range x.settled {
+		delete(x.gone, number)
+	}
+	if x.settled = nil; len(x.gone) == 0 {
+		x.gone = nil
+	}
 }
 
 // len returns the number of messages.
@@ -57,10 +80,13 @@ func (l *backlog) visible() uint64 {
 	for len(list) > 0 && !list[0].ticket.Pending() {
 		list = list[1:]
 	}
-	if l.corrections.pending = list; len(list) > 0 {
+	if x := l.corrections; len(list) > 0 {
+		for x.pending = list; len(x.recent) > 0 && x.recent[0].Number < list[0].number; {
+			x.recent[0], x.recent = mqtt.Queued{}, x.recent[1:]
+		}
 		return list[0].number
 	}
-	if l.corrections.pending = nil; l.corrections.gone == nil {
+	if l.corrections.pending, l.corrections.recent = nil, nil; l.corrections.gone == nil {
 		l.corrections = nil
 	}
 	return math.MaxUint64
@@ -75,11 +101,14 @@ func (s *State) Stored(upTo uint64) bool {
 
 // LoadPage is how many messages are read from the store at a time. The next ones are read when
 // fewer are left in memory.
-const LoadPage = 64
+const LoadPage = 256
 
 // LoadBytes is the size in bytes (mqtt.Message.Size) at which a page ends early. No further page is read
 // while as much is left in memory.
 const LoadBytes = 256 << 10
+
+// residentBytes is the size in bytes (mqtt.Message.Size) from which the queue of a connected client continues in the store.
+const residentBytes = 4 << 20
 
 // Queued returns the number and size of the queued messages, including those in the store.
 func (s *State) Queued() (messages, bytes int) {
@@ -98,9 +127,69 @@ func (s *State) Unread() (after uint64, n int) {
 	return s.backlog.after, s.backlog.count
 }
 
+// Backlog describes the messages of a session that are only in the store.
+type Backlog struct {
+	Messages      int
+	After, Before uint64 // those that can be read have numbers in between
+	Shared        bool   // some may be for share groups
+	gone          map[uint64]struct{}
+	gap           *Gap // a page of it may be in the store already; the other node still has that page
+}
+
+// Removed reports whether an entry of the store has left the backlog. It is for the result of TakeBacklog.
+func (l Backlog) Removed(number uint64) bool {
+	_, is := l.gone[number]
+	return is || l.gap != nil && l.gap.After < number && number <= l.gap.UpTo
+}
+
+// Backlog returns the messages that are only in the store.
+func (s *State) Backlog() Backlog {
+	l := s.backlog
+	if l.len() == 0 {
+		return Backlog{}
+	}
+	_, before, _ := s.WantsLoad()
+	return Backlog{Messages: l.count, After: l.after, Before: min(before-1, s.number) + 1, Shared: l.shared}
+}
+
+// TakeBacklog is Backlog for a session that ends. The session forgets the messages. The newest ones, which cannot
+// be read from the store yet, return to the queue in memory instead if the client is connected or they are for share groups.
+// The result includes the messages behind a Gap.
+func (s *State) TakeBacklog() Backlog {
+	var gap *Gap
+	if s.HasGap() {
+		gap, s.backlog.gap = s.backlog.gap, nil
+	}
+	l := s.Backlog()
+	l.gap = gap
+	if l.Messages > 0 && s.backlog.corrections != nil {
+		l.gone = s.backlog.corrections.gone
+		for _, it := range s.backlog.corrections.recent {
+			if !l.Removed(it.Number) {
+				ensure(&s.Queue).Push(it, queue.Limits{Messages: -1})
+				l.Messages--
+			}
+		}
+	}
+	s.LoseBacklog()
+	return l
+}
+
+// Bound returns the limits that apply to the queue as it is now.
+func (s *State) Bound(l queue.Limits) queue.Limits {
+	if s.backlog.len() > 0 {
+		return l.Stored()
+	}
+	return l
+}
+
 // Spill removes the queued messages from memory that are also in the store. With queue_type = lifo
 // and for share groups it does nothing.
 func (s *State) Spill(l queue.Limits) {
+	if s.backlog.visible() != math.MaxUint64 {
+		x := s.backlog.corrections
+		x.recent = slices.DeleteFunc(x.recent, func(it mqtt.Queued) bool { return it.Delivery.Share == nil })
+	}
 	if !s.stored || l.LIFO || s.Queue.Len() == 0 || s.Queue.AtMostOnce() > 0 || s.queuesShared() {
 		return
 	}
@@ -113,6 +202,9 @@ func (s *State) Spill(l queue.Limits) {
 	})
 	n, bytes := s.Queued()
 	rest := ensure(&s.backlog)
+	if rest.count == 0 {
+		rest.last = s.Queue.Next(true).Number
+	}
 	rest.count, rest.bytes, rest.after = n, bytes, s.Queue.Next(false).Number-1
 	if uncommitted != nil {
 		x := ensure(&rest.corrections)
@@ -121,20 +213,29 @@ func (s *State) Spill(l queue.Limits) {
 	s.Queue = nil
 }
 
-// appendBacklog adds a stored message to the backlog. If the limits do not permit it, ok is false.
-func (s *State) appendBacklog(it mqtt.Queued, l queue.Limits) (ok bool) {
+// appendBacklog adds the newest message, which is stored, to the backlog. If the limits do not permit it, ok is false.
+func (s *State) appendBacklog(it *mqtt.Queued, l queue.Limits, connected bool) (ok bool) {
 	n, bytes := s.Queued()
 	size := it.Message.Size()
-	if !l.Fits(n, bytes, size) {
+	if !l.Stored().Fits(n, bytes, size) {
 		return false
 	}
-	s.backlog.count++
-	s.backlog.bytes += size
-	if it.Ticket.Pending() {
-		x := ensure(&s.backlog.corrections)
-		x.pending = append(x.pending, pending{it.Number, it.Ticket})
+	rest := ensure(&s.backlog)
+	if rest.count == 0 {
+		rest.after, rest.shared = it.Number-1, false
 	}
-	s.backlog.visible()
+	rest.count, rest.bytes, rest.last = rest.count+1, rest.bytes+size, it.Number
+	rest.shared = rest.shared || it.Delivery.Share != nil
+	if it.Ticket.Pending() {
+		x := ensure(&rest.corrections)
+		if n := len(x.pending); n == 0 || x.pending[n-1].ticket != it.Ticket {
+			x.pending = append(x.pending, pending{it.Number, it.Ticket})
+		}
+		if connected || it.Delivery.Share != nil {
+			x.recent = append(x.recent, *it)
+		}
+	}
+	rest.visible()
 	return true
 }
 
@@ -142,16 +243,58 @@ func (s *State) appendBacklog(it mqtt.Queued, l queue.Limits) (ok bool) {
 // a backlog. It returns the message that was dropped, if any.
 func (s *State) Push(it mqtt.Queued, l queue.Limits) (dropped mqtt.Queued, ok bool) {
 	if s.backlog.len() > 0 && it.Delivery.QoS > mqtt.AtMostOnce {
-		return it, s.appendBacklog(it, l)
+		return it, s.appendBacklog(&it, l, true)
 	}
 	return ensure(&s.Queue).Push(it, l)
+}
+
+// PushOffline is Push for a QoS 1 or 2 message of a session without a connection. The message is only in the store
+// afterwards. Exceptions are a queue with lifo, and one page of messages for share groups, which other members can then
+// take at once.
+func (s *State) PushOffline(it mqtt.Queued, l queue.Limits) (dropped mqtt.Queued, ok bool) {
+	resident := l.LIFO || it.Delivery.Share != nil && s.Queue.Len() < LoadPage && s.Queue.Bytes() < LoadBytes
+	if s.backlog.len() > 0 || s.stored && !resident {
+		return it, s.appendBacklog(&it, l, false)
+	}
+	return ensure(&s.Queue).Push(it, l)
+}
+
+// Spill is Deliver for a stored message if the queue has enough in memory, or if short says that it must not take more.
+// The message is then only in the store. Otherwise Spill does nothing and returns false.
+func (m *Machine) Spill(it *mqtt.Queued, short bool, b *store.Batch) bool {
+	if !short && m.st.Queue.Bytes() < residentBytes || it.Ticket == nil || !m.st.stored || !m.params.Online.Spills {
+		return false
+	}
+	if !m.st.appendBacklog(it, m.limits(it.Delivery.QoS), true) {
+		m.Drop(*it, mqtt.DropQueueFull, b)
+	}
+	return true
+}
+
+// CatchUp ends the backlog if all its messages are still in memory, because they are not committed yet. Under steady
+// traffic a client would otherwise never get past the commits in progress. The caller has loaded all messages below the
+// number before. CatchUp reports whether it has ended the backlog.
+func (s *State) CatchUp(before uint64) bool {
+	l := s.backlog
+	if l.len() == 0 || l.corrections == nil || l.corrections.gone != nil || l.drop > 0 {
+		return false
+	}
+	recent := l.corrections.recent
+	if len(recent) != l.count || recent[0].Number != before {
+		return false
+	}
+	for _, it := range recent {
+		ensure(&s.Queue).Push(it, queue.Limits{Messages: -1})
+	}
+	*l = backlog{after: recent[len(recent)-1].Number}
+	return true
 }
 
 // Takes reports whether Push would queue a QoS 1 or 2 message of the given size.
 func (s *State) Takes(size int, l queue.Limits) bool {
 	if s.backlog.len() > 0 {
 		n, bytes := s.Queued()
-		return l.Fits(n, bytes, size)
+		return l.Stored().Fits(n, bytes, size)
 	}
 	return s.Queue.Takes(size, l)
 }
@@ -160,7 +303,10 @@ func (s *State) Takes(size int, l queue.Limits) bool {
 // which numbers it lies, both exclusive.
 func (s *State) WantsLoad() (after, before uint64, wants bool) {
 	after, n := s.Unread()
-	return after, s.backlog.visible(), n > 0 && s.Queue.Len() < LoadPage && s.Queue.Bytes() < LoadBytes
+	if before = s.backlog.visible(); s.HasGap() {
+		before = min(before, s.backlog.gap.After+1)
+	}
+	return after, before, n > 0 && !s.AtGap() && s.Queue.Len() < LoadPage && s.Queue.Bytes() < LoadBytes
 }
 
 // Loaded takes a page of the backlog into memory, in the order of the store. It drops messages
@@ -183,12 +329,15 @@ func (m *Machine) Loaded(page []store.Entry, b *store.Batch) (progress bool) {
 		} else {
 			ensure(&m.st.Queue).Push(e.Queued, queue.Limits{Messages: -1})
 		}
-		l.count--
+		if l.count > 1 || e.Number >= l.last { // a wrong count must not cut off the newest messages
+			l.count--
+		}
 		l.bytes = max(0, l.bytes-e.Message.Size())
 	}
 	if l.count == 0 {
 		l.bytes, l.drop = 0, 0
 	}
+	l.forgetSettled()
 	return progress
 }
 

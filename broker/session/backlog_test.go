@@ -148,3 +148,78 @@ func TestRemoveStored(t *testing.T) {
 		}
 	}
 }
+
+// TestCatchUp: a backlog ends when all that is left of it is being committed, and not before.
+func TestCatchUp(t *testing.T) {
+	m, st := connected(t, mqtt.V5, nil)
+	st.Restore(&store.Session{Expiry: store.Forever}, nil, nil, 1, 10, 0)
+	var ticket mqtt.Ticket
+	for n := uint64(5); n <= 6; n++ {
+		it := message(n, mqtt.AtLeastOnce)
+		it.Ticket = &ticket
+		st.Push(it, queue.Limits{Messages: -1})
+	}
+	_, before, _ := st.WantsLoad()
+	if st.CatchUp(before) {
+		t.Fatal("a stored message was skipped")
+	}
+	m.Loaded([]store.Entry{{Queued: message(4, mqtt.AtLeastOnce)}}, &store.Batch{})
+	if !st.CatchUp(before) || st.backlog.len() != 0 {
+		t.Fatalf("%d messages are still in the backlog", st.backlog.len())
+	}
+	for n := uint64(4); n <= 6; n++ {
+		if it, _ := st.Queue.Pop(false); it.Number != n {
+			t.Errorf("got message %d, want %d", it.Number, n)
+		}
+	}
+}
+
+// TestBacklog_EndWithPending: a session that ends hands over the messages that the store does not show yet.
+func TestBacklog_EndWithPending(t *testing.T) {
+	st := NewState(&mqtt.SessionKey{ClientID: "c"}, t0, 0)
+	st.Restore(&store.Session{Expiry: store.Forever}, nil, nil, 1, 10, 0)
+	st.Continue(1, false)
+	for range 2 {
+		it := message(st.NextNumber(mqtt.AtLeastOnce), mqtt.AtLeastOnce)
+		it.Ticket, it.Delivery.Share = new(mqtt.Ticket), &mqtt.Share{Name: "g", Filter: "t"}
+		st.Push(it, queue.Limits{Messages: -1})
+	}
+	unread, moved := st.TakeBacklog(), 0
+	st.End(func(it mqtt.Queued) { t.Errorf("message %d is dropped", it.Number) }, func(mqtt.Queued) { moved++ })
+	if unread.Messages != 1 || moved != 2 {
+		t.Errorf("%d messages are to be read and %d moved, want 1 and 2", unread.Messages, moved)
+	}
+}
+
+// TestBacklog_RemovalWhileConnected: the number of a removed message is kept for the page in progress, and no longer.
+func TestBacklog_RemovalWhileConnected(t *testing.T) {
+	m, st := connected(t, mqtt.V5, nil)
+	st.Restore(&store.Session{Expiry: store.Forever}, nil, nil, 3, 1000, 0)
+	page := []store.Entry{{Queued: message(1, mqtt.AtLeastOnce)}, {Queued: message(2, mqtt.AtLeastOnce)}}
+	var b store.Batch
+	st.RemovalsStored(st.RemoveStored([]mqtt.Queued{page[0].Queued}, &b), true)
+	m.Loaded(page, &b)
+	if st.Queue.Len() != 1 || st.Queue.Next(false).Number != 2 || st.backlog.isGone(1) {
+		t.Errorf("%d messages are loaded, the number is kept: %v", st.Queue.Len(), st.backlog.isGone(1))
+	}
+}
+
+// TestBacklog_OfflineMemberEnds: the uncommitted messages of a share group, and those behind them, go to other members if
+// the session of an offline client ends.
+func TestBacklog_OfflineMemberEnds(t *testing.T) {
+	st := NewState(&mqtt.SessionKey{ClientID: "c"}, t0, 0)
+	st.Restore(&store.Session{Expiry: store.Forever}, nil, nil, 1, 10, 0)
+	var early, late mqtt.Ticket
+	for _, ticket := range []*mqtt.Ticket{&early, &late} {
+		it := message(st.NextNumber(mqtt.AtLeastOnce), mqtt.AtLeastOnce)
+		it.Ticket, it.Delivery.Share = ticket, &mqtt.Share{Name: "g", Filter: "t"}
+		st.PushOffline(it, queue.Limits{Messages: -1})
+	}
+	late.Done()
+	st.Spill(queue.Limits{Messages: -1})
+	unread, moved := st.TakeBacklog(), 0
+	st.End(func(it mqtt.Queued) { t.Errorf("message %d is dropped", it.Number) }, func(mqtt.Queued) { moved++ })
+	if unread.Messages != 1 || moved != 2 {
+		t.Errorf("%d messages are to be read and %d moved, want 1 and 2", unread.Messages, moved)
+	}
+}

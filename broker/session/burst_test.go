@@ -36,6 +36,7 @@ func (w *twin) feed(p []byte) error {
 		if err != nil {
 			return err
 		}
+		input := p
 		p = p[n:]
 		ev, err := w.Receive(t0, pkt, &w.batch)
 		if err != nil {
@@ -49,7 +50,7 @@ func (w *twin) feed(p []byte) error {
 			w.owed = append(w.owed, ev.Slot)
 		}
 		if w.bursts && publishes {
-			p = w.follow(p, pub)
+			p = w.follow(input, n, pub, ev.Slot)
 		}
 	}
 	for len(w.owed) > 0 {
@@ -63,18 +64,14 @@ func (w *twin) feed(p []byte) error {
 	return nil
 }
 
-func (w *twin) follow(p []byte, pub *packet.Publish) []byte {
-	burst := packet.FindBurst(p, w.version, pub.Topic, pub.QoS)
-	burst.Template = &mqtt.Message{Topic: pub.Topic}
-	first, ok := w.PublishBurst(t0, &burst)
-	if !ok {
-		return p
-	}
-	w.took += burst.Count
-	if pub.QoS > 0 {
-		for i := range burst.Count {
-			w.owed = append(w.owed, first+Slot(i))
-		}
+// follow takes the packets of p that are like the first, which has n bytes, and returns the rest.
+func (w *twin) follow(p []byte, n int, pub *packet.Publish, first Slot) []byte {
+	var burst packet.Burst
+	burst.Begin(&mqtt.Message{Topic: pub.Topic}, pub, p[:n], w.version)
+	burst.Extend(p, len(p), func(id uint16, size int) bool { return w.ReceiveAlike(pub.QoS, id, size) })
+	w.took += burst.Count - 1
+	for i := 1; pub.QoS > 0 && i < burst.Count; i++ {
+		w.owed = append(w.owed, first+Slot(i))
 	}
 	return p[len(burst.Packets):]
 }

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"math"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -11,8 +10,12 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// queueBytes returns max_queue_bytes, clamped to the range of int.
-func queueBytes(c *Config) int { return int(min(c.MaxQueueBytes, math.MaxInt)) }
+// queueLimits returns the limits of a queue with the given maximum number of messages.
+func (c *Config) queueLimits(messages int) queue.Limits {
+	l := queue.Limits{Messages: messages, LIFO: c.QueueType == "lifo"}
+	l.Bytes, l.StoredBytes = c.MaxQueueBytes.Bytes()
+	return l
+}
 
 // connect checks a CONNECT against the limits and sets the connection's
 // parameters from it. The broker answers with Accept or Refuse.
@@ -85,7 +88,7 @@ func (m *Machine) defaults(p *packet.Connect) Params {
 		MaxMessageSize: int(c.MaxMessageSize),
 		UpgradeQoS:     c.UpgradeQoS,
 		RetryInterval:  c.RetryInterval,
-		Online:         queue.Limits{Messages: c.MaxOnline, Bytes: queueBytes(c), LIFO: c.QueueType == "lifo"},
+		Online:         c.queueLimits(c.MaxOnline),
 	}
 	if p.Version == mqtt.V5 {
 		d.MaxInflight, d.ReceiveMaximum, d.RetryInterval = c.ReceiveMaxClient, c.ReceiveMaxBroker, 0
@@ -101,17 +104,18 @@ func (m *Machine) defaults(p *packet.Connect) Params {
 
 // OfflineLimits are those of a session without a connection.
 func (c *Config) OfflineLimits() queue.Limits {
-	return queue.Limits{Messages: c.MaxOffline, Bytes: queueBytes(c), LIFO: c.QueueType == "lifo",
-		KeepsBacklog: c.KeepsBacklog(c.MaxOnline, c.MaxOffline)}
+	l := c.queueLimits(c.MaxOffline)
+	l.KeepsBacklog = c.KeepsBacklog(c.MaxOnline, c.MaxOffline)
+	return l
 }
 
-// defaultMaxOffline is the default of max_offline_messages.
-const defaultMaxOffline = 1000
+// usualMaxOffline is the default of max_offline_messages in VerneMQ, and of max_queued_messages in Mosquitto.
+const usualMaxOffline = 1000
 
 // KeepsBacklog returns queue.Limits.KeepsBacklog for a session with these values of max_online_messages and
-// max_offline_messages. An operator who has lowered the latter wants short offline queues.
+// max_offline_messages. An operator who sets the latter lower than usual wants short offline queues.
 func (c *Config) KeepsBacklog(maxOnline, maxOffline int) bool {
-	return c.OverrideOnline && maxOnline < 0 && maxOffline >= defaultMaxOffline
+	return c.OverrideOnline && maxOnline < 0 && maxOffline >= usualMaxOffline
 }
 
 // SessionExpiry is how long the session of this CONNECT outlives its

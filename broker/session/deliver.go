@@ -72,36 +72,44 @@ func (m *Machine) Outstanding() (queued, inflight int) {
 // LastProgress returns since when the client has had messages in flight without acknowledging any. It must have some.
 func (m *Machine) LastProgress() time.Time { return m.opened.Add(m.st.window.progress) }
 
-// TakesBurst reports whether DeliverBurst may be called: Deliver would send each message of the burst at
-// once, as it is. Large payloads with other receivers are not copied, and need Deliver.
-func (m *Machine) TakesBurst(burst *packet.Burst, d mqtt.Delivery) bool {
-	switch {
-	case m.needsVerdicts || m.resume || m.assigning > 0 || m.st.Queue.Len() > 0 || m.st.backlog.len() > 0:
-		return false // they must wait
-	case d.SubscriptionID != 0 || m.aliasMax > 0:
-		return false // their encoding differs
+// TakesBurst reports whether DeliverBurst may be called for a burst of QoS 0: Deliver would send each of its messages at
+// once. A large payload needs Deliver, which shares it, unless this is its only receiver and gets the packet verbatim.
+func (m *Machine) TakesBurst(now time.Time, burst *packet.Burst, d mqtt.Delivery) bool {
+	if m.needsVerdicts || m.assigning > 0 || m.Backlogged() || burst.Template.Expired(now) {
+		return false
 	}
-	size, largest, other := len(burst.Packets), burst.Largest, burst.V5 != (m.version == mqtt.V5)
-	if other { // the list of properties, and perhaps one byte more for the length
-		size, largest = size+2*burst.Count, largest+2
+	growth := 0 // of a packet, at most
+	if !m.Verbatim(burst, d) {
+		growth = len(burst.Template.Topic) + maxHeaderGrowth
 	}
-	return ((!burst.Shared && !other) || largest < shareFrom) && m.accepts(largest) &&
-		m.out.pending()+size <= int(m.cfg.MaxOutputBytes)
+	return (!burst.Shared && growth == 0 || burst.Largest+growth < shareFrom) && m.accepts(burst.Largest+growth) &&
+		m.out.pending()+len(burst.Packets)+growth*burst.Count <= int(m.cfg.MaxOutputBytes)
 }
 
-// DeliverBurst puts a burst into the output, apart from the first gone bytes, which were already written.
-func (m *Machine) DeliverBurst(burst *packet.Burst, gone int) {
-	switch {
-	case gone == 0:
-		out := ensure(&m.out)
-		out.own = burst.AppendTo(out.own, m.version)
-	case gone < len(burst.Packets):
+// maxHeaderGrowth bounds the bytes that a topic alias, a subscription identifier and longer length fields add to a PUBLISH.
+const maxHeaderGrowth = 16
+
+// Verbatim reports whether the client gets the packets of a burst as the publisher has sent them.
+func (m *Machine) Verbatim(burst *packet.Burst, d mqtt.Delivery) bool {
+	return burst.Verbatim && burst.V5 == (m.version == mqtt.V5) && d.SubscriptionID == 0 && m.aliasMax == 0
+}
+
+// DeliverBurst puts a burst into the output, apart from the first gone bytes of a verbatim one, which were already written.
+func (m *Machine) DeliverBurst(now time.Time, burst *packet.Burst, d mqtt.Delivery, gone int) {
+	m.ensureTally().Completed += uint32(burst.Count)
+	if !m.Verbatim(burst, d) {
+		msg := *burst.Template
+		for _, payload := range burst.Payloads() {
+			msg.Payload = payload
+			m.encode(now, &d, &msg, 0, false)
+		}
+		return
+	}
+	if gone < len(burst.Packets) {
 		out := ensure(&m.out)
 		out.own = append(out.own, burst.Packets[gone:]...)
 	}
-	t := m.ensureTally()
-	t.Sent[packet.TypePublish] += uint32(burst.Count)
-	t.Completed += uint32(burst.Count)
+	m.tally.Sent[packet.TypePublish] += uint32(burst.Count)
 }
 
 // MaxInflight returns the number of messages of QoS 1 and 2 that may be sent and not completed.
@@ -122,6 +130,9 @@ const smallWindow = 100
 func (m *Machine) putOnWire(now time.Time, f *inflight) {
 	if m.onWire == 0 {
 		m.st.window.progress = m.Since(now)
+	}
+	if t := &m.st.window.timer; t.id == 0 || m.onWire == 0 {
+		t.id, t.sent = f.id(), m.Since(now)
 	}
 	m.onWire++
 	f.onWire = true
@@ -151,7 +162,7 @@ func (m *Machine) Limits() queue.Limits { return m.params.Online }
 
 // HasRoom reports whether the queue takes n more messages of usual size.
 func (m *Machine) HasRoom(n int) bool {
-	l := m.params.Online
+	l := m.st.Bound(m.params.Online)
 	queued, bytes := m.st.Queued()
 	if m.needsVerdicts {
 		queued -= m.st.Queue.AtMostOnce()

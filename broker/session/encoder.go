@@ -1,15 +1,15 @@
 package session
 
 import (
+	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
-// extra has the state that clients that only subscribe do not need. It is allocated on first use.
+// extra has the state that most clients do not need. It is allocated on first use.
 type extra struct {
-	lastTopic  string            // topic name of the last PUBLISH, checked
 	aliasIn    map[uint16]string // topic names by alias
 	aliasOut   map[string]uint16
 	authMethod string
@@ -77,7 +77,8 @@ func (m *Machine) encode(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id 
 		m.ensureTally().Sent[packet.TypePublish]++
 		return true
 	}
-	p := m.fill(now, d, msg, id, dup)
+	p := &packet.Publish{Dup: dup, PacketID: id}
+	m.fill(p, now, d, msg)
 	if !m.accepts(p.Size(m.version)) {
 		return false
 	}
@@ -89,17 +90,15 @@ func (m *Machine) encode(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id 
 		o.add(p.Properties)
 	}
 	o.add(p.Payload)
-	m.tally.Sent[packet.TypePublish]++
+	m.ensureTally().Sent[packet.TypePublish]++
 	return true
 }
 
-// fill puts the PUBLISH of one message into the scratch packet.
-func (m *Machine) fill(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id uint16, dup bool) *packet.Publish {
-	scratch := m.ensureTally()
-	p := &scratch.pub
-	*p = packet.Publish{Dup: dup, Retain: d.Retain, QoS: d.QoS, Topic: msg.Topic, PacketID: id,
-		Properties: msg.Properties, Payload: msg.Payload}
+// fill makes p the PUBLISH of one message, apart from DUP and the packet identifier.
+func (m *Machine) fill(p *packet.Publish, now time.Time, d *mqtt.Delivery, msg *mqtt.Message) {
+	p.Retain, p.QoS, p.Topic, p.Properties, p.Payload = d.Retain, d.QoS, msg.Topic, msg.Properties, msg.Payload
 	if id := d.SubscriptionID; id != 0 {
+		scratch := m.ensureTally()
 		scratch.ids = append(append(scratch.ids[:0], id), d.MoreIDs...)
 		p.SubscriptionIDs = scratch.ids
 	}
@@ -107,7 +106,6 @@ func (m *Machine) fill(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id ui
 		left := (msg.Expires.Sub(now) + time.Second - 1) / time.Second
 		p.HasMessageExpiry, p.MessageExpiry = true, uint32(max(1, left))
 	}
-	return p
 }
 
 // accepts reports whether the client accepts a packet of so many bytes.
@@ -117,7 +115,12 @@ func (m *Machine) accepts(size int) bool { return m.maxPacket == 0 || size <= in
 
 // fits reports whether the client's maximum packet size allows the message.
 func (m *Machine) fits(now time.Time, d *mqtt.Delivery, msg *mqtt.Message) bool {
-	return m.maxPacket == 0 || m.accepts(m.fill(now, d, msg, 1, false).Size(m.version))
+	if m.maxPacket == 0 {
+		return true
+	}
+	var p packet.Publish
+	m.fill(&p, now, d, msg)
+	return m.accepts(p.Size(m.version))
 }
 
 // acknowledge encodes an acknowledgement without an allocation. Each client accepts its size.
@@ -140,7 +143,7 @@ func (m *Machine) acknowledge(t packet.Type, id uint16, code mqtt.ReasonCode) {
 	m.ensureTally().Sent[t]++
 }
 
-// alias replaces the topic name of the scratch packet by a topic alias that the client knows, or
+// alias replaces the topic name of a packet by a topic alias that the client knows, or
 // adds a new alias. The first topics get the aliases and keep them.
 //
 // Spec: MQTT 5.0 §3.3.2.3.4.
@@ -157,7 +160,7 @@ func (m *Machine) alias(p *packet.Publish) {
 		x.aliasOut = make(map[string]uint16)
 	}
 	a := uint16(len(x.aliasOut) + 1)
-	x.aliasOut[p.Topic] = a
+	x.aliasOut[strings.Clone(p.Topic)] = a
 	p.HasTopicAlias, p.TopicAlias = true, a
 	if !m.accepts(p.Size(m.version)) { // the alias' own bytes are too many
 		delete(x.aliasOut, p.Topic)
@@ -175,8 +178,7 @@ func (m *Machine) AliasTopic(alias uint16) string {
 	return ""
 }
 
-// NameBytes returns the approximate memory of the topic names that the connection remembers, in bytes:
-// its topic aliases and the name of its last PUBLISH.
+// NameBytes returns the approximate memory of the connection's topic aliases, in bytes.
 func (m *Machine) NameBytes() (n int) {
 	const entry = 48 // of a map
 	if m.extra == nil {
@@ -188,5 +190,5 @@ func (m *Machine) NameBytes() (n int) {
 	for name := range m.extra.aliasOut {
 		n += entry + len(name)
 	}
-	return n + len(m.extra.lastTopic)
+	return n
 }

@@ -93,6 +93,7 @@ func (m *Machine) SendFed(now time.Time, msg, sent *mqtt.Message, d mqtt.Deliver
 	case !m.fits(now, &d, out): // [MQTT-3.1.2-25]
 		return 0, mqtt.DropTooLarge
 	}
+	m.st.NoteArrival(now)
 	it, id := mqtt.Queued{Number: m.st.NextNumber(d.QoS), Message: msg, Delivery: d}, uint16(0)
 	if d.QoS > mqtt.AtMostOnce {
 		f, _ := ensure(&m.st.window).add(&it, stepSent, true)

@@ -30,7 +30,7 @@ type Event struct {
 	Kind   EventKind
 	Slot   Slot
 	Packet packet.Packet
-	Topic  string // WantPublish: topic name, alias resolved; may be kept
+	Topic  string // WantPublish: topic name, alias resolved; valid as long as Packet
 }
 
 // Params are the limits of one connection: the configuration as modified by
@@ -82,6 +82,8 @@ type Machine struct {
 	keepAlive   uint16        // seconds, 0 = off
 	opened      time.Time     // when the connection was opened
 	lastReceive time.Duration // arrival of the last packet, relative to opened
+
+	counts [Counters]uint16 // see Count
 }
 
 // NewMachine returns the machine of a connection opened at now.

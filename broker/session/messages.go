@@ -147,13 +147,15 @@ func (s *State) GiveBack(items []mqtt.Queued, b *store.Batch) (lost []mqtt.Queue
 
 // takeBack appends a message to the queue, or to the backlog if its place is there.
 func (s *State) takeBack(it mqtt.Queued) {
-	if s.backlog.len() > 0 && it.Number > s.backlog.after {
-		s.backlog.count++
-		s.backlog.bytes += it.Message.Size()
-		if s.backlog.corrections != nil {
-			delete(s.backlog.corrections.gone, it.Number)
+	if l := s.backlog; l != nil {
+		if l.isGone(it.Number) {
+			delete(l.corrections.gone, it.Number)
 		}
-		return
+		if l.count > 0 && it.Number > l.after {
+			l.count, l.bytes = l.count+1, l.bytes+it.Message.Size()
+			l.shared = l.shared || it.Delivery.Share != nil
+			return
+		}
 	}
 	ensure(&s.Queue).Push(it, queue.Limits{Messages: -1})
 }
@@ -193,7 +195,9 @@ func (s *State) RemoveStored(list []mqtt.Queued, b *store.Batch) (items []mqtt.Q
 			x.gone = map[uint64]struct{}{}
 		}
 		x.gone[it.Number] = struct{}{}
-		l.count--
+		if l.count--; it.Number == l.last {
+			l.last = 0
+		}
 		l.bytes = max(0, l.bytes-it.Message.Size())
 		s.Complete(it, b)
 		items = append(items, it)
@@ -204,10 +208,19 @@ func (s *State) RemoveStored(list []mqtt.Queued, b *store.Batch) (items []mqtt.Q
 	return items
 }
 
-// RemovalsStored forgets the numbers that RemoveStored has kept. Their removal must be committed,
-// and no reader of the store active.
-func (s *State) RemovalsStored() {
-	if s.backlog != nil && s.backlog.corrections != nil {
-		s.backlog.corrections.gone = nil
+// RemovalsStored forgets the numbers that RemoveStored has kept for these messages. Their removal must be committed.
+// If a connection may be reading a page of the backlog, they are kept until Loaded has got it.
+func (s *State) RemovalsStored(items []mqtt.Queued, connected bool) {
+	l := s.backlog
+	if l == nil {
+		return
+	}
+	for _, it := range items {
+		if l.isGone(it.Number) {
+			l.corrections.settled = append(l.corrections.settled, it.Number)
+		}
+	}
+	if !connected || l.count == 0 {
+		l.forgetSettled()
 	}
 }

@@ -36,22 +36,40 @@ func (m *Machine) publish(p *packet.Publish, b *store.Batch) (Event, error) {
 	if limit := m.params.MaxMessageSize; limit > 0 && p.Size(m.version) > limit {
 		return Event{}, mqtt.Errorf(op, mqtt.PacketTooLarge, "%d bytes, max_message_size is %d", p.Size(m.version), limit)
 	}
-	switch p.QoS {
-	case mqtt.AtLeastOnce:
-		m.awaiting++
-		return Event{Kind: WantPublish, Packet: p, Topic: name, Slot: m.expect(packet.TypePuback, p.PacketID)}, nil
-	case mqtt.ExactlyOnce:
+	if p.QoS == mqtt.ExactlyOnce {
 		if m.st.inbound.has(p.PacketID) { // [MQTT-4.3.3-10]
 			return m.repeated(p.PacketID, b), nil
 		}
 		if int(m.awaiting) >= m.params.ReceiveMaximum {
 			return Event{}, mqtt.Errorf(op, mqtt.ReceiveMaximumExceeded, "more than %d messages unacknowledged", m.params.ReceiveMaximum)
 		}
-		m.awaiting++
-		m.st.accept(p.PacketID)
-		return Event{Kind: WantPublish, Packet: p, Topic: name, Slot: m.expect(packet.TypePubrec, p.PacketID)}, nil
 	}
-	return Event{Kind: WantPublish, Packet: p, Topic: name}, nil
+	return Event{Kind: WantPublish, Packet: p, Topic: name, Slot: m.admit(p.QoS, p.PacketID)}, nil
+}
+
+// ReceiveAlike takes a PUBLISH of size bytes that differs only in packet identifier and payload from the one for which
+// Receive has just returned WantPublish, see packet.Burst.Extend. Its response has the next slot. If it returns false,
+// nothing has changed, and the packet must be passed to Receive.
+func (m *Machine) ReceiveAlike(q mqtt.QoS, id uint16, size int) bool {
+	if size > m.connectedLimit() || q > mqtt.AtMostOnce && int(m.awaiting) >= m.params.ReceiveMaximum ||
+		q == mqtt.ExactlyOnce && (m.st.stored || m.st.inbound.has(id)) {
+		return false
+	}
+	m.admit(q, id)
+	return true
+}
+
+// admit counts an accepted PUBLISH against the receive maximum, and returns the slot of its response.
+func (m *Machine) admit(q mqtt.QoS, id uint16) Slot {
+	if q == mqtt.AtMostOnce {
+		return 0
+	}
+	m.awaiting++
+	if q == mqtt.AtLeastOnce {
+		return m.expect(packet.TypePuback, id)
+	}
+	m.st.accept(id)
+	return m.expect(packet.TypePubrec, id)
 }
 
 // repeated answers a QoS 2 message that the session has accepted before.
@@ -99,29 +117,25 @@ func (m *Machine) resolve(p *packet.Publish) (string, error) {
 		int(p.TopicAlias) > m.cfg.TopicAliasMaxClient) { // [MQTT-3.3.2-8], [MQTT-3.3.2-9]
 		return "", mqtt.Errorf(op, mqtt.TopicAliasInvalid, "alias %d, topic_alias_max_client is %d", p.TopicAlias, m.cfg.TopicAliasMaxClient)
 	}
-	x := m.ensureExtra()
 	if p.Topic == "" && p.HasTopicAlias {
-		if name, known := x.aliasIn[p.TopicAlias]; known {
+		if name, known := m.ensureExtra().aliasIn[p.TopicAlias]; known {
 			return name, nil
 		}
 		return "", mqtt.Errorf(op, mqtt.ProtocolError, "alias %d was never set", p.TopicAlias) // [MQTT-3.3.2-7]
 	}
-	if p.Topic != x.lastTopic || p.Topic == "" {
-		if err := topic.ValidateName(p.Topic, m.cfg.TopicMaxDepth); err != nil {
-			if p.Topic == "" && m.version == mqtt.V5 {
-				return "", mqtt.Errorf(op, mqtt.ProtocolError, "no topic name and no alias")
-			}
-			return "", err
-		}
-		x.lastTopic = strings.Clone(p.Topic)
+	if p.Topic == "" && m.version == mqtt.V5 {
+		return "", mqtt.Errorf(op, mqtt.ProtocolError, "no topic name and no alias")
 	}
-	if p.HasTopicAlias {
-		if x.aliasIn == nil {
-			x.aliasIn = map[uint16]string{}
-		}
-		x.aliasIn[p.TopicAlias] = x.lastTopic
+	if err := topic.ValidateName(p.Topic, m.cfg.TopicMaxDepth); err != nil {
+		return "", err
 	}
-	return x.lastTopic, nil
+	if p.HasTopicAlias && m.ensureExtra().aliasIn[p.TopicAlias] != p.Topic {
+		if m.extra.aliasIn == nil {
+			m.extra.aliasIn = map[uint16]string{}
+		}
+		m.extra.aliasIn[p.TopicAlias] = strings.Clone(p.Topic)
+	}
+	return p.Topic, nil
 }
 
 // pubrel releases the packet identifier of an inbound QoS 2 message and answers with PUBCOMP. For a

@@ -33,6 +33,9 @@ type responses struct {
 // responsePool holds unused lists: a machine has one only while responses are pending.
 var responsePool = sync.Pool{New: func() any { return new(responses) }}
 
+// maxSpareResponses is the largest capacity of a list in responsePool.
+const maxSpareResponses = 2048
+
 // expect adds a pending response.
 func (m *Machine) expect(kind packet.Type, id uint16) Slot {
 	r := m.responses
@@ -81,7 +84,7 @@ func (r *responses) pop() (response, bool) {
 	case r.head == len(r.list):
 		r.base += Slot(len(r.list))
 		r.list, r.head = r.list[:0], 0
-		if cap(r.list) > 256 {
+		if cap(r.list) > maxSpareResponses {
 			r.list = nil
 		}
 	case r.head > 64 && r.head > len(r.list)/2:
@@ -116,6 +119,16 @@ func (m *Machine) Respond(s Slot, code mqtt.ReasonCode, reason string) {
 	r.code, r.ready = code, true
 	if reason != "" && !m.noProblemInfo && m.version == mqtt.V5 {
 		r.full = acknowledgement(r.kind, packet.Ack{PacketID: r.id, Code: code, ReasonString: reason})
+	}
+	m.answer()
+}
+
+// RespondBurst is Respond for n slots from first on.
+func (m *Machine) RespondBurst(first Slot, n int, code mqtt.ReasonCode) {
+	for i := range n {
+		if r := m.responses.get(first + Slot(i)); r != nil {
+			r.code, r.ready = code, true
+		}
 	}
 	m.answer()
 }

@@ -45,6 +45,7 @@ type State struct {
 	// Since is when the session began, and Started when its current or last connection did. Both are
 	// Unix times in seconds, which fit until 2106.
 	Since, Started uint32
+	arrival        arrival // of the newest messages, see NoteArrival
 
 	subscriptions subscriptions
 }
@@ -95,9 +96,10 @@ func NewState(key *mqtt.SessionKey, now time.Time, after uint64) *State {
 }
 
 // PutRecord adds the session's record to b if the session is persistent, and deletes it if it is no longer.
+// A session that is resumed with the expiry interval 0 keeps its record while only the store has some of its messages.
 func (s *State) PutRecord(b *store.Batch, sync bool) {
 	switch {
-	case s.Persistent():
+	case s.Persistent() || s.stored && (s.backlog.len() > 0 || s.Spilled() != nil):
 		isNew := !s.stored
 		s.PutAs(b, s.Record())
 		if isNew {
@@ -155,7 +157,7 @@ func (s *State) Restore(r *store.Session, entries []store.Entry, inbound []uint1
 		}
 	}
 	if more > 0 {
-		s.backlog = &backlog{count: more, bytes: moreBytes, after: after}
+		s.backlog = &backlog{count: more, bytes: moreBytes, after: after, shared: r.InShareGroup()}
 	}
 	for _, id := range inbound {
 		s.accept(id)

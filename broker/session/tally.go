@@ -17,9 +17,7 @@ type Tally struct {
 	Unknown   [16]uint32 // acknowledgements of an unknown packet identifier, by packet.Type
 	Unknowns  uint32     // sum of Unknown
 
-	// Scratch memory for encoding. It is kept here because encoding a packet always needs a tally.
-	pub packet.Publish
-	ids []uint32 // of pub.SubscriptionIDs
+	ids []uint32 // scratch memory for the subscription identifiers of a PUBLISH
 }
 
 var tallies = sync.Pool{New: func() any { return new(Tally) }}

@@ -1,11 +1,11 @@
 package session
 
 import (
-	"slices"
 	"sort"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session/queue"
 )
 
 // step is how far an outgoing QoS 1 or 2 message has come.
@@ -62,6 +62,9 @@ type window struct {
 	progress time.Duration
 
 	uncertain uint64 // QoS 1 messages up to this number may have been sent before a crash
+
+	timer    ackTimer
+	arrivals *[]arrival // those before State.arrival, the oldest first; nil = none
 }
 
 // mayRepeat reports whether the client may have been sent a message of QoS 1 before a crash.
@@ -123,12 +126,28 @@ func (w *window) push(seq uint64, it *mqtt.Queued, s step) *inflight {
 	w.next = seq + 1
 	w.live++
 	n := len(w.list)
-	w.list = slices.Grow(w.list, 1)[:n+1]
+	if n == cap(w.list) {
+		w.resize(max(1, 2*n))
+	}
+	w.list = w.list[:n+1]
 	f := &w.list[n]
 	f.seq, f.item, f.sent, f.step, f.onWire, f.decided, f.spilled = seq, *it, nil, s, false, false, false
 	f.size = int32(it.Message.Size())
 	w.bytes += int(f.size)
 	return f
+}
+
+// windowLists has the memory of windows that have grown or become empty.
+var windowLists queue.Pool[inflight]
+
+// resize moves the list to one of capacity n, which is 0 or a power of two.
+func (w *window) resize(n int) {
+	old := w.list
+	if w.list = nil; n > 0 {
+		w.list = append(windowLists.Get(n)[:0], old...)
+	}
+	clear(old[:cap(old)])
+	windowLists.Put(old)
 }
 
 // find returns the message in flight under id, or nil.
@@ -152,6 +171,9 @@ func (w *window) find(id uint16) *inflight {
 
 // done completes f. Pointers into the window are invalid afterwards.
 func (w *window) done(f *inflight) {
+	if w.timer.id != 0 && w.timer.id == f.id() { // it was dropped
+		w.timer.id = 0
+	}
 	f.step, f.item, f.sent = stepDone, mqtt.Queued{}, nil
 	w.live--
 	w.bytes -= int(f.size)
@@ -162,7 +184,7 @@ func (w *window) done(f *inflight) {
 	case w.head == len(w.list):
 		w.list, w.head = w.list[:0], 0
 		if cap(w.list) > 256 {
-			w.list = nil
+			w.resize(0)
 		}
 	case len(w.list) == cap(w.list) && w.live < len(w.list)/2:
 		w.sweep()

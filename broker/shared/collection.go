@@ -105,6 +105,11 @@ func (tx *Tx) Scan(prefix string) iter.Seq2[string, string] {
 	return View{tx.draft.tree(tx.collection).Clone()}.Scan(prefix)
 }
 
+// From is like View.From. It reads a snapshot, as Scan does.
+func (tx *Tx) From(key string) iter.Seq2[string, string] {
+	return View{tx.draft.tree(tx.collection).Clone()}.From(key)
+}
+
 // Put sets the value of a key. If either is too large, the transaction fails with ErrTooLarge.
 func (tx *Tx) Put(key, value string) {
 	if key == "" || len(key) > maxKey || len(value) > maxValue {

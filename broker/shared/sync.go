@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/beat"
 )
 
 // Network connects a replica with those of the other members. Its methods are called concurrently.
@@ -42,6 +44,9 @@ type SyncConfig struct {
 const (
 	// pullInterval is the time between two pulls from a member. They only matter if an announcement was lost.
 	pullInterval = 500 * time.Millisecond
+	// idlePullInterval replaces it while all members answer. It is less than answerWait, for which a change waits
+	// if a link has failed unnoticed.
+	idlePullInterval = 2 * time.Second
 	// stragglerWait is how long a change waits for the remaining members once a quorum has answered.
 	stragglerWait = time.Second
 	// answerWait is how long a change waits for a quorum, and then for confirmations.
@@ -94,23 +99,26 @@ func (r *Replica) Join(config SyncConfig) *Sync {
 // Start starts the periodic synchronization.
 func (s *Sync) Start() {
 	s.spawn(func() {
-		tick := time.NewTicker(pullInterval)
-		defer tick.Stop()
-		for {
+		for next := beat.After(pullInterval); ; {
 			select {
 			case <-s.ctx.Done():
 				return
-			case <-tick.C:
+			case <-next:
 			case <-s.wake:
 			}
-			if _, err := s.prepare(s.ctx); s.ctx.Err() == nil {
+			next = beat.After(pullInterval)
+			reached, err := s.prepare(s.ctx)
+			if s.ctx.Err() == nil {
 				s.config.Report(err)
+			}
+			if others, _ := s.config.Network.Others(); err == nil && len(reached) == len(others) {
+				next = beat.After(idlePullInterval)
 			}
 		}
 	})
 }
 
-// Wake makes the replica synchronize now, for example because a member has become reachable. It does not block.
+// Wake makes the replica synchronize now, for example because a member has become reachable or unreachable. It does not block.
 func (s *Sync) Wake() {
 	select {
 	case s.wake <- struct{}{}:

@@ -15,6 +15,11 @@ func (s *Spool) Span() (removed, newest uint64) { return s.bounds() }
 func (s *Spool) Remove(finished []Entry, rejected []Rejected) (deadLetters int, err error) {
 	s.removing.Lock()
 	defer s.removing.Unlock()
+	return s.removeEach(finished, rejected, &store.Batch{})
+}
+
+// removeEach implements Remove, and commits b with the removal. Called with s.removing held.
+func (s *Spool) removeEach(finished []Entry, rejected []Rejected, b *store.Batch) (deadLetters int, err error) {
 	s.mu.Lock()
 	s.sparse, s.marks = true, nil
 	from, through := s.trimmed, s.newest
@@ -27,13 +32,12 @@ func (s *Spool) Remove(finished []Entry, rejected []Rejected) (deadLetters int, 
 			letters = append(letters, e)
 		}
 	}
-	var b store.Batch
 	var list []mark
 	gone := map[uint64]bool{}
 	for _, e := range slices.Concat(finished, letters) {
 		if e.Number > from {
 			list, gone[e.Number] = append(list, mark{e.Number, e.size()}), true
-			s.complete(e.Number, &b)
+			s.complete(e.Number, b)
 		}
 	}
 	if len(list) == 0 {
@@ -49,9 +53,9 @@ func (s *Spool) Remove(finished []Entry, rejected []Rejected) (deadLetters int, 
 		return 0, err
 	}
 	if len(letters) > 0 && s.dead != nil {
-		s.dead.adopt(letters, &b)
+		s.dead.adopt(letters, b)
 	}
-	if err := s.commitRemoval(through, list, &b); err != nil {
+	if err := s.commitRemoval(through, list, b); err != nil {
 		return 0, err
 	}
 	_ = s.findOldest() // the entries are removed, and the caller must not repeat that; the next Read reports the error

@@ -42,3 +42,27 @@ func TestNote_StaysWithItsEntryAndCounts(t *testing.T) {
 		t.Errorf("got %+v with %+v", moved, s.Stats())
 	}
 }
+
+func TestDeadLetters_OneAtATime(t *testing.T) {
+	d := newDisk()
+	_, s := open(t, d, Config{})
+	fill(s, 4, 1)
+	e := all(s)
+	check(s.Trim(e[3].Number, Rejected{e[0], "bad"}, Rejected{e[1], "bad"}, Rejected{e[2], "bad"}, Rejected{e[3], "bad"}))
+	if n := must(s.RetryOne(t.Context(), e[1].ID)) + must(s.DeleteDeadLetter(t.Context(), e[3].ID)); n != 2 {
+		t.Errorf("%d were found", n)
+	}
+	if n := must(s.RetryOne(t.Context(), e[1].ID)) + must(s.DeleteDeadLetter(t.Context(), e[3].ID)); n != 0 {
+		t.Errorf("%d were found again", n)
+	}
+	_, s = open(t, d, Config{})
+	if got := all(s); payloads(got) != "1" || got[0].ID != e[1].ID || got[0].Reason != "" || payloads(all(s.DeadLetters())) != "0 2" {
+		t.Errorf("got %+v; dead letters: %s", got, payloads(all(s.DeadLetters())))
+	}
+	exact(t, s.DeadLetters())
+	if n := must(s.Retry(t.Context())); n != 2 || payloads(all(s)) != "1 0 2" {
+		t.Errorf("%d retried: %s", n, payloads(all(s)))
+	}
+	exact(t, s)
+	exact(t, s.DeadLetters())
+}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -310,7 +309,7 @@ func (s *Spool) Purge(ctx context.Context) (total int, err error) {
 // error. It stops with ErrFull when the spool has reached its limit.
 func (s *Spool) Retry(ctx context.Context) (total int, err error) {
 	if s.dead == nil {
-		return 0, errors.New("a dead-letter spool has no dead letters of its own")
+		return 0, errNoDeadLetters
 	}
 	_, last := s.dead.bounds()
 	for ctx.Err() == nil {

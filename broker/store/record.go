@@ -19,9 +19,18 @@ func IsSpool(key mqtt.SessionKey) bool {
 	return key.Mountpoint == InternalMountpoint && strings.HasPrefix(key.ClientID, SpoolPrefix)
 }
 
+// BacklogPrefix begins the names of the sessions and records of InternalMountpoint that hold the backlog of a session
+// that has migrated to another node. Like spools, they stay when a node rejoins or is restored from a backup.
+const BacklogPrefix = "R"
+
+// IsBacklog reports whether a session holds the backlog of a session that has migrated.
+func IsBacklog(key mqtt.SessionKey) bool {
+	return key.Mountpoint == InternalMountpoint && strings.HasPrefix(key.ClientID, BacklogPrefix)
+}
+
 // IsHandoffQueue reports whether a session holds messages for another node.
 func IsHandoffQueue(key mqtt.SessionKey) bool {
-	return key.Mountpoint == InternalMountpoint && !IsSpool(key)
+	return key.Mountpoint == InternalMountpoint && !IsSpool(key) && !IsBacklog(key)
 }
 
 // PutRecord adds a record of the broker itself to the batch. Records are stored as retained messages of

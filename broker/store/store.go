@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,14 @@ type Session struct {
 	Offline       time.Time           // when the connection ended; zero while connected
 	Will          *mqtt.Will          // delayed will still to be published, nil = none
 	WillDue       time.Time
+	// Queue is set by the methods of Loader, except for sessions of InternalMountpoint. It is nil if the session has
+	// neither entries nor inbound packet identifiers. PutSession ignores it.
+	Queue *Summary
+}
+
+// InShareGroup reports whether the session has a shared subscription.
+func (s *Session) InShareGroup() bool {
+	return slices.ContainsFunc(s.Subscriptions, func(sub mqtt.Subscription) bool { return sub.ShareName != "" })
 }
 
 // Forever is the session expiry interval of a session that never expires.
@@ -98,6 +107,10 @@ const (
 	// Entry.Number: completes all entries up to this number, at a cost that does not depend on how many they are.
 	// Complete is cheaper for a few.
 	Trim
+	// Session: replaces the session Key by this one, which has another key and takes over the entries and the inbound
+	// identifiers, but no subscriptions. A session that has that key already is deleted first. The cost does not depend
+	// on the number of entries. A queue must not be moved out of InternalMountpoint.
+	MoveQueue
 )
 
 // Op is one change.
@@ -350,14 +363,15 @@ type Reader interface {
 // QueueReader reads one session's queue from its first entry. It has the contract of Reader.Queue.
 type QueueReader func(f func(Entry) bool) (inbound []uint16, err error)
 
-// Loader reads the data that a broker needs at its start. It may block for the disk.
+// Loader reads the data that a broker needs at its start. It may block for the disk. The time that a store on disk
+// needs for a session with its Session.Queue does not depend on the length of the queue.
 type Loader interface {
 	// Session returns the record of one persistent session with its subscriptions in no order, or nil if it
 	// does not exist. The caller must not change the record.
 	Session(key mqtt.SessionKey) (*Session, error)
 	// Load calls f for each persistent session that exists at the time of the call, in the order of Sessions,
-	// until f returns false. f may call queue, which is valid only during f. queue reads the entries of the
-	// time of the call or later. It costs almost nothing for an empty queue.
+	// until f returns false. f may call queue, which is valid only during f. queue reads the entries that
+	// Session.Queue describes.
 	Load(f func(r *Session, queue QueueReader) bool) error
 	// Count returns the number of persistent sessions. It may read them all.
 	Count() (int, error)

@@ -20,7 +20,7 @@ type Backup struct {
 func (n *Node) Backup() *Backup {
 	x := &Backup{made: time.Now()}
 	err := errors.Join(n.Store.Sessions(func(s *store.Session) bool {
-		if x.content.AddSession(s); store.IsSpool(s.Key) {
+		if x.content.AddSession(s); store.IsSpool(s.Key) || store.IsBacklog(s.Key) {
 			if _, err := n.Store.Queue(s.Key, 0, func(e store.Entry) bool {
 				x.content.Add(store.Op{Kind: store.Append, Key: s.Key, Entry: e})
 				return true

@@ -319,9 +319,15 @@ func (p *publisher) repeat() error {
 	return nil
 }
 
+// manyMessages is the number of messages after which publishers slow down, so that a long fault does not take minutes.
+const manyMessages = 5000
+
 func (p *publisher) publish() error {
 	if p.rand.IntN(3) == 0 {
 		<-time.After(rand.N(7 * time.Millisecond))
+	}
+	if p.w.messages.Load() > manyMessages {
+		<-time.After(20 * time.Millisecond)
 	}
 	n := int(p.w.messages.Add(1))
 	q := mqtt.QoS(1 + p.rand.IntN(2))

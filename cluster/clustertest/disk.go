@@ -68,7 +68,8 @@ func (d *replicated) lose() bool {
 // power is what one incarnation of a node has of its disk.
 type power struct {
 	store.Store
-	spoil func(*store.Batch)
+	node  *Node
+	slow  *slowStore // nil without Options.DiskLatency
 	off   atomic.Bool
 	full  atomic.Bool   // see Node.LowDisk
 	ended chan struct{} // closed by Node.LoseQuorum
@@ -125,9 +126,10 @@ func (p *power) Commit(b *store.Batch, done func(error)) {
 		done(err)
 		return
 	}
-	if p.spoil != nil {
-		p.spoil(b)
+	if spoil := p.node.nodes.o.Disk; spoil != nil {
+		spoil(b)
 	}
+	p.node.nodes.journal.add(p.node.Name, b)
 	if !p.stalled.Load() {
 		p.Store.Commit(b, done)
 		return
@@ -141,4 +143,7 @@ func (p *power) Commit(b *store.Batch, done func(error)) {
 }
 
 // Close implements store.Store.
-func (*power) Close() error { return nil }
+func (p *power) Close() error {
+	p.slow.flush()
+	return nil
+}

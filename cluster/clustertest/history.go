@@ -35,11 +35,13 @@ const (
 	Migrated                   // Node has become the owner of the session
 	Bypassed                   // that migration has not waited for the messages of Node
 	Known                      // every node knows the session; Subscribed says that, too
+	Postponed                  // the session's backlog is on an unreachable node without replicas, and newer messages go first
+	Vanished                   // a node has not found messages of the session in its store
 )
 
 func (k Kind) String() string {
 	return [...]string{"none", "subscribed", "sent", "repeated", "acked", "asked", "opened", "got", "confused", "replaced", "broken", "healed",
-		"killed", "kept", "willed", "left", "closed", "started", "mourned", "migrated", "bypassed", "known"}[k]
+		"killed", "kept", "willed", "left", "closed", "started", "mourned", "migrated", "bypassed", "known", "postponed", "vanished"}[k]
 }
 
 // Event is one thing that has happened to a client, in the order in which the test
@@ -220,6 +222,17 @@ func Missing(events []Event) (bad []string) {
 	return bad
 }
 
+// Miscounted returns the sessions whose backlog was shorter than their node had counted. Either the count was wrong, or
+// messages were skipped, although a later migration may still deliver them.
+func Miscounted(events []Event) (bad []string) {
+	for i, e := range events {
+		if e.Kind == Vanished {
+			bad = append(bad, fmt.Sprintf("messages of %s were missing in the store at %d", e.Client, i))
+		}
+	}
+	return bad
+}
+
 // Twice returns the messages that a reader got more than once with QoS 2. That is allowed only if the
 // session of the reader was replaced, or that of a publisher that has repeated the message.
 func Twice(events []Event) (bad []string) {
@@ -278,6 +291,12 @@ func (f *facts) bypassed(client string, message, at int) bool {
 	return false
 }
 
+// postponed reports whether a message that a client got at a place may have been in a backlog that was postponed.
+func (f *facts) postponed(client string, message, at int) bool {
+	sent := min(f.sent[message], at) // a damaged history may have the receipt first
+	return slices.ContainsFunc(f.events[sent:at], func(e Event) bool { return e.Kind == Postponed && e.Client == client })
+}
+
 // onlyRepeat reports whether a client may have got only the repeat of a repeated message: it had not subscribed at the
 // first PUBLISH, or that had QoS 1 and its node was killed.
 func (f *facts) onlyRepeat(client string, message int) bool {
@@ -319,7 +338,8 @@ func Inverted(events []Event) (bad []string) {
 		in := flow{e.Client, s.Client, s.Node, s.Topic, s.QoS}
 		if before, is := last[in]; is && f.sent[before] > f.sent[e.Message] {
 			repeat := f.lately[e.Message] > f.sent[before] && f.onlyRepeat(e.Client, e.Message)
-			if !repeat && !f.replaced(e.Client, e.Message, i) && !f.bypassed(e.Client, e.Message, i) {
+			if !repeat && !f.replaced(e.Client, e.Message, i) && !f.bypassed(e.Client, e.Message, i) &&
+				!f.postponed(e.Client, e.Message, i) {
 				bad = append(bad, fmt.Sprintf("%s got message %d (QoS %d, %s) at %d behind message %d", e.Client, e.Message, s.QoS, s.Topic, i, before))
 			}
 			continue

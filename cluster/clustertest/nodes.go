@@ -51,6 +51,8 @@ type Options struct {
 	// chosen by Seed.
 	Latency time.Duration
 	Seed    uint64
+	// DiskLatency is how long a commit takes at most. A kill loses the commits in progress. 0 = they take no time.
+	DiskLatency time.Duration
 	// ReplicaCount is the number of machines that have the store of a node. Kill then loses one with its disk, if the
 	// others are current. 0 = the store is on one disk, which is never lost.
 	ReplicaCount int
@@ -64,6 +66,8 @@ type Options struct {
 	Machine string
 	// Records gives each node shared records, which survive its restarts.
 	Records bool
+	// QueuePage is cluster.Parts.QueuePage. Longer queues are transferred after CONNACK.
+	QueuePage int
 }
 
 // Nodes is a cluster under test.
@@ -76,6 +80,8 @@ type Nodes struct {
 	net  *network
 	life sync.RWMutex // held for writing while a node starts or ends
 	lost atomic.Int64 // disks
+	// journal is nil without Options.Trace.
+	journal *journal
 }
 
 // Node is one of them.
@@ -112,7 +118,9 @@ func Open(t testing.TB, n int, o Options) *Nodes {
 			o.Set = append(o.Set, s)
 		}
 	}
-	x.o = o
+	if x.o = o; o.Trace != nil {
+		x.journal = &journal{}
+	}
 	for i := range n {
 		node := &Node{nodes: x, Name: fmt.Sprintf("node%d@127.0.0.1", i+1), disk: newDisk(t, o.ReplicaCount)}
 		if o.Records {
@@ -200,7 +208,12 @@ func (n *Node) begin() (links *port) {
 	links, clients := n.nodes.net.open(n.Name)
 	n.links = links
 	n.dir = n.nodes.book.Open(n.Name)
-	n.power = &power{Store: n.disk.open(), spoil: n.nodes.o.Disk, ended: make(chan struct{})}
+	n.power = &power{Store: n.disk.open(), node: n, ended: make(chan struct{})}
+	if d := n.nodes.o.DiskLatency; d > 0 {
+		n.power.slow = &slowStore{Store: n.power.Store, latency: d}
+		n.power.Store = n.power.slow
+		n.nodes.t.Cleanup(n.power.slow.flush)
+	}
 	var plugins []broker.Plugin
 	if n.nodes.o.Plugins != nil {
 		plugins = n.nodes.o.Plugins()
@@ -214,9 +227,16 @@ func (n *Node) prepare(b *core.Broker) {
 	if n.nodes.o.Replicas != nil {
 		n.nodes.o.Replicas(n.Name, &replicas)
 	}
+	power := n.power
+	dial := func(_ context.Context, address string) (net.Conn, error) {
+		if power.off.Load() { // the goroutines of a killed node take a while to end
+			return nil, errOff
+		}
+		return n.nodes.net.dial(n.Name, address)
+	}
 	c, err := cluster.New(cluster.Parts{Config: Config(n.nodes.t, n.nodes.own...), Directory: n.dir, Name: n.Name, Address: n.links.address.String(), Trust: &link.Trust{Plain: true, Secret: "secret"},
-		Dial: func(_ context.Context, address string) (net.Conn, error) { return n.nodes.net.dial(n.Name, address) }, Router: b.Router, Registry: b.Registry, Services: b.Control(), Store: b.Store, Metrics: b.Metrics, Alarms: b.Alarms, PublishWill: b.Server.PublishWill, Log: b.Log.With("self", n.Name),
-		Shared: n.Shared, StoreFailing: n.power.ended, Machine: n.nodes.o.Machine, Replication: replicas, Limits: func() queue.Limits { return queue.Limits{Messages: 100000} }})
+		Dial: dial, Router: b.Router, Registry: b.Registry, Services: b.Control(), Store: b.Store, Metrics: b.Metrics, Alarms: b.Alarms, PublishWill: b.Server.PublishWill, Log: b.Log.With("self", n.Name),
+		QueuePage: n.nodes.o.QueuePage, Shared: n.Shared, StoreFailing: n.power.ended, Machine: n.nodes.o.Machine, Replication: replicas, Limits: func() queue.Limits { return queue.Limits{Messages: 100000} }})
 	if err != nil {
 		n.nodes.t.Fatal(err)
 	}
@@ -333,6 +353,7 @@ func (n *Node) Admin(words ...string) error {
 // follow.
 func (n *Node) Unplug() {
 	n.power.off.Store(true)
+	n.power.slow.crash()
 	n.nodes.net.close(n.Name)
 	n.nodes.net.sever(n.Name, "")
 	n.power.cut()

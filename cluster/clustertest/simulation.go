@@ -15,6 +15,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
+	"github.com/lunemq/lunemq/broker/store"
 )
 
 // world is one simulated cluster with its clients.
@@ -66,6 +67,22 @@ func Simulate(t testing.TB, seed uint64, o Options) (covered map[string]int, bad
 	}
 	o.Set = append([]string{"max_offline_messages=-1", "max_online_messages=-1", "cluster.spill_after=30", fmt.Sprint("cluster.takeover_timeout=", timeout), "cluster.node_down_after=1"}, o.Set...)
 	w := &world{rand: rand.New(rand.NewPCG(seed, 6)), covered: map[string]int{}}
+	if seed%4 != 3 { // a queue of more than one message is transferred after CONNACK
+		o.QueuePage = 1
+	}
+	if seed%5 < 3 && o.ReplicaCount == 0 {
+		o.DiskLatency, o.QueuePage = time.Millisecond, 1000*o.QueuePage // pages of one message would never catch up
+	}
+	var backlogs atomic.Int64
+	spoil := o.Disk
+	o.Disk = func(b *store.Batch) {
+		if slices.ContainsFunc(b.Ops, func(op store.Op) bool { return op.Kind == store.MoveQueue }) {
+			backlogs.Add(1)
+		}
+		if spoil != nil {
+			spoil(b)
+		}
+	}
 	if o.Faults == nil {
 		o.Faults = Faults
 	}
@@ -143,9 +160,13 @@ func Simulate(t testing.TB, seed uint64, o Options) (covered map[string]int, bad
 	}
 	bad = slices.Concat(bad, w.stayed, w.check())
 	w.covered["disks lost"] = int(w.lost.Load())
+	w.covered["backlogs in transit"] = int(backlogs.Load())
 	close(over)
 	looking.Wait()
-	return w.covered, append(bad, both...)
+	if bad = append(bad, both...); len(bad) > 0 {
+		w.journal.write(o.Trace)
+	}
+	return w.covered, bad
 }
 
 // retained are the topics of retained messages. All publishers have them in common.
@@ -206,7 +227,13 @@ func (w *world) fault() {
 		w.broken(a, 0)
 		n.Shutdown()
 	case "leaves":
-		if err := n.Leave(); err != nil {
+		err := n.Leave()
+		for range 5 { // a backlog may have thousands of pages
+			if err != nil && strings.Contains(err.Error(), "still migrating") {
+				err = n.Leave()
+			}
+		}
+		if err != nil {
 			w.stayed = append(w.stayed, fmt.Sprintf("%s cannot leave: %v", n.Name, err))
 		}
 		w.broken(a, 0) // it joins again, and takes clients before it has all its links
@@ -239,8 +266,10 @@ func (w *world) partition(a, b int) {
 }
 
 // wait waits until f comes true.
-func (w *world) wait(f func() bool) bool {
-	for deadline := time.Now().Add(w.o.Patience); !f(); <-time.After(10 * time.Millisecond) {
+func (w *world) wait(f func() bool) bool { return w.waitFor(w.o.Patience, f) }
+
+func (w *world) waitFor(limit time.Duration, f func() bool) bool {
+	for deadline := time.Now().Add(limit); !f(); <-time.After(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			return false
 		}
@@ -250,8 +279,13 @@ func (w *world) wait(f func() bool) bool {
 
 // check returns the invariants that do not hold once everything is at rest.
 func (w *world) check() (bad []string) {
-	if !w.wait(func() bool { return w.unrest() == "" }) {
-		bad = append(bad, w.unrest())
+	// Thousands of pages of one message take longer than Patience, and a backlog that no node fetches waits for 40 s.
+	var unrest string
+	atRest := func() bool { unrest = w.unrest(); return unrest == "" }
+	if !w.waitFor(2*w.o.Patience, atRest) {
+		if w.cover("slow to come to rest"); !w.waitFor(4*w.o.Patience, atRest) {
+			bad = append(bad, unrest)
+		}
 	}
 	for seen := -1; seen != len(w.Events()); { // messages are under way to clients
 		seen = len(w.Events())
@@ -259,7 +293,7 @@ func (w *world) check() (bad []string) {
 	}
 	w.keeps()
 	events := w.Events()
-	for _, f := range []func([]Event) []string{Missing, Twice, Inverted, Mixed, Stale, Unequal, Wills} {
+	for _, f := range []func([]Event) []string{Missing, Miscounted, Twice, Inverted, Mixed, Stale, Unequal, Wills} {
 		found := f(events)
 		if more := len(found) - 5; more > 0 {
 			found = append(found[:5], fmt.Sprintf("and %d more", more))
@@ -339,6 +373,10 @@ func (h witness) Handle(_ context.Context, r slog.Record) error {
 	switch {
 	case strings.Contains(r.Message, "replacing a session"):
 		e.Kind = Replaced
+	case strings.Contains(r.Message, "newer messages are delivered first"):
+		e.Kind = Postponed
+	case strings.Contains(r.Message, "counted in the queue are not in the store"):
+		e.Kind = Vanished
 	case strings.Contains(r.Message, "session has migrated"):
 		e.Kind, e.Node = Migrated, h.node
 	default:

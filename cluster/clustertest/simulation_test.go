@@ -78,7 +78,7 @@ func TestSimulation(t *testing.T) {
 	for _, k := range slices.Sorted(maps.Keys(total)) {
 		t.Logf("%5d %s", total[k], k)
 	}
-	for _, k := range append(faults, "takeovers", "repeats by clients", "repeats to clients", "wills published", "wills forgotten") {
+	for _, k := range append(faults, "takeovers", "backlogs in transit", "repeats by clients", "repeats to clients", "wills published", "wills forgotten") {
 		if total[k] < *seeds/4 {
 			t.Errorf("%d clusters cover %d times %q", *seeds, total[k], k)
 		}
@@ -122,6 +122,13 @@ func TestSimulation_Broken(t *testing.T) {
 			b.Registry.Publish = func(now time.Time, c *hook.Client, w *mqtt.Will, sb *store.Batch) func() {
 				first, second := publish(now, c, w, sb), publish(now, c, w, sb)
 				return func() { first(); second() }
+			}
+		}}},
+		{"the old owner deletes the backlog", "lacks message", Options{Disk: func(b *store.Batch) {
+			for i := range b.Ops {
+				if op := &b.Ops[i]; op.Kind == store.MoveQueue {
+					op.Kind = store.DeleteSession
+				}
 			}
 		}}},
 		{"queues are not stored", "lacks message", Options{Disk: func(b *store.Batch) {

@@ -17,13 +17,14 @@ const (
 
 // life is what has happened to a client since it sent a will.
 type life struct {
-	began  bool // CONNACK came
-	ended  bool // the connection has ended
-	left   bool // with DISCONNECT
-	known  bool // all nodes know that
-	killed bool // its node was killed before they did
-	soon   bool // and is back, before the client is: the others publish a will that is not delayed
-	back   bool // the client has another connection
+	stopping bool // its node has begun to stop, and may close the connection before it reads DISCONNECT
+	began    bool // CONNACK came
+	ended    bool // the connection has ended
+	left     bool // with DISCONNECT
+	known    bool // all nodes know that
+	killed   bool // its node was killed before they did
+	soon     bool // and is back, before the client is: the others publish a will that is not delayed
+	back     bool // the client has another connection
 }
 
 // fate follows a client from the place where it sent a will.
@@ -47,6 +48,8 @@ func (f *facts) fate(at int) fate {
 			l.soon = l.killed && !l.back
 		case e.Kind == Mourned && (l.ended || l.killed):
 			return l.fate(w.Delay, !l.back)
+		case e.Kind == Broken && e.Node == w.Node && e.Other == 0:
+			l.stopping = true
 		case e.Client != w.Client:
 		case e.Kind == Opened:
 			if l.ended && !l.back && !l.left && e.Node != w.Node && f.cut(w.Node, e.Node, at+1+i) {
@@ -55,8 +58,11 @@ func (f *facts) fate(at int) fate {
 			l.began, l.back = true, l.ended
 		case !l.ended && (e.Kind == Left || e.Kind == Closed || e.Kind == Asked):
 			l.ended, l.left = true, e.Kind == Left
-			if !l.began || l.left && l.killed {
+			if !l.began || l.left && (l.killed || l.stopping) {
 				return unknown
+			}
+			if e.Kind == Asked && e.Node != w.Node && f.cut(w.Node, e.Node, at+1+i) {
+				return unknown // the old connection's node cannot tell whether the new one was refused
 			}
 		}
 	}

@@ -22,6 +22,7 @@ func (t *Table) Receive(now time.Time, from Node, m Message) error {
 	if p == nil {
 		return fmt.Errorf("gossip: %T from %d, which is not connected", m, from)
 	}
+	p.touch()
 	switch m := m.(type) {
 	case *Records:
 		t.records(now, p, m)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
@@ -28,7 +29,8 @@ func (t *Table) Tick(now time.Time) time.Time {
 	if now.Before(t.next) {
 		return t.next
 	}
-	t.next = now.Add(digestEvery)
+	t.next = beat.Next(now, digestEvery)
+	complete := t.complete(now)
 	for _, l := range slices.SortedFunc(maps.Keys(t.logs), Log.compare) {
 		s := t.logs[l]
 		if s.from != 0 && now.Sub(s.asked) >= wantAgain {
@@ -39,7 +41,9 @@ func (t *Table) Tick(now time.Time) time.Time {
 				t.want(now, p, l, s, s.Have, false)
 			}
 		}
-		t.forget(now, l, s)
+		if complete {
+			t.forget(now, l, s)
+		}
 	}
 	if nodes := slices.Sorted(maps.Keys(t.peers)); len(nodes) > 0 {
 		p := t.peers[nodes[t.c.Rand.IntN(len(nodes))]]
@@ -187,6 +191,7 @@ func (t *Table) Greet(n Node) {
 func (t *Table) Refresh() {
 	for _, p := range t.peers {
 		p.digestDue, p.wantsReply = true, true
+		p.touch()
 	}
 }
 

@@ -12,8 +12,8 @@ func (t *Table) exempt(now time.Time, n Node, m *member) bool {
 // can no older record of a key still arrive.
 func (t *Table) complete(now time.Time) bool {
 	for n, m := range t.members {
-		for l, have := range m.marks {
-			if l.Node == n && t.peek(l).Have < have && !t.exempt(now, n, m) {
+		for _, l := range [...]Log{{n, false}, {n, true}} {
+			if t.Have(l) < m.marks[l] && !t.exempt(now, n, m) {
 				return false
 			}
 		}
@@ -22,15 +22,18 @@ func (t *Table) complete(now time.Time) bool {
 }
 
 // forget removes the deletions and withdrawals of a log that every member is
-// known to hold.
+// known to hold. The table must be complete.
 func (t *Table) forget(now time.Time, l Log, s *logState) {
-	if len(s.tombs) == 0 || !t.complete(now) {
+	if len(s.tombs) == 0 {
 		return
 	}
 	passed := s.Have
 	for n, m := range t.members {
 		if n != l.Node && !t.exempt(now, n, m) {
 			passed = min(passed, m.marks[l])
+		}
+		if passed < s.tombs[0].seq {
+			return
 		}
 	}
 	n := 0
@@ -76,7 +79,10 @@ func (t *Table) trimTombs(l Log, s *logState, n int) {
 	if n == 0 {
 		return
 	}
-	s.tombs = append(s.tombs[:0:0], s.tombs[n:]...)
+	clear(s.tombs[:n])
+	if s.tombs = s.tombs[n:]; len(s.tombs) <= n { // free the memory, at a cost that the removed ones bound
+		s.tombs = append([]tomb(nil), s.tombs...)
+	}
 	t.st.Mark(l, s.Marks)
 }
 
@@ -92,16 +98,12 @@ func (t *Table) raiseFloor(epoch uint64) {
 // older reports whether another log has an older value of a deleted key. It drops such values from the replicas of
 // exempt members' logs.
 func (t *Table) older(now time.Time, in Log, r *Record) (found bool) {
-	for l, s := range t.logs {
-		if l == in {
+	for _, o := range t.versions(r.Kind, r.Key) {
+		if o.Log == in || o.Op != Put || o.Stamp.Compare(r.Stamp) > 0 {
 			continue
 		}
-		o, ok := t.st.Get(l, r.Kind, r.Key)
-		if !ok || o.Op != Put || o.Stamp.Compare(r.Stamp) > 0 {
-			continue
-		}
-		if m := t.members[l.Node]; m != nil && t.exempt(now, l.Node, m) {
-			t.drop(l, s, o)
+		if m := t.members[o.Log.Node]; m != nil && t.exempt(now, o.Log.Node, m) {
+			t.drop(o.Log, t.log(o.Log), o.Record)
 			continue
 		}
 		found = true

@@ -142,7 +142,7 @@ func (t *Table) add(l Log, r Record) {
 	s := t.log(l)
 	r.Seq = s.Have + 1
 	t.keep(l, s, r)
-	s.Have = r.Seq
+	s.Have, t.written = r.Seq, true
 	t.st.Mark(l, s.Marks)
 }
 
@@ -169,16 +169,21 @@ func (t *Table) drop(l Log, s *logState, r Record) {
 	t.st.Remove(l, r.Kind, r.Key)
 }
 
+// versions returns the records of a shared key in all logs. The result is valid until the next call.
+func (t *Table) versions(k Kind, key string) []Version {
+	t.scratch = t.st.Versions(t.scratch[:0], k, key)
+	return t.scratch
+}
+
 // best returns the winning record of a shared key, deletions included, and its log.
 func (t *Table) best(k Kind, key string) (e Entry, in Log) {
-	for l := range t.logs {
-		r, ok := t.st.Get(l, k, key)
-		if !ok || r.Op == Withdraw {
+	for _, r := range t.versions(k, key) {
+		if r.Op == Withdraw {
 			continue
 		}
 		// Equal stamps come from the two logs of one node. The choice must be the same everywhere.
-		if c := r.Stamp.Compare(e.Stamp); in.Node == 0 || c > 0 || c == 0 && l.compare(in) > 0 {
-			e, in = Entry{Node: l.Node, Stamp: r.Stamp, Present: r.Op == Put, Value: r.Value}, l
+		if c := r.Stamp.Compare(e.Stamp); in.Node == 0 || c > 0 || c == 0 && r.Log.compare(in) > 0 {
+			e, in = Entry{Node: r.Log.Node, Stamp: r.Stamp, Present: r.Op == Put, Value: r.Value}, r.Log
 		}
 	}
 	return e, in

@@ -29,7 +29,7 @@ func TestMemory(t *testing.T) {
 		seq := map[Log]Seq{}
 		for range 600 {
 			l := Log{Node(1 + r.IntN(2)), r.IntN(2) == 0}
-			key := recordKey{Kind(1 + r.IntN(2)), fmt.Sprint(r.IntN(60))}
+			key := recordKey{[]Kind{kindRoute, kindSub, kindSession}[r.IntN(3)], fmt.Sprint(r.IntN(60))}
 			if dumb[l] == nil {
 				dumb[l] = map[recordKey]Record{}
 			}
@@ -59,10 +59,44 @@ func TestMemory(t *testing.T) {
 			if want := dumb.after(l, from); !slices.EqualFunc(got, want, func(a, b Record) bool { return a.Seq == b.Seq && a.Kind == b.Kind && a.Key == b.Key }) {
 				t.Fatalf("after %v: got %v, want %v", from, got, want)
 			}
+			if key.kind&Shared != 0 {
+				got, want := map[Log]Seq{}, map[Log]Seq{}
+				for _, v := range m.Versions(nil, key.kind, key.key) {
+					got[v.Log] += v.Seq
+				}
+				for l, records := range dumb {
+					if x, ok := records[key]; ok {
+						want[l] = x.Seq
+					}
+				}
+				if !maps.Equal(got, want) {
+					t.Fatalf("versions of %v: got %v, want %v", key, got, want)
+				}
+			}
 			a, found := m.Get(l, key.kind, key.key)
 			if b, ok := dumb[l][key]; ok != found || a.Seq != b.Seq {
 				t.Fatalf("%v: got %v, want %v", key, a, b)
 			}
 		}
+	}
+}
+
+func TestMemory_Fingerprint(t *testing.T) {
+	a, b := &Memory{}, &Memory{}
+	a.Mark(Log{1, true}, Marks{Have: 5})
+	a.Mark(Log{2, true}, Marks{Have: 7})
+	b.Mark(Log{1, true}, Marks{Have: 7})
+	b.Mark(Log{2, true}, Marks{Have: 5})
+	if a.Fingerprint() == b.Fingerprint() {
+		t.Error("different positions have the same fingerprint")
+	}
+	b.Mark(Log{2, true}, Marks{Have: 7, Forgot: 3})
+	b.Mark(Log{1, true}, Marks{Have: 5})
+	b.Mark(Log{1, false}, Marks{Have: 9})
+	b.Mark(Log{3, true}, Marks{})
+	b.Mark(Log{4, true}, Marks{Have: 1})
+	b.Clear(Log{4, true})
+	if a.Fingerprint() != b.Fingerprint() {
+		t.Error("equal positions in the durable logs have different fingerprints")
 	}
 }

@@ -9,6 +9,7 @@ import (
 // peer is a connected node. Messages to it arrive in order; if one is lost, the peer is disconnected.
 type peer struct {
 	node                Node
+	touched             map[Node]struct{} // Table.touched
 	out                 []Message
 	streams             map[Log]*stream // this node's own logs
 	serving             []service       // its requests, in order
@@ -35,11 +36,17 @@ func (c *stream) ask(now time.Time, at Seq) {
 	c.asking, c.ready, c.asked, c.at = true, false, now, at
 }
 
-func (p *peer) queue(m Message) { p.out = append(p.out, m) }
+func (p *peer) queue(m Message) {
+	p.out = append(p.out, m)
+	p.touch()
+}
+
+// touch has Notify report the peer.
+func (p *peer) touch() { p.touched[p.node] = struct{}{} }
 
 // Connected records that the link to a node is open in both directions.
 func (t *Table) Connected(n Node) {
-	p := &peer{node: n, streams: map[Log]*stream{}}
+	p := &peer{node: n, touched: t.touched, streams: map[Log]*stream{}}
 	t.peers[n] = p
 	for _, durable := range []bool{false, true} {
 		if s := t.logs[Log{n, durable}]; s != nil {
@@ -111,6 +118,23 @@ func (t *Table) Pending(n Node) bool {
 		}
 	}
 	return false
+}
+
+// Notify calls f for each peer that has become Pending since the last call, and possibly for other pending ones. Records
+// from one peer cause no work for the others.
+func (t *Table) Notify(f func(Node)) {
+	if t.written {
+		for _, p := range t.peers {
+			p.touch()
+		}
+	}
+	for n := range t.touched {
+		if t.Pending(n) {
+			f(n)
+		}
+	}
+	clear(t.touched)
+	t.written = false
 }
 
 // Outgoing returns the next messages for a peer, in order, with at most one page of each log. The

@@ -50,6 +50,7 @@ type host struct {
 // direction is one direction of a link.
 type direction struct {
 	open  bool
+	woken bool // by Notify, until nothing is pending
 	queue []flying
 }
 
@@ -217,8 +218,14 @@ func (w *world) step(t *testing.T) {
 		}
 		h.t.Tick(h.clock(w))
 		for _, o := range w.each() {
+			h.t.Notify(func(n Node) { w.links[[2]Node{h.id, n}].woken = true })
 			if x := w.links[[2]Node{h.id, o.id}]; x != nil && x.open && len(x.queue) < 20 {
-				for _, m := range h.t.Outgoing(o.id) {
+				if h.t.Pending(o.id) && !x.woken {
+					t.Fatalf("node %d has gossip for node %d, which Notify has not reported", h.id, o.id)
+				}
+				out := h.t.Outgoing(o.id)
+				x.woken = h.t.Pending(o.id)
+				for _, m := range out {
 					if w.tamper != nil {
 						m = w.tamper(h.id, o.id, m)
 					}
@@ -345,9 +352,13 @@ func (w *world) disturb() {
 
 // clone returns an independent copy of a disk.
 func clone(m *Memory) *Memory {
-	out := &Memory{logs: map[Log]*memoryLog{}}
-	for l, x := range m.logs {
-		out.logs[l] = &memoryLog{marks: x.marks, records: slices.Clone(x.records), at: maps.Clone(x.at)}
+	out := &Memory{}
+	for l, marks := range m.Logs() {
+		out.Mark(l, marks)
+		m.After(l, 0, func(r Record) bool {
+			out.Put(l, r)
+			return true
+		})
 	}
 	return out
 }

@@ -12,6 +12,12 @@ type Marks struct {
 	Floor uint64
 }
 
+// Version is the record that one log has of a shared key.
+type Version struct {
+	Log Log
+	Record
+}
+
 // Storage keeps the own logs and the replicas of other nodes' logs. A Table calls it with no lock but the caller's own.
 // The next call sees each change. The storage decides when changes reach the disk, but keeps their order, also between
 // a Mark and earlier records. Methods may read from disk and must not wait for another node.
@@ -22,6 +28,9 @@ type Storage interface {
 	Mark(l Log, m Marks)
 	// Get returns the record of a key in a log.
 	Get(l Log, k Kind, key string) (Record, bool)
+	// Versions appends the records of a shared key in all logs to dst, in no order. Its cost must not depend on the
+	// number of logs.
+	Versions(dst []Version, k Kind, key string) []Version
 	// Put adds a record in place of the one its key has. Its number is the greatest of the log, unless
 	// the log is being sent again.
 	Put(l Log, r Record)

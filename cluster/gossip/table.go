@@ -59,6 +59,11 @@ type Table struct {
 	clock   atomic.Uint64     // the newest Clock given or seen
 	logs    map[Log]*logState // this node's logs and its replicas of the others
 	changes []Change          // since the last call of Changes
+	scratch []Version         // see versions
+
+	// Since the last call of Notify:
+	written bool              // an own log has grown
+	touched map[Node]struct{} // peers that may have become pending for another reason
 
 	ownEnd  Seq // up to where the durable log of earlier incarnations is on disk
 	members map[Node]*member
@@ -85,6 +90,7 @@ func New(now time.Time, c Config, st Storage) *Table {
 		logs:    map[Log]*logState{},
 		members: map[Node]*member{},
 		peers:   map[Node]*peer{},
+		touched: map[Node]struct{}{},
 		next:    now.Add(digestEvery),
 	}
 	for l, m := range st.Logs() {

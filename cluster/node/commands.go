@@ -18,7 +18,7 @@ import (
 func (n *node) ServeCommands(r *admin.Registry) error {
 	n.commands = r
 	n.connectRegistry(r)
-	return r.Add(n.clusterCommands()...)
+	return r.Add(append(n.clusterCommands(), n.machineCommands()...)...)
 }
 
 // connectRegistry connects r with the registries of the other nodes, so that a command can run on all of them.

@@ -124,14 +124,12 @@ func (n network) Others() (names []string, ok bool) {
 }
 
 func (n network) Call(ctx context.Context, member string, request []byte, each func([]byte) error) error {
-	for _, s := range n.members.Mesh().States() {
-		switch {
-		case s.Name != member || !s.Up:
-		case s.Version < link.SharedRecords: // it would close the link
-			return shared.ErrUnsupported
-		default:
-			return n.calls.Call(ctx, s.Node, call.Records, request, each)
-		}
+	m, _ := n.node.Directory.View().Named(member)
+	switch s := n.members.Mesh().State(m.ID); {
+	case !s.Up:
+		return call.ErrNoLink
+	case s.Version < link.SharedRecords: // it would close the link
+		return shared.ErrUnsupported
 	}
-	return call.ErrNoLink
+	return n.calls.Call(ctx, m.ID, call.Records, request, each)
 }

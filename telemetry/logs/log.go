@@ -76,6 +76,7 @@ type Log struct {
 	level      atomic.Int64   // of areas without their own
 	areaLevels []atomic.Int64 // of each area; unset = none
 	folds      folder
+	tail       tail
 }
 
 // Close writes the counts of repeated failures. The caller closes the outputs.
@@ -89,7 +90,7 @@ func New(level slog.Level, outputs ...Output) *Log {
 	l := &Log{outputs: outputs, areaLevels: make([]atomic.Int64, len(Areas))}
 	l.folds.init()
 	l.level.Store(int64(level))
-	h := handler{log: l, area: len(Areas) - 1}
+	h := handler{log: l, area: len(Areas) - 1, tail: newLines(nil)}
 	for i := range l.areaLevels {
 		l.areaLevels[i].Store(unset)
 	}
@@ -154,6 +155,7 @@ type handler struct {
 	log  *Log
 	area int
 	to   []slog.Handler // one per output
+	tail lines          // formats the attributes for Log.Tail
 }
 
 // Enabled implements slog.Handler.
@@ -175,14 +177,18 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 }
 
 func (h handler) write(ctx context.Context, r slog.Record) (err error) {
+	written := false
 	for i, o := range h.log.outputs {
 		if o.Level != nil && r.Level < o.Level.Level() {
 			continue
 		}
-		err = errors.Join(err, h.to[i].Handle(ctx, r))
+		written, err = true, errors.Join(err, h.to[i].Handle(ctx, r))
 		if r.Level >= slog.LevelWarn && o.Flush != nil {
 			o.Flush()
 		}
+	}
+	if written {
+		err = errors.Join(err, h.log.tail.record(ctx, h.tail, Areas[h.area].Name, r))
 	}
 	return err
 }
@@ -214,6 +220,6 @@ func (h handler) each(f func(slog.Handler) slog.Handler) handler {
 	for i, s := range h.to {
 		to[i] = f(s)
 	}
-	h.to = to
+	h.to, h.tail = to, f(h.tail).(lines)
 	return h
 }

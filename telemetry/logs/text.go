@@ -27,7 +27,7 @@ func Form(name string, w io.Writer) slog.Handler {
 			_, _ = w.Write(append(line, '\n')) // there is no other place to report it
 		})
 	}
-	return slog.NewTextHandler(w, all)
+	return newLogfmt(w)
 }
 
 // lines passes each event on with its attributes written as key=value.
@@ -36,6 +36,7 @@ type lines struct {
 	mu           *sync.Mutex
 	buf          *bytes.Buffer
 	write        func(r *slog.Record, rest []byte)
+	derived      bool // Handler has attributes or groups of its own
 }
 
 // newLines returns a handler that calls write, one at a time; rest is valid during the
@@ -57,6 +58,13 @@ func (l lines) Handle(ctx context.Context, r slog.Record) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.buf.Reset()
+	if !l.derived {
+		if rest, ok := appendSimpleAttrs(l.buf.AvailableBuffer(), &r); ok {
+			l.buf.Write(rest) // keeps the memory if it has grown
+			l.write(&r, bytes.TrimSpace(rest))
+			return nil
+		}
+	}
 	bare := r
 	bare.Time = time.Time{} // which is then left out
 	err := l.Handler.Handle(ctx, bare)
@@ -66,12 +74,12 @@ func (l lines) Handle(ctx context.Context, r slog.Record) error {
 
 // WithAttrs implements slog.Handler.
 func (l lines) WithAttrs(a []slog.Attr) slog.Handler {
-	l.Handler = l.Handler.WithAttrs(a)
+	l.Handler, l.derived = l.Handler.WithAttrs(a), true
 	return l
 }
 
 // WithGroup implements slog.Handler.
 func (l lines) WithGroup(name string) slog.Handler {
-	l.Handler = l.Handler.WithGroup(name)
+	l.Handler, l.derived = l.Handler.WithGroup(name), true
 	return l
 }

@@ -10,7 +10,7 @@ import (
 // flushInterval is the time between two writes. If more than maxBuffered bytes are pending, callers wait
 // for the next write.
 const (
-	flushInterval = 2 * time.Millisecond
+	flushInterval = 10 * time.Millisecond
 	maxBuffered   = 1 << 20
 )
 

@@ -30,10 +30,11 @@ type Handler struct {
 	namespace atomic.Pointer[string]
 	process   prom.Gatherer // metrics of Go, the process and libraries
 
-	mu       sync.Mutex // held while gathering
-	gathered collector  // source of families
-	families []*dto.MetricFamily
-	pending  chan []*dto.MetricFamily // result of a call of process that is under way; nil = none
+	mu        sync.Mutex // held while gathering
+	gathered  collector  // source of families
+	anonymous bool       // families has no paths
+	families  []*dto.MetricFamily
+	pending   chan []*dto.MetricFamily // result of a call of process that is under way; nil = none
 }
 
 // New returns a handler for the metrics of a node.
@@ -60,7 +61,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	head.Set("X-LuneMQ-Snapshot", strconv.FormatUint(s.Number, 10))
 	r = r.Clone(r.Context()) // codings are case-insensitive (RFC 9110 §8.4.1), but not for promhttp
 	r.Header.Set("Accept-Encoding", strings.ToLower(strings.Join(r.Header.Values("Accept-Encoding"), ",")))
-	gather := prom.GathererFunc(func() ([]*dto.MetricFamily, error) { return h.gather(s), nil })
+	gather := prom.GathererFunc(func() ([]*dto.MetricFamily, error) { return h.gather(s, web.Anonymous(r)), nil })
 	if mountpoint := web.Mountpoint(r); mountpoint != "" {
 		gather = h.tenant(s, mountpoint).Gather
 	}
@@ -82,12 +83,16 @@ func (h *Handler) tenant(s *metric.Snapshot, mountpoint string) prom.Gatherer {
 
 // gather returns the families of a snapshot, followed by those of the process. They are gathered
 // once per snapshot, so that frequent requests do not stop the world or list descriptors each time.
-func (h *Handler) gather(s *metric.Snapshot) []*dto.MetricFamily {
+func (h *Handler) gather(s *metric.Snapshot, anonymous bool) []*dto.MetricFamily {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	c := collector{s, *h.namespace.Load(), h.node}
-	if c == h.gathered {
+	if c == h.gathered && anonymous == h.anonymous {
 		return h.families
+	}
+	h.gathered, h.anonymous = c, anonymous
+	if anonymous {
+		c.snapshot = withoutDirectories(s)
 	}
 	// Gather returns all valid series along with its error. One invalid series must not fail a scrape.
 	registry := prom.NewRegistry()
@@ -102,7 +107,7 @@ func (h *Handler) gather(s *metric.Snapshot) []*dto.MetricFamily {
 			families = append(families, f)
 		}
 	}
-	h.gathered, h.families = c, families
+	h.families = families
 	return families
 }
 

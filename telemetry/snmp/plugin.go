@@ -123,8 +123,8 @@ func (p *plugin) Examine(_ context.Context, cfg *conf.Result) (list []diagnose.F
 	return list
 }
 
-func (*plugin) Commands(host *broker.Host) []admin.Command {
-	return []admin.Command{{
+func (p *plugin) Commands(host *broker.Host) []admin.Command {
+	return []admin.Command{p.showCommand(), {
 		Path: "mib", Doc: "Print LUNEMQ-MIB for the snmp.enterprise_oid of this broker",
 		Run: func(context.Context, *admin.Call) (admin.Result, error) {
 			module, err := newModule(host)

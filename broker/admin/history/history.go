@@ -51,6 +51,7 @@ func columns() []string {
 type sample struct {
 	at     time.Time
 	values []int64
+	custom []customValue
 }
 
 // History keeps samples of the metrics of a catalogue. Safe for concurrent use.
@@ -81,7 +82,8 @@ func (h *History) Run(stop <-chan struct{}) {
 
 // take adds a sample and removes older ones that are too close to each other.
 func (h *History) take(now time.Time) {
-	x := sample{at: now, values: h.read(h.catalogue.Snapshot(now))}
+	snapshot := h.catalogue.Snapshot(now)
+	x := sample{at: now, values: h.read(snapshot), custom: readCustom(snapshot)}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	kept := h.samples[:0]

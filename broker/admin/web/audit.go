@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -13,11 +14,12 @@ import (
 // Action is an executed command, for the audit log.
 type Action struct {
 	At      time.Time
-	Caller  string // "key ID", "uid N" on the admin socket, or "anonymous" if no key is required
+	Caller  string // "key ID", "key ID (NAME)", "uid N" on the admin socket, or "anonymous" if no key is required
 	From    string // address
 	Command string // without secrets
 	Result  string // first line of a text or an alert
 	Failed  bool
+	Denied  bool // it has failed because the API key is invalid, or does not permit it
 	Changes bool // the command changes state
 }
 
@@ -53,13 +55,17 @@ func (o Options) Run(r *http.Request, call *admin.Call) (result admin.Result, er
 	if mountpoint := Mountpoint(r); mountpoint != "" {
 		err = call.Confine(mountpoint)
 	}
+	audited := o.Audit != nil && call.Command != nil
+	var a Action
+	if audited { // first, because Command.Redact may describe what the command deletes
+		a = Action{Command: call.String(), Changes: call.Changes()}
+	}
 	if err == nil {
 		result, err = o.Registry.Execute(r.Context(), call)
 	}
-	if o.Audit == nil || call.Command == nil {
+	if !audited {
 		return result, err
 	}
-	a := Action{Command: call.String(), Changes: call.Changes()}
 	switch x := result.(type) {
 	case admin.Text:
 		a.Result = string(x)
@@ -70,7 +76,7 @@ func (o Options) Run(r *http.Request, call *admin.Call) (result admin.Result, er
 		a.Result, a.Failed = strings.Join(x, "; "), true
 	}
 	if err != nil {
-		a.Result, a.Failed = err.Error(), true
+		a.Result, a.Failed, a.Denied = err.Error(), true, errors.Is(err, admin.ErrForbidden)
 	}
 	o.record(r, a)
 	return result, err

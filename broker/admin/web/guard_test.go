@@ -94,6 +94,25 @@ func TestLimit_OtherModules(t *testing.T) {
 	}
 }
 
+// TestLimit_StaticPages: loading the many files of a page neither fails nor uses up the limit of other requests.
+func TestLimit_StaticPages(t *testing.T) {
+	var n int
+	o := fixture(t, &n)
+	o.Limit = &Limiter{PerSecond: func() int { return 1 }}
+	o.Routes = func(o Options) []Route {
+		return []Route{o.CommandRoute(), {Pattern: "/", Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}}
+	}
+	h := New(o)
+	for range 3 {
+		if w := do(h, "GET", "/page/app.js"); w.Code != http.StatusOK {
+			t.Fatalf("a file: status %d", w.Code)
+		}
+	}
+	if w := do(h, "GET", "/api/v1/cluster/show"); w.Code != http.StatusUnauthorized {
+		t.Errorf("a command: status %d", w.Code)
+	}
+}
+
 // TestLimit_GuessingKeys: after wrong keys, the right one is answered no sooner than a wrong one, also
 // if it came from that address before. It is not refused.
 func TestLimit_GuessingKeys(t *testing.T) {
@@ -244,4 +263,23 @@ func TestView(t *testing.T) {
 func addViewKey(t *testing.T, o Options, key string) error {
 	_, err := o.Keys.(*admin.Keys).Add(t.Context(), o.Now(), key, admin.Grant{Scopes: []string{admin.ViewScope}})
 	return err
+}
+
+// TestAudit_KeyNames: the audit log names the key that acts and the key that it deletes, and shows neither.
+func TestAudit_KeyNames(t *testing.T) {
+	o := fixture(t, new(int))
+	keys := o.Keys.(*admin.Keys)
+	if err := o.Registry.Add(admin.KeyCommands(keys, o.Now)...); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := keys.Add(t.Context(), o.Now(), "s3cret", admin.Grant{Scopes: []string{"mgmt"}, Name: "ci"}); err != nil {
+		t.Fatal(err)
+	}
+	var got []Action
+	o.Audit = func(a Action) { got = append(got, a) }
+	do(New(o), "POST", "/api/v1/api-key/delete?key=s3cret", "X-Api-Key", "s3cret")
+	label := admin.KeyID("s3cret") + " (ci)"
+	if len(got) != 1 || got[0].Caller != "key "+label || got[0].Command != `api-key delete "key=`+label+`"` || got[0].Failed {
+		t.Errorf("got %+v", got)
+	}
 }

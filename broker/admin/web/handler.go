@@ -17,12 +17,15 @@ import (
 // must not block for long.
 type KeyChecker interface {
 	Check(now time.Time, key, scope string) (mountpoint string, err error)
+	// Label returns what the audit log shows instead of a key.
+	Label(key string) string
 }
 
 // Route is a handler of another module.
 type Route struct {
 	// Module is the module whose mode applies to the route. A route without one is a static page that has no secrets:
-	// it needs no API key, and is served on listeners with the module mgmt or status.
+	// it needs no API key, and is served on listeners with the module mgmt or status. It has no rate limit, because
+	// a browser requests all files of a page at once, and shows nothing if one is refused.
 	Module  string
 	Pattern string // for http.ServeMux, without method: "/metrics"
 	Handler http.Handler
@@ -87,11 +90,7 @@ func New(o Options) http.Handler {
 		case route.Module != "":
 			mux.Handle(route.Pattern, o.guard(route.Module, mode, route.confine()))
 		case o.mode("mgmt") != "" || o.mode("status") != "":
-			mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) {
-				if o.allow(w, r) {
-					route.Handler.ServeHTTP(w, r)
-				}
-			})
+			mux.Handle(route.Pattern, route.Handler)
 		}
 	}
 	return mux
@@ -185,6 +184,8 @@ func (o Options) guard(module string, mode Mode, h http.Handler) http.Handler {
 		}
 		if o.local {
 			protect(r)
+		} else {
+			r = asAnonymous(r)
 		}
 		h.ServeHTTP(w, r)
 	})
@@ -227,7 +228,7 @@ func (o Options) checkAgain(r *http.Request) error {
 	return err
 }
 
-// authorized checks the API key of a request. It returns the request with the key's ID as caller, or
+// authorized checks the API key of a request. It returns the request with the key's label as caller, or
 // nil if there is no valid key. A wait above 0 means that the key was not checked, because the
 // address has sent too many wrong ones. Invalid keys are recorded in the audit log.
 func (o Options) authorized(r *http.Request, module string) (known *http.Request, wait time.Duration) {
@@ -242,7 +243,7 @@ func (o Options) authorized(r *http.Request, module string) (known *http.Request
 	result := backoff.Undecided // an expired key, or one of another scope, is not a guess
 	defer func() { attempt.End(time.Now(), result) }()
 	now := o.Now()
-	known = withCaller(r, apiKeyPrefix+admin.KeyID(key))
+	known = withCaller(r, apiKeyPrefix+o.Keys.Label(key))
 	mountpoint, err := o.Keys.Check(now, key, module)
 	if err != nil && module == "mgmt" {
 		if own, viewErr := o.Keys.Check(now, key, admin.ViewScope); viewErr == nil {
@@ -257,7 +258,7 @@ func (o Options) authorized(r *http.Request, module string) (known *http.Request
 		result = backoff.Wrong
 	}
 	if o.Audit != nil {
-		o.record(known, Action{Command: r.Method + " " + r.URL.Path, Result: err.Error(), Failed: true})
+		o.record(known, Action{Command: r.Method + " " + r.URL.Path, Result: err.Error(), Failed: true, Denied: true})
 	}
 	return nil, 0
 }

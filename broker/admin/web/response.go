@@ -126,11 +126,16 @@ func WriteJSON(w http.ResponseWriter, status int, v any) {
 // check returns a handler that responds with 200 {"status":"OK"}, or with 503
 // {"status":"DOWN","reasons":[...]} if a check returns reasons.
 func check(checks ...func() []string) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var reasons []string
 		for _, f := range checks {
 			if f != nil {
 				reasons = append(reasons, f()...)
+			}
+		}
+		if Anonymous(r) {
+			for i, text := range reasons {
+				reasons[i] = withoutPaths(text)
 			}
 		}
 		if len(reasons) > 0 {

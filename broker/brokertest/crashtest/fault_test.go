@@ -2,7 +2,6 @@ package crashtest_test
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -51,8 +50,9 @@ func (f *faulty) Queue(key mqtt.SessionKey, after uint64, g func(store.Entry) bo
 		all = append(all, e)
 		return true
 	})
-	for _, e := range slices.Backward(all) {
-		if !g(e) {
+	for i, e := range all { // under ascending numbers, or the broker would skip them
+		other := all[len(all)-1-i]
+		if e.Message, e.Delivery = other.Message, other.Delivery; !g(e) {
 			break
 		}
 	}

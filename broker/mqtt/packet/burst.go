@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"iter"
 	"strings"
+	"unsafe"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
@@ -11,23 +12,24 @@ import (
 // Burst is one message, or consecutive messages of one publisher that differ only in their payloads. It is
 // the unit in which messages are routed.
 //
-// A burst, including its topic name, may point into the read buffer, and is valid only during a call. A
-// receiver that keeps a message gets it from Message.
+// A burst, including the topic name and properties of its Template, may point into the read buffer, and is valid only
+// during a call. A receiver that keeps a message gets it from Message.
 type Burst struct {
-	Template *mqtt.Message // the message, or the fields that those in Packets share: all but payload and ID
+	Template *mqtt.Message // the first message; the others differ from it in payload and ID
 	Count    int           // of messages
-	Shared   bool          // there are several receivers
 	ID       uint64        // in a cluster, the ID of the first message, the others follow consecutively; otherwise 0
 
-	// Packets are the messages as consecutive PUBLISH packets with neither DUP, RETAIN nor properties. With
-	// QoS 0 a receiver may be sent them as they are. If nil, the burst consists of Template alone, which
+	// Packets are the messages as consecutive PUBLISH packets. If nil, the burst consists of Template alone, which
 	// stays valid after the call.
-	Packets []byte
-	Largest int // size in bytes of the largest of Packets
-	QoS     mqtt.QoS
-	V5      bool // each packet has an empty list of properties
-	head    int  // bytes between remaining length and payload
-	size    int  // bytes of all payloads in Packets
+	Packets  []byte
+	Largest  int // size in bytes of the largest of Packets
+	QoS      mqtt.QoS
+	V5       bool // Packets are those of MQTT 5.0
+	Verbatim bool // a receiver may be sent Packets as they are: they have QoS 0, and neither RETAIN nor a topic alias
+	Shared   bool // there are several receivers
+	head     int  // bytes between remaining length and payload
+	idAt     int  // offset of the packet identifier in these bytes
+	size     int  // bytes of all payloads in Packets
 
 	// Messages that Message has copied out of Packets: single for a burst of one packet, otherwise messages.
 	single   *mqtt.Message
@@ -48,55 +50,68 @@ func (r *Burst) Add(topic string, payload []byte) {
 	r.Largest = max(r.Largest, len(r.Packets)-before)
 	r.Count++
 	r.size += len(payload)
+	r.Verbatim = true
 }
 
-// AppendTo appends the packets of a burst of QoS 0 encoded for protocol version v.
-func (r *Burst) AppendTo(dst []byte, v mqtt.Version) []byte {
-	if r.V5 == (v == mqtt.V5) {
-		return append(dst, r.Packets...)
-	}
-	for _, p := range r.Payloads() {
-		dst = append(AppendPlain(dst, v, r.QoS, false, r.Template.Topic, 0, len(p)), p...)
-	}
-	return dst
+// Begin makes r the burst of one packet. p was decoded from raw for version v, and m is its message.
+func (r *Burst) Begin(m *mqtt.Message, p *Publish, raw []byte, v mqtt.Version) {
+	_, k, _ := varint(raw[1:])
+	*r = Burst{}
+	r.Template, r.Count, r.Packets, r.Largest = m, 1, raw, len(raw)
+	r.QoS, r.V5, r.Verbatim = p.QoS, v >= mqtt.V5, p.QoS == mqtt.AtMostOnce && !p.Retain && !p.HasTopicAlias
+	r.head, r.idAt, r.size = len(raw)-1-k-len(p.Payload), 2+len(p.Topic), len(p.Payload)
 }
 
-// maxAckedBurst is the maximum number of packets in a burst of QoS 1 or 2. Each needs an acknowledgement.
-const maxAckedBurst = 256
+// Continues reports whether Extend would find a packet.
+func (r *Burst) Continues(input []byte) bool {
+	size, _ := r.repeat(r.firstHead(), input[len(r.Packets):])
+	return size > 0
+}
 
-// FindBurst returns the burst of packets with that topic and QoS at the start of p. Its Count may be 0.
-//
-// Spec: MQTT 5.0 §3.3; MQTT 3.1.1 §3.3.
-func FindBurst(p []byte, v mqtt.Version, topic string, q mqtt.QoS) Burst {
-	r := Burst{QoS: q, V5: v >= mqtt.V5, head: 2 + len(topic)}
-	if r.V5 {
-		r.head++
-	}
-	if q > mqtt.AtMostOnce {
-		r.head += 2
-	}
-	end := 0
-	for end < len(p) && p[end] == byte(TypePublish)<<4|byte(q)<<1 && (q == mqtt.AtMostOnce || r.Count < maxAckedBurst) {
-		remaining, k, ok := varint(p[end+1:])
-		body := end + 1 + k
-		next := body + int(remaining)
-		if !ok || k == 0 || next > len(p) || !r.matches(p[body:next], topic) {
+// Extend adds the packets that follow the burst in input, which begins with Packets, as long as they repeat the first
+// one, up to a Count of most. accept may stop it: it gets the packet identifier and the size in bytes of each packet of
+// QoS 1 and 2, and of each one of QoS 0 that is the largest so far. Message must not have been called.
+func (r *Burst) Extend(input []byte, most int, accept func(id uint16, size int) bool) {
+	first, end := r.firstHead(), len(r.Packets)
+	for r.Count < most {
+		size, body := r.repeat(first, input[end:])
+		if size == 0 || (r.QoS > mqtt.AtMostOnce || size > r.Largest) && !accept(r.id(body), size) {
 			break
 		}
-		r.Largest = max(r.Largest, next-end)
-		r.Count++
-		r.size += next - body - r.head
-		end = next
+		r.Count, r.Largest, r.size = r.Count+1, max(r.Largest, size), r.size+len(body)-r.head
+		end += size
 	}
-	r.Packets = p[:end:end]
-	return r
+	r.Packets = input[:end:end]
 }
 
-// matches reports whether the body of a packet has the topic name, if necessary a packet identifier, and no
-// properties.
-func (r *Burst) matches(body []byte, topic string) bool {
-	return len(body) >= r.head && int(body[0])<<8|int(body[1]) == len(topic) && string(body[2:2+len(topic)]) == topic &&
-		(r.QoS == mqtt.AtMostOnce || body[2+len(topic)]|body[3+len(topic)] != 0) && (!r.V5 || body[r.head-1] == 0)
+// firstHead returns the variable header of the first packet.
+func (r *Burst) firstHead() []byte {
+	_, k, _ := varint(r.Packets[1:])
+	return r.Packets[1+k:][:r.head]
+}
+
+// repeat returns the size and the body of the packet that p begins with, if its flags and its variable header are those of
+// the first packet, apart from the packet identifier. It is then as valid as that one. Otherwise size is 0.
+//
+// Spec: MQTT 5.0 §3.3; MQTT 3.1.1 §3.3.
+func (r *Burst) repeat(first, p []byte) (size int, body []byte) {
+	if len(p) == 0 || p[0] != r.Packets[0] {
+		return 0, nil
+	}
+	remaining, k, ok := varint(p[1:])
+	if size = 1 + k + int(remaining); !ok || k == 0 || size > len(p) || int(remaining) < len(first) {
+		return 0, nil
+	}
+	body = p[1+k : size]
+	if r.QoS == mqtt.AtMostOnce {
+		ok = bytes.Equal(body[:len(first)], first)
+	} else {
+		ok = bytes.Equal(body[:r.idAt], first[:r.idAt]) && r.id(body) != 0 && bytes.Equal(body[r.idAt+2:len(first)], first[r.idAt+2:])
+	}
+	if !ok {
+		return 0, nil
+	}
+	return size, body
 }
 
 // Topics puts the topic names of the PUBLISH packets that p begins with into list, until a name is that
@@ -158,7 +173,7 @@ func (r *Burst) Payloads() iter.Seq2[uint16, []byte] {
 		for p := r.Packets; len(p) > 0; {
 			remaining, k, _ := varint(p[1:])
 			begin, end := 1+k+r.head, 1+k+int(remaining)
-			if !yield(r.id(p[:begin]), p[begin:end:end]) {
+			if !yield(r.id(p[1+k:]), p[begin:end:end]) {
 				return
 			}
 			p = p[end:]
@@ -166,15 +181,12 @@ func (r *Burst) Payloads() iter.Seq2[uint16, []byte] {
 	}
 }
 
-// id returns the packet identifier of a packet's head.
-func (r *Burst) id(head []byte) uint16 {
+// id returns the packet identifier in the body of a packet.
+func (r *Burst) id(body []byte) uint16 {
 	if r.QoS == mqtt.AtMostOnce {
 		return 0
 	}
-	if r.V5 { // the length of the properties is behind it
-		head = head[:len(head)-1]
-	}
-	return uint16(head[len(head)-2])<<8 | uint16(head[len(head)-1])
+	return uint16(body[r.idAt])<<8 | uint16(body[r.idAt+1])
 }
 
 // PayloadSize returns the bytes of all payloads.
@@ -198,28 +210,13 @@ func (r *Burst) Message(i int) *mqtt.Message {
 		return r.single
 	case r.messages != nil:
 	case r.Count == 1:
-		r.single = r.copySingle()
+		r.single = clone(r.Template, r.Packets[len(r.Packets)-r.size:])
+		r.single.ID = r.ID
 		return r.single
 	default:
 		r.messages = r.copyMessages()
 	}
 	return r.messages[i]
-}
-
-// copySingle copies the message of a burst of one packet out of the bytes that it was read from.
-func (r *Burst) copySingle() *mqtt.Message {
-	payload, topic := r.Packets[len(r.Packets)-r.size:], r.Template.Topic
-	list, data := allocMessage(len(payload)+len(topic), false)
-	data = append(data, payload...)
-	if len(payload)+len(topic) <= maxInline {
-		topic = view(append(data, topic...)[len(payload):])
-	} else {
-		topic = strings.Clone(topic)
-	}
-	m := &list[0]
-	*m = *r.Template
-	m.Payload, m.Topic, m.ID = data[:len(payload):len(payload)], topic, r.ID
-	return m
 }
 
 // Consecutive messages of a burst are allocated in blocks, which are freed as a whole. A block has at most
@@ -233,7 +230,7 @@ const (
 func (r *Burst) copyMessages() []*mqtt.Message {
 	list := make([]*mqtt.Message, 0, r.Count)
 	template := *r.Template
-	template.Topic, template.ID = strings.Clone(template.Topic), r.ID
+	template.Topic, template.Properties, template.ID = strings.Clone(template.Topic), bytes.Clone(template.Properties), r.ID
 	var payloads [blockMessages][]byte
 	n, size := 0, 0
 	for _, p := range r.Payloads() {
@@ -264,50 +261,55 @@ func appendBlock(list []*mqtt.Message, template *mqtt.Message, payloads [][]byte
 	return list
 }
 
-// Copy returns a copy of a message that owns its payload and properties.
-func Copy(m *mqtt.Message) *mqtt.Message {
-	n, size := len(m.Payload), len(m.Payload)+len(m.Properties)
-	list, data := allocMessage(size, m.Retain)
-	data = append(data, m.Payload...)
-	c := &list[0]
-	*c = *m
-	switch c.Payload = data[:n:n]; {
-	case len(m.Properties) == 0:
-	case size <= cap(data) && size <= maxInline:
-		c.Properties = append(data, m.Properties...)[n:]
-	default:
-		c.Properties = bytes.Clone(m.Properties)
+// clone returns a copy of template with another payload. It owns its topic name, payload and properties.
+func clone(template *mqtt.Message, payload []byte) (m *mqtt.Message) {
+	topic, properties := template.Topic, template.Properties
+	size := len(payload) + len(properties) + len(topic)
+	if template.Retain || size > maxInline { // retained messages keep only their bytes
+		m = new(mqtt.Message)
+		*m = *template
+		m.Topic, m.Payload, m.Properties = strings.Clone(topic), append([]byte{}, payload...), bytes.Clone(properties)
+		return m
 	}
-	return c
+	m, data := allocInline(size)
+	a := copy(data, payload)
+	b := a + copy(data[a:], properties)
+	copy(data[b:], topic)
+	*m = *template
+	m.Topic, m.Payload = view(data[b:size]), data[:a:a]
+	if properties != nil {
+		m.Properties = data[a:b:b]
+	}
+	return m
 }
 
 // maxInline is the largest number of bytes that share one allocation with their message.
-const maxInline = 192
+const maxInline = 360
 
-// allocMessage returns a message and memory for its bytes. A small message and its bytes are one allocation.
-// Retained messages keep only their bytes, and large ones are faster without cleared memory.
-func allocMessage(size int, retain bool) ([]mqtt.Message, []byte) {
+// allocInline allocates a message together with at least size bytes. The sums are size classes of the Go runtime.
+func allocInline(size int) (*mqtt.Message, []byte) {
 	switch {
-	case retain || size > maxInline:
-		return make([]mqtt.Message, 1), []byte{}
-	case size <= 64:
-		x := new(struct {
-			list [1]mqtt.Message
-			data [64]byte
-		})
-		return x.list[:], x.data[:0]
-	case size <= 128:
-		x := new(struct {
-			list [1]mqtt.Message
-			data [128]byte
-		})
-		return x.list[:], x.data[:0]
+	case size <= 72:
+		return allocWith[[72]byte]()
+	case size <= 136:
+		return allocWith[[136]byte]()
+	case size <= 200:
+		return allocWith[[200]byte]()
+	case size <= 264:
+		return allocWith[[264]byte]()
+	case size <= 296:
+		return allocWith[[296]byte]()
 	}
+	return allocWith[[maxInline]byte]()
+}
+
+// allocWith allocates a message together with an array of bytes of type A.
+func allocWith[A any]() (*mqtt.Message, []byte) {
 	x := new(struct {
-		list [1]mqtt.Message
-		data [maxInline]byte
+		m    mqtt.Message
+		data A
 	})
-	return x.list[:], x.data[:0]
+	return &x.m, unsafe.Slice((*byte)(unsafe.Pointer(&x.data)), unsafe.Sizeof(x.data))
 }
 
 // AppendPlain appends the header of a PUBLISH without properties, for a payload of the given size in bytes.

@@ -2,6 +2,7 @@ package packet
 
 import (
 	"bytes"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -9,14 +10,20 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
-// oneByOne is the reference implementation of FindBurst: it decodes packet by packet.
-func oneByOne(p []byte, v mqtt.Version, topic string, q mqtt.QoS) (n int, ids []uint16, payloads [][]byte) {
-	d := Decoder{Version: v}
+// oneByOne is the reference implementation of Extend: it decodes packet by packet, while they are like the first.
+func oneByOne(p []byte, v mqtt.Version) (n int, ids []uint16, payloads [][]byte) {
+	var first Publish
 	for {
+		d := Decoder{Version: v}
 		pkt, k, err := d.Decode(p[n:])
 		pub, is := pkt.(*Publish)
-		if err != nil || !is || pub.Topic != topic || pub.QoS != q || pub.Dup || pub.Retain ||
-			len(pub.Properties) > 0 || len(pub.SubscriptionIDs) > 0 || pub.HasTopicAlias || pub.HasMessageExpiry {
+		if err != nil || !is {
+			return n, ids, payloads
+		}
+		rest := *pub
+		if rest.PacketID, rest.Payload = 0, nil; n == 0 {
+			first = rest
+		} else if !reflect.DeepEqual(rest, first) {
 			return n, ids, payloads
 		}
 		n += k
@@ -25,10 +32,27 @@ func oneByOne(p []byte, v mqtt.Version, topic string, q mqtt.QoS) (n int, ids []
 	}
 }
 
-func checkRun(t *testing.T, p []byte, v mqtt.Version, topic string, q mqtt.QoS) Burst {
+// findBurst returns the longest burst that p begins with. Its Count is 0 if there is none.
+func findBurst(p []byte, v mqtt.Version) (r Burst) {
+	d := Decoder{Version: v}
+	pkt, n, _ := d.Decode(p)
+	if pub, is := pkt.(*Publish); is {
+		r.Begin(&mqtt.Message{Topic: pub.Topic, Properties: pub.Properties}, pub, p[:n], v)
+		r.Extend(p, len(p), func(uint16, int) bool { return true })
+	}
+	return r
+}
+
+func checkRun(t *testing.T, p []byte, v mqtt.Version) Burst {
 	t.Helper()
-	r := FindBurst(p, v, topic, q)
-	n, wantIDs, want := oneByOne(p, v, topic, q)
+	r := findBurst(p, v)
+	if r.Count == 0 {
+		return r
+	}
+	n, wantIDs, want := oneByOne(p, v)
+	if r.Count < len(want) && v == mqtt.V5 { // equal properties may be in another order
+		n, wantIDs, want = oneByOne(r.Packets, v)
+	}
 	var ids []uint16
 	var got [][]byte
 	size := 0
@@ -37,7 +61,7 @@ func checkRun(t *testing.T, p []byte, v mqtt.Version, topic string, q mqtt.QoS) 
 		size += len(p)
 	}
 	if len(r.Packets) != n || r.Count != len(want) || !slices.EqualFunc(got, want, bytes.Equal) || !slices.Equal(ids, wantIDs) || r.PayloadSize() != size {
-		t.Fatalf("%v, QoS %d, % x: %d packets of %d bytes, %v with %q, want %d of %d, %v with %q", v, q, p, r.Count, len(r.Packets), ids, got, len(want), n, wantIDs, want)
+		t.Fatalf("%v, QoS %d, % x: %d packets of %d bytes, %v with %q, want %d of %d, %v with %q", v, r.QoS, p, r.Count, len(r.Packets), ids, got, len(want), n, wantIDs, want)
 	}
 	checkCut(t, r)
 	return r
@@ -78,40 +102,59 @@ func stream(v mqtt.Version, q mqtt.QoS) (all [][]byte) {
 	return all
 }
 
-func TestFindBurst(t *testing.T) {
+func TestBurst_Extend(t *testing.T) {
 	for _, v := range []mqtt.Version{mqtt.V31, mqtt.V311, mqtt.V5} {
 		for q := range mqtt.QoS(3) {
 			all := stream(v, q)
 			run := slices.Concat(all[:3]...)
 			for _, next := range append(all[3:], nil, run[:1], run[:4]) {
-				r := checkRun(t, slices.Concat(run, next), v, "a/b", q)
+				r := checkRun(t, slices.Concat(run, next), v)
 				if r.Count != 3 || r.Largest != len(all[2]) {
 					t.Errorf("%v, QoS %d, before % x: %d packets, the largest has %d bytes", v, q, next, r.Count, r.Largest)
 				}
-			}
-			if n := testing.AllocsPerRun(100, func() { FindBurst(run, v, "a/b", q) }); n != 0 {
-				t.Errorf("%v: %v allocations", v, n)
 			}
 		}
 	}
 }
 
-func TestFindBurst_Bound(t *testing.T) {
-	one := (&Publish{Topic: "a", QoS: 1, PacketID: 1}).Append(nil, mqtt.V311)
-	if r := FindBurst(bytes.Repeat(one, 2*maxAckedBurst), mqtt.V311, "a", 1); r.Count != maxAckedBurst {
-		t.Errorf("%d packets, want %d", r.Count, maxAckedBurst)
+// TestBurst_ExtendChanged: a packet joins a burst only if the decoder would accept it as a message like the first.
+func TestBurst_ExtendChanged(t *testing.T) {
+	for q := range mqtt.QoS(3) {
+		one := (&Publish{Topic: "a/b", QoS: q, PacketID: 1, HasTopicAlias: true, TopicAlias: 1, HasMessageExpiry: true, MessageExpiry: 9,
+			Properties: []byte{3, 0, 1, 'x'}, Payload: []byte("one")}).Append(nil, mqtt.V5)
+		if r := checkRun(t, bytes.Repeat(one, 3), mqtt.V5); r.Count != 3 || r.Verbatim {
+			t.Errorf("QoS %d: got %+v, want 3 packets that are not verbatim", q, r)
+		}
+		for bit := range 8 * len(one) {
+			p := bytes.Repeat(one, 3)
+			p[len(one)+bit/8] ^= 1 << (bit % 8)
+			checkRun(t, p, mqtt.V5)
+		}
+	}
+}
+
+func TestIsASCII(t *testing.T) {
+	for n := range 26 {
+		for at := range n {
+			for c := range 256 {
+				b := bytes.Repeat([]byte{1, 127}, n)[:n]
+				if b[at] = byte(c); isASCII(b) != (c > 0 && c < 128) {
+					t.Errorf("% x: got %t", b, isASCII(b))
+				}
+			}
+		}
 	}
 }
 
 func FuzzBurst(f *testing.F) {
 	for _, v := range []mqtt.Version{mqtt.V311, mqtt.V5} {
 		for q := range mqtt.QoS(3) {
-			f.Add(slices.Concat(stream(v, q)...), uint8(v), uint8(q))
+			f.Add(slices.Concat(stream(v, q)...), uint8(v))
 		}
 	}
-	f.Fuzz(func(t *testing.T, p []byte, v, q uint8) {
-		if len(p) < maxAckedBurst {
-			checkRun(t, p, mqtt.Version(3+v%3), "a/b", mqtt.QoS(q%3))
+	f.Fuzz(func(t *testing.T, p []byte, v uint8) {
+		if len(p) < 256 {
+			checkRun(t, p, mqtt.Version(3+v%3))
 		}
 	})
 }
@@ -156,7 +199,7 @@ func TestAppendPlain(t *testing.T) {
 	}
 }
 
-// TestBurst_Add: FindBurst finds a burst that Add has built, in each version.
+// TestBurst_Add: Extend finds a burst that Add has built, in each version.
 func TestBurst_Add(t *testing.T) {
 	payloads := [][]byte{[]byte("one"), nil, make([]byte, 122), make([]byte, 300)} // 122: the length needs a byte more in 5.0
 	for _, v5 := range []bool{false, true} {
@@ -169,10 +212,7 @@ func TestBurst_Add(t *testing.T) {
 			for _, p := range payloads {
 				want = (&Publish{Topic: "a/b", Payload: p}).Append(want, v)
 			}
-			if got := made.AppendTo(nil, v); !bytes.Equal(got, want) {
-				t.Errorf("v5 %v for %v: % x, want % x", v5, v, got, want)
-			}
-			if r := checkRun(t, want, v, "a/b", 0); v5 == (v == mqtt.V5) && (r.Count != made.Count || r.Largest != made.Largest || r.PayloadSize() != made.PayloadSize()) {
+			if r := checkRun(t, want, v); v5 == (v == mqtt.V5) && (!bytes.Equal(made.Packets, want) || r.Count != made.Count || r.Largest != made.Largest || r.PayloadSize() != made.PayloadSize()) {
 				t.Errorf("%v: made %+v, found %+v", v, made, r)
 			}
 		}

@@ -118,7 +118,7 @@ func (r *reader) nextProperty() (id property, ok bool) {
 		r.p, r.after = r.after, nil
 		return 0, false
 	}
-	id = property(r.u8())
+	id, r.p = property(r.p[0]), r.p[1:]
 	if int(id) >= len(allowed) || allowed[id] == 0 {
 		r.fail(mqtt.MalformedPacket, "unknown property 0x%02x", uint8(id))
 		return 0, false

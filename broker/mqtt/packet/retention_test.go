@@ -72,13 +72,13 @@ func TestBurst_MessageKeepsOneBlock(t *testing.T) {
 	}
 }
 
-// TestCopy_PartsAreSeparate: a client of MQTT 3.1.1 is sent only the payload, and a plugin may replace
+// TestClone_PartsAreSeparate: a client of MQTT 3.1.1 is sent only the payload, and a plugin may replace
 // either part.
 func TestCopy_PartsAreSeparate(t *testing.T) {
 	for _, retain := range []bool{false, true} {
 		for _, size := range []int{1, maxInline / 2, 5000} {
 			from := &mqtt.Message{Payload: bytes.Repeat([]byte{1}, size), Properties: bytes.Repeat([]byte{2}, size), Retain: retain}
-			m := Copy(from)
+			m := clone(from, from.Payload)
 			if !bytes.Equal(m.Payload, from.Payload) || !bytes.Equal(m.Properties, from.Properties) {
 				t.Fatalf("%d bytes: got %+v", size, m)
 			}

@@ -35,14 +35,19 @@ func op(t Type) string { return "packet: " + strings.ToLower(t.String()) }
 // take returns the next n bytes.
 func (r *reader) take(n int) []byte {
 	if n > len(r.p) {
-		if r.err == nil {
-			r.fail(mqtt.MalformedPacket, "%d bytes are left where %d are needed", len(r.p), n)
-		}
+		r.tooShort(n)
 		return nil
 	}
 	b := r.p[:n:n]
 	r.p = r.p[n:]
 	return b
+}
+
+// tooShort fails because fewer than n bytes are left.
+func (r *reader) tooShort(n int) {
+	if r.err == nil {
+		r.fail(mqtt.MalformedPacket, "%d bytes are left where %d are needed", len(r.p), n)
+	}
 }
 
 func (r *reader) u8() byte {
@@ -53,17 +58,23 @@ func (r *reader) u8() byte {
 }
 
 func (r *reader) u16() uint16 {
-	if b := r.take(2); b != nil {
-		return binary.BigEndian.Uint16(b)
+	if len(r.p) < 2 {
+		r.tooShort(2)
+		return 0
 	}
-	return 0
+	v := binary.BigEndian.Uint16(r.p)
+	r.p = r.p[2:]
+	return v
 }
 
 func (r *reader) u32() uint32 {
-	if b := r.take(4); b != nil {
-		return binary.BigEndian.Uint32(b)
+	if len(r.p) < 4 {
+		r.tooShort(4)
+		return 0
 	}
-	return 0
+	v := binary.BigEndian.Uint32(r.p)
+	r.p = r.p[4:]
+	return v
 }
 
 // varint reads a variable byte integer of the body; the bytes are all there.
@@ -99,7 +110,15 @@ func varint(p []byte) (v uint32, n int, ok bool) {
 // binary returns a view of the next binary data field.
 //
 // Spec: MQTT 5.0 §1.5.6.
-func (r *reader) binary() []byte { return r.take(int(r.u16())) }
+func (r *reader) binary() []byte {
+	if p := r.p; len(p) >= 2 {
+		if end := 2 + int(binary.BigEndian.Uint16(p)); end <= len(p) {
+			r.p = p[end:]
+			return p[2:end:end]
+		}
+	}
+	return r.take(int(r.u16())) // fails
+}
 
 // text returns a view of the next UTF-8 encoded string. Overlong forms,
 // surrogates [MQTT-1.5.4-1] and U+0000 [MQTT-1.5.4-2] make it malformed.
@@ -107,21 +126,38 @@ func (r *reader) binary() []byte { return r.take(int(r.u16())) }
 // Spec: MQTT 5.0 §1.5.4; MQTT 3.1.1 §1.5.3.
 func (r *reader) text() string {
 	b := r.binary()
-	ascii := true
-	for _, c := range b {
-		if c == 0 {
-			r.fail(mqtt.MalformedPacket, "string %.64q contains U+0000", b)
-			return ""
-		}
-		if c >= utf8.RuneSelf {
-			ascii = false
-		}
-	}
-	if !ascii && !utf8.Valid(b) {
+	switch {
+	case isASCII(b):
+	case slices.Contains(b, 0):
+		r.fail(mqtt.MalformedPacket, "string %.64q contains U+0000", b)
+		return ""
+	case !utf8.Valid(b):
 		r.fail(mqtt.MalformedPacket, "string %.64q is not UTF-8", b)
 		return ""
 	}
 	return view(b)
+}
+
+// isASCII reports whether all bytes are in the range 1 to 127. For any other byte c, the high bit of c or of c-1 is set.
+func isASCII(b []byte) bool {
+	const ones = 0x0101010101010101
+	var all uint64
+	switch n := len(b); { // the last word may overlap the one before
+	case n >= 8:
+		w := binary.LittleEndian.Uint64(b[n-8:])
+		for all = w | (w - ones); len(b) > 8; b = b[8:] {
+			w = binary.LittleEndian.Uint64(b)
+			all |= w | (w - ones)
+		}
+	case n >= 4:
+		w := uint64(binary.LittleEndian.Uint32(b))<<32 | uint64(binary.LittleEndian.Uint32(b[n-4:]))
+		all = w | (w - ones)
+	default:
+		for _, c := range b {
+			all |= uint64(c | (c - 1))
+		}
+	}
+	return all&(ones<<7) == 0
 }
 
 // view returns b as a string without a copy. It is valid as long as b does not change.

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"encoding/binary"
 	"strings"
 	"unicode/utf8"
 
@@ -25,27 +26,41 @@ func ValidateName(name string, maxDepth int) error {
 	if len(name) > MaxLength {
 		return mqtt.Errorf(op, mqtt.TopicNameInvalid, "has %d bytes, the limit is %d", len(name), MaxLength)
 	}
-	depth := 1
-	ascii := true
-	for i := 0; i < len(name); i++ {
-		switch c := name[i]; {
-		case c == '/':
-			depth++
-		case c == '+' || c == '#':
-			return mqtt.Errorf(op, mqtt.TopicNameInvalid, "%q contains the wildcard %q", name, c)
-		case c == 0:
+	if !isOrdinary(name) {
+		switch i := strings.IndexAny(name, "+#\x00"); {
+		case i >= 0 && name[i] == 0:
 			return mqtt.Errorf(op, mqtt.TopicNameInvalid, "%q contains U+0000", name)
-		case c >= utf8.RuneSelf:
-			ascii = false
+		case i >= 0:
+			return mqtt.Errorf(op, mqtt.TopicNameInvalid, "%q contains the wildcard %q", name, name[i])
+		case !utf8.ValidString(name):
+			return mqtt.Errorf(op, mqtt.TopicNameInvalid, "%q is not UTF-8", name)
 		}
 	}
-	if !ascii && !utf8.ValidString(name) {
-		return mqtt.Errorf(op, mqtt.TopicNameInvalid, "%q is not UTF-8", name)
-	}
-	if maxDepth > 0 && depth > maxDepth {
+	if depth := 1 + strings.Count(name, "/"); maxDepth > 0 && depth > maxDepth {
 		return mqtt.Errorf(op, mqtt.TopicNameInvalid, "%q has %d levels, topic_max_depth is %d", name, depth, maxDepth)
 	}
 	return nil
+}
+
+// isOrdinary reports whether s has only the bytes 1 to 127, and no wildcard. It tests eight bytes at a time.
+func isOrdinary(s string) bool {
+	const ones = 0x0101010101010101
+	// special has the high bit of some byte set if one is 0, above 127, or "#" or "+", which differ only in the bit 8.
+	special := func(w uint64) uint64 { return w | (w - ones) | ((w | ones*8) ^ ones*'+' - ones) }
+	var all uint64
+	if len(s) < 8 {
+		w := uint64(ones)
+		for i := range len(s) {
+			w = w<<8 | uint64(s[i])
+		}
+		all = special(w)
+	} else {
+		for i := 0; i < len(s)-8; i += 8 {
+			all |= special(binary.LittleEndian.Uint64([]byte(s[i : i+8])))
+		}
+		all |= special(binary.LittleEndian.Uint64([]byte(s[len(s)-8:])))
+	}
+	return all&(ones<<7) == 0
 }
 
 // ValidateFilter checks a topic filter: "#" only as the whole last level, "+"

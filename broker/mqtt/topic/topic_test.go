@@ -101,3 +101,19 @@ func TestSplit(t *testing.T) {
 		}
 	}
 }
+
+// TestValidateName_EachByte puts each byte at each place of names of all lengths around the size of a word.
+func TestValidateName_EachByte(t *testing.T) {
+	for n := 1; n <= 25; n++ {
+		for at := range n {
+			for c := range 256 {
+				name := []byte(strings.Repeat("a", n))
+				name[at] = byte(c)
+				valid := c > 0 && c < 128 && c != '+' && c != '#'
+				if err := ValidateName(string(name), 0); (err == nil) != valid || isOrdinary(string(name)) != valid {
+					t.Fatalf("%q: %v", name, err)
+				}
+			}
+		}
+	}
+}

@@ -98,7 +98,7 @@ func parseMosquitto(path, text string) (*rules, error) {
 	for name, list := range deny {
 		m.users[name] = userRules{allow: m.users[name].allow, deny: newScope(list)}
 	}
-	return &rules{path: path, text: unchecked, mosquitto: m, none: len(allow)+len(m.allow) == 0}, err
+	return &rules{path: path, text: unchecked, source: text, mosquitto: m, none: len(allow)+len(m.allow) == 0}, err
 }
 
 // readMosquitto returns the patterns of a file in m, and its topic lines by user.

@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"context"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
@@ -39,6 +40,8 @@ func Plugin() broker.Plugin { return new(plugin) }
 type plugin struct {
 	host *broker.Host
 	acl  *ACL
+	// active is acl while the plugin runs, for commands.
+	active atomic.Pointer[ACL]
 
 	reloads, reloadErrors metric.Counter
 }
@@ -59,6 +62,7 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		return err
 	}
 	p.host, p.acl = host, a
+	p.active.Store(a)
 	if !known && !a.file.Current.Load().none { // without rules, other plugins grant the subscriptions
 		if imported, err := host.Imported(); imported || err != nil {
 			checked, known = unchecked, true
@@ -85,6 +89,7 @@ func checkListeners(cfg *conf.Result) error {
 }
 
 func (p *plugin) Stop(context.Context) error {
+	p.active.Store(nil)
 	p.acl.Close()
 	return nil
 }

@@ -46,7 +46,8 @@ type rule struct {
 // VerneMQ, they are for all clients. Immutable.
 type rules struct {
 	path   string
-	text   string // filters are parts of it
+	text   string // what subscriptions are checked against: source, or unchecked
+	source string // the content of the file; filters are parts of it
 	all    ruleIndex
 	users  map[string]ruleIndex
 	none   bool // there are no rules
@@ -112,7 +113,7 @@ func (r *rules) permitIn(ns acl.Namespace, levels string, want access, client *h
 // each invalid line.
 func parseRules(path, text string) (*rules, error) {
 	common, users, err := readRules(path, text)
-	r := &rules{path: path, text: text, all: newScope(common), users: make(map[string]ruleIndex, len(users)),
+	r := &rules{path: path, text: text, source: text, all: newScope(common), users: make(map[string]ruleIndex, len(users)),
 		none: len(common)+len(users) == 0}
 	for name, list := range users {
 		r.users[name] = newScope(list)

@@ -267,3 +267,19 @@ func TestConnects_Window(t *testing.T) {
 		}
 	}
 }
+
+func TestShow_SearchAndLimit(t *testing.T) {
+	b, _ := start(t)
+	run(t, b, "ban add client-id=door reason=Stolen", "Banned")
+	run(t, b, "ban add username=ann", "Banned")
+	if got := b.Admin("ban show --search=STOLEN"); !strings.Contains(got, "door") || strings.Contains(got, "ann") {
+		t.Error(got)
+	}
+	var list []*ban
+	for _, since := range []int64{3, 9, 1, 7, 8, 2} {
+		list = append(list, &ban{details: details{Since: since}})
+	}
+	if top := newest(list, 3); len(top) != 3 || top[0].Since != 9 || top[1].Since != 8 || top[2].Since != 7 {
+		t.Errorf("got %v", top)
+	}
+}

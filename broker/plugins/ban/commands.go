@@ -41,7 +41,7 @@ func (p *plugin) Commands(*broker.Host) []admin.Command {
 			Doc: "Lift the automatic bans of a client on this node"},
 		{Path: "ban show", Scope: admin.ScopeSelected, Columns: columns, Args: whom, Run: p.whileOn((*running).show),
 			Doc:   "List the active bans, newest first\n\nArguments select bans. Automatic bans exist only on the node that made them; --all shows those of each node.",
-			Flags: []admin.Flag{{Name: "limit", Kind: admin.FlagValue, Doc: "maximum number of rows (default 100, 0 = all)"}}},
+			Flags: []admin.Flag{{Name: "limit", Kind: admin.FlagValue, Doc: "maximum number of rows (default 100, 0 = all)"}, admin.SearchFlag("value or reason")}},
 	}
 	for i := range list {
 		if !list[i].Internal {
@@ -131,20 +131,16 @@ func (r *running) show(_ context.Context, c *admin.Call) (admin.Result, error) {
 		}
 	}
 	mountpoint, scoped := c.Args["mountpoint"]
-	now := time.Now()
+	now, search := time.Now(), c.Search()
 	list := slices.DeleteFunc(r.bans.all(), func(b *ban) bool {
-		return !b.active(now) || only.kind != "" && (b.kind != only.kind || b.value != only.value) ||
+		return !b.active(now) || !search.Matches(b.value, b.Reason) || only.kind != "" && (b.kind != only.kind || b.value != only.value) ||
 			scoped && (!b.scoped || mountpointName(b.mountpoint) != mountpointName(mountpoint))
-	})
-	slices.SortFunc(list, func(a, b *ban) int {
-		return cmp.Or(cmp.Compare(b.Since, a.Since), strings.Compare(a.kind, b.kind), strings.Compare(a.value, b.value),
-			strings.Compare(a.mountpoint, b.mountpoint))
 	})
 	t := admin.Table{Columns: columns}
 	if limit > 0 && len(list) > limit {
-		list, t.Note = list[:limit], fmt.Sprintf("%d more bans; use --limit=0 to show all", len(list)-limit)
+		t.Note = fmt.Sprintf("%d more bans; use --limit=0 to show all", len(list)-limit)
 	}
-	for _, b := range list {
+	for _, b := range newest(list, cmp.Or(limit, len(list))) {
 		var where, until any
 		if b.scoped {
 			where = mountpointName(b.mountpoint)
@@ -155,4 +151,23 @@ func (r *running) show(_ context.Context, c *admin.Call) (admin.Result, error) {
 		t.Rows = append(t.Rows, []any{b.kind, b.value, where, time.Unix(b.Since, 0), until, b.Source, b.Reason})
 	}
 	return t, nil
+}
+
+// newest returns the n newest bans of a list in order, without sorting all others. It reorders the list.
+func newest(list []*ban, n int) []*ban {
+	order := func(a, b *ban) int {
+		return cmp.Or(cmp.Compare(b.Since, a.Since), strings.Compare(a.kind, b.kind), strings.Compare(a.value, b.value),
+			strings.Compare(a.mountpoint, b.mountpoint))
+	}
+	n = min(n, len(list))
+	top := list[:n:n]
+	slices.SortFunc(top, order)
+	for _, b := range list[n:] {
+		if order(b, top[n-1]) < 0 {
+			i, _ := slices.BinarySearchFunc(top, b, order)
+			copy(top[i+1:], top[i:])
+			top[i] = b
+		}
+	}
+	return top
 }

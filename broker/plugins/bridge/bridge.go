@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
@@ -40,15 +41,18 @@ type history struct {
 	looped  atomic.Int64 // messages dropped by loop detection
 	errors  atomic.Int64
 	filters sync.Map // keys: topic filters that the remote session may have
+
+	running sync.RWMutex // held for reading by each call of run
 }
 
 // status is the state of a bridge for operators. Safe for concurrent use.
 type status struct {
 	mu       sync.Mutex // guards the fields below; no other lock is taken under it
 	state    string
-	since    time.Time // of state; a change between down and degraded keeps it
-	err      string    // last error, "" after success
-	lastDrop string    // last logged reason for a drop
+	since    time.Time       // of state; a change between down and degraded keeps it
+	err      string          // last error, "" after success
+	last     admin.LastError // stays after a success
+	lastDrop string          // last logged reason for a drop
 
 	shortConns  int         // consecutive short connections
 	firstLoss   time.Time   // end of the first of them
@@ -124,6 +128,7 @@ func (b *bridge) lacksSubscription(err error) {
 // report counts an error, logs it if it differs from the last one, and raises the alarm if the fault is old enough.
 func (b *bridge) report(message string, since time.Time, text string, err error) {
 	b.history.errors.Add(1)
+	b.status.last.Record(err.Error())
 	b.status.mu.Lock()
 	changed := b.status.err != err.Error()
 	b.status.err = err.Error()
@@ -183,6 +188,7 @@ func (b *bridge) mirror(state, err string) {
 		b.status.state, b.status.since = state, time.Now()
 	}
 	b.status.err = err
+	b.status.last.Record(err)
 }
 
 // drop counts a message that is not forwarded.

@@ -117,6 +117,8 @@ func (s *Bridges) Close() {
 
 // forget deletes the local session of a removed bridge. The last node that had the bridge deletes its claim too.
 func (s *Bridges) forget(b *bridge) {
+	b.history.running.Lock() // a run that is still connecting would create the session again
+	defer b.history.running.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
 	nodes := s.nodes()

@@ -6,11 +6,12 @@ import (
 	"fmt"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/spool"
 )
 
 // columns are those of bridge show. VerneMQ's come first.
 var columns = []string{"name", "endpoint", "buffer_size", "buffer_max", "buffer_dropped_msgs", "mqtt_process_mailbox_len", "state", "since", "error",
-	"dead_letters", "client_id", "active_node"}
+	"dead_letters", "client_id", "active_node", "last_error", "last_error_at"}
 
 // Commands returns the commands about bridges. running returns the bridges, or nil while the plugin
 // is disabled.
@@ -27,7 +28,7 @@ func Commands(running func() *Bridges) []admin.Command {
 	}
 	return []admin.Command{
 		{Path: "bridge show", Columns: columns, Scope: admin.ScopeAll,
-			Doc: "Show bridges to other brokers with their queues and errors\n\nbuffer_size is the number of queued messages, buffer_max its limit (-1 = none), and\nmqtt_process_mailbox_len the number of messages sent and not acknowledged.\nbuffer_dropped_msgs counts lost messages, and dead_letters is the number of those that\nthe remote broker did not accept. In a cluster only active_node is connected, and all\nnodes show its state.",
+			Doc: "Show bridges to other brokers with their queues and errors\n\nbuffer_size is the number of queued messages, buffer_max its limit (-1 = none), and\nmqtt_process_mailbox_len the number of messages sent and not acknowledged.\nbuffer_dropped_msgs counts lost messages, and dead_letters is the number of those that\nthe remote broker did not accept. In a cluster only active_node is connected, and all\nnodes show its state. error says why a bridge is not up; last_error stays after a recovery.",
 			Run: with(func(_ context.Context, s *Bridges, _ *admin.Call) (admin.Result, error) { return s.show(), nil })},
 		{Path: "bridge start", Args: []admin.Arg{{Name: "name", Doc: "name of the bridge, as in bridge.tcp.NAME (default all)"}}, Changes: true, Scope: admin.ScopeSelected,
 			Doc: "Reconnect disconnected bridges immediately\n\nOtherwise they retry within restart_timeout.",
@@ -37,11 +38,13 @@ func Commands(running func() *Bridges) []admin.Command {
 				}
 				return admin.Done, nil
 			})},
-		{Path: "bridge retry", Args: []admin.Arg{{Name: "name", Required: true, Doc: "name of the bridge, as in bridge.tcp.NAME"}}, Changes: true,
+		{Path: "bridge retry", Changes: true,
+			Args: []admin.Arg{{Name: "name", Required: true, Doc: "name of the bridge, as in bridge.tcp.NAME"},
+				{Name: "id", Doc: "only the dead letter with this ID, as spool list shows it"}},
 			Scope: admin.ScopeAll, PerNode: true, Columns: retryColumns,
 			Doc: "Send the dead letters of a bridge again\n\nspool list name=bridge.NAME.rejected shows them with their reasons.",
 			Run: with(func(ctx context.Context, s *Bridges, c *admin.Call) (admin.Result, error) {
-				return s.retryDeadLetters(ctx, c.Arg("name"))
+				return s.retryDeadLetters(ctx, c)
 			})},
 	}
 }
@@ -49,8 +52,12 @@ func Commands(running func() *Bridges) []admin.Command {
 func (s *Bridges) show() admin.Table {
 	t := admin.Table{Columns: columns}
 	for _, r := range s.Rows() {
+		var lastError, lastErrorAt any
+		if b := s.find(r.Name); b != nil {
+			lastError, lastErrorAt = b.status.last.Cells()
+		}
 		t.Rows = append(t.Rows, []any{r.Name, r.Remote, r.Waiting, r.MaxWaiting, r.Dropped, r.InFlight, r.State,
-			r.Since, r.Error, r.DeadLetters, r.ClientID, r.Active})
+			r.Since, r.Error, r.DeadLetters, r.ClientID, r.Active, lastError, lastErrorAt})
 	}
 	return t
 }
@@ -58,15 +65,23 @@ func (s *Bridges) show() admin.Table {
 var retryColumns = []string{"name", "messages"}
 
 // retryDeadLetters moves the dead letters of the command's node back to the bridge's spools.
-func (s *Bridges) retryDeadLetters(ctx context.Context, name string) (admin.Result, error) {
+func (s *Bridges) retryDeadLetters(ctx context.Context, c *admin.Call) (admin.Result, error) {
+	name, retry := c.Arg("name"), (*spool.Spool).Retry
+	if text, one := c.Args["id"]; one {
+		id, err := spool.ParseID(text)
+		if err != nil {
+			return nil, fmt.Errorf("%w: id=: %w", admin.ErrUsage, err)
+		}
+		retry = func(q *spool.Spool, ctx context.Context) (int, error) { return q.RetryOne(ctx, id) }
+	}
 	b := s.find(name)
 	if b == nil {
 		return nil, fmt.Errorf("unknown bridge %q; bridge show lists them", name)
 	}
 	b.retries.Add(1)
 	total := 0
-	for _, spool := range b.spoolsOf(s.host.Node(ctx)) {
-		n, err := spool.Retry(ctx)
+	for _, q := range b.spoolsOf(s.host.Node(ctx)) {
+		n, err := retry(q, ctx)
 		if total += n; err != nil {
 			return nil, err
 		}

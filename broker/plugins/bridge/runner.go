@@ -26,6 +26,8 @@ const initialBackoff = 200 * time.Millisecond
 
 // run implements broker.Service.Run.
 func (b *bridge) run(ctx context.Context, n *broker.Node) {
+	b.history.running.RLock()
+	defer b.history.running.RUnlock()
 	r := &runner{bridge: b, node: n, imported: map[string]bool{}}
 	if !r.persist(ctx, "importing the queue of its local session", func() error { return r.importSessions(ctx) }) {
 		return

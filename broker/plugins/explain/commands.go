@@ -131,13 +131,13 @@ func (e explainer) commands() []admin.Command {
 		{Name: "protocol", Kind: admin.FlagValue, Doc: "MQTT version: 3, 4 (3.1.1, the default) or 5"},
 		{Name: "connected", Kind: admin.FlagBool, Doc: "only if the client is connected to this node"},
 		{Name: "limit", Kind: admin.FlagValue, Doc: "maximum number of receivers per node (default 100, 0 = all)"},
-		{Name: "live", Kind: admin.FlagBool, Doc: "contact other servers, and run scripts and webhooks with their side effects"},
+		{Name: "live", Kind: admin.FlagBool, Changes: true, Doc: "contact other servers, and run scripts and webhooks with their side effects"},
 	}
 	qos := admin.Flag{Name: "qos", Kind: admin.FlagValue, Doc: "0, 1 or 2 (default 0)"}
 	command := func(what, doc string, args []admin.Arg, flags []admin.Flag, ask question) admin.Command {
 		run := func(ctx context.Context, c *admin.Call) (admin.Result, error) { return e.runExplain(ctx, c, ask) }
 		return admin.Command{Path: "explain " + what, Doc: doc + explainDoc, Args: args, Flags: flags, Columns: explainColumns,
-			Run: run, Changes: true} // --live may have side effects
+			Run: run, Secret: true} // a read-only key must not try passwords
 	}
 	topicArg := func(doc string) []admin.Arg {
 		return append(args[:len(args):len(args)], admin.Arg{Name: "topic", Doc: doc, Required: true})

@@ -30,7 +30,7 @@ type api struct{ web.Options }
 
 func (o api) routes(node string) []web.Route {
 	serveStatus := func(w http.ResponseWriter, r *http.Request) {
-		web.WriteJSON(w, http.StatusOK, status(o.Registry, node, r.URL.Query().Get("past") == "true"))
+		web.WriteJSON(w, http.StatusOK, status(o.Registry, node, r.URL.Query().Get("past") == "true", web.Anonymous(r)))
 	}
 	return []web.Route{
 		o.CommandRoute(),

@@ -33,7 +33,8 @@ func metricsHistory(commands *admin.Registry) []map[string]float64 {
 }
 
 // status returns the content of /status.json: a list with one object, which has this node by name.
-func status(commands *admin.Registry, name string, withHistory bool) any {
+// An anonymous caller does not get the paths of Unix sockets.
+func status(commands *admin.Registry, name string, withHistory, anonymous bool) any {
 	node := map[string]any{}
 	for _, row := range rows(commands, "node", "status") {
 		node[fmt.Sprint(row["Status"])] = row["Value"]
@@ -46,6 +47,9 @@ func status(commands *admin.Registry, name string, withHistory bool) any {
 	listeners := []any{}
 	for _, row := range rows(commands, "listener", "show") {
 		port, _ := strconv.Atoi(fmt.Sprint(row["port"])) // a number here, but text in listener show
+		if port == 0 && anonymous {
+			row["address"] = "local"
+		}
 		listeners = append(listeners, map[string]any{"type": row["type"], "status": row["status"], "ip": row["address"], "port": port, "mountpoint": row["mountpoint"], "max_conns": row["max_conns"]})
 	}
 	node["listeners"] = listeners

@@ -9,7 +9,8 @@ import (
 	"github.com/lunemq/lunemq/broker/admin"
 )
 
-var columns = []string{"node", "name", "target", "state", "since", "backlog", "oldest", "sent", "dead_letters", "dropped", "errors", "error"}
+var columns = []string{"node", "name", "target", "state", "since", "backlog", "oldest", "sent", "dead_letters", "dropped", "errors", "error",
+	"last_error", "last_error_at"}
 
 // Commands implements broker.CommandProvider. The commands about spools list, retry and delete the messages of a sink.
 func (p *plugin) Commands(host *broker.Host) []admin.Command {
@@ -17,7 +18,7 @@ func (p *plugin) Commands(host *broker.Host) []admin.Command {
 		Doc: "Show sinks with their backlogs and errors\n\n" +
 			"backlog counts the messages that the target has not confirmed, and oldest is the arrival of\n" +
 			"the first. To see, resend or delete dead letters, use spool list, spool retry or spool purge\n" +
-			"with name=sink.NAME.rejected.",
+			"with name=sink.NAME.rejected. error says why a sink is down; last_error stays after a recovery.",
 		Run: func(ctx context.Context, _ *admin.Call) (admin.Result, error) { return p.show(host.Node(ctx)), nil }}}
 }
 
@@ -29,8 +30,10 @@ func (p *plugin) show(n *broker.Node) admin.Table {
 			continue
 		}
 		now, stats := s.status.of(n.Name()), backlog.Stats()
+		lastError, lastErrorAt := now.last.Cells()
 		t.Rows = append(t.Rows, []any{n.Name(), s.config.Name, s.config.URL.Server(), cmp.Or(now.state, "starting"), moment(now.since),
-			stats.Entries, moment(stats.Oldest), now.sent, backlog.DeadLetters().Stats().Entries, stats.Dropped(), now.errors, now.err})
+			stats.Entries, moment(stats.Oldest), now.sent, backlog.DeadLetters().Stats().Entries, stats.Dropped(), now.errors, now.err,
+			lastError, lastErrorAt})
 	}
 	return t
 }

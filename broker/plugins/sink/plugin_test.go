@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -100,6 +101,41 @@ func TestDeadLetters(t *testing.T) {
 	r.Set("sink.web.field.v=payload")
 	r.Admin("spool retry name=sink.web")
 	r.receives(`"v":"warm"`)
+}
+
+func TestDeadLetters_OneAtATime(t *testing.T) {
+	r := start(t, "sink.web.field.v=payload.v")
+	long := strings.Repeat("x", 300) + "end"
+	for topic, payload := range map[string]string{"a/long": long, "a/binary": "\xff\x00", "a/other": "warm"} {
+		r.publish(topic, payload)
+		r.publish("a/good", `{"v": 1}`) // a sink gives up on a message once a later one is accepted
+		r.shows("spool list name=sink.web.rejected", topic)
+	}
+	id := func(topic string) string {
+		return "id=" + regexp.MustCompile(`[0-9a-f]{32}`).FindString(r.Admin("spool list name=sink.web.rejected --search="+topic))
+	}
+	r.shows("spool list name=sink.web.rejected "+id("LONG"), long)
+	r.shows("spool list name=sink.web.rejected "+id("binary"), "/wA=")
+	r.shows("spool purge name=sink.web "+id("binary"), "NAME.rejected")
+	binary := id("binary")
+	r.Admin("spool purge name=sink.web.rejected " + binary)
+	r.shows("spool retry name=sink.web "+binary, "no dead letter has the ID")
+	r.Set("sink.web.field.v=payload")
+	r.Admin("spool retry name=sink.web " + id("long"))
+	r.receives(long)
+	if left := r.Admin("spool list name=sink.web.rejected"); strings.Count(left, "a/") != 1 || !strings.Contains(left, "a/other") {
+		t.Error(left)
+	}
+}
+
+func TestLastErrorOutlastsTheOutage(t *testing.T) {
+	r := start(t)
+	r.down.Store(true)
+	r.publish("a/1", "first")
+	r.shows("sink show", "503")
+	r.down.Store(false)
+	r.shows("sink show", "| up ")
+	r.shows("sink show", "503")
 }
 
 func TestFull(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
@@ -30,6 +31,7 @@ type nodeStatus struct {
 	state string // starting, up or down; "" while the sink does not run for the node
 	since time.Time
 	err   string // why it is down
+	last  *admin.LastError
 }
 
 // counts are the results of a sink since the broker started.
@@ -44,7 +46,7 @@ func (s *status) nodeLocked(node string) *nodeStatus {
 		s.nodes = map[string]*nodeStatus{}
 	}
 	if s.nodes[node] == nil {
-		s.nodes[node] = &nodeStatus{}
+		s.nodes[node] = &nodeStatus{last: new(admin.LastError)}
 	}
 	return s.nodes[node]
 }
@@ -64,6 +66,7 @@ func (s *status) set(node, state, err string) {
 		n.state, n.since = state, time.Now()
 	}
 	n.err = err
+	n.last.Record(err)
 	if all := s.totalLocked(); all.state != "down" {
 		s.alarms.Clear(AlarmDown, s.name)
 	} else if time.Since(all.since) >= alarmDelay {

@@ -13,7 +13,8 @@ import (
 )
 
 var (
-	showColumns  = []string{"node", "name", "state", "topic", "mountpoint", "messages", "bytes", "max_bytes", "oldest", "max_age", "readers", "gaps"}
+	showColumns = []string{"node", "name", "state", "topic", "mountpoint", "messages", "bytes", "max_bytes", "oldest", "max_age", "readers", "gaps",
+		"dropped", "last_error", "last_error_at"}
 	purgeColumns = []string{"node", "messages"}
 )
 
@@ -27,7 +28,8 @@ func (p *plugin) Commands(host *broker.Host) []admin.Command {
 			Doc: "Show streams with their sizes and readers\n\n" +
 				"Each node has its own part of a stream. The state is ok, or unused if the stream is no\n" +
 				"longer configured. gaps counts how often messages were deleted before a subscription had\n" +
-				"read them.",
+				"read them, and last_error names the last such client. dropped counts the messages that the\n" +
+				"store could not write.",
 			Columns: showColumns, Scope: admin.ScopeAllByDefault, PerNode: true, Confine: admin.ConfineFlag("mountpoint"),
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) { return p.show(c, host.Node(ctx)), nil },
 		},
@@ -67,11 +69,14 @@ func (p *plugin) show(c *admin.Call, n *broker.Node) admin.Table {
 		if !x.Oldest.IsZero() {
 			oldest = x.Oldest.Truncate(time.Second)
 		}
-		if use := p.usageOf(name, n); s == nil {
-			t.Rows = append(t.Rows, []any{n.Name(), name, "unused", nil, nil, x.Entries, x.Bytes, nil, oldest, nil, 0, use.gaps.Load()})
+		use := p.usageOf(name, n)
+		lastError, lastErrorAt := use.lastError.Cells()
+		if s == nil {
+			t.Rows = append(t.Rows, []any{n.Name(), name, "unused", nil, nil, x.Entries, x.Bytes, nil, oldest, nil, 0, use.gaps.Load(),
+				x.DroppedStore, lastError, lastErrorAt})
 		} else {
 			t.Rows = append(t.Rows, []any{n.Name(), name, "ok", strings.Join(s.Topics, ","), s.Mountpoint, x.Entries, x.Bytes, x.MaxBytes,
-				oldest, formatAge(s.MaxAge), use.readers.Load(), use.gaps.Load()})
+				oldest, formatAge(s.MaxAge), use.readers.Load(), use.gaps.Load(), x.DroppedStore, lastError, lastErrorAt})
 		}
 	}
 	return t

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/metric"
@@ -21,6 +22,7 @@ type usageKey struct {
 // usage counts the readers of a stream on a node.
 type usage struct {
 	readers, delivered, skipped, gaps atomic.Int64
+	lastError                         admin.LastError
 
 	counted Row // the counters when they were last read; guarded by plugin.mu
 }

@@ -75,6 +75,23 @@ func refsTo(names []string) (l refs) {
 	return l
 }
 
+// replaceRefs applies an argument that lists all roles or groups, if it is given. Those that stay keep their priority.
+func replaceRefs(c *admin.Call, arg string, l *refs) {
+	if _, given := c.Args[arg]; !given {
+		return
+	}
+	names := list(c, arg)
+	*l = slices.DeleteFunc(*l, func(r ref) bool { return !slices.Contains(names, r.Name) })
+	for _, name := range names {
+		l.add(ref{name, noPriority})
+	}
+}
+
+// gives reports whether a call has any of the arguments.
+func gives(c *admin.Call, args ...string) bool {
+	return slices.ContainsFunc(c.Keys, func(arg string) bool { return slices.Contains(args, arg) })
+}
+
 // describe applies the argument description.
 func describe(c *admin.Call, t *texts) {
 	switch text, given := c.Args["description"]; {
@@ -105,15 +122,19 @@ func (p *plugin) editing(edit func(editor, *admin.Call) error) admin.RunFunc {
 
 const defaultLimit = 100
 
-var listFlags = []admin.Flag{
-	{Name: "limit", Kind: admin.FlagValue, Doc: "number of entries (default 100); 0 = all"},
-	{Name: "after", Kind: admin.FlagValue, Doc: "begin after this name, to show the next page"},
+// listFlags returns the flags of a list. searched is what --search looks at.
+func listFlags(searched string) []admin.Flag {
+	return []admin.Flag{
+		{Name: "limit", Kind: admin.FlagValue, Doc: "number of entries (default 100); 0 = all"},
+		{Name: "after", Kind: admin.FlagValue, Doc: "begin after this name, to show the next page"},
+		admin.SearchFlag(searched),
+	}
 }
 
 // listing returns the Run of a command that shows the records of a kind, or the one that the argument arg names. rows
 // returns the function that makes the rows for a record.
 func (p *plugin) listing(k kind, arg string, rows func(directory, *admin.Call) func(name, record string) [][]any) admin.RunFunc {
-	return func(_ context.Context, c *admin.Call) (admin.Result, error) {
+	return func(ctx context.Context, c *admin.Call) (admin.Result, error) {
 		limit, err := c.Int("limit", defaultLimit, 0)
 		if err != nil {
 			return nil, err
@@ -133,9 +154,9 @@ func (p *plugin) listing(k kind, arg string, rows func(directory, *admin.Call) f
 		}
 		after, _ := c.Flag("after")
 		shown := 0
-		for name, record := range d.all(k) {
-			if name <= after {
-				continue
+		for name, record := range d.after(k, after) {
+			if err := ctx.Err(); err != nil { // a search may visit millions
+				return nil, err
 			}
 			more := rowsOf(name, record)
 			if len(more) == 0 {

@@ -13,9 +13,10 @@ import (
 
 func (p *plugin) roleCommands() []admin.Command {
 	name := admin.Arg{Name: "role", Doc: "name of the role", Required: true}
-	ruleArgs := []admin.Arg{name,
-		{Name: "topic", Required: true, Doc: "a topic filter; the levels %u, %c and %m stand for user name, client identifier and mountpoint"},
-		{Name: "access", Doc: "read, write or readwrite (default)"}}
+	topic := admin.Arg{Name: "topic", Required: true, Doc: "a topic filter; the levels %u, %c and %m stand for user name, client identifier and mountpoint"}
+	ruleArgs := []admin.Arg{name, topic, {Name: "access", Doc: "read, write or readwrite (default)"},
+		{Name: "old-topic", Doc: "remove the rule for this topic in the same step, so that clients keep what both rules permit"},
+		{Name: "old-access", Doc: "with old-topic: the access of that rule, as for role remove"}}
 	everyone := []admin.Flag{{Name: "everyone", Doc: "all clients of the mountpoint have the role, including anonymous ones and users of other plugins"}}
 	return []admin.Command{
 		{Path: "role add", Changes: true, Args: []admin.Arg{name, descriptionArg}, Flags: everyone,
@@ -33,12 +34,14 @@ func (p *plugin) roleCommands() []admin.Command {
 			Doc: "Allow a role to read or write topics\n\nA subscription needs a rule that covers its whole filter. The rule replaces one of the\nsame topic and access."},
 		{Path: "role deny", Changes: true, Args: ruleArgs, Run: p.addingRule(true),
 			Doc: "Deny a role to read or write topics\n\nThe rule takes precedence over the allow rules of all roles of a client. Messages with\nthese topics are also kept from wider subscriptions."},
-		{Path: "role remove", Changes: true, Args: ruleArgs, Run: p.editing(removeRule),
-			Doc: "Remove the allow or deny rule for a topic from a role"},
+		{Path: "role remove", Changes: true,
+			Args: []admin.Arg{name, topic, {Name: "access", Doc: "read, write, readwrite (default), or another access that role show prints"}},
+			Run:  p.editing(func(e editor, c *admin.Call) error { return removeRule(e, c, "") }),
+			Doc:  "Remove the allow or deny rule for a topic from a role"},
 		{Path: "role delete", Changes: true, Args: []admin.Arg{name}, Doc: "Delete a role, and take it from all users and groups",
 			Run: p.editing(func(e editor, c *admin.Call) error { return e.delete(kindRole, c.Arg("role")) })},
 		{Path: "role show", Doc: "Show roles with their rules\n\nOnly rules from the dynamic security protocol and from imports have a priority.",
-			Args: []admin.Arg{{Name: "role", Doc: "show only this role"}}, Flags: listFlags, Run: p.showRoles,
+			Args: []admin.Arg{{Name: "role", Doc: "show only this role"}}, Flags: listFlags("name or topic"), Run: p.showRoles,
 			Columns: []string{"role", "effect", "access", "topic", "priority", "everyone", "description"}},
 	}
 }
@@ -57,10 +60,10 @@ func setRole(e editor, c *admin.Call) error {
 	return e.editRole(name, func(r *role) error { describe(c, &r.texts); return nil })
 }
 
-// ruleIn returns the rule of the arguments topic and access.
-func ruleIn(c *admin.Call) (acl.Rule, error) {
-	r := acl.Rule{Filter: c.Arg("topic")}
-	switch access, given := c.Args["access"]; {
+// ruleIn returns the rule of the arguments topic and access, whose names have a prefix.
+func ruleIn(c *admin.Call, prefix string) (acl.Rule, error) {
+	r := acl.Rule{Filter: c.Arg(prefix + "topic")}
+	switch access, given := c.Args[prefix+"access"]; {
 	case access == "read":
 		r.Read = true
 	case access == "write":
@@ -68,7 +71,7 @@ func ruleIn(c *admin.Call) (acl.Rule, error) {
 	case access == "readwrite" || !given:
 		r.Read, r.Write = true, true
 	default:
-		return r, usageError("access", fmt.Errorf("%q is not read, write or readwrite", access))
+		return r, usageError(prefix+"access", fmt.Errorf("%q is not read, write or readwrite", access))
 	}
 	return r, nil
 }
@@ -85,12 +88,17 @@ func checkRule(r acl.Rule) error {
 
 func (p *plugin) addingRule(deny bool) admin.RunFunc {
 	return p.editing(func(e editor, c *admin.Call) error {
-		line, err := ruleIn(c)
+		line, err := ruleIn(c, "")
 		if err != nil {
 			return err
 		}
 		if err := checkRule(line); err != nil {
 			return usageError("topic", err)
+		}
+		if gives(c, "old-topic", "old-access") {
+			if err := removeRule(e, c, "old-"); err != nil {
+				return err
+			}
 		}
 		priority := 0
 		if line.Deny = deny; deny {
@@ -106,16 +114,25 @@ func (p *plugin) addingRule(deny bool) admin.RunFunc {
 	})
 }
 
-func removeRule(e editor, c *admin.Call) error {
-	line, err := ruleIn(c)
-	if err != nil {
-		return err
+// rulesToRemove returns the stored rules that the arguments topic and access name, as ruleIn reads them.
+func rulesToRemove(c *admin.Call, prefix string) ([]rule, error) {
+	if a := slices.Index(actionNames[:], c.Arg(prefix+"access")); a >= 0 {
+		return []rule{{Action: action(a), Filter: c.Arg(prefix + "topic")}}, nil
 	}
+	line, err := ruleIn(c, prefix)
 	rules := expand(line, 0)
 	if line.Read { // of the dynamic security protocol
 		for _, a := range []action{subscribeLiteral, unsubscribeLiteral, unsubscribePattern} {
 			rules = append(rules, rule{Action: a, Filter: line.Filter})
 		}
+	}
+	return rules, err
+}
+
+func removeRule(e editor, c *admin.Call, prefix string) error {
+	rules, err := rulesToRemove(c, prefix)
+	if err != nil {
+		return err
 	}
 	return e.editRole(c.Arg("role"), func(r *role) error {
 		before := len(r.Rules)
@@ -123,7 +140,7 @@ func removeRule(e editor, c *admin.Call) error {
 			r.remove(x.Action, x.Filter)
 		}
 		if len(r.Rules) == before {
-			return fmt.Errorf("topic=: the role has no such rule for %q; see role show", line.Filter)
+			return fmt.Errorf("%stopic=: the role has no such rule for %q; see role show", prefix, c.Arg(prefix+"topic"))
 		}
 		return nil
 	})
@@ -133,8 +150,13 @@ func (p *plugin) showRoles(ctx context.Context, c *admin.Call) (admin.Result, er
 	var settings *defaults
 	result, err := p.listing(kindRole, "role", func(d directory, _ *admin.Call) func(name, record string) [][]any {
 		settings = d.defaults()
+		search := c.Search()
 		return func(name, record string) [][]any {
-			return roleRows(name, decode[role](record), settings.Everyone.has(name))
+			r := decode[role](record)
+			if !search.Matches(name) && !slices.ContainsFunc(r.Rules, func(x rule) bool { return search.Matches(x.Filter) }) {
+				return nil
+			}
+			return roleRows(name, r, settings.Everyone.has(name))
 		}
 	})(ctx, c)
 	if err != nil {

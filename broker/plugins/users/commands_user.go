@@ -26,16 +26,19 @@ func (p *plugin) userCommands() []admin.Command {
 				{Name: "groups", Doc: "comma-separated names of groups"}, clientID, descriptionArg}},
 		{Path: "user passwd", Changes: true, Args: []admin.Arg{username, password, hash}, Run: p.setPassword,
 			Doc: "Change the password of a user\n\nClients that have connected with the previous one are disconnected."},
-		{Path: "user set", Changes: true, Args: []admin.Arg{username, clientID, descriptionArg},
-			Doc: "Change the client identifier or the description of a user",
+		{Path: "user set", Changes: true,
+			Args: []admin.Arg{username, allRolesArg, {Name: "groups", Doc: "comma-separated names of all its groups; empty = none"}, clientID, descriptionArg},
+			Doc:  "Change the roles, groups, client identifier or description of a user\n\nWhat is not given stays as it is. Subscriptions that are no longer permitted are removed.",
 			Run: p.editingUser(func(c *admin.Call, u *user) error {
-				id, bind := c.Args["client-id"]
-				if _, described := c.Args["description"]; !bind && !described {
-					return fmt.Errorf("%w: user set needs client-id= or description=", admin.ErrUsage)
+				if !gives(c, "roles", "groups", "client-id", "description") {
+					return fmt.Errorf("%w: user set needs roles=, groups=, client-id= or description=", admin.ErrUsage)
 				}
-				if describe(c, &u.texts); bind {
+				if id, given := c.Args["client-id"]; given {
 					u.ClientID = id
 				}
+				replaceRefs(c, "roles", &u.Roles)
+				replaceRefs(c, "groups", &u.Groups)
+				describe(c, &u.texts)
 				return nil
 			})},
 		{Path: "user grant", Changes: true, Args: membership, Doc: "Give a role to a user, or add the user to a group",
@@ -57,11 +60,14 @@ func (p *plugin) userCommands() []admin.Command {
 		{Path: "user delete", Changes: true, Args: []admin.Arg{username},
 			Doc: "Delete a user and disconnect its clients\n\nPersistent sessions of the user lose the subscriptions that its roles have permitted.",
 			Run: p.editing(func(e editor, c *admin.Call) error { return e.delete(kindUser, c.Arg("username")) })},
-		{Path: "user show", Doc: "Show users with their roles", Flags: listFlags, Run: p.listing(kindUser, "username", userRows),
+		{Path: "user show", Doc: "Show users with their roles", Flags: listFlags("name"), Run: p.listing(kindUser, "username", userRows),
 			Columns: []string{"username", "enabled", "login", "roles", "groups", "client_id", "description"},
-			Args:    []admin.Arg{{Name: "username", Doc: "show only this user"}, {Name: "role", Doc: "show only users to whom this role was granted directly"}}},
+			Args: []admin.Arg{{Name: "username", Doc: "show only this user"}, {Name: "role", Doc: "show only users to whom this role was granted directly"},
+				{Name: "group", Doc: "show only the users of this group"}}},
 	}
 }
+
+var allRolesArg = admin.Arg{Name: "roles", Doc: "comma-separated names of all its roles; empty = none"}
 
 func (p *plugin) editingUser(edit func(*admin.Call, *user) error) admin.RunFunc {
 	return p.editing(func(e editor, c *admin.Call) error {
@@ -161,9 +167,15 @@ func (p *plugin) setPassword(ctx context.Context, c *admin.Call) (admin.Result, 
 }
 
 func userRows(_ directory, c *admin.Call) func(name, record string) [][]any {
+	search, role, group := c.Search(), c.Arg("role"), c.Arg("group")
+	roleRef, groupRef := `"name":`+encode(role), `"name":`+encode(group)
 	return func(name, record string) [][]any {
+		// Decoding a million users takes seconds, so the text of a record is checked first.
+		if !search.Matches(name) || role != "" && !strings.Contains(record, roleRef) || group != "" && !strings.Contains(record, groupRef) {
+			return nil
+		}
 		u := decodeUser(record)
-		if role := c.Arg("role"); role != "" && !u.Roles.has(role) {
+		if role != "" && !u.Roles.has(role) || group != "" && !u.Groups.has(group) {
 			return nil
 		}
 		login := "none"
@@ -179,10 +191,11 @@ func userRows(_ directory, c *admin.Call) func(name, record string) [][]any {
 func (p *plugin) groupCommands() []admin.Command {
 	name := admin.Arg{Name: "group", Doc: "name of the group", Required: true}
 	role := admin.Arg{Name: "role", Doc: "name of the role", Required: true}
+	anonymous := []admin.Flag{{Name: "anonymous", Doc: "make it the group of all clients without a user name"}}
 	return []admin.Command{
 		{Path: "group add", Changes: true, Doc: "Add a group, which gives its roles to its users\n\nuser grant adds a user to it.",
 			Args:  []admin.Arg{name, {Name: "roles", Doc: "comma-separated names of roles"}, descriptionArg},
-			Flags: []admin.Flag{{Name: "anonymous", Doc: "make it the group of all clients without a user name"}},
+			Flags: anonymous,
 			Run: p.editing(func(e editor, c *admin.Call) error {
 				g := &group{Roles: refsTo(list(c, "roles"))}
 				if err := e.absent(kindGroup, c.Arg("group")); err != nil {
@@ -193,6 +206,8 @@ func (p *plugin) groupCommands() []admin.Command {
 				}
 				return e.putGroup(c.Arg("group"), g)
 			})},
+		{Path: "group set", Changes: true, Args: []admin.Arg{name, allRolesArg, descriptionArg}, Flags: anonymous, Run: p.editing(setGroup),
+			Doc: "Change the roles or the description of a group, or whether anonymous clients are in it\n\nWhat is not given stays as it is."},
 		{Path: "group grant", Changes: true, Args: []admin.Arg{name, role}, Doc: "Give a role to a group",
 			Run: p.editing(func(e editor, c *admin.Call) error {
 				return e.editGroup(c.Arg("group"), func(g *group) error { g.Roles.add(ref{c.Arg("role"), noPriority}); return nil })
@@ -208,14 +223,37 @@ func (p *plugin) groupCommands() []admin.Command {
 			})},
 		{Path: "group delete", Changes: true, Args: []admin.Arg{name}, Doc: "Delete a group\n\nIts users remain, without its roles.",
 			Run: p.editing(func(e editor, c *admin.Call) error { return e.delete(kindGroup, c.Arg("group")) })},
-		{Path: "group show", Doc: "Show groups with their roles", Flags: listFlags, Args: []admin.Arg{{Name: "group", Doc: "show only this group"}},
+		{Path: "group show", Doc: "Show groups with their roles", Flags: listFlags("name"), Args: []admin.Arg{{Name: "group", Doc: "show only this group"}},
 			Columns: []string{"group", "roles", "users", "anonymous", "description"},
-			Run: p.listing(kindGroup, "group", func(d directory, _ *admin.Call) func(name, record string) [][]any {
-				members, anonymous := d.members(), d.defaults().AnonymousGroup
+			Run: p.listing(kindGroup, "group", func(d directory, c *admin.Call) func(name, record string) [][]any {
+				members, anonymous, search := d.memberCounts(), d.defaults().AnonymousGroup, c.Search()
 				return func(name, record string) [][]any {
+					if !search.Matches(name) {
+						return nil
+					}
 					g := decode[group](record)
-					return [][]any{{name, strings.Join(g.Roles.names(), ","), len(members[name]), name == anonymous, g.texts.String()}}
+					return [][]any{{name, strings.Join(g.Roles.names(), ","), members[name], name == anonymous, g.texts.String()}}
 				}
 			})},
 	}
+}
+
+func setGroup(e editor, c *admin.Call) error {
+	name := c.Arg("group")
+	if _, given := c.Flag("anonymous"); given {
+		e.editDefaults(func(d *defaults) {
+			if c.Bool("anonymous", false) {
+				d.AnonymousGroup = name
+			} else if d.AnonymousGroup == name {
+				d.AnonymousGroup = ""
+			}
+		})
+	} else if !gives(c, "roles", "description") {
+		return fmt.Errorf("%w: group set needs roles=, description= or --anonymous", admin.ErrUsage)
+	}
+	return e.editGroup(name, func(g *group) error {
+		replaceRefs(c, "roles", &g.Roles)
+		describe(c, &g.texts)
+		return nil
+	})
 }

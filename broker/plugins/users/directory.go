@@ -14,7 +14,7 @@ import (
 // records is a shared.View or a *shared.Tx.
 type records interface {
 	Get(key string) (string, bool)
-	Scan(prefix string) iter.Seq2[string, string]
+	From(key string) iter.Seq2[string, string]
 }
 
 // directory reads the users, groups and roles of one mountpoint. The caller owns the values that it returns.
@@ -87,11 +87,14 @@ func (d directory) defaults() *defaults {
 }
 
 // all yields names and records, ordered by name.
-func (d directory) all(k kind) iter.Seq2[string, string] {
+func (d directory) all(k kind) iter.Seq2[string, string] { return d.after(k, "") }
+
+// after is like all for the names that follow a name. It does not visit the earlier ones.
+func (d directory) after(k kind, name string) iter.Seq2[string, string] {
 	prefix := k.key(d.mountpoint, "")
 	return func(yield func(string, string) bool) {
-		for key, record := range d.records.Scan(prefix) {
-			if !yield(key[len(prefix):], record) {
+		for key, record := range d.records.From(prefix + name + "\x00") {
+			if !strings.HasPrefix(key, prefix) || !yield(key[len(prefix):], record) {
 				return
 			}
 		}
@@ -119,6 +122,23 @@ func (d directory) members() map[string][]string {
 		}
 	}
 	return members
+}
+
+// memberCounts returns the number of users of each group. It decodes each combination of groups only once.
+func (d directory) memberCounts() map[string]int {
+	combinations := map[string]int{}
+	for _, record := range d.all(kindUser) {
+		if i := strings.Index(record, `"groups":[`); i >= 0 { // within a JSON string the quotes would be escaped
+			combinations[record[i:]]++
+		}
+	}
+	counts := map[string]int{}
+	for fields, users := range combinations {
+		for _, g := range decode[user]("{" + fields).Groups {
+			counts[g.Name] += users
+		}
+	}
+	return counts
 }
 
 // editor changes a directory in a transaction, which is discarded after an error. No record refers to one that does

@@ -12,7 +12,8 @@ import (
 )
 
 var (
-	showColumns  = []string{"hook", "endpoint", "base64payload", "response_timeout", "no_payload", "state", "requests", "errors", "dropped", "average_us", "error", "topic_filters"}
+	showColumns = []string{"hook", "endpoint", "base64payload", "response_timeout", "no_payload", "state", "requests", "errors", "dropped", "average_us", "error", "topic_filters",
+		"waiting", "last_error", "last_error_at"}
 	cacheColumns = []string{"stat", "endpoint", "hook", "value"}
 )
 
@@ -52,7 +53,7 @@ func Commands(running func() *Engine) []admin.Command {
 		})
 	}
 	return []admin.Command{
-		{Path: "webhooks show", Doc: "Show the webhooks in calling order, with their state and statistics\n\nresponse_timeout is in milliseconds.", Columns: showColumns, Scope: admin.ScopeSelected, Settings: true,
+		{Path: "webhooks show", Doc: "Show the webhooks in calling order, with their state and statistics\n\nresponse_timeout is in milliseconds. waiting counts the notifications that have not been sent.\nerror says why the last request failed; last_error stays after a recovery.", Columns: showColumns, Scope: admin.ScopeSelected, Settings: true,
 			Run: with(func(e *Engine, _ *admin.Call) (admin.Result, error) { return e.show(), nil })},
 		{Path: "webhooks register", Doc: "Add an HTTP endpoint to a hook, after the existing ones", Args: which, Redact: shown, Changes: true, Scope: admin.ScopeSelected, Run: change((*Engine).Register),
 			Flags: []admin.Flag{
@@ -131,8 +132,10 @@ func (e *Engine) show() admin.Table {
 	t := admin.Table{Columns: showColumns}
 	for _, x := range e.inUse() {
 		r := x.stats.row()
+		lastError, lastErrorAt := x.stats.last.Cells()
 		t.Rows = append(t.Rows, []any{x.Hook, x.Endpoint.String(), x.Base64, x.Timeout.Milliseconds(), x.NoPayload,
-			r.State, r.Requests, r.Errors, r.Dropped, r.Elapsed / max(1, r.Requests), r.Error, strings.Join(x.Topics, ",")})
+			r.State, r.Requests, r.Errors, r.Dropped, r.Elapsed / max(1, r.Requests), r.Error, strings.Join(x.Topics, ","),
+			r.Waiting, lastError, lastErrorAt})
 	}
 	return t
 }

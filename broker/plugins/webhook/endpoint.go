@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/logs"
 )
@@ -112,6 +113,7 @@ type stats struct {
 	hits, misses, cached                  atomic.Int64
 
 	state atomic.Pointer[state]
+	last  admin.LastError
 
 	shownHits, shownMisses int64 // values at the last reset by webhooks cache show; guarded by Engine.mu
 }
@@ -127,6 +129,7 @@ func (s *stats) recordResult(err error) {
 	next := &state{since: time.Now()}
 	if err != nil {
 		next.err = err.Error()
+		s.last.Record(next.err)
 	}
 	if old := s.state.Load(); old != nil {
 		if old.err == next.err {

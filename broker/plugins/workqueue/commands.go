@@ -12,7 +12,8 @@ import (
 )
 
 var (
-	listColumns  = []string{"node", "name", "topic", "subscribers", "waiting", "in_progress", "oldest", "dead_letters", "refused", "dropped"}
+	listColumns = []string{"node", "name", "topic", "subscribers", "waiting", "in_progress", "oldest", "dead_letters", "refused", "dropped",
+		"last_error", "last_error_at"}
 	countColumns = []string{"node", "messages"}
 )
 
@@ -25,7 +26,7 @@ func (p *plugin) Commands(host *broker.Host) []admin.Command {
 			Doc: "Show work queues\n\n" +
 				"Each node has the jobs that were published to it, and its own subscribers. To see jobs or dead\n" +
 				"letters, use spool list with name=queue.NAME or name=queue.NAME.rejected. queue show without\n" +
-				"client-id is the same command.",
+				"client-id is the same command. last_error says why an attempt has last failed.",
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) { return p.list(c, host.Node(ctx)) },
 		},
 		{
@@ -90,12 +91,13 @@ func (p *plugin) list(c *admin.Call, n *broker.Node) (admin.Result, error) {
 		}
 		part, stats, dead := q.part(n), s.Stats(), s.DeadLetters().Stats()
 		leased := min(part.dispatcher.inProgress.Load(), stats.Entries)
+		lastError, lastErrorAt := part.dispatcher.lastError.Cells()
 		var oldest any
 		if !stats.Oldest.IsZero() {
 			oldest = stats.Oldest.Truncate(time.Second)
 		}
 		t.Rows = append(t.Rows, []any{n.Name(), q.name, strings.Join(q.settings.Load().Topics, ", "), part.subscribers(),
-			stats.Entries - leased, leased, oldest, dead.Entries, stats.Refused, stats.Dropped() + dead.Dropped()})
+			stats.Entries - leased, leased, oldest, dead.Entries, stats.Refused, stats.Dropped() + dead.Dropped(), lastError, lastErrorAt})
 	}
 	if only != "" && len(t.Rows) == 0 {
 		return unknown(c, listColumns)

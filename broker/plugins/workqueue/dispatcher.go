@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
@@ -44,6 +45,7 @@ type dispatcher struct {
 	wake  chan struct{} // for run
 	// inProgress is the number of leased jobs. Metrics read it without waiting for the disk.
 	inProgress atomic.Int64
+	lastError  admin.LastError // of an attempt, or of the store
 
 	mu       sync.Mutex   // held while the spool is read
 	spool    *spool.Spool // nil while run does not run
@@ -126,6 +128,7 @@ func (d *dispatcher) remove(s *spool.Spool) bool {
 			d.queue.log.Warn("a work queue cannot remove finished jobs; it gives out no more until it can", "queue", d.queue.name, "node", d.node, "err", err)
 		}
 		d.failing = true
+		d.lastError.Record(err.Error())
 		return false
 	}
 	if d.stalledLocked() {
@@ -294,6 +297,7 @@ func (d *dispatcher) settleLocked(now time.Time, settings *active, pool uint64, 
 	// one has had its turn.
 	if x.Outcome != unsent && (x.Outcome != skipped || again || len(j.avoid) > pageEntries) {
 		d.queue.counts.failed.Add(1)
+		d.lastError.Record(x.Reason)
 		if j.failures++; j.failures >= settings.MaxAttempts {
 			d.finishLocked(j, fmt.Sprintf("attempt %d of %d failed: %s", j.failures, settings.MaxAttempts, x.Reason))
 			return

@@ -55,9 +55,8 @@ func (b *Batch) takeAhead(key matched, topic string) bool {
 	for ; a.next < at; a.next++ {
 		a.results[a.next].Reset()
 	}
-	b.result, a.results[a.next] = a.results[a.next], b.result
+	b.result.Take(&a.results[a.next])
 	b.topic, a.topics[a.next] = a.topics[a.next], b.topic
-	a.results[a.next].Reset()
 	a.next++
 	return true
 }

@@ -217,12 +217,12 @@ func (r *Router) forwardShared(now time.Time, m *mqtt.Message, g *subtrie.Group[
 	hops uint32, b *Batch) int {
 	// A forwarded message stays at a node with a member, so that it does not run in a
 	// loop while all members are offline.
-	to, ok := choose(LocalOnly, g, from)
+	to, ok := r.choose(LocalOnly, g, from)
 	if hops == 0 || !ok && hops < maxHops {
-		to, ok = choose(PreferLocal, g, from)
+		to, ok = r.choose(PreferLocal, g, from)
 	}
 	if !ok && hops < maxHops { // the last member may have migrated to the sending node
-		to, ok = choose(PreferLocal, g, nil)
+		to, ok = r.choose(PreferLocal, g, nil)
 	}
 	if !ok {
 		return 0

@@ -16,7 +16,7 @@ type retainedCommands struct{ router *Router }
 func Commands(r *Router, node string, st store.Committer) []admin.Command {
 	mountpoint := admin.Flag{Name: "mountpoint", Short: "m", Kind: admin.FlagValue, Doc: "mountpoint (default: the default mountpoint)"}
 	return []admin.Command{
-		r.subscriptionShow(node),
+		r.SubscriptionShow(node),
 		{
 			Path: "retain show", Confine: admin.ConfineFlag("mountpoint"), Doc: "Show retained messages\n\n--payload, --topic and --mountpoint select columns, by default payload and topic. With a value\nthey also filter. Topics that begin with $ are shown only if the value of --topic begins with $\nor is a regular expression.",
 			Flags: []admin.Flag{

@@ -83,6 +83,9 @@ func (r *Router) PublishBurst(now time.Time, burst *packet.Burst, b *Batch) (del
 	}
 	burst.Shared = len(b.result.Plain)+len(b.result.Groups) > 1
 	deliveries = r.plain(now, burst, b)
+	if len(b.result.Groups) > 1 {
+		burst.Message(0) // one copy for all groups
+	}
 	for i := range b.result.Groups {
 		deliveries += r.share(now, *burst, &b.result.Groups[i], b)
 	}

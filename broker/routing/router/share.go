@@ -35,7 +35,7 @@ func ParsePolicy(s string) (Policy, bool) {
 // choose returns the member that gets the next message, except not. It prefers, in this order, members that
 // are online with few outstanding messages, with more, stalled, with a full queue, offline with a persistent
 // session, and those whose session is migrating to this node.
-func choose(p Policy, g *subtrie.Group[Subscriber], not Subscriber) (best subtrie.Match[Subscriber], ok bool) {
+func (r *Router) choose(p Policy, g *subtrie.Group[Subscriber], not Subscriber) (best subtrie.Match[Subscriber], ok bool) {
 	n := g.Members.Len()
 	start := 0
 	if p == Random {
@@ -55,7 +55,7 @@ func choose(p Policy, g *subtrie.Group[Subscriber], not Subscriber) (best subtri
 		}
 		if ready := int(x.Subscriber.Readiness()); ready > top {
 			best, ok, top = x, true, ready
-			if ready == int(mqtt.Idle) && p != Random {
+			if ready == int(mqtt.Idle) && (p != Random || r.cluster == nil) { // else other nodes get their part
 				break
 			}
 		}
@@ -153,7 +153,7 @@ func (r *Router) share(now time.Time, burst packet.Burst, g *subtrie.Group[Subsc
 // the rest. It returns the number of deliveries, which is lower if there is no member for the rest.
 func (r *Router) sharePart(now time.Time, part packet.Burst, g *subtrie.Group[Subscriber], b *Batch) (deliveries int) {
 	for part.Count > 0 {
-		x, ok := choose(b.policyOr(r), g, nil)
+		x, ok := r.choose(b.policyOr(r), g, nil)
 		if !ok {
 			break
 		}
@@ -203,14 +203,14 @@ func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber,
 		g, found := r.subs.Group(mountpoint, *it.Delivery.Share)
 		var to subtrie.Match[Subscriber]
 		if found {
-			to, found = choose(r.Policy(), &g, from)
+			to, found = r.choose(r.Policy(), &g, from)
 		}
 		if found {
 			to = r.permittedMember(it.Message, &g, to, from)
 			s, restricted := to.Subscriber.(Restricted)
 			found = !r.filtered.Load() || !restricted || s.MayReceive(it.Message.Topic)
 		}
-		if !found || !permanently && to.Subscriber.Readiness() <= mqtt.Offline {
+		if !found || !permanently && to.Subscriber.Readiness() <= mqtt.Full {
 			left = append(left, it)
 			continue
 		}
@@ -225,13 +225,18 @@ func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber,
 // Waiting calls f for the offline members of a group, whose queued messages an online member can
 // take.
 func (r *Router) Waiting(mountpoint string, share mqtt.Share, f func(Subscriber)) {
-	g, ok := r.subs.Group(mountpoint, share)
-	if !ok {
-		return
-	}
-	for i := range g.Members.Len() {
-		if s := g.Members.At(i).Subscriber; s.Readiness() <= mqtt.Offline {
+	r.Members(mountpoint, share, func(s Subscriber) {
+		if s.Readiness() <= mqtt.Offline {
 			f(s)
+		}
+	})
+}
+
+// Members calls f for the members of a group.
+func (r *Router) Members(mountpoint string, share mqtt.Share, f func(Subscriber)) {
+	if g, ok := r.subs.Group(mountpoint, share); ok {
+		for i := range g.Members.Len() {
+			f(g.Members.At(i).Subscriber)
 		}
 	}
 }

@@ -66,8 +66,8 @@ func (r *Router) subscribers(node, of string) query.Source {
 	return s
 }
 
-// subscriptionShow returns the command subscription show.
-func (r *Router) subscriptionShow(node string) admin.Command {
+// SubscriptionShow returns the command subscription show. node is the value of the column node.
+func (r *Router) SubscriptionShow(node string) admin.Command {
 	fields := r.subscribers(node, "")
 	c := admin.Command{
 		Path: "subscription show", Confine: admin.ConfineFlag("mountpoint"),

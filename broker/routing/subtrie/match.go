@@ -128,6 +128,7 @@ func (t *Trie[S]) MatchAll(mountpoint string, topics []string, results []*Result
 				children++
 			}
 		}
+		preload(next[:children])
 		for _, v := range next[:children] {
 			if pos, ok := results[v.i].enter(v.n, topics[v.i], int(v.pos)); ok {
 				todo = append(todo, visit[S]{v.n, v.i, int32(pos)})
@@ -135,6 +136,25 @@ func (t *Trie[S]) MatchAll(mountpoint string, topics []string, results []*Result
 		}
 	}
 	results[0].todo = todo
+}
+
+// preload brings nodes, their labels and their subscriptions into the processor's cache. Its loops are short and do not
+// branch on what they read, so that the processor waits for many accesses at once. The result has no meaning.
+//
+//go:noinline
+func preload[S comparable](list []visit[S]) (sum int) {
+	for _, v := range list {
+		sum += int(v.n.text.len)
+	}
+	for _, v := range list {
+		if label := v.n.label(); label != "" {
+			sum += int(label[0]) + int(label[len(label)-1])
+		}
+		if s := v.n.subs.Load(); s != nil {
+			sum += int(s.one.Options.QoS)
+		}
+	}
+	return sum
 }
 
 // enter compares the label of n with the topic from pos on. If it matches, ok is true and n is to be

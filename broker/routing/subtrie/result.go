@@ -65,3 +65,14 @@ func (r *Result[S]) Reset() {
 	clear(r.Groups)
 	r.Plain, r.Groups, r.Filters = r.Plain[:0], r.Groups[:0], 0
 }
+
+// Take replaces the matches of r by those of from, and empties from.
+func (r *Result[S]) Take(from *Result[S]) {
+	if len(r.Plain) == 1 && len(from.Plain) == 1 && len(r.Groups)+len(from.Groups) == 0 { // the usual case
+		r.Plain[0], from.Plain[0] = from.Plain[0], Match[S]{}
+		r.Filters, from.Plain, from.Filters = from.Filters, from.Plain[:0], 0
+		return
+	}
+	*r, *from = *from, *r
+	from.Reset()
+}

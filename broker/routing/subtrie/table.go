@@ -71,6 +71,9 @@ func (t *table[S]) find(hash uint64, key string, whole bool) *slot[S] {
 // because only their hashes are similar. Safe for readers.
 func findAll[S comparable](list []search[S]) {
 	for left, depth := len(list), 0; left > 0; depth++ {
+		if depth >= cachedLevels {
+			preloadTables(list, depth)
+		}
 		for i := range list {
 			s := &list[i]
 			t := s.kids
@@ -94,6 +97,22 @@ func findAll[S comparable](list []search[S]) {
 			}
 		}
 	}
+}
+
+// cachedLevels is the number of levels of tables that are small enough to stay in the processor's cache.
+const cachedLevels = 2
+
+// preloadTables is like preload, for the tables and slots that the next round of findAll reads.
+//
+//go:noinline
+func preloadTables[S comparable](list []search[S], depth int) (sum uintptr) {
+	for i := range list {
+		if t := list[i].kids; t != nil {
+			before := bits.OnesCount32(t.bitmap & (bitOf(list[i].hash, depth) - 1))
+			sum += uintptr(atomic.LoadPointer(&t.slot(max(0, min(before, bits.OnesCount32(t.bitmap)-1))).to))
+		}
+	}
+	return sum
 }
 
 // each calls f for the target of each slot, with nil for the other argument. Safe for readers.

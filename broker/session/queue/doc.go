@@ -1,4 +1,4 @@
-// Package queue is the bounded outgoing queue of one session: messages that
+// Package queue is the part of a session's outgoing queue that is in memory: messages that
 // wait for a send quota, for room in the socket, or for the client to return.
 //
 // It does no I/O and has no metrics: a message that does not fit is returned to the caller, which counts

@@ -5,12 +5,24 @@ import "github.com/lunemq/lunemq/broker/mqtt"
 // Limits bound a queue. A queue over a lowered limit keeps what it has until
 // Trim.
 type Limits struct {
-	Messages int  // -1 = unlimited, 0 = takes nothing
-	Bytes    int  // sum of mqtt.Message.Size, 0 = unlimited
-	LIFO     bool // newest first, and the oldest makes room; else the arriving message is refused
+	Messages int // -1 = unlimited, 0 = takes nothing
+	Bytes    int // sum of mqtt.Message.Size, 0 = unlimited
+	// StoredBytes replaces Bytes for a queue that continues in the store, unless it is 0.
+	StoredBytes int
+	// Spills is set in the limits of a connected client whose queue may continue in the store.
+	Spills bool
+	LIFO   bool // newest first, and the oldest makes room; else the arriving message is refused
 	// KeepsBacklog is set in the limits of an offline queue that keeps what it had when the connection ended. If that is
 	// more than Messages, the limit applies to further messages.
 	KeepsBacklog bool
+}
+
+// Stored returns the limits of a queue that continues in the store.
+func (l Limits) Stored() Limits {
+	if l.StoredBytes > 0 {
+		l.Bytes = l.StoredBytes
+	}
+	return l
 }
 
 // Fits reports whether a queue with count messages of the given total bytes can take one more of the given
@@ -211,6 +223,7 @@ func (q *Queue) removed(qos mqtt.QoS, size int) {
 	switch {
 	case q.count == 0:
 		if len(q.ring) > 4*minRing {
+			rings.Put(q.ring)
 			q.ring = nil
 		}
 		q.head = 0
@@ -226,9 +239,14 @@ func (q *Queue) grow() {
 }
 
 func (q *Queue) resize(n int) {
-	ring := make([]mqtt.Queued, n)
+	ring := rings.Get(n)
 	for i := range q.count {
-		ring[i] = q.ring[(q.head+i)&(len(q.ring)-1)]
+		old := &q.ring[(q.head+i)&(len(q.ring)-1)]
+		ring[i], *old = *old, mqtt.Queued{}
 	}
+	rings.Put(q.ring)
 	q.ring, q.head = ring, 0
 }
+
+// rings has the memory of queues that have become empty.
+var rings Pool[mqtt.Queued]

@@ -78,10 +78,29 @@ func both(f, g func()) func() {
 	return func() { f(); g() }
 }
 
+// hasBusy reports whether an earlier connection still processes packets. Called with the lock held.
+func (c *Client) hasBusy() bool { return c.pending != nil && len(c.pending.busy) > 0 }
+
+// storeAgain stores the session's record once more, after an earlier connection has become idle. That connection may
+// have submitted the batch of its own Attach only now, with a deletion or an older record. Called without the lock.
+func (c *Client) storeAgain() {
+	var b store.Batch
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.dead || !c.st.Recorded() || c.reg.abandoned.Load():
+	case c.conn != nil:
+		c.st.PutAs(&b, c.st.Record())
+	case c.away != nil:
+		c.putOffline(&b)
+	}
+	c.reg.commit(&b, nil)
+}
+
 // awaits reports whether a new connection must wait until ready is called. Called with the lock
 // held.
 func (c *Client) awaits(ready func()) bool {
-	if c.pending == nil || len(c.pending.busy) == 0 || ready == nil {
+	if !c.hasBusy() {
 		return false
 	}
 	last := &c.pending.busy[len(c.pending.busy)-1]
@@ -134,7 +153,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 		work.fresh = true
 	}
 	c.setWill(n.Will, b)
-	waits := c.awaits(n.Ready)
+	waits := n.Ready != nil && c.hasBusy() && c.awaits(both(c.storeAgain, n.Ready))
 	c.conn, c.info, c.offline = n.Attachment, n.Info, unique.Make(n.Offline)
 	n.Attachment.Joined(c)
 	c.setExpiry(n.Expiry)
@@ -148,6 +167,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	}
 	r.stopTimer(c)
 	c.mu.Unlock()
+	r.readEnded(c, &work)
 	if flush = r.HandOver(now, c, true, work.moved, b); work.will != nil {
 		flush = both(flush, r.Publish(now, work.info, work.will, b))
 	}
@@ -165,6 +185,7 @@ type followUp struct {
 	ended       bool // a session ended
 	wentOffline bool
 	expired     bool
+	deletes     bool // the client is in shard.deleting
 	will        *mqtt.Will
 	info        *hook.Client
 	published   func() // flushes the receivers of will; nil = nothing to do
@@ -172,16 +193,15 @@ type followUp struct {
 	reason      mqtt.DropReason
 	moved       []mqtt.Queued                        // messages of share groups, for other members
 	subscribed  iter.Seq2[string, mqtt.Subscription] // that endSession has left in the routing table; nil = none
-	unread      int                                  // number of dropped messages that were only in the store
+	unread      session.Backlog                      // of a session that has ended
+	finished    chan struct{}                        // closed by finish, see readEnded; nil = nothing waits
+	groups      []mqtt.Share                         // whose messages in the backlog go to other members
 }
 
 // finish does the work in f: drops, hooks, receivers of the will. Called without any lock.
 func (r *Registry) finish(key mqtt.SessionKey, f *followUp) {
 	for _, it := range f.dropped {
 		r.Dropped(key, it.Message, f.reason)
-	}
-	if f.unread > 0 {
-		r.CountDrops(f.reason, f.unread)
 	}
 	ch := r.Chain()
 	if f.ended {
@@ -201,6 +221,9 @@ func (r *Registry) finish(key mqtt.SessionKey, f *followUp) {
 	}
 	if f.published != nil {
 		f.published()
+	}
+	if f.finished != nil {
+		close(f.finished)
 	}
 }
 
@@ -238,17 +261,23 @@ func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []
 // commitAndFinish does the work in f that changes b: subscriptions, share groups, the will. Then it commits b and calls
 // finish. done, if not nil, is called with the result of the commit. Called without any lock.
 func (r *Registry) commitAndFinish(now time.Time, c *Client, f *followUp, b *store.Batch, done func(error)) {
+	defer r.deletionSubmitted(c.key, f) // after a panic
 	if f.subscribed != nil {
 		for _, sub := range f.subscribed {
 			r.Unsubscribe(c, sub)
 		}
 	}
+	r.readEnded(c, f)
 	flush := r.HandOver(now, c, f.ended, f.moved, b)
 	if f.will != nil {
 		f.published = r.Publish(now, f.info, f.will, b)
 	}
 	r.commit(b, done)
+	r.deletionSubmitted(c.key, f)
 	flush()
+	for _, group := range f.groups {
+		c.PassOn(group, false)
+	}
 	r.finish(c.key, f)
 }
 
@@ -289,18 +318,29 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 	work.moved = c.st.Unsent(nil, b)
 	c.dropQoS0()
 	c.keepBacklog()
-	c.st.Queue.Trim(c.limits(), func(it mqtt.Queued) {
-		c.st.Complete(it, b)
-		work.dropped = append(work.dropped, it)
-	})
+	if l := c.st.Backlog(); l.Shared {
+		for _, sub := range c.st.Subscriptions() {
+			if sub.ShareName != "" {
+				work.groups = append(work.groups, mqtt.Share{Name: sub.ShareName, Filter: sub.Filter})
+			}
+		}
+	} else if l.Messages == 0 { // otherwise the newest messages are not in memory
+		c.st.Queue.Trim(c.limits(), func(it mqtt.Queued) {
+			c.st.Complete(it, b)
+			work.dropped = append(work.dropped, it)
+		})
+	}
 	c.setOffline(now, c.st.Expiry)
 	if c.will != nil {
 		c.storeWill(nil, b) // the session record contains it
 		c.delayWill(now)
 	}
 	c.st.PutIdentifiers(b)
+	if len(work.moved) == 0 { // otherwise they may return to their places
+		c.st.Spill(c.limits())
+	}
 	if r.SpillsNow() {
-		c.spill()
+		c.st.SpillInflight()
 	}
 	c.Account()
 	c.putOffline(b)
@@ -342,6 +382,7 @@ func (c *Client) dropQoS0() {
 		return
 	}
 	c.reg.CountDrops(mqtt.DropOffline, n)
+	c.ensureHistory().dropped += int64(n)
 	for range c.st.Queue.Len() { // one rotation keeps the order
 		if it, _ := c.st.Queue.Pop(false); it.Delivery.QoS > mqtt.AtMostOnce {
 			c.st.Queue.Push(it, queue.Limits{Messages: -1})
@@ -365,6 +406,19 @@ func (r *Registry) commit(b *store.Batch, done func(error)) {
 // reports whether there was a connection or session to end.
 func (r *Registry) Disconnect(now time.Time, key mqtt.SessionKey, code mqtt.ReasonCode, cleanup bool) bool {
 	return r.disconnect(now, key, nil, code, cleanup, nil)
+}
+
+// DisconnectAll closes the connections of all clients.
+func (r *Registry) DisconnectAll(now time.Time, code mqtt.ReasonCode) {
+	r.Each(func(c *Client) bool {
+		c.mu.Lock()
+		connected := c.conn != nil
+		c.mu.Unlock()
+		if connected {
+			r.Disconnect(now, c.key, code, false)
+		}
+		return true
+	})
 }
 
 // DisconnectClient closes the connection of that hook.Client. A newer connection of the same client

@@ -23,7 +23,7 @@ type Attachment interface {
 	// connection is ending.
 	Deliver(now time.Time, it mqtt.Queued, b *store.Batch) (taken bool)
 	// DeliverBurst takes all messages of a burst, or none. The burst is valid during the call only.
-	DeliverBurst(burst *packet.Burst, d mqtt.Delivery) (taken bool)
+	DeliverBurst(now time.Time, burst *packet.Burst, d mqtt.Delivery) (taken bool)
 	// HasRoom reports whether the queue takes n more messages.
 	HasRoom(n int) bool
 	// OverShare reports whether the queue has reached its fair share of the memory for queues.
@@ -63,6 +63,7 @@ type Client struct {
 	charged     int64          // bytes in the ledger
 	will        *mqtt.Will     // of the connection, or delayed after it
 	offline     unique.Handle[queue.Limits]
+	history     *history // nil for most idle clients
 }
 
 // offlineState holds the fields that only an offline client has. Guarded by the client's lock, the timer by
@@ -136,7 +137,7 @@ func (c *Client) TakeUnsent(of *mqtt.Share, b *store.Batch) []mqtt.Queued {
 func (c *Client) Persistent() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.dead && c.st.Persistent()
+	return !c.dead && (c.st.Persistent() || c.st.Recorded())
 }
 
 // Lacks returns the number of queued messages of a connected client that has no room for n more. It
@@ -224,11 +225,14 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 	case !c.arriving():
 	case d.QoS == mqtt.AtMostOnce:
 		return outcome{refused, m, mqtt.DropOffline}
-	case !c.pending.arriving.fits(m, c.limits()):
+	case !c.pending.arriving.fits(m, c.limits().Stored()):
 		return outcome{refused, m, mqtt.DropQueueFull}
 	}
+	if d.QoS > mqtt.AtMostOnce {
+		c.st.NoteArrival(now)
+	}
 	it := mqtt.Queued{Number: c.st.NextNumber(d.QoS), Message: m, Delivery: d}
-	if d.QoS > mqtt.AtMostOnce && c.st.Persistent() {
+	if d.QoS > mqtt.AtMostOnce && (c.st.Persistent() || c.st.Recorded()) {
 		b.Add(store.Op{Kind: store.Append, Key: c.key, Entry: store.Entry{Queued: it}})
 		b.Sync = true
 		it.Ticket = b.Ticket()
@@ -253,9 +257,6 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 	c.chargeTenant(account)
 	if reason != mqtt.DropNone && out.Message.Retain {
 		c.st.MissedRetained()
-	}
-	if c.reg.SpillsNow() && c.conn == nil {
-		c.st.Spill(c.limits())
 	}
 	to := offline
 	if reason != mqtt.DropNone && out.Number == it.Number {
@@ -292,17 +293,29 @@ func (c *Client) keep(it mqtt.Queued, b *store.Batch) (dropped mqtt.Queued, reas
 		return it, mqtt.DropOffline
 	}
 	l, full := c.limitsFor(it.Message.Size())
-	if d, ok := c.st.Push(it, l); !ok {
+	if d, ok := c.st.PushOffline(it, l); !ok {
 		c.st.Complete(d, b)
 		return d, full
 	}
-	c.reg.queued(c.st.Username, it.Message)
+	c.countQueued(it.Message)
 	return mqtt.Queued{}, mqtt.DropNone
 }
 
 // Flush sends the messages that were delivered since the last Flush.
-func (c *Client) Flush(now time.Time) {
-	after, passed, left := c.flush(now)
+func (c *Client) Flush(now time.Time) { c.flushAndNotify(now, false) }
+
+// FlushPaced is like Flush, but lets a connection that is a Pacer send the messages a little later.
+func (c *Client) FlushPaced(now time.Time) { c.flushAndNotify(now, true) }
+
+// Pacer is an Attachment that can combine frequent writes.
+type Pacer interface {
+	// DelayFlush reports whether the connection will flush by itself, within about a millisecond.
+	// Otherwise the caller flushes it. Called with the lock held.
+	DelayFlush(now time.Time) bool
+}
+
+func (c *Client) flushAndNotify(now time.Time, paced bool) {
+	after, passed, left := c.flush(now, paced)
 	if after != nil {
 		after()
 	}
@@ -316,12 +329,16 @@ func (c *Client) Flush(now time.Time) {
 
 // flush is the part of Flush that needs the lock. left reports that the client went offline since
 // Deliver. A panic releases the lock.
-func (c *Client) flush(now time.Time) (after func(), passed []func(), left bool) {
+func (c *Client) flush(now time.Time, paced bool) (after func(), passed []func(), left bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	left = c.dirty && !c.online && !c.dead
 	c.dirty, c.flushTicket = false, 0
-	if c.online {
+	var pacer Pacer
+	if paced {
+		pacer, _ = c.conn.(Pacer)
+	}
+	if c.online && (pacer == nil || !pacer.DelayFlush(now)) {
 		after = c.conn.Flush(now)
 	}
 	if c.pending != nil {

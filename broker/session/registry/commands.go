@@ -25,8 +25,10 @@ func Commands(r *Registry, node string) []admin.Command {
 		Doc: "Show sessions and their connections, subscriptions and messages\n\n" +
 			"--FIELD shows a column, --FIELD=VALUE shows only rows with that value,\n" +
 			"--FIELD=~REGEX those that match. With fields of subscriptions or messages there is\n" +
-			"one row for each. queue_started_at, session_started_at and offline_since\n" +
-			"are in milliseconds since 1970. For other queries use the command query.",
+			"one row for each. Fields that end in _at or _since are in milliseconds since\n" +
+			"1970. keep_alive, will_delay and session_expiry (-1 = never) are in seconds. Counters\n" +
+			"begin when the session begins or is restored on its node. For other queries use the\n" +
+			"command query.",
 		Flags: sessions.Flags(), Scope: admin.ScopeAll,
 		Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
 			q, err := sessions.FromFlags(c, shown)
@@ -39,7 +41,7 @@ func Commands(r *Registry, node string) []admin.Command {
 	for _, f := range fields {
 		show.Columns = append(show.Columns, f.name)
 	}
-	return append(commands{r}.queueCommands(), show,
+	return append(commands{r}.queueCommands(), show, commands{r}.historyCommand(node),
 		admin.Command{
 			Path: "session disconnect", Confine: admin.ConfineFlag("mountpoint"), Doc: "Disconnect a client", Changes: true, Scope: admin.ScopeAny, Idempotent: true,
 			Args:  []admin.Arg{{Name: "client-id", Doc: "client identifier", Required: true}},

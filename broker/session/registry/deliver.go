@@ -32,7 +32,7 @@ func (c *Client) deliverSome(now time.Time, burst *packet.Burst, from int, d mqt
 	b *store.Batch) (n int, o outcome, ready bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if from == 0 && c.deliverWhole(burst, d) {
+	if from == 0 && c.deliverWhole(now, burst, d) {
 		o.to = connection
 		if c.dirty {
 			o.to = dirtyConnection
@@ -53,10 +53,10 @@ func (c *Client) deliverSome(now time.Time, burst *packet.Burst, from int, d mqt
 	return n, o, ready
 }
 
-// deliverWhole gives the connection a whole burst of QoS 0 as it is, unless the connection refuses it.
-func (c *Client) deliverWhole(burst *packet.Burst, d mqtt.Delivery) bool {
+// deliverWhole gives the connection a whole burst of QoS 0, which then needs no copy of its messages, unless the connection refuses it.
+func (c *Client) deliverWhole(now time.Time, burst *packet.Burst, d mqtt.Delivery) bool {
 	return burst.Packets != nil && burst.QoS == mqtt.AtMostOnce && d.QoS == mqtt.AtMostOnce &&
-		!c.dead && c.online && c.pending == nil && !c.forbids(burst.Template.Topic) && c.conn.DeliverBurst(burst, d)
+		!c.dead && c.online && c.pending == nil && !c.forbids(burst.Template.Topic) && c.conn.DeliverBurst(now, burst, d)
 }
 
 // delivered completes a delivery without the lock: hooks, counters, and messages for an ended session.

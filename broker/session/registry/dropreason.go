@@ -19,7 +19,7 @@ func (c *Client) DropReason(m *mqtt.Message, d mqtt.Delivery) mqtt.DropReason {
 		return mqtt.DropNoPermission
 	case c.overTenantLimit(c.account(), m, d):
 		return mqtt.DropTenantFull
-	case c.st.Confined && c.pins(m, d), c.online && c.conn.OverShare():
+	case c.st.Confined && c.pins(m, d), c.online && c.conn.OverShare() && !(d.QoS > mqtt.AtMostOnce && c.st.Recorded() && c.conn.Limits().Spills):
 		return mqtt.DropUserFull
 	case c.online:
 		if c.queued() > 0 && !c.conn.HasRoom(1) {
@@ -47,6 +47,7 @@ func (c *Client) QueueLimit(size int) (key string, limit int) {
 	if c.online {
 		l, key = c.conn.Limits(), "max_online_messages"
 	}
+	l = c.st.Bound(l)
 	count, bytes := c.st.Queued()
 	if l.Messages < 0 || count < l.Messages && l.Bytes > 0 && bytes+size > l.Bytes {
 		return "max_queue_bytes", l.Bytes
@@ -79,14 +80,14 @@ func (c *Client) limits() queue.Limits {
 }
 
 // limitsFor returns the limits of the offline queue for a message of a size, and the reason for a
-// drop because of them. If the client's user may queue no more, the queue does not grow. Called with
+// drop because of them. If the client has its fair share, the queue does not grow. Called with
 // the lock held.
 func (c *Client) limitsFor(size int) (queue.Limits, mqtt.DropReason) {
 	l := c.limits()
 	if l.KeepsBacklog && c.conn != nil { // the client waits for CONNACK, and then has no limit on the number either
 		l.Messages = -1
 	}
-	if c.reg.mayQueue(c.st.Username) || !c.st.Takes(size, l) {
+	if c.mayQueue() || !c.st.Takes(size, l) {
 		return l, mqtt.DropQueueFull
 	}
 	l.Messages = c.queued()

@@ -17,7 +17,10 @@ func (c *Client) endLocked(f *followUp, b *store.Batch) {
 // drop is endLocked without the removal of subscriptions. Called with the lock held.
 func (c *Client) drop(f *followUp, b *store.Batch) {
 	f.ended, f.reason = true, mqtt.DropSessionEnded
-	f.unread = c.st.LoseBacklog()
+	if x := c.transit(); x != nil {
+		x.DropBacklog(b)
+	}
+	f.unread = c.st.TakeBacklog()
 	c.st.End(func(it mqtt.Queued) { f.dropped = append(f.dropped, it) },
 		func(it mqtt.Queued) { f.moved = append(f.moved, it) })
 	c.st.Expiry = 0
@@ -31,6 +34,12 @@ const manySubscriptions = 1000
 // endSession ends the session and removes the client. The caller then calls commitAndFinish without
 // the lock. Called with the lock held.
 func (r *Registry) endSession(c *Client, f *followUp, b *store.Batch) {
+	if f.deletes = c.st.Recorded(); f.deletes {
+		s := r.at(c.key)
+		s.mu.Lock()
+		s.deleting[c.key] = make(chan struct{})
+		s.mu.Unlock()
+	}
 	if c.st.SubscriptionCount() > manySubscriptions {
 		f.subscribed = c.st.TakeSubscriptions()
 		c.drop(f, b)
@@ -38,4 +47,17 @@ func (r *Registry) endSession(c *Client, f *followUp, b *store.Batch) {
 		c.endLocked(f, b)
 	}
 	r.forget(c)
+}
+
+// deletionSubmitted lets a new session of the client begin after endSession. Further calls do nothing.
+func (r *Registry) deletionSubmitted(key mqtt.SessionKey, f *followUp) {
+	if !f.deletes {
+		return
+	}
+	f.deletes = false
+	s := r.at(key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	close(s.deleting[key])
+	delete(s.deleting, key)
 }

@@ -67,3 +67,22 @@ func TestEnd_DelayedWill(t *testing.T) {
 		}
 	})
 }
+
+// TestEnd_ReconnectBeforeDeletion: the deletion of a session does not delete the next one, however late it is submitted.
+func TestEnd_ReconnectBeforeDeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, e := newTest()
+		defer r.Close()
+		c, _, _ := attach(r, e, time.Hour, will(0))
+		r.Publish = func(time.Time, *hook.Client, *mqtt.Will, *store.Batch) func() { // before the commit
+			go attach(r, e, time.Hour, nil)
+			synctest.Wait()
+			return func() {}
+		}
+		r.Disconnect(time.Now(), c.key, mqtt.AdministrativeAction, true)
+		synctest.Wait()
+		if rec, err := r.Store.Session(c.key); rec == nil || r.Get(c.key) == nil {
+			t.Errorf("the new session has no record (%v)", err)
+		}
+	})
+}

@@ -20,6 +20,10 @@ type row struct {
 	read bool
 	gone bool // the session had ended before info was read
 	info Info
+
+	hasStats bool
+	stats    Stats
+	oldest   oldestMessage
 }
 
 // subscribed is a subscription with its filter as the client sent it.
@@ -43,7 +47,7 @@ type field struct {
 
 // fields are the columns of session show, with VerneMQ's names. Process identifiers are always
 // empty.
-var fields = []field{
+var fields = append([]field{
 	{"node", query.Text, func(r *row) query.Value { return query.String(r.node) }},
 	{"mountpoint", query.Text, func(r *row) query.Value { return query.String(r.client.key.Mountpoint) }},
 	{"client_id", query.Text, func(r *row) query.Value { return query.String(r.client.key.ClientID) }},
@@ -81,7 +85,7 @@ var fields = []field{
 	{"routing_key", query.Text, ofItem(func(r *row) query.Value { return query.String(r.item.Message.Topic) })},
 	{"dup", query.Flag, ofItem(func(r *row) query.Value { return query.Bool(r.item.Inflight) })},
 	{"payload", query.Text, ofItem(func(r *row) query.Value { return query.String(text(r.item.Message.Payload)) })},
-}
+}, detailFields...)
 
 // The fields of each source. Those of subscriptions and messages have a row for each of them.
 var (

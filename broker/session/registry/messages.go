@@ -19,6 +19,11 @@ type QueuedMessage struct {
 // without a lock, so concurrent changes may be seen or missed. It returns errors of the store and
 // of ctx.
 func (c *Client) Messages(ctx context.Context, f func(QueuedMessage) bool) error {
+	return c.messagesFrom(ctx, 0, f)
+}
+
+// messagesFrom is Messages, but may leave out the stored messages with a number below first.
+func (c *Client) messagesFrom(ctx context.Context, first uint64, f func(QueuedMessage) bool) error {
 	var items []QueuedMessage
 	c.mu.Lock()
 	if c.dead {
@@ -53,7 +58,7 @@ func (c *Client) Messages(ctx context.Context, f func(QueuedMessage) bool) error
 	if err := c.reg.barrier(ctx); err != nil {
 		return err
 	}
-	_, err := c.reg.Store.Queue(c.key, after, func(e store.Entry) bool {
+	_, err := c.reg.Store.Queue(c.key, max(after+1, first)-1, func(e store.Entry) bool {
 		return e.Number <= last && ctx.Err() == nil && (e.PacketID != 0 || f(QueuedMessage{Queued: e.Queued, Stored: true}))
 	})
 	if err == nil {

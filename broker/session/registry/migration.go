@@ -24,6 +24,9 @@ type Transit interface {
 	Busy() bool
 	// Ended is called when the session has ended. fresh is set if the client has started a new one.
 	Ended(fresh bool)
+	// DropBacklog is called when the session ends with the commit of b. It gives up the messages that other nodes
+	// still store for it.
+	DropBacklog(b *store.Batch)
 	// Forward forwards a delivery for a session that has left this node, and reports whether it did.
 	Forward(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool
 }
@@ -99,16 +102,25 @@ func (v Migrations) Record(key mqtt.SessionKey) (rec *store.Session, last uint64
 	return rec, last
 }
 
-// Resubscribe puts the subscriptions of a session into the routing table again, so that other nodes learn of them.
-func (v Migrations) Resubscribe(key mqtt.SessionKey) { v.eachSubscription(key, v.r.Subscribe) }
-
-// Withdraw takes the subscriptions of a session out of the routing table.
-func (v Migrations) Withdraw(key mqtt.SessionKey) { v.eachSubscription(key, v.r.Unsubscribe) }
-
-func (v Migrations) eachSubscription(key mqtt.SessionKey, f func(*Client, mqtt.Subscription)) {
+// Resubscribe puts the subscriptions of a session into the routing table again, so that other nodes learn of them. After
+// Withdraw it does nothing.
+func (v Migrations) Resubscribe(key mqtt.SessionKey) {
 	v.r.with(key, func(c *Client) {
+		if c.pending != nil && c.pending.withdrawn {
+			return
+		}
 		for _, sub := range c.st.Subscriptions() {
-			f(c, sub)
+			v.r.Subscribe(c, sub)
+		}
+	})
+}
+
+// Withdraw takes the subscriptions of a session out of the routing table. The caller ends the session with EndDeparture.
+func (v Migrations) Withdraw(key mqtt.SessionKey) {
+	v.r.with(key, func(c *Client) {
+		c.ensurePending().withdrawn = true
+		for _, sub := range c.st.Subscriptions() {
+			v.r.Unsubscribe(c, sub)
 		}
 	})
 }
@@ -266,9 +278,13 @@ func (v Migrations) BeginArrival(now time.Time, rec *store.Session, last uint64,
 	return c, <-done
 }
 
-// ResumeArrival is BeginArrival after a restart, for a session that was restored from the store.
-func (v Migrations) ResumeArrival(key mqtt.SessionKey, x Transit) (client *Client) {
+// ResumeArrival is BeginArrival after a restart, for a session that was restored from the store. Numbers up to
+// reserved belong to messages that other nodes still store.
+func (v Migrations) ResumeArrival(key mqtt.SessionKey, reserved uint64, x Transit) (client *Client) {
 	v.r.with(key, func(c *Client) {
+		if reserved > c.st.Number() {
+			c.st.Continue(reserved, false)
+		}
 		c.ensurePending().transit, c.pending.arriving = x, &arriving{counted: c.queued() + c.st.Inflight()}
 		client = c
 	})
@@ -284,9 +300,13 @@ func (v Migrations) EndArrival(now time.Time, key mqtt.SessionKey, limits queue.
 	if err != nil || !ok || rec == nil {
 		return errors.Join(errLost, err)
 	}
-	kept, err := Read(rec, func(f func(store.Entry) bool) ([]uint16, error) {
+	read := func(f func(store.Entry) bool) ([]uint16, error) {
 		return r.Store.Queue(key, 0, func(e store.Entry) bool { return e.Number <= upTo && f(e) })
-	}, r.Budget(SessionShare))
+	}
+	if rec.Queue, err = store.Summarize(read); err != nil { // the store may have newer messages
+		return err
+	}
+	kept, err := Read(rec, read, limits, r.Budget(SessionShare))
 	if err != nil {
 		return err
 	}

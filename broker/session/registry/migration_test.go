@@ -20,6 +20,7 @@ type transit struct{ e *events }
 func (transit) Counts(m *mqtt.Message, _ mqtt.Delivery) bool { return m.Topic != "copy" }
 func (transit) Queued(mqtt.Queued)                           {}
 func (transit) Busy() bool                                   { return true }
+func (transit) DropBacklog(*store.Batch)                     {}
 func (transit) Ended(bool)                                   {}
 func (x transit) Forward(_ time.Time, m *mqtt.Message, _ mqtt.Delivery, _ *store.Batch) bool {
 	x.e.add("forward " + m.Topic)
@@ -73,10 +74,9 @@ func TestMigrations_Arrival(t *testing.T) {
 	}
 	deliverTo(c, "after")
 	var queued []string
-	note := func(it mqtt.Queued) { queued = append(queued, it.Message.Topic) }
-	c.st.End(note, note)
-	if got := fmt.Sprint(queued, storedTopics(r)); got != "[old before second after] [old before second after]" {
-		t.Errorf("in memory and in the store: %s", got)
+	_ = c.Messages(t.Context(), func(m QueuedMessage) bool { queued = append(queued, m.Message.Topic); return true })
+	if got := fmt.Sprint(c.queued(), queued, storedTopics(r)); got != "4 [old before second after] [old before second after]" {
+		t.Errorf("in the session and in the store: %s", got)
 	}
 }
 

@@ -2,11 +2,12 @@ package registry
 
 // pendingWork holds state that most clients need only briefly. Guarded by the client's lock.
 type pendingWork struct {
-	passed   []func()  // flushes of clients that got messages after the session's end
-	busy     []busy    // previous connections that are not idle yet
-	transit  Transit   // nil = all deliveries are accepted
-	left     bool      // another node has the session; transit forwards messages
-	arriving *arriving // the older part of the queue is still being transferred
+	passed    []func()  // flushes of clients that got messages after the session's end
+	busy      []busy    // previous connections that are not idle yet
+	transit   Transit   // nil = all deliveries are accepted
+	left      bool      // another node has the session; transit forwards messages
+	withdrawn bool      // the session is about to end, and its subscriptions must stay out of the routing table
+	arriving  *arriving // the older part of the queue is still being transferred
 }
 
 // ensurePending returns c.pending, which it allocates if necessary.
@@ -19,7 +20,7 @@ func (c *Client) ensurePending() *pendingWork {
 
 // releasePending drops c.pending if it is empty.
 func (c *Client) releasePending() {
-	if x := c.pending; x != nil && len(x.passed)+len(x.busy) == 0 && x.transit == nil && x.arriving == nil {
+	if x := c.pending; x != nil && len(x.passed)+len(x.busy) == 0 && x.transit == nil && x.arriving == nil && !x.withdrawn {
 		c.pending = nil
 	}
 }

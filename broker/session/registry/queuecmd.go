@@ -126,10 +126,12 @@ func (r commands) queueShow(ctx context.Context, c *admin.Call, columns []string
 	}
 	t := admin.Table{Columns: columns}
 	last, found := uint64(0), after == 0
-	err = client.Messages(ctx, func(h QueuedMessage) bool {
+	first := uint64(after)
+	err = client.messagesFrom(ctx, first, func(h QueuedMessage) bool {
 		switch {
 		case !found:
-			found = h.Number == uint64(after)
+			found = h.Number == first
+			return found || !h.Stored
 		case !is(&h):
 		case limit > 0 && len(t.Rows) == limit:
 			t.Note = fmt.Sprintf("more messages follow; use --after=%d to show them", last)

@@ -21,6 +21,7 @@ type ledger struct {
 // counts for each queue that has it, although the store keeps one copy.
 type usage struct {
 	queued quota.Shares
+	short  quota.Shares // the part of queued that is within the first shortQueue messages of each queue
 	pinned quota.Shares // memory that spilling cannot free
 	most   int64        // of pinned; users with more are confined; 0 = none is
 }
@@ -33,6 +34,8 @@ const (
 	smallMessage = 1 << 10
 	// reserveShare is the part of max_session_memory that always counts as free, for users that have little.
 	reserveShare = 1000
+	// shortQueue is the number of messages up to which a queue does not compete with long ones for room.
+	shortQueue = 1000
 	// pinnedShare is the part of memory_limit that the messages of one user may pin while memory is short.
 	pinnedShare = 4
 )
@@ -185,8 +188,9 @@ func (r *Registry) count() *usage {
 		if c.Account(); r.SpillsNow() {
 			c.spill()
 		}
-		_, queued := c.st.Queued()
+		n, queued := c.st.Queued()
 		u.queued.Add(c.st.Username, int64(queued))
+		u.short.Add(c.st.Username, int64(queued)*shortQueue/int64(max(n, shortQueue)))
 		u.pinned.Add(c.st.Username, int64(c.st.Pinned(c.limits(), size)))
 		return true
 	})
@@ -214,19 +218,30 @@ func (r *Registry) room() (queues, sessions int64) {
 	return r.Room()
 }
 
-// mayQueue reports whether offline queues of a user may grow.
-func (r *Registry) mayQueue(user string) bool {
-	u := r.usage.Load()
+// mayQueue reports whether the client's offline queue is within its fair share. While room is short, the users that have
+// most of it get no more. The long queues of a user stop first, so that they do not cost its other clients messages. Each
+// stops when it is as large as the remaining room. Called with the lock held.
+func (c *Client) mayQueue() bool {
+	u := c.reg.usage.Load()
 	if u == nil {
 		return true
 	}
-	room, _ := r.room()
-	return room < 0 || quota.May(u.queued.Of(user), room)
+	room, _ := c.reg.room()
+	switch n, bytes := c.st.Queued(); {
+	case room < 0:
+		return true
+	case n < shortQueue:
+		return quota.May(u.short.Of(c.st.Username), room)
+	default:
+		return int64(bytes) < room && quota.May(u.queued.Of(c.st.Username), room)
+	}
 }
 
-// queued counts a message in an offline queue of a user.
-func (r *Registry) queued(user string, m *mqtt.Message) {
-	if u := r.usage.Load(); u != nil {
-		u.queued.Add(user, int64(m.Size()))
+// countQueued counts a message that the offline queue has taken. Called with the lock held.
+func (c *Client) countQueued(m *mqtt.Message) {
+	if u := c.reg.usage.Load(); u != nil {
+		if u.queued.Add(c.st.Username, int64(m.Size())); c.queued() <= shortQueue {
+			u.short.Add(c.st.Username, int64(m.Size()))
+		}
 	}
 }

@@ -33,14 +33,14 @@ func TestRoom_Queues(t *testing.T) {
 	much, little := offlineClients(r, "much", 10), offlineClients(r, "little", 1)
 	m := &mqtt.Message{Payload: make([]byte, 1000), QoS: mqtt.AtLeastOnce}
 	deliver := func(c *Client) bool {
-		before := c.InMemory()
+		before := c.queued()
 		c.mu.Lock()
 		after := c.DeliverLocked(time.Now(), m, mqtt.Delivery{QoS: mqtt.AtLeastOnce}, &store.Batch{})
 		c.mu.Unlock()
 		if after != nil {
 			after()
 		}
-		return c.InMemory() > before
+		return c.queued() > before
 	}
 	for i := range 200 {
 		r.CountUsers()
@@ -112,6 +112,25 @@ func TestRoom_Sessions(t *testing.T) {
 	for _, err := range []error{reserve("much0", "much", time.Hour), reserve("new", "much", 0), reserve("new", "little", time.Hour)} {
 		if err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+// TestRoom_LongQueues: while little room is left, a long queue stops, and the short ones of the same user go on.
+func TestRoom_LongQueues(t *testing.T) {
+	r, _ := newTest()
+	room := int64(-1)
+	r.Room = func() (int64, int64) { return room, -1 }
+	clients := offlineClients(r, "fleet", 2)
+	m, d := &mqtt.Message{QoS: mqtt.AtLeastOnce}, mqtt.Delivery{QoS: mqtt.AtLeastOnce}
+	for range 10 * shortQueue {
+		clients[0].DeliverLocked(time.Now(), m, d, &store.Batch{})
+	}
+	for _, messages := range []int{5 * shortQueue, shortQueue / 2} {
+		room = int64(messages * m.Size())
+		r.CountUsers()
+		if long, short := clients[0].DropReason(m, d), clients[1].DropReason(m, d); long != mqtt.DropUserFull || short != mqtt.DropNone {
+			t.Errorf("with room for %d messages: the long queue drops for %v, the short one for %v", messages, long, short)
 		}
 	}
 }

@@ -49,7 +49,9 @@ type Deps struct {
 	// without any lock.
 	Redistribute func(now time.Time, from *Client, permanently bool, items []mqtt.Queued,
 		b *store.Batch) (left []mqtt.Queued, flush func())
-	// HighMemory reports whether queues of offline clients should be kept only in
+	// Members returns the clients of this node that are members of a share group. Called without any lock; nil = none.
+	Members func(mountpoint string, share mqtt.Share) []*Client
+	// HighMemory reports whether the messages in flight of offline clients should be kept only in
 	// the store; nil = never.
 	HighMemory func() bool
 	// Room returns how many bytes queued messages and sessions may still take, -1 = unlimited. It is called
@@ -81,27 +83,37 @@ type Registry struct {
 	reservations atomic.Uint64         // counts connections
 	usage        atomic.Pointer[usage] // nil = room is plenty
 	ledger       ledger
+	disconnects  disconnectLog
 	// abandoned is set once Detach must do nothing, see Abandon.
 	abandoned atomic.Bool
+	passes    passes
+	closed    chan struct{} // closed by Close
+	close     sync.Once
 }
 
 type shard struct {
 	mu      sync.RWMutex
 	clients map[mqtt.SessionKey]*Client
 	most    int // largest length of clients since it was made
+	// deleting has the clients that are gone, but whose DeleteSession is not submitted yet. The channel is closed when it is.
+	deleting map[mqtt.SessionKey]chan struct{}
 }
 
 // New returns an empty registry. The caller calls Close.
 func New(d Deps) *Registry {
-	r := &Registry{Deps: d, seed: maphash.MakeSeed()}
+	r := &Registry{Deps: d, seed: maphash.MakeSeed(), closed: make(chan struct{}), passes: passes{next: map[passKey]passKind{}}}
 	for i := range r.shard {
 		r.shard[i].clients = map[mqtt.SessionKey]*Client{}
+		r.shard[i].deleting = map[mqtt.SessionKey]chan struct{}{}
 	}
 	return r
 }
 
-// Close stops the timers. It does not change clients.
-func (r *Registry) Close() { r.timers.close() }
+// Close stops the timers and the work on backlogs. It does not change clients.
+func (r *Registry) Close() {
+	r.timers.close()
+	r.close.Do(func() { close(r.closed) })
+}
 
 // Abandon is like Close, for a node that is about to close connections whose clients have not left. From
 // now on Detach does nothing, so that no will is published and the stored sessions stay as they are.
@@ -123,11 +135,17 @@ func (r *Registry) Get(key mqtt.SessionKey) *Client {
 	return s.clients[key]
 }
 
-// locked returns the client of a key with its lock held, and creates it if there is none.
+// locked returns the client of a key with its lock held, and creates it if there is none. It waits until the deletion
+// of an earlier session is submitted, which would otherwise delete the record of the new one.
 func (r *Registry) locked(key mqtt.SessionKey) (c *Client, isNew bool) {
 	s := r.at(key)
 	for {
 		s.mu.Lock()
+		if submitted := s.deleting[key]; submitted != nil {
+			s.mu.Unlock()
+			<-submitted
+			continue
+		}
 		if c = s.clients[key]; c == nil {
 			c = new(Client)
 			c.key, c.reg = key, r
@@ -210,7 +228,7 @@ func (r *Registry) Len() (n int) {
 // Lost counts n deliveries that the store could not save.
 func (r *Registry) Lost(n int) { r.CountDrops(mqtt.DropStoreFailed, n) }
 
-// SpillsNow reports whether the queues of offline clients should be kept only in the store.
+// SpillsNow reports whether all messages of offline clients should be kept only in the store.
 func (r *Registry) SpillsNow() bool { return r.HighMemory != nil && r.HighMemory() }
 
 // SpillAll removes the messages of all offline clients from memory.
@@ -237,6 +255,9 @@ func (r *Registry) CountDrops(reason mqtt.DropReason, n int) {
 // Dropped counts a dropped delivery, and passes it to hooks and log. Called without any client's lock.
 func (r *Registry) Dropped(key mqtt.SessionKey, m *mqtt.Message, reason mqtt.DropReason) {
 	r.CountDrops(reason, 1)
+	if reason != mqtt.DropSessionEnded { // the key may have a new session
+		r.countDrop(key)
+	}
 	if a := r.Tenants.Of(key.Mountpoint); a != nil {
 		a.Dropped.Add(1)
 	}

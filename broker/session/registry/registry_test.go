@@ -45,16 +45,16 @@ type fakeConn struct {
 	evicted mqtt.ReasonCode
 }
 
-func (d *fakeConn) Deliver(time.Time, mqtt.Queued, *store.Batch) bool { return true }
-func (d *fakeConn) Idle(func()) bool                                  { return true }
-func (d *fakeConn) Joined(*Client)                                    {}
-func (d *fakeConn) OverShare() bool                                   { return false }
-func (d *fakeConn) Readiness() mqtt.Readiness                         { return mqtt.Idle }
-func (d *fakeConn) HasRoom(int) bool                                  { return true }
-func (d *fakeConn) Limits() queue.Limits                              { return queue.Limits{} }
-func (d *fakeConn) DeliverBurst(*packet.Burst, mqtt.Delivery) bool    { return false }
-func (d *fakeConn) Flush(time.Time) func()                            { return nil }
-func (d *fakeConn) Evict(_ time.Time, code mqtt.ReasonCode, _ string) { d.evicted = code }
+func (d *fakeConn) Deliver(time.Time, mqtt.Queued, *store.Batch) bool         { return true }
+func (d *fakeConn) Idle(func()) bool                                          { return true }
+func (d *fakeConn) Joined(*Client)                                            {}
+func (d *fakeConn) OverShare() bool                                           { return false }
+func (d *fakeConn) Readiness() mqtt.Readiness                                 { return mqtt.Idle }
+func (d *fakeConn) HasRoom(int) bool                                          { return true }
+func (d *fakeConn) Limits() queue.Limits                                      { return queue.Limits{} }
+func (d *fakeConn) DeliverBurst(time.Time, *packet.Burst, mqtt.Delivery) bool { return false }
+func (d *fakeConn) Flush(time.Time) func()                                    { return nil }
+func (d *fakeConn) Evict(_ time.Time, code mqtt.ReasonCode, _ string)         { d.evicted = code }
 
 func newTest() (*Registry, *events) {
 	e := &events{}

@@ -14,7 +14,7 @@ import (
 const editPage = 1000
 
 // errMigrating is the error of queue commands while the session migrates to another node.
-var errMigrating = errors.New("the session is migrating to another node; try again in a moment")
+var errMigrating = errors.New("the session is migrating between nodes; try again in a moment")
 
 // edit calls f for pages of the queued messages for which is returns true. Messages in flight stay.
 func (c *Client) edit(ctx context.Context, is func(*QueuedMessage) bool, f func(page []QueuedMessage) error) error {
@@ -41,38 +41,40 @@ func (c *Client) take(page []QueuedMessage, b *store.Batch) (items []mqtt.Queued
 	switch {
 	case c.dead:
 		return nil, nil
-	case c.migratingLocked():
+	case c.migratingLocked() || c.st.HasGap():
 		return nil, errMigrating
 	}
 	type id struct {
 		number  uint64
 		message *mqtt.Message // QoS 0 messages have no number
 	}
-	here := map[id]bool{}
+	idOf := func(it *mqtt.Queued) id {
+		if it.Number == 0 {
+			return id{message: it.Message}
+		}
+		return id{number: it.Number}
+	}
+	chosen := map[id]bool{}
 	var stored []mqtt.Queued
 	for _, h := range page {
-		if h.Stored {
+		if chosen[idOf(&h.Queued)] = true; h.Stored { // it may have been loaded since
 			stored = append(stored, h.Queued)
-		} else {
-			here[id{h.Number, h.Message}] = true
 		}
 	}
-	if len(here) > 0 {
-		items = c.st.Remove(func(it mqtt.Queued) bool { return here[id{it.Number, it.Message}] }, b)
-	}
+	items = c.st.Remove(func(it mqtt.Queued) bool { return chosen[idOf(&it)] }, b)
 	return append(items, c.st.RemoveStored(stored, b)...), nil
 }
 
-// commitRemoval commits b, which take has filled, and waits for the result.
-func (c *Client) commitRemoval(b *store.Batch) error {
+// commitRemoval commits b, which removes items from the session, and waits for the result.
+func (c *Client) commitRemoval(b *store.Batch, items []mqtt.Queued) error {
 	done := make(chan error, 1)
 	b.Sync = true
 	c.reg.commit(b, func(err error) { done <- err })
 	err := <-done
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err == nil && !c.dead && c.conn == nil {
-		c.st.RemovalsStored()
+	if err == nil && !c.dead {
+		c.st.RemovalsStored(items, c.conn != nil)
 	}
 	return err
 }
@@ -89,7 +91,7 @@ func (c *Client) Discard(ctx context.Context, is func(*QueuedMessage) bool, reas
 			c.reg.Dropped(c.key, it.Message, reason)
 		}
 		n += len(items)
-		return errors.Join(err, c.commitRemoval(&b))
+		return errors.Join(err, c.commitRemoval(&b, items))
 	})
 	return n, err
 }
@@ -145,7 +147,7 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*QueuedMessage)
 				c.reg.Dropped(c.key, it.Message, mqtt.DropOperator)
 			}
 		}
-		err = errors.Join(err, c.commitRemoval(&b))
+		err = errors.Join(err, c.commitRemoval(&b, items))
 		to.Flush(now)
 		return err
 	})
@@ -169,8 +171,9 @@ func (c *Client) Room() bool {
 	case c.online:
 		return c.conn.HasRoom(1)
 	}
-	most := c.limits().Messages
-	return most < 0 || c.queued() < most
+	n, bytes := c.st.Queued()
+	l, _ := c.limitsFor(0)
+	return c.st.Bound(l).Fits(n, bytes, 2*bytes/max(n, 1)) // the size of the next message is not known
 }
 
 // evict ends the current connection. The caller handles the will. Called with the lock held.

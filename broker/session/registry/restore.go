@@ -2,7 +2,6 @@ package registry
 
 import (
 	"math/rand/v2"
-	"slices"
 	"sync/atomic"
 	"time"
 	"unique"
@@ -22,12 +21,7 @@ type StoredQueue struct {
 }
 
 // Budget is how many more bytes of messages Read may load. Safe for concurrent use; nil is unlimited.
-type Budget struct {
-	left atomic.Int64
-	// shared is for the sessions with a shared subscription. Their messages go to other members of the
-	// group only from memory, so they get as much as one user may pin.
-	shared *Budget
-}
+type Budget struct{ left atomic.Int64 }
 
 // Shares of memory_limit for the messages that are loaded with sessions.
 const (
@@ -41,9 +35,8 @@ func (r *Registry) Budget(share int64) *Budget {
 	if limit == 0 {
 		return nil
 	}
-	b := &Budget{shared: new(Budget)}
+	b := new(Budget)
 	b.left.Store(limit / share)
-	b.shared.left.Store(limit / pinnedShare)
 	return b
 }
 
@@ -56,47 +49,40 @@ func (b *Budget) take(m *mqtt.Message) bool {
 	return false
 }
 
-// Read reads a session's queue from the store. It loads all messages that may have been in flight,
-// and the next ones up to a page. With a shared subscription it loads the whole queue. What exceeds
-// the budget stays in the store until the client connects.
-func Read(rec *store.Session, queue store.QueueReader, budget *Budget) (k StoredQueue, err error) {
-	whole := slices.ContainsFunc(rec.Subscriptions, func(sub mqtt.Subscription) bool { return sub.ShareName != "" })
-	if whole && budget != nil {
-		budget = budget.shared
+// Read returns the queue of a session that a store.Loader has returned. It loads the messages that may have been in
+// flight. Of the others it loads only what session.State.PushOffline keeps in memory, within the budget. For most sessions
+// it therefore reads nothing.
+func Read(rec *store.Session, read store.QueueReader, limits queue.Limits, budget *Budget) (k StoredQueue, err error) {
+	sum := rec.Queue
+	if sum == nil {
+		return k, nil
 	}
-	k, left, err := read(queue, whole, 0, budget)
-	if err == nil && left && rec.Offline.IsZero() { // more than a page was in flight
-		k, _, err = read(queue, whole, k.Sent, budget)
+	k = StoredQueue{Inbound: sum.Inbound, More: sum.Messages, MoreBytes: sum.Bytes, Last: sum.Last, Sent: sum.Sent}
+	loads := limits.LIFO || rec.InShareGroup()
+	if k.More == 0 || k.Sent == 0 && !loads {
+		return k, nil
 	}
-	return k, err
-}
-
-// read reads a queue up to the number upTo and one page more, or the whole queue. left reports that
-// messages before k.Sent are missing.
-func read(queue store.QueueReader, whole bool, upTo uint64, budget *Budget) (k StoredQueue, left bool, err error) {
 	waiting, bytes := 0, 0
-	k.Inbound, err = queue(func(e store.Entry) bool {
-		switch k.Last = e.Number; {
+	_, err = read(func(e store.Entry) bool {
+		size := e.Message.Size()
+		switch {
 		case e.PacketID != 0:
-			k.Sent, left = e.Number, k.More > 0
 			if !budget.take(e.Message) {
 				if p := session.Placeholder(&e.Queued); p != nil {
 					e.Message, e.Spilled = p, true
 				}
 			}
-		case e.Number < upTo:
-			waiting++
-		case k.More == 0 && (whole || waiting < session.LoadPage && bytes < session.LoadBytes) && budget.take(e.Message):
-			waiting, bytes = waiting+1, bytes+e.Message.Size()
+		case e.Number < k.Sent && rec.Offline.IsZero(): // it was sent, too
+		case loads && (limits.LIFO || waiting < session.LoadPage && bytes < session.LoadBytes) && budget.take(e.Message):
+			waiting, bytes = waiting+1, bytes+size
 		default:
-			k.More++
-			k.MoreBytes += e.Message.Size()
-			return true
+			loads = false
+			return e.Number < k.Sent
 		}
-		k.Entries = append(k.Entries, e)
+		k.Entries, k.More, k.MoreBytes = append(k.Entries, e), k.More-1, k.MoreBytes-size
 		return true
 	})
-	return k, left, err
+	return k, err
 }
 
 // Restore adds a stored session as an offline client. A session that was connected when the broker
@@ -122,6 +108,9 @@ func (r *Registry) spreadIdentifiers(s *session.State) {
 func (c *Client) begin(now time.Time, after uint64) {
 	c.charge(0)
 	c.st = session.NewState(&c.key, now, after)
+	if h := c.history; h != nil {
+		h.counts, h.dropped = [session.Counters]int64{}, 0
+	}
 	if c.reg.Coordinator != nil {
 		c.reg.spreadIdentifiers(c.st)
 	}

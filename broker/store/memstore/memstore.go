@@ -101,6 +101,12 @@ func (s *Store) apply(op *store.Op) {
 	if l == nil { // of a session deleted meanwhile
 		return
 	}
+	if op.Kind == store.MoveQueue {
+		delete(s.sessions, op.Key)
+		l.record, l.subs = op.Session, nil
+		s.sessions[op.Session.Key] = l
+		return
+	}
 	l.apply(op)
 }
 
@@ -173,7 +179,7 @@ func (l *log) above(n uint64) int {
 // session returns the record with the subscriptions.
 func (l *log) session() *store.Session {
 	r := *l.record
-	r.Subscriptions = slices.Collect(maps.Values(l.subs))
+	r.Subscriptions, r.Queue = slices.Collect(maps.Values(l.subs)), nil
 	return &r
 }
 
@@ -198,15 +204,39 @@ func (s *Store) Session(key mqtt.SessionKey) (*store.Session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l := s.sessions[key]; l != nil {
-		return l.session(), nil
+		return l.summarized(l.session()), nil
 	}
 	return nil, nil
+}
+
+// read is a store.QueueReader.
+func (l *log) read(f func(store.Entry) bool) ([]uint16, error) {
+	for _, e := range l.entries {
+		if !f(e) {
+			break
+		}
+	}
+	return slices.Collect(maps.Keys(l.inbound)), nil
+}
+
+// summarized sets the summary of the queue in r, and returns r.
+func (l *log) summarized(r *store.Session) *store.Session {
+	if r.Key.Mountpoint != store.InternalMountpoint {
+		r.Queue, _ = store.Summarize(l.read) // read does not fail
+	}
+	return r
 }
 
 // Load implements store.Loader.
 func (s *Store) Load(f func(*store.Session, store.QueueReader) bool) error {
 	return s.Sessions(func(r *store.Session) bool {
-		return f(r, func(g func(store.Entry) bool) ([]uint16, error) { return s.Queue(r.Key, 0, g) })
+		var queue log
+		s.mu.Lock()
+		if l := s.sessions[r.Key]; l != nil {
+			queue.entries, queue.inbound = slices.Clone(l.entries), maps.Clone(l.inbound)
+		}
+		s.mu.Unlock()
+		return f(queue.summarized(r), queue.read)
 	})
 }
 

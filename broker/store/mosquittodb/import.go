@@ -289,7 +289,7 @@ func (s *subscriber) Deliver(_ time.Time, burst *packet.Burst, d mqtt.Delivery, 
 }
 
 func (im *importer) write(ctx context.Context, st store.Committer) error {
-	r, limits := im.report, im.Sessions.OfflineLimits()
+	r, limits := im.report, im.Sessions.OfflineLimits().Stored()
 	w := writer{ctx: ctx, store: st, messages: map[*mqtt.Message]bool{}}
 	for _, t := range im.targets {
 		key, size := t.record.Key, 0

@@ -34,7 +34,7 @@ func (l *commitQueue) add(b *store.Batch, done func(error), size int) {
 }
 
 // maxSpareOps is the largest capacity of ops that an empty commitQueue keeps.
-const maxSpareOps = 1 << 12
+const maxSpareOps = 1 << 13
 
 func (l *commitQueue) reset() {
 	clear(l.ops)
@@ -106,6 +106,22 @@ func (s *Store) runCommitter() {
 		s.finishGroup(g)
 		l.reset()
 		spare = l
+		if g.sync {
+			s.pause(s.pace.next(time.Now()))
+		}
+	}
+}
+
+// pause makes the committer wait for d, or until the store closes or fails. The batches that arrive meanwhile wake
+// no goroutine, and form one group.
+func (s *Store) pause(d time.Duration) {
+	if d == 0 {
+		return
+	}
+	select {
+	case <-time.After(d):
+	case <-s.closed:
+	case <-s.failing:
 	}
 }
 

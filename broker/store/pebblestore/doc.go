@@ -19,8 +19,10 @@
 //	e SESSION 3 NUMBER         entry that refers to a shared message
 //	m MESSAGE                  shared message with its first reference count
 //	n MESSAGE                  reference count of a shared message, if it has changed
+//	q SESSION                  summary of a queue: number and size of its entries
 //	r NAME                     retained message, or a reference to a shared message
 //	z SESSION                  deleted session whose references are still counted
+//	z 0                        the summaries are valid
 //
 // A session that is deleted and created again gets a new number. So no old entry can appear in it,
 // and one range tombstone deletes all entries. Another one deletes the subscriptions. They have the
@@ -37,13 +39,22 @@
 // DeleteSession does not release references to shared messages at once. Later commits release a
 // limited number each. The key z survives a crash, so that this continues afterwards.
 //
+// # Summaries
+//
+// A start reads the summaries instead of the queues. A summary counts the entries up to a number, and changes in the
+// same commit as they do. Only the queue of a client that consumes its messages has entries above that number, and
+// not many, so that such a client causes no writes of its summary (tally.go).
+//
+// Earlier versions ignore summaries and can use the same store, also as replicas. They delete the key z 0 with their
+// first commit. Open then counts all queues again (summary.go).
+//
 // # Commits
 //
 // One goroutine, the committer, owns all numbers and counts. It takes all waiting batches as one
 // group, computes their joint effect, and applies it as one write. A message that was appended and
 // completed in the same group is not written at all. A second goroutine, the finisher, waits for
 // the disk and calls the done functions in the order of Commit. Meanwhile the committer works on
-// the next group.
+// the next group. If that does not slow down the publishers, it pauses between groups (pace.go).
 //
 // Changes that only record the progress of messages, and that no caller waits for, are gathered for
 // some milliseconds. Commit does not block. While more than Options.MaxWaiting bytes are queued the

@@ -88,7 +88,7 @@ func length(t testing.TB, s store.Store, k mqtt.SessionKey) (n int) {
 // records, and that no deletion is unfinished.
 func consistent(t testing.TB, s *Store) {
 	t.Helper()
-	if n := records(t, s, tagDeleted); n != 0 {
+	if n := records(t, s, tagDeleted) - 1; n != 0 {
 		t.Fatalf("%d deleted sessions still hold references", n)
 	}
 	refs := map[uint64]uint64{}
@@ -107,6 +107,11 @@ func consistent(t testing.TB, s *Store) {
 	see(tagSubscription, func(k, _ []byte) {
 		if !slices.ContainsFunc(owners, func(o []byte) bool { return bytes.HasPrefix(k, o) }) {
 			t.Fatalf("subscription %q of no session", k)
+		}
+	})
+	see(tagSummary, func(k, _ []byte) {
+		if !sids[recordNumber(k)] {
+			t.Fatalf("summary %x of no session", k)
 		}
 	})
 	see(tagEntry, func(k, v []byte) {
@@ -163,7 +168,7 @@ func consistent(t testing.TB, s *Store) {
 // settle waits until the references of deleted sessions are released.
 func settle(t testing.TB, s *Store) {
 	t.Helper()
-	for records(t, s, tagDeleted) > 0 {
+	for records(t, s, tagDeleted) > 1 { // one is keySummaries
 		do(t, s)
 	}
 }

@@ -15,6 +15,7 @@ const (
 	tagEntry    = 'e'
 	tagMessage  = 'm'
 	tagCount    = 'n'
+	tagSummary  = 'q'
 	tagRetained = 'r'
 	tagDeleted  = 'z'
 

@@ -29,7 +29,21 @@ func (s *files) Session(key mqtt.SessionKey) (r *store.Session, err error) {
 			return err
 		}
 		defer subs.close()
-		r, err = subs.session(k, v)
+		if r, err = subs.session(k, v); err != nil || key.Mountpoint == store.InternalMountpoint {
+			return err
+		}
+		d := view(v)
+		sid := d.sessionNumber()
+		sum, err := readSummary(snap, sid)
+		if err != nil {
+			return err
+		}
+		count := counter{db: snap}
+		defer count.close()
+		queue, filled, err := count.complete(sid, sum)
+		if filled {
+			r.Queue = &queue
+		}
 		return err
 	})
 	return r, err
@@ -46,13 +60,13 @@ func (s *files) Count() (n int, err error) {
 	return n, err
 }
 
-// Load implements store.Loader. It reads a snapshot from the time of the call. It first collects
-// the sessions that have entries, so that empty queues cost no search.
+// Load implements store.Loader. It reads a snapshot from the time of the call. It first collects the summaries,
+// which have the order of the entries and not that of the sessions.
 func (s *files) Load(f func(*store.Session, store.QueueReader) bool) error {
 	return s.withDB(func() error {
 		snap := s.db.NewSnapshot()
 		defer snap.Close()
-		full, err := notEmpty(snap)
+		sids, queues, err := s.summaries(snap)
 		if err != nil {
 			return err
 		}
@@ -64,8 +78,9 @@ func (s *files) Load(f func(*store.Session, store.QueueReader) bool) error {
 		q := queueReader{db: snap, bodies: &s.bodies}
 		defer q.close()
 		var sid uint64
+		var empty bool
 		read := func(g func(store.Entry) bool) ([]uint16, error) {
-			if _, found := slices.BinarySearch(full, sid); !found {
+			if empty {
 				return nil, nil
 			}
 			_, err := q.read(sid, 1, g)
@@ -81,37 +96,36 @@ func (s *files) Load(f func(*store.Session, store.QueueReader) bool) error {
 			}
 			d := view(v)
 			sid = d.sessionNumber()
+			if empty = r.Key.Mountpoint != store.InternalMountpoint; empty {
+				if i, found := slices.BinarySearch(sids, sid); found {
+					r.Queue, empty = queues[i], false
+				}
+			}
 			return f(r, read), nil
 		})
 	})
 }
 
-// maxSteps is the number of records of one session that are skipped one by one. After that a search
-// for the next session is faster.
-const maxSteps = 8
-
-// notEmpty returns the numbers of the sessions that have entries or inbound identifiers, in
-// ascending order.
-func notEmpty(r pebble.Reader) (sids []uint64, err error) {
-	it, err := r.NewIter(&pebble.IterOptions{LowerBound: []byte{tagEntry}, UpperBound: []byte{tagEntry + 1}})
-	if err != nil {
-		return nil, err
-	}
-	defer it.Close()
-	steps := 0
-	for ok := it.First(); ok; {
-		at, err := parseRecordKey(it.Key())
+// summaries returns the numbers of the sessions that have entries or inbound identifiers, in ascending order, and their
+// summaries.
+func (s *files) summaries(r pebble.Reader) (sids []uint64, queues []*store.Summary, err error) {
+	c := counter{db: r}
+	defer c.close()
+	var spare []store.Summary
+	err = s.scan(r, []byte{tagSummary}, func(k, v []byte) (bool, error) {
+		sum, err := decodeSummary(k, v)
 		if err != nil {
-			return nil, err
+			return false, err
 		}
-		if n := len(sids); n == 0 || sids[n-1] != at.sid {
-			sids, steps = append(sids, at.sid), 0
+		queue, filled, err := c.complete(recordNumber(k), sum)
+		if filled {
+			if len(spare) == 0 {
+				spare = make([]store.Summary, 256)
+			}
+			spare[0] = queue
+			sids, queues, spare = append(sids, recordNumber(k)), append(queues, &spare[0]), spare[1:]
 		}
-		if steps++; steps < maxSteps {
-			ok = it.Next()
-		} else {
-			ok = it.SeekGE(recordKey{at.sid, kindEnd, 0}.append(nil))
-		}
-	}
-	return sids, it.Error()
+		return true, err
+	})
+	return sids, queues, err
 }

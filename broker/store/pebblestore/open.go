@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -151,7 +150,10 @@ func (s *Store) load() error {
 			return err
 		}
 	}
-	var err error
+	err := s.ensureSummaries()
+	if err != nil {
+		return err
+	}
 	s.plan = newPlan(s.db, s.sessionCache, &s.trimEnds)
 	if err := s.plan.ids.read(s.db); err != nil {
 		return err
@@ -210,7 +212,6 @@ func (s *Store) openDB(exists bool) (db *pebble.DB, err error) {
 	}
 	o.Experimental.SpanPolicyFunc = s.tableEnd
 	o.Experimental.CompactionScheduler = newScheduler(s.failing)
-	o.WALMinSyncInterval = func() time.Duration { return s.pace.next(time.Now()) }
 	o.EnsureDefaults()
 	return pebble.Open(s.dir, o)
 }

@@ -53,6 +53,9 @@ func AppendOps(b []byte, ops []store.Op) []byte {
 		switch op.Kind {
 		case store.PutSession:
 			b = appendSession(b, 0, op.Session)
+		case store.MoveQueue:
+			b = appendString(appendString(b, op.Session.Key.Mountpoint), op.Session.Key.ClientID)
+			b = appendSession(b, 0, op.Session)
 		case store.PutSubscription, store.DeleteSubscription:
 			b = appendString(appendString(b, op.Subscription.ShareName), op.Subscription.Filter)
 			b = appendSubscription(b, op.Subscription)
@@ -100,9 +103,13 @@ func ReadOps(b []byte, to *store.Batch) error {
 		op := store.Op{Kind: store.OpKind(head & opKind), Key: key}
 		op.Entry.Released = head&opReleased != 0
 		switch op.Kind {
-		case store.PutSession:
+		case store.PutSession, store.MoveQueue:
+			of := key
+			if op.Kind == store.MoveQueue {
+				of = mqtt.SessionKey{Mountpoint: strings.Clone(d.string()), ClientID: strings.Clone(d.string())}
+			}
 			op.Session = d.session()
-			op.Session.Key = key
+			op.Session.Key = of
 			if d.uvarint(1<<64-1) != 0 {
 				d.fail(errValue)
 			}

@@ -8,10 +8,10 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// syncPacer decides how long the database waits between two syncs.
+// syncPacer decides how long the committer waits after a group that needs a sync.
 //
 // Some publishers, such as sensors, do not wait for acknowledgements. A pause then combines more messages in
-// one sync, which saves a third of the time per message. Other publishers send the next message after an
+// one group, which share its wake-ups, its write and its sync. Other publishers send the next message after an
 // acknowledgement, and a pause slows them down. So the pacer occasionally measures whether the rate is the
 // same with pauses.
 //
@@ -55,7 +55,7 @@ func (p *syncPacer) note(ops []store.Op) {
 	}
 }
 
-// next returns the pause before the next sync. It is called after each sync.
+// next returns the pause before the next sync. It is called after each group that needs one.
 func (p *syncPacer) next(now time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

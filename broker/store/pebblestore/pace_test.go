@@ -1,8 +1,12 @@
 package pebblestore
 
 import (
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
@@ -54,4 +58,37 @@ func TestPace(t *testing.T) {
 			t.Errorf("%s: the disk pauses for %.2f of the time, want %v to %v", x.name, share, x.least, x.most)
 		}
 	}
+}
+
+// TestPace_Groups: batches that arrive during a pause form one group. None is confirmed before it is taken, and Close
+// commits them.
+func TestPace_Groups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewMem()
+		s := open(t, "store", Options{Sync: true, FS: fs})
+		do(t, s, put(key(0)))
+		var confirmed atomic.Int64
+		sent := 0
+		for ; waiting(s) < 20; sent++ {
+			if sent == 5000 {
+				t.Fatal("the committer takes each batch at once")
+			}
+			<-time.After(200 * time.Microsecond)
+			s.Commit(&store.Batch{Ops: []store.Op{add(key(0), uint64(sent+1), message(1))}, Sync: true}, func(err error) {
+				if err == nil {
+					confirmed.Add(1)
+				}
+			})
+			synctest.Wait()
+		}
+		if got := int(confirmed.Load()); got != sent-20 {
+			t.Errorf("%d of %d batches are confirmed, while 20 wait", got, sent)
+		}
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if n := length(t, open(t, "store", Options{FS: fs}), key(0)); n != sent || int(confirmed.Load()) != sent {
+			t.Errorf("of %d batches, %d are confirmed and %d stored", sent, confirmed.Load(), n)
+		}
+	})
 }

@@ -20,19 +20,25 @@ type plan struct {
 	trimEnds     *trimEnds
 	refs         refCounts
 
-	groups   uint64  // begun so far
-	entries  []entry // touched by the group
-	index    map[recordKey]int32
-	recent   map[recordKey]stored // cache of stored entries
-	retained map[mqtt.SessionKey]*plannedRetained
-	gone     []recordKey // keys to delete
-	deleted  []uint64    // deleted sessions with references to release
-	unsynced bool        // the last write was not synced
-	newest   int64       // latest time in a record, ns since 1970
-	scratch  []byte
-	key      []byte
-	owner    []byte
+	groups    uint64  // begun so far
+	entries   []entry // touched by the group
+	index     map[entryID]int32
+	recent    map[entryID]stored // cache of stored entries
+	retained  map[mqtt.SessionKey]*plannedRetained
+	gone      []recordKey // keys to delete
+	kept      []*entry    // entries to write
+	deleted   []uint64    // deleted sessions with references to release
+	reclaimed []byte      // key at which reclaim continues with the first of them, nil = its start
+	tallies   []*session  // whose summaries the group may change
+	unsynced  bool        // the last write was not synced
+	newest    int64       // latest time in a record, ns since 1970
+	scratch   []byte
+	key       []byte
+	owner     []byte
 }
+
+// entryID identifies an entry: the number of its session, and its number in the queue.
+type entryID struct{ sid, number uint64 }
 
 // entry is the planned state of one message of one session.
 type entry struct {
@@ -63,7 +69,7 @@ type plannedRetained struct {
 }
 
 func newPlan(db *pebble.DB, known *sessionCache, ends *trimEnds) *plan {
-	return &plan{db: db, sessionCache: known, trimEnds: ends, refs: refCounts{cache: map[uint64]*refCount{}}, recent: map[recordKey]stored{}}
+	return &plan{db: db, sessionCache: known, trimEnds: ends, refs: refCounts{cache: map[uint64]*refCount{}}, recent: map[entryID]stored{}}
 }
 
 // renewEvery is the number of groups after which the maps are reallocated. A map never shrinks, so clearing
@@ -74,7 +80,7 @@ const renewEvery = 64
 func (p *plan) begin() error {
 	p.b = p.db.NewBatch()
 	if p.groups%renewEvery == 0 {
-		p.index, p.retained = map[recordKey]int32{}, map[mqtt.SessionKey]*plannedRetained{}
+		p.index, p.retained = map[entryID]int32{}, map[mqtt.SessionKey]*plannedRetained{}
 		p.refs.seen = map[*mqtt.Message]uint64{}
 	}
 	p.groups++
@@ -124,6 +130,8 @@ func (p *plan) op(op *store.Op) error {
 	switch op.Kind {
 	case store.DeleteSession:
 		return p.deleteSession(op.Key, s)
+	case store.MoveQueue:
+		return p.moveQueue(op.Key, s, op.Session)
 	case store.PutSubscription, store.DeleteSubscription:
 		return p.subscription(s, op)
 	case store.Append:
@@ -135,6 +143,7 @@ func (p *plan) op(op *store.Op) error {
 	case store.Trim:
 		return p.trim(s, op.Entry.Number)
 	case store.PutInbound:
+		p.changes(s).identified = true
 		p.key = recordKey{s.sid, kindInbound, uint64(op.PacketID)}.append(p.key[:0])
 		return p.b.Set(p.key, nil, nil)
 	case store.DropInbound:
@@ -154,7 +163,7 @@ func (p *plan) append(s *session, e *store.Entry) error {
 		return nil
 	}
 	if x == nil {
-		p.index[recordKey{sid: s.sid, number: e.Number}] = int32(len(p.entries))
+		p.index[entryID{s.sid, e.Number}] = int32(len(p.entries))
 		p.entries = append(p.entries, entry{disk: kindEnd})
 		x = &p.entries[len(p.entries)-1]
 	}
@@ -176,14 +185,14 @@ func (p *plan) find(s *session, number uint64) (*entry, error) {
 	if number > s.last { // nothing with such a number was ever appended
 		return nil, nil
 	}
-	if i, ok := p.index[recordKey{sid: s.sid, number: number}]; ok {
+	if i, ok := p.index[entryID{s.sid, number}]; ok {
 		return &p.entries[i], nil
 	}
-	if number <= s.trimmed {
+	if number <= s.trimmed || s.wasSkipped(number) {
 		return nil, nil
 	}
 	x := entry{session: s, at: recordKey{s.sid, kindInline, number}}
-	r, found := p.recent[recordKey{sid: s.sid, number: number}]
+	r, found := p.recent[entryID{s.sid, number}]
 	var err error
 	if found {
 		if x.mid, x.tracked = r.mid, r.tracked; x.mid != 0 {
@@ -205,7 +214,7 @@ func (p *plan) find(s *session, number uint64) (*entry, error) {
 // touch adds an entry of the database to the group.
 func (p *plan) touch(x entry) *entry {
 	x.disk = x.at.kind
-	p.index[recordKey{sid: x.at.sid, number: x.at.number}] = int32(len(p.entries))
+	p.index[entryID{x.at.sid, x.at.number}] = int32(len(p.entries))
 	p.entries = append(p.entries, x)
 	return &p.entries[len(p.entries)-1]
 }
@@ -264,7 +273,7 @@ func (p *plan) assign(s *session, op *store.Op) error {
 // complete removes an entry from its queue. If the entry cannot refer to a shared message, it is not
 // read first: deleting a missing key is harmless.
 func (p *plan) complete(s *session, number uint64) error {
-	at := recordKey{sid: s.sid, number: number}
+	at := entryID{s.sid, number}
 	if _, planned := p.index[at]; !planned && (!s.shares || number > s.plainAfter) && number <= s.last {
 		r, found := p.recent[at]
 		tracked := r.tracked || !found && number <= s.plainAfter

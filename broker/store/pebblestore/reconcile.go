@@ -250,6 +250,9 @@ func describeSession(name mqtt.SessionKey) string {
 	if store.IsSpool(name) {
 		return fmt.Sprintf("the spool %q", name.ClientID[len(store.SpoolPrefix):])
 	}
+	if store.IsBacklog(name) {
+		return fmt.Sprintf("the backlog %q of a migrated session", name.ClientID[len(store.BacklogPrefix):])
+	}
 	if name.Mountpoint == store.InternalMountpoint {
 		return fmt.Sprintf("the handoff queue %q", name.ClientID)
 	}

@@ -19,7 +19,7 @@ func noPause(int64) {}
 func flushedReplica(t *testing.T, fs vfs.FS) *Store {
 	t.Helper()
 	s, _ := populated(t, Options{FS: fs, Replica: true}, 1)
-	if err := s.db.Flush(); err != nil {
+	if err := errors.Join(s.db.Flush(), s.Compact(t.Context())); err != nil { // so that no compaction writes the newest table
 		t.Fatal(err)
 	}
 	do(t, s, put(key(1)), add(key(1), 1, message(1)))

@@ -26,6 +26,32 @@ type session struct {
 	// Entries up to trimmed are deleted, or will be by the current group. Only plan.entries may have newer ones with
 	// such numbers.
 	trimmed uint64
+	// skipped has the bit n % skipWindow set if n is one of the skipWindow numbers up to last, and was not appended.
+	// Concurrent publishers commit their messages out of order, and this saves a read for each. nil = none is known.
+	skipped *[skipWindow / 64]uint64
+	tally   tally
+}
+
+// skipWindow is the number of bits in session.skipped.
+const skipWindow = 2048
+
+// wasSkipped reports whether number, which is at most s.last, is known not to have been appended.
+func (s *session) wasSkipped(number uint64) bool {
+	return s.skipped != nil && s.last-number < skipWindow && s.skipped[number%skipWindow/64]>>(number%64)&1 != 0
+}
+
+// advance records that number was appended.
+func (s *session) advance(number uint64) {
+	if number > s.last+1 && s.last > 0 && s.skipped == nil { // the first number of a session is arbitrary
+		s.skipped = new([skipWindow / 64]uint64)
+	}
+	if s.skipped != nil && (number > s.last || s.last-number < skipWindow) {
+		for n := max(s.last, number-min(number, skipWindow)) + 1; n < number; n++ {
+			s.skipped[n%skipWindow/64] |= 1 << (n % 64)
+		}
+		s.skipped[number%skipWindow/64] &^= 1 << (number % 64)
+	}
+	s.last = max(s.last, number)
 }
 
 // sessionCache caches the sessions in use. The committer owns the map byKey. Readers share hints.
@@ -84,7 +110,7 @@ func (k *sessionCache) appended(s *session, number uint64) {
 		delete(k.hints, s.sid)
 		k.mu.Unlock()
 	}
-	s.last = max(s.last, number)
+	s.advance(number)
 }
 
 // visible records the numbers of new entries when readers can see them.
@@ -141,6 +167,9 @@ func (p *plan) session(key mqtt.SessionKey) (*session, error) {
 	if err := p.readSession(s); err != nil {
 		return nil, err
 	}
+	if err := p.readTally(s, key.Mountpoint == store.InternalMountpoint); err != nil {
+		return nil, err
+	}
 	s.plainAfter = s.last
 	p.sessionCache.remember(key, s)
 	return s, nil
@@ -195,13 +224,45 @@ func (p *plan) putSession(key mqtt.SessionKey, r *store.Session) error {
 		return err
 	}
 	if s == nil {
-		s = &session{sid: p.ids.session()}
+		s = &session{sid: p.ids.session(), tally: tally{off: key.Mountpoint == store.InternalMountpoint}}
 		p.sessionCache.remember(key, s)
+	}
+	if !r.Offline.IsZero() {
+		p.changes(s).left = true
 	}
 	p.stamp(r.Offline)
 	p.key = appendName(p.key[:0], tagSession, key)
 	p.scratch = appendSession(p.scratch[:0], s.sid, r)
 	return p.b.Set(p.key, p.scratch, nil)
+}
+
+// moveQueue gives the number of a session, and with it all entries, to the record r.
+func (p *plan) moveQueue(key mqtt.SessionKey, s *session, r *store.Session) error {
+	old, err := p.session(r.Key)
+	if err == nil && old != nil {
+		err = p.deleteSession(r.Key, old)
+	}
+	if err == nil {
+		err = p.deleteRecord(key, s)
+	}
+	if err == nil && r.Key.Mountpoint == store.InternalMountpoint {
+		err = p.deleteSummary(s)
+	}
+	if err != nil {
+		return err
+	}
+	p.sessionCache.byKey[r.Key], s.subscribed = s, false
+	return p.putSession(r.Key, r)
+}
+
+// deleteRecord deletes the record and the subscriptions of a session.
+func (p *plan) deleteRecord(key mqtt.SessionKey, s *session) error {
+	p.sessionCache.byKey[key] = nil
+	p.key = appendName(p.key[:0], tagSession, key)
+	if err := p.b.Delete(p.key, nil); err != nil || !s.subscribed {
+		return err
+	}
+	return p.deleteSubscriptions(p.key)
 }
 
 // deleteSession deletes a session with its entries and subscriptions. reclaim releases its
@@ -219,15 +280,12 @@ func (p *plan) deleteSession(key mqtt.SessionKey, s *session) error {
 		}
 	}
 	p.sessionCache.forget(key, s)
-	p.sessionCache.byKey[key] = nil
-	p.key = appendName(p.key[:0], tagSession, key)
-	if err := p.b.Delete(p.key, nil); err != nil {
+	p.trimEnds.forget(s.sid)
+	if err := p.deleteRecord(key, s); err != nil {
 		return err
 	}
-	if s.subscribed {
-		if err := p.deleteSubscriptions(p.key); err != nil {
-			return err
-		}
+	if err := p.deleteSummary(s); err != nil {
+		return err
 	}
 	if s.shares {
 		p.deleted = append(p.deleted, s.sid)
@@ -250,7 +308,10 @@ func (p *plan) reclaim() error {
 		return nil
 	}
 	sid := p.deleted[0]
-	first := recordKey{sid, kindShared, 0}.append(nil)
+	first := p.reclaimed // ranges with the same start would split into n² fragments, see trim
+	if p.reclaimed = nil; first == nil {
+		first = recordKey{sid, kindShared, 0}.append(nil)
+	}
 	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: first, UpperBound: recordKey{sid, kindEnd, 0}.append(nil)})
 	if err != nil {
 		return err
@@ -281,6 +342,7 @@ func (p *plan) reclaim() error {
 		}
 	}
 	if ok {
+		p.reclaimed = append(last, 0)
 		return nil
 	}
 	p.deleted = p.deleted[1:]
@@ -289,7 +351,7 @@ func (p *plan) reclaim() error {
 
 // readDeleted returns the deleted sessions that still have references to shared messages.
 func readDeleted(db *pebble.DB) (sids []uint64, err error) {
-	it, err := db.NewIter(&pebble.IterOptions{LowerBound: []byte{tagDeleted}, UpperBound: []byte{tagDeleted + 1}})
+	it, err := db.NewIter(&pebble.IterOptions{LowerBound: appendID(nil, tagDeleted, 1), UpperBound: []byte{tagDeleted + 1}})
 	if err != nil {
 		return nil, err
 	}

@@ -13,8 +13,8 @@ import (
 // keep the deleted entries on the disk.
 const flushAfterTrim = time.Minute
 
-// trimEnds has the end of the last range deletion of each session that was trimmed. Only spools are, so they are few.
-// Safe for concurrent use. The zero value is ready.
+// trimEnds has the end of the last range deletion of each session that was trimmed. Only spools and backlogs in transit
+// are, so they are few. Safe for concurrent use. The zero value is ready.
 type trimEnds struct {
 	mu    sync.Mutex // no other lock is taken with it
 	bySID map[uint64][]byte
@@ -27,6 +27,12 @@ func (t *trimEnds) set(sid uint64, end []byte) {
 		t.bySID = map[uint64][]byte{}
 	}
 	t.bySID[sid] = end
+}
+
+func (t *trimEnds) forget(sid uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.bySID, sid)
 }
 
 // after returns the first end above the key of an entry. It returns nil if there is none, and for other keys.
@@ -70,13 +76,13 @@ func (p *plan) trim(s *session, through uint64) error {
 	}
 	if s.cached {
 		s.cached = false
-		maps.DeleteFunc(p.recent, func(at recordKey, _ stored) bool {
+		maps.DeleteFunc(p.recent, func(at entryID, _ stored) bool {
 			s.cached = s.cached || at.sid == s.sid && at.number > through
 			return at.sid == s.sid && at.number <= through
 		})
 	}
 	from, to := bounds(kindInline)
-	s.trimmed = through
+	s.trimmed, p.changes(s).trimmed = through, true
 	p.trimEnds.set(s.sid, to)
 	return p.b.DeleteRange(from, to, nil)
 }

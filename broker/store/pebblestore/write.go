@@ -13,7 +13,7 @@ func (p *plan) remember() {
 	}
 	for i := range p.entries {
 		x := &p.entries[i]
-		at := recordKey{sid: x.at.sid, number: x.at.number}
+		at := entryID{x.at.sid, x.at.number}
 		if !x.gone && (x.mid != 0 || x.tracked) {
 			x.session.plainAfter = math.MaxUint64
 		}
@@ -32,6 +32,9 @@ func (p *plan) remember() {
 
 // end writes the joint effect of the group's batches into its pebble.Batch.
 func (p *plan) end() error {
+	if err := p.summarize(); err != nil {
+		return err
+	}
 	p.gone = p.gone[:0]
 	for i := range p.entries {
 		p.collect(&p.entries[i])
@@ -39,12 +42,8 @@ func (p *plan) end() error {
 	if err := p.deletions(); err != nil {
 		return err
 	}
-	for i := range p.entries {
-		if x := &p.entries[i]; !x.gone {
-			if err := p.write(x); err != nil {
-				return err
-			}
-		}
+	if err := p.writeEntries(); err != nil {
+		return err
 	}
 	for name, k := range p.retained {
 		p.key = appendName(p.key[:0], tagRetained, name)
@@ -104,6 +103,25 @@ func (p *plan) deletions() error {
 			}
 		}
 		i += n
+	}
+	return nil
+}
+
+// writeEntries writes the entries that remain, in the order of their keys. Pebble then finds the place of each next to
+// that of the one before.
+func (p *plan) writeEntries() error {
+	p.kept = p.kept[:0]
+	for i := range p.entries {
+		if x := &p.entries[i]; !x.gone {
+			p.kept = append(p.kept, x)
+		}
+	}
+	defer clear(p.kept)
+	slices.SortFunc(p.kept, func(a, b *entry) int { return a.at.compare(b.at) })
+	for _, x := range p.kept {
+		if err := p.write(x); err != nil {
+			return err
+		}
 	}
 	return nil
 }

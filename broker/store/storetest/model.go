@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -44,6 +45,13 @@ func (t *modelStore) apply(op store.Op) {
 		s.record = &r
 	case store.DeleteSession:
 		delete(t.sessions, op.Key)
+	case store.MoveQueue:
+		if s != nil {
+			r := *op.Session
+			delete(t.sessions, op.Key)
+			t.sessions[r.Key], s.record = s, &r
+			clear(s.subs)
+		}
 	default:
 		if s != nil {
 			s.apply(op)
@@ -109,6 +117,8 @@ func Show(s store.Store) (all []string, err error) {
 		one, err := s.Session(r.Key)
 		if err != nil || one == nil || showSession(one) != showSession(r) {
 			all = append(all, fmt.Sprintf("%v: Session returns something else, %v", r.Key, err))
+		} else {
+			all = append(all, checkSummary(one, func(f func(store.Entry) bool) ([]uint16, error) { return s.Queue(r.Key, 0, f) })...)
 		}
 		return true
 	})
@@ -135,7 +145,7 @@ func showLoaded(s store.Store) (all []string, err error) {
 	err = s.Load(func(r *store.Session, queue store.QueueReader) bool {
 		n++
 		lines, err := showAll(r, queue)
-		all, errs = append(all, lines...), errors.Join(errs, err)
+		all, errs = append(append(all, lines...), checkSummary(r, queue)...), errors.Join(errs, err)
 		return true
 	})
 	if count, err := s.Count(); err != nil || count != n {
@@ -143,6 +153,23 @@ func showLoaded(s store.Store) (all []string, err error) {
 	}
 	slices.Sort(all)
 	return all, errors.Join(err, errs)
+}
+
+// checkSummary returns a line if Session.Queue does not describe the queue.
+func checkSummary(r *store.Session, queue store.QueueReader) []string {
+	exact, err := store.Summarize(queue)
+	if err != nil || r.Key.Mountpoint == store.InternalMountpoint { // showAll reports the error
+		return nil
+	}
+	got, want := *cmp.Or(r.Queue, &store.Summary{}), *cmp.Or(exact, &store.Summary{})
+	got.Inbound, want.Inbound = slices.Sorted(slices.Values(got.Inbound)), slices.Sorted(slices.Values(want.Inbound))
+	if want.Messages > 0 {
+		got.Last = min(got.Last, want.Last)
+	}
+	if fmt.Sprint(got) != fmt.Sprint(want) || (r.Queue == nil) != (exact == nil) {
+		return []string{fmt.Sprintf("%v: the summary is %+v, want %+v", r.Key, got, want)}
+	}
+	return nil
 }
 
 // showAll returns a session and its queue as text.
@@ -234,6 +261,11 @@ func (g *Random) ops() (ops []store.Op) {
 		g.next[k] = 0
 		if g.r.IntN(2) == 0 {
 			ops = append(ops, put(k))
+		}
+	case p < 17:
+		if to := g.key(); to != k {
+			ops = append(ops, store.Op{Kind: store.MoveQueue, Key: k, Session: put(to).Session})
+			g.next[to] = max(g.next[to], g.next[k])
 		}
 	case p < 40: // for several sessions
 		m := g.message()

@@ -50,6 +50,7 @@ type Members struct {
 	gone     map[membership.Node]time.Time // since when
 	leased   time.Time                     // when this node's lease last began
 	parting  bool                          // a peer is no member
+	opening  []*peer.Peer                  // whose links may not have sent Open yet
 	leaving  bool                          // this node leaves
 }
 
@@ -63,11 +64,7 @@ func New(links *peer.Links) (*Members, error) {
 		m.presence(p.ID)
 		m.reach()
 	}
-	m.table.Watch(func([]gossip.Change) {
-		for _, p := range m.Peers() {
-			p.Gossip()
-		}
-	})
+	m.table.Watch(func([]gossip.Change) { m.wakeLinks() })
 	self := &link.Local{Trust: n.Trust, Hello: func() link.Hello {
 		return link.Hello{Cluster: n.Config.Name, Node: n.Self, Name: n.Name, Build: n.Version, Incarnation: n.Incarnation,
 			Machine: n.Machine, Revision: n.Directory.View().Revision, Clock: time.Now()}
@@ -75,6 +72,16 @@ func New(links *peer.Links) (*Members, error) {
 	var err error
 	m.mesh, err = link.New(link.Config{Local: self, Handler: m, Dial: n.Dial, Log: n.Log, Port: n.Replication.Port})
 	return m, err
+}
+
+// wakeLinks wakes the links that have gossip to send, or wait to send Open. It runs for each frame of gossip from any
+// node, so it must not visit the other links.
+func (m *Members) wakeLinks() {
+	m.table.Notify(func(n membership.Node) { m.Peer(n).Wake() })
+	m.opening = slices.DeleteFunc(m.opening, func(p *peer.Peer) bool { return !p.Opening() })
+	for _, p := range m.opening {
+		p.Wake()
+	}
 }
 
 // Load adds the members, and former members of which the store still has records. It takes the lock.
@@ -288,6 +295,9 @@ func (m *Members) Up(l *link.Link) link.User {
 		return ignored{}
 	}
 	user := p.Attach(l)
+	if !slices.Contains(m.opening, p) {
+		m.opening = append(m.opening, p)
+	}
 	m.clearOldIncarnations(n, l.Peer.Incarnation)
 	m.table.Connected(n)
 	m.Events.Link(n, true)

@@ -53,7 +53,8 @@ func (m *Members) Speak(version uint16) bool {
 
 // LinkSpeaks reports whether there is a link to a node that uses at least a version of the protocol. It needs no lock.
 func (m *Members) LinkSpeaks(n membership.Node, version uint16) bool {
-	return slices.ContainsFunc(m.mesh.States(), func(s link.State) bool { return s.Node == n && s.Up && s.Version >= version })
+	s := m.mesh.State(n)
+	return s.Up && s.Version >= version
 }
 
 // MachinesSpeak is Speak for the machines of the other members, which keep replicas of this node's store. The link to a

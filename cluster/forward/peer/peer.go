@@ -176,14 +176,18 @@ func (p *Peer) wake() {
 	}
 }
 
-// Gossip wakes the link if it has gossip to send, or Open. Called with the table's lock held.
-func (p *Peer) Gossip() {
-	p.mu.Lock()
-	opens := p.conn != nil && !p.conn.openBy.IsZero()
-	p.mu.Unlock()
-	if opens || p.links.Table.Pending(p.ID) {
+// Wake has the link send what is due. A nil peer has no link.
+func (p *Peer) Wake() {
+	if p != nil {
 		p.wake()
 	}
+}
+
+// Opening reports whether there is a link on which this node has not sent Open yet.
+func (p *Peer) Opening() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.conn != nil && !p.conn.openBy.IsZero()
 }
 
 // Send queues a frame behind the gossip for the peer, and reports whether there is a link. A nil peer has none.

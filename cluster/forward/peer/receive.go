@@ -172,11 +172,19 @@ func (r *reader) burst(body []byte) error {
 	if err != nil {
 		return err
 	}
-	run := packet.FindBurst(packets, v, x.m.Topic, mqtt.AtMostOnce)
-	if run.Count == 0 || len(run.Packets) < len(packets) || x.share != nil {
+	dec := packet.Decoder{Version: v}
+	decoded, size, _ := dec.Decode(packets)
+	first, ok := decoded.(*packet.Publish)
+	if !ok || first.Topic != x.m.Topic {
 		return format.ErrMalformed
 	}
-	run.Template, run.ID, x.m.Origin = x.m, x.m.ID, r.p.origin
+	var run packet.Burst
+	run.Begin(x.m, first, packets[:size], v)
+	run.Extend(packets, len(packets), func(uint16, int) bool { return true })
+	if !isPlain(&run) || len(run.Packets) < len(packets) || x.share != nil {
+		return format.ErrMalformed
+	}
+	run.ID, x.m.Origin = x.m.ID, r.p.origin
 	r.topic, r.lastID = x.m.Topic, r.lastID+uint64(run.Count-1)
 	r.bytes += int64(run.Count*x.m.Size() + run.PayloadSize())
 	r.batch.NoAck = true

@@ -58,7 +58,7 @@ const maxPooled = 256 << 10
 // Deliver implements router.Subscriber. It takes all messages of the burst.
 func (p *Peer) Deliver(now time.Time, run *packet.Burst, d mqtt.Delivery, _ mqtt.Readiness,
 	b *store.Batch) (n int, flush bool) {
-	if run.Count > 1 && run.QoS == mqtt.AtMostOnce && d.QoS == mqtt.AtMostOnce && d.Share == nil {
+	if run.Count > 1 && isPlain(run) && d.QoS == mqtt.AtMostOnce && d.Share == nil {
 		return run.Count, p.deliverBurst(run, d)
 	}
 	all := make([]outgoing, run.Count)
@@ -78,10 +78,15 @@ func (p *Peer) Deliver(now time.Time, run *packet.Burst, d mqtt.Delivery, _ mqtt
 	return run.Count, flush
 }
 
+// isPlain reports whether a link can carry the packets of a burst: they have QoS 0, and neither flags nor properties.
+func isPlain(run *packet.Burst) bool {
+	return run.Verbatim && len(run.Template.Properties) == 0 && run.Template.Expires.IsZero()
+}
+
 func (p *Peer) deliverBurst(run *packet.Burst, d mqtt.Delivery) (flush bool) {
 	kept := &keptBurst{Burst: *run, template: *run.Template, buffer: buffers.Get().(*[]byte)}
 	*kept.buffer = append((*kept.buffer)[:0], run.Packets...)
-	kept.template.Topic = strings.Clone(kept.template.Topic)
+	kept.template.Topic, kept.template.Payload = strings.Clone(kept.template.Topic), nil
 	kept.Packets, kept.Template = *kept.buffer, &kept.template
 	x := &outgoing{m: kept.Template, burst: kept, d: d}
 	size := run.Count*x.m.Size() + run.PayloadSize()

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/forward/members"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
@@ -156,7 +157,7 @@ func (l *Lease) Run() {
 			return
 		}
 		l.renew()
-		next := l.term / 4
+		next := beat.Until(l.term / 4)
 		if expiry := l.expiry.Load(); expiry != nil {
 			next = min(next, max(retryInterval, time.Until(*expiry)/2))
 		}
@@ -214,7 +215,7 @@ func (l *Lease) renew() {
 		l.node.Go(func() {
 			ctx, cancel := context.WithDeadline(l.node.Context, expiry)
 			defer cancel()
-			if at, err := l.call(ctx, n, request{op: opGrant, term: l.term}); err == nil && l.reach(ctx, n, at) == nil {
+			if at, err := l.call(ctx, n, request{op: opGrant, term: l.term, have: l.fingerprint()}); err == nil && l.reach(ctx, n, at) == nil {
 				l.receive(n, expiry)
 			}
 		})

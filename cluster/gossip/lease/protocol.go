@@ -27,16 +27,17 @@ type message struct {
 	TermMillis int64       `cbor:"2,keyasint,omitempty"`
 	Revision   int64       `cbor:"3,keyasint,omitempty"`
 	Marks      table.Marks `cbor:"4,keyasint,omitempty"`
+	Have       uint64      `cbor:"5,keyasint,omitempty"`
 }
 
 func (q request) marshal() []byte {
-	return wire.Marshal(message{q.op, q.term.Milliseconds(), q.at.revision, q.at.marks})
+	return wire.Marshal(message{q.op, q.term.Milliseconds(), q.at.revision, q.at.marks, q.have})
 }
 
 func parseRequest(b []byte) (request, error) {
 	var m message
 	err := wire.Unmarshal(b, &m)
-	return request{m.Op, time.Duration(m.TermMillis) * time.Millisecond, position{m.Revision, m.Marks}}, err
+	return request{m.Op, time.Duration(m.TermMillis) * time.Millisecond, position{m.Revision, m.Marks}, m.Have}, err
 }
 
 // Operations. Values are part of the protocol.
@@ -47,11 +48,13 @@ const (
 	opRevoke                  // opConfirm, then revoke the grants that were made before
 )
 
-// request is the body of a call.Ping. The answer is the position of the node.
+// request is the body of a call.Ping. The answer is the position of the node. Every node asks every other one, so the
+// answer omits the marks, one for each member, unless the caller needs them.
 type request struct {
 	op   byte
 	term time.Duration
 	at   position
+	have uint64 // the caller's table.Table.Fingerprint; 0 = unknown
 }
 
 var errNotLeader = errors.New("a quorum of its replicas does not follow it")
@@ -87,7 +90,7 @@ func (l *Lease) serve(ctx context.Context, from membership.Node, body []byte, w 
 		err = format.ErrMalformed
 	}
 	if err == nil {
-		_, err = w.Write(request{at: l.position()}.marshal())
+		_, err = w.Write(request{at: l.answer(q)}.marshal())
 	}
 	return err
 }
@@ -122,10 +125,32 @@ func (l *Lease) confirm(ctx context.Context, from membership.Node, at position) 
 	}
 }
 
+// answer returns this node's position for a request. It has no marks if the caller has just sent its own, or had exactly
+// this node's when it asked.
+func (l *Lease) answer(q request) position {
+	l.table.Lock()
+	defer l.table.Unlock()
+	if q.op == opConfirm || q.op == opRevoke || q.have != 0 && q.have == l.table.Fingerprint() {
+		return position{revision: l.members.View().Revision}
+	}
+	return l.positionLocked()
+}
+
+// fingerprint returns the value of request.have.
+func (l *Lease) fingerprint() uint64 {
+	l.table.Lock()
+	defer l.table.Unlock()
+	return l.table.Fingerprint()
+}
+
 // position returns this node's position in the logs of all members.
 func (l *Lease) position() position {
 	l.table.Lock()
 	defer l.table.Unlock()
+	return l.positionLocked()
+}
+
+func (l *Lease) positionLocked() position {
 	v := l.members.View()
 	at := position{revision: v.Revision, marks: table.Marks{}}
 	for _, m := range v.Members {

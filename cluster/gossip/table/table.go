@@ -169,6 +169,9 @@ func (t *Table) Stamp(epoch uint64) gossip.Stamp {
 // Logs returns the marks of all logs.
 func (t *Table) Logs() map[gossip.Log]gossip.Marks { return t.disk.Logs() }
 
+// Fingerprint returns a hash of how much of each durable log this node has.
+func (t *Table) Fingerprint() uint64 { return t.disk.Fingerprint() }
+
 // Each calls f with the present records of a kind in a log, behind a number, until f returns false. f changes nothing.
 func (t *Table) Each(l gossip.Log, k gossip.Kind, after gossip.Seq, f func(gossip.Record) bool) {
 	t.disk.After(l, after, func(r gossip.Record) bool { return r.Kind != k || r.Op != gossip.Put || f(r) })
@@ -207,7 +210,7 @@ func (t *Table) commit() {
 		b.Sync, t.waiting = len(t.waiting) > 0, nil
 		b.Indivisible = true // a restart would take an omitted record for a change of this node
 		b.Submit(t.node.Store, t.node.Committed)
-		b.Reset()
+		t.resetBatch()
 	case t.closed:
 		for _, done := range t.waiting {
 			done(errNotStarted)
@@ -216,10 +219,19 @@ func (t *Table) commit() {
 	}
 }
 
+// maxSpareOps is the largest capacity that the empty batch keeps. The first commit can have a change for each session.
+const maxSpareOps = 1 << 13
+
+func (t *Table) resetBatch() {
+	if t.disk.b.Reset(); cap(t.disk.b.Ops) > maxSpareOps {
+		t.disk.b.Ops = nil
+	}
+}
+
 // CommitWith submits b in one commit with the changed records.
 func (t *Table) CommitWith(b *store.Batch) {
 	b.Ops, b.Indivisible = slices.Concat(t.disk.b.Ops, b.Ops), true
-	t.disk.b.Reset()
+	t.resetBatch()
 	b.Submit(t.node.Store, t.node.Committed)
 }
 

@@ -51,6 +51,15 @@ func (m *Machine) Cancel(client string) []Effect {
 	return m.done(s)
 }
 
+// Redirect says that owner has the session by now. It has an effect only while the node that is asked has no link.
+func (m *Machine) Redirect(client string, owner Node) []Effect {
+	s := m.get(client)
+	if a := s.Arrival; a != nil && s.stage == asking && !m.linked[a.From] && owner != m.self && m.linked[owner] {
+		m.ask(s, owner, a.From)
+	}
+	return m.done(s)
+}
+
 // ask begins a migration, or restarts it.
 func (m *Machine) ask(s *session, owner, asked Node) {
 	m.drop(s)

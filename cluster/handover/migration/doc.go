@@ -13,7 +13,7 @@
 //	            <-- Line, and Mark by way of A -- each member
 //	            <----------------------------------- Marked -- for each Mark
 //	copying     -- Fetch ---------------------------------->
-//	            <------------------------------------ Queue -- B commits all of it
+//	            <------------------------------------ Queue -- B commits it, see Backlogs
 //	prepared    -- Release --------------------------------> one entry: session deleted, Next = B    <- the decision
 //	owned       <--------------------------------- Released -- passes on what still arrives
 //	            -- Announce --> each member
@@ -42,6 +42,21 @@
 // back, the paths stay as they are. Another node that asks for the session waits for it, but no longer than a second. A
 // may then be an earlier owner twice. Delivery.By tells the two apart: it names the migration by which the session
 // left.
+//
+// # Backlogs
+//
+// Of a long queue, the Queue has only the head, and the tail that has come since the Ask. With its decision A keeps the
+// middle and becomes its holder. The session has a Backlog, which names the holders and reserves a place in the queue for
+// their messages. The owner fetches them page by page after Admit. The caller keeps these rules:
+//
+//   - A page is committed together with Backlog.Advance. The holder deletes it when the next one is requested, or after
+//     Fetched. So each message is in exactly one place that counts, whichever node restarts.
+//   - The client gets no message behind the first segment that is due.
+//   - The Backlog does not change while State.Wanted is set. The next owner gets it with the Queue, see Backlog.Split,
+//     and fetches from the same holders, which may include itself.
+//   - The commit that ends the session sends Fetched to each holder.
+//   - A holder without replicas may be down for long. Backlog.Postpone lets newer messages pass, and Backlog.Resume gives
+//     its messages a new place.
 //
 // # What the caller has to do
 //

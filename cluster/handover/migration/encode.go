@@ -59,7 +59,7 @@ func ParseMessage(b []byte) (*Message, error) {
 	} else if err := wire.Unmarshal(b, x); err != nil {
 		return nil, err
 	}
-	if x.Type == 0 || x.Type > Forget || x.Paths == nil {
+	if x.Type == 0 || x.Type > Fetched || x.Paths == nil {
 		return nil, errFormat
 	}
 	for _, p := range x.Paths {

@@ -44,7 +44,7 @@ func TestEncode(t *testing.T) {
 			t.Errorf("the first %d bytes are read as %+v", n, got)
 		}
 	}
-	for _, bad := range []Message{{}, {Type: Forget + 1}, {Type: Ready, Paths: Paths{3: {}}}} {
+	for _, bad := range []Message{{}, {Type: Fetched + 1}, {Type: Ready, Paths: Paths{3: {}}}} {
 		if _, err := ParseMessage(bad.Marshal()); err == nil {
 			t.Errorf("%+v is accepted", bad)
 		}

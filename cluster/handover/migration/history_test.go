@@ -72,8 +72,10 @@ func TestHistories(t *testing.T) {
 			}
 		}
 		for nodes := int8(3); nodes <= 4; nodes++ {
-			if w := play(budget{nodes, 9, 9, 9, 9, 9, 9, 9, 9, 9}, history); w.wrong != "" {
-				t.Errorf("%s, %d nodes: %s\n%s", f, nodes, w.wrong, w.trace)
+			for _, split := range []int8{0, 9} {
+				if w := play(budget{nodes, 9, 9, 9, 9, 9, 9, 9, 9, 9, split}, history); w.wrong != "" {
+					t.Errorf("%s, %d nodes: %s\n%s", f, nodes, w.wrong, w.trace)
+				}
 			}
 		}
 	}

@@ -13,6 +13,9 @@ func (w *world) append(b []byte) []byte {
 		}
 		b = append(b, w.promised[i][:w.published[i]+1]...)
 		b = appendMessages(appendMessages(appendMessages(b, n.kept), n.queue), n.prepared)
+		if w.splits {
+			b = n.appendBacklog(b)
+		}
 		b = append(b, byte(len(n.timers)))
 		for _, id := range n.timers {
 			b = append(b, byte(id>>8), byte(id))
@@ -37,8 +40,10 @@ func (w *world) append(b []byte) []byte {
 				if x := x.control; x != nil {
 					b = append(b, byte(x.Type), byte(x.ID>>8), byte(x.ID), byte(x.Node), byte(x.Member), byte(x.Number), flag8(x.Owner))
 					b = appendList(appendFormer(appendPaths(b, x.Paths), x.Former), x.Returns)
-					if body, ok := x.Body.([]message); ok {
-						b = appendMessages(b, body)
+					if body, ok := x.Body.(copied); ok {
+						if b = appendMessages(b, body.queue); w.splits {
+							b = body.backlog.appendKey(b)
+						}
 					}
 					if x, ok := x.Body.(wants); ok {
 						b = append(b, x.topics, x.generation)
@@ -52,7 +57,7 @@ func (w *world) append(b []byte) []byte {
 	}
 	b = appendMessages(b, w.got)
 	e, l := w.excused, w.left
-	return append(b, flag8(e[1], e[2], e[3], e[4]), byte(l.publish), byte(l.connect), byte(l.kill), byte(l.cut), byte(l.early), byte(l.subscribe), byte(l.clean), byte(l.expire), byte(l.leave))
+	return append(b, flag8(e[1], e[2], e[3], e[4]), byte(l.publish), byte(l.connect), byte(l.kill), byte(l.cut), byte(l.early), byte(l.subscribe), byte(l.clean), byte(l.expire), byte(l.leave), byte(l.split))
 }
 
 func flag8(flags ...bool) (b byte) {

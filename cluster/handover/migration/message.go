@@ -32,6 +32,8 @@ type Message struct {
 	Paths   Paths    `cbor:"8,keyasint,omitempty"`
 	Former  []Former `cbor:"9,keyasint,omitempty"`
 	Returns []uint64 `cbor:"10,keyasint,omitempty"`
+	// Ended says in a Fetched that the session has ended.
+	Ended bool `cbor:"12,keyasint,omitempty"`
 	// Body is opaque to the state machine. Between nodes it is a Payload.
 	Body any `cbor:"-"`
 }
@@ -75,11 +77,15 @@ const (
 	Retry                      // old owner to new: the session stays, ask again
 	Subscribed                 // owner to earlier owner: the session has these subscriptions now
 	Forget                     // owner to earlier owner: no more messages come by way of you
+	// Fetched tells an earlier owner that the owner needs no further page of the backlog that migration ID has left
+	// there. It forwards the entries above Number, with Ended only those for share groups, and deletes the backlog. The
+	// caller handles it.
+	Fetched
 )
 
 func (t Type) String() string {
 	return [...]string{"none", "ask", "moved", "ready", "announce", "marked", "fetch", "queue", "release", "refused",
-		"cancel", "line", "mark", "released", "retry", "subscribed", "forget"}[t]
+		"cancel", "line", "mark", "released", "retry", "subscribed", "forget", "fetched"}[t]
 }
 
 // Logged reports whether a message must go through the handoff queue, in order with the messages of clients. It is

@@ -49,7 +49,16 @@ func (w *world) events() (out []event) {
 		}
 	}
 	for i := 1; i <= w.size; i++ {
+		if what, f := w.transfer(i); f != nil {
+			quiet = false
+			add(delivery, fmt.Sprintf("%d %s", i, what), f)
+		}
+	}
+	for i := 1; i <= w.size; i++ {
 		n := &w.nodes[i]
+		if x := n.backlog; n.conn && x != nil && len(x.Due) > 0 && !w.linked(i, int(x.Due[0].Holder.Node)) {
+			add(chance, fmt.Sprintf("%d postpones the backlog", i), func(w *world) { w.postpone(i) })
+		}
 		if n.up && len(n.timers) > 0 && (quiet || w.left.early > 0) {
 			add(due, fmt.Sprintf("timer of %d", i), func(w *world) { w.expire(i, quiet) })
 		}
@@ -151,6 +160,7 @@ func (w *world) expire(i int, quiet bool) {
 func (w *world) kill(i int) {
 	n := &w.nodes[i]
 	n.up, n.m, n.conn, n.waiting, n.kept, n.timers, n.marks = false, nil, false, false, nil, nil, nil
+	n.staying, n.page = remainder{}, page{}
 	w.excused[i] = true
 	for j := 1; j <= w.size; j++ {
 		if j != i && w.nodes[j].up && !w.cut[i][j] {
@@ -202,6 +212,9 @@ func (w *world) rest() {
 		}
 		if !n.record.Idle() || len(n.m.sessions) > 0 {
 			w.fail("node %d remembers %+v", i, n.record)
+		}
+		if n.backlog != nil || len(n.remainders) > 0 {
+			w.fail("node %d has a backlog in transit: %v, %v", i, n.backlog, n.remainders)
 		}
 	}
 	if owners != 1 && !(w.expired && owners == 0) {
@@ -297,6 +310,7 @@ var (
 	smallHistories = []budget{
 		{publish: 1, connect: 1, kill: 1},
 		{connect: 1, expire: 1, leave: 1},
+		{publish: 1, connect: 1, split: 1},
 	}
 	// Each takes up to some minutes.
 	largeHistories = []budget{
@@ -311,6 +325,8 @@ var (
 		{publish: 1, connect: 2},
 		{connect: 1, kill: 2},
 		{connect: 1, cut: 2},
+		{publish: 1, connect: 1, split: 1, kill: 1},
+		{publish: 1, connect: 2, split: 2},
 	}
 )
 
@@ -352,7 +368,7 @@ func TestSimulation(t *testing.T) {
 		r := rand.New(rand.NewPCG(uint64(seed), 1))
 		choose := chooser(r)
 		n := func(most int) int8 { return int8(r.IntN(most + 1)) }
-		w := newWorld(budget{nodes: 3 + n(1), publish: n(20), connect: n(8), kill: n(4), cut: n(5), early: n(4), subscribe: n(1), clean: n(1), leave: n(2)})
+		w := newWorld(budget{nodes: 3 + n(1), publish: n(20), connect: n(8), kill: n(4), cut: n(5), early: n(4), subscribe: n(1), clean: n(1), leave: n(2), split: int8(seed%3) * 4})
 		switch seed % 4 {
 		case 0:
 			w.left.expire = 1

@@ -10,7 +10,10 @@ import (
 const client = "c"
 
 // message is what a node publishes for the client.
-type message struct{ origin, number, topic uint8 }
+type message struct {
+	origin, number, topic uint8
+	place                 uint64 // its number in a queue
+}
 
 // wants are a session's subscriptions.
 type wants struct {
@@ -58,6 +61,8 @@ type node struct {
 	// unnumbered is how many messages were in the queue when another node asked for the session, or -1. A queue on disk
 	// has no numbers, and those in memory are noted only while Machine.Wanted is true.
 	unnumbered int
+	staying    remainder // if the session leaves
+	page       page      // that has come and is not stored
 
 	// On disk:
 	runs     uint64
@@ -69,6 +74,10 @@ type node struct {
 	has      wants    // of the session that is here, or was
 	next     wants    // of that which is on its way
 	claim    claim    // the greatest that this node knows
+	// The following belong to queue and to prepared:
+	last, nextLast       uint64
+	backlog, nextBacklog *Backlog
+	remainders           []remainder
 }
 
 // mark waits until a node has all messages up to its number.
@@ -91,12 +100,15 @@ type world struct {
 	expired    bool
 	excused    [5]bool // the order of these nodes' messages may have changed
 	left       budget
+	splits     bool   // the budget had some
+	planted    string // a rule that the nodes break
+	fetched    int    // messages of backlogs
 	wrong      string
 	trace      *trace
 }
 
 // budget is how often something may happen, and how many nodes there are, 3 or 4.
-type budget struct{ nodes, publish, connect, kill, cut, early, subscribe, clean, expire, leave int8 }
+type budget struct{ nodes, publish, connect, kill, cut, early, subscribe, clean, expire, leave, split int8 }
 
 // trace is the way to a world.
 type trace struct {
@@ -125,7 +137,7 @@ func (t *trace) names() (list []string) {
 }
 
 func newWorld(b budget) *world {
-	w := &world{size: max(3, int(b.nodes)), left: b, claims: 1}
+	w := &world{size: max(3, int(b.nodes)), left: b, claims: 1, splits: b.split > 0}
 	w.nodes[1].here, w.nodes[1].has.topics = true, 1
 	for i := 1; i <= w.size; i++ {
 		w.nodes[i].claim, w.nodes[i].routes[1].topics, w.nodes[i].up = claim{1, 1}, 1, true
@@ -218,9 +230,13 @@ func (w *world) do(i int, effects []Effect) {
 		case Prepare:
 			n.prepared = nil
 			unnumbered := w.unnumbered(n.record.Arrival)
-			for k, x := range e.Message.Body.([]message) {
+			body := e.Message.Body.(copied)
+			n.nextLast, n.nextBacklog = body.last, body.backlog
+			for k, x := range body.queue {
 				if !n.record.Arrival.Direct(Node(x.origin), uint64(x.number)) {
-					n.prepared = append(n.prepared, x)
+					if !body.stays(x) {
+						n.prepared = append(n.prepared, x)
+					}
 				} else if k < unnumbered {
 					w.fail("node %d needs the number of message %v, which was queued before it asked", i, x)
 				}
@@ -232,13 +248,18 @@ func (w *world) do(i int, effects []Effect) {
 				by := e.Record.By(Node(i), Node(x.origin), uint64(x.number))
 				w.push(i, int(e.To), item{message: x, by: by})
 			}
-			n.here, n.queue = false, nil
+			w.keepRemainder(i, e.Message.ID)
+			n.here, n.queue, n.backlog = false, nil, nil
 		case Own:
-			n.here, n.queue, n.prepared, n.has = true, n.prepared, nil, n.next
+			n.here, n.queue, n.last, n.backlog, n.has = true, nil, n.nextLast, n.nextBacklog, n.next
+			for _, x := range n.prepared {
+				n.enqueue(x)
+			}
+			n.prepared, n.nextBacklog = nil, nil
 			w.claims++
 			n.claim = claim{w.claims, uint8(i)}
 		case Drop:
-			n.prepared = nil
+			n.prepared, n.nextBacklog = nil, nil
 		case Disconnect:
 			if n.conn = false; n.unnumbered < 0 {
 				n.unnumbered = len(n.queue)
@@ -333,12 +354,16 @@ func (w *world) fill(i, to int, x Message) *Message {
 	case Subscribed:
 		x.Body = n.has
 	case Queue:
-		x.Number, x.Body = uint64(len(n.queue)), slices.Clone(n.queue)
+		x.Number, x.Body = uint64(len(n.queue)), w.copyQueue(i, x.ID)
 	}
 	return &x
 }
 
 func (w *world) receive(from, to int, x *Message) {
+	if x.Type == Fetched {
+		w.dropRemainder(to, x)
+		return
+	}
 	if x.Type == Announce {
 		a := x.Body.(announced)
 		w.hear(to, from, a.wants)
@@ -352,6 +377,7 @@ func (w *world) receive(from, to int, x *Message) {
 // take gives a delivery of a message for the client to a node.
 func (w *world) take(i int, x item) {
 	n := &w.nodes[i]
+	x.message.place = 0
 	c := Delivery{Node(x.message.origin), uint64(x.message.number), x.by}
 	if c.By == (Former{}) {
 		if n.next.topics&x.message.topic != 0 && n.m.Gather(client, c.Origin, c.Number) {
@@ -368,7 +394,7 @@ func (w *world) take(i int, x item) {
 	switch to := int(n.m.Take(client, &c, true)); to {
 	case 0:
 	case i:
-		n.queue = append(slices.Clip(n.queue), x.message)
+		n.enqueue(x.message)
 		w.serve(i)
 	default:
 		w.push(i, to, item{message: x.message, by: c.By})
@@ -381,7 +407,9 @@ func (w *world) serve(i int) {
 	if !n.conn || !n.here {
 		return
 	}
-	for _, x := range n.queue {
+	for ; len(n.queue) > 0 && !w.behindGap(i, n.queue[0]); n.queue = n.queue[1:] {
+		x := n.queue[0]
+		x.place = 0
 		for _, y := range w.got {
 			if x == y {
 				w.fail("message %v comes twice", x)
@@ -391,12 +419,11 @@ func (w *world) serve(i int) {
 		}
 		w.got = append(slices.Clip(w.got), x)
 	}
-	n.queue = nil
 }
 
 func (w *world) publish(i int, topic uint8) {
 	w.published[i]++
-	x := message{uint8(i), w.published[i], topic}
+	x := message{uint8(i), w.published[i], topic, 0}
 	w.promise(i, x)
 	for j := 1; j <= w.size; j++ {
 		if w.nodes[i].routes[j].topics&topic == 0 {
@@ -460,6 +487,7 @@ func (w *world) begin(i int) {
 	n := &w.nodes[i]
 	w.generation++
 	w.got = nil
+	w.dropBacklog(i)
 	n.clean, n.queue, n.has = false, nil, wants{generation: w.generation}
 	if w.do(i, n.m.End(client)); n.conn { // else it has gone on to another node
 		w.subscribe(i, 1)
@@ -470,6 +498,7 @@ func (w *world) begin(i int) {
 func (w *world) end(i int) {
 	n := &w.nodes[i]
 	n.here, n.queue, n.has.topics = false, nil, 0
+	w.dropBacklog(i)
 	w.do(i, n.m.Remove(client))
 }
 

@@ -110,7 +110,11 @@ func (w *worker) prepare(record []byte) {
 			w.b.Add(store.Op{Kind: store.Complete, Key: w.session.key, Entry: store.Entry{Queued: n.Queued}})
 		}
 	}
-	w.session.copied = nil
+	if x := w.session.offered; x != nil {
+		w.session.saveBacklog(x, &w.b)
+		w.session.locked(func() { w.session.backlog = x })
+	}
+	w.session.copied, w.session.offered = nil, nil
 	w.setRecord(format.Draft, nil)
 }
 
@@ -125,9 +129,10 @@ func (w *worker) cancelArrival() {
 	w.migrations.CancelArrival(w.session.key, &w.b)
 	w.setRecord(format.Draft, nil)
 	w.setRecord(format.NextOwnership, nil)
+	w.setRecord(format.Segments, nil)
 	_ = w.commit()
-	w.session.client, w.session.copied, w.session.attached = nil, nil, false
-	w.session.locked(func() { w.session.arriving = false })
+	w.session.client, w.session.copied, w.session.offered, w.session.attached = nil, nil, nil, false
+	w.session.locked(func() { w.session.arriving, w.session.backlog = false, nil })
 }
 
 // own completes a session that has come, and claims it.
@@ -137,6 +142,7 @@ func (w *worker) own(record []byte) {
 		w.answer(err)
 		return
 	}
+	w.openBacklog()
 	w.putOwnership()
 }
 

@@ -211,6 +211,9 @@ func (t *Migrator) deliver(now time.Time, client string, p passed, m *mqtt.Messa
 	if to == 0 && c.Number == 0 { // this node has forgotten the session, and there is no other delivery
 		to = claim.Node
 	}
+	if !taken && (to == self || to == 0) && t.table.Lookup(client).Stamp != claim.Stamp { // it may have been replaced meanwhile
+		return t.deliver(now, client, p, m, d, b)
+	}
 	if !taken && to == self {
 		t.drop(client, m)
 	} else if !taken && to != 0 {
@@ -267,12 +270,15 @@ func (t *Migrator) Addressed(now time.Time, from membership.Node, to peer.Addres
 		return err
 	}
 	switch owner := t.table.Lookup(x.Client).Node; {
+	case x.Type == migration.Fetched:
+		t.fetched(x, &b.Store)
+		return nil
 	case t.knows(x.Client):
 	case x.Type == migration.Mark: // this node passes on nothing more, and the owner must not wait for it
 		t.log(owner, x, &b.Store)
 		return nil
-	case x.Type == migration.Released && owner == from: // the session was discarded here, and no ownership record says so
-		t.log(from, &migration.Message{Type: migration.Forget, Client: x.Client, ID: x.ID}, &b.Store)
+	case x.Type == migration.Released && owner == from:
+		t.dismiss(from, x, &b.Store)
 		return nil
 	}
 	done := b.Store.AddDependency() // the other node keeps the message until its effects are stored
@@ -281,6 +287,20 @@ func (t *Migrator) Addressed(now time.Time, from membership.Node, to peer.Addres
 	t.take(x.Client, t.machine.Receive(from, x))
 	t.get(x.Client).push(step{do: func(w *worker) { done(w.settle()) }})
 	return nil
+}
+
+// dismiss answers the Released for a session that was discarded here, if no ownership record tells the old owner so. A
+// replacement that is in progress completes first: until its record exists, messages for it go by way of the old owner.
+func (t *Migrator) dismiss(from membership.Node, x *migration.Message, b *store.Batch) {
+	done := b.AddDependency()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.get(x.Client).push(step{do: func(w *worker) {
+		if t.table.Lookup(x.Client).Node == from {
+			t.log(from, &migration.Message{Type: migration.Forget, Client: x.Client, ID: x.ID}, &w.b)
+		}
+		done(w.settle())
+	}})
 }
 
 // recipient is a client of another node to which an operator moves messages. The commit that takes them from one

@@ -7,6 +7,8 @@
 //	leave.go     steps of the old owner
 //	arrive.go    steps of the new owner
 //	queue.go     the copy of a queue
+//	backlog.go   the owner fetches the rest of a long queue after CONNACK
+//	remainder.go an earlier owner stores that rest
 //	delivery.go  which deliveries of messages count, and which are passed on
 //	replace.go   sessions that are replaced without consent, see package recovery
 //	records.go   what a restart needs
@@ -21,7 +23,11 @@
 //
 // A session on its way here is in the store as soon as this node takes part in routing. Its messages are stored and
 // acknowledged at once, so no publisher waits for a migration. Their numbers are above those of the queue that is still
-// to be copied. A record format.Draft marks the session until all of it is there.
+// to be copied. A record format.Draft marks the session until all of it is there, apart from its backlog.
+//
+// The record format.Segments lists the parts of the backlog that other nodes store. Such a node has a remainder: the
+// session's former queue and a record, both named with store.BacklogPrefix. If the session is replaced, or no member wants
+// the remainder any more, that node forwards it like the queue of a replaced session.
 //
 // Spec: MQTT 5.0 §3.1.4 (takeover).
 //

@@ -38,7 +38,7 @@ func (w *worker) describe(m *migration.Message, p *migration.Payload) bool {
 		w.session.Ended(false)
 		return false
 	}
-	w.session.locked(func() { w.session.generation = c.Generation })
+	w.session.locked(func() { w.session.generation, w.session.epoch = c.Generation, max(c.Generation, c.Cleared)+1 })
 	m.Number = last
 	p.Owner, p.Session = appendOwnership(nil, &c), format.AppendSession(nil, rec)
 	return true
@@ -51,6 +51,7 @@ func (w *worker) leave(x *step) {
 	t.log(x.To, &x.Message, &w.b)
 	former, err := w.migrations.EndDeparture(w.session.key, &w.b, func(_ uint64, subs []mqtt.Subscription) bool {
 		w.saveFormer(subs)
+		w.leaveBacklog(x.Message.ID)
 		var notes []note
 		var p passed
 		w.session.locked(func() {

@@ -39,6 +39,10 @@ type Migrator struct {
 	machine  *migration.Machine
 	sessions map[string]*session // those that migration, or have moved recently
 	windows  map[membership.Node]window
+	// remainders has the backlogs that this node stores for sessions that have left, by the ID of the migration.
+	remainders map[uint64]*remainder
+	// fetching limits the pages of backlogs that are requested from each node at a time.
+	fetching map[membership.Node]chan struct{}
 	// admitted has the clients between the answer of Connect and Attached, which closes the channel.
 	admitted map[string]chan struct{}
 }
@@ -46,7 +50,8 @@ type Migrator struct {
 // New reads what the store has of migrations. It must be called before sessions are restored.
 func New(n *local.Node, tb *table.Table, m *members.Members, calls *call.Calls) (*Migrator, error) {
 	t := &Migrator{node: n, table: tb, members: m, calls: calls, sessions: map[string]*session{},
-		windows: map[membership.Node]window{}, admitted: map[string]chan struct{}{}}
+		windows: map[membership.Node]window{}, admitted: map[string]chan struct{}{},
+		remainders: map[uint64]*remainder{}, fetching: map[membership.Node]chan struct{}{}}
 	records, err := readRecords(n)
 	if err != nil {
 		return nil, err
@@ -55,7 +60,11 @@ func New(n *local.Node, tb *table.Table, m *members.Members, calls *call.Calls) 
 	for client := range records {
 		t.get(client)
 	}
+	if err := errors.Join(t.readBacklogs(), t.readRemainders()); err != nil {
+		return nil, err
+	}
 	tb.Watch(t.watch)
+	calls.Handle(call.Backlog, t.serveBacklog)
 	calls.Handle(call.Queue, t.sendQueue)
 	return t, nil
 }
@@ -98,7 +107,8 @@ func (t *Migrator) Yielding(client string) bool {
 	return s != nil && s.yielding
 }
 
-// Count returns the number of sessions that migration or have moved recently, and of those that other nodes want now.
+// Count returns the number of sessions that are migrating, have migrated recently or have a backlog here, and the number
+// of those that other nodes want now.
 func (t *Migrator) Count() (all, wanted int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -107,7 +117,7 @@ func (t *Migrator) Count() (all, wanted int) {
 			wanted++
 		}
 	}
-	return len(t.sessions), wanted
+	return len(t.sessions) + len(t.remainders), wanted
 }
 
 // Stopping has this node begin no further migrations to other nodes. A migration that a stop interrupts leaves its
@@ -206,7 +216,8 @@ type Wait struct {
 	s        *session
 	then     func(error)
 	began    time.Time
-	followed gossip.Stamp // of the last ownership record that absent has followed
+	named    membership.Node // the owner that Connect or Follow has last asked
+	followed gossip.Stamp    // of the last ownership record that absent has followed
 }
 
 // Connect brings the session of a client here. owner is the node that has claimed it, 0 = none. then is called once,
@@ -222,7 +233,7 @@ func (t *Migrator) Connect(client string, owner membership.Node, then func(error
 	}
 	defer t.mu.Unlock()
 	s := t.get(client)
-	s.wait = &Wait{s: s, then: then, began: time.Now()}
+	s.wait = &Wait{s: s, then: then, began: time.Now(), named: owner}
 	t.take(client, t.machine.Connect(client, owner))
 	return s.wait
 }
@@ -254,6 +265,21 @@ func (w *Wait) Progress() Progress {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return Progress{s.wait != w, s.state.From, t.windows[s.state.From].answered}
+}
+
+// Follow asks the node of a newer ownership record, if the node that was asked is unreachable. That node may have failed
+// just after it had released the session.
+func (w *Wait) Follow() {
+	s, t := w.s, w.s.t
+	c := t.table.Lookup(s.name)
+	owner := t.Owner(c)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s.wait == w && owner != 0 && owner != w.named && owner != s.state.From {
+		if t.take(s.name, t.machine.Redirect(s.name, owner)); s.state.From == owner {
+			w.named = owner
+		}
+	}
 }
 
 // Refuse ends the wait with an error, and the migration unless it is prepared.

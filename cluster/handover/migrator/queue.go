@@ -7,16 +7,20 @@ import (
 	"io"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
 	"github.com/lunemq/lunemq/cluster/transport/format"
+	"github.com/lunemq/lunemq/cluster/transport/link"
 	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
-// pageSize is about how many bytes of a queue are read and committed at a time.
-const pageSize = 256 << 10
+// pageSize is about how many bytes of a queue are read and committed at a time, see local.Parts.QueuePage.
+const defaultPageSize = 256 << 10
+
+func (t *Migrator) pageSize() int { return cmp.Or(t.node.QueuePage, defaultPageSize) }
 
 // page is a part of a queue.
 type page struct {
@@ -26,11 +30,11 @@ type page struct {
 }
 
 // eachPage calls f with the messages of a queue above the number after and up to upTo. There is at least one page.
-func eachPage(st store.Reader, key mqtt.SessionKey, after, upTo uint64, f func(p *page) error) error {
+func (t *Migrator) eachPage(key mqtt.SessionKey, after, upTo uint64, f func(p *page) error) error {
 	for more := true; more; {
 		p, size := &page{}, 0
-		inbound, err := st.Queue(key, after, func(e store.Entry) bool {
-			if p.more = e.Number <= upTo && size >= pageSize; p.more || e.Number > upTo {
+		inbound, err := t.node.Store.Queue(key, after, func(e store.Entry) bool {
+			if p.more = e.Number <= upTo && size >= t.pageSize(); p.more || e.Number > upTo {
 				return false
 			}
 			size, after, p.entries = size+e.Message.Size(), e.Number, append(p.entries, e)
@@ -49,12 +53,17 @@ func eachPage(st store.Reader, key mqtt.SessionKey, after, upTo uint64, f func(p
 	return nil
 }
 
-var errNotLeaving = errors.New("the session is no longer migrating there")
+var (
+	errNotLeaving = errors.New("the session is no longer migrating there")
+	errInTransit  = errors.New("the session's backlog is still in transit, and the version of this node cannot take it over; the client can retry")
+)
 
 // queueRequest is the request of call.Queue.
 type queueRequest struct {
 	Client string `cbor:"1,keyasint,omitempty"`
 	ID     uint64 `cbor:"2,keyasint,omitempty"` // of the migration
+	// Backlog is set if the caller understands queuePage.Backlog.
+	Backlog bool `cbor:"3,keyasint,omitempty"`
 }
 
 // queuePage is one part of the answer to call.Queue.
@@ -62,6 +71,8 @@ type queuePage struct {
 	Last    uint64       `cbor:"1,keyasint,omitempty"` // number of the last message of the whole queue
 	Inbound []uint16     `cbor:"2,keyasint,omitempty"` // see page.inbound
 	Entries []queueEntry `cbor:"3,keyasint,omitempty"`
+	// Backlog has the parts of the queue that are not in the answer. Each page has the same.
+	Backlog *migration.Backlog `cbor:"4,keyasint,omitempty"`
 }
 
 // queueEntry is a queued message, with the origin and number by which duplicates are recognized.
@@ -71,7 +82,7 @@ type queueEntry struct {
 	Number uint64          `cbor:"3,keyasint,omitempty"`
 }
 
-// sendQueue handles call.Queue.
+// sendQueue handles call.Queue. Of a long queue it sends the head, and the messages that have come since the Ask.
 func (t *Migrator) sendQueue(ctx context.Context, from membership.Node, request []byte, w io.Writer) error {
 	var q queueRequest
 	if err := wire.Unmarshal(request, &q); err != nil {
@@ -79,13 +90,21 @@ func (t *Migrator) sendQueue(ctx context.Context, from membership.Node, request 
 	}
 	id, client := q.ID, q.Client
 	key := format.ParseSession(client)
-	upTo, ok := t.node.Registry.Migrations().Stored(key, ctx.Done())
+	all := t.node.Registry.Migrations().Extent(key)
+	_, ok := t.node.Registry.Migrations().Stored(key, ctx.Done())
 	copies := map[uint64]migration.Delivery{}
+	r := &remainder{Client: client, ID: id, UpTo: all.Last, wake: make(chan struct{}, 1)}
+	var backlog *migration.Backlog
 	t.mu.Lock()
+	s := t.sessions[client]
 	if x := t.machine.State(client); ok && x.To == from && x.ID == id {
-		for _, n := range t.sessions[client].notes {
+		for _, n := range s.notes {
 			copies[n.Queued.Number] = n.Delivery
+			if r.UpTo = min(r.UpTo, n.Queued.Number-1); n.Queued.Number <= all.Last {
+				all.Messages, all.Bytes = all.Messages-1, all.Bytes-n.Message.Size()
+			}
 		}
+		backlog, r.Epoch = s.backlog, s.epoch
 	} else {
 		ok = false
 	}
@@ -93,18 +112,65 @@ func (t *Migrator) sendQueue(ctx context.Context, from membership.Node, request 
 	if !ok {
 		return errNotLeaving
 	}
+	if backlog != nil && !q.Backlog {
+		return errInTransit
+	}
 	if err := t.node.Commit(&store.Batch{}); err != nil { // the client's last acknowledgements
 		return err
 	}
-	return eachPage(t.node.Store, key, 0, upTo, func(p *page) error {
-		out := queuePage{Last: upTo, Inbound: p.inbound, Entries: make([]queueEntry, len(p.entries))}
+	r.After = r.UpTo
+	if q.Backlog && !all.LIFO && all.Bytes > t.pageSize() && t.members.Speak(link.Backlogs) && t.members.MachinesSpeak(link.Backlogs) {
+		if err := t.cut(key, r, &all); err != nil {
+			return err
+		}
+	}
+	if r.After < r.UpTo {
+		backlog = backlog.Split(migration.Former{Node: t.node.Self, ID: id}, r.After, r.UpTo, all.Messages, all.Bytes)
+		s.locked(func() {
+			if ok = t.machine.State(client).ID == id; ok { // a later migration may have overtaken this one
+				s.staying = r
+			}
+		})
+		if !ok {
+			return errNotLeaving
+		}
+	}
+	send := func(p *page) error {
+		out := queuePage{Last: all.Last, Inbound: p.inbound, Entries: make([]queueEntry, len(p.entries)), Backlog: backlog}
 		for i := range p.entries {
 			c := copies[p.entries[i].Number]
 			out.Entries[i] = queueEntry{format.AppendEntry(nil, &p.entries[i]), c.Origin, c.Number}
 		}
 		_, err := w.Write(wire.Marshal(out))
 		return err
+	}
+	if r.After == r.UpTo {
+		return t.eachPage(key, 0, all.Last, send)
+	}
+	if err := t.eachPage(key, 0, r.After, send); err != nil || r.UpTo == all.Last {
+		return err
+	}
+	return t.eachPage(key, r.UpTo, all.Last, send)
+}
+
+// cut sets r.After to the end of the queue's head, which has the messages in flight and one page. It subtracts that page
+// from all. r.After stays as it is if the head reaches r.UpTo.
+func (t *Migrator) cut(key mqtt.SessionKey, r *remainder, all *registry.Extent) error {
+	size := 0
+	_, err := t.node.Store.Queue(key, all.Sent, func(e store.Entry) bool {
+		switch {
+		case e.Number > r.UpTo:
+			return false
+		case size >= t.pageSize():
+			r.After = e.Number - 1
+			return false
+		}
+		size += e.Message.Size()
+		all.Messages--
+		return true
 	})
+	all.Bytes -= size
+	return err
 }
 
 // fetch copies the queue of a session that comes here.
@@ -113,13 +179,13 @@ func (w *worker) fetch(from membership.Node, id uint64) {
 	if w.session.client == nil { // subscribe has failed
 		return
 	}
-	request := wire.Marshal(queueRequest{Client: w.session.name, ID: id})
+	request := wire.Marshal(queueRequest{Client: w.session.name, ID: id, Backlog: true})
 	err := t.calls.Call(t.node.Context, from, call.Queue, request, func(part []byte) error {
 		var p queuePage
 		if err := wire.Unmarshal(part, &p); err != nil {
 			return err
 		}
-		w.session.upTo = p.Last
+		w.session.upTo, w.session.offered = p.Last, p.Backlog
 		for _, id := range p.Inbound {
 			w.b.Add(store.Op{Kind: store.PutInbound, Key: w.session.key, PacketID: id})
 		}

@@ -93,6 +93,11 @@ func (t *Migrator) Start() error {
 		return r.End()
 	}))
 	stale.Submit(t.node.Store, t.node.Committed)
+	t.mu.Lock()
+	for _, r := range t.remainders {
+		t.node.Go(func() { t.keep(r) })
+	}
+	t.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(workers)) {
 		w := workers[name]
 		claim, claims := claims[name]
@@ -108,12 +113,18 @@ func (t *Migrator) Start() error {
 func (w *worker) resume(claims bool) {
 	t := w.t
 	var x migration.State
-	w.session.locked(func() { x = w.session.state })
+	var reserved uint64
+	w.session.locked(func() {
+		x = w.session.state
+		if g := gapOf(w.session.backlog); g != nil {
+			reserved = g.Last
+		}
+	})
 	w.route(w.session.former, w.session.subs, true)
 	switch {
 	case x.Prepared:
 		rec, _ := w.migrations.Record(w.session.key)
-		if w.session.client = w.migrations.ResumeArrival(w.session.key, w.session); w.session.client != nil {
+		if w.session.client = w.migrations.ResumeArrival(w.session.key, reserved, w.session); w.session.client != nil {
 			w.session.attached = true
 			w.route(w.session.client, slices.DeleteFunc(rec.Subscriptions, func(sub mqtt.Subscription) bool {
 				return !isShared(sub)
@@ -125,6 +136,9 @@ func (w *worker) resume(claims bool) {
 		if w.attach(); claims && t.table.Lookup(w.session.name).Node != t.node.Self {
 			w.putOwnership()
 		}
+	}
+	if !x.Prepared {
+		w.openBacklog()
 	}
 	t.table.Lock()
 	defer t.table.Unlock()

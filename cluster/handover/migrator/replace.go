@@ -21,6 +21,8 @@ func (w *Wait) Replace(owner membership.Node, rec *store.Session, claim func() (
 		if !prepared {
 			x.cancelArrival()
 			err = x.beginArrival(rec, 0)
+		} else if first, ok := x.abandonBacklog(); ok { // the owner has the rest, whether it has released the session or not
+			x.session.upTo = min(x.session.upTo, first)
 		}
 		if err == nil {
 			err = x.endArrival()
@@ -150,6 +152,7 @@ func (w *worker) surrender(old table.Facts) {
 		return
 	}
 	w.disconnect()
+	w.abandonBacklog()
 	rec, _ := w.migrations.Record(w.session.key)
 	if rec == nil {
 		return
@@ -167,7 +170,7 @@ func (w *worker) surrender(old table.Facts) {
 		if !ok {
 			return
 		}
-		err := eachPage(t.node.Store, w.session.key, after, upTo, func(p *page) error {
+		err := t.eachPage(w.session.key, after, upTo, func(p *page) error {
 			for _, e := range p.entries {
 				if w.b.Add(store.Op{Kind: store.Complete, Key: w.session.key, Entry: e}); !e.Released {
 					e.Delivery.Separate = e.Delivery.SubscriptionID != 0 // the queue has an entry for each identifier

@@ -43,11 +43,18 @@ type session struct {
 	noting     bool // another node wants the session, so notes are taken
 	notes      []note
 	last       note // of the message that the session takes now, without Queued
+	// backlog has the parts of the queue that earlier owners store; nil = none. A change replaces the pointer.
+	backlog  *migration.Backlog
+	fetching bool       // a goroutine fetches the backlog
+	staying  *remainder // what stays here if the session leaves by the migration that has last copied the queue
+	// epoch is above the session's generation and its last clean start, as of its last Ready.
+	epoch gossip.Clock
 
 	// What steps keep for later ones. Owned by the goroutine that carries out steps:
 	attached bool                // the registry's client has the session as its Transit
 	claim    table.Ownership     // of the old owner, while the session arrives
 	upTo     uint64              // number of the last message of the queue that was copied
+	offered  *migration.Backlog  // what the old owner has not copied, until the session is prepared
 	copied   []note              // of the copied messages that may have come here directly, too
 	client   *registry.Client    // that arrives
 	former   *registry.Client    // the subscriber for a session that has left,
@@ -122,7 +129,7 @@ func (s *session) follow() {
 		s.push(step{do: (*worker).attach}) // the session may end again
 	}
 	switch {
-	case s.working || x.Known || s.busy():
+	case s.working || x.Known || s.busy() || s.backlog != nil:
 	case s.attached:
 		s.push(step{do: (*worker).detach})
 	default:

@@ -12,6 +12,7 @@
 // of the owner about any session (wait.go).
 //
 //	clean start, or no expiry        the client begins a new session, after cluster.takeover_timeout at most
+//	another node claims the session  that node is asked
 //	the owner answers this node      it is busy, and the client waits on
 //	the owner has replicas           the client waits while it starts on another machine, and is then refused
 //	other nodes reach the owner      the client is refused, and finds its session at one of them

@@ -25,6 +25,7 @@ const longestWait = 5 * time.Minute
 // await decides what happens if the owner of a session does not answer, see the package's documentation. discards says
 // that the client needs nothing of the session.
 func (s *Sessions) await(x *registration, w *migrator.Wait, discards bool) {
+	w.Follow()
 	p := w.Progress()
 	again := func(d time.Duration) {
 		time.AfterFunc(d, func() { s.Node.Go(func() { s.await(x, w, discards) }) })

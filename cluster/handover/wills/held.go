@@ -38,6 +38,8 @@ type heldWill struct {
 	behind bool         // this node was halted or has restarted
 	info   *hook.Client // nil after a restart
 	once   sync.Once
+	// connected and generation are those of the ownership record when the connection ended; 0 after a restart.
+	connected, generation gossip.Clock
 }
 
 // held has the held wills.
@@ -98,7 +100,8 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 	}
 	x := &heldWill{due: due{name: format.SessionName(key), will: will}, at: time.Now(), info: info}
 	w.table.Lock()
-	x.epoch = w.table.Ownership(x.name).Stamp.Epoch
+	c := w.table.Ownership(x.name)
+	x.epoch, x.connected, x.generation = c.Stamp.Epoch, c.Connected, c.Generation
 	superseded := w.table.ConnectedElsewhere(x.name, gossip.Clock(will.Clock))
 	since, relayed := w.silence(x.at)
 	if halted, resumed := w.node.LastHalt(x.at); x.at.Sub(resumed) <= holdLeast {
@@ -185,11 +188,18 @@ func (w *Wills) release(now time.Time, x *heldWill) {
 		by := w.table.Get(table.PublishedWill, x.name)
 		will, obsolete := x.stamped(), by.Present && by.Stamp.Epoch >= x.epoch
 		if w.back(&x.due) {
-			m := *will.Message
-			m.Retain, will.Message = false, &m
+			// The session may have migrated ahead of its client, or without it.
+			c := w.table.Ownership(x.name)
+			migrated := c.Node != 0 && x.connected != 0 && c.Connected == x.connected && c.Generation == x.generation
+			if !migrated || x.clock == 0 {
+				m := *will.Message
+				m.Retain, will.Message = false, &m
+			}
 			// Cancel does not count, nor does the record of an earlier session with the same epochs.
 			published := obsolete && string(by.Value) == delivered && by.Stamp.Clock >= gossip.Clock(x.will.Clock)
-			obsolete = published || x.ended == 0 || !w.table.ConnectedElsewhere(x.name, x.ended)
+			obsolete = published || x.ended == 0 || !migrated && !w.table.ConnectedElsewhere(x.name, x.ended)
+		} else if string(by.Value) != delivered && x.ended != 0 && by.Stamp.Clock > x.ended {
+			obsolete = false // the client has tried another node only after the end of its connection
 		}
 		w.table.Unlock()
 		var b store.Batch

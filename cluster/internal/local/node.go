@@ -57,6 +57,8 @@ type Parts struct {
 	StoreFailing <-chan struct{}
 	// Limits returns the limits of an offline client's queue.
 	Limits func() queue.Limits
+	// QueuePage is about how many bytes of a migrating queue are transferred at a time; 0 = 256 KiB.
+	QueuePage int
 	// PublishWill routes a will, see registry.Deps.Publish.
 	PublishWill func(now time.Time, info *hook.Client, w *mqtt.Will, b *store.Batch) (flush func())
 	// Parting, if set, returns what the operator must do before this node leaves, "" = nothing. force is --yes.

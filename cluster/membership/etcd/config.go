@@ -122,7 +122,7 @@ func (o *Options) reach(known substitutes) ([]string, *tls.Config, *member.Membe
 	holders := o.holders(known)
 	m, err := member.Start(member.Config{
 		Name: o.Name, Peers: holders, Confirm: o.readHolders, Dir: filepath.Join(o.Dir, "etcd"), Trust: trust,
-		Tick: o.Lease / 40, Log: o.Log, Alarms: o.Alarms, Restart: o.Restart, HasSpace: o.HasSpace,
+		Tick: o.Lease / 20, Log: o.Log, Alarms: o.Alarms, Restart: o.Restart, HasSpace: o.HasSpace,
 	})
 	return clientURLs(holders), t, m, err
 }

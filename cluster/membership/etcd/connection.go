@@ -19,6 +19,8 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+
+	"github.com/lunemq/lunemq/cluster/membership/etcd/member"
 )
 
 // connection owns the client of etcd and diagnoses why the endpoints cannot be reached. It knows
@@ -67,7 +69,7 @@ func (cn *connection) client(ctx context.Context) (*clientv3.Client, error) {
 			DialOptions: []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{
 				Backoff:           backoff.Config{BaseDelay: pause, Multiplier: 1.6, Jitter: 0.2, MaxDelay: cn.redial},
 				MinConnectTimeout: cn.redial,
-			})},
+			}), grpc.WithStaticStreamWindowSize(member.Window), grpc.WithStaticConnWindowSize(member.Window)},
 			Logger: zap.NewNop(), // its errors suffice
 		})
 		if err != nil {

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/lunemq/lunemq/broker/beat"
 )
 
 // follow reads the book after each event of the watch, and every quarter of a lease.
 func (d *Directory) follow() {
-	beat := time.NewTicker(d.o.Lease / 4)
-	defer beat.Stop()
 	for d.ctx.Err() == nil {
+		next := beat.After(d.o.Lease / 4)
 		ctx, cancel := context.WithTimeout(d.ctx, 2*d.etcd.timeout+pause)
 		err := d.call(ctx, func(ctx context.Context, c *clientv3.Client) error {
 			_, err := d.read(ctx, c)
@@ -24,7 +25,7 @@ func (d *Directory) follow() {
 		}
 		select {
 		case <-d.reread:
-		case <-beat.C:
+		case <-next:
 		case <-d.ctx.Done():
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
+	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
@@ -128,11 +129,9 @@ func (d *Directory) acquireLease(ctx context.Context, c *clientv3.Client) error 
 // keep maintains the lease until Close.
 func (d *Directory) keep() {
 	var r renewals
-	beat := time.NewTicker(d.o.Lease / 4)
-	defer beat.Stop()
-	for {
+	for next := beat.After(d.o.Lease / 4); ; {
 		select {
-		case <-beat.C:
+		case <-next:
 		case <-d.own.renew:
 		case <-d.ctx.Done():
 			if r.stream != nil {
@@ -140,6 +139,7 @@ func (d *Directory) keep() {
 			}
 			return
 		}
+		next = beat.After(d.o.Lease / 4) // counted from here, so that a slow attempt is repeated at once
 		ctx, cancel := context.WithTimeout(d.ctx, 2*d.etcd.timeout+pause)
 		err := d.maintainLease(ctx, &r)
 		cancel()

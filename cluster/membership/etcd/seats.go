@@ -14,6 +14,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/membership/etcd/member"
 	"github.com/lunemq/lunemq/conf/value"
@@ -149,8 +150,6 @@ func onOwnMachine(m membership.Member) bool {
 // fillSeats has this node take the seat of a node that has left the cluster, or has been absent for
 // Options.RestoreAfter. It runs until Close.
 func (d *Directory) fillSeats() {
-	beat := time.NewTicker(d.o.Lease / 4)
-	defer beat.Stop()
 	seen := map[value.NodeName]time.Time{} // since when each holder has not run on its own machine
 	logged := ""
 	for {
@@ -177,7 +176,7 @@ func (d *Directory) fillSeats() {
 		}
 		select {
 		case <-changed:
-		case <-beat.C:
+		case <-beat.After(d.o.Lease / 4):
 		case <-d.ctx.Done():
 			return
 		}

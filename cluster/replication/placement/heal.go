@@ -237,7 +237,7 @@ func (m *Machine) mayOpen(node membership.Node) bool {
 	if x == nil || x.retry.IsZero() {
 		return true
 	}
-	leader, _ := m.reported(node)
+	leader := m.reported()[node].On
 	if _, member := m.view.Load().Member(node); leader != 0 || !member && node != m.c.Self.ID {
 		err := m.setAside(node, x.suffix())
 		if err == nil {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/replication/raftlog"
 	"github.com/lunemq/lunemq/cluster/replication/replica"
@@ -26,13 +27,11 @@ func (m *Machine) wake() {
 
 // run maintains the replicas and the alarms until ctx ends.
 func (m *Machine) run(ctx context.Context) {
-	t := time.NewTicker(interval)
-	defer t.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-t.C:
+		case <-beat.After(interval):
 		case <-m.kick:
 		}
 		m.place()

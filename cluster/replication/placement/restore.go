@@ -15,7 +15,7 @@ import (
 func (m *Machine) wanted(node membership.Node) []membership.Node {
 	members := m.view.Load().Members
 	usual := machines(members, node, m.replicaCount(node))
-	if m.c.RestoreAfter == 0 || len(usual) <= 1 {
+	if m.c.RestoreAfter == 0 || len(usual) <= 1 || !m.anyAbsent(usual) {
 		return usual
 	}
 	home := slices.IndexFunc(members, func(x membership.Member) bool { return x.ID == node })
@@ -49,4 +49,11 @@ func (m *Machine) wanted(node membership.Node) []membership.Node {
 		return cmp.Or(cmp.Compare(absent[a], absent[b]), cmp.Compare(unfit[a], unfit[b]))
 	})
 	return ring[:len(usual)]
+}
+
+// anyAbsent reports whether one of some machines has been silent for Config.RestoreAfter.
+func (m *Machine) anyAbsent(machines []membership.Node) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(machines, func(n membership.Node) bool { return m.silence(n) >= m.c.RestoreAfter })
 }

@@ -14,25 +14,28 @@ type NodeStatus struct {
 	// Current are the machines with a current replica, that of On included. Wanted is their number once all is well.
 	Current []membership.Node
 	Wanted  int
+	// Machines are the Wanted machines that should have a replica.
+	Machines []membership.Node
 }
 
 // Overview returns the status of each node that has replicas of its store. It is as new as the last reports.
 func (m *Machine) Overview() map[membership.Node]NodeStatus {
 	members := m.view.Load().Members
-	all := map[membership.Node]NodeStatus{}
+	all, reported := map[membership.Node]NodeStatus{}, m.reported()
 	for _, x := range members {
-		s := NodeStatus{Wanted: len(machines(members, x.ID, m.replicaCount(x.ID)))}
+		s := NodeStatus{Machines: machines(members, x.ID, m.replicaCount(x.ID))}
 		if own, ok := m.Status(x.ID); ok {
 			s.Current = m.current(own)
 		}
 		if s.Current != nil {
 			s.On = m.c.Self.ID
 		} else {
-			s.On, s.Current = m.reported(x.ID)
+			s.On, s.Current = reported[x.ID].On, reported[x.ID].Current
 		}
-		if s.Wanted == 1 && s.On != 0 && s.On != x.ID { // after a failover the node keeps its replicas, see complete
-			s.Wanted = len(machines(members, x.ID, 3))
+		if len(s.Machines) == 1 && s.On != 0 && s.On != x.ID { // after a failover the node keeps its replicas, see complete
+			s.Machines = machines(members, x.ID, 3)
 		}
+		s.Wanted = len(s.Machines)
 		all[x.ID] = s
 	}
 	return all
@@ -66,14 +69,17 @@ func (m *Machine) current(s raftlog.Status) (list []membership.Node) {
 	return list
 }
 
-// reported returns what the other machine that leads a node's group has reported.
-func (m *Machine) reported(node membership.Node) (on membership.Node, current []membership.Node) {
+// reported returns On and Current of the nodes whose groups other machines lead, as those have reported them.
+func (m *Machine) reported() map[membership.Node]NodeStatus {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	all := map[membership.Node]NodeStatus{}
 	for _, o := range m.remotes {
-		if x := o.reports[node]; o.link != nil && x.current != nil {
-			return o.node, x.current
+		for node, x := range o.reports {
+			if o.link != nil && x.current != nil {
+				all[node] = NodeStatus{On: o.node, Current: x.current}
+			}
 		}
 	}
-	return 0, nil
+	return all
 }

@@ -68,7 +68,12 @@ func (g *Group) Transfer(to membership.Node) {
 // SetReplicas sets the replicas that the group is to have. While this replica leads, it adds and removes replicas one
 // after another until that is so. It never removes itself.
 func (g *Group) SetReplicas(copies []Replica) {
-	g.l.input(func() error { g.g.wanted = slices.Clone(copies); return nil })
+	g.l.input(func() error {
+		if !slices.Equal(g.g.wanted, copies) {
+			g.g.wanted, g.g.settled = slices.Clone(copies), false
+		}
+		return nil
+	})
 }
 
 // Suspend makes this replica reject entries while it follows, because its disk is full, or accept them again. The

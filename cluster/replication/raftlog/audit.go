@@ -150,7 +150,7 @@ func (g *group) tickAudit() {
 	if a.leaderless++; g.leader != 0 {
 		a.leaderless = 0
 	}
-	if g.core.now%auditEvery == 0 {
+	if g.core.beat {
 		a.due = true
 		maps.DeleteFunc(a.reports, func(id uint64, r report) bool { return g.at.find(id) < 0 && g.core.now-r.at > auditValid })
 		g.chooseEvicted()

@@ -24,12 +24,14 @@ import (
 // meanwhile, but no second turn.
 type core struct {
 	config
-	groups  []*group                // by ID
-	now     int                     // ticks
-	low     bool                    // the disk has little space
-	refused map[membership.Node]int // tick of the first refused connection since the last frame
-	after   []response              // to be delivered once this turn's writes are on disk
-	out     output
+	groups   []*group                // by ID
+	now      int                     // ticks
+	beat     bool                    // this tick is the one in auditEvery at which audits and the heartbeats of idle groups are sent
+	nextBeat int                     // tick of the next one
+	low      bool                    // the disk has little space
+	refused  map[membership.Node]int // tick of the first refused connection since the last frame
+	after    []response              // to be delivered once this turn's writes are on disk
+	out      output
 }
 
 // config is constant.
@@ -61,7 +63,7 @@ type response struct {
 }
 
 func newCore(c config) *core {
-	return &core{config: c, refused: map[membership.Node]int{}}
+	return &core{config: c, nextBeat: auditEvery, refused: map[membership.Node]int{}}
 }
 
 // load reads this machine's replica of a group. mark is that of its state machine. fresh becomes its ID if the replica
@@ -176,9 +178,24 @@ func (c *core) search(id membership.Node) (int, bool) {
 func (c *core) tick(low bool) {
 	c.now++
 	c.low = low
+	for c.beat = false; c.nextBeat <= c.now; c.nextBeat += auditEvery {
+		c.beat = true
+	}
 	for _, g := range c.groups {
 		g.tick()
 	}
+}
+
+// skip records that n ticks were left out. They count for no timeout, but the beats keep their rhythm.
+func (c *core) skip(n int) { c.nextBeat -= n % auditEvery }
+
+// idleTicks returns the number of ticks until the next beat if no group has anything to do before it, otherwise 0.
+// The caller may then make these ticks together, but must make those that are due before the next input.
+func (c *core) idleTicks() int {
+	if slices.ContainsFunc(c.groups, func(g *group) bool { return !g.idle() }) {
+		return 0
+	}
+	return max(1, c.nextBeat-c.now)
 }
 
 // refuse records that a node refuses connections: its process has ended.

@@ -42,7 +42,7 @@
 //
 // A leader is replaced when its node refuses connections for a second, or is silent for
 // Options.FailoverAfter. A link that breaks for a moment changes nothing. A leader that hears no quorum
-// steps down within the same time.
+// steps down within the same time. A leader sends five heartbeats a second, or two while its group is idle.
 //
 // # Structure
 //

@@ -12,7 +12,7 @@ import (
 
 // Times in ticks of a tenth of a second.
 const (
-	heartbeat = 2
+	heartbeat = 2 // an idle leader sends one every auditEvery ticks
 	second    = 10
 	retry     = 5   // greatest random pause between two attempts to be elected
 	stalled   = 100 // after so long without progress a snapshot is given up
@@ -146,7 +146,7 @@ func (g *group) tick() {
 		g.log.cut(g.needed())
 	}
 	if g.leads {
-		g.node.Tick()
+		g.tickHeartbeat()
 		g.tickLeader()
 		return
 	}
@@ -165,6 +165,19 @@ func (g *group) tick() {
 	if i := g.at.find(g.log.self); i >= 0 && g.at.replicas[i].voter && g.pull == nil && g.mayCampaign() {
 		_ = g.node.Campaign()
 	}
+}
+
+// idle reports whether nothing is due before the next beat, unless there is an input.
+func (g *group) idle() bool {
+	switch {
+	case g.leader == 0 || g.pull != nil || len(g.asked) > 0:
+		return false
+	case g.leads:
+		return g.leaderIdle()
+	}
+	c := g.contacts[g.leader]
+	_, refused := g.core.refused[c.node]
+	return !refused && g.core.now+auditEvery-c.last < g.core.failover
 }
 
 // forgetLeader gives up the leader. Otherwise this replica would refuse its vote to others for a while.

@@ -26,6 +26,8 @@ type leaderState struct {
 	target        membership.Node // of the transfer; 0 = the replica with the longest log
 	evicted       uint64          // the replica that may be replaced now; 0 = none
 	transferAsked bool            // raft was asked for it; until then entries are under way
+	lastAtBeat    uint64          // the end of the log at the last beat
+	settled       bool            // at that beat it was unchanged, all replicas had it, and none was to be added or removed
 }
 
 // proposal waits for its result.
@@ -201,6 +203,40 @@ func (g *group) stepDown() {
 	}
 }
 
+// minIdleFailover is the least failover timeout, in ticks, with which idle groups send fewer heartbeats.
+const minIdleFailover = 6 * auditEvery
+
+// leaderIdle reports whether the group that this replica leads needs only one heartbeat per beat.
+func (g *group) leaderIdle() bool {
+	return g.settled && g.log.last == g.lastAtBeat && !g.transferring
+}
+
+// tickHeartbeat advances raft's clock, which sends the heartbeats. Those of an idle group travel with the audits.
+// Followers count the failover timeout from the last message, so they replace a failed leader no later.
+func (g *group) tickHeartbeat() {
+	if g.core.beat {
+		g.settled = g.log.last == g.lastAtBeat && g.core.failover >= minIdleFailover && g.complete()
+		g.lastAtBeat = g.log.last
+	}
+	switch {
+	case !g.leaderIdle():
+		g.node.Tick()
+	case g.core.beat:
+		for range heartbeat {
+			g.node.Tick()
+		}
+	}
+}
+
+// complete reports whether the group has the wanted replicas, and all are active and have the whole log.
+func (g *group) complete() bool {
+	ok := g.caughtUp && !g.changing && g.core.now-g.changed > second
+	g.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		ok = ok && g.active(id) && p.Match == g.log.last
+	})
+	return ok && (len(g.wanted) == 0 || g.nextChange() == nil)
+}
+
 // tickLeader steps down without a quorum, ends a transfer that takes too long, and does the next step towards the
 // wanted replicas.
 func (g *group) tickLeader() {
@@ -214,7 +250,7 @@ func (g *group) tickLeader() {
 		}
 		return
 	}
-	if g.changing || g.core.now-g.changed <= second || len(g.wanted) == 0 {
+	if g.leaderIdle() || g.changing || g.core.now-g.changed <= second || len(g.wanted) == 0 {
 		return
 	}
 	if cc := g.nextChange(); cc != nil && g.survives(cc) {

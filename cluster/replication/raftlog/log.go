@@ -13,6 +13,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
@@ -55,6 +56,7 @@ type Log struct {
 
 	mu      sync.Mutex // guards core and the fields below
 	core    *core
+	clock   clock
 	queues  map[*group]*queue // of the open groups
 	err     error             // closed or failed
 	ended   chan struct{}
@@ -65,6 +67,42 @@ type Log struct {
 
 // tick is the unit of the core's time.
 const tick = 100 * time.Millisecond
+
+// clock decides when the core's ticks are made. While all groups are idle, the loop sleeps until the next beat, and
+// an input first makes the ticks that are due.
+type clock struct {
+	next    time.Time // when the next tick is due
+	planned int       // ticks until the loop wakes; time beyond them does not count, for example in a suspended process
+	// phase is how long before a beat of the wall clock the core's beat is due. It is random, or two replicas
+	// that stand for election in the same tick would split the vote.
+	phase time.Duration
+}
+
+func newClock(now time.Time) clock {
+	phase := rand.N(tick)
+	return clock{next: beat.Next(now, auditEvery*tick).Add(-phase - (auditEvery-1)*tick), phase: phase}
+}
+
+// advance makes the planned ticks that are due.
+func (k *clock) advance(now time.Time, c *core, low func() bool) {
+	for ; k.planned > 0 && !now.Before(k.next); k.planned-- {
+		c.tick(low())
+		k.next = k.next.Add(tick)
+	}
+}
+
+// plan returns when the loop must wake.
+func (k *clock) plan(now time.Time, c *core) time.Time {
+	if missed := now.Sub(k.next) / tick; k.planned == 0 && missed > 0 {
+		c.skip(int(missed))
+		k.next = k.next.Add(missed * tick)
+	}
+	if k.planned = c.idleTicks(); k.planned > 0 {
+		return k.next.Add(time.Duration(k.planned-1)*tick + k.phase)
+	}
+	k.planned = 1
+	return k.next
+}
 
 var errClosed = errors.New("raftlog: closed")
 
@@ -83,7 +121,7 @@ func Open(dir string, o Options) (*Log, error) {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	l := &Log{o: o, wake: make(chan struct{}, 1), broken: make(chan error, 1), queues: map[*group]*queue{},
-		ended: make(chan struct{})}
+		ended: make(chan struct{}), clock: newClock(time.Now())}
 	failed := func(err error) { l.broken <- err }
 	db, err := pebblestore.OpenJournal(dir, pebblestore.Options{Log: o.Log, FS: o.FS, SpaceTimeout: o.FailoverAfter}, failed)
 	if err != nil {
@@ -231,7 +269,10 @@ func (l *Log) Refused(n membership.Node) {
 
 // input changes the core, and wakes the loop.
 func (l *Log) input(f func() error) {
-	l.locked(f)
+	l.locked(func() error {
+		l.clock.advance(time.Now(), l.core, l.o.Low)
+		return f()
+	})
 	select {
 	case l.wake <- struct{}{}:
 	default:
@@ -266,14 +307,22 @@ func protect(f func() error) (err error) {
 
 // run is the loop that serves all groups.
 func (l *Log) run() {
-	t := time.NewTicker(tick)
+	t := time.NewTimer(tick)
 	defer t.Stop()
-	for {
+	for armed := (time.Time{}); ; {
+		l.locked(func() error {
+			if at := l.clock.plan(time.Now(), l.core); !at.Equal(armed) {
+				armed = at
+				t.Reset(time.Until(at))
+			}
+			return nil
+		})
 		select {
 		case <-l.ended:
 			return
 		case <-t.C:
-			l.input(func() error { l.core.tick(l.o.Low()); return nil })
+			armed = time.Time{}
+			l.locked(func() error { l.clock.advance(time.Now(), l.core, l.o.Low); return nil })
 		case err := <-l.broken:
 			l.fail(err)
 		case <-l.wake:

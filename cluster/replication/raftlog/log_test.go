@@ -80,6 +80,7 @@ type cluster struct {
 	logs   [3]atomic.Pointer[Log]
 	groups [3]*Group
 	states [3]*list
+	frames atomic.Int64 // sent by all
 	failed chan error
 	open   func(i int) *Log
 }
@@ -93,6 +94,7 @@ func newCluster(t testing.TB, machine func(int) StateMachine) *cluster {
 	c.open = func(i int) *Log {
 		self := membership.Node(i + 1)
 		send := func(to membership.Node, frame []byte) {
+			c.frames.Add(1)
 			if other := c.logs[to-1].Load(); other != nil {
 				if err := other.Receive(self, frame); err != nil {
 					t.Error(err)
@@ -540,5 +542,64 @@ func TestRebuild(t *testing.T) {
 	}
 	if got := strings.Join(old.bodies, ""); got != "abcd" {
 		t.Errorf("got %s, want abcd", got)
+	}
+}
+
+// TestLog_Idle: an idle group exchanges frames twice a second, commits without a delay, and replaces a silent leader
+// within the failover timeout and one round of elections.
+func TestLog_Idle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		states := [3]*list{newList(), newList(), newList()}
+		c := newCluster(t, func(i int) StateMachine { return states[i] })
+		c.states = states
+		run := begin(t, c.groups[c.leader(t)])
+		<-time.After(20 * time.Second)
+		before := c.frames.Load()
+		<-time.After(10 * time.Second)
+		// In each beat: six audits, two heartbeats and their responses.
+		if n := c.frames.Load() - before; n > 21*10 {
+			t.Errorf("%d frames in ten idle seconds", n)
+		}
+		for _, r := range c.groups[0].Status().Replicas {
+			if !r.Active || !r.Current {
+				t.Errorf("replica of an idle group: %+v", r)
+			}
+		}
+		began := time.Now()
+		if err := propose(run, "a"); err != nil || time.Since(began) > 0 {
+			t.Fatalf("a commit took %v: %v", time.Since(began), err)
+		}
+		<-time.After(5 * time.Second)
+		c.logs[0].Swap(nil).Close()
+		began = time.Now()
+		c.leader(t)
+		if d := time.Since(began); d < 4300*time.Millisecond || d > 5700*time.Millisecond {
+			t.Errorf("another replica leads after %v", d)
+		}
+	})
+}
+
+// TestClock_Stall: the time for which a process was suspended does not count, and its beats return to the wall clock's.
+func TestClock_Stall(t *testing.T) {
+	now := time.Date(2026, 1, 1, 0, 0, 0, 123, time.UTC)
+	c, k := newCore(config{}), newClock(now)
+	wake := func(late time.Duration) {
+		if at := k.plan(now, c); at.After(now) {
+			now = at
+		}
+		now = now.Add(late)
+		k.advance(now, c, func() bool { return false })
+	}
+	for late := time.Duration(0); late < 10*time.Second; late += 730 * time.Millisecond {
+		before := c.now
+		if wake(late); c.now-before > auditEvery {
+			t.Errorf("%d ticks after a stall of %v", c.now-before, late)
+		}
+		for range 3 {
+			wake(0)
+		}
+		if !c.beat || !now.Equal(now.Truncate(auditEvery*tick)) {
+			t.Errorf("after a stall of %v the loop wakes at %v; beat: %v", late, now, c.beat)
+		}
 	}
 }

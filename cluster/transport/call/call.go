@@ -28,6 +28,7 @@ const (
 	Records               // records
 	Parcel                // spools; from link.Spools on
 	Service               // spools; from link.Spools on
+	Backlog               // migrator; from link.Backlogs on
 	methods
 )
 

@@ -21,12 +21,13 @@ const (
 	Draft              = "T" // migrator: the session is on its way here, and incomplete
 	NextOwnership      = "v" // migrator: the ownership record of a session that is on its way here
 	Former             = "u" // migrator: the subscriptions of a session that has left
+	Segments           = "s" // migrator: the parts of a session's queue that earlier owners still store
 	Drain              = "x" // recovery: the subscriptions of a session that was replaced
 )
 
 // OfMember returns the letters of records that are valid only for the member that wrote them.
 func OfMember() []string {
-	return []string{GossipRecord, GossipMarks, LinkMark, Migration, NextOwnership, Former, Drain}
+	return []string{GossipRecord, GossipMarks, LinkMark, Migration, NextOwnership, Former, Segments, Drain}
 }
 
 // NodeName returns the beginning of the name of a record about a node.

@@ -12,7 +12,7 @@ import (
 // Versions of the protocol that this build speaks. No release had a version before 8.
 const (
 	Oldest = 8
-	Newest = 10
+	Newest = 11
 )
 
 // RetainedPositions is the first version whose nodes read mqtt.Subscription.Retained in replicated changes and in
@@ -24,6 +24,9 @@ const SharedRecords = 10
 
 // Spools is the first version whose replicas apply store.Trim, and whose nodes know call.Parcel and call.Service.
 const Spools = 10
+
+// Backlogs is the first version whose replicas apply store.MoveQueue, and whose nodes know call.Backlog.
+const Backlogs = 11
 
 // Hello is the first message of each side, and describes its node.
 type Hello struct {

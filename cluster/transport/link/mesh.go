@@ -246,6 +246,17 @@ func (m *Mesh) enter(s *established, dialled bool) error {
 	return p.take(s, dialled)
 }
 
+// State returns the state of one peer, the zero value if there is no such peer.
+func (m *Mesh) State(n membership.Node) State {
+	m.mu.Lock()
+	p := m.peers[n]
+	m.mu.Unlock()
+	if p == nil {
+		return State{}
+	}
+	return p.state()
+}
+
 // States returns the states of all peers, sorted by name.
 func (m *Mesh) States() []State {
 	m.mu.Lock()

@@ -9,9 +9,10 @@ import (
 
 // Limits of the single loop.
 const (
-	maxTurn  = time.Millisecond       // how long one loop's turn may keep the others waiting
-	maxLag   = 100 * time.Microsecond // scheduling delay after a yield that still means the processor is free
-	maxPause = time.Second            // after an overload
+	maxTurn       = time.Millisecond       // how long one loop's turn may keep the others waiting
+	watchInterval = 8 * time.Millisecond   // between two checks of that; each wakes another thread
+	maxLag        = 100 * time.Microsecond // scheduling delay after a yield that still means the processor is free
+	maxPause      = time.Second            // after an overload
 )
 
 // singleLimits decide when one goroutine serves all loops.
@@ -269,7 +270,7 @@ func (d *singleLoop) end(kept *loop, overloaded bool) {
 
 // watch ends the singleLoop if the turn of one loop takes too long.
 func (d *singleLoop) watch() {
-	t := time.NewTicker(2 * maxTurn)
+	t := time.NewTicker(watchInterval)
 	defer t.Stop()
 	for now := range t.C {
 		d.mu.Lock()

@@ -15,6 +15,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
@@ -27,7 +28,7 @@ type Config struct {
 	// Confirm, if set, reads the peers from etcd. This node joins only if they are the ones that it knows, since it
 	// removes all other members.
 	Confirm func(context.Context, clientv3.KV) ([]Peer, error)
-	// Tick is the leader's heartbeat interval. Ten missed heartbeats start an election, so a short
+	// Tick is the leader's heartbeat interval. Five missed heartbeats start an election, so a short
 	// Tick makes the leader flap when the disks are busy.
 	Tick   time.Duration
 	Log    *slog.Logger
@@ -304,8 +305,6 @@ func (m *Member) supervise() (stale bool, o *rebuildRequest) {
 	m.mu.Lock()
 	s := m.etcd.Server
 	m.mu.Unlock()
-	beat := time.NewTicker(500 * time.Millisecond)
-	defer beat.Stop()
 	alone, served := time.Now(), false
 	for !m.broken() {
 		select {
@@ -320,7 +319,7 @@ func (m *Member) supervise() (stale bool, o *rebuildRequest) {
 				m.sleep(2 * time.Second)
 			}
 			return stale, nil
-		case <-beat.C:
+		case <-beat.After(500 * time.Millisecond):
 			m.runs()
 		}
 		if s.Leader() != 0 && !served {

@@ -36,7 +36,7 @@ func TestBroken(t *testing.T) {
 	g := newGroup(t, 1)
 	var alarms alarm.List
 	start := func() *Member {
-		m, err := Start(Config{Name: string(g.peers[0].Name), Peers: g.peers, Dir: g.dirs[0], Trust: g.trust, Tick: 10 * time.Millisecond, Log: slog.New(slog.NewTextHandler(t.Output(), nil)), Alarms: &alarms})
+		m, err := Start(Config{Name: string(g.peers[0].Name), Peers: g.peers, Dir: g.dirs[0], Trust: g.trust, Tick: 20 * time.Millisecond, Log: slog.New(slog.NewTextHandler(t.Output(), nil)), Alarms: &alarms})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +86,7 @@ func TestBroken(t *testing.T) {
 func TestFullDisk(t *testing.T) {
 	g := newGroup(t, 1)
 	var asked, space, restarted atomic.Bool
-	m, err := Start(Config{Name: string(g.peers[0].Name), Peers: g.peers, Dir: g.dirs[0], Trust: g.trust, Tick: 10 * time.Millisecond,
+	m, err := Start(Config{Name: string(g.peers[0].Name), Peers: g.peers, Dir: g.dirs[0], Trust: g.trust, Tick: 20 * time.Millisecond,
 		Log: slog.New(slog.DiscardHandler), Restart: func(error) { restarted.Store(true) },
 		HasSpace: func() bool { defer asked.Store(true); return space.Load() }})
 	if err != nil {
@@ -112,7 +112,7 @@ func TestTaken(t *testing.T) {
 		t.Fatal(err)
 	}
 	var log listener
-	m := &Member{c: Config{Name: string(g.peers[0].Name), Peers: g.peers, Dir: g.dirs[0], Trust: g.trust, Tick: 10 * time.Millisecond, Log: slog.New(slog.NewTextHandler(&log, nil))}, self: g.peers[0]}
+	m := &Member{c: Config{Name: string(g.peers[0].Name), Peers: g.peers, Dir: g.dirs[0], Trust: g.trust, Tick: 20 * time.Millisecond, Log: slog.New(slog.NewTextHandler(&log, nil))}, self: g.peers[0]}
 	m.ctx, log.told = context.WithCancel(t.Context())
 	if err := os.MkdirAll(filepath.Join(m.data(), "member", "wal"), 0o700); err != nil {
 		t.Fatal(err)

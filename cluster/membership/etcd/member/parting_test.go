@@ -19,7 +19,7 @@ func TestParting(t *testing.T) {
 	g := newGroup(t, 3)
 	var all []*Member
 	for i := range g.peers {
-		m, err := Start(Config{Name: string(g.peers[i].Name), Peers: g.peers, Dir: g.dirs[i], Trust: g.trust, Tick: 20 * time.Millisecond, Log: slog.New(slog.DiscardHandler)})
+		m, err := Start(Config{Name: string(g.peers[i].Name), Peers: g.peers, Dir: g.dirs[i], Trust: g.trust, Tick: 40 * time.Millisecond, Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -29,7 +29,12 @@ type server struct {
 	ports   sync.WaitGroup // goroutines that accept connections
 }
 
-// config returns the settings of a member with data. Those that are not about this node are the defaults of etcd.
+// Window is the size of gRPC's flow control windows, in bytes. Without a fixed size, gRPC estimates the bandwidth with
+// a ping after each request and each response.
+const Window = 1 << 20
+
+// config returns the settings of a member with data. Apart from the timers, those that are not about this node are the
+// defaults of etcd.
 func (m *Member) config() *config.ServerConfig {
 	log := logger(m.c.Log, m.ending, m.fail)
 	return &config.ServerConfig{
@@ -44,10 +49,12 @@ func (m *Member) config() *config.ServerConfig {
 		MaxLearners:           maxMembers,
 		Logger:                log,
 
+		BackendBatchInterval: 2 * time.Second, // a timer that never rests; the log has each change before it is answered
+
 		AutoCompactionMode:      v3compactor.ModePeriodic,
 		AutoCompactionRetention: time.Hour,
 
-		ElectionTicks:               10,
+		ElectionTicks:               5,
 		InitialElectionTickAdvance:  true,
 		PreVote:                     true,
 		StrictReconfigCheck:         true,
@@ -122,6 +129,7 @@ func (m *Member) serve(c *config.ServerConfig) (s *server, err error) {
 		},
 		// Requests must end before etcd closes its database, where they would panic.
 		clients: v3rpc.Server(e, nil, nil, grpc.Creds(admitting{credentials.NewTLS(trust)}), grpc.WaitForHandlers(true),
+			grpc.StaticStreamWindowSize(Window), grpc.StaticConnWindowSize(Window),
 			grpc.KeepaliveParams(keepalive.ServerParameters{Time: time.Minute}), // frees the place of a dead client
 			grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second})),
 	}

@@ -12,13 +12,14 @@ import (
 	"go.uber.org/zap"
 )
 
-// TestConfig: settings that are not about this node are the defaults of etcd. Its later versions may change them.
+// TestConfig: settings that are not about this node or its timers are the defaults of etcd. Its later versions may change them.
 func TestConfig(t *testing.T) {
 	g := newGroup(t, 1)
 	m := &Member{c: Config{Name: string(g.peers[0].Name), Peers: g.peers, Dir: g.dirs[0], Trust: g.trust,
-		Tick: 10 * time.Millisecond, Log: slog.New(slog.DiscardHandler)}, self: g.peers[0]}
+		Tick: 20 * time.Millisecond, Log: slog.New(slog.DiscardHandler)}, self: g.peers[0]}
 	c := embed.NewConfig()
-	c.Dir, c.TickMs, c.ElectionMs, c.MaxLearners, c.AutoCompactionRetention, c.EnableGRPCGateway = t.TempDir(), 10, 100, maxMembers, "1h", false
+	c.Dir, c.TickMs, c.ElectionMs, c.MaxLearners, c.AutoCompactionRetention, c.EnableGRPCGateway = t.TempDir(), 20, 100, maxMembers, "1h", false
+	c.BackendBatchInterval = 2 * time.Second
 	any := url.URL{Scheme: "http", Host: "127.0.0.1:0"}
 	c.ListenPeerUrls, c.ListenClientUrls = []url.URL{any}, []url.URL{any}
 	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.NewNop())

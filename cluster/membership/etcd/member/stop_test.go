@@ -20,7 +20,7 @@ var restarts sync.Map
 // run starts a member.
 func (g *group) run(i int) *Member {
 	g.Helper()
-	m, err := Start(Config{Name: string(g.peers[i].Name), Peers: g.peers, Dir: g.dirs[i], Trust: g.trust, Tick: 10 * time.Millisecond, Log: slog.New(slog.DiscardHandler), Alarms: &alarm.List{},
+	m, err := Start(Config{Name: string(g.peers[i].Name), Peers: g.peers, Dir: g.dirs[i], Trust: g.trust, Tick: 50 * time.Millisecond, Log: slog.New(slog.DiscardHandler), Alarms: &alarm.List{},
 		Restart: func(error) { restarts.Store(g.dirs[i], true) }})
 	if err != nil {
 		g.Fatal(err)

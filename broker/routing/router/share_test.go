@@ -1,0 +1,33 @@
+package router
+
+import (
+	"testing"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
+
+// polled is an idle subscriber that counts the calls of Readiness.
+type polled struct {
+	recorder
+	calls *int
+}
+
+func (s *polled) Readiness() mqtt.Readiness {
+	*s.calls++
+	return mqtt.Idle
+}
+
+// TestChoose_LargeGroup: a standalone broker does not visit all members of a group to find an idle one.
+func TestChoose_LargeGroup(t *testing.T) {
+	r, calls := New(nil, false, nil), 0
+	for range 1000 {
+		r.Subscribe("", mqtt.Subscription{ShareName: "g", Filter: "t"}, &polled{calls: &calls}, false)
+	}
+	g, _ := r.subs.Group("", mqtt.Share{Name: "g", Filter: "t"})
+	for p, name := range policyNames {
+		calls = 0
+		if _, ok := r.choose(Policy(p), &g, nil); !ok || calls != 1 {
+			t.Errorf("%s: found a member: %v, after visiting %d", name, ok, calls)
+		}
+	}
+}

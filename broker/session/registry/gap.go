@@ -1,0 +1,128 @@
+package registry
+
+import (
+	"errors"
+	"time"
+	"unique"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/session/queue"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// Extent describes the queue of a session.
+type Extent struct {
+	Last uint64 // the number of the newest message
+	Sent uint64 // the greatest number of a message in flight, 0 = none
+	// Messages and Bytes count the messages on this node that are not in flight.
+	Messages, Bytes int
+	LIFO            bool
+}
+
+// Extent describes the queue of a session. It is zero if there is no session.
+func (v Migrations) Extent(key mqtt.SessionKey) (x Extent) {
+	v.r.with(key, func(c *Client) {
+		x.Messages, x.Bytes = c.st.Queued()
+		n, bytes := c.st.Missing()
+		x.Messages, x.Bytes = x.Messages-n, x.Bytes-bytes
+		x.Last, x.Sent, x.LIFO = c.st.Number(), c.st.LastInflight(), c.limits().LIFO
+	})
+	return x
+}
+
+// Online reports whether a client is connected to this node.
+func (v Migrations) Online(key mqtt.SessionKey) (is bool) {
+	v.r.with(key, func(c *Client) { is = c.online })
+	return is
+}
+
+// OpenGap tells a session which of its messages are still on other nodes. It calls gap with the client's lock held and the
+// number of the newest message; a nil result changes nothing. limits are those of the queue while the client is
+// offline. OpenGap reports whether there is a session.
+func (v Migrations) OpenGap(key mqtt.SessionKey, limits queue.Limits, gap func(last uint64) *session.Gap) (found bool) {
+	v.r.with(key, func(c *Client) {
+		found = true
+		if g := gap(c.st.Number()); g != nil {
+			if c.setGap(g, 0, 0); c.conn == nil {
+				c.offline = unique.Make(limits)
+				c.keepBacklog()
+			}
+		}
+	})
+	return found
+}
+
+// ErrNoGap is the error of FillGap for a session that has ended, or has no gap.
+var ErrNoGap = errors.New("registry: the session does not wait for messages of other nodes")
+
+// FillGap stores entries from the beginning of a session's gap, and waits for the commit. rest is the gap that remains,
+// nil = none. also adds to the same commit. joined is called when the entries have joined the queue, which they do not
+// if the session ends during the commit. Both are called with the client's lock held. After an error nothing has changed.
+func (v Migrations) FillGap(key mqtt.SessionKey, entries []store.Entry, rest *session.Gap, also func(*store.Batch),
+	joined func()) error {
+	b, bytes := store.Batch{Sync: true}, 0
+	groups := map[mqtt.Share]bool{}
+	for _, e := range entries {
+		if e.Delivery.Share != nil {
+			groups[*e.Delivery.Share] = true
+		}
+		b.Add(store.Op{Kind: store.Append, Key: key, Entry: e})
+		bytes += e.Message.Size()
+	}
+	var st *session.State
+	done := make(chan error, 1)
+	v.r.with(key, func(c *Client) {
+		if !c.st.HasGap() {
+			return
+		}
+		// A disk that is nearly full takes the page that the client is waiting for.
+		st, b.Admitted = c.st, c.online && c.st.AtGap()
+		also(&b)
+		v.r.commit(&b, func(err error) { done <- err }) // under the lock, so ahead of the session's end
+	})
+	if st == nil {
+		return ErrNoGap
+	}
+	if err := <-done; err != nil {
+		return err
+	}
+	var filled *Client
+	v.r.with(key, func(c *Client) {
+		if c.st == st && st.HasGap() {
+			if c.setGap(rest, len(entries), bytes); len(groups) > 0 {
+				st.NoteShared()
+			}
+			filled = c
+			joined()
+		}
+	})
+	if filled != nil {
+		filled.Flush(time.Now())
+		for group := range groups {
+			filled.PassOn(group, false)
+		}
+	}
+	return nil
+}
+
+// PassOnShared gives messages for share groups to other members, in the commit of b. They were queued for a session that has
+// ended on another node. The caller calls flush once b is submitted.
+//
+// Spec: MQTT 5.0 §4.8.2.
+func (v Migrations) PassOnShared(now time.Time, key mqtt.SessionKey, items []mqtt.Queued, b *store.Batch) (flush func()) {
+	v.r.Metrics.DeliveriesTakenOver.Inc(int64(len(items)))
+	return v.r.HandOver(now, v.Former(key, nil), true, items, b)
+}
+
+// setGap is session.State.SetGap with the metrics. Called with the lock held.
+func (c *Client) setGap(g *session.Gap, messages, bytes int) {
+	before := c.queued()
+	c.st.SetGap(g, messages, bytes)
+	if n := int64(c.queued() - before); n >= 0 {
+		c.reg.Metrics.DeliveriesTakenOver.Inc(n)
+	} else {
+		c.reg.Metrics.DeliveriesHandedOver.Inc(-n)
+	}
+	c.chargeTenant(c.account())
+}

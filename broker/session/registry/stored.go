@@ -1,0 +1,299 @@
+package registry
+
+import (
+	"sync"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// pages reads the messages of a backlog in order, and calls f with each page until it returns false. f may keep the
+// page. It sees the store as it was before the first call of f.
+func (r *Registry) pages(key mqtt.SessionKey, l session.Backlog, f func(page []mqtt.Queued) bool) error {
+	var page []mqtt.Queued
+	bytes, left := 0, l.Messages
+	_, err := r.Store.Queue(key, l.After, func(e store.Entry) bool {
+		if e.Number >= l.Before {
+			return false
+		}
+		if e.PacketID != 0 || l.Removed(e.Number) {
+			return true
+		}
+		page, bytes, left = append(page, e.Queued), bytes+e.Message.Size(), left-1
+		if len(page) < session.LoadPage && bytes < session.LoadBytes {
+			return left > 0
+		}
+		full := page
+		page, bytes = nil, 0
+		return f(full) && left > 0
+	})
+	if len(page) > 0 {
+		f(page)
+	}
+	return err
+}
+
+// readEnded handles the backlog of a session that has ended. It must be called before the deletion of the session is
+// submitted, and without any lock. The messages are only counted, unless hooks or share groups need them. Then the first
+// page is added to f, and the others follow in the background after finish.
+func (r *Registry) readEnded(c *Client, f *followUp) {
+	l := f.unread
+	if l.Messages == 0 {
+		return
+	}
+	if !l.Shared && !r.Chain().HasOnMessageDrop() {
+		r.countUnread(c.key, l.Messages)
+		return
+	}
+	first, finished := make(chan []mqtt.Queued, 1), make(chan struct{})
+	go func() {
+		left, began := l.Messages, false
+		_ = r.pages(c.key, l, func(page []mqtt.Queued) bool { // unreadable messages are counted
+			if left -= len(page); began {
+				return r.discardEnded(c, page)
+			}
+			began = true
+			first <- page
+			select { // later pages must not overtake this one
+			case <-finished:
+				return true
+			case <-r.closed:
+				return false
+			}
+		})
+		r.countUnread(c.key, left)
+		close(first)
+	}()
+	f.sort(<-first)
+	f.finished = finished
+}
+
+// sort adds messages of a session that has ended to those that are dropped or go to other members of their share groups.
+func (f *followUp) sort(items []mqtt.Queued) {
+	for _, it := range items {
+		if it.Delivery.Share != nil {
+			f.moved = append(f.moved, it)
+		} else {
+			f.dropped = append(f.dropped, it)
+		}
+	}
+}
+
+// discardEnded drops or redistributes messages of a session that has ended. It returns false if the broker stops.
+func (r *Registry) discardEnded(c *Client, page []mqtt.Queued) bool {
+	var f followUp
+	f.sort(page)
+	for _, it := range f.dropped {
+		r.Dropped(c.key, it.Message, mqtt.DropSessionEnded)
+	}
+	for i, it := range f.moved {
+		if share := *it.Delivery.Share; (i == 0 || share != *f.moved[i-1].Delivery.Share) && !r.awaitTakers(c, share) {
+			return false
+		}
+	}
+	var b store.Batch
+	done := make(chan error, 1)
+	flush := r.HandOver(time.Now(), c, true, f.moved, &b)
+	r.commit(&b, func(err error) { done <- err })
+	flush()
+	return <-done == nil && r.pause(0)
+}
+
+// awaitTakers waits until the other members of a share group can take a page that must leave a session. It returns false
+// if the registry is closed, or the store has failed: it cannot be reopened while the backlog is being read.
+func (r *Registry) awaitTakers(from *Client, share mqtt.Share) bool {
+	for wait := time.Duration(0); r.pause(wait) && r.Store.Refuses(false) == nil; wait = longer(wait) {
+		if connected, ready := r.takers(from, share, true); ready || !connected {
+			return true
+		}
+	}
+	return false
+}
+
+// longer returns the next interval at which the members of a share group are checked for room.
+func longer(wait time.Duration) time.Duration { return min(max(2*wait, time.Millisecond), time.Second) }
+
+// countUnread counts n messages of a session that has ended as dropped.
+func (r *Registry) countUnread(key mqtt.SessionKey, n int) {
+	r.CountDrops(mqtt.DropSessionEnded, n)
+	if a := r.Tenants.Of(key.Mountpoint); a != nil {
+		a.Dropped.Add(int64(n))
+	}
+}
+
+// pause waits for d. It returns false if the registry is closed.
+func (r *Registry) pause(d time.Duration) bool {
+	if d > 0 {
+		t := time.NewTimer(d)
+		defer t.Stop()
+		select {
+		case <-t.C:
+		case <-r.closed:
+		}
+	}
+	select {
+	case <-r.closed:
+		return false
+	default:
+		return true
+	}
+}
+
+// passes has the share groups for which a goroutine runs passOn, with the call that it must make next. Safe for
+// concurrent use.
+type passes struct {
+	mu   sync.Mutex // a leaf
+	next map[passKey]passKind
+}
+
+type passKey struct {
+	from  *Client
+	share mqtt.Share
+}
+
+// passKind is a kind of call of passOn. A greater one includes a smaller one.
+type passKind uint8
+
+const (
+	noPass passKind = iota
+	passToConnected
+	passPermanently
+)
+
+// request notes a call, and reports whether a goroutine must be started for it.
+func (p *passes) request(key passKey, x passKind) (start bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	old, running := p.next[key]
+	p.next[key] = max(old, x)
+	return !running
+}
+
+// take returns the next call. After noPass the goroutine must end.
+func (p *passes) take(key passKey) passKind {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	x := p.next[key]
+	if p.next[key] = noPass; x == noPass {
+		delete(p.next, key)
+	}
+	return x
+}
+
+// PassOn gives the messages of a share group in the client's backlog to other members, in the background. It continues
+// what HandOver does for the messages in memory. Connected members get them as fast as they take them. Unless
+// permanently is set, only these get messages, and only while the client is offline. Called without any lock.
+//
+// Spec: MQTT 5.0 §4.8.2.
+func (c *Client) PassOn(share mqtt.Share, permanently bool) {
+	if _, ok := c.sharedBacklog(permanently); !ok {
+		return
+	}
+	p, key, x := &c.reg.passes, passKey{c, share}, passToConnected
+	if permanently {
+		x = passPermanently
+	}
+	if !p.request(key, x) {
+		return
+	}
+	go func() {
+		for x := p.take(key); x != noPass; x = p.take(key) {
+			c.passOn(share, x == passPermanently)
+		}
+	}()
+}
+
+// sharedBacklog returns the client's backlog, and whether passOn may take messages from it.
+func (c *Client) sharedBacklog(permanently bool) (l session.Backlog, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.mayPassOn(permanently) {
+		return l, false
+	}
+	l = c.st.Backlog()
+	return l, l.Shared && l.Messages > 0
+}
+
+// mayPassOn reports whether messages of share groups may leave the session. Called with the lock held.
+func (c *Client) mayPassOn(permanently bool) bool {
+	return !c.dead && !c.migratingLocked() && (permanently || c.conn == nil)
+}
+
+// passOn implements PassOn. Each page leaves the session in the commit that stores it for the other members.
+func (c *Client) passOn(share mqtt.Share, permanently bool) {
+	r, after := c.reg, uint64(0)
+	for wait := time.Duration(0); r.pause(wait); {
+		l, ok := c.sharedBacklog(permanently)
+		if !ok {
+			return
+		}
+		connected, ready := r.takers(c, share, permanently)
+		if connected && !ready {
+			wait = longer(wait)
+			continue
+		}
+		var page []mqtt.Queued
+		wait, l.After = 0, max(l.After, after)
+		if err := r.pages(c.key, l, func(p []mqtt.Queued) bool { page = p; return false }); err != nil || page == nil {
+			return
+		}
+		moved, left, err := c.passPage(page, share, permanently)
+		switch {
+		case err != nil, moved == 0 && left > 0 && !connected:
+			return
+		case moved == 0 || left == 0: // otherwise the members were full
+			after = page[len(page)-1].Number
+		}
+	}
+}
+
+// takers reports whether a share group has another member that is connected to this node, and whether one of these has
+// less than a page queued. For messages that must leave permanently, a member that stores them only needs room.
+func (r *Registry) takers(from *Client, share mqtt.Share, permanently bool) (connected, ready bool) {
+	if r.Members == nil {
+		return false, false
+	}
+	for _, c := range r.Members(from.key.Mountpoint, share) {
+		c.mu.Lock()
+		if c != from && c.online && !c.dead {
+			n, bytes := c.st.Queued()
+			short := n < session.LoadPage && bytes < session.LoadBytes || permanently && c.st.Recorded()
+			connected, ready = true, ready || n == 0 || short && c.conn.HasRoom(1)
+		}
+		c.mu.Unlock()
+	}
+	return connected, ready
+}
+
+// passPage redistributes the messages of a share group in a page of the backlog, and waits for the commit. It returns how
+// many have left the session, and how many have stayed.
+func (c *Client) passPage(page []mqtt.Queued, share mqtt.Share, permanently bool) (moved, left int, err error) {
+	var items []mqtt.Queued
+	for _, it := range page {
+		if it.Delivery.Share != nil && *it.Delivery.Share == share {
+			items = append(items, it)
+		}
+	}
+	var b store.Batch
+	c.mu.Lock()
+	if !c.mayPassOn(permanently) {
+		items = nil
+	} else {
+		items = c.st.RemoveStored(items, &b)
+	}
+	c.mu.Unlock()
+	if len(items) == 0 {
+		return 0, 0, nil
+	}
+	flush := c.reg.HandOver(time.Now(), c, permanently, items, &b)
+	for i := range b.Ops {
+		if op := &b.Ops[i]; op.Kind == store.Complete && op.Key == c.key {
+			moved++
+		}
+	}
+	err = c.commitRemoval(&b, items)
+	flush()
+	return moved, len(items) - moved, err
+}

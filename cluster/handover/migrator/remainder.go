@@ -1,0 +1,314 @@
+package migrator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster/gossip"
+	"github.com/lunemq/lunemq/cluster/handover/migration"
+	"github.com/lunemq/lunemq/cluster/membership"
+	"github.com/lunemq/lunemq/cluster/transport/call"
+	"github.com/lunemq/lunemq/cluster/transport/format"
+	"github.com/lunemq/lunemq/cluster/transport/link"
+	"github.com/lunemq/lunemq/cluster/transport/wire"
+)
+
+// remainder is the backlog that this node stores for a session that has left. The exported fields are its record. It and
+// the queue have the name key().ClientID.
+type remainder struct {
+	Client string       `cbor:"1,keyasint,omitempty"`
+	ID     uint64       `cbor:"2,keyasint,omitempty"` // of the migration
+	Epoch  gossip.Clock `cbor:"3,keyasint,omitempty"` // see session.epoch
+	// The entries above After and up to UpTo count. The next owner has copied the others.
+	UpTo uint64 `cbor:"4,keyasint,omitempty"`
+
+	// Guarded by Migrator.mu:
+	After uint64 `cbor:"5,keyasint,omitempty"`
+	// Released is set when no node fetches the entries any more.
+	Released bool `cbor:"6,keyasint,omitempty"`
+	Ended    bool `cbor:"7,keyasint,omitempty"` // the session has ended
+	unwanted int  // checks in a row in which no node wanted the entries
+
+	wake chan struct{} // has an element when Released was set
+}
+
+func (r *remainder) key() mqtt.SessionKey {
+	return mqtt.SessionKey{Mountpoint: store.InternalMountpoint, ClientID: fmt.Sprintf("%s%016x", store.BacklogPrefix, r.ID)}
+}
+
+// trim adds the deletion of the entries up to a number to b.
+func (r *remainder) trim(upTo uint64, b *store.Batch) {
+	b.Add(store.Op{Kind: store.Trim, Lazy: true, Key: r.key(), Entry: store.Entry{Queued: mqtt.Queued{Number: upTo}}})
+}
+
+// readRemainders reads the records of the remainders.
+func (t *Migrator) readRemainders() error {
+	return t.node.EachRecord(store.BacklogPrefix, func(_ string, value []byte) error {
+		r := &remainder{wake: make(chan struct{}, 1)}
+		err := wire.Unmarshal(value, r)
+		t.remainders[r.ID] = r
+		return err
+	})
+}
+
+// leaveBacklog adds to the decision of a migration what becomes of the session's backlog: the next owner has its list, and
+// the entries that were not copied become a remainder. Called with the client's lock held.
+func (w *worker) leaveBacklog(id uint64) {
+	s, t := w.session, w.t
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s.backlog != nil {
+		s.saveBacklog(nil, &w.b)
+	}
+	r := s.staying
+	if s.backlog, s.staying = nil, nil; r == nil || r.ID != id {
+		return
+	}
+	w.b.Add(store.Op{Kind: store.MoveQueue, Key: s.key, Session: &store.Session{Key: r.key(), Expiry: store.Forever}})
+	w.b.PinRecord(r.key().ClientID, wire.Marshal(r))
+	t.remainders[id] = r
+	w.b.Then(func(error) { t.node.Go(func() { t.keep(r) }) }) // it may be released already
+}
+
+// backlogRequest is the request of call.Backlog.
+type backlogRequest struct {
+	Client string `cbor:"1,keyasint,omitempty"`
+	ID     uint64 `cbor:"2,keyasint,omitempty"` // of the migration that has left the remainder
+	// The caller has stored the entries up to After, and wants the next page of those up to UpTo.
+	After uint64 `cbor:"3,keyasint,omitempty"`
+	UpTo  uint64 `cbor:"4,keyasint,omitempty"`
+	// Check is set if the holder is the caller. The answer is errWanted if the node may fetch the entries.
+	Check bool `cbor:"5,keyasint,omitempty"`
+}
+
+// backlogPage is the answer to call.Backlog.
+type backlogPage struct {
+	Through uint64   `cbor:"1,keyasint,omitempty"` // the page has all entries up to this number
+	Entries [][]byte `cbor:"2,keyasint,omitempty"` // see format.AppendEntry
+}
+
+var errWanted = errors.New("the backlog is wanted")
+
+// serveBacklog handles call.Backlog. A remainder that is released or unknown is empty: its entries are forwarded.
+func (t *Migrator) serveBacklog(_ context.Context, _ membership.Node, request []byte, w io.Writer) error {
+	var q backlogRequest
+	if err := wire.Unmarshal(request, &q); err != nil {
+		return err
+	}
+	if q.Check {
+		return t.checkWanted(&q)
+	}
+	var b store.Batch
+	t.mu.Lock()
+	r := t.remainders[q.ID]
+	if r != nil && !r.Released {
+		r.After, r.unwanted = max(r.After, q.After), 0
+		r.trim(q.After, &b)
+	} else {
+		r = nil
+	}
+	t.mu.Unlock()
+	if err := t.node.Commit(&b); err != nil { // also if b is empty: this incarnation may have been replaced
+		return err
+	}
+	p, size := backlogPage{Through: q.UpTo}, 0
+	if r != nil {
+		_, err := t.node.Store.Queue(r.key(), q.After, func(e store.Entry) bool {
+			switch {
+			case e.Number > q.UpTo:
+				return false
+			case size >= t.pageSize():
+				p.Through = e.Number - 1
+				return false
+			}
+			size, p.Entries = size+e.Message.Size(), append(p.Entries, format.AppendEntry(nil, &e))
+			return true
+		})
+		if err != nil {
+			return err
+		}
+	}
+	_, err := w.Write(wire.Marshal(p))
+	return err
+}
+
+// checkWanted returns errWanted if a session of this node lists a remainder, or is migrating and may take the list along.
+func (t *Migrator) checkWanted(q *backlogRequest) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	lists := func(x migration.Segment) bool { return x.Holder.ID == q.ID }
+	if s := t.sessions[q.Client]; s != nil && (s.state.Known || slices.ContainsFunc(s.backlog.Holders(), lists)) {
+		return errWanted
+	}
+	return nil
+}
+
+// fetched handles a migration.Fetched: it releases the remainder with the commit of b.
+func (t *Migrator) fetched(x *migration.Message, b *store.Batch) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.remainders[x.ID]
+	if s := t.sessions[x.Client]; r == nil && s != nil && s.staying != nil && s.staying.ID == x.ID {
+		// The next owner has replaced the session before this node has stored its decision, which will include this.
+		s.staying.After, s.staying.Released, s.staying.Ended = max(s.staying.After, x.Number), true, x.Ended
+	}
+	if r == nil || r.Released {
+		return
+	}
+	next := *r
+	next.After, next.Released, next.Ended = max(r.After, x.Number), true, x.Ended
+	b.PinRecord(r.key().ClientID, wire.Marshal(&next))
+	b.Sync = true
+	b.Then(func(err error) {
+		if err != nil {
+			return
+		}
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if r.After = max(r.After, next.After); !r.Released {
+			r.Released, r.Ended = true, next.Ended
+			r.wake <- struct{}{}
+		}
+	})
+}
+
+// A remainder is released without a message of its owner if, orphanChecks times in a row, all members answer and none
+// wants it. The owner was then lost with its disk, or this node has rejoined or was restored from a backup.
+const (
+	orphanInterval = 10 * time.Second
+	orphanChecks   = 3
+)
+
+// keep waits until a remainder is released. Then it forwards the entries that were not fetched, and deletes it.
+func (t *Migrator) keep(r *remainder) {
+	for {
+		t.mu.Lock()
+		released, unwanted := r.Released, r.unwanted
+		t.mu.Unlock()
+		switch {
+		case released:
+			if t.forward(r) == nil || !t.node.Sleep(t.node.Context, retryStore) {
+				return
+			}
+			continue
+		case unwanted >= orphanChecks:
+			t.node.Log.Warn("cluster: no node fetches the backlog that this node stores for a session; forwarding it",
+				"client_id", format.ParseSession(r.Client).ClientID)
+			var b store.Batch
+			t.fetched(&migration.Message{ID: r.ID}, &b)
+			t.node.Committed(t.node.Commit(&b))
+		}
+		select {
+		case <-r.wake:
+		case <-t.node.Context.Done():
+			return
+		case <-time.After(orphanInterval):
+			orphaned := t.orphaned(r)
+			t.mu.Lock()
+			if r.unwanted++; !orphaned {
+				r.unwanted = 0
+			}
+			t.mu.Unlock()
+		}
+	}
+}
+
+// orphaned reports whether all members answer that they do not want a remainder.
+func (t *Migrator) orphaned(r *remainder) bool {
+	view, nodes := t.node.Directory.View(), []membership.Node{t.node.Self}
+	for _, m := range view.Members {
+		if m.ID == t.node.Self {
+			continue
+		}
+		if nodes = append(nodes, m.ID); !t.members.LinkSpeaks(m.ID, link.Backlogs) {
+			return false
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.node.Context, orphanInterval)
+	defer cancel()
+	request := wire.Marshal(backlogRequest{Client: r.Client, ID: r.ID, Check: true})
+	return view.Reachable && errors.Join(call.Each(nodes, func(n membership.Node) error {
+		return t.calls.Call(ctx, n, call.Backlog, request, nil)
+	})...) == nil
+}
+
+// forward passes the entries of a released remainder to the client's present session, and deletes the remainder. If the
+// session has ended, only the messages for share groups are passed on, to other members.
+func (t *Migrator) forward(r *remainder) error {
+	t.mu.Lock()
+	after, ended := r.After, r.Ended
+	t.mu.Unlock()
+	var b store.Batch
+	if after < r.UpTo {
+		err := t.eachPage(r.key(), after, r.UpTo, func(p *page) error {
+			if err := t.awaitRoom(r.Client); err != nil {
+				return err
+			}
+			var shared []mqtt.Queued
+			for _, e := range p.entries {
+				if after = e.Number; !ended {
+					e.Delivery.Separate = e.Delivery.SubscriptionID != 0 // the queue has an entry for each identifier
+					t.Salvage(time.Now(), r.Client, r.Epoch, migration.Delivery{}, e.Message, e.Delivery, &b)
+				} else if e.Delivery.Share != nil {
+					shared = append(shared, e.Queued)
+				}
+			}
+			if ended && shared == nil {
+				return nil
+			}
+			if ended && !t.awaitWithdrawal(r.Client) {
+				return t.node.Context.Err()
+			}
+			flush := t.node.Registry.Migrations().PassOnShared(time.Now(), format.ParseSession(r.Client), shared, &b)
+			defer flush()
+			r.trim(after, &b)
+			defer b.Reset()
+			return t.node.Commit(&b)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	b.Add(store.Op{Kind: store.DeleteSession, Lazy: true, Key: r.key()})
+	b.DropRecord(r.key().ClientID)
+	if err := t.node.Commit(&b); err != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.remainders, r.ID)
+	return nil
+}
+
+// awaitWithdrawal waits until a session that has left is no longer a member of share groups here. Messages for that member
+// would follow the session, and end with it. It returns false if the node stops.
+func (t *Migrator) awaitWithdrawal(client string) bool {
+	for {
+		t.mu.Lock()
+		s := t.sessions[client]
+		withdrawn := s == nil || !s.state.Left && !s.working
+		t.mu.Unlock()
+		if withdrawn || !t.node.Sleep(t.node.Context, retryFetch) {
+			return withdrawn
+		}
+	}
+}
+
+// awaitRoom waits until the handoff queue for the owner of a session has room for a page.
+func (t *Migrator) awaitRoom(client string) error {
+	for {
+		p := t.members.Peer(t.table.Lookup(client).Node)
+		if p == nil || (recipient{t, p, client}).Room() {
+			return t.node.Context.Err()
+		}
+		if !t.node.Sleep(t.node.Context, retryFetch) {
+			return t.node.Context.Err()
+		}
+	}
+}
