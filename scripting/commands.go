@@ -3,6 +3,7 @@ package scripting
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -127,6 +128,8 @@ func (p *plugin) tryCommand(host *broker.Host) admin.Command {
 			{Name: "source", Doc: "text of the script; lunemq-admin reads it from a file: source=@FILE", Required: true, Secret: true},
 			{Name: "events", Doc: "events, one JSON object per line; or events=@FILE", Required: true, Secret: true},
 		},
+		Flags:   []admin.Flag{{Name: "table", Kind: admin.FlagBool, Doc: "a row for each call, with its modifiers in JSON and the line of an error"}},
+		Columns: tryColumns,
 		Run: func(_ context.Context, c *admin.Call) (admin.Result, error) {
 			if strings.Count(c.Arg("events"), "\n") > maxTryEvents {
 				return nil, fmt.Errorf("%w: events= has more than %d lines", admin.ErrUsage, maxTryEvents)
@@ -136,13 +139,43 @@ func (p *plugin) tryCommand(host *broker.Host) admin.Command {
 			if err != nil {
 				return nil, err
 			}
-			return p.try(host, name, source, c.Arg("events"))
+			return p.try(host, name, source, c.Arg("events"), c.Bool("table", false))
+		},
+	}
+}
+
+// tryColumns has the columns of "script try --table".
+var tryColumns = []string{"event", "hook", "verdict", "expected", "modifiers", "log", "error", "file", "line"}
+
+func tryRow(r scripttest.Result) []any {
+	var event, line any
+	if r.Event > 0 {
+		event = r.Event
+	}
+	if r.At.Line > 0 {
+		line = r.At.Line
+	}
+	var modifiers []byte
+	if r.Modifiers != nil {
+		modifiers, _ = json.Marshal(r.Modifiers) // they consist of strings, numbers, booleans, lists and maps
+	}
+	return []any{event, r.Hook, r.Verdict, r.Expected, string(modifiers), admin.Lines(r.Log), r.Error, r.At.File, line}
+}
+
+// stubsCommand returns the command that prints the annotations of lunemq script stubs.
+func stubsCommand() admin.Command {
+	return admin.Command{
+		Path: "script stubs", Doc: "Print the hooks and libraries of scripts as annotations for LuaLS\n\nThe dashboard's editor uses them for completion.",
+		Run: func(context.Context, *admin.Call) (admin.Result, error) {
+			var text strings.Builder
+			err := stubs.Lua(&text)
+			return admin.Text(text.String()), err
 		},
 	}
 }
 
 // try runs a script in a temporary folder, with links to the modules of the active scripts.
-func (p *plugin) try(host *broker.Host, name, text, events string) (admin.Result, error) {
+func (p *plugin) try(host *broker.Host, name, text, events string, asTable bool) (admin.Result, error) {
 	res := host.Config()
 	cfg := *conf.Section[engine.Config](res)
 	dir, err := os.MkdirTemp("", "lunemq-try")
@@ -157,8 +190,10 @@ func (p *plugin) try(host *broker.Host, name, text, events string) (admin.Result
 	}
 	cfg.Timeout = min(cfg.Timeout, tryTimeout)
 	var out bytes.Buffer
+	table := admin.Table{Columns: tryColumns}
 	failed, err := scripttest.Run(scripttest.Options{File: file, Events: list, Bundled: cfg.BundledDir, Config: cfg,
 		Out: &out, Start: time.Now(), TimerLimit: tryTimers, CacheDir: compiledDir(res),
+		Report: func(r scripttest.Result) { table.Rows = append(table.Rows, tryRow(r)) },
 		Host: func(log *slog.Logger) *lualib.Host {
 			h := p.newLibraries(log, res, host).DryRun()
 			h.Log = log
@@ -168,6 +203,9 @@ func (p *plugin) try(host *broker.Host, name, text, events string) (admin.Result
 	if err != nil {
 		return nil, errors.New(strings.TrimSpace(output + strings.ReplaceAll(err.Error(),
 			dir+string(filepath.Separator), "")))
+	}
+	if table.Failed = failed; asTable {
+		return table, nil
 	}
 	if failed {
 		return admin.Alert(strings.Split(strings.TrimSpace(output), "\n")), nil

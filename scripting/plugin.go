@@ -134,13 +134,13 @@ func (p *plugin) Commands(host *broker.Host) []admin.Command {
 	list := engine.Commands(p.engine.Load)
 	for i := range list {
 		switch list[i].Path {
-		case "script deploy":
+		case "script deploy", "script rollback":
 			list[i].SocketOnly, list[i].Share = host.GuardLoginHook, p.share(host)
-		case "script revert", "script undeploy":
+		case "script revert", "script undeploy", "script disable", "script enable":
 			list[i].Share = p.share(host)
 		}
 	}
-	return append(list, p.tryCommand(host), forgetCommand(host))
+	return append(list, p.tryCommand(host), forgetCommand(host), stubsCommand())
 }
 
 // compiledDir returns the directory for compiled WebAssembly modules.

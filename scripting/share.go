@@ -24,6 +24,8 @@ type deployment struct {
 	At   time.Time `json:"at"`             // tells repetitions apart
 	// Remote is set if the command came over an HTTP listener, see broker.Host.GuardLoginHook.
 	Remote bool `json:"remote,omitempty"`
+	// Disabled is set after script disable.
+	Disabled bool `json:"disabled,omitempty"`
 }
 
 // share returns the admin.Command.Share of the commands that change a script's file. It records the file as the command
@@ -32,17 +34,19 @@ func (p *plugin) share(host *broker.Host) admin.ShareFunc {
 	return func(ctx context.Context, c *admin.Call, run func() []admin.Reply) (recorded bool, err error) {
 		var name string
 		var text []byte
+		var disabled bool
 		var readErr error
 		runAndRead := func() []admin.Reply {
 			replies := run()
 			if e := p.engine.Load(); e != nil && len(replies) > 0 && replies[0].Err == nil {
 				name, text, readErr = e.File(c.Arg("path"))
+				disabled = e.Disabled(c.Arg("path"))
 			}
 			return replies
 		}
 		err = host.Share(ctx, c, deployedCollection, runAndRead, func(tx *shared.Tx, _ []admin.Reply) error {
 			if recorded = name != "" && readErr == nil; recorded {
-				value, _ := json.Marshal(deployment{text, time.Now(), c.From.IsValid()}) // it always encodes
+				value, _ := json.Marshal(deployment{text, time.Now(), c.From.IsValid(), disabled}) // it always encodes
 				tx.Put(name, string(value))
 			}
 			return readErr
@@ -53,11 +57,7 @@ func (p *plugin) share(host *broker.Host) admin.ShareFunc {
 
 // applyDeployments returns the broker.Applier of deployedCollection.
 func applyDeployments(host *broker.Host, e *engine.Engine) broker.Applier {
-	apply := func(name, value string) error {
-		var d deployment
-		if err := json.Unmarshal([]byte(value), &d); err != nil {
-			return err
-		}
+	write := func(name string, d deployment) error {
 		if _, now, err := e.File(name); err == nil && string(now) == string(d.Text) {
 			return nil
 		}
@@ -70,6 +70,22 @@ func applyDeployments(host *broker.Host, e *engine.Engine) broker.Applier {
 			}
 		}
 		_, err := e.Deploy(name, string(d.Text))
+		return err
+	}
+	apply := func(name, value string) error {
+		var d deployment
+		if err := json.Unmarshal([]byte(value), &d); err != nil {
+			return err
+		}
+		if d.Disabled { // first, so that the new text is never active
+			if _, err := e.SetDisabled(name, true); err != nil {
+				return err
+			}
+		}
+		if err := write(name, d); err != nil {
+			return err
+		}
+		_, err := e.SetDisabled(name, d.Disabled)
 		return err
 	}
 	return func(records map[string]string) map[string]error {

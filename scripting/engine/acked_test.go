@@ -105,6 +105,6 @@ func TestTopicFilters_MixedTraffic(t *testing.T) {
 	l.count("published ", 20)
 	l.count("published seen", 20)
 	if c := l.Chain(); c.SelectsPublish("x") || c.DecidesDelivery("x") || !c.PermitsTopic(&hook.Client{}, "x", new(hook.Counts)) {
-		t.Error("other messages have left the fast path")
+		t.Error("the hook selects other messages")
 	}
 }

@@ -21,7 +21,7 @@ import (
 var columns = []string{"path", "status", "hash", "errors", "problem", "last_error"}
 
 // hookColumns has the columns of "script show --hooks".
-var hookColumns = []string{"path", "status", "hash", "hook", "calls", "average_us", "accepted", "refused", "next", "errors", "breaches", "runs", "states", "loaded", "problem"}
+var hookColumns = []string{"path", "status", "hash", "hook", "calls", "average_us", "accepted", "refused", "next", "errors", "breaches", "runs", "states", "loaded", "problem", "p99_us"}
 
 // Commands returns the commands for scripts. running returns the engine, or nil while the plugin is
 // off.
@@ -55,7 +55,7 @@ func Commands(running func() *Engine) []admin.Command {
 		{Path: "script show", Doc: "Show the scripts in the order in which they are called, with their hooks and errors\n\nEach hook of a script is a column with the average time of a call in µs.\nErrors are those of all its hooks, including exceeded limits. The hash is that of the\nactive version. A note lists the scripts that differ between nodes.",
 			Flags: []admin.Flag{{Name: "hooks", Kind: admin.FlagBool, Doc: "a row for each hook, with the results of its calls"},
 				{Name: "errors", Kind: admin.FlagBool, Doc: "a row for each of the last ten different errors of each script, with hook, client and line"}},
-			Columns: slices.Concat(columns, hookColumns[3:len(hookColumns)-1], errorColumns[1:2], errorColumns[3:], slices.Sorted(maps.Keys(slotsByName)), callbackNames),
+			Columns: slices.Concat(columns, hookColumns[3:len(hookColumns)-2], []string{"p99_us"}, errorColumns[1:2], errorColumns[3:], slices.Sorted(maps.Keys(slotsByName)), callbackNames),
 			Scope:   admin.ScopeAll, Compare: noteDifferences,
 			Run: with(func(e *Engine, c *admin.Call) (admin.Result, error) {
 				if c.Bool("errors", false) {
@@ -76,6 +76,7 @@ func Commands(running func() *Engine) []admin.Command {
 		{Path: "script reload", Doc: "Reload a script, whether it has changed or not\n\nChanged files are reloaded automatically. After an error the previous version stays active.", Args: path, Changes: true, Run: change((*Engine).Reload, "reloaded")},
 		{Path: "script unload", Doc: "Unload a script until it is loaded again, the plugin lua is enabled or the broker restarts", Args: path, Changes: true, Run: change((*Engine).Unload, "unloaded")},
 		recordCommand(path, on),
+		sampleCommand(on),
 	}...)
 }
 
@@ -112,6 +113,11 @@ func (e *Engine) show() admin.Table {
 		copy(row, []any{s.name, status, hash, errs, problem, s.lastError()})
 		t.Rows = append(t.Rows, row)
 	}
+	for _, path := range disabledScripts(e.cfg.Load()) {
+		row := make([]any, len(t.Columns))
+		copy(row, []any{filepath.Base(path), "disabled", "", 0, "", ""})
+		t.Rows = append(t.Rows, row)
+	}
 	return t
 }
 
@@ -123,7 +129,7 @@ func (e *Engine) showHooks() admin.Table {
 	for _, s := range *e.scripts.Load() {
 		v, status, problem := e.stateLocked(s)
 		if v == nil {
-			t.Rows = append(t.Rows, []any{s.name, status, "", "", 0, 0, 0, 0, 0, 0, 0, "", 0, "", problem})
+			t.Rows = append(t.Rows, []any{s.name, status, "", "", 0, 0, 0, 0, 0, 0, 0, "", 0, "", problem, 0})
 			continue
 		}
 		hooks := hookNames(v)
@@ -132,12 +138,13 @@ func (e *Engine) showHooks() admin.Table {
 		}
 		where, loaded := v.executionMode(), s.loaded.Format(time.RFC3339)
 		for _, name := range hooks {
-			row := []any{s.name, status, v.hash(), name, 0, 0, 0, 0, 0, 0, 0, where, v.instanceCount(), loaded, problem}
+			row := []any{s.name, status, v.hash(), name, 0, 0, 0, 0, 0, 0, 0, where, v.instanceCount(), loaded, problem, 0}
 			if name != "" {
 				st := e.deps.Metrics.Hooks.Row(s.name, name)
 				d := st.Latency.Distribution()
 				copy(row[4:], []any{st.Calls.Count(), d.Sum / max(1, d.Count()), st.Accepted.Count(),
 					st.Refused.Count(), st.Next.Count(), st.Errors.Count(), st.Breaches.Count()})
+				row[len(row)-1] = int64(d.Percentile(0.99))
 			}
 			t.Rows = append(t.Rows, row)
 		}
@@ -176,6 +183,9 @@ func (e *Engine) Load(path string) error {
 			return fmt.Errorf("scripting: not loaded: file %s not found in the broker's working directory or in %s", path, cfg.Dir)
 		}
 		path = below
+	}
+	if isDisabled(path) {
+		return fmt.Errorf("scripting: not loaded: %s is disabled; use script enable", path)
 	}
 	same := func(p string) bool { return absolute(p) == absolute(path) }
 	maps.DeleteFunc(e.unloaded, func(p string, _ bool) bool { return same(p) })

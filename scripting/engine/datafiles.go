@@ -62,7 +62,7 @@ func (p *luaProgram) readData(cfg *Config, name string) (string, error) {
 	}
 	for _, dir := range []string{cfg.Dir, cfg.BundledDir} {
 		path := filepath.Join(dir, rel)
-		f, err := readSource(path)
+		f, err := readModule(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

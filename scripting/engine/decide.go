@@ -187,6 +187,9 @@ func (c *call) addPosition(v *hook.Verdict) {
 // and result selects the modifiers from the answer. Errors do not show secret.
 func ask[R any](e *Engine, ctx context.Context, k slot, a about, secret []byte, fill func(*schema.Values),
 	result func(*schema.Answer) R) (v hook.Verdict, r R) {
+	if samplers := e.samplers.Load(); samplers != nil {
+		offer(*samplers, k, a, fill)
+	}
 	for _, s := range *e.scripts.Load() {
 		c, ok := e.begin(ctx, s, k, a)
 		if !ok && s.failsClosed(k) && e.cfg.Load().OnError != "next" {
@@ -263,6 +266,9 @@ func (h *Hooks) AuthOnPublish(ctx context.Context, p *hook.Publish) (v hook.Verd
 		return cached, nil
 	}
 	k := slotOf(authOnPublish, p.Client)
+	if samplers := e.samplers.Load(); samplers != nil {
+		offer(*samplers, k, about{p.Client.Key, p.Message.Topic}, func(v *schema.Values) { v.OnPublish(p) })
+	}
 	for _, s := range *e.scripts.Load() { // ask, inlined by hand: calling it takes 10 % longer
 		c, ok := e.begin(ctx, s, k, about{p.Client.Key, p.Message.Topic})
 		if !ok && s.failsClosed(k) && e.cfg.Load().OnError != "next" {

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/lunemq/lunemq/conf/atomicfile"
 )
@@ -22,6 +23,14 @@ type scriptFile struct {
 	path string // as in Script.path
 	file string // the path after resolving symbolic links, which are kept
 	mode fs.FileMode
+	// modified is the file's modification time, zero if it does not exist.
+	modified time.Time
+}
+
+// isBundled reports whether a file comes with the broker.
+func isBundled(cfg *Config, path string) bool {
+	rel, err := filepath.Rel(cfg.BundledDir, path)
+	return err == nil && filepath.IsLocal(rel)
 }
 
 // locateLocked returns the location of a script that may be changed.
@@ -30,7 +39,7 @@ func (e *Engine) locateLocked(name string) (p scriptFile, err error) {
 	p = scriptFile{path: filepath.Join(cfg.Dir, name), mode: 0o640}
 	if s := e.script(name); s != nil {
 		p.path = s.path
-		if rel, err := filepath.Rel(cfg.BundledDir, p.path); err == nil && filepath.IsLocal(rel) {
+		if isBundled(cfg, p.path) {
 			return p, fmt.Errorf("scripting: %s is bundled with the broker and cannot be changed; copy it to %s under another name", p.path, cfg.Dir)
 		}
 	} else if !validName(name) {
@@ -39,7 +48,7 @@ func (e *Engine) locateLocked(name string) (p scriptFile, err error) {
 	if p.file, err = filepath.EvalSymlinks(p.path); err != nil {
 		p.file = p.path
 	} else if info, err := os.Stat(p.file); err == nil {
-		p.mode = info.Mode().Perm()
+		p.mode, p.modified = info.Mode().Perm(), info.ModTime()
 	}
 	return p, nil
 }
@@ -66,10 +75,14 @@ func encodeSource(name, text string) string {
 // Source returns the text of a script, or of its previous version if old is set, in the form that
 // DecodeSource reads.
 func (e *Engine) Source(name string, old bool) (string, error) {
+	if used := e.filesInUse()[name]; used != nil && !old && isBundled(e.cfg.Load(), used.path) {
+		f, err := readSource(used.path)
+		return encodeSource(name, f.text), err
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if s := e.script(name); s != nil && !old {
-		f, err := readSource(s.path) // includes scripts that come with LuneMQ
+		f, err := readSource(s.path)
 		return encodeSource(name, f.text), err
 	}
 	p, err := e.locateLocked(name)
@@ -130,20 +143,25 @@ func (e *Engine) Try(name, text string) (hooks, unknown []string, err error) {
 // Deploy writes a text to the file of a script or module, which may be new, and loads it. Scripts that require it are
 // loaded again, and must accept it. The previous text is
 // kept for Revert. After an error nothing has changed. changed is false if the file had this text
-// already.
-func (e *Engine) Deploy(name, text string) (changed bool, err error) {
+// already. If bases are given, the file must have one of these hashes, "none" if it does not exist.
+func (e *Engine) Deploy(name, text string, bases ...string) (changed bool, err error) {
 	if _, _, err := e.Try(name, text); err != nil {
 		return false, err
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.exchangeLocked(name, []byte(text), false)
+	return e.exchangeLocked(name, []byte(text), false, bases...)
 }
 
 // Undeploy removes the file of a script or module, if it exists. Revert restores it. After an error nothing has changed.
 func (e *Engine) Undeploy(name string) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if s := e.script(name); s != nil { // without its file it would refuse all clients after a restart
+		if setting := e.cfg.Load().settingFor(s.path); setting != "script.script_dir" {
+			return fmt.Errorf("scripting: %s is loaded because of the setting %s; remove that setting first", name, setting)
+		}
+	}
 	_, err := e.exchangeLocked(name, nil, false)
 	return err
 }
@@ -158,8 +176,8 @@ func (e *Engine) Revert(name string) error {
 }
 
 // exchangeLocked replaces a script's file by a text, or by the previous version if revert is set, and
-// loads it. A nil text removes the file.
-func (e *Engine) exchangeLocked(name string, text []byte, revert bool) (changed bool, err error) {
+// loads it. A nil text removes the file. bases are as for Deploy.
+func (e *Engine) exchangeLocked(name string, text []byte, revert bool, bases ...string) (changed bool, err error) {
 	p, err := e.locateLocked(name)
 	if err != nil {
 		return false, err
@@ -168,6 +186,9 @@ func (e *Engine) exchangeLocked(name string, text []byte, revert bool) (changed 
 	kept, err2 := read(p.previousPath())
 	if err = errors.Join(err, err2); err != nil {
 		return false, fmt.Errorf("scripting: %w", err)
+	}
+	if err := checkBase(name, now, text, bases); err != nil {
+		return false, err
 	}
 	if revert {
 		if text = kept; text == nil {
@@ -198,6 +219,11 @@ func (e *Engine) exchangeLocked(name string, text []byte, revert bool) (changed 
 	if err = e.applyFileLocked(name, &p, text != nil); err != nil {
 		err = errors.Join(err, p.put(p.file, now), p.put(p.previousPath(), kept))
 		return false, errors.Join(err, e.applyFileLocked(name, &p, now != nil))
+	}
+	e.rememberLocked(&p, now, p.modified)
+	e.rememberLocked(&p, text, time.Now())
+	if text == nil && isDisabled(p.path) { // a later file of this name is a new script
+		return true, p.put(markerPath(p.path), nil)
 	}
 	return true, nil
 }

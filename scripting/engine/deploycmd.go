@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,25 +34,30 @@ func deployCommands(running func() (*Engine, error)) []admin.Command {
 		if err != nil {
 			return "", err
 		}
-		changed, err := e.Deploy(c.Arg("path"), source)
+		changed, err := e.Deploy(c.Arg("path"), source, baseHashes(c)...)
 		if !changed {
 			return unchanged, err
 		}
 		return "deployed", err
 	})
-	return []admin.Command{
+	deploy := deployCommand(path, text, deployLocal)
+	return append(versionCommands(running, deploy), []admin.Command{
 		{
 			Path: "script source", Doc: "Print a script\n\nA WebAssembly module is printed in base64.", Args: []admin.Arg{path}, Scope: admin.ScopeSelected,
-			Flags:   []admin.Flag{{Name: "before", Kind: admin.FlagBool, Doc: "the version that script revert would restore"}},
+			Flags: []admin.Flag{{Name: "before", Kind: admin.FlagBool, Doc: "the version that script revert would restore"},
+				{Name: "version", Kind: admin.FlagValue, Doc: "the version with this hash, as script history prints it"}},
 			Changes: true, Secret: true, // scripts hold passwords of databases
 			Run: with(func(e *Engine, c *admin.Call) (string, error) {
+				if hash, given := c.Flag("version"); given {
+					return e.Version(c.Arg("path"), hash)
+				}
 				return e.Source(c.Arg("path"), c.Bool("before", false))
 			}),
 		},
 		{
 			Path: "script check", Args: []admin.Arg{path, text}, Scope: admin.ScopeSelected, Changes: true,
 			Doc:   "Check whether a script loads, and list its hooks\n\nIt is loaded as by script reload, but not activated.",
-			Flags: []admin.Flag{{Name: "syntax", Kind: admin.FlagBool, Doc: "only check the syntax, without running the script"}},
+			Flags: []admin.Flag{{Name: "syntax", Kind: admin.FlagBool, Doc: "only check the syntax, without running the script"}, ifHashFlag},
 			Run: with(func(e *Engine, c *admin.Call) (string, error) {
 				source, err := DecodeSource(c.Arg("path"), c.Arg("source"))
 				if err != nil {
@@ -60,11 +66,17 @@ func deployCommands(running func() (*Engine, error)) []admin.Command {
 				if c.Bool("syntax", false) {
 					return "syntax is valid", checkSyntax(c.Arg("path"), source)
 				}
+				if bases := baseHashes(c); bases != nil {
+					_, current, err := e.File(c.Arg("path"))
+					if err = cmp.Or(err, checkBase(c.Arg("path"), current, []byte(source), bases)); err != nil {
+						return "", err
+					}
+				}
 				hooks, unknown, err := e.Try(c.Arg("path"), source)
 				return describeHooks(hooks, unknown), err
 			}),
 		},
-		deployCommand(path, text, deployLocal),
+		deploy,
 		{
 			Path: "script undeploy", Doc: "Remove the file of a script, module, schema or key\n\nscript revert restores it. A file that a script needs cannot be removed.", Args: []admin.Arg{path}, Scope: admin.ScopeSelected, Changes: true,
 			Run: with(func(e *Engine, c *admin.Call) (string, error) {
@@ -79,7 +91,7 @@ func deployCommands(running func() (*Engine, error)) []admin.Command {
 			Path: "script revert", Doc: "Restore the version of a script from before the last script deploy\n\nA second call undoes the first.", Args: []admin.Arg{path}, Scope: admin.ScopeSelected, Changes: true,
 			Run: with(func(e *Engine, c *admin.Call) (string, error) { return "returned", e.Revert(c.Arg("path")) }),
 		},
-	}
+	}...)
 }
 
 // deployCommand returns the command "script deploy". deployLocal deploys on this node.
@@ -88,8 +100,9 @@ func deployCommand(path, text admin.Arg, deployLocal func(context.Context, *admi
 		Path: "script deploy", Args: []admin.Arg{path, text}, Changes: true, Columns: []string{"node", "result"},
 		Doc: "Replace a script, module, schema or key, or create a new one\n\nOnly this node gets it, unless --all or --node is given. With --all, all nodes check it\n" +
 			"first: if one refuses it, no node deploys it. Nodes that do not answer are listed and\n" +
-			"receive it when they are back. script revert restores the previous version.",
-		Flags: []admin.Flag{{Name: "node", Kind: admin.FlagValue, Doc: "on this node of the cluster"}, {Name: "all", Kind: admin.FlagBool, Doc: "on all nodes of the cluster"}},
+			"receive it when they are back. script revert restores the previous version. With\n" +
+			"--if-hash it refuses to overwrite a version that you have not seen.",
+		Flags: []admin.Flag{{Name: "node", Kind: admin.FlagValue, Doc: "on this node of the cluster"}, {Name: "all", Kind: admin.FlagBool, Doc: "on all nodes of the cluster"}, ifHashFlag},
 		Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
 			node, given := c.Flag("node")
 			switch all := c.Nodes(); {
@@ -164,7 +177,11 @@ func deployOn(ctx context.Context, c *admin.Call, nodes []string) (admin.Result,
 // deployToNodes deploys a script on all nodes that answer. If one of them refuses it, none keeps it.
 func deployToNodes(ctx context.Context, c *admin.Call, nodes []string) ([]admin.Reply, error) {
 	path, text := "path="+c.Arg("path"), "source="+c.Arg("source")
-	checked, err := c.On(ctx, nodes, "script", "check", path, text)
+	args := []string{path, text}
+	if bases, given := c.Flag(ifHashFlag.Name); given {
+		args = append(args, "--"+ifHashFlag.Name+"="+bases)
+	}
+	checked, err := c.On(ctx, nodes, append([]string{"script", "check"}, args...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +189,7 @@ func deployToNodes(ctx context.Context, c *admin.Call, nodes []string) ([]admin.
 	if bad != nil {
 		return nil, fmt.Errorf("not deployed anywhere: %w", bad)
 	}
-	done, err := c.On(ctx, up, "script", "deploy", path, text)
+	done, err := c.On(ctx, up, append([]string{"script", "deploy"}, args...)...)
 	if err != nil {
 		return nil, err
 	}

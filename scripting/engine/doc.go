@@ -13,6 +13,9 @@
 // Timers, on_start and on_stop of a version are called by one goroutine (callbacks.go). Package resources has its
 // timers, metrics and alarms.
 //
+// The admin commands replace files (deploy.go), keep their earlier versions (history.go), disable them (disable.go), and
+// collect events to test them with (record.go, sample.go).
+//
 // Locks: Engine.mu is held while scripts are loaded, but never during a call of a hook. No other
 // lock is taken while pool.mu is held.
 //

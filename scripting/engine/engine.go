@@ -71,12 +71,16 @@ type core struct {
 	host     *lualib.Host
 	scripts  atomic.Pointer[[]*Script]         // in the order in which they are called; immutable
 	mask     atomic.Pointer[[slots]hookStatus] // the hooks as the hook chain knows them
+	samplers atomic.Pointer[[]*sampler]        // nil while script sample is not running; immutable
 	timerLog logs.Limit                        // limits warnings about lost timers
 	loopLog  logs.Limit                        // limits warnings about scripts that cause endless loops
 }
 
 // hookStatus says whether any script implements a hook, and whether that hook may block.
-type hookStatus struct{ has, waits bool }
+type hookStatus struct {
+	has, waits bool
+	sampled    bool // script sample wants its calls, whether a script has it or not
+}
 
 // Start loads all scripts and watches their files. A script that fails to load is logged.
 func Start(cfg *Config, d Deps) (*Engine, error) {
@@ -110,6 +114,11 @@ func Start(cfg *Config, d Deps) (*Engine, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.refreshLocked(true)
+	if !d.OnlyFiles {
+		for _, path := range disabledScripts(cfg) {
+			d.Log.Warn("the script is disabled and enforces nothing", "script", path, "remedy", "enable it with script enable, or delete it")
+		}
+	}
 	if len(*e.scripts.Load()) == 0 && !first {
 		d.Log.Warn("no scripts found: the plugin lua enforces nothing", "dir", cfg.Dir,
 			"remedy", "add scripts to the directory, point script.script_dir elsewhere, or set plugins.lua = off")
@@ -282,7 +291,7 @@ func (e *Engine) updateLocked(cfg *Config, s *Script, force bool) error {
 
 func modulesChanged(v *version) bool {
 	for path, was := range v.program.files() {
-		if f, err := readSource(path); err != nil || f.sum != was {
+		if f, err := readModule(path); err != nil || f.sum != was {
 			return true
 		}
 	}
@@ -346,6 +355,9 @@ func (e *Engine) announceLocked() {
 			now[i].has = now[i].has || s.failsClosed(slot(i))
 		}
 	}
+	for i := range now {
+		now[i].sampled = e.sampled(slot(i))
+	}
 	topics := e.topicsLocked()
 	if *e.mask.Load() == now && reflect.DeepEqual(*e.topics.Load(), topics) {
 		return
@@ -384,7 +396,7 @@ func (e *Engine) Plugin() hook.Plugin {
 			return hookStatus{}
 		}
 		a, b := mask[2*i], mask[2*i+1]
-		w := hookStatus{a.has || b.has, a.waits || b.waits}
+		w := hookStatus{has: a.has || b.has, waits: a.waits || b.waits, sampled: a.sampled || b.sampled}
 		switch slot(2 * i) {
 		case authOnPublish, authOnSubscribe, onClientOffline, onClientGone, onSessionExpired:
 			// The cache of ACL rules decides even if no script has the hook.
@@ -392,10 +404,12 @@ func (e *Engine) Plugin() hook.Plugin {
 		}
 		return w
 	}
-	asked := mask[authOnPublish].has || mask[authOnPublish|m5].has
+	asked := mask[authOnPublish].has || mask[authOnPublish|m5].has || at("auth_on_publish").sampled
+	noUsers := !at("auth_on_register").has // a sampler checks no user names
 	return hook.Plugin{
 		Name: "lua", Hooks: (*Hooks)(e),
-		Has:            func(point string) bool { return at(point).has },
+		Has:            func(point string) bool { return at(point).has || at(point).sampled },
+		NoUsers:        func() bool { return noUsers },
 		Blocks:         func(point string) bool { return at(point).waits },
 		Large:          largePayload,
 		Topics:         func(point string) func(string) bool { return e.topicMatcher(point, topics[point].called) },

@@ -87,6 +87,16 @@ func (s *Script) lastError() string {
 	return text + ": " + f.text
 }
 
+// LastFailure returns the position and the text of the latest error of a script. The line is 0 if it is not known.
+func (e *Engine) LastFailure(name string) (at sandbox.Position, text string) {
+	if s := e.script(name); s != nil {
+		if list := s.recent.all(); len(list) > 0 {
+			return list[0].at, list[0].text
+		}
+	}
+	return at, ""
+}
+
 // errorColumns has the columns of "script show --errors".
 var errorColumns = []string{"path", "time", "hook", "mountpoint", "client_id", "file", "line", "count", "error"}
 

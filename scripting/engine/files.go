@@ -112,6 +112,8 @@ func (e *Engine) scriptPaths(cfg *Config) (paths []string, kept map[string]bool,
 					paths, kept[s.path] = append(paths, s.path), true
 				}
 			}
+		} else {
+			paths = slices.DeleteFunc(paths, isDisabled)
 		}
 	}
 	var names []string

@@ -173,7 +173,7 @@ func (p *luaProgram) require(v *version, name string) (*sandbox.Program, error) 
 	}
 	cfg := v.cfg.Load()
 	for _, path := range modulePaths(cfg, rel, filepath.FromSlash(literal)+".lua", filepath.Join(strings.TrimSuffix(rel, ".lua"), "init.lua")) {
-		f, err := readSource(path)
+		f, err := readModule(path)
 		// A script named timer.lua that requires "timer" means the library.
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || shortName(cfg, path) == v.name {
 			continue

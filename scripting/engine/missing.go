@@ -21,7 +21,7 @@ func (e *Engine) keepMissingLocked(list []*Script, old map[string]*Script, all b
 		}
 		back := e.watch.withinGrace(&s.missing)
 		renamed := s.renamedLocked(list)
-		if all || e.unloaded[s.path] || !back && renamed == nil {
+		if all || e.unloaded[s.path] || isDisabled(s.path) || !back && renamed == nil {
 			gone = append(gone, s)
 			continue
 		}

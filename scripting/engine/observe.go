@@ -17,6 +17,9 @@ func (e *Engine) notify(key mqtt.SessionKey, k slot, fill func(*schema.Values)) 
 }
 
 func (e *Engine) notifyWith(ctx context.Context, a about, k slot, fill func(*schema.Values)) {
+	if samplers := e.samplers.Load(); samplers != nil {
+		offer(*samplers, k, a, fill)
+	}
 	for _, s := range *e.scripts.Load() {
 		v := s.current.Load()
 		if v == nil || !v.has[k] || !v.topics[k].Match(a.topic) {
@@ -71,8 +74,11 @@ func (e *core) logAuthLoop(script string) {
 	})
 }
 
-// any reports whether a script has the hook.
-func (e *core) any(k slot) bool { return e.mask.Load()[k].has }
+// any reports whether a script or a sampler has the hook.
+func (e *core) any(k slot) bool {
+	status := e.mask.Load()[k]
+	return status.has || status.sampled
+}
 
 // OnRegister implements hook.OnRegister.
 func (h *Hooks) OnRegister(c *hook.Client, props *hook.Properties) {

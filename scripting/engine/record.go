@@ -23,9 +23,6 @@ const (
 	maxRecordingTime = 4 * time.Minute
 )
 
-// redacted replaces a client's secret in a recording.
-const redacted = "not recorded"
-
 // recording has the recorded calls of a script as events for lunemq script test. Safe for
 // concurrent use.
 type recording struct {
@@ -33,9 +30,8 @@ type recording struct {
 	limit          int
 
 	mu     sync.Mutex // no other lock is taken while it is held
-	events []string
-	size   int // bytes of events
-	last   time.Time
+	events []recordedCall
+	size   int           // bytes of their arguments
 	full   chan struct{} // closed at the end of the recording
 	once   sync.Once     // closes full
 }
@@ -59,12 +55,6 @@ func (c *call) record() {
 	if r.clientID != "" && fields["client_id"] != r.clientID {
 		return
 	}
-	if fields["password"] != nil {
-		fields["password"] = redacted
-	}
-	if props, _ := fields["properties"].(map[string]any); props["p_authentication_data"] != nil {
-		props["p_authentication_data"] = redacted
-	}
 	c.recorded = recorded{r, fields}
 }
 
@@ -87,18 +77,36 @@ func (c *call) recordEnd(d hook.Decision) {
 	if len(r.events) >= r.limit || r.size > maxRecordedBytes {
 		return
 	}
-	var b bytes.Buffer
-	fmt.Fprintf(&b, `{"hook":%q,`, c.slot.name())
-	if !r.last.IsZero() {
-		fmt.Fprintf(&b, `"after":%.3f,`, max(0, c.began.Sub(r.last).Seconds()))
-	}
-	r.last = c.began
-	b.Write(args[1 : len(args)-1])
-	fmt.Fprintf(&b, `,"expect":%q}`, verdict)
-	r.events = append(r.events, ascii(b.String()))
-	if r.size += b.Len(); len(r.events) >= r.limit || r.size > maxRecordedBytes {
+	r.events = append(r.events, recordedCall{c.slot.name(), c.began, c.recorded.fields, verdict})
+	if r.size += len(args); len(r.events) >= r.limit || r.size > maxRecordedBytes {
 		r.end()
 	}
+}
+
+// recordedCall is a finished call. Its fields still have the client's secrets: searching a large payload for them is
+// slow, so it is not done while the client waits.
+type recordedCall struct {
+	hook    string
+	began   time.Time
+	fields  map[string]any
+	verdict string
+}
+
+// eventLines returns the calls as events for lunemq script test, and removes the secrets from their fields.
+func eventLines(calls []recordedCall) (lines []string) {
+	for i, c := range calls {
+		redactEvent(c.fields)
+		args, _ := json.Marshal(c.fields) // Event returns only values that can be encoded
+		var b bytes.Buffer
+		fmt.Fprintf(&b, `{"hook":%q,`, c.hook)
+		if i > 0 {
+			fmt.Fprintf(&b, `"after":%.3f,`, max(0, c.began.Sub(calls[i-1].began).Seconds()))
+		}
+		b.Write(args[1 : len(args)-1])
+		fmt.Fprintf(&b, `,"expect":%q}`, c.verdict)
+		lines = append(lines, ascii(b.String()))
+	}
+	return lines
 }
 
 // ascii replaces non-ASCII characters by JSON escapes, so that terminals and command output do not
@@ -123,7 +131,7 @@ func ascii(s string) string {
 
 // Record records calls of a script until it has limit calls, ctx ends or d is over. It returns them
 // as lines for lunemq script test. hookName and clientID select calls, "" = any. Passwords and
-// authentication data are omitted.
+// tokens are removed, see redactEvent.
 func (e *Engine) Record(ctx context.Context, name, hookName, clientID string, limit int,
 	d time.Duration) ([]string, error) {
 	r := &recording{hook: hookName, clientID: clientID, limit: limit, full: make(chan struct{})}
@@ -131,16 +139,17 @@ func (e *Engine) Record(ctx context.Context, name, hookName, clientID string, li
 	if err != nil {
 		return nil, err
 	}
-	defer s.recording.Store(nil)
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	select {
 	case <-ctx.Done():
 	case <-r.full:
 	}
+	s.recording.Store(nil)
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	return slices.Clone(r.events), nil
+	calls := slices.Clone(r.events)
+	r.mu.Unlock()
+	return eventLines(calls), nil
 }
 
 // beginRecording starts a recording. It holds the lock, so that a script that is unloaded later
@@ -166,7 +175,7 @@ func recordCommand(path []admin.Arg, running func() (*Engine, error)) admin.Comm
 	return admin.Command{
 		Path: "script record",
 		Doc: "Record calls of a script's hooks as events for lunemq script test\n\nThe command waits for the limit or the end of the time, then prints one JSON object\n" +
-			"per line. The result of the script becomes the expected result. Payloads are\nrecorded; passwords and authentication data are not.",
+			"per line. The result of the script becomes the expected result. Payloads are\nrecorded; passwords, authentication data and tokens are removed.",
 		Args: path,
 		Flags: []admin.Flag{
 			{Name: "hook", Kind: admin.FlagValue, Doc: "only this hook: auth_on_publish, or auth_on_publish_m5 for 5.0 only"},

@@ -95,6 +95,9 @@ func (e *Engine) topicsLocked() map[string]pointTopics {
 	all := map[string]pointTopics{}
 	for k := slot(0); int(k) < slots; k += 2 {
 		var called, waits []topic.Filters
+		if e.sampled(k) || e.sampled(k|m5) {
+			called = append(called, nil)
+		}
 		for _, s := range *e.scripts.Load() {
 			switch v := s.current.Load(); {
 			case s.failsClosed(k): // its filters are not known

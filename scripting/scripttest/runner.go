@@ -16,6 +16,7 @@ import (
 
 	"github.com/lunemq/lunemq/scripting/engine"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
+	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 	"github.com/lunemq/lunemq/scripting/resources"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
@@ -36,6 +37,20 @@ type Options struct {
 	Start time.Time
 	// TimerLimit is the real time that the calls of all timers may take, 0 = any.
 	TimerLimit time.Duration
+	// Report, if set, receives each call that is printed.
+	Report func(Result)
+}
+
+// Result is the result of one call of a hook, timer, on_start or on_stop.
+type Result struct {
+	Event     int // line in Options.Events, 0 = the call has no event
+	Hook      string
+	Verdict   string // ok, deny, next, called or error
+	Expected  string // the verdict that the event expects, "" = any
+	Modifiers map[string]any
+	Log       []string // log lines, and what the script would publish or do
+	Error     string
+	At        sandbox.Position // of the error; Line 0 = not known
 }
 
 // Run runs the script or test and prints each verdict with its modifiers and log lines, and the
@@ -215,6 +230,7 @@ func (r *runner) events(path string) error {
 			var logged []string
 			if out, logged, err = r.call(e); err == nil {
 				r.print(fmt.Sprintf("%s:%d: %s", filepath.Base(path), n, e.Hook), e, out, logged)
+				r.report(n, e, out, logged)
 			}
 		}
 		if err != nil {
@@ -245,6 +261,21 @@ func (r *runner) print(at string, e *Event, out outcome, logged []string) {
 	case e.want.modifiers != nil && !reflect.DeepEqual(e.want.modifiers, out.modifiers):
 		r.fail("expected %s", show(e.want.modifiers))
 	}
+}
+
+// report passes a call to Options.Report.
+func (r *runner) report(line int, e *Event, out outcome, logged []string) {
+	if r.o.Report == nil {
+		return
+	}
+	res := Result{Event: line, Hook: e.Hook, Verdict: out.verdict, Modifiers: out.modifiers, Log: logged}
+	if e.want != nil {
+		res.Expected = e.want.verdict
+	}
+	if out.verdict == "error" {
+		res.At, res.Error = r.engine.LastFailure(r.name)
+	}
+	r.o.Report(res)
 }
 
 func (r *runner) fail(format string, args ...any) {

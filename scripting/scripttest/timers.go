@@ -59,6 +59,7 @@ func (r *runner) callback(name string, called bool, f func()) {
 	if (failed || called && r.o.Events != "") && r.printedCalls < maxPrintedCalls {
 		r.printedCalls++
 		r.print(name, &Event{}, out, r.logged)
+		r.report(0, &Event{Hook: name}, out, r.logged)
 	}
 	r.failed = r.failed || failed
 }

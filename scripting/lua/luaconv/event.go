@@ -49,7 +49,7 @@ func items(f *schema.Field, v *schema.Values) []any {
 		first := plain(f.Members[0], v)
 		switch {
 		case f.Kind == schema.UserProperties:
-			list = append(list, map[string]any{f.Members[0].Get(v).Text: plain(f.Members[1], v)})
+			list = append(list, map[string]any{strings.Clone(f.Members[0].Get(v).Text): plain(f.Members[1], v)})
 		case f.Kind == schema.Topics && len(f.Members) > 2:
 			list = append(list, []any{first, []any{plain(f.Members[1], v), object(f.Members[2:], v)}})
 		case f.Kind == schema.Topics:
