@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/cmd"
 	"github.com/lunemq/lunemq/conf"
 )
@@ -82,6 +83,7 @@ var (
 	quoted      = regexp.MustCompile(`'[^']*'|"[^"]*"|\$\([^)]*\)`)
 	adminCall   = regexp.MustCompile(`(?m)(?:^|[ /])lunemq-admin(?: +--(?:socket|url|api-key)[ =]\S+| +--json)* +([a-z][^|;&<>#)\n]*)`)
 	twoWords    = regexp.MustCompile(`^([a-z-]+) [a-z]`)
+	aclLine     = regexp.MustCompile(`^topic (read|write|readwrite|deny) `)
 	settingName = regexp.MustCompile(`^([a-z]+[._][\w.]*\w)(?: ?=.*)?$`)
 	fileName    = regexp.MustCompile(`\.(conf|go|json|lua|md|pprof|sock|txt|wasm|yaml|yml)$`)
 	identifier  = regexp.MustCompile(`\w[\w.]*\w`)
@@ -94,7 +96,7 @@ type vocabulary struct {
 	usage    string           // of lunemq, which shares first words such as "store" with lunemq-admin
 	settings []*regexp.Regexp // each matches a setting, and its leading or trailing parts
 	prefixes map[string]bool  // how settings begin: "cluster.", "max_"
-	others   map[string]bool  // alarms, and names in docs/reference: metrics, columns, Lua functions, settings of other brokers
+	others   map[string]bool  // alarms, reason codes, and names in docs/reference: metrics, columns, Lua functions, settings of other brokers
 }
 
 func newVocabulary(t *testing.T, pages map[string]string) *vocabulary {
@@ -122,6 +124,9 @@ func newVocabulary(t *testing.T, pages map[string]string) *vocabulary {
 	}
 	for _, n := range allAlarms(t) {
 		v.others[n.String()] = true
+	}
+	for code := range 256 {
+		v.others[mqtt.ReasonCode(code).String()] = true
 	}
 	for path, text := range pages {
 		if strings.HasPrefix(path, "reference/") {
@@ -154,7 +159,7 @@ func (v *vocabulary) mistakes(page string) (list []string) {
 	}
 	for _, span := range codeSpan.FindAllStringSubmatch(fence.ReplaceAllString(page, ""), -1) {
 		text := strings.ReplaceAll(span[1], "\n", " ")
-		if m := twoWords.FindStringSubmatch(text); m != nil && v.isGroup(m[1]) && !v.ofServer(text) {
+		if m := twoWords.FindStringSubmatch(text); m != nil && v.isGroup(m[1]) && !v.ofServer(text) && !aclLine.MatchString(text) {
 			text = "lunemq-admin " + text
 		}
 		shell, names = append(shell, text), append(names, text)

@@ -1,0 +1,197 @@
+package explorer
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+)
+
+// request is what a command needs from each node: one Topic, or else the branches of a level.
+type request struct {
+	Mountpoint string
+	Topic      string
+	Prefix     string  // see broker.Node.NextRetainedBranch
+	After      *string // nil = from the first branch on
+	Limit      int     // of branches, or of the recent messages of Topic
+	Bytes      int     // of each retained or sampled payload
+	Payloads   bool    // include payloads that are not retained
+}
+
+// report is the answer of a node, or of all nodes together.
+type report struct {
+	Rows       []row   // sorted by topic; one more than the limit if further ones follow
+	Recent     []value // of request.Topic
+	Stride     uint32  // rates are estimated from one in so many messages; 0 = they are exact
+	Incomplete bool    // topics with traffic are missing
+	Notes      []string
+}
+
+// row is a branch, or for request.Topic that topic alone.
+type row struct {
+	Topic    string
+	Children bool
+	Retained int
+	Capped   bool
+	Message  *retained
+
+	Rate     *rate // nil = not measured
+	Messages int64
+	Seen     time.Time
+	Last     *value
+}
+
+// value is the beginning of a payload.
+type value struct {
+	At     time.Time
+	Node   string `json:",omitempty"`
+	Number int64  `json:",omitempty"` // among the messages of a followed topic on the node
+	Size   int    // of the whole payload
+	Data   []byte
+}
+
+// cut returns a copy with at most n bytes, or nil for nil.
+func (v *value) cut(n int) *value {
+	if v == nil {
+		return nil
+	}
+	c := *v
+	c.Data = slices.Clone(v.Data[:min(len(v.Data), n)])
+	return &c
+}
+
+// retained is a retained message.
+type retained struct {
+	Value       value
+	QoS         mqtt.QoS
+	Publisher   string
+	ContentType string
+	Expires     time.Time
+}
+
+func retainedOf(m *mqtt.Message, bytes int) *retained {
+	if m == nil {
+		return nil
+	}
+	properties, _ := packet.DecodeProperties(m.Properties) // they were validated when they arrived
+	return &retained{value{Size: len(m.Payload), Data: m.Payload[:min(len(m.Payload), bytes)]}, m.QoS, m.Publisher.ClientID,
+		properties.ContentType, m.Expires}
+}
+
+// maxCounted is the number of retained messages at which the count of a branch stops.
+const maxCounted = 1000
+
+// branches returns the retained branches of a request. Publishers wait for at most one branch to be counted.
+func branches(ctx context.Context, node *broker.Node, q *request) (rows []row) {
+	for after := q.After; len(rows) <= q.Limit && ctx.Err() == nil; {
+		b, ok := node.NextRetainedBranch(q.Mountpoint, q.Prefix, after, maxCounted)
+		if !ok {
+			break
+		}
+		if after = &b.Topic; b.Count > 0 || b.Capped {
+			rows = append(rows, row{Topic: b.Topic, Children: b.Children, Retained: b.Count, Capped: b.Capped, Message: retainedOf(b.Message, q.Bytes)})
+		}
+	}
+	return rows
+}
+
+// report answers a request for this machine. Traffic includes that of nodes that have failed over to it.
+func (p *plugin) report(ctx context.Context, host *broker.Host, q *request) *report {
+	now, r := time.Now(), new(report)
+	s, err := p.use(now, q.Mountpoint)
+	if q.Topic == "" {
+		if r.Rows = branches(ctx, host.Node(ctx), q); err == nil {
+			s.measure(now, q, r)
+		}
+	} else {
+		r.Rows = []row{{Topic: q.Topic, Message: retainedOf(host.Node(ctx).RetainedMessage(q.Mountpoint, q.Topic), q.Bytes)}}
+		var f *follower
+		if err == nil {
+			f, err = s.follow(now, q.Topic)
+		}
+		if err == nil {
+			r.Recent = f.read(s.second(now), &r.Rows[0], q.Limit)
+		}
+	}
+	for i := range r.Recent {
+		r.Recent[i].Node = host.NodeName()
+	}
+	if err != nil {
+		r.Notes = []string{"Traffic is not measured: " + err.Error() + "."}
+	}
+	return r
+}
+
+// patience is how long a command waits for other nodes. It is well below the lease.
+const patience = 2 * time.Second
+
+// gather returns the sum of the reports of all nodes. Its notes name those that are missing.
+func (p *plugin) gather(ctx context.Context, host *broker.Host, c *admin.Call, q *request) (*report, error) {
+	sum := p.report(ctx, host, q)
+	if len(c.Others()) == 0 {
+		return sum, ctx.Err()
+	}
+	encoded, _ := json.Marshal(q) // numbers and strings
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	replies, err := c.On(limited, c.Others(), "topic", "report", "request="+string(encoded))
+	for _, a := range replies {
+		var r report
+		if text, _ := a.Result.(admin.Text); a.Err == nil && json.Unmarshal([]byte(text), &r) != nil {
+			a.Err = fmt.Errorf("%s: the answer cannot be read", a.Node)
+		}
+		if a.Err != nil {
+			sum.Notes = append(sum.Notes, a.Err.Error())
+			continue
+		}
+		sum.Rows, sum.Recent = append(sum.Rows, r.Rows...), append(sum.Recent, r.Recent...)
+		sum.Stride, sum.Incomplete = max(sum.Stride, r.Stride), sum.Incomplete || r.Incomplete
+		for _, note := range r.Notes {
+			if !slices.Contains(sum.Notes, note) {
+				sum.Notes = append(sum.Notes, a.Node+": "+note)
+			}
+		}
+	}
+	sum.Rows = combine(sum.Rows, q.Limit+1)
+	slices.SortStableFunc(sum.Recent, func(a, b value) int { return a.At.Compare(b.At) })
+	sum.Recent = sum.Recent[max(0, len(sum.Recent)-q.Limit):]
+	return sum, cmp.Or(err, ctx.Err())
+}
+
+// combine sorts rows, joins those of the same topic, and returns the first limit.
+func combine(rows []row, limit int) (joined []row) {
+	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.Topic, b.Topic) })
+	for _, x := range rows {
+		if n := len(joined); n > 0 && joined[n-1].Topic == x.Topic {
+			joined[n-1].add(&x)
+		} else if n < limit {
+			joined = append(joined, x)
+		}
+	}
+	return joined
+}
+
+// add adds the traffic of another node. Retained messages are the same on all nodes, except below $SYS.
+func (x *row) add(y *row) {
+	x.Children, x.Capped, x.Retained = x.Children || y.Children, x.Capped || y.Capped, max(x.Retained, y.Retained)
+	x.Message = cmp.Or(x.Message, y.Message)
+	x.Messages += y.Messages
+	if x.Rate != nil && y.Rate != nil {
+		x.Rate = &rate{x.Rate.Messages + y.Rate.Messages, x.Rate.Bytes + y.Rate.Bytes}
+	} else {
+		x.Rate = nil
+	}
+	if y.Seen.After(x.Seen) {
+		x.Seen = y.Seen
+	}
+	if y.Last != nil && (x.Last == nil || y.Last.At.After(x.Last.At)) {
+		x.Last = y.Last
+	}
+}
