@@ -24,8 +24,25 @@ help: ## print this help
 toolchain:
 	@$(GO) list -m >/dev/null 2>&1 || { echo "LuneMQ needs Go $$(sed -n 's/^go //p' go.mod) or later, and here is $$($(GO) version 2>/dev/null || echo none); see https://go.dev/doc/install" >&2; exit 1; }
 
+NPM     ?= npm
+BUNDLE   = broker/plugins/dashboard/bundle/codemirror.js
+NPM_DONE = packaging/dashboard/node_modules/.package-lock.json
+# For builds that can do without the bundle. By default npm retries an unreachable registry for minutes.
+NPM_ONCE = npm_config_fetch_retries=0 npm_config_fetch_timeout=15000
+
+.PHONY: dashboard
+dashboard: $(BUNDLE) ## bundle the dashboard's script editor (CodeMirror) for the next build; it needs Node.js 18 or later and npm
+
+$(NPM_DONE): packaging/dashboard/package-lock.json
+	cd packaging/dashboard && $(NPM) ci --include=dev --prefer-offline
+
+$(BUNDLE): $(NPM_DONE) packaging/dashboard/build.js packaging/dashboard/codemirror.js
+	node packaging/dashboard/build.js
+
 .PHONY: build
 build: toolchain ## build lunemq, lunemq-admin and lunemq-bench into dist/
+	@command -v $(NPM) >/dev/null && $(NPM_ONCE) $(MAKE) -s dashboard >/dev/null 2>&1 || \
+	  { rm -f $(BUNDLE); echo 'the dashboard gets a plain script editor; CodeMirror needs Node.js, npm and its registry, and "make dashboard" shows what is missing'; }
 	@echo 'compiling; the first time this takes a few minutes'
 	@$(GO) build -v -ldflags '$(LDFLAGS)' -o dist/ ./cmd/...
 
@@ -82,8 +99,14 @@ docs: ## build the documentation site, with search, into dist/site; it needs Deb
 	@echo 'Open $(SITE)/index.html'
 
 .PHONY: screenshot
-screenshot: ## write docs/dashboard.png after five minutes of traffic in a local cluster; it needs chromium
+screenshot: dashboard ## write docs/dashboard.png after five minutes of traffic in a local cluster; it needs chromium
 	$(GO) test -tags integration,$(TAGS) ./cmd/e2e/guides -run '^TestScreenshot$$' -count=1 -timeout 20m -args -screenshot $(CURDIR)/docs/dashboard.png
+
+SHOTS ?= dist/screenshots
+.PHONY: screenshots
+screenshots: build ## write all views and dialogs of the dashboard to SHOTS (dist/screenshots), at 1440 and 390 pixels, light and dark; it needs chromium
+	@mkdir -p $(SHOTS)
+	SHOTS=$(abspath $(SHOTS)) $(GO) test -tags integration,$(TAGS) ./cmd/e2e/dashboard -run '^Test(Screenshots|Integration_DashboardTasks)$$' -count=1 -timeout 40m
 
 .PHONY: explain
 explain: ## 100 thousand random cases: what lunemq-admin explain says is what the broker then does
@@ -154,10 +177,10 @@ previous:
 
 # The packages that have such tests, the longest first.
 INTEGRATION = ./cmd/e2e/cluster ./cmd/e2e/monitor ./cmd/e2e/guides \
-  $$(grep -rl --include='*_test.go' '^func TestIntegration' $(wildcard */) | sed 's|/*[^/]*$$||; s|^|./|' | grep -v -e '^./dist' -e '^./data' | sort -u)
+  $$(grep -rl --exclude-dir=node_modules --include='*_test.go' '^func TestIntegration' $(wildcard */) | sed 's|/*[^/]*$$||; s|^|./|' | grep -v -e '^./dist' -e '^./data' | sort -u)
 
 .PHONY: integration
-integration: build previous ## tests with real clients (installed by .ci/run)
+integration: dashboard build previous ## tests with real clients (installed by .ci/run)
 	$(HEAVY) $(GO) test -vet=off -tags integration,$(TAGS) -run Integration -count=1 -timeout 40m -p 3 $(INTEGRATION)
 
 .PHONY: macos
@@ -166,7 +189,7 @@ macos: ## that everything compiles for macOS, tests included
 	GOOS=darwin GOARCH=arm64 $(GO) vet ./... && GOOS=darwin GOARCH=arm64 $(GO) test -exec true ./... >dist/macos.log || { cat dist/macos.log; false; }
 
 .PHONY: acceptance
-acceptance: build race-all explain mosquitto-differential simulate fuzz bench-smoke image image-test helm helm-test release-test binaries macos faults ## what takes long: the race detector, simulations, fuzzing, image, chart and release, all processors, an hour of faults, logins during floods (quiet machine), files for Zabbix and Icinga 2 in their servers. It needs qemu-user, zabbix-server-pgsql, zabbix-frontend-php, php-pgsql, icinga2-bin
+acceptance: dashboard build race-all explain mosquitto-differential simulate fuzz bench-smoke image image-test helm helm-test release-test binaries macos faults ## what takes long: the race detector, simulations, fuzzing, image, chart and release, all processors, an hour of faults, logins during floods (quiet machine), files for Zabbix and Icinga 2 in their servers. It needs qemu-user, zabbix-server-pgsql, zabbix-frontend-php, php-pgsql, icinga2-bin
 	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run Acceptance -count=1 -timeout 100m -p 1 -v ./cmd/e2e/monitor ./cmd/e2e/security
 
 COUNT ?= 1000
@@ -187,7 +210,7 @@ FAULTS ?= partitions,links cut one way,links severed,slow links,kills,stops,leav
 FIRST ?= 0
 .PHONY: simulate
 simulate: simulate-clusters ## SEEDS (500) simulated clusters for each state machine of cluster/, and as many of whole nodes
-	$(HEAVY) $(GO) test -count=1 -run '^TestSimulation$$' ./cluster/gossip ./cluster/forward/stream ./cluster/handover/ownership ./cluster/handover/migration ./cluster/replication/raftlog -args -seeds $(SEEDS)
+	$(HEAVY) $(GO) test -count=1 -run '^TestSimulation(_Backlog)?$$' ./cluster/gossip ./cluster/forward/stream ./cluster/handover/ownership ./cluster/handover/migration ./cluster/replication/raftlog -args -seeds $(SEEDS)
 	$(HEAVY) $(GO) test -count=1 -run '^TestPartition_Quorum$$' ./cluster -args -partitions $(SEEDS)
 
 .PHONY: simulate-clusters
@@ -234,6 +257,16 @@ bench-cluster: build ## what it costs that clients are connected to different no
 	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^TestBench(Cluster|Replicas)' -count=1 -timeout 12m -v ./cmd/e2e/cluster
 	$(HEAVY) $(GO) test -run '^$$' -bench Link_Batch ./cluster/transport/link
 
+PARTS ?= nodes,simulation,store,remote
+.PHONY: bench-growth
+bench-growth: build ## how cost grows with nodes and stored data, as tables; PARTS (nodes,simulation,store,remote) selects; it needs 10 GB of memory
+	$(HEAVY) $(GO) test -vet=off -tags integration,$(TAGS) -run "^TestGrowth_($$(echo '$(PARTS)' | tr , '|'))$$" -count=1 -timeout 60m -v ./cmd/e2e/growth -args $(ARGS)
+
+BACKLOG ?= 300000
+.PHONY: bench-backlog
+bench-backlog: build ## how long a client waits for CONNACK from another node, with no messages waiting and with BACKLOG (300000)
+	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^TestBenchBacklog$$' -count=1 -timeout 30m -v ./cmd/e2e/cluster -args -bench-backlog $(BACKLOG)
+
 .PHONY: bench-sinks
 bench-sinks: build ## a PostgreSQL sink beside a Lua hook that inserts and beside a persistent subscriber, as a table
 	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^TestBenchSink$$' -count=1 -timeout 20m -v ./cmd/e2e/delivery
@@ -241,6 +274,11 @@ bench-sinks: build ## a PostgreSQL sink beside a Lua hook that inserts and besid
 .PHONY: bench-streams
 bench-streams: build ## publishing into a stream beside an offline session, replay beside NATS, and seeking in ten million messages, as ratios
 	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^TestBenchStream$$' -count=1 -timeout 30m -v ./cmd/e2e/cluster
+
+.PHONY: bench-queues
+bench-queues: build ## memory, start and failover with MESSAGES (10000000) queued in one queue and in SESSIONS (100000); BEFORE=BINARY: the memory of another build
+	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^TestBenchQueues' -count=1 -timeout 90m -v ./cmd/e2e/cluster \
+	  $(if $(MESSAGES),-queues-messages $(MESSAGES)) $(if $(SESSIONS),-queues-sessions $(SESSIONS)) $(if $(BEFORE),-queues-before $(abspath $(BEFORE)))
 
 .PHONY: bench-logins
 bench-logins: build ## what 100,000 bans add to a connect, and what 5,000 wrong passwords a second add to good logins, as ratios

@@ -1,11 +1,9 @@
 package dashboard
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
-	"encoding/json"
 	"io/fs"
 	"net/http"
 	"path"
@@ -25,20 +23,17 @@ type file struct {
 	data      []byte
 }
 
-// Handler serves the page at / and /status, and its files below /page/. The login page names
-// adminCommand, which calls lunemq-admin on this machine. Safe for concurrent use.
-func Handler(adminCommand string) http.Handler {
+// Handler serves the page at / and /status, and its files below /page/. They need no API key, so they
+// are the same on all machines. Safe for concurrent use.
+func Handler() http.Handler {
 	served := map[string]*file{}
 	entries, _ := fs.ReadDir(files, "assets") // reading embedded files cannot fail
 	for _, e := range entries {
 		data, _ := files.ReadFile("assets/" + e.Name())
-		if e.Name() == "login.js" {
-			quoted, _ := json.Marshal(adminCommand + " ") // a string: cannot fail
-			data = bytes.ReplaceAll(data, []byte(`"lunemq-admin "`), quoted)
-		}
 		sum := sha256.Sum256(data)
 		served["/page/"+e.Name()] = &file{kind: kindOf(e.Name()), tag: `"` + hex.EncodeToString(sum[:8]) + `"`, data: data}
 	}
+	served["/page/codemirror.js"] = codeMirror()
 	served["/"] = served["/page/index.html"]
 	served["/status"] = served["/"]
 	delete(served, "/page/index.html")

@@ -6,11 +6,14 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lunemq/lunemq/broker/admin"
 )
 
 func get(method, target string, header ...string) *httptest.ResponseRecorder {
@@ -19,15 +22,8 @@ func get(method, target string, header ...string) *httptest.ResponseRecorder {
 		r.Header.Set(header[i], header[i+1])
 	}
 	w := httptest.NewRecorder()
-	Handler("/opt/lunemq-admin --socket /srv/a.sock").ServeHTTP(w, r)
+	Handler().ServeHTTP(w, r)
 	return w
-}
-
-// TestHandler_Login: the command on the login page works as it stands.
-func TestHandler_Login(t *testing.T) {
-	if text := get("GET", "/page/login.js").Body.String(); !strings.Contains(text, `"/opt/lunemq-admin --socket /srv/a.sock "`) {
-		t.Error(text)
-	}
 }
 
 func TestHandler(t *testing.T) {
@@ -55,7 +51,7 @@ func TestHandler(t *testing.T) {
 }
 
 // budget limits the size of all files together, in bytes.
-const budget = 200_000
+const budget = 500_000
 
 var (
 	outside = regexp.MustCompile(`(?i)(https?:)?//[a-z0-9-]+\.[a-z]`)
@@ -120,5 +116,24 @@ func TestFiles(t *testing.T) {
 		if len(check(map[string]string{name: fault})) != 1 {
 			t.Errorf("%s: the planted fault was not found: %q", name, check(map[string]string{name: fault}))
 		}
+	}
+}
+
+// TestRunbook_Markdown: runbooks use only what assets/runbook.js renders: paragraphs, code, bold text and links.
+func TestRunbook_Markdown(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/runbooks.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	code, unsupported := regexp.MustCompile("(?s)```.*?```"), regexp.MustCompile(`(?m)^ *([-*>|]|#+|\d+\.) .*`)
+	for _, heading := range regexp.MustCompile(`(?m)^## (.*)`).FindAllStringSubmatch(string(page), -1) {
+		res, err := runbook(t.Context(), &admin.Call{Words: heading[1:]})
+		text, _ := res.(admin.Text)
+		if line := unsupported.FindString(code.ReplaceAllString(string(text), "")); err != nil || line != "" || !strings.HasPrefix(string(text), "**Meaning**") {
+			t.Errorf("%s: %v %q", heading[1], err, line)
+		}
+	}
+	if _, err := runbook(t.Context(), &admin.Call{Words: []string{"disk"}}); err == nil {
+		t.Error("there is a runbook for a part of a name")
 	}
 }

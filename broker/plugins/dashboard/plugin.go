@@ -4,24 +4,18 @@ import (
 	"context"
 
 	"github.com/lunemq/lunemq/broker"
-	"github.com/lunemq/lunemq/broker/admin/alarms"
 	"github.com/lunemq/lunemq/broker/admin/web"
 )
 
 // Plugin returns the plugin dashboard.
 func Plugin() broker.Plugin { return new(plugin) }
 
-type plugin struct{ host *broker.Host }
+type plugin struct{}
 
-func (*plugin) Name() string               { return "dashboard" }
-func (*plugin) Stop(context.Context) error { return nil }
+func (*plugin) Name() string                              { return "dashboard" }
+func (*plugin) Start(context.Context, *broker.Host) error { return nil }
+func (*plugin) Stop(context.Context) error                { return nil }
 
-func (p *plugin) Start(_ context.Context, host *broker.Host) error {
-	p.host = host
-	return nil
-}
-
-func (p *plugin) Routes(broker.HTTPListener) []web.Route {
-	adminCommand := alarms.Program(broker.Core(p.host.Config()).Admin.Socket)
-	return []web.Route{{Pattern: "/", Handler: Handler(adminCommand)}}
+func (*plugin) Routes(broker.HTTPListener) []web.Route {
+	return []web.Route{{Pattern: "/", Handler: Handler()}}
 }

@@ -92,3 +92,21 @@ export async function follow(words, signal, f) {
     }
   }
 }
+
+// lines runs a command whose output is a file of JSON lines, such as stream read, and yields the object of each line.
+export async function* lines(words, signal) {
+  const response = await send(words, signal);
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  try {
+    for (let rest = "", part; !(part = await reader.read()).done; ) {
+      const list = (rest + part.value).split("\n");
+      rest = list.pop();
+      for (const object of list.filter(Boolean).map((line) => JSON.parse(line))) {
+        if (object.type === "alert") throw refusal(object);
+        yield object;
+      }
+    }
+  } finally {
+    reader.cancel().catch(() => {}); // the stream may have failed already
+  }
+}

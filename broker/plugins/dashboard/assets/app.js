@@ -1,56 +1,38 @@
-// Which view is shown: the address says it behind "#/". Before the first there may be a
-// login.
+// The entry point: asks for an API key if one is needed, and shows the view that the address names after "#/".
 
 import { access, call, Failure, key } from "./api.js";
 import { el, put } from "./dom.js";
-import * as client from "./client.js";
-import * as configuration from "./configuration.js";
-import * as login from "./login.js";
-import * as explain from "./explain.js";
-import * as overview from "./overview.js";
-import * as listeners from "./listeners.js";
-import * as metrics from "./metrics.js";
-import * as queues from "./queues.js";
-import * as retained from "./retained.js";
-import * as script from "./script.js";
-import * as scripts from "./scripts.js";
-import * as session from "./session.js";
-import * as sessions from "./sessions.js";
-import * as subscriptions from "./subscriptions.js";
 import * as figures from "./figures.js";
-import * as trace from "./trace.js";
+import * as login from "./login.js";
+import { hideMenu, markCurrent, showMenu } from "./menu.js";
 import { watch } from "./state.js";
-
-// views have a title and open(place, parameters, signal), which fills place until signal ends.
-const views = { "": overview, sessions, queues, subscriptions, retained, scripts, listeners, trace, client, configuration, metrics, session, script, explain };
-const menu = ["", "sessions", "queues", "subscriptions", "retained", "scripts", "listeners", "trace", "client", "configuration", "metrics"];
-const under = { session: "sessions", script: "scripts", explain: "" };
+import { routeOf, routes } from "./views.js";
 
 const main = document.getElementById("main");
-const nav = document.getElementById("nav");
+const invalidKey = "This API key is invalid or has expired.";
+const tenantKey = "This API key is bound to a mountpoint. The dashboard shows the whole broker, so it needs a key without one.";
 let open = new AbortController();
 
 // route shows the view that the address names.
 function route() {
-  const [name, query] = location.hash.replace(/^#\/?/, "").split("?");
-  const view = views[name] || overview;
-  const current = under[name] ?? (views[name] ? name : "");
-  put(nav, menu.map((m, i) => el("a", { href: "#/" + m, "aria-current": m === current ? "page" : null, title: i < 10 ? "key " + ((i + 1) % 10) : null }, views[m].title)),
-    key.get() ? el("a", { href: "#/leave", class: "leave" }, "Log out") : null);
-  show(view, new URLSearchParams(query));
+  const [path, query] = location.hash.replace(/^#\/?/, "").split("?");
+  const found = routeOf(path);
+  markCurrent(found);
+  show(found.view, new URLSearchParams(query));
 }
 
 function show(view, parameters) {
   open.abort();
   open = new AbortController();
   document.title = view.title + " – LuneMQ";
+  for (const dialog of document.querySelectorAll("dialog[open]")) dialog.close();
   put(main);
   view.open(main, parameters, open.signal);
 }
 
 function changed() {
   if (location.hash === "#/leave") {
-    key.forget();
+    sessionStorage.clear(); // the key, and captured events
     location.replace("/");
     location.reload();
     return;
@@ -60,18 +42,27 @@ function changed() {
   scrollTo(0, 0);
 }
 
-// typed: digits choose a view, "/" goes to the search. That happens when the key comes up,
-// so that it is not typed there; the browser's own search must not open before.
+// typed handles shortcuts: digits choose a view, "/" focuses the search field. They act when the key is released,
+// so that it is not typed into that field.
 function typed(e) {
-  if (e.ctrlKey || e.altKey || e.metaKey || /^(INPUT|TEXTAREA|SELECT)$/.test(e.target.tagName) || document.querySelector("dialog[open]")) return;
-  if (e.key === "/") e.preventDefault();
+  const target = e.composedPath()[0];
+  const editing = /^(INPUT|TEXTAREA|SELECT)$/.test(target.tagName) || target.isContentEditable;
+  if (e.ctrlKey || e.altKey || e.metaKey || editing || document.querySelector("dialog[open]")) return;
+  if (e.key === "/") e.preventDefault(); // Firefox would open its own search
   if (e.type === "keydown") return;
-  const view = /^\d$/.test(e.key) ? menu[(Number(e.key) + 9) % 10] : undefined;
-  if (view !== undefined) location.hash = "#/" + view;
+  const found = routes.find((r) => r.key === e.key);
+  if (found) location.hash = "#/" + found.path;
   if (e.key === "/") document.querySelector("input[type=search]")?.focus();
 }
 
-// start finds out whether the commands answer, and with what key.
+// expired asks for a new key when the broker no longer accepts the old one.
+function expired() {
+  hideMenu();
+  put(document.getElementById("state"));
+  show(login, { again: () => location.reload(), problem: invalidKey });
+}
+
+// start finds out whether this listener serves commands, and whether they need a key.
 async function start() {
   if (location.pathname === "/status" && !key.get()) return show(figures);
   try {
@@ -79,7 +70,8 @@ async function start() {
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
     if (error.kind === "absent") return show(figures);
-    if (error.kind === "key") return show(login, { again: start, failed: key.get() !== "" });
+    if (error.kind === "key") return show(login, { again: start, problem: key.get() && invalidKey });
+    if (key.get() && error.message.includes("bound to the mountpoint")) return show(login, { again: start, problem: tenantKey });
     setTimeout(start, 2000);
     return put(main, el("p", { class: "notice bad", role: "status" }, error.message + " Retrying …"));
   }
@@ -90,7 +82,8 @@ async function start() {
   addEventListener("pageshow", (e) => e.persisted && route());
   addEventListener("keydown", typed);
   addEventListener("keyup", typed);
-  watch(document.getElementById("state"), () => show(login, { again: () => location.reload(), failed: true }));
+  watch(document.getElementById("state"), expired);
+  showMenu();
   route();
 }
 

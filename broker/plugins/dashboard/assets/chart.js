@@ -1,40 +1,46 @@
-// One chart: lines over time, with the figures of a moment above them. The moment is the
-// latest, or that under the pointer or chosen by the arrow keys, the same in all charts.
+// A chart: lines over time, and above them the values at one time. That is the latest time, or the one under the
+// pointer or chosen with the arrow keys, which is the same in all charts.
 
+import { timeTicks, valueTicks } from "./axes.js";
 import { el, put, setText, svg } from "./dom.js";
 import { clock } from "./format.js";
 
 const charts = new Set();
-let cursor = null; // a moment, null = the latest
+let cursor = null; // a time in milliseconds, null = the latest
 
 function point(at) {
   cursor = at;
   for (const c of charts) c.mark();
 }
 
-// em is the size of the page's type: what stands in drawings follows it.
+// em returns the font size of the page in pixels.
 const em = () => parseFloat(getComputedStyle(document.documentElement).fontSize);
 
-// Chart draws series: [{name, value: (slot) => number or null}], written by format.
+// Chart draws up to five series: [{name, value: (slot) => number or null}]. format turns a value into text.
 export class Chart {
   slots = [];
-  drawing = svg("svg");
+  gap = 15000; // milliseconds between two samples up to which a line joins them; more in charts of long times
+  fit = false; // whether the scale may leave out zero, so that small changes of large values show
+  drawing = svg("svg", { "aria-hidden": "true" });
   line = svg("line", { class: "cursor" });
   when = el("span", { class: "when" });
+  resizes = new ResizeObserver(() => this.x && this.draw(this.slots, this.from, this.to));
 
   constructor(title, format, series) {
     Object.assign(this, { title, format, series });
     this.figures = series.map(() => el("b", {}, "–"));
-    this.node = el("figure", { class: "chart", tabindex: 0, "aria-label": title, onkeydown: (e) => this.key(e), onblur: () => point(null) },
-      el("figcaption", {}, el("h3", {}, title), this.when,
-        el("dl", {}, series.map((s, i) => el("div", { class: "series" + i }, el("dt", {}, s.name), el("dd", {}, this.figures[i]))))),
-      this.drawing);
+    const legend = series.map((s, i) => el("div", { class: "series" + i }, el("dt", {}, s.name), el("dd", {}, this.figures[i])));
+    const props = { class: "chart", tabindex: 0, "aria-label": title, onkeydown: (e) => this.key(e), onblur: () => point(null) };
+    this.node = el("figure", props, el("figcaption", {}, el("h3", {}, title), this.when, el("dl", {}, legend)), this.drawing);
     this.drawing.addEventListener("pointermove", (e) => point(this.at(e.offsetX)));
     this.drawing.addEventListener("pointerleave", () => point(null));
+    this.resizes.observe(this.drawing);
     charts.add(this);
   }
 
+  // remove must be called when the chart is no longer shown.
   remove() {
+    this.resizes.disconnect();
     charts.delete(this);
   }
 
@@ -52,74 +58,82 @@ export class Chart {
     point(this.slots[Math.min(this.slots.length - 1, Math.max(0, now + step))].at);
   }
 
-  // chosen is the slot at the cursor, or the last that is whole.
+  // chosen returns the slot nearest to the cursor, or the last one.
   chosen() {
     if (cursor === null) return this.slots.at(-1);
     return this.slots.reduce((best, s) => (Math.abs(s.at - cursor) < Math.abs(best.at - cursor) ? s : best), this.slots[0]);
   }
 
+  // draw shows slots, objects with a time "at" in ascending order, between two times in milliseconds.
   draw(slots, from, to) {
-    const size = em();
-    const { width, height } = this.drawing.getBoundingClientRect();
-    Object.assign(this, { slots, from, to, top: size * 0.5, bottom: height - size * 1.4, left: size * 3.6, right: Math.max(width, size * 6) - size * 0.4, foot: height - size * 0.3 });
     const values = this.series.map((s) => slots.map((slot) => s.value(slot)));
-    const most = ceiling(Math.max(0, ...values.flat().filter(Number.isFinite)));
-    const x = (at) => this.left + ((at - from) / (to - from)) * (this.right - this.left);
-    const y = (v) => this.bottom - Math.min(1, v / most) * (this.bottom - this.top);
-    const longest = Math.max(15000, 3.5 * ((to - from) / 120));
-    put(this.drawing, this.grid(most, y), this.times(x),
-      values.map((list, i) => path(slots, list, x, y, longest, "line series" + i)), this.line);
+    const ticks = valueTicks(values.flat().filter(Number.isFinite), this.fit);
+    const labels = ticks.map((v) => this.format(v).replace("/s", ""));
+    Object.assign(this, { slots, from, to });
+    this.measure(labels);
+    const [low, high] = [ticks[0], ticks.at(-1)];
+    const x = (at) => this.left + Math.max(0, Math.min(1, (at - from) / (to - from))) * (this.right - this.left);
+    const y = (v) => this.bottom - Math.min(1, (v - low) / (high - low)) * (this.bottom - this.top);
+    const gap = Math.max(this.gap, 3.5 * ((to - from) / 120));
     this.x = x;
+    put(this.drawing, ticks.map((v, i) => this.valueTick(y(v), labels[i])), this.timeAxis(),
+      values.map((list, i) => path(slots, list, x, y, gap, "line series" + i)), this.line);
     this.mark();
   }
 
-  grid(most, y) {
-    return [0, most / 2, most].map((v) => [
-      svg("line", { class: "grid", x1: this.left, x2: this.right, y1: y(v), y2: y(v) }),
-      svg("text", { class: "scale", x: this.left - 6, y: y(v), dy: "0.35em", "text-anchor": "end" }, this.format(v).replace("/s", "")),
-    ]);
+  // measure sets the edges of the plot, leaving room for the labels of the values.
+  measure(labels) {
+    const size = em();
+    const { width, height } = this.drawing.getBoundingClientRect();
+    this.character = size * 0.5; // width of a digit in a label
+    this.left = (Math.max(4, ...labels.map((text) => text.length)) + 1.5) * this.character;
+    this.right = Math.max(width, size * 10) - 1;
+    this.top = size * 0.7;
+    this.bottom = Math.max(height, size * 4) - size * 1.6;
+    this.foot = this.bottom + size * 1.3;
   }
 
-  times(x) {
-    const seconds = (this.to - this.from) / 1000;
-    const step = [60, 300, 900, 3600, 7200, 14400].find((s) => (seconds / s) * 4 * em() < this.right - this.left) || 14400;
-    const list = [];
-    const shift = new Date(this.to).getTimezoneOffset() * 60000; // so that whole hours are those of the wall
-    for (let at = Math.ceil((this.from - shift) / step / 1000) * step * 1000 + shift; at < this.to; at += step * 1000) {
-      if (x(at) > this.left + em() && x(at) < this.right - em()) list.push(svg("text", { class: "scale", x: x(at), y: this.foot, "text-anchor": "middle" }, clock(new Date(at), false)));
-    }
-    return list;
+  valueTick(y, label) {
+    return [
+      svg("line", { class: "grid", x1: this.left, x2: this.right, y1: y, y2: y }),
+      svg("text", { class: "scale", x: this.left - 6, y, dy: "0.35em", "text-anchor": "end" }, label),
+    ];
   }
 
-  // mark shows the figures of the chosen moment.
+  timeAxis() {
+    return timeTicks(this.from, this.to, (this.right - this.left) / this.character).map(({ at, label }) => {
+      const x = this.x(at);
+      const fits = x + (label.length / 2) * this.character <= this.right;
+      return [
+        svg("line", { class: "grid time", x1: x, x2: x, y1: this.top, y2: this.bottom + 4 }),
+        fits && svg("text", { class: "scale time", x, y: this.foot, "text-anchor": "middle" }, label),
+      ];
+    });
+  }
+
+  // mark shows the values at the chosen time.
   mark() {
     const slot = this.slots.length > 0 ? this.chosen() : null;
     this.series.forEach((s, i) => {
-      const value = slot && s.value(slot);
+      const value = (slot && s.value(slot)) ?? null;
       setText(this.figures[i], value === null ? "–" : this.format(value));
     });
     setText(this.when, cursor !== null && slot ? clock(new Date(slot.at)) : "");
     const at = cursor !== null && slot && this.x ? this.x(slot.at) : -10;
-    for (const [name, value] of Object.entries({ x1: at, x2: at, y1: this.top || 0, y2: this.bottom || 0 })) this.line.setAttribute(name, value);
+    const ends = { x1: at, x2: at, y1: this.top || 0, y2: this.bottom || 0 };
+    for (const [name, value] of Object.entries(ends)) this.line.setAttribute(name, value);
   }
 }
 
-// path joins the values that follow each other soon enough.
-function path(slots, values, x, y, longest, name) {
+// path joins the values that are at most gap milliseconds apart. A value without neighbours is a dot.
+function path(slots, values, x, y, gap, name) {
   let d = "";
   let before = null;
   slots.forEach((slot, i) => {
-    if (values[i] === null) return;
-    const joined = before !== null && slot.at - before <= longest;
-    d += (joined ? "L" : "M") + x(slot.at).toFixed(1) + " " + y(values[i]).toFixed(1) + (joined ? "" : "h0"); // one alone is a dot
+    if (typeof values[i] !== "number" || Number.isNaN(values[i])) return;
+    const joined = before !== null && slot.at - before <= gap;
+    d += (joined ? "L" : "M") + x(slot.at).toFixed(1) + " " + y(values[i]).toFixed(1) + (joined ? "" : "h0");
     before = slot.at;
   });
   return svg("path", { class: name, d });
-}
-
-// ceiling is the next number above that begins with 1, 2 or 5.
-function ceiling(n) {
-  if (n <= 0) return 1;
-  const power = 10 ** Math.floor(Math.log10(n));
-  return [1, 2, 5, 10].find((f) => f * power >= n * 1.02) * power || 20 * power;
 }

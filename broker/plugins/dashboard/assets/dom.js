@@ -36,6 +36,18 @@ export function put(node, ...children) {
   return node;
 }
 
+// arrange makes nodes the children of parent. It leaves those in place that are in order already, so that they keep focus
+// and selection.
+export function arrange(parent, nodes) {
+  const wanted = new Set(nodes);
+  for (const child of [...parent.childNodes]) if (!wanted.has(child)) child.remove();
+  let next = parent.firstChild;
+  for (const node of nodes) {
+    if (node === next) next = next.nextSibling;
+    else parent.insertBefore(node, next);
+  }
+}
+
 // setText changes a text only if it is another one, so that a selection stays.
 export function setText(node, text) {
   if (node.textContent !== text) node.textContent = text;

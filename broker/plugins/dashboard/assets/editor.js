@@ -1,55 +1,64 @@
-// A field for source text, with the numbers of its lines.
+// Editors for source text: CodeMirror if the broker was built with it, otherwise a text area with line numbers. Both have
+//
+//   node           the element
+//   text           the text, which can be assigned
+//   mark(list)     shows problems, {line, severity, text}, at their lines
+//   goTo(line)     moves the cursor and the focus to a line
 
+import { CodeEditor } from "./codeeditor.js";
 import { el, put } from "./dom.js";
 
-export class Editor {
-  field = el("textarea", { "aria-label": "Source", spellcheck: "false", autocomplete: "off", autocapitalize: "off", wrap: "off", rows: 18 });
+// openEditor returns an editor. Options: readOnly; changed is called after each change by the operator; complete is a
+// completion function as completer in completion.js returns it.
+export async function openEditor(text, options) {
+  const library = await import("./codemirror.js").catch(() => ({}));
+  return library.EditorView ? new CodeEditor(library, text, options) : new PlainEditor(text, options);
+}
+
+class PlainEditor {
+  field = el("textarea", {
+    "aria-label": "Source", spellcheck: "false", autocomplete: "off", autocapitalize: "off", wrap: "off", rows: 18,
+  });
   numbers = el("div", { class: "numbers", "aria-hidden": "true" });
   node = el("div", { class: "editor" }, this.numbers, this.field);
-  deployed = "";
-  wrong = 0;
+  hint = "Ctrl+S deploys. This build has the plain editor, without highlighting and completion.";
 
-  // changed is called after each change, save when Ctrl+S is pressed.
-  constructor(changed, save) {
+  constructor(text, { readOnly, changed }) {
+    this.text = text;
+    this.field.readOnly = readOnly;
     this.field.addEventListener("input", () => {
-      this.count();
+      this.countLines();
       changed();
     });
     this.field.addEventListener("scroll", () => (this.numbers.scrollTop = this.field.scrollTop));
-    this.field.addEventListener("keydown", (e) => {
-      if (!(e.ctrlKey || e.metaKey) || e.key !== "s") return;
-      e.preventDefault();
-      save();
-    });
   }
 
   get text() {
     return this.field.value;
   }
 
-  get changed() {
-    return this.text !== this.deployed;
-  }
-
-  // set shows a text; deployed is that in force.
-  set(text, deployed) {
-    this.deployed = deployed;
+  set text(text) {
     if (this.field.value !== text) this.field.value = text;
-    this.mark(0);
+    this.countLines();
   }
 
-  // mark shows the line that is wrong, 0 = none.
-  mark(line) {
-    this.wrong = line;
-    this.count();
+  mark(problems) {
+    for (const number of this.numbers.querySelectorAll("[class]")) number.removeAttribute("class");
+    for (const p of problems) this.numbers.children[p.line - 1]?.classList.add(p.severity === "error" ? "bad" : "warn");
   }
 
-  count() {
+  goTo(line) {
+    const at = this.text.split("\n", line - 1).reduce((sum, text) => sum + text.length + 1, 0);
+    this.field.setSelectionRange(at, at);
+    this.field.focus();
+    this.field.scrollTop = (this.numbers.children[line - 1]?.offsetTop ?? 0) - this.field.clientHeight / 2;
+  }
+
+  countLines() {
     const lines = this.text.split("\n").length;
-    const same = this.numbers.childElementCount === lines;
-    if (!same) put(this.numbers, Array.from({ length: lines }, (_, i) => el("span", {}, String(i + 1))));
-    this.numbers.querySelector(".bad")?.removeAttribute("class");
-    this.numbers.children[this.wrong - 1]?.setAttribute("class", "bad");
+    if (this.numbers.childElementCount !== lines) {
+      put(this.numbers, Array.from({ length: lines }, (_, i) => el("span", {}, String(i + 1))));
+    }
     this.numbers.scrollTop = this.field.scrollTop;
   }
 }

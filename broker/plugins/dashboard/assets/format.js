@@ -12,6 +12,7 @@ function isNumber(n) {
 // short writes a number with three digits that count.
 function short(n) {
   if (n === 0) return "0";
+  if (n < 0) return "-" + short(-n);
   if (n < 0.01) return "< 0.01";
   if (n < 10) return String(Number(n.toFixed(2)));
   return n < 100 ? String(Number(n.toFixed(1))) : String(Math.round(n));
@@ -40,6 +41,11 @@ export function clock(date, seconds = true) {
   return two(date.getHours()) + ":" + two(date.getMinutes()) + (seconds ? ":" + two(date.getSeconds()) : "");
 }
 
+const day = new Intl.DateTimeFormat("en", { month: "short", day: "numeric" });
+
+// dayAndTime writes a time that a command has returned, without the year.
+export const dayAndTime = (value) => day.format(moment(value)) + ", " + clock(moment(value));
+
 // moment reads what commands answer: milliseconds since 1970, which are seconds
 // from a node of an earlier version, or a time in UTC; null if it is none.
 export function moment(value) {
@@ -52,8 +58,12 @@ export function moment(value) {
 // since writes how long ago a moment was.
 export function since(value) {
   const date = moment(value);
-  if (!date) return "–";
-  const s = Math.max(0, Math.round((Date.now() - date) / 1000));
+  return date ? duration((Date.now() - date) / 1000) : "–";
+}
+
+// duration writes a number of seconds.
+export function duration(seconds) {
+  const s = Math.max(0, Math.round(seconds));
   if (s < 60) return s + " s";
   if (s < 3600) return Math.floor(s / 60) + " min";
   if (s < 86400) return Math.floor(s / 3600) + " h " + two(Math.floor((s % 3600) / 60)) + " min";

@@ -1,13 +1,11 @@
-// The key is asked for.
+// The login form. Anyone can see it, so it says nothing about the machine.
 
 import { key } from "./api.js";
 import { el, put } from "./dom.js";
 
 export const title = "Log in";
 
-const admin = "lunemq-admin "; // the broker puts its own way to call the program here
-
-export function open(place, { again, failed }) {
+export function open(place, { again, problem }) {
   key.forget();
   const field = el("input", { type: "password", id: "key", autocomplete: "off", spellcheck: "false", required: true });
   const enter = (e) => {
@@ -15,12 +13,12 @@ export function open(place, { again, failed }) {
     key.set(field.value.trim());
     again();
   };
-  put(place, el("form", { class: "login", onsubmit: enter },
+  put(place, el("form", { class: "login card", onsubmit: enter },
     el("h1", {}, "Log in"),
-    failed ? el("p", { class: "notice bad", role: "alert" }, "This API key is invalid or has expired.") : null,
+    problem ? el("p", { class: "notice bad", role: "alert" }, problem) : null,
     el("label", { for: "key" }, "API key"), field, el("button", { class: "first" }, "Log in"),
     el("p", {}, "Create a key on the broker's machine. Keys with the scope ", el("code", {}, "view"), " are read-only:"),
-    el("pre", {}, admin + "api-key create scope=mgmt\n" + admin + "api-key create scope=view"),
+    el("pre", {}, "lunemq-admin api-key create scope=mgmt\nlunemq-admin api-key create scope=view"),
     el("p", {}, "The key is kept until this tab is closed. ", el("a", { href: "/status" }, "View statistics without a key"))));
   field.focus();
 }

@@ -11,7 +11,7 @@ export function shown(m) {
   return el("li", {}, el("b", {}, m.topic), " ", el("span", { class: "dim" }, about.filter(Boolean).join(", ")), el("pre", {}, payload));
 }
 
-const longest = 8192; // characters that are indented
+const longest = 65536; // characters that are indented
 const deepest = 10; // levels that are
 
 // indented adds line breaks to JSON and leaves all else as it is: numbers keep their digits.

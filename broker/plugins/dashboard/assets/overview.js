@@ -1,13 +1,12 @@
-// How the cluster is: alarms, nodes, and the charts.
+// The overview: alarms, nodes and charts.
 
 import { AlarmList } from "./alarms.js";
 import { Chart } from "./chart.js";
-import { el, put } from "./dom.js";
-import { amount, bytes, bytesPerSecond, count, exact, micros, percent, perSecond, since } from "./format.js";
+import { arrange, el, put, setText } from "./dom.js";
+import { amount, bytes, bytesPerSecond, count, micros, percent, perSecond, since } from "./format.js";
 import { history } from "./samples.js";
 import { Section } from "./section.js";
-import { cluster, heard, names, nodeOf } from "./state.js";
-import { Table } from "./table.js";
+import { cluster, heard, names } from "./state.js";
 
 export const title = "Overview";
 
@@ -30,7 +29,7 @@ const spans = { "5 min": 300, "1 h": 3600, "12 h": 43200 };
 
 export function open(place, parameters, signal) {
   const alarms = alarmSection();
-  const nodes = nodeSection();
+  const nodes = nodeStrip();
   const span = el("select", { "aria-label": "Time range", onchange: draw }, Object.entries(spans).map(([name, s]) => el("option", { value: s }, name)));
   const only = el("select", { "aria-label": "Node", onchange: draw }, el("option", { value: "" }, "all nodes"));
   const charts = panels.map(([name, format, lines]) => new Chart(name, format, Object.entries(lines).map(([n, value]) => ({ name: n, value }))));
@@ -57,7 +56,6 @@ export function open(place, parameters, signal) {
     only.hidden = names().length < 2;
   });
   const timer = setInterval(draw, 2000);
-  addEventListener("resize", draw, { signal });
   signal.addEventListener("abort", () => {
     clearInterval(timer);
     charts.forEach((c) => c.remove());
@@ -66,36 +64,47 @@ export function open(place, parameters, signal) {
 }
 
 function alarmSection() {
-  const section = new Section("Alarms", el("a", { href: "#/explain" }, "Why does a client get no messages?"));
+  const none = el("span", { class: "dim", hidden: true }, "No active alarms.");
+  const section = new Section("Alarms", none, el("a", { href: "#/explain" }, "Why does a client get no messages?"));
   const list = new AlarmList();
   section.show(list.node);
   return {
     node: section.node,
     update() {
-      const more = list.show(cluster.alarms, cluster.clients);
-      section.say(cluster.alarms.length === 0 ? "No active alarms." : more > 0 ? more + " more are not shown." : "");
+      list.show(cluster.alarms, cluster.clients);
+      none.hidden = cluster.alarms.length > 0;
+      section.node.classList.toggle("quiet", !none.hidden);
+      section.say("");
     },
   };
 }
 
-function nodeSection() {
-  const section = new Section("Nodes");
-  const table = new Table("Nodes", [
-    { head: "Node", text: (n) => n.node },
-    { head: "Status", text: (n) => n.status, tone: (n) => (n.status === "running" ? "good" : "bad") },
-    { head: "Connections", text: (n) => count(n.connections), number: true },
-    { head: "Sessions", text: (n) => count(n.sessions), number: true, wide: true },
-    { head: "Uptime", text: (n) => since(n.started), title: (n) => exact(n.started), number: true, wide: true },
-    { head: "Version", text: (n) => n.version, wide: true },
-    { head: "Problems", text: (n) => n.problems || "", tone: () => "bad", grow: true },
-  ], (n) => n.node);
-  table.node.classList.add("stacked");
+// nodeStrip shows the nodes in one row, however many there are. Those with problems come first.
+function nodeStrip() {
+  const node = el("ul", { class: "nodes", "aria-label": "Nodes" });
+  let cards = new Map();
   return {
-    node: section.node,
+    node,
     update() {
-      section.show(table.node);
-      table.show([...cluster.nodes, ...cluster.silent.map((s) => ({ node: s.node, status: "no answer", problems: s.why }))]);
-      section.say("");
+      const list = [...cluster.nodes, ...cluster.silent.map((s) => ({ node: s.node, status: "no answer", problems: s.why }))];
+      list.sort((a, b) => (a.status === "running") - (b.status === "running") || a.node.localeCompare(b.node));
+      cards = new Map(list.map((n) => [n.node, cards.get(n.node) || nodeCard(n.node)]));
+      for (const n of list) cards.get(n.node).update(n);
+      arrange(node, [...cards.values()].map((card) => card.node));
+    },
+  };
+}
+
+function nodeCard(name) {
+  const status = el("span");
+  const facts = el("p", { class: "dim" });
+  return {
+    node: el("li", { class: "card" }, el("p", { class: "head" }, el("a", { href: "#/cluster" }, name), status), facts),
+    update(n) {
+      setText(status, n.status);
+      status.className = "badge " + (n.status === "running" ? "good" : "bad");
+      facts.title = n.problems?.replace(/^no answer: /, "") || `${count(n.connections)} connected · up ${since(n.started)}`;
+      setText(facts, facts.title);
     },
   };
 }

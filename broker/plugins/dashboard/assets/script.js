@@ -1,129 +1,111 @@
-// One script: its hooks, and for those who may, an editor that checks, tries, deploys and
-// returns.
+// One script or module: its editor, a test with sample events, its statistics and its versions.
 
-import { access, call, rows } from "./api.js";
-import { ask } from "./ask.js";
-import { el, put } from "./dom.js";
-import { Editor } from "./editor.js";
-import { count, micros } from "./format.js";
+import { access } from "./api.js";
+import { el, put, setText } from "./dom.js";
+import { formDialog } from "./form.js";
+import { openWorkbench } from "./scriptedit.js";
+import { change, isBinary, noHash, ScriptFile, toneOf, whereField } from "./scriptfile.js";
+import { versionHistory } from "./scripthistory.js";
+import { statistics } from "./scriptstats.js";
 import { Section } from "./section.js";
-import { heard, names, nodeOf } from "./state.js";
-import { Table } from "./table.js";
+import { cluster } from "./state.js";
 import { trial } from "./trial.js";
 
 export const title = "Script";
 
-const template = `-- Decides who may publish what. false refuses; returning nothing passes to the next plugin.
-local function check(m)
-  if m.topic:match("^secret/") then return false end
-end
-
-hooks = { auth_on_publish = check, auth_on_publish_m5 = check }
-`;
-
-// drafts are texts that are not deployed yet, by script: they outlive the view.
-const drafts = new Map();
-
 export function open(place, parameters, signal) {
-  const name = parameters.get("name") || "";
-  const about = new Section(name || "New script");
-  about.node.classList.add("name");
-  put(place, about.node);
-  if (name) hooks(about, name, signal);
-  else about.say("");
-  if (access.mayChange()) edit(place, name, signal);
+  const name = parameters.get("name");
+  if (name) openFile(place, new ScriptFile(name, signal), signal);
+  else openNew(place, signal);
 }
 
-function hooks(section, name, signal) {
-  const table = new Table("Hooks", [
-    { head: "Hook", text: (h) => h.hook || "none", grow: true },
-    { head: "Node", text: nodeOf, wide: true },
-    { head: "Calls", text: (h) => count(h.calls), number: true },
-    { head: "Mean", text: (h) => (h.calls > 0 ? micros(h.average_us) : ""), number: true },
-    { head: "Accepted", text: (h) => count(h.accepted), number: true, wide: true },
-    { head: "Refused", text: (h) => count(h.refused), number: true, wide: true },
-    { head: "Passed", text: (h) => count(h.next), number: true, wide: true },
-    { head: "Errors", text: (h) => count(h.errors), number: true, tone: (h) => (h.errors > 0 ? "bad" : "dim") },
-    { head: "Version", text: (h) => h.hash, wide: true, tone: () => "dim" },
-    { head: "Runs", text: (h) => h.runs, wide: true },
-    { head: "Problem", text: (h) => h.problem, tone: () => "bad", grow: true },
-  ], (h) => h.node + "\n" + h.hook);
+function openNew(place, signal) {
+  const section = new Section("New script");
+  put(place, section.node);
+  section.once(signal, async () => {
+    if (!access.mayChange()) return "Writing scripts needs an API key with the scope mgmt.";
+    const bench = await openWorkbench(null, signal);
+    section.show(bench.node);
+    if (!signal.aborted) place.append(trial(bench, signal));
+  });
+}
+
+function openFile(place, file, signal) {
+  const outcome = el("p", { class: "notice outcome", role: "status" });
+  const section = new Section(file.name, ...header(file, outcome));
+  section.node.classList.add("name");
+  put(place, section.node);
+  let opened = false;
   section.keep(3, signal, async () => {
-    const list = await rows(["script", "show", "--hooks"], signal);
-    const own = list.filter((h) => h.path === name);
-    section.show(table.node);
-    table.show(own);
-    const differs = list.note.split("\n").find((line) => line.startsWith(name + " differs"));
-    return own.length === 0 ? "It is not loaded." : differs || "";
+    const note = await file.refresh();
+    if (!opened && file.primary) {
+      const bench = access.mayChange() && !isBinary(file.name) ? await openWorkbench(file, signal) : null;
+      if (signal.aborted) return;
+      opened = true;
+      section.show(outcome, bench?.node);
+      place.append(...otherSections(file, bench, signal));
+      if (bench) file.listeners.push(() => bench.follow());
+      await bench?.follow();
+    }
+    return [explain(file), note].filter(Boolean).join("\n");
   });
 }
 
-function edit(place, name, signal) {
-  const section = new Section("Editor");
-  const file = el("input", { type: "text", placeholder: "name.lua", "aria-label": "File name", spellcheck: "false", value: name, hidden: name !== "" });
-  const where = el("select", { "aria-label": "Where to deploy" });
-  const deploy = el("button", { class: "first", onclick: inForce }, "Deploy");
-  const back = el("button", { onclick: revert, hidden: true }, "Revert to the previous version");
-  const editor = new Editor(changed, inForce);
-  section.show(editor.node);
-  put(section.node.querySelector(".bar"), section.title, file, where, deploy, back);
-  place.append(section.node, trial(() => [file.value.trim(), editor.text], signal));
-  heard(signal, () => {
-    if (where.options.length > 0) return;
-    put(where, names().length > 1 && el("option", { value: "--all" }, "on all nodes"), names().map((n) => el("option", { value: "--node=" + n }, "on " + n)));
-    where.hidden = names().length < 2;
+function otherSections(file, bench, signal) {
+  const { kind, editable } = file.primary;
+  const report = (problems) => bench?.problems.set("Deployed version", bench.draft.changed ? [] : problems);
+  return [
+    bench && kind === "script" && trial(bench, signal),
+    ...statistics(file, report, signal),
+    editable && versionHistory(file, signal),
+  ].filter(Boolean);
+}
+
+// explain returns what the operator should know about the state of a file.
+function explain({ name, primary, rows }) {
+  if (primary.hash === noHash) return "The file does not exist. To restore it, roll back to one of its versions.";
+  const states = rows.map((row) => `${row.node}: ${row.hash === noHash ? "absent" : row.hash + ", " + row.status}`);
+  const differ = rows.some((row) => row.hash !== primary.hash || row.status !== primary.status);
+  return [
+    differ && "The nodes differ. " + states.join("; ") + ".",
+    primary.used_by && `Used by ${primary.used_by}.`,
+    isBinary(name) && "A WebAssembly module cannot be edited here. Deploy it with lunemq-admin script deploy.",
+  ].filter(Boolean).join(" ");
+}
+
+// overwriteWarning returns a warning if the nodes have different versions, which a change on all nodes does not keep.
+function overwriteWarning({ rows }) {
+  if (rows.every((row) => row.hash === rows[0].hash)) return null;
+  return el("p", { class: "notice warn" }, `The nodes have different versions. "All nodes" also replaces them with that of ` +
+    `${cluster.self}. To keep them, choose one node at a time.`);
+}
+
+// header returns the status and the buttons beside the title. outcome shows the results of the buttons.
+function header(file, outcome) {
+  const badge = el("span", { hidden: true });
+  const buttons = Object.entries({
+    enable: ["Enable", "This takes effect immediately."],
+    disable: ["Disable", "The broker stops using it until you enable it, also after a restart. Its rules no longer apply."],
+    undeploy: ["Delete", "The file is removed, and its rules no longer apply. You can restore it from its versions."],
+  }).map(([command, [label, effect]]) => {
+    const danger = command !== "enable";
+    const onclick = async () => {
+      const content = [el("p", { class: "text" }, effect), whereField(), command !== "undeploy" && overwriteWarning(file)];
+      const done = await formDialog(`${label} ${file.name}?`, content, label,
+        (values) => change([command, "path=" + file.name], values), { danger });
+      if (!done) return;
+      setText(outcome, done.note);
+      await file.refresh().catch(() => {}); // the periodic refresh reports errors
+    };
+    return el("button", { class: danger ? "danger" : null, hidden: true, onclick }, label);
   });
-  let timer;
-  signal.addEventListener("abort", () => clearTimeout(timer));
-  load();
-
-  async function load() {
-    await section.once(signal, async () => {
-      const now = name ? (await call(["script", "source", "path=" + name], signal)).text + "\n" : template;
-      editor.set(drafts.get(name) ?? now, now);
-      back.hidden = !name || !(await call(["script", "source", "path=" + name, "--before"], signal).then(() => true, () => false));
-      return editor.changed ? "This draft is not deployed yet." : "";
-    });
-  }
-
-  // changed has the text read, after a pause; nothing of it runs.
-  function changed() {
-    drafts.set(name, editor.text);
-    clearTimeout(timer);
-    timer = setTimeout(() => section.once(signal, async () => {
-      editor.mark(0);
-      try {
-        await call(["script", "check", "path=" + (file.value.trim() || "new.lua"), "source=" + editor.text, "--syntax"], signal);
-      } catch (error) {
-        editor.mark(Number(/:(\d+):/.exec(error.message)?.[1] || 0));
-        throw error;
-      }
-      return editor.changed ? "Syntax is valid. Not deployed yet." : "";
-    }), 500);
-  }
-
-  async function inForce() {
-    const path = file.value.trim();
-    if (!path) {
-      section.say("The script needs a file name, such as first.lua.", "bad");
-      return file.focus();
-    }
-    const place = where.hidden ? "" : " " + where.selectedOptions[0].text;
-    const done = await ask("Deploy " + path + place + "?", "It is checked first and then activated immediately. The previous version is kept.", "Deploy",
-      () => call(["script", "deploy", "path=" + path, "source=" + editor.text, where.value].filter(Boolean)));
-    if (!done) return;
-    drafts.delete(name);
-    if (!name) return void (location.hash = "#/script?" + new URLSearchParams({ name: path }));
-    await load();
-    section.say(done.note || "Deployed" + place + ".", done.note ? "warn" : "good");
-  }
-
-  async function revert() {
-    const done = await ask("Revert to the previous version?", "The active version is kept, so reverting again undoes this.", "Revert",
-      () => call(["script", "revert", "path=" + name, where.value].filter(Boolean)));
-    if (!done) return;
-    drafts.delete(name);
-    await load();
-    section.say(done.note || "The previous version is active again.", done.note ? "warn" : "good");
-  }
+  file.listeners.push(() => {
+    const { status, editable } = file.primary;
+    Object.assign(badge, { className: "badge " + toneOf(status), hidden: false });
+    setText(badge, status);
+    const existing = editable ? file.rows.filter((row) => row.hash !== noHash) : [];
+    const disabled = existing.filter((row) => row.status === "disabled").length;
+    [disabled > 0, disabled < existing.length, existing.length > 0].forEach((shown, i) => (buttons[i].hidden = !shown));
+  });
+  return [badge, access.mayChange() ? buttons : []].flat();
 }

@@ -5,6 +5,7 @@ import { bytes, count, exact, since } from "./format.js";
 import { ask, contains, quote, remark, sessionLink } from "./question.js";
 import { choice, search } from "./search.js";
 import { Section } from "./section.js";
+import { versions } from "./sessionfacts.js";
 import { nodeOf } from "./state.js";
 import { Table } from "./table.js";
 
@@ -12,7 +13,6 @@ export const title = "Sessions";
 
 const most = 200;
 const fields = "client_id, mountpoint, is_online, user, peer_host, peer_port, protocol, queue_size, queue_bytes, session_started_at, offline_since, clean_session, node";
-const versions = { 3: "3.1", 4: "3.1.1", 5: "5.0", 131: "3.1 bridge", 132: "3.1.1 bridge" };
 
 const states = { "": "all", "is_online = true": "connected", "is_online = false": "offline" };
 // places are the fields that links from other views choose clients by.

@@ -2,7 +2,7 @@
 // broker still answers. It also tells who asks which nodes there are.
 
 import { call } from "./api.js";
-import { el, put } from "./dom.js";
+import { el, put, setText } from "./dom.js";
 import { clock } from "./format.js";
 import { follow } from "./samples.js";
 
@@ -33,7 +33,7 @@ export async function watch(place, lost) {
     try {
       await ask();
       last = new Date();
-      put(place, summary());
+      summarize(place);
       place.className = "";
       for (const f of listeners) f();
     } catch (error) {
@@ -58,12 +58,22 @@ async function ask() {
   follow(cluster.nodes.map((n) => n.node));
 }
 
-function summary() {
-  const { nodes, alarms, silent } = cluster;
+// byAlarm groups the rows of alarm show by alarm, critical ones first.
+export function byAlarm(list) {
+  const groups = [...Map.groupBy(list, (a) => a.alarm).values()];
+  return groups.sort(([a], [b]) => (a.severity === "warning") - (b.severity === "warning") || a.alarm.localeCompare(b.alarm));
+}
+
+// summarize updates the two links of the header in place, so that they keep the focus.
+function summarize(place) {
+  const { nodes, silent } = cluster;
+  const alarms = byAlarm(cluster.alarms);
   const all = nodes.length + silent.length;
   const well = nodes.filter((n) => n.status === "running").length;
-  return [
-    el("span", { class: well === all ? "good" : "bad" }, all === 1 ? nodes[0].node + (well ? " is running" : " is not ready") : well + " of " + all + " nodes running"),
-    el("a", { href: "#/", class: alarms.length > 0 ? "bad" : "dim" }, alarms.length === 0 ? "no alarms" : alarms.length + (alarms.length === 1 ? " alarm" : " alarms")),
-  ];
+  if (place.childElementCount !== 2) put(place, el("a", { href: "#/cluster" }), el("a", { href: "#/" }));
+  const [health, count] = place.children;
+  setText(health, all === 1 ? nodes[0].node + (well ? " is running" : " is not ready") : `${well} of ${all} nodes running`);
+  health.className = well === all ? "good" : "bad";
+  setText(count, alarms.length === 1 ? "1 alarm" : (alarms.length || "no") + " alarms");
+  count.className = "alarm-count " + (alarms.length === 0 ? "dim" : alarms[0][0].severity === "warning" ? "warn" : "bad");
 }

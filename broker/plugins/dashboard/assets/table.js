@@ -1,7 +1,16 @@
 // A table that can be filled again and again: rows that stay keep their elements, and with
 // them focus and selection.
 
-import { el, put, setText } from "./dom.js";
+import { arrange, el, setText } from "./dom.js";
+
+// overflows lets the keyboard scroll a table that is wider than its frame.
+const overflows = new ResizeObserver((entries) => {
+  for (const { target } of entries) {
+    const frame = target.parentNode;
+    if (frame.scrollWidth > frame.clientWidth) frame.tabIndex = 0;
+    else frame.removeAttribute("tabindex");
+  }
+});
 
 // Table has columns: {head, text: (row) => string} and, where wanted, link: (row) => address or null,
 // title: (row) => string, tone: (row) => "good", "warn", "bad" or "dim", number: true, wide:
@@ -15,7 +24,9 @@ export class Table {
   constructor(name, columns, id, style = "") {
     Object.assign(this, { columns, id });
     this.heads = columns.map((c) => el("th", { scope: "col", class: classes(c) }, c.head));
-    this.node = el("div", { class: "table " + style, hidden: true }, el("table", { "aria-label": name }, el("thead", {}, el("tr", {}, this.heads)), this.body));
+    this.node = el("div", { class: "table " + style, hidden: true },
+      el("table", { "aria-label": name }, el("thead", {}, el("tr", {}, this.heads)), this.body));
+    overflows.observe(this.node.firstChild);
   }
 
   show(list) {
@@ -28,8 +39,7 @@ export class Table {
       line.update(row);
       return line.node;
     });
-    const same = order.length === this.body.children.length && order.every((n, i) => n === this.body.children[i]);
-    if (!same) put(this.body, order);
+    arrange(this.body, order);
     this.node.hidden = list.length === 0;
     this.columns.forEach((c, i) => {
       const empty = !c.node && list.every((row) => (c.text(row) ?? "") === "");

@@ -12,6 +12,7 @@ const tones = { RECV: "received", SEND: "sent", HOOK: "dim", DROP: "bad", REFUSE
 
 export function open(place, parameters, signal) {
   let running = null;
+  const pending = []; // lines that are not shown yet
   const inputs = Object.entries(fields).map(([name, hint]) => el("input", { type: "search", name, placeholder: hint, "aria-label": hint, value: parameters.get(name) || "", spellcheck: "false", autocomplete: "off", onkeydown: key }));
   const button = access.mayChange() ? el("button", { class: "first", onclick: () => (running ? stop() : start()) }, "Start") : null;
   const section = new Section("Trace", inputs, button);
@@ -43,6 +44,7 @@ export function open(place, parameters, signal) {
     running = mine;
     if (button) button.textContent = "Stop";
     put(lines);
+    pending.length = 0;
     let ended = "The trace has stopped.";
     await section.once(mine.signal, async () => {
       let nodes = 0; // that have confirmed the trace
@@ -52,7 +54,7 @@ export function open(place, parameters, signal) {
           // In a cluster each line begins with the name of its node.
           if (/^(\S+ )?tracing;/.test(line)) {
             nodes++;
-            if (lines.childElementCount === 0) section.say(`Tracing${nodes > 1 ? ` on ${nodes} nodes` : ""}. No events yet.`);
+            if (lines.childElementCount + pending.length === 0) section.say(`Tracing${nodes > 1 ? ` on ${nodes} nodes` : ""}. No events yet.`);
             continue;
           }
           section.say("");
@@ -66,12 +68,21 @@ export function open(place, parameters, signal) {
     else if (running === null) section.say("Ended.");
   }
 
+  // add shows lines in batches: with a layout for each line, a busy client would freeze the page.
   function add(line) {
+    if (pending.push(line) === 1) setTimeout(flush, 200);
+  }
+
+  function flush() {
     const below = lines.scrollHeight - lines.scrollTop - lines.clientHeight < 40;
+    lines.append(...pending.splice(0).slice(-most).map(item));
+    for (let extra = lines.childElementCount - most; extra > 0; extra--) lines.firstChild.remove();
+    if (below) lines.scrollTop = lines.scrollHeight;
+  }
+
+  function item(line) {
     const word = line.split(/:? /).find((w) => Object.hasOwn(tones, w));
     const tone = /^\S+ (trace stopped|no answer)/.test(line) ? "warn" : tones[word];
-    lines.append(el("li", { class: tone || null }, line));
-    if (lines.childElementCount > most) lines.firstChild.remove();
-    if (below) lines.scrollTop = lines.scrollHeight;
+    return el("li", { class: tone || null }, line);
   }
 }

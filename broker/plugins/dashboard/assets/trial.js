@@ -1,61 +1,140 @@
-// A script that is being written, tried on what clients really ask: events are recorded from
-// a script in force, and may be written by hand.
+// A dry run of the draft with sample events: live ones, recorded calls of the deployed script, or events written by hand.
 
-import { call, rows } from "./api.js";
-import { el, put } from "./dom.js";
+import { call, follow, rows } from "./api.js";
+import { hookNames } from "./completion.js";
+import { el, put, setText } from "./dom.js";
+import { field } from "./form.js";
+import { problemIn } from "./scriptproblems.js";
 import { Section } from "./section.js";
+import { results, summary } from "./trialresults.js";
 
-const seconds = 10;
 const example = '{"hook":"auth_on_publish","client_id":"one","topic":"secret/door","payload":"open"}\n';
+const maxEvents = 30; // of one capture
+const maxLength = 200_000; // of all events, so that they fit into a request
+const recordSeconds = 10;
+const unsampled = /^on_(auth|start|stop)/;
 
-// trial returns the section; draft returns the script's name and text.
-export function trial(draft, signal) {
-  const from = el("select", { "aria-label": "Script whose calls are recorded" });
-  const record = el("button", { onclick: take }, "Record " + seconds + " s");
-  const run = el("button", { onclick: go }, "Try");
-  const events = el("textarea", { "aria-label": "Events", rows: 6, spellcheck: "false", wrap: "off", value: example });
-  const output = el("pre", { class: "output", tabindex: 0, "aria-label": "Script results", hidden: true });
-  const section = new Section("Try it on events", from, record, run);
-  section.show(events, output);
-  section.once(signal, async () => {
-    const list = [...new Set((await rows(["script", "show"], signal)).map((s) => s.path))];
-    put(from, list.map((s) => el("option", { value: s }, "calls of " + s)));
-    if (list.includes(draft()[0])) from.value = draft()[0];
-    from.hidden = record.hidden = list.length === 0;
-    return "One event per line. This is a dry run: no external service is called and nothing changes.";
-  });
-  return section.node;
+// trial returns the section for a Workbench of scriptedit.js.
+export const trial = (bench, signal) => new Trial(bench, signal).section.node;
 
-  async function take() {
-    record.disabled = true;
-    section.say("Recording calls of " + from.value + " …");
-    await section.once(signal, async () => {
-      const lines = (await call(["script", "record", "path=" + from.value, "--seconds=" + seconds, "--limit=100"], signal)).text.split("\n").slice(1);
-      if (lines.length > 0) events.value = lines.join("\n") + "\n";
-      return lines.length > 0 ? lines.length + " events recorded. The results of the active script are the expected results." : "It was not called in " + seconds + " s.";
-    });
-    record.disabled = false;
+class Trial {
+  events = el("textarea", { "aria-label": "Events, one JSON object per line", rows: 4, spellcheck: "false", wrap: "off" });
+  output = el("div", { class: "trial-output" });
+  captureButton = el("button", { onclick: () => this.capture() }, "Capture live events");
+  recordButton = el("button", { onclick: () => this.record() }, `Record calls for ${recordSeconds} s`);
+  filters = [field("topic", "Topic filter", { placeholder: "any" }), field("client_id", "Client ID", { placeholder: "any" })];
+  source = el("p", { class: "notice trial-source", role: "status" }); // about capturing and recording
+  capturing = null; // an AbortController
+  running = false;
+  again = false;
+
+  constructor(bench, signal) {
+    Object.assign(this, { bench, signal, key: "lunemq-events:" + (bench.file?.name ?? "") });
+    this.events.value = sessionStorage.getItem(this.key) ?? example;
+    this.events.addEventListener("input", () => this.setEvents(this.events.value));
+    this.recordButton.hidden = !bench.file;
+    const run = el("button", { class: "first", onclick: () => this.run() }, "Run");
+    const clear = el("button", { onclick: () => this.setEvents("") }, "Clear");
+    this.section = new Section("Test with sample events");
+    this.section.say("A dry run of the text above: nothing is published, and no database or HTTP server is called.");
+    const hint = el("p", { class: "hint" }, "One JSON object per line. Passwords and tokens are removed from captured events.");
+    this.section.show(el("div", { class: "trial" },
+      el("div", { class: "trial-bar" }, this.filters, this.captureButton, this.recordButton), this.source, this.events,
+      el("div", { class: "draft-bar" }, hint, clear, run),
+      this.output));
   }
 
-  async function go() {
-    const [name, text] = draft();
-    run.disabled = true;
-    await section.once(signal, async () => {
-      const [said, well] = await call(["script", "try", "path=" + (name || "new.lua"), "source=" + text, "events=" + events.value], signal)
-        .then((answer) => [answer.text, true], (error) => {
-          if (error.kind !== "refused") throw error;
-          return [error.message, false];
-        });
-      put(output, said.split("\n").map((line) => el("span", { class: tone(line) }, line + "\n")));
-      output.hidden = false;
-      return well ? "As expected." : "Not as expected, see below.";
-    });
-    run.disabled = false;
+  setEvents(text) {
+    if (this.events.value !== text) this.events.value = text;
+    try {
+      sessionStorage.setItem(this.key, text);
+    } catch {
+      // The storage is full. The events stay until the page is left.
+    }
   }
-}
 
-function tone(line) {
-  if (/^ +FAIL|: error /.test(line)) return "bad";
-  if (/: deny/.test(line)) return "warn";
-  return /: ok/.test(line) ? "good" : null;
+  append(lines) {
+    const kept = this.events.value === example ? "" : this.events.value.replace(/([^\n])$/, "$1\n");
+    this.setEvents(kept + lines.join("\n") + "\n");
+    this.run();
+  }
+
+  // flags returns the filters with these names that are filled in.
+  flags(...names) {
+    const inputs = this.filters.map((f) => f.querySelector("input"));
+    return inputs.filter((input) => input.value && names.includes(input.name)).map((input) => `--${input.name}=${input.value}`);
+  }
+
+  async capture() {
+    if (this.capturing) return this.capturing.abort();
+    const stop = (this.capturing = new AbortController());
+    this.signal.addEventListener("abort", () => stop.abort(), { signal: stop.signal });
+    const hooks = hookNames(this.bench.stubs, this.bench.draft.text).filter((name) => !unsampled.test(name));
+    const points = [...new Set(hooks.map((name) => name.replace(/_m5$/, "")))];
+    const words = ["script", "sample", ...(points.length > 0 ? ["--hook=" + points] : []), ...this.flags("topic", "client_id")];
+    const notes = new Set();
+    let captured = 0;
+    const say = (text) => setText(this.source, [text, ...notes].join("\n"));
+    setText(this.captureButton, "Stop capturing");
+    await follow(words, stop.signal, (line) => {
+      const event = /^(?:\S+ )?(\{.*)/.exec(line)?.[1]; // in a cluster, lines begin with their node
+      if (stop.signal.aborted) return;
+      if (event) this.append([event]);
+      else if (!/^(\S+ )?#/.test(line)) notes.add(line);
+      if (event && (++captured >= maxEvents || this.events.value.length > maxLength)) stop.abort();
+      say(`Waiting for events of ${points.join(", ") || "logins, messages and subscriptions"}: ${captured} of ${maxEvents}.`);
+    }).catch((error) => error.name !== "AbortError" && notes.add(error.message));
+    stop.abort();
+    this.capturing = null;
+    setText(this.captureButton, "Capture live events");
+    say(`Events captured: ${captured}.`);
+  }
+
+  async record() {
+    if (this.recordButton.ariaDisabled) return;
+    this.recordButton.ariaDisabled = "true";
+    setText(this.source, "Recording the calls of the deployed script on this node …");
+    try {
+      const words = ["script", "record", "path=" + this.bench.name, "--seconds=" + recordSeconds, "--limit=" + maxEvents];
+      const lines = (await call([...words, ...this.flags("client_id")], this.signal)).text.split("\n").slice(1);
+      if (lines.length > 0) this.append(lines);
+      setText(this.source, `Calls recorded on this node: ${lines.length}.`);
+    } catch (error) {
+      setText(this.source, error.message);
+    }
+    this.recordButton.ariaDisabled = null;
+  }
+
+  // run tries the draft. Calls during a run cause one more run.
+  async run() {
+    this.again = true;
+    if (this.running) return;
+    this.running = true;
+    while (this.again && !this.signal.aborted) {
+      this.again = false;
+      await this.runOnce();
+    }
+    this.running = false;
+  }
+
+  async runOnce() {
+    const { name, draft, problems, file } = this.bench;
+    const [text, events] = [draft.text, this.events.value];
+    const attempt = (source) =>
+      rows(["script", "try", "path=" + name, "source=" + source, "events=" + events, "--table"], this.signal);
+    let found;
+    try {
+      if (events.trim() === "") throw new Error("There are no events. Capture some, or write one such as " + example);
+      const calls = await attempt(text);
+      const deployed = file && draft.changed && draft.baseText ? await attempt(draft.baseText).catch(() => []) : [];
+      const lines = events.split("\n");
+      put(this.output, summary(calls, deployed), results(calls, deployed, lines));
+      found = calls.filter((c) => c.line && c.file === name.split("/").pop())
+        .map((c) => ({ line: c.line, severity: "error", text: c.error }));
+    } catch (error) {
+      put(this.output, el("p", { class: "notice bad", role: "alert" }, error.message));
+      found = problemIn(name, error.message);
+    }
+    if (text === draft.text) problems.set("Test", found);
+  }
 }
