@@ -120,7 +120,7 @@ func TestIntegration_ImportStates(t *testing.T) {
 // TestIntegration_ImportTools: mosquitto_sub finds a long queue, its subscription and a retained message here.
 func TestIntegration_ImportTools(t *testing.T) {
 	t.Parallel()
-	const count = 1500 // more than max_offline_messages and max_online_messages
+	const count = 1500 // more than Mosquitto's default limit
 	port, stop := persistentMosquitto(t, "max_queued_messages 0")
 	tool := func(name string, args ...string) string {
 		t.Helper()
@@ -143,7 +143,7 @@ func TestIntegration_ImportTools(t *testing.T) {
 	}
 
 	x := newImportTarget(t, "topic #\n")
-	x.run(0, []string{stop()}, "queued messages: 1500 (0 in flight)", "queues above max_offline_messages")
+	x.run(0, []string{stop(), "--set", "max_offline_messages=1000"}, "queued messages: 1500 (0 in flight)", "queues above max_offline_messages")
 	_, port, _ = net.SplitHostPort(x.serve("max_offline_messages=2000").Ready["tcp.default"])
 	tool("mosquitto_pub", "-t", "orders/new", "-m", "new")
 	if got := tool("mosquitto_sub", "-c", "-i", "meter", "-u", "alice", "-t", "other", "-C", fmt.Sprint(count+1)); got != want.String()+"new\n" {

@@ -1,12 +1,14 @@
 package cmd_test
 
 import (
+	"context"
 	"crypto/rand"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -17,7 +19,8 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// writeStore creates a store with 100 messages for the client "device", and one for another node.
+// writeStore creates a store with 100 messages for the client "device", and one for another node. They are in
+// flight, so a start reads them.
 func writeStore(t *testing.T, dir string) {
 	t.Helper()
 	s, err := pebblestore.Open(dir, pebblestore.Options{})
@@ -30,7 +33,8 @@ func writeStore(t *testing.T, dir string) {
 		for i := range n {
 			m := &mqtt.Message{Topic: "t", QoS: mqtt.AtLeastOnce, Payload: make([]byte, 1000)}
 			_, _ = rand.Read(m.Payload)
-			b.Add(store.Op{Kind: store.Append, Key: k, Entry: store.Entry{Queued: mqtt.Queued{Number: i + 1, Message: m, Delivery: mqtt.Delivery{QoS: m.QoS}}}})
+			b.Add(store.Op{Kind: store.Append, Key: k, Entry: store.Entry{PacketID: uint16(i + 1),
+				Queued: mqtt.Queued{Number: i + 1, Message: m, Delivery: mqtt.Delivery{QoS: m.QoS}}}})
 		}
 	}
 	queue(mqtt.SessionKey{ClientID: "device"}, 100)
@@ -92,7 +96,9 @@ func TestStoreRepair(t *testing.T) {
 	for _, set := range append(e2etest.AnyPort, "acl.acl_file="+e2etest.Path("conf/quickstart.acl"), "data_dir="+data, "admin.socket="+filepath.Join(data, "a"), "plugins.lua=off") {
 		args = append(args, "--set", set)
 	}
-	status := cmd.Run(t.Context(), e2etest.Program(), cmd.Invocation{Args: args, Stdout: &said, Stderr: &said})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // if it starts
+	defer cancel()
+	status := cmd.Run(ctx, e2etest.Program(), cmd.Invocation{Args: args, Stdout: &said, Stderr: &said})
 	if _, last, _ := strings.Cut(said.String(), "not started: "); status != 1 || !strings.Contains(last, "run `lunemq store repair`") || strings.Contains(last, "carrier") {
 		t.Errorf("a start with the damaged store: status %d\n%s", status, &said)
 	}

@@ -5,6 +5,7 @@ package cluster
 import (
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,10 +43,15 @@ func (x *bridged) awaitUp(at, not int) (active int) {
 	x.T.Helper()
 	x.Until("the bridge is up", func() bool {
 		out, _ := x.Admin(at, "bridge", "show")
+		column := -1
 		for line := range strings.Lines(out) {
-			cells := strings.Fields(strings.ReplaceAll(line, "|", " "))
+			cells := strings.Split(strings.NewReplacer(" ", "", "_", "").Replace(line), "|")
+			if column < 0 {
+				column = slices.IndexFunc(cells, func(c string) bool { return strings.EqualFold(c, "activenode") })
+				continue
+			}
 			for active = 1; active <= 3 && strings.Count(line, "| up ") == 2; active++ {
-				if cells[len(cells)-1] == x.Name(active) && active != not {
+				if cells[column] == x.Name(active) && active != not {
 					return true
 				}
 			}

@@ -68,9 +68,14 @@ func TestIntegration_RecordsReachNodeThatWasAway(t *testing.T) {
 	says(x, 1, later, "script", "deploy", "path=lib/names.lua", "source=return {banned = 'eve'}", "--all")
 	says(x, 2, later, "script", "deploy", "path=ban.lua", "--all", `source=local names = require("lib.names")
 		hooks = {auth_on_subscribe_m5 = function(s) return s.client_id ~= names.banned end}`)
+	says(x, 2, later, "script", "deploy", "path=off.lua", "--all", "source=hooks = {auth_on_publish_m5 = function() return true end}")
+	says(x, 1, later, "script", "disable", "path=off.lua", "--all")
 	check := func() {
 		t.Helper()
 		c, _ := x.Connect(3, packet.Connect{ClientID: "eve", CleanStart: true})
+		if code := c.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce}); !code.IsError() {
+			t.Error("a disabled script permits a message")
+		}
 		if codes := c.Subscribe(mqtt.AtMostOnce, "a"); !codes[0].IsError() {
 			t.Errorf("the deployed script does not refuse the first client: %v", codes)
 		}

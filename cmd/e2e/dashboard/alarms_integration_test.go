@@ -10,10 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp"
-	"github.com/chromedp/chromedp/kb"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -27,7 +25,6 @@ func checkSizes(b *e2etest.Browser, name string) {
 	for _, width := range []int64{1440, 390} {
 		for _, colours := range []string{"light", "dark"} {
 			b.Size(width, 900, colours)
-			b.Do(chromedp.Sleep(300 * time.Millisecond))
 			if wide := e2etest.Eval[int64](b, "document.documentElement.scrollWidth"); wide > width {
 				b.T.Errorf("%s at %d pixels is %d wide", name, width, wide)
 			}
@@ -56,25 +53,25 @@ func loseMessages(t *testing.T, address string) *brokertest.Client {
 // TestIntegration_DashboardAlarms: an alarm leads to the client, its limit and its losses, and the dashboard alone shows why
 // a client gets no messages. The command of the alarm works in a shell as it stands.
 func TestIntegration_DashboardAlarms(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "narrow"), []byte("topic readings/#\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	d := e2etest.StartProcess(t, dir, "min_free_disk=0", "alarm.queue_drops=5", "max_offline_messages=10", "acl.acl_file="+filepath.Join(dir, "narrow"))
-	pub := loseMessages(t, d.Ready["tcp.default"])
-	pub.Publish(packet.Publish{Topic: "secret", QoS: mqtt.AtLeastOnce})
+	d := e2etest.StartProcess(t, dir, calm("alarm.queue_drops=5", "max_offline_messages=10", "acl.acl_file="+filepath.Join(dir, "narrow"))...)
 	b := e2etest.StartBrowser(t)
 	b.Size(1440, 900, "light")
-	b.Do(chromedp.Navigate("http://" + d.Ready["http.default"]))
-	b.Keys("#key", d.Admin(t, "api-key", "create")[0]+kb.Enter)
+	b.LogIn(d, "mgmt") // before the losses, because the alarm ends by itself
+	pub := loseMessages(t, d.Ready["tcp.default"])
+	pub.Publish(packet.Publish{Topic: "secret", QoS: mqtt.AtLeastOnce})
 	b.Sees(".alarms", "queue drops", "max_offline_messages = 10", "messages dropped since 20", "Z: 130", "meter 1 (90)", "meter-2 (40)", "What to do")
-	checkSizes(b, "alarms")
 	line := b.Text(".alarms code")
+	checkSizes(b, "alarms")
+	b.Click(".alarms dd a")
 	out, err := exec.Command("sh", "-c", line).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "| meter 1   | 90 ") || strings.Contains(string(out), "meter-2") {
 		t.Errorf("%s: %v\n%s", line, err, out)
 	}
-	b.Click(".alarms dd a")
 	b.Sees("main h2", "meter 1")
 	b.Sees("main", "Does it receive messages?", "offline", "dropped: queue_full", "the client's queue was full: max_offline_messages = 10; 90 times since 20", "What to do", "when the client reconnects", " set max_offline_messages=1000 --persist")
 	if red := e2etest.Eval[string](b, `[...document.querySelectorAll("main .bad")].map((x) => x.textContent).join()`); strings.Contains(red, "dropped") {
@@ -102,8 +99,9 @@ func TestIntegration_DashboardAlarms(t *testing.T) {
 
 // TestIntegration_DashboardDeadNode: a dead node is one alarm on the dashboard of any node, and says what becomes of the clients.
 func TestIntegration_DashboardDeadNode(t *testing.T) {
+	t.Parallel()
 	x := e2etest.NewCluster(t)
-	x.Set = []string{"min_free_disk=0"} // this alarm is not to be among them
+	x.Set = calm()
 	x.Start(1, 2, 3)
 	x.AwaitConverged()
 	c, _ := x.Connect(3, packet.Connect{Version: mqtt.V5, CleanStart: true, ClientID: "meter", SessionExpiry: 3600, HasSessionExpiry: true})
@@ -112,7 +110,7 @@ func TestIntegration_DashboardDeadNode(t *testing.T) {
 	b := e2etest.StartBrowser(t)
 	b.Size(1440, 900, "light")
 	b.Do(chromedp.Navigate("http://" + x.Nodes[2].Ready["http.default"]))
-	b.Keys("#key", x.Nodes[2].Admin(t, "api-key", "create")[0]+kb.Enter)
+	b.EnterKey(x.Nodes[2].Admin(t, "api-key", "create")[0])
 	b.Sees("#state", "3 of 3 nodes running", "no alarms")
 	x.Kill(3)
 	b.Sees(".alarms", "node down", x.Name(3), "its clients can connect to the other nodes", "have not reconnected elsewhere: 1;", "cluster show")

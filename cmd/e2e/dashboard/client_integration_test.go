@@ -23,6 +23,7 @@ import (
 // TestIntegration_DashboardClient: the dashboard publishes and subscribes with the user name and password
 // that are typed in, without a WebSocket listener. Neither is stored or logged.
 func TestIntegration_DashboardClient(t *testing.T) {
+	t.Parallel()
 	users, err := passwd.HashLine("ann-of-the-desk:very-secret", []byte("salt of test"))
 	file := filepath.Join(t.TempDir(), "passwd")
 	if err == nil {
@@ -118,6 +119,7 @@ func TestIntegration_DashboardClient(t *testing.T) {
 
 // TestIntegration_DashboardClientView: a read-only key neither publishes nor subscribes.
 func TestIntegration_DashboardClientView(t *testing.T) {
+	t.Parallel()
 	d := e2etest.StartProcess(t, t.TempDir(), "min_free_disk=300MB")
 	b := e2etest.StartBrowser(t)
 	b.LogIn(d, "view")

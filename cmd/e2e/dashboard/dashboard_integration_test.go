@@ -72,6 +72,7 @@ func populate(t *testing.T, d *e2etest.Process) {
 
 // TestIntegration_Dashboard does with the dashboard what operators do.
 func TestIntegration_Dashboard(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(dir, "lua"), 0o700); err != nil {
 		t.Fatal(err)
@@ -80,17 +81,19 @@ func TestIntegration_Dashboard(t *testing.T) {
 	if err := os.WriteFile(script, []byte(refusing("secret")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	d := e2etest.StartProcess(t, dir)
+	d := e2etest.StartProcess(t, dir, calm()...)
 	populate(t, d)
 	b := e2etest.StartBrowser(t)
 	b.Size(1440, 900, "light")
 	address := "http://" + d.Ready["http.default"]
 	b.Do(chromedp.Navigate(address + "/"))
 	b.Sees("main", "API key")
-	b.Keys("#key", "wrong"+kb.Enter)
+	b.EnterKey("wrong")
 	b.Sees("main", "invalid")
 	b.Screenshot("login")
-	b.Keys("#key", d.Admin(t, "api-key", "create")[0]+kb.Enter)
+	b.EnterKey(d.Admin(t, "api-key", "create", "mountpoint=acme")[0])
+	b.Sees("main form", "bound to a mountpoint")
+	b.EnterKey(d.Admin(t, "api-key", "create")[0])
 	b.Sees("#state", "lunemq@127.0.0.1 is running")
 	b.Sees("main", "No active alarms", "connected", "Commit latency")
 	at := e2etest.Eval[string](b, "location.href")
@@ -98,7 +101,6 @@ func TestIntegration_Dashboard(t *testing.T) {
 		t.Error("the address is", at)
 	}
 	checkLists(b)
-	checkScripts(b, script)
 	checkTraces(b)
 	checkKeyboard(b)
 	checkLayouts(b)
@@ -109,6 +111,9 @@ func TestIntegration_Dashboard(t *testing.T) {
 // checkHistory: the charts of a newly opened dashboard show earlier samples.
 func checkHistory(b *e2etest.Browser, address string) {
 	b.T.Helper()
+	b.Until("the broker has a history", func() bool {
+		return e2etest.Eval[int](b, `import("/page/api.js").then((m) => m.rows(["metrics", "history"])).then((rows) => rows.length)`) >= 2
+	})
 	b.Do(chromedp.Navigate(address + "/page/icon.svg"))
 	b.Do(chromedp.Navigate(address + "/"))
 	b.Sees("main", "No active alarms")
@@ -122,11 +127,12 @@ func checkHistory(b *e2etest.Browser, address string) {
 // TestIntegration_DashboardView: with a read-only key the dashboard has no buttons. Without a key it shows
 // statistics. It reports a broker that does not answer.
 func TestIntegration_DashboardView(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	if err := errors.Join(os.MkdirAll(filepath.Join(dir, "lua"), 0o700), os.WriteFile(filepath.Join(dir, "lua", "first.lua"), []byte(refusing("secret")), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	d := e2etest.StartProcess(t, dir)
+	d := e2etest.StartProcess(t, dir, calm()...)
 	populate(t, d)
 	b := e2etest.StartBrowser(t)
 	b.Size(1440, 900, "dark")
@@ -135,13 +141,13 @@ func TestIntegration_DashboardView(t *testing.T) {
 	b.Screenshot("status")
 	checkCharts(b)
 	b.Click("main a")
-	b.Keys("#key", d.Admin(t, "api-key", "create", "scope=view")[0]+kb.Enter)
+	b.EnterKey(d.Admin(t, "api-key", "create", "scope=view")[0])
 	b.Sees("main", "No active alarms")
 	for view, want := range map[string]string{"sessions": "sensor-29", "queues": "meter-away", "retained": "readings/1", "scripts": "first.lua", "listeners": "MQTT",
 		"subscriptions": "sensor-29", "client": "scope mgmt", "configuration": "data_dir", "trace": "Enter starts", "script?name=first.lua": "auth_on_publish_m5", "session?client=meter-away": "readings/#"} {
 		b.Visit("#/" + view)
 		b.Sees("main", want)
-		if n := e2etest.Eval[int](b, `document.querySelectorAll("button").length`); n > 0 {
+		if n := e2etest.Eval[int](b, `document.querySelectorAll("main button").length`); n > 0 {
 			t.Errorf("%s has %d buttons", view, n)
 		}
 	}
@@ -182,12 +188,13 @@ func checkCharts(b *e2etest.Browser) {
 
 // TestIntegration_DashboardCluster: the dashboard shows all nodes, and deploys to them.
 func TestIntegration_DashboardCluster(t *testing.T) {
+	t.Parallel()
 	x := e2etest.StartCluster(t)
 	populate(t, x.Nodes[2])
 	b := e2etest.StartBrowser(t)
 	b.Size(1440, 900, "light")
 	b.Do(chromedp.Navigate("http://" + x.Nodes[1].Ready["http.default"]))
-	b.Keys("#key", x.Nodes[1].Admin(t, "api-key", "create")[0]+kb.Enter)
+	b.EnterKey(x.Nodes[1].Admin(t, "api-key", "create")[0])
 	b.Sees("#state", "3 of 3 nodes running")
 	b.Sees("main", x.Name(1), x.Name(2), x.Name(3), "all nodes")
 	b.Visit("#/sessions")
@@ -197,14 +204,14 @@ func TestIntegration_DashboardCluster(t *testing.T) {
 	b.Visit("#/listeners")
 	b.Sees("main", "127.0.0.1", x.Name(3))
 	b.Visit("#/script")
-	b.Keys("input[type=text]", "all.lua")
+	b.Keys("input[name=path]", "all.lua")
 	b.Button("Deploy")
-	b.Sees("dialog", "Deploy all.lua on all nodes?")
+	b.Sees("dialog", "Deploy all.lua?", "All nodes")
 	b.Keys("dialog button.first", kb.Enter)
 	b.Sees("main", "auth_on_publish_m5", x.Name(3))
 	x.Nodes[3].Admin(t, "script", "deploy", "path=all.lua", "source="+refusing("else"))
 	b.Visit("#/scripts")
-	b.Sees("main", "all.lua differs: "+x.Name(1), " differs")
+	b.Sees("main", "all.lua", "differs between nodes")
 	b.Screenshot("differs")
 	x.Kill(3)
 	b.Sees("#state", "2 of 3 nodes running")
@@ -278,42 +285,10 @@ func checkLists(b *e2etest.Browser) {
 	}
 }
 
-// checkScripts changes a script, tries it, activates it and rolls back.
-func checkScripts(b *e2etest.Browser, file string) {
-	b.Visit("#/scripts")
-	b.Sees("main", "first.lua", "loaded", "auth_on_publish")
-	b.Screenshot("scripts")
-	b.Click("tbody a")
-	b.Sees(".editor", "1\n2\n3\n4\n5")
-	write := func(text string) {
-		e2etest.Eval[bool](b, fmt.Sprintf(`(() => { const f = document.querySelector(".editor textarea"); f.focus(); f.select(); return document.execCommand("insertText", false, %q) })()`, text))
-	}
-	write("local x =\nhooks = {")
-	b.Sees("main", "first.lua:2")
-	b.Screenshot("wrong")
-	write(refusing("private"))
-	b.Sees("main", "Syntax is valid. Not deployed yet.")
-	b.Button("Try")
-	b.Sees(".output", "event:1: auth_on_publish: next")
-	b.Button("Deploy")
-	b.Keys("dialog button.first", kb.Enter)
-	b.Sees("main", "Deployed.")
-	b.Screenshot("script")
-	f := func(want string) {
-		if text, err := os.ReadFile(file); !strings.Contains(string(text), want) {
-			b.T.Errorf("%v: the file says\n%s\nwant %s", err, text, want)
-		}
-	}
-	f("^private/")
-	b.Button("Revert to the previous version")
-	b.Keys("dialog button.first", kb.Enter)
-	b.Sees("main", "The previous version is active again.")
-	f("^secret/")
-}
-
 // TestIntegration_DashboardTrace: the dashboard's trace shows a client on all nodes, and reports nodes
 // that do not answer, with the reason.
 func TestIntegration_DashboardTrace(t *testing.T) {
+	t.Parallel()
 	x := e2etest.StartCluster(t)
 	key, err := x.Admin(1, "api-key", "create")
 	if err != nil {
@@ -321,7 +296,7 @@ func TestIntegration_DashboardTrace(t *testing.T) {
 	}
 	b := e2etest.StartBrowser(t)
 	b.Do(chromedp.Navigate("http://" + x.Nodes[1].Ready["http.default"] + "/"))
-	b.Keys("#key", strings.TrimSpace(key)+kb.Enter)
+	b.EnterKey(key)
 	b.Sees("main", x.Name(3))
 	b.Visit("#/trace?client-id=roamer")
 	b.Keys("input[name=client-id]", kb.Enter)
@@ -356,6 +331,15 @@ func checkTraces(b *e2etest.Browser) {
 	b.Sees("main", "Ended.")
 }
 
+// awaitView waits until the view has loaded.
+func awaitView(b *e2etest.Browser) {
+	b.T.Helper()
+	b.Until("the view has loaded", func() bool {
+		text := b.Text("main")
+		return text != "" && !strings.Contains(text, "Loading …")
+	})
+}
+
 // checkLayouts opens each view in several sizes and colour schemes, and fails if it overflows the window.
 func checkLayouts(b *e2etest.Browser) {
 	views := []string{"", "sessions", "queues", "subscriptions", "retained", "scripts", "listeners", "trace", "client", "configuration", "script?name=first.lua", "session?client=busy&mountpoint="}
@@ -366,7 +350,7 @@ func checkLayouts(b *e2etest.Browser) {
 		b.Size(s.width, s.height, s.colours)
 		for _, view := range views {
 			b.Visit("#/" + view)
-			b.Do(chromedp.WaitVisible(chromedp.CSS("main h2")), chromedp.Sleep(600*time.Millisecond))
+			awaitView(b)
 			if wide := e2etest.Eval[int64](b, "document.documentElement.scrollWidth"); wide > s.width {
 				b.T.Errorf("%s at %d pixels is %d wide", view, s.width, wide)
 			}

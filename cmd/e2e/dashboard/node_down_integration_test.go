@@ -6,13 +6,18 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
 // TestIntegration_StoppedMachineIsReported: a node that has failed over does not pass for a healthy machine.
 // Commands for all nodes name the machine and fail, and the dashboard counts it.
 func TestIntegration_StoppedMachineIsReported(t *testing.T) {
+	t.Parallel()
 	x := e2etest.StartReplicated(t)
+	c, _ := x.Connect(3, packet.Connect{ClientID: "meter", SessionExpiry: 3600, HasSessionExpiry: true})
+	c.Subscribe(mqtt.AtLeastOnce, "readings/#")
 	x.Fail(3, "stopped")
 	for _, asked := range []int{1, 2} { // one of them hosts the failed-over node
 		x.Until("node 3 has failed over", func() bool {
@@ -30,6 +35,10 @@ func TestIntegration_StoppedMachineIsReported(t *testing.T) {
 		if out, err := x.Admin(asked, "session", "show"); err != nil {
 			t.Errorf("the sessions of a failed-over node are not listed: %v\n%s", err, out)
 		}
+		x.Until("the subscriptions of the failed-over node are listed", func() bool {
+			out, err := x.Admin(asked, "subscription", "show", "topic=readings/1")
+			return err == nil && strings.Count(out, "| meter ") == 1
+		})
 	}
 	if out, _ := x.Admin(1, "audit", "show"); !strings.Contains(out, "script deploy") {
 		t.Errorf("the audit table lacks the deployment:\n%s", out)

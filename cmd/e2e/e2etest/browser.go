@@ -18,25 +18,34 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
+// patience limits each wait for the browser. It allows for a busy machine.
+const patience = 90 * time.Second
+
+// window is the size and the colour scheme of a browser.
+type window struct {
+	width, height int64
+	colours       string
+}
+
 // Browser is a headless Chromium with one tab.
 type Browser struct {
 	T     *testing.T
 	ctx   context.Context
-	Shots string // folder for pictures
+	Shots string // directory for screenshots; "" = none are taken
+
+	window window
 
 	mu   sync.Mutex
 	said []string // errors that the page has logged
 }
 
-// StartBrowser starts Chromium. Pictures go to the folder in SHOTS, else to one that is
-// deleted.
+// StartBrowser starts Chromium. Screenshots are taken only if SHOTS names a directory for them.
 func StartBrowser(t *testing.T) *Browser {
 	t.Helper()
-	b := &Browser{T: t, Shots: os.Getenv("SHOTS")}
-	if b.Shots == "" {
-		b.Shots = t.TempDir()
-	}
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(Tool(t, "chromium")), chromedp.NoSandbox, chromedp.UserDataDir(t.TempDir()))
+	b := &Browser{T: t, Shots: os.Getenv("SHOTS"), window: window{1440, 900, "light"}}
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(Tool(t, "chromium")), chromedp.NoSandbox,
+		chromedp.DisableGPU, // an emulated GPU is slower than none
+		chromedp.WSURLReadTimeout(patience), chromedp.UserDataDir(t.TempDir()))
 	ctx, cancel := chromedp.NewExecAllocator(t.Context(), options...)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx)
@@ -65,7 +74,7 @@ func (b *Browser) Do(steps ...chromedp.Action[chromedp.Void]) {
 	ctx := b.ctx
 	if len(steps) > 0 {
 		var cancel func()
-		ctx, cancel = context.WithTimeout(ctx, 20*time.Second)
+		ctx, cancel = context.WithTimeout(ctx, patience)
 		defer cancel()
 	}
 	if err := chromedp.Do(ctx, steps...); err != nil {
@@ -74,12 +83,12 @@ func (b *Browser) Do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// Eval returns the value of a JavaScript expression in the page.
+// Eval returns the value of a JavaScript expression in the page. It waits for a promise.
 func Eval[T any](b *Browser, expression string) (value T) {
 	b.T.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, 20*time.Second)
+	ctx, cancel := context.WithTimeout(b.ctx, patience)
 	defer cancel()
-	value, err := chromedp.Run(ctx, chromedp.Evaluate[T](expression))
+	value, err := chromedp.Run(ctx, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
 	if err != nil {
 		b.T.Fatalf("%s: %v", expression, err)
 	}
@@ -111,7 +120,7 @@ func (b *Browser) Counts(selector string, want int) {
 // Until waits until is reports true; what describes the condition for the failure message.
 func (b *Browser) Until(what string, is func() bool) {
 	b.T.Helper()
-	for deadline := time.Now().Add(15 * time.Second); !is(); <-time.After(50 * time.Millisecond) {
+	for deadline := time.Now().Add(patience); !is(); <-time.After(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			b.Screenshot("failed")
 			b.T.Fatalf("not seen: %s; the page says:\n%.3000s", what, b.Text("body"))
@@ -119,10 +128,15 @@ func (b *Browser) Until(what string, is func() bool) {
 	}
 }
 
-// Visit opens a view by its address.
+// Visit opens a view by its address, and waits until it has replaced the previous one.
 func (b *Browser) Visit(view string) {
 	b.T.Helper()
-	Eval[string](b, fmt.Sprintf("location.hash = %q", view))
+	Eval[bool](b, fmt.Sprintf(`new Promise((done) => {
+		const was = location.href;
+		addEventListener("hashchange", () => done(true), { once: true });
+		location.hash = %q;
+		if (location.href === was) done(true);
+	})`, view))
 }
 
 // Click clicks on an element.
@@ -135,6 +149,34 @@ func (b *Browser) Click(selector string) {
 func (b *Browser) Keys(selector, text string) {
 	b.T.Helper()
 	b.Do(chromedp.SendKeys(chromedp.CSS(selector), text))
+}
+
+// Fill replaces the text of a field, as if it were selected and typed over.
+func (b *Browser) Fill(selector, text string) {
+	b.T.Helper()
+	b.Do(chromedp.WaitVisible(chromedp.CSS(selector)))
+	Eval[bool](b, fmt.Sprintf(`{ const f = document.querySelector(%q); f.focus(); f.select(); document.execCommand("insertText", false, %q) }`, selector, text))
+}
+
+// Choose selects the option with a value, and waits for it if necessary.
+func (b *Browser) Choose(selector, value string) {
+	b.T.Helper()
+	b.Until(fmt.Sprintf("%s offers %q", selector, value), func() bool {
+		return Eval[bool](b, fmt.Sprintf(`{ const s = document.querySelector(%q), value = %q;
+			!!s && (s.value = value, s.value === value) && ["input", "change"].every((e) => s.dispatchEvent(new Event(e, { bubbles: true }))) }`, selector, value))
+	})
+}
+
+// Value returns the value of a field.
+func (b *Browser) Value(selector string) string {
+	b.T.Helper()
+	return Eval[string](b, fmt.Sprintf(`document.querySelector(%q).value`, selector))
+}
+
+// Submit presses the main button of the open dialog.
+func (b *Browser) Submit() {
+	b.T.Helper()
+	b.Click("dialog[open] button[type=submit]:not([aria-disabled])")
 }
 
 // Button presses the button with a text.
@@ -151,16 +193,22 @@ func (b *Browser) Size(width, height int64, colours string) {
 	if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, params); err != nil {
 		b.T.Fatal(err)
 	}
+	b.window = window{width, height, colours}
+	// Observers of sizes run before the second frame.
+	Eval[bool](b, `new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(() => done(true))))`)
 }
 
-// Screenshot saves a screenshot.
+// Screenshot saves a screenshot in Shots.
 func (b *Browser) Screenshot(name string) {
+	if b.Shots == "" {
+		return
+	}
 	if png, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot()); err == nil {
 		_ = os.WriteFile(filepath.Join(b.Shots, name+".png"), png, 0o644)
 	}
 }
 
-// CheckNoErrors fails the test if the page has logged errors.
+// CheckNoErrors fails the test if the page has logged errors since the last call.
 func (b *Browser) CheckNoErrors() {
 	b.T.Helper()
 	b.mu.Lock()
@@ -168,6 +216,14 @@ func (b *Browser) CheckNoErrors() {
 	for _, line := range b.said {
 		b.T.Errorf("the page complains: %s", line)
 	}
+	b.said = nil
+}
+
+// EnterKey pastes an API key into the login form and submits it.
+func (b *Browser) EnterKey(key string) {
+	b.T.Helper()
+	b.Fill("#key", strings.TrimSpace(key))
+	b.Keys("#key", kb.Enter)
 }
 
 // LogIn opens the dashboard in Chromium and enters an API key.
@@ -175,7 +231,7 @@ func LogIn(t *testing.T, url, key string) *Browser {
 	t.Helper()
 	b := StartBrowser(t)
 	b.Do(chromedp.Navigate(url))
-	b.Keys("#key", strings.TrimSpace(key)+kb.Enter)
+	b.EnterKey(key)
 	return b
 }
 
@@ -183,6 +239,6 @@ func LogIn(t *testing.T, url, key string) *Browser {
 func (b *Browser) LogIn(d *Process, scope string) {
 	b.T.Helper()
 	b.Do(chromedp.Navigate("http://" + d.Ready["http.default"] + "/"))
-	b.Keys("#key", d.Admin(b.T, "api-key", "create", "scope="+scope)[0]+kb.Enter)
+	b.EnterKey(d.Admin(b.T, "api-key", "create", "scope="+scope)[0])
 	b.Sees("#state", "running")
 }

@@ -56,8 +56,8 @@ func (x *Cluster) Freeze(f func()) {
 type Cluster struct {
 	T       *testing.T
 	Dir     string
-	Hosts   [6]string   // the last two are for clusters that grow
-	Nodes   [6]*Process // nil: it does not run
+	Hosts   [10]string   // those after the third are for larger clusters
+	Nodes   [10]*Process // nil: it does not run
 	Prepare func(i int, cmd *exec.Cmd)
 	Clients string   // listener.tcp.default, %d is the node's number
 	Set     []string // further configuration of all nodes

@@ -11,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/dashboard"
 	"github.com/lunemq/lunemq/broker/plugins/doctor"
 	"github.com/lunemq/lunemq/broker/plugins/explain"
+	"github.com/lunemq/lunemq/broker/plugins/explorer"
 	"github.com/lunemq/lunemq/broker/plugins/httpapi"
 	"github.com/lunemq/lunemq/broker/plugins/httppub"
 	"github.com/lunemq/lunemq/broker/plugins/jwt"
@@ -51,6 +52,7 @@ func Program() *broker.Program {
 		dashboard.Plugin(),
 		pubsub.Plugin(),
 		explain.Plugin(),
+		explorer.Plugin(),
 		doctor.Plugin(),
 		systree.Plugin(),
 		graphite.Plugin(),

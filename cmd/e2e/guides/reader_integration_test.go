@@ -113,7 +113,7 @@ func (r *reader) runBlock(script string, want []string) {
 		}
 		return out
 	}
-	if !poll(*patience, func() bool {
+	if !poll(15*time.Second, func() bool {
 		if missingLines(output(), want) == nil {
 			return true
 		}
@@ -231,7 +231,8 @@ func (r *reader) brokerLog() string {
 	return r.broker.output()
 }
 
-// watchScripts returns a function that waits for the broker to log a reload if data/lua has changed in between.
+// watchScripts returns a function that waits for the broker to log the reload of each file in data/lua that has changed
+// in between.
 func (r *reader) watchScripts() (await func()) {
 	scripts := func() string {
 		cmd := exec.Command("sh", "-c", "cksum *.lua *.wasm")
@@ -241,8 +242,18 @@ func (r *reader) watchScripts() (await func()) {
 	}
 	before, logged := scripts(), len(r.brokerLog())
 	return func() {
-		if r.broker != nil && r.broker.running() && scripts() != before {
-			poll(10*time.Second, func() bool { return scriptLog.MatchString(r.brokerLog()[logged:]) })
+		after := scripts()
+		if r.broker == nil || !r.broker.running() || after == before {
+			return
 		}
+		poll(15*time.Second, func() bool {
+			log := r.brokerLog()[logged:]
+			for line := range strings.Lines(after) { // checksum, size, name
+				if name := strings.Fields(line)[2]; !strings.Contains(before, line) && !strings.Contains(log, name) {
+					return false
+				}
+			}
+			return scriptLog.MatchString(log)
+		})
 	}
 }

@@ -64,6 +64,7 @@ func TestScreenshot(t *testing.T) {
 		}
 	}
 	b.Sees("#state", "3 of 3")
+	b.Shots = t.TempDir()
 	b.Screenshot("dashboard")
 	wg.Wait()
 	png, err := os.ReadFile(filepath.Join(b.Shots, "dashboard.png"))

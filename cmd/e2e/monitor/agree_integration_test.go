@@ -4,6 +4,7 @@ package monitor
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -178,7 +179,12 @@ const enterprise = ".1.3.6.1.4.1.8072.9999.9999.1883.1."
 
 func (c *collector) get(t *testing.T) (number string, lines []string) {
 	t.Helper()
-	resp, err := http.Get("http://" + c.d.Ready["http.default"] + "/metrics")
+	// Over the admin socket, because labels lose their directories in answers without an API key.
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", c.d.Dir+"/admin.sock")
+	}
+	client := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+	resp, err := client.Get("http://localhost/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}

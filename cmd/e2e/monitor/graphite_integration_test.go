@@ -192,8 +192,9 @@ func TestIntegration_Graphite(t *testing.T) {
 	set = append(set, "listener.ssl.s=127.0.0.1:0", "listener.ssl.s.certfile="+pair.CertFile, "listener.ssl.s.keyfile="+pair.KeyFile)
 	d := e2etest.StartProcess(t, t.TempDir(), append(set, "graphite_reconnect_timeout=1000", "plugins.lua=off")...)
 	port := d.Port("tcp.default")
-	from := time.Now().Unix() + 1
-	e2etest.MosquittoPub(t, port, "-t", "a", "-m", "x", "--repeat", "50", "--repeat-delay", "0.1")
+	e2etest.MosquittoPub(t, port, "-t", "a", "-m", "x") // the series of a hook begin with its first call
+	from := time.Now().Unix() + 2
+	e2etest.MosquittoPub(t, port, "-t", "a", "-m", "x", "--repeat", "49", "--repeat-delay", "0.1")
 	<-time.After(time.Until(time.Unix(from+7, 0)))
 	g.stopCarbon()
 	<-time.After(5 * time.Second)
