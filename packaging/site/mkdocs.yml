@@ -56,6 +56,7 @@ nav:
       - guides/jwt.md
       - guides/ldap.md
       - guides/bans.md
+      - guides/dashboard-access.md
       - guides/tls.md
       - guides/firewall.md
       - guides/hardening.md
@@ -69,9 +70,13 @@ nav:
       - guides/sizing.md
       - guides/benchmark.md
   - Operations:
+      - guides/dashboard.md
       - guides/command-line.md
       - guides/monitoring.md
       - guides/custom-metrics.md
+      - guides/dashboard-topics.md
+      - guides/dashboard-clients.md
+      - guides/dashboard-flows.md
       - runbooks.md
       - guides/troubleshooting.md
       - guides/backup.md
@@ -80,6 +85,7 @@ nav:
       - guides/store-repair.md
   - Integration:
       - guides/lua.md
+      - guides/dashboard-scripts.md
       - guides/timers.md
       - guides/codecs.md
       - guides/webhooks.md
