@@ -81,6 +81,38 @@ func TestScrub(t *testing.T) {
 	}
 }
 
+// TestScrub_EveryByte: the scrub covers the data, index, metadata and footer of a table, all but the footer's padding.
+func TestScrub_EveryByte(t *testing.T) {
+	fs := vfs.NewMem()
+	s := flushedReplica(t, fs)
+	names, _ := fs.List("store")
+	name := "store/" + slices.Max(slices.DeleteFunc(names, func(n string) bool { return !strings.HasSuffix(n, ".sst") }))
+	content, err := readLeniently(fs, name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := fs.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	const footer, trailer = 53, 12 // two block handles, padded with zeros; then the version and the magic number
+	padding := len(bytes.TrimRight(content[:len(content)-trailer], "\x00"))
+	for at, b := range content {
+		if at >= max(padding, len(content)-footer) && at < len(content)-trailer {
+			continue
+		}
+		_, spoil := f.WriteAt([]byte{^b}, int64(at))
+		found := s.Scrub(t.Context(), noPause)
+		if _, restore := f.WriteAt([]byte{b}, int64(at)); spoil != nil || restore != nil {
+			t.Fatal(spoil, restore)
+		}
+		if !errors.Is(found, ErrDamaged) {
+			t.Errorf("byte %d of %d: got %v", at, len(content), found)
+		}
+	}
+}
+
 // TestScrub_Busy: files that are written, deleted and reused during a scrub are not taken for damage.
 func TestScrub_Busy(t *testing.T) {
 	s := open(t, t.TempDir(), Options{MemTableBytes: 64 << 10})

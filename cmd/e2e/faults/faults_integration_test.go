@@ -3,6 +3,7 @@
 package faults
 
 import (
+	"bytes"
 	"io/fs"
 	"math/rand/v2"
 	"os"
@@ -176,7 +177,9 @@ func (f *fault) tables() (paths []string) {
 	return paths
 }
 
-// damage overwrites 64 bytes in a table of one of the victim's replicas, while the victim is down.
+// damage overwrites 64 bytes in a table of one of the victim's replicas, while the victim is down. It returns when the
+// victim has discarded the table. Until the damage is found the cluster looks healthy, and the next fault would hit it
+// during the refill, when it tolerates none.
 func (f *fault) damage() {
 	f.victim.stop(syscall.SIGKILL)
 	if len(f.tables()) == 0 { // a start writes the write-ahead log to a table
@@ -201,6 +204,13 @@ func (f *fault) damage() {
 	pause(f.length)
 	f.victim.setMayFail(true)
 	f.victim.start()
+	discarded := func() bool {
+		now, _ := os.ReadFile(path) // the new replica may have a table of the same name
+		return !bytes.Equal(now, content)
+	}
+	if !poll(patience, discarded) {
+		f.findf("not healed", "%v still has the damaged table after %v", f.victim, patience)
+	}
 }
 
 // rollback returns the victim's data folder to an earlier state, as a snapshot of a virtual machine's disk does.
