@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
@@ -124,6 +125,12 @@ func (a *attachment) attach(now time.Time) {
 	a.conn.setupMu.Unlock()
 	a.reg.Ready = a.conn.resumeInput
 	client, present, flush := a.conn.srv.Registry.Attach(now, a.reg, &b)
+	flush = sync.OnceFunc(flush)
+	defer func() {
+		if client != nil {
+			flush() // after a panic, or the client identifier would stay blocked
+		}
+	}()
 	a.conn.lock() // the client's, unless there is none
 	gone := a.conn.ended
 	switch {

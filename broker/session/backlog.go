@@ -99,6 +99,22 @@ func (s *State) Stored(upTo uint64) bool {
 	return stored
 }
 
+// Held returns the tickets of the batches with messages for the session that are not submitted yet.
+func (s *State) Held() (list []*mqtt.Ticket) {
+	add := func(t *mqtt.Ticket) {
+		if t.Held() && !slices.Contains(list, t) {
+			list = append(list, t)
+		}
+	}
+	s.Each(func(it mqtt.Queued) { add(it.Ticket) })
+	if l := s.backlog; l != nil && l.corrections != nil {
+		for _, p := range l.corrections.pending {
+			add(p.ticket)
+		}
+	}
+	return list
+}
+
 // LoadPage is how many messages are read from the store at a time. The next ones are read when
 // fewer are left in memory.
 const LoadPage = 256
@@ -163,11 +179,15 @@ func (s *State) TakeBacklog() Backlog {
 	l := s.Backlog()
 	l.gap = gap
 	if l.Messages > 0 && s.backlog.corrections != nil {
-		l.gone = s.backlog.corrections.gone
-		for _, it := range s.backlog.corrections.recent {
+		x := s.backlog.corrections
+		if l.Before, l.gone = s.number+1, x.gone; l.gone == nil { // committed messages may follow a pending one
+			l.gone = map[uint64]struct{}{}
+		}
+		for _, it := range x.recent {
 			if !l.Removed(it.Number) {
 				ensure(&s.Queue).Push(it, queue.Limits{Messages: -1})
 				l.Messages--
+				l.gone[it.Number] = struct{}{}
 			}
 		}
 	}

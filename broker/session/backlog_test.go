@@ -2,6 +2,7 @@ package session
 
 import (
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -221,5 +222,26 @@ func TestBacklog_OfflineMemberEnds(t *testing.T) {
 	st.End(func(it mqtt.Queued) { t.Errorf("message %d is dropped", it.Number) }, func(mqtt.Queued) { moved++ })
 	if unread.Messages != 1 || moved != 2 {
 		t.Errorf("%d messages are to be read and %d moved, want 1 and 2", unread.Messages, moved)
+	}
+}
+
+// TestBacklog_EndAfterUnload: that includes uncommitted messages that a Gap has removed from memory, and committed ones
+// behind them.
+func TestBacklog_EndAfterUnload(t *testing.T) {
+	st := NewState(&mqtt.SessionKey{ClientID: "c"}, t0, 0)
+	st.Restore(&store.Session{Expiry: store.Forever}, nil, nil, 0, 0, 0)
+	var early, late mqtt.Ticket
+	for i, ticket := range []*mqtt.Ticket{&early, &late} {
+		it := message(uint64(10+i), mqtt.AtLeastOnce)
+		it.Ticket, it.Delivery.Share = ticket, &mqtt.Share{Name: "g", Filter: "t"}
+		st.Push(it, queue.Limits{Messages: -1})
+	}
+	late.Done()
+	st.SetGap(&Gap{After: 1, UpTo: 5, Last: 5, Messages: 4}, 0, 0)
+	unread := st.TakeBacklog()
+	var moved []uint64
+	st.End(func(it mqtt.Queued) { t.Errorf("message %d is dropped", it.Number) }, func(it mqtt.Queued) { moved = append(moved, it.Number) })
+	if !slices.Equal(moved, []uint64{10}) || !unread.Removed(10) || unread.Removed(11) || unread.Before <= 11 {
+		t.Errorf("moved %v, and %+v is to be read; want 10 moved and 11 read", moved, unread)
 	}
 }

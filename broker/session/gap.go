@@ -61,6 +61,7 @@ func (s *State) unloadAfter(number uint64) {
 		l.after = number
 	}
 	var uncommitted []pending
+	var shared []mqtt.Queued
 	for range s.Queue.Len() { // one rotation keeps the order
 		it, _ := s.Queue.Pop(false)
 		if it.Delivery.QoS == mqtt.AtMostOnce || it.Number <= number {
@@ -71,11 +72,14 @@ func (s *State) unloadAfter(number uint64) {
 		l.shared = l.shared || it.Delivery.Share != nil
 		if it.Ticket.Pending() {
 			uncommitted = append(uncommitted, pending{it.Number, it.Ticket})
+			if it.Delivery.Share != nil {
+				shared = append(shared, it)
+			}
 		}
 	}
 	if uncommitted != nil {
 		x := ensure(&l.corrections)
-		x.pending = slices.Concat(uncommitted, x.pending)
+		x.pending, x.recent = slices.Concat(uncommitted, x.pending), slices.Concat(shared, x.recent)
 	}
 }
 

@@ -36,6 +36,9 @@ func (s *State) NextNumber(q mqtt.QoS) uint64 {
 // Number returns the number of the last message that entered the session, or its base.
 func (s *State) Number() uint64 { return s.number }
 
+// Follows reports whether the session has begun empty, and all its messages have greater numbers than n.
+func (s *State) Follows(n uint64) bool { return s.base >= n }
+
 // Continue numbers further messages from n on, the last number in the store; 0 = none. uncertain is set if
 // the broker crashed while the client was connected. Then each QoS 1 message of the store may have been
 // sent. It is sent again with DUP, under the same packet identifier.

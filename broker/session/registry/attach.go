@@ -165,18 +165,30 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	if c.st != n.session || c.st.LastPut() != n.record { // otherwise Reserve has stored it
 		c.st.PutRecord(b, true)
 	}
+	if !b.Empty() {
+		r.expectBatch(c.key, &work)
+	}
+	defer func() {
+		if flush == nil { // after a panic
+			r.batchSubmitted(n.Info.Key, &work)
+		}
+	}()
 	r.stopTimer(c)
 	c.mu.Unlock()
 	r.readEnded(c, &work)
-	if flush = r.HandOver(now, c, true, work.moved, b); work.will != nil {
-		flush = both(flush, r.Publish(now, work.info, work.will, b))
+	receivers := r.HandOver(now, c, true, work.moved, b)
+	if work.will != nil {
+		receivers = both(receivers, r.Publish(now, work.info, work.will, b))
 	}
 	r.finish(c.key, &work)
 	r.Chain().OnClientWakeup(c.key)
 	if !waits && n.Ready != nil {
 		n.Ready()
 	}
-	return c, !isNew && !ends, flush
+	return c, !isNew && !ends, func() {
+		r.batchSubmitted(c.key, &work)
+		receivers()
+	}
 }
 
 // followUp collects the work that follows after the lock is released.
@@ -185,7 +197,7 @@ type followUp struct {
 	ended       bool // a session ended
 	wentOffline bool
 	expired     bool
-	deletes     bool // the client is in shard.deleting
+	expected    bool // the batch counts in shard.unsubmitted
 	will        *mqtt.Will
 	info        *hook.Client
 	published   func() // flushes the receivers of will; nil = nothing to do
@@ -196,6 +208,8 @@ type followUp struct {
 	unread      session.Backlog                      // of a session that has ended
 	finished    chan struct{}                        // closed by finish, see readEnded; nil = nothing waits
 	groups      []mqtt.Share                         // whose messages in the backlog go to other members
+	held        []*mqtt.Ticket                       // of messages of the session that has ended, see dropLate
+	last        uint64                               // the number of its newest message
 }
 
 // finish does the work in f: drops, hooks, receivers of the will. Called without any lock.
@@ -228,9 +242,9 @@ func (r *Registry) finish(key mqtt.SessionKey, f *followUp) {
 }
 
 // HandOver redistributes messages of share groups that c will not deliver. b removes them from c and is not
-// submitted yet. Messages that no other member takes return to their place in the queue of c. They are
-// dropped if permanently is set or the session has ended. The caller calls flush once b is submitted.
-// Called without any lock.
+// submitted yet. Messages that no other member takes return to their place in the queue of c. If permanently is
+// set or the session has ended meanwhile, offline members take them, too, and the rest is dropped. The caller calls flush
+// once b is submitted. Called without any lock.
 //
 // Spec: MQTT 5.0 §4.8.2.
 func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []mqtt.Queued,
@@ -238,21 +252,26 @@ func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []
 	if len(items) == 0 {
 		return func() {}
 	}
+	b.Admitted = b.Admitted || permanently // b removes as much as it adds, and nobody would repeat it
 	left, others := r.Redistribute(now, c, permanently, items, b)
-	lost := left
-	if !permanently {
-		lost = c.giveBack(left, b)
-	}
-	for _, it := range lost {
-		reason := mqtt.DropSessionEnded
-		if !permanently && it.Delivery.QoS == mqtt.AtMostOnce {
-			reason = mqtt.DropOffline
+	if permanently {
+		for _, it := range left {
+			r.Dropped(c.key, it.Message, mqtt.DropSessionEnded)
 		}
-		r.Dropped(c.key, it.Message, reason)
+		return others
 	}
+	var orphans []mqtt.Queued
+	for _, it := range c.giveBack(left, b) {
+		if it.Delivery.QoS == mqtt.AtMostOnce {
+			r.Dropped(c.key, it.Message, mqtt.DropOffline)
+		} else {
+			orphans = append(orphans, it)
+		}
+	}
+	heirs := r.HandOver(now, c, true, orphans, b)
 	return func() {
 		others()
-		if len(left) > 0 && !permanently {
+		if heirs(); len(left) > 0 {
 			c.Flush(now)
 		}
 	}
@@ -261,7 +280,7 @@ func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []
 // commitAndFinish does the work in f that changes b: subscriptions, share groups, the will. Then it commits b and calls
 // finish. done, if not nil, is called with the result of the commit. Called without any lock.
 func (r *Registry) commitAndFinish(now time.Time, c *Client, f *followUp, b *store.Batch, done func(error)) {
-	defer r.deletionSubmitted(c.key, f) // after a panic
+	defer r.batchSubmitted(c.key, f) // after a panic
 	if f.subscribed != nil {
 		for _, sub := range f.subscribed {
 			r.Unsubscribe(c, sub)
@@ -273,7 +292,7 @@ func (r *Registry) commitAndFinish(now time.Time, c *Client, f *followUp, b *sto
 		f.published = r.Publish(now, f.info, f.will, b)
 	}
 	r.commit(b, done)
-	r.deletionSubmitted(c.key, f)
+	r.batchSubmitted(c.key, f)
 	flush()
 	for _, group := range f.groups {
 		c.PassOn(group, false)

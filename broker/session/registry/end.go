@@ -1,6 +1,9 @@
 package registry
 
 import (
+	"slices"
+	"time"
+
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -20,6 +23,7 @@ func (c *Client) drop(f *followUp, b *store.Batch) {
 	if x := c.transit(); x != nil {
 		x.DropBacklog(b)
 	}
+	f.held, f.last = c.st.Held(), c.st.Number()
 	f.unread = c.st.TakeBacklog()
 	c.st.End(func(it mqtt.Queued) { f.dropped = append(f.dropped, it) },
 		func(it mqtt.Queued) { f.moved = append(f.moved, it) })
@@ -34,11 +38,8 @@ const manySubscriptions = 1000
 // endSession ends the session and removes the client. The caller then calls commitAndFinish without
 // the lock. Called with the lock held.
 func (r *Registry) endSession(c *Client, f *followUp, b *store.Batch) {
-	if f.deletes = c.st.Recorded(); f.deletes {
-		s := r.at(c.key)
-		s.mu.Lock()
-		s.deleting[c.key] = make(chan struct{})
-		s.mu.Unlock()
+	if c.st.Recorded() {
+		r.expectBatch(c.key, f)
 	}
 	if c.st.SubscriptionCount() > manySubscriptions {
 		f.subscribed = c.st.TakeSubscriptions()
@@ -49,15 +50,61 @@ func (r *Registry) endSession(c *Client, f *followUp, b *store.Batch) {
 	r.forget(c)
 }
 
-// deletionSubmitted lets a new session of the client begin after endSession. Further calls do nothing.
-func (r *Registry) deletionSubmitted(key mqtt.SessionKey, f *followUp) {
-	if !f.deletes {
-		return
-	}
-	f.deletes = false
+// unsubmitted counts the batches that delete or replace the stored session of a client, and are not submitted yet.
+type unsubmitted struct {
+	count int
+	done  chan struct{} // closed when count reaches 0; nil while nobody waits
+}
+
+// expectBatch delays the next Client of a key until batchSubmitted is called, because the batch would delete or replace
+// the record of its session. Called with the lock of the present Client held.
+func (r *Registry) expectBatch(key mqtt.SessionKey, f *followUp) {
+	f.expected = true
 	s := r.at(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	close(s.deleting[key])
-	delete(s.deleting, key)
+	u := s.unsubmitted[key]
+	u.count++
+	s.unsubmitted[key] = u
+}
+
+// batchSubmitted is called once the batch of f is submitted. Further calls do nothing.
+func (r *Registry) batchSubmitted(key mqtt.SessionKey, f *followUp) {
+	if f.held != nil {
+		go r.dropLate(key, f.held, f.last)
+		f.held = nil
+	}
+	if !f.expected {
+		return
+	}
+	f.expected = false
+	s := r.at(key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	u := s.unsubmitted[key]
+	if u.count--; u.count > 0 {
+		s.unsubmitted[key] = u
+		return
+	}
+	if delete(s.unsubmitted, key); u.done != nil {
+		close(u.done)
+	}
+}
+
+// dropLate waits until publishers have submitted the batches with the last messages of a session that has ended, whose
+// numbers go up to last. If the client has a new session by then, the store adds the messages to it. They are removed
+// again, or a restart would deliver them.
+func (r *Registry) dropLate(key mqtt.SessionKey, held []*mqtt.Ticket, last uint64) {
+	for wait := time.Duration(0); slices.ContainsFunc(held, (*mqtt.Ticket).Held); {
+		if wait = longer(wait); !r.pause(wait) {
+			return
+		}
+	}
+	r.with(key, func(c *Client) {
+		if c.st.Recorded() && c.st.Follows(last) {
+			var b store.Batch
+			b.Add(store.Op{Kind: store.Trim, Key: key, Entry: store.Entry{Queued: mqtt.Queued{Number: last}}})
+			r.commit(&b, nil)
+		}
+	})
 }

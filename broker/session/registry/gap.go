@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"errors"
 	"time"
 	"unique"
@@ -71,18 +72,25 @@ func (v Migrations) FillGap(key mqtt.SessionKey, entries []store.Entry, rest *se
 		bytes += e.Message.Size()
 	}
 	var st *session.State
+	var refusal error
 	done := make(chan error, 1)
 	v.r.with(key, func(c *Client) {
 		if !c.st.HasGap() {
 			return
 		}
-		// A disk that is nearly full takes the page that the client is waiting for.
-		st, b.Admitted = c.st, c.online && c.st.AtGap()
+		// A disk that is nearly full takes the page that the client is waiting for. Other pages are refused here, since the
+		// store would still commit the lazy operations of also.
+		if awaited := c.online && c.st.AtGap(); !awaited && len(entries) > 0 {
+			if refusal = v.r.Store.Refuses(true); refusal != nil {
+				return
+			}
+		}
+		st, b.Admitted = c.st, true
 		also(&b)
 		v.r.commit(&b, func(err error) { done <- err }) // under the lock, so ahead of the session's end
 	})
 	if st == nil {
-		return ErrNoGap
+		return cmp.Or(refusal, ErrNoGap)
 	}
 	if err := <-done; err != nil {
 		return err

@@ -349,7 +349,7 @@ func (v Migrations) CancelArrival(key mqtt.SessionKey, b *store.Batch) {
 }
 
 // DeliverForwarded delivers a message that another node has forwarded for one session, once per identifier of
-// the subscriptions that match, or once as it is if d.Separate is set. counts is called with the client's
+// the subscriptions that match, or once as it is if d.Separate or d.Share is set. counts is called with the client's
 // lock held; wanted says whether a subscription matches. It returns the client if that needs a flush. found
 // is false if there is no session.
 //
@@ -371,7 +371,7 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 			return
 		}
 		slices.Sort(ids)
-		if ids = slices.Compact(ids); len(ids) == 0 || d.Separate {
+		if ids = slices.Compact(ids); len(ids) == 0 || d.Separate || d.Share != nil {
 			ids = []uint32{d.SubscriptionID}
 		}
 		to, d.Separate = c, d.Separate || len(ids) > 1

@@ -95,8 +95,8 @@ type shard struct {
 	mu      sync.RWMutex
 	clients map[mqtt.SessionKey]*Client
 	most    int // largest length of clients since it was made
-	// deleting has the clients that are gone, but whose DeleteSession is not submitted yet. The channel is closed when it is.
-	deleting map[mqtt.SessionKey]chan struct{}
+	// unsubmitted has the clients for which expectBatch was called.
+	unsubmitted map[mqtt.SessionKey]unsubmitted
 }
 
 // New returns an empty registry. The caller calls Close.
@@ -104,7 +104,7 @@ func New(d Deps) *Registry {
 	r := &Registry{Deps: d, seed: maphash.MakeSeed(), closed: make(chan struct{}), passes: passes{next: map[passKey]passKind{}}}
 	for i := range r.shard {
 		r.shard[i].clients = map[mqtt.SessionKey]*Client{}
-		r.shard[i].deleting = map[mqtt.SessionKey]chan struct{}{}
+		r.shard[i].unsubmitted = map[mqtt.SessionKey]unsubmitted{}
 	}
 	return r
 }
@@ -135,18 +135,22 @@ func (r *Registry) Get(key mqtt.SessionKey) *Client {
 	return s.clients[key]
 }
 
-// locked returns the client of a key with its lock held, and creates it if there is none. It waits until the deletion
-// of an earlier session is submitted, which would otherwise delete the record of the new one.
+// locked returns the client of a key with its lock held, and creates it if there is none. Before that it waits for
+// the batches of an earlier one, see expectBatch.
 func (r *Registry) locked(key mqtt.SessionKey) (c *Client, isNew bool) {
 	s := r.at(key)
 	for {
 		s.mu.Lock()
-		if submitted := s.deleting[key]; submitted != nil {
-			s.mu.Unlock()
-			<-submitted
-			continue
-		}
 		if c = s.clients[key]; c == nil {
+			if u, pending := s.unsubmitted[key]; pending {
+				if u.done == nil {
+					u.done = make(chan struct{})
+					s.unsubmitted[key] = u
+				}
+				s.mu.Unlock()
+				<-u.done
+				continue
+			}
 			c = new(Client)
 			c.key, c.reg = key, r
 			c.mu.Lock()

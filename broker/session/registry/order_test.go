@@ -1,0 +1,99 @@
+package registry
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/session/queue"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// cleanStart attaches a connection of the client c with a new session. The returned function submits its batch.
+func cleanStart(r *Registry, expiry time.Duration) (c *Client, d *fakeConn, submit func()) {
+	var b store.Batch
+	d = &fakeConn{}
+	c, _, flush := r.Attach(time.Now(), Connection{Attachment: d, Info: &hook.Client{Key: mqtt.SessionKey{ClientID: "c"}},
+		CleanStart: true, Expiry: expiry, Offline: queue.Limits{Messages: 10}}, &b)
+	return c, d, func() {
+		b.Submit(r.Store, func(error) {})
+		flush()
+	}
+}
+
+// TestAttach_LateDeletion: a clean start whose own session ends before it has submitted its batch does not delete the
+// session of the next connection.
+func TestAttach_LateDeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, e := newTest()
+		defer r.Close()
+		attach(r, e, time.Hour, nil)
+		c, d, submit := cleanStart(r, 0)
+		r.Detach(time.Now(), c, d, false)
+		go attach(r, e, time.Hour, nil)
+		synctest.Wait()
+		submit()
+		synctest.Wait()
+		if rec, err := r.Store.Session(c.key); rec == nil {
+			t.Errorf("the store has no session: %v", err)
+		}
+	})
+}
+
+// TestEnd_LateAppend: a message whose publisher submits its batch after the session has ended does not stay in the stored
+// queue of the next session, from which a restart would deliver it.
+func TestEnd_LateAppend(t *testing.T) {
+	for _, deleted := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			r, e := newTest()
+			defer r.Close()
+			c, d, _ := attach(r, e, time.Hour, nil)
+			r.Detach(time.Now(), c, d, false)
+			var late, next store.Batch
+			deliver := func(topic string, b *store.Batch) {
+				m := &mqtt.Message{Topic: topic, QoS: mqtt.AtLeastOnce}
+				c.Deliver(time.Now(), packet.Single(m), mqtt.Delivery{QoS: m.QoS}, mqtt.Offline, b)
+			}
+			if deliver("old", &late); deleted {
+				r.Disconnect(time.Now(), c.key, mqtt.UseAnotherServer, true)
+			}
+			c, d, submit := cleanStart(r, time.Hour)
+			submit()
+			r.Detach(time.Now(), c, d, false)
+			deliver("new", &next)
+			next.Submit(r.Store, func(error) {})
+			<-time.After(10 * time.Millisecond)
+			late.Submit(r.Store, func(error) {})
+			<-time.After(time.Second)
+			var topics string
+			_, err := r.Store.Queue(c.key, 0, func(e store.Entry) bool { topics += e.Message.Topic; return true })
+			if err != nil || topics != "new" {
+				t.Errorf("deleted before the clean start: %v; the store has %q, %v", deleted, topics, err)
+			}
+		})
+	}
+}
+
+// TestHandOver_SessionEndsMeanwhile: a message that no connected member takes, and whose session has ended before it
+// returns there, goes to an offline member.
+func TestHandOver_SessionEndsMeanwhile(t *testing.T) {
+	r, e := newTest()
+	defer r.Close()
+	c, _, _ := attach(r, e, time.Hour, nil)
+	taken := 0
+	r.Redistribute = func(now time.Time, _ *Client, permanently bool, items []mqtt.Queued, _ *store.Batch) ([]mqtt.Queued, func()) {
+		if permanently {
+			taken += len(items)
+			return nil, func() {}
+		}
+		r.Disconnect(now, c.key, mqtt.UseAnotherServer, true)
+		return items, func() {}
+	}
+	it := mqtt.Queued{Number: 1, Message: &mqtt.Message{Topic: "t"}, Delivery: mqtt.Delivery{QoS: mqtt.AtLeastOnce, Share: &mqtt.Share{Name: "g"}}}
+	if r.HandOver(time.Now(), c, false, []mqtt.Queued{it}, new(store.Batch))(); taken != 1 {
+		t.Errorf("other members have taken %d messages, want 1", taken)
+	}
+}
