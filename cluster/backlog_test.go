@@ -34,6 +34,7 @@ func newTransit(t *testing.T, o clustertest.Options) *transit {
 	x := &transit{Nodes: clustertest.Open(t, 4, o), t: t, c: receiver{held: map[uint16]bool{}}}
 	x.c.Client, x.pub = couple(x.Nodes, 1, 4)
 	x.c.Close()
+	synctest.Wait() // until the broker has noticed, it sends the messages instead of queuing them
 	x.publish(backlogSize)
 	converge(x.Nodes)
 	x.Slow(10 * time.Millisecond)
@@ -421,6 +422,7 @@ func TestBacklog_RestartWhilePrepared(t *testing.T) {
 			x.move(1)
 		}
 		x.c.Close()
+		synctest.Wait()
 		x.publish(backlogSize)
 		armed.Store(true)
 		x.c.Client = begin(t, x.Node(2), durable("c"))
@@ -552,5 +554,160 @@ func TestBacklog_ShareGroupMemberStays(t *testing.T) {
 			t.Errorf("got %d messages: %q", len(got), got)
 		}
 		x.finish()
+	})
+}
+
+// TestBacklog_LastPageRefused: the holder keeps a last page that the new owner has had no space for, also if that restarts.
+func TestBacklog_LastPageRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var x *transit
+		var armed atomic.Bool
+		x = newTransit(t, clustertest.Options{Failover: 10 * time.Second, Disk: func(b *store.Batch) {
+			if slices.ContainsFunc(b.Ops, appends(fmt.Sprint(backlogSize-2))) && armed.CompareAndSwap(true, false) {
+				x.Node(2).LowDisk(true)
+			}
+		}})
+		armed.Store(true)
+		x.move(2)
+		x.c.Close()
+		if pass(10 * time.Second); armed.Load() {
+			t.Fatal("the backlog was not transferred")
+		}
+		x.Node(2).Kill()
+		x.Node(2).Start()
+		converge(x.Nodes)
+		x.move(2)
+		x.complete()
+	})
+}
+
+// TestBacklog_ForwardedWithLowDisk: a holder that is short of space loses nothing that it passes to a session of its own.
+func TestBacklog_ForwardedWithLowDisk(t *testing.T) {
+	t.Run("another member of the share group", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			x := &transit{t: t, Nodes: clustertest.Open(t, 4, clustertest.Options{QueuePage: 1, Failover: 10 * time.Second})}
+			member, _ := x.Node(1).Connect(durable("c"))
+			member.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+			member.Close()
+			x.pub, _ = x.Node(4).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+			converge(x.Nodes)
+			x.publish(backlogSize)
+			other, _ := x.Node(1).Connect(durable("other"))
+			x.Slow(100 * time.Millisecond)
+			x.Node(2).Connect(durable("c"))
+			other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+			other.Close()
+			if pass(time.Second); x.remainders(1) != 1 {
+				t.Fatal("the backlog is not in transit")
+			}
+			x.Node(1).LowDisk(true)
+			x.Node(2).Connect(packet.Connect{ClientID: "c", CleanStart: true})
+			pass(time.Minute)
+			x.Node(1).Kill() // the member has its first messages in memory, too
+			x.Node(1).Start()
+			converge(x.Nodes)
+			x.c.Client, _ = x.Node(1).Connect(durable("other"))
+			got := receiveAll(t, x.c.Client)
+			if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(x.sent))) {
+				t.Errorf("got %d messages: %q", len(got), got)
+			}
+			x.finish()
+		})
+	})
+	t.Run("the client's new session", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			x := newTransit(t, clustertest.Options{})
+			x.begin(5)
+			pass(50 * time.Millisecond)
+			x.Node(2).Kill()
+			if err := x.Node(4).TakeOut(x.Node(2)); err != nil {
+				t.Fatal(err)
+			}
+			x.c.Client, _ = x.Node(1).Connect(durable("c"))
+			x.c.Close()
+			x.Node(1).LowDisk(true)
+			pass(2 * time.Minute)
+			x.Node(1).LowDisk(false)
+			x.c.Client, _ = x.Node(1).Connect(durable("c"))
+			got := receiveAll(t, x.c.Client)
+			for _, want := range x.sent[backlogSize/2 : backlogSize] { // an owner that is lost takes the others along
+				if !slices.Contains(got, want) {
+					t.Fatalf("message %s is missing in %q", want, got)
+				}
+			}
+			x.finish()
+		})
+	})
+}
+
+// TestBacklog_ReleasedTwice: a session that ends during the commit of its last page releases the holder twice. The holder
+// does not pass that page on again after a crash.
+func TestBacklog_ReleasedTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ends, crashes atomic.Bool
+		crashed := make(chan struct{})
+		x := &transit{t: t}
+		deletion := func(op store.Op) bool { return op.Kind == store.DeleteSession && store.IsBacklog(op.Key) }
+		x.Nodes = clustertest.Open(t, 4, clustertest.Options{QueuePage: 1, DiskLatency: 5 * time.Millisecond, Disk: func(b *store.Batch) {
+			switch {
+			case slices.ContainsFunc(b.Ops, appends(fmt.Sprint(backlogSize-1))) && ends.CompareAndSwap(true, false):
+				x.Cut(2, 1) // so that both messages arrive together
+				time.AfterFunc(100*time.Millisecond, x.Heal)
+				go x.Node(2).Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "c"}, mqtt.UseAnotherServer, true)
+			case slices.ContainsFunc(b.Ops, deletion) && crashes.CompareAndSwap(true, false):
+				x.Node(1).Unplug()
+				close(crashed)
+			}
+		}})
+		x.c.Client, _ = x.Node(1).Connect(durable("c"))
+		x.c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		x.c.Close()
+		x.pub, _ = x.Node(4).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+		converge(x.Nodes)
+		x.publish(backlogSize)
+		other, _ := x.Node(3).Connect(durable("other"))
+		other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		other.Close()
+		converge(x.Nodes)
+		ends.Store(true)
+		crashes.Store(true)
+		x.move(2)
+		x.c.Close()
+		<-crashed
+		x.Node(1).Kill()
+		x.Node(1).Start()
+		pass(10 * time.Second)
+		x.c.Client, _ = x.Node(3).Connect(durable("other"))
+		got := receiveAll(t, x.c.Client)
+		if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(x.sent))) {
+			t.Errorf("got %d messages: %q", len(got), got)
+		}
+		x.finish()
+	})
+}
+
+// TestBacklog_SharedMessageFollows: a message that follows a member to its new node still belongs to the share group, and
+// goes to another member if the session ends.
+func TestBacklog_SharedMessageFollows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := &transit{t: t, Nodes: clustertest.Open(t, 4, clustertest.Options{Set: []string{"shared_subscription_policy=local_only"}})}
+		x.c.Client, _ = x.Node(1).Connect(durable("c"))
+		x.c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		x.pub, _ = x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+		converge(x.Nodes)
+		x.Slow(100 * time.Millisecond)
+		x.move(2)
+		x.c.Close()
+		x.publish(5) // node 1 has not forgotten the session yet
+		x.Heal()
+		converge(x.Nodes)
+		other, _ := x.Node(2).Connect(durable("other"))
+		other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		x.Node(2).Connect(packet.Connect{ClientID: "c", CleanStart: true})
+		got := receiveAll(t, other)
+		if slices.Sort(got); !slices.Equal(got, x.sent) {
+			t.Errorf("got %q", got)
+		}
+		x.Heal()
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/handover/migration"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/format"
+	"github.com/lunemq/lunemq/cluster/transport/link"
 )
 
 // DeliveryOf returns origin and number of a message that was routed here, or zeros if it has no other delivery.
@@ -80,6 +81,9 @@ func (s *session) Ended(fresh bool) {
 func (s *session) Forward(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
 	t := s.t
 	p := passed{Delivery: t.DeliveryOf(m, d)}.of(d)
+	if d.Share != nil && t.members.Speak(link.Backlogs) {
+		p.share, p.id = d.Share, d.SubscriptionID
+	}
 	var to membership.Node
 	var replaced bool
 	s.locked(func() {
@@ -112,18 +116,25 @@ func flushAfter(b *store.Batch, c *registry.Client) {
 // passed describes a message that is passed on for one session. It is the Note of a peer.Address, which is empty for a
 // message that an operator has moved:
 //
-//	generation | origin | number | earlier owner | its migration | salvaged 1 | [subscription identifier]
+//	generation | origin | number | earlier owner | its migration | flags 1 | [share name, filter] | [subscription identifier]
 //
-// The identifier is present only for one of several deliveries of a message. Nodes of an earlier version take such a
-// note for that of an operator: they deliver the message, but perhaps twice.
+// The identifier is present only for a share group, or one of several deliveries of a message. Nodes of an earlier version
+// take such a note for that of an operator: they deliver the message, but perhaps twice.
 type passed struct {
 	migration.Delivery
 	generation gossip.Clock // of the session that the message was sent to
 	salvaged   bool         // it has not taken the paths of package migration
 	operator   bool
-	separate   bool   // see mqtt.Delivery.Separate
-	id         uint32 // subscription identifier, if separate
+	separate   bool        // see mqtt.Delivery.Separate
+	share      *mqtt.Share // the group whose other members get the message if the session ends; since link.Backlogs
+	id         uint32      // subscription identifier, if separate or shared
 }
+
+// Flags of a note.
+const (
+	noteSalvaged = 1 << iota
+	noteShared
+)
 
 // of returns p for a delivery that the session was to get.
 func (p passed) of(d mqtt.Delivery) passed {
@@ -141,7 +152,16 @@ func (p *passed) note() string {
 	for _, n := range [...]uint64{uint64(p.generation), uint64(p.Origin), p.Number, uint64(p.By.Node), p.By.ID} {
 		b = binary.AppendUvarint(b, n)
 	}
-	if b = format.AppendFlag(b, p.salvaged); p.separate {
+	flags := byte(0)
+	if p.salvaged {
+		flags = noteSalvaged
+	}
+	if p.share == nil {
+		b = append(b, flags)
+	} else {
+		b = format.AppendBytes(format.AppendBytes(append(b, flags|noteShared), p.share.Name), p.share.Filter)
+	}
+	if p.separate || p.share != nil {
 		b = binary.AppendUvarint(b, uint64(p.id))
 	}
 	return string(b)
@@ -151,8 +171,12 @@ func parsePassed(note string) (p passed) {
 	r := format.Read([]byte(note))
 	p.generation, p.Origin, p.Number = gossip.Clock(r.Uvarint()), membership.Node(r.Uvarint()), r.Uvarint()
 	p.By = migration.Former{Node: membership.Node(r.Uvarint()), ID: r.Uvarint()}
-	if p.salvaged = r.Byte() != 0; len(r.Rest) > 0 {
-		p.separate, p.id = true, uint32(r.Uvarint())
+	flags := r.Byte()
+	if p.salvaged = flags&noteSalvaged != 0; flags&noteShared != 0 {
+		p.share = &mqtt.Share{Name: r.String(), Filter: r.String()}
+	}
+	if len(r.Rest) > 0 {
+		p.separate, p.id = p.share == nil, uint32(r.Uvarint())
 	}
 	if !r.Complete() {
 		return passed{operator: true}
@@ -201,7 +225,7 @@ func (t *Migrator) deliver(now time.Time, client string, p passed, m *mqtt.Messa
 	var to membership.Node
 	taken := false
 	flush, found := t.node.Registry.Migrations().DeliverForwarded(now, format.ParseSession(client), m,
-		mqtt.Delivery{QoS: d.QoS, Retain: d.Retain, Separate: p.separate, SubscriptionID: p.id}, b, func(wanted bool) bool {
+		mqtt.Delivery{QoS: d.QoS, Retain: d.Retain, Separate: p.separate, Share: p.share, SubscriptionID: p.id}, b, func(wanted bool) bool {
 			to, taken = t.takePassed(client, c, wanted || due)
 			return taken
 		})

@@ -34,6 +34,8 @@ type remainder struct {
 	Released bool `cbor:"6,keyasint,omitempty"`
 	Ended    bool `cbor:"7,keyasint,omitempty"` // the session has ended
 	unwanted int  // checks in a row in which no node wanted the entries
+	// claimed is the greatest number that a Fetched has named, even if its commit is still in progress.
+	claimed uint64
 
 	wake chan struct{} // has an element when Released was set
 }
@@ -161,8 +163,9 @@ func (t *Migrator) fetched(x *migration.Message, b *store.Batch) {
 	if r == nil || r.Released {
 		return
 	}
+	r.claimed = max(r.claimed, x.Number)
 	next := *r
-	next.After, next.Released, next.Ended = max(r.After, x.Number), true, x.Ended
+	next.After, next.Released, next.Ended = max(r.After, r.claimed), true, x.Ended
 	b.PinRecord(r.key().ClientID, wire.Marshal(&next))
 	b.Sync = true
 	b.Then(func(err error) {
@@ -268,6 +271,7 @@ func (t *Migrator) forward(r *remainder) error {
 			flush := t.node.Registry.Migrations().PassOnShared(time.Now(), format.ParseSession(r.Client), shared, &b)
 			defer flush()
 			r.trim(after, &b)
+			b.Admitted = true // a disk that is nearly full would otherwise commit only the trim
 			defer b.Reset()
 			return t.node.Commit(&b)
 		})

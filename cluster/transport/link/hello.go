@@ -25,7 +25,8 @@ const SharedRecords = 10
 // Spools is the first version whose replicas apply store.Trim, and whose nodes know call.Parcel and call.Service.
 const Spools = 10
 
-// Backlogs is the first version whose replicas apply store.MoveQueue, and whose nodes know call.Backlog.
+// Backlogs is the first version whose replicas apply store.MoveQueue, and whose nodes know call.Backlog and
+// the share group of a message that follows its session.
 const Backlogs = 11
 
 // Hello is the first message of each side, and describes its node.
