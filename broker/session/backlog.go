@@ -66,8 +66,10 @@ func (l *backlog) isGone(number uint64) bool {
 	return is
 }
 
+// pending are messages of one batch with consecutive numbers.
 type pending struct {
-	number uint64
+	number uint64 // of the first
+	more   uint64 // how many follow it
 	ticket *mqtt.Ticket
 }
 
@@ -99,17 +101,21 @@ func (s *State) Stored(upTo uint64) bool {
 	return stored
 }
 
-// Held returns the tickets of the batches with messages for the session that are not submitted yet.
-func (s *State) Held() (list []*mqtt.Ticket) {
-	add := func(t *mqtt.Ticket) {
-		if t.Held() && !slices.Contains(list, t) {
-			list = append(list, t)
+// Held returns the messages whose batches are not submitted yet, with only Number and Ticket set.
+func (s *State) Held() (list []mqtt.Queued) {
+	s.Each(func(it mqtt.Queued) {
+		if it.Ticket.Held() {
+			list = append(list, mqtt.Queued{Number: it.Number, Ticket: it.Ticket})
 		}
-	}
-	s.Each(func(it mqtt.Queued) { add(it.Ticket) })
+	})
 	if l := s.backlog; l != nil && l.corrections != nil {
 		for _, p := range l.corrections.pending {
-			add(p.ticket)
+			if !p.ticket.Held() {
+				continue
+			}
+			for n := range p.more + 1 {
+				list = append(list, mqtt.Queued{Number: p.number + n, Ticket: p.ticket})
+			}
 		}
 	}
 	return list
@@ -216,7 +222,7 @@ func (s *State) Spill(l queue.Limits) {
 	var uncommitted []pending
 	s.Queue.Each(func(it mqtt.Queued) bool {
 		if it.Ticket.Pending() {
-			uncommitted = append(uncommitted, pending{it.Number, it.Ticket})
+			uncommitted = append(uncommitted, pending{number: it.Number, ticket: it.Ticket})
 		}
 		return true
 	})
@@ -248,8 +254,10 @@ func (s *State) appendBacklog(it *mqtt.Queued, l queue.Limits, connected bool) (
 	rest.shared = rest.shared || it.Delivery.Share != nil
 	if it.Ticket.Pending() {
 		x := ensure(&rest.corrections)
-		if n := len(x.pending); n == 0 || x.pending[n-1].ticket != it.Ticket {
-			x.pending = append(x.pending, pending{it.Number, it.Ticket})
+		if n := len(x.pending); n > 0 && x.pending[n-1].ticket == it.Ticket && x.pending[n-1].number+x.pending[n-1].more+1 == it.Number {
+			x.pending[n-1].more++
+		} else {
+			x.pending = append(x.pending, pending{number: it.Number, ticket: it.Ticket})
 		}
 		if connected || it.Delivery.Share != nil {
 			x.recent = append(x.recent, *it)

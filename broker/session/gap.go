@@ -71,7 +71,7 @@ func (s *State) unloadAfter(number uint64) {
 		l.count, l.bytes = l.count+1, l.bytes+it.Message.Size()
 		l.shared = l.shared || it.Delivery.Share != nil
 		if it.Ticket.Pending() {
-			uncommitted = append(uncommitted, pending{it.Number, it.Ticket})
+			uncommitted = append(uncommitted, pending{number: it.Number, ticket: it.Ticket})
 			if it.Delivery.Share != nil {
 				shared = append(shared, it)
 			}

@@ -208,8 +208,7 @@ type followUp struct {
 	unread      session.Backlog                      // of a session that has ended
 	finished    chan struct{}                        // closed by finish, see readEnded; nil = nothing waits
 	groups      []mqtt.Share                         // whose messages in the backlog go to other members
-	held        []*mqtt.Ticket                       // of messages of the session that has ended, see dropLate
-	last        uint64                               // the number of its newest message
+	held        []mqtt.Queued                        // messages of the session that has ended, see dropLate
 }
 
 // finish does the work in f: drops, hooks, receivers of the will. Called without any lock.
@@ -252,7 +251,7 @@ func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []
 	if len(items) == 0 {
 		return func() {}
 	}
-	b.Admitted = b.Admitted || permanently // b removes as much as it adds, and nobody would repeat it
+	b.Admitted = true // b removes as much as it adds, and nobody would repeat it
 	left, others := r.Redistribute(now, c, permanently, items, b)
 	if permanently {
 		for _, it := range left {

@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"slices"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -23,7 +22,7 @@ func (c *Client) drop(f *followUp, b *store.Batch) {
 	if x := c.transit(); x != nil {
 		x.DropBacklog(b)
 	}
-	f.held, f.last = c.st.Held(), c.st.Number()
+	f.held = c.st.Held()
 	f.unread = c.st.TakeBacklog()
 	c.st.End(func(it mqtt.Queued) { f.dropped = append(f.dropped, it) },
 		func(it mqtt.Queued) { f.moved = append(f.moved, it) })
@@ -71,7 +70,7 @@ func (r *Registry) expectBatch(key mqtt.SessionKey, f *followUp) {
 // batchSubmitted is called once the batch of f is submitted. Further calls do nothing.
 func (r *Registry) batchSubmitted(key mqtt.SessionKey, f *followUp) {
 	if f.held != nil {
-		go r.dropLate(key, f.held, f.last)
+		go r.dropLate(key, f.held)
 		f.held = nil
 	}
 	if !f.expected {
@@ -91,20 +90,23 @@ func (r *Registry) batchSubmitted(key mqtt.SessionKey, f *followUp) {
 	}
 }
 
-// dropLate waits until publishers have submitted the batches with the last messages of a session that has ended, whose
-// numbers go up to last. If the client has a new session by then, the store adds the messages to it. They are removed
-// again, or a restart would deliver them.
-func (r *Registry) dropLate(key mqtt.SessionKey, held []*mqtt.Ticket, last uint64) {
-	for wait := time.Duration(0); slices.ContainsFunc(held, (*mqtt.Ticket).Held); {
-		if wait = longer(wait); !r.pause(wait) {
-			return
+// dropLate waits until publishers have submitted the batches with the last messages of a session that has ended. If the
+// client has a new session by then, the store adds the messages to it. They are removed again, or a restart would deliver them.
+func (r *Registry) dropLate(key mqtt.SessionKey, held []mqtt.Queued) {
+	for _, it := range held {
+		for wait := time.Duration(0); it.Ticket.Held(); {
+			if wait = longer(wait); !r.pause(wait) {
+				return
+			}
 		}
 	}
 	r.with(key, func(c *Client) {
-		if c.st.Recorded() && c.st.Follows(last) {
-			var b store.Batch
-			b.Add(store.Op{Kind: store.Trim, Key: key, Entry: store.Entry{Queued: mqtt.Queued{Number: last}}})
-			r.commit(&b, nil)
+		var b store.Batch
+		for _, it := range held { // not store.Trim, which replicas of an earlier version lack
+			if c.st.Recorded() && c.st.Follows(it.Number) {
+				b.Add(store.Op{Kind: store.Complete, Key: key, Entry: store.Entry{Queued: mqtt.Queued{Number: it.Number}}})
+			}
 		}
+		r.commit(&b, nil)
 	})
 }

@@ -57,7 +57,8 @@ func TestEnd_LateAppend(t *testing.T) {
 				m := &mqtt.Message{Topic: topic, QoS: mqtt.AtLeastOnce}
 				c.Deliver(time.Now(), packet.Single(m), mqtt.Delivery{QoS: m.QoS}, mqtt.Offline, b)
 			}
-			if deliver("old", &late); deleted {
+			deliver("old", &late)
+			if deliver("old too", &late); deleted {
 				r.Disconnect(time.Now(), c.key, mqtt.UseAnotherServer, true)
 			}
 			c, d, submit := cleanStart(r, time.Hour)
