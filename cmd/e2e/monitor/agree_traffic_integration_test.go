@@ -342,11 +342,13 @@ func (x *traffic) drops() {
 	send("deaf", 300, packet.Publish{Payload: make([]byte, 100<<10)})
 	x.await("counter.messages_dropped{reason=output_full}", some)
 	x.write("lua/deliver.lua", deliverScript)
-	brokertest.Eventually(x.t, func() bool { return strings.Contains(strings.Join(x.Admin(x.t, "script", "show"), ""), "deliver.lua") })
 	hears := x.client(packet.Connect{})
 	hears.Subscribe(1, "open/deliver/no")
-	from.Publish(packet.Publish{Topic: "open/deliver/no", QoS: 1})
-	x.await("counter.messages_dropped{reason=hook}", some)
+	x.await("counter.messages_dropped{reason=hook}", func(n int64) bool { // the hook is active a moment after the script has loaded
+		from.Publish(packet.Publish{Topic: "open/deliver/no", QoS: 1})
+		return n > 0
+	})
+	hears = x.client(packet.Connect{}) // the first may have received messages
 	hears.Subscribe(0, "open/deliver/round")
 	from.Publish(packet.Publish{Topic: "open/deliver/round"})
 	x.await("counter.script_loops", some)
