@@ -424,6 +424,7 @@ func TestBacklog_RestartWhilePrepared(t *testing.T) {
 		x.c.Close()
 		synctest.Wait()
 		x.publish(backlogSize)
+		converge(x.Nodes) // messages that arrive during a migration are copied with it
 		armed.Store(true)
 		x.c.Client = begin(t, x.Node(2), durable("c"))
 		<-decided
