@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
+	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
 	"github.com/lunemq/lunemq/cluster/transport/format"
@@ -249,6 +250,10 @@ func (t *Migrator) forward(r *remainder) error {
 	t.mu.Unlock()
 	var b store.Batch
 	if after < r.UpTo {
+		// The Fetched may have overtaken the gossip. The session would then still be a member of its groups on its last node.
+		if ended && !t.node.Sleep(t.node.Context, local.Patience) {
+			return t.node.Context.Err()
+		}
 		err := t.eachPage(r.key(), after, r.UpTo, func(p *page) error {
 			if err := t.awaitRoom(r.Client); err != nil {
 				return err
