@@ -593,6 +593,7 @@ func TestBacklog_ForwardedWithLowDisk(t *testing.T) {
 			x.pub, _ = x.Node(4).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 			converge(x.Nodes)
 			x.publish(backlogSize)
+			converge(x.Nodes) // messages that arrive during a migration are copied with it
 			other, _ := x.Node(1).Connect(durable("other"))
 			x.Slow(100 * time.Millisecond)
 			x.Node(2).Connect(durable("c"))
