@@ -128,9 +128,15 @@ func (h *Host) HooksChanged() {
 	}
 }
 
-// ApplyHooks is like HooksChanged, but returns when the new chains are in use. It must not be called from Start,
+// ApplyHooks is HooksChanged followed by AwaitHooks.
+func (h *Host) ApplyHooks() {
+	h.broker.plugins.stale.Store(true)
+	h.AwaitHooks()
+}
+
+// AwaitHooks returns when the chains in use reflect all earlier calls of HooksChanged. It must not be called from Start,
 // Stop, Reload or Hooks.
-func (h *Host) ApplyHooks() { h.broker.plugins.rebuild() }
+func (h *Host) AwaitHooks() { h.broker.plugins.rebuild() }
 
 // OnSink calls the hook on_sink of the enabled plugins, see hook.Chain.OnSink. It may block until ctx ends.
 func (h *Host) OnSink(ctx context.Context, s *hook.Sink) (hook.Verdict, *hook.SinkResult) {

@@ -16,10 +16,10 @@ import (
 // Plugin is a feature of the broker. One value belongs to one broker.
 //
 // Everything beyond its life cycle is optional. A plugin may implement [SettingsProvider], [Reloader],
-// [HookProvider], [DefaultEnabled], [DefaultPrioritized], [RuleGranter], [SettingHasher],
+// [HookProvider], [DefaultEnabled], [DefaultPrioritized], [VerneMQOptional], [RuleGranter], [SettingHasher],
 // [CommandProvider], [SubcommandProvider], [MetricProvider],
 // [AlarmProvider], [RouteProvider], [AddressProvider], [Exporter], [Checker], [Warner], [ChangeWarner],
-// [Examiner] and [StatusReporter].
+// [Examiner], [DisabledExaminer] and [StatusReporter].
 //
 // A plugin with hooks takes part in decisions about clients, so the operator controls it: it runs while
 // plugins.NAME is on, and plugins.NAME.priority is its position in the chain. It stops after the last client
@@ -70,6 +70,12 @@ type DefaultEnabled interface {
 // DefaultPrioritized is a plugin with hooks for which plugins.NAME.priority has a default other than 0.
 type DefaultPrioritized interface {
 	DefaultPriority() int
+}
+
+// VerneMQOptional is a plugin with hooks that VerneMQ has too, but off by default and without a priority. With
+// compatibility = vernemq those are its defaults.
+type VerneMQOptional interface {
+	OptionalInVerneMQ()
 }
 
 // RuleGranter is a plugin that returns acl.Grants with rules. While it is enabled, the plugin users takes part in
@@ -159,6 +165,11 @@ type ChangeWarner interface {
 type Examiner interface {
 	// Examine may connect to other servers. It is also called by lunemq doctor, where the plugin does not run.
 	Examine(ctx context.Context, cfg *conf.Result) []diagnose.Finding
+}
+
+// DisabledExaminer is a plugin with checks for doctor that apply while it is off.
+type DisabledExaminer interface {
+	ExamineDisabled(cfg *conf.Result) []diagnose.Finding
 }
 
 // StatusReporter is a plugin that may know why no client can connect. The broker logs that at its start, and

@@ -91,15 +91,25 @@ func (s *pluginSet) hooksLocked(cfg *conf.Result) (list []hook.Plugin) {
 			list = append(list, hooks)
 		}
 	}
+	for _, p := range slices.Clone(list) {
+		if p.Late == nil {
+			continue
+		}
+		late, at := *p.Late, len(list)
+		late.Name = p.Name
+		for at > 0 && Core(cfg).Access.Plugins[list[at-1].Name].Priority == 0 && list[at-1].Name > p.Name {
+			at--
+		}
+		list = slices.Insert(list, at, late)
+	}
 	return list
 }
 
-// rebuild applies a change of a plugin's hooks.
+// rebuild applies a change of a plugin's hooks, unless another call has done so.
 func (s *pluginSet) rebuild() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stale.Store(false)
-	if s.closing {
+	if !s.stale.Swap(false) || s.closing {
 		return
 	}
 	if err := s.broker.core.SetHooks(s.hooksLocked(s.config.Load())); err != nil {

@@ -33,7 +33,7 @@ func (p *Program) FullVersion() string { return strings.TrimSpace(p.Version + " 
 
 // Sections returns the declarations of all settings, for conf.New.
 func (p *Program) Sections() []any {
-	switches := conf.Names{Pattern: "plugins.NAME", Defaults: map[string]string{}, Options: map[string]string{}}
+	switches := conf.Names{Pattern: "plugins.NAME", Defaults: map[string]string{}, Options: map[string]string{}, VerneMQ: map[string]string{}}
 	all := []any{&core.Config{}, &pebblestore.Config{}}
 	for _, x := range p.Plugins {
 		if s, ok := x.(SettingsProvider); ok {
@@ -48,6 +48,10 @@ func (p *Program) Sections() []any {
 		}
 		if d, ok := x.(DefaultPrioritized); ok {
 			switches.Options["plugins."+x.Name()+".priority"] = strconv.Itoa(d.DefaultPriority())
+		}
+		if _, ok := x.(VerneMQOptional); ok {
+			switches.VerneMQ["plugins."+x.Name()] = "off"
+			switches.VerneMQ["plugins."+x.Name()+".priority"] = "0"
 		}
 	}
 	if p.Cluster != nil {
@@ -179,6 +183,11 @@ func (p *Program) Examine(ctx context.Context, cfg *conf.Result) []diagnose.Find
 		all.Go(func() { found[i] = x.Examine(ctx, cfg) })
 	}
 	all.Wait()
+	for _, x := range p.Plugins {
+		if off, ok := x.(DisabledExaminer); ok && !runs(x, cfg) {
+			found = append(found, off.ExamineDisabled(cfg))
+		}
+	}
 	return slices.Concat(found...)
 }
 

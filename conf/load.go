@@ -183,6 +183,10 @@ func (l *loader) fill(g *group, v reflect.Value, at []string, bare *string) {
 				val.set, _ = f.parse(text)
 			}
 		}
+		if own, ok := l.schema.vernemqDefaults[val.Key]; ok && l.compatibility == "vernemq" {
+			text, val.Origin.Name = own, otherBrokers[l.compatibility]
+			val.set, _ = f.parse(text)
+		}
 		for _, prefix := range from {
 			s, ok := l.settings[join(prefix, f.key)]
 			if !ok {

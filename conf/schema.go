@@ -11,11 +11,12 @@ import (
 // Schema has the settings of a set of Config structs, with types, defaults and documentation. Immutable
 // and safe for concurrent use.
 type Schema struct {
-	entryDefaults map[string]string // see Names.Options
-	types         []reflect.Type    // the structs passed to New, in that order
-	groups        []*group          // one per type
-	settings      []Setting
-	crossChecks   []CrossCheck
+	entryDefaults   map[string]string // see Names.Options
+	vernemqDefaults map[string]string // see Names.VerneMQ
+	types           []reflect.Type    // the structs passed to New, in that order
+	groups          []*group          // one per type
+	settings        []Setting
+	crossChecks     []CrossCheck
 }
 
 // Setting describes a setting, or all settings of a pattern. A part in capitals, such as NAME, stands for any
@@ -115,13 +116,15 @@ type Names struct {
 	Names    []string
 	Defaults map[string]string // entries that exist without a line, by name
 	Options  map[string]string // defaults for the options of single entries, by key: "plugins.users.priority"
+	VerneMQ  map[string]string // defaults of entries and their options with compatibility = vernemq, by key
 }
 
 func (n Names) add(s *Schema) error {
 	if s.entryDefaults == nil {
-		s.entryDefaults = map[string]string{}
+		s.entryDefaults, s.vernemqDefaults = map[string]string{}, map[string]string{}
 	}
 	maps.Copy(s.entryDefaults, n.Options)
+	maps.Copy(s.vernemqDefaults, n.VerneMQ)
 	for _, g := range s.groups {
 		for _, t := range g.tables {
 			if join(t.prefix, t.wild) != n.Pattern || t.only == nil {

@@ -239,7 +239,7 @@ func (s *Server) MayWill(ctx context.Context, now time.Time, chain *hook.Chain, 
 		return nil, v, nil
 	}
 	if mod != nil {
-		if Rewrite(now, m, mod); m.Retain { // a plugin may have set it
+		if mod.Apply(now, m); m.Retain { // a plugin may have set it
 			m.Owner = s.OwnerOf(c)
 		}
 		set(&will.Expiry, mod.Expiry) // from its publication on
@@ -260,13 +260,13 @@ func (s *Server) MayWill(ctx context.Context, now time.Time, chain *hook.Chain, 
 func (s *Server) MayDeliver(ctx context.Context, chain *hook.Chain,
 	d *hook.Deliver) (v hook.Verdict, as *mqtt.Message) {
 	v, r := chain.OnDeliver(ctx, d)
-	if v.Decision == hook.Deny || r == nil {
+	if v.Decision == hook.Deny || r == nil || *r == (hook.DeliverResult{}) {
 		return v, nil
 	}
 	if err := s.validTopic(r.Topic); err != nil {
 		return hook.Verdict{Decision: hook.Deny, Reason: err.Error(), File: v.File, Line: v.Line}, nil
 	}
-	return v, rewritten(d.Message, r)
+	return v, r.Applied(d.Message)
 }
 
 // special reports whether the topic name of a message begins with "$".
@@ -387,20 +387,6 @@ func (s *Server) validTopic(name *string) error {
 		return fmt.Errorf("a plugin returned topic %q: %w", *name, err)
 	}
 	return nil
-}
-
-// Rewrite applies the changes of plugins to a message that is not routed yet.
-func Rewrite(now time.Time, m *mqtt.Message, mod *hook.PublishResult) {
-	set(&m.Topic, mod.Topic)
-	set(&m.Payload, mod.Payload)
-	set(&m.QoS, mod.QoS)
-	set(&m.Retain, mod.Retain)
-	set(&m.Mountpoint, mod.Mountpoint)
-	set(&m.Properties, mod.Properties)
-	set(&m.Publisher, mod.Publisher)
-	if mod.Expiry != nil {
-		m.Expires = now.Add(*mod.Expiry)
-	}
 }
 
 // Unstorable returns an error if a message must be refused before it is routed: because other nodes

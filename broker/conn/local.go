@@ -312,7 +312,7 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 		return 0, nil
 	}
 	if mod != nil {
-		Rewrite(now, m, mod)
+		mod.Apply(now, m)
 		c.srv.paces.throttle(now, c.info, mod.Throttle)
 	}
 	if m.Retain { // a plugin may have set it

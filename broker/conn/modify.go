@@ -90,7 +90,7 @@ func inputLimits(cfg *session.Config, mod *hook.RegisterResult) (rate int, polic
 
 // modify applies what the hooks ask for. The message is not yet routed.
 func (in *reader) modify(now time.Time, m *mqtt.Message, mod *hook.PublishResult) {
-	if Rewrite(now, m, mod); m.Retain { // a plugin may have set it
+	if mod.Apply(now, m); m.Retain { // a plugin may have set it
 		m.Owner = in.conn.srv.OwnerOf(in.conn.info)
 	}
 	if mod.Throttle > 0 {

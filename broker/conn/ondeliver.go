@@ -145,15 +145,3 @@ func (c *Conn) applyVerdict(q session.Undecided, a session.Verdict, write bool) 
 		after()
 	}
 }
-
-// rewritten returns a copy of m with the changes of r, or nil if there are none.
-func rewritten(m *mqtt.Message, r *hook.DeliverResult) *mqtt.Message {
-	if r.Topic == nil && r.Payload == nil && r.Properties == nil {
-		return nil
-	}
-	x := *m
-	set(&x.Topic, r.Topic)
-	set(&x.Payload, r.Payload)
-	set(&x.Properties, r.Properties)
-	return &x
-}

@@ -52,7 +52,11 @@ func (in *reader) removeSubscriptions(now time.Time, slot session.Slot, kind ses
 		if i%filterChunk == filterChunk-1 && !in.yieldLock(cl) {
 			break
 		}
-		if code := in.chain.RefusesUnsubscribe(in.conn.info, f); code.IsError() {
+		sent := f
+		if len(filters) == len(u.Filters) {
+			sent = u.Filters[i]
+		}
+		if code := in.chain.RefusesUnsubscribe(in.conn.info, sent); code.IsError() {
 			if i < len(codes) {
 				codes[i] = code
 			}

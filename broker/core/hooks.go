@@ -102,7 +102,7 @@ func (b *Broker) warnUnreachable(chain *hook.Chain) {
 func (b *Broker) warnAnonymous(chain *hook.Chain, checked bool) {
 	var names []string
 	for _, p := range chain.Plugins() {
-		if slices.Contains(p.Points(), "auth_on_register") {
+		if slices.Contains(p.Points(), "auth_on_register") && !slices.Contains(names, p.Name) {
 			names = append(names, p.Name)
 		}
 	}

@@ -134,14 +134,18 @@ type Register struct {
 	AuthState any
 
 	beforeRefusal []func()
+	sent          *Register // nil = no hook has changed the request
 }
 
 // BeforeRefusal makes the chain call f if no plugin accepts the client. A plugin that passes on an unknown user
 // can so take as long as for a wrong password, without delaying the users of later plugins.
-func (r *Register) BeforeRefusal(f func()) { r.beforeRefusal = append(r.beforeRefusal, f) }
+func (r *Register) BeforeRefusal(f func()) {
+	r = r.AsSent()
+	r.beforeRefusal = append(r.beforeRefusal, f)
+}
 
-// RegisterResult carries the modifiers of an accepted registration; nil fields
-// change nothing.
+// RegisterResult carries the modifiers of a registration; nil fields
+// change nothing. Key, Username and Grants require the decision OK.
 type RegisterResult struct {
 	Key                      *mqtt.SessionKey
 	Username                 *string
@@ -176,11 +180,14 @@ type Publish struct {
 	// Counts, if not nil, accumulates the calls of AuthOnPublish until Counts.Flush.
 	Counts *Counts
 	Record Recorder
+
+	sent     *Publish  // nil = no hook has changed the request
+	rewriter *rewriter // of the plugin that is being asked; may be nil
 }
 
-// PublishResult carries the modifiers of an accepted publish; nil fields
+// PublishResult carries the modifiers of a publish; nil fields
 // change nothing. A topic name or QoS that no client could use refuses the
-// message.
+// message. Mountpoint and Publisher require the decision OK.
 type PublishResult struct {
 	Topic      *string
 	Payload    *[]byte
@@ -203,6 +210,8 @@ type Subscribe struct {
 	// Again is set if the broker checks existing subscriptions again, those of the client or of another
 	// user's session that it would resume. The client did not send a packet.
 	Again bool
+
+	sent *Subscribe // nil = no hook has changed the request
 }
 
 // Topic is one entry of a SUBSCRIBE: the filter as sent, "$share/..."
@@ -213,9 +222,13 @@ type Topic struct {
 	Code         mqtt.ReasonCode
 }
 
-// SubscribeResult carries the modifiers of an accepted SUBSCRIBE: Topics, when
+// SubscribeResult carries the modifiers of a SUBSCRIBE: Topics, when
 // not nil, replaces the entries by position; further ones are subscribed to as
 // well, without a reason code in SUBACK.
+//
+// With the decision Next, later plugins decide on each entry, including further ones. A filter is then refused if it has
+// moved to another position, or if it is replaced in a list of another length. With OK, Topics applies to the granted
+// entries only.
 type SubscribeResult struct {
 	Topics         []Topic
 	UserProperties []mqtt.UserProperty // to SUBACK
@@ -228,7 +241,7 @@ type SubscribeResult struct {
 // Unsubscribe is the argument of OnUnsubscribe.
 type Unsubscribe struct {
 	Client     *Client
-	Filters    []string // as sent
+	Filters    []string // "$share/..." included
 	Properties Properties
 	Record     Recorder
 }
@@ -241,6 +254,8 @@ type Deliver struct {
 	QoS     mqtt.QoS
 	Retain  bool
 	Record  Recorder
+
+	rewriter *rewriter // of the plugin that is being asked; may be nil
 }
 
 // DeliverResult carries the modifiers of a delivery; nil fields change nothing.

@@ -68,7 +68,7 @@ type (
 	OnAuth interface {
 		OnAuth(ctx context.Context, a *Auth) (Verdict, *AuthResult)
 	}
-	// OnDeliver may rewrite a delivery; Deny drops it, except a QoS 2 message that was in flight when the
+	// OnDeliver may rewrite a delivery; OK skips later plugins. Deny drops it, except a QoS 2 message that was in flight when the
 	// broker was restarted. It is called for the deliveries of one client one at a time, in order. If it
 	// blocks, only that client waits.
 	OnDeliver interface {
@@ -175,6 +175,12 @@ type Plugin struct {
 	PermitsAll func() bool
 	// OwnTopics is true if the plugin decides only about topics of its own, so that this warning is not for it.
 	OwnTopics bool
+	// ChangeRefused is called when a request is refused that the plugin has changed and passed on. It must not block. It
+	// may be nil.
+	ChangeRefused func(point string)
+	// Late has further hooks of the plugin, which are asked where a plugin of its name without a priority would be. Its Hooks
+	// must be of another type. nil = none.
+	Late *Plugin
 	// DryRun returns hooks that answer as Hooks would, but have no side effects and contact no external
 	// service. Their answers may depend on earlier calls. nil means that Hooks itself has these properties.
 	DryRun func() any

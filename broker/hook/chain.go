@@ -56,6 +56,9 @@ type entry[T any] struct {
 	byTopic func(*Client, string) (Decision, bool) // see Plugin.ByTopic
 	topics  func(string) bool                      // see Plugin.Topics; nil = all
 	noUsers func() bool                            // see Plugin.NoUsers
+
+	changeRefused func(string) // see Plugin.ChangeRefused
+	rewriter      *rewriter    // nil = its changes cannot make a later hook block
 }
 
 // NewChain compiles plugins in their order. A panic of a plugin counts as a refusal, and is passed
@@ -96,11 +99,11 @@ func pick(all []Plugin, key string, names []string) ([]Plugin, error) {
 		if slices.Contains(names[:i], n) {
 			return nil, fmt.Errorf("hook: %s lists %q twice", key, n)
 		}
-		at := slices.IndexFunc(all, func(p Plugin) bool { return p.Name == n })
-		if at < 0 {
+		named := slices.DeleteFunc(slices.Clone(all), func(p Plugin) bool { return p.Name != n }) // two with Plugin.Late
+		if len(named) == 0 {
 			return nil, fmt.Errorf("hook: %s lists %q, which is not an enabled plugin", key, n)
 		}
-		out = append(out, all[at])
+		out = append(out, named...)
 	}
 	return out, nil
 }
@@ -153,6 +156,8 @@ func build(all, auth, authz []Plugin, onPanic func(plugin, point string, v any))
 	c.slowPublish.add("on_offline_message", false, all)
 	c.slowDeliver.add("on_deliver", true, all)
 	c.slowAck.add("on_message_acked", false, all)
+	watchRewrites(&c.slowPublish, c.authOnPublish)
+	watchRewrites(&c.slowDeliver, c.onDeliver)
 	return c
 }
 
@@ -162,7 +167,8 @@ func add[T any](c *Chain, list *[]entry[T], point string, p Plugin) {
 	if !has || !p.has(point) {
 		return
 	}
-	e := entry[T]{hook: h, plugin: p.Name, sampled: perMessage[point], byTopic: p.ByTopic, topics: p.topics(point), noUsers: p.NoUsers}
+	e := entry[T]{hook: h, plugin: p.Name, sampled: perMessage[point], byTopic: p.ByTopic, topics: p.topics(point), noUsers: p.NoUsers,
+		changeRefused: p.ChangeRefused}
 	if p.Stats != nil {
 		e.stats = p.Stats(point)
 	}
@@ -245,6 +251,15 @@ func callHook[T, Q, R any](ctx context.Context, c *Chain, e *entry[T], point str
 	return call(e.hook, ctx, q)
 }
 
+// callChanging is callHook for a hook that may change the request and pass it on.
+func callChanging[T any, Q Request[Q, R], R any](ctx context.Context, c *Chain, e *entry[T], point string,
+	call func(T, context.Context, Q) (Verdict, R), q Q) (Verdict, R) {
+	return callHook(ctx, c, e, point, q.recorder(), func(h T, ctx context.Context, q Q) (Verdict, R) {
+		v, res := call(h, ctx, q)
+		return review(q, v, res)
+	}, q)
+}
+
 // Admit returns the first refusal of a Plugin.Admit, with the name of the plugin before its reason, or Accept.
 func (c *Chain) Admit(client *Client) Verdict {
 	if c != nil {
@@ -268,43 +283,68 @@ func (c *Chain) AuthOnRegister(ctx context.Context, r *Register) (final Verdict,
 	if c == nil {
 		return noPlugin, nil
 	}
+	var changed changers
 	defer func() {
-		for _, f := range r.beforeRefusal {
-			if final.Decision != OK {
+		if final.Decision != OK {
+			changed.refused("auth_on_register", &final)
+			for _, f := range r.beforeRefusal {
 				f()
 			}
 		}
 		r.beforeRefusal = nil
 	}()
 	var last passed
+	answers := NewAnswers(r)
 	for i := range c.authOnRegister {
-		v, res := callHook(ctx, c, &c.authOnRegister[i], "auth_on_register", r.Record, AuthOnRegister.AuthOnRegister, r)
-		if v.Decision != Next {
-			return v, res
+		e := &c.authOnRegister[i]
+		v, res := callChanging(ctx, c, e, "auth_on_register", AuthOnRegister.AuthOnRegister, answers.Request())
+		answers.keep(&v, res)
+		changed = changed.with(e.changeRefused, &v)
+		switch v.Decision {
+		case OK:
+			return v, answers.changes
+		case Deny:
+			return v, nil
 		}
-		last.note(c.authOnRegister[i].plugin, &v)
+		last.note(e.plugin, &v)
 	}
 	return last.undecided(len(c.authOnRegister), c.authListed), nil
 }
 
-// AuthOnPublish decides whether a message may be published. Without a permission it is refused.
+// AuthOnPublish decides whether a message may be published. Without a permission it is refused. The result has the
+// changes of all plugins.
 func (c *Chain) AuthOnPublish(ctx context.Context, q *Publish) (Verdict, *PublishResult) {
 	if c == nil {
 		return noPlugin, nil
 	}
 	var last passed
+	answers, changed := NewAnswers(q), make(changers, 0, 2)
 	for i := range c.authOnPublish {
-		if e := &c.authOnPublish[i]; e.topics != nil && !e.topics(q.Message.Topic) {
+		e := &c.authOnPublish[i]
+		if answers.stale {
+			q = answers.Request()
+		}
+		if !e.wants(q.Message.Topic) {
 			q.Record.skipped("auth_on_publish", e.plugin)
 			continue
 		}
 		v, res := c.askPublish(ctx, i, q)
-		if v.Decision != Next {
-			return v, res
+		if res != nil {
+			answers.keep(&v, res)
+			changed = changed.with(e.changeRefused, &v)
 		}
-		last.note(c.authOnPublish[i].plugin, &v)
+		switch v.Decision {
+		case OK:
+			return v, answers.changes
+		case Deny:
+			changed.refused("auth_on_publish", &v)
+			return v, nil
+		}
+		last.note(e.plugin, &v)
 	}
-	return last.undecided(len(c.authOnPublish), c.authzListed), nil
+	v := last.undecided(len(c.authOnPublish), c.authzListed)
+	changed.refused("auth_on_publish", &v)
+	return v, nil
 }
 
 // askPublish calls the i-th plugin, and counts the call in q.Counts if that is set.
@@ -340,7 +380,13 @@ func (c *Chain) callPublish(ctx context.Context, e *entry[AuthOnPublish], q *Pub
 		defer q.Record.end(time.Now(), "auth_on_publish", e.plugin, &v)
 	}
 	defer c.guard(e.plugin, "auth_on_publish", &v)
-	return e.hook.AuthOnPublish(ctx, q)
+	if e.rewriter != nil {
+		q.rewriter = e.rewriter
+	}
+	if v, res = e.hook.AuthOnPublish(ctx, q); res != nil {
+		return review(q, v, res)
+	}
+	return v, nil
 }
 
 // OnAuth asks for one step of enhanced authentication. A method that no plugin
@@ -362,22 +408,32 @@ func (c *Chain) OnAuth(ctx context.Context, a *Auth) (Verdict, *AuthResult) {
 	return v, nil
 }
 
-// OnDeliver decides whether and how a message is delivered. Without a decision it is delivered
-// unchanged.
+// OnDeliver decides whether and how a message is delivered. Unless a plugin refuses it, it is delivered with the changes
+// of all plugins up to the first that accepts it.
 func (c *Chain) OnDeliver(ctx context.Context, d *Deliver) (Verdict, *DeliverResult) {
-	if c != nil {
-		for i := range c.onDeliver {
-			if e := &c.onDeliver[i]; e.topics != nil && !e.topics(d.Message.Topic) {
-				d.Record.skipped("on_deliver", e.plugin)
-				continue
-			}
-			v, res := callHook(ctx, c, &c.onDeliver[i], "on_deliver", d.Record, OnDeliver.OnDeliver, d)
-			if v.Decision != Next {
-				return v, res
-			}
+	if c == nil {
+		return Accept, nil
+	}
+	answers := NewAnswers(d)
+	for i := range c.onDeliver {
+		e, d := &c.onDeliver[i], answers.Request()
+		if !e.wants(d.Message.Topic) {
+			d.Record.skipped("on_deliver", e.plugin)
+			continue
+		}
+		if e.rewriter != nil {
+			d.rewriter = e.rewriter
+		}
+		v, res := callChanging(ctx, c, e, "on_deliver", OnDeliver.OnDeliver, d)
+		answers.keep(&v, res)
+		switch v.Decision {
+		case OK:
+			return v, answers.changes
+		case Deny:
+			return v, nil
 		}
 	}
-	return Accept, nil
+	return Verdict{Decision: OK, File: answers.file, Line: answers.line}, answers.changes
 }
 
 // OnSink decides whether and how a sink sends a message. It stops at a plugin that fails, even if that one passes the
@@ -393,18 +449,21 @@ func (c *Chain) OnSink(ctx context.Context, s *Sink) (Verdict, *SinkResult) {
 	return Verdict{}, nil
 }
 
-// OnUnsubscribe returns the filters of the first plugin that replaces them, otherwise those of u.
+// OnUnsubscribe returns the filters of u with the changes of all plugins up to the first that accepts them.
 func (c *Chain) OnUnsubscribe(ctx context.Context, u *Unsubscribe) []string {
-	if c != nil {
-		for i := range c.onUnsubscribe {
-			v, filters := callHook(ctx, c, &c.onUnsubscribe[i], "on_unsubscribe", u.Record, OnUnsubscribe.OnUnsubscribe, u)
-			if v.Decision == OK {
-				if filters != nil {
-					return filters
-				}
-				break
-			}
+	if c == nil {
+		return u.Filters
+	}
+	answers := NewAnswers(u)
+	for i := range c.onUnsubscribe {
+		v, filters := callChanging(ctx, c, &c.onUnsubscribe[i], "on_unsubscribe", OnUnsubscribe.OnUnsubscribe, answers.Request())
+		if v.Decision == Deny && v.composed { // the refusal is ignored, but not the changes of earlier scripts
+			v.Decision = Next
+		}
+		answers.keep(&v, filters)
+		if v.Decision == OK {
+			break
 		}
 	}
-	return u.Filters
+	return answers.Request().Filters
 }

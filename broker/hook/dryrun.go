@@ -1,6 +1,9 @@
 package hook
 
-import "slices"
+import (
+	"reflect"
+	"slices"
+)
 
 // DryRun returns a chain for a dry run. It answers as c would, without side effects and without
 // counting calls.
@@ -8,16 +11,24 @@ func (c *Chain) DryRun() *Chain {
 	if c == nil {
 		return nil
 	}
-	dryHooks := map[string]any{}
+	type key struct {
+		name  string
+		hooks reflect.Type // tells Plugin.Late apart
+	}
+	dryHooks := map[key]any{}
 	for _, p := range c.plugins {
-		if dryHooks[p.Name] = p.Hooks; p.DryRun != nil {
-			dryHooks[p.Name] = p.DryRun()
+		if p.DryRun != nil {
+			dryHooks[key{p.Name, reflect.TypeOf(p.Hooks)}] = p.DryRun()
 		}
 	}
 	dry := func(list []Plugin) []Plugin {
 		list = slices.Clone(list)
 		for i := range list {
-			list[i].Hooks, list[i].Stats = dryHooks[list[i].Name], nil
+			p := &list[i]
+			p.Stats, p.ChangeRefused = nil, nil
+			if p.DryRun != nil {
+				p.Hooks = dryHooks[key{p.Name, reflect.TypeOf(p.Hooks)}]
+			}
 		}
 		return list
 	}

@@ -16,5 +16,8 @@ type Recorder func(Call)
 
 // end records a call that began at the given time.
 func (r Recorder) end(began time.Time, point, plugin string, v *Verdict) {
+	if v.composed && v.Changed { // Answers.Add has recorded each change
+		return
+	}
 	r(Call{Point: point, Plugin: plugin, Verdict: *v, Began: began, Took: time.Since(began)})
 }

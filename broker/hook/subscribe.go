@@ -9,7 +9,7 @@ import (
 
 // AuthOnSubscribe decides which filters may be subscribed to. Without a permission they are refused.
 //
-// A plugin decides on the whole list, or on each entry (SubscribeResult.Verdicts). In the second case the
+// A plugin decides on the whole list, or on each entry (SubscribeResult.Verdicts). In the second case, and after a change, the
 // next plugin is called once, with the entries that are still undecided. The verdict is then OK, and the
 // result has the reason code of each refused entry in Topics and its cause in Verdicts. A list of one entry
 // always gets the verdict on that entry.
@@ -23,8 +23,10 @@ func (c *Chain) AuthOnSubscribe(ctx context.Context, q *Subscribe) (Verdict, *Su
 	for i := range c.authOnSubscribe {
 		v, res := c.askSubscribe(ctx, i, q)
 		switch {
+		case v.Changed || v.composed && v.Decision == Deny:
+			return c.decideEach(ctx, i, q, last, v, res)
 		case res == nil || res.Verdicts == nil:
-		case len(q.Topics) == 1:
+		case len(q.Topics) == 1 && len(res.Verdicts) <= 1:
 			v, res.Verdicts = *res.verdict(&v, 0), nil
 		default:
 			return c.decideEach(ctx, i, q, last, v, res)
@@ -39,7 +41,7 @@ func (c *Chain) AuthOnSubscribe(ctx context.Context, q *Subscribe) (Verdict, *Su
 
 // askSubscribe calls the i-th plugin.
 func (c *Chain) askSubscribe(ctx context.Context, i int, q *Subscribe) (Verdict, *SubscribeResult) {
-	v, res := callHook(ctx, c, &c.authOnSubscribe[i], "auth_on_subscribe", q.Record, AuthOnSubscribe.AuthOnSubscribe, q)
+	v, res := callChanging(ctx, c, &c.authOnSubscribe[i], "auth_on_subscribe", AuthOnSubscribe.AuthOnSubscribe, q)
 	if v.failed && res != nil {
 		res = &SubscribeResult{Topics: res.Topics} // the failure refuses all entries
 	}
@@ -98,19 +100,15 @@ func (e *EntryVerdicts) Result() *SubscribeResult {
 	return &SubscribeResult{Verdicts: e.list}
 }
 
-// decideEach continues AuthOnSubscribe after the plugin first has decided on single entries with v and res.
+// decideEach continues AuthOnSubscribe after the plugin first has changed or decided on single entries with v and res.
 func (c *Chain) decideEach(ctx context.Context, first int, q *Subscribe, last passed, v Verdict,
 	res *SubscribeResult) (Verdict, *SubscribeResult) {
 	d := newEntryDecisions(q.Topics)
-	d.apply(v, res)
+	d.apply(&c.authOnSubscribe[first], v, res)
 	for i := first + 1; i < len(c.authOnSubscribe) && len(d.open) > 0; i++ {
-		rest := *q
-		rest.Topics = make([]Topic, len(d.open))
-		for k, at := range d.open {
-			rest.Topics[k] = q.Topics[at]
-		}
 		last.note(c.authOnSubscribe[i-1].plugin, d.result.Verdicts[d.open[0]])
-		d.apply(c.askSubscribe(ctx, i, &rest))
+		v, res := c.askSubscribe(ctx, i, d.request(q))
+		d.apply(&c.authOnSubscribe[i], v, res)
 	}
 	var pass, refusal *Verdict
 	for _, at := range d.open {
@@ -118,20 +116,31 @@ func (c *Chain) decideEach(ctx context.Context, first int, q *Subscribe, last pa
 			reasons := last
 			reasons.note(c.authOnSubscribe[len(c.authOnSubscribe)-1].plugin, p)
 			pass, refusal = p, new(c.unpermitted(reasons))
+			d.changers.refused("auth_on_subscribe", refusal)
 		}
 		d.refuse(at, refusal)
 	}
-	return Accept, &d.result
+	switch {
+	case len(q.Topics) != 1:
+		return Accept, &d.result
+	case d.result.Verdicts[0] != nil:
+		return *d.result.Verdicts[0], nil
+	}
+	return d.firstGrant, &d.result
 }
 
 // entryDecisions collects the answers of several plugins to the entries of one SUBSCRIBE.
 type entryDecisions struct {
-	result SubscribeResult // Verdicts also has the last plugin's pass for each open entry
-	open   []int           // indexes of the entries that the next answer is about
+	result     SubscribeResult // Verdicts also has the last plugin's pass for each open entry
+	sent       []Topic         // the entries of result as the client sent them, or as a plugin added them
+	open       []int           // indexes of the entries that the next answer is about
+	firstGrant Verdict         // the verdict that has granted entry 0
+	changed    bool            // a plugin has changed open entries
+	changers   changers
 }
 
 func newEntryDecisions(topics []Topic) *entryDecisions {
-	d := &entryDecisions{open: make([]int, len(topics)),
+	d := &entryDecisions{open: make([]int, len(topics)), sent: slices.Clip(topics), firstGrant: Accept,
 		result: SubscribeResult{Topics: slices.Clone(topics), Verdicts: make([]*Verdict, len(topics))}}
 	for i := range d.open {
 		d.open[i] = i
@@ -139,15 +148,49 @@ func newEntryDecisions(topics []Topic) *entryDecisions {
 	return d
 }
 
+// request returns a copy of q with the open entries.
+func (d *entryDecisions) request(q *Subscribe) *Subscribe {
+	openOf := func(all []Topic) *Subscribe {
+		rest := *q
+		rest.Topics = make([]Topic, len(d.open))
+		for k, at := range d.open {
+			rest.Topics[k] = all[at]
+		}
+		return &rest
+	}
+	rest := openOf(d.result.Topics)
+	if d.changed {
+		rest.sent = openOf(d.sent)
+	}
+	return rest
+}
+
 // apply takes a plugin's answer to the open entries. Those that it passes on stay open.
-func (d *entryDecisions) apply(v Verdict, res *SubscribeResult) {
+func (d *entryDecisions) apply(e *entry[AuthOnSubscribe], v Verdict, res *SubscribeResult) {
 	asked, out := d.open, &d.result
-	d.open = d.open[:0]
+	d.changed, d.changers = d.changed || v.Changed, d.changers.with(e.changeRefused, &v)
+	if v.Decision == Deny {
+		d.changers.refused("auth_on_subscribe", &v)
+	} else if res != nil {
+		out.UserProperties = append(out.UserProperties, res.UserProperties...)
+		for _, added := range res.Topics[min(len(asked), len(res.Topics)):] {
+			asked, d.sent = append(asked, len(d.sent)), append(d.sent, added)
+			out.Topics, out.Verdicts = append(out.Topics, added), append(out.Verdicts, nil)
+		}
+	}
+	d.open = asked[:0]
 	for k, at := range asked {
-		switch own := res.verdict(&v, k); {
+		own := res.verdict(&v, k)
+		if at == 0 && own.Decision == OK {
+			d.firstGrant = *own
+		}
+		switch {
 		case out.Topics[at].Code.IsError(): // by the broker
 		case own.Decision == Next:
 			out.Verdicts[at], d.open = own, append(d.open, at)
+			if v.Changed && res != nil && k < len(res.Topics) {
+				out.Topics[at] = res.Topics[k]
+			}
 		case own.Decision != OK:
 			d.refuse(at, own)
 		case res == nil || res.Topics == nil:
@@ -158,14 +201,11 @@ func (d *entryDecisions) apply(v Verdict, res *SubscribeResult) {
 			out.Topics[at], out.Verdicts[at] = res.Topics[k], nil
 		}
 	}
-	if v.Decision == OK && res != nil {
-		out.Topics = append(out.Topics, res.Topics[min(len(asked), len(res.Topics)):]...)
-		out.UserProperties = append(out.UserProperties, res.UserProperties...)
-	}
 }
 
-// refuse refuses the entry at an index.
+// refuse refuses the entry at an index, and undoes its changes.
 func (d *entryDecisions) refuse(at int, why *Verdict) {
+	d.result.Topics[at] = d.sent[at]
 	d.result.Topics[at].Code, d.result.Verdicts[at] = why.SubscribeCode(), why
 }
 

@@ -3,6 +3,7 @@ package hook
 import (
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -107,4 +108,30 @@ func (s *slowMessages) matches(topic string, payload int) bool {
 		}
 	}
 	return false
+}
+
+// rewriter is a plugin that may rewrite topic names into the topic filters of a hook that blocks. Whether it does is known
+// only afterwards. From then on, all messages that it is asked about count as slow.
+type rewriter struct {
+	slow *slowMessages
+	seen atomic.Bool
+}
+
+// watchRewrites gives each entry a rewriter, if it depends on the topic name whether a hook blocks.
+func watchRewrites[T any](s *slowMessages, list []entry[T]) {
+	if !slices.ContainsFunc(s.rules, func(r slowRule) bool { return r.payload == 0 && r.topics != nil }) {
+		return
+	}
+	for i := range list {
+		e := &list[i]
+		e.rewriter = &rewriter{slow: s}
+		s.rules = append(s.rules, slowRule{topics: func(name string) bool { return e.rewriter.seen.Load() && e.wants(name) }})
+	}
+}
+
+// note records that the plugin has passed on a message under another topic name. r and to may be nil.
+func (r *rewriter) note(from string, to *string) {
+	if r != nil && to != nil && !r.slow.has(from, 0) && r.slow.has(*to, 0) {
+		r.seen.Store(true)
+	}
 }

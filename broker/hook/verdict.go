@@ -11,8 +11,8 @@ type Decision uint8
 
 // Decisions. The zero value passes the question on to the next plugin.
 const (
-	Next Decision = iota // pass: the next plugin decides
-	OK                   // accepted, the chain stops
+	Next Decision = iota // pass, with or without changes: the next plugin decides
+	OK                   // granted, the chain stops
 	Deny                 // refused, the chain stops
 )
 
@@ -42,6 +42,11 @@ type Verdict struct {
 	// place of 5, also when no later plugin accepts them. It must be the same for an unknown user as for a
 	// wrong password, or the code reveals which users exist.
 	InvalidCredentials bool
+	// Changed is set by this package if a hook has changed the request and passed it on.
+	Changed bool
+	// NeedsGrant is set by this package if it refuses a request because a hook has changed an identity without a grant.
+	NeedsGrant bool
+	composed   bool // it comes from Answers.Result, whose modifiers are reviewed and recorded already
 	// Proof identifies the password that the client authenticated with, if the plugin can later report that
 	// it is no longer valid; otherwise 0. The plugin passwd sets one of the two lowest bits, and users neither.
 	Proof uint64
@@ -94,8 +99,28 @@ type passed struct {
 	outage               Outage // of one of the plugins
 }
 
+// changers has Plugin.ChangeRefused of the plugins that have changed a request.
+type changers []func(point string)
+
+// with returns the list with f, which may be nil, if the answer v includes a change.
+func (l changers) with(f func(string), v *Verdict) changers {
+	if f != nil && (v.Changed || v.composed && v.Decision == Deny) {
+		return append(l, f)
+	}
+	return l
+}
+
+// refused reports that the request was refused with v.
+func (l changers) refused(point string, v *Verdict) {
+	for _, f := range l {
+		if v.Outage == 0 {
+			f(point)
+		}
+	}
+}
+
 func (l *passed) note(plugin string, v *Verdict) {
-	if v.Reason != "" {
+	if v.Reason != "" && !v.Changed {
 		l.plugin, l.reason, l.file = plugin, v.Reason, v.File
 	}
 	l.outage = max(l.outage, v.Outage)

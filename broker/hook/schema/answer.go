@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -60,10 +61,11 @@ func splitFilter(t *hook.Topic) (err error) {
 	return err
 }
 
-// endSubscribe refuses topics for which the answer has no entry.
+// endSubscribe refuses topics for which the answer has no entry. Without a grant package hook does that, which
+// needs the length of the answer.
 func (v *Values) endSubscribe() error {
 	out := v.Answer.Subscribe
-	for out.Topics != nil && len(out.Topics) < len(v.Topics) {
+	for !v.Pass && out.Topics != nil && len(out.Topics) < len(v.Topics) {
 		t := v.Topics[len(out.Topics)]
 		t.Code = mqtt.NotAuthorized
 		out.Topics = append(out.Topics, t)
@@ -97,6 +99,8 @@ func (v *Values) endAuth() error {
 			Reason: "on_auth_m5 returned reason_code " + code.String()}
 		a.Auth = nil
 		return nil
+	case v.Pass:
+		return errors.New("reason_code: want success or continue_authentication; modifiers alone do not authenticate a client")
 	case code != mqtt.Success && code != mqtt.ContinueAuthentication:
 		return fmt.Errorf("reason_code: want success, continue_authentication or a failure, got %s", code)
 	}

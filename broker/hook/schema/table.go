@@ -1,6 +1,8 @@
 package schema
 
 import (
+	"slices"
+
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -13,12 +15,20 @@ type Hook struct {
 	Arguments *Field // an object, as are the others
 	Modifiers *Field // nil = the hook observes
 	Refusal   *Field // a reason code and properties; nil = the hook observes
+	// AnyVersion is the hook for a function that serves all versions of MQTT: the one for 3.1.1, with the further arguments
+	// and modifiers of 5.0. It is nil if the hook has one variant only.
+	AnyVersion *Hook
 }
+
+// anyVersion selects the fields of Hook.AnyVersion.
+const anyVersion mqtt.Version = 0
 
 // of returns the fields that clients of a version have.
 func of(version mqtt.Version, list []*Field) (out []*Field) {
 	for _, f := range list {
-		if f.only == 0 || f.only == version {
+		// Of two fields with one name, that of 3.1.1 comes first.
+		first := !slices.ContainsFunc(out, func(g *Field) bool { return g.Name == f.Name })
+		if f.only == 0 || f.only == version || version == anyVersion && first {
 			out = append(out, f)
 		}
 	}
@@ -29,29 +39,38 @@ func of(version mqtt.Version, list []*Field) (out []*Field) {
 var Hooks = func() map[string]*Hook {
 	all := map[string]*Hook{}
 	for _, p := range hook.Points {
-		row := table[p.Name]
-		add := func(name string, version mqtt.Version) {
-			h := &Hook{Name: name, Point: p.Name, Arguments: &Field{Kind: Object, Members: of(version, row.arguments),
-				at: itself}, Refusal: row.refusal}
-			if row.begin != nil {
-				h.Modifiers = &Field{Kind: Object, Members: of(version, row.modifiers), done: row.end,
-					at: func(v *Values) any {
-						v.Answer.Verdict = hook.Accept
-						row.begin(&v.Answer)
-						return v
-					}}
-			}
-			all[name] = h
-		}
+		name5 := p.Name + "_m5"
 		if p.Name != "on_auth" {
-			add(p.Name, mqtt.V311)
+			all[p.Name] = newHook(p.Name, p.Name, mqtt.V311)
 		}
 		if p.V5 {
-			add(p.Name+"_m5", mqtt.V5)
+			all[name5] = newHook(name5, p.Name, mqtt.V5)
+		}
+		if old, five := all[p.Name], all[name5]; old != nil && five != nil {
+			both := newHook(p.Name, p.Name, anyVersion)
+			old.AnyVersion, five.AnyVersion, both.AnyVersion = both, both, both
 		}
 	}
 	return all
 }()
+
+func newHook(name, point string, version mqtt.Version) *Hook {
+	row := table[point]
+	h := &Hook{Name: name, Point: point, Refusal: row.refusal,
+		Arguments: &Field{Kind: Object, Members: of(version, row.arguments), at: itself}}
+	if row.begin != nil {
+		h.Modifiers = &Field{Kind: Object, Members: of(version, row.modifiers), done: row.end,
+			at: func(v *Values) any {
+				v.Answer.Verdict = hook.Accept
+				if v.Pass {
+					v.Answer.Verdict = hook.Verdict{}
+				}
+				row.begin(&v.Answer)
+				return v
+			}}
+	}
+	return h
+}
 
 // row is what a hook point has.
 type row struct {
@@ -103,7 +122,7 @@ var table = map[string]row{
 	},
 	"on_sink": {
 		arguments: []*Field{sinkName, sinkID, sinkTime, mountpoint, clientID, qos, topicName, payload, retain, messageProperties},
-		modifiers: sinkModifiers, begin: func(a *Answer) { a.Sink = &hook.SinkResult{} },
+		modifiers: sinkModifiers, begin: func(a *Answer) { a.Verdict, a.Sink = hook.Accept, &hook.SinkResult{} },
 		refusal: refusal(0, serverReference),
 	},
 	"on_auth": {

@@ -30,7 +30,9 @@ type Values struct {
 	// Webhook selects the answer format of VerneMQ's webhooks: properties replace all those of the message
 	// instead of being merged, and client_id and mountpoint are top-level modifiers.
 	Webhook bool
-	Answer  Answer
+	// Pass says that the modifiers to be read come without a grant. The verdict of Answer is then hook.Next.
+	Pass   bool
+	Answer Answer
 
 	reading bool
 	*scratch

@@ -91,15 +91,17 @@ func clientName(c *hook.Client, key mqtt.SessionKey) string {
 //	HOOK auth_on_publish lua refused by first.lua:3 in 41µs: script first.lua returned false
 func describeCall(c *hook.Call) string {
 	s := "HOOK " + c.Point + " " + c.Plugin
-	switch c.Verdict.Decision {
-	case hook.OK:
+	switch {
+	case c.Verdict.Changed:
+		s += " changed and passed on"
+	case c.Verdict.Decision == hook.OK:
 		s += " accepted"
-	case hook.Deny:
+	case c.Verdict.Decision == hook.Deny:
 		s += " refused"
 	default:
 		s += " passes"
 	}
-	if at := c.Verdict.Where(); at != "" && c.Verdict.Decision != hook.Next {
+	if at := c.Verdict.Where(); at != "" && (c.Verdict.Decision != hook.Next || c.Verdict.Changed) {
 		s += " by " + at
 	}
 	s += " in " + c.Took.Round(time.Microsecond).String()

@@ -136,7 +136,7 @@ func (a *ACL) PermitsEverything() bool {
 func (a *ACL) AuthOnPublish(_ context.Context, p *hook.Publish) (hook.Verdict, *hook.PublishResult) {
 	r := a.rulesFor(p.Client)
 	v := hook.Verdict{File: r.path}
-	switch v.Line, v.Decision = r.decide(p.Message.Topic, write, p.Client); v.Decision {
+	switch v.Line, v.Decision = r.decide(p.AsSent().Message.Topic, write, p.Client); v.Decision {
 	case hook.Next:
 		v.Reason = noWrite
 	case hook.Deny:
@@ -158,6 +158,7 @@ const (
 // FILTER or the whole. The other filters are passed to the next plugin. Entries that are refused already
 // are ignored.
 func (a *ACL) AuthOnSubscribe(_ context.Context, s *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
+	s = s.AsSent()
 	r := a.rulesFor(s.Client)
 	if r.grantsSubscriptions() {
 		return hook.Verdict{Decision: hook.OK, File: r.path, Reason: "all subscriptions are granted; the ACL applies to each message"}, nil

@@ -77,3 +77,9 @@ func warnDisabled(cfg *conf.Result, report func(key, text, remedy string)) {
 	}
 	broker.WarnDisabled(cfg, "bridge", keys, report)
 }
+
+// DefaultPriority puts the plugin before scripts, which could otherwise refuse or rewrite the requests of loop detection.
+func (*plugin) DefaultPriority() int { return 1 }
+
+// OptionalInVerneMQ implements broker.VerneMQOptional.
+func (*plugin) OptionalInVerneMQ() {}

@@ -45,8 +45,8 @@ func (plugin) Commands(host *broker.Host) []admin.Command {
 		Doc: `Diagnose problems and suggest fixes
 
 Checks files and permissions, certificates, the clock, kernel limits, disk space and speed,
-replicas, plugins that are never called, unreachable servers, exporter targets, and alarms,
-including those about other nodes.`,
+replicas, plugins and scripts that are never reached, scripts that have granted requests on this
+node, unreachable servers, exporter targets, and alarms, including those about other nodes.`,
 		Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
 			found := examine(ctx, host.Program(), host.Config())
 			alarms, err := activeAlarms(ctx, c)

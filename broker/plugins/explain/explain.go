@@ -1,11 +1,13 @@
 package explain
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
 	"net/netip"
+	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
@@ -36,7 +38,8 @@ type explanation struct {
 	table        admin.Table
 	limit        int // for the receivers of this node, 0 = unlimited
 	shown        int
-	omitted      int // receivers above the limit
+	omitted      int      // receivers above the limit
+	changedBy    []string // the hooks that have changed the message or subscription and passed it on
 }
 
 // explainColumns are the columns of all explain commands. In a cluster the column node precedes
@@ -67,12 +70,26 @@ func (x *explanation) result() admin.Table {
 // addCall adds a row for a plugin's answer. It is the Recorder of the hook calls.
 func (x *explanation) addCall(c hook.Call) {
 	x.addRow(c.Plugin+" "+c.Point, answerOf(&c.Verdict), c.Verdict.Where(), c.Verdict.Reason)
+	if c.Verdict.Changed && c.Point != "auth_on_register" {
+		x.changedBy = append(x.changedBy, cmp.Or(c.Verdict.Where(), c.Plugin))
+	}
+}
+
+// addRewrite adds the row for a request that v has granted, and whose topic or options hooks have changed.
+func (x *explanation) addRewrite(v hook.Verdict, sent, topic, options string) {
+	note := ""
+	if topic != sent {
+		note = hook.NotCheckedAgain
+	}
+	x.addRow("rewritten", "topic="+topic+" "+options, cmp.Or(strings.Join(x.changedBy, ", "), v.Where()), note)
 }
 
 func answerOf(v *hook.Verdict) string {
 	switch {
 	case v.Undecided:
 		return "undecided"
+	case v.Changed:
+		return "changed"
 	case v.Decision == hook.OK:
 		return "accepted"
 	case v.Decision == hook.Deny && v.Code != 0:
@@ -188,10 +205,10 @@ func (x *explanation) publish(ctx context.Context, now time.Time, m *mqtt.Messag
 	v, mod := x.b.Server.MayPublish(ctx, x.chain, &hook.Publish{Client: x.client, Message: m, Record: x.addCall})
 	if v.Decision == hook.OK && mod != nil {
 		before := *m
-		conn.Rewrite(now, m, mod)
+		mod.Apply(now, m)
 		if m.Topic != before.Topic || m.Mountpoint != before.Mountpoint || m.QoS != before.QoS ||
 			m.Retain != before.Retain {
-			x.addRow("rewritten", fmt.Sprintf("topic=%s qos=%d retain=%t", m.Topic, m.QoS, m.Retain), v.Where(), "")
+			x.addRewrite(v, before.Topic, m.Topic, fmt.Sprintf("qos=%d retain=%t", m.QoS, m.Retain))
 		}
 	}
 	if v.Decision == hook.OK {
@@ -237,7 +254,7 @@ func (x *explanation) subscribe(ctx context.Context, f packet.TopicFilter) bool 
 		if t.Code.IsError() {
 			v = mod.Refusal(v, 0)
 		} else if t.Filter != f.Filter || t.Subscription.QoS != sub.QoS {
-			x.addRow("rewritten", fmt.Sprintf("topic=%s qos=%d", t.Filter, t.Subscription.QoS), v.Where(), "")
+			x.addRewrite(v, f.Filter, t.Filter, fmt.Sprintf("qos=%d", t.Subscription.QoS))
 		}
 	}
 	if v.Decision == hook.OK {

@@ -168,7 +168,8 @@ func (*plugin) Examine(_ context.Context, cfg *conf.Result) []diagnose.Finding {
 // Status says how to add the first user if there is none and nothing else can admit a client, as after an installation.
 func (*plugin) Status(cfg *conf.Result) string {
 	all, own := broker.Core(cfg), conf.Section[Config](cfg)
-	others := slices.DeleteFunc(all.PluginOrder(), func(name string) bool { return slices.Contains([]string{"acl", "ban", "passwd", "users"}, name) })
+	// The broker does not ask while a script or a stored user can admit clients.
+	others := slices.DeleteFunc(all.PluginOrder(), func(name string) bool { return slices.Contains([]string{"acl", "ban", "lua", "passwd", "users"}, name) })
 	anonymous := func(d listener.Declared) bool { return d.Client != nil && d.Client.Anonymous }
 	if all.Access.AllowAnonymous || len(own.Users)+len(own.Listeners.Paths()) > 0 || len(others) > 0 || slices.ContainsFunc(all.Listeners.Declared(), anonymous) {
 		return ""

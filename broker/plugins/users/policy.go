@@ -252,7 +252,7 @@ func (p *policy) receive(topic string) *outcome {
 
 // AuthOnPublish decides by the first rule that matches. Without one, the next plugin decides.
 func (p *plugin) AuthOnPublish(_ context.Context, q *hook.Publish) (hook.Verdict, *hook.PublishResult) {
-	m := q.Message
+	m := q.AsSent().Message
 	return p.current.Load().policyOf(q.Client).publish(m.Topic, uint8(m.QoS), m.Retain).verdict(), nil
 }
 
@@ -270,7 +270,7 @@ func (p *plugin) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (hook.Ver
 	policy := p.current.Load().policyOf(q.Client)
 	var whole hook.Verdict // that on a permitted filter, if there is one
 	var each hook.EntryVerdicts
-	for i, t := range q.Topics {
+	for i, t := range q.AsSent().Topics {
 		if t.Code.IsError() {
 			continue
 		}

@@ -16,19 +16,20 @@ import (
 //	{"result": "ok", "modifiers": {...}}            accepted with changes
 //	{"result": "ok", "topics": [...]}               accepted with other topics, which may be in modifiers too
 //	{"result": "next"}                              no decision
+//	{"result": "next", "modifiers": {...}}          changed, and the next endpoint or plugin decides
 //	{"result": {"error": "text"}}                   refused
 //	{"result": {"error": "text", "reason_code": "quota_exceeded",
 //	            "properties": {"p_reason_string": "...", "p_server_ref": "..."}}}
 //
-// Spec: VerneMQ lacks the last form.
+// Spec: VerneMQ lacks the last form, and ignores modifiers after "next".
 type answer struct {
 	decision  hook.Decision
 	reason    string         // of a refusal
 	modifiers map[string]any // of a refusal: reason_code and properties
 }
 
-// readAnswer parses the body of a response.
-func readAnswer(body []byte) (*answer, error) {
+// readAnswer parses the body of a response. With vernemq set, it ignores modifiers after "next".
+func readAnswer(body []byte, vernemq bool) (*answer, error) {
 	var response struct {
 		Result    any `json:"result"`
 		Modifiers any `json:"modifiers"`
@@ -53,7 +54,9 @@ func readAnswer(body []byte) (*answer, error) {
 		case "ok":
 			a.decision = hook.OK
 		case "next":
-			return a, nil
+			if vernemq {
+				return a, nil
+			}
 		default:
 			return nil, fmt.Errorf(`the response's result is %.40q; accepted: "ok", "next", {"error": "text"}`, r)
 		}

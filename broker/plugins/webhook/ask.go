@@ -26,10 +26,10 @@ func nameFor(c *hook.Client, point string) string {
 	return point
 }
 
-// ask calls the endpoints of a hook in turn and returns the first decision. fill sets the
-// arguments, and result selects the modifiers from the answer.
-func ask[R any](h *Hooks, ctx context.Context, name string, fill func(*schema.Values),
-	result func(*schema.Answer) R) (verdict hook.Verdict, r R) {
+// ask calls the endpoints of a hook in turn and returns the first decision. fill sets the arguments. take receives each
+// answer, and returns the verdict that counts.
+func (h *Hooks) ask(ctx context.Context, name string, fill func(*schema.Values),
+	take func(hook.Call, *schema.Answer) hook.Verdict) hook.Verdict {
 	var f fields
 	var v schema.Values
 	for _, t := range (*h.e.targets.Load())[name] {
@@ -39,23 +39,43 @@ func ask[R any](h *Hooks, ctx context.Context, name string, fill func(*schema.Va
 		if f == nil {
 			f = arguments(name, &v)
 		}
+		call := hook.Call{Point: hookOf(name).Point, Plugin: "webhooks", Began: time.Now()}
 		a, finish, err := h.answer(ctx, t, f, &v)
 		if errors.Is(err, errDryRun) {
 			return hook.Verdict{Decision: hook.Deny, Undecided: true, File: t.stats.endpoint.label,
-				Reason: "calls " + t.stats.endpoint.label}, r
+				Reason: "calls " + t.stats.endpoint.label}
 		}
 		if err == nil {
 			err = a.read(&t.Webhook, &v)
 		}
-		if verdict = v.Answer.Verdict; err != nil {
-			v.Answer, verdict = schema.Answer{}, t.failed(err)
+		if err != nil {
+			v.Answer = schema.Answer{Verdict: t.failed(err)}
 		}
-		if finish(err); verdict.Decision != hook.Next {
-			verdict.File = t.stats.endpoint.label
-			return verdict, result(&v.Answer)
+		finish(err)
+		call.Verdict = v.Answer.Verdict
+		call.Verdict.File = t.stats.endpoint.label
+		verdict := take(call, &v.Answer)
+		if verdict.Decision != hook.Next {
+			return verdict
+		}
+		if verdict.Changed {
+			f = nil
 		}
 	}
-	return hook.Verdict{}, r
+	return hook.Verdict{}
+}
+
+// compose is ask for a hook whose endpoints may change the request and pass it on. result selects the modifiers from an
+// answer. As in VerneMQ, only hooks that authorize can refuse.
+func compose[Q hook.Request[Q, R], R any](h *Hooks, ctx context.Context, name string, q Q, fill func(*schema.Values, Q),
+	result func(*schema.Answer) R) (hook.Verdict, R) {
+	answers := hook.NewAnswers(q)
+	v := h.ask(ctx, name, func(v *schema.Values) { fill(v, answers.Request()) },
+		func(c hook.Call, a *schema.Answer) hook.Verdict { return answers.Add(c, result(a)) })
+	if v.Decision == hook.Deny && !v.Undecided && !authorizes(name) {
+		v = hook.Verdict{}
+	}
+	return answers.Result(v)
 }
 
 // read stores the verdict and the modifiers of the answer in v.Answer.
@@ -68,6 +88,7 @@ func (a *answer) read(w *Webhook, v *schema.Values) error {
 		refused.Reason, refused.InvalidCredentials = a.reason, refused.Code == mqtt.BadUserNameOrPassword
 		return err
 	case len(a.modifiers) > 0:
+		v.Pass = a.decision == hook.Next
 		return w.read(v, h.Modifiers, a.modifiers)
 	}
 	return nil
@@ -111,7 +132,7 @@ func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Value
 	f.payload(&t.Webhook, v)
 	response, age, err := e.call(ctx, t, f.body())
 	if err == nil {
-		a, err = readAnswer(response)
+		a, err = readAnswer(response, e.deps.VerneMQ)
 	}
 	finish = func(err error) {
 		t.finish(err)
@@ -174,46 +195,39 @@ func untilGone(ctx context.Context, gone func() bool) (context.Context, func()) 
 func (h *Hooks) AuthOnRegister(ctx context.Context, q *hook.Register) (hook.Verdict, *hook.RegisterResult) {
 	ctx, end := untilGone(ctx, q.Gone)
 	defer end()
-	return ask(h, ctx, nameFor(q.Client, "auth_on_register"), func(v *schema.Values) { v.AuthOnRegister(q) },
+	return compose(h, ctx, nameFor(q.Client, "auth_on_register"), q, (*schema.Values).AuthOnRegister,
 		func(a *schema.Answer) *hook.RegisterResult { return a.Register })
 }
 
 // AuthOnPublish implements hook.AuthOnPublish.
 func (h *Hooks) AuthOnPublish(ctx context.Context, p *hook.Publish) (hook.Verdict, *hook.PublishResult) {
-	return ask(h, ctx, nameFor(p.Client, "auth_on_publish"), func(v *schema.Values) { v.OnPublish(p) },
+	return compose(h, ctx, nameFor(p.Client, "auth_on_publish"), p, (*schema.Values).OnPublish,
 		func(a *schema.Answer) *hook.PublishResult { return a.Publish })
 }
 
 // AuthOnSubscribe implements hook.AuthOnSubscribe.
 func (h *Hooks) AuthOnSubscribe(ctx context.Context, q *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
-	return ask(h, ctx, nameFor(q.Client, "auth_on_subscribe"), func(v *schema.Values) { v.OnSubscribe(q) },
+	return compose(h, ctx, nameFor(q.Client, "auth_on_subscribe"), q, (*schema.Values).OnSubscribe,
 		func(a *schema.Answer) *hook.SubscribeResult { return a.Subscribe })
 }
 
 // OnAuth implements hook.OnAuth.
-func (h *Hooks) OnAuth(ctx context.Context, q *hook.Auth) (hook.Verdict, *hook.AuthResult) {
-	return ask(h, ctx, "on_auth_m5", func(v *schema.Values) { v.OnAuth(q) },
-		func(a *schema.Answer) *hook.AuthResult { return a.Auth })
+func (h *Hooks) OnAuth(ctx context.Context, q *hook.Auth) (v hook.Verdict, r *hook.AuthResult) {
+	v = h.ask(ctx, "on_auth_m5", func(v *schema.Values) { v.OnAuth(q) }, func(c hook.Call, a *schema.Answer) hook.Verdict {
+		r = a.Auth
+		return c.Verdict
+	})
+	return v, r
 }
 
 // OnDeliver implements hook.OnDeliver. An endpoint cannot refuse a delivery.
 func (h *Hooks) OnDeliver(ctx context.Context, d *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
-	v, r := ask(h, ctx, nameFor(d.Client, "on_deliver"), func(v *schema.Values) { v.OnDeliver(d) },
+	return compose(h, ctx, nameFor(d.Client, "on_deliver"), d, (*schema.Values).OnDeliver,
 		func(a *schema.Answer) *hook.DeliverResult { return a.Deliver })
-	return ignoreRefusal(v), r
 }
 
 // OnUnsubscribe implements hook.OnUnsubscribe.
 func (h *Hooks) OnUnsubscribe(ctx context.Context, u *hook.Unsubscribe) (hook.Verdict, []string) {
-	v, r := ask(h, ctx, nameFor(u.Client, "on_unsubscribe"), func(v *schema.Values) { v.OnUnsubscribe(u) },
+	return compose(h, ctx, nameFor(u.Client, "on_unsubscribe"), u, (*schema.Values).OnUnsubscribe,
 		func(a *schema.Answer) []string { return a.Filters })
-	return ignoreRefusal(v), r
-}
-
-// ignoreRefusal ignores a refusal, as VerneMQ does for these hooks.
-func ignoreRefusal(v hook.Verdict) hook.Verdict {
-	if v.Decision == hook.Deny && !v.Undecided {
-		return hook.Verdict{}
-	}
-	return v
 }

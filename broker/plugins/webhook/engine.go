@@ -46,6 +46,7 @@ type Deps struct {
 	Log     *slog.Logger
 	Metrics *Metrics
 	Alarms  *alarm.List
+	VerneMQ bool // compatibility = vernemq
 	// Changed is called when the set of hooks has changed. The hook chain must then be built again
 	// from Plugin. It must not block.
 	Changed func()

@@ -1,0 +1,281 @@
+package hook
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
+
+// This file implements Request. That of Subscribe is in subscribechange.go.
+
+// NotCheckedAgain is the note for operators about a topic name or filter that a hook has replaced.
+const NotCheckedAgain = "the rewritten topic is not checked against the ACL"
+
+// needsGrant returns the refusal of a request that a hook has passed on with v and another identity.
+func needsGrant(v Verdict, what string) Verdict {
+	return Verdict{Decision: Deny, Code: mqtt.NotAuthorized, NeedsGrant: true, File: v.File, Line: v.Line,
+		Reason: "a hook changed the " + what + " without granting the request"}
+}
+
+// differs reports whether a modifier, which may be nil, changes a value.
+func differs[T comparable](modifier *T, value T) bool { return modifier != nil && *modifier != value }
+
+// set applies a modifier, which may be nil.
+func set[T any](value, modifier *T) {
+	if modifier != nil {
+		*value = *modifier
+	}
+}
+
+// description lists the modifiers of an answer.
+type description []string
+
+func (d *description) add(given bool, name string) {
+	if given {
+		*d = append(*d, name)
+	}
+}
+
+func addValue[T any](d *description, format string, modifier *T) {
+	if modifier != nil {
+		*d = append(*d, fmt.Sprintf(format, *modifier))
+	}
+}
+
+func (d description) String() string {
+	if len(d) == 0 {
+		return ""
+	}
+	return "sets " + strings.Join(d, ", ")
+}
+
+// AsSent returns the request without the changes of earlier hooks.
+func (q *Register) AsSent() *Register { return cmp.Or(q.sent, q) }
+
+// With implements Request. Of the modifiers, only the clean start flag and the session expiry are visible in a request.
+func (q *Register) With(r *RegisterResult) *Register {
+	next := *q
+	next.sent = q.AsSent()
+	set(&next.CleanStart, r.CleanStart)
+	if r.SessionExpiry != nil {
+		next.Properties.SessionExpiry = new(uint32(min(*r.SessionExpiry/time.Second, 1<<32-1)))
+	}
+	return &next
+}
+
+// Merge implements Request. User properties add up, and the earlier of two expiry times applies.
+func (*Register) Merge(earlier, later *RegisterResult) *RegisterResult {
+	expires := later.Expires
+	if expires.IsZero() || !earlier.Expires.IsZero() && earlier.Expires.Before(expires) {
+		expires = earlier.Expires
+	}
+	return &RegisterResult{
+		Key:                      cmp.Or(later.Key, earlier.Key),
+		Username:                 cmp.Or(later.Username, earlier.Username),
+		Grants:                   cmp.Or(later.Grants, earlier.Grants),
+		CleanStart:               cmp.Or(later.CleanStart, earlier.CleanStart),
+		SessionExpiry:            cmp.Or(later.SessionExpiry, earlier.SessionExpiry),
+		MaxMessageSize:           cmp.Or(later.MaxMessageSize, earlier.MaxMessageSize),
+		MaxMessageRate:           cmp.Or(later.MaxMessageRate, earlier.MaxMessageRate),
+		MaxInflight:              cmp.Or(later.MaxInflight, earlier.MaxInflight),
+		ReceiveMaximum:           cmp.Or(later.ReceiveMaximum, earlier.ReceiveMaximum),
+		MaxConnectionLifetime:    cmp.Or(later.MaxConnectionLifetime, earlier.MaxConnectionLifetime),
+		RetryInterval:            cmp.Or(later.RetryInterval, earlier.RetryInterval),
+		UpgradeQoS:               cmp.Or(later.UpgradeQoS, earlier.UpgradeQoS),
+		MaxOnlineMessages:        cmp.Or(later.MaxOnlineMessages, earlier.MaxOnlineMessages),
+		MaxOfflineMessages:       cmp.Or(later.MaxOfflineMessages, earlier.MaxOfflineMessages),
+		QueueType:                cmp.Or(later.QueueType, earlier.QueueType),
+		SharedSubscriptionPolicy: cmp.Or(later.SharedSubscriptionPolicy, earlier.SharedSubscriptionPolicy),
+		UserProperties:           slices.Concat(earlier.UserProperties, later.UserProperties),
+		Expires:                  expires,
+	}
+}
+
+func (q *Register) restrict(v Verdict, r *RegisterResult) (Verdict, *RegisterResult) {
+	switch {
+	case differs(r.Username, q.Client.Username):
+		return needsGrant(v, "user name"), nil
+	case differs(r.Key, q.Client.Key):
+		return needsGrant(v, "client identifier or mountpoint"), nil
+	case r.Grants != nil:
+		return needsGrant(v, "roles"), nil
+	}
+	own := *r
+	own.Username, own.Key = nil, nil // the plugin that authenticates the client names it
+	return v, &own
+}
+
+func (*Register) describe(r *RegisterResult) string {
+	var d description
+	if r.Key != nil {
+		d.add(true, fmt.Sprintf("mountpoint=%q, client_id=%q", r.Key.Mountpoint, r.Key.ClientID))
+	}
+	addValue(&d, "username=%q", r.Username)
+	d.add(r.Grants != nil, "permissions")
+	addValue(&d, "clean_start=%t", r.CleanStart)
+	addValue(&d, "max_message_size=%d", r.MaxMessageSize)
+	addValue(&d, "max_message_rate=%d", r.MaxMessageRate)
+	addValue(&d, "max_inflight_messages=%d", r.MaxInflight)
+	addValue(&d, "max_connection_lifetime=%s", r.MaxConnectionLifetime)
+	addValue(&d, "retry_interval=%s", r.RetryInterval)
+	addValue(&d, "upgrade_qos=%t", r.UpgradeQoS)
+	addValue(&d, "max_online_messages=%d", r.MaxOnlineMessages)
+	addValue(&d, "max_offline_messages=%d", r.MaxOfflineMessages)
+	addValue(&d, "queue_type=%s", r.QueueType)
+	addValue(&d, "shared_subscription_policy=%s", r.SharedSubscriptionPolicy)
+	d.add(r.SessionExpiry != nil || r.ReceiveMaximum != nil || r.UserProperties != nil, "properties")
+	d.add(!r.Expires.IsZero(), "expire_at")
+	return d.String()
+}
+
+func (*Register) present(r *RegisterResult) bool { return r != nil }
+func (q *Register) recorder() Recorder           { return q.Record }
+
+// Apply applies the modifiers to a message that is not routed yet. An expiry interval starts at now.
+func (r *PublishResult) Apply(now time.Time, m *mqtt.Message) {
+	set(&m.Topic, r.Topic)
+	set(&m.Payload, r.Payload)
+	set(&m.QoS, r.QoS)
+	set(&m.Retain, r.Retain)
+	set(&m.Mountpoint, r.Mountpoint)
+	set(&m.Properties, r.Properties)
+	set(&m.Publisher, r.Publisher)
+	if r.Expiry != nil {
+		m.Expires = now.Add(*r.Expiry)
+	}
+}
+
+// AsSent returns the request without the changes of earlier hooks. An ACL decides on that.
+func (q *Publish) AsSent() *Publish {
+	if q.sent != nil {
+		return q.sent
+	}
+	return q
+}
+
+// With implements Request.
+func (q *Publish) With(r *PublishResult) *Publish {
+	both := &struct { // one allocation
+		request Publish
+		message mqtt.Message
+	}{*q, *q.Message}
+	next := &both.request
+	next.Message, next.sent = &both.message, q.AsSent()
+	var now time.Time
+	if r.Expiry != nil {
+		now = time.Now()
+	}
+	r.Apply(now, next.Message)
+	if q.Will {
+		next.Message.Expires = time.Time{}
+		set(&next.WillExpiry, r.Expiry)
+		set(&next.WillDelay, r.WillDelay)
+	}
+	return next
+}
+
+// Merge implements Request. The longer of two throttles applies.
+func (*Publish) Merge(earlier, later *PublishResult) *PublishResult {
+	return &PublishResult{
+		Topic:      cmp.Or(later.Topic, earlier.Topic),
+		Payload:    cmp.Or(later.Payload, earlier.Payload),
+		QoS:        cmp.Or(later.QoS, earlier.QoS),
+		Retain:     cmp.Or(later.Retain, earlier.Retain),
+		Mountpoint: cmp.Or(later.Mountpoint, earlier.Mountpoint),
+		Throttle:   max(later.Throttle, earlier.Throttle),
+		Properties: cmp.Or(later.Properties, earlier.Properties),
+		Expiry:     cmp.Or(later.Expiry, earlier.Expiry),
+		WillDelay:  cmp.Or(later.WillDelay, earlier.WillDelay),
+		Publisher:  cmp.Or(later.Publisher, earlier.Publisher),
+	}
+}
+
+func (q *Publish) restrict(v Verdict, r *PublishResult) (Verdict, *PublishResult) {
+	switch {
+	case differs(r.Mountpoint, q.Client.Key.Mountpoint):
+		return needsGrant(v, "mountpoint"), nil
+	case differs(r.Publisher, q.Client.Key):
+		return needsGrant(v, "publisher"), nil
+	}
+	q.rewriter.note(q.AsSent().Message.Topic, r.Topic)
+	return v, r
+}
+
+func (q *Publish) describe(r *PublishResult) string {
+	var d description
+	addValue(&d, "topic=%q", r.Topic)
+	addValue(&d, "mountpoint=%q", r.Mountpoint)
+	addValue(&d, "qos=%d", r.QoS)
+	addValue(&d, "retain=%t", r.Retain)
+	d.add(r.Payload != nil, "payload")
+	d.add(r.Properties != nil || r.Expiry != nil || r.WillDelay != nil, "properties")
+	d.add(r.Throttle > 0, "throttle="+r.Throttle.String())
+	if differs(r.Topic, q.Message.Topic) {
+		return joinReasons(d.String(), NotCheckedAgain)
+	}
+	return d.String()
+}
+
+func (*Publish) present(r *PublishResult) bool { return r != nil }
+func (q *Publish) recorder() Recorder          { return q.Record }
+
+// Applied returns a copy of m with the modifiers applied.
+func (r *DeliverResult) Applied(m *mqtt.Message) *mqtt.Message {
+	x := *m
+	set(&x.Topic, r.Topic)
+	set(&x.Payload, r.Payload)
+	set(&x.Properties, r.Properties)
+	return &x
+}
+
+// With implements Request.
+func (q *Deliver) With(r *DeliverResult) *Deliver {
+	next := *q
+	next.Message = r.Applied(q.Message)
+	return &next
+}
+
+// Merge implements Request.
+func (*Deliver) Merge(earlier, later *DeliverResult) *DeliverResult {
+	return &DeliverResult{Topic: cmp.Or(later.Topic, earlier.Topic), Payload: cmp.Or(later.Payload, earlier.Payload),
+		Properties: cmp.Or(later.Properties, earlier.Properties)}
+}
+
+func (q *Deliver) restrict(v Verdict, r *DeliverResult) (Verdict, *DeliverResult) {
+	q.rewriter.note(q.Message.Topic, r.Topic)
+	return v, r
+}
+
+func (*Deliver) describe(r *DeliverResult) string {
+	var d description
+	addValue(&d, "topic=%q", r.Topic)
+	d.add(r.Payload != nil, "payload")
+	d.add(r.Properties != nil, "properties")
+	return d.String()
+}
+
+func (*Deliver) present(r *DeliverResult) bool { return r != nil }
+func (q *Deliver) recorder() Recorder          { return q.Record }
+
+// With implements Request.
+func (q *Unsubscribe) With(filters []string) *Unsubscribe {
+	next := *q
+	next.Filters = filters
+	return &next
+}
+
+// Merge implements Request.
+func (*Unsubscribe) Merge(_, later []string) []string { return later }
+
+func (*Unsubscribe) restrict(v Verdict, filters []string) (Verdict, []string) { return v, filters }
+
+func (*Unsubscribe) describe(filters []string) string {
+	return fmt.Sprintf("sets topics=%q", filters[:min(len(filters), maxDescribed)])
+}
+
+func (*Unsubscribe) present(filters []string) bool { return filters != nil }
+func (q *Unsubscribe) recorder() Recorder          { return q.Record }
