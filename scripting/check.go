@@ -46,6 +46,12 @@ func (p *plugin) ChangeWarnings(before, after *conf.Result) []string {
 // warnDisabled warns about script settings that have no effect because the plugin is off.
 func warnDisabled(cfg *conf.Result, report func(key, text, remedy string)) {
 	scripts := conf.Section[engine.Config](cfg)
+	if !broker.Enabled(cfg, "lua") {
+		if names := engine.Names(&engine.Config{Dir: scripts.Dir}); len(names) > 0 {
+			report("plugins.lua", "the scripts in "+scripts.Dir+" are not loaded, because the plugin lua is off: "+strings.Join(names, ", "),
+				"set plugins.lua = on, or remove them")
+		}
+	}
 	var keys []string
 	for name := range scripts.Files {
 		keys = append(keys, "script."+name+".file")
@@ -59,9 +65,9 @@ func warnDisabled(cfg *conf.Result, report func(key, text, remedy string)) {
 }
 
 // Authorizes tells the doctor plugin that scripts may decide about topics.
-func (*plugin) Authorizes(*conf.Result) bool { return true }
+func (*plugin) Authorizes(cfg *conf.Result) bool { return len(engine.Names(engineConfig(cfg))) > 0 }
 
-// Examine checks the permissions of the script directory, and logs in to the databases that scripts mention.
+// Examine checks the permissions of the script directory and the use of the scripts, and logs in to the databases that scripts mention.
 func (p *plugin) Examine(ctx context.Context, cfg *conf.Result) []diagnose.Finding {
 	scripts := conf.Section[engine.Config](cfg)
 	var servers []diagnose.Server
@@ -83,7 +89,7 @@ func (p *plugin) Examine(ctx context.Context, cfg *conf.Result) []diagnose.Findi
 				QueryRemedy: "fix the settings " + d.Prefix + ", or the database: scripts that need it fail, and refuse clients"})
 		}
 	}
-	return append(diagnose.CheckPolicyFiles(scripts.Dir), diagnose.CheckServers(ctx, servers)...)
+	return slices.Concat(diagnose.CheckPolicyFiles(scripts.Dir), p.examineScripts(cfg), diagnose.CheckServers(ctx, servers))
 }
 
 // probe runs the test query of a driver through a script, with the configuration that scripts use.

@@ -31,7 +31,10 @@ NAME_test.lua, or a script: then its own NAME_test.lua is run, or the events of
 --events, one JSON object per line:
 
   {"hook": "auth_on_publish", "client_id": "c1", "topic": "a/b", "payload": "x",
-   "after": "10s", "expect": {"verdict": "ok", "modifiers": {"topic": "c"}}}
+   "after": "10s", "expect": {"verdict": "changed", "modifiers": {"topic": "c"}}}
+
+The verdicts are ok (granted: the password check or ACL is skipped), changed
+(changed and passed on), next (passed on), deny, called and error.
 
 The fields are those of the hook's argument table. {"base64": "..."} stands for
 a string that is not UTF-8. lunemq-admin script record prints such events of the
@@ -145,7 +148,7 @@ func (p *plugin) tryCommand(host *broker.Host) admin.Command {
 }
 
 // tryColumns has the columns of "script try --table".
-var tryColumns = []string{"event", "hook", "verdict", "expected", "modifiers", "log", "error", "file", "line"}
+var tryColumns = []string{"event", "hook", "verdict", "expected", "modifiers", "log", "error", "file", "line", "note"}
 
 func tryRow(r scripttest.Result) []any {
 	var event, line any
@@ -159,7 +162,7 @@ func tryRow(r scripttest.Result) []any {
 	if r.Modifiers != nil {
 		modifiers, _ = json.Marshal(r.Modifiers) // they consist of strings, numbers, booleans, lists and maps
 	}
-	return []any{event, r.Hook, r.Verdict, r.Expected, string(modifiers), admin.Lines(r.Log), r.Error, r.At.File, line}
+	return []any{event, r.Hook, r.Verdict, r.Expected, string(modifiers), admin.Lines(r.Log), r.Error, r.At.File, line, r.Note}
 }
 
 // stubsCommand returns the command that prints the annotations of lunemq script stubs.
@@ -177,7 +180,7 @@ func stubsCommand() admin.Command {
 // try runs a script in a temporary folder, with links to the modules of the active scripts.
 func (p *plugin) try(host *broker.Host, name, text, events string, asTable bool) (admin.Result, error) {
 	res := host.Config()
-	cfg := *conf.Section[engine.Config](res)
+	cfg := *engineConfig(res)
 	dir, err := os.MkdirTemp("", "lunemq-try")
 	if err != nil {
 		return nil, err
@@ -220,6 +223,9 @@ func linkFiles(from, to, skip string) error {
 		return err
 	}
 	found, err := os.ReadDir(from)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}

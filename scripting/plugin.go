@@ -50,6 +50,20 @@ type plugin struct {
 
 func (*plugin) Name() string { return "lua" }
 
+// Scripts are on and run first, so that a saved hook sees the requests that the ACL or the password check would allow.
+func (*plugin) EnabledByDefault() bool { return true }
+func (*plugin) DefaultPriority() int   { return 1 }
+func (*plugin) OptionalInVerneMQ()     {}
+
+// engineConfig returns the configuration of the engine.
+func engineConfig(cfg *conf.Result) *engine.Config {
+	c := *conf.Section[engine.Config](cfg)
+	priority, _ := cfg.Get("plugins.lua.priority")
+	c.VerneMQ = broker.Core(cfg).Compatibility == "vernemq"
+	c.FirstByDefault = !c.VerneMQ && priority.Origin.Kind == conf.FromDefault
+	return &c
+}
+
 func (p *plugin) Settings() []any {
 	list := []any{&engine.Config{}, &lualib.Config{}, conf.CrossCheck(warnDisabled)}
 	for _, d := range p.drivers {
@@ -88,18 +102,20 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		libraries.Cache = p.cache
 	}
 	if p.resources == nil {
+		p.host = host
 		ready := make(chan struct{})
 		host.OnReady(context.Background(), func() { close(ready) })
 		p.resources = &resources.Host{Metrics: &host.Metrics.Custom, Alarms: host.Alarms, Stats: &p.stats, Now: time.Now, Ready: ready,
 			Leader: host.Leader}
 	}
-	e, err := engine.Start(conf.Section[engine.Config](cfg), engine.Deps{Log: host.Log, Metrics: &p.metrics, Alarms: host.Alarms,
-		Resources: p.resources, HookErrors: &host.Metrics.HookErrors, Host: libraries, Changed: host.HooksChanged, CacheDir: compiledDir(cfg)})
+	e, err := engine.Start(engineConfig(cfg), engine.Deps{Log: host.Log, Metrics: &p.metrics, Alarms: host.Alarms,
+		Resources: p.resources, HookErrors: &host.Metrics.HookErrors, Host: libraries, CacheDir: compiledDir(cfg),
+		Changed: host.HooksChanged, AwaitChain: host.AwaitHooks, Replaced: host.ForgetRefusals})
 	if err != nil {
 		libraries.Close()
 		return err
 	}
-	p.host, p.libraries, p.cache = host, libraries, libraries.Cache
+	p.libraries, p.cache = libraries, libraries.Cache
 	p.engine.Store(e)
 	host.Mirror(ctx, deployedCollection, applyDeployments(host, e))
 	return nil
@@ -114,7 +130,7 @@ func (p *plugin) Reload(context.Context) error {
 			changed = append(changed, d.Module)
 		}
 	}
-	return p.engine.Load().Configure(conf.Section[engine.Config](cfg), changed...)
+	return p.engine.Load().Configure(engineConfig(cfg), changed...)
 }
 
 func (p *plugin) Hooks() hook.Plugin { return p.engine.Load().Plugin() }
@@ -133,6 +149,12 @@ func (p *plugin) Stop(context.Context) error {
 func (p *plugin) Commands(host *broker.Host) []admin.Command {
 	list := engine.Commands(p.engine.Load)
 	for i := range list {
+		if run := list[i].Run; run != nil {
+			list[i].Run = func(ctx context.Context, c *admin.Call) (admin.Result, error) {
+				defer host.AwaitHooks() // what a command has loaded, or shows as loaded, is active when it returns
+				return run(ctx, c)
+			}
+		}
 		switch list[i].Path {
 		case "script deploy", "script rollback":
 			list[i].SocketOnly, list[i].Share = host.GuardLoginHook, p.share(host)

@@ -89,6 +89,7 @@ func applyDeployments(host *broker.Host, e *engine.Engine) broker.Applier {
 		return err
 	}
 	return func(records map[string]string) map[string]error {
+		defer host.AwaitHooks()
 		// A script may need a module that comes later, so the failed ones are tried again while others succeed.
 		for names := slices.Sorted(maps.Keys(records)); ; {
 			failed := map[string]error{}

@@ -263,10 +263,8 @@ func (e *Engine) Problem(name string) error {
 // Check compiles the scripts of cfg without running them, and returns their errors. dataDir is the
 // broker's data folder, which need not exist yet.
 func Check(cfg *Config, dataDir string) (bad []error) {
-	e := &Engine{unloaded: map[string]bool{}}
-	e.scripts.Store(&[]*Script{})
-	paths, _, err := e.scriptPaths(cfg)
-	if errors.Is(err, fs.ErrNotExist) { // the start creates the folder or fails
+	paths, err := configuredPaths(cfg)
+	if errors.Is(err, fs.ErrNotExist) && cfg.Dir != defaultDir { // the start creates the folder or fails
 		if err := checkMissingDir(cfg, dataDir); err != nil {
 			bad = append(bad, err)
 		}
@@ -283,6 +281,33 @@ func Check(cfg *Config, dataDir string) (bad []error) {
 		}
 	}
 	return bad
+}
+
+// configuredPaths is Engine.scriptPaths for an engine that has not started.
+func configuredPaths(cfg *Config) ([]string, error) {
+	e := &Engine{unloaded: map[string]bool{}}
+	e.scripts.Store(&[]*Script{})
+	paths, _, err := e.scriptPaths(cfg)
+	return paths, err
+}
+
+// Names returns the names of the scripts that cfg would load.
+func Names(cfg *Config) (names []string) {
+	paths, _ := configuredPaths(cfg) // Check reports the error
+	for _, path := range paths {
+		names = append(names, shortName(cfg, path))
+	}
+	return names
+}
+
+// Mentioning returns the names of the Lua scripts of cfg whose source names one of the hook points.
+func Mentioning(cfg *Config, points ...string) (names []string) {
+	for _, p := range programs(cfg) {
+		if slices.ContainsFunc(points, func(point string) bool { return p.Names(point) || p.Names(point+"_m5") }) {
+			names = append(names, shortName(cfg, p.Name))
+		}
+	}
+	return names
 }
 
 // ExternalLibraries returns the sorted names of the modules that may wait for external services and that a
@@ -305,9 +330,7 @@ func MissingCalls(cfg *Config) (calls []sandbox.Call) {
 
 // programs returns the compiled scripts of cfg in Lua. It omits those with errors.
 func programs(cfg *Config) (list []*sandbox.Program) {
-	e := &Engine{unloaded: map[string]bool{}}
-	e.scripts.Store(&[]*Script{})
-	paths, _, _ := e.scriptPaths(cfg)
+	paths, _ := configuredPaths(cfg)
 	for _, path := range paths {
 		f, err := readSource(path)
 		if err != nil || isWasm(path) {

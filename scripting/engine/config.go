@@ -2,6 +2,7 @@ package engine
 
 import (
 	"maps"
+	"reflect"
 	"time"
 
 	"github.com/lunemq/lunemq/conf/value"
@@ -11,9 +12,9 @@ import (
 
 // Config is the configuration of scripts. Immutable.
 type Config struct {
-	_ struct{} `doc:"Scripts in Lua and WebAssembly (plugins.lua = on)"`
+	_ struct{} `doc:"Scripts in Lua and WebAssembly"`
 
-	Dir         string         `key:"script.script_dir" default:"/etc/lunemq/lua" reload:"live" doc:"Directory of scripts. All *.lua and *.wasm files in it are loaded in the order of their names, and again when they change. require looks here first. A missing directory is created. If its parent is missing too, the broker does not start."`
+	Dir         string         `key:"script.script_dir" default:"/etc/lunemq/lua" reload:"live" doc:"Directory of scripts. All *.lua and *.wasm files in it are loaded in the order of their names, and again when they change. require looks here first. The default directory may be missing. Any other missing directory is created; if its parent is missing too, the broker does not start."`
 	BundledDir  string         `key:"script.bundled_dir" default:"/usr/share/lunemq/lua" reload:"live" doc:"Directory of the scripts bundled with LuneMQ; require looks here second."`
 	KeepState   bool           `key:"script.keep_state" default:"off" reload:"live" doc:"Whether changes to the Lua state persist between calls. A script overrides this with the global keep_state."`
 	States      int            `key:"script.nr_lua_states" default:"1" range:"1..10000" reload:"live" doc:"Number of Lua states of a script that keeps its state. A script overrides this with the global num_states."`
@@ -31,7 +32,19 @@ type Config struct {
 	Auth bundled.Config
 
 	Files map[string]FileConfig `key:"script.NAME" reload:"live" doc:"Scripts outside script.script_dir."`
+
+	// VerneMQ is set if scripts have VerneMQ's dialect unless they declare another one.
+	VerneMQ bool
+	// FirstByDefault is set if the plugin has a priority that the operator has not chosen. That priority does not apply to
+	// scripts in VerneMQ's dialect.
+	FirstByDefault bool
 }
+
+// defaultDir is the default of Config.Dir. Tests replace it.
+var defaultDir = func() string {
+	field, _ := reflect.TypeFor[Config]().FieldByName("Dir")
+	return field.Tag.Get("default")
+}()
 
 // FileConfig is one script by its path.
 type FileConfig struct {
@@ -61,7 +74,7 @@ func equivalent(a, b *Config) bool {
 
 // requiresReload reports whether next differs from c in a value that requires loading scripts again.
 func (c *Config) requiresReload(next *Config) bool {
-	return c.Dir != next.Dir || c.BundledDir != next.BundledDir || c.MaxMemory != next.MaxMemory ||
+	return c.VerneMQ != next.VerneMQ || c.Dir != next.Dir || c.BundledDir != next.BundledDir || c.MaxMemory != next.MaxMemory ||
 		c.KeepState != next.KeepState ||
 		c.States != next.States || c.MaxStates != next.MaxStates || c.MaxWaiting != next.MaxWaiting
 }

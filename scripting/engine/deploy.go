@@ -204,7 +204,7 @@ func (e *Engine) exchangeLocked(name string, text []byte, revert bool, bases ...
 	if text == nil && now == nil && !revert {
 		return false, nil
 	}
-	if e.isModule(name) {
+	if e.isModule(name) || !e.dirUnreadable { // the default directory may be missing
 		err = os.MkdirAll(filepath.Dir(p.file), 0o750)
 	}
 	if err == nil {

@@ -10,6 +10,9 @@
 // is restored afterwards unless the script keeps its state. Scripts that may block or are slow run on workers
 // (hook.Plugin.Blocks), all others on the connection's event loop.
 //
+// Scripts are asked in turn, each about the request as earlier ones have changed it (decide.go). Those written for VerneMQ
+// keep its rules and its position in the chain (dialect.go).
+//
 // Timers, on_start and on_stop of a version are called by one goroutine (callbacks.go). Package resources has its
 // timers, metrics and alarms.
 //

@@ -18,6 +18,7 @@ func (e *Engine) dryRun() any {
 	x.observers.init(x)
 	x.cfg.Store(e.cfg.Load())
 	x.mask.Store(e.mask.Load())
+	x.cacheIsLate.Store(e.cacheIsLate.Load())
 	var list []*Script
 	for _, s := range *e.scripts.Load() {
 		y := &Script{path: s.path, name: s.name}
@@ -37,7 +38,8 @@ func (e *Engine) dryRun() any {
 
 // dryRun returns a copy of the version for another engine, without states.
 func (v *version) dryRun(e *Engine) *version {
-	x := &version{engine: e, name: v.name, sum: v.sum, program: v.program, has: v.has, topics: v.topics}
+	x := &version{engine: e, name: v.name, sum: v.sum, program: v.program, has: v.has, topics: v.topics,
+		dialect: v.dialect, usesCache: v.usesCache}
 	x.cfg.Store(v.cfg.Load())
 	x.callbacks = &callbacks{v: x, resources: resources.Detached(v.name)}
 	x.onWorkers.Store(true) // the caller of a dry run may block

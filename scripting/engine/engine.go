@@ -45,6 +45,11 @@ type Deps struct {
 	// Changed is called when the hooks of the plugin have changed, or which of them may wait. The
 	// hook chain must then be built again from Plugin. It must not block.
 	Changed func()
+	// AwaitChain returns when the hook chain reflects all calls of Changed. It may be nil.
+	AwaitChain func()
+	// Replaced is called when a script was loaded or unloaded, so that earlier answers may no longer hold. It may be nil,
+	// and must not block.
+	Replaced func()
 }
 
 // Engine loads scripts and calls them. Safe for concurrent use.
@@ -67,18 +72,24 @@ type Engine struct {
 
 // core is the part of the engine that calls of scripts use.
 type core struct {
-	deps     Deps
-	host     *lualib.Host
-	scripts  atomic.Pointer[[]*Script]         // in the order in which they are called; immutable
-	mask     atomic.Pointer[[slots]hookStatus] // the hooks as the hook chain knows them
-	samplers atomic.Pointer[[]*sampler]        // nil while script sample is not running; immutable
-	timerLog logs.Limit                        // limits warnings about lost timers
-	loopLog  logs.Limit                        // limits warnings about scripts that cause endless loops
+	deps        Deps
+	host        *lualib.Host
+	scripts     atomic.Pointer[[]*Script]         // in the order in which they are called; immutable
+	mask        atomic.Pointer[[slots]hookStatus] // the hooks as the hook chain knows them
+	samplers    atomic.Pointer[[]*sampler]        // nil while script sample is not running; immutable
+	cacheIsLate atomic.Bool                       // only late scripts use auth_cache, see version.late
+	timerLog    logs.Limit                        // limits warnings about lost timers
+	loopLog     logs.Limit                        // limits warnings about scripts that cause endless loops
 }
+
+// pluginName is the name of the engine in the hook chain.
+const pluginName = "lua"
 
 // hookStatus says whether any script implements a hook, and whether that hook may block.
 type hookStatus struct {
 	has, waits bool
+	late       bool // it is needed in hook.Plugin.Late
+	cache      bool // auth_cache may need it, even if no script has it
 	sampled    bool // script sample wants its calls, whether a script has it or not
 }
 
@@ -87,6 +98,12 @@ func Start(cfg *Config, d Deps) (*Engine, error) {
 	e := &Engine{sharedMemory: sandbox.NewMemory(int64(cfg.TotalMemory)), unloaded: map[string]bool{}}
 	if d.HookErrors == nil {
 		d.HookErrors = new(metric.Counter)
+	}
+	if d.AwaitChain == nil {
+		d.AwaitChain = func() {}
+	}
+	if d.Replaced == nil {
+		d.Replaced = func() {}
 	}
 	if d.Resources == nil {
 		d.Resources = resources.NewHost(d.Now, d.Alarms)
@@ -105,21 +122,18 @@ func Start(cfg *Config, d Deps) (*Engine, error) {
 	}
 	e.lastRows.Store(new([]FileRow))
 	e.observers.init(e)
-	w, err := newWatch(e.changed, d.Log)
-	if err != nil {
-		return nil, err
-	}
-	e.watch = w
-	e.retry = time.AfterFunc(retryInterval, func() { w.rescanAfter(0) })
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	w := newWatch(e.changed, d.Log)
+	e.watch = w
+	e.retry = time.AfterFunc(retryInterval, func() { w.rescanAfter(0) })
 	e.refreshLocked(true)
 	if !d.OnlyFiles {
 		for _, path := range disabledScripts(cfg) {
 			d.Log.Warn("the script is disabled and enforces nothing", "script", path, "remedy", "enable it with script enable, or delete it")
 		}
 	}
-	if len(*e.scripts.Load()) == 0 && !first {
+	if len(*e.scripts.Load()) == 0 && !first && cfg.Dir != defaultDir {
 		d.Log.Warn("no scripts found: the plugin lua enforces nothing", "dir", cfg.Dir,
 			"remedy", "add scripts to the directory, point script.script_dir elsewhere, or set plugins.lua = off")
 	}
@@ -222,6 +236,7 @@ func (e *Engine) refreshLocked(configured bool) {
 	e.scripts.Store(&list)
 	for _, s := range gone {
 		s.retire()
+		e.deps.Replaced()
 		s.clearLimitsAlarm()
 		if !slices.ContainsFunc(list, func(o *Script) bool { return o.name == s.name }) {
 			e.deps.Alarms.Clear(AlarmFailed, s.name)
@@ -276,7 +291,9 @@ func (e *Engine) updateLocked(cfg *Config, s *Script, force bool) error {
 	s.failed = nil
 	e.deps.Alarms.Clear(AlarmFailed, s.name)
 	s.slow.Store(0)
+	s.beginUsageLocked(next)
 	s.current.Store(next)
+	e.deps.Replaced()
 	s.clearFailClosed()
 	s.loaded = time.Now()
 	if v != nil {
@@ -344,9 +361,12 @@ func (e *Engine) reportLocked(s *Script, err error) {
 // announceLocked notifies the hook chain if the hooks of the plugin have changed.
 func (e *Engine) announceLocked() {
 	var now [slots]hookStatus
+	var lateCache, earlyCache bool
 	for _, s := range *e.scripts.Load() {
 		if v := s.current.Load(); v != nil {
+			lateCache, earlyCache = lateCache || v.usesCache && v.late(), earlyCache || v.usesCache && !v.late()
 			for i, has := range v.has {
+				now[i].late = now[i].late || has && v.late() && slot(i).authorizes()
 				now[i].has = now[i].has || has
 				now[i].waits = now[i].waits || has && v.onWorkers.Load()
 			}
@@ -358,6 +378,12 @@ func (e *Engine) announceLocked() {
 	for i := range now {
 		now[i].sampled = e.sampled(slot(i))
 	}
+	for _, k := range []slot{authOnPublish, authOnSubscribe, onClientOffline, onClientGone, onSessionExpired} {
+		// It stays set, because a call that is still running may insert rules after the last script has gone.
+		now[k].cache = e.mask.Load()[k].cache || len(*e.scripts.Load()) > 0 || e.host.Cache.Used()
+		now[k].late = now[k].late || lateCache && k.authorizes()
+	}
+	e.cacheIsLate.Store(lateCache && !earlyCache)
 	topics := e.topicsLocked()
 	if *e.mask.Load() == now && reflect.DeepEqual(*e.topics.Load(), topics) {
 		return
@@ -387,7 +413,8 @@ func (e *Engine) moveToWorkers(v *version, why string) {
 // patterns and comparisons then take too long for a loop.
 const largePayload = 32 << 10
 
-// Plugin returns the engine as a plugin for the hook chain.
+// Plugin returns the engine as a plugin for the hook chain. Until the first script is loaded it has no hooks, and so
+// costs nothing.
 func (e *Engine) Plugin() hook.Plugin {
 	mask, topics := *e.mask.Load(), *e.topics.Load()
 	at := func(point string) hookStatus {
@@ -396,18 +423,12 @@ func (e *Engine) Plugin() hook.Plugin {
 			return hookStatus{}
 		}
 		a, b := mask[2*i], mask[2*i+1]
-		w := hookStatus{has: a.has || b.has, waits: a.waits || b.waits, sampled: a.sampled || b.sampled}
-		switch slot(2 * i) {
-		case authOnPublish, authOnSubscribe, onClientOffline, onClientGone, onSessionExpired:
-			// The cache of ACL rules decides even if no script has the hook.
-			w.has = true
-		}
-		return w
+		return hookStatus{has: a.has || b.has || a.cache, waits: a.waits || b.waits, sampled: a.sampled || b.sampled, late: a.late || b.late}
 	}
 	asked := mask[authOnPublish].has || mask[authOnPublish|m5].has || at("auth_on_publish").sampled
 	noUsers := !at("auth_on_register").has // a sampler checks no user names
-	return hook.Plugin{
-		Name: "lua", Hooks: (*Hooks)(e),
+	p := hook.Plugin{
+		Name: pluginName, Hooks: (*Hooks)(e),
 		Has:            func(point string) bool { return at(point).has || at(point).sampled },
 		NoUsers:        func() bool { return noUsers },
 		Blocks:         func(point string) bool { return at(point).waits },
@@ -416,7 +437,15 @@ func (e *Engine) Plugin() hook.Plugin {
 		BlockingTopics: func(point string) func(string) bool { return topics[point].waits.Matcher() },
 		ByTopic:        func(*hook.Client, string) (hook.Decision, bool) { return hook.Next, !asked && !e.host.Cache.Used() },
 		DryRun:         e.dryRun,
+		ChangeRefused:  e.warnChangeRefused,
 	}
+	if slices.ContainsFunc(mask[:], func(s hookStatus) bool { return s.late }) {
+		late := p
+		late.Hooks, late.Has = stage{e: e, late: true}, func(point string) bool { return at(point).late }
+		late.DryRun = func() any { return stage{e: e.dryRun().(*Hooks).engine(), late: true} }
+		p.Late = &late
+	}
+	return p
 }
 
 func sum(text []byte) [32]byte { return sha256.Sum256(text) }

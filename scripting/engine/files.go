@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -21,16 +20,26 @@ func checkDirReadable(cfg *Config, onlyFiles bool) error {
 	if onlyFiles {
 		return nil
 	}
-	if _, err := listScripts(cfg); err != nil {
+	if _, err := listScripts(cfg); err != nil && !cfg.lacksDefaultDir(err) {
 		return fmt.Errorf("scripting: script.script_dir: %w; set it to a readable directory", err)
 	}
 	return nil
 }
 
-// createDir creates a missing script directory at startup, unless checkMissingDir returns
+// lacksDefaultDir reports whether an error about Dir says that the default directory does not exist. A broken symbolic link
+// exists: it stands for scripts that are missing.
+func (c *Config) lacksDefaultDir(err error) bool {
+	if c.Dir != defaultDir || !errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	_, err = os.Lstat(c.Dir)
+	return err != nil
+}
+
+// createDir creates a missing script directory at startup, unless it is the default one or checkMissingDir returns
 // an error. made reports whether it did.
 func createDir(cfg *Config, log *slog.Logger) (made bool, err error) {
-	if _, err := os.Stat(cfg.Dir); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(cfg.Dir); !errors.Is(err, fs.ErrNotExist) || cfg.Dir == defaultDir {
 		return false, nil
 	}
 	if err := checkMissingDir(cfg, ""); err != nil {
@@ -48,12 +57,11 @@ const vernemqDir = "share/lua"
 
 // checkMissingDir returns an error if a missing folder of scripts must not be created. If its parent is
 // missing too, the path is probably from another machine, and the broker would permit what the
-// missing scripts forbid. The default path and relative paths below the working directory are
+// missing scripts forbid. Relative paths below the working directory are
 // always accepted. dataDir is a folder that the broker creates before this one, "" = none.
 func checkMissingDir(cfg *Config, dataDir string) error {
-	own, _ := reflect.TypeFor[Config]().FieldByName("Dir")
 	up := filepath.Dir(filepath.Clean(cfg.Dir))
-	if _, err := os.Stat(up); !errors.Is(err, fs.ErrNotExist) || cfg.Dir == own.Tag.Get("default") ||
+	if _, err := os.Stat(up); !errors.Is(err, fs.ErrNotExist) ||
 		!filepath.IsAbs(cfg.Dir) && filepath.ToSlash(filepath.Clean(cfg.Dir)) != vernemqDir {
 		return nil
 	}
@@ -111,6 +119,9 @@ func (e *Engine) scriptPaths(cfg *Config) (paths []string, kept map[string]bool,
 				if filepath.Dir(s.path) == filepath.Clean(cfg.Dir) {
 					paths, kept[s.path] = append(paths, s.path), true
 				}
+			}
+			if len(kept) == 0 && cfg.lacksDefaultDir(err) {
+				err = nil
 			}
 		} else {
 			paths = slices.DeleteFunc(paths, isDisabled)

@@ -135,9 +135,10 @@ func (in *luaState) start(p *luaProgram) (set properties, err error) {
 	if err := cmp.Or(in.hooks(v.name), in.readCallbacks()); err != nil {
 		return set, err
 	}
-	if err := in.unify(); err != nil {
+	if err := cmp.Or(in.readDialect(cfg), in.shareFunctions()); err != nil {
 		return set, err
 	}
+	set.dialect = in.dialect
 	if err := set.topics.read(s.Global("topic_filters")); err != nil {
 		return set, fmt.Errorf("%s: topic_filters: %w", v.name, err)
 	}
@@ -211,7 +212,8 @@ type luaState struct {
 	state   *sandbox.State
 	args    *luaconv.Args
 	fns     [slots]*lua.LFunction
-	unified bool // see unify
+	forms   [slots]*luaconv.Hook // the arguments and results of fns
+	dialect dialect
 
 	port      *resources.Port
 	callbacks map[string]any // on_start and on_stop, if it has them
@@ -249,25 +251,30 @@ func (in *luaState) Begin(ctx context.Context, l sandbox.Limits) { in.state.Begi
 
 // Run implements runner.
 func (in *luaState) Run(i int) (d hook.Decision, changed bool, err error) {
-	k := in.form(slot(i))
-	ret, err := in.state.Run(in.fns[k], in.args.Table(luaHooks[k]))
+	k, form := slot(i), in.forms[i]
+	first, second, err := in.state.Run2(in.fns[k], in.args.Table(form))
 	if err != nil || !k.answers() {
 		return hook.Next, false, err
 	}
-	switch x := ret.(type) {
-	case *lua.LTable:
-		in.state.Complete(in.state.L, x) // the script may have returned its argument
+	switch first.(type) {
 	case lua.LString, lua.LNumber, *lua.LFunction:
-		in.version.warnInvalidResult(k, x.Type().String(), in.state.Returned())
+		in.version.warnInvalidResult(k, first.Type().String(), in.state.Returned())
 	}
-	d, t := luaconv.Plain(ret)
+	d, t := luaconv.Split(first, second)
 	if t == nil {
 		return d, false, nil
 	}
-	if strings.HasPrefix(pointNames[k/2], "auth_") && t.RawGetString("reason_code") != lua.LNil {
-		err = luaconv.ReadRefusal(&in.args.Values, luaHooks[k].Hook, t)
-	} else {
-		err = luaconv.ReadModifiers(&in.args.Values, luaHooks[k].Hook, t)
+	in.state.Complete(in.state.L, t) // the script may have returned its argument
+	point, hasCode := k&^m5, k.authorizes() && t.RawGetString("reason_code") != lua.LNil
+	// In on_auth_m5 the reason code is the decision.
+	in.args.Pass = d == hook.Next && !in.dialect.vernemq && !hasCode
+	switch {
+	case hasCode && point != onAuth:
+		err = luaconv.ReadRefusal(&in.args.Values, form.Hook, t)
+	case (point == authOnRegister || point == authOnPublish || point == onDeliver) && (in.args.Pass || d == hook.OK) && isEmpty(t):
+		return d, false, nil
+	default:
+		err = luaconv.ReadModifiers(&in.args.Values, form.Hook, t)
 	}
 	if err != nil {
 		text := err.Error()

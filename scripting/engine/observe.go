@@ -34,15 +34,15 @@ func (e *Engine) notifyWith(ctx context.Context, a about, k slot, fill func(*sch
 }
 
 func (e *Engine) notifyScript(ctx context.Context, s *Script, k slot, a about, fill func(*schema.Values)) {
-	c, ok := e.begin(ctx, s, k, a)
-	if !ok {
+	var c call
+	if !(stage{e: e}).begin(&c, ctx, s, k, &a) {
 		return
 	}
 	if c.err == nil {
 		fill(c.in.Values())
 		c.answer(new(hook.Verdict))
 	}
-	c.end(hook.Next)
+	c.end(new(hook.Verdict))
 }
 
 // messageContext returns the context for calls about a message. It detects scripts that publish in an

@@ -58,10 +58,19 @@ func (c *call) record() {
 	c.recorded = recorded{r, fields}
 }
 
+// VerdictName returns the name of a script's answer in recordings and tests: ok (it grants), changed (it changes and
+// passes), next or deny.
+func VerdictName(v *hook.Verdict) string {
+	if v.Changed {
+		return "changed"
+	}
+	return [...]string{"next", "ok", "deny"}[v.Decision]
+}
+
 // recordEnd adds the call with its result to the recording.
-func (c *call) recordEnd(d hook.Decision) {
+func (c *call) recordEnd(v *hook.Verdict) {
 	r := c.recorded.to
-	verdict := [...]string{"next", "ok", "deny"}[d]
+	verdict := VerdictName(v)
 	switch {
 	case c.err != nil:
 		verdict = "error"

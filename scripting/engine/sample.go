@@ -113,6 +113,7 @@ func (e *Engine) sample(ctx context.Context, s *sampler, limit int, w io.Writer)
 	defer e.changeSamplers(func(list []*sampler) []*sampler {
 		return slices.DeleteFunc(list, func(o *sampler) bool { return o == s })
 	})
+	e.deps.AwaitChain()
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	_, err := io.WriteString(w, "# waiting for events\n")

@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"strings"
-
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/schema"
 	"github.com/lunemq/lunemq/scripting/lua/luaconv"
@@ -47,10 +45,14 @@ func (s slot) name() string {
 	return pointNames[s/2]
 }
 
-// decides reports whether a failure of the hook refuses an action.
-func (s slot) decides() bool {
-	return strings.HasPrefix(pointNames[s/2], "auth_") || s&^m5 == onAuth || s&^m5 == onDeliver
+// authorizes reports whether the hook authenticates or authorizes.
+func (s slot) authorizes() bool {
+	point := s &^ m5
+	return point == authOnRegister || point == authOnPublish || point == authOnSubscribe || point == onAuth
 }
+
+// decides reports whether a failure of the hook refuses an action.
+func (s slot) decides() bool { return s.authorizes() || s&^m5 == onDeliver }
 
 // answers reports whether the result of the hook is used.
 func (s slot) answers() bool {
@@ -62,18 +64,28 @@ var slotsByName, luaHooks = func() (names map[string]slot, hooks [slots]*luaconv
 	names = map[string]slot{}
 	for i := range slots {
 		if name := slot(i).name(); schema.Hooks[name] != nil {
-			names[name], hooks[i] = slot(i), luaconv.NewHook(name)
+			names[name], hooks[i] = slot(i), luaconv.NewHook(schema.Hooks[name])
 		}
 	}
 	return names, hooks
 }()
 
+// anyVersionHooks is like luaHooks for functions that serve all versions of MQTT.
+var anyVersionHooks = func() (hooks [slots]*luaconv.Hook) {
+	for i, h := range luaHooks {
+		if h != nil && h.AnyVersion != nil {
+			hooks[i] = luaconv.NewHook(h.AnyVersion)
+		}
+	}
+	return hooks
+}()
+
 func (s slot) hook() *schema.Hook { return luaHooks[s].Hook }
 
-// explainNext adds a reason to the verdict of a recorded call if no script has decided because the hook
+// explainNext returns the verdict after no script has decided. For a recorded call it has a reason if the hook
 // exists only for the other protocol version.
-func (e *core) explainNext(v hook.Verdict, k slot, watched hook.Recorder) hook.Verdict {
-	if v.Decision != hook.Next || watched == nil {
+func (e *core) explainNext(k slot, watched hook.Recorder) (v hook.Verdict) {
+	if watched == nil {
 		return v
 	}
 	for _, s := range *e.scripts.Load() {

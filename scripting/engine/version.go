@@ -66,14 +66,16 @@ type runner interface {
 
 // version is one revision of a script's file, compiled and initialised. Safe for concurrent use.
 type version struct {
-	engine  *Engine
-	name    string                 // name of the file in errors
-	cfg     atomic.Pointer[Config] // the current configuration, if it does not require loading the script again
-	sum     [32]byte
-	program program
-	has     [slots]bool
-	topics  hookTopics
-	pool    *pool
+	engine    *Engine
+	name      string                 // name of the file in errors
+	cfg       atomic.Pointer[Config] // the current configuration, if it does not require loading the script again
+	sum       [32]byte
+	program   program
+	has       [slots]bool
+	topics    hookTopics
+	dialect   dialect
+	usesCache bool // it mentions auth_cache
+	pool      *pool
 	// registerPool has the instances for auth_on_register and on_auth, so that slow registrations do
 	// not use the instances of other calls. It equals pool if the script keeps its state or never
 	// waits.
@@ -86,6 +88,10 @@ type version struct {
 	// hasSideEffects is set if the script may publish or disconnect clients, which can call its own hooks.
 	hasSideEffects bool
 
+	// unregistered is set if it has functions that were meant as hooks, but no hook. Guarded by Engine.mu.
+	unregistered bool
+
+	usage         [slots / 2]usage
 	health        health
 	warnedInvalid [slots]atomic.Bool // an invalid result of the hook was logged
 }
@@ -99,12 +105,13 @@ const maxStates = 10_000
 
 // properties describes the hooks and instances that a loaded script declares.
 type properties struct {
-	has    [slots]bool
-	topics hookTopics
-	keep   bool // a fixed number of instances keep their state
-	states int  // that number
-	heavy  bool // creating an instance is expensive
-	single bool // one pool serves all hooks
+	has     [slots]bool
+	topics  hookTopics
+	dialect dialect
+	keep    bool // a fixed number of instances keep their state
+	states  int  // that number
+	heavy   bool // creating an instance is expensive
+	single  bool // one pool serves all hooks
 }
 
 // newVersion compiles and initialises a script. Errors contain the line.
@@ -128,7 +135,8 @@ func (e *Engine) newVersion(cfg *Config, name string, f source) (*version, error
 		}
 		return nil, err
 	}
-	v.has, v.topics = set.has, set.topics
+	v.has, v.topics, v.dialect = set.has, set.topics, set.dialect
+	v.usesCache = v.program.mentions([]string{"auth_cache"})
 	if set.keep && v.hasSideEffects && (v.has[onDeliver] || v.has[onDeliver|m5]) && v.onWorkers.CompareAndSwap(false, true) {
 		// Called directly, on_deliver would wait for the state of the call that has published the message.
 		v.workerReason = "it keeps its state, may publish, and has on_deliver"

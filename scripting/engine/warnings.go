@@ -21,7 +21,7 @@ func (e *core) warnMistakes(s *Script, v, next *version) {
 	}
 	for _, k := range next.oneVersionHooks() {
 		e.deps.Log.Warn("the script applies only to clients of some versions of MQTT", "script", s.name,
-			"has", k.name(), "lacks", (k ^ m5).name(), "remedy", "give "+(k^m5).name()+" a function too, unless another script has it; or set unified_hooks = true")
+			"has", k.name(), "lacks", (k ^ m5).name(), "remedy", "give "+(k^m5).name()+" a function too, unless another script has it")
 	}
 	in := next.pool.grab()
 	if in == nil {
@@ -29,6 +29,7 @@ func (e *core) warnMistakes(s *Script, v, next *version) {
 	}
 	defer next.pool.put(in)
 	for _, name := range next.program.unknown(in.runner) {
+		next.unregistered = len(hookNames(next)) == 0
 		remedy := "fix the name; see lunemq-lua(7) and lunemq-wasm(7)"
 		if !slices.Contains(pointNames[:], name) &&
 			slices.ContainsFunc(hook.Points, func(p hook.Point) bool { return p.Name == name }) {
@@ -61,10 +62,12 @@ func (p *luaProgram) warn(e *core, v *version, r runner) {
 		p.warnDiscarded(e, v, in)
 	}
 	if unset := in.unsetHooks(p.main); len(unset) > 0 {
+		v.unregistered = len(hookNames(v)) == 0
 		e.deps.Log.Warn("the script mentions hooks without functions: they are never called", "script", v.name, "hooks", strings.Join(unset, " "),
 			"remedy", "define the functions before the table hooks, and check the spelling of their names")
 	}
 	if name := in.misplacedGlobal(); name != "" {
+		v.unregistered = len(hookNames(v)) == 0
 		e.deps.Log.Warn("the script has no hooks: it is never called", "script", v.name, "global", name,
 			"remedy", "set the global table hooks, such as hooks = { auth_on_publish = auth_on_publish }; see lunemq-lua(7)")
 	}

@@ -67,7 +67,7 @@ func (e *core) compileWasm(name, binary string) (program, error) {
 
 // load implements program.
 func (p wasmProgram) load(v *version) (runner, properties, error) {
-	set := properties{single: true}
+	set := properties{single: true, dialect: dialect{vernemq: v.cfg.Load().VerneMQ}}
 	for i := range set.has {
 		set.has[i] = p.Has(i)
 	}
@@ -104,6 +104,7 @@ func (wasmProgram) lines() map[string][]int    { return nil }
 // warn implements program.
 func (p wasmProgram) warn(e *core, v *version, _ runner) {
 	if len(hookNames(v)) == 0 {
+		v.unregistered = true
 		e.deps.Log.Warn("the module has no hooks: it is never called", "script", v.name,
 			"remedy", "export functions with the names of hooks, such as auth_on_publish; see lunemq-wasm(7)")
 	}

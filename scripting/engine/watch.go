@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -27,7 +26,7 @@ const (
 type watch struct {
 	log     *slog.Logger
 	changed func()
-	fs      *fsnotify.Watcher
+	fs      *fsnotify.Watcher  // nil = the folders are polled
 	rescans chan time.Duration // requests to call changed after a time
 	done    chan struct{}
 	stop    chan struct{}
@@ -36,15 +35,18 @@ type watch struct {
 	dirs []string // watched folders; guarded by Engine.mu
 }
 
-func newWatch(changed func(), log *slog.Logger) (*watch, error) {
-	fs, err := fsnotify.NewWatcher()
+// newWatcher fails when the user has used up fs.inotify.max_user_instances. Tests replace it.
+var newWatcher = fsnotify.NewWatcher
+
+func newWatch(changed func(), log *slog.Logger) *watch {
+	fs, err := newWatcher()
 	if err != nil {
-		return nil, fmt.Errorf("scripting: cannot watch directories: %w", err)
+		log.Info("cannot watch the script directories; checking them every second instead", "err", err)
 	}
 	w := &watch{log: log, changed: changed, fs: fs, rescans: make(chan time.Duration, 16), done: make(chan struct{}),
 		stop: make(chan struct{})}
 	go w.run()
-	return w, nil
+	return w
 }
 
 func (w *watch) close() {
@@ -54,7 +56,15 @@ func (w *watch) close() {
 
 func (w *watch) run() {
 	defer close(w.done)
-	defer w.fs.Close()
+	var events <-chan fsnotify.Event
+	var failures <-chan error
+	var poll <-chan time.Time
+	if w.fs != nil {
+		defer w.fs.Close()
+		events, failures = w.fs.Events, w.fs.Errors
+	} else {
+		poll = time.Tick(time.Second)
+	}
 	timer := time.NewTimer(time.Hour)
 	timer.Stop()
 	var first time.Time // time of the first change that was not processed yet
@@ -69,19 +79,21 @@ func (w *watch) run() {
 		select {
 		case <-w.stop:
 			return
-		case ev, ok := <-w.fs.Events:
+		case ev, ok := <-events:
 			if !ok {
 				return
 			}
 			if ev.Op != fsnotify.Chmod {
 				soon(debounce)
 			}
-		case err, ok := <-w.fs.Errors:
+		case err, ok := <-failures:
 			if !ok {
 				return
 			}
 			w.log.Warn("watching the script directories failed: changes may be noticed late; reloading all files", "err", err)
 			soon(debounce)
+		case <-poll:
+			soon(0)
 		case d := <-w.rescans:
 			soon(d)
 		case <-timer.C:
@@ -117,6 +129,9 @@ func (w *watch) rescanAfter(after time.Duration) {
 // follow watches the folders of all scripts and modules, and the folders of symbolic links on their
 // paths.
 func (w *watch) follow(cfg *Config, scripts []*Script) {
+	if w.fs == nil {
+		return
+	}
 	want := map[string]bool{}
 	add := func(path string) {
 		for _, dir := range linkDirs(path) {

@@ -37,7 +37,8 @@ type expectation struct {
 
 // outcome is the result of a call.
 type outcome struct {
-	verdict   string // ok, deny, next, called (for observing hooks) or error
+	verdict   string // one of verdicts; called is that of observing hooks
+	note      string // see Result.Note
 	modifiers map[string]any
 	err       string
 }
@@ -78,7 +79,7 @@ func delay(after any) (time.Duration, error) {
 }
 
 // verdicts has the values that an event may expect.
-var verdicts = []string{"ok", "deny", "next", "called", "error"}
+var verdicts = []string{"ok", "changed", "deny", "next", "called", "error"}
 
 func expected(want any) (*expectation, error) {
 	x := &expectation{}
@@ -158,9 +159,38 @@ func (e *Event) call(h *engine.Hooks) (out outcome, err error) {
 	if schema.Hooks[e.Hook].Modifiers == nil {
 		return outcome{verdict: "called"}, nil
 	}
-	out = outcome{verdict: [...]string{"next", "ok", "deny"}[v.Decision], modifiers: modifiers(mods)}
+	out = outcome{verdict: engine.VerdictName(&v), modifiers: modifiers(mods), note: note(x, &v, mods)}
 	if v.Decision == hook.Deny && v.Code != 0 {
 		out.modifiers = map[string]any{"reason_code": v.Code.String()}
 	}
 	return out, nil
+}
+
+// note says what an answer to the request x means for the password check or the ACL.
+func note(x *schema.Values, v *hook.Verdict, result any) (text string) {
+	check, rewritten := "the ACL", false
+	switch r := result.(type) {
+	case *hook.RegisterResult:
+		check = "the password check"
+	case *hook.PublishResult:
+		rewritten = r != nil && r.Topic != nil && *r.Topic != x.Message.Topic
+	case *hook.SubscribeResult:
+		for i, sent := range x.Topics {
+			rewritten = rewritten || r != nil && i < len(r.Topics) && r.Topics[i].Filter != sent.Filter
+		}
+	default:
+		return ""
+	}
+	switch {
+	case v.Decision == hook.OK:
+		text = "granted: " + check + " is skipped"
+	case v.Changed:
+		text = "passed on: " + check + " decides on the request as the client sent it"
+	case v.NeedsGrant:
+		return v.Reason
+	}
+	if rewritten {
+		text += "; " + hook.NotCheckedAgain
+	}
+	return text
 }

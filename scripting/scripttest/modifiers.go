@@ -27,7 +27,7 @@ func modifiers(result any) map[string]any {
 	v = v.Elem()
 	for i := range v.NumField() {
 		f := v.Field(i)
-		if f.IsZero() {
+		if _, reasons := f.Interface().([]*hook.Verdict); reasons || f.IsZero() {
 			continue
 		}
 		name := snake(v.Type().Field(i).Name)

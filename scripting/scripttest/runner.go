@@ -45,7 +45,8 @@ type Options struct {
 type Result struct {
 	Event     int // line in Options.Events, 0 = the call has no event
 	Hook      string
-	Verdict   string // ok, deny, next, called or error
+	Verdict   string // ok, changed, next, deny, called or error
+	Note      string // what the verdict means for the password check or the ACL; may be empty
 	Expected  string // the verdict that the event expects, "" = any
 	Modifiers map[string]any
 	Log       []string // log lines, and what the script would publish or do
@@ -143,6 +144,7 @@ func (r *runner) load(path string) error {
 	r.close()
 	cfg := r.o.Config
 	cfg.Dir, cfg.BundledDir = filepath.Dir(path), r.o.Bundled
+	cfg.FirstByDefault = false // there are no other plugins
 	cfg.Files = map[string]engine.FileConfig{"test": {File: path}}
 	log := slog.New(&handler{r: r})
 	r.errors, r.connections = new(metric.Counter), connections{}
@@ -191,7 +193,7 @@ func (r *runner) call(e *Event) (outcome, []string, error) {
 		return out, nil, err
 	}
 	if r.errors.Count() > before {
-		out.verdict, out.modifiers, out.err = "error", nil, r.err
+		out = outcome{verdict: "error", err: r.err}
 	}
 	r.calls++
 	return out, r.logged, nil
@@ -246,6 +248,9 @@ func (r *runner) print(at string, e *Event, out outcome, logged []string) {
 	if out.modifiers != nil {
 		text += " " + show(out.modifiers)
 	}
+	if out.note != "" {
+		text += " (" + out.note + ")"
+	}
 	if out.err != "" {
 		text += " " + out.err
 	}
@@ -268,7 +273,7 @@ func (r *runner) report(line int, e *Event, out outcome, logged []string) {
 	if r.o.Report == nil {
 		return
 	}
-	res := Result{Event: line, Hook: e.Hook, Verdict: out.verdict, Modifiers: out.modifiers, Log: logged}
+	res := Result{Event: line, Hook: e.Hook, Verdict: out.verdict, Note: out.note, Modifiers: out.modifiers, Log: logged}
 	if e.want != nil {
 		res.Expected = e.want.verdict
 	}

@@ -14,15 +14,14 @@ import (
 func (in *Instance) read(h *layout.Hook, d hook.Decision, at uint32) error {
 	x, from := value{first: at, cells: h.Modifiers}, &format{in.memory.bytes, len(in.memory.bytes) + maxRepeated, in.abi}
 	switch {
-	case d == hook.OK:
+	case d != hook.Deny:
+		in.values.Pass = d == hook.Next
 		return schema.Read(&in.values, from, h.Hook.Modifiers, x)
-	case d == hook.Deny && h.Refusal != nil:
+	case h.Refusal != nil:
 		x.cells = h.Refusal
 		return schema.Read(&in.values, from, h.Hook.Refusal, x)
-	case d == hook.Deny:
-		return errors.New("this hook cannot refuse with a reason code")
 	}
-	return errors.New("a hook without a decision has no modifiers")
+	return errors.New("this hook cannot refuse with a reason code")
 }
 
 // format implements schema.Format for the memory of an instance.

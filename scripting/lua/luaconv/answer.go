@@ -12,17 +12,18 @@ import (
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
 
-// Plain returns the decision of a result without modifiers: true, false, or none. If the result is
-// a table, it returns that for ReadModifiers or ReadRefusal.
-func Plain(v lua.LValue) (d hook.Decision, table *lua.LTable) {
-	switch x := v.(type) {
+// Split returns the decision in the first two results of a hook, and the table for ReadModifiers or ReadRefusal, if there
+// is one. true grants, also before a table; false refuses; anything else passes, including a table alone.
+func Split(first, second lua.LValue) (d hook.Decision, table *lua.LTable) {
+	switch x := first.(type) {
 	case lua.LBool:
-		if x {
-			return hook.OK, nil
+		if !x {
+			return hook.Deny, nil
 		}
-		return hook.Deny, nil
+		table, _ = second.(*lua.LTable)
+		return hook.OK, table
 	case *lua.LTable:
-		return hook.OK, x
+		return hook.Next, x
 	}
 	return hook.Next, nil
 }
@@ -33,6 +34,7 @@ func ReadModifiers(v *schema.Values, h *schema.Hook, t *lua.LTable) error {
 	topics := h.Modifiers.Members[0].Kind >= schema.List
 	if topics {
 		switch {
+		case h == h.AnyVersion && (t.RawGetString("topics") != lua.LNil || t.RawGetString("properties") != lua.LNil):
 		case h.Name == h.Point: // before 5.0 the topics are the whole result
 			of := &lua.LTable{}
 			of.RawSetString(h.Modifiers.Members[0].Name, t)

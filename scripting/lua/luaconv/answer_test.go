@@ -165,7 +165,7 @@ func TestArgs_Expiry(t *testing.T) {
 	m := &mqtt.Message{Topic: "t", Expires: time.Now().Add(1500 * time.Millisecond)}
 	a := NewArgs(s, nil)
 	a.OnPublish(&hook.Publish{Client: &hook.Client{}, Message: m})
-	table := a.Table(NewHook("on_publish_m5"))
+	table := a.Table(NewHook(schema.Hooks["on_publish_m5"]))
 	s.Complete(s.L, table)
 	v := table.RawGetString("properties").(*lua.LTable).RawGetString("p_message_expiry_interval")
 	if v != lua.LNumber(2) {

@@ -20,9 +20,9 @@ type Hook struct {
 // fixed has the arguments that are the same in all calls for a connection.
 var fixed = []string{"username", "mountpoint", "client_id"}
 
-// NewHook returns the hook with a name. The names for MQTT 5.0 end in _m5.
-func NewHook(name string) *Hook {
-	h := &Hook{Hook: schema.Hooks[name]}
+// NewHook returns the form of a hook for Lua.
+func NewHook(of *schema.Hook) *Hook {
+	h := &Hook{Hook: of}
 	for _, f := range h.Arguments.Members {
 		h.shape.Keys = append(h.shape.Keys, f.Name)
 		h.fixed = append(h.fixed, slices.Index(fixed, f.Name))

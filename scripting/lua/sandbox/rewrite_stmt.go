@@ -40,12 +40,23 @@ func (r *rewriter) block(stmts []ast.Stmt) (out []ast.Stmt) {
 func (r *rewriter) recordReturn(x *ast.ReturnStmt, tail bool) []ast.Stmt {
 	note := at(&ast.AssignStmt{Lhs: []ast.Expr{ident(nameReturn, x)},
 		Rhs: []ast.Expr{str(r.file+":"+strconv.Itoa(x.Line()), x)}}, x)
-	if len(x.Exprs) != 1 || tail || !calls(x.Exprs[0]) {
+	last := len(x.Exprs) - 1
+	if last != 0 && !isGrant(x) || tail || !calls(x.Exprs[last]) {
 		return []ast.Stmt{note, x}
 	}
-	answer := at(&ast.LocalAssignStmt{Names: []string{nameAnswer}, Exprs: x.Exprs}, x)
-	x.Exprs = []ast.Expr{ident(nameAnswer, x)}
+	answer := at(&ast.LocalAssignStmt{Names: []string{nameAnswer}, Exprs: []ast.Expr{x.Exprs[last]}}, x)
+	x.Exprs[last] = ident(nameAnswer, x)
 	return []ast.Stmt{at(&ast.DoBlockStmt{Stmts: []ast.Stmt{answer, note, x}}, x)}
+}
+
+// isGrant reports whether x is "return true, {...}".
+func isGrant(x *ast.ReturnStmt) bool {
+	if len(x.Exprs) != 2 {
+		return false
+	}
+	_, grants := x.Exprs[0].(*ast.TrueExpr)
+	_, table := x.Exprs[1].(*ast.TableExpr)
+	return grants && table
 }
 
 // calls reports whether the evaluation of an expression may call a function.

@@ -126,7 +126,7 @@ func (s *State) Load(ctx context.Context, l Limits, p *Program) error {
 	s.account.start(ctx, l)
 	defer s.account.release()
 	s.addProgram(p)
-	_, err := s.call(s.instantiate(s.L, p))
+	_, _, err := s.Run2(s.instantiate(s.L, p))
 	return err
 }
 
@@ -218,19 +218,21 @@ func parsePosition(text string) Position {
 // Run calls a function with the account of Begin and returns its first result. The error is a
 // *LimitError or a *ScriptError.
 func (s *State) Run(fn *lua.LFunction, args ...lua.LValue) (lua.LValue, error) {
-	return s.call(fn, args...)
+	v, _, err := s.Run2(fn, args...)
+	return v, err
 }
 
-func (s *State) call(fn *lua.LFunction, args ...lua.LValue) (v lua.LValue, err error) {
+// Run2 is like Run, but returns the first two results.
+func (s *State) Run2(fn *lua.LFunction, args ...lua.LValue) (first, second lua.LValue, err error) {
 	// gopher-lua may panic after a stack overflow.
 	defer func() {
 		if r := recover(); r != nil {
 			s.tainted = true
-			v, err = lua.LNil, &ScriptError{Message: fmt.Sprintf("the interpreter failed: %v", r)}
+			first, second, err = lua.LNil, lua.LNil, &ScriptError{Message: fmt.Sprintf("the interpreter failed: %v", r)}
 		}
 	}()
 	L := s.L
-	err = L.CallByParam(lua.P{Fn: fn, NRet: 1, Protect: true}, args...)
+	err = L.CallByParam(lua.P{Fn: fn, NRet: 2, Protect: true}, args...)
 	if b := s.account.breach; b != NoBreach {
 		s.tainted = true
 		e := &LimitError{Breach: b, Limits: s.account.limits}
@@ -238,15 +240,15 @@ func (s *State) call(fn *lua.LFunction, args ...lua.LValue) (v lua.LValue, err e
 			e.Stack = clean(api.StackTrace)
 		}
 		L.SetTop(0)
-		return lua.LNil, e
+		return lua.LNil, lua.LNil, e
 	}
 	if err != nil {
 		L.SetTop(0)
-		return lua.LNil, s.account.describeTimeout(scriptError(err))
+		return lua.LNil, lua.LNil, s.account.describeTimeout(scriptError(err))
 	}
-	v = L.Get(-1)
-	L.Pop(1)
-	return v, nil
+	first, second = L.Get(-2), L.Get(-1)
+	L.Pop(2)
+	return first, second, nil
 }
 
 // ScriptError is an error that was raised in Lua and not caught there.
