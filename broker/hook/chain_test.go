@@ -29,28 +29,36 @@ func (d decider) answer() Verdict {
 	return d.v
 }
 
+// answerWith returns the answer with a result, unless it passes.
+func answerWith[R any](d decider, result R) (v Verdict, r R) {
+	if v = d.answer(); v.Decision != Next {
+		r = result
+	}
+	return v, r
+}
+
 func (d decider) AuthOnRegister(context.Context, *Register) (Verdict, *RegisterResult) {
-	return d.answer(), &RegisterResult{Username: &d.name}
+	return answerWith(d, &RegisterResult{Username: &d.name})
 }
 
 func (d decider) AuthOnPublish(context.Context, *Publish) (Verdict, *PublishResult) {
-	return d.answer(), &PublishResult{Topic: &d.name}
+	return answerWith(d, &PublishResult{Topic: &d.name})
 }
 
 func (d decider) AuthOnSubscribe(context.Context, *Subscribe) (Verdict, *SubscribeResult) {
-	return d.answer(), &SubscribeResult{Topics: []Topic{{Filter: d.name}}}
+	return answerWith(d, &SubscribeResult{Topics: []Topic{{Filter: d.name}}})
 }
 
 func (d decider) OnAuth(context.Context, *Auth) (Verdict, *AuthResult) {
-	return d.answer(), &AuthResult{ReasonString: d.name}
+	return answerWith(d, &AuthResult{ReasonString: d.name})
 }
 
 func (d decider) OnDeliver(context.Context, *Deliver) (Verdict, *DeliverResult) {
-	return d.answer(), &DeliverResult{Topic: &d.name}
+	return answerWith(d, &DeliverResult{Topic: &d.name})
 }
 
 func (d decider) OnUnsubscribe(context.Context, *Unsubscribe) (Verdict, []string) {
-	return d.answer(), []string{d.name}
+	return answerWith(d, []string{d.name})
 }
 
 // ask puts one question to a chain and returns the verdict and who decided.

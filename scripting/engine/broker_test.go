@@ -104,15 +104,15 @@ both("auth_on_register", function(m, v5)
   note("auth_on_register", m, m.addr .. " " .. tostring(v5 and m.clean_start or m.clean_session) .. " " .. obf.decrypt(m.password or "none"))
   if m.client_id == "undecided" then return end
   if m.client_id == "broken" then error("on purpose") end
-  if m.client_id == "renamed" then return { subscriber_id = { mountpoint = "", client_id = "newname" }, username = "newuser" } end
+  if m.client_id == "renamed" then return true, { subscriber_id = { mountpoint = "", client_id = "newname" }, username = "newuser" } end
   if m.client_id == "bad-modifier" then return { colour = "red" } end
   return obf.decrypt(m.password or "") == "secret"
 end)
 both("on_register", function(m) note("on_register", m) end)
 both("auth_on_publish", function(m, v5)
   note("auth_on_publish", m, m.payload .. " " .. m.qos .. " " .. tostring(m.retain))
-  if m.topic == "rewrite" then return { topic = "rewritten", payload = "new " .. m.payload } end
-  if m.topic == "props" and v5 then return { properties = { p_user_property = { { a = "2" }, { c = "3" } }, p_content_type = "x/y" } } end
+  if m.topic == "rewrite" then return true, { topic = "rewritten", payload = "new " .. m.payload } end
+  if m.topic == "props" and v5 then return true, { properties = { p_user_property = { { a = "2" }, { c = "3" } }, p_content_type = "x/y" } } end
   return m.topic ~= "no"
 end)
 both("on_publish", function(m) note("on_publish", m, m.payload) end)
@@ -121,16 +121,16 @@ both("auth_on_subscribe", function(m, v5)
   local t = m.topics
   if t[1][1] == "no" then return false end
   if t[1][1] == "partly" then
-    if v5 then return { topics = { { "partly", { 1, {} } }, { t[2][1], { 135, {} } } } } end
-    return { { "partly", 1 }, { t[2][1], 128 } }
+    if v5 then return true, { topics = { { "partly", { 1, {} } }, { t[2][1], { 135, {} } } } } end
+    return true, { { "partly", 1 }, { t[2][1], 128 } }
   end
   if t[1][1] == "more" then
-    if v5 then return { topics = { { "more", { 1, {} } }, { "extra", { 1, {} } } } } end
-    return { { "more", 1 }, { "extra", 1 } }
+    if v5 then return true, { topics = { { "more", { 1, {} } }, { "extra", { 1, {} } } } } end
+    return true, { { "more", 1 }, { "extra", 1 } }
   end
   if t[1][1] == "swap" then
-    if v5 then return { topics = { { "swapped", { 0, { rap = true } } } } } end
-    return { { "swapped", 0 } }
+    if v5 then return true, { topics = { { "swapped", { 0, { rap = true } } } } } end
+    return true, { { "swapped", 0 } }
   end
   return true
 end)
@@ -445,7 +445,7 @@ auth_on_subscribe_m5 = function() return true end,
 auth_on_publish_m5 = function(m)
   local p = m.properties
   log.info("will " .. p.p_will_delay_interval .. " " .. p.p_message_expiry_interval)
-  return { properties = { p_will_delay_interval = 0, p_message_expiry_interval = 50 } }
+  return true, { properties = { p_will_delay_interval = 0, p_message_expiry_interval = 50 } }
 end }`)
 	sub, _ := l.dial(packet.Connect{Version: mqtt.V5, ClientID: "sub", CleanStart: true})
 	sub.Subscribe(1, "last")
@@ -613,7 +613,7 @@ func TestSubscribe_Counts(t *testing.T) {
 		local function yes() return true end
 		local function some(m)
 			for _, topic in ipairs(m.topics) do topic[2] = topic[1]:match("^no") and 128 or 0 end
-			return m.topics
+			return true, m.topics
 		end
 		hooks = {auth_on_register = yes, auth_on_subscribe = some}`)
 	c, _ := l.dial(packet.Connect{Version: mqtt.V311, ClientID: "c", CleanStart: true})

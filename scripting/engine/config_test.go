@@ -12,7 +12,7 @@ func TestConfigure_Keeps(t *testing.T) {
 	r := start(t, map[string]string{"off/b.lua": "hooks = {}", "a.lua": `
 		keep_state = true
 		local n, db = 0, redis
-		hooks = { auth_on_publish = function(m) n = n + 1 return {topic = "n" .. n} end }`})
+		hooks = { auth_on_publish = function(m) n = n + 1 return true, {topic = "n" .. n} end }`})
 	r.expect(alice, "t", "ok topic=n1")
 	cfg := *r.cfg.Load()
 	cfg.Timeout = time.Minute

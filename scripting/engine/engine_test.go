@@ -142,12 +142,12 @@ func TestAnswers(t *testing.T) {
 		return answers[m.topic]`)})
 	for topic, want := range map[string]string{
 		"yes": "ok", "no": "deny", "number": "next", "str": "next", "nothing": "next", "who": "ok",
-		"rewrite": "ok topic=new/topic payload=p!",
-		"empty":   "deny error", "unknown": "deny error", "wrong": "deny error", "bad": "deny error", "error": "deny error",
+		"rewrite": "next topic=new/topic payload=p!",
+		"empty":   "next", "unknown": "deny error", "wrong": "deny error", "bad": "deny error", "error": "deny error",
 	} {
 		r.expect(alice, topic, want)
 	}
-	r.expect(alice5, "yes", "next") // there is no auth_on_publish_m5
+	r.expect(alice5, "yes", "ok") // one function serves all versions
 	r.logged("on purpose", "a.lua:", "colour", "stack=")
 
 	lax := start(t, map[string]string{"a.lua": hooked(`error("x")`), "b.lua": hooked(`return true`)}, func(c *Config) { c.OnError = "next" })
@@ -156,8 +156,8 @@ func TestAnswers(t *testing.T) {
 
 func TestOrder(t *testing.T) {
 	r := start(t, map[string]string{
-		"b.lua": hooked(`if m.topic == "b" then return false end`), "a.lua": hooked(`if m.topic == "a" then return {topic = "from a"} end`),
-		"more/c.lua": hooked(`return {topic = "from c"}`), "sub/ignored.lua": hooked(`return false`),
+		"b.lua": hooked(`if m.topic == "b" then return false end`), "a.lua": hooked(`if m.topic == "a" then return true, {topic = "from a"} end`),
+		"more/c.lua": hooked(`return true, {topic = "from c"}`), "sub/ignored.lua": hooked(`return false`),
 	}, func(c *Config) { c.Files = map[string]FileConfig{"x": {File: filepath.Join(c.Dir, "more/c.lua")}} })
 	r.expect(alice, "a", "ok topic=from a")
 	r.expect(alice, "b", "deny")
@@ -193,8 +193,8 @@ func TestReload(t *testing.T) {
 		t.Fatal(err)
 	}
 	brokertest.Eventually(t, func() bool { return r.publish(alice, "t") == "deny" })
-	r.write("v1/real.lua", hooked(`return {topic = "one"}`))
-	r.write("v2/real.lua", hooked(`return {topic = "two"}`))
+	r.write("v1/real.lua", hooked(`return true, {topic = "one"}`))
+	r.write("v2/real.lua", hooked(`return true, {topic = "two"}`))
 	link := func(target, name string) {
 		tmp := filepath.Join(r.dir, "tmplink")
 		if err := os.Symlink(target, tmp); err != nil {
@@ -240,7 +240,7 @@ func TestRequire(t *testing.T) {
 		"lib/v1.2.lua":            `return function() end`,
 	})
 	r.expect(alice, "t", "ok")
-	r.logged("script=f.lua hooks=on_publish", "script=g.lua hooks=on_register") // dots are slashes in VerneMQ, too
+	r.logged(`script=f.lua hooks="on_publish `, `script=g.lua hooks="on_register `) // dots are slashes in VerneMQ, too
 	r.write("lib/answers.lua", `return {answer = false}`)
 	brokertest.Eventually(t, func() bool { return r.publish(alice, "t") == "deny" })
 	r.logged("b.lua", "want the path of a file below", "c.lua", "lib/none.lua not found in", `script=d.lua`, "requires itself (lib/loop -> lib/loop)")
@@ -249,7 +249,7 @@ func TestRequire(t *testing.T) {
 func TestStates(t *testing.T) {
 	const counter = `
 		n = 0
-		hooks = { auth_on_publish = function(m) n = n + 1 return {topic = "n" .. n .. "/" .. (m.topic == "id" and __SCRIPT_INSTANCE_ID__ or "")} end }`
+		hooks = { auth_on_publish = function(m) n = n + 1 return true, {topic = "n" .. n .. "/" .. (m.topic == "id" and __SCRIPT_INSTANCE_ID__ or "")} end }`
 	r := start(t, map[string]string{"a.lua": counter})
 	for range 3 {
 		r.expect(alice, "t", "ok topic=n1/")
@@ -291,7 +291,7 @@ func TestBreach(t *testing.T) {
 			n = n + 1
 			if m.topic == "loop" then while true do pcall(error) end end
 			if m.topic == "memory" then local t = {} while true do t[#t + 1] = {} end end
-			return {topic = "n" .. n}`)}, func(c *Config) { c.MaxSteps, c.Timeout = 100_000, time.Second })
+			return true, {topic = "n" .. n}`)}, func(c *Config) { c.MaxSteps, c.Timeout = 100_000, time.Second })
 		r.expect(alice, "t", "ok topic=n1")
 		r.expect(alice, "loop", "deny error")
 		r.expect(alice, "memory", "deny error")
@@ -367,10 +367,10 @@ func (r *rig) underLoad(good func(answer string) bool) (stop func()) {
 // call must succeed and see exactly one version.
 func TestReload_UnderLoad(t *testing.T) {
 	for _, head := range []string{"", "keep_state = true num_states = 2\n"} {
-		r := start(t, map[string]string{"a.lua": head + hooked(`return {topic = "v0"}`)})
+		r := start(t, map[string]string{"a.lua": head + hooked(`return true, {topic = "v0"}`)})
 		stop := r.underLoad(func(got string) bool { return strings.HasPrefix(got, "ok topic=v") })
 		for i := 1; i <= 20; i++ {
-			text := head + hooked(fmt.Sprintf(`return {topic = "v%d"}`, i))
+			text := head + hooked(fmt.Sprintf(`return true, {topic = "v%d"}`, i))
 			if i%5 == 0 {
 				text += " = broken"
 			}
@@ -502,7 +502,7 @@ func TestKeep_Coroutine(t *testing.T) {
 	r := start(t, map[string]string{"a.lua": "keep_state = true\nn = 0\n" + hooked(`
 		n = n + 1
 		if m.topic == "co" then coroutine.wrap(function() return 1 end)() end
-		return {topic = "n" .. n}`)})
+		return true, {topic = "n" .. n}`)})
 	for i, topic := range []string{"a", "co", "co", "a"} {
 		r.expect(alice, topic, fmt.Sprintf("ok topic=n%d", i+1))
 	}
@@ -532,7 +532,7 @@ func TestStart_Broken(t *testing.T) {
 	}
 	r.write("c.lua", hooked("return true")+" = broken") // not there at the start
 	r.logged("c.lua")
-	r.write("a.lua", hooked("return {topic = 'fixed'}"))
+	r.write("a.lua", hooked("return true, {topic = 'fixed'}"))
 	brokertest.Eventually(t, func() bool { return r.publish(alice, "t") == "ok topic=fixed" })
 	lax := start(t, map[string]string{"a.lua": hooked("return false") + " = broken"}, func(c *Config) { c.OnError = "next" })
 	lax.expect(alice, "t", "next")
@@ -596,7 +596,7 @@ func TestRename_Broken(t *testing.T) {
 		<-time.After(grace / 5)
 	}
 	r.expect(alice, "t", "deny")
-	r.write("b.lua", hooked(`return {topic = "fixed"}`))
+	r.write("b.lua", hooked(`return true, {topic = "fixed"}`))
 	brokertest.Eventually(t, func() bool { return r.publish(alice, "t") == "ok topic=fixed" })
 
 	x := start(t, map[string]string{"a.lua": hooked(`return false`) + " = broken"})
@@ -655,7 +655,7 @@ func TestEmptied(t *testing.T) {
 	r.logged("a.lua is empty; delete the file")
 	r.expect(alice, "t", "deny")
 	r.write("a.lua", "hooks = { on_publish = print }")
-	r.logged("lost=auth_on_publish")
+	r.logged(`lost="auth_on_publish auth_on_publish_m5"`)
 	brokertest.Eventually(t, func() bool { return r.publish(alice, "t") == "next" })
 }
 
@@ -665,7 +665,7 @@ func TestKeep_Bounded(t *testing.T) {
 	r := start(t, map[string]string{"a.lua": "\ufeffkeep_state = true\nlocal kept = {}\n" + hooked(`
 		hooks = nil
 		kept[#kept + 1] = ("x"):rep(1000000) .. #kept
-		return {topic = "n" .. #kept}`)}, func(c *Config) { c.MaxMemory = 4 << 20 })
+		return true, {topic = "n" .. #kept}`)}, func(c *Config) { c.MaxMemory = 4 << 20 })
 	most := 0
 	for range 30 {
 		var n int

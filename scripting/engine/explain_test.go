@@ -32,7 +32,7 @@ local function register(m)
     auth_cache.insert(m.mountpoint, m.client_id, m.username, {{pattern = "a/+", max_qos = 1}}, {{pattern = "b/#", max_qos = 1}})
     return true
   end
-  if m.username == "ren" then return {subscriber_id = {mountpoint = "", client_id = "renamed"}} end
+  if m.username == "ren" then return true, {subscriber_id = {mountpoint = "", client_id = "renamed"}} end
   if m.username == "bob" then return true end
 end
 local function publish(m)

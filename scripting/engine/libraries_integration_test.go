@@ -31,7 +31,7 @@ func TestIntegration_Libraries(t *testing.T) {
 	for _, keep := range []string{"false", "true"} {
 		r := start(t, map[string]string{
 			"lib/libraries.lua": string(source),
-			"a.lua":             `keep_state = ` + keep + ` local run = require "lib.libraries" ` + hooked(`return {topic = "t", payload = run()}`),
+			"a.lua":             `keep_state = ` + keep + ` local run = require "lib.libraries" ` + hooked(`return true, {topic = "t", payload = run()}`),
 		}, func(c *Config) { c.BundledDir = debianLua })
 		for range 2 {
 			v, result := (*Hooks)(r.Engine).AuthOnPublish(t.Context(), &hook.Publish{Client: alice, Message: &mqtt.Message{Topic: "t"}})

@@ -76,7 +76,9 @@ func (p *luaProgram) hasSideEffects() bool {
 
 // mentions implements program.
 func (p *luaProgram) mentions(names []string) bool {
-	return slices.ContainsFunc(p.all(), func(x *sandbox.Program) bool { return slices.ContainsFunc(names, x.Mentions) })
+	return slices.ContainsFunc(p.all(), func(x *sandbox.Program) bool {
+		return slices.ContainsFunc(names, x.Mentions) || x.Mentions("require") && slices.ContainsFunc(names, x.Names)
+	})
 }
 
 // lines implements program.

@@ -71,7 +71,7 @@ local function check(m)
   elseif m.topic == "b" then
     return no
   elseif m.topic == "c" then
-    return {topic = "d"}
+    return true, {topic = "d"}
   elseif m.topic == "d" then
     return not known(m) and
       false

@@ -19,8 +19,8 @@ func TestMemory_ScriptsFreePayloads(t *testing.T) {
 		messages      int
 	}{
 		"last message":     {"", `return #m.payload > 0`, 1},
-		"retained topic":   {"", `return { topic = m.payload:sub(1, 8), payload = "x", retain = true }`, 16},
-		"retained payload": {"", `return { payload = "x", retain = true }`, 16},
+		"retained topic":   {"", `return true, { topic = m.payload:sub(1, 8), payload = "x", retain = true }`, 16},
+		"retained payload": {"", `return true, { payload = "x", retain = true }`, 16},
 		"string.sub":       {keeps, `seen[m.topic] = m.payload:sub(1, 8); return true`, 16},
 		"string.match":     {keeps, `seen[m.topic] = {m.payload:match("^%d+"), m.payload:match("^(%d+)")}; return true`, 16},
 		"string.gsub":      {keeps, `m.payload:gsub("^%d+", function(s) seen[m.topic] = s end); return true`, 16},

@@ -75,7 +75,7 @@ func TestDeclarations_Invalid(t *testing.T) {
 func TestUnifiedHooks(t *testing.T) {
 	r := start(t, map[string]string{"a.lua": `unified_hooks = true
 		hooks = {
-		  auth_on_register = function(m) return { clean_start = not m.clean_start, username = type(m.properties) } end,
+		  auth_on_register = function(m) return true, { clean_start = not m.clean_start, username = type(m.properties) } end,
 		  auth_on_publish = function(m) return { topic = type(m.properties), properties = { p_content_type = "t" } } end,
 		  auth_on_subscribe = function(m)
 		    local t = m.topics[1]
@@ -116,6 +116,16 @@ func TestTopicFilters_Wasm(t *testing.T) {
 		wasmtest.Cells(wasmtest.DataAt+8, 0) + "a#": `"a#"`} {
 		if err := start(t, module(data)).Problem("a.wasm"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+// TestOnAuth_NeedsDecision: modifiers alone must not authenticate a client, or extend its credential.
+func TestOnAuth_NeedsDecision(t *testing.T) {
+	for result, want := range map[string]hook.Decision{`{ expire_at = 1 }`: hook.Deny, `true, { expire_at = 1 }`: hook.OK, `{ reason_code = "success" }`: hook.OK} {
+		r := start(t, map[string]string{"a.lua": `hooks = { on_auth_m5 = function() return ` + result + ` end }`})
+		if v, _ := (*Hooks)(r.Engine).OnAuth(t.Context(), &hook.Auth{Client: alice5, Again: true}); v.Decision != want {
+			t.Errorf("%s: got %+v", result, v)
 		}
 	}
 }

@@ -77,7 +77,8 @@ func TestWarning_Obfuscated(t *testing.T) {
 // probably means those of 5.0 too.
 func TestWarning_Halves(t *testing.T) {
 	r := start(t, map[string]string{
-		"old.lua":  `hooks = { auth_on_publish = function(m) return false end, on_publish = function(m) end }`,
+		"one.lua":  hooked(`return false`),
+		"old.lua":  `compatibility = "vernemq" hooks = { auth_on_publish = function(m) return false end, on_publish = function(m) end }`,
 		"new.lua":  `hooks = { on_deliver_m5 = function(m) end, on_auth_m5 = function(m) end }`,
 		"good.lua": `local function f(m) end hooks = { auth_on_publish = f, auth_on_publish_m5 = f, on_publish_m5 = f, on_client_gone = f }`,
 	})

@@ -69,13 +69,14 @@ func TestWasm_Modifiers(t *testing.T) {
 		"wrong code":  {wasmtest.Cells(1, 1, 0, 0), 2, "auth_on_publish returned an invalid answer: reason_code: want a failure code"},
 		"wrong qos":   {wasmtest.Cells(0, 0, 0, 0, 3, 1, 0, 0, 0, 0, 0, 0, 0, 0), 1, "qos: want a whole number from 0 to 2, got 3"},
 		"far away":    {wasmtest.Cells(1<<31, 3), 1, "topic: want an address inside the memory"},
-		"undecided":   {topic, 0, "a hook without a decision has no modifiers"},
+		"change":      {topic, 0, ""},
+		"mountpoint":  {wasmtest.Cells(0, 0, 0, 0, 0, 0, 0, 0, record+64, 1, 0, 0, 0, 0, 0, 0) + "m", 0, "changed the mountpoint without granting"},
 		"strange":     {topic, 3, "unknown decision 3"},
 	} {
 		m := wasmtest.Module{Data: tt.data, Functions: []wasmtest.Function{wasmtest.Hook("auth_on_publish", wasmtest.Answer(tt.decision, record)...)}}
 		r := start(t, map[string]string{"a.wasm": string(m.Bytes())})
 		v, p := (*Hooks)(r.Engine).AuthOnPublish(context.Background(), &hook.Publish{Client: alice, Message: &mqtt.Message{Topic: "x"}})
-		if !strings.Contains(v.Reason, tt.want) || (tt.want == "") != (v.Decision == hook.OK) {
+		if !strings.Contains(v.Reason, tt.want) || v.Decision != map[bool]hook.Decision{true: hook.Decision(tt.decision), false: hook.Deny}[tt.want == ""] {
 			t.Errorf("%s: got %+v", name, v)
 		}
 		if tt.want == "" && (*p.Topic != "a/b" || *p.QoS != 2 || *p.Retain || p.Payload != nil) {

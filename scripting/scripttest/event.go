@@ -176,7 +176,7 @@ func note(x *schema.Values, v *hook.Verdict, result any) (text string) {
 		rewritten = r != nil && r.Topic != nil && *r.Topic != x.Message.Topic
 	case *hook.SubscribeResult:
 		for i, sent := range x.Topics {
-			rewritten = rewritten || r != nil && i < len(r.Topics) && r.Topics[i].Filter != sent.Filter
+			rewritten = rewritten || r != nil && i < len(r.Topics) && r.Topics[i].Filter != sent.Filter && !r.Topics[i].Code.IsError()
 		}
 	default:
 		return ""

@@ -88,7 +88,7 @@ func TestRun_Fails(t *testing.T) {
 		{good, write("i.jsonl", `{"hook": "auth_on_publish", "client": "a"}`), `has no field "client"`},
 		{good, write("j.jsonl", `{"hook": "auth_on_publish", "qos": "1"}`), `qos: want a whole number from 0 to 2, got the string "1"`},
 		{good, write("k.jsonl", `{"hook": "auth_on_publish_m5", "properties": {"p_type": "x"}}`), `properties.p_type: unknown name`},
-		{good, write("l.jsonl", `{"hook": "auth_on_publish", "expect": "yes"}`), `want a verdict, ok, deny`},
+		{good, write("l.jsonl", `{"hook": "auth_on_publish", "expect": "yes"}`), `want a verdict, ok, changed, deny`},
 		{good, write("m.jsonl", `{"hook": "auth_on_publish", "expect": {"verdict": "ok", "topic": "x"}}`), `unknown field "topic"`},
 		{write("e_test.lua", `test.script("none.lua")`), "", "no such file"},
 		{write("f_test.lua", `test.call("auth_on_publish", {})`), "", "load a script with test.script first"},

@@ -1,6 +1,7 @@
 package wasm
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -16,7 +17,7 @@ func (in *Instance) read(h *layout.Hook, d hook.Decision, at uint32) error {
 	switch {
 	case d != hook.Deny:
 		in.values.Pass = d == hook.Next
-		return schema.Read(&in.values, from, h.Hook.Modifiers, x)
+		return schema.Read(&in.values, from, cmp.Or(h.AnyVersion, h.Hook).Modifiers, x)
 	case h.Refusal != nil:
 		x.cells = h.Refusal
 		return schema.Read(&in.values, from, h.Hook.Refusal, x)

@@ -27,13 +27,13 @@ function hooks.auth_on_register(m)
   if m.username == "lua" then return true end
   if m.username == "no" then return false end
   if m.username == "later" then return { reason_code = "server_unavailable" } end
-  if m.username == "fast" then return { max_message_rate = 1 } end
+  if m.username == "fast" then return true, { max_message_rate = 1 } end
   if m.username == "error" then error("as asked") end
   if m.username == "endless" then
     timer.after(3600, function() end) -- it is lost with the state
     while true do end
   end
-  if m.username == "expiring" then return { expire_at = os.time() + 3 } end
+  if m.username == "expiring" then return true, { expire_at = os.time() + 3 } end
   if m.username == "cached" then
     auth_cache.insert(m.mountpoint, m.client_id, m.username, { { pattern = "cached/#" } }, { { pattern = "cached/#" } })
     return true

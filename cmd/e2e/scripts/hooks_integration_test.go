@@ -22,15 +22,15 @@ local function both(name, f)
     return f(m)
   end
   hooks[name .. "_m5"] = function(m)
-    local r = hooks[name](m)
+    local r, modifiers = hooks[name](m)
     if type(r) == "table" and #r > 0 then return { topics = r } end
-    return r
+    return r, modifiers
   end
 end
 local function nothing() end
 both("auth_on_register", function(m) return obf.decrypt(m.password or "") == "secret" end)
 both("auth_on_publish", function(m)
-  if m.topic == "in/rewrite" then return { topic = "out/rewritten", payload = m.payload:upper() } end
+  if m.topic == "in/rewrite" then return true, { topic = "out/rewritten", payload = m.payload:upper() } end
   return m.topic ~= "in/no"
 end)
 both("auth_on_subscribe", function(m) return m.topics[1][1] ~= "in/no" end)

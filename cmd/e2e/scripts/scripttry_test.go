@@ -24,11 +24,11 @@ func TestScriptTry(t *testing.T) {
 	hook := func(body string) string {
 		return "require 'common'\nhooks = {auth_on_publish = function(m) " + body + " end}"
 	}
-	f(hook("log.info('asked') return m.topic ~= shared.word"), events, "event:1: auth_on_publish: deny\n    info: asked\nevent:2: auth_on_publish: ok")
+	f(hook("log.info('asked') return m.topic ~= shared.word"), events, "event:1: auth_on_publish: deny\n    info: asked\nevent:2: auth_on_publish: ok (granted: the ACL is skipped)")
 	f(hook("return true"), events, "FAIL expected deny")
 	f(hook("http.get('p', 'http://127.0.0.1:1/') return false"), events, "this is a dry run")
 	f(hook("return lunemq.publish{topic = 'copy/' .. m.topic, payload = 'p', retain = true} and m.topic == 'free'"), events,
-		`event:2: auth_on_publish: ok`+"\n"+`    publish: {payload="p" qos=0 retain=true topic="copy/free"}`)
+		`event:2: auth_on_publish: ok (granted: the ACL is skipped)`+"\n"+`    publish: {payload="p" qos=0 retain=true topic="copy/free"}`)
 	if got := r.Command("retain", "show"); strings.Contains(got, "copy/") {
 		t.Error("the message was published:", got)
 	}

@@ -1,4 +1,5 @@
 -- Has every hook, and answers with what it was asked.
+compatibility = "vernemq"
 hooks = {}
 local function deciding(name, f)
   hooks[name], hooks[name .. "_m5"] = f, f

@@ -1,4 +1,5 @@
 -- Answers each hook with all modifiers that it may have.
+compatibility = "vernemq"
 local users = { { k1 = "new" }, { k3 = "v3" }, { k3 = "v4" } }
 local function with(t, more)
   local all = {}

@@ -1,4 +1,6 @@
 -- Answers by a checksum of all arguments. main.go does the same in WebAssembly.
+compatibility = "vernemq" -- a table grants, like AcceptWith
+
 local function sum(s, ...)
   for i = 1, select("#", ...) do
     local v = select(i, ...)
