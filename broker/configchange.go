@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -115,78 +114,6 @@ func (b *Broker) newWarningsLocked(before *conf.Result) string {
 		}
 	}
 	return out.String()
-}
-
-// reset implements the command config reset. It undoes changes of the command set. Values that
-// other commands have persisted stay unless their settings are named: removing a webhook that decides
-// could permit all clients.
-func (b *Broker) reset(c *admin.Call) (admin.Result, error) {
-	keys := resetKeys(c)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	more := ""
-	if len(keys) == 0 {
-		var stay []string
-		if keys, stay = splitByOwner(b.res.RunTimeSettings()); len(stay) > 0 {
-			more = "; webhooks, listeners and plugins are unchanged: " + strings.Join(stay, ", ")
-		}
-	}
-	next, changes, err := b.res.Reset(keys...)
-	if err != nil {
-		return nil, err
-	}
-	before := b.res
-	if err := b.applyConfigLocked(next); err != nil {
-		return nil, err
-	}
-	if err := before.Forget(b.runtimeFile(), keys...); err != nil {
-		return nil, err
-	}
-	return b.answerChangeLocked(changes, keys, more+b.newWarningsLocked(before)), nil
-}
-
-// resetKeys returns the settings that a call of config reset names.
-func resetKeys(c *admin.Call) []string {
-	keys := slices.Clone(c.Words)
-	if key, given := c.Flag("key"); given {
-		keys = append(keys, key)
-	}
-	return keys
-}
-
-// splitByOwner splits the canonical names of settings into those written by the command set, and the
-// webhooks, listeners and plugins that other commands have written.
-func splitByOwner(keys []string) (set, others []string) {
-	for _, key := range keys {
-		owner := ownerOf(key, keys)
-		if owner == "" {
-			set = append(set, key)
-		} else if !slices.Contains(others, owner) {
-			others = append(others, owner)
-		}
-	}
-	return set, others
-}
-
-// startedName matches the names that listener start --persist gives to listeners: address and port.
-var startedName = regexp.MustCompile(`^[a-z0-9_]+_[0-9]+$`)
-
-// ownerOf returns the webhook, listener or plugin that key belongs to if another command than set
-// has written it, otherwise "". keys names all settings that were written at run time.
-func ownerOf(key string, keys []string) string {
-	parts := strings.Split(key, ".")
-	switch {
-	case parts[0] == "plugins" && len(parts) == 2:
-		return key
-	case len(parts) == 3 && strings.HasPrefix(parts[1], RegisteredPrefix):
-		return strings.Join(parts[:2], ".")
-	case parts[0] == "listener" && len(parts) >= 3 && startedName.MatchString(parts[2]):
-		// A single option belongs to a listener of the configuration file.
-		if listener := strings.Join(parts[:3], "."); slices.Contains(keys, listener) {
-			return listener
-		}
-	}
-	return ""
 }
 
 // configCheck implements the command config check. It shows what a configuration file would change

@@ -41,7 +41,7 @@ func (b *Broker) commands() []admin.Command {
 			Run: func(context.Context, *admin.Call) (admin.Result, error) { return b.configReload() },
 		},
 		admin.Command{
-			Path: "config reset", Doc: "Reset settings to their values in files and flags\n\nRemoves values changed by set, including those saved with --persist. Webhooks, listeners and\nplugins are unchanged unless you name their settings.",
+			Path: "config reset", Doc: "Reset settings to their values in files and flags\n\nUndoes set, plugin enable and plugin disable, including changes saved with --persist. KEY is\na setting, or an entry that was added at run time, such as sink.NAME, with its options.\nWithout KEY, all settings are reset except those of listeners from listener start and of\nwebhooks from webhooks register. Such webhooks also keep their plugin enabled.",
 			Args: []admin.Arg{{Name: "app", Doc: "has no effect; accepted for scripts written for VerneMQ"}}, Words: "KEY",
 			Flags:   []admin.Flag{{Name: "key", Short: "k", Kind: admin.FlagValue, Doc: "the setting to reset (default: all settings changed by set)"}},
 			Changes: true, Scope: admin.ScopeSelected, SocketOnly: b.protectedReset, Share: b.shareReset,
@@ -252,7 +252,7 @@ func (b *Broker) set(c *admin.Call) (admin.Result, error) {
 // previous ones and only log that, and a persisted value would prevent the next start.
 func (b *Broker) checkCertificatesLocked(next *conf.Result) error {
 	if bad := Core(next).Listeners.CheckChanged(&b.config().Listeners); bad != nil {
-		return fmt.Errorf("%w; nothing was changed; set related files, such as a certificate and its key, in one command", errors.Join(bad...))
+		return fmt.Errorf("%w; nothing was changed; set or reset related files, such as a certificate and its key, in one command", errors.Join(bad...))
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 // Plugin is a feature of the broker. One value belongs to one broker.
 //
 // Everything beyond its life cycle is optional. A plugin may implement [SettingsProvider], [Reloader],
-// [HookProvider], [DefaultEnabled], [DefaultPrioritized], [VerneMQOptional], [RuleGranter], [SettingHasher],
+// [HookProvider], [DefaultEnabled], [DefaultPrioritized], [VerneMQOptional], [RuleGranter], [SettingHasher], [Registrar],
 // [CommandProvider], [SubcommandProvider], [MetricProvider],
 // [AlarmProvider], [RouteProvider], [AddressProvider], [Exporter], [Checker], [Warner], [ChangeWarner],
 // [Examiner], [DisabledExaminer] and [StatusReporter].
@@ -89,6 +89,13 @@ type SettingHasher interface {
 	// HashSetting returns the value that the command set applies and stores for a setting. It returns other
 	// settings, and values that are hashes already, unchanged. key and value are as the operator has written them.
 	HashSetting(key, value string) string
+}
+
+// Registrar is a plugin with hooks that its commands can add to, as webhooks register does.
+type Registrar interface {
+	// HasRegistrations reports whether such additions are active. If so, config reset keeps plugins.NAME and its
+	// priority unless they are named. It may be called at any time, and must not block.
+	HasRegistrations() bool
 }
 
 // CommandProvider is a plugin with commands for lunemq-admin and the HTTP API.

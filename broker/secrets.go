@@ -46,7 +46,7 @@ func (b *Broker) configurations() []*conf.Result {
 // protectedReset implements admin.Command.SocketOnly for config reset. Without names it resets secrets
 // together with their addresses, which is safe.
 func (b *Broker) protectedReset(c *admin.Call) string {
-	return b.protectedSetting(c, resetKeys(c))
+	return b.protectedSetting(c, resetKeys(b.Config(), c))
 }
 
 // guardLoginHook implements Host.GuardLoginHook.

@@ -24,6 +24,8 @@ const (
 type sharedSetting struct {
 	Value string `json:"value,omitempty"`
 	Reset bool   `json:"reset,omitempty"`
+	// Unnamed marks a reset of all settings, from which each node exempts its own webhooks and listeners.
+	Unnamed bool `json:"unnamed,omitempty"`
 	// At is the time of the command. It tells repetitions apart, and identifies the settings that belong together.
 	At time.Time `json:"at"`
 }
@@ -75,21 +77,25 @@ func (b *Broker) shareReset(ctx context.Context, c *admin.Call, run func() []adm
 		run()
 		return false, nil
 	}
-	res, keys := b.Config(), resetKeys(c)
-	if len(keys) == 0 {
+	res := b.Config()
+	keys := resetKeys(res, c)
+	unnamed := len(keys) == 0
+	if unnamed {
 		keys = res.RunTimeSettings()
 		for key := range b.shared.Collection(settingsCollection).Scan("") {
 			keys = append(keys, strings.TrimPrefix(key, temporaryPrefix))
 		}
-		keys, _ = splitByOwner(keys)
+		keys, _ = b.splitByOwner(res, keys)
 	}
 	err = b.share(ctx, c, settingsCollection, run, func(tx *shared.Tx, replies []admin.Reply) error {
 		recorded = slices.ContainsFunc(replies, func(r admin.Reply) bool { return r.Err == nil })
 		now := time.Now()
 		for _, key := range keys {
 			key = res.Canonical(key)
-			if _, had := tx.Get(key); had || recorded {
-				sharedSetting{Reset: true, At: now}.put(tx, key, true)
+			// A reset that all nodes have refused is recorded only to withdraw a value that could not be applied.
+			_, applied := res.RunTimeValue(key)
+			if _, had := tx.Get(key); recorded || had && !applied {
+				sharedSetting{Reset: true, Unnamed: unnamed, At: now}.put(tx, key, true)
 			}
 		}
 		return nil
@@ -143,6 +149,7 @@ func (b *Broker) applySettingsLocked(list map[string]sharedSetting) error {
 	for _, key := range slices.Sorted(maps.Keys(list)) {
 		s := list[key]
 		switch name, isTemporary := strings.CutPrefix(key, temporaryPrefix); {
+		case s.Unnamed && b.ownerOf(b.res, name) != "":
 		case s.Reset:
 			forget = append(forget, name)
 			if _, set := b.res.RunTimeValue(name); set {

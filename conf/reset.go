@@ -74,6 +74,35 @@ func (s *Schema) same(key, a, b string) bool {
 	return bad == nil && worse == nil && reflect.DeepEqual(x.Interface(), y.Interface())
 }
 
+// ResetKeys returns the settings to reset for a name; there is at least one. The name of a table entry, such as sink.a or
+// listener.tcp.a, stands for all its run-time settings, because options cannot outlast their entry. That does not
+// apply if the name itself still has a value after the reset. Any other name stands for itself.
+func (r *Result) ResetKeys(name string) []string {
+	own := r.schema.canonical(name)
+	if slices.ContainsFunc(r.entries, func(e Entry) bool { return !e.Origin.setAtRunTime() && r.schema.canonical(e.Key) == own }) {
+		return []string{name}
+	}
+	isEntry := func(w wildcardName) bool {
+		entry := join(w.at, w.name)
+		return entry == own || entry == nativeKey(name)
+	}
+	var keys []string
+	for _, key := range r.RunTimeSettings() {
+		hits := r.schema.find(key)
+		if len(hits) == 0 || !slices.ContainsFunc(hits[0].names, isEntry) {
+			continue
+		}
+		if _, last := cutLast(key); key == own && hits[0].forTable && hits[0].table.defaults[last] != "" {
+			return []string{name}
+		}
+		keys = append(keys, key)
+	}
+	if keys == nil {
+		return []string{name}
+	}
+	return keys
+}
+
 // Reset returns a new result without the run-time values of the settings, and the changes. It does not
 // read files again, and does not change r. The error names a setting that no command has set.
 func (r *Result) Reset(keys ...string) (*Result, []Change, error) {

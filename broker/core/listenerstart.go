@@ -145,7 +145,7 @@ func ListenerLines(c *admin.Call) (key string, lines []string, err error) {
 			}
 		}
 	}
-	key = "listener." + kind + "." + nameAt(c.Arg("address"), c.Arg("port"))
+	key = "listener." + kind + "." + ListenerName(c.Arg("address"), c.Arg("port"))
 	lines = []string{key + "=" + net.JoinHostPort(c.Arg("address"), c.Arg("port"))}
 	for _, f := range c.Command.Flags {
 		text, given := c.Flag(f.Name)
@@ -171,8 +171,8 @@ func ListenerLines(c *admin.Call) (key string, lines []string, err error) {
 	return key, lines, nil
 }
 
-// nameAt returns the name of a listener in the configuration.
-func nameAt(address, port string) string {
+// ListenerName returns the name that listener start gives to a listener in the configuration.
+func ListenerName(address, port string) string {
 	return strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
 			return r

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -54,6 +55,22 @@ func (p *plugin) Hooks() hook.Plugin { return p.engine.Load().Plugin() }
 func (p *plugin) Stop(context.Context) error {
 	p.host.Go(p.engine.Swap(nil).End()) // sending the last notifications may take seconds
 	return nil
+}
+
+// HasRegistrations implements broker.Registrar.
+func (p *plugin) HasRegistrations() bool {
+	e := p.engine.Load()
+	if e == nil {
+		return false
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for name := range e.cfg.Hooks {
+		if strings.HasPrefix(name, broker.RegisteredPrefix) {
+			return true
+		}
+	}
+	return e.deps.Edits != nil && len(e.deps.Edits.added) > 0
 }
 
 func (*plugin) Check(cfg *conf.Result) []error { return Check(conf.Section[Config](cfg)) }

@@ -143,3 +143,34 @@ func TestIntegration_RecordsInRollingUpgrade(t *testing.T) {
 		}
 	}
 }
+
+// TestIntegration_ResetAll: config reset --all undoes settings that need each other, also on a node that was away. A node
+// with a registered webhook keeps the plugin for it.
+func TestIntegration_ResetAll(t *testing.T) {
+	t.Parallel() // it mostly waits
+	x := e2etest.StartCluster(t)
+	says(x, 1, "Done", "set", "--all", "--persist", "plugins.passwd=on", "passwd.password_file=allow_all", "plugins.webhooks=on",
+		"snmp.community.a=secret", "snmp.community.a.sources=127.0.0.1")
+	says(x, 2, "Done", "webhooks", "register", "hook=auth_on_publish", "endpoint=http://127.0.0.1:9")
+	x.Nodes[3].Stop()
+	says(x, 1, "Done", "config", "reset", "snmp.community.a", "--all")
+	says(x, 1, "Done", "config", "reset", "--all")
+	x.Start(3)
+	for i := 1; i <= 3; i++ {
+		out, err := x.Admin(i, "config", "show", "--changed")
+		if err != nil || strings.Contains(out, "allow_all") || strings.Contains(out, "snmp.community") || strings.Contains(out, "plugins.webhooks") != (i == 2) {
+			t.Errorf("node %d: %v\n%s", i, err, out)
+		}
+	}
+}
+
+// TestIntegration_ResetAllRefused: a reset that the nodes refuse does not reach a node that was away.
+func TestIntegration_ResetAllRefused(t *testing.T) {
+	t.Parallel() // it mostly waits
+	x := e2etest.StartCluster(t)
+	x.Nodes[3].Stop()
+	says(x, 1, "Done", "set", "--all", "--persist", "webhooks.a.hook=on_publish", "webhooks.a.endpoint=http://127.0.0.1:9")
+	says(x, 1, "error", "config", "reset", "webhooks.a.endpoint", "--all")
+	x.Start(3)
+	says(x, 3, "http://127.0.0.1:9", "show", "webhooks.a.endpoint")
+}

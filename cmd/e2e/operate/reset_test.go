@@ -24,7 +24,7 @@ func TestReset_Keeps(t *testing.T) {
 	r = e2etest.Serve(t, file, data)
 	r.Says("show max_online_messages", "| 5 ")
 	listener := "listener.tcp.127_0_0_1_" + port
-	r.Says("config reset", "Done; webhooks, listeners and plugins are unchanged: "+listener+", plugins.webhooks, webhooks.z_registered_001\n")
+	r.Says("config reset", "Done; registered webhooks and started listeners are unchanged: "+listener+", plugins.webhooks, webhooks.z_registered_001\n")
 	r.Says("show max_online_messages listener.tcp.default.max_connections", "| 9 ", "| 10000 ")
 	r.Says("webhooks show", "auth_on_publish")
 	r.End(0)
