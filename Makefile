@@ -84,8 +84,8 @@ compile:
 	$(GO) list -export -test -deps ./... >/dev/null
 
 .PHONY: generate
-generate: ## regenerate what is derived: conf/lunemq.conf, docs/reference, manual pages, completions, the MIB, and packaging/ for carbon, Graphite, Grafana, Prometheus
-	$(GO) test -vet=off ./cmd/lunemq -run 'ShippedConf|Manual|Published' -rewrite
+generate: ## regenerate what is derived: docs/reference, manual pages, completions, the MIB, and packaging/ for carbon, Graphite, Grafana, Prometheus
+	$(GO) test -vet=off ./cmd/lunemq -run 'Manual|Published' -rewrite
 	$(GO) test -vet=off ./cmd/e2e/scripts -run Stubs -rewrite-stubs
 	$(GO) test -vet=off ./telemetry/shipped -run Files -rewrite
 	$(GO) test -vet=off ./telemetry/metric -run NumbersStay -rewrite

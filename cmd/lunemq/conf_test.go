@@ -1,30 +1,48 @@
 package main
 
 import (
-	"bytes"
-	"flag"
 	"os"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/lunemq/lunemq/conf"
 )
 
-var rewrite = flag.Bool("rewrite", false, "update the generated files")
-
-// TestShippedConf: conf/lunemq.conf agrees with the configuration structures. go test ./cmd/lunemq
-// -run ShippedConf -rewrite updates it.
+// TestShippedConf: conf/lunemq.conf stays short and opens only local listeners. The settings that it offers exist, and
+// take secrets from files. TestIntegration_ShippedConf in cmd/e2e/operate runs them.
 func TestShippedConf(t *testing.T) {
-	var want bytes.Buffer
-	if err := conf.WriteExample(&want, program().Sections()...); err != nil {
+	const path = "../../conf/lunemq.conf"
+	text, err := os.ReadFile(path)
+	if err != nil {
 		t.Fatal(err)
 	}
-	const path = "../../conf/lunemq.conf"
-	if *rewrite {
-		if err := os.WriteFile(path, want.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
+	if n := strings.Count(string(text), "\n"); n > 120 {
+		t.Fatalf("%d lines; leave the rest to the reference", n)
 	}
-	if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want.Bytes()) {
-		t.Errorf("%s is stale (%v): run go test ./cmd/lunemq -run ShippedConf -rewrite", path, err)
+	want := []string{"listener.tcp.default = 127.0.0.1:1883", "listener.http.default = 127.0.0.1:8888", "systree_mosquitto_names = on"}
+	if got := regexp.MustCompile(`(?m)^[^#\n].*`).FindAllString(string(text), -1); !slices.Equal(got, want) {
+		t.Errorf("active lines: got %q, want %q", got, want)
+	}
+	schema, err := program().Schema()
+	if err != nil {
+		t.Fatal(err)
+	}
+	res, err := schema.Load(conf.Sources{File: path, Set: []string{"data_dir=" + t.TempDir()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries, problems := conf.Parse(conf.Origin{}, []byte(strings.ReplaceAll(string(text), "\n# ", "\n")))
+	for _, p := range append(problems, res.Problems...) {
+		t.Error(p)
+	}
+	for _, e := range entries {
+		if schema.Class(e.Key, e.Value) != conf.Works {
+			t.Errorf("%s is not a setting", e.Key)
+		}
+		if res.LocalOnly(e.Key) && !strings.HasPrefix(strings.TrimPrefix(e.Value, "$(<"), "/etc/lunemq/") {
+			t.Errorf("%s = %s: secrets and files belong in /etc/lunemq", e.Key, e.Value)
+		}
 	}
 }

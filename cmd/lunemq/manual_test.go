@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"io"
 	"net"
 	"net/http"
@@ -21,6 +22,8 @@ import (
 	"github.com/lunemq/lunemq/telemetry/metric"
 	"github.com/lunemq/lunemq/telemetry/shipped"
 )
+
+var rewrite = flag.Bool("rewrite", false, "update the generated files")
 
 // startBroker starts a broker with all plugins of the program, and returns it with its admin socket.
 func startBroker(t *testing.T) (b *broker.Broker, socket string) {

@@ -12,6 +12,9 @@ import (
 	"github.com/lunemq/lunemq/telemetry/telemetrytest"
 )
 
+// defaultLine matches a setting with its default in the settings reference.
+var defaultLine = regexp.MustCompile("(?m)^(?:Default|Example): `([^`]+)`")
+
 // limiting matches the settings that are named like limits.
 var limiting = regexp.MustCompile(`(?m)^# (\S*(?:max_|_max|limit|rate_limit|pool_size)\S*|\S*min_free\S*) = `)
 
@@ -70,7 +73,7 @@ func (d *declared) wrong(table string) (out []string) {
 // TestLimits: the table of limits has all settings that are named like limits, and names only existing
 // settings, metrics, alarms and log messages.
 func TestLimits(t *testing.T) {
-	conf, err := os.ReadFile("../../conf/lunemq.conf")
+	reference, err := os.ReadFile("../../docs/reference/settings.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +81,10 @@ func TestLimits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := declared{conf: string(conf), source: source(t)}
+	d := declared{source: source(t)}
+	for _, m := range defaultLine.FindAllStringSubmatch(string(reference), -1) {
+		d.conf += "\n# " + m[1]
+	}
 	for _, n := range telemetrytest.Alarms() {
 		d.alarms = append(d.alarms, n.String())
 	}
