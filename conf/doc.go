@@ -17,7 +17,7 @@
 //	conf.Persist(filepath.Join(dataDir, conf.RuntimeFile), "max_inflight_messages=5")
 //	again, err := schema.Load(res.Sources()); conf.Changes(res, again)   // reload
 //	schema.Settings()                      // all patterns, for the manual page
-//	conf.WriteExample(w, sections...)      // conf/lunemq.conf
+//	conf.WriteExample(w, sections...)      // the source of the settings reference
 //
 // # Tags
 //
@@ -39,7 +39,6 @@
 //	words:"infinity=0"            words with the value that they stand for
 //	reload:"live"                 live, new sessions or restart; applies to inner fields too
 //	doc:"..."                     description; required. On a field _ : the section's title
-//	example:"..."                 a line of the example file that is not commented out
 //	hidden:"true"                 valid, but not in the example file
 //	sep:";"                       separator of a list, instead of a comma
 //	port:"1883"                   default port of addresses; applies to inner fields too

@@ -13,21 +13,13 @@ import (
 // WriteExample writes the annotated example file for the given sections. It has every setting that is
 // not hidden, with its documentation, commented out at its default. Lines from example tags are not
 // commented out. An option that listeners inherit appears once, in its shortest spelling.
+// The settings reference and lunemq.conf(5) are made from this text.
 func WriteExample(w io.Writer, sections ...any) error {
 	s, err := New(sections...)
 	if err != nil {
 		return err
 	}
 	e := example{schema: s, w: bufio.NewWriter(w), seen: map[string]bool{}}
-	e.para("##", "LuneMQ configuration, generated from the declarations of its settings. Lines that start with a single # show the "+
-		"defaults: remove the # and change the value. If a setting is given more than once, the last value wins, in this "+
-		"order: this file, the environment (LUNEMQ_ and the name in upper case, with __ for a dot), "+RuntimeFile+" in data_dir, --set.")
-	e.w.WriteString("##\n")
-	e.para("##", "A # starts a comment unless the value is in single quotes: KEY = 'VALUE'. A quoted value may span several lines. "+
-		"$(<FILE) expands to the content of a file, $(NAME) to the value of another setting or an environment variable. The "+
-		"line include FILES reads other files, for example include conf.d/*.conf.")
-	e.w.WriteString("##\n")
-	e.para("##", "`lunemq check` validates the file, and `lunemq config` shows the active values.")
 	for _, g := range s.groups {
 		for title, section := range g.sections() {
 			if title != "" {
@@ -103,10 +95,6 @@ func (e *example) key(l *leaf, pattern string) {
 		facts += fmt.Sprintf(" To set it for one only: %s.KIND.%s.%s, where KIND is one of %s.", root, wild, l.key, strings.Join(e.kinds(line), ", "))
 	}
 	e.doc(l.doc, facts)
-	if l.example != "" {
-		e.line("", line, l.example)
-		return
-	}
 	e.line("# ", line, l.defText)
 }
 

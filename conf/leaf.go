@@ -39,10 +39,9 @@ type leaf struct {
 	risk    string           // danger of those defaults, "" = none
 	when    []string         // switches on which the danger depends, nil = none
 
-	reload  string
-	doc     string
-	example string
-	hidden  bool
+	reload string
+	doc    string
+	hidden bool
 
 	protects []string // see Result.ProtectedBy
 	path     bool     // see Result.LocalOnly

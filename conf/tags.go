@@ -107,7 +107,7 @@ func (b *builder) table(g *group, f reflect.StructField, at []int, key string, u
 	if err != nil {
 		return err
 	}
-	l.aliases, l.hasDef, l.defText, l.example = nil, false, "", ""
+	l.aliases, l.hasDef, l.defText = nil, false, ""
 	t.elem.leaves = []*leaf{l}
 	return nil
 }
@@ -116,7 +116,7 @@ func newLeaf(f reflect.StructField, typ reflect.Type, at []int, key string, up i
 	l := &leaf{
 		index: at, typ: typ, key: key, aliases: splitTag(f.Tag.Get("alias")), enum: splitTag(f.Tag.Get("enum")),
 		unitTag: f.Tag.Get("unit"), rng: f.Tag.Get("range"), sep: f.Tag.Get("sep"), native: f.Tag.Get("native") == "true",
-		doc: f.Tag.Get("doc"), example: f.Tag.Get("example"), reload: up.reload, port: up.port, hidden: up.hidden,
+		doc: f.Tag.Get("doc"), reload: up.reload, port: up.port, hidden: up.hidden,
 		unit: units[f.Tag.Get("unit")], protects: splitTag(f.Tag.Get("protects")), login: f.Tag.Get("login") == "true",
 		path: f.Tag.Get("path") == "true",
 	}

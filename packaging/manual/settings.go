@@ -29,7 +29,7 @@ var placeholder = regexp.MustCompile(`^\S+\.[A-Z]+ = `)
 // settingSections parses the annotated configuration file. There "### " starts a section, "## " describes the settings
 // below, and "# " comments out a default.
 func settingSections(file string) (sections []settingSection) {
-	for block := range strings.SplitSeq(file, "\n\n") {
+	for block := range strings.SplitSeq(strings.TrimSpace(file), "\n\n") {
 		if title, ok := strings.CutPrefix(block, "### "); ok {
 			sections = append(sections, settingSection{Title: strings.TrimSpace(title)})
 			continue
