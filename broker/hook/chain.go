@@ -304,7 +304,7 @@ func (c *Chain) AuthOnRegister(ctx context.Context, r *Register) (final Verdict,
 		case OK:
 			return v, answers.changes
 		case Deny:
-			return v, nil
+			return v, res
 		}
 		last.note(e.plugin, &v)
 	}
@@ -324,7 +324,7 @@ func (c *Chain) AuthOnPublish(ctx context.Context, q *Publish) (Verdict, *Publis
 		if answers.stale {
 			q = answers.Request()
 		}
-		if !e.wants(q.Message.Topic) {
+		if e.topics != nil && !e.topics(q.Message.Topic) {
 			q.Record.skipped("auth_on_publish", e.plugin)
 			continue
 		}
@@ -338,7 +338,7 @@ func (c *Chain) AuthOnPublish(ctx context.Context, q *Publish) (Verdict, *Publis
 			return v, answers.changes
 		case Deny:
 			changed.refused("auth_on_publish", &v)
-			return v, nil
+			return v, res
 		}
 		last.note(e.plugin, &v)
 	}
@@ -417,7 +417,7 @@ func (c *Chain) OnDeliver(ctx context.Context, d *Deliver) (Verdict, *DeliverRes
 	answers := NewAnswers(d)
 	for i := range c.onDeliver {
 		e, d := &c.onDeliver[i], answers.Request()
-		if !e.wants(d.Message.Topic) {
+		if e.topics != nil && !e.topics(d.Message.Topic) {
 			d.Record.skipped("on_deliver", e.plugin)
 			continue
 		}
@@ -430,7 +430,7 @@ func (c *Chain) OnDeliver(ctx context.Context, d *Deliver) (Verdict, *DeliverRes
 		case OK:
 			return v, answers.changes
 		case Deny:
-			return v, nil
+			return v, res
 		}
 	}
 	return Verdict{Decision: OK, File: answers.file, Line: answers.line}, answers.changes
