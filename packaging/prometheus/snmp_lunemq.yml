@@ -1498,7 +1498,7 @@ modules:
       - name: lmqScriptAccepted
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.2
         type: counter
-        help: "Calls that permitted the request. The sum of all rows."
+        help: "Calls that granted the request. The sum of all rows."
       - name: lmqScriptRefused
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.3
         type: counter
@@ -1506,7 +1506,7 @@ modules:
       - name: lmqScriptNext
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.4
         type: counter
-        help: "Calls without a decision, including those of observing hooks. The sum of all rows."
+        help: "Calls that passed the request on, with or without changes, and those of observing hooks. The sum of all rows."
       - name: lmqScriptErrors
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.5
         type: counter
@@ -1613,7 +1613,7 @@ modules:
       - name: lmqScriptHookAccepted
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.101.1.4
         type: counter
-        help: "Calls that permitted the request."
+        help: "Calls that granted the request."
         indexes:
           - {labelname: lmqScriptHookScript, type: DisplayString}
           - {labelname: lmqScriptHookHook, type: DisplayString}
@@ -1627,7 +1627,7 @@ modules:
       - name: lmqScriptHookNext
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.101.1.6
         type: counter
-        help: "Calls without a decision, including those of observing hooks."
+        help: "Calls that passed the request on, with or without changes, and those of observing hooks."
         indexes:
           - {labelname: lmqScriptHookScript, type: DisplayString}
           - {labelname: lmqScriptHookHook, type: DisplayString}
