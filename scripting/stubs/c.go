@@ -35,10 +35,12 @@ typedef struct { uint32_t value; uint32_t given; } lunemq_number;
 /* The answer of a deciding hook: the decision, and the address of a record or 0 in the upper half. */
 typedef uint64_t lunemq_answer;
 #define LUNEMQ_NEXT ((lunemq_answer)0)   /* the next plugin decides */
-#define LUNEMQ_ACCEPT ((lunemq_answer)1)
+#define LUNEMQ_ACCEPT ((lunemq_answer)1) /* granted: later plugins, such as the password check or the ACL, are skipped */
 #define LUNEMQ_REFUSE ((lunemq_answer)2)
 
-/* Accept with modifiers, or refuse with a reason code. The record must exist until the next call. */
+/* Change the request and pass it on, grant it with changes, or refuse it with a reason code. The record must exist until
+   the next call. After LUNEMQ_NEXT_WITH the password check and the ACL still decide, on the request as the client sent it. */
+#define LUNEMQ_NEXT_WITH(modifiers) (LUNEMQ_NEXT | (lunemq_answer)(uintptr_t)(modifiers) << 32)
 #define LUNEMQ_ACCEPT_WITH(modifiers) (LUNEMQ_ACCEPT | (lunemq_answer)(uintptr_t)(modifiers) << 32)
 #define LUNEMQ_REFUSE_WITH(refusal) (LUNEMQ_REFUSE | (lunemq_answer)(uintptr_t)(refusal) << 32)
 

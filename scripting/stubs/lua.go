@@ -17,6 +17,49 @@ import (
 var luaTypes = [...]string{schema.Text: "string", schema.Bytes: "string", schema.Binary: "string", schema.Address: "string", schema.Integer: "integer",
 	schema.Boolean: "boolean", schema.Object: "table<string, any>", schema.List: "table", schema.Topics: "table"}
 
+// luaHooksHead precedes the fields of the table hooks.
+const luaHooksHead = `---What the broker calls, by the names of the hooks. A function without _m5 serves all MQTT versions,
+---unless the script also has the one with _m5. A hook that begins with auth_ returns one of:
+---
+--- - nothing: the next script or plugin decides.
+--- - a table of modifiers: changes the request and passes it on. The password check and the ACL
+---   still decide, on the request as the client sent it.
+--- - false, or {reason_code = CODE}: refuses the request.
+--- - true, or true and a table of modifiers: grants it. The password check or the ACL is skipped.
+---@class lunemq.hooks
+`
+
+// luaGlobals has the globals that the broker reads or sets.
+const luaGlobals = `
+---@type lunemq.hooks
+hooks = {}
+
+---How many Lua states a script that keeps its state has.
+---@type integer?
+num_states = nil
+
+---Whether what a call changes stays for the next one.
+---@type boolean?
+keep_state = nil
+
+---The messages that the hooks are called for: topic filters, or topic filters by hook name.
+---@type string[]|table<string, string[]>|nil
+topic_filters = nil
+
+---How the script's answers are read; by default as the setting compatibility says. With "vernemq" a table
+---of modifiers grants the request, and each MQTT version needs its own function.
+---@type "lunemq"|"vernemq"|nil
+compatibility = nil
+
+---Whether functions without _m5 have the arguments and results of their _m5 variants, such as subscription options.
+---@type boolean?
+unified_hooks = nil
+
+---Number of this Lua state, from 1.
+---@type integer
+__SCRIPT_INSTANCE_ID__ = 1
+`
+
 // hookNames returns the sorted names of the hooks that scripts may have.
 func hookNames() (names []string) {
 	for _, point := range hook.Of((*engine.Hooks)(nil)) {
@@ -42,7 +85,11 @@ func Lua(w io.Writer) error {
 	names := hookNames()
 	for _, name := range names {
 		fmt.Fprintf(&b, "---@class lunemq.%s\n", name)
-		for _, f := range schema.Hooks[name].Arguments.Members {
+		h := schema.Hooks[name]
+		if h.AnyVersion != nil && name == h.Point {
+			h = h.AnyVersion
+		}
+		for _, f := range h.Arguments.Members {
 			mark := ""
 			if f.Optional {
 				mark = "?"
@@ -51,18 +98,18 @@ func Lua(w io.Writer) error {
 		}
 		b.WriteString("\n")
 	}
-	b.WriteString("---What the broker calls, by the names of the hooks. A deciding hook returns true\n---(yes), false (no), a table of modifiers (yes, changed), {reason_code = CODE} (no,\n---with that reason code, from those that begin with auth_) or nothing (the next script\n---or plugin is asked).\n---@class lunemq.hooks\n")
+	b.WriteString(luaHooksHead)
 	for _, name := range names {
 		p := docs[strings.TrimSuffix(name, "_m5")]
 		result := ""
 		if p.Flavour == hook.AllTillOK {
-			result = ": boolean|table|nil"
+			result = ": (boolean|table|nil, table?)"
 		}
 		fmt.Fprintf(&b, "---@field %s? fun(m: lunemq.%s)%s %s\n", name, name, result, p.Doc)
 	}
 	b.WriteString("---@field on_start? fun() This version of the script has become active.\n" +
 		"---@field on_stop? fun() This version of the script is replaced or unloaded, or the broker shuts down.\n")
-	b.WriteString("\n---@type lunemq.hooks\nhooks = {}\n\n---How many Lua states a script that keeps its state has.\n---@type integer?\nnum_states = nil\n\n---Whether what a call changes stays for the next one.\n---@type boolean?\nkeep_state = nil\n\n---The messages that the hooks are called for: topic filters, or topic filters by hook name.\n---@type string[]|table<string, string[]>|nil\ntopic_filters = nil\n\n---Whether each function serves all MQTT versions, with the arguments and results of its _m5 variant.\n---@type boolean?\nunified_hooks = nil\n\n---Number of this Lua state, from 1.\n---@type integer\n__SCRIPT_INSTANCE_ID__ = 1\n")
+	b.WriteString(luaGlobals)
 	for i := range lualib.Modules {
 		writeModule(&b, &lualib.Modules[i])
 	}

@@ -10,6 +10,7 @@
 ---@field topic string topic name
 ---@field payload string payload, any bytes
 ---@field retain boolean retain flag
+---@field properties table<string, any> properties of MQTT 5.0 by name, such as p_user_property
 
 ---@class lunemq.auth_on_publish_m5
 ---@field username? string user name
@@ -29,10 +30,12 @@
 ---@field username? string user name
 ---@field password? string obfuscated password, see obf.decrypt
 ---@field clean_session boolean clean session flag
+---@field clean_start boolean clean start flag
 ---@field client_cert? string certificate of the client in DER, with forward_connection_opts
 ---@field listener_addr? string address of the listener, with forward_connection_opts
 ---@field listener_port? integer port of the listener, with forward_connection_opts
 ---@field listener_type? string mqtt, mqtts, mqttws or mqttwss, with forward_connection_opts
+---@field properties table<string, any> properties of MQTT 5.0 by name, such as p_user_property
 
 ---@class lunemq.auth_on_register_m5
 ---@field addr string IP address of the client
@@ -53,6 +56,7 @@
 ---@field mountpoint string mountpoint, usually empty
 ---@field client_id string client identifier
 ---@field topics table of subscribe: { {filter, qos}, ... }, in 5.0 { {filter, {qos, options}}, ... }; of unsubscribe: { filter, ... }
+---@field properties table<string, any> properties of MQTT 5.0 by name, such as p_user_property
 
 ---@class lunemq.auth_on_subscribe_m5
 ---@field username? string user name
@@ -125,6 +129,7 @@
 ---@field topic string topic name
 ---@field payload string payload, any bytes
 ---@field retain boolean retain flag
+---@field properties table<string, any> properties of MQTT 5.0 by name, such as p_user_property
 
 ---@class lunemq.on_publish_m5
 ---@field username? string user name
@@ -142,6 +147,7 @@
 ---@field mountpoint string mountpoint, usually empty
 ---@field client_id string client identifier
 ---@field username? string user name
+---@field properties table<string, any> properties of MQTT 5.0 by name, such as p_user_property
 
 ---@class lunemq.on_register_m5
 ---@field addr string IP address of the client
@@ -172,6 +178,7 @@
 ---@field mountpoint string mountpoint, usually empty
 ---@field client_id string client identifier
 ---@field topics table of subscribe: { {filter, qos}, ... }, in 5.0 { {filter, {qos, options}}, ... }; of unsubscribe: { filter, ... }
+---@field properties table<string, any> properties of MQTT 5.0 by name, such as p_user_property
 
 ---@class lunemq.on_subscribe_m5
 ---@field username? string user name
@@ -185,6 +192,7 @@
 ---@field mountpoint string mountpoint, usually empty
 ---@field client_id string client identifier
 ---@field topics table of subscribe: { {filter, qos}, ... }, in 5.0 { {filter, {qos, options}}, ... }; of unsubscribe: { filter, ... }
+---@field properties table<string, any> properties of MQTT 5.0 by name, such as p_user_property
 
 ---@class lunemq.on_unsubscribe_m5
 ---@field username? string user name
@@ -193,23 +201,27 @@
 ---@field topics table of subscribe: { {filter, qos}, ... }, in 5.0 { {filter, {qos, options}}, ... }; of unsubscribe: { filter, ... }
 ---@field properties table<string, any> properties of MQTT 5.0 by name, such as p_user_property
 
----What the broker calls, by the names of the hooks. A deciding hook returns true
----(yes), false (no), a table of modifiers (yes, changed), {reason_code = CODE} (no,
----with that reason code, from those that begin with auth_) or nothing (the next script
----or plugin is asked).
+---What the broker calls, by the names of the hooks. A function without _m5 serves all MQTT versions,
+---unless the script also has the one with _m5. A hook that begins with auth_ returns one of:
+---
+--- - nothing: the next script or plugin decides.
+--- - a table of modifiers: changes the request and passes it on. The password check and the ACL
+---   still decide, on the request as the client sent it.
+--- - false, or {reason_code = CODE}: refuses the request.
+--- - true, or true and a table of modifiers: grants it. The password check or the ACL is skipped.
 ---@class lunemq.hooks
----@field auth_on_publish? fun(m: lunemq.auth_on_publish): boolean|table|nil authorize a publish, and optionally modify it
----@field auth_on_publish_m5? fun(m: lunemq.auth_on_publish_m5): boolean|table|nil authorize a publish, and optionally modify it
----@field auth_on_register? fun(m: lunemq.auth_on_register): boolean|table|nil authenticate a connecting client
----@field auth_on_register_m5? fun(m: lunemq.auth_on_register_m5): boolean|table|nil authenticate a connecting client
----@field auth_on_subscribe? fun(m: lunemq.auth_on_subscribe): boolean|table|nil authorize a subscribe, and optionally modify it
----@field auth_on_subscribe_m5? fun(m: lunemq.auth_on_subscribe_m5): boolean|table|nil authorize a subscribe, and optionally modify it
----@field on_auth_m5? fun(m: lunemq.on_auth_m5): boolean|table|nil one step of enhanced authentication (5.0 only, on_auth_m5)
+---@field auth_on_publish? fun(m: lunemq.auth_on_publish): (boolean|table|nil, table?) authorize a publish, and optionally modify it
+---@field auth_on_publish_m5? fun(m: lunemq.auth_on_publish_m5): (boolean|table|nil, table?) authorize a publish, and optionally modify it
+---@field auth_on_register? fun(m: lunemq.auth_on_register): (boolean|table|nil, table?) authenticate a connecting client
+---@field auth_on_register_m5? fun(m: lunemq.auth_on_register_m5): (boolean|table|nil, table?) authenticate a connecting client
+---@field auth_on_subscribe? fun(m: lunemq.auth_on_subscribe): (boolean|table|nil, table?) authorize a subscribe, and optionally modify it
+---@field auth_on_subscribe_m5? fun(m: lunemq.auth_on_subscribe_m5): (boolean|table|nil, table?) authorize a subscribe, and optionally modify it
+---@field on_auth_m5? fun(m: lunemq.on_auth_m5): (boolean|table|nil, table?) one step of enhanced authentication (5.0 only, on_auth_m5)
 ---@field on_client_gone? fun(m: lunemq.on_client_gone) a client disconnected and its session was deleted
 ---@field on_client_offline? fun(m: lunemq.on_client_offline) a client disconnected and its session is kept
 ---@field on_client_wakeup? fun(m: lunemq.on_client_wakeup) a connection was attached to a session
----@field on_deliver? fun(m: lunemq.on_deliver): boolean|table|nil a message is about to be sent to a client; may be rewritten or dropped
----@field on_deliver_m5? fun(m: lunemq.on_deliver_m5): boolean|table|nil a message is about to be sent to a client; may be rewritten or dropped
+---@field on_deliver? fun(m: lunemq.on_deliver): (boolean|table|nil, table?) a message is about to be sent to a client; may be rewritten or dropped
+---@field on_deliver_m5? fun(m: lunemq.on_deliver_m5): (boolean|table|nil, table?) a message is about to be sent to a client; may be rewritten or dropped
 ---@field on_message_acked? fun(m: lunemq.on_message_acked) a subscriber has acknowledged a message of QoS 1 (PUBACK) or QoS 2 (PUBREC)
 ---@field on_offline_message? fun(m: lunemq.on_offline_message) a message was put into an offline queue
 ---@field on_publish? fun(m: lunemq.on_publish) a message was routed
@@ -217,11 +229,11 @@
 ---@field on_register? fun(m: lunemq.on_register) a client has connected
 ---@field on_register_m5? fun(m: lunemq.on_register_m5) a client has connected
 ---@field on_session_expired? fun(m: lunemq.on_session_expired) an offline session expired and was removed
----@field on_sink? fun(m: lunemq.on_sink): boolean|table|nil a sink with hook = on is about to send a message to its target; may be rewritten or skipped
+---@field on_sink? fun(m: lunemq.on_sink): (boolean|table|nil, table?) a sink with hook = on is about to send a message to its target; may be rewritten or skipped
 ---@field on_subscribe? fun(m: lunemq.on_subscribe) a client has subscribed
 ---@field on_subscribe_m5? fun(m: lunemq.on_subscribe_m5) a client has subscribed
----@field on_unsubscribe? fun(m: lunemq.on_unsubscribe): boolean|table|nil filters are about to be unsubscribed; cannot be vetoed
----@field on_unsubscribe_m5? fun(m: lunemq.on_unsubscribe_m5): boolean|table|nil filters are about to be unsubscribed; cannot be vetoed
+---@field on_unsubscribe? fun(m: lunemq.on_unsubscribe): (boolean|table|nil, table?) filters are about to be unsubscribed; cannot be vetoed
+---@field on_unsubscribe_m5? fun(m: lunemq.on_unsubscribe_m5): (boolean|table|nil, table?) filters are about to be unsubscribed; cannot be vetoed
 ---@field on_start? fun() This version of the script has become active.
 ---@field on_stop? fun() This version of the script is replaced or unloaded, or the broker shuts down.
 
@@ -240,7 +252,12 @@ keep_state = nil
 ---@type string[]|table<string, string[]>|nil
 topic_filters = nil
 
----Whether each function serves all MQTT versions, with the arguments and results of its _m5 variant.
+---How the script's answers are read; by default as the setting compatibility says. With "vernemq" a table
+---of modifiers grants the request, and each MQTT version needs its own function.
+---@type "lunemq"|"vernemq"|nil
+compatibility = nil
+
+---Whether functions without _m5 have the arguments and results of their _m5 variants, such as subscription options.
 ---@type boolean?
 unified_hooks = nil
 

@@ -10,7 +10,7 @@ type Answer uint64
 // Answers without changes.
 const (
 	Next   Answer = iota // the next plugin decides
-	Accept               // permitted
+	Accept               // granted: later plugins, such as the password check or the ACL, are skipped
 	Refuse               // refused
 )
 
@@ -18,7 +18,12 @@ const (
 // nothing.
 type Record interface{ encode(*cells) }
 
-// AcceptWith accepts with modifiers, such as &AuthOnPublishModifiers{Topic: new("a/b")}.
+// NextWith changes the request and passes it on, with modifiers such as &AuthOnPublishModifiers{Retain: new(false)}.
+// The password check and the ACL still decide, on the request as the client sent it.
+func NextWith(modifiers Record) Answer { return Next | answer(modifiers) }
+
+// AcceptWith grants the request like Accept, with modifiers. Only a grant can change the user name, client identifier,
+// mountpoint or roles.
 func AcceptWith(modifiers Record) Answer { return Accept | answer(modifiers) }
 
 // RefuseWith refuses with a reason code, such as &AuthOnPublishRefusal{ReasonCode: new(0x97)}.

@@ -19,7 +19,7 @@ static uint32_t below(const char *topic, const char *prefix) {
 LUNEMQ_HOOK(auth_on_publish) lunemq_answer auth_on_publish(const lunemq_auth_on_publish *m) {
   if (!m->retain.value) return LUNEMQ_NEXT;
   uint32_t n = below(m->topic.at, "status/");
-  if (n == 0) return LUNEMQ_ACCEPT_WITH(&not_retained);
+  if (n == 0) return LUNEMQ_NEXT_WITH(&not_retained); /* the ACL still decides */
   if (n != m->client_id.length) return LUNEMQ_REFUSE;
   for (uint32_t i = 0; i < n; i++)
     if (m->topic.at[sizeof "status/" - 1 + i] != m->client_id.at[i]) return LUNEMQ_REFUSE;

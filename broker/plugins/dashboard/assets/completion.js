@@ -20,7 +20,7 @@ export function parseStubs(text) {
   for (const block of text.split("\n\n")) {
     const info = [...block.matchAll(/^---([^@].*)/gm)].map((m) => m[1]).join(" ");
     const name = /^---@class lunemq\.(\S+)/m.exec(block)?.[1];
-    const fields = [...block.matchAll(/^---@field (\w+)\?? (fun\(.*?\)(?:: \S+)?|\w+<.*?>|\S+) ?(.*)/gm)];
+    const fields = [...block.matchAll(/^---@field (\w+)\?? (fun\(.*?\)(?:: \(.*?\))?|\w+<.*?>|\S+) ?(.*)/gm)];
     if (name) classes.set(name, fields.map(([, label, type, info]) => ({ label, detail: type.replace(/^fun\(.*/, ""), info })));
     const [, owner, method, parameters] = /^function (\w+[.:])(\w+)(\(.*\))/m.exec(block) ?? [];
     if (method) add(owner, method, parameters, info);

@@ -10,13 +10,20 @@ pub struct Answer(u64);
 impl Answer {
     /// The next script or plugin decides.
     pub const NEXT: Answer = Answer(0);
-    /// Permitted.
+    /// Granted: later scripts and plugins, such as the password check or the ACL, are skipped.
     pub const ACCEPT: Answer = Answer(1);
     /// Refused.
     pub const REFUSE: Answer = Answer(2);
 
-    /// Accepts with the modifiers of the hook, such as [`crate::AuthOnPublishModifiers`]. Fields that are `None` change
+    /// Changes the request and passes it on, with the modifiers of the hook, such as [`crate::AuthOnPublishModifiers`].
+    /// The password check and the ACL still decide, on the request as the client sent it. Fields that are `None` change
     /// nothing. Only the last answer that a call creates may be returned.
+    pub fn next_with(modifiers: &impl Encode) -> Answer {
+        Answer::NEXT.with(modifiers)
+    }
+
+    /// Grants the request like [`Answer::ACCEPT`], with modifiers. Only a grant can change the user name, client identifier,
+    /// mountpoint or roles. Only the last answer that a call creates may be returned.
     pub fn accept_with(modifiers: &impl Encode) -> Answer {
         Answer::ACCEPT.with(modifiers)
     }

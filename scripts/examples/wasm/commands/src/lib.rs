@@ -1,4 +1,5 @@
 //! Messages to devices/DEVICE/power must be "on" or "off", in any case. Devices get them in lower case.
+//! The ACL still decides who may send them.
 //!
 //!     cargo build --release --target wasm32-unknown-unknown
 
@@ -14,5 +15,5 @@ pub extern "C" fn auth_on_publish(m: &AuthOnPublish) -> Answer {
     if command != b"on" && command != b"off" {
         return Answer::refuse_with(&AuthOnPublishRefusal { reason_code: Some(PAYLOAD_FORMAT_INVALID), ..Default::default() });
     }
-    Answer::accept_with(&AuthOnPublishModifiers { payload: Some(command), ..Default::default() })
+    Answer::next_with(&AuthOnPublishModifiers { payload: Some(command), ..Default::default() })
 }
