@@ -74,16 +74,16 @@ func (f *fakeBroker) take() string {
 func TestTenantTopics(t *testing.T) {
 	r := start(t, "examples/tenant_topics.lua", nil)
 	for _, v := range versions {
-		c := client("c", "acme:bob", v)
-		r.expect(r.publish(c, message("sensors/1", "x")), "ok topic=acme/sensors/1")
-		r.expect(r.subscribe(c, "sensors/+", "$share/g/a/#"), "ok acme/sensors/+ $share/g/acme/a/#")
+		c := client("c", "bob@acme", v)
+		r.expect(r.publish(c, message("sensors/1", "x")), "changed topic=acme/sensors/1")
+		r.expect(r.subscribe(c, "sensors/+", "$share/g/a/#"), "changed acme/sensors/+ $share/g/acme/a/#")
 		_, filters := r.OnUnsubscribe(context.Background(), &hook.Unsubscribe{Client: c, Filters: []string{"a", "$share/g/b"}})
 		r.expect(fmt.Sprint(filters), "[acme/a $share/g/acme/b]")
 		r.expect(r.deliver(c, message("acme/sensors/1", "x")), "sensors/1 x")
 		r.expect(r.deliver(c, message("other/1", "x")), "other/1 x")
 		r.expect(r.publish(client("c", "bob", v), message("a", "x")), "deny")
 		r.expect(r.subscribe(client("c", "", v), "a"), "deny")
-		r.expect(r.subscribe(client("c", "+:bob", v), "a"), "deny")
+		r.expect(r.subscribe(client("c", "bob@+", v), "a"), "deny")
 	}
 }
 
@@ -107,9 +107,9 @@ func token(secret, header, claims string) string {
 }
 
 func TestJWT(t *testing.T) {
-	const secret = "change me: at least 32 random bytes"
+	const secret = "a secret of 32 bytes for this test"
 	const hs256 = `{"alg":"HS256","typ":"JWT"}`
-	r := start(t, "examples/jwt.lua", nil)
+	r := start(t, "examples/jwt.lua", nil, `test_secret or ""`, `"`+secret+`"`)
 	soon := time.Now().Add(time.Hour).Unix()
 	good := fmt.Sprintf(`{"sub":"bob","exp":%d,"pub":["a/%%c/#"],"sub_to":["b/+"]}`, soon)
 	for _, v := range versions {
@@ -147,6 +147,7 @@ func TestRateLimit(t *testing.T) {
 		c, other := client("c", "u", v), client("other", "u", v)
 		for range 3 {
 			r.expect(r.publish(c, message("a", "")), "next")
+			r.OnPublish(&hook.Publish{Client: c, Message: message("a", "")})
 		}
 		r.expect(r.publish(c, message("a", "")), "deny")
 		r.expect(r.publish(other, message("a", "")), "next")
@@ -178,8 +179,8 @@ func TestUserProperties(t *testing.T) {
 	m := message("a", "x")
 	p := packet.MessageProperties{UserProperties: []mqtt.UserProperty{{Key: "publisher", Value: "forged"}, {Key: "unit", Value: "C"}}}
 	m.Properties = p.Append(nil)
-	r.expect(r.publish(client("c", "bob", mqtt.V5), m), "ok user=[{unit C} {publisher c} {username bob}]")
-	r.expect(r.publish(client("c", "bob", mqtt.V311), m), "next")
+	r.expect(r.publish(client("c", "bob", mqtt.V5), m), "changed user=[{unit C} {publisher c} {username bob}]")
+	r.expect(r.publish(client("c", "bob", mqtt.V311), message("a", "x")), "changed user=[{publisher c} {username bob}]")
 }
 
 func TestLastSeen(t *testing.T) {
@@ -197,8 +198,8 @@ func TestQuarantine(t *testing.T) {
 	r := start(t, "examples/quarantine.lua", nil)
 	for _, v := range versions {
 		c := client("c", "u", v)
-		r.expect(r.publish(c, message("json/a", `{"x":1}`)), "ok")
-		r.expect(r.publish(c, message("json/a", `{"x":`)), "ok topic=quarantine/json/a retain=false")
+		r.expect(r.publish(c, message("json/a", `{"x":1}`)), "next")
+		r.expect(r.publish(c, message("json/a", `{"x":`)), "changed topic=quarantine/json/a retain=false")
 		r.expect(r.publish(c, message("other", `{"x":`)), "next")
 	}
 }
@@ -209,7 +210,7 @@ func TestNoRetain(t *testing.T) {
 		c, m := client("c", "u", v), message("a", "x")
 		r.expect(r.publish(c, m), "next")
 		m.Retain = true
-		r.expect(r.publish(c, m), "ok retain=false")
+		r.expect(r.publish(c, m), "changed retain=false")
 		m.Topic = "status/c/battery"
 		r.expect(r.publish(c, m), "next")
 		r.expect(r.publish(client("other", "u", v), m), "deny")
@@ -234,7 +235,7 @@ func TestClientPolicy(t *testing.T) {
 		r.expect(r.register(client("eve-1", "bob", v), "x"), "deny")
 		r.expect(r.register(client("bob-1", "", v), "x"), "deny")
 		r.expect(r.subscribe(client("bob-1", "bob", v), "a", "b/#"), "next")
-		r.expect(r.subscribe(client("bob-1", "bob", v), "a", "#", "$share/g/#"), "ok a #=refused $share/g/#=refused")
+		r.expect(r.subscribe(client("bob-1", "bob", v), "a", "#", "$share/g/#"), "changed a #=refused $share/g/#=refused")
 	}
 }
 

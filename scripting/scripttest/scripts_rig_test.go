@@ -104,8 +104,6 @@ func client(id, username string, v mqtt.Version) *hook.Client {
 	return &hook.Client{Key: mqtt.SessionKey{ClientID: id}, Username: username, HasUser: username != "", Version: v}
 }
 
-var decisions = [...]string{"next", "ok", "deny"}
-
 // register calls auth_on_register. An empty user name or password is left out.
 func (r *rig) register(c *hook.Client, password string) string {
 	q := &hook.Register{Client: c}
@@ -113,7 +111,7 @@ func (r *rig) register(c *hook.Client, password string) string {
 		q.Password = []byte(password)
 	}
 	v, mod := r.AuthOnRegister(context.Background(), q)
-	out := decisions[v.Decision]
+	out := engine.VerdictName(&v)
 	if mod != nil && mod.Username != nil {
 		out += " username=" + *mod.Username
 	}
@@ -123,7 +121,7 @@ func (r *rig) register(c *hook.Client, password string) string {
 // publish calls auth_on_publish for a message and returns the result as text.
 func (r *rig) publish(c *hook.Client, m *mqtt.Message) string {
 	v, mod := r.AuthOnPublish(context.Background(), &hook.Publish{Client: c, Message: m})
-	out := decisions[v.Decision]
+	out := engine.VerdictName(&v)
 	if strings.Contains(v.Reason, "failed") {
 		return out + " error\n" + r.log.String()
 	}
@@ -155,7 +153,7 @@ func (r *rig) subscribe(c *hook.Client, filters ...string) string {
 		q.Topics = append(q.Topics, hook.Topic{Filter: f, Subscription: mqtt.Subscription{Filter: f}})
 	}
 	v, mod := r.AuthOnSubscribe(context.Background(), q)
-	out := decisions[v.Decision]
+	out := engine.VerdictName(&v)
 	if strings.Contains(v.Reason, "failed") {
 		return out + " error\n" + r.log.String()
 	}

@@ -5,6 +5,10 @@
 -- matches any client without its own row. If the password is right, its
 -- ACL rules go into auth_cache, which authorizes publishes and
 -- subscriptions from then on without Lua. A client without rules may do nothing.
+--
+-- These scripts grant on purpose: they replace the password file and the ACL file.
+-- They answer only true or false, and name the hooks of both protocol versions, so
+-- they also work with compatibility = vernemq.
 
 num_states = 10
 keep_state = false

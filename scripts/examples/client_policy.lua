@@ -2,6 +2,8 @@
 -- subscribe to everything. Clients without a user name are refused, and so are
 -- user names with a dash: "bob" could take the identifiers of "bob-smith".
 
+compatibility = "lunemq" -- no implicit grants, even on a broker in VerneMQ mode
+
 local function register(reg)
   local name = reg.username
   if not name or name:find("-", 1, true) or reg.client_id:sub(1, #name + 1) ~= name .. "-" then
@@ -9,7 +11,7 @@ local function register(reg)
   end
 end
 
--- Entries with the QoS 128 are refused, the others are as they were.
+-- Entries with the QoS 128 are refused, and the ACL decides on the others.
 local function narrow(m)
   local list, changed = {}, false
   for i, entry in ipairs(m.topics) do
@@ -23,11 +25,4 @@ local function narrow(m)
   return changed and list or nil
 end
 
-hooks = {
-  auth_on_register = register, auth_on_register_m5 = register,
-  auth_on_subscribe = narrow,
-  auth_on_subscribe_m5 = function(m)
-    local list = narrow(m)
-    return list and {topics = list}
-  end,
-}
+hooks = {auth_on_register = register, auth_on_subscribe = narrow}

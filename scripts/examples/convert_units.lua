@@ -1,6 +1,8 @@
 -- Subscribers whose user name ends in @us get temperatures in Fahrenheit. The
 -- message itself, and what others get, stays as it is.
 
+compatibility = "lunemq" -- no implicit grants, even on a broker in VerneMQ mode
+
 local function deliver(m)
   if not m.username or not m.username:find("@us$") or not m.topic:find("/temperature$") then
     return
@@ -11,4 +13,4 @@ local function deliver(m)
   end
 end
 
-hooks = {on_deliver = deliver, on_deliver_m5 = deliver}
+hooks = {on_deliver = deliver}

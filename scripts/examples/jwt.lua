@@ -3,8 +3,18 @@
 -- arrays of topic filters that the client may publish and subscribe to. The
 -- connection is closed when the token expires. For tokens of an identity
 -- provider, use the plugin jwt instead.
+--
+-- This script grants on purpose: it replaces the password file and the ACL file.
 
-local secret = "change me: at least 32 random bytes"
+compatibility = "lunemq" -- no implicit grants, even on a broker in VerneMQ mode
+
+-- Put your secret between the quotes; "openssl rand -hex 32" makes one. Until then
+-- all clients are refused. The global is set by jwt_test.lua only.
+local secret = test_secret or ""
+local configured = #secret >= 32
+if not configured then
+  log.error("all clients are refused: set secret to at least 32 random bytes")
+end
 
 -- claims returns the content of a token, or nil if it is not ours or too old.
 local function claims(token)
@@ -37,7 +47,7 @@ local function rules(filters)
 end
 
 local function register(reg)
-  if not reg.username or not reg.password then
+  if not configured or not reg.username or not reg.password then
     return false
   end
   local c = claims(obf.decrypt(reg.password))
@@ -45,13 +55,13 @@ local function register(reg)
     return false
   end
   auth_cache.insert(reg.mountpoint, reg.client_id, reg.username, rules(c.pub), rules(c.sub_to))
-  return {expire_at = math.min(math.floor(c.exp), 2^32 - 1)}
+  return true, {expire_at = math.min(math.floor(c.exp), 2^32 - 1)}
 end
 
 local function refuse() return false end
 
 hooks = {
-  auth_on_register = register, auth_on_register_m5 = register,
-  auth_on_publish = refuse, auth_on_publish_m5 = refuse,
-  auth_on_subscribe = refuse, auth_on_subscribe_m5 = refuse,
+  auth_on_register = register,
+  auth_on_publish = refuse,
+  auth_on_subscribe = refuse,
 }

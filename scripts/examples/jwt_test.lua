@@ -1,4 +1,10 @@
-test.script("jwt.lua")
+local secret = "a secret of 32 bytes for this test"
+
+-- test.script below loads this file as a script. It is then jwt.lua with a secret.
+if not test then
+  test_secret = secret
+  return require "jwt"
+end
 
 local function token(secret, header, claims)
   local text = crypto.base64url_encode(json.encode(header)) .. "." .. crypto.base64url_encode(json.encode(claims))
@@ -9,8 +15,11 @@ local function register(password, user)
   return test.call("auth_on_register", { client_id = "c1", username = user or "bob", password = password }).verdict
 end
 
-local secret = "change me: at least 32 random bytes"
 local good = { sub = "bob", exp = os.time() + 3600, pub = { "a/%c/#" }, sub_to = { "b/+" } }
+test.script("jwt.lua")
+test.equal(register(token("", { alg = "HS256" }, good)), "deny", "an empty secret admits nobody")
+
+test.script("jwt_test.lua")
 test.equal(register(token("guess", { alg = "HS256" }, good)), "deny")
 test.equal(register(token(secret, { alg = "none" }, good)), "deny")
 test.equal(register("no token"), "deny")

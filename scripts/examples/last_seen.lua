@@ -1,6 +1,8 @@
 -- Records when each client was last seen, as a retained message on
 -- clients/CLIENT_ID/last_seen, and whether it is online.
 
+compatibility = "lunemq" -- no implicit grants, even on a broker in VerneMQ mode
+
 local function tell(m, online)
   if m.client_id:find("[+#/]") then
     return -- it would change the topic

@@ -1,6 +1,8 @@
 -- Sends a copy of each message below alarms/ to a web server. Publishers do not
 -- wait for it.
 
+compatibility = "lunemq" -- no implicit grants, even on a broker in VerneMQ mode
+
 local url = "http://127.0.0.1:8080/alarms"
 local pool = "mirror"
 
@@ -17,4 +19,4 @@ local function mirror(m)
   end
 end
 
-hooks = {on_publish = mirror, on_publish_m5 = mirror}
+hooks = {on_publish = mirror}

@@ -2,6 +2,8 @@
 -- kept. Nobody may remove what is retained below status/ but its owner, the
 -- client of that name.
 
+compatibility = "lunemq" -- no implicit grants, even on a broker in VerneMQ mode
+
 local function check(m)
   if not m.retain then
     return
@@ -15,4 +17,4 @@ local function check(m)
   end
 end
 
-hooks = {auth_on_publish = check, auth_on_publish_m5 = check}
+hooks = {auth_on_publish = check}

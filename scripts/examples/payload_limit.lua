@@ -1,6 +1,8 @@
 -- Refuses messages that are too large for their topic. Topics not listed here
 -- are for other scripts and plugins to decide.
 
+compatibility = "lunemq" -- no implicit grants, even on a broker in VerneMQ mode
+
 local limits = {
   {"^firmware/", 1024 * 1024},
   {"^sensors/", 256},
@@ -15,4 +17,4 @@ local function check(m)
   end
 end
 
-hooks = {auth_on_publish = check, auth_on_publish_m5 = check}
+hooks = {auth_on_publish = check}

@@ -1,6 +1,9 @@
 -- Messages below json/ must hold a JSON object or array. Others go to
 -- quarantine/ instead of their original topic, so that operators
--- can look at them and subscribers do not get them.
+-- can look at them and subscribers do not get them. The ACL decides on the
+-- original topic only, so use quarantine/json/ for nothing else.
+
+compatibility = "lunemq" -- no implicit grants, even on a broker in VerneMQ mode
 
 local function check(m)
   if m.topic:sub(1, 5) ~= "json/" then
@@ -9,7 +12,6 @@ local function check(m)
   if json.decode(m.payload) == nil then
     return {topic = "quarantine/" .. m.topic, retain = false}
   end
-  return true
 end
 
-hooks = {auth_on_publish = check, auth_on_publish_m5 = check}
+hooks = {auth_on_publish = check}

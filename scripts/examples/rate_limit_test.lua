@@ -1,7 +1,12 @@
 test.script("rate_limit.lua")
 local function publish(client)
-  return test.call("auth_on_publish", { client_id = client }).verdict
+  local verdict = test.call("auth_on_publish", { client_id = client }).verdict
+  if verdict ~= "deny" then
+    test.call("on_publish", { client_id = client })
+  end
+  return verdict
 end
+test.call("auth_on_publish", { client_id = "busy" }) -- the ACL refuses this one, so it does not count
 for _ = 1, 100 do
   test.equal(publish("busy"), "next")
 end

@@ -1,9 +1,14 @@
--- Gives each tenant its own topic tree. The user name is TENANT:USER; a
+-- Gives each tenant its own topic tree. The user name is USER@TENANT; a
 -- client of tenant "acme" that publishes to or subscribes to sensors/1 really
--- uses acme/sensors/1, and sees sensors/1.
+-- uses acme/sensors/1, and sees sensors/1. The ACL decides on the topic as the
+-- client sent it, so its rules have no prefix. Users without a tenant are refused,
+-- since they could name any tenant's topics. The script must run before the ACL:
+-- with compatibility = vernemq, set plugins.lua.priority = 1.
+
+compatibility = "lunemq" -- no implicit grants, even on a broker in VerneMQ mode
 
 local function tenant(m)
-  return m.username and m.username:match("^([%w_-]+):.")
+  return m.username and m.username:match("^[^@]+@([%w_-]+)$")
 end
 
 -- inside puts a prefix before a filter, after the share name.
@@ -48,11 +53,7 @@ end
 
 hooks = {
   auth_on_publish = publish,
-  auth_on_publish_m5 = publish,
   auth_on_subscribe = function(m) return tenant(m) and topics(m) or false end,
-  auth_on_subscribe_m5 = function(m) return tenant(m) and {topics = topics(m)} or false end,
   on_unsubscribe = function(m) if tenant(m) then return unsubscribed(m) end end,
-  on_unsubscribe_m5 = function(m) if tenant(m) then return {topics = unsubscribed(m)} end end,
   on_deliver = deliver,
-  on_deliver_m5 = deliver,
 }

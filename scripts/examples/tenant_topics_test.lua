@@ -1,7 +1,7 @@
 test.script("tenant_topics.lua")
 for _, v5 in ipairs { "", "_m5" } do
   local function call(hook, fields)
-    fields.username = fields.username or "acme:bob"
+    fields.username = fields.username or "bob@acme"
     return test.call(hook .. v5, fields)
   end
   test.equal(call("auth_on_publish", { topic = "sensors/1" }).modifiers, { topic = "acme/sensors/1" })

@@ -1,5 +1,7 @@
 -- Doors may be opened during working hours only (UTC).
 
+compatibility = "lunemq" -- no implicit grants, even on a broker in VerneMQ mode
+
 local from, to = 6, 20
 
 local function check(m)
@@ -13,4 +15,4 @@ local function check(m)
   end
 end
 
-hooks = {auth_on_publish = check, auth_on_publish_m5 = check}
+hooks = {auth_on_publish = check}
