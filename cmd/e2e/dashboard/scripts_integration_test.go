@@ -25,6 +25,7 @@ func init() {
 	tasks = append(tasks,
 		task{name: "script editor", run: useCodeMirror},
 		task{name: "script plain editor", run: usePlainEditor},
+		task{name: "script grants", run: tellChangeFromGrant},
 		task{name: "script modules", run: useModules})
 }
 
@@ -210,7 +211,7 @@ func useCodeMirror(t *testing.T, s *site) {
 		return strings.Contains(p.Text(".trial-results"), "seen editor/login")
 	})
 	p.Button("Stop capturing")
-	p.Sees(".trial-results", `{"user":"ann","password":"not recorded"}`, "accept", `{"USER":"ANN"`)
+	p.Sees(".trial-results", `{"user":"ann","password":"not recorded"}`, "change and pass", `{"USER":"ANN"`)
 	if events := p.Value(".trial textarea"); strings.Contains(events, "hunter2") {
 		t.Error("the events have a password:", events)
 	}
@@ -227,7 +228,7 @@ func useCodeMirror(t *testing.T, s *site) {
 	event := `{"hook":"auth_on_publish_m5","client_id":"pump-7","topic":"editor/%s","payload":%q}` + "\n"
 	p.Fill(".trial textarea", fmt.Sprintf(event+event+event, "one", "start", "two", "stop", "three", "boom"))
 	p.Button("Run")
-	p.Sees(".trial-results", "START", "deployed version: refuse", "deployed version: accept", "guard.lua:8")
+	p.Sees(".trial-results", "START", "deployed version: refuse", "deployed version: change and pass", "guard.lua:8")
 	p.marks(8, "m.nothing", "Test")
 	if got := e2etest.Eval[[]string](p.Browser, `{ const o = new ReportingObserver(() => {}, { types: ["csp-violation"], buffered: true });
 		o.observe(); o.takeRecords().map((r) => r.body.effectiveDirective) }`); len(got) > 0 {
@@ -271,6 +272,47 @@ func (p *scriptPage) record() {
 		return strings.Contains(p.Text(".trial-output"), "editor-local")
 	})
 	p.Sees(".trial-output", "refuse: ")
+}
+
+// tellChangeFromGrant looks at a script that rewrites one topic and grants another, in the dry run and the access test.
+func tellChangeFromGrant(t *testing.T, s *site) {
+	const unchecked = "the rewritten topic is not checked against the ACL"
+	p := newScriptPage(t, s, "grants.lua")
+	p.Visit("#/script")
+	p.Fill("[name=path]", p.name)
+	p.write(`hooks = { auth_on_publish = function(m)
+  if m.topic == "grants/old" then return { topic = "grants/new" } end
+  if m.topic == "grants/open" then return true, { retain = false } end
+end }
+`)
+	event := `{"hook":"auth_on_publish","client_id":"pump-7","topic":"grants/%s"}` + "\n"
+	p.Fill(".trial textarea", fmt.Sprintf(event+event+event, "old", "open", "other"))
+	p.Button("Run")
+	p.Sees(".trial-output", "grant: 1, change and pass: 1, pass: 1")
+	p.Sees(".trial-results tbody tr:nth-child(1)", "change and pass", "the ACL decides", unchecked, "grants/new")
+	p.Sees(".trial-results tbody tr:nth-child(2)", "granted: the ACL is skipped")
+	p.Audit()
+	p.Size(1440, 1300, "light")
+	p.Screenshot("script-grants")
+	p.Button("Clear")
+	p.confirm("Deploy")
+	p.Sees(".name .bar", p.name, "loaded")
+	page := e2etest.Eval[string](p.Browser, "location.hash")
+
+	p.Visit("#/access/test")
+	p.Counts(".access-test", 1)
+	ask := func(topic string, want ...string) {
+		t.Helper()
+		p.Fill("[name=topic]", topic)
+		p.Click("main button[type=submit]:not([aria-disabled])")
+		p.Sees("main .verdict", want...)
+	}
+	ask("grants/open", "Yes, this client may publish", "granted by script grants.lua")
+	ask("grants/old", "Yes, this client may publish", "grants.lua:2 changes the request, but does not grant it", "grants/new", unchecked)
+	p.Screenshot("access-test-changed")
+	p.Visit(page)
+	p.Sees(".name .bar", p.name, "loaded")
+	p.confirm("Delete")
 }
 
 // usePlainEditor: a broker that was built without the bundle still has drafts, diffs and conflicts.

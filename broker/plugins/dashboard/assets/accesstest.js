@@ -20,7 +20,8 @@ export function open(place, parameters) {
     steps.show(Object.assign([], { note: "" }));
     const found = await rows(command(v));
     const [tone, answer, reason] = judge(found, v);
-    put(verdict, el("div", { class: "verdict " + tone }, el("b", {}, answer), el("p", {}, reason)));
+    put(verdict, el("div", { class: "verdict " + tone }, el("b", {}, answer), el("p", {}, reason),
+      changes(found).map((text) => el("p", {}, text))));
     steps.show(found);
   });
   question.classList.add("card");
@@ -69,6 +70,14 @@ function command(v) {
     ...(v.action !== "connect" && { topic: v.topic, "--qos": v.qos }),
     ...(v.action === "publish" && { "--payload": v.payload, "--retain": v.retain }),
   })];
+}
+
+// changes returns a sentence for each hook that has changed the request without granting it, and for the result.
+function changes(steps) {
+  return steps.flatMap(({ step, answer, rule, reason }) => {
+    if (answer === "changed") return `${rule || step} changes the request, but does not grant it.`;
+    return step === "rewritten" ? `Rewritten to ${[answer, reason].filter(Boolean).join(": ")}.` : [];
+  });
 }
 
 // judge returns the tone, the answer and the reason for the steps of an explanation.

@@ -11,12 +11,15 @@ import { Draft } from "./scriptdraft.js";
 import { change, noHash, scriptLink, whereField } from "./scriptfile.js";
 import { problemIn, Problems } from "./scriptproblems.js";
 
-const template = `-- Decides who may publish what. Return false to refuse, or nothing to ask the next plugin.
+const template = `compatibility = "lunemq" -- no implicit grants, even on a broker in VerneMQ mode
+
+-- Return false to refuse a message, a table to change it, or nothing to pass it on.
+-- The ACL still decides, unless you return true: that grants the message.
 local function check(m)
   if m.topic:match("^secret/") then return false end
 end
 
-hooks = { auth_on_publish = check, auth_on_publish_m5 = check }
+hooks = { auth_on_publish = check }
 `;
 
 // openWorkbench returns the Workbench of a ScriptFile, whose state must have been read, or with null that of a new script.

@@ -3,7 +3,8 @@
 import { el } from "./dom.js";
 
 const verdicts = {
-  ok: ["accept", "good"], deny: ["refuse", "warn"], next: ["pass", "dim"], called: ["called", "dim"], error: ["error", "bad"],
+  ok: ["grant", "good"], changed: ["change and pass", ""], next: ["pass", "dim"], deny: ["refuse", "warn"],
+  called: ["called", "dim"], error: ["error", "bad"],
 };
 const fieldOrder = ["client_id", "username", "topic", "topics", "payload"];
 const blank = { mountpoint: "", properties: "{}" }; // values that are not worth showing
@@ -19,7 +20,7 @@ function difference(call, deployed) {
 
 export function summary(calls, deployed) {
   const parts = Object.entries(verdicts).map(([verdict, [word]]) => [word, calls.filter((c) => c.verdict === verdict).length]);
-  parts.push(["changed", calls.filter((c) => difference(c, deployed)).length]);
+  parts.push(["different", calls.filter((c) => difference(c, deployed)).length]);
   const text = parts.filter(([, n]) => n > 0).map(([word, n]) => `${word}: ${n}`).join(", ");
   return el("p", { role: "status" }, `Calls: ${calls.length}` + (text && ` (${text})`));
 }
@@ -28,10 +29,11 @@ export function summary(calls, deployed) {
 export function results(calls, deployed, lines) {
   const rows = calls.map((call) => {
     const [word, tone] = verdicts[call.verdict];
-    const changed = difference(call, deployed);
+    const differs = difference(call, deployed);
     return el("tr", {},
       el("td", {}, el("b", {}, call.hook), call.event && fields(JSON.parse(lines[call.event - 1]))),
-      el("td", {}, el("span", { class: "badge " + tone }, word), changed && el("p", { class: "warn" }, changed)),
+      el("td", {}, el("span", { class: "badge " + tone }, word), call.note && el("p", { class: "dim" }, call.note),
+        differs && el("p", { class: "warn" }, differs)),
       el("td", {}, output(call)));
   });
   const heads = ["Input", "Decision", "Output"].map((head) => el("th", { scope: "col" }, head));
