@@ -3,12 +3,15 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"log"
 	"os"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/plugins/acl"
+	"github.com/lunemq/lunemq/broker/plugins/passwd"
 	"github.com/lunemq/lunemq/scripting"
 )
 
@@ -19,7 +22,14 @@ func main() {
 }
 
 func run(ctx context.Context, scripts string) error {
-	b, err := broker.New(broker.Settings{"listener.tcp.default": "127.0.0.1:0", "script.script_dir": scripts}, scripting.Plugin())
+	password := rand.Text()
+	b, err := broker.New(broker.Settings{
+		"listener.tcp.default": "127.0.0.1:0",
+		"passwd.password_file": os.DevNull,
+		"passwd.user.sensor":   password,
+		"acl.acl_file":         "plant.acl",
+		"script.script_dir":    scripts,
+	}, scripting.Plugin(), passwd.Plugin(), acl.Plugin())
 	if err != nil {
 		return err
 	}
@@ -28,7 +38,7 @@ func run(ctx context.Context, scripts string) error {
 	}
 	defer b.Close()
 
-	c, err := b.Connect(ctx, broker.ClientOptions{Username: "sensor"}) // the scripts decide what it may do
+	c, err := b.Connect(ctx, broker.ClientOptions{Username: "sensor", Password: password})
 	if err != nil {
 		return err
 	}
