@@ -107,6 +107,6 @@ nodeSelector: {}
 tolerations: []
 affinity: {}
 priorityClassName: ""
-# Such as scripts from a ConfigMap, mounted at /etc/lunemq/lua.
+# Such as scripts from a ConfigMap, mounted at /etc/lunemq/lua. They are loaded without any setting.
 volumes: []
 volumeMounts: []
