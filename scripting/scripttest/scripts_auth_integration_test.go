@@ -11,7 +11,10 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/conf/value"
+	"github.com/lunemq/lunemq/scripting"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/lualib/dbtest"
 	"github.com/lunemq/lunemq/scripting/lua/lualib/mongodb"
@@ -88,6 +91,7 @@ func checkAuth(t *testing.T, name string, d lualib.Database, server dbtest.Backe
 	if strings.Contains(r.log.String(), "failed") || strings.Contains(r.log.String(), "-pw") {
 		t.Errorf("%s: log:\n%s", name, r.log.String())
 	}
+	checkAuthInBroker(t, name, d)
 	if server == nil {
 		return
 	}
@@ -99,6 +103,34 @@ func checkAuth(t *testing.T, name string, d lualib.Database, server dbtest.Backe
 	r.eventually("connecting again", func() bool { return r.register(c, "own-pw") == "ok" })
 	if strings.Contains(r.log.String(), "s3cret") {
 		t.Errorf("%s: the log shows the database's password", name)
+	}
+}
+
+// borrowed is a database that stays open when a broker stops.
+type borrowed struct{ lualib.Database }
+
+func (borrowed) Close() {}
+
+// checkAuthInBroker runs a bundled authenticator in a broker, in both compatibility modes.
+func checkAuthInBroker(t *testing.T, name string, d lualib.Database) {
+	t.Helper()
+	driver := scripting.Driver{Module: name, Settings: &struct{}{}, Open: func(*conf.Result) lualib.Database { return borrowed{d} }}
+	source := readShipped(t, "scripts/auth/"+name+".lua")
+	for _, settings := range [][]string{nil, {"compatibility=vernemq", "plugins.lua=on"}} {
+		g := startGuarded(t, settings, driver)
+		g.load(name+".lua", source)
+		for _, v := range versions {
+			c, ack := g.Connect(login(v, "own", "user", "own-pw"))
+			if ack.Code != mqtt.Success || c.Publish(packet.Publish{Topic: "own/x", QoS: 1}).IsError() || c.Subscribe(1, "own/y")[0].IsError() {
+				t.Errorf("%s with %v: a permitted request is refused", name, settings)
+			}
+		}
+		g.admit("user", "star-pw")
+		for _, hole := range g.attack(probes{guesses: []guess{{"user", "wrong"}, {"user", "own-pw"}, {"unknown", "own-pw"}},
+			topics: []string{"own/x", "star/other/x"}, payloads: []string{"x"}}) {
+			t.Errorf("%s with %v: %s", name, settings, hole)
+		}
+		g.Stop()
 	}
 }
 
