@@ -150,6 +150,19 @@ type Subscription struct {
 	RetainHandling    RetainHandling
 	// Retained is set in the stored form of a subscription that has not received all its retained messages.
 	Retained *RetainedPosition `json:"-"`
+	// Requested is set by the broker if a plugin has changed the filter or the QoS, or has added the subscription.
+	Requested *Request `json:"-"`
+}
+
+// Added reports whether a plugin has added the subscription to those that the client asked for.
+func (s Subscription) Added() bool { return s.Requested != nil && s.Requested.Topic == "" }
+
+// Request is what a client asked for, before a plugin changed its subscription or will. Permissions apply to the
+// request, so it is kept for re-authorization. Immutable.
+type Request struct {
+	Topic  string // topic name of a will, or topic filter with "$share/..."; "" = see Subscription.Added
+	QoS    QoS
+	Retain bool // of a will
 }
 
 // RetainedPosition is how far a subscription has received its retained messages, which are sent in the
@@ -168,6 +181,16 @@ type Will struct {
 	// Clock is a cluster's logical time at which the client had no newer connection. A retained will does not
 	// replace a later message that its node has not received yet. 0 = the time of publication. It is not stored.
 	Clock uint64 `json:"-"`
+	// Requested is set if a plugin has changed the topic name, the QoS or the retain flag.
+	Requested *Request `json:",omitempty"`
+}
+
+// Request returns what the client asked for.
+func (w *Will) Request() Request {
+	if w.Requested != nil {
+		return *w.Requested
+	}
+	return Request{Topic: w.Message.Topic, QoS: w.Message.QoS, Retain: w.Message.Retain}
 }
 
 // UserProperty is a name and value pair; order and repetition are kept.

@@ -42,3 +42,34 @@ func ParseOptions(b byte) mqtt.Subscription {
 	}
 	return s
 }
+
+// HasRequest is set in the result of Identifier if the caller writes mqtt.Subscription.Requested. Options has no bit left.
+const HasRequest = 1 << 32
+
+// Identifier returns the identifier of a subscription in the form used on disk and between nodes.
+func Identifier(s *mqtt.Subscription) uint64 {
+	if s.Requested != nil {
+		return uint64(s.ID) | HasRequest
+	}
+	return uint64(s.ID)
+}
+
+// requestRetain is a flag of a request; bits 0 and 1 are its QoS.
+const requestRetain = 1 << 2
+
+// RequestFlags returns the QoS and the retain flag of a request as one byte.
+func RequestFlags(r *mqtt.Request) byte {
+	if r.Retain {
+		return byte(r.QoS) | requestRetain
+	}
+	return byte(r.QoS)
+}
+
+// ParseRequest returns the request with a result of RequestFlags, or nil if the flags are invalid.
+func ParseRequest(flags byte, topic string) *mqtt.Request {
+	qos := mqtt.QoS(flags &^ requestRetain)
+	if qos > mqtt.ExactlyOnce {
+		return nil
+	}
+	return &mqtt.Request{Topic: topic, QoS: qos, Retain: flags&requestRetain != 0}
+}

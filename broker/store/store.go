@@ -307,6 +307,9 @@ func (b *Batch) Size() (n int) {
 		}
 		if s := op.Subscription; s != nil {
 			n += 64 + len(s.Filter) + len(s.ShareName)
+			if s.Requested != nil {
+				n += len(s.Requested.Topic)
+			}
 		}
 	}
 	return n

@@ -142,13 +142,14 @@ const (
 	sesOffline = 1 << 0
 	sesWill    = 1 << 1
 	sesWillDue = 1 << 2
-	sesKnown   = 0x07
+	sesRequest = 1 << 3 // of the will
+	sesKnown   = 0x0f
 )
 
 // appendSession writes
 //
 //	version 1 | number 8 | flags 1 | username | expiry | [offline] | [will due] |
-//	[will: expiry, delay, message length, message] |
+//	[will: expiry, delay, message length, message, [request]] |
 //	0 1
 func appendSession(b []byte, sid uint64, r *store.Session) []byte {
 	var flags byte
@@ -157,6 +158,9 @@ func appendSession(b []byte, sid uint64, r *store.Session) []byte {
 	}
 	if r.Will != nil {
 		flags |= sesWill
+		if r.Will.Requested != nil {
+			flags |= sesRequest
+		}
 	}
 	if !r.WillDue.IsZero() {
 		flags |= sesWillDue
@@ -173,7 +177,7 @@ func appendSession(b []byte, sid uint64, r *store.Session) []byte {
 	if r.Will != nil {
 		b = binary.AppendVarint(b, int64(r.Will.Expiry))
 		b = binary.AppendVarint(b, int64(r.Will.Delay))
-		b = appendMessage(b, r.Will.Message)
+		b = appendRequest(appendMessage(b, r.Will.Message), r.Will.Requested)
 	}
 	return append(b, 0)
 }
@@ -217,6 +221,11 @@ func (d *decoder) session() *store.Session {
 	if flags&sesWill != 0 {
 		r.Will = &mqtt.Will{Expiry: time.Duration(d.varint()), Delay: time.Duration(d.varint())}
 		r.Will.Message = d.message()
+		if flags&sesRequest != 0 {
+			r.Will.Requested = d.request()
+		}
+	} else if flags&sesRequest != 0 {
+		d.fail(errValue)
 	}
 	return r
 }

@@ -42,24 +42,44 @@ func appendSubscriptionKey(b, owner []byte, s *mqtt.Subscription) []byte {
 	return append(appendString(append(b, owner...), s.ShareName), s.Filter...)
 }
 
-// appendSubscription writes version 1 | flags 1 | identifier | [position in retained messages].
+// appendSubscription writes version 1 | flags 1 | identifier | [position in retained messages] | [request].
 func appendSubscription(b []byte, s *mqtt.Subscription) []byte {
-	b = binary.AppendUvarint(append(b, codecVersion, store.Options(s)), uint64(s.ID))
+	b = binary.AppendUvarint(append(b, codecVersion, store.Options(s)), store.Identifier(s))
 	if s.Retained != nil {
 		b = appendString(b, s.Retained.After)
 	}
-	return b
+	return appendRequest(b, s.Requested)
 }
 
-// options reads flags, identifier and position.
+// appendRequest writes flags 1 | topic, or nothing if r is nil.
+func appendRequest(b []byte, r *mqtt.Request) []byte {
+	if r == nil {
+		return b
+	}
+	return appendString(append(b, store.RequestFlags(r)), r.Topic)
+}
+
+func (d *decoder) request() *mqtt.Request {
+	r := store.ParseRequest(d.byte(), strings.Clone(d.string()))
+	if r == nil {
+		d.fail(errValue)
+	}
+	return r
+}
+
+// options reads flags, identifier, position and request.
 func (d *decoder) options() mqtt.Subscription {
 	s := store.ParseOptions(d.flags(store.KnownOptions))
 	if s.QoS > mqtt.ExactlyOnce || s.RetainHandling > mqtt.DoNotSendRetained {
 		d.fail(errValue)
 	}
-	s.ID = uint32(d.uvarint(1<<32 - 1))
+	id := d.uvarint(store.HasRequest | (1<<32 - 1))
+	s.ID = uint32(id)
 	if s.Retained != nil {
 		s.Retained.After = strings.Clone(d.string())
+	}
+	if id&store.HasRequest != 0 {
+		s.Requested = d.request()
 	}
 	return s
 }

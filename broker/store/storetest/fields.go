@@ -36,15 +36,15 @@ func showEntry(e store.Entry) string {
 func showSession(r *store.Session) string {
 	s := fmt.Sprintf("%q %q %d %s %s", r.Key, r.Username, r.Expiry, showTime(r.Offline), showTime(r.WillDue))
 	if r.Will != nil {
-		s += fmt.Sprintf(" will %d %d %s", r.Will.Expiry, r.Will.Delay, showMessage(r.Will.Message))
+		s += fmt.Sprintf(" will %d %d %s %+v", r.Will.Expiry, r.Will.Delay, showMessage(r.Will.Message), r.Will.Requested)
 	}
 	subs := slices.Clone(r.Subscriptions)
 	slices.SortFunc(subs, func(a, b mqtt.Subscription) int {
 		return strings.Compare(a.ShareName+"/"+a.Filter, b.ShareName+"/"+b.Filter)
 	})
 	for i := range subs {
-		s += fmt.Sprintf(" %+v", subs[i].Retained)
-		subs[i].Retained = nil
+		s += fmt.Sprintf(" %+v %+v", subs[i].Retained, subs[i].Requested)
+		subs[i].Retained, subs[i].Requested = nil, nil
 	}
 	return s + fmt.Sprintf(" %+v", subs)
 }
@@ -66,13 +66,15 @@ func samples() []*mqtt.Message {
 func fields(x *fixture) {
 	now := stamp(0)
 	full := &store.Session{Key: mqtt.SessionKey{Mountpoint: "mp", ClientID: "full"}, Username: "user", Expiry: 90 * time.Second, Offline: now, WillDue: now.Add(time.Minute),
-		Will: &mqtt.Will{Message: samples()[1], Expiry: time.Hour, Delay: time.Minute},
+		Will: &mqtt.Will{Message: samples()[1], Expiry: time.Hour, Delay: time.Minute, Requested: &mqtt.Request{Topic: "w", QoS: 1, Retain: true}},
 		Subscriptions: []mqtt.Subscription{
 			{Filter: "#", ID: 1, QoS: mqtt.ExactlyOnce, NoLocal: true},
 			{Filter: "a/+", ShareName: "group", ID: 268435455, QoS: mqtt.AtLeastOnce},
 			{Filter: "b", RetainAsPublished: true, RetainHandling: mqtt.SendRetainedIfNew},
 			{Filter: "b/#", Retained: &mqtt.RetainedPosition{}},
 			{Filter: "b/+", ID: 300, Retained: &mqtt.RetainedPosition{After: "b/ä"}},
+			{Filter: "b/added", Requested: &mqtt.Request{}},
+			{Filter: "b/r", ID: 7, Retained: &mqtt.RetainedPosition{After: "b"}, Requested: &mqtt.Request{Topic: "r", QoS: 2}},
 			{Filter: "c", UpgradeQoS: true, RetainHandling: mqtt.DoNotSendRetained},
 			{Filter: "d", NoLocal: true, RetainAsPublished: true, UpgradeQoS: true, RetainHandling: mqtt.SendRetained, QoS: mqtt.AtLeastOnce},
 		}}

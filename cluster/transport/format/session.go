@@ -43,14 +43,44 @@ func (r *Reader) Session(key mqtt.SessionKey) *store.Session {
 	return s
 }
 
-// AppendWill appends a will: expiry | delay | message.
+// willHasRequest is set in the flags of a will's message if a request follows it.
+const willHasRequest = 1 << 7
+
+// AppendWill appends a will: expiry | delay | message | [request].
 func AppendWill(b []byte, w *mqtt.Will) []byte {
-	return AppendMessage(binary.AppendVarint(binary.AppendVarint(b, int64(w.Expiry)), int64(w.Delay)), w.Message)
+	b = binary.AppendVarint(binary.AppendVarint(b, int64(w.Expiry)), int64(w.Delay))
+	flagsAt := len(b)
+	if b = AppendMessage(b, w.Message); w.Requested != nil {
+		b[flagsAt] |= willHasRequest
+	}
+	return appendRequest(b, w.Requested)
 }
 
 // Will reads what AppendWill has written.
 func (r *Reader) Will() *mqtt.Will {
-	return &mqtt.Will{Expiry: time.Duration(r.Varint()), Delay: time.Duration(r.Varint()), Message: r.Message()}
+	w := &mqtt.Will{Expiry: time.Duration(r.Varint()), Delay: time.Duration(r.Varint())}
+	hasRequest := len(r.Rest) > 0 && r.Rest[0]&willHasRequest != 0
+	if w.Message = r.Message(); hasRequest {
+		w.Requested = r.request()
+	}
+	return w
+}
+
+// appendRequest appends flags 1 | topic, or nothing if q is nil.
+func appendRequest(b []byte, q *mqtt.Request) []byte {
+	if q == nil {
+		return b
+	}
+	return AppendBytes(append(b, store.RequestFlags(q)), q.Topic)
+}
+
+// request reads what appendRequest has written.
+func (r *Reader) request() *mqtt.Request {
+	q := store.ParseRequest(r.Byte(), r.String())
+	if q == nil {
+		r.Fail()
+	}
+	return q
 }
 
 // AppendEntry appends one message of a queue:
@@ -113,21 +143,27 @@ func (r *Reader) Message() *mqtt.Message {
 	return m
 }
 
-// AppendSubscription appends the options of a subscription: flags 1 | identifier | [position in retained messages].
+// AppendSubscription appends the options of a subscription:
+//
+//	flags 1 | identifier | [position in retained messages] | [request]
 func AppendSubscription(b []byte, s *mqtt.Subscription) []byte {
-	b = binary.AppendUvarint(append(b, store.Options(s)), uint64(s.ID))
+	b = binary.AppendUvarint(append(b, store.Options(s)), store.Identifier(s))
 	if s.Retained != nil {
 		b = AppendBytes(b, s.Retained.After)
 	}
-	return b
+	return appendRequest(b, s.Requested)
 }
 
 // Subscription reads what AppendSubscription has written.
 func (r *Reader) Subscription() mqtt.Subscription {
 	s := store.ParseOptions(r.Byte())
-	s.QoS, s.ID = min(s.QoS, mqtt.ExactlyOnce), uint32(r.Uvarint())
+	id := r.Uvarint()
+	s.QoS, s.ID = min(s.QoS, mqtt.ExactlyOnce), uint32(id)
 	if s.Retained != nil {
 		s.Retained.After = r.String()
+	}
+	if id&store.HasRequest != 0 {
+		s.Requested = r.request()
 	}
 	return s
 }
