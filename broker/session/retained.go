@@ -30,28 +30,22 @@ func (c *RetainedCursor) bytes() int64 {
 	return 80 + int64(len(c.After))
 }
 
-// retainedCursors are the cursors of one session; never empty.
-type retainedCursors struct {
-	byFilter map[string]*RetainedCursor
-	missed   bool // see MissedRetained
-}
-
 // cursor returns the cursor of the subscription to a filter, nil if it has none.
 func (l *subscriptions) cursor(filter string) *RetainedCursor {
-	if l.more == nil || l.more.cursors == nil {
+	if l.more == nil || l.more.extras == nil {
 		return nil
 	}
-	return l.more.cursors.byFilter[filter]
+	return l.more.extras.cursors[filter]
 }
 
 // setCursor sets the cursor of an existing subscription.
 func (l *subscriptions) setCursor(filter string, c *RetainedCursor) {
 	old := l.cursor(filter)
 	more := l.expand()
-	if more.cursors == nil {
-		more.cursors = &retainedCursors{byFilter: map[string]*RetainedCursor{}}
+	if ensure(&more.extras).cursors == nil {
+		more.extras.cursors = map[string]*RetainedCursor{}
 	}
-	more.cursors.byFilter[filter] = c
+	more.extras.cursors[filter] = c
 	more.bytes += c.bytes() - old.bytes()
 }
 
@@ -62,11 +56,9 @@ func (l *subscriptions) dropCursor(filter string) {
 		return
 	}
 	more.bytes -= c.bytes()
-	if delete(more.cursors.byFilter, filter); len(more.cursors.byFilter) > 0 {
-		return
-	}
-	if more.cursors = nil; len(more.few) == 1 {
-		l.only, l.more = more.few[0], nil
+	if delete(more.extras.cursors, filter); len(more.extras.cursors) == 0 {
+		more.extras.cursors, more.extras.missed = nil, false
+		l.releaseExtras()
 	}
 }
 
@@ -100,8 +92,8 @@ func (s *State) AdvanceRetained(filter string, c *RetainedCursor, after string, 
 // MissedRetained notes that a live message with RETAIN was dropped. It may have replaced one that a cursor has not reached,
 // so the next connection does not exclude the messages that were retained after the subscription.
 func (s *State) MissedRetained() {
-	if more := s.subscriptions.more; more != nil && more.cursors != nil {
-		more.cursors.missed = true
+	if more := s.subscriptions.more; more != nil && more.extras != nil && more.extras.cursors != nil {
+		more.extras.missed = true
 	}
 }
 
@@ -110,15 +102,15 @@ func (s *State) MissedRetained() {
 func (s *State) ResumeRetained() iter.Seq2[mqtt.Subscription, *RetainedCursor] {
 	return func(yield func(mqtt.Subscription, *RetainedCursor) bool) {
 		more := s.subscriptions.more
-		if more == nil || more.cursors == nil {
+		if more == nil || more.extras == nil {
 			return
 		}
-		for _, filter := range slices.Sorted(maps.Keys(more.cursors.byFilter)) {
-			c := more.cursors.byFilter[filter]
+		for _, filter := range slices.Sorted(maps.Keys(more.extras.cursors)) {
+			c := more.extras.cursors[filter]
 			if c.fed() {
 				continue
 			}
-			if more.cursors.missed {
+			if more.extras.missed {
 				c.Round = 0
 			}
 			if sub, _ := s.Subscription(filter); !yield(sub, c) {

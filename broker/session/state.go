@@ -126,7 +126,7 @@ func (s *State) Restore(r *store.Session, entries []store.Entry, inbound []uint1
 	s.Expiry, s.stored, s.kept = r.Expiry, true, true
 	s.subscriptions.grow(len(r.Subscriptions))
 	for _, sub := range r.Subscriptions {
-		s.subscriptions.put(topic.Join(sub.ShareName, sub.Filter), optionsOf(sub))
+		s.Subscribed(topic.Join(sub.ShareName, sub.Filter), sub)
 		if sub.Retained != nil && sub.ShareName == "" {
 			s.subscriptions.setCursor(sub.Filter, &RetainedCursor{After: sub.Retained.After})
 		}

@@ -92,7 +92,9 @@ func (m *Machine) Full(sent string) bool {
 // Subscribed stores a granted subscription under the filter as sent and
 // reports whether it is new.
 func (s *State) Subscribed(sent string, sub mqtt.Subscription) (isNew bool) {
-	return s.subscriptions.put(sent, optionsOf(sub))
+	isNew = s.subscriptions.put(sent, optionsOf(sub))
+	s.subscriptions.setRequest(sent, sub.Requested)
+	return isNew
 }
 
 // RespondSubscribe answers a SUBSCRIBE with one code per topic filter. 5.0 clients get the reason

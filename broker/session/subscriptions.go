@@ -13,7 +13,7 @@ import (
 // takes no memory of its own. Guarded by the client's lock; the zero value is empty.
 type subscriptions struct {
 	only subscription // the only subscription, unless more is set; sent "" = none
-	more *several     // all of them; nil = at most one, and no cursor
+	more *several     // all of them; nil = at most one, and no extras
 }
 
 func (l *subscriptions) len() int {
@@ -36,7 +36,7 @@ func SubscriptionBytes(sent string) int64 {
 	return n
 }
 
-// bytes returns the sum of SubscriptionBytes, and the memory of the cursors.
+// bytes returns the sum of SubscriptionBytes, and the memory of the extras.
 func (l *subscriptions) bytes() int64 {
 	switch {
 	case l.more != nil:
@@ -88,6 +88,7 @@ func (l *subscriptions) expand() *several {
 }
 
 func (l *subscriptions) remove(sent string) {
+	l.setRequest(sent, nil)
 	if l.dropCursor(sent); l.more != nil {
 		if l.more.remove(sent); l.more.len() == 0 {
 			l.more = nil
@@ -112,10 +113,37 @@ func (l *subscriptions) all() iter.Seq2[string, mqtt.Subscription] {
 
 // several holds more than one subscription of a session. Up to maxFew take 24 bytes each.
 type several struct {
-	few     []subscription // in no order, unless many is used
-	many    *filters
-	cursors *retainedCursors // nil = none
-	bytes   int64            // sum of SubscriptionBytes, and the memory of the cursors
+	few    []subscription // in no order, unless many is used
+	many   *filters
+	extras *subscriptionExtras // nil = none
+	bytes  int64               // sum of SubscriptionBytes, and the memory of the extras
+}
+
+// subscriptionExtras holds what few subscriptions have, by filter; never empty.
+type subscriptionExtras struct {
+	cursors  map[string]*RetainedCursor // nil = none
+	requests map[string]*mqtt.Request   // see mqtt.Subscription.Requested
+	missed   bool                       // see MissedRetained
+}
+
+// releaseExtras frees the extras if they have become empty.
+func (l *subscriptions) releaseExtras() {
+	more := l.more
+	if len(more.extras.cursors)+len(more.extras.requests) > 0 {
+		return
+	}
+	if more.extras = nil; len(more.few) == 1 {
+		l.only, l.more = more.few[0], nil
+	}
+}
+
+// full returns one of the subscriptions with its request.
+func (l *several) full(x subscription) mqtt.Subscription {
+	sub := x.options.of(x.sent)
+	if l.extras != nil {
+		sub.Requested = l.extras.requests[x.sent]
+	}
+	return sub
 }
 
 // subscription is a subscription with its filter as sent, "$share/..." included.
@@ -180,10 +208,10 @@ func (l *several) index(sent string) int {
 
 func (l *several) get(sent string) (sub mqtt.Subscription, had bool) {
 	if x := l.many.get(sent); x != nil {
-		return x.options.of(sent), true
+		return l.full(*x), true
 	}
 	if i := l.index(sent); i >= 0 {
-		return l.few[i].options.of(sent), true
+		return l.full(l.few[i]), true
 	}
 	return sub, false
 }
@@ -258,12 +286,12 @@ func (s *State) PutSubscription(b *store.Batch, sent string, isNew bool) {
 func (l *several) all() iter.Seq2[string, mqtt.Subscription] {
 	return func(yield func(string, mqtt.Subscription) bool) {
 		for _, x := range l.few {
-			if !yield(x.sent, x.options.of(x.sent)) {
+			if !yield(x.sent, l.full(x)) {
 				return
 			}
 		}
 		for i := range l.many.len() {
-			if x := l.many.at(i); !yield(x.sent, x.options.of(x.sent)) {
+			if x := l.many.at(i); !yield(x.sent, l.full(*x)) {
 				return
 			}
 		}

@@ -93,6 +93,7 @@ func (free) Announce(_ mqtt.SessionKey, _ bool, then func(error)) { then(nil) }
 func (free) Register(_ time.Time, _ *registry.Connection, then func(bool, error)) { then(false, nil) }
 func (free) Registered(time.Time, *registry.Connection, error)                    {}
 func (free) Owner(mqtt.SessionKey) string                                         { return "" }
+func (free) ReadsRequests() bool                                                  { return true }
 func (free) ReadsPositions() bool                                                 { return true }
 func (free) Ended(mqtt.SessionKey)                                                {}
 func (free) Will(mqtt.SessionKey, *mqtt.Will)                                     {}

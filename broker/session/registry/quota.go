@@ -58,7 +58,7 @@ func willBytes(w *mqtt.Will) int64 {
 	if w == nil {
 		return 0
 	}
-	return int64(w.Message.Size())
+	return int64(w.Message.Size()) + session.RequestBytes(w.Requested)
 }
 
 // Account updates the share of the client's user after a change of its subscriptions. The caller holds

@@ -2,6 +2,7 @@ package sessions
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -50,6 +51,8 @@ type Sessions struct {
 	ended      []mqtt.SessionKey
 	announced  []func(error) // wait for the next round of announce
 	announcing bool
+
+	readsRequests atomic.Bool // see ReadsRequests
 }
 
 // registration is a connection that waits for its session, or a session that is reassigned to this node.

@@ -119,6 +119,15 @@ func (s *Sessions) serveTake(ctx context.Context, _ membership.Node, request []b
 // ReadsPositions implements registry.Coordinator.
 func (s *Sessions) ReadsPositions() bool { return s.Members.Speak(link.RetainedPositions) }
 
+// ReadsRequests implements registry.Coordinator. Once true it stays true: the stores then have requests, and the version
+// of a member is unknown while it restarts for a later upgrade.
+func (s *Sessions) ReadsRequests() bool {
+	if !s.readsRequests.Load() && s.Members.Speak(link.Requests) && s.Members.MachinesSpeak(link.Requests) {
+		s.readsRequests.Store(true)
+	}
+	return s.readsRequests.Load()
+}
+
 // Announce implements registry.Coordinator. All calls that wait when a round begins share it.
 func (s *Sessions) Announce(key mqtt.SessionKey, persistent bool, then func(error)) {
 	if persistent && s.Lease.Required() {

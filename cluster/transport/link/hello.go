@@ -12,7 +12,7 @@ import (
 // Versions of the protocol that this build speaks. No release had a version before 8.
 const (
 	Oldest = 8
-	Newest = 11
+	Newest = 12
 )
 
 // RetainedPositions is the first version whose nodes read mqtt.Subscription.Retained in replicated changes and in
@@ -28,6 +28,9 @@ const Spools = 10
 // Backlogs is the first version whose replicas apply store.MoveQueue, and whose nodes know call.Backlog and
 // the share group of a message that follows its session.
 const Backlogs = 11
+
+// Requests is the first version whose nodes and replicas read the mqtt.Request of a subscription or will.
+const Requests = 12
 
 // Hello is the first message of each side, and describes its node.
 type Hello struct {
