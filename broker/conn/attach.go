@@ -307,11 +307,7 @@ func (a *attachment) resume(now time.Time) {
 			a.reserveSession(time.Now())
 			return
 		}
-		q := resumeRequest(owner, a.reg.Info)
-		v, mod := a.conn.srv.MaySubscribe(context.Background(), a.conn.listener.Chain(), q)
-		if v.Decision == hook.OK && mod != nil && mod.Topics != nil {
-			v = requireUnchanged(v, q.Topics, mod)
-		}
+		v := a.mayInherit(owner)
 		if v.Outage != 0 && v.Decision != hook.OK { // the session may be this user's, so it must not be discarded
 			a.conn.srv.reportAttach(now, a, errEnded)
 			a.conn.refuse(now, v)
@@ -324,6 +320,42 @@ func (a *attachment) resume(now time.Time) {
 		}
 		a.reserveSession(time.Now())
 	})
+}
+
+// mayInherit decides whether the client may have the subscriptions and messages of another user's session. The requests
+// of that user must give it the same subscriptions.
+func (a *attachment) mayInherit(owner *registry.Client) hook.Verdict {
+	var requested, added []hook.Topic
+	for _, t := range sessionTopics(owner) {
+		if t.Subscription.Added() {
+			added = append(added, t)
+		} else {
+			requested = append(requested, t)
+		}
+	}
+	v, addedAgain := a.repeatRequests(requested)
+	added = slices.DeleteFunc(added, func(t hook.Topic) bool { return slices.Contains(addedAgain, t.Filter) })
+	if v.Decision == hook.OK && len(added) > 0 {
+		v, _ = a.repeatRequests(added)
+	}
+	return v
+}
+
+// repeatRequests permits existing subscriptions if the client would get each of them from its request. It also returns the
+// filters that plugins would add.
+func (a *attachment) repeatRequests(existing []hook.Topic) (v hook.Verdict, added []string) {
+	q := &hook.Subscribe{Client: a.reg.Info, Again: true, Topics: make([]hook.Topic, len(existing))}
+	for i, t := range existing {
+		q.Topics[i] = AsRequested(t.Filter, t.Subscription)
+	}
+	v, mod := a.conn.srv.MaySubscribe(context.Background(), a.conn.listener.Chain(), q)
+	if v.Decision != hook.OK {
+		return v, nil
+	}
+	if mod == nil || mod.Topics == nil {
+		mod = &hook.SubscribeResult{Topics: q.Topics}
+	}
+	return requireUnchanged(v, existing, mod), AddedFilters(mod, len(existing))
 }
 
 // needsRecheck reports whether the client resumes a session with a subscription that may no longer be permitted, see
@@ -341,7 +373,7 @@ func (a *attachment) needsRecheck() bool {
 	defer cl.Unlock()
 	if st := cl.Session(); st != nil && st.Persistent() {
 		for sent, sub := range st.Subscriptions() {
-			if chain.Recheck(a.reg.Info, sent, uint8(sub.QoS)) {
+			if t := AsRequested(sent, sub); !sub.Added() && chain.Recheck(a.reg.Info, t.Filter, uint8(t.Subscription.QoS)) {
 				return true
 			}
 		}
@@ -360,7 +392,7 @@ func requireUnchanged(v hook.Verdict, asked []hook.Topic, answer *hook.Subscribe
 		if i >= len(answer.Topics) || answer.Topics[i].Code.IsError() {
 			return answer.Refusal(v, i)
 		}
-		if now := answer.Topics[i].Subscription; now.ShareName != t.Subscription.ShareName || now.Filter != t.Subscription.Filter {
+		if !SameFilter(answer.Topics[i].Subscription, t.Subscription) {
 			return hook.Verdict{Decision: hook.Deny, File: v.File, Line: v.Line, Reason: "a plugin rewrote a topic filter"}
 		}
 	}
@@ -388,31 +420,30 @@ func (s *Server) otherOwner(n *registry.Connection) *registry.Client {
 	return cl
 }
 
-// resumeRequest returns the subscriptions of a session as a request to authorize for its new user. It
+// sessionTopics returns the subscriptions of a session, to authorize for its new user. It
 // includes the topics of waiting messages whose subscriptions have ended.
-func resumeRequest(cl *registry.Client, user *hook.Client) *hook.Subscribe {
-	q := &hook.Subscribe{Client: user, Again: true}
+func sessionTopics(cl *registry.Client) (topics []hook.Topic) {
 	waiting := map[string]bool{}
 	cl.Lock()
 	if st := cl.Session(); st != nil {
-		q.Topics = make([]hook.Topic, 0, st.SubscriptionCount())
+		topics = make([]hook.Topic, 0, st.SubscriptionCount())
 		for sent, sub := range st.Subscriptions() {
-			q.Topics = append(q.Topics, hook.Topic{Filter: sent, Subscription: sub})
+			topics = append(topics, hook.Topic{Filter: sent, Subscription: sub})
 		}
 		st.Each(func(it mqtt.Queued) { waiting[it.Message.Topic] = true })
 	}
 	cl.Unlock()
-	subs := q.Topics
+	subs := topics
 	many := len(subs)*len(waiting) > manyMatches
 	for name := range waiting {
 		if many || !slices.ContainsFunc(subs, func(t hook.Topic) bool {
 			return topic.Match(t.Subscription.Filter,
 				name)
 		}) {
-			q.Topics = append(q.Topics, hook.Topic{Filter: name, Subscription: mqtt.Subscription{Filter: name}})
+			topics = append(topics, hook.Topic{Filter: name, Subscription: mqtt.Subscription{Filter: name}})
 		}
 	}
-	return q
+	return topics
 }
 
 // manyMatches limits the comparisons of topics with subscriptions, to some 50 ms.

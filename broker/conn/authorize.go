@@ -239,8 +239,12 @@ func (s *Server) MayWill(ctx context.Context, now time.Time, chain *hook.Chain, 
 		return nil, v, nil
 	}
 	if mod != nil {
+		asked := will.Request()
 		if mod.Apply(now, m); m.Retain { // a plugin may have set it
 			m.Owner = s.OwnerOf(c)
+		}
+		if asked != will.Request() && s.KeepsRequests() {
+			will.Requested = &asked
 		}
 		set(&will.Expiry, mod.Expiry) // from its publication on
 		set(&will.Delay, mod.WillDelay)

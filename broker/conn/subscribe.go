@@ -84,6 +84,7 @@ func (in *reader) authorizeSubscribe(now time.Time, slot session.Slot, q *hook.S
 	codes := make([]mqtt.ReasonCode, len(q.Topics))
 	onWorker := slices.ContainsFunc(q.Topics, func(t hook.Topic) bool { return in.conn.srv.feedOf(t.Filter) != nil })
 	v, mod := in.conn.srv.MaySubscribe(context.Background(), in.chain, q)
+	asked := q.Topics
 	byPlugin := applyVerdicts(q, v, mod)
 	var user []mqtt.UserProperty
 	if v.Decision == hook.OK && mod != nil {
@@ -116,7 +117,7 @@ func (in *reader) authorizeSubscribe(now time.Time, slot session.Slot, q *hook.S
 		feeds = in.conn.openFeeds(q)
 		reason = cmp.Or(reason, feeds.reason)
 	}
-	set, granted := in.addSubscriptions(q.Topics, codes, byPlugin, feeds)
+	set, granted := in.addSubscriptions(asked, q.Topics, codes, byPlugin, feeds)
 	feeds.closeUnused()
 	in.replies = append(in.replies, reply{slot: slot, kind: session.WantSubscribe, subs: codes, user: user,
 		reason: reason, jobs: set.jobs, feedings: set.feedings, made: set.made, stored: len(set.made) > 0})
@@ -174,21 +175,23 @@ func applyVerdicts(q *hook.Subscribe, v hook.Verdict, mod *hook.SubscribeResult)
 }
 
 // addSubscriptions makes the subscriptions and fills codes. It returns the changes and the granted topics.
-// byPlugin is the result of applyVerdicts.
+// asked are the client's entries; topics and byPlugin are the results of applyVerdicts.
 //
-// If a plugin refuses a filter, an existing subscription to it ends, so that the client gets only what SUBACK
+// If a plugin refuses a filter, an existing subscription made from it ends, so that the client gets only what SUBACK
 // says. It stays if the plugin has failed, or if the broker itself refuses the filter.
-func (in *reader) addSubscriptions(topics []hook.Topic, codes []mqtt.ReasonCode,
+func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.ReasonCode,
 	byPlugin []*hook.Verdict, feeds openedFeeds) (set changeSet, granted []hook.Topic) {
 	set.feeds = feeds
 	k := in.conn.srv.Registry.Coordinator
 	positions := k == nil || k.ReadsPositions()
+	requests, origins := in.conn.srv.KeepsRequests(), originsOf(asked, topics)
 	cl := in.conn.lock()
 	defer in.conn.unlock(cl)
 	if cl == nil || !cl.Attached(in.conn) {
 		refuseAll(codes, mqtt.UnspecifiedError)
 		return set, nil
 	}
+	in.removeRewritten(cl, asked, byPlugin, &set)
 	answer := func(i int, code mqtt.ReasonCode) {
 		if i < len(codes) {
 			codes[i] = code
@@ -219,12 +222,17 @@ func (in *reader) addSubscriptions(topics []hook.Topic, codes []mqtt.ReasonCode,
 			}
 			noRoom = cmp.Or(noRoom, feeds.errs[t.Filter])
 			if in.recordDeniedFilter(t, why, noRoom); why != nil && why.Outage == 0 {
-				in.removeSubscription(cl, t.Filter, &set)
+				if old, _ := cl.Session().Subscription(t.Filter); AsRequested(t.Filter, old).Filter == t.Filter {
+					in.removeSubscription(cl, t.Filter, &set)
+				}
 			}
 			continue
 		}
 		if in.conn.srv.feedOf(t.Subscription.Filter) != nil {
 			t.Subscription.QoS = min(t.Subscription.QoS, mqtt.AtLeastOnce)
+		}
+		if t.Subscription.Requested = nil; requests {
+			t.Subscription.Requested = in.conn.srv.requestAt(cl, origins, i, t.Subscription)
 		}
 		in.addSubscription(cl, t.Subscription, positions, &set)
 		answer(i, mqtt.ReasonCode(t.Subscription.QoS))

@@ -49,8 +49,10 @@ func (b *Broker) reauthorizeAs(ctx context.Context, c *registry.Client, info *re
 	about func(client *hook.Client, sent string) bool) (changed int, err error) {
 	key := info.Key
 	var refused []string // filters
+	stillAdded := b.stillAdded(ctx, client, info)
 	for sent, sub := range info.Subscriptions {
-		if about != nil && !about(client, sent) {
+		filter := conn.AsRequested(sent, sub).Filter
+		if about != nil && !about(client, filter) || sub.Added() && stillAdded(sent) {
 			continue
 		}
 		now, why := b.checkSubscription(ctx, client, sent, sub)
@@ -61,8 +63,8 @@ func (b *Broker) reauthorizeAs(ctx context.Context, c *registry.Client, info *re
 			continue
 		}
 		if now == nil {
-			b.Log.Info("subscription removed: no longer permitted", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "filter", sent, "reason", why.Reason)
-			b.recordRevocation(client, "subscribe", sent, "subscription removed", why)
+			b.Log.Info("subscription removed: no longer permitted", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "filter", filter, "reason", why.Reason)
+			b.recordRevocation(client, "subscribe", filter, "subscription removed", why)
 		}
 		var had bool
 		if had, err = b.resubscribe(key, sent, now); err != nil {
@@ -90,25 +92,73 @@ func identity(info *registry.Info, username string) *hook.Client {
 	return client
 }
 
-// checkSubscription asks the plugins about one subscription, and returns the permitted one. If they refuse it,
-// now is nil and why contains the reason.
+// stillAdded returns a function that reports whether plugins add a filter to one of the requests of a session. After the
+// failure of a plugin it reports true. The plugins are asked at its first call.
+func (b *Broker) stillAdded(ctx context.Context, client *hook.Client, info *registry.Info) func(filter string) bool {
+	undecided := func(v *hook.Verdict) bool { return v != nil && v.Decision != hook.OK && v.Outage != 0 }
+	ask := sync.OnceValues(func() (added map[string]bool, failed bool) {
+		added = map[string]bool{}
+		for sent, sub := range info.Subscriptions {
+			if sub.Added() {
+				continue
+			}
+			v, mod := b.askAgain(ctx, client, conn.AsRequested(sent, sub))
+			if undecided(&v) || mod != nil && slices.ContainsFunc(mod.Verdicts, undecided) {
+				return nil, true
+			}
+			if v.Decision == hook.OK {
+				for _, filter := range conn.AddedFilters(mod, 1) {
+					added[filter] = true
+				}
+			}
+		}
+		return added, false
+	})
+	return func(filter string) bool {
+		added, failed := ask()
+		return failed || added[filter]
+	}
+}
+
+// askAgain asks the plugins about one entry of an earlier SUBSCRIBE.
+func (b *Broker) askAgain(ctx context.Context, client *hook.Client, t hook.Topic) (hook.Verdict, *hook.SubscribeResult) {
+	return b.Server.MaySubscribe(ctx, b.Listeners.chainFor(client), &hook.Subscribe{Client: client, Again: true, Topics: []hook.Topic{t}})
+}
+
+// checkSubscription asks the plugins about the request of one subscription, and returns the permitted subscription. If they
+// refuse it, now is nil and why contains the reason. An added subscription must be permitted with its filter unchanged.
 func (b *Broker) checkSubscription(ctx context.Context, client *hook.Client, sent string,
 	sub mqtt.Subscription) (now *mqtt.Subscription, why hook.Verdict) {
-	q := &hook.Subscribe{Client: client, Again: true, Topics: []hook.Topic{{Filter: sent, Subscription: sub}}}
-	v, mod := b.Server.MaySubscribe(ctx, b.Listeners.chainFor(client), q)
+	asked := conn.AsRequested(sent, sub)
+	v, mod := b.askAgain(ctx, client, asked)
+	granted := asked.Subscription
 	switch {
-	case v.Decision == hook.OK && (mod == nil || mod.Topics == nil):
-	case v.Decision == hook.OK:
-		if len(mod.Topics) == 0 || mod.Topics[0].Code.IsError() {
-			return nil, v
-		}
-		return &mod.Topics[0].Subscription, v
-	case v.Outage == 0:
+	case v.Decision != hook.OK && v.Outage == 0:
 		return nil, v
-	case ctx.Err() == nil:
-		b.Log.Warn("subscription kept: a plugin failed to reauthorize it", "client_id", client.Key.ClientID, "mountpoint", client.Key.Mountpoint, "filter", sent, "reason", v.Reason)
+	case v.Decision != hook.OK:
+		if ctx.Err() == nil {
+			b.Log.Warn("subscription kept: a plugin failed to reauthorize it", "client_id", client.Key.ClientID, "mountpoint", client.Key.Mountpoint, "filter", sent, "reason", v.Reason)
+		}
+		return &sub, v
+	case mod == nil || mod.Topics == nil:
+	case len(mod.Topics) == 0 || mod.Topics[0].Code.IsError():
+		return nil, v
+	default:
+		granted = mod.Topics[0].Subscription
 	}
-	return &sub, v
+	if granted.Requested = sub.Requested; sub.Added() {
+		if !conn.SameFilter(granted, sub) {
+			return nil, hook.Verdict{Decision: hook.Deny, Reason: "no plugin adds this subscription any more"}
+		}
+		return &granted, v
+	}
+	if granted.QoS == asked.Subscription.QoS {
+		granted.QoS = min(granted.QoS, sub.QoS) // not more than SUBACK has granted
+	}
+	if granted != sub && b.Server.KeepsRequests() {
+		granted.Requested = b.Server.RequestOf(asked, granted)
+	}
+	return &granted, v
 }
 
 // recordRevocation records a revocation for explain last.
@@ -362,25 +412,27 @@ func affected(info *registry.Info, x hook.Revocation) bool {
 		return true
 	}
 	client := identity(info, info.Username)
-	for sent := range info.Subscriptions {
-		if x.Subscription(client, sent) {
+	for sent, sub := range info.Subscriptions {
+		if x.Subscription(client, conn.AsRequested(sent, sub).Filter) {
 			return true
 		}
 	}
-	return info.Will != nil && x.Will(client, info.Will.Message.Topic)
+	return info.Will != nil && x.Will(client, info.Will.Request().Topic)
 }
 
 // revoke removes what the change no longer permits, unless another plugin permits it. It returns the number of
 // changed subscriptions.
 func (b *Broker) revoke(ctx context.Context, c *registry.Client, info *registry.Info, x hook.Revocation) int {
 	key := info.Key
-	if client := identity(info, info.Username); info.Will != nil && x.Will(client, info.Will.Message.Topic) {
+	if client := identity(info, info.Username); info.Will != nil && x.Will(client, info.Will.Request().Topic) {
 		w := info.Will
+		m, asked := *w.Message, w.Request()
+		m.Mountpoint, m.Topic, m.QoS, m.Retain = key.Mountpoint, asked.Topic, asked.QoS, asked.Retain
 		v, _ := b.Server.MayPublish(ctx, b.Listeners.chainFor(client),
-			&hook.Publish{Client: client, Message: w.Message, Will: true, WillDelay: w.Delay, WillExpiry: w.Expiry})
+			&hook.Publish{Client: client, Message: &m, Will: true, WillDelay: w.Delay, WillExpiry: w.Expiry})
 		if v.Decision != hook.OK && v.Outage == 0 {
-			b.Log.Info("will removed: the client may no longer publish it", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "topic", w.Message.Topic, "reason", v.Reason)
-			b.recordRevocation(client, "publish", w.Message.Topic, "will removed", v)
+			b.Log.Info("will removed: the client may no longer publish it", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "topic", asked.Topic, "reason", v.Reason)
+			b.recordRevocation(client, "publish", asked.Topic, "will removed", v)
 			c.RefuseWill(w)
 		}
 	}
