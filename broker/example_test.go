@@ -2,18 +2,29 @@ package broker_test
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"log"
+	"os"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/plugins/acl"
+	"github.com/lunemq/lunemq/broker/plugins/passwd"
 	"github.com/lunemq/lunemq/scripting"
 )
 
-// A broker with Lua hooks inside a Go program. The script admits the user "sensor" and changes its payloads.
+// A broker with Lua hooks inside a Go program. The script changes the payloads that the ACL allows.
 func ExampleNew() {
 	ctx := context.Background()
-	b, err := broker.New(broker.Settings{"script.script_dir": "../docs/examples/embed/lua", "log.console": "off"}, scripting.Plugin())
+	password := rand.Text()
+	b, err := broker.New(broker.Settings{
+		"passwd.password_file": os.DevNull,
+		"passwd.user.sensor":   password,
+		"acl.acl_file":         "../docs/examples/embed/plant.acl",
+		"script.script_dir":    "../docs/examples/embed/lua",
+		"log.console":          "off",
+	}, scripting.Plugin(), passwd.Plugin(), acl.Plugin())
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -22,7 +33,7 @@ func ExampleNew() {
 	}
 	defer b.Close()
 
-	c, err := b.Connect(ctx, broker.ClientOptions{Username: "sensor"})
+	c, err := b.Connect(ctx, broker.ClientOptions{Username: "sensor", Password: password})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -138,6 +138,9 @@ func (h *Host) ApplyHooks() {
 // Stop, Reload or Hooks.
 func (h *Host) AwaitHooks() { h.broker.plugins.rebuild() }
 
+// ActiveHooks returns the hooks of the enabled plugins, in the order in which they are asked. The caller must not change them.
+func (h *Host) ActiveHooks() []hook.Plugin { return h.broker.core.Chain().Plugins() }
+
 // OnSink calls the hook on_sink of the enabled plugins, see hook.Chain.OnSink. It may block until ctx ends.
 func (h *Host) OnSink(ctx context.Context, s *hook.Sink) (hook.Verdict, *hook.SinkResult) {
 	return h.broker.core.Chain().OnSink(ctx, s)

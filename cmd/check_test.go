@@ -125,7 +125,7 @@ func TestCheck_MissingFunction(t *testing.T) {
 func TestCheck_Idle(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "l.conf")
 	text := "plugins.passwd = off\nplugins.acl = off\nvmq_webhooks.b.hook = auth_on_publish\nvmq_webhooks.b.endpoint = http://127.0.0.1:1\n" +
-		"bridge.ssl.br = 127.0.0.1:1\nscript.auth_redis.enabled = on\n"
+		"bridge.ssl.br = 127.0.0.1:1\nscript.auth_redis.enabled = on\nplugins.lua = off\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

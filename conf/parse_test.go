@@ -147,7 +147,7 @@ func TestShipped(t *testing.T) {
 	want := map[string]string{
 		"listener.tcp.default": "127.0.0.1:1883", "listener.ws.default": "127.0.0.1:8083", "listener.http.default": "127.0.0.1:8888", "allow_anonymous": "on", "systree_mosquitto_names": "on",
 		"data_dir": "data", "admin.socket": "data/admin.sock", "plugins.passwd": "off", "plugins.acl": "on",
-		"acl.acl_file": "conf/quickstart.acl", "plugins.lua": "on", "plugins.lua.priority": "1",
+		"acl.acl_file":      "conf/quickstart.acl",
 		"script.script_dir": "data/lua", "script.bundled_dir": "scripts",
 	}
 	if fmt.Sprint(got) != fmt.Sprint(want) || len(problems) != 0 {

@@ -42,7 +42,7 @@ func (p *plugin) examineScripts(cfg *conf.Result) (found []diagnose.Finding) {
 			"set the global table hooks, such as hooks = { auth_on_publish = check }, and check the spelling of the names"))
 	}
 	for _, u := range hooks {
-		found = slices.Concat(found, examineGrants(u), examineReach(u, p.host.Core().Chain()), examineListeners(u, cfg))
+		found = slices.Concat(found, examineGrants(u), examineReach(u, p.host.ActiveHooks()), examineListeners(u, cfg))
 	}
 	return found
 }
@@ -69,7 +69,7 @@ func examineGrants(u engine.HookUsage) []diagnose.Finding {
 }
 
 // examineReach reports what keeps requests from a hook: an earlier script or plugin, or the version of MQTT.
-func examineReach(u engine.HookUsage, chain *hook.Chain) (found []diagnose.Finding) {
+func examineReach(u engine.HookUsage, chain []hook.Plugin) (found []diagnose.Finding) {
 	if u.Calls == 0 && u.ShadowedBy != "" && !u.Bundled {
 		found = append(found, scriptWarning(u.Script, u.Point+" is never reached: "+u.ShadowedBy+" has decided on every request before it",
 			"let "+u.ShadowedBy+" return nothing to pass a request on, or rename the scripts: they run in the order of their names"))
@@ -90,8 +90,8 @@ func examineReach(u engine.HookUsage, chain *hook.Chain) (found []diagnose.Findi
 }
 
 // askedBefore returns the names of the plugins that may decide before a hook is called.
-func askedBefore(u engine.HookUsage, chain *hook.Chain) (names []string) {
-	for _, x := range chain.Plugins() {
+func askedBefore(u engine.HookUsage, chain []hook.Plugin) (names []string) {
+	for _, x := range chain {
 		switch {
 		case x.Name == "lua" && (!u.Late || x.Late == nil):
 			return names

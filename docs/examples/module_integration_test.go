@@ -107,7 +107,7 @@ func TestIntegration_CustomBuild(t *testing.T) {
 	if got := strings.Join(strings.Fields(admin("quarantine", "show")), " "); !strings.Contains(got, "| lab/ | 1 |") {
 		t.Errorf("quarantine show: %s", got)
 	}
-	counted := regexp.MustCompile(`(?m)^\w*quarantine_refused\w*(\{.*\})? 1$`)
+	counted := regexp.MustCompile(`(?m)^\w*quarantine_moved\w*(\{.*\})? 1$`)
 	brokertest.Eventually(t, func() bool { // a snapshot of the metrics is kept for a second
 		return counted.MatchString(run(t, dir, "curl", "-sf", "http://"+at[2]+"/metrics"))
 	})

@@ -65,6 +65,7 @@ type Engine struct {
 
 	mu            sync.Mutex
 	dirUnreadable bool            // the folder of scripts could not be read
+	hadCacheUser  bool            // a script that uses auth_cache was loaded; its last calls may insert rules after it has gone
 	unloaded      map[string]bool // unloaded by an operator, although their files exist
 	watch         *watch
 	retry         *time.Timer // starts the next attempt to load failed scripts, see scheduleRetryLocked
@@ -378,9 +379,9 @@ func (e *Engine) announceLocked() {
 	for i := range now {
 		now[i].sampled = e.sampled(slot(i))
 	}
+	e.hadCacheUser = e.hadCacheUser || lateCache || earlyCache
 	for _, k := range []slot{authOnPublish, authOnSubscribe, onClientOffline, onClientGone, onSessionExpired} {
-		// It stays set, because a call that is still running may insert rules after the last script has gone.
-		now[k].cache = e.mask.Load()[k].cache || len(*e.scripts.Load()) > 0 || e.host.Cache.Used()
+		now[k].cache = e.hadCacheUser || len(*e.scripts.Load()) > 0 || e.host.Cache.Used()
 		now[k].late = now[k].late || lateCache && k.authorizes()
 	}
 	e.cacheIsLate.Store(lateCache && !earlyCache)
@@ -413,7 +414,7 @@ func (e *Engine) moveToWorkers(v *version, why string) {
 // patterns and comparisons then take too long for a loop.
 const largePayload = 32 << 10
 
-// Plugin returns the engine as a plugin for the hook chain. Until the first script is loaded it has no hooks, and so
+// Plugin returns the engine as a plugin for the hook chain. Without scripts it has no hooks, and so
 // costs nothing.
 func (e *Engine) Plugin() hook.Plugin {
 	mask, topics := *e.mask.Load(), *e.topics.Load()

@@ -42,7 +42,7 @@ func TestDoctor(t *testing.T) {
 		"data_dir = " + filepath.Join(dir, "data"), "admin.socket = " + filepath.Join(dir, "s", "admin.sock"),
 		"acl.acl_file = " + write("acl", "topic #\n", 0o646), "passwd.password_file = " + write("passwd", "", 0o644),
 		"plugins.bridge = on", "bridge.tcp.office = 127.0.0.1:1",
-		"plugins.lua = on", "script.script_dir = " + filepath.Join(dir, "lua"), "script.redis.port = 1",
+		"plugins.lua.priority = 0", "script.script_dir = " + filepath.Join(dir, "lua"), "script.redis.port = 1",
 		"listener.ssl.default = 127.0.0.1:0", "listener.ssl.default.max_connections = 2000000", "listener.ssl.default.certfile = " + pair.CertFile, "listener.ssl.default.keyfile = " + pair.KeyFile,
 		"nodename = lunemq@n1", "cluster.secret = f3a1c0de9b7e4d2a8c65", "listener.link.default = 127.0.0.1:0",
 		"cluster.etcd.mode = embedded", "cluster.etcd.peers = lunemq@n1=127.0.0.1:3,lunemq@n2=127.0.0.1:2",

@@ -75,7 +75,7 @@ func TestConfigCheck(t *testing.T) {
 	r.Says("config check new.conf", "| allow_anonymous ", "| max_inflight_messages ", "| for new sessions |")
 	write(strings.Replace(string(old), "listener.tcp.default", "listener.tcp.other", 1))
 	r.Says("config check new.conf", "after a restart", "| none ")
-	write(strings.Replace(string(old), "plugins.lua = on", "", 1))
+	write(strings.Replace(string(old), "plugins.lua = on", "plugins.lua = off", 1))
 	r.Says("config check new.conf", "| plugins.lua | on  | off | ")
 	write(strings.Replace(string(old), "plugins.lua = on", "plugins.acl = off\ntopic_max_depth = 1", 1))
 	r.Says("config check new.conf", "| plugins.acl ", "| topic_max_depth ")

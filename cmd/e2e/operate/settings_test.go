@@ -134,6 +134,7 @@ func TestPluginCommands(t *testing.T) {
 	defer r.End(0)
 	for _, tt := range []struct{ command, want string }{
 		{"plugin/enable?--name=nothing", "plugin_not_found"},
+		{"plugin/disable?--name=lua", "Done"},
 		{"plugin/disable?--name=lua", "already_disabled"},
 		{"plugin/enable?--name=vmq_diversity", "Done"},
 		{"plugin/enable?--name=lua", "already_enabled"},

@@ -15,16 +15,16 @@ import (
 // Config has the settings of the plugin.
 type Config struct {
 	_      struct{} `doc:"Quarantine"`
-	Prefix string   `key:"quarantine.prefix" default:"quarantine/" reload:"live" doc:"Messages whose topic begins with this text are refused."`
+	Prefix string   `key:"quarantine.prefix" default:"suspect/" reload:"live" doc:"Messages whose topic begins with this text are moved below quarantine/."`
 }
 
 // Plugin returns the plugin quarantine.
 func Plugin() broker.Plugin { return new(plugin) }
 
 type plugin struct {
-	host    *broker.Host
-	config  atomic.Pointer[Config] // hooks read it while a reload replaces it
-	refused metric.Counter
+	host   *broker.Host
+	config atomic.Pointer[Config] // hooks read it while a reload replaces it
+	moved  metric.Counter
 }
 
 func (*plugin) Name() string               { return "quarantine" }
@@ -48,21 +48,27 @@ func (p *plugin) AuthOnPublish(_ context.Context, q *hook.Publish) (hook.Verdict
 	if !strings.HasPrefix(q.Message.Topic, p.config.Load().Prefix) {
 		return hook.Verdict{}, nil // the next plugin decides
 	}
-	p.refused.Inc(1)
-	return hook.Verdict{Decision: hook.Deny, Reason: "the topic is in quarantine"}, nil
+	return hook.Verdict{}, &hook.PublishResult{Topic: new("quarantine/" + q.Message.Topic)} // the ACL still decides
+}
+
+// OnPublish runs after authorization, so that a refused message is not counted.
+func (p *plugin) OnPublish(q *hook.Publish) {
+	if strings.HasPrefix(q.Message.Topic, "quarantine/") {
+		p.moved.Inc(1)
+	}
 }
 
 func (p *plugin) Metrics() []metric.Definition {
-	return []metric.Definition{{Name: "quarantine_refused", Unit: "messages", Help: "Messages refused by the quarantine.", Instrument: &p.refused}}
+	return []metric.Definition{{Name: "quarantine_moved", Unit: "messages", Help: "Messages moved to the quarantine.", Instrument: &p.moved}}
 }
 
 func (p *plugin) Commands(host *broker.Host) []admin.Command {
-	columns := []string{"prefix", "refused"}
+	columns := []string{"prefix", "moved"}
 	return []admin.Command{{
-		Path: "quarantine show", Doc: "Show the prefix in quarantine, and how many messages were refused", Columns: columns,
+		Path: "quarantine show", Doc: "Show the prefix in quarantine, and how many messages were moved", Columns: columns,
 		Run: func(context.Context, *admin.Call) (admin.Result, error) {
 			prefix := conf.Section[Config](host.Config()).Prefix
-			return admin.Table{Columns: columns, Rows: [][]any{{prefix, p.refused.Count()}}}, nil
+			return admin.Table{Columns: columns, Rows: [][]any{{prefix, p.moved.Count()}}}, nil
 		},
 	}}
 }
