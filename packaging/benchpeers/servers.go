@@ -102,6 +102,7 @@ func (c *comparison) startLuneMQ(binary string, r row, dir string, free []string
 	}
 	for _, kv := range slices.Concat(listeners, []string{"listener.ws.default=127.0.0.1:0", "listener.http.default=" + free[1],
 		"data_dir=" + filepath.Join(dir, "data"), "script.script_dir=" + scripts,
+		"plugins.lua=on", "plugins.lua.priority=1", // not the defaults of earlier builds
 		"admin.socket=" + filepath.Join(dir, "admin.sock")}, r.lunemq) {
 		words = append(words, "--set", kv)
 	}
