@@ -99,19 +99,24 @@ func (h *Hooks) AuthOnPublish(ctx context.Context, p *hook.Publish) (hook.Verdic
 	return h.stage().AuthOnPublish(ctx, p)
 }
 
-func (st stage) AuthOnPublish(ctx context.Context, p *hook.Publish) (hook.Verdict, *hook.PublishResult) {
+func (st stage) AuthOnPublish(ctx context.Context, p *hook.Publish) (v hook.Verdict, _ *hook.PublishResult) {
 	if st.consultsCache() {
 		if rule, found := st.e.host.Cache.Publish(p.Client.Key, p.Client, p.AsSent().Message); found {
 			return st.cachedPublish(ctx, p, rule)
 		}
 	}
-	answers := hook.NewAnswers(p)
+	answers, modified := hook.NewAnswers(p), false
 	q := question{about: about{p.Client.Key, p.Message.Topic}, slot: slotOf(authOnPublish, p.Client), record: p.Record}
-	return answers.Result(st.ask(ctx, &q, func(v *schema.Values) { v.OnPublish(answers.Request()) },
+	v = st.ask(ctx, &q, func(v *schema.Values) { v.OnPublish(answers.Request()) },
 		func(c hook.Call, a *schema.Answer) hook.Verdict {
+			modified = true
 			q.follow(a.Publish.Topic)
 			return answers.Add(c, a.Publish)
-		}))
+		})
+	if !modified { // saves copies of the verdict
+		return v, nil
+	}
+	return answers.Result(v)
 }
 
 // follow makes the topic filters of later scripts apply to a new topic name, which may be nil.

@@ -435,8 +435,8 @@ func benchmarkPublish(b *testing.B, dir string, p *hook.Publish, want hook.Decis
 // BenchmarkAuthOnPublish_Properties has scripts that read and change a message of 5.0.
 func BenchmarkAuthOnPublish_Properties(b *testing.B) {
 	for _, answer := range []string{
-		`return m.topic == "a/b"`, `return m.payload == "hi" and m.retain and m.qos == 1`, `return m.properties.p_content_type ~= nil`, `return {topic = "c", qos = 1}`,
-		`return {payload = "x", properties = {p_content_type = "y", p_user_property = {{k1 = "z"}}}}`,
+		`return m.topic == "a/b"`, `return m.payload == "hi" and m.retain and m.qos == 1`, `return m.properties.p_content_type ~= nil`, `return true, {topic = "c", qos = 1}`,
+		`return true, {payload = "x", properties = {p_content_type = "y", p_user_property = {{k1 = "z"}}}}`,
 	} {
 		b.Run(answer, func(b *testing.B) {
 			dir := b.TempDir()

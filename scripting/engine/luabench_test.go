@@ -15,7 +15,7 @@ func BenchmarkHooks(b *testing.B) {
 	for _, h := range [][2]string{
 		{"topic", `return m.topic:sub(1, 1) == "b"`},
 		{"decode", `local d = json.decode(m.payload) return d.temp < 100 and d.site.id == "plant-7/hall2"`},
-		{"encode", `local d = json.decode(m.payload) d.temp, d.unit = d.temp * 1.8 + 32, "F" return { payload = json.encode(d) }`},
+		{"encode", `local d = json.decode(m.payload) d.temp, d.unit = d.temp * 1.8 + 32, "F" return true, { payload = json.encode(d) }`},
 		{"checksum", `local p, sum = m.payload, 0 for i = 1, 64 do sum = (sum * 31 + p:byte(i)) % 65521 end return sum >= 0`},
 		{"get", `return json.get(m.payload, "temp") < 100 and json.get(m.payload, "site.id") == "plant-7/hall2"`},
 	} {
