@@ -19,17 +19,25 @@ func (c *Chain) AuthOnSubscribe(ctx context.Context, q *Subscribe) (Verdict, *Su
 	if c == nil {
 		return noPlugin, nil
 	}
+	return c.decideFilters(ctx, q, maxRepeats)
+}
+
+// maxRepeats is how often the plugins are asked again about the permitted entries of a SUBSCRIBE, see confirmRewrites.
+const maxRepeats = 2
+
+// decideFilters is AuthOnSubscribe with the number of repeats that are left.
+func (c *Chain) decideFilters(ctx context.Context, q *Subscribe, repeats int) (Verdict, *SubscribeResult) {
 	var last passed
 	for i := range c.authOnSubscribe {
 		v, res := c.askSubscribe(ctx, i, q)
 		switch {
 		case v.Changed || v.composed && v.Decision == Deny:
-			return c.decideEach(ctx, i, q, last, v, res)
+			return c.decideEach(ctx, i, q, last, v, res, repeats)
 		case res == nil || res.Verdicts == nil:
 		case len(q.Topics) == 1 && len(res.Verdicts) <= 1:
 			v, res.Verdicts = *res.verdict(&v, 0), nil
 		default:
-			return c.decideEach(ctx, i, q, last, v, res)
+			return c.decideEach(ctx, i, q, last, v, res, repeats)
 		}
 		if v.Decision != Next {
 			return v, res
@@ -102,7 +110,7 @@ func (e *EntryVerdicts) Result() *SubscribeResult {
 
 // decideEach continues AuthOnSubscribe after the plugin first has changed or decided on single entries with v and res.
 func (c *Chain) decideEach(ctx context.Context, first int, q *Subscribe, last passed, v Verdict,
-	res *SubscribeResult) (Verdict, *SubscribeResult) {
+	res *SubscribeResult, repeats int) (Verdict, *SubscribeResult) {
 	d := newEntryDecisions(q.Topics)
 	d.apply(&c.authOnSubscribe[first], v, res)
 	for i := first + 1; i < len(c.authOnSubscribe) && len(d.open) > 0; i++ {
@@ -122,11 +130,38 @@ func (c *Chain) decideEach(ctx context.Context, first int, q *Subscribe, last pa
 	}
 	switch {
 	case len(q.Topics) != 1:
+		if d.changed {
+			c.confirmRewrites(ctx, q, d, repeats)
+		}
 		return Accept, &d.result
 	case d.result.Verdicts[0] != nil:
 		return *d.result.Verdicts[0], nil
 	}
 	return d.firstGrant, &d.result
+}
+
+// confirmRewrites decides again on the permitted entries of q alone, if some were rewritten without a grant and others were
+// refused. A hook that sorts its list may have made a permitted entry from a refused filter. It cannot if it never sees that.
+func (c *Chain) confirmRewrites(ctx context.Context, q *Subscribe, d *entryDecisions, repeats int) {
+	n, out, rewritten := len(q.Topics), &d.result, false
+	d.open = d.open[:0]
+	for at, t := range out.Topics[:n] {
+		if !t.Code.IsError() {
+			d.open, rewritten = append(d.open, at), rewritten || t.Filter != q.Topics[at].Filter
+		}
+	}
+	if !rewritten || len(d.open) == n {
+		return
+	}
+	d.changed, d.sent, out.Topics, out.Verdicts, out.UserProperties = false, slices.Clip(q.Topics), out.Topics[:n], out.Verdicts[:n], nil
+	for _, at := range d.open {
+		out.Topics[at] = q.Topics[at]
+	}
+	v, res := Verdict{Decision: Deny, Reason: "a hook that rewrites topic filters refuses other ones each time it is asked"}, (*SubscribeResult)(nil)
+	if repeats > 0 {
+		v, res = c.decideFilters(ctx, d.request(q), repeats-1)
+	}
+	d.apply(new(entry[AuthOnSubscribe]), v, res)
 }
 
 // entryDecisions collects the answers of several plugins to the entries of one SUBSCRIBE.

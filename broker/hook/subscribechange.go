@@ -15,6 +15,14 @@ const maxDescribed = 10
 // positions as those of q, and include the filters that hooks have added.
 func (q *Subscribe) AsSent() *Subscribe { return cmp.Or(q.sent, q) }
 
+// Rewritten reports whether an earlier hook has replaced the filter of entry i.
+func (q *Subscribe) Rewritten(i int) bool { return q.Topics[i].Filter != q.AsSent().Topics[i].Filter }
+
+// EscapesDeny is the reason for which a plugin with Plugin.MayReceive refuses a rewritten filter that overlaps one of its
+// deny rules. The rule would not match the topic names that the subscription receives.
+const EscapesDeny = "a hook rewrote this filter, so a deny rule for some of its topics would not apply; " +
+	"subscribe to the permitted topics only, or write the rule for the rewritten topics"
+
 // With implements Request. r must have no Topics, or at least as many as q.
 func (q *Subscribe) With(r *SubscribeResult) *Subscribe {
 	if r.Topics == nil {

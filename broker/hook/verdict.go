@@ -42,7 +42,8 @@ type Verdict struct {
 	// place of 5, also when no later plugin accepts them. It must be the same for an unknown user as for a
 	// wrong password, or the code reveals which users exist.
 	InvalidCredentials bool
-	// Changed is set by this package if a hook has changed the request and passed it on.
+	// Changed is set by this package if a hook has changed the request and passed it on. A plugin sets it with OK if it has
+	// itself applied an ACL to a SUBSCRIBE after such a change.
 	Changed bool
 	// NeedsGrant is set by this package if it refuses a request because a hook has changed an identity without a grant.
 	NeedsGrant bool

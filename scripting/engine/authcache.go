@@ -53,6 +53,7 @@ func (st stage) cachedSubscribe(ctx context.Context, q *hook.Subscribe, v hook.V
 	if !found {
 		return uncached, nil
 	}
+	v.Changed = v.Decision == hook.OK
 	return v, q.Merge(changes, cmp.Or(r, &hook.SubscribeResult{}))
 }
 

@@ -61,7 +61,7 @@ func (c *call) record() {
 // VerdictName returns the name of a script's answer in recordings and tests: ok (it grants), changed (it changes and
 // passes), next or deny.
 func VerdictName(v *hook.Verdict) string {
-	if v.Changed {
+	if v.Changed && v.Decision == hook.Next {
 		return "changed"
 	}
 	return [...]string{"next", "ok", "deny"}[v.Decision]

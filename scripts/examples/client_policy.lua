@@ -1,6 +1,7 @@
 -- A client identifier must begin with the user name and a dash, and no client may
 -- subscribe to everything. Clients without a user name are refused, and so are
--- user names with a dash: "bob" could take the identifiers of "bob-smith".
+-- user names with a dash: "bob" could take the identifiers of "bob-smith". Keep
+-- allow_anonymous off: anonymous clients do not pass auth_on_register.
 
 compatibility = "lunemq" -- no implicit grants, even on a broker in VerneMQ mode
 
@@ -16,7 +17,7 @@ local function narrow(m)
   local list, changed = {}, false
   for i, entry in ipairs(m.topics) do
     local filter = entry[1]:match("^$share/[^/]+/(.*)$") or entry[1]
-    if filter == "#" or filter == "+/#" then
+    if filter:find("^[+/]*#$") then
       list[i], changed = {entry[1], 128}, true
     else
       list[i] = entry

@@ -9,7 +9,7 @@ local function check(m)
   if m.topic:sub(1, 5) ~= "json/" then
     return
   end
-  if json.decode(m.payload) == nil then
+  if type((json.decode(m.payload))) ~= "table" then
     return {topic = "quarantine/" .. m.topic, retain = false}
   end
 end

@@ -4,6 +4,9 @@
 -- client sent it, so its rules have no prefix. Users without a tenant are refused,
 -- since they could name any tenant's topics. The script must run before the ACL:
 -- with compatibility = vernemq, set plugins.lua.priority = 1.
+--
+-- Rules for deliveries see the prefixed topic: Mosquitto's read and deny lines, and
+-- a role's deny rules. A filter that overlaps a deny rule without the prefix is refused.
 
 compatibility = "lunemq" -- no implicit grants, even on a broker in VerneMQ mode
 

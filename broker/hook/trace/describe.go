@@ -92,7 +92,7 @@ func clientName(c *hook.Client, key mqtt.SessionKey) string {
 func describeCall(c *hook.Call) string {
 	s := "HOOK " + c.Point + " " + c.Plugin
 	switch {
-	case c.Verdict.Changed:
+	case c.Verdict.Changed && c.Verdict.Decision == hook.Next:
 		s += " changed and passed on"
 	case c.Verdict.Decision == hook.OK:
 		s += " accepted"

@@ -71,7 +71,7 @@ func (r *Rule) MatchesSubscribe(sent string, qos uint8, id *Identity) bool {
 		switch {
 		case ns != own:
 		case r.Literal && levels == pattern,
-			!r.Literal && r.Deny && overlaps(pattern, levels, id),
+			!r.Literal && r.Deny && Overlaps(pattern, levels, id),
 			!r.Literal && !r.Deny && Covers(pattern, levels, id):
 			return true
 		}
@@ -81,8 +81,8 @@ func (r *Rule) MatchesSubscribe(sent string, qos uint8, id *Identity) bool {
 
 func (r *Rule) hasQoS(qos uint8) bool { return r.QoS == 0 || r.QoS&(1<<qos) != 0 }
 
-// overlaps reports whether a topic may match the levels of both a rule and a filter.
-func overlaps(rule, levels string, id *Identity) bool {
+// Overlaps reports whether a topic may match the levels of both a rule and a filter.
+func Overlaps(rule, levels string, id *Identity) bool {
 	for {
 		want, ruleRest, ruleMore := strings.Cut(rule, "/")
 		level, rest, more := strings.Cut(levels, "/")

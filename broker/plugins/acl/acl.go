@@ -158,11 +158,11 @@ const (
 // FILTER or the whole. The other filters are passed to the next plugin. Entries that are refused already
 // are ignored.
 func (a *ACL) AuthOnSubscribe(_ context.Context, s *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
-	s = s.AsSent()
 	r := a.rulesFor(s.Client)
 	if r.grantsSubscriptions() {
-		return hook.Verdict{Decision: hook.OK, File: r.path, Reason: "all subscriptions are granted; the ACL applies to each message"}, nil
+		return hook.Verdict{Decision: hook.OK, File: r.path, Reason: "all subscriptions are granted; the ACL applies to each message"}, r.refuseEscapes(s)
 	}
+	s = s.AsSent()
 	var whole hook.Verdict // that on a permitted filter, if there is one
 	var each hook.EntryVerdicts
 	for i := range s.Topics {
@@ -178,6 +178,20 @@ func (a *ACL) AuthOnSubscribe(_ context.Context, s *hook.Subscribe) (hook.Verdic
 		}
 	}
 	return whole, each.Result()
+}
+
+// refuseEscapes refuses the rewritten filters that overlap a deny line. It returns nil if there are none.
+func (r *rules) refuseEscapes(s *hook.Subscribe) *hook.SubscribeResult {
+	var each hook.EntryVerdicts
+	for i, t := range s.AsSent().Topics {
+		if !s.Rewritten(i) {
+			continue
+		}
+		if line := r.mosquitto.withholds(t.Filter, s.Client); line != 0 {
+			each.Set(s, i, hook.Verdict{Decision: hook.Deny, File: r.path, Line: line, Reason: hook.EscapesDeny})
+		}
+	}
+	return each.Result()
 }
 
 // decideSubscription decides on one filter as the client sent it.

@@ -43,8 +43,8 @@ func (*Change) Connection(*hook.Client) bool { return false }
 // more.
 func (x *Change) Subscription(c *hook.Client, sent string) bool {
 	now := x.acl.rulesFor(c)
-	if now.grantsSubscriptions() {
-		return false
+	if now.grantsSubscriptions() { // only a rewritten subscription can be lost, see refuseEscapes
+		return now.mosquitto.withholds(sent, c) != 0 && x.before.mosquitto.withholds(sent, c) == 0
 	}
 	if line, _, err := now.permitSubscription(sent, c); line != 0 || err != nil {
 		return false

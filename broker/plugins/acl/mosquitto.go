@@ -23,6 +23,7 @@ import (
 type mosquittoRules struct {
 	users       map[string]userRules // "" = clients without a user name
 	deny, allow []rule               // patterns
+	userDeny    map[string][]rule    // the deny lines of users
 }
 
 // userRules are the topic lines of one user.
@@ -60,6 +61,25 @@ func (m *mosquittoRules) decide(name string, want access, c *hook.Client) (line 
 	return 0, false
 }
 
+// withholds returns a deny line that overlaps the filter of a subscription, or 0. m may be nil.
+func (m *mosquittoRules) withholds(sent string, c *hook.Client) int32 {
+	if m == nil {
+		return 0
+	}
+	_, filter, _ := topic.Split(sent)
+	for _, r := range m.userDeny[c.Username] {
+		if topic.Overlap(r.filter, filter) {
+			return r.line
+		}
+	}
+	for _, r := range m.deny {
+		if topic.Overlap(strings.NewReplacer("%u", c.Username, "%c", c.Key.ClientID).Replace(r.filter), filter) {
+			return r.line
+		}
+	}
+	return 0
+}
+
 // matchesPattern reports whether a valid topic filter matches a topic name after %u and %c have been replaced in it.
 // A pattern with %u matches nothing for a client without a user name.
 func matchesPattern(pattern, name string, id *acl.Identity) bool {
@@ -92,6 +112,7 @@ func matchesPattern(pattern, name string, id *acl.Identity) bool {
 // parseMosquitto is parseRules for acl.format = mosquitto.
 func parseMosquitto(path, text string) (*rules, error) {
 	m, allow, deny, err := readMosquitto(path, text)
+	m.userDeny = deny
 	for name, list := range allow {
 		m.users[name] = userRules{allow: newScope(list)}
 	}

@@ -70,7 +70,7 @@ func (x *explanation) result() admin.Table {
 // addCall adds a row for a plugin's answer. It is the Recorder of the hook calls.
 func (x *explanation) addCall(c hook.Call) {
 	x.addRow(c.Plugin+" "+c.Point, answerOf(&c.Verdict), c.Verdict.Where(), c.Verdict.Reason)
-	if c.Verdict.Changed && c.Point != "auth_on_register" {
+	if c.Verdict.Changed && c.Verdict.Decision == hook.Next && c.Point != "auth_on_register" {
 		x.changedBy = append(x.changedBy, cmp.Or(c.Verdict.Where(), c.Plugin))
 	}
 }
@@ -88,7 +88,7 @@ func answerOf(v *hook.Verdict) string {
 	switch {
 	case v.Undecided:
 		return "undecided"
-	case v.Changed:
+	case v.Changed && v.Decision == hook.Next:
 		return "changed"
 	case v.Decision == hook.OK:
 		return "accepted"

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
+	"github.com/lunemq/lunemq/broker/mqtt/topic"
 )
 
 // compiledRole is a role that is ready for decisions. Immutable.
@@ -250,6 +251,20 @@ func (p *policy) receive(topic string) *outcome {
 	})
 }
 
+// withholds returns the outcome of a rule that keeps some messages of a subscription from the client, or nil.
+func (p *policy) withholds(sent string) *outcome {
+	_, filter, _ := topic.Split(sent)
+	namespace, levels := acl.Classify(filter)
+	for _, r := range p.roles {
+		for i := range r.rules[receive] {
+			if x := &r.rules[receive][i]; x.verdict.Decision == hook.Deny && x.namespace == namespace && acl.Overlaps(x.levels, levels, &p.id) {
+				return &x.verdict
+			}
+		}
+	}
+	return nil
+}
+
 // AuthOnPublish decides by the first rule that matches. Without one, the next plugin decides.
 func (p *plugin) AuthOnPublish(_ context.Context, q *hook.Publish) (hook.Verdict, *hook.PublishResult) {
 	m := q.AsSent().Message
@@ -275,6 +290,12 @@ func (p *plugin) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (hook.Ver
 			continue
 		}
 		v := policy.subscribe(t.Filter, uint8(t.Subscription.QoS)).verdict()
+		if v.Decision != hook.Deny && q.Rewritten(i) {
+			if o := policy.withholds(t.Filter); o != nil {
+				v = o.verdict()
+				v.Reason += ": " + hook.EscapesDeny
+			}
+		}
 		if v.Decision == hook.OK || whole.Decision != hook.OK {
 			whole = v
 		}

@@ -80,7 +80,14 @@ func (s *snapshot) rejects(c *hook.Client) bool {
 }
 
 func (x *revocation) Subscription(c *hook.Client, filter string) bool {
-	return x.lost(c, subscribePattern, filter)
+	return x.lost(c, subscribePattern, filter) || x.beganToWithhold(c, filter)
+}
+
+// beganToWithhold reports whether a new deny rule overlaps a filter, which a rewritten subscription would escape.
+func (x *revocation) beganToWithhold(c *hook.Client, filter string) bool {
+	earlier := x.before(c)
+	return len(earlier) > 0 && x.plugin.current.Load().policyOf(c).withholds(filter) != nil &&
+		slices.ContainsFunc(earlier, func(s *snapshot) bool { return s.newPolicy(c, s.recordOf(c)).withholds(filter) == nil })
 }
 
 func (x *revocation) Will(c *hook.Client, topic string) bool {

@@ -126,6 +126,7 @@ func TestGrant_Publish(t *testing.T) {
 		"no modifiers":       {[]string{hook(`return {}`)}, "boiler/t x", "refused"},
 		"properties":         {[]string{hook(`return { properties = { p_content_type = m.properties.p_content_type or "a/b" } }`)}, "boiler/t x", "refused"},
 		"out of the ACL":     {[]string{prefix}, "site/boiler/t xa", "refused"},
+		"after nil":          {[]string{hook(`return nil, { payload = "n" }`)}, "boiler/t n", "refused"},
 		"into the ACL":       {[]string{hook(`return { topic = "boiler/new" }`)}, "boiler/new x", "refused"},
 		"two changes":        {[]string{prefix, hook(`return { payload = m.payload .. m.topic }`)}, "site/boiler/t xasite/boiler/t", "refused"},
 		"change, then grant": {[]string{prefix, hook(`return true, { payload = m.payload .. "b" }`)}, "site/boiler/t xab", "site/doors/t xab"},
@@ -165,6 +166,7 @@ func TestGrant_Subscribe(t *testing.T) {
 		"drop the last":      {[]string{`return { m.topics[1] }`}, all, "+-- boiler/a"},
 		"drop the first":     {[]string{`table.remove(m.topics, 1) return m.topics`}, all, "---"},
 		"drop and rewrite":   {[]string{`table.remove(m.topics, 1) ` + prefix}, all, "---"},
+		"sort and rewrite":   {[]string{`table.sort(m.topics, function(a, b) return a[1] > b[1] end) ` + prefix}, all, "+-+ site/boiler/a site/boiler/b"},
 		"swap":               {[]string{`return { m.topics[2], m.topics[1], m.topics[3] }`}, all, "--+ boiler/b"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -176,6 +178,34 @@ func TestGrant_Subscribe(t *testing.T) {
 			for _, v := range bothVersions {
 				p.subscribes(v, tt.filters, tt.want)
 			}
+		})
+	}
+}
+
+// TestGrant_DenyRules: rules for deliveries do not match rewritten topics, so a filter that overlaps them is refused or revoked.
+func TestGrant_DenyRules(t *testing.T) {
+	for name, deny := range map[string]func(p *plant, rules string){
+		"role": func(p *plant, _ string) { p.Says("role deny role=r topic=boiler/b", "Done") },
+		"Mosquitto": func(p *plant, rules string) {
+			if err := os.WriteFile(rules, []byte("pattern #\nuser alice\ntopic deny boiler/b\n"), 0o600); err != nil {
+				p.T.Fatal(err)
+			}
+			p.Reload()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := startPlant(t, "", on("auth_on_subscribe", prefixFilters+`return m.topics`))
+			rules := filepath.Join(t.TempDir(), "acl")
+			if err := os.WriteFile(rules, []byte("pattern #\n"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			p.Says("set acl.format=mosquitto acl.acl_file="+rules, "Done")
+			p.run("role add role=r")
+			p.run("user add username=alice password=pw roles=r")
+			p.as(mqtt.V5, "alice").Subscribe(0, "boiler/#")
+			deny(p, rules)
+			p.Logged("subscription removed")
+			p.subscribes(mqtt.V5, "$share/g/boiler/# boiler/a", "-+ site/boiler/a")
 		})
 	}
 }
@@ -228,7 +258,7 @@ hooks = { auth_on_publish = refuse, auth_on_subscribe = refuse, auth_on_register
   return auth_cache.insert(m.mountpoint, m.client_id, m.username, { { pattern = "doors/#", modifiers = { payload = "rule" } } }, { { pattern = "doors/#" } })
 end }`,
 		on("auth_on_publish", `if m.topic == "doors/no" then return false elseif m.username == "alice" then return { topic = "site/" .. m.topic } end`),
-		on("auth_on_subscribe", `if m.username == "alice" then `+prefixFilters+`return m.topics end`),
+		on("auth_on_subscribe", `if m.username == "alice" then table.sort(m.topics, function(a, b) return a[1] > b[1] end) `+prefixFilters+`return m.topics end`),
 		on("auth_on_subscribe", `if m.username == "alice" then table.insert(m.topics, { "boiler/b", 0 }) return m.topics end`))
 	p.routes(mqtt.V5, "doors/t", "site/doors/t rule")
 	p.routes(mqtt.V5, "doors/no", "refused")
