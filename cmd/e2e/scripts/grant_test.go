@@ -194,12 +194,12 @@ func TestGrant_DenyRules(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := startPlant(t, "", on("auth_on_subscribe", prefixFilters+`return m.topics`))
+			p := startPlant(t, "acl.format = mosquitto", on("auth_on_subscribe", prefixFilters+`return m.topics`))
 			rules := filepath.Join(t.TempDir(), "acl")
 			if err := os.WriteFile(rules, []byte("pattern #\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			p.Says("set acl.format=mosquitto acl.acl_file="+rules, "Done")
+			p.Says("set acl.acl_file="+rules, "Done")
 			p.run("role add role=r")
 			p.run("user add username=alice password=pw roles=r")
 			p.as(mqtt.V5, "alice").Subscribe(0, "boiler/#")
