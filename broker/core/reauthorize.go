@@ -152,6 +152,11 @@ func (b *Broker) checkSubscription(ctx context.Context, client *hook.Client, sen
 		}
 		return &granted, v
 	}
+	// The hook that rewrote the filter may have failed, or may not serve an offline client. Undoing the rewrite would drop the
+	// queue, and give the client topics that it never had.
+	if conn.SameFilter(granted, asked.Subscription) {
+		granted.ShareName, granted.Filter = sub.ShareName, sub.Filter
+	}
 	if granted.QoS == asked.Subscription.QoS {
 		granted.QoS = min(granted.QoS, sub.QoS) // not more than SUBACK has granted
 	}

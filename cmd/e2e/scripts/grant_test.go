@@ -210,6 +210,17 @@ func TestGrant_DenyRules(t *testing.T) {
 	}
 }
 
+func TestGrant_RewriteOutlastsFailure(t *testing.T) {
+	p := startPlant(t, "script.on_error = next", on("auth_on_subscribe", prefixFilters+`return m.topics`))
+	alice := p.as(mqtt.V5, "alice")
+	alice.Subscribe(0, "boiler/a")
+	p.Command("script", "deploy", "path=a.lua", "source="+on("auth_on_subscribe", `error("no database")`))
+	p.run("session reauthorize username=alice client-id=c1")
+	p.Logged("no database")
+	p.as(mqtt.V5, "ops").Publish(packet.Publish{Topic: "site/boiler/a", QoS: 1})
+	alice.Take()
+}
+
 func TestGrant_Connect(t *testing.T) {
 	for _, tt := range []struct {
 		body         string
