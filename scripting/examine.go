@@ -119,6 +119,10 @@ func examineListeners(u engine.HookUsage, cfg *conf.Result) (found []diagnose.Fi
 		if login {
 			setting, list = "listener."+d.Spec.Name+".auth_plugins", d.Client.AuthPlugins
 		}
+		if login && d.Client.Anonymous {
+			found = append(found, scriptWarning(u.Script, u.Point+" is never reached by anonymous clients of the listener "+d.Spec.Name,
+				"set listener."+d.Spec.Name+".allow_anonymous_override = off"))
+		}
 		text := u.Point + " is never reached on the listener " + d.Spec.Name
 		switch at := slices.Index(list, "lua"); {
 		case len(list) == 0 || at == 0:

@@ -35,6 +35,13 @@ func (in *reader) unsubscribe(now time.Time, ev session.Event) {
 // removeSubscriptions asks the plugins and removes the subscriptions.
 func (in *reader) removeSubscriptions(now time.Time, slot session.Slot, kind session.EventKind, u *hook.Unsubscribe) {
 	filters := in.chain.OnUnsubscribe(context.Background(), u)
+	var requested map[string]bool // nil unless plugins have changed the filters
+	if !slices.Equal(filters, u.Filters) {
+		requested = map[string]bool{}
+		for _, f := range u.Filters {
+			requested[f] = true
+		}
+	}
 	codes := make([]mqtt.ReasonCode, len(u.Filters))
 	if err := in.conn.srv.permits(packet.TypeUnsubscribe); err != nil {
 		refuseAll(codes, mqtt.ImplementationSpecificError)
@@ -56,7 +63,11 @@ func (in *reader) removeSubscriptions(now time.Time, slot session.Slot, kind ses
 		if len(filters) == len(u.Filters) {
 			sent = u.Filters[i]
 		}
-		if code := in.chain.RefusesUnsubscribe(in.conn.info, sent); code.IsError() {
+		code := in.chain.RefusesUnsubscribe(in.conn.info, sent)
+		if !code.IsError() && f != sent && requested[f] { // a plugin has moved it
+			code = in.chain.RefusesUnsubscribe(in.conn.info, f)
+		}
+		if code.IsError() {
 			if i < len(codes) {
 				codes[i] = code
 			}

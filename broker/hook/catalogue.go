@@ -147,6 +147,10 @@ type Plugin struct {
 	// dropped as no_permission. It is called with the client's lock held, so it must neither block nor call the
 	// broker. nil = the client receives whatever its subscriptions match.
 	MayReceive func(c *Client, topic string) bool
+	// Withholds returns Deny, with the rule, if a deny rule of MayReceive overlaps a topic filter as the client sent it. Such a
+	// filter is refused if a hook has rewritten it without a grant, since the rule would not match the topic names that the
+	// subscription receives. It must not block. nil = the plugin has no deny rules.
+	Withholds func(c *Client, filter string) Verdict
 	// Admit refuses a client with Deny, whoever authenticates it. The broker calls it for all clients except trusted
 	// in-process ones, on all listeners: before authentication, after a plugin has accepted the client (with its final
 	// names, and with Proven set), before CONNACK, and at Host.RecheckAdmission. It may be called with the client's lock

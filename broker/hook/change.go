@@ -21,6 +21,12 @@ func needsGrant(v Verdict, what string) Verdict {
 		Reason: "a hook changed the " + what + " without granting the request"}
 }
 
+// entersDollar reports whether a topic name or filter is replaced by one of the broker's own, such as $SYS or a stream. A
+// hook that only strips a prefix would otherwise let clients choose these.
+func entersDollar(was, now string) bool { return now != was && strings.HasPrefix(now, "$") }
+
+const toDollar = "topic to one that starts with $"
+
 // differs reports whether a modifier, which may be nil, changes a value.
 func differs[T comparable](modifier *T, value T) bool { return modifier != nil && *modifier != value }
 
@@ -200,6 +206,8 @@ func (q *Publish) restrict(v Verdict, r *PublishResult) (Verdict, *PublishResult
 		return needsGrant(v, "mountpoint"), nil
 	case differs(r.Publisher, q.Client.Key):
 		return needsGrant(v, "publisher"), nil
+	case r.Topic != nil && entersDollar(q.Message.Topic, *r.Topic):
+		return needsGrant(v, toDollar), nil
 	}
 	q.rewriter.note(q.AsSent().Message.Topic, r.Topic)
 	return v, r

@@ -128,6 +128,9 @@ func (c *Chain) decideEach(ctx context.Context, first int, q *Subscribe, last pa
 		}
 		d.refuse(at, refusal)
 	}
+	if d.changed {
+		c.refuseEscapes(q, d)
+	}
 	switch {
 	case len(q.Topics) != 1:
 		if d.changed {
@@ -138,6 +141,23 @@ func (c *Chain) decideEach(ctx context.Context, first int, q *Subscribe, last pa
 		return *d.result.Verdicts[0], nil
 	}
 	return d.firstGrant, &d.result
+}
+
+// refuseEscapes refuses the rewritten entries that would escape a deny rule, whichever plugin has permitted them.
+func (c *Chain) refuseEscapes(q *Subscribe, d *entryDecisions) {
+	for i := range c.authz {
+		withholds := c.authz[i].Withholds
+		for at := 0; withholds != nil && at < len(q.Topics); at++ {
+			if t := &d.result.Topics[at]; t.Code.IsError() || t.Filter == q.Topics[at].Filter {
+				continue
+			}
+			if v := withholds(q.Client, q.Topics[at].Filter); v.Decision == Deny {
+				v.Reason = joinReasons(v.Reason, "a hook rewrote this filter, so a deny rule for some of its topics would not apply; "+
+					"subscribe to the permitted topics only, or write the rule for the rewritten topics")
+				d.refuse(at, &v)
+			}
+		}
+	}
 }
 
 // confirmRewrites decides again on the permitted entries of q alone, if some were rewritten without a grant and others were

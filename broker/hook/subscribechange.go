@@ -15,14 +15,6 @@ const maxDescribed = 10
 // positions as those of q, and include the filters that hooks have added.
 func (q *Subscribe) AsSent() *Subscribe { return cmp.Or(q.sent, q) }
 
-// Rewritten reports whether an earlier hook has replaced the filter of entry i.
-func (q *Subscribe) Rewritten(i int) bool { return q.Topics[i].Filter != q.AsSent().Topics[i].Filter }
-
-// EscapesDeny is the reason for which a plugin with Plugin.MayReceive refuses a rewritten filter that overlaps one of its
-// deny rules. The rule would not match the topic names that the subscription receives.
-const EscapesDeny = "a hook rewrote this filter, so a deny rule for some of its topics would not apply; " +
-	"subscribe to the permitted topics only, or write the rule for the rewritten topics"
-
 // With implements Request. r must have no Topics, or at least as many as q.
 func (q *Subscribe) With(r *SubscribeResult) *Subscribe {
 	if r.Topics == nil {
@@ -85,6 +77,9 @@ func (q *Subscribe) restrict(v Verdict, r *SubscribeResult) (Verdict, *Subscribe
 		case t.Filter != was.Filter && (len(r.Topics) != len(q.Topics) || vacated[t.Filter]):
 			*t = was
 			t.Code, out.Verdicts[i] = moved.Code, moved
+		case entersDollar(was.Subscription.Filter, t.Subscription.Filter):
+			*t = was
+			t.Code, out.Verdicts[i] = mqtt.NotAuthorized, new(needsGrant(v, toDollar))
 		}
 	}
 	return v, out

@@ -21,7 +21,7 @@ func checkDirReadable(cfg *Config, onlyFiles bool) error {
 		return nil
 	}
 	if _, err := listScripts(cfg); err != nil && !cfg.lacksDefaultDir(err) {
-		return fmt.Errorf("scripting: script.script_dir: %w; set it to a readable directory", err)
+		return fmt.Errorf("scripting: script.script_dir: %w; set it to a readable directory, or set plugins.lua = off", err)
 	}
 	return nil
 }

@@ -262,7 +262,9 @@ func (in *luaState) Run(i int) (d hook.Decision, changed bool, err error) {
 	case lua.LString, lua.LNumber, *lua.LFunction:
 		in.version.warnInvalidResult(k, first.Type().String(), in.state.Returned())
 	}
-	if first == lua.LNil && second.Type() == lua.LTTable && !in.dialect.vernemq { // by analogy with true, {...}
+	if in.dialect.vernemq {
+		second = lua.LNil
+	} else if first == lua.LNil && second.Type() == lua.LTTable { // by analogy with true, {...}
 		first = second
 	}
 	d, t := luaconv.Split(first, second)

@@ -121,6 +121,13 @@ func (a *ACL) Plugin() hook.Plugin {
 			_, d := a.rulesFor(c).decide(topic, read, c)
 			return d == hook.OK
 		}
+		p.Withholds = func(c *hook.Client, filter string) hook.Verdict {
+			r := a.rulesFor(c)
+			if line := r.mosquitto.withholds(filter, c); line != 0 {
+				return hook.Verdict{Decision: hook.Deny, File: r.path, Line: line}
+			}
+			return hook.Verdict{}
+		}
 	}
 	return p
 }
@@ -160,7 +167,7 @@ const (
 func (a *ACL) AuthOnSubscribe(_ context.Context, s *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
 	r := a.rulesFor(s.Client)
 	if r.grantsSubscriptions() {
-		return hook.Verdict{Decision: hook.OK, File: r.path, Reason: "all subscriptions are granted; the ACL applies to each message"}, r.refuseEscapes(s)
+		return hook.Verdict{Decision: hook.OK, File: r.path, Reason: "all subscriptions are granted; the ACL applies to each message"}, nil
 	}
 	s = s.AsSent()
 	var whole hook.Verdict // that on a permitted filter, if there is one
@@ -178,20 +185,6 @@ func (a *ACL) AuthOnSubscribe(_ context.Context, s *hook.Subscribe) (hook.Verdic
 		}
 	}
 	return whole, each.Result()
-}
-
-// refuseEscapes refuses the rewritten filters that overlap a deny line. It returns nil if there are none.
-func (r *rules) refuseEscapes(s *hook.Subscribe) *hook.SubscribeResult {
-	var each hook.EntryVerdicts
-	for i, t := range s.AsSent().Topics {
-		if !s.Rewritten(i) {
-			continue
-		}
-		if line := r.mosquitto.withholds(t.Filter, s.Client); line != 0 {
-			each.Set(s, i, hook.Verdict{Decision: hook.Deny, File: r.path, Line: line, Reason: hook.EscapesDeny})
-		}
-	}
-	return each.Result()
 }
 
 // decideSubscription decides on one filter as the client sent it.

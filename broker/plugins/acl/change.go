@@ -43,7 +43,7 @@ func (*Change) Connection(*hook.Client) bool { return false }
 // more.
 func (x *Change) Subscription(c *hook.Client, sent string) bool {
 	now := x.acl.rulesFor(c)
-	if now.grantsSubscriptions() { // only a rewritten subscription can be lost, see refuseEscapes
+	if now.grantsSubscriptions() { // only a rewritten subscription can be lost, see hook.Plugin.Withholds
 		return now.mosquitto.withholds(sent, c) != 0 && x.before.mosquitto.withholds(sent, c) == 0
 	}
 	if line, _, err := now.permitSubscription(sent, c); line != 0 || err != nil {

@@ -123,7 +123,7 @@ func (p *plugin) Hooks() hook.Plugin {
 			DryRun:  func() any { return dryRun{p} }}
 	}
 	if now.filters || dynamic {
-		h.MayReceive = p.mayReceive
+		h.MayReceive, h.Withholds = p.mayReceive, p.withholds
 	}
 	if dynamic {
 		h.Services = map[string]hook.Service{requestTopic: service{p}}

@@ -290,12 +290,6 @@ func (p *plugin) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (hook.Ver
 			continue
 		}
 		v := policy.subscribe(t.Filter, uint8(t.Subscription.QoS)).verdict()
-		if v.Decision != hook.Deny && q.Rewritten(i) {
-			if o := policy.withholds(t.Filter); o != nil {
-				v = o.verdict()
-				v.Reason += ": " + hook.EscapesDeny
-			}
-		}
 		if v.Decision == hook.OK || whole.Decision != hook.OK {
 			whole = v
 		}
@@ -315,6 +309,14 @@ func (p *plugin) mayReceive(c *hook.Client, topic string) bool {
 	policy := s.policyOf(c)
 	o := policy.receive(topic)
 	return o.Decision == hook.OK || o == noRule && !policy.managed && !isControl(topic)
+}
+
+// withholds implements hook.Plugin.Withholds.
+func (p *plugin) withholds(c *hook.Client, filter string) hook.Verdict {
+	if o := p.current.Load().policyOf(c).withholds(filter); o != nil {
+		return o.verdict()
+	}
+	return hook.Verdict{}
 }
 
 // allowsReceive implements hook.Plugin.AllowsReceive.

@@ -126,6 +126,7 @@ func TestGrant_Publish(t *testing.T) {
 		"no modifiers":       {[]string{hook(`return {}`)}, "boiler/t x", "refused"},
 		"properties":         {[]string{hook(`return { properties = { p_content_type = m.properties.p_content_type or "a/b" } }`)}, "boiler/t x", "refused"},
 		"out of the ACL":     {[]string{prefix}, "site/boiler/t xa", "refused"},
+		"into $SYS":          {[]string{hook(`return { topic = "$SYS/t" }`)}, "refused", "refused"},
 		"after nil":          {[]string{hook(`return nil, { payload = "n" }`)}, "boiler/t n", "refused"},
 		"into the ACL":       {[]string{hook(`return { topic = "boiler/new" }`)}, "boiler/new x", "refused"},
 		"two changes":        {[]string{prefix, hook(`return { payload = m.payload .. m.topic }`)}, "site/boiler/t xasite/boiler/t", "refused"},
@@ -167,6 +168,7 @@ func TestGrant_Subscribe(t *testing.T) {
 		"drop the first":     {[]string{`table.remove(m.topics, 1) return m.topics`}, all, "---"},
 		"drop and rewrite":   {[]string{`table.remove(m.topics, 1) ` + prefix}, all, "---"},
 		"sort and rewrite":   {[]string{`table.sort(m.topics, function(a, b) return a[1] > b[1] end) ` + prefix}, all, "+-+ site/boiler/a site/boiler/b"},
+		"into $SYS":          {[]string{`return { { "$SYS/#", 0 } }`}, "boiler/a", "-"},
 		"swap":               {[]string{`return { m.topics[2], m.topics[1], m.topics[3] }`}, all, "--+ boiler/b"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -194,7 +196,7 @@ func TestGrant_DenyRules(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := startPlant(t, "acl.format = mosquitto", on("auth_on_subscribe", prefixFilters+`return m.topics`))
+			p := startPlant(t, "acl.format = mosquitto\nplugins.acl.priority = 2", on("auth_on_subscribe", prefixFilters+`return m.topics`))
 			rules := filepath.Join(t.TempDir(), "acl")
 			if err := os.WriteFile(rules, []byte("pattern #\n"), 0o600); err != nil {
 				t.Fatal(err)
@@ -312,6 +314,7 @@ func TestGrant_VerneMQ(t *testing.T) {
 		"line":               {"", []string{line + old, on("auth_on_publish", `return { payload = "n" }`)}, "boiler/t n", "doors/t no", ""},
 		"line with priority": {"plugins.lua.priority = 1", []string{line + old}, "boiler/t xo", "doors/t xo", ""},
 		"line with a list":   {"listener.tcp.default.authz_plugins = lua,acl", []string{line + old}, "boiler/t xo", "doors/t xo", ""},
+		"second result":      {"", []string{line + on("auth_on_publish", `return true, { payload = "o" }`)}, "boiler/t x", "doors/t x", ""},
 		"fails closed":       {"", []string{old}, "boiler/t xo", "refused", `add the line: compatibility = \"vernemq\"`},
 	} {
 		t.Run(name, func(t *testing.T) {
