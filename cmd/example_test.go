@@ -28,6 +28,6 @@ func ExampleRun() {
 	}
 	fmt.Println("status", status)
 	// Output:
-	// quarantine.prefix = quarantine/  ## default
+	// quarantine.prefix = suspect/  ## default
 	// status 0
 }
