@@ -98,9 +98,10 @@ func exploreTopics(t *testing.T, s *site) {
 		return !strings.Contains(s.admin(t, "retain", "show", "--topic=factory/hall-1/#"), "config")
 	})
 
-	s.Click(branch("factory/meters") + " .label")
+	// By keyboard: the rows move up when the deleted topic disappears, and a click could miss.
+	s.Keys(branch("factory/meters")+" .label", kb.Enter)
 	s.Counts(`.branch[data-topic^="factory/meters/"]`, 100)
-	s.Click(`[aria-label="Next page of factory/meters/"]`)
+	s.Keys(`[aria-label="Next page of factory/meters/"]`, kb.Enter)
 	s.Sees(branch("factory/meters/0100"), "100")
 	s.Keys("[aria-label='Go to topic']", "factory/meters/1042"+kb.Enter)
 	s.Counts(`.branch[data-topic^="factory/meters/"]`, 1)
