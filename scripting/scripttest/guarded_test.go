@@ -63,6 +63,7 @@ func startGuarded(t *testing.T, settings []string, drivers ...scripting.Driver) 
 	set := append(brokertest.Passwords(t, accounts...), "allow_anonymous=off",
 		"disconnect_on_unauthorized_publish_v311=off", "script.on_error=next", // members stay connected
 		"listener.tcp.default.allowed_protocol_versions=4,5", "script.script_dir="+g.dir, "script.bundled_dir="+filepath.Join(root, "scripts"))
+	set = append(set, "data_dir="+t.TempDir()) // for compiled WebAssembly modules
 	g.Broker = brokertest.Start(t, brokertest.Options{ACL: "topic permitted\n", Set: append(set, settings...),
 		Log: slog.New(slog.NewTextHandler(&g.log, nil)), Plugins: []broker.Plugin{scripting.Plugin(drivers...), ban.Plugin()}})
 	var err error
