@@ -2,16 +2,20 @@ package brokertest
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -83,10 +87,38 @@ func program(more ...broker.Plugin) *broker.Program {
 	return &broker.Program{Plugins: append([]broker.Plugin{acl.Plugin(), passwd.Plugin(), explain.Plugin(), pubsub.Plugin()}, more...)}
 }
 
+// schemas caches the results of schemaOf. Building a schema costs more than the rest of a broker's start.
+var schemas sync.Map
+
+// schemaOf returns the schema of a program. Cross-checks are told apart by their code, so they must not capture state.
+func schemaOf(t testing.TB, p *broker.Program) *conf.Schema {
+	t.Helper()
+	key := ""
+	for _, x := range p.Plugins {
+		key += x.Name() + " "
+	}
+	for _, section := range p.Sections() {
+		if typ := reflect.TypeOf(section); typ.Kind() == reflect.Pointer {
+			key += fmt.Sprintf("%p ", typ)
+		} else {
+			key += fmt.Sprintf("%v ", section)
+		}
+	}
+	if s, ok := schemas.Load(key); ok {
+		return s.(*conf.Schema)
+	}
+	s, err := p.Schema()
+	if err != nil {
+		t.Fatal(err)
+	}
+	schemas.Store(key, s)
+	return s
+}
+
 func load(t testing.TB, p *broker.Program, set []string) *conf.Result {
 	t.Helper()
 	noFiles := func(string) ([]byte, error) { return nil, os.ErrNotExist } // not the runtime.conf of an installed broker
-	res, err := p.Load(conf.Sources{Set: set, ReadFile: noFiles})
+	res, err := schemaOf(t, p).Load(conf.Sources{Set: set, ReadFile: noFiles})
 	if err == nil {
 		err = res.Err()
 	}
@@ -215,16 +247,10 @@ func (w writer) Write(p []byte) (int, error) {
 // Balanced waits until every message and delivery is accounted for, and fails the test if that does not happen.
 func (b *Broker) Balanced() {
 	b.t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
 	diff := ""
-	for range 400 {
-		if diff = b.Imbalance(); diff == "" {
-			return
-		}
-		<-tick.C
+	if !timetest.Until(Patience, func() bool { diff = b.Imbalance(); return diff == "" }) {
+		b.t.Error(diff)
 	}
-	b.t.Error(diff)
 }
 
 // Inject routes a message as if the broker had published it.

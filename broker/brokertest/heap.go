@@ -3,7 +3,8 @@ package brokertest
 import (
 	"runtime"
 	"testing"
-	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 )
 
 // WatchHeap measures the live heap of the process. The returned function waits until the heap is at
@@ -13,14 +14,9 @@ func WatchHeap(t testing.TB, slack int64) (check func()) {
 	before := liveHeap()
 	return func() {
 		t.Helper()
-		for deadline := time.Now().Add(Patience); ; <-time.After(10 * time.Millisecond) {
-			grown := liveHeap() - before
-			if grown <= slack {
-				return
-			}
-			if time.Now().After(deadline) {
-				t.Fatalf("the heap has grown by %d kB, want at most %d kB", grown>>10, slack>>10)
-			}
+		var grown int64
+		if !timetest.Until(Patience, func() bool { grown = liveHeap() - before; return grown <= slack }) {
+			t.Fatalf("the heap has grown by %d kB, want at most %d kB", grown>>10, slack>>10)
 		}
 	}
 }

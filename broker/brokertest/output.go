@@ -4,7 +4,8 @@ import (
 	"bytes"
 	"sync"
 	"testing"
-	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 )
 
 // Output is a log that tests read while it is written. The zero value is empty.
@@ -30,9 +31,7 @@ func (o *Output) String() string {
 // Eventually fails the test unless f returns true within Patience.
 func Eventually(t testing.TB, f func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(Patience); !f(); <-time.After(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("it did not come true in time")
-		}
+	if !timetest.Until(Patience, f) {
+		t.Fatal("it did not come true in time")
 	}
 }

@@ -35,8 +35,12 @@ func (p *pipes) Accept() (net.Conn, error) {
 
 func (p *pipes) Dial() (net.Conn, error) {
 	client, server := net.Pipe()
-	p.accepted <- pipeSocket{server}
-	return client, nil
+	select {
+	case p.accepted <- pipeSocket{server}:
+		return client, nil
+	case <-p.closed:
+		return nil, syscall.ECONNREFUSED
+	}
 }
 
 // pipeSocket gives a pipe the methods of a socket.
