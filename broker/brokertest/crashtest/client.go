@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/client"
@@ -15,9 +14,12 @@ import (
 // link is one network connection of a client; its end ends run.
 type link struct{ *client.Conn }
 
+// dialer opens a network connection to the broker.
+type dialer func(context.Context) (net.Conn, error)
+
 // open connects a persistent 5.0 session; ok = false when the broker is gone.
-func open(ctx context.Context, addr, id string) (l link, present, ok bool) {
-	nc, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", addr)
+func open(ctx context.Context, dial dialer, id string) (l link, present, ok bool) {
+	nc, err := dial(ctx)
 	if err != nil {
 		return link{}, false, false
 	}
@@ -78,14 +80,14 @@ func (p *publisher) packet(m *message, dup bool) packet.Packet {
 }
 
 // run publishes during one incarnation of the broker.
-func (p *publisher) run(ctx context.Context, addr string, last bool) {
-	for p.connection(ctx, addr, last) {
+func (p *publisher) run(ctx context.Context, dial dialer, last bool) {
+	for p.connection(ctx, dial, last) {
 	}
 }
 
 // connection publishes until the connection ends and reports whether to reconnect at once. In the last
 // incarnation it only completes the messages in flight.
-func (p *publisher) connection(ctx context.Context, addr string, last bool) (again bool) {
+func (p *publisher) connection(ctx context.Context, dial dialer, last bool) (again bool) {
 	for _, s := range p.waitFor {
 		select {
 		case <-s.subscribed():
@@ -93,7 +95,7 @@ func (p *publisher) connection(ctx context.Context, addr string, last bool) (aga
 			return false
 		}
 	}
-	l, present, ok := open(ctx, addr, fmt.Sprint("publisher", p.index))
+	l, present, ok := open(ctx, dial, fmt.Sprint("publisher", p.index))
 	if !ok {
 		return false
 	}
@@ -191,8 +193,8 @@ type subscriber struct {
 func (s *subscriber) subscribed() <-chan struct{} { return s.ready.done() }
 
 // run receives until the connection ends and reports whether to reconnect at once.
-func (s *subscriber) run(ctx context.Context, addr string, last bool) (again bool) {
-	l, present, ok := open(ctx, addr, fmt.Sprint("subscriber", s.index))
+func (s *subscriber) run(ctx context.Context, dial dialer, last bool) (again bool) {
+	l, present, ok := open(ctx, dial, fmt.Sprint("subscriber", s.index))
 	if !ok {
 		return false
 	}

@@ -2,9 +2,12 @@ package crashtest_test
 
 import (
 	"context"
+	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
@@ -76,10 +79,11 @@ func (f *faulty) Close() error { return nil }
 
 // target is a broker in this process; a kill leaves the store as it is.
 type target struct {
-	t     *testing.T
-	store *faulty
-	b     *brokertest.Broker
-	vets  bool // a plugin that may wait is asked about each delivery
+	t       *testing.T
+	store   *faulty
+	b       *brokertest.Broker
+	network brokertest.Network
+	vets    bool // a plugin that may wait is asked about each delivery
 }
 
 // vetter is that plugin, under the name lua.
@@ -104,7 +108,8 @@ func (x *target) Start() (string, error) {
 	if x.vets {
 		set = append(set, "plugins.lua=on")
 	}
-	x.b = brokertest.Start(x.t, brokertest.Options{Store: x.store, Set: set, Plugins: []broker.Plugin{vetter{}}})
+	x.network = brokertest.Pipes()
+	x.b = brokertest.Start(x.t, brokertest.Options{Network: x.network, Store: x.store, Set: set, Plugins: []broker.Plugin{vetter{}}})
 	return x.b.Addr, nil
 }
 
@@ -113,23 +118,63 @@ func (x *target) Kill() {
 	x.b.Stop()
 }
 
-func play(t *testing.T, f *faulty, odds int, seed uint64) []string {
-	t.Helper()
-	return run(t, &target{t: t, store: f}, odds, seed)
+const latency = 10 * time.Millisecond
+
+// slowConn delays each write by up to latency, without blocking the writer.
+type slowConn struct {
+	net.Conn
+	out chan []byte
 }
 
-func run(t *testing.T, x *target, odds int, seed uint64) []string {
-	t.Helper()
-	x.store.Store = memstore.New()
-	check, err := crashtest.Run(x, crashtest.Plan{Rounds: 4, Publishers: 3, Subscribers: 2,
-		Min: 100 * time.Millisecond, Max: 150 * time.Millisecond, Drain: 3 * time.Second, Seed: seed, CutOdds: odds})
+func (c slowConn) Write(p []byte) (int, error) {
+	c.out <- slices.Clone(p)
+	return len(p), nil
+}
+
+func (x *target) dial(ctx context.Context) (net.Conn, error) {
+	nc, err := x.network.Dial()
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
-	if check.Acks() < 30 {
-		t.Fatalf("only %d messages acknowledged", check.Acks())
-	}
-	return check.Verdict()
+	c := slowConn{nc, make(chan []byte, 1000)}
+	go func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case batch := <-c.out:
+				time.Sleep(latency)
+				for range len(c.out) {
+					batch = append(batch, <-c.out...)
+				}
+				_, _ = nc.Write(batch) // the client notices at its next read
+			}
+		}
+	}()
+	return c, nil
+}
+
+func play(t *testing.T, f *faulty, odds int, seed uint64) []string {
+	t.Helper()
+	return run(t, &target{store: f}, odds, seed)
+}
+
+func run(t *testing.T, x *target, odds int, seed uint64) (verdict []string) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		defer time.Sleep(time.Second) // for the writes that are under way
+		x.t, x.store.Store = t, memstore.New()
+		check, err := crashtest.Run(x, crashtest.Plan{Rounds: 4, Publishers: 3, Subscribers: 2,
+			Min: 100 * time.Millisecond, Max: 150 * time.Millisecond, Drain: 10 * time.Second, Seed: seed, CutOdds: odds, Dial: x.dial})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if check.Acks() < 30 {
+			t.Fatalf("only %d messages acknowledged", check.Acks())
+		}
+		verdict = check.Verdict()
+	})
+	return verdict
 }
 
 func TestRun_Healthy(t *testing.T) {
@@ -142,7 +187,7 @@ func TestRun_Healthy(t *testing.T) {
 // TestRun_Vetted: on_deliver between queue and client changes no promise.
 func TestRun_Vetted(t *testing.T) {
 	t.Parallel()
-	for _, v := range run(t, &target{t: t, store: &faulty{}, vets: true}, 100, 1) {
+	for _, v := range run(t, &target{store: &faulty{}, vets: true}, 100, 1) {
 		t.Error(v)
 	}
 }

@@ -3,6 +3,7 @@ package crashtest
 import (
 	"context"
 	"math/rand/v2"
+	"net"
 	"sync"
 	"time"
 )
@@ -39,6 +40,17 @@ type Plan struct {
 	// at once. While the node with their session is away, they get a new one: its messages come later,
 	// perhaps again.
 	Steady bool
+	// Dial replaces TCP if it is set. In simulated time its connections need a latency, or the clock stands still.
+	Dial func(context.Context) (net.Conn, error)
+}
+
+func (p *Plan) dialer(addr string) dialer {
+	if p.Dial != nil {
+		return p.Dial
+	}
+	return func(ctx context.Context) (net.Conn, error) {
+		return (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", addr)
+	}
 }
 
 // Run publishes to t through its restarts and returns the Checker. Publishers
@@ -71,7 +83,7 @@ func Run(t Target, p Plan) (*Checker, error) {
 		for i, s := range subs {
 			all.Go(func() {
 				if round == 0 || round == p.Rounds || (round+i)%2 != 0 { // else it stays away, so that messages wait for it
-					for s.run(ctx, there, round == p.Rounds) || p.Steady && pause(ctx) {
+					for s.run(ctx, p.dialer(there), round == p.Rounds) || p.Steady && pause(ctx) {
 					}
 				}
 			})
@@ -81,9 +93,9 @@ func Run(t Target, p Plan) (*Checker, error) {
 				x.waitFor = subs
 			}
 			all.Go(func() {
-				x.run(ctx, addr, round == p.Rounds)
+				x.run(ctx, p.dialer(addr), round == p.Rounds)
 				for p.Steady && pause(ctx) && (round < p.Rounds || len(x.inflight) > 0) {
-					x.run(ctx, addr, round == p.Rounds)
+					x.run(ctx, p.dialer(addr), round == p.Rounds)
 				}
 			})
 		}
