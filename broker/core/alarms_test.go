@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -104,13 +105,15 @@ func TestAlarm_StoreFailing(t *testing.T) {
 }
 
 func TestAlarm_MemoryAndDisk(t *testing.T) {
-	b := squeezed(t, "memory_limit=1MB", "min_free_disk=100%")
-	brokertest.Eventually(t, func() bool { return b.Alarms.Len() == 3 })
-	if rows, _ := command(t, b, "alarm show"); len(rows) != 3 || !strings.Contains(strings.Join(rows, "\n"), "disk_low critical "+os.TempDir()) {
-		t.Errorf("%q", rows)
-	}
-	b.Pressure.Apply(&brokertest.Config(t, "memory_limit=100GB", "min_free_disk=0").Pressure)
-	brokertest.Eventually(t, func() bool { return b.Alarms.Len() == 0 })
+	synctest.Test(t, func(t *testing.T) {
+		b := squeezed(t, "memory_limit=1MB", "min_free_disk=100%")
+		brokertest.Eventually(t, func() bool { return b.Alarms.Len() == 3 })
+		if rows, _ := command(t, b, "alarm show"); len(rows) != 3 || !strings.Contains(strings.Join(rows, "\n"), "disk_low critical "+os.TempDir()) {
+			t.Errorf("%q", rows)
+		}
+		b.Pressure.Apply(&brokertest.Config(t, "memory_limit=100GB", "min_free_disk=0").Pressure)
+		brokertest.Eventually(t, func() bool { return b.Alarms.Len() == 0 })
+	})
 }
 
 // seen is a store that has seen a certain time.
@@ -125,7 +128,7 @@ func (s seen) Newest() time.Time { return s.newest }
 type writtenTo struct{ store.Store }
 
 func (writtenTo) Newest() time.Time {
-	<-time.After(time.Millisecond)
+	timetest.Sleep(time.Millisecond)
 	return time.Now()
 }
 

@@ -124,12 +124,14 @@ func TestOnDeliver_Closed(t *testing.T) {
 			pub.Publish(packet.Publish{Topic: "2", Payload: []byte("2")})
 			pub.Publish(packet.Publish{Topic: "3", Payload: []byte("3"), QoS: 1})
 			sub.Close()
-			for s := b.Registry.Get(mqtt.SessionKey{ClientID: "s"}); s != nil; s = b.Registry.Get(s.Key()) {
-				if i, ok := s.Info(false); ok && !i.Online {
-					break
+			brokertest.Eventually(t, func() bool {
+				s := b.Registry.Get(mqtt.SessionKey{ClientID: "s"})
+				if s == nil {
+					return true
 				}
-				<-time.After(time.Millisecond)
-			}
+				i, ok := s.Info(false)
+				return ok && !i.Online
+			})
 			b.Balanced()
 			close(v.answer)
 			b.Balanced()

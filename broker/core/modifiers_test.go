@@ -80,9 +80,10 @@ func (w *world) publish(n int) {
 func (w *world) away() {
 	w.c.Send(&packet.Disconnect{})
 	w.c.Ended()
-	for online := true; online; online, _, _, _ = w.info() {
-		<-time.After(time.Millisecond)
-	}
+	brokertest.Eventually(w.T, func() bool {
+		online, _, _, _ := w.info()
+		return !online
+	})
 }
 
 // registerCases are the modifiers of a registration and how each is seen.

@@ -30,13 +30,12 @@ func ask(t *testing.T, b *brokertest.Broker, question string) string {
 }
 
 // offline returns when a client's connection has ended.
-func offline(b *brokertest.Broker, key mqtt.SessionKey) {
-	for {
-		if info, ok := b.Registry.Get(key).Info(false); !ok || !info.Online {
-			return
-		}
-		<-time.After(time.Millisecond)
-	}
+func offline(t testing.TB, b *brokertest.Broker, key mqtt.SessionKey) {
+	t.Helper()
+	brokertest.Eventually(t, func() bool {
+		info, ok := b.Registry.Get(key).Info(false)
+		return !ok || !info.Online
+	})
 }
 
 // TestQuery_Messages: messages are shown wherever they are, also when only the
@@ -47,7 +46,7 @@ func TestQuery_Messages(t *testing.T) {
 	sub.Subscribe(mqtt.AtLeastOnce, "a/#", "b")
 	sub.Close()
 	key := mqtt.SessionKey{ClientID: "away"}
-	offline(b, key)
+	offline(t, b, key)
 	empty, _ := b.Connect(packet.Connect{ClientID: "empty", CleanStart: true})
 	empty.Subscribe(mqtt.AtMostOnce, "none")
 	pub, _ := b.Connect(packet.Connect{ClientID: "pub", CleanStart: true})

@@ -21,7 +21,7 @@ func TestQueue_Edit(t *testing.T) {
 				c, _ := b.Connect(persistentConnect(id))
 				c.Subscribe(mqtt.AtLeastOnce, id+"/#")
 				c.Close()
-				offline(b, mqtt.SessionKey{ClientID: id})
+				offline(t, b, mqtt.SessionKey{ClientID: id})
 			}
 			pub, _ := b.Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 			for i := range 2500 {
@@ -88,7 +88,7 @@ func TestQueue_MoveFull(t *testing.T) {
 		c, _ := b.Connect(persistentConnect(id))
 		c.Subscribe(mqtt.AtLeastOnce, id)
 		c.Close()
-		offline(b, mqtt.SessionKey{ClientID: id})
+		offline(t, b, mqtt.SessionKey{ClientID: id})
 	}
 	pub, _ := b.Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 	for i := range 5 {

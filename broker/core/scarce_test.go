@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
@@ -51,117 +52,127 @@ func inTime(t *testing.T, b *brokertest.Broker, c packet.Connect) *brokertest.Cl
 // TestScarce_Connections: one user does not get all connections of a listener, but may replace
 // those it has; another one connects meanwhile.
 func TestScarce_Connections(t *testing.T) {
-	b := withUsers(t, brokertest.Options{Set: []string{"listener.tcp.default.max_connections=20"}}, "many", "few")
-	got := 0
-	for i := range 40 {
-		if _, ack := b.TryConnect(as("many", fmt.Sprint("many", i))); ack != nil {
-			got++
+	synctest.Test(t, func(t *testing.T) {
+		b := withUsers(t, brokertest.Options{Network: brokertest.Pipes(), Set: []string{"listener.tcp.default.max_connections=20"}}, "many", "few")
+		got := 0
+		for i := range 40 {
+			if _, ack := b.TryConnect(as("many", fmt.Sprint("many", i))); ack != nil {
+				got++
+			}
 		}
-	}
-	if got != 18 {
-		t.Errorf("one user has %d of 20 connections", got)
-	}
-	if n := b.Metrics.ConnectUnanswered.For(int(hook.ConnectionsOutage)).Count(); n != 22 {
-		t.Errorf("%d refusals are counted", n)
-	}
-	if text := b.Admin("explain connect client-id=new username=many --password=secret"); !strings.Contains(text, "listener.tcp.default.max_connections is nearly reached") {
-		t.Errorf("explain connect: %s", text)
-	}
-	if text := b.Admin("explain last --details"); !strings.Contains(text, "the client's user has most of the connections") {
-		t.Errorf("explain last: %s", text)
-	}
-	inTime(t, b, as("few", "few")).Close()
-	inTime(t, b, as("many", "many0"))
+		if got != 18 {
+			t.Errorf("one user has %d of 20 connections", got)
+		}
+		if n := b.Metrics.ConnectUnanswered.For(int(hook.ConnectionsOutage)).Count(); n != 22 {
+			t.Errorf("%d refusals are counted", n)
+		}
+		if text := b.Admin("explain connect client-id=new username=many --password=secret"); !strings.Contains(text, "listener.tcp.default.max_connections is nearly reached") {
+			t.Errorf("explain connect: %s", text)
+		}
+		if text := b.Admin("explain last --details"); !strings.Contains(text, "the client's user has most of the connections") {
+			t.Errorf("explain last: %s", text)
+		}
+		inTime(t, b, as("few", "few")).Close()
+		inTime(t, b, as("many", "many0"))
+	})
 }
 
 // TestScarce_OneUser: with share_connections = off, devices with one user name get all connections.
 func TestScarce_OneUser(t *testing.T) {
-	b := withUsers(t, brokertest.Options{Set: []string{"listener.tcp.default.max_connections=20", "share_connections=off"}}, "device")
-	for i := range 20 {
-		inTime(t, b, as("device", fmt.Sprint(i)))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		b := withUsers(t, brokertest.Options{Network: brokertest.Pipes(), Set: []string{"listener.tcp.default.max_connections=20", "share_connections=off"}}, "device")
+		for i := range 20 {
+			inTime(t, b, as("device", fmt.Sprint(i)))
+		}
+	})
 }
 
 // TestScarce_Logins: connections that never log in do not keep clients out, even of the same
 // address.
 func TestScarce_Logins(t *testing.T) {
-	b := withUsers(t, brokertest.Options{Set: []string{"listener.tcp.default.max_connections=50"}}, "few")
-	for range 200 {
-		b.Dial()
-	}
-	inTime(t, b, as("few", "few"))
+	synctest.Test(t, func(t *testing.T) {
+		b := withUsers(t, brokertest.Options{Network: brokertest.Pipes(), Set: []string{"listener.tcp.default.max_connections=50"}}, "few")
+		for range 200 {
+			b.Dial()
+		}
+		inTime(t, b, as("few", "few"))
+	})
 }
 
 // TestScarce_Retained: retained messages of one user do not fill the memory, also not after a
 // restart. What is there can be replaced, and others have room for theirs.
 func TestScarce_Retained(t *testing.T) {
-	const size = 10 << 10
-	limit := pressure.NewFixed(0, 200*size)
-	st := memstore.New()
-	b := withUsers(t, brokertest.Options{Pressure: limit, Store: st}, "many", "few")
-	countText := inTime(t, b, as("many", "many"))
-	message := func(topic string, qos mqtt.QoS) packet.Publish {
-		return packet.Publish{Topic: topic, QoS: qos, Retain: true, Payload: make([]byte, size-200)}
-	}
-	took := 0
-	for i := range 150 {
-		if code := countText.Publish(message(fmt.Sprint("many/", i), 1)); code == mqtt.QuotaExceeded {
-			continue
-		} else if code.IsError() {
-			t.Fatal(code)
+	synctest.Test(t, func(t *testing.T) {
+		const size = 10 << 10
+		limit := pressure.NewFixed(0, 200*size)
+		st := memstore.New()
+		b := withUsers(t, brokertest.Options{Network: brokertest.Pipes(), Pressure: limit, Store: st}, "many", "few")
+		countText := inTime(t, b, as("many", "many"))
+		message := func(topic string, qos mqtt.QoS) packet.Publish {
+			return packet.Publish{Topic: topic, QoS: qos, Retain: true, Payload: make([]byte, size-200)}
 		}
-		took++
-	}
-	if took < 88 || took > 92 {
-		t.Errorf("one user has %d of 100 retained messages", took)
-	}
-	countText.Publish(message("many/not", 0))
-	if code := countText.Publish(message("many/0", 1)); code.IsError() {
-		t.Errorf("a message is replaced: %v", code)
-	}
-	b.Inject(&mqtt.Message{Topic: "will", Owner: retain.Owner("many"), Retain: true, Payload: make([]byte, size)})
-	few := inTime(t, b, as("few", "few"))
-	for i := range 4 {
-		if code := few.Publish(message(fmt.Sprint("few/", i), 1)); code.IsError() {
-			t.Errorf("another user: %v", code)
+		took := 0
+		for i := range 150 {
+			if code := countText.Publish(message(fmt.Sprint("many/", i), 1)); code == mqtt.QuotaExceeded {
+				continue
+			} else if code.IsError() {
+				t.Fatal(code)
+			}
+			took++
 		}
-	}
-	for _, topic := range []string{"many/not", "will"} {
-		if b.Router.Retained().Get("", topic) != nil {
-			t.Errorf("%s is retained", topic)
+		if took < 88 || took > 92 {
+			t.Errorf("one user has %d of 100 retained messages", took)
 		}
-	}
-	if n := b.Metrics.RetainRefused.Count(); n != int64(150-took+2) {
-		t.Errorf("%d refusals are counted", n)
-	}
-	if text := b.Admin("explain publish client-id=many topic=new --payload=x --qos=1 --retain"); !strings.Contains(text, "max_retained_memory") {
-		t.Errorf("explain publish: %s", text)
-	}
-	limit.SetUsed(200 * size / 10 * 9)
-	if code := few.Publish(message("few/new", 1)); code != mqtt.QuotaExceeded {
-		t.Errorf("memory is short: %v", code)
-	}
-	inTime(t, b, as("few", "few"))
+		countText.Publish(message("many/not", 0))
+		if code := countText.Publish(message("many/0", 1)); code.IsError() {
+			t.Errorf("a message is replaced: %v", code)
+		}
+		b.Inject(&mqtt.Message{Topic: "will", Owner: retain.Owner("many"), Retain: true, Payload: make([]byte, size)})
+		few := inTime(t, b, as("few", "few"))
+		for i := range 4 {
+			if code := few.Publish(message(fmt.Sprint("few/", i), 1)); code.IsError() {
+				t.Errorf("another user: %v", code)
+			}
+		}
+		for _, topic := range []string{"many/not", "will"} {
+			if b.Router.Retained().Get("", topic) != nil {
+				t.Errorf("%s is retained", topic)
+			}
+		}
+		if n := b.Metrics.RetainRefused.Count(); n != int64(150-took+2) {
+			t.Errorf("%d refusals are counted", n)
+		}
+		if text := b.Admin("explain publish client-id=many topic=new --payload=x --qos=1 --retain"); !strings.Contains(text, "max_retained_memory") {
+			t.Errorf("explain publish: %s", text)
+		}
+		limit.SetUsed(200 * size / 10 * 9)
+		if code := few.Publish(message("few/new", 1)); code != mqtt.QuotaExceeded {
+			t.Errorf("memory is short: %v", code)
+		}
+		inTime(t, b, as("few", "few"))
+	})
 }
 
 // TestScarce_Sessions: while nearly no memory is left, a user that has little still begins a persistent
 // session, and gets messages into its queue.
 func TestScarce_Sessions(t *testing.T) {
-	const limit = 100 << 20
-	w := pressure.NewFixed(0, limit)
-	b := withUsers(t, brokertest.Options{Pressure: w}, "few")
-	w.SetUsed(limit / 100 * 92)
-	b.Registry.CountUsers()
-	c := as("few", "few")
-	c.Version, c.CleanStart = mqtt.V311, false
-	few := inTime(t, b, c)
-	few.Subscribe(mqtt.AtLeastOnce, "a")
-	few.Close()
-	b.Registry.CountUsers()
-	inTime(t, b, as("few", "other")).Publish(packet.Publish{QoS: mqtt.AtLeastOnce, Topic: "a"})
-	if n := b.Metrics.Dropped(int(mqtt.DropUserFull)).Count(); n != 0 {
-		t.Errorf("%d messages are dropped as user_full", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 100 << 20
+		w := pressure.NewFixed(0, limit)
+		b := withUsers(t, brokertest.Options{Network: brokertest.Pipes(), Pressure: w}, "few")
+		w.SetUsed(limit / 100 * 92)
+		b.Registry.CountUsers()
+		c := as("few", "few")
+		c.Version, c.CleanStart = mqtt.V311, false
+		few := inTime(t, b, c)
+		few.Subscribe(mqtt.AtLeastOnce, "a")
+		few.Close()
+		b.Registry.CountUsers()
+		inTime(t, b, as("few", "other")).Publish(packet.Publish{QoS: mqtt.AtLeastOnce, Topic: "a"})
+		if n := b.Metrics.Dropped(int(mqtt.DropUserFull)).Count(); n != 0 {
+			t.Errorf("%d messages are dropped as user_full", n)
+		}
+	})
 }
 
 // TestScarce_LoginInput: packets that clients send before they are logged in do not fill the

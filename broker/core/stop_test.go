@@ -5,6 +5,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
@@ -130,28 +131,30 @@ func TestAbandon(t *testing.T) {
 // TestStop_RetainedQoS2: the power fails between any two commits of a retained PUBLISH of QoS 2. Its repeat is
 // retained, or the message is already: its identifier is never stored without it.
 func TestStop_RetainedQoS2(t *testing.T) {
-	for commits := range 3 {
-		disk := &fuse{Store: memstore.New()}
-		disk.left.Store(100)
-		b := brokertest.Start(t, brokertest.Options{Store: disk})
-		lasting := packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 60}
-		c, _ := b.Connect(lasting)
-		disk.left.Store(int64(commits))
-		p := packet.Publish{PacketID: 7, QoS: mqtt.ExactlyOnce, Retain: true, Topic: "state", Payload: []byte("on")}
-		c.Send(&p)
-		_, _ = c.Receive() // PUBREC, or the end of the connection
-		if err := b.Abandon(10 * time.Second); err != nil {
-			t.Error(err)
+	synctest.Test(t, func(t *testing.T) {
+		for commits := range 3 {
+			disk := &fuse{Store: memstore.New()}
+			disk.left.Store(100)
+			b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Store: disk})
+			lasting := packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 60}
+			c, _ := b.Connect(lasting)
+			disk.left.Store(int64(commits))
+			p := packet.Publish{PacketID: 7, QoS: mqtt.ExactlyOnce, Retain: true, Topic: "state", Payload: []byte("on")}
+			c.Send(&p)
+			_, _ = c.Receive() // PUBREC, or the end of the connection
+			if err := b.Abandon(10 * time.Second); err != nil {
+				t.Error(err)
+			}
+			disk.left.Store(100)
+			b.Broker = nil
+			b = brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Store: disk})
+			c, _ = b.Connect(lasting)
+			p.Dup = true
+			c.Send(&p)
+			brokertest.Next[*packet.Pubrec](c)
+			if m := b.Router.Retained().Get("", "state"); m == nil || string(m.Payload) != "on" {
+				t.Errorf("after %d commits: %+v is retained", commits, m)
+			}
 		}
-		disk.left.Store(100)
-		b.Broker = nil
-		b = brokertest.Start(t, brokertest.Options{Store: disk})
-		c, _ = b.Connect(lasting)
-		p.Dup = true
-		c.Send(&p)
-		brokertest.Next[*packet.Pubrec](c)
-		if m := b.Router.Retained().Get("", "state"); m == nil || string(m.Payload) != "on" {
-			t.Errorf("after %d commits: %+v is retained", commits, m)
-		}
-	}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
@@ -153,23 +154,25 @@ func TestWill_PowerFails(t *testing.T) {
 // TestWill_DiskFull: a will that cannot be stored for its receivers costs no client its connection, and the end of
 // a connection is stored all the same.
 func TestWill_DiskFull(t *testing.T) {
-	b := squeezed(t, "memory_limit=100GB", "min_free_disk=0")
-	watcher, _ := b.Connect(packet.Connect{ClientID: "watcher", HasSessionExpiry: true, SessionExpiry: 60})
-	watcher.Subscribe(mqtt.AtLeastOnce, "will")
-	connect := packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 60, Will: &packet.Will{Topic: "will", QoS: mqtt.AtLeastOnce}}
-	b.Connect(connect)
-	b.Pressure.Apply(&brokertest.Config(t, "memory_limit=100GB", "min_free_disk=100%").Pressure)
-	brokertest.Eventually(t, b.Pressure.LowDisk)
-	c, ack := b.TryConnect(connect)
-	if ack == nil || ack.Code != mqtt.Success {
-		t.Fatalf("CONNACK %+v", ack)
-	}
-	watcher.Take()
-	c.Close()
-	watcher.Take()
-	brokertest.Eventually(t, func() bool {
-		s, err := b.Store.Session(mqtt.SessionKey{ClientID: "c"})
-		return err == nil && s != nil && !s.Offline.IsZero()
+	synctest.Test(t, func(t *testing.T) {
+		b := squeezed(t, "memory_limit=100GB", "min_free_disk=0")
+		watcher, _ := b.Connect(packet.Connect{ClientID: "watcher", HasSessionExpiry: true, SessionExpiry: 60})
+		watcher.Subscribe(mqtt.AtLeastOnce, "will")
+		connect := packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 60, Will: &packet.Will{Topic: "will", QoS: mqtt.AtLeastOnce}}
+		b.Connect(connect)
+		b.Pressure.Apply(&brokertest.Config(t, "memory_limit=100GB", "min_free_disk=100%").Pressure)
+		brokertest.Eventually(t, b.Pressure.LowDisk)
+		c, ack := b.TryConnect(connect)
+		if ack == nil || ack.Code != mqtt.Success {
+			t.Fatalf("CONNACK %+v", ack)
+		}
+		watcher.Take()
+		c.Close()
+		watcher.Take()
+		brokertest.Eventually(t, func() bool {
+			s, err := b.Store.Session(mqtt.SessionKey{ClientID: "c"})
+			return err == nil && s != nil && !s.Offline.IsZero()
+		})
 	})
 }
 
