@@ -131,16 +131,10 @@ func TestReauthorize(t *testing.T) {
 	key := mqtt.SessionKey{ClientID: "c"}
 	s.refuse <- "a"
 	s.api.Reauthorize("user", key)
-	for deadline := time.Now().Add(10 * time.Second); ; {
+	brokertest.Eventually(t, func() bool {
 		subs, ok := s.api.Subscriptions(key)
-		if ok && len(subs) == 1 && subs[0].Filter == "b" {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("got %v, %t", subs, ok)
-		}
-		<-time.After(time.Millisecond)
-	}
+		return ok && len(subs) == 1 && subs[0].Filter == "b"
+	})
 	s.api.Publish(time.Now(), &mqtt.Message{Topic: "a", QoS: 1})
 	s.api.Publish(time.Now(), &mqtt.Message{Topic: "b", QoS: 1})
 	if got := c.Take(); got.Topic != "b" {
@@ -179,18 +173,20 @@ func (l *lingering) Stop(context.Context) error {
 // TestHost_Go: the configuration does not wait for a plugin that was switched
 // off, a stop does.
 func TestHost_Go(t *testing.T) {
-	l := &lingering{finish: make(chan struct{}), finished: make(chan struct{})}
-	b := brokertest.Start(t, brokertest.Options{Set: []string{"plugins.acl=off", "plugins.slow=on"}, Plugins: []broker.Plugin{l}})
-	for range 2 {
-		b.Set("plugins.slow=off")
-	}
-	time.AfterFunc(20*time.Millisecond, func() { close(l.finish) })
-	b.Stop()
-	select {
-	case <-l.finished:
-	default:
-		t.Error("the broker has stopped before the plugin")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		l := &lingering{finish: make(chan struct{}), finished: make(chan struct{})}
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Set: []string{"plugins.acl=off", "plugins.slow=on"}, Plugins: []broker.Plugin{l}})
+		for range 2 {
+			b.Set("plugins.slow=off")
+		}
+		time.AfterFunc(20*time.Millisecond, func() { close(l.finish) })
+		b.Stop()
+		select {
+		case <-l.finished:
+		default:
+			t.Error("the broker has stopped before the plugin")
+		}
+	})
 }
 
 // TestReview_PluginFails: what a plugin cannot decide stays, and is asked about again.

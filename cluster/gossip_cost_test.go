@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
@@ -172,12 +173,12 @@ func gossips(b *testing.B, n int) *clustertest.Nodes {
 }
 
 // equal waits until all nodes know the same.
-func equal(x *clustertest.Nodes, n int) {
-	for i := 2; i <= n; {
-		if x.Node(i).Cluster.Links() == n-1 && x.Node(i).Cluster.Hash() == x.Node(1).Cluster.Hash() {
-			i++
-		} else {
-			<-time.After(time.Millisecond)
+func equal(b *testing.B, x *clustertest.Nodes, n int) {
+	b.Helper()
+	for i := 2; i <= n; i++ {
+		c := x.Node(i).Cluster
+		if !timetest.Until(10*time.Minute, func() bool { return c.Links() == n-1 && c.Hash() == x.Node(1).Cluster.Hash() }) {
+			b.Fatalf("node %d differs from node 1", i)
 		}
 	}
 }
@@ -243,7 +244,7 @@ func BenchmarkGossip_Filters(b *testing.B) {
 		c, _ := x.Node(1).Connect(packet.Connect{ClientID: "c", CleanStart: true})
 		subscribe(c, filters(100_000))
 		began := time.Now()
-		equal(x, 3)
+		equal(b, x, 3)
 		took = append(took, time.Since(began))
 	}
 	report(b, took)
@@ -267,12 +268,12 @@ func benchmarkStart(b *testing.B, before int) {
 		}
 		c, _ := x.Node(1).Connect(packet.Connect{ClientID: "c", CleanStart: true})
 		subscribe(c, filters(1_000_000))
-		if equal(x, before); before == 3 {
+		if equal(b, x, before); before == 3 {
 			x.Node(3).Shutdown()
 		}
 		began := time.Now()
 		x.Node(3).Start()
-		equal(x, 3)
+		equal(b, x, 3)
 		took = append(took, time.Since(began))
 	}
 	report(b, took)
@@ -295,7 +296,7 @@ func BenchmarkGossip_Partition(b *testing.B) {
 		pass(time.Minute)
 		began := time.Now()
 		x.Heal()
-		equal(x, 3)
+		equal(b, x, 3)
 		took = append(took, time.Since(began))
 	}
 	report(b, took)
@@ -313,7 +314,7 @@ func BenchmarkMove(b *testing.B) {
 				c.Send(&packet.Disconnect{})
 				c.Close()
 			}
-			equal(x, 3)
+			equal(b, x, 3)
 			var took []time.Duration
 			for i := 0; b.Loop(); i++ {
 				began := time.Now()
@@ -334,7 +335,7 @@ func BenchmarkMove_Death(b *testing.B) {
 		x := gossips(b, 3)
 		c, _ := x.Node(1).Connect(packet.Connect{ClientID: "many", CleanStart: true})
 		subscribe(c, filters(300_000))
-		equal(x, 3)
+		equal(b, x, 3)
 		for _, step := range []struct {
 			what string
 			f    func()

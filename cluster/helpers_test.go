@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -24,7 +25,7 @@ import (
 )
 
 // pass lets time of the bubble pass.
-func pass(d time.Duration) { <-time.After(d) }
+func pass(d time.Duration) { timetest.Sleep(d) }
 
 // begin sends CONNECT, and does not wait for the answer.
 func begin(t *testing.T, n *clustertest.Node, p packet.Connect) *brokertest.Client {

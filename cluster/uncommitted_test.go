@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -53,7 +54,7 @@ type slowRecord struct {
 
 func (s slowRecord) Commit(b *store.Batch, done func(error)) {
 	if hasOp(b, store.PutSession, "pub") && s.armed.Swap(false) {
-		s.Store.Commit(b, func(err error) { time.AfterFunc(100*time.Millisecond, func() { done(err) }) })
+		s.Store.Commit(b, func(err error) { timetest.AfterFunc(100*time.Millisecond, func() { done(err) }) })
 		return
 	}
 	s.Store.Commit(b, done)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
-	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -27,8 +26,7 @@ func TestDisconnect_VeryManySubscriptions(t *testing.T) {
 	for range 3 {
 		s := open(t, b, packet.Connect{Version: mqtt.V5, ClientID: "s", CleanStart: true, Will: &packet.Will{Topic: "will"}})
 		s.feed(sub.Append(nil, mqtt.V5))
-		for tick := time.NewTicker(time.Millisecond); s.stuck(); <-tick.C {
-		}
+		brokertest.Eventually(t, func() bool { return !s.stuck() })
 		s.feed((&packet.Disconnect{}).Append(nil, mqtt.V5))
 	}
 	b.Inject(&mqtt.Message{Topic: "end"})

@@ -23,8 +23,7 @@ func TestResume_ManySubscriptions(t *testing.T) {
 		sub.Topics = append(sub.Topics, packet.TopicFilter{Filter: fmt.Sprint("a/", i)})
 	}
 	s.feed(sub.Append(nil, mqtt.V5))
-	for tick := time.NewTicker(time.Millisecond); s.stuck(); <-tick.C {
-	}
+	brokertest.Eventually(t, func() bool { return !s.stuck() })
 	p.Username = "bob"
 	other := &socket{t: t, room: 1 << 20, name: "bob"}
 	other.h = conn.New(b.Server, &conn.Listener{Info: hook.ListenerInfo{Name: "tcp.default"}, Versions: []int{5}, Chain: b.Server.Chain}, other, &hook.Client{}, time.Now())

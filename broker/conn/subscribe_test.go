@@ -34,8 +34,7 @@ func TestSubscribe_VeryMany(t *testing.T) {
 			if s.parked != aside {
 				t.Errorf("%s: %s on the loop: %t", what, x.p.Type(), !s.parked)
 			}
-			for tick := time.NewTicker(time.Millisecond); s.stuck(); <-tick.C {
-			}
+			brokertest.Eventually(t, func() bool { return !s.stuck() })
 			s.feed(nil)
 			if want := x.answer.Append(nil, mqtt.V5); !bytes.Equal(s.out.Bytes(), want) {
 				t.Errorf("%s: got % .20x, want % .20x", what, s.out.Bytes(), want)
@@ -51,8 +50,7 @@ func TestSubscribe_VeryMany(t *testing.T) {
 		all.Topics = append(all.Topics, packet.TopicFilter{Filter: fmt.Sprint("a/", i)})
 	}
 	s.feed(all.Append(nil, mqtt.V5))
-	for tick := time.NewTicker(time.Millisecond); s.stuck(); <-tick.C {
-	}
+	brokertest.Eventually(t, func() bool { return !s.stuck() })
 	s.h.Closed(time.Now(), nil) // the session ends with it
 	brokertest.Eventually(t, func() bool {
 		return b.Registry.Get(mqtt.SessionKey{ClientID: "s"}) == nil && b.Inject(&mqtt.Message{Topic: "a/1"}) == 0

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -86,10 +87,8 @@ func (l *lua) save(script string) {
 // logs waits for a line of the log.
 func (l *lua) logs(text string) {
 	l.t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !strings.Contains(l.log.String(), text); <-time.After(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			l.t.Fatalf("the log lacks %q:\n%s", text, l.log.String())
-		}
+	if !timetest.Until(10*time.Second, func() bool { return strings.Contains(l.log.String(), text) }) {
+		l.t.Fatalf("the log lacks %q:\n%s", text, l.log.String())
 	}
 }
 

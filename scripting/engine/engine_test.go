@@ -12,9 +12,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/hooktest"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -81,20 +83,10 @@ func (r *rig) write(name, text string) {
 // logged waits until the log contains each of the texts.
 func (r *rig) logged(want ...string) {
 	r.t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); ; {
-		text, missing := r.log.String(), ""
-		for _, w := range want {
-			if !strings.Contains(text, w) {
-				missing = w
-			}
+	for _, w := range want {
+		if !timetest.Until(10*time.Second, func() bool { return strings.Contains(r.log.String(), w) }) {
+			r.t.Fatalf("the log lacks %q:\n%s", w, r.log.String())
 		}
-		if missing == "" {
-			return
-		}
-		if time.Now().After(deadline) {
-			r.t.Fatalf("the log lacks %q:\n%s", missing, text)
-		}
-		<-time.After(5 * time.Millisecond)
 	}
 }
 
@@ -585,34 +577,37 @@ func TestFolder_Away(t *testing.T) {
 // TestRename_Broken: requests stay refused if a script is renamed and has an error, and if a script
 // that was broken from the start is only renamed.
 func TestRename_Broken(t *testing.T) {
-	r := start(t, map[string]string{"a.lua": hooked(`return false`)})
-	r.write("b.lua", hooked(`return false`)+" = broken")
-	if err := os.Remove(filepath.Join(r.dir, "a.lua")); err != nil {
-		t.Fatal(err)
-	}
-	r.logged("b.lua")
-	for range 10 {
-		r.Engine.changed()
-		<-time.After(grace / 5)
-	}
-	r.expect(alice, "t", "deny")
-	r.write("b.lua", hooked(`return true, {topic = "fixed"}`))
-	brokertest.Eventually(t, func() bool { return r.publish(alice, "t") == "ok topic=fixed" })
+	withoutInotify(t)
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, map[string]string{"a.lua": hooked(`return false`)})
+		r.write("b.lua", hooked(`return false`)+" = broken")
+		if err := os.Remove(filepath.Join(r.dir, "a.lua")); err != nil {
+			t.Fatal(err)
+		}
+		r.logged("b.lua")
+		for range 10 {
+			r.Engine.changed()
+			<-time.After(grace / 5)
+		}
+		r.expect(alice, "t", "deny")
+		r.write("b.lua", hooked(`return true, {topic = "fixed"}`))
+		brokertest.Eventually(t, func() bool { return r.publish(alice, "t") == "ok topic=fixed" })
 
-	x := start(t, map[string]string{"a.lua": hooked(`return false`) + " = broken"})
-	if err := os.Rename(filepath.Join(x.dir, "a.lua"), filepath.Join(x.dir, "b.lua")); err != nil {
-		t.Fatal(err)
-	}
-	x.logged("b.lua")
-	for range 10 {
-		x.Engine.changed()
-		<-time.After(grace / 5)
-	}
-	x.expect(alice, "t", "deny")
-	if err := os.Remove(filepath.Join(x.dir, "b.lua")); err != nil {
-		t.Fatal(err)
-	}
-	brokertest.Eventually(t, func() bool { return x.publish(alice, "t") == "next" })
+		x := start(t, map[string]string{"a.lua": hooked(`return false`) + " = broken"})
+		if err := os.Rename(filepath.Join(x.dir, "a.lua"), filepath.Join(x.dir, "b.lua")); err != nil {
+			t.Fatal(err)
+		}
+		x.logged("b.lua")
+		for range 10 {
+			x.Engine.changed()
+			<-time.After(grace / 5)
+		}
+		x.expect(alice, "t", "deny")
+		if err := os.Remove(filepath.Join(x.dir, "b.lua")); err != nil {
+			t.Fatal(err)
+		}
+		brokertest.Eventually(t, func() bool { return x.publish(alice, "t") == "next" })
+	})
 }
 
 // TestConfigure_Broken: if the configuration names another folder with a broken script, requests

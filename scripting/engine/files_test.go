@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/fsnotify/fsnotify"
 )
@@ -45,9 +46,16 @@ func TestDefaultDir_CreatedByDeploy(t *testing.T) {
 }
 
 func TestWatch_PollsWithoutInotify(t *testing.T) {
+	withoutInotify(t)
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, nil)
+		r.write("a.lua", hooked(`return false`))
+		r.logged("script loaded")
+	})
+}
+
+// withoutInotify makes engines poll their directories, which also works in simulated time.
+func withoutInotify(t *testing.T) {
 	t.Cleanup(func() { newWatcher = fsnotify.NewWatcher })
 	newWatcher = func() (*fsnotify.Watcher, error) { return nil, syscall.EMFILE }
-	r := start(t, nil)
-	r.write("a.lua", hooked(`return false`))
-	r.logged("script loaded")
 }

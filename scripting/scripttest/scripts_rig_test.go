@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -92,11 +93,8 @@ func (f *fakeBroker) Publish(_ time.Time, m *mqtt.Message) error {
 // eventually waits until a condition holds.
 func (r *rig) eventually(what string, f func() bool) {
 	r.t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !f(); {
-		if time.Now().After(deadline) {
-			r.t.Fatalf("%s does not come true\n%s", what, r.log.String())
-		}
-		<-time.After(20 * time.Millisecond)
+	if !timetest.Until(20*time.Second, f) {
+		r.t.Fatalf("%s does not come true\n%s", what, r.log.String())
 	}
 }
 

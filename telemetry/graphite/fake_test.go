@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
@@ -58,7 +59,7 @@ func (f *fake) dial(ctx context.Context, network, address string) (net.Conn, err
 	s := &socket{f: f, end: server, more: make(chan struct{}, 1)}
 	f.sockets = append(f.sockets, s)
 	if f.refusing {
-		time.AfterFunc(time.Millisecond, func() { _ = server.Close() })
+		timetest.AfterFunc(time.Millisecond, func() { _ = server.Close() })
 		go func() { _, _ = io.Copy(io.Discard, server) }()
 		return client, nil
 	}

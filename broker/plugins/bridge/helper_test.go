@@ -9,6 +9,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
 	"github.com/lunemq/lunemq/broker/store"
@@ -96,16 +97,11 @@ func startWith(t testing.TB, o brokertest.Options, p *plugin) *brokertest.Broker
 // wait waits until the bridge br has the wanted state.
 func (p *plugin) wait(what string, ok func(bridge.Row) bool) bridge.Row {
 	p.t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for range 15000 {
-		if rows := p.Rows(); len(rows) > 0 && ok(rows[0]) {
-			return rows[0]
-		}
-		<-tick.C
+	var rows []bridge.Row
+	if !timetest.Until(30*time.Second, func() bool { rows = p.Rows(); return len(rows) > 0 && ok(rows[0]) }) {
+		p.t.Fatalf("the bridge does not get %s: %+v", what, rows)
 	}
-	p.t.Fatalf("the bridge does not get %s: %+v", what, p.Rows())
-	return bridge.Row{}
+	return rows[0]
 }
 
 func isUp(r bridge.Row) bool { return r.State == "up" }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
@@ -80,7 +81,7 @@ func says(t *testing.T, b *brokertest.Broker, line, want string) {
 
 func expectMetric(t *testing.T, b *brokertest.Broker, name string, want int64) {
 	t.Helper()
-	<-time.After(10 * time.Second) // snapshots are kept for some seconds
+	timetest.Sleep(10 * time.Second) // snapshots are kept for some seconds
 	if got := b.Catalogue.Snapshot(time.Now()).Get(name).Value; got != want {
 		t.Errorf("%s is %d, want %d", name, got, want)
 	}
@@ -216,9 +217,9 @@ func TestSessionExpiry(t *testing.T) {
 		c.Send(&packet.Disconnect{HasSessionExpiry: true, SessionExpiry: 86400})
 		old, _ := b.Connect(packet.Connect{Version: mqtt.V311, ClientID: "old"})
 		old.Close()
-		<-time.After(59 * time.Minute)
+		timetest.Sleep(59 * time.Minute)
 		expectMetric(t, b, "tenant_sessions", 2)
-		<-time.After(2 * time.Minute)
+		timetest.Sleep(2 * time.Minute)
 		expectMetric(t, b, "tenant_sessions", 0)
 	})
 }
@@ -250,7 +251,7 @@ func TestSysTopics(t *testing.T) {
 		got := map[string]string{}
 		tree := systree.Start(&systree.Config{Enabled: true, Interval: time.Second}, systree.Deps{Node: "n", Snapshots: b.Catalogue,
 			Publish: func(_ time.Time, m *mqtt.Message) { got[m.Topic] = string(m.Payload) }})
-		<-time.After(5 * time.Second)
+		timetest.Sleep(5 * time.Second)
 		tree.Close()
 		if own, other := got["$SYS/n/tenants/acme/connections"], got["$SYS/n/tenants/a%2Fb%2Bc/connections"]; own != "1" || other != "0" {
 			t.Errorf("the tenants have %q and %q connections", own, other)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/topicmetric"
@@ -75,7 +76,7 @@ func (r *rig) send(pairs ...string) {
 // expect compares the lines of the custom metrics in a new snapshot.
 func (r *rig) expect(want ...string) {
 	r.t.Helper()
-	<-time.After(time.Second)
+	timetest.Sleep(time.Second)
 	var got []string
 	for line := range strings.Lines(r.Admin("metrics show")) {
 		if _, series, ok := strings.Cut(strings.TrimSpace(line), ".custom_"); ok {
@@ -92,10 +93,10 @@ func TestGaugeAndCounters(t *testing.T) {
 		r.send("plant/x/temp", `{"a":{"b":1}}`, "plant/x/temp", `{"a":{"b":-2.5}}`, "plant//temp/1/2", `{"a":{"b":true}}`,
 			"plant/y/temp/", `{"a":{"b":"7"}}`, "plant/z/temp", `{"a":{"b":"NaN"}}`, "plant/z/temp", `{`, "plant/x/other", `{}`)
 		r.expect("t{level2=,level4=1/2} = 1", "t{level2=x,level4=} = -2.5", "t{level2=y,level4=} = 7", "t_bytes = 78", "t_invalid = 2", "t_messages = 6")
-		<-time.After(30 * time.Second)
+		timetest.Sleep(30 * time.Second)
 		r.send("plant/x/temp", `{"a":{"b":3}}`, "plant/y/temp", "")
 		r.expect("t{level2=,level4=1/2} = 1", "t{level2=x,level4=} = 3", "t_bytes = 91", "t_invalid = 2", "t_messages = 8")
-		<-time.After(30 * time.Second)
+		timetest.Sleep(30 * time.Second)
 		r.expect("t{level2=x,level4=} = 3", "t_bytes = 91", "t_invalid = 2", "t_messages = 8")
 	})
 }
@@ -118,7 +119,7 @@ func TestOverflowRaisesAnAlarm(t *testing.T) {
 			!strings.Contains(got, "metric_series_limit") {
 			r.t.Error(got)
 		}
-		if <-time.After(2 * time.Minute); r.Alarms.Len() > 0 {
+		if timetest.Sleep(2 * time.Minute); r.Alarms.Len() > 0 {
 			r.t.Error(r.Admin("alarm show"))
 		}
 	})

@@ -157,9 +157,9 @@ func TestTimeout(t *testing.T) {
 	if has(t, "late", v.Reason, "no response in time: response_timeout is 20ms"); v.Outage != hook.PluginOutage {
 		t.Errorf("got %+v", v)
 	}
-	var gone atomic.Bool
-	time.AfterFunc(10*time.Millisecond, func() { gone.Store(true) })
-	v, _ = r.hooks.AuthOnRegister(background, &hook.Register{Client: client(mqtt.V5), Gone: gone.Load})
+	var polls atomic.Int32
+	gone := func() bool { return polls.Add(1) > 1 } // while the request waits
+	v, _ = r.hooks.AuthOnRegister(background, &hook.Register{Client: client(mqtt.V5), Gone: gone})
 	has(t, "gone", v.Reason, "the client disconnected")
 	old, m5 := r.metrics.hook("auth_on_register"), r.metrics.hook("auth_on_register_m5")
 	if got := fmt.Sprint(old.Timeouts.Count(), old.Cancelled.Count(), old.Errors.Count(), m5.Timeouts.Count(), m5.Cancelled.Count(), m5.Errors.Count()); got != "1 0 1 0 1 0" {

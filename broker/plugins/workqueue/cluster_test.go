@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/core"
 )
 
@@ -21,7 +22,7 @@ type link struct {
 func (l link) Others() []string { return []string{l.to.Node.Name()} }
 
 func (l link) Call(ctx context.Context, _, service string, request []byte) (answer []byte, served bool, err error) {
-	if <-time.After(time.Millisecond); !l.cut.Load() {
+	if timetest.Sleep(time.Millisecond); !l.cut.Load() {
 		answer, served, err = l.to.Control().Serve(ctx, "", service, request)
 	}
 	if l.cut.Load() {
@@ -44,7 +45,7 @@ func simulatePair(t *testing.T, f func(a, b *rig, cut *atomic.Bool)) {
 func TestCluster_IdleSubscribersComeFirst(t *testing.T) {
 	simulatePair(t, func(a, b *rig, _ *atomic.Bool) {
 		near, far := a.worker(named("near"), 1), b.worker(named("far"), 1)
-		<-time.After(time.Second)
+		timetest.Sleep(time.Second)
 		a.publish("1 2")
 		a.receive(near, "1")
 		ack(far, 0, b.receive(far, "2")...)

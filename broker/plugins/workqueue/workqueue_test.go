@@ -14,6 +14,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
@@ -84,7 +85,7 @@ func ack(w *brokertest.Client, code mqtt.ReasonCode, jobs ...*packet.Publish) {
 
 func (r *rig) counts(want Row) {
 	r.t.Helper()
-	<-time.After(100 * time.Millisecond)
+	timetest.Sleep(100 * time.Millisecond)
 	if want.Name = "q"; r.plugin.machineRows()[0] != want {
 		r.t.Errorf("got  %+v\nwant %+v", r.plugin.machineRows()[0], want)
 	}
@@ -92,7 +93,7 @@ func (r *rig) counts(want Row) {
 
 func (r *rig) says(command, want string) {
 	r.t.Helper()
-	<-time.After(100 * time.Millisecond)
+	timetest.Sleep(100 * time.Millisecond)
 	if got := r.Admin(command); !strings.Contains(got, want) {
 		r.t.Errorf("%s lacks %q:\n%s", command, want, got)
 	}
@@ -133,7 +134,7 @@ func TestQoS0AndExpiry(t *testing.T) {
 	simulate(t, "queue.q.prefetch=1", func(r *rig) {
 		r.publisher.Publish(packet.Publish{Topic: "jobs/x", Payload: []byte("old"), HasMessageExpiry: true, MessageExpiry: 5})
 		r.publish("1 2 3")
-		<-time.After(time.Minute)
+		timetest.Sleep(time.Minute)
 		r.receive(r.worker(named("w"), 0), "1 2 3")
 		r.counts(Row{Subscribers: 1, Completed: 3, Expired: 1})
 	})
@@ -188,7 +189,7 @@ func TestJobsThatASubscriberCannotReceive(t *testing.T) {
 		other.Close()
 		r.counts(Row{Subscribers: 1, Completed: 2})
 		r.publish(large)
-		<-time.After(10 * time.Second)
+		timetest.Sleep(10 * time.Second)
 		r.says("spool list name=queue.q.rejected", `client "small" cannot receive it`)
 	})
 }

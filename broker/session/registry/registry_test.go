@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -131,7 +132,7 @@ func (e *events) expect(t *testing.T, want ...string) {
 	e.list = nil
 }
 
-func pass(d time.Duration) { <-time.After(d) }
+func pass(d time.Duration) { timetest.Sleep(d) }
 
 func TestExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

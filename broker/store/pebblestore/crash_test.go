@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/storetest"
 )
@@ -135,13 +136,9 @@ func TestCrash_Untold(t *testing.T) {
 				defer after.Close()
 				return records(t, after, tagSession) == n+1
 			}
-			tick := time.NewTicker(20 * time.Millisecond)
-			for i := 0; !there(); i++ {
-				if <-tick.C; i == 500 {
-					t.Fatalf("sync %v: change %d is not on the disk after ten seconds", sync, n)
-				}
+			if !timetest.Until(10*time.Second, there) {
+				t.Fatalf("sync %v: change %d is not on the disk after ten seconds", sync, n)
 			}
-			tick.Stop()
 		}
 	}
 }
@@ -155,7 +152,7 @@ func TestKill(t *testing.T) {
 	}
 	dir := t.TempDir()
 	var acked uint64
-	for round := 0; round < 5 || acked == 0 && round < 20; round++ { // more, and longer ones, on a busy machine
+	for round := range 5 {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestKill$")
 		cmd.Env = append(os.Environ(), "PEBBLESTORE_KILL="+dir)
 		out, err := cmd.StdoutPipe()
@@ -165,18 +162,18 @@ func TestKill(t *testing.T) {
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		var kill *time.Timer // begins with the first promise: a busy machine starts processes slowly
+		acks := 0
 		for sc := bufio.NewScanner(out); sc.Scan(); {
 			var n uint64
 			if _, err := fmt.Sscanf(sc.Text(), "acked %d.", &n); err == nil {
 				acked = max(acked, n)
-				if kill == nil {
-					kill = time.AfterFunc(time.Duration(10+30*round)*time.Millisecond, func() { cmd.Process.Kill() })
+				if acks++; acks == 1+30*round { // the victim goes on writing until the signal arrives
+					cmd.Process.Kill()
 				}
 			}
 		}
 		cmd.Wait()
-		if kill == nil {
+		if acks == 0 {
 			t.Fatalf("round %d: nothing was acknowledged", round)
 		}
 		s := open(t, dir, Options{Sync: true})

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -198,7 +199,7 @@ func (d *disk) fs(kinds ...errorfs.OpKind) vfs.FS {
 				d.t.Error("the database tries again and again")
 				d.broken.Store(false)
 			}
-			<-time.After(d.slow)
+			timetest.Sleep(d.slow)
 			return &os.PathError{Op: "test", Path: op.Path, Err: d.err}
 		}
 		return nil

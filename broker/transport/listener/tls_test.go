@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
 	"github.com/lunemq/lunemq/conf/value"
 )
@@ -490,12 +491,8 @@ func TestTLS_WaitEnds(t *testing.T) {
 // until waits for a condition that no channel reports.
 func until(t *testing.T, done func() bool) {
 	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(patience); !done(); <-tick.C {
-		if time.Now().After(end) {
-			t.Fatal("waited in vain")
-		}
+	if !timetest.Until(patience, done) {
+		t.Fatal("waited in vain")
 	}
 }
 

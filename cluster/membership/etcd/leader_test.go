@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 )
 
 // TestLeader: the oldest node leads until it is cut off or stops, does not get the lead back, and two never lead at once.
@@ -17,17 +19,17 @@ func TestLeader(t *testing.T) {
 	// await returns the leader, once it is not the given node. A busy machine may cost any node its lease.
 	await := func(not int) int {
 		t.Helper()
-		for deadline := time.Now().Add(40 * time.Second); time.Now().Before(deadline); <-time.After(time.Millisecond) {
-			i := slices.IndexFunc(all, (*Directory).Leader)
+		i := -1
+		if !timetest.Until(40*time.Second, func() bool {
+			i = slices.IndexFunc(all, (*Directory).Leader)
 			if i >= 0 && slices.ContainsFunc(all[i+1:], (*Directory).Leader) && all[i].Leader() {
 				t.Fatalf("node %d leads together with another", i)
 			}
-			if i >= 0 && i != not {
-				return i
-			}
+			return i >= 0 && i != not
+		}) {
+			t.Fatalf("no other node than %d leads", not)
 		}
-		t.Fatalf("no other node than %d leads", not)
-		return 0
+		return i
 	}
 	first := await(-1)
 	w.Cut(all[first].o.Name, true)

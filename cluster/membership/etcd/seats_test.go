@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/membership/etcd/member"
 	"github.com/lunemq/lunemq/conf/value"
@@ -89,11 +90,9 @@ func (x *seated) start(nodes ...int) {
 
 func (x *seated) until(what string, ok func() bool) {
 	x.Helper()
-	for late := time.Now().Add(time.Minute); !ok(); <-time.After(50 * time.Millisecond) {
-		if time.Now().After(late) {
-			h, _ := x.nodes[0].Health(x.Context())
-			x.Fatalf("%s: waited in vain: %+v", what, h)
-		}
+	if !timetest.Until(time.Minute, ok) {
+		h, _ := x.nodes[0].Health(x.Context())
+		x.Fatalf("%s: waited in vain: %+v", what, h)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/telemetry/alarm"
@@ -26,14 +27,14 @@ func stocked(t *testing.T) *site {
 	for n := range 10 {
 		s.put(1, n)
 	}
-	<-time.After(time.Second)
+	timetest.Sleep(time.Second)
 	s.close()
 	s.again(3, 0, 1, 2, 3)
 	s.await(3)
 	for n := range 10 {
 		s.put(1, 10+n)
 	}
-	<-time.After(2 * time.Second)
+	timetest.Sleep(2 * time.Second)
 	return s
 }
 
@@ -62,7 +63,7 @@ func (s *site) spoil(n membership.Node, dir, part string) {
 // serve lets time pass, and restarts the machines that ask for it.
 func (s *site) serve(d time.Duration) {
 	for range d / time.Second {
-		<-time.After(time.Second)
+		timetest.Sleep(time.Second)
 		for i, h := range s.all {
 			if h.restart.Swap(false) {
 				s.stop(membership.Node(i+1), false)

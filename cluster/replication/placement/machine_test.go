@@ -17,6 +17,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
@@ -195,7 +196,7 @@ func (s *site) await(n int) {
 		if problem = s.problem(n); problem == "" {
 			return
 		}
-		<-time.After(100 * time.Millisecond)
+		timetest.Sleep(100 * time.Millisecond)
 	}
 	s.t.Fatal(problem)
 }
@@ -247,7 +248,7 @@ func (s *site) awaitCurrent(node membership.Node, want ...membership.Node) {
 	s.t.Helper()
 	var got []membership.Node
 	for range 600 {
-		<-time.After(100 * time.Millisecond)
+		timetest.Sleep(100 * time.Millisecond)
 		s.mu.Lock()
 		got = s.current(node)
 		s.mu.Unlock()
@@ -262,7 +263,7 @@ func (s *site) awaitCurrent(node membership.Node, want ...membership.Node) {
 func (s *site) awaitRun(node membership.Node, guest bool) {
 	s.t.Helper()
 	for range 600 {
-		<-time.After(100 * time.Millisecond)
+		timetest.Sleep(100 * time.Millisecond)
 		s.mu.Lock()
 		r := s.runs[node]
 		s.mu.Unlock()
@@ -280,7 +281,7 @@ func (s *site) again(n int, wait time.Duration, machines ...membership.Node) {
 		s.start(m, false)
 	}
 	s.update(n)
-	<-time.After(wait)
+	timetest.Sleep(wait)
 }
 
 // alive reports whether a node runs.

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
@@ -35,7 +36,7 @@ func (s *site) neverAdvises(n int) {
 				s.t.Fatalf("machine %d advises:\n%s", i+1, text)
 			}
 		}
-		<-time.After(200 * time.Millisecond)
+		timetest.Sleep(200 * time.Millisecond)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
@@ -18,7 +19,7 @@ func (s *site) awaitReplicated(node membership.Node, n, founders int) int {
 			status, _ := m.Status(node)
 			return voters(status)
 		}
-		<-time.After(100 * time.Millisecond)
+		timetest.Sleep(100 * time.Millisecond)
 	}
 	s.t.Fatal(err)
 	return 0

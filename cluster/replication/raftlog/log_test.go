@@ -18,6 +18,7 @@ import (
 	"time"
 	"weak"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
@@ -189,7 +190,7 @@ func await(t *testing.T, what string, f func() bool) {
 		if f() {
 			return
 		}
-		<-time.After(tick)
+		timetest.Sleep(tick)
 	}
 	t.Fatalf("%s: not after %v", what, 1000*tick)
 }

@@ -9,6 +9,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
@@ -221,12 +222,14 @@ func TestHandshake_NeedsTrust(t *testing.T) {
 
 // Whoever does not answer is left after Patience; whoever gives up, at once.
 func TestHandshake_Patience(t *testing.T) {
-	x, y := net.Pipe()
-	defer func() { _ = y.Close() }()
-	ctx, cancel := context.WithCancel(t.Context())
-	time.AfterFunc(10*time.Millisecond, cancel)
-	go func() { _, _ = io.Copy(io.Discard, y) }()
-	if _, err := node(t, 1, secret("s")).dialled(ctx, x, "127.0.0.1", Target{}); err == nil {
-		t.Error("a handshake with nobody")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		x, y := net.Pipe()
+		defer func() { _ = y.Close() }()
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(10*time.Millisecond, cancel)
+		go func() { _, _ = io.Copy(io.Discard, y) }()
+		if _, err := node(t, 1, secret("s")).dialled(ctx, x, "127.0.0.1", Target{}); err == nil {
+			t.Error("a handshake with nobody")
+		}
+	})
 }

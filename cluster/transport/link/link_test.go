@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
@@ -372,4 +373,4 @@ func benchmarkLink(b *testing.B, plain bool, size, each int) {
 }
 
 // pass lets simulated time go by.
-func pass(d time.Duration) { <-time.After(d) }
+func pass(d time.Duration) { timetest.Sleep(d) }

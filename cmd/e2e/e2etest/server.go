@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cmd"
@@ -161,10 +162,8 @@ func (r *Server) Logged(text string) {
 // await waits until isLogged reports true. It fails after ten seconds and names what the log lacks.
 func (r *Server) await(what string, isLogged func() bool) {
 	r.T.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !isLogged(); <-time.After(time.Millisecond) {
-		if time.Now().After(deadline) {
-			r.T.Fatalf("the log lacks %s:\n%s", what, r.Log)
-		}
+	if !timetest.Until(10*time.Second, isLogged) {
+		r.T.Fatalf("the log lacks %s:\n%s", what, r.Log)
 	}
 }
 

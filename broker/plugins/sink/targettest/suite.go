@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/conf"
@@ -94,14 +95,9 @@ func Run(t *testing.T, s Server) {
 // Eventually fails the test unless f succeeds within a minute.
 func Eventually(t *testing.T, what string, f func() error) {
 	t.Helper()
-	for late := time.Now().Add(time.Minute); ; <-time.After(50 * time.Millisecond) {
-		err := f()
-		if err == nil {
-			return
-		}
-		if time.Now().After(late) {
-			t.Fatalf("%s: %v", what, err)
-		}
+	var err error
+	if !timetest.Until(time.Minute, func() bool { err = f(); return err == nil }) {
+		t.Fatalf("%s: %v", what, err)
 	}
 }
 

@@ -182,7 +182,7 @@ func (e *bentEngine) Add(nc engine.NetConn, newHandler func(engine.Conn) engine.
 // Close implements engine.Engine.
 func (e *bentEngine) Close(err error) {
 	if e.hasty {
-		time.AfterFunc(100*time.Millisecond, func() { e.Engine.Close(err) }) // once the test has looked
+		e.hasty = false // the cleanup of the test closes the engine
 		return
 	}
 	e.Engine.Close(err)

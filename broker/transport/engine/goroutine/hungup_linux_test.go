@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
 )
 
@@ -46,10 +47,8 @@ func TestHungUp(t *testing.T) {
 		}
 		_, _ = client.Write([]byte("more"))
 		_ = client.Close()
-		for deadline := time.Now().Add(10 * time.Second); !c.HungUp(); <-time.After(time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("%s: the peer's end is not seen", name)
-			}
+		if !timetest.Until(10*time.Second, c.HungUp) {
+			t.Fatalf("%s: the peer's end is not seen", name)
 		}
 	}
 }

@@ -7,22 +7,22 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 )
 
 // waitIdle waits until a connection is idle and its reader has ended.
 func waitIdle(t *testing.T, c *conn) {
 	t.Helper()
-	for end := time.Now().Add(10 * time.Second); ; <-time.After(time.Millisecond) {
+	idle, stacks := false, make([]byte, 1<<20)
+	if !timetest.Until(10*time.Second, func() bool {
 		c.mu.Lock()
-		idle := c.idle.waiting
+		idle = c.idle.waiting
 		c.mu.Unlock()
-		stacks := make([]byte, 1<<20)
-		if stacks = stacks[:runtime.Stack(stacks, true)]; idle && !bytes.Contains(stacks, []byte("goroutine.(*conn).run")) {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("resting: %v, with goroutines:\n%s", idle, stacks)
-		}
+		stacks = stacks[:runtime.Stack(stacks[:cap(stacks)], true)]
+		return idle && !bytes.Contains(stacks, []byte("goroutine.(*conn).run"))
+	}) {
+		t.Fatalf("resting: %v, with goroutines:\n%s", idle, stacks)
 	}
 }
 
@@ -118,7 +118,11 @@ func TestIdle_Parked(t *testing.T) {
 			got <- string(p)
 			return len(p), false
 		}, deadline: func(time.Time) {}, closed: make(chan error, 1)})
-	<-time.After(100 * time.Millisecond)
+	select {
+	case p := <-got:
+		t.Fatalf("got %q while parked", p)
+	case <-time.After(100 * time.Millisecond): // longer than IdleAfter; only real sockets become idle
+	}
 	c.Wake()
 	for _, want := range []string{"one", "two"} {
 		select {

@@ -14,19 +14,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
 // until asks until ok holds.
 func until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	late := time.After(30 * time.Second)
-	for !ok() {
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-late:
-			t.Fatalf("%s: waited in vain", what)
-		}
+	if !timetest.Until(30*time.Second, ok) {
+		t.Fatalf("%s: waited in vain", what)
 	}
 }
 

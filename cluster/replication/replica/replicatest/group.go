@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/replication/raftlog"
@@ -139,13 +140,9 @@ func (g *Group) closeRun() {
 // AwaitCurrent waits until each machine has a current replica. An incarnation must have been started.
 func (g *Group) AwaitCurrent() {
 	g.t.Helper()
-	for range 10_000 {
-		if g.Current() {
-			return
-		}
-		<-time.After(10 * time.Millisecond)
+	if !timetest.Until(100*time.Second, g.Current) {
+		g.t.Fatal("the replicas are not current after 100 s")
 	}
-	g.t.Fatal("the copies are not current after 100 s")
 }
 
 // Current reports whether each machine has a current replica, as the leader sees it.
