@@ -8,6 +8,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"maps"
 	"os"
@@ -122,6 +123,9 @@ type file struct {
 	path string // "broker/mqtt/message.go"
 	text string
 	ast  *ast.File
+	fset *token.FileSet
+	// packages has the last elements of the import paths, by the name that the file gives them. Only "." has several.
+	packages map[string][]string
 }
 
 func (f *file) dir() string { return path.Dir(f.path) }
@@ -131,11 +135,21 @@ func (f *file) isTest() bool {
 
 func parse(t *testing.T, name, text string) *file {
 	t.Helper()
-	a, err := parser.ParseFile(token.NewFileSet(), name, text, parser.ParseComments)
+	fset := token.NewFileSet()
+	a, err := parser.ParseFile(fset, name, text, parser.ParseComments|parser.SkipObjectResolution)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &file{path: name, text: text, ast: a}
+	packages := map[string][]string{}
+	for _, i := range a.Imports {
+		pkg := path.Base(strings.Trim(i.Path.Value, `"`))
+		local := pkg
+		if i.Name != nil {
+			local = i.Name.Name
+		}
+		packages[local] = append(packages[local], pkg)
+	}
+	return &file{path: name, text: text, ast: a, fset: fset, packages: packages}
 }
 
 // tree reads the project's Go files.
@@ -297,14 +311,14 @@ func checkDocs(files []*file) (bad []string) {
 	return bad
 }
 
-// checkHabits: no sleeping tests, no skips, no open ends.
+// checkHabits: no skips, no open ends.
 func checkHabits(files []*file) (bad []string) {
 	for _, f := range files {
 		if f.path == "architecture_test.go" {
 			continue
 		}
 		for i, line := range strings.Split(f.text, "\n") {
-			for _, word := range []string{"time.Sleep(", "t.Skip(", "TO" + "DO", "FIX" + "ME"} {
+			for _, word := range []string{"t.Skip(", "TO" + "DO", "FIX" + "ME"} {
 				if strings.Contains(line, word) && (strings.HasSuffix(f.path, "_test.go") || !strings.HasPrefix(word, "t")) {
 					bad = append(bad, fmt.Sprintf("%s:%d: %s", f.path, i+1, word))
 				}
@@ -312,6 +326,118 @@ func checkHabits(files []*file) (bad []string) {
 		}
 	}
 	return bad
+}
+
+// mayWait are the packages that checkWaits leaves out.
+var mayWait = []string{
+	"broker/brokertest/timetest",                // implements waiting
+	"broker/brokertest/crashtest",               // runs in a bubble, or in integration tests
+	"cluster/clustertest", "cluster/simulation", // run in bubbles
+}
+
+// timers are the functions that wait or start a timer. deadlines are those that also have other uses.
+var (
+	timers = []string{"time.Sleep", "time.After", "time.AfterFunc", "time.Tick", "time.NewTimer", "time.NewTicker", "beat.After",
+		"syscall.Nanosleep", "unix.Nanosleep"}
+	deadlines = []string{"context.WithTimeout", "context.WithDeadline", "context.WithTimeoutCause", "context.WithDeadlineCause"}
+)
+
+// checkWaits: fast tests and their helpers do not wait for real time. A timer is either inside a call of synctest.Test,
+// or in a function that calls synctest.Wait, or the timeout of a select that also waits for something else.
+// Integration tests drive other processes, whose clocks are real, and benchmarks measure real time.
+func checkWaits(files []*file) (bad []string) {
+	for _, f := range files {
+		if !f.isTest() || within(f.dir(), mayWait...) || integrationTag.MatchString(f.text[:f.fset.Position(f.ast.Package).Offset]) {
+			continue
+		}
+		for _, d := range f.ast.Decls {
+			for _, n := range realWaits(f, d) {
+				bad = append(bad, fmt.Sprintf("%s may wait for real time: use timetest.Sleep in a bubble, or timetest.Until", f.fset.Position(n.Pos())))
+			}
+		}
+	}
+	return bad
+}
+
+var integrationTag = regexp.MustCompile(`//go:build.* integration\b`)
+
+// refersTo reports whether n is one of names, such as "time.Sleep", under whatever name the file imports the package.
+func (f *file) refersTo(n ast.Node, names ...string) bool {
+	var qualifier, name string
+	switch n := n.(type) {
+	case *ast.SelectorExpr:
+		if x, ok := n.X.(*ast.Ident); ok {
+			qualifier, name = x.Name, n.Sel.Name
+		}
+	case *ast.Ident:
+		qualifier, name = ".", n.Name
+	}
+	return slices.ContainsFunc(f.packages[qualifier], func(pkg string) bool { return slices.Contains(names, pkg+"."+name) })
+}
+
+// realWaits returns the places in a declaration that checkWaits rejects.
+func realWaits(f *file, d ast.Decl) (waits []ast.Node) {
+	assigned := map[string]ast.Node{} // by variable: the mention of the timer or deadline function that has made its value
+	// timerOf returns that mention for time.After(d), timer.C, ctx.Done() and the like, and otherwise nil.
+	var timerOf func(ast.Node) ast.Node
+	timerOf = func(n ast.Node) ast.Node {
+		if f.refersTo(n, timers...) || f.refersTo(n, deadlines...) {
+			return n
+		}
+		switch n := n.(type) {
+		case *ast.Ident:
+			return assigned[n.Name]
+		case *ast.SelectorExpr:
+			return timerOf(n.X)
+		case *ast.CallExpr:
+			return timerOf(n.Fun)
+		case *ast.UnaryExpr:
+			return timerOf(n.X)
+		case *ast.ExprStmt:
+			return timerOf(n.X)
+		case *ast.AssignStmt:
+			return timerOf(n.Rhs[0])
+		}
+		return nil
+	}
+	timeouts := map[ast.Node]bool{} // the timeout arms of selects, and their timers
+	inBubble := false
+	ast.Inspect(d, func(n ast.Node) bool {
+		if timeouts[n] {
+			return false
+		}
+		switch n := n.(type) {
+		case *ast.CallExpr:
+			inBubble = inBubble || f.refersTo(n.Fun, "synctest.Wait") // it panics elsewhere
+			return !f.refersTo(n.Fun, "synctest.Test")
+		case *ast.AssignStmt:
+			for i, value := range n.Rhs {
+				assigned[types.ExprString(n.Lhs[i])] = timerOf(value)
+			}
+		case *ast.SelectStmt:
+			if slices.ContainsFunc(n.Body.List, func(arm ast.Stmt) bool { return timerOf(arm.(*ast.CommClause).Comm) == nil }) {
+				for _, arm := range n.Body.List {
+					if comm := arm.(*ast.CommClause).Comm; timerOf(comm) != nil {
+						timeouts[comm], timeouts[timerOf(comm)] = true, true
+					}
+				}
+			}
+		case *ast.UnaryExpr:
+			if n.Op == token.ARROW && timerOf(n.X) != nil {
+				waits = append(waits, n)
+				return false
+			}
+		case *ast.FuncDecl:
+			return !strings.HasPrefix(n.Name.Name, "Benchmark")
+		case *ast.SelectorExpr, *ast.Ident:
+			if f.refersTo(n, timers...) {
+				waits = append(waits, n)
+				return false
+			}
+		}
+		return true
+	})
+	return slices.DeleteFunc(waits, func(n ast.Node) bool { return inBubble || timeouts[n] })
 }
 
 // checkRoot: nothing else lies at the root.
@@ -368,7 +494,7 @@ func TestArchitecture(t *testing.T) {
 		paths = append(paths, checkPaths(name, string(text))...)
 	}
 	for rule, bad := range map[string][]string{"paths": paths, "layers": checkLayers(files), "boundaries": checkBoundaries(files), "homes": checkHomes(files), "purity": checkPure(files),
-		"documents": checkDocs(files), "habits": checkHabits(files), "root": checkRoot(names)} {
+		"documents": checkDocs(files), "habits": checkHabits(files), "waits": checkWaits(files), "root": checkRoot(names)} {
 		for _, b := range bad {
 			t.Errorf("%s: %s", rule, b)
 		}
@@ -435,13 +561,59 @@ func TestRules_CanFail(t *testing.T) {
 		"goroutine":          one(checkPure, "broker/session/x.go", `package session; func f() { go f() }`),
 		"no package doc":     one(checkDocs, "broker/conn/x.go", "package conn"),
 		"doc without file":   one(checkDocs, "broker/conn/doc.go", "// Package conn is.\npackage conn"),
-		"sleeping test":      one(checkHabits, "broker/conn/x_test.go", "package conn\nfunc f() { time.Sleep(1) }"),
+		"skipped test":       one(checkHabits, "broker/conn/x_test.go", "package conn\nfunc f() { t.Skip() }"),
+		"sleeping helper":    one(checkWaits, "broker/brokertest/x.go", `package brokertest; import "time"; func f() { time.Sleep(1) }`),
 		"root":               func() []string { return checkRoot([]string{"misc"}) },
 		"linked":             func() []string { return checkLinked([]string{"fmt", "html/template"}) },
 		"path":               func() []string { return checkPaths("x", "see `broker/nowhere.go`") },
 	} {
 		if len(plant()) == 0 {
 			t.Errorf("%s: the planted fault was not found", name)
+		}
+	}
+}
+
+// TestWaits_AnySpelling plants waits for real time, and timers that are permitted.
+func TestWaits_AnySpelling(t *testing.T) {
+	check := func(body string) []string {
+		const head = `package x; import ("context"; "testing/synctest"; "time"; clock "time"; . "time"); func f() { `
+		return checkWaits([]*file{parse(t, "broker/x_test.go", head+body+" }")})
+	}
+	for _, body := range []string{
+		`time.Sleep(d)`,
+		`clock.Sleep(d)`,
+		`Sleep(d)`,
+		`nap := time.Sleep; nap(d)`,
+		`<-time.After(d)`,
+		`for ; !done(); <-clock.After(d) {}`,
+		`c := time.After(d); <-c`,
+		`return time.After(d)`,
+		`receive(time.After(d))`,
+		`<-time.NewTimer(d).C`,
+		`var tick = time.NewTicker(d); <-tick.C`,
+		`for range time.Tick(d) {}`,
+		`time.AfterFunc(d, wg.Done); wg.Wait()`,
+		`ctx, cancel := context.WithTimeout(ctx, d); <-ctx.Done()`,
+		`select { case <-time.After(d): }`,
+		`select { case <-time.After(d): case now := <-time.Tick(d): }`,
+		`select { case <-c: <-time.After(d); case <-time.After(d): }`,
+		`x := time.NewTimer(d); select { case <-c: case <-x.C: }; <-x.C`,
+		`synctest.Test(t, func(t *testing.T) { synctest.Wait() }); time.Sleep(d)`,
+	} {
+		if len(check(body)) == 0 {
+			t.Errorf("not found: %s", body)
+		}
+	}
+	for _, body := range []string{
+		`synctest.Test(t, func(t *testing.T) { time.Sleep(d); go func() { <-time.After(d) }() })`,
+		`time.Sleep(d); synctest.Wait()`,
+		`select { case <-c: case <-time.After(d): }`,
+		`x := time.NewTimer(d); defer x.Stop(); for { select { case c <- 1: case <-x.C: } }`,
+		`ctx, cancel := context.WithTimeout(ctx, d); call(ctx)`,
+		`print("time.Sleep(d)")`,
+	} {
+		if bad := check(body); len(bad) > 0 {
+			t.Errorf("%s: %s", body, bad)
 		}
 	}
 }
