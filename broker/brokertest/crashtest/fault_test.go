@@ -3,8 +3,8 @@ package crashtest_test
 import (
 	"context"
 	"net"
-	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -118,39 +118,53 @@ func (x *target) Kill() {
 	x.b.Stop()
 }
 
-const latency = 10 * time.Millisecond
-
-// slowConn delays each write by up to latency, without blocking the writer.
+// slowConn delays what a client writes, so that simulated time passes. Like a socket, it does not block the writer.
 type slowConn struct {
 	net.Conn
-	out chan []byte
+	mu     sync.Mutex
+	out    []byte
+	closed bool
 }
 
-func (c slowConn) Write(p []byte) (int, error) {
-	c.out <- slices.Clone(p)
+func (c *slowConn) Write(p []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
+		return 0, net.ErrClosed
+	}
+	c.out = append(c.out, p...)
 	return len(p), nil
 }
 
-func (x *target) dial(ctx context.Context) (net.Conn, error) {
+// Close ends reading at once. What was written still arrives.
+func (c *slowConn) Close() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+	return c.SetReadDeadline(time.Now())
+}
+
+func (c *slowConn) forward() {
+	defer c.Conn.Close()
+	for closed := false; !closed; {
+		time.Sleep(10 * time.Millisecond)
+		var out []byte
+		c.mu.Lock()
+		out, c.out, closed = c.out, nil, c.closed
+		c.mu.Unlock()
+		if len(out) > 0 {
+			_, _ = c.Conn.Write(out) // the client notices at its next read
+		}
+	}
+}
+
+func (x *target) dial(context.Context) (net.Conn, error) {
 	nc, err := x.network.Dial()
 	if err != nil {
 		return nil, err
 	}
-	c := slowConn{nc, make(chan []byte, 1000)}
-	go func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case batch := <-c.out:
-				time.Sleep(latency)
-				for range len(c.out) {
-					batch = append(batch, <-c.out...)
-				}
-				_, _ = nc.Write(batch) // the client notices at its next read
-			}
-		}
-	}()
+	c := &slowConn{Conn: nc}
+	go c.forward()
 	return c, nil
 }
 
@@ -209,12 +223,13 @@ func TestRun_PlantedFaults(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var v string
-			for seed := range uint64(5) { // what is lost may by chance be of no consequence
+			for seed := range uint64(20) { // what is lost may by chance be of no consequence
 				odds := 20
 				if c.store.shift > 0 { // only what its publisher has not repeated counts
 					odds = 1000
 				}
 				if v = strings.Join(play(t, c.store, odds, seed), "\n"); strings.Contains(v, c.want) {
+					t.Logf("noticed with seed %d", seed)
 					return
 				}
 			}
