@@ -55,14 +55,16 @@ cluster: build ## build and start a cluster of three nodes on this machine; Ctrl
 	@packaging/local-cluster
 
 .PHONY: test
-test: ## the fast tests: Go and loopback only, a few minutes once compiled
-	$(GO) test -vet=off -p $(WAITING) ./... # vet is part of make check; here it would analyse all libraries first
-	$(GO) -C scripts/wasm test ./...
+test: ## the fast tests: Go and loopback only, three minutes on two cores once compiled
+	GOGC=400 $(GO) test -vet=off -p $$((2 * $(WAITING))) ./... # vet is part of make check; here it would analyse all libraries first
+	$(GO) -C scripts/wasm test -vet=off ./...
+
+.PHONY: test-long
+test-long: ## the same tests with all seeds and cases, and those that are too slow for make test
+	$(HEAVY) env TEST_LONG=1 $(GO) test -vet=off -count=1 -timeout 25m -p $(WAITING) ./...
 
 .PHONY: check
-check: lint ## what must pass before a commit: format, vet, linters, tests
-	$(GO) test ./...
-	$(GO) -C scripts/wasm test ./...
+check: lint test ## what must pass before a commit: format, vet, linters, tests
 
 .PHONY: lint
 lint: ## format, vet and linters

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -177,7 +178,7 @@ func TestBacklog_Faults(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for _, read := range []int{0, 30} {
+			for _, read := range longtest.Pick([]int{30}, []int{0, 30}) {
 				synctest.Test(t, func(t *testing.T) {
 					x := newTransit(t, clustertest.Options{Failover: 10 * time.Second})
 					x.begin(read)

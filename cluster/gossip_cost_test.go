@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -34,6 +35,7 @@ func subscribe(c *brokertest.Client, list []string) {
 
 // TestGossip_Cost: how many bytes cross a link for what clients want, and for nothing.
 func TestGossip_Cost(t *testing.T) {
+	longtest.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 2, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
 		crossed := func() int64 {
@@ -133,7 +135,7 @@ func TestGossip_RestartAmidClients(t *testing.T) {
 func TestGossip_Partition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
-		const n = 5000
+		n := longtest.Pick(1000, 5000)
 		list := filters(4 * n)
 		sides := map[int][]string{1: list[:2*n], 3: list[2*n:]}
 		clients := map[int]*brokertest.Client{}

@@ -7,12 +7,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 )
 
 // TestGrowth_Leases: the bytes on a link for leases and for confirming subscriptions do not depend on the number of members.
 func TestGrowth_Leases(t *testing.T) {
+	longtest.Only(t)
 	measure := func(size int) (idle, subscribing int64) {
 		synctest.Test(t, func(t *testing.T) {
 			x := replicated(t, size, clustertest.Options{Log: slog.New(slog.DiscardHandler)})

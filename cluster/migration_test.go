@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -44,7 +45,7 @@ type killedMigration struct {
 // killAtEachCommit kills a node at the first commit of a migration, in a new cluster at the second, and so on. It calls
 // then for each. The queue has the messages 0, 1 and 2.
 func killAtEachCommit(t *testing.T, victim int, then func(t *testing.T, m killedMigration)) {
-	for commit, done := int64(1), false; !done; commit++ {
+	for commit, done := int64(1), false; !done; commit += longtest.Pick[int64](4, 1) {
 		done = true
 		t.Run(fmt.Sprintf("node %d commit %d", victim, commit), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 )
 
-var partitions = flag.Int("partitions", 12, "partitions to simulate with cluster.partition = quorum, one in three of them without")
+var partitions = flag.Int("partitions", longtest.Pick(3, 12), "partitions to simulate with cluster.partition = quorum, one in three of them without")
 
 // TestPartition_Quorum: whichever nodes cannot reach the others and the directory, once their leases have run out a
 // client is connected to one node at most, and it is one of the quorum. Without cluster.partition = quorum it can be

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
@@ -387,7 +388,7 @@ func TestCluster_Storm(t *testing.T) {
 		first, _ := x.Node(1).Connect(durable("c"))
 		first.Subscribe(mqtt.AtLeastOnce, "a")
 		converge(x)
-		for i := range 2000 {
+		for i := range longtest.Pick(200, 2000) {
 			begin(t, x.Node(1+i%3), durable("c"))
 			pass(time.Millisecond)
 		}

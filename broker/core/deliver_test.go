@@ -12,6 +12,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -214,7 +215,8 @@ func TestOnDeliver_Switched(t *testing.T) {
 		t.Run(fmt.Sprint(version), func(t *testing.T) {
 			t.Parallel()
 			b, v := startVetter(t, false, "max_online_messages=-1", "max_inflight_messages=10", "receive_max_client=10")
-			const publishers, each = 3, 2000
+			const publishers = 3
+			each := longtest.Pick(400, 2000)
 			sub, _ := b.Connect(packet.Connect{ClientID: "s", Version: version, CleanStart: true})
 			sub.Subscribe(2, "#")
 			stop := make(chan struct{})
@@ -255,7 +257,7 @@ func TestOnDeliver_Switched(t *testing.T) {
 			all.Wait()
 			sub.Quiet()
 			b.Balanced()
-			if n := v.calls.Load(); n == 0 || n > publishers*each+1000 || v.overlap.Load() {
+			if n := v.calls.Load(); n == 0 || n > int64(publishers*each+1000) || v.overlap.Load() {
 				t.Errorf("asked %d times, overlapping %v", n, v.overlap.Load())
 			}
 		})

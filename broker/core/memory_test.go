@@ -364,9 +364,9 @@ func TestMemory_ShareGroupAfterRestart(t *testing.T) {
 		pub.Publish(packet.Publish{QoS: 1, Topic: id, Payload: make([]byte, size)})
 	}
 	for _, id := range []string{"a", "b"} {
-		offline(t, id, id, limit/registry.StartShare/2-2000)
+		offline(id, id, limit/registry.StartShare/2-2000)
 	}
-	offline(t, "z", "$share/g/z", 10<<10)
+	offline("z", "$share/g/z", 10<<10)
 	b.Stop()
 	b = startLimited(t, dir, limit)
 	member, _ := b.Connect(transient("u", "member"))

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
@@ -17,7 +18,7 @@ import (
 // TestPublish_Together: random messages have the same effects in one write as in one write each, for each kind of
 // subscriber: deliveries, their order, acknowledgements, retained messages and metrics.
 func TestPublish_Together(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range uint64(longtest.Pick(1, 4)) {
 		for _, set := range []string{"overlapping_subscriptions=merge", "overlapping_subscriptions=each"} {
 			list := randomMessages(rand.New(rand.NewPCG(seed, 1)), 150)
 			alone, together := effects(t, list, 1, set), effects(t, list, len(list), set)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/brokertest/wiretest"
 )
 
@@ -30,6 +31,9 @@ func TestWire(t *testing.T) {
 	for _, path := range scripts(t) {
 		name := filepath.Base(path)
 		t.Run(strings.TrimSuffix(name, ".txt"), func(t *testing.T) {
+			if name == "3.1-session-expiry-never.txt" { // the timers of the broker tick for ten years
+				longtest.Only(t)
+			}
 			s, err := wiretest.Load(path)
 			if err != nil {
 				t.Fatal(err)

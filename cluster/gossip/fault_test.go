@@ -5,9 +5,11 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 )
 
-const worlds = 10
+var worlds = longtest.Pick(2, 10)
 
 // caught reports in how many worlds the checker found something wrong.
 func caught(t *testing.T, tamper func(w *world, from, to Node, m Message) Message) (n int) {
@@ -202,7 +204,7 @@ func TestDigest_Answered(t *testing.T) {
 
 // TestConnected_Once: a node that starts is sent what it lacks once.
 func TestConnected_Once(t *testing.T) {
-	for seed := range 20 {
+	for seed := range longtest.Pick(2, 20) {
 		w := newWorld(uint64(seed), 2)
 		a, b := w.each()[0], w.each()[1]
 		w.settle(t)

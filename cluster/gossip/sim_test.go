@@ -95,10 +95,12 @@ func (w *world) membership() {
 	}
 }
 
-func (w *world) each() (out []*host) {
-	for _, id := range slices.Sorted(maps.Keys(w.nodes)) {
-		out = append(out, w.nodes[id])
+func (w *world) each() []*host {
+	out := make([]*host, 0, len(w.nodes))
+	for _, h := range w.nodes {
+		out = append(out, h)
 	}
+	slices.SortFunc(out, func(a, b *host) int { return int(a.id) - int(b.id) })
 	return out
 }
 
@@ -212,12 +214,13 @@ func (w *world) connect() {
 func (w *world) step(t *testing.T) {
 	w.now = w.now.Add(time.Duration(1+w.rand.IntN(10)) * time.Millisecond)
 	w.connect()
-	for _, h := range w.each() {
+	all := w.each()
+	for _, h := range all {
 		if !h.up {
 			continue
 		}
 		h.t.Tick(h.clock(w))
-		for _, o := range w.each() {
+		for _, o := range all {
 			h.t.Notify(func(n Node) { w.links[[2]Node{h.id, n}].woken = true })
 			if x := w.links[[2]Node{h.id, o.id}]; x != nil && x.open && len(x.queue) < 20 {
 				if h.t.Pending(o.id) && !x.woken {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 )
 
 // run lets a world live, and then be left alone until it should have come to
@@ -122,7 +124,7 @@ func (w *world) checkShared(h *host, key string) (wrong []string) {
 // restarted reports whether a node may have lost what belonged to an incarnation.
 func (w *world) restarted(n Node) bool { return w.nodes[n] == nil || w.nodes[n].incarnation > 1 }
 
-var seeds = flag.Int("seeds", 40, "worlds to simulate")
+var seeds = flag.Int("seeds", longtest.Pick(4, 40), "worlds to simulate")
 
 func TestSimulation(t *testing.T) {
 	covered := map[string]int{}
@@ -138,7 +140,7 @@ func TestSimulation(t *testing.T) {
 	}
 	t.Logf("covered %v", covered)
 	for _, k := range []string{"crash", "power", "cut", "leave", "join", "lost", "skew"} {
-		if covered[k] < 20 {
+		if covered[k] == 0 || *seeds >= 40 && covered[k] < 20 {
 			t.Errorf("the seeds cover %d times %q", covered[k], k)
 		}
 	}
@@ -148,7 +150,7 @@ func TestSimulation(t *testing.T) {
 // inherited keys stays as it was, in the log of one of the others. One that was away meanwhile
 // knows no better.
 func TestMembers_Inherited(t *testing.T) {
-	for seed := range 10 {
+	for seed := range longtest.Pick(1, 10) {
 		w := newWorld(uint64(seed), 5)
 		say := func(rounds int) {
 			for i := range rounds {

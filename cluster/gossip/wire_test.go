@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 )
 
 func samples(r *rand.Rand) (out []Message) {
@@ -35,7 +37,7 @@ func samples(r *rand.Rand) (out []Message) {
 
 func TestWire(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for range 500 {
+	for range longtest.Pick(30, 500) {
 		for _, m := range samples(r) {
 			p := Append(nil, m)
 			got, err := Decode(p)
@@ -84,6 +86,7 @@ func FuzzDecode(f *testing.F) {
 // TestWire_Size: a new filter costs at most 48 bytes for each peer, and an idle
 // pair less than 200 bytes a second however much there is in the table.
 func TestWire_Size(t *testing.T) {
+	longtest.Only(t)
 	w := newWorld(1, 3)
 	all := w.each()
 	for end := w.now.Add(3 * time.Second); w.now.Before(end); {
@@ -123,6 +126,7 @@ func TestWire_Size(t *testing.T) {
 // TestHeal: two sides that went on for a while, each with many changes, are one
 // again soon after the cut is mended.
 func TestHeal(t *testing.T) {
+	longtest.Only(t)
 	w := newWorld(1, 3)
 	all := w.each()
 	for _, h := range all {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/hooktest"
@@ -346,6 +347,7 @@ func (r *rig) underLoad(good func(answer string) bool) (stop func()) {
 					r.t.Error(got)
 					return
 				}
+				runtime.Gosched() // or the test waits for a preemption after each of its system calls
 			}
 		})
 	}
@@ -477,7 +479,7 @@ func TestWorkers(t *testing.T) {
 func TestUnload_UnderLoad(t *testing.T) {
 	r := start(t, map[string]string{"a.lua": hooked(`return true`)})
 	stop := r.underLoad(func(got string) bool { return got == "ok" || got == "next" })
-	for range 200 {
+	for range longtest.Pick(30, 200) {
 		if err := r.Unload("a.lua"); err != nil {
 			t.Error(err)
 		}

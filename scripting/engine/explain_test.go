@@ -12,12 +12,13 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
 var (
-	explainCases = flag.Int("explain.cases", 3000, "random cases of TestExplain_Agrees")
+	explainCases = flag.Int("explain.cases", longtest.Pick(500, 3000), "random cases of TestExplain_Agrees")
 	explainSeed  = flag.Uint64("explain.seed", 1, "its seed")
 )
 

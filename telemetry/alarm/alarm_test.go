@@ -1,6 +1,7 @@
 package alarm
 
 import (
+	"bytes"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -52,7 +53,7 @@ func TestEntries_Raised(t *testing.T) {
 			}
 			text, err := os.ReadFile(dir + "/" + p)
 			for name := range missing {
-				if regexp.MustCompile(regexp.QuoteMeta(name) + `\b`).Match(text) {
+				if bytes.Contains(text, []byte(name)) && regexp.MustCompile(regexp.QuoteMeta(name)+`\b`).Match(text) {
 					delete(missing, name)
 				}
 			}

@@ -22,3 +22,11 @@ func Only(t testing.TB) {
 		t.Skip("runs in make test-long, or with TEST_LONG=1")
 	}
 }
+
+// Sample returns every nth case in "make test", starting with the first, and all cases in "make test-long".
+func Sample[T any](n int, cases []T) (some []T) {
+	for i := 0; i < len(cases); i += Pick(n, 1) {
+		some = append(some, cases[i])
+	}
+	return some
+}

@@ -23,6 +23,7 @@ func TestBridge_Directions(t *testing.T) {
 		for _, direction := range []string{"out", "in", "both"} {
 			for q := range 3 {
 				t.Run(fmt.Sprintf("v%d/%s/%d", version, direction, q), func(t *testing.T) {
+					t.Parallel()
 					remote := brokertest.Start(t, brokertest.Options{Set: []string{"listener.tcp.default.allowed_protocol_versions=3,4,5,131,132"}})
 					local, p := start(t, brokertest.Options{}, remote.Addr, fmt.Sprintf("mqtt_version=%d", version),
 						fmt.Sprintf("topic.1=* %s %d here/ there/", direction, q), "topic.2=plain out")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/crashtest"
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
@@ -140,7 +141,7 @@ func judged(t *testing.T, direction string, q mqtt.QoS, options ...string) (verd
 // TestBridge_Cut: although the connection is interrupted repeatedly, no acknowledged message is
 // lost, those of QoS 2 arrive once, and all arrive in order.
 func TestBridge_Cut(t *testing.T) {
-	for _, version := range []string{"3", "4", "5"} {
+	for _, version := range longtest.Pick([]string{"5"}, []string{"3", "4", "5"}) {
 		for _, direction := range []string{"out", "in"} {
 			for _, q := range []mqtt.QoS{1, 2} {
 				t.Run(fmt.Sprintf("v%s/%s/%d", version, direction, q), func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -21,7 +22,7 @@ func message(topic string) *mqtt.Message {
 // TestStore_Quick runs random programs and compares the results with those of a simple map.
 func TestStore_Quick(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
-	for i := range 1000 {
+	for i := range longtest.Pick(100, 1000) {
 		data := make([]byte, rnd.IntN(400)*(1+i%10))
 		for i := range data {
 			data[i] = byte(rnd.Uint32())

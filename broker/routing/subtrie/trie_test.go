@@ -8,6 +8,7 @@ import (
 	"testing"
 	"unsafe"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -16,7 +17,7 @@ func plain(filter string) mqtt.Subscription { return mqtt.Subscription{Filter: f
 // TestTrie_Quick runs random programs and compares the results with those of the model.
 func TestTrie_Quick(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
-	for range 2000 {
+	for range longtest.Pick(200, 2000) {
 		data := make([]byte, rnd.IntN(400))
 		for i := range data {
 			data[i] = byte(rnd.Uint32())
@@ -105,6 +106,7 @@ func TestOptions(t *testing.T) {
 
 // TestMatch_Deep matches names of 65535 levels.
 func TestMatch_Deep(t *testing.T) {
+	longtest.Only(t)
 	deep := strings.Repeat("/", 65534)
 	p := newPair(t)
 	p.insert("", plain(deep), 1)

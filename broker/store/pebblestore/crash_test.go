@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/storetest"
@@ -22,11 +23,7 @@ import (
 // must then have the result of the first n batches, which include all that were acknowledged with
 // Sync.
 func TestCrash(t *testing.T) {
-	seeds := uint64(7)
-	if testing.Short() {
-		seeds = 3
-	}
-	for seed := range seeds {
+	for seed := range uint64(longtest.Pick(2, 7)) {
 		crash(t, seed)
 	}
 }
@@ -152,7 +149,7 @@ func TestKill(t *testing.T) {
 	}
 	dir := t.TempDir()
 	var acked uint64
-	for round := range 5 {
+	for round := range longtest.Pick(2, 5) {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestKill$")
 		cmd.Env = append(os.Environ(), "PEBBLESTORE_KILL="+dir)
 		out, err := cmd.StdoutPipe()

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/storetest"
@@ -120,7 +121,7 @@ func TestSalvage_AnyFile(t *testing.T) {
 	names := slices.Sorted(maps.Keys(harms))
 	turn := 0
 	for _, path := range paths(t, mem, "store", "") {
-		for range 3 {
+		for range longtest.Pick(1, 3) {
 			if len(contents(t, mem, path)) < 40 {
 				break
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/storetest"
@@ -113,7 +114,7 @@ func TestReplace_Crash(t *testing.T) {
 	from, want := populated(t, Options{FS: vfs.NewMem()}, 1)
 	snapshot := snapshotOf(t, from)
 	seen := map[bool]int{}
-	for at := int64(1); ; at += 7 {
+	for at := int64(1); ; at += longtest.Pick[int64](21, 7) {
 		mem := vfs.NewCrashableMem()
 		var clone atomic.Pointer[vfs.MemFS]
 		var left atomic.Int64 // operations until the power fails

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -308,14 +309,14 @@ func (g *Random) ops() (ops []store.Op) {
 
 // model compares the store with modelStore under random batches.
 func model(x *fixture) {
-	for seed := range uint64(4) {
+	for seed := range uint64(longtest.Pick(1, 4)) {
 		g := NewRandom(seed)
 		if seed > 0 { // start with an empty store
 			if !x.clean() {
 				return
 			}
 		}
-		for round := range 60 {
+		for round := range longtest.Pick(30, 60) {
 			var waits []func()
 			for range 1 + g.r.IntN(30) {
 				waits = append(waits, x.commitAsync(slices.Clone(g.Batch().Ops)...))

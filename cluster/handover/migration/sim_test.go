@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 )
 
 // event is something that can happen next.
@@ -301,7 +303,7 @@ func explore(b budget) (states int, wrong *world) {
 }
 
 var (
-	seeds = flag.Int("seeds", 4000, "long histories to simulate")
+	seeds = flag.Int("seeds", longtest.Pick(400, 4000), "long histories to simulate")
 	first = flag.Int("first", 0, "seed of the first of them")
 	large = flag.Int("large", -1, "place of the large history to try all orders of; -1 = the small ones")
 )
@@ -331,6 +333,7 @@ var (
 )
 
 func TestAllOrders(t *testing.T) {
+	longtest.Only(t)
 	list := smallHistories
 	if *large >= 0 {
 		list = largeHistories[*large:][:1]

@@ -9,10 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/cluster/gossip"
 )
 
-var seeds = flag.Int("seeds", 25, "worlds to simulate")
+var seeds = flag.Int("seeds", longtest.Pick(5, 25), "worlds to simulate")
 
 const (
 	stepTime = 20 * time.Millisecond

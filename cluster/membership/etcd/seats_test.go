@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/membership/etcd/member"
@@ -116,6 +117,7 @@ func (x *seated) healthy(holders ...int) {
 // A new node takes the seat of a removed one, and keeps it when a node with an empty disk joins that knows only the
 // configured peers.
 func TestSeats_Removed(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	x := startSeated(t, 20, 0)
 	x.healthy(0, 1, 2)
@@ -144,6 +146,7 @@ func TestSeats_Removed(t *testing.T) {
 
 // A spare node takes the seat of an absent one, which stands by when it returns.
 func TestSeats_Absent(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	x := startSeated(t, 30, time.Second)
 	x.start(3)

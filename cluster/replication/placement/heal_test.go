@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -118,7 +119,7 @@ var replicaOf1 = "copies/" + membership.Node(1).String()
 
 // TestHeal: damage to any kind of file of any database is repaired, whether it is found at the start or later.
 func TestHeal(t *testing.T) {
-	for _, x := range []struct {
+	for _, x := range longtest.Sample(4, []struct {
 		machine   membership.Node
 		dir, part string
 		stopped   bool
@@ -126,7 +127,7 @@ func TestHeal(t *testing.T) {
 		{1, "store", ".sst", false}, {1, "store", ".sst", true}, {1, "store", "MANIFEST", true},
 		{2, replicaOf1, ".log", false}, {2, replicaOf1, "MANIFEST", false}, {2, replicaOf1, ".sst", true},
 		{1, "copies/log", ".log", true}, {2, "copies/log", ".sst", true}, {2, "copies/log", ".log", false},
-	} {
+	}) {
 		t.Run(strings.ReplaceAll(x.dir, "/", " ")+" "+x.part, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := stocked(t)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -429,6 +430,7 @@ func TestMachine_OldReport(t *testing.T) {
 // TestMachine_UnknownReplica: no running machine has ever had a link with one that is lost. A disk that is lost then is
 // replaced nevertheless.
 func TestMachine_UnknownReplica(t *testing.T) {
+	longtest.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		defer s.close()

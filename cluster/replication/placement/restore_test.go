@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
@@ -47,6 +48,7 @@ func TestRestore(t *testing.T) {
 }
 
 func TestRestore_Off(t *testing.T) {
+	longtest.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		defer s.close()

@@ -18,6 +18,7 @@ import (
 	"time"
 	"weak"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
@@ -479,7 +480,7 @@ func TestPropose_Memory(t *testing.T) {
 
 // TestClose_Answers: each proposal is answered once, also those that are made while the log is closed.
 func TestClose_Answers(t *testing.T) {
-	for range 10 {
+	for range longtest.Pick(2, 10) {
 		l, g, m := alone(t, t.TempDir(), nil)
 		<-m.leads
 		r := begin(t, g)

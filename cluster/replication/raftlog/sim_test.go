@@ -16,6 +16,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
@@ -558,7 +559,7 @@ func (w *world) describe(g int) string {
 	return strings.Join(out, ", ")
 }
 
-var seeds = flag.Int("seeds", 10, "worlds to simulate")
+var seeds = flag.Int("seeds", longtest.Pick(2, 10), "worlds to simulate")
 
 func TestSimulation(t *testing.T) {
 	covered := map[string]int{}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/store/storetest"
 	"github.com/lunemq/lunemq/cluster/replication/replica/replicatest"
 )
@@ -16,7 +17,7 @@ import (
 // TestFaults: after the loss of a machine with its disk, a power failure of all, and a planned change, the next
 // incarnation finds the result of the first n batches, and all that were acknowledged are among them.
 func TestFaults(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range uint64(longtest.Pick(2, 6)) {
 		synctest.Test(t, func(t *testing.T) { fault(t, seed) })
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/storetest"
@@ -83,7 +84,7 @@ func TestSuite(t *testing.T) {
 		name     string
 		machines int
 		except   string
-	}{{"alone", 1, ""}, {"three", 3, "LongQueue"}} {
+	}{{"alone", 1, longtest.Pick("LongQueue", "")}, {"three", 3, "LongQueue"}} {
 		t.Run(x.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				bad := storetest.Check(func() storetest.Opener {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
@@ -42,7 +43,7 @@ func sample(r *rand.Rand, n int) (*Batch, []Frame) {
 }
 
 func TestFrames_RoundTrip(t *testing.T) {
-	for seed := range uint64(50) {
+	for seed := range uint64(longtest.Pick(6, 50)) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		b, want := sample(r, 1+r.IntN(200))
 		var wire bytes.Buffer

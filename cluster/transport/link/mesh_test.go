@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
@@ -184,7 +185,7 @@ func TestMesh_Meets(t *testing.T) {
 
 // All that can happen to connections and nodes ends in one link per pair.
 func TestMesh_Heals(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range uint64(longtest.Pick(3, 30)) {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
 			w := newWorld(t, 3+int(seed%3))

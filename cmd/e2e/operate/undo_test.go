@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
@@ -38,13 +39,13 @@ func TestReset_EverySetting(t *testing.T) {
 		count++
 		return true
 	}
-	for _, p := range e2etest.Program().Plugins {
+	for _, p := range longtest.Sample(10, e2etest.Program().Plugins) {
 		for _, x := range [][2]string{{"", "on"}, {"", "off"}, {".priority", "7"}} {
 			undo("plugins."+p.Name()+x[0], x[1])
 		}
 	}
 	wildcard := regexp.MustCompile(`\b[A-Z]+\b`)
-	for _, s := range schema.Settings() {
+	for _, s := range longtest.Sample(25, schema.Settings()) {
 		if s.Reload == "restart" {
 			continue
 		}
@@ -85,7 +86,7 @@ func TestReset_DependentSettings(t *testing.T) {
 				r.End(0)
 				r = e2etest.Serve(t, file, data)
 			}
-			for _, between := range []func(){func() {}, restart} {
+			for _, between := range longtest.Sample(2, []func(){func() {}, restart}) {
 				for command := range strings.SplitSeq(c.commands, ";") {
 					r.Says(command+" --persist", "Done")
 				}

@@ -13,6 +13,7 @@ import (
 	"testing/quick"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
@@ -23,7 +24,7 @@ func TestHostile(t *testing.T) {
 	r := newRig(t)
 	r.Config.KVMaxMemory = 4 << 20
 	r.passes(`kv.ensure_table({name = "t", type = "duplicate_bag"}) kv.ensure_table({name = "b", type = "bag"})`)
-	for _, chunk := range []string{
+	for _, chunk := range longtest.Sample(8, []string{
 		`while true do json.encode({string.rep("x", 1000)}) end`,
 		`while true do pcall(json.encode, {string.rep("x", 1000)}) end`,
 		`local t = {} for i = 1, 1e5 do t[i] = i end while true do json.encode(t) end`,
@@ -54,7 +55,7 @@ func TestHostile(t *testing.T) {
 		`local t = {} for i = 1, 1e5 do t[i] = string.rep("\1", 50) end json.encode(t)`,
 		`local co = coroutine.wrap(function() while true do json.encode({1}) end end) co()`,
 		`while true do pcall(log.info, string.rep("x", 1e5)) end`,
-	} {
+	}) {
 		p, err := sandbox.Compile("hostile", chunk)
 		if err != nil {
 			t.Fatal(err)
@@ -90,7 +91,7 @@ func TestHostile_Allocates(t *testing.T) {
 	r.passes(`kv.ensure_table({name = "t"}) http.ensure_pool({pool_id = "p"})`)
 	const long = `local s, t = string.rep("\1", 1e6), {} `
 	const shared = long + `for i = 1, 100 do t[i] = s end `
-	for _, chunk := range []string{
+	for _, chunk := range longtest.Sample(5, []string{
 		shared + `json.encode(t)`,
 		`local t = {} for i = 1, 3e4 do t[i] = string.rep("\1", 50) end json.encode(t)`,
 		`local t, e = {}, {string.rep("\1", 50)} for i = 1, 1e5 do t[i] = e end json.encode(t)`,
@@ -113,7 +114,7 @@ func TestHostile_Allocates(t *testing.T) {
 		long + `for i = 1, 100 do pcall(vmq_api.reauthorize_subscriptions, s, {client_id = "c"}) end`,
 		long + `for i = 1, 1e5 do t[i] = {[s] = s} end vmq_api.publish({topic = "t", payload = "", properties = {p_user_property = t}})`,
 		`local t, e = {}, {k = string.rep("x", 6e4)} for i = 1, 5e4 do t[i] = e end vmq_api.publish({topic = "t", payload = "", properties = {p_user_property = t}})`,
-	} {
+	}) {
 		p, err := sandbox.Compile("hostile", chunk)
 		if err != nil {
 			t.Fatal(err)

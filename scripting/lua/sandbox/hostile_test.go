@@ -8,10 +8,13 @@ import (
 	"os/exec"
 	"regexp"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 )
 
 // hostile are scripts that try to use up CPU time or memory, each in another way. Each must end
@@ -189,9 +192,9 @@ func TestHostile(t *testing.T) {
 		t.Errorf("got %d hostile scripts", n)
 	}
 	idle := peak()
-	for i, script := range hostile {
+	for _, script := range longtest.Sample(16, hostile) {
 		cmd := exec.Command(os.Args[0])
-		cmd.Env = append(os.Environ(), "SANDBOX_HOSTILE="+strconv.Itoa(i))
+		cmd.Env = append(os.Environ(), "SANDBOX_HOSTILE="+strconv.Itoa(slices.Index(hostile, script)))
 		out, err := cmd.CombinedOutput()
 		m := regexp.MustCompile(`RESULT (\w+) (\d+) (\d+) (.*)`).FindSubmatch(out)
 		if err != nil || m == nil {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 )
 
 // loaded returns a State that has run a source.
@@ -28,6 +30,7 @@ func loaded(t *testing.T, source string) *State {
 
 // TestMemory_OnlyHeldCounts: a call that holds little stays within its limit, however much it allocates.
 func TestMemory_OnlyHeldCounts(t *testing.T) {
+	longtest.Only(t)
 	limits := Limits{Time: time.Minute, Instructions: 10e6, Memory: 1 << 20, Shared: NewMemory(1 << 20)}
 	for _, body := range []string{
 		`local s = "" for i = 1, 65536 do s = s .. ("%02x"):format(i % 256) end assert(#s == 131072)`,

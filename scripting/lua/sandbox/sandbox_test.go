@@ -9,6 +9,8 @@ import (
 	"time"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 )
 
 var roomy = Limits{Time: 5 * time.Second, Instructions: 50e6, Memory: 16 << 20}
@@ -412,7 +414,7 @@ func TestErrors_Long(t *testing.T) {
 // TestCompile_Deep: a program with too many nested levels is an error with a line, whatever is
 // nested.
 func TestCompile_Deep(t *testing.T) {
-	const n = 40_000
+	n := longtest.Pick(2*maxDepth, 40_000)
 	for _, part := range [][3]string{
 		{"f = ", "function() return ", " end"}, {"f = ", "{", "}"}, {"", "do ", " end"}, {"f = 1", "+1", ""}, {"f = a", ".b", ""},
 		{"", "if a then ", " end"}, {"", "local function f() ", " end"}, {"", "for i = 1, 2 do ", " end"}, {"f = ", "a(", ")"},
