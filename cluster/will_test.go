@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -380,7 +381,7 @@ func TestWill_NoQuorum(t *testing.T) {
 // are restarted or leave the cluster, and the dead one is back after that. What is said of them is forgotten once the
 // clients are back.
 func TestWill_Once(t *testing.T) {
-	for _, nodes := range []int{2, 4} {
+	for _, nodes := range longtest.Pick([]int{4}, []int{2, 4}) {
 		for _, leaves := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				x := clustertest.Open(t, nodes, clustertest.Options{Set: []string{"cluster.node_down_after=1s"}, Log: slog.New(slog.DiscardHandler)})

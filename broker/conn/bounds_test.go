@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -145,7 +146,7 @@ func TestOutput_Bounded(t *testing.T) {
 			s.room = 0
 			s.mu.Unlock()
 			s.out.Reset()
-			chunk, sent, read := bytes.Repeat(p.Append(nil, mqtt.V311), 5000), 0, 0
+			chunk, sent, read := bytes.Repeat(p.Append(nil, mqtt.V311), longtest.Pick(250, 5000)), 0, 0
 			for sent < 32<<20 && !s.stuck() {
 				sent += len(chunk)
 				read += s.feed(chunk)
@@ -184,7 +185,7 @@ func TestRetained_JobsBounded(t *testing.T) {
 	}
 	s := dial(t, b, "c", mqtt.V5)
 	s.take(1 << 30) // it reads all, and acknowledges nothing
-	for i := range 20_000 {
+	for i := range longtest.Pick(8000, 20_000) {
 		s.feed((&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: fmt.Sprint("r/+", map[bool]string{true: "/x"}[i%2 == 0]), QoS: 1}}}).Append(nil, mqtt.V5))
 	}
 	if n := s.h.(*conn.Conn).Jobs(); n > 3000 {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -141,7 +142,7 @@ func TestRetained_Slow(t *testing.T) {
 // TestRetained_Once has a topic's retained message replaced all the time while clients subscribe.
 // Each gets a row without gap or repeat that begins with what was retained then, or behind it.
 func TestRetained_Once(t *testing.T) {
-	const clients = 200
+	clients := longtest.Pick(30, 200)
 	b := brokertest.Start(t, brokertest.Options{})
 	var last atomic.Int64 // of the messages that were routed
 	var done atomic.Bool

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 )
@@ -15,8 +16,9 @@ import (
 func TestSubscriptions_Model(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	st, twin := &State{}, map[string]mqtt.Subscription{}
-	for step := range 20_000 {
-		n := []int{12, 200, 900, 20}[step/5_000]
+	phase := longtest.Pick(1500, 5000)
+	for step := range 4 * phase {
+		n := []int{12, 200, 900, 20}[step/phase]
 		sub := mqtt.Subscription{Filter: fmt.Sprint("a/", r.IntN(n)), ID: r.Uint32N(3), QoS: mqtt.QoS(r.IntN(3)), NoLocal: r.IntN(2) == 0,
 			RetainAsPublished: r.IntN(2) == 0, UpgradeQoS: r.IntN(2) == 0, RetainHandling: mqtt.RetainHandling(r.IntN(3))}
 		if r.IntN(3) == 0 {

@@ -2,6 +2,7 @@ package scripttest
 
 import (
 	"flag"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/scripting/engine"
 	"github.com/lunemq/lunemq/scripting/lua/authcache"
 	"github.com/lunemq/lunemq/scripting/lua/luaconv"
@@ -98,7 +100,6 @@ func TestRun_Fails(t *testing.T) {
 		{good, write("o.jsonl", "# 0 calls of good.lua\n\n"), "o.jsonl holds no events; write some"},
 		{write("p_test.lua", ""), "", "p_test.lua called no hook; load a script with test.script"},
 		{write("q_test.lua", `test.script("good.lua")`), "", "q_test.lua called no hook"},
-		{write("h_test.lua", `while true do end`), "", "more than"},
 	} {
 		out, failed, err := run(tt.file, tt.events)
 		if err != nil {
@@ -107,5 +108,16 @@ func TestRun_Fails(t *testing.T) {
 		if !failed || !strings.Contains(out, tt.want) {
 			t.Errorf("%s %s: failed %t, printed\n%s\nwant %q", tt.file, tt.events, failed, out, tt.want)
 		}
+	}
+}
+
+func TestRun_EndlessTest(t *testing.T) {
+	longtest.Only(t) // a hundred million instructions
+	file := filepath.Join(t.TempDir(), "h_test.lua")
+	if err := os.WriteFile(file, []byte(`while true do end`), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if out, failed, err := run(file, ""); !failed || !strings.Contains(fmt.Sprint(out, err), "more than") {
+		t.Errorf("failed %t with %v, printed\n%s", failed, err, out)
 	}
 }

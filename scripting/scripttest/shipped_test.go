@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 )
 
 // root is that of the source tree.
@@ -148,7 +150,7 @@ func TestShippedHooks_GrantNothingToRefusedClients(t *testing.T) {
 				for _, hole := range holesOf(t, s) {
 					t.Error(hole)
 				}
-				if migrated {
+				if longtest.Pick(false, migrated) {
 					for _, hole := range holesOf(t, s, "compatibility=vernemq", "plugins.lua=on") {
 						t.Error("with compatibility = vernemq:", hole)
 					}

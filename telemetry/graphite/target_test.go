@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/conf/value"
 )
 
@@ -155,6 +156,7 @@ func TestTarget_ProxyWithoutBackend(t *testing.T) {
 // TestTarget_Stalled: while a carbon has stalled, rounds are taken in time and kept. When it is
 // replaced no point is missing, not even those that were in the sockets for minutes.
 func TestTarget_Stalled(t *testing.T) {
+	longtest.Only(t)
 	for every, rounds := range map[time.Duration]int{time.Second: 480, 20 * time.Second: 90} {
 		synctest.Test(t, func(t *testing.T) {
 			c := base()
@@ -185,6 +187,7 @@ func TestTarget_Stalled(t *testing.T) {
 // TestTarget_Bounded: the buffer keeps its limit, drops and counts the oldest points, and this is
 // logged once.
 func TestTarget_Bounded(t *testing.T) {
+	longtest.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := base()
 		c.Interval, c.Buffer = time.Second, 1000

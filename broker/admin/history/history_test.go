@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
@@ -13,7 +14,8 @@ func TestHistory(t *testing.T) {
 	m := metric.NewBroker()
 	h := New(metric.NewCatalogue(m, &metric.Gauges{}))
 	now := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
-	for range int(24 * time.Hour / Interval) {
+	rounds := int64(longtest.Pick(13*time.Hour, 24*time.Hour) / Interval)
+	for range rounds {
 		now = now.Add(Interval + time.Millisecond)
 		m.BytesSent.Inc(1000)
 		m.StoreCommit.Observe(50 * time.Microsecond)
@@ -56,7 +58,7 @@ func TestHistory(t *testing.T) {
 		t.Fatal(err, x.Columns)
 	}
 	last := x.Rows[len(x.Rows)-1]
-	if last[1] != 3.0 || last[2] != int64(8640_000) || last[3] != int64(8640) {
+	if last[1] != 3.0 || last[2] != 1000*rounds || last[3] != rounds {
 		t.Errorf("the last row is %v", last)
 	}
 	if x, err := ask(); err != nil || len(x.Columns) != 2+len(columns()) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
@@ -233,7 +234,7 @@ func TestACL_Twin(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	who := clientOf("c=a u=b m=c")
 	names := allNames()
-	for round := range 150 {
+	for round := range longtest.Pick(20, 150) {
 		var list []rule
 		for range rng.IntN(5 * maxListRules) {
 			list = append(list, rule{randomFilter(rng, true), access(1 + rng.IntN(3)), rng.IntN(2) == 0, int32(len(list) + 1)})

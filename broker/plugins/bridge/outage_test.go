@@ -146,6 +146,7 @@ func TestBridge_Chain(t *testing.T) {
 func TestBridge_Circle(t *testing.T) {
 	for _, x := range []string{"3 both", "4 both", "5 both", "3 out", "4 out", "5 out"} {
 		t.Run(x, func(t *testing.T) {
+			t.Parallel()
 			version, direction, _ := strings.Cut(x, " ")
 			a, pa := start(t, brokertest.Options{}, nowhere)
 			b, pb := start(t, brokertest.Options{}, a.Addr, "topic.1=* "+direction+" 1", "mqtt_version="+version)
@@ -183,6 +184,7 @@ func TestBridge_Circle(t *testing.T) {
 func TestBridge_Self(t *testing.T) {
 	for _, x := range []string{"3 both", "4 both", "5 both", "3 out", "4 out", "5 out", "3 in"} {
 		t.Run(x, func(t *testing.T) {
+			t.Parallel()
 			version, direction, _ := strings.Cut(x, " ")
 			a, p := start(t, brokertest.Options{}, nowhere)
 			p.configure("bridge.tcp.br="+a.Addr, "bridge.tcp.br.topic.1=* "+direction+" 1", "bridge.tcp.br.mqtt_version="+version)
@@ -203,6 +205,7 @@ func TestBridge_SelfTwice(t *testing.T) {
 	for _, x := range []string{"4 both 4 both", "3 out 3 out", "3 in 3 in", "4 out 5 out", "4 in 5 in", "5 both 4 both"} {
 		for _, allowed := range []string{"3,4,5,131,132", "3,4,5"} {
 			t.Run(x+" "+allowed, func(t *testing.T) {
+				t.Parallel()
 				f := strings.Fields(x)
 				a, p := start(t, brokertest.Options{Set: []string{"listener.tcp.default.allowed_protocol_versions=" + allowed}}, nowhere)
 				p.configure("bridge.tcp.br="+a.Addr, "bridge.tcp.br.topic.1=* "+f[1]+" 1", "bridge.tcp.br.mqtt_version="+f[0],

@@ -85,7 +85,7 @@ func busyStore(t *testing.T, seed uint64) (*vfs.MemFS, []string) {
 
 // TestSalvage_Exact: if only files without data are damaged, the result has exactly the old content.
 func TestSalvage_Exact(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range uint64(longtest.Pick(1, 3)) {
 		mem, want := busyStore(t, seed)
 		if err := Check(t.Context(), "store", Options{FS: mem}); err != nil {
 			t.Fatal(err)
@@ -253,6 +253,7 @@ func TestRead_DamagedFooter(t *testing.T) {
 // TestScanTable_EveryByte flips a bit in each byte of a small table. Either the damage is reported, or
 // everything is read as before; and nothing is read that the table did not have.
 func TestScanTable_EveryByte(t *testing.T) {
+	longtest.Only(t)
 	mem := vfs.NewMem()
 	s := open(t, "store", Options{Sync: true, FS: mem})
 	do(t, s, put(key(0)), put(key(1)), add(key(0), 1, message(10)), add(key(1), 1, message(10)))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/store/storetest"
 )
 
@@ -83,6 +84,7 @@ func TestScrub(t *testing.T) {
 
 // TestScrub_EveryByte: the scrub covers the data, index, metadata and footer of a table, all but the footer's padding.
 func TestScrub_EveryByte(t *testing.T) {
+	longtest.Only(t)
 	fs := vfs.NewMem()
 	s := flushedReplica(t, fs)
 	names, _ := fs.List("store")

@@ -199,7 +199,9 @@ func (d *disk) fs(kinds ...errorfs.OpKind) vfs.FS {
 				d.t.Error("the database tries again and again")
 				d.broken.Store(false)
 			}
-			timetest.Sleep(d.slow)
+			if d.slow > 0 {
+				timetest.Sleep(d.slow)
+			}
 			return &os.PathError{Op: "test", Path: op.Path, Err: d.err}
 		}
 		return nil

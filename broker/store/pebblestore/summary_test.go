@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/storetest"
@@ -95,7 +96,7 @@ func TestSummary_Tail(t *testing.T) {
 // TestSummary_Random: summaries stay exact while clients come and go.
 func TestSummary_Random(t *testing.T) {
 	s, g := openMem(t), storetest.NewRandom(7)
-	for i := range 1500 {
+	for i := range longtest.Pick(500, 1500) {
 		b := g.Batch()
 		for j := range b.Ops {
 			if op := &b.Ops[j]; op.Kind == store.PutSession && (i+j)%2 == 0 {

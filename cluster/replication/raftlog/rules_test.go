@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
@@ -488,6 +489,7 @@ func TestSimulation_Repeats(t *testing.T) {
 
 // TestTruncate_Restarts: the log stays within its limit, although no process lives long enough to fill it.
 func TestTruncate_Restarts(t *testing.T) {
+	longtest.Only(t)
 	w := steady(t)
 	m := w.follower()
 	for range 100 {

@@ -84,8 +84,11 @@ func TestSuite(t *testing.T) {
 		name     string
 		machines int
 		except   string
-	}{{"alone", 1, longtest.Pick("LongQueue", "")}, {"three", 3, "LongQueue"}} {
+	}{{"alone", 1, ""}, {"three", 3, "LongQueue"}} {
 		t.Run(x.name, func(t *testing.T) {
+			if x.machines == 1 {
+				longtest.Only(t)
+			}
 			synctest.Test(t, func(t *testing.T) {
 				bad := storetest.Check(func() storetest.Opener {
 					g := replicatest.Start(t, x.machines, vfs.NewMem)

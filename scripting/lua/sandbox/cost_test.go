@@ -6,10 +6,13 @@ import (
 	"testing"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 )
 
 // TestTableCost: tables count with at least the memory that they use.
 func TestTableCost(t *testing.T) {
+	longtest.Only(t)
 	s := New(Options{})
 	defer s.Close()
 	L := s.L

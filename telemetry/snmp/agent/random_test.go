@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 )
 
 // network loses informs and acknowledgements on the way to receivers, by address.
@@ -60,7 +62,7 @@ func (link) close() {}
 
 // TestNotifier_Random: whatever happened, each receiver ends up with exactly the alarms that are active.
 func TestNotifier_Random(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range uint64(longtest.Pick(5, 40)) {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			net := &network{r: rand.New(rand.NewPCG(seed, 1)), open: map[string]map[string]bool{}}

@@ -3,6 +3,7 @@ package enginetest
 import (
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -115,10 +116,13 @@ func (p *probe) lines(got chan<- string) func(time.Time, []byte) (int, bool) {
 }
 
 // pattern returns n bytes whose order can be checked: each group of eight encodes its position.
-func pattern(n int) []byte {
-	b := make([]byte, n)
+func pattern(n int) []byte { return longestPattern()[:n:n] }
+
+// longestPattern is shared by all tests, which do not change it.
+var longestPattern = sync.OnceValue(func() []byte {
+	b := make([]byte, 16<<20)
 	for i := range b {
 		b[i] = byte(i>>3>>(8*(i&3))) ^ byte(i)
 	}
 	return b
-}
+})

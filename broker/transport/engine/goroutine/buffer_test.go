@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 )
 
 // Against a plain slice, with random reads and consumption: the same bytes,
@@ -13,7 +15,7 @@ func TestInbuf_AgainstSlice(t *testing.T) {
 	for i := range noise {
 		noise[i] = byte(rand.Uint32())
 	}
-	for seed := range uint64(100) {
+	for seed := range uint64(longtest.Pick(12, 100)) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		var pools pools
 		b := inbuf{next: smallRead}

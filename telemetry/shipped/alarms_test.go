@@ -1,4 +1,4 @@
-package alarm_test
+package shipped
 
 import (
 	"regexp"
@@ -8,7 +8,8 @@ import (
 	"github.com/lunemq/lunemq/telemetry/telemetrytest"
 )
 
-func TestEntries(t *testing.T) {
+// TestAlarms_Entries is here since it needs all plugins, which the tests of package alarm would have to compile again.
+func TestAlarms_Entries(t *testing.T) {
 	form, seen := regexp.MustCompile(`^[a-z]+(_[a-z]+)*$`), map[string]bool{}
 	numbers := map[int]bool{}
 	for _, n := range telemetrytest.Alarms() {
