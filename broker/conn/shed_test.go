@@ -3,6 +3,7 @@ package conn_test
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"testing"
 	"time"
 
@@ -41,6 +42,12 @@ func sheds(b *brokertest.Broker, now time.Time, x pressure.Shortage, list ...*so
 		}
 	}
 	return ended
+}
+
+// emptyPools discards the buffers of earlier tests. Shed counts the capacity of a connection's buffer, and a used one may be large.
+func emptyPools() {
+	runtime.GC()
+	runtime.GC() // a sync.Pool keeps its content for one collection
 }
 
 // TestIntake_Slows: bytes of a packet that is not whole count when they come, and
@@ -139,6 +146,7 @@ func TestIntake_Pauses(t *testing.T) {
 // TestShed_Stuck: a subscriber whose socket takes nothing goes before publishers
 // that are not read by us, and before one that still takes something.
 func TestShed_Stuck(t *testing.T) {
+	emptyPools()
 	b := brokertest.Start(t, brokertest.Options{Pressure: pressure.NewFixed(0, 200<<20)})
 	now := time.Now()
 	var subs []*socket
@@ -199,6 +207,7 @@ func TestShed_User(t *testing.T) {
 }
 
 func testShedUser(t *testing.T, many, few string) {
+	emptyPools()
 	b := brokertest.Start(t, brokertest.Options{Pressure: pressure.NewFixed(0, 100<<20), Set: []string{"check_usernames=off"}})
 	now := time.Now()
 	var all []*socket
