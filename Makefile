@@ -54,9 +54,13 @@ run: build ## build and start the broker with conf/quickstart.conf
 cluster: build ## build and start a cluster of three nodes on this machine; Ctrl-C stops it
 	@packaging/local-cluster
 
+# The tests of these packages start the whole program, and each takes six seconds to link.
+WHOLE_PROGRAM = $(addprefix %/cmd/e2e/,monitor mosquitto operate scripts security)
+TESTED = $(if $(E2E),./...,$(filter-out $(WHOLE_PROGRAM),$(shell $(GO) list -find ./...)))
+
 .PHONY: test
-test: ## the fast tests: Go and loopback only, three minutes on two cores once compiled
-	GOGC=400 $(GO) test -vet=off -p $$((2 * $(WAITING))) ./... # vet is part of make check; here it would analyse all libraries first
+test: ## the fast tests: Go and loopback only, three minutes on two cores once compiled; E2E=1 adds those of the whole program
+	@GOGC=400 $(GO) test -vet=off -p $$((2 * $(WAITING))) $(TESTED) # vet is part of make check; here it would analyse all libraries first
 	$(GO) -C scripts/wasm test -vet=off ./...
 
 .PHONY: test-long
@@ -64,6 +68,7 @@ test-long: ## the same tests with all seeds and cases, and those that are too sl
 	$(HEAVY) env TEST_LONG=1 $(GO) test -vet=off -count=1 -timeout 25m -p $(WAITING) ./...
 
 .PHONY: check
+check: E2E = 1
 check: lint test ## what must pass before a commit: format, vet, linters, tests
 
 .PHONY: lint

@@ -117,11 +117,12 @@ func TestSalvage_Exact(t *testing.T) {
 // TestSalvage_AnyFile: after any damage to any file the result is a consistent store that accepts
 // commits, and the report admits every difference.
 func TestSalvage_AnyFile(t *testing.T) {
+	longtest.Only(t)
 	mem, want := busyStore(t, 7)
 	names := slices.Sorted(maps.Keys(harms))
 	turn := 0
 	for _, path := range paths(t, mem, "store", "") {
-		for range longtest.Pick(1, 3) {
+		for range 3 {
 			if len(contents(t, mem, path)) < 40 {
 				break
 			}

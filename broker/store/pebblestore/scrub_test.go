@@ -117,6 +117,7 @@ func TestScrub_EveryByte(t *testing.T) {
 
 // TestScrub_Busy: files that are written, deleted and reused during a scrub are not taken for damage.
 func TestScrub_Busy(t *testing.T) {
+	longtest.Only(t)
 	s := open(t, t.TempDir(), Options{MemTableBytes: 64 << 10})
 	done := make(chan struct{})
 	go func() {
