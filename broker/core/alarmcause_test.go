@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 	"unicode/utf8"
 
 	"github.com/lunemq/lunemq/broker/admin"
@@ -17,10 +18,16 @@ import (
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
+// settleWatchdog lets the watchdog finish its checks. That takes simulated time, since it polls for the broker's lock.
+func settleWatchdog() {
+	time.Sleep(time.Second)
+	synctest.Wait()
+}
+
 // wake has the broker look for alarms now: it does so when a listener stops.
 func wake(t *testing.T, b *brokertest.Broker) (restart string) {
 	t.Helper()
-	synctest.Wait() // the broker counts a packet after it has sent it
+	settleWatchdog() // the broker counts a packet after it has sent it
 	host, port, err := net.SplitHostPort(b.Addrs["tcp.default"])
 	if err != nil {
 		t.Fatal(err)
@@ -33,7 +40,7 @@ func wake(t *testing.T, b *brokertest.Broker) (restart string) {
 // the one after the start, may have raised the alarm with only a part of the events.
 func activeAlarm(t *testing.T, b *brokertest.Broker, n alarm.Name) alarm.Alarm {
 	t.Helper()
-	synctest.Wait()
+	settleWatchdog()
 	list := b.Alarms.Active()
 	i := slices.IndexFunc(list, func(a alarm.Alarm) bool { return a.Name == n })
 	if i < 0 {
@@ -47,7 +54,7 @@ func activeAlarm(t *testing.T, b *brokertest.Broker, n alarm.Name) alarm.Alarm {
 func TestAlarm_EarlyDrops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Set: []string{"alarm.queue_drops=1"}})
-		synctest.Wait() // after its first check the watchdog of an idle broker pauses
+		settleWatchdog() // after its first check the watchdog of an idle broker pauses
 		alarms(t, b.Alarms)
 		b.Metrics.QueueMessageDrop.Inc(100)
 		b.Connect(packet.Connect{})
