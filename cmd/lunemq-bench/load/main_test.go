@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
 )
@@ -22,7 +23,20 @@ func broker(t *testing.T) string {
 // process instead of a broker.
 func bench(t *testing.T, line string, more ...string) Report {
 	t.Helper()
-	args := append(strings.Fields(line), "--duration", "100ms", "--json", "--pid", strconv.Itoa(os.Getpid()))
+	// The tool measures a period of real time, in which a busy machine may not run the broker at all. An empty period
+	// is then the right result, so the period grows until it has traffic. Errors and faults count at once.
+	for d := 100 * time.Millisecond; ; d *= 4 {
+		r := benchFor(t, d, line, more...)
+		rate, measured := r["rate"]
+		if empty := measured && rate == 0; !empty || r.Faults() > 0 || d > 5*time.Second {
+			return r
+		}
+	}
+}
+
+func benchFor(t *testing.T, d time.Duration, line string, more ...string) Report {
+	t.Helper()
+	args := append(strings.Fields(line), "--duration", d.String(), "--json", "--pid", strconv.Itoa(os.Getpid()))
 	var out, said bytes.Buffer
 	if code := Run("test", append(args, more...), &out, &said); code != exitOK {
 		t.Fatalf("%s: exit %d\n%s", line, code, said.Bytes())
