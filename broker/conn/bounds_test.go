@@ -146,7 +146,7 @@ func TestOutput_Bounded(t *testing.T) {
 			s.room = 0
 			s.mu.Unlock()
 			s.out.Reset()
-			chunk, sent, read := bytes.Repeat(p.Append(nil, mqtt.V311), longtest.Pick(250, 5000)), 0, 0
+			chunk, sent, read := bytes.Repeat(p.Append(nil, mqtt.V311), 5000), 0, 0
 			for sent < 32<<20 && !s.stuck() {
 				sent += len(chunk)
 				read += s.feed(chunk)

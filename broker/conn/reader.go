@@ -153,13 +153,17 @@ func (in *reader) handle(now time.Time, ev session.Event, input []byte) (more in
 	return 0
 }
 
+// maxAckScan is how many bytes one call of acks looks at. It is called again after each unexpected acknowledgement, so
+// without a bound a flood of those takes quadratic time.
+const maxAckScan = 512
+
 // acks consumes the expected acknowledgements at the beginning of p, and returns their
 // length. Called with the lock held.
 func (in *reader) acks(now time.Time, p []byte) int {
 	if in.conn.srv.Trace.On() {
 		return 0
 	}
-	list := packet.FindAcks(p)
+	list := packet.FindAcks(p[:min(len(p), maxAckScan)])
 	n := in.conn.m.Acknowledge(now, list, &in.batch.Store)
 	if n == 0 {
 		return 0
