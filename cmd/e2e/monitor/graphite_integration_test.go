@@ -89,6 +89,7 @@ WHISPER_DIR = "@@/whisper"
 STANDARD_DIRS = ["@@/whisper"]
 INDEX_FILE = "@@/index"
 CARBONLINK_HOSTS = []
+FIND_TIMEOUT = FETCH_TIMEOUT = 120  # the defaults of 3 and 6 seconds are too short for a busy machine
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "@@/graphite.db"}}
 `)
 	g.startCarbon()

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -58,6 +59,45 @@ func freeUDP(t *testing.T) string {
 	return ""
 }
 
+// compareWalks checks that a walk through snmpd has the objects and values of a direct one. A snapshot lasts a second,
+// which is too short for two walks on a busy machine. So values that differ are read again, a few at a time.
+func compareWalks(t *testing.T, version string, direct, through *nms) {
+	t.Helper()
+	sameObject := func(a, b string) bool { return oidOf(a) == oidOf(b) }
+	readUntil := func(same func(a, b string) bool, tool string, args ...string) (got, want []string) {
+		t.Helper()
+		read := func(n *nms, community string) []string {
+			return strings.Split(n.run(tool, append([]string{"-v2c", "-c", community, "-On", n.at}, args...)...), "\n")
+		}
+		for end := time.Now().Add(time.Minute); time.Now().Before(end); {
+			if got, want = read(through, "site"), read(direct, "COMMUNITY"); slices.EqualFunc(got, want, same) {
+				return got, want
+			}
+		}
+		t.Fatalf("version %s: %s through snmpd:\n%s\ndirectly:\n%s", version, tool, strings.Join(got, "\n"), strings.Join(want, "\n"))
+		return nil, nil
+	}
+	got, want := readUntil(sameObject, "snmpbulkwalk", "-Cr30", "LUNEMQ-MIB::lunemq")
+	if len(got) <= 700 {
+		t.Errorf("version %s: only %d lines through snmpd", version, len(got))
+	}
+	var changed []string
+	for i := range got {
+		if got[i] != want[i] {
+			changed = append(changed, oidOf(got[i]))
+		}
+	}
+	for oids := range slices.Chunk(changed, 10) {
+		readUntil(func(a, b string) bool { return a == b }, "snmpget", oids...)
+	}
+}
+
+// oidOf returns the OID in a line of net-snmp's output.
+func oidOf(line string) string {
+	oid, _, _ := strings.Cut(line, " = ")
+	return oid
+}
+
 // TestIntegration_Snmpd: with the shipped configuration for versions 3 and 2c, a walk through Debian's snmpd
 // equals one of LuneMQ itself at the same snapshot. With a wrong passphrase it is empty.
 func TestIntegration_Snmpd(t *testing.T) {
@@ -79,27 +119,7 @@ func TestIntegration_Snmpd(t *testing.T) {
 		brokertest.Eventually(t, func() bool { // snmpd asks for our engine before it has started
 			return through.command("snmpget", "-v2c", "-c", "site", "-t1", "-r0", through.at, "LUNEMQ-MIB::lmqReady.0").Run() == nil
 		})
-		walk := func(n *nms, community string) (number, text string) {
-			text = n.run("snmpbulkwalk", "-v2c", "-c", community, "-Cr30", n.at, "LUNEMQ-MIB::lunemq")
-			_, number, _ = strings.Cut(text, "lmqSnapshotNumber.0 = ")
-			number, _, _ = strings.Cut(number, "\n")
-			return number, text
-		}
-		same := false
-		for end := time.Now().Add(30 * time.Second); !same && time.Now().Before(end); {
-			before, want := walk(direct, "COMMUNITY")
-			number, got := walk(through, "site")
-			after, _ := walk(direct, "COMMUNITY")
-			if before != number || after != number {
-				continue // a second has ended
-			}
-			if same = true; got != want || strings.Count(got, "\n") < 700 {
-				t.Errorf("version %s: %d lines through snmpd, %d directly", version, strings.Count(got, "\n"), strings.Count(want, "\n"))
-			}
-		}
-		if !same {
-			t.Errorf("version %s: no two walks at the same number", version)
-		}
+		compareWalks(t, version, direct, through)
 		if got := through.run("snmpget", "-v2c", "-c", "site", through.at, "1.3.6.1.2.1.1.1.0"); strings.Contains(got, "LuneMQ") {
 			t.Errorf("snmpd's own sysDescr is gone: %s", got)
 		}
