@@ -187,7 +187,8 @@ func startAgreeing(t *testing.T) *agreeing {
 		"snmp.listen=127.0.0.1:0", "snmp.community.ops=sesame", "snmp.target.noc=" + told.addr, "snmp.target.noc.community=told",
 		"snmp.target.away=127.0.0.1:" + e2etest.FreePort(t, told.addr[len("127.0.0.1:"):]), "snmp.target.away.community=told", "snmp.target.away.kind=inform"}
 	addUser(t, dir+"/passwd", "file", "secret")
-	d := e2etest.StartProcess(t, dir, x.options...)
+	// Snapshot numbers restart with the broker, so the collector must not hear the first process.
+	d := e2etest.StartProcess(t, dir, append(slices.Clone(x.options), "graphite_enabled=off")...)
 	x.traffic = &traffic{Process: d, t: t}
 	c := x.client(packet.Connect{ClientID: "stored", HasSessionExpiry: true, SessionExpiry: 10000})
 	c.Subscribe(1, "open/stored")
@@ -314,16 +315,11 @@ func (x *agreeing) limits() {
 	back.Take()
 }
 
-// TestIntegration_Agreement changes every metric. All exporters must show the same numbers for the
+// TestAcceptance_Agreement changes every metric. All exporters must show the same numbers for the
 // same snapshot, for every metric, label and part of a histogram, and nothing else. Then the test
 // changes the output of single exporters, and the comparison must find each change.
-func TestIntegration_Agreement(t *testing.T) { testAgreement(t, 5) }
-
-// TestAcceptance_Agreement plants faults in ten times as many lines.
-func TestAcceptance_Agreement(t *testing.T) { testAgreement(t, 50) }
-
-// testAgreement plants faults in so many lines of each exporter.
-func testAgreement(t *testing.T, planted int) {
+func TestAcceptance_Agreement(t *testing.T) {
+	const planted = 50 // lines of each exporter that get faults
 	x := startAgreeing(t)
 	defer func() {
 		if t.Failed() {
