@@ -14,10 +14,13 @@ WAITING  = $(shell expr 2 \* $$(getconf _NPROCESSORS_ONLN))
 # The kit for WebAssembly authors and the plugins that use it are modules of their own, which ./... leaves out.
 WASM_MODULES = scripts/wasm scripts/examples/wasm/first scripting/engine/testdata/policy
 HEAVY    = flock -o $${TMPDIR:-/tmp}/lunemq-heavy.lock
+# $(call packages_with,PREFIX) lists the packages whose tests have a function that starts with PREFIX, as ./DIR/.
+packages_with = $(sort $(dir $(shell grep -rl --exclude-dir=node_modules --include='*_test.go' '^func $(1)' \
+  $(filter-out ./dist ./data,$(patsubst %/,./%,$(filter %/,$(wildcard */)))))))
 
 .PHONY: help
 help: ## print this help
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-21s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # Go before 1.21 cannot even read go.mod.
 .PHONY: toolchain
@@ -71,12 +74,11 @@ test-long: ## the same tests with all seeds and cases, and those that are too sl
 check: E2E = 1
 check: lint test ## what must pass before a commit: format, vet, linters, tests
 
+# The tag integration only adds files, so one pass with it covers the tree.
 .PHONY: lint
 lint: ## format, vet and linters
 	@bad=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$bad" || { echo "gofmt would change: $$bad"; exit 1; }
-	$(GO) vet ./...
 	$(GO) vet -tags integration,$(TAGS) ./...
-	$(TOOLS) staticcheck ./...
 	$(TOOLS) staticcheck -tags integration,$(TAGS) ./...
 	$(GO) mod tidy -diff
 	for dir in $(WASM_MODULES); do GOOS=wasip1 GOARCH=wasm $(GO) -C $$dir vet -unsafeptr=false ./... && $(GO) -C $$dir mod tidy -diff || exit 1; done # the broker passes addresses as integers
@@ -113,7 +115,7 @@ SHOTS ?= dist/screenshots
 .PHONY: screenshots
 screenshots: build ## write all views and dialogs of the dashboard to SHOTS (dist/screenshots), at 1440 and 390 pixels, light and dark; it needs chromium
 	@mkdir -p $(SHOTS)
-	SHOTS=$(abspath $(SHOTS)) $(GO) test -tags integration,$(TAGS) ./cmd/e2e/dashboard -run '^Test(Screenshots|Integration_DashboardTasks)$$' -count=1 -timeout 40m
+	SHOTS=$(abspath $(SHOTS)) $(GO) test -tags integration,$(TAGS) ./cmd/e2e/dashboard -run '^Test(Screenshots|Acceptance_DashboardTasks)$$' -count=1 -timeout 40m
 
 .PHONY: explain
 explain: ## 100 thousand random cases: what lunemq-admin explain says is what the broker then does
@@ -122,7 +124,7 @@ explain: ## 100 thousand random cases: what lunemq-admin explain says is what th
 PROGRAMS ?= 100000
 .PHONY: lua-differences
 lua-differences: ## PROGRAMS (100000) random Lua programs from SEED (1) on print the same here and in Debian's lua5.1
-	$(HEAVY) $(GO) test -tags integration,$(TAGS) ./scripting/lua/sandbox -run '^TestIntegration_Differences$$' -count=1 -timeout 60m -v -args -lua.programs $(PROGRAMS) -lua.seed $${SEED:-1}
+	$(HEAVY) $(GO) test -tags integration,$(TAGS) ./scripting/lua/sandbox -run '^TestAcceptance_Differences$$' -count=1 -timeout 60m -v -args -lua.programs $(PROGRAMS) -lua.seed $${SEED:-1}
 
 .PHONY: packages
 packages: ## deb, rpm and tar.gz for amd64 and arm64 into dist/packages; SIGNING_KEY=FILE signs them
@@ -133,7 +135,7 @@ binaries: ## tar.gz with static programs for armv7 and riscv64 into dist/binarie
 	GO=$(GO) OUT=dist/binaries ARCHS='armv7 riscv64' KINDS= packaging/build
 
 .PHONY: packages-test
-packages-test: ## install, use, upgrade and remove those packages, as root: in this Debian and in one that boots
+packages-test: ## install, use, upgrade and remove those packages, as root: in this Debian and in one that boots; QUICK=1: without linters, second build and upgrade
 	packaging/test
 
 .PHONY: image
@@ -141,12 +143,16 @@ image: ## the container image for amd64, arm64 and armv7 into dist/image, withou
 	GO=$(GO) packaging/image/build
 
 .PHONY: image-test
-image-test: ## follow docs/guides/containers.md with that image, as root
+image-test: ## follow docs/guides/containers.md with that image, as root; QUICK=1: without a second build
 	packaging/image/test
 
 .PHONY: helm
 helm: ## the Helm chart, checked and packed into dist/helm; it needs helm
 	packaging/helm/build
+
+.PHONY: helm-template-test
+helm-template-test: ## check what helm renders from that chart; it needs the image
+	$(GO) test -vet=off -tags integration,$(TAGS) -skip '^TestKubernetes$$' -count=1 ./packaging/helm
 
 .PHONY: helm-test
 helm-test: ## follow docs/guides/kubernetes.md with that chart and the image, and restart, lose and scale pods, as root; it needs kube-apiserver, kube-controller-manager, kube-scheduler, kubectl and helm
@@ -182,34 +188,70 @@ previous:
 	  rm -rf dist/previous && git archive $$version | tar -x -C $$source && \
 	  $(GO) -C $$source build -o $(CURDIR)/dist/previous/lunemq ./cmd/lunemq && touch dist/previous/$$version; }
 
-# The packages that have such tests, the longest first.
-INTEGRATION = ./cmd/e2e/cluster ./cmd/e2e/monitor ./cmd/e2e/guides \
-  $$(grep -rl --exclude-dir=node_modules --include='*_test.go' '^func TestIntegration' $(wildcard */) | sed 's|/*[^/]*$$||; s|^|./|' | grep -v -e '^./dist' -e '^./data' | sort -u)
+# The name of a test with the tag integration says what runs it: make integration runs TestIntegration*, and a part of
+# make acceptance runs TestAcceptance*. TestTargets_RunEveryTest in cmd/e2e/guides fails for a test that no target runs.
+# The slowest packages start first.
+INTEGRATION = ./cmd/e2e/monitor/ ./cmd/e2e/guides/ ./cmd/e2e/clients/ $(call packages_with,TestIntegration)
 
 .PHONY: integration
-integration: dashboard build previous ## tests with real clients (installed by .ci/run)
-	$(HEAVY) $(GO) test -vet=off -tags integration,$(TAGS) -run Integration -count=1 -timeout 40m -p 3 $(INTEGRATION)
+integration: dashboard build ## the README's commands, and short tests with each real client and server (installed by .ci/run), as root
+	$(HEAVY) $(GO) test -vet=off -tags integration,$(TAGS) -run '^TestIntegration' -count=1 -timeout 20m -p $(WAITING) $(INTEGRATION)
 
 .PHONY: macos
 macos: ## that everything compiles for macOS, tests included
 	@mkdir -p dist
 	GOOS=darwin GOARCH=arm64 $(GO) vet ./... && GOOS=darwin GOARCH=arm64 $(GO) test -exec true ./... >dist/macos.log || { cat dist/macos.log; false; }
 
-.PHONY: acceptance
-acceptance: dashboard build race-all explain mosquitto-differential simulate fuzz bench-smoke image image-test helm helm-test release-test binaries macos faults ## what takes long: the race detector, simulations, fuzzing, image, chart and release, all processors, an hour of faults, logins during floods (quiet machine), files for Zabbix and Icinga 2 in their servers. It needs qemu-user, zabbix-server-pgsql, zabbix-frontend-php, php-pgsql, icinga2-bin
-	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run Acceptance -count=1 -timeout 100m -p 1 -v ./cmd/e2e/monitor ./cmd/e2e/security
+ACCEPTANCE_PARTS = $(addprefix acceptance-,broker cluster dashboard guides monitoring scripting packages containers release platforms)
+.PHONY: acceptance $(ACCEPTANCE_PARTS)
+acceptance: test-long race-all $(ACCEPTANCE_PARTS) mosquitto-differential fuzz bench-smoke simulate faults ## all that is too slow for .ci/run, several hours; CONTRIBUTING.md says which part to run after which change
+
+# The packages of each part. acceptance-broker takes those that no other part has.
+ACCEPTANCE    = $(call packages_with,TestAcceptance)
+IN_CLUSTER    = ./cluster/% ./cmd/e2e/cluster/ ./cmd/e2e/faults/
+IN_DASHBOARD  = ./cmd/e2e/dashboard/
+IN_GUIDES     = ./cmd/e2e/guides/ ./docs/% ./packaging/benchpeers/
+IN_MONITORING = ./cmd/e2e/monitor/ ./telemetry/%
+IN_SCRIPTING  = ./cmd/e2e/scripts/ ./scripting/%
+IN_MOSQUITTO  = ./cmd/e2e/mosquitto/
+IN_BROKER     = $(filter-out $(IN_CLUSTER) $(IN_DASHBOARD) $(IN_GUIDES) $(IN_MONITORING) $(IN_SCRIPTING) $(IN_MOSQUITTO),$(ACCEPTANCE))
+# $(call accept,N,PATTERNS) runs the acceptance tests of the matching packages, N packages at a time.
+accept = $(HEAVY) $(GO) test -vet=off -tags integration,$(TAGS) -run '^TestAcceptance' -count=1 -timeout 40m -v -p $(1) $(filter $(2),$(ACCEPTANCE))
+
+acceptance-broker: build crashloop ## crashes, bridges, sinks and logins, also during floods; it needs a quiet machine
+	$(call accept,1,$(IN_BROKER))
+
+acceptance-cluster: build previous ## clusters of real processes: failover, partitions, etcd, rolling upgrades, each kind of fault once
+	$(call accept,2,$(IN_CLUSTER))
+
+acceptance-dashboard: dashboard build ## all views of the dashboard in Chromium
+	$(call accept,1,$(IN_DASHBOARD))
+
+acceptance-guides: dashboard build ## the commands of all pages in docs/, the site, and the Go examples
+	$(call accept,2,$(IN_GUIDES))
+
+acceptance-monitoring: build ## every metric and alarm in real receivers; it needs zabbix-server-pgsql, zabbix-frontend-php, php-pgsql and icinga2-bin
+	$(call accept,1,$(IN_MONITORING))
+
+acceptance-scripting: build explain ## the kits and examples for WebAssembly, and Lua against lua5.1
+	$(call accept,2,$(IN_SCRIPTING))
+
+acceptance-packages: packages packages-test ## the packages for all processors: linters, a reproducible build, an upgrade
+acceptance-containers: image image-test helm helm-test ## the image for all processors, and the chart in Kubernetes; it needs qemu-user
+acceptance-release: release-test ## a signed release, installed with apt, dnf and Ansible
+acceptance-platforms: binaries macos ## builds for armv7, riscv64 and macOS
 
 COUNT ?= 1000
 .PHONY: mosquitto-differential
-mosquitto-differential: ## compares Mosquitto and LuneMQ on COUNT (1000) generated configurations; SEED is that of the first
-	$(GO) test -vet=off -tags integration,$(TAGS) -run Acceptance -count=1 -timeout 60m -parallel 8 ./cmd/e2e/mosquitto -args \
+mosquitto-differential: build ## compares Mosquitto and LuneMQ on COUNT (1000) generated configurations; SEED is that of the first
+	$(GO) test -vet=off -tags integration,$(TAGS) -run Acceptance -count=1 -timeout 60m -parallel 8 $(IN_MOSQUITTO) -args \
 	  -mosquitto.count $(COUNT) -mosquitto.seed $(or $(SEED),1)
 
 DURATION ?= 1h
 NODES ?= 3,5
 .PHONY: faults
 faults: build ## DURATION (1h) of real faults in clusters of NODES (3,5) nodes, as root; SEED repeats the faults of a run, KINDS=kill,flap selects some, KEEP_GOING=1 continues after a finding
-	$(GO) test -tags integration,$(TAGS) -run Acceptance -count=1 -timeout 0 -v ./cmd/e2e/faults -args -faults.duration $(DURATION) -faults.nodes $(NODES) \
+	$(GO) test -tags integration,$(TAGS) -run '^TestRandomFaults$$' -count=1 -timeout 0 -v ./cmd/e2e/faults -args -faults.duration $(DURATION) -faults.nodes $(NODES) \
 	  -faults.seed $(or $(SEED),0) -faults.kinds '$(KINDS)' $(if $(KEEP_GOING),-faults.keep-going)
 
 SEEDS ?= 500
@@ -246,7 +288,7 @@ conformance: ## the protocol: wire scripts, and the count of normative statement
 FUZZTIME ?= 500000x
 .PHONY: fuzz
 fuzz: ## each fuzz target with FUZZTIME inputs (500000x)
-	@for pkg in $$($(GO) list ./...); do \
+	@for pkg in $(call packages_with,Fuzz); do \
 	  for f in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz'); do \
 	    echo "$$pkg $$f"; $(HEAVY) $(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 20x $$pkg || exit 1; \
 	  done; done
@@ -267,7 +309,7 @@ bench-cluster: build ## what it costs that clients are connected to different no
 PARTS ?= nodes,simulation,store,remote
 .PHONY: bench-growth
 bench-growth: build ## how cost grows with nodes and stored data, as tables; PARTS (nodes,simulation,store,remote) selects; it needs 10 GB of memory
-	$(HEAVY) $(GO) test -vet=off -tags integration,$(TAGS) -run "^TestGrowth_($$(echo '$(PARTS)' | tr , '|'))$$" -count=1 -timeout 60m -v ./cmd/e2e/growth -args $(ARGS)
+	$(HEAVY) $(GO) test -vet=off -tags integration,$(TAGS) -run '^TestGrowth_($(shell echo '$(PARTS)' | tr , '|'))$$' -count=1 -timeout 60m -v ./cmd/e2e/growth -args $(ARGS)
 
 BACKLOG ?= 300000
 .PHONY: bench-backlog

@@ -48,7 +48,7 @@ func build(t *testing.T, example string) (dir string) {
 	return dir
 }
 
-func TestIntegration_Embed(t *testing.T) {
+func TestAcceptance_Embed(t *testing.T) {
 	dir := build(t, "embed")
 	if got := run(t, dir, "./example", "lua"); got != "plant/1 HELLO\n" {
 		t.Errorf("got %q", got)
@@ -64,8 +64,8 @@ func TestIntegration_Embed(t *testing.T) {
 	}
 }
 
-// TestIntegration_CustomBuild follows docs/guides/plugins.md.
-func TestIntegration_CustomBuild(t *testing.T) {
+// TestAcceptance_CustomBuild follows docs/guides/plugins.md.
+func TestAcceptance_CustomBuild(t *testing.T) {
 	dir := build(t, "custom")
 	conf := "data_dir = data\nadmin.socket = admin.sock\nmin_free_disk = 300MB\nallow_anonymous = on\nplugins.passwd = off\nacl.acl_file = acl\n" +
 		"listener.tcp.default = 127.0.0.1:0\nlistener.http.default = 127.0.0.1:0\nplugins.quarantine = on\nplugins.quarantine.priority = 1\n"

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestIntegration_Peers runs one row of the table against real brokers.
-func TestIntegration_Peers(t *testing.T) {
+// TestAcceptance_Peers runs one row of the table against real brokers.
+func TestAcceptance_Peers(t *testing.T) {
 	t.Chdir("../..")
 	var out, output bytes.Buffer
 	args := []string{"--quick", "--rows", "50 pairs at 200/s", "--peers", "lunemq,lunemq-memory,mosquitto,mochi,nats,relay"}

@@ -21,14 +21,14 @@ import (
 )
 
 var (
-	wasmCases = flag.Int("wasm.cases", 100_000, "random calls of TestIntegration_WasmAgrees")
+	wasmCases = flag.Int("wasm.cases", 100_000, "random calls of TestAcceptance_WasmAgrees")
 	wasmSeed  = flag.Uint64("wasm.seed", 1, "its seed")
 )
 
-// TestIntegration_WasmAgrees: a script in Lua and a module in WebAssembly that do the same give the
+// TestAcceptance_WasmAgrees: a script in Lua and a module in WebAssembly that do the same give the
 // same decision with the same modifiers for random calls. Both answer by a checksum of all arguments,
 // which therefore agree too.
-func TestIntegration_WasmAgrees(t *testing.T) {
+func TestAcceptance_WasmAgrees(t *testing.T) {
 	module := filepath.Join(t.TempDir(), "policy.wasm")
 	build := exec.Command("go", "-C", "testdata/policy", "build", "-buildmode=c-shared", "-o", module)
 	build.Env = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm")

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// TestIntegration_WasmResources: modules that are built with the kits for C and Go have metrics, alarms and timers.
-func TestIntegration_WasmResources(t *testing.T) {
+// TestAcceptance_WasmResources: modules that are built with the kits for C and Go have metrics, alarms and timers.
+func TestAcceptance_WasmResources(t *testing.T) {
 	for language, command := range map[string][]string{
 		"C":  {"clang", "--target=wasm32", "-O2", "-Wall", "-Werror", "-nostdlib", "-Wl,--no-entry", "-I../../scripts/wasm", "testdata/resources/c/plugin.c"},
 		"Go": {"go", "-C", "testdata/resources", "build", "-buildmode=c-shared"},

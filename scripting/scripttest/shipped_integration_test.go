@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestIntegration_ShippedModulesGrantNothing(t *testing.T) {
+func TestAcceptance_ShippedModulesGrantNothing(t *testing.T) {
 	const dir = "scripts/examples/wasm"
 	examples := map[string]struct{ source, build string }{
 		"first":       {"first/main.go", `GOOS=wasip1 GOARCH=wasm go -C first build -buildmode=c-shared -o "$0"`},

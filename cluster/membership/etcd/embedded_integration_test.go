@@ -24,9 +24,9 @@ import (
 	"github.com/lunemq/lunemq/conf/value"
 )
 
-// TestIntegration_Embedded: three nodes with one list and one secret are a cluster,
+// TestAcceptance_Embedded: three nodes with one list and one secret are a cluster,
 // and stay one whatever happens to their disks and processes.
-func TestIntegration_Embedded(t *testing.T) {
+func TestAcceptance_Embedded(t *testing.T) {
 	x := startNodes(t, 4) // the last one runs no member of etcd
 	x.see("the first start", 4, 0, 1, 2, 3)
 
@@ -135,9 +135,9 @@ func (x *nodes) counts(i int) bool {
 	return err == nil && n == 3
 }
 
-// TestIntegration_Strangers: without the secret nobody learns or says anything, and no
+// TestAcceptance_Strangers: without the secret nobody learns or says anything, and no
 // node joins.
-func TestIntegration_Strangers(t *testing.T) {
+func TestAcceptance_Strangers(t *testing.T) {
 	x := startNodes(t, 1)
 	x.see("one node", 1, 0)
 	own, peer := *x.orders[0], x.orders[0].Peers[0]
@@ -185,9 +185,9 @@ func TestIntegration_Strangers(t *testing.T) {
 	}
 }
 
-// TestIntegration_Certificates: the embedded etcd with certificates of an authority,
+// TestAcceptance_Certificates: the embedded etcd with certificates of an authority,
 // and no secret.
-func TestIntegration_Certificates(t *testing.T) {
+func TestAcceptance_Certificates(t *testing.T) {
 	ca := certtest.NewCA(t, "ca")
 	net := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(254), rand.IntN(255))
 	var peers []member.Peer

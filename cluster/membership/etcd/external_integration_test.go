@@ -70,9 +70,9 @@ func (s *servers) renewed(what string, dirs []*Directory) {
 	s.Logf("%s: leases renewed for %s", what, time.Since(start).Round(time.Millisecond))
 }
 
-// TestIntegration_Outages: whatever happens to an etcd of three, its members stay
+// TestAcceptance_Outages: whatever happens to an etcd of three, its members stay
 // members, and nobody has to do anything.
-func TestIntegration_Outages(t *testing.T) {
+func TestAcceptance_Outages(t *testing.T) {
 	s := startServers(t, 3, "http", nil)
 	w := &world{TB: t}
 	var dirs []*Directory
@@ -191,8 +191,8 @@ func TestIntegration_Access(t *testing.T) {
 	}
 }
 
-// TestIntegration_Compaction: news that etcd has thrown away is not missed.
-func TestIntegration_Compaction(t *testing.T) {
+// TestAcceptance_Compaction: news that etcd has thrown away is not missed.
+func TestAcceptance_Compaction(t *testing.T) {
 	s := startServers(t, 1, "http", nil)
 	s.leader()
 	w := newWorld(t, s.hosts[0]+":2379", "test")

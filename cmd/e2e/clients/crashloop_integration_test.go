@@ -34,8 +34,8 @@ func (v *victim) Kill() {
 	}
 }
 
-// TestCrashLoop kills a real process repeatedly. CRASHES sets the number.
-func TestCrashLoop(t *testing.T) {
+// TestIntegration_CrashLoop kills a real process repeatedly. CRASHES sets the number.
+func TestIntegration_CrashLoop(t *testing.T) {
 	crashes := 5
 	if s := os.Getenv("CRASHES"); s != "" {
 		n, err := strconv.Atoi(s)

@@ -148,9 +148,9 @@ func TestIntegration_DynamicSecurity_Ctrl(t *testing.T) {
 	}
 }
 
-// TestIntegration_DynamicSecurity_Decisions compares the decisions for random rules, also after an import of the file
+// TestAcceptance_DynamicSecurity_Decisions compares the decisions for random rules, also after an import of the file
 // that Mosquitto has written.
-func TestIntegration_DynamicSecurity_Decisions(t *testing.T) {
+func TestAcceptance_DynamicSecurity_Decisions(t *testing.T) {
 	t.Parallel()
 	x, random := startDynsec(t), rand.New(rand.NewPCG(1, 2))
 	pick := func(list ...string) string { return list[random.IntN(len(list))] }

@@ -20,9 +20,9 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_StreamSurvivesALostMachine: mosquitto_sub and MQTT.js replay a stream of three nodes, and one machine
+// TestAcceptance_StreamSurvivesALostMachine: mosquitto_sub and MQTT.js replay a stream of three nodes, and one machine
 // is lost with its disk before they have its messages. MQTT.js is connected to that machine.
-func TestIntegration_StreamSurvivesALostMachine(t *testing.T) {
+func TestAcceptance_StreamSurvivesALostMachine(t *testing.T) {
 	t.Parallel() // it mostly waits
 	node, x := mqttJS(t), e2etest.NewCluster(t)
 	rules := filepath.Join(t.TempDir(), "acl")

@@ -113,9 +113,9 @@ func (r *roamer) read(before int) {
 	}
 }
 
-// TestIntegration_BacklogInTransit: a client with a backlog changes nodes twice, and then the machine that had the backlog
+// TestAcceptance_BacklogInTransit: a client with a backlog changes nodes twice, and then the machine that had the backlog
 // first is killed. Each message arrives once and in order.
-func TestIntegration_BacklogInTransit(t *testing.T) {
+func TestAcceptance_BacklogInTransit(t *testing.T) {
 	t.Parallel() // it mostly waits
 	const backlog = 10000
 	x := e2etest.StartReplicated(t)

@@ -271,9 +271,9 @@ func TestBenchQueues_Failover(t *testing.T) {
 	}
 }
 
-// TestIntegration_QueuesAcrossVersions: this version and the previous one take turns with a data directory. Each finds
+// TestAcceptance_QueuesAcrossVersions: this version and the previous one take turns with a data directory. Each finds
 // the messages that the other has queued.
-func TestIntegration_QueuesAcrossVersions(t *testing.T) {
+func TestAcceptance_QueuesAcrossVersions(t *testing.T) {
 	t.Parallel()
 	dir, s, queued := t.TempDir(), backlogShape{sessions: 4, topics: 2}, 0
 	previous := e2etest.Binary(t, "previous/lunemq")

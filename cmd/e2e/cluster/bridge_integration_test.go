@@ -90,9 +90,9 @@ func takeAll(c *brokertest.Client, want map[string]bool) (others int) {
 	return others
 }
 
-// TestIntegration_BridgeInCluster: a bridge on three nodes forwards each message once in both directions. It loses no
+// TestAcceptance_BridgeInCluster: a bridge on three nodes forwards each message once in both directions. It loses no
 // acknowledged message when the machine of its active node is lost with its disk, and when that node is then removed.
-func TestIntegration_BridgeInCluster(t *testing.T) {
+func TestAcceptance_BridgeInCluster(t *testing.T) {
 	for _, version := range []string{"4", "5"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()

@@ -15,9 +15,9 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_ClusterKill: the node of the subscribers is killed during a load with QoS 1. No
+// TestAcceptance_ClusterKill: the node of the subscribers is killed during a load with QoS 1. No
 // acknowledged message is lost, and publishers can continue.
-func TestIntegration_ClusterKill(t *testing.T) {
+func TestAcceptance_ClusterKill(t *testing.T) {
 	x := e2etest.StartCluster(t)
 	subs := x.Subscribers(3, 3)
 	x.AwaitConverged()
@@ -70,9 +70,9 @@ func TestIntegration_ClusterPowerCut(t *testing.T) {
 	}
 }
 
-// TestIntegration_ClusterMigration: sessions migrate between running nodes during a load with QoS 2.
+// TestAcceptance_ClusterMigration: sessions migrate between running nodes during a load with QoS 2.
 // Messages arrive exactly once and in the order of each publisher.
-func TestIntegration_ClusterMigration(t *testing.T) {
+func TestAcceptance_ClusterMigration(t *testing.T) {
 	x := e2etest.StartCluster(t)
 	subs := x.Subscribers(3, 1)
 	x.AwaitConverged()
@@ -97,10 +97,10 @@ func TestIntegration_ClusterMigration(t *testing.T) {
 	x.CheckOneSession(subs)
 }
 
-// TestIntegration_ClusterFreeze: a node is paused and continues, once before the others consider it
+// TestAcceptance_ClusterFreeze: a node is paused and continues, once before the others consider it
 // dead and once after that. Clients of other nodes are not delayed, no message is lost, and clients
 // of the paused node can use other nodes.
-func TestIntegration_ClusterFreeze(t *testing.T) {
+func TestAcceptance_ClusterFreeze(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.StartCluster(t)
 	subs := x.Subscribers(4, 3)
@@ -134,9 +134,9 @@ func TestIntegration_ClusterFreeze(t *testing.T) {
 	x.CheckOneSession(subs)
 }
 
-// TestIntegration_ClusterLeave: a node that leaves migrates its sessions and their messages to other
+// TestAcceptance_ClusterLeave: a node that leaves migrates its sessions and their messages to other
 // nodes, and joins again when it starts. A node that has lost its data joins again too.
-func TestIntegration_ClusterLeave(t *testing.T) {
+func TestAcceptance_ClusterLeave(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.StartCluster(t)
 	subs := x.Subscribers(5, 3)
@@ -198,9 +198,9 @@ func TestIntegration_ClusterLeave(t *testing.T) {
 	c.Take()
 }
 
-// TestIntegration_ClusterStorm: a client connects a thousand times a second, to each node in turn.
+// TestAcceptance_ClusterStorm: a client connects a thousand times a second, to each node in turn.
 // One session remains, and the client can resume it at once on any node.
-func TestIntegration_ClusterStorm(t *testing.T) {
+func TestAcceptance_ClusterStorm(t *testing.T) {
 	x := e2etest.StartCluster(t)
 	id := packet.Connect{Version: mqtt.V5, ClientID: "storm", HasSessionExpiry: true, SessionExpiry: 3600}
 	const connects = 3000

@@ -52,9 +52,9 @@ func followCommand(x *e2etest.Cluster, i int, words ...string) *transcript {
 	return out
 }
 
-// TestIntegration_ClusterTrace: a trace on any node shows a client on all nodes, and each line
+// TestAcceptance_ClusterTrace: a trace on any node shows a client on all nodes, and each line
 // names the node. A node that stops answering is reported, and its lines continue when it is back.
-func TestIntegration_ClusterTrace(t *testing.T) {
+func TestAcceptance_ClusterTrace(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.StartCluster(t)
 	out := followCommand(x, 1, "trace", "client", "client-id=roamer", "--rate-max=1000")
@@ -82,10 +82,10 @@ func TestIntegration_ClusterTrace(t *testing.T) {
 	says(regexp.QuoteMeta(x.Name(2)) + ": trace stopped by trace stop_all")
 }
 
-// TestIntegration_ClusterExplain: the node that a client is connected to answers questions about
+// TestAcceptance_ClusterExplain: the node that a client is connected to answers questions about
 // it. The explanation of a message lists its receivers on all nodes, and recent refusals of all
 // nodes are listed.
-func TestIntegration_ClusterExplain(t *testing.T) {
+func TestAcceptance_ClusterExplain(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.StartCluster(t)
 	for i := 1; i <= 3; i++ {
@@ -124,9 +124,9 @@ func TestIntegration_ClusterExplain(t *testing.T) {
 	f("explain publish client-id=me topic=a/1 --qos=1", "2 to its clients +. unknown .*no answer", "1 to sub1 +. receives it")
 }
 
-// TestIntegration_ClusterQuery: queries return the rows of all nodes, and an API key works on a
+// TestAcceptance_ClusterQuery: queries return the rows of all nodes, and an API key works on a
 // node that was not running when the key was created.
-func TestIntegration_ClusterQuery(t *testing.T) {
+func TestAcceptance_ClusterQuery(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	x.Set = []string{"check_usernames=off"}
@@ -160,9 +160,9 @@ func TestIntegration_ClusterQuery(t *testing.T) {
 	})
 }
 
-// TestIntegration_ClusterQueueMove: the waiting messages of a client are moved to a client on
+// TestAcceptance_ClusterQueueMove: the waiting messages of a client are moved to a client on
 // another node, each once and in order, also while that node is not running.
-func TestIntegration_ClusterQueueMove(t *testing.T) {
+func TestAcceptance_ClusterQueueMove(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.StartCluster(t)
 	for i, id := range []string{"from", "to"} {
@@ -209,9 +209,9 @@ func TestIntegration_ClusterQueueMove(t *testing.T) {
 	c.Quiet()
 }
 
-// TestIntegration_ClusterSecret changes the secret of a cluster node by node, as the manual
+// TestAcceptance_ClusterSecret changes the secret of a cluster node by node, as the manual
 // describes. No node loses its connections to all others.
-func TestIntegration_ClusterSecret(t *testing.T) {
+func TestAcceptance_ClusterSecret(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.StartCluster(t)
 	for _, set := range [][]string{

@@ -33,9 +33,9 @@ func proxied(t *testing.T, x *e2etest.Cluster) (proxies [4]*toxiproxy.Proxy) {
 	return proxies
 }
 
-// TestIntegration_ClusterDelay: nodes reach each other only at their advertised addresses, with
+// TestAcceptance_ClusterDelay: nodes reach each other only at their advertised addresses, with
 // varying delay and little bandwidth. No message is lost or repeated while clients move.
-func TestIntegration_ClusterDelay(t *testing.T) {
+func TestAcceptance_ClusterDelay(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	proxies := proxied(t, x)

@@ -10,9 +10,9 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_NodesDisagree: alarms report that one node has other settings than the rest, and that it cannot apply a
+// TestAcceptance_NodesDisagree: alarms report that one node has other settings than the rest, and that it cannot apply a
 // change that was made for all. They clear when its settings are corrected.
-func TestIntegration_NodesDisagree(t *testing.T) {
+func TestAcceptance_NodesDisagree(t *testing.T) {
 	t.Parallel()
 	x := e2etest.NewCluster(t)
 	x.Set = []string{"plugins.bridge=on", "bridge.tcp.up=127.0.0.1:1", "sink.web.url=http://127.0.0.1:1/"}

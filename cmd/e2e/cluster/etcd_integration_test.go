@@ -59,10 +59,10 @@ func startEtcd(t *testing.T, dir, host string) (end func()) {
 	return end
 }
 
-// TestIntegration_ClusterEtcd: the members are stored in an external etcd. It is killed while
+// TestAcceptance_ClusterEtcd: the members are stored in an external etcd. It is killed while
 // clients publish and change nodes. Meanwhile a node is killed and starts again, and then etcd
 // returns with an empty disk. Messages are delivered all the time, without an operator.
-func TestIntegration_ClusterEtcd(t *testing.T) {
+func TestAcceptance_ClusterEtcd(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	host, dir := strings.TrimSuffix(x.Hosts[1], ".1")+".9", filepath.Join(x.Dir, "etcd")
@@ -106,9 +106,9 @@ func TestIntegration_ClusterEtcd(t *testing.T) {
 	x.CheckOneSession(subs)
 }
 
-// TestIntegration_ClusterCertificates: nodes authenticate each other by certificates, and read new
+// TestAcceptance_ClusterCertificates: nodes authenticate each other by certificates, and read new
 // certificates of another CA from their files without a command.
-func TestIntegration_ClusterCertificates(t *testing.T) {
+func TestAcceptance_ClusterCertificates(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	file := func(i int, name string) string { return filepath.Join(x.Data(i), name+".pem") }

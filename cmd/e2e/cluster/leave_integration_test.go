@@ -16,10 +16,10 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_ClusterTakenOut: a dead node is removed from the cluster, which keeps the
+// TestAcceptance_ClusterTakenOut: a dead node is removed from the cluster, which keeps the
 // retained messages. The node does not start before the command rejoin. Then it delivers the
 // messages that waited for its sessions, which clients have created again on other nodes.
-func TestIntegration_ClusterTakenOut(t *testing.T) {
+func TestAcceptance_ClusterTakenOut(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	var line []string
@@ -75,10 +75,10 @@ func TestIntegration_ClusterTakenOut(t *testing.T) {
 	}
 }
 
-// TestIntegration_ClusterLeaveBroken: a node that cannot leave yet reports that in the answer of
+// TestAcceptance_ClusterLeaveBroken: a node that cannot leave yet reports that in the answer of
 // the command. If the command is interrupted, the node stays and serves clients. Later it can
 // leave.
-func TestIntegration_ClusterLeaveBroken(t *testing.T) {
+func TestAcceptance_ClusterLeaveBroken(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.StartCluster(t)
 	c, _ := x.Connect(2, packet.Connect{ClientID: "away", HasSessionExpiry: true, SessionExpiry: 3600})

@@ -25,10 +25,10 @@ func awaitMissing(x *e2etest.Cluster, node, others int) {
 	})
 }
 
-// TestIntegration_ClusterPartition: one node is separated from the others. Both sides continue,
+// TestAcceptance_ClusterPartition: one node is separated from the others. Both sides continue,
 // each with its own session of a client that connects to both. When the cluster is complete again,
 // all nodes have the same data, and the client has one session.
-func TestIntegration_ClusterPartition(t *testing.T) {
+func TestAcceptance_ClusterPartition(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	w, ok := isolate(t, x)
@@ -78,10 +78,10 @@ func TestIntegration_ClusterPartition(t *testing.T) {
 	}
 }
 
-// TestIntegration_ClusterQuorum: with cluster.partition = quorum, a separated node disconnects its
+// TestAcceptance_ClusterQuorum: with cluster.partition = quorum, a separated node disconnects its
 // clients and refuses new ones with a reason, and the other nodes accept them. No client is
 // connected to both sides. When the node is back, it serves clients again.
-func TestIntegration_ClusterQuorum(t *testing.T) {
+func TestAcceptance_ClusterQuorum(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	w, ok := isolate(t, x)
@@ -154,9 +154,9 @@ func awaited[P packet.Packet](x *e2etest.Cluster, c *brokertest.Client) P {
 	return got
 }
 
-// TestIntegration_ClusterOneWay: packets from one node to another are lost, but not those in the
+// TestAcceptance_ClusterOneWay: packets from one node to another are lost, but not those in the
 // other direction. Both nodes notice it, no client is delayed, and no message is lost.
-func TestIntegration_ClusterOneWay(t *testing.T) {
+func TestAcceptance_ClusterOneWay(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	w, ok := isolate(t, x)
@@ -190,10 +190,10 @@ func TestIntegration_ClusterOneWay(t *testing.T) {
 	x.CheckOneSession(subs)
 }
 
-// TestIntegration_ClusterSlowLink: the network of one node is slow and loses packets. Then its
+// TestAcceptance_ClusterSlowLink: the network of one node is slow and loses packets. Then its
 // connections to another node hang without an error. Clients of other nodes are not delayed, and no
 // message is lost.
-func TestIntegration_ClusterSlowLink(t *testing.T) {
+func TestAcceptance_ClusterSlowLink(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	w, ok := isolate(t, x)
@@ -228,9 +228,9 @@ func TestIntegration_ClusterSlowLink(t *testing.T) {
 	x.CheckOneSession(subs)
 }
 
-// TestIntegration_ClusterJudge: the checks detect errors of real nodes. Here nodes may keep only
+// TestAcceptance_ClusterJudge: the checks detect errors of real nodes. Here nodes may keep only
 // ten messages for an offline client, and a correct history is damaged.
-func TestIntegration_ClusterJudge(t *testing.T) {
+func TestAcceptance_ClusterJudge(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	x.Set = []string{"max_offline_messages=10"}

@@ -39,9 +39,9 @@ func says(x *e2etest.Cluster, i int, want string, words ...string) {
 	}
 }
 
-// TestIntegration_RecordsReachNodeThatWasAway: API keys, settings, webhooks, scripts and modules that change while a
+// TestAcceptance_RecordsReachNodeThatWasAway: API keys, settings, webhooks, scripts and modules that change while a
 // machine is stopped are active there when it is ready again. So they are after it was restored from an older backup.
-func TestIntegration_RecordsReachNodeThatWasAway(t *testing.T) {
+func TestAcceptance_RecordsReachNodeThatWasAway(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	x.Replicas, x.Set = 0, []string{"plugins.lua=on", "plugins.webhooks=on", "plugins.acl=off"}
@@ -113,9 +113,9 @@ func TestIntegration_RecordsReachNodeThatWasAway(t *testing.T) {
 	})
 }
 
-// TestIntegration_RecordsInRollingUpgrade: the API keys of the previous version are carried over, and one that is deleted
+// TestAcceptance_RecordsInRollingUpgrade: the API keys of the previous version are carried over, and one that is deleted
 // during the upgrade is not revived by the nodes that are upgraded later.
-func TestIntegration_RecordsInRollingUpgrade(t *testing.T) {
+func TestAcceptance_RecordsInRollingUpgrade(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	older := [4]bool{1: true, 2: true, 3: true}
@@ -144,9 +144,9 @@ func TestIntegration_RecordsInRollingUpgrade(t *testing.T) {
 	}
 }
 
-// TestIntegration_ResetAll: config reset --all undoes settings that need each other, also on a node that was away. A node
+// TestAcceptance_ResetAll: config reset --all undoes settings that need each other, also on a node that was away. A node
 // with a registered webhook keeps the plugin for it.
-func TestIntegration_ResetAll(t *testing.T) {
+func TestAcceptance_ResetAll(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.StartCluster(t)
 	says(x, 1, "Done", "set", "--all", "--persist", "plugins.passwd=on", "passwd.password_file=allow_all", "plugins.webhooks=on",
@@ -164,8 +164,8 @@ func TestIntegration_ResetAll(t *testing.T) {
 	}
 }
 
-// TestIntegration_ResetAllRefused: a reset that the nodes refuse does not reach a node that was away.
-func TestIntegration_ResetAllRefused(t *testing.T) {
+// TestAcceptance_ResetAllRefused: a reset that the nodes refuse does not reach a node that was away.
+func TestAcceptance_ResetAllRefused(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.StartCluster(t)
 	x.Nodes[3].Stop()

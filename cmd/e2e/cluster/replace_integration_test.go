@@ -11,9 +11,9 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_ReplaceMachine runs the commands of docs/guides/replace-machine.md. The cluster then survives the loss of
+// TestAcceptance_ReplaceMachine runs the commands of docs/guides/replace-machine.md. The cluster then survives the loss of
 // another disk.
-func TestIntegration_ReplaceMachine(t *testing.T) {
+func TestAcceptance_ReplaceMachine(t *testing.T) {
 	t.Parallel() // it mostly waits
 	page, err := os.ReadFile(e2etest.Path("docs/guides/replace-machine.md"))
 	if err != nil {

@@ -16,9 +16,9 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_ReplicasLater: a cluster without replicas gets them by a restart of one node after the other. What waited
+// TestAcceptance_ReplicasLater: a cluster without replicas gets them by a restart of one node after the other. What waited
 // for clients before then survives the loss of a disk.
-func TestIntegration_ReplicasLater(t *testing.T) {
+func TestAcceptance_ReplicasLater(t *testing.T) {
 	x := e2etest.StartCluster(t)
 	subs := x.Subscribers(3, 3)
 	x.AwaitConverged()
@@ -40,9 +40,9 @@ func TestIntegration_ReplicasLater(t *testing.T) {
 	x.AwaitReplicated()
 }
 
-// TestIntegration_ReplicasOffAndOn: a cluster goes from three replicas to one and back, by restarts of one node after the
+// TestAcceptance_ReplicasOffAndOn: a cluster goes from three replicas to one and back, by restarts of one node after the
 // other. cluster show --wait returns after each restart, and no waiting message is lost.
-func TestIntegration_ReplicasOffAndOn(t *testing.T) {
+func TestAcceptance_ReplicasOffAndOn(t *testing.T) {
 	x := e2etest.StartReplicated(t)
 	subs := x.Subscribers(3, 3)
 	x.AwaitConverged()
@@ -63,9 +63,9 @@ func TestIntegration_ReplicasOffAndOn(t *testing.T) {
 	x.CheckIntact(subs, 1)
 }
 
-// TestIntegration_QuorumLost: two of three machines are killed at once. The third serves clients without
+// TestAcceptance_QuorumLost: two of three machines are killed at once. The third serves clients without
 // persistent sessions, with QoS 0. When another one is back, all is there again.
-func TestIntegration_QuorumLost(t *testing.T) {
+func TestAcceptance_QuorumLost(t *testing.T) {
 	x := e2etest.StartReplicated(t)
 	subs := x.Subscribers(2, 3)
 	x.AwaitConverged()
@@ -102,9 +102,9 @@ func TestIntegration_QuorumLost(t *testing.T) {
 	x.CheckIntact(subs, 3)
 }
 
-// TestIntegration_LowDiskHandover: a machine that is short of disk space hands its node over while QoS 2 messages flow,
+// TestAcceptance_LowDiskHandover: a machine that is short of disk space hands its node over while QoS 2 messages flow,
 // and gets it back. The setting lasts until the restart that the handover causes.
-func TestIntegration_LowDiskHandover(t *testing.T) {
+func TestAcceptance_LowDiskHandover(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.StartReplicated(t)
 	subs := x.Subscribers(2, 3)
@@ -121,10 +121,10 @@ func TestIntegration_LowDiskHandover(t *testing.T) {
 	x.CheckIntact(subs, 3)
 }
 
-// TestIntegration_StartAlone: one of three machines starts while the other two are lost. It serves clients without persistent
+// TestAcceptance_StartAlone: one of three machines starts while the other two are lost. It serves clients without persistent
 // sessions, and refuses messages that persistent clients of other nodes wait for. It restarts with its store when
 // another machine is back.
-func TestIntegration_StartAlone(t *testing.T) {
+func TestAcceptance_StartAlone(t *testing.T) {
 	x := e2etest.StartReplicated(t)
 	retainer, _ := x.Connect(1, packet.Connect{ClientID: "retainer", CleanStart: true})
 	retainer.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Retain: true, Payload: []byte("retained")})
@@ -164,9 +164,9 @@ func TestIntegration_StartAlone(t *testing.T) {
 	x.CheckIntact(subs, 3)
 }
 
-// TestIntegration_FirstNode: a broker with sessions becomes the first node of a cluster. It serves its clients until the
+// TestAcceptance_FirstNode: a broker with sessions becomes the first node of a cluster. It serves its clients until the
 // other nodes run, then they have replicas.
-func TestIntegration_FirstNode(t *testing.T) {
+func TestAcceptance_FirstNode(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	x.Replicas, x.Set = 0, []string{"cluster.etcd.mode=off"}
@@ -187,9 +187,9 @@ func TestIntegration_FirstNode(t *testing.T) {
 	}
 }
 
-// TestIntegration_TwoNodes: of two nodes each has the only replica of its store. One that has lost its disk joins as a new
+// TestAcceptance_TwoNodes: of two nodes each has the only replica of its store. One that has lost its disk joins as a new
 // node.
-func TestIntegration_TwoNodes(t *testing.T) {
+func TestAcceptance_TwoNodes(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	x.Replicas, x.Peers = 0, 1
@@ -202,9 +202,9 @@ func TestIntegration_TwoNodes(t *testing.T) {
 	x.AwaitReplicated()
 }
 
-// TestIntegration_ReplicasRebuild: two of three machines are gone for good, and the third was restarted. All nodes go on there,
+// TestAcceptance_ReplicasRebuild: two of three machines are gone for good, and the third was restarted. All nodes go on there,
 // with what waited for their clients. The others join with empty disks.
-func TestIntegration_ReplicasRebuild(t *testing.T) {
+func TestAcceptance_ReplicasRebuild(t *testing.T) {
 	x := e2etest.StartReplicated(t)
 	subs := x.Subscribers(3, 3)
 	x.AwaitConverged()
@@ -243,9 +243,9 @@ func TestIntegration_ReplicasRebuild(t *testing.T) {
 	x.AwaitReplicated()
 }
 
-// TestIntegration_ReplicasAllLost: three of four machines are lost with their disks, and with all replicas of one store. The
+// TestAcceptance_ReplicasAllLost: three of four machines are lost with their disks, and with all replicas of one store. The
 // machine of that node starts with an empty disk. An operator follows its advice until it is a member again.
-func TestIntegration_ReplicasAllLost(t *testing.T) {
+func TestAcceptance_ReplicasAllLost(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	x.Replicas, x.Peers = 0, 1
@@ -315,9 +315,9 @@ func TestIntegration_ReplicasAllLost(t *testing.T) {
 	x.CheckReplicas(4)
 }
 
-// TestIntegration_ReplicasLeave: the machine of a node is gone for good. The node leaves the cluster while it is failed over.
+// TestAcceptance_ReplicasLeave: the machine of a node is gone for good. The node leaves the cluster while it is failed over.
 // Its sessions migrate to the others with what waits for their clients. Its machine joins again as a new member.
-func TestIntegration_ReplicasLeave(t *testing.T) {
+func TestAcceptance_ReplicasLeave(t *testing.T) {
 	x := e2etest.StartReplicated(t)
 	subs := x.Subscribers(2, 3)
 	x.AwaitConverged()
@@ -345,9 +345,9 @@ func TestIntegration_ReplicasLeave(t *testing.T) {
 	x.AwaitReplicated()
 }
 
-// TestIntegration_ReplicasGrow: a cluster grows from one node to five, and shrinks to one again, while messages wait for
+// TestAcceptance_ReplicasGrow: a cluster grows from one node to five, and shrinks to one again, while messages wait for
 // clients. Each store has three replicas while there are three machines.
-func TestIntegration_ReplicasGrow(t *testing.T) {
+func TestAcceptance_ReplicasGrow(t *testing.T) {
 	x := e2etest.NewCluster(t)
 	x.Replicas, x.Peers = 0, 1
 	for n := 1; n <= 5; n++ {

@@ -28,9 +28,9 @@ func ticks(p *e2etest.Process) (seconds []int) {
 	return seconds
 }
 
-// TestIntegration_SingletonTimer: topic_metric counts a message on one node. One node calls a singleton timer; when it is
+// TestAcceptance_SingletonTimer: topic_metric counts a message on one node. One node calls a singleton timer; when it is
 // cut off, it stops before another one begins.
-func TestIntegration_SingletonTimer(t *testing.T) {
+func TestAcceptance_SingletonTimer(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	w, ok := isolate(t, x)

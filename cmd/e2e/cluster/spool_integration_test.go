@@ -87,9 +87,9 @@ func (c *collector) await(x *e2etest.Cluster) {
 	}
 }
 
-// TestIntegration_SpoolsFailOverAndMove: a machine is lost with a backlog and with delayed messages. Its node continues with
+// TestAcceptance_SpoolsFailOverAndMove: a machine is lost with a backlog and with delayed messages. Its node continues with
 // them on another machine, and answers commands there. Back on its own machine it leaves with a backlog.
-func TestIntegration_SpoolsFailOverAndMove(t *testing.T) {
+func TestAcceptance_SpoolsFailOverAndMove(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c, x := newCollector(t), e2etest.NewCluster(t)
 	x.Replicas, x.Set = 0, c.settings
@@ -130,9 +130,9 @@ func TestIntegration_SpoolsFailOverAndMove(t *testing.T) {
 	}
 }
 
-// TestIntegration_SpoolsWithAnEarlierVersion: a machine that runs the version of "packaging/previous cluster" keeps the
+// TestAcceptance_SpoolsWithAnEarlierVersion: a machine that runs the version of "packaging/previous cluster" keeps the
 // replica of a store with spools.
-func TestIntegration_SpoolsWithAnEarlierVersion(t *testing.T) {
+func TestAcceptance_SpoolsWithAnEarlierVersion(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c, x := newCollector(t), e2etest.NewCluster(t)
 	x.Replicas = 0

@@ -15,10 +15,10 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_ClusterUpgrade: the nodes of a cluster run the earlier version that
+// TestAcceptance_ClusterUpgrade: the nodes of a cluster run the earlier version that
 // "packaging/previous cluster" prints, and are replaced one by one while clients publish. Both versions work
 // together: no message is lost, and those of QoS 2 arrive once.
-func TestIntegration_ClusterUpgrade(t *testing.T) {
+func TestAcceptance_ClusterUpgrade(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	x.Replicas = 0

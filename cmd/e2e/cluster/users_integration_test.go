@@ -13,9 +13,9 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_ClusterUsers: changes by commands and by dynamic security reach the clients of other nodes, and a
+// TestAcceptance_ClusterUsers: changes by commands and by dynamic security reach the clients of other nodes, and a
 // node that was away has them before it admits a client.
-func TestIntegration_ClusterUsers(t *testing.T) {
+func TestAcceptance_ClusterUsers(t *testing.T) {
 	t.Parallel()
 	x := e2etest.NewCluster(t)
 	x.Set = []string{"allow_anonymous=off", "plugins.acl=off", "users.dynamic_security=on"}

@@ -126,9 +126,9 @@ func (c *crew) check() (lost, repeats int) {
 	return lost, repeats
 }
 
-// TestIntegration_WorkQueueCompletesEveryJob: workers on three nodes are killed at random, and a machine is lost with its
+// TestAcceptance_WorkQueueCompletesEveryJob: workers on three nodes are killed at random, and a machine is lost with its
 // disk. Before that, the same check must notice workers that acknowledge too early, and find no repeat without faults.
-func TestIntegration_WorkQueueCompletesEveryJob(t *testing.T) {
+func TestAcceptance_WorkQueueCompletesEveryJob(t *testing.T) {
 	t.Parallel() // it mostly waits
 	start, x := nodeScripts(t, "mqtt@5.16.0"), e2etest.NewCluster(t)
 	x.Replicas, x.Set = 0, []string{"queue.jobs.topic=jobs/+", "queue.jobs.max_attempts=20", withACL(t, "$queue/#")}

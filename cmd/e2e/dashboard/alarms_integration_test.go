@@ -50,9 +50,9 @@ func loseMessages(t *testing.T, address string) *brokertest.Client {
 	return pub
 }
 
-// TestIntegration_DashboardAlarms: an alarm leads to the client, its limit and its losses, and the dashboard alone shows why
+// TestAcceptance_DashboardAlarms: an alarm leads to the client, its limit and its losses, and the dashboard alone shows why
 // a client gets no messages. The command of the alarm works in a shell as it stands.
-func TestIntegration_DashboardAlarms(t *testing.T) {
+func TestAcceptance_DashboardAlarms(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "narrow"), []byte("topic readings/#\n"), 0o600); err != nil {
@@ -97,8 +97,8 @@ func TestIntegration_DashboardAlarms(t *testing.T) {
 	b.CheckNoErrors()
 }
 
-// TestIntegration_DashboardDeadNode: a dead node is one alarm on the dashboard of any node, and says what becomes of the clients.
-func TestIntegration_DashboardDeadNode(t *testing.T) {
+// TestAcceptance_DashboardDeadNode: a dead node is one alarm on the dashboard of any node, and says what becomes of the clients.
+func TestAcceptance_DashboardDeadNode(t *testing.T) {
 	t.Parallel()
 	x := e2etest.NewCluster(t)
 	x.Set = calm()

@@ -20,9 +20,9 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_DashboardClient: the dashboard publishes and subscribes with the user name and password
+// TestAcceptance_DashboardClient: the dashboard publishes and subscribes with the user name and password
 // that are typed in, without a WebSocket listener. Neither is stored or logged.
-func TestIntegration_DashboardClient(t *testing.T) {
+func TestAcceptance_DashboardClient(t *testing.T) {
 	t.Parallel()
 	users, err := passwd.HashLine("ann-of-the-desk:very-secret", []byte("salt of test"))
 	file := filepath.Join(t.TempDir(), "passwd")
@@ -117,8 +117,8 @@ func TestIntegration_DashboardClient(t *testing.T) {
 	b.Until("the session ends with the page", func() bool { return sessions() == 1 })
 }
 
-// TestIntegration_DashboardClientView: a read-only key neither publishes nor subscribes.
-func TestIntegration_DashboardClientView(t *testing.T) {
+// TestAcceptance_DashboardClientView: a read-only key neither publishes nor subscribes.
+func TestAcceptance_DashboardClientView(t *testing.T) {
 	t.Parallel()
 	d := e2etest.StartProcess(t, t.TempDir(), "min_free_disk=300MB")
 	b := e2etest.StartBrowser(t)

@@ -124,9 +124,9 @@ func checkHistory(b *e2etest.Browser, address string) {
 	b.Screenshot("past")
 }
 
-// TestIntegration_DashboardView: with a read-only key the dashboard has no buttons. Without a key it shows
+// TestAcceptance_DashboardView: with a read-only key the dashboard has no buttons. Without a key it shows
 // statistics. It reports a broker that does not answer.
-func TestIntegration_DashboardView(t *testing.T) {
+func TestAcceptance_DashboardView(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	if err := errors.Join(os.MkdirAll(filepath.Join(dir, "lua"), 0o700), os.WriteFile(filepath.Join(dir, "lua", "first.lua"), []byte(refusing("secret")), 0o600)); err != nil {
@@ -186,8 +186,8 @@ func checkCharts(b *e2etest.Browser) {
 	}
 }
 
-// TestIntegration_DashboardCluster: the dashboard shows all nodes, and deploys to them.
-func TestIntegration_DashboardCluster(t *testing.T) {
+// TestAcceptance_DashboardCluster: the dashboard shows all nodes, and deploys to them.
+func TestAcceptance_DashboardCluster(t *testing.T) {
 	t.Parallel()
 	x := e2etest.StartCluster(t)
 	populate(t, x.Nodes[2])
@@ -285,9 +285,9 @@ func checkLists(b *e2etest.Browser) {
 	}
 }
 
-// TestIntegration_DashboardTrace: the dashboard's trace shows a client on all nodes, and reports nodes
+// TestAcceptance_DashboardTrace: the dashboard's trace shows a client on all nodes, and reports nodes
 // that do not answer, with the reason.
-func TestIntegration_DashboardTrace(t *testing.T) {
+func TestAcceptance_DashboardTrace(t *testing.T) {
 	t.Parallel()
 	x := e2etest.StartCluster(t)
 	key, err := x.Admin(1, "api-key", "create")

@@ -29,9 +29,9 @@ func checkViewLayouts(b *e2etest.Browser, view string) {
 	}
 }
 
-// TestIntegration_DashboardLists: the dashboard shows subscriptions by topic, the connected clients by
+// TestAcceptance_DashboardLists: the dashboard shows subscriptions by topic, the connected clients by
 // listener and address, and the configuration with what differs from the default.
-func TestIntegration_DashboardLists(t *testing.T) {
+func TestAcceptance_DashboardLists(t *testing.T) {
 	t.Parallel()
 	d := e2etest.StartProcess(t, t.TempDir(), "min_free_disk=300MB", "max_online_messages=77")
 	populate(t, d)

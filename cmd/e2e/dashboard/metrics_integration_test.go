@@ -8,8 +8,8 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_DashboardMetrics: the dashboard shows custom metrics, with label values as text, and finds a series.
-func TestIntegration_DashboardMetrics(t *testing.T) {
+// TestAcceptance_DashboardMetrics: the dashboard shows custom metrics, with label values as text, and finds a series.
+func TestAcceptance_DashboardMetrics(t *testing.T) {
 	t.Parallel()
 	d := e2etest.StartProcess(t, t.TempDir(), "topic_metric.temp.filter=plant/+", "topic_metric.temp.value=.", "topic_metric.temp.unit=Celsius")
 	e2etest.MosquittoPub(t, d.Port("tcp.default"), "-t", "plant/<b>freezer", "-m", "-18.5")

@@ -11,9 +11,9 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_StoppedMachineIsReported: a node that has failed over does not pass for a healthy machine.
+// TestAcceptance_StoppedMachineIsReported: a node that has failed over does not pass for a healthy machine.
 // Commands for all nodes name the machine and fail, and the dashboard counts it.
-func TestIntegration_StoppedMachineIsReported(t *testing.T) {
+func TestAcceptance_StoppedMachineIsReported(t *testing.T) {
 	t.Parallel()
 	x := e2etest.StartReplicated(t)
 	c, _ := x.Connect(3, packet.Connect{ClientID: "meter", SessionExpiry: 3600, HasSessionExpiry: true})

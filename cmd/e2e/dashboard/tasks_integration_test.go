@@ -50,9 +50,9 @@ type site struct {
 	keys        map[string]string // by scope
 }
 
-// TestIntegration_DashboardTasks runs each task on a single node in light colours, and in dark colours on three nodes
+// TestAcceptance_DashboardTasks runs each task on a single node in light colours, and in dark colours on three nodes
 // of which one is down.
-func TestIntegration_DashboardTasks(t *testing.T) {
+func TestAcceptance_DashboardTasks(t *testing.T) {
 	t.Parallel()
 	b := e2etest.StartBrowser(t)
 	t.Run("single", func(t *testing.T) {

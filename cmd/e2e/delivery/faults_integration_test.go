@@ -31,12 +31,12 @@ type destination struct {
 	plant func(lost, repeated int)
 }
 
-// destinations start the servers of TestIntegration_NothingIsLost.
+// destinations start the servers of TestAcceptance_NothingIsLost.
 var destinations = []func(*testing.T) destination{postgresSink, mosquittoBridge}
 
-// TestIntegration_NothingIsLost: three nodes under load deliver every acknowledged message, while the destinations
+// TestAcceptance_NothingIsLost: three nodes under load deliver every acknowledged message, while the destinations
 // restart and machines are lost with their disks.
-func TestIntegration_NothingIsLost(t *testing.T) {
+func TestAcceptance_NothingIsLost(t *testing.T) {
 	t.Parallel()
 	x := e2etest.NewCluster(t)
 	x.Replicas = 0

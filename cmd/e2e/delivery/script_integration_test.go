@@ -14,9 +14,9 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_Mistakes: a missing table, a missing script, a broken script and a crash only delay messages. One that
+// TestAcceptance_Mistakes: a missing table, a missing script, a broken script and a crash only delay messages. One that
 // the fixed script cannot read becomes a dead letter, and is written after a retry.
-func TestIntegration_Mistakes(t *testing.T) {
+func TestAcceptance_Mistakes(t *testing.T) {
 	t.Parallel()
 	db, dir := startDatabase(t), t.TempDir()
 	start := func() *e2etest.Process {

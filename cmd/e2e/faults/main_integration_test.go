@@ -54,8 +54,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// TestIntegration_Faults injects each kind of fault once. Two clusters of three nodes share the kinds, to save time.
-func TestIntegration_Faults(t *testing.T) {
+// TestAcceptance_Faults injects each kind of fault once. Two clusters of three nodes share the kinds, to save time.
+func TestAcceptance_Faults(t *testing.T) {
 	all := selectKinds(t)
 	for kinds := range slices.Chunk(all, (len(all)+1)/2) {
 		t.Run(kinds[0].name+"_to_"+kinds[len(kinds)-1].name, func(t *testing.T) {
@@ -69,8 +69,8 @@ func TestIntegration_Faults(t *testing.T) {
 	}
 }
 
-// TestAcceptance_Faults injects faults of random length for -faults.duration.
-func TestAcceptance_Faults(t *testing.T) {
+// TestRandomFaults injects faults of random length for -faults.duration.
+func TestRandomFaults(t *testing.T) {
 	kinds := selectKinds(t)
 	for size := range strings.SplitSeq(*sizes, ",") {
 		nodes, err := strconv.Atoi(size)

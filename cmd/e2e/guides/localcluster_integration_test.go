@@ -90,9 +90,9 @@ func (c *localCluster) interrupt() {
 	}
 }
 
-// TestIntegration_LocalCluster covers what README.md does not show of make cluster: a port that is
+// TestAcceptance_LocalCluster covers what README.md does not show of make cluster: a port that is
 // taken, a second start while it runs, and a restart with its data. Unlike the pages, it builds the programs.
-func TestIntegration_LocalCluster(t *testing.T) {
+func TestAcceptance_LocalCluster(t *testing.T) {
 	if os.Getenv(isolatedVariable) == "" {
 		t.Parallel()
 		if out, err := isolated(t, t.Name()).CombinedOutput(); err != nil {

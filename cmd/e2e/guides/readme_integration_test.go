@@ -28,16 +28,31 @@ const isolatedVariable = "GUIDES_ISOLATED"
 // testedElsewhere are the pages whose commands packaging/image/test and the tests of packaging/helm run.
 var testedElsewhere = []string{"docs/guides/containers.md", "docs/guides/kubernetes.md"}
 
-// TestIntegration_README runs the commands of README.md and of the pages in docs/, and checks their exit status and
-// output. To run one page: -run README/docs/guides/tls.md.
+// quickPages are the pages of TestIntegration_README. No other test uses nftables.
+var quickPages = []string{"README.md", "docs/guides/firewall.md"}
+
+// TestIntegration_README runs the commands of quickPages, and checks their exit status and output.
 func TestIntegration_README(t *testing.T) {
 	if os.Getenv(isolatedVariable) != "" {
 		followPage(t, *onlyPage)
 		return
 	}
+	followPages(t, func(name string) bool { return slices.Contains(quickPages, name) })
+}
+
+// TestAcceptance_Pages does the same for all other pages in docs/. To run one page: -run Pages/docs/guides/tls.md.
+func TestAcceptance_Pages(t *testing.T) {
+	followPages(t, func(name string) bool { return !slices.Contains(quickPages, name) })
+}
+
+// followPages follows each selected page in namespaces of its own.
+func followPages(t *testing.T, selected func(name string) bool) {
 	t.Parallel()
 	e2etest.Tool(t, "mosquitto_sub")
 	for name, file := range pages(t) {
+		if *onlyPage == "" && !selected(name) {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			out, err := isolated(t, "TestIntegration_README", "-guides.page", file).CombinedOutput()
@@ -112,8 +127,8 @@ func followPage(t *testing.T, file string) {
 	}
 }
 
-// TestIntegration_WrongPagesFail plants mistakes in a page, and checks that each is reported.
-func TestIntegration_WrongPagesFail(t *testing.T) {
+// TestAcceptance_WrongPagesFail plants mistakes in a page, and checks that each is reported.
+func TestAcceptance_WrongPagesFail(t *testing.T) {
 	t.Parallel()
 	const publish = "```sh\nmosquitto_pub -t a -m 42 -q 1 -r\n"
 	for name, c := range map[string]struct{ page, want string }{

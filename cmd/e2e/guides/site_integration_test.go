@@ -18,8 +18,8 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_Site builds the site as make docs does, and uses it from its files, without a web server.
-func TestIntegration_Site(t *testing.T) {
+// TestAcceptance_Site builds the site as make docs does, and uses it from its files, without a web server.
+func TestAcceptance_Site(t *testing.T) {
 	t.Parallel()
 	e2etest.Tool(t, "mkdocs")
 	site := t.TempDir()

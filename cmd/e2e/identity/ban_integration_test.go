@@ -64,7 +64,7 @@ func TestIntegration_Ban(t *testing.T) {
 }
 
 // A ban reaches the connections of other nodes, and a node that was away before it admits a client.
-func TestIntegration_BanInCluster(t *testing.T) {
+func TestAcceptance_BanInCluster(t *testing.T) {
 	t.Parallel()
 	x := e2etest.NewCluster(t)
 	x.Replicas, x.Set = 0, []string{"ban.flapping.max_connects=3", "ban.flapping.window=1h"}

@@ -16,7 +16,7 @@ import (
 
 // Tokens, LDAP and SCRAM are set up while one of three nodes is away. They work on the others, and on that node from its
 // first client on.
-func TestIntegration_LoginsInCluster(t *testing.T) {
+func TestAcceptance_LoginsInCluster(t *testing.T) {
 	t.Parallel()
 	p, ca := startProvider(t), certtest.NewCA(t, "CA")
 	directory := startSlapd(t, ca.Issue(t, "slapd", nil))

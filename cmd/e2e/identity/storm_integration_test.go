@@ -37,9 +37,9 @@ const (
 	onset = 5 * time.Second
 )
 
-// TestAcceptance_LoginStorm prints the p99 of good logins during storms of wrong passwords, as a ratio to that
+// TestBenchLoginStorm prints the p99 of good logins during storms of wrong passwords, as a ratio to that
 // without one. make bench-logins runs it.
-func TestAcceptance_LoginStorm(t *testing.T) {
+func TestBenchLoginStorm(t *testing.T) {
 	if order := os.Getenv(stormVariable); order != "" {
 		attack(t, order)
 		return
@@ -75,7 +75,7 @@ const stormVariable = "LUNEMQ_TEST_STORM"
 // machines. So they run in their own process and at the lowest priority: otherwise their thousands of goroutines and
 // their garbage collection would count as time of the good logins.
 func startStorm(t *testing.T, address string, addresses int, repeated bool) (stop func() (rate float64)) {
-	cmd := exec.Command(e2etest.Tool(t, "nice"), "-n", "19", os.Args[0], "-test.run=^TestAcceptance_LoginStorm$", fmt.Sprint("-storm.rate=", *stormRate))
+	cmd := exec.Command(e2etest.Tool(t, "nice"), "-n", "19", os.Args[0], "-test.run=^TestBenchLoginStorm$", fmt.Sprint("-storm.rate=", *stormRate))
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %d %t", stormVariable, address, addresses, repeated))
 	in, err := cmd.StdinPipe()
 	if err != nil {

@@ -100,9 +100,9 @@ func (x *tickets) await(want ...string) {
 	}
 }
 
-// TestIntegration_AlarmReceiver: after an outage of the receiver, and after a crash of the broker, a receiver
+// TestAcceptance_AlarmReceiver: after an outage of the receiver, and after a crash of the broker, a receiver
 // with a slow handler has one ticket for each active alarm. Notifications that wait are counted.
-func TestIntegration_AlarmReceiver(t *testing.T) {
+func TestAcceptance_AlarmReceiver(t *testing.T) {
 	t.Parallel()
 	x, dir := newTickets(t), t.TempDir()
 	set := []string{"plugins.lua=on", "snmp.target.noc=" + x.addr, "snmp.target.noc.community=told", "snmp.target.noc.kind=inform"}

@@ -282,9 +282,9 @@ var clusterAlarms = []alarm.Name{
 // restart repairs.
 var lastAlarms = []alarm.Name{bridge.AlarmDown, alarm.StoreFailing, ban.AlarmNotStored, scripting.AlarmUnsaved}
 
-// TestIntegration_Notifications raises every alarm by its cause, then stops the broker: snmptrapd receives the
+// TestAcceptance_Notifications raises every alarm by its cause, then stops the broker: snmptrapd receives the
 // start, the stop, and each alarm with its severity and its end, and no number is missing.
-func TestIntegration_Notifications(t *testing.T) {
+func TestAcceptance_Notifications(t *testing.T) {
 	x, received := startNotifying(t)
 	x.client(packet.Connect{}) // the watchdog looks more often while a client is connected
 	// The start is sent before the alarms that are already active.

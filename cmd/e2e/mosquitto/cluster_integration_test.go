@@ -9,9 +9,9 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_WideSubscriptionInCluster: messages from other nodes are filtered too, live and after the session has
+// TestAcceptance_WideSubscriptionInCluster: messages from other nodes are filtered too, live and after the session has
 // migrated.
-func TestIntegration_WideSubscriptionInCluster(t *testing.T) {
+func TestAcceptance_WideSubscriptionInCluster(t *testing.T) {
 	t.Parallel()
 	x := e2etest.NewCluster(t)
 	x.Set = []string{"acl.format=mosquitto", "check_usernames=off", "acl.acl_file=" + site{t, t.TempDir()}.write("acl", twoUsers)}

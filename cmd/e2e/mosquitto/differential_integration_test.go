@@ -62,8 +62,8 @@ func compareMany(t *testing.T, n int) {
 	}
 }
 
-// TestIntegration_DifferentialFindsFaults: the comparison notices a broker that misreads one kind of line.
-func TestIntegration_DifferentialFindsFaults(t *testing.T) {
+// TestAcceptance_DifferentialFindsFaults: the comparison notices a broker that misreads one kind of line.
+func TestAcceptance_DifferentialFindsFaults(t *testing.T) {
 	shared := newFixtures(t)
 	for name, misread := range map[string][2]string{
 		"deny is ignored":          {`(?m)^\w+ deny .*$`, ""},

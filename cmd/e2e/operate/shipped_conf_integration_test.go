@@ -24,9 +24,9 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_ShippedConf: each section of conf/lunemq.conf works once it is uncommented and the commands in its
+// TestAcceptance_ShippedConf: each section of conf/lunemq.conf works once it is uncommented and the commands in its
 // comments were run, alone and together with all others.
-func TestIntegration_ShippedConf(t *testing.T) {
+func TestAcceptance_ShippedConf(t *testing.T) {
 	checks := map[string]func(*installation){
 		"Listeners": func(x *installation) { x.login("ws://" + x.Hosts[1] + ":8083/mqtt") },
 		"TLS": func(x *installation) {

@@ -88,9 +88,9 @@ func (p *wasmRig) publish(refusedBy string, args ...string) {
 	}
 }
 
-// TestIntegration_Wasm builds the examples in Go and C, uses them in a broker, changes them while it
+// TestAcceptance_Wasm builds the examples in Go and C, uses them in a broker, changes them while it
 // runs, and breaks them on purpose.
-func TestIntegration_Wasm(t *testing.T) {
+func TestAcceptance_Wasm(t *testing.T) {
 	dir := t.TempDir()
 	p := &wasmRig{t: t, lua: filepath.Join(dir, "lua")}
 	if err := os.MkdirAll(p.lua, 0o755); err != nil {

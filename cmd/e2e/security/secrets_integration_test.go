@@ -11,9 +11,9 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestIntegration_PublishPasswordOfOtherNode: an API key cannot install a hook on another node that would
+// TestAcceptance_PublishPasswordOfOtherNode: an API key cannot install a hook on another node that would
 // get that node's password for HTTP publish.
-func TestIntegration_PublishPasswordOfOtherNode(t *testing.T) {
+func TestAcceptance_PublishPasswordOfOtherNode(t *testing.T) {
 	x := e2etest.StartReplicated(t)
 	key := x.Nodes[1].Admin(t, "api-key", "create")[0]
 	check := func(command string, refused bool) {

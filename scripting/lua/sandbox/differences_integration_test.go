@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	programs  = flag.Int("lua.programs", 3000, "random programs that TestIntegration_Differences runs")
+	programs  = flag.Int("lua.programs", 3000, "random programs that TestAcceptance_Differences runs")
 	firstSeed = flag.Uint64("lua.seed", 1, "the seed of the first")
 )
 
@@ -27,8 +27,8 @@ var prelude string
 //go:embed testdata/reference.lua
 var reference string
 
-// TestIntegration_Differences: random programs print the same here and in Lua 5.1.
-func TestIntegration_Differences(t *testing.T) {
+// TestAcceptance_Differences: random programs print the same here and in Lua 5.1.
+func TestAcceptance_Differences(t *testing.T) {
 	const batch = 500
 	slow, found := 0, 0
 	for from := 0; from < *programs && found < 5; from += batch {
