@@ -249,8 +249,8 @@ func TestIntegrationMalformed(t *testing.T) {
 	t.Logf("%d datagrams: %+v", len(sent), l.agent.Stats())
 }
 
-// TestIntegrationBig: a walk of ten thousand rows takes less than a second.
-func TestIntegrationBig(t *testing.T) {
+// TestAcceptance_BigWalk: a walk of ten thousand rows takes less than a second.
+func TestAcceptance_BigWalk(t *testing.T) {
 	l := newLive(t, usual...)
 	base, _ := ParseOID(demoBase)
 	var rows []VarBind
