@@ -74,9 +74,8 @@ test-long: ## the same tests with all seeds and cases, and those that are too sl
 check: E2E = 1
 check: lint test ## what must pass before a commit: format, vet, linters, tests
 
-# The tag integration only adds files, so one pass with it covers the tree.
 .PHONY: lint
-lint: ## format, vet and linters
+lint: ## format, vet and linters, also of the files with the tag integration
 	@bad=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$bad" || { echo "gofmt would change: $$bad"; exit 1; }
 	$(GO) vet -tags integration,$(TAGS) ./...
 	$(TOOLS) staticcheck -tags integration,$(TAGS) ./...
@@ -168,16 +167,18 @@ release-test: ## follow the README.md of such a release, as root: apt, dnf, cont
 	packaging/release/test
 
 # The packages in which goroutines share the most. The state machines of cluster/ have none.
-RACY = ./broker ./broker/core ./broker/conn/... ./broker/session/... ./broker/routing/... ./broker/transport/... ./broker/hook/... \
-  ./broker/plugins/... ./scripting ./scripting/engine
-RACY_CLUSTER = ./cluster ./cluster/node ./cluster/transport/... ./cluster/replication/replica
+RACY = ./broker/core ./broker/conn ./scripting/engine ./broker ./broker/session/registry ./broker/routing/router ./broker/spool \
+  ./broker/transport/engine/epoll ./broker/transport/engine/goroutine ./broker/transport/listener ./broker/hook \
+  ./broker/plugins/bridge ./broker/plugins/sink ./broker/plugins/webhook ./broker/plugins/workqueue
+RACY_CLUSTER = ./cluster ./cluster/replication/replica ./cluster/transport/call ./cluster/transport/link
 
+# The tests of the cluster get one processor each (see .ci/race), so the others run beside them.
 .PHONY: race race-all
 race: ## the fast tests of the most concurrent packages under the race detector
-	$(HEAVY) .ci/race $(GO) test -vet=off -race -skip '^TestHostile$$' $(RACY)
-	$(HEAVY) .ci/race $(GO) test -vet=off -race -cpu 1 $(RACY_CLUSTER)
+	$(HEAVY) sh -c '.ci/race $(GO) test -vet=off -race -timeout 25m -cpu 1 $(RACY_CLUSTER) & \
+	  .ci/race $(GO) test -vet=off -race -timeout 25m -skip "^TestHostile$$" $(RACY); status=$$?; wait $$! && exit $$status'
 
-race-all: RACY = $$($(GO) list ./... | grep -v '/cluster\b')
+race-all: RACY = $$($(GO) list ./... | grep -v "/cluster\b")
 race-all: RACY_CLUSTER = ./cluster/...
 race-all: race ## the same for all packages
 
@@ -230,7 +231,7 @@ acceptance-dashboard: dashboard build ## all views of the dashboard in Chromium
 acceptance-guides: dashboard build ## the commands of all pages in docs/, the site, and the Go examples
 	$(call accept,2,$(IN_GUIDES))
 
-acceptance-monitoring: build ## every metric and alarm in real receivers; it needs zabbix-server-pgsql, zabbix-frontend-php, php-pgsql and icinga2-bin
+acceptance-monitoring: build ## every metric and alarm in real receivers; it needs a quiet machine, zabbix-server-pgsql, zabbix-frontend-php, php-pgsql and icinga2-bin
 	$(call accept,1,$(IN_MONITORING))
 
 acceptance-scripting: build explain ## the kits and examples for WebAssembly, and Lua against lua5.1

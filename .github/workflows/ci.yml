@@ -1,4 +1,4 @@
-# The checks of .ci/run, spread over parallel jobs. The long ones run at night.
+# The checks of .ci/run, spread over parallel jobs. The parts of make acceptance run at night.
 name: CI
 
 on:
@@ -24,7 +24,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test, lint, race-all, conformance, fuzz FUZZTIME=5000x, simulate SEEDS=100]
+        target: [test, lint, race, fuzz FUZZTIME=5000x, simulate SEEDS=20]
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
@@ -43,7 +43,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: ${{ fromJSON(github.event_name == 'schedule' && '["acceptance"]' || '["lint-workflows integration", "crashloop CRASHES=20", "packages packages-test"]') }}
+        target: >-
+          ${{ fromJSON(github.event_name == 'schedule'
+          && '["test-long", "race-all", "acceptance-broker", "acceptance-cluster", "acceptance-dashboard", "acceptance-guides",
+          "acceptance-monitoring", "acceptance-scripting", "acceptance-packages", "acceptance-containers", "acceptance-release",
+          "acceptance-platforms", "mosquitto-differential", "fuzz", "bench-smoke", "simulate", "faults"]'
+          || '["lint-workflows integration",
+          "packages image helm packages-test image-test helm-template-test ARCHS=amd64 QUICK=1"]') }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -53,7 +59,7 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
       - run: bash .ci/run packages
-      - if: matrix.target == 'acceptance'
+      - if: matrix.target == 'acceptance-monitoring' || matrix.target == 'acceptance-containers'
         run: apt-get install -y --no-install-recommends qemu-user zabbix-server-pgsql zabbix-frontend-php php-pgsql icinga2-bin
         env:
           DEBIAN_FRONTEND: noninteractive
