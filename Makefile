@@ -168,18 +168,21 @@ release-test: ## follow the README.md of such a release, as root: apt, dnf, cont
 
 # The packages in which goroutines share the most. The state machines of cluster/ have none.
 RACY = ./broker/core ./broker/conn ./scripting/engine ./broker ./broker/session/registry ./broker/routing/router ./broker/spool \
-  ./broker/transport/engine/epoll ./broker/transport/engine/goroutine ./broker/transport/listener ./broker/hook \
+  ./broker/transport/engine/epoll ./broker/transport/listener ./broker/hook \
   ./broker/plugins/bridge ./broker/plugins/sink ./broker/plugins/webhook ./broker/plugins/workqueue
 RACY_CLUSTER = ./cluster ./cluster/replication/replica ./cluster/transport/call ./cluster/transport/link
+# TestOutput_Bounded alone takes two minutes under the detector.
+RACE_SKIP = Hostile|Output_Bounded
 
 # The tests of the cluster get one processor each (see .ci/race), so the others run beside them.
 .PHONY: race race-all
 race: ## the fast tests of the most concurrent packages under the race detector
 	$(HEAVY) sh -c '.ci/race $(GO) test -vet=off -race -timeout 25m -cpu 1 $(RACY_CLUSTER) & \
-	  .ci/race $(GO) test -vet=off -race -timeout 25m -skip "^TestHostile$$" $(RACY); status=$$?; wait $$! && exit $$status'
+	  .ci/race $(GO) test -vet=off -race -timeout 25m -skip "^Test($(RACE_SKIP))$$" $(RACY); status=$$?; wait $$! && exit $$status'
 
 race-all: RACY = $$($(GO) list ./... | grep -v "/cluster\b")
 race-all: RACY_CLUSTER = ./cluster/...
+race-all: RACE_SKIP = Hostile
 race-all: race ## the same for all packages
 
 # The version before this one. Its nodes are to work with those of this one.

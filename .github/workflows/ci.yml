@@ -24,7 +24,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test, lint, race, fuzz FUZZTIME=5000x, simulate SEEDS=20]
+        target: [test E2E=1, lint, race, fuzz FUZZTIME=5000x, simulate SEEDS=20]
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
