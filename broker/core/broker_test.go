@@ -110,6 +110,7 @@ func TestSession_LeftOver(t *testing.T) {
 			t.Errorf("%s: eve has ann's session: %t", topic, present)
 		}
 		eve.Send(&packet.Disconnect{HasSessionExpiry: true}) // which ends it
+		eve.Ended()
 		eve.Close()
 	}
 }
