@@ -94,6 +94,7 @@ type Broker struct {
 	start          *startup
 	pendingCommits *pendingCommits
 	drops          *dropLog
+	closed         func() // called last by Stop and Abandon; may be nil
 
 	mu       sync.Mutex // serializes reloads, stops and listener commands
 	config   atomic.Pointer[Config]
@@ -404,7 +405,11 @@ func (b *Broker) stop(limit time.Duration, end func(now time.Time)) error {
 			b.Cluster.Close()
 		}
 		b.Node.spools.Close()
-		done <- b.Store.Close()
+		err := b.Store.Close()
+		if b.closed != nil {
+			b.closed()
+		}
+		done <- err
 	}()
 	select {
 	case err := <-done:

@@ -34,7 +34,7 @@ func (g *Failovers) New(name string, s store.Store) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.Drained = func() { g.remove(b) }
+	b.Drained, b.closed = func() { g.remove(b) }, func() { g.handOver(b) }
 	b.apply(cfg)
 	if err := b.openNode(h.Services, name, true); err != nil {
 		b.Registry.Close()
@@ -78,13 +78,17 @@ func (*Failovers) Commands(b *Broker, node string) []admin.Command {
 	return append(registry.Commands(b.Registry, node), query.Command(registry.Sources(b.Registry, node)), b.Router.SubscriptionShow(node))
 }
 
-// remove removes a stopped broker from the host's metrics. Its pending deliveries stay in its store, and
-// count as handed over.
+// remove removes a stopped broker from the host's metrics.
 func (g *Failovers) remove(b *Broker) {
 	g.mu.Lock()
 	g.list = slices.DeleteFunc(slices.Clone(g.list), func(x *Broker) bool { return x == b })
 	g.mu.Unlock()
 	g.host.Services.remove(b.Node)
+}
+
+// handOver counts the pending deliveries of a closed broker, which stay in its store, as handed over. Until its links
+// and its store are closed, some may still complete or fail.
+func (g *Failovers) handOver(b *Broker) {
 	var t totals
 	t.add(b)
 	g.host.Metrics.DeliveriesHandedOver.Inc(t.queued + t.inflight + b.fromCluster(Cluster.Waiting))

@@ -2,10 +2,12 @@ package core_test
 
 import (
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -86,5 +88,34 @@ func TestFailovers_Review(t *testing.T) {
 	brokertest.Eventually(t, func() bool { return failover.Router.Subscriptions() == 0 })
 	if err := failover.Abandon(10 * time.Second); err != nil {
 		t.Error(err)
+	}
+}
+
+// lastAcknowledgement is a cluster whose peer acknowledges a delivery while the links close.
+type lastAcknowledgement struct {
+	core.Cluster
+	broker  *core.Broker
+	waiting atomic.Int64
+}
+
+func (c *lastAcknowledgement) Waiting() int64 { return c.waiting.Load() }
+func (*lastAcknowledgement) Stopping()        {}
+func (c *lastAcknowledgement) Close()         { c.broker.Metrics.DeliveriesHandedOver.Inc(c.waiting.Swap(0)) }
+
+// TestFailovers_CountDeliveriesOnce: a delivery that completes during the failback is not also counted as left behind.
+func TestFailovers_CountDeliveriesOnce(t *testing.T) {
+	host := brokertest.Start(t, brokertest.Options{})
+	failover, err := host.Failovers.New("other@host", memstore.New())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &lastAcknowledgement{broker: failover}
+	failover.Cluster = c
+	host.Metrics.DeliveriesMade.Inc(c.waiting.Add(1))
+	if err := failover.Abandon(10 * time.Second); err != nil {
+		t.Error(err)
+	}
+	if bad := host.Imbalance(); bad != "" {
+		t.Error(bad)
 	}
 }
