@@ -121,3 +121,24 @@ func TestLowDisk_Sender(t *testing.T) {
 		expect(t, clean)
 	})
 }
+
+// TestHandoff_CountsFailedCommit: a delivery that cannot be added to the handoff queue is counted as dropped.
+func TestHandoff_CountsFailedCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 2, clustertest.Options{})
+		c, _ := x.Node(1).Connect(durable("c"))
+		c.Subscribe(mqtt.AtLeastOnce, "a")
+		n := x.Node(2)
+		pub, _ := n.Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+		converge(x)
+		x.Cut(2, 1)
+		pub.Send(&packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, PacketID: 1})
+		synctest.Wait()
+		n.LowDisk(true)
+		quiesce()
+		if got, bad := n.Metrics.Dropped(int(mqtt.DropStoreFailed)).Count(), n.Imbalance(); got != 1 || bad != "" {
+			t.Errorf("%d drops; %s", got, bad)
+		}
+		x.Sever(1, 2)
+	})
+}

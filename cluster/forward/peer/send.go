@@ -174,23 +174,30 @@ func (p *Peer) log(k stream.Class, seq membership.Seq, x *outgoing, b *store.Bat
 	lazy := addressOf(x.d.Share).Kind != 0
 	b.Add(store.Op{Kind: store.Append, Lazy: lazy, Key: p.logs[k], Entry: store.Entry{Queued: it}})
 	b.Sync = true
-	b.Then(func(err error) { p.logged(k, seq, err) })
+	b.Then(func(err error) { p.logged(k, seq, x, err) })
 }
 
 // logged takes the result of that commit.
-func (p *Peer) logged(k stream.Class, seq membership.Seq, err error) {
+func (p *Peer) logged(k stream.Class, seq membership.Seq, x *outgoing, err error) {
 	p.mu.Lock()
-	kept := true
+	var queued bool
 	if err != nil {
-		p.out.Unlogged(k, seq)
+		queued = p.out.Unlogged(k, seq)
 	} else {
-		kept = p.out.Logged(k, seq)
+		queued = p.out.Logged(k, seq)
 	}
 	removed := p.removed
 	p.mu.Unlock()
-	if !kept && !removed { // the peer was faster than the disk
+	switch {
+	case !queued && !removed: // the peer was faster than the disk
 		p.node.Metrics.DeliveriesHandedOver.Inc(1)
-		p.trim([]item{{Seq: seq, Class: k}})
+		if err == nil {
+			p.trim([]item{{Seq: seq, Class: k}})
+		}
+	case queued && err != nil && addressOf(x.d.Share).Kind == Control: // no message of a client
+		p.node.Metrics.DeliveriesHandedOver.Inc(1)
+	case queued && err != nil: // without on_message_drop, which must not run in the store's callback
+		p.node.Registry.CountDrops(mqtt.DropStoreFailed, 1)
 	}
 	p.wake()
 }

@@ -185,14 +185,17 @@ func (o *Outbox[M]) Logged(k Class, s membership.Seq) bool {
 	return ok
 }
 
-// Unlogged removes an item after its commit has failed. Its publisher is not answered.
-func (o *Outbox[M]) Unlogged(k Class, s membership.Seq) {
+// Unlogged removes an item after its commit has failed. Its publisher is not answered. It returns false if the item
+// was acknowledged meanwhile.
+func (o *Outbox[M]) Unlogged(k Class, s membership.Seq) (removed bool) {
 	o.sent[k] -= o.items[k].remove(o.sent[k], func(x *Item[M]) bool {
 		if x.Seq == s {
 			o.gone(x)
+			removed = true
 		}
 		return x.Seq != s
 	})
+	return removed
 }
 
 // Crowded reports whether the backlog is so large that every publisher must wait for the peer.
