@@ -257,6 +257,21 @@ func TestLater_PublishAfterHalt(t *testing.T) {
 	})
 }
 
+// TestLater_LinkOpensAfterHalt: a link that waits for gossip does not spin while a write is held back. If it did,
+// simulated time would stand still.
+func TestLater_LinkOpensAfterHalt(t *testing.T) {
+	threeNodes(t, "halted", clustertest.Options{Latency: 2 * time.Millisecond}, func(t *testing.T, x *clustertest.Nodes) {
+		three := writer(x, 3)
+		converge(x)
+		isolate(x, 3)
+		pass(3 * time.Second)
+		x.Node(3).Cluster.Slept(3 * time.Second)
+		three.Send(&packet.Publish{Topic: "state", Retain: true, Payload: []byte("held")})
+		pass(10 * time.Millisecond)
+		healed(t, x, "state=held")
+	})
+}
+
 // TestLater_Session: neither the end of an earlier session nor its connection ends the session of a later connection,
 // however often the client had reconnected to the node that was cut off.
 func TestLater_Session(t *testing.T) {

@@ -28,6 +28,7 @@ type Retained struct {
 
 	mu      sync.Mutex // held while the router's messages change; after the table's lock
 	pending map[place]*write
+	written bool // since the last call of publish
 }
 
 // write is a write of this node that the table does not have yet.
@@ -96,7 +97,7 @@ func (r *Retained) Write(change func() *mqtt.Message, willClock uint64, stored f
 	if stored != nil {
 		w.stored = append(w.stored, stored)
 	}
-	r.pending[p] = w
+	r.pending[p], r.written = w, true
 	r.mu.Unlock()
 	if r.node.Stopped() { // the loop has ended
 		r.Flush()
@@ -127,10 +128,11 @@ func (r *Retained) Expire(m *mqtt.Message) bool {
 }
 
 // Unpublished reports whether the router has changes that the table lacks.
+// Writes that are held back after a halt do not count. Publishing wakes the links, which would ask again without end.
 func (r *Retained) Unpublished() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.pending) > 0
+	return r.written
 }
 
 // publish gives the table the pending writes. Called with the table's lock held.
@@ -139,6 +141,7 @@ func (r *Retained) publish(now time.Time) {
 	settling := !r.node.Stopped() && (age < settleLeast || age < settleMost && !r.members.Current())
 	var due map[place]*write
 	r.mu.Lock()
+	r.written = false
 	if len(r.pending) > 0 {
 		due, r.pending = r.pending, map[place]*write{}
 	}
