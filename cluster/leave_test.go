@@ -631,3 +631,27 @@ func TestLeave_Unanswered(t *testing.T) {
 		})
 	}
 }
+
+// TestLeave_KilledMeanwhile: the sessions of a node that fails while it leaves are not replaced, but wait for its failover.
+func TestLeave_KilledMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 3, clustertest.Options{Failover: 15 * time.Second})
+		n := x.Node(1)
+		c, _ := n.Connect(durable("c"))
+		c.Subscribe(mqtt.AtLeastOnce, "a")
+		c.Close()
+		converge(x)
+		x.Cut(2, 1) // its request arrives, but no node can ask for the session
+		x.Cut(3, 1)
+		go func() { _ = n.Admin("cluster", "leave", "node="+n.Name, "--timeout=1") }()
+		pass(1500 * time.Millisecond)
+		n.Kill()
+		x.Heal()
+		pass(5 * time.Second)
+		n.Start()
+		converge(x)
+		if _, ack := x.Node(2).Connect(durable("c")); !ack.SessionPresent {
+			t.Error("the session was replaced")
+		}
+	})
+}

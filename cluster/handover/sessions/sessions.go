@@ -63,6 +63,9 @@ type registration struct {
 	then  func(fresh bool, err error)
 	began time.Time
 	epoch uint64 // that the coordinator has granted
+	// forced is set if another node takes from out of the cluster. A node that fails while it leaves by itself is still
+	// a member, and keeps its sessions.
+	forced bool
 	// discarded is set if the client begins a new session without the consent of the owner.
 	discarded bool
 }

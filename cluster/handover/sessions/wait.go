@@ -31,7 +31,7 @@ func (s *Sessions) await(x *registration, w *migrator.Wait, discards bool) {
 		time.AfterFunc(d, func() { s.Node.Go(func() { s.await(x, w, discards) }) })
 	}
 	member, _ := s.Node.Directory.View().Member(p.Owner)
-	takenOut := x.conn == nil && p.Owner == x.from && !member.Alive && !s.Members.Peer(p.Owner).Up()
+	takenOut := x.forced && p.Owner == x.from && !member.Alive && !s.Members.Peer(p.Owner).Up()
 	switch left := time.Until(s.deadline(x, p, discards)); {
 	case p.Over:
 	case time.Since(x.began) > longestWait:
@@ -84,7 +84,7 @@ func (s *Sessions) deadline(x *registration, p migrator.Progress, discards bool)
 var errStarting = errors.New("the node is starting")
 
 // serveTake handles call.Take, and returns when the sessions have come or failed.
-func (s *Sessions) serveTake(ctx context.Context, _ membership.Node, request []byte, _ io.Writer) error {
+func (s *Sessions) serveTake(ctx context.Context, caller membership.Node, request []byte, _ io.Writer) error {
 	var q recovery.TakeRequest
 	err := wire.Unmarshal(request, &q)
 	from, names := q.From, q.Sessions
@@ -100,7 +100,7 @@ func (s *Sessions) serveTake(ctx context.Context, _ membership.Node, request []b
 	s.Table.Lock()
 	for _, name := range names {
 		if !s.registrar.Registering(name) { // else its client is here
-			x := &registration{name: name, from: from, began: now, then: func(bool, error) { done <- struct{}{} }}
+			x := &registration{name: name, from: from, forced: caller != from, began: now, then: func(bool, error) { done <- struct{}{} }}
 			s.do(s.registrar.Connect(now, name, x))
 			count++
 		}
