@@ -56,6 +56,7 @@ type Parent struct {
 	Alarms   *alarm.List
 	Pressure *pressure.Watch
 	Shared   *shared.Replica
+	System   System
 
 	broker *Broker
 }
@@ -78,7 +79,7 @@ func (p *Parent) ServeAdmin(ctx context.Context, notReady string, commands ...ad
 	if err := r.Add(append(commands, r.HelpCommands()...)...); err != nil {
 		return err
 	}
-	ln, err := web.ListenUnix(Core(p.Config).Admin.Socket, socketMode)
+	ln, err := p.System.ListenAdmin(Core(p.Config).Admin.Socket)
 	if err != nil {
 		return err
 	}

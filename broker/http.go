@@ -16,9 +16,6 @@ import (
 	"github.com/lunemq/lunemq/broker/transport/listener"
 )
 
-// socketMode is the file mode of the admin socket.
-const socketMode = 0o660
-
 // webOptions returns the options that the admin socket and all HTTP listeners share.
 func (b *Broker) webOptions(commands *admin.Registry) web.Options {
 	return web.Options{Version: b.program.Version, Registry: commands, Keys: b.keys, Now: time.Now, Audit: b.audit.note}
@@ -40,7 +37,7 @@ func (b *Broker) openAdmin(cfg *core.Config) (addresses []string, err error) {
 	o.KeysCurrent = b.core.Server.Admission.Opened
 	o.Limit, o.Hosts = &web.Limiter{PerSecond: b.core.RequestRate}, b.core.HostNames
 	o.Health = web.Health{Live: b.core.Live, Ready: b.core.Ready, Listeners: b.core.Listeners.Down, Everyone: clusterProblems(commands)}
-	socket, err := web.ListenUnix(cfg.Admin.Socket, socketMode)
+	socket, err := b.options.System.ListenAdmin(cfg.Admin.Socket)
 	if err != nil {
 		return nil, err
 	}

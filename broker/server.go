@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"maps"
@@ -85,6 +84,8 @@ type Options struct {
 	Stdout, Stderr io.Writer
 	// Sockets keeps listening sockets over a restart of the process. It may be nil.
 	Sockets listener.Keeper
+	// System is the machine; nil = the operating system.
+	System System
 	// TuneGC lets the broker adapt the garbage collector of the whole process to its load and to memory_limit.
 	TuneGC bool
 	// Reloading, if set, is called when a reload of the configuration begins. done is called at its end, with Status.
@@ -138,6 +139,9 @@ func New(settings Settings, plugins ...Plugin) (*Broker, error) {
 func (p *Program) New(cfg *conf.Result, o Options) (*Broker, error) {
 	if err := cfg.Err(); err != nil {
 		return nil, err
+	}
+	if o.System == nil {
+		o.System = operatingSystem{}
 	}
 	b := &Broker{program: p, options: o, initial: cfg, shared: shared.New()}
 	b.mirrors.ready = make(chan struct{})
@@ -260,12 +264,7 @@ func (b *Broker) start() (err error) {
 
 // openDataDir creates data_dir and the directory of the admin socket, and locks data_dir against other processes.
 func (b *Broker) openDataDir(cfg *core.Config) error {
-	for _, dir := range []string{cfg.DataDir, filepath.Dir(cfg.Admin.Socket)} {
-		if err := os.MkdirAll(dir, 0o750); err != nil {
-			return fmt.Errorf("cannot create the directories of data_dir and admin.socket: %w", err)
-		}
-	}
-	unlock, died, err := datadir.Lock(cfg.DataDir)
+	unlock, died, err := b.options.System.LockDataDir(cfg)
 	if err != nil {
 		return err
 	}
@@ -281,10 +280,11 @@ func (b *Broker) openDataDir(cfg *core.Config) error {
 // openParts opens what the core is made of. In a cluster it may wait for other nodes.
 func (b *Broker) openParts(cfg *core.Config) (p core.Parts, err error) {
 	p = core.Parts{Version: b.program.Version, Log: b.log.Logger, Keys: b.keys, Alarms: new(alarm.List), Sockets: b.options.Sockets}
-	p.Pressure = pressure.New(&cfg.Pressure, cfg.DataDir, p.Alarms)
+	p.Pressure = pressure.NewWithMeter(&cfg.Pressure, cfg.DataDir, p.Alarms, b.options.System.Meter())
 	b.onClose(p.Pressure.Close)
 	if cluster := b.program.Cluster; cluster != nil {
-		parent := &Parent{Config: b.res, Version: p.Version, Log: p.Log, Alarms: p.Alarms, Pressure: p.Pressure, Shared: b.shared, broker: b}
+		parent := &Parent{Config: b.res, Version: p.Version, Log: p.Log, Alarms: p.Alarms, Pressure: p.Pressure, Shared: b.shared,
+			System: b.options.System, broker: b}
 		if err := cluster.Open(parent); err != nil {
 			return p, err
 		}
@@ -295,7 +295,7 @@ func (b *Broker) openParts(cfg *core.Config) (p core.Parts, err error) {
 	if p.Store, err = b.openStore(cfg, p.Pressure, p.Alarms); err != nil {
 		return p, err
 	}
-	p.Engine = core.NewEngine(0, func(err error, stack []byte) { b.log.Error("panic", "err", err, "stack", string(stack)) })
+	p.Engine = b.options.System.NewEngine(func(err error, stack []byte) { b.log.Error("panic", "err", err, "stack", string(stack)) })
 	return p, nil
 }
 

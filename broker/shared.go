@@ -22,7 +22,7 @@ func (h *Host) Shared(collection string) *shared.Collection {
 
 // openShared loads the shared records from the data directory.
 func (b *Broker) openShared(dir string) error {
-	r, err := shared.Open(filepath.Join(dir, datadir.Shared))
+	r, err := shared.OpenFS(b.options.System.RecordsFS(), filepath.Join(dir, datadir.Shared))
 	if errors.Is(err, shared.ErrDamaged) {
 		return fmt.Errorf("%w: in a cluster, move it away, and the node fetches the records from the others; "+
 			"otherwise replace it by the file of that name in a backup", err)

@@ -39,7 +39,7 @@ func storeOptions(watch *pressure.Watch, alarms *alarm.List) pebblestore.Options
 // openStore returns the replicated store of the cluster, or else the one that persistence.engine names.
 func (b *Broker) openStore(cfg *core.Config, watch *pressure.Watch, alarms *alarm.List) (store.Store, error) {
 	c, o := conf.Section[pebblestore.Config](b.res), storeOptions(watch, alarms)
-	o.Sync, o.Log = c.Sync, b.log.area("store")
+	o.Sync, o.Log, o.FS = c.Sync, b.log.area("store"), b.options.System.StoreFS()
 	if cluster := b.program.Cluster; cluster != nil {
 		replicated, disk, err := cluster.OpenStore(b.ctx, o)
 		if b.disk = disk; replicated != nil || err != nil {

@@ -42,8 +42,8 @@ func header(size int64) []byte {
 }
 
 // readFile returns the state in a file, and the committed length.
-func readFile(path string) (*state, int64, error) {
-	f, err := os.Open(path)
+func readFile(fs FS, path string) (*state, int64, error) {
+	f, err := fs.OpenFile(path, os.O_RDONLY)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -110,7 +110,7 @@ func readFrames(r io.Reader, d *draft) (size int64, err error) {
 
 // appendFrames commits what write encodes to a file with the committed length size, and returns the new length.
 // After an error that is the old one, or 0 if it is unknown.
-func appendFrames(f *os.File, size int64, write func(*encoder)) (int64, error) {
+func appendFrames(f File, size int64, write func(*encoder)) (int64, error) {
 	var frame []byte
 	committed := size
 	e := encoder{emit: func(part []byte) error {
@@ -137,8 +137,8 @@ func appendFrames(f *os.File, size int64, write func(*encoder)) (int64, error) {
 }
 
 // writeFile replaces a file atomically by one with a state, and returns its length.
-func writeFile(path string, s *state) (size int64, err error) {
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+func writeFile(fs FS, path string, s *state) (size int64, err error) {
+	f, err := fs.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
 		return 0, err
 	}
@@ -147,13 +147,13 @@ func writeFile(path string, s *state) (size int64, err error) {
 		e.state(s)
 	})
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
+		err = fs.Rename(path+".new", path)
 	}
 	if err != nil {
-		_ = os.Remove(f.Name()) // err is the cause
+		_ = fs.Remove(path + ".new") // err is the cause
 		return 0, err
 	}
-	dir, err := os.Open(filepath.Dir(path))
+	dir, err := fs.OpenFile(filepath.Dir(path), os.O_RDONLY)
 	if err != nil {
 		return 0, err
 	}
@@ -161,13 +161,13 @@ func writeFile(path string, s *state) (size int64, err error) {
 }
 
 // commit stores a draft. It appends the edits, unless most of the file is obsolete or the history was replaced.
-func (f *file) commit(d *draft) (err error) {
+func (f *file) commit(fs FS, d *draft) (err error) {
 	live := d.bytes + int64(len(d.seen))*2*createdSize
 	if f.size == 0 || f.size > 2*live+compactionSlack || !d.seen.includes(d.base.seen) {
-		f.size, err = writeFile(f.path, &d.state)
+		f.size, err = writeFile(fs, f.path, &d.state)
 		return err
 	}
-	out, err := os.OpenFile(f.path, os.O_WRONLY, 0)
+	out, err := fs.OpenFile(f.path, os.O_WRONLY)
 	if err != nil {
 		f.size = 0
 		return err

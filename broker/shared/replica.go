@@ -18,6 +18,7 @@ type Replica struct {
 	cluster atomic.Pointer[Sync] // nil = a standalone broker
 	member  atomic.Bool          // see ExpectCluster
 	now     func() time.Time
+	fs      FS
 
 	collections sync.Map // name: *Collection
 
@@ -38,16 +39,20 @@ var errClosed = errors.New("shared records: the broker is stopping")
 
 // New returns a replica without records, which keeps them in memory only.
 func New() *Replica {
-	r := &Replica{now: time.Now}
+	r := &Replica{now: time.Now, fs: Disk{}}
 	r.current.Store(newState())
 	return r
 }
 
 // Open returns the replica that is stored in a file. A missing file has no records; the first change creates it with
 // the mode 0600. The error for a file that cannot be decoded wraps ErrDamaged.
-func Open(path string) (*Replica, error) {
+func Open(path string) (*Replica, error) { return OpenFS(Disk{}, path) }
+
+// OpenFS is Open for another file system, which also gets the files of Backup.
+func OpenFS(files FS, path string) (*Replica, error) {
 	r := New()
-	s, size, err := readFile(path)
+	r.fs = files
+	s, size, err := readFile(files, path)
 	if err == nil {
 		r.current.Store(s)
 	} else if !errors.Is(err, fs.ErrNotExist) {
@@ -103,7 +108,7 @@ func (r *Replica) Status() Status {
 func (r *Replica) Backup(path string) error {
 	s := *r.current.Load()
 	s.member = "" // a node that is restored from it joins as a new member
-	_, err := writeFile(path, &s)
+	_, err := writeFile(r.fs, path, &s)
 	return err
 }
 
@@ -125,7 +130,7 @@ func (r *Replica) modify(f func(d *draft) error) error {
 		d.edits[collection] = d.netEdits(collection)
 	}
 	if r.file != nil {
-		if err := r.file.commit(d); err != nil {
+		if err := r.file.commit(r.fs, d); err != nil {
 			r.writer = 0 // the file may have the change, so its ID must not be implied by a later one
 			return fmt.Errorf("cannot store the shared records: %w", err)
 		}

@@ -74,6 +74,8 @@ type machine struct {
 	total    func() int64
 	disk     func(dir string) (free, size int64, err error)
 	scavenge func(now time.Time) bool
+	// simulated is set if the limit is not that of this process.
+	simulated bool
 }
 
 // interval is the time between two samples while clients send, and idle while no client does.
@@ -85,9 +87,25 @@ const (
 
 // New starts a Watch, which Close ends. dir selects the file system. alarms may be nil.
 func New(cfg *Config, dir string, alarms *alarm.List) *Watch {
+	return NewWithMeter(cfg, dir, alarms, nil)
+}
+
+// Meter measures a simulated machine, in bytes.
+type Meter interface {
+	MemoryUsed() int64
+	MemoryTotal() int64
+	DiskSpace(dir string) (free, size int64, err error)
+}
+
+// NewWithMeter is New for the machine of a Meter, or for this one if m is nil.
+func NewWithMeter(cfg *Config, dir string, alarms *alarm.List, m Meter) *Watch {
 	w := &Watch{alarms: alarms, dir: dir, stop: make(chan struct{}), wake: make(chan struct{}, 1),
 		machine: machine{memory: inUse, collect: collect, total: machineMemory, disk: diskSpace,
 			scavenge: new(scavenger).run}}
+	if m != nil {
+		w.machine = machine{memory: m.MemoryUsed, total: m.MemoryTotal, disk: m.DiskSpace, simulated: true,
+			scavenge: func(time.Time) bool { return false }}
+	}
 	w.Apply(cfg)
 	w.done.Go(w.run)
 	return w
@@ -109,7 +127,7 @@ func (w *Watch) Apply(cfg *Config) {
 	w.limit.Store(limit)
 	w.retained.Store(int64(cfg.Retained.Of(value.ByteSize(limit))))
 	w.sessions.Store(int64(cfg.Sessions.Of(value.ByteSize(limit))))
-	if limit > 0 {
+	if limit > 0 && !w.simulated {
 		// Go exceeds its limit by the large allocations that happen during a collection.
 		debug.SetMemoryLimit(limit - min(max(outside(), programBytes), limit/4) - limit/receiveShare)
 	}

@@ -76,7 +76,7 @@ func (b *bridge) window(ack *packet.Connack) int {
 // this connection.
 func (r *runner) connectRemote(ctx context.Context) (w *wire, ack *packet.Connack, private bool, err error) {
 	for _, as := range r.bridgeFlags() {
-		if w, err = r.dial(ctx); err != nil {
+		if w, err = r.dial(ctx, r.set.host.Dial); err != nil {
 			return nil, nil, false, err
 		}
 		p := r.connectPacket()
@@ -124,7 +124,7 @@ func (b *bridge) connectPacket() *packet.Connect {
 }
 
 // dial opens the network connection to the remote broker.
-func (b *bridge) dial(ctx context.Context) (*wire, error) {
+func (b *bridge) dial(ctx context.Context, open func(ctx context.Context, network, address string) (net.Conn, error)) (*wire, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	s := &b.spec
@@ -132,8 +132,7 @@ func (b *bridge) dial(ctx context.Context) (*wire, error) {
 	if n := map[string]string{"inet": "tcp4", "inet6": "tcp6"}[s.INet]; n != "" && network == "tcp" {
 		network = n
 	}
-	var d net.Dialer
-	nc, err := d.DialContext(ctx, network, s.Remote.HostPort())
+	nc, err := open(ctx, network, s.Remote.HostPort())
 	if err != nil {
 		return nil, fmt.Errorf("bridge: %w", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"sync"
 	"time"
 
@@ -26,7 +27,7 @@ func Examine(ctx context.Context, cfg *Config) []diagnose.Finding {
 			key := "bridge." + s.Kind + "." + s.Name
 			f := diagnose.Finding{Check: "bridges", What: s.Name, State: diagnose.Good}
 			began := time.Now()
-			w, err := (&bridge{spec: s}).dial(ctx)
+			w, err := (&bridge{spec: s}).dial(ctx, new(net.Dialer).DialContext)
 			if errors.Is(err, context.DeadlineExceeded) {
 				err = fmt.Errorf("no answer from %s: the port has no TLS, a firewall drops packets, or the remote broker hangs", s.Remote)
 			}

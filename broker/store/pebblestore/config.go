@@ -17,6 +17,9 @@ type Config struct {
 // FS is a file system. Packages that must not import Pebble pass it on.
 type FS = vfs.FS
 
+// Disk returns the file system of the operating system.
+func Disk() FS { return vfs.Default }
+
 // Options for opening a store. Zero values select the defaults.
 type Options struct {
 	// Sync delays the done function of a batch with Batch.Sync until its changes are in stable
@@ -46,7 +49,7 @@ type Options struct {
 	SpaceTimeout time.Duration
 	// Replica records damage in the store's directory, so that Store.Damage reports it after a restart too.
 	Replica bool
-	// FS is the file system, for tests. Default the disk.
+	// FS is the file system. Default Disk().
 	FS FS
 	// Now is the wall clock, for tests. Default time.Now.
 	Now func() time.Time
@@ -97,7 +100,7 @@ func (o *Options) setDefaults() {
 		o.MaxWaiting = DefaultWaiting
 	}
 	if o.FS == nil {
-		o.FS = vfs.Default
+		o.FS = Disk()
 	}
 	if o.Now == nil {
 		o.Now = time.Now
