@@ -77,7 +77,7 @@ check: lint test ## what must pass before a commit: format, vet, linters, tests
 .PHONY: lint
 lint: ## format, vet and linters, also of the files with the tag integration
 	@bad=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$bad" || { echo "gofmt would change: $$bad"; exit 1; }
-	$(GO) vet -tags integration,$(TAGS) ./...
+	GOGC=400 $(GO) vet -tags integration,$(TAGS) ./...
 	$(TOOLS) staticcheck -tags integration,$(TAGS) ./...
 	$(GO) mod tidy -diff
 	for dir in $(WASM_MODULES); do GOOS=wasip1 GOARCH=wasm $(GO) -C $$dir vet -unsafeptr=false ./... && $(GO) -C $$dir mod tidy -diff || exit 1; done # the broker passes addresses as integers
@@ -86,10 +86,10 @@ lint: ## format, vet and linters, also of the files with the tag integration
 lint-workflows: ## check the GitHub Actions workflow; it needs actionlint
 	actionlint
 
-# What a new machine has to do once.
+# What a new machine has to do once. With fewer garbage collections the compiler is faster.
 .PHONY: compile
 compile:
-	$(GO) list -export -test -deps ./... >/dev/null
+	GOGC=400 $(GO) list -export -test -deps ./... >/dev/null
 
 .PHONY: generate
 generate: ## regenerate what is derived: docs/reference, manual pages, completions, the MIB, and packaging/ for carbon, Graphite, Grafana, Prometheus
@@ -208,7 +208,7 @@ macos: ## that everything compiles for macOS, tests included
 
 ACCEPTANCE_PARTS = $(addprefix acceptance-,broker cluster dashboard guides monitoring scripting packages containers release platforms)
 .PHONY: acceptance $(ACCEPTANCE_PARTS)
-acceptance: test-long race-all $(ACCEPTANCE_PARTS) mosquitto-differential fuzz bench-smoke simulate faults ## all that is too slow for .ci/run, several hours; CONTRIBUTING.md says which part to run after which change
+acceptance: test-long race-all $(ACCEPTANCE_PARTS) mosquitto-differential fuzz bench-smoke simulate simulate-protocols simulate-bugs faults ## all that is too slow for .ci/run, several hours; CONTRIBUTING.md says which part to run after which change
 
 # The packages of each part. acceptance-broker takes those that no other part has.
 ACCEPTANCE    = $(call packages_with,TestAcceptance)
@@ -259,18 +259,20 @@ faults: build ## DURATION (1h) of real faults in clusters of NODES (3,5) nodes, 
 	  -faults.seed $(or $(SEED),0) -faults.kinds '$(KINDS)' $(if $(KEEP_GOING),-faults.keep-going)
 
 SEEDS ?= 500
-FAULTS ?= partitions,links cut one way,links severed,slow links,kills,stops,leaves
 FIRST ?= 0
-.PHONY: simulate
-simulate: simulate-clusters ## SEEDS (500) simulated clusters for each state machine of cluster/, and as many of whole nodes
-	$(HEAVY) $(GO) test -count=1 -run '^TestSimulation(_Backlog)?$$' ./cluster/gossip ./cluster/forward/stream ./cluster/handover/ownership ./cluster/handover/migration ./cluster/replication/raftlog -args -seeds $(SEEDS)
-	$(HEAVY) $(GO) test -count=1 -run '^TestPartition_Quorum$$' ./cluster -args -partitions $(SEEDS)
+SIMULATE = GOGC=400 $(HEAVY) $(GO) run ./cluster/simulation/simulate -first $(FIRST) -seeds $(SEEDS)
+.PHONY: simulate simulate-bugs simulate-protocols
+simulate: ## the shipped cluster under faults: SEEDS (500) seeds from FIRST (0) on, or as many as fit in FOR=1h; see docs/concepts/simulation.md
+	@$(SIMULATE) $(if $(FOR),-for $(FOR)) $(if $(REPLAY),-replay $(REPLAY)) $(if $(STOCK),-stock) $(if $(PLANTED),-planted) -- \
+	  $(if $(FAULTS),-faults $(FAULTS)) $(if $(WORKLOADS),-workloads $(WORKLOADS))
 
-.PHONY: simulate-clusters
-simulate-clusters: ## SEEDS (500) simulated clusters of whole nodes from the seed FIRST (0) on; TRACE=FOLDER keeps the logs of those with findings
-	@mkdir -p dist $(TRACE)
-	$(HEAVY) $(GO) test -count=1 -timeout 60m -v -run '^TestSimulation$$' ./cluster/clustertest -args -seeds $(SEEDS) -first $(FIRST) -faults '$(FAULTS)' -trace '$(TRACE)' >dist/simulate.log; \
-	  rc=$$?; grep -v -e '^=== ' -e '--- PASS' dist/simulate.log; exit $$rc
+BUGS ?= *
+simulate-bugs: ## how many seeds the simulation needs to find each bug in cluster/simulation/testdata/bugs, or those of BUGS=NAME
+	@for patch in cluster/simulation/testdata/bugs/$(BUGS).patch; do $(SIMULATE) -patch $$patch || failed=1; done; test -z "$$failed"
+
+simulate-protocols: ## SEEDS (500) seeds for each state machine of cluster/ on its own
+	$(HEAVY) $(GO) test -vet=off -count=1 -run '^TestSimulation(_Backlog)?$$' ./cluster/gossip ./cluster/forward/stream ./cluster/handover/ownership ./cluster/handover/migration ./cluster/replication/raftlog -args -seeds $(SEEDS)
+	$(HEAVY) $(GO) test -vet=off -count=1 -run '^TestPartition_Quorum$$' ./cluster -args -partitions $(SEEDS)
 
 CRASHES ?= 25
 .PHONY: crashloop

@@ -130,7 +130,7 @@ type file struct {
 
 func (f *file) dir() string { return path.Dir(f.path) }
 func (f *file) isTest() bool {
-	return strings.HasSuffix(f.path, "_test.go") || strings.HasSuffix(f.dir(), "test")
+	return strings.HasSuffix(f.path, "_test.go") || strings.HasSuffix(f.dir(), "test") || within(f.dir(), "cluster/simulation")
 }
 
 func parse(t *testing.T, name, text string) *file {
@@ -224,7 +224,7 @@ func checkLayers(files []*file) (bad []string) {
 }
 
 // checkBoundaries: the core imports neither a plugin nor the cluster. Plugins reach the broker through Host, and not the
-// cluster at all. Of the cluster, only package node knows the composed broker.
+// cluster at all. Of the cluster, only package node knows the composed broker, and only it and cluster.New know the core.
 func checkBoundaries(files []*file) (bad []string) {
 	for _, f := range files {
 		from := f.dir()
@@ -237,7 +237,7 @@ func checkBoundaries(files []*file) (bad []string) {
 			case !ours:
 			case within(from, "broker") && !isPlugin(from) && (isPlugin(to) || within(to, "cluster")),
 				isPlugin(from) && within(to, "cluster"),
-				within(from, "cluster") && (isPlugin(to) || from != "cluster/node" && (to == "broker" || to == "broker/core")):
+				within(from, "cluster") && (isPlugin(to) || from != "cluster/node" && (to == "broker" || to == "broker/core" && f.path != "cluster/cluster.go")):
 				bad = append(bad, f.path+" imports "+to)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session/registry"
@@ -37,6 +38,14 @@ type (
 	Replication = local.Replication
 	Config      = local.Config
 	TLSLink     = local.TLSLink
+	Event       = local.Event
+)
+
+// Kinds of an Event.
+const (
+	SessionMigrated  = local.SessionMigrated
+	SessionReplaced  = local.SessionReplaced
+	BacklogPostponed = local.BacklogPostponed
 )
 
 // Cluster is this node's part of the cluster. Safe for concurrent use.
@@ -58,9 +67,12 @@ type Cluster struct {
 	records  *records.Records // nil without Parts.Shared
 }
 
-// New reads what the store has of the cluster, and connects it with router and registry. It must be called before they
-// are used.
-func New(p Parts) (c *Cluster, err error) {
+// New reads what a broker's store has of the cluster, and connects it with the broker, which must not be in use yet. It
+// fills in the fields of p that are parts of the broker.
+func New(b *core.Broker, p Parts) (c *Cluster, err error) {
+	p.Router, p.Registry, p.Services, p.Store, p.Metrics, p.Alarms = b.Router, b.Registry, b.Control(), b.Store, b.Metrics, b.Alarms
+	p.PublishWill, p.Limits = b.Server.PublishWill, b.OfflineLimits
+	p.Dropped = func(m *mqtt.Message, r mqtt.DropReason) { b.Registry.OnDrop(mqtt.SessionKey{}, m, r) }
 	n := local.New(p)
 	c = &Cluster{node: n}
 	if c.table, err = table.Open(n); err != nil {
@@ -102,6 +114,7 @@ func New(p Parts) (c *Cluster, err error) {
 	r.Subscribe = func(x *registry.Client, sub mqtt.Subscription) {
 		p.Router.Subscribe(x.Key().Mountpoint, sub, x, x.Session().Persistent())
 	}
+	b.Server.Permits, b.Server.Lease = c.Permits, c.lease
 	return c, nil
 }
 

@@ -30,7 +30,8 @@
 //	records                shared records between machines
 //	commands               administration
 //	internal/local         identity, settings and goroutines of this node
-//	clustertest            simulated clusters
+//	clustertest            clusters in memory, for scripted tests
+//	simulation             whole nodes under seeded faults
 //
 // # Replicas and failover
 //

@@ -17,8 +17,8 @@ import (
 type disk interface {
 	// open returns the store for an incarnation.
 	open() store.Store
-	// lose is called when the node was killed. It reports whether the machine has lost its disk.
-	lose() bool
+	// lose is called when the node was killed.
+	lose()
 }
 
 func newDisk(t testing.TB, copies int) disk {
@@ -34,7 +34,7 @@ func newDisk(t testing.TB, copies int) disk {
 type persistent struct{ *memstore.Store }
 
 func (d persistent) open() store.Store { return d.Store }
-func (persistent) lose() bool          { return false }
+func (persistent) lose()               {}
 
 // replicated is a store with replicas on several machines.
 type replicated struct {
@@ -53,16 +53,13 @@ func (d *replicated) open() store.Store {
 	return d.group.Run()
 }
 
-func (d *replicated) lose() bool {
+func (d *replicated) lose() {
 	switch {
 	case d.replicas == 1: // nothing is left
 		d.start()
 	case d.group.Current():
 		d.group.Lose()
-	default:
-		return false
 	}
-	return true
 }
 
 // power is what one incarnation of a node has of its disk.
@@ -129,7 +126,6 @@ func (p *power) Commit(b *store.Batch, done func(error)) {
 	if spoil := p.node.nodes.o.Disk; spoil != nil {
 		spoil(b)
 	}
-	p.node.nodes.journal.add(p.node.Name, b)
 	if !p.stalled.Load() {
 		p.Store.Commit(b, done)
 		return

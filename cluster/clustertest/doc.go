@@ -1,11 +1,7 @@
-// Package clustertest runs the nodes of a cluster in one process, with a directory of members, links and clients'
-// connections in memory, which a test can cut. In a bubble of testing/synctest a simulation passes minutes of the
-// cluster's time in a second.
-//
-// A seed chooses the clients and the faults. Goroutine scheduling varies, so a seed may not reproduce a failure every
-// time: repeat it with -count, and turn the failure into a test of its own before fixing it.
-//
-// The checks accept only the exceptions that docs/concepts/cluster-guarantees.md states.
+// Package clustertest is for scripted tests of package cluster. It runs several brokers with cluster.New in one
+// process, usually in a bubble of testing/synctest. Store, membership and network are in memory, so that a test can
+// fail one particular commit or cut a link at one particular moment. It has no failover: package simulation runs whole
+// nodes.
 //
 // Read first: nodes.go.
 package clustertest

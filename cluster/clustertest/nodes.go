@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,7 +16,6 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
-	"github.com/lunemq/lunemq/broker/session/queue"
 	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster"
@@ -36,12 +33,6 @@ type Options struct {
 	Log      *slog.Logger
 	// Plugins, if set, returns the plugins of a node each time that it starts, see brokertest.Options.
 	Plugins func() []broker.Plugin
-	// Trace, if set, gets the history of a simulation with the logs of its nodes.
-	Trace io.Writer
-	// Faults of a simulation; nil = all. Patience is how long the healed cluster may
-	// take until everything is as it should be; 0 = 10 s.
-	Faults   []string
-	Patience time.Duration
 	// Break is called with each broker once it is composed with its cluster, and
 	// breaks it on purpose.
 	Break func(*core.Broker)
@@ -79,9 +70,6 @@ type Nodes struct {
 	all  []*Node
 	net  *network
 	life sync.RWMutex // held for writing while a node starts or ends
-	lost atomic.Int64 // disks
-	// journal is nil without Options.Trace.
-	journal *journal
 }
 
 // Node is one of them.
@@ -118,9 +106,7 @@ func Open(t testing.TB, n int, o Options) *Nodes {
 			o.Set = append(o.Set, s)
 		}
 	}
-	if x.o = o; o.Trace != nil {
-		x.journal = &journal{}
-	}
+	x.o = o
 	for i := range n {
 		node := &Node{nodes: x, Name: fmt.Sprintf("node%d@127.0.0.1", i+1), disk: newDisk(t, o.ReplicaCount)}
 		if o.Records {
@@ -234,14 +220,13 @@ func (n *Node) prepare(b *core.Broker) {
 		}
 		return n.nodes.net.dial(n.Name, address)
 	}
-	c, err := cluster.New(cluster.Parts{Config: Config(n.nodes.t, n.nodes.own...), Directory: n.dir, Name: n.Name, Address: n.links.address.String(), Trust: &link.Trust{Plain: true, Secret: "secret"},
-		Dial: dial, Router: b.Router, Registry: b.Registry, Services: b.Control(), Store: b.Store, Metrics: b.Metrics, Alarms: b.Alarms, PublishWill: b.Server.PublishWill, Log: b.Log.With("self", n.Name),
-		QueuePage: n.nodes.o.QueuePage, Shared: n.Shared, StoreFailing: n.power.ended, Machine: n.nodes.o.Machine, Replication: replicas, Limits: func() queue.Limits { return queue.Limits{Messages: 100000} }})
+	c, err := cluster.New(b, cluster.Parts{Config: Config(n.nodes.t, n.nodes.own...), Directory: n.dir, Name: n.Name, Address: n.links.address.String(), Trust: &link.Trust{Plain: true, Secret: "secret"},
+		Dial: dial, Log: b.Log.With("self", n.Name),
+		QueuePage: n.nodes.o.QueuePage, Shared: n.Shared, StoreFailing: n.power.ended, Machine: n.nodes.o.Machine, Replication: replicas})
 	if err != nil {
 		n.nodes.t.Fatal(err)
 	}
-	n.Cluster, b.Server.Permits, b.Cluster = c, c.Permits, others{c}
-	b.Server.Lease = c.Lease()
+	n.Cluster, b.Cluster = c, others{c}
 	if n.nodes.o.Break != nil {
 		n.nodes.o.Break(b)
 	}
@@ -372,9 +357,7 @@ func (n *Node) Kill() {
 	n.nodes.book.Kill(n.dir)
 	n.nodes.book.Expire()
 	n.Cluster.Close()
-	if n.disk.lose() {
-		n.nodes.lost.Add(1)
-	}
+	n.disk.lose()
 	_ = n.Broker.Abandon(time.Second) // its goroutines end; what it says of its store is right
 	n.Broker.Broker = nil
 	n.Broker = nil

@@ -122,4 +122,9 @@ type MachineDirectory interface {
 	// SetMachine sets the address of the links of this member's machine, see Member.Machine. Errors:
 	// ErrUnknown.
 	SetMachine(ctx context.Context, address string) error
+	// OpenFailover returns the directory of another member that has failed over to this process. Its Self returns id
+	// and incarnation. The caller announces and closes it.
+	OpenFailover(id Node, name string, incarnation uint32) (Directory, error)
+	// Leader reports whether this node has held its lease longer than any other node that runs on its own machine.
+	Leader() bool
 }

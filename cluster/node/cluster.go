@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/core"
-	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/cluster"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/membership/etcd"
@@ -19,7 +18,7 @@ func (n *node) Attach(b *core.Broker) (addresses []string, err error) {
 	if n.directory == nil {
 		return nil, nil
 	}
-	p := n.parts(b, n.directory, n.member.Name)
+	p := n.parts(n.directory, n.member.Name)
 	p.Shared, p.SetAside = n.parent.Shared, n.parent.SetAside
 	if d, is := n.directory.(*etcd.Directory); is {
 		p.Parting, p.Pending = d.Parting, d.Pending
@@ -30,13 +29,14 @@ func (n *node) Attach(b *core.Broker) (addresses []string, err error) {
 	case n.localStore != nil:
 		p.StoreFailing = n.localStore.Failing()
 	}
-	if n.cluster, err = cluster.New(p); err != nil {
+	if n.cluster, err = cluster.New(b, p); err != nil {
 		return nil, err
 	}
 	b.Metrics.Peers.Set(n.cluster.Rows)
-	b.Server.Permits = n.cluster.Permits
-	b.Server.Lease = n.cluster.Lease()
 	b.Cluster = n
+	if n.options.Attached != nil {
+		n.options.Attached(b, n.cluster)
+	}
 	return n.addresses, nil
 }
 
@@ -44,13 +44,12 @@ func (n *node) Attach(b *core.Broker) (addresses []string, err error) {
 const startWithin = 10 * time.Second
 
 // parts returns the dependencies of a cluster.Cluster, for this node or for one that has failed over to this machine.
-func (n *node) parts(b *core.Broker, d membership.Directory, name string) cluster.Parts {
+func (n *node) parts(d membership.Directory, name string) cluster.Parts {
 	cfg := n.config
 	p := cluster.Parts{Config: &cfg.Cluster, Directory: d, Name: name,
 		Version: n.parent.Version, Address: n.member.Address,
-		Trust: trust(&cfg.Cluster), Router: b.Router, Registry: b.Registry, Services: b.Control(), Store: b.Store, Metrics: b.Metrics,
-		Alarms: b.Alarms, PublishWill: b.Server.PublishWill, Log: n.log.With("area", "cluster"), Limits: b.OfflineLimits,
-		Dropped: func(m *mqtt.Message, r mqtt.DropReason) { b.Registry.OnDrop(mqtt.SessionKey{}, m, r) }}
+		Trust: trust(&cfg.Cluster), Dial: n.dial, Log: n.log.With("area", "cluster"),
+		QueuePage: n.options.QueuePage, Observe: n.options.Observe}
 	if n.replication != nil {
 		failover := cfg.Replication.FailoverAfter + startWithin
 		if cfg.Replication.Replicas < 3 {
@@ -98,8 +97,8 @@ func (n *node) Leader() bool {
 		return true
 	}
 	// The lease of the replicas ends before this node can fail over, which lets the next node in etcd lead.
-	d, _ := n.directory.(*etcd.Directory)
-	if d == nil || n.standalone || !n.cluster.Lease().Held() || !d.Leader() {
+	d := n.directory
+	if n.standalone || !n.cluster.Lease().Held() || !d.Leader() {
 		return false
 	}
 	alive := 0

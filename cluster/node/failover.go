@@ -13,14 +13,13 @@ import (
 	"github.com/lunemq/lunemq/cluster"
 	clustercommands "github.com/lunemq/lunemq/cluster/commands"
 	"github.com/lunemq/lunemq/cluster/membership"
-	"github.com/lunemq/lunemq/cluster/membership/etcd"
 	"github.com/lunemq/lunemq/cluster/replication/replica"
 )
 
 // failoverNode is the node of another machine that has failed over to this process. It implements core.Cluster.
 type failoverNode struct {
 	*cluster.Cluster
-	directory *etcd.Directory
+	directory membership.Directory
 }
 
 // Members implements core.Cluster.
@@ -62,13 +61,12 @@ func (n *node) runFailover(ctx context.Context, id membership.Node, r *replica.S
 		}
 	}()
 	f := &failoverNode{}
-	own := n.directory.(*etcd.Directory)
-	if f.directory, err = etcd.OpenFailover(own, id, member.Name, r.Incarnation()); err != nil {
+	if f.directory, err = n.directory.OpenFailover(id, member.Name, r.Incarnation()); err != nil {
 		return nil, err
 	}
-	p := n.parts(b, f.directory, member.Name)
+	p := n.parts(f.directory, member.Name)
 	p.Machine = n.member.Name
-	if f.Cluster, err = cluster.New(p); err != nil {
+	if f.Cluster, err = cluster.New(b, p); err != nil {
 		_ = f.directory.Close()
 		return nil, err
 	}

@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
-	"github.com/lunemq/lunemq/broker/store/datadir"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
@@ -133,15 +130,15 @@ func (n *node) enroll(ctx context.Context) error {
 			return err
 		}
 		failedOver := old.Machine != "" && old.Alive && old.Address != old.Machine
-		_, noStore := os.Stat(filepath.Join(n.core.DataDir, datadir.Store))
-		if failedOver && noStore == nil {
+		hasStore := n.hasStore()
+		if failedOver && hasStore {
 			return fmt.Errorf("%s has failed over to another machine, and data_dir contains a different store: to use the one in data_dir, remove the node with lunemq-admin cluster leave node=%s on another node; to use the replicas, remove data_dir", n.member.Name, n.member.Name)
 		}
-		if noStore != nil && (failedOver || !old.Alive && old.Machine != "" && canReplicate(n.directory.View())) {
+		if !hasStore && (failedOver || !old.Alive && old.Machine != "" && canReplicate(n.directory.View())) {
 			n.log.Warn("cluster: this machine has lost the data of its node; restoring it from replicas",
 				"node", n.member.Name)
 			n.member.ID = old.ID
-			return n.directory.(membership.MachineDirectory).Become(old.ID, old.Incarnation)
+			return n.directory.Become(old.ID, old.Incarnation)
 		}
 		if !old.Alive {
 			n.log.Warn("cluster: this node was a member before its data was lost; it joins as a new member", "node", n.member.Name)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -20,7 +21,7 @@ import (
 // listen opens the listeners for other nodes.
 func (n *node) listen() (err error) {
 	for _, b := range n.config.linkBinds() {
-		ln, e := net.Listen(b.Address.ListenNetwork("tcp"), b.Address.HostPort())
+		ln, e := n.parent.System.Listen(b.Address.ListenNetwork("tcp"), b.Address.HostPort())
 		if e != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", b.Setting, e))
 			continue
@@ -29,6 +30,11 @@ func (n *node) listen() (err error) {
 		n.addresses = append(n.addresses, strings.TrimPrefix(b.Setting, "listener.")+"="+ln.Addr().String())
 	}
 	return err
+}
+
+// dial opens a connection to the listener of another node.
+func (n *node) dial(ctx context.Context, address string) (net.Conn, error) {
+	return n.parent.System.Dial(ctx, "tcp", address)
 }
 
 // accept passes the connections of other nodes to serve, until the listeners are closed.

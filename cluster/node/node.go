@@ -24,20 +24,36 @@ import (
 )
 
 // Cluster returns the value of broker.Program.Cluster for a broker that joins the cluster of its configuration.
-func Cluster() broker.Cluster { return new(node) }
+func Cluster() broker.Cluster { return New(Options{}) }
+
+// Options adapt a node to a simulation. The zero value is the shipped node.
+type Options struct {
+	// OpenDirectory, if set, replaces etcd.
+	OpenDirectory func() membership.MachineDirectory
+	// QueuePage and Observe are those of cluster.Parts.
+	QueuePage int
+	Observe   func(cluster.Event)
+	// Attached, if set, is called with this machine's node before clients can connect.
+	Attached func(*core.Broker, *cluster.Cluster)
+}
+
+// New is Cluster with options.
+func New(o Options) broker.Cluster { return &node{options: o} }
 
 // node is the node that belongs to this process. It implements broker.Cluster, whose methods fill in the fields
 // during the start, and core.Cluster.
 type node struct {
+	options Options
+
 	// Set by Open.
 	parent    *broker.Parent
 	config    *Config
 	core      *core.Config
 	log       *slog.Logger
-	directory membership.Directory // nil if no cluster is configured
-	member    membership.Member    // this node's entry in the directory
-	listeners []net.Listener       // for other nodes
-	addresses []string             // of the listeners, for the ready line
+	directory membership.MachineDirectory // nil if no cluster is configured
+	member    membership.Member           // this node's entry in the directory
+	listeners []net.Listener              // for other nodes
+	addresses []string                    // of the listeners, for the ready line
 
 	// Set by OpenStore.
 	replication *replication       // nil if the store is not replicated
@@ -86,11 +102,7 @@ func (n *node) Open(p *broker.Parent) error {
 		return err
 	}
 	address := advertisedAddress(cfg.Cluster.Advertise, n.listeners[0].Addr().String(), name)
-	host, _, _ := net.SplitHostPort(address)
-	d, err := etcd.Open(etcd.Options{Config: &cfg.Members, Cluster: cfg.Cluster.Name, Name: name,
-		Secret: cfg.Cluster.Secret, Accepted: cfg.Cluster.Accepted, Host: host, RestoreAfter: cfg.Replication.RestoreAfter,
-		Dir: filepath.Join(n.core.DataDir, datadir.Cluster), Log: n.log.With("area", "cluster"), Alarms: p.Alarms,
-		Restart: n.restartToHeal, HasSpace: func() bool { return !n.parent.Pressure.LowDisk() }})
+	d, err := n.openDirectory(name, address)
 	if err != nil {
 		return err
 	}
@@ -101,6 +113,25 @@ func (n *node) Open(p *broker.Parent) error {
 		Address: address,
 		TLS:     len(cfg.Cluster.TLSLinks) > 0}
 	return nil
+}
+
+// openDirectory opens the membership for the node with a name and the address of its links.
+func (n *node) openDirectory(name, address string) (membership.MachineDirectory, error) {
+	if open := n.options.OpenDirectory; open != nil {
+		return open(), nil
+	}
+	cfg := n.config
+	host, _, _ := net.SplitHostPort(address)
+	return etcd.Open(etcd.Options{Config: &cfg.Members, Cluster: cfg.Cluster.Name, Name: name,
+		Secret: cfg.Cluster.Secret, Accepted: cfg.Cluster.Accepted, Host: host, RestoreAfter: cfg.Replication.RestoreAfter,
+		Dir: filepath.Join(n.core.DataDir, datadir.Cluster), Log: n.log.With("area", "cluster"), Alarms: n.parent.Alarms,
+		Restart: n.restartToHeal, HasSpace: func() bool { return !n.parent.Pressure.LowDisk() }})
+}
+
+// hasStore reports whether data_dir contains a store.
+func (n *node) hasStore() bool {
+	_, err := n.parent.System.StoreFS().Stat(filepath.Join(n.core.DataDir, datadir.Store))
+	return err == nil
 }
 
 // OpenStore implements broker.Cluster.

@@ -66,7 +66,7 @@ func (n *node) openReplicatedStore(ctx context.Context, o pebblestore.Options) (
 		Dir: filepath.Join(n.core.DataDir, datadir.Replicas), Own: filepath.Join(n.core.DataDir, datadir.Store),
 		Bootstrap: me.Machine == "", Replicas: cfg.Replication.Replicas, FailoverAfter: cfg.Replication.FailoverAfter,
 		RestoreAfter: cfg.Replication.RestoreAfter, Alone: n.mayRunAlone(),
-		Self: n.member, Trust: trust(&cfg.Cluster), Port: r.port, Run: r.runNode,
+		Self: n.member, Trust: trust(&cfg.Cluster), Dial: n.dial, Port: r.port, Run: r.runNode,
 		Disk: n.parent.Pressure, Store: o, Log: log, Alarms: alarms,
 		Hello: func() link.Hello {
 			return link.Hello{Cluster: cfg.Cluster.Name, Node: id, Name: n.member.Name, Build: n.parent.Version,
@@ -112,7 +112,7 @@ func (r *replication) awaitStore(ctx context.Context, id membership.Node) (store
 				n.log.Warn("this node cannot reach any other machine and serves only clients without persistent sessions; it restarts when one is reachable")
 				return run, nil
 			}
-			if err := n.directory.(membership.MachineDirectory).Become(id, run.Incarnation()); err != nil {
+			if err := n.directory.Become(id, run.Incarnation()); err != nil {
 				return nil, err
 			}
 			n.member.Incarnation, r.failing = run.Incarnation(), run.Failing()
@@ -175,8 +175,7 @@ func (r *replication) followMembers() {
 func (r *replication) publish(address string) {
 	ctx, end := context.WithTimeout(r.ctx, joinWithin)
 	defer end()
-	d := r.node.directory.(membership.MachineDirectory)
-	if err := d.SetMachine(ctx, address); err != nil && r.ctx.Err() == nil {
+	if err := r.node.directory.SetMachine(ctx, address); err != nil && r.ctx.Err() == nil {
 		r.node.log.Warn("cluster: this machine's address is not registered in etcd yet", "err", err)
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -13,7 +11,6 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
-	"github.com/lunemq/lunemq/broker/store/datadir"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
@@ -35,8 +32,7 @@ func (n *node) mayRunAlone() func() bool {
 // to serve clients before that, which requires a store that belongs to no cluster yet. A node with an empty disk
 // always waits: other machines may have replicas of its former store.
 func (n *node) enrollMachine(ctx context.Context) error {
-	_, noStore := os.Stat(filepath.Join(n.core.DataDir, datadir.Store))
-	alone := n.config.Cluster.StartAlone && noStore == nil
+	alone := n.config.Cluster.StartAlone && n.hasStore()
 	began := time.Now()
 	for logged := false; ; logged = true {
 		try, end := context.WithTimeout(ctx, joinWithin)

@@ -112,6 +112,7 @@ nav:
       - concepts/cluster-guarantees.md
       - concepts/shared-records.md
       - concepts/self-healing.md
+      - concepts/simulation.md
       - concepts/memory.md
       - concepts/performance.md
       - concepts/versions.md

@@ -3,6 +3,7 @@ package members
 import (
 	"errors"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -70,7 +71,8 @@ func New(links *peer.Links) (*Members, error) {
 			Machine: n.Machine, Revision: n.Directory.View().Revision, Clock: time.Now()}
 	}}
 	var err error
-	m.mesh, err = link.New(link.Config{Local: self, Handler: m, Dial: n.Dial, Log: n.Log, Port: n.Replication.Port})
+	m.mesh, err = link.New(link.Config{Local: self, Handler: m, Dial: n.Dial, LookUp: net.DefaultResolver.LookupHost,
+		Log: n.Log, Port: n.Replication.Port})
 	return m, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
+	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/format"
 )
@@ -149,7 +150,7 @@ func (w *worker) own(record []byte) {
 // logArrival logs a migration, with the members that it has not waited for: their messages may arrive out of order.
 func (w *worker) logArrival(record []byte) {
 	n := w.t.node
-	if !n.Log.Enabled(n.Context, slog.LevelDebug) {
+	if n.Observe == nil && !n.Log.Enabled(n.Context, slog.LevelDebug) {
 		return
 	}
 	r, _ := migration.ParseRecord(record)
@@ -157,6 +158,7 @@ func (w *worker) logArrival(record []byte) {
 	for _, member := range r.Indirect() {
 		names = append(names, n.NameOf(member))
 	}
+	n.Report(local.Event{Kind: local.SessionMigrated, Session: w.session.key, NotAwaited: names})
 	n.Log.Debug("cluster: a session has migrated to this node", "client_id", w.session.key.ClientID, "not_awaited", strings.Join(names, " "))
 }
 

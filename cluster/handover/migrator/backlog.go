@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
+	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
 	"github.com/lunemq/lunemq/cluster/transport/format"
@@ -283,6 +284,7 @@ func (s *session) fetchPage(x *migration.Backlog, failing *outage) time.Duration
 	case pause == retryFetch && !n.HasReplicas(first.Holder.Node) && n.Registry.Migrations().Online(s.key):
 		n.Log.Info("cluster: a part of a session's backlog is on an unreachable node; newer messages are delivered first",
 			"client_id", id, "node", holder)
+		n.Report(local.Event{Kind: local.BacklogPostponed, Session: s.key})
 		_ = s.fill(x, x.Postpone(first.Holder), nil, false) // the next attempt repeats it
 	case !failing.logged:
 		failing.logged = true

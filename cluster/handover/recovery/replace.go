@@ -141,6 +141,7 @@ func (r *Recovery) Replace(w *migrator.Wait, name string, owner membership.Node)
 			Lines: map[membership.Node]uint64{}}
 		r.node.Log.Info("cluster: replacing a session because its node is unreachable; queued messages are delivered when that node is back",
 			"client_id", rec.Key.ClientID, "node", r.node.NameOf(owner))
+		r.node.Report(local.Event{Kind: local.SessionReplaced, Session: rec.Key})
 		r.table.Publish()
 		marks := r.table.Marks(r.node.Self)
 		ctx, cancel := context.WithTimeout(r.node.Context, r.Step())

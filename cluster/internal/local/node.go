@@ -67,6 +67,8 @@ type Parts struct {
 	Pending func(context.Context) string
 	// Dropped, if set, is called for each dropped message that was meant for another node.
 	Dropped func(m *mqtt.Message, r mqtt.DropReason)
+	// Observe, if set, is called for each Event. It must not block.
+	Observe func(Event)
 }
 
 // Services are the services of the node's plugins, and their spools. core.Control implements it.

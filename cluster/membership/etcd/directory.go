@@ -118,19 +118,18 @@ func Open(o Options) (*Directory, error) {
 	return newDirectory(o, s, known, endpoints, t, m), nil
 }
 
-// OpenFailover returns the directory of another member that has failed over to the process of host. Self returns the given
-// incarnation.
-func OpenFailover(host *Directory, id membership.Node, name string, incarnation uint32) (*Directory, error) {
-	o := host.o
-	o.Name, o.Host, o.Dir, o.Alarms = name, "", filepath.Join(host.o.Dir, "guests", id.String()), nil
-	s := &state{ID: id, Incarnation: incarnation, Joined: true, Book: host.disk.load().Book}
+// OpenFailover implements membership.MachineDirectory.
+func (d *Directory) OpenFailover(id membership.Node, name string, incarnation uint32) (membership.Directory, error) {
+	o := d.o
+	o.Name, o.Host, o.Dir, o.Alarms = name, "", filepath.Join(d.o.Dir, "guests", id.String()), nil
+	s := &state{ID: id, Incarnation: incarnation, Joined: true, Book: d.disk.load().Book}
 	if err := errors.Join(os.MkdirAll(o.Dir, 0o700), s.write(o.Dir)); err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
-	host.mu.Lock()
-	known := host.substitutes
-	host.mu.Unlock()
-	return newDirectory(o, s, known, host.etcd.urls(), host.etcd.tls, nil), nil
+	d.mu.Lock()
+	known := d.substitutes
+	d.mu.Unlock()
+	return newDirectory(o, s, known, d.etcd.urls(), d.etcd.tls, nil), nil
 }
 
 // newDirectory returns a directory with its goroutines started.

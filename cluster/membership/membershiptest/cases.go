@@ -28,6 +28,7 @@ var cases = []part{
 	{"Rejoin", rejoin},
 	{"Become", becoming},
 	{"SetMachine", settingMachine},
+	{"Failover", failover},
 	{"Unreachable", unreachable},
 	{"StartUnreachable", startUnreachable},
 	{"RenamedWhileCut", renamedWhileCut},
@@ -313,4 +314,29 @@ func rejoin(x *bench) {
 	if id, n := a.Self(); id != next || n != 2 {
 		x.Fatalf("%s starts again as %s with incarnation %d", next, id, n)
 	}
+}
+
+// failover: a node that fails over fences its former incarnation, and does not lead from another machine.
+func failover(x *bench) {
+	a, ida := x.up("a")
+	x.want(within(patience, func(ctx context.Context) error { return a.(membership.MachineDirectory).SetMachine(ctx, "a:1") }), nil)
+	b, _ := x.up("b")
+	host := b.(membership.MachineDirectory)
+	moved, err := host.OpenFailover(ida, "a", 5)
+	x.want(err, nil)
+	x.open = append(x.open, moved)
+	if id, n := moved.Self(); id != ida || n != 5 {
+		x.Fatalf("it is incarnation %d of %s, want 5 of %s", n, id, ida)
+	}
+	x.want(announce(moved, as(ida, 5, "a")), nil)
+	x.lost(a, membership.ErrFenced)
+	x.until(b, "the node on its new machine, whose own node leads", func(v *membership.View) bool {
+		m, _ := v.Member(ida)
+		return m.Alive && m.Incarnation == 5 && m.Machine == "a:1" && host.Leader()
+	})
+	if a.(membership.MachineDirectory).Leader() {
+		x.Fatalf("the fenced incarnation leads too")
+	}
+	x.want(moved.Close(), nil)
+	x.sees(b, ida, false)
 }

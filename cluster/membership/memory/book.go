@@ -17,6 +17,7 @@ type Book struct {
 
 	mu       sync.Mutex
 	revision int64
+	leases   int64 // granted so far
 	members  map[membership.Node]*entry
 	disks    map[string]*disk
 	cut      map[string]bool
@@ -27,6 +28,7 @@ type Book struct {
 type entry struct {
 	membership.Member
 	holder *Directory // of the lease; nil = there is no lease
+	number int64      // of the lease, in the order of all grants
 }
 
 // disk is what a node keeps between its incarnations.
@@ -54,6 +56,11 @@ func (b *Book) Open(name string) *Directory {
 		b.disks[name] = k
 	}
 	k.incarnation++
+	return b.openLocked(name, k)
+}
+
+// openLocked opens a directory on the machine of the node with that name.
+func (b *Book) openLocked(name string, k *disk) *Directory {
 	d := &Directory{book: b, name: name, disk: k, changed: make(chan struct{}), lost: make(chan error, 1)}
 	v := *k.view
 	v.Reachable, v.Lease, v.Since, v.Members = false, false, time.Now(), slices.Clone(v.Members)
@@ -64,6 +71,16 @@ func (b *Book) Open(name string) *Directory {
 	b.open[d] = true
 	b.publish()
 	return d
+}
+
+// Names returns the names of the members, in no order.
+func (b *Book) Names() (names []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, e := range b.members {
+		names = append(names, e.Name)
+	}
+	return names
 }
 
 // Renew gives a stopped node a new number for its next start.
@@ -94,13 +111,16 @@ func (b *Book) Cut(name string, cut bool) {
 	b.publish()
 }
 
-// Kill ends a node's incarnation as SIGKILL would: its lease stays until it runs out.
+// Kill ends a node's incarnation as SIGKILL would: its lease stays until it runs out. So do the nodes that have failed
+// over to it.
 func (b *Book) Kill(d *Directory) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.open[d] {
-		delete(b.open, d)
-		b.runOut(d)
+	for x := range b.open {
+		if x == d || x.host == d {
+			delete(b.open, x)
+			b.runOut(x)
+		}
 	}
 }
 
@@ -144,6 +164,10 @@ func (b *Book) runOut(d *Directory) {
 
 // grant gives the lease to a directory.
 func (e *entry) grant(d *Directory) {
+	if e.holder != d {
+		d.book.leases++
+		e.number = d.book.leases
+	}
 	e.holder, e.Alive, d.lease = d, true, true
 	d.grants++
 }

@@ -13,8 +13,9 @@ import (
 // the book's lock.
 type Directory struct {
 	book *Book
-	name string
+	name string // of the machine's own node
 	disk *disk
+	host *Directory // of that node if this one has failed over, else nil
 
 	view      *membership.View
 	changed   chan struct{}
@@ -89,6 +90,7 @@ func (d *Directory) Announce(ctx context.Context, m membership.Member) error {
 		return err
 	}
 	defer d.book.mu.Unlock()
+	d.announced = &m // reannounce may have been refused meanwhile
 	err := d.run()
 	d.book.publish()
 	return err
@@ -164,6 +166,34 @@ func (d *Directory) SetMachine(ctx context.Context, machine string) error {
 	return nil
 }
 
+// OpenFailover implements membership.MachineDirectory.
+func (d *Directory) OpenFailover(id membership.Node, _ string, incarnation uint32) (membership.Directory, error) {
+	d.book.mu.Lock()
+	defer d.book.mu.Unlock()
+	if !d.book.open[d] {
+		return nil, fmt.Errorf("%w: %s has closed it", membership.ErrUnreachable, d.name)
+	}
+	f := d.book.openLocked(d.name, &disk{id: id, incarnation: incarnation, joined: true, view: d.view})
+	f.host = d
+	return f, nil
+}
+
+// Leader implements membership.MachineDirectory.
+func (d *Directory) Leader() bool {
+	d.book.mu.Lock()
+	defer d.book.mu.Unlock()
+	self := d.book.members[d.disk.id]
+	if self == nil || self.holder != d {
+		return false
+	}
+	for _, e := range d.book.members {
+		if e.holder != nil && e.number < self.number && (e.Machine == "" || e.Machine == e.Address) {
+			return false
+		}
+	}
+	return true
+}
+
 // Leave implements membership.Directory.
 func (d *Directory) Leave(ctx context.Context, id membership.Node) error {
 	if err := d.reach(ctx); err != nil {
@@ -179,7 +209,9 @@ func (d *Directory) Leave(ctx context.Context, id membership.Node) error {
 	b.revision++
 	if id == d.disk.id {
 		d.announced, d.lease = nil, false
-		b.disks[d.name] = &disk{id: membership.NewNode(), view: &membership.View{}}
+		if d.host == nil {
+			b.disks[d.name] = &disk{id: membership.NewNode(), view: &membership.View{}}
+		}
 	} else if e.holder != nil {
 		e.holder.fence(fmt.Errorf("%w: by %s", membership.ErrRemoved, d.name))
 	}

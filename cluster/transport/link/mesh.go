@@ -39,6 +39,8 @@ type Config struct {
 	Handler Handler
 	Dial    func(ctx context.Context, address string) (net.Conn, error) // nil = TCP
 	Log     *slog.Logger
+	// LookUp returns the addresses of a host, which Dial then tries one by one; nil = Dial gets the name.
+	LookUp func(ctx context.Context, host string) (addresses []string, err error)
 	// Port has the other meshes of the process; nil = there are none.
 	Port *Port
 	// Machine is set for the links between machines.
@@ -60,7 +62,6 @@ type State struct {
 type Mesh struct {
 	c      Config
 	judge  func(*Hello) error
-	lookUp func(ctx context.Context, host string) (addresses []string, err error) // nil = Dial does
 	ctx    context.Context
 	cancel context.CancelFunc
 	work   sync.WaitGroup
@@ -89,13 +90,11 @@ type peer struct {
 
 // New makes a mesh without peers.
 func New(c Config) (*Mesh, error) {
-	var lookUp func(context.Context, string) ([]string, error)
 	if c.Dial == nil {
 		d := &net.Dialer{}
 		c.Dial = func(ctx context.Context, address string) (net.Conn, error) { return d.DialContext(ctx, "tcp", address) }
-		lookUp = net.DefaultResolver.LookupHost
 	}
-	m := &Mesh{c: c, lookUp: lookUp, judge: c.Local.Judge, peers: map[membership.Node]*peer{}}
+	m := &Mesh{c: c, judge: c.Local.Judge, peers: map[membership.Node]*peer{}}
 	local := *c.Local
 	local.Judge = m.admit
 	m.c.Local = &local

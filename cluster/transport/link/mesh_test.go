@@ -235,7 +235,7 @@ func TestMesh_Names(t *testing.T) {
 		defer w.close()
 		for n := membership.Node(1); n <= 2; n++ {
 			m := w.start(n, 1).mesh
-			m.lookUp = func(_ context.Context, host string) ([]string, error) {
+			m.c.LookUp = func(_ context.Context, host string) ([]string, error) {
 				<-time.After(2 * time.Second)
 				return []string{"nowhere", host}, nil
 			}

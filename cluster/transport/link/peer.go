@@ -163,8 +163,8 @@ func (p *peer) connect() error {
 // it does not count against the timeout of each address.
 func (m *Mesh) call(ctx context.Context, host, port string) (nc net.Conn, err error) {
 	hosts := []string{host}
-	if m.lookUp != nil {
-		if hosts, err = m.lookUp(ctx, host); err != nil {
+	if m.c.LookUp != nil {
+		if hosts, err = m.c.LookUp(ctx, host); err != nil {
 			return nil, err
 		}
 	}

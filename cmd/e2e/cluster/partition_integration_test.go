@@ -12,7 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
-	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/simulation/history"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
@@ -256,11 +256,11 @@ func TestAcceptance_ClusterJudge(t *testing.T) {
 	var got []int // places in the history
 	events := slices.Clone(x.Seen.Events()[:good])
 	for i, e := range events {
-		if e.Kind == clustertest.Got {
+		if e.Kind == history.Got {
 			got = append(got, i)
 		}
 	}
-	f := func(want string, events []clustertest.Event) {
+	f := func(want string, events []history.Event) {
 		t.Helper()
 		if bad := strings.Join(e2etest.Violations(events), "\n"); !strings.Contains(bad, want) {
 			t.Errorf("got %q, want %q", bad, want)

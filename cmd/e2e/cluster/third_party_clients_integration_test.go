@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
-	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/simulation/history"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
@@ -100,7 +100,7 @@ func (b *balancer) serve(client net.Conn) {
 	}
 	b.pair = [2]net.Conn{client, server}
 	b.dialed = node
-	b.x.Seen.Add(clustertest.Event{Kind: clustertest.Asked, Client: b.client, Node: node})
+	b.x.Seen.Add(history.Event{Kind: history.Asked, Client: b.client, Node: node})
 	b.mu.Unlock()
 	go func() {
 		_, _ = io.Copy(server, client)
@@ -112,9 +112,9 @@ func (b *balancer) serve(client net.Conn) {
 		if connack[3] != 0 {
 			b.x.T.Errorf("%s: CONNACK % x from node %d", b.client, connack, node)
 		}
-		b.x.Seen.Add(clustertest.Event{Kind: clustertest.Opened, Client: b.client, Node: node, Present: connack[2] == 1})
+		b.x.Seen.Add(history.Event{Kind: history.Opened, Client: b.client, Node: node, Present: connack[2] == 1})
 		if b.unanswered != 0 { // perhaps it was sent on the connection before
-			b.x.Seen.Add(clustertest.Event{Kind: clustertest.Repeated, Client: b.client, Message: b.unanswered, Node: node})
+			b.x.Seen.Add(history.Event{Kind: history.Repeated, Client: b.client, Message: b.unanswered, Node: node})
 		}
 		if b.pair[1] == server && b.node == node {
 			b.open = node
@@ -179,7 +179,7 @@ func (b *balancer) publishes(topic string, tell io.Writer, acked <-chan struct{}
 		b.mu.Lock()
 		n := int(b.x.Seen.Messages.Add(1))
 		b.unanswered = n
-		b.x.Seen.Add(clustertest.Event{Kind: clustertest.Sent, Client: b.client, Message: n, Topic: topic, QoS: mqtt.ExactlyOnce, Node: b.dialed})
+		b.x.Seen.Add(history.Event{Kind: history.Sent, Client: b.client, Message: n, Topic: topic, QoS: mqtt.ExactlyOnce, Node: b.dialed})
 		b.mu.Unlock()
 		if _, err := fmt.Fprintln(tell, n); err != nil {
 			b.x.T.Errorf("%s: %v", b.client, err)

@@ -20,7 +20,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
-	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/simulation/history"
 )
 
 // maxAckDelay limits how long a publisher may wait for an acknowledgement while another node is dead
@@ -167,7 +167,7 @@ func (x *Cluster) AwaitConverged() time.Duration {
 	began := time.Now()
 	defer func() {
 		if !slices.Contains(x.Nodes[1:4], nil) {
-			x.Seen.Add(clustertest.Event{Kind: clustertest.Healed})
+			x.Seen.Add(history.Event{Kind: history.Healed})
 		}
 	}()
 	x.Until("links and equal tables", func() bool {

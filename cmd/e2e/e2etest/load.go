@@ -19,13 +19,13 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
-	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/simulation/history"
 )
 
 // History has everything that clients of a cluster have sent and received. CheckHistory checks the broker's
 // guarantees with it.
 type History struct {
-	clustertest.History
+	history.History
 	Messages atomic.Int64
 	Acked    atomic.Int64 // messages
 	latest   atomic.Int64 // when a subscriber got a message, nanoseconds
@@ -36,7 +36,7 @@ type History struct {
 
 // Broken notes that two nodes may not reach each other; b = 0: a reaches none.
 func (r *History) Broken(a, b int) {
-	r.Add(clustertest.Event{Kind: clustertest.Broken, Node: a, Other: b})
+	r.Add(history.Event{Kind: history.Broken, Node: a, Other: b})
 }
 
 // Reads notes that a client is subscribed to load/+, and every node will know it
@@ -55,20 +55,20 @@ func (r *History) Begin(topic string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for client := range r.readers {
-		r.Add(clustertest.Event{Kind: clustertest.Subscribed, Client: client, Topic: topic})
+		r.Add(history.Event{Kind: history.Subscribed, Client: client, Topic: topic})
 	}
 }
 
 // Got notes that a client has received a message.
 func (r *History) Got(client string, node, message int, q mqtt.QoS) {
 	r.latest.Store(time.Now().UnixNano())
-	r.Add(clustertest.Event{Kind: clustertest.Got, Client: client, Node: node, Message: message, QoS: q})
+	r.Add(history.Event{Kind: history.Got, Client: client, Node: node, Message: message, QoS: q})
 }
 
 // Ack notes that a message was acknowledged to its publisher.
 func (r *History) Ack(client string, node, message int) {
 	r.Acked.Add(1)
-	r.Add(clustertest.Event{Kind: clustertest.Acked, Client: client, Node: node, Message: message})
+	r.Add(history.Event{Kind: history.Acked, Client: client, Node: node, Message: message})
 }
 
 // logWatcher forwards a node's log and records the replaced sessions that it reports.
@@ -88,7 +88,7 @@ func (w *logWatcher) Write(p []byte) (int, error) {
 			return w.log.Write(p)
 		}
 		if m := replacedLine.FindSubmatch(line); m != nil {
-			w.seen.Add(clustertest.Event{Kind: clustertest.Replaced, Client: string(m[1])})
+			w.seen.Add(history.Event{Kind: history.Replaced, Client: string(m[1])})
 		}
 		w.rest = rest
 	}
@@ -99,7 +99,7 @@ func (w *logWatcher) Write(p []byte) (int, error) {
 func (x *Cluster) CheckHistory() (took time.Duration) {
 	x.T.Helper()
 	began := time.Now()
-	for late := began.Add(20 * time.Second); len(clustertest.Missing(x.Seen.Events())) > 0 && time.Now().Before(late); {
+	for late := began.Add(20 * time.Second); len(history.Missing(x.Seen.Events())) > 0 && time.Now().Before(late); {
 		<-time.After(50 * time.Millisecond)
 	}
 	took = max(0, time.Unix(0, x.Seen.latest.Load()).Sub(began))
@@ -122,9 +122,12 @@ func (x *Cluster) CheckHistory() (took time.Duration) {
 }
 
 // Violations returns the errors in a history, a few of each kind.
-func Violations(events []clustertest.Event) (bad []string) {
-	for _, f := range []func([]clustertest.Event) []string{clustertest.Missing, clustertest.Twice, clustertest.Inverted, clustertest.Mixed} {
-		found := f(events)
+func Violations(events []history.Event) (bad []string) {
+	for _, f := range []func([]history.Event) []history.Finding{history.Missing, history.Twice, history.Inverted, history.Mixed} {
+		var found []string
+		for _, x := range f(events) {
+			found = append(found, x.Text)
+		}
 		if more := len(found) - 5; more > 0 {
 			found = append(found[:4:4], fmt.Sprintf("and %d more, up to", more), found[len(found)-1])
 		}
@@ -161,7 +164,7 @@ func (x *Cluster) Publish(q mqtt.QoS, nodes ...int) *Load {
 			defer func() { _ = nc.Close() }()
 			for ctx.Err() == nil {
 				n := int(x.Seen.Messages.Add(1))
-				x.Seen.Add(clustertest.Event{Kind: clustertest.Sent, Client: id, Message: n, Topic: topic, QoS: q, Node: node})
+				x.Seen.Add(history.Event{Kind: history.Sent, Client: id, Message: n, Topic: topic, QoS: q, Node: node})
 				began := time.Now()
 				m := &packet.Publish{Topic: topic, QoS: q, PacketID: 1, Payload: strconv.AppendInt(nil, int64(n), 10)}
 				if err := publishAcked(nc, c, m, func() { x.Seen.Ack(id, node, n) }); err != nil {
@@ -260,7 +263,7 @@ func (s *Subscriber) Connect(node int) (present bool) {
 	s.x.T.Helper()
 	nc, old := s.x.Dial(node), s.Ended
 	c := brokertest.NewClient(s.x.T, nc, mqtt.V5)
-	s.x.Seen.Add(clustertest.Event{Kind: clustertest.Asked, Client: s.ID, Node: node})
+	s.x.Seen.Add(history.Event{Kind: history.Asked, Client: s.ID, Node: node})
 	c.Send(&packet.Connect{Version: mqtt.V5, ClientID: s.ID, HasSessionExpiry: true, SessionExpiry: 3600})
 	ack := brokertest.Next[*packet.Connack](c)
 	if ack.Code.IsError() {
@@ -270,7 +273,7 @@ func (s *Subscriber) Connect(node int) (present bool) {
 		_ = s.Conn.Close()
 		<-old
 	}
-	s.x.Seen.Add(clustertest.Event{Kind: clustertest.Opened, Client: s.ID, Node: node, Present: ack.SessionPresent})
+	s.x.Seen.Add(history.Event{Kind: history.Opened, Client: s.ID, Node: node, Present: ack.SessionPresent})
 	if old == nil {
 		c.Subscribe(mqtt.ExactlyOnce, "load/+")
 		s.x.Seen.Reads(s.ID)
@@ -323,7 +326,7 @@ func (s *Subscriber) message(p *packet.Publish, node int) packet.Packet {
 	if other, held := s.held[p.PacketID]; !held {
 		s.x.Seen.Got(s.ID, node, n, p.QoS)
 	} else if other != n {
-		s.x.Seen.Add(clustertest.Event{Kind: clustertest.Confused, Client: s.ID, Message: n})
+		s.x.Seen.Add(history.Event{Kind: history.Confused, Client: s.ID, Message: n})
 	}
 	s.held[p.PacketID] = n
 	return &packet.Pubrec{Ack: packet.Ack{PacketID: p.PacketID}}

@@ -1,9 +1,6 @@
-package clustertest
+package history
 
-import (
-	"fmt"
-	"slices"
-)
+import "slices"
 
 // fate is what has to become of a will.
 type fate byte
@@ -32,6 +29,7 @@ type life struct {
 // Spec: MQTT 5.0 §3.1.2.5, §3.1.3.2.2.
 func (f *facts) fate(at int) fate {
 	w, l := &f.events[at], life{}
+	l.stopping = f.cut(w.Node, w.Node, at)
 	for i := range f.events[at+1:] {
 		switch e := &f.events[at+1+i]; {
 		case e.Kind == Healed && l.killed:
@@ -50,7 +48,7 @@ func (f *facts) fate(at int) fate {
 			return l.fate(w.Delay, !l.back)
 		case e.Kind == Broken && e.Node == w.Node && e.Other == 0:
 			l.stopping = true
-		case e.Client != w.Client:
+		case e.Client != w.Client, e.Kind == Asked && f.refused(at+1+i):
 		case e.Kind == Opened:
 			if l.ended && !l.back && !l.left && e.Node != w.Node && f.cut(w.Node, e.Node, at+1+i) {
 				return unknown // the old connection's node may learn of the new one first, and discard the will
@@ -69,9 +67,40 @@ func (f *facts) fate(at int) fate {
 	return l.fate(w.Delay, false)
 }
 
+// refused reports whether the CONNECT at a place in the history was refused.
+func (f *facts) refused(at int) bool {
+	for _, e := range f.events[at+1:] {
+		if e.Client == f.events[at].Client && (e.Kind == Refused || e.Kind == Opened || e.Kind == Asked) {
+			return e.Kind == Refused
+		}
+	}
+	return false
+}
+
+// refusedAcrossCut reports whether another node, which may not have reached that of the will at a place, has refused the
+// will's client, and the first connection was still open afterwards.
+func (f *facts) refusedAcrossCut(at int) (refused bool) {
+	w := &f.events[at]
+	for i, e := range f.events[at:] {
+		switch {
+		case e.Kind == Killed && e.Node == w.Node:
+			return false
+		case e.Client != w.Client:
+		case e.Kind == Closed:
+			return refused
+		case e.Kind == Refused:
+			refused = e.Node != w.Node && f.cut(w.Node, e.Node, at+i)
+		}
+	}
+	return false
+}
+
 // cut reports whether two nodes may have been unable to reach each other at a place in the history.
-func (f *facts) cut(a, b, at int) bool {
-	for _, e := range slices.Backward(f.events[:at]) {
+func (f *facts) cut(a, b, at int) bool { return Apart(f.events[:at], a, b) }
+
+// Apart reports whether two nodes may have been unable to reach each other since the cluster was last healthy.
+func Apart(events []Event, a, b int) bool {
+	for _, e := range slices.Backward(events) {
 		switch {
 		case e.Kind == Healed:
 			return false
@@ -95,8 +124,8 @@ func (l *life) fate(delayed, gone bool) fate {
 	return unknown
 }
 
-// fates counts the wills that have to be published, and those that have not to be.
-func fates(events []Event) map[string]int {
+// Fates counts the wills that must be "published", and those that must be "forgotten".
+func Fates(events []Event) map[string]int {
 	f, n := read(events), [forgotten + 1]int{}
 	for i := range events {
 		if events[i].Kind == Willed {
@@ -108,7 +137,7 @@ func fates(events []Event) map[string]int {
 
 // Wills returns the wills that a subscriber lacks, and those that one has got though their clients had sent DISCONNECT
 // or reconnected in time.
-func Wills(events []Event) (bad []string) {
+func Wills(events []Event) (bad []Finding) {
 	f := read(events)
 	got, readers := map[string]map[int]int{}, map[string][]string{} // places by message; by topic
 	for i, e := range events {
@@ -127,13 +156,16 @@ func Wills(events []Event) (bad []string) {
 		if w.Kind != Willed {
 			continue
 		}
-		fate := f.fate(i)
+		fate, rule := f.fate(i), WillLost
+		if f.refusedAcrossCut(i) {
+			rule = WillCancelled
+		}
 		for _, who := range readers[w.Topic] {
 			switch at, had := got[who][w.Message]; {
 			case fate == published && !had:
-				bad = append(bad, fmt.Sprintf("%s lacks the will %d of %s, sent at %d", who, w.Message, w.Client, i))
+				bad = append(bad, found(rule, w.Client, w.Message, "%s lacks the will %d of %s, sent at %d", who, w.Message, w.Client, i))
 			case fate == forgotten && had:
-				bad = append(bad, fmt.Sprintf("%s got the will %d of %s at %d, which was sent at %d and not to be published", who, w.Message, w.Client, at, i))
+				bad = append(bad, found(WillUndue, w.Client, w.Message, "%s got the will %d of %s at %d, which was sent at %d and not to be published", who, w.Message, w.Client, at, i))
 			}
 		}
 	}

@@ -1,8 +1,10 @@
-package clustertest
+package history
 
 import (
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
@@ -30,7 +32,7 @@ func TestHistory(t *testing.T) {
 	begin := []Event{asked, opened(false), sub("c", "")}
 	for _, x := range []struct {
 		name   string
-		check  func([]Event) []string
+		check  func([]Event) []Finding
 		events []Event
 		bad    int
 	}{
@@ -39,6 +41,11 @@ func TestHistory(t *testing.T) {
 		{"QoS 0", Missing, []Event{sent(1, 0), acked(1)}, 0},
 		{"another member has it", Missing, []Event{sub("a", "g"), sub("b", "g"), sent(1, 1), acked(1), got("a", 1, 1), got("c", 1, 1)}, 0},
 		{"no member has it", Missing, []Event{sub("a", "g"), sub("b", "g"), sent(1, 1), acked(1), got("c", 1, 1)}, 1},
+		{"another topic", Stray, []Event{sent(1, 1), {Kind: Got, Client: "c", Message: 1, Topic: "acme:t"}}, 1},
+		{"never sent", Stray, []Event{{Kind: Got, Client: "c", Message: 1}}, 1},
+		{"early", Stray, []Event{{Kind: Sent, Message: 1, Wait: 2}, {Kind: Got, Message: 1, At: 1}}, 1},
+		{"due", Stray, []Event{{Kind: Sent, Message: 1, Wait: 2}, {Kind: Got, Message: 1, At: 2}}, 0},
+		{"twice after a clean start", Twice, []Event{{Kind: Ended, Client: "c"}, asked, opened(false), sent(1, 2), got("c", 1, 2), got("c", 1, 2)}, 1},
 		{"twice", Twice, []Event{sent(1, 2), got("c", 1, 2), got("c", 1, 2)}, 1},
 		{"twice with QoS 1", Twice, []Event{sent(1, 1), got("c", 1, 1), got("c", 1, 1)}, 0},
 		{"twice in a group", Twice, []Event{sub("a", "g"), sub("b", "g"), sent(1, 2), got("a", 1, 2), got("b", 1, 2)}, 1},
@@ -74,6 +81,7 @@ func TestHistory(t *testing.T) {
 		{"not known yet", Absent, []Event{{Kind: Opened, Client: "p"}, {Kind: Opened, Client: "p"}}, 0},
 		{"present", Absent, []Event{asked, opened(true)}, 0},
 		{"absent", Absent, []Event{asked, opened(false)}, 1},
+		{"discarded by its client", Absent, []Event{{Kind: Ended, Client: "c"}, asked, opened(false)}, 0},
 		{"mixed up", Mixed, []Event{{Kind: Confused, Client: "c", Message: 1}}, 1},
 	} {
 		if bad := x.check(slices.Concat(begin, x.events)); len(bad) != x.bad {
@@ -101,7 +109,7 @@ func TestHistory_Retained(t *testing.T) {
 	kept := func(node, n int) Event { return Event{Kind: Kept, Node: node, Topic: "r", Message: n} }
 	for _, x := range []struct {
 		name   string
-		check  func([]Event) []string
+		check  func([]Event) []Finding
 		events []Event
 		bad    int
 	}{
@@ -149,6 +157,7 @@ func TestHistory_Wills(t *testing.T) {
 		{"goodbye", []Event{now, opened, left, mourned}, never},
 		{"no goodbye", []Event{now, opened, closed}, always},
 		{"taken over", []Event{now, opened, asked}, always},
+		{"refused elsewhere", []Event{now, opened, {Kind: Broken, Node: 1, Other: 2}, {Kind: Asked, Client: "w", Node: 2}, is(Refused), closed}, always},
 		{"delayed, back", []Event{later, opened, closed, asked, opened, mourned}, never},
 		{"delayed, taken over", []Event{later, opened, asked, opened}, never},
 		{"delayed, gone", []Event{later, opened, closed, mourned}, always},
@@ -176,5 +185,35 @@ func TestHistory_Wills(t *testing.T) {
 	}
 	if bad := Twice([]Event{now, {Kind: Got, Client: "c", Message: 1, QoS: 2}, {Kind: Got, Client: "c", Message: 1, QoS: 2}}); len(bad) != 1 {
 		t.Errorf("published twice: got %q", bad)
+	}
+}
+
+// TestTimeline: a timeline has the message, its reader and the faults of its round, and nothing else.
+func TestTimeline(t *testing.T) {
+	events := []Event{
+		{Kind: Subscribed, Client: "c", Topic: "t"},
+		{Kind: Fault, Text: "of an earlier round"},
+		{Kind: Healed},
+		{Kind: Sent, Client: "p", Node: 1, Message: 1, Topic: "t", QoS: 1},
+		{Kind: Sent, Client: "p", Node: 1, Message: 2, Topic: "t", QoS: 1},
+		{Kind: Acked, Client: "p", Node: 1, Message: 1},
+		{Kind: Fault, Text: "kill begins at node 1"},
+		{Kind: Asked, Client: "other", Node: 2},
+		{Kind: Migrated, Client: "c", Node: 2},
+		{Kind: Healed},
+		{Kind: Fault, Text: "of a later round"},
+	}
+	for i := range events {
+		events[i].At = time.Duration(i) * 5 * time.Second
+	}
+	const want = `
+     2   10.000000 healthy
+     3   15.000000 publish      p node=1 message=1 topic=t qos=1
+     5   25.000000 acknowledged p node=1 message=1
+     6   30.000000 fault        kill begins at node 1
+     8   40.000000 migrated     c node=2
+     9   45.000000 healthy`
+	if got := "\n" + strings.Join(Timeline(events, Missing(events)[0]), "\n"); got != want {
+		t.Errorf("got%s\nwant%s", got, want)
 	}
 }

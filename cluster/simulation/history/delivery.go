@@ -1,92 +1,10 @@
-package clustertest
+package history
 
 import (
-	"fmt"
-	"log/slog"
 	"slices"
-	"sync"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
-
-// Kind is what has happened in a history.
-type Kind byte
-
-// Kinds, and which fields of an Event they have besides Client.
-const (
-	Subscribed Kind = iota + 1 // Topic, Group; every node knows it
-	Sent                       // Message, Node, Topic, QoS, Retain, Empty; first time
-	Repeated                   // Message, Node: its PUBLISH was sent again, on another connection
-	Acked                      // Message: PUBACK, or PUBREC, without an error
-	Asked                      // CONNECT was sent
-	Opened                     // Present: CONNACK
-	Got                        // Message, QoS: the application has it
-	Confused                   // Message: discarded as a repeat of another one with its packet identifier
-	Replaced                   // a node has replaced the session without the consent of its owner
-	Broken                     // Node and Other, 0 = all, may not reach each other until Healed
-	Healed                     // all nodes reach each other and know the same
-	Killed                     // Node; it is back when all are healed
-	Kept                       // Node, Topic, Message: what is retained there at last, 0 = nothing
-	Willed                     // Message, Topic, QoS, Delay, Node: sent with the CONNECT that was Asked
-	Left                       // the connection has ended with DISCONNECT, which forgets the will
-	Closed                     // it has ended without
-	Started                    // Node, which was killed just now
-	Mourned                    // who has no connection had none for longer than any will's delay
-	Migrated                   // Node has become the owner of the session
-	Bypassed                   // that migration has not waited for the messages of Node
-	Known                      // every node knows the session; Subscribed says that, too
-	Postponed                  // the session's backlog is on an unreachable node without replicas, and newer messages go first
-	Vanished                   // a node has not found messages of the session in its store
-)
-
-func (k Kind) String() string {
-	return [...]string{"none", "subscribed", "sent", "repeated", "acked", "asked", "opened", "got", "confused", "replaced", "broken", "healed",
-		"killed", "kept", "willed", "left", "closed", "started", "mourned", "migrated", "bypassed", "known", "postponed", "vanished"}[k]
-}
-
-// Event is one thing that has happened to a client, in the order in which the test
-// has seen it.
-type Event struct {
-	Kind    Kind
-	Client  string
-	Message int
-	Topic   string
-	Group   string // share name, "" = a subscription of the client's own
-	QoS     mqtt.QoS
-	Retain  bool
-	Empty   bool // has no payload, and deletes what is retained
-	Delay   bool // of the will: longer than it takes to come back
-	Present bool
-	Node    int
-	Other   int // node
-}
-
-// History is what has happened. The zero value is empty. Safe for concurrent use.
-type History struct {
-	mu     sync.Mutex
-	events []Event
-	log    *slog.Logger // gets each event; nil = none
-}
-
-// Add adds an event behind the others.
-func (h *History) Add(e Event) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.events == nil {
-		h.events = make([]Event, 0, 1<<14)
-	}
-	if h.log != nil {
-		h.log.Debug("event", "at", len(h.events), "what", fmt.Sprintf("%+v", e))
-	}
-	h.events = append(h.events, e)
-}
-
-// Events returns what has happened so far.
-func (h *History) Events() []Event {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.events[:len(h.events):len(h.events)]
-}
 
 // facts is a history made ready for the checks.
 type facts struct {
@@ -102,6 +20,7 @@ type facts struct {
 
 	subscribed map[string]int // place of the first Subscribed, by client
 	witnessed  bool           // the history has Migrated events
+	skewed     bool           // it has Skewed events
 }
 
 // span is from one place of a history to another.
@@ -136,8 +55,12 @@ func read(events []Event) *facts {
 			f.healed = append(f.healed, i)
 		case Migrated:
 			f.witnessed = true
+		case Skewed:
+			f.skewed = true
 		case Replaced:
 			f.broken(e.Client, span{i, i})
+		case Ended:
+			had[e.Client] = false
 		case Asked:
 			asked[e.Client] = i
 		case Opened:
@@ -188,18 +111,20 @@ func (f *facts) replaced(reader string, message, at int) bool {
 	return false
 }
 
-// Missing returns the messages of QoS 1 and 2 that were acknowledged and that a
-// subscriber lacks.
-func Missing(events []Event) (bad []string) {
+// Missing returns the messages of QoS 1 and 2 that were acknowledged and that a subscriber lacks.
+func Missing(events []Event) (bad []Finding) {
 	f := read(events)
-	type copy struct {
+	type delivery struct {
 		reader  string
 		message int
 	}
-	got := map[copy]bool{}
+	got, ended := map[delivery]bool{}, map[string]bool{}
 	for _, e := range events {
-		if e.Kind == Got {
-			got[copy{f.reader(e.Client), e.Message}] = true
+		switch e.Kind {
+		case Got:
+			got[delivery{f.reader(e.Client), e.Message}] = true
+		case Ended:
+			ended[f.reader(e.Client)] = true
 		}
 	}
 	done := map[[2]string]bool{}
@@ -214,20 +139,31 @@ func Missing(events []Event) (bad []string) {
 			if e.Kind != Sent || e.QoS == 0 || e.Topic != s.Topic {
 				continue
 			}
-			if _, acked := f.acked[e.Message]; acked && !got[copy{who, e.Message}] {
-				bad = append(bad, fmt.Sprintf("%s lacks message %d (QoS %d, %s, sent at %d, acknowledged at %d)", who, e.Message, e.QoS, e.Topic, i+j, f.acked[e.Message]))
+			if _, acked := f.acked[e.Message]; !acked || got[delivery{who, e.Message}] {
+				continue
 			}
+			rule := MessageLost
+			if s.Group != "" && ended[who] {
+				rule = SharedDropped
+			}
+			bad = append(bad, found(rule, who, e.Message, "%s lacks message %d (QoS %d, %s, sent at %d, acknowledged at %d)", who, e.Message, e.QoS, e.Topic, i+j, f.acked[e.Message]))
 		}
 	}
 	return bad
 }
 
-// Miscounted returns the sessions whose backlog was shorter than their node had counted. Either the count was wrong, or
-// messages were skipped, although a later migration may still deliver them.
-func Miscounted(events []Event) (bad []string) {
+// Stray returns the messages that a client got although they were not sent to that topic or tenant, or not due yet.
+func Stray(events []Event) (bad []Finding) {
+	f := read(events)
 	for i, e := range events {
-		if e.Kind == Vanished {
-			bad = append(bad, fmt.Sprintf("messages of %s were missing in the store at %d", e.Client, i))
+		if e.Kind != Got {
+			continue
+		}
+		at, sent := f.sent[e.Message]
+		if s := events[at]; !sent || s.Topic != e.Topic {
+			bad = append(bad, found(StrayMessage, e.Client, e.Message, "%s got message %d at %d, which was not sent to %s", e.Client, e.Message, i, e.Topic))
+		} else if e.At < s.At+s.Wait && !f.skewed {
+			bad = append(bad, found(StrayMessage, e.Client, e.Message, "%s got message %d at %d, before its delay of %v", e.Client, e.Message, i, s.Wait))
 		}
 	}
 	return bad
@@ -235,7 +171,7 @@ func Miscounted(events []Event) (bad []string) {
 
 // Twice returns the messages that a reader got more than once with QoS 2. That is allowed only if the
 // session of the reader was replaced, or that of a publisher that has repeated the message.
-func Twice(events []Event) (bad []string) {
+func Twice(events []Event) (bad []Finding) {
 	f := read(events)
 	first := map[string]map[int]int{}
 	for i, e := range events {
@@ -250,7 +186,7 @@ func Twice(events []Event) (bad []string) {
 		if !had {
 			first[who][e.Message] = i
 		} else if again := f.again[e.Message]; !f.replaced(who, e.Message, i) && (again == 0 || !f.replaced(events[again].Client, e.Message, again)) {
-			bad = append(bad, fmt.Sprintf("%s got message %d of QoS 2 at %d and again at %d (sent at %d)", who, e.Message, at, i, f.sent[e.Message]))
+			bad = append(bad, found(Duplicate, who, e.Message, "%s got message %d of QoS 2 at %d and again at %d (sent at %d)", who, e.Message, at, i, f.sent[e.Message]))
 		}
 	}
 	return bad
@@ -312,8 +248,8 @@ func (f *facts) onlyRepeat(client string, message int) bool {
 
 // Inverted returns the messages that a client got for the first time behind a later one of the same publisher, node,
 // topic and QoS, unless docs/concepts/cluster-guarantees.md has an exception for that. Order is not defined for a message that
-// was published at two nodes, for a will, or in a share group.
-func Inverted(events []Event) (bad []string) {
+// was published at two nodes, for a will, a relayed message, or in a share group.
+func Inverted(events []Event) (bad []Finding) {
 	f := read(events)
 	type flow struct {
 		client, publisher string
@@ -324,7 +260,7 @@ func Inverted(events []Event) (bad []string) {
 	last := map[flow]int{}
 	had := map[string]map[int]bool{}
 	for i, e := range events {
-		if e.Kind != Got || f.roamed[e.Message] || events[f.sent[e.Message]].Kind == Willed || f.members[e.Client] != "" {
+		if e.Kind != Got || f.roamed[e.Message] || events[f.sent[e.Message]].Kind == Willed || events[f.sent[e.Message]].Relayed || f.members[e.Client] != "" {
 			continue
 		}
 		if had[e.Client] == nil {
@@ -340,7 +276,7 @@ func Inverted(events []Event) (bad []string) {
 			repeat := f.lately[e.Message] > f.sent[before] && f.onlyRepeat(e.Client, e.Message)
 			if !repeat && !f.replaced(e.Client, e.Message, i) && !f.bypassed(e.Client, e.Message, i) &&
 				!f.postponed(e.Client, e.Message, i) {
-				bad = append(bad, fmt.Sprintf("%s got message %d (QoS %d, %s) at %d behind message %d", e.Client, e.Message, s.QoS, s.Topic, i, before))
+				bad = append(bad, found(OutOfOrder, e.Client, e.Message, "%s got message %d (QoS %d, %s) at %d behind message %d", e.Client, e.Message, s.QoS, s.Topic, i, before))
 			}
 			continue
 		}
@@ -350,13 +286,15 @@ func Inverted(events []Event) (bad []string) {
 }
 
 // Absent returns the clients whose sessions were replaced, or that got session present 0 after all nodes knew them.
-func Absent(events []Event) (bad []string) {
-	known := map[string]bool{}
+func Absent(events []Event) (bad []Finding) {
+	known, ended := map[string]bool{}, map[string]bool{}
 	for i, e := range events {
 		if e.Kind == Subscribed || e.Kind == Known {
 			known[e.Client] = true
-		} else if e.Kind == Opened && !e.Present && known[e.Client] || e.Kind == Replaced {
-			bad = append(bad, fmt.Sprintf("%s did not find its session at %d", e.Client, i))
+		} else if e.Kind == Ended {
+			known[e.Client], ended[e.Client] = false, true
+		} else if e.Kind == Opened && !e.Present && known[e.Client] || e.Kind == Replaced && !ended[e.Client] {
+			bad = append(bad, found(SessionLost, e.Client, 0, "%s did not find its session at %d", e.Client, i))
 		}
 	}
 	return bad
@@ -364,10 +302,10 @@ func Absent(events []Event) (bad []string) {
 
 // Mixed returns the messages that a client discarded because an earlier one had
 // their packet identifier, and that a subscriber lacks for that.
-func Mixed(events []Event) (bad []string) {
+func Mixed(events []Event) (bad []Finding) {
 	for i, e := range events {
 		if e.Kind == Confused {
-			bad = append(bad, fmt.Sprintf("%s took message %d at %d for a repeat of another one", e.Client, e.Message, i))
+			bad = append(bad, found(IdentifierReused, e.Client, e.Message, "%s took message %d at %d for a repeat of another one", e.Client, e.Message, i))
 		}
 	}
 	return bad

@@ -1,4 +1,4 @@
-package clustertest
+package history
 
 import (
 	"fmt"
@@ -23,9 +23,12 @@ func (f *facts) replaces(by, old int) bool {
 }
 
 // Stale returns what nodes have retained at last though it was replaced or deleted, and what
-// they lack.
-func Stale(events []Event) (bad []string) {
+// they lack. Clocks decide between writes, so it returns nothing if they have differed.
+func Stale(events []Event) (bad []Finding) {
 	f := read(events)
+	if f.skewed {
+		return nil
+	}
 	latest := map[string][]int{} // places of messages that nothing replaces, by topic
 	for i, e := range events {
 		if e.Kind != Sent || !e.Retain {
@@ -43,11 +46,13 @@ func Stale(events []Event) (bad []string) {
 		if e.Kind != Kept {
 			continue
 		}
-		fine, any := false, false
+		fine, any, last := false, false, e.Message
 		for _, i := range latest[e.Topic] {
 			x := &events[i]
 			_, acked := f.acked[x.Message]
-			any = any || acked
+			if acked {
+				any, last = true, x.Message
+			}
 			fine = fine || x.Message == e.Message || x.Empty && e.Message == 0
 		}
 		if fine || e.Message == 0 && !any {
@@ -57,13 +62,13 @@ func Stale(events []Event) (bad []string) {
 		if e.Message == 0 {
 			text = fmt.Sprintf("node %d has nothing retained of %s, not one of the messages at %v", e.Node, e.Topic, latest[e.Topic])
 		}
-		bad = append(bad, text)
+		bad = append(bad, Finding{Rule: RetainedStale, Message: last, Text: text})
 	}
 	return bad
 }
 
 // Unequal returns the topics of which nodes have retained different messages at last.
-func Unequal(events []Event) (bad []string) {
+func Unequal(events []Event) (bad []Finding) {
 	first := map[string]Event{}
 	for _, e := range events {
 		if e.Kind != Kept {
@@ -72,7 +77,7 @@ func Unequal(events []Event) (bad []string) {
 		if x, had := first[e.Topic]; !had {
 			first[e.Topic] = e
 		} else if x.Message != e.Message {
-			bad = append(bad, fmt.Sprintf("of %s node %d has retained message %d, node %d message %d", e.Topic, x.Node, x.Message, e.Node, e.Message))
+			bad = append(bad, found(RetainedDiffers, "", max(x.Message, e.Message), "of %s node %d has retained message %d, node %d message %d", e.Topic, x.Node, x.Message, e.Node, e.Message))
 		}
 	}
 	return bad

@@ -1,0 +1,33 @@
+package local
+
+import "github.com/lunemq/lunemq/broker/mqtt"
+
+// EventKind is a decision about a session on which the guarantees for its messages depend.
+type EventKind byte
+
+// Kinds of events.
+const (
+	// SessionMigrated: this node has become the owner of the session.
+	SessionMigrated EventKind = iota + 1
+	// SessionReplaced: this node has replaced the session without the consent of its owner.
+	SessionReplaced
+	// BacklogPostponed: a part of the session's backlog is on an unreachable node, and newer messages go first.
+	BacklogPostponed
+)
+
+// Event is the argument of Parts.Observe.
+type Event struct {
+	Kind    EventKind
+	Node    string // the name of the node that reports it
+	Session mqtt.SessionKey
+	// NotAwaited has the names of the nodes whose messages a migration has not waited for.
+	NotAwaited []string
+}
+
+// Report passes an event of this node to Parts.Observe.
+func (n *Node) Report(e Event) {
+	if n.Observe != nil {
+		e.Node = n.Name
+		n.Observe(e)
+	}
+}

@@ -1,0 +1,106 @@
+package simulation
+
+import (
+	"io"
+	"math/rand/v2"
+	"os"
+	"path"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/lunemq/lunemq/broker/shared"
+)
+
+const (
+	// dataDir does not exist on the real disk, where the broker looks for optional files such as runtime.conf.
+	dataDir  = "/nonexistent/lunemq"
+	diskSize = 100 << 30
+	lowSpace = 4 << 30 // between min_free_disk and half of it
+)
+
+// disk is the disk of a machine. Its faults are counted, because they may overlap.
+type disk struct {
+	files   *vfs.MemFS    // guarded by world.mu
+	latency time.Duration // the longest time of an fsync
+
+	stalled, slow, low, full atomic.Int32
+}
+
+// format replaces the files by an empty data directory.
+func (d *disk) format() {
+	d.files = vfs.NewCrashableMem()
+	check(d.files.MkdirAll(dataDir, 0o750))
+	for dir := dataDir; dir != "/"; dir = path.Dir(dir) {
+		check(must(d.files.OpenDir(path.Dir(dir))).Sync())
+	}
+}
+
+// losePower discards all or some of the blocks and directory entries that were not synced.
+func (d *disk) losePower(r *rand.Rand) {
+	d.files = d.files.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: pick(r, 0, 0, 50), RNG: rand.New(rand.NewPCG(r.Uint64(), 0))})
+}
+
+// mount returns the file system for a process.
+func (d *disk) mount() vfs.FS { return mounted{errorfs.Wrap(d.files, errorfs.InjectorFunc(d.before))} }
+
+// before delays or fails an operation.
+func (d *disk) before(op errorfs.Op) error {
+	switch op.Kind {
+	case errorfs.OpCreate, errorfs.OpFileWrite, errorfs.OpFileWriteAt, errorfs.OpFilePreallocate:
+		if d.full.Load() > 0 {
+			return &os.PathError{Op: "write", Path: op.Path, Err: syscall.ENOSPC}
+		}
+	case errorfs.OpFileSync, errorfs.OpFileSyncData:
+		if d.slow.Load() > 0 {
+			time.Sleep(rand.N(200 * time.Millisecond))
+		}
+		time.Sleep(rand.N(d.latency + 1))
+		for d.stalled.Load() > 0 {
+			time.Sleep(20 * time.Millisecond)
+		}
+	}
+	return nil
+}
+
+func (d *disk) free() int64 {
+	switch {
+	case d.full.Load() > 0:
+		return 0
+	case d.low.Load() > 0:
+		return lowSpace
+	}
+	return diskSize / 2
+}
+
+// mounted is the file system of a process.
+type mounted struct{ vfs.FS }
+
+// Lock implements vfs.FS. It locks nothing, because a killed process would never unlock.
+func (mounted) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
+
+// ReuseForWrite implements vfs.FS. That of errorfs returns a file without faults, see
+// findings/pebble-errorfs-reused-file.sh.
+func (m mounted) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if err := m.Rename(from, to); err != nil {
+		return nil, err
+	}
+	return m.OpenReadWrite(to, c)
+}
+
+// recordsFS implements shared.FS.
+type recordsFS struct{ vfs.FS }
+
+// OpenFile implements shared.FS.
+func (f recordsFS) OpenFile(name string, flag int) (shared.File, error) {
+	switch {
+	case flag&os.O_TRUNC != 0:
+		return f.Create(name, vfs.WriteCategoryUnspecified)
+	case flag&os.O_WRONLY != 0:
+		return f.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
+	}
+	return f.Open(name)
+}

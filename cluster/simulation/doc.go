@@ -1,0 +1,17 @@
+// Package simulation runs the shipped cluster through faults, in one bubble of testing/synctest, and checks its
+// guarantees. Each machine starts its broker as lunemq serve does, with package node, Raft and Pebble. Only the network,
+// the disk, the clock and etcd are simulated. docs/concepts/simulation.md describes how to use it.
+//
+//	plan.go                 what a seed chooses
+//	world.go                the rounds of a run
+//	machine.go, system.go   machines, their processes, and broker.System
+//	faults.go, resize.go    faults, joins and removals
+//	workloads.go, client.go clients and features
+//	health.go               recovery and the final state
+//	expected.go             known defects
+//	history                 typed events and their checks
+//	sched, simnet           the deterministic scheduler and the network
+//	simulate                the program behind make simulate
+//
+// Read first: world.go.
+package simulation

@@ -1,0 +1,319 @@
+package simulation
+
+import (
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/lunemq/lunemq/cluster/simulation/history"
+	"github.com/lunemq/lunemq/cluster/simulation/sched"
+	"github.com/lunemq/lunemq/cluster/simulation/simnet"
+)
+
+// injection is one occurrence of a fault.
+type injection struct {
+	*world
+	rand     *rand.Rand
+	m, other *machine // two different members
+}
+
+// faults are the faults by name. Each begins when it is called, and returns the function that ends it, or nil if it
+// is not possible now.
+var faults = map[string]func(injection) (end func()){
+	"kill":       injection.kill,
+	"stop":       injection.stop,
+	"power-loss": injection.powerLoss,
+	"brownout":   injection.brownout,
+	"blackout":   injection.blackout,
+	"freeze":     injection.freeze,
+	"clock":      injection.skewClock,
+	"disk-lost":  injection.loseDisk,
+	"disk-stall": func(x injection) func() { return x.delayDisk(&x.m.disk.stalled) },
+	"disk-slow":  func(x injection) func() { return x.delayDisk(&x.m.disk.slow) },
+	"disk-low":   func(x injection) func() { return x.diskFault(&x.m.disk.low) },
+	"disk-full":  func(x injection) func() { return x.delayDisk(&x.m.disk.full) },
+	"partition":  injection.partition,
+	"link":       func(x injection) func() { return x.cut([]*machine{x.m}, []*machine{x.other}, true) },
+	"one-way":    injection.oneWay,
+	"reset":      injection.reset,
+	"latency":    injection.latency,
+	"etcd":       injection.loseEtcd,
+	"targets":    injection.loseTargets,
+	"join":       injection.join,
+	"leave":      injection.leave,
+	"remove":     injection.remove,
+}
+
+// injectFaults injects one fault after the other for a round. Two in five outlast cluster.failover_after.
+func (w *world) injectFaults(r *rand.Rand) {
+	for end := time.Now().Add(faultPhase); time.Now().Before(end); {
+		at := w.burst(r, 1).Add(burstPeriod)
+		w.surges.Store(w.burstNumber(at), true)
+		time.Sleep(time.Until(at))
+		if len(w.plan.Faults) == 0 {
+			continue
+		}
+		all := w.members()
+		order := r.Perm(len(all))
+		name, x := pick(r, w.plan.Faults...), injection{w, r, all[order[0]], all[order[1]]}
+		lasts := pick(r, upTo(r, burstLength), upTo(r, burstLength), time.Until(w.burst(r, 4)), 5*time.Second+upTo(r, 4*time.Second), time.Until(w.burst(r, 40))+8*burstPeriod)
+		if undo := faults[name](x); undo != nil {
+			w.report.cover("fault " + name)
+			w.note("%s begins at node %d", name, x.m.number)
+			w.stir()
+			time.Sleep(lasts)
+			w.stir()
+			undo()
+			w.note("%s ends at node %d", name, x.m.number)
+		}
+	}
+}
+
+// disturb records that a node may not reach the others.
+func (m *machine) disturb() { m.w.history.Add(history.Event{Kind: history.Broken, Node: m.number}) }
+
+func (x injection) kill() func() {
+	x.m.disturb()
+	x.change(func() {
+		x.m.down++
+		x.m.killLocked()
+	})
+	return x.m.release
+}
+
+func (x injection) stop() func() {
+	x.m.disturb()
+	x.change(func() {
+		x.m.down++
+		if p := x.m.process; p != nil {
+			p.terminate()
+		}
+	})
+	return x.m.release
+}
+
+func (x injection) powerLoss() func() {
+	x.m.disturb()
+	return x.m.powerOff(func() { x.m.disk.losePower(x.rand) })
+}
+
+// brownout is a power loss after a moment in which some of the machine's output did not arrive. Whatever depends on
+// both a commit and a message is then half done.
+func (x injection) brownout() func() {
+	x.m.disturb()
+	route := pick(x.rand, between(x.m, x.other), between(x.m, x.other), between(x.other, x.m))
+	x.history.Add(history.Event{Kind: history.Broken, Node: x.m.number, Other: x.other.number})
+	if sched.Deterministic && x.rand.IntN(3) == 0 {
+		x.note("all disks stall")
+		for _, m := range x.members() {
+			m.disk.stalled.Add(1)
+			defer m.disk.stalled.Add(-1)
+		}
+	} else {
+		x.note("cut: %s -> %s", route.From, route.To)
+		defer x.change(x.net.Cut(route))
+	}
+	time.Sleep(upTo(x.rand, 2*burstLength))
+	return x.powerLoss()
+}
+
+// blackout cuts the power of all machines at the same moment.
+func (x injection) blackout() func() {
+	var powerOn []func()
+	for _, x.m = range x.members() {
+		powerOn = append(powerOn, x.powerLoss())
+	}
+	return func() {
+		for _, i := range x.rand.Perm(len(powerOn)) {
+			powerOn[i]()
+			time.Sleep(upTo(x.rand, time.Second))
+		}
+	}
+}
+
+// mayCrash sometimes cuts the power at the end of a fault, so that what the fault has held up never happens.
+func (x injection) mayCrash() {
+	if x.rand.IntN(4) == 0 {
+		x.note("node %d loses power and reboots", x.m.number)
+		x.powerLoss()()
+	}
+}
+
+func (x injection) freeze() func() {
+	if !sched.Deterministic {
+		return nil
+	}
+	m := x.m
+	m.disturb()
+	x.change(func() {
+		m.frozen++
+		if m.process != nil {
+			m.process.goroutines.Freeze()
+		}
+	})
+	return func() {
+		x.change(func() {
+			m.frozen--
+			if m.process != nil && m.frozen == 0 {
+				m.process.goroutines.Thaw()
+			}
+		})
+	}
+}
+
+// maxSkew is the largest error of a clock. Nodes hold back changes that are dated more than a minute ahead.
+const maxSkew = 100 * time.Second
+
+// skewClock steps a clock. A small error may stay.
+func (x injection) skewClock() func() {
+	if !sched.Deterministic {
+		return nil
+	}
+	m := x.m
+	set := func(limit time.Duration) {
+		offset := upTo(x.rand, 2*limit) - limit
+		x.note("the clock of node %d is off by %v", m.number, offset.Round(time.Millisecond))
+		x.change(func() {
+			m.clock = offset
+			if m.process != nil {
+				m.process.goroutines.SetClock(offset)
+			}
+		})
+	}
+	m.disturb()
+	x.history.Add(history.Event{Kind: history.Skewed, Node: m.number})
+	set(pick(x.rand, time.Second, 25*time.Second, maxSkew))
+	return func() { set(pick(x.rand, time.Millisecond, 5*time.Second)) }
+}
+
+func (x injection) loseDisk() func() {
+	if x.plan.Replicas == 1 || !x.spare.Swap(false) {
+		return nil
+	}
+	return x.m.loseDisk()
+}
+
+func (m *machine) loseDisk() (powerOn func()) {
+	m.disturb()
+	return m.powerOff(func() {
+		m.disk.format()
+		m.w.book.Renew(nodeName(m.number))
+	})
+}
+
+// delayDisk is diskFault for a fault in which writers wait.
+func (x injection) delayDisk(count *atomic.Int32) func() {
+	if !sched.Deterministic {
+		return nil
+	}
+	return x.diskFault(count)
+}
+
+func (x injection) diskFault(count *atomic.Int32) func() {
+	x.m.disturb()
+	if count == &x.m.disk.low || count == &x.m.disk.full {
+		x.history.Add(history.Event{Kind: history.NoSpace, Node: x.m.number})
+	}
+	count.Add(1)
+	return func() {
+		x.mayCrash()
+		count.Add(-1)
+	}
+}
+
+// sides divides the members at random, with x.m on one side and x.other on the other.
+func (x injection) sides() (a, b []*machine) {
+	for _, m := range x.members() {
+		if m == x.m || m != x.other && x.rand.IntN(3) == 0 {
+			a = append(a, m)
+		} else {
+			b = append(b, m)
+		}
+	}
+	return a, b
+}
+
+func (x injection) partition() func() {
+	a, b := x.sides()
+	return x.cut(a, b, true)
+}
+
+func (x injection) oneWay() func() {
+	a, b := x.sides()
+	switch x.rand.IntN(3) {
+	case 0:
+		a, b = []*machine{x.m}, []*machine{x.other}
+	case 1:
+		a, b = b, a
+	}
+	return x.cut(a, b, false)
+}
+
+// cut holds back the traffic from some machines to others. Clients still reach them all.
+func (x injection) cut(from, to []*machine, both bool) func() {
+	var routes []simnet.Route
+	for _, a := range from {
+		for _, b := range to {
+			x.history.Add(history.Event{Kind: history.Broken, Node: a.number, Other: b.number})
+			routes = append(routes, between(a, b))
+			if both {
+				routes = append(routes, between(b, a))
+				x.note("cut: node %d <-> node %d", a.number, b.number)
+			} else {
+				x.note("cut: node %d -> node %d", a.number, b.number)
+			}
+		}
+	}
+	var heal func()
+	x.change(func() { heal = x.net.Cut(routes...) })
+	return func() {
+		if x.rand.IntN(2) == 0 {
+			for _, r := range routes {
+				x.net.Reset(r)
+			}
+		}
+		if slices.Contains(x.plan.Faults, "power-loss") {
+			x.mayCrash()
+		}
+		x.change(heal)
+	}
+}
+
+func between(from, to *machine) simnet.Route {
+	return simnet.Route{From: address(from.number), To: address(to.number)}
+}
+
+func (x injection) reset() func() {
+	reset := func() {
+		x.history.Add(history.Event{Kind: history.Broken, Node: x.m.number, Other: x.other.number})
+		x.note("reset: node %d <-> node %d", x.m.number, x.other.number)
+		x.net.Reset(between(x.m, x.other))
+	}
+	reset()
+	return reset
+}
+
+func (x injection) latency() func() {
+	x.m.disturb()
+	most := pick(x.rand, 30*time.Millisecond, 300*time.Millisecond, 1500*time.Millisecond)
+	x.note("latency up to %v: node %d -> node %d", most, x.m.number, x.other.number)
+	return x.net.Slow(between(x.m, x.other), most)
+}
+
+func (x injection) loseEtcd() func() {
+	x.change(func() { x.m.noEtcd++ })
+	return func() { x.change(func() { x.m.noEtcd-- }) }
+}
+
+// loseTargets makes the database of the sink and the remote broker of the bridge unreachable.
+func (x injection) loseTargets() func() {
+	x.sinkDown.Add(1)
+	remote := simnet.Route{To: address(remoteNumber)}
+	heal := x.net.Cut(remote)
+	return func() {
+		x.sinkDown.Add(-1)
+		x.net.Reset(remote)
+		heal()
+	}
+}
