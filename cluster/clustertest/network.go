@@ -19,7 +19,6 @@ type network struct {
 	ports   int                // that were opened
 	links   map[string]*port   // of nodes, by address
 	names   map[string]string  // of nodes, by the address of their links
-	clients map[string]*port   // for clients, by node that runs
 	stalled map[[2]string]bool // from, to
 	delay   time.Duration      // at most
 	wires   []*wire            // that are open
@@ -45,7 +44,7 @@ func newNetwork(latency time.Duration, seed uint64) *network {
 		mu.Lock()
 		defer mu.Unlock()
 		return time.Duration(chance.Int64N(int64(latency) + 1))
-	}, links: map[string]*port{}, names: map[string]string{}, clients: map[string]*port{}, stalled: map[[2]string]bool{}, changed: make(chan struct{})}
+	}, links: map[string]*port{}, names: map[string]string{}, stalled: map[[2]string]bool{}, changed: make(chan struct{})}
 }
 
 // open gives a node a port for links and one for clients, who may come at once.
@@ -55,33 +54,7 @@ func (n *network) open(node string) (links, clients *port) {
 	n.ports += 2
 	links, clients = newPort(n.ports, n.latency), newPort(n.ports+1, n.latency)
 	n.links[links.address.String()], n.names[links.address.String()] = links, node
-	n.clients[node] = clients
 	return links, clients
-}
-
-// close says that no client may come to a node any more.
-func (n *network) close(node string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	delete(n.clients, node)
-}
-
-// runs reports whether clients may come to a node.
-func (n *network) runs(node string) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.clients[node] != nil
-}
-
-// join opens a client's connection to a node.
-func (n *network) join(node string) (net.Conn, error) {
-	n.mu.Lock()
-	p := n.clients[node]
-	n.mu.Unlock()
-	if p == nil {
-		return nil, errCut
-	}
-	return p.Dial()
 }
 
 // client is where all clients and links come from.

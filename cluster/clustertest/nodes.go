@@ -288,7 +288,6 @@ func (n *Node) stop(before func()) {
 	if n.Broker == nil {
 		return
 	}
-	n.nodes.net.close(n.Name)
 	before()
 	_ = n.links.Close()
 	n.Broker.Stop()
@@ -339,7 +338,6 @@ func (n *Node) Admin(words ...string) error {
 func (n *Node) Unplug() {
 	n.power.off.Store(true)
 	n.power.slow.crash()
-	n.nodes.net.close(n.Name)
 	n.nodes.net.sever(n.Name, "")
 	n.power.cut()
 	_ = n.links.Close()
