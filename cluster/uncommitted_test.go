@@ -93,3 +93,37 @@ func TestQoS2_RepeatedBeforeCommit(t *testing.T) {
 		})
 	}
 }
+
+// TestOwnership_RenewedDuringMigration: a node has lost its latest ownership record in a crash, and gets it back from its
+// peers while one of them asks for the session. The session has an owner at all times: otherwise a third node would give
+// its client a new one.
+func TestOwnership_RenewedDuringMigration(t *testing.T) {
+	for seed := range uint64(4) {
+		synctest.Test(t, func(t *testing.T) {
+			var x *clustertest.Nodes
+			var armed atomic.Bool
+			x = clustertest.Open(t, 3, clustertest.Options{Failover: 10 * time.Second, Latency: 5 * time.Millisecond, Seed: seed,
+				Disk: func(b *store.Batch) {
+					if armed.Load() && !hasOp(b, store.PutSession, "c") {
+						x.Node(1).Stall()
+					}
+				}})
+			c, _ := x.Node(1).Connect(durable("c"))
+			c.Close()
+			converge(x)
+			armed.Store(true)
+			begin(t, x.Node(1), durable("c"))
+			pass(100 * time.Millisecond)
+			armed.Store(false)
+			x.Node(1).Kill()
+			begin(t, x.Node(2), durable("c"))
+			pass(100 * time.Millisecond)
+			x.Node(1).Start()
+			for range 2000 {
+				if pass(time.Millisecond); x.Node(3).Registry.Coordinator.Owner(mqtt.SessionKey{ClientID: "c"}) == "" {
+					t.Fatalf("seed %d: the session has no owner", seed)
+				}
+			}
+		})
+	}
+}

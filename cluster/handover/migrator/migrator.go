@@ -92,6 +92,13 @@ func (t *Migrator) knows(client string) bool {
 	return t.machine.Owns(client) || t.machine.State(client).Known
 }
 
+// Owns reports whether a session belongs to this node, even if it is about to migrate.
+func (t *Migrator) Owns(client string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.machine.Owns(client)
+}
+
 // Stays reports whether a session belongs to this node, and no other node wants it.
 func (t *Migrator) Stays(client string) bool {
 	t.mu.Lock()

@@ -122,7 +122,7 @@ func (s *Sessions) watch(changes []gossip.Change) {
 		stamp := s.following(x.Now.Stamp)
 		if s.Table.Get(table.Session, x.Key).Stamp.Compare(x.Now.Stamp) >= 0 {
 			continue
-		} else if s.Migrator.Stays(x.Key) {
+		} else if s.Migrator.Owns(x.Key) {
 			s.Table.Put(true, table.Session, x.Key, stamp, x.Now.Value)
 		} else {
 			s.Table.Delete(true, table.Session, x.Key, stamp)
