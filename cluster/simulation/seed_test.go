@@ -3,6 +3,7 @@ package simulation
 import (
 	"encoding/json"
 	"flag"
+	"fmt"
 	"os"
 	"runtime/pprof"
 	"strings"
@@ -18,7 +19,7 @@ import (
 )
 
 var (
-	seed         = flag.Int64("seed", -1, "the seed that TestSeed runs")
+	seed         = flag.Int64("seed", -1, "the seed that TestSeed runs; without one it only checks the flags")
 	onlyFaults   = flag.String("faults", "", "faults instead of those of the seed, separated by commas, or none")
 	onlyLoads    = flag.String("workloads", "", "the same for workloads")
 	plant        = flag.String("plant", "", "a key of plantedBugs")
@@ -29,14 +30,15 @@ var (
 // TestSeed is the process of one seed, which the program simulate starts. It prints a history.Result as JSON. It is a
 // test because only tests get simulated time and a seeded crypto/rand.
 func TestSeed(t *testing.T) {
-	if *seed < 0 {
-		return
-	}
 	p := NewPlan(uint64(*seed))
 	override(&p.Faults, *onlyFaults)
 	override(&p.Workloads, *onlyLoads)
 	if err := p.Validate(); err != nil {
-		t.Fatal(err)
+		fmt.Fprint(os.Stderr, err)
+		os.Exit(2)
+	}
+	if *seed < 0 {
+		return
 	}
 	_ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 4096, Max: 4096}) // limits of the broker depend on it
 	cryptotest.SetGlobalRandom(t, p.Seed)

@@ -70,7 +70,7 @@ func Timeline(events []Event, x Finding) (lines []string) {
 	from, to := Span(events, x)
 	for i := from; i < to; i++ {
 		switch e := events[i]; {
-		case e.Kind == Fault, e.Kind == Started, e.Kind == FailedOver, e.Kind == Healed,
+		case e.Kind == Fault, e.Kind == Killed, e.Kind == Started, e.Kind == FailedOver, e.Kind == Healed,
 			e.Message != 0 && e.Message == x.Message,
 			e.Message == 0 && e.Client != "" && (e.Client == x.Client || f.reader(e.Client) == x.Client):
 			lines = append(lines, fmt.Sprintf("%6d %s", i, e))

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -58,6 +59,9 @@ func simulate(o options) error {
 	if !replays && (o.replay > 0 || o.planted) {
 		return errors.New("REPLAY and PLANTED need the deterministic runtime: adapt cluster/simulation/sched/overlay to this version of Go")
 	}
+	if out, err := exec.Command(o.binary, append([]string{"-test.run=^TestSeed$"}, o.args...)...).CombinedOutput(); err != nil {
+		return errors.New(cmp.Or(string(out), err.Error())) // such as an unknown fault
+	}
 	if o.planted {
 		out, err := output(exec.Command(o.binary, "-test.run=^TestPlantedBugs", "-test.v", "-planted"))
 		if fmt.Print(out); err != nil {
@@ -87,7 +91,7 @@ func simulate(o options) error {
 		return s.caught()
 	}
 	if s.print(); len(s.failed) > 0 {
-		return errors.New("failed; make simulate FIRST=N SEEDS=1 repeats the seed N")
+		return errors.New("failed; the same command with FIRST=N SEEDS=1, and without FOR, repeats the seed N")
 	}
 	return s.checkCoverage()
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -64,7 +65,7 @@ func (s *summary) add(seed int, res history.Result) {
 	if !s.replays {
 		hash += " (cannot be replayed)"
 	}
-	fmt.Printf("seed %d: %s, history %s, %d events in %v\n", seed, state, hash, res.Events, res.Duration.Round(time.Second))
+	fmt.Printf("seed %d: %s, history %s, %d events in %v of simulated time\n", seed, state, hash, res.Events, res.Duration.Round(time.Second))
 	if state != "ok" || s.single() {
 		fmt.Printf("  %s\n  history and logs: %s\n", res.Plan, s.tracePath(seed))
 	}
@@ -80,7 +81,7 @@ func (s *summary) addFailure(seed int, f history.Failure) {
 	if f.Expected == "" {
 		fmt.Printf("  --- FAIL: seed %d: %s\n", seed, f.Finding)
 	} else {
-		fmt.Printf("  known defect %s: %s\n", f.Expected, f.Finding)
+		fmt.Printf("  known defect %s (see cluster-guarantees.md): %s\n", f.Expected, f.Finding)
 		s.expected[f.Expected] = append(s.expected[f.Expected], seed)
 	}
 	if f.Expected == "" || s.single() {
@@ -110,6 +111,9 @@ func (s *summary) print() {
 
 // checkCoverage fails if a run of many seeds has passed because too little has happened in it.
 func (s *summary) checkCoverage() error {
+	if s.abandoned > s.started/2 {
+		return errors.New("most seeds were abandoned")
+	}
 	if s.started < 20 || len(s.args) > 0 {
 		return nil
 	}
