@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -73,6 +74,7 @@ func (w *world) result() history.Result {
 	for fate, n := range history.Fates(events) {
 		res.Covered["wills "+fate] = n
 	}
+	fmt.Fprintln(hash, rand.Uint64()) // differs if the schedule does, even where no client has noticed
 	res.Hash = fmt.Sprintf("%x", hash.Sum(nil)[:8])
 	for _, f := range w.report.findings {
 		expected := expectedFailure(events, f)

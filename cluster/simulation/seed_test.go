@@ -4,8 +4,11 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
+	"runtime"
 	"runtime/pprof"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -41,6 +44,7 @@ func TestSeed(t *testing.T) {
 		return
 	}
 	_ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 4096, Max: 4096}) // limits of the broker depend on it
+	defer runtime.KeepAlive(fragmentHeap())
 	cryptotest.SetGlobalRandom(t, p.Seed)
 	finished := make(chan struct{})
 	go func() { // outside the bubble
@@ -71,6 +75,18 @@ func TestSeed(t *testing.T) {
 		finished <- struct{}{}
 		<-finished // stops simulated time
 	})
+}
+
+// fragmentHeap leaves gaps in the heap that differ from run to run. A history that depends on the order of addresses
+// then fails to replay often, instead of rarely.
+func fragmentHeap() (kept []any) {
+	r := rand.New(rand.NewPCG(uint64(os.Getpid()), 0))
+	for range 40_000 {
+		kept = append(kept, make([]*byte, 1+r.IntN(32)), make([]byte, 1+r.IntN(256)))
+	}
+	kept = slices.DeleteFunc(kept, func(any) bool { return r.IntN(8) > 0 })
+	runtime.GC()
+	return kept
 }
 
 // abandonIfStuck ends the process if simulated time stands still.

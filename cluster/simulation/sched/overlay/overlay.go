@@ -31,11 +31,17 @@ func prepend(file, name, statements string) edit {
 var edits = []edit{
 	// Random numbers: math/rand, the order of maps, of select cases and of simultaneous timers.
 	prepend("runtime/rand.go", "rand", "if simSeeded() { return simRandom() }"),
+	{"runtime/rand.go", `(mp\.cheaprand =) rand\(\)`, "$1 bootstrapRand()"}, // threads start at any time
 	{"runtime/alg.go", `bootstrapRand\(`, "simRandom("},
 	{"runtime/select.go", `cheaprandn\(`, "randn("},
 	{"runtime/time.go", `cheaprand\(`, "rand32("},
 	{"internal/runtime/maps/*.go", `typ\.Hasher\(`, "simHash(typ, m, "},
 	{"internal/runtime/maps/table.go", `(maxTableCapacity =) \d+`, "$1 8192"},
+
+	// A select starts the timers of its channels in the order of this key, which is otherwise their address.
+	{"runtime/chan.go", `bubble +\*synctestBubble`, "$0; simSerial uintptr"},
+	{"runtime/chan.go", `c\.dataqsiz = .*`, "$0; c.simSerial = atomic.Xadduintptr(&sim.channels, 1)"},
+	prepend("runtime/select.go", "(c *hchan) sortkey", "if true { return c.simSerial }"),
 
 	// Scheduling: by the seed, and never by real time.
 	prepend("runtime/proc.go", "runqput", "if simPut(gp) { return }"),
