@@ -177,7 +177,12 @@ func TestLease_ReplacedIncarnation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var deposed atomic.Bool
 		x := replicated(t, 5, clustertest.Options{Replicas: func(name string, c *cluster.Replication) {
-			c.Leads = func(membership.Node) bool { return !deposed.Load() || !strings.HasPrefix(name, "node5") }
+			c.Tenure = func(membership.Node) time.Duration {
+				if deposed.Load() && strings.HasPrefix(name, "node5") {
+					return 0
+				}
+				return failoverAfter
+			}
 		}})
 		silence(x, 5, 3, 4, 5)
 		deposed.Store(true)
@@ -187,6 +192,29 @@ func TestLease_ReplacedIncarnation(t *testing.T) {
 				t.Errorf("node %d holds a lease", n)
 			}
 		}
+	})
+}
+
+// TestLease_EndsBeforeFailover: a node has no lease once a successor may run, although its grants have time left.
+func TestLease_EndsBeforeFailover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		end := time.Now().Add(time.Minute)
+		x := replicated(t, 5, clustertest.Options{Replicas: func(name string, c *cluster.Replication) {
+			if strings.HasPrefix(name, "node1") {
+				c.Tenure = func(membership.Node) time.Duration { return time.Until(end) }
+			}
+		}})
+		check := func(want bool) {
+			t.Helper()
+			if a, b := x.Node(1).Cluster.Lease().Held(), x.Node(2).Cluster.Lease().Held(); a != want || b != want {
+				t.Errorf("node 1 holds a lease: %v, node 2: %v; want %v", a, b, want)
+			}
+		}
+		pass(time.Until(end) - time.Millisecond)
+		check(true)
+		x.Node(2).LoseQuorum()
+		pass(time.Millisecond)
+		check(false)
 	})
 }
 

@@ -56,7 +56,7 @@ func (n *node) parts(d membership.Directory, name string) cluster.Parts {
 			failover = 0
 		}
 		p.Replication = cluster.Replication{Port: n.replication.port, Failover: failover, Summary: n.replication.machine.Summary}
-		p.Replication.FailoverAfter, p.Replication.Leads = cfg.Replication.FailoverAfter, n.replication.machine.Leads
+		p.Replication.FailoverAfter, p.Replication.Tenure = cfg.Replication.FailoverAfter, n.replication.machine.Tenure
 		if name == n.member.Name { // a node that has failed over has replicas
 			p.Replication.Unreplicated = func() error { return n.replication.machine.Unreplicated(d.View(), cfg.founders()) }
 		}

@@ -18,8 +18,9 @@
 // # Restarts and failover
 //
 // Grants are not stored. A node that starts assumes that it has just granted a lease to every member. An incarnation
-// that was cut off may still run while its successor does, so a node grants nothing, not even to itself, unless a
-// quorum of its replicas follows it. The term is shorter than cluster.failover_after for the same reason.
+// that was cut off may still run while its successor does, and confirms subscriptions in the name of the node. So a node
+// grants only during its tenure, in which its replicas will not replace it for silence, and its grant to itself ends with
+// that tenure, or when its store fails.
 //
 // A new node gets its first lease when its store is replicated.
 //

@@ -3,6 +3,7 @@ package lease
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -23,12 +24,8 @@ var (
 	ErrUnreplicated = errors.New("cluster: the store of this node is not replicated yet")
 )
 
-const (
-	// retryInterval is the time between two attempts after a failure.
-	retryInterval = 100 * time.Millisecond
-	// settleTime is how long local.Replication.Leads may be out of date after the process was suspended.
-	settleTime = 1500 * time.Millisecond
-)
+// retryInterval is the time between two attempts after a failure.
+const retryInterval = 100 * time.Millisecond
 
 // Lease is this node's lease, and its grants to other nodes. Safe for concurrent use; its lock is a leaf.
 type Lease struct {
@@ -48,8 +45,6 @@ type Lease struct {
 	renewed  chan struct{}                 // closed and replaced when expiry changes
 	received map[membership.Node]time.Time // expiry of the latest grant from each node, including this one
 	granted  map[membership.Node]time.Time // expiry of the latest grant to each node
-	lastTurn time.Time                     // of Run
-	resumed  time.Time                     // when Run last continued after a pause longer than a term
 	pending  []propagation                 // for the next round of propagate
 	running  bool                          // a goroutine runs these rounds
 }
@@ -153,6 +148,9 @@ func (l *Lease) Run() {
 		select {
 		case <-timer.C:
 		case <-l.wake:
+		case <-l.node.StoreFailing:
+			l.resign()
+			return
 		case <-l.node.Context.Done():
 			return
 		}
@@ -200,17 +198,14 @@ func (l *Lease) awaitReplicas() {
 func (l *Lease) renew() {
 	now := time.Now()
 	l.mu.Lock()
-	if !l.lastTurn.IsZero() && now.Sub(l.lastTurn) > l.term {
-		l.resumed = now
-	}
-	l.lastTurn = now
 	l.update()
 	l.mu.Unlock()
-	if !l.Required() || !l.mayGrant() {
+	tenure := l.tenure()
+	if !l.Required() || tenure <= 0 {
 		return
 	}
 	expiry := now.Add(l.term)
-	l.receive(l.node.Self, expiry)
+	l.receive(l.node.Self, now.Add(min(l.term, tenure)))
 	for _, n := range l.members.Reachable() {
 		l.node.Go(func() {
 			ctx, cancel := context.WithDeadline(l.node.Context, expiry)
@@ -222,18 +217,24 @@ func (l *Lease) renew() {
 	}
 }
 
-// mayGrant reports whether this incarnation can be sure that no later one runs elsewhere.
-func (l *Lease) mayGrant() bool {
-	if l.enabled() {
-		l.mu.Lock()
-		suspended := time.Since(l.lastTurn) > l.term || time.Since(l.resumed) < settleTime
-		l.mu.Unlock()
-		if suspended {
-			return false
-		}
+// tenure returns how long this incarnation can be sure that no later one runs elsewhere.
+func (l *Lease) tenure() time.Duration {
+	if errors.Is(l.node.Store.Refuses(false), store.ErrFenced) {
+		return 0
+	} else if tenure := l.node.Replication.Tenure; tenure != nil {
+		return tenure(l.node.Self)
 	}
-	leads := l.node.Replication.Leads
-	return !errors.Is(l.node.Store.Refuses(false), store.ErrFenced) && (leads == nil || leads(l.node.Self))
+	return math.MaxInt64
+}
+
+// resign ends the lease early, because a later incarnation may confirm subscriptions in the name of this node.
+func (l *Lease) resign() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.received, l.node.Self)
+	if expiry := l.expiry.Load(); expiry != nil && time.Until(*expiry) > 0 {
+		l.setExpiry(new(time.Now()))
+	}
 }
 
 // receive records a grant to this node.

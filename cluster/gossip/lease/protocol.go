@@ -97,7 +97,7 @@ func (l *Lease) serve(ctx context.Context, from membership.Node, body []byte, w 
 
 // grant records a grant. The position must be read afterwards: a grant that revoke misses then has its subscriptions.
 func (l *Lease) grant(to membership.Node, term time.Duration) error {
-	if !l.mayGrant() {
+	if l.tenure() <= 0 {
 		return errNotLeader
 	}
 	l.mu.Lock()

@@ -97,8 +97,8 @@ type Replication struct {
 	Failover time.Duration
 	// FailoverAfter is cluster.failover_after.
 	FailoverAfter time.Duration
-	// Leads is placement.Machine.Leads; nil = always.
-	Leads func(n membership.Node) bool
+	// Tenure is placement.Machine.Tenure; nil = unlimited.
+	Tenure func(n membership.Node) time.Duration
 	// Unreplicated returns an error while this node must wait for the first replicas of its store; nil = never.
 	Unreplicated func() error
 	// Standalone is set if the node runs without other machines. It stores nothing, and has no links.

@@ -70,16 +70,12 @@ func (m *Machine) Unreplicated(v *membership.View, founders int) error {
 	return nil
 }
 
-// Leads reports whether this machine leads the replicas of a node, and a quorum of them has answered within a second.
-func (m *Machine) Leads(node membership.Node) bool {
-	status, _ := m.Status(node)
-	active := 0
-	for _, c := range status.Replicas {
-		if c.Voter && c.Active {
-			active++
-		}
+// Tenure returns how long a node that runs on this machine will not fail over for its silence, see raftlog.Group.Tenure.
+func (m *Machine) Tenure(node membership.Node) time.Duration {
+	if h := m.local(node); h != nil {
+		return h.group.Tenure()
 	}
-	return status.Leader == m.c.Self.ID && 2*active > voters(status)
+	return 0
 }
 
 func voters(s raftlog.Status) (n int) {

@@ -100,8 +100,8 @@ func TestUnreplicated_MachineLowOnDisk(t *testing.T) {
 	})
 }
 
-// TestLeads: a leader stops counting as such soon after its quorum falls silent, well before a failover.
-func TestLeads(t *testing.T) {
+// TestTenure: a leader has a tenure while a quorum answers it, which ends before a failover could begin.
+func TestTenure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		defer s.close()
@@ -109,12 +109,12 @@ func TestLeads(t *testing.T) {
 		s.await(3)
 		s.stop(2, false)
 		<-time.After(1500 * time.Millisecond)
-		if m := s.all[0]; !m.Leads(1) || m.Leads(3) {
-			t.Errorf("machine 1 leads node 1: %v, node 3: %v", m.Leads(1), m.Leads(3))
+		if m := s.all[0]; m.Tenure(1) < 4*time.Second || m.Tenure(3) > 0 {
+			t.Errorf("machine 1 leads node 1: %v, node 3: %v", m.Tenure(1), m.Tenure(3))
 		}
 		s.stop(3, false)
-		<-time.After(1500 * time.Millisecond)
-		if s.all[0].Leads(1) {
+		<-time.After(4600 * time.Millisecond)
+		if s.all[0].Tenure(1) > 0 {
 			t.Error("machine 1 leads without a quorum")
 		}
 	})

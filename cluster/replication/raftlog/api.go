@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"slices"
+	"time"
 
 	"github.com/lunemq/lunemq/cluster/membership"
 )
@@ -92,6 +93,13 @@ func (g *Group) SetDamaged(is bool) {
 func (g *Group) Status() (s Status) {
 	g.l.input(func() error { s = g.g.status(); return nil })
 	return s
+}
+
+// Tenure returns how long the other replicas will wait for this one at least, before they replace it as their leader for its
+// silence. It is 0 if this replica does not lead.
+func (g *Group) Tenure() (left time.Duration) {
+	g.l.locked(func() error { left = g.g.tenure(g.l.uptime()); return nil })
+	return left
 }
 
 // Drop ends this replica and deletes its log. When it returns, the state machine is not used any more. It must not be

@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -26,6 +27,7 @@ type core struct {
 	config
 	groups   []*group                // by ID
 	now      int                     // ticks
+	uptime   time.Duration           // at the start of this turn
 	beat     bool                    // this tick is the one in auditEvery at which audits and the heartbeats of idle groups are sent
 	nextBeat int                     // tick of the next one
 	low      bool                    // the disk has little space

@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -102,6 +103,8 @@ func (g *group) send(m *pb.Message) {
 	switch m.GetType() {
 	case pb.MsgPreVote, pb.MsgVote, pb.MsgPreVoteResp, pb.MsgVoteResp: // no election without the evidence
 		g.core.send(to, g.id, g.auditFor(m.GetTo(), stamp{}))
+	case pb.MsgHeartbeat:
+		g.stampHeartbeat(m)
 	}
 	g.core.send(to, g.id, m)
 }
@@ -124,7 +127,9 @@ func (g *group) step(m *pb.Message) {
 		if g.suspended { // as if it was lost: the leader sends it again
 			return
 		}
-	case pb.MsgVoteResp, pb.MsgPreVoteResp, pb.MsgAppResp, pb.MsgHeartbeat, pb.MsgHeartbeatResp:
+	case pb.MsgVoteResp, pb.MsgPreVoteResp, pb.MsgAppResp, pb.MsgHeartbeat:
+	case pb.MsgHeartbeatResp:
+		g.recordResponse(m)
 	case pb.MsgSnap:
 		g.stepSnapshot(m)
 		return
@@ -194,7 +199,7 @@ func (g *group) recordLeader(s *raft.SoftState) {
 	}
 	switch leads := s.RaftState == raft.StateLeader; {
 	case leads && !g.leads:
-		g.leaderState = leaderState{leads: true, term: g.log.term, changing: true}
+		g.leaderState = leaderState{leads: true, term: g.log.term, changing: true, answered: map[uint64]time.Duration{}}
 		g.reinstate()
 	case !leads && g.leads:
 		g.resign()

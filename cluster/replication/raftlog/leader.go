@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -28,6 +29,8 @@ type leaderState struct {
 	transferAsked bool            // raft was asked for it; until then entries are under way
 	lastAtBeat    uint64          // the end of the log at the last beat
 	settled       bool            // at that beat it was unchanged, all replicas had it, and none was to be added or removed
+
+	answered map[uint64]time.Duration // by replica: core.uptime of the latest heartbeat that it has answered
 }
 
 // proposal waits for its result.
@@ -39,7 +42,7 @@ type proposal struct {
 	refused []func(error) // of later proposals that were refused, to be answered after this one
 }
 
-// underWay is the greatest number of entries that are not committed, and of jobs that are not done. Proposals that
+// maxInFlight is the greatest number of entries that are not committed, and of jobs that are not done. Proposals that
 // arrive meanwhile form the next entry.
 const maxInFlight = 2
 

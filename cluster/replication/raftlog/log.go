@@ -46,6 +46,7 @@ type Options struct {
 // called without a lock, and may call it, except for Close and Group.Drop, which wait for them.
 type Log struct {
 	o      Options
+	opened time.Time
 	db     *pebblestore.Journal
 	wake   chan struct{} // capacity 1
 	broken chan error    // the failure of db, which may be found while mu is held
@@ -120,7 +121,7 @@ func Open(dir string, o Options) (*Log, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	l := &Log{o: o, wake: make(chan struct{}, 1), broken: make(chan error, 1), queues: map[*group]*queue{},
+	l := &Log{o: o, opened: time.Now(), wake: make(chan struct{}, 1), broken: make(chan error, 1), queues: map[*group]*queue{},
 		ended: make(chan struct{}), clock: newClock(time.Now())}
 	failed := func(err error) { l.broken <- err }
 	db, err := pebblestore.OpenJournal(dir, pebblestore.Options{Log: o.Log, FS: o.FS, SpaceTimeout: o.FailoverAfter}, failed)
@@ -136,6 +137,8 @@ func Open(dir string, o Options) (*Log, error) {
 	l.running.Go(l.run)
 	return l, nil
 }
+
+func (l *Log) uptime() time.Duration { return time.Since(l.opened) }
 
 func random() uint64 {
 	var b [8]byte
@@ -338,6 +341,7 @@ func (l *Log) turn() (busy bool) {
 	defer l.turning.Unlock()
 	var out output
 	l.locked(func() error {
+		l.core.uptime = l.uptime()
 		out = l.core.turn()
 		busy = len(out.frames)+len(out.jobs)+len(out.writes)+len(l.core.after) > 0
 		l.dispatchLocked(out.jobs)

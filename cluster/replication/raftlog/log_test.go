@@ -85,6 +85,8 @@ type cluster struct {
 	frames atomic.Int64 // sent by all
 	failed chan error
 	open   func(i int) *Log
+	// sending, if set, is called by the loop of a machine, and reports whether its frame arrives.
+	sending atomic.Pointer[func(from membership.Node) bool]
 }
 
 // newCluster makes three replicas of the group of node 1, which leads it.
@@ -97,6 +99,9 @@ func newCluster(t testing.TB, machine func(int) StateMachine) *cluster {
 		self := membership.Node(i + 1)
 		send := func(to membership.Node, frame []byte) {
 			c.frames.Add(1)
+			if f := c.sending.Load(); f != nil && !(*f)(self) {
+				return
+			}
 			if other := c.logs[to-1].Load(); other != nil {
 				if err := other.Receive(self, frame); err != nil {
 					t.Error(err)
