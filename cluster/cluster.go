@@ -46,6 +46,7 @@ const (
 	SessionMigrated  = local.SessionMigrated
 	SessionReplaced  = local.SessionReplaced
 	BacklogPostponed = local.BacklogPostponed
+	BacklogKept      = local.BacklogKept
 )
 
 // Cluster is this node's part of the cluster. Safe for concurrent use.

@@ -94,7 +94,7 @@ func TestFollow(t *testing.T) {
 	if err := nodes.Follow(t.Context(), there, []string{"none"}, io.Discard); err == nil || err.Error() != "no such command" {
 		t.Error(err)
 	}
-	if err := nodes.Follow(t.Context(), x.Node(3).Name, []string{"trace"}, io.Discard); err == nil || err.Error() != "the node is starting" {
+	if err := nodes.Follow(t.Context(), x.Node(3).Name, []string{"trace"}, io.Discard); err == nil || !strings.Contains(err.Error(), "needs a subcommand") {
 		t.Error(err)
 	}
 

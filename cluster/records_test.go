@@ -33,7 +33,7 @@ func stale(n *clustertest.Node) bool {
 // TestRecords_NodeAway: a node that was away catches up. Alone, it keeps what it knew, raises an alarm and refuses changes.
 func TestRecords_NodeAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Open(t, 3, clustertest.Options{Records: true, Latency: 20 * time.Millisecond})
+		x := clustertest.Open(t, 3, clustertest.Options{Latency: 20 * time.Millisecond})
 		a, b, c := x.Node(1), x.Node(2), x.Node(3)
 		began := time.Now()
 		if r, err := setUser(t, a, "bob", true); err != nil || r.Note() != "" || !hasUser(c, "bob") || time.Since(began) > time.Second {

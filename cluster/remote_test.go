@@ -45,8 +45,8 @@ func TestNodes(t *testing.T) {
 			t.Errorf("%s: %.100v, %v", words, got, err)
 		}
 	}
-	if got, err := nodes.Run(t.Context(), x.Node(3).Name, []string{"a"}); err != nil || !reflect.DeepEqual(got, admin.Alert{"the node is starting"}) {
-		t.Errorf("a node that does not serve: %v, %v", got, err)
+	if got, err := nodes.Run(t.Context(), x.Node(3).Name, []string{"a"}); err != nil || !strings.Contains(fmt.Sprint(got), `unknown command "a"`) {
+		t.Errorf("a node with the commands of its broker: %v, %v", got, err)
 	}
 	x.Node(3).Stop()
 	if _, err := nodes.Run(t.Context(), x.Node(3).Name, []string{"a"}); err == nil {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
-	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -374,16 +373,17 @@ func TestLater_RestoreIntoNewCluster(t *testing.T) {
 
 // TestLater_FullDisk: a node whose disk was full when a later write arrived does not bring its own back at a restart.
 func TestLater_FullDisk(t *testing.T) {
-	disk := pressure.NewFixed(0, 0)
-	disk.SetDisk(4<<30, 1<<30)
-	o := clustertest.Options{Pressure: map[string]*pressure.Watch{"node2@127.0.0.1": disk}}
-	threeNodes(t, "restart", o, func(t *testing.T, x *clustertest.Nodes) {
+	threeNodes(t, "restart", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
 		write(t, writer(x, 2), "a", "earlier")
 		converge(x)
-		disk.SetDisk(0, 1<<30)
+		setLow := func(n int32) {
+			x.Node(2).Files.Low.Store(n)
+			pass(15 * time.Second) // until the node has measured it
+		}
+		setLow(1)
 		write(t, writer(x, 1), "a", "later")
 		converge(x)
-		disk.SetDisk(4<<30, 1<<30)
+		setLow(0)
 		write(t, writer(x, 3), "b", "after") // node 2 stores how far it has come
 		write(t, writer(x, 1), "b", "after")
 		converge(x)

@@ -78,7 +78,7 @@ type Broker struct {
 	Addr      string            // of listener.tcp.default
 	Addrs     map[string]string // "tcp.default" -> address
 	t         testing.TB
-	network   Network
+	dial      func() (net.Conn, error)
 	publisher broker.RouteProvider
 }
 
@@ -145,8 +145,8 @@ func Assemble(t testing.TB, parts core.Parts, plugins []broker.Plugin, set ...st
 	return b
 }
 
-// Start starts a broker.
-func Start(t testing.TB, o Options) *Broker {
+// settings returns o.Set after the settings of every broker under test.
+func (o Options) settings(t testing.TB) []string {
 	t.Helper()
 	if o.ACL == "" {
 		o.ACL = "topic #\n"
@@ -155,7 +155,33 @@ func Start(t testing.TB, o Options) *Broker {
 	if err := os.WriteFile(rules, []byte(o.ACL), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	set := append([]string{"listener.tcp.default=127.0.0.1:0", "allow_anonymous=on", "plugins.passwd=off", "acl.acl_file=" + rules}, o.Set...)
+	return append([]string{"listener.tcp.default=127.0.0.1:0", "allow_anonymous=on", "plugins.passwd=off", "acl.acl_file=" + rules}, o.Set...)
+}
+
+// Node makes a broker under test a whole program, with a data directory and a cluster.
+type Node struct {
+	broker.Options // the log goes to the test
+	Cluster        broker.Cluster
+	Dial           func() (net.Conn, error) // connects a client
+}
+
+// NewNode returns a broker as lunemq serve makes it, with Set, ACL and Plugins of o. The caller starts and closes its
+// Host, and sets its core.
+func NewNode(t testing.TB, o Options, n Node) *Broker {
+	t.Helper()
+	publisher := httppub.Plugin()
+	p := program(append([]broker.Plugin{publisher}, o.Plugins...)...)
+	p.Cluster, n.Stderr = n.Cluster, writer{t}
+	host, err := p.New(load(t, p, o.settings(t)), n.Options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &Broker{Host: host, publisher: publisher.(broker.RouteProvider), t: t, dial: n.Dial}
+}
+
+// Start starts a broker.
+func Start(t testing.TB, o Options) *Broker {
+	t.Helper()
 	if o.Store == nil {
 		o.Store = memstore.New()
 	}
@@ -170,7 +196,7 @@ func Start(t testing.TB, o Options) *Broker {
 		parts.Engine = core.NewEngine(time.Second, panicked)
 	}
 	publisher := httppub.Plugin()
-	host := Assemble(t, parts, append([]broker.Plugin{publisher}, o.Plugins...), set...)
+	host := Assemble(t, parts, append([]broker.Plugin{publisher}, o.Plugins...), o.settings(t)...)
 	b := host.Core()
 	if o.Prepare != nil {
 		o.Prepare(b)
@@ -185,7 +211,11 @@ func Start(t testing.TB, o Options) *Broker {
 		}
 		b.SetReady()
 	}
-	x := &Broker{Broker: b, Host: host, publisher: publisher.(broker.RouteProvider), Addrs: map[string]string{}, t: t, network: o.Network}
+	x := &Broker{Broker: b, Host: host, publisher: publisher.(broker.RouteProvider), Addrs: map[string]string{}, t: t}
+	x.dial = func() (net.Conn, error) { return net.Dial("tcp", x.Addr) }
+	if o.Network != nil {
+		x.dial = o.Network.Dial
+	}
 	for _, part := range ready {
 		name, addr, _ := strings.Cut(part, "=")
 		x.Addrs[name] = addr
@@ -222,11 +252,7 @@ func (b *Broker) Set(assignments ...string) {
 // Dial opens a network connection to the broker.
 func (b *Broker) Dial() net.Conn {
 	b.t.Helper()
-	dial := func() (net.Conn, error) { return net.Dial("tcp", b.Addr) }
-	if b.network != nil {
-		dial = b.network.Dial
-	}
-	c, err := dial()
+	c, err := b.dial()
 	if err != nil {
 		b.t.Fatal(err)
 	}

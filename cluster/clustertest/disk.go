@@ -76,6 +76,16 @@ type power struct {
 	waiting []func(error) // the commits since then
 }
 
+// powerOn opens the store for a new incarnation.
+func (n *Node) powerOn() {
+	n.power = &power{Store: n.disk.open(), node: n, ended: make(chan struct{})}
+	if d := n.nodes.o.DiskLatency; d > 0 {
+		n.power.slow = &slowStore{Store: n.power.Store, latency: d}
+		n.power.Store = n.power.slow
+		n.nodes.t.Cleanup(n.power.slow.flush)
+	}
+}
+
 // Stall has all further commits of this incarnation wait until it is killed, as when its replicas do not answer. From
 // Options.Disk, that includes the batch at hand.
 func (n *Node) Stall() { n.power.stalled.Store(true) }

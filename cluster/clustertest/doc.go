@@ -1,7 +1,7 @@
-// Package clustertest is for scripted tests of package cluster. It runs several brokers with cluster.New in one
-// process, usually in a bubble of testing/synctest. Store, membership and network are in memory, so that a test can
-// fail one particular commit or cut a link at one particular moment. It has no failover: package simulation runs whole
-// nodes.
+// Package clustertest is for scripted tests of the cluster. It starts several brokers as lunemq serve does, with package
+// node, on the network and the machines of the simulation, usually in a bubble of testing/synctest. The test supplies
+// their stores, so that it can fail one particular commit, or cut a link at that moment. These stores do not fail
+// over: package simulation covers that.
 //
 // Read first: nodes.go.
 package clustertest

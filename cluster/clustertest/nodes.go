@@ -5,8 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"strings"
+	"net/netip"
 	"sync"
 	"testing"
 	"time"
@@ -15,22 +14,19 @@ import (
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/core"
-	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster"
-	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/membership/memory"
-	"github.com/lunemq/lunemq/cluster/transport/link"
-	"github.com/lunemq/lunemq/conf"
+	"github.com/lunemq/lunemq/cluster/simulation/simnet"
+	"github.com/lunemq/lunemq/cluster/simulation/simos"
 )
 
 // Options of a cluster under test. The zero value of a field is the default.
 type Options struct {
-	// Pressure has the memory and disk limits of nodes, by their names. Others have none.
-	Pressure map[string]*pressure.Watch
-	Set      []string // KEY=VALUE, of the broker and of the cluster
-	Log      *slog.Logger
+	Set []string // KEY=VALUE, of the broker and of the cluster
+	// Log, if set, gets the log of package cluster, and the other logs are off.
+	Log *slog.Logger
 	// Plugins, if set, returns the plugins of a node each time that it starts, see brokertest.Options.
 	Plugins func() []broker.Plugin
 	// Break is called with each broker once it is composed with its cluster, and
@@ -38,8 +34,7 @@ type Options struct {
 	Break func(*core.Broker)
 	// Disk is called for each batch before it is stored, and may spoil it.
 	Disk func(*store.Batch)
-	// Latency is how long bytes are under way at most: each connection has its own,
-	// chosen by Seed.
+	// Latency is how long a write is under way at most; Seed chooses each time.
 	Latency time.Duration
 	Seed    uint64
 	// DiskLatency is how long a commit takes at most. A kill loses the commits in progress. 0 = they take no time.
@@ -55,8 +50,6 @@ type Options struct {
 	Replicas func(name string, c *cluster.Replication)
 	// Machine is cluster.Parts.Machine of all nodes: they have failed over to it, which the directory does not know.
 	Machine string
-	// Records gives each node shared records, which survive its restarts.
-	Records bool
 	// QueuePage is cluster.Parts.QueuePage. Longer queues are transferred after CONNACK.
 	QueuePage int
 }
@@ -66,10 +59,12 @@ type Nodes struct {
 	t    testing.TB
 	o    Options
 	book *memory.Book
-	own  []string // settings of the cluster
 	all  []*Node
-	net  *network
-	life sync.RWMutex // held for writing while a node starts or ends
+	net  *simnet.Network
+	life sync.Mutex // held while a node starts or ends
+
+	mu   sync.Mutex
+	undo []func() // ends the faults of the network
 }
 
 // Node is one of them.
@@ -77,13 +72,16 @@ type Node struct {
 	*brokertest.Broker
 	Cluster *cluster.Cluster
 	Name    string
-	Shared  *shared.Replica // nil without Options.Records
+	Shared  *shared.Replica
+	// Files is the disk without the store: it has the shared records, and reports the free space.
+	Files simos.Disk
 
-	nodes *Nodes
-	disk  disk
-	power *power
-	dir   *memory.Directory
-	links *port
+	nodes   *Nodes
+	disk    disk
+	power   *power
+	dir     *memory.Directory
+	address netip.Addr
+	sockets *simnet.Host
 }
 
 // Start starts n nodes with settings of the broker. They know each other when it
@@ -96,22 +94,11 @@ func Start(t testing.TB, n int, set ...string) *Nodes {
 // Open is Start with options.
 func Open(t testing.TB, n int, o Options) *Nodes {
 	t.Helper()
-	x := &Nodes{t: t, book: memory.NewBook(10 * time.Second), net: newNetwork(o.Latency, o.Seed)}
-	all := o.Set
-	o.Set = nil
-	for _, s := range all {
-		if strings.HasPrefix(s, "cluster.") || strings.HasPrefix(s, "allow_") && strings.Contains(s, "_during_netsplit") {
-			x.own = append(x.own, s)
-		} else {
-			o.Set = append(o.Set, s)
-		}
-	}
-	x.o = o
+	x := &Nodes{t: t, o: o, book: memory.NewBook(10 * time.Second), net: simnet.New(o.Seed, o.Latency)}
 	for i := range n {
-		node := &Node{nodes: x, Name: fmt.Sprintf("node%d@127.0.0.1", i+1), disk: newDisk(t, o.ReplicaCount)}
-		if o.Records {
-			node.Shared = shared.New()
-		}
+		node := &Node{nodes: x, Name: fmt.Sprintf("node%d@127.0.0.1", i+1), disk: newDisk(t, o.ReplicaCount),
+			address: netip.AddrFrom4([4]byte{127, 0, 1, byte(i + 1)})}
+		node.Files.Format()
 		x.all = append(x.all, node)
 		node.Start()
 	}
@@ -148,132 +135,43 @@ func (x *Nodes) apart() string {
 	return ""
 }
 
-// Refuse starts a node that does not run, and is refused by the others: its data is older than its last incarnation.
-func (n *Node) Refuse() {
-	n.nodes.life.Lock()
-	n.begin()
-	n.nodes.life.Unlock()
-	n.Kill()
-}
-
-// Start starts a node that does not run, with the store it had.
-func (n *Node) Start() {
-	t := n.nodes.t
-	t.Helper()
-	n.nodes.life.Lock()
-	defer n.nodes.life.Unlock()
-	links := n.begin()
-	id, run := n.dir.Self()
-	m := membership.Member{ID: id, Incarnation: run, Name: n.Name, Address: links.address.String()}
-	var err error
-	if _, ok := n.dir.View().Member(id); !ok {
-		err = n.dir.Join(context.Background(), m)
-	}
-	if n.nodes.o.Failover > 0 {
-		err = errors.Join(err, n.dir.SetMachine(context.Background(), m.Address))
-	}
-	if err = errors.Join(err, n.dir.Announce(context.Background(), m)); err != nil {
-		t.Fatal(err)
-	}
-	n.Cluster.Run()
-	t.Cleanup(n.Stop)
-	c := n.Cluster
-	go func() {
-		for {
-			nc, err := links.Accept()
-			if err != nil {
-				return
-			}
-			c.Accept(nc)
-		}
-	}()
-}
-
-// begin starts a node up to where it asks the others. Called with life held.
-func (n *Node) begin() (links *port) {
-	links, clients := n.nodes.net.open(n.Name)
-	n.links = links
-	n.dir = n.nodes.book.Open(n.Name)
-	n.power = &power{Store: n.disk.open(), node: n, ended: make(chan struct{})}
-	if d := n.nodes.o.DiskLatency; d > 0 {
-		n.power.slow = &slowStore{Store: n.power.Store, latency: d}
-		n.power.Store = n.power.slow
-		n.nodes.t.Cleanup(n.power.slow.flush)
-	}
-	var plugins []broker.Plugin
-	if n.nodes.o.Plugins != nil {
-		plugins = n.nodes.o.Plugins()
-	}
-	n.Broker = brokertest.Start(n.nodes.t, brokertest.Options{Plugins: plugins, Store: n.power, Set: n.nodes.o.Set, Log: n.nodes.o.Log, Pressure: n.nodes.o.Pressure[n.Name], Prepare: n.prepare, Network: clients})
-	return links
-}
-
-func (n *Node) prepare(b *core.Broker) {
-	replicas := cluster.Replication{Failover: n.nodes.o.Failover, FailoverAfter: n.nodes.o.FailoverAfter}
-	if n.nodes.o.Replicas != nil {
-		n.nodes.o.Replicas(n.Name, &replicas)
-	}
-	power := n.power
-	dial := func(_ context.Context, address string) (net.Conn, error) {
-		if power.off.Load() { // the goroutines of a killed node take a while to end
-			return nil, errOff
-		}
-		return n.nodes.net.dial(n.Name, address)
-	}
-	c, err := cluster.New(b, cluster.Parts{Config: Config(n.nodes.t, n.nodes.own...), Directory: n.dir, Name: n.Name, Address: n.links.address.String(), Trust: &link.Trust{Plain: true, Secret: "secret"},
-		Dial: dial, Log: b.Log.With("self", n.Name),
-		QueuePage: n.nodes.o.QueuePage, Shared: n.Shared, StoreFailing: n.power.ended, Machine: n.nodes.o.Machine, Replication: replicas})
-	if err != nil {
-		n.nodes.t.Fatal(err)
-	}
-	n.Cluster, b.Cluster = c, others{c}
-	if n.nodes.o.Break != nil {
-		n.nodes.o.Break(b)
-	}
-}
-
-// others has a broker close its cluster once its clients have gone.
-type others struct{ *cluster.Cluster }
-
-// Members implements core.Cluster.
-func (others) Members() int64 { return 0 }
-
-// Hash implements core.Cluster.
-func (others) Hash() int64 { return 0 }
-
-// Config is that of a node under test: the defaults.
-func Config(t testing.TB, set ...string) *cluster.Config {
-	t.Helper()
-	schema, err := conf.New(&cluster.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	res, err := schema.Load(conf.Sources{Set: set})
-	if err == nil {
-		err = res.Err()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return conf.Section[cluster.Config](res)
-}
-
 // Cut blocks the traffic from one node to another: links that are open stall, none can be opened. Sever closes those
 // that are open.
-func (x *Nodes) Cut(from, to int) { x.net.cut(x.Node(from).Name, x.Node(to).Name) }
+func (x *Nodes) Cut(from, to int) { x.untilHealed(x.net.Cut(route(x.Node(from), x.Node(to)))) }
 
 // Sever ends the links between two nodes, and discards the data in transit.
-func (x *Nodes) Sever(a, b int) { x.net.sever(x.Node(a).Name, x.Node(b).Name) }
+func (x *Nodes) Sever(a, b int) { x.net.Sever(route(x.Node(a), x.Node(b))) }
 
 // Slow has everything between nodes take longer, by d at most.
-func (x *Nodes) Slow(d time.Duration) { x.net.slow(d) }
+func (x *Nodes) Slow(d time.Duration) {
+	for _, from := range x.all {
+		for _, to := range x.all {
+			x.untilHealed(x.net.Slow(route(from, to), d))
+		}
+	}
+}
+
+func route(from, to *Node) simnet.Route { return simnet.Route{From: from.address, To: to.address} }
+
+func (x *Nodes) untilHealed(undo func()) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.undo = append(x.undo, undo)
+}
 
 // Blind makes the directory of members unreachable for a node, or reachable again: its lease
 // lasts 10 s longer.
 func (n *Node) Blind(is bool) { n.nodes.book.Cut(n.Name, is) }
 
 // Heal undoes Cut and Slow.
-func (x *Nodes) Heal() { x.net.heal() }
+func (x *Nodes) Heal() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, undo := range x.undo {
+		undo()
+	}
+	x.undo = nil
+}
 
 // Stop stops a node in order. Its links end first, so that nothing changes any more that
 // others might hear of. Further calls do nothing.
@@ -289,10 +187,9 @@ func (n *Node) stop(before func()) {
 		return
 	}
 	before()
-	_ = n.links.Close()
 	n.Broker.Stop()
 	n.Broker = nil
-	_ = n.dir.Close()
+	n.sockets.Close()
 }
 
 // Leave has a node hand its sessions to the others, leave the cluster and stop, as an
@@ -333,14 +230,16 @@ func (n *Node) Admin(words ...string) error {
 	return err
 }
 
-// Unplug cuts a running node off its disk and ends its links. It does not block, so Options.Disk may call it. Kill must
+// Unplug cuts a running node off its disk and the network. It does not block, so Options.Disk may call it. Kill must
 // follow.
 func (n *Node) Unplug() {
 	n.power.off.Store(true)
 	n.power.slow.crash()
-	n.nodes.net.sever(n.Name, "")
+	for _, other := range n.nodes.all {
+		n.nodes.net.Sever(route(n, other))
+	}
+	n.sockets.Close()
 	n.power.cut()
-	_ = n.links.Close()
 }
 
 // Kill ends a node as SIGKILL would: what its store has at that moment is what the next incarnation finds, it sends
@@ -356,7 +255,7 @@ func (n *Node) Kill() {
 	n.nodes.book.Expire()
 	n.Cluster.Close()
 	n.disk.lose()
-	_ = n.Broker.Abandon(time.Second) // its goroutines end; what it says of its store is right
+	_ = n.Host.Close() // its goroutines end; without its store that is not clean
 	n.Broker.Broker = nil
 	n.Broker = nil
 }

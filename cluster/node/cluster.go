@@ -48,8 +48,7 @@ func (n *node) parts(d membership.Directory, name string) cluster.Parts {
 	cfg := n.config
 	p := cluster.Parts{Config: &cfg.Cluster, Directory: d, Name: name,
 		Version: n.parent.Version, Address: n.member.Address,
-		Trust: trust(&cfg.Cluster), Dial: n.dial, Log: n.log.With("area", "cluster"),
-		QueuePage: n.options.QueuePage, Observe: n.options.Observe}
+		Trust: trust(&cfg.Cluster), Dial: n.dial, Log: n.log.With("area", "cluster")}
 	if n.replication != nil {
 		failover := cfg.Replication.FailoverAfter + startWithin
 		if cfg.Replication.Replicas < 3 {
@@ -66,6 +65,9 @@ func (n *node) parts(d membership.Directory, name string) cluster.Parts {
 		p.Dial = func(context.Context, string) (net.Conn, error) {
 			return nil, errors.New("the local node started alone and serves only clients without persistent sessions")
 		}
+	}
+	if n.options.Adjust != nil {
+		n.options.Adjust(&p)
 	}
 	return p
 }

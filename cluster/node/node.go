@@ -26,13 +26,12 @@ import (
 // Cluster returns the value of broker.Program.Cluster for a broker that joins the cluster of its configuration.
 func Cluster() broker.Cluster { return New(Options{}) }
 
-// Options adapt a node to a simulation. The zero value is the shipped node.
+// Options adapt a node to a test. The zero value is the shipped node.
 type Options struct {
 	// OpenDirectory, if set, replaces etcd.
 	OpenDirectory func() membership.MachineDirectory
-	// QueuePage and Observe are those of cluster.Parts.
-	QueuePage int
-	Observe   func(cluster.Event)
+	// Adjust, if set, may change the parts of this machine's node, and of those that fail over to it.
+	Adjust func(*cluster.Parts)
 	// Attached, if set, is called with this machine's node before clients can connect.
 	Attached func(*core.Broker, *cluster.Cluster)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"math"
 	"math/rand/v2"
 	"net/netip"
@@ -62,6 +63,9 @@ func (c *client) connect(p packet.Connect, wait time.Duration) (present bool, er
 	m, port := c.at, uint16(mqttPort)
 	if members := c.w.members(); m != c.w.remote && !slices.Contains(members, m) {
 		m = pick(c.rand, members...)
+		if last := slices.IndexFunc(members, func(m *machine) bool { return m.number == c.node }); last >= 0 && c.rand.IntN(4) == 0 {
+			m = members[last] // a takeover at the same node
+		}
 	}
 	if c.tenant {
 		port = tenantPort
@@ -134,8 +138,13 @@ func (c *client) receive(until time.Time, handle func(packet.Packet)) bool {
 	_ = c.conn.SetReadDeadline(until)
 	for {
 		p, err := c.conn.Receive()
-		if err != nil {
-			return errors.Is(err, os.ErrDeadlineExceeded)
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			return true
+		} else if err != nil {
+			if err != io.EOF {
+				c.w.report.addFindings(history.Finding{Rule: Malformed, Client: c.id, Text: c.id + ": " + err.Error()})
+			}
+			return false
 		}
 		handle(p)
 		if answer := mqttclient.Answer(p); answer != nil {

@@ -4,13 +4,13 @@
 //
 //	plan.go                 what a seed chooses
 //	world.go                the rounds of a run
-//	machine.go, system.go   machines, their processes, and broker.System
+//	machine.go              machines and their processes
 //	faults.go, resize.go    faults, joins and removals
 //	workloads.go, client.go clients and features
 //	health.go               recovery and the final state
 //	expected.go             known defects
 //	history                 typed events and their checks
-//	sched, simnet           the deterministic scheduler and the network
+//	sched, simnet, simos    the deterministic scheduler, the network, and the disk with broker.System
 //	simulate                the program behind make simulate
 //
 // Read first: world.go.

@@ -19,7 +19,8 @@ var knownDefects = []struct {
 	}},
 	{"migration-stuck", func(f history.Finding, r round) bool { return f.Rule == MigrationStuck && r.has(history.Bypassed) }},
 	{"replaced-session", func(f history.Finding, r round) bool {
-		return f.Rule == NotReleased && r.any(func(e history.Event) bool { return e.Kind == history.Replaced && e.Client == f.Client })
+		lost := f.Rule == NotReleased || f.Rule == history.MessageLost && f.Client == streamReader
+		return lost && r.any(func(e history.Event) bool { return e.Kind == history.Replaced && e.Client == f.Client })
 	}},
 }
 
@@ -46,6 +47,9 @@ func (r round) failsWithAnother(node int) bool {
 // expectedFailure returns the name of the known defect that explains a finding, or "".
 func expectedFailure(events []history.Event, f history.Finding) string {
 	from, to := history.Span(events, f)
+	if f.Client == streamReader { // a subscription that it has lost stays lost
+		from = 0
+	}
 	for _, d := range knownDefects {
 		if d.explains(f, events[from:to]) {
 			return d.name

@@ -29,13 +29,14 @@ var faults = map[string]func(injection) (end func()){
 	"freeze":     injection.freeze,
 	"clock":      injection.skewClock,
 	"disk-lost":  injection.loseDisk,
-	"disk-stall": func(x injection) func() { return x.delayDisk(&x.m.disk.stalled) },
-	"disk-slow":  func(x injection) func() { return x.delayDisk(&x.m.disk.slow) },
-	"disk-low":   func(x injection) func() { return x.diskFault(&x.m.disk.low) },
-	"disk-full":  func(x injection) func() { return x.delayDisk(&x.m.disk.full) },
+	"disk-stall": func(x injection) func() { return x.delayDisk(&x.m.disk.Stalled) },
+	"disk-slow":  func(x injection) func() { return x.delayDisk(&x.m.disk.Slow) },
+	"disk-low":   func(x injection) func() { return x.diskFault(&x.m.disk.Low) },
+	"disk-full":  func(x injection) func() { return x.delayDisk(&x.m.disk.Full) },
 	"partition":  injection.partition,
 	"link":       func(x injection) func() { return x.cut([]*machine{x.m}, []*machine{x.other}, true) },
 	"one-way":    injection.oneWay,
+	"raft-links": injection.cutReplication,
 	"reset":      injection.reset,
 	"latency":    injection.latency,
 	"etcd":       injection.loseEtcd,
@@ -58,6 +59,7 @@ func (w *world) injectFaults(r *rand.Rand) {
 		order := r.Perm(len(all))
 		name, x := pick(r, w.plan.Faults...), injection{w, r, all[order[0]], all[order[1]]}
 		lasts := pick(r, upTo(r, burstLength), upTo(r, burstLength), time.Until(w.burst(r, 4)), 5*time.Second+upTo(r, 4*time.Second), time.Until(w.burst(r, 40))+8*burstPeriod)
+		w.faulty.Add(1)
 		if undo := faults[name](x); undo != nil {
 			w.report.cover("fault " + name)
 			w.note("%s begins at node %d", name, x.m.number)
@@ -67,6 +69,7 @@ func (w *world) injectFaults(r *rand.Rand) {
 			undo()
 			w.note("%s ends at node %d", name, x.m.number)
 		}
+		w.faulty.Add(-1)
 	}
 }
 
@@ -95,7 +98,7 @@ func (x injection) stop() func() {
 
 func (x injection) powerLoss() func() {
 	x.m.disturb()
-	return x.m.powerOff(func() { x.m.disk.losePower(x.rand) })
+	return x.m.powerOff(func() { x.m.disk.LosePower(x.rand) })
 }
 
 // brownout is a power loss after a moment in which some of the machine's output did not arrive. Whatever depends on
@@ -104,13 +107,16 @@ func (x injection) brownout() func() {
 	x.m.disturb()
 	route := pick(x.rand, between(x.m, x.other), between(x.m, x.other), between(x.other, x.m))
 	x.history.Add(history.Event{Kind: history.Broken, Node: x.m.number, Other: x.other.number})
-	if sched.Deterministic && x.rand.IntN(3) == 0 {
+	switch how := x.rand.IntN(4); {
+	case how == 0:
+		defer x.holdReplication()()
+	case how == 1 && sched.Deterministic:
 		x.note("all disks stall")
 		for _, m := range x.members() {
-			m.disk.stalled.Add(1)
-			defer m.disk.stalled.Add(-1)
+			m.disk.Stalled.Add(1)
+			defer m.disk.Stalled.Add(-1)
 		}
-	} else {
+	default:
 		x.note("cut: %s -> %s", route.From, route.To)
 		defer x.change(x.net.Cut(route))
 	}
@@ -197,7 +203,7 @@ func (x injection) loseDisk() func() {
 func (m *machine) loseDisk() (powerOn func()) {
 	m.disturb()
 	return m.powerOff(func() {
-		m.disk.format()
+		m.disk.Format()
 		m.w.book.Renew(nodeName(m.number))
 	})
 }
@@ -212,7 +218,7 @@ func (x injection) delayDisk(count *atomic.Int32) func() {
 
 func (x injection) diskFault(count *atomic.Int32) func() {
 	x.m.disturb()
-	if count == &x.m.disk.low || count == &x.m.disk.full {
+	if count == &x.m.disk.Low || count == &x.m.disk.Full {
 		x.history.Add(history.Event{Kind: history.NoSpace, Node: x.m.number})
 	}
 	count.Add(1)
@@ -278,6 +284,26 @@ func (x injection) cut(from, to []*machine, both bool) func() {
 		}
 		x.change(heal)
 	}
+}
+
+// cutReplication lets a node talk to the others while its commits never complete.
+func (x injection) cutReplication() func() {
+	x.m.disturb()
+	heal := x.holdReplication()
+	return func() {
+		x.mayCrash()
+		heal()
+	}
+}
+
+// holdReplication holds back what the machine sends to the replicas of other machines.
+func (x injection) holdReplication() (heal func()) {
+	x.note("cut: the replication from node %d", x.m.number)
+	var routes []simnet.Route
+	for _, other := range x.members() {
+		routes = append(routes, simnet.Route{From: address(x.m.number), To: address(other.number), Class: replicationLinks})
+	}
+	return x.net.Cut(routes...)
 }
 
 func between(from, to *machine) simnet.Route {

@@ -3,6 +3,7 @@ package simulation
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,12 +21,14 @@ const (
 	NotDrained     history.Rule = "not-drained"
 	NoService      history.Rule = "no-service" // a healthy cluster does not do what it is asked
 	TwoSessions    history.Rule = "two-sessions"
+	NotMerged      history.Rule = "not-merged" // two sessions while clients are active
 	Expiry         history.Rule = "session-expiry"
 	TenantLimit    history.Rule = "tenant-limit"
 	UserChange     history.Rule = "user-change"
 	Miscounted     history.Rule = "miscounted"
 	MigrationStuck history.Rule = "migration-stuck"
 	NotReleased    history.Rule = "not-released" // a subscriber gets no PUBREL
+	Malformed      history.Rule = "malformed-packet"
 	Panic          history.Rule = "panic"
 )
 
@@ -93,18 +96,54 @@ func (w *world) unhealthy() error {
 	})
 }
 
+// watchSessions reports a client that keeps two sessions between faults, although all nodes have their links.
+func (w *world) watchSessions() {
+	seen, since := "", time.Now()
+	for ; !w.over.Load(); time.Sleep(burstPeriod * 3 / 5) { // not always in a burst, when sessions migrate
+		now := ""
+		if w.faulty.Load() == 0 && w.linked() {
+			if err := w.duplicateSession(); err != nil {
+				now = err.Error()
+			}
+		}
+		if now != seen {
+			seen, since = now, time.Now()
+		} else if now != "" && time.Since(since) > mergeWithin {
+			w.report.add(NotMerged, "at %v: %s", time.Since(w.history.Start), now)
+			return
+		}
+	}
+}
+
+// linked reports whether all nodes are ready and have links to all others.
+func (w *world) linked() bool {
+	others := len(w.members()) - 1
+	return nil == w.each(func(_ *machine, b *broker.Broker, c *cluster.Cluster) error {
+		if c.Links() != others || len(b.Core().Ready()) > 0 {
+			return errors.New("not linked")
+		}
+		return nil
+	})
+}
+
+// duplicateSession returns an error for the first client, by identifier, that has two sessions.
 func (w *world) duplicateSession() error {
 	owners := map[mqtt.SessionKey]int{}
-	return w.each(func(m *machine, b *broker.Broker, _ *cluster.Cluster) (err error) {
+	var twice []string
+	err := w.each(func(m *machine, b *broker.Broker, _ *cluster.Cluster) error {
 		b.Core().Registry.Each(func(c *registry.Client) bool {
 			if other := owners[c.Key()]; other != 0 {
-				err = fmt.Errorf("%s has a session here and on node %d", c.Key().ClientID, other)
+				twice = append(twice, fmt.Sprintf("%s has sessions on nodes %d and %d", c.Key().ClientID, other, m.number))
 			}
 			owners[c.Key()] = m.number
-			return err == nil
+			return true
 		})
-		return err
+		return nil
 	})
+	if err == nil && len(twice) > 0 {
+		return errors.New(slices.Min(twice))
+	}
+	return err
 }
 
 // undrained returns what the cluster still has to deliver or clean up.

@@ -1,9 +1,11 @@
 package simulation
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -20,6 +22,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/simulation/history"
 	"github.com/lunemq/lunemq/cluster/simulation/sched"
 	"github.com/lunemq/lunemq/cluster/simulation/simnet"
+	"github.com/lunemq/lunemq/cluster/simulation/simos"
 	"github.com/lunemq/lunemq/conf"
 )
 
@@ -27,7 +30,6 @@ import (
 const (
 	mqttPort   = 1883
 	tenantPort = 1890
-	adminPort  = 8888 // stands for the admin socket
 	linkPort   = 44053
 )
 
@@ -38,7 +40,7 @@ const etcdMembers = 3
 type machine struct {
 	w      *world
 	number int
-	disk   disk
+	disk   simos.Disk
 
 	// Guarded by world.mu. Faults are counted, because they may overlap.
 	process *process // nil while none runs
@@ -70,8 +72,8 @@ func (w *world) addMachine() *machine {
 }
 
 func (w *world) newMachine(number int) *machine {
-	m := &machine{w: w, number: number, disk: disk{latency: w.plan.DiskLatency}}
-	m.disk.format()
+	m := &machine{w: w, number: number, disk: simos.Disk{Latency: w.plan.DiskLatency}}
+	m.disk.Format()
 	return m
 }
 
@@ -117,7 +119,7 @@ func (w *world) updateEtcdLocked() {
 // settings returns the configuration of the machine's broker.
 func (m *machine) settings() []string {
 	host := address(m.number)
-	list := []string{"nodename=" + nodeName(m.number), "data_dir=" + dataDir, "log.console.level=debug",
+	list := []string{"nodename=" + nodeName(m.number), "data_dir=" + simos.DataDir, "log.console.level=debug",
 		fmt.Sprintf("listener.tcp.default=%s:%d", host, mqttPort), "max_offline_messages=-1", "max_online_messages=-1"}
 	if m == m.w.remote {
 		return list
@@ -139,7 +141,7 @@ func (m *machine) settings() []string {
 type process struct {
 	machine    *machine
 	goroutines sched.Process
-	system     *system
+	system     *simos.System
 	terminate  context.CancelFunc // SIGTERM
 	dead       chan struct{}      // closed when it has exited or was killed
 
@@ -156,7 +158,7 @@ func (m *machine) startLocked() {
 	w := m.w
 	ctx, terminate := context.WithCancel(context.Background())
 	p := &process{machine: m, goroutines: sched.NewProcess(), terminate: terminate, dead: make(chan struct{})}
-	p.system = &system{process: p, sockets: w.net.Host(address(m.number)), files: m.disk.mount()}
+	p.system = simos.New(w.net.Host(address(m.number)), &m.disk, 192<<20)
 	p.goroutines.SetClock(m.clock)
 	if m.frozen > 0 {
 		p.goroutines.Freeze()
@@ -181,7 +183,7 @@ var errWatchdog = errors.New("the shutdown did not finish")
 func (p *process) serve(ctx context.Context, exit chan<- error) error {
 	w := p.machine.w
 	program := &broker.Program{Version: "simulation", Plugins: p.plugins(), Cluster: node.New(node.Options{
-		OpenDirectory: p.openDirectory, QueuePage: w.plan.QueuePage, Observe: p.observe,
+		OpenDirectory: p.openDirectory, Adjust: p.adjust,
 		Attached: func(b *core.Broker, c *cluster.Cluster) {
 			p.cluster.Store(c)
 			if w.planted.broker != nil {
@@ -189,7 +191,7 @@ func (p *process) serve(ctx context.Context, exit chan<- error) error {
 			}
 		}})}
 	cfg := must(program.Load(conf.Sources{Set: p.machine.settings()}))
-	b := must(program.New(cfg, broker.Options{System: p.system, Sockets: p.system, Stderr: p.system}))
+	b := must(program.New(cfg, broker.Options{System: p.system, Sockets: p.system, Stderr: p}))
 	go func() {
 		<-b.Done()
 		p.add(history.Event{Kind: history.Broken, Node: p.machine.number})
@@ -207,6 +209,32 @@ func (p *process) serve(ctx context.Context, exit chan<- error) error {
 	p.broker.Store(nil)
 	err := b.Close()
 	return errors.Join(b.Err(), err)
+}
+
+// Classes of the connections between machines.
+const (
+	replicationLinks = simnet.DefaultClass
+	nodeLinks        = simnet.DefaultClass + 1
+)
+
+// adjust implements node.Options.Adjust.
+func (p *process) adjust(parts *cluster.Parts) {
+	parts.QueuePage, parts.Observe = p.machine.w.plan.QueuePage, p.observe
+	dial := parts.Dial
+	parts.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+		return dial(simnet.WithClass(ctx, nodeLinks), address)
+	}
+}
+
+// Write is the console of the log.
+func (p *process) Write(text []byte) (int, error) {
+	if m := p.machine; !p.isDead() {
+		if bytes.Contains(text, []byte("panic")) { // connections and hooks recover from them, and only log them
+			m.w.report.add(Panic, "node %d: %s", m.number, text)
+		}
+		m.w.report.log(time.Since(m.w.history.Start), m.number, string(text))
+	}
+	return len(text), nil
 }
 
 func (p *process) openDirectory() membership.MachineDirectory {
@@ -258,12 +286,12 @@ func (m *machine) killLocked() {
 	m.process = nil
 	close(p.dead)
 	m.w.history.Add(history.Event{Kind: history.Killed, Node: m.number})
-	p.system.sockets.Close()
+	p.system.Sockets.Close()
 	if d := p.directory.Load(); d != nil {
 		m.w.book.Kill(d)
 	}
 	if !sched.Deterministic { // it still runs, so it keeps the old files until it has stopped
-		m.disk.losePower(m.w.rand("disk"))
+		m.disk.LosePower(m.w.rand("disk"))
 		p.terminate()
 	}
 }
@@ -309,7 +337,7 @@ func (p *process) add(e history.Event) {
 	}
 }
 
-// observe implements node.Options.Observe.
+// observe implements cluster.Parts.Observe.
 func (p *process) observe(e cluster.Event) {
 	x := history.Event{Client: e.Session.ClientID, Node: nodeNumber(e.Node)}
 	switch e.Kind {
@@ -319,6 +347,9 @@ func (p *process) observe(e cluster.Event) {
 		x.Kind = history.Replaced
 	case cluster.BacklogPostponed:
 		x.Kind = history.Postponed
+	case cluster.BacklogKept:
+		p.machine.w.report.cover("backlogs in transit")
+		return
 	}
 	p.add(x)
 	for _, name := range e.NotAwaited {

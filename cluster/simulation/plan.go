@@ -39,7 +39,7 @@ func NewPlan(seed uint64) Plan {
 			"cluster.restore_after=" + pick(r, "600", "600", "10")},
 		Scheduler: sched.Options{YieldOdds: pick[uint64](r, 4, 32), PauseOdds: pick[uint64](r, 0, 300, 3000),
 			MaxPause: pick(r, time.Millisecond, 20*time.Millisecond)}}
-	if main := pick(r, "brownout", "brownout", "partition", ""); main != "" { // they interrupt commits and migrations
+	if main := pick(r, "brownout", "brownout", "partition", "raft-links", ""); main != "" { // they interrupt commits and migrations
 		p.Faults = append(p.Faults, main, main)
 	}
 	if len(p.Faults) < len(faults) && (slices.Contains(p.Faults, "leave") || slices.Contains(p.Faults, "remove")) {

@@ -28,9 +28,8 @@ var plantedBugs = map[string]struct {
 	workload string
 	planted
 }{
-	"no-coordinator": {TwoSessions, "none", planted{broker: func(b *core.Broker) {
-		b.Registry.Coordinator = uncoordinated{b.Registry.Coordinator}
-	}}},
+	"no-coordinator": {TwoSessions, "none", noCoordinator},
+	"no-merge":       {NotMerged, "none", noCoordinator},
 	"old-retained": {history.RetainedStale, "retained", planted{broker: func(b *core.Broker) {
 		b.Server.Permits = func(packet.Type) error {
 			b.Router.Retained().Put(&mqtt.Message{Topic: "t/state/5", Payload: []byte("99999"), Retain: true})
@@ -59,6 +58,8 @@ var plantedBugs = map[string]struct {
 		}
 	}}},
 }
+
+var noCoordinator = planted{broker: func(b *core.Broker) { b.Registry.Coordinator = uncoordinated{b.Registry.Coordinator} }}
 
 // uncoordinated lets a client have a session on each node.
 type uncoordinated struct{ registry.Coordinator }

@@ -121,6 +121,8 @@ func (p *publisher) answered(a packet.Ack, complete bool) {
 	if x := p.open[i]; !x.received && !a.Code.IsError() {
 		x.received = true
 		p.add(history.Event{Kind: history.Acked, Message: x.message})
+	} else if !x.received {
+		p.add(history.Event{Kind: history.Rejected, Message: x.message, Text: a.Code.String()})
 	}
 	if complete {
 		p.open = slices.Delete(p.open, i, i+1)

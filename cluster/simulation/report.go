@@ -63,6 +63,9 @@ func (w *world) result() history.Result {
 	defer w.report.mu.Unlock()
 	events, hash := w.history.Events(), sha256.New()
 	res := history.Result{Plan: w.plan.String(), Events: len(events), Duration: time.Since(w.history.Start), Covered: map[string]int{}}
+	for name := range faults {
+		res.Covered["fault "+name] = 0
+	}
 	maps.Copy(res.Covered, w.report.covered)
 	for _, e := range events {
 		fmt.Fprintln(hash, int64(e.At), e)

@@ -154,9 +154,11 @@ func (w *world) delayed() {
 	})
 }
 
+const streamReader = "stream-reader"
+
 func (w *world) stream() {
 	w.routes = append(w.routes, to("t/log"))
-	w.newClient("stream-reader").subscribe(subscription{"$stream/log@earliest", "t/log", "", mqtt.AtLeastOnce})
+	w.newClient(streamReader).subscribe(subscription{"$stream/log@earliest", "t/log", "", mqtt.AtLeastOnce})
 }
 
 func (w *world) workQueue() {

@@ -32,6 +32,7 @@ type world struct {
 	recovered atomic.Bool  // from the last round
 	changed   atomic.Int64 // when a fault last began or ended, as time since the start
 	surges    sync.Map     // has the numbers of the bursts in which a fault begins
+	faulty    atomic.Int32 // the number of active faults
 	messages  atomic.Int64
 	setup     sync.WaitGroup // clients that are not ready for the first round
 	clients   sync.WaitGroup // clients that finish once over is set
@@ -91,6 +92,7 @@ func run(p Plan, bug planted) *world {
 
 // rounds reports whether the cluster has recovered from each round.
 func (w *world) rounds() bool {
+	go w.watchSessions()
 	for round := range w.plan.Rounds {
 		if w.planted.round != nil {
 			w.planted.round(w)
@@ -140,7 +142,7 @@ func (w *world) finish() {
 		f()
 	}
 	checks := []func([]history.Event) []history.Finding{history.Missing, history.Twice, history.Inverted, history.Mixed,
-		history.Stray, history.Stale, history.Unequal, history.Wills}
+		history.Stray, history.Unrefused, history.Stale, history.Unequal, history.Wills}
 	if w.plan.Replicas > 1 {
 		checks = append(checks, history.Absent)
 	}

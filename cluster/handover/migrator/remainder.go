@@ -75,6 +75,7 @@ func (w *worker) leaveBacklog(id uint64) {
 	}
 	w.b.Add(store.Op{Kind: store.MoveQueue, Key: s.key, Session: &store.Session{Key: r.key(), Expiry: store.Forever}})
 	w.b.PinRecord(r.key().ClientID, wire.Marshal(r))
+	w.t.node.Report(local.Event{Kind: local.BacklogKept, Session: s.key})
 	t.remainders[id] = r
 	w.b.Then(func(error) { t.node.Go(func() { t.keep(r) }) }) // it may be released already
 }

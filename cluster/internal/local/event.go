@@ -13,6 +13,8 @@ const (
 	SessionReplaced
 	// BacklogPostponed: a part of the session's backlog is on an unreachable node, and newer messages go first.
 	BacklogPostponed
+	// BacklogKept: the session leaves this node, which keeps a part of its backlog until the new owner fetches it.
+	BacklogKept
 )
 
 // Event is the argument of Parts.Observe.

@@ -169,6 +169,24 @@ func Stray(events []Event) (bad []Finding) {
 	return bad
 }
 
+// Unrefused returns the messages that a client got although their only PUBLISH was refused. A publisher that believes
+// the refusal sends them twice. Without disk space, a message is refused after connected clients have got it.
+func Unrefused(events []Event) (bad []Finding) {
+	f, rejected, noSpace := read(events), map[int]int{}, false
+	for i, e := range events {
+		noSpace = e.Kind == NoSpace || noSpace && e.Kind != Healed
+		if e.Kind == Rejected && !noSpace && f.again[e.Message] == 0 {
+			rejected[e.Message] = i
+		}
+	}
+	for i, e := range events {
+		if at, is := rejected[e.Message]; is && e.Kind == Got {
+			bad = append(bad, found(FalseRefusal, e.Client, e.Message, "%s got message %d at %d, which was refused at %d", e.Client, e.Message, i, at))
+		}
+	}
+	return bad
+}
+
 // Twice returns the messages that a reader got more than once with QoS 2. That is allowed only if the
 // session of the reader was replaced, or that of a publisher that has repeated the message.
 func Twice(events []Event) (bad []Finding) {

@@ -15,6 +15,7 @@ const (
 	Duplicate        Rule = "duplicate"
 	OutOfOrder       Rule = "out-of-order"
 	StrayMessage     Rule = "stray-message"
+	FalseRefusal     Rule = "false-refusal"
 	IdentifierReused Rule = "identifier-reused"
 	SessionLost      Rule = "session-lost"
 	RetainedStale    Rule = "retained-stale"

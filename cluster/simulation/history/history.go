@@ -26,6 +26,7 @@ const (
 	Sent       Kind = "publish"      // Message, Node, Topic, QoS, Retain, Empty, Relayed, Wait
 	Repeated   Kind = "republish"    // Message, Node: sent again, on another connection
 	Acked      Kind = "acknowledged" // Message: PUBACK or PUBREC without an error
+	Rejected   Kind = "rejected"     // Message: with an error
 	Got        Kind = "received"     // Message, Topic, QoS: the application has it
 	Confused   Kind = "discarded"    // Message: taken for a repeat of another one with its packet identifier
 )

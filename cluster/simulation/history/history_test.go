@@ -41,6 +41,8 @@ func TestHistory(t *testing.T) {
 		{"QoS 0", Missing, []Event{sent(1, 0), acked(1)}, 0},
 		{"another member has it", Missing, []Event{sub("a", "g"), sub("b", "g"), sent(1, 1), acked(1), got("a", 1, 1), got("c", 1, 1)}, 0},
 		{"no member has it", Missing, []Event{sub("a", "g"), sub("b", "g"), sent(1, 1), acked(1), got("c", 1, 1)}, 1},
+		{"refused and delivered", Unrefused, []Event{sent(1, 2), {Kind: Rejected, Message: 1}, got("c", 1, 2)}, 1},
+		{"its repeat was refused", Unrefused, []Event{sent(1, 1), {Kind: Repeated, Message: 1}, {Kind: Rejected, Message: 1}, got("c", 1, 1)}, 0},
 		{"another topic", Stray, []Event{sent(1, 1), {Kind: Got, Client: "c", Message: 1, Topic: "acme:t"}}, 1},
 		{"never sent", Stray, []Event{{Kind: Got, Client: "c", Message: 1}}, 1},
 		{"early", Stray, []Event{{Kind: Sent, Message: 1, Wait: 2}, {Kind: Got, Message: 1, At: 1}}, 1},

@@ -28,6 +28,7 @@ type Conn struct {
 	host    *Host
 	address netip.AddrPort
 	peer    *Conn
+	class   Class
 
 	input    []segment // nothing follows an end
 	buffered int       // bytes in input
@@ -40,7 +41,7 @@ type Conn struct {
 func newConn(h *Host, address netip.AddrPort) *Conn { return &Conn{host: h, address: address} }
 
 // route returns the direction in which c sends.
-func (c *Conn) route() Route { return Route{c.address.Addr(), c.peer.address.Addr()} }
+func (c *Conn) route() Route { return Route{c.address.Addr(), c.peer.address.Addr(), c.class} }
 
 // wake ends all calls of wait.
 func (c *Conn) wake() {

@@ -25,14 +25,30 @@ type Network struct {
 }
 
 // Route is one direction between two addresses. The zero address stands for all others.
-type Route struct{ From, To netip.Addr }
+type Route struct {
+	From, To netip.Addr
+	Class    Class // 0 = all connections; any other needs both addresses
+}
+
+// Class sets some connections apart from the others between the same addresses.
+type Class int
+
+// DefaultClass is that of a connection that was dialled without WithClass.
+const DefaultClass Class = 1
+
+type classKey struct{}
+
+// WithClass returns a context with which Host.Dial opens connections of a class.
+func WithClass(ctx context.Context, c Class) context.Context {
+	return context.WithValue(ctx, classKey{}, c)
+}
 
 // patterns returns the routes that include r.
 func (r Route) patterns() []Route {
 	if r.From == r.To {
 		return nil
 	}
-	return []Route{r, {From: r.From}, {To: r.To}}
+	return []Route{r, {From: r.From, To: r.To}, {From: r.From}, {To: r.To}}
 }
 
 // New returns a network in which each write takes up to latency.
@@ -49,7 +65,7 @@ func (n *Network) isCut(r Route) bool {
 func (n *Network) Connected(a, b netip.Addr) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return !n.isCut(Route{a, b}) && !n.isCut(Route{b, a})
+	return !n.isCut(Route{a, b, 0}) && !n.isCut(Route{b, a, 0})
 }
 
 // arrival returns when data arrives that is sent now, or the zero time if the route is cut.
@@ -99,12 +115,17 @@ func (n *Network) Slow(r Route, d time.Duration) (restore func()) {
 }
 
 // Reset resets the connections that use a route, and discards their unread data. The resets are sent like data.
-func (n *Network) Reset(r Route) {
+func (n *Network) Reset(r Route) { n.reset(r, n.arrival) }
+
+// Sever is Reset, but both ends notice it at once, also across a cut.
+func (n *Network) Sever(r Route) { n.reset(r, func(Route) time.Time { return time.Now() }) }
+
+func (n *Network) reset(r Route, arrival func(Route) time.Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, c := range n.conns {
 		if slices.Contains(c.route().patterns(), r) || slices.Contains(c.peer.route().patterns(), r) {
-			c.input, c.buffered = []segment{{at: n.arrival(c.peer.route()), end: syscall.ECONNRESET}}, 0
+			c.input, c.buffered = []segment{{at: arrival(c.peer.route()), end: syscall.ECONNRESET}}, 0
 			c.wake()
 		}
 	}
@@ -160,20 +181,21 @@ const synInterval = time.Second
 
 // Dial opens a connection. It waits while either direction is cut, and fails with ECONNREFUSED if the port is closed.
 func (h *Host) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+	class, _ := ctx.Value(classKey{}).(Class)
 	for wait := h.net.latency; ; wait = synInterval {
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		if c, err := h.connect(to); c != nil || err != nil {
+		if c, err := h.connect(to, max(class, DefaultClass)); c != nil || err != nil {
 			return c, err
 		}
 	}
 }
 
 // connect returns neither a connection nor an error if there is no answer.
-func (h *Host) connect(to netip.AddrPort) (net.Conn, error) {
+func (h *Host) connect(to netip.AddrPort, class Class) (net.Conn, error) {
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -181,14 +203,14 @@ func (h *Host) connect(to netip.AddrPort) (net.Conn, error) {
 	switch {
 	case h.closed:
 		return nil, net.ErrClosed
-	case n.isCut(Route{h.address, to.Addr()}), n.isCut(Route{to.Addr(), h.address}), l != nil && len(l.backlog) == cap(l.backlog):
+	case n.isCut(Route{h.address, to.Addr(), class}), n.isCut(Route{to.Addr(), h.address, class}), l != nil && len(l.backlog) == cap(l.backlog):
 		return nil, nil
 	case l == nil:
 		return nil, syscall.ECONNREFUSED
 	}
 	n.lastPort++
 	near, far := newConn(h, netip.AddrPortFrom(h.address, n.lastPort|1<<15)), newConn(l.host, to)
-	near.peer, far.peer = far, near
+	near.peer, far.peer, near.class, far.class = far, near, class, class
 	n.conns = append(n.conns, near, far)
 	l.backlog <- far
 	return near, nil

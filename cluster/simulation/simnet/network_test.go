@@ -45,7 +45,7 @@ func expect(t *testing.T, c net.Conn, want string, wantErr error) {
 func TestCut_HoldsOneDirectionUntilAllCutsEnd(t *testing.T) {
 	connected(t, func(t *testing.T, n *Network, _ *Host, near, far net.Conn) {
 		_, _ = io.WriteString(near, "in flight, ")
-		first, second := n.Cut(Route{a, b}), n.Cut(Route{To: b})
+		first, second := n.Cut(Route{From: a, To: b}), n.Cut(Route{To: b})
 		_, _ = io.WriteString(near, "later")
 		_, _ = io.WriteString(far, "back")
 		expect(t, near, "back", os.ErrDeadlineExceeded)
@@ -59,6 +59,19 @@ func TestCut_HoldsOneDirectionUntilAllCutsEnd(t *testing.T) {
 		}
 		second()
 		expect(t, far, "in flight, later", nil)
+	})
+}
+
+func TestCut_OfAClassLeavesOtherConnections(t *testing.T) {
+	connected(t, func(t *testing.T, n *Network, _ *Host, near, far net.Conn) {
+		n.Cut(Route{a, b, DefaultClass})
+		_, _ = io.WriteString(near, "held")
+		expect(t, far, "", os.ErrDeadlineExceeded)
+		if _, err := n.Host(a).Dial(WithClass(t.Context(), DefaultClass+1), server); err != nil {
+			t.Error(err)
+		}
+		n.Sever(Route{From: a})
+		expect(t, far, "", syscall.ECONNRESET)
 	})
 }
 

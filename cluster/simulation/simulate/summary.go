@@ -6,6 +6,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -118,9 +119,14 @@ func (s *summary) checkCoverage() error {
 		return nil
 	}
 	for _, what := range []string{"event acknowledged", "event migrated", "event failover", "event republish",
-		"repeats to clients", "wills published", "wills forgotten"} {
+		"repeats to clients", "wills published", "wills forgotten", "backlogs in transit"} {
 		if s.covered[what] < s.started/4 {
 			return fmt.Errorf("%d seeds cover %q only %d times", s.started, what, s.covered[what])
+		}
+	}
+	for what, n := range s.covered {
+		if strings.HasPrefix(what, "fault ") && s.replays && n < s.started/200 {
+			return fmt.Errorf("%d seeds cover %q only %d times", s.started, what, n)
 		}
 	}
 	return nil

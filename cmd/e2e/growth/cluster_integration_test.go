@@ -55,7 +55,7 @@ func TestGrowth_nodes(t *testing.T) {
 func TestGrowth_simulation(t *testing.T) {
 	compare(t, *simulatedNodes, func(t *testing.T, n int) (results []float64) {
 		synctest.Test(t, func(t *testing.T) {
-			x := clustertest.Open(t, n, clustertest.Options{Log: slog.New(slog.DiscardHandler), Records: true,
+			x := clustertest.Open(t, n, clustertest.Options{Log: slog.New(slog.DiscardHandler),
 				Failover: 15 * time.Second, FailoverAfter: 5 * time.Second})
 			results = measure(&site{t: t, nodes: n, traffic: 10000 / n,
 				dial: func(i int) net.Conn { return x.Node(i + 1).Dial() },

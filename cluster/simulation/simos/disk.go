@@ -1,4 +1,4 @@
-package simulation
+package simos
 
 import (
 	"io"
@@ -16,61 +16,62 @@ import (
 )
 
 const (
-	// dataDir does not exist on the real disk, where the broker looks for optional files such as runtime.conf.
-	dataDir  = "/nonexistent/lunemq"
+	// DataDir does not exist on the real disk, where the broker looks for optional files such as runtime.conf.
+	DataDir  = "/nonexistent/lunemq"
 	diskSize = 100 << 30
 	lowSpace = 4 << 30 // between min_free_disk and half of it
 )
 
-// disk is the disk of a machine. Its faults are counted, because they may overlap.
-type disk struct {
-	files   *vfs.MemFS    // guarded by world.mu
-	latency time.Duration // the longest time of an fsync
+// Disk is the disk of a machine. It must be formatted first. Format, LosePower and New must not be called concurrently.
+type Disk struct {
+	Latency time.Duration // the longest time of an fsync
+	// The faults are counted, because they may overlap. Low is space below min_free_disk, and Full fails writes.
+	Stalled, Slow, Low, Full atomic.Int32
 
-	stalled, slow, low, full atomic.Int32
+	files *vfs.MemFS
 }
 
-// format replaces the files by an empty data directory.
-func (d *disk) format() {
+// Format replaces the files by an empty data directory.
+func (d *Disk) Format() {
 	d.files = vfs.NewCrashableMem()
-	check(d.files.MkdirAll(dataDir, 0o750))
-	for dir := dataDir; dir != "/"; dir = path.Dir(dir) {
+	check(d.files.MkdirAll(DataDir, 0o750))
+	for dir := DataDir; dir != "/"; dir = path.Dir(dir) {
 		check(must(d.files.OpenDir(path.Dir(dir))).Sync())
 	}
 }
 
-// losePower discards all or some of the blocks and directory entries that were not synced.
-func (d *disk) losePower(r *rand.Rand) {
-	d.files = d.files.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: pick(r, 0, 0, 50), RNG: rand.New(rand.NewPCG(r.Uint64(), 0))})
+// LosePower discards all or some of the blocks and directory entries that were not synced.
+func (d *Disk) LosePower(r *rand.Rand) {
+	d.files = d.files.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: []int{0, 0, 50}[r.IntN(3)], RNG: rand.New(rand.NewPCG(r.Uint64(), 0))})
 }
 
 // mount returns the file system for a process.
-func (d *disk) mount() vfs.FS { return mounted{errorfs.Wrap(d.files, errorfs.InjectorFunc(d.before))} }
+func (d *Disk) mount() vfs.FS { return mounted{errorfs.Wrap(d.files, errorfs.InjectorFunc(d.before))} }
 
 // before delays or fails an operation.
-func (d *disk) before(op errorfs.Op) error {
+func (d *Disk) before(op errorfs.Op) error {
 	switch op.Kind {
 	case errorfs.OpCreate, errorfs.OpFileWrite, errorfs.OpFileWriteAt, errorfs.OpFilePreallocate:
-		if d.full.Load() > 0 {
+		if d.Full.Load() > 0 {
 			return &os.PathError{Op: "write", Path: op.Path, Err: syscall.ENOSPC}
 		}
 	case errorfs.OpFileSync, errorfs.OpFileSyncData:
-		if d.slow.Load() > 0 {
+		if d.Slow.Load() > 0 {
 			time.Sleep(rand.N(200 * time.Millisecond))
 		}
-		time.Sleep(rand.N(d.latency + 1))
-		for d.stalled.Load() > 0 {
+		time.Sleep(rand.N(d.Latency + 1))
+		for d.Stalled.Load() > 0 {
 			time.Sleep(20 * time.Millisecond)
 		}
 	}
 	return nil
 }
 
-func (d *disk) free() int64 {
+func (d *Disk) free() int64 {
 	switch {
-	case d.full.Load() > 0:
+	case d.Full.Load() > 0:
 		return 0
-	case d.low.Load() > 0:
+	case d.Low.Load() > 0:
 		return lowSpace
 	}
 	return diskSize / 2
@@ -103,4 +104,16 @@ func (f recordsFS) OpenFile(name string, flag int) (shared.File, error) {
 		return f.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
 	}
 	return f.Open(name)
+}
+
+// check and must are for errors that only a bug in a test can cause.
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func must[T any](v T, err error) T {
+	check(err)
+	return v
 }

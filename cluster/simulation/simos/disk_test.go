@@ -1,4 +1,4 @@
-package simulation
+package simos
 
 import (
 	"errors"
@@ -13,22 +13,22 @@ import (
 // TestDisk: a power loss keeps synced data and may lose the rest, a stall holds an fsync, and a full disk refuses writes.
 func TestDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var d disk
-		d.format()
-		check(must(d.mount().Create(dataDir+"/old", "")).Close())
-		f := must(d.mount().ReuseForWrite(dataDir+"/old", dataDir+"/f", "")) // as with a write-ahead log
-		check(must(d.mount().OpenDir(dataDir)).Sync())
+		var d Disk
+		d.Format()
+		check(must(d.mount().Create(DataDir+"/old", "")).Close())
+		f := must(d.mount().ReuseForWrite(DataDir+"/old", DataDir+"/f", "")) // as with a write-ahead log
+		check(must(d.mount().OpenDir(DataDir)).Sync())
 		must(f.Write([]byte("synced")))
 
-		d.stalled.Add(1)
+		d.Stalled.Add(1)
 		began := time.Now()
-		time.AfterFunc(time.Minute, func() { d.stalled.Add(-1) })
+		time.AfterFunc(time.Minute, func() { d.Stalled.Add(-1) })
 		if check(f.Sync()); time.Since(began) < time.Minute {
 			t.Error("an fsync has passed the stall")
 		}
 
 		must(f.Write([]byte(" and not")))
-		d.full.Add(1)
+		d.Full.Add(1)
 		if _, err := f.Write([]byte("!")); !errors.Is(err, syscall.ENOSPC) || d.free() != 0 {
 			t.Errorf("a full disk has %d bytes free, and a write returns %v", d.free(), err)
 		}
@@ -36,8 +36,8 @@ func TestDisk(t *testing.T) {
 		seen, before, r := map[string]bool{}, d.files, rand.New(rand.NewPCG(1, 1))
 		for range 100 {
 			d.files = before
-			d.losePower(r)
-			seen[string(must(io.ReadAll(must(d.mount().Open(dataDir+"/f")))))] = true
+			d.LosePower(r)
+			seen[string(must(io.ReadAll(must(d.mount().Open(DataDir+"/f")))))] = true
 		}
 		if len(seen) != 2 || !seen["synced"] || !seen["synced and not"] {
 			t.Errorf("after power losses the file has %v", seen)
