@@ -28,7 +28,15 @@ var (
 // TestAcceptance_WasmAgrees: a script in Lua and a module in WebAssembly that do the same give the
 // same decision with the same modifiers for random calls. Both answer by a checksum of all arguments,
 // which therefore agree too.
-func TestAcceptance_WasmAgrees(t *testing.T) {
+func TestAcceptance_WasmAgrees(t *testing.T) { wasmAgrees(t, *wasmCases) }
+
+// TestIntegration_GoKit is the short form of TestAcceptance_WasmAgrees, whose module is built with the kit for Go.
+func TestIntegration_GoKit(t *testing.T) {
+	t.Parallel()
+	wasmAgrees(t, 2000)
+}
+
+func wasmAgrees(t *testing.T, calls int) {
 	module := filepath.Join(t.TempDir(), "policy.wasm")
 	build := exec.Command("go", "-C", "testdata/policy", "build", "-buildmode=c-shared", "-o", module)
 	build.Env = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm")
@@ -40,7 +48,7 @@ func TestAcceptance_WasmAgrees(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := start(t, map[string]string{"policy" + filepath.Ext(file): string(text)})
+		r := start(t, map[string]string{"policy" + filepath.Ext(file): string(text)}, patient)
 		if err := r.Problem("policy" + filepath.Ext(file)); err != nil {
 			t.Fatal(err)
 		}
@@ -49,7 +57,7 @@ func TestAcceptance_WasmAgrees(t *testing.T) {
 	inLua, inWasm := hooks("testdata/policy/policy.lua"), hooks(module)
 	r := random{rand.New(rand.NewPCG(*wasmSeed, 0))}
 	answers := map[string]int{}
-	for i := range *wasmCases {
+	for i := range calls {
 		name, call := r.call()
 		v, result := call(inLua)
 		want := hooktest.ShowAnswer(name, decided(v), result)

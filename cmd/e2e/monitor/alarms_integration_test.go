@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 	"github.com/lunemq/lunemq/telemetry/snmp/agent"
 )
@@ -98,6 +99,27 @@ func (x *tickets) await(want ...string) {
 			x.t.Fatalf("tickets: %q, want %q", got, want)
 		}
 	}
+}
+
+// TestIntegration_Snmptt: with the shipped configuration, snmptt reports the start and the end of an alarm.
+func TestIntegration_Snmptt(t *testing.T) {
+	t.Parallel()
+	x, dir := newTickets(t), t.TempDir()
+	x.start()
+	if err := e2etest.Mkdir(filepath.Join(dir, "lua")); err != nil {
+		t.Fatal(err)
+	}
+	d := e2etest.StartProcess(t, dir, "plugins.lua=on", "snmp.target.noc="+x.addr, "snmp.target.noc.community=told", "snmp.target.noc.kind=inform")
+	for _, step := range []struct{ script, severity string }{{"broken(", "Warning"}, {"hooks = {}", "Normal"}} {
+		if err := os.WriteFile(filepath.Join(dir, "lua", "s.lua"), []byte(step.script), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		// On a busy machine an inform may be sent twice.
+		if !timetest.Until(2*time.Minute, func() bool { return strings.HasSuffix(x.alarms()["s"], step.severity) }) {
+			t.Fatalf("tickets: %q, want %s", x.alarms(), step.severity)
+		}
+	}
+	d.Stop()
 }
 
 // TestAcceptance_AlarmReceiver: after an outage of the receiver, and after a crash of the broker, a receiver
