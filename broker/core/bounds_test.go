@@ -45,7 +45,7 @@ func TestDisk_Full(t *testing.T) {
 		}
 		live.Take()
 		if _, ack := b.TryConnect(packet.Connect{ClientID: "durable", SessionExpiry: 100, HasSessionExpiry: true}); ack != nil {
-			t.Error("a durable session was accepted")
+			t.Error("a persistent session was accepted")
 		}
 		old, _ := b.Connect(packet.Connect{Version: mqtt.V311, ClientID: "old", CleanStart: true})
 		old.Send(&packet.Publish{QoS: 1, Topic: "t", PacketID: 1, Retain: true, Payload: []byte("x")})

@@ -11,7 +11,7 @@ import (
 )
 
 // TestShippedConf: conf/lunemq.conf stays short and opens only local listeners. The settings that it offers exist, and
-// take secrets from files. TestIntegration_ShippedConf in cmd/e2e/operate runs them.
+// take secrets from files. TestAcceptance_ShippedConf in cmd/e2e/operate runs them.
 func TestShippedConf(t *testing.T) {
 	const path = "../../conf/lunemq.conf"
 	text, err := os.ReadFile(path)

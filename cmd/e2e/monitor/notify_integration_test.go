@@ -274,7 +274,7 @@ func (x *traffic) breakStore() {
 // clusterAlarms need a cluster, like the alarms with the numbers 40 to 59. Other tests raise them.
 var clusterAlarms = []alarm.Name{
 	alarm.SharedRecordsStale,                                                                        // in cmd/e2e/cluster/records_integration_test.go
-	alarm.SharedRecordNotApplied, bridge.AlarmIncomplete, sink.AlarmDiffers, workqueue.AlarmDiffers, // TestIntegration_NodesDisagree
+	alarm.SharedRecordNotApplied, bridge.AlarmIncomplete, sink.AlarmDiffers, workqueue.AlarmDiffers, // TestAcceptance_NodesDisagree
 	stream.AlarmDiffers, // in the simulated cluster of cluster/stream_test.go
 }
 

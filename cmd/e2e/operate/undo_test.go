@@ -86,7 +86,7 @@ func TestReset_DependentSettings(t *testing.T) {
 				r.End(0)
 				r = e2etest.Serve(t, file, data)
 			}
-			for _, between := range longtest.Sample(2, []func(){func() {}, restart}) {
+			for _, between := range longtest.Sample(2, []func(){restart, func() {}}) {
 				for command := range strings.SplitSeq(c.commands, ";") {
 					r.Says(command+" --persist", "Done")
 				}
