@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
@@ -183,7 +184,6 @@ func TestListenerStop_Localhost(t *testing.T) {
 		t.Error(err)
 	}
 	down := func() bool { return slices.Contains(active(b.Alarms), "listener_down tcp.x") }
-	began := time.Now()
 	brokertest.Eventually(t, down)
 	if rows, _ := command(t, b, "listener show"); !strings.Contains(strings.Join(rows, "\n"), "paused 127.0.0.1 "+port) {
 		t.Errorf("got %q", rows)
@@ -204,9 +204,24 @@ func TestListenerStop_Localhost(t *testing.T) {
 		}
 		brokertest.Eventually(t, func() bool { return down() == is })
 	}
-	if time.Since(began) > 5*time.Second {
-		t.Error("the alarm waited for the next look at the listeners")
-	}
+}
+
+// TestListenerStop_AlarmAtOnce: the alarm does not wait for the next periodic check.
+func TestListenerStop_AlarmAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes()})
+		host, port, _ := net.SplitHostPort(b.Addr)
+		at := " address=" + host + " port=" + port
+		for _, line := range []string{"listener stop" + at, "listener start" + at, "node stop", "node start"} {
+			if _, err := command(t, b, line); err != nil {
+				t.Fatalf("%s: %v", line, err)
+			}
+			synctest.Wait()
+			if got := active(b.Alarms); slices.Contains(got, "listener_down tcp.default") != strings.Contains(line, "stop") {
+				t.Errorf("%s: alarms %q", line, got)
+			}
+		}
+	})
 }
 
 func TestTLSCommands(t *testing.T) {
@@ -320,11 +335,32 @@ func TestOpen_Nobody(t *testing.T) {
 func TestRefused_GivesSlotBack(t *testing.T) {
 	ca := certtest.NewCA(t, "authority")
 	server, alice := ca.Issue(t, "broker", nil), ca.Issue(t, "alice", nil)
-	b := brokertest.Start(t, brokertest.Options{Set: slices.Concat(tlsKeys("ssl", ca, server), tlsKeys("wss", ca, server), []string{
-		"listener.tcp.t=127.0.0.1:0", "listener.ws.t=127.0.0.1:0", "listener.max_connections=1", "listener.allowed_protocol_versions=4",
-		"global_max_connections=4", "max_connections_per_ip=4"})})
+	// Connections linger for an hour, so a client that had to wait for the one before would get no answer.
+	engine := core.NewEngine(time.Hour, func(err error, stack []byte) { t.Errorf("%v\n%s", err, stack) })
+	b := brokertest.Assemble(t, core.Parts{Log: slog.New(slog.DiscardHandler), Store: memstore.New(), Engine: engine}, nil,
+		slices.Concat(tlsKeys("ssl", ca, server), tlsKeys("wss", ca, server), []string{
+			"listener.tcp.t=127.0.0.1:0", "listener.ws.t=127.0.0.1:0", "listener.max_connections=1", "listener.allowed_protocol_versions=4",
+			"global_max_connections=4", "max_connections_per_ip=4",
+			"listener.tcp.default=127.0.0.1:0", "allow_anonymous=on", "plugins.passwd=off", "plugins.acl=off"})...)
+	t.Cleanup(func() {
+		if err := b.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	ready, err := b.Core().Open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := b.Core().Load(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	addrs := map[string]string{}
+	for _, part := range ready {
+		name, addr, _ := strings.Cut(part, "=")
+		addrs[name] = addr
+	}
 	encrypted := func() net.Conn {
-		nc, err := tls.Dial("tcp", b.Addrs["ssl.t"], ca.Client(alice))
+		nc, err := tls.DialWithDialer(&net.Dialer{Timeout: brokertest.Patience}, "tcp", addrs["ssl.t"], ca.Client(alice))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -332,10 +368,10 @@ func TestRefused_GivesSlotBack(t *testing.T) {
 		return nc
 	}
 	for kind, dial := range map[string]func() net.Conn{
-		"tcp": func() net.Conn { return dialTCP(t, b.Addrs["tcp.t"]) },
+		"tcp": func() net.Conn { return dialTCP(t, addrs["tcp.t"]) },
 		"ssl": encrypted,
-		"ws":  func() net.Conn { return dialWS(t, "ws://"+b.Addrs["ws.t"]+"/mqtt", nil) },
-		"wss": func() net.Conn { return dialWS(t, "wss://"+b.Addrs["wss.t"]+"/mqtt", ca.Client(alice)) },
+		"ws":  func() net.Conn { return dialWS(t, "ws://"+addrs["ws.t"]+"/mqtt", nil) },
+		"wss": func() net.Conn { return dialWS(t, "wss://"+addrs["wss.t"]+"/mqtt", ca.Client(alice)) },
 	} {
 		t.Run(kind, func(t *testing.T) {
 			connect := func(v mqtt.Version) mqtt.ReasonCode {
@@ -343,7 +379,6 @@ func TestRefused_GivesSlotBack(t *testing.T) {
 				c.Send(&packet.Connect{Version: v, CleanStart: true, ClientID: kind})
 				return brokertest.Next[*packet.Connack](c).Code
 			}
-			start := time.Now()
 			for range 12 { // more than may linger
 				if code := connect(mqtt.V5); code != mqtt.UnsupportedProtocolVersion {
 					t.Fatalf("CONNACK %v", code)
@@ -351,9 +386,6 @@ func TestRefused_GivesSlotBack(t *testing.T) {
 			}
 			if code := connect(mqtt.V311); code != mqtt.Success {
 				t.Errorf("CONNACK %v", code)
-			}
-			if took := time.Since(start); took > 6*time.Second { // each may linger for a second
-				t.Errorf("it took %v: each has waited for the one before", took)
 			}
 		})
 	}

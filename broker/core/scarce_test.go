@@ -179,7 +179,7 @@ func TestScarce_Sessions(t *testing.T) {
 // memory, and small ones are always taken.
 func TestScarce_LoginInput(t *testing.T) {
 	const limit = 64 << 20
-	b := withUsers(t, brokertest.Options{Pressure: pressure.NewFixed(0, limit)}, "few")
+	b := withUsers(t, brokertest.Options{Pressure: pressure.NewFixed(0, limit), Set: []string{"mqtt_connect_timeout=600000"}}, "few")
 	begun := as("none", "none")
 	begun.Password = make([]byte, 60<<10)
 	begun.Version = mqtt.V311
@@ -191,5 +191,7 @@ func TestScarce_LoginInput(t *testing.T) {
 	}
 	refused := b.Metrics.ConnectUnanswered.For(int(hook.InputOutage))
 	brokertest.Eventually(t, func() bool { return refused.Count() >= limit/16/int64(len(text)) })
-	inTime(t, b, as("few", "few"))
+	if _, ack := b.TryConnect(as("few", "few")); ack == nil || ack.Code.IsError() { // while the others hold their memory
+		t.Errorf("CONNACK %+v", ack)
+	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store/memstore"
+	"github.com/lunemq/lunemq/broker/transport/engine"
 )
 
 // closable notes that it was closed.
@@ -27,13 +28,25 @@ func (c *closable) Close() error {
 	return c.Store.Close()
 }
 
+// lingerSpy records the argument of LimitLinger.
+type lingerSpy struct {
+	engine.Engine
+	limit time.Duration
+}
+
+func (e *lingerSpy) LimitLinger(d time.Duration) {
+	e.limit = d
+	e.Engine.LimitLinger(d)
+}
+
 // TestStop_ClientsThatDoNotClose: they cost no more than their share of the
 // time, and the store is closed.
 func TestStop_ClientsThatDoNotClose(t *testing.T) {
 	kept := &closable{Store: memstore.New()}
 	cfg := brokertest.Config(t, "listener.tcp.default=127.0.0.1:0", "allow_anonymous=on", "plugins.passwd=off", "plugins.acl=off")
-	engine := core.NewEngine(time.Hour, func(err error, stack []byte) { t.Errorf("%v\n%s", err, stack) })
-	b, err := core.New(cfg, core.Parts{Log: slog.New(slog.DiscardHandler), Store: kept, Engine: engine})
+	spy := &lingerSpy{Engine: core.NewEngine(time.Hour, func(err error, stack []byte) { t.Errorf("%v\n%s", err, stack) })}
+	var log brokertest.Output
+	b, err := core.New(cfg, core.Parts{Log: slog.New(slog.NewTextHandler(&log, nil)), Store: kept, Engine: spy})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,12 +71,11 @@ func TestStop_ClientsThatDoNotClose(t *testing.T) {
 		c.Send(&packet.Connect{Version: v, ClientID: v.String(), CleanStart: true})
 		brokertest.Next[*packet.Connack](c)
 	}
-	start := time.Now()
-	if err := b.Stop(8 * time.Second); err != nil || !kept.closed {
+	if err := b.Stop(2 * time.Minute); err != nil || !kept.closed {
 		t.Errorf("%v, the store is closed: %v", err, kept.closed)
 	}
-	if took := time.Since(start); took > 3*time.Second {
-		t.Errorf("took %v", took)
+	if spy.limit > time.Second || strings.Contains(log.String(), "connections were still open") {
+		t.Errorf("clients may linger for %s, and the log has:\n%s", spy.limit, &log)
 	}
 }
 

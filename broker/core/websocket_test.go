@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -109,8 +110,21 @@ func TestWebSocket_ServerCloses(t *testing.T) {
 
 // mqtt_connect_timeout counts from the connection's begin, handshake included.
 func TestWebSocket_ConnectTimeout(t *testing.T) {
-	b := brokertest.Start(t, brokertest.Options{Set: []string{"listener.ws.t=127.0.0.1:0", "mqtt_connect_timeout=300"}})
-	nc := dialWS(t, "ws://"+b.Addrs["ws.t"]+"/mqtt", nil)
+	var b *brokertest.Broker
+	var nc *wsEnd
+	for limit := 100 * time.Millisecond; nc == nil; limit *= 2 { // until the upgrade is in time
+		b = brokertest.Start(t, brokertest.Options{Set: []string{"listener.ws.t=127.0.0.1:0", fmt.Sprint("mqtt_connect_timeout=", limit.Milliseconds())}})
+		d := ws.Dialer{Protocols: []string{"mqtt"}, Timeout: brokertest.Patience}
+		c, early, _, err := d.Dial(t.Context(), "ws://"+b.Addrs["ws.t"]+"/mqtt")
+		if err == nil {
+			defer c.Close()
+		}
+		if err == nil && early == nil {
+			nc = &wsEnd{Conn: c}
+		} else if 2*limit > brokertest.Patience {
+			t.Fatalf("no upgrade within %s: %v", limit, err)
+		}
+	}
 	_ = nc.SetReadDeadline(time.Now().Add(brokertest.Patience))
 	if _, err := nc.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("got %v", err)

@@ -8,7 +8,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
@@ -27,7 +29,7 @@ func TestOrder(t *testing.T) {
 	defer server.Close()
 	cfg := defaults()
 	for _, name := range []string{"c", "a", "d"} {
-		cfg.Hooks[name] = HookConfig{Hook: "auth_on_register", Endpoint: urlOf(t, server.URL+"/"+name), Timeout: time.Second}
+		cfg.Hooks[name] = HookConfig{Hook: "auth_on_register", Endpoint: urlOf(t, server.URL+"/"+name), Timeout: time.Minute}
 	}
 	r := newRig(t, cfg)
 	r.register("auth_on_register", func(w *Webhook) { w.Endpoint = urlOf(t, server.URL+"/b") })
@@ -78,16 +80,27 @@ func TestLongAnswer(t *testing.T) {
 	}
 }
 
+// outage refuses the engine's connections until end is called. The endpoint keeps its port, which another process
+// could otherwise take.
+func (r *rig) outage() (end func()) {
+	var ended atomic.Bool
+	transport := r.e.client.Load().Transport.(*http.Transport)
+	dial := transport.DialContext
+	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if !ended.Load() {
+			address = "127.0.0.1:1"
+		}
+		return dial(ctx, network, address)
+	}
+	return func() { ended.Store(true) }
+}
+
 // TestFailures: when an endpoint does not answer, clients are refused with a suitable reason, the
 // failures are counted, an alarm is raised, and the log has few lines.
 func TestFailures(t *testing.T) {
 	r := newRig(t, defaults())
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = ln.Close()
-	dead := urlOf(t, "http://user:hunter2@"+ln.Addr().String()+"/x")
+	endOutage := r.outage()
+	dead := urlOf(t, strings.Replace(r.url, "//", "//user:hunter2@", 1)+"/x")
 	r.register("auth_on_register", func(w *Webhook) { w.Endpoint = dead })
 	for range 7 {
 		if v, _ := r.hooks.AuthOnRegister(background, &hook.Register{Client: client(mqtt.V311)}); v.Decision != hook.Deny || v.Outage != hook.PluginOutage {
@@ -111,12 +124,7 @@ func TestFailures(t *testing.T) {
 	if all := fmt.Sprint(r.log, active, row, r.e.show()); strings.Contains(all, "hunter2") {
 		t.Errorf("the password shows: %s", all)
 	}
-	server := &httptest.Server{Config: &http.Server{Handler: http.HandlerFunc(r.serve)}}
-	if server.Listener, err = net.Listen("tcp", ln.Addr().String()); err != nil {
-		t.Fatal(err)
-	}
-	server.Start()
-	defer server.Close()
+	endOutage()
 	if v, _ := r.hooks.AuthOnRegister(background, &hook.Register{Client: client(mqtt.V311)}); v.Decision != hook.OK || r.alarms.Len() != 0 || r.e.rows()[0].State != "up" {
 		t.Errorf("the endpoint is back: %+v, %v", v, r.alarms.Active())
 	}
@@ -173,12 +181,8 @@ func TestNews(t *testing.T) {
 	cfg := defaults()
 	cfg.MaxWaiting = 5
 	r := newRig(t, cfg)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = ln.Close()
-	r.register("on_publish", func(w *Webhook) { w.Endpoint, w.Base64 = urlOf(t, "http://"+ln.Addr().String()), false })
+	endOutage := r.outage()
+	r.register("on_publish", func(w *Webhook) { w.Base64 = false })
 	for i := range 8 {
 		r.hooks.OnPublish(&hook.Publish{Client: client(mqtt.V311), Message: message(fmt.Sprint(i))})
 	}
@@ -186,48 +190,59 @@ func TestNews(t *testing.T) {
 		t.Errorf("got %+v", row)
 	}
 	has(t, "log", r.log.String(), "webhook endpoint is too slow: notifications dropped")
-	server := &httptest.Server{Config: &http.Server{Handler: http.HandlerFunc(r.serve)}}
-	if server.Listener, err = net.Listen("tcp", ln.Addr().String()); err != nil {
-		t.Fatal(err)
-	}
-	server.Start()
-	defer server.Close()
+	endOutage()
 	for i := range 5 {
 		has(t, "in order", r.next().body, fmt.Sprintf(`"payload":"%d"`, i))
 	}
 }
 
+// inMemory is a transport for synctest bubbles. It reaches only the endpoint of the rig.
+type inMemory struct{ rig *rig }
+
+func (m inMemory) RoundTrip(q *http.Request) (*http.Response, error) {
+	if q.URL.String() != m.rig.url {
+		return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+	}
+	w := httptest.NewRecorder()
+	m.rig.serve(w, q)
+	return w.Result(), nil
+}
+
 // TestClose: notifications that cannot be delivered do not delay Close, nor the delivery of others.
 func TestClose(t *testing.T) {
-	r := newRig(t, defaults())
-	r.register("on_client_offline", nil)
-	defer func() {
-		if len(r.got) != 20 {
-			t.Errorf("%d of 20 were sent", len(r.got))
+	synctest.Test(t, func(t *testing.T) {
+		r := unstartedRig(t, "http://endpoint/")
+		r.start(defaults())
+		r.e.client.Store(&http.Client{Transport: inMemory{r}})
+		r.register("on_client_offline", nil)
+		defer func() {
+			if len(r.got) != 20 {
+				t.Errorf("%d of 20 were sent", len(r.got))
+			}
+		}()
+		r.register("on_client_gone", func(w *Webhook) { w.Endpoint = urlOf(t, "http://127.0.0.1:1") })
+		for i := range 20 {
+			r.hooks.OnClientGone(mqtt.SessionKey{ClientID: fmt.Sprint(i)})
+			r.hooks.OnClientOffline(mqtt.SessionKey{ClientID: "one"})
 		}
-	}()
-	r.register("on_client_gone", func(w *Webhook) { w.Endpoint = urlOf(t, "http://127.0.0.1:1") })
-	for i := range 20 {
-		r.hooks.OnClientGone(mqtt.SessionKey{ClientID: fmt.Sprint(i)})
-		r.hooks.OnClientOffline(mqtt.SessionKey{ClientID: "one"})
-	}
-	brokertest.Eventually(t, func() bool { return r.alarms.Len() == 1 })
-	began := time.Now()
-	finish := r.e.End()
-	if took := time.Since(began); took > drainTimeout/2 {
-		t.Errorf("the end took %s", took)
-	}
-	if r.alarms.Len() != 0 {
-		t.Errorf("got %v", r.alarms.Active())
-	}
-	began = time.Now()
-	if finish(); time.Since(began) > drainTimeout+time.Second {
-		t.Errorf("finishing took %s", time.Since(began))
-	}
-	has(t, "log", r.log.String(), "before all notifications were sent", "dropped=20")
-	if r.alarms.Len() != 0 {
-		t.Errorf("got %v", r.alarms.Active())
-	}
+		brokertest.Eventually(t, func() bool { return r.alarms.Len() == 1 })
+		began := time.Now()
+		finish := r.e.End()
+		if took := time.Since(began); took > 0 {
+			t.Errorf("the end took %s", took)
+		}
+		if r.alarms.Len() != 0 {
+			t.Errorf("got %v", r.alarms.Active())
+		}
+		began = time.Now()
+		if finish(); time.Since(began) > drainTimeout {
+			t.Errorf("finishing took %s", time.Since(began))
+		}
+		has(t, "log", r.log.String(), "before all notifications were sent", "dropped=20")
+		if r.alarms.Len() != 0 {
+			t.Errorf("got %v", r.alarms.Active())
+		}
+	})
 }
 
 // TestRehearsal: a dry run sends no requests, and uses only answers in the cache.

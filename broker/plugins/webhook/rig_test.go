@@ -72,9 +72,14 @@ func urlOf(t *testing.T, text string) (u URL) {
 	return u
 }
 
+// unstartedRig returns a rig without a server and an engine.
+func unstartedRig(t *testing.T, url string) *rig {
+	return &rig{t: t, url: url, alarms: new(alarm.List), metrics: new(Metrics), log: &syncBuffer{}, says: `{"result":"ok"}`, status: 200, got: make(chan request, 1000)}
+}
+
 func newRig(t *testing.T, cfg *Config) *rig {
 	t.Helper()
-	r := &rig{t: t, alarms: new(alarm.List), metrics: new(Metrics), log: &syncBuffer{}, says: `{"result":"ok"}`, status: 200, got: make(chan request, 1000)}
+	r := unstartedRig(t, "")
 	server := httptest.NewServer(http.HandlerFunc(r.serve))
 	t.Cleanup(server.Close)
 	r.url = server.URL

@@ -357,9 +357,13 @@ func TestTLS_Unusable(t *testing.T) {
 // meanwhile.
 func TestTLS_Timeout(t *testing.T) {
 	gate := NewGate(1)
-	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.Gate, s.TLS.HandshakeTimeout = gate, 300*time.Millisecond })
-	silent := dial(t, x.Listener)
+	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.Gate, s.TLS.HandshakeTimeout = gate, time.Hour })
+	dial(t, x.Listener)
 	x.admitted(x.ca.Client())
+	counts(t, x.Listener, 1, 2)
+
+	x = newSecured(t, func(s *Spec, _ *certtest.CA) { s.Gate, s.TLS.HandshakeTimeout = gate, 50*time.Millisecond })
+	silent := dial(t, x.Listener)
 	if err := next(t, x.dropped); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("got %v", err)
 	}
@@ -371,7 +375,7 @@ func TestTLS_Timeout(t *testing.T) {
 	if err := next(t, x.dropped); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("got %v", err)
 	}
-	counts(t, x.Listener, 0, 3)
+	counts(t, x.Listener, 0, 2)
 	if gate.Active() != 0 {
 		t.Errorf("%d places are taken", gate.Active())
 	}
@@ -471,13 +475,19 @@ func TestTLS_WaitEnds(t *testing.T) {
 	if _, err := gate.acquire(0, nil); err != nil {
 		t.Fatal(err)
 	}
-	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.Gate, s.TLS.HandshakeTimeout = gate, 500*time.Millisecond })
+	var x *secured
 	come := func() {
 		c := tls.Client(dial(t, x.Listener), x.ca.Client())
 		go func() { _ = c.Handshake() }()
 	}
-	come()
-	if err := next(t, x.dropped); !errors.Is(err, errNoSlot) {
+	// The same limit applies to the ClientHello, so it grows until that arrives in time.
+	err := os.ErrDeadlineExceeded
+	for limit := 50 * time.Millisecond; errors.Is(err, os.ErrDeadlineExceeded) && limit < patience; limit *= 2 {
+		x = newSecured(t, func(s *Spec, _ *certtest.CA) { s.Gate, s.TLS.HandshakeTimeout = gate, limit })
+		come()
+		err = next(t, x.dropped)
+	}
+	if !errors.Is(err, errNoSlot) {
 		t.Errorf("got %v", err)
 	}
 	x = newSecured(t, func(s *Spec, _ *certtest.CA) { s.Gate = gate })

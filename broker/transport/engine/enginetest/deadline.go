@@ -33,6 +33,26 @@ func eachState(f *fixture, test func(p *probe, fired <-chan time.Time)) {
 	}
 }
 
+// eachReplaced is like eachState, for connections whose deadline at first was replaced by with(first) before it was due.
+// If the machine stalls between the two calls, it starts again with another connection and twice the time.
+func eachReplaced(f *fixture, with func(first time.Time) time.Time, test func(first time.Time, fired <-chan time.Time)) {
+	for _, name := range []string{"waiting", "parked"} {
+		for d := short; ; d *= 2 {
+			p, fired, states := deadlineProbe(f)
+			states[name]()
+			first := time.Now().Add(d)
+			p.conn.SetDeadline(first)
+			p.conn.SetDeadline(with(first))
+			if time.Now().Before(first) {
+				test(first, fired)
+				none(f, fired, "replaced Deadline while "+name)
+				none(f, p.closed, "Closed while "+name)
+				break
+			}
+		}
+	}
+}
+
 func (f *fixture) due(fired <-chan time.Time, at time.Time) {
 	f.Helper()
 	if now := next(f, fired, "Deadline"); now.Before(at) {
@@ -75,17 +95,16 @@ func testDeadlineEarlier(f *fixture) {
 
 // A deadline can be postponed, also from within Deadline.
 func testDeadlineLater(f *fixture) {
-	eachState(f, func(p *probe, fired <-chan time.Time) {
-		at := time.Now().Add(3 * short)
-		p.conn.SetDeadline(time.Now().Add(short))
-		p.conn.SetDeadline(at)
-		f.due(fired, at)
-	})
+	later := func(first time.Time) time.Time { return first.Add(2 * short) }
+	eachReplaced(f, later, func(first time.Time, fired <-chan time.Time) { f.due(fired, later(first)) })
 	fired := make(chan time.Time, 10)
 	p := &probe{}
 	p.deadline = func(now time.Time) {
-		fired <- now
-		p.conn.SetDeadline(now.Add(short))
+		select {
+		case fired <- now:
+			p.conn.SetDeadline(now.Add(short))
+		default: // a test that is slow to end must not block the engine
+		}
 	}
 	p.init = func() { p.conn.SetDeadline(time.Now()) }
 	f.open(p)
@@ -98,11 +117,8 @@ func testDeadlineLater(f *fixture) {
 
 // A zero deadline never fires.
 func testDeadlineDisarmed(f *fixture) {
-	eachState(f, func(p *probe, fired <-chan time.Time) {
-		p.conn.SetDeadline(time.Now().Add(2 * short))
-		p.conn.SetDeadline(time.Time{})
-		f.pass(4 * short)
-	})
+	never := func(time.Time) time.Time { return time.Time{} }
+	eachReplaced(f, never, func(first time.Time, _ <-chan time.Time) { f.pass(time.Until(first) + 2*short) })
 }
 
 // A deadline fires even under continuous input.

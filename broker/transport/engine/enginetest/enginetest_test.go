@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/transport/engine"
 	"github.com/lunemq/lunemq/broker/transport/engine/goroutine"
 )
@@ -130,25 +131,31 @@ var faults = []struct {
 func TestSuite_NoticesFaults(t *testing.T) {
 	for _, fault := range faults {
 		t.Run(fault.name, func(t *testing.T) {
-			r := &recorder{TB: t}
-			ended := make(chan struct{})
-			go func() {
-				defer close(ended)
-				f := newFixture(r, func() engine.Engine {
-					return &bentEngine{Engine: goroutine.New(goroutine.Options{Linger: short}), bend: fault.bend}
-				}, tcp)
-				f.timeout = 200 * time.Millisecond
-				for _, c := range cases {
-					if c.name == fault.test {
-						c.run(f)
-						return
+			var text []string
+			// On a busy machine a deadline that is set too early may still fire late, which hides the fault in that run.
+			noticed := func() bool {
+				r := &recorder{TB: t}
+				ended := make(chan struct{})
+				go func() {
+					defer close(ended)
+					f := newFixture(r, func() engine.Engine {
+						return &bentEngine{Engine: goroutine.New(goroutine.Options{Linger: short}), bend: fault.bend}
+					}, tcp)
+					f.timeout = 200 * time.Millisecond
+					for _, c := range cases {
+						if c.name == fault.test {
+							c.run(f)
+							return
+						}
 					}
-				}
-				t.Errorf("there is no test %s", fault.test)
-			}()
-			<-ended
-			r.cleanUp()
-			if text := r.failures(); len(text) == 0 {
+					t.Errorf("there is no test %s", fault.test)
+				}()
+				<-ended
+				r.cleanUp()
+				text = r.failures()
+				return len(text) > 0
+			}
+			if !timetest.Until(10*time.Second, noticed) {
 				t.Errorf("%s has not noticed", fault.test)
 			} else {
 				t.Log(text[0])

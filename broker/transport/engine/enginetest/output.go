@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 )
 
 // echo sends its input back. Like real handlers, it stops reading while the peer does not read.
@@ -172,19 +174,15 @@ func testWriteError(f *fixture) {
 	client := f.open(p)
 	f.send(client, "a")
 	_ = client.Close()
-	deadline := time.Now().Add(f.timeout)
-	for time.Now().Before(deadline) {
+	if !timetest.Until(f.timeout, func() bool {
 		p.conn.Write(make([]byte, 1<<16))
-		select {
-		case err := <-p.closed:
-			if err == nil || err == io.EOF {
-				f.Fatalf("Closed: got %v, want the error of a write", err)
-			}
-			return
-		case <-time.After(time.Millisecond):
-		}
+		return len(p.closed) > 0
+	}) {
+		f.Fatal("a connection without peer stays open")
 	}
-	f.Fatal("a connection without peer stays open")
+	if err := <-p.closed; err == nil || err == io.EOF {
+		f.Fatalf("Closed: got %v, want the error of a write", err)
+	}
 }
 
 // A handler may write from within newHandler.
