@@ -44,7 +44,7 @@ func TestObserve_Nested(t *testing.T) {
 	log := slog.New(slog.NewTextHandler(&r.log, nil))
 	b := &offlineBroker{}
 	cfg := defaults(r.dir)
-	cfg.Timeout = 50 * time.Millisecond
+	patient(cfg)
 	var err error
 	r.Engine, err = Start(cfg, Deps{Log: log, Metrics: r.metrics, Alarms: r.alarms,
 		Host: &lualib.Host{Log: log, Cache: authcache.New(), Secrets: luaconv.NewObfuscation(""), Broker: b}})

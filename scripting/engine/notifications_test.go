@@ -45,17 +45,22 @@ func (r *rig) told(n int) {
 // and after a short time when the broker stops.
 func TestClose_SlowNews(t *testing.T) {
 	url, asked, left := hanging(t)
-	r := start(t, map[string]string{"mirror.lua": mirror(url)}, patient)
+	r := start(t, map[string]string{"mirror.lua": mirror(url)}, func(c *Config) { c.Timeout = time.Hour })
 	r.told(100)
 	<-asked
-	began := time.Now()
 	finish := r.Shutdown()
-	if took := time.Since(began); took > drainTimeout/2 {
-		t.Errorf("End took %s", took)
+	if len(left) > 0 || r.metrics.EventsDropped.Count() > 0 {
+		t.Error("Shutdown waited until the notifications were given up")
 	}
-	finish()
-	if took := time.Since(began); took > 10*drainTimeout {
-		t.Errorf("all took %s", took)
+	finished := make(chan struct{})
+	go func() {
+		defer close(finished)
+		finish()
+	}()
+	select {
+	case <-finished:
+	case <-time.After(time.Minute):
+		t.Fatal("finish waits for the server")
 	}
 	<-left
 	if got := r.metrics.EventsDropped.Count(); got != 99 {

@@ -122,14 +122,15 @@ end)`})
 func TestPosition_Errors(t *testing.T) {
 	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer silent.Close()
-	r := start(t, map[string]string{
-		"a.lua": "hooks = { auth_on_publish = function(m)\n" + `if m.topic == "ask" then http.ensure_pool({}) http.get("pool_http", "` + silent.URL + `") end` +
-			"\nreturn {colour = 1}\nend }",
-		"b.lua": "local n = 0\nwhile true do n = n + 1 end",
-	}, func(c *Config) { c.Timeout, c.MaxSteps = 100*time.Millisecond, 10_000 })
+	script := "hooks = { auth_on_publish = function(m)\n" + `if m.topic == "ask" then http.ensure_pool({}) http.get("pool_http", "` + silent.URL + `") end` +
+		"\nreturn {colour = 1}\nend }"
+	r := start(t, map[string]string{"a.lua": script, "b.lua": "local n = 0\nwhile true do n = n + 1 end"}, patient, func(c *Config) { c.MaxSteps = 10_000 })
 	r.logged(`b.lua failed to initialize: b.lua:2: the call executed more than`)
 	r.expect(alice, "t", "deny error")
 	r.logged(`err="a.lua:3: modifier colour: unknown name`)
+
+	// The clock of so short a script starts with its request.
+	r = start(t, map[string]string{"a.lua": script}, func(c *Config) { c.Timeout = 100 * time.Millisecond })
 	r.expect(alice, "ask", "deny error")
 	r.logged("no answer within the 100ms that a call may take")
 }

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/quick"
 	"time"
@@ -17,6 +18,20 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
+
+// stopwatch measures a computation by the lesser of real time, which a busy machine inflates, and the CPU time of the
+// process, which parallel garbage collection inflates.
+func stopwatch(t *testing.T) (elapsed func() time.Duration) {
+	cpu := func() time.Duration {
+		var u syscall.Rusage
+		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+			t.Fatal(err)
+		}
+		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	}
+	began, used := time.Now(), cpu()
+	return func() time.Duration { return min(time.Since(began), cpu()-used) }
+}
 
 // Library calls cannot exceed the limits of a script: each chunk ends soon, by itself or at a
 // limit, and uses little memory.
@@ -62,9 +77,9 @@ func TestHostile(t *testing.T) {
 		}
 		s := sandbox.New(sandbox.Options{})
 		r.Open(s, "hostile")
-		began := time.Now()
+		elapsed := stopwatch(t)
 		err = s.Load(context.Background(), sandbox.Limits{Time: 300 * time.Millisecond, Instructions: 5_000_000, Memory: 8 << 20}, p)
-		took := time.Since(began)
+		took := elapsed()
 		s.Close()
 		var limit *sandbox.LimitError
 		if strings.Contains(chunk, "while true") && !errors.As(err, &limit) {

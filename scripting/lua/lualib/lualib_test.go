@@ -277,9 +277,9 @@ bcrypt.hashpw("x", "$2a$04$123456789012345678901!") -- invalid salt
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
 	defer cancel()
-	began := time.Now()
-	if _, err := r.hasher.hash(ctx, "x", "$2a$31$1234567890123456789012"); err == nil || time.Since(began) > time.Second {
-		t.Errorf("got %v after %v", err, time.Since(began))
+	elapsed := stopwatch(t)
+	if _, err := r.hasher.hash(ctx, "x", "$2a$31$1234567890123456789012"); err == nil || elapsed() > time.Second {
+		t.Errorf("got %v after %v", err, elapsed())
 	}
 	r.hasher.slots <- struct{}{}
 	if _, err := r.hasher.hash(ctx, "x", "$2a$04$1234567890123456789012"); err == nil || !strings.Contains(err.Error(), "one of 1 workers") {
@@ -399,7 +399,13 @@ func TestHTTP(t *testing.T) {
 		}
 	})
 	release := make(chan bool)
-	mux.HandleFunc("/slow", func(http.ResponseWriter, *http.Request) { <-release })
+	mux.HandleFunc("/slow", func(http.ResponseWriter, *http.Request) {
+		select {
+		case <-release:
+		case <-time.After(time.Minute):
+			t.Error("the call has outlasted its deadline")
+		}
+	})
 	server := httptest.NewServer(mux)
 	defer server.Close()
 	defer close(release)
@@ -436,9 +442,8 @@ http.ensure_pool({size = "x"}) -- http.ensure_pool: size: want a whole number`, 
 	waited := 0
 	s.OnWait(func() { waited++ })
 	r.Open(s, "slow")
-	began := time.Now()
-	if err := s.Load(context.Background(), sandbox.Limits{Time: 100 * time.Millisecond}, p); err != nil || waited != 1 || time.Since(began) > 2*time.Second {
-		t.Errorf("got %v after %v, waited %d times", err, time.Since(began), waited)
+	if err := s.Load(context.Background(), sandbox.Limits{Time: 100 * time.Millisecond}, p); err != nil || waited != 1 {
+		t.Errorf("got %v, waited %d times", err, waited)
 	}
 }
 

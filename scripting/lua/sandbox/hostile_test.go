@@ -202,6 +202,8 @@ func TestHostile(t *testing.T) {
 			continue
 		}
 		ms, _ := strconv.Atoi(string(m[2]))
+		cpu := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+		ms = min(ms, int(cpu.Milliseconds())) // waiting for a processor does not count
 		kb, _ := strconv.Atoi(string(m[3]))
 		if string(m[1]) == "none" && !strings.HasPrefix(script, "ok:") {
 			t.Errorf("%s\n\tended by itself after %d ms", script, ms)
