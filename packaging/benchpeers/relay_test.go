@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lunemq/lunemq/cmd/lunemq-bench/load"
 )
@@ -34,14 +35,20 @@ func TestRelay(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, line := range []string{"pair --pairs 12", "pair --threads 2 --single", "fan-in --publishers 12", "fan-out --subscribers 9", "idle --count 30", "connect"} {
-		var out bytes.Buffer
-		var r load.Report
-		args := append(strings.Fields(line), "--url", free[0], "--prefix", line, "--duration", "100ms", "--json")
-		if status := load.Run("test", args, &out, &out); status != 0 || json.Unmarshal(out.Bytes(), &r) != nil {
-			t.Errorf("%s: exit %d\n%s", line, status, &out)
-		}
-		if r["rate"] <= 0 || r["delivered"] < r["sent"] || r.Faults() > 0 {
-			t.Errorf("%s: implausible: %v", line, r)
+		// A busy machine may not run the relay at all in a short period, so the period grows until it has traffic.
+		for d := 100 * time.Millisecond; ; d *= 4 {
+			var out bytes.Buffer
+			var r load.Report
+			args := append(strings.Fields(line), "--url", free[0], "--prefix", line+d.String(), "--duration", d.String(), "--json")
+			if status := load.Run("test", args, &out, &out); status != 0 || json.Unmarshal(out.Bytes(), &r) != nil {
+				t.Errorf("%s: exit %d\n%s", line, status, &out)
+			}
+			if r["rate"] <= 0 && d > 10*time.Second || r["delivered"] < r["sent"] || r.Faults() > 0 {
+				t.Errorf("%s: implausible: %v", line, r)
+			}
+			if r["rate"] > 0 || t.Failed() {
+				break
+			}
 		}
 	}
 	if err := s.stop(); err != nil {

@@ -275,26 +275,28 @@ func TestSyslog(t *testing.T) {
 // TestSyslog_Away: a server that cannot be reached delays no caller, and Close at most a second.
 // Other outputs get a line about it.
 func TestSyslog_Away(t *testing.T) {
-	x, err := NewSender(Syslog{Host: "127.0.0.1", Port: 1, Protocol: "tcp", App: "lunemq"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var to counted
-	log := New(slog.LevelInfo, Output{Handler: x}, Output{Handler: Form("logfmt", &to)})
-	x.ReportTo(log.Logger)
-	for range 2 * syslogQueueSize {
-		log.Info("line")
-	}
-	if n := x.lost.Load(); n < syslogQueueSize-10 {
-		t.Errorf("%d lines lost", n)
-	}
-	began := time.Now()
-	if x.Close(); time.Since(began) > 3*time.Second {
-		t.Errorf("the end took %s", time.Since(began))
-	}
-	if text, _ := to.text(); strings.Count(text, "cannot send to the syslog server") != 1 {
-		t.Errorf("the other output has %.500s", text)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		x, err := NewSender(Syslog{Host: "127.0.0.1", Port: 1, Protocol: "tcp", App: "lunemq"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var to counted
+		log := New(slog.LevelInfo, Output{Handler: x}, Output{Handler: Form("logfmt", &to)})
+		x.ReportTo(log.Logger)
+		for range 2 * syslogQueueSize {
+			log.Info("line")
+		}
+		if n := x.lost.Load(); n < syslogQueueSize-10 {
+			t.Errorf("%d lines lost", n)
+		}
+		began := time.Now()
+		if x.Close(); time.Since(began) > time.Second {
+			t.Errorf("the end took %s", time.Since(began))
+		}
+		if text, _ := to.text(); strings.Count(text, "cannot send to the syslog server") != 1 {
+			t.Errorf("the other output has %.500s", text)
+		}
+	})
 }
 
 func tlsListener(ln net.Listener, p *certtest.Pair) net.Listener {

@@ -10,12 +10,20 @@ import (
 	"github.com/gosnmp/gosnmp"
 )
 
-// ask returns the value of sysName at an address, "" for silence within a
-// short time.
+// silence is how long a test waits for an answer that must not come.
+const silence = 300 * time.Millisecond
+
+// askName returns the value of sysName from an agent that is expected to answer.
 func askName(t *testing.T, address net.Addr, community string) string {
 	t.Helper()
+	return askNameWithin(t, address, community, time.Minute)
+}
+
+// askNameWithin returns the value of sysName at an address, or "" after the timeout.
+func askNameWithin(t *testing.T, address net.Addr, community string, timeout time.Duration) string {
+	t.Helper()
 	u := address.(*net.UDPAddr)
-	g := &gosnmp.GoSNMP{Target: u.IP.String(), Port: uint16(u.Port), Version: gosnmp.Version2c, Community: community, Timeout: 300 * time.Millisecond}
+	g := &gosnmp.GoSNMP{Target: u.IP.String(), Port: uint16(u.Port), Version: gosnmp.Version2c, Community: community, Timeout: timeout}
 	if err := g.Connect(); err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +57,7 @@ func TestAgent_Apply(t *testing.T) {
 	if got := a.Addresses(); len(got) != 2 || got[0].String() != first.String() {
 		t.Fatalf("%v, before %v", got, first)
 	}
-	if one, two, other := askName(t, first, "one"), askName(t, first, "two"), askName(t, a.Addresses()[1], "two"); one != "" || two != "node" || other != "node" {
+	if one, two, other := askNameWithin(t, first, "one", silence), askName(t, first, "two"), askName(t, a.Addresses()[1], "two"); one != "" || two != "node" || other != "node" {
 		t.Errorf("%q, %q, %q", one, two, other)
 	}
 	err := a.Apply(*config(t, "snmp.listen=127.0.0.1:0,192.0.2.1:1161", "snmp.community.c=three"))
@@ -73,7 +81,7 @@ func TestAgent_Apply(t *testing.T) {
 	if err := a.Apply(*config(t)); err != nil || len(a.Addresses()) > 0 {
 		t.Errorf("%v, %v", err, a.Addresses())
 	}
-	if got := askName(t, first, "two"); got != "" {
+	if got := askNameWithin(t, first, "two", silence); got != "" {
 		t.Errorf("%q of an agent that is off", got)
 	}
 	a.Close(t.Context())
