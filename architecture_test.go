@@ -335,6 +335,22 @@ var mayWait = []string{
 	"cluster/clustertest", "cluster/simulation", // run in bubbles
 }
 
+// mayPause are the functions that checkWaits leaves out. None of them fails if its pause takes longer.
+var mayPause = []string{
+	// These need real sockets or a real etcd.
+	"broker/transport/engine/goroutine/idle_linux_test.go TestIdle_Parked",
+	"broker/transport/engine/enginetest/deadline.go testDeadlineUnderLoad",
+	"cluster/membership/membershiptest/suite.go quiet",
+	// These pace background load, for which the test does not wait.
+	"broker/core/deliver_test.go TestOnDeliver_Switched",
+	"scripting/engine/callbacks_test.go TestTimers_ReloadUnderLoad",
+	// These are helpers of tests in bubbles. Unlike timetest.Sleep, their pauses can be interrupted.
+	"broker/admin/web/stream_test.go ticks",
+	"broker/brokertest/wiretest/engine.go run",
+	"cluster/spool_test.go run", "cluster/spool_test.go load",
+	"telemetry/snmp/agent/notify_test.go send",
+}
+
 // timers are the functions that wait or start a timer. deadlines are those that also have other uses.
 var (
 	timers = []string{"time.Sleep", "time.After", "time.AfterFunc", "time.Tick", "time.NewTimer", "time.NewTicker", "beat.After",
@@ -344,6 +360,7 @@ var (
 
 // checkWaits: fast tests and their helpers do not wait for real time. A timer is either inside a call of synctest.Test,
 // or in a function that calls synctest.Wait, or the timeout of a select that also waits for something else.
+// A timeout fails the test or returns: a select that just continues after it is a sleep.
 // Integration tests drive other processes, whose clocks are real, and benchmarks measure real time.
 func checkWaits(files []*file) (bad []string) {
 	for _, f := range files {
@@ -351,6 +368,9 @@ func checkWaits(files []*file) (bad []string) {
 			continue
 		}
 		for _, d := range f.ast.Decls {
+			if fn, ok := d.(*ast.FuncDecl); ok && slices.Contains(mayPause, f.path+" "+fn.Name.Name) {
+				continue
+			}
 			for _, n := range realWaits(f, d) {
 				bad = append(bad, fmt.Sprintf("%s may wait for real time: use timetest.Sleep in a bubble, or timetest.Until", f.fset.Position(n.Pos())))
 			}
@@ -416,8 +436,9 @@ func realWaits(f *file, d ast.Decl) (waits []ast.Node) {
 			}
 		case *ast.SelectStmt:
 			if slices.ContainsFunc(n.Body.List, func(arm ast.Stmt) bool { return timerOf(arm.(*ast.CommClause).Comm) == nil }) {
+				hasDefault := slices.ContainsFunc(n.Body.List, func(arm ast.Stmt) bool { return arm.(*ast.CommClause).Comm == nil })
 				for _, arm := range n.Body.List {
-					if comm := arm.(*ast.CommClause).Comm; timerOf(comm) != nil {
+					if comm := arm.(*ast.CommClause).Comm; timerOf(comm) != nil && (hasDefault || slices.ContainsFunc(arm.(*ast.CommClause).Body, givesUp)) {
 						timeouts[comm], timeouts[timerOf(comm)] = true, true
 					}
 				}
@@ -438,6 +459,20 @@ func realWaits(f *file, d ast.Decl) (waits []ast.Node) {
 		return true
 	})
 	return slices.DeleteFunc(waits, func(n ast.Node) bool { return inBubble || timeouts[n] })
+}
+
+var failingCall = regexp.MustCompile(`^panic$|\.(Fatalf?|Errorf?|Fail|FailNow)$`)
+
+// givesUp reports whether a statement fails the test or returns.
+func givesUp(s ast.Stmt) bool {
+	switch s := s.(type) {
+	case *ast.ReturnStmt:
+		return true
+	case *ast.ExprStmt:
+		call, ok := s.X.(*ast.CallExpr)
+		return ok && failingCall.MatchString(types.ExprString(call.Fun))
+	}
+	return false
 }
 
 // checkRoot: nothing else lies at the root.
@@ -594,10 +629,13 @@ func TestWaits_AnySpelling(t *testing.T) {
 		`for range time.Tick(d) {}`,
 		`time.AfterFunc(d, wg.Done); wg.Wait()`,
 		`ctx, cancel := context.WithTimeout(ctx, d); <-ctx.Done()`,
-		`select { case <-time.After(d): }`,
+		`select { case <-time.After(d): return }`,
+		`select { case <-c: t.Fatal(); case <-time.After(d): }`,
+		`select { case <-c: case <-time.After(d): if bad { t.Fatal() } }`,
+		`for { select { case <-stop: return; case <-time.After(d): work() } }`,
 		`select { case <-time.After(d): case now := <-time.Tick(d): }`,
-		`select { case <-c: <-time.After(d); case <-time.After(d): }`,
-		`x := time.NewTimer(d); select { case <-c: case <-x.C: }; <-x.C`,
+		`select { case <-c: <-time.After(d); case <-time.After(d): return }`,
+		`x := time.NewTimer(d); select { case <-c: case <-x.C: return }; <-x.C`,
 		`synctest.Test(t, func(t *testing.T) { synctest.Wait() }); time.Sleep(d)`,
 	} {
 		if len(check(body)) == 0 {
@@ -607,8 +645,10 @@ func TestWaits_AnySpelling(t *testing.T) {
 	for _, body := range []string{
 		`synctest.Test(t, func(t *testing.T) { time.Sleep(d); go func() { <-time.After(d) }() })`,
 		`time.Sleep(d); synctest.Wait()`,
-		`select { case <-c: case <-time.After(d): }`,
-		`x := time.NewTimer(d); defer x.Stop(); for { select { case c <- 1: case <-x.C: } }`,
+		`select { case <-c: case <-time.After(d): t.Fatal() }`,
+		`select { case <-c: case <-time.After(d): stop(); t.Errorf("late") }`,
+		`x := time.NewTicker(d); select { case <-x.C: work(); default: }`,
+		`x := time.NewTimer(d); defer x.Stop(); for { select { case c <- 1: case <-x.C: return } }`,
 		`ctx, cancel := context.WithTimeout(ctx, d); call(ctx)`,
 		`print("time.Sleep(d)")`,
 	} {
