@@ -65,7 +65,7 @@ func (n *node) runFailover(ctx context.Context, id membership.Node, r *replica.S
 		return nil, err
 	}
 	p := n.parts(f.directory, member.Name)
-	p.Machine = n.member.Name
+	p.Machine, p.StoreFailing = n.member.Name, r.Failing()
 	if f.Cluster, err = cluster.New(b, p); err != nil {
 		_ = f.directory.Close()
 		return nil, err

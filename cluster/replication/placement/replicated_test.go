@@ -100,7 +100,7 @@ func TestUnreplicated_MachineLowOnDisk(t *testing.T) {
 	})
 }
 
-// TestTenure: a leader has a tenure while a quorum answers it, which ends before a failover could begin.
+// TestTenure: a leader has no tenure soon after its quorum falls silent, well before a failover.
 func TestTenure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
@@ -113,7 +113,7 @@ func TestTenure(t *testing.T) {
 			t.Errorf("machine 1 leads node 1: %v, node 3: %v", m.Tenure(1), m.Tenure(3))
 		}
 		s.stop(3, false)
-		<-time.After(4600 * time.Millisecond)
+		<-time.After(1500 * time.Millisecond)
 		if s.all[0].Tenure(1) > 0 {
 			t.Error("machine 1 leads without a quorum")
 		}

@@ -96,9 +96,9 @@ func (g *Group) Status() (s Status) {
 }
 
 // Tenure returns how long the other replicas will wait for this one at least, before they replace it as their leader for its
-// silence. It is 0 if this replica does not lead.
+// silence. It is 0 if this replica does not lead, or has heard no quorum for a second.
 func (g *Group) Tenure() (left time.Duration) {
-	g.l.locked(func() error { left = g.g.tenure(g.l.uptime()); return nil })
+	g.l.input(func() error { left = g.g.tenure(g.l.uptime()); return nil })
 	return left
 }
 

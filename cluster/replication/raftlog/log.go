@@ -330,7 +330,8 @@ func (l *Log) run() {
 			l.fail(err)
 		case <-l.wake:
 		}
-		for l.turn() {
+		if l.turn() { // the next one follows at once, but after the ticks that are due
+			l.input(func() error { return nil })
 		}
 	}
 }

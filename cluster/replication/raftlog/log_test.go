@@ -174,10 +174,12 @@ func propose(r *Incarnation, body string) error {
 	return <-done
 }
 
+func sendNowhere(membership.Node, []byte) {}
+
 // alone starts a machine with the first replica of group 1.
 func alone(t testing.TB, dir string, failed func(error)) (*Log, *Group, *list) {
 	t.Helper()
-	l, err := Open(dir, Options{Self: 1, Failed: failed})
+	l, err := Open(dir, Options{Self: 1, Send: sendNowhere, Failed: failed})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -434,7 +436,7 @@ func TestGroup_DropAndJoin(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Error(err)
 	}
-	if l, err = Open(dir, Options{Self: 1}); err != nil {
+	if l, err = Open(dir, Options{Self: 1, Send: sendNowhere}); err != nil {
 		t.Fatal(err)
 	}
 	if g, err = l.Join(1, m); err != nil {
@@ -535,7 +537,7 @@ func TestRebuild(t *testing.T) {
 	if err := errors.Join(propose(r, "b"), propose(r, "c"), l.Close()); err != nil {
 		t.Fatal(err)
 	}
-	l, err := Open(dir, Options{Self: 1})
+	l, err := Open(dir, Options{Self: 1, Send: sendNowhere})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ func (g *group) tenure(uptime time.Duration) time.Duration {
 		case !c.voter:
 		case c.ID == g.log.self:
 			left = append(left, timeout)
-		case answered:
+		case answered && g.active(c.ID): // one that is refused a connection gives up after a second
 			left = append(left, max(0, sent+timeout-uptime))
 		default:
 			left = append(left, 0)

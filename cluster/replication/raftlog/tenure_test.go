@@ -27,7 +27,10 @@ func TestTenure_EndsBeforeAnElection(t *testing.T) {
 					return from != 1
 				}))
 				var promised time.Time
-				for ; c.groups[1].Status().Leader <= 1; timetest.Sleep(10 * time.Millisecond) {
+				for began := time.Now(); c.groups[1].Status().Leader <= 1; timetest.Sleep(10 * time.Millisecond) {
+					if time.Since(began) > time.Minute {
+						t.Fatal("no other replica leads")
+					}
 					if end := time.Now().Add(c.groups[0].Tenure()); end.After(promised) {
 						promised = end
 					}
@@ -38,4 +41,27 @@ func TestTenure_EndsBeforeAnElection(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestTenure_LastsUnderLoad: a leader sends heartbeats also if its loop never runs out of work.
+func TestTenure_LastsUnderLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, func(int) StateMachine { return newList() })
+		timetest.Sleep(time.Minute)
+		r := begin(t, c.groups[0])
+		c.sending.Store(new(func(from membership.Node) bool {
+			if from == 1 {
+				r.Propose([]byte("x"), func(error) {})
+				timetest.Sleep(50 * time.Millisecond) // stands for an fsync
+			}
+			return true
+		}))
+		defer timetest.Sleep(time.Second) // until the last turn has ended
+		defer c.sending.Store(nil)
+		for i := range 15 {
+			if timetest.Sleep(time.Second); c.groups[0].Tenure() < 3*time.Second {
+				t.Fatalf("after %d s the tenure is %v", i+1, c.groups[0].Tenure())
+			}
+		}
+	})
 }
