@@ -48,7 +48,7 @@ func nodeDown(x *clustertest.Nodes, running ...int) (list []string, last alarm.A
 	synctest.Wait()
 	for _, n := range running {
 		for _, a := range x.Node(n).Alarms.Active() {
-			if a.Name != alarm.SharedRecordsStale { // a node without a quorum has that too
+			if a.Name != alarm.SharedRecordsStale || len(running) > 1 { // a node without a quorum has that too
 				list, last = append(list, x.Node(n).Name+": "+a.Name.String()+" "+a.Subject), a
 			}
 		}

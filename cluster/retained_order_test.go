@@ -379,6 +379,9 @@ func TestLater_FullDisk(t *testing.T) {
 		setLow := func(n int32) {
 			x.Node(2).Files.Low.Store(n)
 			pass(15 * time.Second) // until the node has measured it
+			if low := x.Node(2).Pressure.LowDisk(); low != (n == 1) {
+				t.Fatalf("short of disk space: %v", low)
+			}
 		}
 		setLow(1)
 		write(t, writer(x, 1), "a", "later")

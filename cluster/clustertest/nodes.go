@@ -82,10 +82,12 @@ type Node struct {
 	dir     *memory.Directory
 	address netip.Addr
 	sockets *simnet.Host
+
+	started      <-chan error // gets the result of broker.Broker.Start
+	unreplicated bool         // that waits for the test, see Options.Replicas
 }
 
-// Start starts n nodes with settings of the broker. They know each other when it
-// returns.
+// Start starts n nodes with settings of the broker. They know each other and are ready when it returns.
 func Start(t testing.TB, n int, set ...string) *Nodes {
 	t.Helper()
 	return Open(t, n, Options{Set: set})
@@ -103,6 +105,13 @@ func Open(t testing.TB, n int, o Options) *Nodes {
 		node.Start()
 	}
 	x.Together()
+	for _, node := range x.all {
+		if !node.unreplicated {
+			if err := <-node.started; err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
 	return x
 }
 

@@ -59,7 +59,8 @@ func (n *Node) start(refusal error) error {
 	if x.o.Plugins != nil {
 		plugins = x.o.Plugins()
 	}
-	started := make(chan error, 2)
+	started := make(chan error, 2) // first nil, when the node accepts links
+	n.started = started
 	machine := system{simos.New(n.sockets, &n.Files, 8<<30), n, sync.OnceFunc(func() { started <- nil })}
 	shipped := node.New(node.Options{Adjust: n.adjust, Attached: n.attached,
 		OpenDirectory: func() membership.MachineDirectory { return directory{n.dir, x.o.Failover > 0, refusal} }})
@@ -96,6 +97,7 @@ func (n *Node) adjust(p *cluster.Parts) {
 	if o.Replicas != nil {
 		o.Replicas(n.Name, &p.Replication)
 	}
+	n.unreplicated = p.Replication.Unreplicated != nil
 	if o.Log != nil {
 		p.Log = o.Log
 	}

@@ -43,7 +43,7 @@ func TestSeed(t *testing.T) {
 	if *seed < 0 {
 		return
 	}
-	_ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 4096, Max: 4096}) // limits of the broker depend on it
+	check(syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 4096, Max: 4096})) // limits of the broker depend on it
 	defer runtime.KeepAlive(fragmentHeap())
 	cryptotest.SetGlobalRandom(t, p.Seed)
 	finished := make(chan struct{})

@@ -3,6 +3,7 @@ package enginetest
 import (
 	"fmt"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -155,7 +156,7 @@ func TestSuite_NoticesFaults(t *testing.T) {
 				text = r.failures()
 				return len(text) > 0
 			}
-			if !timetest.Until(10*time.Second, noticed) {
+			if !noticed() && (!strings.Contains(fault.test, "Deadline") || !timetest.Until(10*time.Second, noticed)) {
 				t.Errorf("%s has not noticed", fault.test)
 			} else {
 				t.Log(text[0])

@@ -270,6 +270,17 @@ func (m *Member) sleep(d time.Duration) {
 	}
 }
 
+// stopTimeout returns how long stop waits for etcd.
+func (m *Member) stopTimeout() time.Duration {
+	switch {
+	case m.broken(): // etcd rarely ends then, and its ports and files are not needed again
+		return handover
+	case m.ctx.Err() != nil:
+		return exiting
+	}
+	return closing
+}
+
 // stop closes etcd, and gives up after a timeout. etcd may hang while it requests the versions of
 // members with vanished addresses. Its ports and files then stay in use. At the end of the process
 // that does no harm: all that etcd has acknowledged is on disk.
@@ -278,13 +289,7 @@ func (m *Member) stop() {
 	e := m.etcd
 	m.etcd, m.ends = nil, true
 	m.mu.Unlock()
-	patience := closing
-	switch {
-	case m.broken(): // etcd rarely ends then, and its ports and files are not needed again
-		patience = handover
-	case m.ctx.Err() != nil:
-		patience = exiting
-	}
+	patience := m.stopTimeout()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

@@ -113,6 +113,9 @@ func TestBackup(t *testing.T) {
 		closed.Store(true)
 	}()
 	until(t, "the end of Close", closed.Load)
+	if got := m.stopTimeout(); got != handover {
+		t.Errorf("Close waits %v for a broken etcd, want %v", got, handover)
+	}
 	if m.tries() != maxTries || !strings.Contains(m.fatal(), "backup") {
 		t.Errorf("%d tries, %s", m.tries(), m.fatal())
 	}
