@@ -49,6 +49,8 @@ func (f *facts) fate(at int) fate {
 		case e.Kind == Broken && e.Node == w.Node && e.Other == 0:
 			l.stopping = true
 		case e.Client != w.Client, e.Kind == Asked && f.refused(at+1+i):
+		case e.Kind == Migrated && w.Delay && f.abandoned(w.Client, e.Node, at):
+			return unknown // that node accepts the connection only now, which discards a delayed will
 		case e.Kind == Opened:
 			if l.ended && !l.back && !l.left && e.Node != w.Node && f.cut(w.Node, e.Node, at+1+i) {
 				return unknown // the old connection's node may learn of the new one first, and discard the will
@@ -72,6 +74,21 @@ func (f *facts) refused(at int) bool {
 	for _, e := range f.events[at+1:] {
 		if e.Client == f.events[at].Client && (e.Kind == Refused || e.Kind == Opened || e.Kind == Asked) {
 			return e.Kind == Refused
+		}
+	}
+	return false
+}
+
+// abandoned reports whether a client has sent CONNECT to a node before a place in the history, and gave up before the answer.
+func (f *facts) abandoned(client string, node, at int) bool {
+	waiting := false
+	for _, e := range f.events[:at] {
+		switch {
+		case e.Client != client:
+		case e.Kind == Asked && waiting:
+			return true
+		case e.Kind == Asked, e.Kind == Opened, e.Kind == Refused:
+			waiting = e.Kind == Asked && e.Node == node
 		}
 	}
 	return false
