@@ -16,3 +16,9 @@ func Until(period time.Duration) time.Duration {
 
 // After is like time.After, but fires at the next beat.
 func After(period time.Duration) <-chan time.Time { return time.After(Until(period)) }
+
+var started = time.Now()
+
+// Stamp returns a time as a positive number of nanoseconds, for an atomic variable. Unlike with time.Time.UnixNano, the
+// difference of two stamps does not change when the clock is set. A stamp means nothing in another process.
+func Stamp(now time.Time) int64 { return started.UnixNano() + int64(now.Sub(started)) }

@@ -39,7 +39,7 @@ func TestHeartbeat_Missing(t *testing.T) {
 	b.pendingCommits.begin(time.Now().Add(-storeTimeout / 2)) // a slow disk is not the end
 	f("")
 	e.turns = []uint64{11, 10}
-	b.pendingCommits.since.Store(time.Now().Add(-2 * storeTimeout).UnixNano())
+	b.pendingCommits.since.Add(-int64(2 * storeTimeout))
 	f("the store has not completed a commit")
 	disk.err, e.turns = store.ErrFull, []uint64{20, 20} // it waits for space
 	f("")

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
@@ -25,17 +26,17 @@ type storeTimer struct {
 // pendingCommits are the commits that the store has not completed. Safe for concurrent use.
 type pendingCommits struct {
 	n     atomic.Int64
-	since atomic.Int64 // last completion, or first commit after an idle time; ns since 1970
+	since atomic.Int64 // last completion, or first commit after an idle time; a beat.Stamp
 }
 
 func (w *pendingCommits) begin(now time.Time) {
 	if w.n.Add(1) == 1 {
-		w.since.Store(now.UnixNano())
+		w.since.Store(beat.Stamp(now))
 	}
 }
 
 func (w *pendingCommits) end() {
-	w.since.Store(time.Now().UnixNano())
+	w.since.Store(beat.Stamp(time.Now()))
 	w.n.Add(-1)
 }
 
@@ -44,7 +45,7 @@ func (w *pendingCommits) stalledFor(now time.Time) time.Duration {
 	if w.n.Load() == 0 {
 		return 0
 	}
-	return time.Duration(now.UnixNano() - w.since.Load())
+	return time.Duration(beat.Stamp(now) - w.since.Load())
 }
 
 // Commit implements store.Committer.

@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/beat"
 )
 
 // alarmThreshold is the number of consecutive failures that raise the alarm of a hook. failureWeight
@@ -19,7 +21,7 @@ const (
 // health counts the failures of each hook of a version. Safe for concurrent use.
 type health struct {
 	score [slots]atomic.Int32 // from 0 to alarmThreshold*failureWeight
-	last  [slots]atomic.Int64 // time of the last failure, in ns since 1970
+	last  [slots]atomic.Int64 // beat.Stamp of the last failure
 
 	mu         sync.Mutex // guards the fields below; only the lock of the alarms is taken while it is held
 	alarmed    [slots]bool
@@ -44,7 +46,7 @@ func (v *version) subject(k slot) string { return v.name + " " + k.name() }
 // recordFailure records a failed call.
 func (v *version) recordFailure(k slot, now time.Time, err error) {
 	a := &v.health
-	a.last[k].Store(now.UnixNano())
+	a.last[k].Store(beat.Stamp(now))
 	if a.add(k, failureWeight) < alarmThreshold*failureWeight {
 		return
 	}
@@ -64,7 +66,7 @@ func (v *version) recordSuccess(k slot, now time.Time) {
 		return
 	}
 	n := int32(-1)
-	if now.UnixNano()-a.last[k].Load() > int64(recoveryTime) {
+	if beat.Stamp(now)-a.last[k].Load() > int64(recoveryTime) {
 		n = -alarmThreshold * failureWeight
 	}
 	if a.add(k, n) > 0 {

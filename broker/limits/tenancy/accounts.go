@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/beat"
 )
 
 // Unlimited is the value of a limit that is not set.
@@ -131,7 +133,7 @@ type Account struct {
 	Sessions atomic.Int64
 
 	limits atomic.Pointer[Limits]
-	// paidUntil is the time, in ns since 1970, at which the messages so far would have been within the rate.
+	// paidUntil is the beat.Stamp at which the messages so far would have been within the rate.
 	paidUntil atomic.Int64
 
 	mu     sync.Mutex
@@ -165,7 +167,7 @@ func (a *Account) Expiry(asked time.Duration) time.Duration {
 const (
 	// burst is the time for which a tenant that was idle may publish without waiting.
 	burst = time.Second
-	// maxDebt bounds a wait, so that a step of the clock does not stop a tenant for long.
+	// maxDebt bounds a wait.
 	maxDebt = 10 * time.Minute
 )
 
@@ -175,8 +177,8 @@ func (a *Account) Pace(now time.Time) (wait time.Duration) {
 	rate := a.Limits().MessageRate
 	for rate != Unlimited {
 		old := a.paidUntil.Load()
-		debt := min(max(0, time.Duration(old-now.UnixNano()))+time.Second/time.Duration(rate), maxDebt)
-		if a.paidUntil.CompareAndSwap(old, now.UnixNano()+int64(debt)) {
+		debt := min(max(0, time.Duration(old-beat.Stamp(now)))+time.Second/time.Duration(rate), maxDebt)
+		if a.paidUntil.CompareAndSwap(old, beat.Stamp(now)+int64(debt)) {
 			return max(0, debt-burst)
 		}
 	}
@@ -188,7 +190,7 @@ func (a *Account) Wait(now time.Time) time.Duration {
 	if a.Limits().MessageRate == Unlimited {
 		return 0
 	}
-	return max(0, min(time.Duration(a.paidUntil.Load()-now.UnixNano()), maxDebt)-burst)
+	return max(0, min(time.Duration(a.paidUntil.Load()-beat.Stamp(now)), maxDebt)-burst)
 }
 
 // Charge sets the queued bytes of a session.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/broker/hook"
 )
 
@@ -24,7 +25,7 @@ type connects struct {
 }
 
 type window struct {
-	began int64 // Unix nanoseconds
+	began int64 // a beat.Stamp
 	count int
 }
 
@@ -44,8 +45,8 @@ func (t *connects) exceeds(now time.Time, c *hook.Client, limit int, length time
 			return false
 		}
 	}
-	if now.Sub(time.Unix(0, w.began)) >= length {
-		w = window{began: now.UnixNano()}
+	if time.Duration(beat.Stamp(now)-w.began) >= length {
+		w = window{began: beat.Stamp(now)}
 	}
 	if w.count++; w.count > limit {
 		t.now[key] = window{}

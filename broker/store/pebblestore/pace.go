@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -18,7 +19,7 @@ import (
 // Safe for concurrent use.
 type syncPacer struct {
 	changes atomic.Int64 // changes that a caller waits for
-	urgent  atomic.Int64 // time of the last change that carried a message for another node, ns since 1970
+	urgent  atomic.Int64 // beat.Stamp of the last change that carried a message for another node
 
 	mu           sync.Mutex // guards the fields below
 	from         time.Time  // start of the current measurement
@@ -49,7 +50,7 @@ const (
 func (p *syncPacer) note(ops []store.Op) {
 	for i := range ops {
 		if ops[i].Kind == store.Append && store.IsHandoffQueue(ops[i].Key) {
-			p.urgent.Store(time.Now().UnixNano())
+			p.urgent.Store(beat.Stamp(time.Now()))
 			return
 		}
 	}
@@ -59,7 +60,7 @@ func (p *syncPacer) note(ops []store.Op) {
 func (p *syncPacer) next(now time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if now.UnixNano()-p.urgent.Load() < int64(minTrialInterval) {
+	if beat.Stamp(now)-p.urgent.Load() < int64(minTrialInterval) {
 		p.pauses, p.decided = false, false
 		return 0
 	}
