@@ -17,6 +17,11 @@ var knownDefects = []struct {
 	{"will-not-stored", func(f history.Finding, r round) bool {
 		return f.Rule == history.WillLost && (r.has(history.NoSpace) || r.failsWithAnother(r.nodeOf(f.Message)))
 	}},
+	{"will-repeated", func(f history.Finding, r round) bool {
+		return f.Rule == history.Duplicate && r.any(func(will history.Event) bool {
+			return will.Kind == history.Willed && will.Message == f.Message && r.isCutOff(will.Node)
+		})
+	}},
 	{"migration-stuck", func(f history.Finding, r round) bool { return f.Rule == MigrationStuck && r.has(history.Bypassed) }},
 	{"replaced-session", func(f history.Finding, r round) bool {
 		lost := f.Rule == NotReleased || f.Rule == history.MessageLost && f.Client == streamReader
@@ -42,6 +47,17 @@ func (r round) nodeOf(message int) int {
 func (r round) failsWithAnother(node int) bool {
 	return r.any(func(e history.Event) bool { return e.Kind == history.Killed && e.Node == node }) &&
 		r.any(func(e history.Event) bool { return e.Kind == history.Broken && (e.Node != node || e.Other != 0) })
+}
+
+// isCutOff reports whether the links of a node to two others were cut.
+func (r round) isCutOff(node int) bool {
+	others := map[int]bool{}
+	for _, e := range r {
+		if e.Kind == history.Broken && e.Other != 0 && (e.Node == node || e.Other == node) {
+			others[e.Node+e.Other-node] = true
+		}
+	}
+	return len(others) >= 2
 }
 
 // expectedFailure returns the name of the known defect that explains a finding, or "".

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/cluster/simulation/history"
+	"github.com/lunemq/lunemq/cluster/simulation/simnet"
 )
 
 // minNodes is the smallest cluster that has replicas.
@@ -67,6 +68,7 @@ func (x injection) takeOut(on *machine) (wait func()) {
 		}
 		x.history.Add(history.Event{Kind: history.Broken, Node: m.number})
 		x.change(func() { m.retired = true })
+		x.net.Sever(simnet.Route{From: address(clientsNumber), To: address(m.number)}) // stands for their keep alive
 	}()
 	return func() { <-done }
 }
