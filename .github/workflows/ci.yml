@@ -24,7 +24,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test E2E=1, lint, race, fuzz FUZZTIME=5000x, simulate SEEDS=20]
+        target: [test E2E=1, lint, race, fuzz FUZZTIME=5000x, simulate SEEDS=20 REPLAY=2 PLANTED=1]
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
@@ -47,9 +47,10 @@ jobs:
           ${{ fromJSON(github.event_name == 'schedule'
           && '["test-long", "race-all", "acceptance-broker", "acceptance-cluster", "acceptance-dashboard", "acceptance-guides",
           "acceptance-monitoring", "acceptance-scripting", "acceptance-packages", "acceptance-containers", "acceptance-release",
-          "acceptance-platforms", "mosquitto-differential", "fuzz", "bench-smoke", "simulate", "faults"]'
+          "acceptance-platforms", "mosquitto-differential", "fuzz", "bench-smoke", "simulate", "simulate-protocols", "simulate-bugs",
+          "faults"]'
           || '["lint-workflows integration",
-          "packages image helm packages-test image-test helm-template-test ARCHS=amd64 QUICK=1"]') }}
+          "packages image helm docs packages-test image-test helm-template-test ARCHS=amd64 QUICK=1"]') }}
     steps:
       - uses: actions/checkout@v4
         with:
