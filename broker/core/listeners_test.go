@@ -17,6 +17,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -216,7 +217,7 @@ func TestListenerStop_AlarmAtOnce(t *testing.T) {
 			if _, err := command(t, b, line); err != nil {
 				t.Fatalf("%s: %v", line, err)
 			}
-			synctest.Wait()
+			timetest.Sleep(100 * time.Millisecond) // the watchdog polls for the lock of the command
 			if got := active(b.Alarms); slices.Contains(got, "listener_down tcp.default") != strings.Contains(line, "stop") {
 				t.Errorf("%s: alarms %q", line, got)
 			}
