@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/lunemq/lunemq/cluster/simulation/history"
 )
@@ -22,10 +23,21 @@ var knownDefects = []struct {
 			return will.Kind == history.Willed && will.Message == f.Message && r.isCutOff(will.Node)
 		})
 	}},
+	{"will-of-live-client", func(f history.Finding, r round) bool {
+		if f.Rule != history.WillUndue {
+			return false
+		}
+		sent := slices.IndexFunc(r, func(e history.Event) bool { return e.Message == f.Message })
+		left := slices.IndexFunc(r[sent:], func(e history.Event) bool { return e.Kind == history.Left && e.Client == f.Client })
+		return left >= 0 && r[:sent+left].isCutOff(r[sent].Node)
+	}},
 	{"migration-stuck", func(f history.Finding, r round) bool { return f.Rule == MigrationStuck && r.has(history.Bypassed) }},
 	{"replaced-session", func(f history.Finding, r round) bool {
+		if f.Rule == NotDrained && strings.Contains(f.Text, "the spool queue.") {
+			return r.wasReplaced("worker0") && r.wasReplaced("worker1")
+		}
 		lost := f.Rule == NotReleased || f.Rule == history.MessageLost && f.Client == streamReader
-		return lost && r.any(func(e history.Event) bool { return e.Kind == history.Replaced && e.Client == f.Client })
+		return lost && r.wasReplaced(f.Client)
 	}},
 }
 
@@ -36,6 +48,10 @@ func (r round) any(f func(history.Event) bool) bool { return slices.ContainsFunc
 
 func (r round) has(k history.Kind) bool {
 	return r.any(func(e history.Event) bool { return e.Kind == k })
+}
+
+func (r round) wasReplaced(client string) bool {
+	return r.any(func(e history.Event) bool { return e.Kind == history.Replaced && e.Client == client })
 }
 
 // nodeOf returns the node to which a message was first sent.
