@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session"
@@ -76,6 +77,7 @@ type pendingWork struct {
 	idle      []func()           // called once no input of the client is being processed
 	throttled time.Time          // input is paused until this time
 	stuck     time.Time          // when the socket stopped being writable
+	unwritten []unwritten        // oldest first
 	// reservation is that of the next packet of the input; nil = none.
 	reservation *reservation
 	charged     int64   // bytes in Server.queues
@@ -93,7 +95,8 @@ func (c *Conn) ensurePending() *pendingWork {
 // releasePending drops c.pending if it is empty. Called with the lock held.
 func (c *Conn) releasePending() {
 	if x := c.pending; x != nil && x.outbox == nil && x.changes == nil && x.jobs == nil && x.live == nil && x.feeds == nil &&
-		x.idle == nil && x.throttled.IsZero() && x.stuck.IsZero() && x.ending == nil && x.reservation == nil && x.charged == 0 {
+		x.idle == nil && x.throttled.IsZero() && x.stuck.IsZero() && x.ending == nil && x.reservation == nil && x.charged == 0 &&
+		len(x.unwritten) == 0 {
 		c.pending = nil
 	}
 }
@@ -194,6 +197,7 @@ func (c *Conn) beginReceive(now time.Time) (goOn, park bool) {
 	c.receiving = true
 	c.borrowReader()
 	c.reader.slow = now.Sub(c.m.LastReceive()) >= slowPublisher
+	c.reader.began = beat.Stamp(now)
 	return true, false
 }
 
@@ -281,7 +285,7 @@ func (c *Conn) close(now time.Time, err error) (first bool) {
 	c.m.Abandon()
 	c.write(now)
 	c.m.Taken(c.m.Pending())
-	after = c.deferredWork(c.flushTally(), false, false)
+	after = c.deferredWork(c.flushTally(now), false, false)
 	return first
 }
 

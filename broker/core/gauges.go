@@ -15,7 +15,11 @@ import (
 )
 
 // totals are the results of one pass over all clients.
-type totals struct{ queued, inflight, offline int64 }
+type totals struct {
+	queued, inflight, offline int64
+	oldest, oldestOnline      int64 // ages of messages in seconds
+	descriptors               int64 // before Linux 6.2, counting them takes as long as the pass
+}
 
 // tally keeps the totals between passes. Safe for concurrent use.
 type tally struct {
@@ -58,12 +62,19 @@ func (t *tally) get(sessions int64, pass func() totals) totals {
 
 // add adds the clients of a broker.
 func (t *totals) add(b *Broker) int64 {
+	now := time.Now()
 	b.Registry.Each(func(c *registry.Client) bool {
 		if i, ok := c.Info(false); ok {
 			t.queued += int64(i.Queued)
 			t.inflight += int64(i.Inflight)
 			if !i.Online {
 				t.offline++
+			}
+			if !i.Oldest.IsZero() {
+				age := now.Unix() - i.Oldest.Unix()
+				if t.oldest = max(t.oldest, age); i.Online {
+					t.oldestOnline = max(t.oldestOnline, min(age, now.Unix()-i.Started.Unix()))
+				}
 			}
 		}
 		return true
@@ -74,6 +85,7 @@ func (t *totals) add(b *Broker) int64 {
 // countClients passes over the clients, including those of failed-over nodes.
 func (b *Broker) countClients() (t totals) {
 	b.Failovers.sum(t.add)
+	t.descriptors = int64(pressure.OpenDescriptors())
 	return t
 }
 
@@ -97,12 +109,17 @@ func (b *Broker) gauges() *metric.Gauges {
 		},
 		ClusterMembers:       func() int64 { return b.fromCluster(Cluster.Members) },
 		ClusterHash:          func() int64 { return b.fromCluster(Cluster.Hash) },
+		ReplicaLag:           func() int64 { return b.fromCluster(Cluster.ReplicaLag) },
+		LeaseHeld:            func() int64 { return oneIf(b.Server.Lease == nil || b.Server.Lease.Held()) },
+		Ready:                func() int64 { return oneIf(len(b.Ready()) == 0) },
+		QueueOldest:          func() int64 { return count().oldest },
+		QueueOnlineOldest:    func() int64 { return count().oldestOnline },
 		DeliveriesInflight:   func() int64 { return count().inflight },
 		AlarmsActive:         func() int64 { return int64(b.Alarms.Len()) },
 		LimitConnections:     func() int64 { return int64(b.Listeners.limits.Total()) },
 		LimitConnectionsUsed: func() int64 { return int64(b.Listeners.limits.Open()) },
 		LimitDescriptors:     func() int64 { limit, _ := pressure.Descriptors(); return int64(limit) },
-		LimitDescriptorsUsed: func() int64 { return int64(pressure.OpenDescriptors()) },
+		LimitDescriptorsUsed: func() int64 { return count().descriptors },
 	}
 	if r := b.shared; r != nil {
 		g.SharedRecords = func() int64 { return r.Status().Records }
@@ -116,6 +133,46 @@ func (b *Broker) gauges() *metric.Gauges {
 		g.LimitDiskAvailable = w.FreeDisk
 	}
 	return g
+}
+
+func oneIf(is bool) int64 {
+	if is {
+		return 1
+	}
+	return 0
+}
+
+// resourceRows returns the usage of the resources that have a limit.
+func (b *Broker) resourceRows(g *metric.Gauges) (rows []metric.ResourceRow) {
+	add := func(name string, used, limit int64) {
+		if limit > 0 {
+			rows = append(rows, metric.ResourceRow{Name: name, Percent: min(100, 100*used/limit)})
+		}
+	}
+	connections := fullest(b.Metrics.Listeners.All(), func(r metric.ListenerRow) (int64, int64) { return r.Connections, r.Maximum })
+	if total := b.Listeners.limits.Total(); total > 0 {
+		connections = max(connections, int64(100*b.Listeners.limits.Open()/total))
+	}
+	add("connections", connections, 100)
+	add("descriptors", g.LimitDescriptorsUsed(), g.LimitDescriptors())
+	if w := b.Pressure; w != nil {
+		used, limit := w.Memory()
+		add("disk", w.DiskSize()-w.FreeDisk(), max(1, w.DiskSize()-w.MinDisk()))
+		add("memory", used, limit)
+		add("retained", b.Router.Retained().Bytes(), w.MaxRetained())
+	}
+	add("spools", fullest(b.Metrics.Spools.All(), func(r metric.SpoolRow) (int64, int64) { return r.Bytes, r.MaxBytes }), 100)
+	return rows
+}
+
+// fullest returns the highest usage, in percent, of the rows that have a limit.
+func fullest[T any](rows []T, usage func(T) (used, limit int64)) (percent int64) {
+	for _, r := range rows {
+		if used, limit := usage(r); limit > 0 {
+			percent = max(percent, 100*used/limit)
+		}
+	}
+	return percent
 }
 
 // fromCluster returns a statistic of the cluster, 0 without a cluster.

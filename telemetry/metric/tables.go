@@ -34,6 +34,12 @@ var tables = []Table{
 		{Name: "since", Field: "Since", Time: true, Number: 5, Help: "When it entered that state."},
 		{Name: "error", Field: "Error", Number: 6, Help: "Why there is no link, empty when there is one."},
 	}, Help: "The other nodes of the cluster."},
+	{Name: "member", OID: "10.101", Field: "Members", Index: []Column{
+		{Name: "member", Field: "Name", Number: 1, Help: "Name of the node."},
+	}, Facts: []Column{
+		{Name: "state", Field: "State", Number: 2, Words: []string{"", "healthy", "degraded", "failed over", "offline"}, Help: "degraded = a replica is not in sync; failedOver = it runs on the machine of another node; offline = it runs on no reachable machine."},
+		{Name: "machine", Field: "Machine", Number: 3, Help: "The node on whose machine it runs, empty while it is offline."},
+	}, Help: "All nodes with their replication state, as this one sees them. A broker without a cluster lists itself."},
 	{Name: "listener", OID: "14.100", Field: "Listeners", Index: []Column{
 		{Name: "listener", Field: "Name", Number: 1, Help: "Name of the listener, KIND.NAME."},
 	}, Facts: []Column{
@@ -59,6 +65,9 @@ var tables = []Table{
 		{Name: "text", Field: "Text", Number: 4, Help: "The problem, and what the broker does about it."},
 		{Name: "since", Field: "Since", Time: true, Number: 5, Help: "When it was raised."},
 	}, Help: "Active alarms."},
+	{Name: "resource", OID: "17.100", Field: "Resources", Index: []Column{
+		{Name: "resource", Field: "Name", Number: 1, Help: "connections, descriptors, disk, memory, retained, or spools for the fullest spool."},
+	}, Help: "Resources that have a limit."},
 	{Name: "spool", OID: "27.100", Field: "Spools", Index: []Column{
 		{Name: "spool", Field: "Name", Number: 1, Help: "Name of the spool, such as sink.db; that of its dead letters ends in .rejected."},
 	}, Help: "Spools: the stored backlogs of sinks, bridges and delayed messages."},

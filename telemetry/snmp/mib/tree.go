@@ -231,20 +231,15 @@ func (b *builder) addHistogram(r *metric.Row) {
 	}
 	index := "." + r.Number() + "." + metric.TextIndex(strings.Join(labels, "/"))
 	d := r.Distribution
-	for i, v := range []agent.Value{text255(r.Name), agent.Counter64(uint64(r.Value)),
-		agent.Counter64(uint64(d.Sum)), gauge32(d.Percentile(0.5)), gauge32(d.Percentile(0.95)),
-		gauge32(d.Percentile(0.99))} {
+	quantile := func(q float64) agent.Value { return gauge32(float64(d.Recent.Quantile(q))) }
+	for i, v := range []agent.Value{text255(r.Name), agent.Counter64(uint64(r.Value)), agent.Counter64(uint64(d.Sum)),
+		quantile(0.5), quantile(0.95), quantile(0.99), quantile(1)} {
 		b.add(histogramOID+".1."+strconv.Itoa(i+4)+index, v)
 	}
-	seen := int64(0)
-	bounds := metric.Bounds()
-	for i, n := range d.Buckets {
-		seen += n
-		bound := "infinity"
-		if i < len(bounds) {
-			bound = strconv.FormatInt(bounds[i], 10)
-		}
-		row := index + "." + strconv.Itoa(i+1)
+	number := 0
+	for bound, seen := range d.Decades() {
+		number++
+		row := index + "." + strconv.Itoa(number)
 		b.add(bucketOID+".1.5"+row, text255(bound))
 		b.add(bucketOID+".1.6"+row, agent.Counter64(uint64(seen)))
 	}
