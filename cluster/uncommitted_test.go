@@ -127,3 +127,27 @@ func TestOwnership_RenewedDuringMigration(t *testing.T) {
 		})
 	}
 }
+
+// TestOwnership_RenewedAfterUncommittedEnd: the other nodes learn that a session has ended, but a crash revives it. Its client
+// must not get a second one, even if they have forgotten the deletion by then.
+func TestOwnership_RenewedAfterUncommittedEnd(t *testing.T) {
+	for _, stalled := range []time.Duration{50 * time.Millisecond, 20 * time.Second, 30 * time.Second, 40 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			x := clustertest.Open(t, 3, clustertest.Options{Failover: 10 * time.Second})
+			n := x.Node(1)
+			c, _ := n.Connect(durable("c"))
+			c.Subscribe(mqtt.AtLeastOnce, "a")
+			converge(x)
+			n.LoseQuorum()
+			n.Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "c"}, mqtt.AdministrativeAction, true)
+			pass(stalled)
+			n.Kill()
+			n.Start()
+			converge(x)
+			x.Node(2).Connect(durable("c"))
+			if pass(3 * time.Second); n.Registry.Len() != 0 {
+				t.Errorf("after a stall of %v the client has two sessions", stalled)
+			}
+		})
+	}
+}

@@ -18,12 +18,7 @@ import (
 type lateStore struct{ store.Store }
 
 func (s lateStore) Commit(b *store.Batch, done func(error)) {
-	s.Store.Commit(b, func(err error) {
-		go func() {
-			timetest.Sleep(40 * time.Millisecond)
-			done(err)
-		}()
-	})
+	s.Store.Commit(b, func(err error) { timetest.AfterFunc(40*time.Millisecond, func() { done(err) }) })
 }
 
 func wantLatency(t *testing.T, h *metric.Histogram, count int64, longest time.Duration) {
@@ -45,7 +40,6 @@ var slowSubscriber = packet.Connect{Version: mqtt.V5, ClientID: "sub", HasSessio
 
 func TestLatency_IncludesCommitsAndQueues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { timetest.Sleep(time.Second) }) // for the commits of the stop
 		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Store: lateStore{memstore.New()}})
 		sub, _ := b.Connect(slowSubscriber)
 		wantLatency(t, &b.Metrics.ConnectLatency, 1, 40*time.Millisecond)

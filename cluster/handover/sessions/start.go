@@ -113,9 +113,17 @@ func (s *Sessions) reconcile() {
 }
 
 // watch renews or deletes ownership records of this node that other nodes have and its disk has lost.
+//
+// It also renews a record that gossip has withdrawn while the session is here: its deletion had reached other nodes, but
+// was never committed. Without a record, the client would get a second session elsewhere.
 func (s *Sessions) watch(changes []gossip.Change) {
 	for i := range changes {
 		x := &changes[i]
+		if x.Kind == table.Session && !x.Lost && x.Before.Present && x.Before.Node == s.Node.Self && x.Now.Stamp.Node == 0 &&
+			s.Migrator.Owns(x.Key) {
+			s.Table.Put(true, table.Session, x.Key, s.following(x.Before.Stamp), x.Before.Value)
+			s.Node.Wake()
+		}
 		if x.Kind != table.Session || !x.Lost || !x.Now.Present {
 			continue
 		}
