@@ -1642,7 +1642,7 @@ modules:
       - name: lmqScriptLatency
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.8
         type: counter
-        help: "Number of observations: duration of calls, including wait time."
+        help: "Number of observations: duration of calls, including wait time. Calls below 20 microseconds are sampled under load."
       - name: lmqScriptReloads
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.9
         type: counter
@@ -1775,7 +1775,7 @@ modules:
       - name: lmqScriptHookLatency
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.101.1.10
         type: counter
-        help: "Number of observations: duration of calls, including wait time."
+        help: "Number of observations: duration of calls, including wait time. Calls below 20 microseconds are sampled under load."
         indexes:
           - {labelname: lmqScriptHookScript, type: DisplayString}
           - {labelname: lmqScriptHookHook, type: DisplayString}
