@@ -147,7 +147,8 @@ func New(cfg *Config, p Parts) (*Broker, error) {
 	b.Listeners.limits = listener.NewLimits(cfg.Listeners.MaxTotal, cfg.Listeners.MaxPerIP)
 	b.Listeners.limits.CountDescriptors(pressure.OpenDescriptors)
 	b.Listeners.lastListeners.Store(new([]metric.ListenerRow))
-	gauges := b.gauges()
+	gauges, slowSubscribers := b.gauges()
+	b.Metrics.SlowSubscribers.Set(slowSubscribers)
 	b.Catalogue = metric.NewCatalogue(b.Metrics, gauges)
 	if err := b.Catalogue.Define(p.PluginMetrics); err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,8 +18,9 @@ import (
 // totals are the results of one pass over all clients.
 type totals struct {
 	queued, inflight, offline int64
-	oldest, oldestOnline      int64 // ages of messages in seconds
-	descriptors               int64 // before Linux 6.2, counting them takes as long as the pass
+	oldest, oldestOnline      int64                      // ages of messages in seconds
+	descriptors               int64                      // before Linux 6.2, counting them takes as long as the pass
+	slow                      []metric.SlowSubscriberRow // slowest first
 }
 
 // tally keeps the totals between passes. Safe for concurrent use.
@@ -73,13 +75,29 @@ func (t *totals) add(b *Broker) int64 {
 			if !i.Oldest.IsZero() {
 				age := now.Unix() - i.Oldest.Unix()
 				if t.oldest = max(t.oldest, age); i.Online {
-					t.oldestOnline = max(t.oldestOnline, min(age, now.Unix()-i.Started.Unix()))
+					t.addWait(&i, min(age, now.Unix()-i.Started.Unix()))
 				}
 			}
 		}
 		return true
 	})
 	return 0
+}
+
+// The table of slow subscribers has at most slowRows clients, whose messages have waited for slowSeconds or more.
+const slowRows, slowSeconds = 10, 10
+
+// addWait adds the time for which the oldest message of a connected client has waited.
+func (t *totals) addWait(i *registry.Info, seconds int64) {
+	t.oldestOnline = max(t.oldestOnline, seconds)
+	at := len(t.slow)
+	for at > 0 && t.slow[at-1].Wait < seconds {
+		at--
+	}
+	if seconds >= slowSeconds && at < slowRows {
+		t.slow = slices.Insert(t.slow[:min(len(t.slow), slowRows-1)], at, metric.SlowSubscriberRow{Mountpoint: i.Key.Mountpoint,
+			ClientID: i.Key.ClientID, Wait: seconds, Queued: int64(i.Queued), Inflight: int64(i.Inflight)})
+	}
 }
 
 // countClients passes over the clients, including those of failed-over nodes.
@@ -89,8 +107,8 @@ func (b *Broker) countClients() (t totals) {
 	return t
 }
 
-// gauges returns the metrics that are computed when they are read.
-func (b *Broker) gauges() *metric.Gauges {
+// gauges returns the metrics that are computed when they are read, and the source of the table of slow subscribers.
+func (b *Broker) gauges() (*metric.Gauges, func() []metric.SlowSubscriberRow) {
 	var t tally
 	sessions := func() int64 { return b.Failovers.sum(func(b *Broker) int64 { return int64(b.Registry.Len()) }) }
 	count := func() totals { return t.get(sessions(), b.countClients) }
@@ -132,7 +150,7 @@ func (b *Broker) gauges() *metric.Gauges {
 		g.LimitDiskFree = w.MinDisk
 		g.LimitDiskAvailable = w.FreeDisk
 	}
-	return g
+	return g, func() []metric.SlowSubscriberRow { return count().slow }
 }
 
 func oneIf(is bool) int64 {
@@ -244,7 +262,7 @@ func (b *Broker) Imbalance() string {
 		return fmt.Sprintf("broker: %d messages received, %d refused + %d routed + %d unrouted", in,
 			m.MessagesRefused.Count(), m.MessagesRouted.Count(), m.MessagesUnrouted.Count())
 	}
-	g := b.gauges()
+	g, _ := b.gauges()
 	queued, inflight, dropped := g.DeliveriesQueued(), g.DeliveriesInflight(), int64(0)
 	for r := 1; r < mqtt.DropReasons; r++ {
 		dropped += m.Dropped(r).Count()

@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -97,6 +98,27 @@ func TestLatency_EndsAtTheSocket(t *testing.T) {
 		wantLatency(t, &b.Metrics.DeliveryLatency, 201, 10*time.Second)
 		if median := b.Metrics.DeliveryLatency.Percentile(0.5); median < 4.5e6 || median > 5.5e6 {
 			t.Errorf("the median is %v µs, want five seconds", median)
+		}
+	})
+}
+
+func TestSlowSubscribers_AreTheTenSlowest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes()})
+		for i := range 25 {
+			c, _ := b.Connect(packet.Connect{Version: mqtt.V5, ClientID: fmt.Sprint(i), CleanStart: true})
+			c.Subscribe(1, "t")
+			b.Inject(&mqtt.Message{Topic: "t", QoS: 1})
+			<-time.After(time.Second)
+			rows := b.Metrics.SlowSubscribers.All()
+			if len(rows) != min(10, max(0, i-8)) {
+				t.Fatalf("after %d seconds: %v", i+1, rows)
+			}
+			for k, r := range rows {
+				if n := int64(i + 1 - k); r != (metric.SlowSubscriberRow{ClientID: fmt.Sprint(k), Wait: n, Inflight: n}) {
+					t.Fatalf("after %d seconds: %v", i+1, rows)
+				}
+			}
 		}
 	})
 }

@@ -356,6 +356,41 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.3.14
         type: gauge
         help: "Longest time for which a QoS 1 or 2 message has been queued or in flight while its subscriber is connected. It rises when a subscriber has stalled."
+      - name: lmqSlowSubscriberWaitSeconds
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.3.100.1.3
+        type: gauge
+        help: "How long its oldest message has waited during this connection."
+        indexes:
+          - {labelname: lmqSlowSubscriberMountpoint, type: DisplayString}
+          - {labelname: lmqSlowSubscriberClient, type: DisplayString}
+      - name: lmqSlowSubscriberQueued
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.3.100.1.4
+        type: gauge
+        help: "Messages in its queue."
+        indexes:
+          - {labelname: lmqSlowSubscriberMountpoint, type: DisplayString}
+          - {labelname: lmqSlowSubscriberClient, type: DisplayString}
+      - name: lmqSlowSubscriberInflight
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.3.100.1.5
+        type: gauge
+        help: "Messages that it has not acknowledged."
+        indexes:
+          - {labelname: lmqSlowSubscriberMountpoint, type: DisplayString}
+          - {labelname: lmqSlowSubscriberClient, type: DisplayString}
+      - name: lmqSlowSubscriberMountpointName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.3.100.1.101
+        type: DisplayString
+        help: "Mountpoint of the client."
+        indexes:
+          - {labelname: lmqSlowSubscriberMountpoint, type: DisplayString}
+          - {labelname: lmqSlowSubscriberClient, type: DisplayString}
+      - name: lmqSlowSubscriberClientName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.3.100.1.102
+        type: DisplayString
+        help: "Client identifier."
+        indexes:
+          - {labelname: lmqSlowSubscriberMountpoint, type: DisplayString}
+          - {labelname: lmqSlowSubscriberClient, type: DisplayString}
       - name: lmqRouterMatchesLocal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.4.1
         type: counter

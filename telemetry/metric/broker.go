@@ -95,12 +95,13 @@ type Broker struct {
 	AlarmsRaised Counter
 
 	// Tables; the owners of the rows set them.
-	Listeners     Rows[ListenerRow]
-	Exporters     Rows[ExporterRow]
-	AlarmRows     Rows[AlarmRow]
-	Spools        Rows[SpoolRow]
-	Resources     Rows[ResourceRow]
-	PluginMetrics Rows[PluginMetricRow] // set by NewCatalogue
+	Listeners       Rows[ListenerRow]
+	Exporters       Rows[ExporterRow]
+	AlarmRows       Rows[AlarmRow]
+	Spools          Rows[SpoolRow]
+	Resources       Rows[ResourceRow]
+	SlowSubscribers Rows[SlowSubscriberRow]
+	PluginMetrics   Rows[PluginMetricRow] // set by NewCatalogue
 
 	// Store: commits, and the time of its operations in microseconds.
 	StoreCommits, StoreErrors  Counter

@@ -27,6 +27,13 @@ type AlarmRow struct {
 	Active                        int64 // 1
 }
 
+// SlowSubscriberRow is a connected client for which messages wait.
+type SlowSubscriberRow struct {
+	Mountpoint, ClientID string
+	Wait                 int64 // seconds
+	Queued, Inflight     int64 // messages
+}
+
 // ResourceRow is the usage of one resource.
 type ResourceRow struct {
 	Name    string

@@ -11,6 +11,14 @@ var tables = []Table{
 	{Name: "outage", OID: "2.102", Index: []Column{
 		{Name: "reason", Number: 1, Words: OutageNames[:], Help: "The part that failed: plugin is a script, a webhook or its database; memory is memory_limit; cluster is another node; connections means that nearly all are in use, most by the same user or network; input is data from clients that are not logged in."},
 	}, Help: "Clients that could not connect because a part of the broker failed, by part."},
+	{Name: "slow_subscriber", OID: "3.100", Field: "SlowSubscribers", FactsOnly: true, Index: []Column{
+		{Name: "mountpoint", Field: "Mountpoint", Number: 1, Help: "Mountpoint of the client."},
+		{Name: "client", Field: "ClientID", Number: 2, Help: "Client identifier."},
+	}, Facts: []Column{
+		{Name: "wait_seconds", Field: "Wait", Number: 3, Integer: true, Help: "How long its oldest message has waited during this connection."},
+		{Name: "queued", Field: "Queued", Number: 4, Integer: true, Help: "Messages in its queue."},
+		{Name: "inflight", Field: "Inflight", Number: 5, Integer: true, Help: "Messages that it has not acknowledged."},
+	}, Help: "The ten connected subscribers whose QoS 1 or 2 messages have waited longest, if that is ten seconds or more."},
 	{Name: "hook", OID: "8.100", Field: "Hooks", Index: []Column{
 		{Name: "plugin", Number: 1, Help: "Name of the plugin."},
 		{Name: "hook", Number: 2, Help: "Name of the hook."},

@@ -100,7 +100,7 @@ func (c *catalogue) grafanaDashboard(d dashboard, s source) object {
 		"includeAll": true, "multi": true, "allValue": s.allNodes, "current": object{"text": "All", "value": "$__all"}})
 	return object{
 		"title": "LuneMQ " + d.title + " (" + s.name + ")", "uid": tag + "-" + d.name, "tags": []string{"lunemq", tag}, "schemaVersion": 36, "version": 1,
-		"editable": true, "graphTooltip": 1, "refresh": "1m", "time": object{"from": "now-1h", "to": "now"}, "timezone": "", "panels": panels,
+		"editable": true, "graphTooltip": 1, "refresh": "1m", "time": object{"from": "now-1h", "to": "now"}, "timezone": "", "timepicker": object{"nowDelay": "5s"}, "panels": panels,
 		"links":      []object{{"type": "dashboards", "tags": []string{tag}, "includeVars": true, "keepTime": true}},
 		"templating": object{"list": variables},
 	}

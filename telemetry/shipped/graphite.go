@@ -61,7 +61,8 @@ func (c *catalogue) graphiteTarget(g *graph, l line, nodes string) string {
 // Size of a graph in pixels; three fit into a window of 1440.
 const graphWidth, graphHeight = 460, 230
 
-// graphiteDashboard returns a dashboard as graphite-web stores it.
+// graphiteDashboard returns a dashboard as graphite-web stores it. It ends five seconds ago, since sums dip while only some
+// nodes have sent their newest point.
 func (c *catalogue) graphiteDashboard(d dashboard) object {
 	var graphs []any
 	for _, g := range d.graphs {
@@ -86,10 +87,10 @@ func (c *catalogue) graphiteDashboard(d dashboard) object {
 		"name":      "lunemq-" + d.name,
 		"graphs":    graphs,
 		"graphSize": object{"width": graphWidth, "height": graphHeight},
-		"timeConfig": object{"type": "relative", "relativeStartQuantity": "1", "relativeStartUnits": "hours", "relativeUntilQuantity": "",
-			"relativeUntilUnits": "now", "startDate": "2026-01-01T00:00:00", "startTime": "00:00", "endDate": "2026-01-01T00:00:00", "endTime": "23:59"},
+		"timeConfig": object{"type": "relative", "relativeStartQuantity": "1", "relativeStartUnits": "hours", "relativeUntilQuantity": "5",
+			"relativeUntilUnits": "seconds", "startDate": "2026-01-01T00:00:00", "startTime": "00:00", "endDate": "2026-01-01T00:00:00", "endTime": "23:59"},
 		"refreshConfig": object{"enabled": true, "interval": 60000},
-		"defaultGraphParams": object{"from": "-1hours", "until": "now", "width": graphWidth, "height": graphHeight,
+		"defaultGraphParams": object{"from": "-1hours", "until": "-5seconds", "width": graphWidth, "height": graphHeight,
 			"yMin": "0", "lineWidth": "2", "hideLegend": "false", "fontSize": "11", "bgcolor": "ffffff", "fgcolor": "333333",
 			"majorGridLineColor": "bbbbbb", "minorGridLineColor": "ffffff",
 			"colorList": strings.Join([]string{blue, orange, green, "8e5bc2", "19aebd", "8c564b", "de6fb8", "b0b020"}, ",")},

@@ -266,7 +266,7 @@ func (g *graphiteStack) complete(d *e2etest.Process, from, until int64) {
 	}
 	plain := names["pickle"]
 	g.t.Logf("%d seconds, series by protocol %v, of whose points lack %v; %s", until-from+1, names, missing, example)
-	if plain < 120 || plain > 250 || names["udp"] != plain || names["tcp"] <= plain {
+	if plain < 120 || plain > 280 || names["udp"] != plain || names["tcp"] <= plain {
 		g.t.Error("not all series are there")
 	}
 	if missing["tcp"] > 0 || missing["pickle"] > 0 || missing["udp"] > plain {

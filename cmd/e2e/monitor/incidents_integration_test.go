@@ -45,7 +45,7 @@ var incidents = []incident{
 		"Replicas of the least protected node", "in sync", func(v float64) bool { return v == 2 },
 		`lmqMemberState\.".*\.3" = failedOver`, "lmqNodeFailedOverAlarm"},
 	{"stalled-subscriber", func(p *site) { _ = p.subscriber.Process.Signal(syscall.SIGSTOP) },
-		"Longest wait for a connected subscriber", "_1", above(20), `lmqQueueOnlineOldestSeconds\.0 = ([2-9]\d|\d{3})`, ""},
+		"Longest wait for a connected subscriber", "_1", above(20), `lmqSlowSubscriberWaitSeconds\.""\."app" = ([2-9]\d|\d{3})`, ""},
 	{"failing-script", func(p *site) { p.script("m.limits.high") },
 		"Script and webhook errors", "limits_lua", above(1), `lmqScriptHookErrors\."limits.lua".* = [1-9]`, "lmqScriptFailingAlarm"},
 	{"sink-down", func(p *site) { p.database.Close() },
@@ -227,7 +227,7 @@ func (p *site) view(incident string) {
 	}
 	if b.Shots != "" {
 		text := p.snmp(1, "snmpget", polledOIDs(p.T)...)
-		for _, table := range []string{"Alarm", "Member", "Probe", "Sink", "Spool", "ScriptHook", "Resource", "Histogram"} {
+		for _, table := range []string{"Alarm", "Member", "SlowSubscriber", "Probe", "Sink", "Spool", "ScriptHook", "Resource", "Histogram"} {
 			text += "\n" + p.snmp(1, "snmptable", "-Cb", "lmq"+table+"Table")
 		}
 		p.write(filepath.Join(b.Shots, incident+".txt"), text)
