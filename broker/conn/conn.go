@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session"
@@ -78,6 +77,7 @@ type pendingWork struct {
 	throttled time.Time          // input is paused until this time
 	stuck     time.Time          // when the socket stopped being writable
 	unwritten []unwritten        // oldest first
+	parked    parkedInput
 	// reservation is that of the next packet of the input; nil = none.
 	reservation *reservation
 	charged     int64   // bytes in Server.queues
@@ -96,7 +96,7 @@ func (c *Conn) ensurePending() *pendingWork {
 func (c *Conn) releasePending() {
 	if x := c.pending; x != nil && x.outbox == nil && x.changes == nil && x.jobs == nil && x.live == nil && x.feeds == nil &&
 		x.idle == nil && x.throttled.IsZero() && x.stuck.IsZero() && x.ending == nil && x.reservation == nil && x.charged == 0 &&
-		len(x.unwritten) == 0 {
+		len(x.unwritten) == 0 && x.parked.bytes == 0 {
 		c.pending = nil
 	}
 }
@@ -172,6 +172,7 @@ func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
 			c.reader.reportAcks()
 		}
 		if more = ev.Kind != session.None; more {
+			c.reader.timePacket(now, n)
 			n += c.reader.handle(now, ev, p[n-c.reader.packetSize:])
 		}
 	}
@@ -197,7 +198,7 @@ func (c *Conn) beginReceive(now time.Time) (goOn, park bool) {
 	c.receiving = true
 	c.borrowReader()
 	c.reader.slow = now.Sub(c.m.LastReceive()) >= slowPublisher
-	c.reader.began = beat.Stamp(now)
+	c.timeInput(now)
 	return true, false
 }
 
@@ -212,6 +213,7 @@ func (c *Conn) endReceive(now time.Time, n int, arrived, stopped bool) (park boo
 		c.m.RestartKeepAlive(now)
 		c.waitedForReservation() // a wait that is over does not count in the new period
 	}
+	c.timeParked(now, n, stopped)
 	held := c.inputPaused()
 	park = (stopped || held) && !c.ended
 	if stopped && !held { // the batch was full, or input may resume

@@ -23,6 +23,42 @@ func (t timing) end(h *metric.Histogram) {
 	}
 }
 
+// parkedInput is the oldest part of the input that has been read, and waits behind an earlier packet.
+type parkedInput struct {
+	received int64 // beat.Stamp
+	bytes    int
+}
+
+// timeInput dates the beginning of the input. Called with the lock held, when Receive begins.
+func (c *Conn) timeInput(now time.Time) {
+	if in, p := c.reader, c.pending; p != nil && p.parked.bytes > 0 {
+		in.began, in.readEarlier = p.parked.received, p.parked.bytes
+	} else {
+		in.began, in.readEarlier = beat.Stamp(now), 0
+	}
+}
+
+// timePacket dates the packet that ends after n bytes of the input.
+func (in *reader) timePacket(now time.Time, n int) {
+	if in.readEarlier > 0 && n > in.readEarlier {
+		in.began, in.readEarlier = beat.Stamp(now), 0
+	}
+}
+
+// timeParked dates the input that is left after n bytes. Unless stopped is set, that is an incomplete packet, which waits
+// for its client. Called with the lock held, when Receive ends.
+func (c *Conn) timeParked(now time.Time, n int, stopped bool) {
+	switch in := c.reader; {
+	case stopped && n < in.readEarlier:
+		c.ensurePending().parked = parkedInput{in.began, in.readEarlier - n}
+	case stopped:
+		c.ensurePending().parked = parkedInput{beat.Stamp(now), int(c.unread)}
+	case c.pending != nil && c.pending.parked.bytes > 0:
+		c.pending.parked = parkedInput{}
+		c.releasePending()
+	}
+}
+
 // timeAcknowledgements returns the timing of the PUBACK and PUBREC packets of the batch, if it is sampled.
 func (in *reader) timeAcknowledgements(now time.Time) (t timing) {
 	if in.acknowledges > 0 {

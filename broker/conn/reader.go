@@ -30,7 +30,8 @@ type reader struct {
 	hooks        hook.Counts           // of the batch
 	received     packetCounts          // in the batch
 	published    int                   // PUBLISH packets since Receive began
-	began        int64                 // beat.Stamp of Receive
+	began        int64                 // beat.Stamp at which the present packet was read
+	readEarlier  int                   // bytes at the beginning of the input that were parked
 	acknowledges int                   // PUBLISH packets of the batch that are accepted with a response
 	acked        []hook.Ack            // for on_message_acked, see reportAcks
 	next         *reservation          // for the next packet of the input; nil = none

@@ -122,3 +122,24 @@ func TestSlowSubscribers_AreTheTenSlowest(t *testing.T) {
 		}
 	})
 }
+
+func TestLatency_IncludesTheWaitBehindEarlierPackets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Store: lateStore{memstore.New()}, Set: []string{"receive_max_broker=1"}})
+		sub, _ := b.Connect(slowSubscriber)
+		sub.Subscribe(1, "t")
+		pub, _ := b.Connect(packet.Connect{Version: mqtt.V5, ClientID: "pub", CleanStart: true})
+		var input []byte
+		for id := range uint16(6) {
+			input = (&packet.Publish{Topic: "t", QoS: 1, PacketID: id + 1}).Append(input, mqtt.V5)
+		}
+		pub.Raw(input[:len(input)-1])
+		for range 5 {
+			brokertest.Next[*packet.Puback](pub)
+		}
+		<-time.After(5 * time.Second) // the client's delay does not count
+		pub.Raw(input[len(input)-1:])
+		brokertest.Next[*packet.Puback](pub)
+		wantLatency(t, &b.Metrics.PubackLatency, 6, 200*time.Millisecond)
+	})
+}

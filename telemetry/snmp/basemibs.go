@@ -13,13 +13,13 @@ import (
 var baseModules = []string{"SNMPv2-SMI", "SNMPv2-TC"}
 
 // checkBaseModules reports whether net-snmp's tools on this machine can resolve the names of LUNEMQ-MIB. It returns nothing if
-// they are not installed. root is the root directory.
-func checkBaseModules(root fs.FS) []diagnose.Finding {
+// they are not installed. root is the root directory, and mibdirs the variable MIBDIRS.
+func checkBaseModules(root fs.FS, mibdirs string) []diagnose.Finding {
 	if _, err := fs.Stat(root, "usr/bin/snmpwalk"); err != nil {
 		return nil
 	}
 	missing := slices.Clone(baseModules)
-	for _, dir := range mibDirectories(root) {
+	for _, dir := range mibDirectories(root, mibdirs) {
 		files, _ := fs.ReadDir(root, strings.TrimPrefix(path.Clean(dir), "/"))
 		for _, f := range files {
 			name, _, _ := strings.Cut(f.Name(), ".")
@@ -35,13 +35,13 @@ func checkBaseModules(root fs.FS) []diagnose.Finding {
 	return []diagnose.Finding{f}
 }
 
-// mibDirectories returns where the tools look for modules, apart from the settings of single users.
+// mibDirectories returns where the tools look for modules, apart from those in ~/.snmp.
 //
 // Source: snmp.conf(5), mibdirs.
-func mibDirectories(root fs.FS) []string {
+func mibDirectories(root fs.FS, mibdirs string) []string {
 	dirs := []string{"/usr/share/snmp/mibs", "/usr/share/snmp/mibs/iana", "/usr/share/snmp/mibs/ietf"}
 	text, _ := fs.ReadFile(root, "etc/snmp/snmp.conf")
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(string(text) + "\nmibdirs " + mibdirs) {
 		if words := strings.Fields(line); len(words) == 2 && words[0] == "mibdirs" {
 			list := strings.TrimLeft(words[1], "+-")
 			if list == words[1] {

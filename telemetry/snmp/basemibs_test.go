@@ -9,7 +9,7 @@ import (
 
 func TestCheckBaseModules(t *testing.T) {
 	root := fstest.MapFS{}
-	if got := checkBaseModules(root); got != nil {
+	if got := checkBaseModules(root, ""); got != nil {
 		t.Errorf("without the tools: %v", got)
 	}
 	for _, step := range []struct {
@@ -23,8 +23,11 @@ func TestCheckBaseModules(t *testing.T) {
 		{"etc/snmp/snmp.conf", "mibdirs /opt/mibs\n", diagnose.Warning},
 	} {
 		root[step.file] = &fstest.MapFile{Data: []byte(step.text)}
-		if got := checkBaseModules(root); got[0].State != step.want {
+		if got := checkBaseModules(root, ""); got[0].State != step.want {
 			t.Errorf("with %s %q: %v", step.file, step.text, got)
 		}
+	}
+	if got := checkBaseModules(root, "+/usr/share/snmp/mibs/ietf"); got[0].State != diagnose.Good {
+		t.Errorf("with MIBDIRS: %v", got)
 	}
 }

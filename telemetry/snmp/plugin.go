@@ -122,7 +122,7 @@ func (p *plugin) Examine(_ context.Context, cfg *conf.Result) (list []diagnose.F
 		list = append(list, f)
 	}
 	if len(conf.Section[agent.Config](cfg).Listen) > 0 {
-		list = append(list, checkBaseModules(os.DirFS("/"))...)
+		list = append(list, checkBaseModules(os.DirFS("/"), os.Getenv("MIBDIRS"))...)
 	}
 	return list
 }

@@ -16,11 +16,12 @@ const (
 	forgetAfter = time.Hour
 )
 
-// request is one that has had no reply.
+// request is one that is not complete.
 type request struct {
-	sent      time.Time
-	overtaken time.Time // when the reply to a later one arrived; zero = none has
-	owed      bool      // the broker has acknowledged it, and it is not counted as lost yet
+	sent                   time.Time
+	overtaken              time.Time // when the reply to a later one arrived; zero = none has
+	acknowledged, returned bool
+	lost                   bool // it has been counted as such
 }
 
 // ledger accounts for the requests to one node. It has no clock and no lock.
@@ -61,7 +62,7 @@ func (l *ledger) observe(generation uint64) {
 }
 
 // pause stops requests until the next observe. Replies are not due meanwhile, but are still owed.
-func (l *ledger) pause() { l.paused, l.waiting = true, time.Time{} }
+func (l *ledger) pause() { l.paused, l.waiting, l.row.RoundTrip = true, time.Time{}, 0 }
 
 func (l *ledger) stalled(now time.Time, timeout time.Duration) bool {
 	return !l.waiting.IsZero() && now.Sub(l.waiting) > timeout
@@ -84,21 +85,30 @@ func (l *ledger) send(now time.Time, timeout time.Duration, reachable bool) uint
 	return l.last
 }
 
-// acknowledge notes that the broker has accepted a request.
-func (l *ledger) acknowledge(number uint64) {
+// acknowledge notes that the broker has accepted a request. It returns what complete does.
+func (l *ledger) acknowledge(now time.Time, number uint64) (time.Duration, bool) {
 	l.row.Sent++
 	if r := l.open[number]; r != nil {
-		r.owed = true
+		r.acknowledged = true
 	}
+	return l.complete(now, number)
 }
 
-// receive takes a reply. For the first to a request, it returns the round-trip time and true.
+// receive takes a reply. It returns what complete does.
 func (l *ledger) receive(now time.Time, number uint64) (time.Duration, bool) {
+	if r := l.open[number]; r != nil && !r.returned {
+		r.returned = true
+	} else if number >= l.first && number <= l.last {
+		l.countDuplicate(now)
+	}
+	return l.complete(now, number)
+}
+
+// complete closes a request that is acknowledged and has returned, and returns its round-trip time. A reply alone proves
+// too little: messages are delivered before their commit.
+func (l *ledger) complete(now time.Time, number uint64) (took time.Duration, ok bool) {
 	r := l.open[number]
-	if r == nil {
-		if number >= l.first && number <= l.last {
-			l.countDuplicate(now)
-		}
+	if r == nil || !r.acknowledged || !r.returned {
 		return 0, false
 	}
 	delete(l.open, number)
@@ -131,8 +141,8 @@ func (l *ledger) judge(now time.Time, timeout time.Duration) (problem string) {
 	for number, r := range l.open {
 		switch late := now.Sub(r.overtaken); {
 		case r.overtaken.IsZero():
-		case r.owed && late > timeout:
-			r.owed, l.lastLoss = false, now
+		case r.acknowledged && !r.lost && late > timeout:
+			r.lost, l.lastLoss = true, now
 			l.row.Lost++
 		case late > forgetAfter:
 			delete(l.open, number)

@@ -149,9 +149,10 @@ func TestCluster_LossIsCounted(t *testing.T) {
 
 func TestLedger(t *testing.T) {
 	for name, c := range map[string]struct {
-		replies func(n uint64) []uint64 // that arrive after request n
-		refused uint64
-		want    string // state, lost, duplicates
+		replies      func(n uint64) []uint64 // that arrive after request n
+		refused      uint64
+		stalledStore bool
+		want         string // state, lost, duplicates
 	}{
 		"in order":        {replies: func(n uint64) []uint64 { return []uint64{n} }, want: "ok 0 0"},
 		"reordered":       {replies: except(5, nil, 8, []uint64{8, 5}), want: "ok 0 0"},
@@ -160,6 +161,7 @@ func TestLedger(t *testing.T) {
 		"much too late":   {replies: except(5, nil, 30, []uint64{5, 30}), want: "losing 1 0"},
 		"repeated once":   {replies: except(9, []uint64{2, 3, 4, 5, 6, 7, 8, 9}, 0, nil), want: "ok 0 7"},
 		"always repeated": {replies: func(n uint64) []uint64 { return []uint64{n, n} }, want: "duplicating 0 40"},
+		"no commits":      {replies: except(0, nil, 0, nil), stalledStore: true, want: "stalled 0 0"},
 		"no replies":      {replies: func(uint64) []uint64 { return nil }, want: "stalled 0 0"},
 	} {
 		l, now := newLedger("n"), time.Unix(1e9, 0)
@@ -167,8 +169,8 @@ func TestLedger(t *testing.T) {
 			now = now.Add(time.Second)
 			l.observe(1)
 			if n := l.send(now, 10*time.Second, true); n != 0 {
-				if n != c.refused {
-					l.acknowledge(n)
+				if n != c.refused && !c.stalledStore {
+					l.acknowledge(now, n)
 				}
 				for _, number := range c.replies(n) {
 					l.receive(now, number)

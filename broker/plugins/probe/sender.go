@@ -79,7 +79,7 @@ func (p *plugin) probe(ctx context.Context, n *broker.Node, target string, l *le
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if l.cause = err; err == nil {
-			l.acknowledge(number)
+			p.observe(l.acknowledge(time.Now(), number))
 		}
 	}
 	if err := n.Publish(ctx, message{From: n.Name(), To: target, Run: l.run, Number: number}.encode(), done); err != nil {
@@ -109,9 +109,13 @@ func (p *plugin) returned(m message) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l := p.ledgers[m.To]; l != nil && l.run == m.Run {
-		if took, first := l.receive(now, m.Number); first {
-			p.latency.ObserveAt(now, took, 1)
-		}
+		p.observe(l.receive(now, m.Number))
+	}
+}
+
+func (p *plugin) observe(took time.Duration, complete bool) {
+	if complete {
+		p.latency.Observe(took)
 	}
 }
 

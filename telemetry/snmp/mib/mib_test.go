@@ -224,7 +224,7 @@ func TestTree(t *testing.T) {
 	f("13.101.1.3."+metric.TextIndex("a.lua")+"."+metric.TextIndex("auth_on_publish"), 2)
 	f("12.100.1.6."+metric.TextIndex("http://127.0.0.1:8080/auth")+"."+metric.TextIndex("auth_on_register"), 7)
 	f("13.100.1.2."+metric.TextIndex("a.lua"), 2)
-	f("13.100.1.5."+metric.TextIndex("a.lua"), strings.Repeat("é", 127))
+	f("13.100.1.5."+metric.TextIndex("a.lua"), strings.Repeat("é", 126)+"...")
 	f("14.100.1.7."+metric.TextIndex("ssl.x"), 5)
 	f("14.100.1.10."+metric.TextIndex("ssl.x"), -2)
 	f("14.100.1.101."+metric.TextIndex("tcp.y"), "tcp.y")

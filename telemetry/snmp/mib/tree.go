@@ -293,14 +293,14 @@ func valueOf(r *metric.Row) agent.Value {
 // Spec: RFC 2578 §7.1.7.
 func gauge32(v float64) agent.Value { return agent.Gauge32(uint32(min(max(v, 0), 1<<32-1))) }
 
-// text255 returns a text of at most 255 octets, cut between two characters.
+// text255 returns a text of at most 255 octets. A longer one is cut between two characters, and ends in "...".
 func text255(s string) agent.Value {
 	s = strings.ToValidUTF8(s, "?")
-	if end := 255; len(s) > end {
+	if end := 252; len(s) > 255 {
 		for !utf8.RuneStart(s[end]) {
 			end--
 		}
-		s = s[:end]
+		s = s[:end] + "..."
 	}
 	return agent.OctetString(s)
 }
