@@ -62,7 +62,7 @@ overrides:
   deb:
     depends: [passwd]
     recommends: [systemd]
-    suggests: [logrotate, snmp, snmp-mibs-downloader]
+    suggests: [logrotate, snmp]
     scripts:
       postinstall: scripts/debian/postinst
       preremove: scripts/debian/prerm

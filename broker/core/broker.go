@@ -119,8 +119,6 @@ type Cluster interface {
 	// equal on nodes with the same view of the cluster.
 	Members() int64
 	Hash() int64
-	// ReplicaLag returns the metric replica_lag.
-	ReplicaLag() int64
 	// Stopping is called before clients are disconnected since the broker stops.
 	Stopping()
 	// Close is called after the last client has disconnected, while the store is still open.
@@ -147,9 +145,7 @@ func New(cfg *Config, p Parts) (*Broker, error) {
 	b.Listeners.limits = listener.NewLimits(cfg.Listeners.MaxTotal, cfg.Listeners.MaxPerIP)
 	b.Listeners.limits.CountDescriptors(pressure.OpenDescriptors)
 	b.Listeners.lastListeners.Store(new([]metric.ListenerRow))
-	gauges, slowSubscribers := b.gauges()
-	b.Metrics.SlowSubscribers.Set(slowSubscribers)
-	b.Catalogue = metric.NewCatalogue(b.Metrics, gauges)
+	b.Catalogue = metric.NewCatalogue(b.Metrics, b.gauges())
 	if err := b.Catalogue.Define(p.PluginMetrics); err != nil {
 		return nil, err
 	}
@@ -164,10 +160,6 @@ func New(cfg *Config, p Parts) (*Broker, error) {
 		return nil, err
 	}
 	b.Metrics.Spools.Set(b.Services.spoolRows)
-	b.Metrics.Resources.Set(func() []metric.ResourceRow { return b.resourceRows(gauges) })
-	b.Metrics.Members.Set(func() []metric.MemberRow { // a cluster replaces it
-		return []metric.MemberRow{metric.NewMemberRow(b.NodeName(), b.NodeName(), 1, 1)}
-	})
 	b.background.Go(b.watchSpools)
 	b.checkClock(kept)
 	b.background.Go(b.purge)

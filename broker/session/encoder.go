@@ -74,7 +74,7 @@ func (m *Machine) encode(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id 
 		msg.Expires.IsZero() {
 		o.own = packet.AppendPlain(o.own, m.version, d.QoS, d.Retain, msg.Topic, id, len(msg.Payload))
 		o.add(msg.Payload)
-		m.ensureTally().published(1, msg.Received)
+		m.ensureTally().Sent[packet.TypePublish]++
 		return true
 	}
 	p := &packet.Publish{Dup: dup, PacketID: id}
@@ -90,11 +90,7 @@ func (m *Machine) encode(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id 
 		o.add(p.Properties)
 	}
 	o.add(p.Payload)
-	received := msg.Received
-	if dup {
-		received = 0
-	}
-	m.ensureTally().published(1, received)
+	m.ensureTally().Sent[packet.TypePublish]++
 	return true
 }
 

@@ -112,13 +112,9 @@ func TestIntegration_Prometheus(t *testing.T) {
 	if err := s.get("label/__name__/values", &names); err != nil {
 		t.Fatal(err)
 	}
-	paths := []string{"packaging/prometheus/lunemq.rules.yml"}
-	for _, d := range dashboards {
-		paths = append(paths, "packaging/grafana/prometheus/lunemq-"+d.name+".json")
-	}
-	for _, path := range paths {
+	for _, path := range []string{"packaging/grafana/lunemq-prometheus.json", "packaging/prometheus/lunemq.rules.yml"} {
 		list := expressions(t, path)
-		if len(list) < 6 {
+		if len(list) < 20 {
 			t.Errorf("%s has %d expressions", path, len(list))
 		}
 		for _, expr := range list {
@@ -127,7 +123,6 @@ func TestIntegration_Prometheus(t *testing.T) {
 					t.Errorf("%s: Prometheus has no %s", path, name)
 				}
 			}
-			expr = strings.TrimSuffix(expr, " > 0") // the broker is idle
 			var result []any
 			err := s.get("query?query="+url.QueryEscape(expr), &struct{ Result *[]any }{&result})
 			if dashboard := strings.HasSuffix(path, ".json"); err != nil || dashboard && len(result) == 0 {

@@ -3,7 +3,6 @@ package snmp
 import (
 	"context"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -120,9 +119,6 @@ func (p *plugin) Examine(_ context.Context, cfg *conf.Result) (list []diagnose.F
 			f.Text = x.Address + " is sent traps, which are not acknowledged"
 		}
 		list = append(list, f)
-	}
-	if len(conf.Section[agent.Config](cfg).Listen) > 0 {
-		list = append(list, checkBaseModules(os.DirFS("/"), os.Getenv("MIBDIRS"))...)
 	}
 	return list
 }

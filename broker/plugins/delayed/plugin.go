@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
@@ -54,7 +53,6 @@ func Plugin() broker.Plugin { return new(plugin) }
 type plugin struct {
 	host                 *broker.Host
 	config               Config
-	enabled              atomic.Bool
 	published, cancelled metric.Counter
 }
 
@@ -80,7 +78,6 @@ func (p *plugin) Reload(context.Context) error {
 		return err
 	}
 	p.config = *c
-	p.enabled.Store(c.Enabled)
 	return nil
 }
 
@@ -117,9 +114,9 @@ func (p *plugin) run(ctx context.Context, n *broker.Node) {
 // Metrics implements broker.MetricProvider. The backlog and the refusals are those of the spool.
 func (p *plugin) Metrics() []metric.Definition {
 	return []metric.Definition{
-		{Name: "delayed_published", OID: "28.1", Unit: "messages", Instrument: &p.published, Enabled: p.enabled.Load,
+		{Name: "delayed_published", OID: "28.1", Unit: "messages", Instrument: &p.published,
 			Help: "Delayed messages that were published when they were due."},
-		{Name: "delayed_cancelled", OID: "28.2", Unit: "messages", Instrument: &p.cancelled, Enabled: p.enabled.Load,
+		{Name: "delayed_cancelled", OID: "28.2", Unit: "messages", Instrument: &p.cancelled,
 			Help: "Delayed messages that were cancelled with delayed delete."},
 	}
 }

@@ -28,10 +28,9 @@ func (r *Router) replicates(topic string) bool {
 }
 
 // NodeLocal reports whether a topic name or filter exists separately on each node of a cluster, so that its messages are
-// neither forwarded nor replicated. That is true of all that begin with $, except for the birth certificates of Sparkplug,
-// and for $cluster/, which is for messages between the plugins of different nodes.
+// neither forwarded nor replicated. That is true of all that begin with $, except for the birth certificates of Sparkplug.
 func NodeLocal(topic string) bool {
-	return strings.HasPrefix(topic, "$") && !strings.HasPrefix(topic, "$sparkplug/") && !strings.HasPrefix(topic, "$cluster/")
+	return strings.HasPrefix(topic, "$") && !strings.HasPrefix(topic, "$sparkplug/")
 }
 
 // retainReplicated is retain for a replicated topic.
