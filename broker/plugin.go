@@ -110,7 +110,7 @@ type SubcommandProvider interface {
 	Subcommands() []Subcommand
 }
 
-// MetricProvider is a plugin with metrics. All exporters show them, also while the plugin is off.
+// MetricProvider is a plugin with metrics. Graphite gets them while the plugin is on, and the other exporters always.
 type MetricProvider interface {
 	// Metrics returns the same instruments at each call.
 	Metrics() []metric.Definition

@@ -79,12 +79,20 @@ func (p *Program) Schema() (*conf.Schema, error) {
 }
 
 // Metrics returns the declarations of all metrics. It fails if a plugin declares one wrongly or twice.
-func (p *Program) Metrics() (*metric.Schema, error) { return metric.NewSchema(p.pluginMetrics()...) }
+func (p *Program) Metrics() (*metric.Schema, error) { return metric.NewSchema(p.pluginMetrics(nil)...) }
 
-func (p *Program) pluginMetrics() (list []metric.Definition) {
+// pluginMetrics returns the metrics of all plugins. config returns the active configuration, and is only called for snapshots.
+func (p *Program) pluginMetrics(config func() *conf.Result) (list []metric.Definition) {
 	for _, x := range p.Plugins {
-		if m, ok := x.(MetricProvider); ok {
-			list = append(list, m.Metrics()...)
+		m, ok := x.(MetricProvider)
+		if !ok {
+			continue
+		}
+		for _, d := range m.Metrics() {
+			if hasHooks(x) {
+				d.Enabled = func() bool { return runs(x, config()) }
+			}
+			list = append(list, d)
 		}
 	}
 	return list

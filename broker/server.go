@@ -303,7 +303,7 @@ func (b *Broker) openParts(cfg *core.Config) (p core.Parts, err error) {
 func (b *Broker) assemble(parts core.Parts) error {
 	parts.ParseListeners = conf.Fill[listener.Config]
 	parts.Shared = b.shared
-	parts.PluginMetrics = b.program.pluginMetrics()
+	parts.PluginMetrics = b.program.pluginMetrics(b.Config)
 	var c *core.Broker
 	var err error
 	if parts.AlarmNames, err = b.program.Alarms(); err == nil {

@@ -72,7 +72,7 @@ type Cluster struct {
 // fills in the fields of p that are parts of the broker.
 func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	p.Router, p.Registry, p.Services, p.Store, p.Metrics, p.Alarms = b.Router, b.Registry, b.Control(), b.Store, b.Metrics, b.Alarms
-	p.PublishWill, p.Limits = b.Server.PublishWill, b.OfflineLimits
+	p.PublishWill, p.Reserved, p.Limits = b.Server.PublishWill, b.Server.IsReserved, b.OfflineLimits
 	p.Dropped = func(m *mqtt.Message, r mqtt.DropReason) { b.Registry.OnDrop(mqtt.SessionKey{}, m, r) }
 	n := local.New(p)
 	c = &Cluster{node: n}

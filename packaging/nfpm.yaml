@@ -62,7 +62,7 @@ overrides:
   deb:
     depends: [passwd]
     recommends: [systemd]
-    suggests: [logrotate, snmp]
+    suggests: [logrotate, snmp, snmp-mibs-downloader]
     scripts:
       postinstall: scripts/debian/postinst
       preremove: scripts/debian/prerm

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"iter"
 	"regexp"
 	"slices"
 	"strings"
@@ -152,8 +151,8 @@ func metricsTable(rows []metric.Row, custom []metric.CustomMetric, descriptions 
 	}
 	for i := range rows {
 		r := &rows[i]
-		for name, value := range samples(r) {
-			row := []any{name, r.Kind.String(), labelPairs(r), value, r.Help}
+		for suffix, value := range r.Values("_") {
+			row := []any{r.Name + suffix, r.Kind.String(), labelPairs(r), value, r.Help}
 			t.Rows = append(t.Rows, row[:len(t.Columns)])
 		}
 	}
@@ -172,8 +171,8 @@ func writeMetric(b *strings.Builder, r *metric.Row) {
 	if len(r.Labels) > 0 {
 		labels = "{" + strings.Join(labelPairs(r), ",") + "}"
 	}
-	for name, value := range samples(r) {
-		fmt.Fprintf(b, "%s.%s%s = %d\n", r.Kind, name, labels, value)
+	for suffix, value := range r.Values("_") {
+		fmt.Fprintf(b, "%s.%s%s = %d\n", r.Kind, r.Name+suffix, labels, value)
 	}
 }
 
@@ -184,25 +183,4 @@ func labelPairs(r *metric.Row) Lines {
 		pairs[i] = l.Name + "=" + l.Value
 	}
 	return pairs
-}
-
-// samples returns the name and value of a row. For a histogram it returns the count, the sum and the cumulative
-// buckets.
-func samples(r *metric.Row) iter.Seq2[string, int64] {
-	return func(yield func(string, int64) bool) {
-		if r.Distribution == nil {
-			yield(r.Name, r.Value)
-			return
-		}
-		if !yield(r.Name+"_count", r.Value) || !yield(r.Name+"_sum", r.Distribution.Sum) {
-			return
-		}
-		seen := int64(0)
-		for i, bound := range metric.Bounds() {
-			if seen += r.Distribution.Buckets[i]; !yield(fmt.Sprint(r.Name, "_bucket_", bound), seen) {
-				return
-			}
-		}
-		yield(r.Name+"_bucket_infinity", r.Value)
-	}
 }

@@ -26,6 +26,7 @@ type attachment struct {
 	reg             registry.Connection
 	params          session.Params
 	requestedExpiry time.Duration // session expiry interval of the CONNECT
+	received        int64         // beat.Stamp of the CONNECT
 	// authData is that of the last step of enhanced authentication.
 	authData    []byte
 	expires     time.Time // of the client's credential; zero = never
@@ -203,6 +204,7 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 		return
 	}
 	var tooLarge *mqtt.Error
+	var login timing
 	// RecheckAdmission finds the client from now on. It may have missed it while it was being authenticated.
 	admission := a.conn.srv.admits(a.conn.listener, a.conn.info)
 	if err == nil && admission.Decision == hook.OK {
@@ -233,13 +235,14 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 		retained = a.conn.resumeRetained(cl)
 		a.conn.resumeFeeds(cl)
 		a.conn.srv.count(a.conn.listener, 1)
-		a.conn.login = connected
+		a.conn.login, login = connected, timing{a.received, 1}
 		a.conn.listener.logins.leave(a.conn)
 		a.conn.log(slog.LevelInfo, "client connected", slog.String("version", a.conn.info.Version.String()), slog.Bool("session_present", w.SessionPresent))
 	}
 	a.conn.rearm()
 	after := a.conn.flushWithoutWait(now)
 	a.conn.unlock(cl)
+	login.end(&a.conn.srv.Metrics.ConnectLatency)
 	if after != nil {
 		after()
 	}

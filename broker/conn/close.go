@@ -80,7 +80,7 @@ func (c *Conn) closeAfterResponses(now time.Time, err error, bye func()) (after 
 	c.ensurePending().ending = &ending{err, bye}
 	c.srv.endings.add(1)
 	c.ec.SetDeadline(now.Add(responseTimeout))
-	return c.deferredWork(c.flushTally(), false, false)
+	return c.deferredWork(c.flushTally(now), false, false)
 }
 
 // tryClose writes responses of a connection that has ended, and closes it after the last one, or if
@@ -92,7 +92,7 @@ func (c *Conn) tryClose(now time.Time, late bool) (after func()) {
 			return c.hangUp(now, c.pending.ending.err, c.pending.ending.bye)
 		}
 	}
-	return c.deferredWork(c.flushTally(), false, false)
+	return c.deferredWork(c.flushTally(now), false, false)
 }
 
 // hangUp closes the connection. Output that the socket does not take at once is lost. Called with
@@ -102,7 +102,7 @@ func (c *Conn) hangUp(now time.Time, err error, bye func()) (after func()) {
 	c.write(now)
 	c.m.Taken(c.m.Pending())
 	c.ec.Close(err)
-	return c.deferredWork(c.flushTally(), false, false)
+	return c.deferredWork(c.flushTally(now), false, false)
 }
 
 // responsesPending reports whether responses are still to come. Called with the lock held.

@@ -76,6 +76,8 @@ type pendingWork struct {
 	idle      []func()           // called once no input of the client is being processed
 	throttled time.Time          // input is paused until this time
 	stuck     time.Time          // when the socket stopped being writable
+	unwritten []unwritten        // oldest first
+	parked    parkedInput
 	// reservation is that of the next packet of the input; nil = none.
 	reservation *reservation
 	charged     int64   // bytes in Server.queues
@@ -93,7 +95,8 @@ func (c *Conn) ensurePending() *pendingWork {
 // releasePending drops c.pending if it is empty. Called with the lock held.
 func (c *Conn) releasePending() {
 	if x := c.pending; x != nil && x.outbox == nil && x.changes == nil && x.jobs == nil && x.live == nil && x.feeds == nil &&
-		x.idle == nil && x.throttled.IsZero() && x.stuck.IsZero() && x.ending == nil && x.reservation == nil && x.charged == 0 {
+		x.idle == nil && x.throttled.IsZero() && x.stuck.IsZero() && x.ending == nil && x.reservation == nil && x.charged == 0 &&
+		len(x.unwritten) == 0 && x.parked.bytes == 0 {
 		c.pending = nil
 	}
 }
@@ -169,6 +172,7 @@ func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
 			c.reader.reportAcks()
 		}
 		if more = ev.Kind != session.None; more {
+			c.reader.timePacket(now, n)
 			n += c.reader.handle(now, ev, p[n-c.reader.packetSize:])
 		}
 	}
@@ -194,6 +198,7 @@ func (c *Conn) beginReceive(now time.Time) (goOn, park bool) {
 	c.receiving = true
 	c.borrowReader()
 	c.reader.slow = now.Sub(c.m.LastReceive()) >= slowPublisher
+	c.timeInput(now)
 	return true, false
 }
 
@@ -208,6 +213,7 @@ func (c *Conn) endReceive(now time.Time, n int, arrived, stopped bool) (park boo
 		c.m.RestartKeepAlive(now)
 		c.waitedForReservation() // a wait that is over does not count in the new period
 	}
+	c.timeParked(now, n, stopped)
 	held := c.inputPaused()
 	park = (stopped || held) && !c.ended
 	if stopped && !held { // the batch was full, or input may resume
@@ -281,7 +287,7 @@ func (c *Conn) close(now time.Time, err error) (first bool) {
 	c.m.Abandon()
 	c.write(now)
 	c.m.Taken(c.m.Pending())
-	after = c.deferredWork(c.flushTally(), false, false)
+	after = c.deferredWork(c.flushTally(now), false, false)
 	return first
 }
 

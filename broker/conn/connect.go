@@ -113,8 +113,11 @@ func (c *Conn) refuseLocked(now time.Time, v hook.Verdict) {
 
 // noteRefusedLogin logs a refused login and records it for "explain last".
 func (e *endpoint) noteRefusedLogin(v hook.Verdict) {
-	if v.Code == mqtt.Banned {
+	switch v.Code {
+	case mqtt.Banned:
 		e.srv.Metrics.ConnectBanned.Inc(1)
+	case mqtt.BadUserNameOrPassword, mqtt.NotAuthorized:
+		e.srv.Metrics.LoginFailures.Inc(1)
 	}
 	e.recordRefusal("connect", "", v.Code, v)
 	e.log(slog.LevelWarn, "client refused", withReason(v, slog.String("reason_code", v.Code.String()))...)
@@ -220,7 +223,7 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 			in.conn.throttle(now, mod.Throttle)
 		}
 	}
-	a := &attachment{conn: in.conn, connect: p, mod: mod, reg: reg, params: params, requestedExpiry: asked}
+	a := &attachment{conn: in.conn, connect: p, mod: mod, reg: reg, params: params, requestedExpiry: asked, received: in.began}
 	if mod != nil {
 		a.expires = mod.Expires
 	}

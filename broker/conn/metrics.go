@@ -2,6 +2,7 @@ package conn
 
 import (
 	"errors"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -95,7 +96,7 @@ func (c *Conn) countFailed(t packet.Type) {
 
 // flushTally adds the machine's tally to the metrics and returns the drops. The caller reports these
 // without the lock. Called with the lock held.
-func (c *Conn) flushTally() (drops []session.Drop) {
+func (c *Conn) flushTally(now time.Time) (drops []session.Drop) {
 	t := c.m.TakeTally()
 	if t == nil {
 		return nil
@@ -113,6 +114,9 @@ func (c *Conn) flushTally() (drops []session.Drop) {
 	if n := t.Sent[packet.TypePublish]; n > 0 {
 		m.QueueMessageOut.Inc(int64(n))
 		c.count(session.MessagesSent, int(n))
+	}
+	if t.Arrivals.Count > 0 {
+		c.timeDeliveries(now, t.Arrivals)
 	}
 	if t.Completed > 0 {
 		m.DeliveriesCompleted.Inc(int64(t.Completed))

@@ -160,7 +160,7 @@ func (c *Conn) flush(now time.Time) (after func()) {
 	c.chargeQueue(c.longQueueBytes())
 	c.caughtUp(now)
 	more := !c.sendingRetained && c.wantsRetainJob()
-	drops := c.flushTally()
+	drops := c.flushTally(now)
 	if c.needsLoader() {
 		c.loading = true
 		c.spawn(c.loadBacklog)
@@ -214,6 +214,9 @@ func (c *Conn) writeOnce(behind []byte) int {
 	c.count(session.BytesSent, n)
 	c.blocked = n < offered
 	c.m.Taken(min(n, had))
+	if c.pending != nil && len(c.pending.unwritten) > 0 {
+		c.timeWritten(n)
+	}
 	c.midPacket = n < had || n > had && n < had+len(behind)
 	return n
 }

@@ -22,7 +22,7 @@ import (
 func (in *reader) publish(now time.Time, ev session.Event, input []byte) (more int) {
 	p, m := ev.Packet.(*packet.Publish), &in.template
 	*m = mqtt.Message{Mountpoint: in.conn.info.Key.Mountpoint, Topic: ev.Topic, Payload: p.Payload,
-		Properties: p.Properties, Publisher: in.conn.info.Key, QoS: p.QoS, Retain: p.Retain}
+		Properties: p.Properties, Publisher: in.conn.info.Key, QoS: p.QoS, Retain: p.Retain, Received: in.began}
 	if p.Retain {
 		m.Owner = in.conn.srv.OwnerOf(in.conn.info)
 	}
@@ -179,6 +179,7 @@ func (in *reader) route(now time.Time, slot session.Slot, qos mqtt.QoS) {
 
 // acknowledge adds the responses to n PUBLISH packets from slot on. It extends the last reply if that is the same.
 func (in *reader) acknowledge(slot session.Slot, n int, code mqtt.ReasonCode, stored bool) {
+	in.acknowledges += n
 	if len(in.replies) > 0 {
 		last := &in.replies[len(in.replies)-1]
 		if last.kind == session.WantPublish && last.slot+session.Slot(last.more)+1 == slot &&

@@ -30,6 +30,9 @@ type reader struct {
 	hooks        hook.Counts           // of the batch
 	received     packetCounts          // in the batch
 	published    int                   // PUBLISH packets since Receive began
+	began        int64                 // beat.Stamp at which the present packet was read
+	readEarlier  int                   // bytes at the beginning of the input that were parked
+	acknowledges int                   // PUBLISH packets of the batch that are accepted with a response
 	acked        []hook.Ack            // for on_message_acked, see reportAcks
 	next         *reservation          // for the next packet of the input; nil = none
 	reserved     []*reservation        // for packets of the batch
@@ -68,7 +71,7 @@ func (in *reader) release() {
 	in.received.flush(in.conn.srv.Metrics, in.conn.level == mqtt.V5) // of a batch that ended in a panic
 	in.conn, in.tasks, in.hookArgs, in.chain, in.burst, in.template = nil, nil, hook.Publish{}, nil, packet.Burst{}, mqtt.Message{}
 	in.bytesRead, in.moreReplies, in.next = 0, 0, nil
-	in.published = 0
+	in.published, in.began, in.acknowledges = 0, 0, 0
 	in.dec.Release()
 	if cap(in.replies) <= maxReplies && cap(in.batch.Store.Ops) <= maxReplies {
 		readers.Put(in)

@@ -42,6 +42,7 @@ func (in *reader) endBatch(now time.Time, later router.Postponer) {
 	}
 	in.published += int(in.received.publish)
 	in.received.flush(in.conn.srv.Metrics, in.conn.level == mqtt.V5)
+	acks := in.timeAcknowledgements(now)
 	switch {
 	case b.Store.Empty():
 		in.replyNow(now)
@@ -49,14 +50,14 @@ func (in *reader) endBatch(now time.Time, later router.Postponer) {
 		b.Submit(in.conn.srv.Router, in.conn.srv.Store, in.asyncCommitCallback())
 		in.replyNow(now)
 	default:
-		waiting, what := in.replies, in.weigh()
-		in.replies = nil
+		waiting, what, timed := in.replies, in.weigh(), acks
+		in.replies, acks = nil, timing{}
 		cl := in.conn.lock()
 		in.conn.uncommitted.add(what)
 		in.dropStaleOps(cl, waiting)
 		in.conn.unlock(cl)
 		done := in.conn.commitDone // the reader may serve another connection by then
-		b.Submit(in.conn.srv.Router, in.conn.srv.Store, func(err error) { done(waiting, what, err) })
+		b.Submit(in.conn.srv.Router, in.conn.srv.Store, func(err error) { done(waiting, what, timed, err) })
 	}
 	in.bytesRead, in.moreReplies = 0, 0
 	b.Store.Reset()
@@ -66,6 +67,7 @@ func (in *reader) endBatch(now time.Time, later router.Postponer) {
 	}
 	in.flushes = nil
 	in.conn.send(now)
+	acks.end(&in.conn.srv.Metrics.PubackLatency)
 }
 
 // replyNow sends the replies that wait for no commit.
@@ -93,11 +95,11 @@ func (in *reader) asyncCommitCallback() func(error) {
 	in.conn.uncommitted.add(what)
 	in.conn.unlock(cl)
 	done := in.conn.commitDone
-	return func(err error) { done(nil, what, err) }
+	return func(err error) { done(nil, what, timing{}, err) }
 }
 
 // commitDone answers the packets of a batch after its commit; err is the result.
-func (c *Conn) commitDone(waiting []reply, what weight, err error) {
+func (c *Conn) commitDone(waiting []reply, what weight, acks timing, err error) {
 	now := time.Now()
 	if err != nil {
 		c.srv.committed(err)
@@ -109,6 +111,9 @@ func (c *Conn) commitDone(waiting []reply, what weight, err error) {
 	wake := c.uncommitted.remove(what) || c.awaitsCommits
 	c.unlock(cl)
 	c.sendWithoutWait(now)
+	if err == nil {
+		acks.end(&c.srv.Metrics.PubackLatency)
+	}
 	if wake {
 		c.ec.Wake()
 	}

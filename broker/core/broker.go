@@ -119,6 +119,8 @@ type Cluster interface {
 	// equal on nodes with the same view of the cluster.
 	Members() int64
 	Hash() int64
+	// ReplicaLag returns the metric replica_lag.
+	ReplicaLag() int64
 	// Stopping is called before clients are disconnected since the broker stops.
 	Stopping()
 	// Close is called after the last client has disconnected, while the store is still open.
@@ -145,7 +147,9 @@ func New(cfg *Config, p Parts) (*Broker, error) {
 	b.Listeners.limits = listener.NewLimits(cfg.Listeners.MaxTotal, cfg.Listeners.MaxPerIP)
 	b.Listeners.limits.CountDescriptors(pressure.OpenDescriptors)
 	b.Listeners.lastListeners.Store(new([]metric.ListenerRow))
-	b.Catalogue = metric.NewCatalogue(b.Metrics, b.gauges())
+	gauges, slowSubscribers := b.gauges()
+	b.Metrics.SlowSubscribers.Set(slowSubscribers)
+	b.Catalogue = metric.NewCatalogue(b.Metrics, gauges)
 	if err := b.Catalogue.Define(p.PluginMetrics); err != nil {
 		return nil, err
 	}
@@ -160,6 +164,10 @@ func New(cfg *Config, p Parts) (*Broker, error) {
 		return nil, err
 	}
 	b.Metrics.Spools.Set(b.Services.spoolRows)
+	b.Metrics.Resources.Set(func() []metric.ResourceRow { return b.resourceRows(gauges) })
+	b.Metrics.Members.Set(func() []metric.MemberRow { // a cluster replaces it
+		return []metric.MemberRow{metric.NewMemberRow(b.NodeName(), b.NodeName(), 1, 1)}
+	})
 	b.background.Go(b.watchSpools)
 	b.checkClock(kept)
 	b.background.Go(b.purge)

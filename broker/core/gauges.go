@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -15,7 +16,12 @@ import (
 )
 
 // totals are the results of one pass over all clients.
-type totals struct{ queued, inflight, offline int64 }
+type totals struct {
+	queued, inflight, offline int64
+	oldest, oldestOnline      int64                      // ages of messages in seconds
+	descriptors               int64                      // before Linux 6.2, counting them takes as long as the pass
+	slow                      []metric.SlowSubscriberRow // slowest first
+}
 
 // tally keeps the totals between passes. Safe for concurrent use.
 type tally struct {
@@ -58,6 +64,7 @@ func (t *tally) get(sessions int64, pass func() totals) totals {
 
 // add adds the clients of a broker.
 func (t *totals) add(b *Broker) int64 {
+	now := time.Now()
 	b.Registry.Each(func(c *registry.Client) bool {
 		if i, ok := c.Info(false); ok {
 			t.queued += int64(i.Queued)
@@ -65,20 +72,43 @@ func (t *totals) add(b *Broker) int64 {
 			if !i.Online {
 				t.offline++
 			}
+			if !i.Oldest.IsZero() {
+				age := now.Unix() - i.Oldest.Unix()
+				if t.oldest = max(t.oldest, age); i.Online {
+					t.addWait(&i, min(age, now.Unix()-i.Started.Unix()))
+				}
+			}
 		}
 		return true
 	})
 	return 0
 }
 
+// The table of slow subscribers has at most slowRows clients, whose messages have waited for slowSeconds or more.
+const slowRows, slowSeconds = 10, 10
+
+// addWait adds the time for which the oldest message of a connected client has waited.
+func (t *totals) addWait(i *registry.Info, seconds int64) {
+	t.oldestOnline = max(t.oldestOnline, seconds)
+	at := len(t.slow)
+	for at > 0 && t.slow[at-1].Wait < seconds {
+		at--
+	}
+	if seconds >= slowSeconds && at < slowRows {
+		t.slow = slices.Insert(t.slow[:min(len(t.slow), slowRows-1)], at, metric.SlowSubscriberRow{Mountpoint: i.Key.Mountpoint,
+			ClientID: i.Key.ClientID, Wait: seconds, Queued: int64(i.Queued), Inflight: int64(i.Inflight)})
+	}
+}
+
 // countClients passes over the clients, including those of failed-over nodes.
 func (b *Broker) countClients() (t totals) {
 	b.Failovers.sum(t.add)
+	t.descriptors = int64(pressure.OpenDescriptors())
 	return t
 }
 
-// gauges returns the metrics that are computed when they are read.
-func (b *Broker) gauges() *metric.Gauges {
+// gauges returns the metrics that are computed when they are read, and the source of the table of slow subscribers.
+func (b *Broker) gauges() (*metric.Gauges, func() []metric.SlowSubscriberRow) {
 	var t tally
 	sessions := func() int64 { return b.Failovers.sum(func(b *Broker) int64 { return int64(b.Registry.Len()) }) }
 	count := func() totals { return t.get(sessions(), b.countClients) }
@@ -97,12 +127,17 @@ func (b *Broker) gauges() *metric.Gauges {
 		},
 		ClusterMembers:       func() int64 { return b.fromCluster(Cluster.Members) },
 		ClusterHash:          func() int64 { return b.fromCluster(Cluster.Hash) },
+		ReplicaLag:           func() int64 { return b.fromCluster(Cluster.ReplicaLag) },
+		LeaseHeld:            func() int64 { return oneIf(b.Server.Lease == nil || b.Server.Lease.Held()) },
+		Ready:                func() int64 { return oneIf(len(b.Ready()) == 0) },
+		QueueOldest:          func() int64 { return count().oldest },
+		QueueOnlineOldest:    func() int64 { return count().oldestOnline },
 		DeliveriesInflight:   func() int64 { return count().inflight },
 		AlarmsActive:         func() int64 { return int64(b.Alarms.Len()) },
 		LimitConnections:     func() int64 { return int64(b.Listeners.limits.Total()) },
 		LimitConnectionsUsed: func() int64 { return int64(b.Listeners.limits.Open()) },
 		LimitDescriptors:     func() int64 { limit, _ := pressure.Descriptors(); return int64(limit) },
-		LimitDescriptorsUsed: func() int64 { return int64(pressure.OpenDescriptors()) },
+		LimitDescriptorsUsed: func() int64 { return count().descriptors },
 	}
 	if r := b.shared; r != nil {
 		g.SharedRecords = func() int64 { return r.Status().Records }
@@ -115,7 +150,47 @@ func (b *Broker) gauges() *metric.Gauges {
 		g.LimitDiskFree = w.MinDisk
 		g.LimitDiskAvailable = w.FreeDisk
 	}
-	return g
+	return g, func() []metric.SlowSubscriberRow { return count().slow }
+}
+
+func oneIf(is bool) int64 {
+	if is {
+		return 1
+	}
+	return 0
+}
+
+// resourceRows returns the usage of the resources that have a limit.
+func (b *Broker) resourceRows(g *metric.Gauges) (rows []metric.ResourceRow) {
+	add := func(name string, used, limit int64) {
+		if limit > 0 {
+			rows = append(rows, metric.ResourceRow{Name: name, Percent: min(100, 100*used/limit)})
+		}
+	}
+	connections := fullest(b.Metrics.Listeners.All(), func(r metric.ListenerRow) (int64, int64) { return r.Connections, r.Maximum })
+	if total := b.Listeners.limits.Total(); total > 0 {
+		connections = max(connections, int64(100*b.Listeners.limits.Open()/total))
+	}
+	add("connections", connections, 100)
+	add("descriptors", g.LimitDescriptorsUsed(), g.LimitDescriptors())
+	if w := b.Pressure; w != nil {
+		used, limit := w.Memory()
+		add("disk", w.DiskSize()-w.FreeDisk(), max(1, w.DiskSize()-w.MinDisk()))
+		add("memory", used, limit)
+		add("retained", b.Router.Retained().Bytes(), w.MaxRetained())
+	}
+	add("spools", fullest(b.Metrics.Spools.All(), func(r metric.SpoolRow) (int64, int64) { return r.Bytes, r.MaxBytes }), 100)
+	return rows
+}
+
+// fullest returns the highest usage, in percent, of the rows that have a limit.
+func fullest[T any](rows []T, usage func(T) (used, limit int64)) (percent int64) {
+	for _, r := range rows {
+		if used, limit := usage(r); limit > 0 {
+			percent = max(percent, 100*used/limit)
+		}
+	}
+	return percent
 }
 
 // fromCluster returns a statistic of the cluster, 0 without a cluster.
@@ -187,7 +262,7 @@ func (b *Broker) Imbalance() string {
 		return fmt.Sprintf("broker: %d messages received, %d refused + %d routed + %d unrouted", in,
 			m.MessagesRefused.Count(), m.MessagesRouted.Count(), m.MessagesUnrouted.Count())
 	}
-	g := b.gauges()
+	g, _ := b.gauges()
 	queued, inflight, dropped := g.DeliveriesQueued(), g.DeliveriesInflight(), int64(0)
 	for r := 1; r < mqtt.DropReasons; r++ {
 		dropped += m.Dropped(r).Count()

@@ -108,7 +108,7 @@ func (n *Node) Publish(ctx context.Context, m *mqtt.Message, done func(error)) e
 	if !n.broker.Server.Gate.Opened() {
 		return ErrNotServing
 	}
-	m.ID, m.Origin = 0, 0
+	m.ID, m.Origin, m.Received = 0, 0, 0
 	return n.publisher.PublishConfirmed(ctx, m, done)
 }
 

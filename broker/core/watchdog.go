@@ -21,7 +21,7 @@ type AlarmConfig struct {
 	_         struct{}      `doc:"Alarms"`
 	Drops     int           `key:"alarm.queue_drops" default:"600" range:"0..1000000000" unit:"messages/min" reload:"live" doc:"Raise the alarm queue_drops when full queues drop more than this many messages per minute. 0 = never."`
 	Refusals  int           `key:"alarm.auth_failures" default:"60" range:"0..1000000000" unit:"clients/min" reload:"live" doc:"Raise the alarm auth_failures when more than this many clients per minute fail authentication or authorization. 0 = never."`
-	SlowStore time.Duration `key:"alarm.slow_store" default:"1000" unit:"ms" range:"0s..1h" reload:"live" doc:"Raise the alarm store_slow when a store commit takes longer than this. The value is rounded down to 1 ms, 10 ms, 100 ms or 1 s. 0 = never."`
+	SlowStore time.Duration `key:"alarm.slow_store" default:"1000" unit:"ms" range:"0s..1h" reload:"live" doc:"Raise the alarm store_slow when a store commit takes longer than this. The value is rounded down to 1, 2.5 or 5 times a power of ten, at most 10 s. 0 = never."`
 }
 
 // watchInterval is the time between two checks, idleInterval that of an idle broker. An alarm ends

@@ -39,6 +39,9 @@ type Message struct {
 	Owner uint16
 	// Origin is the cluster node to which the message was published, as package cluster counts nodes; 0 = this one.
 	Origin uint32
+	// Received is the beat.Stamp at which this process read the message from a client or another node, otherwise 0. It is
+	// only for metrics, and neither stored nor sent.
+	Received int64
 }
 
 // Expired reports whether the message's time has passed.

@@ -109,7 +109,7 @@ func (m *Machine) DeliverBurst(now time.Time, burst *packet.Burst, d mqtt.Delive
 		out := ensure(&m.out)
 		out.own = append(out.own, burst.Packets[gone:]...)
 	}
-	m.tally.Sent[packet.TypePublish] += uint32(burst.Count)
+	m.tally.published(burst.Count, burst.Template.Received)
 }
 
 // MaxInflight returns the number of messages of QoS 1 and 2 that may be sent and not completed.

@@ -74,7 +74,7 @@ func (m *Machine) encode(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id 
 		msg.Expires.IsZero() {
 		o.own = packet.AppendPlain(o.own, m.version, d.QoS, d.Retain, msg.Topic, id, len(msg.Payload))
 		o.add(msg.Payload)
-		m.ensureTally().Sent[packet.TypePublish]++
+		m.ensureTally().published(1, msg.Received)
 		return true
 	}
 	p := &packet.Publish{Dup: dup, PacketID: id}
@@ -90,7 +90,11 @@ func (m *Machine) encode(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id 
 		o.add(p.Properties)
 	}
 	o.add(p.Payload)
-	m.ensureTally().Sent[packet.TypePublish]++
+	received := msg.Received
+	if dup {
+		received = 0
+	}
+	m.ensureTally().published(1, received)
 	return true
 }
 

@@ -38,6 +38,9 @@ func (m *Machine) TakeCounts() (counts [Counters]uint16) {
 	return counts
 }
 
+// Opened returns when the connection was opened.
+func (m *Machine) Opened() time.Time { return m.opened }
+
 // LastReceive returns when the last packet arrived, or the broker last resumed reading.
 func (m *Machine) LastReceive() time.Time { return m.opened.Add(m.lastReceive) }
 
@@ -130,9 +133,12 @@ func (s *State) Oldest() (number uint64, stored bool) {
 // up over a long time and is partly consumed, the result may be early by about an eighth of that time. Times are not stored:
 // for a message that was restored from the store, known is false and at is when that happened.
 func (s *State) Arrived(number uint64) (at time.Time, known bool) {
-	list := []arrival{s.arrival}
+	if s.arrival.at != 0 && s.numberOf(s.arrival) <= number {
+		return time.Unix(int64(s.arrival.at), 0), true
+	}
+	var list []arrival
 	if s.window != nil && s.window.arrivals != nil {
-		list = slices.Concat(*s.window.arrivals, list)
+		list = *s.window.arrivals
 	}
 	for _, a := range slices.Backward(list) {
 		if a.at != 0 && s.numberOf(a) <= number {

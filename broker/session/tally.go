@@ -16,8 +16,26 @@ type Tally struct {
 	Completed uint32     // deliveries: QoS 0 written to the output, QoS 1 and 2 acknowledged
 	Unknown   [16]uint32 // acknowledgements of an unknown packet identifier, by packet.Type
 	Unknowns  uint32     // sum of Unknown
+	Arrivals  Arrivals
 
 	ids []uint32 // scratch memory for the subscription identifiers of a PUBLISH
+}
+
+// Arrivals describes the messages with a mqtt.Message.Received that were put into the output, apart from retransmissions.
+type Arrivals struct {
+	First, Last int64 // Received
+	Count       int64
+}
+
+// published counts n PUBLISH packets. received is 0 if they are not to be timed.
+func (t *Tally) published(n int, received int64) {
+	t.Sent[packet.TypePublish] += uint32(n)
+	if a := &t.Arrivals; received != 0 {
+		if a.Count == 0 {
+			a.First = received
+		}
+		a.Last, a.Count = received, a.Count+int64(n)
+	}
 }
 
 var tallies = sync.Pool{New: func() any { return new(Tally) }}

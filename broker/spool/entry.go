@@ -88,7 +88,7 @@ func (e *Entry) Time() time.Time { return time.Unix(0, int64(e.ID.Time)) }
 // number and there is nothing else, Delivery.Share has ID.Time, Due and Note as its name, and Reason as its filter.
 func (e *Entry) op(key mqtt.SessionKey, m *mqtt.Message) store.Op {
 	*m = *e.Message
-	m.ID, m.Origin = e.ID.Origin, 0
+	m.ID, m.Origin, m.Received = e.ID.Origin, 0, 0
 	q := mqtt.Queued{Number: e.Number, Message: m}
 	if e.ID.Time != e.Number || e.Reason != "" || !e.Due.IsZero() || len(e.Note) > 0 {
 		times := binary.BigEndian.AppendUint64(make([]byte, 0, 16), e.ID.Time)

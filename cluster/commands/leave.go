@@ -188,7 +188,7 @@ func (c *Commands) mayDepart(ctx context.Context, kill bool) error {
 	connected := false
 	c.Node.Registry.Each(func(x *registry.Client) bool {
 		i, ok := x.Info(false)
-		connected = ok && i.Online
+		connected = ok && i.Online && !c.Node.Reserved(i.Key)
 		return !connected
 	})
 	if connected && !kill {

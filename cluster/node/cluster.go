@@ -33,6 +33,7 @@ func (n *node) Attach(b *core.Broker) (addresses []string, err error) {
 		return nil, err
 	}
 	b.Metrics.Peers.Set(n.cluster.Rows)
+	b.Metrics.Members.Set(n.memberRows)
 	b.Cluster = n
 	if n.options.Attached != nil {
 		n.options.Attached(b, n.cluster)

@@ -28,6 +28,9 @@ func (f *failoverNode) Members() int64 { return 0 }
 // Hash implements core.Cluster.
 func (f *failoverNode) Hash() int64 { return 0 }
 
+// ReplicaLag implements core.Cluster.
+func (f *failoverNode) ReplicaLag() int64 { return 0 }
+
 // Close implements core.Cluster.
 func (f *failoverNode) Close() {
 	f.Cluster.Close()
@@ -85,6 +88,7 @@ func (n *node) runFailover(ctx context.Context, id membership.Node, r *replica.S
 	}
 	f.Run()
 	b.SetReady()
+	n.countFailover(id)
 	n.log.Warn("a node has failed over to this machine", "node", member.Name)
 	return end, nil
 }

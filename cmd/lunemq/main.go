@@ -17,6 +17,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/jwt"
 	"github.com/lunemq/lunemq/broker/plugins/ldap"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
+	"github.com/lunemq/lunemq/broker/plugins/probe"
 	"github.com/lunemq/lunemq/broker/plugins/pubsub"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
 	"github.com/lunemq/lunemq/broker/plugins/sink/targets"
@@ -55,6 +56,7 @@ func plugins() []broker.Plugin {
 		workqueue.Plugin(),
 		sparkplug.Plugin(),
 		stream.Plugin(),
+		probe.Plugin(),
 		httppub.Plugin(),
 		httpapi.Plugin(),
 		dashboard.Plugin(),

@@ -238,6 +238,22 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.2.43
         type: counter
         help: "Logins that were refused because the client is banned, over MQTT and HTTP."
+      - name: lmqLoginFailures
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.2.44
+        type: counter
+        help: "Logins that were refused for wrong or missing credentials, or as not authorized, over MQTT and HTTP."
+      - name: lmqConnectLatencyMicroseconds
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.2.45
+        type: counter
+        help: "Number of observations: time from reading CONNECT (or the last AUTH) to writing the CONNACK that accepts the client."
+      - name: lmqPubackLatencyMicroseconds
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.2.46
+        type: counter
+        help: "Number of observations: time from reading PUBLISH to writing the PUBACK or PUBREC that accepts it, including hooks and the commit. Sampled under load."
+      - name: lmqDeliveryLatencyMicroseconds
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.2.47
+        type: counter
+        help: "Number of observations: time from reading a message, from its publisher or from another node, to writing it to a subscriber's socket. Sampled under load. Messages that waited for an offline client or were read from disk do not count."
       - name: lmqPacketName
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.2.100.1.4
         type: DisplayString
@@ -332,6 +348,49 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.3.12
         type: counter
         help: "Clients refused because the session of their client identifier belongs to another user name."
+      - name: lmqQueueOldestSeconds
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.3.13
+        type: gauge
+        help: "Age of the oldest QoS 1 or 2 message that is queued or in flight in any session, 0 if there is none. After a restart, failover or session migration it counts from then."
+      - name: lmqQueueOnlineOldestSeconds
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.3.14
+        type: gauge
+        help: "Longest time for which a QoS 1 or 2 message has been queued or in flight while its subscriber is connected. It rises when a subscriber has stalled."
+      - name: lmqSlowSubscriberWaitSeconds
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.3.100.1.3
+        type: gauge
+        help: "How long its oldest message has waited during this connection."
+        indexes:
+          - {labelname: lmqSlowSubscriberMountpoint, type: DisplayString}
+          - {labelname: lmqSlowSubscriberClient, type: DisplayString}
+      - name: lmqSlowSubscriberQueued
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.3.100.1.4
+        type: gauge
+        help: "Messages in its queue."
+        indexes:
+          - {labelname: lmqSlowSubscriberMountpoint, type: DisplayString}
+          - {labelname: lmqSlowSubscriberClient, type: DisplayString}
+      - name: lmqSlowSubscriberInflight
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.3.100.1.5
+        type: gauge
+        help: "Messages that it has not acknowledged."
+        indexes:
+          - {labelname: lmqSlowSubscriberMountpoint, type: DisplayString}
+          - {labelname: lmqSlowSubscriberClient, type: DisplayString}
+      - name: lmqSlowSubscriberMountpointName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.3.100.1.101
+        type: DisplayString
+        help: "Mountpoint of the client."
+        indexes:
+          - {labelname: lmqSlowSubscriberMountpoint, type: DisplayString}
+          - {labelname: lmqSlowSubscriberClient, type: DisplayString}
+      - name: lmqSlowSubscriberClientName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.3.100.1.102
+        type: DisplayString
+        help: "Client identifier."
+        indexes:
+          - {labelname: lmqSlowSubscriberMountpoint, type: DisplayString}
+          - {labelname: lmqSlowSubscriberClient, type: DisplayString}
       - name: lmqRouterMatchesLocal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.4.1
         type: counter
@@ -444,6 +503,10 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.6.17
         type: gauge
         help: "Resident memory of the process (Linux)."
+      - name: lmqHealthReady
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.6.18
+        type: gauge
+        help: "1 while /health/ready succeeds, otherwise 0."
       - name: lmqVmMemoryTotalMegabytes
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.6.210
         type: gauge
@@ -748,6 +811,50 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.13
         type: counter
         help: "Writes to the link of another node that were full, so that messages had to wait for the next write. The sum of all rows."
+      - name: lmqReplicasWanted
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.14
+        type: gauge
+        help: "Replicas that the store of a node should have, including its own; without labels the minimum of all nodes."
+      - name: lmqReplicasInSync
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.15
+        type: gauge
+        help: "Replicas of the store of a node that respond and are current, 0 if the node is offline; without labels the minimum of all nodes."
+      - name: lmqReplicasMissing
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.16
+        type: gauge
+        help: "Replicas of the store of a node that are wanted and not in sync. The sum of all rows."
+      - name: lmqMemberFailedOverTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.17
+        type: gauge
+        help: "1 while a node runs on the machine of another. The sum of all rows."
+      - name: lmqMemberOfflineTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.18
+        type: gauge
+        help: "1 while a node runs on no reachable machine, for example because its replicas have no quorum. The sum of all rows."
+      - name: lmqReplicaLag
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.19
+        type: gauge
+        help: "Committed Raft entries that the slowest replica lacks, of the nodes that run on this machine. An entry has one or more commits."
+      - name: lmqClusterLeaseHeld
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.20
+        type: gauge
+        help: "1 while this node holds its lease or needs none. With 0 it acknowledges no QoS 1 or 2 message."
+      - name: lmqClusterFailovers
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.21
+        type: counter
+        help: "Failovers of other nodes to this machine."
+      - name: lmqClusterFailoverMilliseconds
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.22
+        type: gauge
+        help: "Duration of the last failover to this machine, from the last message of the node's previous machine until the node was ready; 0 if there was none."
+      - name: lmqClusterSessionMigrations
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.23
+        type: counter
+        help: "Sessions that migrated to this node."
+      - name: lmqClusterSessionsReplaced
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.24
+        type: counter
+        help: "Sessions that this node replaced by new ones because their node was unreachable."
       - name: lmqPeerAddress
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.100.1.2
         type: DisplayString
@@ -832,6 +939,54 @@ modules:
         help: "Name of the node."
         indexes:
           - {labelname: lmqPeerPeer, type: DisplayString}
+      - name: lmqMemberState
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.101.1.2
+        type: gauge
+        help: "degraded = a replica is not in sync; failedOver = it runs on the machine of another node; offline = it runs on no reachable machine."
+        indexes:
+          - {labelname: lmqMemberMember, type: DisplayString}
+      - name: lmqMemberMachine
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.101.1.3
+        type: DisplayString
+        help: "The node on whose machine it runs, empty while it is offline."
+        indexes:
+          - {labelname: lmqMemberMember, type: DisplayString}
+      - name: lmqMemberReplicasWanted
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.101.1.4
+        type: gauge
+        help: "Replicas that the store of a node should have, including its own; without labels the minimum of all nodes."
+        indexes:
+          - {labelname: lmqMemberMember, type: DisplayString}
+      - name: lmqMemberReplicasInSync
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.101.1.5
+        type: gauge
+        help: "Replicas of the store of a node that respond and are current, 0 if the node is offline; without labels the minimum of all nodes."
+        indexes:
+          - {labelname: lmqMemberMember, type: DisplayString}
+      - name: lmqMemberReplicasMissing
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.101.1.6
+        type: gauge
+        help: "Replicas of the store of a node that are wanted and not in sync."
+        indexes:
+          - {labelname: lmqMemberMember, type: DisplayString}
+      - name: lmqMemberFailedOver
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.101.1.7
+        type: gauge
+        help: "1 while a node runs on the machine of another."
+        indexes:
+          - {labelname: lmqMemberMember, type: DisplayString}
+      - name: lmqMemberOffline
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.101.1.8
+        type: gauge
+        help: "1 while a node runs on no reachable machine, for example because its replicas have no quorum."
+        indexes:
+          - {labelname: lmqMemberMember, type: DisplayString}
+      - name: lmqMemberName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.101.1.101
+        type: DisplayString
+        help: "Name of the node."
+        indexes:
+          - {labelname: lmqMemberMember, type: DisplayString}
       - name: lmqClusterWaitingMegabytes
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.208
         type: gauge
@@ -1522,7 +1677,7 @@ modules:
       - name: lmqScriptLatency
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.8
         type: counter
-        help: "Number of observations: duration of calls, including wait time."
+        help: "Number of observations: duration of calls, including wait time. Calls below 20 microseconds are sampled under load."
       - name: lmqScriptReloads
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.9
         type: counter
@@ -1655,7 +1810,7 @@ modules:
       - name: lmqScriptHookLatency
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.13.101.1.10
         type: counter
-        help: "Number of observations: duration of calls, including wait time."
+        help: "Number of observations: duration of calls, including wait time. Calls below 20 microseconds are sampled under load."
         indexes:
           - {labelname: lmqScriptHookScript, type: DisplayString}
           - {labelname: lmqScriptHookHook, type: DisplayString}
@@ -1932,6 +2087,22 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.17.8
         type: gauge
         help: "Free space on the disk of data_dir."
+      - name: lmqLimitUsedPercent
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.17.9
+        type: gauge
+        help: "Usage of a resource as a percentage of its limit; without labels the maximum of all. The disk is at 100 when only min_free_disk is left."
+      - name: lmqResourceLimitUsedPercent
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.17.100.1.2
+        type: gauge
+        help: "Usage of a resource as a percentage of its limit; without labels the maximum of all. The disk is at 100 when only min_free_disk is left."
+        indexes:
+          - {labelname: lmqResourceResource, type: DisplayString}
+      - name: lmqResourceName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.17.100.1.101
+        type: DisplayString
+        help: "connections, descriptors, disk, memory, retained, or spools for the fullest spool."
+        indexes:
+          - {labelname: lmqResourceResource, type: DisplayString}
       - name: lmqLimitMemoryMegabytes
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.17.201
         type: gauge
@@ -2007,7 +2178,7 @@ modules:
       - name: lmqHistogramMedian
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.19.100.1.7
         type: gauge
-        help: "Half of the durations were shorter, estimated from the buckets."
+        help: "Median of the last minute; 0 without observations."
         indexes:
           - {labelname: lmqHistogramArea, type: gauge}
           - {labelname: lmqHistogramNumber, type: gauge}
@@ -2015,7 +2186,7 @@ modules:
       - name: lmqHistogramP95
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.19.100.1.8
         type: gauge
-        help: "95 of 100 durations were shorter, estimated from the buckets."
+        help: "95th percentile of the last minute; 0 without observations."
         indexes:
           - {labelname: lmqHistogramArea, type: gauge}
           - {labelname: lmqHistogramNumber, type: gauge}
@@ -2023,7 +2194,15 @@ modules:
       - name: lmqHistogramP99
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.19.100.1.9
         type: gauge
-        help: "99 of 100 durations were shorter, estimated from the buckets."
+        help: "99th percentile of the last minute; 0 without observations."
+        indexes:
+          - {labelname: lmqHistogramArea, type: gauge}
+          - {labelname: lmqHistogramNumber, type: gauge}
+          - {labelname: lmqHistogramRow, type: DisplayString}
+      - name: lmqHistogramMax
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.19.100.1.10
+        type: gauge
+        help: "Maximum of the last minute; 0 without observations."
         indexes:
           - {labelname: lmqHistogramArea, type: gauge}
           - {labelname: lmqHistogramNumber, type: gauge}
@@ -2807,3 +2986,79 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.33.4
         type: counter
         help: "Sparkplug metrics that scripts and sinks have decoded without a name, because no birth defined their alias."
+      - name: lmqProbeSentTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.34.1
+        type: counter
+        help: "Messages of the delivery probe that this node has acknowledged. The sum of all rows."
+      - name: lmqProbeReceivedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.34.2
+        type: counter
+        help: "Messages of the delivery probe that have returned, each counted once. The sum of all rows."
+      - name: lmqProbeLostTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.34.3
+        type: counter
+        help: "Acknowledged messages of the delivery probe that had not returned probe.timeout after a later one. The sum of all rows."
+      - name: lmqProbeDuplicatesTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.34.4
+        type: counter
+        help: "Repeated returns of messages of the delivery probe. QoS 1 permits some after a restart or failover. The sum of all rows."
+      - name: lmqProbeFailingTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.34.5
+        type: gauge
+        help: "1 while the delivery probe to a node is stalled, losing or duplicating. The sum of all rows."
+      - name: lmqProbeRttMicrosecondsMax
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.34.6
+        type: gauge
+        help: "Round-trip time of the last message of the delivery probe to a node, or how long the next has been under way if that is longer; without labels the maximum."
+      - name: lmqProbeLatencyMicroseconds
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.34.7
+        type: counter
+        help: "Number of observations: round-trip time of the messages of the delivery probe, to all nodes."
+      - name: lmqProbeState
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.34.100.1.2
+        type: gauge
+        help: "off = that node runs no probe, or is starting or leaving; stalled = no reply within probe.timeout; losing and duplicating refer to the last ten minutes."
+        indexes:
+          - {labelname: lmqProbeTarget, type: DisplayString}
+      - name: lmqProbeSent
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.34.100.1.3
+        type: counter
+        help: "Messages of the delivery probe that this node has acknowledged."
+        indexes:
+          - {labelname: lmqProbeTarget, type: DisplayString}
+      - name: lmqProbeReceived
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.34.100.1.4
+        type: counter
+        help: "Messages of the delivery probe that have returned, each counted once."
+        indexes:
+          - {labelname: lmqProbeTarget, type: DisplayString}
+      - name: lmqProbeLost
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.34.100.1.5
+        type: counter
+        help: "Acknowledged messages of the delivery probe that had not returned probe.timeout after a later one."
+        indexes:
+          - {labelname: lmqProbeTarget, type: DisplayString}
+      - name: lmqProbeDuplicates
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.34.100.1.6
+        type: counter
+        help: "Repeated returns of messages of the delivery probe. QoS 1 permits some after a restart or failover."
+        indexes:
+          - {labelname: lmqProbeTarget, type: DisplayString}
+      - name: lmqProbeFailing
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.34.100.1.7
+        type: gauge
+        help: "1 while the delivery probe to a node is stalled, losing or duplicating."
+        indexes:
+          - {labelname: lmqProbeTarget, type: DisplayString}
+      - name: lmqProbeRttMicroseconds
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.34.100.1.8
+        type: gauge
+        help: "Round-trip time of the last message of the delivery probe to a node, or how long the next has been under way if that is longer; without labels the maximum."
+        indexes:
+          - {labelname: lmqProbeTarget, type: DisplayString}
+      - name: lmqProbeTargetName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.34.100.1.101
+        type: DisplayString
+        help: "Name of the node."
+        indexes:
+          - {labelname: lmqProbeTarget, type: DisplayString}

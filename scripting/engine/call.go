@@ -75,7 +75,7 @@ func (st stage) begin(c *call, ctx context.Context, s *Script, k slot, a *about)
 func (c *call) end(v *hook.Verdict) {
 	took := time.Since(c.began)
 	st := c.s.stats[c.slot]
-	st.Latency.Observe(took)
+	st.observe(c.began, took)
 	switch {
 	case c.err != nil:
 	case v.Decision == hook.OK:

@@ -144,7 +144,7 @@ func (e *Engine) showHooks() admin.Table {
 				d := st.Latency.Distribution()
 				copy(row[4:], []any{st.Calls.Count(), d.Sum / max(1, d.Count()), st.Accepted.Count(),
 					st.Refused.Count(), st.Next.Count(), st.Errors.Count(), st.Breaches.Count()})
-				row[len(row)-1] = int64(d.Percentile(0.99))
+				row[len(row)-1] = d.Recent.Quantile(0.99)
 			}
 			t.Rows = append(t.Rows, row)
 		}

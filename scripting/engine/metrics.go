@@ -20,9 +20,22 @@ type Metrics struct {
 
 // HookStats holds the instruments of one hook of one script.
 type HookStats struct {
+	fast metric.Sampler // first, so that it shares a cache line with the counters
+
 	Calls, Accepted, Refused, Next, Errors, Breaches metric.Counter
 	Waited                                           metric.Counter // microseconds
 	Latency                                          metric.Histogram
+}
+
+// observe records the duration of a call. Calls that are so fast that this would slow them down are sampled.
+func (s *HookStats) observe(began time.Time, took time.Duration) {
+	weight := int64(1)
+	if took < 20*time.Microsecond {
+		weight = s.fast.Take(began)
+	}
+	if weight > 0 {
+		s.Latency.ObserveAt(began.Add(took), took, weight)
+	}
 }
 
 // FileRow is one Lua script.
@@ -64,7 +77,7 @@ func (m *Metrics) Definitions() []metric.Definition {
 		{Name: "script_wait", OID: "13.7", Unit: "microseconds", Instrument: &m.Hooks, Table: &hookTable, Field: "Waited", Column: 9,
 			Help: "Time that calls waited for a free Lua state."},
 		{Name: "script_latency", OID: "13.8", Unit: "microseconds", Instrument: &m.Hooks, Table: &hookTable, Field: "Latency", Column: 10,
-			Help: "Duration of calls, including wait time."},
+			Help: "Duration of calls, including wait time. Calls below 20 microseconds are sampled under load."},
 		{Name: "script_reloads", OID: "13.9", Unit: "reloads", Instrument: &m.Reloads,
 			Help: "Reloads of scripts that took effect."},
 		{Name: "script_load_errors", OID: "13.10", Unit: "loads", Instrument: &m.LoadErrors,

@@ -28,9 +28,9 @@ type Default struct {
 	Port      int           `key:"graphite_port" default:"2003" range:"1..65535" reload:"live" doc:"Port of the carbon receiver. Carbon's defaults are 2003 for tcp and udp, and 2004 for pickle."`
 	Protocol  string        `key:"graphite_protocol" default:"tcp" enum:"tcp,udp,pickle" reload:"live" doc:"tcp = lines over TCP, udp = lines in datagrams, pickle = batches in Python's format over TCP."`
 	Interval  time.Duration `key:"graphite_interval" default:"20000" unit:"ms" range:"1..24h" reload:"live" doc:"Interval between sends, rounded up to whole seconds. Timestamps are multiples of it. It must equal the step of the storage schema, or a multiple of it."`
-	Prefix    string        `key:"graphite_prefix" default:"" reload:"live" doc:"Prefix of all names, such as lunemq.node1."`
+	Prefix    string        `key:"graphite_prefix" default:"lunemq.{node}" vernemq:"" reload:"live" doc:"Prefix of all names. {node} is the nodename without lunemq@ and with underscores for dots, or the host name while nodename has its default. The shipped dashboards expect lunemq and one more level."`
 	APIKey    value.Secret  `key:"graphite_api_key" protects:"graphite_" reload:"live" doc:"API key of a hosted Graphite service, prepended to each metric name."`
-	Labels    bool          `key:"graphite_include_labels" default:"off" reload:"live" doc:"Also send a series for each label value, under the name of the total: mqtt.publish.received.mqtt_version_5."`
+	Labels    bool          `key:"graphite_include_labels" default:"off" reload:"live" doc:"Also send a series for each label value, under the name of the total: mqtt.publish.received.mqtt_version_5. This includes the buckets of histograms. The few series that the shipped dashboards need are always sent."`
 	Tags      bool          `key:"graphite_tags" default:"off" reload:"live" doc:"Send the labels of custom metrics as tags, custom.gauge.temp;device=b1, instead of in the path, custom.gauge.temp.device_b1. Needs Graphite 1.1 or later."`
 	Connect   time.Duration `key:"graphite_connect_timeout" default:"5000" unit:"ms" range:"1..10min" reload:"live" doc:"Timeout for connecting, and for each write."`
 	Reconnect time.Duration `key:"graphite_reconnect_timeout" default:"15000" unit:"ms" range:"1..1h" reload:"live" doc:"Maximum delay between connection attempts; the delay starts shorter and doubles."`
@@ -44,7 +44,7 @@ type Target struct {
 	Port      int           `key:"port" default:"2003" range:"1..65535" doc:"Port of the carbon receiver. Carbon's defaults are 2003 for tcp and udp, and 2004 for pickle."`
 	Protocol  string        `key:"protocol" default:"tcp" enum:"tcp,udp,pickle" doc:"See graphite_protocol."`
 	Interval  time.Duration `key:"interval" default:"20000" unit:"ms" range:"1..24h" doc:"See graphite_interval."`
-	Prefix    string        `key:"prefix" default:"" doc:"Prefix of all names."`
+	Prefix    string        `key:"prefix" default:"lunemq.{node}" doc:"See graphite_prefix."`
 	APIKey    value.Secret  `key:"api_key" doc:"API key of a hosted Graphite service, prepended to each metric name."`
 	Labels    bool          `key:"include_labels" default:"off" doc:"Also send a series for each label value."`
 	Tags      bool          `key:"tags" default:"off" doc:"See graphite_tags."`
@@ -77,6 +77,9 @@ func (t *Target) check(key string, report func(key, text, remedy string)) {
 	}
 	if !printable(t.Prefix) || strings.Contains("."+t.Prefix+".", "..") && t.Prefix != "" {
 		report(key+"prefix", fmt.Sprintf("%sprefix %q is not a valid Graphite name prefix", key, t.Prefix), "use parts without spaces, separated by single dots, such as lunemq.node1")
+	}
+	if strings.ContainsAny(strings.ReplaceAll(t.Prefix, nodePlaceholder, ""), "{}") {
+		report(key+"prefix", fmt.Sprintf("%sprefix %q has an unknown placeholder", key, t.Prefix), "the only one is "+nodePlaceholder)
 	}
 	if !printable(t.APIKey.Reveal()) {
 		report(key+"api_key", key+"api_key has spaces or control characters", "enter it exactly as the service provides it")

@@ -33,7 +33,7 @@ custom.histogram.size.sum 7.25
 custom.histogram.size.bucket;le=0.5 1
 custom.histogram.size.bucket;le=infinity 3
 `} {
-		if got := strings.ReplaceAll(text(newNamer(&Target{Tags: tags}).points(s)), " 1700000000", ""); got != want {
+		if got := strings.ReplaceAll(text(newNamer(&Target{Tags: tags}, &Deps{}).points(s)), " 1700000000", ""); got != want {
 			t.Errorf("tags %v:\n%s", tags, got)
 		}
 	}

@@ -5,7 +5,7 @@
 //	[API_KEY.][PREFIX.]mqtt.publish.received 17 1700000000
 //	....mqtt.publish.received.mqtt_version_5 12 1700000000         with include_labels
 //	....script.calls.script_a_lua.hook_on_publish 3 1700000000     for values with several labels, too
-//	....storage.write.microseconds.bucket.1000 9 1700000000        .count, .sum, .bucket.infinity
+//	....storage.write.microseconds.p99 940 1700000000              .count, .sum, .p50, .max; with labels .bucket.1000
 //	....snapshot.number 4711 1700000000                            of the snapshot, for comparisons
 //	....custom.gauge.temp.device_b1 21.5 1700000000                a custom metric; with tags: temp;device=b1
 //

@@ -1,7 +1,7 @@
 package graphite
 
 import (
-	"strconv"
+	"slices"
 	"strings"
 
 	"github.com/lunemq/lunemq/telemetry/metric"
@@ -13,18 +13,42 @@ const maxSegment = 200
 
 // namer turns snapshots into rounds. Owned by one goroutine.
 type namer struct {
-	prefix string // API key and prefix, each with its dot
-	labels bool
-	tags   bool
-	names  map[string]string // names of the previous round, which shares their memory
-	index  map[string]int    // index of each name in the round under construction
-	out    []point
-	next   map[string]string
+	prefix  string // API key and prefix, each with its dot
+	labels  bool
+	tags    bool
+	buckets bool
+	names   map[string]string // names of the previous round, which shares their memory
+	out     []point
+	next    map[string]string
 }
 
-func newNamer(t *Target) *namer {
-	n := &namer{labels: t.Labels, tags: t.Tags}
-	for _, part := range []string{t.APIKey.Reveal(), t.Prefix} {
+// nodePlaceholder stands for Deps.Node in a prefix.
+const nodePlaceholder = "{node}"
+
+// breakdowns has the metrics that are also sent by one label without include_labels, because the shipped dashboards show them
+// so. The operator or the broker chooses the values of these labels, so there are few.
+var breakdowns = map[string][]string{
+	"alarm":    {"alarm_active"},
+	"bridge":   {"bridge_up"},
+	"listener": {"listener_connections"},
+	"member":   {"replicas_in_sync"},
+	"peer":     {"cluster_waiting"},
+	"queue":    {"workqueue_completed"},
+	"reason":   {"messages_dropped"},
+	"resource": {"limit_used_percent"},
+	"script":   {"script_calls", "script_errors", "script_refused", "script_latency"},
+	"sink":     {"sink_sent", "sink_up"},
+	"spool":    {"spool_entries", "spool_oldest_seconds"},
+	"stream":   {"stream_bytes", "stream_stored"},
+	"target":   {"probe_rtt_microseconds"},
+}
+
+// SendsBy reports whether every target gets a metric by the values of a label.
+func SendsBy(metric, label string) bool { return slices.Contains(breakdowns[label], metric) }
+
+func newNamer(t *Target, d *Deps) *namer {
+	n := &namer{labels: t.Labels, tags: t.Tags, buckets: t.Labels || d.Buckets}
+	for _, part := range []string{t.APIKey.Reveal(), strings.ReplaceAll(t.Prefix, nodePlaceholder, segment(d.Node))} {
 		if part != "" {
 			n.prefix += part + "."
 		}
@@ -32,26 +56,44 @@ func newNamer(t *Target) *namer {
 	return n
 }
 
-// points returns the values of a snapshot. It adds up values with equal names: labels may
-// differ only in characters that names cannot have.
+// points returns the values of a snapshot.
 func (n *namer) points(s *metric.Snapshot) []point {
-	n.out, n.next, n.index = make([]point, 0, len(n.names)+1), make(map[string]string, len(n.names)+1),
-		make(map[string]int, len(n.names)+1)
+	n.out, n.next = make([]point, 0, len(n.names)+1), make(map[string]string, len(n.names)+1)
 	n.put("snapshot.number", int64(s.Number))
-	sums := s.Sums()
-	for i := range sums {
-		n.row(&sums[i], nil)
+	// Rows with one name are added up: those that differ in other labels, or only in characters that names cannot have.
+	var names []string
+	groups := map[string][]metric.Row{}
+	add := func(r metric.Row, labels []metric.Label) {
+		if r.Unused {
+			return
+		}
+		name := strings.ReplaceAll(r.Name, "_", ".")
+		for _, l := range labels {
+			name += "." + l.Name + "_" + segment(l.Value)
+		}
+		if groups[name] == nil {
+			names = append(names, name)
+		}
+		groups[name] = append(groups[name], r)
 	}
-	for i := range s.Rows {
-		if !n.labels {
-			break
+	for _, r := range s.Sums() {
+		add(r, nil)
+	}
+	for _, r := range s.Rows {
+		for k, l := range r.Labels {
+			if n.labels || SendsBy(r.Name, l.Name) {
+				add(r, r.Labels[k:k+1])
+			}
 		}
-		r := &s.Rows[i]
-		for k := range r.Labels {
-			n.row(r, r.Labels[k:k+1])
+		if n.labels && len(r.Labels) > 1 {
+			add(r, r.Labels)
 		}
-		if len(r.Labels) > 1 {
-			n.row(r, r.Labels)
+	}
+	for _, name := range names {
+		for suffix, v := range metric.Sum(groups[name])[0].Values(".") {
+			if n.buckets || !strings.HasPrefix(suffix, ".bucket.") {
+				n.put(name+suffix, v)
+			}
 		}
 	}
 	for i := range s.Custom {
@@ -61,42 +103,7 @@ func (n *namer) points(s *metric.Snapshot) []point {
 	return n.out
 }
 
-var dots = strings.NewReplacer("_", ".")
-
-// row adds a value with a name that includes the labels.
-func (n *namer) row(r *metric.Row, labels []metric.Label) {
-	var b strings.Builder
-	_, _ = dots.WriteString(&b, r.Name)
-	for _, l := range labels {
-		b.WriteByte('.')
-		b.WriteString(l.Name + "_" + segment(l.Value))
-	}
-	name := b.String()
-	if r.Distribution == nil {
-		n.put(name, r.Value)
-		return
-	}
-	n.put(name+".count", r.Value)
-	n.put(name+".sum", r.Distribution.Sum)
-	bounds, seen := metric.Bounds(), int64(0)
-	for i, k := range r.Distribution.Buckets {
-		seen += k
-		bound := "infinity"
-		if i < len(bounds) {
-			bound = strconv.FormatInt(bounds[i], 10)
-		}
-		n.put(name+".bucket."+bound, seen)
-	}
-}
-
-func (n *namer) put(name string, v int64) {
-	if i, again := n.index[name]; again {
-		n.out[i].value.bits += uint64(v)
-		return
-	}
-	n.index[name] = len(n.out)
-	n.putValue(name, Int(v))
-}
+func (n *namer) put(name string, v int64) { n.putValue(name, Int(v)) }
 
 // putValue adds a value whose name is unique.
 func (n *namer) putValue(name string, v Value) {

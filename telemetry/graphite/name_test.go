@@ -24,7 +24,7 @@ func strconvUnix(t time.Time) string { return strconv.FormatInt(t.Unix(), 10) }
 
 // sample has each shape of a metric once.
 func sample() *metric.Snapshot {
-	d := &metric.Distribution{Buckets: [7]int64{1, 2, 0, 3, 0, 0, 4}, Sum: 4_000_123}
+	d := &metric.Distribution{Buckets: [20]int64{0: 1, 3: 2, 9: 3, 19: 4}, Sum: 4_000_123}
 	row := func(name string, v int64, labels ...string) metric.Row {
 		r := metric.Row{Name: name, Value: v}
 		for i := 0; i < len(labels); i += 2 {
@@ -58,7 +58,7 @@ func TestNames_Lines(t *testing.T) {
 		"testdata/prefix.txt": {Prefix: "lunemq.n1"},
 		"testdata/labels.txt": {Prefix: "p", APIKey: value.NewSecret("key"), Labels: true},
 	} {
-		n := newNamer(&target)
+		n := newNamer(&target, &Deps{})
 		got := text(n.points(sample()))
 		if *rewrite {
 			if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
@@ -82,7 +82,7 @@ func TestNames_Lines(t *testing.T) {
 // TestNames_Catalogue: no two values of the catalogue have the same name.
 func TestNames_Catalogue(t *testing.T) {
 	s := metric.NewCatalogue(metric.NewBroker(), &metric.Gauges{}).Snapshot(time.Now())
-	points, seen := newNamer(&Target{Labels: true}).points(s), map[string]bool{}
+	points, seen := newNamer(&Target{Labels: true}, &Deps{}).points(s), map[string]bool{}
 	for _, p := range points {
 		if seen[p.name] {
 			t.Errorf("%s stands for two values", p.name)
@@ -257,6 +257,15 @@ func TestConfig(t *testing.T) {
 	for ms, want := range map[int]int64{1: 1, 1000: 1, 1001: 2, 20000: 20, 15500: 16} {
 		if got := (&Target{Interval: time.Duration(ms) * time.Millisecond}).seconds(); got != want {
 			t.Errorf("%d ms: %d s, want %d", ms, got, want)
+		}
+	}
+}
+
+func TestShortName(t *testing.T) {
+	host, _ := os.Hostname()
+	for nodename, want := range map[string]string{"lunemq@mq1.example.org": "mq1_example_org", "b@mq1": "b_mq1", "lunemq@127.0.0.1": segment(host)} {
+		if got := newNamer(&Target{Prefix: "lunemq.{node}"}, &Deps{Node: shortName(nodename)}).prefix; got != "lunemq."+want+"." {
+			t.Errorf("%s has the prefix %s", nodename, got)
 		}
 	}
 }

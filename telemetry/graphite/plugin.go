@@ -2,6 +2,8 @@ package graphite
 
 import (
 	"context"
+	"os"
+	"strings"
 	"sync/atomic"
 
 	"github.com/lunemq/lunemq/broker"
@@ -23,8 +25,18 @@ func (*plugin) Settings() []any { return []any{&Config{}} }
 
 func (p *plugin) Start(_ context.Context, host *broker.Host) error {
 	p.host = host
-	p.sender.Store(Start(conf.Section[Config](host.Config()), Deps{Snapshots: host.Catalogue, Log: host.Log}))
+	p.sender.Store(Start(conf.Section[Config](host.Config()), Deps{Node: shortName(host.NodeName()), Snapshots: host.Catalogue, Log: host.Log,
+		Buckets: broker.Core(host.Config()).Compatibility == "vernemq"}))
 	return nil
+}
+
+// shortName returns a name for a node that differs between machines, even if they all have the default nodename.
+func shortName(nodename string) string {
+	short := strings.TrimPrefix(nodename, "lunemq@")
+	if host, err := os.Hostname(); short == "127.0.0.1" && err == nil {
+		return host
+	}
+	return short
 }
 
 func (p *plugin) Reload(context.Context) error {

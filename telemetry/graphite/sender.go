@@ -22,6 +22,8 @@ type Snapshots interface {
 
 // Deps are the dependencies of a Sender.
 type Deps struct {
+	Node      string // for {node} in prefixes
+	Buckets   bool   // send the buckets of histograms also without include_labels, as VerneMQ does
 	Snapshots Snapshots
 	Log       *slog.Logger
 	// Dial opens connections; nil = with net.Dialer.

@@ -69,7 +69,7 @@ func (t *target) close(grace time.Duration) {
 
 // sample takes a round at each multiple of the interval.
 func (t *target) sample() {
-	n := newNamer(&t.cfg)
+	n := newNamer(&t.cfg, t.deps)
 	every := time.Duration(t.cfg.seconds()) * time.Second
 	timer := time.NewTimer(0)
 	defer timer.Stop()

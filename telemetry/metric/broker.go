@@ -52,6 +52,11 @@ type Broker struct {
 	ConnectUnanswered                            Outages
 	ConnectDelayed, ConnectRefusedFromMemory     Counter
 	ConnectBanned, ClientCredentialExpired       Counter
+	LoginFailures                                Counter
+
+	// Latencies, from the read of a packet to the write that it causes. The samplers select the writes that are timed.
+	ConnectLatency, PubackLatency, DeliveryLatency Histogram
+	PubackSampler, DeliverySampler                 Sampler
 
 	// The message balance. When the broker is idle:
 	//	MessagesReceived = MessagesRefused + MessagesRouted + MessagesUnrouted
@@ -69,9 +74,13 @@ type Broker struct {
 	MessagesDropped      Drops   // deliveries discarded on purpose, by reason
 
 	// The cluster.
-	NetsplitDetected, NetsplitResolved Counter
-	ClusterBytesDropped                Counter // of messages for other nodes
-	Peers                              Rows[PeerRow]
+	NetsplitDetected, NetsplitResolved  Counter
+	ClusterBytesDropped                 Counter // of messages for other nodes
+	Peers                               Rows[PeerRow]
+	Members                             Rows[MemberRow]
+	Failovers                           Counter
+	FailoverTime                        Gauge // of the last one, in milliseconds
+	SessionMigrations, SessionsReplaced Counter
 
 	// Hooks and files.
 	Hooks                             Vector[HookRow] // calls, per plugin and hook
@@ -86,11 +95,13 @@ type Broker struct {
 	AlarmsRaised Counter
 
 	// Tables; the owners of the rows set them.
-	Listeners     Rows[ListenerRow]
-	Exporters     Rows[ExporterRow]
-	AlarmRows     Rows[AlarmRow]
-	Spools        Rows[SpoolRow]
-	PluginMetrics Rows[PluginMetricRow] // set by NewCatalogue
+	Listeners       Rows[ListenerRow]
+	Exporters       Rows[ExporterRow]
+	AlarmRows       Rows[AlarmRow]
+	Spools          Rows[SpoolRow]
+	Resources       Rows[ResourceRow]
+	SlowSubscribers Rows[SlowSubscriberRow]
+	PluginMetrics   Rows[PluginMetricRow] // set by NewCatalogue
 
 	// Store: commits, and the time of its operations in microseconds.
 	StoreCommits, StoreErrors  Counter

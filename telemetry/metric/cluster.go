@@ -16,6 +16,30 @@ type PeerRow struct {
 	LogBytes                 int64 // of them, in the handoff queue on this node's disk
 }
 
+// MemberRow is the replication state of a node.
+type MemberRow struct {
+	Name, State, Machine    string
+	Wanted, InSync, Missing int64 // replicas
+	FailedOver, Offline     int64 // 1 or 0
+}
+
+// NewMemberRow returns the row of a node. machine is the name of the node on whose machine it runs, "" if it is offline.
+func NewMemberRow(name, machine string, wanted, inSync int) MemberRow {
+	r := MemberRow{Name: name, State: "healthy", Machine: machine, Wanted: int64(wanted), InSync: int64(inSync),
+		Missing: int64(max(0, wanted-inSync))}
+	switch {
+	case machine == "":
+		r.State, r.Offline = "offline", 1
+	case machine != name:
+		r.State, r.FailedOver = "failed over", 1
+	case r.Missing > 0:
+		r.State = "degraded"
+	}
+	return r
+}
+
+var byMember = []string{"member"}
+
 var clusterEntries = []Entry{
 	{Name: "netsplit_detected", Field: "NetsplitDetected", Unit: "times", OID: "10.1", Help: "How often a member of the cluster became unreachable."},
 	{Name: "netsplit_resolved", Field: "NetsplitResolved", Unit: "times", OID: "10.2", Help: "How often all members of the cluster became reachable again."},
@@ -30,6 +54,17 @@ var clusterEntries = []Entry{
 	{Name: "cluster_table_hash", Field: "ClusterHash", Kind: KindGauge, Unit: "hash", OID: "10.11", Help: "Hash of the subscriptions, sessions and retained messages of the cluster that this node knows: equal on nodes that have converged."},
 	{Name: "cluster_batches", Field: "Peers.Batches", Labels: []string{"peer"}, Table: "peer", Column: 13, Unit: "batches", noReset: true, OID: "10.12", Help: "Writes to the link of another node."},
 	{Name: "cluster_full_batches", Field: "Peers.FullBatches", Labels: []string{"peer"}, Table: "peer", Column: 14, Unit: "batches", noReset: true, OID: "10.13", Help: "Writes to the link of another node that were full, so that messages had to wait for the next write."},
+	{Name: "replicas_wanted", Field: "Members.Wanted", Labels: byMember, Table: "member", Column: 4, Kind: KindGauge, Unit: "replicas", Minimum: true, OID: "10.14", Help: "Replicas that the store of a node should have, including its own; without labels the minimum of all nodes."},
+	{Name: "replicas_in_sync", Field: "Members.InSync", Labels: byMember, Table: "member", Column: 5, Kind: KindGauge, Unit: "replicas", Minimum: true, OID: "10.15", Help: "Replicas of the store of a node that respond and are current, 0 if the node is offline; without labels the minimum of all nodes."},
+	{Name: "replicas_missing", Field: "Members.Missing", Labels: byMember, Table: "member", Column: 6, Kind: KindGauge, Unit: "replicas", OID: "10.16", Help: "Replicas of the store of a node that are wanted and not in sync."},
+	{Name: "member_failed_over", Field: "Members.FailedOver", Labels: byMember, Table: "member", Column: 7, Kind: KindGauge, Unit: "nodes", OID: "10.17", Help: "1 while a node runs on the machine of another."},
+	{Name: "member_offline", Field: "Members.Offline", Labels: byMember, Table: "member", Column: 8, Kind: KindGauge, Unit: "nodes", OID: "10.18", Help: "1 while a node runs on no reachable machine, for example because its replicas have no quorum."},
+	{Name: "replica_lag", Field: "ReplicaLag", Kind: KindGauge, Unit: "entries", OID: "10.19", Help: "Committed Raft entries that the slowest replica lacks, of the nodes that run on this machine. An entry has one or more commits."},
+	{Name: "cluster_lease_held", Field: "LeaseHeld", Kind: KindGauge, Unit: "leases", OID: "10.20", Help: "1 while this node holds its lease or needs none. With 0 it acknowledges no QoS 1 or 2 message."},
+	{Name: "cluster_failovers", Field: "Failovers", Unit: "failovers", OID: "10.21", Help: "Failovers of other nodes to this machine."},
+	{Name: "cluster_failover_milliseconds", Field: "FailoverTime", Kind: KindGauge, Unit: "milliseconds", OID: "10.22", Help: "Duration of the last failover to this machine, from the last message of the node's previous machine until the node was ready; 0 if there was none."},
+	{Name: "cluster_session_migrations", Field: "SessionMigrations", Unit: "sessions", OID: "10.23", Help: "Sessions that migrated to this node."},
+	{Name: "cluster_sessions_replaced", Field: "SessionsReplaced", Unit: "sessions", OID: "10.24", Help: "Sessions that this node replaced by new ones because their node was unreachable."},
 }
 
 // The balance holds from the start of the process, so a reset does not

@@ -33,22 +33,23 @@ type Entry struct {
 	// system, 7 store, 8 hooks and files, 9 balance, 10 cluster, 11 bridges, 12 webhooks,
 	// 13 scripts, 14 listeners, 15 exporters, 16 alarms, 17 limits, 18 the node, 19 histograms,
 	// 20 notifications, 21 shared records, 22 tenants, 23 users, 24 JWT, 25 LDAP, 26 bans, 27 spools, 28 delayed
-	// messages, 29 sinks, 30 custom metrics, 31 streams, 32 work queues, 33 Sparkplug. Once published it never changes
-	// its meaning; a number of a removed metric is never reused.
+	// messages, 29 sinks, 30 custom metrics, 31 streams, 32 work queues, 33 Sparkplug, 34 the probe.
+	// Once published it never changes its meaning; a number of a removed metric is never reused.
 	// It is "" for a metric of a plugin that is not in the MIB.
 	OID string
 	// Table and Column are where the rows of a metric with labels are.
 	Table  string
 	Column int
-	// Minimum: without labels the metric is the minimum of its rows, not their sum.
-	Minimum bool
+	// With Minimum or Maximum, the metric without labels is that of its rows, not their sum.
+	Minimum, Maximum bool
 	// codes are the reason codes that the standard permits for the packet.
 	codes []uint8
 	// noReset: "metrics reset" leaves it alone.
 	noReset bool
 
-	table      *Table // the declaration of Table
-	instrument any    // of a plugin
+	table      *Table      // the declaration of Table
+	instrument any         // of a plugin
+	enabled    func() bool // see Definition.Enabled
 }
 
 var (

@@ -29,4 +29,9 @@ type Gauges struct {
 	SharedRecordsBytes      func() int64 // bytes
 	ClusterMembers          func() int64 // nodes
 	ClusterHash             func() int64 // equal on nodes that have converged
+	LeaseHeld               func() int64 // 1 or 0
+	ReplicaLag              func() int64 // Raft entries
+	Ready                   func() int64 // 1 or 0
+	QueueOldest             func() int64 // seconds
+	QueueOnlineOldest       func() int64 // seconds
 }

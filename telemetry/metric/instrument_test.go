@@ -12,17 +12,17 @@ func TestHistogram_Buckets(t *testing.T) {
 	}
 	h.Observe(20 * time.Microsecond)
 	d := h.Distribution()
-	if want := [7]int64{2, 2, 0, 0, 0, 1, 1}; d.Buckets != want {
+	if want := [20]int64{2, 2, 15: 1, 16: 1}; d.Buckets != want {
 		t.Errorf("buckets: got %v, want %v", d.Buckets, want)
 	}
 	if h.Count() != 6 || h.Sum() != 2_000_042 {
 		t.Errorf("got count %d and sum %d, want 6 and 2000042", h.Count(), h.Sum())
 	}
-	if got := h.Percentile(0.5); got != 55 { // the third of six: half way from 10 to 100
-		t.Errorf("median: got %v, want 55", got)
+	if got := h.Percentile(0.5); got != 11 {
+		t.Errorf("median: got %v, want 11", got)
 	}
-	if h.Min() != 0 || h.Max() != 1_000_000 {
-		t.Errorf("got min %d and max %d, want 0 and 1000000", h.Min(), h.Max())
+	if h.Min() != 0 || h.Max() != 1_000_001 {
+		t.Errorf("got min %d and max %d, want 0 and 1000001", h.Min(), h.Max())
 	}
 	s := h.Snapshot()
 	h.Clear()
@@ -123,7 +123,7 @@ func TestHistogram_Above(t *testing.T) {
 	for _, us := range []int64{5, 50, 500_000, 999_999, 1_000_000, 2_000_000} {
 		h.Update(us)
 	}
-	for d, want := range map[time.Duration]int64{0: 0, time.Microsecond: 0, 10 * time.Microsecond: 5, time.Second: 1, time.Hour: 1, 999 * time.Millisecond: 4, 100 * time.Millisecond: 4} {
+	for d, want := range map[time.Duration]int64{0: 0, time.Microsecond: 0, 10 * time.Microsecond: 5, time.Second: 1, time.Hour: 0, 999 * time.Millisecond: 3, 100 * time.Millisecond: 4} {
 		if got := h.Above(d); got != want {
 			t.Errorf("above %s: %d, want %d", d, got, want)
 		}

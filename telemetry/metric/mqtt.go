@@ -93,4 +93,8 @@ var mqttEntries = []Entry{
 	{Name: "connect_refused_from_memory", Field: "ConnectRefusedFromMemory", Unit: "connections", OID: "2.41", Help: "Logins that were refused without asking the plugins, because the same credentials had just been refused; see login_refusal_memory."},
 	{Name: "client_credential_expired", Field: "ClientCredentialExpired", Unit: "connections", OID: "2.42", Help: "Connections closed because the client's token or other credential expired."},
 	{Name: "connect_banned", Field: "ConnectBanned", Unit: "connections", OID: "2.43", Help: "Logins that were refused because the client is banned, over MQTT and HTTP."},
+	{Name: "login_failures", Field: "LoginFailures", Unit: "logins", OID: "2.44", Help: "Logins that were refused for wrong or missing credentials, or as not authorized, over MQTT and HTTP."},
+	{Name: "connect_latency_microseconds", Field: "ConnectLatency", Kind: KindHistogram, Unit: microseconds, OID: "2.45", Help: "Time from reading CONNECT (or the last AUTH) to writing the CONNACK that accepts the client."},
+	{Name: "puback_latency_microseconds", Field: "PubackLatency", Kind: KindHistogram, Unit: microseconds, OID: "2.46", Help: "Time from reading PUBLISH to writing the PUBACK or PUBREC that accepts it, including hooks and the commit. Sampled under load."},
+	{Name: "delivery_latency_microseconds", Field: "DeliveryLatency", Kind: KindHistogram, Unit: microseconds, OID: "2.47", Help: "Time from reading a message, from its publisher or from another node, to writing it to a subscriber's socket. Sampled under load. Messages that waited for an offline client or were read from disk do not count."},
 }

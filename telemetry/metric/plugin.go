@@ -24,12 +24,18 @@ type Definition struct {
 	// the plugin counts, or a *Rows, which reads them from the plugin on request.
 	Instrument any
 
+	// Enabled, if set, reports whether the feature is turned on, see Row.Unused. It must not block. For a plugin with
+	// hooks the broker sets it.
+	Enabled func() bool
+
 	// Table has the labels of a metric with a *Vector or *Rows. All metrics of one instrument have the same Table.
 	Table *Table
 	// Field is the name of the metric's field in a row: a Counter or Histogram in a Vector, an int64 in Rows.
 	Field string
 	// Kind says whether a field of Rows is a counter or a gauge. Other instruments imply their kind.
 	Kind Kind
+	// Maximum says that the metric without labels is the maximum of its rows, not their sum.
+	Maximum bool
 
 	// OID is the metric's place in LUNEMQ-MIB, see Entry.OID, and Column its column in Table. Plugins outside of this
 	// repository leave both empty: SNMP then shows the sum over labels as a row of lmqPluginMetricTable.
@@ -80,12 +86,12 @@ func compareOIDs(a, b string) int {
 
 var (
 	validName = regexp.MustCompile(`^[a-z][a-z0-9]*(_[a-z0-9]+)*$`)
-	validOID  = regexp.MustCompile(`^([1-9]|1[0-7]|2[1-9]|3[1-3])\.[1-9][0-9]{0,3}$`)
+	validOID  = regexp.MustCompile(`^([1-9]|1[0-7]|2[1-9]|3[1-4])\.[1-9][0-9]{0,3}$`)
 )
 
 func (s *Schema) add(d Definition) (err error) {
 	e := Entry{Name: d.Name, Field: d.Field, Help: d.Help, Unit: d.Unit, OID: d.OID, Column: d.Column,
-		table: d.Table, instrument: d.Instrument}
+		table: d.Table, instrument: d.Instrument, enabled: d.Enabled, Maximum: d.Maximum}
 	if e.Kind, err = d.kind(); err != nil {
 		return err
 	}

@@ -27,4 +27,6 @@ var queueEntries = []Entry{
 	{Name: "queue_processes", Field: "QueueProcesses", Kind: KindGauge, Unit: "queues", OID: "3.10", Help: "Queues that exist, of connected and of offline sessions."},
 	{Name: "sessions_offline", Field: "SessionsOffline", Kind: KindGauge, Unit: "sessions", OID: "3.11", Help: "Sessions without a connection."},
 	{Name: "client_not_owner", Field: "ClientNotOwner", Unit: "clients", OID: "3.12", Help: "Clients refused because the session of their client identifier belongs to another user name."},
+	{Name: "queue_oldest_seconds", Field: "QueueOldest", Kind: KindGauge, Unit: "seconds", OID: "3.13", Help: "Age of the oldest QoS 1 or 2 message that is queued or in flight in any session, 0 if there is none. After a restart, failover or session migration it counts from then."},
+	{Name: "queue_online_oldest_seconds", Field: "QueueOnlineOldest", Kind: KindGauge, Unit: "seconds", OID: "3.14", Help: "Longest time for which a QoS 1 or 2 message has been queued or in flight while its subscriber is connected. It rises when a subscriber has stalled."},
 }

@@ -27,6 +27,19 @@ type AlarmRow struct {
 	Active                        int64 // 1
 }
 
+// SlowSubscriberRow is a connected client for which messages wait.
+type SlowSubscriberRow struct {
+	Mountpoint, ClientID string
+	Wait                 int64 // seconds
+	Queued, Inflight     int64 // messages
+}
+
+// ResourceRow is the usage of one resource.
+type ResourceRow struct {
+	Name    string
+	Percent int64 // of its limit
+}
+
 var listenerEntries = []Entry{
 	{Name: "listener_connections", Field: "Listeners.Connections", Labels: []string{"listener"}, Table: "listener", Column: 7, Kind: KindGauge, Unit: "connections", OID: "14.1", Help: "Connections of a listener."},
 	{Name: "listener_max_connections", Field: "Listeners.Maximum", Labels: []string{"listener"}, Table: "listener", Column: 8, Kind: KindGauge, Unit: "connections", OID: "14.2", Help: "Connection limit of a listener, 0 = none."},
@@ -50,4 +63,5 @@ var limitEntries = []Entry{
 	{Name: "limit_descriptors_used", Field: "LimitDescriptorsUsed", Kind: KindGauge, Unit: "descriptors", OID: "17.6", Help: "File descriptors the process has open (Linux)."},
 	{Name: "limit_disk_free_bytes", Field: "LimitDiskFree", Kind: KindGauge, Unit: "bytes", OID: "17.7", Help: "Space that min_free_disk keeps free on the disk of data_dir."},
 	{Name: "limit_disk_available_bytes", Field: "LimitDiskAvailable", Kind: KindGauge, Unit: "bytes", OID: "17.8", Help: "Free space on the disk of data_dir."},
+	{Name: "limit_used_percent", Field: "Resources.Percent", Labels: []string{"resource"}, Table: "resource", Column: 2, Kind: KindGauge, Unit: "percent", Maximum: true, OID: "17.9", Help: "Usage of a resource as a percentage of its limit; without labels the maximum of all. The disk is at 100 when only min_free_disk is left."},
 }

@@ -22,6 +22,9 @@ type Row struct {
 	Value  int64  // for a histogram the number of observations
 	// Distribution is set for histograms only.
 	Distribution *Distribution
+	// Unused is set for the metric of a plugin that is off, or whose table has no rows. Graphite, which keeps a file for
+	// each name, does not get it.
+	Unused bool
 
 	entry *Entry
 }
@@ -117,6 +120,11 @@ func (c *Catalogue) Snapshot(now time.Time) *Snapshot {
 		}
 		s.Rows = append(s.Rows, row)
 	}
+	for i := range s.Rows {
+		r := &s.Rows[i]
+		e := r.entry
+		r.Unused = e.instrument != nil && e.table != nil && r.Labels == nil || e.enabled != nil && !e.enabled()
+	}
 	s.Rows = append(s.Rows, c.undeclaredRows(instruments)...)
 	s.sourceRows = nil
 	c.last = s
@@ -175,12 +183,16 @@ func (r *Row) add(o *Row) {
 		r.Value = min(r.Value, o.Value)
 		return
 	}
+	if r.entry != nil && r.entry.Maximum {
+		r.Value = max(r.Value, o.Value)
+		return
+	}
 	r.Value += o.Value
 	if r.Distribution == nil || o.Distribution == nil {
 		return
 	}
 	d := *r.Distribution
-	d.Sum += o.Distribution.Sum
+	d.Sum, d.Recent = d.Sum+o.Distribution.Sum, d.Recent.merge(o.Distribution.Recent)
 	for i, n := range o.Distribution.Buckets {
 		d.Buckets[i] += n
 	}

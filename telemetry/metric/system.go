@@ -20,6 +20,7 @@ var systemEntries = []Entry{
 	{Name: "go_memory_freed_bytes", Field: "MemoryFreed", Unit: "bytes", noReset: true, OID: "6.15", Help: "Bytes of heap objects freed by garbage collection."},
 	{Name: "go_gc_cpu_microseconds", Field: "GCCPU", Unit: "microseconds", noReset: true, OID: "6.16", Help: "CPU time spent on garbage collection in microseconds, as the runtime estimates it."},
 	{Name: "process_resident_memory_bytes", Field: "Resident", Kind: KindGauge, Unit: "bytes", OID: "6.17", Help: "Resident memory of the process (Linux)."},
+	{Name: "health_ready", Field: "Ready", Kind: KindGauge, Unit: "nodes", OID: "6.18", Help: "1 while /health/ready succeeds, otherwise 0."},
 }
 
 var socketEntries = []Entry{

@@ -11,6 +11,14 @@ var tables = []Table{
 	{Name: "outage", OID: "2.102", Index: []Column{
 		{Name: "reason", Number: 1, Words: OutageNames[:], Help: "The part that failed: plugin is a script, a webhook or its database; memory is memory_limit; cluster is another node; connections means that nearly all are in use, most by the same user or network; input is data from clients that are not logged in."},
 	}, Help: "Clients that could not connect because a part of the broker failed, by part."},
+	{Name: "slow_subscriber", OID: "3.100", Field: "SlowSubscribers", FactsOnly: true, Index: []Column{
+		{Name: "mountpoint", Field: "Mountpoint", Number: 1, Help: "Mountpoint of the client."},
+		{Name: "client", Field: "ClientID", Number: 2, Help: "Client identifier."},
+	}, Facts: []Column{
+		{Name: "wait_seconds", Field: "Wait", Number: 3, Integer: true, Help: "How long its oldest message has waited during this connection."},
+		{Name: "queued", Field: "Queued", Number: 4, Integer: true, Help: "Messages in its queue."},
+		{Name: "inflight", Field: "Inflight", Number: 5, Integer: true, Help: "Messages that it has not acknowledged."},
+	}, Help: "The ten connected subscribers whose QoS 1 or 2 messages have waited longest, if that is ten seconds or more."},
 	{Name: "hook", OID: "8.100", Field: "Hooks", Index: []Column{
 		{Name: "plugin", Number: 1, Help: "Name of the plugin."},
 		{Name: "hook", Number: 2, Help: "Name of the hook."},
@@ -34,6 +42,12 @@ var tables = []Table{
 		{Name: "since", Field: "Since", Time: true, Number: 5, Help: "When it entered that state."},
 		{Name: "error", Field: "Error", Number: 6, Help: "Why there is no link, empty when there is one."},
 	}, Help: "The other nodes of the cluster."},
+	{Name: "member", OID: "10.101", Field: "Members", Index: []Column{
+		{Name: "member", Field: "Name", Number: 1, Help: "Name of the node."},
+	}, Facts: []Column{
+		{Name: "state", Field: "State", Number: 2, Words: []string{"", "healthy", "degraded", "failed over", "offline"}, Help: "degraded = a replica is not in sync; failedOver = it runs on the machine of another node; offline = it runs on no reachable machine."},
+		{Name: "machine", Field: "Machine", Number: 3, Help: "The node on whose machine it runs, empty while it is offline."},
+	}, Help: "All nodes with their replication state, as this one sees them. A broker without a cluster lists itself."},
 	{Name: "listener", OID: "14.100", Field: "Listeners", Index: []Column{
 		{Name: "listener", Field: "Name", Number: 1, Help: "Name of the listener, KIND.NAME."},
 	}, Facts: []Column{
@@ -59,6 +73,9 @@ var tables = []Table{
 		{Name: "text", Field: "Text", Number: 4, Help: "The problem, and what the broker does about it."},
 		{Name: "since", Field: "Since", Time: true, Number: 5, Help: "When it was raised."},
 	}, Help: "Active alarms."},
+	{Name: "resource", OID: "17.100", Field: "Resources", Index: []Column{
+		{Name: "resource", Field: "Name", Number: 1, Help: "connections, descriptors, disk, memory, retained, or spools for the fullest spool."},
+	}, Help: "Resources that have a limit."},
 	{Name: "spool", OID: "27.100", Field: "Spools", Index: []Column{
 		{Name: "spool", Field: "Name", Number: 1, Help: "Name of the spool, such as sink.db; that of its dead letters ends in .rejected."},
 	}, Help: "Spools: the stored backlogs of sinks, bridges and delayed messages."},

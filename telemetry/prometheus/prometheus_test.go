@@ -27,7 +27,7 @@ func (f *fixed) Snapshot(time.Time) *metric.Snapshot { return (*metric.Snapshot)
 
 // sample has each shape of a metric once.
 func sample() *fixed {
-	d := &metric.Distribution{Buckets: [7]int64{1, 2, 0, 3, 0, 0, 4}, Sum: 4_000_123}
+	d := &metric.Distribution{Buckets: [20]int64{0: 1, 3: 2, 9: 3, 19: 4}, Sum: 4_000_123}
 	version := func(v string) []metric.Label { return []metric.Label{{Name: "mqtt_version", Value: v}} }
 	return &fixed{Number: 17, Rows: []metric.Row{
 		{Name: "bytes_received", Unit: "bytes", Help: "Bytes received.", Value: 1 << 53},
@@ -114,6 +114,7 @@ func TestHandler_Catalogue(t *testing.T) {
 	c, plugins := telemetrytest.Catalogue(b, &metric.Gauges{})
 	plugins.Scripts.Row("a.lua", "on_publish").Calls.Inc(1)
 	plugins.Scripts.Row("b.lua", "on_publish").Calls.Inc(1)
+	b.Members.Set(func() []metric.MemberRow { return []metric.MemberRow{metric.NewMemberRow("a@b", "a@b", 3, 3)} })
 	b.Listeners.Set(func() []metric.ListenerRow { return []metric.ListenerRow{{Name: "ssl.default", CertificateDays: 9}} })
 	h := New("a@b", c, time.Now, &Config{Namespace: "vernemq_"})
 	h.process = prom.NewRegistry()

@@ -9,28 +9,25 @@ import (
 )
 
 // storageSchemas fits graphite_interval = 20000, the default.
-const storageSchemas = `# For carbon's storage-schemas.conf, before [default]: the first that matches
-# counts. It fits graphite_interval = 20000 (the default) and a graphite_prefix
-# that begins with "lunemq." With another interval write it in place of 20s: the
-# first step must be the interval, and each further one a multiple of the one
-# before.
-#
-# carbon creates 50 files a minute unless carbon.conf says otherwise, and drops
-# points of those it has not created: MAX_CREATES_PER_MINUTE = 1000 or more lets
-# the first points of a new node be kept.
+const storageSchemas = `# Put this at the top of carbon's storage-schemas.conf: the first match applies.
+# It fits the defaults of graphite_interval and graphite_prefix. The first step
+# must equal the interval, and each further one be a multiple of the one before.
+# A series takes 383 kB.
 
 [lunemq]
 pattern = ^lunemq\.
-retentions = 20s:1d,1m:14d,10m:2y
+retentions = 20s:1d,2m:14d,1h:2y
 `
 
 // storageAggregation returns how carbon aggregates points: counters by the last value, gauges
 // by the mean, and metrics that are the least of their rows by the minimum.
 func (c *catalogue) storageAggregation() string {
-	var least, gauges []string
+	var least, gauges, histograms []string
 	for _, e := range c.entries {
 		name := regexp.QuoteMeta(strings.ReplaceAll(e.Name, "_", "."))
 		switch {
+		case e.Kind == metric.KindHistogram:
+			histograms = append(histograms, name)
 		case e.Minimum:
 			least = append(least, name)
 		case e.Kind == metric.KindGauge:
@@ -52,7 +49,7 @@ func (c *catalogue) storageAggregation() string {
 # matches counts. Written from the catalogue of metrics.
 #
 # Counters only rise, so of many points the last says it all; gauges are averaged.
-# The parts of histograms are counters.
+# Of latencies, the peaks are kept.
 
 `)
 	section := func(name string, of []string, method string) {
@@ -63,6 +60,9 @@ func (c *catalogue) storageAggregation() string {
 		b.WriteString("[" + name + "]\npattern = " + pattern + "\nxFilesFactor = 0\naggregationMethod = " + method + "\n\n")
 	}
 	b.WriteString("[lunemq_custom_gauges]\npattern = ^lunemq\\.([^.]+\\.)*custom\\.gauge\\.\nxFilesFactor = 0\naggregationMethod = average\n\n")
+	latencies := `(` + strings.Join(histograms, "|") + `)(\.[^.]+){0,2}\.`
+	section("lunemq_peaks", []string{latencies + "(p99|max)"}, "max")
+	section("lunemq_medians", []string{latencies + "p50"}, "average")
 	if longer != nil {
 		section("lunemq_counters_below_gauges", longer, "last")
 	}

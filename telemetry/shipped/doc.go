@@ -1,8 +1,7 @@
 // Package shipped writes files below packaging/ that other programs read: storage
 // schemas and aggregations for carbon, dashboards for Graphite and Grafana, alert rules
 // for Prometheus, and the expected remarks of promtool about the names. They are made of
-// the catalogue of metrics and the tables in panels.go and alerts.go. A metric that no
-// panel names appears on a catch-all panel for its area.
+// the catalogue of metrics and the tables in dashboards.go and alerts.go.
 //
 //	go test ./telemetry/shipped -run Files -rewrite
 //

@@ -20,10 +20,6 @@ type File struct {
 // names an unknown metric.
 func Files(metrics *metric.Schema) ([]File, error) {
 	c := newCatalogue(metrics.Entries)
-	panels, err := c.panels()
-	if err != nil {
-		return nil, err
-	}
 	rules, err := c.rules()
 	if err != nil {
 		return nil, err
@@ -34,19 +30,18 @@ func Files(metrics *metric.Schema) ([]File, error) {
 		{"packaging/prometheus/lunemq.rules.yml", rules},
 		{"packaging/prometheus/promtool-remarks.txt", c.remarks()},
 	}
-	for _, d := range []struct {
-		path  string
-		board any
-	}{
-		{"packaging/graphite/dashboard.json", graphiteDashboard(panels)},
-		{"packaging/grafana/lunemq-graphite.json", grafanaDashboard(panels, graphiteSource)},
-		{"packaging/grafana/lunemq-prometheus.json", grafanaDashboard(panels, prometheusSource)},
-	} {
-		text, err := json.MarshalIndent(d.board, "", " ")
-		if err != nil {
-			return nil, fmt.Errorf("shipped: %w", err)
+	add := func(folder string, d dashboard, board object) {
+		text, _ := json.MarshalIndent(board, "", " ") // it has only maps, lists, texts and numbers
+		list = append(list, File{"packaging/" + folder + "/lunemq-" + d.name + ".json", string(text) + "\n"})
+	}
+	for _, d := range dashboards {
+		if err := c.check(d); err != nil {
+			return nil, err
 		}
-		list = append(list, File{d.path, string(text) + "\n"})
+		add("graphite/dashboards", d, c.graphiteDashboard(d))
+		for _, s := range sources {
+			add("grafana/"+s.kind, d, c.grafanaDashboard(d, s))
+		}
 	}
 	return list, nil
 }

@@ -112,9 +112,13 @@ func TestIntegration_Prometheus(t *testing.T) {
 	if err := s.get("label/__name__/values", &names); err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{"packaging/grafana/lunemq-prometheus.json", "packaging/prometheus/lunemq.rules.yml"} {
+	paths := []string{"packaging/prometheus/lunemq.rules.yml"}
+	for _, d := range dashboards {
+		paths = append(paths, "packaging/grafana/prometheus/lunemq-"+d.name+".json")
+	}
+	for _, path := range paths {
 		list := expressions(t, path)
-		if len(list) < 20 {
+		if len(list) < 6 {
 			t.Errorf("%s has %d expressions", path, len(list))
 		}
 		for _, expr := range list {
@@ -123,6 +127,7 @@ func TestIntegration_Prometheus(t *testing.T) {
 					t.Errorf("%s: Prometheus has no %s", path, name)
 				}
 			}
+			expr = strings.TrimSuffix(expr, " > 0") // the broker is idle
 			var result []any
 			err := s.get("query?query="+url.QueryEscape(expr), &struct{ Result *[]any }{&result})
 			if dashboard := strings.HasSuffix(path, ".json"); err != nil || dashboard && len(result) == 0 {

@@ -42,6 +42,10 @@ func figures() http.Handler {
 		row.Calls.Inc(1)
 		row.Latency.Update(50)
 	}
+	plugins.FillRows()
+	b.Members.Set(func() []metric.MemberRow { return []metric.MemberRow{metric.NewMemberRow("a@b", "a@b", 3, 3)} })
+	b.Resources.Set(func() []metric.ResourceRow { return []metric.ResourceRow{{Name: "disk"}} })
+	b.Spools.Set(func() []metric.SpoolRow { return []metric.SpoolRow{{Name: "sink.db"}} })
 	b.Listeners.Set(func() []metric.ListenerRow { return []metric.ListenerRow{{Name: "tcp.default"}, {Name: "ssl.default"}} })
 	b.Peers.Set(func() []metric.PeerRow { return []metric.PeerRow{{Name: "lunemq@10.0.0.2", State: "up", Up: 1}} })
 	plugins.Bridges.Set(func() []bridge.Row { return []bridge.Row{{Name: "br0", State: "up", Up: 1}} })

@@ -1,7 +1,6 @@
 package shipped
 
 import (
-	"encoding/json"
 	"flag"
 	"os"
 	"path/filepath"
@@ -71,52 +70,30 @@ func TestFiles_Planted(t *testing.T) {
 			t.Fatalf("after %s: got %v", f.Path, stale)
 		}
 	}
-	// A metric that the catalogue gets makes the files in the tree stale.
-	more := newCatalogue(append(telemetrytest.Metrics().Entries, metric.Entry{Name: "planted_things", OID: "3.99", Unit: "things", Help: "Planted."}))
-	panels, err := more.panels()
-	if err != nil || !slices.ContainsFunc(panels, func(p panel) bool { return slices.Contains(p.names, "planted_things") }) {
-		t.Errorf("a new metric is on no panel: %v", err)
-	}
 	fewer := newCatalogue(slices.DeleteFunc(telemetrytest.Metrics().Entries, func(e metric.Entry) bool { return e.Name == "store_errors" }))
-	if _, err := fewer.panels(); err == nil {
-		t.Error("a panel without its metric: got no error")
+	for _, l := range []line{{metric: "store_errors"}, {metric: "script_latency"}, {metric: "bytes_sent"}, {metric: "script_wait", by: "script"}} {
+		if fewer.check(dashboard{graphs: []graph{{unit: seconds, lines: []line{l}}}}) == nil {
+			t.Errorf("%+v: got no error", l)
+		}
 	}
 	if _, err := fewer.rules(); err == nil || !strings.Contains(err.Error(), "store_errors") {
 		t.Errorf("an alert without its metric: got %v", err)
 	}
 }
 
-// TestDashboards_Complete: each metric is on each dashboard.
-func TestDashboards_Complete(t *testing.T) {
-	for path, of := range map[string]func(e *metric.Entry) string{
-		"packaging/graphite/dashboard.json":        func(e *metric.Entry) string { return graphiteTarget(anyNode, e) },
-		"packaging/grafana/lunemq-graphite.json":   func(e *metric.Entry) string { return graphiteTarget("$prefix", e) },
-		"packaging/grafana/lunemq-prometheus.json": func(e *metric.Entry) string { return namespace + e.Name },
-	} {
-		var board any
-		if err := json.Unmarshal([]byte(text(t, path)), &board); err != nil {
-			t.Fatal(path, err)
+func TestDashboards_AreShort(t *testing.T) {
+	for _, d := range dashboards {
+		if len(d.graphs) > 12 {
+			t.Errorf("%s has %d graphs", d.name, len(d.graphs))
 		}
-		var all strings.Builder
-		var walk func(v any)
-		walk = func(v any) {
-			switch v := v.(type) {
-			case string:
-				all.WriteString(v + "\n")
-			case []any:
-				for _, x := range v {
-					walk(x)
-				}
-			case map[string]any:
-				for _, x := range v {
-					walk(x)
-				}
+		for _, g := range d.graphs {
+			if len(g.title) > 40 || g.help == "" || g.unit.label == "" || len(g.lines) > 4 && !g.sparse {
+				t.Errorf("%q needs a short title, a description, a unit and few lines", g.title)
 			}
-		}
-		walk(board)
-		for _, e := range telemetrytest.Metrics().Entries {
-			if !strings.Contains(all.String(), of(&e)) {
-				t.Errorf("%s: no %s", path, e.Name)
+			for _, l := range g.lines {
+				if len(l.legend) > 20 || (l.legend == "") == (l.by == "") {
+					t.Errorf("%q: %s needs either a short legend or a label", g.title, l.metric)
+				}
 			}
 		}
 	}
@@ -139,7 +116,7 @@ func TestCarbon_Aggregation(t *testing.T) {
 			sections[len(sections)-1].method = v
 		}
 	}
-	if len(sections) != 5 {
+	if len(sections) != 7 {
 		t.Fatalf("%d sections", len(sections))
 	}
 	f := func(name, want string) {
@@ -166,6 +143,9 @@ func TestCarbon_Aggregation(t *testing.T) {
 				for _, part := range []string{".count", ".sum", ".bucket.1000", ".bucket.infinity", labels + ".bucket.10"} {
 					f(name+part, "last")
 				}
+				f(name+".p50", "average")
+				f(name+labels+".p99", "max")
+				f(name+".max", "max")
 			case e.Minimum:
 				f(name, "min")
 				f(name+labels, "min")

@@ -3,6 +3,7 @@ package snmp
 import (
 	"context"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -119,6 +120,9 @@ func (p *plugin) Examine(_ context.Context, cfg *conf.Result) (list []diagnose.F
 			f.Text = x.Address + " is sent traps, which are not acknowledged"
 		}
 		list = append(list, f)
+	}
+	if len(conf.Section[agent.Config](cfg).Listen) > 0 {
+		list = append(list, checkBaseModules(os.DirFS("/"), os.Getenv("MIBDIRS"))...)
 	}
 	return list
 }

@@ -125,24 +125,10 @@ func (w *writer) verneMQ(s *metric.Snapshot, sums []metric.Row) {
 	put := func(topic string, v int64) { w.put(root+topic, strconv.FormatInt(v, 10), w.cfg.Retain) }
 	put("snapshot/number", int64(s.Number))
 	put("snapshot/time", s.Time.UnixMilli())
-	bounds := metric.Bounds()
 	for i := range sums {
-		r := &sums[i]
-		topic := strings.ReplaceAll(r.Name, "_", "/")
-		if r.Distribution == nil {
-			put(topic, r.Value)
-			continue
-		}
-		put(topic+"/count", r.Value)
-		put(topic+"/sum", r.Distribution.Sum)
-		seen := int64(0)
-		for j, n := range r.Distribution.Buckets {
-			seen += n
-			bound := "infinity"
-			if j < len(bounds) {
-				bound = strconv.FormatInt(bounds[j], 10)
-			}
-			put(topic+"/bucket/"+bound, seen)
+		topic := strings.ReplaceAll(sums[i].Name, "_", "/")
+		for suffix, v := range sums[i].Values("/") {
+			put(topic+suffix, v)
 		}
 	}
 	for i := range s.Rows {

@@ -83,9 +83,9 @@ func TestTree_Names(t *testing.T) {
 				continue
 			}
 			want = append(want, fmt.Sprint(topic, "/count ", row.Value), fmt.Sprint(topic, "/sum ", row.Distribution.Sum))
-			n := int64(0)
-			for i, bound := range []string{"10", "100", "1000", "10000", "100000", "1000000", "infinity"} {
-				n += row.Distribution.Buckets[i]
+			q := row.Distribution.Recent.Quantile
+			want = append(want, fmt.Sprint(topic, "/p50 ", q(0.5)), fmt.Sprint(topic, "/p99 ", q(0.99)), fmt.Sprint(topic, "/max ", q(1)))
+			for bound, n := range row.Distribution.Decades() {
 				want = append(want, fmt.Sprint(topic, "/bucket/", bound, " ", n))
 			}
 		}

@@ -32,17 +32,15 @@ var (
 		"bytes_received", "bytes_sent", "system_utilization", "process_resident_memory_bytes",
 		"system_wallclock", // rates are relative to it
 	}
-	timed = []string{"store_commit_microseconds", "hook_latency", "script_latency"}
+	timed = []string{"store_commit_microseconds", "hook_latency", "script_latency",
+		"connect_latency_microseconds", "puback_latency_microseconds", "delivery_latency_microseconds"}
 )
 
 // columns returns the names of a sample's values.
 func columns() []string {
 	list := slices.Clone(plain)
 	for _, name := range timed {
-		list = append(list, name+"_count", name+"_sum")
-		for _, bound := range metric.Bounds() {
-			list = append(list, fmt.Sprint(name, "_bucket_", bound))
-		}
+		list = append(list, name+"_count", name+"_sum", name+"_p99")
 	}
 	return list
 }
@@ -114,15 +112,8 @@ func due(now, at time.Time, kept []sample) bool {
 func (h *History) read(s *metric.Snapshot) []int64 {
 	found := map[string]int64{}
 	for _, r := range s.Sums() {
-		if r.Distribution == nil {
-			found[r.Name] = r.Value
-			continue
-		}
-		found[r.Name+"_count"], found[r.Name+"_sum"] = r.Value, r.Distribution.Sum
-		seen := int64(0)
-		for i, bound := range metric.Bounds() {
-			seen += r.Distribution.Buckets[i]
-			found[fmt.Sprint(r.Name, "_bucket_", bound)] = seen
+		for suffix, v := range r.Values("_") {
+			found[r.Name+suffix] = v
 		}
 	}
 	values := make([]int64, len(h.names))

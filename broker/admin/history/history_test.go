@@ -53,8 +53,8 @@ func TestHistory(t *testing.T) {
 		x, _ := res.(admin.Table)
 		return x, err
 	}
-	x, err := ask("bytes_sent", "store_commit_microseconds_bucket_100")
-	if err != nil || len(x.Columns) != 4 || x.Columns[3] != "store_commit_microseconds_bucket_100" {
+	x, err := ask("bytes_sent", "store_commit_microseconds_count")
+	if err != nil || len(x.Columns) != 4 || x.Columns[3] != "store_commit_microseconds_count" {
 		t.Fatal(err, x.Columns)
 	}
 	last := x.Rows[len(x.Rows)-1]

@@ -17,15 +17,15 @@ const MinDiskReserve = 256 << 20
 
 // space is the state of the disk. Safe for concurrent use.
 type space struct {
-	reserve    atomic.Int64 // minimum of need, set by Reserve
-	free, need atomic.Int64 // free bytes, and bytes to be kept free
-	storing    atomic.Int64 // total of Storing
-	stored     atomic.Int64 // total of Stored
-	counted    atomic.Int64 // stored at the last sample
-	sampled    atomic.Int64 // storing at the last sample
-	scarce     atomic.Bool  // less than twice need was left at the last sample
-	low, full  atomic.Bool
-	requested  atomic.Bool // the next sample includes the disk
+	reserve          atomic.Int64 // minimum of need, set by Reserve
+	size, free, need atomic.Int64 // bytes in all, free, and to be kept free
+	storing          atomic.Int64 // total of Storing
+	stored           atomic.Int64 // total of Stored
+	counted          atomic.Int64 // stored at the last sample
+	sampled          atomic.Int64 // storing at the last sample
+	scarce           atomic.Bool  // less than twice need was left at the last sample
+	low, full        atomic.Bool
+	requested        atomic.Bool // the next sample includes the disk
 }
 
 // The disk is sampled after each sampleStep bytes passed to the store, and once per interval.
@@ -105,6 +105,7 @@ func (w *Watch) sampleDisk() {
 		need = max(need, minShare)
 	}
 	need = max(need, d.reserve.Load())
+	d.size.Store(size)
 	d.free.Store(free)
 	d.need.Store(need)
 	d.sampled.Store(looked)
@@ -163,6 +164,9 @@ func (w *Watch) SetDisk(free, need int64) {
 
 // FreeDisk returns the free bytes of data_dir's file system at the last sample.
 func (w *Watch) FreeDisk() int64 { return w.space.free.Load() }
+
+// DiskSize returns the size in bytes of that file system.
+func (w *Watch) DiskSize() int64 { return w.space.size.Load() }
 
 // MinDisk returns the bytes to keep free, at the last sample.
 func (w *Watch) MinDisk() int64 { return w.space.need.Load() }

@@ -284,21 +284,21 @@ func clone(template *mqtt.Message, payload []byte) (m *mqtt.Message) {
 }
 
 // maxInline is the largest number of bytes that share one allocation with their message.
-const maxInline = 360
+const maxInline = 352
 
 // allocInline allocates a message together with at least size bytes. The sums are size classes of the Go runtime.
 func allocInline(size int) (*mqtt.Message, []byte) {
 	switch {
-	case size <= 72:
-		return allocWith[[72]byte]()
-	case size <= 136:
-		return allocWith[[136]byte]()
-	case size <= 200:
-		return allocWith[[200]byte]()
-	case size <= 264:
-		return allocWith[[264]byte]()
-	case size <= 296:
-		return allocWith[[296]byte]()
+	case size <= 64:
+		return allocWith[[64]byte]()
+	case size <= 128:
+		return allocWith[[128]byte]()
+	case size <= 192:
+		return allocWith[[192]byte]()
+	case size <= 256:
+		return allocWith[[256]byte]()
+	case size <= 288:
+		return allocWith[[288]byte]()
 	}
 	return allocWith[[maxInline]byte]()
 }

@@ -151,7 +151,7 @@ func replacePrefix(name, from, to string) string {
 }
 
 // brokerLevels are the first levels of the topics that belong to this broker. A bridge cannot open them.
-var brokerLevels = []string{"$SYS", "$share", "$CONTROL", "$delayed", "$stream", "$queue", "$sparkplug"}
+var brokerLevels = []string{"$SYS", "$share", "$CONTROL", "$delayed", "$stream", "$queue", "$sparkplug", "$cluster"}
 
 // isBrokerTopic reports whether a topic name or filter is among those of this broker itself.
 func isBrokerTopic(name string) bool {

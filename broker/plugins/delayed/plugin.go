@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
@@ -53,6 +54,7 @@ func Plugin() broker.Plugin { return new(plugin) }
 type plugin struct {
 	host                 *broker.Host
 	config               Config
+	enabled              atomic.Bool
 	published, cancelled metric.Counter
 }
 
@@ -78,6 +80,7 @@ func (p *plugin) Reload(context.Context) error {
 		return err
 	}
 	p.config = *c
+	p.enabled.Store(c.Enabled)
 	return nil
 }
 
@@ -114,9 +117,9 @@ func (p *plugin) run(ctx context.Context, n *broker.Node) {
 // Metrics implements broker.MetricProvider. The backlog and the refusals are those of the spool.
 func (p *plugin) Metrics() []metric.Definition {
 	return []metric.Definition{
-		{Name: "delayed_published", OID: "28.1", Unit: "messages", Instrument: &p.published,
+		{Name: "delayed_published", OID: "28.1", Unit: "messages", Instrument: &p.published, Enabled: p.enabled.Load,
 			Help: "Delayed messages that were published when they were due."},
-		{Name: "delayed_cancelled", OID: "28.2", Unit: "messages", Instrument: &p.cancelled,
+		{Name: "delayed_cancelled", OID: "28.2", Unit: "messages", Instrument: &p.cancelled, Enabled: p.enabled.Load,
 			Help: "Delayed messages that were cancelled with delayed delete."},
 	}
 }

@@ -111,14 +111,15 @@ func (p *plugin) Undefined(metrics int) { p.undefined.Inc(int64(metrics)) }
 
 // Metrics implements broker.MetricProvider.
 func (p *plugin) Metrics() []metric.Definition {
+	enabled := func() bool { return p.node.Load() != nil }
 	return []metric.Definition{
-		{Name: "sparkplug_births", OID: "33.1", Unit: "messages", Instrument: &p.births,
+		{Name: "sparkplug_births", OID: "33.1", Unit: "messages", Instrument: &p.births, Enabled: enabled,
 			Help: "Sparkplug NBIRTH and DBIRTH messages that were published as certificates."},
-		{Name: "sparkplug_deaths", OID: "33.2", Unit: "messages", Instrument: &p.deaths,
+		{Name: "sparkplug_deaths", OID: "33.2", Unit: "messages", Instrument: &p.deaths, Enabled: enabled,
 			Help: "Sparkplug NDEATH wills whose timestamp was corrected."},
-		{Name: "sparkplug_malformed", OID: "33.3", Unit: "messages", Instrument: &p.malformed,
+		{Name: "sparkplug_malformed", OID: "33.3", Unit: "messages", Instrument: &p.malformed, Enabled: enabled,
 			Help: "Sparkplug NDEATH wills and births that could not be read. They are delivered unchanged."},
-		{Name: "sparkplug_unknown_aliases", OID: "33.4", Unit: "metrics", Instrument: &p.undefined,
+		{Name: "sparkplug_unknown_aliases", OID: "33.4", Unit: "metrics", Instrument: &p.undefined, Enabled: enabled,
 			Help: "Sparkplug metrics that scripts and sinks have decoded without a name, because no birth defined their alias."},
 	}
 }

@@ -27,7 +27,7 @@ func TestEntry_Fields(t *testing.T) {
 	f(&full)
 	fields := reflect.ValueOf(full)
 	for i := range fields.NumField() {
-		if name := fields.Type().Field(i).Name; name == "ID" || name == "Origin" { // of one way through the cluster
+		if name := fields.Type().Field(i).Name; name == "ID" || name == "Origin" || name == "Received" { // of one way through the cluster
 			continue
 		}
 		if fields.Field(i).IsZero() {

@@ -28,9 +28,10 @@ func (r *Router) replicates(topic string) bool {
 }
 
 // NodeLocal reports whether a topic name or filter exists separately on each node of a cluster, so that its messages are
-// neither forwarded nor replicated. That is true of all that begin with $, except for the birth certificates of Sparkplug.
+// neither forwarded nor replicated. That is true of all that begin with $, except for the birth certificates of Sparkplug,
+// and for $cluster/, which is for messages between the plugins of different nodes.
 func NodeLocal(topic string) bool {
-	return strings.HasPrefix(topic, "$") && !strings.HasPrefix(topic, "$sparkplug/")
+	return strings.HasPrefix(topic, "$") && !strings.HasPrefix(topic, "$sparkplug/") && !strings.HasPrefix(topic, "$cluster/")
 }
 
 // retainReplicated is retain for a replicated topic.

@@ -163,6 +163,7 @@ type Info struct {
 	Inflight      int
 	Since         time.Time // of the session
 	Started       time.Time // of the connection
+	Oldest        time.Time // like Client.OldestMessage, but without reading the store, so it may be too early
 	Left          time.Time // when the last connection ended; zero while there is one
 	Subscriptions map[string]mqtt.Subscription
 }
@@ -180,6 +181,9 @@ func (c *Client) Info(subscriptions bool) (i Info, ok bool) {
 		Online: c.online, Persistent: s.Persistent(), Queued: queued,
 		QueueBytes: bytes, Inflight: s.Inflight(), Since: time.Unix(int64(s.Since), 0),
 		Started: time.Unix(int64(s.Started), 0)}
+	if number, _ := s.Oldest(); number != 0 {
+		i.Oldest, _ = s.Arrived(number)
+	}
 	if c.away != nil {
 		i.Left = c.away.left
 	}

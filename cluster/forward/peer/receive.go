@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
@@ -30,6 +31,7 @@ type reader struct {
 	held  []numbered // those of taken that also wait for something else than the commit
 	bytes int64
 	now   time.Time // when the first message came; zero = there is none
+	stamp int64     // of now
 
 	lastID uint64 // of the last message,
 	topic  string // and its topic name
@@ -49,6 +51,7 @@ type numbered struct {
 func (r *reader) start() time.Time {
 	if r.now.IsZero() {
 		r.now = time.Now()
+		r.stamp = beat.Stamp(r.now)
 	}
 	return r.now
 }
@@ -73,7 +76,7 @@ func (r *reader) parse(now time.Time, body []byte) (x received, err error) {
 	if x, err = parseMessage(now, body, &r.lastID, r.topic); err != nil {
 		return x, err
 	}
-	r.topic, x.m.Origin = x.m.Topic, r.p.origin
+	r.topic, x.m.Origin, x.m.Received = x.m.Topic, r.p.origin, r.stamp
 	return x, nil
 }
 
@@ -184,7 +187,7 @@ func (r *reader) burst(body []byte) error {
 	if !isPlain(&run) || len(run.Packets) < len(packets) || x.share != nil {
 		return format.ErrMalformed
 	}
-	run.ID, x.m.Origin = x.m.ID, r.p.origin
+	run.ID, x.m.Origin, x.m.Received = x.m.ID, r.p.origin, r.stamp
 	r.topic, r.lastID = x.m.Topic, r.lastID+uint64(run.Count-1)
 	r.bytes += int64(run.Count*x.m.Size() + run.PayloadSize())
 	r.batch.NoAck = true

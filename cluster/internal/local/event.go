@@ -26,8 +26,14 @@ type Event struct {
 	NotAwaited []string
 }
 
-// Report passes an event of this node to Parts.Observe.
+// Report counts an event of this node, and passes it to Parts.Observe.
 func (n *Node) Report(e Event) {
+	switch e.Kind {
+	case SessionMigrated:
+		n.Metrics.SessionMigrations.Inc(1)
+	case SessionReplaced:
+		n.Metrics.SessionsReplaced.Inc(1)
+	}
 	if n.Observe != nil {
 		e.Node = n.Name
 		n.Observe(e)

@@ -59,6 +59,8 @@ type Parts struct {
 	Limits func() queue.Limits
 	// QueuePage is about how many bytes of a migrating queue are transferred at a time; 0 = 256 KiB.
 	QueuePage int
+	// Reserved reports whether a session belongs to a plugin.
+	Reserved func(mqtt.SessionKey) bool
 	// PublishWill routes a will, see registry.Deps.Publish.
 	PublishWill func(now time.Time, info *hook.Client, w *mqtt.Will, b *store.Batch) (flush func())
 	// Parting, if set, returns what the operator must do before this node leaves, "" = nothing. force is --yes.

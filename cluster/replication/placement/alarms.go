@@ -22,7 +22,7 @@ const (
 	leaderPatience  = 10 * time.Second
 )
 
-// updateAlarms raises and clears the alarms about the nodes that this machine knows of.
+// updateAlarms raises and clears the alarms about the nodes that this machine knows of, and updates Metrics.
 func (m *Machine) updateAlarms(now time.Time) {
 	name := func(n membership.Node) string {
 		if x, is := m.view.Load().Member(n); is {
@@ -44,8 +44,11 @@ func (m *Machine) updateAlarms(now time.Time) {
 			m.c.Alarms.Raise(a, f.node, text)
 		}
 	}
-	for node, s := range m.Overview() {
+	metrics := &Metrics{Nodes: m.Overview()}
+	defer m.metrics.Store(metrics)
+	for node, s := range metrics.Nodes {
 		own, has := m.Status(node)
+		metrics.Lag = max(metrics.Lag, own.Lag)
 		here := s.On == m.c.Self.ID
 		if here && node != m.c.Self.ID {
 			raise(alarm.NodeFailedOver, node, 0, "it has failed over to "+name(m.c.Self.ID)+m.disks().failoverReason(node))

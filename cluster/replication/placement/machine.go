@@ -97,7 +97,8 @@ type Machine struct {
 	// startedHealthy is set if the replica of this machine's node had no known damage at the start. Constant.
 	startedHealthy bool
 
-	logDamage  atomic.Pointer[error]  // what the last scrub has found in the log
+	logDamage  atomic.Pointer[error] // what the last scrub has found in the log
+	metrics    atomic.Pointer[Metrics]
 	soleDamage atomic.Pointer[string] // describes the damage of this machine's node's only replica, if it does not open
 	failed     atomic.Bool            // Config.Failed was called
 	replicated atomic.Bool            // the store of this machine's node has voters on other machines

@@ -28,6 +28,7 @@ type group struct {
 	at   position // what the state machine has, or will have after the jobs so far
 
 	leader     uint64 // 0 = unknown
+	lastLeader uint64 // the last that was known
 	campaignIn int    // ticks until this replica stands for election while there is no leader
 	contacts   map[uint64]contact
 	applying   []*pb.Message  // entries that the state machine has been given and not confirmed, in order
@@ -193,13 +194,19 @@ func (g *group) forgetLeader() {
 
 // recordLeader records a change of the leader.
 func (g *group) recordLeader(s *raft.SoftState) {
+	vacated := g.core.now
+	if g.lastLeader != 0 && g.lastLeader != g.log.self {
+		vacated = g.contacts[g.lastLeader].last
+	}
 	if g.leader = s.Lead; g.leader != 0 {
+		g.lastLeader = g.leader
 		c := g.contacts[g.leader]
 		g.contacts[g.leader] = contact{c.node, g.core.now}
 	}
 	switch leads := s.RaftState == raft.StateLeader; {
 	case leads && !g.leads:
-		g.leaderState = leaderState{leads: true, term: g.log.term, changing: true, answered: map[uint64]time.Duration{}}
+		g.leaderState = leaderState{leads: true, term: g.log.term, changing: true, answered: map[uint64]time.Duration{},
+			inherited: g.log.commit, vacated: vacated}
 		g.reinstate()
 	case !leads && g.leads:
 		g.resign()

@@ -17,6 +17,8 @@ import (
 type leaderState struct {
 	leads         bool
 	term          uint64
+	inherited     uint64          // the commit index at the election
+	vacated       int             // tick of the last message of the previous leader
 	caughtUp      bool            // all earlier entries are applied, and an incarnation may begin
 	run           uint64          // the incarnation that may propose; 0 = none
 	changing      bool            // a change of replicas is not applied yet, or may be in the log
@@ -100,6 +102,7 @@ func (g *group) resign() {
 func (g *group) transfer(to membership.Node) {
 	if g.caughtUp && !g.transferring {
 		g.run, g.transferring, g.target, g.transferAsked = 0, true, to, false
+		g.vacated = g.core.now // if the transfer fails, this replica succeeds itself
 	}
 }
 
@@ -175,6 +178,10 @@ func (g *group) status() Status {
 		p, leads := progress[c.ID]
 		if c.ID == g.leader {
 			s.Leader = c.Node
+		}
+		if leads {
+			s.Lag = max(s.Lag, g.log.commit-min(g.log.commit, cmp.Or(p.Match, g.inherited)))
+			s.SincePredecessor = time.Duration(g.core.now-g.vacated) * tick
 		}
 		s.Replicas = append(s.Replicas, ReplicaStatus{c.Replica, c.voter, leads && g.active(c.ID), leads && g.current(p),
 			g.health(c.ID)})

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"errors"
 	"io"
+	"time"
 
 	"github.com/lunemq/lunemq/cluster/membership"
 )
@@ -61,6 +62,11 @@ type Status struct {
 	Replaceable bool
 	// Stopped is set after the state machine has failed with damage. The replica takes no part until it is reopened.
 	Stopped bool
+	// Lag is the number of committed entries that the slowest replica lacks. For one that has not answered this leader, it
+	// counts from the election. SincePredecessor is the time since the last message of the previous leader, or since the
+	// election if none is known. Both are 0 unless this replica leads.
+	Lag              uint64
+	SincePredecessor time.Duration
 }
 
 // ReplicaStatus is the state of one replica.

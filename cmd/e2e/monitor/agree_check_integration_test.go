@@ -38,11 +38,7 @@ func partsOf(e *metric.Entry) []string {
 	if e.Kind != metric.KindHistogram {
 		return []string{""}
 	}
-	list := []string{"count", "sum"}
-	for _, b := range metric.Bounds() {
-		list = append(list, "bucket_"+strconv.FormatInt(b, 10))
-	}
-	return append(list, "bucket_infinity")
+	return strings.Fields("count sum bucket_10 bucket_100 bucket_1000 bucket_10000 bucket_100000 bucket_1000000 bucket_infinity")
 }
 
 // values are those of labels, as "a=x" gives x.
@@ -149,23 +145,26 @@ func (c cell) histogramOID() string {
 		return enterprise + "19.100.1.5" + row
 	case "sum":
 		return enterprise + "19.100.1.6" + row
+	case "p50", "p95", "p99", "max":
+		return enterprise + "19.100.1." + map[string]string{"p50": "7", "p95": "8", "p99": "9", "max": "10"}[c.part] + row
 	}
 	return enterprise + "19.101.1.6" + row + "." + strconv.Itoa(slices.Index(partsOf(c.e), c.part)-1)
 }
 
 // checker compares the exporters of one reading.
 type checker struct {
-	said  map[string]*said
-	used  map[string]map[string]bool
-	codes map[string]string // "METRIC.VERSION NAME" -> code, from the table of packets
-	bad   []string
-	cells map[string]int64 // by name: what all agree on
+	said       map[string]*said
+	used       map[string]map[string]bool
+	codes      map[string]string // "METRIC.VERSION NAME" -> code, from the table of packets
+	bad        []string
+	pluginsOff bool
+	cells      map[string]int64 // by name: what all agree on
 }
 
 // agree returns the differences between the exporters of a reading, metrics that an exporter lacks, and
-// the value of each row of a metric.
-func agree(lines map[string][]string) (cells map[string]int64, bad []string) {
-	x := &checker{said: map[string]*said{}, used: map[string]map[string]bool{}, codes: map[string]string{}, cells: map[string]int64{}}
+// the value of each row of a metric. With pluginsOff, Graphite may lack metrics of plugins that are 0.
+func agree(lines map[string][]string, pluginsOff bool) (cells map[string]int64, bad []string) {
+	x := &checker{pluginsOff: pluginsOff, said: map[string]*said{}, used: map[string]map[string]bool{}, codes: map[string]string{}, cells: map[string]int64{}}
 	for _, o := range exporterNames {
 		x.said[o], x.used[o] = parse(o, lines[o]), map[string]bool{}
 	}
@@ -192,6 +191,9 @@ func (x *checker) entry(e *metric.Entry) {
 		x.bad = append(x.bad, e.Name+": nobody shows it")
 		return
 	}
+	if e.Kind == metric.KindHistogram {
+		x.histogram(e, labels)
+	}
 	for _, part := range partsOf(e) {
 		sum, first := int64(0), true
 		byOne := map[string]int64{} // Graphite's names with one of several labels
@@ -214,9 +216,9 @@ func (x *checker) entry(e *metric.Entry) {
 			}
 			x.cells[c.String()] = v
 			switch {
-			case first || e.Minimum && v < sum:
+			case first || e.Minimum && v < sum || e.Maximum && v > sum:
 				sum, first = v, false
-			case !e.Minimum:
+			case !e.Minimum && !e.Maximum:
 				sum += v
 			}
 		}
@@ -265,6 +267,7 @@ func (x *checker) equal(c cell, at map[string]string) (v int64) {
 		got, ok := x.said[o].values[address]
 		x.used[o][address] = true
 		switch {
+		case !ok && o == byGraphite && x.pluginsOff && v == 0 && !isCore(c.e.Name):
 		case !ok:
 			x.bad = append(x.bad, fmt.Sprintf("%s: %s lacks %s", c, o, address))
 		case first == "":
@@ -274,6 +277,11 @@ func (x *checker) equal(c cell, at map[string]string) (v int64) {
 		}
 	}
 	return v
+}
+
+func isCore(name string) bool {
+	core, _ := metric.NewSchema()
+	return slices.ContainsFunc(core.Entries, func(e metric.Entry) bool { return e.Name == name })
 }
 
 // rest finds output that belongs to no metric.
@@ -296,7 +304,7 @@ func (x *checker) rest() {
 	}
 }
 
-// snmpOnly checks what only SNMP has: gauges in megabytes, packets by type, percentiles, and
+// snmpOnly checks what only SNMP has: gauges in megabytes, packets by type, and
 // columns that are no metrics.
 func (x *checker) snmpOnly() {
 	s, used := x.said[bySNMP], x.used[bySNMP]
@@ -332,27 +340,37 @@ func (x *checker) snmpOnly() {
 	}
 	for oid := range s.values {
 		rest, _ := strings.CutPrefix(oid, enterprise)
-		if strings.HasPrefix(rest, "19.100.1.7.") {
-			x.percentiles(rest[len("19.100.1.7."):])
-		}
 		if strings.HasPrefix(rest, "18.") || strings.HasPrefix(rest, "19.101.1.5.") || isFact(rest) {
 			used[oid] = true
 		}
 	}
 }
 
-// percentiles checks those of one row of the table of histograms.
-func (x *checker) percentiles(row string) {
-	d, before := metric.Distribution{}, int64(0)
-	for i := range d.Buckets {
-		n := x.said[bySNMP].values[fmt.Sprintf("%s19.101.1.6.%s.%d", enterprise, row, i+1)]
-		d.Buckets[i], before = n-before, n
+// histogram checks the quantiles, which Prometheus lacks, and the buckets that only it has.
+func (x *checker) histogram(e *metric.Entry, labels []string) {
+	for _, part := range []string{"p50", "p99", "max"} {
+		c := cell{e, "", part}
+		x.equal(c, map[string]string{bySums: c.command(), byGraphite: c.path(), bySystree: c.topic()})
+		for _, c.labels = range labels {
+			x.equal(c, map[string]string{byRows: c.command(), byGraphite: c.path(), bySNMP: c.histogramOID()})
+			for one := range strings.SplitSeq(c.labels, ",") {
+				x.equal(c, map[string]string{byGraphite: cell{e, one, part}.path()})
+			}
+		}
 	}
-	for i, p := range []float64{0.5, 0.95, 0.99} {
-		oid := fmt.Sprintf("%s19.100.1.%d.%s", enterprise, 7+i, row)
-		x.used[bySNMP][oid] = true
-		if got := x.said[bySNMP].values[oid]; got != int64(d.Percentile(p)) {
-			x.bad = append(x.bad, fmt.Sprintf("SNMP: percentile %g of %s is %d, by its buckets %g", p, row, got, d.Percentile(p)))
+	for _, l := range labels {
+		var quantiles, buckets []int64
+		for _, part := range []string{"p50", "p95", "p99", "max"} {
+			c := cell{e, l, part}
+			quantiles = append(quantiles, x.equal(c, map[string]string{bySNMP: c.histogramOID()}))
+		}
+		for _, bound := range metric.Bounds() {
+			c := cell{e, l, fmt.Sprint("bucket_", bound)}
+			buckets = append(buckets, x.equal(c, map[string]string{byPrometheus: c.prometheus()}))
+		}
+		c := cell{e, l, "count"}
+		if buckets = append(buckets, x.said[byPrometheus].values[c.prometheus()]); !slices.IsSorted(quantiles) || !slices.IsSorted(buckets) {
+			x.bad = append(x.bad, fmt.Sprintf("%s: the quantiles %v or the buckets %v do not ascend", c, quantiles, buckets))
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -36,10 +37,15 @@ type still struct {
 var stillMetrics = []still{
 	{"router_matches_remote", false, "there is no other node: the cluster's tests move it"},
 	{"cluster_*", false, "as before"},
+	{"replica*", false, "as before"},
+	{"member_*", false, "as before"},
 	{"netsplit_*", false, "as before"},
 	{"deliveries_*_over", false, "as before"},
 	{"messages_dropped{reason=link_*}", false, "as before"},
 	{"hook_call_errors", false, "a plugin in Go that panics: broker/hook's tests have one, the broker none"},
+	{"probe_lost", false, "it takes a planted fault: the plugin's tests have one"},
+	{"probe_duplicates", true, "only if the probe is disconnected at the wrong moment"},
+	{"health_ready", true, "the broker is ready at each reading"},
 	{"limit_descriptors", false, "the process' own bound, which nobody changes while it runs"},
 	{"limit_disk_available_bytes", true, "it moves when anybody on the machine writes to the disk"},
 	{"limit_descriptors_used", true, "connections come and go, and may be as many again"},
@@ -283,6 +289,11 @@ func (x *agreeing) files() {
 	x.write("data/runtime.conf", "")
 }
 
+func (x *agreeing) probe() {
+	x.admin(x.t, "set", "probe.enabled=on", "probe.interval=1")
+	x.expect("counter.probe_received{target=lunemq@127.0.0.1}")
+}
+
 // limits comes near the limits of disk, memory and connections.
 func (x *agreeing) limits() {
 	x.admin(x.t, "set", "global_max_connections=5000", "listener.tcp.one.max_connections=2", "min_free_disk=100%")
@@ -336,7 +347,7 @@ func TestAcceptance_Agreement(t *testing.T) {
 		}
 		x.expected = nil
 		last = x.read(t)
-		cells, bad := agree(last.lines)
+		cells, bad := agree(last.lines, len(readings) == 0)
 		for _, b := range bad[:min(len(bad), 30)] {
 			t.Errorf("at snapshot %s: %s", last.number, b)
 		}
@@ -346,7 +357,7 @@ func TestAcceptance_Agreement(t *testing.T) {
 	take()
 	x.client(packet.Connect{ClientID: "stored", HasSessionExpiry: true, SessionExpiry: 10000}).Take()
 	for _, step := range []func(){x.sessions, x.answers, x.refusals, x.drops, x.listeners, x.scripts, x.files, x.webhooks, x.bridges,
-		x.jobs, x.custom, x.sinks, x.delayed, x.streams, x.sparkplug, x.users, x.tokens, x.bans, x.tenants, x.directory, x.worker} {
+		x.probe, x.jobs, x.custom, x.sinks, x.delayed, x.streams, x.sparkplug, x.users, x.tokens, x.bans, x.tenants, x.directory, x.worker} {
 		step()
 	}
 	x.expect("counter.exporter_dropped{exporter=graphite,target=away}")
@@ -361,6 +372,9 @@ func TestAcceptance_Agreement(t *testing.T) {
 	}
 }
 
+// unmatched finds the values that no other exporter has: the finer buckets, p95, and quantiles by one of two labels.
+var unmatched = regexp.MustCompile(`le="([25]|1e\+07)|\.19\.100\.1\.8\.|latency\.[^.]+\.(p50|p99|max) `)
+
 // plant changes one line of one exporter's output, each time in another way, and checks that the
 // comparison finds it. Then it does the same with the list of changed metrics.
 func plant(t *testing.T, r *reading, readings []map[string]int64, planted int) {
@@ -373,7 +387,8 @@ func plant(t *testing.T, r *reading, readings []map[string]int64, planted int) {
 			for fault, with := range map[string][]string{"one more": {offset(line)}, "missing": nil, "twice": {line, offset(line)}, "unknown": {line, strings.Replace(line, "1", "77", 1) + "7"}} {
 				broken := maps.Clone(r.lines)
 				broken[exporter] = slices.Concat(r.lines[exporter][:at], with, r.lines[exporter][at+1:])
-				if _, bad := agree(broken); len(bad) == 0 && !isFact(strings.TrimPrefix(line, enterprise)) && !strings.HasPrefix(line, enterprise+"18.") {
+				if _, bad := agree(broken, false); len(bad) == 0 && !isFact(strings.TrimPrefix(line, enterprise)) && !strings.HasPrefix(line, enterprise+"18.") &&
+					(fault != "one more" || !unmatched.MatchString(line)) {
 					t.Errorf("%s: %q %s was not found", exporter, line, fault)
 				}
 				tried++

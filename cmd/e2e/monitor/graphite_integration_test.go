@@ -14,6 +14,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -35,7 +37,9 @@ type graphiteStack struct {
 
 // startGraphite starts both with the shipped schemas, made to fit an interval of
 // a second.
-func startGraphite(t *testing.T) *graphiteStack {
+func startGraphite(t *testing.T) *graphiteStack { return startGraphiteWith(t, "1s") }
+
+func startGraphiteWith(t *testing.T, interval string) *graphiteStack {
 	t.Helper()
 	g := &graphiteStack{t: t, dir: t.TempDir(), log: &brokertest.Output{}}
 	g.line = e2etest.FreePort(t)
@@ -58,7 +62,7 @@ func startGraphite(t *testing.T) *graphiteStack {
 		if err != nil {
 			t.Fatal(err)
 		}
-		write(name, strings.Replace(string(text), "retentions = 20s:1d,1m:14d,10m:2y", "retentions = 1s:1h,1m:1d", 1))
+		write(name, strings.Replace(string(text), "retentions = 20s:1d,2m:14d,1h:2y", "retentions = "+interval+":1h,1m:1d", 1))
 	}
 	write("carbon.conf", `[cache]
 STORAGE_DIR = @@
@@ -88,21 +92,28 @@ LOG_DIR = "@@/log"
 WHISPER_DIR = "@@/whisper"
 STANDARD_DIRS = ["@@/whisper"]
 INDEX_FILE = "@@/index"
+STATIC_ROOT = "@@/static"
 CARBONLINK_HOSTS = []
 FIND_TIMEOUT = FETCH_TIMEOUT = 120  # the defaults of 3 and 6 seconds are too short for a busy machine
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "@@/graphite.db"}}
 `)
+	write("django_settings.py", "from graphite.settings import *\nSTATICFILES_DIRS = [('js', '@@/conf'), '/usr/share/graphite-web/static']\n")
+	script, err := os.ReadFile("/usr/share/graphite-web/static/js/dashboard.js")
+	if err != nil {
+		t.Fatal(err)
+	}
+	write("dashboard.js", string(script)+"function htmlEncode(text) { return Ext.util.Format.htmlEncode(text); }\n") // as in the guide
 	g.startCarbon()
 	manage := func(args ...string) *exec.Cmd {
 		cmd := exec.Command("/usr/bin/python3", append([]string{e2etest.Tool(t, "graphite-manage")}, args...)...)
-		cmd.Env = append(os.Environ(), "PYTHONPATH="+filepath.Join(g.dir, "conf"), "DJANGO_SETTINGS_MODULE=graphite.settings", "GRAPHITE_SETTINGS_MODULE=graphite_settings")
+		cmd.Env = append(os.Environ(), "PYTHONPATH="+filepath.Join(g.dir, "conf"), "DJANGO_SETTINGS_MODULE=django_settings", "GRAPHITE_SETTINGS_MODULE=graphite_settings")
 		cmd.Stdout, cmd.Stderr = g.log, g.log
 		return cmd
 	}
 	if err := manage("migrate", "--run-syncdb").Run(); err != nil {
 		t.Fatalf("graphite-manage: %v\n%s", err, g.log)
 	}
-	web := manage("runserver", "--noreload", "127.0.0.1:"+g.w)
+	web := manage("runserver", "--noreload", "--insecure", "127.0.0.1:"+g.w)
 	if err := web.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -180,7 +191,7 @@ func (g *graphiteStack) render(target string, from, until int64) (list []series)
 
 // TestIntegration_Graphite sends metrics to a real carbon over all protocols, restarts it
 // meanwhile, and checks that every value is in whisper. Then it renders every graph of the shipped
-// dashboard.
+// dashboards.
 func TestIntegration_Graphite(t *testing.T) {
 	g := startGraphite(t)
 	set := []string{"graphite_enabled=on", "graphite_host=127.0.0.1", "graphite_port=" + g.line, "graphite_interval=1000", "graphite_prefix=lunemq.tcp", "graphite_include_labels=on"}
@@ -204,9 +215,18 @@ func TestIntegration_Graphite(t *testing.T) {
 	until := time.Now().Unix() + 2
 	<-time.After(time.Until(time.Unix(until+2, 0)))
 	g.complete(d, from, until)
-	g.dashboard(from, until)
+	for _, name := range dashboardNames {
+		if nodes := g.dashboard(name, from, until)["Nodes ready"]; name == "overview" && nodes["tcp"]+nodes["udp"]+nodes["pickle"] != 3 {
+			t.Errorf("the ready nodes are %v", nodes)
+		}
+	}
+	if unused, _ := filepath.Glob(g.dir + "/whisper/lunemq/*/*"); slices.ContainsFunc(unused, pluginsOff.MatchString) {
+		t.Errorf("plugins that are off have files: %q", unused)
+	}
 	d.Stop()
 }
+
+var pluginsOff = regexp.MustCompile(`/(script|webhooks?|jwt|ldap|bridge|vmq|sink|stream|workqueue|tenant|sparkplug|probe)$`)
 
 // gaps counts the series by protocol, the seconds that they lack, and names one.
 func (g *graphiteStack) gaps(from, until int64) (names, missing map[string]int, example string) {
@@ -246,7 +266,7 @@ func (g *graphiteStack) complete(d *e2etest.Process, from, until int64) {
 	}
 	plain := names["pickle"]
 	g.t.Logf("%d seconds, series by protocol %v, of whose points lack %v; %s", until-from+1, names, missing, example)
-	if plain < 120 || names["udp"] != plain || names["tcp"] <= plain {
+	if plain < 120 || plain > 280 || names["udp"] != plain || names["tcp"] <= plain {
 		g.t.Error("not all series are there")
 	}
 	if missing["tcp"] > 0 || missing["pickle"] > 0 || missing["udp"] > plain {
@@ -261,52 +281,58 @@ func (g *graphiteStack) complete(d *e2etest.Process, from, until int64) {
 	}
 }
 
-// dashboard gives the shipped dashboard to graphite-web, takes it back and
-// renders each graph, as numbers and as a picture.
-func (g *graphiteStack) dashboard(from, until int64) {
+var dashboardNames = []string{"overview", "clients", "cluster", "scripts", "flows"}
+
+// dashboard saves a shipped dashboard in graphite-web, loads it, and renders each graph as a picture and as numbers. It
+// returns the last values by title and legend.
+func (g *graphiteStack) dashboard(name string, from, until int64) map[string]map[string]float64 {
 	g.t.Helper()
-	state, err := os.ReadFile(e2etest.Path("packaging", "graphite", "dashboard.json"))
+	name = "lunemq-" + name
+	state, err := os.ReadFile(e2etest.Path("packaging", "graphite", "dashboards", name+".json"))
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	g.get("/dashboard/save/LuneMQ", url.Values{"state": {string(state)}})
+	g.get("/dashboard/save/"+name, url.Values{"state": {string(state)}})
 	var loaded struct {
 		State struct {
-			Name   string
-			Graphs [][]json.RawMessage
+			Name               string
+			Graphs             [][]any
+			DefaultGraphParams map[string]any
 		}
 	}
-	if err := json.Unmarshal(g.get("/dashboard/load/LuneMQ", nil), &loaded); err != nil || loaded.State.Name != "LuneMQ" || len(loaded.State.Graphs) < 40 {
+	if err := json.Unmarshal(g.get("/dashboard/load/"+name, nil), &loaded); err != nil || loaded.State.Name != name || len(loaded.State.Graphs) < 6 {
 		g.t.Fatalf("%v: loaded %d graphs of %q", err, len(loaded.State.Graphs), loaded.State.Name)
 	}
-	empty := map[[2]int]int{}
+	last := map[string]map[string]float64{}
 	for _, graph := range loaded.State.Graphs {
-		var params struct {
-			Title  string
-			Target []string
+		form, _ := url.ParseQuery(graph[0].(string))
+		for _, params := range []map[string]any{loaded.State.DefaultGraphParams, graph[1].(map[string]any), {"from": from, "until": until}} {
+			for key, value := range params {
+				if key != "target" {
+					form.Set(key, fmt.Sprint(value))
+				}
+			}
 		}
-		if err := json.Unmarshal(graph[1], &params); err != nil {
-			g.t.Fatal(err)
-		}
-		form := url.Values{"target": params.Target, "title": {params.Title}, "from": {fmt.Sprint(from)}, "until": {fmt.Sprint(until)}, "width": {"500"}, "height": {"280"}}
-		picture, err := png.Decode(bytes.NewReader(g.get("/render", form)))
-		if err != nil || picture.Bounds().Dx() != 500 {
-			g.t.Errorf("%s: no picture: %v", params.Title, err)
+		title, _, _ := strings.Cut(form.Get("title"), " (")
+		if _, err := png.Decode(bytes.NewReader(g.get("/render", form))); err != nil {
+			g.t.Errorf("%s: no picture: %v", title, err)
 		}
 		form.Set("format", "json")
 		var list []series
-		if err := json.Unmarshal(g.get("/render", form), &list); err != nil || len(list) != 3*len(params.Target) {
-			g.t.Errorf("%s: %d series of %d targets (%v), want one per node", params.Title, len(list), len(params.Target), err)
+		if err := json.Unmarshal(g.get("/render", form), &list); err != nil || len(list) == 0 || len(list) > 8 {
+			g.t.Errorf("%s: %d series, %v", title, len(list), err)
 		}
+		last[title] = map[string]float64{}
 		for _, s := range list {
-			if strings.ContainsAny(s.Target, "()*") || !strings.Contains(s.Target, ".") {
-				g.t.Errorf("%s: the legend says %q", params.Title, s.Target)
+			if strings.ContainsAny(s.Target, "()*.") || len(s.Target) > 24 {
+				g.t.Errorf("%s: the legend says %q", title, s.Target)
+			}
+			for _, p := range s.Datapoints {
+				if p[0] != nil {
+					last[title][s.Target] = *p[0]
+				}
 			}
 		}
-		empty[[2]int{len(params.Target), len(list)}]++
 	}
-	if kept := os.Getenv("KEEP_PICTURE"); kept != "" { // to look at
-		form := url.Values{"target": {"aliasByNode(perSecond(lunemq.*.mqtt.publish.received),1)"}, "from": {fmt.Sprint(from)}, "until": {fmt.Sprint(until)}, "width": {"800"}, "height": {"400"}}
-		_ = os.WriteFile(kept, g.get("/render", form), 0o644)
-	}
+	return last
 }

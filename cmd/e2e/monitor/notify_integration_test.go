@@ -23,6 +23,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/jwt"
 	"github.com/lunemq/lunemq/broker/plugins/ldap"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
+	"github.com/lunemq/lunemq/broker/plugins/probe"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
 	"github.com/lunemq/lunemq/broker/plugins/stream"
 	"github.com/lunemq/lunemq/broker/plugins/users"
@@ -163,6 +164,7 @@ func causes(x *traffic) map[alarm.Name][2]func() {
 		x.Admin(x.t, "config", "reset", "stream.old.topic")
 	}
 	return map[alarm.Name][2]func(){
+		probe.AlarmFailing:            {admin("set", "probe.enabled=on", "probe.timeout=1", "min_free_disk=100%"), admin("set", "probe.enabled=off", "min_free_disk=1GB")},
 		stream.AlarmUnused:            {removeStream, admin("stream", "purge", "name=old")},
 		alarm.SpoolFilling:            {spool("backlog", "http://127.0.0.1:1/", strings.Repeat("x", 1000)), nil},
 		alarm.SpoolFull:               {nothing, nil}, // by the one before

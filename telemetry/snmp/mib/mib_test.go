@@ -164,6 +164,9 @@ func busy() (*View, *metric.Catalogue) {
 	row.Calls.Inc(2)
 	row.Latency.Update(70)
 	at := time.Date(2026, 11, 23, 10, 11, 12, 3e8, time.UTC)
+	b.Members.Set(func() []metric.MemberRow { return []metric.MemberRow{metric.NewMemberRow("a@b", "a@b", 3, 3)} })
+	b.SlowSubscribers.Set(func() []metric.SlowSubscriberRow { return []metric.SlowSubscriberRow{{ClientID: "c"}} })
+	b.Resources.Set(func() []metric.ResourceRow { return []metric.ResourceRow{{Name: "disk"}} })
 	b.Listeners.Set(func() []metric.ListenerRow {
 		return []metric.ListenerRow{{Name: "ssl.x", Kind: "ssl", State: "paused", Connections: 5, CertificateDays: -2, CertificateEnd: at}, {Name: "tcp.y", CertificateDays: metric.None}}
 	})
@@ -221,7 +224,7 @@ func TestTree(t *testing.T) {
 	f("13.101.1.3."+metric.TextIndex("a.lua")+"."+metric.TextIndex("auth_on_publish"), 2)
 	f("12.100.1.6."+metric.TextIndex("http://127.0.0.1:8080/auth")+"."+metric.TextIndex("auth_on_register"), 7)
 	f("13.100.1.2."+metric.TextIndex("a.lua"), 2)
-	f("13.100.1.5."+metric.TextIndex("a.lua"), strings.Repeat("é", 127))
+	f("13.100.1.5."+metric.TextIndex("a.lua"), strings.Repeat("é", 126)+"...")
 	f("14.100.1.7."+metric.TextIndex("ssl.x"), 5)
 	f("14.100.1.10."+metric.TextIndex("ssl.x"), -2)
 	f("14.100.1.101."+metric.TextIndex("tcp.y"), "tcp.y")

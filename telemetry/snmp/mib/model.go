@@ -81,6 +81,7 @@ var areas = []area{
 	{27, "Spools", "spools"}, {28, "Delayed", "delayed messages"}, {29, "Sinks", "sinks"},
 	{30, "Custom", "metrics that scripts and topic_metric define"},
 	{31, "Streams", "streams"}, {32, "WorkQueues", "work queues"}, {33, "Sparkplug", "Sparkplug B"},
+	{34, "Probe", "the delivery probe"},
 }
 
 // camel joins words with underscores, hyphens or spaces between them: "Socket"
@@ -148,7 +149,7 @@ func (m *Module) objects() []object {
 	all = append(all, nodeObjects()...)
 	for _, e := range m.entries {
 		units, help := unitsAndHelp(&e)
-		if e.Kind != metric.KindHistogram && e.Labels != nil && !e.Minimum {
+		if e.Kind != metric.KindHistogram && e.Labels != nil && !e.Minimum && !e.Maximum {
 			help += " The sum of all rows."
 		}
 		all = append(all, object{name: scalarName(&e), oid: e.OID, syntax: syntaxOf(&e), access: readOnly,
@@ -207,6 +208,8 @@ func scalarName(e *metric.Entry) string {
 		return objectName(e.Name)
 	case e.Minimum:
 		return objectName(e.Name + "_least")
+	case e.Maximum:
+		return objectName(e.Name + "_max")
 	}
 	return objectName(e.Name + "_total")
 }

@@ -82,9 +82,10 @@ func histogramObjects() []object {
 			c("name", 4, "LmqText", readOnly, "", "Name of the metric in other exporters."),
 			c("count", 5, "Counter64", readOnly, "observations", "Observations."),
 			c("sum", 6, "Counter64", readOnly, "microseconds", "Sum of all durations."),
-			c("median", 7, "Gauge32", readOnly, "microseconds", "Half of the durations were shorter, estimated from the buckets."),
-			c("p95", 8, "Gauge32", readOnly, "microseconds", "95 of 100 durations were shorter, estimated from the buckets."),
-			c("p99", 9, "Gauge32", readOnly, "microseconds", "99 of 100 durations were shorter, estimated from the buckets."))
+			c("median", 7, "Gauge32", readOnly, "microseconds", "Median of the last minute; 0 without observations."),
+			c("p95", 8, "Gauge32", readOnly, "microseconds", "95th percentile of the last minute; 0 without observations."),
+			c("p99", 9, "Gauge32", readOnly, "microseconds", "99th percentile of the last minute; 0 without observations."),
+			c("max", 10, "Gauge32", readOnly, "microseconds", "Maximum of the last minute; 0 without observations."))
 	}
 	return all
 }

@@ -11,7 +11,7 @@ import (
 
 // revision is the day of the last change of the module's objects, which is that of
 // testdata/objects.txt.
-const revision = "202611230000Z"
+const revision = "202612280000Z"
 
 // head is the text before the objects.
 const head = `LUNEMQ-MIB DEFINITIONS ::= BEGIN

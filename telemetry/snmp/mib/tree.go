@@ -231,20 +231,15 @@ func (b *builder) addHistogram(r *metric.Row) {
 	}
 	index := "." + r.Number() + "." + metric.TextIndex(strings.Join(labels, "/"))
 	d := r.Distribution
-	for i, v := range []agent.Value{text255(r.Name), agent.Counter64(uint64(r.Value)),
-		agent.Counter64(uint64(d.Sum)), gauge32(d.Percentile(0.5)), gauge32(d.Percentile(0.95)),
-		gauge32(d.Percentile(0.99))} {
+	quantile := func(q float64) agent.Value { return gauge32(float64(d.Recent.Quantile(q))) }
+	for i, v := range []agent.Value{text255(r.Name), agent.Counter64(uint64(r.Value)), agent.Counter64(uint64(d.Sum)),
+		quantile(0.5), quantile(0.95), quantile(0.99), quantile(1)} {
 		b.add(histogramOID+".1."+strconv.Itoa(i+4)+index, v)
 	}
-	seen := int64(0)
-	bounds := metric.Bounds()
-	for i, n := range d.Buckets {
-		seen += n
-		bound := "infinity"
-		if i < len(bounds) {
-			bound = strconv.FormatInt(bounds[i], 10)
-		}
-		row := index + "." + strconv.Itoa(i+1)
+	number := 0
+	for bound, seen := range d.Decades() {
+		number++
+		row := index + "." + strconv.Itoa(number)
 		b.add(bucketOID+".1.5"+row, text255(bound))
 		b.add(bucketOID+".1.6"+row, agent.Counter64(uint64(seen)))
 	}
@@ -298,14 +293,14 @@ func valueOf(r *metric.Row) agent.Value {
 // Spec: RFC 2578 §7.1.7.
 func gauge32(v float64) agent.Value { return agent.Gauge32(uint32(min(max(v, 0), 1<<32-1))) }
 
-// text255 returns a text of at most 255 octets, cut between two characters.
+// text255 returns a text of at most 255 octets. A longer one is cut between two characters, and ends in "...".
 func text255(s string) agent.Value {
 	s = strings.ToValidUTF8(s, "?")
-	if end := 255; len(s) > end {
+	if end := 252; len(s) > 255 {
 		for !utf8.RuneStart(s[end]) {
 			end--
 		}
-		s = s[:end]
+		s = s[:end] + "..."
 	}
 	return agent.OctetString(s)
 }

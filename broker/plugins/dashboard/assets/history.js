@@ -115,14 +115,9 @@ class Slot {
     return n > 0 ? this.growth(name + "_sum") / n : null;
   }
 
-  // within is the bound that a share of them did not exceed: 10 µs, 100 µs and so on up to
-  // 1 s; Infinity if that was not enough.
-  within(name, share) {
-    const wanted = this.growth(name + "_count") * share;
-    if (wanted <= 0) return null;
-    for (let bound = 10; bound <= 1e6; bound *= 10) {
-      if (this.growth(name + "_bucket_" + bound) >= wanted) return bound;
-    }
-    return Infinity;
+  // p99 is the highest 99th percentile of the nodes over the minute before, in microseconds; null if nothing was timed.
+  p99(name) {
+    const worst = Math.max(0, ...this.pairs.map(([, b]) => b.values[name + "_p99"] || 0));
+    return worst > 0 || this.growth(name + "_count") > 0 ? worst : null;
   }
 }

@@ -18,9 +18,10 @@ const panels = [
   ["Queued messages", amount, { waiting: (s) => s.gauge("deliveries_queued"), "in flight": (s) => s.gauge("deliveries_inflight") }],
   ["Not delivered", perSecond, { dropped: (s) => s.rate("messages_dropped"), refused: (s) => s.rate("messages_refused") }],
   ["New connections", perSecond, { connects: (s) => s.rate("mqtt_connect_received") }],
-  ["Commit latency", micros, { mean: (s) => s.mean("store_commit_microseconds"), "99 % within": (s) => s.within("store_commit_microseconds", 0.99) }],
-  ["Time in plugins", micros, { mean: (s) => s.mean("hook_latency"), "99 % within": (s) => s.within("hook_latency", 0.99) }],
-  ["Time in scripts", micros, { mean: (s) => s.mean("script_latency"), "99 % within": (s) => s.within("script_latency", 0.99) }],
+  ["Latency (p99)", micros, { login: (s) => s.p99("connect_latency_microseconds"), PUBACK: (s) => s.p99("puback_latency_microseconds"), delivery: (s) => s.p99("delivery_latency_microseconds") }],
+  ["Commit latency", micros, { mean: (s) => s.mean("store_commit_microseconds"), p99: (s) => s.p99("store_commit_microseconds") }],
+  ["Time in plugins", micros, { mean: (s) => s.mean("hook_latency"), p99: (s) => s.p99("hook_latency") }],
+  ["Time in scripts", micros, { mean: (s) => s.mean("script_latency"), p99: (s) => s.p99("script_latency") }],
   ["CPU", percent, { "of all cores": (s) => s.gauge("system_utilization") / s.pairs.length }],
   ["Memory", bytes, { resident: (s) => s.gauge("process_resident_memory_bytes") }],
 ];
