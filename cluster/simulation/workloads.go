@@ -8,6 +8,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/cluster"
 	"github.com/lunemq/lunemq/cluster/simulation/history"
 )
@@ -179,10 +180,10 @@ func (w *world) bridge() {
 	w.addDeviceUser(w.remote, "")
 	w.await(NoService, func() error {
 		_, err := call(w.remote, func(b *broker.Broker, _ *cluster.Cluster) (any, error) {
-			if b.Core().Registry.Len() == 0 {
-				return nil, errors.New("the bridge has not connected")
+			// The bridge may log in before its user has a role. Its first SUBSCRIBE is then refused.
+			if b.Core().Router.Fanout(&mqtt.Message{Topic: "t/in"}, new(router.Batch)) == 0 {
+				return nil, errors.New("the bridge has not subscribed")
 			}
-			time.Sleep(time.Second)
 			return nil, nil
 		})
 		return err

@@ -98,16 +98,15 @@ func TestIntegration_PromtoolRules(t *testing.T) {
 	if got, err := run(t, "", "promtool", "test", "rules", write("test.yml", tests.String())); err != nil {
 		t.Errorf("%v: %s", err, got)
 	}
-	panels, err := newCatalogue(telemetrytest.Metrics().Entries).panels()
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := newCatalogue(telemetrytest.Metrics().Entries)
 	queries := "groups:\n  - name: dashboard\n    rules:\n"
 	n := 0
-	for _, p := range panels {
-		for _, e := range p.entries {
-			n++
-			queries += fmt.Sprintf("      - record: q%d\n        expr: %q\n", n, strings.ReplaceAll(prometheusExpr(e, p.by), "$__rate_interval", "5m"))
+	for _, d := range dashboards {
+		for _, g := range d.graphs {
+			for _, l := range g.lines {
+				n++
+				queries += fmt.Sprintf("      - record: q%d\n        expr: %q\n", n, strings.ReplaceAll(c.prometheusQuery(&g, l), "$__rate_interval", "5m"))
+			}
 		}
 	}
 	if got, err := run(t, "", "promtool", "check", "rules", write("dashboard.yml", queries)); err != nil || !strings.Contains(got, fmt.Sprintf("SUCCESS: %d rules found", n)) {

@@ -31,7 +31,7 @@ func TestIntegration_GraphiteRelayBehindHAProxy(t *testing.T) {
 			return err == nil && c.Close() == nil
 		})
 	}
-	serve(back, fmt.Sprintf("listen type linemode 127.0.0.1:%s proto tcp;\ncluster out file %s;\nmatch ^socket\\.open send to out;\n", back, points),
+	serve(back, fmt.Sprintf("listen type linemode 127.0.0.1:%s proto tcp;\ncluster out file %s;\nmatch \\.socket\\.open send to out;\n", back, points),
 		"carbon-c-relay", "-w", "1")
 	serve(front, fmt.Sprintf("listen carbon\nbind 127.0.0.1:%s\ntimeout connect 30s\ntimeout client 1500ms\ntimeout server 30s\nserver relay 127.0.0.1:%s\n", front, back),
 		"/usr/sbin/haproxy", "-db")
