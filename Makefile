@@ -105,6 +105,7 @@ docs: ## build the documentation site, with search, into dist/site; it needs Deb
 	@command -v mkdocs >/dev/null || { echo 'make docs needs MkDocs with the Material theme: apt-get install mkdocs-material' >&2; exit 1; }
 	PYTHONDONTWRITEBYTECODE=1 mkdocs build --config-file packaging/site/mkdocs.yml --site-dir $(abspath $(SITE))
 	@echo 'Open $(SITE)/index.html'
+	@echo "module site" > $(SITE)/go.mod # keeps the copies of Go files out of ./...
 
 .PHONY: screenshot
 screenshot: dashboard ## write docs/dashboard.png after five minutes of traffic in a local cluster; it needs chromium
