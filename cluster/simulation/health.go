@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -98,22 +99,28 @@ func (w *world) unhealthy() error {
 
 // watchSessions reports a client that keeps two sessions between faults, although all nodes have their links.
 func (w *world) watchSessions() {
-	seen, since := "", time.Now()
+	seen, since := duplicate{}, time.Now()
 	for ; !w.over.Load(); time.Sleep(burstPeriod * 3 / 5) { // not always in a burst, when sessions migrate
-		now := ""
+		var now duplicate
 		if w.faulty.Load() == 0 && w.linked() {
-			if err := w.duplicateSession(); err != nil {
-				now = err.Error()
-			}
+			errors.As(w.duplicateSession(), &now)
 		}
 		if now != seen {
 			seen, since = now, time.Now()
-		} else if now != "" && time.Since(since) > mergeWithin {
+		} else if now.text != "" && time.Since(since) > mergeWithin {
 			w.report.add(NotMerged, "at %v: %s", time.Since(w.history.Start), now)
 			return
 		}
 	}
 }
+
+// duplicate is the error for two sessions of one client. It differs for each of several migrations in a row.
+type duplicate struct {
+	text     string
+	sessions [2]*registry.Client
+}
+
+func (d duplicate) Error() string { return d.text }
 
 // linked reports whether all nodes are ready and have links to all others.
 func (w *world) linked() bool {
@@ -128,20 +135,21 @@ func (w *world) linked() bool {
 
 // duplicateSession returns an error for the first client, by identifier, that has two sessions.
 func (w *world) duplicateSession() error {
-	owners := map[mqtt.SessionKey]int{}
-	var twice []string
+	owners, sessions := map[mqtt.SessionKey]int{}, map[mqtt.SessionKey]*registry.Client{}
+	var twice []duplicate
 	err := w.each(func(m *machine, b *broker.Broker, _ *cluster.Cluster) error {
 		b.Core().Registry.Each(func(c *registry.Client) bool {
 			if other := owners[c.Key()]; other != 0 {
-				twice = append(twice, fmt.Sprintf("%s has sessions on nodes %d and %d", c.Key().ClientID, other, m.number))
+				twice = append(twice, duplicate{fmt.Sprintf("%s has sessions on nodes %d and %d", c.Key().ClientID, other, m.number),
+					[2]*registry.Client{sessions[c.Key()], c}})
 			}
-			owners[c.Key()] = m.number
+			owners[c.Key()], sessions[c.Key()] = m.number, c
 			return true
 		})
 		return nil
 	})
 	if err == nil && len(twice) > 0 {
-		return errors.New(slices.Min(twice))
+		return slices.MinFunc(twice, func(a, b duplicate) int { return cmp.Compare(a.text, b.text) })
 	}
 	return err
 }
