@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
@@ -150,6 +151,15 @@ func (h *Host) OnSink(ctx context.Context, s *hook.Sink) (hook.Verdict, *hook.Si
 // plugin's rules, unless another plugin permits them. It returns immediately. Once the broker is ready and all
 // sessions have been checked, it calls done, which may be nil.
 func (h *Host) Review(x hook.Revocation, done func()) { h.broker.core.Review(x, done) }
+
+// PermissionsChanged must be called as soon as hook.Plugin.Rules or hook.Plugin.Admit may refuse something that they have
+// permitted. The clients in the scope get no further message until they have been checked again. It does not block. Call Review
+// too, for clients that are offline or idle.
+func (h *Host) PermissionsChanged(s hook.Scope) { h.broker.core.Server.PermissionsChanged(s) }
+
+// Ledger returns the accounts of this machine's own node. A plugin reserves there whatever it holds for clients or API keys.
+// Services use Node.Ledger for what belongs to their node.
+func (h *Host) Ledger() *ledger.Ledger { return h.broker.core.Ledger }
 
 // RecheckAdmission disconnects the clients of this node that a hook.Plugin.Admit now refuses, and returns their
 // number. It visits all sessions before it returns, and must not be called from a hook.

@@ -401,7 +401,7 @@ func (b *Broker) statusOf(cfg *conf.Result) string {
 
 // pluginStatus returns the status of a StatusReporter, unless there are users that the configuration does not show.
 func (b *Broker) pluginStatus(cfg *conf.Result) string {
-	if b.core != nil && b.core.Chain().ChecksUsers() {
+	if b.core != nil && b.core.Listeners.ChecksUsers() {
 		return ""
 	}
 	return b.program.status(cfg)

@@ -31,6 +31,7 @@ type attachment struct {
 	authData    []byte
 	expires     time.Time // of the client's credential; zero = never
 	sessionLost bool      // the session was created without the node that owned it
+	upgraded    bool      // the session had session.State.NameOnly
 	reported    bool      // the coordinator has been told the result
 }
 
@@ -206,13 +207,12 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 	var tooLarge *mqtt.Error
 	var login timing
 	// RecheckAdmission finds the client from now on. It may have missed it while it was being authenticated.
+	a.conn.epoch = a.conn.srv.epochs.current.Load()
 	admission := a.conn.srv.admits(a.conn.listener, a.conn.info)
 	if err == nil && admission.Decision == hook.OK {
 		a.conn.lendBuffer()
 		cl.Session().Keep()
-		if a.conn.listener.Chain().FiltersDeliveries() {
-			a.conn.m.SetFilter(a.conn.info)
-		}
+		a.conn.resumePermissions(now, cl, a.upgraded)
 		tooLarge = a.conn.m.Accept(now, cl.Session(), w, &a.conn.buf.own)
 	}
 	if err != nil || tooLarge != nil || admission.Decision != hook.OK {
@@ -264,23 +264,25 @@ func (s *Server) MayUseSession(n *registry.Connection) hook.Verdict {
 	if !n.Owns {
 		return hook.Accept
 	}
-	var user string
-	var owned bool
+	var owner store.User
 	if k := s.Registry.Coordinator; k != nil {
-		user, owned = store.User(k.Owner(n.Info.Key))
+		owner = store.ParseUser(n.Info.Key.Mountpoint, k.Owner(n.Info.Key))
 	}
-	if cl := s.Registry.Get(n.Info.Key); cl != nil && !owned {
-		user, owned = cl.User()
+	if cl := s.Registry.Get(n.Info.Key); cl != nil && !owner.Owned {
+		owner = cl.Owner()
 	}
-	if n.MayHave(user, owned) {
+	if n.MayHave(owner.Principal, owner.Owned) {
 		return hook.Accept
 	}
-	asks := "the client is anonymous"
-	if n.Info.HasUser {
-		asks = fmt.Sprintf("not to %q", n.Info.Username)
+	names := fmt.Sprintf("%q, not to %q", owner.Principal.Username(), n.Info.Username)
+	switch n.Info.Username {
+	case "":
+		names = fmt.Sprintf("%q, the client is anonymous", owner.Principal.Username())
+	case owner.Principal.Username():
+		names = fmt.Sprintf("%s, not to %s", owner.Principal, n.Info.Principal)
 	}
-	return hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized, Reason: fmt.Sprintf("the session of this client identifier "+
-		"belongs to user %q, %s: delete it with lunemq-admin session disconnect --cleanup, or set session_owner = any", user, asks)}
+	return hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized, Reason: "the session of this client identifier belongs to user " +
+		names + ": delete it with lunemq-admin session disconnect --cleanup, or set session_owner = any"}
 }
 
 // resume attaches the client to a stored session that another user may have used. The client then
@@ -290,8 +292,8 @@ func (s *Server) MayUseSession(n *registry.Connection) hook.Verdict {
 //
 // Spec: MQTT 5.0 §5.4.2.
 func (a *attachment) resume(now time.Time) {
-	owner := a.conn.srv.otherOwner(&a.reg)
-	if owner == nil && !a.needsRecheck() {
+	owner := a.otherOwner()
+	if owner == nil {
 		a.reserveSession(now)
 		return
 	}
@@ -300,17 +302,12 @@ func (a *attachment) resume(now time.Time) {
 	a.conn.unlock(cl)
 	a.conn.spawn(func() {
 		defer a.conn.resumeInput()
-		same := owner == nil
-		if !same {
-			user, _ := owner.User()
-			same = user != "" && user == a.reg.Info.Username // only the grants differ
+		v := hook.Accept
+		if user := owner.Owner().Principal.Username(); user == "" || user != a.reg.Info.Username {
+			v = a.mayInherit(owner)
+		} else if !a.conn.srv.Reauthorize(a.reg.Info, false) {
+			v = hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage, Reason: "cannot authorize the subscriptions of the session"}
 		}
-		if same {
-			a.conn.srv.Restrict(a.reg.Info)
-			a.reserveSession(time.Now())
-			return
-		}
-		v := a.mayInherit(owner)
 		if v.Outage != 0 && v.Decision != hook.OK { // the session may be this user's, so it must not be discarded
 			a.conn.srv.reportAttach(now, a, errEnded)
 			a.conn.refuse(now, v)
@@ -361,29 +358,6 @@ func (a *attachment) repeatRequests(existing []hook.Topic) (v hook.Verdict, adde
 	return requireUnchanged(v, existing, mod), AddedFilters(mod, len(existing))
 }
 
-// needsRecheck reports whether the client resumes a session with a subscription that may no longer be permitted, see
-// hook.Plugin.Recheck.
-func (a *attachment) needsRecheck() bool {
-	chain := a.conn.listener.Chain()
-	if a.reg.CleanStart || a.conn.listener.InProcess || !chain.HasRecheck() {
-		return false
-	}
-	cl := a.conn.srv.Registry.Get(a.reg.Info.Key)
-	if cl == nil {
-		return false
-	}
-	cl.Lock()
-	defer cl.Unlock()
-	if st := cl.Session(); st != nil && st.Persistent() {
-		for sent, sub := range st.Subscriptions() {
-			if t := AsRequested(sent, sub); !sub.Added() && chain.Recheck(a.reg.Info, t.Filter, uint8(t.Subscription.QoS)) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // requireUnchanged returns v if the plugins grant all topics unchanged, otherwise a refusal.
 func requireUnchanged(v hook.Verdict, asked []hook.Topic, answer *hook.SubscribeResult) hook.Verdict {
 	for _, why := range answer.Verdicts {
@@ -402,22 +376,28 @@ func requireUnchanged(v hook.Verdict, asked []hook.Topic, answer *hook.Subscribe
 	return v
 }
 
-// otherOwner returns the client whose session a connection would resume, if another user had it
-// last, or the same user with other grants. A user does not resume a session of anonymous clients: these could have
-// subscribed to anything for it.
-func (s *Server) otherOwner(n *registry.Connection) *registry.Client {
-	cl := s.Registry.Get(n.Info.Key)
+// otherOwner returns the client whose session the connection would resume, if what hooks have permitted there may not apply to
+// it: another principal had it last, or it has other grants and does not record what hooks have permitted.
+func (a *attachment) otherOwner() *registry.Client {
+	n := &a.reg
+	cl := a.conn.srv.Registry.Get(n.Info.Key)
 	if cl == nil || n.CleanStart {
 		return nil
 	}
 	cl.Lock()
 	defer cl.Unlock()
 	st := cl.Session()
-	if st == nil || !st.Persistent() || st.Username == n.Info.Username && st.Grants.Equal(n.Info.Grants()) {
+	if st == nil || !st.Persistent() {
 		return nil
 	}
-	if n.Owns && st.Owned && st.Username != n.Info.Username {
-		n.CleanStart = true
+	if n.CleanStart = n.Replaces(st.Principal, st.Owned); n.CleanStart {
+		if st.Principal.Username() != "" {
+			a.conn.log(slog.LevelWarn, "starting a new session: the existing one belongs to an earlier user of this name",
+				slog.String("earlier_source", st.Principal.Identity().Source), slog.String("remedy", "user import keeps the sessions of a password file"))
+		}
+		return nil
+	}
+	if a.upgraded = st.NameOnly(); n.Continues(st.Principal) && (!a.upgraded || st.Grants.Equal(n.Info.Grants())) {
 		return nil
 	}
 	return cl
@@ -431,6 +411,9 @@ func sessionTopics(cl *registry.Client) (topics []hook.Topic) {
 	if st := cl.Session(); st != nil {
 		topics = make([]hook.Topic, 0, st.SubscriptionCount())
 		for sent, sub := range st.Subscriptions() {
+			topics = append(topics, hook.Topic{Filter: sent, Subscription: sub})
+		}
+		for sent, sub := range st.Ended() {
 			topics = append(topics, hook.Topic{Filter: sent, Subscription: sub})
 		}
 		st.Each(func(it mqtt.Queued) { waiting[it.Message.Topic] = true })

@@ -14,7 +14,6 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
-	"github.com/lunemq/lunemq/broker/routing/retain"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/session/registry"
 )
@@ -75,8 +74,8 @@ func (s *Server) FilterQueues() {
 	s.Registry.Each(func(cl *registry.Client) bool {
 		cl.Lock()
 		defer cl.Unlock()
-		if c, _ := cl.Connection().(*Conn); c != nil && c.listener.Chain().FiltersDeliveries() {
-			c.m.SetFilter(c.info)
+		if c, _ := cl.Connection().(*Conn); c != nil {
+			c.SyncFilter(cl)
 		}
 		return true
 	})
@@ -101,7 +100,7 @@ func (s *Server) needsAuth(d *Listener, chain *hook.Chain, c *hook.Client) bool 
 	if d.InProcess || !cfg.AllowAnonymous && !d.Anonymous.Load() {
 		return true
 	}
-	return c.Username != "" && !c.Proven && (cfg.CheckUsernames && chain.ChecksUsers() || chain.Protects(c))
+	return c.Username != "" && !c.Proven && (cfg.CheckUsernames && chain.ChecksUsers(c.Key.Mountpoint) || chain.Protects(c))
 }
 
 // MayRegister decides whether a client may connect. Code is the reason code of a refusal. If no
@@ -120,7 +119,11 @@ func (s *Server) MayRegister(ctx context.Context, d *Listener, chain *hook.Chain
 		}
 		return v, nil
 	}
+	q.Tenant = !d.InProcess && s.Tenants.Of(q.Client.Key.Mountpoint) != nil
 	v, mod := chain.AuthOnRegister(ctx, q)
+	if d.InProcess {
+		q.Vouch(hook.Login{Source: mqtt.SourceBroker})
+	}
 	switch {
 	case v.Decision == hook.OK || v.Code != 0 || v.Outage != 0:
 	case q.Client.Version == mqtt.V5 || v.InvalidCredentials:
@@ -219,10 +222,7 @@ func (c *Conn) undecided(what, topic string, v *hook.Verdict) error {
 func (s *Server) MayWill(ctx context.Context, now time.Time, chain *hook.Chain, c *hook.Client, w *packet.Will,
 	expiry time.Duration, record hook.Recorder) (will *mqtt.Will, v hook.Verdict, mod *hook.PublishResult) {
 	m := &mqtt.Message{Mountpoint: c.Key.Mountpoint, Topic: w.Topic, Payload: w.Payload, Properties: w.Properties,
-		Publisher: c.Key, QoS: w.QoS, Retain: w.Retain}
-	if m.Retain {
-		m.Owner = s.OwnerOf(c)
-	}
+		Publisher: c.Key, QoS: w.QoS, Retain: w.Retain, Owner: c.Principal}
 	will = &mqtt.Will{Message: m, Delay: time.Duration(w.Delay) * time.Second}
 	if w.HasMessageExpiry {
 		will.Expiry = time.Duration(w.MessageExpiry) * time.Second
@@ -238,12 +238,11 @@ func (s *Server) MayWill(ctx context.Context, now time.Time, chain *hook.Chain, 
 		v.Code = wireCode(packet.TypeConnack, v.Code)
 		return nil, v, nil
 	}
+	m.Permit = permitOf(c, m, s.hookTopic(m.Topic), &v)
 	if mod != nil {
 		asked := will.Request()
-		if mod.Apply(now, m); m.Retain { // a plugin may have set it
-			m.Owner = s.OwnerOf(c)
-		}
-		if asked != will.Request() && s.KeepsRequests() {
+		mod.Apply(now, m)
+		if asked != will.Request() && s.KeepsAuthorization() {
 			will.Requested = &asked
 		}
 		set(&will.Expiry, mod.Expiry) // from its publication on
@@ -357,6 +356,9 @@ func (s *Server) askPublish(ctx context.Context, chain *hook.Chain,
 		s.Metrics.HookErrors.Inc(1)
 		return hook.Verdict{Decision: hook.Deny, Reason: fmt.Sprintf("a plugin returned QoS %d", *mod.QoS), File: v.File, Line: v.Line}, nil
 	}
+	if mod.Topic != nil && s.hookTopic(*mod.Topic) != *mod.Topic { // the plugin delays it
+		q.Message.Permit = permitOf(q.Client, q.Message, q.Message.Topic, &v)
+	}
 	return v, mod
 }
 
@@ -427,15 +429,6 @@ func (s *Server) MayRetain(m *mqtt.Message) error {
 		return errRetained
 	}
 	return nil
-}
-
-// OwnerOf returns the number under which the memory of a client is counted: that of its user, or of
-// its network if it is anonymous. See mqtt.Message.Owner.
-func (s *Server) OwnerOf(c *hook.Client) uint16 {
-	if c.Username == "" {
-		return retain.Owner(c.Network())
-	}
-	return retain.Owner(c.Username)
 }
 
 // MaySubscribe asks the plugins about the topics that session.Machine.Check has not refused.

@@ -34,6 +34,7 @@ type Conn struct {
 	uncommitted      weight        // of the batches that wait for their commit
 	busy             int32         // workers and commits that input waits for
 	uncountedOut     int32         // bytes queued or encoded but not yet reported to Server.Pressure
+	epoch            uint32        // of Server.epochs at which the client's permissions were checked, or unchecked
 	writesPaid       uint16        // see DelayFlush; in units of writeInterval since the start of the machine, modulo 2^16
 	level            mqtt.Version  // as detected by the decoder
 	login            loginState    // which connection counts include this one

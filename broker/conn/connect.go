@@ -83,7 +83,7 @@ func (in *reader) callAuthOnRegister(now time.Time, p *packet.Connect, login Log
 			slog.String("remedy", "enable an authentication plugin, such as passwd with its users in passwd.password_file"))
 	}
 	in.conn.info.Proof = v.Proof
-	in.admit(now, p, mod)
+	in.admit(now, p, mod, r.Login())
 }
 
 // gone reports whether the client has left.
@@ -182,17 +182,18 @@ func connectProperties(p *packet.Connect) hook.Properties {
 // be nil. A refused will leaves the stored session as it is.
 //
 // Spec: MQTT 5.0 §3.1.4.
-func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResult) {
+func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResult, login hook.Login) {
 	cfg := in.conn.srv.Settings.Load().Session
 	params := *in.conn.m.Params()
 	params.Lifetime = in.conn.listener.Lifetime
 	asked := cfg.SessionExpiry(p)
 	reg := registry.Connection{Attachment: in.conn, Info: in.conn.info, CleanStart: p.CleanStart, Expiry: asked,
-		Offline:       cfg.OfflineLimits(),
+		Offline: cfg.OfflineLimits(), Inherits: login.Inherits, NameOnly: !in.conn.srv.KeepsAuthorization(),
 		SuppressWills: cfg.SuppressTakeover, Owns: cfg.OwnedByUser() && !in.conn.listener.InProcess}
 	if mod != nil {
 		applyRegister(mod, &reg, &params, p)
 	}
+	in.conn.info.Authenticated(login)
 	reg.Expiry = in.conn.sessionExpiry(reg.Expiry)
 	reg.Offline.KeepsBacklog = cfg.KeepsBacklog(params.Online.Messages, reg.Offline.Messages)
 	// Only a queue in memory can be cut to max_offline_messages when the client disconnects.
@@ -362,6 +363,7 @@ func (in *reader) callOnAuth(now time.Time, a *hook.Auth, login LoginAttempt) {
 	regranted := a.Again && !r.Continue && r.Grants != nil && cl != nil && !r.Grants.Equal(in.conn.info.Grants())
 	if regranted {
 		cl.ReplaceGrants(in.conn, r.Grants)
+		in.conn.epoch = unchecked
 	}
 	var err error
 	switch {

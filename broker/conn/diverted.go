@@ -23,16 +23,14 @@ func (s *Server) diverted(m *mqtt.Message) bool {
 	return is
 }
 
-// mayPublishDiverted is MayPublish for a message whose topic name is head + target. It sets the message's Owner.
+// mayPublishDiverted is MayPublish for a message whose topic name is head + target. It sets the message's Permit.
 func (s *Server) mayPublishDiverted(ctx context.Context, chain *hook.Chain, q *hook.Publish,
 	head, target string) (hook.Verdict, *hook.PublishResult) {
 	if target == "" || strings.HasPrefix(target, "$") {
 		return hook.Accept, nil // the tap refuses it, and tells the client why
 	}
-	if q.Message.Owner == 0 {
-		q.Message.Owner = s.OwnerOf(q.Client)
-	}
 	v, mod := s.askPublish(ctx, chain, withTopic(q, target))
+	q.Message.Permit = permitOf(q.Client, q.Message, target, &v)
 	if mod != nil && mod.Topic != nil {
 		changed, name := *mod, head+*mod.Topic
 		changed.Topic = &name

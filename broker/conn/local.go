@@ -66,7 +66,7 @@ const (
 // caller sets Peer of peer, and Proven if the configuration has given the user name.
 func NewLocal(s *Server, d *Listener, peer *hook.Client) *Local {
 	cfg := s.Settings.Load().Session
-	peer.Listener, peer.Version = &d.Info, mqtt.V311
+	peer.Listener, peer.Version, peer.Principal = &d.Info, mqtt.V311, hook.Anonymous(d.Mountpoint, peer.Peer.Addr())
 	return &Local{endpoint: endpoint{srv: s, listener: d, info: peer, m: session.NewMachine(cfg, time.Now())}, cfg: cfg}
 }
 
@@ -131,7 +131,7 @@ func (c *Local) Reserve(ctx context.Context, size, total int) error {
 		return nil
 	}
 	granted := make(chan struct{})
-	c.reserved = &reservation{watch: c.srv.Pressure, wake: func() { close(granted) }, owner: c.srv.OwnerOf(c.info), cost: int64(total)}
+	c.reserved = &reservation{watch: c.srv.Pressure, wake: func() { close(granted) }, owner: c.info.Principal, cost: int64(total)}
 	if c.srv.reservations.request(c.reserved); c.reserved.granted.Load() {
 		return nil
 	}
@@ -178,18 +178,19 @@ func (c *Local) Login(ctx context.Context, as Credentials) error {
 		return ctx.Err()
 	}
 	defer login.End(nil, nil)
-	v, mod := login.register(ctx, &c.endpoint, c.listener.Chain(),
-		&hook.Register{Client: info, Password: p.Password, CleanStart: true, Record: c.recorder("")}, p.ClientID == "")
+	q := &hook.Register{Client: info, Password: p.Password, CleanStart: true, Record: c.recorder("")}
+	v, mod := login.register(ctx, &c.endpoint, c.listener.Chain(), q, p.ClientID == "")
 	login.End(&v, gone)
 	if v.Decision != hook.OK {
 		return c.refuseLogin(v)
 	}
 	info.Proof = v.Proof
-	reg := registry.Connection{Info: info, Owns: c.cfg.OwnedByUser()}
+	reg := registry.Connection{Info: info, Owns: c.cfg.OwnedByUser(), Inherits: q.Login().Inherits}
 	c.params = *c.m.Params()
 	if mod != nil {
 		applyRegister(mod, &reg, &c.params, p)
 	}
+	info.Authenticated(q.Login())
 	c.rate, c.policy = inputLimits(c.cfg, mod)
 	if v := c.srv.MayUseSession(&reg); v.Decision != hook.OK {
 		c.srv.Metrics.ClientNotOwner.Inc(1)
@@ -301,7 +302,7 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 		return 0, c.tooFast(m, wait, "the tenant has reached its max_message_rate")
 	}
 	account.Pace(now)
-	m.Mountpoint, m.Publisher = c.info.Key.Mountpoint, c.info.Key
+	m.Mountpoint, m.Publisher, m.Owner = c.info.Key.Mountpoint, c.info.Key, c.info.Principal
 	q := &hook.Publish{Client: c.info, Message: m, Record: c.recorder(m.Topic)}
 	v, mod := c.srv.MayPublish(ctx, chain, q)
 	if v.Decision != hook.OK {
@@ -314,9 +315,6 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 	if mod != nil {
 		mod.Apply(now, m)
 		c.srv.paces.throttle(now, c.info, mod.Throttle)
-	}
-	if m.Retain { // a plugin may have set it
-		m.Owner = c.srv.OwnerOf(c.info)
 	}
 	if !c.srv.mayAcknowledge(qos) {
 		if err := c.srv.Lease.Wait(ctx); err != nil {
@@ -463,15 +461,13 @@ func (p *paces) entry(now time.Time, c *hook.Client) *pace {
 type Trusted struct {
 	mu       sync.Mutex // guards endpoint.extra
 	endpoint endpoint
-	owner    hook.Client // for OwnerOf; no network client can have its user name [MQTT-1.5.4-2]
 }
 
 // NewTrusted returns a client. name is its client identifier and its listener in the log and in
 // "explain last".
 func NewTrusted(s *Server, name string) *Trusted {
 	info := &hook.Client{Key: mqtt.SessionKey{ClientID: name}, Listener: &hook.ListenerInfo{Name: name, Type: name}}
-	return &Trusted{endpoint: endpoint{srv: s, info: info, m: session.NewMachine(s.Settings.Load().Session, time.Now())},
-		owner: hook.Client{Username: "\x00" + name, HasUser: true}}
+	return &Trusted{endpoint: endpoint{srv: s, info: info, m: session.NewMachine(s.Settings.Load().Session, time.Now())}}
 }
 
 // Publish routes a message without blocking. Like a client that has read CONNACK, it lowers the QoS to
@@ -538,8 +534,8 @@ func (c *Trusted) prepare(m *mqtt.Message) error {
 		defer c.mu.Unlock()
 		return c.endpoint.invalid("publish", m.Topic, err)
 	}
+	m.Owner = mqtt.Identity{Mountpoint: m.Mountpoint, Source: mqtt.SourceBroker, Name: c.endpoint.info.Key.ClientID}.Principal()
 	if m.Retain || s.diverted(m) {
-		m.Owner = s.OwnerOf(&c.owner)
 		c.mu.Lock()
 		c.endpoint.warnUnretained(m)
 		c.mu.Unlock()

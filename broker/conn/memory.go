@@ -9,7 +9,6 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt"
-	"github.com/lunemq/lunemq/broker/routing/retain"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/registry"
 )
@@ -167,7 +166,7 @@ const (
 // holder is a connection with the memory that it holds.
 type holder struct {
 	c       *Conn
-	owner   uint16 // see OwnerOf
+	owner   mqtt.Principal
 	bytes   int
 	weight  int  // sort key for Shed
 	stalled bool // it makes no progress
@@ -188,13 +187,13 @@ const lenience = 8
 // largest. It reports whether it has ended any. Called without any lock.
 func (s *Server) Shed(now time.Time, x pressure.Shortage) (ended bool) {
 	list := s.holders(now)
-	users := map[uint16]int{}
+	users := map[mqtt.Principal]int{}
 	for _, h := range list {
 		users[h.owner] += h.weight
 	}
 	list = slices.DeleteFunc(list, func(h holder) bool { return users[h.owner] < manyHeld && h.bytes < largePartial })
 	slices.SortFunc(list, func(a, b holder) int {
-		return cmp.Or(cmp.Compare(users[b.owner], users[a.owner]), cmp.Compare(a.owner, b.owner),
+		return cmp.Or(cmp.Compare(users[b.owner], users[a.owner]), cmp.Compare(a.owner.Identity().Name, b.owner.Identity().Name),
 			cmp.Compare(b.weight, a.weight))
 	})
 	freed := int64(0)
@@ -216,7 +215,7 @@ func (s *Server) Shed(now time.Time, x pressure.Shortage) (ended bool) {
 // holders returns the connections that hold a significant amount of memory.
 func (s *Server) holders(now time.Time) (list []holder) {
 	parts := s.partials.all()
-	add := func(c *Conn, owner uint16, p partial, waiting int, stuck bool) {
+	add := func(c *Conn, owner mqtt.Principal, p partial, waiting int, stuck bool) {
 		n := p.bytes + waiting
 		if n < minHeld {
 			return
@@ -233,13 +232,13 @@ func (s *Server) holders(now time.Time) (list []holder) {
 	}
 	s.Registry.Each(func(cl *registry.Client) bool {
 		if c, waiting, stuck := connectionMemory(cl, now); c != nil {
-			add(c, s.OwnerOf(c.info), parts[c], waiting, stuck)
+			add(c, c.info.Principal, parts[c], waiting, stuck)
 			delete(parts, c)
 		}
 		return true
 	})
 	for c, p := range parts { // not yet accepted: the user name may still change
-		add(c, retain.Owner(c.info.Network()), p, 0, false)
+		add(c, hook.Anonymous(c.listener.Mountpoint, c.info.Peer.Addr()), p, 0, false)
 	}
 	return list
 }

@@ -90,9 +90,7 @@ func inputLimits(cfg *session.Config, mod *hook.RegisterResult) (rate int, polic
 
 // modify applies what the hooks ask for. The message is not yet routed.
 func (in *reader) modify(now time.Time, m *mqtt.Message, mod *hook.PublishResult) {
-	if mod.Apply(now, m); m.Retain { // a plugin may have set it
-		m.Owner = in.conn.srv.OwnerOf(in.conn.info)
-	}
+	mod.Apply(now, m)
 	if mod.Throttle > 0 {
 		in.conn.throttle(now, mod.Throttle)
 	}

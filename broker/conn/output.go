@@ -18,6 +18,7 @@ func (c *Conn) Deliver(now time.Time, it mqtt.Queued, b *store.Batch) (taken boo
 	if c.ended {
 		return false
 	}
+	c.checkPermissions()
 	c.writeIfNearlyFull()
 	if c.pending != nil && c.pending.live != nil && it.Message.Retain && len(c.pending.live) < maxLiveTopics {
 		c.pending.live[it.Message.Topic] = liveSum(it.Message)
@@ -42,6 +43,7 @@ func (c *Conn) DeliverBurst(now time.Time, burst *packet.Burst, d mqtt.Delivery)
 	if c.ended {
 		return false
 	}
+	c.checkPermissions()
 	c.writeIfNearlyFull()
 	c.m.RequireVerdicts(c.needsVerdict(burst.Template.Topic))
 	if !c.m.TakesBurst(now, burst, d) {
@@ -145,6 +147,7 @@ func (c *Conn) flush(now time.Time) (after func()) {
 		return c.tryClose(now, false)
 	}
 	assigns := false
+	c.checkPermissions()
 	c.requireVerdicts()
 	for !c.ended {
 		if c.accepted() {
@@ -274,11 +277,8 @@ func (c *Conn) deferredWork(drops []session.Drop, assigns, more bool) func() {
 	}
 	c.releaseBuffer()
 	c.sendingRetained = c.sendingRetained || more
-	key := c.info.Key
 	return func() {
-		for _, d := range drops {
-			c.srv.Registry.Dropped(key, d.Item.Message, d.Reason)
-		}
+		c.reportDrops(drops)
 		if drains {
 			c.drainOutbox()
 		}

@@ -22,10 +22,8 @@ import (
 func (in *reader) publish(now time.Time, ev session.Event, input []byte) (more int) {
 	p, m := ev.Packet.(*packet.Publish), &in.template
 	*m = mqtt.Message{Mountpoint: in.conn.info.Key.Mountpoint, Topic: ev.Topic, Payload: p.Payload,
-		Properties: p.Properties, Publisher: in.conn.info.Key, QoS: p.QoS, Retain: p.Retain, Received: in.began}
-	if p.Retain {
-		m.Owner = in.conn.srv.OwnerOf(in.conn.info)
-	}
+		Properties: p.Properties, Publisher: in.conn.info.Key, QoS: p.QoS, Retain: p.Retain, Received: in.began,
+		Owner: in.conn.info.Principal}
 	if p.HasMessageExpiry {
 		m.Expires = now.Add(time.Duration(p.MessageExpiry) * time.Second)
 	}

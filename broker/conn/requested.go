@@ -12,11 +12,11 @@ import (
 // Permissions apply to what a client asks for, not to what a plugin makes of it. So a rewritten subscription or will
 // keeps its mqtt.Request, and re-authorization repeats that request.
 
-// KeepsRequests reports whether subscriptions and wills may get an mqtt.Request, which nodes of earlier versions cannot
-// read. Called without a client's lock.
-func (s *Server) KeepsRequests() bool {
+// KeepsAuthorization reports whether sessions may record their principal and how their subscriptions and wills were authorized.
+// Nodes of earlier versions cannot read that. Called without a client's lock.
+func (s *Server) KeepsAuthorization() bool {
 	k := s.Registry.Coordinator
-	return k == nil || k.ReadsRequests()
+	return k == nil || k.ReadsAuthorization()
 }
 
 // RequestOf returns mqtt.Subscription.Requested for a subscription that plugins have made from an entry of a SUBSCRIBE. asked
@@ -38,7 +38,7 @@ func AsRequested(filter string, sub mqtt.Subscription) hook.Topic {
 			sub.ShareName, sub.Filter = "", filter
 		}
 	}
-	sub.Requested = nil
+	sub.Requested, sub.ByHook = nil, false
 	return hook.Topic{Filter: filter, Subscription: sub}
 }
 
@@ -108,7 +108,7 @@ func (in *reader) removeRewritten(cl *registry.Client, asked []hook.Topic, byPlu
 	}
 	for filter, r := range requests {
 		if refused[r.Topic] {
-			in.removeSubscription(cl, filter, set)
+			in.removeSubscription(cl, filter, true, set)
 		}
 	}
 }

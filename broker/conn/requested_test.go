@@ -23,7 +23,7 @@ func TestRewritten_OlderNodes(t *testing.T) {
 		b.Admin("session reauthorize username=ann client-id=c")
 		rec, _ := b.Registry.Migrations().Record(mqtt.SessionKey{ClientID: "c"})
 		for _, got := range []*mqtt.Request{rec.Subscriptions[0].Requested, rec.Will.Requested} {
-			if (got != nil) != k.ReadsRequests() {
+			if (got != nil) != k.ReadsAuthorization() {
 				t.Errorf("%T: the request is %v", k, got)
 			}
 		}

@@ -22,7 +22,7 @@ type reservation struct {
 	c       *Conn // nil for a Local client, whose caller limits how long input may take
 	watch   *pressure.Watch
 	wake    func() // called when a request that had to wait is granted
-	owner   uint16 // see OwnerOf
+	owner   mqtt.Principal
 	cost    int64
 	granted atomic.Bool
 	arrived atomic.Int64 // bytes since the last check for stalled senders
@@ -39,7 +39,7 @@ type reservations struct {
 	mu      sync.Mutex
 	waiting []*reservation
 	granted map[*reservation]struct{}
-	users   map[uint16]int64 // cost of the granted ones by owner
+	users   map[mqtt.Principal]int64 // cost of the granted ones by owner
 	total   int64
 	timer   *time.Timer // for closeStalled; nil = not running
 }
@@ -48,7 +48,7 @@ type reservations struct {
 func (l *reservations) request(r *reservation) {
 	l.mu.Lock()
 	if l.granted == nil {
-		l.granted, l.users = map[*reservation]struct{}{}, map[uint16]int64{}
+		l.granted, l.users = map[*reservation]struct{}{}, map[mqtt.Principal]int64{}
 	}
 	l.waiting = append(l.waiting, r)
 	ready := l.grant(r.watch.Packets().Receiving)
@@ -94,7 +94,7 @@ func (l *reservations) release(list ...*reservation) {
 // grant grants and returns the waiting requests that fit into budget bytes; 0 is unlimited. A request
 // counts as half of the budget at most, so each fits in the end. Called with the lock held.
 func (l *reservations) grant(budget int64) (ready []*reservation) {
-	full, fullUsers := false, map[uint16]bool{}
+	full, fullUsers := false, map[mqtt.Principal]bool{}
 	l.waiting = slices.DeleteFunc(l.waiting, func(r *reservation) bool {
 		if budget > 0 {
 			r.cost = max(1, min(r.cost, budget/2))
@@ -207,7 +207,7 @@ func (in *reader) reserve(p []byte) (bool, error) {
 		}
 	}
 	if cost >= largeCost && in.conn.reservation() == nil {
-		in.next = &reservation{c: in.conn, watch: in.conn.srv.Pressure, wake: in.conn.ec.Wake, owner: in.conn.srv.OwnerOf(in.conn.info), cost: cost}
+		in.next = &reservation{c: in.conn, watch: in.conn.srv.Pressure, wake: in.conn.ec.Wake, owner: in.conn.info.Principal, cost: cost}
 		in.conn.ensurePending().reservation = in.next
 		in.conn.srv.reservations.request(in.next)
 		in.next.waited = in.conn.awaitsReservation()

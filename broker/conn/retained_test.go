@@ -84,14 +84,14 @@ func (alone) Will(mqtt.SessionKey, *mqtt.Will)                                  
 func (alone) Ended(mqtt.SessionKey)                                                {}
 func (alone) Owner(mqtt.SessionKey) string                                         { return "" }
 func (alone) Announce(_ mqtt.SessionKey, _ bool, then func(error))                 { then(nil) }
-func (alone) ReadsRequests() bool                                                  { return true }
+func (alone) ReadsAuthorization() bool                                             { return true }
 func (alone) ReadsPositions() bool                                                 { return true }
 
 // upgrading is a registry.Coordinator of a cluster with nodes of an earlier version.
 type upgrading struct{ alone }
 
-func (upgrading) ReadsRequests() bool  { return false }
-func (upgrading) ReadsPositions() bool { return false }
+func (upgrading) ReadsAuthorization() bool { return false }
+func (upgrading) ReadsPositions() bool     { return false }
 
 // TestRetained_OlderNodes: a subscription gets no position while other nodes could not read it.
 func TestRetained_OlderNodes(t *testing.T) {

@@ -63,9 +63,11 @@ type Server struct {
 	Journal trace.Journal
 	// Chain returns the active global chain, for wills and observers.
 	Chain func() *hook.Chain
-	// Restrict removes the subscriptions of a session that its next client is not authorized for, with their queued
-	// messages. It may block.
-	Restrict func(next *hook.Client)
+	// Reauthorize asks the plugins about the subscriptions of a client's session, or only about those that have Lapsed, and
+	// revokes those that they refuse. It blocks. decided is false if a plugin or the store has failed.
+	Reauthorize func(c *hook.Client, onlyLapsed bool) (decided bool)
+	// ListenerNamed returns a listener of this machine, or nil. It must not block, and may be nil.
+	ListenerNamed func(name string) *hook.ListenerInfo
 	// GrantsChanged is called after a re-authentication has changed the permissions of a client. It must not block.
 	GrantsChanged func(key mqtt.SessionKey)
 
@@ -77,6 +79,7 @@ type Server struct {
 	openTopics      sync.Map // of map[string][]string, by owner: see OpenTopics
 	feeds           atomic.Pointer[map[string]Feed]
 	partials        partials
+	epochs          epochs
 	reservations    reservations
 	loads           loadSlots
 	queues          queueLedger
@@ -175,7 +178,7 @@ func (s *Server) permits(t packet.Type) error {
 	return s.Permits(t)
 }
 
-// PublishWill routes a will, which was authorized when its client connected. It adds to b what must
+// PublishWill routes a will, unless its client may no longer publish it. It adds to b what must
 // be stored. The caller calls flush once b is submitted.
 func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *store.Batch) (flush func()) {
 	m := *w.Message
@@ -227,6 +230,9 @@ func (s *Server) route(now time.Time, info *hook.Client, m *mqtt.Message, will *
 	b *store.Batch) (deliveries int, flush func()) {
 	routed, publish := router.Batch{Store: *b, NoAck: true}, s.Router.Publish
 	if will != nil {
+		if !s.Redeem(m) {
+			return 0, func() {}
+		}
 		m, routed.WillClock, publish = s.Router.AmendWill(now, m), will.Clock, s.Router.PublishViaHandoff
 	}
 	deliveries = publish(now, m, &routed)

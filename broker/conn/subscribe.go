@@ -83,6 +83,7 @@ func (in *reader) checkFilters(now time.Time, slot session.Slot, p *packet.Subsc
 func (in *reader) authorizeSubscribe(now time.Time, slot session.Slot, q *hook.Subscribe) {
 	codes := make([]mqtt.ReasonCode, len(q.Topics))
 	onWorker := slices.ContainsFunc(q.Topics, func(t hook.Topic) bool { return in.conn.srv.feedOf(t.Filter) != nil })
+	epoch := in.conn.srv.epochs.current.Load()
 	v, mod := in.conn.srv.MaySubscribe(context.Background(), in.chain, q)
 	asked := q.Topics
 	byPlugin := applyVerdicts(q, v, mod)
@@ -117,7 +118,7 @@ func (in *reader) authorizeSubscribe(now time.Time, slot session.Slot, q *hook.S
 		feeds = in.conn.openFeeds(q)
 		reason = cmp.Or(reason, feeds.reason)
 	}
-	set, granted := in.addSubscriptions(asked, q.Topics, codes, byPlugin, feeds)
+	set, granted := in.addSubscriptions(asked, q.Topics, codes, byPlugin, feeds, epoch)
 	feeds.closeUnused()
 	in.replies = append(in.replies, reply{slot: slot, kind: session.WantSubscribe, subs: codes, user: user,
 		reason: reason, jobs: set.jobs, feedings: set.feedings, made: set.made, stored: len(set.made) > 0})
@@ -175,22 +176,24 @@ func applyVerdicts(q *hook.Subscribe, v hook.Verdict, mod *hook.SubscribeResult)
 }
 
 // addSubscriptions makes the subscriptions and fills codes. It returns the changes and the granted topics.
-// asked are the client's entries; topics and byPlugin are the results of applyVerdicts.
+// asked are the client's entries; topics and byPlugin are the results of applyVerdicts. epoch was read before the plugins were asked.
 //
 // If a plugin refuses a filter, an existing subscription made from it ends, so that the client gets only what SUBACK
 // says. It stays if the plugin has failed, or if the broker itself refuses the filter.
 func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.ReasonCode,
-	byPlugin []*hook.Verdict, feeds openedFeeds) (set changeSet, granted []hook.Topic) {
+	byPlugin []*hook.Verdict, feeds openedFeeds, epoch uint32) (set changeSet, granted []hook.Topic) {
 	set.feeds = feeds
 	k := in.conn.srv.Registry.Coordinator
 	positions := k == nil || k.ReadsPositions()
-	requests, origins := in.conn.srv.KeepsRequests(), originsOf(asked, topics)
+	requests, origins := in.conn.srv.KeepsAuthorization(), originsOf(asked, topics)
+	byHook := in.grantedByHook(origins, topics, epoch)
 	cl := in.conn.lock()
 	defer in.conn.unlock(cl)
 	if cl == nil || !cl.Attached(in.conn) {
 		refuseAll(codes, mqtt.UnspecifiedError)
 		return set, nil
 	}
+	requests = requests || !cl.Session().NameOnly()
 	in.removeRewritten(cl, asked, byPlugin, &set)
 	answer := func(i int, code mqtt.ReasonCode) {
 		if i < len(codes) {
@@ -223,7 +226,7 @@ func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.Reas
 			noRoom = cmp.Or(noRoom, feeds.errs[t.Filter])
 			if in.recordDeniedFilter(t, why, noRoom); why != nil && why.Outage == 0 {
 				if old, _ := cl.Session().Subscription(t.Filter); AsRequested(t.Filter, old).Filter == t.Filter {
-					in.removeSubscription(cl, t.Filter, &set)
+					in.removeSubscription(cl, t.Filter, true, &set)
 				}
 			}
 			continue
@@ -231,9 +234,11 @@ func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.Reas
 		if in.conn.srv.feedOf(t.Subscription.Filter) != nil {
 			t.Subscription.QoS = min(t.Subscription.QoS, mqtt.AtLeastOnce)
 		}
-		if t.Subscription.Requested = nil; requests {
+		if t.Subscription.Requested, t.Subscription.ByHook = nil, false; requests {
+			t.Subscription.ByHook = i < len(byHook) && byHook[i]
 			t.Subscription.Requested = in.conn.srv.requestAt(cl, origins, i, t.Subscription)
 		}
+		in.conn.checkedAt(epoch)
 		in.addSubscription(cl, t.Subscription, positions, &set)
 		answer(i, mqtt.ReasonCode(t.Subscription.QoS))
 		if len(granted) == i { // all granted so far: share topics, with a capacity that makes append copy

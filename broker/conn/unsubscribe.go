@@ -73,7 +73,7 @@ func (in *reader) removeSubscriptions(now time.Time, slot session.Slot, kind ses
 			}
 			continue
 		}
-		if !in.removeSubscription(cl, f, &set) && i < len(codes) {
+		if !in.removeSubscription(cl, f, false, &set) && i < len(codes) {
 			codes[i] = session.Missing(f)
 		}
 	}
@@ -95,8 +95,8 @@ type changeSet struct {
 }
 
 // removeSubscription ends the subscription to a filter as the client sent it, and reports whether there was
-// one. The caller then calls finishRemoval without the lock. Called with the lock held.
-func (in *reader) removeSubscription(cl *registry.Client, sent string, set *changeSet) (had bool) {
+// one. revoked says that a plugin refuses it. The caller then calls finishRemoval without the lock. Called with the lock held.
+func (in *reader) removeSubscription(cl *registry.Client, sent string, revoked bool, set *changeSet) (had bool) {
 	st := cl.Session()
 	sub, had := st.Subscription(sent)
 	if !had {
@@ -106,6 +106,8 @@ func (in *reader) removeSubscription(cl *registry.Client, sent string, set *chan
 		set.made = append(set.made, in.conn.beginChange(st, sent))
 	}
 	st.Unsubscribed(sent)
+	cl.NoteEnded(time.Now(), sent, sub, revoked)
+	in.conn.SyncFilter(cl)
 	in.conn.SyncFeed(sent)
 	cl.Account()
 	st.PutSubscription(&in.batch.Store, sent, false)

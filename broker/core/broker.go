@@ -16,6 +16,7 @@ import (
 	"github.com/lunemq/lunemq/broker/admin/history"
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -84,6 +85,7 @@ type Broker struct {
 	Node      *Node             // this broker, as services see it
 	Cluster   Cluster           // nil = not in a cluster; set before Open
 	Tenants   *tenancy.Accounts // shared with the nodes that have failed over to this one
+	Ledger    *ledger.Ledger    // of this node alone
 	// Drained is called by Stop and Abandon after the last client has gone, while the store is still open.
 	// Set it before Open; it may be nil.
 	Drained func()
@@ -188,6 +190,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.config.Store(cfg)
 	b.Failovers.host = b
 	b.Tenants = cmp.Or(p.tenants, new(tenancy.Accounts))
+	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil }}
 	if chain == nil {
 		chain = b.chain.Load
 	}
@@ -195,7 +198,8 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.Router.Retained().LimitMountpoints(func(mountpoint string) int64 { return b.Tenants.Of(mountpoint).Limits().RetainedBytes })
 	b.drops = &dropLog{log: p.Log.With("area", "clients"), peer: b.peerOf}
 	b.Server = &conn.Server{Router: b.Router, Store: p.Store, StoreReader: p.Store, Metrics: b.Metrics, Log: p.Log.With("area", "clients"),
-		Settings: &b.settings, Chain: chain, Pressure: p.Pressure, Tenants: b.Tenants, Restrict: b.restrict, GrantsChanged: b.grantsChanged}
+		Settings: &b.settings, Chain: chain, Pressure: p.Pressure, Tenants: b.Tenants, Reauthorize: b.reauthorizeClient,
+		GrantsChanged: b.grantsChanged, ListenerNamed: func(name string) *hook.ListenerInfo { return b.Listeners.named(name) }}
 	b.Registry = registry.New(registry.Deps{
 		Store: p.Store, Metrics: b.Metrics, Chain: chain, Tenants: b.Tenants,
 		Unsubscribe: func(c *registry.Client, sub mqtt.Subscription) {

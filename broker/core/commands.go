@@ -198,7 +198,7 @@ func (b *Broker) subscriptionCommands() []admin.Command {
 				{Name: "plugin", Short: "p", Kind: admin.FlagBool, Doc: "notify plugins as well (on_topic_unsubscribed)"}},
 			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) {
 				key, sent := keyOf(c), c.Arg("topic")
-				had, err := b.resubscribe(key, sent, nil)
+				had, err := b.resubscribe(b.Registry.Get(key), nil, sent, nil)
 				if err != nil {
 					return nil, err
 				}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/conn"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/retain"
@@ -80,6 +81,9 @@ func (n *Node) Name() string { return n.name }
 // FailedOver reports whether the node belongs to another machine.
 func (n *Node) FailedOver() bool { return n.failedOver }
 
+// Ledger returns the accounts of this node. A node that has failed over keeps its own, so its quotas do not shrink.
+func (n *Node) Ledger() *ledger.Ledger { return n.broker.Ledger }
+
 // Spool returns a spool or dead-letter spool of this node. It returns nil if none of that name is configured or stored.
 func (n *Node) Spool(name string) *spool.Spool {
 	s, _ := n.spools.Get(name).(*spool.Spool)
@@ -113,7 +117,8 @@ func (n *Node) Publish(ctx context.Context, m *mqtt.Message, done func(error)) e
 }
 
 // PublishDue publishes some of the entries of a schedule that are due, in the commit that removes them, and returns
-// their number. Like wills they are not authorized again, and their expiry interval begins now. It returns an error
+// their number. Those that their publisher may no longer publish are dropped. Expiry intervals begin now.
+// It returns an error
 // while the node could not acknowledge a client's message.
 func (n *Node) PublishDue(ctx context.Context, s *spool.Schedule) (int, error) {
 	b := n.broker
@@ -131,6 +136,9 @@ func (n *Node) PublishDue(ctx context.Context, s *spool.Schedule) (int, error) {
 		now, batch := time.Now(), router.Batch{Store: *removal}
 		for i := range due {
 			m := *due[i].Message
+			if !b.Server.Redeem(&m) {
+				continue
+			}
 			if m.ID = 0; !m.Expires.IsZero() {
 				m.Expires = m.Expires.Add(now.Sub(due[i].Due))
 			}

@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"errors"
+	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook/trace"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
+	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -31,60 +33,97 @@ func (b *Broker) reauthorize(ctx context.Context, username string, key mqtt.Sess
 	if !ok {
 		return 0, false, nil
 	}
-	changed, err = b.reauthorizeAs(ctx, c, &info, identity(&info, username), about)
+	client := identity(&info, username)
+	changed, _, err = b.reauthorizeAs(ctx, c, &info, client, func(sent string, sub mqtt.Subscription) bool {
+		return about == nil || about(client, conn.AsRequested(sent, sub).Filter)
+	})
 	return changed, true, err
 }
 
-// restrict implements conn.Server.Restrict.
-func (b *Broker) restrict(next *hook.Client) {
-	if c := b.Registry.Get(next.Key); c != nil {
-		if info, ok := c.Info(true); ok {
-			_, _ = b.reauthorizeAs(context.Background(), c, &info, next, nil) // a store that fails also refuses the client
+// reauthorizeClient implements conn.Server.Reauthorize.
+func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (decided bool) {
+	c := b.Registry.Get(client.Key)
+	if c == nil {
+		return true
+	}
+	info, ok := c.Info(true)
+	if !ok || onlyLapsed && info.Client != client {
+		return true
+	}
+	lapsed := map[string]bool{}
+	if onlyLapsed {
+		for sent, sub := range authorized(&info) {
+			if b.Server.Lapsed(client, info.Principal, sent, sub) {
+				lapsed[sent] = true
+			}
+		}
+		if len(lapsed) == 0 {
+			return true
+		}
+	}
+	_, decided, err := b.reauthorizeAs(context.Background(), c, &info, client, func(sent string, sub mqtt.Subscription) bool {
+		return !onlyLapsed || lapsed[sent] || sub.Added()
+	})
+	return decided && err == nil
+}
+
+// authorized yields the subscriptions whose messages a session may have, including ended ones.
+func authorized(info *registry.Info) iter.Seq2[string, mqtt.Subscription] {
+	return func(yield func(string, mqtt.Subscription) bool) {
+		for _, list := range []map[string]mqtt.Subscription{info.Subscriptions, info.Ended} {
+			for sent, sub := range list {
+				if !yield(sent, sub) {
+					return
+				}
+			}
 		}
 	}
 }
 
-// reauthorizeAs is reauthorize for the session c, with the permissions of client.
+// reauthorizeAs is reauthorize for the session c, with the permissions of client. decided is false if a plugin has failed.
 func (b *Broker) reauthorizeAs(ctx context.Context, c *registry.Client, info *registry.Info, client *hook.Client,
-	about func(client *hook.Client, sent string) bool) (changed int, err error) {
-	key := info.Key
+	about func(sent string, sub mqtt.Subscription) bool) (changed int, decided bool, err error) {
+	key, decided := info.Key, true
 	var refused []string // filters
 	stillAdded := b.stillAdded(ctx, client, info)
-	for sent, sub := range info.Subscriptions {
-		filter := conn.AsRequested(sent, sub).Filter
-		if about != nil && !about(client, filter) || sub.Added() && stillAdded(sent) {
+	for sent, sub := range authorized(info) {
+		if !about(sent, sub) || sub.Added() && stillAdded(sent) {
 			continue
 		}
 		now, why := b.checkSubscription(ctx, client, sent, sub)
 		if err = ctx.Err(); err != nil {
 			break // the verdict may be the result of the cancellation
 		}
+		decided = decided && (why.Decision == hook.OK || why.Outage == 0)
 		if now != nil && *now == sub {
 			continue
 		}
-		if now == nil {
-			b.Log.Info("subscription removed: no longer permitted", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "filter", filter, "reason", why.Reason)
-			b.recordRevocation(client, "subscribe", filter, "subscription removed", why)
-		}
 		var had bool
-		if had, err = b.resubscribe(key, sent, now); err != nil {
+		if had, err = b.resubscribe(c, info, sent, now); err != nil {
 			break
 		}
-		if !had {
+		lost := now == nil || !conn.SameFilter(*now, sub)
+		if lost {
+			refused = append(refused, sub.Filter)
+		}
+		if sub.ByHook = now != nil && now.ByHook; !had || now != nil && *now == sub {
 			continue
 		}
 		changed++
-		if now == nil || topic.Join(now.ShareName, now.Filter) != sent {
-			b.chain.Load().OnTopicUnsubscribed(key, []string{sent})
-			refused = append(refused, sub.Filter)
+		if filter := conn.AsRequested(sent, sub).Filter; now == nil {
+			b.Log.Info("subscription removed: no longer permitted", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "filter", filter, "reason", why.Reason)
+			b.recordRevocation(client, "subscribe", filter, "subscription removed", why)
+		}
+		if lost {
+			b.Server.Chain().OnTopicUnsubscribed(key, []string{sent})
 		}
 	}
-	return changed, errors.Join(err, b.dropRefused(ctx, c, refused))
+	return changed, decided, errors.Join(err, b.dropRefused(ctx, c, refused))
 }
 
 // identity returns the client for questions to plugins, connected or not.
 func identity(info *registry.Info, username string) *hook.Client {
-	client := &hook.Client{Key: info.Key, Version: mqtt.V311, Username: username, HasUser: username != ""}
+	client := &hook.Client{Key: info.Key, Version: mqtt.V311, Username: username, HasUser: username != "", Principal: info.Principal}
 	client.SetGrants(info.Grants)
 	if i := info.Client; i != nil {
 		client.Version, client.Bridge, client.Peer, client.Listener = i.Version, i.Bridge, i.Peer, i.Listener
@@ -122,7 +161,7 @@ func (b *Broker) stillAdded(ctx context.Context, client *hook.Client, info *regi
 
 // askAgain asks the plugins about one entry of an earlier SUBSCRIBE.
 func (b *Broker) askAgain(ctx context.Context, client *hook.Client, t hook.Topic) (hook.Verdict, *hook.SubscribeResult) {
-	return b.Server.MaySubscribe(ctx, b.Listeners.chainFor(client), &hook.Subscribe{Client: client, Again: true, Topics: []hook.Topic{t}})
+	return b.Server.MaySubscribe(ctx, b.Server.ChainOf(client), &hook.Subscribe{Client: client, Again: true, Topics: []hook.Topic{t}})
 }
 
 // checkSubscription asks the plugins about the request of one subscription, and returns the permitted subscription. If they
@@ -146,7 +185,7 @@ func (b *Broker) checkSubscription(ctx context.Context, client *hook.Client, sen
 	default:
 		granted = mod.Topics[0].Subscription
 	}
-	if granted.Requested = sub.Requested; sub.Added() {
+	if granted.Requested, granted.ByHook = sub.Requested, sub.ByHook; sub.Added() {
 		if !conn.SameFilter(granted, sub) {
 			return nil, hook.Verdict{Decision: hook.Deny, Reason: "no plugin adds this subscription any more"}
 		}
@@ -160,8 +199,11 @@ func (b *Broker) checkSubscription(ctx context.Context, client *hook.Client, sen
 	if granted.QoS == asked.Subscription.QoS {
 		granted.QoS = min(granted.QoS, sub.QoS) // not more than SUBACK has granted
 	}
-	if granted != sub && b.Server.KeepsRequests() {
+	if granted != sub && b.Server.KeepsAuthorization() {
 		granted.Requested = b.Server.RequestOf(asked, granted)
+	}
+	if b.Server.KeepsAuthorization() {
+		granted.ByHook = b.Server.NeedsHook(client, asked)
 	}
 	return &granted, v
 }
@@ -185,7 +227,7 @@ func (b *Broker) dropRefused(ctx context.Context, c *registry.Client, refused []
 			func(f string) bool { return topic.Match(f, name) }) {
 			return false
 		}
-		for _, sub := range info.Subscriptions {
+		for _, sub := range authorized(&info) {
 			if sub.ShareName == "" && topic.Match(sub.Filter, name) {
 				return false
 			}
@@ -195,42 +237,41 @@ func (b *Broker) dropRefused(ctx context.Context, c *registry.Client, refused []
 	return err
 }
 
-// chainFor returns the chain of the client's listener.
-func (ls *Listeners) chainFor(c *hook.Client) *hook.Chain {
-	if !lockUnless(ls.mu, ls.stopping) {
-		return ls.chain.Load()
-	}
-	defer ls.mu.Unlock()
-	for _, d := range ls.all {
-		if d.name == c.Through().Name {
-			return d.chain.Load()
-		}
-	}
-	return ls.chain.Load()
-}
-
 // resubscribe replaces the subscription that the client requested as sent; nil removes it. Unsent
 // messages of a share group go to other members. It returns once the change is stored. had is false
 // if there is no such subscription.
-func (b *Broker) resubscribe(key mqtt.SessionKey, sent string, sub *mqtt.Subscription) (had bool, err error) {
-	c := b.Registry.Get(key)
+//
+// If refusedTo is not nil, a filter that is removed or replaced is revoked, even if it has ended already. Nothing happens
+// if the session has got another user or other grants since refusedTo was read.
+func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent string, sub *mqtt.Subscription) (had bool, err error) {
 	if c == nil {
 		return false, nil
+	}
+	key, why := c.Key(), mqtt.DropSessionEnded
+	if refusedTo != nil {
+		why = mqtt.DropNoPermission
 	}
 	var batch store.Batch
 	var moved []mqtt.Queued
 	c.Lock()
 	st := c.Session()
-	if st == nil {
+	if st == nil || refusedTo != nil && !sameRights(st, refusedTo) {
 		c.Unlock()
 		return false, nil
 	}
 	old, had := st.Subscription(sent)
+	online, _ := c.Connection().(*conn.Conn)
+	stays := sub != nil && topic.Join(sub.ShareName, sub.Filter) == sent
+	if !stays && (had || refusedTo != nil) {
+		if c.NoteEnded(time.Now(), sent, old, refusedTo != nil); online != nil {
+			online.SyncFilter(c)
+		}
+	}
 	if !had {
 		c.Unlock()
 		return false, nil
 	}
-	if sub != nil && topic.Join(sub.ShareName, sub.Filter) == sent {
+	if stays {
 		st.Subscribed(sent, *sub)
 		b.Router.Subscribe(key.Mountpoint, *sub, c, st.Persistent())
 	} else {
@@ -244,7 +285,7 @@ func (b *Broker) resubscribe(key mqtt.SessionKey, sent string, sub *mqtt.Subscri
 			b.Router.Subscribe(key.Mountpoint, *sub, c, st.Persistent())
 		}
 	}
-	if online, ok := c.Connection().(*conn.Conn); ok {
+	if online != nil {
 		if online.SyncFeed(sent); sub != nil {
 			online.SyncFeed(topic.Join(sub.ShareName, sub.Filter))
 		}
@@ -255,7 +296,7 @@ func (b *Broker) resubscribe(key mqtt.SessionKey, sent string, sub *mqtt.Subscri
 		st.PutSubscription(&batch, topic.Join(sub.ShareName, sub.Filter), topic.Join(sub.ShareName, sub.Filter) != sent)
 	}
 	c.Unlock()
-	flush := b.Registry.HandOver(time.Now(), c, true, moved, &batch)
+	flush := b.Registry.HandOverOrDrop(time.Now(), c, moved, why, &batch)
 	done := make(chan error, 1)
 	if batch.Empty() {
 		done <- nil
@@ -263,17 +304,22 @@ func (b *Broker) resubscribe(key mqtt.SessionKey, sent string, sub *mqtt.Subscri
 		batch.Submit(b.Store, func(err error) { done <- err })
 	}
 	flush()
-	if old.ShareName != "" && (sub == nil || topic.Join(sub.ShareName, sub.Filter) != sent) {
+	if old.ShareName != "" && !stays {
 		c.PassOn(mqtt.Share{Name: old.ShareName, Filter: old.Filter}, true)
 	}
 	return true, <-done
 }
 
+// sameRights reports whether a session still has the user and the grants of info.
+func sameRights(st *session.State, info *registry.Info) bool {
+	return st.Principal.Username() == info.Principal.Username() && st.Grants.Equal(info.Grants)
+}
+
 const (
-	// reviewAgain is the delay before a change is applied a second time. This covers clients that connected
+	// reviewRepeatDelay is the delay before a change is applied a second time. This covers clients that connected
 	// or subscribed while the file changed, and failed plugins.
 	reviewRepeatDelay = 10 * time.Second
-	// reviewTurn is the time for which sessions are checked, and the length of the pause that follows.
+	// reviewSlice is the time for which sessions are checked, and the length of the pause that follows.
 	reviewSlice = 2 * time.Millisecond
 	// reviewers is the number of sessions that wait for plugins or the store at a time.
 	reviewers = 32
@@ -381,6 +427,7 @@ func (b *Broker) sleep(d time.Duration) bool {
 // reviewAll checks all sessions against a change. Plugins are asked only about affected ones. It returns the
 // number of changed subscriptions and of their clients.
 func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, subscriptions int64) {
+	deletion, _ := x.(hook.Deletion)
 	x = feedRevocation{x, b.Server}
 	var work sync.WaitGroup
 	var n, changed atomic.Int64
@@ -394,7 +441,8 @@ func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, sub
 			began = time.Now()
 		}
 		info, ok := c.Info(true)
-		if !ok || !affected(&info, x) || b.Server.IsReserved(info.Key) { // plugins do not decide about trusted clients
+		deleted := ok && deletion != nil && b.ownerDeleted(&info, deletion)
+		if !ok || !deleted && !affected(&info, x) || b.Server.IsReserved(info.Key) { // plugins do not decide about trusted clients
 			return true
 		}
 		slots <- struct{}{}
@@ -404,11 +452,22 @@ func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, sub
 				n.Add(1)
 				changed.Add(int64(k))
 			}
+			if deleted && !c.Online() && b.Registry.EndOf(time.Now(), info.Key, info.Principal) {
+				b.Log.Info("session ended: its user was deleted", "client_id", info.Key.ClientID, "mountpoint", info.Key.Mountpoint, "username", info.Username)
+			}
 		})
 		return true
 	})
 	work.Wait()
 	return n.Load(), changed.Load()
+}
+
+// ownerDeleted reports whether the user of a session no longer exists.
+func (b *Broker) ownerDeleted(info *registry.Info, x hook.Deletion) bool {
+	if info.Principal.Identity().Source == mqtt.SourceUnknown {
+		return x.Deleted(identity(info, info.Username))
+	}
+	return b.Server.Chain().Deleted(info.Principal)
 }
 
 // affected reports whether a change revokes a permission that the client uses.
@@ -417,7 +476,7 @@ func affected(info *registry.Info, x hook.Revocation) bool {
 		return true
 	}
 	client := identity(info, info.Username)
-	for sent, sub := range info.Subscriptions {
+	for sent, sub := range authorized(info) {
 		if x.Subscription(client, conn.AsRequested(sent, sub).Filter) {
 			return true
 		}
@@ -433,12 +492,14 @@ func (b *Broker) revoke(ctx context.Context, c *registry.Client, info *registry.
 		w := info.Will
 		m, asked := *w.Message, w.Request()
 		m.Mountpoint, m.Topic, m.QoS, m.Retain = key.Mountpoint, asked.Topic, asked.QoS, asked.Retain
-		v, _ := b.Server.MayPublish(ctx, b.Listeners.chainFor(client),
+		v, _ := b.Server.MayPublish(ctx, b.Server.ChainOf(client),
 			&hook.Publish{Client: client, Message: &m, Will: true, WillDelay: w.Delay, WillExpiry: w.Expiry})
 		if v.Decision != hook.OK && v.Outage == 0 {
 			b.Log.Info("will removed: the client may no longer publish it", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "topic", asked.Topic, "reason", v.Reason)
 			b.recordRevocation(client, "publish", asked.Topic, "will removed", v)
 			c.RefuseWill(w)
+		} else if p := w.Message.Permit; v.Decision == hook.OK && !v.ByRules && p != nil && p.ByRules {
+			c.RegrantWill(w)
 		}
 	}
 	changed, _, err := b.reauthorize(ctx, info.Username, key, x.Subscription)

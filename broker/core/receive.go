@@ -19,3 +19,21 @@ func (b *Broker) mightReceive(key mqtt.SessionKey, username string, grants *acl.
 	})
 	return permitted || b.Server.IsReserved(key)
 }
+
+// named returns a listener that has been opened, or nil. It does not block.
+func (ls *Listeners) named(name string) *hook.ListenerInfo {
+	stored, _ := ls.opened.Load(name)
+	info, _ := stored.(*hook.ListenerInfo)
+	return info
+}
+
+// ChecksUsers reports whether a plugin has users in the default mountpoint, or in that of a listener that has been opened.
+func (ls *Listeners) ChecksUsers() bool {
+	chain := ls.chain.Load()
+	checks := chain.ChecksUsers("")
+	ls.opened.Range(func(_, info any) bool {
+		checks = checks || chain.ChecksUsers(info.(*hook.ListenerInfo).Mountpoint)
+		return !checks
+	})
+	return checks
+}

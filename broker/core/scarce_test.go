@@ -15,7 +15,6 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
-	"github.com/lunemq/lunemq/broker/routing/retain"
 	"github.com/lunemq/lunemq/broker/store/memstore"
 )
 
@@ -127,7 +126,7 @@ func TestScarce_Retained(t *testing.T) {
 		if code := countText.Publish(message("many/0", 1)); code.IsError() {
 			t.Errorf("a message is replaced: %v", code)
 		}
-		b.Inject(&mqtt.Message{Topic: "will", Owner: retain.Owner("many"), Retain: true, Payload: make([]byte, size)})
+		b.Inject(&mqtt.Message{Topic: "will", Owner: b.Router.Retained().Get("", "many/0").Owner, Retain: true, Payload: make([]byte, size)})
 		few := inTime(t, b, as("few", "few"))
 		for i := range 4 {
 			if code := few.Publish(message(fmt.Sprint("few/", i), 1)); code.IsError() {

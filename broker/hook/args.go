@@ -23,6 +23,9 @@ type Client struct {
 	Peer     netip.AddrPort // zero for Unix sockets
 	Listener *ListenerInfo  // read-only, shared between clients; nil = none, see Through
 
+	// Principal is set when the client is authenticated.
+	Principal mqtt.Principal
+
 	grants atomic.Pointer[acl.Grants]
 	policy atomic.Pointer[any]
 	kept   atomic.Pointer[any]
@@ -95,12 +98,16 @@ func (c *Client) KeptPolicy() any {
 // ListenerInfo describes the client's listener. Plugins see the address and the certificate only
 // with forward_connection_opts = on.
 type ListenerInfo struct {
-	Name    string // "tcp.default"
-	Type    string // mqtt, mqtts, mqttws, mqttwss
-	Addr    netip.AddrPort
-	Forward bool // forward_connection_opts
-	Cert    *x509.Certificate
-	Chain   *atomic.Pointer[Chain] // the listener's active chain, for Client.MayReceive; nil = no restriction
+	Name string // "tcp.default"
+	Type string // mqtt, mqtts, mqttws, mqttwss
+	// Mountpoint is that of its clients, unless a plugin gives them another.
+	Mountpoint string
+	Addr       netip.AddrPort
+	Forward    bool // forward_connection_opts
+	Cert       *x509.Certificate
+	// CertFingerprint stands in for Cert when the connection is gone, see Client.Fingerprint.
+	CertFingerprint string
+	Chain           *atomic.Pointer[Chain] // the listener's active chain, for Client.MayReceive; nil = no restriction
 }
 
 // Properties are the MQTT 5.0 properties of a packet. The zero value of a field means that the
@@ -133,6 +140,10 @@ type Register struct {
 	// AuthState is AuthResult.State of the last step of enhanced authentication, nil without one.
 	AuthState any
 
+	// Tenant is set by the broker if the mountpoint of the listener is that of a tenant, see Login.Bound.
+	Tenant bool
+
+	login         Login
 	beforeRefusal []func()
 	sent          *Register // nil = no hook has changed the request
 }

@@ -153,13 +153,19 @@ type Plugin struct {
 	Withholds func(c *Client, filter string) Verdict
 	// Admit refuses a client with Deny, whoever authenticates it. The broker calls it for all clients except trusted
 	// in-process ones, on all listeners: before authentication, after a plugin has accepted the client (with its final
-	// names, and with Proven set), before CONNACK, and at Host.RecheckAdmission. It may be called with the client's lock
+	// names, and with Proven set), before CONNACK, at Host.RecheckAdmission, and when a will or delayed message
+	// is due. It may be called with the client's lock
 	// held, so it must neither block nor call the broker, and it must have no side effects. nil = all clients are admitted.
 	Admit func(c *Client) Verdict
-	// Recheck reports whether a client may have lost the permission for a subscription of the session that it resumes.
-	// The broker then authorizes all its subscriptions again before it sends any message. It is called like MayReceive.
-	// nil = never.
-	Recheck func(c *Client, filter string, qos uint8) bool
+	// Rules is true for an ACL: AuthOnPublish and AuthOnSubscribe depend only on the client and the request without its payload,
+	// and can be called like MayReceive. What they permit is checked again before a delivery, if the session was resumed or
+	// Host.PermissionsChanged was called. What other plugins permit stands until it is revoked.
+	Rules bool
+	// Deleted reports whether the user behind a principal of this plugin has been deleted. Its sessions then end, and its wills
+	// and delayed messages are not published. It must not block. nil = never.
+	Deleted func(mqtt.Principal) bool
+	// Unbound is true if no login of the plugin has Login.Bound, so that it need not be asked on the listener of a tenant.
+	Unbound bool
 	// AllowsReceive reports whether a rule of the plugin lets a client receive a topic name, even if MayReceive of a
 	// later plugin refuses it. It is called like MayReceive. nil = it has no such rules.
 	AllowsReceive func(c *Client, topic string) bool
@@ -171,9 +177,9 @@ type Plugin struct {
 	// Protects reports whether a client's user name must be authenticated even with check_usernames = off. It must not
 	// block. nil = no name must.
 	Protects func(c *Client) bool
-	// NoUsers reports whether AuthOnRegister knows no user at present, and so can check no
+	// NoUsers reports whether AuthOnRegister knows no user of a mountpoint at present, and so can check no
 	// user name. Called for each client that connects with one; nil = it can.
-	NoUsers func() bool
+	NoUsers func(mountpoint string) bool
 	// PermitsAll reports whether the plugin permits every client to publish and subscribe to all topics,
 	// so that later plugins are never asked. The broker warns about those. nil = it does not.
 	PermitsAll func() bool

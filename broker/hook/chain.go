@@ -1,6 +1,7 @@
 package hook
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -55,7 +56,9 @@ type entry[T any] struct {
 	sampled bool                                   // not each call is timed
 	byTopic func(*Client, string) (Decision, bool) // see Plugin.ByTopic
 	topics  func(string) bool                      // see Plugin.Topics; nil = all
-	noUsers func() bool                            // see Plugin.NoUsers
+	noUsers func(mountpoint string) bool           // see Plugin.NoUsers
+	rules   bool                                   // see Plugin.Rules
+	unbound bool                                   // see Plugin.Unbound
 
 	changeRefused func(string) // see Plugin.ChangeRefused
 	rewriter      *rewriter    // nil = its changes cannot make a later hook block
@@ -168,7 +171,7 @@ func add[T any](c *Chain, list *[]entry[T], point string, p Plugin) {
 		return
 	}
 	e := entry[T]{hook: h, plugin: p.Name, sampled: perMessage[point], byTopic: p.ByTopic, topics: p.topics(point), noUsers: p.NoUsers,
-		changeRefused: p.ChangeRefused}
+		changeRefused: p.ChangeRefused, rules: p.Rules, unbound: p.Unbound}
 	if p.Stats != nil {
 		e.stats = p.Stats(point)
 	}
@@ -195,10 +198,10 @@ func (c *Chain) Protects(client *Client) bool {
 	return false
 }
 
-// ChecksUsers reports whether AuthOnRegister can check user names at present.
-func (c *Chain) ChecksUsers() bool {
+// ChecksUsers reports whether AuthOnRegister can check the user names of a mountpoint at present.
+func (c *Chain) ChecksUsers(mountpoint string) bool {
 	return c != nil && slices.ContainsFunc(c.authOnRegister,
-		func(e entry[AuthOnRegister]) bool { return e.noUsers == nil || !e.noUsers() })
+		func(e entry[AuthOnRegister]) bool { return e.noUsers == nil || !e.noUsers(mountpoint) })
 }
 
 // BlocksPublish reports whether AuthOnPublish may block for a message with a topic name and a payload
@@ -294,14 +297,24 @@ func (c *Chain) AuthOnRegister(ctx context.Context, r *Register) (final Verdict,
 		r.beforeRefusal = nil
 	}()
 	var last passed
-	answers := NewAnswers(r)
+	answers, onlyBound := NewAnswers(r), r.Tenant && !c.authListed
 	for i := range c.authOnRegister {
 		e := &c.authOnRegister[i]
+		if r.login = (Login{}); onlyBound && e.unbound { // it must not see the passwords of a tenant
+			if e.noUsers == nil || !e.noUsers(r.Client.Key.Mountpoint) {
+				last.note(e.plugin, new(foreignSource(r, e.plugin)))
+			}
+			continue
+		}
 		v, res := callChanging(ctx, c, e, "auth_on_register", AuthOnRegister.AuthOnRegister, answers.Request())
+		if v.Decision == OK && onlyBound && !r.bound(res) {
+			v, res = foreignSource(r, e.plugin), nil
+		}
 		answers.keep(&v, res)
 		changed = changed.with(e.changeRefused, &v)
 		switch v.Decision {
 		case OK:
+			r.login.Source = cmp.Or(r.login.Source, e.plugin)
 			return v, answers.changes
 		case Deny:
 			return v, res
@@ -335,6 +348,7 @@ func (c *Chain) AuthOnPublish(ctx context.Context, q *Publish) (Verdict, *Publis
 		}
 		switch v.Decision {
 		case OK:
+			v.ByRules = e.rules
 			return v, answers.changes
 		case Deny:
 			changed.refused("auth_on_publish", &v)

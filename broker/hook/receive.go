@@ -1,7 +1,5 @@
 package hook
 
-import "slices"
-
 // FiltersDeliveries reports whether any plugin has Plugin.MayReceive.
 func (c *Chain) FiltersDeliveries() bool { return c != nil && len(c.mayReceive) > 0 }
 
@@ -19,16 +17,6 @@ func (c *Client) MayReceive(topic string) bool {
 		}
 	}
 	return true
-}
-
-// HasRecheck reports whether a plugin that authorizes has Plugin.Recheck.
-func (c *Chain) HasRecheck() bool {
-	return c != nil && slices.ContainsFunc(c.authz, func(p Plugin) bool { return p.Recheck != nil })
-}
-
-// Recheck reports whether Plugin.Recheck of a plugin that authorizes reports true.
-func (c *Chain) Recheck(client *Client, filter string, qos uint8) bool {
-	return c != nil && slices.ContainsFunc(c.authz, func(p Plugin) bool { return p.Recheck != nil && p.Recheck(client, filter, qos) })
 }
 
 // receiveFilter returns a filter that also permits what an earlier plugin allows.

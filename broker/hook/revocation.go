@@ -17,3 +17,17 @@ type Described interface {
 	// Describe returns what has changed, such as "ACL file", and why Connection has selected a client.
 	Describe() (changed, disconnected string)
 }
+
+// Scope selects the clients whose permissions may have changed.
+type Scope struct {
+	Everyone   bool // in all mountpoints
+	Mountpoint string
+	Username   string // "" = all clients of the mountpoint
+}
+
+// Deletion is a Revocation that includes deleted users.
+type Deletion interface {
+	// Deleted reports whether the user of a session has been deleted. It is for sessions of which only the user name is known;
+	// Plugin.Deleted decides about the others.
+	Deleted(c *Client) bool
+}

@@ -47,7 +47,9 @@ type Verdict struct {
 	Changed bool
 	// NeedsGrant is set by this package if it refuses a request because a hook has changed an identity without a grant.
 	NeedsGrant bool
-	composed   bool // it comes from Answers.Result, whose modifiers are reviewed and recorded already
+	// ByRules is set by this package if a plugin with Plugin.Rules has permitted a message.
+	ByRules  bool
+	composed bool // it comes from Answers.Result, whose modifiers are reviewed and recorded already
 	// Proof identifies the password that the client authenticated with, if the plugin can later report that
 	// it is no longer valid; otherwise 0. The plugin passwd sets one of the two lowest bits, and users neither.
 	Proof uint64

@@ -34,14 +34,16 @@ type Message struct {
 	ID         uint64     // in a cluster, identifies the message on every path that it takes; otherwise 0
 	QoS        QoS        // as published
 	Retain     bool       // RETAIN as published
-	// Owner is equal for all messages of one user that are to be retained, see retain.Owner; 0 =
-	// the user is not known.
-	Owner uint16
+	// KeepOwner has Owner stored and sent to other nodes, as it is for a message with Retain or a Permit.
+	KeepOwner bool `json:",omitempty"`
 	// Origin is the cluster node to which the message was published, as package cluster counts nodes; 0 = this one.
 	Origin uint32
 	// Received is the beat.Stamp at which this process read the message from a client or another node, otherwise 0. It is
 	// only for metrics, and neither stored nor sent.
 	Received int64
+	// Owner has published the message, and is charged for it; zero = not known.
+	Owner  Principal `json:"Principal,omitzero"`
+	Permit *Permit   `json:",omitempty"` // of a client's will or delayed message that is not due yet; otherwise nil
 }
 
 // Expired reports whether the message's time has passed.
@@ -52,7 +54,11 @@ func (m *Message) Expired(now time.Time) bool {
 // Size is the number of bytes the message accounts for in queues: topic,
 // payload, properties and a fixed overhead for its structures.
 func (m *Message) Size() int {
-	return len(m.Topic) + len(m.Payload) + len(m.Properties) + messageOverhead
+	n := len(m.Topic) + len(m.Payload) + len(m.Properties) + messageOverhead
+	if m.Permit != nil {
+		n += len(m.Permit.Grants)
+	}
+	return n
 }
 
 const messageOverhead = 128
@@ -151,6 +157,8 @@ type Subscription struct {
 	RetainAsPublished bool
 	UpgradeQoS        bool // the session's upgrade_outgoing_qos: deliver with QoS even when published with less
 	RetainHandling    RetainHandling
+	// ByHook is set by the broker if a hook has permitted the subscription and no ACL does. It stands until it is revoked.
+	ByHook bool `json:"-"`
 	// Retained is set in the stored form of a subscription that has not received all its retained messages.
 	Retained *RetainedPosition `json:"-"`
 	// Requested is set by the broker if a plugin has changed the filter or the QoS, or has added the subscription.

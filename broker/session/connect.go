@@ -177,7 +177,6 @@ func (m *Machine) Accept(now time.Time, st *State, a Accepted, b *store.Batch) *
 	if m.params.RetryInterval > 0 {
 		m.ensureExtra().nextRetry = now.Add(m.params.RetryInterval)
 	}
-	m.dropForbidden(b)
 	m.dropOversized(now, b)
 	if m.cfg.OverrideOnline {
 		m.keepBacklog()

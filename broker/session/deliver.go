@@ -75,7 +75,7 @@ func (m *Machine) LastProgress() time.Time { return m.opened.Add(m.st.window.pro
 // TakesBurst reports whether DeliverBurst may be called for a burst of QoS 0: Deliver would send each of its messages at
 // once. A large payload needs Deliver, which shares it, unless this is its only receiver and gets the packet verbatim.
 func (m *Machine) TakesBurst(now time.Time, burst *packet.Burst, d mqtt.Delivery) bool {
-	if m.needsVerdicts || m.assigning > 0 || m.Backlogged() || burst.Template.Expired(now) {
+	if m.needsVerdicts || m.assigning > 0 || m.Backlogged() || m.st.Restricted() || burst.Template.Expired(now) {
 		return false
 	}
 	growth := 0 // of a packet, at most
@@ -175,10 +175,11 @@ func (m *Machine) Accepts() bool {
 	return m.HasRoom(1) && m.st.Queue.Bytes()+m.out.pending() < int(m.cfg.MaxOutputBytes)
 }
 
-// Drop tallies a dropped message and completes it in the store.
+// Drop tallies a dropped message and completes it in the store, unless Drop.ForOtherMember leaves that to the caller.
 func (m *Machine) Drop(it mqtt.Queued, r mqtt.DropReason, b *store.Batch) {
-	m.ensureTally().drop(it, r)
-	m.st.Complete(it, b)
+	if m.ensureTally().drop(it, r); !(Drop{it, r}).ForOtherMember() {
+		m.st.Complete(it, b)
+	}
 }
 
 // maySend reports whether one more message of that QoS may be sent.
@@ -205,7 +206,7 @@ func (m *Machine) Flow(now time.Time, b *store.Batch) (assigns bool) {
 	if m.phase < Connected || m.phase == Ended {
 		return false
 	}
-	if m.resume {
+	if m.resume && !m.Suspended() {
 		m.retransmit(now, b)
 	}
 	for {
@@ -241,7 +242,7 @@ func (m *Machine) emit(now time.Time, it *mqtt.Queued, sent *mqtt.Message, b *st
 		m.Drop(*it, mqtt.DropExpired, b)
 		return
 	}
-	if m.forbidden(msg) {
+	if m.forbidden(it) {
 		m.Drop(*it, mqtt.DropNoPermission, b)
 		return
 	}

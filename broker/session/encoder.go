@@ -14,6 +14,7 @@ type extra struct {
 	aliasOut   map[string]uint16
 	authMethod string
 	filter     Filter          // nil = the client may receive all messages
+	suspended  bool            // see Suspend
 	acks       AckObserver     // nil = none
 	feeds      FeedObserver    // nil = none
 	expires    time.Duration   // of the client's credential, relative to Machine.opened; 0 = never

@@ -88,7 +88,7 @@ func (m *Machine) SendFed(now time.Time, msg, sent *mqtt.Message, d mqtt.Deliver
 	switch {
 	case msg.Expired(now): // [MQTT-3.3.2-5]
 		return 0, mqtt.DropExpired
-	case m.forbidden(msg):
+	case m.withheld(msg.Topic):
 		return 0, mqtt.DropNoPermission
 	case !m.fits(now, &d, out): // [MQTT-3.1.2-25]
 		return 0, mqtt.DropTooLarge

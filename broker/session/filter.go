@@ -7,28 +7,45 @@ import (
 
 // Filter decides which messages a client may receive. It must not block.
 type Filter interface {
+	// MayReceive applies the rules on topic names, such as deny rules.
 	MayReceive(topic string) bool
+	// MaySubscribe reports whether an ACL lets the client subscribe to a topic name.
+	MaySubscribe(topic string) bool
+	// Subscribes reports whether a subscription of the session that is not shared matches a message. Its time does not grow
+	// with their number.
+	Subscribes(m *mqtt.Message) bool
 }
 
-// SetFilter makes the machine drop the messages that f does not permit instead of sending them. This covers
-// messages that were queued under other rules, or for another user of the session.
+// SetFilter makes the machine drop the messages that f does not permit, and those of revoked subscriptions, instead of sending
+// them. This covers messages that were queued under other rules, or for another user of the session.
 func (m *Machine) SetFilter(f Filter) { m.ensureExtra().filter = f }
 
-// forbidden reports whether the filter keeps a message from the client.
-func (m *Machine) forbidden(msg *mqtt.Message) bool {
-	return m.extra != nil && m.extra.filter != nil && !m.extra.filter.MayReceive(msg.Topic)
+// Suspend stops all messages until Continue, because the client's permissions are in doubt. New ones are queued.
+func (m *Machine) Suspend() { m.ensureExtra().suspended, m.resume = true, true }
+
+// Suspended reports whether Suspend was called last.
+func (m *Machine) Suspended() bool { return m.extra != nil && m.extra.suspended }
+
+// Continue reverses Suspend. The next Flow sends what is still permitted.
+func (m *Machine) Continue() { m.extra.suspended = false }
+
+// withheld reports whether a rule keeps a topic name from the client.
+func (m *Machine) withheld(topic string) bool {
+	return m.extra != nil && m.extra.filter != nil && !m.extra.filter.MayReceive(topic)
+}
+
+// forbidden reports whether the client may not receive a message of its session.
+func (m *Machine) forbidden(it *mqtt.Queued) bool {
+	return m.extra != nil && m.extra.filter != nil && (m.withheld(it.Message.Topic) || m.st.revoked(it, m.extra.filter))
 }
 
 // dropForbidden drops the messages in flight that the filter does not permit. A QoS 2 message is released
 // instead, as in dropOversized. Messages that are still in the store are checked by a later call.
 func (m *Machine) dropForbidden(b *store.Batch) {
-	if m.extra == nil || m.extra.filter == nil {
-		return
-	}
 	var gone []uint16
 	m.st.window.each(func(f *inflight) {
 		switch {
-		case f.onWire || f.step == stepReleased || f.step == stepDone || f.missing() || !m.forbidden(f.item.Message):
+		case f.onWire || f.step == stepReleased || f.step == stepDone || f.missing() || !m.forbidden(&f.item):
 		case f.awaited() == awaitsPubrec:
 			f.step = stepReleased
 			m.st.putRelease(f, b)

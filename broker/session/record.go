@@ -12,13 +12,22 @@ func (s *State) Persistent() bool { return s.Expiry > 0 }
 
 // Record returns the session record for the store, without the subscriptions.
 func (s *State) Record() *store.Session {
-	return &store.Session{Key: *s.Key, Username: store.WithGrants(store.Owner(s.Username, s.Owned), s.Grants.Encode()), Expiry: s.Expiry}
+	return &store.Session{Key: *s.Key, Username: s.User().Encode(), Expiry: s.Expiry}
 }
 
-// RestoreUser sets the user of the session and its permissions from a record.
+// User returns the part of the record that RestoreUser reads.
+func (s *State) User() store.User {
+	return store.User{Principal: s.Principal, Owned: s.Owned, Grants: s.Grants.Encode(), Ended: s.ended.encode()}
+}
+
+// NameOnly reports whether the session is stored as earlier versions know it: with a user name for its principal, and without
+// how its subscriptions were authorized.
+func (s *State) NameOnly() bool { return s.Principal.Identity().Source == mqtt.SourceUnknown }
+
+// RestoreUser sets the principal of the session and its permissions from a record.
 func (s *State) RestoreUser(r *store.Session) {
-	s.Username, s.Owned = store.User(r.Username)
-	s.Grants = acl.DecodeGrants(store.Grants(r.Username))
+	u := store.ParseUser(r.Key.Mountpoint, r.Username)
+	s.Principal, s.Owned, s.Grants, s.ended = u.Principal, u.Owned, acl.DecodeGrants(u.Grants), decodeEnded(u.Ended)
 }
 
 // PutAs stores r as the session's record, in place of what Record returns. put is its number: while

@@ -22,6 +22,11 @@ func (m *Machine) retransmit(now time.Time, b *store.Batch) {
 		if !m.hasQuota() || m.out.pending() >= softOutput || f.missing() {
 			return
 		}
+		if f.step != stepReleased && m.forbidden(&f.item) {
+			m.dropForbidden(b)
+			m.retransmit(now, b) // the list has changed
+			return
+		}
 		if f.undecided() {
 			if m.needsVerdicts {
 				return
@@ -78,7 +83,7 @@ func (m *Machine) retry(now time.Time) {
 	x := m.ensureExtra()
 	mark := x.retryMark
 	m.st.window.each(func(f *inflight) {
-		if f.seq < mark && f.onWire && (f.step == stepSent || f.step == stepReleased) {
+		if f.seq < mark && f.onWire && (f.step == stepSent && !x.suspended && !m.forbidden(&f.item) || f.step == stepReleased) {
 			m.sendAgain(now, f)
 		}
 	})

@@ -129,6 +129,5 @@ func (m *Machine) Reloaded(now time.Time, number uint64, page []store.Entry, b *
 	if len(list) > 0 && list[0].missing() && list[0].item.Number == number {
 		m.end(&list[0], mqtt.DropStoreFailed, b)
 	}
-	m.dropForbidden(b)
 	m.dropOversized(now, b)
 }

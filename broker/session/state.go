@@ -19,24 +19,25 @@ import (
 //
 // Spec: MQTT 5.0 §4.1; MQTT 3.1.1 §4.1.
 type State struct {
-	Key      *mqtt.SessionKey // read-only; shared with the client
-	Username string           // of the last client
-	Grants   *acl.Grants      // of the last client
+	Key       *mqtt.SessionKey // read-only; shared with the client
+	Principal mqtt.Principal   // of the last client
+	Grants    *acl.Grants      // of the last client
 	// Expiry is how long the session outlives its connection: 0 = it ends with the connection,
 	// store.Forever = it never expires.
 	Expiry time.Duration
 
 	records uint32 // number of session records added to batches
-	Owned   bool   // only the user Username may use the session; if that is empty, anonymous clients
+	Owned   bool   // only Principal may use the session, unless that is anonymous
 	stored  bool   // a session record is in the store or is being committed
 	kept    bool   // a session record is known to be committed
 	// Confined limits the messages in flight to one, because the sessions of the user pin much memory.
 	Confined bool
 
-	// Most sessions never need these four: nil is empty, and ensure allocates them.
+	// Most sessions never need these: nil is empty, and ensure allocates them.
 	Queue   *queue.Queue // see Push
 	window  *window
 	backlog *backlog
+	ended   *endedSubscriptions
 	inbound *identifiers // packet identifiers of QoS 2 messages that are accepted and not released
 
 	base   uint64 // message numbers up to base belong to earlier sessions of the client
@@ -75,7 +76,7 @@ func (s *State) SubscriptionCount() int { return s.subscriptions.len() }
 // Bytes returns the approximate memory of the subscriptions and of the inbound QoS 2 packet identifiers,
 // in bytes. It takes constant time.
 func (s *State) Bytes() int64 {
-	n := s.subscriptions.bytes()
+	n := s.subscriptions.bytes() + s.ended.bytes()
 	if s.inbound != nil {
 		n += int64(len(s.inbound.blocks)) * blockBytes
 	}

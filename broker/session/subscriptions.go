@@ -168,6 +168,7 @@ const (
 	noLocal = 1 << iota
 	retainAsPublished
 	upgradeQoS
+	byHook
 )
 
 func optionsOf(sub mqtt.Subscription) options {
@@ -180,6 +181,7 @@ func optionsOf(sub mqtt.Subscription) options {
 	set(sub.NoLocal, noLocal)
 	set(sub.RetainAsPublished, retainAsPublished)
 	set(sub.UpgradeQoS, upgradeQoS)
+	set(sub.ByHook, byHook)
 	return o
 }
 
@@ -191,7 +193,7 @@ func (o options) of(sent string) mqtt.Subscription {
 	}
 	return mqtt.Subscription{Filter: filter, ShareName: share, ID: o.id, QoS: o.qos, RetainHandling: o.handling,
 		NoLocal: o.flags&noLocal != 0, RetainAsPublished: o.flags&retainAsPublished != 0,
-		UpgradeQoS: o.flags&upgradeQoS != 0}
+		UpgradeQoS: o.flags&upgradeQoS != 0, ByHook: o.flags&byHook != 0}
 }
 
 func (l *several) len() int { return len(l.few) + l.many.len() }

@@ -74,6 +74,11 @@ type Drop struct {
 	Reason mqtt.DropReason
 }
 
+// ForOtherMember reports whether the message is of a share group, and only this member may not receive it. It is still in the store.
+func (d Drop) ForOtherMember() bool {
+	return d.Reason == mqtt.DropNoPermission && d.Item.Delivery.Share != nil
+}
+
 func (t *Tally) code(typ packet.Type, code mqtt.ReasonCode) {
 	t.Codes = append(t.Codes, Coded{typ, code})
 }

@@ -42,9 +42,9 @@ type Schedule struct {
 
 	config   ScheduleConfig
 	counter  uint32
-	reserved uint32           // the stored counter: the next start continues there
-	owners   map[uint16]int64 // bytes by mqtt.Message.Owner
-	pending  int              // batches without a result
+	reserved uint32                   // the stored counter: the next start continues there
+	owners   map[mqtt.Principal]int64 // bytes by mqtt.Message.Owner
+	pending  int                      // batches without a result
 	// No entry is at or below low, so readers need not step over the tombstones of removed entries. lowest is the
 	// same for the entries that were committed since the last read began.
 	low, lowest uint64
@@ -120,6 +120,7 @@ func (s *Schedule) parseLocked(now time.Time, m *mqtt.Message) (mqtt.Message, ti
 		due = now
 	}
 	stored := *m
+	stored.KeepOwner = true
 	if stored.Topic = target; !m.Expires.IsZero() {
 		stored.Expires = m.Expires.Add(due.Sub(now))
 	}

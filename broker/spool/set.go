@@ -146,7 +146,7 @@ func (s *Set) addSpoolLocked(name string) error {
 }
 
 func (s *Set) addScheduleLocked(name string) error {
-	x := &Schedule{owners: map[uint16]int64{}, waitsFor: math.MaxUint64}
+	x := &Schedule{owners: map[mqtt.Principal]int64{}, waitsFor: math.MaxUint64}
 	x.init(s, name, kindSchedule)
 	marker, err := s.record(kindRecord + name)
 	if err == nil && marker != nil {

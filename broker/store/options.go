@@ -43,15 +43,22 @@ func ParseOptions(b byte) mqtt.Subscription {
 	return s
 }
 
-// HasRequest is set in the result of Identifier if the caller writes mqtt.Subscription.Requested. Options has no bit left.
-const HasRequest = 1 << 32
+// Flags in the result of Identifier. Options has no bit left.
+const (
+	HasRequest = 1 << 32 // the caller writes mqtt.Subscription.Requested
+	ByHook     = 1 << 33 // mqtt.Subscription.ByHook
+)
 
 // Identifier returns the identifier of a subscription in the form used on disk and between nodes.
 func Identifier(s *mqtt.Subscription) uint64 {
+	id := uint64(s.ID)
 	if s.Requested != nil {
-		return uint64(s.ID) | HasRequest
+		id |= HasRequest
 	}
-	return uint64(s.ID)
+	if s.ByHook {
+		id |= ByHook
+	}
+	return id
 }
 
 // requestRetain is a flag of a request; bits 0 and 1 are its QoS.

@@ -3,7 +3,6 @@ package store
 import (
 	"errors"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -13,7 +12,7 @@ import (
 // Session is the record of a persistent session, without its messages and packet identifiers.
 type Session struct {
 	Key           mqtt.SessionKey
-	Username      string              // see User and Grants
+	Username      string              // see User
 	Subscriptions []mqtt.Subscription // as read; PutSession ignores them, see Batch.AddSession
 	Expiry        time.Duration       // session expiry interval; Forever = never
 	Offline       time.Time           // when the connection ended; zero while connected
@@ -31,50 +30,6 @@ func (s *Session) InShareGroup() bool {
 
 // Forever is the session expiry interval of a session that never expires.
 const Forever = time.Duration(1<<63 - 1)
-
-// UnknownUser is the user name of a session on an unreachable node. No client can have it [MQTT-1.5.4-2].
-const UnknownUser = "\x00"
-
-// OwnedPrefix is the prefix of Session.Username if only this user may resume the session. It is missing with
-// session_owner = any, and in records of versions without that setting.
-const OwnedPrefix = UnknownUser + "="
-
-// Owner returns the value of Session.Username for a user. owned says that only this user may resume
-// the session.
-func Owner(name string, owned bool) string {
-	if owned {
-		return OwnedPrefix + name
-	}
-	return name
-}
-
-// User returns the user name in Session.Username, and whether only this user may resume the
-// session.
-func User(username string) (name string, owned bool) {
-	if i := strings.LastIndex(username, grantsSeparator); i >= 0 {
-		username = username[:i]
-	}
-	return strings.CutPrefix(username, OwnedPrefix)
-}
-
-// grantsSeparator precedes the grants in Session.Username.
-const grantsSeparator = "\x00\x01"
-
-// WithGrants appends encoded acl.Grants, which may be "", to a result of Owner.
-func WithGrants(owner, grants string) string {
-	if grants == "" && !strings.Contains(owner, grantsSeparator) { // a plugin may have set any name
-		return owner
-	}
-	return owner + grantsSeparator + grants
-}
-
-// Grants returns what WithGrants has appended to Session.Username.
-func Grants(username string) string {
-	if i := strings.LastIndex(username, grantsSeparator); i >= 0 {
-		return username[i+len(grantsSeparator):]
-	}
-	return ""
-}
 
 // Entry is a stored message of a session's queue.
 type Entry struct {

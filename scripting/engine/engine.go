@@ -431,7 +431,7 @@ func (e *Engine) Plugin() hook.Plugin {
 	p := hook.Plugin{
 		Name: pluginName, Hooks: (*Hooks)(e),
 		Has:            func(point string) bool { return at(point).has || at(point).sampled },
-		NoUsers:        func() bool { return noUsers },
+		NoUsers:        func(string) bool { return noUsers },
 		Blocks:         func(point string) bool { return at(point).waits },
 		Large:          largePayload,
 		Topics:         func(point string) func(string) bool { return e.topicMatcher(point, topics[point].called) },

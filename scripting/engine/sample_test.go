@@ -27,7 +27,7 @@ func TestSample(t *testing.T) {
 	if _, known := r.Plugin().ByTopic(alice, "wanted/x"); known || !r.Plugin().Has("auth_on_register") {
 		t.Error("the hook chain does not call the sampled hooks")
 	}
-	if noUsers := r.Plugin().NoUsers; noUsers == nil || !noUsers() {
+	if noUsers := r.Plugin().NoUsers; noUsers == nil || !noUsers("") {
 		t.Error("with allow_anonymous, sampling makes the broker refuse clients that send a user name")
 	}
 	r.expect(alice, "other", "next")

@@ -12,6 +12,9 @@ const factor = 9
 // counts as free.
 func May(has, free int64) bool { return has < factor*free }
 
+// Room returns how much more a holder with the amount has may take: as much as May permits one unit at a time.
+func Room(has, free int64) int64 { return max(0, (factor*free-has+factor)/(factor+1)) }
+
 // The counters form a count-min sketch: each holder has one counter in each row.
 const (
 	rows   = 2

@@ -284,21 +284,23 @@ func clone(template *mqtt.Message, payload []byte) (m *mqtt.Message) {
 }
 
 // maxInline is the largest number of bytes that share one allocation with their message.
-const maxInline = 352
+const maxInline = 336
 
 // allocInline allocates a message together with at least size bytes. The sums are size classes of the Go runtime.
 func allocInline(size int) (*mqtt.Message, []byte) {
 	switch {
-	case size <= 64:
-		return allocWith[[64]byte]()
-	case size <= 128:
-		return allocWith[[128]byte]()
-	case size <= 192:
-		return allocWith[[192]byte]()
-	case size <= 256:
-		return allocWith[[256]byte]()
-	case size <= 288:
-		return allocWith[[288]byte]()
+	case size <= 48:
+		return allocWith[[48]byte]()
+	case size <= 80:
+		return allocWith[[80]byte]()
+	case size <= 112:
+		return allocWith[[112]byte]()
+	case size <= 144:
+		return allocWith[[144]byte]()
+	case size <= 208:
+		return allocWith[[208]byte]()
+	case size <= 272:
+		return allocWith[[272]byte]()
 	}
 	return allocWith[[maxInline]byte]()
 }

@@ -112,7 +112,7 @@ func (a *ACL) rulesFor(c *hook.Client) *rules {
 
 // Plugin returns a as an entry of a hook.Chain. It must be called again after Configure.
 func (a *ACL) Plugin() hook.Plugin {
-	p := hook.Plugin{Name: "acl", Hooks: a, PermitsAll: a.PermitsEverything, ByTopic: func(c *hook.Client, topic string) (hook.Decision, bool) {
+	p := hook.Plugin{Name: "acl", Hooks: a, Rules: true, PermitsAll: a.PermitsEverything, ByTopic: func(c *hook.Client, topic string) (hook.Decision, bool) {
 		_, d := a.rulesFor(c).decide(topic, write, c)
 		return d, true
 	}}

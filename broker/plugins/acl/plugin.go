@@ -95,7 +95,10 @@ func (p *plugin) Stop(context.Context) error {
 }
 
 // review revokes the subscriptions and wills that a change no longer permits, and then records that the sessions agree with the new rules.
-func review(host *broker.Host, x *Change) { host.Review(x, func() { saveRules(host, x.Rules) }) }
+func review(host *broker.Host, x *Change) {
+	host.PermissionsChanged(hook.Scope{Everyone: true})
+	host.Review(x, func() { saveRules(host, x.Rules) })
+}
 
 // saveRules stores the text of the ACL file that the sessions were checked against.
 func saveRules(host *broker.Host, text string) {

@@ -1,8 +1,6 @@
 package ban
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"net/netip"
 	"slices"
 	"sync"
@@ -158,9 +156,8 @@ func (x *index) match(c *hook.Client) *ban {
 			}
 		}
 	}
-	if len(x.certs) > 0 && c.Listener != nil && c.Listener.Cert != nil {
-		sum := sha256.Sum256(c.Listener.Cert.Raw)
-		return firstMatch(x.certs[hex.EncodeToString(sum[:])], c)
+	if len(x.certs) > 0 {
+		return firstMatch(x.certs[c.Fingerprint()], c)
 	}
 	return nil
 }

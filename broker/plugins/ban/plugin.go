@@ -113,7 +113,7 @@ func (r *running) apply(e shared.Event) {
 	added := false
 	for c := range e.Changes {
 		if b := parseRecord(c.Key, c.New); b != nil && !c.Deleted {
-			r.bans.add(b)
+			r.enforce(b)
 			added = true
 		}
 	}
@@ -129,6 +129,12 @@ func (r *running) apply(e shared.Event) {
 		signal(r.added)
 	}
 	signal(r.changed)
+}
+
+// enforce activates a ban. Connected clients that it matches get no further message, even before they are disconnected.
+func (r *running) enforce(b *ban) {
+	r.bans.add(b)
+	r.host.PermissionsChanged(hook.Scope{Everyone: !b.scoped, Mountpoint: b.mountpoint})
 }
 
 // signal wakes the goroutine that waits for c, without blocking.

@@ -85,7 +85,7 @@ func (p *plugin) enqueue(c scriptChange) error {
 	}
 	q.changes = append(q.changes, c)
 	if c.ban != nil {
-		r.bans.add(c.ban)
+		r.enforce(c.ban)
 		signal(r.added)
 	} else {
 		r.lift(c.target)

@@ -163,7 +163,7 @@ func (e explainer) commands() []admin.Command {
 				}
 				payload, _ := c.Flag("payload")
 				x.publish(ctx, time.Now(), &mqtt.Message{Mountpoint: x.client.Key.Mountpoint, Topic: c.Arg("topic"),
-					Payload: []byte(payload), Publisher: x.client.Key, Owner: e.Server.OwnerOf(x.client), QoS: q,
+					Payload: []byte(payload), Publisher: x.client.Key, Owner: x.client.Principal, QoS: q,
 					Retain: c.Bool("retain", false)})
 				return nil
 			}),

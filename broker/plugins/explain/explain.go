@@ -139,7 +139,8 @@ func (x *explanation) connect(ctx context.Context, limits *listener.Limits, p *p
 		x.client.SetGrants(mod.Grants)
 	}
 	if v.Decision == hook.OK {
-		n := &registry.Connection{Info: x.client, Owns: x.b.Settings().Session.OwnedByUser()}
+		x.client.Authenticated(q.Login())
+		n := &registry.Connection{Info: x.client, Inherits: q.Login().Inherits, Owns: x.b.Settings().Session.OwnedByUser()}
 		if has := x.b.Server.MayUseSession(n); has.Decision != hook.OK {
 			v = has
 		} else if stays := x.b.Server.MayKeepConnection(x.listener, x.client, 0); stays.Decision != hook.OK {

@@ -241,7 +241,7 @@ func TestHTTPPublish_Memory(t *testing.T) {
 	b.Router.Retained().Limit(func() int64 { return 1000 })
 	f("retained without room", "topic=t&retain=true", 2000, 503)
 	f("retained", "topic=t&retain=true", 10, 200)
-	if m := b.Router.Retained().Get("", "t"); m == nil || m.Owner == 0 {
+	if m := b.Router.Retained().Get("", "t"); m == nil || m.Owner.IsZero() {
 		t.Errorf("the retained message is not counted for its publisher: %+v", m)
 	}
 	w.SetUsed(limit)

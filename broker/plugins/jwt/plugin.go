@@ -197,7 +197,7 @@ func (p *plugin) save() {
 func (p *plugin) Hooks() hook.Plugin {
 	return hook.Plugin{Hooks: authenticator{settings: &p.settings, metrics: &p.metrics},
 		Blocks:  func(string) bool { return true }, // a signature takes up to milliseconds, and an unknown key a request
-		NoUsers: func() bool { return len(p.settings.Load().providers) == 0 },
+		NoUsers: func(string) bool { return len(p.settings.Load().providers) == 0 },
 		DryRun:  func() any { return authenticator{settings: &p.settings, metrics: new(metrics), dry: true} }}
 }
 

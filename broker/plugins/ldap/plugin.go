@@ -63,7 +63,7 @@ func (p *plugin) Stop(context.Context) error {
 
 func (p *plugin) Hooks() hook.Plugin {
 	return hook.Plugin{Hooks: p, Blocks: func(string) bool { return true }, DryRun: func() any { return dryRun{} },
-		NoUsers: func() bool { return len(p.directory.Load().servers) == 0 }}
+		Unbound: true, NoUsers: func(string) bool { return len(p.directory.Load().servers) == 0 }}
 }
 
 // Check reads the TLS files.

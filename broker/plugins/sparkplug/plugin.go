@@ -10,7 +10,6 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
-	"github.com/lunemq/lunemq/broker/routing/retain"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
@@ -66,7 +65,6 @@ func (p *plugin) certificate(topic string, message func() *mqtt.Message) *mqtt.M
 	p.births.Inc(1)
 	m := *message()
 	m.Topic, m.Retain, m.Expires = t.Certificate(), true, time.Time{}
-	m.Owner = retain.Owner(t.Group + "/" + t.Node) // a share of max_retained_memory for each edge node
 	return &m
 }
 

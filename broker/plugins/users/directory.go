@@ -4,6 +4,8 @@ import (
 	"crypto/rand"
 	"fmt"
 	"iter"
+	"math"
+	mathrand "math/rand/v2"
 	"slices"
 	"strings"
 
@@ -164,6 +166,9 @@ func (e editor) putUser(name string, u *user) error {
 	}
 	if _, ok := e.tx.Get(keySecret); !ok && u.scram != "" {
 		e.tx.Put(keySecret, rand.Text())
+	}
+	if _, err := e.get(kindUser, name); err != nil && u.Generation == 0 {
+		u.Generation = 2 + mathrand.Uint32N(math.MaxUint32-1)
 	}
 	e.put(kindUser, name, u.encode())
 	return nil

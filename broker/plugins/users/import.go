@@ -1,6 +1,7 @@
 package users
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,9 +68,10 @@ func (x *imported) store(e editor, replace bool) error {
 	for _, name := range slices.Sorted(maps.Keys(x.users)) {
 		u := x.users[name]
 		if record, err := e.get(kindUser, name); err == nil {
+			stored := decodeUser(record)
+			u.Generation, u.Inherits = stored.Generation, cmp.Or(u.Inherits, stored.Inherits)
 			replaces := record != u.encode()
 			if x.merge != nil {
-				stored := decodeUser(record)
 				replaces, u = x.merge(stored, u), stored
 			}
 			if replaces && !replace {
@@ -96,10 +98,10 @@ func readPasswords(path, text string) (*imported, error) {
 		if err := errors.Join(checkName(name), checkGivenHash(hash)); err != nil {
 			return nil, fmt.Errorf("%s: user %q: %w", path, name, err)
 		}
-		x.users[name] = &user{credentials: credentials{hash: hash}}
+		x.users[name] = &user{credentials: credentials{hash: hash}, Inherits: "passwd"}
 	}
 	x.merge = func(stored, given *user) (replaces bool) {
-		if stored.hash != given.hash {
+		if stored.Inherits = given.Inherits; stored.hash != given.hash {
 			replaces, stored.credentials = stored.hash != "", given.credentials
 		}
 		return replaces
@@ -302,6 +304,9 @@ func (p *plugin) importOnce(ctx context.Context, path string) error {
 			return readErr
 		}
 		first = true
+		for _, u := range x.users {
+			u.Generation = 1 // several nodes may import the file at the same time
+		}
 		e.tx.Put(keyImported, path)
 		return x.store(e, false)
 	})

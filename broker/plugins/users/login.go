@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strconv"
+	"strings"
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -61,6 +63,32 @@ func (u *user) admit(name string, c *hook.Client, proof uint64, how string) hook
 	return hook.Verdict{Decision: hook.OK, Proof: proof, File: "user " + name, Reason: how}
 }
 
+// login describes the user to the broker.
+func (u *user) login() hook.Login {
+	return hook.Login{Generation: uint64(u.Generation), Inherits: u.Inherits, Bound: true}
+}
+
+// deleted implements hook.Plugin.Deleted.
+func (p *plugin) deleted(who mqtt.Principal) bool {
+	id := who.Identity()
+	if id.Source != pluginName {
+		return false
+	}
+	record := p.current.Load().user(id.Mountpoint, id.Name)
+	generation := generationOf(record) // a node of an earlier version removes it when it changes the user
+	return record == "" || generation != 0 && generation != id.Generation
+}
+
+// generationOf returns user.Generation without decoding the record.
+func generationOf(record string) uint64 {
+	_, rest, found := strings.Cut(record, `"gen":`) // within a JSON string the quotes would be escaped
+	if !found {
+		return 0
+	}
+	n, _ := strconv.ParseUint(rest[:max(0, strings.IndexAny(rest, ",}"))], 10, 32)
+	return n
+}
+
 func badCredentials(name, reason string) hook.Verdict {
 	return hook.Verdict{Decision: hook.Deny, Code: mqtt.BadUserNameOrPassword, InvalidCredentials: true, File: "user " + name, Reason: reason}
 }
@@ -84,12 +112,13 @@ func (p *plugin) AuthOnRegister(ctx context.Context, r *hook.Register) (hook.Ver
 	if record != "" {
 		u = decodeUser(record)
 	}
+	r.Vouch(u.login())
 	switch {
 	case u.hash != "":
 		return p.checkPassword(s, c.Username, u, r), nil
 	case record != "" && c.Proven:
 		return u.admit(c.Username, c, u.proof(), "the listener has proven the name, and the user has no password"), nil
-	case s.users == 0:
+	case s.counts[c.Key.Mountpoint].users == 0:
 		return hook.Verdict{}, nil
 	}
 	v := hook.Verdict{Reason: "no such user in this mountpoint (user show)", InvalidCredentials: r.Password != nil}
@@ -120,8 +149,11 @@ func (p *plugin) checkPassword(s *snapshot, name string, u *user, r *hook.Regist
 }
 
 // admit implements hook.Plugin.Admit. It applies the restrictions of a user to clients that have proven its name by a
-// certificate or to another plugin.
+// certificate or to another plugin, and refuses clients whose credentials have become invalid.
 func (p *plugin) admit(c *hook.Client) hook.Verdict {
+	if _, awaitsReply := p.requesting.Load(c); authenticatedHere(c) && !awaitsReply && p.current.Load().rejects(c) {
+		return hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized, File: "user " + c.Username, Reason: rejected}
+	}
 	if c.Proven {
 		if record := p.current.Load().recordOf(c); record != "" {
 			return decodeUser(record).admit(c.Username, c, 0, "")

@@ -142,10 +142,13 @@ type credentials struct {
 type user struct {
 	credentials
 	texts
-	ClientID string `json:"client_id,omitempty"` // the only one that the user may connect with; "" = any
-	Disabled bool   `json:"disabled,omitempty"`
-	Roles    refs   `json:"roles,omitempty"`
-	Groups   refs   `json:"groups,omitempty"`
+	// Generation is mqtt.Identity.Generation; 0 for a user of an earlier version.
+	Generation uint32 `json:"gen,omitempty"`
+	Inherits   string `json:"inherits,omitempty"`  // see hook.Login.Inherits
+	ClientID   string `json:"client_id,omitempty"` // the only one that the user may connect with; "" = any
+	Disabled   bool   `json:"disabled,omitempty"`
+	Roles      refs   `json:"roles,omitempty"`
+	Groups     refs   `json:"groups,omitempty"`
 }
 
 func (u *user) encode() string { return u.hash + "\x00" + u.scram + "\x00" + encode(u) }

@@ -116,13 +116,15 @@ func (p *plugin) Hooks() hook.Plugin {
 	h := hook.Plugin{Hooks: p, Has: func(string) bool { return false }}
 	if now.stored || granted {
 		h = hook.Plugin{Hooks: p, ByTopic: p.byTopic, AllowsReceive: p.allowsReceive, MayUnsubscribe: p.mayUnsubscribe,
-			Admit: p.admit, Protects: p.protects, Recheck: p.recheck,
-			Has:     func(point string) bool { return now.stored || point != "auth_on_register" && point != "on_auth" },
-			Blocks:  func(point string) bool { return point == "auth_on_register" || point == "on_auth" },
-			NoUsers: func() bool { return p.current.Load().users == 0 && p.importing.Load() == nil },
-			DryRun:  func() any { return dryRun{p} }}
+			Admit: p.admit, Protects: p.protects, Rules: true,
+			Has:    func(point string) bool { return now.stored || point != "auth_on_register" && point != "on_auth" },
+			Blocks: func(point string) bool { return point == "auth_on_register" || point == "on_auth" },
+			NoUsers: func(mountpoint string) bool {
+				return p.current.Load().counts[mountpoint].users == 0 && (mountpoint != "" || p.importing.Load() == nil)
+			},
+			DryRun: func() any { return dryRun{p} }}
 	}
-	if now.filters || dynamic {
+	if h.Deleted = p.deleted; now.filters || dynamic {
 		h.MayReceive, h.Withholds = p.mayReceive, p.withholds
 	}
 	if dynamic {

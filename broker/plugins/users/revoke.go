@@ -24,27 +24,34 @@ const manyUsers = 1000
 
 // add notes the changes that may take something from a client.
 func (x *revocation) add(before, after *snapshot, changes iter.Seq[shared.Change]) {
-	note := func(all map[string][]*snapshot, key string) {
+	note := func(all map[string][]*snapshot, key string, scope hook.Scope) {
 		if list := all[key]; len(list) == 0 || list[len(list)-1] != before {
 			all[key] = append(list, before)
 		}
+		x.plugin.host.Load().PermissionsChanged(scope)
 	}
 	users := 0
 	for c := range changes {
-		switch k, mountpoint, _ := parseKey(c.Key); {
+		switch k, mountpoint, name := parseKey(c.Key); {
 		case k == 0:
 		case k != kindUser && k != kindDefaults && !c.Existed && !after.realm(mountpoint).denies:
 		case k != kindUser || users >= manyUsers:
-			note(x.realms, mountpoint)
+			note(x.realms, mountpoint, hook.Scope{Mountpoint: mountpoint})
 		case c.Existed || x.unchecked || after.realm(mountpoint).denies || decodeUser(c.New).refusal("") != "":
-			note(x.users, c.Key)
+			note(x.users, c.Key, hook.Scope{Mountpoint: mountpoint, Username: name})
 			users++
 		}
 	}
 }
 
-func (*revocation) Describe() (changed, disconnected string) {
-	return "a user or role", "its user was deleted or disabled, or has a new password or client identifier"
+const rejected = "its user was deleted or disabled, or has a new password or client identifier"
+
+func (*revocation) Describe() (changed, disconnected string) { return "a user or role", rejected }
+
+// Deleted implements hook.Deletion.
+func (x *revocation) Deleted(c *hook.Client) bool {
+	return slices.ContainsFunc(x.before(c), func(s *snapshot) bool { return hasPassword(s.recordOf(c)) }) &&
+		x.plugin.current.Load().recordOf(c) == ""
 }
 
 // before returns the snapshots before the changes that may affect a client.
@@ -76,7 +83,8 @@ func (s *snapshot) rejects(c *hook.Client) bool {
 		return authenticatedHere(c)
 	}
 	u := decodeUser(record)
-	return u.refusal(c.Key.ClientID) != "" || authenticatedHere(c) && u.proof() != c.Proof
+	return u.refusal(c.Key.ClientID) != "" || authenticatedHere(c) &&
+		(u.proof() != c.Proof || u.Generation != 0 && uint64(u.Generation) != c.Principal.Identity().Generation)
 }
 
 func (x *revocation) Subscription(c *hook.Client, filter string) bool {
@@ -155,11 +163,3 @@ func (p *plugin) reviewUser(c *hook.Client) {
 
 // OnRegister applies changes of the user that were made during the login.
 func (p *plugin) OnRegister(c *hook.Client, _ *hook.Properties) { p.reviewUser(c) }
-
-// recheck implements hook.Plugin.Recheck. It covers changes that no review has applied to a session yet, or ever will
-// after a crash. Clients that the plugin does not know are left alone unless a role denies the filter.
-func (p *plugin) recheck(c *hook.Client, filter string, qos uint8) bool {
-	policy := p.current.Load().policyOf(c)
-	d := policy.subscribe(filter, qos).Decision
-	return d == hook.Deny || d != hook.OK && (policy.record != "" || policy.grants != nil)
-}

@@ -80,7 +80,7 @@ func (p *plugin) OnAuth(ctx context.Context, a *hook.Auth) (hook.Verdict, *hook.
 	}
 	p.awaitImport(ctx)
 	s, login := p.current.Load(), new(scramLogin)
-	if s.verifiers == 0 {
+	if s.counts[a.Client.Key.Mountpoint].verifiers == 0 {
 		return noVerifiers, nil
 	}
 	server, err := scram.SHA256.NewServer(func(name string) (scram.StoredCredentials, error) {
@@ -137,6 +137,7 @@ func (p *plugin) checkSCRAM(login *scramLogin, c *hook.Client, valid bool) hook.
 
 // registerSCRAM gives a client the name that SCRAM has authenticated.
 func (p *plugin) registerSCRAM(login *scramLogin, r *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	r.Vouch(decodeUser(p.current.Load().user(r.Client.Key.Mountpoint, login.name)).login())
 	v := p.checkSCRAM(login, r.Client, true)
 	if v.Decision == hook.OK && login.conversation == nil { // explain connect
 		s := p.current.Load()
@@ -156,7 +157,7 @@ func (d dryRun) OnAuth(_ context.Context, a *hook.Auth) (hook.Verdict, *hook.Aut
 	switch {
 	case a.Method != scramMethod:
 		return hook.Verdict{}, nil
-	case s.verifiers == 0:
+	case s.counts[a.Client.Key.Mountpoint].verifiers == 0:
 		return noVerifiers, nil
 	case !a.Client.HasUser:
 		return hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: "name the user of SCRAM with username="}, nil

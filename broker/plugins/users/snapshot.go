@@ -20,10 +20,13 @@ type snapshot struct {
 	realms  map[string]*realm // by mountpoint; only those with roles, groups or defaults
 
 	users, roles int
-	verifiers    int                 // users with a SCRAM verifier
-	hashes       map[string]hashUses // by mountpoint
-	filtering    int                 // realms that keep messages from subscribers
+	counts       map[string]userCount // by mountpoint
+	hashes       map[string]hashUses  // by mountpoint
+	filtering    int                  // realms that keep messages from subscribers
 }
+
+// userCount counts the users of a mountpoint, and those with a SCRAM verifier.
+type userCount struct{ users, verifiers int }
 
 // hashUses has the kinds of hashes in a mountpoint, by hashParameters.
 type hashUses map[string]hashUse
@@ -65,6 +68,8 @@ func (s *snapshot) next(view shared.View, changes iter.Seq[shared.Change]) *snap
 	n := *s
 	n.version, n.view, n.hashes = versions.Add(1), view, map[string]hashUses{}
 	maps.Copy(n.hashes, s.hashes)
+	n.counts = map[string]userCount{}
+	maps.Copy(n.counts, s.counts)
 	changed, copied := map[string]*realm{}, map[string]bool{}
 	for c := range changes {
 		switch k, mountpoint, name := parseKey(c.Key); k {
@@ -111,8 +116,12 @@ func (s *snapshot) slowest(mountpoint string) *pwhash.Hash {
 // countUser adds 1 or -1 users.
 func (s *snapshot) countUser(mountpoint, record string, n int) {
 	c, _ := splitUser(record)
-	if s.users += n; c.scram != "" {
-		s.verifiers += n
+	count := s.counts[mountpoint]
+	if s.users, count.users = s.users+n, count.users+n; c.scram != "" {
+		count.verifiers += n
+	}
+	if s.counts[mountpoint] = count; count.users == 0 {
+		delete(s.counts, mountpoint)
 	}
 	if c.hash == "" {
 		return

@@ -8,7 +8,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
-// entry is the retained message of one topic in 32 bytes, where mqtt.Message has 144. It refers to
+// entry is the retained message of one topic in 32 bytes, where mqtt.Message has 176. It refers to
 // the topic name, payload and client identifier of the stored message. Map and tree share the
 // entry, so that replacing a message changes neither.
 type entry struct {
@@ -23,20 +23,17 @@ type entry struct {
 type origin struct {
 	client     string
 	properties *properties // nil for most messages
-	flags      uint64      // QoS in bits 0 and 1, RETAIN in bit 2, owner in 3 to 14, round above
+	owner      mqtt.Principal
+	flags      uint64 // QoS in bits 0 and 1, RETAIN in bit 2, round above
 }
 
 const (
 	flagRetain = 1 << 2
-	ownerBit   = 3
-	roundBit   = ownerBit + 12
+	roundBit   = 3
 )
 
 // round returns the round of the store in which the message was stored.
 func (f *origin) round() uint64 { return f.flags >> roundBit }
-
-// owner returns the owner of the message.
-func (f *origin) owner() uint16 { return uint16(f.flags >> ownerBit % owners) }
 
 // properties has the fields that few retained messages have.
 type properties struct {
@@ -55,7 +52,7 @@ type origins struct {
 // of returns the origin for m: its publisher and properties, and the round in which it is stored. It
 // may be one that an earlier message of the same client uses.
 func (s *origins) of(m *mqtt.Message, round uint64) *origin {
-	f := origin{client: m.Publisher.ClientID, flags: round<<roundBit | uint64(m.Owner%owners)<<ownerBit | uint64(m.QoS)}
+	f := origin{client: m.Publisher.ClientID, owner: m.Owner, flags: round<<roundBit | uint64(m.QoS)}
 	if m.Retain {
 		f.flags |= flagRetain
 	}
@@ -90,7 +87,7 @@ func (e *entry) message(mountpoint string, m *mqtt.Message) {
 	f := e.origin
 	*m = mqtt.Message{Mountpoint: mountpoint, Topic: e.topic(), Payload: e.payload(),
 		Publisher: mqtt.SessionKey{Mountpoint: mountpoint, ClientID: f.client}, QoS: mqtt.QoS(f.flags & 3),
-		Retain: f.flags&flagRetain != 0, Owner: f.owner()}
+		Retain: f.flags&flagRetain != 0, Owner: f.owner}
 	if r := f.properties; r != nil {
 		m.Properties, m.Expires = r.properties, r.expires
 		if r.foreign {

@@ -12,7 +12,7 @@ import (
 // compares the results.
 func TestEntry_Fields(t *testing.T) {
 	full := mqtt.Message{Mountpoint: "m", Topic: "a/b", Payload: []byte("payload"), Properties: []byte{1, 1}, Expires: time.Now().Add(time.Hour),
-		Publisher: mqtt.SessionKey{Mountpoint: "other", ClientID: "c"}, QoS: mqtt.ExactlyOnce, Retain: true, Owner: owners - 1}
+		Publisher: mqtt.SessionKey{Mountpoint: "other", ClientID: "c"}, QoS: mqtt.ExactlyOnce, Retain: true, Owner: user(1)}
 	f := func(m *mqtt.Message) {
 		t.Helper()
 		s := New()

@@ -5,20 +5,6 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
-// owners is the number of distinguished users.
-const owners = 1 << 12
-
-// Owner returns the number of a user for mqtt.Message.Owner. Two users have the same number in one
-// of 4096 cases. The number is stored and sent to other nodes, so the function must not change: it is
-// FNV-1a with 32 bits.
-func Owner(user string) uint16 {
-	h := uint32(2166136261)
-	for i := range len(user) {
-		h = (h ^ uint32(user[i])) * 16777619
-	}
-	return uint16(1 + h%(owners-1))
-}
-
 // Limit sets the function that returns the limit of all messages in bytes; 0 is unlimited. f must
 // neither block nor call the store. Limit must be called before other methods.
 func (s *Store) Limit(f func() int64) { s.limit = f }
@@ -91,7 +77,7 @@ func (s *Store) roomLocked(m *mqtt.Message) bool {
 		return true
 	}
 	more, free := s.growthLocked(m), limit-s.bytes
-	return more <= 0 || more <= free && (m.Owner == 0 || quota.May(s.owned[m.Owner%owners], free))
+	return more <= 0 || more <= free && (m.Owner.IsZero() || quota.May(s.owned[m.Owner], free))
 }
 
 // sizeOf returns the bytes that m needs when stored.

@@ -13,7 +13,7 @@ func TestRoom(t *testing.T) {
 	s, limit := New(), int64(0)
 	s.Limit(func() int64 { return limit })
 	publish := func(owner uint16, topic string, size int) bool {
-		m := &mqtt.Message{Topic: topic, Payload: make([]byte, size), Owner: owner}
+		m := &mqtt.Message{Topic: topic, Payload: make([]byte, size), Owner: user(owner)}
 		room := s.Room(m)
 		if _, kept := s.Publish(m, func() {}, false); kept != room {
 			t.Errorf("%s: room %t, kept %t", topic, room, kept)
@@ -34,7 +34,7 @@ func TestRoom(t *testing.T) {
 	if n := fill(1); n < 820 || n > 850 {
 		t.Errorf("the first user has %d messages", n)
 	}
-	if _, kept := s.Publish(&mqtt.Message{Topic: "promised", Payload: make([]byte, 1000), Owner: 1}, func() {}, true); !kept {
+	if _, kept := s.Publish(&mqtt.Message{Topic: "promised", Payload: make([]byte, 1000), Owner: user(1)}, func() {}, true); !kept {
 		t.Error("a message whose publisher gets an acknowledgement is not kept")
 	}
 	s.Delete("", "promised")
@@ -64,7 +64,7 @@ func TestRoom_Small(t *testing.T) {
 	s, limit := New(), int64(0)
 	s.Limit(func() int64 { return limit })
 	publish := func(topic string, size int) bool {
-		_, kept := s.Publish(&mqtt.Message{Topic: topic, Payload: make([]byte, size), Owner: 1}, func() {}, false)
+		_, kept := s.Publish(&mqtt.Message{Topic: topic, Payload: make([]byte, size), Owner: user(1)}, func() {}, false)
 		return kept
 	}
 	publish("t", 1)
@@ -79,3 +79,5 @@ func TestRoom_Small(t *testing.T) {
 		}
 	}
 }
+
+func user(n uint16) mqtt.Principal { return mqtt.Identity{Name: fmt.Sprint(n)}.Principal() }

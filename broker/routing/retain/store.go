@@ -25,8 +25,8 @@ type Store struct {
 	order    []*space          // sorted by mountpoint
 	count    int
 	bytes    int64
-	owned    [owners]int64 // bytes by owner
-	expiring int           // messages with an expiry time
+	owned    map[mqtt.Principal]int64 // bytes by owner
+	expiring int                      // messages with an expiry time
 	origins  origins
 	// reverted has messages that were reverted after another one had replaced them,
 	// and the messages before them.
@@ -165,8 +165,11 @@ func (s *Store) add(sp *space, e *entry, by int) {
 	n := e.bytes() * int64(by)
 	s.bytes += n
 	sp.bytes += n
-	if o := e.origin.owner(); o > 0 {
-		s.owned[o] += n
+	if s.owned == nil {
+		s.owned = map[mqtt.Principal]int64{}
+	}
+	if s.owned[e.origin.owner] += n; s.owned[e.origin.owner] == 0 {
+		delete(s.owned, e.origin.owner)
 	}
 	if e.expires() {
 		s.expiring += by

@@ -1,6 +1,8 @@
 package router
 
 import (
+	"slices"
+
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/subtrie"
 )
@@ -14,26 +16,41 @@ type Restricted interface {
 // SetFiltered sets whether subscribers can be Restricted at present.
 func (r *Router) SetFiltered(on bool) { r.filtered.Store(on) }
 
-// permittedMember returns chosen, unless it may not receive m and another local member of the group, except not, may.
-// A member without the permission would otherwise take messages from those that have it.
+// permittedMember returns chosen, unless it may not receive m and another member of the group, except not, may. A member
+// without the permission would otherwise take messages from those that have it. If no local member may and remote is set, the
+// result is another node, which decides for its own members; the node from which m came is the last choice.
 func (r *Router) permittedMember(m *mqtt.Message, g *subtrie.Group[Subscriber], chosen subtrie.Match[Subscriber],
-	not Subscriber) subtrie.Match[Subscriber] {
+	not Subscriber, remote bool) subtrie.Match[Subscriber] {
 	if !r.filtered.Load() {
 		return chosen
 	}
 	if s, ok := chosen.Subscriber.(Restricted); !ok || s.MayReceive(m.Topic) {
 		return chosen
 	}
-	n, top := g.Members.Len(), -1
+	const unfit, sender, otherNode, local = 0, 1, 2, 3
+	n, top := g.Members.Len(), unfit
 	start := int(g.Next.Load() % uint64(n))
 	for i := range n {
-		x := g.Members.At((start + i) % n)
-		if s, ok := x.Subscriber.(Restricted); !ok || x.Subscriber == not || !s.MayReceive(m.Topic) {
-			continue
+		x, rank := g.Members.At((start+i)%n), unfit
+		switch s, ok := x.Subscriber.(Restricted); {
+		case ok && x.Subscriber != not && s.MayReceive(m.Topic):
+			rank = local + int(x.Subscriber.Readiness())
+		case !remote || x.Options.Flags&subtrie.Remote == 0:
+		case x.Subscriber == not:
+			rank = sender
+		default:
+			rank = otherNode
 		}
-		if ready := int(x.Subscriber.Readiness()); ready > top {
-			chosen, top = x, ready
+		if rank > top {
+			chosen, top = x, rank
 		}
 	}
 	return chosen
+}
+
+// Subscribes reports whether a subscription of s that is not shared matches m.
+func (r *Router) Subscribes(s Subscriber, m *mqtt.Message) bool {
+	var b Batch
+	r.match(m, &b)
+	return slices.ContainsFunc(b.result.Plain, func(x subtrie.Match[Subscriber]) bool { return x.Subscriber == s })
 }

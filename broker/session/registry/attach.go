@@ -21,8 +21,10 @@ type Connection struct {
 	Expiry        time.Duration // session expiry interval
 	Will          *mqtt.Will
 	Offline       queue.Limits
-	SuppressWills bool // suppress_lwt_on_session_takeover
-	Owns          bool // the session belongs to the user of Info alone: session_owner = user
+	SuppressWills bool   // suppress_lwt_on_session_takeover
+	Owns          bool   // the session belongs to the user of Info alone: session_owner = user
+	Inherits      string // see hook.Login.Inherits
+	NameOnly      bool   // a node of the cluster may be unable to read a principal
 	// Ready is called, perhaps by Attach, once the previous connections have
 	// processed their packets. New packets must not overtake those.
 	Ready func()
@@ -30,13 +32,6 @@ type Connection struct {
 	reservation uint64         // order among the connections of the client, 0 = not reserved
 	session     *session.State // the session whose record Reserve has stored,
 	record      uint32         // and the number of that record
-}
-
-// MayHave reports whether the connection may end or resume a session that user used last. An owned
-// session belongs to that user alone. Sessions of anonymous clients are not protected, since these
-// clients could otherwise block client identifiers.
-func (n *Connection) MayHave(user string, owned bool) bool {
-	return !n.Owns || !owned || user == "" || user == n.Info.Username
 }
 
 // busy is a connection that has lost its client and still processes packets of it. The next
@@ -84,9 +79,14 @@ func (c *Client) hasBusy() bool { return c.pending != nil && len(c.pending.busy)
 // storeAgain stores the session's record once more, after an earlier connection has become idle. That connection may
 // have submitted the batch of its own Attach only now, with a deletion or an older record. Called without the lock.
 func (c *Client) storeAgain() {
-	var b store.Batch
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.storeRecord()
+}
+
+// storeRecord commits the record of a stored session. Called with the lock held.
+func (c *Client) storeRecord() {
+	var b store.Batch
 	switch {
 	case c.dead || !c.st.Recorded() || c.reg.abandoned.Load():
 	case c.conn != nil:
@@ -120,7 +120,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	if n.reservation == 0 {
 		n.reservation = r.reservations.Add(1)
 	}
-	if n.reservation < c.reservation || !isNew && !n.MayHave(c.st.Username, c.st.Owned) {
+	if n.reservation < c.reservation || !isNew && !n.MayHave(c.st.Principal, c.st.Owned) {
 		c.mu.Unlock()
 		return nil, false, nil
 	}
@@ -129,7 +129,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	if tookOver {
 		c.evict(now, mqtt.SessionTakenOver, "")
 	}
-	ends := !isNew && (n.CleanStart || !c.st.Persistent())
+	ends := !isNew && (n.CleanStart || !c.st.Persistent() || n.Replaces(c.st.Principal, c.st.Owned))
 	switch {
 	case c.will == nil:
 	case tookOver && n.SuppressWills:
@@ -158,7 +158,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	n.Attachment.Joined(c)
 	c.setExpiry(n.Expiry)
 	c.charge(0)
-	c.st.Username, c.st.Owned, c.st.Started = n.Info.Username, n.Owns, uint32(now.Unix())
+	c.st.Principal, c.st.Owned, c.st.Started = n.principalFor(c.st), n.Owns, uint32(now.Unix())
 	c.st.Grants = n.Info.Grants()
 	c.Account()
 	c.confine()
@@ -251,14 +251,11 @@ func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []
 	if len(items) == 0 {
 		return func() {}
 	}
-	b.Admitted = true // b removes as much as it adds, and nobody would repeat it
-	left, others := r.Redistribute(now, c, permanently, items, b)
 	if permanently {
-		for _, it := range left {
-			r.Dropped(c.key, it.Message, mqtt.DropSessionEnded)
-		}
-		return others
+		return r.HandOverOrDrop(now, c, items, mqtt.DropSessionEnded, b)
 	}
+	b.Admitted = true // b removes as much as it adds, and nobody would repeat it
+	left, others := r.Redistribute(now, c, false, items, b)
 	var orphans []mqtt.Queued
 	for _, it := range c.giveBack(left, b) {
 		if it.Delivery.QoS == mqtt.AtMostOnce {
@@ -274,6 +271,16 @@ func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []
 			c.Flush(now)
 		}
 	}
+}
+
+// HandOverOrDrop is a permanent HandOver, with the reason for the messages that no other member takes.
+func (r *Registry) HandOverOrDrop(now time.Time, c *Client, items []mqtt.Queued, why mqtt.DropReason, b *store.Batch) (flush func()) {
+	b.Admitted = true // b removes as much as it adds, and nobody would repeat it
+	left, flush := r.Redistribute(now, c, true, items, b)
+	for _, it := range left {
+		r.Dropped(c.key, it.Message, why)
+	}
+	return flush
 }
 
 // commitAndFinish does the work in f that changes b: subscriptions, share groups, the will. Then it commits b and calls
@@ -442,12 +449,17 @@ func (r *Registry) DisconnectAll(now time.Time, code mqtt.ReasonCode) {
 // DisconnectClient closes the connection of that hook.Client. A newer connection of the same client
 // stays open.
 func (r *Registry) DisconnectClient(now time.Time, of *hook.Client, code mqtt.ReasonCode) bool {
-	return r.disconnect(now, of.Key, of, code, false, nil)
+	return r.disconnect(now, of.Key, func(c *Client) bool { return c.info == of }, code, false, nil)
 }
 
-// disconnect implements Disconnect, and DisconnectClient if only is set. done, if not nil, is
+// EndOf ends a session and its connection if they still belong to a principal, and reports whether it did.
+func (r *Registry) EndOf(now time.Time, key mqtt.SessionKey, p mqtt.Principal) bool {
+	return r.disconnect(now, key, func(c *Client) bool { return c.st.Principal == p && !c.migratingLocked() }, mqtt.NotAuthorized, true, nil)
+}
+
+// disconnect implements Disconnect. only, if not nil, is a condition on the locked client. done, if not nil, is
 // called with the result of the commit, unless disconnect returns false.
-func (r *Registry) disconnect(now time.Time, key mqtt.SessionKey, only *hook.Client, code mqtt.ReasonCode,
+func (r *Registry) disconnect(now time.Time, key mqtt.SessionKey, only func(*Client) bool, code mqtt.ReasonCode,
 	cleanup bool, done func(error)) bool {
 	c := r.Get(key)
 	if c == nil {
@@ -456,7 +468,7 @@ func (r *Registry) disconnect(now time.Time, key mqtt.SessionKey, only *hook.Cli
 	var work followUp
 	var b store.Batch
 	c.mu.Lock()
-	if c.dead || c.conn == nil && !cleanup || only != nil && c.info != only {
+	if c.dead || c.conn == nil && !cleanup || only != nil && !only(c) {
 		c.mu.Unlock()
 		return false
 	}

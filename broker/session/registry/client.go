@@ -87,15 +87,15 @@ func (c *Client) Unlock() { c.mu.Unlock() }
 // Session returns the session, nil once it has ended. The caller holds the lock.
 func (c *Client) Session() *session.State { return c.st }
 
-// User returns the user name that last used the session, and whether the session belongs to that
-// user alone. The caller does not hold the lock.
-func (c *Client) User() (name string, owned bool) {
+// Owner returns the principal that last used the session, and whether the session belongs to it alone. The caller does
+// not hold the lock.
+func (c *Client) Owner() store.User {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.st == nil {
-		return "", false
+		return store.User{}
 	}
-	return c.st.Username, c.st.Owned
+	return store.User{Principal: c.st.Principal, Owned: c.st.Owned}
 }
 
 // Connection returns the current connection, nil if there is none. The caller holds the lock.
@@ -211,6 +211,7 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 	if c.dead {
 		return outcome{to: sessionEnded}
 	}
+	c.st.PruneEnded(now)
 	account := c.account()
 	switch {
 	case c.forbids(m.Topic):

@@ -32,8 +32,8 @@ type Coordinator interface {
 	// ReadsPositions reports whether all nodes can read a subscription with mqtt.Subscription.Retained. Called without
 	// any lock.
 	ReadsPositions() bool
-	// ReadsRequests is ReadsPositions for a subscription or will with an mqtt.Request.
-	ReadsRequests() bool
+	// ReadsAuthorization is ReadsPositions for the principal of a session, mqtt.Request and mqtt.Subscription.ByHook.
+	ReadsAuthorization() bool
 	// Will reports the client's new will. w is nil if the client has no connection with a will, or if its
 	// will was published. Called with the client's lock held.
 	Will(key mqtt.SessionKey, w *mqtt.Will)

@@ -2,7 +2,9 @@ package registry
 
 import (
 	"strings"
+	"time"
 
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -15,10 +17,10 @@ func (c *Client) forbids(topic string) bool {
 		return false
 	case c.info != nil:
 		return !c.info.MayReceive(topic)
-	case strings.HasPrefix(c.st.Username, store.UnknownUser): // its permissions are not known before it connects
+	case strings.HasPrefix(c.st.Principal.Username(), store.UnknownUser): // its permissions are not known before it connects
 		return false
 	}
-	return c.reg.MightReceive != nil && !c.reg.MightReceive(c.key, c.st.Username, c.st.Grants, topic)
+	return c.reg.MightReceive != nil && !c.reg.MightReceive(c.key, c.st.Principal.Username(), c.st.Grants, topic)
 }
 
 // MayReceive implements router.Restricted: it reports whether plugins permit the client to receive messages with a topic name.
@@ -39,4 +41,27 @@ func (c *Client) ReplaceGrants(a Attachment, g *acl.Grants) {
 	var b store.Batch
 	c.st.PutRecord(&b, true)
 	c.reg.commit(&b, nil) // the record is written again when the client disconnects
+}
+
+// NoteEnded is session.State.NoteEnded, and stores the result ahead of the removal of the subscription. Called with the lock held.
+func (c *Client) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, revoked bool) {
+	if c.st.NoteEnded(now, sent, sub, revoked) {
+		c.storeRecord()
+	}
+}
+
+// Refused gives messages of share groups that the client may not receive to other members, see session.Drop.ForOtherMember.
+// Called without any lock.
+func (c *Client) Refused(now time.Time, items []mqtt.Queued) {
+	var b store.Batch
+	c.mu.Lock()
+	for _, it := range items {
+		if !c.dead {
+			c.st.Complete(it, &b)
+		}
+	}
+	c.mu.Unlock()
+	flush := c.reg.HandOverOrDrop(now, c, items, mqtt.DropNoPermission, &b)
+	c.reg.commit(&b, nil)
+	flush()
 }

@@ -48,7 +48,7 @@ var ErrRoom = errors.New("registry: max_session_memory or memory_limit is nearly
 func (c *Client) footprint() int64 {
 	n := c.st.Bytes() + willBytes(c.will)
 	if c.st.Persistent() {
-		n += sessionBytes + int64(len(c.key.ClientID)+len(c.st.Username)+c.st.Grants.Bytes())
+		n += sessionBytes + int64(len(c.key.ClientID)+len(c.st.Principal.Username())+c.st.Grants.Bytes())
 	}
 	return n
 }
@@ -75,7 +75,7 @@ func (c *Client) charge(n int64) {
 	if more := n - c.charged; more != 0 {
 		c.charged = n
 		c.reg.ledger.total.Add(more)
-		c.reg.ledger.users.Add(c.st.Username, more)
+		c.reg.ledger.users.Add(c.st.Principal.Username(), more)
 	}
 }
 
@@ -94,7 +94,7 @@ func (c *Client) ConnectionMemory() int {
 // MaySubscribe returns ErrRoom if the client's user has no room for a subscription to a filter as sent.
 // An existing subscription can always be replaced. The caller holds the lock.
 func (c *Client) MaySubscribe(sent string) error {
-	err := c.reg.mayGrow(c.st.Username, session.SubscriptionBytes(sent))
+	err := c.reg.mayGrow(c.st.Principal.Username(), session.SubscriptionBytes(sent))
 	if err != nil {
 		if _, replaces := c.st.Subscription(sent); replaces {
 			return nil
@@ -189,9 +189,9 @@ func (r *Registry) count() *usage {
 			c.spill()
 		}
 		n, queued := c.st.Queued()
-		u.queued.Add(c.st.Username, int64(queued))
-		u.short.Add(c.st.Username, int64(queued)*shortQueue/int64(max(n, shortQueue)))
-		u.pinned.Add(c.st.Username, int64(c.st.Pinned(c.limits(), size)))
+		u.queued.Add(c.st.Principal.Username(), int64(queued))
+		u.short.Add(c.st.Principal.Username(), int64(queued)*shortQueue/int64(max(n, shortQueue)))
+		u.pinned.Add(c.st.Principal.Username(), int64(c.st.Pinned(c.limits(), size)))
 		return true
 	})
 	return u
@@ -200,7 +200,7 @@ func (r *Registry) count() *usage {
 // confine sets whether the session is confined, by the last count. Called with the lock held.
 func (c *Client) confine() {
 	u := c.reg.usage.Load()
-	c.st.Confined = u != nil && u.most > 0 && c.st.Persistent() && u.pinned.Of(c.st.Username) > u.most
+	c.st.Confined = u != nil && u.most > 0 && c.st.Persistent() && u.pinned.Of(c.st.Principal.Username()) > u.most
 }
 
 // pins reports whether a confined session must refuse a message, because it could stay in memory for
@@ -231,17 +231,17 @@ func (c *Client) mayQueue() bool {
 	case room < 0:
 		return true
 	case n < shortQueue:
-		return quota.May(u.short.Of(c.st.Username), room)
+		return quota.May(u.short.Of(c.st.Principal.Username()), room)
 	default:
-		return int64(bytes) < room && quota.May(u.queued.Of(c.st.Username), room)
+		return int64(bytes) < room && quota.May(u.queued.Of(c.st.Principal.Username()), room)
 	}
 }
 
 // countQueued counts a message that the offline queue has taken. Called with the lock held.
 func (c *Client) countQueued(m *mqtt.Message) {
 	if u := c.reg.usage.Load(); u != nil {
-		if u.queued.Add(c.st.Username, int64(m.Size())); c.queued() <= shortQueue {
-			u.short.Add(c.st.Username, int64(m.Size()))
+		if u.queued.Add(c.st.Principal.Username(), int64(m.Size())); c.queued() <= shortQueue {
+			u.short.Add(c.st.Principal.Username(), int64(m.Size()))
 		}
 	}
 }

@@ -19,7 +19,7 @@ func (r *Registry) Reserve(n *Connection, b *store.Batch) error {
 	if err := r.mayConnect(n, c); err != nil {
 		return err
 	}
-	if c.dead || c.conn == nil || !n.MayHave(c.st.Username, c.st.Owned) { // Attach decides
+	if c.dead || c.conn == nil || !n.MayHave(c.st.Principal, c.st.Owned) { // Attach decides
 		return nil
 	}
 	n.reservation = r.reservations.Add(1)
@@ -31,8 +31,10 @@ func (r *Registry) Reserve(n *Connection, b *store.Batch) error {
 		return err
 	}
 	rec := c.st.Record()
-	if persistent && !n.CleanStart && c.st.Persistent() { // the session is resumed and keeps its record
-		rec.Username, rec.Expiry = store.WithGrants(store.Owner(n.Info.Username, n.Owns), n.Info.Grants().Encode()), n.Expiry
+	if persistent && !n.CleanStart && c.st.Persistent() && !n.Replaces(c.st.Principal, c.st.Owned) { // it is resumed
+		u := c.st.User()
+		u.Principal, u.Owned, u.Grants = n.principalFor(c.st), n.Owns, n.Info.Grants().Encode()
+		rec.Username, rec.Expiry = u.Encode(), n.Expiry
 		n.session = c.st
 	}
 	n.record = c.st.PutAs(b, rec)

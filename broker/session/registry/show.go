@@ -155,6 +155,7 @@ type Info struct {
 	Will          *mqtt.Will   // of the connection, or delayed after it
 	Key           mqtt.SessionKey
 	Username      string
+	Principal     mqtt.Principal
 	Grants        *acl.Grants
 	Online        bool
 	Persistent    bool
@@ -166,6 +167,7 @@ type Info struct {
 	Oldest        time.Time // like Client.OldestMessage, but without reading the store, so it may be too early
 	Left          time.Time // when the last connection ended; zero while there is one
 	Subscriptions map[string]mqtt.Subscription
+	Ended         map[string]mqtt.Subscription // see session.State.Ended
 }
 
 // Info returns a description of the client. ok is false if the client has been removed.
@@ -177,8 +179,9 @@ func (c *Client) Info(subscriptions bool) (i Info, ok bool) {
 	}
 	s := c.st
 	queued, bytes := s.Queued()
-	i = Info{Client: c.info, Will: c.will, Grants: s.Grants, Key: c.key, Username: strings.TrimPrefix(s.Username, store.UnknownUser),
-		Online: c.online, Persistent: s.Persistent(), Queued: queued,
+	i = Info{Client: c.info, Will: c.will, Grants: s.Grants, Key: c.key, Username: strings.TrimPrefix(s.Principal.Username(), store.UnknownUser),
+		Principal: s.Principal,
+		Online:    c.online, Persistent: s.Persistent(), Queued: queued,
 		QueueBytes: bytes, Inflight: s.Inflight(), Since: time.Unix(int64(s.Since), 0),
 		Started: time.Unix(int64(s.Started), 0)}
 	if number, _ := s.Oldest(); number != 0 {
@@ -188,7 +191,7 @@ func (c *Client) Info(subscriptions bool) (i Info, ok bool) {
 		i.Left = c.away.left
 	}
 	if subscriptions {
-		i.Subscriptions = maps.Collect(s.Subscriptions())
+		i.Subscriptions, i.Ended = maps.Collect(s.Subscriptions()), s.Ended()
 	}
 	return i, true
 }

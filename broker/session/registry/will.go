@@ -164,3 +164,21 @@ func (c *Client) RefuseWill(w *mqtt.Will) {
 		c.reg.Dropped(c.key, w.Message, mqtt.DropNoPermission)
 	}
 }
+
+// RegrantWill records that a hook permits a will that an ACL no longer does, unless the client has a new one.
+func (c *Client) RegrantWill(old *mqtt.Will) {
+	w, m, permit := *old, *old.Message, *old.Message.Permit
+	w.Message, m.Permit, permit.ByRules = &m, &permit, false
+	var b store.Batch
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.dead || c.will != old:
+	case c.conn != nil:
+		c.setWill(&w, &b)
+	default:
+		c.setWill(&w, nil)
+		c.putOffline(&b)
+	}
+	c.reg.commit(&b, nil)
+}

@@ -14,7 +14,6 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
-	"github.com/lunemq/lunemq/broker/routing/retain"
 )
 
 const (
@@ -271,7 +270,7 @@ func (p *parser) message() {
 	m.QoS, m.Retain = p.qos(), p.flag(p.integer(1))
 	m.Publisher.ClientID = p.text(idLen)
 	if user := p.take(userLen); len(user) > 0 && m.Retain {
-		m.Owner = retain.Owner(string(user))
+		m.Owner = mqtt.Identity{Name: string(user)}.Principal()
 	}
 	m.Topic, m.Payload, m.Properties = p.text(topicLen), p.take(payloadLen), p.properties()
 	p.require(topic.ValidateName(m.Topic, 0) == nil, "a message has an invalid topic name")

@@ -169,7 +169,7 @@ func appendMessage(b []byte, m *mqtt.Message) []byte {
 	if !m.Expires.IsZero() {
 		flags |= msgExpires
 	}
-	if m.Publisher != (mqtt.SessionKey{}) || m.Owner != 0 {
+	if m.Publisher != (mqtt.SessionKey{}) || store.StoresOwner(m) {
 		flags |= msgPublisher
 	}
 	if m.ID != 0 {
@@ -227,7 +227,7 @@ func (d *decoder) messageInto(m *mqtt.Message, clone bool) *mqtt.Message {
 	}
 	m.Mountpoint, names = names[:n[0]], names[n[0]:]
 	m.Topic, names = names[:n[1]], names[n[1]:]
-	m.Publisher.Mountpoint, m.Owner = store.ParsePublisher(names[:n[2]])
+	store.ParsePublisher(names[:n[2]], m)
 	m.Publisher.ClientID = names[n[2]:]
 	if n[4] > 0 {
 		m.Properties = data[:n[4]:n[4]]

@@ -73,8 +73,8 @@ func (d *decoder) options() mqtt.Subscription {
 	if s.QoS > mqtt.ExactlyOnce || s.RetainHandling > mqtt.DoNotSendRetained {
 		d.fail(errValue)
 	}
-	id := d.uvarint(store.HasRequest | (1<<32 - 1))
-	s.ID = uint32(id)
+	id := d.uvarint(store.ByHook | store.HasRequest | (1<<32 - 1))
+	s.ID, s.ByHook = uint32(id), id&store.ByHook != 0
 	if s.Retained != nil {
 		s.Retained.After = strings.Clone(d.string())
 	}

@@ -21,7 +21,7 @@ func showMessage(m *mqtt.Message) string {
 	if m == nil {
 		return "none"
 	}
-	return fmt.Sprintf("%q %q %x properties %x(%v) %s %q %d %v of %d", m.Mountpoint, m.Topic, m.Payload, m.Properties, m.Properties == nil, showTime(m.Expires), m.Publisher, m.QoS, m.Retain, m.Owner)
+	return fmt.Sprintf("%q %q %x properties %x(%v) %s %q %d %v of %+v", m.Mountpoint, m.Topic, m.Payload, m.Properties, m.Properties == nil, showTime(m.Expires), m.Publisher, m.QoS, m.Retain, m.Owner.Identity())
 }
 
 func showEntry(e store.Entry) string {
@@ -54,10 +54,11 @@ func samples() []*mqtt.Message {
 	return []*mqtt.Message{
 		{},
 		{Mountpoint: "mp", Topic: "a/b", Payload: []byte("p"), Properties: []byte{1, 2, 3}, Expires: stamp(time.Hour),
-			Publisher: mqtt.SessionKey{Mountpoint: "mp", ClientID: "publisher"}, QoS: mqtt.ExactlyOnce, Retain: true, Owner: 4095},
+			Publisher: mqtt.SessionKey{Mountpoint: "mp", ClientID: "publisher"}, QoS: mqtt.ExactlyOnce, Retain: true,
+			Owner: mqtt.Identity{Mountpoint: "mp", Source: "users", Name: "kim", Generation: 7}.Principal()},
 		{Topic: strings.Repeat("ä/", 30000), Payload: []byte{0}, Publisher: mqtt.SessionKey{ClientID: "c"}, QoS: mqtt.AtLeastOnce},
 		{Topic: "t", Properties: []byte{0}, Expires: time.Unix(1, 1), Publisher: mqtt.SessionKey{Mountpoint: "only"}, Retain: true},
-		{Topic: "t", Payload: []byte("p"), Retain: true, Owner: 1},
+		{Topic: "t", Payload: []byte("p"), Retain: true, Owner: mqtt.Identity{Name: "kim"}.Principal()},
 		{Topic: "t", Expires: stamp(0).Add(1<<32*time.Second - 1)},
 	}
 }

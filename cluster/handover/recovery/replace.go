@@ -135,7 +135,9 @@ func (r *Recovery) Replace(w *migrator.Wait, name string, owner membership.Node)
 	rec.Will, rec.WillDue = r.wills.Pending(owner, name)
 	r.table.Unlock()
 	rec.Subscriptions = r.subscriptions(cmp.Or(old.Node, owner), name) // this node may have no records of the owner
-	rec.Username, rec.Expiry = cmp.Or(old.User, store.UnknownUser), cmp.Or(old.Expiry, store.Forever)
+	user := store.ParseUser(rec.Key.Mountpoint, old.User)
+	user.Principal = user.Principal.NameOnly() // routes do not say how the subscriptions were authorized
+	rec.Username, rec.Expiry = cmp.Or(user.Encode(), store.UnknownUser), cmp.Or(old.Expiry, store.Forever)
 	w.Replace(owner, rec, func() (uint64, table.Facts) {
 		f := table.Facts{Connected: old.Connected, Expiry: old.Expiry, User: old.User, NotPresent: true, Without: owner,
 			Lines: map[membership.Node]uint64{}}

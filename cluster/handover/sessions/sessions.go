@@ -52,7 +52,7 @@ type Sessions struct {
 	announced  []func(error) // wait for the next round of announce
 	announcing bool
 
-	readsRequests atomic.Bool // see ReadsRequests
+	readsAuthorization atomic.Bool // see ReadsAuthorization
 }
 
 // registration is a connection that waits for its session, or a session that is reassigned to this node.
@@ -181,7 +181,7 @@ func (s *Sessions) claim(x *registration) {
 	if c.Node != s.Node.Self || x.discarded {
 		c = table.Ownership{Facts: table.Facts{Generation: now}}
 	}
-	c.Connected, c.NotPresent, c.User, c.Expiry = now, false, store.Owner(n.Info.Username, n.Owns), n.Expiry
+	c.Connected, c.NotPresent, c.User, c.Expiry = now, false, n.Owner().Encode(), n.Expiry
 	if n.Expiry == store.Forever {
 		c.Expiry = 0
 	}

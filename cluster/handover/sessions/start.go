@@ -7,7 +7,6 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
-	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/internal/local"
@@ -85,7 +84,7 @@ func (s *Sessions) reconcile() {
 	for page := range slices.Chunk(clients, 1000) {
 		users := make([]string, len(page))
 		for i, c := range page {
-			users[i] = store.Owner(c.User())
+			users[i] = c.Owner().Encode()
 		}
 		var published []mqtt.SessionKey
 		s.Table.Lock()

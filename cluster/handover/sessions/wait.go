@@ -119,13 +119,13 @@ func (s *Sessions) serveTake(ctx context.Context, caller membership.Node, reques
 // ReadsPositions implements registry.Coordinator.
 func (s *Sessions) ReadsPositions() bool { return s.Members.Speak(link.RetainedPositions) }
 
-// ReadsRequests implements registry.Coordinator. Once true it stays true: the stores then have requests, and the version
+// ReadsAuthorization implements registry.Coordinator. Once true it stays true: the stores then have requests, and the version
 // of a member is unknown while it restarts for a later upgrade.
-func (s *Sessions) ReadsRequests() bool {
-	if !s.readsRequests.Load() && s.Members.Speak(link.Requests) && s.Members.MachinesSpeak(link.Requests) {
-		s.readsRequests.Store(true)
+func (s *Sessions) ReadsAuthorization() bool {
+	if !s.readsAuthorization.Load() && s.Members.Speak(link.Authorization) && s.Members.MachinesSpeak(link.Authorization) {
+		s.readsAuthorization.Store(true)
 	}
-	return s.readsRequests.Load()
+	return s.readsAuthorization.Load()
 }
 
 // Announce implements registry.Coordinator. All calls that wait when a round begins share it.

@@ -158,7 +158,7 @@ func AppendSubscription(b []byte, s *mqtt.Subscription) []byte {
 func (r *Reader) Subscription() mqtt.Subscription {
 	s := store.ParseOptions(r.Byte())
 	id := r.Uvarint()
-	s.QoS, s.ID = min(s.QoS, mqtt.ExactlyOnce), uint32(id)
+	s.QoS, s.ID, s.ByHook = min(s.QoS, mqtt.ExactlyOnce), uint32(id), id&store.ByHook != 0
 	if s.Retained != nil {
 		s.Retained.After = r.String()
 	}
@@ -176,6 +176,6 @@ func appendPublisher(b []byte, m *mqtt.Message) []byte {
 
 // publisher reads what appendPublisher has written into m.
 func (r *Reader) publisher(m *mqtt.Message) {
-	m.Publisher.Mountpoint, m.Owner = store.ParsePublisher(r.String())
+	store.ParsePublisher(r.String(), m)
 	m.Publisher.ClientID = r.String()
 }

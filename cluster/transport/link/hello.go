@@ -12,7 +12,7 @@ import (
 // Versions of the protocol that this build speaks. No release had a version before 8.
 const (
 	Oldest = 8
-	Newest = 12
+	Newest = 13
 )
 
 // RetainedPositions is the first version whose nodes read mqtt.Subscription.Retained in replicated changes and in
@@ -29,8 +29,9 @@ const Spools = 10
 // the share group of a message that follows its session.
 const Backlogs = 11
 
-// Requests is the first version whose nodes and replicas read the mqtt.Request of a subscription or will.
-const Requests = 12
+// Authorization is the first version whose nodes and replicas read the principal of a session, the mqtt.Request of a
+// subscription or will, and mqtt.Subscription.ByHook.
+const Authorization = 13
 
 // Hello is the first message of each side, and describes its node.
 type Hello struct {

@@ -1,0 +1,62 @@
+package conn
+
+import (
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/hook/trace"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
+)
+
+// permitOf returns the permit for a will or a delayed message that the plugins have permitted under a topic name. Trusted
+// clients need none.
+func permitOf(c *hook.Client, m *mqtt.Message, topic string, v *hook.Verdict) *mqtt.Permit {
+	if c.Principal.Identity().Source == mqtt.SourceBroker {
+		return nil
+	}
+	return &mqtt.Permit{Request: mqtt.Request{Topic: strings.Clone(topic), QoS: m.QoS, Retain: m.Retain}, ClientID: c.Key.ClientID,
+		Listener: c.Through().Name, Address: c.Peer.Addr(), Grants: c.Grants().Encode(), Certificate: c.Fingerprint(), ByRules: v.ByRules}
+}
+
+// Redeem reports whether a will or a delayed message may be published now that it is due, and removes its permit. Otherwise
+// it counts and records the drop. It asks no hook and does not block. The expiry of the publisher's credential does not
+// matter. Called without any lock.
+func (s *Server) Redeem(m *mqtt.Message) bool {
+	p, id := m.Permit, m.Owner.Identity()
+	if !s.diverted(m) { // a will may be delayed further
+		m.Permit, m.KeepOwner = nil, false
+	}
+	if p == nil {
+		return true
+	}
+	c := &hook.Client{Key: mqtt.SessionKey{Mountpoint: id.Mountpoint, ClientID: p.ClientID}, Username: m.Owner.Username(),
+		Principal: m.Owner, Proven: true, Version: mqtt.V5, Peer: netip.AddrPortFrom(p.Address, 0)}
+	c.HasUser = c.Username != ""
+	c.SetGrants(acl.DecodeGrants(p.Grants))
+	if s.ListenerNamed != nil {
+		c.Listener = s.ListenerNamed(p.Listener)
+	}
+	if l := c.Through(); p.Certificate != "" {
+		l.CertFingerprint, c.Listener = p.Certificate, &l
+	}
+	v := s.Chain().Admit(c)
+	switch {
+	case s.Chain().Deleted(m.Owner):
+		v = hook.Verdict{Decision: hook.Deny, Reason: "the user was deleted"}
+	case v.Decision == hook.OK || v.Outage != 0:
+		if _, state := isBridgeState(m); state && !p.ByRules { // it needs no rule, see mayPublishState
+			return true
+		}
+		v = s.ChainOf(c).RulesOnPermit(c, p)
+	}
+	if v.Decision == hook.OK {
+		return true
+	}
+	s.Journal.Add(trace.Refusal{At: time.Now(), Key: c.Key, User: c.Username, Peer: c.Peer, What: "publish", Topic: p.Request.Topic,
+		Answer: "dropped when due", File: v.File, Line: v.Line, Reason: v.Reason})
+	s.Registry.Dropped(c.Key, m, mqtt.DropNoPermission)
+	return false
+}

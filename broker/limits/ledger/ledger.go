@@ -1,0 +1,190 @@
+package ledger
+
+import (
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/lunemq/lunemq/broker/limits/quota"
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
+
+// Resource is what a pool counts.
+type Resource string
+
+// Resources. Memory and Disk are in bytes.
+const (
+	Memory Resource = "memory"
+	Disk   Resource = "disk"
+	Slots  Resource = "slots"
+)
+
+// Errors of Pool.Reserve and Pool.Check. The caller adds what was refused, and the setting.
+var (
+	ErrFull        = errors.New("the limit is reached")
+	ErrTenantLimit = errors.New("the tenant has reached its limit")
+	ErrTenantShare = errors.New("the tenant has reached its share of the limit")
+	ErrUserShare   = errors.New("the user has reached its share of the limit")
+)
+
+// Budget describes a pool. Its functions may be nil. They are called for each reservation, so they must be fast and must not
+// block.
+type Budget struct {
+	Name     string // unique in a ledger, such as "retained"
+	Resource Resource
+	// Limit returns the size of the pool; 0 = unlimited.
+	Limit func() int64
+	// Free returns what is left of a resource that others use too, such as the disk; negative = plenty.
+	Free func() int64
+	// TenantLimit returns the limit that the operator has set for a mountpoint; negative = none.
+	TenantLimit func(mountpoint string) int64
+}
+
+// Ledger has the pools of one node. Safe for concurrent use. The zero value has no tenants.
+type Ledger struct {
+	// IsTenant reports whether a mountpoint is a tenant. It must not block. Set it before the first use; it may be nil.
+	IsTenant func(mountpoint string) bool
+
+	mu    sync.Mutex
+	pools map[string]*Pool
+}
+
+// Pool returns the pool of a budget. One that has this name already gets the new budget, and keeps its charges.
+func (l *Ledger) Pool(b Budget) *Pool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.pools == nil {
+		l.pools = map[string]*Pool{}
+	}
+	p := l.pools[b.Name]
+	if p == nil {
+		p = &Pool{ledger: l, tenants: map[string]int64{}, principals: map[mqtt.Principal]int64{}}
+		l.pools[b.Name] = p
+	}
+	p.budget.Store(&b)
+	return p
+}
+
+// Pools returns all pools, sorted by name.
+func (l *Ledger) Pools() []*Pool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.SortedFunc(maps.Values(l.pools), func(a, b *Pool) int { return strings.Compare(a.Budget().Name, b.Budget().Name) })
+}
+
+// Pool has the charges against one budget. Safe for concurrent use; its lock is a leaf.
+type Pool struct {
+	ledger *Ledger
+	budget atomic.Pointer[Budget]
+	total  atomic.Int64 // written with mu held
+
+	mu         sync.Mutex
+	tenants    map[string]int64 // by mountpoint, except the default one; without zeros
+	principals map[mqtt.Principal]int64
+}
+
+// Budget returns the description of the pool, which the caller must not change.
+func (p *Pool) Budget() *Budget { return p.budget.Load() }
+
+// Reserve charges n to a principal, or returns one of the errors of this package. The zero principal has no share: only
+// the size of the pool limits it.
+func (p *Pool) Reserve(who mqtt.Principal, n int64) error { return p.admit(who, n, true) }
+
+// Check returns what Reserve would, but charges nothing.
+func (p *Pool) Check(who mqtt.Principal, n int64) error { return p.admit(who, n, false) }
+
+// plenty is more than any pool has, and does not overflow in package quota.
+const plenty = math.MaxInt64 >> 8
+
+func (p *Pool) admit(who mqtt.Principal, n int64, charge bool) error {
+	b, mountpoint := p.Budget(), who.Identity().Mountpoint
+	limit, free, tenantLimit := int64(0), int64(-1), int64(-1)
+	if b.Limit != nil {
+		limit = b.Limit()
+	}
+	if b.Free != nil {
+		free = b.Free()
+	}
+	if free < 0 || free > plenty {
+		free = plenty
+	}
+	if b.TenantLimit != nil {
+		tenantLimit = b.TenantLimit(mountpoint)
+	}
+	tenant := mountpoint != "" && p.ledger.IsTenant != nil && p.ledger.IsTenant(mountpoint)
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if limit > 0 {
+		free = min(free, limit-p.total.Load())
+	}
+	room := free
+	if tenant {
+		room = quota.Room(p.tenants[mountpoint], free)
+	}
+	switch {
+	case n <= 0:
+	case tenantLimit >= 0 && p.tenants[mountpoint]+n > tenantLimit:
+		return ErrTenantLimit
+	case n > free:
+		return ErrFull
+	case n > room:
+		return ErrTenantShare
+	case !who.IsZero() && n > quota.Room(p.principals[who], room):
+		return ErrUserShare
+	}
+	if charge {
+		p.add(who, n)
+	}
+	return nil
+}
+
+// Charge adds n, which may be negative, whatever the limits. It is for what cannot be refused any more, such as restored
+// or acknowledged data.
+func (p *Pool) Charge(who mqtt.Principal, n int64) {
+	if n != 0 {
+		p.mu.Lock()
+		p.add(who, n)
+		p.mu.Unlock()
+	}
+}
+
+// Release reverses Reserve or Charge.
+func (p *Pool) Release(who mqtt.Principal, n int64) { p.Charge(who, -n) }
+
+func (p *Pool) add(who mqtt.Principal, n int64) {
+	p.total.Add(n)
+	addTo(p.principals, who, n)
+	if mountpoint := who.Identity().Mountpoint; mountpoint != "" {
+		addTo(p.tenants, mountpoint, n)
+	}
+}
+
+func addTo[K comparable](rows map[K]int64, key K, n int64) {
+	if n += rows[key]; n == 0 {
+		delete(rows, key)
+	} else {
+		rows[key] = n
+	}
+}
+
+// Used returns the sum of all charges.
+func (p *Pool) Used() int64 { return p.total.Load() }
+
+// UsedBy returns the charges of a principal.
+func (p *Pool) UsedBy(who mqtt.Principal) int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.principals[who]
+}
+
+// UsedIn returns the charges of the principals of a mountpoint other than the default one.
+func (p *Pool) UsedIn(mountpoint string) int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.tenants[mountpoint]
+}

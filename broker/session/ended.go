@@ -1,0 +1,179 @@
+package session
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/topic"
+)
+
+// Messages can outlive their subscription, in the queue or in flight. Permissions apply to subscriptions, so a session remembers
+// an ended one as long as it may have such messages. They are not sent if it is revoked. A message that came through no
+// subscription, because an operator has moved it, is not affected.
+
+// endedSubscriptions is stored as JSON in the session record. nil is empty.
+type endedSubscriptions struct {
+	List []endedSubscription `json:"list,omitempty"`
+	// Overflow is set if List had no room for one. A message without a subscription then needs an ACL rule for its topic.
+	Overflow bool `json:"overflow,omitempty"`
+
+	revokedAt time.Time // of the last revocation in this process
+}
+
+type endedSubscription struct {
+	Sent      string        `json:"filter"`
+	QoS       mqtt.QoS      `json:"qos,omitempty"`
+	Requested *mqtt.Request `json:"requested,omitempty"`
+	ByHook    bool          `json:"by_hook,omitempty"`
+	Revoked   bool          `json:"revoked,omitempty"`
+}
+
+const (
+	maxEndedBytes = 4 << 10 // of one session
+	// maxScan is the number of messages or subscriptions up to which they are compared one by one.
+	maxScan = 128
+	// routingTime is how long messages that were being routed at a revocation may still arrive.
+	routingTime = time.Second
+)
+
+func (e *endedSubscription) subscription() mqtt.Subscription {
+	sub := options{qos: e.QoS}.of(e.Sent)
+	sub.Requested, sub.ByHook = e.Requested, e.ByHook
+	return sub
+}
+
+func (e *endedSubscription) bytes() int64 { return 48 + int64(len(e.Sent)) + RequestBytes(e.Requested) }
+
+// delivers reports whether a message may have come through a subscription.
+func delivers(sub mqtt.Subscription, it *mqtt.Queued) bool {
+	if share := it.Delivery.Share; share != nil {
+		return share.Name == sub.ShareName && share.Filter == sub.Filter
+	}
+	return sub.ShareName == "" && topic.Match(sub.Filter, it.Message.Topic)
+}
+
+func (l *endedSubscriptions) bytes() (n int64) {
+	for i := 0; l != nil && i < len(l.List); i++ {
+		n += l.List[i].bytes()
+	}
+	return n
+}
+
+func (l *endedSubscriptions) encode() string {
+	if l == nil {
+		return ""
+	}
+	text, _ := json.Marshal(l) // cannot fail
+	return string(text)
+}
+
+func decodeEnded(text string) *endedSubscriptions {
+	if text == "" {
+		return nil
+	}
+	l := new(endedSubscriptions)
+	if json.Unmarshal([]byte(text), l) != nil {
+		return &endedSubscriptions{Overflow: true}
+	}
+	return l
+}
+
+// NoteEnded records that the subscription to a filter as sent ends, or with revoked that its messages must not be sent any
+// more. It reports whether the session record must be stored again.
+func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, revoked bool) (changed bool) {
+	e := endedSubscription{Sent: sent, Revoked: true}
+	if s.PruneEnded(now); !revoked {
+		if e = (endedSubscription{sent, sub.QoS, sub.Requested, sub.ByHook, false}); !s.mayHold(sub) {
+			return false
+		}
+	}
+	l := ensure(&s.ended)
+	if revoked {
+		l.revokedAt = now
+	}
+	had := len(l.List)
+	full := !l.Overflow && l.bytes()+e.bytes() > maxEndedBytes
+	l.List = slices.DeleteFunc(l.List, func(x endedSubscription) bool { return x.Sent == sent || full && !s.mayHold(x.subscription()) })
+	if l.bytes()+e.bytes() > maxEndedBytes {
+		changed, l.Overflow = !l.Overflow || len(l.List) < had, true
+		return changed
+	}
+	l.List = append(l.List, e)
+	return true
+}
+
+// mayHold reports whether the session may have messages of a subscription.
+func (s *State) mayHold(sub mqtt.Subscription) (holds bool) {
+	if s.backlog.len() > 0 || s.Queue.Len()+s.window.len() > maxScan {
+		return true
+	}
+	s.Each(func(it mqtt.Queued) { holds = holds || delivers(sub, &it) })
+	return holds
+}
+
+// PruneEnded forgets the ended subscriptions of a session that has no messages.
+func (s *State) PruneEnded(now time.Time) {
+	if s.ended != nil {
+		s.pruneEnded(now)
+	}
+}
+
+// pruneEnded is separate so that PruneEnded is inlined.
+func (s *State) pruneEnded(now time.Time) {
+	if s.Queue.Len()+s.window.len()+s.backlog.len() == 0 && now.Sub(s.ended.revokedAt) > routingTime {
+		s.ended = nil
+	}
+}
+
+// Ended returns the subscriptions that have ended, but whose remaining messages are still permitted, by their filters as sent.
+func (s *State) Ended() (all map[string]mqtt.Subscription) {
+	for i := 0; s.ended != nil && i < len(s.ended.List); i++ {
+		e := &s.ended.List[i]
+		if _, active := s.Subscription(e.Sent); !e.Revoked && !active {
+			if all == nil {
+				all = map[string]mqtt.Subscription{}
+			}
+			all[e.Sent] = e.subscription()
+		}
+	}
+	return all
+}
+
+// Restricted reports whether the session may have messages of revoked subscriptions. Its machine then needs a Filter.
+func (s *State) Restricted() bool {
+	return s.ended != nil && (s.ended.Overflow || slices.ContainsFunc(s.ended.List, func(e endedSubscription) bool { return e.Revoked }))
+}
+
+// revoked reports whether a message belongs to a revoked subscription, and to no other.
+func (s *State) revoked(it *mqtt.Queued, f Filter) (is bool) {
+	if !s.Restricted() {
+		return false
+	}
+	for i := range s.ended.List {
+		if e := &s.ended.List[i]; delivers(e.subscription(), it) {
+			if is = e.Revoked; !is {
+				return false
+			}
+		}
+	}
+	return (is || s.ended.Overflow) && !s.subscribes(it, f) && (is || !f.MaySubscribe(it.Message.Topic))
+}
+
+// subscribes reports whether an active subscription delivers a message.
+func (s *State) subscribes(it *mqtt.Queued, f Filter) bool {
+	if share := it.Delivery.Share; share != nil {
+		_, has := s.Subscription(topic.Join(share.Name, share.Filter))
+		return has
+	}
+	if s.SubscriptionCount() > maxScan {
+		return f.Subscribes(it.Message)
+	}
+	for _, sub := range s.Subscriptions() {
+		if delivers(sub, it) {
+			return true
+		}
+	}
+	return false
+}

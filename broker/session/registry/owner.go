@@ -1,0 +1,51 @@
+package registry
+
+import (
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// Continues reports whether the connection is of the same user as an earlier one. Anonymous clients count as one user, since
+// their addresses change. So does a name that no login source had vouched for.
+func (n *Connection) Continues(earlier mqtt.Principal) bool {
+	source := earlier.Identity().Source
+	return earlier.Username() == n.Info.Username && (earlier == n.Info.Principal || n.Info.Username == "" ||
+		source == mqtt.SourceUnknown || source == mqtt.SourceUnverified || source == n.Inherits ||
+		source == mqtt.SourceCertificate && n.Info.Proven)
+}
+
+// Replaces reports whether the connection ends a session of an earlier principal instead of resuming it. A new user with an old
+// name starts empty. So does a user after anonymous clients, which could have subscribed to anything for it.
+func (n *Connection) Replaces(earlier mqtt.Principal, owned bool) bool {
+	id := n.Info.Principal.Identity()
+	switch {
+	case n.Continues(earlier):
+		return false
+	case earlier.Username() == n.Info.Username:
+		return earlier.Identity().Source == id.Source || n.Owns && owned && id.Generation != 0
+	}
+	return n.Owns && owned && earlier.Username() == ""
+}
+
+// MayHave reports whether the connection may end or resume a session of an earlier principal. An owned session belongs to that
+// principal alone. Sessions of anonymous clients are not protected, since these clients could otherwise block client identifiers.
+func (n *Connection) MayHave(earlier mqtt.Principal, owned bool) bool {
+	return !n.Owns || !owned || n.Continues(earlier) || n.Replaces(earlier, owned)
+}
+
+// Owner returns the owner of the connection's session, for other nodes.
+func (n *Connection) Owner() store.User {
+	if n.NameOnly {
+		return store.User{Principal: n.Info.Principal.NameOnly(), Owned: n.Owns}
+	}
+	return store.User{Principal: n.Info.Principal, Owned: n.Owns}
+}
+
+// principalFor returns the principal to record in a session. If that has one already, all nodes can read it.
+func (n *Connection) principalFor(st *session.State) mqtt.Principal {
+	if st.NameOnly() {
+		return n.Owner().Principal
+	}
+	return n.Info.Principal
+}
