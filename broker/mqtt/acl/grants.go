@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +19,8 @@ type Grants struct {
 	Roles []string `json:"roles,omitempty"`
 	// Rules are tried in order, and the first one that matches decides.
 	Rules []Rule `json:"rules,omitempty"`
+
+	compiled *CompiledRules // nil until Compile is called
 }
 
 // Rule allows or denies access to the topics of a filter.
@@ -49,59 +52,87 @@ func (r Rule) Validate() error {
 	return CheckPlaceholders(r.Filter)
 }
 
-// MatchesPublish reports whether the rule decides about a message.
-func (r *Rule) MatchesPublish(name string, qos uint8, retain bool, id *Identity) bool {
+// The kinds of requests in CompiledRules. All but the last are shifted by the QoS.
+const (
+	kindPublish Kinds = 1 << (3 * iota)
+	kindRetain
+	kindSubscribe
+	kindOverlap
+	kindReceive
+)
+
+func (r *Rule) kinds() (k Kinds) {
+	qos := Kinds(cmp.Or(r.QoS, 7) & 7)
+	if r.Write && !r.OnlyRetained {
+		k |= qos * kindPublish
+	}
+	if r.Write && !r.OnlyUnretained {
+		k |= qos * kindRetain
+	}
 	switch {
-	case !r.Write || !r.hasQoS(qos) || r.OnlyRetained && !retain || r.OnlyUnretained && retain:
-		return false
+	case !r.Read:
+		return k
+	case !r.Deny:
+		return k | qos*kindSubscribe | kindReceive
 	case r.Literal:
-		return r.Filter == name
+		return k | qos*kindSubscribe
 	}
-	return PermitsPublish(r.Filter, name, id)
+	return k | qos*kindOverlap
 }
 
-// MatchesSubscribe reports whether the rule decides about a subscription. sent is a valid filter, with its share
-// name if it has one.
-func (r *Rule) MatchesSubscribe(sent string, qos uint8, id *Identity) bool {
-	if !r.Read || !r.hasQoS(qos) {
-		return false
-	}
-	own, pattern := Classify(r.Filter)
-	for ns, levels := range Forms(sent, false) {
-		switch {
-		case ns != own:
-		case r.Literal && levels == pattern,
-			!r.Literal && r.Deny && Overlaps(pattern, levels, id),
-			!r.Literal && !r.Deny && Covers(pattern, levels, id):
-			return true
-		}
-	}
-	return false
+// CompiledRules are Grants.Rules, ready for decisions. The methods return the index of the first rule that matches,
+// NoMatch or Exhausted. Immutable.
+type CompiledRules struct {
+	trie Trie
+	// Conditional is set if a rule depends on the QoS or the RETAIN flag.
+	Conditional bool
 }
 
-func (r *Rule) hasQoS(qos uint8) bool { return r.QoS == 0 || r.QoS&(1<<qos) != 0 }
+// Compile makes g keep the result of Compiled. Call it when Rules are complete, before g is given to a client.
+func (g *Grants) Compile() { g.compiled = g.Compiled() }
 
-// Overlaps reports whether a topic may match the levels of both a rule and a filter.
-func Overlaps(rule, levels string, id *Identity) bool {
-	for {
-		want, ruleRest, ruleMore := strings.Cut(rule, "/")
-		level, rest, more := strings.Cut(levels, "/")
-		switch {
-		case want == "#" || level == "#":
-			return true
-		case want == "+" || level == "+":
-		case slices.Contains(Placeholders[:], want):
-			if !id.Is(want, level) {
-				return false
-			}
-		case want != level:
-			return false
-		}
-		if !ruleMore || !more {
-			return ruleMore == more || ruleRest == "#" || rest == "#"
-		}
-		rule, levels = ruleRest, rest
+// Compiled returns the rules of g, or nil if g is nil or has none. Unless Compile was called, it compiles them each time.
+func (g *Grants) Compiled() *CompiledRules {
+	if g == nil || len(g.Rules) == 0 {
+		return nil
+	} else if g.compiled != nil {
+		return g.compiled
 	}
+	c, entries := new(CompiledRules), make([]Entry, len(g.Rules))
+	for i, r := range g.Rules {
+		if entries[i] = (Entry{Filter: r.Filter, Kinds: r.kinds(), Rank: int32(i)}); r.Literal {
+			entries[i].Syntax = Literal
+		}
+		c.Conditional = c.Conditional || r.QoS != 0 || r.OnlyRetained || r.OnlyUnretained
+	}
+	c.trie = Compile(entries)
+	return c
+}
+
+// Publish finds the rule that decides about a message.
+func (c *CompiledRules) Publish(q *Query, name string, qos uint8, retain bool) int32 {
+	if retain {
+		return c.trie.Covering(q, kindRetain<<qos, name)
+	}
+	return c.trie.Covering(q, kindPublish<<qos, name)
+}
+
+// Subscribe finds the rule that decides about a subscription. sent is a valid filter, with its share name if it has one.
+func (c *CompiledRules) Subscribe(q *Query, sent string, qos uint8) int32 {
+	first := int32(NoMatch)
+	for form := range Forms(sent, false) {
+		first = min(first, c.trie.Covering(q, kindSubscribe<<qos, form), c.trie.Overlapping(q, kindOverlap<<qos, form))
+	}
+	return first
+}
+
+// Receive finds a rule that allows reading a topic name, with whatever QoS.
+func (c *CompiledRules) Receive(q *Query, name string) int32 {
+	first := int32(NoMatch)
+	for form := range Forms(name, false) {
+		first = min(first, c.trie.Covering(q, kindReceive, form))
+	}
+	return first
 }
 
 // CheckFilter returns an error if the filter of a rule is not a topic filter.
@@ -150,7 +181,7 @@ func (g *Grants) Bytes() (n int) {
 		n += 16 + len(name)
 	}
 	for i := range g.Rules {
-		n += 24 + len(g.Rules[i].Filter)
+		n += 104 + 2*len(g.Rules[i].Filter) // with its key and two nodes
 	}
 	return 48 + n
 }
@@ -173,5 +204,6 @@ func DecodeGrants(text string) *Grants {
 	if json.Unmarshal([]byte(text), g) != nil {
 		return new(Grants)
 	}
+	g.Compile()
 	return g
 }

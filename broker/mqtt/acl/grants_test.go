@@ -13,8 +13,8 @@ func TestRule_DenyOverlaps(t *testing.T) {
 		{"a/b", "$share/g/a/+", true}, {"a/%u", "a/+", true}, {"a/%u", "a/ann", true},
 		{"a/%u", "a/bob", false}, {"a/b", "a", false}, {"a/b", "a/b/+", false}, {"a/b", "+", false}, {"$SYS/a", "#", false},
 	} {
-		r := Rule{Filter: tt.rule, Read: true, Deny: true}
-		if got := r.MatchesSubscribe(tt.sent, 0, id); got != tt.want {
+		g := Grants{Rules: []Rule{{Filter: tt.rule, Read: true, Deny: true}}}
+		if got := g.Compiled().Subscribe(&Query{ID: id}, tt.sent, 0) == 0; got != tt.want {
 			t.Errorf("%s and %s: got %t", tt.rule, tt.sent, got)
 		}
 	}

@@ -136,7 +136,7 @@ func (a *ACL) Plugin() hook.Plugin {
 // begin with "$". Plugins after this one are then never asked, which is usually a mistake.
 func (a *ACL) PermitsEverything() bool {
 	r := a.file.Current.Load()
-	return len(a.listeners.All()) == 0 && (r.everything || r.all.plain.prefix.all())
+	return len(a.listeners.All()) == 0 && (r.everything || r.open[read] != 0 && r.open[write] != 0)
 }
 
 // AuthOnPublish permits a message whose topic matches a rule with write access for the client. A deny line refuses it.
@@ -206,8 +206,8 @@ func (r *rules) permitSubscription(sent string, client *hook.Client) (line int32
 	if _, filter, err = topic.Split(sent); err != nil {
 		return 0, "", err
 	}
-	for ns, levels := range acl.Forms(sent, r.system) {
-		if line = r.permitIn(ns, levels, read, client); line != 0 {
+	for form := range acl.Forms(sent, r.system) {
+		if line = r.permit(form, read, client); line != 0 {
 			break
 		}
 	}

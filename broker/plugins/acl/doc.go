@@ -7,5 +7,5 @@
 // With acl.format = mosquitto every subscription is granted, and the rules filter deliveries instead (mosquitto.go).
 //
 // Spec: MQTT 5.0 §4.7 (topic filters), §5.4.2 (authorization).
-// Read first: plugin.go and acl.go, then rules.go for the grammar and tree.go for the index.
+// Read first: plugin.go and acl.go, then rules.go for the grammar and compile.go for the order of rules.
 package acl

@@ -31,7 +31,7 @@ func Lines(path, text string, mosquitto bool) (lines []Line, err error) {
 	var common []rule
 	var allow, deny map[string][]rule
 	if mosquitto {
-		var m *mosquittoRules
+		var m mosquittoPatterns
 		m, allow, deny, err = readMosquitto(path, text)
 		common = m.allow
 		add(m.deny, Line{Everyone: true}, true)

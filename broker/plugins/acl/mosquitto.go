@@ -21,13 +21,15 @@ import (
 //
 // Spec: mosquitto.conf(5), acl_file.
 type mosquittoRules struct {
-	users       map[string]userRules // "" = clients without a user name
-	deny, allow []rule               // patterns
-	userDeny    map[string][]rule    // the deny lines of users
+	users    map[string]acl.Trie // topic lines; "" = clients without a user name
+	patterns acl.Trie
 }
 
-// userRules are the topic lines of one user.
-type userRules struct{ deny, allow ruleIndex }
+// mosquittoPatterns are the pattern lines of a file.
+type mosquittoPatterns struct{ deny, allow []rule }
+
+// denied is an access that only deny lines have, so that a lookup can ignore the others.
+const denied access = 4
 
 // decide returns the line that decides whether a client may read or write a topic name, or 0 if there is none.
 func (m *mosquittoRules) decide(name string, want access, c *hook.Client) (line int32, permitted bool) {
@@ -35,30 +37,12 @@ func (m *mosquittoRules) decide(name string, want access, c *hook.Client) (line 
 	if c.HasUser {
 		id.Username = c.Username
 	}
-	if own, known := m.users[id.Username]; known {
-		ns, levels := acl.Classify(name)
-		if line = own.deny.permit(ns, levels, want, &id); line != 0 {
-			return line, false
-		}
-		if line = own.allow.permit(ns, levels, want, &id); line != 0 {
-			return line, true
-		}
+	q, own := acl.Query{ID: &id}, m.users[id.Username]
+	rank := own.Covering(&q, want, name)
+	if rank == acl.NoMatch && !strings.ContainsAny(id.Username, "+#") && !strings.ContainsAny(id.ClientID, "+#") {
+		rank = m.patterns.Covering(&q, want, name)
 	}
-	if len(m.deny)+len(m.allow) == 0 || strings.ContainsAny(id.Username, "+#") || strings.ContainsAny(id.ClientID, "+#") {
-		return 0, false
-	}
-	for i := range m.deny {
-		if matchesPattern(m.deny[i].filter, name, &id) {
-			return m.deny[i].line, false
-		}
-	}
-	for i := range m.allow {
-		// A client must not reach $SYS by choosing that name.
-		if r := &m.allow[i]; r.access&want != 0 && (r.filter[0] == '$') == strings.HasPrefix(name, "$") && matchesPattern(r.filter, name, &id) {
-			return r.line, true
-		}
-	}
-	return 0, false
+	return lineOf(rank), rank != acl.NoMatch && rank&rankAllow != 0
 }
 
 // withholds returns a deny line that overlaps the filter of a subscription, or 0. m may be nil.
@@ -67,64 +51,31 @@ func (m *mosquittoRules) withholds(sent string, c *hook.Client) int32 {
 		return 0
 	}
 	_, filter, _ := topic.Split(sent)
-	for _, r := range m.userDeny[c.Username] {
-		if topic.Overlap(r.filter, filter) {
-			return r.line
-		}
+	q, own := acl.Query{ID: &acl.Identity{Username: c.Username, ClientID: c.Key.ClientID}}, m.users[c.Username]
+	if line := lineOf(own.Overlapping(&q, denied, filter)); line != 0 {
+		return line
 	}
-	for _, r := range m.deny {
-		if topic.Overlap(strings.NewReplacer("%u", c.Username, "%c", c.Key.ClientID).Replace(r.filter), filter) {
-			return r.line
-		}
-	}
-	return 0
-}
-
-// matchesPattern reports whether a valid topic filter matches a topic name after %u and %c have been replaced in it.
-// A pattern with %u matches nothing for a client without a user name.
-func matchesPattern(pattern, name string, id *acl.Identity) bool {
-	if strings.HasPrefix(name, "$") && (pattern[0] == '+' || pattern[0] == '#') {
-		return false
-	}
-	for pattern != "" {
-		want, n := pattern[:1], 1
-		switch {
-		case pattern == "#", pattern == "/#" && name == "":
-			return true
-		case want == "+":
-			want, _, _ = strings.Cut(name, "/")
-		case strings.HasPrefix(pattern, "%c"):
-			want, n = id.ClientID, 2
-		case strings.HasPrefix(pattern, "%u"):
-			if want, n = id.Username, 2; want == "" {
-				return false
-			}
-		}
-		rest, ok := strings.CutPrefix(name, want)
-		if !ok {
-			return false
-		}
-		pattern, name = pattern[n:], rest
-	}
-	return name == ""
+	return lineOf(m.patterns.Overlapping(&q, denied, filter))
 }
 
 // parseMosquitto is parseRules for acl.format = mosquitto.
 func parseMosquitto(path, text string) (*rules, error) {
-	m, allow, deny, err := readMosquitto(path, text)
-	m.userDeny = deny
+	patterns, allow, deny, err := readMosquitto(path, text)
+	m := &mosquittoRules{users: make(map[string]acl.Trie, len(allow)),
+		patterns: acl.Compile(append(translate(patterns.allow, acl.Mosquitto, rankAllow), translate(patterns.deny, acl.MosquittoDeny, 0)...))}
 	for name, list := range allow {
-		m.users[name] = userRules{allow: newScope(list)}
+		m.users[name] = compile(list, deny[name])
 	}
 	for name, list := range deny {
-		m.users[name] = userRules{allow: m.users[name].allow, deny: newScope(list)}
+		if allow[name] == nil {
+			m.users[name] = compile(nil, list)
+		}
 	}
-	return &rules{path: path, text: unchecked, source: text, mosquitto: m, none: len(allow)+len(m.allow) == 0}, err
+	return &rules{path: path, text: unchecked, source: text, mosquitto: m, none: len(allow)+len(patterns.allow) == 0}, err
 }
 
 // readMosquitto returns the patterns of a file in m, and its topic lines by user.
-func readMosquitto(path, text string) (m *mosquittoRules, allow, deny map[string][]rule, err error) {
-	m = &mosquittoRules{users: map[string]userRules{}}
+func readMosquitto(path, text string) (m mosquittoPatterns, allow, deny map[string][]rule, err error) {
 	allow, deny = map[string][]rule{}, map[string][]rule{}
 	var bad watched.BadLines
 	user := ""
@@ -173,7 +124,7 @@ func parseMosquittoRule(text string) (r rule, denies bool, f *syntaxError) {
 			r.access = write
 		case "readwrite":
 		case "deny":
-			denies = true
+			r.access, denies = readWrite|denied, true
 		default:
 			return r, false, &syntaxError{"unknown access type " + verb, "write read, write, readwrite or deny before a filter that has spaces"}
 		}

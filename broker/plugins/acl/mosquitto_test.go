@@ -1,11 +1,14 @@
 package acl
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/acl/acltest"
+	"github.com/lunemq/lunemq/broker/mqtt/topic"
 )
 
 func TestMosquittoFormat(t *testing.T) {
@@ -53,6 +56,47 @@ func TestMosquittoFormat_InvalidLines(t *testing.T) {
 	for _, line := range []string{"topic", "user", "topic Deny a", "topic deny\ta", "topic deny a # no", "pattern a#", "topics a"} {
 		if _, err := parseMosquitto("acl", "topic a\n"+line); err == nil || !strings.Contains(err.Error(), "acl:2") {
 			t.Errorf("%q: got %v", line, err)
+		}
+	}
+}
+
+func TestMosquittoFormat_SameAsLinearSearch(t *testing.T) {
+	rng := acltest.NewRandom()
+	for range 500 {
+		text := randomFile(rng, []string{"read", "write", "readwrite", "deny"}, "a%c", "%u%c", "%ub")
+		patterns, allow, deny, _ := readMosquitto("f", text)
+		file, err := parseMosquitto("f", text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 50 {
+			id, name, asked := rng.Identity(), rng.Name(), access(1+rng.IntN(2))
+			if rng.OneIn(4) {
+				name = rng.Filter() // as work queues ask
+			}
+			fill, wild := strings.NewReplacer("%u", id.Username, "%c", id.ClientID).Replace, topic.HasWildcard(id.Username+id.ClientID)
+			matches := func(r rule) bool {
+				return !wild && r.access&asked != 0 && (id.Username != "" || !strings.Contains(r.filter, "%u")) && topic.Match(fill(r.filter), name)
+			}
+			want := cmp.Or(-coveringLine(deny[id.Username], name, asked, nil), coveringLine(allow[id.Username], name, asked, nil),
+				-firstLine(patterns.deny, matches),
+				firstLine(patterns.allow, func(r rule) bool { return matches(r) && (r.filter[0] == '$') == (name[0] == '$') }))
+			if got, permitted := file.mosquitto.decide(name, asked, clientWith(id)); got != max(want, -want) || permitted != (want > 0) {
+				t.Fatalf("%+v, access %d to %q: got line %d, %t, want %d of\n%s", id, asked, name, got, permitted, want, text)
+			}
+
+			if wild { // no pattern applies to its messages
+				continue
+			}
+			sent := rng.Filter()
+			_, filter, _ := topic.Split(sent)
+			want = cmp.Or(firstLine(deny[id.Username], func(r rule) bool { return r.filter == "#" && filter[0] != '$' }),
+				firstLine(deny[id.Username], func(r rule) bool { return topic.Overlap(r.filter, filter) }),
+				firstLine(patterns.deny, func(r rule) bool { return topic.Overlap(fill(r.filter), filter) }))
+			cautious := strings.Contains(id.Username+id.ClientID, "$") // more may be withheld from such names
+			if got := file.mosquitto.withholds(sent, clientWith(id)); got != want && (!cautious || got == 0) {
+				t.Fatalf("%+v subscribes to %q: withheld by line %d, want %d of\n%s", id, sent, got, want, text)
+			}
 		}
 	}
 }

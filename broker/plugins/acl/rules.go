@@ -11,7 +11,7 @@ import (
 )
 
 // access is the permission of a rule.
-type access uint8
+type access = acl.Kinds
 
 const (
 	read      access = 1 // subscribe
@@ -48,10 +48,11 @@ type rules struct {
 	path   string
 	text   string // what subscriptions are checked against: source, or unchecked
 	source string // the content of the file; filters are parts of it
-	all    ruleIndex
-	users  map[string]ruleIndex
-	none   bool // there are no rules
-	system bool // wildcards at the first level match $SYS
+	all    acl.Trie
+	users  map[string]acl.Trie
+	open   [readWrite + 1]int32 // by access, the line that permits "#" to all clients, or 0
+	none   bool                 // there are no rules
+	system bool                 // wildcards at the first level match $SYS
 
 	everything bool            // the path is allow_all
 	mosquitto  *mosquittoRules // replaces all and users; nil unless acl.format = mosquitto
@@ -87,24 +88,22 @@ func (r *rules) empty() bool { return r.none }
 
 // permit returns the line that permits client to access a topic name or filter, or 0.
 func (r *rules) permit(filter string, want access, client *hook.Client) int32 {
-	ns, levels := acl.Classify(filter)
-	return r.permitIn(ns, levels, want, client)
-}
-
-// permitIn is permit for a result of acl.Classify or acl.Forms.
-func (r *rules) permitIn(ns acl.Namespace, levels string, want access, client *hook.Client) int32 {
+	if line := r.open[want]; line != 0 && acl.Classify(filter) == acl.Plain {
+		return line
+	}
 	id := acl.Identity{Mountpoint: client.Key.Mountpoint, ClientID: client.Key.ClientID}
 	if client.HasUser {
 		id.Username = client.Username
 	}
-	if line := r.all.permit(ns, levels, want, &id); line != 0 {
+	q := acl.Query{ID: &id}
+	if line := lineOf(r.all.Covering(&q, want, filter)); line != 0 {
 		return line
 	}
 	if !client.HasUser || len(r.users) == 0 {
 		return 0
 	}
 	if s, known := r.users[client.Username]; known {
-		return s.permit(ns, levels, want, &id)
+		return lineOf(s.Covering(&q, want, filter))
 	}
 	return 0
 }
@@ -113,10 +112,13 @@ func (r *rules) permitIn(ns acl.Namespace, levels string, want access, client *h
 // each invalid line.
 func parseRules(path, text string) (*rules, error) {
 	common, users, err := readRules(path, text)
-	r := &rules{path: path, text: text, source: text, all: newScope(common), users: make(map[string]ruleIndex, len(users)),
+	r := &rules{path: path, text: text, source: text, all: compile(common, nil), users: make(map[string]acl.Trie, len(users)),
 		none: len(common)+len(users) == 0}
+	for _, want := range []access{read, write} {
+		r.open[want] = r.permit("#", want, new(hook.Client))
+	}
 	for name, list := range users {
-		r.users[name] = newScope(list)
+		r.users[name] = compile(list, nil)
 	}
 	return r, err
 }

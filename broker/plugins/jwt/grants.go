@@ -41,6 +41,7 @@ func (p *provider) grants(c claims, id acl.Identity) (*acl.Grants, *refusal) {
 		rules = append(rules, acl.Rule{Filter: "#", Read: true, Write: true, Deny: true})
 	}
 	g.Rules = slices.Clone(rules) // without spare capacity: a session keeps them
+	g.Compile()
 	return g, nil
 }
 

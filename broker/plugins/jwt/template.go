@@ -95,10 +95,10 @@ func expandFilter(template string, values lookup) ([]string, error) {
 		return nil, err
 	}
 	shape := variable.ReplaceAllString(template, "x")
-	want, _ := acl.Classify(shape)
+	want := acl.Classify(shape)
 	levels := strings.Split(shape, "/")
 	for _, f := range filters {
-		got, _ := acl.Classify(f)
+		got := acl.Classify(f)
 		widened := got != want || strings.HasPrefix(template, "${") && strings.HasPrefix(f, "$")
 		for i, level := range strings.Split(f, "/") {
 			widened = widened || level != levels[i] && slices.Contains(acl.Placeholders[:], level)

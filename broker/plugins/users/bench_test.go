@@ -101,3 +101,12 @@ func TestPublishDoesNotAllocate(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+func BenchmarkPublish(b *testing.B) {
+	r := startDevices(b)
+	addDevices(r, 0, 10)
+	c, topic := &hook.Client{Username: deviceName(1), HasUser: true}, "devices/"+deviceName(1)+"/temperature"
+	for b.Loop() {
+		r.plugin.byTopic(c, topic)
+	}
+}

@@ -69,9 +69,11 @@ func list(c *admin.Call, arg string) []string {
 }
 
 func refsTo(names []string) (l refs) {
-	for _, name := range names {
-		l.add(ref{name, noPriority})
+	all := make([]ref, len(names))
+	for i, name := range names {
+		all[i] = ref{name, noPriority}
 	}
+	l.add(all...)
 	return l
 }
 
@@ -82,9 +84,7 @@ func replaceRefs(c *admin.Call, arg string, l *refs) {
 	}
 	names := list(c, arg)
 	*l = slices.DeleteFunc(*l, func(r ref) bool { return !slices.Contains(names, r.Name) })
-	for _, name := range names {
-		l.add(ref{name, noPriority})
-	}
+	l.add(refsTo(names)...)
 }
 
 // gives reports whether a call has any of the arguments.

@@ -25,7 +25,9 @@ func (p *plugin) roleCommands() []admin.Command {
 				if err := e.absent(kindRole, c.Arg("role")); err != nil {
 					return err
 				}
-				e.putRole(c.Arg("role"), new(role))
+				if err := e.putRole(c.Arg("role"), new(role)); err != nil {
+					return err
+				}
 				return setRole(e, c)
 			})},
 		{Path: "role set", Changes: true, Args: []admin.Arg{name, descriptionArg}, Flags: everyone, Run: p.editing(setRole),
@@ -49,6 +51,7 @@ func (p *plugin) roleCommands() []admin.Command {
 func setRole(e editor, c *admin.Call) error {
 	name := c.Arg("role")
 	if _, given := c.Flag("everyone"); given {
+		before := e.defaults().Everyone
 		e.editDefaults(func(d *defaults) {
 			if c.Bool("everyone", false) {
 				d.Everyone.add(ref{name, noPriority})
@@ -56,6 +59,9 @@ func setRole(e editor, c *admin.Call) error {
 				d.Everyone.remove(name)
 			}
 		})
+		if err := e.checkRefs(kindRole, e.defaults().Everyone, func() refs { return before }); err != nil {
+			return err
+		}
 	}
 	return e.editRole(name, func(r *role) error { describe(c, &r.texts); return nil })
 }

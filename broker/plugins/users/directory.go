@@ -1,6 +1,7 @@
 package users
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"iter"
@@ -158,6 +159,10 @@ func (d directory) dropDangling(k kind, l *refs) {
 }
 
 func (e editor) putUser(name string, u *user) error {
+	if err := cmp.Or(e.checkRefs(kindRole, u.Roles, func() refs { stored, _ := e.user(name); return stored.Roles }),
+		e.checkRefs(kindGroup, u.Groups, func() refs { stored, _ := e.user(name); return stored.Groups })); err != nil {
+		return err
+	}
 	if err := e.exist(kindRole, u.Roles.names()...); err != nil {
 		return err
 	}
@@ -175,6 +180,9 @@ func (e editor) putUser(name string, u *user) error {
 }
 
 func (e editor) putGroup(name string, g *group) error {
+	if err := e.checkRefs(kindRole, g.Roles, func() refs { stored, _ := e.group(name); return stored.Roles }); err != nil {
+		return err
+	}
 	if err := e.exist(kindRole, g.Roles.names()...); err != nil {
 		return err
 	}
@@ -182,9 +190,13 @@ func (e editor) putGroup(name string, g *group) error {
 	return nil
 }
 
-func (e editor) putRole(name string, r *role) {
+func (e editor) putRole(name string, r *role) error {
+	if err := e.checkShapes(name, r); err != nil {
+		return err
+	}
 	r.sort()
 	e.put(kindRole, name, encode(r))
+	return nil
 }
 
 // editUser stores what edit makes of an existing user.
@@ -219,7 +231,7 @@ func (e editor) editRole(name string, edit func(*role) error) error {
 		err = edit(r)
 	}
 	if err == nil {
-		e.putRole(name, r)
+		err = e.putRole(name, r)
 	}
 	return err
 }

@@ -7,6 +7,7 @@
 //
 //	model.go, directory.go   the records, and changes that keep their references valid
 //	snapshot.go, policy.go   the records in memory, and decisions about topics
+//	follower.go, limits.go   what keeps the rules of one tenant from delaying others
 //	login.go, scram.go       authentication
 //	revoke.go                what a change takes from connected clients
 //	commands*.go, import*.go, dynsec*.go

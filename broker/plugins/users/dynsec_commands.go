@@ -239,11 +239,7 @@ func editingGroup(edit func(e editor, role ref, g *group) error) func(*plugin, o
 func createRole(_ *plugin, o object) func(editor) error {
 	name, r := o.name(kindRole), new(role)
 	o.role(r)
-	return func(e editor) error {
-		err := e.absent(kindRole, name)
-		e.putRole(name, r)
-		return err
-	}
+	return func(e editor) error { return cmp.Or(e.absent(kindRole, name), e.putRole(name, r)) }
 }
 
 func modifyRole(_ *plugin, o object) func(editor) error {

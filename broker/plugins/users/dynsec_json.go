@@ -135,9 +135,11 @@ func (o object) refs(name string, k kind, l *refs) {
 	if given {
 		*l = nil
 	}
-	for _, entry := range entries {
-		l.add(entry.ref(k))
+	all := make([]ref, len(entries))
+	for i, entry := range entries {
+		all[i] = entry.ref(k)
 	}
+	l.add(all...)
 }
 
 // texts sets those that the object has.
@@ -182,12 +184,17 @@ func (o object) role(r *role) {
 	if !given {
 		return
 	}
-	before := r.Rules
+	before := map[rule]bool{}
+	for _, x := range r.Rules {
+		if x.Priority == overriding {
+			before[x] = true
+		}
+	}
 	r.Rules = nil
 	for _, entry := range entries {
 		x := entry.rule()
 		// Tools send back all rules of a role, which must not weaken those of role deny.
-		if kept := (rule{x.Action, x.Filter, x.Allow, overriding}); x.Priority == maxPriority && slices.Contains(before, kept) {
+		if kept := (rule{x.Action, x.Filter, x.Allow, overriding}); x.Priority == maxPriority && before[kept] {
 			x = kept
 		}
 		r.Rules = append(r.Rules, x)

@@ -55,7 +55,9 @@ func (x *imported) store(e editor, replace bool) error {
 		if x.roles[name].sort(); differs(kindRole, name, encode(x.roles[name])) {
 			return conflict(kindRole, name)
 		}
-		e.putRole(name, x.roles[name])
+		if err := e.putRole(name, x.roles[name]); err != nil {
+			return err
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(x.groups)) {
 		if differs(kindGroup, name, encode(x.groups[name])) {

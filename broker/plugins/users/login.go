@@ -102,6 +102,7 @@ func (p *plugin) AuthOnRegister(ctx context.Context, r *hook.Register) (hook.Ver
 		return p.registerSCRAM(login, r)
 	}
 	c := r.Client
+	p.awaitChanges(ctx, c.Key.Mountpoint)
 	if !c.HasUser {
 		return hook.Verdict{Reason: "the client sent no user name"}, nil
 	}

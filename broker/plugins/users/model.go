@@ -31,6 +31,9 @@ const (
 
 func (k kind) key(mountpoint, name string) string { return string(k) + mountpoint + "\x00" + name }
 
+// inRealm reports whether records of the kind are part of a realm.
+func (k kind) inRealm() bool { return k == kindRole || k == kindGroup || k == kindDefaults }
+
 func (k kind) String() string {
 	switch k {
 	case kindUser:
@@ -91,14 +94,15 @@ func (l refs) has(name string) bool {
 	return slices.ContainsFunc(l, func(r ref) bool { return r.Name == name })
 }
 
-// add adds r unless its name is there, and reports whether it did.
-func (l *refs) add(r ref) bool {
-	if l.has(r.Name) {
-		return false
-	}
-	*l = append(*l, r)
+// add adds those whose name is not there yet, and reports whether there were any.
+func (l *refs) add(more ...ref) bool {
+	before, seen := len(*l), map[string]bool{}
+	*l = slices.DeleteFunc(append(*l, more...), func(r ref) (repeated bool) {
+		repeated, seen[r.Name] = seen[r.Name], true
+		return repeated
+	})
 	slices.SortFunc(*l, func(a, b ref) int { return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(a.Name, b.Name)) })
-	return true
+	return len(*l) > before
 }
 
 // remove reports whether the name was there.
@@ -194,6 +198,8 @@ const (
 	unsubscribePattern
 	actions // their number
 )
+
+func (a action) literal() bool { return a == subscribeLiteral || a == unsubscribeLiteral }
 
 // actionNames are those of the dynamic security protocol.
 var actionNames = [actions]string{"publishClientSend", "publishClientReceive", "subscribeLiteral", "subscribePattern",

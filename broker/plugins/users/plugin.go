@@ -61,12 +61,7 @@ func (*plugin) DefaultPriority() int { return 100 }
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	p.host.Store(host)
 	records := host.Shared(pluginName)
-	records.Watch(ctx, func(e shared.Event) {
-		before := p.current.Load()
-		if e.Initial {
-			before = new(snapshot)
-		}
-		after := before.next(records.View(), e.Changes)
+	f := newFollower(records.View, host.Go, func(before, after *snapshot, e shared.Event) {
 		p.current.Store(after)
 		p.userCount.Update(int64(after.users))
 		p.roleCount.Update(int64(after.roles))
@@ -80,6 +75,7 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 			})
 		}
 	})
+	records.Watch(ctx, func(e shared.Event) { f.changed(ctx, e) })
 	p.running.Store(true)
 	p.startImport(ctx, host)
 	return nil
@@ -98,7 +94,7 @@ type shape struct {
 
 func (p *plugin) shape() shape {
 	s := p.current.Load()
-	return shape{stored: s.users+len(s.realms) > 0 || p.importing.Load() != nil, filters: s.filtering > 0}
+	return shape{stored: s.users+len(s.realms)+len(s.lagging) > 0 || p.importing.Load() != nil, filters: s.filtering > 0}
 }
 
 // Hooks returns no hooks while the plugin has nothing to decide, so that it costs nothing then.
@@ -165,5 +161,6 @@ func (p *plugin) update(ctx context.Context, mountpoint string, edit func(editor
 	if !p.running.Load() {
 		return shared.Receipt{}, errOff
 	}
+	defer p.awaitChanges(ctx, mountpoint)
 	return p.host.Load().Shared(pluginName).Update(ctx, func(tx *shared.Tx) error { return edit(editor{directory{tx, mountpoint}, tx}) })
 }

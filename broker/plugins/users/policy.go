@@ -3,7 +3,6 @@ package users
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -14,18 +13,18 @@ import (
 
 // compiledRole is a role that is ready for decisions. Immutable.
 type compiledRole struct {
-	rules       [actions][]compiledRule // in the order in which they are tried
-	overrides   bool                    // some are overriding
-	noWildcards *outcome                // the refusal of subscriptions with wildcards; nil = they are allowed
+	rules       acl.Trie
+	withheld    acl.Trie  // the rules that deny receiving
+	outcomes    []outcome // by rank
+	overrides   bool      // some rules are overriding
+	denies      bool      // it may refuse to publish or subscribe
+	filters     bool      // withheld is not empty
+	noWildcards *outcome  // the refusal of subscriptions with wildcards; nil = they are allowed
 }
 
-type compiledRule struct {
-	filter     string
-	namespace  acl.Namespace // with levels, the result of acl.Classify
-	levels     string
-	overriding bool
-	verdict    outcome
-}
+// kind and overridingKind select the rules for an action in compiledRole.rules.
+func (a action) kind() acl.Kinds           { return 1 << a }
+func (a action) overridingKind() acl.Kinds { return 1 << (actions + a) }
 
 // outcome is a decision with its source, for explain and traces. It is smaller than a hook.Verdict.
 type outcome struct {
@@ -42,6 +41,8 @@ var (
 	noRule       = &outcome{hook.Next, "", "no role of this client has a rule for the topic"}
 	byDefault    = &outcome{hook.OK, "default access", "no role has a rule for the topic, and the default is to allow"}
 	userDisabled = &outcome{hook.Deny, "", "the user is disabled"}
+	tooManyRoles = &outcome{hook.Deny, "", fmt.Sprintf("the client has more than %d roles; combine some of them", maxClientRoles)}
+	tooManySteps = &outcome{hook.Deny, "", "too many of the client's rules partly match the topic; use fewer roles, or fewer rules with +"}
 )
 
 func effect(allow bool) string {
@@ -59,36 +60,41 @@ func decisionOf(allow bool) hook.Decision {
 }
 
 func compile(name string, r *role) *compiledRole {
-	c, source := new(compiledRole), "role "+name
+	c, source := &compiledRole{outcomes: make([]outcome, 0, len(r.Rules)), denies: r.NoWildcards}, "role "+name
 	if r.NoWildcards {
 		c.noWildcards = &outcome{hook.Deny, source, "the role does not allow subscriptions with wildcards"}
 	}
+	var withheld []acl.Entry
+	entries := make([]acl.Entry, 0, len(r.Rules))
 	for _, x := range r.Rules {
 		if x.Action >= actions { // of a later version
 			continue
 		}
 		verb := [actions]string{"write", "read", "read exactly", "read", "unsubscribe exactly", "unsubscribe"}[x.Action]
-		compiled := compiledRule{filter: x.Filter, overriding: x.Priority == overriding,
-			verdict: outcome{decisionOf(x.Allow), source, effect(x.Allow) + " " + verb + " " + x.Filter}}
-		compiled.namespace, compiled.levels = acl.Classify(x.Filter)
-		c.rules[x.Action], c.overrides = append(c.rules[x.Action], compiled), c.overrides || compiled.overriding
+		e := acl.Entry{Filter: x.Filter, Kinds: x.Action.kind(), Rank: int32(len(entries))}
+		if x.Action.literal() { // looked up with the patterns, which follow in Rules whatever their priority
+			e.Syntax, e.Kinds = acl.Literal, (x.Action + 1).kind()
+		} else if x.Priority == overriding {
+			e.Kinds, c.overrides = e.Kinds|x.Action.overridingKind(), true
+		}
+		if !x.Allow && x.Action == receive {
+			withheld = append(withheld, e)
+		} else if !x.Allow && x.Action <= subscribePattern {
+			c.denies = true
+		}
+		entries = append(entries, e)
+		c.outcomes = append(c.outcomes, outcome{decisionOf(x.Allow), source, effect(x.Allow) + " " + verb + " " + x.Filter})
 	}
+	c.rules, c.withheld, c.filters = acl.Compile(entries), acl.Compile(withheld), len(withheld) > 0
 	return c
 }
 
-// match returns the outcome of the first rule for an action that matches a topic name or filter, or nil.
-func (r *compiledRole) match(a action, topic string, id *acl.Identity, onlyOverriding bool) *outcome {
-	literal := a == subscribeLiteral || a == unsubscribeLiteral
-	namespace, levels := acl.Classify(topic)
-	for i := range r.rules[a] {
-		switch x := &r.rules[a][i]; {
-		case onlyOverriding && !x.overriding:
-			return nil
-		case literal && x.filter == topic, !literal && x.namespace == namespace && acl.Covers(x.levels, levels, id):
-			return &x.verdict
-		}
+// outcome returns the outcome for the result of a lookup other than acl.NoMatch.
+func (r *compiledRole) outcome(rank int32) *outcome {
+	if rank == acl.Exhausted {
+		return tooManySteps
 	}
-	return nil
+	return &r.outcomes[rank]
 }
 
 // policy has the permissions of one client. It is kept with the client until they change. Immutable, except for version.
@@ -99,8 +105,10 @@ type policy struct {
 	record  string // of the user; "" if there is none, or if the client has grants
 	realm   *realm
 
-	roles     []*compiledRole // in the order in which they are tried
-	overrides bool            // one of them has overriding rules
+	own       *acl.CompiledRules // of grants; nil = none
+	roles     []*compiledRole    // in the order in which they are tried
+	overrides bool               // one of them has overriding rules
+	excessive bool               // there are more than maxClientRoles
 	disabled  bool
 	managed   bool // the defaults apply: the client is a stored user, is anonymous, or has grants
 }
@@ -139,65 +147,95 @@ func (s *snapshot) recordOf(c *hook.Client) string {
 
 func (s *snapshot) newPolicy(c *hook.Client, record string) *policy {
 	p := &policy{id: identityOf(c), grants: c.Grants(), record: record, realm: s.realm(c.Key.Mountpoint), managed: true}
+	added := map[*compiledRole]bool{}
 	switch {
 	case p.grants != nil:
-		p.addRoles(p.grants.Roles)
+		p.own = p.grants.Compiled()
+		p.addRoles(added, p.grants.Roles)
 	case record != "":
 		u := decodeUser(record)
 		p.disabled = u.Disabled
-		p.addRoles(u.Roles.names())
+		p.addRoles(added, u.Roles.names())
 		for _, g := range u.Groups {
-			p.addRoles(p.realm.groups[g.Name].names())
+			p.addRoles(added, p.realm.groups[g.Name].names())
 		}
 	case p.id.Username == "":
-		p.addRoles(p.realm.groups[p.realm.defaults.AnonymousGroup].names())
+		p.addRoles(added, p.realm.groups[p.realm.defaults.AnonymousGroup].names())
 	default:
 		p.managed = false
 	}
-	p.addRoles(p.realm.defaults.Everyone.names())
+	p.addRoles(added, p.realm.defaults.Everyone.names())
 	return p
 }
 
-func (p *policy) addRoles(names []string) {
+// addRoles adds the roles that exist and have not been added.
+func (p *policy) addRoles(added map[*compiledRole]bool, names []string) {
 	for _, name := range names {
-		if r := p.realm.roles[name]; r != nil {
-			p.roles, p.overrides = append(p.roles, r), p.overrides || r.overrides
+		switch r := p.realm.roles[name]; {
+		case r == nil || added[r]:
+		case len(p.roles) == maxClientRoles && limited(p.id.Mountpoint):
+			p.excessive = true
+			return
+		default:
+			p.roles, p.overrides, added[r] = append(p.roles, r), p.overrides || r.overrides, true
 		}
 	}
 }
 
-// ownRules returns the rules that the client got when it authenticated.
-func (p *policy) ownRules() []acl.Rule {
-	if p.grants == nil {
-		return nil
+// stepLimit returns acl.Query.MaxSteps for a decision.
+func (p *policy) stepLimit(topic string) int {
+	switch {
+	case !limited(p.id.Mountpoint):
+		return 0
+	case p.own != nil:
+		return maxSteps + len(topic) + stepsPerOwnRule*len(p.grants.Rules)
 	}
-	return p.grants.Rules
+	return maxSteps + len(topic)
+}
+
+// conditions are what the rules of a client's grants may depend on besides the topic.
+type conditions struct {
+	qos    uint8
+	retain bool
+}
+
+// matchOwn looks up the rules that the client got when it authenticated.
+func (p *policy) matchOwn(q *acl.Query, a action, topic string, c *conditions) int32 {
+	switch a {
+	case send:
+		return p.own.Publish(q, topic, c.qos, c.retain)
+	case receive:
+		return p.own.Receive(q, topic)
+	}
+	return p.own.Subscribe(q, topic, c.qos)
 }
 
 // decide decides on send, receive, subscribePattern or unsubscribePattern. The order is: overriding rules, the client's
-// own rules for which matches reports true, its roles, and the default. matches may be nil.
-func (p *policy) decide(a action, topic string, matches func(*acl.Rule) bool) *outcome {
+// own rules unless c is nil, its roles, and the default.
+func (p *policy) decide(a action, topic string, c *conditions) *outcome {
+	if p.excessive {
+		return tooManyRoles
+	}
+	q := acl.Query{ID: &p.id, MaxSteps: p.stepLimit(topic)}
 	for i := 0; p.overrides && i < len(p.roles); i++ {
-		if o := p.roles[i].match(a, topic, &p.id, true); o != nil {
-			return o
+		if rank := p.roles[i].rules.Covering(&q, a.overridingKind(), topic); rank != acl.NoMatch {
+			return p.roles[i].outcome(rank)
 		}
 	}
-	for i, own := 0, p.ownRules(); matches != nil && i < len(own); i++ {
-		if matches(&own[i]) {
-			return ownOutcome(i, &own[i])
+	if p.own != nil && c != nil {
+		if i := p.matchOwn(&q, a, topic, c); i == acl.Exhausted {
+			return tooManySteps
+		} else if i != acl.NoMatch {
+			return ownOutcome(int(i), &p.grants.Rules[i])
 		}
 	}
+	wildcards := a == subscribePattern && strings.ContainsAny(topic, "+#")
 	for _, r := range p.roles {
-		if a == subscribePattern && r.noWildcards != nil && strings.ContainsAny(topic, "+#") {
+		if wildcards && r.noWildcards != nil {
 			return r.noWildcards
 		}
-		if a == subscribePattern || a == unsubscribePattern { // literal rules first, whatever their priority
-			if o := r.match(a-1, topic, &p.id, false); o != nil {
-				return o
-			}
-		}
-		if o := r.match(a, topic, &p.id, false); o != nil {
-			return o
+		if rank := r.rules.Covering(&q, a.kind(), topic); rank != acl.NoMatch {
+			return r.outcome(rank)
 		}
 	}
 	if p.managed && p.realm.defaults.allows(a) && !isControl(topic) {
@@ -235,32 +273,29 @@ func (p *policy) publish(topic string, qos uint8, retain bool) *outcome {
 	if p.disabled {
 		return userDisabled
 	}
-	return p.decide(send, topic, func(r *acl.Rule) bool { return r.MatchesPublish(topic, qos, retain, &p.id) })
+	return p.decide(send, topic, &conditions{qos, retain})
 }
 
 func (p *policy) subscribe(sent string, qos uint8) *outcome {
-	return p.decide(subscribePattern, sent, func(r *acl.Rule) bool { return r.MatchesSubscribe(sent, qos, &p.id) })
+	return p.decide(subscribePattern, sent, &conditions{qos: qos})
 }
 
 // receive decides on a message. The client's own deny rules have already refused the subscriptions that match it.
 func (p *policy) receive(topic string) *outcome {
-	return p.decide(receive, topic, func(r *acl.Rule) bool {
-		anyQoS := *r
-		anyQoS.QoS = 0
-		return !r.Deny && anyQoS.MatchesSubscribe(topic, 0, &p.id)
-	})
+	return p.decide(receive, topic, &conditions{})
 }
 
 // withholds returns the outcome of a rule that keeps some messages of a subscription from the client, or nil.
 func (p *policy) withholds(sent string) *outcome {
 	_, filter, _ := topic.Split(sent)
-	namespace, levels := acl.Classify(filter)
+	q := acl.Query{ID: &p.id, MaxSteps: p.stepLimit(filter)}
 	for _, r := range p.roles {
-		for i := range r.rules[receive] {
-			if x := &r.rules[receive][i]; x.verdict.Decision == hook.Deny && x.namespace == namespace && acl.Overlaps(x.levels, levels, &p.id) {
-				return &x.verdict
-			}
+		if rank := r.withheld.Overlapping(&q, receive.kind(), filter); rank != acl.NoMatch {
+			return r.outcome(rank)
 		}
+	}
+	if p.excessive {
+		return tooManyRoles
 	}
 	return nil
 }
@@ -274,7 +309,7 @@ func (p *plugin) AuthOnPublish(_ context.Context, q *hook.Publish) (hook.Verdict
 // byTopic implements hook.Plugin.ByTopic.
 func (p *plugin) byTopic(c *hook.Client, topic string) (d hook.Decision, known bool) {
 	policy := p.current.Load().policyOf(c)
-	if slices.ContainsFunc(policy.ownRules(), func(r acl.Rule) bool { return r.QoS != 0 || r.OnlyRetained || r.OnlyUnretained }) {
+	if policy.own != nil && policy.own.Conditional {
 		return hook.Next, false
 	}
 	return policy.publish(topic, 0, false).Decision, true

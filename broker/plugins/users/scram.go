@@ -79,6 +79,7 @@ func (p *plugin) OnAuth(ctx context.Context, a *hook.Auth) (hook.Verdict, *hook.
 		return hook.Verdict{}, nil
 	}
 	p.awaitImport(ctx)
+	p.awaitChanges(ctx, a.Client.Key.Mountpoint)
 	s, login := p.current.Load(), new(scramLogin)
 	if s.counts[a.Client.Key.Mountpoint].verifiers == 0 {
 		return noVerifiers, nil

@@ -3,11 +3,9 @@ package users
 import (
 	"iter"
 	"maps"
-	"slices"
 	"strings"
 	"sync/atomic"
 
-	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/plugins/internal/pwhash"
 	"github.com/lunemq/lunemq/broker/shared"
 )
@@ -18,6 +16,7 @@ type snapshot struct {
 	version uint64 // differs from that of all other snapshots
 	view    shared.View
 	realms  map[string]*realm // by mountpoint; only those with roles, groups or defaults
+	lagging map[string]lag    // by mountpoint; those for which view has not taken effect, see follower
 
 	users, roles int
 	counts       map[string]userCount // by mountpoint
@@ -59,21 +58,41 @@ func (s *snapshot) realm(mountpoint string) *realm {
 
 // user returns the record of a user, or "".
 func (s *snapshot) user(mountpoint, name string) string {
-	record, _ := s.view.Get(kindUser.key(mountpoint, name))
+	view := s.view
+	if l, lags := s.lagging[mountpoint]; lags {
+		view = l.view
+	}
+	record, _ := view.Get(kindUser.key(mountpoint, name))
 	return record
 }
 
-// next returns the snapshot of view, which differs from that of s by changes.
-func (s *snapshot) next(view shared.View, changes iter.Seq[shared.Change]) *snapshot {
+// changedRealms returns the realms that changes affect, as they are afterwards. It compiles the changed roles.
+func (s *snapshot) changedRealms(changes iter.Seq[shared.Change]) map[string]*realm {
+	changed := map[string]*realm{}
+	for c := range changes {
+		if k, mountpoint, name := parseKey(c.Key); k.inRealm() {
+			if changed[mountpoint] == nil {
+				changed[mountpoint] = s.realm(mountpoint).clone()
+			}
+			changed[mountpoint].apply(k, name, c)
+		}
+	}
+	for _, r := range changed {
+		r.summarize()
+	}
+	return changed
+}
+
+// next returns the snapshot of view, which differs from s by changes. changed is their result of changedRealms.
+func (s *snapshot) next(view shared.View, changes iter.Seq[shared.Change], changed map[string]*realm) *snapshot {
 	n := *s
 	n.version, n.view, n.hashes = versions.Add(1), view, map[string]hashUses{}
 	maps.Copy(n.hashes, s.hashes)
 	n.counts = map[string]userCount{}
 	maps.Copy(n.counts, s.counts)
-	changed, copied := map[string]*realm{}, map[string]bool{}
+	copied := map[string]bool{}
 	for c := range changes {
-		switch k, mountpoint, name := parseKey(c.Key); k {
-		case kindUser:
+		if k, mountpoint, _ := parseKey(c.Key); k == kindUser {
 			if !copied[mountpoint] {
 				n.hashes[mountpoint], copied[mountpoint] = hashUses{}, true
 				maps.Copy(n.hashes[mountpoint], s.hashes[mountpoint])
@@ -84,11 +103,6 @@ func (s *snapshot) next(view shared.View, changes iter.Seq[shared.Change]) *snap
 			if !c.Deleted {
 				n.countUser(mountpoint, c.New, 1)
 			}
-		case kindRole, kindGroup, kindDefaults:
-			if changed[mountpoint] == nil {
-				changed[mountpoint] = s.realm(mountpoint).clone()
-			}
-			changed[mountpoint].apply(k, name, c)
 		}
 	}
 	if len(changed) > 0 {
@@ -150,7 +164,6 @@ func (s *snapshot) replaceRealms(changed map[string]*realm) {
 	all := map[string]*realm{}
 	maps.Copy(all, s.realms)
 	for mountpoint, r := range changed {
-		r.summarize()
 		if all[mountpoint] = r; len(r.roles)+len(r.groups) == 0 && encode(r.defaults) == encode(defaults{}) {
 			delete(all, mountpoint)
 		}
@@ -189,11 +202,8 @@ func (r *realm) apply(k kind, name string, c shared.Change) {
 }
 
 func (r *realm) summarize() {
-	denies := func(x compiledRule) bool { return x.verdict.Decision != hook.OK }
 	r.filters = r.defaults.DenyReceive
 	for _, role := range r.roles {
-		r.filters = r.filters || slices.ContainsFunc(role.rules[receive], denies)
-		r.denies = r.denies || role.noWildcards != nil || slices.ContainsFunc(role.rules[send], denies) ||
-			slices.ContainsFunc(role.rules[subscribeLiteral], denies) || slices.ContainsFunc(role.rules[subscribePattern], denies)
+		r.filters, r.denies = r.filters || role.filters, r.denies || role.denies
 	}
 }

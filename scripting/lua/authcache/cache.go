@@ -35,9 +35,45 @@ type entry struct {
 	// the rules. So a refused or replaced CONNECT cannot change the rules of another connection
 	// with the same client identifier. nil = another hook has inserted the entry; it is valid for
 	// all connections with the identifier.
-	owner              *hook.Client
-	id                 acl.Identity
-	publish, subscribe []Rule
+	owner *hook.Client
+	id    acl.Identity
+	rules []Rule // by their rank in trie
+	trie  acl.Trie
+}
+
+// The kinds of requests, each shifted by the QoS.
+const (
+	kindPublish acl.Kinds = 1 << (3 * iota)
+	kindRetain
+	kindSubscribe
+)
+
+// compile returns the trie of rules, of which the first ones are for publishing and the others for subscribing.
+func compile(rules []Rule, publish int) acl.Trie {
+	entries := make([]acl.Entry, len(rules))
+	for i, r := range rules {
+		e, qos := acl.Entry{Filter: r.Pattern, Rank: int32(i)}, acl.Kinds(2)<<min(r.MaxQoS, 2)-1
+		if i >= publish {
+			e.Kinds = qos * kindSubscribe
+		} else if r.MaxPayload >= 0 {
+			if e.Kinds = qos * kindPublish; !r.NoRetain {
+				e.Kinds |= qos * kindRetain
+			}
+			if r.MaxPayload < MaxPayload {
+				e.SizeBelow = int32(r.MaxPayload) + 1
+			}
+		}
+		entries[i] = e
+	}
+	return acl.Compile(entries)
+}
+
+// rule returns the rule for the result of a lookup, or nil.
+func (e *entry) rule(rank int32) *Rule {
+	if rank == acl.NoMatch {
+		return nil
+	}
+	return &e.rules[rank]
 }
 
 // ended reports whether the connection of the entry has ended. A client may have two entries for a
@@ -96,7 +132,8 @@ func (c *Cache) shard(key mqtt.SessionKey) *shard {
 // entry is valid for all connections with the client identifier. The rules are copied. key and
 // username, "" for none, are the values of their placeholders.
 func (c *Cache) Insert(owner *hook.Client, key mqtt.SessionKey, username string, publish, subscribe []Rule) {
-	e := entry{owner: owner, publish: slices.Clone(publish), subscribe: slices.Clone(subscribe),
+	rules := slices.Concat(publish, subscribe)
+	e := entry{owner: owner, rules: rules, trie: compile(rules, len(publish)),
 		id: acl.Identity{Mountpoint: key.Mountpoint, Username: username, ClientID: key.ClientID}}
 	c.used.Store(true)
 	s := c.shard(key)
@@ -203,14 +240,14 @@ func (c *Cache) find(key mqtt.SessionKey, owner *hook.Client) (e entry, found bo
 // the connection has no entry. A nil owner means any connection with the client identifier.
 func (c *Cache) Publish(key mqtt.SessionKey, owner *hook.Client, m *mqtt.Message) (rule *Rule, found bool) {
 	e, found := c.find(key, owner)
-	for i := range e.publish {
-		r := &e.publish[i]
-		if m.QoS <= r.MaxQoS && len(m.Payload) <= r.MaxPayload && !(m.Retain && r.NoRetain) &&
-			acl.PermitsPublish(r.Pattern, m.Topic, &e.id) {
-			return r, true
-		}
+	if m.QoS > 2 { // scripts can ask for any number
+		return nil, found
 	}
-	return nil, found
+	kind := kindPublish
+	if m.Retain {
+		kind = kindRetain
+	}
+	return e.rule(e.trie.Covering(&acl.Query{ID: &e.id, Size: len(m.Payload)}, kind<<m.QoS, m.Topic)), found
 }
 
 // Subscribe returns the first rule that permits a topic filter, or nil, like Publish. filter
@@ -218,14 +255,12 @@ func (c *Cache) Publish(key mqtt.SessionKey, owner *hook.Client, m *mqtt.Message
 func (c *Cache) Subscribe(key mqtt.SessionKey, owner *hook.Client, filter string,
 	qos mqtt.QoS) (rule *Rule, found bool) {
 	e, found := c.find(key, owner)
-	if _, _, err := topic.Split(filter); err != nil {
+	if _, _, err := topic.Split(filter); err != nil || qos > 2 {
 		return nil, found
 	}
-	for i := range e.subscribe {
-		r := &e.subscribe[i]
-		if qos <= r.MaxQoS && acl.PermitsSubscribe(r.Pattern, filter, &e.id, c.WildcardsMatchSys) {
-			return r, true
-		}
+	first := int32(acl.NoMatch)
+	for form := range acl.Forms(filter, c.WildcardsMatchSys) {
+		first = min(first, e.trie.Covering(&acl.Query{ID: &e.id}, kindSubscribe<<qos, form))
 	}
-	return nil, found
+	return e.rule(first), found
 }

@@ -1,12 +1,15 @@
 package authcache
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
+	"github.com/lunemq/lunemq/broker/mqtt/acl/acltest"
 )
 
 var key = mqtt.SessionKey{Mountpoint: "mp", ClientID: "c1"}
@@ -241,5 +244,46 @@ func TestResume(t *testing.T) {
 	c.Resume()
 	if r, _ := c.Publish(key, me, &mqtt.Message{Topic: "a"}); r == nil || c.Len() != 1 {
 		t.Errorf("got %v and %d entries, want those of the connection that is there", r, c.Len())
+	}
+}
+
+func TestSameAsLinearSearch(t *testing.T) {
+	rng := acltest.NewRandom()
+	rules := func() (list []Rule) {
+		repeated := rng.Rule()
+		for i := range rng.IntN(60) {
+			list = append(list, Rule{Pattern: rng.Pick(rng.Rule(), repeated), MaxQoS: mqtt.QoS(rng.IntN(3)), NoRetain: rng.OneIn(3),
+				MaxPayload: []int{0, 1, 2, 3, MaxPayload}[rng.IntN(5)], Topics: make([]hook.Topic, i)})
+		}
+		return list
+	}
+	index := func(r *Rule, _ bool) int {
+		if r == nil {
+			return -1
+		}
+		return len(r.Topics)
+	}
+	for range 500 {
+		c, id, publish, subscribe := New(), rng.Identity(), rules(), rules()
+		key := mqtt.SessionKey{Mountpoint: id.Mountpoint, ClientID: id.ClientID}
+		c.WildcardsMatchSys = rng.OneIn(2)
+		c.Insert(nil, key, id.Username, publish, subscribe)
+		for range 50 {
+			m := &mqtt.Message{Topic: rng.Name(), QoS: mqtt.QoS(rng.IntN(4)), Retain: rng.OneIn(2), Payload: make([]byte, rng.IntN(5))}
+			want := slices.IndexFunc(publish, func(r Rule) bool {
+				return m.QoS <= r.MaxQoS && len(m.Payload) <= r.MaxPayload && (!m.Retain || !r.NoRetain) && acltest.Covers(r.Pattern, m.Topic, &id)
+			})
+			if got := index(c.Publish(key, nil, m)); got != want {
+				t.Fatalf("%+v publishes %+v: got rule %d, want %d", id, m, got, want)
+			}
+			filter := rng.Filter()
+			forms := slices.Collect(acl.Forms(filter, c.WildcardsMatchSys))
+			want = slices.IndexFunc(subscribe, func(r Rule) bool {
+				return m.QoS <= r.MaxQoS && slices.ContainsFunc(forms, func(f string) bool { return acltest.Covers(r.Pattern, f, &id) })
+			})
+			if got := index(c.Subscribe(key, nil, filter, m.QoS)); got != want {
+				t.Fatalf("%+v subscribes to %q: got rule %d, want %d", id, filter, got, want)
+			}
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
+	"github.com/lunemq/lunemq/broker/mqtt/acl/acltest"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/plugins/internal/watched"
 )
@@ -121,7 +123,7 @@ func TestACL_Subscribe(t *testing.T) {
 		{"topic write $share/g/a", "", "", "$share/g/a a"},
 		{"user ann\ntopic $share/g/a", "u=ann", "$share/g/a", "a $share/h/a"},
 		{"user ann\ntopic $share/g/a", "u=bob", "", "$share/g/a"},
-		{many("topic read $share/g/a/#" + strings.Repeat("\ntopic read $share/x/b", maxListRules)), "", "$share/g/a/# $share/x/b", "a/# $share/h/a/b $share/g/b $share/x/a"},
+		{many("topic read $share/g/a/#" + strings.Repeat("\ntopic read $share/x/b", 8)), "", "$share/g/a/# $share/x/b", "a/# $share/h/a/b $share/g/b $share/x/a"},
 	}
 	for _, tt := range tests {
 		a, c := aclOf(t, tt.acl), clientOf(tt.client)
@@ -192,11 +194,11 @@ func TestACL_NamesCannotWiden(t *testing.T) {
 	}
 }
 
-// many appends rules that match none of the tested topics, so that nodes are sorted by level.
+// many appends rules that match none of the tested topics, so that the trie branches.
 func many(acl string) string {
 	var b, users strings.Builder
 	b.WriteString(acl)
-	for i := range 2 * maxListRules {
+	for i := range 16 {
 		fmt.Fprintf(&b, "\ntopic filler/%d\ntopic filler/%d/+/x\ntopic $filler/%d/#", i, i, i)
 		fmt.Fprintf(&b, "\npattern %%u/filler/%d\npattern filler/%%c/%d", i, i)
 		fmt.Fprintf(&users, "\nuser user%d\ntopic of/%d", i, i)
@@ -204,7 +206,7 @@ func many(acl string) string {
 	return b.String() + users.String()
 }
 
-// TestACL_ManyRules repeats some of the cases above with nodes that are sorted by level.
+// TestACL_ManyRules repeats some of the cases above with many other rules.
 func TestACL_ManyRules(t *testing.T) {
 	a := aclOf(t, many("topic write a/+/c\ntopic read b/#\ntopic +/plus\npattern %c/x/%u\ntopic a\ntopic a/b/c/d\ntopic $SYS/x"))
 	c := clientOf("")
@@ -236,10 +238,10 @@ func TestACL_Twin(t *testing.T) {
 	names := allNames()
 	for round := range longtest.Pick(20, 150) {
 		var list []rule
-		for range rng.IntN(5 * maxListRules) {
+		for range rng.IntN(40) {
 			list = append(list, rule{randomFilter(rng, true), access(1 + rng.IntN(3)), rng.IntN(2) == 0, int32(len(list) + 1)})
 		}
-		s := &rules{all: newScope(list)}
+		s := &rules{all: compile(list, nil)}
 		for range 50 {
 			name := names[rng.IntN(len(names))]
 			want := map[int32]bool{} // the lines that permit it
@@ -338,32 +340,59 @@ func allNames() []string {
 	return out
 }
 
-// TestACL_SameAsMatcher: the index of an ACL file gives the answers of package acl, which auth_cache
-// of scripts asks rule by rule.
-func TestACL_SameAsMatcher(t *testing.T) {
-	rng := rand.New(rand.NewPCG(3, 4))
-	filter := func(placeholders bool) string {
-		return []string{"", "", "$SYS/", "$share/a/", "$share/b/$SYS/"}[rng.IntN(5)] + randomFilter(rng, placeholders)
-	}
-	names := []string{"a", "b", "", "+", "#", "a/b", "$SYS", "$d"}
-	name := func() string { return names[rng.IntN(len(names))] }
-	for range 500 {
-		var list []rule
-		for i := range rng.IntN(6 * maxListRules) {
-			list = append(list, rule{filter(true), readWrite, true, int32(i + 1)})
+func clientWith(id acltest.Identity) *hook.Client {
+	return &hook.Client{Key: mqtt.SessionKey{Mountpoint: id.Mountpoint, ClientID: id.ClientID}, Username: id.Username, HasUser: id.Username != ""}
+}
+
+// randomFile returns an ACL file with lines before the first user, and for the users a and b.
+func randomFile(rng acltest.Random, verbs []string, levels ...string) string {
+	var b strings.Builder
+	for _, section := range []string{"", "user a\n", "user b\n"} {
+		b.WriteString(section)
+		for range rng.IntN(15) {
+			fmt.Fprintln(&b, rng.Pick("topic", "pattern"), rng.Pick(verbs...), rng.Rule(levels...))
 		}
-		file := &rules{all: newScope(list), system: rng.IntN(2) == 0}
-		id := acl.Identity{Mountpoint: name(), Username: name(), ClientID: name()}
-		who := &hook.Client{Key: mqtt.SessionKey{Mountpoint: id.Mountpoint, ClientID: id.ClientID}, Username: id.Username, HasUser: true}
+	}
+	return b.String()
+}
+
+// firstLine returns the line of the first rule that matches, or 0.
+func firstLine(list []rule, matches func(rule) bool) int32 {
+	if i := slices.IndexFunc(list, matches); i >= 0 {
+		return list[i].line
+	}
+	return 0
+}
+
+// coveringLine is the linear search for a rule that covers a topic. It prefers "#".
+func coveringLine(list []rule, name string, want access, id *acltest.Identity) int32 {
+	covers := func(r rule) bool {
+		return r.access&want != 0 && (r.pattern && acltest.Covers(r.filter, name, id) || !r.pattern && acltest.Covers(r.filter, name, nil))
+	}
+	return cmp.Or(firstLine(list, func(r rule) bool { return r.filter == "#" && covers(r) }), firstLine(list, covers))
+}
+
+func TestACL_SameAsLinearSearch(t *testing.T) {
+	rng := acltest.NewRandom()
+	for range 500 {
+		text := randomFile(rng, []string{"read", "write", "readwrite"})
+		common, users, _ := readRules("f", text)
+		file := aclOf(t, text).file.Current.Load()
+		file.system = rng.OneIn(2)
 		for range 50 {
-			f := filter(false)
-			want := slices.ContainsFunc(list, func(r rule) bool { return acl.PermitsSubscribe(r.filter, f, &id, file.system) })
-			if line, _, _ := file.permitSubscription(f, who); (line != 0) != want {
-				t.Fatalf("%+v subscribes to %q with %+v: got line %d, want %t", id, f, list, line, want)
+			id, name, filter := rng.Identity(), rng.Name(), rng.Filter()
+			search := func(name string, want access) int32 {
+				return cmp.Or(coveringLine(common, name, want, &id), coveringLine(users[id.Username], name, want, &id))
 			}
-			want = slices.ContainsFunc(list, func(r rule) bool { return acl.PermitsPublish(r.filter, f, &id) })
-			if line := file.permit(f, write, who); (line != 0) != want {
-				t.Fatalf("%+v publishes to %q with %+v: got line %d, want %t", id, f, list, line, want)
+			if got, want := file.permit(name, write, clientWith(id)), search(name, write); got != want {
+				t.Fatalf("%+v publishes to %q: got line %d, want %d of\n%s", id, name, got, want, text)
+			}
+			var want int32
+			for form := range acl.Forms(filter, file.system) {
+				want = cmp.Or(want, search(form, read))
+			}
+			if got, _, _ := file.permitSubscription(filter, clientWith(id)); got != want {
+				t.Fatalf("%+v subscribes to %q: got line %d, want %d of\n%s", id, filter, got, want, text)
 			}
 		}
 	}
