@@ -157,6 +157,12 @@ func (h *Host) Review(x hook.Revocation, done func()) { h.broker.core.Review(x, 
 // too, for clients that are offline or idle.
 func (h *Host) PermissionsChanged(s hook.Scope) { h.broker.core.Server.PermissionsChanged(s) }
 
+// LoginPolicy says who can log in on a listener.
+type LoginPolicy = core.LoginPolicy
+
+// LoginPolicies describes the listeners for clients. It waits while the configuration changes, so Start and Reload must not call it.
+func (h *Host) LoginPolicies() []LoginPolicy { return h.broker.core.Listeners.LoginPolicies() }
+
 // Ledger returns the accounts of this machine's own node. A plugin reserves there whatever it holds for clients or API keys.
 // Services use Node.Ledger for what belongs to their node.
 func (h *Host) Ledger() *ledger.Ledger { return h.broker.core.Ledger }

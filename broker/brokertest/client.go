@@ -92,6 +92,9 @@ func (c *Client) Send(ps ...packet.Packet) {
 	}
 }
 
+// TrySend is Send for a connection that the broker may have closed.
+func (c *Client) TrySend(ps ...packet.Packet) { _ = c.c.Send(ps...) }
+
 // Raw writes bytes as they are.
 func (c *Client) Raw(p []byte) {
 	c.t.Helper()

@@ -32,8 +32,8 @@ type Conn struct {
 	buf              *buffer       // what the machine has to send and to store; nil if there is nothing
 	armed            time.Duration // the engine's deadline, relative to the start of the machine; 0 = none
 	uncommitted      weight        // of the batches that wait for their commit
-	busy             int32         // workers and commits that input waits for
-	uncountedOut     int32         // bytes queued or encoded but not yet reported to Server.Pressure
+	busy             int16         // workers and commits that input waits for
+	uncountedOut     int16         // bytes queued or encoded but not yet reported to Server.Pressure
 	epoch            uint32        // of Server.epochs at which the client's permissions were checked, or unchecked
 	writesPaid       uint16        // see DelayFlush; in units of writeInterval since the start of the machine, modulo 2^16
 	level            mqtt.Version  // as detected by the decoder

@@ -242,7 +242,7 @@ func (c *Conn) releaseSlot() {
 
 // Login returns an attempt of a client to log in.
 func Login(who *hook.Client, username, password string) backoff.Login {
-	return backoff.Login{From: who.Peer.Addr(), ClientID: who.Key.Mountpoint + "\x00" + who.Key.ClientID, Username: username,
+	return backoff.Login{From: who.Peer.Addr(), Mountpoint: who.Key.Mountpoint, ClientID: who.Key.ClientID, Username: username,
 		Password: password}
 }
 

@@ -89,10 +89,11 @@ func (c *Conn) writeThrough(burst *packet.Burst, d mqtt.Delivery) (written int) 
 // countDelivered counts the memory of a delivered message; n is what the output has grown by. Called with the
 // lock held.
 func (c *Conn) countDelivered(n int) {
-	if c.uncountedOut += int32(itemBytes + max(0, n)); c.uncountedOut >= accountingUnit {
-		c.srv.Pressure.AddReceived(int(c.uncountedOut))
-		c.uncountedOut = 0
+	if n = int(c.uncountedOut) + itemBytes + max(0, n); n >= accountingUnit {
+		c.srv.Pressure.AddReceived(n)
+		n = 0
 	}
+	c.uncountedOut = int16(n)
 }
 
 // itemBytes is about the memory of a message in flight or in a queue, apart from its payload.

@@ -285,6 +285,27 @@ func (ls *Listeners) Lookup(name string) (e ClientListener, found bool) {
 	return e, false
 }
 
+// LoginPolicy says who can log in on a listener for clients.
+type LoginPolicy struct {
+	Listener, Mountpoint string
+	AuthPlugins          []string // nil = not set
+	Anonymous            bool     // allow_anonymous_override
+}
+
+// LoginPolicies describes all listeners for clients, including those that a command has started.
+func (ls *Listeners) LoginPolicies() (list []LoginPolicy) {
+	if !lockUnless(ls.mu, ls.stopping) {
+		return nil
+	}
+	defer ls.mu.Unlock()
+	for _, d := range ls.all {
+		if d.settings != nil {
+			list = append(list, LoginPolicy{d.name, d.settings.Mountpoint, d.auth, d.settings.Anonymous.Load()})
+		}
+	}
+	return list
+}
+
 // Limits returns the connection limits that all listeners share.
 func (ls *Listeners) Limits() *listener.Limits { return ls.limits }
 

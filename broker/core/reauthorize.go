@@ -441,7 +441,7 @@ func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, sub
 			began = time.Now()
 		}
 		info, ok := c.Info(true)
-		deleted := ok && deletion != nil && b.ownerDeleted(&info, deletion)
+		deleted := ok && deletion != nil && deletion.Deleted(identity(&info, info.Username))
 		if !ok || !deleted && !affected(&info, x) || b.Server.IsReserved(info.Key) { // plugins do not decide about trusted clients
 			return true
 		}
@@ -460,14 +460,6 @@ func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, sub
 	})
 	work.Wait()
 	return n.Load(), changed.Load()
-}
-
-// ownerDeleted reports whether the user of a session no longer exists.
-func (b *Broker) ownerDeleted(info *registry.Info, x hook.Deletion) bool {
-	if info.Principal.Identity().Source == mqtt.SourceUnknown {
-		return x.Deleted(identity(info, info.Username))
-	}
-	return b.Server.Chain().Deleted(info.Principal)
 }
 
 // affected reports whether a change revokes a permission that the client uses.

@@ -102,7 +102,7 @@ func TestSessionOwner_Before(t *testing.T) {
 	if got := b.Admin("explain connect client-id=x username=device"); !strings.Contains(got, "no plugin can check the user name") {
 		t.Errorf("explain does not say why the user name is ignored:\n%s", got)
 	}
-	if name, owned := b.Registry.Get(key).User(); name != "" || !owned {
-		t.Errorf("the session belongs to %q: %t", name, owned)
+	if u := b.Registry.Get(key).Owner(); u.Principal.Username() != "" || !u.Owned {
+		t.Errorf("the session belongs to %+v", u)
 	}
 }

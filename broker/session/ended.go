@@ -147,10 +147,11 @@ func (s *State) Restricted() bool {
 }
 
 // revoked reports whether a message belongs to a revoked subscription, and to no other.
-func (s *State) revoked(it *mqtt.Queued, f Filter) (is bool) {
+func (s *State) revoked(msg *mqtt.Message, share *mqtt.Share, f Filter) (is bool) {
 	if !s.Restricted() {
 		return false
 	}
+	it := &mqtt.Queued{Message: msg, Delivery: mqtt.Delivery{Share: share}}
 	for i := range s.ended.List {
 		if e := &s.ended.List[i]; delivers(e.subscription(), it) {
 			if is = e.Revoked; !is {

@@ -36,7 +36,7 @@ func (m *Machine) withheld(topic string) bool {
 
 // forbidden reports whether the client may not receive a message of its session.
 func (m *Machine) forbidden(it *mqtt.Queued) bool {
-	return m.extra != nil && m.extra.filter != nil && (m.withheld(it.Message.Topic) || m.st.revoked(it, m.extra.filter))
+	return m.extra != nil && m.extra.filter != nil && (m.withheld(it.Message.Topic) || m.st.revoked(it.Message, it.Delivery.Share, m.extra.filter))
 }
 
 // dropForbidden drops the messages in flight that the filter does not permit. A QoS 2 message is released

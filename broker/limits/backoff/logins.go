@@ -9,10 +9,11 @@ import (
 
 // Login is an attempt to authenticate with a secret.
 type Login struct {
-	From     netip.Addr
-	ClientID string // with its mountpoint
-	Username string
-	Password string
+	From       netip.Addr
+	Mountpoint string // equal names in other mountpoints are other clients and users
+	ClientID   string
+	Username   string
+	Password   string
 	// Continued marks a later step of a challenge-response exchange. Only the first step is delayed.
 	Continued bool
 }
@@ -104,8 +105,11 @@ func (l *Logins) Begin(now time.Time, x Login) *Attempt {
 		digest uint64
 		text   string
 	}
-	a := &Attempt{l: l, from: Source(x.From), user: digest(x.Username), continued: x.Continued}
-	a.pair = digest(with{digest(a.from), x.Username})
+	a := &Attempt{l: l, from: Source(x.From), continued: x.Continued}
+	if x.Username != "" {
+		a.user = digest(with{digest(x.Mountpoint), x.Username})
+	}
+	a.pair = digest(with{digest(with{digest(a.from), x.Mountpoint}), x.Username})
 	a.client, a.text = digest(with{a.pair, x.ClientID}), digest(with{a.pair, x.Password})
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -204,7 +208,7 @@ func (l *Logins) failed(now time.Time, a *Attempt) (log bool) {
 	}
 	l.wrong.put(a.text, struct{}{}, maxWrong)
 	n := l.addresses.Add(now, a.from, failuresPerSecond, maxFailures)
-	if a.user != digest("") { // clients with tokens need no user name, and have nothing else in common
+	if a.user != 0 { // clients with tokens need no user name, and have nothing else in common
 		n = max(n, l.users.Add(now, a.user, failuresPerSecond, maxFailures))
 	}
 	if n <= freeFailures || !l.logged.IsZero() && now.Sub(l.logged) < logAgain {

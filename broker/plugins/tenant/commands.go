@@ -24,7 +24,7 @@ func (*plugin) Commands(host *broker.Host) []admin.Command {
 	}
 	return []admin.Command{
 		{Path: "tenant add", Args: withLimits, Changes: true, Run: x.add,
-			Doc: "Make a mountpoint a tenant, with limits and metrics\n\nLimits that are not given are unlimited. In a cluster the tenant exists on all nodes."},
+			Doc: "Make a mountpoint a tenant, with limits and metrics\n\nLimits that are not given are unlimited. In a cluster the tenant exists on all nodes. From now on, its\nlisteners admit only its own users, unless their auth_plugins lists another login source."},
 		{Path: "tenant set", Args: withLimits, Changes: true, Run: x.set,
 			Doc: "Change limits of a tenant\n\nOther limits stay as they are. A lower limit disconnects no client and deletes no message."},
 		{Path: "tenant delete", Args: []admin.Arg{which}, Changes: true, Run: x.delete,

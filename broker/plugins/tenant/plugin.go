@@ -2,6 +2,7 @@ package tenant
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
@@ -18,6 +19,7 @@ func Plugin() broker.Plugin { return new(plugin) }
 
 type plugin struct {
 	rows metric.Rows[Row]
+	host atomic.Pointer[broker.Host] // nil unless it runs
 }
 
 func (*plugin) Name() string { return "tenant" }
@@ -39,11 +41,13 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		}
 	})
 	host.Go(func() { count(ctx, host, changed) })
+	p.host.Store(host)
 	p.rows.Set(func() []Row { return usage(host, "") })
 	return nil
 }
 
 func (p *plugin) Stop(context.Context) error {
+	p.host.Store(nil)
 	p.rows.Set(nil)
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 	mathrand "math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/lunemq/lunemq/broker/admin"
@@ -172,8 +173,10 @@ func (e editor) putUser(name string, u *user) error {
 	if _, ok := e.tx.Get(keySecret); !ok && u.scram != "" {
 		e.tx.Put(keySecret, rand.Text())
 	}
-	if _, err := e.get(kindUser, name); err != nil && u.Generation == 0 {
-		u.Generation = 2 + mathrand.Uint32N(math.MaxUint32-1)
+	if _, err := e.get(kindUser, name); err != nil {
+		text, _ := e.tx.Get(keyGeneration)
+		n, _ := strconv.ParseUint(text, 10, 32) // 0 before the first deletion
+		u.Generation = max(1, uint32(n))
 	}
 	e.put(kindUser, name, u.encode())
 	return nil
@@ -253,6 +256,8 @@ func (e editor) delete(k kind, name string) error {
 	}
 	e.tx.Delete(k.key(e.mountpoint, name))
 	switch k {
+	case kindUser:
+		e.tx.Put(keyGeneration, fmt.Sprint(2+mathrand.Uint32N(math.MaxUint32-1)))
 	case kindGroup:
 		e.removeMembers(name)
 		e.editDefaults(func(d *defaults) {

@@ -306,9 +306,6 @@ func (p *plugin) importOnce(ctx context.Context, path string) error {
 			return readErr
 		}
 		first = true
-		for _, u := range x.users {
-			u.Generation = 1 // several nodes may import the file at the same time
-		}
 		e.tx.Put(keyImported, path)
 		return x.store(e, false)
 	})

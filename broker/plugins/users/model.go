@@ -25,8 +25,11 @@ const (
 
 // Keys of records that belong to no mountpoint.
 const (
-	keySecret   = "secret"   // random; the SCRAM salts of unknown users are derived from it
-	keyImported = "imported" // exists once users.dynamic_security_file has been imported
+	keySecret = "secret" // random; the SCRAM salts of unknown users are derived from it
+	// keyGeneration has user.Generation for new users. Each deletion of a user makes it another random number. So nodes
+	// that add a user at the same time agree on it.
+	keyGeneration = "generation"
+	keyImported   = "imported" // exists once users.dynamic_security_file has been imported
 )
 
 func (k kind) key(mountpoint, name string) string { return string(k) + mountpoint + "\x00" + name }

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/shared"
 )
 
@@ -50,8 +51,12 @@ func (*revocation) Describe() (changed, disconnected string) { return "a user or
 
 // Deleted implements hook.Deletion.
 func (x *revocation) Deleted(c *hook.Client) bool {
-	return slices.ContainsFunc(x.before(c), func(s *snapshot) bool { return hasPassword(s.recordOf(c)) }) &&
-		x.plugin.current.Load().recordOf(c) == ""
+	if c.Principal.Identity().Source == mqtt.SourceUnknown {
+		return slices.ContainsFunc(x.before(c), func(s *snapshot) bool { return hasPassword(s.recordOf(c)) }) &&
+			x.plugin.current.Load().recordOf(c) == ""
+	}
+	// A user that is merely missing, as during a restore, keeps its sessions.
+	return slices.ContainsFunc(x.before(c), func(s *snapshot) bool { return s.recordOf(c) != "" }) && x.plugin.deleted(c.Principal)
 }
 
 // before returns the snapshots before the changes that may affect a client.

@@ -27,7 +27,8 @@ func TestEntry_Fields(t *testing.T) {
 	f(&full)
 	fields := reflect.ValueOf(full)
 	for i := range fields.NumField() {
-		if name := fields.Type().Field(i).Name; name == "ID" || name == "Origin" || name == "Received" { // of one way through the cluster
+		switch fields.Type().Field(i).Name {
+		case "ID", "Origin", "Received", "KeepOwner", "Permit": // of one way through the cluster
 			continue
 		}
 		if fields.Field(i).IsZero() {

@@ -128,7 +128,9 @@ func TestReserve_Owner(t *testing.T) {
 		defer r.Close()
 		connection := func(user string) (Connection, *fakeConn) {
 			d := &fakeConn{e: e}
-			return Connection{Attachment: d, Info: &hook.Client{Key: mqtt.SessionKey{ClientID: "c"}, Username: user}, Expiry: time.Hour, Owns: true}, d
+			info := &hook.Client{Key: mqtt.SessionKey{ClientID: "c"}, Username: user}
+			info.Authenticated(hook.Login{Source: "passwd"})
+			return Connection{Attachment: d, Info: info, Expiry: time.Hour, Owns: true}, d
 		}
 		ann, her := connection("ann")
 		var b store.Batch
@@ -142,8 +144,8 @@ func TestReserve_Owner(t *testing.T) {
 		if got, _, _ := r.Attach(time.Now(), bob, &b); got != nil || !c.Attached(her) || her.evicted != 0 {
 			t.Errorf("the session goes to %v, its connection ends with %v", got, her.evicted)
 		}
-		if got, owned := c.User(); got != "ann" || !owned {
-			t.Errorf("it belongs to %q, %t", got, owned)
+		if got := c.Owner(); got != ann.Owner() {
+			t.Errorf("it belongs to %+v", got)
 		}
 	})
 }

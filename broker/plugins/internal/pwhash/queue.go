@@ -36,7 +36,7 @@ type waiter struct {
 // reports that the client has disconnected meanwhile.
 func (t *hashQueue) check(h *Hash, r *hook.Register) (right, gone bool) {
 	if h.iterations >= slowHash {
-		user, network := r.Client.Username, r.Client.Network()
+		user, network := r.Client.Key.Mountpoint+"\x00"+r.Client.Username, r.Client.Network()
 		t.begin(user, network)
 		defer t.end(user, network)
 		if r.Gone != nil && r.Gone() {

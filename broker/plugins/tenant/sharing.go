@@ -1,0 +1,70 @@
+package tenant
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/admin/diagnose"
+	"github.com/lunemq/lunemq/conf"
+	"github.com/lunemq/lunemq/conf/value"
+)
+
+const sharingRemedy = "unless that is intended, remove auth_plugins: the listener of a tenant then admits only the tenant's own users"
+
+// sharing describes the login sources that a listener shares with other mountpoints, or returns "".
+func sharing(l broker.LoginPolicy) string {
+	shared := slices.DeleteFunc(slices.Clone(l.AuthPlugins), func(name string) bool { return name == "users" })
+	if l.Mountpoint == "" || len(shared) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("auth_plugins shares %s with the mountpoint %s: all their users can log in there",
+		strings.Join(shared, " and "), l.Mountpoint)
+}
+
+// declared returns the listeners of a configuration.
+func declared(cfg *conf.Result) (list []broker.LoginPolicy) {
+	for _, d := range broker.Core(cfg).Listeners.Declared() {
+		if c := d.Client; c != nil {
+			list = append(list, broker.LoginPolicy{Listener: d.Spec.Name, Mountpoint: string(c.Mountpoint), AuthPlugins: c.AuthPlugins})
+		}
+	}
+	return list
+}
+
+// Warnings implements broker.Warner. A configuration does not say which mountpoints are tenants.
+func (*plugin) Warnings(cfg *conf.Result) (list []conf.Problem) {
+	for _, l := range declared(cfg) {
+		if text := sharing(l); text != "" {
+			for _, p := range cfg.Explain(&value.SettingError{Setting: "listener." + l.Listener + ".auth_plugins", Err: errors.New(text)}) {
+				p.Severity, p.Remedy = conf.Warning, sharingRemedy
+				list = append(list, p)
+			}
+		}
+	}
+	return list
+}
+
+// Examine implements broker.Examiner. It reports who else can log in on the listeners of tenants.
+func (p *plugin) Examine(_ context.Context, cfg *conf.Result) (list []diagnose.Finding) {
+	host, listeners := p.host.Load(), declared(cfg)
+	if host != nil {
+		listeners = slices.DeleteFunc(host.LoginPolicies(), func(l broker.LoginPolicy) bool { return host.Tenants().Of(l.Mountpoint) == nil })
+	}
+	for _, l := range listeners {
+		warn := func(text, remedy string) {
+			list = append(list, diagnose.Finding{Check: "tenants", What: "listener." + l.Listener, State: diagnose.Warning, Text: text, Remedy: remedy})
+		}
+		if text := sharing(l); text != "" {
+			warn(text, sharingRemedy)
+		}
+		if host != nil && (l.Anonymous || broker.Core(cfg).Access.AllowAnonymous) {
+			warn("anonymous clients can log in to the tenant "+l.Mountpoint,
+				"set allow_anonymous = off, and allow_anonymous_override = on only for the listeners that need it")
+		}
+	}
+	return list
+}

@@ -1,0 +1,208 @@
+package users
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/internal/pwhash"
+	"github.com/lunemq/lunemq/broker/plugins/tenant"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/broker/store/memstore"
+)
+
+// leaveMessage leaves a session of ann with one queued message.
+func (r *rig) leaveMessage() {
+	c, _ := r.Connect(persistent(login("ann")))
+	c.Subscribe(1, "a")
+	c.Close()
+	brokertest.Eventually(r.t, func() bool { return !r.annsSession().Left.IsZero() })
+	r.Inject(&mqtt.Message{Topic: "a", QoS: 1})
+}
+
+func TestPrincipal_SessionOfPasswordFile(t *testing.T) {
+	for command, keeps := range map[string]bool{
+		"user import type=passwd path=" + file(t, "ann:"+pwhash.New([]byte("pw-ann"), pwhash.NewSalt())+"\n"): true,
+		"user add username=ann password=pw-ann": false,
+	} {
+		r := start(t, brokertest.Options{ACL: "topic #\n", Set: brokertest.Passwords(t, "ann:pw-ann")})
+		r.leaveMessage()
+		r.do(command)
+		c, ack := r.Connect(persistent(login("ann")))
+		if ack.SessionPresent != keeps {
+			t.Fatalf("%s: session present %t", command, ack.SessionPresent)
+		}
+		if keeps {
+			c.Take()
+		}
+		c.Quiet()
+	}
+}
+
+// byPassword accepts each client with the password "other". The password "acme" also moves it to that mountpoint.
+type byPassword struct{}
+
+func (byPassword) AuthOnRegister(_ context.Context, r *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	switch string(r.Password) {
+	case "other":
+		return hook.Accept, nil
+	case "acme":
+		return hook.Accept, &hook.RegisterResult{Key: &mqtt.SessionKey{Mountpoint: "acme", ClientID: r.Client.Key.ClientID}}
+	}
+	return hook.Verdict{}, nil
+}
+
+func withPassword(c packet.Connect, password string) packet.Connect {
+	c.Password = []byte(password)
+	return c
+}
+
+func TestPrincipal_NamesakeOfAnotherSource(t *testing.T) {
+	o := rewriting(byPassword{})
+	o.ACL = "topic #\n"
+	r := start(t, o, "user add username=ann password=pw-ann")
+	r.leaveMessage()
+	namesake := withPassword(persistent(login("ann")), "other")
+	r.connack(namesake, mqtt.NotAuthorized)
+	r.says("explain last", `"ann" (users), not to "ann" (rewrite)`)
+	r.Set("session_owner=any")
+	c, _ := r.Connect(namesake)
+	c.Take()
+}
+
+// A session of an earlier version has only a user name, and does not say that a hook has made its subscription.
+func TestPrincipal_AdoptsSessionOfEarlierVersion(t *testing.T) {
+	o := rewriting(brokertest.Prefix{})
+	var b store.Batch
+	b.AddSession(&store.Session{Key: mqtt.SessionKey{ClientID: "ann-1"}, Username: store.Owner("ann", true), Expiry: store.Forever,
+		Subscriptions: []mqtt.Subscription{{Filter: "ann/a", QoS: 1}}})
+	b.Submit(o.Store, func(error) {})
+	for range 2 {
+		r := start(t, o, "user add username=ann password=pw-ann")
+		r.Inject(&mqtt.Message{Topic: "ann/a", QoS: 1})
+		c, _ := r.Connect(persistent(login("ann")))
+		c.Take()
+		c.Quiet()
+		if id := r.annsSession().Principal.Identity(); id.Source != pluginName {
+			t.Errorf("the session belongs to %+v", id)
+		}
+		r.Stop()
+	}
+}
+
+func TestTenant_ListenerAdmitsBoundSources(t *testing.T) {
+	const ok, refused = mqtt.Success, mqtt.BadUserNameOrPassword
+	for _, x := range []struct {
+		name, tenant, mountpoint, plugins string
+		passwd, hook                      mqtt.ReasonCode
+	}{
+		{"tenant", "acme", "acme", "", refused, refused},
+		{"shared", "acme", "acme", "users,passwd", ok, refused},
+		{"no tenant", "acme", "beta", "", ok, ok},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			o := rewriting(byPassword{}, append(brokertest.Passwords(t, "bob:pw-bob"), "listener.tcp.default.mountpoint="+x.mountpoint)...)
+			if x.plugins != "" {
+				o.Set = append(o.Set, "listener.tcp.default.auth_plugins="+x.plugins)
+			}
+			tenants := tenant.Plugin()
+			o.Plugins = append(o.Plugins, tenants)
+			r := start(t, o, "tenant add mountpoint="+x.tenant, "user add username=ann password=pw-ann mountpoint="+x.mountpoint)
+			r.connack(login("ann"), ok)
+			r.connack(login("bob"), x.passwd)
+			r.connack(withPassword(login("cat"), "other"), x.hook)
+			r.connack(withPassword(login("dan"), "acme"), x.hook)
+			warnings, findings := tenants.(broker.Warner).Warnings(r.Host.Config()), tenants.(broker.Examiner).Examine(t.Context(), r.Host.Config())
+			if want := strings.Count(x.plugins, "passwd"); len(warnings) != want || len(findings) != want {
+				t.Errorf("check says %v, doctor says %v", warnings, findings)
+			}
+		})
+	}
+}
+
+func TestTenant_UsersDoNotChangeOtherLogins(t *testing.T) {
+	r := start(t, brokertest.Options{Set: []string{"allow_anonymous=on", "check_usernames=on"}}, "user add username=ann password=pw mountpoint=acme")
+	r.connack(login("ann"), mqtt.Success)
+}
+
+// flaky is a hook that fails, or permits all subscriptions.
+type flaky struct {
+	works atomic.Bool
+	calls atomic.Int32
+}
+
+func (f *flaky) AuthOnSubscribe(context.Context, *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
+	if f.calls.Add(1); f.works.Load() {
+		return hook.Accept, nil
+	}
+	return hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage}, nil
+}
+
+// While it is unknown whether a hook permits what a role no longer does, messages are neither sent nor dropped.
+func TestDelivery_WaitsForFailedPlugin(t *testing.T) {
+	f := new(flaky)
+	r := start(t, brokertest.Options{Store: memstore.New(), Plugins: []broker.Plugin{brokertest.Hooks("flaky", f)}, Set: []string{"plugins.flaky=on"}}, sensorRole...)
+	c := r.connect("ann")
+	c.Subscribe(1, "news")
+	r.do("role remove role=r topic=news")
+	const messages = 100
+	for range messages {
+		r.Inject(&mqtt.Message{Topic: "news", QoS: 1})
+	}
+	c.Quiet()
+	f.works.Store(true)
+	for range messages {
+		c.Take()
+	}
+	if n := f.calls.Load(); n > 10 {
+		t.Errorf("the hook was called %d times", n)
+	}
+}
+
+func TestDelivery_MovedMessageNeedsNoPermission(t *testing.T) {
+	r := start(t, brokertest.Options{ACL: "user ann\ntopic a\n"}, sensorRole...)
+	r.leaveMessage()
+	c, _ := r.Connect(persistent(login("bob")))
+	c.Subscribe(1, "news", "b")
+	c.Close()
+	brokertest.Eventually(t, func() bool { return !r.Registry.Get(mqtt.SessionKey{ClientID: "bob-1"}).Online() })
+	r.says("queue move client-id=ann-1 to=bob-1 --yes", "1")
+	r.do("role remove role=r topic=news")
+	r.awaitSubscriptions("bob-1", "b")
+	c, _ = r.Connect(persistent(login("bob")))
+	c.Take()
+}
+
+// A client cannot escape a revocation by ending more subscriptions than its session remembers.
+func TestDelivery_ManyEndedSubscriptions(t *testing.T) {
+	for _, revoked := range []bool{false, true} {
+		r := start(t, brokertest.Options{}, sensorRole...)
+		c, _ := r.Connect(persistent(login("ann")))
+		var filters []string
+		for i := range 10 {
+			filters = append(filters, "sensors/"+strings.Repeat("x", 1000+i))
+			c.Subscribe(1, filters[i])
+			r.Inject(&mqtt.Message{Topic: filters[i], QoS: 1})
+		}
+		c.Send(&packet.Unsubscribe{PacketID: 1, Filters: filters})
+		brokertest.Await[*packet.Unsuback](c)
+		if c.Close(); revoked {
+			r.do("role remove role=r topic=sensors/#")
+			filters = nil
+		}
+		c, _ = r.Connect(persistent(login("ann")))
+		c.Subscribe(1, "news")
+		r.Inject(&mqtt.Message{Topic: "news", QoS: 1})
+		for _, want := range append(filters, "news") {
+			if got := c.Take().Topic; got != want {
+				t.Fatalf("revoked %t: got %.20s, want %.20s", revoked, got, want)
+			}
+		}
+	}
+}

@@ -1,0 +1,346 @@
+package cluster_test
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/client"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/ban"
+	"github.com/lunemq/lunemq/broker/plugins/delayed"
+	"github.com/lunemq/lunemq/broker/plugins/jwt"
+	"github.com/lunemq/lunemq/broker/plugins/stream"
+	"github.com/lunemq/lunemq/broker/plugins/users"
+	"github.com/lunemq/lunemq/broker/plugins/workqueue"
+	"github.com/lunemq/lunemq/cluster/clustertest"
+)
+
+// deliveryPath is a way by which messages on secret/NAME reach a client of the user kim.
+type deliveryPath struct {
+	name        string
+	filter      string // "" = the topic
+	qos         mqtt.QoS
+	window      uint16 // Receive Maximum
+	before      int    // messages that are published before the revocation
+	after       int
+	retain      bool // they are retained before the client subscribes
+	unsubscribe bool
+	shared      bool // another member must get what kim does not
+}
+
+var deliveryPaths = []deliveryPath{
+	{name: "live0", window: 10, after: 3},
+	{name: "live1", qos: 1, window: 10, after: 3},
+	{name: "memory", qos: 1, window: 1, before: 5},
+	{name: "disk", qos: 1, window: 1, before: 300},
+	{name: "resent1", qos: 1, window: 4, before: 5},
+	{name: "resent2", qos: 2, window: 4, before: 5},
+	{name: "unsubscribed", qos: 1, window: 2, before: 5, unsubscribe: true},
+	{name: "unsubscribed-disk", qos: 1, window: 2, before: 300, unsubscribe: true},
+	{name: "retained", qos: 1, window: 1, before: 300, retain: true},
+	{name: "share", filter: "$share/g/secret/share/#", qos: 1, window: 1, before: 5, after: 6, shared: true},
+	{name: "stream", filter: "$stream/s", qos: 1, window: 1, before: 5, after: 3},
+	{name: "jobs", filter: "$queue/q", qos: 1, window: 1, before: 5, after: 6, shared: true},
+}
+
+// revocationKind gives kim access to secret/#, and changes something.
+type revocationKind struct {
+	name          string
+	set           []string
+	grant, revoke func(*revocationRig)
+	atLogin       bool // it takes effect with the next login
+	stands        bool // kim keeps all permissions
+	keepsDeferred bool // kim's wills and delayed messages are still published
+}
+
+var revocationKinds = []revocationKind{
+	{name: "nothing", grant: byRole, revoke: commands("role allow role=r topic=other"), stands: true},
+	{name: "rule removed", grant: byRole, revoke: commands("role remove role=r topic=secret/#")},
+	{name: "deny rule", grant: byRole, revoke: commands("role deny role=r topic=secret/+/+")},
+	{name: "role deleted", grant: byRole, revoke: commands("role delete role=r")},
+	{name: "user disabled", grant: byRole, revoke: commands("user disable username=kim")},
+	{name: "user created again", grant: byRole, revoke: commands("user delete username=kim", "user add username=kim password=pw roles=r")},
+	{name: "ban", grant: byRole, revoke: commands("ban add username=kim")},
+	{name: "ACL file", grant: byFile("topic secret/#"), revoke: byFile("")},
+	{name: "Mosquitto's ACL file", set: []string{"acl.format=mosquitto"}, grant: byFile("topic secret/#"), revoke: byFile("")},
+	{name: "narrower token", grant: byToken("secret/#"), revoke: byToken("public/#"), atLogin: true, keepsDeferred: true},
+	{name: "wider token", grant: byToken("secret/#"), revoke: byToken("#"), atLogin: true, stands: true},
+	{name: "hook is asked again", set: []string{"plugins.granter=on"}, grant: func(r *revocationRig) { r.hook.grants.Store(true) },
+		keepsDeferred: true, revoke: func(r *revocationRig) {
+			r.hook.grants.Store(false)
+			for _, p := range deliveryPaths {
+				r.first.Broker.Admin("session reauthorize username=kim client-id=" + p.name)
+			}
+		}},
+	{name: "hook is not asked again", set: []string{"plugins.granter=on"}, grant: func(r *revocationRig) { r.hook.grants.Store(true) },
+		stands: true, revoke: func(r *revocationRig) {
+			r.hook.onlyFeeds.Store(true) // these are authorized whenever they are opened
+			byFile("topic other")(r)
+		}},
+}
+
+var byRole = commands("role allow role=r topic=secret/#")
+
+func commands(lines ...string) func(*revocationRig) {
+	return func(r *revocationRig) {
+		for _, line := range lines {
+			if got := r.last.Broker.Admin(line); !strings.HasPrefix(got, "Done") {
+				r.t.Fatalf("%s: %s", line, got)
+			}
+		}
+	}
+}
+
+func byFile(rule string) func(*revocationRig) {
+	return func(r *revocationRig) {
+		path := filepath.Join(r.t.TempDir(), "acl")
+		if err := os.WriteFile(path, []byte("user kim\ntopic $stream/s\ntopic $queue/q\n"+rule+"\n"), 0o600); err != nil {
+			r.t.Fatal(err)
+		}
+		for i := range r.size {
+			r.nodes.Node(i + 1).Set("acl.acl_file=" + path)
+		}
+	}
+}
+
+const tokenSecret = "a secret for this test only, of sufficient length"
+
+// byToken makes kim log in with a token that has expired when wills and delayed messages are due.
+func byToken(filter string) func(*revocationRig) {
+	return func(r *revocationRig) {
+		encode := base64.RawURLEncoding.EncodeToString
+		text := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":"kim","aud":"mqtt","exp":%d,"acl":{"all":[%q]}}`,
+			time.Now().Add(deferredAfter-10*time.Second).Unix(), filter))
+		mac := hmac.New(sha256.New, []byte(tokenSecret))
+		mac.Write([]byte(text))
+		r.username, r.password = "token", text+"."+encode(mac.Sum(nil))
+	}
+}
+
+// granter is a hook that permits everything, or nothing.
+type granter struct{ grants, onlyFeeds atomic.Bool }
+
+func (g *granter) verdict(topic string) hook.Verdict {
+	if g.grants.Load() && (!g.onlyFeeds.Load() || strings.Contains(topic, "stream") || strings.Contains(topic, "jobs")) {
+		return hook.Accept
+	}
+	return hook.Verdict{}
+}
+
+func (g *granter) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
+	return g.verdict(q.Topics[0].Filter), nil
+}
+
+func (g *granter) AuthOnPublish(_ context.Context, q *hook.Publish) (hook.Verdict, *hook.PublishResult) {
+	return g.verdict(q.Message.Topic), nil
+}
+
+type revocationRig struct {
+	t                  *testing.T
+	nodes              *clustertest.Nodes
+	size               int
+	first, last        *clustertest.Node
+	hook               granter
+	username, password string // of kim
+}
+
+func loginAs(id, username, password string) packet.Connect {
+	p := durable(id)
+	p.Username, p.HasUsername, p.Password, p.HasPassword = username, true, []byte(password), true
+	return p
+}
+
+// inbox collects what a client receives.
+type inbox struct {
+	c       *brokertest.Client // nil = not connected
+	topics  map[string]bool
+	pending []packet.Packet // acknowledgements that were held back
+}
+
+// readAll reads all inboxes at the same time, until nothing comes or their connections end.
+func readAll(list []*inbox, acknowledge bool) {
+	var all sync.WaitGroup
+	for _, x := range list {
+		all.Go(func() {
+			for x.c != nil {
+				p, err := x.c.Receive()
+				if err != nil {
+					if !os.IsTimeout(err) {
+						x.c = nil
+					}
+					return
+				}
+				if m, ok := p.(*packet.Publish); ok {
+					x.topics[m.Topic] = true
+				}
+				if ack := client.Answer(p); ack != nil && acknowledge {
+					x.c.Send(ack)
+				} else if ack != nil {
+					x.pending = append(x.pending, ack)
+				}
+			}
+		})
+	}
+	all.Wait()
+}
+
+const deferredAfter = 70 * time.Second
+
+// TestRevocation runs each path by which a message reaches a client against each way to lose the permission.
+func TestRevocation(t *testing.T) {
+	for _, kind := range revocationKinds {
+		for _, size := range []int{1, 3} {
+			for _, connected := range []bool{false, true} {
+				if connected && kind.atLogin {
+					continue
+				}
+				t.Run(fmt.Sprintf("%s/nodes=%d/connected=%t", kind.name, size, connected), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) { newRevocationRig(t, kind, size).run(kind, connected) })
+				})
+			}
+		}
+	}
+}
+
+func newRevocationRig(t *testing.T, kind revocationKind, size int) *revocationRig {
+	r := &revocationRig{t: t, size: size, username: "kim", password: "pw"}
+	r.nodes = clustertest.Open(t, size, clustertest.Options{QueuePage: 4 << 10,
+		Set: append([]string{"allow_anonymous=off", "stream.s.topic=secret/stream/+", "queue.q.topic=secret/jobs/+", "users.scram_iterations=0",
+			"plugins.jwt=on", "jwt.main.secret=" + tokenSecret, "jwt.main.audience=mqtt"}, kind.set...),
+		Plugins: func() []broker.Plugin {
+			return []broker.Plugin{users.Plugin(), ban.Plugin(), jwt.Plugin(), stream.Plugin(), workqueue.Plugin(), delayed.Plugin(),
+				brokertest.Hooks("granter", &r.hook)}
+		}})
+	r.first, r.last = r.nodes.Node(1), r.nodes.Node(size)
+	converge(r.nodes)
+	byFile("")(r)
+	commands("role add role=all", "role allow role=all topic=#", "role allow role=all topic=$queue/q", "user add username=staff password=pw roles=all",
+		"role add role=r", "user add username=kim password=pw roles=r")(r)
+	kind.grant(r)
+	return r
+}
+
+// staff connects a client that may do everything.
+func (r *revocationRig) staff(id string, filters ...string) *inbox {
+	c, _ := r.last.Connect(loginAs(id, "staff", "pw"))
+	if filters != nil {
+		c.Subscribe(1, filters...)
+	}
+	return &inbox{c: c, topics: map[string]bool{}}
+}
+
+func (r *revocationRig) publish(c *brokertest.Client, p deliveryPath, from, n int) {
+	for i := range n {
+		m := packet.Publish{Topic: fmt.Sprint("secret/", p.name, "/", from+i), QoS: p.qos, Retain: p.retain, Payload: make([]byte, 1000)}
+		if code := c.Publish(m); code.IsError() {
+			r.t.Fatalf("%s: %v", m.Topic, code)
+		}
+	}
+}
+
+// prepare leaves a client of kim with messages on their way.
+func (r *revocationRig) prepare(writer *brokertest.Client, p deliveryPath) *inbox {
+	login := loginAs(p.name, r.username, r.password)
+	login.ReceiveMaximum = p.window
+	c, _ := r.first.Connect(login)
+	if p.retain {
+		r.publish(writer, p, 0, p.before)
+		quiesce()
+	}
+	if p.filter == "" {
+		p.filter = "secret/" + p.name + "/#"
+	}
+	if code := c.Subscribe(p.qos, p.filter)[0]; code.IsError() {
+		r.t.Fatalf("%s: %v", p.filter, code)
+	}
+	if !p.retain {
+		r.publish(writer, p, 0, p.before)
+	}
+	if p.unsubscribe {
+		quiesce()
+		c.Send(&packet.Unsubscribe{PacketID: 9, Filters: []string{p.filter}})
+	}
+	return &inbox{c: c, topics: map[string]bool{}}
+}
+
+// deferTwo has kim leave a will and a delayed message.
+func (r *revocationRig) deferTwo() {
+	login := loginAs("deferring", r.username, r.password)
+	login.Will = &packet.Will{Topic: "secret/deferred/will", QoS: 1, Delay: uint32(deferredAfter.Seconds())}
+	c, _ := r.first.Connect(login)
+	if code := c.Publish(packet.Publish{Topic: fmt.Sprintf("$delayed/%.0f/secret/deferred/message", deferredAfter.Seconds()), QoS: 1}); code.IsError() {
+		r.t.Fatal(code)
+	}
+	c.Close()
+}
+
+func (r *revocationRig) run(kind revocationKind, connected bool) {
+	t, writer, watcher := r.t, r.staff("writer").c, r.staff("watcher", "secret/deferred/+")
+	var kim []*inbox
+	for _, p := range deliveryPaths {
+		kim = append(kim, r.prepare(writer, p))
+	}
+	r.deferTwo()
+	due := time.Now().Add(deferredAfter)
+	readAll(kim, false)
+	had := map[string]bool{}
+	for _, x := range kim {
+		for topic := range x.topics {
+			had[topic] = true
+		}
+		if clear(x.topics); !connected {
+			x.c.Close()
+			x.c = nil
+		}
+	}
+	member := r.staff("member", "$share/g/secret/share/#", "$queue/q")
+	quiesce()
+
+	kind.revoke(r)
+	for i, p := range deliveryPaths {
+		if x := kim[i]; x.c != nil {
+			x.c.TrySend(x.pending...)
+		}
+		r.publish(writer, p, p.before, p.after)
+	}
+	readAll(append(kim, member), true)
+	for i, p := range deliveryPaths {
+		if c, ack := r.nodes.Node(1 + i%r.size).TryConnect(loginAs(p.name, r.username, r.password)); ack != nil && !ack.Code.IsError() {
+			kim[i].c = c
+		}
+	}
+	readAll(append(kim, member), true)
+
+	for i, p := range deliveryPaths {
+		if !kind.stands && len(kim[i].topics) > 0 {
+			t.Errorf("%s: kim got %d messages after the revocation", p.name, len(kim[i].topics))
+		}
+		for n := range p.before + p.after {
+			topic := fmt.Sprint("secret/", p.name, "/", n)
+			if (p.shared || kind.stands && (connected || p.qos > 0)) && !had[topic] && !kim[i].topics[topic] && !member.topics[topic] {
+				t.Errorf("%s is lost", topic)
+				break
+			}
+		}
+	}
+	pass(time.Until(due))
+	readAll([]*inbox{watcher}, true)
+	if want := map[bool]int{true: 2}[kind.stands || kind.keepsDeferred]; len(watcher.topics) != want {
+		t.Errorf("of the will and the delayed message, %v were published; want %d", watcher.topics, want)
+	}
+}
