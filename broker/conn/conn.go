@@ -32,9 +32,9 @@ type Conn struct {
 	buf              *buffer       // what the machine has to send and to store; nil if there is nothing
 	armed            time.Duration // the engine's deadline, relative to the start of the machine; 0 = none
 	uncommitted      weight        // of the batches that wait for their commit
-	busy             int16         // workers and commits that input waits for
-	uncountedOut     int16         // bytes queued or encoded but not yet reported to Server.Pressure
+	busy             int32         // workers and commits that input waits for
 	epoch            uint32        // of Server.epochs at which the client's permissions were checked, or unchecked
+	uncountedOut     int16         // bytes queued or encoded but not yet reported to Server.Pressure
 	writesPaid       uint16        // see DelayFlush; in units of writeInterval since the start of the machine, modulo 2^16
 	level            mqtt.Version  // as detected by the decoder
 	login            loginState    // which connection counts include this one
@@ -52,8 +52,8 @@ type Conn struct {
 
 	// The goroutine that has the reader owns these fields.
 	assignedID  bool  // the broker chose the client identifier
+	uncountedIn int16 // bytes received but not yet reported to Server.Pressure
 	unread      int32 // bytes that the last Receive did not consume
-	uncountedIn int32 // bytes received but not yet reported to Server.Pressure
 }
 
 // endpoint is the broker's side of a client, with or without a network connection: Conn and Local are

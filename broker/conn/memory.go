@@ -29,8 +29,10 @@ func (in *reader) accountInput(now time.Time, size, n int) {
 		in.next.arrived.Add(int64(arrived))
 	}
 	in.conn.unread = int32(left)
-	if in.conn.uncountedIn += int32(arrived + opBytes*len(in.batch.Store.Ops)); in.conn.uncountedIn >= accountingUnit {
-		in.conn.srv.Pressure.AddReceived(int(in.conn.uncountedIn))
+	if n := int(in.conn.uncountedIn) + arrived + opBytes*len(in.batch.Store.Ops); n < accountingUnit {
+		in.conn.uncountedIn = int16(n)
+	} else {
+		in.conn.srv.Pressure.AddReceived(n)
 		in.conn.uncountedIn = 0
 	}
 	if in.pace(now, arrived) && part {
