@@ -63,9 +63,10 @@ type revocationKind struct {
 	name          string
 	set           []string
 	grant, revoke func(*revocationRig)
-	atLogin       bool // it takes effect with the next login
-	stands        bool // kim keeps all permissions
-	keepsDeferred bool // kim's wills and delayed messages are still published
+	undo          string // a command after which kim has its sessions again
+	atLogin       bool   // it takes effect with the next login
+	stands        bool   // kim keeps all permissions
+	keepsDeferred bool   // kim's wills and delayed messages are still published
 }
 
 var revocationKinds = []revocationKind{
@@ -73,9 +74,9 @@ var revocationKinds = []revocationKind{
 	{name: "rule removed", grant: byRole, revoke: commands("role remove role=r topic=secret/#")},
 	{name: "deny rule", grant: byRole, revoke: commands("role deny role=r topic=secret/+/+")},
 	{name: "role deleted", grant: byRole, revoke: commands("role delete role=r")},
-	{name: "user disabled", grant: byRole, revoke: commands("user disable username=kim")},
+	{name: "user disabled", grant: byRole, revoke: commands("user disable username=kim"), undo: "user enable username=kim"},
 	{name: "user created again", grant: byRole, revoke: commands("user delete username=kim", "user add username=kim password=pw roles=r")},
-	{name: "ban", grant: byRole, revoke: commands("ban add username=kim")},
+	{name: "ban", grant: byRole, revoke: commands("ban add username=kim"), undo: "ban delete username=kim"},
 	{name: "ACL file", grant: byFile("topic secret/#"), revoke: byFile("")},
 	{name: "Mosquitto's ACL file", set: []string{"acl.format=mosquitto"}, grant: byFile("topic secret/#"), revoke: byFile("")},
 	{name: "narrower token", grant: byToken("secret/#"), revoke: byToken("public/#"), atLogin: true, keepsDeferred: true},
@@ -99,7 +100,7 @@ var byRole = commands("role allow role=r topic=secret/#")
 func commands(lines ...string) func(*revocationRig) {
 	return func(r *revocationRig) {
 		for _, line := range lines {
-			if got := r.last.Broker.Admin(line); !strings.HasPrefix(got, "Done") {
+			if got := r.last.Broker.Admin(line); !strings.HasPrefix(got, "Done") && !strings.HasPrefix(got, "Banned") {
 				r.t.Fatalf("%s: %s", line, got)
 			}
 		}
@@ -319,23 +320,10 @@ func (r *revocationRig) run(kind revocationKind, connected bool) {
 		r.publish(writer, p, p.before, p.after)
 	}
 	readAll(append(kim, member), true)
-	for i, p := range deliveryPaths {
-		if c, ack := r.nodes.Node(1 + i%r.size).TryConnect(loginAs(p.name, r.username, r.password)); ack != nil && !ack.Code.IsError() {
-			kim[i].c = c
-		}
-	}
-	readAll(append(kim, member), true)
-
+	r.reconnect(kim, member)
 	for i, p := range deliveryPaths {
 		if !kind.stands && len(kim[i].topics) > 0 {
 			t.Errorf("%s: kim got %d messages after the revocation", p.name, len(kim[i].topics))
-		}
-		for n := range p.before + p.after {
-			topic := fmt.Sprint("secret/", p.name, "/", n)
-			if (p.shared || kind.stands && (connected || p.qos > 0)) && !had[topic] && !kim[i].topics[topic] && !member.topics[topic] {
-				t.Errorf("%s is lost", topic)
-				break
-			}
 		}
 	}
 	pass(time.Until(due))
@@ -343,4 +331,28 @@ func (r *revocationRig) run(kind revocationKind, connected bool) {
 	if want := map[bool]int{true: 2}[kind.stands || kind.keepsDeferred]; len(watcher.topics) != want {
 		t.Errorf("of the will and the delayed message, %v were published; want %d", watcher.topics, want)
 	}
+
+	if kind.undo != "" {
+		r.last.Broker.Admin(kind.undo)
+		r.reconnect(kim, member)
+	}
+	for i, p := range deliveryPaths {
+		promised := p.shared || kind.stands && connected || p.qos > 0 && (kind.stands || kind.undo != "")
+		for n := range p.before + p.after {
+			if topic := fmt.Sprint("secret/", p.name, "/", n); promised && !had[topic] && !kim[i].topics[topic] && !member.topics[topic] {
+				t.Errorf("%s is lost", topic)
+				break
+			}
+		}
+	}
+}
+
+// reconnect has the clients of kim try to resume their sessions on all nodes, and reads what comes.
+func (r *revocationRig) reconnect(kim []*inbox, member *inbox) {
+	for i, p := range deliveryPaths {
+		if c, ack := r.nodes.Node(1 + i%r.size).TryConnect(loginAs(p.name, r.username, r.password)); ack != nil && !ack.Code.IsError() {
+			kim[i].c = c
+		}
+	}
+	readAll(append(kim, member), true)
 }

@@ -106,6 +106,7 @@ nav:
       - guides/from-emqx.md
   - Concepts:
       - concepts/sessions.md
+      - concepts/identity.md
       - concepts/delivery.md
       - concepts/queues.md
       - concepts/spools.md

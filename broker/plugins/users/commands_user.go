@@ -58,7 +58,7 @@ func (p *plugin) userCommands() []admin.Command {
 			Doc: "Disconnect the clients of a user, and refuse them until user enable\n\nPersistent sessions of the user are kept."},
 		{Path: "user enable", Changes: true, Args: []admin.Arg{username}, Run: disable(false), Doc: "Let a disabled user connect again"},
 		{Path: "user delete", Changes: true, Args: []admin.Arg{username},
-			Doc: "Delete a user and disconnect its clients\n\nPersistent sessions of the user lose the subscriptions that its roles have permitted.",
+			Doc: "Delete a user and disconnect its clients\n\nIts sessions end, and its wills and delayed messages are not published. A new user of\nthe same name starts empty.",
 			Run: p.editing(func(e editor, c *admin.Call) error { return e.delete(kindUser, c.Arg("username")) })},
 		{Path: "user show", Doc: "Show users with their roles", Flags: listFlags("name"), Run: p.listing(kindUser, "username", userRows),
 			Columns: []string{"username", "enabled", "login", "roles", "groups", "client_id", "description"},
