@@ -409,9 +409,7 @@ func TestGrants(t *testing.T) {
 	if _, ack := r.Connect(token("ann", g)); !ack.SessionPresent {
 		t.Error("other grants have discarded the session")
 	}
-	if list, _ := r.plugin.host.Load().Subscriptions(mqtt.SessionKey{ClientID: "ann-1"}); len(list) != 1 {
-		t.Errorf("got %v", list)
-	}
+	r.awaitSubscriptions("ann-1", "t/ann/b/#")
 }
 
 // keptOpen is a store that outlives its broker.
