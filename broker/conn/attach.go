@@ -31,8 +31,10 @@ type attachment struct {
 	authData    []byte
 	expires     time.Time // of the client's credential; zero = never
 	sessionLost bool      // the session was created without the node that owned it
-	upgraded    bool      // the session had session.State.NameOnly
-	reported    bool      // the coordinator has been told the result
+	// reassess is set if the session does not say what hooks have granted to this client, and unknownOrigins if it may also
+	// have messages of ended subscriptions that it does not know, from a client with other permissions.
+	reassess, unknownOrigins bool
+	reported                 bool // the coordinator has been told the result
 }
 
 // reportAttach tells the coordinator the result of an attachment. Only the first call has an effect.
@@ -212,7 +214,7 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 	if err == nil && admission.Decision == hook.OK {
 		a.conn.lendBuffer()
 		cl.Session().Keep()
-		a.conn.resumePermissions(now, cl, a.upgraded)
+		a.conn.resumePermissions(now, cl, a.reassess, a.unknownOrigins)
 		tooLarge = a.conn.m.Accept(now, cl.Session(), w, &a.conn.buf.own)
 	}
 	if err != nil || tooLarge != nil || admission.Decision != hook.OK {
@@ -397,9 +399,10 @@ func (a *attachment) otherOwner() *registry.Client {
 		}
 		return nil
 	}
-	if a.upgraded = st.NameOnly(); n.Continues(st.Principal) && (!a.upgraded || st.Grants.Equal(n.Info.Grants())) {
+	if a.reassess = st.NameOnly(); n.Continues(st.Principal) && (!st.NameOnly() || st.Grants.Equal(n.Info.Grants())) {
 		return nil
 	}
+	a.reassess, a.unknownOrigins = true, st.NameOnly()
 	return cl
 }
 

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"log/slog"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -147,7 +148,7 @@ func (c *Conn) reauthorize(delay time.Duration) {
 		c.m.Continue()
 	default:
 		if admitted && delay == time.Second {
-			c.log(slog.LevelWarn, "messages are held back: no ACL permits a subscription any more, and a plugin that might has failed")
+			c.log(slog.LevelWarn, "messages are held back: no ACL permits a subscription any more, and a plugin that might has failed or is off")
 		}
 		time.AfterFunc(delay, func() {
 			cl := c.lock()
@@ -161,24 +162,28 @@ func (c *Conn) reauthorize(delay time.Duration) {
 	c.send(time.Now())
 }
 
-// resumePermissions prepares the checks for the session of a new connection. If that is upgraded from session.State.NameOnly, it
-// records what Lapsed has assumed until now. Called with the lock held.
-func (c *Conn) resumePermissions(now time.Time, cl *registry.Client, upgraded bool) {
+// resumePermissions prepares the checks for the session of a new connection; see attachment.reassess for the flags. Called with
+// the lock held.
+func (c *Conn) resumePermissions(now time.Time, cl *registry.Client, reassess, unknownOrigins bool) {
 	st := cl.Session()
+	if reassess {
+		st.DoubtEnded(unknownOrigins)
+	}
 	st.PruneEnded(now)
 	if c.SyncFilter(cl); st.SubscriptionCount() > 0 || st.Ended() != nil {
 		c.epoch = unchecked
 	}
-	if !upgraded || st.NameOnly() {
+	if !reassess || st.NameOnly() {
 		return
 	}
-	granted := map[string]mqtt.Subscription{}
+	changed := map[string]mqtt.Subscription{}
 	for sent, sub := range st.Subscriptions() {
-		if sub.ByHook = c.srv.feedOf(sub.Filter) == nil && c.srv.NeedsHook(c.info, AsRequested(sent, sub)); sub.ByHook {
-			granted[sent] = sub
+		if byHook := c.srv.feedOf(sub.Filter) == nil && c.srv.NeedsHook(c.info, AsRequested(sent, sub)); byHook != sub.ByHook {
+			sub.ByHook = byHook
+			changed[sent] = sub
 		}
 	}
-	for sent, sub := range granted {
+	for sent, sub := range changed {
 		st.Subscribed(sent, sub)
 		st.PutSubscription(&c.buf.own, sent, false)
 	}
@@ -202,6 +207,11 @@ func (s *Server) Lapsed(c *hook.Client, owner mqtt.Principal, sent string, sub m
 	asked := AsRequested(sent, sub)
 	d := s.askRules(c, asked, asked.Filter != sent)
 	return d == hook.Deny || d == hook.Next && !sub.ByHook && !(owner.Identity().Source == mqtt.SourceUnknown && s.ChainOf(c).GrantsByHook())
+}
+
+// HasACL reports whether a plugin with hook.Plugin.Rules is enabled. While none is, nothing counts as revoked by an ACL.
+func (s *Server) HasACL() bool {
+	return slices.ContainsFunc(s.Chain().Plugins(), func(p hook.Plugin) bool { return p.Rules })
 }
 
 // NeedsHook returns mqtt.Subscription.ByHook for a request that the plugins have just permitted.

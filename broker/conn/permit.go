@@ -2,6 +2,7 @@ package conn
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,24 +34,20 @@ func (s *Server) Redeem(m *mqtt.Message) bool {
 		return true
 	}
 	c := &hook.Client{Key: mqtt.SessionKey{Mountpoint: id.Mountpoint, ClientID: p.ClientID}, Username: m.Owner.Username(),
-		Principal: m.Owner, Proven: true, Version: mqtt.V5, Peer: netip.AddrPortFrom(p.Address, 0)}
+		Principal: m.Owner, Proven: true, Version: mqtt.V5, Peer: netip.AddrPortFrom(p.Address, 0),
+		Listener: &hook.ListenerInfo{Name: p.Listener, CertFingerprint: p.Certificate}}
 	c.HasUser = c.Username != ""
 	c.SetGrants(acl.DecodeGrants(p.Grants))
-	if s.ListenerNamed != nil {
-		c.Listener = s.ListenerNamed(p.Listener)
-	}
-	if l := c.Through(); p.Certificate != "" {
-		l.CertFingerprint, c.Listener = p.Certificate, &l
-	}
+	c.End()
 	v := s.Chain().Admit(c)
 	switch {
 	case s.Chain().Deleted(m.Owner):
 		v = hook.Verdict{Decision: hook.Deny, Reason: "the user was deleted"}
 	case v.Decision == hook.OK || v.Outage != 0:
-		if _, state := isBridgeState(m); state && !p.ByRules { // it needs no rule, see mayPublishState
+		if _, state := isBridgeState(m); state && !p.ByRules || !s.HasACL() { // see mayPublishState
 			return true
 		}
-		v = s.ChainOf(c).RulesOnPermit(c, p)
+		v = s.rulesOnPermit(c, p)
 	}
 	if v.Decision == hook.OK {
 		return true
@@ -59,4 +56,23 @@ func (s *Server) Redeem(m *mqtt.Message) bool {
 		Answer: "dropped when due", File: v.File, Line: v.Line, Reason: v.Reason})
 	s.Registry.Dropped(c.Key, m, mqtt.DropNoPermission)
 	return false
+}
+
+// rulesOnPermit asks the ACLs of the permit's listener. If this machine has none of that name, any other may permit it.
+func (s *Server) rulesOnPermit(c *hook.Client, p *mqtt.Permit) (v hook.Verdict) {
+	var all []*hook.ListenerInfo
+	if s.Listeners != nil && strings.Contains(p.Listener, ".") { // not HTTP or another in-process client
+		all = s.Listeners()
+	}
+	if i := slices.IndexFunc(all, func(l *hook.ListenerInfo) bool { return l.Name == p.Listener }); i >= 0 {
+		all = all[i : i+1]
+	} else {
+		all = append(all, c.Listener)
+	}
+	for _, c.Listener = range all {
+		if v = s.ChainOf(c).RulesOnPermit(c, p); v.Decision == hook.OK {
+			break
+		}
+	}
+	return v
 }

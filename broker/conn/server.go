@@ -66,8 +66,8 @@ type Server struct {
 	// Reauthorize asks the plugins about the subscriptions of a client's session, or only about those that have Lapsed, and
 	// revokes those that they refuse. It blocks. decided is false if a plugin or the store has failed.
 	Reauthorize func(c *hook.Client, onlyLapsed bool) (decided bool)
-	// ListenerNamed returns a listener of this machine, or nil. It must not block, and may be nil.
-	ListenerNamed func(name string) *hook.ListenerInfo
+	// Listeners returns the listeners that this machine has opened. It must not block, and may be nil.
+	Listeners func() []*hook.ListenerInfo
 	// GrantsChanged is called after a re-authentication has changed the permissions of a client. It must not block.
 	GrantsChanged func(key mqtt.SessionKey)
 

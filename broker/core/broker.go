@@ -199,7 +199,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.drops = &dropLog{log: p.Log.With("area", "clients"), peer: b.peerOf}
 	b.Server = &conn.Server{Router: b.Router, Store: p.Store, StoreReader: p.Store, Metrics: b.Metrics, Log: p.Log.With("area", "clients"),
 		Settings: &b.settings, Chain: chain, Pressure: p.Pressure, Tenants: b.Tenants, Reauthorize: b.reauthorizeClient,
-		GrantsChanged: b.grantsChanged, ListenerNamed: func(name string) *hook.ListenerInfo { return b.Listeners.named(name) }}
+		GrantsChanged: b.grantsChanged, Listeners: func() []*hook.ListenerInfo { return b.Listeners.infos() }}
 	b.Registry = registry.New(registry.Deps{
 		Store: p.Store, Metrics: b.Metrics, Chain: chain, Tenants: b.Tenants,
 		Unsubscribe: func(c *registry.Client, sub mqtt.Subscription) {

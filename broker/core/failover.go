@@ -35,7 +35,7 @@ func (g *Failovers) New(name string, s store.Store) (*Broker, error) {
 		return nil, err
 	}
 	b.Drained, b.closed = func() { g.remove(b) }, func() { g.handOver(b) }
-	b.Server.ListenerNamed = h.Server.ListenerNamed
+	b.Server.Listeners = h.Server.Listeners
 	b.apply(cfg)
 	if err := b.openNode(h.Services, name, true); err != nil {
 		b.Registry.Close()

@@ -132,7 +132,8 @@ func (n *Node) PublishDue(ctx context.Context, s *spool.Schedule) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return s.Release(time.Now(), func(due []spool.Entry, removal *store.Batch) error {
+	published := 0
+	_, err = s.Release(time.Now(), func(due []spool.Entry, removal *store.Batch) error {
 		now, batch := time.Now(), router.Batch{Store: *removal}
 		for i := range due {
 			m := *due[i].Message
@@ -144,6 +145,7 @@ func (n *Node) PublishDue(ctx context.Context, s *spool.Schedule) (int, error) {
 			}
 			b.Pressure.AddReceived(m.Size())
 			b.Router.PublishViaHandoff(now, &m, &batch)
+			published++
 		}
 		// Only this store is awaited: a slow node must not hold back the next messages.
 		committed := make(chan error, 1)
@@ -152,6 +154,7 @@ func (n *Node) PublishDue(ctx context.Context, s *spool.Schedule) (int, error) {
 		batch.Flush(now, b.Router)
 		return <-committed
 	})
+	return published, err
 }
 
 // Dial opens the connection of a trusted client for a plugin that speaks MQTT 5.0 itself, for example to keep a

@@ -57,8 +57,8 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (decide
 				lapsed[sent] = true
 			}
 		}
-		if len(lapsed) == 0 {
-			return true
+		if len(lapsed) == 0 || !b.Server.HasACL() && !b.Server.ChainOf(client).GrantsByHook() { // or no plugin can decide
+			return len(lapsed) == 0
 		}
 	}
 	_, decided, err := b.reauthorizeAs(context.Background(), c, &info, client, func(sent string, sub mqtt.Subscription) bool {
@@ -490,8 +490,11 @@ func (b *Broker) revoke(ctx context.Context, c *registry.Client, info *registry.
 			b.Log.Info("will removed: the client may no longer publish it", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "topic", asked.Topic, "reason", v.Reason)
 			b.recordRevocation(client, "publish", asked.Topic, "will removed", v)
 			c.RefuseWill(w)
-		} else if p := w.Message.Permit; v.Decision == hook.OK && !v.ByRules && p != nil && p.ByRules {
-			c.RegrantWill(w)
+		} else if p := w.Message.Permit; v.Decision == hook.OK && p != nil {
+			renewed := *p
+			if renewed.ByRules, renewed.Grants = v.ByRules, info.Grants.Encode(); renewed != *p {
+				c.RegrantWill(w, &renewed)
+			}
 		}
 	}
 	changed, _, err := b.reauthorize(ctx, info.Username, key, x.Subscription)

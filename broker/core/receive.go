@@ -1,6 +1,8 @@
 package core
 
 import (
+	"slices"
+
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
@@ -20,20 +22,16 @@ func (b *Broker) mightReceive(key mqtt.SessionKey, username string, grants *acl.
 	return permitted || b.Server.IsReserved(key)
 }
 
-// named returns a listener that has been opened, or nil. It does not block.
-func (ls *Listeners) named(name string) *hook.ListenerInfo {
-	stored, _ := ls.opened.Load(name)
-	info, _ := stored.(*hook.ListenerInfo)
-	return info
+// infos returns the listeners that have been opened. It does not block.
+func (ls *Listeners) infos() (all []*hook.ListenerInfo) {
+	for _, info := range ls.opened.Range {
+		all = append(all, info.(*hook.ListenerInfo))
+	}
+	return all
 }
 
 // ChecksUsers reports whether a plugin has users in the default mountpoint, or in that of a listener that has been opened.
 func (ls *Listeners) ChecksUsers() bool {
 	chain := ls.chain.Load()
-	checks := chain.ChecksUsers("")
-	ls.opened.Range(func(_, info any) bool {
-		checks = checks || chain.ChecksUsers(info.(*hook.ListenerInfo).Mountpoint)
-		return !checks
-	})
-	return checks
+	return chain.ChecksUsers("") || slices.ContainsFunc(ls.infos(), func(l *hook.ListenerInfo) bool { return chain.ChecksUsers(l.Mountpoint) })
 }

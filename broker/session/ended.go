@@ -97,11 +97,23 @@ func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, rev
 	full := !l.Overflow && l.bytes()+e.bytes() > maxEndedBytes
 	l.List = slices.DeleteFunc(l.List, func(x endedSubscription) bool { return x.Sent == sent || full && !s.mayHold(x.subscription()) })
 	if l.bytes()+e.bytes() > maxEndedBytes {
-		changed, l.Overflow = !l.Overflow || len(l.List) < had, true
-		return changed
+		first := !l.Overflow && !e.ByHook // what a hook has granted stands
+		l.Overflow = l.Overflow || first
+		return first || len(l.List) < had
 	}
 	l.List = append(l.List, e)
 	return true
+}
+
+// DoubtEnded forgets which ended subscriptions a hook has granted, because the session has another user now. incomplete says
+// that the session may have had others, which it does not know.
+func (s *State) DoubtEnded(incomplete bool) {
+	if incomplete {
+		ensure(&s.ended).Overflow = true
+	}
+	for i := 0; s.ended != nil && i < len(s.ended.List); i++ {
+		s.ended.List[i].ByHook = false
+	}
 }
 
 // mayHold reports whether the session may have messages of a subscription.

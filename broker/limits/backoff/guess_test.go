@@ -100,8 +100,11 @@ func TestLogins_Pace(t *testing.T) {
 		var checked atomic.Int64
 		var hungUp atomic.Bool
 		var all sync.WaitGroup
+		var attempts []*Attempt // all begin before the first has failed, which would delay the others
 		for i := range 1000 {
-			a := l.Begin(time.Now(), login("c", "ann", fmt.Sprint(i)))
+			attempts = append(attempts, l.Begin(time.Now(), login("c", "ann", fmt.Sprint(i))))
+		}
+		for _, a := range attempts {
 			all.Go(func() {
 				if a.Wait(hungUp.Load) {
 					checked.Add(1)

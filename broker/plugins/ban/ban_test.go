@@ -251,6 +251,9 @@ func TestFlapping(t *testing.T) {
 		expect(t, b, as("door", "ann"), want)
 	}
 	expect(t, b, as("door", "bob"), mqtt.Success)
+	if will := (&mqtt.Message{Owner: mqtt.Identity{Source: "passwd", Name: "ann"}.Principal(), Permit: &mqtt.Permit{ClientID: "door"}}); !b.Server.Redeem(will) {
+		t.Error("the ban cancels a will")
+	}
 	brokertest.Eventually(t, raised)
 	run(t, b, "ban show", "flapping")
 	run(t, b, "ban delete client-id=door", "Done")

@@ -162,9 +162,10 @@ func (x *index) match(c *hook.Client) *ban {
 	return nil
 }
 
+// firstMatch returns the first ban that applies. One for flapping only stops connections: it cancels no will or delayed message.
 func firstMatch(list []*ban, c *hook.Client) *ban {
 	for _, b := range list {
-		if (!b.scoped || b.mountpoint == c.Key.Mountpoint) && (!b.automatic() || b.user == c.Username) && b.active(time.Now()) {
+		if (!b.scoped || b.mountpoint == c.Key.Mountpoint) && (!b.automatic() || b.user == c.Username && !c.Ended()) && b.active(time.Now()) {
 			return b
 		}
 	}

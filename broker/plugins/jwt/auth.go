@@ -81,6 +81,8 @@ func (a authenticator) check(ctx context.Context, text []byte, c *hook.Client, a
 	case l == nil:
 	case (again || c.Proven) && l.username != c.Username:
 		r = l.provider.refuse("username", fmt.Errorf("the token is for the user %q, but the client is %q", l.username, c.Username))
+	case again && l.provider.rule("") != c.Principal.Identity().Source:
+		r = l.provider.refuse("", fmt.Errorf("the token is of another login source than the connection, which is of %s", c.Principal))
 	case again && l.key != c.Key:
 		r = l.provider.refuse("client_id", fmt.Errorf("the token is for the client %q in the mountpoint %q", l.key.ClientID, l.key.Mountpoint))
 	default:

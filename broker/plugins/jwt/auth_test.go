@@ -137,7 +137,8 @@ func TestRules(t *testing.T) {
 }
 
 func TestReauthentication(t *testing.T) {
-	b := start(t, "allow_anonymous=on", "jwt.a.secret="+secret, "jwt.a.clock_skew=0", "jwt.a.publish=${sub}/${room}")
+	b := start(t, "allow_anonymous=on", "jwt.a.secret="+secret, "jwt.a.clock_skew=0", "jwt.a.publish=${sub}/${room}",
+		"jwt.b.secret="+secret, "jwt.b.username=${login}")
 	connect := func() *brokertest.Client {
 		c, ack := b.Connect(packet.Connect{ClientID: "c", CleanStart: true, AuthMethod: "JWT", AuthData: []byte(valid(`"room":"a"`))})
 		if ack.Code != mqtt.Success {
@@ -154,7 +155,7 @@ func TestReauthentication(t *testing.T) {
 	if got := permissions(c, "pub ann/a, pub ann/b"); got != "pub ann/b" {
 		t.Errorf("the new token allows %s", got)
 	}
-	for _, token := range []string{valid(`"sub":"bob"`), valid(`"exp":1`), "no token"} {
+	for _, token := range []string{valid(`"sub":"bob"`), valid(`"exp":1`), "no token", valid(`"sub":null,"login":"ann"`)} {
 		c := connect()
 		if renew(c, token); c.Ended().Code != mqtt.NotAuthorized {
 			t.Errorf("%s is not refused", token)

@@ -28,7 +28,7 @@ func (*plugin) Commands(host *broker.Host) []admin.Command {
 		{Path: "tenant set", Args: withLimits, Changes: true, Run: x.set,
 			Doc: "Change limits of a tenant\n\nOther limits stay as they are. A lower limit disconnects no client and deletes no message."},
 		{Path: "tenant delete", Args: []admin.Arg{which}, Changes: true, Run: x.delete,
-			Doc: "Delete the limits and metrics of a tenant\n\nIts clients, sessions, retained messages, users and API keys stay."},
+			Doc: "Delete the limits and metrics of a tenant\n\nIts clients, sessions, retained messages, users and API keys stay. Its listeners then admit all\nlogin sources, so delete them first."},
 		{Path: "tenant show", Args: only, Columns: columns, Confine: admin.ConfineArg("mountpoint"), Run: x.show,
 			Doc: "Show the tenants with their limits"},
 		{Path: "tenant usage", Args: only, Columns: usageColumns, Confine: admin.ConfineArg("mountpoint"), Scope: admin.ScopeAllByDefault, Run: x.usage,

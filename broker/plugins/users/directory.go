@@ -173,10 +173,12 @@ func (e editor) putUser(name string, u *user) error {
 	if _, ok := e.tx.Get(keySecret); !ok && u.scram != "" {
 		e.tx.Put(keySecret, rand.Text())
 	}
-	if _, err := e.get(kindUser, name); err != nil {
+	if record, err := e.get(kindUser, name); err != nil {
 		text, _ := e.tx.Get(keyGeneration)
 		n, _ := strconv.ParseUint(text, 10, 32) // 0 before the first deletion
 		u.Generation = max(1, uint32(n))
+	} else if !hasPassword(record) && u.hash != "" { // until now the record gave roles to a user of the password file
+		u.Inherits = passwordFile
 	}
 	e.put(kindUser, name, u.encode())
 	return nil

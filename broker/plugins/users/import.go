@@ -90,6 +90,9 @@ func (x *imported) store(e editor, replace bool) error {
 	return nil
 }
 
+// passwordFile is the login source of password files.
+const passwordFile = "passwd"
+
 func readPasswords(path, text string) (*imported, error) {
 	hashes, err := passwd.Hashes(path, text)
 	if err != nil {
@@ -100,7 +103,7 @@ func readPasswords(path, text string) (*imported, error) {
 		if err := errors.Join(checkName(name), checkGivenHash(hash)); err != nil {
 			return nil, fmt.Errorf("%s: user %q: %w", path, name, err)
 		}
-		x.users[name] = &user{credentials: credentials{hash: hash}, Inherits: "passwd"}
+		x.users[name] = &user{credentials: credentials{hash: hash}, Inherits: passwordFile}
 	}
 	x.merge = func(stored, given *user) (replaces bool) {
 		if stored.Inherits = given.Inherits; stored.hash != given.hash {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
@@ -42,6 +43,45 @@ func TestPrincipal_SessionOfPasswordFile(t *testing.T) {
 			c.Take()
 		}
 		c.Quiet()
+	}
+}
+
+func TestPrincipal_FirstPasswordKeepsSessionUntilDeletion(t *testing.T) {
+	for _, deleted := range []bool{false, true} {
+		r := start(t, brokertest.Options{ACL: "topic #\n", Set: brokertest.Passwords(t, "ann:pw-ann")}, "user add username=ann")
+		r.leaveMessage()
+		if r.do("user passwd username=ann password=pw-ann"); deleted {
+			r.do("user delete username=ann")
+			brokertest.Eventually(t, func() bool { return r.Registry.Len() == 0 })
+			continue
+		}
+		c, _ := r.Connect(persistent(login("ann")))
+		c.Take()
+	}
+}
+
+func TestDelivery_WaitsWhileNoPluginAuthorizes(t *testing.T) {
+	r := start(t, brokertest.Options{ACL: "topic #\n", Set: brokertest.Passwords(t, "ann:pw-ann")})
+	r.leaveMessage()
+	r.Set("plugins.acl=off")
+	c, _ := r.Connect(persistent(login("ann")))
+	c.Silent(50 * time.Millisecond)
+	r.Set("plugins.acl=on")
+	c.Take()
+}
+
+// What a hook has granted to one user does not stand for the next user of the session.
+func TestDelivery_GrantOfHookIsNotInherited(t *testing.T) {
+	f := new(flaky)
+	f.works.Store(true)
+	r := start(t, brokertest.Options{ACL: "user bob\ntopic a\n", Plugins: []broker.Plugin{brokertest.Hooks("flaky", f)},
+		Set: []string{"plugins.flaky=on", "session_owner=any"}}, sensorRole...)
+	r.leaveMessage()
+	before, bob := r.annsSession().Subscriptions["a"], persistent(login("bob"))
+	bob.ClientID = "ann-1"
+	c, _ := r.Connect(bob)
+	if c.Take(); !before.ByHook || r.annsSession().Subscriptions["a"].ByHook {
+		t.Errorf("%+v has become %+v", before, r.annsSession().Subscriptions)
 	}
 }
 

@@ -51,12 +51,19 @@ func (*revocation) Describe() (changed, disconnected string) { return "a user or
 
 // Deleted implements hook.Deletion.
 func (x *revocation) Deleted(c *hook.Client) bool {
-	if c.Principal.Identity().Source == mqtt.SourceUnknown {
-		return slices.ContainsFunc(x.before(c), func(s *snapshot) bool { return hasPassword(s.recordOf(c)) }) &&
-			x.plugin.current.Load().recordOf(c) == ""
-	}
-	// A user that is merely missing, as during a restore, keeps its sessions.
-	return slices.ContainsFunc(x.before(c), func(s *snapshot) bool { return s.recordOf(c) != "" }) && x.plugin.deleted(c.Principal)
+	source, now := c.Principal.Identity().Source, x.plugin.current.Load().recordOf(c)
+	return slices.ContainsFunc(x.before(c), func(s *snapshot) bool {
+		switch record := s.recordOf(c); {
+		case record == "": // a user that is merely missing, as during a restore, keeps its sessions
+			return false
+		case source == pluginName:
+			return x.plugin.deleted(c.Principal)
+		case now != "" && (generationOf(now) == 0 || generationOf(now) == generationOf(record)):
+			return false
+		default: // the user has not resumed the session yet
+			return source == mqtt.SourceUnknown && hasPassword(record) || source != "" && source == decodeUser(record).Inherits
+		}
+	})
 }
 
 // before returns the snapshots before the changes that may affect a client.

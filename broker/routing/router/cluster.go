@@ -227,7 +227,7 @@ func (r *Router) forwardShared(now time.Time, m *mqtt.Message, g *subtrie.Group[
 	if !ok {
 		return 0
 	}
-	to = r.permittedMember(m, g, to, from, hops < maxHops)
+	to = r.permittedMember(m, g, to, from, hops)
 	d := shared(m, g, to)
 	if to.Options.Flags&subtrie.Remote != 0 {
 		d.SubscriptionID = hops + 1

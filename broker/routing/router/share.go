@@ -157,7 +157,7 @@ func (r *Router) sharePart(now time.Time, part packet.Burst, g *subtrie.Group[Su
 		if !ok {
 			break
 		}
-		x = r.permittedMember(part.Template, g, x, nil, b.policyOr(r) != LocalOnly)
+		x = r.permittedMember(part.Template, g, x, nil, firstHop(b.policyOr(r)))
 		least := mqtt.Offline
 		if part.Count > 1 {
 			least = x.Subscriber.Readiness()
@@ -206,7 +206,7 @@ func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber,
 			to, found = r.choose(r.Policy(), &g, from)
 		}
 		if found {
-			to = r.permittedMember(it.Message, &g, to, from, r.Policy() != LocalOnly)
+			to = r.permittedMember(it.Message, &g, to, from, firstHop(r.Policy()))
 			s, restricted := to.Subscriber.(Restricted)
 			found = !r.filtered.Load() || !restricted || s.MayReceive(it.Message.Topic)
 		}

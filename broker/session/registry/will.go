@@ -165,10 +165,10 @@ func (c *Client) RefuseWill(w *mqtt.Will) {
 	}
 }
 
-// RegrantWill records that a hook permits a will that an ACL no longer does, unless the client has a new one.
-func (c *Client) RegrantWill(old *mqtt.Will) {
-	w, m, permit := *old, *old.Message, *old.Message.Permit
-	w.Message, m.Permit, permit.ByRules = &m, &permit, false
+// RegrantWill gives a will another permit, unless the client has a new will.
+func (c *Client) RegrantWill(old *mqtt.Will, p *mqtt.Permit) {
+	w, m := *old, *old.Message
+	w.Message, m.Permit = &m, p
 	var b store.Batch
 	c.mu.Lock()
 	defer c.mu.Unlock()
