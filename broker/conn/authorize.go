@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
@@ -396,8 +398,8 @@ func (s *Server) validTopic(name *string) error {
 }
 
 // Unstorable returns an error if a message must be refused before it is routed: because other nodes
-// cannot be reached, the store fails, or a spool does not take it. qos is that of the packet. remembers reports
-// whether the packet identifier must be stored.
+// cannot be reached, the store fails, or a spool or a queue does not take it. qos is that of the packet. remembers reports
+// whether the packet identifier must be stored. After nil, no other message than m may be published next with b.
 func (s *Server) Unstorable(qos mqtt.QoS, remembers func() bool, m *mqtt.Message, b *router.Batch) error {
 	if err := s.permits(packet.TypePublish); err != nil || qos == mqtt.AtMostOnce && !s.diverted(m) {
 		return err
@@ -409,23 +411,29 @@ func (s *Server) Unstorable(qos mqtt.QoS, remembers func() bool, m *mqtt.Message
 		return err
 	}
 	err := s.Store.Refuses(true)
-	if err == nil || qos == mqtt.ExactlyOnce && remembers() {
+	if err != nil && (qos != mqtt.ExactlyOnce || !remembers()) {
+		err = s.Router.Refused(m, b, s.Store)
+	}
+	if err != nil || s.Tenants.WhenFull(m.Mountpoint) != tenancy.Refuse || s.diverted(m) {
 		return err
 	}
-	return s.Router.Refused(m, b, s.Store)
+	return s.Router.Admit(m, b)
 }
 
 // errRetained is why a message cannot be retained.
-var errRetained = errors.New("conn: no memory for the retained message: max_retained_memory is reached, this user has exceeded its share of it, or memory_limit is nearly reached")
+var errRetained = errors.New("conn: no memory for the retained message: max_retained_memory is reached, this user or its tenant has exceeded its share of it, or memory_limit is nearly reached")
 
 // MayRetain returns an error if a message with RETAIN cannot be retained. A message of QoS 0 is still delivered.
 //
 // Spec: MQTT 3.1.1 §3.3.1.3 [MQTT-3.3.1-7].
 func (s *Server) MayRetain(m *mqtt.Message) error {
-	if m.Retain && len(m.Payload) > 0 && !s.Router.Retained().Room(m) {
-		if !s.Router.Retained().RoomInMountpoint(m) {
-			return tenantRetainedError(m.Mountpoint)
-		}
+	if !m.Retain || len(m.Payload) == 0 {
+		return nil
+	}
+	switch err := s.Router.Retained().Refuses(m); {
+	case errors.Is(err, ledger.ErrTenantLimit):
+		return tenantRetainedError(m.Mountpoint)
+	case err != nil:
 		return errRetained
 	}
 	return nil

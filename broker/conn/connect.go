@@ -9,6 +9,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/trace"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session"
@@ -198,6 +199,7 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 	reg.Offline.KeepsBacklog = cfg.KeepsBacklog(params.Online.Messages, reg.Offline.Messages)
 	// Only a queue in memory can be cut to max_offline_messages when the client disconnects.
 	params.Online.Spills = !params.Online.LIFO && (reg.Offline.Messages < 0 || reg.Offline.KeepsBacklog)
+	params.KeepsQueue = in.conn.srv.Tenants.WhenFull(in.conn.info.Key.Mountpoint) != tenancy.DropNew
 	in.applyInputLimits(cfg, mod)
 	if !in.reserveSlot(now) {
 		return

@@ -131,7 +131,7 @@ func (c *Local) Reserve(ctx context.Context, size, total int) error {
 		return nil
 	}
 	granted := make(chan struct{})
-	c.reserved = &reservation{watch: c.srv.Pressure, wake: func() { close(granted) }, owner: c.info.Principal, cost: int64(total)}
+	c.reserved = &reservation{watch: c.srv.Pressure, wake: func() { close(granted) }, owner: registry.Payer(c.info), cost: int64(total)}
 	if c.srv.reservations.request(c.reserved); c.reserved.granted.Load() {
 		return nil
 	}
@@ -357,6 +357,8 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 // unstored returns the refusal for an error of Server.Unstorable.
 func unstored(err error) *Refusal {
 	switch r := spoolRefusal(err); {
+	case queueFull(err):
+		return &Refusal{Cause: Unavailable, Text: queueFullText}
 	case r == nil:
 		return &Refusal{Cause: Unavailable, Text: err.Error()}
 	case r.Code == mqtt.TopicNameInvalid:

@@ -4,12 +4,16 @@ import (
 	"context"
 	"math"
 	"net/netip"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/backoff"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/quota"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session/registry"
 )
 
 // loginState is the state of a connection for the limits on connections.
@@ -17,19 +21,9 @@ type loginState uint8
 
 const (
 	loggingIn loginState = iota // its client is not logged in
-	admitted                    // counted in Listener.holders
+	admitted                    // charged in the ledger
 	connected                   // Server.Connected counts it, too
 )
-
-// holders count the connections of a listener whose clients are logged in, by user and by network.
-type holders struct{ users, networks quota.Shares }
-
-func (h *holders) add(c *hook.Client, n int64) {
-	if c.Username != "" {
-		h.users.Add(c.Username, n)
-	}
-	h.networks.Add(c.Network(), n)
-}
 
 // logins are the connections of a listener whose clients are not logged in. Safe for concurrent
 // use; its lock is a leaf.
@@ -168,29 +162,38 @@ func (c *Conn) refuseLogin(now time.Time, v hook.Verdict) {
 }
 
 // MayKeepConnection decides whether a client gets one more of the listener's connections. own is 1 if its
-// connection is open already. When few are left, users and networks with many get no more, except
+// connection is open already. When few are left, tenants, users and networks with many get no more, except
 // to replace a connection of the same client.
 func (s *Server) MayKeepConnection(d *Listener, c *hook.Client, own int) hook.Verdict {
-	if own == 0 && s.Tenants.Full(c.Key.Mountpoint) && !s.exemptFromTenantLimit(d, c) { // else reserveSlot checks and counts at once
+	if own == 0 && s.connections.Check(ledger.Mountpoint(c.Key.Mountpoint), 1) != nil && !s.exemptFromTenantLimit(d, c) { // else reserveSlot checks and counts at once
 		return tenantFull(c)
 	}
 	cfg := s.Settings.Load()
 	if d.Free == nil || !cfg.ShareConnections {
 		return hook.Accept
 	}
-	var holder, shared string
-	var has int64
-	if c.Username == "" || !cfg.CheckUsernames && (cfg.AllowAnonymous || d.Anonymous.Load()) { // an unchecked name identifies nobody
-		holder, shared, has = "network", "address, as behind a load balancer", d.holders.networks.Of(c.Network())
-	} else {
-		holder, shared, has = "user", "user name", d.holders.users.Of(c.Username)
-	}
-	if quota.May(has, int64(own)) { // permitted even if no other connection is free
+	mountpoint, payer := c.Key.Mountpoint, registry.Payer(c)
+	has, tenant := s.slots(d).UsedBy(payer), s.Tenants.Of(mountpoint) != nil
+	if !tenant && quota.May(has, int64(own)) { // permitted even if no other connection is free
 		return hook.Accept
 	}
 	free, key := d.Free()
-	if quota.May(has, int64(free+own)) || s.online(c) {
+	room := int64(free) + int64(own)
+	switch {
+	case !tenant:
+	case !strings.HasPrefix(key, "listener."+d.Info.Name+"."): // a limit of the whole node
+		room = quota.Room(s.Connections(mountpoint), room)
+	case d.Mountpoint != mountpoint: // otherwise the listener is the tenant's own
+		room = quota.Room(s.slots(d).UsedIn(mountpoint), room)
+	}
+	if quota.May(has, room) || s.online(c) {
 		return hook.Accept
+	}
+	holder, shared := "user", "user name"
+	if tenant && room == 0 {
+		holder, shared = "tenant", "tenant"
+	} else if payer.Identity().Source == mqtt.SourceAnonymous {
+		holder, shared = "network", "address, as behind a load balancer"
 	}
 	return hook.Verdict{Decision: hook.Deny, Outage: hook.ConnectionsOutage, Reason: key + " is nearly reached, and the client's " + holder + " has most of the connections; the rest is reserved for others. If clients share one " + shared + ", set share_connections = off"}
 }
@@ -201,7 +204,7 @@ func (s *Server) online(c *hook.Client) bool {
 	return cl != nil && cl.Online()
 }
 
-// reserveSlot counts the connection for its user and network. If there is no room, it refuses the
+// reserveSlot counts the connection for its tenant and its user or network. If there is no room, it refuses the
 // client and returns false.
 func (in *reader) reserveSlot(now time.Time) bool {
 	if v := in.conn.srv.MayKeepConnection(in.conn.listener, in.conn.info, 1); v.Decision != hook.OK {
@@ -209,20 +212,32 @@ func (in *reader) reserveSlot(now time.Time) bool {
 		return false
 	}
 	srv, info, account := in.conn.srv, in.conn.info, in.conn.account()
-	if !srv.Tenants.Connect(info.Key.Mountpoint, account == nil || srv.exemptFromTenantLimit(in.conn.listener, info)) {
+	switch tenant := ledger.Mountpoint(info.Key.Mountpoint); {
+	case tenant.IsZero():
+	case account == nil || srv.exemptFromTenantLimit(in.conn.listener, info):
+		srv.connections.Charge(tenant, 1)
+	case srv.connections.Reserve(tenant, 1) != nil:
 		account.ConnectionsRefused.Add(1)
 		in.conn.refuse(now, tenantFull(info))
 		return false
 	}
+	srv.slots(in.conn.listener).Charge(registry.Payer(info), 1)
 	cl := in.conn.lock()
 	defer in.conn.unlock(cl)
 	if in.conn.ended {
-		srv.Tenants.Disconnect(info.Key.Mountpoint)
+		in.conn.releaseCharges()
 	} else {
 		in.conn.login = admitted
-		in.conn.listener.holders.add(info, 1)
 	}
 	return true
+}
+
+// releaseCharges reverses the charges of reserveSlot.
+func (c *Conn) releaseCharges() {
+	c.srv.slots(c.listener).Release(registry.Payer(c.info), 1)
+	if mountpoint := c.info.Key.Mountpoint; mountpoint != "" {
+		c.srv.connections.Release(ledger.Mountpoint(mountpoint), 1)
+	}
 }
 
 // releaseSlot reverses the counts of the listener and the server. Called once, without the lock,
@@ -232,8 +247,7 @@ func (c *Conn) releaseSlot() {
 		c.listener.logins.leave(c)
 	}
 	if c.login >= admitted {
-		c.listener.holders.add(c.info, -1)
-		c.srv.Tenants.Disconnect(c.info.Key.Mountpoint)
+		c.releaseCharges()
 	}
 	if c.login == connected {
 		c.srv.count(c.listener, -1)

@@ -169,6 +169,7 @@ const (
 type holder struct {
 	c       *Conn
 	owner   mqtt.Principal
+	party   mqtt.Principal // see ledger.Ledger.Party
 	bytes   int
 	weight  int  // sort key for Shed
 	stalled bool // it makes no progress
@@ -185,17 +186,19 @@ const (
 const lenience = 8
 
 // Shed ends connections because memory is short: first those that make no progress, then others.
-// Users that hold most in all their connections together come first, and of their connections the
+// Tenants and users that hold most in all their connections together come first, and of their connections the
 // largest. It reports whether it has ended any. Called without any lock.
 func (s *Server) Shed(now time.Time, x pressure.Shortage) (ended bool) {
 	list := s.holders(now)
-	users := map[mqtt.Principal]int{}
+	parties, users := map[mqtt.Principal]int{}, map[mqtt.Principal]int{}
 	for _, h := range list {
+		parties[h.party] += h.weight
 		users[h.owner] += h.weight
 	}
-	list = slices.DeleteFunc(list, func(h holder) bool { return users[h.owner] < manyHeld && h.bytes < largePartial })
+	list = slices.DeleteFunc(list, func(h holder) bool { return parties[h.party] < manyHeld && h.bytes < largePartial })
 	slices.SortFunc(list, func(a, b holder) int {
-		return cmp.Or(cmp.Compare(users[b.owner], users[a.owner]), cmp.Compare(a.owner.Identity().Name, b.owner.Identity().Name),
+		return cmp.Or(cmp.Compare(parties[b.party], parties[a.party]),
+			cmp.Compare(users[b.owner], users[a.owner]), cmp.Compare(a.owner.Identity().Name, b.owner.Identity().Name),
 			cmp.Compare(b.weight, a.weight))
 	})
 	freed := int64(0)
@@ -228,13 +231,13 @@ func (s *Server) holders(now time.Time) (list []holder) {
 			weight -= p.bytes - p.bytes/lenience
 		}
 		if !ended {
-			list = append(list, holder{c, owner, n, weight, stuck || p.bytes >= largePartial &&
+			list = append(list, holder{c, owner, s.ledger.Party(owner), n, weight, stuck || p.bytes >= largePartial &&
 				now.Sub(p.since) >= stallTimeout && !unread})
 		}
 	}
 	s.Registry.Each(func(cl *registry.Client) bool {
 		if c, waiting, stuck := connectionMemory(cl, now); c != nil {
-			add(c, c.info.Principal, parts[c], waiting, stuck)
+			add(c, registry.Payer(c.info), parts[c], waiting, stuck)
 			delete(parts, c)
 		}
 		return true

@@ -14,7 +14,7 @@ import (
 )
 
 // Deliver implements registry.Attachment.
-func (c *Conn) Deliver(now time.Time, it mqtt.Queued, b *store.Batch) (taken bool) {
+func (c *Conn) Deliver(now time.Time, it mqtt.Queued, admitted bool, b *store.Batch) (taken bool) {
 	if c.ended {
 		return false
 	}
@@ -27,6 +27,8 @@ func (c *Conn) Deliver(now time.Time, it mqtt.Queued, b *store.Batch) (taken boo
 	c.lendBuffer()
 	had := c.m.Held()
 	switch short := c.OverShare(); {
+	case admitted:
+		c.m.Enqueue(it, short)
 	case c.m.Spill(&it, short, b):
 	case short:
 		c.m.Overflow(it, mqtt.DropUserFull, b)
@@ -104,6 +106,9 @@ func (c *Conn) HasRoom(n int) bool { return c.m.HasRoom(n) && !c.OverShare() }
 
 // Limits implements registry.Attachment.
 func (c *Conn) Limits() queue.Limits { return c.m.Limits() }
+
+// QueueLimits implements registry.Attachment.
+func (c *Conn) QueueLimits() queue.Limits { return c.m.QueueLimits() }
 
 // lendBuffer gives the machine an output buffer. Called with the lock held.
 func (c *Conn) lendBuffer() {

@@ -121,7 +121,7 @@ const maxAckedBurst = 256
 func (in *reader) extend(input []byte) {
 	c, burst := in.conn, &in.burst
 	otherTopic := in.matchedAhead > 0 // of the next packet
-	if burst.Packets == nil || otherTopic || !burst.Continues(input) || c.routesSingly() {
+	if burst.Packets == nil || otherTopic || !burst.Continues(input) || c.routesSingly() || in.batch.Admitted() {
 		return
 	}
 	most := 1 + maxDeliveries/max(1, c.srv.Router.Fanout(burst.Template, &in.batch))
@@ -213,6 +213,8 @@ func (in *reader) refuseUnstorable(now time.Time, slot session.Slot, m *mqtt.Mes
 		s := reply{slot: slot, kind: session.WantPublish, code: storeCode(err)}
 		if r := spoolRefusal(err); r != nil {
 			s.reason = r.Reason
+		} else if queueFull(err) {
+			s.reason = queueFullText
 		}
 		in.replies = append(in.replies, s)
 		return

@@ -7,10 +7,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/session/registry"
 )
 
 // largeCost is the cost in bytes from which a packet needs a reservation. The cost of a PUBLISH is its
@@ -33,14 +35,15 @@ type reservation struct {
 
 // reservations limits the memory of large packets in progress. A connection is not read beyond the
 // header of such a packet until it has a reservation, so TCP slows its client down. Requests are
-// granted in order, but one user gets at most half of the budget. Safe for concurrent use; its lock
-// is a leaf.
+// granted in order, but one user or tenant gets at most half of the budget. Safe for concurrent use; under its
+// lock only that of the pool is taken.
 type reservations struct {
+	ledger *ledger.Ledger
+	pool   *ledger.Pool // the cost of the granted ones
+
 	mu      sync.Mutex
 	waiting []*reservation
 	granted map[*reservation]struct{}
-	users   map[mqtt.Principal]int64 // cost of the granted ones by owner
-	total   int64
 	timer   *time.Timer // for closeStalled; nil = not running
 }
 
@@ -48,7 +51,7 @@ type reservations struct {
 func (l *reservations) request(r *reservation) {
 	l.mu.Lock()
 	if l.granted == nil {
-		l.granted, l.users = map[*reservation]struct{}{}, map[mqtt.Principal]int64{}
+		l.granted = map[*reservation]struct{}{}
 	}
 	l.waiting = append(l.waiting, r)
 	ready := l.grant(r.watch.Packets().Receiving)
@@ -75,10 +78,7 @@ func (l *reservations) release(list ...*reservation) {
 			continue
 		}
 		delete(l.granted, r)
-		l.total -= r.cost
-		if l.users[r.owner] -= r.cost; l.users[r.owner] == 0 {
-			delete(l.users, r.owner)
-		}
+		l.pool.Release(r.owner, r.cost)
 	}
 	ready := l.grant(list[0].watch.Packets().Receiving)
 	if len(l.waiting) == 0 && l.timer != nil {
@@ -94,25 +94,24 @@ func (l *reservations) release(list ...*reservation) {
 // grant grants and returns the waiting requests that fit into budget bytes; 0 is unlimited. A request
 // counts as half of the budget at most, so each fits in the end. Called with the lock held.
 func (l *reservations) grant(budget int64) (ready []*reservation) {
-	full, fullUsers := false, map[mqtt.Principal]bool{}
+	full, fullParties := false, map[mqtt.Principal]bool{}
 	l.waiting = slices.DeleteFunc(l.waiting, func(r *reservation) bool {
 		if budget > 0 {
 			r.cost = max(1, min(r.cost, budget/2))
 		}
-		switch {
+		switch party := l.ledger.Party(r.owner); {
 		case budget == 0:
-		case full || fullUsers[r.owner]:
+		case full || fullParties[party]:
 			return false
-		case l.users[r.owner]+r.cost > budget/2:
-			fullUsers[r.owner] = true
+		case l.pool.UsedByParty(r.owner)+r.cost > budget/2:
+			fullParties[party] = true
 			return false
-		case l.total+r.cost > budget:
+		case l.pool.Used()+r.cost > budget:
 			full = true
 			return false
 		}
 		l.granted[r] = struct{}{}
-		l.total += r.cost
-		l.users[r.owner] += r.cost
+		l.pool.Charge(r.owner, r.cost)
 		r.granted.Store(true)
 		ready = append(ready, r)
 		return true
@@ -130,10 +129,15 @@ func (l *reservations) closeStalled() {
 	var stalled []*reservation
 	l.mu.Lock()
 	if l.timer != nil {
-		starved := slices.ContainsFunc(l.waiting, func(r *reservation) bool { return l.users[r.owner] == 0 })
+		starved, starvedIn := false, map[mqtt.Principal]bool{} // a party has nothing; a user within a party has nothing
+		for _, r := range l.waiting {
+			if l.pool.UsedBy(r.owner) == 0 {
+				starved, starvedIn[l.ledger.Party(r.owner)] = starved || l.pool.UsedByParty(r.owner) == 0, true
+			}
+		}
 		for r := range l.granted {
 			least := int64(minProgress)
-			if starved {
+			if starved || starvedIn[l.ledger.Party(r.owner)] {
 				least = max(least, r.cost/maxChecks)
 			}
 			if r.arrived.Swap(0) < least && r.checked && r.c != nil {
@@ -207,7 +211,7 @@ func (in *reader) reserve(p []byte) (bool, error) {
 		}
 	}
 	if cost >= largeCost && in.conn.reservation() == nil {
-		in.next = &reservation{c: in.conn, watch: in.conn.srv.Pressure, wake: in.conn.ec.Wake, owner: in.conn.info.Principal, cost: cost}
+		in.next = &reservation{c: in.conn, watch: in.conn.srv.Pressure, wake: in.conn.ec.Wake, owner: registry.Payer(in.conn.info), cost: cost}
 		in.conn.ensurePending().reservation = in.next
 		in.conn.srv.reservations.request(in.next)
 		in.next.waited = in.conn.awaitsReservation()

@@ -146,7 +146,7 @@ func nextPageSize(list []*mqtt.Message) int {
 func (c *Conn) deliverRetained(now time.Time, cl *registry.Client, p *retainedPage, b *store.Batch) (after []func()) {
 	r, sub, n := c.srv.Router.Retained(), &p.job.sub, 0
 	for _, m := range p.list {
-		if !c.m.Accepts() && queueLength(cl)+c.m.Pending() > 0 {
+		if !c.m.Accepts() && queueLength(cl)+c.m.Pending() > 0 || cl.Defer(m, retainedDelivery(m, sub)) {
 			p.next, p.more = p.job.cursor, true
 			break
 		}
@@ -157,11 +157,7 @@ func (c *Conn) deliverRetained(now time.Time, cl *registry.Client, p *retainedPa
 		if m == nil || sub.NoLocal && m.Publisher == cl.Key() || c.cameLive(m) { // [MQTT-3.8.3-3]
 			continue
 		}
-		d := mqtt.Delivery{QoS: min(m.QoS, sub.QoS), Retain: true, SubscriptionID: sub.ID}
-		if sub.UpgradeQoS {
-			d.QoS = sub.QoS
-		}
-		if f := cl.DeliverLocked(now, m, d, b); f != nil {
+		if f := cl.DeliverLocked(now, m, retainedDelivery(m, sub), b); f != nil {
 			after = append(after, f)
 		}
 		if c.pending != nil {
@@ -175,6 +171,15 @@ func (c *Conn) deliverRetained(now time.Time, cl *registry.Client, p *retainedPa
 	c.srv.Metrics.DeliveriesMade.Inc(int64(n))
 	c.srv.Metrics.QueueMessageIn.Inc(int64(n))
 	return after
+}
+
+// retainedDelivery returns how a subscription gets a retained message.
+func retainedDelivery(m *mqtt.Message, sub *mqtt.Subscription) mqtt.Delivery {
+	d := mqtt.Delivery{QoS: min(m.QoS, sub.QoS), Retain: true, SubscriptionID: sub.ID}
+	if sub.UpgradeQoS {
+		d.QoS = sub.QoS
+	}
+	return d
 }
 
 // commitRetained commits the messages and positions of deliverRetained. Called with the lock held: a position is
@@ -254,7 +259,7 @@ func (c *Conn) wantsRetainJob() bool {
 // queueDrained reports whether the client has taken all messages. Called with the lock held.
 func (c *Conn) queueDrained() bool {
 	cl := c.client.Load()
-	return !c.ended && !c.blocked && cl.Attached(c) && queueLength(cl) == 0
+	return !c.ended && !c.blocked && cl.Attached(c) && queueLength(cl) == 0 && !cl.Deferring()
 }
 
 // deliverNextRetained delivers a page of the first job, unless the client no longer takes messages.

@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/trace"
 	"github.com/lunemq/lunemq/broker/limits/backoff"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -82,7 +83,9 @@ type Server struct {
 	epochs          epochs
 	reservations    reservations
 	loads           loadSlots
-	queues          queueLedger
+	ledger          *ledger.Ledger
+	connections     *ledger.Pool // by mountpoint, except the default one
+	queues          *ledger.Pool // the memory of long queues; a message counts for each queue that has it
 	loginInput      atomic.Int64 // bytes received from clients that are not logged in
 	conflicts       conflicts
 	paces           paces
@@ -115,9 +118,9 @@ type Listener struct {
 	// nil = any number.
 	Free func() (n int, limit string)
 
-	infos   internTable[hook.ListenerInfo]
-	logins  logins
-	holders holders
+	infos  internTable[hook.ListenerInfo]
+	logins logins
+	slots  atomic.Pointer[ledger.Pool] // see Server.slots
 }
 
 // acceptsIdentity reports whether a client is authenticated by its certificate alone.
@@ -250,11 +253,20 @@ func storeCode(err error) mqtt.ReasonCode {
 	if r := spoolRefusal(err); r != nil {
 		return r.Code
 	}
-	if errors.Is(err, store.ErrFull) || errors.Is(err, errRetained) {
+	if errors.Is(err, store.ErrFull) || errors.Is(err, errRetained) || queueFull(err) {
 		return mqtt.QuotaExceeded
 	}
 	return mqtt.ImplementationSpecificError
 }
+
+// queueFull reports whether err is that of router.Router.Admit.
+func queueFull(err error) bool {
+	var full *router.FullError
+	return errors.As(err, &full)
+}
+
+// queueFullText is what the publisher is told of such an error, which itself names another client.
+const queueFullText = "a subscriber's queue is full; try again later"
 
 // committed handles the result of a commit that no client waits for.
 func (s *Server) committed(err error) {

@@ -208,7 +208,7 @@ func TestShed_User(t *testing.T) {
 
 func testShedUser(t *testing.T, many, few string) {
 	emptyPools()
-	b := brokertest.Start(t, brokertest.Options{Pressure: pressure.NewFixed(0, 100<<20), Set: []string{"check_usernames=off"}})
+	b := brokertest.Start(t, brokertest.Options{Pressure: pressure.NewFixed(0, 100<<20), Plugins: brokertest.AnyUser(), Set: []string{"plugins.any_user=on"}})
 	now := time.Now()
 	var all []*socket
 	for i := range 20 {
@@ -361,7 +361,7 @@ func TestReservation_KeepAlive(t *testing.T) {
 
 // TestReservation_Trickle: users that send their large packets very slowly do not keep another user waiting.
 func TestReservation_Trickle(t *testing.T) {
-	b := brokertest.Start(t, brokertest.Options{Pressure: pressure.NewFixed(162<<20, 200<<20), Set: []string{"check_usernames=off"}})
+	b := brokertest.Start(t, brokertest.Options{Pressure: pressure.NewFixed(162<<20, 200<<20), Plugins: brokertest.AnyUser(), Set: []string{"plugins.any_user=on"}})
 	begin := func(user string, n int) *socket {
 		s := open(t, b, packet.Connect{Version: mqtt.V5, ClientID: fmt.Sprint(user, n), Username: user, HasUsername: true, CleanStart: true, KeepAlive: 60})
 		s.feed(begun(10))

@@ -19,7 +19,7 @@ func TestSize(t *testing.T) {
 	}
 	for x, most := range map[reflect.Type]uintptr{
 		reflect.TypeFor[Conn](): 144, reflect.TypeFor[session.Machine](): 128, reflect.TypeFor[session.State](): 144,
-		reflect.TypeFor[registry.Client](): 144, reflect.TypeFor[hook.Client](): 144,
+		reflect.TypeFor[registry.Client](): 160, reflect.TypeFor[hook.Client](): 144,
 	} {
 		if x.Size() > most {
 			t.Errorf("%s takes %d bytes, want no more than %d", x, x.Size(), most)

@@ -229,7 +229,7 @@ func TestDisk_Resumed(t *testing.T) {
 func TestMemory_Users(t *testing.T) {
 	const limit = 1 << 20
 	w := pressure.NewFixed(0, limit)
-	b := brokertest.Start(t, brokertest.Options{Pressure: w, Set: []string{"check_usernames=off"}})
+	b := brokertest.Start(t, brokertest.Options{Pressure: w, Plugins: brokertest.AnyUser(), Set: []string{"plugins.any_user=on"}})
 	persistent := func(id, user string) (*brokertest.Client, *packet.Connack) {
 		return b.TryConnect(packet.Connect{ClientID: id, HasUsername: true, Username: user, SessionExpiry: 100, HasSessionExpiry: true})
 	}

@@ -165,6 +165,9 @@ func New(cfg *Config, p Parts) (*Broker, error) {
 	if err := b.openNode(newServices(), b.NodeName(), false); err != nil {
 		return nil, err
 	}
+	if err := b.Services.Set("core", fullQueuesService, Service{Run: announceFull, Serve: learnFull}); err != nil {
+		return nil, err
+	}
 	b.Metrics.Spools.Set(b.Services.spoolRows)
 	b.Metrics.Resources.Set(func() []metric.ResourceRow { return b.resourceRows(gauges) })
 	b.Metrics.Members.Set(func() []metric.MemberRow { // a cluster replaces it
@@ -195,13 +198,13 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		chain = b.chain.Load
 	}
 	b.Router = router.New(b.Metrics, cfg.Sessions.Overlapping == "each", p.Pressure.RoomForRetained)
-	b.Router.Retained().LimitMountpoints(func(mountpoint string) int64 { return b.Tenants.Of(mountpoint).Limits().RetainedBytes })
+	b.Router.Retained().ChargeTo(b.Ledger, func(mountpoint string) int64 { return b.Tenants.Of(mountpoint).Limits().RetainedBytes })
 	b.drops = &dropLog{log: p.Log.With("area", "clients"), peer: b.peerOf}
 	b.Server = &conn.Server{Router: b.Router, Store: p.Store, StoreReader: p.Store, Metrics: b.Metrics, Log: p.Log.With("area", "clients"),
 		Settings: &b.settings, Chain: chain, Pressure: p.Pressure, Tenants: b.Tenants, Reauthorize: b.reauthorizeClient,
 		GrantsChanged: b.grantsChanged, Listeners: func() []*hook.ListenerInfo { return b.Listeners.infos() }}
 	b.Registry = registry.New(registry.Deps{
-		Store: p.Store, Metrics: b.Metrics, Chain: chain, Tenants: b.Tenants,
+		Store: p.Store, Metrics: b.Metrics, Chain: chain, Tenants: b.Tenants, Ledger: b.Ledger,
 		Unsubscribe: func(c *registry.Client, sub mqtt.Subscription) {
 			b.Router.Unsubscribe(c.Key().Mountpoint, sub, c)
 		},
@@ -215,6 +218,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		Members:      b.members,
 	})
 	b.Server.Registry = b.Registry
+	b.Server.ChargeTo(b.Ledger)
 	if p.Shared != nil && p.Shared.Clustered() {
 		b.Server.Admission = conn.NewAdmission()
 	}
@@ -267,6 +271,8 @@ func (b *Broker) apply(cfg *Config) {
 	}
 	policy, _ := router.ParsePolicy(cfg.Sessions.SharePolicy)
 	b.Router.SetPolicy(policy)
+	whenFull, _ := tenancy.ParseWhenFull(cfg.Sessions.WhenFull)
+	b.Tenants.SetWhenFull(whenFull)
 	sessions := cfg.Sessions.Config
 	if most := value.ByteSize(b.Pressure.Packets().Publish); most > 0 {
 		sessions.MaxPacketSize, sessions.MaxConnectSize = min(sessions.MaxPacketSize, most), min(sessions.MaxConnectSize, most)

@@ -24,7 +24,7 @@
 //	startup, memstore.Store, admin.Keys, httpapi.Limiter, alarm.List, systemd.Manager
 //	conn: the lists of large packets, of their reservations and of client identifier conflicts, the count of
 //	closed connections that still send responses
-//	trace.Hub, each trace, trace.Journal
+//	each ledger.Pool, trace.Hub, each trace, trace.Journal
 //	those of bridges, the drop log, the engine and the listeners
 //
 // # Startup

@@ -24,7 +24,7 @@ func startLimited(t *testing.T, dir string, limit int64, set ...string) *brokert
 		t.Fatal(err)
 	}
 	return brokertest.Start(t, brokertest.Options{Store: st, Pressure: pressure.NewFixed(0, limit),
-		Set: append(set, "check_usernames=off")})
+		Plugins: brokertest.AnyUser(), Set: append(set, "plugins.any_user=on")})
 }
 
 func transient(user, id string) packet.Connect {

@@ -67,7 +67,7 @@ func TestQueue_SlowConsumer(t *testing.T) {
 // room for another user. Their share is free again when they are gone.
 func TestQueue_FairShares(t *testing.T) {
 	const limit, size = 64 << 20, 1000
-	b := brokertest.Start(t, brokertest.Options{Pressure: pressure.NewFixed(0, limit), Set: []string{"check_usernames=off"}})
+	b := brokertest.Start(t, brokertest.Options{Pressure: pressure.NewFixed(0, limit), Plugins: brokertest.AnyUser(), Set: []string{"plugins.any_user=on"}})
 	subscriber := func(id, user, filter string) *brokertest.Client {
 		c, _ := b.Connect(packet.Connect{Version: mqtt.V5, ClientID: id, CleanStart: true, ReceiveMaximum: 1, HasUsername: true, Username: user})
 		c.Subscribe(1, filter)

@@ -1,17 +1,18 @@
 package core
 
-import "github.com/lunemq/lunemq/broker/limits/tenancy"
+// TenantUsage is what a mountpoint holds on a machine.
+type TenantUsage struct{ Connections, Sessions, QueuedBytes, RetainedMessages, RetainedBytes int64 }
 
-// CountTenants updates the sessions and the queued bytes of all tenants, including those on nodes that have failed over
-// to this machine. It passes over all clients, and must not be called concurrently.
-func (b *Broker) CountTenants() {
-	sessions := map[*tenancy.Account]int64{}
-	b.Registry.CountTenants(sessions)
-	for _, other := range b.Failovers.all() {
-		other.Registry.CountTenants(sessions)
+// TenantUsage returns the usage of a mountpoint other than the default one, including that on nodes that have failed
+// over to this machine.
+func (b *Broker) TenantUsage(mountpoint string) TenantUsage {
+	retained, bytes := b.Router.Retained().Usage(mountpoint)
+	u := TenantUsage{RetainedMessages: int64(retained), RetainedBytes: bytes}
+	for _, node := range append([]*Broker{b}, b.Failovers.all()...) {
+		sessions, queued := node.Registry.Usage(mountpoint)
+		u.Connections += node.Server.Connections(mountpoint)
+		u.Sessions += sessions
+		u.QueuedBytes += queued
 	}
-	for _, a := range b.Tenants.All() {
-		a.Sweep()
-		a.Sessions.Store(sessions[a])
-	}
+	return u
 }

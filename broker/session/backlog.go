@@ -290,13 +290,17 @@ func (s *State) PushOffline(it mqtt.Queued, l queue.Limits) (dropped mqtt.Queued
 // Spill is Deliver for a stored message if the queue has enough in memory, or if short says that it must not take more.
 // The message is then only in the store. Otherwise Spill does nothing and returns false.
 func (m *Machine) Spill(it *mqtt.Queued, short bool, b *store.Batch) bool {
-	if !short && m.st.Queue.Bytes() < residentBytes || it.Ticket == nil || !m.st.stored || !m.params.Online.Spills {
+	if !m.spills(it, short) {
 		return false
 	}
 	if !m.st.appendBacklog(it, m.limits(it.Delivery.QoS), true) {
 		m.Drop(*it, mqtt.DropQueueFull, b)
 	}
 	return true
+}
+
+func (m *Machine) spills(it *mqtt.Queued, short bool) bool {
+	return (short || m.st.Queue.Bytes() >= residentBytes) && it.Ticket != nil && m.st.stored && m.params.Online.Spills
 }
 
 // CatchUp ends the backlog if all its messages are still in memory, because they are not committed yet. Under steady

@@ -180,7 +180,7 @@ func (m *Machine) Accept(now time.Time, st *State, a Accepted, b *store.Batch) *
 	m.dropOversized(now, b)
 	if m.cfg.OverrideOnline {
 		m.keepBacklog()
-	} else {
+	} else if !m.params.KeepsQueue {
 		m.trim(b)
 	}
 	return nil

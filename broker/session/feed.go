@@ -58,6 +58,7 @@ func (m *Machine) completeFed(f *inflight, code mqtt.ReasonCode) bool {
 	if !code.IsError() {
 		m.accepted(f)
 	}
+	m.st.window.fed = max(0, m.st.window.fed-int(f.size))
 	m.remove(f)
 	return true
 }
@@ -97,6 +98,7 @@ func (m *Machine) SendFed(now time.Time, msg, sent *mqtt.Message, d mqtt.Deliver
 	it, id := mqtt.Queued{Number: m.st.NextNumber(d.QoS), Message: msg, Delivery: d}, uint16(0)
 	if d.QoS > mqtt.AtMostOnce {
 		f, _ := ensure(&m.st.window).add(&it, stepSent, true)
+		m.st.window.fed += int(f.size)
 		m.putOnWire(now, f)
 		f.decided, f.sent, id = true, sent, f.id()
 	}
@@ -109,7 +111,7 @@ func (m *Machine) SendFed(now time.Time, msg, sent *mqtt.Message, d mqtt.Deliver
 func (m *Machine) ForgetFed(fed func(number uint64) bool) {
 	var ids []uint16
 	m.st.window.each(func(f *inflight) {
-		if fed(f.item.Number) {
+		if m.st.window.fed = 0; fed(f.item.Number) {
 			ids = append(ids, f.id())
 		}
 	})

@@ -41,6 +41,7 @@ type Params struct {
 	MaxMessageSize int // bytes of a PUBLISH packet, 0 = no own limit
 	Online         queue.Limits
 	UpgradeQoS     bool
+	KeepsQueue     bool // the queue of a resumed session is not cut to Online
 	RetryInterval  time.Duration
 	Lifetime       time.Duration // the connection is closed after it, 0 = never
 }

@@ -57,6 +57,7 @@ type window struct {
 	live  int    // entries not done
 	next  uint64 // sequence number of the next message
 	bytes int    // sum of the sizes of the entries not done
+	fed   int    // the part of bytes that feeds have sent
 	// progress is the time of the last acknowledgement, or of the first message in flight after it, relative to the
 	// opening of the connection.
 	progress time.Duration
@@ -177,6 +178,7 @@ func (w *window) done(f *inflight) {
 	f.step, f.item, f.sent = stepDone, mqtt.Queued{}, nil
 	w.live--
 	w.bytes -= int(f.size)
+	w.fed = min(w.fed, w.bytes)
 	for w.head < len(w.list) && w.list[w.head].step == stepDone {
 		w.head++
 	}

@@ -121,8 +121,11 @@ func (w *world) tenant() {
 		}
 		w.awaitWithin(5*time.Second, TenantLimit, func() error {
 			return w.each(func(_ *machine, b *broker.Broker, _ *cluster.Cluster) error {
-				if n := b.Core().Tenants.Of(tenantName).Queued(); n != 0 {
-					return fmt.Errorf("the tenant is charged for %d queued bytes, but its queues are empty", n)
+				for _, p := range b.Core().Ledger.Pools() {
+					name := p.Budget().Name
+					if n := p.UsedIn(tenantName); n < 0 || n > 0 && strings.HasPrefix(name, "queues") {
+						return fmt.Errorf("the tenant is charged %d in the pool %s, and its queues are empty", n, name)
+					}
 				}
 				return nil
 			})

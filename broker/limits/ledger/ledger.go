@@ -42,12 +42,16 @@ type Budget struct {
 	Free func() int64
 	// TenantLimit returns the limit that the operator has set for a mountpoint; negative = none.
 	TenantLimit func(mountpoint string) int64
+	// Migrates is set if the charges of a node that has failed can move to this one, see Ledger.SetAbsentNodes.
+	Migrates bool
 }
 
 // Ledger has the pools of one node. Safe for concurrent use. The zero value has no tenants.
 type Ledger struct {
 	// IsTenant reports whether a mountpoint is a tenant. It must not block. Set it before the first use; it may be nil.
 	IsTenant func(mountpoint string) bool
+
+	absent atomic.Int64 // see SetAbsentNodes
 
 	mu    sync.Mutex
 	pools map[string]*Pool
@@ -85,6 +89,7 @@ type Pool struct {
 	mu         sync.Mutex
 	tenants    map[string]int64 // by mountpoint, except the default one; without zeros
 	principals map[mqtt.Principal]int64
+	inherited  map[string]int64 // by mountpoint, the number of nodes that are back but whose limits a tenant still needs
 }
 
 // Budget returns the description of the pool, which the caller must not change.
@@ -92,21 +97,32 @@ func (p *Pool) Budget() *Budget { return p.budget.Load() }
 
 // Reserve charges n to a principal, or returns one of the errors of this package. The zero principal has no share: only
 // the size of the pool limits it.
-func (p *Pool) Reserve(who mqtt.Principal, n int64) error { return p.admit(who, n, true) }
+func (p *Pool) Reserve(who mqtt.Principal, n int64) error { return p.admit(who, n, -1, true) }
 
 // Check returns what Reserve would, but charges nothing.
-func (p *Pool) Check(who mqtt.Principal, n int64) error { return p.admit(who, n, false) }
+func (p *Pool) Check(who mqtt.Principal, n int64) error { return p.admit(who, n, -1, false) }
+
+// ReserveWithin is Reserve for a caller that knows what is left for this reservation. Unless it is negative, free
+// replaces Budget.Free.
+func (p *Pool) ReserveWithin(who mqtt.Principal, n, free int64) error {
+	return p.admit(who, n, free, true)
+}
+
+// CheckWithin returns what ReserveWithin would, but charges nothing.
+func (p *Pool) CheckWithin(who mqtt.Principal, n, free int64) error {
+	return p.admit(who, n, free, false)
+}
 
 // plenty is more than any pool has, and does not overflow in package quota.
 const plenty = math.MaxInt64 >> 8
 
-func (p *Pool) admit(who mqtt.Principal, n int64, charge bool) error {
+func (p *Pool) admit(who mqtt.Principal, n, free int64, charge bool) error {
 	b, mountpoint := p.Budget(), who.Identity().Mountpoint
-	limit, free, tenantLimit := int64(0), int64(-1), int64(-1)
+	limit, tenantLimit := int64(0), int64(-1)
 	if b.Limit != nil {
 		limit = b.Limit()
 	}
-	if b.Free != nil {
+	if b.Free != nil && free < 0 {
 		free = b.Free()
 	}
 	if free < 0 || free > plenty {
@@ -115,12 +131,18 @@ func (p *Pool) admit(who mqtt.Principal, n int64, charge bool) error {
 	if b.TenantLimit != nil {
 		tenantLimit = b.TenantLimit(mountpoint)
 	}
-	tenant := mountpoint != "" && p.ledger.IsTenant != nil && p.ledger.IsTenant(mountpoint)
+	if all := p.Used() + n; !charge && tenantLimit < 0 && all <= free/2 && (limit <= 0 || all <= limit/2) {
+		return nil // no share can be reached, so the usual check takes no lock
+	}
+	tenant := p.ledger.isTenant(mountpoint)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if limit > 0 {
 		free = min(free, limit-p.total.Load())
+	}
+	if b.Migrates && tenantLimit > 0 {
+		tenantLimit = p.raised(mountpoint, tenantLimit)
 	}
 	room := free
 	if tenant {

@@ -16,22 +16,23 @@ const Unlimited = -1
 type Limits struct {
 	Connections   int64
 	MessageRate   int64 // PUBLISH packets per second, at least 1
-	QueuedBytes   int64 // in the queues of all sessions
+	QueuedBytes   int64 // queued or in flight, in all sessions
 	RetainedBytes int64
 	SessionExpiry time.Duration
+	WhenFull      WhenFull // Unlimited = that of the broker
 }
 
 // NoLimits returns limits that are all Unlimited.
-func NoLimits() Limits { return Limits{Unlimited, Unlimited, Unlimited, Unlimited, Unlimited} }
+func NoLimits() Limits {
+	return Limits{Unlimited, Unlimited, Unlimited, Unlimited, Unlimited, Unlimited}
+}
 
 // Accounts has the accounts of all tenants. Safe for concurrent use; its locks are leaves. The zero value has none, and
 // so has nil.
 type Accounts struct {
-	all atomic.Pointer[map[string]*Account] // immutable
-
-	mu sync.Mutex
-	// connections counts for all mountpoints but the default one, so that it is right when one becomes a tenant.
-	connections map[string]int64
+	all      atomic.Pointer[map[string]*Account] // immutable
+	mu       sync.Mutex                          // serializes Update
+	whenFull atomic.Int64                        // of the broker
 }
 
 // Of returns the account of a mountpoint, or nil.
@@ -65,7 +66,7 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 			continue
 		}
 		if all[mountpoint] == nil {
-			all[mountpoint] = &Account{queues: map[any]queue{}}
+			all[mountpoint] = new(Account)
 		}
 		if old := all[mountpoint].limits.Swap(l); old != nil && old.MessageRate != l.MessageRate {
 			all[mountpoint].paidUntil.Store(0)
@@ -74,76 +75,14 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 	s.all.Store(&all)
 }
 
-// Connect counts a connection, unless the mountpoint has reached its limit and force is not set.
-func (s *Accounts) Connect(mountpoint string, force bool) (counted bool) {
-	if mountpoint == "" || s == nil {
-		return true
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !force && s.fullLocked(mountpoint) {
-		return false
-	}
-	if s.connections == nil {
-		s.connections = map[string]int64{}
-	}
-	s.connections[mountpoint]++
-	return true
-}
-
-// Disconnect reverses Connect.
-func (s *Accounts) Disconnect(mountpoint string) {
-	if mountpoint == "" || s == nil {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.connections[mountpoint]--; s.connections[mountpoint] == 0 {
-		delete(s.connections, mountpoint)
-	}
-}
-
-// Full reports whether a mountpoint has as many connections as it may have.
-func (s *Accounts) Full(mountpoint string) bool {
-	if s.Of(mountpoint) == nil {
-		return false
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.fullLocked(mountpoint)
-}
-
-func (s *Accounts) fullLocked(mountpoint string) bool {
-	limit := s.Of(mountpoint).Limits().Connections
-	return limit != Unlimited && s.connections[mountpoint] >= limit
-}
-
-// Connections returns the number of connections of a mountpoint other than the default one.
-func (s *Accounts) Connections(mountpoint string) int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.connections[mountpoint]
-}
-
-// Account has the limits and the usage of one mountpoint on this node. Safe for concurrent use.
+// Account has the limits and the counters of one mountpoint on this machine. Safe for concurrent use.
 type Account struct {
 	// Counters since the account was created.
 	Received, Deliveries, Dropped, Throttled, ConnectionsRefused, RetainRefused atomic.Int64
-	// Sessions is the result of the last count.
-	Sessions atomic.Int64
 
 	limits atomic.Pointer[Limits]
 	// paidUntil is the beat.Stamp at which the messages so far would have been within the rate.
 	paidUntil atomic.Int64
-
-	mu     sync.Mutex
-	queues map[any]queue // the sessions that have queued messages
-	queued int64         // sum of their bytes
-}
-
-type queue struct {
-	bytes   int64
-	charged bool // since the last Sweep
 }
 
 var noLimits = NoLimits()
@@ -191,46 +130,4 @@ func (a *Account) Wait(now time.Time) time.Duration {
 		return 0
 	}
 	return max(0, min(time.Duration(a.paidUntil.Load()-beat.Stamp(now)), maxDebt)-burst)
-}
-
-// Charge sets the queued bytes of a session.
-func (a *Account) Charge(session any, bytes int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.queued += int64(bytes) - a.queues[session].bytes
-	if bytes == 0 {
-		delete(a.queues, session)
-	} else {
-		a.queues[session] = queue{int64(bytes), true}
-	}
-}
-
-// Fits reports whether a session may have so many queued bytes.
-func (a *Account) Fits(session any, bytes int) bool {
-	limit := a.Limits().QueuedBytes
-	if limit == Unlimited {
-		return true
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.queued-a.queues[session].bytes+int64(bytes) <= limit
-}
-
-// Sweep forgets the sessions that were not charged since the last call: they no longer exist.
-func (a *Account) Sweep() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for session, q := range a.queues {
-		if a.queues[session] = (queue{bytes: q.bytes}); !q.charged {
-			a.queued -= q.bytes
-			delete(a.queues, session)
-		}
-	}
-}
-
-// Queued returns the queued bytes of all sessions.
-func (a *Account) Queued() int64 {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.queued
 }

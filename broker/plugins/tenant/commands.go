@@ -20,7 +20,7 @@ func (*plugin) Commands(host *broker.Host) []admin.Command {
 	only := []admin.Arg{{Name: "mountpoint", Doc: "only this tenant"}}
 	withLimits, columns := []admin.Arg{which}, []string{"mountpoint"}
 	for _, l := range limits {
-		withLimits, columns = append(withLimits, admin.Arg{Name: l.name, Doc: l.doc + "; or " + unlimited}), append(columns, l.name)
+		withLimits, columns = append(withLimits, admin.Arg{Name: l.name, Doc: l.doc + "; or " + l.unset}), append(columns, l.name)
 	}
 	return []admin.Command{
 		{Path: "tenant add", Args: withLimits, Changes: true, Run: x.add,
@@ -121,7 +121,7 @@ func (x commands) show(_ context.Context, c *admin.Call) (admin.Result, error) {
 		l, row := decode(record), []any{mountpoint}
 		for _, limit := range limits {
 			if n := *limit.field(&l); n == tenancy.Unlimited {
-				row = append(row, unlimited)
+				row = append(row, limit.unset)
 			} else {
 				row = append(row, limit.cell(n))
 			}

@@ -13,7 +13,7 @@ import (
 	"github.com/lunemq/lunemq/conf/value"
 )
 
-// unlimited is the text of tenancy.Unlimited.
+// unlimited is the value of a limit that is not set.
 const unlimited = "unlimited"
 
 // limit describes one limit. Its name is that of the argument, of the column, and of the field in the record.
@@ -22,20 +22,24 @@ type limit struct {
 	field     func(*tenancy.Limits) *int64
 	parse     func(text string) (int64, error)
 	cell      func(n int64) any
+	unset     string // the text of tenancy.Unlimited
 }
 
 var limits = []limit{
 	{"max_connections", "connections on each node; further clients are refused",
-		func(l *tenancy.Limits) *int64 { return &l.Connections }, parseCount(0), plain},
+		func(l *tenancy.Limits) *int64 { return &l.Connections }, parseCount(0), plain, unlimited},
 	{"max_message_rate", "messages per second that its clients publish to each node; faster publishers are slowed down",
-		func(l *tenancy.Limits) *int64 { return &l.MessageRate }, parseCount(1), plain},
-	{"max_queued_bytes", "size of the messages in its queues on each node, such as 100MB; further ones are dropped",
-		func(l *tenancy.Limits) *int64 { return &l.QueuedBytes }, parseSize, plain},
+		func(l *tenancy.Limits) *int64 { return &l.MessageRate }, parseCount(1), plain, unlimited},
+	{"max_queued_bytes", "size of its queued and in-flight messages on each node, such as 100MB; queue_when_full applies to further ones",
+		func(l *tenancy.Limits) *int64 { return &l.QueuedBytes }, parseSize, plain, unlimited},
 	{"max_retained_bytes", "memory of its retained messages, such as 10MB; further ones are refused",
-		func(l *tenancy.Limits) *int64 { return &l.RetainedBytes }, parseSize, plain},
+		func(l *tenancy.Limits) *int64 { return &l.RetainedBytes }, parseSize, plain, unlimited},
 	{"max_session_expiry", "time for which a session outlives its connection, such as 7d; 0s forbids persistent sessions",
 		func(l *tenancy.Limits) *int64 { return (*int64)(&l.SessionExpiry) }, parseExpiry,
-		func(n int64) any { return value.ExpiryOf(time.Duration(n)).String() }},
+		func(n int64) any { return value.ExpiryOf(time.Duration(n)).String() }, unlimited},
+	{"queue_when_full", "replaces the setting of this name: drop_new, drop_oldest, refuse",
+		func(l *tenancy.Limits) *int64 { return (*int64)(&l.WhenFull) }, parseWhenFull,
+		func(n int64) any { return tenancy.WhenFull(n).String() }, "default"},
 }
 
 func plain(n int64) any { return n }
@@ -68,6 +72,14 @@ func parseExpiry(text string) (int64, error) {
 	return int64(d), nil
 }
 
+func parseWhenFull(text string) (int64, error) {
+	w, ok := tenancy.ParseWhenFull(text)
+	if !ok {
+		return 0, errors.New("want drop_new, drop_oldest, refuse")
+	}
+	return int64(w), nil
+}
+
 // applyArgs sets the limits that a call names.
 func applyArgs(l *tenancy.Limits, c *admin.Call) error {
 	for _, x := range limits {
@@ -75,12 +87,12 @@ func applyArgs(l *tenancy.Limits, c *admin.Call) error {
 		if !given {
 			continue
 		}
-		if *x.field(l) = tenancy.Unlimited; text == unlimited {
+		if *x.field(l) = tenancy.Unlimited; text == x.unset {
 			continue
 		}
 		n, err := x.parse(text)
 		if err != nil {
-			return fmt.Errorf("%w: %s=%s: %w, or %s", admin.ErrUsage, x.name, text, err, unlimited)
+			return fmt.Errorf("%w: %s=%s: %w, or %s", admin.ErrUsage, x.name, text, err, x.unset)
 		}
 		*x.field(l) = n
 	}

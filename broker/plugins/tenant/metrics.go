@@ -19,16 +19,15 @@ type Row struct {
 
 // usage returns the rows of one tenant, or of all if only is "".
 func usage(host *broker.Host, only string) (rows []Row) {
-	accounts := host.Tenants()
-	all := accounts.All()
+	all := host.Tenants().All()
 	for _, mountpoint := range slices.Sorted(maps.Keys(all)) {
 		if only != "" && mountpoint != only {
 			continue
 		}
 		a := all[mountpoint]
-		retained, bytes := host.RetainedUsage(mountpoint)
-		rows = append(rows, Row{Mountpoint: mountpoint, Connections: accounts.Connections(mountpoint), Sessions: a.Sessions.Load(),
-			QueuedBytes: a.Queued(), RetainedMessages: int64(retained), RetainedBytes: bytes,
+		u := host.TenantUsage(mountpoint)
+		rows = append(rows, Row{Mountpoint: mountpoint, Connections: u.Connections, Sessions: u.Sessions,
+			QueuedBytes: u.QueuedBytes, RetainedMessages: u.RetainedMessages, RetainedBytes: u.RetainedBytes,
 			Received: a.Received.Load(), Deliveries: a.Deliveries.Load(), ConnectionsRefused: a.ConnectionsRefused.Load(),
 			Throttled: a.Throttled.Load(), Dropped: a.Dropped.Load(), RetainRefused: a.RetainRefused.Load()})
 	}
@@ -45,7 +44,7 @@ func (p *plugin) Metrics() []metric.Definition {
 	list := []metric.Definition{ // the position gives the OID, so new ones go to the end
 		{Name: "tenant_connections", Field: "Connections", Kind: gauge, Unit: "connections", Help: "Connections of a tenant."},
 		{Name: "tenant_sessions", Field: "Sessions", Kind: gauge, Unit: "sessions", Help: "Sessions of a tenant, connected or not."},
-		{Name: "tenant_queued_bytes", Field: "QueuedBytes", Kind: gauge, Unit: "bytes", Help: "Size of the messages in the queues of a tenant."},
+		{Name: "tenant_queued_bytes", Field: "QueuedBytes", Kind: gauge, Unit: "bytes", Help: "Size of the queued and in-flight messages of a tenant."},
 		{Name: "tenant_retained_messages", Field: "RetainedMessages", Kind: gauge, Unit: "messages", Help: "Retained messages of a tenant."},
 		{Name: "tenant_retained_bytes", Field: "RetainedBytes", Kind: gauge, Unit: "bytes", Help: "Memory of the retained messages of a tenant."},
 		{Name: "tenant_messages_received", Field: "Received", Unit: "messages", Help: "Messages that clients of a tenant have published and the broker has accepted."},

@@ -1,7 +1,7 @@
 package retain
 
 import (
-	"github.com/lunemq/lunemq/broker/limits/quota"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -9,39 +9,25 @@ import (
 // neither block nor call the store. Limit must be called before other methods.
 func (s *Store) Limit(f func() int64) { s.limit = f }
 
-// LimitMountpoints is like Limit for the messages of each mountpoint. A negative limit is none.
-func (s *Store) LimitMountpoints(f func(mountpoint string) int64) { s.spaceLimit = f }
+// ChargeTo makes the store charge its messages to a ledger. tenantLimit is ledger.Budget.TenantLimit. The store must be
+// empty and not in use.
+func (s *Store) ChargeTo(l *ledger.Ledger, tenantLimit func(mountpoint string) int64) {
+	s.pool = l.Pool(ledger.Budget{Name: "retained", Resource: ledger.Memory, TenantLimit: tenantLimit, Limit: func() int64 {
+		if s.limit == nil {
+			return 0
+		}
+		return s.limit()
+	}})
+}
 
-// Usage returns the number and the bytes of the messages of a mountpoint.
+// Usage returns the number and the bytes of the messages of a mountpoint other than the default one.
 func (s *Store) Usage(mountpoint string) (messages int, bytes int64) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if sp := s.spaces[mountpoint]; sp != nil {
-		return len(sp.byTopic), sp.bytes
+		return len(sp.byTopic), s.pool.UsedIn(mountpoint)
 	}
 	return 0, 0
-}
-
-// RoomInMountpoint is like Room, but considers only the limit of the mountpoint.
-func (s *Store) RoomInMountpoint(m *mqtt.Message) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.roomInSpaceLocked(m)
-}
-
-func (s *Store) roomInSpaceLocked(m *mqtt.Message) bool {
-	if s.spaceLimit == nil {
-		return true
-	}
-	limit, used := s.spaceLimit(m.Mountpoint), int64(0)
-	if limit < 0 {
-		return true
-	}
-	if sp := s.spaces[m.Mountpoint]; sp != nil {
-		used = sp.bytes
-	}
-	more := s.growthLocked(m)
-	return more <= 0 || used+more <= limit
 }
 
 // growthLocked returns the bytes that m needs beyond the message that it replaces.
@@ -56,28 +42,21 @@ func (s *Store) growthLocked(m *mqtt.Message) int64 {
 // sensor's value that grows by a digit must not be refused.
 const smallPayload = 64
 
-// Room reports whether Publish would store m. Near the limit it refuses messages of users with the
-// most retained data. A message that replaces one of similar size is always accepted.
-func (s *Store) Room(m *mqtt.Message) bool {
+// Refuses returns an error of package ledger if Publish would not store m. Near the limit it refuses messages of the
+// tenants and users with the most retained data. A message that replaces one of similar size is always accepted.
+func (s *Store) Refuses(m *mqtt.Message) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.roomLocked(m)
+	return s.refusesLocked(m)
 }
 
-// roomLocked is Room for callers that hold the lock.
-func (s *Store) roomLocked(m *mqtt.Message) bool {
-	if !s.roomInSpaceLocked(m) {
-		return false
+// refusesLocked is Refuses for callers that hold the lock.
+func (s *Store) refusesLocked(m *mqtt.Message) error {
+	payer := ledger.Payer(m.Mountpoint, m.Owner)
+	if s.pool.Check(payer, sizeOf(m)) == nil { // saves the lookup of the topic
+		return nil
 	}
-	if s.limit == nil {
-		return true
-	}
-	limit := s.limit()
-	if limit == 0 || s.bytes+sizeOf(m) < limit/10*9 { // for all users
-		return true
-	}
-	more, free := s.growthLocked(m), limit-s.bytes
-	return more <= 0 || more <= free && (m.Owner.IsZero() || quota.May(s.owned[m.Owner], free))
+	return s.pool.Check(payer, s.growthLocked(m))
 }
 
 // sizeOf returns the bytes that m needs when stored.

@@ -14,7 +14,7 @@ func TestRoom(t *testing.T) {
 	s.Limit(func() int64 { return limit })
 	publish := func(owner uint16, topic string, size int) bool {
 		m := &mqtt.Message{Topic: topic, Payload: make([]byte, size), Owner: user(owner)}
-		room := s.Room(m)
+		room := s.Refuses(m) == nil
 		if _, kept := s.Publish(m, func() {}, false); kept != room {
 			t.Errorf("%s: room %t, kept %t", topic, room, kept)
 		}

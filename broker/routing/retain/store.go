@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/btree"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -24,15 +25,13 @@ type Store struct {
 	spaces   map[string]*space // by mountpoint, without empty ones
 	order    []*space          // sorted by mountpoint
 	count    int
-	bytes    int64
-	owned    map[mqtt.Principal]int64 // bytes by owner
-	expiring int                      // messages with an expiry time
+	pool     *ledger.Pool // the bytes of all messages
+	expiring int          // messages with an expiry time
 	origins  origins
 	// reverted has messages that were reverted after another one had replaced them,
 	// and the messages before them.
-	reverted   map[messageID]predecessor
-	limit      func() int64                  // see Limit
-	spaceLimit func(mountpoint string) int64 // see LimitMountpoints
+	reverted map[messageID]predecessor
+	limit    func() int64 // see Limit
 
 	// round increases with the first change after a Join. So messages stored after a Join
 	// are of a later round.
@@ -45,7 +44,6 @@ type Store struct {
 // space holds the messages of one mountpoint.
 type space struct {
 	mountpoint string
-	bytes      int64
 	byTopic    map[string]*entry
 	most       int                   // largest length of byTopic since it was made
 	sorted     *btree.BTreeG[*entry] // by compare
@@ -66,7 +64,9 @@ func (sp *space) ascend(from string, f func(*entry) bool) {
 
 // New returns an empty store.
 func New() *Store {
-	return &Store{spaces: map[string]*space{}, origins: origins{seed: maphash.MakeSeed()}, round: 1}
+	s := &Store{spaces: map[string]*space{}, origins: origins{seed: maphash.MakeSeed()}, round: 1}
+	s.ChargeTo(new(ledger.Ledger), nil)
+	return s
 }
 
 func (s *Store) changed() {
@@ -97,7 +97,7 @@ func (s *Store) PutRemote(m *mqtt.Message) {
 
 // Publish stores m, or deletes the message of its topic if m is empty or there is no room. It calls match,
 // which finds the subscribers, at the same point in the order of changes and Joins. match must neither
-// block nor call the store. If promised is set, the message is always stored, because Room has accepted it
+// block nor call the store. If promised is set, the message is always stored, because Refuses has accepted it
 // and its publisher gets an acknowledgement.
 //
 // Spec: MQTT 5.0 §3.3.1.3 [MQTT-3.3.1-5], [MQTT-3.3.1-6].
@@ -105,7 +105,7 @@ func (s *Store) Publish(m *mqtt.Message, match func(), promised bool) (old Snaps
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	match()
-	if len(m.Payload) == 0 || !promised && !s.roomLocked(m) {
+	if len(m.Payload) == 0 || !promised && s.refusesLocked(m) != nil {
 		return s.deleteLocked(m.Mountpoint, m.Topic, nil), false
 	}
 	return s.putLocked(m, nil), true
@@ -162,15 +162,7 @@ func (s *Store) putLocked(m *mqtt.Message, before *origin) (old Snapshot) {
 // add counts an entry (by = 1) or removes it from the counts (by = -1).
 func (s *Store) add(sp *space, e *entry, by int) {
 	s.count += by
-	n := e.bytes() * int64(by)
-	s.bytes += n
-	sp.bytes += n
-	if s.owned == nil {
-		s.owned = map[mqtt.Principal]int64{}
-	}
-	if s.owned[e.origin.owner] += n; s.owned[e.origin.owner] == 0 {
-		delete(s.owned, e.origin.owner)
-	}
+	s.pool.Charge(ledger.Payer(sp.mountpoint, e.origin.owner), e.bytes()*int64(by))
 	if e.expires() {
 		s.expiring += by
 	}
@@ -343,8 +335,4 @@ func (s *Store) Len() int {
 }
 
 // Bytes returns an estimate of the memory in use, in bytes.
-func (s *Store) Bytes() int64 {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.bytes
-}
+func (s *Store) Bytes() int64 { return s.pool.Used() }

@@ -30,6 +30,7 @@ type Batch struct {
 	remote      []subtrie.Match[Subscriber] // scratch
 	tapped      subtrie.Result[*Tap]        // scratch
 	counts      counts
+	admission   admission
 
 	policy *Policy // of the publisher, nil = the router's
 	// onDelivery, if set, is called for each delivery instead of making it (dry run, PublishViaHandoff).
@@ -70,12 +71,15 @@ func (r *Router) PublishBurst(now time.Time, burst *packet.Burst, b *Batch) (del
 	}
 	tapped := 0
 	if t := r.taps.Load(); t.mayMatch(burst.Template.Topic) {
+		admitted := b.admission // not for derived messages
+		b.admission = admission{}
 		r.derive(t.interceptors, now, burst, b)
 		var diverted bool
 		if tapped, diverted = t.take(now, burst, b); diverted {
 			b.count(burst.Count, 0, tapped)
 			return tapped
 		}
+		b.admission = admitted
 	}
 	r.match(burst.Template, b)
 	if burst.Template.Retain {
@@ -89,6 +93,7 @@ func (r *Router) PublishBurst(now time.Time, burst *packet.Burst, b *Batch) (del
 	for i := range b.result.Groups {
 		deliveries += r.share(now, *burst, &b.result.Groups[i], b)
 	}
+	b.admission = admission{}
 	b.count(burst.Count, deliveries, tapped)
 	return deliveries + tapped
 }
@@ -173,6 +178,14 @@ func (b *Batch) deliver(now time.Time, burst *packet.Burst, s Subscriber, d mqtt
 	if b.onDelivery != nil {
 		b.onDelivery(s, d)
 		return burst.Count
+	}
+	if b.admission.granted && d.QoS > mqtt.AtMostOnce {
+		if q, local := s.(Queue); local {
+			if q.DeliverAdmitted(now, burst.Message(0), d, &b.Store) {
+				b.AddFlush(s)
+			}
+			return 1
+		}
 	}
 	n, flush := s.Deliver(now, burst, d, least, &b.Store)
 	if flush {

@@ -153,11 +153,10 @@ func (r *Router) share(now time.Time, burst packet.Burst, g *subtrie.Group[Subsc
 // the rest. It returns the number of deliveries, which is lower if there is no member for the rest.
 func (r *Router) sharePart(now time.Time, part packet.Burst, g *subtrie.Group[Subscriber], b *Batch) (deliveries int) {
 	for part.Count > 0 {
-		x, ok := r.choose(b.policyOr(r), g, nil)
+		x, ok := r.member(part.Template, g, b)
 		if !ok {
 			break
 		}
-		x = r.permittedMember(part.Template, g, x, nil, firstHop(b.policyOr(r)))
 		least := mqtt.Offline
 		if part.Count > 1 {
 			least = x.Subscriber.Readiness()
@@ -167,6 +166,20 @@ func (r *Router) sharePart(now time.Time, part packet.Burst, g *subtrie.Group[Su
 		deliveries += n
 	}
 	return deliveries
+}
+
+// member returns the member of a group that gets a message which is published on this node, and advances the turn.
+func (r *Router) member(m *mqtt.Message, g *subtrie.Group[Subscriber], b *Batch) (x subtrie.Match[Subscriber], ok bool) {
+	if b.admission.granted {
+		if x, ok = b.admission.members[*g.Share]; ok {
+			g.Next.Add(1)
+			return x, true
+		}
+	}
+	if x, ok = r.choose(b.policyOr(r), g, nil); ok {
+		x = r.permittedMember(m, g, x, nil, firstHop(b.policyOr(r)))
+	}
+	return x, ok
 }
 
 // shared returns the delivery for the chosen member.

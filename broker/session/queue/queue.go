@@ -25,6 +25,12 @@ func (l Limits) Stored() Limits {
 	return l
 }
 
+// Lifted returns the limits of a queue of the same kind that takes every message.
+func (l Limits) Lifted() Limits {
+	l.Messages, l.Bytes, l.StoredBytes = -1, 0, 0
+	return l
+}
+
 // Fits reports whether a queue with count messages of the given total bytes can take one more of the given
 // size without a drop.
 func (l Limits) Fits(count, bytes, size int) bool {

@@ -7,6 +7,7 @@ import (
 	"unique"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/queue"
@@ -53,14 +54,14 @@ func (c *Client) awaitIdle(a Attachment) {
 // connectionIdle is called when a busy connection has processed its last packet.
 func (c *Client) connectionIdle(a Attachment) {
 	var ready func()
-	c.mu.Lock()
+	c.Lock()
 	x := c.ensurePending()
 	if i := slices.IndexFunc(x.busy, func(b busy) bool { return b.conn == a }); i >= 0 {
 		ready = x.busy[i].ready
 		x.busy = slices.Delete(x.busy, i, i+1)
 	}
 	c.releasePending()
-	c.mu.Unlock()
+	c.Unlock()
 	if ready != nil {
 		ready()
 	}
@@ -79,8 +80,8 @@ func (c *Client) hasBusy() bool { return c.pending != nil && len(c.pending.busy)
 // storeAgain stores the session's record once more, after an earlier connection has become idle. That connection may
 // have submitted the batch of its own Attach only now, with a deletion or an older record. Called without the lock.
 func (c *Client) storeAgain() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	c.storeRecord()
 }
 
@@ -121,7 +122,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 		n.reservation = r.reservations.Add(1)
 	}
 	if n.reservation < c.reservation || !isNew && !n.MayHave(c.st.Principal, c.st.Owned) {
-		c.mu.Unlock()
+		c.Unlock()
 		return nil, false, nil
 	}
 	c.reservation = n.reservation
@@ -157,7 +158,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	c.conn, c.info, c.offline = n.Attachment, n.Info, unique.Make(n.Offline)
 	n.Attachment.Joined(c)
 	c.setExpiry(n.Expiry)
-	c.charge(0)
+	c.setPayer(Payer(n.Info))
 	c.st.Principal, c.st.Owned, c.st.Started = n.principalFor(c.st), n.Owns, uint32(now.Unix())
 	c.st.Grants = n.Info.Grants()
 	c.Account()
@@ -174,7 +175,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 		}
 	}()
 	r.stopTimer(c)
-	c.mu.Unlock()
+	c.Unlock()
 	r.readEnded(c, &work)
 	receivers := r.HandOver(now, c, true, work.moved, b)
 	if work.will != nil {
@@ -314,15 +315,15 @@ func (r *Registry) commitAndFinish(now time.Time, c *Client, f *followUp, b *sto
 func (r *Registry) Detach(now time.Time, c *Client, a Attachment, withWill bool) {
 	var work followUp
 	var b store.Batch
-	c.mu.Lock()
+	c.Lock()
 	if !c.Attached(a) || r.abandoned.Load() {
-		c.mu.Unlock()
+		c.Unlock()
 		return
 	}
 	c.conn, c.online = nil, false
 	c.awaitIdle(a)
 	r.leave(now, c, withWill, &work, &b)
-	c.mu.Unlock()
+	c.Unlock()
 	r.commitAndFinish(now, c, &work, &b, nil)
 }
 
@@ -349,7 +350,7 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 				work.groups = append(work.groups, mqtt.Share{Name: sub.ShareName, Filter: sub.Filter})
 			}
 		}
-	} else if l.Messages == 0 { // otherwise the newest messages are not in memory
+	} else if l.Messages == 0 && c.whenFull() == tenancy.DropNew { // with a backlog, the newest messages are not in memory
 		c.st.Queue.Trim(c.limits(), func(it mqtt.Queued) {
 			c.st.Complete(it, b)
 			work.dropped = append(work.dropped, it)
@@ -436,9 +437,9 @@ func (r *Registry) Disconnect(now time.Time, key mqtt.SessionKey, code mqtt.Reas
 // DisconnectAll closes the connections of all clients.
 func (r *Registry) DisconnectAll(now time.Time, code mqtt.ReasonCode) {
 	r.Each(func(c *Client) bool {
-		c.mu.Lock()
+		c.Lock()
 		connected := c.conn != nil
-		c.mu.Unlock()
+		c.Unlock()
 		if connected {
 			r.Disconnect(now, c.key, code, false)
 		}
@@ -467,9 +468,9 @@ func (r *Registry) disconnect(now time.Time, key mqtt.SessionKey, only func(*Cli
 	}
 	var work followUp
 	var b store.Batch
-	c.mu.Lock()
+	c.Lock()
 	if c.dead || c.conn == nil && !cleanup || only != nil && !only(c) {
-		c.mu.Unlock()
+		c.Unlock()
 		return false
 	}
 	if c.conn != nil {
@@ -479,7 +480,7 @@ func (r *Registry) disconnect(now time.Time, key mqtt.SessionKey, only func(*Cli
 		c.st.Expiry = 0
 	}
 	r.leave(now, c, code != mqtt.SessionTakenOver || r.SuppressWills == nil || !r.SuppressWills(), &work, &b)
-	c.mu.Unlock()
+	c.Unlock()
 	r.commitAndFinish(now, c, &work, &b, done)
 	return true
 }

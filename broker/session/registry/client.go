@@ -20,8 +20,8 @@ type Attachment interface {
 	// the connection's lock.
 	Joined(c *Client)
 	// Deliver takes one message for the client. taken is false if the
-	// connection is ending.
-	Deliver(now time.Time, it mqtt.Queued, b *store.Batch) (taken bool)
+	// connection is ending. With admitted, the limits of the queue do not apply.
+	Deliver(now time.Time, it mqtt.Queued, admitted bool, b *store.Batch) (taken bool)
 	// DeliverBurst takes all messages of a burst, or none. The burst is valid during the call only.
 	DeliverBurst(now time.Time, burst *packet.Burst, d mqtt.Delivery) (taken bool)
 	// HasRoom reports whether the queue takes n more messages.
@@ -32,6 +32,8 @@ type Attachment interface {
 	Readiness() mqtt.Readiness
 	// Limits returns the limits of the queue.
 	Limits() queue.Limits
+	// QueueLimits is Limits with the room for messages that can be sent at once.
+	QueueLimits() queue.Limits
 	// Flush sends the messages from Deliver. The caller calls after, if it is not
 	// nil, without the lock.
 	Flush(now time.Time) (after func())
@@ -50,18 +52,20 @@ type Client struct {
 	reg *Registry
 
 	mu          sync.Mutex
-	away        *offlineState  // nil while there is a connection
-	st          *session.State // nil once the client is dead
-	conn        Attachment     // nil while offline
-	info        *hook.Client   // of the current or last connection
-	online      bool           // conn was accepted
-	dirty       bool           // a call of Flush is pending
-	dead        bool           // no longer in the registry
-	flushTicket uint32         // number of the batch after whose submission Flush will be called
-	pending     *pendingWork   // nil unless work is pending
-	reservation uint64         // of the last connection that was attached
-	charged     int64          // bytes in the ledger
-	will        *mqtt.Will     // of the connection, or delayed after it
+	away        *offlineState   // nil while there is a connection
+	st          *session.State  // nil once the client is dead
+	conn        Attachment      // nil while offline
+	info        *hook.Client    // of the current or last connection
+	online      bool            // conn was accepted
+	dirty       bool            // a call of Flush is pending
+	dead        bool            // no longer in the registry
+	flushTicket uint32          // number of the batch after whose submission Flush will be called
+	pending     *pendingWork    // nil unless work is pending
+	reservation uint64          // of the last connection that was attached
+	payer       mqtt.Principal  // of all charges
+	charged     int64           // bytes in pools.sessions
+	messages    *messageCharges // nil until messages are charged
+	will        *mqtt.Will      // of the connection, or delayed after it
 	offline     unique.Handle[queue.Limits]
 	history     *history // nil for most idle clients
 }
@@ -81,8 +85,12 @@ func (c *Client) Key() mqtt.SessionKey { return c.key }
 // Lock locks the client.
 func (c *Client) Lock() { c.mu.Lock() }
 
-// Unlock unlocks the client.
-func (c *Client) Unlock() { c.mu.Unlock() }
+// Unlock charges or releases what the session's messages have changed by, and unlocks the client. So no path that
+// adds or removes a message can miss the ledger.
+func (c *Client) Unlock() {
+	c.settle()
+	c.mu.Unlock()
+}
 
 // Session returns the session, nil once it has ended. The caller holds the lock.
 func (c *Client) Session() *session.State { return c.st }
@@ -90,8 +98,8 @@ func (c *Client) Session() *session.State { return c.st }
 // Owner returns the principal that last used the session, and whether the session belongs to it alone. The caller does
 // not hold the lock.
 func (c *Client) Owner() store.User {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	if c.st == nil {
 		return store.User{}
 	}
@@ -114,8 +122,8 @@ func (c *Client) giveBack(items []mqtt.Queued, b *store.Batch) (lost []mqtt.Queu
 	if len(items) == 0 {
 		return nil
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	if c.dead {
 		return items
 	}
@@ -125,8 +133,8 @@ func (c *Client) giveBack(items []mqtt.Queued, b *store.Batch) (lost []mqtt.Queu
 // TakeUnsent removes and returns the unsent messages of a share group from the queue of an offline
 // client, for a connected member.
 func (c *Client) TakeUnsent(of *mqtt.Share, b *store.Batch) []mqtt.Queued {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	if c.dead || c.online || c.migratingLocked() { // they migrate with the session
 		return nil
 	}
@@ -135,16 +143,16 @@ func (c *Client) TakeUnsent(of *mqtt.Share, b *store.Batch) []mqtt.Queued {
 
 // Persistent reports whether QoS 1 and 2 messages for the client must be stored.
 func (c *Client) Persistent() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	return !c.dead && (c.st.Persistent() || c.st.Recorded())
 }
 
 // Lacks returns the number of queued messages of a connected client that has no room for n more. It
 // returns 0 if there is room, or the client is offline.
 func (c *Client) Lacks(n int) (waiting int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	if c.dead || !c.online || c.conn.HasRoom(n) {
 		return 0
 	}
@@ -159,8 +167,8 @@ func (c *Client) queued() int {
 
 // Spill removes the messages of an offline client from memory. They remain in the store.
 func (c *Client) Spill() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	c.spill()
 }
 
@@ -175,7 +183,7 @@ func (c *Client) spill() {
 // DeliverLocked is Deliver of one message for callers that hold the lock and always call Flush. The caller
 // calls after, if it is not nil, without the lock.
 func (c *Client) DeliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (after func()) {
-	o := c.deliverLocked(now, m, d, b)
+	o := c.deliverLocked(now, m, d, false, b)
 	if o.complete() {
 		return nil
 	}
@@ -206,28 +214,25 @@ func (o outcome) complete() bool {
 	return o.to == connection || o.to == dirtyConnection || o.to == expected
 }
 
-// deliverLocked sends or queues one delivery. Called with the lock held.
-func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) outcome {
+// deliverLocked sends or queues one delivery. admitted is set if Full has found room for it. Called with the lock held.
+func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, admitted bool, b *store.Batch) outcome {
 	if c.dead {
 		return outcome{to: sessionEnded}
 	}
 	c.st.PruneEnded(now)
-	account := c.account()
 	switch {
 	case c.forbids(m.Topic):
 		return outcome{refused, m, mqtt.DropNoPermission}
-	case c.overTenantLimit(account, m, d):
-		if m.Retain {
-			c.st.MissedRetained()
-		}
-		return outcome{refused, m, mqtt.DropTenantFull}
-	case c.st.Confined && c.pins(m, d):
-		return outcome{refused, m, mqtt.DropUserFull}
-	case !c.arriving():
-	case d.QoS == mqtt.AtMostOnce:
+	case c.arriving() && d.QoS == mqtt.AtMostOnce:
 		return outcome{refused, m, mqtt.DropOffline}
-	case !c.pending.arriving.fits(m, c.limits().Stored()):
-		return outcome{refused, m, mqtt.DropQueueFull}
+	case !admitted:
+		var full mqtt.DropReason
+		if admitted, full = c.admit(now, m.Size(), d); full != mqtt.DropNone {
+			if m.Retain {
+				c.st.MissedRetained()
+			}
+			return outcome{refused, m, full}
+		}
 	}
 	if d.QoS > mqtt.AtMostOnce {
 		c.st.NoteArrival(now)
@@ -243,8 +248,7 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 			return c.pending.arriving.keep(it)
 		}
 	}
-	if c.online && c.conn.Deliver(now, it, b) {
-		c.chargeTenant(account)
+	if c.online && c.conn.Deliver(now, it, admitted, b) {
 		was := c.dirty && (it.Ticket == nil || it.Ticket.Number == c.flushTicket)
 		if c.dirty = true; was {
 			return outcome{to: dirtyConnection}
@@ -254,8 +258,7 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 		}
 		return outcome{to: connection}
 	}
-	out, reason := c.keep(it, b)
-	c.chargeTenant(account)
+	out, reason := c.keep(it, admitted, b)
 	if reason != mqtt.DropNone && out.Message.Retain {
 		c.st.MissedRetained()
 	}
@@ -271,9 +274,9 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 //
 // Spec: MQTT 5.0 §4.8.2.
 func (c *Client) deliverEnded(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (flush bool) {
-	c.mu.Lock()
+	c.Lock()
 	x := c.transit()
-	c.mu.Unlock()
+	c.Unlock()
 	if x != nil && x.Forward(now, m, d, b) {
 		return false
 	}
@@ -282,23 +285,25 @@ func (c *Client) deliverEnded(now time.Time, m *mqtt.Message, d mqtt.Delivery, b
 		return false
 	}
 	others := c.reg.HandOver(now, c, true, []mqtt.Queued{{Message: m, Delivery: d}}, b)
-	c.mu.Lock()
+	c.Lock()
 	c.ensurePending().passed = append(c.ensurePending().passed, others)
-	c.mu.Unlock()
+	c.Unlock()
 	return true
 }
 
 // keep adds a message to the offline queue. Called with the lock held.
-func (c *Client) keep(it mqtt.Queued, b *store.Batch) (dropped mqtt.Queued, reason mqtt.DropReason) {
+func (c *Client) keep(it mqtt.Queued, admitted bool, b *store.Batch) (dropped mqtt.Queued, reason mqtt.DropReason) {
 	if it.Delivery.QoS == mqtt.AtMostOnce {
 		return it, mqtt.DropOffline
 	}
-	l, full := c.limitsFor(it.Message.Size())
+	l := c.offlineLimits()
+	if admitted {
+		l = l.Lifted()
+	}
 	if d, ok := c.st.PushOffline(it, l); !ok {
 		c.st.Complete(d, b)
-		return d, full
+		return d, mqtt.DropQueueFull
 	}
-	c.countQueued(it.Message)
 	return mqtt.Queued{}, mqtt.DropNone
 }
 
@@ -331,8 +336,8 @@ func (c *Client) flushAndNotify(now time.Time, paced bool) {
 // flush is the part of Flush that needs the lock. left reports that the client went offline since
 // Deliver. A panic releases the lock.
 func (c *Client) flush(now time.Time, paced bool) (after func(), passed []func(), left bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	left = c.dirty && !c.online && !c.dead
 	c.dirty, c.flushTicket = false, 0
 	var pacer Pacer
@@ -354,11 +359,11 @@ func (c *Client) flush(now time.Time, paced bool) (after func(), passed []func()
 func (c *Client) redistributeUnsent(now time.Time) {
 	var work followUp
 	var b store.Batch
-	c.mu.Lock()
+	c.Lock()
 	if !c.online && !c.dead && !c.migratingLocked() {
 		work.moved = c.st.Unsent(nil, &b)
 	}
-	c.mu.Unlock()
+	c.Unlock()
 	if len(work.moved) > 0 {
 		c.reg.commitAndFinish(now, c, &work, &b, nil)
 	}
@@ -367,8 +372,8 @@ func (c *Client) redistributeUnsent(now time.Time) {
 // InMemory returns the number of queued messages that are in memory. The others are only in the
 // store.
 func (c *Client) InMemory() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	if c.dead {
 		return 0
 	}

@@ -25,13 +25,26 @@ func (c *Client) Deliver(now time.Time, burst *packet.Burst, d mqtt.Delivery, le
 	return n, flush
 }
 
+// DeliverAdmitted implements router.Queue.
+func (c *Client) DeliverAdmitted(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (flush bool) {
+	o := func() outcome {
+		c.Lock()
+		defer c.Unlock()
+		if !c.acceptsDelivery(m, d) {
+			return outcome{to: expected}
+		}
+		return c.deliverLocked(now, m, d, true, b)
+	}()
+	return c.delivered(now, m, d, b, o)
+}
+
 // deliverSome delivers messages from the given one on until one needs work without the lock, the
 // connection needs a flush, or the client is less ready than least. It returns their number and the
 // outcome of the last one. A panic releases the lock.
 func (c *Client) deliverSome(now time.Time, burst *packet.Burst, from int, d mqtt.Delivery, least mqtt.Readiness,
 	b *store.Batch) (n int, o outcome, ready bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	if from == 0 && c.deliverWhole(now, burst, d) {
 		o.to = connection
 		if c.dirty {
@@ -43,7 +56,7 @@ func (c *Client) deliverSome(now time.Time, burst *packet.Burst, from int, d mqt
 	ready = true
 	for ready && from+n < burst.Count && (o.to == dirtyConnection || n == 0) {
 		if m := burst.Message(from + n); c.acceptsDelivery(m, d) {
-			o = c.deliverLocked(now, m, d, b)
+			o = c.deliverLocked(now, m, d, false, b)
 		} else {
 			o = outcome{to: expected}
 		}
@@ -78,8 +91,8 @@ func (c *Client) delivered(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *s
 
 // Readiness returns how soon the client can be sent a message.
 func (c *Client) Readiness() mqtt.Readiness {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	return c.readinessLocked()
 }
 

@@ -10,36 +10,33 @@ import (
 // DropReason returns the reason for which m would be dropped if it were delivered to the client now,
 // DropNone if it would be kept. It does not cover on_deliver and the client's maximum packet size.
 func (c *Client) DropReason(m *mqtt.Message, d mqtt.Delivery) mqtt.DropReason {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	switch {
 	case c.dead:
 		return mqtt.DropSessionEnded
 	case c.forbids(m.Topic):
 		return mqtt.DropNoPermission
-	case c.overTenantLimit(c.account(), m, d):
-		return mqtt.DropTenantFull
-	case c.st.Confined && c.pins(m, d), c.online && c.conn.OverShare() && !(d.QoS > mqtt.AtMostOnce && c.st.Recorded() && c.conn.Limits().Spills):
-		return mqtt.DropUserFull
-	case c.online:
-		if c.queued() > 0 && !c.conn.HasRoom(1) {
-			return mqtt.DropQueueFull
+	case d.QoS > mqtt.AtMostOnce:
+		if full := c.full(m.Size(), d, false); full != mqtt.DropNone && !c.makesRoom(m.Size(), full) {
+			return full
 		}
 		return mqtt.DropNone
-	case d.QoS == mqtt.AtMostOnce:
+	case !c.online:
 		return mqtt.DropOffline
+	case c.conn.OverShare():
+		return mqtt.DropUserFull
+	case c.queued() > 0 && !c.conn.HasRoom(1):
+		return mqtt.DropQueueFull
 	}
-	if l, full := c.limitsFor(m.Size()); !c.st.Takes(m.Size(), l) {
-		return full
-	}
-	return mqtt.DropNone
+	return c.overQuota(m.Size(), d, false)
 }
 
 // QueueLimit returns the setting and the value of the limit that a full queue has reached, "" if the
 // session has ended. size is that of the dropped message.
 func (c *Client) QueueLimit(size int) (key string, limit int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	if c.dead {
 		return "", 0
 	}
@@ -64,7 +61,7 @@ func (c *Client) Peer() string {
 	if !c.mu.TryLock() {
 		return ""
 	}
-	defer c.mu.Unlock()
+	defer c.Unlock()
 	if c.info == nil || !c.info.Peer.IsValid() {
 		return ""
 	}
@@ -79,17 +76,11 @@ func (c *Client) limits() queue.Limits {
 	return c.offline.Value()
 }
 
-// limitsFor returns the limits of the offline queue for a message of a size, and the reason for a
-// drop because of them. If the client has its fair share, the queue does not grow. Called with
-// the lock held.
-func (c *Client) limitsFor(size int) (queue.Limits, mqtt.DropReason) {
+// offlineLimits is limits for the next message. Called with the lock held.
+func (c *Client) offlineLimits() queue.Limits {
 	l := c.limits()
 	if l.KeepsBacklog && c.conn != nil { // the client waits for CONNACK, and then has no limit on the number either
 		l.Messages = -1
 	}
-	if c.mayQueue() || !c.st.Takes(size, l) {
-		return l, mqtt.DropQueueFull
-	}
-	l.Messages = c.queued()
-	return l, mqtt.DropUserFull
+	return l
 }

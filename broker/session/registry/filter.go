@@ -25,8 +25,8 @@ func (c *Client) forbids(topic string) bool {
 
 // MayReceive implements router.Restricted: it reports whether plugins permit the client to receive messages with a topic name.
 func (c *Client) MayReceive(topic string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	return !c.forbids(topic)
 }
 
@@ -54,13 +54,13 @@ func (c *Client) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, re
 // Called without any lock.
 func (c *Client) Refused(now time.Time, items []mqtt.Queued) {
 	var b store.Batch
-	c.mu.Lock()
+	c.Lock()
 	for _, it := range items {
 		if !c.dead {
 			c.st.Complete(it, &b)
 		}
 	}
-	c.mu.Unlock()
+	c.Unlock()
 	flush := c.reg.HandOverOrDrop(now, c, items, mqtt.DropNoPermission, &b)
 	c.reg.commit(&b, nil)
 	flush()

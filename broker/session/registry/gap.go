@@ -132,5 +132,4 @@ func (c *Client) setGap(g *session.Gap, messages, bytes int) {
 	} else {
 		c.reg.Metrics.DeliveriesHandedOver.Inc(-n)
 	}
-	c.chargeTenant(c.account())
 }

@@ -72,8 +72,8 @@ type Stats struct {
 
 // Stats returns the statistics of the client, or zero if it has been removed.
 func (c *Client) Stats() (s Stats) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	if c.dead {
 		return s
 	}
@@ -103,8 +103,8 @@ func (c *Client) Stats() (s Stats) {
 // OldestMessage returns when the oldest QoS 1 or 2 message that is queued or in flight entered the session, zero if there
 // is none. See session.State.Arrived for known. It may read the store.
 func (c *Client) OldestMessage() (at time.Time, known bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	if c.dead {
 		return at, false
 	}
@@ -114,13 +114,13 @@ func (c *Client) OldestMessage() (at time.Time, known bool) {
 		return at, false
 	}
 	if stored {
-		c.mu.Unlock()
+		c.Unlock()
 		found := false
 		_, _ = c.reg.Store.Queue(c.key, number-1, func(e store.Entry) bool {
 			number, found = e.Number, true
 			return false
 		})
-		if c.mu.Lock(); !found { // it is not committed yet, or the store has failed, which raises an alarm
+		if c.Lock(); !found { // it is not committed yet, or the store has failed, which raises an alarm
 			number = st.Number()
 		}
 	}

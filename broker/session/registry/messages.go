@@ -25,9 +25,9 @@ func (c *Client) Messages(ctx context.Context, f func(QueuedMessage) bool) error
 // messagesFrom is Messages, but may leave out the stored messages with a number below first.
 func (c *Client) messagesFrom(ctx context.Context, first uint64, f func(QueuedMessage) bool) error {
 	var items []QueuedMessage
-	c.mu.Lock()
+	c.Lock()
 	if c.dead {
-		c.mu.Unlock()
+		c.Unlock()
 		return nil
 	}
 	inflight := c.st.Inflight()
@@ -36,7 +36,7 @@ func (c *Client) messagesFrom(ctx context.Context, first uint64, f func(QueuedMe
 	})
 	after, unread := c.st.Unread()
 	last, spilled := c.st.Number(), c.st.Spilled()
-	c.mu.Unlock()
+	c.Unlock()
 	for _, h := range items {
 		if h.Inflight && spilled[h.Number] {
 			if _, err := c.reg.Store.Queue(c.key, h.Number-1, func(e store.Entry) bool {

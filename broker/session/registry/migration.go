@@ -6,6 +6,7 @@ import (
 	"time"
 	"unique"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/session/queue"
@@ -65,8 +66,8 @@ func (r *Registry) Migrations() Migrations { return Migrations{r} }
 // with calls f with the lock of a client held, if it has a session.
 func (r *Registry) with(key mqtt.SessionKey, f func(c *Client)) {
 	if c := r.Get(key); c != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
+		c.Lock()
+		defer c.Unlock()
 		if !c.dead {
 			f(c)
 		}
@@ -235,8 +236,8 @@ type arriving struct {
 const manyArriving = 1000
 
 // fits reports whether the session takes one more message.
-func (a *arriving) fits(m *mqtt.Message, l queue.Limits) bool {
-	return l.Fits(a.counted+len(a.items), a.bytes, m.Size())
+func (a *arriving) fits(size int, l queue.Limits) bool {
+	return l.Fits(a.counted+len(a.items), a.bytes, size)
 }
 
 func (a *arriving) keep(it mqtt.Queued) outcome {
@@ -263,18 +264,19 @@ func (v Migrations) BeginArrival(now time.Time, rec *store.Session, last uint64,
 	b *store.Batch) (*Client, error) {
 	c, isNew := v.r.locked(rec.Key)
 	if !isNew {
-		c.mu.Unlock()
+		c.Unlock()
 		return nil, errHere
 	}
 	c.begin(now, last+1<<32)
 	c.st.RestoreUser(rec)
+	c.setPayer(ledger.Payer(c.key.Mountpoint, c.st.Principal))
 	c.st.Expiry, c.offline = rec.Expiry, unique.Make(limits)
 	c.ensurePending().transit, c.pending.arriving = x, &arriving{}
 	b.AddSession(rec)
 	b.Sync = true
 	done := make(chan error, 1)
 	v.r.commit(b, func(err error) { done <- err })
-	c.mu.Unlock()
+	c.Unlock()
 	return c, <-done
 }
 
@@ -377,7 +379,7 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 		to, d.Separate = c, d.Separate || len(ids) > 1
 		v.r.Metrics.DeliveriesMade.Inc(int64(len(ids)))
 		for _, d.SubscriptionID = range ids {
-			outcomes = append(outcomes, c.deliverLocked(now, m, d, b))
+			outcomes = append(outcomes, c.deliverLocked(now, m, d, false, b))
 		}
 	})
 	for i, o := range outcomes {

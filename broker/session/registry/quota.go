@@ -2,29 +2,10 @@ package registry
 
 import (
 	"errors"
-	"sync/atomic"
 
-	"github.com/lunemq/lunemq/broker/limits/quota"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session"
 )
-
-// ledger is the memory that sessions hold apart from messages, in bytes: persistent sessions, all
-// subscriptions, wills and QoS 2 packet identifiers. Restored sessions are counted like new ones, so
-// each user has the same share after a restart.
-type ledger struct {
-	total atomic.Int64
-	users quota.Shares
-}
-
-// usage is what the messages of each user hold while room is short, in bytes. In queued a message
-// counts for each queue that has it, although the store keeps one copy.
-type usage struct {
-	queued quota.Shares
-	short  quota.Shares // the part of queued that is within the first shortQueue messages of each queue
-	pinned quota.Shares // memory that spilling cannot free
-	most   int64        // of pinned; users with more are confined; 0 = none is
-}
 
 const (
 	// sessionBytes is the approximate memory of a persistent session without names, subscriptions and messages.
@@ -36,15 +17,15 @@ const (
 	reserveShare = 1000
 	// shortQueue is the number of messages up to which a queue does not compete with long ones for room.
 	shortQueue = 1000
-	// pinnedShare is the part of memory_limit that the messages of one user may pin while memory is short.
+	// pinnedShare is the part of memory_limit that the messages of one user or tenant may pin while memory is short.
 	pinnedShare = 4
 )
 
 // ErrRoom refuses a persistent session, a subscription or a will, because memory for them is short and
 // their user holds much of it.
-var ErrRoom = errors.New("registry: max_session_memory or memory_limit is nearly reached, and the sessions of this user hold most of it: remove sessions or subscriptions of the user, or raise the limit")
+var ErrRoom = errors.New("registry: max_session_memory or memory_limit is nearly reached, and the sessions of this user or its tenant hold most of it: remove sessions or subscriptions of the user, or raise the limit")
 
-// footprint returns the bytes that the client has in the ledger. Called with the lock held.
+// footprint returns the bytes that the client has in pools.sessions. Called with the lock held.
 func (c *Client) footprint() int64 {
 	n := c.st.Bytes() + willBytes(c.will)
 	if c.st.Persistent() {
@@ -69,15 +50,8 @@ func (c *Client) Account() {
 	}
 }
 
-// charge sets the client's bytes in the ledger. They must be 0 when the user name of the session
-// changes. Called with the lock held.
-func (c *Client) charge(n int64) {
-	if more := n - c.charged; more != 0 {
-		c.charged = n
-		c.reg.ledger.total.Add(more)
-		c.reg.ledger.users.Add(c.st.Principal.Username(), more)
-	}
-}
+// charge sets the client's bytes in pools.sessions. Called with the lock held.
+func (c *Client) charge(n int64) { c.setCharge(c.reg.pools.sessions, &c.charged, n) }
 
 // ConnectionMemory returns the bytes in the ledger that the end of the connection frees. The caller
 // holds the lock.
@@ -94,7 +68,7 @@ func (c *Client) ConnectionMemory() int {
 // MaySubscribe returns ErrRoom if the client's user has no room for a subscription to a filter as sent.
 // An existing subscription can always be replaced. The caller holds the lock.
 func (c *Client) MaySubscribe(sent string) error {
-	err := c.reg.mayGrow(c.st.Principal.Username(), session.SubscriptionBytes(sent))
+	err := c.reg.mayGrow(c.payer, session.SubscriptionBytes(sent))
 	if err != nil {
 		if _, replaces := c.st.Subscription(sent); replaces {
 			return nil
@@ -117,21 +91,26 @@ func (r *Registry) mayConnect(n *Connection, c *Client) error {
 	if more == 0 {
 		return nil
 	}
-	return r.mayGrow(n.Info.Username, more)
+	return r.mayGrow(Payer(n.Info), more)
 }
 
-// mayGrow returns ErrRoom if a user may not have so many more bytes in the ledger.
-func (r *Registry) mayGrow(user string, more int64) error {
-	_, free := r.room()
-	if budget, _ := r.memory(); budget > 0 {
-		if left := max(budget/reserveShare, budget-r.ledger.total.Load()); free < 0 || left < free {
-			free = left
-		}
-	}
-	if free >= 0 && !quota.May(r.ledger.users.Of(user)+more, free) {
+// mayGrow returns ErrRoom if a principal may not have so many more bytes in pools.sessions.
+func (r *Registry) mayGrow(payer mqtt.Principal, more int64) error {
+	if r.pools.sessions.Check(payer, more) != nil {
 		return ErrRoom
 	}
 	return nil
+}
+
+// sessionRoom returns the bytes that are left for pools.sessions, -1 = unlimited.
+func (r *Registry) sessionRoom() int64 {
+	_, free := r.room()
+	if budget, _ := r.memory(); budget > 0 {
+		if left := max(budget/reserveShare, budget-r.pools.sessions.Used()); free < 0 || left < free {
+			return left
+		}
+	}
+	return free
 }
 
 // memory returns the result of Deps.Memory.
@@ -142,34 +121,20 @@ func (r *Registry) memory() (sessions, limit int64) {
 	return r.Memory()
 }
 
-// CountUsers counts the messages that the persistent sessions of each user hold, if little room is left
-// for them. Until the next call, users with the most get no further messages into offline queues, and
-// the sessions of users that pin much memory are confined. It must be called when room becomes short,
-// and then every few seconds, by one goroutine.
+// CountUsers makes all charges exact while little room is left, including those that are not kept otherwise. If memory
+// is short, it spills the messages of offline clients, and confines the sessions of users and tenants that pin much of
+// it. It must be called when room becomes short, and then every few seconds, by one goroutine.
 func (r *Registry) CountUsers() {
-	var u *usage
-	if queues, sessions := r.room(); queues >= 0 || sessions >= 0 {
-		u = r.count()
-		if _, limit := r.memory(); sessions >= 0 {
-			u.most = limit / pinnedShare
-		}
-	}
-	if old := r.usage.Swap(u); old == nil && u == nil {
+	queues, sessions := r.room()
+	scarce := queues >= 0 || sessions >= 0
+	if !r.scarce.Swap(scarce) && !scarce {
 		return
 	}
-	r.Each(func(c *Client) bool {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if !c.dead && c.st != nil {
-			c.confine()
-		}
-		return true
-	})
-}
-
-// count returns the current usage. It spills the messages of offline clients if memory is short.
-func (r *Registry) count() *usage {
-	u, seen := new(usage), map[*mqtt.Message]bool{}
+	most := int64(0)
+	if _, limit := r.memory(); sessions >= 0 {
+		most = limit / pinnedShare
+	}
+	seen := map[*mqtt.Message]bool{}
 	size := func(m *mqtt.Message) int { // a large message of several sessions counts once
 		if m.Size() > smallMessage {
 			if seen[m] {
@@ -179,35 +144,45 @@ func (r *Registry) count() *usage {
 		}
 		return m.Size()
 	}
-	r.Each(func(c *Client) bool {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if c.dead || c.st == nil || !c.st.Persistent() {
-			return true
-		}
+	r.eachLocked(func(c *Client) {
 		if c.Account(); r.SpillsNow() {
 			c.spill()
 		}
-		n, queued := c.st.Queued()
-		u.queued.Add(c.st.Principal.Username(), int64(queued))
-		u.short.Add(c.st.Principal.Username(), int64(queued)*shortQueue/int64(max(n, shortQueue)))
-		u.pinned.Add(c.st.Principal.Username(), int64(c.st.Pinned(c.limits(), size)))
+		if c.chargeMessages(c.messageBytes()); c.messages != nil {
+			pinned := 0
+			if most > 0 && c.st.Persistent() {
+				pinned = c.st.Pinned(c.limits(), size)
+			}
+			c.setCharge(r.pools.pinned, &c.messages.pinned, int64(pinned))
+		}
+	})
+	r.mostPinned.Store(most)
+	r.eachLocked((*Client).confine)
+}
+
+// eachLocked calls f for each client that has a session, with its lock held.
+func (r *Registry) eachLocked(f func(*Client)) {
+	r.Each(func(c *Client) bool {
+		c.Lock()
+		defer c.Unlock()
+		if !c.dead && c.st != nil {
+			f(c)
+		}
 		return true
 	})
-	return u
 }
 
 // confine sets whether the session is confined, by the last count. Called with the lock held.
 func (c *Client) confine() {
-	u := c.reg.usage.Load()
-	c.st.Confined = u != nil && u.most > 0 && c.st.Persistent() && u.pinned.Of(c.st.Principal.Username()) > u.most
+	most := c.reg.mostPinned.Load()
+	c.st.Confined = most > 0 && c.st.Persistent() && c.reg.pools.pinned.UsedByParty(c.payer) > most
 }
 
 // pins reports whether a confined session must refuse a message, because it could stay in memory for
 // as long as the session exists. Called with the lock held.
-func (c *Client) pins(m *mqtt.Message, d mqtt.Delivery) bool {
+func (c *Client) pins(size int, d mqtt.Delivery) bool {
 	return d.QoS > mqtt.AtMostOnce && (d.Share != nil || c.limits().LIFO) &&
-		(!c.online || m.Size() > smallMessage || c.queued() > 0)
+		(!c.online || size > smallMessage || c.queued() > 0)
 }
 
 // room returns the result of Deps.Room.
@@ -216,32 +191,4 @@ func (r *Registry) room() (queues, sessions int64) {
 		return -1, -1
 	}
 	return r.Room()
-}
-
-// mayQueue reports whether the client's offline queue is within its fair share. While room is short, the users that have
-// most of it get no more. The long queues of a user stop first, so that they do not cost its other clients messages. Each
-// stops when it is as large as the remaining room. Called with the lock held.
-func (c *Client) mayQueue() bool {
-	u := c.reg.usage.Load()
-	if u == nil {
-		return true
-	}
-	room, _ := c.reg.room()
-	switch n, bytes := c.st.Queued(); {
-	case room < 0:
-		return true
-	case n < shortQueue:
-		return quota.May(u.short.Of(c.st.Principal.Username()), room)
-	default:
-		return int64(bytes) < room && quota.May(u.queued.Of(c.st.Principal.Username()), room)
-	}
-}
-
-// countQueued counts a message that the offline queue has taken. Called with the lock held.
-func (c *Client) countQueued(m *mqtt.Message) {
-	if u := c.reg.usage.Load(); u != nil {
-		if u.queued.Add(c.st.Principal.Username(), int64(m.Size())); c.queued() <= shortQueue {
-			u.short.Add(c.st.Principal.Username(), int64(m.Size()))
-		}
-	}
 }

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"math"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session/queue"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -34,9 +36,9 @@ func TestRoom_Queues(t *testing.T) {
 	m := &mqtt.Message{Payload: make([]byte, 1000), QoS: mqtt.AtLeastOnce}
 	deliver := func(c *Client) bool {
 		before := c.queued()
-		c.mu.Lock()
+		c.Lock()
 		after := c.DeliverLocked(time.Now(), m, mqtt.Delivery{QoS: mqtt.AtLeastOnce}, &store.Batch{})
-		c.mu.Unlock()
+		c.Unlock()
 		if after != nil {
 			after()
 		}
@@ -74,26 +76,31 @@ func TestRoom_Queues(t *testing.T) {
 
 // TestRoom_QueuesLIFO: a queue that keeps the newest messages still takes one in place of its oldest.
 func TestRoom_QueuesLIFO(t *testing.T) {
-	r, _ := newTest()
-	now, m := time.Now(), &mqtt.Message{Payload: make([]byte, 1000), QoS: mqtt.AtLeastOnce}
-	d := mqtt.Delivery{QoS: mqtt.AtLeastOnce}
-	c := r.Restore(now, &store.Session{Key: mqtt.SessionKey{ClientID: "c"}, Expiry: store.Forever, Offline: now}, StoredQueue{},
-		queue.Limits{Messages: 10, LIFO: true})
-	deliver := func() int64 {
-		if after := c.DeliverLocked(now, m, d, &store.Batch{}); after != nil {
-			after()
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := newTest()
+		now, m := time.Now(), &mqtt.Message{Payload: make([]byte, 1000), QoS: mqtt.AtLeastOnce}
+		d := mqtt.Delivery{QoS: mqtt.AtLeastOnce}
+		c := r.Restore(now, &store.Session{Key: mqtt.SessionKey{ClientID: "c"}, Username: "u", Expiry: store.Forever, Offline: now}, StoredQueue{},
+			queue.Limits{Messages: 100, LIFO: true})
+		deliver := func() {
+			var b store.Batch
+			c.Deliver(now, packet.Single(m), d, mqtt.Offline, &b)
+			r.commit(&b, nil)
+			synctest.Wait()
 		}
-		return r.Metrics.Dropped(int(mqtt.DropUserFull)).Count()
-	}
-	deliver()
-	r.Room = func() (int64, int64) { return 0, -1 }
-	r.CountUsers()
-	if got := c.DropReason(m, d); got != mqtt.DropNone {
-		t.Errorf("the next message would be dropped: %v", got)
-	}
-	if n := deliver(); n != 1 || c.InMemory() == 0 {
-		t.Errorf("%d messages made room", n)
-	}
+		for range 50 {
+			deliver()
+		}
+		r.Room = func() (int64, int64) { return int64(3 * m.Size()), -1 }
+		r.CountUsers()
+		if got := c.DropReason(m, d); got != mqtt.DropNone {
+			t.Errorf("the next message would be dropped: %v", got)
+		}
+		deliver()
+		if n := r.Metrics.Dropped(int(mqtt.DropUserFull)).Count(); n != 1 || c.InMemory() != 50 {
+			t.Errorf("%d messages made room, and %d are queued", n, c.InMemory())
+		}
+	})
 }
 
 // TestRoom_Sessions: while memory is short, the user with the most sessions begins no further persistent
@@ -104,7 +111,8 @@ func TestRoom_Sessions(t *testing.T) {
 	offlineClients(r, "much", 200)
 	r.CountUsers()
 	reserve := func(id, user string, expiry time.Duration) error {
-		return r.Reserve(&Connection{Info: &hook.Client{Key: mqtt.SessionKey{ClientID: id}, Username: user}, Expiry: expiry}, &store.Batch{})
+		return r.Reserve(&Connection{Info: &hook.Client{Key: mqtt.SessionKey{ClientID: id}, Username: user,
+			Principal: mqtt.Identity{Name: user}.Principal()}, Expiry: expiry}, &store.Batch{})
 	}
 	if err := reserve("new", "much", time.Hour); !errors.Is(err, ErrRoom) {
 		t.Errorf("a further session: %v", err)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
@@ -55,7 +56,7 @@ type Deps struct {
 	// the store; nil = never.
 	HighMemory func() bool
 	// Room returns how many bytes queued messages and sessions may still take, -1 = unlimited. It is called
-	// for each queued message while room is short; nil = room is never short.
+	// for each stored message; nil = room is never short.
 	Room func() (queues, sessions int64)
 	// Memory returns max_session_memory and memory_limit in bytes, 0 = unlimited; nil = both are unlimited.
 	Memory func() (sessions, limit int64)
@@ -64,6 +65,8 @@ type Deps struct {
 	MightReceive func(key mqtt.SessionKey, username string, grants *acl.Grants, topic string) bool
 	// Tenants has the limits of mountpoints; nil = none.
 	Tenants *tenancy.Accounts
+	// Ledger is charged for sessions and their messages; nil = a new one.
+	Ledger *ledger.Ledger
 	// OnDrop is called for each drop. It must not block.
 	OnDrop func(key mqtt.SessionKey, m *mqtt.Message, r mqtt.DropReason)
 }
@@ -80,9 +83,12 @@ type Registry struct {
 	// reached is the highest message number of all removed sessions. New
 	// sessions start after it, so that no number is used twice.
 	reached      atomic.Uint64
-	reservations atomic.Uint64         // counts connections
-	usage        atomic.Pointer[usage] // nil = room is plenty
-	ledger       ledger
+	reservations atomic.Uint64 // counts connections
+	pools        pools
+	scarce       atomic.Bool  // room was short at the last call of CountUsers
+	mostPinned   atomic.Int64 // bytes above which the sessions of a user or tenant are confined; 0 = none are
+	evictions    evictions
+	fullQueues   fullQueues
 	disconnects  disconnectLog
 	// abandoned is set once Detach must do nothing, see Abandon.
 	abandoned atomic.Bool
@@ -102,6 +108,8 @@ type shard struct {
 // New returns an empty registry. The caller calls Close.
 func New(d Deps) *Registry {
 	r := &Registry{Deps: d, seed: maphash.MakeSeed(), closed: make(chan struct{}), passes: passes{next: map[passKey]passKind{}}}
+	r.openPools()
+	r.fullQueues.added = make(chan struct{}, 1)
 	for i := range r.shard {
 		r.shard[i].clients = map[mqtt.SessionKey]*Client{}
 		r.shard[i].unsubmitted = map[mqtt.SessionKey]unsubmitted{}
@@ -153,18 +161,19 @@ func (r *Registry) locked(key mqtt.SessionKey) (c *Client, isNew bool) {
 			}
 			c = new(Client)
 			c.key, c.reg = key, r
-			c.mu.Lock()
+			c.Lock()
 			s.clients[key] = c
 			s.most = max(s.most, len(s.clients))
 			s.mu.Unlock()
+			c.countSession(1)
 			return c, true
 		}
 		s.mu.Unlock()
-		c.mu.Lock()
+		c.Lock()
 		if !c.dead {
 			return c, c.st == nil
 		}
-		c.mu.Unlock()
+		c.Unlock()
 	}
 }
 
@@ -180,9 +189,7 @@ func (r *Registry) forget(c *Client) {
 		}
 	}
 	c.charge(0)
-	if a := c.account(); a != nil {
-		a.Charge(c, 0)
-	}
+	c.countSession(-1)
 	c.dead = true
 	for n := c.st.Number(); ; {
 		if old := r.reached.Load(); old >= n || r.reached.CompareAndSwap(old, n) {

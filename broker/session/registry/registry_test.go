@@ -46,12 +46,13 @@ type fakeConn struct {
 	evicted mqtt.ReasonCode
 }
 
-func (d *fakeConn) Deliver(time.Time, mqtt.Queued, *store.Batch) bool         { return true }
+func (d *fakeConn) Deliver(time.Time, mqtt.Queued, bool, *store.Batch) bool   { return true }
 func (d *fakeConn) Idle(func()) bool                                          { return true }
 func (d *fakeConn) Joined(*Client)                                            {}
 func (d *fakeConn) OverShare() bool                                           { return false }
 func (d *fakeConn) Readiness() mqtt.Readiness                                 { return mqtt.Idle }
 func (d *fakeConn) HasRoom(int) bool                                          { return true }
+func (d *fakeConn) QueueLimits() queue.Limits                                 { return queue.Limits{Messages: -1} }
 func (d *fakeConn) Limits() queue.Limits                                      { return queue.Limits{} }
 func (d *fakeConn) DeliverBurst(time.Time, *packet.Burst, mqtt.Delivery) bool { return false }
 func (d *fakeConn) Flush(time.Time) func()                                    { return nil }

@@ -71,8 +71,8 @@ func (c *Client) commitRemoval(b *store.Batch, items []mqtt.Queued) error {
 	b.Sync = true
 	c.reg.commit(b, func(err error) { done <- err })
 	err := <-done
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	if err == nil && !c.dead {
 		c.st.RemovalsStored(items, c.conn != nil)
 	}
@@ -84,9 +84,9 @@ func (c *Client) commitRemoval(b *store.Batch, items []mqtt.Queued) error {
 func (c *Client) Discard(ctx context.Context, is func(*QueuedMessage) bool, reason mqtt.DropReason) (n int, err error) {
 	err = c.edit(ctx, is, func(page []QueuedMessage) error {
 		var b store.Batch
-		c.mu.Lock()
+		c.Lock()
 		items, err := c.take(page, &b)
-		c.mu.Unlock()
+		c.Unlock()
 		for _, it := range items {
 			c.reg.Dropped(c.key, it.Message, reason)
 		}
@@ -130,9 +130,9 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*QueuedMessage)
 			return errMigrating
 		}
 		var b store.Batch
-		c.mu.Lock()
+		c.Lock()
 		items, err := c.take(page, &b)
-		c.mu.Unlock()
+		c.Unlock()
 		now, i := time.Now(), 0
 		for ; i < len(items) && to.Room(); i++ {
 			it := &items[i]
@@ -156,24 +156,24 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*QueuedMessage)
 
 // migrating is migratingLocked for callers that do not hold the lock.
 func (c *Client) migrating() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	return c.migratingLocked()
 }
 
 // Room reports whether the client's queue takes one more message.
 func (c *Client) Room() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch {
-	case c.dead:
+	c.Lock()
+	defer c.Unlock()
+	if c.dead {
 		return false
-	case c.online:
-		return c.conn.HasRoom(1)
 	}
 	n, bytes := c.st.Queued()
-	l, _ := c.limitsFor(0)
-	return c.st.Bound(l).Fits(n, bytes, 2*bytes/max(n, 1)) // the size of the next message is not known
+	size, d := 2*bytes/max(n, 1), mqtt.Delivery{QoS: mqtt.AtLeastOnce} // the size of the next message is not known
+	if c.online {
+		return c.conn.HasRoom(1) && c.overQuota(size, d, false) == mqtt.DropNone
+	}
+	return c.full(size, d, false) == mqtt.DropNone
 }
 
 // evict ends the current connection. The caller handles the will. Called with the lock held.

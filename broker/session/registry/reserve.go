@@ -14,8 +14,8 @@ func (r *Registry) Reserve(n *Connection, b *store.Batch) error {
 	if c == nil {
 		return r.mayConnect(n, nil)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	if err := r.mayConnect(n, c); err != nil {
 		return err
 	}
@@ -49,11 +49,11 @@ func (r *Registry) Cancel(n *Connection) {
 		return
 	}
 	var b store.Batch
-	c.mu.Lock()
+	c.Lock()
 	if !c.dead && c.conn != nil && c.st == n.session {
 		c.st.PutRecord(&b, false)
 	}
-	c.mu.Unlock()
+	c.Unlock()
 	r.commit(&b, nil)
 }
 

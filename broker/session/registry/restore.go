@@ -6,6 +6,7 @@ import (
 	"time"
 	"unique"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/queue"
@@ -91,7 +92,7 @@ func Read(rec *store.Session, read store.QueueReader, limits queue.Limits, budge
 // Spec: MQTT 5.0 §4.1; the expiry interval continues across a restart.
 func (r *Registry) Restore(now time.Time, rec *store.Session, kept StoredQueue, limits queue.Limits) *Client {
 	c, _ := r.locked(rec.Key)
-	defer c.mu.Unlock()
+	defer c.Unlock()
 	c.restore(now, rec, kept, limits)
 	r.Metrics.QueueInitializedFromStorage.Inc(1)
 	r.Metrics.DeliveriesRestored.Inc(int64(len(kept.Entries) + kept.More))
@@ -124,6 +125,7 @@ func (c *Client) restore(now time.Time, rec *store.Session, kept StoredQueue, li
 		sent = 0
 	}
 	c.st.Restore(rec, kept.Entries, kept.Inbound, kept.More, kept.MoreBytes, sent)
+	c.setPayer(ledger.Payer(c.key.Mountpoint, c.st.Principal))
 	c.st.Continue(kept.Last, rec.Offline.IsZero())
 	c.offline = unique.Make(limits)
 	c.keepBacklog()

@@ -139,8 +139,8 @@ func (w *walk) each() bool {
 }
 
 func (c *Client) appendSubscriptions(list []subscribed) []subscribed {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	if !c.dead {
 		for sent, sub := range c.st.Subscriptions() {
 			list = append(list, subscribed{sent, sub})
@@ -172,8 +172,8 @@ type Info struct {
 
 // Info returns a description of the client. ok is false if the client has been removed.
 func (c *Client) Info(subscriptions bool) (i Info, ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	if c.dead {
 		return Info{}, false
 	}

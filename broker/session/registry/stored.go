@@ -207,8 +207,8 @@ func (c *Client) PassOn(share mqtt.Share, permanently bool) {
 
 // sharedBacklog returns the client's backlog, and whether passOn may take messages from it.
 func (c *Client) sharedBacklog(permanently bool) (l session.Backlog, ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	if !c.mayPassOn(permanently) {
 		return l, false
 	}
@@ -256,13 +256,13 @@ func (r *Registry) takers(from *Client, share mqtt.Share, permanently bool) (con
 		return false, false
 	}
 	for _, c := range r.Members(from.key.Mountpoint, share) {
-		c.mu.Lock()
+		c.Lock()
 		if c != from && c.online && !c.dead {
 			n, bytes := c.st.Queued()
 			short := n < session.LoadPage && bytes < session.LoadBytes || permanently && c.st.Recorded()
 			connected, ready = true, ready || n == 0 || short && c.conn.HasRoom(1)
 		}
-		c.mu.Unlock()
+		c.Unlock()
 	}
 	return connected, ready
 }
@@ -277,13 +277,13 @@ func (c *Client) passPage(page []mqtt.Queued, share mqtt.Share, permanently bool
 		}
 	}
 	var b store.Batch
-	c.mu.Lock()
+	c.Lock()
 	if !c.mayPassOn(permanently) {
 		items = nil
 	} else {
 		items = c.st.RemoveStored(items, &b)
 	}
-	c.mu.Unlock()
+	c.Unlock()
 	if len(items) == 0 {
 		return 0, 0, nil
 	}

@@ -135,9 +135,9 @@ func (r *Registry) runDue() {
 func (r *Registry) due(now time.Time, c *Client) {
 	var work followUp
 	var b store.Batch
-	c.mu.Lock()
+	c.Lock()
 	if c.dead || c.conn != nil || c.migratingLocked() {
-		c.mu.Unlock()
+		c.Unlock()
 		return
 	}
 	if c.will != nil && !now.Before(c.away.willDue) {
@@ -150,7 +150,7 @@ func (r *Registry) due(now time.Time, c *Client) {
 	} else {
 		r.startTimer(c)
 	}
-	c.mu.Unlock()
+	c.Unlock()
 	r.commitAndFinish(now, c, &work, &b, nil)
 }
 

@@ -79,13 +79,13 @@ func (r *Registry) PublishLost(now time.Time, lost LostWills) {
 		var b store.Batch
 		waits := false
 		if c := r.Get(key); c != nil && r.Coordinator == nil {
-			c.mu.Lock()
+			c.Lock()
 			if c.reservation > 0 { // the client has reconnected
 				if c.conn == nil || c.will == nil { // otherwise the record contains the new will
 					b.DropRecord(willName(key))
 					r.commit(&b, nil)
 				}
-				c.mu.Unlock()
+				c.Unlock()
 				continue
 			}
 			if waits = !c.dead && w.Delay > 0; waits {
@@ -95,7 +95,7 @@ func (r *Registry) PublishLost(now time.Time, lost LostWills) {
 				c.putOffline(&b)
 				r.startTimer(c)
 			}
-			c.mu.Unlock()
+			c.Unlock()
 		}
 		b.DropRecord(willName(key))
 		flush := func() {}
@@ -111,11 +111,11 @@ func (r *Registry) PublishLost(now time.Time, lost LostWills) {
 // happens if the client has another connection.
 func (r *Registry) DiscardWill(c *Client, a Attachment) {
 	var b store.Batch
-	c.mu.Lock()
+	c.Lock()
 	if c.Attached(a) {
 		c.setWill(nil, &b)
 	}
-	c.mu.Unlock()
+	c.Unlock()
 	r.commit(&b, nil)
 }
 
@@ -150,7 +150,7 @@ func (c *Client) dropDelayedWill(b *store.Batch) {
 // RefuseWill drops a will that the client may no longer publish, unless the client has a new one.
 func (c *Client) RefuseWill(w *mqtt.Will) {
 	var b store.Batch
-	c.mu.Lock()
+	c.Lock()
 	is := !c.dead && c.will == w
 	switch {
 	case is && c.conn != nil:
@@ -158,7 +158,7 @@ func (c *Client) RefuseWill(w *mqtt.Will) {
 	case is:
 		c.dropDelayedWill(&b)
 	}
-	c.mu.Unlock()
+	c.Unlock()
 	c.reg.commit(&b, nil)
 	if is {
 		c.reg.Dropped(c.key, w.Message, mqtt.DropNoPermission)
@@ -170,8 +170,8 @@ func (c *Client) RegrantWill(old *mqtt.Will, p *mqtt.Permit) {
 	w, m := *old, *old.Message
 	w.Message, m.Permit = &m, p
 	var b store.Batch
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Lock()
+	defer c.Unlock()
 	switch {
 	case c.dead || c.will != old:
 	case c.conn != nil:

@@ -93,6 +93,17 @@ func (m *Members) Waiting() (n int64) {
 	return n
 }
 
+// CountAbsent tells the ledger how many other members cannot serve clients. It needs no lock.
+func (m *Members) CountAbsent() {
+	n := 0
+	for _, x := range m.node.Directory.View().Members {
+		if p := m.Peer(x.ID); x.ID != m.node.Self && (p == nil || !p.Up() || p.Status().FailedOver) {
+			n++
+		}
+	}
+	m.node.Registry.Ledger.SetAbsentNodes(n)
+}
+
 // Rows returns the metrics of the other members. It needs no lock.
 func (m *Members) Rows() (rows []metric.PeerRow) {
 	for _, x := range m.List() {
@@ -158,6 +169,7 @@ func (w *Watcher) Watch(now time.Time) {
 		n.Log.Info("cluster: this node is leaving and migrating its sessions", "sessions_left", n.Registry.Len(), "messages_left", w.m.Waiting())
 	}
 	w.watchEtcd(now)
+	w.m.CountAbsent()
 	first := slices.IndexFunc(list, func(x Member) bool { return x.Self || x.Linked })
 	for i := range list {
 		x := &list[i]

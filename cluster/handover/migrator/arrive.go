@@ -91,6 +91,7 @@ func (w *worker) beginArrival(rec *store.Session, last uint64) (err error) {
 	w.session.locked(func() { w.session.arriving = true })
 	w.setRecord(format.Draft, []byte{})
 	w.setRecord(format.NextOwnership, appendOwnership(nil, &w.session.claim))
+	w.t.members.CountAbsent() // the session may come sooner after a failover than the periodic count
 	w.session.client, err = w.migrations.BeginArrival(time.Now(), rec, last, w.t.node.Limits(), w.session, &w.b)
 	if w.session.client == nil {
 		w.b.Ops = w.b.Ops[:before]

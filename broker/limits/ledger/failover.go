@@ -1,0 +1,37 @@
+package ledger
+
+// SetAbsentNodes sets the number of other nodes that are unreachable or have failed over. All their clients may come to
+// this node, so in a pool with Budget.Migrates a tenant gets its limit once more for each of them. When they are back, a
+// tenant keeps the higher limit until it is within its own again.
+func (l *Ledger) SetAbsentNodes(n int) {
+	if before := l.absent.Load(); before > int64(n) {
+		for _, p := range l.Pools() {
+			if p.Budget().Migrates {
+				p.inherit(before)
+			}
+		}
+	}
+	l.absent.Store(int64(n))
+}
+
+// inherit lets the tenants that are above their own limit keep that of so many other nodes.
+func (p *Pool) inherit(nodes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	next := map[string]int64{}
+	for mountpoint, used := range p.tenants {
+		if limit := p.Budget().TenantLimit(mountpoint); limit > 0 && used > limit {
+			next[mountpoint] = max(nodes, p.inherited[mountpoint])
+		}
+	}
+	p.inherited = next
+}
+
+// raised returns the limit of a tenant together with that of absent nodes. Called with mu held.
+func (p *Pool) raised(mountpoint string, limit int64) int64 {
+	if p.tenants[mountpoint] <= limit {
+		delete(p.inherited, mountpoint)
+	}
+	nodes := 1 + max(p.ledger.absent.Load(), p.inherited[mountpoint])
+	return min(limit, plenty/nodes) * nodes
+}

@@ -1,0 +1,114 @@
+package ledger
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
+
+func user(mountpoint string, name any) mqtt.Principal {
+	return mqtt.Identity{Mountpoint: mountpoint, Source: "users", Name: fmt.Sprint(name)}.Principal()
+}
+
+// newPool returns a pool of a ledger in which all mountpoints but "plain" are tenants.
+func newPool(limit, tenantLimit int64) *Pool {
+	l := &Ledger{IsTenant: func(mountpoint string) bool { return mountpoint != "plain" }}
+	return l.Pool(Budget{Limit: func() int64 { return limit }, TenantLimit: func(string) int64 { return tenantLimit }, Migrates: true})
+}
+
+// fill reserves one unit at a time, and returns the error that ends that. Check must agree with Reserve.
+func fill(t *testing.T, p *Pool, who mqtt.Principal) error {
+	for {
+		want, err := p.Check(who, 1), p.Reserve(who, 1)
+		if !errors.Is(err, want) {
+			t.Errorf("Check returns %v, and Reserve %v", want, err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func TestShares(t *testing.T) {
+	for _, x := range []struct {
+		name, mountpoint  string
+		users             int
+		tenantLimit, want int64
+		err               error
+	}{
+		{"one user", "", 1, -1, 900, ErrUserShare},
+		{"many users", "plain", 50, -1, 1000, ErrFull},
+		{"one user of a tenant", "a", 1, -1, 810, ErrUserShare},
+		{"many users of a tenant", "a", 50, -1, 900, ErrTenantShare},
+		{"the limit of a tenant", "a", 50, 70, 70, ErrTenantLimit},
+	} {
+		p := newPool(1000, x.tenantLimit)
+		var err error
+		for i := range x.users {
+			err = fill(t, p, user(x.mountpoint, i))
+		}
+		if p.Used() != x.want || !errors.Is(err, x.err) {
+			t.Errorf("%s: got %d and %v, want %d and %v", x.name, p.Used(), err, x.want, x.err)
+		}
+		if err := p.Reserve(user("b", 0), 50); err != nil && x.want < 1000 {
+			t.Errorf("%s: a namesake in another tenant: %v", x.name, err)
+		}
+	}
+}
+
+func TestShareIncludesTheNewAmount(t *testing.T) {
+	p := newPool(1000, -1)
+	if p.Reserve(user("", 0), 901) == nil || p.ReserveWithin(user("", 0), 91, 100) == nil || p.Used() != 0 {
+		t.Errorf("%d are reserved", p.Used())
+	}
+}
+
+func TestConcurrentReservations(t *testing.T) {
+	p := newPool(0, 500)
+	var all sync.WaitGroup
+	for i := range 8 {
+		all.Go(func() {
+			for range 100 {
+				_ = p.Reserve(user("a", i), 1)
+			}
+		})
+	}
+	if all.Wait(); p.UsedByParty(user("a", 0)) != 500 {
+		t.Errorf("the tenant has %d", p.UsedIn("a"))
+	}
+	for i := range 8 {
+		p.Release(user("a", i), p.UsedBy(user("a", i)))
+	}
+	if p.Used() != 0 || len(p.tenants)+len(p.principals) != 0 {
+		t.Errorf("left: %d, %v, %v", p.Used(), p.tenants, p.principals)
+	}
+}
+
+func TestAbsentNodes(t *testing.T) {
+	p, who := newPool(0, 100), user("a", 0)
+	for _, x := range []struct {
+		absent        int
+		release, want int64
+	}{{0, 0, 100}, {2, 0, 300}, {1, 50, 300}, {0, 199, 300}, {0, 250, 100}} {
+		p.ledger.SetAbsentNodes(x.absent)
+		p.Release(who, x.release)
+		if _ = fill(t, p, who); p.Used() != x.want {
+			t.Errorf("%+v: got %d", x, p.Used())
+		}
+	}
+}
+
+func TestPayer(t *testing.T) {
+	unverified := func(name string) mqtt.Principal {
+		return Payer("a", mqtt.Identity{Mountpoint: "a", Source: mqtt.SourceUnverified, Name: name}.Principal())
+	}
+	if unverified("x") != unverified("y") {
+		t.Error("an unverified name has a share of its own")
+	}
+	if Payer("a", user("a", 0)) != user("a", 0) || Payer("a", mqtt.Principal{}) != Mountpoint("a") {
+		t.Error("a charge goes to another user or tenant")
+	}
+}

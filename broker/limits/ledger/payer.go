@@ -1,0 +1,40 @@
+package ledger
+
+import "github.com/lunemq/lunemq/broker/mqtt"
+
+// Payer returns the principal to charge for what p holds in a mountpoint. An unverified name identifies nobody, so all
+// of those pay as one. What has no known owner still counts for its tenant.
+func Payer(mountpoint string, p mqtt.Principal) mqtt.Principal {
+	id := p.Identity()
+	if id.Source == mqtt.SourceUnverified {
+		id = mqtt.Identity{Source: mqtt.SourceAnonymous}
+	} else if id.Mountpoint == mountpoint {
+		return p
+	}
+	id.Mountpoint = mountpoint
+	return id.Principal()
+}
+
+// Mountpoint returns the principal that stands for all clients of a mountpoint. That of the default one is zero.
+func Mountpoint(name string) mqtt.Principal { return mqtt.Identity{Mountpoint: name}.Principal() }
+
+// Party returns who competes with others at the level below the broker: the Mountpoint of a principal's tenant, or else
+// the principal itself.
+func (l *Ledger) Party(who mqtt.Principal) mqtt.Principal {
+	if mountpoint := who.Identity().Mountpoint; l.isTenant(mountpoint) {
+		return Mountpoint(mountpoint)
+	}
+	return who
+}
+
+// UsedByParty returns the charges of a principal's tenant, or else its own.
+func (p *Pool) UsedByParty(who mqtt.Principal) int64 {
+	if mountpoint := who.Identity().Mountpoint; p.ledger.isTenant(mountpoint) {
+		return p.UsedIn(mountpoint)
+	}
+	return p.UsedBy(who)
+}
+
+func (l *Ledger) isTenant(mountpoint string) bool {
+	return mountpoint != "" && l.IsTenant != nil && l.IsTenant(mountpoint)
+}

@@ -1,0 +1,229 @@
+package tenant_test
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/client"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/tenant"
+)
+
+// numbered returns a message to the topic a that counts as 1000 bytes.
+func numbered(i int) packet.Publish {
+	return packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, PacketID: uint16(i + 1), Payload: fmt.Appendf(nil, "%-871d", i)}
+}
+
+// drain acknowledges messages until no more come, and returns their numbers.
+func drain(c *brokertest.Client) string {
+	var all []string
+	for p, err := c.Receive(); err == nil; p, err = c.Receive() {
+		if m, is := p.(*packet.Publish); is {
+			all = append(all, strings.TrimSpace(string(m.Payload)))
+			c.Send(client.Answer(m))
+		}
+	}
+	return strings.Join(all, " ")
+}
+
+// expectNoCharges ends all sessions, and checks that the pools of the core are empty then.
+func expectNoCharges(t *testing.T, b *brokertest.Broker) {
+	t.Helper()
+	for _, id := range []string{"s", "s2", "p"} {
+		b.Registry.Disconnect(time.Now(), mqtt.SessionKey{Mountpoint: "acme", ClientID: id}, mqtt.AdministrativeAction, true)
+	}
+	timetest.Sleep(time.Minute)
+	b.Balanced()
+	for _, p := range b.Ledger.Pools() {
+		name, _, _ := strings.Cut(p.Budget().Name, ".")
+		core := []string{"queues", "sessions", "connections", "tenant_sessions", "tenant_connections", "retained", "large_packets"}
+		if n := p.UsedIn("acme"); slices.Contains(core, name) && (n != 0 || p.Used() != 0) {
+			t.Errorf("the pool %s has %d, %d of the tenant", p.Budget().Name, p.Used(), n)
+		}
+	}
+}
+
+// TestWhenFull runs each choice against each limit and each kind of queue. All have room for four messages.
+func TestWhenFull(t *testing.T) {
+	for _, choice := range []string{"drop_new", "drop_oldest", "refuse"} {
+		for _, limit := range []string{"tenant", "messages", "bytes"} {
+			for _, kind := range []string{"offline", "shared", "connected", "clean"} {
+				t.Run(choice+"/"+limit+"/"+kind, func(t *testing.T) {
+					simulate(t, "queue_when_full="+choice, func(t *testing.T, b *brokertest.Broker) { testWhenFull(t, b, choice, limit, kind) })
+				})
+			}
+		}
+	}
+}
+
+func testWhenFull(t *testing.T, b *brokertest.Broker, choice, limit, kind string) {
+	login, filter, reason, inflight := persistent("s"), "a", mqtt.DropQueueFull, 0
+	switch kind {
+	case "shared":
+		filter = "$share/g/a"
+	case "clean":
+		login, inflight = clean("s"), 1
+	case "connected":
+		inflight = 1
+	}
+	switch limit {
+	case "tenant":
+		reason = mqtt.DropTenantFull
+		says(t, b, "tenant set mountpoint=acme max_queued_bytes=4000", "Done")
+	case "messages":
+		b.Set("max_offline_messages=4", "max_online_messages=3")
+	case "bytes":
+		b.Set(fmt.Sprint("max_queue_bytes=", 1000*(4-inflight)))
+	}
+	login.ReceiveMaximum = 1
+	s, _ := b.Connect(login)
+	if s.Subscribe(mqtt.AtLeastOnce, filter); inflight == 0 {
+		s.Close()
+	}
+	synctest.Wait()
+	p, _ := b.Connect(clean("p"))
+	p.Publish(numbered(0))
+	synctest.Wait()
+	var burst []packet.Packet
+	for i := 1; i < 10; i++ {
+		burst = append(burst, new(numbered(i)))
+	}
+	p.Send(burst...)
+	for i := 1; i < 10; i++ {
+		if code := brokertest.Next[*packet.Puback](p).Code; (code == mqtt.QuotaExceeded) != (choice == "refuse" && i >= 4) {
+			t.Errorf("message %d: %v", i, code)
+		}
+	}
+	if timetest.Sleep(time.Second); inflight == 0 {
+		expectMetric(t, b, "tenant_queued_bytes", 4000)
+		s, _ = b.Connect(login)
+	}
+	want, dropped := "0 1 2 3", int64(6)
+	switch choice {
+	case "drop_oldest":
+		want = []string{"6 7 8 9", "0 7 8 9"}[inflight]
+	case "refuse":
+		dropped = 0
+	}
+	if got, n := drain(s), b.Metrics.Dropped(int(reason)).Count(); got != want || n != dropped {
+		t.Errorf("got %q and %d drops, want %q and %d", got, n, want, dropped)
+	}
+	if code := p.Publish(numbered(10)); code != mqtt.Success || drain(s) != "10" {
+		t.Errorf("the empty queue takes no message: %v", code)
+	}
+	p.Publish(numbered(11)) // it stays in flight
+	expectNoCharges(t, b)
+}
+
+// TestRefuse: a message reaches all subscribers or none, and each kind of publisher learns which.
+func TestRefuse(t *testing.T) {
+	simulate(t, "max_queued_bytes=3000", func(t *testing.T, b *brokertest.Broker) {
+		b.Set("queue_when_full=refuse")
+		var subscribers []*brokertest.Client
+		for _, id := range []string{"s", "s2"} {
+			s, _ := b.Connect(persistent(id))
+			s.Subscribe(mqtt.AtLeastOnce, "a")
+			subscribers = append(subscribers, s)
+		}
+		p, _ := b.Connect(clean("p"))
+		p.Publish(numbered(0))
+		m := numbered(1)
+		if m.QoS, m.Retain = mqtt.ExactlyOnce, true; p.Publish(m) != mqtt.QuotaExceeded {
+			t.Error("a message is accepted with room for one of two subscribers")
+		}
+		says(t, b, "explain last", "max_queued_bytes")
+		old, _ := b.Connect(packet.Connect{Version: mqtt.V311, ClientID: "old", CleanStart: true})
+		old.Send(new(numbered(2)))
+		old.Ended()
+		b.Inject(&mqtt.Message{Mountpoint: "acme", Topic: "a", QoS: mqtt.AtLeastOnce, Payload: numbered(3).Payload}) // like a will
+		for _, s := range subscribers {
+			if got := drain(s); got != "0 3" {
+				t.Errorf("got %q", got)
+			}
+		}
+		expectNoCharges(t, b)
+	})
+}
+
+// TestRefuse_OutsideTenants: a disconnect does not cut the queue, and HTTP publish gets an error.
+func TestRefuse_OutsideTenants(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(),
+			Set: []string{"queue_when_full=refuse", "max_offline_messages=1"}})
+		login := persistent("s")
+		login.ReceiveMaximum = 1
+		s, _ := b.Connect(login)
+		s.Subscribe(mqtt.AtLeastOnce, "a")
+		for i, want := range []int{http.StatusOK, http.StatusOK, http.StatusOK, http.StatusServiceUnavailable} {
+			if i == 3 {
+				s.Close()
+				synctest.Wait()
+			}
+			if got := b.Post("/?topic=a&qos=1&client_id=p&user=u&password=x", fmt.Sprint(i)); got.Code != want {
+				t.Errorf("message %d: %d %s", i, got.Code, got.Body)
+			}
+		}
+		if s, _ = b.Connect(login); drain(s) != "0 1 2" {
+			t.Error("an acknowledged message is lost")
+		}
+	})
+}
+
+// TestRetainedWaitForQuota: a new subscription gets more retained messages than its tenant may have in flight.
+func TestRetainedWaitForQuota(t *testing.T) {
+	simulate(t, "max_queued_bytes=2500", func(t *testing.T, b *brokertest.Broker) {
+		p, _ := b.Connect(clean("p"))
+		for i := range 7 {
+			m := numbered(i)
+			m.Topic, m.Retain = fmt.Sprint(i), true
+			p.Publish(m)
+		}
+		s, _ := b.Connect(persistent("s"))
+		s.Subscribe(mqtt.AtLeastOnce, "#")
+		if got := drain(s); got != "0 1 2 3 4 5 6" {
+			t.Errorf("got %q", got)
+		}
+		says(t, b, "retain delete topic=# --mountpoint=acme --yes", "7 deleted")
+		expectNoCharges(t, b)
+	})
+}
+
+// TestManyUsers: a tenant gets nine tenths of what it shares with others, and all of its own listener.
+func TestManyUsers(t *testing.T) {
+	for _, x := range []struct {
+		setting string
+		memory  int64
+		want    int
+	}{
+		{"listener.tcp.default.max_connections=20", 0, 20},
+		{"global_max_connections=20", 0, 18},
+		{"share_connections=on", 20 * 804 * 5 / 2, 17}, // max_session_memory for 20 sessions; the last user gets nine tenths of one
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: append(brokertest.AnyUser(), tenant.Plugin()),
+				Pressure: pressure.NewFixed(0, x.memory), Set: []string{"listener.tcp.default.mountpoint=acme", "plugins.any_user=on", x.setting}})
+			says(t, b, "tenant add mountpoint=acme", "Done")
+			got := 0
+			for i := range 20 {
+				login := persistent(fmt.Sprint(10 + i))
+				login.HasUsername, login.Username = true, login.ClientID
+				if _, ack := b.TryConnect(login); ack != nil && !ack.Code.IsError() {
+					got++
+				}
+				synctest.Wait()
+			}
+			if got != x.want {
+				t.Errorf("%+v: %d clients are admitted", x, got)
+			}
+		})
+	}
+}

@@ -1,0 +1,154 @@
+package router
+
+import (
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/routing/subtrie"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// Queue is a Subscriber that can tell beforehand whether it has room: a session of this node.
+type Queue interface {
+	// Full returns the limit that a QoS 1 or 2 delivery would exceed, or DropNone. So many other sessions of its
+	// mountpoint get m, too. It does not keep m.
+	Full(m *mqtt.Message, d mqtt.Delivery, others int) mqtt.DropReason
+	// DeliverAdmitted is Deliver for a message that Full has found room for, even if that is gone meanwhile.
+	DeliverAdmitted(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (flush bool)
+}
+
+// FullError is the error of Admit.
+type FullError struct {
+	Node     string // the other node that has the subscriber; if "", the other fields are set
+	ClientID string
+	Reason   mqtt.DropReason
+}
+
+// Error implements error.
+func (e *FullError) Error() string {
+	what := fmt.Sprintf("the queue of the subscriber %q has reached max_queue_bytes, max_online_messages or max_offline_messages", e.ClientID)
+	switch {
+	case e.Node != "":
+		what = "the queue of a subscriber on the node " + e.Node + " is full"
+	case e.Reason == mqtt.DropTenantFull:
+		what = "the tenant has reached its max_queued_bytes"
+	case e.Reason == mqtt.DropUserFull:
+		what = fmt.Sprintf("the queue of the subscriber %q has reached its fair share of the memory or the disk", e.ClientID)
+	}
+	return what + ", and queue_when_full is refuse: let subscribers catch up, delete abandoned sessions, or raise the limit"
+}
+
+// Admit returns a *FullError if a subscriber has no room for m with QoS 1 or 2. In a share group that is the member whose
+// turn it is. Otherwise m must be the next message that is published with b, alone; no queue of this node then drops it
+// for lack of room.
+func (r *Router) Admit(m *mqtt.Message, b *Batch) error {
+	r.match(m, b)
+	others := 0
+	check := func(s Subscriber, d mqtt.Delivery) error {
+		if d.QoS == mqtt.AtMostOnce {
+			return nil
+		}
+		q, local := s.(Queue)
+		if !local {
+			return r.fullNodes.refuses(s, m, d.Share)
+		}
+		if why := q.Full(m, d, others); why != mqtt.DropNone {
+			return &FullError{ClientID: s.Key().ClientID, Reason: why}
+		}
+		others++
+		return nil
+	}
+	for _, x := range b.result.Plain {
+		if d, ok := delivery(m, x); ok {
+			if err := check(x.Subscriber, d); err != nil {
+				return err
+			}
+		}
+	}
+	var members map[mqtt.Share]subtrie.Match[Subscriber]
+	for i := range b.result.Groups {
+		g := withOwnCursor(b.result.Groups[i])
+		x, ok := r.member(m, &g, b)
+		if !ok {
+			continue
+		}
+		if err := check(x.Subscriber, shared(m, &g, x)); err != nil {
+			return err
+		}
+		if members == nil {
+			members = map[mqtt.Share]subtrie.Match[Subscriber]{}
+		}
+		members[*g.Share] = x
+	}
+	b.admission = admission{true, members}
+	return nil
+}
+
+// admission is the result of Admit for the next message of a batch.
+type admission struct {
+	granted bool
+	members map[mqtt.Share]subtrie.Match[Subscriber] // that were chosen
+}
+
+// Admitted reports whether Admit has accepted the next message.
+func (b *Batch) Admitted() bool { return b.admission.granted }
+
+// fullNodes has the subscriptions of other nodes whose queues are full. Safe for concurrent use.
+type fullNodes struct {
+	mu     sync.Mutex                          // serializes changes; a leaf
+	byName atomic.Pointer[map[string]fullNode] // immutable
+}
+
+type fullNode struct {
+	subs  *subtrie.Trie[Subscriber] // without subscribers
+	until time.Time
+}
+
+// SetFull replaces the subscriptions, by mountpoint, for which Admit refuses messages to another node until a time.
+// Their filters must be valid.
+func (r *Router) SetFull(node string, full map[string][]mqtt.Share, until time.Time) {
+	subs := subtrie.New[Subscriber]()
+	for mountpoint, list := range full {
+		for _, of := range list {
+			subs.Put(mountpoint, of, subtrie.Options{}, nil)
+		}
+	}
+	f, next := &r.fullNodes, map[string]fullNode{}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if old := f.byName.Load(); old != nil {
+		maps.Copy(next, *old)
+	}
+	if next[node] = (fullNode{subs, until}); len(full) == 0 {
+		delete(next, node)
+	}
+	f.byName.Store(&next)
+}
+
+// refuses returns a *FullError if another node has no room for m. share is nil for its subscriptions that are not shared.
+func (f *fullNodes) refuses(to Subscriber, m *mqtt.Message, share *mqtt.Share) error {
+	all := f.byName.Load()
+	peer, named := to.(interface{ Node() string })
+	if all == nil || len(*all) == 0 || !named {
+		return nil
+	}
+	x, full := (*all)[peer.Node()]
+	switch {
+	case !full || time.Now().After(x.until):
+		return nil
+	case share != nil:
+		_, full = x.subs.Group(m.Mountpoint, *share)
+	default:
+		var matches subtrie.Result[Subscriber]
+		x.subs.Match(m.Mountpoint, m.Topic, &matches)
+		full = len(matches.Plain) > 0
+	}
+	if !full {
+		return nil
+	}
+	return &FullError{Node: peer.Node()}
+}

@@ -1,0 +1,172 @@
+package registry
+
+import (
+	"errors"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session/queue"
+)
+
+// Full implements router.Queue.
+func (c *Client) Full(m *mqtt.Message, d mqtt.Delivery, others int) mqtt.DropReason {
+	c.Lock()
+	defer c.Unlock()
+	switch {
+	case c.dead || c.forbids(m.Topic):
+		return mqtt.DropNone
+	case others > 0 && c.reg.pools.queues.Check(c.payer, int64(others+1)*int64(m.Size())) != nil:
+		return mqtt.DropTenantFull
+	}
+	return c.full(m.Size(), d, false)
+}
+
+// Defer reports whether a message that can wait elsewhere, such as a retained one, should: it exceeds a quota of which
+// the client is about to free some. Deferring is then true until it has. The caller holds the lock.
+func (c *Client) Defer(m *mqtt.Message, d mqtt.Delivery) bool {
+	if c.messageBytes() == 0 || c.overQuota(m.Size(), d, false) == mqtt.DropNone {
+		return false
+	}
+	c.chargeMessages(c.messageBytes())
+	c.messages.deferring = true
+	return true
+}
+
+// Deferring is described at Defer. The caller holds the lock.
+func (c *Client) Deferring() bool {
+	return c.messages != nil && c.messages.deferring && c.messageBytes() > 0
+}
+
+// The following methods are called with the lock held.
+
+func (c *Client) whenFull() tenancy.WhenFull { return c.reg.Tenants.WhenFull(c.key.Mountpoint) }
+
+// admit reserves room for a message of a size in bytes, or returns why it must be dropped. Unless admitted is set, the
+// queue still applies its own limits.
+//
+// A message above a limit is charged to pools.overflow if older ones will be dropped for it, or if its publisher should
+// have been refused and no longer can be.
+func (c *Client) admit(now time.Time, size int, d mqtt.Delivery) (admitted bool, full mqtt.DropReason) {
+	if d.QoS == mqtt.AtMostOnce {
+		return false, c.overQuota(size, d, true)
+	}
+	policy := c.whenFull()
+	if admitted = policy != tenancy.DropNew || c.arriving(); admitted {
+		full = c.full(size, d, true)
+	} else {
+		full = c.overQuota(size, d, true)
+	}
+	if full == mqtt.DropNone {
+		return admitted, full
+	}
+	c.chargeMessages(c.messageBytes())
+	evicts := c.makesRoom(size, full)
+	taken := (evicts || policy == tenancy.Refuse) && c.reg.pools.overflow.ReserveWithin(c.payer, int64(size), c.storeRoom()) == nil
+	if policy == tenancy.Refuse {
+		c.reg.fullQueues.add(now, c, size)
+	}
+	if !taken {
+		return false, full
+	}
+	c.ensureCharges().overflow += int64(size)
+	if evicts {
+		c.requestEviction(full)
+	}
+	return true, mqtt.DropNone
+}
+
+// full returns the quota or the limit of the queue that a QoS 1 or 2 message exceeds. If there is none, it reserves
+// the room on request.
+func (c *Client) full(size int, d mqtt.Delivery, reserve bool) mqtt.DropReason {
+	own := mqtt.DropNone
+	switch n, bytes := c.st.Queued(); {
+	case c.arriving():
+		if !c.pending.arriving.fits(size, c.limits().Stored()) {
+			own = mqtt.DropQueueFull
+		}
+	case c.online && !(c.st.Recorded() && c.conn.Limits().Spills) && c.conn.OverShare():
+		own = mqtt.DropUserFull
+	case !c.queueLimits().Fits(n, bytes, size):
+		own = mqtt.DropQueueFull
+	}
+	if quota := c.overQuota(size, d, reserve && own == mqtt.DropNone); quota != mqtt.DropNone {
+		return quota
+	}
+	return own
+}
+
+// queueLimits returns the limits that apply to the queue now.
+func (c *Client) queueLimits() queue.Limits {
+	if c.online {
+		return c.st.Bound(c.conn.QueueLimits())
+	}
+	return c.st.Bound(c.offlineLimits())
+}
+
+// overQuota is full for the limit of the tenant and the fair shares of the store, and for any QoS.
+//
+// While room is short, the tenants and users that have most of it get no more. The long queues of a user stop first, so
+// that they do not cost its other clients messages. Each stops when it is as large as the remaining room. Connected
+// clients that keep up stop last.
+func (c *Client) overQuota(size int, d mqtt.Delivery, reserve bool) mqtt.DropReason {
+	room := int64(-1)
+	switch {
+	case d.QoS == mqtt.AtMostOnce:
+		if !c.online || c.queued() == 0 { // the session does not keep it
+			return mqtt.DropNone
+		}
+	case c.st.Confined && c.pins(size, d):
+		return mqtt.DropUserFull
+	default:
+		room = c.storeRoom()
+	}
+	if room < 0 && c.reg.maxQueued(c.key.Mountpoint) == tenancy.Unlimited {
+		return mqtt.DropNone
+	}
+	has, p := c.messageBytes(), &c.reg.pools
+	c.chargeMessages(has)
+	x, long := c.ensureCharges(), c.queued()+c.st.Inflight() >= shortQueue
+	more := int64(size) + x.overflow
+	switch {
+	case room < 0:
+	case long:
+		if has >= room {
+			return mqtt.DropUserFull
+		}
+	default:
+		if c.online && has+int64(size) <= granule {
+			room *= 2
+		}
+		if p.short.CheckWithin(c.payer, int64(size), room) != nil {
+			return mqtt.DropUserFull
+		}
+		room = -1
+	}
+	ask := p.queues.CheckWithin
+	if reserve {
+		ask = p.queues.ReserveWithin
+	}
+	switch err := ask(c.payer, more, room); {
+	case errors.Is(err, ledger.ErrTenantLimit):
+		return mqtt.DropTenantFull
+	case err != nil:
+		return mqtt.DropUserFull
+	case reserve:
+		x.queues += more
+		c.setCharge(p.overflow, &x.overflow, 0)
+		c.chargeMessages(x.queues)
+	}
+	return mqtt.DropNone
+}
+
+// makesRoom reports whether the oldest messages of the queue are to be dropped for one that exceeds a limit, and suffice.
+func (c *Client) makesRoom(size int, full mqtt.DropReason) bool {
+	policy, l := c.whenFull(), c.queueLimits()
+	if policy == tenancy.Refuse || policy == tenancy.DropNew && !l.LIFO || !l.Fits(0, 0, size) {
+		return false
+	}
+	_, bytes := c.st.Queued()
+	return full == mqtt.DropQueueFull || int64(bytes)-c.ensureCharges().overflow >= int64(size)
+}

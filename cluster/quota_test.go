@@ -1,0 +1,107 @@
+package cluster_test
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/cluster/clustertest"
+)
+
+// TestRefuse_AcrossNodes: a full queue takes the message that is on its way, and then other nodes refuse publishers until
+// it has room. Other topics are not affected.
+func TestRefuse_AcrossNodes(t *testing.T) {
+	for _, filter := range []string{"a/#", "$share/g/a"} {
+		synctest.Test(t, func(t *testing.T) {
+			x := clustertest.Start(t, 2, "queue_when_full=refuse", "max_offline_messages=3")
+			c, _ := x.Node(2).Connect(durable("c"))
+			c.Subscribe(mqtt.AtLeastOnce, filter)
+			c.Close()
+			other, _ := x.Node(2).Connect(durable("other"))
+			other.Subscribe(mqtt.AtLeastOnce, "b")
+			pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+			converge(x)
+			for i := range 30 {
+				code := pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: fmt.Append(nil, i)})
+				if pass(time.Second); (code == mqtt.QuotaExceeded) != (i > 3) {
+					t.Errorf("%s, message %d: %v", filter, i, code)
+				}
+			}
+			pub.Publish(packet.Publish{Topic: "b", QoS: mqtt.AtLeastOnce, Payload: []byte("b")})
+			expect(t, other, "b")
+			c = found(t, x.Node(2))
+			expect(t, c, numbers(4)...)
+			publish(t, pub, mqtt.AtLeastOnce)
+			expect(t, c, "x")
+			atRest(t, x, 2)
+		})
+	}
+}
+
+// withTenant starts nodes whose clients belong to a tenant with room for four messages of quotaPayload bytes on each.
+func withTenant(t *testing.T, nodes int, whenFull tenancy.WhenFull) *clustertest.Nodes {
+	x := clustertest.Start(t, nodes, "listener.tcp.default.mountpoint=acme")
+	limits := tenancy.NoLimits()
+	limits.QueuedBytes, limits.WhenFull = 4*quotaPayload+1000, whenFull
+	for i := range nodes {
+		x.Node(i + 1).Tenants.Update(map[string]*tenancy.Limits{"acme": &limits})
+	}
+	return x
+}
+
+const quotaPayload = 200_000
+
+// TestRefuse_DuringPartition: without a link nobody is refused. What has waited is kept within the tenant's 4 MB of the
+// overflow reserve, and the rest is counted as dropped.
+func TestRefuse_DuringPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := withTenant(t, 2, tenancy.Refuse)
+		c, pub := couple(x, 2, 1)
+		c.Close()
+		part(x, 1, 2)
+		pass(10 * time.Second)
+		for range 35 {
+			publishEach(t, pub, string(make([]byte, quotaPayload)))
+		}
+		x.Heal()
+		converge(x)
+		got, dropped := len(receiveAll(t, found(t, x.Node(2)))), x.Node(2).Metrics.Dropped(int(mqtt.DropTenantFull)).Count()
+		if got < 24 || dropped == 0 || got+int(dropped) != 35 {
+			t.Errorf("%d messages have arrived, and %d are dropped", got, dropped)
+		}
+	})
+}
+
+// TestQuota_AbsentNode: while a node is away, the sessions that come from it do not compete for the quota of their new node.
+func TestQuota_AbsentNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := withTenant(t, 3, tenancy.DropNew)
+		c, pub := couple(x, 3, 2)
+		c.Close()
+		other, _ := x.Node(1).Connect(durable("other"))
+		other.Subscribe(mqtt.AtLeastOnce, "a")
+		converge(x)
+		payload := string(make([]byte, quotaPayload))
+		publishEach(t, pub, payload, payload)
+		quiesce()
+		c = found(t, x.Node(1))
+		quiesce()
+		if n := x.Node(3).TenantUsage("acme"); n.QueuedBytes != 0 || n.Sessions != 0 {
+			t.Errorf("the former node is still charged: %+v", n)
+		}
+		x.Node(3).Kill()
+		pass(5 * time.Second)
+		publishEach(t, pub, payload)
+		x.Node(3).Start()
+		converge(x)
+		publishEach(t, pub, payload)
+		quiesce()
+		if a, b := len(receiveAll(t, c)), len(receiveAll(t, other)); a != 4 || b != 4 {
+			t.Errorf("the sessions got %d and %d of 4 messages", a, b)
+		}
+	})
+}
