@@ -2248,7 +2248,7 @@ modules:
       - name: lmqTenantQueuedBytesTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.3
         type: gauge
-        help: "Size of the messages in the queues of a tenant. The sum of all rows."
+        help: "Size of the queued and in-flight messages of a tenant. The sum of all rows."
       - name: lmqTenantRetainedMessagesTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.4
         type: gauge
@@ -2296,7 +2296,7 @@ modules:
       - name: lmqTenantQueuedBytes
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.4
         type: gauge
-        help: "Size of the messages in the queues of a tenant."
+        help: "Size of the queued and in-flight messages of a tenant."
         indexes:
           - {labelname: lmqTenantMountpoint, type: DisplayString}
       - name: lmqTenantRetainedMessages
@@ -2356,7 +2356,7 @@ modules:
       - name: lmqTenantQueuedMegabytes
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.203
         type: gauge
-        help: "Size of the messages in the queues of a tenant. The sum of all rows. In megabytes of 1048576 bytes."
+        help: "Size of the queued and in-flight messages of a tenant. The sum of all rows. In megabytes of 1048576 bytes."
       - name: lmqTenantRetainedMegabytes
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.205
         type: gauge
