@@ -1,35 +1,54 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/admin/web"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
 
-// maxActions limits the changes that the command audit show lists, and maxRefusals the requests
-// with a wrong API key. Refusals have a separate limit, so that many of them do not replace the
-// changes.
+// maxActions limits the changes that the command audit show lists, and maxRefusals the requests that an API key did not
+// permit. Refusals have a separate limit, so that many of them do not replace the changes.
 const (
 	maxActions  = 1000
 	maxRefusals = 100
 )
 
-// audit keeps and logs the actions of operators. Safe for concurrent use. No other lock is taken
-// while its lock is held.
+// Lengths in bytes at which the texts of an action are cut off.
+const (
+	maxAuditCommand = 2048
+	maxAuditText    = 256
+)
+
+// audit keeps and logs the actions of operators. Safe for concurrent use.
 type audit struct {
 	log *logging
 
-	mu      sync.Mutex
-	last    []web.Action // the oldest first
-	refused []web.Action // requests that were refused, the oldest first
+	mu                sync.Mutex
+	changes, refusals auditList
+}
+
+// auditList has the latest actions of each caller.
+type auditList struct {
+	slots   *ledger.Pool
+	actions []web.Action // the oldest first
+}
+
+// open must be called before note.
+func (a *audit) open(l *ledger.Ledger) {
+	a.changes.slots = l.Pool(ledger.Budget{Name: "audit_changes", Resource: ledger.Slots, Limit: func() int64 { return maxActions }})
+	a.refusals.slots = l.Pool(ledger.Budget{Name: "audit_refusals", Resource: ledger.Slots, Limit: func() int64 { return maxRefusals }})
 }
 
 // note records an action. Changes and refusals are kept in memory and logged; other actions are logged at
 // level debug.
 func (a *audit) note(x web.Action) {
+	x.Command, x.Caller, x.Result = cutOff(x.Command, maxAuditCommand), cutOff(x.Caller, maxAuditText), cutOff(x.Result, maxAuditText)
 	line := []any{"who", x.Caller, "from", x.From, "command", x.Command, "result", x.Result}
 	if !x.Changes && !(x.Denied && x.Caller != "anonymous") {
 		a.log.Debug("admin command", line...)
@@ -42,19 +61,36 @@ func (a *audit) note(x web.Action) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if x.Changes {
-		a.last = keep(a.last, x, maxActions)
+	if x.Denied {
+		a.refusals.add(x)
 	} else {
-		a.refused = keep(a.refused, x, maxRefusals)
+		a.changes.add(x)
 	}
 }
 
-// keep appends an action to a list, and removes the oldest quarter when the list has most actions.
-func keep(list []web.Action, x web.Action, most int) []web.Action {
-	if len(list) == most {
-		list = append(list[:0], list[most/4:]...)
+func cutOff(text string, limit int) string {
+	if len(text) <= limit {
+		return text
 	}
-	return append(list, x)
+	return strings.ToValidUTF8(text[:limit], "") + "..."
+}
+
+// add appends an action. A full list loses the oldest one of the caller that has the most, in the mountpoint that has the most.
+func (l *auditList) add(x web.Action) {
+	l.actions = append(l.actions, x)
+	if l.slots.Charge(x.Principal, 1); l.slots.Used() <= l.slots.Capacity() {
+		return
+	}
+	callers := l.slots.Charges()
+	mountpoints, at := byMountpoint(callers), 0
+	for i := range l.actions {
+		a, b := l.actions[i].Principal, l.actions[at].Principal
+		if a != b && cmp.Or(mountpoints[a.Identity().Mountpoint]-mountpoints[b.Identity().Mountpoint], callers[a]-callers[b]) > 0 {
+			at = i
+		}
+	}
+	l.slots.Release(l.actions[at].Principal, 1)
+	l.actions = slices.Delete(l.actions, at, at+1)
 }
 
 // command returns the command audit show.
@@ -72,7 +108,7 @@ func (a *audit) command() admin.Command {
 			}
 			a.mu.Lock()
 			defer a.mu.Unlock()
-			list := slices.Concat(a.last, a.refused)
+			list := slices.Concat(a.changes.actions, a.refusals.actions)
 			search := c.Search()
 			list = slices.DeleteFunc(list, func(x web.Action) bool { return !search.Matches(x.Caller, x.From, x.Command, x.Result) })
 			slices.SortStableFunc(list, func(x, y web.Action) int { return x.At.Compare(y.At) })

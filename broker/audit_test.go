@@ -2,12 +2,15 @@ package broker
 
 import (
 	"io"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/core"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
 // TestAudit_Refused: requests with wrong keys do not replace changes in the audit list.
@@ -17,6 +20,7 @@ func TestAudit_Refused(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := audit{log: log}
+	a.open(new(ledger.Ledger))
 	now := time.Now()
 	a.note(web.Action{At: now, Caller: "uid 0", Command: "set max_qos=1", Changes: true})
 	for i := range 2 * maxActions {
@@ -30,5 +34,23 @@ func TestAudit_Refused(t *testing.T) {
 	}
 	if rows := all.(admin.Table).Rows; len(rows) > 1+maxRefusals || rows[0][3] != "set max_qos=1" {
 		t.Errorf("%d rows, the first %v", len(rows), rows[0])
+	}
+}
+
+func TestAudit_FloodReplacesOnlyItsOwnEntries(t *testing.T) {
+	var a audit
+	a.open(new(ledger.Ledger))
+	add := func(mountpoint, key string) {
+		a.changes.add(web.Action{Caller: key, Principal: mqtt.Identity{Mountpoint: mountpoint, Source: mqtt.SourceAPIKey, Name: key}.Principal()})
+	}
+	for range 300 {
+		add("", "operator")
+	}
+	add("acme", "quiet")
+	for i := range 2 * maxActions {
+		add("acme", strconv.Itoa(i%20))
+	}
+	if list := a.changes.actions; len(list) != maxActions || list[299].Caller != "operator" || list[300].Caller != "quiet" {
+		t.Errorf("%d entries; %+v", len(list), list[299:301])
 	}
 }

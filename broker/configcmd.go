@@ -19,7 +19,7 @@ import (
 func (b *Broker) commands() []admin.Command {
 	all := slices.Concat(b.withPersistFlag(b.core.Commands()), b.PluginCommands(), b.storeCommands(), b.log.commands(),
 		debug.Commands(b.program.FullVersion(), b.log.recent.Bytes), b.switchCommands(), b.recordsCommands())
-	return append(all, b.audit.command(), b.exporterCommand(),
+	return append(all, b.audit.command(), b.ledgerCommand(), b.exporterCommand(),
 		admin.Command{
 			Path: "config show", Doc: "Show every setting with its value, origin and default\n\nThe column after_restart shows the value after the next restart, if it differs. That is the\ncase for values changed by set without --persist, for settings that take effect only at\nstart, and for lines of the configuration file that changed after it was loaded.",
 			Args: []admin.Arg{{Name: "app", Doc: "has no effect; accepted for scripts written for VerneMQ"}}, Words: "KEY",

@@ -24,6 +24,7 @@ func (b *Broker) webOptions(commands *admin.Registry) web.Options {
 // openAdmin serves the admin socket and the HTTP listeners, and returns the addresses of the latter.
 func (b *Broker) openAdmin(cfg *core.Config) (addresses []string, err error) {
 	commands := admin.NewRegistry()
+	commands.Memory = b.core.Node.RequestMemory()
 	if cluster := b.program.Cluster; cluster == nil {
 		commands.Join(cfg.NodeName.String(), nil)
 	} else if err := cluster.ServeCommands(commands); err != nil {

@@ -315,6 +315,7 @@ func (b *Broker) assemble(parts core.Parts) error {
 		return err
 	}
 	b.core, b.plugins.broker, c.Drained = c, b, b.plugins.endClose
+	b.audit.open(c.Ledger)
 	for _, x := range b.program.Plugins {
 		b.plugins.hosts = append(b.plugins.hosts, newHost(b, x))
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/stream"
@@ -331,6 +332,28 @@ func TestStream_DefinitionsDiffer(t *testing.T) {
 			if slices.ContainsFunc(x.Node(1).Alarms.Active(), func(a alarm.Alarm) bool { return a.Name == stream.AlarmDiffers }) != (topic == "b") {
 				t.Errorf("%s: %v", topic, x.Node(1).Alarms.Active())
 			}
+		}
+	})
+}
+
+// Each reader needs a page of each node, and there is memory for only a few pages.
+func TestStream_ReadersShareScarceMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, h := openWithStream(t, 3, clustertest.Options{Latency: 5 * time.Millisecond})
+		for i := range 12 {
+			h.fill(fmt.Sprint(i), 7, i%4*20_000, x.Node(1), x.Node(2), x.Node(3))
+		}
+		var readers []*brokertest.Client
+		for i := range 6 {
+			readers = append(readers, follow(x.Node(1), fmt.Sprint(i), "earliest"))
+		}
+		pool := x.Node(1).Ledger.Pool(ledger.Budget{Name: "feed_messages", Limit: func() int64 { return 500_000 }})
+		var reading sync.WaitGroup
+		for _, c := range readers {
+			reading.Go(func() { h.checkOrder(c) })
+		}
+		if reading.Wait(); pool.Used() != 0 {
+			t.Errorf("still charged: %v", pool.Charges())
 		}
 	})
 }

@@ -76,6 +76,11 @@ func (r *Registry) Join(self string, nodes Nodes) { r.self, r.nodes = self, node
 // Execute runs a parsed call on the nodes of the command's scope, or returns the help. The result
 // names nodes that did not answer.
 func (r *Registry) Execute(ctx context.Context, c *Call) (Result, error) {
+	if Memory(ctx) == nil {
+		ctx = WithMemory(ctx, nil) // see ExecuteLocal
+	} else if err := Reserve(ctx, c.parsedBytes()); err != nil {
+		return nil, err
+	}
 	res, err := r.execute(ctx, c)
 	if t, is := res.(Table); is {
 		t.cut()
@@ -119,6 +124,11 @@ func (r *Registry) execute(ctx context.Context, c *Call) (Result, error) {
 func (r *Registry) ExecuteLocal(ctx context.Context, c *Call) (Result, error) {
 	if c.help {
 		return r.Help(c.Words)
+	}
+	if ctx.Value(memoryKey{}) == nil { // it has not passed Execute on this node
+		hold := r.forwardedMemory(c)
+		defer hold.Close()
+		ctx = WithMemory(ctx, hold)
 	}
 	return c.Command.Run(ctx, c)
 }
@@ -262,6 +272,11 @@ func (r *Registry) fanOut(ctx context.Context, c *Call, nodes []string) []Reply 
 				a.Err = errors.New("this node is standalone")
 			default:
 				a.Result, a.Err = r.nodes.Run(ctx, node, c.line(false))
+				if t, is := a.Result.(Table); is && !c.Changes() {
+					if err := reserveRows(ctx, t.Rows); err != nil {
+						a.Result = Alert{err.Error()}
+					}
+				}
 			}
 			if alert, failed := a.Result.(Alert); failed && a.Err == nil {
 				a.Err = errors.New(strings.Join(alert, "; "))

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
 
 // ErrUsage is wrapped by errors for malformed calls: unknown words, a missing argument, an invalid
@@ -15,6 +17,9 @@ var ErrUsage = errors.New("usage")
 // Registry has the commands. Package broker adds them at the start; afterwards it is safe for
 // concurrent use.
 type Registry struct {
+	// Memory is the pool for the requests of tenants; nil = unlimited.
+	Memory *ledger.Pool
+
 	commands map[string]*Command
 	paths    []string // sorted
 

@@ -87,10 +87,15 @@ func (l *feedings) find(filter string) *feeding {
 	return nil
 }
 
-// bytes estimates the memory of the messages that are not sent yet. A reader may have read as much again. l may be nil.
+// feedingBytes is the memory of a feeding with its goroutine.
+const feedingBytes = 8 << 10
+
+// bytes estimates the memory that the end of the connection frees. The feeds have reserved the messages in the ledger, and may
+// have read as much again. l may be nil.
 func (l *feedings) bytes() (n int) {
 	if l != nil {
 		for _, f := range l.active {
+			n += feedingBytes
 			for _, o := range f.waiting {
 				n += 2 * o.message.Message.Size()
 			}

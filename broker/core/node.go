@@ -54,7 +54,7 @@ var ErrNoService = errors.New("the service does not run on that node")
 
 // openNode opens the spools of b, and connects them with its router.
 func (b *Broker) openNode(s *Services, name string, failedOver bool) error {
-	spools, err := spool.Open(b.Store, name, s.wake)
+	spools, err := spool.Open(b.Store, b.Ledger, name, s.wake)
 	if err != nil {
 		return err
 	}
@@ -83,6 +83,17 @@ func (n *Node) FailedOver() bool { return n.failedOver }
 
 // Ledger returns the accounts of this node. A node that has failed over keeps its own, so its quotas do not shrink.
 func (n *Node) Ledger() *ledger.Ledger { return n.broker.Ledger }
+
+// MemoryPool returns a pool of Ledger whose limit is memory_limit divided by divisor.
+func (n *Node) MemoryPool(name string, divisor int64) *ledger.Pool {
+	return n.Ledger().Pool(ledger.Budget{Name: name, Resource: ledger.Memory, Limit: func() int64 {
+		_, limit := n.broker.Pressure.Memory()
+		return limit / divisor
+	}})
+}
+
+// RequestMemory returns the pool for admin.Registry.Memory.
+func (n *Node) RequestMemory() *ledger.Pool { return n.MemoryPool("admin_requests", 8) }
 
 // Spool returns a spool or dead-letter spool of this node. It returns nil if none of that name is configured or stored.
 func (n *Node) Spool(name string) *spool.Spool {

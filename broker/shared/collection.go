@@ -133,6 +133,9 @@ func (tx *Tx) Delete(key string) {
 	}
 }
 
+// Changes returns the writes so far, in order. A key may occur several times.
+func (tx *Tx) Changes() iter.Seq[Change] { return changes(tx.draft.edits[tx.collection]) }
+
 // Receipt is the result of a change.
 type Receipt struct {
 	// Unreached has the sorted names of the members that have not confirmed the change. They receive it later.

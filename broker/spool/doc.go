@@ -12,7 +12,7 @@
 // begin with store.SpoolPrefix:
 //
 //	k NAME   the spool exists, and its kind
-//	c NAME   of a Spool: its totals up to some entry, so that a start reads only later ones. Of a Schedule: its counter
+//	c NAME   of a Spool: its totals and largest owners up to some entry, so that a start reads only later ones. Of a Schedule: its counter
 //	o        the parcel that is on its way to another node
 //	i NODE   the last parcel that was taken from a node
 //

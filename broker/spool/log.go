@@ -19,7 +19,8 @@ import (
 // LogConfig describes a Log.
 type LogConfig struct {
 	Name string // the same on all nodes: "stream.trips"
-	// MaxBytes limits the sum of mqtt.Message.Size in each partition; 0 = DefaultMaxBytes. The oldest entries make room.
+	// MaxBytes limits the sum of mqtt.Message.Size in each partition; 0 = DefaultMaxBytes. The oldest entries make room:
+	// those of a user that has more than nine tenths of it, or else anybody's.
 	MaxBytes int64
 	// The log gets each message of Mountpoint that is published on its node and matches any of Filters, once.
 	Mountpoint string
@@ -123,7 +124,12 @@ func (l *Log) partition(id uint64) (*Partition, error) {
 		}
 	}
 	p := &Partition{ID: id}
-	p.spool.init(l.set, fmt.Sprintf("%s@%016x", l.name, id), kindLog)
+	pool := ""
+	if l.own == nil {
+		pool = l.name
+		p.spool.fair.Store(true)
+	}
+	p.spool.init(l.set, fmt.Sprintf("%s@%016x", l.name, id), kindLog, pool)
 	p.spool.log = l
 	if err := p.spool.load(); err != nil {
 		return nil, err
@@ -326,6 +332,8 @@ func (p *Partition) Last() uint64 {
 type Scanned struct {
 	// Removed is the number up to which entries above after were removed before they could be read; 0 if none were.
 	Removed uint64
+	// Thinned is when entries of one user were last removed from among those above after, in nanoseconds since 1970; 0 = never.
+	Thinned uint64
 	// Through is the number up to which the partition has been read. More is set if committed entries follow it.
 	Through uint64
 	More    bool
@@ -358,6 +366,9 @@ func (p *Partition) Scan(after uint64, take func(Entry) bool) (x Scanned, err er
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.shares.thinned > from {
+		x.Thinned = s.shares.thinnedAt
+	}
 	if gone := min(s.trimming, newest); gone > from && first > gone { // a removal was faster
 		x.Removed, x.Through = gone, max(x.Through, gone)
 	}
@@ -436,4 +447,5 @@ func (p *Partition) adopt(entries []Entry, b *store.Batch) {
 			s.appendLocked(e.Number, e, new(*e.Message), true, b)
 		}
 	}
+	s.chargeLocked()
 }

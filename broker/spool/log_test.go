@@ -5,11 +5,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
 func openLog(t *testing.T, st store.Store, node string) (*Set, *Spool, *Log) {
-	set := must(Open(st, node, func() {}))
+	set := must(Open(st, new(ledger.Ledger), node, func() {}))
 	t.Cleanup(set.Close)
 	return set, must(set.ConfigureLog(&LogConfig{Name: "log"})), set.Log("log")
 }

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -100,6 +102,9 @@ type queue struct {
 	log   *Log   // nil unless it is a Partition
 	owner string // of the node's own Partition: the record that names it
 
+	pool  *ledger.Pool // the bytes of the entries by owner, including uncommitted ones
+	limit atomic.Int64 // of pool
+
 	// removing is held from the choice of entries to remove until the result of the commit.
 	removing sync.Mutex
 
@@ -111,7 +116,13 @@ type queue struct {
 	wake    chan struct{} // closed at the next change; nil = no goroutine waits
 }
 
-func (q *queue) init(set *Set, name string, kind byte) {
+// init prepares a queue. pool is its name in the node's ledger, or "" if no publisher appends to it.
+func (q *queue) init(set *Set, name string, kind byte, pool string) {
+	l := set.ledger
+	if pool == "" {
+		l = new(ledger.Ledger)
+	}
+	q.pool = l.Pool(ledger.Budget{Name: pool, Resource: ledger.Disk, Limit: q.limit.Load})
 	q.set, q.name, q.kind = set, name, kind
 	q.key = mqtt.SessionKey{Mountpoint: store.InternalMountpoint, ClientID: store.SpoolPrefix + name}
 }

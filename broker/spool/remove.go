@@ -36,7 +36,7 @@ func (s *Spool) removeEach(finished []Entry, rejected []Rejected, b *store.Batch
 	gone := map[uint64]bool{}
 	for _, e := range slices.Concat(finished, letters) {
 		if e.Number > from {
-			list, gone[e.Number] = append(list, mark{e.Number, e.size()}), true
+			list, gone[e.Number] = append(list, e.mark()), true
 			s.complete(e.Number, b)
 		}
 	}

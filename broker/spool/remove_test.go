@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -32,7 +33,7 @@ func TestRemove_InAnyOrder(t *testing.T) {
 }
 
 func TestNote_StaysWithItsEntryAndCounts(t *testing.T) {
-	set, s := open(t, newDisk(), Config{Note: func(m *mqtt.Message) []byte { return append([]byte("on "), m.Payload...) }})
+	set, s := open(t, newDisk(), Config{Note: func(m *mqtt.Message) ([]byte, *ledger.Hold) { return append([]byte("on "), m.Payload...), nil }})
 	check(set.commit(record(s, time.Now(), "x", true)))
 	e := all(s)[0]
 	check(s.Trim(e.Number, Rejected{e, "bad"}))

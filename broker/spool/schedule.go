@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lunemq/lunemq/broker/limits/quota"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -20,7 +20,7 @@ import (
 // ScheduleConfig describes a Schedule.
 type ScheduleConfig struct {
 	Name string
-	// MaxBytes limits the sum of mqtt.Message.Size on each node; 0 = DefaultMaxBytes. Users share it as package quota
+	// MaxBytes limits the sum of mqtt.Message.Size on each node; 0 = DefaultMaxBytes. Users share it as package ledger
 	// describes.
 	MaxBytes int64
 	// Prefix begins with "$" and ends with "/". A message that is published on the node to PREFIX ARGUMENT/TOPIC is
@@ -42,9 +42,8 @@ type Schedule struct {
 
 	config   ScheduleConfig
 	counter  uint32
-	reserved uint32                   // the stored counter: the next start continues there
-	owners   map[mqtt.Principal]int64 // bytes by mqtt.Message.Owner
-	pending  int                      // batches without a result
+	reserved uint32 // the stored counter: the next start continues there
+	pending  int    // batches without a result
 	// No entry is at or below low, so readers need not step over the tombstones of removed entries. lowest is the
 	// same for the entries that were committed since the last read began.
 	low, lowest uint64
@@ -57,6 +56,7 @@ const counterBlock = 1 << 16
 func (s *Schedule) configure(c ScheduleConfig, downstream func(*mqtt.Message) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.limit.Store(c.MaxBytes)
 	if s.stats.MaxBytes = c.MaxBytes; c.Prefix != "" { // a publisher may still be using the previous prefix
 		s.config, s.downstream = c, downstream
 	}
@@ -97,9 +97,7 @@ func (s *Schedule) countLocked(m *mqtt.Message, sign int64) {
 	size := sign * int64(m.Size())
 	s.stats.Entries += sign
 	s.stats.Bytes += size
-	if s.owners[m.Owner] += size; s.owners[m.Owner] == 0 {
-		delete(s.owners, m.Owner)
-	}
+	s.pool.Charge(payer(m), size)
 }
 
 // parseLocked returns m as it is to be stored, and its due time.
@@ -127,14 +125,15 @@ func (s *Schedule) parseLocked(now time.Time, m *mqtt.Message) (mqtt.Message, ti
 	return stored, due, nil
 }
 
-// roomLocked returns an error if m would exceed the limit, or its user's share of it.
+// roomLocked returns an error if m would exceed the limit, or the share of its user or tenant.
 func (s *Schedule) roomLocked(m *mqtt.Message) error {
-	switch free := s.stats.MaxBytes - s.stats.Bytes; {
-	case int64(m.Size()) > free:
+	switch err := s.pool.Check(payer(m), int64(m.Size())); {
+	case errors.Is(err, ledger.ErrFull) || s.stats.MaxBytes == 0:
 		return &Refusal{mqtt.QuotaExceeded, "too many messages are delayed", &s.queue, ErrFull}
-	case !quota.May(s.owners[m.Owner], free):
-		return &Refusal{mqtt.QuotaExceeded, "this user has too many delayed messages", &s.queue,
-			fmt.Errorf("%w for this user", ErrFull)}
+	case errors.Is(err, ledger.ErrUserShare):
+		return &Refusal{mqtt.QuotaExceeded, "this user has too many delayed messages", &s.queue, fmt.Errorf("%w for this user", ErrFull)}
+	case err != nil:
+		return &Refusal{mqtt.QuotaExceeded, "this tenant has too many delayed messages", &s.queue, fmt.Errorf("%w for this tenant", ErrFull)}
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/store"
@@ -36,6 +37,7 @@ type Queue interface {
 // Set has the spools of one node. Safe for concurrent use.
 type Set struct {
 	store   store.Store
+	ledger  *ledger.Ledger
 	node    string // its name
 	changed func()
 	trims   atomic.Pointer[func() bool]
@@ -54,9 +56,9 @@ type Set struct {
 }
 
 // Open returns the spools in the store of a node, none of them configured. It reads a few megabytes of each at most. changed
-// is called when statistics may have changed. It must not block, or call this package.
-func Open(st store.Store, node string, changed func()) (*Set, error) {
-	s := &Set{store: st, node: node, changed: changed, queues: map[string]Queue{}, logs: map[string]*Log{}}
+// is called when statistics may have changed. It must not block, or call this package. Each spool has a pool in l.
+func Open(st store.Store, l *ledger.Ledger, node string, changed func()) (*Set, error) {
+	s := &Set{store: st, ledger: l, node: node, changed: changed, queues: map[string]Queue{}, logs: map[string]*Log{}}
 	kinds := map[string]byte{}
 	err := st.Records(kindRecord, func(name string, value []byte) bool {
 		kinds[name[len(kindRecord):]] = value[0]
@@ -136,8 +138,8 @@ func (s *Set) addSpoolLocked(name string) error {
 		return fmt.Errorf("spool %s: the name is in use for another kind of spool", name)
 	}
 	x := &Spool{dead: &Spool{}}
-	x.init(s, name, kindSpool)
-	x.dead.init(s, name+DeadLetterSuffix, kindSpool)
+	x.init(s, name, kindSpool, name)
+	x.dead.init(s, name+DeadLetterSuffix, kindSpool, "")
 	if err := errors.Join(x.load(), x.dead.load()); err != nil {
 		return err
 	}
@@ -146,8 +148,8 @@ func (s *Set) addSpoolLocked(name string) error {
 }
 
 func (s *Set) addScheduleLocked(name string) error {
-	x := &Schedule{owners: map[mqtt.Principal]int64{}, waitsFor: math.MaxUint64}
-	x.init(s, name, kindSchedule)
+	x := &Schedule{waitsFor: math.MaxUint64}
+	x.init(s, name, kindSchedule, name)
 	marker, err := s.record(kindRecord + name)
 	if err == nil && marker != nil {
 		err = x.load()
@@ -195,6 +197,7 @@ func (s *Set) Configure(c *Config) (*Spool, error) {
 	x := q.(*Spool)
 	note := c.Note
 	x.note.Store(&note)
+	x.fair.Store(c.Fair)
 	x.configure(cmp.Or(c.MaxBytes, DefaultMaxBytes), c.MaxEntries, c.DropOldest)
 	return x, nil
 }

@@ -2,9 +2,11 @@ package spool
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -21,6 +23,9 @@ type Config struct {
 	// DropOldest makes a full spool delete its oldest entries. Otherwise it refuses publishers, and drops messages
 	// that have no acknowledgement.
 	DropOldest bool
+	// Fair stores the owner of each message. Without DropOldest, a user that has its share of MaxBytes is then treated as if the
+	// spool were full. See package ledger.
+	Fair bool
 	// MaxEntries, unless it is 0, makes the spool drop new messages while it has that many, without refusing their
 	// publishers. Append and Adopt return ErrFull then.
 	MaxEntries int64
@@ -31,8 +36,8 @@ type Config struct {
 	// for a message. It must not block or keep m, and m.Payload may be missing.
 	Accept func(m *mqtt.Message) bool
 	// Note, if set, returns the Entry.Note of each of those messages. It is called concurrently while they are routed, and
-	// must not block.
-	Note func(m *mqtt.Message) []byte
+	// must not block. The hold, which may be nil, is closed when the note has left memory.
+	Note func(m *mqtt.Message) ([]byte, *ledger.Hold)
 }
 
 // DeadLetterSuffix ends the name of the spool that has the rejected entries of another one.
@@ -57,15 +62,20 @@ type Spool struct {
 	marks          []mark // the entries that follow trimmed, as far as they were read
 	sparse         bool   // Remove is in use, so marks would become outdated
 	maintaining    bool
-	note           atomic.Pointer[func(*mqtt.Message) []byte] // Config.Note
+	note           atomic.Pointer[func(*mqtt.Message) ([]byte, *ledger.Hold)] // Config.Note
+
+	fair   atomic.Bool // Config.Fair
+	shares shares
 }
 
-// run is a series of entries that one batch appends.
+// run is a series of entries of one owner that one batch appends.
 type run struct {
 	ticket         *mqtt.Ticket
 	last           uint64 // number
 	arrival        uint64 // of the first
 	entries, bytes int64
+	owner          mqtt.Principal
+	charged        int64 // bytes
 	unacked        int64
 	done, failed   bool
 }
@@ -77,6 +87,9 @@ func (s *Spool) DeadLetters() *Spool { return s.dead }
 // configure sets the limit; 0 = the spool is not configured.
 func (s *Spool) configure(maxBytes, maxEntries int64, dropOldest bool) {
 	s.mu.Lock()
+	if s.limit.Store(maxBytes); maxBytes == Unlimited {
+		s.limit.Store(0)
+	}
 	s.stats.MaxBytes, s.maxEntries, s.dropOldest = maxBytes, maxEntries, dropOldest
 	s.maintainLocked()
 	s.mu.Unlock()
@@ -85,11 +98,11 @@ func (s *Spool) configure(maxBytes, maxEntries int64, dropOldest bool) {
 	}
 }
 
-// Full reports whether the spool refuses publishers because of its limit.
+// Full reports whether the spool refuses publishers because of its limit, or of their share of it.
 func (s *Spool) Full() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.fullLocked()
+	return s.fullLocked() || s.exceedsShareLocked(s.shares.refused.owner, s.shares.refused.size)
 }
 
 func (s *Spool) fullLocked() bool {
@@ -101,8 +114,15 @@ func (s *Spool) atMaxEntriesLocked() bool {
 }
 
 // Refuses implements router.Recorder.
-func (s *Spool) Refuses(*mqtt.Message) error {
-	if s.Full() {
+func (s *Spool) Refuses(m *mqtt.Message) error {
+	s.mu.Lock()
+	full, unfair := s.fullLocked(), m != nil && s.exceedsShareLocked(payer(m), int64(m.Size()))
+	s.mu.Unlock()
+	if unfair && !full {
+		return &Refusal{mqtt.QuotaExceeded, "this user's share of the broker's backlog for this topic is full; try again later", &s.queue,
+			fmt.Errorf("%w for this user", ErrFull)}
+	}
+	if full {
 		return &Refusal{mqtt.QuotaExceeded, "the broker's backlog for this topic is full; try again later", &s.queue, ErrFull}
 	}
 	return s.unavailable()
@@ -112,34 +132,40 @@ func (s *Spool) Refuses(*mqtt.Message) error {
 func (s *Spool) Record(now time.Time, burst *packet.Burst, acked bool, b *store.Batch) (n int) {
 	burst.Message(0) // copies all payloads, outside the lock
 	messages := make([]mqtt.Message, burst.Count)
-	notes := s.notes(burst)
+	notes := s.notes(burst, b)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.admitLocked(burst.Count, acked, b) {
 		return 0
 	}
 	for ; n < burst.Count; n++ {
-		if !acked && s.fullLocked() || s.atMaxEntriesLocked() {
+		m := burst.Message(n)
+		if !acked && (s.fullLocked() || s.exceedsShareLocked(payer(m), int64(m.Size()))) || s.atMaxEntriesLocked() {
 			s.stats.DroppedFull += int64(burst.Count - n)
 			s.set.changed()
 			break
 		}
 		id := s.ids.next(now)
-		e := Entry{ID: id, Message: burst.Message(n)}
+		e := Entry{ID: id, Message: m}
 		if notes != nil {
 			e.Note = notes[n]
 		}
 		s.appendLocked(id.Time, e, &messages[n], acked, b)
 	}
+	s.chargeLocked()
 	b.Sync = b.Sync || n > 0 && burst.Template.QoS > mqtt.AtMostOnce
 	return n
 }
 
 // notes returns the notes of the messages of a burst, or nil if all are empty.
-func (s *Spool) notes(burst *packet.Burst) (list [][]byte) {
+func (s *Spool) notes(burst *packet.Burst, b *store.Batch) (list [][]byte) {
 	f := s.note.Load()
 	for i := 0; f != nil && *f != nil && i < burst.Count; i++ {
-		if note := (*f)(burst.Message(i)); len(note) > 0 {
+		note, hold := (*f)(burst.Message(i))
+		if hold != nil {
+			b.Then(func(error) { hold.Close() })
+		}
+		if len(note) > 0 {
 			if list == nil {
 				list = make([][]byte, burst.Count)
 			}
@@ -149,13 +175,20 @@ func (s *Spool) notes(burst *packet.Burst) (list [][]byte) {
 	return list
 }
 
-// appendLocked adds an entry with a number of at least now to b. m gets the stored message.
+// appendLocked adds an entry with a number of at least now to b. m gets the stored message. The caller calls
+// chargeLocked after the last one.
 func (s *Spool) appendLocked(now uint64, e Entry, m *mqtt.Message, acked bool, b *store.Batch) {
+	if s.fair.Load() {
+		*m = *e.Message
+		m.KeepOwner, e.Message = true, m
+	}
 	var r *run
-	if n := len(s.pending); n > 0 && s.pending[n-1].ticket == b.Ticket() {
+	owner := e.owner()
+	if n := len(s.pending); n > 0 && s.pending[n-1].ticket == b.Ticket() && s.pending[n-1].owner == owner {
 		r = s.pending[n-1]
 	} else {
 		r = s.beginRunLocked(e.ID.Time, b)
+		r.owner = owner
 	}
 	s.assigned = max(s.assigned+1, now)
 	e.Number = s.assigned
@@ -190,6 +223,7 @@ func (s *Spool) committed(r *run, err error) {
 		s.pendingBytes -= r.bytes
 		s.pendingEntries -= r.entries
 		if r.failed {
+			s.releaseLocked(r.owner, r.bytes)
 			s.stats.DroppedStore += r.unacked
 			continue
 		}
@@ -248,6 +282,7 @@ func (s *Spool) adoptLocked(entries []Entry, b *store.Batch) {
 	for i, e := range entries {
 		s.appendLocked(now, e, &messages[i], true, b)
 	}
+	s.chargeLocked()
 }
 
 // Wait returns nil once there is a committed entry with a number above after, or the error of ctx. Read may still

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -77,7 +78,7 @@ func check(err error) {
 }
 
 func open(t testing.TB, st store.Store, c Config) (*Set, *Spool) {
-	set := must(Open(st, "node", func() {}))
+	set := must(Open(st, new(ledger.Ledger), "node", func() {}))
 	t.Cleanup(set.Close)
 	c.Name = "s"
 	return set, must(set.Configure(&c))
@@ -121,6 +122,9 @@ func exact(t *testing.T, s *Spool) {
 			want.Oldest = e.Time()
 		}
 		want.Entries, want.Bytes = want.Entries+1, want.Bytes+int64(e.Message.Size())
+	}
+	if s.settled() && s.pool.Used() != want.Bytes {
+		t.Errorf("the ledger has %d bytes, want %d", s.pool.Used(), want.Bytes)
 	}
 	if got := s.Stats(); got.Entries != want.Entries || got.Bytes != want.Bytes || !got.Oldest.Equal(want.Oldest) {
 		t.Errorf("statistics %+v, but the entries have %+v", got, want)

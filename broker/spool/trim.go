@@ -26,7 +26,10 @@ const maxReason = 1024
 type mark struct {
 	number uint64
 	size   int64
+	owner  mqtt.Principal
 }
+
+func (e *Entry) mark() mark { return mark{e.Number, e.size(), e.owner()} }
 
 // maxMarks is the number of marks that are kept in memory, and of entries that one commit removes.
 const maxMarks = 1 << 15
@@ -44,7 +47,7 @@ func (s *Spool) remember(after uint64, list []Entry) {
 	}
 	for i := 0; !s.sparse && after <= last && i < len(list) && len(s.marks) < maxMarks; i++ {
 		if e := &list[i]; e.Number > last {
-			s.marks = append(s.marks, mark{e.Number, e.size()})
+			s.marks = append(s.marks, e.mark())
 		}
 	}
 }
@@ -67,7 +70,7 @@ func (s *Spool) first(through uint64, maxBytes int64) (list []mark, err error) {
 			return list, nil
 		}
 	}
-	err = s.scan(after, func(e Entry) bool { return add(mark{e.Number, e.size()}) })
+	err = s.scan(after, func(e Entry) bool { return add(e.mark()) })
 	return list, err
 }
 
@@ -129,8 +132,9 @@ func (s *Spool) remove(through uint64, list []mark, b *store.Batch) error {
 // commitRemoval commits b, which removes the entries of list, with the new totals. Afterwards there is no entry up to
 // through. Called with s.removing held.
 func (s *Spool) commitRemoval(through uint64, list []mark, b *store.Batch) error {
+	freed := bytesByOwner(list)
 	s.mu.Lock()
-	b.PinRecord(stateRecord+s.name, s.totalsLocked(through, list).encode())
+	b.PinRecord(stateRecord+s.name, s.appendSharesLocked(s.totalsLocked(through, list).encode(), freed))
 	s.unsaved, s.trimming = 0, max(s.trimming, through)
 	s.mu.Unlock()
 	b.Admitted = true // what it appends takes no more space than what it removes
@@ -138,6 +142,9 @@ func (s *Spool) commitRemoval(through uint64, list []mark, b *store.Batch) error
 		return fmt.Errorf("spool %s: %w", s.name, err)
 	}
 	s.mu.Lock()
+	for owner, bytes := range freed {
+		s.releaseLocked(owner, bytes)
+	}
 	s.applyLocked(s.totalsLocked(through, list))
 	s.mu.Unlock()
 	return nil
@@ -183,6 +190,9 @@ func (s *Spool) applyLocked(t totals) {
 	}
 	if s.marks = s.marks[n:]; t.trimmed >= t.newest {
 		s.marks, s.stats.Oldest = nil, time.Time{}
+		if len(s.pending) == 0 && s.pool.Used() != 0 { // see totalsLocked
+			s.pool.ReleaseAll()
+		}
 	}
 	s.set.changed()
 }
@@ -204,9 +214,11 @@ func (s *Spool) load() error {
 	if len(b) >= 32 {
 		at := func(i int) uint64 { return binary.BigEndian.Uint64(b[8*i:]) }
 		t = totals{at(0), at(1), int64(at(2)), int64(at(3))}
+		s.loadShares(b[32:], t.bytes)
 	}
 	if err := s.scan(t.newest, func(e Entry) bool {
 		size := e.size()
+		s.addLocked(e.owner(), size)
 		t.newest, t.entries, t.bytes, s.unsaved = e.Number, t.entries+1, t.bytes+size, s.unsaved+size
 		return true
 	}); err != nil {
@@ -250,8 +262,13 @@ func (s *Spool) maintain() (err error) {
 	s.removing.Lock()
 	defer s.removing.Unlock()
 	s.mu.Lock()
-	excess, newest := s.excessLocked(), s.newest
+	excess, newest, dominant := s.excessLocked(), s.newest, s.dominantLocked()
 	s.mu.Unlock()
+	if excess > 0 && !dominant.IsZero() {
+		if n, err := s.thin(dominant, excess); n > 0 || err != nil {
+			return err
+		}
+	}
 	var list []mark
 	through := uint64(0)
 	if excess > 0 {
@@ -283,7 +300,7 @@ func (s *Spool) takePage(through uint64, f func([]Entry, *store.Batch)) (int, er
 	}
 	list := make([]mark, len(entries))
 	for i, e := range entries {
-		list[i] = mark{e.Number, e.size()}
+		list[i] = e.mark()
 	}
 	var b store.Batch
 	f(entries, &b)

@@ -96,6 +96,7 @@ func (n *node) runFailover(ctx context.Context, id membership.Node, r *replica.S
 // serveFailoverCommands lets other nodes run the commands about the sessions and spools of a node that has failed over.
 func (n *node) serveFailoverCommands(b *core.Broker, f *failoverNode, name string) error {
 	registry := admin.NewRegistry()
+	registry.Memory = n.broker.Node.RequestMemory()
 	all := append(n.broker.Failovers.Commands(b, name), f.Commands(func() {})...)
 	if err := registry.Add(all...); err != nil {
 		return err

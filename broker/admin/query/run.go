@@ -2,7 +2,9 @@ package query
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -39,9 +41,12 @@ func (q *Query) counts() bool {
 }
 
 // Run executes the query on this node. The result has an admin.Order for merging it with those of
-// other nodes. Errors are those of Scan.
+// other nodes. Errors are those of Scan and admin.Reserve.
 func (q *Query) Run(ctx context.Context) (admin.Table, error) {
 	t := admin.Table{}
+	if err := q.checkRepeats(); err != nil {
+		return t, err
+	}
 	for _, c := range q.columns {
 		if c.count {
 			t.Columns = append(t.Columns, "count")
@@ -77,6 +82,34 @@ func (q *Query) Run(ctx context.Context) (admin.Table, error) {
 		t.Rows = append(t.Rows, cells)
 	}
 	return t, nil
+}
+
+// checkRepeats bounds the size of one row, which is known only after it has been read.
+func (q *Query) checkRepeats() error {
+	const maxRepeats = 4
+	uses := make([]int, len(q.source.Fields))
+	for _, c := range q.columns {
+		if !c.count {
+			uses[c.field]++
+		}
+	}
+	for _, o := range q.by() {
+		if !o.count {
+			uses[o.field]++
+		}
+	}
+	if i := slices.IndexFunc(uses, func(n int) bool { return n > maxRepeats }); i >= 0 {
+		return fmt.Errorf("%w: the field %s is repeated too often; name it once", admin.ErrUsage, q.source.Fields[i].Name)
+	}
+	return nil
+}
+
+// rowBytes returns the memory of a row with these sort keys, which include its cells.
+func rowBytes(keys []Value) (n int64) {
+	for _, v := range keys {
+		n += 2 * (admin.CellBytes + int64(len(v.String())))
+	}
+	return n
 }
 
 // mergeOrder describes how the results of several nodes are merged.
@@ -136,7 +169,8 @@ func (q *Query) pick(ctx context.Context, p *Plan) (hits []hit, total int, err e
 		most = q.limit + q.offset
 	}
 	best := &heap{by: by}
-	keys := make([]Value, len(by))
+	keys, memory := make([]Value, len(by)), admin.Memory(ctx)
+	var refused error
 	err = q.source.Scan(ctx, p, func(r Row) bool {
 		if !q.where.holds(r) || !r.Exists() {
 			return true
@@ -153,11 +187,19 @@ func (q *Query) pick(ctx context.Context, p *Plan) (hits []hit, total int, err e
 			total--
 			return true
 		}
+		if memory != nil {
+			if most > 0 && len(best.list) == most {
+				memory.Release(rowBytes(best.list[0].keys))
+			}
+			if refused = admin.Reserve(ctx, rowBytes(h.keys)); refused != nil {
+				return false
+			}
+		}
 		best.add(h, most)
 		return true
 	})
 	slices.SortFunc(best.list, func(a, b hit) int { return best.order(a.keys, b.keys) })
-	return best.list, total, err
+	return best.list, total, cmp.Or(refused, err)
 }
 
 // group is a group of rows.
@@ -173,6 +215,7 @@ func (q *Query) count(ctx context.Context, p *Plan) ([]hit, error) {
 	}
 	groups := map[string]*group{}
 	var key bytes.Buffer
+	var refused error
 	err := q.source.Scan(ctx, p, func(r Row) bool {
 		if !q.where.holds(r) || !r.Exists() {
 			return true
@@ -188,6 +231,9 @@ func (q *Query) count(ctx context.Context, p *Plan) ([]hit, error) {
 		}
 		x := groups[string(key.Bytes())] // does not allocate a string
 		if x == nil {
+			if refused = admin.Reserve(ctx, 2*int64(key.Len()+admin.CellBytes*(len(q.groups)+len(q.columns)+len(q.order)))); refused != nil {
+				return false
+			}
 			x = &group{}
 			for _, g := range q.groups {
 				x.of = append(x.of, r.Value(g))
@@ -200,7 +246,7 @@ func (q *Query) count(ctx context.Context, p *Plan) ([]hit, error) {
 	if len(q.groups) == 0 && len(groups) == 0 {
 		groups[""] = &group{}
 	}
-	return q.counted(groups), err
+	return q.counted(groups), cmp.Or(refused, err)
 }
 
 // counted returns the sorted rows for the groups.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/conf/value"
 )
 
@@ -21,6 +22,8 @@ type Action struct {
 	Failed  bool
 	Denied  bool // it has failed because the API key is invalid, or does not permit it
 	Changes bool // the command changes state
+	// Principal is charged for the entry. It is zero on the admin socket, and without a valid key.
+	Principal mqtt.Principal
 }
 
 // callerKey is the context key for the caller of a request.
@@ -83,7 +86,7 @@ func (o Options) Run(r *http.Request, call *admin.Call) (result admin.Result, er
 }
 
 func (o Options) record(r *http.Request, a Action) {
-	a.At, a.Caller, a.From = o.Now(), callerOf(r), r.RemoteAddr
+	a.At, a.Caller, a.From, a.Principal = o.Now(), callerOf(r), r.RemoteAddr, principalOf(r)
 	a.Command, a.Result = value.HideURLSecrets(a.Command), value.HideURLSecrets(a.Result)
 	if a.Result, _, _ = strings.Cut(a.Result, "\n"); len(a.Result) > 200 {
 		a.Result = strings.ToValidUTF8(a.Result[:200], "") + "..."

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -22,6 +23,13 @@ const (
 	maxLocalBody = 64 << 20
 )
 
+// The memory of a request, in bytes.
+const (
+	requestBytes = 256 << 10 // its connection, and a small answer
+	bodyCopies   = 5         // while it is read, unescaped and logged
+	tokenBytes   = 256
+)
+
 // serveCommand runs the command that the path names. A malformed call gets 400. Like VerneMQ, a failed
 // command gets 200 with an alert. X-LuneMQ-Scope tells the dashboard whether the key may change anything.
 func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
@@ -38,7 +46,17 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 	if o.local {
 		most = maxLocalBody
 	}
+	if Mountpoint(r) != "" {
+		hold := o.Registry.Memory.Hold(principalOf(r))
+		defer hold.Close()
+		r = r.WithContext(admin.WithMemory(r.Context(), hold))
+	}
 	tokens, err := tokensOf(w, r, most)
+	if errors.Is(err, admin.ErrNoMemory) {
+		_, _ = io.CopyN(io.Discard, r.Body, most) // many clients read no answer before they have sent the body
+		Answer(w, r, http.StatusTooManyRequests, admin.Alert{err.Error()})
+		return
+	}
 	var call *admin.Call
 	if err == nil {
 		call, err = o.Registry.Parse(tokens)
@@ -63,7 +81,12 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 	allowProgress(w, r, call)
 	result, err := o.Run(r, call)
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
+	if media, _ := accepted(r); err == nil && call.Command != nil && !call.Changes() {
+		err = admin.ReserveOutput(r.Context(), result, media == "text/plain" && call.Format != admin.FormatJSON)
+	}
 	switch {
+	case errors.Is(err, admin.ErrNoMemory):
+		answer(w, r, http.StatusTooManyRequests, admin.Alert{err.Error()})
 	case errors.Is(err, admin.ErrForbidden):
 		answer(w, r, http.StatusForbidden, admin.Alert{err.Error()})
 	case errors.Is(err, admin.ErrUsage):
@@ -151,8 +174,15 @@ var aliases = map[string]struct{ alone, prefix string }{
 
 // tokensOf returns a request as the words of a command line: the words of the path, then the pairs
 // of the query and of a form in the body, in their order. It returns an error for malformed escapes
-// and bodies, and for a body with more than most bytes.
+// and bodies, for a body with more than most bytes, and that of admin.Reserve.
 func tokensOf(w http.ResponseWriter, r *http.Request, most int64) ([]string, error) {
+	size := r.ContentLength
+	if size < 0 || size > most {
+		size = most
+	}
+	if err := admin.Reserve(r.Context(), requestBytes+bodyCopies*size); err != nil {
+		return nil, err
+	}
 	var tokens []string
 	for _, s := range strings.Split(strings.TrimPrefix(r.URL.EscapedPath(), "/api/v1/"), "/") {
 		word, err := url.PathUnescape(s)
@@ -185,6 +215,9 @@ func tokensOf(w http.ResponseWriter, r *http.Request, most int64) ([]string, err
 	}
 	if t, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); t != "application/x-www-form-urlencoded" {
 		return nil, fmt.Errorf("httpapi: content type %q is not application/x-www-form-urlencoded", t)
+	}
+	if err := admin.Reserve(r.Context(), tokenBytes*int64(bytes.Count(body, []byte("&")))); err != nil {
+		return nil, err
 	}
 	return appendForm(tokens, string(body))
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
 // TestAudit: the log has each command with its sender and its result, but without secrets. It also
@@ -281,5 +282,23 @@ func TestAudit_KeyNames(t *testing.T) {
 	label := admin.KeyID("s3cret") + " (ci)"
 	if len(got) != 1 || got[0].Caller != "key "+label || got[0].Command != `api-key delete "key=`+label+`"` || got[0].Failed {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestLimit_ByTenantAndKey(t *testing.T) {
+	at := time.Now()
+	o := Options{Now: func() time.Time { return at }, Limit: &Limiter{PerSecond: func() int { return 1 }}}
+	for _, x := range []struct {
+		mountpoint, key, from string
+		allowed               bool
+	}{
+		{"acme", "a", "192.0.2.1:1", true}, {"acme", "b", "192.0.2.2:1", false}, {"beta", "c", "192.0.2.1:1", true},
+		{"", "d", "192.0.2.1:1", true}, {"", "e", "192.0.2.1:1", true}, {"", "e", "192.0.2.1:1", false},
+	} {
+		who := mqtt.Identity{Mountpoint: x.mountpoint, Source: mqtt.SourceAPIKey, Name: x.key}.Principal()
+		r := httptest.NewRequestWithContext(context.WithValue(t.Context(), principalKey{}, who), "GET", "/", nil)
+		if r.RemoteAddr = x.from; o.allow(httptest.NewRecorder(), r) != x.allowed {
+			t.Errorf("want %+v", x)
+		}
 	}
 }

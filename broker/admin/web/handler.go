@@ -10,6 +10,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/limits/backoff"
+	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
 // KeyChecker checks API keys; *admin.Keys implements it. Check returns no error if the key is valid for
@@ -49,7 +50,7 @@ type Options struct {
 	Routes func(Options) []Route
 	// Audit, if set, is called for each command. It must not block.
 	Audit func(Action)
-	// Limit limits requests by address. nil = no limit.
+	// Limit limits the rate of requests. nil = no limit.
 	Limit *Limiter
 	// Hosts returns the host names under which browsers may access modules that need no key, see
 	// ownHost. nil = none.
@@ -108,14 +109,17 @@ func (route Route) confine() http.Handler {
 	})
 }
 
-// mountpointKey is the context key for the mountpoint of a request's API key.
-type mountpointKey struct{}
+// principalKey is the context key for the principal of a request's API key.
+type principalKey struct{}
+
+// principalOf returns the principal of a request's API key, or zero if it has no valid one.
+func principalOf(r *http.Request) mqtt.Principal {
+	who, _ := r.Context().Value(principalKey{}).(mqtt.Principal)
+	return who
+}
 
 // Mountpoint returns the mountpoint to which the API key of a request is bound, "" if there is none.
-func Mountpoint(r *http.Request) string {
-	mountpoint, _ := r.Context().Value(mountpointKey{}).(string)
-	return mountpoint
-}
+func Mountpoint(r *http.Request) string { return principalOf(r).Identity().Mountpoint }
 
 // NewLocal returns the handler of the admin socket. It serves the commands and all modules without API keys. The file
 // mode of the socket decides which users may connect.
@@ -252,7 +256,8 @@ func (o Options) authorized(r *http.Request, module string) (known *http.Request
 	}
 	if err == nil {
 		result = backoff.Right
-		return known.WithContext(context.WithValue(known.Context(), mountpointKey{}, mountpoint)), 0
+		who := mqtt.Identity{Mountpoint: mountpoint, Source: mqtt.SourceAPIKey, Name: admin.KeyID(key)}.Principal()
+		return known.WithContext(context.WithValue(known.Context(), principalKey{}, who)), 0
 	}
 	if errors.Is(err, admin.ErrKeyUnknown) {
 		result = backoff.Wrong

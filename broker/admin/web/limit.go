@@ -10,11 +10,12 @@ import (
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/limits/backoff"
+	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
-// Limiter limits the requests of an address per second, and slows down the guessing of API keys. The
-// address may belong to a proxy, so requests with a valid key and those without have separate limits,
-// and wrong keys delay other keys but block none.
+// Limiter limits the requests per second, and slows down the guessing of API keys. An address may belong to a proxy, so each
+// valid key has a limit of its own there, and wrong keys delay other keys but block none. The keys of a tenant share one limit
+// for all addresses.
 //
 // Safe for concurrent use. No other lock is taken while its lock is held.
 type Limiter struct {
@@ -31,7 +32,8 @@ type Limiter struct {
 // requester is the unit by which requests are counted.
 type requester struct {
 	address netip.Addr
-	hasKey  bool
+	key     mqtt.Principal
+	tenant  string // instead of the other fields
 }
 
 const (
@@ -67,14 +69,18 @@ func (l *Limiter) awaitTurn(r *http.Request, key string) (*backoff.Attempt, bool
 	return a, a.Wait(func() bool { return r.Context().Err() != nil || time.Since(began) > maxKeyWait })
 }
 
-// allow reports whether the address may send this request now. If not, it sends the response.
+// allow reports whether the caller may send this request now. If not, it sends the response.
 func (o Options) allow(w http.ResponseWriter, r *http.Request) bool {
 	if o.Limit == nil {
 		return true
 	}
-	wait := o.Limit.request(o.Now(), requester{address(r), hasKey(r)})
+	from, whose := requester{address: address(r), key: principalOf(r)}, "from this address"
+	if tenant := Mountpoint(r); tenant != "" {
+		from, whose = requester{tenant: tenant}, "with the API keys of this mountpoint"
+	}
+	wait := o.Limit.request(o.Now(), from)
 	if wait > 0 {
-		tooMany(w, r, wait, "too many requests from this address (admin.rate_limit)")
+		tooMany(w, r, wait, "too many requests "+whose+" (admin.rate_limit)")
 	}
 	return wait == 0
 }

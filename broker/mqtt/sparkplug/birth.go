@@ -26,8 +26,8 @@ type Births interface {
 }
 
 // ParseBirth reads the payload of a birth, or a result of Birth.Excerpt. The result does not refer to payload.
-func ParseBirth(payload []byte) (*Birth, error) {
-	var r reader
+func ParseBirth(payload []byte, budget Budget) (*Birth, error) {
+	r := reader{budget: budget}
 	payload, _ = r.inflate(payload)
 	b, _ := r.birth(payload, 0)
 	if r.err != nil {
@@ -36,15 +36,19 @@ func ParseBirth(payload []byte) (*Birth, error) {
 	return b, nil
 }
 
+// The memory of a Birth and of a definition, without names.
+const birthBytes, definitionBytes = 512, 200
+
 // birth reads a payload or a template, whose metrics have the same field number. It also returns them as an excerpt.
 func (r *reader) birth(message []byte, depth int) (b *Birth, excerpt []byte) {
 	if depth > maxDepth {
 		r.fail(errDepth)
 	}
-	b = &Birth{byAlias: map[uint64]*definition{}, byName: map[string]*definition{}}
+	r.reserve(birthBytes)
+	b = &Birth{size: birthBytes, byAlias: map[uint64]*definition{}, byName: map[string]*definition{}}
 	for data := range r.each(message, payloadMetric) {
 		m := r.record(data)
-		if len(m[metricName].data) == 0 {
+		if len(m[metricName].data) == 0 || !r.reserve(definitionBytes+2*len(m[metricName].data)) {
 			continue
 		}
 		d := &definition{name: string(m[metricName].data), kind: dataType(m[metricType].n)}
@@ -52,13 +56,16 @@ func (r *reader) birth(message []byte, depth int) (b *Birth, excerpt []byte) {
 		if m[metricTemplate].present() {
 			var members []byte
 			d.members, members = r.birth(m[metricTemplate].data, depth+1)
+			if !r.reserve(2 * len(members)) {
+				break
+			}
 			d.encoding = appendBytes(d.encoding, metricTemplate, members)
 			b.size += d.members.size
 		}
 		if b.byName[d.name] = d; m[metricAlias].present() {
 			b.byAlias[m[metricAlias].n] = d
 		}
-		if b.size += 200 + len(d.name) + len(d.encoding); depth > 0 {
+		if b.size += definitionBytes + len(d.name) + len(d.encoding); depth > 0 {
 			excerpt = appendBytes(excerpt, templateMetric, d.encoding)
 		}
 	}
@@ -86,12 +93,12 @@ func (b *Birth) find(m *record) *definition {
 }
 
 // Excerpt returns the part of the birth that is needed to decode a payload, for ParseBirth. It is empty if the payload
-// has all names and data types itself, or is malformed.
-func (b *Birth) Excerpt(payload []byte) (excerpt []byte) {
+// has all names and data types itself, or is malformed. It lacks what budget refuses.
+func (b *Birth) Excerpt(payload []byte, budget Budget) (excerpt []byte) {
 	if b == nil {
 		return nil
 	}
-	var r reader
+	r := reader{budget: budget}
 	payload, _ = r.inflate(payload)
 	seen := map[*definition]bool{}
 	for data := range r.each(payload, payloadMetric) {
@@ -99,7 +106,7 @@ func (b *Birth) Excerpt(payload []byte) (excerpt []byte) {
 		if len(m[metricName].data) > 0 && m[metricType].n != 0 && !m[metricTemplate].present() {
 			continue
 		}
-		if d := b.find(&m); d != nil && !seen[d] {
+		if d := b.find(&m); d != nil && !seen[d] && r.reserve(len(d.encoding)) {
 			seen[d], excerpt = true, appendBytes(excerpt, payloadMetric, d.encoding)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"unicode/utf8"
 
@@ -24,6 +23,13 @@ var ErrTooLarge = errors.New("the decoded Sparkplug payload is too large")
 // values with the last value of each name. docs/guides/sparkplug.md describes them.
 func JSON(payload []byte, birth *Birth, limit int) (text []byte, undefined int, err error) {
 	w := writer{limit: limit, index: map[string]int{}}
+	left := 4 * int64(limit) // buffers double
+	w.budget = func(bytes int64) error {
+		if left -= bytes; left < 0 {
+			return ErrTooLarge
+		}
+		return nil
+	}
 	payload, _ = w.inflate(payload)
 	p := w.record(payload)
 	w.open('{')
@@ -101,6 +107,9 @@ func (w *writer) string(s string) {
 	w.open('"')
 	for _, c := range s {
 		switch {
+		case len(w.b) > w.limit:
+			w.fail(ErrTooLarge)
+			return
 		case c == '"' || c == '\\':
 			w.b = append(w.b, '\\', byte(c))
 		case c < ' ':
@@ -348,7 +357,12 @@ func (w *writer) properties(set []byte, depth int) {
 	if depth > maxDepth {
 		w.fail(errDepth)
 	}
-	keys := slices.Collect(w.each(set, setKey))
+	var keys [][]byte
+	for key := range w.each(set, setKey) {
+		if w.reserve(24) {
+			keys = append(keys, key)
+		}
+	}
 	w.open('{')
 	for data := range w.each(set, setProperty) {
 		if len(keys) == 0 {

@@ -101,9 +101,9 @@ func TestJSON_ResolvesByBirthAndByExcerpt(t *testing.T) {
 	}
 	for _, wrap := range []func([]byte) []byte{slices.Clone[[]byte], func(b []byte) []byte { return compress("", b) },
 		func(b []byte) []byte { return compress("GZIP", b) }, func(b []byte) []byte { return compress("deflate", b) }} {
-		whole, err := ParseBirth(wrap(birth))
-		excerpt := whole.Excerpt(wrap(data))
-		part, err2 := ParseBirth(excerpt)
+		whole, err := ParseBirth(wrap(birth), nil)
+		excerpt := whole.Excerpt(wrap(data), nil)
+		part, err2 := ParseBirth(excerpt, nil)
 		if err != nil || err2 != nil || bytes.Contains(excerpt, []byte("unused")) {
 			t.Fatalf("%v, %v, %q", err, err2, excerpt)
 		}
@@ -127,7 +127,7 @@ func TestJSON_Errors(t *testing.T) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
-	birth, _ := ParseBirth(sub(2, str(1, strings.Repeat("n", 1000)), num(2, 1)))
+	birth, _ := ParseBirth(sub(2, str(1, strings.Repeat("n", 1000)), num(2, 1)), nil)
 	if _, _, err := JSON(bytes.Repeat(sub(2, num(2, 1)), 1000), birth, 10_000); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("got %v", err)
 	}
@@ -141,7 +141,7 @@ func TestSetTimestamp_KeepsTheOtherBytes(t *testing.T) {
 			if algorithm != "none" {
 				in, want = compress(algorithm, in), compress(algorithm, want)
 			}
-			if got, err := SetTimestamp(in, 900); err != nil || !bytes.Equal(got, want) {
+			if got, err := SetTimestamp(in, 900, nil); err != nil || !bytes.Equal(got, want) {
 				t.Errorf("%s: got %x, %v, want %x", algorithm, got, err, want)
 			}
 		}
@@ -162,8 +162,8 @@ func FuzzJSON(f *testing.F) {
 	f.Add(sub(2, str(1, "m"), num(2, 1), num(4, 19), sub(18, sub(2, str(1, "a"), num(4, 32), array("0100000080")))))
 	f.Add(sub(2, sub(9, str(1, "k"), sub(2, sub(10, sub(1)))), sub(8, str(2, "t")), sub(17, sub(3, []byte{1}), sub(4, sub(1)))))
 	f.Fuzz(func(t *testing.T, payload []byte) {
-		birth, _ := ParseBirth(payload)
-		if _, err := ParseBirth(birth.Excerpt(payload)); err != nil {
+		birth, _ := ParseBirth(payload, nil)
+		if _, err := ParseBirth(birth.Excerpt(payload, nil), nil); err != nil {
 			t.Error(err)
 		}
 		if text, _, err := JSON(payload, birth, 1<<20); err == nil && !json.Valid(text) {

@@ -96,7 +96,21 @@ type field struct {
 func (f *field) present() bool { return f.number != 0 }
 
 // reader reads messages, and keeps the first error. Owned by one goroutine.
-type reader struct{ err error }
+type reader struct {
+	budget Budget
+	err    error
+}
+
+// Budget is asked before bytes of memory are allocated. Its error ends the work, and is wrapped by the result. nil permits all.
+type Budget func(bytes int64) error
+
+// reserve reports whether the work may continue with so many more bytes.
+func (r *reader) reserve(bytes int) bool {
+	if r.err == nil && r.budget != nil {
+		r.err = r.budget(int64(bytes))
+	}
+	return r.err == nil
+}
 
 func (r *reader) fail(err error) {
 	if r.err == nil {
@@ -208,8 +222,21 @@ func (r *reader) inflate(payload []byte) (inner []byte, algorithm string) {
 		err = fmt.Errorf("the algorithm %.20q is neither DEFLATE nor GZIP", algorithm)
 	}
 	limit := min(64<<10+100*len(body), 16<<20) // publishers choose the body, and this may run while it is routed
-	if err == nil {
-		inner, err = io.ReadAll(io.LimitReader(in, int64(limit)+1))
+	for err == nil && len(inner) <= limit {
+		if len(inner) == cap(inner) {
+			size := min(max(2*len(inner), 4*len(body)), limit+1)
+			if !r.reserve(size) {
+				return nil, algorithm
+			}
+			inner = append(make([]byte, 0, size), inner...)
+		}
+		var n int
+		n, err = in.Read(inner[len(inner):cap(inner)])
+		inner = inner[:len(inner)+n]
+		if err == io.EOF {
+			err = nil
+			break
+		}
 	}
 	if err == nil && len(inner) > limit {
 		err = fmt.Errorf("it has more than %d bytes", limit)
@@ -222,9 +249,12 @@ func (r *reader) inflate(payload []byte) (inner []byte, algorithm string) {
 
 // SetTimestamp returns a copy of a payload with a timestamp in Unix milliseconds. All other fields keep their bytes. A
 // compressed payload gets the timestamp in its body.
-func SetTimestamp(payload []byte, milliseconds uint64) ([]byte, error) {
-	var r reader
+func SetTimestamp(payload []byte, milliseconds uint64, budget Budget) ([]byte, error) {
+	r := reader{budget: budget}
 	inner, algorithm := r.inflate(payload)
+	if !r.reserve(len(inner)) {
+		return nil, r.err
+	}
 	inner = r.replace(inner, payloadTimestamp, appendVarint(nil, payloadTimestamp, milliseconds))
 	if algorithm == "" || r.err != nil {
 		return inner, r.err

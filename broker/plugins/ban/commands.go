@@ -70,7 +70,7 @@ func (r *running) add(ctx context.Context, c *admin.Call) (admin.Result, error) 
 	}
 	receipt, err := r.records.Update(ctx, func(tx *shared.Tx) error {
 		put(tx, b)
-		return nil
+		return r.meter.Check(tx)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the ban was not added: %w", err)
@@ -119,7 +119,7 @@ func (r *running) liftHere(_ context.Context, c *admin.Call) (admin.Result, erro
 	return admin.Done, nil
 }
 
-func (r *running) show(_ context.Context, c *admin.Call) (admin.Result, error) {
+func (r *running) show(ctx context.Context, c *admin.Call) (admin.Result, error) {
 	limit, err := c.Int("limit", defaultLimit, 0)
 	if err != nil {
 		return nil, err
@@ -148,7 +148,9 @@ func (r *running) show(_ context.Context, c *admin.Call) (admin.Result, error) {
 		if b.until != 0 {
 			until = time.Unix(b.until, 0)
 		}
-		t.Rows = append(t.Rows, []any{b.kind, b.value, where, time.Unix(b.Since, 0), until, b.Source, b.Reason})
+		if err := t.Append(ctx, []any{b.kind, b.value, where, time.Unix(b.Since, 0), until, b.Source, b.Reason}); err != nil {
+			return nil, err
+		}
 	}
 	return t, nil
 }

@@ -39,6 +39,7 @@ type running struct {
 	host    *broker.Host
 	metrics *metrics
 	records *shared.Collection
+	meter   *broker.RecordMeter
 	config  atomic.Pointer[Config]
 
 	bans     index
@@ -68,6 +69,7 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	r := &running{host: host, metrics: &p.metrics, records: host.Shared(collection), added: make(chan struct{}, 1),
 		changed: make(chan struct{}, 1), scripted: scriptQueue{ready: make(chan struct{}, 1)}}
 	r.config.Store(conf.Section[Config](host.Config()))
+	r.meter = host.MeterRecords(ctx, collection, 32, recordCost)
 	r.records.Watch(ctx, r.apply)
 	r.tasks.Go(func() { r.disconnectBanned(ctx) })
 	r.tasks.Go(func() { r.report(ctx) })

@@ -10,6 +10,14 @@ import (
 	"github.com/lunemq/lunemq/broker/shared"
 )
 
+// recordCost implements broker.RecordCost. A ban is in its record and in the index.
+func recordCost(key, value string) (mountpoint string, bytes int64) {
+	if b := parseRecord(key, "{}"); b != nil {
+		mountpoint = b.mountpoint
+	}
+	return mountpoint, int64(400 + len(key) + 2*len(value))
+}
+
 // put stores a ban in place of others for its target.
 func put(tx *shared.Tx, b *ban) {
 	key, value := b.record()

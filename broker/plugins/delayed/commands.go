@@ -1,9 +1,11 @@
 package delayed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
@@ -13,7 +15,7 @@ import (
 )
 
 var (
-	showColumns   = []string{"node", "id", "due", "topic", "qos", "retain", "size", "client_id", "mountpoint", "arrived"}
+	showColumns   = []string{"node", "id", "due", "topic", "qos", "retain", "size", "client_id", "user", "mountpoint", "arrived"}
 	deleteColumns = []string{"node", "cancelled"}
 )
 
@@ -23,21 +25,22 @@ func (p *plugin) Commands(host *broker.Host) []admin.Command {
 		{Name: "id", Doc: "only the message with this ID"},
 		{Name: "topic", Doc: "only messages whose final topic matches this filter; # is all"},
 		{Name: "client-id", Doc: "only messages that this client has published"},
+		{Name: "username", Doc: "only messages that this user has published"},
 	}
 	mountpoint := admin.Flag{Name: "mountpoint", Short: "m", Kind: admin.FlagValue, Doc: "only messages of this mountpoint (default: of all)"}
 	return []admin.Command{
 		{
 			Path: "delayed show", Doc: "Show delayed messages, the next one first", Args: selectors,
 			Flags:   []admin.Flag{mountpoint, {Name: "limit", Short: "l", Kind: admin.FlagValue, Doc: "messages of each node (default 100)"}},
-			Columns: showColumns, Timeline: "due", Scope: admin.ScopeAllByDefault, PerNode: true,
+			Columns: showColumns, Timeline: "due", Scope: admin.ScopeAllByDefault, PerNode: true, Confine: admin.ConfineFlag("mountpoint"),
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) { return show(ctx, c, host.Node(ctx)) },
 		},
 		{
 			Path: "delayed delete", Args: selectors, Flags: []admin.Flag{mountpoint}, Changes: true,
 			Doc: "Cancel delayed messages\n\n" +
-				"It needs id=, topic= or client-id=; a message must match all that are given. A message\n" +
-				"that is counted as cancelled is not published.",
-			Columns: deleteColumns, Scope: admin.ScopeAllByDefault, PerNode: true,
+				"It needs id=, topic=, client-id= or username=; a message must match all that are given.\n" +
+				"A message that is counted as cancelled is not published.",
+			Columns: deleteColumns, Scope: admin.ScopeAllByDefault, PerNode: true, Confine: admin.ConfineFlag("mountpoint"),
 			Compare: func(t *admin.Table, _ []string) { noteIfNone(t) },
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
 				return p.cancel(ctx, c, host.Node(ctx))
@@ -49,7 +52,7 @@ func (p *plugin) Commands(host *broker.Host) []admin.Command {
 // selection returns the test for the messages that a call is about.
 func selection(c *admin.Call) (match func(*spool.Entry) bool, err error) {
 	var id spool.ID
-	text, filter, client := c.Arg("id"), c.Arg("topic"), c.Arg("client-id")
+	text, filter, client, user := c.Arg("id"), c.Arg("topic"), c.Arg("client-id"), c.Arg("username")
 	if text != "" {
 		id, err = spool.ParseID(text)
 	}
@@ -63,7 +66,8 @@ func selection(c *admin.Call) (match func(*spool.Entry) bool, err error) {
 	return func(e *spool.Entry) bool {
 		m := e.Message
 		return (text == "" || e.ID == id) && (filter == "" || topic.Match(filter, m.Topic)) &&
-			(client == "" || m.Publisher.ClientID == client) && (!oneMountpoint || m.Mountpoint == mountpoint)
+			(client == "" || m.Publisher.ClientID == client) && (user == "" || m.Owner.Username() == user) &&
+			(!oneMountpoint || m.Mountpoint == mountpoint)
 	}, nil
 }
 
@@ -77,6 +81,7 @@ func show(ctx context.Context, c *admin.Call, n *broker.Node) (admin.Result, err
 		return nil, err
 	}
 	t := admin.Table{Columns: showColumns}
+	var refused error
 	err = n.Schedule(name).Each(func(e spool.Entry) bool {
 		switch m := e.Message; {
 		case !match(&e):
@@ -84,20 +89,21 @@ func show(ctx context.Context, c *admin.Call, n *broker.Node) (admin.Result, err
 			t.Note = "more messages match; see --limit"
 			return false
 		default:
-			t.Rows = append(t.Rows, []any{n.Name(), e.ID.String(), e.Due.Truncate(time.Second), m.Topic, int(m.QoS), m.Retain,
-				len(m.Payload), m.Publisher.ClientID, m.Mountpoint, e.Time().Truncate(time.Second)})
+			// The texts are copied, because they may share their memory with the payload.
+			refused = t.Append(ctx, []any{n.Name(), e.ID.String(), e.Due.Truncate(time.Second), strings.Clone(m.Topic), int(m.QoS), m.Retain,
+				len(m.Payload), strings.Clone(m.Publisher.ClientID), m.Owner.Username(), strings.Clone(m.Mountpoint), e.Time().Truncate(time.Second)})
 		}
-		return ctx.Err() == nil
+		return refused == nil && ctx.Err() == nil
 	})
-	if err != nil {
+	if err = cmp.Or(refused, err); err != nil {
 		return nil, err
 	}
 	return t, ctx.Err()
 }
 
 func (p *plugin) cancel(ctx context.Context, c *admin.Call, n *broker.Node) (admin.Result, error) {
-	if c.Arg("id")+c.Arg("topic")+c.Arg("client-id") == "" {
-		return nil, fmt.Errorf("%w: delayed delete needs id=, topic= or client-id=; topic=# cancels all messages", admin.ErrUsage)
+	if c.Arg("id")+c.Arg("topic")+c.Arg("client-id")+c.Arg("username") == "" {
+		return nil, fmt.Errorf("%w: delayed delete needs id=, topic=, client-id= or username=; topic=# cancels all messages", admin.ErrUsage)
 	}
 	match, err := selection(c)
 	if err != nil {

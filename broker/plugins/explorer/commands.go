@@ -133,7 +133,9 @@ func (x commands) tree(ctx context.Context, c *admin.Call, live bool) (_ admin.R
 		}
 		cells := slices.Concat([]any{b.Topic, b.Children, b.Retained, b.Capped}, b.Rate.cells(),
 			[]any{r.Stride > 0, b.Messages, moment(b.Seen)}, shown.cells(), []any{isLive})
-		t.Rows = append(t.Rows, cells[:len(t.Columns)])
+		if err := t.Append(ctx, cells[:len(t.Columns)]); err != nil {
+			return nil, err
+		}
 	}
 	return t, nil
 }
@@ -181,6 +183,9 @@ func (x commands) show(ctx context.Context, c *admin.Call) (admin.Result, error)
 func (x commands) messages(ctx context.Context, c *admin.Call) (admin.Result, error) {
 	limit, err := limitOf(c, maxRecent, maxRecent)
 	if err != nil {
+		return nil, err
+	}
+	if err := admin.Reserve(ctx, int64(limit*len(c.Nodes()))*recentPayload); err != nil {
 		return nil, err
 	}
 	r, err := x.topic(ctx, c, request{Limit: limit})

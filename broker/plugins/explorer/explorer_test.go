@@ -13,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -26,7 +27,7 @@ type rig struct {
 
 func start(t testing.TB) *rig {
 	r := &rig{t: t, plugin: new(plugin), commands: admin.NewRegistry()}
-	r.Broker = brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{r.plugin}})
+	r.Broker = brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Pressure: pressure.NewFixed(0, 1<<30), Plugins: []broker.Plugin{r.plugin}})
 	if err := r.commands.Add(r.Commands()...); err != nil {
 		t.Fatal(err)
 	}
@@ -139,9 +140,11 @@ func TestSampling_OnlyWhileAsked(t *testing.T) {
 		if s == nil || r.sampler() != nil || len(s.buffer) > 0 {
 			t.Fatalf("before the end of the lease: %p, after it: %p", s, r.sampler())
 		}
-		for i := range maxSamplers {
-			r.table(fmt.Sprint("topic tree --mountpoint=m", i))
+		pool := r.Node.MemoryPool("explorer", 16)
+		if pool.Used() != 0 {
+			t.Errorf("%d bytes are still charged", pool.Used())
 		}
+		pool.Charge(mqtt.Principal{}, pool.Capacity())
 		r.retain("kept", "1")
 		if note := r.check("topic tree", "topic rate", "kept <nil>"); !strings.Contains(note, "Traffic is not measured") {
 			t.Error(note)

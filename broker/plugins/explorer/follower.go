@@ -18,6 +18,7 @@ type follower struct {
 	used time.Time // guarded by sampler.mu
 
 	mu     sync.Mutex
+	memory *account // has the payloads of recent; nil after close
 	meter  meter
 	count  int64
 	recent []value // the oldest first
@@ -29,6 +30,9 @@ type follower struct {
 func (f *follower) add(now time.Time, second int32, payload []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.memory == nil {
+		return
+	}
 	f.meter.add(second, 1, len(payload))
 	f.count++
 	if second > f.second {
@@ -36,12 +40,30 @@ func (f *follower) add(now time.Time, second int32, payload []byte) {
 	}
 	if f.kept < recentPerSecond {
 		if f.kept++; len(f.recent) == maxRecent {
+			f.memory.grow(-len(f.recent[0].Data))
 			f.recent = slices.Delete(f.recent, 0, 1)
 		}
 		f.recent = append(f.recent, value{})
 	}
 	v := &f.recent[len(f.recent)-1]
-	*v = value{At: now, Number: f.count, Size: len(payload), Data: append(v.Data[:0], payload[:min(len(payload), recentPayload)]...)}
+	data := payload[:min(len(payload), recentPayload)]
+	if !f.memory.grow(len(data) - len(v.Data)) {
+		data = data[:len(v.Data)]
+	}
+	if len(data) != len(v.Data) {
+		v.Data = nil
+	}
+	*v = value{At: now, Number: f.count, Size: len(payload), Data: append(v.Data[:0], data...)}
+}
+
+// close releases the messages.
+func (f *follower) close() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, v := range f.recent {
+		f.memory.grow(-len(v.Data))
+	}
+	f.memory, f.recent = nil, nil
 }
 
 // read adds the topic's traffic to x, and returns up to limit of the last messages.

@@ -3,19 +3,15 @@ package explorer
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
 
-const (
-	// lease is how long a sampler, a followed topic or a listed branch is kept after its last use.
-	lease = 15 * time.Second
-	// maxSamplers is the number of mountpoints that are sampled at a time.
-	maxSamplers = 8
-)
+// lease is how long a sampler, a followed topic or a listed branch is kept after its last use.
+const lease = 15 * time.Second
 
 // sampledFilters select the messages that a sampler sees. A wildcard does not match a first level that begins with $.
 var sampledFilters = []string{"#", "$SYS/#", "$sparkplug/#"}
@@ -60,12 +56,14 @@ func (p *plugin) use(now time.Time, mountpoint string) (*sampler, error) {
 		return s, nil
 	case p.samplers == nil || p.ctx.Err() != nil:
 		return nil, errors.New("the node is starting or stopping")
-	case len(p.samplers) == maxSamplers:
-		return nil, fmt.Errorf("%d other mountpoints are being sampled; try again when one of them is no longer watched", maxSamplers)
 	}
-	s = newSampler(now)
+	s = newSampler(now, p.host.MemoryPool("explorer", 16).Hold(ledger.Mountpoint(mountpoint)))
+	if !s.memory.grow(samplerBytes) {
+		return nil, errors.New("other mountpoints are using the memory for samples; try again when one of them is no longer watched, or raise memory_limit")
+	}
 	p.samplers[mountpoint] = s
 	if err := p.applyLocked(); err != nil {
+		s.memory.close()
 		delete(p.samplers, mountpoint)
 		return nil, err
 	}
@@ -91,6 +89,7 @@ func (p *plugin) applyLocked() error {
 
 // run drives a sampler until its lease expires or the plugin stops.
 func (p *plugin) run(ctx context.Context, mountpoint string, s *sampler) {
+	defer s.memory.close()
 	ticker := time.NewTicker(period)
 	defer ticker.Stop()
 	for {

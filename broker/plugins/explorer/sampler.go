@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 )
 
@@ -39,16 +40,18 @@ type sample struct {
 
 // sampler measures the traffic of one mountpoint on this machine. Safe for concurrent use.
 type sampler struct {
-	start time.Time
-	used  time.Time // guarded by plugin.mu
+	memory account
+	start  time.Time
+	used   time.Time // guarded by plugin.mu
 
 	stride   atomic.Uint32                        // a power of two; written with bufferMu held
 	followed atomic.Pointer[map[string]*follower] // by topic; the map is immutable; written with mu held
 
 	bufferMu sync.Mutex // the only lock that publishers take, apart from that of a follower; a leaf
 	buffer   []sample
-	taken    int     // samples in this period
-	seen     float64 // sum of their weights
+	missed   time.Time // when there was last no memory for a sample
+	taken    int       // samples in this period
+	seen     float64   // sum of their weights
 
 	mu        sync.Mutex
 	tree      tree
@@ -57,8 +60,9 @@ type sampler struct {
 	maxWeight uint32    // of the samples then
 }
 
-func newSampler(now time.Time) *sampler {
+func newSampler(now time.Time, hold *ledger.Hold) *sampler {
 	s := &sampler{start: now, used: now, ticked: now}
+	s.memory.hold, s.tree.memory = hold, &s.memory
 	s.stride.Store(1)
 	s.followed.Store(&map[string]*follower{})
 	return s
@@ -76,11 +80,15 @@ func (s *sampler) observe(now time.Time, topic string, payload []byte) {
 	if stride > 1 && rand.Uint32()&(stride-1) != 0 {
 		return
 	}
-	x := sample{strings.Clone(topic[:min(len(topic), maxTopic+1)]), stride,
-		value{At: now, Size: len(payload), Data: bytes.Clone(payload[:min(len(payload), sampledPayload)])}}
+	topic, data := topic[:min(len(topic), maxTopic+1)], payload[:min(len(payload), sampledPayload)]
+	fits := s.memory.grow(sampleBytes + len(topic) + len(data))
 	s.bufferMu.Lock()
 	defer s.bufferMu.Unlock()
-	s.buffer = append(s.buffer, x)
+	if fits {
+		s.buffer = append(s.buffer, sample{strings.Clone(topic), stride, value{At: now, Size: len(payload), Data: bytes.Clone(data)}})
+	} else {
+		s.missed = now
+	}
 	s.seen += float64(stride)
 	if s.taken++; s.taken > budget && s.taken%overrun == 0 {
 		s.stride.Store(min(2*s.stride.Load(), maxStride))
@@ -104,7 +112,12 @@ func (s *sampler) tick(now time.Time) {
 	s.tree.prune(s.second(now))
 
 	followed := maps.Clone(*s.followed.Load())
-	maps.DeleteFunc(followed, func(_ string, f *follower) bool { return now.Sub(f.used) >= lease })
+	for topic, f := range followed {
+		if now.Sub(f.used) >= lease {
+			f.close()
+			delete(followed, topic)
+		}
+	}
 	s.followed.Store(&followed)
 }
 
@@ -116,6 +129,7 @@ func (s *sampler) drain(now time.Time) {
 	s.bufferMu.Unlock()
 	heaviest := uint32(1)
 	for i := range list {
+		s.memory.grow(-sampleBytes - len(list[i].topic) - len(list[i].value.Data))
 		s.tree.add(s.second(list[i].value.At), &list[i])
 		heaviest = max(heaviest, list[i].weight)
 	}
@@ -147,6 +161,11 @@ func (s *sampler) measure(now time.Time, q *request, r *report) {
 	if r.Incomplete = incomplete; !s.thinned.IsZero() && now.Sub(s.thinned) <= (window+1)*time.Second {
 		r.Stride = s.maxWeight
 	}
+	s.bufferMu.Lock()
+	defer s.bufferMu.Unlock()
+	if now.Sub(s.missed) <= (window+1)*time.Second {
+		r.Notes = append(r.Notes, "Rates are too low, because there was no memory for some samples. Raise memory_limit.")
+	}
 }
 
 // follow returns the follower of a topic, which it starts if necessary, and renews its lease.
@@ -163,13 +182,15 @@ func (s *sampler) follow(now time.Time, topic string) (*follower, error) {
 	}
 	followed = maps.Clone(followed)
 	if len(followed) == maxFollowed { // most likely the operator has moved on from it
-		delete(followed, slices.MinFunc(slices.Collect(maps.Keys(followed)), func(a, b string) int {
+		oldest := slices.MinFunc(slices.Collect(maps.Keys(followed)), func(a, b string) int {
 			return followed[a].used.Compare(followed[b].used)
-		}))
+		})
+		followed[oldest].close()
+		delete(followed, oldest)
 	}
-	f := &follower{used: now, meter: meter{from: s.second(now) + 1}}
+	f := &follower{memory: &s.memory, used: now, meter: meter{from: s.second(now) + 1}}
 	s.drain(now)
-	if n := s.tree.pin(s.second(now), topic); n != nil && n.last != nil {
+	if n := s.tree.pin(s.second(now), topic); n != nil && n.last != nil && s.memory.grow(len(n.last.Data)) {
 		f.recent = []value{*n.last.cut(sampledPayload)}
 	}
 	followed[topic] = f

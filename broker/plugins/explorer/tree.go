@@ -25,6 +25,10 @@ type tree struct {
 	root   node
 	size   int
 	pruned int32
+
+	memory  *account
+	bytes   int  // in memory
+	starved bool // memory was refused since the tree was pruned
 }
 
 // node is a topic with the topics below it.
@@ -43,6 +47,32 @@ type node struct {
 	// The last listing of the children lets traffic add allowance more of them from the reserve, if their names begin with wanted.
 	wanted    string
 	allowance int
+}
+
+// grow reserves memory for the tree, and leaves as much as that has for the samples.
+func (t *tree) grow(bytes int) bool {
+	if !t.memory.growLeaving(bytes, t.bytes) {
+		t.starved = true
+		return false
+	}
+	t.bytes += bytes
+	return true
+}
+
+// lastBytes returns the memory of the node's last sample.
+func (n *node) lastBytes() int {
+	if n.last == nil {
+		return 0
+	}
+	return len(n.last.Data)
+}
+
+// bytesBelow returns the memory of the nodes below n.
+func (n *node) bytesBelow() (bytes int) {
+	for name, child := range n.children {
+		bytes += nodeBytes + len(name) + child.lastBytes() + child.bytesBelow()
+	}
+	return bytes
 }
 
 func (t *tree) addChild(parent *node, name string) *node {
@@ -77,7 +107,7 @@ func (t *tree) add(second int32, x *sample) {
 			return
 		}
 		child := n.children[name]
-		if child == nil && !t.admits(second, n, name) {
+		if child == nil && (!t.admits(second, n, name) || !t.grow(nodeBytes+len(name))) {
 			n.complete = max(n.complete, second+1)
 			return
 		} else if child == nil {
@@ -87,6 +117,9 @@ func (t *tree) add(second int32, x *sample) {
 		n.meter.add(second, x.weight, x.value.Size)
 		n.messages += int64(x.weight)
 		n.seen = x.value.At
+	}
+	if !t.grow(len(x.value.Data) - n.lastBytes()) {
+		x.value.Data = slices.Clone(x.value.Data[:n.lastBytes()])
 	}
 	n.last = new(x.value)
 }
@@ -100,7 +133,7 @@ func (t *tree) pin(second int32, topic string) *node {
 	n := &t.root
 	for name := range strings.SplitSeq(topic, "/") {
 		child := n.children[name]
-		if child == nil && t.size >= maxNodes+reserve {
+		if child == nil && (t.size >= maxNodes+reserve || !t.grow(nodeBytes+len(name))) {
 			return nil
 		} else if child == nil {
 			child = t.addChild(n, name)
@@ -121,7 +154,7 @@ func (t *tree) level(second int32, q *request) (topics []string, incomplete bool
 			return nil, true
 		}
 	}
-	n.wanted, n.allowance = q.Prefix[cut:], q.Limit
+	n.wanted, n.allowance = strings.Clone(q.Prefix[cut:min(len(q.Prefix), cut+maxTopic+1)]), q.Limit
 	for name, child := range n.children {
 		if child.messages == 0 || !strings.HasPrefix(name, n.wanted) {
 			continue
@@ -134,13 +167,15 @@ func (t *tree) level(second int32, q *request) (topics []string, incomplete bool
 	return topics[:min(len(topics), q.Limit+1)], n.complete > 0 && second-n.complete < idleSeconds
 }
 
-// prune makes room in a full tree: it removes idle nodes, and if the reserve is nearly used up, all that are not pinned.
+// prune makes room in a full tree: it removes idle nodes, and if the reserve or the memory is nearly used up, all that are not pinned.
 func (t *tree) prune(second int32) {
-	if t.size < maxNodes || second-t.pruned < 2 {
+	if t.size < maxNodes && !t.starved || second-t.pruned < 2 {
 		return
 	}
 	t.pruned = second
-	t.size = t.root.prune(second, t.size > maxNodes+reserve*3/4)
+	t.size = t.root.prune(second, t.starved || t.size > maxNodes+reserve*3/4)
+	t.grow(t.root.bytesBelow() - t.bytes)
+	t.starved = false
 }
 
 // prune returns the number of nodes that are left below n.

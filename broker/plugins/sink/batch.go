@@ -63,7 +63,7 @@ func (b *batch) hopeless() bool { return !b.failing.IsZero() && time.Since(b.fai
 func (b *batch) send(ctx context.Context) (err error) {
 	s := b.worker.sink
 	ready, usesHook := make([]*item, 0, len(b.items)), s.config.UsesHook()
-	for i := 0; i < len(b.items) && !b.hopeless() && err == nil; i++ {
+	for i, decoded := 0, 0; i < len(b.items) && !b.hopeless() && err == nil; i++ {
 		x := &b.items[i]
 		if x.finished {
 			continue
@@ -71,6 +71,9 @@ func (b *batch) send(ctx context.Context) (err error) {
 		x.record = target.Record{ID: x.entry.ID.String(), Arrival: x.entry.Time(), Message: x.entry.Message}
 		if s.config.Decode == "sparkplug" {
 			b.decode(x)
+			if decoded += len(x.record.Message.Payload); decoded >= s.maxDecoded() {
+				b.items, b.full = b.items[:i+1], true
+			}
 		}
 		if usesHook && !x.finished {
 			err = b.callHook(ctx, x)

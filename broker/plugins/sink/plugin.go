@@ -57,7 +57,7 @@ func (p *plugin) Reload(context.Context) error {
 		if err != nil {
 			return settingError(c, err)
 		}
-		next = append(next, &sink{config: c, driver: d, onSink: p.host.OnSink, births: p.births})
+		next = append(next, &sink{config: c, driver: d, onSink: p.host.OnSink, births: p.births, notes: p.host.MemoryPool("sparkplug_excerpts", 16)})
 	}
 	for _, s := range p.running() {
 		if !slices.ContainsFunc(next, func(n *sink) bool { return n.config.Name == s.config.Name }) {

@@ -1,20 +1,34 @@
 package sink
 
 import (
+	"cmp"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 )
 
-// maxDecoded limits a decoded payload, in bytes.
-const maxDecoded = 64 << 20
+// maxDecoded limits a decoded payload, in bytes. A batch ends when its decoded payloads have as much.
+func (s *sink) maxDecoded() int {
+	const most = 64 << 20
+	return int(min(cmp.Or(s.notes.Capacity()/4, most), most))
+}
 
 // noteBirth returns the definitions of the metrics of a Sparkplug message. They are stored with it, because a later birth
 // may give its aliases another meaning before it is sent.
-func (s *sink) noteBirth(m *mqtt.Message) []byte {
-	if t, ok := sparkplug.ParseTopic(m.Topic); ok && s.births != nil {
-		return s.births.Birth(m.Mountpoint, t).Excerpt(m.Payload)
+func (s *sink) noteBirth(m *mqtt.Message) ([]byte, *ledger.Hold) {
+	t, ok := sparkplug.ParseTopic(m.Topic)
+	if !ok || s.births == nil {
+		return nil, nil
 	}
-	return nil
+	hold := s.notes.Hold(m.Owner)
+	note := s.births.Birth(m.Mountpoint, t).Excerpt(m.Payload, hold.Reserve)
+	if len(note) == 0 {
+		hold.Close()
+		return nil, nil
+	}
+	hold.Charge(int64(cap(note)) - hold.Size())
+	return note, hold
 }
 
 // decodeSparkplug returns a Sparkplug message with its payload as JSON, and any other message unchanged. note is the
@@ -23,12 +37,12 @@ func (s *sink) decodeSparkplug(m *mqtt.Message, note []byte) (*mqtt.Message, err
 	if _, ok := sparkplug.ParseTopic(m.Topic); !ok {
 		return m, nil
 	}
-	birth, err := sparkplug.ParseBirth(note)
+	birth, err := sparkplug.ParseBirth(note, nil) // part of a birth that had a budget
 	if err != nil {
 		return m, err
 	}
 	decoded, undefined := *m, 0
-	if decoded.Payload, undefined, err = sparkplug.JSON(m.Payload, birth, maxDecoded); err != nil {
+	if decoded.Payload, undefined, err = sparkplug.JSON(m.Payload, birth, s.maxDecoded()); err != nil {
 		return m, err
 	}
 	if s.births != nil {

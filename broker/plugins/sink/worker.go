@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/broker/spool"
@@ -32,6 +33,7 @@ type sink struct {
 	driver *target.Driver
 	onSink func(context.Context, *hook.Sink) (hook.Verdict, *hook.SinkResult)
 	births sparkplug.Births // may be nil
+	notes  *ledger.Pool     // the results of noteBirth until they are stored
 	status *status
 	// proven is set once the target has confirmed a message with these settings.
 	proven atomic.Bool

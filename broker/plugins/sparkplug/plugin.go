@@ -3,11 +3,13 @@ package sparkplug
 import (
 	"bytes"
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 	"github.com/lunemq/lunemq/conf"
@@ -41,7 +43,7 @@ func (*plugin) Settings() []any { return []any{&Config{}} }
 func (*plugin) Stop(context.Context) error { return nil }
 
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
-	p.host = host
+	p.host, p.cache.pool = host, host.MemoryPool("sparkplug_births", 8)
 	return p.Reload(ctx)
 }
 
@@ -49,6 +51,8 @@ func (p *plugin) Reload(ctx context.Context) error {
 	if !conf.Section[Config](p.host.Config()).Enabled {
 		p.node.Store(nil)
 		p.host.RemoveService(name)
+		for p.cache.evict() {
+		}
 		return nil
 	}
 	p.node.Store(p.host.Node(ctx))
@@ -73,7 +77,9 @@ func (p *plugin) death(now time.Time, m *mqtt.Message) []byte {
 	if t, ok := sparkplug.ParseTopic(m.Topic); !ok || t.Kind != "DEATH" || t.Device != "" || len(m.Payload) == 0 {
 		return m.Payload
 	}
-	payload, err := sparkplug.SetTimestamp(m.Payload, uint64(now.UnixMilli()))
+	hold := p.cache.pool.Hold(m.Owner)
+	defer hold.Close()
+	payload, err := sparkplug.SetTimestamp(m.Payload, uint64(now.UnixMilli()), p.cache.budget(hold))
 	if err != nil {
 		p.malformed.Inc(1)
 		return m.Payload
@@ -96,11 +102,25 @@ func (p *plugin) Birth(mountpoint string, t sparkplug.Topic) *sparkplug.Birth {
 	if x := p.cache.get(key); bytes.Equal(x.payload, m.Payload) {
 		return x.birth
 	}
-	birth, err := sparkplug.ParseBirth(m.Payload)
+	hold, size := p.cache.pool.Hold(m.Owner), int64(300+len(key.topic)+len(m.Payload))
+	budget := p.cache.budget(hold)
+	if budget(size) != nil {
+		return nil
+	}
+	birth, err := sparkplug.ParseBirth(m.Payload, budget)
+	if errors.Is(err, errBusy) { // the next message tries again
+		hold.Close()
+		return nil
+	}
 	if err != nil {
 		p.malformed.Inc(1)
 	}
-	p.cache.put(key, parsed{m.Payload, birth})
+	if errors.Is(err, errTooLarge) {
+		p.host.Log.Warn("a Sparkplug birth is too large to be read, so its aliases get no names", "topic", m.Topic, "mountpoint", mountpoint,
+			"remedy", "divide its metrics among several devices, or raise memory_limit")
+	}
+	hold.Charge(size + int64(birth.Size()) - hold.Size())
+	p.cache.put(key, parsed{m.Payload, birth, hold})
 	return birth
 }
 
@@ -122,23 +142,22 @@ func (p *plugin) Metrics() []metric.Definition {
 	}
 }
 
-// cacheBytes limits the memory of the parsed births.
-const cacheBytes = 64 << 20
-
-// cache has parsed births. Safe for concurrent use; the zero value is empty.
+// cache has parsed births. Safe for concurrent use.
 type cache struct {
+	pool *ledger.Pool // also has the payloads that are being read
+
 	mu     sync.RWMutex
 	births map[place]parsed
-	bytes  int
 }
 
 // place names a certificate.
 type place struct{ mountpoint, topic string }
 
-// parsed is the payload of a certificate with its meaning. birth is nil if it is malformed.
+// parsed is the payload of a certificate with its meaning. birth is nil if it is malformed or too large.
 type parsed struct {
 	payload []byte
 	birth   *sparkplug.Birth
+	memory  *ledger.Hold
 }
 
 func (c *cache) get(key place) parsed {
@@ -147,25 +166,53 @@ func (c *cache) get(key place) parsed {
 	return c.births[key]
 }
 
-// put adds or replaces a birth. To make room it removes random ones.
+// put adds or replaces a birth.
 func (c *cache) put(key place, x parsed) {
-	size := func(key place, x parsed) int { return 300 + len(key.topic) + len(x.payload) + x.birth.Size() }
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.births == nil {
 		c.births = map[place]parsed{}
 	}
-	if old, exists := c.births[key]; exists {
-		c.bytes -= size(key, old)
+	c.births[key].memory.Close()
+	c.births[key] = x
+}
+
+// Errors of cache.budget.
+var (
+	errTooLarge = errors.New("the payload needs too much memory")
+	errBusy     = errors.New("other payloads are being read")
+)
+
+// budget returns the budget for reading one payload, which may take half of the pool. It removes births to make room: they can be
+// read again.
+func (c *cache) budget(hold *ledger.Hold) sparkplug.Budget {
+	return func(bytes int64) error {
+		if limit := c.pool.Capacity(); limit > 0 && hold.Size()+bytes > limit/2 {
+			return errTooLarge
+		}
+		for hold.Reserve(bytes) != nil {
+			if !c.evict() {
+				return errBusy
+			}
+		}
+		return nil
 	}
-	c.births[key], c.bytes = x, c.bytes+size(key, x)
-	for other, old := range c.births {
-		if c.bytes <= cacheBytes {
+}
+
+// evict removes a birth, and reports whether there was one. Of a few random ones, it takes that whose owner has the most.
+func (c *cache) evict() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	victim, most, candidates := place{}, int64(-1), 16
+	for key, x := range c.births {
+		if has := c.pool.UsedBy(x.memory.Principal()); has > most {
+			victim, most = key, has
+		}
+		if candidates--; candidates == 0 {
 			break
 		}
-		if other != key {
-			c.bytes -= size(other, old)
-			delete(c.births, other)
-		}
 	}
+	c.births[victim].memory.Close()
+	delete(c.births, victim)
+	return most >= 0
 }

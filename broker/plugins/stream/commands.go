@@ -76,7 +76,7 @@ func (p *plugin) show(c *admin.Call, n *broker.Node) admin.Table {
 				x.DroppedStore, lastError, lastErrorAt})
 		} else {
 			t.Rows = append(t.Rows, []any{n.Name(), name, "ok", strings.Join(s.Topics, ","), s.Mountpoint, x.Entries, x.Bytes, x.MaxBytes,
-				oldest, formatAge(s.MaxAge), use.readers.Load(), use.gaps.Load(), x.DroppedStore, lastError, lastErrorAt})
+				oldest, formatAge(s.MaxAge), use.readers.Used(), use.gaps.Load(), x.DroppedStore, lastError, lastErrorAt})
 		}
 	}
 	return t

@@ -24,8 +24,8 @@ type Settings struct {
 	Topics     []string       `key:"topic" doc:"Topic filters, separated by commas. The stream keeps each message that matches one of them. Put the value in single quotes if it contains #."`
 	Mountpoint string         `key:"mountpoint" doc:"Mountpoint whose messages the stream keeps. Only its clients can read the stream."`
 	MaxAge     time.Duration  `key:"max_age" default:"7d" unit:"s" range:"1s..3650d" doc:"Messages are deleted when they are older than this."`
-	MaxBytes   value.ByteSize `key:"max_bytes" default:"1GB" range:"1kB.." doc:"Maximum size of the messages that each node has received for the stream. The oldest ones are deleted to make room."`
-	MaxReaders int            `key:"max_readers" default:"1000" range:"1.." unit:"subscriptions" doc:"Maximum number of subscriptions of connected clients to the stream, on each node."`
+	MaxBytes   value.ByteSize `key:"max_bytes" default:"1GB" range:"1kB.." doc:"Maximum size of the messages that each node has received for the stream. The oldest ones are deleted to make room, first those of a user that has more than 90 % of it."`
+	MaxReaders int            `key:"max_readers" default:"1000" range:"1.." unit:"subscriptions" doc:"Maximum number of subscriptions of connected clients to the stream, on each node. One user can have about 90 % of them."`
 }
 
 // selection describes which messages the stream keeps.

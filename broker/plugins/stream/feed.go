@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/spool"
 )
@@ -22,6 +23,9 @@ const (
 	// clockSkew is how far the clock of a node that joins may be behind without a gap for readers that began at latest.
 	clockSkew = time.Minute
 )
+
+// readerBytes returns the memory of an idle reader: its goroutine, and a request with a small page for each node.
+func readerBytes(n *broker.Node) int64 { return 16<<10 + int64(1+len(n.Others()))*(8<<10+smallPage) }
 
 // feed implements broker.Feed.
 type feed struct{ plugin *plugin }
@@ -81,10 +85,18 @@ func (f feed) Open(ctx context.Context, n *broker.Node, r *broker.FeedRequest) (
 		return nil, err
 	}
 	s, use := sub.stream, f.plugin.usageOf(sub.stream.name, n)
-	if use.readers.Add(1) > int64(s.MaxReaders) {
-		use.readers.Add(-1)
-		return nil, &broker.FeedError{Code: mqtt.QuotaExceeded,
-			Reason: fmt.Sprintf("the stream %s has reached max_readers = %d on this node", s.name, s.MaxReaders)}
+	slot := use.readers.Hold(r.Client.Principal)
+	if err := slot.Reserve(1); err != nil {
+		reason := fmt.Sprintf("the stream %s has reached max_readers = %d on this node", s.name, s.MaxReaders)
+		if !errors.Is(err, ledger.ErrFull) {
+			reason = fmt.Sprintf("the stream %s has max_readers = %d on this node, and %v", s.name, s.MaxReaders, err)
+		}
+		return nil, &broker.FeedError{Code: mqtt.QuotaExceeded, Reason: reason}
+	}
+	memory, err := f.plugin.host.ReserveFeedReader(r.Client.Principal, readerBytes(n))
+	if err != nil {
+		slot.Close()
+		return nil, err
 	}
 	at, stored := decodePosition(r.Position)
 	switch {
@@ -104,9 +116,9 @@ func (f feed) Open(ctx context.Context, n *broker.Node, r *broker.FeedRequest) (
 				"client_id", client.ClientID, "mountpoint", client.Mountpoint, "remedy", "raise max_age or max_bytes of the stream")
 		}
 	}
-	query := request{Stream: s.name, From: at.clone(), Mountpoint: &s.Mountpoint, Filters: sub.filters, Wait: true}
-	return &reader{stream: s, usage: use, merger: newMerger(n, query, patience, gap), annotates: r.Client.Version == mqtt.V5,
-		finished: at, freed: make(chan struct{}, 1)}, nil
+	query := request{Stream: s.name, From: at.clone(), Mountpoint: &s.Mountpoint, Filters: sub.filters, Wait: true, Reader: r.Client.Principal}
+	return &reader{stream: s, usage: use, merger: f.plugin.newMerger(n, query, patience, gap), annotates: r.Client.Version == mqtt.V5,
+		slot: slot, memory: memory, finished: at, freed: make(chan struct{}, 1)}, nil
 }
 
 // end returns the position behind the last message of a stream. It asks the nodes, because their clocks may differ.
@@ -128,6 +140,8 @@ type reader struct {
 	stream    *stream
 	usage     *usage
 	merger    *merger
+	slot      *ledger.Hold  // of max_readers
+	memory    *ledger.Hold  // readerBytes
 	annotates bool          // messages get the user properties ts and id
 	freed     chan struct{} // capacity 1; signals that open is no longer too long
 
@@ -141,7 +155,12 @@ type reader struct {
 type openStep struct {
 	partition, number uint64
 	done              bool
+	// frees is the memory to release when the position passes the step. Any message may keep its whole page in memory.
+	frees int64
 }
+
+// stepBytes is the memory of an openStep in a growing slice.
+const stepBytes = 64
 
 // maxOpen is the number of steps behind an unacknowledged message at which a reader pauses. It is above the number of
 // packet identifiers, so only a client that leaves out a message reaches it.
@@ -173,7 +192,13 @@ func (r *reader) Next(ctx context.Context, _ int) ([]broker.FeedMessage, error) 
 		if x.entry != nil {
 			page = append(page, broker.FeedMessage{Message: x.entry.Message, Number: r.first + uint64(len(r.open))})
 		}
-		r.open = append(r.open, openStep{x.partition, x.number, x.entry == nil})
+		r.open = append(r.open, openStep{x.partition, x.number, x.entry == nil, 0})
+	}
+	if n := len(r.open); n > 0 {
+		r.merger.memory.Charge(stepBytes * int64(len(steps)))
+		r.open[n-1].frees += stepBytes*int64(len(steps)) + r.merger.spent
+	} else {
+		r.merger.memory.Release(r.merger.spent)
 	}
 	r.advanceLocked()
 	r.mu.Unlock()
@@ -237,6 +262,7 @@ func (r *reader) advanceLocked() {
 	crowded := len(r.open) >= maxOpen
 	for ; len(r.open) > 0 && r.open[0].done; r.open, r.first = r.open[1:], r.first+1 {
 		r.finished.Last[r.open[0].partition] = r.open[0].number
+		r.merger.memory.Release(r.open[0].frees)
 	}
 	if crowded {
 		select {
@@ -256,5 +282,6 @@ func (r *reader) Position() []byte {
 // Close implements broker.FeedReader.
 func (r *reader) Close() {
 	r.merger.close()
-	r.usage.readers.Add(-1)
+	r.memory.Close()
+	r.slot.Close()
 }

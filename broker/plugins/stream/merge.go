@@ -10,10 +10,14 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
 
 // retryInterval is the time between two requests to a node that fails, and between two looks at the list of nodes.
 const retryInterval = 500 * time.Millisecond
+
+// minPause is the first wait for memory. It doubles up to retryInterval.
+const minPause = 2 * time.Millisecond
 
 // merger reads a stream from all nodes, in the order of arrival. It holds one page of each node at most. Owned by one
 // goroutine.
@@ -24,7 +28,13 @@ type merger struct {
 	query request
 	// patience is how long entries wait for a node that may have earlier ones.
 	patience time.Duration
-	gap      func() // is called when retention has overtaken the position
+	gap      func()            // is called when retention has overtaken the position
+	thinned  map[uint64]uint64 // by partition, the last part.Thinned that was reported as a gap
+
+	scans  chan struct{} // plugin.scans
+	pool   *ledger.Pool
+	memory *ledger.Hold // the pages, from their request until the caller of next releases them
+	spent  int64        // bytes of the pages that have ended during this call of next
 
 	ctx     context.Context // of the requests
 	cancel  context.CancelFunc
@@ -39,6 +49,8 @@ type merger struct {
 type source struct {
 	name  string
 	steps []step // the rest of its last page
+	bytes int64  // of that page in merger.memory
+	needs int64  // its page.Needs
 	// more is set unless the node had no further entries. Those that it has are above horizon.
 	more    bool
 	horizon uint64
@@ -48,14 +60,16 @@ type source struct {
 }
 
 type answer struct {
-	from *source
-	page *page
-	err  error
+	from     *source
+	reserved int64 // bytes
+	page     *page
+	err      error
 }
 
-func newMerger(n *broker.Node, query request, patience time.Duration, gap func()) *merger {
+func (p *plugin) newMerger(n *broker.Node, query request, patience time.Duration, gap func()) *merger {
 	m := &merger{node: n, query: query, patience: patience, gap: gap, answers: make(chan answer),
-		sources: []*source{{name: n.Name(), more: true}}}
+		sources: []*source{{name: n.Name(), more: true}}, thinned: map[uint64]uint64{}, scans: p.scans, pool: p.host.FeedMessages()}
+	m.memory = m.pool.Hold(query.Reader)
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
@@ -64,23 +78,30 @@ func newMerger(n *broker.Node, query request, patience time.Duration, gap func()
 func (m *merger) close() {
 	m.cancel()
 	m.calls.Wait()
+	m.memory.Close()
 }
 
-// next waits for the next steps, which are valid until the next call. A merger that does not follow the stream returns
+// next waits for the next steps. A merger that does not follow the stream returns
 // io.EOF at the end; missing then tells which nodes it has given up.
+//
+// The caller releases m.spent from m.memory once it has finished with these steps and all earlier ones. There may be no steps.
 func (m *merger) next(ctx context.Context) ([]step, error) {
-	clear(m.taken)
-	m.taken = m.taken[:0]
-	for {
+	m.taken, m.spent = nil, 0
+	for pause := minPause; ; {
 		if err := m.collect(); err != nil {
 			return nil, err
 		}
 		now := time.Now()
 		m.list(now)
 		m.take(now)
-		m.ask(now)
-		if len(m.taken) > 0 {
-			return m.taken, nil
+		wait := retryInterval
+		if !m.ask(now) && len(m.taken) == 0 {
+			m.dropPages()
+			wait, pause = pause, min(2*pause, retryInterval)
+		}
+		if steps := m.taken; len(steps) > 0 || m.spent > 0 {
+			m.taken = nil
+			return steps, nil
 		}
 		if !m.query.Wait && !slices.ContainsFunc(m.sources, func(s *source) bool { return len(s.steps) > 0 || m.awaits(s, now) }) {
 			return nil, io.EOF
@@ -90,7 +111,7 @@ func (m *merger) next(ctx context.Context) ([]step, error) {
 			if err := m.receive(a); err != nil {
 				return nil, err
 			}
-		case <-time.After(retryInterval):
+		case <-time.After(wait):
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
@@ -129,25 +150,71 @@ func (m *merger) list(now time.Time) {
 	}
 }
 
-// ask requests a page from each node whose last one is used up.
-func (m *merger) ask(now time.Time) {
+// dropPages gives up the rest of each page, which is read again later. Otherwise readers could wait for each other forever, each
+// with the page of one node and without memory for that of another.
+func (m *merger) dropPages() {
 	for _, s := range m.sources {
-		if s.asking || len(s.steps) > 0 || !s.more && !m.query.Wait || now.Before(s.retry) {
-			continue
+		if len(s.steps) > 0 {
+			s.more, s.horizon = true, 0
+			m.endPage(s)
 		}
+	}
+}
+
+func (m *merger) endPage(s *source) { m.spent, s.bytes, s.steps = m.spent+s.bytes, 0, nil }
+
+// reservation returns the bytes to reserve for a page of a size. A small page needs none: it is part of readerBytes.
+func (s *source) reservation(size int64) int64 {
+	if size = max(size, s.needs); s.more && size > smallPage {
+		return size
+	}
+	return 0
+}
+
+// reserve reserves the next page of all the sources, and returns the size for source.reservation, or 0 if there is no memory.
+func (m *merger) reserve(sources []*source) int64 {
+	if m.memory.Size() > smallPage*int64(len(m.sources)-len(sources)) && m.pool.Check(m.memory.Principal(), smallPage) != nil {
+		return 0
+	}
+	for _, size := range [...]int64{pageBytes, smallPage} {
+		var sum int64
+		for _, s := range sources {
+			sum += s.reservation(size)
+		}
+		if m.memory.Admit(sum) == nil {
+			return size
+		}
+	}
+	return 0
+}
+
+// ask requests a page from each node whose last one is used up. It returns false if there is no memory for them.
+func (m *merger) ask(now time.Time) bool {
+	due := slices.DeleteFunc(slices.Clone(m.sources), func(s *source) bool {
+		return s.asking || len(s.steps) > 0 || !s.more && !m.query.Wait || now.Before(s.retry)
+	})
+	if len(due) == 0 {
+		return true
+	}
+	size := m.reserve(due)
+	if size == 0 {
+		return false
+	}
+	for _, s := range due {
 		if s.asking = true; s.since.IsZero() {
 			s.since = now
 		}
-		r := m.query
-		r.From, r.Wait = r.From.clone(), r.Wait && !s.more
+		r, reserved := m.query, s.reservation(size)
+		r.From, r.Wait, r.Room = r.From.clone(), r.Wait && !s.more, max(reserved, smallPage)
 		m.calls.Go(func() {
-			p, err := fetchPage(m.ctx, m.node, s.name, &r)
+			p, err := fetchPage(m.ctx, m.scans, m.node, s.name, &r)
 			select {
-			case m.answers <- answer{s, p, err}:
+			case m.answers <- answer{s, reserved, p, err}:
 			case <-m.ctx.Done():
 			}
 		})
 	}
+	return true
 }
 
 // collect receives the answers that have arrived.
@@ -167,6 +234,10 @@ func (m *merger) collect() error {
 // receive takes an answer. It returns an error only if this node's store has failed.
 func (m *merger) receive(a answer) error {
 	s := a.from
+	defer m.memory.Release(a.reserved)
+	if !slices.Contains(m.sources, s) { // it has left, and another node has its partitions
+		return nil
+	}
 	if s.asking = false; a.err != nil && s.name == m.node.Name() {
 		return fmt.Errorf("stream %s: %w", m.query.Stream, a.err)
 	} else if a.err != nil {
@@ -174,8 +245,11 @@ func (m *merger) receive(a answer) error {
 		return nil
 	}
 	s.steps, s.more, s.horizon, s.since = a.page.steps(), a.page.More, a.page.Horizon, time.Time{}
+	s.bytes, s.needs = a.page.bytes(), a.page.Needs
+	m.memory.Charge(s.bytes)
 	for _, x := range a.page.Parts {
-		if x.Removed && m.query.From.misses(x.ID, x.From) {
+		if x.Removed && m.query.From.misses(x.ID, x.From) || x.Thinned > max(m.query.From.began, m.thinned[x.ID]) {
+			m.thinned[x.ID] = x.Thinned
 			m.gap()
 		}
 		m.advance(step{partition: x.ID, number: x.From})
@@ -207,7 +281,7 @@ func (m *merger) take(now time.Time) {
 			}
 			switch {
 			case len(s.steps) == 0:
-				if s.steps = nil; m.awaits(s, now) {
+				if m.endPage(s); m.awaits(s, now) {
 					limit = min(limit, s.horizon)
 				}
 			case first == nil || s.steps[0].number < first.steps[0].number:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/metric"
@@ -21,8 +22,9 @@ type usageKey struct {
 
 // usage counts the readers of a stream on a node.
 type usage struct {
-	readers, delivered, skipped, gaps atomic.Int64
-	lastError                         admin.LastError
+	readers                  *ledger.Pool // nil without a node
+	delivered, skipped, gaps atomic.Int64
+	lastError                admin.LastError
 
 	counted Row // the counters when they were last read; guarded by plugin.mu
 }
@@ -37,8 +39,20 @@ func (p *plugin) usageLocked(name string, n *broker.Node) *usage {
 	key := usageKey{name, n}
 	if p.usage[key] == nil {
 		p.usage[key] = &usage{}
+		if n != nil {
+			p.usage[key].readers = n.Ledger().Pool(ledger.Budget{Name: logPrefix + name + ".readers", Resource: ledger.Slots,
+				Limit: func() int64 { return p.maxReaders(name) }})
+		}
 	}
 	return p.usage[key]
+}
+
+// maxReaders returns max_readers, or 0 if the stream is not configured.
+func (p *plugin) maxReaders(name string) int64 {
+	if s := p.configured()[name]; s != nil {
+		return int64(s.MaxReaders)
+	}
+	return 0
 }
 
 // Row is one stream on this machine, including the nodes that have failed over to it.
@@ -74,13 +88,13 @@ func (p *plugin) machineRows() (rows []Row) {
 			sums[key.stream] = &Row{Name: key.stream}
 		}
 		r := sums[key.stream]
-		r.Messages, r.Bytes, r.MaxBytes, r.Readers = r.Messages+x.Entries, r.Bytes+x.Bytes, r.MaxBytes+x.MaxBytes, r.Readers+u.readers.Load()
+		r.Messages, r.Bytes, r.MaxBytes, r.Readers = r.Messages+x.Entries, r.Bytes+x.Bytes, r.MaxBytes+x.MaxBytes, r.Readers+u.readers.Used()
 		if r.addCounters(&u.counted); !x.Oldest.IsZero() {
 			r.OldestSeconds = max(r.OldestSeconds, int64(now.Sub(x.Oldest)/time.Second))
 		}
 	}
 	for key, u := range p.usage { // counters must not decrease when a node returns to its own machine
-		if key.node != nil && !slices.Contains(nodes, key.node) && u.readers.Load() == 0 {
+		if key.node != nil && !slices.Contains(nodes, key.node) && u.readers.Used() == 0 {
 			p.usageLocked(key.stream, nil).counted.addCounters(&u.counted)
 			delete(p.usage, key)
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/spool"
 )
@@ -30,6 +31,9 @@ type request struct {
 	Mountpoint *string  `json:",omitempty"` // only its messages; nil = all
 	Filters    []string `json:",omitempty"` // only messages that match one of them; nil = all
 	Wait       bool     `json:",omitempty"` // up to longPoll, if there is nothing to report
+	// Room is the memory that the reader has for the page, see entryBytes. Earlier versions send none, and get at least one entry.
+	Room   int64          `json:",omitempty"`
+	Reader mqtt.Principal `json:",omitzero"`
 }
 
 // page is what a node has behind a position.
@@ -38,6 +42,8 @@ type page struct {
 	// More is set if further entries follow at once. Their numbers are above Horizon.
 	More    bool   `json:",omitempty"`
 	Horizon uint64 `json:",omitempty"`
+	// Needs is a request.Room that suffices for any entry of this page, and for the next one.
+	Needs int64 `json:",omitempty"`
 
 	entries []spool.Entry // those of each part, one part after the other
 }
@@ -45,22 +51,36 @@ type page struct {
 // part is the share of one partition in a page. It has the selected entries above From and up to Through.
 type part struct {
 	ID, From, Through uint64
-	Entries           int  `json:",omitempty"`
-	Removed           bool `json:",omitempty"` // From is above the requested position, because entries were removed
+	Entries           int    `json:",omitempty"`
+	Removed           bool   `json:",omitempty"` // From is above the requested position, because entries were removed
+	Thinned           uint64 `json:",omitempty"` // see spool.Scanned
 }
 
 const (
-	// A partition adds at most so many entries to a page, and no more once they have so many bytes.
-	pageEntries = 512
-	pageBytes   = 128 << 10
+	// pageBytes is the usual request.Room. smallPage is that of a reader that waits for new entries, or has no memory for more.
+	pageBytes = 256 << 10
+	smallPage = 8 << 10
+	// maxScans limits the concurrent scans of a machine. Each has one entry in memory before it knows whether that fits.
+	maxScans = 8
 	// scanBytes limits what is read of a partition for one page if a filter selects little.
 	scanBytes = 4 << 20
 	// longPoll is how long a node keeps a request for which it has no entries.
 	longPoll = 25 * time.Second
 )
 
-// readPage answers a request from the log of a node, which may be nil. It changes r.From.
-func readPage(ctx context.Context, log *spool.Log, r *request) (*page, error) {
+// entryBytes returns the memory of an entry on its way to a client.
+func entryBytes(e *spool.Entry) int64 { return int64(e.Message.Size()+len(e.Message.Properties)) + 384 }
+
+// bytes returns the memory of the entries.
+func (p *page) bytes() (n int64) {
+	for i := range p.entries {
+		n += entryBytes(&p.entries[i])
+	}
+	return n
+}
+
+// readPage answers a request from the log of a node, which may be nil. It changes r.From. scans is plugin.scans.
+func readPage(ctx context.Context, scans chan struct{}, log *spool.Log, r *request) (*page, error) {
 	if log == nil {
 		if r.Wait {
 			sleep(ctx, retryInterval) // the stream may be configured later
@@ -70,8 +90,14 @@ func readPage(ctx context.Context, log *spool.Log, r *request) (*page, error) {
 	var timeout <-chan time.Time
 	for {
 		changed := log.Changed()
+		select {
+		case scans <- struct{}{}:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 		p, err := scanPage(log, r)
-		if err != nil || !r.Wait || p.More || len(p.entries) > 0 || slices.ContainsFunc(p.Parts, func(x part) bool { return x.Removed }) {
+		<-scans
+		if err != nil || !r.Wait || p.More || len(p.entries) > 0 || slices.ContainsFunc(p.Parts, func(x part) bool { return x.Removed || x.Thinned != 0 }) {
 			return p, err
 		}
 		for _, x := range p.Parts {
@@ -95,7 +121,7 @@ func scanPage(log *spool.Log, r *request) (*page, error) {
 	p := &page{Horizon: math.MaxUint64}
 	var lists [][]spool.Entry
 	for _, partition := range log.Partitions() {
-		x, list, more, err := scanPartition(partition, r)
+		x, list, more, err := p.scanPartition(partition, r)
 		if err != nil {
 			return nil, err
 		}
@@ -103,9 +129,12 @@ func scanPage(log *spool.Log, r *request) (*page, error) {
 			p.More, p.Horizon = true, min(p.Horizon, x.Through)
 		}
 	}
+	if len(lists) > 1 && r.Room > 0 {
+		p.fit(slices.Concat(lists...), r.Room)
+	}
 	for i, list := range lists {
 		for len(list) > 0 && list[len(list)-1].Number > p.Horizon {
-			list = list[:len(list)-1]
+			list = slices.Delete(list, len(list)-1, len(list))
 		}
 		x := &p.Parts[i]
 		x.Entries, x.Through = len(list), max(x.From, min(x.Through, p.Horizon))
@@ -118,20 +147,35 @@ func scanPage(log *spool.Log, r *request) (*page, error) {
 	return p, nil
 }
 
-func scanPartition(partition *spool.Partition, r *request) (x part, list []spool.Entry, more bool, err error) {
-	after, taken, scanned, ended := r.From.after(partition.ID), 0, 0, false
+// fit lowers the horizon so that the entries of all partitions together fit into room. Each one alone does.
+func (p *page) fit(all []spool.Entry, room int64) {
+	slices.SortFunc(all, func(a, b spool.Entry) int { return cmp.Compare(a.Number, b.Number) })
+	for i := range all {
+		if room -= entryBytes(&all[i]); room < 0 {
+			p.More, p.Horizon = true, min(p.Horizon, all[i-1].Number)
+			return
+		}
+	}
+}
+
+func (p *page) scanPartition(partition *spool.Partition, r *request) (x part, list []spool.Entry, more bool, err error) {
+	after, room, scanned, ended := r.From.after(partition.ID), cmp.Or(r.Room, pageBytes), 0, false
 	result, err := partition.Scan(after, func(e spool.Entry) bool {
-		if ended = r.Before != 0 && e.Number >= r.Before; ended || len(list) == pageEntries || taken >= pageBytes || scanned >= scanBytes {
+		if ended = r.Before != 0 && e.Number >= r.Before; ended || scanned >= scanBytes {
 			return false
 		}
 		m := e.Message
 		scanned += m.Size()
 		if (r.Mountpoint == nil || m.Mountpoint == *r.Mountpoint) && (r.Filters == nil || topic.Filters(r.Filters).Match(m.Topic)) {
-			list, taken = append(list, e), taken+m.Size()
+			size := entryBytes(&e)
+			if p.Needs = max(p.Needs, size); size > room && (r.Room != 0 || len(list) > 0) {
+				return false
+			}
+			list, room = append(list, e), room-size
 		}
 		return true
 	})
-	x = part{ID: partition.ID, From: max(after, result.Removed), Through: result.Through, Removed: result.Removed != 0}
+	x = part{ID: partition.ID, From: max(after, result.Removed), Through: result.Through, Removed: result.Removed != 0, Thinned: result.Thinned}
 	return x, list, result.More && !ended, err
 }
 
@@ -196,7 +240,16 @@ func (p *plugin) serve(ctx context.Context, n *broker.Node, _ string, body []byt
 	if r.Describe {
 		return json.Marshal(p.describe(n, r.Stream))
 	}
-	x, err := readPage(ctx, n.Log(logPrefix+r.Stream), &r)
+	if r.Room > smallPage {
+		hold := p.host.MemoryPool("stream_answers", 32).Hold(r.Reader)
+		defer hold.Close()
+		for pause := minPause; hold.Admit(2*r.Room) != nil; pause = min(2*pause, retryInterval) { // the page and its encoding
+			if !sleep(ctx, pause) {
+				return nil, ctx.Err()
+			}
+		}
+	}
+	x, err := readPage(ctx, p.scans, n.Log(logPrefix+r.Stream), &r)
 	if err != nil {
 		return nil, err
 	}
@@ -207,9 +260,9 @@ func (p *plugin) serve(ctx context.Context, n *broker.Node, _ string, body []byt
 var errMalformed = errors.New("malformed page of a stream")
 
 // fetchPage gets a page from a node, which may be n itself.
-func fetchPage(ctx context.Context, n *broker.Node, node string, r *request) (*page, error) {
+func fetchPage(ctx context.Context, scans chan struct{}, n *broker.Node, node string, r *request) (*page, error) {
 	if node == n.Name() {
-		return readPage(ctx, n.Log(logPrefix+r.Stream), r)
+		return readPage(ctx, scans, n.Log(logPrefix+r.Stream), r)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*longPoll)
 	defer cancel()

@@ -50,8 +50,9 @@ func (p *plugin) read(ctx context.Context, c *admin.Call, n *broker.Node) (admin
 	case !known:
 		return nil, fmt.Errorf("%w: %s", admin.ErrNotFound, unknown(query.Stream))
 	}
+	query.Reader = admin.Memory(ctx).Principal()
 	return admin.Stream{File: "-", MediaType: "application/x-ndjson", Run: func(ctx context.Context, w io.Writer) error {
-		return export(ctx, w, n, query, limit, partial)
+		return p.export(ctx, w, n, query, limit, partial)
 	}}, nil
 }
 
@@ -85,26 +86,36 @@ func readQuery(c *admin.Call, now time.Time) (request, error) {
 }
 
 // export writes up to limit messages as JSON lines. If some are missing, it says so in a last line and in its error.
-func export(ctx context.Context, w io.Writer, n *broker.Node, query request, limit int, partial bool) error {
+func (p *plugin) export(ctx context.Context, w io.Writer, n *broker.Node, query request, limit int, partial bool) error {
 	wait, overtaken := readPatience, false
 	if partial {
 		wait = patience
 	}
-	m := newMerger(n, query, wait, func() { overtaken = true })
+	m := p.newMerger(n, query, wait, func() { overtaken = true })
 	defer m.close()
 	var out bytes.Buffer
 	lines := json.NewEncoder(&out)
 	lines.SetEscapeHTML(false)
 	var err error
+	var reserved int64 // for out, which does not shrink
 	for err == nil && limit > 0 {
 		var steps []step
 		steps, err = m.next(ctx)
 		for _, x := range steps {
-			if x.entry != nil && limit > 0 {
-				limit--
-				_ = lines.Encode(lineOf(x.entry)) // a line can be encoded
+			if x.entry == nil || limit == 0 {
+				continue
 			}
+			l := lineOf(x.entry)
+			if more := 2*(int64(out.Len())+admin.EscapedLen(l.Payload)+admin.EscapedLen(string(x.entry.Message.Properties))) - reserved; more > 0 {
+				if err = admin.Reserve(ctx, more); err != nil {
+					break
+				}
+				reserved += more
+			}
+			limit--
+			_ = lines.Encode(l) // a line can be encoded
 		}
+		m.memory.Release(m.spent)
 		if _, err := out.WriteTo(w); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -17,6 +18,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
@@ -387,4 +389,34 @@ func TestPosition_IsStoredAndPruned(t *testing.T) {
 	if _, ok := decodePosition(p.encode()[:20]); ok {
 		t.Error("a truncated position is accepted")
 	}
+}
+
+func TestReadersWaitForMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := start(t, brokertest.Options{Network: brokertest.Pipes(), Pressure: pressure.NewFixed(0, 16<<20), Set: brokertest.Passwords(t, "stalled:pw")})
+		pool := b.Node.MemoryPool("feed_messages", 8)
+		var messages []string
+		for i := range 100 {
+			messages = append(messages, fmt.Sprintf("a/%d=%0*d", i, 1+i%3*50_000, i))
+		}
+		publish(t, connect(b, "pub"), messages...)
+		stalled, _ := b.Connect(packet.Connect{ClientID: "stalled", CleanStart: true, HasUsername: true, Username: "stalled", HasPassword: true, Password: []byte("pw")})
+		go func() { // it acknowledges nothing
+			for err := error(nil); err == nil; {
+				_, err = stalled.Receive()
+			}
+		}()
+		stalled.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "$stream/s@1", QoS: 1}, {Filter: "$stream/s@2", QoS: 1}}})
+		time.Sleep(time.Second)
+		if used := pool.Used(); used < pool.Capacity()/2 || used > pool.Capacity()*92/100 {
+			t.Errorf("%d of %d bytes are used", used, pool.Capacity())
+		}
+		other := connect(b, "other")
+		subscribe(other, "$stream/s@earliest")
+		expect(t, other, messages...)
+		stalled.Close()
+		if time.Sleep(time.Second); pool.Used() != 0 {
+			t.Errorf("still charged: %v", pool.Charges())
+		}
+	})
 }

@@ -149,8 +149,8 @@ func (p *plugin) listing(k kind, arg string, rows func(directory, *admin.Call) f
 			if err != nil {
 				return nil, err
 			}
-			t.Rows = rowsOf(name, record)
-			return t, nil
+			err = t.Append(ctx, rowsOf(name, record)...)
+			return t, err
 		}
 		after, _ := c.Flag("after")
 		shown := 0
@@ -166,7 +166,10 @@ func (p *plugin) listing(k kind, arg string, rows func(directory, *admin.Call) f
 				t.Note = fmt.Sprintf("there are more %ss; continue with --after=%q, or use --limit=0", k, after)
 				break
 			}
-			t.Rows, after = append(t.Rows, more...), name
+			if err := t.Append(ctx, more...); err != nil {
+				return nil, err
+			}
+			after = name
 		}
 		return t, nil
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -53,6 +54,11 @@ const unknownCommand = "Unknown command"
 // Serve runs the commands of a request in order, each as one change. The reply goes to all subscribers of responseTopic
 // in the client's mountpoint, whatever the request's Response Topic is.
 func (s service) Serve(ctx context.Context, c *hook.Client, payload []byte) {
+	if limited(c.Key.Mountpoint) {
+		hold := s.host.Load().RequestMemory().Hold(c.Principal)
+		defer hold.Close()
+		ctx = admin.WithMemory(ctx, hold)
+	}
 	s.requesting.Store(c, true)
 	responses := s.answer(ctx, c, payload)
 	for _, r := range responses {
@@ -87,6 +93,9 @@ func (s service) reply(c *hook.Client, responses []response) error {
 }
 
 func (s service) answer(ctx context.Context, c *hook.Client, payload []byte) []response {
+	if err := admin.Reserve(ctx, jsonCost(string(payload))); err != nil {
+		return []response{{Command: unknownCommand, Error: err.Error()}}
+	}
 	var parsed any
 	if json.Unmarshal(payload, &parsed) != nil {
 		return []response{{Command: unknownCommand, Error: "Payload not valid JSON"}}
@@ -136,6 +145,7 @@ func (s service) run(ctx context.Context, c *hook.Client, name string, o object)
 	x, began := commands[i], time.Now()
 	if x.read != nil {
 		d, err := s.read(c.Key.Mountpoint)
+		o.reserve = func(bytes int64) error { return admin.Reserve(ctx, bytes) }
 		var data any
 		if err == nil {
 			data, err = x.read(d, o)
@@ -159,7 +169,7 @@ func (s service) run(ctx context.Context, c *hook.Client, name string, o object)
 		r.Error, result = errorText(err), err.Error()
 	}
 	s.host.Load().Audit(web.Action{At: began, Caller: "MQTT user " + c.Username, From: c.Peer.String(),
-		Command: describeCommand(x.name, o, c.Key.Mountpoint), Result: result, Failed: err != nil, Changes: true})
+		Command: describeCommand(x.name, o, c.Key.Mountpoint), Result: result, Failed: err != nil, Changes: true, Principal: c.Principal})
 	return r
 }
 

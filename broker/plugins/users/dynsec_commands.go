@@ -5,14 +5,16 @@ import (
 	"fmt"
 	"math"
 	"strings"
+
+	"github.com/lunemq/lunemq/broker/admin"
 )
 
 // commands are those of Mosquitto 2.0, and getDetails of 2.1.
 var commands = []command{
 	{name: "getDefaultACLAccess", read: getDefaultAccess},
 	{name: "setDefaultACLAccess", prepare: setDefaultAccess},
-	{name: "getAnonymousGroup", read: func(d directory, _ object) (any, error) {
-		return members{"group": members{"groupname": d.defaults().AnonymousGroup}}, nil
+	{name: "getAnonymousGroup", read: func(d directory, o object) (any, error) {
+		return members{"group": members{"groupname": d.defaults().AnonymousGroup}}, o.reserve(jsonCost(d.defaults().AnonymousGroup))
 	}},
 	{name: "setAnonymousGroup", prepare: func(_ *plugin, o object) func(editor) error {
 		name := o.name(kindGroup)
@@ -278,21 +280,26 @@ func getting(k kind) func(directory, object) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		return members{strings.ToLower(titles[k]): d.presenter(k)(name, record)}, nil
+		entry, err := d.presenter(k, o)(name, record)
+		return members{strings.ToLower(titles[k]): entry}, err
 	}
 }
 
 func listingAll(k kind) func(directory, object) (any, error) {
 	return func(d directory, o object) (any, error) {
 		skip, count := o.number("offset", 0, math.MaxInt32), o.number("count", -1, math.MaxInt32)
-		present := func(name, _ string) any { return name }
+		present := func(name, _ string) (any, error) { return name, o.reserve(admin.CellBytes + jsonCost(name)) }
 		if o.boolean("verbose", false) {
-			present = d.presenter(k)
+			present = d.presenter(k, o)
 		}
 		total, page := 0, []any{}
 		for name, record := range d.all(k) {
 			if total++; total > skip && (count < 0 || len(page) < max(count, 1)) { // Mosquitto gives one entry for 0
-				page = append(page, present(name, record))
+				entry, err := present(name, record)
+				if err != nil {
+					return nil, err
+				}
+				page = append(page, entry)
 			}
 		}
 		return members{"totalCount": total, strings.ToLower(titles[k]) + "s": page}, nil
@@ -306,21 +313,30 @@ func (d directory) count(k kind) (n int) {
 	return n
 }
 
-// presenter returns a function that makes the JSON of records of a kind.
-func (d directory) presenter(k kind) func(name, record string) any {
-	switch k {
-	case kindUser:
-		return presentUser
-	case kindRole:
-		return presentRole
+// presenter returns a function that makes the JSON of records of a kind, for the reply to a command.
+func (d directory) presenter(k kind, command object) func(name, record string) (any, error) {
+	var users map[string][]string
+	if k == kindGroup {
+		users = d.members()
 	}
-	users := d.members()
-	return func(name, record string) any {
+	return func(name, record string) (any, error) {
+		bytes := jsonCost(name) + jsonCost(record)
+		for _, username := range users[name] {
+			bytes += jsonCost("{" + username)
+		}
+		switch err := command.reserve(bytes); {
+		case err != nil:
+			return nil, err
+		case k == kindUser:
+			return presentUser(name, record), nil
+		case k == kindRole:
+			return presentRole(name, record), nil
+		}
 		g, clients := decode[group](record), []members{}
 		for _, username := range users[name] {
 			clients = append(clients, members{"username": username})
 		}
-		return g.texts.with(members{"groupname": name, "clients": clients, "roles": g.Roles.present(kindRole)})
+		return g.texts.with(members{"groupname": name, "clients": clients, "roles": g.Roles.present(kindRole)}), nil
 	}
 }
 

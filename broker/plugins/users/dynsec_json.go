@@ -21,6 +21,8 @@ func (e protocolError) Error() string { return string(e) }
 type object struct {
 	members map[string]any
 	err     *error // shared with nested objects
+	// reserve reserves memory for the reply. It is set in the object of a command that reads.
+	reserve func(bytes int64) error
 }
 
 func newObject(v any) (o object, ok bool) {
@@ -122,7 +124,7 @@ func (o object) objects(name string) (list []object, given bool) {
 		if !ok {
 			o.fail("'" + name + "' has an entry that is not an object")
 		}
-		list = append(list, object{members, o.err})
+		list = append(list, object{members: members, err: o.err})
 	}
 	return list, given
 }
@@ -305,7 +307,7 @@ func (x *imported) readDefaults(file object) {
 	}
 	allow := map[action]bool{}
 	for _, d := range defaultNames {
-		allow[d.action] = object{members, file.err}.boolean(d.name, false)
+		allow[d.action] = object{members: members, err: file.err}.boolean(d.name, false)
 	}
 	x.defaults = func(d *defaults) {
 		if anonymous != nil {

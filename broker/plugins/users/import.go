@@ -222,6 +222,9 @@ func (p *plugin) runImport(ctx context.Context, c *admin.Call) (admin.Result, er
 	if !given {
 		fileType = detect(text, p.host.Load().ActiveConfig())
 	}
+	if err := admin.Reserve(ctx, importCost(fileType, text)); err != nil {
+		return nil, fmt.Errorf("%w; nothing was imported", err)
+	}
 	var x *imported
 	var err error
 	switch fileType {

@@ -36,6 +36,7 @@ const pluginName = "users"
 
 type plugin struct {
 	host    atomic.Pointer[broker.Host]
+	meter   atomic.Pointer[broker.RecordMeter]
 	running atomic.Bool
 	current atomic.Pointer[snapshot]
 
@@ -60,6 +61,7 @@ func (*plugin) DefaultPriority() int { return 100 }
 
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	p.host.Store(host)
+	p.meter.Store(host.MeterRecords(ctx, pluginName, 8, recordCost))
 	records := host.Shared(pluginName)
 	f := newFollower(records.View, host.Go, func(before, after *snapshot, e shared.Event) {
 		p.current.Store(after)
@@ -162,5 +164,10 @@ func (p *plugin) update(ctx context.Context, mountpoint string, edit func(editor
 		return shared.Receipt{}, errOff
 	}
 	defer p.awaitChanges(ctx, mountpoint)
-	return p.host.Load().Shared(pluginName).Update(ctx, func(tx *shared.Tx) error { return edit(editor{directory{tx, mountpoint}, tx}) })
+	return p.host.Load().Shared(pluginName).Update(ctx, func(tx *shared.Tx) error {
+		if err := edit(editor{directory{tx, mountpoint}, tx}); err != nil {
+			return err
+		}
+		return p.meter.Load().Check(tx)
+	})
 }

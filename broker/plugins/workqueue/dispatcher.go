@@ -11,15 +11,17 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
 const (
 	// A dispatcher reads this far ahead, and leases no more bytes in one take.
 	pageEntries, pageBytes = 256, 1 << 20
-	// It leases no new jobs while this many wait for another attempt, since those are in memory.
-	maxReturned, maxReturnedBytes = 10_000, 64 << 20
+	// It leases no new jobs while this many wait for another attempt, since each take looks at all of them.
+	maxReturned = 10_000
 	// It leases nothing while this many finished jobs wait for their removal. That stops a machine that is cut off.
 	maxUnremoved = 4096
 	// minSkipDelay is the least time before a subscriber is offered a job again that it could not receive.
@@ -29,6 +31,7 @@ const (
 // job is an entry of the spool that has been leased, and is not finished.
 type job struct {
 	entry    spool.Entry
+	memory   *ledger.Hold // charged to its first subscriber until it is removed
 	failures int
 
 	pool, serial, subscriber uint64 // of the lease; pool is 0 without one
@@ -38,11 +41,15 @@ type job struct {
 	avoid map[uint64]time.Time
 }
 
+// jobBytes returns the memory of a job with its lease or its delivery.
+func jobBytes(e *spool.Entry) int64 { return int64(e.Message.Size()) + 384 }
+
 // dispatcher leases the jobs of one node's spool. Safe for concurrent use.
 type dispatcher struct {
-	queue *queue
-	node  string
-	wake  chan struct{} // for run
+	queue  *queue
+	node   string
+	memory *ledger.Pool
+	wake   chan struct{} // for run
 	// inProgress is the number of leased jobs. Metrics read it without waiting for the disk.
 	inProgress atomic.Int64
 	lastError  admin.LastError // of an attempt, or of the store
@@ -62,12 +69,26 @@ type dispatcher struct {
 	// finished and rejected wait for their removal, which includes a commit that is under way.
 	finished []spool.Entry
 	rejected []spool.Rejected
-	failing  bool // the last removal has failed
+	spent    []*ledger.Hold // their memory
+	starved  bool           // a job was withheld for lack of memory since the last removal
+	failing  bool           // the last removal has failed
 }
 
-func newDispatcher(q *queue, node string) *dispatcher {
-	return &dispatcher{queue: q, node: node, wake: make(chan struct{}, 1), version: rand.Uint64()>>1 + 1,
-		jobs: map[uint64]*job{}, pools: map[uint64]time.Time{}}
+func newDispatcher(q *queue, n *broker.Node) *dispatcher {
+	return &dispatcher{queue: q, node: n.Name(), wake: make(chan struct{}, 1), version: rand.Uint64()>>1 + 1,
+		jobs: map[uint64]*job{}, pools: map[uint64]time.Time{}, memory: n.MemoryPool("workqueue_leases", 8)}
+}
+
+// releaseMemory releases the jobs of a queue that has stopped.
+func (d *dispatcher) releaseMemory() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, j := range d.jobs {
+		j.memory.Close()
+	}
+	for _, hold := range d.spent {
+		hold.Close()
+	}
 }
 
 // run serves the jobs of s until ctx ends. The leases stay for the next call.
@@ -115,7 +136,7 @@ func (d *dispatcher) offerLocked() {
 // remove removes the finished jobs from the spool in one commit, and reports whether that has succeeded.
 func (d *dispatcher) remove(s *spool.Spool) bool {
 	d.mu.Lock()
-	finished, rejected := d.finished, d.rejected // others only append
+	finished, rejected, spent := d.finished, d.rejected, d.spent // others only append
 	d.mu.Unlock()
 	if len(finished)+len(rejected) == 0 {
 		return true
@@ -131,9 +152,13 @@ func (d *dispatcher) remove(s *spool.Spool) bool {
 		d.lastError.Record(err.Error())
 		return false
 	}
-	if d.stalledLocked() {
+	for _, hold := range spent {
+		hold.Close()
+	}
+	if d.stalledLocked() || d.starved {
 		d.offerLocked()
 	}
+	d.spent, d.starved = slices.Clone(d.spent[len(spent):]), false
 	d.queue.counts.rejected.Add(int64(letters))
 	d.finished, d.rejected, d.failing = slices.Clone(d.finished[len(finished):]), slices.Clone(d.rejected[len(rejected):]), false
 	return true
@@ -200,7 +225,7 @@ func (d *dispatcher) serve(ctx context.Context, r *request) (*answer, error) {
 	switch {
 	case r.Wait == nil && r.Take == nil && r.Report == nil:
 		return &answer{Definition: settings.definition}, nil
-	case d.spool == nil:
+	case d.spool == nil, r.Take != nil && d.queue.ctx.Err() != nil:
 		return nil, errStopped
 	case r.Report == nil && r.Definition != settings.definition:
 		return nil, errDiffers
@@ -254,7 +279,12 @@ func (d *dispatcher) forgetRemovedLocked() {
 		return
 	}
 	d.removed = removed
-	maps.DeleteFunc(d.jobs, func(number uint64, _ *job) bool { return number <= removed })
+	for number, j := range d.jobs {
+		if number <= removed {
+			j.memory.Close()
+			delete(d.jobs, number)
+		}
+	}
 	d.returned = slices.DeleteFunc(d.returned, func(j *job) bool { return j.entry.Number <= removed })
 	for len(d.fresh) > 0 && d.fresh[0].Number <= removed {
 		d.fresh = d.fresh[1:]
@@ -312,6 +342,7 @@ func (d *dispatcher) finishLocked(j *job, reason string) {
 		d.returned = slices.DeleteFunc(d.returned, func(x *job) bool { return x == j })
 		d.offerLocked() // there may be room for new jobs
 	}
+	d.spent = append(d.spent, j.memory)
 	d.discardLocked(j.entry, reason)
 }
 
@@ -344,9 +375,9 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 	if d.stalledLocked() {
 		return a, nil
 	}
-	wants, room, bytes := slices.Clone(t.Wants), 0, 0
+	wants, room, bytes, starved := slices.Clone(t.Wants), 0, 0, false
 	for _, w := range wants {
-		room += w.Room
+		room += max(0, w.Room)
 	}
 	open := func() bool { return room > 0 && bytes < pageBytes }
 	lease := func(j *job) bool {
@@ -355,17 +386,23 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 		if w == nil {
 			return false
 		}
+		if j.memory == nil {
+			if j.memory = d.memory.Hold(w.User); j.memory.Admit(jobBytes(&j.entry)) != nil {
+				room, w.Room, starved = room-w.Room, 0, true
+				return false
+			}
+		}
 		w.Room, w.Load, w.Repeats, w.Last = w.Room-1, w.Load+1, w.Repeats || j.failures > 0, w.Last || last
 		room, bytes = room-1, bytes+j.entry.Message.Size()
 		j.pool, j.serial, j.subscriber, d.jobs[j.entry.Number] = pool, t.Serial, w.Subscriber, j
 		a.Grants, a.entries = append(a.Grants, grant{w.Subscriber, j.failures + 1, last}), append(a.entries, j.entry)
 		return true
 	}
-	waitingBytes := 0
 	d.returned = slices.DeleteFunc(d.returned, func(j *job) bool {
 		if open() && !j.notBefore.After(now) {
 			if d.discardsLocked(now, settings, j.entry) {
 				delete(d.jobs, j.entry.Number)
+				d.spent = append(d.spent, j.memory)
 				return true
 			}
 			if lease(j) {
@@ -373,10 +410,9 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 			}
 			a.Withheld = true
 		}
-		waitingBytes += j.entry.Message.Size()
 		return false
 	})
-	if len(d.returned) >= maxReturned || waitingBytes >= maxReturnedBytes {
+	if len(d.returned) >= maxReturned {
 		a.More, a.Withheld = !open(), true
 		return a, nil
 	}
@@ -395,10 +431,14 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 			}
 			d.cursor = d.fresh[len(d.fresh)-1].Number
 		}
-		e := d.fresh[0]
-		if d.fresh[0], d.fresh = (spool.Entry{}), d.fresh[1:]; !d.discardsLocked(now, settings, e) {
-			lease(&job{entry: e}) // any subscriber with room can have it
+		if e := d.fresh[0]; d.discardsLocked(now, settings, e) || lease(&job{entry: e}) {
+			d.fresh[0], d.fresh = spool.Entry{}, d.fresh[1:]
 		}
+	}
+	if starved && len(a.Grants) == 0 { // other queues free memory without telling this one
+		a.Withheld, d.starved, d.due = true, true, earliest(d.due, now.Add(retryPause))
+		signal(d.wake)
+		return a, nil
 	}
 	_, newest := d.spool.Span()
 	a.More = len(d.fresh) > 0 || newest > d.cursor || !open() && len(d.returned) > 0

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
 const (
@@ -114,6 +115,12 @@ func (p *pool) maintain(ctx context.Context, now time.Time, calls *sync.WaitGrou
 			calls.Go(func() { p.report(ctx, s) })
 		}
 	}
+	for _, x := range p.subscribers {
+		if x.starved { // others may have freed memory
+			x.starved = false
+			p.changedLocked()
+		}
+	}
 	if timeout == 0 {
 		return next
 	}
@@ -162,8 +169,8 @@ func (p *pool) nextTake(now time.Time) (_ *source, _ *request, later time.Time) 
 	for _, s := range sources {
 		early := len(p.sources) > 1 && now.Sub(s.ready) < headStart
 		var wants []want
-		for _, x := range waiting[:min(len(waiting), maxWants)] {
-			w := want{Subscriber: x.id, Room: x.roomLocked(settings), Load: len(x.jobs), Repeats: x.repeats > 0, Last: x.last > 0}
+		for _, x := range candidates(waiting) {
+			w := want{Subscriber: x.id, User: x.messages.Principal(), Room: x.roomLocked(settings), Load: len(x.jobs), Repeats: x.repeats > 0, Last: x.last > 0}
 			if early && w.Load > 0 {
 				later = earliest(later, s.ready.Add(headStart))
 				break
@@ -182,6 +189,21 @@ func (p *pool) nextTake(now time.Time) (_ *source, _ *request, later time.Time) 
 		}
 	}
 	return nil, nil, later
+}
+
+// candidates returns the first maxWants subscribers, and the first one of as many further users. So the subscribers of a user
+// that has no memory left do not keep jobs from the others.
+func candidates(waiting []*subscriber) (list []*subscriber) {
+	if len(waiting) <= maxWants {
+		return waiting
+	}
+	seen := map[mqtt.Principal]bool{}
+	for _, x := range waiting {
+		if user := x.messages.Principal(); len(list) < maxWants || len(list) < 2*maxWants && !seen[user] {
+			list, seen[user] = append(list, x), true
+		}
+	}
+	return list
 }
 
 // take makes a call for jobs, and gives them to the subscribers.
@@ -207,8 +229,11 @@ func (p *pool) take(ctx context.Context, s *source, r *request) {
 	for i, g := range a.Grants {
 		p.deliveries++
 		x := &delivery{from: s, to: p.subscribers[g.Subscriber], token: p.deliveries, number: a.entries[i].Number, serial: s.taken,
-			grant: g, began: now}
-		if x.to == nil || x.to.stopped {
+			grant: g, began: now, bytes: jobBytes(&a.entries[i])}
+		if x.to != nil && !x.to.stopped && !x.to.starved {
+			x.to.starved = x.to.messages.Admit(x.bytes) != nil
+		}
+		if x.to == nil || x.to.stopped || x.to.starved {
 			p.settleLocked(x, unsent, "")
 			continue
 		}

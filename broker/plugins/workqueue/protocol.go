@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
@@ -43,7 +44,8 @@ type take struct {
 
 // want is a subscriber that has room.
 type want struct {
-	Subscriber uint64 // random
+	Subscriber uint64         // random
+	User       mqtt.Principal `json:",omitzero"`
 	Room       int
 	Load       int  `json:",omitzero"` // the jobs that it has
 	Repeats    bool `json:",omitzero"` // one of them has failed before

@@ -64,7 +64,7 @@ func (q *queue) configure(s Settings) error {
 	q.settings.Store(next)
 	return q.host.SetService(spoolName(q.name), broker.Service{
 		Spools: []spool.Config{{Name: spoolName(q.name), MaxBytes: int64(s.MaxBytes), DropOldest: s.WhenFull == "drop_oldest",
-			Mountpoint: s.Mountpoint, Filters: s.Topics}},
+			Mountpoint: s.Mountpoint, Filters: s.Topics, Fair: true}},
 		Run: q.run, Serve: q.serve,
 	})
 }
@@ -72,8 +72,12 @@ func (q *queue) configure(s Settings) error {
 // stop ends the pools and their subscribers.
 func (q *queue) stop() {
 	q.mu.Lock()
-	defer q.mu.Unlock()
 	q.cancel()
+	parts := slices.Collect(maps.Values(q.parts))
+	q.mu.Unlock()
+	for _, p := range parts {
+		p.dispatcher.releaseMemory()
+	}
 }
 
 // run is broker.Service.Run.
@@ -100,7 +104,7 @@ func (q *queue) part(n *broker.Node) *part {
 	defer q.mu.Unlock()
 	maps.DeleteFunc(q.parts, func(other *broker.Node, _ *part) bool { return other != n && !slices.Contains(present, other) })
 	if q.parts[n] == nil {
-		q.parts[n] = &part{queue: q, node: n, dispatcher: newDispatcher(q, n.Name())}
+		q.parts[n] = &part{queue: q, node: n, dispatcher: newDispatcher(q, n)}
 	}
 	return q.parts[n]
 }
@@ -124,13 +128,17 @@ func (p *part) subscribe(c *hook.Client, settings *active) (broker.FeedReader, e
 	if q.ctx.Err() != nil {
 		return nil, errChanged
 	}
+	memory, err := q.host.ReserveFeedReader(c.Principal, subscriberBytes)
+	if err != nil {
+		return nil, err
+	}
 	if p.pool == nil {
 		started := newPool(p)
 		p.pool = started
 		defer q.pools.Go(func() { started.run(q.ctx) })
 	}
 	x := &subscriber{pool: p.pool, id: rand.Uint64(), client: c, clientID: c.Key.ClientID, settings: settings, wake: make(chan struct{}, 1),
-		jobs: map[uint64]*delivery{}}
+		jobs: map[uint64]*delivery{}, memory: memory, messages: q.host.FeedMessages().Hold(c.Principal)}
 	p.pool.mu.Lock()
 	defer p.pool.mu.Unlock()
 	p.pool.subscribers[x.id] = x

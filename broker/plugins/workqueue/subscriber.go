@@ -10,10 +10,14 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/spool"
 )
+
+// subscriberBytes is the memory of an idle subscriber with its goroutine.
+const subscriberBytes = 12 << 10
 
 // subscriber is one subscription to a queue on one connection. It implements broker.FeedReader. Guarded by the lock of
 // its pool.
@@ -24,9 +28,12 @@ type subscriber struct {
 	clientID string
 	settings *active       // under which it was authorized
 	wake     chan struct{} // for Next
+	memory   *ledger.Hold  // subscriberBytes
+	messages *ledger.Hold  // its jobs
 
 	asks          int  // the room of the call of Next that waits, or 0
 	stopped       bool // Next has returned an error
+	starved       bool // there was no memory for its last job
 	inbox         []broker.FeedMessage
 	jobs          map[uint64]*delivery // by token, including those of inbox
 	repeats, last int                  // numbers of jobs, see want
@@ -41,6 +48,7 @@ type delivery struct {
 	number, serial uint64 // see result
 	grant          grant
 	began          time.Time
+	bytes          int64 // in subscriber.messages
 }
 
 // labelled returns the message of a job with the user properties ts, id and attempt.
@@ -54,7 +62,7 @@ func labelled(e *spool.Entry, attempt int) *mqtt.Message {
 
 // roomLocked returns how many jobs the subscriber waits for.
 func (x *subscriber) roomLocked(settings *active) int {
-	if x.settings.definition != settings.definition || len(x.inbox) > 0 {
+	if x.settings.definition != settings.definition || len(x.inbox) > 0 || x.starved {
 		return 0
 	}
 	return min(x.asks, settings.Prefetch-len(x.jobs))
@@ -123,6 +131,8 @@ func (x *subscriber) doneLocked(m broker.FeedMessage, r broker.FeedResult) {
 	d := x.jobs[m.Number]
 	delete(x.jobs, m.Number)
 	x.countLocked(d, -1)
+	x.messages.Release(d.bytes)
+	x.starved = false
 	o, reason := x.outcome(r)
 	if _, held := d.from.held[d]; held || o == completed { // after ack_timeout only success is news
 		x.pool.settleLocked(d, o, reason)
@@ -157,6 +167,7 @@ func (x *subscriber) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	x.stopLocked()
+	x.memory.Close()
 	delete(p.subscribers, x.id)
 	p.vacated = time.Now()
 }

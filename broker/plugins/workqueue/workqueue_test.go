@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
@@ -318,5 +319,27 @@ func TestLeasesOfOtherNodes(t *testing.T) {
 		call(request{Report: &report{Results: []result{{Number: held, Serial: 1, Outcome: abandoned}}}})
 		<-time.After(time.Minute)
 		r.counts(Row{Subscribers: 1, InProgress: 3})
+	})
+}
+
+func TestWorkerGetsOnlyItsShareOfMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, brokertest.Options{Set: append(brokertest.Passwords(t, "greedy:pw"), "queue.q.prefetch=1000"), Pressure: pressure.NewFixed(0, 16<<20)})
+		job := strings.Repeat("x", 100_000) + " "
+		r.publish(strings.Repeat(job, 30))
+		greedy := r.worker(packet.Connect{ClientID: "greedy", CleanStart: true, HasUsername: true, Username: "greedy", HasPassword: true, Password: []byte("pw")}, 1)
+		r.receive(greedy, strings.Repeat(job, 18))
+		other := r.worker(named("other"), 1)
+		for i := range 30 {
+			if other.Take(); i == 11 {
+				greedy.Close()
+			}
+		}
+		r.counts(Row{Subscribers: 1, Completed: 30, Failed: 18})
+		for _, p := range r.Ledger.Pools() {
+			if name := p.Budget().Name; p.Used() != 0 && (name == "feed_messages" || name == "workqueue_leases" || name == "queue.q") {
+				t.Errorf("%s: %v", name, p.Charges())
+			}
+		}
 	})
 }

@@ -28,9 +28,7 @@ func Commands(r *Router, node string, st store.Committer) []admin.Command {
 				{Name: "mountpoint", Short: "m", Kind: admin.FlagOptional, Doc: "column; with a value: only this mountpoint, or ~REGEX"},
 			},
 			Columns: retainColumns,
-			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) {
-				return retainedCommands{r}.showRetained(c)
-			},
+			Run:     retainedCommands{r}.showRetained,
 		},
 		{
 			Path: "retain delete", Confine: admin.ConfineFlag("mountpoint"), Doc: "Delete retained messages\n\nWith a topic name the message is deleted at once. With a filter (a/#, a/+) the command\nshows the matching messages, and deletes them only with --yes.", Changes: true,

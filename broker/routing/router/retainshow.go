@@ -1,6 +1,7 @@
 package router
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -80,7 +81,7 @@ func parseRetainQuery(c *admin.Call) (q retainQuery, err error) {
 	return q, nil
 }
 
-func (rc retainedCommands) showRetained(c *admin.Call) (admin.Result, error) {
+func (rc retainedCommands) showRetained(ctx context.Context, c *admin.Call) (admin.Result, error) {
 	q, err := parseRetainQuery(c)
 	if err != nil {
 		return nil, err
@@ -101,10 +102,10 @@ func (rc retainedCommands) showRetained(c *admin.Call) (admin.Result, error) {
 		for _, column := range q.columns {
 			cells = append(cells, map[string]string{"topic": m.Topic, "payload": string(m.Payload), "mountpoint": m.Mountpoint}[column])
 		}
-		t.Rows = append(t.Rows, cells)
-		return true
+		err = t.Append(ctx, cells)
+		return err == nil
 	})
-	return t, nil
+	return t, err
 }
 
 // eachRetained calls f for the messages that q selects, by mountpoint and topic, until f returns

@@ -207,7 +207,7 @@ func (r commands) historyCommand(node string) admin.Command {
 			{Name: "mountpoint", Short: "m", Kind: admin.FlagValue, Doc: "only this mountpoint (default: all)"},
 			{Name: "limit", Kind: admin.FlagValue, Doc: "maximum number of rows of each node, the newest ones (default 100)"},
 		},
-		Run: func(_ context.Context, c *admin.Call) (admin.Result, error) {
+		Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
 			limit, err := c.Int("limit", query.DefaultLimit, 1)
 			if err != nil {
 				return nil, err
@@ -217,6 +217,9 @@ func (r commands) historyCommand(node string) admin.Command {
 			found := r.reg.disconnects.newest(limit, func(key mqtt.SessionKey) bool {
 				return (id == "" || key.ClientID == id) && (!only || key.Mountpoint == mountpoint)
 			})
+			if err := admin.Reserve(ctx, int64(len(found)*len(columns))*admin.CellBytes); err != nil {
+				return nil, err
+			}
 			t := admin.Table{Columns: columns}
 			for _, d := range slices.Backward(found) {
 				var host any

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -127,6 +128,7 @@ func (r commands) queueShow(ctx context.Context, c *admin.Call, columns []string
 	t := admin.Table{Columns: columns}
 	last, found := uint64(0), after == 0
 	first := uint64(after)
+	var refused error
 	err = client.messagesFrom(ctx, first, func(h QueuedMessage) bool {
 		switch {
 		case !found:
@@ -137,11 +139,11 @@ func (r commands) queueShow(ctx context.Context, c *admin.Call, columns []string
 			t.Note = fmt.Sprintf("more messages follow; use --after=%d to show them", last)
 			return false
 		default:
-			last, t.Rows = h.Number, append(t.Rows, cells(&h))
+			last, refused = h.Number, t.Append(ctx, cells(&h))
 		}
-		return true
+		return refused == nil
 	})
-	if err == nil && !found {
+	if err = cmp.Or(refused, err); err == nil && !found {
 		err = fmt.Errorf("message %d no longer exists; start again without --after", after)
 	}
 	return t, err

@@ -38,7 +38,7 @@ func (b *binding) sparkplugDecode(L *lua.LState) int {
 		}
 		var birth *sparkplug.Birth
 		if stored, _ := b.state.Value(sparkplug.StoredKey{}).(*sparkplug.Stored); stored != nil && stored.Topic == string(topic) {
-			birth, _ = sparkplug.ParseBirth(stored.Excerpt) // an excerpt is valid
+			birth, _ = sparkplug.ParseBirth(stored.Excerpt, nil) // valid, and part of a birth that had a budget
 		} else if b.Births != nil {
 			birth = b.Births.Birth(string(mountpoint), t)
 		}

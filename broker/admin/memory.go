@@ -1,0 +1,139 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+)
+
+// ErrNoMemory is wrapped by the errors of Reserve. The HTTP status is then 429.
+var ErrNoMemory = errors.New("not enough memory for this request")
+
+type memoryKey struct{}
+
+// WithMemory returns the context for a request whose memory is charged to hold; nil = it is the operator's, and unlimited. The
+// caller closes hold when the answer has been sent.
+func WithMemory(ctx context.Context, hold *ledger.Hold) context.Context {
+	return context.WithValue(ctx, memoryKey{}, hold)
+}
+
+// Memory returns the argument of WithMemory, or nil.
+func Memory(ctx context.Context) *ledger.Hold {
+	hold, _ := ctx.Value(memoryKey{}).(*ledger.Hold)
+	return hold
+}
+
+// Reserve reserves bytes until the end of a request. A command with Confine calls it, or Table.Append, for all that grows with
+// its arguments or with the data.
+func Reserve(ctx context.Context, bytes int64) error {
+	if err := Memory(ctx).Reserve(bytes); err != nil {
+		return fmt.Errorf("%w: %w; send smaller or fewer requests at a time, use --limit, or raise memory_limit", ErrNoMemory, err)
+	}
+	return nil
+}
+
+// CellBytes is the memory of a table's cell without its text.
+const CellBytes = 64
+
+// Append adds rows, or returns the error of Reserve.
+func (t *Table) Append(ctx context.Context, rows ...[]any) error {
+	err := reserveRows(ctx, rows)
+	if err == nil {
+		t.Rows = append(t.Rows, rows...)
+	}
+	return err
+}
+
+func reserveRows(ctx context.Context, rows [][]any) error {
+	if Memory(ctx) == nil {
+		return nil
+	}
+	var bytes int64
+	for _, row := range rows {
+		for _, v := range row {
+			bytes += CellBytes + int64(len(cell(v)))
+		}
+	}
+	return Reserve(ctx, bytes)
+}
+
+// EscapedLen returns an upper bound for the bytes of a text in JSON and in a text table.
+func EscapedLen(text string) int64 {
+	n := int64(len(text))
+	for _, r := range text {
+		switch {
+		case r == '"' || r == '\\' || r == '\n':
+			n++
+		case r < ' ' || r > '~' || r == '<' || r == '>' || r == '&':
+			n += 5
+		}
+	}
+	return n
+}
+
+// ReserveOutput reserves the buffers in which a result is formatted. padded is set for WriteText, which makes each cell as
+// wide as the widest one of its column.
+func ReserveOutput(ctx context.Context, r Result, padded bool) error {
+	t, isTable := r.(Table)
+	if !isTable || Memory(ctx) == nil {
+		return nil
+	}
+	const copies, punctuation, borderLines = 3, 8, 4
+	var bytes, width int64
+	lines := int64(len(t.Rows) + borderLines)
+	for i, name := range t.Columns {
+		var widest int64
+		for _, row := range t.Rows {
+			if i >= len(row) {
+				continue
+			}
+			if list, is := row[i].(Lines); is {
+				lines += int64(len(list))
+			}
+			n := EscapedLen(cell(row[i])) + int64(len(name)) + punctuation
+			bytes, widest = bytes+n, max(widest, n)
+		}
+		width += widest
+	}
+	if padded {
+		bytes = lines * width
+	}
+	return Reserve(ctx, copies*bytes)
+}
+
+var repeatCount = regexp.MustCompile(`[{,]\d+,?}`)
+
+// parsedBytes estimates the memory of the words and flags of a call, which may be queries and regular expressions.
+func (c *Call) parsedBytes() (bytes int64) {
+	const perByte, perUnicodeClass, maxRepeat = 256, 32 << 10, 1000
+	texts := []string{strings.Join(c.Words, " ")}
+	for _, o := range c.Options {
+		texts = append(texts, o.Value)
+	}
+	for _, text := range texts {
+		repeat := 1
+		for _, count := range repeatCount.FindAllString(text, -1) {
+			n, _ := strconv.Atoi(strings.Trim(count, "{,}"))
+			repeat = min(repeat*min(max(n, 1), maxRepeat), maxRepeat)
+		}
+		bytes += perByte*int64(len(text))*int64(repeat) + perUnicodeClass*int64(strings.Count(strings.ToLower(text), `\p`))
+	}
+	return bytes
+}
+
+// forwardedMemory returns the hold for a call of another node. That does not say who has asked, so a call that a tenant's key could
+// have made is charged to its mountpoint.
+func (r *Registry) forwardedMemory(c *Call) *ledger.Hold {
+	flag, _ := c.Flag("mountpoint")
+	mountpoint := cmp.Or(c.Arg("mountpoint"), flag)
+	if c.Command.Confine == nil || mountpoint == "" {
+		return nil
+	}
+	return r.Memory.Hold(ledger.Mountpoint(mountpoint))
+}
