@@ -1,0 +1,549 @@
+//go:build integration && linux
+
+package security
+
+import (
+	"cmp"
+	"compress/zlib"
+	"crypto/rand"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/client"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
+)
+
+const (
+	memoryLimit  = 256 << 20
+	largePayload = 200_000
+)
+
+// resource is something that the tenant acme tries to use up, with one user or with its API key.
+type resource struct {
+	name string
+	set  []string
+	// exhaust asks for more than there is, and reports whether it has met a limit.
+	exhaust func(acme *tenant) bool
+	// use is what a client of another tenant must be able to do meanwhile, in addition to tenant.work. It may be nil.
+	use     func(beta *tenant) error
+	restart bool // the data is stored, so the other tenant is tried after a restart too
+}
+
+var resources = []resource{
+	{name: "connections", exhaust: func(x *tenant) bool {
+		return refused(400, func(int) error { _, err := x.connect(packet.Connect{}); return err })
+	}, set: []string{"listener.tcp.acme.max_connections=300"}},
+	{name: "sessions", restart: true, exhaust: func(x *tenant) bool {
+		return refused(5000, func(int) error {
+			c, err := x.connect(packet.Connect{SessionExpiry: 3600})
+			if err == nil {
+				err = c.Close()
+			}
+			return err
+		})
+	}, set: []string{"max_session_memory=400kB"}},
+	{name: "subscriptions", exhaust: func(x *tenant) bool {
+		c := x.client()
+		return refused(5000, func(i int) error { return c.subscribe(fmt.Sprintf("%030000d", i)) })
+	}},
+	{name: "long queues", exhaust: func(x *tenant) bool {
+		var burst []packet.Packet
+		for i := range 5 {
+			x.check(x.client().subscribe(fmt.Sprint("t/", i)))
+			burst = append(burst, &packet.Publish{Topic: fmt.Sprint("t/", i), Payload: noise[:2000], QoS: 1, PacketID: uint16(1 + i)})
+		}
+		c := x.client()
+		go c.discard()
+		for range 300 {
+			x.check(c.Send(slices.Repeat(burst, 100)...))
+		}
+		return x.fills("queues.long") && x.dropped()
+	}},
+	{name: "queues of large messages", exhaust: func(x *tenant) bool {
+		// Queues of less than 1000 messages have no share of memory, so only this limit protects the other tenant.
+		x.broker.Admin(x.t, "tenant", "set", "mountpoint=acme", "max_queued_bytes=32MB")
+		for i := range 10 {
+			x.check(x.client().subscribe(fmt.Sprint("t/", i)))
+		}
+		c := x.client()
+		return refused(1500, func(i int) error { return c.publish(fmt.Sprint("t/", i%10), noise[:largePayload], false) }) || x.dropped()
+	}},
+	{name: "retained", restart: true, exhaust: func(x *tenant) bool {
+		c := x.client()
+		return refused(1000, func(i int) error { return c.publish(fmt.Sprint("t/", i), noise[:largePayload], true) })
+	}, set: []string{"max_retained_memory=25%"}},
+	{name: "delayed messages", restart: true, exhaust: func(x *tenant) bool {
+		for range 4 { // more users give a tenant no more
+			if x = x.anotherUser(); !x.fill("$delayed/3600/t") {
+				return false
+			}
+		}
+		return true
+	}, use: func(x *tenant) error {
+		return cmp.Or(x.once(func(c peer) error { return c.publish("$delayed/3600/t", noise[:20_000], false) }),
+			x.expect(`"user":"`+x.user, "delayed/show"), x.expect(`"cancelled":1}`, "delayed/delete", "topic", "#"))
+	}, set: []string{"delayed.max_bytes=2MB"}},
+	{name: "stream readers", exhaust: func(x *tenant) bool {
+		c := x.client()
+		for range 6 {
+			x.check(c.publish("stream/t", noise, false))
+		}
+		var filters []string
+		for i := range 900 {
+			filters = append(filters, fmt.Sprint("$stream/acme@", i))
+		}
+		err := c.subscribe(filters...)
+		go c.discard()
+		return err != nil && x.fills("feed_messages")
+	}, use: func(x *tenant) error { return x.echo("$stream/beta", "stream/t") }},
+	{name: "stream history", exhaust: func(x *tenant) bool {
+		x.check(x.anotherUser().client().publish("stream/kept", nil, false))
+		c := x.client()
+		for range 100 {
+			x.check(c.publish("stream/t", noise[:50_000], false))
+		}
+		return x.expect("stream/kept", "stream/read", "name", "acme", "--limit", "1") == nil
+	}, use: func(x *tenant) error { return x.echo("$stream/beta", "stream/t") }, set: []string{"stream.acme.max_bytes=1MB"}},
+	{name: "work queue", exhaust: func(x *tenant) bool {
+		limited, worker := x.fill("jobs/t"), x.client()
+		x.check(x.anotherUser().client().publish("jobs/t", noise[:largePayload], false))
+		x.check(worker.subscribe("$queue/acme"))
+		go worker.discard()
+		return limited && x.fills("workqueue_leases")
+	}, use: func(x *tenant) error { return x.echo("$queue/beta", "jobs/t") }, set: []string{"queue.acme.max_bytes=64MB", "queue.acme.prefetch=1000"}},
+	{name: "Sparkplug births", exhaust: func(x *tenant) bool {
+		c := x.client()
+		for i, birth := range append([][]byte{compressedBirth(200_000)}, slices.Repeat([][]byte{compressedBirth(5000)}, 60)...) {
+			x.check(c.publish(fmt.Sprint("spBv1.0/g/NBIRTH/", i), birth, false))
+			x.check(c.publish(fmt.Sprint("spBv1.0/g/NDATA/", i), protobuf(2, "\x10\x01"), false))
+		}
+		return x.fills("sparkplug_births")
+	}, set: []string{"sparkplug.enabled=on", "sink.s.topic=spBv1.0/+/NDATA/+", "sink.s.mountpoint=acme", "sink.s.url=http://127.0.0.1:1/"}},
+	{name: "topic samples", exhaust: func(x *tenant) bool {
+		c := x.client()
+		x.check(x.do("topic/tree"))
+		for i := range 4500 { // fewer than a sampler tracks if it has the memory
+			x.check(c.Send(&packet.Publish{Topic: fmt.Sprintf("%01000d", i), Payload: noise[:1000]}))
+		}
+		x.check(c.publish("t", nil, false))
+		return x.expect("Some active topics", "topic/tree") == nil
+	}, use: func(x *tenant) error { return x.lacks("not measured", "topic/tree") }},
+	{name: "users", restart: true, exhaust: func(x *tenant) bool {
+		return x.fillRecords(func(name string) error {
+			return x.do("user/import", "source", `{"clients":[{"username":"`+name+`","textdescription":"`+strings.Repeat(name, 10)+`"}]}`)
+		}) &&
+			x.do("user/delete", "username", x.user) == nil
+	}, use: addRole},
+	{name: "roles", restart: true, exhaust: func(x *tenant) bool {
+		var rules strings.Builder
+		for i := range 500 {
+			fmt.Fprintf(&rules, "topic %d/+/x\n", i)
+		}
+		return refused(1, func(int) error { return x.do("user/import", "source", strings.Repeat("topic a\n", 100_000)) }) &&
+			refused(300, func(i int) error { return x.do("user/import", "source", fmt.Sprint("user u", i, "\n", &rules)) }) && x.fills("users")
+	}, use: addRole},
+	{name: "dynamic security", exhaust: func(x *tenant) bool {
+		const topic = "$CONTROL/dynamic-security/v1"
+		x.check(x.do("user/import", "source", "user "+x.user+"\ntopic "+topic+"/#\n"))
+		c := x.client()
+		for i := range 60 {
+			x.check(c.publish(topic, fmt.Appendf(nil, `{"commands":[{"command":"createGroup","groupname":"%d","textname":"%0200000d"}]}`, i, i), false))
+		}
+		x.check(c.publish(topic, []byte(`{"commands":[`+strings.Repeat(`{"command":"listGroups","verbose":true},`, 100)+`{}]}`), false))
+		return x.fills("users")
+	}, use: addRole, set: []string{"users.dynamic_security=on"}},
+	{name: "bans", restart: true, exhaust: func(x *tenant) bool {
+		return x.fillRecords(func(name string) error { return x.do("ban/add", "username", name) })
+	}, use: func(x *tenant) error {
+		return cmp.Or(x.do("ban/add", "username", "u"), x.do("ban/delete", "username", "u"))
+	}},
+	{name: "audit entries", exhaust: func(x *tenant) bool {
+		for range 1100 {
+			_ = x.do("user/delete", "username", "nobody")
+		}
+		return strings.Contains(strings.Join(x.broker.Admin(x.t, "audit", "show", "--limit=0"), ""), "tenant add mountpoint=beta")
+	}},
+	{name: "request bodies", exhaust: func(x *tenant) bool {
+		for range 300 {
+			nc, err := net.Dial("tcp", x.broker.Ready["http.default"])
+			x.check(err)
+			x.t.Cleanup(func() { _ = nc.Close() })
+			fmt.Fprintf(nc, "POST /api/v1/user/import HTTP/1.1\r\nHost: h\r\nX-Api-Key: %s\r\nContent-Length: %d\r\n\r\n%s", x.key, len(noise)+1, noise)
+		}
+		return x.fills("admin_requests")
+	}},
+	{name: "answers", exhaust: func(x *tenant) bool {
+		c := x.client()
+		for i := range 150 {
+			x.check(c.publish(fmt.Sprint("t/", i), make([]byte, largePayload), true))
+		}
+		var requests sync.WaitGroup
+		var refusals atomic.Int32
+		for _, path := range slices.Repeat([]string{"retain/show", "retain/show?--limit=30", "query?SELECT+payload+FROM+retain_srv"}, 5) {
+			requests.Go(func() {
+				if err := x.do(path); err != nil && strings.Contains(err.Error(), "not enough memory") {
+					refusals.Add(1)
+				}
+			})
+		}
+		requests.Wait()
+		return refusals.Load() == 15 && x.do("retain/show?--limit=1") == nil
+	}},
+}
+
+// diskResources have no limit but the disk.
+var diskResources = []resource{
+	{name: "offline queues", exhaust: func(x *tenant) bool { return x.fillDisk(func(c peer) { _ = c.Close() }) }},
+	{name: "connected queues", exhaust: func(x *tenant) bool { return x.fillDisk(func(peer) {}) }},
+}
+
+// TestIntegration_Resources: whatever one tenant uses up, the broker stays within its limits and serves the other one.
+func TestIntegration_Resources(t *testing.T) {
+	for _, r := range resources {
+		t.Run(r.name, func(t *testing.T) { r.run(t, 256<<20) })
+	}
+}
+
+// diskRoom is the space above min_free_disk in TestAcceptance_Resources, in bytes.
+const diskRoom = 1 << 30
+
+// TestAcceptance_Resources has little room above min_free_disk, so nothing else should write much to the disk.
+func TestAcceptance_Resources(t *testing.T) {
+	for _, r := range diskResources {
+		t.Run(r.name, func(t *testing.T) { r.run(t, freeDisk(t, t.TempDir())-diskRoom) })
+	}
+}
+
+func (r resource) run(t *testing.T, minFree int64) {
+	dir := t.TempDir()
+	rules, room := filepath.Join(dir, "rules"), freeDisk(t, dir)-minFree
+	if err := os.WriteFile(rules, []byte("pattern #\npattern read $stream/#\npattern read $queue/#\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	set := []string{fmt.Sprint("memory_limit=", memoryLimit), fmt.Sprint("min_free_disk=", minFree), "acl.acl_file=" + rules,
+		"allow_anonymous=off", "persistence.sync=off", "admin.rate_limit=0"}
+	for _, name := range []string{"acme", "beta"} {
+		set = append(set, strings.Fields(strings.ReplaceAll(`listener.tcp.@=127.0.0.1:0 listener.tcp.@.mountpoint=@
+			stream.@.topic=stream/+ stream.@.mountpoint=@ queue.@.topic=jobs/+ queue.@.mountpoint=@`, "@", name))...)
+	}
+	d := e2etest.StartProcess(t, dir, append(set, r.set...)...)
+	acme, beta := newTenant(t, d, "acme"), newTenant(t, d, "beta")
+	serve := func() {
+		err := beta.work()
+		if err == nil && r.use != nil {
+			err = r.use(beta)
+		}
+		if err != nil {
+			t.Errorf("the other tenant: %v", err)
+		}
+		if used := diskUsed(dir); used > room {
+			t.Errorf("the broker has %d MB on disk; there were %d MB above min_free_disk", used>>20, room>>20)
+		}
+	}
+	func() {
+		var serving sync.WaitGroup
+		stop := make(chan struct{})
+		defer serving.Wait()
+		defer close(stop)
+		serving.Go(func() {
+			for ; !over(stop) && !t.Failed(); time.Sleep(20 * time.Millisecond) {
+				serve()
+			}
+		})
+		if !r.exhaust(acme) {
+			t.Errorf("the greedy tenant has met no limit:\n%s", strings.Join(d.Admin(t, "ledger", "show"), "\n"))
+		}
+	}()
+	serve()
+	checkPeakMemory(t, d)
+	if r.restart {
+		d.Stop()
+		beta.broker = e2etest.StartProcess(t, dir, append(set, r.set...)...)
+		serve()
+		checkPeakMemory(t, beta.broker)
+	}
+}
+
+func checkPeakMemory(t *testing.T, d *e2etest.Process) {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", d.Cmd.Process.Pid))
+	_, peak, _ := strings.Cut(string(status), "VmHWM:")
+	var kB int
+	if _, err := fmt.Sscan(peak, &kB); err != nil || kB > memoryLimit>>10 {
+		t.Errorf("the broker has exceeded memory_limit (%v)", err)
+	}
+	t.Logf("peak memory: %d of %d MB", kB>>10, memoryLimit>>20)
+}
+
+func freeDisk(t *testing.T, dir string) int64 {
+	var s syscall.Statfs_t
+	if err := syscall.Statfs(dir, &s); err != nil {
+		t.Fatal(err)
+	}
+	return int64(s.Bavail) * int64(s.Bsize)
+}
+
+func diskUsed(dir string) (bytes int64) {
+	_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil { // files come and go
+			bytes += info.Size()
+		}
+		return nil
+	})
+	return bytes
+}
+
+// noise cannot be compressed.
+var noise = func() []byte {
+	b := make([]byte, 900_000)
+	_, _ = rand.Read(b)
+	return b
+}()
+
+// refused calls f up to n times, and reports whether it has failed.
+func refused(n int, f func(i int) error) bool {
+	for i := range n {
+		if f(i) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+func protobuf(field uint64, data string) []byte {
+	return append(binary.AppendUvarint(binary.AppendUvarint(nil, field<<3|2), uint64(len(data))), data...)
+}
+
+// compressedBirth returns a Sparkplug birth whose metrics are templates.
+func compressedBirth(metrics int) []byte {
+	var body strings.Builder
+	w, _ := zlib.NewWriterLevel(&body, zlib.BestSpeed)
+	template := string(protobuf(18, string(protobuf(2, string(protobuf(1, "x"))))))
+	for i := range metrics {
+		_, _ = w.Write(protobuf(2, string(protobuf(1, strconv.Itoa(i)))+template))
+	}
+	_ = w.Close()
+	return append(protobuf(4, "SPBV1.0_COMPRESSED"), protobuf(5, body.String())...)
+}
+
+// tenant is a user and the API key of a tenant.
+type tenant struct {
+	t               *testing.T
+	broker          *e2etest.Process
+	name, key, user string
+}
+
+func newTenant(t *testing.T, d *e2etest.Process, name string) *tenant {
+	d.Admin(t, "tenant", "add", "mountpoint="+name)
+	return (&tenant{t: t, broker: d, name: name, key: d.Admin(t, "api-key", "create", "mountpoint="+name, "scope=mgmt")[0]}).anotherUser()
+}
+
+func (x *tenant) anotherUser() *tenant {
+	other := *x
+	other.user = rand.Text()
+	x.check(x.do("user/import", "source", password(x.t, other.user, "pw", 101)))
+	return &other
+}
+
+func (x *tenant) check(err error) {
+	if x.t.Helper(); err != nil {
+		x.t.Fatal(err)
+	}
+}
+
+// request runs a command with the key. args are names and values.
+func (x *tenant) request(path string, args ...string) (string, error) {
+	form := url.Values{}
+	for pair := range slices.Chunk(args, 2) {
+		form.Set(pair[0], pair[1])
+	}
+	q, _ := http.NewRequest(http.MethodPost, "http://"+x.broker.Ready["http.default"]+"/api/v1/"+path, strings.NewReader(form.Encode()))
+	q.Header = http.Header{"X-Api-Key": {x.key}, "Content-Type": {"application/x-www-form-urlencoded"}}
+	resp, err := http.DefaultClient.Do(q)
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK || resp.Header.Get("X-LuneMQ-Result") == "alert" {
+		err = fmt.Errorf("%s: status %d: %.300s", path, resp.StatusCode, body)
+	}
+	return string(body), err
+}
+
+func (x *tenant) do(path string, args ...string) error { return x.expect("", path, args...) }
+
+func (x *tenant) expect(text, path string, args ...string) error {
+	body, err := x.request(path, args...)
+	if err == nil && !strings.Contains(body, text) {
+		return fmt.Errorf("%s lacks %s: %.300s", path, text, body)
+	}
+	return err
+}
+
+func (x *tenant) lacks(text, path string) error {
+	body, err := x.request(path)
+	if strings.Contains(body, text) {
+		return fmt.Errorf("%s: %s", path, text)
+	}
+	return err
+}
+
+func addRole(x *tenant) error {
+	return cmp.Or(x.do("role/add", "role", "r"), x.do("role/delete", "role", "r"))
+}
+
+// fills waits until half of a pool is used, and reports whether something is left for others.
+func (x *tenant) fills(pool string) bool {
+	var rows []struct{ Used, Limit int64 }
+	brokertest.Eventually(x.t, func() bool {
+		x.check(json.Unmarshal([]byte(strings.Join(x.broker.Admin(x.t, "ledger", "show", "pool="+pool, "--json"), "")), &rows))
+		return len(rows) > 0 && rows[0].Used > rows[0].Limit/2
+	})
+	return rows[0].Used < rows[0].Limit*95/100
+}
+
+// dropped reports whether a queue has dropped messages.
+func (x *tenant) dropped() bool {
+	return timetest.Until(brokertest.Patience, func() bool {
+		return slices.ContainsFunc(x.broker.Admin(x.t, "metrics", "show", "queue_message_drop"), func(line string) bool {
+			return strings.Contains(line, " = ") && !strings.HasSuffix(line, "= 0")
+		})
+	})
+}
+
+// fill publishes ever smaller messages, each size until it is refused.
+func (x *tenant) fill(topic string) bool {
+	c := x.client()
+	for size := largePayload; size > 0; size /= 8 {
+		if !refused(1000, func(int) error { return c.publish(topic, noise[:size], false) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// fillRecords adds records with long names, and reports whether the ledger has ended that.
+func (x *tenant) fillRecords(add func(name string) error) bool {
+	var err error
+	return refused(2000, func(i int) error { err = add(fmt.Sprintf("%016000d", i)); return err }) && strings.Contains(err.Error(), "no room")
+}
+
+// fillDisk publishes more than diskRoom to persistent sessions, after it has called then for their connections.
+func (x *tenant) fillDisk(then func(peer)) bool {
+	for i := range 4 {
+		c, err := x.connect(packet.Connect{SessionExpiry: 3600})
+		x.check(err)
+		x.check(c.subscribe(fmt.Sprint("t/", i)))
+		then(c)
+	}
+	c := x.client()
+	return refused(diskRoom/largePayload*5/4, func(i int) error { return c.publish(fmt.Sprint("t/", i%4), noise[:largePayload], false) }) || x.dropped()
+}
+
+// work uses a connection, a persistent session, a subscription, a queue, a retained message and the API key.
+func (x *tenant) work() error {
+	return cmp.Or(x.echo("t", "t"), x.do("session/show"),
+		x.once(func(c peer) error { return cmp.Or(c.publish("r", noise[:1000], true), c.publish("r", nil, true)) }))
+}
+
+// echo subscribes to a filter, and receives what it publishes to a topic.
+func (x *tenant) echo(filter, topic string) error {
+	return x.once(func(c peer) error {
+		err := cmp.Or(c.subscribe(filter), c.Send(&packet.Publish{Topic: topic, Payload: noise[:20_000], QoS: 1, PacketID: 1}))
+		for err == nil {
+			var p packet.Packet
+			if p, err = c.Receive(); err == nil && client.Answer(p) != nil {
+				return c.Send(client.Answer(p))
+			}
+		}
+		return err
+	})
+}
+
+// once calls f with a new persistent session, which replaces that of the last call.
+func (x *tenant) once(f func(peer) error) error {
+	c, err := x.connect(packet.Connect{ClientID: "once", SessionExpiry: 60})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return f(c)
+}
+
+func (x *tenant) client() peer {
+	c, err := x.connect(packet.Connect{})
+	x.check(err)
+	return c
+}
+
+func (x *tenant) connect(p packet.Connect) (peer, error) {
+	nc, err := net.Dial("tcp", x.broker.Ready["tcp."+x.name])
+	if err != nil {
+		return peer{}, err
+	}
+	x.t.Cleanup(func() { _ = nc.Close() })
+	c := peer{client.New(nc, mqtt.V5)}
+	c.Timeout = time.Minute
+	p.Version, p.ClientID, p.CleanStart = mqtt.V5, cmp.Or(p.ClientID, rand.Text()), true
+	p.HasSessionExpiry = p.SessionExpiry > 0
+	p.HasUsername, p.Username, p.HasPassword, p.Password = true, x.user, true, []byte("pw")
+	return c, c.exchange(&p)
+}
+
+// peer is a client that returns refusals as errors.
+type peer struct{ *client.Conn }
+
+func (c peer) exchange(request packet.Packet) error {
+	if err := c.Send(request); err != nil {
+		return err
+	}
+	answer, err := c.Receive()
+	code := mqtt.ImplementationSpecificError
+	switch p := answer.(type) {
+	case *packet.Connack:
+		code = p.Code
+	case *packet.Puback:
+		code = p.Code
+	case *packet.Suback:
+		code = slices.Max(p.Codes)
+	}
+	if err == nil && code.IsError() {
+		return fmt.Errorf("%T: %.200s", request, fmt.Sprintf("%+v", answer))
+	}
+	return err
+}
+
+func (c peer) publish(topic string, payload []byte, retain bool) error {
+	return c.exchange(&packet.Publish{Topic: topic, Payload: payload, Retain: retain, QoS: 1, PacketID: 1})
+}
+
+func (c peer) subscribe(filters ...string) error {
+	p := &packet.Subscribe{PacketID: 1}
+	for _, f := range filters {
+		p.Topics = append(p.Topics, packet.TopicFilter{Filter: f, QoS: 1})
+	}
+	return c.exchange(p)
+}
+
+// discard reads everything and acknowledges nothing.
+func (c peer) discard() { _, _ = io.Copy(io.Discard, c.Conn) }
