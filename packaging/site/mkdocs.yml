@@ -115,6 +115,7 @@ nav:
       - concepts/self-healing.md
       - concepts/simulation.md
       - concepts/memory.md
+      - concepts/ledger.md
       - concepts/performance.md
       - concepts/versions.md
   - Reference:
