@@ -150,7 +150,9 @@ func (r *Registry) CountUsers() {
 		}
 		if c.chargeMessages(c.messageBytes()); c.messages != nil {
 			pinned := 0
-			if most > 0 && c.st.Persistent() {
+			if most > 0 && c.online && c.inTenant() {
+				c.st.Each(func(it mqtt.Queued) { pinned += size(it.Message) })
+			} else if most > 0 && c.st.Persistent() {
 				pinned = c.st.Pinned(c.limits(), size)
 			}
 			c.setCharge(r.pools.pinned, &c.messages.pinned, int64(pinned))
@@ -172,15 +174,22 @@ func (r *Registry) eachLocked(f func(*Client)) {
 	})
 }
 
+// inTenant reports whether the client is of a tenant. All messages in memory of such a client count as pinned while it is
+// connected. Connections are shed instead only when memory is so short that other tenants suffer.
+func (c *Client) inTenant() bool { return c.reg.Tenants.Of(c.key.Mountpoint) != nil }
+
 // confine sets whether the session is confined, by the last count. Called with the lock held.
 func (c *Client) confine() {
 	most := c.reg.mostPinned.Load()
-	c.st.Confined = most > 0 && c.st.Persistent() && c.reg.pools.pinned.UsedByParty(c.payer) > most
+	c.st.Confined = most > 0 && (c.st.Persistent() || c.inTenant()) && c.reg.pools.pinned.UsedByParty(c.payer) > most
 }
 
 // pins reports whether a confined session must refuse a message, because it could stay in memory for
 // as long as the session exists. Called with the lock held.
 func (c *Client) pins(size int, d mqtt.Delivery) bool {
+	if !c.st.Persistent() {
+		return c.messageBytes()+int64(size) > granule
+	}
 	return d.QoS > mqtt.AtMostOnce && (d.Share != nil || c.limits().LIFO) &&
 		(!c.online || size > smallMessage || c.queued() > 0)
 }

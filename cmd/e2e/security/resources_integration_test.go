@@ -80,8 +80,6 @@ var resources = []resource{
 		return x.fills("queues.long") && x.dropped()
 	}},
 	{name: "queues of large messages", exhaust: func(x *tenant) bool {
-		// Queues of less than 1000 messages have no share of memory, so only this limit protects the other tenant.
-		x.broker.Admin(x.t, "tenant", "set", "mountpoint=acme", "max_queued_bytes=32MB")
 		for i := range 10 {
 			x.check(x.client().subscribe(fmt.Sprint("t/", i)))
 		}
