@@ -300,7 +300,7 @@ func (m *Machine) Spill(it *mqtt.Queued, short bool, b *store.Batch) bool {
 }
 
 func (m *Machine) spills(it *mqtt.Queued, short bool) bool {
-	return (short || m.st.Queue.Bytes() >= residentBytes) && it.Ticket != nil && m.st.stored && m.params.Online.Spills
+	return (short || m.st.Queue.Bytes() >= residentBytes || m.st.Confined && m.st.Queue.Len() > 0) && it.Ticket != nil && m.st.stored && m.params.Online.Spills
 }
 
 // CatchUp ends the backlog if all its messages are still in memory, because they are not committed yet. Under steady

@@ -86,8 +86,9 @@ func (s *Spool) exceedsShareLocked(owner mqtt.Principal, size int64) bool {
 
 // dominantLocked returns the user whose entries must make room in a partition, or zero for the oldest of all.
 func (s *Spool) dominantLocked() mqtt.Principal {
+	known := s.pool.Used() - s.pool.UsedBy(mqtt.Principal{}) // entries of an earlier version may be of the same user
 	for _, owner := range s.shares.large {
-		if has := s.pool.UsedBy(owner); s.log != nil && has < s.pool.Used() && !quota.May(has, s.stats.MaxBytes-has) {
+		if has := s.pool.UsedBy(owner); s.log != nil && has < known && !quota.May(has, s.stats.MaxBytes-has) {
 			return owner
 		}
 	}

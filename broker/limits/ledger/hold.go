@@ -10,9 +10,10 @@ import (
 // Hold is the charge of one object, such as a reader or a request, so that all of it can be released at the end. Safe for
 // concurrent use. A nil Hold permits everything and counts nothing.
 type Hold struct {
-	pool *Pool
-	who  mqtt.Principal
-	size atomic.Int64
+	pool    *Pool
+	who     mqtt.Principal
+	size    atomic.Int64
+	prepaid int64
 }
 
 // Hold returns an empty Hold for the Payer of a principal, or nil if p is nil.
@@ -21,6 +22,23 @@ func (p *Pool) Hold(who mqtt.Principal) *Hold {
 		return nil
 	}
 	return &Hold{pool: p, who: Payer(who.Identity().Mountpoint, who)}
+}
+
+// Prepaid exempts the first n of an empty Hold from the pool, because they are reserved in another. It returns h.
+func (h *Hold) Prepaid(n int64) *Hold {
+	if h != nil {
+		h.prepaid = n
+	}
+	return h
+}
+
+// grow adds n to the size, and returns the part of it that the pool counts.
+func (h *Hold) grow(n int64) int64 {
+	size := h.size.Add(n)
+	if h.prepaid == 0 {
+		return n
+	}
+	return max(size, h.prepaid) - max(size-n, h.prepaid)
 }
 
 // Principal returns who is charged.
@@ -46,7 +64,7 @@ func (h *Hold) Reserve(n int64) error {
 	}
 	err := h.pool.Reserve(h.who, n)
 	if err == nil {
-		h.size.Add(n)
+		h.pool.Release(h.who, n-h.grow(n))
 	}
 	return err
 }
@@ -71,8 +89,7 @@ func (h *Hold) Admit(n int64) error {
 // Charge adds n, which may be negative, whatever the limits.
 func (h *Hold) Charge(n int64) {
 	if h != nil {
-		h.size.Add(n)
-		h.pool.Charge(h.who, n)
+		h.pool.Charge(h.who, h.grow(n))
 	}
 }
 
@@ -82,7 +99,11 @@ func (h *Hold) Release(n int64) { h.Charge(-n) }
 // Close releases everything. It may be called again.
 func (h *Hold) Close() {
 	if h != nil {
-		h.pool.Release(h.who, h.size.Swap(0))
+		size := h.size.Swap(0)
+		if h.prepaid > 0 {
+			size = max(0, size-h.prepaid)
+		}
+		h.pool.Release(h.who, size)
 	}
 }
 

@@ -112,3 +112,16 @@ func TestPayer(t *testing.T) {
 		t.Error("a charge goes to another user or tenant")
 	}
 }
+
+func TestHold_Prepaid(t *testing.T) {
+	p := new(Ledger).Pool(Budget{})
+	h := p.Hold(Mountpoint("acme")).Prepaid(10)
+	h.Charge(8)
+	if err := h.Reserve(7); err != nil || p.Used() != 5 {
+		t.Errorf("the pool has %d of 15: %v", p.Used(), err)
+	}
+	h.Release(2)
+	if h.Close(); p.Used() != 0 {
+		t.Errorf("%d are left", p.Used())
+	}
+}

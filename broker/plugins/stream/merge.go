@@ -31,7 +31,7 @@ type merger struct {
 	gap      func()            // is called when retention has overtaken the position
 	thinned  map[uint64]uint64 // by partition, the last part.Thinned that was reported as a gap
 
-	scans  chan struct{} // plugin.scans
+	scans  *scanSlots // plugin.scans
 	pool   *ledger.Pool
 	memory *ledger.Hold // the pages, from their request until the caller of next releases them
 	spent  int64        // bytes of the pages that have ended during this call of next
@@ -69,7 +69,7 @@ type answer struct {
 func (p *plugin) newMerger(n *broker.Node, query request, patience time.Duration, gap func()) *merger {
 	m := &merger{node: n, query: query, patience: patience, gap: gap, answers: make(chan answer),
 		sources: []*source{{name: n.Name(), more: true}}, thinned: map[uint64]uint64{}, scans: p.scans, pool: p.host.FeedMessages()}
-	m.memory = m.pool.Hold(query.Reader)
+	m.memory = m.pool.Hold(query.Reader).Prepaid(2 * smallPage * int64(1+len(n.Others()))) // see readerBytes
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }

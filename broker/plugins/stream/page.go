@@ -79,8 +79,31 @@ func (p *page) bytes() (n int64) {
 	return n
 }
 
+// scanSlots limits the concurrent scans to maxScans. The readers of one mountpoint get half of them, so that others do not wait
+// behind all of these. Safe for concurrent use.
+type scanSlots struct {
+	all          chan struct{}
+	byMountpoint sync.Map // of chan struct{}
+}
+
+func newScanSlots() *scanSlots { return &scanSlots{all: make(chan struct{}, maxScans)} }
+
+// scan is scanPage once it is the turn of the reader.
+func (s *scanSlots) scan(ctx context.Context, log *spool.Log, r *request) (*page, error) {
+	own, _ := s.byMountpoint.LoadOrStore(r.Reader.Identity().Mountpoint, make(chan struct{}, maxScans/2))
+	for _, slots := range []chan struct{}{own.(chan struct{}), s.all} {
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return scanPage(log, r)
+}
+
 // readPage answers a request from the log of a node, which may be nil. It changes r.From. scans is plugin.scans.
-func readPage(ctx context.Context, scans chan struct{}, log *spool.Log, r *request) (*page, error) {
+func readPage(ctx context.Context, scans *scanSlots, log *spool.Log, r *request) (*page, error) {
 	if log == nil {
 		if r.Wait {
 			sleep(ctx, retryInterval) // the stream may be configured later
@@ -90,13 +113,7 @@ func readPage(ctx context.Context, scans chan struct{}, log *spool.Log, r *reque
 	var timeout <-chan time.Time
 	for {
 		changed := log.Changed()
-		select {
-		case scans <- struct{}{}:
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-		p, err := scanPage(log, r)
-		<-scans
+		p, err := scans.scan(ctx, log, r)
 		if err != nil || !r.Wait || p.More || len(p.entries) > 0 || slices.ContainsFunc(p.Parts, func(x part) bool { return x.Removed || x.Thinned != 0 }) {
 			return p, err
 		}
@@ -260,7 +277,7 @@ func (p *plugin) serve(ctx context.Context, n *broker.Node, _ string, body []byt
 var errMalformed = errors.New("malformed page of a stream")
 
 // fetchPage gets a page from a node, which may be n itself.
-func fetchPage(ctx context.Context, scans chan struct{}, n *broker.Node, node string, r *request) (*page, error) {
+func fetchPage(ctx context.Context, scans *scanSlots, n *broker.Node, node string, r *request) (*page, error) {
 	if node == n.Name() {
 		return readPage(ctx, scans, n.Log(logPrefix+r.Stream), r)
 	}

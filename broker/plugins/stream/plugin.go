@@ -23,13 +23,13 @@ const (
 
 // Plugin returns the plugin stream.
 func Plugin() broker.Plugin {
-	return &plugin{usage: map[usageKey]*usage{}, scans: make(chan struct{}, maxScans)}
+	return &plugin{usage: map[usageKey]*usage{}, scans: newScanSlots()}
 }
 
 type plugin struct {
 	host  *broker.Host
 	rows  metric.Rows[Row]
-	scans chan struct{} // has an element for each scan in progress
+	scans *scanSlots
 
 	mu      sync.Mutex         // a leaf
 	streams map[string]*stream // by name; immutable; nil while the plugin is stopped

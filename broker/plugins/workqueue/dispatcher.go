@@ -387,7 +387,9 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 			return false
 		}
 		if j.memory == nil {
-			if j.memory = d.memory.Hold(w.User); j.memory.Admit(jobBytes(&j.entry)) != nil {
+			if j.memory = d.memory.Hold(w.User); len(d.jobs) == 0 { // the jobs that wait in other queues must not stop this one
+				j.memory.Charge(jobBytes(&j.entry))
+			} else if j.memory.Admit(jobBytes(&j.entry)) != nil {
 				room, w.Room, starved = room-w.Room, 0, true
 				return false
 			}

@@ -35,12 +35,21 @@ func (s *Store) growthLocked(m *mqtt.Message) int64 {
 	if e := s.getLocked(m.Mountpoint, m.Topic); e != nil {
 		return sizeOf(m) - max(e.bytes(), overhead+int64(len(m.Topic))+smallPayload)
 	}
-	return sizeOf(m)
+	return sizeOf(m) + headroom(m.Mountpoint, len(m.Payload))
 }
 
 // smallPayload is the size in bytes up to which a payload can always replace another one. A
 // sensor's value that grows by a digit must not be refused.
 const smallPayload = 64
+
+// headroom returns what is charged in advance for the growth of a payload to smallPayload, which would otherwise take a tenant
+// beyond its share.
+func headroom(mountpoint string, payload int) int64 {
+	if mountpoint == "" {
+		return 0
+	}
+	return int64(max(0, smallPayload-payload))
+}
 
 // Refuses returns an error of package ledger if Publish would not store m. Near the limit it refuses messages of the
 // tenants and users with the most retained data. A message that replaces one of similar size is always accepted.
@@ -53,7 +62,7 @@ func (s *Store) Refuses(m *mqtt.Message) error {
 // refusesLocked is Refuses for callers that hold the lock.
 func (s *Store) refusesLocked(m *mqtt.Message) error {
 	payer := ledger.Payer(m.Mountpoint, m.Owner)
-	if s.pool.Check(payer, sizeOf(m)) == nil { // saves the lookup of the topic
+	if s.pool.Check(payer, sizeOf(m)+smallPayload) == nil { // saves the lookup of the topic
 		return nil
 	}
 	return s.pool.Check(payer, s.growthLocked(m))

@@ -162,7 +162,7 @@ func (s *Store) putLocked(m *mqtt.Message, before *origin) (old Snapshot) {
 // add counts an entry (by = 1) or removes it from the counts (by = -1).
 func (s *Store) add(sp *space, e *entry, by int) {
 	s.count += by
-	s.pool.Charge(ledger.Payer(sp.mountpoint, e.origin.owner), e.bytes()*int64(by))
+	s.pool.Charge(ledger.Payer(sp.mountpoint, e.origin.owner), (e.bytes()+headroom(sp.mountpoint, int(e.dataLen)))*int64(by))
 	if e.expires() {
 		s.expiring += by
 	}

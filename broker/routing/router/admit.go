@@ -62,8 +62,10 @@ func (r *Router) Admit(m *mqtt.Message, b *Batch) error {
 		others++
 		return nil
 	}
+	merged := map[Subscriber]bool{} // overlapping subscriptions get one delivery
 	for _, x := range b.result.Plain {
-		if d, ok := delivery(m, x); ok {
+		if d, ok := delivery(m, x); ok && !merged[x.Subscriber] {
+			merged[x.Subscriber] = !r.each && d.QoS > mqtt.AtMostOnce && d.SubscriptionID == 0
 			if err := check(x.Subscriber, d); err != nil {
 				return err
 			}

@@ -113,12 +113,12 @@ func (c *Client) queueLimits() queue.Limits {
 func (c *Client) overQuota(size int, d mqtt.Delivery, reserve bool) mqtt.DropReason {
 	room := int64(-1)
 	switch {
+	case c.st.Confined && c.pins(size, d):
+		return mqtt.DropUserFull
 	case d.QoS == mqtt.AtMostOnce:
 		if !c.online || c.queued() == 0 { // the session does not keep it
 			return mqtt.DropNone
 		}
-	case c.st.Confined && c.pins(size, d):
-		return mqtt.DropUserFull
 	default:
 		room = c.storeRoom()
 	}
