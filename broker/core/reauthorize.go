@@ -61,9 +61,13 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (decide
 			return len(lapsed) == 0
 		}
 	}
-	_, decided, err := b.reauthorizeAs(context.Background(), c, &info, client, func(sent string, sub mqtt.Subscription) bool {
+	changed, decided, err := b.reauthorizeAs(context.Background(), c, &info, client, func(sent string, sub mqtt.Subscription) bool {
 		return !onlyLapsed || lapsed[sent] || sub.Added()
 	})
+	if changed > 0 { // the summary of a review does not count these
+		b.Log.Warn("removed subscriptions that the client is no longer permitted", "client_id", client.Key.ClientID,
+			"mountpoint", client.Key.Mountpoint, "subscriptions", changed, "remedy", "explain last lists them")
+	}
 	return decided && err == nil
 }
 

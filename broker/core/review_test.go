@@ -69,6 +69,7 @@ func TestReview_Subscriptions(t *testing.T) {
 			here.Publish(packet.Publish{QoS: mqtt.AtLeastOnce, Topic: name, Payload: []byte(name)})
 			here.Take()
 		}
+		here.Quiet() // an active client would be checked before the review reaches it
 		if spill { // the messages are only in the store
 			x.Registry.SpillAll()
 		}

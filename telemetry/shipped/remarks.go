@@ -12,7 +12,7 @@ import (
 // baseUnits are the units in names of the catalogue for which Prometheus recommends another.
 var baseUnits = map[string]string{
 	"microseconds": "seconds", "milliseconds": "seconds", "minutes": "seconds", "hours": "seconds", "days": "seconds", "weeks": "seconds",
-	"kilobytes": "bytes", "megabytes": "bytes", "gigabytes": "bytes", "bits": "bytes", "percent": "ratio",
+	"kilobytes": "bytes", "megabytes": "bytes", "gigabytes": "bytes", "bits": "bytes",
 }
 
 // remarks returns the expected output of promtool check metrics, sorted. It is about names
