@@ -39,10 +39,23 @@ type auditList struct {
 	actions []web.Action // the oldest first
 }
 
-// open must be called before note.
+// open charges the lists to a ledger. A node that waits for its replicas takes commands before it has one.
 func (a *audit) open(l *ledger.Ledger) {
-	a.changes.slots = l.Pool(ledger.Budget{Name: "audit_changes", Resource: ledger.Slots, Limit: func() int64 { return maxActions }})
-	a.refusals.slots = l.Pool(ledger.Budget{Name: "audit_refusals", Resource: ledger.Slots, Limit: func() int64 { return maxRefusals }})
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.openLocked(l)
+}
+
+func (a *audit) openLocked(l *ledger.Ledger) {
+	a.changes.open(l, "audit_changes", maxActions)
+	a.refusals.open(l, "audit_refusals", maxRefusals)
+}
+
+func (l *auditList) open(in *ledger.Ledger, name string, limit int64) {
+	l.slots = in.Pool(ledger.Budget{Name: name, Resource: ledger.Slots, Limit: func() int64 { return limit }})
+	for _, x := range l.actions {
+		l.slots.Charge(x.Principal, 1)
+	}
 }
 
 // note records an action. Changes and refusals are kept in memory and logged; other actions are logged at
@@ -61,6 +74,9 @@ func (a *audit) note(x web.Action) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.changes.slots == nil {
+		a.openLocked(new(ledger.Ledger))
+	}
 	if x.Denied {
 		a.refusals.add(x)
 	} else {

@@ -161,8 +161,8 @@ type Plugin struct {
 	// and can be called like MayReceive. What they permit is checked again before a delivery, if the session was resumed or
 	// Host.PermissionsChanged was called. What other plugins permit stands until it is revoked.
 	Rules bool
-	// Deleted reports whether the user behind a principal of this plugin has been deleted. Its sessions then end, and its wills
-	// and delayed messages are not published. It must not block. nil = never.
+	// Deleted reports whether the user behind a principal of this plugin has been deleted. Its wills and delayed messages are
+	// then not published; see Deletion for its sessions. It must not block. nil = never.
 	Deleted func(mqtt.Principal) bool
 	// Unbound is true if no login of the plugin has Login.Bound, so that it need not be asked on the listener of a tenant.
 	Unbound bool

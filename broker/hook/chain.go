@@ -297,6 +297,7 @@ func (c *Chain) AuthOnRegister(ctx context.Context, r *Register) (final Verdict,
 		r.beforeRefusal = nil
 	}()
 	var last passed
+	var foreign string // the plugin that would have accepted the client outside a tenant
 	answers, onlyBound := NewAnswers(r), r.Tenant && !c.authListed
 	for i := range c.authOnRegister {
 		e := &c.authOnRegister[i]
@@ -308,7 +309,7 @@ func (c *Chain) AuthOnRegister(ctx context.Context, r *Register) (final Verdict,
 		}
 		v, res := callChanging(ctx, c, e, "auth_on_register", AuthOnRegister.AuthOnRegister, answers.Request())
 		if v.Decision == OK && onlyBound && !r.bound(res) {
-			v, res = foreignSource(r, e.plugin), nil
+			v, res, foreign = Verdict{}, nil, e.plugin
 		}
 		answers.keep(&v, res)
 		changed = changed.with(e.changeRefused, &v)
@@ -320,6 +321,9 @@ func (c *Chain) AuthOnRegister(ctx context.Context, r *Register) (final Verdict,
 			return v, res
 		}
 		last.note(e.plugin, &v)
+	}
+	if foreign != "" {
+		last.note(foreign, new(foreignSource(r, foreign)))
 	}
 	return last.undecided(len(c.authOnRegister), c.authListed), nil
 }

@@ -27,7 +27,7 @@ type Scope struct {
 
 // Deletion is a Revocation that includes deleted users.
 type Deletion interface {
-	// Deleted reports whether the user of a session has been deleted. It is for sessions of which only the user name is known;
-	// Plugin.Deleted decides about the others.
+	// Deleted reports whether the user of a session has been deleted by this change. The session then ends. The login source of
+	// its principal may be unknown.
 	Deleted(c *Client) bool
 }

@@ -184,7 +184,7 @@ func startAgreeing(t *testing.T) *agreeing {
 		"listener.cafile=" + x.ca.CertFile, "listener.certfile=" + x.cert.CertFile, "listener.keyfile=" + x.cert.KeyFile,
 		"listener.ssl.t=127.0.0.1:0", "listener.ws.t=127.0.0.1:0", "listener.wss.t=127.0.0.1:0", "listener.https.t=127.0.0.1:0",
 		"listener.tcp.one=127.0.0.1:0", "listener.tcp.one.max_connections=1",
-		"listener.tcp.acme=127.0.0.1:0", "listener.tcp.acme.mountpoint=acme",
+		"listener.tcp.acme=127.0.0.1:0", "listener.tcp.acme.mountpoint=acme", "listener.tcp.acme.auth_plugins=lua",
 		"listener.tcp.old=127.0.0.1:0", "listener.tcp.old.allowed_protocol_versions=4",
 		"mqtt_connect_timeout=3000", "max_packet_size=256kB", "max_output_bytes=64kB", "max_offline_messages=10", "max_subscriptions_per_client=5",
 		"systree_interval=1000", "graphite_enabled=on", "graphite_host=127.0.0.1", "graphite_port=" + graphite, "graphite_prefix=agree",
