@@ -70,7 +70,7 @@ func TestReview_Subscriptions(t *testing.T) {
 			here.Take()
 		}
 		here.Quiet() // an active client would be checked before the review reaches it
-		if spill { // the messages are only in the store
+		if spill {   // the messages are only in the store
 			x.Registry.SpillAll()
 		}
 		x.setIf("topic read a/kept\ntopic b\ntopic write a/secret", "", func() bool { return x.refused() == 1 && x.Router.Subscriptions() == 3 })
