@@ -135,7 +135,8 @@ func TestIntegration_Access(t *testing.T) {
 	ca := certtest.NewCA(t, "ca")
 	s := startServers(t, 1, "https", func(hosts []string) []string {
 		server := ca.Issue(t, "server", at(hosts[0]))
-		return []string{"--cert-file", server.CertFile, "--key-file", server.KeyFile, "--client-cert-auth", "--trusted-ca-file", ca.CertFile}
+		return []string{"--cert-file", server.CertFile, "--key-file", server.KeyFile, "--client-cert-auth", "--trusted-ca-file", ca.CertFile,
+			"--bcrypt-cost", "4"} // on a busy machine the default takes longer than a request may
 	})
 	mine := ca.Issue(t, "node", nil)
 	access := func(c *Config) { c.CAFile, c.CertFile, c.KeyFile = ca.CertFile, mine.CertFile, mine.KeyFile }
