@@ -421,7 +421,7 @@ func (s *Server) Unstorable(qos mqtt.QoS, remembers func() bool, m *mqtt.Message
 }
 
 // errRetained is why a message cannot be retained.
-var errRetained = errors.New("conn: no memory for the retained message: max_retained_memory is reached, this user or its tenant has exceeded its share of it, or memory_limit is nearly reached")
+var errRetained = errors.New("conn: no memory for the retained message: max_retained_memory is reached, this user or its tenant has exceeded its share of it or of all memory (see ledger show), or memory_limit is nearly reached")
 
 // MayRetain returns an error if a message with RETAIN cannot be retained. A message of QoS 0 is still delivered.
 //

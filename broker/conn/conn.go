@@ -51,9 +51,9 @@ type Conn struct {
 	callingOnDeliver bool          // callOnDeliver is running or scheduled
 
 	// The goroutine that has the reader owns these fields.
-	assignedID  bool  // the broker chose the client identifier
-	uncountedIn int16 // bytes received but not yet reported to Server.Pressure
-	unread      int32 // bytes that the last Receive did not consume
+	assignedID  bool         // the broker chose the client identifier
+	uncountedIn int16        // bytes received but not yet reported to Server.Pressure
+	unread      atomic.Int32 // bytes that the last Receive did not consume; Buffered reads it too
 }
 
 // endpoint is the broker's side of a client, with or without a network connection: Conn and Local are
@@ -178,7 +178,7 @@ func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
 		}
 	}
 	c.srv.Metrics.BytesReceived.Inc(int64(n))
-	arrived := len(p) > int(c.unread)
+	arrived := len(p) > int(c.unread.Load())
 	c.reader.accountInput(now, len(p), n)
 	later, _ := c.ec.(engine.Postponer)
 	c.reader.endBatch(now, later)
@@ -210,7 +210,7 @@ func (c *Conn) endReceive(now time.Time, n int, arrived, stopped bool) (park boo
 	defer c.unlock(cl)
 	c.count(session.BytesReceived, n)
 	c.count(session.MessagesReceived, c.reader.published)
-	if arrived && c.unread > 0 { // a client cannot send PINGREQ in the middle of a packet
+	if arrived && c.unread.Load() > 0 { // a client cannot send PINGREQ in the middle of a packet
 		c.m.RestartKeepAlive(now)
 		c.waitedForReservation() // a wait that is over does not count in the new period
 	}
@@ -252,7 +252,7 @@ func (c *Conn) Writable(now time.Time) {
 func (c *Conn) Closed(now time.Time, err error) {
 	first := true
 	defer func() { // also when the machine is the cause of the end
-		if c.unread >= largePartial {
+		if c.unread.Load() >= largePartial {
 			c.srv.partials.set(c, 0, 0, now, c.srv.Pressure)
 		}
 		c.srv.Metrics.SocketClose.Inc(1)

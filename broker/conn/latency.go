@@ -52,7 +52,7 @@ func (c *Conn) timeParked(now time.Time, n int, stopped bool) {
 	case stopped && n < in.readEarlier:
 		c.ensurePending().parked = parkedInput{in.began, in.readEarlier - n}
 	case stopped:
-		c.ensurePending().parked = parkedInput{beat.Stamp(now), int(c.unread)}
+		c.ensurePending().parked = parkedInput{beat.Stamp(now), int(c.unread.Load())}
 	case c.pending != nil && c.pending.parked.bytes > 0:
 		c.pending.parked = parkedInput{}
 		c.releasePending()

@@ -86,7 +86,7 @@ func limitedBy(key string, err error) error {
 // logEnd logs how a connection ended without a DISCONNECT.
 func (c *Conn) logEnd(err error) {
 	closed := err == nil || errors.Is(err, io.EOF)
-	if c.level == 0 && c.unread == 0 && (closed || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)) {
+	if c.level == 0 && c.unread.Load() == 0 && (closed || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)) {
 		return // the peer sent nothing: the health check of a load balancer
 	}
 	if closed {

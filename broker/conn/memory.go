@@ -2,6 +2,7 @@ package conn
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -17,8 +18,8 @@ import (
 // when they arrive, and so do the changes that their packets put into batches. Near the memory
 // limit, connections that send much are read more slowly. Called without the lock.
 func (in *reader) accountInput(now time.Time, size, n int) {
-	arrived, left := size-int(in.conn.unread), size-n
-	part := left >= largePartial || in.conn.unread >= largePartial
+	arrived, left := size-int(in.conn.unread.Load()), size-n
+	part := left >= largePartial || in.conn.unread.Load() >= largePartial
 	if in.conn.client.Load() == nil {
 		in.accountLoginInput(now, arrived)
 	}
@@ -28,7 +29,9 @@ func (in *reader) accountInput(now time.Time, size, n int) {
 	if in.next != nil {
 		in.next.arrived.Add(int64(arrived))
 	}
-	in.conn.unread = int32(left)
+	if in.conn.unread.Load() != int32(left) {
+		in.conn.unread.Store(int32(left))
+	}
 	if n := int(in.conn.uncountedIn) + arrived + opBytes*len(in.batch.Store.Ops); n < accountingUnit {
 		in.conn.uncountedIn = int16(n)
 	} else {
@@ -90,7 +93,7 @@ type excess struct {
 // add counts n bytes of a client that may send most per second. It returns how long the client must
 // pause.
 func (o *excess) add(now time.Time, n, most int) time.Duration {
-	paid := min(now.Sub(o.at).Seconds()*float64(most), float64(o.bytes))
+	paid := min(math.Round(now.Sub(o.at).Seconds()*float64(most)), float64(o.bytes)) // the pause for the last byte must pay for it
 	o.bytes = min(o.bytes-int(paid)+n, most*(1+maxExcess))
 	o.at = now
 	return time.Duration(max(0, o.bytes-most)) * time.Second / time.Duration(most)
@@ -189,18 +192,7 @@ const lenience = 8
 // Tenants and users that hold most in all their connections together come first, and of their connections the
 // largest. It reports whether it has ended any. Called without any lock.
 func (s *Server) Shed(now time.Time, x pressure.Shortage) (ended bool) {
-	list := s.holders(now)
-	parties, users := map[mqtt.Principal]int{}, map[mqtt.Principal]int{}
-	for _, h := range list {
-		parties[h.party] += h.weight
-		users[h.owner] += h.weight
-	}
-	list = slices.DeleteFunc(list, func(h holder) bool { return parties[h.party] < manyHeld && h.bytes < largePartial })
-	slices.SortFunc(list, func(a, b holder) int {
-		return cmp.Or(cmp.Compare(parties[b.party], parties[a.party]),
-			cmp.Compare(users[b.owner], users[a.owner]), cmp.Compare(a.owner.Identity().Name, b.owner.Identity().Name),
-			cmp.Compare(b.weight, a.weight))
-	})
+	list := rank(s.holders(now))
 	freed := int64(0)
 	for _, h := range list {
 		if h.stalled && freed < x.Stopped {
@@ -217,11 +209,37 @@ func (s *Server) Shed(now time.Time, x pressure.Shortage) (ended bool) {
 	return ended
 }
 
+// ShedExcess ends the largest connections of each party (ledger.Ledger.Party) until they have freed its bytes in excess, which it
+// changes. Called without any lock.
+func (s *Server) ShedExcess(now time.Time, excess map[mqtt.Principal]int64) {
+	for _, h := range rank(s.holders(now)) {
+		if excess[h.party] > 0 {
+			excess[h.party] -= int64(h.bytes)
+			h.c.shed(now, "memory is short, and the connections of this tenant or user hold more than their share of memory_limit")
+		}
+	}
+}
+
+// rank removes the holders whose end would not help, and sorts the others as Shed describes.
+func rank(list []holder) []holder {
+	parties, users := map[mqtt.Principal]int{}, map[mqtt.Principal]int{}
+	for _, h := range list {
+		parties[h.party] += h.weight
+		users[h.owner] += h.weight
+	}
+	list = slices.DeleteFunc(list, func(h holder) bool { return parties[h.party] < manyHeld && h.bytes < largePartial })
+	slices.SortFunc(list, func(a, b holder) int {
+		return cmp.Or(cmp.Compare(parties[b.party], parties[a.party]),
+			cmp.Compare(users[b.owner], users[a.owner]), cmp.Compare(a.owner.Identity().Name, b.owner.Identity().Name),
+			cmp.Compare(b.weight, a.weight))
+	})
+	return list
+}
+
 // holders returns the connections that hold a significant amount of memory.
 func (s *Server) holders(now time.Time) (list []holder) {
 	parts := s.partials.all()
-	add := func(c *Conn, owner mqtt.Principal, p partial, waiting int, stuck bool) {
-		n := p.bytes + waiting
+	add := func(c *Conn, owner mqtt.Principal, p partial, n int, stuck bool) { // n includes the bytes of p
 		if n < minHeld {
 			return
 		}
@@ -236,14 +254,14 @@ func (s *Server) holders(now time.Time) (list []holder) {
 		}
 	}
 	s.Registry.Each(func(cl *registry.Client) bool {
-		if c, waiting, stuck := connectionMemory(cl, now); c != nil {
-			add(c, registry.Payer(c.info), parts[c], waiting, stuck)
+		if c, n, stuck := connectionMemory(cl, now); c != nil {
+			add(c, registry.Payer(c.info), parts[c], n, stuck)
 			delete(parts, c)
 		}
 		return true
 	})
 	for c, p := range parts { // not yet accepted: the user name may still change
-		add(c, hook.Anonymous(c.listener.Mountpoint, c.info.Peer.Addr()), p, 0, false)
+		add(c, hook.Anonymous(c.listener.Mountpoint, c.info.Peer.Addr()), p, p.bytes, false)
 	}
 	return list
 }
@@ -257,14 +275,20 @@ func connectionMemory(cl *registry.Client, now time.Time) (c *Conn, bytes int, s
 	if c == nil {
 		return nil, 0, false
 	}
-	bytes = max(c.m.Held(), c.m.Pending()) + c.m.NameBytes() + cl.ConnectionMemory() + c.feedings().bytes()
-	if c.pending != nil && c.pending.jobs != nil {
-		for i := range c.pending.jobs.list {
-			bytes += itemBytes + len(c.pending.jobs.list[i].sub.Filter)
-		}
-	}
+	bytes = c.Buffered(func(p []byte) int { return len(p) }) + cl.ConnectionMemory() + c.feedings().bytes()
 	cl.Session().Each(func(it mqtt.Queued) { bytes += it.Message.Size() })
 	return c, bytes, c.blocked && now.Sub(c.pending.stuck) >= stallTimeout
+}
+
+// Buffered implements registry.Attachment.
+func (c *Conn) Buffered(size func([]byte) int) int {
+	n := c.m.Held() + c.m.SharedBytes(size) + c.m.NameBytes() + int(c.unread.Load())
+	if c.pending != nil && c.pending.jobs != nil {
+		for i := range c.pending.jobs.list {
+			n += itemBytes + len(c.pending.jobs.list[i].sub.Filter)
+		}
+	}
+	return n
 }
 
 // inputState reports whether the connection has ended, and whether the broker does not read it at

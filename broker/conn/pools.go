@@ -7,7 +7,7 @@ func (s *Server) ChargeTo(l *ledger.Ledger) {
 	s.ledger = l
 	s.connections = l.Pool(ledger.Budget{Name: "tenant_connections", Resource: ledger.Slots, Migrates: true,
 		TenantLimit: func(mountpoint string) int64 { return s.Tenants.Of(mountpoint).Limits().Connections }})
-	s.queues = l.Pool(ledger.Budget{Name: "queues.long", Resource: ledger.Memory, Limit: s.longQueueLimit})
+	s.queues = l.Pool(ledger.Budget{Name: "queues.long", Resource: ledger.Memory, Limit: s.longQueueLimit, Separate: true})
 	s.reservations.ledger = l
 	s.reservations.pool = l.Pool(ledger.Budget{Name: "large_packets", Resource: ledger.Memory,
 		Limit: func() int64 { return s.Pressure.Packets().Receiving }})

@@ -179,6 +179,7 @@ func New(cfg *Config, p Parts) (*Broker, error) {
 	b.history = history.New(b.Catalogue)
 	go b.Listeners.watchCertificates()
 	go b.watch()
+	go b.watchTenants()
 	return b, nil
 }
 
@@ -194,11 +195,12 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.Failovers.host = b
 	b.Tenants = cmp.Or(p.tenants, new(tenancy.Accounts))
 	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil }}
+	b.Ledger.LimitTenants(func() int64 { _, limit := p.Pressure.Memory(); return limit })
 	if chain == nil {
 		chain = b.chain.Load
 	}
-	b.Router = router.New(b.Metrics, cfg.Sessions.Overlapping == "each", p.Pressure.RoomForRetained)
-	b.Router.Retained().ChargeTo(b.Ledger, func(mountpoint string) int64 { return b.Tenants.Of(mountpoint).Limits().RetainedBytes })
+	b.Router = router.New(b.Metrics, cfg.Sessions.Overlapping == "each", p.Pressure.MaxRetained)
+	b.Router.Retained().ChargeTo(b.Ledger, p.Pressure.RoomForRetained, func(mountpoint string) int64 { return b.Tenants.Of(mountpoint).Limits().RetainedBytes })
 	b.drops = &dropLog{log: p.Log.With("area", "clients"), peer: b.peerOf}
 	b.Server = &conn.Server{Router: b.Router, Store: p.Store, StoreReader: p.Store, Metrics: b.Metrics, Log: p.Log.With("area", "clients"),
 		Settings: &b.settings, Chain: chain, Pressure: p.Pressure, Tenants: b.Tenants, Reauthorize: b.reauthorizeClient,

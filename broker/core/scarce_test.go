@@ -160,13 +160,13 @@ func TestScarce_Sessions(t *testing.T) {
 		w := pressure.NewFixed(0, limit)
 		b := withUsers(t, brokertest.Options{Network: brokertest.Pipes(), Pressure: w}, "few")
 		w.SetUsed(limit / 100 * 92)
-		b.Registry.CountUsers()
+		b.Registry.CountUsers(false)
 		c := as("few", "few")
 		c.Version, c.CleanStart = mqtt.V311, false
 		few := inTime(t, b, c)
 		few.Subscribe(mqtt.AtLeastOnce, "a")
 		few.Close()
-		b.Registry.CountUsers()
+		b.Registry.CountUsers(false)
 		inTime(t, b, as("few", "other")).Publish(packet.Publish{QoS: mqtt.AtLeastOnce, Topic: "a"})
 		if n := b.Metrics.Dropped(int(mqtt.DropUserFull)).Count(); n != 0 {
 			t.Errorf("%d messages are dropped as user_full", n)

@@ -193,10 +193,7 @@ func (b *Broker) watch() {
 		case <-b.stopping:
 			return
 		}
-		b.Registry.CountUsers()
-		for _, f := range b.Failovers.all() {
-			f.Registry.CountUsers()
-		}
+		b.countUsers()
 		c, v := b.readings()
 		select {
 		case <-b.stopping: // the listeners close because of the stop

@@ -119,7 +119,7 @@ func (m *Machine) MaxInflight() int { return m.params.MaxInflight }
 //
 // Spec: MQTT 5.0 §4.9.
 func (m *Machine) hasQuota() bool {
-	return int(m.onWire) < m.params.MaxInflight && (m.onWire == 0 || !m.st.Confined) &&
+	return int(m.onWire) < m.params.MaxInflight && (m.onWire == 0 || !m.st.Confined || !m.st.stored) &&
 		(m.onWire < smallWindow || m.params.Online.Bytes == 0 || m.st.window.bytes < m.params.Online.Bytes)
 }
 

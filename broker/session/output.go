@@ -167,6 +167,16 @@ func (m *Machine) NearlyFull() bool { return m.out.pending() > int(m.cfg.MaxOutp
 // counts until all of it is written.
 func (m *Machine) Held() int { return m.out.Cap() }
 
+// SharedBytes returns the sum of size for the unwritten parts of the shared payloads in the output.
+func (m *Machine) SharedBytes(size func([]byte) int) (n int) {
+	if m.Shares() {
+		for _, r := range m.out.refs.list {
+			n += size(r.p)
+		}
+	}
+	return n
+}
+
 // Taken removes the first n bytes of the output, which were written. An empty output returns to its
 // lender.
 func (m *Machine) Taken(n int) {

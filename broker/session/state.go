@@ -30,7 +30,7 @@ type State struct {
 	Owned   bool   // only Principal may use the session, unless that is anonymous
 	stored  bool   // a session record is in the store or is being committed
 	kept    bool   // a session record is known to be committed
-	// Confined limits the messages in flight to one, because the sessions of the user pin much memory.
+	// Confined is set while the user or tenant pins much memory. A stored session then has only one message in flight.
 	Confined bool
 
 	// Most sessions never need these: nil is empty, and ensure allocates them.

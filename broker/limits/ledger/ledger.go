@@ -44,6 +44,8 @@ type Budget struct {
 	TenantLimit func(mountpoint string) int64
 	// Migrates is set if the charges of a node that has failed can move to this one, see Ledger.SetAbsentNodes.
 	Migrates bool
+	// Separate is set for memory that is not added to Ledger.TenantMemory, because it gets there in another way.
+	Separate bool
 }
 
 // Ledger has the pools of one node. Safe for concurrent use. The zero value has no tenants.
@@ -51,7 +53,8 @@ type Ledger struct {
 	// IsTenant reports whether a mountpoint is a tenant. It must not block. Set it before the first use; it may be nil.
 	IsTenant func(mountpoint string) bool
 
-	absent atomic.Int64 // see SetAbsentNodes
+	absent       atomic.Int64 // see SetAbsentNodes
+	tenantMemory *Pool
 
 	mu    sync.Mutex
 	pools map[string]*Pool
@@ -80,7 +83,7 @@ func (l *Ledger) Pools() []*Pool {
 	return slices.SortedFunc(maps.Values(l.pools), func(a, b *Pool) int { return strings.Compare(a.Budget().Name, b.Budget().Name) })
 }
 
-// Pool has the charges against one budget. Safe for concurrent use; its lock is a leaf.
+// Pool has the charges against one budget. Safe for concurrent use; under its lock only that of Ledger.TenantMemory is taken.
 type Pool struct {
 	ledger *Ledger
 	budget atomic.Pointer[Budget]
@@ -118,6 +121,9 @@ const plenty = math.MaxInt64 >> 8
 
 func (p *Pool) admit(who mqtt.Principal, n, free int64, charge bool) error {
 	b, mountpoint := p.Budget(), who.Identity().Mountpoint
+	if p.parentRefuses(who, mountpoint, n) {
+		return ErrTenantMemory
+	}
 	limit, tenantLimit := int64(0), int64(-1)
 	if b.Limit != nil {
 		limit = b.Limit()
@@ -183,6 +189,9 @@ func (p *Pool) add(who mqtt.Principal, n int64) {
 	addTo(p.principals, who, n)
 	if mountpoint := who.Identity().Mountpoint; mountpoint != "" {
 		addTo(p.tenants, mountpoint, n)
+		if parent := p.parent(mountpoint); parent != nil {
+			parent.Charge(who, n)
+		}
 	}
 }
 

@@ -125,3 +125,33 @@ func TestHold_Prepaid(t *testing.T) {
 		t.Errorf("%d are left", p.Used())
 	}
 }
+
+func TestTenantMemory(t *testing.T) {
+	const all = 10_000
+	l := &Ledger{IsTenant: func(string) bool { return true }}
+	l.LimitTenants(func() int64 { return 3 * all })
+	var pools []*Pool
+	for i := range 3 {
+		pools = append(pools, l.Pool(Budget{Name: fmt.Sprint(i), Resource: Memory, Limit: func() int64 { return all * 3 / 4 }}))
+	}
+	greedy := user("a", 0)
+	for i, want := range []error{ErrUserShare, ErrTenantMemory, ErrTenantMemory} {
+		if err := fill(t, pools[i], greedy); !errors.Is(err, want) {
+			t.Errorf("pool %d: %v, want %v", i, err, want)
+		}
+	}
+	if n, little := l.TenantMemory().Used(), pools[2].Used(); n-little != all*81/100 || little != all/smallHolding {
+		t.Errorf("the user has %d, and %d of the last pool", n, little)
+	}
+	for who, n := range map[mqtt.Principal]int64{user("b", 0): all / 10, user("", 0): all / 3} {
+		if err := pools[2].Reserve(who, n); err != nil {
+			t.Errorf("%v: %v", who, err)
+		}
+	}
+	for _, p := range pools {
+		p.ReleaseAll()
+	}
+	if n := l.TenantMemory().Used(); n != 0 {
+		t.Errorf("%d are left", n)
+	}
+}

@@ -28,7 +28,7 @@ type Level int32
 const (
 	Normal Level = iota
 	High         // 80 %: messages that are on disk are not kept in memory too
-	Severe       // 90 %: publishers are slowed down, retained messages take no more
+	Severe       // 90 %: publishers are slowed down, retained messages take little more
 	Full         // 97 %: new clients are refused
 )
 
@@ -53,6 +53,7 @@ type Watch struct {
 	onLevel     atomic.Pointer[func(Level)]
 	onShortage  atomic.Pointer[func(Shortage) bool]
 	shortage    shortage
+	growth      growth
 
 	sampling sync.Mutex // guards the order of samples
 
@@ -100,6 +101,7 @@ type Meter interface {
 // NewWithMeter is New for the machine of a Meter, or for this one if m is nil.
 func NewWithMeter(cfg *Config, dir string, alarms *alarm.List, m Meter) *Watch {
 	w := &Watch{alarms: alarms, dir: dir, stop: make(chan struct{}), wake: make(chan struct{}, 1),
+		growth: growth{signal: make(chan struct{}, 1)},
 		machine: machine{memory: inUse, collect: collect, total: machineMemory, disk: diskSpace,
 			scavenge: new(scavenger).run}}
 	if m != nil {
@@ -245,6 +247,7 @@ func (w *Watch) sampleMemory() {
 		used = w.memory()
 	}
 	w.record(used, held, taken)
+	w.growth.note(used, taken, limit)
 }
 
 // record stores a sample of memory. It includes the given part of held and received bytes.
@@ -305,13 +308,14 @@ func (w *Watch) SessionMemory() (sessions, limit int64) {
 	return w.sessions.Load(), w.limit.Load()
 }
 
-// RoomForRetained returns MaxRetained, or 1 while memory is short, so that retained messages take
-// no more.
+// RoomForRetained returns the bytes that are free for retained messages, or -1 if only MaxRetained limits them. From 90 % of
+// memory_limit to 93 %, a thousandth remains for users that have little.
 func (w *Watch) RoomForRetained() int64 {
-	if w.Level() >= Severe {
-		return 1
+	if w.Level() < Severe {
+		return -1
 	}
-	return w.MaxRetained()
+	used, limit := w.Memory()
+	return max(0, min(limit/1000, limit/100*93-used))
 }
 
 // Allowance returns how many bytes per second one connection may send. 0 is unlimited. It falls as

@@ -9,10 +9,10 @@ import (
 // neither block nor call the store. Limit must be called before other methods.
 func (s *Store) Limit(f func() int64) { s.limit = f }
 
-// ChargeTo makes the store charge its messages to a ledger. tenantLimit is ledger.Budget.TenantLimit. The store must be
+// ChargeTo makes the store charge its messages to a ledger. The functions are those of ledger.Budget. The store must be
 // empty and not in use.
-func (s *Store) ChargeTo(l *ledger.Ledger, tenantLimit func(mountpoint string) int64) {
-	s.pool = l.Pool(ledger.Budget{Name: "retained", Resource: ledger.Memory, TenantLimit: tenantLimit, Limit: func() int64 {
+func (s *Store) ChargeTo(l *ledger.Ledger, free func() int64, tenantLimit func(mountpoint string) int64) {
+	s.pool = l.Pool(ledger.Budget{Name: "retained", Resource: ledger.Memory, Free: free, TenantLimit: tenantLimit, Limit: func() int64 {
 		if s.limit == nil {
 			return 0
 		}

@@ -65,7 +65,7 @@ func (sp *space) ascend(from string, f func(*entry) bool) {
 // New returns an empty store.
 func New() *Store {
 	s := &Store{spaces: map[string]*space{}, origins: origins{seed: maphash.MakeSeed()}, round: 1}
-	s.ChargeTo(new(ledger.Ledger), nil)
+	s.ChargeTo(new(ledger.Ledger), nil, nil)
 	return s
 }
 

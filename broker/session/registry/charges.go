@@ -18,7 +18,7 @@ type pools struct {
 	overflow *ledger.Pool // messages that were taken above a limit, see Client.admit
 	// These two count a part of the same messages again, and only while room is short.
 	short  *ledger.Pool // the first shortQueue messages of each stored session
-	pinned *ledger.Pool // memory that spilling cannot free
+	pinned *ledger.Pool // memory that CountUsers has measured
 }
 
 const (
@@ -34,13 +34,14 @@ const (
 
 func (r *Registry) openPools() {
 	r.Ledger = cmp.Or(r.Ledger, new(ledger.Ledger))
+	r.census.charged = map[mqtt.Principal]int64{}
 	open := r.Ledger.Pool
 	r.pools = pools{
 		count:    open(ledger.Budget{Name: "tenant_sessions", Resource: ledger.Slots}),
 		sessions: open(ledger.Budget{Name: "sessions", Resource: ledger.Memory, Free: r.sessionRoom}),
 		queues:   open(ledger.Budget{Name: "queues", Resource: ledger.Disk, TenantLimit: r.maxQueued, Migrates: true}),
 		short:    open(ledger.Budget{Name: "queues.short", Resource: ledger.Disk}),
-		pinned:   open(ledger.Budget{Name: "queues.pinned", Resource: ledger.Memory}),
+		pinned:   open(ledger.Budget{Name: "queues.pinned", Resource: ledger.Memory, Separate: true}),
 		overflow: open(ledger.Budget{Name: "queues.overflow", Resource: ledger.Disk,
 			Limit: func() int64 {
 				_, limit := r.memory()
@@ -157,7 +158,7 @@ func (c *Client) storeRoom() int64 {
 func (c *Client) settle() {
 	n, x := c.messageBytes(), c.messages
 	change := n - x.total()
-	if change == 0 {
+	if change == 0 && (x == nil || !c.dead) { // the buffers of a connection may be charged without any message
 		return
 	}
 	if n == 0 || !c.online || max(change, -change) >= granule || x != nil && (x.overflow > 0 || x.deferring) ||
@@ -178,9 +179,9 @@ func (c *Client) chargeMessages(n int64) {
 	}
 	c.setCharge(p.queues, &x.queues, n-x.overflow)
 	short := int64(0)
-	if n == 0 {
+	if c.dead {
 		c.setCharge(p.pinned, &x.pinned, 0)
-	} else if c.storeRoom() >= 0 {
+	} else if n > 0 && c.storeRoom() >= 0 {
 		short = n * shortQueue / int64(max(c.queued()+c.st.Inflight(), shortQueue))
 	}
 	c.setCharge(p.short, &x.short, short)

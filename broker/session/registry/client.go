@@ -28,6 +28,9 @@ type Attachment interface {
 	HasRoom(n int) bool
 	// OverShare reports whether the queue has reached its fair share of the memory for queues.
 	OverShare() bool
+	// Buffered returns the bytes of memory that the connection holds beside the session. size returns those of a payload,
+	// which other clients may hold too.
+	Buffered(size func(payload []byte) int) int
 	// Readiness returns how soon the client can be sent a message: mqtt.Full or higher.
 	Readiness() mqtt.Readiness
 	// Limits returns the limits of the queue.

@@ -17,8 +17,6 @@ const (
 	reserveShare = 1000
 	// shortQueue is the number of messages up to which a queue does not compete with long ones for room.
 	shortQueue = 1000
-	// pinnedShare is the part of memory_limit that the messages of one user or tenant may pin while memory is short.
-	pinnedShare = 4
 )
 
 // ErrRoom refuses a persistent session, a subscription or a will, because memory for them is short and
@@ -121,47 +119,6 @@ func (r *Registry) memory() (sessions, limit int64) {
 	return r.Memory()
 }
 
-// CountUsers makes all charges exact while little room is left, including those that are not kept otherwise. If memory
-// is short, it spills the messages of offline clients, and confines the sessions of users and tenants that pin much of
-// it. It must be called when room becomes short, and then every few seconds, by one goroutine.
-func (r *Registry) CountUsers() {
-	queues, sessions := r.room()
-	scarce := queues >= 0 || sessions >= 0
-	if !r.scarce.Swap(scarce) && !scarce {
-		return
-	}
-	most := int64(0)
-	if _, limit := r.memory(); sessions >= 0 {
-		most = limit / pinnedShare
-	}
-	seen := map[*mqtt.Message]bool{}
-	size := func(m *mqtt.Message) int { // a large message of several sessions counts once
-		if m.Size() > smallMessage {
-			if seen[m] {
-				return 0
-			}
-			seen[m] = true
-		}
-		return m.Size()
-	}
-	r.eachLocked(func(c *Client) {
-		if c.Account(); r.SpillsNow() {
-			c.spill()
-		}
-		if c.chargeMessages(c.messageBytes()); c.messages != nil {
-			pinned := 0
-			if most > 0 && c.online && c.inTenant() {
-				c.st.Each(func(it mqtt.Queued) { pinned += size(it.Message) })
-			} else if most > 0 && c.st.Persistent() {
-				pinned = c.st.Pinned(c.limits(), size)
-			}
-			c.setCharge(r.pools.pinned, &c.messages.pinned, int64(pinned))
-		}
-	})
-	r.mostPinned.Store(most)
-	r.eachLocked((*Client).confine)
-}
-
 // eachLocked calls f for each client that has a session, with its lock held.
 func (r *Registry) eachLocked(f func(*Client)) {
 	r.Each(func(c *Client) bool {
@@ -174,24 +131,10 @@ func (r *Registry) eachLocked(f func(*Client)) {
 	})
 }
 
-// inTenant reports whether the client is of a tenant. All messages in memory of such a client count as pinned while it is
-// connected. Connections are shed instead only when memory is so short that other tenants suffer.
-func (c *Client) inTenant() bool { return c.reg.Tenants.Of(c.key.Mountpoint) != nil }
-
-// confine sets whether the session is confined, by the last count. Called with the lock held.
-func (c *Client) confine() {
-	most := c.reg.mostPinned.Load()
-	c.st.Confined = most > 0 && (c.st.Persistent() || c.inTenant()) && c.reg.pools.pinned.UsedByParty(c.payer) > most
-}
-
-// pins reports whether a confined session must refuse a message, because it could stay in memory for
-// as long as the session exists. Called with the lock held.
-func (c *Client) pins(size int, d mqtt.Delivery) bool {
-	if !c.st.Persistent() {
-		return c.messageBytes()+int64(size) > granule
-	}
-	return d.QoS > mqtt.AtMostOnce && (d.Share != nil || c.limits().LIFO) &&
-		(!c.online || size > smallMessage || c.queued() > 0)
+// memoryShort reports whether so much memory is in use that sessions have limited room.
+func (r *Registry) memoryShort() bool {
+	_, sessions := r.room()
+	return sessions >= 0
 }
 
 // room returns the result of Deps.Room.

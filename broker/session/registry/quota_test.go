@@ -45,13 +45,13 @@ func TestRoom_Queues(t *testing.T) {
 		return c.queued() > before
 	}
 	for i := range 200 {
-		r.CountUsers()
+		r.CountUsers(false)
 		if !deliver(much[i%10]) {
 			t.Fatal("a message was dropped although there is plenty of room")
 		}
 	}
 	room = int64(30 * m.Size())
-	r.CountUsers()
+	r.CountUsers(false)
 	n := 0
 	for ; n < 100 && deliver(much[n%10]); n++ {
 		room -= int64(m.Size())
@@ -69,7 +69,7 @@ func TestRoom_Queues(t *testing.T) {
 		t.Error("the other user got nothing")
 	}
 	room = -1
-	if r.CountUsers(); !deliver(much[0]) {
+	if r.CountUsers(false); !deliver(much[0]) {
 		t.Error("with plenty of room again, the message was dropped")
 	}
 }
@@ -92,7 +92,7 @@ func TestRoom_QueuesLIFO(t *testing.T) {
 			deliver()
 		}
 		r.Room = func() (int64, int64) { return int64(3 * m.Size()), -1 }
-		r.CountUsers()
+		r.CountUsers(false)
 		if got := c.DropReason(m, d); got != mqtt.DropNone {
 			t.Errorf("the next message would be dropped: %v", got)
 		}
@@ -109,7 +109,7 @@ func TestRoom_Sessions(t *testing.T) {
 	r, _ := newTest()
 	r.Room = func() (int64, int64) { return -1, 20 * sessionBytes }
 	offlineClients(r, "much", 200)
-	r.CountUsers()
+	r.CountUsers(false)
 	reserve := func(id, user string, expiry time.Duration) error {
 		return r.Reserve(&Connection{Info: &hook.Client{Key: mqtt.SessionKey{ClientID: id}, Username: user,
 			Principal: mqtt.Identity{Name: user}.Principal()}, Expiry: expiry}, &store.Batch{})
@@ -136,7 +136,7 @@ func TestRoom_LongQueues(t *testing.T) {
 	}
 	for _, messages := range []int{5 * shortQueue, shortQueue / 2} {
 		room = int64(messages * m.Size())
-		r.CountUsers()
+		r.CountUsers(false)
 		if long, short := clients[0].DropReason(m, d), clients[1].DropReason(m, d); long != mqtt.DropUserFull || short != mqtt.DropNone {
 			t.Errorf("with room for %d messages: the long queue drops for %v, the short one for %v", messages, long, short)
 		}

@@ -85,8 +85,7 @@ type Registry struct {
 	reached      atomic.Uint64
 	reservations atomic.Uint64 // counts connections
 	pools        pools
-	scarce       atomic.Bool  // room was short at the last call of CountUsers
-	mostPinned   atomic.Int64 // bytes above which the sessions of a user or tenant are confined; 0 = none are
+	census       census
 	evictions    evictions
 	fullQueues   fullQueues
 	disconnects  disconnectLog

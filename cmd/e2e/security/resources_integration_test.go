@@ -86,6 +86,38 @@ var resources = []resource{
 		c := x.client()
 		return refused(1500, func(i int) error { return c.publish(fmt.Sprint("t/", i%10), noise[:largePayload], false) }) || x.dropped()
 	}},
+	{name: "persistent subscribers that do not read", exhaust: func(x *tenant) bool {
+		x.stall(40, packet.Connect{SessionExpiry: 3600}, 30_000, mqtt.AtLeastOnce)
+		return x.counted("queue_message_drop") == 0 // they wait on disk
+	}},
+	{name: "many short queues", exhaust: func(x *tenant) bool {
+		x.stall(1500, packet.Connect{}, largePayload, mqtt.AtLeastOnce)
+		return x.counted("connections_shed") > 0
+	}},
+	{name: "output buffers", exhaust: func(x *tenant) bool {
+		x.stall(8, packet.Connect{}, 3000, mqtt.AtMostOnce)
+		return x.counted("connections_shed") > 0
+	}, set: []string{"max_output_bytes=32MB"}},
+	{name: "incomplete packets", exhaust: func(x *tenant) bool {
+		whole := (&packet.Publish{Topic: "t", Payload: noise[:60_000]}).Append(nil, mqtt.V5)
+		for range 4000 {
+			_, _ = x.client().Write(whole[:len(whole)-1])
+		}
+		return x.counted("connections_shed") > 0
+	}},
+	{name: "all pools at once", restart: true, exhaust: func(x *tenant) bool {
+		for round := range 2 {
+			x = x.anotherUser()
+			c := x.client()
+			refused(1000, func(i int) error { return c.subscribe(fmt.Sprintf("%030000d", i)) })
+			if round == 0 {
+				x.stall(20, packet.Connect{}, largePayload, mqtt.AtLeastOnce)
+			}
+			c = x.client()
+			refused(1000, func(i int) error { return c.publish(fmt.Sprint(x.user, "/", i), noise[:largePayload], true) })
+		}
+		return x.fills("tenant_memory") && x.do("session/show") == nil
+	}, use: addRole},
 	{name: "retained", restart: true, exhaust: func(x *tenant) bool {
 		c := x.client()
 		return refused(1000, func(i int) error { return c.publish(fmt.Sprint("t/", i), noise[:largePayload], true) })
@@ -420,13 +452,38 @@ func (x *tenant) fills(pool string) bool {
 	return rows[0].Used < rows[0].Limit*95/100
 }
 
+// counted returns the value of a counter.
+func (x *tenant) counted(name string) (n int) {
+	for _, line := range x.broker.Admin(x.t, "metrics", "show", name) {
+		_, text, _ := strings.Cut(line, " = ")
+		value, _ := strconv.Atoi(text)
+		n += value
+	}
+	return n
+}
+
 // dropped reports whether a queue has dropped messages.
 func (x *tenant) dropped() bool {
-	return timetest.Until(brokertest.Patience, func() bool {
-		return slices.ContainsFunc(x.broker.Admin(x.t, "metrics", "show", "queue_message_drop"), func(line string) bool {
-			return strings.Contains(line, " = ") && !strings.HasSuffix(line, "= 0")
-		})
-	})
+	return timetest.Until(brokertest.Patience, func() bool { return x.counted("queue_message_drop") > 0 })
+}
+
+// stall publishes more than memoryLimit in messages of a size, in turn to n subscribers that do not read.
+func (x *tenant) stall(n int, p packet.Connect, size int, qos mqtt.QoS) {
+	for i := range n {
+		c, err := x.connect(p)
+		x.check(err)
+		x.check(c.subscribe(fmt.Sprint("t/", i)))
+	}
+	c := x.client()
+	for i := range memoryLimit / size * 5 / 4 {
+		m, send := &packet.Publish{Topic: fmt.Sprint("t/", i%n), Payload: noise[:size], QoS: qos, PacketID: uint16(qos)}, c.exchange
+		if qos == mqtt.AtMostOnce {
+			send = func(p packet.Packet) error { return c.Send(p) }
+		}
+		if send(m) != nil { // the publisher may be shed too
+			c = x.client()
+		}
+	}
 }
 
 // fill publishes ever smaller messages, each size until it is refused.

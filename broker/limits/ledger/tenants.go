@@ -1,0 +1,56 @@
+package ledger
+
+import (
+	"errors"
+
+	"github.com/lunemq/lunemq/broker/limits/quota"
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
+
+// ErrTenantMemory is the error of Pool.Reserve and Pool.Check if the pool has room, but Ledger.TenantMemory has none.
+var ErrTenantMemory = errors.New("the tenant or its user has reached its share of memory_limit in all pools together (see ledger show pool=tenant_memory)")
+
+const (
+	// brokerBytes is about the memory of the program and its store, without any client.
+	brokerBytes = 96 << 20
+	// A tenant that has reached its share of TenantMemory can still make small reservations in a pool of which it has
+	// little, for example for the commands that delete its data. These are the divisors of the limit for both.
+	smallReservation = 32
+	smallHolding     = 256
+)
+
+// LimitTenants opens the pool TenantMemory. limit returns memory_limit in bytes, 0 = unlimited. It must be called before
+// the first charge.
+func (l *Ledger) LimitTenants(limit func() int64) {
+	l.tenantMemory = l.Pool(Budget{Name: "tenant_memory", Resource: Memory, Separate: true, Limit: func() int64 {
+		n := limit()
+		return (n - min(brokerBytes, n/2)) / 3 * 2 // the last third is for garbage and the default mountpoint
+	}})
+}
+
+// TenantMemory returns the pool that has the sum of all other memory pools, without the default mountpoint. Their limits
+// add up to more than memory_limit, so a tenant has a share of this one too. It is nil before LimitTenants.
+func (l *Ledger) TenantMemory() *Pool { return l.tenantMemory }
+
+// parent returns TenantMemory if the charges of a mountpoint in this pool count there, otherwise nil.
+func (p *Pool) parent(mountpoint string) *Pool {
+	if b := p.Budget(); mountpoint == "" || b.Resource != Memory || b.Separate {
+		return nil
+	}
+	return p.ledger.tenantMemory
+}
+
+// parentRefuses reports whether TenantMemory has no room for n more bytes of a principal in this pool.
+func (p *Pool) parentRefuses(who mqtt.Principal, mountpoint string, n int64) bool {
+	parent := p.parent(mountpoint)
+	if parent == nil || parent.Check(who, n) == nil || !p.ledger.isTenant(mountpoint) {
+		return false
+	}
+	limit := parent.Capacity()
+	return n > limit/smallReservation || p.UsedIn(mountpoint) >= limit/smallHolding
+}
+
+// RoomIn returns how much more a tenant could reserve if it released so much first. The pool must have a limit.
+func (p *Pool) RoomIn(mountpoint string, released int64) int64 {
+	return quota.Room(p.UsedIn(mountpoint)-released, p.Capacity()-p.Used()+released)
+}

@@ -1,0 +1,149 @@
+package registry
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
+
+// The receivers of a message share its memory, so what sessions and connections pin cannot be charged message by message.
+// It is measured instead while memory is short, and a party (ledger.Ledger.Party) that pins too much is confined.
+
+const (
+	// A party may pin memory_limit divided by pinnedShare. A tenant that has much in other pools may pin less, down to
+	// memory_limit divided by minPinnedShare.
+	pinnedShare    = 4
+	minPinnedShare = 32
+	// sharedPayload is the size in bytes from which a payload counts once for all its receivers.
+	sharedPayload = 128
+)
+
+// census is the state of CountUsers.
+type census struct {
+	confined atomic.Pointer[map[mqtt.Principal]bool] // parties; immutable, nil = none
+
+	mu      sync.Mutex               // serializes CountUsers
+	active  bool                     // the last call has counted
+	charged map[mqtt.Principal]int64 // by tenant, bytes in ledger.Ledger.TenantMemory
+}
+
+// CountUsers makes all charges exact while little room is left, including those that are not kept otherwise. If memory is
+// short, it spills the messages of offline clients, and confines the sessions of users and tenants that pin much of it. It
+// must be called when room becomes short, and then every few seconds.
+//
+// With isolate it measures memory that is not short yet, and includes all that connections hold. If memory is short, it then
+// returns the bytes that each party must free by closing connections, because confinement has not stopped it.
+func (r *Registry) CountUsers(isolate bool) (excess map[mqtt.Principal]int64) {
+	x := &r.census
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	queues, sessions := r.room()
+	wasActive := x.active
+	if x.active = isolate || queues >= 0 || sessions >= 0; !x.active && !wasActive {
+		return nil
+	}
+	_, limit := r.memory()
+	measures := limit > 0 && (isolate || sessions >= 0)
+	seen := payloadSet{}
+	r.eachLocked(func(c *Client) {
+		if c.Account(); isolate || r.SpillsNow() {
+			c.spill()
+		}
+		c.chargeMessages(c.messageBytes())
+		n := 0
+		if measures {
+			n = c.pinned(seen, isolate)
+		}
+		if n > 0 || c.messages != nil {
+			c.setCharge(r.pools.pinned, &c.ensureCharges().pinned, int64(n))
+		}
+	})
+	parties := map[mqtt.Principal]int64{}
+	for party := range x.charged {
+		parties[party] = 0
+	}
+	for who, n := range r.pools.pinned.Charges() {
+		parties[r.Ledger.Party(who)] += n
+	}
+	confined, excess := map[mqtt.Principal]bool{}, map[mqtt.Principal]int64{}
+	for party, n := range parties {
+		most := r.allowance(party, n, limit)
+		if n > most {
+			confined[party] = true
+		}
+		if n > most+most/4 && isolate && sessions >= 0 {
+			excess[party] = n - most
+		}
+	}
+	var next *map[mqtt.Principal]bool
+	if len(confined) > 0 {
+		next = &confined
+	}
+	if x.confined.Swap(next) != nil || next != nil {
+		r.eachLocked((*Client).confine)
+	}
+	return excess
+}
+
+// allowance returns the bytes that a party may pin. Of those that a tenant does pin, it charges only so many to the pool
+// that the tenants share: the excess of one must not cost the others their room. Called with census.mu held.
+func (r *Registry) allowance(party mqtt.Principal, pinned, limit int64) int64 {
+	x, all, mountpoint := &r.census, r.Ledger.TenantMemory(), party.Identity().Mountpoint
+	if all == nil || mountpoint == "" || party != ledger.Mountpoint(mountpoint) {
+		return limit / pinnedShare
+	}
+	room := min(limit/pinnedShare, all.RoomIn(mountpoint, x.charged[party]))
+	n := min(pinned, room)
+	all.Charge(party, n-x.charged[party])
+	if x.charged[party] = n; n == 0 {
+		delete(x.charged, party)
+	}
+	return max(room, limit/minPinnedShare)
+}
+
+// payloadSet has the payloads that are counted already, each by its last byte, which a partly written one still has.
+type payloadSet map[*byte]struct{}
+
+// size adds a payload, and returns its length unless the set had it.
+func (s payloadSet) size(p []byte) int {
+	if before := len(s); len(p) >= sharedPayload {
+		if s[&p[len(p)-1]] = struct{}{}; len(s) == before {
+			return 0
+		}
+	}
+	return len(p)
+}
+
+func (s payloadSet) messageSize(m *mqtt.Message) int {
+	return m.Size() - len(m.Payload) + s.size(m.Payload)
+}
+
+// The following methods are called with the lock held.
+
+// pinned returns the bytes that spilling cannot free, or with connections all that a connected client holds.
+func (c *Client) pinned(seen payloadSet, connections bool) (n int) {
+	switch {
+	case connections && c.online:
+		c.st.Each(func(it mqtt.Queued) { n += seen.messageSize(it.Message) })
+		return n + c.conn.Buffered(seen.size)
+	case c.st.Persistent():
+		return c.st.Pinned(c.limits(), seen.messageSize)
+	}
+	return 0
+}
+
+// confine sets whether the session is confined, by the last count. A client that keeps up is spared until memory is short.
+func (c *Client) confine() {
+	parties := c.reg.census.confined.Load()
+	c.st.Confined = parties != nil && (*parties)[c.reg.Ledger.Party(c.payer)] && (c.messageBytes() > granule || c.reg.memoryShort())
+}
+
+// pins reports whether a confined session must refuse a message, because it cannot wait in the store.
+func (c *Client) pins(size int, d mqtt.Delivery) bool {
+	if !c.st.Persistent() || d.QoS == mqtt.AtMostOnce {
+		return c.online && c.messageBytes() > granule
+	}
+	return (d.Share != nil || c.limits().LIFO) && (!c.online || size > smallMessage || c.queued() > 0) && c.reg.memoryShort()
+}
