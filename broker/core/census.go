@@ -1,8 +1,12 @@
 package core
 
-import "time"
+import (
+	"time"
 
-// censusRest is how many times as long as countUsers has taken the next call waits.
+	"github.com/lunemq/lunemq/broker/limits/pressure"
+)
+
+// censusRest is how many times as long as countUsers has taken the next call waits, unless memory is short.
 const censusRest = 9
 
 // watchTenants measures what the clients hold whenever memory may have grown by much, so that one tenant is stopped before the
@@ -19,8 +23,12 @@ func (b *Broker) watchTenants() {
 		}
 		begin := time.Now()
 		b.countUsers()
+		rest := time.Since(begin)
+		if b.Pressure.Level() < pressure.High {
+			rest *= censusRest
+		}
 		select {
-		case <-time.After(min(censusRest*time.Since(begin), watchInterval)):
+		case <-time.After(min(rest, watchInterval)):
 		case <-b.stopping:
 			return
 		}

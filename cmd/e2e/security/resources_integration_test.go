@@ -90,34 +90,6 @@ var resources = []resource{
 		x.stall(40, packet.Connect{SessionExpiry: 3600}, 30_000, mqtt.AtLeastOnce)
 		return x.counted("queue_message_drop") == 0 // they wait on disk
 	}},
-	{name: "many short queues", exhaust: func(x *tenant) bool {
-		x.stall(1500, packet.Connect{}, largePayload, mqtt.AtLeastOnce)
-		return x.counted("connections_shed") > 0
-	}},
-	{name: "output buffers", exhaust: func(x *tenant) bool {
-		x.stall(8, packet.Connect{}, 3000, mqtt.AtMostOnce)
-		return x.counted("connections_shed") > 0
-	}, set: []string{"max_output_bytes=32MB"}},
-	{name: "incomplete packets", exhaust: func(x *tenant) bool {
-		whole := (&packet.Publish{Topic: "t", Payload: noise[:60_000]}).Append(nil, mqtt.V5)
-		for range 4000 {
-			_, _ = x.client().Write(whole[:len(whole)-1])
-		}
-		return x.counted("connections_shed") > 0
-	}},
-	{name: "all pools at once", restart: true, exhaust: func(x *tenant) bool {
-		for round := range 2 {
-			x = x.anotherUser()
-			c := x.client()
-			refused(1000, func(i int) error { return c.subscribe(fmt.Sprintf("%030000d", i)) })
-			if round == 0 {
-				x.stall(20, packet.Connect{}, largePayload, mqtt.AtLeastOnce)
-			}
-			c = x.client()
-			refused(1000, func(i int) error { return c.publish(fmt.Sprint(x.user, "/", i), noise[:largePayload], true) })
-		}
-		return x.fills("tenant_memory") && x.do("session/show") == nil
-	}, use: addRole},
 	{name: "retained", restart: true, exhaust: func(x *tenant) bool {
 		c := x.client()
 		return refused(1000, func(i int) error { return c.publish(fmt.Sprint("t/", i), noise[:largePayload], true) })
@@ -245,6 +217,44 @@ var resources = []resource{
 var diskResources = []resource{
 	{name: "offline queues", exhaust: func(x *tenant) bool { return x.fillDisk(func(c peer) { _ = c.Close() }) }},
 	{name: "connected queues", exhaust: func(x *tenant) bool { return x.fillDisk(func(peer) {}) }},
+}
+
+// floods need thousands of connections or much time.
+var floods = []resource{
+	{name: "many short queues", exhaust: func(x *tenant) bool {
+		x.stall(1500, packet.Connect{}, largePayload, mqtt.AtLeastOnce)
+		return x.counted("connections_shed") > 0
+	}},
+	{name: "output buffers", exhaust: func(x *tenant) bool {
+		x.stall(30, packet.Connect{}, 3000, mqtt.AtMostOnce)
+		return x.counted("connections_shed") > 0
+	}, set: []string{"max_output_bytes=8MB"}},
+	{name: "incomplete packets", exhaust: func(x *tenant) bool {
+		whole := (&packet.Publish{Topic: "t", Payload: noise[:60_000]}).Append(nil, mqtt.V5)
+		for range 4000 {
+			_, _ = x.client().Write(whole[:len(whole)-1])
+		}
+		return x.counted("connections_shed") > 0
+	}},
+	{name: "all pools at once", restart: true, exhaust: func(x *tenant) bool {
+		for round := range 2 {
+			x = x.anotherUser()
+			c := x.client()
+			refused(1000, func(i int) error { return c.subscribe(fmt.Sprintf("%030000d", i)) })
+			if round == 0 {
+				x.stall(20, packet.Connect{}, largePayload, mqtt.AtLeastOnce)
+			}
+			c = x.client()
+			refused(1000, func(i int) error { return c.publish(fmt.Sprint(x.user, "/", i), noise[:largePayload], true) })
+		}
+		return x.fills("tenant_memory") && x.do("session/show") == nil
+	}, use: addRole},
+}
+
+func TestAcceptance_ResourceFloods(t *testing.T) {
+	for _, r := range floods {
+		t.Run(r.name, func(t *testing.T) { r.run(t, 256<<20) })
+	}
 }
 
 // TestIntegration_Resources: whatever one tenant uses up, the broker stays within its limits and serves the other one.
