@@ -423,6 +423,11 @@ func (s *Server) Unstorable(qos mqtt.QoS, remembers func() bool, m *mqtt.Message
 // errRetained is why a message cannot be retained.
 var errRetained = errors.New("conn: no memory for the retained message: max_retained_memory is reached, this user or its tenant has exceeded its share of it, or memory_limit is nearly reached")
 
+// retainedDiskError is errRetained for a share of the disk.
+type retainedDiskError struct{ error }
+
+func (retainedDiskError) Is(target error) bool { return target == errRetained }
+
 // MayRetain returns an error if a message with RETAIN cannot be retained. A message of QoS 0 is still delivered.
 //
 // Spec: MQTT 3.1.1 §3.3.1.3 [MQTT-3.3.1-7].
@@ -433,6 +438,8 @@ func (s *Server) MayRetain(m *mqtt.Message) error {
 	switch err := s.Router.Retained().Refuses(m); {
 	case errors.Is(err, ledger.ErrTenantLimit):
 		return tenantRetainedError(m.Mountpoint)
+	case errors.Is(err, ledger.ErrDiskShare):
+		return retainedDiskError{err}
 	case err != nil:
 		return errRetained
 	}

@@ -193,7 +193,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.config.Store(cfg)
 	b.Failovers.host = b
 	b.Tenants = cmp.Or(p.tenants, new(tenancy.Accounts))
-	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil }}
+	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil }, DiskRoom: p.Pressure.DiskRoom}
 	if chain == nil {
 		chain = b.chain.Load
 	}

@@ -43,6 +43,8 @@ type Log struct {
 	name string
 	own  *Partition
 
+	mountpoint string // guarded by set.mu
+
 	mu         sync.Mutex   // a leaf
 	partitions []*Partition // immutable; own is the first
 	maxBytes   int64
@@ -139,6 +141,7 @@ func (l *Log) partition(id uint64) (*Partition, error) {
 	maxBytes := l.maxBytes
 	l.mu.Unlock()
 	p.spool.configure(maxBytes, 0, true)
+	l.set.ledger.CountOnDiskFor(l.mountpoint, p.spool.pool)
 	return p, nil
 }
 
@@ -150,7 +153,7 @@ func (s *Set) ConfigureLog(c *LogConfig) (*Spool, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.MaxBytes == 0 {
+	if l.mountpoint = c.Mountpoint; c.MaxBytes == 0 {
 		l.configure(DefaultMaxBytes)
 	} else {
 		l.configure(c.MaxBytes)
@@ -165,6 +168,7 @@ func (l *Log) configure(maxBytes int64) {
 	l.mu.Unlock()
 	for _, p := range l.Partitions() {
 		p.spool.configure(maxBytes, 0, true)
+		l.set.ledger.CountOnDiskFor(l.mountpoint, p.spool.pool)
 	}
 }
 

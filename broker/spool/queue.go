@@ -33,7 +33,7 @@ type Counters struct {
 	Appended int64
 	Refused  int64 // their publishers were told
 	// Messages without an acknowledgement are dropped instead of refused. DroppedFull were above the limit, and
-	// DroppedStore were not taken by the store or by a node that is leaving.
+	// DroppedStore were above a share of the disk, or not taken by the store or by a node that is leaving.
 	DroppedFull, DroppedStore int64
 	DroppedOldest             int64 // see Config.DropOldest
 }
@@ -178,6 +178,14 @@ func (q *queue) unavailable() error {
 		return &Refusal{mqtt.ImplementationSpecificError, "this node is leaving the cluster; use another one", q, ErrLeaving}
 	}
 	return q.set.store.Refuses(true)
+}
+
+// diskRefusal returns a *Refusal if so many bytes would exceed the share of the disk of their owner or its tenant.
+func (q *queue) diskRefusal(mountpoint string, owner mqtt.Principal, size int64) error {
+	if err := q.set.ledger.CheckDisk(mountpoint, owner, size); err != nil {
+		return &Refusal{mqtt.QuotaExceeded, "this user's or tenant's share of the broker's disk is full; try again later", q, err}
+	}
+	return nil
 }
 
 // admitLocked reports whether n messages may be added to b. If not, it counts them, and with acked makes b fail.

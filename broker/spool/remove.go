@@ -9,6 +9,19 @@ import (
 // Span returns two numbers: no entry is at or below removed, and no committed one is above newest. It does not block.
 func (s *Spool) Span() (removed, newest uint64) { return s.bounds() }
 
+// Dropped reports whether an entry that Read has returned, and that the consumer has not removed, was purged, dropped or moved
+// since. It may block for the disk, and returns false with an error of the store.
+func (s *Spool) Dropped(number uint64) (bool, error) {
+	s.mu.Lock()
+	trimmed, thinned := s.trimmed, s.shares.thinned
+	s.mu.Unlock()
+	if number <= trimmed || number > thinned {
+		return number <= trimmed, nil
+	}
+	still, err := s.page(number-1, number, 1, 1)
+	return err == nil && len(still) == 0, err
+}
+
 // Remove is Trim for a consumer that finishes entries in any order. It removes those of finished and rejected, which
 // must be results of Read that no earlier call has removed, and appends the latter to the dead-letter spool. Entries that
 // were purged, dropped or moved meanwhile are ignored. It returns the number of new dead letters.
@@ -25,19 +38,23 @@ func (s *Spool) removeEach(finished []Entry, rejected []Rejected, b *store.Batch
 	from, through := s.trimmed, s.newest
 	s.mu.Unlock()
 
-	var letters []Entry
+	entries := slices.Clip(finished)
 	for _, r := range rejected {
-		if e := r.Entry; e.Number > from {
-			e.Reason = r.Reason[:min(len(r.Reason), maxReason)]
-			letters = append(letters, e)
-		}
+		r.Entry.Reason = r.Reason[:min(len(r.Reason), maxReason)]
+		entries = append(entries, r.Entry)
 	}
+	var letters []Entry
 	var list []mark
 	gone := map[uint64]bool{}
-	for _, e := range slices.Concat(finished, letters) {
-		if e.Number > from {
-			list, gone[e.Number] = append(list, e.mark()), true
-			s.complete(e.Number, b)
+	for i, e := range entries {
+		if dropped, err := s.Dropped(e.Number); err != nil {
+			return 0, err
+		} else if dropped {
+			continue
+		}
+		list, gone[e.Number] = append(list, e.mark()), true
+		if s.complete(e.Number, b); i >= len(finished) {
+			letters = append(letters, e)
 		}
 	}
 	if len(list) == 0 {

@@ -151,6 +151,9 @@ func (s *Schedule) Refuses(m *mqtt.Message) error {
 	if err == nil {
 		err = s.unavailable()
 	}
+	if err == nil {
+		err = s.diskRefusal(m.Mountpoint, payer(m), int64(stored.Size()))
+	}
 	if err == nil && m.QoS > mqtt.AtMostOnce {
 		err = downstream(&stored)
 	}
@@ -174,6 +177,8 @@ func (s *Schedule) Record(now time.Time, burst *packet.Burst, acked bool, b *sto
 		case !acked && s.roomLocked(&m) != nil:
 			s.stats.DroppedFull++
 			s.set.changed()
+		case !acked && s.diskRefusal(m.Mountpoint, payer(&m), int64(m.Size())) != nil:
+			s.stats.DroppedStore++
 		default:
 			s.appendLocked(Entry{ID: s.ids.next(now), Message: &m, Due: due}, acked, b)
 			b.Sync = b.Sync || m.QoS > mqtt.AtMostOnce

@@ -156,6 +156,7 @@ func (s *Set) addScheduleLocked(name string) error {
 	}
 	if err == nil {
 		s.queues[name] = x
+		s.ledger.CountOnDisk(x.pool)
 	}
 	return err
 }
@@ -197,7 +198,10 @@ func (s *Set) Configure(c *Config) (*Spool, error) {
 	x := q.(*Spool)
 	note := c.Note
 	x.note.Store(&note)
-	x.fair.Store(c.Fair)
+	for _, part := range []*Spool{x, x.dead} {
+		part.fair.Store(c.Fair)
+		s.ledger.CountOnDiskFor(c.Mountpoint, part.pool)
+	}
 	x.configure(cmp.Or(c.MaxBytes, DefaultMaxBytes), c.MaxEntries, c.DropOldest)
 	return x, nil
 }

@@ -2,6 +2,7 @@ package spool
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 	"time"
 
@@ -16,10 +17,20 @@ import (
 // A start does not read the entries, and a checkpoint has only the large owners. The bytes of all others are then charged to the
 // zero principal until their entries are removed.
 type shares struct {
-	large   []mqtt.Principal // includes each owner that has grown to 1/largeShare of the limit
-	refused mark             // the last message that exceeded its owner's share
-	// Up to the number thinned, a partition lacks entries of dominant users. thinnedAt is in nanoseconds since 1970.
+	large       []mqtt.Principal // includes each owner that has grown to 1/largeShare of the limit
+	refused     mark             // the last message that exceeded its owner's share
+	refusedDisk diskClaim        // the last message that exceeded a share of the disk
+	oldestOwned bool             // the first entry has an owner
+	// cursors has, for some large owners in a spool that is no partition, a number up to which they have no entries.
+	cursors map[mqtt.Principal]uint64
+	// Up to the number thinned, the spool lacks entries of dominant users. thinnedAt is in nanoseconds since 1970.
 	thinned, thinnedAt uint64
+}
+
+type diskClaim struct {
+	mountpoint string
+	owner      mqtt.Principal
+	size       int64
 }
 
 const largeShare = 32
@@ -84,11 +95,44 @@ func (s *Spool) exceedsShareLocked(owner mqtt.Principal, size int64) bool {
 	return true
 }
 
-// dominantLocked returns the user whose entries must make room in a partition, or zero for the oldest of all.
-func (s *Spool) dominantLocked() mqtt.Principal {
-	known := s.pool.Used() - s.pool.UsedBy(mqtt.Principal{}) // entries of an earlier version may be of the same user
+// checkDiskLocked returns a *Refusal if m, which may be nil, would exceed a share of the disk.
+func (s *Spool) checkDiskLocked(m *mqtt.Message) error {
+	if m == nil || !s.set.ledger.DiskIsShort() {
+		return nil
+	}
+	left := s.stats.MaxBytes - s.stats.Bytes - s.pendingBytes
+	if s.dropOldest && max(left, -left) <= min(s.stats.MaxBytes/8, 2*checkpointBytes) {
+		return nil // at its limit it does not grow
+	}
+	x := diskClaim{mountpoint: m.Mountpoint, size: int64(m.Size())}
+	if s.fair.Load() && !m.Owner.IsZero() || store.StoresOwner(m) {
+		x.owner = payer(m)
+	}
+	s.chargeLocked()
+	err := s.diskRefusal(x.mountpoint, x.owner, x.size)
+	if err != nil {
+		s.shares.refusedDisk = x
+		s.set.changed()
+	}
+	return err
+}
+
+// dominantLocked returns the user whose entries must make room, or zero for the oldest of all.
+func (s *Spool) dominantLocked() (largest mqtt.Principal) {
+	if s.log == nil {
+		for _, owner := range s.shares.large {
+			if has := s.pool.UsedBy(owner); s.fair.Load() && !s.isSmall(owner) && has < s.pool.Used() && has > s.pool.UsedBy(largest) {
+				largest = owner
+			}
+		}
+		return largest
+	}
+	known := s.pool.Used()
+	if !s.shares.oldestOwned { // entries of an earlier version may be of the same user
+		known -= s.pool.UsedBy(mqtt.Principal{})
+	}
 	for _, owner := range s.shares.large {
-		if has := s.pool.UsedBy(owner); s.log != nil && has < known && !quota.May(has, s.stats.MaxBytes-has) {
+		if has := s.pool.UsedBy(owner); has < known && !quota.May(has, s.stats.MaxBytes-has) {
 			return owner
 		}
 	}
@@ -98,13 +142,18 @@ func (s *Spool) dominantLocked() mqtt.Principal {
 // thin removes about so many bytes of the oldest entries of one owner, and returns their number. Called with s.removing held.
 func (s *Spool) thin(owner mqtt.Principal, bytes int64) (int, error) {
 	s.mu.Lock()
-	from, newest, behindOthers := max(s.trimmed, s.shares.thinned), s.newest, s.shares.thinned > s.trimmed
+	cursor, through := s.shares.thinned, s.newest-1 // a partition keeps its last entry
+	if s.log == nil {
+		cursor, through = s.shares.cursors[owner], s.newest
+		bytes = min(bytes, s.pool.UsedBy(owner)/4) // then another user may have the most
+	}
+	from, behindOthers := max(s.trimmed, cursor), cursor > s.trimmed
 	s.mu.Unlock()
 	var list []mark
 	var b store.Batch
 	err := s.scan(from, func(e Entry) bool {
 		switch {
-		case e.Number >= newest:
+		case e.Number > through:
 			return false
 		case e.owner() != owner:
 			behindOthers = true
@@ -116,12 +165,14 @@ func (s *Spool) thin(owner mqtt.Principal, bytes int64) (int, error) {
 	if err != nil || len(list) == 0 {
 		return 0, err
 	}
-	if last := list[len(list)-1].number; behindOthers {
+	last := list[len(list)-1].number
+	if behindOthers {
 		for _, m := range list {
 			s.complete(m.number, &b)
 		}
 		s.mu.Lock()
-		s.marks, s.shares.thinned, s.shares.thinnedAt = nil, last, nanos(time.Now())
+		s.sparse, s.marks = true, nil
+		s.shares.thinned, s.shares.thinnedAt = max(s.shares.thinned, last), nanos(time.Now())
 		s.mu.Unlock()
 		err = s.commitRemoval(0, list, &b)
 	} else {
@@ -132,8 +183,21 @@ func (s *Spool) thin(owner mqtt.Principal, bytes int64) (int, error) {
 	}
 	s.mu.Lock()
 	s.stats.DroppedOldest += int64(len(list))
+	if s.log == nil {
+		s.shares.advance(owner, last)
+		s.set.changed()
+	}
 	s.mu.Unlock()
 	return len(list), s.findOldest()
+}
+
+// advance sets the cursor of an owner, and forgets those of owners that are no longer large.
+func (x *shares) advance(owner mqtt.Principal, number uint64) {
+	if x.cursors == nil {
+		x.cursors = map[mqtt.Principal]uint64{}
+	}
+	x.cursors[owner] = number
+	maps.DeleteFunc(x.cursors, func(p mqtt.Principal, _ uint64) bool { return !slices.Contains(x.large, p) })
 }
 
 // storedShares follows the totals in a checkpoint, as JSON. Earlier versions ignore it.

@@ -5,8 +5,13 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/routing/router"
+	"github.com/lunemq/lunemq/broker/store"
 )
 
 // messageOf returns a message of a user whose size is 1000.
@@ -52,6 +57,104 @@ func TestLog_FloodLeavesTheEntriesOfOthers(t *testing.T) {
 			if exact(t, s); kept != restarts+1 || x.Thinned == 0 || s.Stats().Bytes > 100_000 {
 				t.Fatalf("kept %d; %+v, %+v", kept, x, s.Stats())
 			}
+		}
+	})
+}
+
+// flood appends n messages of each user in turn, and lets the spool make room after each.
+func flood(s *Spool, n int, users ...string) {
+	for _, user := range slices.Repeat(users, n) {
+		check(s.Append(messageOf(user)))
+		synctest.Wait()
+	}
+}
+
+// Neither kind of entry is charged to a user after a restart, but one without an owner may be of the greedy user.
+func TestLog_FloodAfterARestart(t *testing.T) {
+	for _, first := range []*mqtt.Message{messageOf("modest"), message("of an earlier version")} {
+		synctest.Test(t, func(t *testing.T) {
+			st := newDisk()
+			_, s, _ := openLog(t, st, "a")
+			check(s.Append(first))
+			check(s.maintain()) // stores a checkpoint
+			set, s, _ := openLog(t, st, "a")
+			must(set.ConfigureLog(&LogConfig{Name: "log", MaxBytes: 100_000}))
+			flood(s, 150, "greedy")
+			if kept := all(s)[0].Message.Owner == first.Owner; kept == first.Owner.IsZero() {
+				t.Errorf("entry of %v: kept %t", first.Owner, kept)
+			}
+		})
+	}
+}
+
+func TestFair_DropOldestTakesFromTheLargestUser(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st, config := newDisk(), Config{MaxBytes: 100_000, Fair: true, DropOldest: true}
+		_, s := open(t, st, config)
+		flood(s, 1, "tiny")
+		flood(s, 20, "modest", "a")
+		read := all(s)
+		flood(s, 100, "a", "b")
+		_, s = open(t, st, config)
+		flood(s, 100, "b", "a")
+		huge := messageOf("c")
+		huge.Payload = make([]byte, 99_000)
+		check(s.Append(huge))
+		synctest.Wait()
+		for _, e := range read {
+			if dropped := must(s.Dropped(e.Number)); dropped != (e.Message.Owner == messageOf("a").Owner) {
+				t.Fatalf("entry of %v: dropped %t", e.Message.Owner, dropped)
+			}
+		}
+		if n := must(s.Remove(read[:40], []Rejected{{read[40], "dropped meanwhile"}})); n != 0 || s.Stats().Entries != 79 {
+			t.Errorf("%d dead letters; %+v", n, s.Stats())
+		}
+		exact(t, s)
+	})
+}
+
+func TestDisk_OneShareForAllSpoolsOfATenant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		room := int64(1_000_000)
+		l := &ledger.Ledger{IsTenant: func(string) bool { return true }, DiskRoom: func(bool) int64 { return room }}
+		set := must(Open(newDisk(), l, "node", func() {}))
+		defer set.Close()
+		of := func(mountpoint, user string) *mqtt.Message {
+			m := messageOf(user)
+			m.Mountpoint, m.Topic = mountpoint, "$d/1/t"
+			return m
+		}
+		publish := func(to router.Recorder, m *mqtt.Message) bool {
+			var b store.Batch
+			err := to.Refuses(m)
+			if n := to.Record(time.Now(), packet.Single(m), false, &b); (n == 0) != errors.Is(err, ledger.ErrDiskShare) {
+				t.Fatalf("%s: %d recorded after %v", to.Name(), n, err)
+			}
+			check(set.commit(&b))
+			synctest.Wait()
+			return err == nil
+		}
+		ring := must(set.ConfigureLog(&LogConfig{Name: "ring", Mountpoint: "acme", MaxBytes: 20_000}))
+		for range 20 {
+			publish(ring, of("acme", "u"))
+		}
+		sink := must(set.Configure(&Config{Name: "sink", Mountpoint: "acme"}))
+		delayed := must(set.ConfigureSchedule(ScheduleConfig{Name: "delayed", Prefix: "$d/", Due: func(now time.Time, _ string) (time.Time, error) { return now, nil }},
+			func(*mqtt.Message) error { return nil }))
+		for _, to := range []router.Recorder{delayed, sink, must(set.ConfigureLog(&LogConfig{Name: "log", Mountpoint: "acme"})),
+			must(set.Configure(&Config{Name: "jobs", Mountpoint: "acme", Fair: true, DropOldest: true}))} {
+			for room > 0 && publish(to, of("acme", to.Name())) {
+				room -= 1000
+			}
+		}
+		if room < 100_000 || room > 120_000 || !sink.Full() || sink.Stats().DroppedStore != 1 {
+			t.Errorf("%d bytes are left; %+v", room, sink.Stats())
+		}
+		if !publish(delayed, of("beta", "u")) || !publish(ring, of("acme", "u")) {
+			t.Error("another tenant is refused, or a log that does not grow")
+		}
+		if room = -1; sink.Full() || !publish(sink, of("acme", "u")) {
+			t.Error("refused although there is plenty of room")
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package spool
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -24,7 +25,8 @@ type Config struct {
 	// that have no acknowledgement.
 	DropOldest bool
 	// Fair stores the owner of each message. Without DropOldest, a user that has its share of MaxBytes is then treated as if the
-	// spool were full. See package ledger.
+	// spool were full; see package ledger. With DropOldest, and among the dead letters, the user with the most bytes loses its
+	// oldest entries.
 	Fair bool
 	// MaxEntries, unless it is 0, makes the spool drop new messages while it has that many, without refusing their
 	// publishers. Append and Adopt return ErrFull then.
@@ -60,7 +62,7 @@ type Spool struct {
 	pendingEntries int64
 	unsaved        int64  // bytes appended since the last checkpoint
 	marks          []mark // the entries that follow trimmed, as far as they were read
-	sparse         bool   // Remove is in use, so marks would become outdated
+	sparse         bool   // Remove or thin is in use, so marks would become outdated
 	maintaining    bool
 	note           atomic.Pointer[func(*mqtt.Message) ([]byte, *ledger.Hold)] // Config.Note
 
@@ -98,10 +100,13 @@ func (s *Spool) configure(maxBytes, maxEntries int64, dropOldest bool) {
 	}
 }
 
-// Full reports whether the spool refuses publishers because of its limit, or of their share of it.
+// Full reports whether the spool refuses publishers because of its limit, or of their share of it or of the disk.
 func (s *Spool) Full() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if x := s.shares.refusedDisk; x.size > 0 && s.stats.MaxBytes > 0 && s.diskRefusal(x.mountpoint, x.owner, x.size) != nil {
+		return true
+	}
 	return s.fullLocked() || s.exceedsShareLocked(s.shares.refused.owner, s.shares.refused.size)
 }
 
@@ -117,6 +122,7 @@ func (s *Spool) atMaxEntriesLocked() bool {
 func (s *Spool) Refuses(m *mqtt.Message) error {
 	s.mu.Lock()
 	full, unfair := s.fullLocked(), m != nil && s.exceedsShareLocked(payer(m), int64(m.Size()))
+	noDisk := s.checkDiskLocked(m)
 	s.mu.Unlock()
 	if unfair && !full {
 		return &Refusal{mqtt.QuotaExceeded, "this user's share of the broker's backlog for this topic is full; try again later", &s.queue,
@@ -125,7 +131,7 @@ func (s *Spool) Refuses(m *mqtt.Message) error {
 	if full {
 		return &Refusal{mqtt.QuotaExceeded, "the broker's backlog for this topic is full; try again later", &s.queue, ErrFull}
 	}
-	return s.unavailable()
+	return cmp.Or(s.unavailable(), noDisk)
 }
 
 // Record implements router.Recorder.
@@ -143,6 +149,10 @@ func (s *Spool) Record(now time.Time, burst *packet.Burst, acked bool, b *store.
 		if !acked && (s.fullLocked() || s.exceedsShareLocked(payer(m), int64(m.Size()))) || s.atMaxEntriesLocked() {
 			s.stats.DroppedFull += int64(burst.Count - n)
 			s.set.changed()
+			break
+		}
+		if !acked && s.checkDiskLocked(m) != nil {
+			s.stats.DroppedStore += int64(burst.Count - n)
 			break
 		}
 		id := s.ids.next(now)
@@ -249,11 +259,20 @@ func (s *Spool) Append(messages ...*mqtt.Message) error {
 		entries[i] = Entry{ID: s.ids.next(now), Message: m}
 	}
 	s.mu.Unlock()
-	return s.Adopt(entries)
+	return s.appendEntries(entries)
 }
 
-// Adopt is Append for entries of another spool, which keep their IDs.
+// Adopt is Append for entries of another spool, which keep their IDs. It also fails if the first one exceeds a share of the disk.
 func (s *Spool) Adopt(entries []Entry) error {
+	if len(entries) > 0 {
+		if err := s.Refuses(entries[0].Message); err != nil {
+			return err
+		}
+	}
+	return s.appendEntries(entries)
+}
+
+func (s *Spool) appendEntries(entries []Entry) error {
 	if err := s.Refuses(nil); err != nil {
 		return err
 	}

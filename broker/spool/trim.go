@@ -159,7 +159,7 @@ func (s *Spool) findOldest() error {
 	return s.scan(from, func(e Entry) bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.stats.Oldest = e.Time()
+		s.stats.Oldest, s.shares.oldestOwned = e.Time(), store.StoresOwner(e.Message)
 		return false
 	})
 }

@@ -50,8 +50,12 @@ type Budget struct {
 type Ledger struct {
 	// IsTenant reports whether a mountpoint is a tenant. It must not block. Set it before the first use; it may be nil.
 	IsTenant func(mountpoint string) bool
+	// DiskRoom returns the bytes that CheckDisk divides, for a tenant or for others; negative = no shares apply. The rules of
+	// IsTenant hold for it too.
+	DiskRoom func(tenant bool) int64
 
 	absent atomic.Int64 // see SetAbsentNodes
+	disk   diskPools
 
 	mu    sync.Mutex
 	pools map[string]*Pool

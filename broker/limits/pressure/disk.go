@@ -144,6 +144,19 @@ func (w *Watch) Room() (queues, sessions int64) {
 	return max(-1, w.space.left()-w.space.need.Load()), sessions
 }
 
+// DiskRoom is Room for spools and retained messages, and -1 without a store on disk. Below min_free_disk the store still takes
+// retained QoS 0 messages. Tenants then share a hundredth of it, so that a large one cannot prolong a short dip.
+func (w *Watch) DiskRoom(tenant bool) int64 {
+	if w == nil || !w.space.scarce.Load() || w.space.reserve.Load() == 0 {
+		return -1
+	}
+	room, _ := w.Room()
+	if room < 0 && tenant && w.LowDisk() {
+		return w.MinDisk() / 100
+	}
+	return room
+}
+
 // setScarce records whether the disk is nearly full.
 func (w *Watch) setScarce(is bool) {
 	if f := w.onLevel.Load(); w.space.scarce.Swap(is) != is && f != nil {

@@ -18,6 +18,8 @@ func (s *Store) ChargeTo(l *ledger.Ledger, tenantLimit func(mountpoint string) i
 		}
 		return s.limit()
 	}})
+	s.ledger = l
+	l.CountOnDisk(s.pool)
 }
 
 // Usage returns the number and the bytes of the messages of a mountpoint other than the default one.
@@ -62,6 +64,11 @@ func (s *Store) Refuses(m *mqtt.Message) error {
 // refusesLocked is Refuses for callers that hold the lock.
 func (s *Store) refusesLocked(m *mqtt.Message) error {
 	payer := ledger.Payer(m.Mountpoint, m.Owner)
+	if s.ledger.DiskIsShort() && !payer.IsZero() {
+		if err := s.ledger.CheckDisk(m.Mountpoint, payer, s.growthLocked(m)); err != nil {
+			return err
+		}
+	}
 	if s.pool.Check(payer, sizeOf(m)+smallPayload) == nil { // saves the lookup of the topic
 		return nil
 	}

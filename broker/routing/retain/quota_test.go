@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -76,6 +77,36 @@ func TestRoom_Small(t *testing.T) {
 	}{{"t", 2, true}, {"t", smallPayload, true}, {"t", smallPayload + 1, false}, {"t", 1, false}, {"new", 1, false}} {
 		if got := publish(x.topic, x.size); got != x.want {
 			t.Errorf("%d bytes at %s: kept %t, want %t", x.size, x.topic, got, x.want)
+		}
+	}
+}
+
+// A tenant takes its share with tiny payloads, and then lets each grow as far as is always permitted.
+func TestRoom_TenantLeavesMemoryAndDisk(t *testing.T) {
+	const limit = 100_000
+	for _, resource := range []ledger.Resource{ledger.Memory, ledger.Disk} {
+		s, l := New(), &ledger.Ledger{IsTenant: func(string) bool { return true }}
+		if s.ChargeTo(l, nil); resource == ledger.Memory {
+			s.Limit(func() int64 { return limit })
+		} else {
+			l.DiskRoom = func(bool) int64 { return max(0, limit-s.pool.Used()) }
+		}
+		publish := func(mountpoint string, topic, size int) bool {
+			_, kept := s.Publish(&mqtt.Message{Mountpoint: mountpoint, Publisher: mqtt.SessionKey{Mountpoint: mountpoint}, Topic: fmt.Sprint(topic),
+				Payload: make([]byte, size), Owner: user(1)}, func() {}, false)
+			return kept
+		}
+		n := 0
+		for n < 2000 && publish("acme", n, 1) {
+			n++
+		}
+		for i := range n {
+			if !publish("acme", i, smallPayload) {
+				t.Fatalf("%s: a small value cannot grow", resource)
+			}
+		}
+		if s.Bytes() > limit*9/10 || !publish("beta", 0, 5000) {
+			t.Errorf("%s: the tenant has %d bytes", resource, s.Bytes())
 		}
 	}
 }

@@ -26,7 +26,8 @@ type Store struct {
 	order    []*space          // sorted by mountpoint
 	count    int
 	pool     *ledger.Pool // the bytes of all messages
-	expiring int          // messages with an expiry time
+	ledger   *ledger.Ledger
+	expiring int // messages with an expiry time
 	origins  origins
 	// reverted has messages that were reverted after another one had replaced them,
 	// and the messages before them.

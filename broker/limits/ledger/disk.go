@@ -1,0 +1,79 @@
+package ledger
+
+import (
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/lunemq/lunemq/broker/limits/quota"
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
+
+// ErrDiskShare is the error of Ledger.CheckDisk.
+var ErrDiskShare = errors.New("the user or its tenant has reached its share of the disk space above min_free_disk: " +
+	"free some space, or remove spooled or retained messages (see ledger show)")
+
+// diskPools are the pools whose charges add up to one share of the disk. A share for each would leave only a tenth of a
+// tenth to others.
+type diskPools struct {
+	mu           sync.RWMutex // before Pool.mu
+	mixed        []*Pool
+	byMountpoint map[string][]*Pool
+}
+
+// CountOnDisk makes CheckDisk count a pool that all mountpoints use. Call it once for a pool.
+func (l *Ledger) CountOnDisk(p *Pool) {
+	l.disk.mu.Lock()
+	defer l.disk.mu.Unlock()
+	l.disk.mixed = append(l.disk.mixed, p)
+}
+
+// CountOnDiskFor makes CheckDisk count all of a pool for one mountpoint, including the charges without an owner. It replaces
+// an earlier call for that pool, which may be of another ledger.
+func (l *Ledger) CountOnDiskFor(mountpoint string, p *Pool) {
+	d := &l.disk
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if slices.Contains(d.byMountpoint[mountpoint], p) {
+		return
+	}
+	if d.byMountpoint == nil {
+		d.byMountpoint = map[string][]*Pool{}
+	}
+	for name, list := range d.byMountpoint {
+		d.byMountpoint[name] = slices.DeleteFunc(list, func(x *Pool) bool { return x == p })
+	}
+	d.byMountpoint[mountpoint] = append(d.byMountpoint[mountpoint], p)
+}
+
+// DiskIsShort reports whether CheckDisk may fail at present. It takes no lock.
+func (l *Ledger) DiskIsShort() bool { return l.DiskRoom != nil && l.DiskRoom(true) >= 0 }
+
+// CheckDisk returns ErrDiskShare if n more bytes would exceed the share of DiskRoom of a payer in a mountpoint, or that of
+// its tenant. The zero principal stands for all that has no owner in the mountpoint, and has the share of one user.
+func (l *Ledger) CheckDisk(mountpoint string, who mqtt.Principal, n int64) error {
+	if n <= 0 || !l.DiskIsShort() {
+		return nil
+	}
+	tenant := l.isTenant(mountpoint)
+	room := l.DiskRoom(tenant)
+	if room < 0 {
+		return nil
+	}
+	var all, own int64
+	l.disk.mu.RLock()
+	defer l.disk.mu.RUnlock()
+	for _, p := range l.disk.mixed {
+		all, own = all+p.UsedIn(mountpoint), own+p.UsedBy(Payer(mountpoint, who))
+	}
+	for _, p := range l.disk.byMountpoint[mountpoint] {
+		all, own = all+p.Used(), own+p.UsedBy(who)
+	}
+	if tenant {
+		room = quota.Room(all, room)
+	}
+	if n > quota.Room(own, room) {
+		return ErrDiskShare
+	}
+	return nil
+}
