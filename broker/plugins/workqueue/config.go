@@ -29,7 +29,7 @@ type Settings struct {
 	AckTimeout  time.Duration  `key:"ack_timeout" default:"1800" unit:"s" range:"0.." doc:"A job that is not acknowledged within this time is offered to another subscriber. 0 = no limit."`
 	RetryDelay  time.Duration  `key:"retry_delay" default:"1000" unit:"ms" range:"0..1d" doc:"How long a job waits after a subscriber has refused it with an error code in PUBACK."`
 	MaxBytes    value.ByteSize `key:"max_bytes" default:"1GB" range:"1kB.." doc:"Maximum size of the jobs on each node. With when_full = refuse, one user can fill about 90 % of it. The dead letters have the same limit."`
-	WhenFull    string         `key:"when_full" default:"refuse" enum:"refuse,drop_oldest" doc:"What happens when the queue reaches max_bytes. refuse: publishers are refused, and QoS 0 messages are dropped. drop_oldest: the oldest jobs are dropped."`
+	WhenFull    string         `key:"when_full" default:"refuse" enum:"refuse,drop_oldest" doc:"What happens when the queue reaches max_bytes. refuse: publishers are refused, and QoS 0 messages are dropped. drop_oldest: the oldest jobs of the user with the most are dropped."`
 }
 
 // definition returns a text that is equal for settings that select the same messages. Subscribers are authorized for one

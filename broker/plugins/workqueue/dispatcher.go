@@ -31,7 +31,7 @@ const (
 // job is an entry of the spool that has been leased, and is not finished.
 type job struct {
 	entry    spool.Entry
-	memory   *ledger.Hold // charged to its first subscriber until it is removed
+	memory   *ledger.Hold // charged to its latest subscriber until it is removed
 	failures int
 
 	pool, serial, subscriber uint64 // of the lease; pool is 0 without one
@@ -138,7 +138,7 @@ func (d *dispatcher) remove(s *spool.Spool) bool {
 	d.mu.Lock()
 	finished, rejected, spent := d.finished, d.rejected, d.spent // others only append
 	d.mu.Unlock()
-	if len(finished)+len(rejected) == 0 {
+	if len(finished)+len(rejected)+len(spent) == 0 {
 		return true
 	}
 	letters, err := s.Remove(finished, rejected)
@@ -357,7 +357,8 @@ func (d *dispatcher) discardLocked(e spool.Entry, reason string) {
 
 // discardsLocked has an entry removed if no subscriber may get it, and reports whether it is so.
 func (d *dispatcher) discardsLocked(now time.Time, settings *active, e spool.Entry) bool {
-	switch {
+	switch dropped, _ := d.spool.Dropped(e.Number); { // if in doubt it is delivered; its removal reports the error
+	case dropped:
 	case e.Message.Expired(now):
 		d.queue.counts.expired.Add(1)
 		d.discardLocked(e, "")
@@ -393,6 +394,8 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 				room, w.Room, starved = room-w.Room, 0, true
 				return false
 			}
+		} else if !d.transfer(j, w) {
+			return false
 		}
 		w.Room, w.Load, w.Repeats, w.Last = w.Room-1, w.Load+1, w.Repeats || j.failures > 0, w.Last || last
 		room, bytes = room-1, bytes+j.entry.Message.Size()
@@ -405,6 +408,7 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 			if d.discardsLocked(now, settings, j.entry) {
 				delete(d.jobs, j.entry.Number)
 				d.spent = append(d.spent, j.memory)
+				signal(d.wake)
 				return true
 			}
 			if lease(j) {
@@ -445,6 +449,20 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 	_, newest := d.spool.Span()
 	a.More = len(d.fresh) > 0 || newest > d.cursor || !open() && len(d.returned) > 0
 	return a, nil
+}
+
+// transfer charges a returned job to its next subscriber, and reports whether that has room for it. An idle one always has:
+// the job is in memory already, and only finishing it frees that.
+func (d *dispatcher) transfer(j *job, w *want) bool {
+	next, size := d.memory.Hold(w.User), j.memory.Size()
+	if j.memory.Close(); w.Load == 0 || next.Principal() == j.memory.Principal() {
+		next.Charge(size)
+	} else if next.Admit(size) != nil {
+		j.memory.Charge(size)
+		return false
+	}
+	j.memory = next
+	return true
 }
 
 // choose returns the subscriber with the fewest jobs that can have j, or nil.

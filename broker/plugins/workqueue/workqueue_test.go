@@ -343,3 +343,61 @@ func TestWorkerGetsOnlyItsShareOfMemory(t *testing.T) {
 		}
 	})
 }
+
+func login(user string) packet.Connect {
+	return packet.Connect{ClientID: user, CleanStart: true, HasUsername: true, Username: user, HasPassword: true, Password: []byte("pw")}
+}
+
+func TestReturnedJobsAreChargedToTheirNextWorker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, brokertest.Options{Set: brokertest.Passwords(t, "a:pw", "b:pw")})
+		r.publish("1 2")
+		for _, user := range []string{"a", "b"} {
+			w := r.worker(login(user), 1)
+			r.receive(w, "1 2")
+			for who := range r.Node.MemoryPool("workqueue_leases", 8).Charges() {
+				if who.Identity().Name != user {
+					t.Errorf("%v is charged for jobs of %s", who, user)
+				}
+			}
+			w.Close()
+			synctest.Wait()
+		}
+	})
+}
+
+func TestLeasesOfOtherQueuesDoNotStopAQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, brokertest.Options{Pressure: pressure.NewFixed(0, 16<<20)})
+		leases := r.Node.MemoryPool("workqueue_leases", 8)
+		leases.Charge(mqtt.Principal{}, leases.Capacity())
+		r.publish("1 2")
+		w := r.worker(named("w"), 1)
+		ack(w, 0, r.receive(w, "1")...)
+		r.receive(w, "2")
+	})
+}
+
+func TestDropOldestKeepsTheJobsOfAModestUser(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, brokertest.Options{Set: append(brokertest.Passwords(t, "greedy:pw"), "queue.q.when_full=drop_oldest", "queue.q.max_bytes=10kB", "queue.q.prefetch=3")})
+		r.publish("modest")
+		r.publisher, _ = r.Connect(login("greedy"))
+		r.publish("finished returned read")
+		w := r.worker(named("w"), 1)
+		jobs := r.receive(w, "modest finished returned")
+		large := strings.Repeat("x", 4000) + " "
+		r.publish(strings.Repeat(large, 5))
+		synctest.Wait()
+		ack(w, 0, jobs[1])
+		r.receive(w, large)
+		w.Close()
+		synctest.Wait()
+		w = r.worker(named("w"), 1)
+		ack(w, 0, r.receive(w, "modest "+large+large)...)
+		r.counts(Row{Subscribers: 1, Completed: 4, Failed: 3})
+		if n := r.Node.MemoryPool("workqueue_leases", 8).Used(); n != 0 {
+			t.Errorf("%d bytes are still charged", n)
+		}
+	})
+}
