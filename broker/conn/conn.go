@@ -164,6 +164,7 @@ func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
 		}
 	}()
 	stopped := false // Wake is called when input may resume, perhaps before the park
+	sliceEnd := c.sliceEnd()
 	for more := true; more; {
 		var ev session.Event
 		var k int
@@ -175,6 +176,9 @@ func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
 		if more = ev.Kind != session.None; more {
 			c.reader.timePacket(now, n)
 			n += c.reader.handle(now, ev, p[n-c.reader.packetSize:])
+			if n < len(p) && !sliceEnd.IsZero() && time.Until(sliceEnd) < 0 {
+				more, stopped = false, true
+			}
 		}
 	}
 	c.srv.Metrics.BytesReceived.Inc(int64(n))

@@ -35,7 +35,7 @@ func (in *reader) yieldLock(cl *registry.Client) bool {
 // Spec: MQTT 5.0 §3.8.4.
 func (in *reader) subscribe(now time.Time, ev session.Event) {
 	p := ev.Packet.(*packet.Subscribe)
-	if len(p.Topics) <= filterChunk {
+	if !in.conn.manyFilters(len(p.Topics)) {
 		in.checkFilters(now, ev.Slot, p, in.chain.BlocksSubscribe() ||
 			slices.ContainsFunc(p.Topics, func(f packet.TopicFilter) bool { return in.conn.srv.feedOf(f.Filter) != nil }))
 		return
@@ -84,7 +84,9 @@ func (in *reader) authorizeSubscribe(now time.Time, slot session.Slot, q *hook.S
 	codes := make([]mqtt.ReasonCode, len(q.Topics))
 	onWorker := slices.ContainsFunc(q.Topics, func(t hook.Topic) bool { return in.conn.srv.feedOf(t.Filter) != nil })
 	epoch := in.conn.srv.epochs.current.Load()
-	v, mod := in.conn.srv.MaySubscribe(context.Background(), in.chain, q)
+	var v hook.Verdict
+	var mod *hook.SubscribeResult
+	in.conn.inTurn(len(q.Topics), in.chain.BlocksSubscribe(), func() { v, mod = in.conn.srv.MaySubscribe(context.Background(), in.chain, q) })
 	asked := q.Topics
 	byPlugin := applyVerdicts(q, v, mod)
 	var user []mqtt.UserProperty

@@ -45,6 +45,36 @@ func (in *reader) paceTenant(now time.Time) {
 	}
 }
 
+// A tenant writes its own rules, and can make each decision take tens of microseconds. These limits keep a series of decisions
+// from delaying the other connections of the event loop.
+const (
+	tenantSlice   = time.Millisecond // after which Receive leaves further packets for its next call
+	tenantFilters = 16               // a packet with more goes to a worker
+)
+
+// sliceEnd returns when a Receive that begins now must yield; zero = never.
+func (c *Conn) sliceEnd() time.Time {
+	if c.client.Load() == nil || c.account() == nil {
+		return time.Time{}
+	}
+	return time.Now().Add(tenantSlice)
+}
+
+// manyFilters reports whether a packet with n topic filters needs a worker.
+func (c *Conn) manyFilters(n int) bool {
+	return n > filterChunk || n > tenantFilters && c.account() != nil
+}
+
+// inTurn calls authorize, which decides on n filters. Unless it may block, a tenant's workers do that one at a time, so that many
+// connections do not take all processors. Called without the lock.
+func (c *Conn) inTurn(n int, blocks bool, authorize func()) {
+	if a := c.account(); a != nil && n > tenantFilters && !blocks {
+		a.Authorizing.Lock()
+		defer a.Authorizing.Unlock()
+	}
+	authorize()
+}
+
 // countRouted counts messages of the client and their deliveries for its tenant.
 func (e *endpoint) countRouted(messages, deliveries int) {
 	if a := e.account(); a != nil {

@@ -23,7 +23,7 @@ func (in *reader) unsubscribe(now time.Time, ev session.Event) {
 	if in.conn.srv.Trace.On() {
 		u.Record = in.conn.srv.Trace.Recorder(in.conn.info, p.Filters...)
 	}
-	if !in.chain.BlocksUnsubscribe() && len(p.Filters) <= filterChunk {
+	if !in.chain.BlocksUnsubscribe() && !in.conn.manyFilters(len(p.Filters)) {
 		in.removeSubscriptions(now, ev.Slot, ev.Kind, u)
 		return
 	}
@@ -48,6 +48,20 @@ func (in *reader) removeSubscriptions(now time.Time, slot session.Slot, kind ses
 		in.replies = append(in.replies, reply{slot: slot, kind: kind, subs: codes})
 		return
 	}
+	verdicts := make([]mqtt.ReasonCode, len(filters))
+	in.conn.inTurn(len(u.Filters), false, func() {
+		for i, f := range filters {
+			sent := f
+			if len(filters) == len(u.Filters) {
+				sent = u.Filters[i]
+			}
+			code := in.chain.RefusesUnsubscribe(in.conn.info, sent)
+			if !code.IsError() && f != sent && requested[f] { // a plugin has moved it
+				code = in.chain.RefusesUnsubscribe(in.conn.info, f)
+			}
+			verdicts[i] = code
+		}
+	})
 	cl := in.conn.lock()
 	if cl == nil || !cl.Attached(in.conn) {
 		in.conn.countFailed(packet.TypeUnsubscribe)
@@ -59,15 +73,7 @@ func (in *reader) removeSubscriptions(now time.Time, slot session.Slot, kind ses
 		if i%filterChunk == filterChunk-1 && !in.yieldLock(cl) {
 			break
 		}
-		sent := f
-		if len(filters) == len(u.Filters) {
-			sent = u.Filters[i]
-		}
-		code := in.chain.RefusesUnsubscribe(in.conn.info, sent)
-		if !code.IsError() && f != sent && requested[f] { // a plugin has moved it
-			code = in.chain.RefusesUnsubscribe(in.conn.info, f)
-		}
-		if code.IsError() {
+		if code := verdicts[i]; code.IsError() {
 			if i < len(codes) {
 				codes[i] = code
 			}

@@ -79,6 +79,8 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 type Account struct {
 	// Counters since the account was created.
 	Received, Deliveries, Dropped, Throttled, ConnectionsRefused, RetainRefused atomic.Int64
+	// Authorizing is held by a worker while it applies the tenant's rules to many filters. It is taken before all other locks.
+	Authorizing sync.Mutex
 
 	limits atomic.Pointer[Limits]
 	// paidUntil is the beat.Stamp at which the messages so far would have been within the rate.
