@@ -129,6 +129,15 @@ var resources = []resource{
 		go worker.discard()
 		return limited && x.fills("workqueue_leases")
 	}, use: func(x *tenant) error { return x.echo("$queue/beta", "jobs/t") }, set: []string{"queue.acme.max_bytes=64MB", "queue.acme.prefetch=1000"}},
+	{name: "work queue that drops", exhaust: func(x *tenant) bool {
+		x.check(x.anotherUser().client().publish("jobs/kept", nil, false))
+		c := x.client()
+		for range 100 {
+			x.check(c.publish("jobs/t", noise[:50_000], false))
+		}
+		return strings.Contains(strings.Join(x.broker.Admin(x.t, "spool", "list", "name=queue.acme"), ""), "jobs/kept")
+	}, use: func(x *tenant) error { return x.echo("$queue/beta", "jobs/t") }, set: []string{"queue.acme.max_bytes=1MB", "queue.acme.when_full=drop_oldest"}},
+	{name: "sink", exhaust: func(x *tenant) bool { return x.fill("t") }, set: append(deadSink("t"), "sink.s.max_bytes=2MB")},
 	{name: "Sparkplug births", exhaust: func(x *tenant) bool {
 		c := x.client()
 		for i, birth := range append([][]byte{compressedBirth(200_000)}, slices.Repeat([][]byte{compressedBirth(5000)}, 60)...) {
@@ -213,6 +222,19 @@ var resources = []resource{
 var diskResources = []resource{
 	{name: "offline queues", exhaust: func(x *tenant) bool { return x.fillDisk(func(c peer) { _ = c.Close() }) }},
 	{name: "connected queues", exhaust: func(x *tenant) bool { return x.fillDisk(func(peer) {}) }},
+	{name: "spools", restart: true, exhaust: func(x *tenant) bool {
+		return x.flood("sink/", false) && x.flood("stream/", false) && x.flood("jobs/", false) && x.flood("$delayed/3600/", false) && x.flood("r/", true)
+	}, use: func(x *tenant) error {
+		return cmp.Or(x.echo("$queue/beta", "jobs/t"), x.once(func(c peer) error { return c.publish("$delayed/3600/t", nil, false) }))
+	}, set: append(deadSink("sink/+"), "sink.s.max_bytes=9GB")},
+	{name: "spools and queues", exhaust: func(x *tenant) bool {
+		return x.flood("stream/", false) && x.flood("jobs/", false) && x.fillDisk(func(c peer) { _ = c.Close() })
+	}, set: []string{"stream.acme.max_bytes=9GB"}},
+}
+
+// deadSink returns the settings of a sink of acme that cannot deliver.
+func deadSink(filter string) []string {
+	return []string{"sink.s.topic=" + filter, "sink.s.mountpoint=acme", "sink.s.url=http://127.0.0.1:1/"}
 }
 
 // TestIntegration_Resources: whatever one tenant uses up, the broker stays within its limits and serves the other one.
@@ -456,6 +478,12 @@ func (x *tenant) fillDisk(then func(peer)) bool {
 	}
 	c := x.client()
 	return refused(diskRoom/largePayload*5/4, func(i int) error { return c.publish(fmt.Sprint("t/", i%4), noise[:largePayload], false) }) || x.dropped()
+}
+
+// flood publishes more than diskRoom to topics with a prefix, as a new user, and reports whether it was refused.
+func (x *tenant) flood(prefix string, retain bool) bool {
+	c := x.anotherUser().client()
+	return refused(diskRoom/largePayload*5/4, func(i int) error { return c.publish(fmt.Sprint(prefix, i), noise[:largePayload], retain) })
 }
 
 // work uses a connection, a persistent session, a subscription, a queue, a retained message and the API key.
