@@ -194,7 +194,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.config.Store(cfg)
 	b.Failovers.host = b
 	b.Tenants = cmp.Or(p.tenants, new(tenancy.Accounts))
-	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil }}
+	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil }, DiskRoom: p.Pressure.DiskRoom}
 	b.Ledger.LimitTenants(func() int64 { _, limit := p.Pressure.Memory(); return limit })
 	if chain == nil {
 		chain = b.chain.Load
