@@ -217,7 +217,7 @@ func (h *Host) TopicDepth() int { return h.broker.core.Settings().Session.TopicM
 func (h *Host) MaxMessageSize() int { return int(h.broker.core.Settings().Session.MaxMessageSize) }
 
 // stateRecord returns the name of the record that has the state of a plugin.
-func (h *Host) stateRecord() string { return "P" + h.plugin.Name() + "/" }
+func (h *Host) stateRecord() string { return store.PluginStatePrefix + h.plugin.Name() + "/" }
 
 // LoadState returns what SaveState has stored, also before a restart, or nil. It may block for the disk.
 func (h *Host) LoadState() ([]byte, error) { return h.LoadLegacyState(h.stateRecord()) }
@@ -232,7 +232,7 @@ func (h *Host) LoadLegacyState(record string) (state []byte, err error) {
 }
 
 // SaveState replaces the plugin's state in the store of this node, and returns the result of the commit. The state
-// should be small. The caller must not change it afterwards.
+// should be small, and is restored from a backup. The caller must not change it afterwards.
 func (h *Host) SaveState(state []byte) error {
 	var batch store.Batch
 	batch.PutRecord(h.stateRecord(), state)

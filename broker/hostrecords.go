@@ -7,7 +7,7 @@ import (
 )
 
 // recordPrefix returns the beginning of the names of a plugin's records in the store.
-func (h *Host) recordPrefix() string { return "K" + h.plugin.Name() + "/" }
+func (h *Host) recordPrefix() string { return store.PluginRecordPrefix + h.plugin.Name() + "/" }
 
 // LoadRecords calls f for each record that SaveRecords has stored, also before a restart. value is valid only during the
 // call. It may block for the disk.

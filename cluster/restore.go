@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -10,7 +9,7 @@ import (
 )
 
 // PrepareRestore prepares a backup of the time made for the start of a new member. It deletes the records and messages
-// about other nodes, and returns their number. Spools and backlogs in transit stay. It marks the retained messages, so that
+// about other nodes, and returns their number. See store.IsRestored for what stays. It marks the retained messages, so that
 // they do not undo what a surviving cluster has changed since.
 func PrepareRestore(st store.Store, made time.Time) (deleted int, err error) {
 	b := store.Batch{Sync: true}
@@ -22,8 +21,7 @@ func PrepareRestore(st store.Store, made time.Time) (deleted int, err error) {
 	})
 	if err == nil {
 		err = st.Retained(func(m *mqtt.Message) bool {
-			if m.Mountpoint == store.InternalMountpoint && !strings.HasPrefix(m.Topic, store.SpoolPrefix) &&
-				!strings.HasPrefix(m.Topic, store.BacklogPrefix) {
+			if m.Mountpoint == store.InternalMountpoint && !store.IsRestored(m.Topic) {
 				b.DropRecord(m.Topic)
 			}
 			return true

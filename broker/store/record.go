@@ -33,6 +33,25 @@ func IsHandoffQueue(key mqtt.SessionKey) bool {
 	return key.Mountpoint == InternalMountpoint && !IsSpool(key) && !IsBacklog(key)
 }
 
+// Beginnings of the names of other records.
+const (
+	WillPrefix         = "W"        // the will of a connected client
+	PluginStatePrefix  = "P"        // broker.Host.SaveState
+	PluginRecordPrefix = "K"        // broker.Host.SaveRecords
+	ImportedRecord     = "imported" // the store was created by lunemq import
+)
+
+// IsRestored reports whether a record stays when its store is restored from a backup. The others describe the node's
+// exchanges with other nodes and brokers, which have gone on since.
+func IsRestored(record string) bool {
+	for _, prefix := range [...]string{SpoolPrefix, BacklogPrefix, WillPrefix, PluginStatePrefix, PluginRecordPrefix, ImportedRecord} {
+		if strings.HasPrefix(record, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
 // PutRecord adds a record of the broker itself to the batch. Records are stored as retained messages of
 // InternalMountpoint; Reader.Retained returns them, too.
 func (b *Batch) PutRecord(name string, value []byte) {

@@ -27,7 +27,7 @@ func (c *Client) setWill(w *mqtt.Will, b *store.Batch) {
 }
 
 // willPrefix begins the names of stored records with the wills of connected clients.
-const willPrefix = "W"
+const willPrefix = store.WillPrefix
 
 func willName(key mqtt.SessionKey) string { return willPrefix + key.Mountpoint + "\x00" + key.ClientID }
 

@@ -69,13 +69,10 @@ func Import(ctx context.Context, data string, replace bool, fill func(*pebblesto
 	return kept, syncDir(data)
 }
 
-// importedRecord marks a store that Import has created.
-const importedRecord = "imported"
-
 // Imported reports whether Import has created a store.
 func Imported(st store.Reader) (imported bool, err error) {
-	err = st.Records(importedRecord, func(name string, _ []byte) bool {
-		imported = name == importedRecord
+	err = st.Records(store.ImportedRecord, func(name string, _ []byte) bool {
+		imported = name == store.ImportedRecord
 		return !imported
 	})
 	return imported, err
@@ -96,7 +93,7 @@ func create(ctx context.Context, dir string, fill func(*pebblestore.Store) error
 	}
 	if err = fill(st); err == nil {
 		b, done := store.Batch{Sync: true}, make(chan error, 1)
-		b.PinRecord(importedRecord, nil)
+		b.PinRecord(store.ImportedRecord, nil)
 		st.Commit(&b, func(err error) { done <- err })
 		err = <-done
 	}
