@@ -43,6 +43,9 @@ type Interceptor = router.Interceptor
 // Node is a node that runs on this machine: its own, or one that has failed over to it.
 type Node = core.Node
 
+// Fallback may be implemented by the hooks of Node.Dial, to store the messages for which the broker has no room.
+type Fallback = conn.Fallback
+
 // ErrNoService is the error of Node.Call if the service does not run on the other node.
 var ErrNoService = core.ErrNoService
 

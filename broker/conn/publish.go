@@ -74,8 +74,10 @@ func (in *reader) decide(now time.Time, slot session.Slot, input []byte) {
 	if !byTopic && !in.askPlugins(now, slot, m) {
 		return
 	}
-	if err := srv.Unstorable(qos, func() bool { return in.storesPacketID(slot) }, m, &in.batch); err != nil {
+	if fallback, err := in.checkStorage(slot, qos, m); err != nil {
 		in.refuseUnstorable(now, slot, in.detach(), err)
+	} else if fallback {
+		in.setAside(now, slot, qos)
 	} else {
 		if m.Retain && qos == mqtt.AtMostOnce {
 			in.conn.warnUnretained(m)

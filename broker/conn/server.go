@@ -117,6 +117,8 @@ type Listener struct {
 	// Free returns how many more connections the listener takes, and the limit that says so;
 	// nil = any number.
 	Free func() (n int, limit string)
+	// Fallback is nil except for some in-process clients.
+	Fallback Fallback
 
 	infos  internTable[hook.ListenerInfo]
 	logins logins

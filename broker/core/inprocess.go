@@ -20,6 +20,7 @@ var ErrNotServing = errors.New("broker: starting or stopping")
 
 // DialTrusted opens an in-process MQTT 5.0 connection. name is shown as its listener. hooks decide what
 // the client may do, in place of all plugins. They implement interfaces of package hook and must not block.
+// They may also implement conn.Fallback.
 func (b *Broker) DialTrusted(name, mountpoint string, hooks any) (net.Conn, error) {
 	if !b.ready.Load() {
 		return nil, ErrNotServing
@@ -27,6 +28,7 @@ func (b *Broker) DialTrusted(name, mountpoint string, hooks any) (net.Conn, erro
 	chain := b.newChain([]hook.Plugin{{Name: name, Hooks: hooks}})
 	settings := &conn.Listener{Info: hook.ListenerInfo{Name: name, Type: name}, Mountpoint: mountpoint,
 		Versions: []int{int(mqtt.V5)}, InProcess: true, Chain: func() *hook.Chain { return chain }}
+	settings.Fallback, _ = hooks.(conn.Fallback)
 	return b.pipe(settings, &hook.Client{}), nil
 }
 

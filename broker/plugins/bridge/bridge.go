@@ -27,11 +27,14 @@ type bridge struct {
 	localAddr atomic.Pointer[netip.AddrPort] // of the connection to the remote broker
 	active    atomic.Int32                   // nodes of this machine that are the active one
 	inFlight  atomic.Int64
+	setAside  atomic.Int64 // outgoing messages that wait in holds
 	retries   atomic.Int64 // calls of bridge retry
 	retryNow  chan struct{}
 	echoes    echoes
 	handovers handovers
 	status    status
+
+	loggedAside atomic.Int64 // Unix time, see noteSetAside
 }
 
 // history is what a bridge keeps when its settings change. Safe for concurrent use.
@@ -195,6 +198,12 @@ func (b *bridge) mirror(state, err string) {
 func (b *bridge) drop(name, why string) {
 	b.history.dropped.Add(1)
 	b.logOnce("bridge is dropping messages", name, why)
+}
+
+// noteDeadLetter counts and logs a message that becomes a dead letter.
+func (b *bridge) noteDeadLetter(name, why string) {
+	b.history.errors.Add(1)
+	b.logOnce("bridge is moving messages to its dead-letter spool", name, why)
 }
 
 // logOnce logs what happens to a message, if the reason differs from the last one.

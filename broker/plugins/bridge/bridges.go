@@ -25,6 +25,8 @@ type Timing struct {
 	Alarm    time.Duration // until a fault raises an alarm; 30 s
 	Takeover time.Duration // until another node replaces an active node that does not answer; 10 s
 	Ack      time.Duration // until a missing acknowledgement ends the connection; 30 s
+	Quota    time.Duration // until a message that is refused with "quota exceeded" becomes a dead letter; 1 h
+	Refusal  time.Duration // the same for reason codes that name no cause; 1 min
 }
 
 // Bridges are all enabled bridges of a machine. Safe for concurrent use.
@@ -66,6 +68,12 @@ func (t Timing) withDefaults() Timing {
 	}
 	if t.Ack == 0 {
 		t.Ack = 30 * time.Second
+	}
+	if t.Quota == 0 {
+		t.Quota = time.Hour
+	}
+	if t.Refusal == 0 {
+		t.Refusal = time.Minute
 	}
 	return t
 }
@@ -201,7 +209,13 @@ func (b *bridge) row() Row {
 	if b.set.clustered() {
 		row.Active = b.claim().Node
 	}
+	row.SetAside = b.setAside.Load()
 	for _, n := range b.set.nodes() {
+		if s := n.Spool(b.service() + incomingSuffix); s != nil {
+			row.SetAside += s.Stats().Entries
+			row.Dropped += s.Stats().Dropped()
+			row.DeadLetters += s.DeadLetters().Stats().Entries
+		}
 		for _, s := range b.spoolsOf(n) {
 			st := s.Stats()
 			row.Waiting += st.Entries
@@ -236,10 +250,14 @@ func (b *bridge) spools() []spool.Config {
 		}
 	}
 	// The initial messages are in the store already, so a limit would only lose them.
-	return []spool.Config{{Name: b.service() + initialSuffix, MaxBytes: spool.Unlimited}, main}
+	list := []spool.Config{{Name: b.service() + initialSuffix, MaxBytes: spool.Unlimited}, main}
+	if b.hasIncoming() {
+		list = append(list, spool.Config{Name: b.service() + incomingSuffix, MaxBytes: main.MaxBytes, DropOldest: main.DropOldest})
+	}
+	return list
 }
 
-// spoolsOf returns the bridge's spools on a node, in the order in which they are sent.
+// spoolsOf returns the bridge's outgoing spools on a node, in the order in which they are sent.
 func (b *bridge) spoolsOf(n *broker.Node) (list []*spool.Spool) {
 	for _, name := range []string{b.service() + initialSuffix, b.service()} {
 		if s := n.Spool(name); s != nil {

@@ -24,6 +24,9 @@ const (
 	refuse          // with a reason code
 	hangUp
 	ignore
+	noQuota    // reason code 0x97
+	fail       // reason code 0x80
+	disconnect // DISCONNECT with 0x97
 )
 
 // fussy is a broker with rules like those of cloud services. It always reports a session after the first connection.
@@ -75,11 +78,11 @@ func (f *fussy) serve(c net.Conn) {
 			continue
 		}
 		answer, open := f.answer(p)
-		if !open {
-			return
-		}
 		if answer != nil {
 			_, _ = c.Write(answer.Append(nil, f.version))
+		}
+		if !open {
+			return
 		}
 	}
 }
@@ -96,6 +99,12 @@ func (f *fussy) answer(p packet.Packet) (answer packet.Packet, open bool) {
 		return nil, true
 	case refuse:
 		code = mqtt.NotAuthorized
+	case noQuota:
+		code = mqtt.QuotaExceeded
+	case fail:
+		code = mqtt.UnspecifiedError
+	case disconnect:
+		return &packet.Disconnect{Code: mqtt.QuotaExceeded}, false
 	}
 	switch p := p.(type) {
 	case *packet.Connect:
@@ -212,6 +221,9 @@ func TestBridge_DeadLetters(t *testing.T) {
 		"large and last": {mqtt.V311, tooLarge, hangUp, []string{"a=1", "a=200000"}, 1},
 		"topic":          {mqtt.V311, forbidden, hangUp, []string{"secret=1", "secret=2", "secret=3", "a=1", "secret=4", "a=2"}, 4},
 		"no answer":      {mqtt.V311, forbidden, ignore, []string{"secret=1", "a=1"}, 1},
+		"lasting quota":  {mqtt.V5, forbidden, noQuota, []string{"a=1", "secret=1", "a=2"}, 1},
+		"lasting error":  {mqtt.V5, tooLarge, fail, []string{"a=1", "a=200000", "a=2"}, 1},
+		"disconnect":     {mqtt.V5, forbidden, disconnect, []string{"secret=1", "a=1"}, 1},
 		"reason code":    {mqtt.V5, forbidden, refuse, []string{"a=1", "secret=1", "a=2"}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -224,6 +236,7 @@ func TestBridge_DeadLetters(t *testing.T) {
 				return accept
 			})
 			p := newPlugin(t, remote.addr, fmt.Sprint("mqtt_version=", int(c.version)), "restart_timeout=1", "topic.1=* out 1")
+			p.timing.Quota, p.timing.Refusal = time.Millisecond, time.Millisecond
 			if c.reaction == ignore {
 				p.timing.Ack = 300 * time.Millisecond
 			}

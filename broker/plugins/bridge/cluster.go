@@ -195,12 +195,12 @@ func (b *bridge) outgoing() string {
 
 // handovers recognizes entries that a node sends again because it has missed the answer. Safe for concurrent use.
 type handovers struct {
-	mu   sync.Mutex                   // held during the commit, so that a repeated request waits for the first one
-	last map[string]map[position]bool // by node: its last request
+	mu   sync.Mutex                     // held during the commit, so that a repeated request waits for the first one
+	last map[string]map[handedOver]bool // by node: its last request
 }
 
-// position identifies an entry in a spool. A dead letter that is retried has the same ID, but another number.
-type position struct {
+// handedOver identifies an entry in a spool. A dead letter that is retried has the same ID, but another number.
+type handedOver struct {
 	id     spool.ID
 	number uint64
 }
@@ -208,9 +208,9 @@ type position struct {
 func (h *handovers) adopt(to *spool.Spool, from string, entries []spool.Entry) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	all := make(map[position]bool, len(entries))
+	all := make(map[handedOver]bool, len(entries))
 	fresh := slices.DeleteFunc(entries, func(e spool.Entry) bool {
-		p := position{e.ID, e.Number}
+		p := handedOver{e.ID, e.Number}
 		all[p] = true
 		return h.last[from][p]
 	})
@@ -220,7 +220,7 @@ func (h *handovers) adopt(to *spool.Spool, from string, entries []spool.Entry) e
 		}
 	}
 	if h.last == nil {
-		h.last = map[string]map[position]bool{}
+		h.last = map[string]map[handedOver]bool{}
 	}
 	h.last[from] = all
 	return nil

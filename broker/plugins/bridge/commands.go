@@ -11,7 +11,7 @@ import (
 
 // columns are those of bridge show. VerneMQ's come first.
 var columns = []string{"name", "endpoint", "buffer_size", "buffer_max", "buffer_dropped_msgs", "mqtt_process_mailbox_len", "state", "since", "error",
-	"dead_letters", "client_id", "active_node", "last_error", "last_error_at"}
+	"dead_letters", "client_id", "active_node", "last_error", "last_error_at", "set_aside"}
 
 // Commands returns the commands about bridges. running returns the bridges, or nil while the plugin
 // is disabled.
@@ -28,7 +28,7 @@ func Commands(running func() *Bridges) []admin.Command {
 	}
 	return []admin.Command{
 		{Path: "bridge show", Columns: columns, Scope: admin.ScopeAll,
-			Doc: "Show bridges to other brokers with their queues and errors\n\nbuffer_size is the number of queued messages, buffer_max its limit (-1 = none), and\nmqtt_process_mailbox_len the number of messages sent and not acknowledged.\nbuffer_dropped_msgs counts lost messages, and dead_letters is the number of those that\nthe remote broker did not accept. In a cluster only active_node is connected, and all\nnodes show its state. error says why a bridge is not up; last_error stays after a recovery.",
+			Doc: "Show bridges to other brokers with their queues and errors\n\nbuffer_size is the number of queued messages, buffer_max its limit (-1 = none), and\nmqtt_process_mailbox_len the number of messages sent and not acknowledged.\nbuffer_dropped_msgs counts lost messages, and dead_letters is the number of those that\nthe remote broker did not accept. In a cluster only active_node is connected, and all\nnodes show its state. error says why a bridge is not up; last_error stays after a recovery.\nset_aside is the number of messages, in both directions, that wait because one of their\ntopic was refused.",
 			Run: with(func(_ context.Context, s *Bridges, _ *admin.Call) (admin.Result, error) { return s.show(), nil })},
 		{Path: "bridge start", Args: []admin.Arg{{Name: "name", Doc: "name of the bridge, as in bridge.tcp.NAME (default all)"}}, Changes: true, Scope: admin.ScopeSelected,
 			Doc: "Reconnect disconnected bridges immediately\n\nOtherwise they retry within restart_timeout.",
@@ -57,7 +57,7 @@ func (s *Bridges) show() admin.Table {
 			lastError, lastErrorAt = b.status.last.Cells()
 		}
 		t.Rows = append(t.Rows, []any{r.Name, r.Remote, r.Waiting, r.MaxWaiting, r.Dropped, r.InFlight, r.State,
-			r.Since, r.Error, r.DeadLetters, r.ClientID, r.Active, lastError, lastErrorAt})
+			r.Since, r.Error, r.DeadLetters, r.ClientID, r.Active, lastError, lastErrorAt, r.SetAside})
 	}
 	return t
 }
@@ -79,8 +79,12 @@ func (s *Bridges) retryDeadLetters(ctx context.Context, c *admin.Call) (admin.Re
 		return nil, fmt.Errorf("unknown bridge %q; bridge show lists them", name)
 	}
 	b.retries.Add(1)
-	total := 0
-	for _, q := range b.spoolsOf(s.host.Node(ctx)) {
+	total, node := 0, s.host.Node(ctx)
+	spools := b.spoolsOf(node)
+	if q := node.Spool(b.service() + incomingSuffix); q != nil {
+		spools = append(spools, q)
+	}
+	for _, q := range spools {
 		n, err := retry(q, ctx)
 		if total += n; err != nil {
 			return nil, err

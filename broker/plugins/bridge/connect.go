@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
@@ -158,7 +159,14 @@ func (b *bridge) dial(ctx context.Context, open func(ctx context.Context, networ
 
 // connectLocal connects to a persistent session of the local broker.
 func (r *runner) connectLocal(key mqtt.SessionKey) (*wire, *packet.Connack, error) {
-	nc, err := r.node.Dial("bridge", key.Mountpoint, localHooks{r.bridge})
+	var hooks any = localHooks{r.bridge}
+	if r.inbox != nil {
+		hooks = struct {
+			localHooks
+			broker.Fallback
+		}{localHooks{r.bridge}, r.inbox}
+	}
+	nc, err := r.node.Dial("bridge", key.Mountpoint, hooks)
 	if err != nil {
 		return nil, nil, err
 	}

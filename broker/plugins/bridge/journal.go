@@ -104,7 +104,7 @@ func (j *journal) save(items []*item) error {
 	}
 	for _, it := range items {
 		switch {
-		case it.qos != mqtt.ExactlyOnce, it.rejected != "", it.phase == finished && it.from == nil:
+		case it.qos != mqtt.ExactlyOnce, it.rejected != "", it.kept, it.phase == finished && it.from == nil:
 		case it.id != 0 || it.phase == finished:
 			b = appendRecord(b, keyOf(it), record{max(it.phase, sent), it.id})
 		}

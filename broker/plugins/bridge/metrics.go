@@ -20,6 +20,7 @@ type Row struct {
 	Dropped, Looped, Errors    int64
 	DeadLetters, OldestSeconds int64
 	Waiting, InFlight          int64 // messages for the remote broker
+	SetAside                   int64 // messages of either direction that wait for the retry of a refused one
 	MaxWaiting                 int64 // limit of Waiting, -1 = unlimited
 }
 

@@ -21,6 +21,7 @@ type outbox struct {
 	journal journal
 	ids     packetIDs
 	search  search
+	holds   holds
 
 	items []*item // read from the sources, and not yet trimmed
 	bytes int     // of their messages
@@ -69,6 +70,10 @@ type item struct {
 	pubacked bool      // the remote broker has accepted it with QoS 1
 	passed   bool      // a later message of its topic was acknowledged first
 	suspicion
+
+	hold      *hold // of its topic; nil if there is none, or the item is finished
+	kept      bool  // it is finished, but its entry waits in a hold
+	unordered bool  // it has had a hold, so it may follow items with higher numbers
 }
 
 // Limits of the entries that an outbox keeps in memory. It reads at least one.
@@ -81,8 +86,13 @@ func newOutbox(b *bridge, store stateStore, spools []*spool.Spool) *outbox {
 	return &outbox{b: b, sources: newSources(spools), journal: journal{store: store, key: b.journalKey()}}
 }
 
-// load reads the journal.
+// load reads the journal and the held topics.
 func (o *outbox) load() error {
+	held, err := o.journal.store.LoadState(o.b.holdsKey())
+	if err != nil {
+		return err
+	}
+	o.holds.restore(held)
 	orphans, err := o.journal.load()
 	for _, id := range orphans {
 		it := &item{phase: received, qos: mqtt.ExactlyOnce, id: id}
@@ -99,6 +109,7 @@ func (o *outbox) load() error {
 func (o *outbox) close() {
 	_ = o.trim()
 	o.sources.close()
+	o.b.setAside.Store(0)
 }
 
 // connected starts a connection. sessionMayExist is false if the remote broker has no packet identifiers in use.
@@ -153,9 +164,22 @@ func (o *outbox) setInFlight(n int) {
 	o.b.inFlight.Store(int64(n))
 }
 
+// hasRoom reports whether a further page of entries may be read.
+func (o *outbox) hasRoom() bool {
+	return len(o.items) <= maxItems/2+o.link.window/2 && o.bytes < maxBytes
+}
+
+func (o *outbox) newItem(src *source, e spool.Entry) *item {
+	it := &item{Entry: e, from: src}
+	if it.pattern, it.topic = matchOut(o.b.topics, e.Message.Topic); it.pattern != nil {
+		it.qos = it.pattern.QoS
+	}
+	return it
+}
+
 // fill reads entries while there is room for them.
 func (o *outbox) fill() error {
-	for len(o.items) <= maxItems/2+o.link.window/2 && o.bytes < maxBytes {
+	for held := false; !held && o.hasRoom() && !o.holds.full(); {
 		src, page, err := o.sources.read(maxItems-len(o.items), maxBytes-o.bytes)
 		if err != nil {
 			return fmt.Errorf("bridge: reading the spool: %w", err)
@@ -164,17 +188,21 @@ func (o *outbox) fill() error {
 			for _, r := range o.journal.dropRestored() { // their entries were purged
 				o.ids.unreserve(r.id)
 			}
+			o.holds.loading = false
 			return nil
 		}
 		for _, e := range page {
-			it := &item{Entry: e, from: src}
-			if it.pattern, it.topic = matchOut(o.b.topics, e.Message.Topic); it.pattern != nil {
-				it.qos = it.pattern.QoS
-			}
+			it := o.newItem(src, e)
 			if o.journal.restore(it); it.id != 0 {
 				o.ids.assign(it)
 			}
-			if it.phase == finished {
+			if h := o.holds.find(it.topic); h != nil && it.phase == unsent {
+				o.holds.put(h, it.position())
+				held = true // it takes no room, so the loop would not end for a long backlog
+				signal(o.sources.ready)
+				continue
+			}
+			if o.attach(it); it.phase == finished {
 				o.finished++
 			}
 			o.items, o.bytes = append(o.items, it), o.bytes+e.Message.Size()
@@ -185,10 +213,14 @@ func (o *outbox) fill() error {
 
 // flush sends what the window permits.
 func (o *outbox) flush(now time.Time) error {
+	if err := o.reload(now); err != nil {
+		return err
+	}
 	if err := o.fill(); err != nil {
 		return err
 	}
 	batch := o.nextBatch(now)
+	o.b.setAside.Store(int64(o.holds.waiting))
 	if err := o.journal.save(o.items); err != nil {
 		return err
 	}
@@ -243,6 +275,7 @@ func (o *outbox) repeatAfter(first *item) {
 	for _, it := range o.items[slices.Index(o.items, first)+1:] {
 		if it.pubacked && it.topic == first.topic {
 			it.phase, it.pubacked, it.suspicion = sent, false, suspicion{}
+			o.attach(it)
 		}
 	}
 }
@@ -269,6 +302,8 @@ func (o *outbox) pick() (it *item, alone bool) {
 func (o *outbox) admit(it *item, now time.Time) bool {
 	m, limits := it.Message, &o.link.limits
 	switch {
+	case it.hold.precedes(it.position()) && it.mayWait():
+		o.setAside(it)
 	case it.pattern == nil || it.topic == "":
 		o.reject(it, "its topic matches no outgoing pattern")
 	case o.b.wouldLoop(m):
@@ -350,13 +385,16 @@ func (o *outbox) acknowledged(t packet.Type, a packet.Ack, now time.Time) error 
 	case isPermanent(a.Code):
 		o.reject(it, "the remote broker refused it: "+withReason(a.Code, a.ReasonString))
 	case a.Code.IsError():
-		return o.refusedForNow(it, a)
+		o.refusedForNow(it, a, now)
 	case t == packet.TypePubrec:
-		o.search.accepted(it)
+		o.accepted(it)
 		it.phase, it.waitsAt, o.journal.dirty = received, now, true
 		o.releases = append(o.releases, it)
+	case it.hold.precedes(it.position()): // it is repeated, so that the newest message arrives last
+		o.accepted(it)
+		o.setAside(it)
 	default:
-		o.search.accepted(it)
+		o.accepted(it)
 		it.pubacked = true
 		o.finish(it)
 	}
@@ -366,15 +404,6 @@ func (o *outbox) acknowledged(t packet.Type, a packet.Ack, now time.Time) error 
 // isPermanent reports whether a reason code refuses a message for good.
 func isPermanent(code mqtt.ReasonCode) bool {
 	return code == mqtt.NotAuthorized || code == mqtt.TopicNameInvalid || code == mqtt.PayloadFormatInvalid || code == mqtt.PacketTooLarge
-}
-
-// refusedForNow returns the error that ends the connection, so that the message is sent again on the next one, in order.
-func (o *outbox) refusedForNow(it *item, a packet.Ack) error {
-	if a.Code == mqtt.PacketIDInUse {
-		o.ids.free(it)
-		it.phase = unsent
-	}
-	return &closed{code: a.Code, text: "a message was refused and will be sent again: " + withReason(a.Code, a.ReasonString)}
 }
 
 // overdue returns an error if the oldest message in flight has waited too long for its acknowledgement.
@@ -399,8 +428,7 @@ func (o *outbox) overdue(now time.Time) error {
 func (o *outbox) reject(it *item, why string) {
 	it.rejected = why
 	o.finish(it)
-	o.b.history.errors.Add(1)
-	o.b.logOnce("bridge is moving messages to its dead-letter spool", it.Message.Topic, why)
+	o.b.noteDeadLetter(it.Message.Topic, why)
 }
 
 func (o *outbox) finish(it *item) {
@@ -408,7 +436,11 @@ func (o *outbox) finish(it *item) {
 		o.setInFlight(o.inFlight - 1)
 	}
 	o.ids.free(it)
-	it.phase, it.inFlight = finished, false
+	if it.hold != nil {
+		o.holds.release(it.hold, it.position(), !it.kept)
+		signal(o.sources.ready) // the next message of its topic may be due
+	}
+	it.phase, it.inFlight, it.hold = finished, false, nil
 	o.finished++
 }
 
@@ -420,19 +452,34 @@ const (
 
 // trim removes the finished items at the front from memory and from their spools.
 func (o *outbox) trim() error {
+	if err := o.saveHolds(); err != nil {
+		return err
+	}
+	// A range may contain entries that must stay.
+	singly := len(o.holds.byTopic) > 0 || slices.ContainsFunc(o.items, func(it *item) bool { return it.unordered })
 	for len(o.items) > 0 && o.items[0].phase == finished {
 		src, n, bytes := o.items[0].from, 0, 0
+		var done []spool.Entry
 		var rejected []spool.Rejected
 		for ; n < len(o.items) && o.items[n].phase == finished && o.items[n].from == src; n++ {
 			if it := o.items[n]; src != nil {
 				if bytes += it.Message.Size(); it.rejected != "" {
 					rejected = append(rejected, spool.Rejected{Entry: it.Entry, Reason: it.rejected})
+				} else if singly && !it.kept {
+					done = append(done, it.Entry)
 				}
 			}
 		}
-		if src == nil {
+		var err error
+		switch {
+		case src == nil:
 			o.journal.dirty = true
-		} else if err := src.spool.Trim(o.items[n-1].Number, rejected...); err != nil {
+		case singly:
+			_, err = src.spool.Remove(done, rejected)
+		default:
+			err = src.spool.Trim(o.items[n-1].Number, rejected...)
+		}
+		if err != nil {
 			return fmt.Errorf("bridge: removing sent messages from the spool: %w", err)
 		}
 		clear(o.items[:n])

@@ -76,7 +76,7 @@ func mayBeMessage(err error) bool {
 	}
 	switch c.code {
 	case mqtt.UnspecifiedError, mqtt.MalformedPacket, mqtt.ProtocolError, mqtt.ImplementationSpecificError,
-		mqtt.ReceiveMaximumExceeded, mqtt.RetainNotSupported, mqtt.QoSNotSupported:
+		mqtt.ReceiveMaximumExceeded, mqtt.RetainNotSupported, mqtt.QoSNotSupported, mqtt.QuotaExceeded:
 		return true
 	}
 	return isPermanent(c.code)
@@ -157,7 +157,7 @@ func (r *relay) loop(ctx context.Context) error {
 				return err
 			}
 		}
-		if trim == nil && r.out.finished > 0 {
+		if trim == nil && (r.out.finished > 0 || r.out.holds.changed) {
 			trim = time.After(trimDelay)
 		}
 		var err error
@@ -327,7 +327,8 @@ func (r *relay) release(a packet.Ack) {
 }
 
 // forwardAck forwards an acknowledgement of the local broker. If the code refuses the message for good, the message is
-// dropped. After any other error the connection ends, and the remote broker repeats the message on the next one.
+// dropped. Any other error means that not even the inbox can store it. Then the connection ends, and the remote broker
+// repeats the message on the next one.
 func (r *relay) forwardAck(a packet.Ack, send func(packet.Ack)) error {
 	switch {
 	case isPermanent(a.Code):

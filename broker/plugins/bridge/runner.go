@@ -3,6 +3,7 @@ package bridge
 import (
 	"context"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
@@ -11,7 +12,8 @@ import (
 // runner runs a bridge on one node. The goroutine of bridge.run owns it.
 type runner struct {
 	*bridge
-	node *broker.Node
+	node  *broker.Node
+	inbox *inbox // nil without incoming patterns
 	// imported are the local filters whose retained messages were sent through the session that importSession found.
 	imported     map[string]bool
 	noBridgeFlag bool // the remote broker refuses CONNECT with the bridge flag
@@ -31,6 +33,14 @@ func (b *bridge) run(ctx context.Context, n *broker.Node) {
 	r := &runner{bridge: b, node: n, imported: map[string]bool{}}
 	if !r.persist(ctx, "importing the queue of its local session", func() error { return r.importSessions(ctx) }) {
 		return
+	}
+	if b.hasIncoming() { // also on a node that is no longer the active one
+		if r.inbox = newInbox(r); !r.persist(ctx, "reading the incoming messages that are set aside", r.inbox.index) {
+			return
+		}
+		var draining sync.WaitGroup
+		defer draining.Wait()
+		draining.Go(func() { r.inbox.run(ctx) })
 	}
 	if !b.set.clustered() {
 		r.lead(ctx)

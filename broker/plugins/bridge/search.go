@@ -109,6 +109,8 @@ func (o *outbox) blame(flying []*item, err error) error {
 			other.cuts = min(other.cuts, suspectAfterCuts-1+other.strikes)
 		}
 		o.b.recovered()
+	} else if !o.hasRoom() && o.witnessFor(it) == nil {
+		o.makeRoom(it)
 	}
 	if proven {
 		s.remember(it.topic, size, now)

@@ -69,7 +69,7 @@ async function read({ command, plugin }, signal) {
 // combine returns a flow with the sums of its parts, their worst state and their latest error.
 function combine(kind, key, parts, allSpools) {
   const { name, target, spool } = parts[0];
-  const spools = allSpools.filter((s) => s.name === spool || s.name === spool + ".initial");
+  const spools = allSpools.filter((s) => [spool, spool + ".initial", spool + ".incoming"].includes(s.name));
   const rank = (p) => Object.keys(states).indexOf(p.state);
   const worst = parts.reduce((a, b) => (rank(b) > rank(a) ? b : a));
   const affected = parts.filter((p) => p.state === worst.state);

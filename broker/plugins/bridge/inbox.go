@@ -1,0 +1,224 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/conn"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/spool"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// incomingSuffix ends the name of the spool of an inbox.
+const incomingSuffix = ".incoming"
+
+// inbox keeps the incoming messages for which the local broker has no room, and later ones of their topics, and
+// publishes them when it has. The local connection appends to it as a broker.Fallback; one goroutine calls the other methods.
+type inbox struct {
+	r     *runner
+	spool *spool.Spool
+	read  uint64 // number of the last entry that is in holds
+
+	mu     sync.Mutex // guards the fields below; a leaf
+	holds  holds
+	unread map[topicKey]*unreadTopic
+	pass   uint64 // counts the calls of index
+}
+
+// unreadTopic is a topic with messages that may not be in inbox.holds yet.
+type unreadTopic struct {
+	uncommitted int
+	pass        uint64 // inbox.pass at the last commit
+}
+
+func newInbox(r *runner) *inbox {
+	return &inbox{r: r, spool: r.node.Spool(r.service() + incomingSuffix), unread: map[topicKey]*unreadTopic{}}
+}
+
+// Name implements broker.Fallback.
+func (x *inbox) Name() string { return x.spool.Name() }
+
+// Holds implements broker.Fallback.
+func (x *inbox) Holds(m *mqtt.Message) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.holds.full() || x.holds.find(m.Topic) != nil || len(x.unread) > 0 && x.unread[keyOfTopic(m.Topic)] != nil
+}
+
+var errTooManyHeld = errors.New("the bridge has set too many topics or messages aside; bridge show has the reason")
+
+// Refuses implements broker.Fallback.
+func (x *inbox) Refuses(m *mqtt.Message) error {
+	x.mu.Lock()
+	full := x.holds.full() || len(x.unread) >= maxHeldTopics
+	x.mu.Unlock()
+	if full {
+		return errTooManyHeld
+	}
+	return x.spool.Refuses(m)
+}
+
+// Record implements broker.Fallback.
+func (x *inbox) Record(now time.Time, burst *packet.Burst, acked bool, b *store.Batch) int {
+	n, key := x.spool.Record(now, burst, acked, b), keyOfTopic(burst.Template.Topic)
+	if n == 0 {
+		return 0
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	t := x.unread[key]
+	if t == nil {
+		t = &unreadTopic{}
+		x.unread[key] = t
+	}
+	t.uncommitted++
+	b.Then(func(error) { // after that of the spool, so the entry can be read
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		t.uncommitted, t.pass = t.uncommitted-1, x.pass
+	})
+	return n
+}
+
+// index adds the new entries of the spool to their holds.
+func (x *inbox) index() error {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.pass++
+	x.mu.Unlock()
+	_, newest := x.spool.Span()
+	x.mu.Lock()
+	for x.read < newest {
+		if x.holds.full() {
+			return nil
+		}
+		x.mu.Unlock()
+		page, err := x.spool.Read(x.read, maxItems, maxBytes)
+		x.mu.Lock()
+		if err != nil {
+			return err
+		}
+		x.read = newest
+		for _, e := range page {
+			x.holds.put(x.holds.ensure(keyOfTopic(e.Message.Topic)), positionOf(0, e.Number))
+			x.read = e.Number
+		}
+	}
+	maps.DeleteFunc(x.unread, func(_ topicKey, t *unreadTopic) bool { return t.uncommitted == 0 && t.pass < x.pass })
+	return nil
+}
+
+// run publishes the messages until ctx ends.
+func (x *inbox) run(ctx context.Context) {
+	for x.r.persist(ctx, "reading the incoming messages that are set aside", x.index) {
+		if list := x.publishDue(ctx); len(list) > 0 {
+			x.settle(ctx, list)
+			continue
+		}
+		x.mu.Lock()
+		idle := len(x.holds.byTopic)+len(x.unread) == 0
+		x.mu.Unlock()
+		if idle {
+			_ = x.spool.Wait(ctx, x.read) // the loop ends with ctx
+		} else {
+			sleep(ctx, initialBackoff/4)
+		}
+	}
+}
+
+// attempt is a message that the inbox has taken from its hold.
+type attempt struct {
+	hold     *hold
+	position position
+	entry    *spool.Entry // nil if it is no longer in the spool
+	err      error        // it must be tried again
+	rejected string       // why it becomes a dead letter
+}
+
+// publishDue publishes messages whose turn it is, and waits for their commits.
+func (x *inbox) publishDue(ctx context.Context) (list []*attempt) {
+	var commits sync.WaitGroup
+	defer commits.Wait()
+	for size := 0; size < maxBytes && ctx.Err() == nil; {
+		a, now := &attempt{}, time.Now()
+		x.mu.Lock()
+		a.hold, a.position = x.holds.take(now)
+		x.mu.Unlock()
+		if a.hold == nil {
+			break
+		}
+		list = append(list, a)
+		if a.entry, a.err = readEntry(x.spool, a.position.number()); a.err != nil {
+			break
+		} else if a.entry == nil {
+			continue
+		}
+		m := *a.entry.Message
+		if size += m.Size(); m.Expired(now) {
+			x.r.drop(m.Topic, "it has expired")
+			continue
+		}
+		commits.Add(1)
+		done := func(err error) {
+			a.err = err
+			commits.Done()
+		}
+		if err := x.r.node.Publish(ctx, &m, done); err != nil {
+			done(err)
+			break // the next one may have the same topic
+		}
+	}
+	return list
+}
+
+// settle removes the messages that are finished from the spool, and makes the others wait again.
+func (x *inbox) settle(ctx context.Context, list []*attempt) {
+	var finished []spool.Entry
+	var rejected []spool.Rejected
+	for _, a := range list {
+		if a.err != nil && ctx.Err() == nil {
+			x.refused(a)
+		}
+		if a.err == nil {
+			a.hold.since = time.Time{}
+		}
+		if a.rejected != "" {
+			rejected = append(rejected, spool.Rejected{Entry: *a.entry, Reason: a.rejected})
+		} else if a.err == nil && a.entry != nil {
+			finished = append(finished, *a.entry)
+		}
+	}
+	remove := func() error {
+		_, err := x.spool.Remove(finished, rejected)
+		return err
+	}
+	if remove() != nil { // the first call does not depend on ctx, so that a stop repeats nothing
+		x.r.persist(ctx, "removing incoming messages that it has published", remove)
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, a := range list {
+		x.holds.release(a.hold, a.position, a.err == nil)
+	}
+}
+
+// refused decides whether a failed attempt is repeated or becomes a dead letter.
+func (x *inbox) refused(a *attempt) {
+	overdue := a.hold.backOff(a.position, time.Now(), x.r.spec.Restart) >= x.r.set.timing.Quota
+	if a.entry == nil {
+		x.r.status.last.Record(a.err.Error())
+		return
+	}
+	why := "the local broker refused it: " + a.err.Error()
+	if r, ok := errors.AsType[*conn.Refusal](a.err); ok && (r.Cause != conn.Unavailable || overdue) {
+		a.err, a.rejected = nil, why
+		x.r.noteDeadLetter(a.entry.Message.Topic, why)
+	} else {
+		x.r.noteSetAside(a.entry.Message.Topic, why)
+	}
+}

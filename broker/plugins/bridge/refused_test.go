@@ -1,0 +1,205 @@
+package bridge_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/bridge"
+	"github.com/lunemq/lunemq/broker/store/memstore"
+)
+
+// series returns messages for send, with ascending sizes.
+func series(topic string, first, last int) (list []string) {
+	for size := first; size <= last; size++ {
+		list = append(list, fmt.Sprint(topic, "=", size))
+	}
+	return list
+}
+
+// arrivals returns the accepted messages of a topic, including repeats.
+func (f *fussy) arrivals(topic string) (list []string) {
+	f.with(func() {
+		list = slices.DeleteFunc(slices.Clone(f.messages), func(m string) bool { return !strings.HasPrefix(m, topic+"=") })
+	})
+	return list
+}
+
+// manyMessages is more than an outbox keeps in memory.
+const manyMessages = 2500
+
+// TestBridge_SetAside: a refused message holds up only its own topic, also after a restart. In the end each message has
+// arrived once, and in order.
+func TestBridge_SetAside(t *testing.T) {
+	for name, c := range map[string]struct {
+		qos      int
+		reaction reaction
+	}{"quota": {1, noQuota}, "quota with QoS 2": {2, noQuota}, "unspecified": {1, fail}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			full := true
+			remote := startFussy(t, mqtt.V5, func(_ *fussy, p packet.Packet) reaction {
+				if m, ok := p.(*packet.Publish); ok && full && m.Topic == "odd" && len(m.Payload) == 1 {
+					return c.reaction
+				}
+				return accept
+			})
+			o, options := brokertest.Options{Store: lasting{memstore.New()}}, []string{"mqtt_version=5", "restart_timeout=1", fmt.Sprint("topic.1=* out ", c.qos)}
+			local, p := start(t, o, remote.addr, options...)
+			waitAside := func(n int64, good int) {
+				t.Helper()
+				p.wait("past the refused topic", func(r bridge.Row) bool {
+					return r.SetAside == n && r.Waiting+r.InFlight == n && len(remote.arrivals("good")) == good
+				})
+			}
+			send(t, local, "odd=1")
+			waitAside(1, 0)
+			send(t, local, append(series("odd", 2, manyMessages), series("good", 1, 300)...)...)
+			waitAside(manyMessages, 300)
+			local.Stop()
+			local, p = start(t, o, remote.addr, options...)
+			send(t, local, "good=301")
+			waitAside(manyMessages, 301)
+			remote.with(func() { full = false })
+			r := p.wait("idle", isIdle)
+			for topic, n := range map[string]int{"odd": manyMessages, "good": 301} {
+				if got := remote.arrivals(topic); !slices.Equal(got, series(topic, 1, n)) {
+					t.Errorf("arrived %v", got)
+				}
+			}
+			remote.with(func() {
+				if remote.connections != 2 || r.DeadLetters+r.Dropped != 0 {
+					t.Errorf("%d connections, bridge %+v", remote.connections, r)
+				}
+			})
+		})
+	}
+}
+
+// TestBridge_RefusedInFlight: if messages are refused while later ones are in flight, none is lost, and with QoS 1 their
+// last arrivals are in order. With QoS 2 none is repeated.
+func TestBridge_RefusedInFlight(t *testing.T) {
+	for _, qos := range []int{1, 2} {
+		t.Run(fmt.Sprint(qos), func(t *testing.T) {
+			t.Parallel()
+			refused := map[int]bool{}
+			remote := startFussy(t, mqtt.V5, func(_ *fussy, p packet.Packet) reaction {
+				if m, ok := p.(*packet.Publish); ok && len(m.Payload)%450 == 7 && !refused[len(m.Payload)] {
+					refused[len(m.Payload)] = true
+					return noQuota
+				}
+				return accept
+			})
+			local, p := start(t, brokertest.Options{}, nowhere, "mqtt_version=5", fmt.Sprint("topic.1=* out ", qos))
+			want := series("a", 1, 1500)
+			send(t, local, want...)
+			p.configure(append(p.set[1:], "bridge.tcp.br="+remote.addr)...)
+			p.wait("idle", isIdle)
+			got := remote.arrivals("a")
+			var last []string
+			for i, m := range got {
+				if !slices.Contains(got[i+1:], m) {
+					last = append(last, m)
+				}
+			}
+			if len(last) != len(want) || qos == 1 && !slices.Equal(last, want) || qos == 2 && len(got) != len(want) {
+				t.Errorf("arrived %v", got)
+			}
+		})
+	}
+}
+
+// TestBridge_PurgeSetAside: a topic continues after its refused messages were purged.
+func TestBridge_PurgeSetAside(t *testing.T) {
+	t.Parallel()
+	remote := startFussy(t, mqtt.V5, func(_ *fussy, p packet.Packet) reaction {
+		if m, ok := p.(*packet.Publish); ok && len(m.Payload) > 1 {
+			return noQuota
+		}
+		return accept
+	})
+	local, p := start(t, brokertest.Options{}, remote.addr, "mqtt_version=5", "topic.1=* out 1")
+	send(t, local, "a=2", "a=3")
+	p.wait("refused", func(r bridge.Row) bool { return r.SetAside == 2 })
+	local.Admin("spool purge name=bridge.br")
+	send(t, local, "a=1")
+	p.wait("idle", func(r bridge.Row) bool { return isIdle(r) && r.SetAside == 0 && len(remote.received()) == 1 })
+}
+
+// TestBridge_ClosedForBacklog: a remote broker closes the connection for a topic with a long backlog. The bridge finds
+// the other topics behind it.
+func TestBridge_ClosedForBacklog(t *testing.T) {
+	t.Parallel()
+	remote := startFussy(t, mqtt.V311, func(_ *fussy, p packet.Packet) reaction {
+		if m, ok := p.(*packet.Publish); ok && m.Topic == "secret" {
+			return hangUp
+		}
+		return accept
+	})
+	local, p := start(t, brokertest.Options{}, nowhere, "mqtt_version=4", "restart_timeout=1", "topic.1=* out 1")
+	send(t, local, append(series("secret", 1, manyMessages), series("a", 1, 3)...)...)
+	p.configure(append(p.set[1:], "bridge.tcp.br="+remote.addr)...)
+	if r, got := p.wait("idle", isIdle), remote.received(); r.DeadLetters != manyMessages || !slices.Equal(got, series("a", 1, 3)) {
+		t.Errorf("arrived %v, bridge %+v", got, r)
+	}
+}
+
+// TestBridge_IncomingSetAside: incoming messages for which this broker has no room hold up only their own topic, also
+// after a restart, and are then published once, and in order.
+func TestBridge_IncomingSetAside(t *testing.T) {
+	for _, c := range [][2]int{{4, 1}, {5, 2}} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			t.Parallel()
+			remote, o := brokertest.Start(t, brokertest.Options{}), brokertest.Options{Store: lasting{memstore.New()}}
+			pub, _ := remote.Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+			publish := func(topic string, size int) {
+				pub.Publish(packet.Publish{Topic: topic, Payload: make([]byte, size), QoS: mqtt.QoS(c[1])})
+			}
+			const each = 100
+			for round := range 2 {
+				p := newPlugin(t, remote.Addr, fmt.Sprint("mqtt_version=", c[0]), "restart_timeout=1", "topic.1=* in 2")
+				withRoom := slices.Clone(p.set)
+				p.set = append(p.set, "bridge.tcp.full="+nowhere, "bridge.tcp.full.topic.1=odd out 1", "bridge.tcp.full.max_bytes=2000")
+				local := startWith(t, o, p)
+				if round == 0 {
+					send(t, local, "odd=1000", "odd=1000")
+				}
+				since, sub := p.wait("up", isUp).Since, subscriber(local, "odd")
+				good, _ := local.Connect(packet.Connect{ClientID: "good", CleanStart: true})
+				good.Subscribe(0, "good")
+				for i := range each {
+					publish("odd", round*each+i)
+				}
+				publish("good", round)
+				for len(good.Take().Payload) != round { // QoS 1 may be repeated after the restart
+					continue
+				}
+				r := p.wait("the messages stored", func(r bridge.Row) bool {
+					_, unacknowledged := remote.Node.Session(mqtt.SessionKey{ClientID: r.ClientID})
+					return r.SetAside == int64((round+1)*each) && unacknowledged == 0
+				})
+				if !r.Since.Equal(since) {
+					t.Errorf("the bridge has reconnected: %+v", r)
+				}
+				if round == 0 {
+					local.Stop()
+					continue
+				}
+				sub.Subscribe(0, "odd")
+				p.configure(withRoom...)
+				publish("odd", 2*each)
+				for want := range 2*each + 1 {
+					if got := len(sub.Take().Payload); got != want {
+						t.Fatalf("got message %d, want %d", got, want)
+					}
+				}
+				p.wait("an empty inbox", func(r bridge.Row) bool { return r.SetAside+r.DeadLetters+r.Dropped == 0 })
+				sub.Quiet()
+			}
+		})
+	}
+}
