@@ -24,6 +24,7 @@ const (
 	refuse          // with a reason code
 	hangUp
 	ignore
+	oversize   // reason code 0x95, as Mosquitto sends it
 	noQuota    // reason code 0x97
 	fail       // reason code 0x80
 	disconnect // DISCONNECT with 0x97
@@ -99,6 +100,8 @@ func (f *fussy) answer(p packet.Packet) (answer packet.Packet, open bool) {
 		return nil, true
 	case refuse:
 		code = mqtt.NotAuthorized
+	case oversize:
+		code = mqtt.PacketTooLarge
 	case noQuota:
 		code = mqtt.QuotaExceeded
 	case fail:
@@ -223,6 +226,7 @@ func TestBridge_DeadLetters(t *testing.T) {
 		"no answer":      {mqtt.V311, forbidden, ignore, []string{"secret=1", "a=1"}, 1},
 		"lasting quota":  {mqtt.V5, forbidden, noQuota, []string{"a=1", "secret=1", "a=2"}, 1},
 		"lasting error":  {mqtt.V5, tooLarge, fail, []string{"a=1", "a=200000", "a=2"}, 1},
+		"unlisted code":  {mqtt.V5, tooLarge, oversize, []string{"a=200000", "a=2"}, 1},
 		"disconnect":     {mqtt.V5, forbidden, disconnect, []string{"secret=1", "a=1"}, 1},
 		"reason code":    {mqtt.V5, forbidden, refuse, []string{"a=1", "secret=1", "a=2"}, 1},
 	} {

@@ -72,7 +72,7 @@ func (w *wire) next() (packet.Packet, error) {
 		if head := w.in[w.decoded:w.filled]; w.maxPacket > 0 && len(head) >= maxHeader && packet.Length(head) > w.maxPacket {
 			return w.skip(head)
 		}
-		p, n, err := w.dec.Decode(w.in[w.decoded:w.filled])
+		p, n, err := w.decode(w.in[w.decoded:w.filled])
 		if err != nil {
 			return nil, err
 		}
@@ -95,6 +95,31 @@ func (w *wire) next() (packet.Packet, error) {
 		w.filled += n
 		w.lastRead.set()
 	}
+}
+
+// decode is Decoder.Decode, but permits any error code in PUBACK and PUBREC. Mosquitto answers a message above its
+// message_size_limit with "packet too large", which MQTT 5.0 §3.4.2.1 does not list. As a protocol error, that would end
+// every connection at the same message.
+func (w *wire) decode(in []byte) (packet.Packet, int, error) {
+	if w.dec.Version != mqtt.V5 || len(in) == 0 || packet.Type(in[0]>>4) != packet.TypePuback && packet.Type(in[0]>>4) != packet.TypePubrec {
+		return w.dec.Decode(in)
+	}
+	length, k := binary.Uvarint(in[1:])
+	at := 1 + k + 2 // behind the packet identifier
+	if k <= 0 || length < 3 || at >= len(in) || !mqtt.ReasonCode(in[at]).IsError() {
+		return w.dec.Decode(in)
+	}
+	code := mqtt.ReasonCode(in[at])
+	in[at] = byte(mqtt.UnspecifiedError)
+	p, n, err := w.dec.Decode(in)
+	in[at] = byte(code)
+	switch p := p.(type) {
+	case *packet.Puback:
+		p.Code = code
+	case *packet.Pubrec:
+		p.Code = code
+	}
+	return p, n, err
 }
 
 // maxHeader is the largest size of a PUBLISH up to its packet identifier, in bytes.

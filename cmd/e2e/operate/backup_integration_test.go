@@ -14,7 +14,7 @@ import (
 // after a restore.
 func TestAcceptance_BackupRestoresEverything(t *testing.T) {
 	x := e2etest.NewCluster(t)
-	s := site{t: t, dirs: []string{x.Data(1), x.Data(2), x.Data(3)},
+	s := deployment{t: t, dirs: []string{x.Data(1), x.Data(2), x.Data(3)},
 		start: func(set []string) {
 			x.Replicas, x.Set = 0, set
 			x.Start(1, 2, 3)

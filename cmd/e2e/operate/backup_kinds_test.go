@@ -17,12 +17,12 @@ import (
 // kind is a kind of stored data in the test of backups.
 type kind struct {
 	name    string
-	writers []string    // PACKAGE:MECHANISM, see storageCall
-	setup   []string    // commands
-	fill    func(*site) // runs after them
+	writers []string          // PACKAGE:MECHANISM, see storageCall
+	setup   []string          // commands
+	fill    func(*deployment) // runs after them
 	// show is a command whose output has want, and is the same after the restore.
 	show, want string
-	check      func(*site) // runs after the restore
+	check      func(*deployment) // runs after the restore
 }
 
 const counterScript = `kv.ensure_table({name = "t", persistent = true})
@@ -30,12 +30,12 @@ hooks = {auth_on_publish_m5 = function(m)
 	if m.topic == "count" then return {payload = tostring(kv.incr("t", "n", 1))} end
 end}`
 
-func publishing(topic string) func(*site) {
-	return func(s *site) { s.publish(packet.Publish{Topic: topic, Payload: []byte("precious")}) }
+func publishing(topic string) func(*deployment) {
+	return func(s *deployment) { s.publish(packet.Publish{Topic: topic, Payload: []byte("precious")}) }
 }
 
-func counting(want string) func(*site) {
-	return func(s *site) {
+func counting(want string) func(*deployment) {
+	return func(s *deployment) {
 		c := s.subscribe("count")
 		s.publish(packet.Publish{Topic: "count"})
 		s.expect(c, want)
@@ -62,10 +62,10 @@ var kinds = []kind{
 	// The ACL plugin stores its rules by itself, and compareStores checks them. The keys of JWT providers use the same call.
 	{name: "state of plugins", writers: []string{"broker:PutRecord", "broker/plugins/acl:SaveState", "broker/plugins/jwt:SaveState"}},
 	{name: "retained messages",
-		fill:  func(s *site) { s.publish(packet.Publish{Topic: "state", Payload: []byte("on"), Retain: true}) },
-		check: func(s *site) { s.expect(s.subscribe("state"), "on") }},
+		fill:  func(s *deployment) { s.publish(packet.Publish{Topic: "state", Payload: []byte("on"), Retain: true}) },
+		check: func(s *deployment) { s.expect(s.subscribe("state"), "on") }},
 	{name: "sessions", writers: []string{"broker/session/registry:PutRecord"},
-		fill: func(s *site) {
+		fill: func(s *deployment) {
 			c := s.resume("meter")
 			c.Subscribe(1, "orders")
 			c.Send(&packet.Publish{Topic: "orders", Payload: []byte("in flight"), QoS: 2, PacketID: 9})
@@ -73,7 +73,7 @@ var kinds = []kind{
 			c.Close()
 			publishing("orders")(s)
 		},
-		check: func(s *site) {
+		check: func(s *deployment) {
 			c := s.resume("meter")
 			s.expect(c, "in flight", "precious")
 			c.Send(&packet.Publish{Topic: "orders", Payload: []byte("repeat"), QoS: 2, PacketID: 9, Dup: true})
@@ -82,10 +82,10 @@ var kinds = []kind{
 			s.expect(c, "new")
 		}},
 	{name: "wills",
-		fill: func(s *site) {
+		fill: func(s *deployment) {
 			s.connect(packet.Connect{ClientID: "lamp", CleanStart: true, Will: &packet.Will{Topic: "lamp", Payload: []byte("gone"), QoS: 1, Retain: true}})
 		},
-		check: func(s *site) {
+		check: func(s *deployment) {
 			if len(s.dirs) == 1 { // see docs/guides/backup.md for clusters
 				s.expect(s.subscribe("lamp"), "gone")
 			}
@@ -99,7 +99,7 @@ var kinds = []kind{
 		setup: []string{"set --persist plugins.bridge=on bridge.tcp.far=127.0.0.1:9 'bridge.tcp.far.topic.1=far out 1 retain'"},
 		fill:  publishing("far"), show: "spool list name=bridge.far --all=false", want: "precious"},
 	{name: "dead letters", setup: []string{"set --all --persist queue.q.topic=jobs queue.q.max_attempts=1"},
-		fill: func(s *site) {
+		fill: func(s *deployment) {
 			c := s.subscribe("$queue/q")
 			publishing("jobs")(s)
 			c.Send(&packet.Puback{Ack: packet.Ack{PacketID: brokertest.Next[*packet.Publish](c).PacketID, Code: 0x80}}, &packet.Disconnect{})
@@ -108,10 +108,10 @@ var kinds = []kind{
 	{name: "work queues", writers: []string{"broker/plugins/workqueue:spool.Config"},
 		setup: []string{"set --all --persist queue.w.topic=work"},
 		fill:  publishing("work"), show: "spool list name=queue.w", want: "precious",
-		check: func(s *site) { s.expect(s.subscribe("$queue/w"), "precious") }},
+		check: func(s *deployment) { s.expect(s.subscribe("$queue/w"), "precious") }},
 	{name: "streams and their readers", writers: []string{"broker/plugins/stream:spool.LogConfig"},
 		setup: []string{"set --all --persist stream.trips.topic=trips"},
-		fill: func(s *site) {
+		fill: func(s *deployment) {
 			s.publish(packet.Publish{Topic: "trips", Payload: []byte("early")})
 			c := s.resume("billing")
 			c.Subscribe(1, "$stream/trips")
@@ -119,7 +119,7 @@ var kinds = []kind{
 			c.Ended()
 			publishing("trips")(s)
 		},
-		check: func(s *site) {
+		check: func(s *deployment) {
 			s.expect(s.subscribe("$stream/trips@earliest"), "early", "precious")
 			s.expect(s.resume("billing"), "precious")
 		}},

@@ -21,8 +21,8 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// site is a broker or a cluster. Clients use its first node.
-type site struct {
+// deployment is a broker or a cluster. Clients use its first node.
+type deployment struct {
 	t       *testing.T
 	dirs    []string // of the nodes; each has data_dir as "data"
 	start   func(set []string)
@@ -31,14 +31,14 @@ type site struct {
 	connect func(packet.Connect) *brokertest.Client
 }
 
-func (s *site) must(err error) {
+func (s *deployment) must(err error) {
 	s.t.Helper()
 	if err != nil {
 		s.t.Fatal(err)
 	}
 }
 
-func (s *site) publish(p packet.Publish) {
+func (s *deployment) publish(p packet.Publish) {
 	s.t.Helper()
 	c := s.connect(packet.Connect{CleanStart: true})
 	defer c.Close()
@@ -48,17 +48,17 @@ func (s *site) publish(p packet.Publish) {
 	}
 }
 
-func (s *site) subscribe(filter string) *brokertest.Client {
+func (s *deployment) subscribe(filter string) *brokertest.Client {
 	c := s.connect(packet.Connect{CleanStart: true})
 	c.Subscribe(1, filter)
 	return c
 }
 
-func (s *site) resume(id string) *brokertest.Client {
+func (s *deployment) resume(id string) *brokertest.Client {
 	return s.connect(packet.Connect{ClientID: id, HasSessionExpiry: true, SessionExpiry: 3600})
 }
 
-func (s *site) expect(c *brokertest.Client, payloads ...string) {
+func (s *deployment) expect(c *brokertest.Client, payloads ...string) {
 	s.t.Helper()
 	for _, want := range payloads {
 		if got := c.Take(); string(got.Payload) != want {
@@ -68,7 +68,7 @@ func (s *site) expect(c *brokertest.Client, payloads ...string) {
 }
 
 // shown returns the output of a kind's command.
-func (s *site) shown(k kind) (out string) {
+func (s *deployment) shown(k kind) (out string) {
 	if k.show != "" && !timetest.Until(20*time.Second, func() bool {
 		out = s.admin(0, e2etest.Split(k.show)...)
 		return strings.Contains(out, k.want)
@@ -79,7 +79,7 @@ func (s *site) shown(k kind) (out string) {
 }
 
 // restoresEverything fills every kind of stored data, takes backups, loses all disks, and compares after the restore.
-func (s *site) restoresEverything() {
+func (s *deployment) restoresEverything() {
 	t, acl := s.t, filepath.Join(s.t.TempDir(), "acl")
 	s.must(os.WriteFile(acl, []byte("topic #\ntopic read $stream/#\ntopic read $queue/#\n"), 0o600))
 	set := []string{"acl.acl_file=" + acl, "plugins.lua=on", "plugins.lua.priority=1", "plugins.webhooks=on"}
@@ -133,7 +133,7 @@ var filesNotRestored = []string{datadir.Cluster, datadir.Replicas, datadir.LockF
 	"scripts" + datadir.AppliedSuffix, "webhooks" + datadir.AppliedSuffix}
 
 // checkFiles checks that a copy has all files of a directory.
-func (s *site) checkFiles(from, to string) {
+func (s *deployment) checkFiles(from, to string) {
 	list, err := os.ReadDir(from)
 	s.must(err)
 	for _, f := range list {
@@ -147,7 +147,7 @@ func (s *site) checkFiles(from, to string) {
 var recordsNotRestored = regexp.MustCompile(`^record "(i"|[gGhHm]|replica/mark"|N(bridge\.|probe))`)
 
 // compareStores checks that a restored store has all that the backup has.
-func (s *site) compareStores(backup, data string) {
+func (s *deployment) compareStores(backup, data string) {
 	restored := s.contents(data)
 	for _, x := range s.contents(backup) {
 		if !slices.Contains(restored, x) && !recordsNotRestored.MatchString(x) {
@@ -157,7 +157,7 @@ func (s *site) compareStores(backup, data string) {
 }
 
 // contents describes the sessions, messages and records of the store in a directory.
-func (s *site) contents(dir string) (list []string) {
+func (s *deployment) contents(dir string) (list []string) {
 	scratch := filepath.Join(s.t.TempDir(), "store")
 	s.must(datadir.CopyStore(filepath.Join(dir, datadir.Store), scratch))
 	_, err := datadir.VerifyStore(s.t.Context(), scratch, func(st *pebblestore.Store) error {
@@ -192,7 +192,7 @@ func (s *site) contents(dir string) (list []string) {
 func TestBackup_RestoresEverything(t *testing.T) {
 	var r *e2etest.Server
 	dir := t.TempDir()
-	s := site{t: t, dirs: []string{dir},
+	s := deployment{t: t, dirs: []string{dir},
 		start: func(set []string) {
 			r = e2etest.Serve(t, e2etest.Quickstart, slices.Concat(set, e2etest.AnyPort,
 				[]string{"data_dir=" + filepath.Join(dir, "data"), "script.script_dir=" + filepath.Join(dir, "lua")})...)
