@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -21,6 +22,25 @@ func (c *Call) Confine(mountpoint string) error {
 			ErrForbidden, mountpoint, c.Command.Path)
 	}
 	return c.Command.Confine(c, mountpoint)
+}
+
+// confinedAtOnce is the number of calls that the API keys of one mountpoint may run at a time.
+const confinedAtOnce = 2
+
+// ExecuteFor is Execute for a call that is confined to a mountpoint, or for any call with "". It waits while other calls of
+// that mountpoint run, so that a tenant cannot take all processors.
+func (r *Registry) ExecuteFor(ctx context.Context, mountpoint string, c *Call) (Result, error) {
+	if mountpoint != "" {
+		entry, _ := r.running.LoadOrStore(mountpoint, make(chan struct{}, confinedAtOnce))
+		slots := entry.(chan struct{})
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return r.Execute(ctx, c)
 }
 
 // OtherMountpoint returns the error for a request that names another mountpoint than that of its API key.
@@ -46,13 +66,23 @@ func ConfineArg(name string) func(c *Call, mountpoint string) error {
 	}
 }
 
-// ConfineFlag is like ConfineArg for the flag --name=MOUNTPOINT.
+// maxFilters is the number of bytes of the flags and words of a confined call. It bounds the cost of its filters for each row.
+const maxFilters = 2 << 10
+
+// ConfineFlag is like ConfineArg for the flag --name=MOUNTPOINT. It also limits the size of the call's filters.
 func ConfineFlag(name string) func(c *Call, mountpoint string) error {
 	return func(c *Call, mountpoint string) error {
+		size := len(strings.Join(c.Words, " "))
 		for _, o := range c.Options {
+			if size += len(o.Name); o.Name != "after" { // a position, which may be any topic
+				size += len(o.Value)
+			}
 			if o.Name == name && o.Set && o.Value != mountpoint {
 				return OtherMountpoint(mountpoint, o.Value)
 			}
+		}
+		if size > maxFilters {
+			return fmt.Errorf("%w: the query and the flags have %d bytes; the API key of a mountpoint may send %d", ErrUsage, size, maxFilters)
 		}
 		c.Options = append(c.Options, Option{Name: name, Value: mountpoint, Set: true}) // the last one counts
 		return nil

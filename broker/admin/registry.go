@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
@@ -25,6 +26,8 @@ type Registry struct {
 
 	self  string // name of this node
 	nodes Nodes  // nil = no cluster
+
+	running sync.Map // semaphores by mountpoint, see ExecuteFor
 }
 
 // NewRegistry returns an empty registry.

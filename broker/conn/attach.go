@@ -422,6 +422,7 @@ func sessionTopics(cl *registry.Client) (topics []hook.Topic) {
 		st.Each(func(it mqtt.Queued) { waiting[it.Message.Topic] = true })
 	}
 	cl.Unlock()
+	delete(waiting, "") // a session.Placeholder; like the rest of the store, it is authorized at delivery
 	subs := topics
 	many := len(subs)*len(waiting) > manyMatches
 	for name := range waiting {

@@ -410,6 +410,9 @@ func (s *Server) Unstorable(qos mqtt.QoS, remembers func() bool, m *mqtt.Message
 	if err := s.MayRetain(m); err != nil {
 		return err
 	}
+	if s.exceedsFanout(m, b) {
+		return errFanout
+	}
 	err := s.Store.Refuses(true)
 	if err != nil && (qos != mqtt.ExactlyOnce || !remembers()) {
 		err = s.Router.Refused(m, b, s.Store)

@@ -73,7 +73,7 @@ type pendingWork struct {
 	changes   map[string]*change // the latest uncommitted change, by filter as sent
 	jobs      *retainJobs        // nil = none
 	feeds     *feedings          // nil = none
-	live      map[string]uint64  // liveSum by topic, see noteLive; nil = not noted
+	live      map[uint64]uint64  // liveSum by liveKey, see noteLive; nil = not noted
 	idle      []func()           // called once no input of the client is being processed
 	throttled time.Time          // input is paused until this time
 	stuck     time.Time          // when the socket stopped being writable

@@ -283,6 +283,9 @@ func connectionMemory(cl *registry.Client, now time.Time) (c *Conn, bytes int, s
 // Buffered implements registry.Attachment.
 func (c *Conn) Buffered(size func([]byte) int) int {
 	n := c.m.Held() + c.m.SharedBytes(size) + c.m.NameBytes() + int(c.unread.Load())
+	if c.pending != nil {
+		n += liveBytes * len(c.pending.live)
+	}
 	if c.pending != nil && c.pending.jobs != nil {
 		for i := range c.pending.jobs.list {
 			n += itemBytes + len(c.pending.jobs.list[i].sub.Filter)

@@ -21,7 +21,7 @@ func (c *Conn) Deliver(now time.Time, it mqtt.Queued, admitted bool, b *store.Ba
 	c.checkPermissions()
 	c.writeIfNearlyFull()
 	if c.pending != nil && c.pending.live != nil && it.Message.Retain && len(c.pending.live) < maxLiveTopics {
-		c.pending.live[it.Message.Topic] = liveSum(it.Message)
+		c.pending.live[liveKey(it.Message)] = liveSum(it.Message)
 	}
 	c.m.RequireVerdicts(c.needsVerdict(it.Message.Topic))
 	c.lendBuffer()

@@ -126,7 +126,11 @@ func (in *reader) extend(input []byte) {
 	if burst.Packets == nil || otherTopic || !burst.Continues(input) || c.routesSingly() || in.batch.Admitted() {
 		return
 	}
-	most := 1 + maxDeliveries/max(1, c.srv.Router.Fanout(burst.Template, &in.batch))
+	deliveries := maxDeliveries
+	if c.account() != nil {
+		deliveries = tenantDeliveries
+	}
+	most := 1 + deliveries/max(1, c.srv.Router.Fanout(burst.Template, &in.batch))
 	if burst.QoS > mqtt.AtMostOnce {
 		most = min(most, maxAckedBurst)
 	}
@@ -163,7 +167,8 @@ func (in *reader) route(now time.Time, slot session.Slot, qos mqtt.QoS) {
 		in.storePacketID(slot)
 	}
 	in.batch.NoAck = qos == mqtt.AtMostOnce
-	deliveries := in.conn.srv.Router.PublishBurst(now, &in.burst, &in.batch)
+	var deliveries int
+	in.conn.inTurn(in.onWorker, func() { deliveries = in.conn.srv.Router.PublishBurst(now, &in.burst, &in.batch) })
 	in.conn.countRouted(in.burst.Count, deliveries)
 	if qos > mqtt.AtMostOnce {
 		code, stored := mqtt.Success, in.batch.Store.NumPending() > before

@@ -16,6 +16,7 @@ import (
 // to be stored, answered and flushed. A connection borrows one from a pool when Receive begins. It
 // returns it when Receive ends or, if input is parked for a worker, when that worker ends.
 type reader struct {
+	onWorker     bool // a task is running
 	conn         *Conn
 	dec          packet.Decoder
 	chain        *hook.Chain // as it was when Receive began
@@ -84,7 +85,7 @@ func (in *reader) take(now time.Time, p []byte) (n int, ev session.Event, stoppe
 	cl := in.conn.lock()
 	defer in.conn.unlock(cl)
 	for n < len(p) && !in.conn.ended && ev.Kind == session.None {
-		if stopped = in.conn.inputPaused() || in.awaitsGate(p[n]) || in.batchFull(); stopped {
+		if stopped = in.conn.inputPaused() || in.awaitsGate(p[n]) || in.batchFull() || in.conn.awaitsTenantCommits(now, p[n]); stopped {
 			break
 		}
 		typ := packet.Type(p[n] >> 4)
@@ -226,7 +227,9 @@ func (in *reader) task(f func(now time.Time)) {
 		}
 	}()
 	now := time.Now()
+	in.onWorker = true
 	f(now)
+	in.onWorker = false
 	in.endBatch(now, nil)
 }
 

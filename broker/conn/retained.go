@@ -55,7 +55,7 @@ func (c *Conn) firstRetainedPages(now time.Time, jobs []retainJob) (pages []reta
 	for i, job := range jobs {
 		pages[i] = retainedPage{job: job, next: job.cursor, more: true}
 		if i < firstFilters {
-			c.readRetainedPage(now, &pages[i], retainPage)
+			c.account().IfTimeLeft(func() { c.readRetainedPage(now, &pages[i], retainPage) }) // this may be the goroutine of the store
 		}
 	}
 	return pages
@@ -106,8 +106,12 @@ func (c *Conn) sendRetained() {
 		}
 		now := time.Now()
 		p = retainedPage{job: job, list: p.list[:0]}
-		c.readRetainedPage(now, &p, most)
-		c.finishRetained(now, c.deliverNextRetained(now, &p, &b))
+		var after []func()
+		c.inTurn(true, func() {
+			c.readRetainedPage(now, &p, most)
+			after = c.deliverNextRetained(now, &p, &b)
+		})
+		c.finishRetained(now, after)
 		b.Reset()
 	}
 }
@@ -160,8 +164,8 @@ func (c *Conn) deliverRetained(now time.Time, cl *registry.Client, p *retainedPa
 		if f := cl.DeliverLocked(now, m, retainedDelivery(m, sub), b); f != nil {
 			after = append(after, f)
 		}
-		if c.pending != nil {
-			delete(c.pending.live, m.Topic) // it was not live
+		if c.pending != nil && len(c.pending.live) > 0 {
+			delete(c.pending.live, liveKey(m)) // it was not live
 		}
 		n++
 	}
@@ -298,21 +302,27 @@ const maxLiveTopics = 10_000
 // is delivered; after a restart, a cursor does not exclude later messages. Called with the lock held.
 func (c *Conn) noteLive() {
 	if c.ensurePending().live == nil {
-		c.pending.live = map[string]uint64{}
+		c.pending.live = map[uint64]uint64{}
 	}
 }
 
 // cameLive reports whether the client has received a retained message live. Called with the lock
 // held.
 func (c *Conn) cameLive(m *mqtt.Message) bool {
-	if c.pending == nil {
+	if c.pending == nil || len(c.pending.live) == 0 {
 		return false
 	}
-	sum, noted := c.pending.live[m.Topic]
+	sum, noted := c.pending.live[liveKey(m)]
 	return noted && (sum == 0 || sum == liveSum(m))
 }
 
 var liveSeed = maphash.MakeSeed()
+
+// liveBytes is about the memory of an entry of pendingWork.live.
+const liveBytes = 32
+
+// liveKey stands for the topic of a message, which may be long.
+func liveKey(m *mqtt.Message) uint64 { return maphash.String(liveSeed, m.Topic) }
 
 // liveSum identifies a message on its topic. Messages of other nodes, which have no publisher here,
 // have the sum 0.

@@ -86,7 +86,7 @@ func (in *reader) authorizeSubscribe(now time.Time, slot session.Slot, q *hook.S
 	epoch := in.conn.srv.epochs.current.Load()
 	var v hook.Verdict
 	var mod *hook.SubscribeResult
-	in.conn.inTurn(len(q.Topics), in.chain.BlocksSubscribe(), func() { v, mod = in.conn.srv.MaySubscribe(context.Background(), in.chain, q) })
+	in.conn.inTurn(len(q.Topics) > tenantFilters && !in.chain.BlocksSubscribe(), func() { v, mod = in.conn.srv.MaySubscribe(context.Background(), in.chain, q) })
 	asked := q.Topics
 	byPlugin := applyVerdicts(q, v, mod)
 	var user []mqtt.UserProperty

@@ -3,11 +3,15 @@ package conn
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/routing/router"
 )
 
 // account returns the account of the client's mountpoint, or nil.
@@ -48,8 +52,9 @@ func (in *reader) paceTenant(now time.Time) {
 // A tenant writes its own rules, and can make each decision take tens of microseconds. These limits keep a series of decisions
 // from delaying the other connections of the event loop.
 const (
-	tenantSlice   = time.Millisecond // after which Receive leaves further packets for its next call
-	tenantFilters = 16               // a packet with more goes to a worker
+	tenantSlice      = time.Millisecond // after which Receive leaves further packets for its next call
+	tenantFilters    = 16               // a packet with more goes to a worker
+	tenantDeliveries = 5000             // of one burst
 )
 
 // sliceEnd returns when a Receive that begins now must yield; zero = never.
@@ -65,14 +70,74 @@ func (c *Conn) manyFilters(n int) bool {
 	return n > filterChunk || n > tenantFilters && c.account() != nil
 }
 
-// inTurn calls authorize, which decides on n filters. Unless it may block, a tenant's workers do that one at a time, so that many
-// connections do not take all processors. Called without the lock.
-func (c *Conn) inTurn(n int, blocks bool, authorize func()) {
-	if a := c.account(); a != nil && n > tenantFilters && !blocks {
-		a.Authorizing.Lock()
-		defer a.Authorizing.Unlock()
+// Group implements engine.Grouped.
+func (c *Conn) Group() sync.Locker {
+	if c.client.Load() != nil { // until then the mountpoint may change
+		if a := c.account(); a != nil {
+			return a.Processors
+		}
 	}
-	authorize()
+	return nil
+}
+
+// inTurn calls work. If that is costly, it first waits until the tenant has a processor for it. Costly work must not block, nor
+// be part of Receive. Called without the lock.
+func (c *Conn) inTurn(costly bool, work func()) {
+	if a := c.account(); a != nil && costly {
+		a.Processors.Lock()
+		defer a.Processors.Unlock()
+	}
+	work()
+}
+
+// All clients wait for the same store, so a tenant's publishers pause while their batches have maxUncommitted bytes together.
+const (
+	maxUncommitted = 4 << 20
+	commitPause    = 20 * time.Millisecond
+)
+
+// chargeCommit charges a batch to the tenant, and returns the callback that releases it and calls done.
+func (c *Conn) chargeCommit(what weight, done func(error)) func(error) {
+	a := c.account()
+	if a == nil {
+		return done
+	}
+	a.Uncommitted.Add(int64(what.bytes))
+	return func(err error) {
+		a.Uncommitted.Add(-int64(what.bytes))
+		done(err)
+	}
+}
+
+// awaitsTenantCommits reports whether the packet with this first byte must wait for the tenant's batches. Called with the lock held.
+func (c *Conn) awaitsTenantCommits(now time.Time, first byte) bool {
+	if packet.Type(first>>4) != packet.TypePublish || !c.accepted() {
+		return false
+	}
+	if a := c.account(); a == nil || a.Uncommitted.Load() < maxUncommitted {
+		return false
+	}
+	c.ensurePending().throttled = now.Add(rand.N(commitPause) + time.Millisecond) // at random, so that each gets its chance
+	return true
+}
+
+// The stored deliveries of a message are one commit, for which each needs about deliveryBytes of memory. A tenant's message gets
+// memory_limit divided by fanoutShare.
+const (
+	deliveryBytes = 1 << 10
+	fanoutShare   = 4
+)
+
+var errFanout = errors.New("conn: the message has more receivers on this node than a tenant may have, one for each 4 kB of memory_limit: " +
+	"use several topics or QoS 0, or raise memory_limit")
+
+// exceedsFanout reports whether a QoS 1 or 2 message must be refused with errFanout.
+func (s *Server) exceedsFanout(m *mqtt.Message, b *router.Batch) bool {
+	if s.Tenants.Of(m.Mountpoint) == nil {
+		return false
+	}
+	_, limit := s.Pressure.Memory()
+	return limit > 0 && int64(s.Router.Fanout(m, b)) > limit/fanoutShare/deliveryBytes
 }
 
 // countRouted counts messages of the client and their deliveries for its tenant.

@@ -42,7 +42,7 @@ func TestTenant_CostlyRulesYield(t *testing.T) {
 			}
 		}
 		rules.decide = func() {
-			if b.Tenants.Of("acme").Authorizing.TryLock() {
+			if len(b.Tenants.Of("acme").Processors) == 0 {
 				t.Error("many filters are authorized outside the tenant's turn")
 			}
 		}

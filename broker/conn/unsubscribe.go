@@ -49,7 +49,7 @@ func (in *reader) removeSubscriptions(now time.Time, slot session.Slot, kind ses
 		return
 	}
 	verdicts := make([]mqtt.ReasonCode, len(filters))
-	in.conn.inTurn(len(u.Filters), false, func() {
+	in.conn.inTurn(in.onWorker, func() {
 		for i, f := range filters {
 			sent := f
 			if len(filters) == len(u.Filters) {

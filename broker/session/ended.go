@@ -121,7 +121,7 @@ func (s *State) mayHold(sub mqtt.Subscription) (holds bool) {
 	if s.backlog.len() > 0 || s.Queue.Len()+s.window.len() > maxScan {
 		return true
 	}
-	s.Each(func(it mqtt.Queued) { holds = holds || delivers(sub, &it) })
+	s.Each(func(it mqtt.Queued) { holds = holds || it.Message.Topic == "" || delivers(sub, &it) }) // see Placeholder
 	return holds
 }
 

@@ -16,19 +16,25 @@ import (
 // placeholderBytes is the size in bytes (mqtt.Message.Size) up to which a message stays in memory.
 const placeholderBytes = 512
 
+// placeholderTopic is the length in bytes up to which a placeholder has the topic. Each session has its own copy.
+const placeholderTopic = 256
+
 // inflightBytes is the approximate memory of an entry of the window without its message.
 const inflightBytes = 128
 
-// Placeholder returns the message that stands for a stored message in flight: it has no payload and no
-// properties. It returns nil if the message stays in memory, because it is small or another member of
+// Placeholder returns the message that stands for a stored message in flight: it has no payload, no
+// properties, and no topic if that is long. It returns nil if the message stays in memory, because it is small or another member of
 // its share group may need it.
 func Placeholder(it *mqtt.Queued) *mqtt.Message {
 	m := it.Message
 	if it.Delivery.Share != nil || m.Size() <= placeholderBytes {
 		return nil
 	}
-	// The topic stays, because the ACL is checked against it when the client returns.
-	return &mqtt.Message{Mountpoint: strings.Clone(m.Mountpoint), Topic: strings.Clone(m.Topic), QoS: m.QoS, Retain: m.Retain, Expires: m.Expires}
+	p := &mqtt.Message{Mountpoint: strings.Clone(m.Mountpoint), QoS: m.QoS, Retain: m.Retain, Expires: m.Expires}
+	if len(m.Topic) <= placeholderTopic {
+		p.Topic = strings.Clone(m.Topic)
+	}
+	return p
 }
 
 // SpillInflight replaces the messages in flight that the store has by placeholders. The session must

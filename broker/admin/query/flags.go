@@ -2,6 +2,7 @@ package query
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/lunemq/lunemq/broker/admin"
@@ -46,7 +47,11 @@ func (s *Source) FromFlags(c *admin.Call, shown []string) (*Query, error) {
 		if err != nil {
 			return nil, err
 		}
-		filters = append(filters, x)
+		at := len(filters)
+		if o.Name == "mountpoint" && x.op == opIn { // or the duration of a tenant's filters would depend on the rows of others
+			at = 0
+		}
+		filters = slices.Insert(filters, at, x)
 	}
 	q.where = and(filters)
 	for _, text := range c.List("order_by") {

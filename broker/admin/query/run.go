@@ -172,8 +172,8 @@ func (q *Query) pick(ctx context.Context, p *Plan) (hits []hit, total int, err e
 	keys, memory := make([]Value, len(by)), admin.Memory(ctx)
 	var refused error
 	err = q.source.Scan(ctx, p, func(r Row) bool {
-		if !q.where.holds(r) || !r.Exists() {
-			return true
+		if !q.where.holds(ctx, r) || !r.Exists() {
+			return ctx.Err() == nil
 		}
 		total++
 		if !best.wants(r, keys, most) {
@@ -199,7 +199,7 @@ func (q *Query) pick(ctx context.Context, p *Plan) (hits []hit, total int, err e
 		return true
 	})
 	slices.SortFunc(best.list, func(a, b hit) int { return best.order(a.keys, b.keys) })
-	return best.list, total, cmp.Or(refused, err)
+	return best.list, total, cmp.Or(refused, err, ctx.Err())
 }
 
 // group is a group of rows.
@@ -217,8 +217,8 @@ func (q *Query) count(ctx context.Context, p *Plan) ([]hit, error) {
 	var key bytes.Buffer
 	var refused error
 	err := q.source.Scan(ctx, p, func(r Row) bool {
-		if !q.where.holds(r) || !r.Exists() {
-			return true
+		if !q.where.holds(ctx, r) || !r.Exists() {
+			return ctx.Err() == nil
 		}
 		key.Reset()
 		for _, g := range q.groups {
@@ -246,7 +246,7 @@ func (q *Query) count(ctx context.Context, p *Plan) ([]hit, error) {
 	if len(q.groups) == 0 && len(groups) == 0 {
 		groups[""] = &group{}
 	}
-	return q.counted(groups), cmp.Or(refused, err)
+	return q.counted(groups), cmp.Or(refused, err, ctx.Err())
 }
 
 // counted returns the sorted rows for the groups.

@@ -1,8 +1,8 @@
 package query
 
 import (
+	"context"
 	"fmt"
-	"regexp"
 	"regexp/syntax"
 	"slices"
 	"strconv"
@@ -33,47 +33,47 @@ type condition struct {
 	parts  []*condition // opAnd, opOr, opNot
 	field  int
 	values []Value
-	re     *regexp.Regexp
+	re     *admin.Pattern
 	part   string // literal text that every match contains, "" = none
 	plain  bool   // re is only the literal text part
 }
 
-func (c *condition) holds(r Row) bool {
+func (c *condition) holds(ctx context.Context, r Row) bool {
 	if c == nil {
 		return true
 	}
 	switch c.op {
 	case opAnd:
 		for _, p := range c.parts {
-			if !p.holds(r) {
+			if !p.holds(ctx, r) {
 				return false
 			}
 		}
 		return true
 	case opOr:
 		for _, p := range c.parts {
-			if p.holds(r) {
+			if p.holds(ctx, r) {
 				return true
 			}
 		}
 		return false
 	case opNot:
-		return !c.parts[0].holds(r)
+		return !c.parts[0].holds(ctx, r)
 	}
 	v := r.Value(c.field)
 	if v.kind == Missing {
 		return false
 	}
-	return c.compares(v)
+	return c.compares(ctx, v)
 }
 
-func (c *condition) compares(v Value) bool {
+func (c *condition) compares(ctx context.Context, v Value) bool {
 	switch c.op {
 	case opIn:
 		return slices.Contains(c.values, v)
 	case opMatch:
 		text := v.String()
-		return strings.Contains(text, c.part) && (c.plain || c.re.MatchString(text))
+		return strings.Contains(text, c.part) && (c.plain || c.re.Matches(ctx, text))
 	case opLess:
 		return compare(v, c.values[0]) < 0
 	case opLessEqual:
@@ -147,7 +147,7 @@ func (f Field) value(s string) (Value, error) {
 
 // matches returns the condition that a field matches a regular expression.
 func (s *Source) matches(field int, expr string) (*condition, error) {
-	re, err := regexp.Compile(expr)
+	re, err := admin.CompilePattern(expr)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s=~%s: %v", admin.ErrUsage, s.Fields[field].Name, expr, err)
 	}

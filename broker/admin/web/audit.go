@@ -64,7 +64,7 @@ func (o Options) Run(r *http.Request, call *admin.Call) (result admin.Result, er
 		a = Action{Command: call.String(), Changes: call.Changes()}
 	}
 	if err == nil {
-		result, err = o.Registry.Execute(r.Context(), call)
+		result, err = o.Registry.ExecuteFor(r.Context(), Mountpoint(r), call)
 	}
 	if !audited {
 		return result, err

@@ -2,6 +2,7 @@ package tenancy
 
 import (
 	"maps"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -66,7 +67,7 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 			continue
 		}
 		if all[mountpoint] == nil {
-			all[mountpoint] = new(Account)
+			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0))}
 		}
 		if old := all[mountpoint].limits.Swap(l); old != nil && old.MessageRate != l.MessageRate {
 			all[mountpoint].paidUntil.Store(0)
@@ -79,12 +80,16 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 type Account struct {
 	// Counters since the account was created.
 	Received, Deliveries, Dropped, Throttled, ConnectionsRefused, RetainRefused atomic.Int64
-	// Authorizing is held by a worker while it applies the tenant's rules to many filters. It is taken before all other locks.
-	Authorizing sync.Mutex
+	// Processors is held by each goroutine that does costly work for the tenant's clients. It is taken before all other locks.
+	Processors Semaphore
+	// Uncommitted is the memory of their batches that wait for the store, in bytes.
+	Uncommitted atomic.Int64
 
 	limits atomic.Pointer[Limits]
 	// paidUntil is the beat.Stamp at which the messages so far would have been within the rate.
 	paidUntil atomic.Int64
+	// busyUntil is the same for the time of IfTimeLeft.
+	busyUntil atomic.Int64
 }
 
 var noLimits = NoLimits()
@@ -133,3 +138,32 @@ func (a *Account) Wait(now time.Time) time.Duration {
 	}
 	return max(0, min(time.Duration(a.paidUntil.Load()-beat.Stamp(now)), maxDebt)-burst)
 }
+
+// timeShare is the divisor of the time that IfTimeLeft gives a tenant.
+const timeShare = 10
+
+// IfTimeLeft calls work unless the tenant's earlier calls have taken more than a tenth of the time. It is for work on a
+// goroutine that all tenants need, which the caller can also do later on another one. A nil account always has time.
+func (a *Account) IfTimeLeft(work func()) {
+	if a == nil {
+		work()
+		return
+	}
+	began := time.Now()
+	now, until := beat.Stamp(began), a.busyUntil.Load()
+	if until-now > int64(burst) {
+		return
+	}
+	a.busyUntil.CompareAndSwap(until, max(until, now))
+	work()
+	a.busyUntil.Add(int64(timeShare * time.Since(began)))
+}
+
+// Semaphore is a sync.Locker with as many holders as its capacity.
+type Semaphore chan struct{}
+
+// Lock implements sync.Locker.
+func (s Semaphore) Lock() { s <- struct{}{} }
+
+// Unlock implements sync.Locker.
+func (s Semaphore) Unlock() { <-s }

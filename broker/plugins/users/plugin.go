@@ -168,6 +168,9 @@ func (p *plugin) update(ctx context.Context, mountpoint string, edit func(editor
 		if err := edit(editor{directory{tx, mountpoint}, tx}); err != nil {
 			return err
 		}
+		if err := p.checkHashMemory(ctx, tx); err != nil {
+			return err
+		}
 		return p.meter.Load().Check(ctx, tx)
 	})
 }

@@ -1,9 +1,9 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +21,7 @@ var retainColumns = []string{"payload", "topic", "mountpoint"}
 type retainQuery struct {
 	limit      int            // rows, 0 = all
 	filter     string         // of topics, unless there is names
-	names      *regexp.Regexp // of topics, nil for none
+	names      *admin.Pattern // of topics, nil for none
 	mountpoint textFilter
 	payload    *textFilter // nil for any
 	columns    []string
@@ -33,11 +33,11 @@ type retainQuery struct {
 type textFilter struct {
 	only    bool // text is the only one
 	text    string
-	pattern *regexp.Regexp // nil for none
+	pattern *admin.Pattern // nil for none
 }
 
-func (w *textFilter) matches(text string) bool {
-	return (!w.only || text == w.text) && (w.pattern == nil || w.pattern.MatchString(text))
+func (w *textFilter) matches(ctx context.Context, text string) bool {
+	return (!w.only || text == w.text) && (w.pattern == nil || w.pattern.Matches(ctx, text))
 }
 
 // parseRetainQuery reads the flags of retain show.
@@ -55,9 +55,9 @@ func parseRetainQuery(c *admin.Call) (q retainQuery, err error) {
 			q.columns = append(q.columns, o.Name)
 		}
 		expr, isRegexp := strings.CutPrefix(o.Value, "~")
-		var re *regexp.Regexp
+		var re *admin.Pattern
 		if isRegexp {
-			if re, err = regexp.Compile(expr); err != nil {
+			if re, err = admin.CompilePattern(expr); err != nil {
 				return q, fmt.Errorf("%w: --%s=%s: %v", admin.ErrUsage, o.Name, o.Value, err)
 			}
 		}
@@ -88,7 +88,7 @@ func (rc retainedCommands) showRetained(ctx context.Context, c *admin.Call) (adm
 	}
 	t := admin.Table{Columns: q.columns}
 	var last *mqtt.Message
-	rc.eachRetained(time.Now(), &q, func(m *mqtt.Message) bool {
+	rc.eachRetained(ctx, time.Now(), &q, func(m *mqtt.Message) bool {
 		if q.limit > 0 && len(t.Rows) == q.limit {
 			at := ""
 			if last.Mountpoint != "" {
@@ -105,22 +105,24 @@ func (rc retainedCommands) showRetained(ctx context.Context, c *admin.Call) (adm
 		err = t.Append(ctx, cells)
 		return err == nil
 	})
-	return t, err
+	return t, cmp.Or(err, ctx.Err())
 }
 
 // eachRetained calls f for the messages that q selects, by mountpoint and topic, until f returns
 // false.
-func (rc retainedCommands) eachRetained(now time.Time, q *retainQuery, f func(*mqtt.Message) bool) {
-	more := func(m *mqtt.Message) bool { return q.payload != nil && !q.payload.matches(string(m.Payload)) || f(m) }
+func (rc retainedCommands) eachRetained(ctx context.Context, now time.Time, q *retainQuery, f func(*mqtt.Message) bool) {
+	more := func(m *mqtt.Message) bool {
+		return q.payload != nil && !q.payload.matches(ctx, string(m.Payload)) || f(m)
+	}
 	if q.names != nil {
 		rc.router.retained.From(q.from, func(m *mqtt.Message) bool {
-			return m.Expired(now) || !q.mountpoint.matches(m.Mountpoint) || !q.names.MatchString(m.Topic) || more(m)
+			return m.Expired(now) || !q.mountpoint.matches(ctx, m.Mountpoint) || !q.names.Matches(ctx, m.Topic) || more(m)
 		})
 		return
 	}
 	var page []*mqtt.Message
 	for _, mountpoint := range rc.router.retained.Mountpoints() {
-		if !q.mountpoint.matches(mountpoint) || mountpoint < q.fromMount {
+		if !q.mountpoint.matches(ctx, mountpoint) || mountpoint < q.fromMount {
 			continue
 		}
 		var cursor retain.Cursor

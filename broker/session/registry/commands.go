@@ -3,7 +3,6 @@ package registry
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -90,7 +89,7 @@ func (r commands) disconnectBatch(ctx context.Context, c *admin.Call) (admin.Res
 		return nil, fmt.Errorf("%w: count=%s is not a number of at least 1", admin.ErrUsage, c.Arg("count"))
 	}
 	expr, _ := c.Flag("filter-client-ids")
-	pattern, err := regexp.Compile(expr)
+	pattern, err := admin.CompilePattern(expr)
 	if err != nil {
 		return nil, fmt.Errorf("%w: --filter-client-ids=%s: %v", admin.ErrUsage, expr, err)
 	}
@@ -98,11 +97,14 @@ func (r commands) disconnectBatch(ctx context.Context, c *admin.Call) (admin.Res
 	var ids []mqtt.SessionKey
 	r.reg.Each(func(x *Client) bool {
 		if i, ok := x.Info(false); ok && i.Online && (!only || x.key.Mountpoint == mountpoint) &&
-			pattern.MatchString(x.key.ClientID) {
+			pattern.Matches(ctx, x.key.ClientID) {
 			ids = append(ids, x.key)
 		}
 		return len(ids) < count
 	})
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
 	if _, err := r.end(ctx, ids, c.Bool("cleanup", false)); err != nil {
 		return nil, err
 	}

@@ -74,7 +74,7 @@ func (s scan) run(ctx context.Context, p *query.Plan, f func(query.Row) bool) (e
 			x.err = ctx.Err()
 			return false
 		}
-		return one && c.key.ClientID != id || x.client(c)
+		return one && c.key.ClientID != id || there && c.key.Mountpoint != mountpoint || x.client(c)
 	})
 	return x.err
 }

@@ -173,6 +173,12 @@ var resources = []resource{
 		return refused(1, func(int) error { return x.do("user/import", "source", strings.Repeat("topic a\n", 100_000)) }) &&
 			refused(300, func(i int) error { return x.do("user/import", "source", fmt.Sprint("user u", i, "\n", &rules)) }) && x.fills("users")
 	}, use: addRole},
+	{name: "costly hashes and filters", exhaust: func(x *tenant) bool {
+		hash := "$argon2id$v=19$m=65536,t=1,p=1$c2FsdHNhbHQ$" + strings.Repeat("A", 43)
+		return strings.Contains(fmt.Sprint(x.do("user/import", "source", "h:"+hash+"\n")), "KiB to check") &&
+			strings.Contains(fmt.Sprint(x.do("session/show", "--payload", "~"+strings.Repeat(".*", 2000))), "may send") &&
+			strings.Contains(fmt.Sprint(x.do("retain/show", "--payload", "~a{999}b{999}")), "too large")
+	}},
 	{name: "dynamic security", exhaust: func(x *tenant) bool {
 		const topic = "$CONTROL/dynamic-security/v1"
 		x.check(x.do("user/import", "source", "user "+x.user+"\ntopic "+topic+"/#\n"))
@@ -257,6 +263,39 @@ var floods = []resource{
 			_, _ = x.client().Write(whole[:len(whole)-1])
 		}
 		return x.counted("connections_shed") > 0
+	}},
+	{name: "long topics in flight", restart: true, exhaust: func(x *tenant) bool {
+		var subscribers []peer
+		for range 50 {
+			c, err := x.connect(packet.Connect{SessionExpiry: 3600})
+			x.check(cmp.Or(err, c.subscribe("t/#")))
+			subscribers = append(subscribers, c)
+			go c.discard()
+		}
+		c := x.client()
+		for range 200 {
+			x.check(c.publish(fmt.Sprintf("t/%060000d", 0), nil, false))
+		}
+		for _, s := range subscribers {
+			_ = s.Close()
+		}
+		return refused(1000, func(i int) error { return c.publish(fmt.Sprint("r/", i), noise[:largePayload], true) })
+	}},
+	{name: "receivers", exhaust: func(x *tenant) bool {
+		c, err := x.connect(packet.Connect{SessionExpiry: 3600})
+		x.check(err)
+		for i := range 70 {
+			var filters []string
+			for j := range 1000 {
+				filters = append(filters, fmt.Sprintf("$share/%d-%d/t", i, j))
+			}
+			x.check(c.subscribe(filters...))
+		}
+		refusal := x.client().publish("t", nil, false)
+		for range 30 { // minutes of work
+			x.check(x.client().Send(slices.Repeat([]packet.Packet{&packet.Publish{Topic: "t"}}, 100)...))
+		}
+		return refusal != nil
 	}},
 	{name: "all pools at once", restart: true, exhaust: func(x *tenant) bool {
 		for round := range 2 {

@@ -14,21 +14,29 @@ import (
 // are limited. Clients can trigger such hashes without knowing a password.
 const slowHash = 200
 
-// hashQueue limits slow hashes to half of the processors. Further ones wait. The queue alternates
-// between the oldest waiter and one whose user or network has few pending hashes. Safe for concurrent use.
-// The zero value is ready.
+// hashQueue limits slow hashes to half of the processors. Further ones wait. Mountpoints get equal time (start-time fair
+// queuing). Within one, the queue alternates between the oldest waiter and one whose user or network has few pending hashes.
+// Safe for concurrent use. The zero value is ready.
 type hashQueue struct {
-	mu        sync.Mutex // no other lock is taken under it
-	busy      int        // hashes being computed
-	waiting   []waiter   // oldest first
-	preferFew bool       // the last one was of a user or network with few
+	mu    sync.Mutex       // no other lock is taken under it
+	busy  int              // hashes being computed
+	lines map[string]*line // by mountpoint; nil while no hash waits
+	clock int64            // line.start of the hash that began last
 
 	users, networks quota.Shares // hashes waiting or being computed
+}
+
+// line has the waiters of a mountpoint.
+type line struct {
+	waiting   []waiter // oldest first
+	preferFew bool     // the last one was of a user or network with few
+	start     int64    // virtual time of the next one, in iterations
 }
 
 // waiter is a hash that waits.
 type waiter struct {
 	few, all int64 // earlier hashes of its user and its network: the lower number, and the sum
+	cost     int32 // iterations
 	turn     chan struct{}
 }
 
@@ -37,7 +45,7 @@ type waiter struct {
 func (t *hashQueue) check(h *Hash, r *hook.Register) (right, gone bool) {
 	if h.iterations >= slowHash {
 		user, network := r.Client.Key.Mountpoint+"\x00"+r.Client.Username, r.Client.Network()
-		t.begin(user, network)
+		t.begin(r.Client.Key.Mountpoint, user, network, h.iterations)
 		defer t.end(user, network)
 		if r.Gone != nil && r.Gone() {
 			return false, true
@@ -47,16 +55,20 @@ func (t *hashQueue) check(h *Hash, r *hook.Register) (right, gone bool) {
 }
 
 // begin waits until a hash may be computed.
-func (t *hashQueue) begin(user, network string) {
+func (t *hashQueue) begin(mountpoint, user, network string, cost int32) {
 	t.mu.Lock()
 	u, n := t.users.Add(user, 1)-1, t.networks.Add(network, 1)-1
-	if t.busy < max(1, runtime.GOMAXPROCS(0)/2) {
+	if t.busy < Concurrency() {
 		t.busy++
 		t.mu.Unlock()
 		return
 	}
-	w := waiter{min(u, n), u + n, make(chan struct{})}
-	t.waiting = append(t.waiting, w)
+	w := waiter{min(u, n), u + n, cost, make(chan struct{})}
+	if t.lines == nil {
+		t.lines = map[string]*line{}
+	}
+	l := cmp.Or(t.lines[mountpoint], new(line))
+	t.lines[mountpoint], l.waiting, l.start = l, append(l.waiting, w), max(l.start, t.clock)
 	t.mu.Unlock()
 	<-w.turn
 }
@@ -67,17 +79,24 @@ func (t *hashQueue) end(user, network string) {
 	defer t.mu.Unlock()
 	t.users.Add(user, -1)
 	t.networks.Add(network, -1)
-	if len(t.waiting) == 0 {
-		t.busy--
+	var l *line
+	for _, x := range t.lines {
+		if len(x.waiting) > 0 && (l == nil || x.start < l.start) {
+			l = x
+		}
+	}
+	if l == nil {
+		t.busy, t.lines = t.busy-1, nil
 		return
 	}
-	next := t.waiting[0] // alternate, so that each one gets its turn
-	if t.preferFew = !t.preferFew; t.preferFew {
-		next = slices.MinFunc(t.waiting, func(a,
-			b waiter) int {
-			return cmp.Or(cmp.Compare(a.few, b.few), cmp.Compare(a.all, b.all))
-		})
+	next := l.waiting[0] // alternate, so that each one gets its turn
+	if l.preferFew = !l.preferFew; l.preferFew {
+		next = slices.MinFunc(l.waiting, func(a, b waiter) int { return cmp.Or(cmp.Compare(a.few, b.few), cmp.Compare(a.all, b.all)) })
 	}
-	t.waiting = slices.DeleteFunc(t.waiting, func(w waiter) bool { return w.turn == next.turn })
+	l.waiting = slices.DeleteFunc(l.waiting, func(w waiter) bool { return w.turn == next.turn })
+	t.clock, l.start = l.start, l.start+int64(next.cost)
 	close(next.turn)
 }
+
+// Concurrency returns the number of slow hashes that a Checker computes at a time.
+func Concurrency() int { return max(1, runtime.GOMAXPROCS(0)/2) }

@@ -22,7 +22,7 @@ func TestTurns(t *testing.T) {
 				order := make(chan string, 1000)
 				come := func(user, network, who string) {
 					go func() {
-						hashQueue.begin(user, network)
+						hashQueue.begin("", user, network, 1)
 						order <- who
 					}()
 					synctest.Wait()
@@ -67,7 +67,7 @@ func TestTurns_OneUser(t *testing.T) {
 		order := make(chan string, 1000)
 		come := func(user, network string) {
 			go func() {
-				hashQueue.begin(user, network)
+				hashQueue.begin("", user, network, 1)
 				order <- user
 			}()
 			synctest.Wait()
@@ -93,5 +93,30 @@ func TestTurns_OneUser(t *testing.T) {
 			hashQueue.end("", "")
 		}
 		synctest.Wait()
+	})
+}
+
+// TestTurns_Mountpoints: the costly hashes of one mountpoint delay the cheap ones of another by one turn.
+func TestTurns_Mountpoints(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const each = 20
+		q := hashQueue{busy: Concurrency()}
+		order := make(chan string)
+		for i := range 2 * each {
+			mountpoint, cost := "costly", int32(100)
+			if i >= each {
+				mountpoint, cost = "cheap", 1
+			}
+			go func() {
+				q.begin(mountpoint, fmt.Sprint(i), "", cost)
+				order <- mountpoint
+			}()
+			synctest.Wait()
+		}
+		for i := range 2 * each {
+			if q.end("", ""); <-order == "cheap" && i > each {
+				t.Errorf("a cheap hash has turn %d", i)
+			}
+		}
 	})
 }

@@ -35,6 +35,7 @@ type loop struct {
 	work, next []*conn // of this turn, and of the next one
 	buf        []byte
 	load       loadMeter
+	groups     groups
 
 	// Output that waits for the next flush. Owned by the goroutine that runs the loop.
 	postponed []flusher
@@ -109,13 +110,13 @@ func (l *loop) turn(now time.Time) {
 			l.flush(now)
 		}
 		l.work[i] = nil
-		c.turn.scheduled = false
-		c.serve(now)
+		l.serveInGroup(c, now)
 		if l.received >= l.flushAt { // bounds the output that waits
 			l.flush(now)
 		}
 	}
 	l.flush(now)
+	l.endGroups()
 }
 
 // wait polls for events, and waits for them if there is no other work. It returns false when the

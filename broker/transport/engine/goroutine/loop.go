@@ -48,7 +48,7 @@ func (c *conn) loop() (idle bool) {
 		case deadline:
 			c.h.Deadline(now)
 		case receive:
-			n, park := c.h.Receive(now, c.in.bytes())
+			n, park := c.receiveInGroup(now)
 			c.in.consume(&c.s.pools, n)
 			if park {
 				c.mu.Lock()
@@ -57,6 +57,16 @@ func (c *conn) loop() (idle bool) {
 			}
 		}
 	}
+}
+
+// receiveInGroup passes the input to the handler, see engine.Grouped.
+func (c *conn) receiveInGroup(now time.Time) (n int, park bool) {
+	if group := engine.GroupOf(c.h); group != nil {
+		group.Lock()
+		defer group.Unlock()
+		now = time.Now()
+	}
+	return c.h.Receive(now, c.in.bytes())
 }
 
 // step returns the next action at now. If there is none, it waits for input or another event and
