@@ -1,3 +1,5 @@
+//go:build integration
+
 package operate
 
 import (
@@ -143,9 +145,9 @@ var otherWriters = map[string]string{
 // storageCall matches the ways in which code can store something.
 var storageCall = regexp.MustCompile(`\.(PutRecord|PinRecord|SaveState|SaveRecords|Shared|Collection|Mirror)\(|\.(DataDir)\b|(spool\.\w*Config)\{`)
 
-// TestBackup_KnowsEveryKind fails if a package begins to store something, and the test of backups does not have it. The
+// TestIntegration_BackupKnowsEveryKind fails if a package begins to store something, and the test of backups does not have it. The
 // records of the cluster, and new files, are found by compareStores and checkFiles.
-func TestBackup_KnowsEveryKind(t *testing.T) {
+func TestIntegration_BackupKnowsEveryKind(t *testing.T) {
 	root := os.DirFS(e2etest.Path())
 	for _, top := range []string{"broker", "scripting", "telemetry"} {
 		err := fs.WalkDir(root, top, func(path string, _ fs.DirEntry, err error) error {
