@@ -332,7 +332,13 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 		c.warnUnretained(m)
 	}
 	c.srv.Pressure.AddReceived(m.Size())
-	deliveries = c.srv.Router.Publish(now, m, &batch)
+	if err := whenCommitted(ctx, c.account(), func() {
+		deliveries = c.srv.Router.Publish(now, m, &batch)
+		chargeCommit(c.account(), &batch.Store, opBytes*len(batch.Store.Ops))
+	}); err != nil {
+		c.noteUnstored(m, err)
+		return 0, &Refusal{Cause: Unavailable, Text: err.Error()}
+	}
 	c.countRouted(1, deliveries)
 	committed := make(chan error, 1)
 	if batch.Store.Empty() {

@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"context"
 	"crypto/x509"
 	"errors"
 	"iter"
@@ -193,7 +194,8 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 	if s.Store.Refuses(true) != nil { // b is not to be refused because of the will
 		return func() { s.Inject(now, info, &m, w) }
 	}
-	if s.Gate.Opened() {
+	waits := s.Gate.Opened() && s.willMustWait(&m)
+	if s.Gate.Opened() && !waits {
 		_, flush = s.route(now, info, &m, w, b)
 		return flush
 	}
@@ -204,7 +206,9 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 		s.inject(time.Now(), info, &m, w, &b)
 	}
 	return func() {
-		if !s.Gate.before(publish) {
+		if waits {
+			s.tasks.Go(func() { _ = whenCommitted(context.Background(), s.Tenants.Of(m.Mountpoint), publish) })
+		} else if !s.Gate.before(publish) {
 			publish()
 		}
 	}
@@ -238,9 +242,11 @@ func (s *Server) route(now time.Time, info *hook.Client, m *mqtt.Message, will *
 		if !s.Redeem(m) {
 			return 0, func() {}
 		}
+		s.LimitFanout(m, &routed)
 		m, routed.WillClock, publish = s.Router.AmendWill(now, m), will.Clock, s.Router.PublishViaHandoff
 	}
 	deliveries = publish(now, m, &routed)
+	chargeCommit(s.Tenants.Of(m.Mountpoint), &routed.Store, opBytes*(len(routed.Store.Ops)-len(b.Ops)))
 	*b = routed.Store
 	return deliveries, func() {
 		routed.Flush(now, s.Router)

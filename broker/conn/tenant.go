@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
+	"github.com/lunemq/lunemq/broker/store"
 )
 
 // account returns the account of the client's mountpoint, or nil.
@@ -96,17 +98,40 @@ const (
 	commitPause    = 20 * time.Millisecond
 )
 
-// chargeCommit charges a batch to the tenant, and returns the callback that releases it and calls done.
-func (c *Conn) chargeCommit(what weight, done func(error)) func(error) {
-	a := c.account()
-	if a == nil {
-		return done
+// chargeCommit charges the bytes of a batch to an account, which may be nil, until the batch is committed.
+func chargeCommit(a *tenancy.Account, b *store.Batch, bytes int) {
+	if a != nil && bytes > 0 {
+		a.Uncommitted.Add(int64(bytes))
+		b.Then(func(error) { a.Uncommitted.Add(-int64(bytes)) })
 	}
-	a.Uncommitted.Add(int64(what.bytes))
-	return func(err error) {
-		a.Uncommitted.Add(-int64(what.bytes))
-		done(err)
+}
+
+// whenCommitted calls publish when the batches of an account, which may be nil, have room. It is for publishers that have no
+// connection to pause, and admits one at a time.
+func whenCommitted(ctx context.Context, a *tenancy.Account, publish func()) error {
+	if a != nil {
+		a.Publishing.Lock()
+		defer a.Publishing.Unlock()
 	}
+	for a != nil && a.Uncommitted.Load() >= maxUncommitted {
+		select {
+		case <-time.After(busyPause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	publish()
+	return nil
+}
+
+// wideWill is the number of receivers from which a will may have to wait. Others keep their place before the messages of the
+// client's next connection.
+const wideWill = 100
+
+// willMustWait reports whether a will needs whenCommitted.
+func (s *Server) willMustWait(m *mqtt.Message) bool {
+	a := s.Tenants.Of(m.Mountpoint)
+	return a != nil && a.Uncommitted.Load() >= 2*maxUncommitted && s.Router.Fanout(m, new(router.Batch)) >= wideWill
 }
 
 // awaitsTenantCommits reports whether the packet with this first byte must wait for the tenant's batches. Called with the lock held.
@@ -138,6 +163,14 @@ func (s *Server) exceedsFanout(m *mqtt.Message, b *router.Batch) bool {
 	}
 	_, limit := s.Pressure.Memory()
 	return limit > 0 && int64(s.Router.Fanout(m, b)) > limit/fanoutShare/deliveryBytes
+}
+
+// LimitFanout lowers the QoS of a will or delayed message to 0 if a publisher would be refused for the number of its receivers.
+func (s *Server) LimitFanout(m *mqtt.Message, b *router.Batch) {
+	if m.QoS > mqtt.AtMostOnce && s.exceedsFanout(m, b) {
+		m.QoS = mqtt.AtMostOnce
+		s.Log.Warn("a will or delayed message is published with QoS 0", "mountpoint", m.Mountpoint, "client_id", m.Publisher.ClientID, "err", errFanout)
+	}
 }
 
 // countRouted counts messages of the client and their deliveries for its tenant.

@@ -127,6 +127,9 @@ func (n *Node) Publish(ctx context.Context, m *mqtt.Message, done func(error)) e
 	return n.publisher.PublishConfirmed(ctx, m, done)
 }
 
+// dueDeliveries is the number of deliveries after which a commit of PublishDue ends.
+const dueDeliveries = 5000
+
 // PublishDue publishes some of the entries of a schedule that are due, in the commit that removes them, and returns
 // their number. Those that their publisher may no longer publish are dropped. Expiry intervals begin now.
 // It returns an error
@@ -143,14 +146,19 @@ func (n *Node) PublishDue(ctx context.Context, s *spool.Schedule) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	published := 0
-	_, err = s.Release(time.Now(), func(due []spool.Entry, removal *store.Batch) error {
+	published, deliveries, matches := 0, 0, new(router.Batch)
+	last := func(e spool.Entry) bool {
+		deliveries += b.Router.Fanout(e.Message, matches)
+		return deliveries >= dueDeliveries
+	}
+	_, err = s.Release(time.Now(), last, func(due []spool.Entry, removal *store.Batch) error {
 		now, batch := time.Now(), router.Batch{Store: *removal}
 		for i := range due {
 			m := *due[i].Message
 			if !b.Server.Redeem(&m) {
 				continue
 			}
+			b.Server.LimitFanout(&m, &batch)
 			if m.ID = 0; !m.Expires.IsZero() {
 				m.Expires = m.Expires.Add(now.Sub(due[i].Due))
 			}

@@ -315,12 +315,16 @@ func (s *Schedule) Wait(ctx context.Context) error {
 
 // Release removes some entries that are due. If there are any, it calls publish, which must submit b with the effects of
 // their messages and wait for the result. So a message is published in the commit that removes it.
-func (s *Schedule) Release(now time.Time, publish func(due []Entry, b *store.Batch) error) (int, error) {
+// last is asked about each entry in turn whether the commit should end with it.
+func (s *Schedule) Release(now time.Time, last func(Entry) bool, publish func(due []Entry, b *store.Batch) error) (int, error) {
 	s.removing.Lock()
 	defer s.removing.Unlock()
 	list, _, _, err := s.head(now, releasePage)
 	if len(list) == 0 {
 		return 0, err
+	}
+	if i := slices.IndexFunc(list, last); i >= 0 {
+		list = list[:i+1]
 	}
 	var b store.Batch
 	s.removeInto(list, &b)

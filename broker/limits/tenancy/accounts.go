@@ -67,7 +67,7 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 			continue
 		}
 		if all[mountpoint] == nil {
-			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0))}
+			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0)), Publishing: make(Semaphore, 1)}
 		}
 		if old := all[mountpoint].limits.Swap(l); old != nil && old.MessageRate != l.MessageRate {
 			all[mountpoint].paidUntil.Store(0)
@@ -84,6 +84,8 @@ type Account struct {
 	Processors Semaphore
 	// Uncommitted is the memory of their batches that wait for the store, in bytes.
 	Uncommitted atomic.Int64
+	// Publishing is held while a publisher without a connection waits for those, and routes its message.
+	Publishing Semaphore
 
 	limits atomic.Pointer[Limits]
 	// paidUntil is the beat.Stamp at which the messages so far would have been within the rate.

@@ -297,6 +297,29 @@ var floods = []resource{
 		}
 		return refusal != nil
 	}},
+	{name: "commits", exhaust: func(x *tenant) bool {
+		for range 2000 {
+			c, err := x.connect(packet.Connect{SessionExpiry: 3600})
+			x.check(cmp.Or(err, c.subscribe("t"), c.Close()))
+		}
+		var publishers []peer
+		for range 250 {
+			c, err := x.connect(packet.Connect{Will: &packet.Will{Topic: "t", QoS: 1}})
+			x.check(err)
+			publishers = append(publishers, c)
+		}
+		for _, c := range publishers {
+			x.check(c.Send(&packet.Publish{Topic: "$delayed/1/t", QoS: 1, PacketID: 1}, &packet.Publish{Topic: "t", QoS: 1, PacketID: 2}))
+		}
+		for _, c := range append(publishers, publishers...) {
+			_, err := c.Receive()
+			x.check(err)
+		}
+		for _, c := range publishers {
+			_ = c.Close()
+		}
+		return timetest.Until(time.Minute, func() bool { return x.expect(`"queue_size":750`, "session/show?--queue_size") == nil })
+	}},
 	{name: "all pools at once", restart: true, exhaust: func(x *tenant) bool {
 		for round := range 2 {
 			x = x.anotherUser()
