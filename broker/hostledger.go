@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/shared"
@@ -88,7 +89,13 @@ func (m *RecordMeter) growth(changes iter.Seq[shared.Change]) map[string]int64 {
 
 // Check returns an error that wraps one of package ledger if the writes of a transaction do not fit. Those that need no more
 // memory than they free always do. Call it last in the transaction; no other one begins before this one is charged.
-func (m *RecordMeter) Check(tx *shared.Tx) error {
+//
+// ctx is that of the request. The operator's (see admin.WithMemory) are charged but never refused, or a tenant could prevent
+// a ban by filling its share.
+func (m *RecordMeter) Check(ctx context.Context, tx *shared.Tx) error {
+	if admin.Memory(ctx) == nil {
+		return nil
+	}
 	for mountpoint, bytes := range m.growth(tx.Changes()) {
 		pool, who := m.account(mountpoint)
 		if err := pool.Check(who, bytes); err != nil {

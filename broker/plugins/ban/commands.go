@@ -70,7 +70,7 @@ func (r *running) add(ctx context.Context, c *admin.Call) (admin.Result, error) 
 	}
 	receipt, err := r.records.Update(ctx, func(tx *shared.Tx) error {
 		put(tx, b)
-		return r.meter.Check(tx)
+		return r.meter.Check(ctx, tx)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the ban was not added: %w", err)

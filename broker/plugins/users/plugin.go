@@ -168,6 +168,6 @@ func (p *plugin) update(ctx context.Context, mountpoint string, edit func(editor
 		if err := edit(editor{directory{tx, mountpoint}, tx}); err != nil {
 			return err
 		}
-		return p.meter.Load().Check(tx)
+		return p.meter.Load().Check(ctx, tx)
 	})
 }
