@@ -47,6 +47,7 @@ require github.com/cockroachdb/errors v1.11.3 // indirect
 
 require (
 	github.com/Shopify/toxiproxy/v2 v2.5.0 // tests only: slow links between nodes
+	github.com/anishathalye/porcupine v1.3.1 // tests only: checks that histories of shared records are linearizable
 	github.com/chromedp/cdproto v0.160.12 // tests only: the protocol of Chromium's developer tools
 	github.com/chromedp/chromedp v0.24.2 // tests only: drives Chromium to look at the web page
 	github.com/eclipse/paho.golang v0.23.0 // tests only: Eclipse's client of MQTT 5.0

@@ -87,16 +87,20 @@ func (m *RecordMeter) growth(changes iter.Seq[shared.Change]) map[string]int64 {
 	return sums
 }
 
-// Check returns an error that wraps one of package ledger if the writes of a transaction do not fit. Those that need no more
-// memory than they free always do. Call it last in the transaction; no other one begins before this one is charged.
+// Check makes a transaction fail with an error that wraps one of package ledger if its writes do not fit at its commit. Those
+// that need no more memory than they free always do. Call it last in the transaction.
 //
 // ctx is that of the request. The operator's (see admin.WithMemory) are charged but never refused, or a tenant could prevent
 // a ban by filling its share.
-func (m *RecordMeter) Check(ctx context.Context, tx *shared.Tx) error {
-	if admin.Memory(ctx) == nil {
-		return nil
+func (m *RecordMeter) Check(ctx context.Context, tx *shared.Tx) {
+	if admin.Memory(ctx) != nil {
+		growth := m.growth(tx.Changes())
+		tx.Require(func() error { return m.fits(growth) })
 	}
-	for mountpoint, bytes := range m.growth(tx.Changes()) {
+}
+
+func (m *RecordMeter) fits(growth map[string]int64) error {
+	for mountpoint, bytes := range growth {
 		pool, who := m.account(mountpoint)
 		if err := pool.Check(who, bytes); err != nil {
 			return fmt.Errorf("the mountpoint %q has %d bytes in the pool %s, and no room for %d more: %w; delete some records, or raise memory_limit",

@@ -35,7 +35,7 @@ func (h *Host) Mirror(ctx context.Context, collection string, apply Applier) {
 
 // Share is the admin.Command.Share of a command whose effect a Mirror repeats on the nodes that the command does not
 // reach. It refuses the command without a quorum. Otherwise it calls run, and then record with the answers, the first of
-// which is that of this node.
+// which is that of this node. record may be called again, see shared.Collection.Update.
 func (h *Host) Share(ctx context.Context, c *admin.Call, collection string, run func() []admin.Reply,
 	record func(tx *shared.Tx, replies []admin.Reply) error) error {
 	return h.broker.share(ctx, c, collection, run, record)
@@ -50,7 +50,7 @@ func (b *Broker) share(ctx context.Context, c *admin.Call, collection string, ru
 	ctx = context.WithoutCancel(ctx)
 	replies := run()
 	if _, err := records.Update(ctx, func(tx *shared.Tx) error { return record(tx, replies) }); err != nil {
-		return fmt.Errorf("the nodes that have answered have the change, but the others will not receive it; repeat the command: %w", err)
+		return fmt.Errorf("the nodes that have answered have the change, but the others may not receive it; repeat the command: %w", err)
 	}
 	// The mirrors must be done before the operator's next command, which they would otherwise undo. They raise
 	// alarms for their errors.

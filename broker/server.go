@@ -274,7 +274,13 @@ func (b *Broker) openDataDir(cfg *core.Config) error {
 		return err
 	}
 	b.keys = admin.NewKeys(b.shared, keysConfig(cfg.Admin), rand.Reader)
-	return b.keys.ImportFile(filepath.Join(cfg.DataDir, datadir.Keys))
+	if cluster := b.program.Cluster; cluster != nil && cluster.ID(b.Config()) != "" {
+		b.shared.ExpectCluster()
+	}
+	if err := b.keys.ImportFile(b.ctx, filepath.Join(cfg.DataDir, datadir.Keys)); !errors.Is(err, shared.ErrNoQuorum) {
+		return err
+	}
+	return nil // see importKeys
 }
 
 // openParts opens what the core is made of. In a cluster it may wait for other nodes.

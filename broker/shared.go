@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/shared"
@@ -36,9 +37,31 @@ func (b *Broker) openShared(dir string) error {
 
 // caughtUp is called once, when the node has the shared records of the reachable members, or has none to ask.
 func (b *Broker) caughtUp() {
+	if b.clustered() {
+		b.importKeys()
+	}
 	b.applyMirrors()
 	close(b.mirrors.ready)
 	b.core.Server.Admission.Open()
+}
+
+// importKeys adds the API keys of a file in the data directory to those of the cluster, as soon as that has a quorum.
+func (b *Broker) importKeys() {
+	path := filepath.Join(Core(b.Config()).DataDir, datadir.Keys)
+	err := b.keys.ImportFile(b.ctx, path)
+	if err == nil {
+		return
+	}
+	b.log.Warn("the API keys of a file are not valid yet; trying again in the background", "err", err)
+	go func() {
+		for ; err != nil; err = b.keys.ImportFile(b.ctx, path) {
+			select {
+			case <-b.ctx.Done():
+				return
+			case <-time.After(time.Second):
+			}
+		}
+	}()
 }
 
 // setAside implements shared.SyncConfig.SetAside.
@@ -124,6 +147,7 @@ func (b *Broker) importRecords(ctx context.Context, c *admin.Call) (admin.Result
 	for _, name := range names {
 		added, source := 0, from.Collection(name)
 		receipt, err := b.shared.Collection(name).Update(ctx, func(tx *shared.Tx) error {
+			added = 0
 			for key, value := range source.Scan("") {
 				if _, exists := tx.Get(key); !exists {
 					tx.Put(key, value)

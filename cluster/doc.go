@@ -27,7 +27,7 @@
 //	handover/recovery      sessions whose owner does not answer
 //	handover/spools        the spools of a node that leaves; calls between services
 //	handover/wills         wills of a failed node's clients
-//	records                shared records between machines
+//	records                shared records between machines; etcd orders their changes (broker/shared)
 //	commands               administration
 //	internal/local         identity, settings and goroutines of this node
 //	clustertest            clusters in memory, for scripted tests

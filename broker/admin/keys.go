@@ -122,13 +122,13 @@ func (k *Keys) Create(ctx context.Context, now time.Time, g Grant) (string, shar
 // Add adds an API key that the operator has chosen. An error for an invalid argument wraps
 // ErrUsage: the name is invalid or taken, the scope is unknown, the key is too short or contains ":" (which basic authentication
 // cannot transport), or the expiry is in the past or too late. Others are those of shared.Collection.Update.
-// After an error nothing is stored.
 func (k *Keys) Add(ctx context.Context, now time.Time, key string, g Grant) (shared.Receipt, error) {
 	if err := k.validate(now, key, g); err != nil {
 		return shared.Receipt{}, err
 	}
 	hash := hashKey(key)
 	return k.records.Update(ctx, func(tx *shared.Tx) error {
+		g := g // the transaction may be repeated
 		if err := checkKeyName(tx, hash, g.Name); err != nil {
 			return err
 		}
@@ -232,7 +232,7 @@ func findKey(records iter.Seq2[string, string], ref string) ([]Key, error) {
 		return found, nil
 	case len(named) == 0:
 		return nil, ErrKeyUnknown
-	case named[0].Hash != named[len(named)-1].Hash: // two nodes have given out the name at the same moment
+	case named[0].Hash != named[len(named)-1].Hash: // after an import
 		return nil, fmt.Errorf("%w: several API keys have this name; use the ID that api-key show prints", ErrUsage)
 	}
 	return named, nil

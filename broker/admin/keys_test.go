@@ -103,7 +103,7 @@ func TestImportFile_RefusesDamage(t *testing.T) {
 		if err := os.WriteFile(path, []byte(data), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := NewKeys(shared.New(), KeysConfig{}, rand.Reader).ImportFile(path); err == nil || !strings.Contains(err.Error(), path) {
+		if err := NewKeys(shared.New(), KeysConfig{}, rand.Reader).ImportFile(t.Context(), path); err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("%q: got %v", data, err)
 		}
 	}
@@ -168,7 +168,7 @@ func TestImportFile(t *testing.T) {
 	k := NewKeys(shared.New(), KeysConfig{}, rand.Reader)
 	importFile := func(entries string) {
 		t.Helper()
-		if err := errors.Join(os.WriteFile(path, []byte(`{"version":1,`+entries+`}`), 0o600), k.ImportFile(path)); err != nil {
+		if err := errors.Join(os.WriteFile(path, []byte(`{"version":1,`+entries+`}`), 0o600), k.ImportFile(t.Context(), path)); err != nil {
 			t.Fatal(err)
 		}
 	}

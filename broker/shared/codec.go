@@ -10,11 +10,13 @@ import (
 const (
 	tagCollection = 'c' // the name of the collection of the following records
 	tagPut        = 'p' // a record
-	tagDelete     = 'd' // a record; its value is omitted
-	tagSeen       = 'v' // a changeID: one entry of the version vector
-	tagChange     = 't' // a changeID: the change of the following records
+	tagDelete     = 'd' // a record without a value
+	tagSnapshot   = 'S' // a version: that of the following records
+	tagChange     = 'C' // a link: the following records are the writes of a change
+	tagStage      = 'E' // the end of that change
+	tagCommit     = 'A' // a version: that of a staged change
 	tagMember     = 'm' // state.member
-	tagSum        = 's' // state.sum
+	tagObsolete   = 'v' // only in the first file format
 )
 
 // partSize is the size from which a part is complete.
@@ -44,30 +46,28 @@ func (e *encoder) flush() error {
 	return e.err
 }
 
-func (e *encoder) id(tag byte, id changeID) {
-	e.entry(tag, string(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(id.writer)), id.stamp)))
+// fixed encodes a structure of numbers.
+func fixed(v any) string {
+	b, _ := binary.Append(nil, binary.BigEndian, v) // its size is fixed
+	return string(b)
 }
 
-// vector writes the entries of v that differ from those of known.
-func (e *encoder) vector(v, known vector) {
-	for w, stamp := range v {
-		if known[w] != stamp {
-			e.id(tagSeen, changeID{w, stamp})
+func (e *encoder) change(c change) {
+	e.entry(tagChange, fixed(c.link))
+	e.entry(tagCollection, c.collection)
+	for _, w := range c.writes {
+		if w.deleted {
+			e.entry(tagDelete, string(w.record))
+		} else {
+			e.entry(tagPut, string(w.record))
 		}
 	}
+	e.entry(tagStage, "")
 }
 
-func (e *encoder) write(w write) {
-	if w.deleted {
-		e.entry(tagDelete, string(w.record[:len(w.record)-len(w.record.value())]))
-	} else {
-		e.entry(tagPut, string(w.record))
-	}
-}
-
-// state writes all records and the version vector.
-func (e *encoder) state(s *state) {
-	e.vector(s.seen, nil)
+// snapshot writes all records and their version.
+func (e *encoder) snapshot(s *state) {
+	e.entry(tagSnapshot, fixed(s.version))
 	for collection, t := range s.trees {
 		e.entry(tagCollection, collection)
 		t.Ascend(func(r record) bool {
@@ -77,39 +77,71 @@ func (e *encoder) state(s *state) {
 	}
 }
 
-// entry is a decoded entry. Its tag says which field is set.
-type entry struct {
-	tag   byte
-	text  string
-	id    changeID
-	write write
+// decoder reads a snapshot, if there is one, and the steps that follow it.
+type decoder struct {
+	step        func(func(*draft))
+	known       *state // its records are used in place of equal ones, to save memory
+	firstFormat bool
+
+	snapshot   *draft
+	change     *change // nil outside of one
+	collection string
 }
 
-// decode calls f for each entry of a part. Entries do not refer to the part.
-func decode(part []byte, f func(entry) error) error {
+// decode reads a part, and does not keep it.
+func (in *decoder) decode(part []byte) error {
 	for len(part) > 0 {
 		size, n := binary.Uvarint(part[1:])
-		if n <= 0 || size > uint64(len(part)-1-n) {
+		if n <= 0 || size > uint64(len(part)-1-n) || !in.entry(part[0], part[1+n:][:size]) {
 			return errMalformed
 		}
-		e, data := entry{tag: part[0]}, part[1+n:][:size]
-		part = part[1+n+len(data):]
-		switch e.tag {
-		case tagPut, tagDelete:
-			if e.write = (write{record(data), e.tag == tagDelete}); !e.write.record.valid() {
-				return errMalformed
-			}
-		case tagSeen, tagChange:
-			if len(data) != createdSize {
-				return errMalformed
-			}
-			e.id = changeID{writer(binary.BigEndian.Uint64(data)), binary.BigEndian.Uint64(data[8:])}
-		default:
-			e.text = string(data)
-		}
-		if err := f(e); err != nil {
-			return err
-		}
+		part = part[1+n+int(size):]
 	}
 	return nil
+}
+
+func (in *decoder) entry(tag byte, data []byte) (ok bool) {
+	var err error
+	switch c := in.change; {
+	case tag == tagCollection:
+		in.collection = string(data)
+	case tag == tagPut, tag == tagDelete:
+		return in.write(write{record(data), tag == tagDelete})
+	case tag == tagSnapshot:
+		in.snapshot = newState().draft()
+		_, err = binary.Decode(data, binary.BigEndian, &in.snapshot.version)
+	case tag == tagChange:
+		in.change = new(change)
+		_, err = binary.Decode(data, binary.BigEndian, &in.change.link)
+	case tag == tagStage && c != nil:
+		c.collection, in.change = in.collection, nil
+		in.step(func(d *draft) { d.stage(*c) })
+	case tag == tagCommit:
+		var v version
+		_, err = binary.Decode(data, binary.BigEndian, &v)
+		in.step(func(d *draft) { d.commit(v) })
+	case tag == tagMember && in.snapshot != nil:
+		in.snapshot.member = string(data)
+	default:
+		return tag == tagObsolete && in.firstFormat
+	}
+	return err == nil
+}
+
+func (in *decoder) write(w write) (ok bool) {
+	if ok = w.record.valid(); ok && in.firstFormat {
+		w.record, ok = w.record.upgrade()
+	}
+	switch {
+	case ok && in.change != nil:
+		in.change.writes = append(in.change.writes, w)
+	case ok && in.snapshot != nil:
+		if mine := in.known.get(in.collection, w.record); mine == w.record {
+			w.record = mine
+		}
+		in.snapshot.store(in.collection, w)
+	default:
+		return false
+	}
+	return true
 }

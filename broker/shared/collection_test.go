@@ -218,7 +218,7 @@ func TestCost(t *testing.T) {
 	r, before := open(t, path), heap()
 	c := r.Collection("a")
 	fill(t, c, n)
-	if overhead := (heap()-before)/n - 116; overhead > 70 {
+	if overhead := (heap()-before)/n - 116; overhead > 50 {
 		t.Errorf("a record needs %d bytes beside its key and value", overhead)
 	}
 	size := r.file.size
@@ -229,4 +229,13 @@ func TestCost(t *testing.T) {
 	if written, allocated := r.file.size-size, m1.TotalAlloc-m0.TotalAlloc; written > 200 || allocated > 100<<10 {
 		t.Errorf("a change has written %d bytes and allocated %d", written, allocated)
 	}
+}
+
+func TestFile_FirstFormat(t *testing.T) {
+	data, err := os.ReadFile("testdata/first-format.db") // a=1 b=1 c=, then -a b=2
+	must(t, err)
+	path := filepath.Join(t.TempDir(), "f")
+	must(t, os.WriteFile(path, data, 0o600))
+	apply(t, open(t, path).Collection("a"), "d=1")
+	expect(t, open(t, path).Collection("a"), "b=2 c= d=1")
 }

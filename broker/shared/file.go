@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 )
@@ -20,7 +19,8 @@ import (
 // A commit appends frames, syncs them, and then updates and syncs the header, which lies within one sector. So a crash
 // leaves a change complete or absent, and damage within the committed length cannot be mistaken for a torn write.
 const (
-	magic       = "LMQSHRD1"
+	magic       = "LMQSHRD2"
+	firstMagic  = "LMQSHRD1" // the first format is read, and replaced by the next commit
 	headerSize  = 20
 	frameHeader = 8
 	// compactionSlack is the number of bytes by which the file may exceed twice the size of its records.
@@ -36,7 +36,7 @@ type file struct {
 	size int64 // committed; 0 = the next commit writes a new file
 }
 
-func header(size int64) []byte {
+func header(magic string, size int64) []byte {
 	b := binary.BigEndian.AppendUint64([]byte(magic), uint64(size))
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
@@ -48,42 +48,36 @@ func readFile(fs FS, path string) (*state, int64, error) {
 		return nil, 0, err
 	}
 	defer f.Close()
-	d := newState().draft()
-	size, err := readFrames(bufio.NewReader(f), d)
+	in := &decoder{known: newState(), snapshot: newState().draft()}
+	in.step = func(step func(*draft)) {
+		step(in.snapshot)
+		clear(in.snapshot.edits)
+		in.snapshot.log = nil
+	}
+	size, err := readFrames(bufio.NewReader(f), in)
 	switch {
 	case errors.Is(err, errMalformed), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return nil, 0, fmt.Errorf("%s: %w", path, ErrDamaged)
 	case err != nil:
 		return nil, 0, err
 	}
-	s := d.state
-	s.floor = maps.Clone(s.seen)
+	s := in.snapshot.state
+	if in.firstFormat {
+		if size, s.member = 0, ""; s.bytes > 0 {
+			s.version = standaloneVersion()
+		}
+	}
 	return &s, size, nil
 }
 
-func readFrames(r io.Reader, d *draft) (size int64, err error) {
+func readFrames(r io.Reader, in *decoder) (size int64, err error) {
 	buf := make([]byte, headerSize)
 	if _, err := io.ReadFull(r, buf); err != nil {
 		return 0, err
 	}
-	if size = int64(binary.BigEndian.Uint64(buf[len(magic):])); string(buf) != string(header(size)) {
+	size = int64(binary.BigEndian.Uint64(buf[len(magic):]))
+	if in.firstFormat = string(buf) == string(header(firstMagic, size)); !in.firstFormat && string(buf) != string(header(magic, size)) {
 		return 0, errMalformed
-	}
-	collection := ""
-	load := func(e entry) error {
-		switch e.tag {
-		case tagCollection:
-			collection = e.text
-		case tagPut, tagDelete:
-			d.store(collection, e.write)
-		case tagSeen:
-			d.seen[e.id.writer] = e.id.stamp
-		case tagMember:
-			d.member = e.text
-		default:
-			return errMalformed
-		}
-		return nil
 	}
 	for left := size - headerSize; left > 0; {
 		var head [frameHeader]byte
@@ -101,7 +95,7 @@ func readFrames(r io.Reader, d *draft) (size int64, err error) {
 		if crc32.Checksum(buf, castagnoli) != binary.BigEndian.Uint32(head[4:]) {
 			return 0, errMalformed
 		}
-		if err := decode(buf, load); err != nil {
+		if err := in.decode(buf); err != nil {
 			return 0, err
 		}
 	}
@@ -127,7 +121,7 @@ func appendFrames(f File, size int64, write func(*encoder)) (int64, error) {
 	if err := f.Sync(); err != nil {
 		return committed, err
 	}
-	if _, err := f.WriteAt(header(size), 0); err != nil {
+	if _, err := f.WriteAt(header(magic, size), 0); err != nil {
 		return 0, err
 	}
 	if err := f.Sync(); err != nil {
@@ -143,8 +137,11 @@ func writeFile(fs FS, path string, s *state) (size int64, err error) {
 		return 0, err
 	}
 	size, err = appendFrames(f, headerSize, func(e *encoder) {
+		e.snapshot(s)
 		e.entry(tagMember, s.member)
-		e.state(s)
+		for _, c := range s.staged {
+			e.change(c)
+		}
 	})
 	if err = errors.Join(err, f.Close()); err == nil {
 		err = fs.Rename(path+".new", path)
@@ -160,10 +157,13 @@ func writeFile(fs FS, path string, s *state) (size int64, err error) {
 	return size, errors.Join(dir.Sync(), dir.Close())
 }
 
-// commit stores a draft. It appends the edits, unless most of the file is obsolete or the history was replaced.
+// commit stores a draft. It appends its log, unless most of the file is obsolete or the records were replaced.
 func (f *file) commit(fs FS, d *draft) (err error) {
-	live := d.bytes + int64(len(d.seen))*2*createdSize
-	if f.size == 0 || f.size > 2*live+compactionSlack || !d.seen.includes(d.base.seen) {
+	live := d.bytes
+	for _, c := range d.staged {
+		live += int64(c.size())
+	}
+	if f.size == 0 || f.size > 2*live+compactionSlack || d.replaced {
 		f.size, err = writeFile(fs, f.path, &d.state)
 		return err
 	}
@@ -177,12 +177,8 @@ func (f *file) commit(fs FS, d *draft) (err error) {
 		if d.member != d.base.member {
 			e.entry(tagMember, d.member)
 		}
-		e.vector(d.seen, d.base.seen)
-		for collection, edits := range d.edits {
-			e.entry(tagCollection, collection)
-			for _, x := range edits {
-				e.write(write{x.record(), x.after == ""})
-			}
+		for _, write := range d.log {
+			write(e)
 		}
 	})
 	return err

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 )
 
 // Replica has all shared records of one machine. Safe for concurrent use.
@@ -17,14 +16,13 @@ type Replica struct {
 	current atomic.Pointer[state]
 	cluster atomic.Pointer[Sync] // nil = a standalone broker
 	member  atomic.Bool          // see ExpectCluster
-	now     func() time.Time
+	turns   turns                // of transactions on this node
 	fs      FS
 
 	collections sync.Map // name: *Collection
 
-	mu       sync.Mutex // held while a change is made, stored and shown to the watchers
-	file     *file      // nil = the records are in memory only
-	writer   writer     // 0 until the first change
+	mu       chan struct{} // a fair lock; held while a change is applied, stored and shown to the watchers
+	file     *file         // nil = the records are in memory only
 	watchers []*watcher
 	closed   bool
 }
@@ -39,7 +37,7 @@ var errClosed = errors.New("shared records: the broker is stopping")
 
 // New returns a replica without records, which keeps them in memory only.
 func New() *Replica {
-	r := &Replica{now: time.Now, fs: Disk{}}
+	r := &Replica{mu: make(chan struct{}, 1), fs: Disk{}}
 	r.current.Store(newState())
 	return r
 }
@@ -70,14 +68,13 @@ func (r *Replica) Clustered() bool { return r.member.Load() }
 
 // Close waits for a change that is being stored, and makes later ones fail. Records can still be read.
 func (r *Replica) Close() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	defer r.lock()()
 	r.closed = true
 }
 
 // Collection returns the collection with a name. It is empty until a record is put.
 func (r *Replica) Collection(name string) *Collection {
-	c, _ := r.collections.LoadOrStore(name, &Collection{r, name})
+	c, _ := r.collections.LoadOrStore(name, &Collection{replica: r, name: name})
 	return c.(*Collection)
 }
 
@@ -107,15 +104,19 @@ func (r *Replica) Status() Status {
 // Backup writes the present records to a file that Open accepts. Changes continue meanwhile.
 func (r *Replica) Backup(path string) error {
 	s := *r.current.Load()
-	s.member = "" // a node that is restored from it joins as a new member
+	s.member, s.staged = "", nil // a node that is restored from it joins as a new member
 	_, err := writeFile(r.fs, path, &s)
 	return err
 }
 
+func (r *Replica) lock() (unlock func()) {
+	r.mu <- struct{}{}
+	return func() { <-r.mu }
+}
+
 // modify lets f build the next state, stores it, makes it visible and calls the watchers.
 func (r *Replica) modify(f func(d *draft) error) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	defer r.lock()()
 	if r.closed {
 		return errClosed
 	}
@@ -123,7 +124,7 @@ func (r *Replica) modify(f func(d *draft) error) error {
 	if err := f(d); err != nil {
 		return err
 	}
-	if len(d.edits) == 0 && d.member == d.base.member && maps.Equal(d.seen, d.base.seen) {
+	if len(d.log) == 0 && !d.replaced && d.member == d.base.member {
 		return nil
 	}
 	for collection := range d.edits {
@@ -131,11 +132,12 @@ func (r *Replica) modify(f func(d *draft) error) error {
 	}
 	if r.file != nil {
 		if err := r.file.commit(r.fs, d); err != nil {
-			r.writer = 0 // the file may have the change, so its ID must not be implied by a later one
 			return fmt.Errorf("cannot store the shared records: %w", err)
 		}
 	}
 	next := d.state // a copy, which keeps neither the edits nor the base alive
+	next.successor = new(successor)
+	*d.base.successor = successor{d.edits, next.successor}
 	r.current.Store(&next)
 	r.watchers = slices.DeleteFunc(r.watchers, func(w *watcher) bool { return w.ctx.Err() != nil })
 	for _, w := range r.watchers {
@@ -144,16 +146,4 @@ func (r *Replica) modify(f func(d *draft) error) error {
 		}
 	}
 	return nil
-}
-
-// nextID returns the ID of a new change of this replica. The caller holds r.mu.
-func (r *Replica) nextID(d *draft) changeID {
-	kind := standaloneWriter
-	if r.cluster.Load() != nil {
-		kind = memberWriter
-	}
-	if r.writer == 0 || r.writer.kind() != kind {
-		r.writer = newWriter(kind)
-	}
-	return changeID{r.writer, d.nextStamp(uint64(max(1, r.now().UnixMicro())))}
 }

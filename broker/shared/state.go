@@ -18,34 +18,45 @@ const (
 
 // state is the content of a replica at one moment. It is immutable once readers can see it.
 type state struct {
-	trees  map[string]*tree // by collection
-	seen   vector
-	sum    uint64 // of the checksums of all records
-	bytes  int64  // of all records
-	member string // the identity under which this replica has last synchronized with a quorum
+	trees   map[string]*tree // by collection
+	version version
+	sum     uint64 // of the checksums of all records
+	bytes   int64  // of all records
+	member  string // the identity under which this replica has joined its cluster
 
-	// journal has the latest changes in the order in which they were applied. It has all changes that seen includes and
-	// floor does not.
-	journal     []change
+	staged      []change // they follow version, and one of them may be committed
+	journal     []change // the latest committed ones, up to version
 	journalSize int
-	floor       vector
+	successor   *successor
+}
+
+// successor leads from a state to the next one. It is filled in before that becomes visible.
+type successor struct {
+	edits map[string][]edit
+	next  *successor
 }
 
 // change is what one transaction has written.
 type change struct {
-	id         changeID
+	link
 	collection string
 	writes     []write
 }
 
-// write puts a record, or deletes the one with the same key and creation.
+// link is the place of a change in the chain.
+type link struct {
+	Parent, Version version
+	Fence           uint64 // of the head that its writer expects
+}
+
+// write puts a record, or deletes the one with the same key.
 type write struct {
 	record  record
 	deleted bool
 }
 
 func (c *change) size() int {
-	n := editCost
+	n := 2 * editCost
 	for _, w := range c.writes {
 		n += editCost + len(w.record)
 	}
@@ -55,33 +66,57 @@ func (c *change) size() int {
 // edit is the effect of a write on this replica. "" is no record.
 type edit struct{ before, after record }
 
-func newState() *state { return &state{trees: map[string]*tree{}, seen: vector{}, floor: vector{}} }
+func newState() *state { return &state{trees: map[string]*tree{}, successor: new(successor)} }
 
-func (s *state) get(collection, key string) (r record) {
-	if t := s.trees[collection]; t != nil && len(key) <= maxKey {
-		r, _ = t.Get(probe(key))
+// get returns the record with the key of another one.
+func (s *state) get(collection string, other record) (r record) {
+	if t := s.trees[collection]; t != nil {
+		r, _ = t.Get(other)
 	}
 	return r
 }
 
-// nextStamp returns the stamp of a new change, which is later than all that the replica has seen.
-func (s *state) nextStamp(now uint64) uint64 {
-	for _, stamp := range s.seen {
-		now = max(now, stamp+1)
+// all yields the records with their collections.
+func (s *state) all(yield func(collection string, r record) bool) {
+	more := true
+	for collection, t := range s.trees {
+		t.Ascend(func(r record) bool {
+			more = more && yield(collection, r)
+			return more
+		})
 	}
-	return now
 }
 
-// draft is the successor of a state while it is built. Only one draft of a replica exists at a time.
+// find returns a staged change.
+func (s *state) find(v version) (change, bool) {
+	if i := slices.IndexFunc(s.staged, func(c change) bool { return c.Version == v }); i >= 0 {
+		return s.staged[i], true
+	}
+	return change{}, false
+}
+
+// since returns the changes after a version, or none if the journal does not have it.
+func (s *state) since(v version) []change {
+	for i, c := range slices.Backward(s.journal) {
+		if c.Parent == v {
+			return s.journal[i:]
+		}
+	}
+	return nil
+}
+
+// draft is a changed copy of a state. Only that of Replica.modify may stage and commit.
 type draft struct {
 	state
-	base  *state
-	edits map[string][]edit // by collection
+	base     *state
+	edits    map[string][]edit // by collection
+	log      []func(*encoder)  // what to append to the file
+	replaced bool              // the file has to be rewritten
 }
 
 func (s *state) draft() *draft {
 	d := &draft{state: *s, base: s, edits: map[string][]edit{}}
-	d.trees, d.seen, d.floor = maps.Clone(s.trees), maps.Clone(s.seen), maps.Clone(s.floor)
+	d.trees = maps.Clone(s.trees)
 	return d
 }
 
@@ -91,12 +126,13 @@ func (d *draft) tree(collection string) *tree {
 	case nil:
 		d.trees[collection] = btree.NewG(treeDegree, less)
 	case d.base.trees[collection]:
-		d.trees[collection] = t.Clone()
+		private := *t // Clone writes to its receiver, which other drafts read
+		d.trees[collection] = private.Clone()
 	}
 	return d.trees[collection]
 }
 
-// store puts or deletes a record regardless of conflicts, and returns the one that its key had.
+// store puts or deletes a record, and returns the one that its key had.
 func (d *draft) store(collection string, w write) (before record) {
 	if w.deleted {
 		before, _ = d.tree(collection).Delete(w.record)
@@ -110,115 +146,61 @@ func (d *draft) store(collection string, w write) (before record) {
 	return before
 }
 
-// write is like store, and notes the edit for the file and the watchers.
+// write is like store, and notes the edit for the watchers.
 func (d *draft) write(collection string, w write) {
 	e := edit{before: d.store(collection, w)}
 	if !w.deleted {
 		e.after = w.record
 	}
-	d.edits[collection] = append(d.edits[collection], e)
+	if e.before != e.after {
+		d.edits[collection] = append(d.edits[collection], e)
+	}
 }
 
-// apply applies a change of another writer, unless the replica has it. It must have all changes that the writer had.
-func (d *draft) apply(c change) {
-	if d.seen.has(c.id) {
+// stage keeps a change until it is committed or aborted, and reports whether it follows the present version.
+func (d *draft) stage(c change) bool {
+	if _, has := d.find(c.Version); !has && c.Parent == d.version {
+		d.staged = append(slices.DeleteFunc(slices.Clone(d.staged), func(old change) bool { return old.Fence < c.Fence }), c)
+		d.log = append(d.log, func(e *encoder) { e.change(c) })
+	}
+	return c.Parent == d.version
+}
+
+// commit applies the staged change with a version, if there is one.
+func (d *draft) commit(v version) {
+	c, ok := d.find(v)
+	if !ok {
 		return
 	}
+	d.edits[c.collection] = slices.Grow(d.edits[c.collection], len(c.writes))
 	for _, w := range c.writes {
-		mine := d.get(c.collection, w.record.key())
-		same := mine != "" && mine.created() == w.record.created()
-		switch {
-		case w.deleted && !same:
-		case !same && d.seen.has(w.record.created()): // it was deleted here
-		case w.deleted || mine == "" || w.record.wins(mine):
-			d.write(c.collection, w)
-		}
+		d.write(c.collection, w)
 	}
-	d.log(c)
-}
-
-// log adds a change to the version vector and the journal.
-func (d *draft) log(c change) {
-	d.seen[c.id.writer] = c.id.stamp
+	d.version, d.staged = v, nil
+	d.log = append(d.log, func(e *encoder) { e.entry(tagCommit, fixed(v)) })
 	d.journal, d.journalSize = append(d.journal, c), d.journalSize+c.size()
 	if d.journalSize <= journalBytes {
 		return
 	}
 	for d.journalSize > journalBytes/2 {
-		old := &d.journal[0]
-		d.floor[old.id.writer] = max(d.floor[old.id.writer], old.id.stamp)
-		d.journal, d.journalSize = d.journal[1:], d.journalSize-old.size()
+		d.journal, d.journalSize = d.journal[1:], d.journalSize-d.journal[0].size()
 	}
-	d.journal = slices.Clone(d.journal) // frees the others
+	d.journal = append([]change(nil), d.journal...) // frees the others
 }
 
-// merge merges all records of another replica, which has the version vector seen. Each list is sorted.
-func (d *draft) merge(records map[string][]record, seen vector) {
-	for collection := range records {
-		d.tree(collection)
-	}
-	for _, collection := range slices.Collect(maps.Keys(d.trees)) {
-		theirs := records[collection]
-		var writes []write
-		resolve := func(mine, other record) {
-			switch r := d.survivor(mine, other, seen); r {
-			case mine:
-			case "":
-				writes = append(writes, write{mine, true})
-			default:
-				writes = append(writes, write{record: r})
-			}
-		}
-		d.trees[collection].Ascend(func(mine record) bool {
-			for ; len(theirs) > 0 && less(theirs[0], mine); theirs = theirs[1:] {
-				resolve("", theirs[0])
-			}
-			var other record
-			if len(theirs) > 0 && !less(mine, theirs[0]) {
-				other, theirs = theirs[0], theirs[1:]
-			}
-			resolve(mine, other)
-			return true
-		})
-		for _, r := range theirs {
-			resolve("", r)
-		}
-		for _, w := range writes {
-			d.write(collection, w)
+// replace takes over the records and the version of another state. It must be the first change of the draft.
+func (d *draft) replace(other *state) {
+	for collection, r := range d.base.all {
+		if other.get(collection, r) == "" {
+			d.edits[collection] = append(d.edits[collection], edit{before: r})
 		}
 	}
-	for w, stamp := range seen {
-		if stamp > d.seen[w] {
-			d.seen[w], d.floor[w] = stamp, stamp
+	for collection, r := range other.all {
+		if before := d.base.get(collection, r); before != r {
+			d.edits[collection] = append(d.edits[collection], edit{before, r})
 		}
 	}
-}
-
-// survivor returns the record that a key has after a merge with a replica that has the version vector seen.
-func (d *draft) survivor(mine, other record, seen vector) record {
-	if mine == "" || other == "" || mine.created() != other.created() {
-		if mine != "" && seen.has(mine.created()) {
-			mine = ""
-		}
-		if other != "" && d.seen.has(other.created()) {
-			other = ""
-		}
-	}
-	if mine == "" || other != "" && other.wins(mine) {
-		return other
-	}
-	return mine
-}
-
-// clear deletes all records and the history.
-func (d *draft) clear() {
-	for collection, t := range d.base.trees {
-		t.Ascend(func(r record) bool {
-			d.write(collection, write{r, true})
-			return true
-		})
-	}
-	d.seen, d.floor, d.journal, d.journalSize = vector{}, vector{}, nil, 0
+	d.state, d.replaced = *other, true
 }
 
 // netEdits returns the edits of a collection with one for each key, so that watchers see no intermediate values.
@@ -246,25 +228,4 @@ func (e edit) record() record {
 		return e.after
 	}
 	return e.before
-}
-
-// foreign reports whether a replica that joins a cluster has a history of its own, which must not be merged into that
-// of the cluster: it has changed records as a standalone broker, or comes from another cluster.
-func foreign(joining, cluster vector) bool {
-	written := func(v vector) bool {
-		for w := range v {
-			if w.kind() != adoptedWriter {
-				return true
-			}
-		}
-		return false
-	}
-	related := false
-	for w, stamp := range joining {
-		if w.kind() == standaloneWriter && stamp > cluster[w] {
-			return written(cluster)
-		}
-		related = related || w.kind() != adoptedWriter && cluster[w] > 0
-	}
-	return !related && written(joining) && written(cluster)
 }

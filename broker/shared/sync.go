@@ -2,13 +2,13 @@ package shared
 
 import (
 	"context"
-	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"slices"
+	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/beat"
@@ -18,19 +18,28 @@ import (
 type Network interface {
 	// Others returns the names of all other members, reachable or not. ok is false while this node is not a member.
 	Others() (names []string, ok bool)
-	// Call passes a request to Sync.Serve of a member, and calls each for every Write of the answer. It fails at once
-	// if the member is known to be unreachable, and with ErrUnsupported if that runs a version without shared records.
+	// Call passes a request to Sync.Serve of a member, which may be this one, and calls each for every Write of the
+	// answer. It fails at once if the member is known to be unreachable.
 	Call(ctx context.Context, member string, request []byte, each func(part []byte) error) error
 }
 
-// ErrUnsupported is the error of Network.Call for a member of an earlier version. It does not count for the quorum.
-var ErrUnsupported = errors.New("it runs an earlier version")
+// Register is a linearizable value that all members share. It is "" at first.
+type Register interface {
+	// Head returns the value. Afterwards Network.Others is at least as recent.
+	Head(ctx context.Context) (string, error)
+	// SwapHead sets the value to next if it is old, and returns a value that it had afterwards. After an error the swap
+	// may still happen.
+	SwapHead(ctx context.Context, old, next string) (string, error)
+}
 
 var errNotJoined = fmt.Errorf("%w: this node has not joined its cluster yet", ErrNoQuorum)
 
 // SyncConfig configures Replica.Join.
 type SyncConfig struct {
-	Network Network
+	Network  Network
+	Register Register
+	// Name is that of this node in the Network.
+	Name string
 	// Member identifies this node. It changes when the node joins a cluster, or joins again.
 	Member string
 	// SetAside is called before a node that joins replaces its records by those of the cluster. save writes them to a
@@ -38,37 +47,27 @@ type SyncConfig struct {
 	SetAside func(save func(path string) error) error
 	// Report is called after each periodic synchronization with nil, or with the reason why the records may be outdated.
 	Report func(error)
+	Log    *slog.Logger
 }
 
 // Times of the synchronization.
 const (
 	// pullInterval is the time between two pulls from a member. They only matter if an announcement was lost.
 	pullInterval = 500 * time.Millisecond
-	// idlePullInterval replaces it while all members answer. It is less than answerWait, for which a change waits
-	// if a link has failed unnoticed.
+	// idlePullInterval replaces it while all members answer.
 	idlePullInterval = 2 * time.Second
-	// stragglerWait is how long a change waits for the remaining members once a quorum has answered.
+	// stragglerWait is how long a change waits for a silent member that it can do without.
 	stragglerWait = time.Second
-	// answerWait is how long a change waits for a quorum, and then for confirmations.
+	// answerWait is how long it waits for a quorum.
 	answerWait = 4 * time.Second
+	// busyLimit replaces it while members that have received the request are working on it.
+	busyLimit = 30 * time.Second
+	// registerWait is how long it waits for etcd, which may have to elect a leader.
+	registerWait = 10 * time.Second
 	// slowestTransfer extends answerWait for a large change, in bytes per second.
 	slowestTransfer = 2 << 20
 	// silenceLimit is the time without data after which a pull fails.
 	silenceLimit = 10 * time.Second
-)
-
-// The first byte of a request.
-const (
-	requestPull        = 'p' // followed by the version vector and the checksum
-	requestPullJoining = 'j' // the same, from a node that has not synchronized with this cluster yet
-	requestAnnounce    = 'a' // pull from the caller, then answer
-)
-
-// The first part of the answer to a pull is one byte. There is none if the caller lacks nothing.
-const (
-	answerChanges = 'c' // changes from the journal
-	answerMerge   = 'm' // all records
-	answerReplace = 'r' // all records, which replace those of a caller with a foreign history
 )
 
 // Sync keeps a replica equal to those of the other members of a cluster. Safe for concurrent use.
@@ -78,40 +77,50 @@ type Sync struct {
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	wake    chan struct{}
-	merging chan struct{} // a lock: one transfer of all records at a time
+	turns   turns                  // those that this node grants
+	outage  atomic.Pointer[outage] // the last failure of prepare
 
 	mu      sync.Mutex
-	running sync.WaitGroup           // added to with mu held
-	pulling map[string]chan struct{} // a lock for each member
+	running sync.WaitGroup // added to with mu held
+}
+
+type outage struct {
+	at  time.Time // when the attempt began
+	err error
 }
 
 // Join makes the replica a member of a cluster: from now on changes need a quorum. The caller passes requests of other
 // members to Serve, and calls Start and Close.
 func (r *Replica) Join(config SyncConfig) *Sync {
-	s := &Sync{replica: r, config: config, wake: make(chan struct{}, 1), merging: make(chan struct{}, 1),
-		pulling: map[string]chan struct{}{}}
+	s := &Sync{replica: r, config: config, wake: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	r.cluster.Store(s)
 	r.member.Store(true)
 	return s
 }
 
-// Start starts the periodic synchronization.
+// Start starts the periodic synchronization. It does not ask etcd while the cluster is healthy and idle.
 func (s *Sync) Start() {
 	s.spawn(func() {
-		for next := beat.After(pullInterval); ; {
+		for next, settled := beat.After(pullInterval), false; ; {
 			select {
 			case <-s.ctx.Done():
 				return
 			case <-next:
 			case <-s.wake:
+				settled = false
 			}
 			next = beat.After(pullInterval)
-			reached, err := s.prepare(s.ctx)
-			if s.ctx.Err() == nil {
+			var h head
+			if !settled || len(s.replica.current.Load().staged) > 0 {
+				h, _ = s.read(s.ctx, stragglerWait) // members can be followed without it
+				settled = h.known()
+			}
+			all, err := s.follow(s.ctx, h, answerWait, false)
+			if s.ctx.Err() == nil && !errors.Is(err, errConflict) {
 				s.config.Report(err)
 			}
-			if others, _ := s.config.Network.Others(); err == nil && len(reached) == len(others) {
+			if settled = settled && err == nil; settled && all {
 				next = beat.After(idlePullInterval)
 			}
 		}
@@ -145,335 +154,184 @@ func (s *Sync) spawn(f func()) bool {
 	return true
 }
 
-// CatchUp pulls from all reachable members, as long as that takes. It returns an error that wraps ErrNoQuorum if the
-// replica may still lack changes.
+func (s *Sync) position() position { return s.positionOf(s.replica.current.Load()) }
+
+func (s *Sync) positionOf(st *state) position {
+	return position{st.version, st.member == s.config.Member}
+}
+
+// firstHead stands for an empty register.
+var firstHead = head{Epoch: 1}
+
+func (h head) encode() string {
+	if h == firstHead {
+		return ""
+	}
+	text, _ := json.Marshal(h) // it always encodes
+	return string(text)
+}
+
+// read returns the head, or the zero value with an error.
+func (s *Sync) read(ctx context.Context, wait time.Duration) (head, error) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+	text, err := s.config.Register.Head(ctx)
+	if err != nil {
+		return head{}, fmt.Errorf("%w in etcd: %w", ErrNoQuorum, err)
+	}
+	h := firstHead
+	if _ = json.Unmarshal([]byte(text), &h); h.encode() != text {
+		return head{}, fmt.Errorf("etcd has the invalid value %.200q in the key records; delete that key, and the nodes restore it", text)
+	}
+	return h, nil
+}
+
+// swap replaces the head, and returns errConflict if it then finds another one.
+func (s *Sync) swap(ctx context.Context, old, next head) error {
+	ctx, cancel := context.WithTimeout(ctx, registerWait)
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+	switch now, err := s.config.Register.SwapHead(ctx, old.encode(), next.encode()); {
+	case err != nil:
+		return fmt.Errorf("%w in etcd: %w", ErrNoQuorum, err)
+	case now != next.encode():
+		return errConflict
+	}
+	return nil
+}
+
+// observe applies the staged change that a head names, if the replica has it.
+func (s *Sync) observe(h head) error {
+	if !h.known() {
+		return nil
+	}
+	return s.replica.modify(func(d *draft) error {
+		if d.commit(h.Version); d.version == h.Version {
+			d.member = s.config.Member
+		}
+		return nil
+	})
+}
+
+// CatchUp pulls from the reachable members, as long as that takes. It returns an error that wraps ErrNoQuorum if the
+// replica may still lack changes. It works without etcd.
 func (s *Sync) CatchUp(ctx context.Context) error {
-	_, err := s.round(ctx, false)
-	return err
+	return retry(ctx, func() error {
+		h, _ := s.read(ctx, stragglerWait)
+		_, err := s.follow(ctx, h, time.Hour, false)
+		return err
+	})
 }
 
-// prepare pulls from the members before a change, and returns those that have answered.
-func (s *Sync) prepare(ctx context.Context) (reached []string, err error) { return s.round(ctx, true) }
-
-type result struct {
-	member string
-	err    error
-}
-
-// each calls f for all members concurrently. The channel receives one result for each.
-func (s *Sync) each(members []string, f func(member string) error) <-chan result {
-	results := make(chan result, len(members))
-	for _, m := range members {
-		if !s.spawn(func() { results <- result{m, f(m)} }) {
-			results <- result{m, errClosed}
+// prepare returns a current head that the replica includes, after a quorum has answered.
+func (s *Sync) prepare(ctx context.Context) (h head, err error) {
+	began := time.Now()
+	if h, err = s.read(ctx, stragglerWait); err != nil {
+		if _, err = s.follow(ctx, h, answerWait, true); err == nil { // missing members are the quicker and better explanation
+			h, err = s.read(ctx, registerWait)
 		}
 	}
-	return results
+	if err == nil {
+		_, err = s.follow(ctx, h, answerWait, true)
+	}
+	if errors.Is(err, ErrNoQuorum) && ctx.Err() == nil {
+		s.outage.Store(&outage{began, err})
+	}
+	return h, err
 }
 
-// round pulls from all members, and fails unless a quorum has answered. With hurry it does not wait for slow ones.
-func (s *Sync) round(ctx context.Context, hurry bool) (reached []string, err error) {
+// follow pulls from the members until the replica includes h, and reports whether all have answered. With hurry a quorum
+// is enough. If the head has to be reset, it does so and returns errConflict.
+func (s *Sync) follow(ctx context.Context, h head, wait time.Duration, hurry bool) (all bool, err error) {
+	if err := s.observe(h); err != nil {
+		return false, err
+	}
+	unreached, err := s.ask(ctx, wait, func(late bool, _ int) bool {
+		return (late || hurry && !h.provisional()) && (!h.known() || s.position().includes(h.Version))
+	}, func(ctx context.Context, member string, alive func()) error {
+		return s.pull(ctx, member, h, version{}, alive)
+	})
+	p, all := s.position(), len(unreached) == 0
+	if err != nil || !h.known() || p.Version == h.Version {
+		return all, err
+	}
+	lost := !p.outranks(h.Version, h)
+	if lost && !all {
+		return all, fmt.Errorf("%w: no reachable node has the latest change; missing: %s", ErrNoQuorum, strings.Join(unreached, ", "))
+	}
+	err = s.swap(ctx, h, head{p.Version, max(h.Epoch, p.Version.Epoch) + 1, h.Fence + 1})
+	switch {
+	case errors.Is(err, errConflict) && p.includes(h.Version): // the head has merely advanced
+		return all, nil
+	case err != nil:
+		return all, err
+	case lost:
+		s.config.Log.Warn("no member has the latest shared records; continuing with the newest that are left",
+			"revision", p.Version.Revision, "lost_revision", h.Version.Revision, "remedy", "check the recent changes of users, bans and API keys")
+	}
+	return all, errConflict
+}
+
+// question is a call to a member. It calls alive when that has received it.
+type question func(ctx context.Context, member string, alive func()) error
+
+// ask asks all other members, and fails unless a quorum succeeds. With a quorum it returns after wait, or as soon as
+// enough does: late is set after stragglerWait, and busy counts the members that are working on their answer.
+func (s *Sync) ask(ctx context.Context, wait time.Duration, enough func(late bool, busy int) bool, q question) (unreached []string, err error) {
 	others, ok := s.config.Network.Others()
 	if !ok {
 		return nil, errNotJoined
 	}
-	waiting, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	results := s.each(others, func(m string) error { return s.pull(waiting, m) })
-	var soft, hard <-chan time.Time
-	if hurry {
-		soft, hard = time.After(stragglerWait), time.After(answerWait)
+	defer context.AfterFunc(s.ctx, cancel)()
+	type result struct {
+		member string
+		err    error
 	}
-	voters, problems, late := len(others)+1, map[string]error{}, false
-	quorum := func() bool { return 2*(len(reached)+1) > voters }
-	for pending := len(others); pending > 0 && (!late || !quorum()); {
+	var busy atomic.Int32
+	results, answers := make(chan result, len(others)), map[string]error{}
+	for _, m := range others {
+		if !s.spawn(func() {
+			alive := sync.OnceFunc(func() { busy.Add(1) })
+			err := q(ctx, m, alive)
+			alive() // so that each answer has been counted
+			results <- result{m, err}
+		}) {
+			return nil, errClosed
+		}
+	}
+	reached, members := 1, len(others)+1
+	for began := time.Now(); len(answers) < len(others); {
+		waited, working := time.Since(began), int(busy.Load())-len(answers)
+		if 2*reached > members && (waited >= wait || enough(waited >= stragglerWait, working)) ||
+			waited >= wait && (working == 0 || waited >= busyLimit) {
+			break
+		}
 		select {
 		case r := <-results:
-			pending--
-			if problems[r.member] = r.err; r.err == nil {
-				reached = append(reached, r.member)
-			} else if errors.Is(r.err, ErrUnsupported) {
-				voters--
+			if answers[r.member] = r.err; r.err == nil {
+				reached++
 			}
-		case <-soft:
-			late = true
-		case <-hard:
-			pending = 0
+		case <-time.After(stragglerWait - waited%stragglerWait):
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
-	if !quorum() {
-		var missing []string
-		for _, m := range others {
-			if err, answered := problems[m]; !answered {
-				missing = append(missing, m+" (no answer)")
-			} else if err != nil {
-				missing = append(missing, fmt.Sprintf("%s (%v)", m, err))
-			}
+	var missing []string
+	for _, m := range others {
+		err, answered := answers[m]
+		if !answered || errors.Is(err, context.Canceled) {
+			err = errors.New("no answer")
 		}
-		return nil, fmt.Errorf("%w: this node has synchronized with %d of %d nodes, itself included; missing: %s",
-			ErrNoQuorum, len(reached)+1, voters, strings.Join(missing, ", "))
-	}
-	if s.joining(s.replica.current.Load()) {
-		err = s.replica.modify(func(d *draft) error {
-			d.member = s.config.Member
-			return nil
-		})
-	}
-	return reached, err
-}
-
-// joining reports whether the replica has yet to synchronize with a quorum of this cluster.
-func (s *Sync) joining(st *state) bool { return st.member != s.config.Member }
-
-// announce makes members pull a change of size bytes, and waits for them.
-func (s *Sync) announce(ctx context.Context, members []string, size int) Receipt {
-	wait := answerWait + time.Duration(size/slowestTransfer)*time.Second
-	if size > journalBytes/2 { // the members receive all records
-		wait += time.Duration(s.replica.current.Load().bytes/slowestTransfer) * time.Second
-	}
-	ctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	defer context.AfterFunc(s.ctx, cancel)()
-	results := s.each(members, func(m string) error {
-		return s.config.Network.Call(ctx, m, []byte{requestAnnounce}, func([]byte) error { return nil })
-	})
-	others, _ := s.config.Network.Others()
-	unreached := slices.Sorted(slices.Values(others))
-	for range members {
-		if r := <-results; r.err == nil {
-			unreached = slices.DeleteFunc(unreached, func(m string) bool { return m == r.member })
+		if err != nil {
+			unreached, missing = append(unreached, m), append(missing, fmt.Sprintf("%s (%v)", m, err))
 		}
 	}
-	return Receipt{Unreached: unreached}
-}
-
-// Serve answers the request of another member. Each Write to w is one part.
-func (s *Sync) Serve(ctx context.Context, from string, request []byte, w io.Writer) error {
-	if len(request) == 0 {
-		return errMalformed
+	if 2*reached <= members {
+		err = fmt.Errorf("%w: this node has synchronized with %d of %d nodes, itself included; missing: %s",
+			ErrNoQuorum, reached, members, strings.Join(missing, ", "))
 	}
-	switch request[0] {
-	case requestAnnounce:
-		return s.pull(ctx, from)
-	case requestPull, requestPullJoining:
-		return s.servePull(request[0] == requestPullJoining, request[1:], w)
-	}
-	return errMalformed
-}
-
-func encodeSum(sum uint64) string { return string(binary.BigEndian.AppendUint64(nil, sum)) }
-
-func (s *Sync) servePull(joining bool, request []byte, w io.Writer) error {
-	seen, sum := vector{}, ""
-	if err := decode(request, func(e entry) error {
-		switch e.tag {
-		case tagSeen:
-			seen[e.id.writer] = e.id.stamp
-		case tagSum:
-			sum = e.text
-		}
-		return nil
-	}); err != nil {
-		return err
-	}
-	st := s.replica.current.Load()
-	var kind byte
-	switch {
-	case joining && !s.joining(st) && foreign(seen, st.seen):
-		kind = answerReplace
-	case !joining && s.joining(st) && foreign(st.seen, seen):
-		return nil // this replica is about to be replaced
-	case seen.includes(st.seen) && (sum == encodeSum(st.sum) || !st.seen.includes(seen)):
-		return nil
-	case seen.includes(st.floor) && !seen.includes(st.seen):
-		kind = answerChanges
-	default:
-		kind = answerMerge
-	}
-	if _, err := w.Write([]byte{kind}); err != nil {
-		return err
-	}
-	e := encoder{emit: func(part []byte) error {
-		_, err := w.Write(part)
-		return err
-	}}
-	if kind != answerChanges {
-		e.state(st)
-		return e.flush()
-	}
-	for _, c := range st.journal[firstMissing(st, seen):] {
-		if !seen.has(c.id) {
-			e.entry(tagCollection, c.collection)
-			e.id(tagChange, c.id)
-			for _, w := range c.writes {
-				e.write(w)
-			}
-		}
-	}
-	return e.flush()
-}
-
-// firstMissing returns an index of the journal before which a replica with the version vector seen has all changes. It
-// searches from the end, so that its time depends on how far that replica is behind.
-func firstMissing(st *state, seen vector) int {
-	behind := map[writer]bool{}
-	for w, stamp := range st.seen {
-		if seen[w] < stamp {
-			behind[w] = true
-		}
-	}
-	i := len(st.journal)
-	for ; i > 0 && len(behind) > 0; i-- {
-		if id := st.journal[i-1].id; seen.has(id) {
-			delete(behind, id.writer)
-		}
-	}
-	return i
-}
-
-// errMerging ends a pull of all records while another one runs, which probably makes it unnecessary.
-var errMerging = errors.New("another transfer is running")
-
-// pull applies the changes that a member has. ctx limits only the wait for earlier pulls: a transfer that has begun is
-// completed, or a large one would never end.
-func (s *Sync) pull(ctx context.Context, member string) error {
-	s.mu.Lock()
-	turn := s.pulling[member]
-	if turn == nil {
-		turn = make(chan struct{}, 1)
-		s.pulling[member] = turn
-	}
-	s.mu.Unlock()
-	if err := s.acquire(ctx, turn); err != nil {
-		return err
-	}
-	defer func() { <-turn }()
-	for {
-		if err := s.transfer(member); !errors.Is(err, errMerging) {
-			return err
-		}
-		if err := s.acquire(ctx, s.merging); err != nil {
-			return err
-		}
-		<-s.merging
-	}
-}
-
-func (s *Sync) acquire(ctx context.Context, lock chan struct{}) error {
-	select {
-	case lock <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-s.ctx.Done():
-		return errClosed
-	}
-}
-
-// transfer sends one pull request and applies the answer.
-func (s *Sync) transfer(member string) error {
-	st := s.replica.current.Load()
-	request := []byte{requestPull}
-	if s.joining(st) {
-		request[0] = requestPullJoining
-	}
-	e := encoder{emit: func(part []byte) error {
-		request = append(request, part...)
-		return nil
-	}}
-	e.vector(st.seen, nil)
-	e.entry(tagSum, encodeSum(st.sum))
-	_ = e.flush() // emit does not fail
-
-	ctx, cancel := context.WithCancel(s.ctx)
-	defer cancel()
-	silence := time.AfterFunc(silenceLimit, cancel)
-	defer silence.Stop()
-	in := &answer{local: st, seen: vector{}, records: map[string][]record{}}
-	err := s.config.Network.Call(ctx, member, request, func(part []byte) error {
-		silence.Reset(silenceLimit)
-		switch {
-		case in.kind != 0:
-			return decode(part, in.add)
-		case len(part) != 1:
-			return errMalformed
-		case part[0] == answerMerge || part[0] == answerReplace:
-			select {
-			case s.merging <- struct{}{}:
-			default:
-				return errMerging
-			}
-		case part[0] != answerChanges:
-			return errMalformed
-		}
-		in.kind = part[0]
-		return nil
-	})
-	if in.kind == answerMerge || in.kind == answerReplace {
-		defer func() { <-s.merging }()
-	}
-	if err != nil || in.kind == 0 {
-		return err
-	}
-	return s.replica.modify(func(d *draft) error { return s.applyAnswer(d, in) })
-}
-
-func (s *Sync) applyAnswer(d *draft, in *answer) error {
-	if !d.seen.includes(in.local.seen) {
-		return errors.New("the records were replaced during the transfer")
-	}
-	for _, c := range in.changes {
-		d.apply(c)
-	}
-	if in.kind == answerReplace && foreign(d.seen, in.seen) {
-		if err := s.config.SetAside(s.replica.Backup); err != nil {
-			return err
-		}
-		d.clear()
-		s.replica.writer = 0
-	}
-	if in.kind != answerChanges {
-		d.merge(in.records, in.seen)
-	}
-	return nil
-}
-
-// answer is the decoded answer to a pull.
-type answer struct {
-	kind       byte
-	local      *state // of this replica at the time of the request
-	collection string
-	changes    []change
-	records    map[string][]record
-	seen       vector
-}
-
-func (a *answer) add(e entry) error {
-	switch all := a.kind != answerChanges; {
-	case e.tag == tagCollection:
-		a.collection = e.text
-	case all && e.tag == tagSeen:
-		a.seen[e.id.writer] = e.id.stamp
-	case all && e.tag == tagPut:
-		r, list := e.write.record, a.records[a.collection]
-		if len(list) > 0 && !less(list[len(list)-1], r) {
-			return errMalformed
-		}
-		if t := a.local.trees[a.collection]; t != nil {
-			if mine, _ := t.Get(r); mine == r {
-				r = mine // so that equal records are not in memory twice
-			}
-		}
-		a.records[a.collection] = append(list, r)
-	case !all && e.tag == tagChange:
-		a.changes = append(a.changes, change{id: e.id, collection: a.collection})
-	case len(a.changes) > 0 && (e.tag == tagPut || e.tag == tagDelete):
-		c := &a.changes[len(a.changes)-1]
-		c.writes = append(c.writes, e.write)
-	default:
-		return errMalformed
-	}
-	return nil
+	return unreached, err
 }

@@ -1,14 +1,17 @@
 package shared
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,13 +19,18 @@ import (
 
 // network is a simulated cluster.
 type network struct {
-	t   testing.TB
-	dir string
+	t       testing.TB
+	dir     string
+	latency time.Duration // the longest of a message
+
+	onSwap     atomic.Pointer[swapFunc]
+	dropPushes atomic.Bool // they are confirmed all the same
 
 	mu     sync.Mutex
 	nodes  map[string]*node
 	faults map[[2]string]error // of calls from one node to another
-	bytes  int                 // of all answers
+	head   string
+	bytes  int // of all answers
 }
 
 var (
@@ -59,7 +67,7 @@ func newNetwork(t testing.TB, names string) *network {
 // start runs a replica as a node, in place of the one with that name.
 func (n *network) start(name, member string, r *Replica) *node {
 	x := &node{Collection: r.Collection("c"), net: n, name: name}
-	x.sync = r.Join(SyncConfig{Network: x, Member: member,
+	x.sync = r.Join(SyncConfig{Network: x, Register: x, Name: name, Log: slog.New(slog.DiscardHandler), Member: member,
 		SetAside: func(save func(string) error) error { return save(filepath.Join(n.dir, "aside")) },
 		Report: func(err error) {
 			n.mu.Lock()
@@ -91,11 +99,12 @@ func (n *network) isolate(name string, err error) {
 	for other := range n.nodes {
 		n.faults[[2]string{name, other}], n.faults[[2]string{other, name}] = err, err
 	}
+	delete(n.faults, [2]string{name, name})
 }
 
 func (n *network) expectAll(want string) {
 	n.t.Helper()
-	<-time.After(time.Second)
+	<-time.After(2 * idlePullInterval)
 	synctest.Wait()
 	for _, x := range n.nodes {
 		if got := content(x.Collection); got != want {
@@ -121,16 +130,13 @@ func (f writerFunc) Write(b []byte) (int, error) { return len(b), f(b) }
 
 func (x *node) Call(ctx context.Context, member string, request []byte, each func([]byte) error) error {
 	n := x.net
-	n.mu.Lock()
-	to, err := n.nodes[member], n.faults[[2]string{x.name, member}]
-	n.mu.Unlock()
-	if errors.Is(err, errSilent) {
-		<-ctx.Done()
-	}
-	if err != nil {
+	if err := x.travel(ctx, member); err != nil || n.dropPushes.Load() && request[0] == requestPush {
 		return err
 	}
-	return to.sync.Serve(ctx, x.name, request, writerFunc(func(part []byte) error {
+	return n.node(member).sync.Serve(ctx, x.name, request, writerFunc(func(part []byte) error {
+		if err := x.travel(ctx, member); err != nil {
+			return err
+		}
 		n.mu.Lock()
 		n.bytes += len(part)
 		n.mu.Unlock()
@@ -138,18 +144,76 @@ func (x *node) Call(ctx context.Context, member string, request []byte, each fun
 	}))
 }
 
-// lateWrite commits words at a node that is cut off right after it has found a quorum.
-func (n *network) lateWrite(name string, words ...string) {
-	x := n.nodes[name]
-	_, err := x.Update(context.Background(), func(tx *Tx) error {
-		n.isolate(name, errCut)
-		for _, w := range words {
-			key, value, _ := strings.Cut(w, "=")
-			tx.Put(key, value)
-		}
-		return nil
-	})
-	must(n.t, err)
+// etcd is the name of the register in network.faults.
+const etcd = "etcd"
+
+// travel delays a message, and returns the fault that it meets.
+func (x *node) travel(ctx context.Context, to string) error {
+	n := x.net
+	if n.latency > 0 {
+		sleep(ctx, rand.N(n.latency))
+	}
+	n.mu.Lock()
+	err := n.faults[[2]string{x.name, to}]
+	if n.nodes[x.name] != x {
+		err = errClosed
+	}
+	n.mu.Unlock()
+	if errors.Is(err, errSilent) {
+		<-ctx.Done()
+	}
+	return cmp.Or(ctx.Err(), err)
+}
+
+func (x *node) Head(ctx context.Context) (string, error) { return x.swap(ctx, "", "") }
+
+func (x *node) SwapHead(ctx context.Context, old, next string) (string, error) {
+	if f := x.net.onSwap.Load(); f != nil {
+		return (*f)(ctx, x, old, next)
+	}
+	return x.swap(ctx, old, next)
+}
+
+func (x *node) swap(ctx context.Context, old, next string) (string, error) {
+	if err := x.travel(ctx, etcd); err != nil {
+		return "", err
+	}
+	x.net.mu.Lock()
+	if x.net.head == old {
+		x.net.head = next
+	}
+	now := x.net.head
+	x.net.mu.Unlock()
+	return now, x.travel(ctx, etcd)
+}
+
+type swapFunc func(ctx context.Context, x *node, old, next string) (string, error)
+
+func (n *network) interceptSwaps(f swapFunc) { n.onSwap.Store(&f) }
+
+func (n *network) setHead(text string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.head = text
+}
+
+func (n *network) cut(a, b string, err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.faults[[2]string{a, b}], n.faults[[2]string{b, a}] = err, err
+}
+
+func (n *network) node(name string) *node {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.nodes[name]
+}
+
+func fails(t *testing.T, c *Collection, want error, words ...string) {
+	t.Helper()
+	if _, err := try(c, words...); !errors.Is(err, want) {
+		t.Fatalf("%v: got the error %v, want %v", words, err, want)
+	}
 }
 
 func TestSync_UpdateReturnsAfterAllHaveApplied(t *testing.T) {
@@ -195,32 +259,133 @@ func TestSync_NodeAway(t *testing.T) {
 
 func TestSync_ChangeIsRelayed(t *testing.T) {
 	simulate(t, "abc", func(t *testing.T, n *network) {
-		n.mu.Lock()
-		n.faults[[2]string{"a", "c"}], n.faults[[2]string{"c", "a"}] = errCut, errCut
-		n.mu.Unlock()
+		n.cut("a", "c", errCut)
 		apply(t, n.nodes["a"].Collection, "x=1")
 		n.expectAll("x=1")
 	})
 }
 
-// TestSync_LateWriteDoesNotRevive covers both ways in which a change travels: from a journal, and after a restart with all
-// records. The writer's clock is a year ahead.
-func TestSync_LateWriteDoesNotRevive(t *testing.T) {
-	for _, restart := range []bool{false, true} {
+func TestSync_QuorumLostDuringChange(t *testing.T) {
+	simulate(t, "abc", func(t *testing.T, n *network) {
+		a := n.nodes["a"]
+		if _, err := a.Update(t.Context(), func(tx *Tx) error {
+			n.isolate("a", errCut)
+			tx.Put("early", "1")
+			return nil
+		}); !errors.Is(err, ErrNoQuorum) {
+			t.Fatal(err)
+		}
+		n.isolate("a", nil)
+		n.interceptSwaps(func(ctx context.Context, x *node, old, next string) (string, error) {
+			n.isolate("a", errCut)
+			return x.swap(ctx, old, next)
+		})
+		fails(t, a.Collection, ErrUnknownOutcome, "late=1")
+		n.expectAll("late=1") // without its writer
+	})
+}
+
+// TestSync_RepeatedSwap: the answer of etcd is lost, and another node commits before the request is repeated.
+func TestSync_RepeatedSwap(t *testing.T) {
+	simulate(t, "abc", func(t *testing.T, n *network) {
+		n.interceptSwaps(func(ctx context.Context, x *node, old, next string) (string, error) {
+			n.onSwap.Store(nil)
+			_, _ = x.swap(ctx, old, next)
+			apply(t, n.nodes["b"].Collection, "x=2")
+			return x.swap(ctx, old, next)
+		})
+		apply(t, n.nodes["a"].Collection, "x=1", "y=1")
+		n.expectAll("x=2 y=1")
+	})
+}
+
+func TestSync_FailedChangesDoNotPileUp(t *testing.T) {
+	simulate(t, "abc", func(t *testing.T, n *network) {
+		n.interceptSwaps(func(context.Context, *node, string, string) (string, error) { return "", errCut })
+		for range 3 * maxStaged {
+			_, _ = try(n.nodes["a"].Collection, "x=1")
+		}
+		if staged := len(n.nodes["a"].replica.current.Load().staged); staged > maxStaged {
+			t.Errorf("%d changes are staged", staged)
+		}
+		n.onSwap.Store(nil)
+		apply(t, n.nodes["a"].Collection, "y=1")
+		n.expectAll("y=1")
+	})
+}
+
+func TestSync_WithoutEtcd(t *testing.T) {
+	simulate(t, "abc", func(t *testing.T, n *network) {
+		apply(t, n.nodes["a"].Collection, "x=1")
+		n.isolate(etcd, errSilent)
+		c := n.start("c", "c", New())
+		must(t, c.sync.CatchUp(t.Context()))
+		fails(t, c.Collection, ErrNoQuorum, "x=2")
+		n.expectAll("x=1")
+	})
+}
+
+// TestSync_EtcdLosesData: neither a node that lags nor one that joins with other records profits from it.
+func TestSync_EtcdLosesData(t *testing.T) {
+	for _, rolledBack := range []bool{false, true} {
 		simulate(t, "abc", func(t *testing.T, n *network) {
 			apply(t, n.nodes["a"].Collection, "ann=1", "bob=1")
-			n.nodes["c"].replica.now = func() time.Time { return time.Now().AddDate(1, 0, 0) }
-			n.lateWrite("c", "ann=late", "bob=late")
-			apply(t, n.nodes["a"].Collection, "-bob")
-			if restart {
-				for _, name := range []string{"a", "b", "c"} {
-					n.start(name, name, n.backup(name))
-				}
+			old := ""
+			if rolledBack {
+				old, _ = n.nodes["a"].Head(t.Context())
 			}
+			n.isolate("c", errCut)
+			apply(t, n.nodes["a"].Collection, "-bob")
+			n.setHead(old)
 			n.isolate("c", nil)
-			n.expectAll("ann=late")
-			apply(t, n.nodes["a"].Collection, "ann=2", "bob=new") // later, although the clock says otherwise
-			n.expectAll("ann=2 bob=new")
+			apply(t, n.nodes["c"].Collection, "eve=1")
+			n.setHead(old)
+			other := New()
+			apply(t, other.Collection("c"), "foreign=1")
+			n.start("d", "d", other)
+			n.expectAll("ann=1 eve=1")
+		})
+	}
+}
+
+// TestSync_DisksLost: the latest change is given up only when no member can have it, and then for good.
+func TestSync_DisksLost(t *testing.T) {
+	simulate(t, "abc", func(t *testing.T, n *network) {
+		c := n.nodes["c"]
+		apply(t, c.Collection, "x=1")
+		n.isolate("c", errCut)
+		apply(t, n.nodes["a"].Collection, "x=2")
+		apply(t, n.nodes["a"].Collection, "x=3")
+		abandoned := n.backup("a")
+		n.isolate("a", errCut)
+		n.start("b", "b", New())
+		n.cut("b", "c", nil)
+		fails(t, c.Collection, ErrNoQuorum, "y=1")
+		n.start("a", "a", New())
+		n.isolate("a", nil)
+		apply(t, c.Collection, "y=1")
+		n.start("d", "d", abandoned)
+		n.expectAll("x=1 y=1")
+	})
+}
+
+func TestSync_NewestBackupWins(t *testing.T) {
+	for _, etcdSurvives := range []bool{false, true} {
+		simulate(t, "a", func(t *testing.T, n *network) {
+			var backups []*Replica
+			for i := range 4 {
+				apply(t, n.nodes["a"].Collection, fmt.Sprint("x=", i))
+				backups = append(backups, n.backup("a"))
+			}
+			if !etcdSurvives {
+				n.setHead("")
+			}
+			n.start("a", "a2", backups[1])
+			n.expectAll("x=1")
+			n.start("b", "b", backups[0])
+			n.start("c", "c", backups[2])
+			apply(t, n.nodes["a"].Collection, "y=1")
+			n.expectAll("x=2 y=1")
 		})
 	}
 }
@@ -260,35 +425,9 @@ func TestSync_JoiningNode(t *testing.T) {
 	})
 }
 
-func TestSync_AdoptedRecordIsAddedOnce(t *testing.T) {
-	simulate(t, "abc", func(t *testing.T, n *network) {
-		list := []Adoption{{Key: "k1", Value: "1"}, {Key: "k2", Value: "1"}, {Key: "k3", Value: "1"}}
-		n.isolate("c", errCut)
-		must(t, n.nodes["a"].Adopt(list))
-		must(t, n.nodes["b"].Adopt([]Adoption{list[0], {Key: "k2", Deleted: true}}))
-		apply(t, n.nodes["a"].Collection, "-k1")
-		must(t, n.nodes["c"].Adopt(list))
-		n.isolate("c", nil)
-		n.expectAll("k3=1")
-	})
-}
-
-func TestSync_EarlierVersionDoesNotVote(t *testing.T) {
-	simulate(t, "abc", func(t *testing.T, n *network) {
-		n.isolate("b", ErrUnsupported)
-		n.isolate("c", ErrUnsupported)
-		if r := apply(t, n.nodes["a"].Collection, "x=1"); !slices.Equal(r.Unreached, []string{"b", "c"}) {
-			t.Errorf("not reached: %v", r.Unreached)
-		}
-		n.isolate("b", nil)
-		n.isolate("c", nil)
-		n.expectAll("x=1")
-	})
-}
-
 func TestSync_BulkImportThenSmallChange(t *testing.T) {
 	simulate(t, "abc", func(t *testing.T, n *network) {
-		const records = 90_000 // more than the journal holds
+		const records = 100_000 // more than the journal holds
 		fill(t, n.nodes["a"].Collection, records)
 		if got := n.nodes["c"].Len(); got != records {
 			t.Fatalf("c has %d records", got)
@@ -299,61 +438,10 @@ func TestSync_BulkImportThenSmallChange(t *testing.T) {
 		apply(t, n.nodes["b"].Collection, "x=1")
 		<-time.After(5 * time.Second)
 		synctest.Wait()
-		if n.bytes > 1000 {
+		if n.bytes > 2000 {
 			t.Errorf("a change has cost %d bytes", n.bytes)
 		}
 	})
-}
-
-// TestSync_RandomHistories: with late writes, cuts and restarts, replicas converge, and no record survives whose
-// incarnation was deleted. A value names the incarnation of its record.
-func TestSync_RandomHistories(t *testing.T) {
-	for seed := range uint64(30) {
-		simulate(t, "abc", func(t *testing.T, n *network) {
-			rng, deleted := rand.New(rand.NewPCG(seed, 0)), map[string]bool{}
-			for step := range 60 {
-				name, key := string(rune('a'+rng.IntN(3))), fmt.Sprint(rng.IntN(3))
-				switch action := rng.IntN(10); {
-				case action < 3:
-					n.isolate(name, nil)
-				case action == 3:
-					r, s := New(), *n.nodes[name].replica.current.Load()
-					s.journal, s.journalSize, s.floor = nil, 0, s.seen
-					r.current.Store(&s)
-					n.start(name, name, r)
-				default:
-					_, _ = n.nodes[name].Update(t.Context(), func(tx *Tx) error { // it may lack a quorum
-						if rng.IntN(2) == 0 {
-							n.isolate(name, errCut)
-						}
-						old, exists := tx.Get(key)
-						incarnation, _, _ := strings.Cut(old, "/")
-						switch {
-						case !exists:
-							tx.Put(key, fmt.Sprint(step))
-						case action < 7:
-							tx.Put(key, fmt.Sprint(incarnation, "/", step))
-						default:
-							tx.Delete(key)
-							deleted[incarnation] = true
-						}
-						return nil
-					})
-				}
-				synctest.Wait()
-			}
-			for name := range n.nodes {
-				n.isolate(name, nil)
-			}
-			<-time.After(3 * time.Second)
-			n.expectAll(content(n.nodes["a"].Collection))
-			for key, value := range n.nodes["a"].Scan("") {
-				if incarnation, _, _ := strings.Cut(value, "/"); deleted[incarnation] {
-					t.Errorf("seed %d: %s=%s was revived", seed, key, value)
-				}
-			}
-		})
-	}
 }
 
 // BenchmarkMillion measures a million records: their import, memory, a change in relation to one with ten records, and

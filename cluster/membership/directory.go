@@ -101,6 +101,12 @@ type Directory interface {
 	// Leave removes a member and its lease from the book. A node that removes itself gets no error
 	// from Lost, and has a new number at its next start. Errors: ErrUnknown, ErrNeeded.
 	Leave(ctx context.Context, id Node) error
+	// Head returns a short text that all members share: the version of the shared records, "" at first. Head and SwapHead
+	// are linearizable unless the directory loses its data. Afterwards View is at least as recent as the text.
+	Head(ctx context.Context) (string, error)
+	// SwapHead sets that text to next, which must not be "", if it is old. It returns a text that it had afterwards,
+	// perhaps that of a later swap. After an error the swap may still happen.
+	SwapHead(ctx context.Context, old, next string) (string, error)
 	// View returns the present view.
 	View() *View
 	// Changed returns a channel that is closed when View returns another view.

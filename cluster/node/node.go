@@ -106,7 +106,6 @@ func (n *node) Open(p *broker.Parent) error {
 		return err
 	}
 	n.directory = d
-	p.Shared.ExpectCluster()
 	id, incarnation := d.Self()
 	n.member = membership.Member{ID: id, Incarnation: incarnation, Name: name, Version: n.parent.Version,
 		Address: address,

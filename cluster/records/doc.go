@@ -1,5 +1,6 @@
-// Package records connects the shared records of a machine (package broker/shared) with those of the other members,
-// and raises the alarm about outdated records. A node that has failed over has no records of its own: it uses those
+// Package records connects the shared records of a machine (package broker/shared) with those of the other members and
+// with the directory, which orders their changes.
+// It raises the alarm about outdated records. A node that has failed over has no records of its own: it uses those
 // of the machine on which it runs, and counts as unreachable here.
 //
 // Read first: records.go.

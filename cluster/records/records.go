@@ -42,7 +42,8 @@ func New(n *local.Node, m *members.Members, calls *call.Calls) *Records {
 		return nil
 	}
 	r := &Records{node: n, members: m, calls: calls}
-	r.sync = n.Shared.Join(shared.SyncConfig{Network: network{r}, Member: n.Self.String(), SetAside: n.SetAside, Report: r.report})
+	r.sync = n.Shared.Join(shared.SyncConfig{Network: network{r}, Register: n.Directory, Name: n.Name, Member: n.Self.String(),
+		Log: n.Log, SetAside: n.SetAside, Report: r.report})
 	calls.Handle(call.Records, func(ctx context.Context, from membership.Node, request []byte, w io.Writer) error {
 		return r.sync.Serve(ctx, n.NameOf(from), request, w)
 	})
@@ -126,10 +127,11 @@ func (n network) Others() (names []string, ok bool) {
 func (n network) Call(ctx context.Context, member string, request []byte, each func([]byte) error) error {
 	m, _ := n.node.Directory.View().Named(member)
 	switch s := n.members.Mesh().State(m.ID); {
+	case m.ID == n.node.Self:
 	case !s.Up:
 		return call.ErrNoLink
 	case s.Version < link.SharedRecords: // it would close the link
-		return shared.ErrUnsupported
+		return errors.New("it runs an earlier version")
 	}
 	return n.calls.Call(ctx, m.ID, call.Records, request, each)
 }

@@ -68,12 +68,13 @@ func (r *running) add(ctx context.Context, c *admin.Call) (admin.Result, error) 
 	if err != nil {
 		return nil, usage(err)
 	}
-	receipt, err := r.records.Update(ctx, func(tx *shared.Tx) error {
+	receipt, err := r.records.For(b.mountpoint).Update(ctx, func(tx *shared.Tx) error {
 		put(tx, b)
-		return r.meter.Check(ctx, tx)
+		r.meter.Check(ctx, tx)
+		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("the ban was not added: %w", err)
+		return nil, fmt.Errorf("adding the ban: %w", err)
 	}
 	return admin.Text(receipt.Text(fmt.Sprintf("Banned %s %s", b.target, b.end()))), nil
 }
@@ -83,13 +84,13 @@ func (r *running) delete(ctx context.Context, c *admin.Call) (admin.Result, erro
 	if err != nil {
 		return nil, usage(err)
 	}
-	found := r.lift(t)
-	receipt, err := r.records.Update(ctx, func(tx *shared.Tx) error {
-		found = erase(tx, t, time.Now()) || found
+	lifted, found := r.lift(t), false
+	receipt, err := r.records.For(t.mountpoint).Update(ctx, func(tx *shared.Tx) error {
+		found = erase(tx, t, time.Now()) || lifted
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("the ban was not deleted: %w", err)
+		return nil, fmt.Errorf("deleting the ban: %w", err)
 	}
 	if t.kind == byClientID {
 		words := []string{"ban", "lift", byClientID + "=" + t.value}

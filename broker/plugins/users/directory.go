@@ -18,6 +18,7 @@ import (
 // records is a shared.View or a *shared.Tx.
 type records interface {
 	Get(key string) (string, bool)
+	Scan(prefix string) iter.Seq2[string, string]
 	From(key string) iter.Seq2[string, string]
 }
 
@@ -97,7 +98,11 @@ func (d directory) all(k kind) iter.Seq2[string, string] { return d.after(k, "")
 func (d directory) after(k kind, name string) iter.Seq2[string, string] {
 	prefix := k.key(d.mountpoint, "")
 	return func(yield func(string, string) bool) {
-		for key, record := range d.records.From(prefix + name + "\x00") {
+		list := d.records.Scan(prefix) // a transaction then depends on no other mountpoint
+		if name != "" {
+			list = d.records.From(prefix + name + "\x00")
+		}
+		for key, record := range list {
 			if !strings.HasPrefix(key, prefix) || !yield(key[len(prefix):], record) {
 				return
 			}
@@ -154,7 +159,10 @@ type editor struct {
 
 func (e editor) put(k kind, name, record string) { e.tx.Put(k.key(e.mountpoint, name), record) }
 
-// dropDangling removes references to records that another node has deleted at the moment when they were added.
+// generationKey is the key of user.Generation for new users. Each deletion of a user makes it another random number.
+func (d directory) generationKey() string { return keyGeneration + " " + d.mountpoint }
+
+// dropDangling removes references to records that do not exist, which files of earlier versions may have.
 func (d directory) dropDangling(k kind, l *refs) {
 	*l = slices.DeleteFunc(*l, func(r ref) bool { return d.exist(k, r.Name) != nil })
 }
@@ -174,7 +182,10 @@ func (e editor) putUser(name string, u *user) error {
 		e.tx.Put(keySecret, rand.Text())
 	}
 	if record, err := e.get(kindUser, name); err != nil {
-		text, _ := e.tx.Get(keyGeneration)
+		text, ok := e.tx.Get(e.generationKey())
+		if !ok {
+			text, _ = e.tx.Get(keyGeneration)
+		}
 		n, _ := strconv.ParseUint(text, 10, 32) // 0 before the first deletion
 		u.Generation = max(1, uint32(n))
 	} else if !hasPassword(record) && u.hash != "" { // until now the record gave roles to a user of the password file
@@ -259,7 +270,7 @@ func (e editor) delete(k kind, name string) error {
 	e.tx.Delete(k.key(e.mountpoint, name))
 	switch k {
 	case kindUser:
-		e.tx.Put(keyGeneration, fmt.Sprint(2+mathrand.Uint32N(math.MaxUint32-1)))
+		e.tx.Put(e.generationKey(), fmt.Sprint(2+mathrand.Uint32N(math.MaxUint32-1)))
 	case kindGroup:
 		e.removeMembers(name)
 		e.editDefaults(func(d *defaults) {

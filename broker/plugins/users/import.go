@@ -68,7 +68,7 @@ func (x *imported) store(e editor, replace bool) error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(x.users)) {
-		u := x.users[name]
+		u := new(*x.users[name]) // the transaction may be repeated
 		if record, err := e.get(kindUser, name); err == nil {
 			stored := decodeUser(record)
 			u.Generation, u.Inherits = stored.Generation, cmp.Or(u.Inherits, stored.Inherits)
@@ -305,13 +305,13 @@ func (p *plugin) importOnce(ctx context.Context, path string) error {
 	x, readErr := readDynamicSecurityFile(path)
 	first := false
 	_, err := p.update(ctx, "", func(e editor) error {
-		if _, done := e.tx.Get(keyImported); done {
+		_, done := e.tx.Get(keyImported)
+		if first = !done; done {
 			return nil
 		}
 		if readErr != nil {
 			return readErr
 		}
-		first = true
 		e.tx.Put(keyImported, path)
 		return x.store(e, false)
 	})

@@ -26,8 +26,7 @@ const (
 // Keys of records that belong to no mountpoint.
 const (
 	keySecret = "secret" // random; the SCRAM salts of unknown users are derived from it
-	// keyGeneration has user.Generation for new users. Each deletion of a user makes it another random number. So nodes
-	// that add a user at the same time agree on it.
+	// keyGeneration is what earlier versions had in place of directory.generationKey, for all mountpoints.
 	keyGeneration = "generation"
 	keyImported   = "imported" // exists once users.dynamic_security_file has been imported
 )

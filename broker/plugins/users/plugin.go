@@ -158,16 +158,17 @@ func (p *plugin) read(mountpoint string) (directory, error) {
 	return directory{p.current.Load().view, mountpoint}, nil
 }
 
-// update changes a mountpoint on all nodes, or nothing after an error.
+// update changes a mountpoint on all nodes. edit may be called again, see shared.Collection.Update.
 func (p *plugin) update(ctx context.Context, mountpoint string, edit func(editor) error) (shared.Receipt, error) {
 	if !p.running.Load() {
 		return shared.Receipt{}, errOff
 	}
 	defer p.awaitChanges(ctx, mountpoint)
-	return p.host.Load().Shared(pluginName).Update(ctx, func(tx *shared.Tx) error {
+	return p.host.Load().Shared(pluginName).For(mountpoint).Update(ctx, func(tx *shared.Tx) error {
 		if err := edit(editor{directory{tx, mountpoint}, tx}); err != nil {
 			return err
 		}
-		return p.meter.Load().Check(ctx, tx)
+		p.meter.Load().Check(ctx, tx)
+		return nil
 	})
 }

@@ -10,6 +10,7 @@
 //	PREFIX/CLUSTER/members/NODE    joined, until it leaves
 //	PREFIX/CLUSTER/alive/NODE      runs; held by a lease
 //	PREFIX/CLUSTER/substitutes     nodes that run a member of the embedded etcd in place of configured ones
+//	PREFIX/CLUSTER/records         the version of the shared records, see package broker/shared
 //
 // A change of the members raises the book's revision in the same transaction. Each node reads all keys
 // at once, after an event of its watch and every quarter of a lease. No view depends on a complete

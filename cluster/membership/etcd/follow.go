@@ -72,7 +72,9 @@ func (d *Directory) watch() {
 				if r.Err() != nil {
 					break
 				}
-				poke(d.reread)
+				if len(r.Events) != 1 || string(r.Events[0].Kv.Key) != d.keys.records { // that key is no part of the view
+					poke(d.reread)
+				}
 			}
 			cancel()
 		}

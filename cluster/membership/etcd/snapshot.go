@@ -15,12 +15,12 @@ import (
 )
 
 // keys are the keys and prefixes of one cluster in etcd.
-type keys struct{ all, book, members, alive, substitutes string }
+type keys struct{ all, book, members, alive, substitutes, records string }
 
 func keysOf(prefix, cluster string) keys {
 	all := strings.TrimRight(prefix, "/") + "/" + cluster + "/"
 	return keys{all: all, book: all + "book", members: all + "members/", alive: all + "alive/",
-		substitutes: all + "substitutes"}
+		substitutes: all + "substitutes", records: all + "records"}
 }
 
 func (k *keys) member(id membership.Node) string { return k.members + id.String() }
@@ -40,6 +40,7 @@ type snapshot struct {
 	book        *book
 	alive       map[membership.Node]life
 	substitutes substitutes
+	records     string
 	mod         map[string]int64 // revision of etcd that wrote each key; absent = 0
 }
 
@@ -58,6 +59,8 @@ func (k *keys) parse(kvs []*mvccpb.KeyValue) (*snapshot, error) {
 		var id membership.Node
 		if key == k.book {
 			err = json.Unmarshal(kv.Value, &s.book.head)
+		} else if key == k.records {
+			s.records = string(kv.Value)
 		} else if key == k.substitutes {
 			err = json.Unmarshal(kv.Value, &s.substitutes)
 		} else if name, ok := strings.CutPrefix(key, k.members); ok {

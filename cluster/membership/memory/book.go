@@ -17,6 +17,7 @@ type Book struct {
 
 	mu       sync.Mutex
 	revision int64
+	head     string
 	leases   int64 // granted so far
 	members  map[membership.Node]*entry
 	disks    map[string]*disk

@@ -219,6 +219,27 @@ func (d *Directory) Leave(ctx context.Context, id membership.Node) error {
 	return nil
 }
 
+// Head implements membership.Directory.
+func (d *Directory) Head(ctx context.Context) (string, error) {
+	if err := d.reach(ctx); err != nil {
+		return "", err
+	}
+	defer d.book.mu.Unlock()
+	return d.book.head, nil
+}
+
+// SwapHead implements membership.Directory.
+func (d *Directory) SwapHead(ctx context.Context, old, next string) (string, error) {
+	if err := d.reach(ctx); err != nil {
+		return "", err
+	}
+	defer d.book.mu.Unlock()
+	if d.book.head == old {
+		d.book.head = next
+	}
+	return d.book.head, nil
+}
+
 // show makes a view the current one if it differs.
 func (d *Directory) show(v *membership.View) {
 	if reflect.DeepEqual(v, d.view) {

@@ -39,6 +39,14 @@ func says(x *e2etest.Cluster, i int, want string, words ...string) {
 	}
 }
 
+// keepsRecords checks that a node has the API key "kept", and can delete it.
+func keepsRecords(x *e2etest.Cluster, i int) {
+	x.T.Helper()
+	if out, err := x.Admin(i, "api-key", "delete", "key=kept"); err != nil || accepts(x, 1, "kept") {
+		x.T.Errorf("node %d has not deleted the key: %v\n%s", i, err, out)
+	}
+}
+
 // TestAcceptance_RecordsReachNodeThatWasAway: API keys, settings, webhooks, scripts and modules that change while a
 // machine is stopped are active there when it is ready again. So they are after it was restored from an older backup.
 func TestAcceptance_RecordsReachNodeThatWasAway(t *testing.T) {
@@ -134,7 +142,7 @@ func TestAcceptance_RecordsInRollingUpgrade(t *testing.T) {
 		x.Start(i)
 		x.AwaitConverged()
 		if i == 3 {
-			says(x, 3, "not reached: "+x.Name(1)+", "+x.Name(2), "api-key", "delete", "key=revoked")
+			says(x, 3, "", "api-key", "delete", "key=revoked")
 			says(x, 3, x.Name(1), "set", "--all", "--persist", "max_inflight_messages=31")
 			says(x, 1, "31", "show", "max_inflight_messages", "--format=csv")
 		}

@@ -196,10 +196,13 @@ func TestAcceptance_TwoNodes(t *testing.T) {
 	x.Start(1, 2)
 	x.AwaitConverged()
 	x.AwaitReplicated()
+	says(x, 2, "ok", "api-key", "add", "key=kept")
 	x.Fail(2, "killed with its disk")
+	says(x, 1, "nothing was changed", "api-key", "delete", "key=kept")
 	x.Start(2)
 	x.AwaitConverged()
 	x.AwaitReplicated()
+	keepsRecords(x, 2)
 }
 
 // TestAcceptance_ReplicasRebuild: two of three machines are gone for good, and the third was restarted. All nodes go on there,
@@ -209,6 +212,7 @@ func TestAcceptance_ReplicasRebuild(t *testing.T) {
 	subs := x.Subscribers(3, 3)
 	x.AwaitConverged()
 	x.Queue(subs)
+	says(x, 2, "ok", "api-key", "add", "key=kept")
 	x.Fail(3, "killed with its disk")
 	x.Fail(2, "killed with its disk")
 	x.Fail(1, "killed")
@@ -241,6 +245,7 @@ func TestAcceptance_ReplicasRebuild(t *testing.T) {
 	x.Start(2, 3)
 	x.AwaitConverged()
 	x.AwaitReplicated()
+	keepsRecords(x, 3)
 }
 
 // TestAcceptance_ReplicasAllLost: three of four machines are lost with their disks, and with all replicas of one store. The

@@ -1,0 +1,41 @@
+package etcd
+
+import (
+	"context"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// Head implements membership.Directory.
+func (d *Directory) Head(ctx context.Context) (text string, err error) {
+	err = d.call(ctx, func(ctx context.Context, c *clientv3.Client) error {
+		s, err := d.read(ctx, c)
+		if err == nil {
+			text = s.records
+		}
+		return err
+	})
+	return text, err
+}
+
+// SwapHead implements membership.Directory.
+func (d *Directory) SwapHead(ctx context.Context, old, next string) (text string, err error) {
+	key := d.keys.records
+	same := clientv3.Compare(clientv3.Value(key), "=", old)
+	if old == "" { // a missing key equals no value
+		same = clientv3.Compare(clientv3.ModRevision(key), "=", 0)
+	}
+	err = d.call(ctx, func(ctx context.Context, c *clientv3.Client) error {
+		r, err := c.Txn(ctx).If(same).Then(clientv3.OpPut(key, next)).Else(clientv3.OpGet(key)).Commit()
+		if err != nil {
+			return err
+		}
+		if r.Succeeded {
+			text = next
+		} else if found := r.Responses[0].GetResponseRange().Kvs; len(found) > 0 {
+			text = string(found[0].Value)
+		}
+		return nil
+	})
+	return text, err
+}
