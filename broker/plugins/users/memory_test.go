@@ -7,10 +7,11 @@ import (
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
 )
 
 func TestFullShare_RefusesOnlyTheTenant(t *testing.T) {
-	r := start(t, brokertest.Options{Set: []string{"memory_limit=1GB"}})
+	r := start(t, brokertest.Options{Pressure: pressure.NewFixed(0, 1<<30)})
 	host, acme := r.plugin.host.Load(), ledger.Mountpoint("acme")
 	host.MemoryPool(pluginName, 8).Charge(acme, 1<<40)
 	hold := host.RequestMemory().Hold(acme)
