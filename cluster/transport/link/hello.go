@@ -12,15 +12,15 @@ import (
 // Versions of the protocol that this build speaks. No release had a version before 8.
 const (
 	Oldest = 8
-	Newest = 13
+	Newest = 14
 )
 
 // RetainedPositions is the first version whose nodes read mqtt.Subscription.Retained in replicated changes and in
 // migrating sessions.
 const RetainedPositions = 9
 
-// SharedRecords is the first version whose nodes answer call.Records.
-const SharedRecords = 10
+// SharedRecords is the first version whose nodes answer call.Records, with changes that etcd orders.
+const SharedRecords = 14
 
 // Spools is the first version whose replicas apply store.Trim, and whose nodes know call.Parcel and call.Service.
 const Spools = 10
