@@ -74,13 +74,18 @@ const (
 func (c *Conn) readBacklog(want backlogRange) (page []store.Entry, err error) {
 	slots, bytes := &c.srv.loads, 0
 	slots.once.Do(func() { slots.used = make(chan struct{}, maxLoaders) })
+	release := func() { <-slots.used }
+	if a := c.account(); a != nil {
+		a.Loading.Lock()
+		release = func() { <-slots.used; a.Loading.Unlock() }
+	}
 	slots.used <- struct{}{}
 	defer func() {
 		if c.srv.Pressure.AddReceived(bytes); bytes >= 2*session.LoadBytes && c.srv.Pressure.Allowance() > 0 {
-			time.AfterFunc(loadPause, func() { <-slots.used })
+			time.AfterFunc(loadPause, release)
 			return
 		}
-		<-slots.used
+		release()
 	}()
 	_, err = c.srv.StoreReader.Queue(c.info.Key, want.after, func(e store.Entry) bool {
 		// Messages that have come since are committed in any order: the store may lack one and have the next.

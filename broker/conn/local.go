@@ -332,23 +332,21 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 		c.warnUnretained(m)
 	}
 	c.srv.Pressure.AddReceived(m.Size())
+	committed := make(chan error, 1)
 	if err := whenCommitted(ctx, c.account(), func() {
-		deliveries = c.srv.Router.Publish(now, m, &batch)
-		chargeCommit(c.account(), &batch.Store, opBytes*len(batch.Store.Ops))
+		if deliveries = c.srv.Router.Publish(now, m, &batch); batch.Store.Empty() {
+			committed <- nil
+			return
+		}
+		batch.Submit(c.srv.Router, c.srv.Store, func(err error) {
+			c.srv.committed(err)
+			committed <- err
+		})
 	}); err != nil {
 		c.noteUnstored(m, err)
 		return 0, &Refusal{Cause: Unavailable, Text: err.Error()}
 	}
 	c.countRouted(1, deliveries)
-	committed := make(chan error, 1)
-	if batch.Store.Empty() {
-		committed <- nil
-	} else {
-		batch.Submit(c.srv.Router, c.srv.Store, func(err error) {
-			c.srv.committed(err)
-			committed <- err
-		})
-	}
 	batch.Flush(now, c.srv.Router)
 	c.srv.onPublish(chain, q)
 	// A busy store holds back a network client's QoS 0 messages too, or they would fill the memory.

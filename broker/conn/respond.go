@@ -57,7 +57,6 @@ func (in *reader) endBatch(now time.Time, later router.Postponer) {
 		in.dropStaleOps(cl, waiting)
 		in.conn.unlock(cl)
 		done := in.conn.commitDone // the reader may serve another connection by then
-		chargeCommit(in.conn.account(), &b.Store, int(what.bytes))
 		b.Submit(in.conn.srv.Router, in.conn.srv.Store, func(err error) { done(waiting, what, timed, err) })
 	}
 	in.bytesRead, in.moreReplies = 0, 0
@@ -96,7 +95,6 @@ func (in *reader) asyncCommitCallback() func(error) {
 	in.conn.uncommitted.add(what)
 	in.conn.unlock(cl)
 	done := in.conn.commitDone
-	chargeCommit(in.conn.account(), &in.batch.Store, int(what.bytes))
 	return func(err error) { done(nil, what, timing{}, err) }
 }
 

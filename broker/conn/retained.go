@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"context"
 	"hash/maphash"
 	"time"
 
@@ -100,6 +101,9 @@ func (c *Conn) sendRetained() {
 	var p retainedPage
 	var b store.Batch
 	for most := retainPage; ; most = nextPageSize(p.list) {
+		if a := c.account(); overcommitted(a, 0) {
+			_ = whenCommitted(context.Background(), a, func() {}) // only the context could fail
+		}
 		job, ok := c.nextRetainJob()
 		if !ok {
 			return
@@ -149,8 +153,12 @@ func nextPageSize(list []*mqtt.Message) int {
 // caller passes b to commitRetained, and after to finishRetained. Called with the lock held.
 func (c *Conn) deliverRetained(now time.Time, cl *registry.Client, p *retainedPage, b *store.Batch) (after []func()) {
 	r, sub, n := c.srv.Router.Retained(), &p.job.sub, 0
+	account, stores, bytes := c.account(), sub.QoS > mqtt.AtMostOnce && cl.Session() != nil && cl.Session().Persistent(), 0
+	if len(p.list) > 0 {
+		bytes = b.Size()
+	}
 	for _, m := range p.list {
-		if !c.m.Accepts() && queueLength(cl)+c.m.Pending() > 0 || cl.Defer(m, retainedDelivery(m, sub)) {
+		if !c.m.Accepts() && queueLength(cl)+c.m.Pending() > 0 || stores && overcommitted(account, bytes) || cl.Defer(m, retainedDelivery(m, sub)) {
 			p.next, p.more = p.job.cursor, true
 			break
 		}
@@ -167,7 +175,7 @@ func (c *Conn) deliverRetained(now time.Time, cl *registry.Client, p *retainedPa
 		if c.pending != nil && len(c.pending.live) > 0 {
 			delete(c.pending.live, liveKey(m)) // it was not live
 		}
-		n++
+		n, bytes = n+1, bytes+m.Size()
 	}
 	p.job.cursor = p.next
 	last, _ := p.next.Position()

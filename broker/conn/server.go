@@ -1,7 +1,6 @@
 package conn
 
 import (
-	"context"
 	"crypto/x509"
 	"errors"
 	"iter"
@@ -194,10 +193,11 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 	if s.Store.Refuses(true) != nil { // b is not to be refused because of the will
 		return func() { s.Inject(now, info, &m, w) }
 	}
-	waits := s.Gate.Opened() && s.willMustWait(&m)
-	if s.Gate.Opened() && !waits {
-		_, flush = s.route(now, info, &m, w, b)
-		return flush
+	opened := s.Gate.Opened()
+	if opened {
+		if s.unlessWillWaits(&m, func() { _, flush = s.route(now, info, &m, w, b) }); flush != nil {
+			return flush
+		}
 	}
 	record := registry.KeepWill(w, b)
 	publish := func() {
@@ -206,8 +206,8 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 		s.inject(time.Now(), info, &m, w, &b)
 	}
 	return func() {
-		if waits {
-			s.tasks.Go(func() { _ = whenCommitted(context.Background(), s.Tenants.Of(m.Mountpoint), publish) })
+		if opened {
+			s.queueWill(&m, publish)
 		} else if !s.Gate.before(publish) {
 			publish()
 		}
@@ -246,7 +246,6 @@ func (s *Server) route(now time.Time, info *hook.Client, m *mqtt.Message, will *
 		m, routed.WillClock, publish = s.Router.AmendWill(now, m), will.Clock, s.Router.PublishViaHandoff
 	}
 	deliveries = publish(now, m, &routed)
-	chargeCommit(s.Tenants.Of(m.Mountpoint), &routed.Store, opBytes*(len(routed.Store.Ops)-len(b.Ops)))
 	*b = routed.Store
 	return deliveries, func() {
 		routed.Flush(now, s.Router)

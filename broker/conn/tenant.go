@@ -13,7 +13,6 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
-	"github.com/lunemq/lunemq/broker/store"
 )
 
 // account returns the account of the client's mountpoint, or nil.
@@ -98,22 +97,23 @@ const (
 	commitPause    = 20 * time.Millisecond
 )
 
-// chargeCommit charges the bytes of a batch to an account, which may be nil, until the batch is committed.
-func chargeCommit(a *tenancy.Account, b *store.Batch, bytes int) {
-	if a != nil && bytes > 0 {
-		a.Uncommitted.Add(int64(bytes))
-		b.Then(func(error) { a.Uncommitted.Add(-int64(bytes)) })
-	}
+// overcommitted reports whether the batches of an account, which may be nil, reach the limit with so many more bytes.
+func overcommitted(a *tenancy.Account, more int) bool {
+	return a != nil && a.Uncommitted.Load()+int64(more) >= maxUncommitted
 }
 
 // whenCommitted calls publish when the batches of an account, which may be nil, have room. It is for publishers that have no
 // connection to pause, and admits one at a time.
 func whenCommitted(ctx context.Context, a *tenancy.Account, publish func()) error {
 	if a != nil {
-		a.Publishing.Lock()
-		defer a.Publishing.Unlock()
+		select {
+		case a.Publishing <- struct{}{}:
+			defer a.Publishing.Unlock()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
-	for a != nil && a.Uncommitted.Load() >= maxUncommitted {
+	for overcommitted(a, 0) {
 		select {
 		case <-time.After(busyPause):
 		case <-ctx.Done():
@@ -128,18 +128,36 @@ func whenCommitted(ctx context.Context, a *tenancy.Account, publish func()) erro
 // client's next connection.
 const wideWill = 100
 
-// willMustWait reports whether a will needs whenCommitted.
-func (s *Server) willMustWait(m *mqtt.Message) bool {
-	a := s.Tenants.Of(m.Mountpoint)
-	return a != nil && a.Uncommitted.Load() >= 2*maxUncommitted && s.Router.Fanout(m, new(router.Batch)) >= wideWill
+// unlessWillWaits calls publish for a will, unless it has many receivers and its tenant is short of commits or time.
+func (s *Server) unlessWillWaits(m *mqtt.Message, publish func()) {
+	switch a := s.Tenants.Of(m.Mountpoint); {
+	case a == nil || s.Router.Fanout(m, new(router.Batch)) < wideWill:
+		publish()
+	case a.WaitingWills.Load() == 0 && !overcommitted(a, -maxUncommitted):
+		a.IfTimeLeft(publish)
+	}
+}
+
+// waitingWillBytes is about the memory of the goroutine of a will that waits.
+const waitingWillBytes = 4 << 10
+
+// queueWill calls publish for such a will later.
+func (s *Server) queueWill(m *mqtt.Message, publish func()) {
+	a, size := s.Tenants.Of(m.Mountpoint), int64(m.Size()+waitingWillBytes)
+	if a == nil { // it was deleted meanwhile
+		publish()
+		return
+	}
+	a.WaitingWills.Add(size)
+	s.tasks.Go(func() {
+		defer a.WaitingWills.Add(-size)
+		_ = whenCommitted(context.Background(), a, publish) // only the context could fail
+	})
 }
 
 // awaitsTenantCommits reports whether the packet with this first byte must wait for the tenant's batches. Called with the lock held.
 func (c *Conn) awaitsTenantCommits(now time.Time, first byte) bool {
-	if packet.Type(first>>4) != packet.TypePublish || !c.accepted() {
-		return false
-	}
-	if a := c.account(); a == nil || a.Uncommitted.Load() < maxUncommitted {
+	if packet.Type(first>>4) != packet.TypePublish || !c.accepted() || !overcommitted(c.account(), 0) {
 		return false
 	}
 	c.ensurePending().throttled = now.Add(rand.N(commitPause) + time.Millisecond) // at random, so that each gets its chance

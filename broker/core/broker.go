@@ -187,13 +187,14 @@ func New(cfg *Config, p Parts) (*Broker, error) {
 // the broker itself.
 func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Chain) (*Broker, error) {
 	w := new(pendingCommits)
-	p.Store = diskGuard{storeTimer{p.Store, metrics, p.Alarms, w}, p.Pressure, metrics}
+	p.tenants = cmp.Or(p.tenants, new(tenancy.Accounts))
+	p.Store = diskGuard{commitMeter{storeTimer{p.Store, metrics, p.Alarms, w}, p.tenants}, p.Pressure, metrics}
 	b := &Broker{Version: p.Version, Log: p.Log, Store: p.Store, Engine: p.Engine, Keys: p.Keys, Pressure: p.Pressure,
 		Alarms: p.Alarms, shared: p.Shared, alarmNames: p.AlarmNames, Metrics: metrics, pendingCommits: w, started: time.Now(),
 		serving: make(chan struct{}), stopping: make(chan struct{})}
 	b.config.Store(cfg)
 	b.Failovers.host = b
-	b.Tenants = cmp.Or(p.tenants, new(tenancy.Accounts))
+	b.Tenants = p.tenants
 	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil }, DiskRoom: p.Pressure.DiskRoom}
 	b.Ledger.LimitTenants(func() int64 { _, limit := p.Pressure.Memory(); return limit })
 	if chain == nil {

@@ -248,17 +248,34 @@ const opSize = 160
 // Size returns the approximate size of the changes in bytes. A message that consecutive changes
 // share counts once.
 func (b *Batch) Size() (n int) {
+	b.Sizes(func(_ string, bytes int) { n += bytes })
+	return n
+}
+
+// Sizes calls f with the part of Size of each series of changes in one mountpoint.
+func (b *Batch) Sizes(f func(mountpoint string, bytes int)) {
 	var last *mqtt.Message
+	series, n := "", 0
 	for i := range b.Ops {
 		op := &b.Ops[i]
-		n += opSize
-		m := op.Message
+		m, mountpoint := op.Message, op.Key.Mountpoint
 		if op.Kind == Append {
 			m = op.Entry.Message
 		}
+		if m != nil {
+			mountpoint = m.Mountpoint
+		}
+		if mountpoint != series {
+			f(series, n)
+			series, n = mountpoint, 0
+		}
+		n += opSize
 		if m != nil && m != last {
 			n += m.Size()
 			last = m
+		}
+		if s := op.Entry.Delivery.Share; s != nil {
+			n += len(s.Name) + len(s.Filter)
 		}
 		if s := op.Subscription; s != nil {
 			n += 64 + len(s.Filter) + len(s.ShareName)
@@ -267,7 +284,7 @@ func (b *Batch) Size() (n int) {
 			}
 		}
 	}
-	return n
+	f(series, n)
 }
 
 // Reset empties the batch for reuse.

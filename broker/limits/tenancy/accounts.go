@@ -67,7 +67,7 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 			continue
 		}
 		if all[mountpoint] == nil {
-			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0)), Publishing: make(Semaphore, 1)}
+			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0)), Publishing: make(Semaphore, 1), Loading: make(Semaphore, 2)}
 		}
 		if old := all[mountpoint].limits.Swap(l); old != nil && old.MessageRate != l.MessageRate {
 			all[mountpoint].paidUntil.Store(0)
@@ -86,6 +86,10 @@ type Account struct {
 	Uncommitted atomic.Int64
 	// Publishing is held while a publisher without a connection waits for those, and routes its message.
 	Publishing Semaphore
+	// WaitingWills is the memory of the wills that wait for Publishing, in bytes.
+	WaitingWills atomic.Int64
+	// Loading is held while a page of a queue is read from the store, which permits few such reads at a time.
+	Loading Semaphore
 
 	limits atomic.Pointer[Limits]
 	// paidUntil is the beat.Stamp at which the messages so far would have been within the rate.

@@ -134,8 +134,8 @@ func (r *running) show(ctx context.Context, c *admin.Call) (admin.Result, error)
 	mountpoint, scoped := c.Args["mountpoint"]
 	now, search := time.Now(), c.Search()
 	list := slices.DeleteFunc(r.bans.all(), func(b *ban) bool {
-		return !b.active(now) || !search.Matches(b.value, b.Reason) || only.kind != "" && (b.kind != only.kind || b.value != only.value) ||
-			scoped && (!b.scoped || mountpointName(b.mountpoint) != mountpointName(mountpoint))
+		return scoped && (!b.scoped || mountpointName(b.mountpoint) != mountpointName(mountpoint)) || // first, so that the duration reveals nothing about others
+			!b.active(now) || !search.Matches(b.value, b.Reason) || only.kind != "" && (b.kind != only.kind || b.value != only.value)
 	})
 	t := admin.Table{Columns: columns}
 	if limit > 0 && len(list) > limit {

@@ -65,9 +65,9 @@ func selection(c *admin.Call) (match func(*spool.Entry) bool, err error) {
 	mountpoint, oneMountpoint := c.Flag("mountpoint")
 	return func(e *spool.Entry) bool {
 		m := e.Message
-		return (text == "" || e.ID == id) && (filter == "" || topic.Match(filter, m.Topic)) &&
-			(client == "" || m.Publisher.ClientID == client) && (user == "" || m.Owner.Username() == user) &&
-			(!oneMountpoint || m.Mountpoint == mountpoint)
+		return (!oneMountpoint || m.Mountpoint == mountpoint) && // first, so that the duration reveals nothing about others
+			(text == "" || e.ID == id) && (filter == "" || topic.Match(filter, m.Topic)) &&
+			(client == "" || m.Publisher.ClientID == client) && (user == "" || m.Owner.Username() == user)
 	}, nil
 }
 

@@ -56,7 +56,7 @@ func parseRetainQuery(c *admin.Call) (q retainQuery, err error) {
 		}
 		expr, isRegexp := strings.CutPrefix(o.Value, "~")
 		var re *admin.Pattern
-		if isRegexp {
+		if isRegexp && o.Name != "after" {
 			if re, err = admin.CompilePattern(expr); err != nil {
 				return q, fmt.Errorf("%w: --%s=%s: %v", admin.ErrUsage, o.Name, o.Value, err)
 			}
@@ -115,7 +115,17 @@ func (rc retainedCommands) eachRetained(ctx context.Context, now time.Time, q *r
 		return q.payload != nil && !q.payload.matches(ctx, string(m.Payload)) || f(m)
 	}
 	if q.names != nil {
-		rc.router.retained.From(q.from, func(m *mqtt.Message) bool {
+		from, only := q.from, q.mountpoint.only
+		switch { // the duration of a tenant's scan must not depend on a position among the topics of others
+		case only && q.fromMount > q.mountpoint.text:
+			return
+		case only && q.fromMount < q.mountpoint.text:
+			from = retain.At(q.mountpoint.text, "", 0)
+		}
+		rc.router.retained.From(from, func(m *mqtt.Message) bool {
+			if only && m.Mountpoint != q.mountpoint.text {
+				return false
+			}
 			return m.Expired(now) || !q.mountpoint.matches(ctx, m.Mountpoint) || !q.names.Matches(ctx, m.Topic) || more(m)
 		})
 		return

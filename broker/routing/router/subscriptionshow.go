@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/admin/query"
@@ -54,9 +55,10 @@ func (r *Router) subscribers(node, of string) query.Source {
 	for _, f := range subscriberFields {
 		s.Fields = append(s.Fields, query.Field{Name: f.name, Kind: f.kind})
 	}
-	s.Scan = func(ctx context.Context, _ *query.Plan, f func(query.Row) bool) error {
+	s.Scan = func(ctx context.Context, p *query.Plan, f func(query.Row) bool) error {
 		n := 0
-		r.subs.Each(of, func(_, share, filter string, x Subscriber, o subtrie.Options) bool {
+		only, confined := p.Exactly(slices.IndexFunc(s.Fields, func(f query.Field) bool { return f.Name == "mountpoint" }))
+		r.subs.EachIn(func(mountpoint string) bool { return !confined || mountpoint == only }, of, func(_, share, filter string, x Subscriber, o subtrie.Options) bool {
 			n++
 			return (n%1024 != 0 || ctx.Err() == nil) && (o.Flags&subtrie.Remote != 0 ||
 				f(&subscriberRow{node, x.Key(), mqtt.Share{Name: share, Filter: filter}, o, x}))

@@ -19,6 +19,11 @@ type place[S comparable] struct {
 // change the trie. Subscriptions that are added or removed meanwhile may be missed. All others are
 // visited once.
 func (t *Trie[S]) Each(of string, f func(mountpoint, share, filter string, s S, o Options) bool) {
+	t.EachIn(func(string) bool { return true }, of, f)
+}
+
+// EachIn is Each for the mountpoints that in selects. Its duration does not depend on the subscriptions of others.
+func (t *Trie[S]) EachIn(in func(mountpoint string) bool, of string, f func(mountpoint, share, filter string, s S, o Options) bool) {
 	var roots []*node[S]
 	for todo := []*table[S]{t.mounts.Load()}; len(todo) > 0; {
 		at := todo[len(todo)-1]
@@ -35,7 +40,7 @@ func (t *Trie[S]) Each(of string, f func(mountpoint, share, filter string, s S, 
 	}
 	for _, root := range roots {
 		w := walk[S]{trie: t, mountpoint: root.label(), of: of, f: f}
-		if !w.below(root) {
+		if in(w.mountpoint) && !w.below(root) {
 			return
 		}
 	}

@@ -215,7 +215,7 @@ func (r commands) historyCommand(node string) admin.Command {
 			id := shortened(c.Arg("client-id"))
 			mountpoint, only := c.Flag("mountpoint")
 			found := r.reg.disconnects.newest(limit, func(key mqtt.SessionKey) bool {
-				return (id == "" || key.ClientID == id) && (!only || key.Mountpoint == mountpoint)
+				return (!only || key.Mountpoint == mountpoint) && (id == "" || key.ClientID == id)
 			})
 			if err := admin.Reserve(ctx, int64(len(found)*len(columns))*admin.CellBytes); err != nil {
 				return nil, err

@@ -2,6 +2,8 @@ package registry
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session"
@@ -17,11 +19,17 @@ const (
 	reserveShare = 1000
 	// shortQueue is the number of messages up to which a queue does not compete with long ones for room.
 	shortQueue = 1000
+	// maxTenantShare is the length of a tenant's shared subscription in bytes. It is stored with each of its messages.
+	maxTenantShare = 256
+	// maxWaitingWills is the value of tenancy.Account.WaitingWills from which the tenant's clients get no further wills.
+	maxWaitingWills = 8 << 20
 )
 
 // ErrRoom refuses a persistent session, a subscription or a will, because memory for them is short and
 // their user holds much of it.
 var ErrRoom = errors.New("registry: max_session_memory or memory_limit is nearly reached, and the sessions of this user or its tenant hold most of it: remove sessions or subscriptions of the user, or raise the limit")
+
+var errLongShare = fmt.Errorf("registry: a shared subscription of a tenant may have %d bytes: use a shorter share name or filter", maxTenantShare)
 
 // footprint returns the bytes that the client has in pools.sessions. Called with the lock held.
 func (c *Client) footprint() int64 {
@@ -63,10 +71,13 @@ func (c *Client) ConnectionMemory() int {
 	return 0
 }
 
-// MaySubscribe returns ErrRoom if the client's user has no room for a subscription to a filter as sent.
+// MaySubscribe returns an error, usually ErrRoom, if the client's user has no room for a subscription to a filter as sent.
 // An existing subscription can always be replaced. The caller holds the lock.
 func (c *Client) MaySubscribe(sent string) error {
 	err := c.reg.mayGrow(c.payer, session.SubscriptionBytes(sent))
+	if len(sent) > maxTenantShare && strings.HasPrefix(sent, "$share/") && c.reg.Tenants.Of(c.key.Mountpoint) != nil {
+		err = errLongShare
+	}
 	if err != nil {
 		if _, replaces := c.st.Subscription(sent); replaces {
 			return nil
@@ -78,6 +89,9 @@ func (c *Client) MaySubscribe(sent string) error {
 // mayConnect returns ErrRoom if the user of a connection has no room for its persistent session or its
 // large will. c is the client that has the identifier, locked, or nil.
 func (r *Registry) mayConnect(n *Connection, c *Client) error {
+	if a := r.Tenants.Of(n.Info.Key.Mountpoint); a != nil && n.Will != nil && a.WaitingWills.Load() >= maxWaitingWills {
+		return ErrRoom
+	}
 	var more int64
 	exists := c != nil && !c.dead && c.st != nil
 	if n.Expiry > 0 && !(exists && c.st.Persistent()) {

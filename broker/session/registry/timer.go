@@ -18,11 +18,12 @@ type timer struct {
 
 // timers runs one goroutine at the earliest due time of all clients.
 type timers struct {
-	mu     sync.Mutex
-	heap   timerHeap
-	wake   *time.Timer
-	closed bool
-	held   bool // no timer fires, and the heap is not ordered
+	mu      sync.Mutex
+	heap    timerHeap
+	wake    *time.Timer
+	closed  bool
+	running bool // runDue is, and sets wake when it ends
+	held    bool // no timer fires, and the heap is not ordered
 	// notBefore is the earliest time for any timer, see Suspend.
 	notBefore time.Time
 }
@@ -116,11 +117,15 @@ func (r *Registry) scheduleWake() {
 
 // runDue processes all due clients.
 func (r *Registry) runDue() {
-	now := time.Now()
-	for {
-		t := &r.timers
+	now, t := time.Now(), &r.timers
+	t.mu.Lock()
+	again := t.running
+	t.running = true
+	t.mu.Unlock()
+	for !again {
 		t.mu.Lock()
 		if t.closed || t.held || len(t.heap) == 0 || t.heap[0].due.After(now) || t.notBefore.After(now) {
+			t.running = false
 			r.scheduleWake()
 			t.mu.Unlock()
 			return

@@ -320,6 +320,19 @@ var floods = []resource{
 		}
 		return timetest.Until(time.Minute, func() bool { return x.expect(`"queue_size":750`, "session/show?--queue_size") == nil })
 	}},
+	{name: "stored deliveries", exhaust: func(x *tenant) bool {
+		c := x.client()
+		for i := range 20 {
+			x.check(c.publish(fmt.Sprint("t/", i), noise, true))
+		}
+		for range 40 {
+			s, err := x.connect(packet.Connect{SessionExpiry: 3600})
+			x.check(cmp.Or(err, s.subscribe("t/#")))
+			go s.discard()
+		}
+		return c.subscribe(fmt.Sprintf("$share/%060000d/t", 0)) != nil &&
+			timetest.Until(time.Minute, func() bool { return x.counted("queue_message_in") >= 20*40 })
+	}},
 	{name: "all pools at once", restart: true, exhaust: func(x *tenant) bool {
 		for round := range 2 {
 			x = x.anotherUser()

@@ -1,0 +1,33 @@
+package core
+
+import (
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// commitMeter keeps tenancy.Account.Uncommitted. All commits pass through it, so no writer can omit the charge.
+type commitMeter struct {
+	store.Store
+	tenants *tenancy.Accounts
+}
+
+// Commit implements store.Committer.
+func (m commitMeter) Commit(b *store.Batch, done func(error)) {
+	if len(m.tenants.All()) == 0 {
+		m.Store.Commit(b, done)
+		return
+	}
+	charges := map[*tenancy.Account]int64{}
+	b.Sizes(func(mountpoint string, bytes int) {
+		if a := m.tenants.Of(mountpoint); a != nil {
+			a.Uncommitted.Add(int64(bytes))
+			charges[a] += int64(bytes)
+		}
+	})
+	m.Store.Commit(b, func(err error) {
+		for a, bytes := range charges {
+			a.Uncommitted.Add(-bytes)
+		}
+		done(err)
+	})
+}
