@@ -168,7 +168,7 @@ release-test: ## follow the README.md of such a release, as root: apt, dnf, cont
 	packaging/release/test
 
 # The packages in which goroutines share the most. The state machines of cluster/ have none.
-RACY = ./broker/core ./broker/conn ./scripting/engine ./broker ./broker/session/registry ./broker/routing/router ./broker/spool \
+RACY = ./broker/core ./broker/conn ./scripting/engine ./broker ./broker/session/registry ./broker/routing/router ./broker/spool ./broker/shared \
   ./broker/transport/engine/epoll ./broker/transport/listener ./broker/hook \
   ./broker/plugins/bridge ./broker/plugins/sink ./broker/plugins/webhook ./broker/plugins/workqueue
 RACY_CLUSTER = ./cluster ./cluster/replication/replica ./cluster/transport/call ./cluster/transport/link

@@ -16,6 +16,8 @@ import (
 //
 // Spec: MQTT 5.0 §4.3, §4.4, §4.9.
 type outbox struct {
+	alarmed bool // AlarmDown is raised because all messages are refused
+
 	b       *bridge
 	sources *sources
 	journal journal

@@ -67,8 +67,12 @@ func (o *outbox) refusedForNow(it *item, a packet.Ack, now time.Time) {
 	}
 	// If nothing else is accepted, the remote broker has an outage, and the messages are not to blame.
 	othersPass := o.search.accepts > h.accepts
-	overdue := h.backOff(it.position(), now, o.b.spec.Restart) >= patience
-	if overdue && (othersPass || len(o.holds.byTopic) == 1) {
+	waited := h.backOff(it.position(), now, o.b.spec.Restart)
+	if waited >= o.b.set.timing.Alarm && !othersPass {
+		o.alarmed = true
+		o.b.set.alarms.Raise(AlarmDown, o.b.spec.Name, "the broker at "+o.b.spec.Remote.String()+" accepts no messages; "+why)
+	}
+	if waited >= patience && (othersPass || len(o.holds.byTopic) == 1 || o.holds.full()) { // no other topic can be tried
 		if a.Code == mqtt.QuotaExceeded || !othersPass { // the next message gets the same time
 			h.since = time.Time{}
 		}
@@ -92,8 +96,17 @@ func (b *bridge) noteSetAside(topic, why string) {
 
 // accepted records that the remote broker has accepted an item.
 func (o *outbox) accepted(it *item) {
+	o.clearAlarm()
 	if o.search.accepted(it); it.hold != nil && !it.hold.precedes(it.position()) {
 		it.hold.since = time.Time{}
+	}
+}
+
+// clearAlarm clears the alarm if refusedForNow has raised it.
+func (o *outbox) clearAlarm() {
+	if o.alarmed {
+		o.alarmed = false
+		o.b.set.alarms.Clear(AlarmDown, o.b.spec.Name)
 	}
 }
 
@@ -157,6 +170,8 @@ func (o *outbox) saveHolds() error {
 	if err := o.journal.store.SaveState(o.b.holdsKey(), o.holds.encode()); err != nil {
 		return fmt.Errorf("bridge: storing the topics that are set aside: %w", err)
 	}
-	o.holds.changed = false
+	if o.holds.changed = false; len(o.holds.byTopic) == 0 {
+		o.clearAlarm()
+	}
 	return nil
 }
