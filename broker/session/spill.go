@@ -20,7 +20,7 @@ const placeholderBytes = 512
 const placeholderTopic = 256
 
 // inflightBytes is the approximate memory of an entry of the window without its message.
-const inflightBytes = 128
+const inflightBytes = 256
 
 // Placeholder returns the message that stands for a stored message in flight: it has no payload, no
 // properties, and no topic if that is long. It returns nil if the message stays in memory, because it is small or another member of

@@ -142,7 +142,9 @@ func TestAcceptance_RecordsInRollingUpgrade(t *testing.T) {
 		x.Start(i)
 		x.AwaitConverged()
 		if i == 3 {
-			says(x, 3, "", "api-key", "delete", "key=revoked")
+			if out, err := x.Admin(3, "api-key", "delete", "key=revoked"); err != nil {
+				t.Fatalf("%v\n%s", err, out)
+			}
 			says(x, 3, x.Name(1), "set", "--all", "--persist", "max_inflight_messages=31")
 			says(x, 1, "31", "show", "max_inflight_messages", "--format=csv")
 		}
