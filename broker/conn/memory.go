@@ -276,7 +276,7 @@ func connectionMemory(cl *registry.Client, now time.Time) (c *Conn, bytes int, s
 		return nil, 0, false
 	}
 	bytes = c.Buffered(func(p []byte) int { return len(p) }) + cl.ConnectionMemory() + c.feedings().bytes()
-	cl.Session().Each(func(it mqtt.Queued) { bytes += it.Message.Size() })
+	cl.Session().Each(func(it mqtt.Queued) { bytes += registry.EntryBytes + it.Message.Size() })
 	return c, bytes, c.blocked && now.Sub(c.pending.stuck) >= stallTimeout
 }
 

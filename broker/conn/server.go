@@ -307,19 +307,39 @@ func (a *internTable[T]) of(v T) *T {
 //
 // Spec: MQTT 5.0 §4.8.2.
 func (s *Server) collect(now time.Time, mountpoint string, share mqtt.Share) {
-	s.Router.Waiting(mountpoint, share, func(x router.Subscriber) {
-		member, ok := x.(*registry.Client)
-		if !ok {
-			return
-		}
-		var b store.Batch
-		flush := s.Registry.HandOver(now, member, false, member.TakeUnsent(&share, &b), &b)
-		if !b.Empty() {
-			b.Submit(s.Store, s.committed)
-		}
-		flush()
-		member.PassOn(share, false)
+	type task struct {
+		s     *Server
+		share mqtt.Share
+	}
+	a, complete := s.Tenants.Of(mountpoint), false
+	a.IfTimeLeft(func() { // this may be an event loop, or the goroutine of the store
+		began := time.Now()
+		complete = true
+		s.Router.Waiting(mountpoint, share, func(x router.Subscriber) {
+			if complete = a == nil || time.Since(began) < tenantSlice; complete {
+				s.collectFrom(now, x, share)
+			}
+		})
 	})
+	if !complete {
+		a.Later(task{s, share}, func() {
+			s.Router.Waiting(mountpoint, share, func(x router.Subscriber) { s.collectFrom(time.Now(), x, share) })
+		})
+	}
+}
+
+func (s *Server) collectFrom(now time.Time, x router.Subscriber, share mqtt.Share) {
+	member, ok := x.(*registry.Client)
+	if !ok {
+		return
+	}
+	var b store.Batch
+	flush := s.Registry.HandOver(now, member, false, member.TakeUnsent(&share, &b), &b)
+	if !b.Empty() {
+		b.Submit(s.Store, s.committed)
+	}
+	flush()
+	member.PassOn(share, false)
 }
 
 // shares returns the share groups among subscriptions.

@@ -279,6 +279,9 @@ func (b *Batch) Sizes(f func(mountpoint string, bytes int)) {
 		}
 		if s := op.Subscription; s != nil {
 			n += 64 + len(s.Filter) + len(s.ShareName)
+			if s.Retained != nil {
+				n += len(s.Retained.After)
+			}
 			if s.Requested != nil {
 				n += len(s.Requested.Topic)
 			}

@@ -422,7 +422,7 @@ modules:
       - name: lmqRetainRefused
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.5.3
         type: counter
-        help: "Messages with RETAIN that were refused, or routed and not retained, because max_retained_memory was reached or their user held most of it."
+        help: "Messages with RETAIN that were refused, or routed and not retained, because max_retained_memory was reached, or their user held most of it or of a nearly full disk."
       - name: lmqLimitRetainMemoryBytes
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.5.4
         type: gauge
@@ -2468,7 +2468,7 @@ modules:
       - name: lmqSpoolDroppedStoreTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.9
         type: counter
-        help: "Messages without an acknowledgement that were not stored in a spool because the disk was full, the store had failed, or the node was leaving the cluster. The sum of all rows."
+        help: "Messages without an acknowledgement that were not stored in a spool because the disk or their share of it was full, the store had failed, or the node was leaving the cluster. The sum of all rows."
       - name: lmqSpoolEntries
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.2
         type: gauge
@@ -2520,7 +2520,7 @@ modules:
       - name: lmqSpoolDroppedStore
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.10
         type: counter
-        help: "Messages without an acknowledgement that were not stored in a spool because the disk was full, the store had failed, or the node was leaving the cluster."
+        help: "Messages without an acknowledgement that were not stored in a spool because the disk or their share of it was full, the store had failed, or the node was leaving the cluster."
         indexes:
           - {labelname: lmqSpoolSpool, type: DisplayString}
       - name: lmqSpoolName

@@ -96,6 +96,7 @@ type Account struct {
 	paidUntil atomic.Int64
 	// busyUntil is the same for the time of IfTimeLeft.
 	busyUntil atomic.Int64
+	tasks     tasks
 }
 
 var noLimits = NoLimits()

@@ -205,6 +205,9 @@ func (b *Batch) policyOr(r *Router) Policy {
 	return r.Policy()
 }
 
+// visitsPerMessage is the average number of members that Redistribute considers for a message.
+const visitsPerMessage = 32
+
 // Redistribute delivers undelivered messages of one member of a share group to other members, in order. b
 // is the commit that removes them from it. Unless the member has left permanently, only online members get
 // messages. It returns the messages that remain, and the subscribers to flush after b is submitted.
@@ -212,11 +215,24 @@ func (b *Batch) policyOr(r *Router) Policy {
 // Spec: MQTT 5.0 §4.8.2.
 func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber, permanently bool,
 	items []mqtt.Queued, b *store.Batch) (left []mqtt.Queued, flush []Subscriber) {
+	type choice struct {
+		to    subtrie.Match[Subscriber]
+		ready mqtt.Readiness
+		left  int
+	}
+	choices := map[mqtt.Share]*choice{}
 	for _, it := range items {
 		g, found := r.subs.Group(mountpoint, *it.Delivery.Share)
 		var to subtrie.Match[Subscriber]
-		if found {
-			to, found = r.choose(r.Policy(), &g, from)
+		if c := choices[*it.Delivery.Share]; found && c != nil && c.left > 0 && c.to.Subscriber.Readiness() >= c.ready {
+			to, c.left = c.to, c.left-1
+		} else if found {
+			// Unless a member is idle, a choice visits all. In a large group it then holds for several messages.
+			if to, found = r.choose(r.Policy(), &g, from); found && g.Members.Len() >= visitsPerMessage {
+				if ready := to.Subscriber.Readiness(); ready < mqtt.Idle {
+					choices[*it.Delivery.Share] = &choice{to, ready, g.Members.Len() / visitsPerMessage}
+				}
+			}
 		}
 		if found {
 			to = r.permittedMember(it.Message, &g, to, from, firstHop(r.Policy()))

@@ -18,8 +18,8 @@ const (
 	minPinnedShare = 32
 	// sharedPayload is the size in bytes from which a payload counts once for all its receivers.
 	sharedPayload = 128
-	// entryBytes is the memory of a message in a session beyond mqtt.Message.Size: its entry in a list that grows by doubling.
-	entryBytes = 256
+	// EntryBytes is the memory of a message in a session beyond mqtt.Message.Size: its entry in a list that grows by doubling.
+	EntryBytes = 256
 )
 
 // census is the state of CountUsers.
@@ -128,7 +128,7 @@ func (s payloadSet) messageSize(m *mqtt.Message) int {
 func (c *Client) pinned(seen payloadSet, connections bool) (n int) {
 	switch {
 	case connections && c.online:
-		c.st.Each(func(it mqtt.Queued) { n += entryBytes + seen.messageSize(it.Message) })
+		c.st.Each(func(it mqtt.Queued) { n += EntryBytes + seen.messageSize(it.Message) })
 		return n + c.conn.Buffered(seen.size)
 	case c.st.Persistent():
 		return c.st.Pinned(c.limits(), seen.messageSize)

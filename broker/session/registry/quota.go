@@ -21,6 +21,8 @@ const (
 	shortQueue = 1000
 	// maxTenantShare is the length of a tenant's shared subscription in bytes. It is stored with each of its messages.
 	maxTenantShare = 256
+	// maxWaitingGroups is the number of background tasks from which a tenant gets no further shared subscriptions.
+	maxWaitingGroups = 10_000
 	// maxWaitingWills is the value of tenancy.Account.WaitingWills from which the tenant's clients get no further wills.
 	maxWaitingWills = 8 << 20
 )
@@ -30,6 +32,8 @@ const (
 var ErrRoom = errors.New("registry: max_session_memory or memory_limit is nearly reached, and the sessions of this user or its tenant hold most of it: remove sessions or subscriptions of the user, or raise the limit")
 
 var errLongShare = fmt.Errorf("registry: a shared subscription of a tenant may have %d bytes: use a shorter share name or filter", maxTenantShare)
+
+var errManyGroups = errors.New("registry: the messages of very many share groups of the tenant are being passed to other members: subscribe again later")
 
 // footprint returns the bytes that the client has in pools.sessions. Called with the lock held.
 func (c *Client) footprint() int64 {
@@ -75,8 +79,12 @@ func (c *Client) ConnectionMemory() int {
 // An existing subscription can always be replaced. The caller holds the lock.
 func (c *Client) MaySubscribe(sent string) error {
 	err := c.reg.mayGrow(c.payer, session.SubscriptionBytes(sent))
-	if len(sent) > maxTenantShare && strings.HasPrefix(sent, "$share/") && c.reg.Tenants.Of(c.key.Mountpoint) != nil {
+	switch a := c.reg.Tenants.Of(c.key.Mountpoint); {
+	case a == nil || !strings.HasPrefix(sent, "$share/"):
+	case len(sent) > maxTenantShare:
 		err = errLongShare
+	case a.WaitingTasks() >= maxWaitingGroups:
+		err = errManyGroups
 	}
 	if err != nil {
 		if _, replaces := c.st.Subscription(sent); replaces {

@@ -141,7 +141,7 @@ func (r *Registry) pause(d time.Duration) bool {
 	}
 }
 
-// passes has the share groups for which a goroutine runs passOn, with the call that it must make next. Safe for
+// passes has the share groups for which a pass runs, with the call that it must make next. Safe for
 // concurrent use.
 type passes struct {
 	mu   sync.Mutex // a leaf
@@ -162,7 +162,7 @@ const (
 	passPermanently
 )
 
-// request notes a call, and reports whether a goroutine must be started for it.
+// request notes a call, and reports whether a pass must be started for it.
 func (p *passes) request(key passKey, x passKind) (start bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -171,7 +171,7 @@ func (p *passes) request(key passKey, x passKind) (start bool) {
 	return !running
 }
 
-// take returns the next call. After noPass the goroutine must end.
+// take returns the next call. After noPass the pass must end.
 func (p *passes) take(key passKey) passKind {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -195,14 +195,33 @@ func (c *Client) PassOn(share mqtt.Share, permanently bool) {
 	if permanently {
 		x = passPermanently
 	}
-	if !p.request(key, x) {
-		return
+	if p.request(key, x) {
+		(&pass{key: key}).schedule()
 	}
-	go func() {
-		for x := p.take(key); x != noPass; x = p.take(key) {
-			c.passOn(share, x == passPermanently)
+}
+
+// pass is the progress of PassOn. Each page is a task of its own, so that the many groups of a tenant need only one goroutine.
+type pass struct {
+	key   passKey
+	kind  passKind
+	after uint64        // number of the last message that is dealt with
+	wait  time.Duration // until the next page
+}
+
+func (x *pass) schedule() {
+	c := x.key.from
+	c.reg.Tenants.Of(c.key.Mountpoint).Later(x, func() {
+		for x.kind == noPass || !c.passOn(x) {
+			if x.kind, x.after, x.wait = c.reg.passes.take(x.key), 0, 0; x.kind == noPass {
+				return
+			}
 		}
-	}()
+		if x.wait > 0 {
+			time.AfterFunc(x.wait, x.schedule)
+		} else {
+			x.schedule()
+		}
+	})
 }
 
 // sharedBacklog returns the client's backlog, and whether passOn may take messages from it.
@@ -221,32 +240,29 @@ func (c *Client) mayPassOn(permanently bool) bool {
 	return !c.dead && !c.migratingLocked() && (permanently || c.conn == nil)
 }
 
-// passOn implements PassOn. Each page leaves the session in the commit that stores it for the other members.
-func (c *Client) passOn(share mqtt.Share, permanently bool) {
-	r, after := c.reg, uint64(0)
-	for wait := time.Duration(0); r.pause(wait); {
-		l, ok := c.sharedBacklog(permanently)
-		if !ok {
-			return
-		}
-		connected, ready := r.takers(c, share, permanently)
-		if connected && !ready {
-			wait = longer(wait)
-			continue
-		}
-		var page []mqtt.Queued
-		wait, l.After = 0, max(l.After, after)
-		if err := r.pages(c.key, l, func(p []mqtt.Queued) bool { page = p; return false }); err != nil || page == nil {
-			return
-		}
-		moved, left, err := c.passPage(page, share, permanently)
-		switch {
-		case err != nil, moved == 0 && left > 0 && !connected:
-			return
-		case moved == 0 || left == 0: // otherwise the members were full
-			after = page[len(page)-1].Number
-		}
+// passOn handles the next page for PassOn, and reports whether more may follow. The page leaves the session in the commit
+// that stores it for the other members.
+func (c *Client) passOn(x *pass) (more bool) {
+	r, share, permanently := c.reg, x.key.share, x.kind == passPermanently
+	l, ok := c.sharedBacklog(permanently)
+	if !ok || !r.pause(0) {
+		return false
 	}
+	connected, ready := r.takers(c, share, permanently)
+	if connected && !ready {
+		x.wait = longer(x.wait)
+		return true
+	}
+	var page []mqtt.Queued
+	x.wait, l.After = 0, max(l.After, x.after)
+	if err := r.pages(c.key, l, func(p []mqtt.Queued) bool { page = p; return false }); err != nil || page == nil {
+		return false
+	}
+	moved, left, err := c.passPage(page, share, permanently)
+	if moved == 0 || left == 0 { // otherwise the members were full
+		x.after = page[len(page)-1].Number
+	}
+	return err == nil && (moved > 0 || left == 0 || connected)
 }
 
 // takers reports whether a share group has another member that is connected to this node, and whether one of these has

@@ -289,7 +289,7 @@ var floods = []resource{
 			for j := range 1000 {
 				filters = append(filters, fmt.Sprintf("$share/%d-%d/t", i, j))
 			}
-			x.check(c.subscribe(filters...))
+			brokertest.Eventually(x.t, func() bool { return c.subscribe(filters...) == nil })
 		}
 		refusal := x.client().publish("t", nil, false)
 		for range 30 { // minutes of work
@@ -332,6 +332,20 @@ var floods = []resource{
 		}
 		return c.subscribe(fmt.Sprintf("$share/%060000d/t", 0)) != nil &&
 			timetest.Until(time.Minute, func() bool { return x.counted("queue_message_in") >= 20*40 })
+	}},
+	{name: "share groups with a backlog", exhaust: func(x *tenant) bool {
+		var filters []string
+		for i := range 2000 {
+			filters = append(filters, fmt.Sprint("$share/g/", i))
+		}
+		c, err := x.connect(packet.Connect{SessionExpiry: 3600})
+		x.check(cmp.Or(err, c.subscribe(filters...)))
+		publisher := x.client()
+		for range 30 {
+			x.check(publisher.publish("0", noise, false))
+		}
+		x.check(c.Send(&packet.Unsubscribe{PacketID: 2, Filters: filters[1:]}))
+		return !refused(100, func(int) error { return x.work() }) // meanwhile the backlog is searched for each group
 	}},
 	{name: "all pools at once", restart: true, exhaust: func(x *tenant) bool {
 		for round := range 2 {
