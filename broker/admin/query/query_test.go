@@ -263,7 +263,7 @@ func TestMatches(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, text := range texts {
-			if got, want := c.compares(String(text)), regexp.MustCompile(expr).MatchString(text); got != want {
+			if got, want := c.compares(t.Context(), String(text)), regexp.MustCompile(expr).MatchString(text); got != want {
 				t.Errorf("%q matches %q: got %t, part %q", expr, text, got, c.part)
 			}
 		}

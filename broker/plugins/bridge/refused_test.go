@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
@@ -11,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
 	"github.com/lunemq/lunemq/broker/store/memstore"
+	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
 // series returns messages for send, with ascending sizes.
@@ -202,4 +204,28 @@ func TestBridge_IncomingSetAside(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestBridge_AllRefused: a bridge that is connected but gets nothing across raises its alarm.
+func TestBridge_AllRefused(t *testing.T) {
+	t.Parallel()
+	full := true
+	remote := startFussy(t, mqtt.V5, func(_ *fussy, p packet.Packet) reaction {
+		if _, ok := p.(*packet.Publish); ok && full {
+			return noQuota
+		}
+		return accept
+	})
+	var raised atomic.Bool
+	alarms := new(alarm.List)
+	alarms.Observe(func(e alarm.Event) {
+		if e.Alarm.Name == bridge.AlarmDown {
+			raised.Store(e.Change != alarm.Cleared)
+		}
+	})
+	local, _ := start(t, brokertest.Options{Alarms: alarms}, remote.addr, "mqtt_version=5", "restart_timeout=1", "topic.1=* out 1")
+	send(t, local, "a=1", "b=1")
+	brokertest.Eventually(t, raised.Load)
+	remote.with(func() { full = false })
+	brokertest.Eventually(t, func() bool { return !raised.Load() })
 }
