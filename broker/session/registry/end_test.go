@@ -35,7 +35,7 @@ func TestEnd_VeryManySubscriptions(t *testing.T) {
 				r.Disconnect(time.Now(), c.key, mqtt.AdministrativeAction, true)
 			} else {
 				r.Detach(time.Now(), c, d, true)
-				pass(expiry + time.Second)
+				elapse(expiry + time.Second)
 			}
 			synctest.Wait()
 			if r.Get(c.key) != nil || len(removed) != manySubscriptions+1 {
@@ -60,7 +60,7 @@ func TestEnd_DelayedWill(t *testing.T) {
 		}
 		c, d, _ := attach(r, e, time.Hour, will(time.Minute))
 		r.Detach(time.Now(), c, d, true)
-		pass(2 * time.Minute)
+		elapse(2 * time.Minute)
 		synctest.Wait()
 		if removes == nil || removes.Key != c.key || removes.Will != nil {
 			t.Errorf("with the will is committed %+v", removes)

@@ -130,10 +130,10 @@ func TestMigrations_Expiry(t *testing.T) {
 		c, d, _ := attach(r, e, time.Minute, will(time.Second))
 		r.Detach(time.Now(), c, d, true)
 		r.Migrations().SetTransit(moving, transit{e})
-		pass(time.Hour)
+		elapse(time.Hour)
 		e.expect(t, "offline c")
 		r.Migrations().SetTransit(moving, nil)
-		pass(time.Millisecond)
+		elapse(time.Millisecond)
 		e.expect(t, "expired c", "will w")
 	})
 }

@@ -134,7 +134,7 @@ func (e *events) expect(t *testing.T, want ...string) {
 	e.list = nil
 }
 
-func pass(d time.Duration) { timetest.Sleep(d) }
+func elapse(d time.Duration) { timetest.Sleep(d) }
 
 func TestExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -143,16 +143,16 @@ func TestExpiry(t *testing.T) {
 		c, d, _ := attach(r, e, time.Hour, nil)
 		r.Detach(time.Now(), c, d, true)
 		e.expect(t, "offline c")
-		pass(59 * time.Minute)
+		elapse(59 * time.Minute)
 		e.expect(t)
 		if _, _, present := attach(r, e, time.Hour, nil); !present {
 			t.Error("the session was gone before its time")
 		}
-		pass(2 * time.Hour) // connected sessions do not expire
+		elapse(2 * time.Hour) // connected sessions do not expire
 		e.expect(t)
 		r.Disconnect(time.Now(), c.Key(), mqtt.AdministrativeAction, false)
 		e.expect(t, "offline c")
-		pass(61 * time.Minute)
+		elapse(61 * time.Minute)
 		e.expect(t, "expired c")
 		if r.Len() != 0 {
 			t.Error("the session is still there")
@@ -170,19 +170,19 @@ func TestWill_Delay(t *testing.T) {
 		c, d, _ := attach(r, e, time.Hour, will(10*time.Second))
 		r.Detach(time.Now(), c, d, true)
 		e.expect(t, "offline c")
-		pass(9 * time.Second)
+		elapse(9 * time.Second)
 		c, d, _ = attach(r, e, time.Hour, will(10*time.Second)) // [MQTT-3.1.3-9]
-		pass(time.Minute)
+		elapse(time.Minute)
 		e.expect(t)
 		r.Detach(time.Now(), c, d, true)
-		pass(11 * time.Second)
+		elapse(11 * time.Second)
 		e.expect(t, "offline c", "will w")
 		c, d, _ = attach(r, e, 0, will(0))
 		r.Detach(time.Now(), c, d, false) // a goodbye
 		e.expect(t, "gone c")
 		c, d, _ = attach(r, e, 5*time.Second, will(time.Hour))
 		r.Detach(time.Now(), c, d, true)
-		pass(6 * time.Second) // the session ends first
+		elapse(6 * time.Second) // the session ends first
 		e.expect(t, "offline c", "expired c", "will w")
 	})
 }
@@ -208,9 +208,9 @@ func TestSuspend(t *testing.T) {
 		defer r.Close()
 		r.Suspend(time.Now().Add(time.Minute))
 		r.Restore(time.Now(), &store.Session{Key: mqtt.SessionKey{ClientID: "c"}, Expiry: time.Second, Offline: time.Now().Add(-time.Hour)}, StoredQueue{}, queue.Limits{})
-		pass(59 * time.Second)
+		elapse(59 * time.Second)
 		e.expect(t)
-		pass(2 * time.Second)
+		elapse(2 * time.Second)
 		e.expect(t, "expired c")
 	})
 }
@@ -275,7 +275,7 @@ func TestShow_Times(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, e := newTest()
 		defer r.Close()
-		pass(time.Hour)
+		elapse(time.Hour)
 		c, a, _ := attach(r, e, time.Hour, nil)
 		commands := admin.NewRegistry()
 		if err := commands.Add(Commands(r, "node")...); err != nil {
@@ -294,10 +294,10 @@ func TestShow_Times(t *testing.T) {
 		}
 		began := time.Now().UnixMilli()
 		f(began, began, nil)
-		pass(time.Minute)
+		elapse(time.Minute)
 		left := time.Now().UnixMilli()
 		r.Detach(time.Now(), c, a, false)
-		pass(time.Minute)
+		elapse(time.Minute)
 		f(nil, began, left)
 	})
 }

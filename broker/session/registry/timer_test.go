@@ -33,18 +33,18 @@ func TestHold_Order(t *testing.T) {
 		c, d := attachTo(r, e, 11)
 		r.Detach(now, c, d, true) // its hour begins now
 		e.expect(t, "offline 11")
-		pass(30 * time.Second)
+		elapse(30 * time.Second)
 		e.expect(t)
 		r.Release()
 		for i := range 40 {
 			if i != 11 && !stay[i] {
-				pass(time.Until(now.Add(time.Duration(i+1)*time.Minute)) - time.Second)
+				elapse(time.Until(now.Add(time.Duration(i+1)*time.Minute)) - time.Second)
 				e.expect(t)
-				pass(time.Second)
+				elapse(time.Second)
 				e.expect(t, fmt.Sprint("expired ", i))
 			}
 		}
-		pass(20 * time.Minute)
+		elapse(20 * time.Minute)
 		e.expect(t, "expired 11")
 	})
 }
