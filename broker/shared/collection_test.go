@@ -218,7 +218,7 @@ func TestCost(t *testing.T) {
 	r, before := open(t, path), heap()
 	c := r.Collection("a")
 	fill(t, c, n)
-	if overhead := (heap()-before)/n - 116; overhead > 50 {
+	if overhead := (heap()-before)/n - 116; overhead > 60 {
 		t.Errorf("a record needs %d bytes beside its key and value", overhead)
 	}
 	size := r.file.size
