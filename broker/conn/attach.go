@@ -97,9 +97,9 @@ func (a *attachment) reserveSession(now time.Time) {
 	cl := a.conn.lock()
 	a.conn.busy++
 	a.conn.unlock(cl)
-	b.Submit(a.conn.srv.Store, func(err error) {
+	b.Submit(a.conn.srv.Store, a.conn.afterCommit(func(err error) {
 		a.conn.spawn(func() { a.attachReserved(time.Now(), err) })
-	})
+	}))
 }
 
 // attachReserved attaches the client after the commit of reserveSession.
@@ -150,10 +150,10 @@ func (a *attachment) attach(now time.Time) {
 		return
 	}
 	if gone {
-		b.Submit(a.conn.srv.Store, func(err error) {
+		b.Submit(a.conn.srv.Store, a.conn.afterCommit(func(err error) {
 			a.conn.srv.committed(err)
 			a.conn.srv.reportAttach(time.Now(), a, err)
-		})
+		}))
 		flush()
 		a.conn.detach(now, true)
 		return
@@ -169,7 +169,7 @@ func (a *attachment) attach(now time.Time) {
 		a.accept(now, accepted, nil)
 		return
 	}
-	b.Submit(a.conn.srv.Store, func(err error) {
+	b.Submit(a.conn.srv.Store, a.conn.afterCommit(func(err error) {
 		now := time.Now()
 		if err == nil {
 			a.conn.srv.reportAttach(now, a, nil)
@@ -177,7 +177,7 @@ func (a *attachment) attach(now time.Time) {
 		a.accept(now, accepted, err)
 		a.conn.srv.reportAttach(now, a, err)
 		a.conn.ec.Wake()
-	})
+	}))
 	flush()
 }
 

@@ -315,6 +315,9 @@ var reservedTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.TopicNameInvali
 // something that no client could publish refuses it.
 func (s *Server) MayPublish(ctx context.Context, chain *hook.Chain,
 	q *hook.Publish) (hook.Verdict, *hook.PublishResult) {
+	if s.exceedsProperties(q.Message) {
+		return manyProperties, nil
+	}
 	if !special(q.Message) {
 		return s.askPublish(ctx, chain, q)
 	}

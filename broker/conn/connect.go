@@ -237,7 +237,11 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 		}
 	}
 	if in.conn.srv.Gate.Opened() {
-		a.coordinate(now)
+		if in.conn.account() != nil && !in.onWorker { // ending a session can take long, and the engine knows no group yet
+			in.runOnWorker(a.coordinate)
+		} else {
+			a.coordinate(now)
+		}
 		return
 	}
 	in.runOnWorker(func(time.Time) {

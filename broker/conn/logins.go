@@ -134,6 +134,9 @@ func (d *Listener) enter(c *Conn, now time.Time) {
 	if d.Free != nil && !quota.May(d.logins.len(), 1) { // a few logins are always permitted
 		free, limit = d.Free()
 	}
+	if d.Mountpoint != "" && d.logins.len() >= int64(ListenerMemory{c.srv, d}.MaxHandshakes()) {
+		free, limit = 0, "the tenant's share of memory_limit"
+	}
 	if x := d.logins.enter(c, free); x != nil {
 		x.refuseLogin(now, hook.Verdict{Decision: hook.Deny, Outage: hook.ConnectionsOutage, Reason: limit + " is nearly reached, and most of the connections from the client's network are not logged in"})
 	}
@@ -216,7 +219,14 @@ func (in *reader) reserveSlot(now time.Time) bool {
 	case tenant.IsZero():
 	case account == nil || srv.exemptFromTenantLimit(in.conn.listener, info):
 		srv.connections.Charge(tenant, 1)
+		srv.connectionMemory.Charge(registry.Payer(info), in.conn.footprint())
+	case srv.connectionMemory.Reserve(registry.Payer(info), in.conn.footprint()) != nil:
+		account.ConnectionsRefused.Add(1)
+		in.conn.refuse(now, hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage,
+			Reason: "the tenant or its user has reached its share of memory_limit (see ledger show); close connections, or raise the limit"})
+		return false
 	case srv.connections.Reserve(tenant, 1) != nil:
+		srv.connectionMemory.Release(registry.Payer(info), in.conn.footprint())
 		account.ConnectionsRefused.Add(1)
 		in.conn.refuse(now, tenantFull(info))
 		return false
@@ -237,6 +247,7 @@ func (c *Conn) releaseCharges() {
 	c.srv.slots(c.listener).Release(registry.Payer(c.info), 1)
 	if mountpoint := c.info.Key.Mountpoint; mountpoint != "" {
 		c.srv.connections.Release(ledger.Mountpoint(mountpoint), 1)
+		c.srv.connectionMemory.Release(registry.Payer(c.info), c.footprint())
 	}
 }
 
@@ -271,7 +282,7 @@ type LoginAttempt struct {
 
 // BeginLogin returns the attempt for a login. Call Wait, ask the plugins, and call End.
 func (s *Server) BeginLogin(now time.Time, x backoff.Login) LoginAttempt {
-	a := s.logins.Begin(now, x)
+	a := s.loginsOf(x.Mountpoint).Begin(now, x)
 	if a.Delay() > 0 {
 		s.Metrics.ConnectDelayed.Inc(1)
 	}

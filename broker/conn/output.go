@@ -310,7 +310,7 @@ func (c *Conn) drainOutbox() {
 		c.pending.outbox = o.next
 		c.unlock(cl)
 		if o.assigns {
-			o.batch.Submit(c.srv.Store, func(err error) { c.assignDone(o.upTo, err) })
+			o.batch.Submit(c.srv.Store, c.afterCommit(func(err error) { c.assignDone(o.upTo, err) }))
 		} else {
 			o.batch.Submit(c.srv.Store, c.srv.committed)
 		}

@@ -1,6 +1,12 @@
 package conn
 
-import "github.com/lunemq/lunemq/broker/limits/ledger"
+import (
+	"math"
+	"net/netip"
+
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+)
 
 // ChargeTo opens the server's pools in a ledger. It must be called before the first connection.
 func (s *Server) ChargeTo(l *ledger.Ledger) {
@@ -8,6 +14,8 @@ func (s *Server) ChargeTo(l *ledger.Ledger) {
 	s.connections = l.Pool(ledger.Budget{Name: "tenant_connections", Resource: ledger.Slots, Migrates: true,
 		TenantLimit: func(mountpoint string) int64 { return s.Tenants.Of(mountpoint).Limits().Connections }})
 	s.queues = l.Pool(ledger.Budget{Name: "queues.long", Resource: ledger.Memory, Limit: s.longQueueLimit, Separate: true})
+	s.connectionMemory = l.Pool(ledger.Budget{Name: "connection_memory", Resource: ledger.Memory, Limit: s.partOfMemory(2)})
+	s.handshakes = l.Pool(ledger.Budget{Name: "handshakes", Resource: ledger.Memory, Limit: s.partOfMemory(16)})
 	s.reservations.ledger = l
 	s.reservations.pool = l.Pool(ledger.Budget{Name: "large_packets", Resource: ledger.Memory,
 		Limit: func() int64 { return s.Pressure.Packets().Receiving }})
@@ -25,3 +33,43 @@ func (s *Server) slots(d *Listener) *ledger.Pool {
 
 // Connections returns the number of connections of a mountpoint other than the default one.
 func (s *Server) Connections(mountpoint string) int64 { return s.connections.UsedIn(mountpoint) }
+
+func (s *Server) partOfMemory(divisor int64) func() int64 {
+	return func() int64 {
+		_, limit := s.Pressure.Memory()
+		return limit / divisor
+	}
+}
+
+// connectionBytes returns about the memory that a client can make the broker keep for its connection, apart from what Buffered
+// measures. With TLS or WebSocket that includes goroutines and the buffers of the engine.
+func (d *Listener) connectionBytes() int64 {
+	if d.TLS || d.WebSocket {
+		return 64 << 10
+	}
+	return 2 << 10
+}
+
+// footprint returns the bytes of an authenticated client in Server.connectionMemory.
+func (c *Conn) footprint() int64 {
+	return c.listener.connectionBytes() + int64(len(c.info.Key.ClientID)+len(c.info.Username))
+}
+
+// ListenerMemory implements listener.Memory.
+type ListenerMemory struct {
+	Server   *Server
+	Listener *Listener
+}
+
+// MaxHandshakes gives a tenant's listener an eighth of memory_limit. The same number applies to its unfinished logins.
+func (m ListenerMemory) MaxHandshakes() int {
+	if _, limit := m.Server.Pressure.Memory(); limit > 0 && m.Server.Tenants.Of(m.Listener.Mountpoint) != nil {
+		return int(limit / 8 / m.Listener.connectionBytes())
+	}
+	return math.MaxInt
+}
+
+// HandshakeHold charges the client's network in the mountpoint of the listener.
+func (m ListenerMemory) HandshakeHold(peer netip.Addr) *ledger.Hold {
+	return m.Server.handshakes.Hold(hook.Anonymous(m.Listener.Mountpoint, peer))
+}

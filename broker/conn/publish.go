@@ -67,7 +67,8 @@ func (in *reader) matchAhead(input []byte) {
 func (in *reader) decide(now time.Time, slot session.Slot, input []byte) {
 	srv, m := in.conn.srv, in.burst.Template
 	qos := m.QoS // the packet's QoS determines the response, whatever plugins change
-	byTopic := !special(m) && !srv.Trace.On() && !in.chain.SelectsPublish(m.Topic) && in.chain.PermitsTopic(in.conn.info, m.Topic, &in.hooks)
+	byTopic := !special(m) && !srv.Trace.On() && (len(m.Properties) == 0 || !srv.exceedsProperties(m)) &&
+		!in.chain.SelectsPublish(m.Topic) && in.chain.PermitsTopic(in.conn.info, m.Topic, &in.hooks)
 	if !byTopic || m.Retain {
 		m = in.detach()
 	}
@@ -126,11 +127,10 @@ func (in *reader) extend(input []byte) {
 	if burst.Packets == nil || otherTopic || !burst.Continues(input) || c.routesSingly() || in.batch.Admitted() {
 		return
 	}
-	deliveries := maxDeliveries
+	most := 1 + maxDeliveries/max(1, c.srv.Router.Fanout(burst.Template, &in.batch))
 	if c.account() != nil {
-		deliveries = tenantDeliveries
+		most = 1 + tenantDeliveries/max(1, c.srv.Router.Candidates(burst.Template, &in.batch))
 	}
-	most := 1 + deliveries/max(1, c.srv.Router.Fanout(burst.Template, &in.batch))
 	if burst.QoS > mqtt.AtMostOnce {
 		most = min(most, maxAckedBurst)
 	}

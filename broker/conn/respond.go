@@ -57,7 +57,7 @@ func (in *reader) endBatch(now time.Time, later router.Postponer) {
 		in.dropStaleOps(cl, waiting)
 		in.conn.unlock(cl)
 		done := in.conn.commitDone // the reader may serve another connection by then
-		b.Submit(in.conn.srv.Router, in.conn.srv.Store, func(err error) { done(waiting, what, timed, err) })
+		b.Submit(in.conn.srv.Router, in.conn.srv.Store, in.conn.afterCommit(func(err error) { done(waiting, what, timed, err) }))
 	}
 	in.bytesRead, in.moreReplies = 0, 0
 	b.Store.Reset()
@@ -95,7 +95,7 @@ func (in *reader) asyncCommitCallback() func(error) {
 	in.conn.uncommitted.add(what)
 	in.conn.unlock(cl)
 	done := in.conn.commitDone
-	return func(err error) { done(nil, what, timing{}, err) }
+	return in.conn.afterCommit(func(err error) { done(nil, what, timing{}, err) })
 }
 
 // commitDone answers the packets of a batch after its commit; err is the result.

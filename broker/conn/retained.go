@@ -56,7 +56,7 @@ func (c *Conn) firstRetainedPages(now time.Time, jobs []retainJob) (pages []reta
 	for i, job := range jobs {
 		pages[i] = retainedPage{job: job, next: job.cursor, more: true}
 		if i < firstFilters {
-			c.account().IfTimeLeft(func() { c.readRetainedPage(now, &pages[i], retainPage) }) // this may be the goroutine of the store
+			c.account().IfTimeLeft(func() { c.readRetainedPage(now, &pages[i], retainPage) }) // the tenant's other clients wait meanwhile
 		}
 	}
 	return pages

@@ -76,25 +76,28 @@ type Server struct {
 	// over WebSocket.
 	Connected, ConnectedWS atomic.Int64
 
-	reservedIDs     sync.Map // of struct{}, by mqtt.SessionKey: see Reserve
-	openTopics      sync.Map // of map[string][]string, by owner: see OpenTopics
-	feeds           atomic.Pointer[map[string]Feed]
-	partials        partials
-	epochs          epochs
-	reservations    reservations
-	loads           loadSlots
-	ledger          *ledger.Ledger
-	connections     *ledger.Pool // by mountpoint, except the default one
-	queues          *ledger.Pool // the memory of long queues; a message counts for each queue that has it
-	loginInput      atomic.Int64 // bytes received from clients that are not logged in
-	conflicts       conflicts
-	paces           paces
-	warnedUsernames atomic.Bool // the warning about ignored user names has been logged
-	logins          backoff.Logins
-	refusals        backoff.Refusals[hook.Verdict]
-	params          internTable[session.Params]
-	endings         endings
-	tasks           sync.WaitGroup // workers, loaders, and what follows the end of a connection
+	reservedIDs      sync.Map // of struct{}, by mqtt.SessionKey: see Reserve
+	openTopics       sync.Map // of map[string][]string, by owner: see OpenTopics
+	feeds            atomic.Pointer[map[string]Feed]
+	partials         partials
+	epochs           epochs
+	reservations     reservations
+	loads            loadSlots
+	ledger           *ledger.Ledger
+	connections      *ledger.Pool // by mountpoint, except the default one
+	connectionMemory *ledger.Pool // likewise
+	handshakes       *ledger.Pool
+	queues           *ledger.Pool // the memory of long queues; a message counts for each queue that has it
+	loginInput       atomic.Int64 // bytes received from clients that are not logged in
+	conflicts        conflicts
+	paces            paces
+	warnedUsernames  atomic.Bool // the warning about ignored user names has been logged
+	logins           backoff.Logins
+	tenantLogins     sync.Map // of *backoff.Logins, by the mountpoint of a listener
+	refusals         backoff.Refusals[hook.Verdict]
+	params           internTable[session.Params]
+	endings          endings
+	tasks            sync.WaitGroup // workers, loaders, and what follows the end of a connection
 }
 
 // Wait waits until the goroutines of all connections have ended. Call it after the engine is closed
@@ -110,6 +113,7 @@ type Listener struct {
 	AcceptIdentity atomic.Bool // accept_certificate_identity
 	ClientIDs      ClientIDs
 	InProcess      bool // its clients are within the broker: its chain is asked even where anonymous clients are accepted
+	TLS            bool
 	WebSocket      bool // of its connections, for counting
 	Lifetime       time.Duration
 	// Chain returns the listener's active chain.
@@ -312,7 +316,7 @@ func (s *Server) collect(now time.Time, mountpoint string, share mqtt.Share) {
 		share mqtt.Share
 	}
 	a, complete := s.Tenants.Of(mountpoint), false
-	a.IfTimeLeft(func() { // this may be an event loop, or the goroutine of the store
+	a.IfTimeLeft(func() { // the tenant's other clients wait meanwhile
 		began := time.Now()
 		complete = true
 		s.Router.Waiting(mountpoint, share, func(x router.Subscriber) {

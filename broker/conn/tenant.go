@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/backoff"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -51,7 +52,7 @@ func (in *reader) paceTenant(now time.Time) {
 }
 
 // A tenant writes its own rules, and can make each decision take tens of microseconds. These limits keep a series of decisions
-// from delaying the other connections of the event loop.
+// from delaying the tenant's other connections.
 const (
 	tenantSlice      = time.Millisecond // after which Receive leaves further packets for its next call
 	tenantFilters    = 16               // a packet with more goes to a worker
@@ -89,6 +90,22 @@ func (c *Conn) inTurn(costly bool, work func()) {
 		defer a.Processors.Unlock()
 	}
 	work()
+}
+
+// afterCommit returns the callback for a commit of the client. For a tenant it leaves the store's goroutine at once, because done
+// takes the client's lock and may send much. The order of the calls is kept.
+func (c *Conn) afterCommit(done func(error)) func(error) {
+	a := c.account()
+	if a == nil {
+		return done
+	}
+	return func(err error) {
+		c.srv.tasks.Add(1)
+		a.Results.Go(func() {
+			defer c.srv.tasks.Done()
+			done(err)
+		})
+	}
 }
 
 // All clients wait for the same store, so a tenant's publishers pause while their batches have maxUncommitted bytes together.
@@ -131,7 +148,7 @@ const wideWill = 100
 // unlessWillWaits calls publish for a will, unless it has many receivers and its tenant is short of commits or time.
 func (s *Server) unlessWillWaits(m *mqtt.Message, publish func()) {
 	switch a := s.Tenants.Of(m.Mountpoint); {
-	case a == nil || s.Router.Fanout(m, new(router.Batch)) < wideWill:
+	case a == nil || s.Router.Candidates(m, new(router.Batch)) < wideWill:
 		publish()
 	case a.WaitingWills.Load() == 0 && !overcommitted(a, -maxUncommitted):
 		a.IfTimeLeft(publish)
@@ -189,6 +206,33 @@ func (s *Server) LimitFanout(m *mqtt.Message, b *router.Batch) {
 		m.QoS = mqtt.AtMostOnce
 		s.Log.Warn("a will or delayed message is published with QoS 0", "mountpoint", m.Mountpoint, "client_id", m.Publisher.ClientID, "err", errFanout)
 	}
+}
+
+// maxTenantProperties limits the properties of a tenant's message. Hooks, sinks and commands decode them, and then need hundreds
+// of bytes for one that has five on the wire.
+const maxTenantProperties = 1000
+
+var manyProperties = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
+	Reason: fmt.Sprintf("a message of a tenant may have %d properties", maxTenantProperties)}
+
+// exceedsProperties reports whether a message must be refused with manyProperties.
+func (s *Server) exceedsProperties(m *mqtt.Message) bool {
+	return len(m.Properties) > maxTenantProperties && s.Tenants.Of(m.Mountpoint) != nil && packet.CountProperties(m.Properties) > maxTenantProperties
+}
+
+// tenantPasses is backoff.Logins.MaxPasses for a tenant.
+const tenantPasses = 100_000
+
+// loginsOf returns the limits on guessing for a mountpoint. Each tenant has its own, because tenants may share an address.
+func (s *Server) loginsOf(mountpoint string) *backoff.Logins {
+	if s.Tenants.Of(mountpoint) == nil {
+		return &s.logins
+	}
+	l, ok := s.tenantLogins.Load(mountpoint)
+	if !ok {
+		l, _ = s.tenantLogins.LoadOrStore(mountpoint, &backoff.Logins{MaxPasses: tenantPasses})
+	}
+	return l.(*backoff.Logins)
 }
 
 // countRouted counts messages of the client and their deliveries for its tenant.

@@ -83,6 +83,7 @@ func (in *reader) removeSubscriptions(now time.Time, slot session.Slot, kind ses
 			codes[i] = session.Missing(f)
 		}
 	}
+	in.takeUnsent(cl, &set)
 	in.conn.unlock(cl)
 	in.replies = append(in.replies, reply{slot: slot, kind: kind, subs: codes, made: set.made,
 		stored: len(set.made) > 0})
@@ -94,14 +95,16 @@ type changeSet struct {
 	made     []*change   // what is to be stored
 	jobs     []retainJob // subscriptions that get retained messages
 	feeds    openedFeeds
-	feedings []*feeding    // new subscriptions to feeds
-	removed  []string      // filters, as the client sent them, of subscriptions that have ended
-	unsent   []mqtt.Queued // unsent messages of their share groups
-	groups   []mqtt.Share  // these groups
+	feedings []*feeding     // new subscriptions to feeds
+	removed  []string       // filters, as the client sent them, of subscriptions that have ended
+	groups   []mqtt.Share   // their share groups
+	session  *session.State // that has left them
+	unsent   []mqtt.Queued  // see takeUnsent
 }
 
 // removeSubscription ends the subscription to a filter as the client sent it, and reports whether there was
-// one. revoked says that a plugin refuses it. The caller then calls finishRemoval without the lock. Called with the lock held.
+// one. revoked says that a plugin refuses it. Called with the lock held. The caller then calls takeUnsent, and
+// finishRemoval without the lock.
 func (in *reader) removeSubscription(cl *registry.Client, sent string, revoked bool, set *changeSet) (had bool) {
 	st := cl.Session()
 	sub, had := st.Subscription(sent)
@@ -120,10 +123,18 @@ func (in *reader) removeSubscription(cl *registry.Client, sent string, revoked b
 	in.conn.srv.Router.Unsubscribe(in.conn.info.Key.Mountpoint, sub, cl)
 	set.removed = append(set.removed, sent)
 	if sub.ShareName != "" {
-		group := mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}
-		set.unsent, set.groups = append(set.unsent, st.Unsent(&group, &in.batch.Store)...), append(set.groups, group)
+		set.groups = append(set.groups, mqtt.Share{Name: sub.ShareName, Filter: sub.Filter})
+		set.session = st
 	}
 	return true
+}
+
+// takeUnsent removes the unsent messages of all share groups that the session has left, in one pass over its queue. Called with the
+// lock held.
+func (in *reader) takeUnsent(cl *registry.Client, set *changeSet) {
+	if len(set.groups) > 0 && cl.Session() == set.session {
+		set.unsent = set.session.UnsentOf(set.groups, &in.batch.Store)
+	}
 }
 
 // finishRemoval gives messages of share groups to other members, and notifies plugins. Called without the

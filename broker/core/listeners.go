@@ -217,13 +217,14 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 		Info:       hook.ListenerInfo{Name: spec.Name, Type: spec.Type, Mountpoint: string(c.Mountpoint), Forward: c.Forward, Chain: &d.chain},
 		Mountpoint: string(c.Mountpoint), Versions: c.Versions, Lifetime: c.Lifetime,
 		Chain:     d.chain.Load,
+		TLS:       spec.TLS != nil,
 		WebSocket: spec.WebSocket != nil,
 		Free:      func() (int, string) { return open.Load().Free() },
 	}
 	settings.ClientIDs = conn.ClientIDs{Required: !c.EmptyClientID, Prefix: c.ClientIDPrefix, FromUsername: c.UsernameAsID}
 	settings.Anonymous.Store(c.Anonymous)
 	settings.AcceptIdentity.Store(c.AcceptIdentity)
-	d.settings = settings
+	d.settings, d.spec.Memory = settings, conn.ListenerMemory{Server: ls.server, Listener: settings}
 	ls.opened.Store(spec.Name, &settings.Info)
 	serve := func(nc engine.NetConn, p listener.Peer) {
 		peer := &hook.Client{Peer: p.Remote, Username: p.Identity, HasUser: p.Identity != "", Proven: p.Identity != "",

@@ -29,6 +29,7 @@ func (b *Broker) reauthorize(ctx context.Context, username string, key mqtt.Sess
 	if c == nil {
 		return 0, false, nil
 	}
+	defer b.reauthorizationTurn(key)()
 	info, ok := c.Info(true)
 	if !ok {
 		return 0, false, nil
@@ -46,6 +47,7 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (decide
 	if c == nil {
 		return true
 	}
+	defer b.reauthorizationTurn(client.Key)()
 	info, ok := c.Info(true)
 	if !ok || onlyLapsed && info.Client != client {
 		return true
@@ -69,6 +71,16 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (decide
 			"mountpoint", client.Key.Mountpoint, "subscriptions", changed, "remedy", "explain last lists them")
 	}
 	return decided && err == nil
+}
+
+// reauthorizationTurn waits until few sessions of the client's tenant are being reauthorized. The caller calls end afterwards.
+func (b *Broker) reauthorizationTurn(key mqtt.SessionKey) (end func()) {
+	a := b.Tenants.Of(key.Mountpoint)
+	if a == nil {
+		return func() {}
+	}
+	a.Reauthorizing.Lock()
+	return a.Reauthorizing.Unlock
 }
 
 // authorized yields the subscriptions whose messages a session may have, including ended ones.
@@ -334,7 +346,15 @@ const (
 // it calls done, which may be nil.
 func (b *Broker) Review(x hook.Revocation, done func()) {
 	b.Server.ForgetRefusals() // the change may also have added users
-	b.finishing.Go(b.reviewer(x, done))
+	b.finishing.Go(func() {
+		b.reviewer(x, done)()
+		if c, ok := x.(hook.Confined); ok {
+			if b.shared != nil && b.shared.Clustered() {
+				b.sleep(recentFor - reviewRepeatDelay) // Failovers keeps it
+			}
+			c.Reviewed()
+		}
+	})
 	b.Failovers.review(x)
 }
 
@@ -432,6 +452,13 @@ func (b *Broker) sleep(d time.Duration) bool {
 // number of changed subscriptions and of their clients.
 func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, subscriptions int64) {
 	deletion, _ := x.(hook.Deletion)
+	confined, _ := x.(hook.Confined)
+	if confined != nil {
+		if a := b.Tenants.Of(confined.Mountpoint()); a != nil {
+			a.Reviewing.Lock()
+			defer a.Reviewing.Unlock()
+		}
+	}
 	x = feedRevocation{x, b.Server}
 	var work sync.WaitGroup
 	var n, changed atomic.Int64
@@ -443,6 +470,9 @@ func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, sub
 				return false
 			}
 			began = time.Now()
+		}
+		if confined != nil && c.Key().Mountpoint != confined.Mountpoint() {
+			return true
 		}
 		info, ok := c.Info(true)
 		deleted := ok && deletion != nil && deletion.Deleted(identity(&info, info.Username))

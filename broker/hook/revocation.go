@@ -31,3 +31,10 @@ type Deletion interface {
 	// its principal may be unknown.
 	Deleted(c *Client) bool
 }
+
+// Confined is a Revocation that affects one mountpoint only.
+type Confined interface {
+	Mountpoint() string
+	// Reviewed is called once, when the broker has compared its sessions with the change for the last time.
+	Reviewed()
+}

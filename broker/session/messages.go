@@ -96,10 +96,23 @@ func (s *State) accept(id uint16) {
 
 // Unsent removes and returns the messages for share groups that were never sent: those of one
 // group, or of all if of is nil. Their completion goes into b.
-func (s *State) Unsent(of *mqtt.Share, b *store.Batch) (items []mqtt.Queued) {
+func (s *State) Unsent(of *mqtt.Share, b *store.Batch) []mqtt.Queued {
+	return s.unsent(func(g *mqtt.Share) bool { return of == nil || *g == *of }, b)
+}
+
+// UnsentOf is Unsent for several groups.
+func (s *State) UnsentOf(groups []mqtt.Share, b *store.Batch) []mqtt.Queued {
+	set := make(map[mqtt.Share]bool, len(groups))
+	for _, g := range groups {
+		set[g] = true
+	}
+	return s.unsent(func(g *mqtt.Share) bool { return set[*g] }, b)
+}
+
+func (s *State) unsent(selects func(*mqtt.Share) bool, b *store.Batch) []mqtt.Queued {
 	found := false
 	mine := func(it mqtt.Queued) bool {
-		return it.Delivery.Share != nil && !it.Ticket.Held() && (of == nil || *it.Delivery.Share == *of)
+		return it.Delivery.Share != nil && !it.Ticket.Held() && selects(it.Delivery.Share)
 	}
 	s.Queue.Each(func(it mqtt.Queued) bool {
 		found = mine(it)

@@ -67,7 +67,8 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 			continue
 		}
 		if all[mountpoint] == nil {
-			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0)), Publishing: make(Semaphore, 1), Loading: make(Semaphore, 2)}
+			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0)), Publishing: make(Semaphore, 1), Loading: make(Semaphore, 2),
+				Redistributing: make(Semaphore, 1), Reviewing: make(Semaphore, 1), Reauthorizing: make(Semaphore, 8)}
 		}
 		if old := all[mountpoint].limits.Swap(l); old != nil && old.MessageRate != l.MessageRate {
 			all[mountpoint].paidUntil.Store(0)
@@ -90,13 +91,22 @@ type Account struct {
 	WaitingWills atomic.Int64
 	// Loading is held while a page of a queue is read from the store, which permits few such reads at a time.
 	Loading Semaphore
+	// Redistributing is held while many messages of share groups are given to other members.
+	Redistributing Semaphore
+	// Reviewing is held while the tenant's sessions are compared with a change of its users or roles.
+	Reviewing Semaphore
+	// Reauthorizing is held while the plugins are asked about the subscriptions of one session again.
+	Reauthorizing Semaphore
+	// Results takes the place of the store's goroutine for the results of its clients' commits, and Timers that of the goroutine
+	// which ends expired sessions and publishes delayed wills.
+	Results, Timers Queue
 
 	limits atomic.Pointer[Limits]
 	// paidUntil is the beat.Stamp at which the messages so far would have been within the rate.
 	paidUntil atomic.Int64
 	// busyUntil is the same for the time of IfTimeLeft.
 	busyUntil atomic.Int64
-	tasks     tasks
+	later     Queue
 }
 
 var noLimits = NoLimits()
@@ -150,7 +160,7 @@ func (a *Account) Wait(now time.Time) time.Duration {
 const timeShare = 10
 
 // IfTimeLeft calls work unless the tenant's earlier calls have taken more than a tenth of the time. It is for work on a
-// goroutine that all tenants need, which the caller can also do later on another one. A nil account always has time.
+// goroutine that other clients need, which the caller can also do later on another one. A nil account always has time.
 func (a *Account) IfTimeLeft(work func()) {
 	if a == nil {
 		work()

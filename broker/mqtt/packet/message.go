@@ -44,6 +44,16 @@ func DecodeProperties(p []byte) (MessageProperties, error) {
 	return m, nil
 }
 
+// CountProperties returns the number of properties in valid input of DecodeProperties, without allocating.
+func CountProperties(p []byte) (n int) {
+	r := reader{p: p, t: TypePublish, where: inMessage}
+	for id, ok := r.nextProperty(); ok; id, ok = r.nextProperty() {
+		r.messageProperty(id, nil)
+		n++
+	}
+	return n
+}
+
 // messageProperty reads and checks the value of a property that travels with
 // the message, and keeps a copy unless m is nil.
 func (r *reader) messageProperty(id property, m *MessageProperties) {

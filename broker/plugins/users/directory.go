@@ -191,7 +191,11 @@ func (e editor) putUser(name string, u *user) error {
 	} else if !hasPassword(record) && u.hash != "" { // until now the record gave roles to a user of the password file
 		u.Inherits = passwordFile
 	}
-	e.put(kindUser, name, u.encode())
+	record := u.encode()
+	if err := e.checkUserSize(name, record); err != nil {
+		return err
+	}
+	e.put(kindUser, name, record)
 	return nil
 }
 

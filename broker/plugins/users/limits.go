@@ -2,6 +2,7 @@ package users
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
@@ -10,9 +11,10 @@ import (
 // Limits that bound the time of a decision. docs/guides/users.md explains them.
 const (
 	// These are checked when a record is changed. One that exceeds them already may be changed, but not grow.
-	maxShapes = 64 // of the rules of a role for one action and namespace, see acl.Shape
-	maxRoles  = 64 // of a user, of a group, and for everyone
-	maxGroups = 32 // of a user
+	maxShapes = 64      // of the rules of a role for one action and namespace, see acl.Shape
+	maxRoles  = 64      // of a user, of a group, and for everyone
+	maxGroups = 32      // of a user
+	maxUser   = 8 << 10 // bytes of its record, which each login decodes
 
 	// These depend on several records and on the request, so they are checked when it is decided.
 	maxClientRoles  = 256
@@ -32,6 +34,19 @@ func (d directory) checkRefs(k kind, l refs, stored func() refs) error {
 	}
 	if limited(d.mountpoint) && len(l) > limit && len(l) > len(stored()) {
 		return fmt.Errorf("%w: %d %ss exceed the limit of %d; combine some of them", admin.ErrUsage, len(l), k, limit)
+	}
+	return nil
+}
+
+// checkUserSize returns an error if the record of a user is too large. Any user can be disabled.
+func (d directory) checkUserSize(name, record string) error {
+	if !limited(d.mountpoint) || len(record) <= maxUser {
+		return nil
+	}
+	size := func(record string) int { return len(strings.Replace(record, `,"disabled":true`, "", 1)) }
+	if stored, _ := d.get(kindUser, name); size(record) > max(maxUser, size(stored)) {
+		return fmt.Errorf("%w: the user %.100q needs %d bytes, and the limit is %d; use a shorter description, or groups in place of roles",
+			admin.ErrUsage, name, len(record), maxUser)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ type Config struct {
 
 // Plugin returns the plugin users.
 func Plugin() broker.Plugin {
-	p := new(plugin)
+	p := &plugin{reviewer: reviewer{pending: map[string]*revocation{}}}
 	p.current.Store(new(snapshot))
 	return p
 }
@@ -70,11 +70,7 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		if !e.Initial {
 			p.syncHooks()
 			host.ForgetRefusals()
-			unchecked := !broker.Core(host.ActiveConfig()).Access.CheckUsernames
-			p.review(func(x *revocation) {
-				x.unchecked = x.unchecked || unchecked
-				x.add(before, after, e.Changes)
-			})
+			p.reviewChanges(before, after, e.Changes, !broker.Core(host.ActiveConfig()).Access.CheckUsernames)
 		}
 	})
 	records.Watch(ctx, func(e shared.Event) { f.changed(ctx, e) })
@@ -162,6 +158,9 @@ func (p *plugin) read(mountpoint string) (directory, error) {
 func (p *plugin) update(ctx context.Context, mountpoint string, edit func(editor) error) (shared.Receipt, error) {
 	if !p.running.Load() {
 		return shared.Receipt{}, errOff
+	}
+	if err := p.awaitReviews(ctx, mountpoint); err != nil {
+		return shared.Receipt{}, err
 	}
 	defer p.awaitChanges(ctx, mountpoint)
 	return p.host.Load().Shared(pluginName).For(mountpoint).Update(ctx, func(tx *shared.Tx) error {

@@ -97,16 +97,23 @@ func (r *compiledRole) outcome(rank int32) *outcome {
 	return &r.outcomes[rank]
 }
 
-// policy has the permissions of one client. It is kept with the client until they change. Immutable, except for version.
+// policy has the permissions of one client.
 type policy struct {
-	version atomic.Uint64 // of the last snapshot for which it is valid
-	id      acl.Identity
-	grants  *acl.Grants
-	record  string // of the user; "" if there is none, or if the client has grants
-	realm   *realm
+	*keptPolicy
+	realm *realm
+}
+
+// keptPolicy is the part of a policy that is kept with the client until it changes. It does not point into the realm, or each idle
+// client could keep another version of all roles in memory. Immutable, except for version.
+type keptPolicy struct {
+	version      atomic.Uint64 // of the last snapshot for which it is valid
+	id           acl.Identity
+	grants       *acl.Grants
+	record       string // of the user; "" if there is none, or if the client has grants
+	realmVersion uint64
 
 	own       *acl.CompiledRules // of grants; nil = none
-	roles     []*compiledRole    // in the order in which they are tried
+	roles     []int32            // in realm.list, in the order in which they are tried
 	overrides bool               // one of them has overriding rules
 	excessive bool               // there are more than maxClientRoles
 	disabled  bool
@@ -114,20 +121,23 @@ type policy struct {
 }
 
 // policyOf returns the permissions of a client, and keeps them with it.
-func (s *snapshot) policyOf(c *hook.Client) *policy {
-	p, _ := c.KeptPolicy().(*policy)
+func (s *snapshot) policyOf(c *hook.Client) policy {
+	p, _ := c.KeptPolicy().(*keptPolicy)
+	r := s.realm(c.Key.Mountpoint)
 	if p == nil || p.grants != c.Grants() || p.id != identityOf(c) {
 		p = nil
 	} else if p.version.Load() == s.version {
-		return p
+		return policy{p, r}
 	}
-	if record := s.recordOf(c); p == nil || p.record != record || p.realm != s.realm(c.Key.Mountpoint) {
-		p = s.newPolicy(c, record)
+	if record := s.recordOf(c); p == nil || p.record != record || p.realmVersion != r.version {
+		p = s.newPolicy(c, record).keptPolicy
 		c.KeepPolicy(p)
 	}
 	p.version.Store(s.version)
-	return p
+	return policy{p, r}
 }
+
+func (p policy) role(i int) *compiledRole { return p.realm.list[p.roles[i]] }
 
 func identityOf(c *hook.Client) acl.Identity {
 	id := acl.Identity{Mountpoint: c.Key.Mountpoint, ClientID: c.Key.ClientID}
@@ -145,8 +155,9 @@ func (s *snapshot) recordOf(c *hook.Client) string {
 	return s.user(c.Key.Mountpoint, c.Username)
 }
 
-func (s *snapshot) newPolicy(c *hook.Client, record string) *policy {
-	p := &policy{id: identityOf(c), grants: c.Grants(), record: record, realm: s.realm(c.Key.Mountpoint), managed: true}
+func (s *snapshot) newPolicy(c *hook.Client, record string) policy {
+	r := s.realm(c.Key.Mountpoint)
+	p := policy{&keptPolicy{id: identityOf(c), grants: c.Grants(), record: record, realmVersion: r.version, managed: true}, r}
 	added := map[*compiledRole]bool{}
 	switch {
 	case p.grants != nil:
@@ -169,7 +180,7 @@ func (s *snapshot) newPolicy(c *hook.Client, record string) *policy {
 }
 
 // addRoles adds the roles that exist and have not been added.
-func (p *policy) addRoles(added map[*compiledRole]bool, names []string) {
+func (p policy) addRoles(added map[*compiledRole]bool, names []string) {
 	for _, name := range names {
 		switch r := p.realm.roles[name]; {
 		case r == nil || added[r]:
@@ -177,13 +188,13 @@ func (p *policy) addRoles(added map[*compiledRole]bool, names []string) {
 			p.excessive = true
 			return
 		default:
-			p.roles, p.overrides, added[r] = append(p.roles, r), p.overrides || r.overrides, true
+			p.roles, p.overrides, added[r] = append(p.roles, p.realm.index[name]), p.overrides || r.overrides, true
 		}
 	}
 }
 
 // stepLimit returns acl.Query.MaxSteps for a decision.
-func (p *policy) stepLimit(topic string) int {
+func (p policy) stepLimit(topic string) int {
 	switch {
 	case !limited(p.id.Mountpoint):
 		return 0
@@ -200,7 +211,7 @@ type conditions struct {
 }
 
 // matchOwn looks up the rules that the client got when it authenticated.
-func (p *policy) matchOwn(q *acl.Query, a action, topic string, c *conditions) int32 {
+func (p policy) matchOwn(q *acl.Query, a action, topic string, c *conditions) int32 {
 	switch a {
 	case send:
 		return p.own.Publish(q, topic, c.qos, c.retain)
@@ -212,14 +223,14 @@ func (p *policy) matchOwn(q *acl.Query, a action, topic string, c *conditions) i
 
 // decide decides on send, receive, subscribePattern or unsubscribePattern. The order is: overriding rules, the client's
 // own rules unless c is nil, its roles, and the default.
-func (p *policy) decide(a action, topic string, c *conditions) *outcome {
+func (p policy) decide(a action, topic string, c *conditions) *outcome {
 	if p.excessive {
 		return tooManyRoles
 	}
 	q := acl.Query{ID: &p.id, MaxSteps: p.stepLimit(topic)}
 	for i := 0; p.overrides && i < len(p.roles); i++ {
-		if rank := p.roles[i].rules.Covering(&q, a.overridingKind(), topic); rank != acl.NoMatch {
-			return p.roles[i].outcome(rank)
+		if rank := p.role(i).rules.Covering(&q, a.overridingKind(), topic); rank != acl.NoMatch {
+			return p.role(i).outcome(rank)
 		}
 	}
 	if p.own != nil && c != nil {
@@ -230,7 +241,8 @@ func (p *policy) decide(a action, topic string, c *conditions) *outcome {
 		}
 	}
 	wildcards := a == subscribePattern && strings.ContainsAny(topic, "+#")
-	for _, r := range p.roles {
+	for i := range p.roles {
+		r := p.role(i)
 		if wildcards && r.noWildcards != nil {
 			return r.noWildcards
 		}
@@ -269,27 +281,28 @@ func ownOutcome(i int, r *acl.Rule) *outcome {
 	return &ownOutcomes[i][0]
 }
 
-func (p *policy) publish(topic string, qos uint8, retain bool) *outcome {
+func (p policy) publish(topic string, qos uint8, retain bool) *outcome {
 	if p.disabled {
 		return userDisabled
 	}
 	return p.decide(send, topic, &conditions{qos, retain})
 }
 
-func (p *policy) subscribe(sent string, qos uint8) *outcome {
+func (p policy) subscribe(sent string, qos uint8) *outcome {
 	return p.decide(subscribePattern, sent, &conditions{qos: qos})
 }
 
 // receive decides on a message. The client's own deny rules have already refused the subscriptions that match it.
-func (p *policy) receive(topic string) *outcome {
+func (p policy) receive(topic string) *outcome {
 	return p.decide(receive, topic, &conditions{})
 }
 
 // withholds returns the outcome of a rule that keeps some messages of a subscription from the client, or nil.
-func (p *policy) withholds(sent string) *outcome {
+func (p policy) withholds(sent string) *outcome {
 	_, filter, _ := topic.Split(sent)
 	q := acl.Query{ID: &p.id, MaxSteps: p.stepLimit(filter)}
-	for _, r := range p.roles {
+	for i := range p.roles {
+		r := p.role(i)
 		if rank := r.withheld.Overlapping(&q, receive.kind(), filter); rank != acl.NoMatch {
 			return r.outcome(rank)
 		}

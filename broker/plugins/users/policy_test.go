@@ -17,7 +17,7 @@ import (
 )
 
 // policyWith returns the policy of a client that has the roles in this order.
-func policyWith(id acltest.Identity, roles ...*role) *policy {
+func policyWith(id acltest.Identity, roles ...*role) policy {
 	r, g := emptyRealm.clone(), new(acl.Grants)
 	r.defaults = defaults{DenyReceive: true, DenyUnsubscribe: true}
 	for i, x := range roles {
@@ -27,6 +27,7 @@ func policyWith(id acltest.Identity, roles ...*role) *policy {
 	}
 	c := &hook.Client{Key: mqtt.SessionKey{Mountpoint: id.Mountpoint, ClientID: id.ClientID}, Username: id.Username, HasUser: true}
 	c.SetGrants(g)
+	r.summarize()
 	return (&snapshot{realms: map[string]*realm{id.Mountpoint: r}}).policyOf(c)
 }
 
@@ -44,11 +45,11 @@ func TestRoles_SameAsLinearSearch(t *testing.T) {
 		first := func(wildcards bool, passes ...func(rule) bool) *outcome {
 			for i, r := range roles {
 				if wildcards && r.NoWildcards {
-					return p.roles[i].noWildcards
+					return p.role(i).noWildcards
 				}
 				for _, matches := range passes {
 					if at := slices.IndexFunc(r.Rules, matches); at >= 0 {
-						return &p.roles[i].outcomes[at]
+						return &p.role(i).outcomes[at]
 					}
 				}
 			}
@@ -112,7 +113,7 @@ func TestLimits_OfADecision(t *testing.T) {
 		}
 	}
 	p := policyWith(tenant, large(5000, receive, false))
-	for filter, want := range map[string]*outcome{"#": &p.roles[0].outcomes[0], "7/+": &p.roles[0].outcomes[7], "a/#": nil, "+/y": tooManySteps} {
+	for filter, want := range map[string]*outcome{"#": &p.role(0).outcomes[0], "7/+": &p.role(0).outcomes[7], "a/#": nil, "+/y": tooManySteps} {
 		if got := p.withholds(filter); got != want {
 			t.Errorf("%s: withheld by %v, want %v", filter, got, want)
 		}

@@ -1,21 +1,27 @@
 package users
 
 import (
+	"context"
 	"iter"
 	"slices"
 	"sync"
+	"time"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/shared"
 )
 
-// revocation is the hook.Revocation of one or more changes. It compares the snapshots before them with the one that is
+// revocation is the hook.Revocation of one or more changes of one mountpoint. It compares the snapshots before them with the one that is
 // current when it is asked, so that it leaves alone what other plugins have permitted. Immutable once it is reviewed.
 type revocation struct {
-	plugin *plugin
-	users  map[string][]*snapshot // by the key of a changed user
-	realms map[string][]*snapshot // by a mountpoint in which all clients may be affected
+	plugin     *plugin
+	users      map[string][]*snapshot // by the key of a changed user
+	realms     []*snapshot            // before changes that may affect all clients
+	mountpoint string
+	superseded *ledger.Hold // the memory that only these snapshots keep
 	// unchecked is set with check_usernames = off. Clients may then have names that nothing has authenticated.
 	unchecked bool
 }
@@ -23,27 +29,53 @@ type revocation struct {
 // manyUsers is the number of users in one change from which it counts as a change of their mountpoints.
 const manyUsers = 1000
 
-// add notes the changes that may take something from a client.
-func (x *revocation) add(before, after *snapshot, changes iter.Seq[shared.Change]) {
-	note := func(all map[string][]*snapshot, key string, scope hook.Scope) {
-		if list := all[key]; len(list) == 0 || list[len(list)-1] != before {
-			all[key] = append(list, before)
+// snapshotBytes is about the memory of a snapshot without its records.
+const snapshotBytes = 4 << 10
+
+// reviewChanges has the sessions checked against the changes that may take something from a client.
+func (p *plugin) reviewChanges(before, after *snapshot, changes iter.Seq[shared.Change], unchecked bool) {
+	p.reviewer.mu.Lock()
+	defer p.reviewer.mu.Unlock()
+	users, superseded := 0, map[*revocation]int64{}
+	note := func(list []*snapshot, scope hook.Scope) []*snapshot {
+		p.host.Load().PermissionsChanged(scope)
+		if len(list) == 0 || list[len(list)-1] != before {
+			list = append(list, before)
 		}
-		x.plugin.host.Load().PermissionsChanged(scope)
+		return list
 	}
-	users := 0
 	for c := range changes {
+		var x *revocation
 		switch k, mountpoint, name := parseKey(c.Key); {
 		case k == 0:
 		case k != kindUser && k != kindDefaults && !c.Existed && !after.realm(mountpoint).denies:
 		case k != kindUser || users >= manyUsers:
-			note(x.realms, mountpoint, hook.Scope{Mountpoint: mountpoint})
-		case c.Existed || x.unchecked || after.realm(mountpoint).denies || decodeUser(c.New).refusal("") != "":
-			note(x.users, c.Key, hook.Scope{Mountpoint: mountpoint, Username: name})
+			x = p.pendingReview(mountpoint)
+			x.realms = note(x.realms, hook.Scope{Mountpoint: mountpoint})
+		case c.Existed || unchecked || after.realm(mountpoint).denies || decodeUser(c.New).refusal("") != "":
+			x = p.pendingReview(mountpoint)
+			x.users[c.Key] = note(x.users[c.Key], hook.Scope{Mountpoint: mountpoint, Username: name})
 			users++
 		}
+		if x != nil {
+			var bytes int64
+			if c.Existed {
+				_, bytes = recordCost(c.Key, c.Old)
+			}
+			x.unchecked, superseded[x] = x.unchecked || unchecked, superseded[x]+bytes
+		}
+	}
+	for x, bytes := range superseded {
+		if r := before.realm(x.mountpoint); !r.charged.Swap(true) {
+			bytes += 128 * int64(len(r.roles)+len(r.groups)) // its maps
+		}
+		x.superseded.Charge(snapshotBytes + bytes)
 	}
 }
+
+// Mountpoint and Reviewed implement hook.Confined.
+func (x *revocation) Mountpoint() string { return x.mountpoint }
+func (x *revocation) Reviewed()          { x.superseded.Close() }
 
 const rejected = "its user was deleted or disabled, or has a new password or client identifier"
 
@@ -69,9 +101,9 @@ func (x *revocation) Deleted(c *hook.Client) bool {
 // before returns the snapshots before the changes that may affect a client.
 func (x *revocation) before(c *hook.Client) []*snapshot {
 	if len(x.users) == 0 || !c.HasUser {
-		return x.realms[c.Key.Mountpoint]
+		return x.realms
 	}
-	return slices.Concat(x.realms[c.Key.Mountpoint], x.users[kindUser.key(c.Key.Mountpoint, c.Username)])
+	return slices.Concat(x.realms, x.users[kindUser.key(c.Key.Mountpoint, c.Username)])
 }
 
 func (x *revocation) Connection(c *hook.Client) bool {
@@ -126,50 +158,67 @@ func (x *revocation) lost(c *hook.Client, a action, topic string) bool {
 	})
 }
 
-// reviewer checks the sessions after changes. One review runs at a time, and the next one covers all changes that were
-// made meanwhile. Safe for concurrent use.
+// reviewer checks the sessions after changes. For each mountpoint one review runs at a time, and the next one covers all changes
+// that were made meanwhile. Safe for concurrent use.
 type reviewer struct {
 	mu      sync.Mutex
-	running bool
-	pending *revocation // nil = none
+	pending map[string]*revocation // has the mountpoints whose review runs; nil = no further one
 }
 
-// review calls note with the next revocation, and has the sessions checked against it.
-func (p *plugin) review(note func(*revocation)) {
+// supersededPool returns the pool of the replaced records that reviews still need.
+func (p *plugin) supersededPool() *ledger.Pool {
+	return p.host.Load().MemoryPool("users_superseded", 16)
+}
+
+// awaitReviews slows down a tenant that replaces records faster than its sessions are checked. The operator does not wait.
+func (p *plugin) awaitReviews(ctx context.Context, mountpoint string) error {
+	for pool := p.supersededPool(); admin.Memory(ctx) != nil && pool.Capacity() > 0 && pool.UsedIn(mountpoint) > pool.Capacity()/2; {
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// pendingReview returns the next revocation of a mountpoint, which is reviewed after the caller has released reviewer.mu.
+func (p *plugin) pendingReview(mountpoint string) *revocation {
+	r := &p.reviewer
+	x, running := r.pending[mountpoint]
+	if x == nil {
+		x = &revocation{plugin: p, mountpoint: mountpoint, users: map[string][]*snapshot{}}
+		if limited(mountpoint) {
+			x.superseded = p.supersededPool().Hold(ledger.Mountpoint(mountpoint))
+		}
+		r.pending[mountpoint] = x
+	}
+	if !running {
+		p.host.Load().Go(func() { p.startReview(mountpoint) })
+	}
+	return x
+}
+
+func (p *plugin) startReview(mountpoint string) {
 	r := &p.reviewer
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.pending == nil {
-		r.pending = &revocation{plugin: p, users: map[string][]*snapshot{}, realms: map[string][]*snapshot{}}
+	x := r.pending[mountpoint]
+	if r.pending[mountpoint] = nil; x == nil {
+		delete(r.pending, mountpoint)
 	}
-	if note(r.pending); !r.running {
-		r.running = true
-		p.host.Load().Go(p.reviewPending)
-	}
-}
-
-func (p *plugin) reviewPending() {
-	for {
-		r := &p.reviewer
-		r.mu.Lock()
-		x := r.pending
-		r.pending, r.running = nil, x != nil
-		r.mu.Unlock()
-		if x == nil {
-			return
-		}
-		if len(x.users)+len(x.realms) > 0 {
-			p.host.Load().Review(x, p.reviewPending)
-			return
-		}
+	r.mu.Unlock()
+	if x != nil {
+		p.host.Load().Review(x, func() { p.startReview(mountpoint) })
 	}
 }
 
 // reviewUser disconnects the clients of a user if they could not log in again.
 func (p *plugin) reviewUser(c *hook.Client) {
 	if s := p.current.Load(); s.rejects(c) {
-		key := kindUser.key(c.Key.Mountpoint, c.Username)
-		p.review(func(x *revocation) { x.users[key] = append(x.users[key], s) })
+		p.reviewer.mu.Lock()
+		defer p.reviewer.mu.Unlock()
+		x, key := p.pendingReview(c.Key.Mountpoint), kindUser.key(c.Key.Mountpoint, c.Username)
+		x.users[key] = append(x.users[key], s)
 	}
 }
 

@@ -38,10 +38,14 @@ type hashUse struct {
 
 var versions atomic.Uint64
 
-// realm has the roles, groups and defaults of a mountpoint. Immutable.
+// realm has the roles, groups and defaults of a mountpoint. Immutable, except for charged.
 type realm struct {
+	version  uint64      // differs from that of all other realms
+	charged  atomic.Bool // to a revocation
 	roles    map[string]*compiledRole
-	groups   map[string]refs // their roles
+	list     []*compiledRole  // the same
+	index    map[string]int32 // in list, by name
+	groups   map[string]refs  // their roles
 	defaults defaults
 	denies   bool // a role may refuse something
 	filters  bool // messages may be kept from subscribers
@@ -203,7 +207,9 @@ func (r *realm) apply(k kind, name string, c shared.Change) {
 
 func (r *realm) summarize() {
 	r.filters = r.defaults.DenyReceive
-	for _, role := range r.roles {
+	r.version, r.index = versions.Add(1), make(map[string]int32, len(r.roles))
+	for name, role := range r.roles {
+		r.index[name], r.list = int32(len(r.list)), append(r.list, role)
 		r.filters, r.denies = r.filters || role.filters, r.denies || role.denies
 	}
 }

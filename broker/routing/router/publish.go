@@ -104,6 +104,16 @@ func (r *Router) Fanout(m *mqtt.Message, b *Batch) int {
 	return len(b.result.Plain) + len(b.result.Groups)
 }
 
+// Candidates returns the number of subscribers that routing m may have to look at: Fanout, but with all members of share groups.
+func (r *Router) Candidates(m *mqtt.Message, b *Batch) int {
+	r.match(m, b)
+	n := len(b.result.Plain)
+	for i := range b.result.Groups {
+		n += b.result.Groups[i].Members.Len()
+	}
+	return n
+}
+
 // matched identifies the contents of Batch.result, together with Batch.topic.
 type matched struct {
 	by         *Router // nil = no result

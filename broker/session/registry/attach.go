@@ -256,7 +256,7 @@ func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []
 		return r.HandOverOrDrop(now, c, items, mqtt.DropSessionEnded, b)
 	}
 	b.Admitted = true // b removes as much as it adds, and nobody would repeat it
-	left, others := r.Redistribute(now, c, false, items, b)
+	left, others := r.redistribute(now, c, false, items, b)
 	var orphans []mqtt.Queued
 	for _, it := range c.giveBack(left, b) {
 		if it.Delivery.QoS == mqtt.AtMostOnce {
@@ -277,11 +277,21 @@ func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []
 // HandOverOrDrop is a permanent HandOver, with the reason for the messages that no other member takes.
 func (r *Registry) HandOverOrDrop(now time.Time, c *Client, items []mqtt.Queued, why mqtt.DropReason, b *store.Batch) (flush func()) {
 	b.Admitted = true // b removes as much as it adds, and nobody would repeat it
-	left, flush := r.Redistribute(now, c, true, items, b)
+	left, flush := r.redistribute(now, c, true, items, b)
 	for _, it := range left {
 		r.Dropped(c.key, it.Message, why)
 	}
 	return flush
+}
+
+// redistribute calls Deps.Redistribute, for one session of a tenant at a time. A single message does not wait, because it may be
+// part of such a call (deliverEnded).
+func (r *Registry) redistribute(now time.Time, c *Client, permanently bool, items []mqtt.Queued, b *store.Batch) (left []mqtt.Queued, flush func()) {
+	if a := r.Tenants.Of(c.key.Mountpoint); a != nil && len(items) > 1 {
+		a.Redistributing.Lock()
+		defer a.Redistributing.Unlock()
+	}
+	return r.Redistribute(now, c, permanently, items, b)
 }
 
 // commitAndFinish does the work in f that changes b: subscriptions, share groups, the will. Then it commits b and calls

@@ -132,8 +132,19 @@ func (r *Registry) runDue() {
 		}
 		c := heap.Pop(&t.heap).(*timer).client
 		t.mu.Unlock()
-		r.due(now, c)
+		if a := r.Tenants.Of(c.key.Mountpoint); a != nil {
+			a.Timers.Go(func() { r.due(time.Now(), c) })
+		} else {
+			r.due(now, c)
+		}
 	}
+}
+
+// stopped reports whether no timer may fire.
+func (t *timers) stopped(now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.closed || t.held || t.notBefore.After(now)
 }
 
 // due publishes a delayed will or ends an expired session.
@@ -142,6 +153,11 @@ func (r *Registry) due(now time.Time, c *Client) {
 	var b store.Batch
 	c.Lock()
 	if c.dead || c.conn != nil || c.migratingLocked() {
+		c.Unlock()
+		return
+	}
+	if r.timers.stopped(now) { // since the client was taken from the heap
+		r.startTimer(c)
 		c.Unlock()
 		return
 	}

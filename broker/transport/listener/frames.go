@@ -2,6 +2,7 @@ package listener
 
 import (
 	"encoding/binary"
+	"time"
 
 	"github.com/gobwas/ws"
 )
@@ -24,6 +25,25 @@ type frames struct {
 	mask      [4]byte
 	at        int    // position in mask
 	pending   []byte // payload of a control frame so far, at most 125 bytes
+
+	empty  int32 // frames without data, less those with data, in the second below
+	second int64 // Unix time
+}
+
+// maxEmpty limits frames.empty. The limits of a client apply to its MQTT packets, so other frames would cost processor time freely.
+const maxEmpty = 1000
+
+// flooded counts a frame, and reports whether too many carry no data.
+func (f *frames) flooded(h *ws.Header) bool {
+	if !h.OpCode.IsControl() && h.Length > 0 {
+		f.empty = max(0, f.empty-1) // some clients end each message with an empty frame
+		return false
+	}
+	if now := time.Now().Unix(); now != f.second {
+		f.empty, f.second = 0, now
+	}
+	f.empty++
+	return f.empty > maxEmpty
 }
 
 // closeError is the code and text of the Close frame for a protocol error.
@@ -117,6 +137,8 @@ func (f *frames) startPayload() error {
 		return &closeError{ws.StatusUnsupportedData, "text frame received; MQTT uses binary frames"}
 	case h.Length > f.max:
 		return &closeError{ws.StatusMessageTooBig, "frame exceeds max_ws_frame_size"}
+	case f.flooded(&h):
+		return &closeError{ws.StatusPolicyViolation, "too many pings, pongs or empty frames in one second"}
 	}
 	f.inPayload, f.headLen, f.final, f.op, f.remaining, f.at = true, 0, h.Fin, h.OpCode, h.Length, 0
 	copy(f.mask[:], f.head[size-4:size])

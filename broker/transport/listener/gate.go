@@ -8,22 +8,31 @@ import (
 )
 
 // perCPU is the default number of concurrent TLS handshakes for each CPU. It is small, so that the first
-// clients of a connection storm are served before they time out.
-const perCPU = 64
+// clients of a connection storm are served before they time out, and connected clients get the processor soon.
+const perCPU = 4
 
 // Gate limits the TLS handshakes that the broker computes at a time, for all listeners together.
 // Handshakes that wait for their client do not count. Safe for concurrent use; nil has no limit.
 type Gate struct {
 	slots   chan struct{}
-	waiting atomic.Int64
+	waiting *atomic.Int64 // shared with parent
+	parent  *Gate         // see lane
 }
 
-// NewGate returns a gate for n handshakes at a time. 0 is 64 for each CPU.
+// NewGate returns a gate for n handshakes at a time. 0 is 4 for each CPU.
 func NewGate(n int) *Gate {
 	if n == 0 {
 		n = perCPU * runtime.GOMAXPROCS(0)
 	}
-	return &Gate{slots: make(chan struct{}, n)}
+	return &Gate{slots: make(chan struct{}, n), waiting: new(atomic.Int64)}
+}
+
+// lane returns a gate in front of g for one listener. However many of its handshakes wait, few are ahead of those of another.
+func (g *Gate) lane() *Gate {
+	if g == nil {
+		return nil
+	}
+	return &Gate{slots: make(chan struct{}, cap(g.slots)), waiting: g.waiting, parent: g}
 }
 
 // Active returns the number of handshakes that hold a slot.
@@ -44,6 +53,18 @@ func (g *Gate) acquire(limit time.Duration, gone <-chan struct{}) (waited time.D
 	if g == nil {
 		return 0, nil
 	}
+	if waited, err = g.take(limit, gone); err != nil {
+		return 0, err
+	}
+	more, err := g.parent.acquire(limit-waited, gone)
+	if err != nil {
+		<-g.slots
+	}
+	return waited + more, err
+}
+
+// take is acquire without the parent.
+func (g *Gate) take(limit time.Duration, gone <-chan struct{}) (waited time.Duration, err error) {
 	select {
 	case g.slots <- struct{}{}:
 		return 0, nil
@@ -65,6 +86,7 @@ func (g *Gate) acquire(limit time.Duration, gone <-chan struct{}) (waited time.D
 
 func (g *Gate) release() {
 	if g != nil {
+		g.parent.release()
 		<-g.slots
 	}
 }

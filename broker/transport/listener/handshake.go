@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/quota"
 )
 
@@ -22,7 +23,9 @@ type handshake struct {
 	settings  *settings
 	cancelled chan struct{} // closed by cancel
 
-	limit Refusal // result of setRemote
+	limit Refusal      // result of setRemote
+	input int          // bytes so far
+	hold  *ledger.Hold // nil while they are few
 
 	mu    sync.Mutex // guards ended, reason and the connection's deadlines; no other lock is taken under it
 	ended bool
@@ -82,10 +85,11 @@ func (l *Listener) admit(c net.Conn) {
 }
 
 // excessHandshakeLocked returns one of the pending handshakes if together they hold too many of the
-// free connections, otherwise nil. A client that completes its handshake is unlikely to be chosen.
+// free connections or too much memory, otherwise nil. A client that completes its handshake is unlikely to be chosen.
 func (l *Listener) excessHandshakeLocked() *handshake {
 	free, _ := l.freeLocked()
-	if l.guard != nil || quota.May(int64(len(l.pending)), int64(free)+1) {
+	fits := l.spec.Memory == nil || len(l.pending) < l.spec.Memory.MaxHandshakes()
+	if l.guard != nil || fits && quota.May(int64(len(l.pending)), int64(free)+1) {
 		return nil
 	}
 	for e := range l.pending {
@@ -105,6 +109,7 @@ func (l *Listener) refuse(peer netip.AddrPort, why Refusal) {
 func (e *handshake) run() {
 	defer e.l.handshakes.Done()
 	err := e.unwrap()
+	e.hold.Close()
 	e.l.mu.Lock()
 	delete(e.l.pending, e)
 	e.l.mu.Unlock()

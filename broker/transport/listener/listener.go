@@ -44,6 +44,7 @@ type Spec struct {
 	// Limits and Gate may be shared with other listeners; nil = off.
 	Limits *Limits
 	Gate   *Gate
+	Memory Memory // nil = unlimited
 	// Refresh is the interval for checking the TLS files; 0 = never.
 	Refresh time.Duration
 	// Keeper holds the listening socket beyond this process; nil = off.
@@ -154,6 +155,7 @@ func Open(s Spec, accept func(c net.Conn, p Peer)) (*Listener, error) {
 }
 
 func open(s Spec, accept func(net.Conn, Peer), listen func(value.Address) (net.Listener, error)) (*Listener, error) {
+	s.Gate = s.Gate.lane()
 	l := &Listener{spec: s, accept: accept, listen: listen, bound: s.Address, max: s.MaxConnections,
 		state: Paused, pending: map[*handshake]struct{}{}}
 	l.changed = sync.NewCond(&l.mu)

@@ -77,7 +77,7 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 		}
 		return err
 	}
-	from.release = e.l.spec.Gate.release
+	from.release, from.received = e.l.spec.Gate.release, e.received
 	defer from.releaseSlot()
 	c := tls.Server(from, s.config)
 	if err := c.Handshake(); err != nil {
@@ -124,11 +124,12 @@ type handshakeConn struct {
 	last   []byte                // the last alertSize bytes read; nil after the handshake
 	chains [][]*x509.Certificate // of the client's certificate, once verified
 
-	acquire   func() error // waits for a slot
-	release   func()       // releases the slot
-	holdsSlot bool         // a slot is held
-	writes    int          // flights written during the handshake
-	retried   bool         // a HelloRetryRequest was sent
+	received  func(n int) error // counts input; nil after the handshake
+	acquire   func() error      // waits for a slot
+	release   func()            // releases the slot
+	holdsSlot bool              // a slot is held
+	writes    int               // flights written during the handshake
+	retried   bool              // a HelloRetryRequest was sent
 }
 
 // helloRetry is in a ServerHello that asks the client to start again with another curve.
@@ -173,6 +174,11 @@ func (u *handshakeConn) Read(p []byte) (int, error) {
 		return n, nil
 	}
 	n, err := u.Conn.Read(p)
+	if u.received != nil && err == nil {
+		if err = u.received(n); err != nil {
+			return 0, err
+		}
+	}
 	if u.retried && err == nil {
 		err = u.acquire()
 	}

@@ -76,7 +76,10 @@ func (e *handshake) upgrade(o *WebSocket, timeout time.Duration) error {
 			return nil
 		},
 		OnHeader: func(key, value []byte) error {
-			r.addHeader(o, string(key), string(value))
+			kept := len(r.forwarded) + len(r.names)
+			if r.addHeader(o, string(key), string(value)); len(r.forwarded)+len(r.names) > kept {
+				return e.received(len(value))
+			}
 			return nil
 		},
 		Protocol: func(name []byte) bool {

@@ -299,6 +299,7 @@ func TestWebSocket_PingFlood(t *testing.T) {
 	x := newWebbed(t, func(s *Spec) { s.Buffers = Buffers{Send: 4096} })
 	c, a := x.upgraded()
 	ping := masked(frame(ws.OpPing, true, strings.Repeat("p", 125)))
+	ping = append(ping, masked(frame(ws.OpBinary, true, "x"))...) // see maxEmpty
 	go func() {
 		for range 20000 {
 			if _, err := c.Write(ping); err != nil {
@@ -307,7 +308,7 @@ func TestWebSocket_PingFlood(t *testing.T) {
 		}
 		_, _ = c.Write(masked(frame(ws.OpBinary, true, "through")))
 	}()
-	if got := make([]byte, 7); !readFull(t, a.Conn, got, "through") {
+	if got := make([]byte, 20007); !readFull(t, a.Conn, got, strings.Repeat("x", 20000)+"through") {
 		t.Errorf("got %q", got)
 	}
 	_ = a.Close()

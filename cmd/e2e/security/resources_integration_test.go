@@ -161,7 +161,7 @@ var resources = []resource{
 	}, use: func(x *tenant) error { return x.lacks("not measured", "topic/tree") }},
 	{name: "users", restart: true, exhaust: func(x *tenant) bool {
 		return x.fillRecords(func(name string) error {
-			return x.do("user/import", "source", `{"clients":[{"username":"`+name+`","textdescription":"`+strings.Repeat(name, 10)+`"}]}`)
+			return x.do("user/import", "source", `{"clients":[{"username":"`+name+`","textdescription":"`+name[:8000]+`"}]}`)
 		}) &&
 			x.do("user/delete", "username", x.user) == nil
 	}, use: addRole},
@@ -346,6 +346,22 @@ var floods = []resource{
 		}
 		x.check(c.Send(&packet.Unsubscribe{PacketID: 2, Filters: filters[1:]}))
 		return !refused(100, func(int) error { return x.work() }) // meanwhile the backlog is searched for each group
+	}},
+	{name: "members that may not receive", exhaust: func(x *tenant) bool {
+		publisher := x.anotherUser()
+		x.check(cmp.Or(x.do("role/add", "role", "deaf"), x.do("role/deny", "role", "deaf", "topic", "t/secret"),
+			x.do("user/grant", "username", x.user, "role", "deaf")))
+		var filters []string
+		for i := range 400 {
+			filters = append(filters, fmt.Sprintf("$share/%d/t/+", i))
+		}
+		for range 200 {
+			x.check(x.client().subscribe(filters...))
+		}
+		for range 8 { // minutes of work
+			x.check(publisher.client().Send(slices.Repeat([]packet.Packet{&packet.Publish{Topic: "t/secret"}}, 2000)...))
+		}
+		return timetest.Until(time.Minute, func() bool { return x.counted("queue_message_in") >= 400*200 })
 	}},
 	{name: "all pools at once", restart: true, exhaust: func(x *tenant) bool {
 		for round := range 2 {

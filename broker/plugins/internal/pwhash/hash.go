@@ -43,6 +43,8 @@ const (
 const (
 	maxIterations = 10_000_000
 	maxMemory     = 256 << 10 // KiB
+	maxLanes      = 16        // each is a goroutine in each pass
+	maxSalt       = 512       // bytes
 )
 
 // iterationsPerKiB is the number of PBKDF2 iterations that take as long as a pass of Argon2id over
@@ -141,9 +143,9 @@ func parseArgon2(s string) (h Hash, err error) {
 		return h, errors.New("the hash is not of the form " + argon2Prefix + "m=MEMORY,t=PASSES,p=LANES$SALT$HASH")
 	}
 	if n, err := fmt.Sscanf(fields[0]+";", "m=%d,t=%d,p=%d;", &h.memory, &h.passes, &h.lanes); err != nil || n != 3 ||
-		h.memory < 8 || h.memory > maxMemory || h.passes < 1 || h.lanes < 1 ||
+		h.memory < 8*uint32(h.lanes) || h.lanes > maxLanes || h.memory > maxMemory || h.passes < 1 || h.lanes < 1 ||
 		uint64(h.memory)*uint64(h.passes)*iterationsPerKiB > maxIterations {
-		return Hash{}, fmt.Errorf("the cost of Argon2id is invalid; accepted: m=8 to m=%d, t and p from 1, less than 5 s in total", maxMemory)
+		return Hash{}, fmt.Errorf("the cost of Argon2id is invalid; accepted: p=1 to p=%d, m from 8 times p to %d, t from 1, less than 5 s in total", maxLanes, maxMemory)
 	}
 	h.iterations = int32(h.memory) * int32(h.passes) * iterationsPerKiB
 	h.size = uint8(min(len(h.sum)+1, base64.RawStdEncoding.DecodedLen(len(fields[2]))))
@@ -158,6 +160,9 @@ func (h *Hash) decode(as *base64.Encoding, salt, hashed string) error {
 	var err error
 	if h.salt, err = as.DecodeString(salt); err != nil || len(h.salt) == 0 {
 		return errors.New("the salt is not base64")
+	}
+	if len(h.salt) > maxSalt {
+		return fmt.Errorf("the salt has more than %d bytes", maxSalt)
 	}
 	sum := make([]byte, 0, 2*len(h.sum)) // on the stack
 	sum, err = as.AppendDecode(sum, []byte(hashed))

@@ -18,10 +18,11 @@ const never = math.MaxInt64
 //
 // Locks are taken in the order out, mu, loop.mu.
 type conn struct {
-	l    *loop
-	nc   engine.NetConn // closed after the descriptor
-	h    engine.Handler // constant once served
-	turn turnState
+	l      *loop
+	nc     engine.NetConn // closed after the descriptor
+	h      engine.Handler // constant once served
+	turn   turnState
+	worker *worker // nil while the loop serves it; set once, by the loop
 
 	out sync.Mutex // held while the descriptor is written to or closed
 	fd  int32      // -1 once closed; changed by the loop with out held
@@ -42,7 +43,7 @@ type conn struct {
 	pos loopPosition
 }
 
-// turnState is the state of a connection between two turns of its loop. Owned by the loop.
+// turnState is the state of a connection between two turns. Owned by its runner.
 type turnState struct {
 	leftover  *leftover // received and not consumed, or nil
 	scheduled bool      // in the loop's work
@@ -57,9 +58,18 @@ type turnState struct {
 
 // loopPosition is a connection's slot and timer in its loop. Guarded by loop.mu.
 type loopPosition struct {
-	slot      int32 // in loop.conns
-	heapIndex int32 // in loop.heap, from 1; 0 = not a member
-	due       int64 // time at which the loop must serve the connection
+	slot      int32  // in loop.conns
+	heapIndex int32  // in loop.heap, from 1; 0 = not a member
+	due       int64  // time at which the loop must serve the connection
+	posted    uint32 // events that its worker has not collected
+}
+
+// runner returns what serves the connection. Called by that runner.
+func (c *conn) runner() *runner {
+	if c.worker != nil {
+		return &c.worker.runner
+	}
+	return &c.l.runner
 }
 
 // writeLimit is the state of a connection that is closing, or whose peer must accept output. Guarded by

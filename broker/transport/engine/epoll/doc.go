@@ -16,6 +16,9 @@
 // pairs of clients with 100 QoS 1 messages a second to persistent sessions cost 1.6 times the processor time,
 // and p99 is four times as long.
 //
+// The connections of a group, such as a tenant, are served by a worker goroutine for each loop (worker_linux.go).
+// Go's scheduler preempts it, which a loop could not do with a handler.
+//
 // Sockets are edge-triggered, so a connection that is parked or has used its share of a turn costs no
 // system call. The loop remembers which connections have more input.
 //

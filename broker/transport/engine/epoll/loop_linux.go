@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/transport/engine"
 )
 
 // Limits of one turn.
@@ -22,41 +24,48 @@ const (
 // wakeSlot is the slot of the event descriptor.
 const wakeSlot = -1
 
+// runner serves connections in turns. Loops and workers are runners. Owned by one goroutine at a time.
+type runner struct {
+	s          *server
+	work, next []*conn // of this turn, and of the next one
+	buf        []byte
+
+	// Output that waits for the next flush.
+	postponed []flusher
+	received  int // bytes since the last flush
+	flushAt   int // value of received at which to flush
+}
+
 // loop serves the connections of one epoll descriptor. One goroutine at a time runs it: its own, or
 // that of the singleLoop.
 type loop struct {
-	s           *server
+	runner
+
 	index       int          // in server.loops
 	count       atomic.Int64 // connections
 	joinRequest atomic.Pointer[singleLoop]
 
 	// Owned by the goroutine that runs the loop.
-	poller     poller
-	work, next []*conn // of this turn, and of the next one
-	buf        []byte
-	load       loadMeter
-	groups     groups
-
-	// Output that waits for the next flush. Owned by the goroutine that runs the loop.
-	postponed []flusher
-	received  int // bytes since the last flush
-	flushAt   int // value of received at which to flush
+	poller poller
+	load   loadMeter
+	posted bool // the last turn had events for a worker
 
 	mu         sync.Mutex // guards the fields below; no other lock is taken under it
 	conns      []*conn    // by slot; nil = free
 	free       []int32    // free slots
 	heap       timers
-	queue      []*conn // to be served
-	spareQueue []*conn // the other array of queue
-	asleep     bool    // must be woken for queue, heap or ended
-	wakeAt     int64   // time at which the current wait ends
-	turns      uint64  // begun so far
+	workers    map[sync.Locker]*worker // by group
+	queue      []*conn                 // to be served
+	spareQueue []*conn                 // the other array of queue
+	asleep     bool                    // must be woken for queue, heap or ended
+	wakeAt     int64                   // time at which the current wait ends
+	turns      uint64                  // begun so far
 	ended      bool
 	single     *singleLoop // that serves the loop; nil = its own goroutine
 }
 
 func newLoop(s *server, index int) (*loop, error) {
-	l := &loop{s: s, index: index, buf: make([]byte, bufSize)}
+	l := &loop{runner: runner{s: s, buf: make([]byte, bufSize)}, index: index, workers: map[sync.Locker]*worker{}}
 	l.poller = poller{epfd: -1, evfd: -1, timeoutAt: never}
 	l.poller.onPoll = l.poller.poll
 	if err := l.poller.open(); err != nil {
@@ -84,7 +93,7 @@ func (l *loop) run() *loop {
 		switch {
 		case !parked:
 		case l.index == 0:
-			if l.load.record(l.s, now) {
+			if !l.posted && l.load.record(l.s, now) {
 				if next := l.s.runSingle(); next != l {
 					return next
 				}
@@ -102,21 +111,32 @@ func (l *loop) run() *loop {
 
 // turn serves all connections that have work at now.
 func (l *loop) turn(now time.Time) {
+	l.posted = false
 	l.collect(now)
-	l.work, l.next = l.next, l.work[:0]
-	for i, c := range l.work {
+	l.serveAll(now)
+}
+
+// serveAll serves the scheduled connections.
+func (r *runner) serveAll(now time.Time) {
+	r.work, r.next = r.next, r.work[:0]
+	for i, c := range r.work {
 		if i%refreshEvery == refreshEvery-1 {
 			now = time.Now()
-			l.flush(now)
+			r.flush(now)
 		}
-		l.work[i] = nil
-		l.serveInGroup(c, now)
-		if l.received >= l.flushAt { // bounds the output that waits
-			l.flush(now)
+		r.work[i], c.turn.scheduled = nil, false
+		if c.worker == nil && !c.turn.released {
+			if group := engine.GroupOf(c.h); group != nil {
+				c.l.delegate(c, group)
+				continue
+			}
+		}
+		c.serve(now)
+		if r.received >= r.flushAt { // bounds the output that waits
+			r.flush(now)
 		}
 	}
-	l.flush(now)
-	l.endGroups()
+	r.flush(now)
 }
 
 // wait polls for events, and waits for them if there is no other work. It returns false when the
@@ -170,42 +190,57 @@ func (l *loop) collect(now time.Time) {
 		}
 		// The slot may belong to another connection by now. Serving that has no effect.
 		if c := l.conns[e.Fd]; c != nil {
-			c.recordEvents(e.Events)
-			l.schedule(c)
+			l.dispatch(c, e.Events)
 		}
 	}
 	l.queue, l.spareQueue = l.spareQueue[:0], l.queue
 	for at := l.s.nanos(now); l.heap.first() <= at; {
 		c := l.heap[0]
 		l.heap.remove(c)
-		c.turn.expired = true
-		l.schedule(c)
+		l.dispatch(c, eventExpired)
 	}
 	l.mu.Unlock()
 	for i, c := range l.spareQueue {
 		c.mu.Lock()
 		c.queued = false
 		c.mu.Unlock()
-		l.schedule(c)
+		if c.worker == nil {
+			l.schedule(c)
+		} else {
+			l.mu.Lock()
+			c.worker.post(c, eventQueued)
+			l.mu.Unlock()
+		}
 		l.spareQueue[i] = nil
 	}
 }
 
-// recordEvents stores what an event reports.
-func (c *conn) recordEvents(events uint32) {
+// dispatch passes events to the runner of a connection. Called with mu held.
+func (l *loop) dispatch(c *conn, events uint32) {
+	if c.worker != nil {
+		c.worker.post(c, events)
+	} else {
+		l.record(c, events)
+	}
+}
+
+// record stores what events report, and schedules the connection.
+func (r *runner) record(c *conn, events uint32) {
 	const ended = syscall.EPOLLRDHUP | syscall.EPOLLHUP | syscall.EPOLLERR
 	if events&ended != 0 {
 		c.hungUp.Store(true)
 	}
 	c.turn.readable = c.turn.readable || events&(syscall.EPOLLIN|ended) != 0
 	c.turn.writable = c.turn.writable || events&(syscall.EPOLLOUT|syscall.EPOLLHUP|syscall.EPOLLERR) != 0
+	c.turn.expired = c.turn.expired || events&eventExpired != 0
+	r.schedule(c)
 }
 
 // schedule marks c for the next turn, which begins without waiting.
-func (l *loop) schedule(c *conn) {
+func (r *runner) schedule(c *conn) {
 	if !c.turn.scheduled {
 		c.turn.scheduled = true
-		l.next = append(l.next, c)
+		r.next = append(r.next, c)
 	}
 }
 
@@ -251,6 +286,9 @@ func (l *loop) remove(c *conn) {
 	l.conns[c.pos.slot] = nil
 	l.free = append(l.free, c.pos.slot)
 	l.heap.remove(c)
+	if c.worker != nil {
+		c.worker.leave()
+	}
 	l.mu.Unlock()
 }
 

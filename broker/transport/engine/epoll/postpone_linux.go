@@ -5,29 +5,29 @@ import "time"
 // flusher has output that was gathered in Receive.
 type flusher = interface{ Flush(now time.Time) }
 
-// Postpone implements engine.Postponer. Called by the loop.
+// Postpone implements engine.Postponer. Called by the runner.
 func (c *conn) Postpone(f flusher, divided bool) bool {
-	if n := len(c.l.work); n < 2 || !divided && n < refreshEvery {
+	if n := len(c.runner().work); n < 2 || !divided && n < refreshEvery {
 		return false
 	}
 	if !divided {
-		c.l.flushAt = readShare
+		c.runner().flushAt = readShare
 	}
-	c.l.postponed = append(c.l.postponed, f)
+	c.runner().postponed = append(c.runner().postponed, f)
 	return true
 }
 
 // flush calls the postponed flushers.
-func (l *loop) flush(now time.Time) {
-	l.received, l.flushAt = 0, 4*readShare
-	for i := 0; i < len(l.postponed); i++ { // a flush may add others
-		f := l.postponed[i]
-		l.postponed[i] = nil
-		l.flushOne(now, f)
+func (r *runner) flush(now time.Time) {
+	r.received, r.flushAt = 0, 4*readShare
+	for i := 0; i < len(r.postponed); i++ { // a flush may add others
+		f := r.postponed[i]
+		r.postponed[i] = nil
+		r.flushOne(now, f)
 	}
-	l.postponed = l.postponed[:0]
-	if cap(l.postponed) > keepPostponed {
-		l.postponed = nil
+	r.postponed = r.postponed[:0]
+	if cap(r.postponed) > keepPostponed {
+		r.postponed = nil
 	}
 }
 
@@ -35,10 +35,10 @@ func (l *loop) flush(now time.Time) {
 const keepPostponed = 4096
 
 // flushOne calls f and reports its panic.
-func (l *loop) flushOne(now time.Time, f flusher) {
+func (r *runner) flushOne(now time.Time, f flusher) {
 	defer func() {
-		if r := recover(); r != nil {
-			_ = l.s.panicked(r)
+		if p := recover(); p != nil {
+			_ = r.s.panicked(p)
 		}
 	}()
 	f.Flush(now)

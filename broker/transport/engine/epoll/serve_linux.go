@@ -18,7 +18,7 @@ const (
 // writePiece is how many bytes a peer must accept within the write timeout.
 const writePiece = 16 << 10
 
-// serve does the connection's pending work, up to its share of a turn. Called by the loop.
+// serve does the connection's pending work, up to its share of a turn. Called by the runner.
 func (c *conn) serve(now time.Time) {
 	if c.turn.released {
 		return
@@ -57,7 +57,7 @@ func (c *conn) callHandler(now time.Time) (err error) {
 			c.receive(now, c.turn.leftover.bytes())
 		case read:
 			if left <= 0 {
-				c.l.schedule(c)
+				c.runner().schedule(c)
 				return nil
 			}
 			n, err := c.read(now)
@@ -69,7 +69,7 @@ func (c *conn) callHandler(now time.Time) (err error) {
 			left -= n
 		}
 		if left <= 0 || c.yields() {
-			c.l.schedule(c)
+			c.runner().schedule(c)
 			return nil
 		}
 	}
@@ -113,13 +113,13 @@ func (c *conn) next() step {
 // error ends the connection.
 func (c *conn) read(now time.Time) (int, error) {
 	left := c.turn.leftover.bytes()
-	own := len(left) > len(c.l.buf)/2
+	own := len(left) > len(c.runner().buf)/2
 	var room []byte
 	if own {
 		room = c.turn.leftover.room()
 		room = room[:min(len(room), readShare)] // connections that are slowed down depend on short reads
 	} else {
-		room = c.l.buf[copy(c.l.buf, left):]
+		room = c.runner().buf[copy(c.runner().buf, left):]
 	}
 	n, err := rawRead(c.fd, room)
 	switch {
@@ -133,14 +133,14 @@ func (c *conn) read(now time.Time) (int, error) {
 		c.turn.sawEnd = true
 		return 0, io.EOF
 	}
-	c.l.received += n
+	c.runner().received += n
 	// A read that does not fill the buffer took all input. If the peer has closed, EOF is still to be read.
 	c.turn.drained = n < len(room) && c.hungUp.Load()
 	c.turn.readable = n == len(room) || c.hungUp.Load()
 	if own {
 		c.receive(now, c.turn.leftover.added(n))
 	} else {
-		c.receive(now, c.l.buf[:len(left)+n])
+		c.receive(now, c.runner().buf[:len(left)+n])
 	}
 	return n, nil
 }
@@ -264,7 +264,7 @@ func (c *conn) drain(now time.Time) bool {
 // discard reads and discards up to one buffer of input. It returns false if there is no more.
 func (c *conn) discard() (more bool) {
 	c.turn.leftover = c.turn.leftover.keep(nil)
-	n, err := rawRead(c.fd, c.l.buf)
+	n, err := rawRead(c.fd, c.runner().buf)
 	switch {
 	case err == syscall.EAGAIN:
 		return false
@@ -272,7 +272,7 @@ func (c *conn) discard() (more bool) {
 		c.turn.sawEnd = true
 		return false
 	}
-	c.l.schedule(c)
+	c.runner().schedule(c)
 	return true
 }
 

@@ -218,7 +218,10 @@ func (d *singleLoop) turn(l *loop, now time.Time) (kept *loop) {
 	if l.index > 0 {
 		l.poller.poll(0)
 	}
-	l.turn(now)
+	if l.turn(now); l.posted {
+		d.wakeups--       // a single loop saves nothing for workers,
+		runtime.Gosched() // and would keep their processor while it waits
+	}
 	busy, ended := l.prepareWait(d.s.nanos(now))
 	d.todo[l.index] = busy || l.poller.n == len(l.poller.events) // more events are not reported again
 	d.loopEnded = d.loopEnded || ended

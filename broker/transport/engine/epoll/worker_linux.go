@@ -1,0 +1,103 @@
+package epoll
+
+import (
+	"runtime"
+	"sync"
+	"time"
+)
+
+// worker serves the connections of one group (engine.Grouped) and loop on a goroutine of its own, so that no call of their
+// handlers can delay other connections, however long it takes. The loop still polls their sockets and keeps their timers.
+type worker struct {
+	runner // owned by its goroutine
+
+	l     *loop
+	group sync.Locker
+	wake  chan struct{} // capacity 1
+
+	// Guarded by loop.mu.
+	inbox []*conn // those with events in loopPosition.posted
+	conns int     // the goroutine ends after the last one
+}
+
+// Events for a worker in addition to those of epoll.
+const (
+	eventQueued  = 1 << 24
+	eventExpired = 1 << 25
+)
+
+// readBuffers are lent to workers while they have work.
+var readBuffers = sync.Pool{New: func() any { return new([bufSize]byte) }}
+
+// delegate passes a connection to the worker of its group for the rest of its life.
+func (l *loop) delegate(c *conn, group sync.Locker) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	w := l.workers[group]
+	if w == nil {
+		w = &worker{runner: runner{s: l.s}, l: l, group: group, wake: make(chan struct{}, 1)}
+		l.workers[group] = w
+		l.s.goroutines.Go(w.run)
+	}
+	w.conns++
+	c.worker = w
+	w.post(c, eventQueued)
+}
+
+// post passes events to the worker. Called by the loop with its lock held.
+func (w *worker) post(c *conn, events uint32) {
+	if w.conns == 0 { // c was released after the loop took it from its queue
+		return
+	}
+	if c.pos.posted == 0 {
+		w.inbox = append(w.inbox, c)
+	}
+	c.pos.posted |= events | eventQueued
+	w.l.posted = true
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (w *worker) run() {
+	for ended := false; !ended; {
+		<-w.wake
+		buf := readBuffers.Get().(*[bufSize]byte)
+		w.buf = buf[:]
+		for since := time.Now(); ; {
+			if ended = w.collect(); len(w.next) == 0 {
+				break
+			}
+			now := time.Now()
+			if now.Sub(since) > maxBurst {
+				runtime.Gosched()
+				now = time.Now()
+				since = now
+			}
+			w.serveAll(now)
+		}
+		w.buf = nil
+		readBuffers.Put(buf)
+	}
+}
+
+// collect schedules the connections of the inbox, and reports whether the worker has no connections left.
+func (w *worker) collect() (ended bool) {
+	w.l.mu.Lock()
+	defer w.l.mu.Unlock()
+	for _, c := range w.inbox {
+		w.record(c, c.pos.posted)
+		c.pos.posted = 0
+	}
+	clear(w.inbox)
+	w.inbox = w.inbox[:0]
+	return w.conns == 0
+}
+
+// leave counts the end of a connection. Called with loop.mu held.
+func (w *worker) leave() {
+	if w.conns--; w.conns == 0 {
+		delete(w.l.workers, w.group)
+	}
+}
