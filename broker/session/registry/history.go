@@ -51,7 +51,11 @@ func (c *Client) Disconnected(now time.Time, of *hook.Client, m *session.Machine
 		h.counts[k] += int64(n)
 	}
 	h.reason, h.left, h.keepAlive = reason, uint32(now.Unix()), uint16(m.KeepAlive()/time.Second)
-	c.reg.disconnects.add(disconnect{at: now, lasted: m.Since(now), key: c.key, user: of.Username, peer: of.Peer, reason: reason, detail: detail})
+	tenant := ""
+	if c.reg.Tenants.Of(c.key.Mountpoint) != nil {
+		tenant = c.key.Mountpoint
+	}
+	c.reg.disconnects.add(disconnect{tenant: tenant, at: now, lasted: m.Since(now), key: c.key, user: of.Username, peer: of.Peer, reason: reason, detail: detail})
 }
 
 // Stats are the statistics of a session since it began or was restored on this node.
@@ -137,6 +141,9 @@ type disconnect struct {
 	reason string
 	detail string
 	times  int // of this client, while it has been in the log
+
+	tenant   string        // "" = none
+	inTenant *list.Element // in disconnectLog.byTenant
 }
 
 // Limits of the disconnectLog.
@@ -150,7 +157,8 @@ const (
 type disconnectLog struct {
 	mu       sync.Mutex
 	byClient map[mqtt.SessionKey]*list.Element
-	order    list.List // of *disconnect, the newest first
+	order    list.List             // of *disconnect, the newest first
+	byTenant map[string]*list.List // of the elements of order, likewise; none is empty
 }
 
 // shortened returns a copy of at most maxDisconnectText bytes of s. s itself may be a part of a large packet.
@@ -166,20 +174,34 @@ func (l *disconnectLog) add(d disconnect) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.byClient == nil {
-		l.byClient = map[mqtt.SessionKey]*list.Element{}
+		l.byClient, l.byTenant = map[mqtt.SessionKey]*list.Element{}, map[string]*list.List{}
 	}
-	e := l.byClient[d.key]
-	switch {
-	case e != nil:
+	if e := l.byClient[d.key]; e != nil {
 		d.times += e.Value.(*disconnect).times
-	case l.order.Len() == maxDisconnects:
-		e = l.order.Back()
-		delete(l.byClient, e.Value.(*disconnect).key)
-	default:
-		e = l.order.PushFront(new(disconnect))
+		l.removeLocked(e)
+	} else if l.order.Len() == maxDisconnects { // the tenant with the most loses its oldest entry
+		var longest *list.List
+		for _, own := range l.byTenant {
+			if longest == nil || own.Len() > longest.Len() {
+				longest = own
+			}
+		}
+		l.removeLocked(longest.Back().Value.(*list.Element))
 	}
-	*e.Value.(*disconnect), l.byClient[d.key] = d, e
-	l.order.MoveToFront(e)
+	if l.byTenant[d.tenant] == nil {
+		l.byTenant[d.tenant] = list.New()
+	}
+	e := l.order.PushFront(&d)
+	l.byClient[d.key], d.inTenant = e, l.byTenant[d.tenant].PushFront(e)
+}
+
+func (l *disconnectLog) removeLocked(e *list.Element) {
+	d := l.order.Remove(e).(*disconnect)
+	own := l.byTenant[d.tenant]
+	delete(l.byClient, d.key)
+	if own.Remove(d.inTenant); own.Len() == 0 {
+		delete(l.byTenant, d.tenant)
+	}
 }
 
 // newest returns up to limit disconnects that are selected, the newest first.
