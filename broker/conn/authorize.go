@@ -426,23 +426,29 @@ func (s *Server) Unstorable(qos mqtt.QoS, remembers func() bool, m *mqtt.Message
 // errRetained is why a message cannot be retained.
 var errRetained = errors.New("conn: no memory for the retained message: max_retained_memory is reached, this user or its tenant has exceeded its share of it or of all memory (see ledger show), or memory_limit is nearly reached")
 
-// retainedDiskError is errRetained for a share of the disk.
-type retainedDiskError struct{ error }
+// retainedShareError is errRetained for a share of the disk, or of the cluster's records.
+type retainedShareError struct{ error }
 
-func (retainedDiskError) Is(target error) bool { return target == errRetained }
+func (retainedShareError) Is(target error) bool { return target == errRetained }
 
 // MayRetain returns an error if a message with RETAIN cannot be retained. A message of QoS 0 is still delivered.
 //
 // Spec: MQTT 3.1.1 §3.3.1.3 [MQTT-3.3.1-7].
 func (s *Server) MayRetain(m *mqtt.Message) error {
-	if !m.Retain || len(m.Payload) == 0 {
+	if !m.Retain {
+		return nil
+	}
+	if err := s.Router.Retained().RefusesTopic(m); err != nil { // in a cluster a deletion needs memory too
+		return retainedShareError{err}
+	}
+	if len(m.Payload) == 0 {
 		return nil
 	}
 	switch err := s.Router.Retained().Refuses(m); {
 	case errors.Is(err, ledger.ErrTenantLimit):
 		return tenantRetainedError(m.Mountpoint)
 	case errors.Is(err, ledger.ErrDiskShare):
-		return retainedDiskError{err}
+		return retainedShareError{err}
 	case err != nil:
 		return errRetained
 	}

@@ -183,11 +183,11 @@ func (s *Server) exceedsFanout(m *mqtt.Message, b *router.Batch) bool {
 	return limit > 0 && int64(s.Router.Fanout(m, b)) > limit/fanoutShare/deliveryBytes
 }
 
-// LimitFanout lowers the QoS of a will or delayed message to 0 if a publisher would be refused for the number of its receivers.
+// LimitFanout lowers the QoS of a will, delayed or forwarded message to 0 if a publisher would be refused for the number of its receivers.
 func (s *Server) LimitFanout(m *mqtt.Message, b *router.Batch) {
 	if m.QoS > mqtt.AtMostOnce && s.exceedsFanout(m, b) {
 		m.QoS = mqtt.AtMostOnce
-		s.Log.Warn("a will or delayed message is published with QoS 0", "mountpoint", m.Mountpoint, "client_id", m.Publisher.ClientID, "err", errFanout)
+		s.Log.Warn("a will, delayed or forwarded message is published with QoS 0", "mountpoint", m.Mountpoint, "client_id", m.Publisher.ClientID, "err", errFanout)
 	}
 }
 

@@ -56,3 +56,14 @@ func TestGrowth_Record(t *testing.T) {
 		t.Errorf("a record takes %d lookups with 3 members, and %d with 50", few, many)
 	}
 }
+
+// TestGrowth_RepeatedDeletion: deletions of one key do not add up while they cannot be forgotten.
+func TestGrowth_RepeatedDeletion(t *testing.T) {
+	table := New(time.Unix(1e9, 0), Config{Self: 1, Incarnation: 1, Rand: rand.New(rand.NewPCG(1, 2))}, &Memory{})
+	for range 10_000 {
+		table.Delete(true, 1, "key", Stamp{})
+	}
+	if _, tombs := count(table); tombs == 0 || tombs > 100 {
+		t.Errorf("%d tombstones", tombs)
+	}
+}

@@ -9,11 +9,12 @@ import (
 // logState is the part of a log, own or replicated, that is kept in memory.
 type logState struct {
 	Marks
-	sum   uint64
-	puts  int
-	tombs []tomb // deletions and withdrawals, by number
-	reset *reset // set while the log is sent from its beginning
-	ahead Clock  // of the record that is held back, 0 if none is
+	sum    uint64
+	puts   int
+	tombs  []tomb // deletions and withdrawals, by number
+	pruned int    // length of tombs after the last call of pruneTombs
+	reset  *reset // set while the log is sent from its beginning
+	ahead  Clock  // of the record that is held back, 0 if none is
 	// behind is Have + 1 at the writer's last digest, so that 0 is none.
 	behind Seq
 	asked  time.Time
@@ -161,6 +162,19 @@ func (t *Table) keep(l Log, s *logState, r Record) {
 		i--
 	}
 	s.tombs = slices.Insert(s.tombs, i, tomb{r.Seq, r.Kind, r.Key})
+	if s.pruned = min(s.pruned, len(s.tombs)); len(s.tombs) > 2*s.pruned+64 {
+		t.pruneTombs(l, s)
+	}
+}
+
+// pruneTombs removes the tombstones whose key has a newer record. While a member is offline, deleting one key again and again
+// would otherwise take more and more memory.
+func (t *Table) pruneTombs(l Log, s *logState) {
+	s.tombs = slices.DeleteFunc(s.tombs, func(x tomb) bool {
+		r, ok := t.st.Get(l, x.kind, x.key)
+		return !ok || r.Seq != x.seq
+	})
+	s.pruned = len(s.tombs)
 }
 
 // drop removes the record of a key from a log, as if it had never been there.

@@ -9,6 +9,28 @@ import (
 // neither block nor call the store. Limit must be called before other methods.
 func (s *Store) Limit(f func() int64) { s.limit = f }
 
+// LimitTopics sets a function that may refuse further topics in a mountpoint. The rules of Limit apply.
+func (s *Store) LimitTopics(f func(mountpoint string) error) { s.mayAddTopic = f }
+
+// RefusesTopic returns the error of the function of LimitTopics, unless the topic of m has a message.
+func (s *Store) RefusesTopic(m *mqtt.Message) error {
+	if s.mayAddTopic == nil || m.Mountpoint == "" {
+		return nil
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.refusesTopicLocked(m)
+}
+
+func (s *Store) refusesTopicLocked(m *mqtt.Message) error {
+	if s.mayAddTopic != nil {
+		if err := s.mayAddTopic(m.Mountpoint); err != nil && s.getLocked(m.Mountpoint, m.Topic) == nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // ChargeTo makes the store charge its messages to a ledger. The functions are those of ledger.Budget. The store must be
 // empty and not in use.
 func (s *Store) ChargeTo(l *ledger.Ledger, free func() int64, tenantLimit func(mountpoint string) int64) {
@@ -53,7 +75,7 @@ func headroom(mountpoint string, payload int) int64 {
 	return int64(max(0, smallPayload-payload))
 }
 
-// Refuses returns an error of package ledger if Publish would not store m. Near the limit it refuses messages of the
+// Refuses returns an error of package ledger or of RefusesTopic if Publish would not store m. Near the limit it refuses messages of the
 // tenants and users with the most retained data. A message that replaces one of similar size is always accepted.
 func (s *Store) Refuses(m *mqtt.Message) error {
 	s.mu.RLock()
@@ -63,6 +85,9 @@ func (s *Store) Refuses(m *mqtt.Message) error {
 
 // refusesLocked is Refuses for callers that hold the lock.
 func (s *Store) refusesLocked(m *mqtt.Message) error {
+	if err := s.refusesTopicLocked(m); err != nil {
+		return err
+	}
 	payer := ledger.Payer(m.Mountpoint, m.Owner)
 	if s.ledger.DiskIsShort() && !payer.IsZero() {
 		if err := s.ledger.CheckDisk(m.Mountpoint, payer, s.growthLocked(m)); err != nil {

@@ -21,6 +21,8 @@ import (
 //
 // Spec: MQTT 5.0 §3.3.1.3.
 type Store struct {
+	mayAddTopic func(mountpoint string) error // see LimitTopics; may be nil
+
 	mu       sync.RWMutex
 	spaces   map[string]*space // by mountpoint, without empty ones
 	order    []*space          // sorted by mountpoint

@@ -75,10 +75,26 @@ func (c *Client) ConnectionMemory() int {
 	return 0
 }
 
+// ClusterShares limits the records that all nodes keep for a tenant. Its methods return the reason of a refusal. They are
+// called concurrently, perhaps with a client's lock held.
+type ClusterShares interface {
+	MayConnect(key mqtt.SessionKey) error
+	// MayAddRecord decides about a new subscription or retained topic.
+	MayAddRecord(mountpoint string) error
+}
+
+// clusterShareError is ErrRoom with the text of an error of ClusterShares.
+type clusterShareError struct{ error }
+
+func (clusterShareError) Is(target error) bool { return target == ErrRoom }
+
 // MaySubscribe returns an error, usually ErrRoom, if the client's user has no room for a subscription to a filter as sent.
 // An existing subscription can always be replaced. The caller holds the lock.
 func (c *Client) MaySubscribe(sent string) error {
 	err := c.reg.mayGrow(c.payer, session.SubscriptionBytes(sent))
+	if shares := c.reg.ClusterShares; err == nil && shares != nil {
+		err = shares.MayAddRecord(c.key.Mountpoint)
+	}
 	switch a := c.reg.Tenants.Of(c.key.Mountpoint); {
 	case a == nil || !strings.HasPrefix(sent, "$share/"):
 	case len(sent) > maxTenantShare:
@@ -99,6 +115,11 @@ func (c *Client) MaySubscribe(sent string) error {
 func (r *Registry) mayConnect(n *Connection, c *Client) error {
 	if a := r.Tenants.Of(n.Info.Key.Mountpoint); a != nil && n.Will != nil && a.WaitingWills.Load() >= maxWaitingWills {
 		return ErrRoom
+	}
+	if r.ClusterShares != nil {
+		if err := r.ClusterShares.MayConnect(n.Info.Key); err != nil {
+			return clusterShareError{err}
+		}
 	}
 	var more int64
 	exists := c != nil && !c.dead && c.st != nil

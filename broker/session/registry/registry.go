@@ -35,6 +35,8 @@ type Deps struct {
 	// Part returns the part of the packet identifiers with which this node
 	// begins, counted from 0. It must not block; unused without a Coordinator.
 	Part func() (part, parts int)
+	// ClusterShares is nil outside a cluster.
+	ClusterShares ClusterShares
 	// Elsewhere returns a client whose session is on another node, nil if there is none.
 	// It must not block; nil = not in a cluster.
 	Elsewhere func(key mqtt.SessionKey) Recipient

@@ -3,6 +3,7 @@ package peer
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lunemq/lunemq/cluster/forward/stream"
@@ -10,30 +11,32 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/format"
 	"github.com/lunemq/lunemq/cluster/transport/link"
+	"github.com/lunemq/lunemq/cluster/transport/wire"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
-// window is how many bytes of messages a node takes from another one before it has stored the first.
-const window = 32 << 20
+// turnBytes is how much a channel sends in one turn, unless it is alone.
+const turnBytes = 32 << 10
 
 // conn is one link to a peer. It implements link.User.
 type conn struct {
 	link   *link.Link
+	number int // see Peer.attached
 	writer writer
 	reader reader
 
 	// Guarded by the peer's lock:
 	openBy time.Time    // when Open is sent at the latest; zero = it was sent
 	frames []link.Frame // of Peer.Send
-	credit int64        // bytes of received messages that are done, and not granted again yet
 }
 
 // writer encodes messages. Owned by the goroutine that writes the link.
 type writer struct {
-	p       *Peer
-	lastID  uint64    // of the last message
-	buffers []*[]byte // of the bursts in the present batch
-	head    []byte    // scratch
+	p          *Peer
+	mountpoint string    // of the last link.Channel
+	lastID     uint64    // of the last message
+	buffers    []*[]byte // of the bursts in the present batch
+	head       []byte    // scratch
 }
 
 // Fill implements link.User.
@@ -57,32 +60,62 @@ func (c *conn) Fill(_ *link.Link, b *link.Batch) {
 		return
 	}
 	if p.dirty = false; opens {
-		marks := p.in.Marks()
-		body := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(marks[0])), uint64(marks[1]))
-		b.Add(link.Open, binary.AppendUvarint(body, window), nil)
+		var body []byte // for each channel: mountpoint | mark of QoS 1 | mark of QoS 2
+		for _, ch := range p.channels {
+			marks := ch.in.Marks()
+			body = wire.AppendUvarints(format.AppendBytes(body, ch.mountpoint), uint64(marks[0]), uint64(marks[1]))
+		}
+		b.Add(link.Open, body, nil)
 	}
-	for ; frames > 0 && b.Room() > 0; frames-- {
+	spare := 0
+	if len(p.turns) > 0 { // the pages of streams and work queues must not displace all messages
+		spare = b.Room() / 2
+	}
+	for ; frames > 0 && b.Room() > spare; frames-- {
 		b.Add(c.frames[0].Kind, c.frames[0].Body, nil)
 		c.frames[0] = link.Frame{}
 		c.frames = c.frames[1:]
 	}
+	done := 0
+	for ; done < len(p.turns) && b.Room() > 0; done++ {
+		ch, room := p.turns[done], b.Room()
+		if done+1 < len(p.turns) {
+			room = min(room, turnBytes)
+		}
+		if ch.scheduled = false; w.addTurn(b, now, ch, room) {
+			ch.schedule()
+		}
+	}
+	p.turns = slices.Delete(p.turns, 0, done)
+}
+
+// addTurn adds the acknowledgements of a channel, its credit, and about room bytes of its messages. It reports whether
+// there may be more. Called with the peer's lock held.
+func (w *writer) addTurn(b *link.Batch, now time.Time, ch *channel, room int) (more bool) {
 	for k, kind := range [...]link.Kind{link.Ack1, link.Ack2} {
-		if upTo, changed := p.in.Acknowledge(stream.Class(k)); changed {
+		if upTo, changed := ch.in.Acknowledge(stream.Class(k)); changed {
+			w.switchTo(b, ch)
 			b.AddNumbered(kind, upTo, nil, nil)
 		}
 	}
-	if c.credit >= window/8 {
-		b.Add(link.Credit, binary.AppendUvarint(nil, uint64(c.credit)), nil)
-		c.credit = 0
+	if ch.owesCredit() {
+		w.switchTo(b, ch)
+		b.Add(link.Credit, binary.AppendUvarint(nil, uint64(ch.credit)), nil)
+		ch.credit = 0
 	}
-	for b.Room() > 0 {
-		list := p.out.Next(b.Room())
-		if len(list) == 0 {
-			return
-		}
-		for i := range list {
-			w.addMessage(b, now, &list[i])
-		}
+	list := ch.next(room)
+	for i := range list {
+		w.switchTo(b, ch)
+		w.addMessage(b, now, &list[i])
+	}
+	return len(list) > 0
+}
+
+// switchTo makes the following frames those of a channel. A link begins with that of the default mountpoint.
+func (w *writer) switchTo(b *link.Batch, ch *channel) {
+	if w.mountpoint != ch.mountpoint {
+		w.mountpoint = ch.mountpoint
+		b.Add(link.Channel, []byte(ch.mountpoint), nil)
 	}
 }
 
@@ -159,26 +192,35 @@ func (c *conn) Receive(_ *link.Link, f link.Frame) error {
 	p, r := c.reader.p, format.Read(f.Body)
 	switch f.Kind {
 	case link.Publish0, link.Publish1, link.Publish2:
-		return c.reader.message(c, f)
+		return c.reader.message(f)
 	case link.Burst:
 		return c.reader.burst(f.Body)
+	case link.Channel:
+		c.reader.switchTo(string(f.Body))
+		return nil
 	case link.Ack1, link.Ack2:
-		now := time.Now()
+		now, ch := time.Now(), c.reader.intake().channel
 		p.mu.Lock()
-		awaited, logged := p.out.Acknowledged(now, stream.Class(f.Kind-link.Ack1), f.Seq)
+		awaited, logged := ch.out.Acknowledged(now, stream.Class(f.Kind-link.Ack1), f.Seq)
 		p.mu.Unlock()
-		p.acknowledged(awaited, logged)
+		p.acknowledged(ch, awaited, logged)
 		return nil
 	case link.Open:
-		marks, credit := [2]membership.Seq{membership.Seq(r.Uvarint()), membership.Seq(r.Uvarint())}, r.Uvarint()
+		marks := map[string][2]membership.Seq{}
+		for len(r.Rest) > 0 && !r.Bad {
+			mountpoint := r.String()
+			marks[mountpoint] = [2]membership.Seq{membership.Seq(r.Uvarint()), membership.Seq(r.Uvarint())}
+		}
 		if r.Complete() {
-			c.open(marks, int64(credit))
+			c.open(marks)
 		}
 		return r.End()
 	case link.Credit:
-		n := r.Uvarint()
+		n, ch := int64(r.Uvarint()), c.reader.intake().channel
 		p.mu.Lock()
-		p.out.Grant(int64(n))
+		ch.out.Grant(n)
+		ch.addInTransit(-n)
+		ch.schedule()
 		p.mu.Unlock()
 		c.link.Wake()
 		return r.End()
@@ -191,27 +233,32 @@ func (c *conn) Receive(_ *link.Link, f link.Frame) error {
 }
 
 // open lets messages go to the peer, which has those up to marks.
-func (c *conn) open(marks [2]membership.Seq, credit int64) {
+func (c *conn) open(marks map[string][2]membership.Seq) {
 	p := c.reader.p
-	var awaited, logged []item
 	p.links.Table.Lock() // a node that takes messages must not count as gone
 	p.mu.Lock()
-	is := p.conn == c
+	is, all := p.conn == c, p.channels
+	awaited, logged := make([][]item, len(all)), make([][]item, len(all))
 	if is {
 		p.takes = true
-		awaited, logged = p.out.Up(time.Now(), marks, credit)
+		for i, ch := range all {
+			awaited[i], logged[i] = ch.out.Up(time.Now(), marks[ch.mountpoint], window)
+			ch.schedule()
+		}
 	}
 	p.mu.Unlock()
 	if is {
 		p.links.Opened(p)
 	}
 	p.links.Table.Unlock()
-	p.acknowledged(awaited, logged)
+	for i, ch := range all {
+		p.acknowledged(ch, awaited[i], logged[i])
+	}
 	c.link.Wake()
 }
 
 // Pause implements link.User.
-func (c *conn) Pause(*link.Link) { c.reader.commit(c) }
+func (c *conn) Pause(*link.Link) { c.reader.pause() }
 
 // maxSkew is by how much clocks may differ without an alarm.
 const maxSkew = 500 * time.Millisecond

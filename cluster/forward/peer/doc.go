@@ -8,6 +8,12 @@
 // that depends on it, and has a retained message before its subscribers get the same message. Messages begin when the
 // other side has sent Open, which it does once its table is current.
 //
+// # Channels
+//
+// Each mountpoint has a channel with its own order, acknowledgements and credit. Channels take turns on the link, and have fair
+// shares of one handoff queue. The link's reader routes only the messages of the default mountpoint. Each other channel has a
+// goroutine for that while messages wait, so a tenant that must pause delays no other.
+//
 // # Addressed messages
 //
 // A message normally goes to all subscribers of the other node that match. One that has an Address is for a single
@@ -16,12 +22,12 @@
 // # Low disk space
 //
 // The receiver asks its store before it routes a message. If the message needs space that the store refuses, it and all
-// later ones of its QoS stay unacknowledged with the sender, while the link carries everything else. When it can be
+// later ones of its channel and QoS stay unacknowledged with the sender, while the link carries everything else. When it can be
 // stored, the receiver reconnects, and the sender retransmits.
 //
 // # Locks
 //
 // A peer's lock may be taken while that of the table or of a client is held, never the other way round.
 //
-// Read first: peer.go, then send.go and receive.go.
+// Read first: peer.go, then channel.go, send.go, reader.go and receive.go.
 package peer

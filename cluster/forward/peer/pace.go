@@ -15,8 +15,8 @@ const (
 	paceSlow = 20 * paceLook        // a client that takes nothing for so long is not waited for again
 )
 
-// pace makes a link's reader wait for connected clients. A new link may bring the messages of many seconds at once,
-// which would overflow the queue of a client that keeps up otherwise. Owned by the reader.
+// pace makes a channel wait for connected clients. A new link may bring the messages of many seconds at once,
+// which would overflow the queue of a client that keeps up otherwise. Owned by an intake.
 type pace struct {
 	since  time.Time // when the link began, or this node continued
 	waited time.Duration
@@ -42,6 +42,7 @@ func (x *pace) receivers(now, woke time.Time, b *router.Batch) {
 
 // wait returns when those clients have room for another batch, or take no messages.
 func (x *pace) wait(ended <-chan struct{}) {
+	defer func() { x.to = x.to[:0] }()
 	for _, c := range x.to {
 		left, since := c.Lacks(maxBatch), x.waited
 		for left > 0 && x.waited < paceMost {

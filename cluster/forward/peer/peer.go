@@ -1,10 +1,14 @@
 package peer
 
 import (
+	"maps"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
@@ -42,67 +46,98 @@ type Peer struct {
 	node   *local.Node        // links.Node
 	origin uint32             // mqtt.Message.Origin of its messages
 	logs   [2]mqtt.SessionKey // the handoff queue in the store, by class
+	pools  pools
+	// commonMarks are the stored marks without a mountpoint, from a version without channels. A channel begins with them.
+	commonMarks [2][]byte
 
-	mu      sync.Mutex // guards what follows
-	out     *stream.Outbox[*outgoing]
-	in      *stream.Inbox
-	conn    *conn // nil = there is no link
-	takes   bool  // the other side has sent Open
-	added   time.Time
-	changed time.Time // when the last link began or ended; zero = there was none in this incarnation
-	fences  []fence
-	dirty   bool       // a call of Flush or Fill is pending
-	ticking bool       // a call of tick is pending
-	removed bool       // the messages in out have been passed to Remove
-	failed  bool       // a commit of received messages has failed: they are to come again
-	held    []numbered // received messages that are below the stored mark, but not stored yet
+	mu           sync.Mutex // guards what follows
+	channels     []*channel // only appended to, so a copy of the slice may be used without the lock
+	byMountpoint map[string]*channel
+	turns        []*channel        // those that may have something to send, the next one first
+	numbers      [2]membership.Seq // see stream.Config.Numbers
+	inTransit    int64             // sum of all channels
+	conn         *conn             // nil = there is no link
+	attached     int               // number of links so far
+	takes        bool              // the other side has sent Open
+	added        time.Time
+	changed      time.Time // when the last link began or ended; zero = there was none in this incarnation
+	dirty        bool      // a call of Flush or Fill is pending
+	removed      bool      // the messages of the channels have been passed to Remove
 }
 
-// fence calls f when the peer has acknowledged all messages up to marks.
-type fence struct {
-	marks [2]membership.Seq
-	f     func()
+// pools are the peer's parts of the ledger. Only the first one counts the default mountpoint.
+type pools struct {
+	handoff  *ledger.Pool // the handoff queue, which is in memory too
+	unsent   *ledger.Pool // messages of QoS 0 that wait for the link
+	unrouted *ledger.Pool // of all peers; the windows bound it
 }
 
 // New returns a peer without a link, with the messages that the store has for it.
 func New(links *Links, id membership.Node) (*Peer, error) {
 	n := links.Node
-	p := &Peer{ID: id, links: links, node: n, origin: n.Origin(id), added: time.Now()}
-	var marks [2]membership.Seq
-	var missing [2][]membership.Seq
-	var restored []item
+	p := &Peer{ID: id, links: links, node: n, origin: n.Origin(id), added: time.Now(), byMountpoint: map[string]*channel{}}
+	pool := func(name string, limit int64) *ledger.Pool {
+		return n.Registry.Ledger.Pool(ledger.Budget{Name: name, Resource: ledger.Memory, Limit: func() int64 { return limit }})
+	}
+	p.pools = pools{pool("handoff."+p.Node(), int64(n.Config.SpillLimit)), pool("link_unsent."+p.Node(), window), pool("link_unrouted", 0)}
 	var b store.Batch
 	for k := range p.logs {
-		p.logs[k] = mqtt.SessionKey{Mountpoint: store.InternalMountpoint, ClientID: markName(id, k)}
-		if _, err := n.Store.Queue(p.logs[k], 0, func(e store.Entry) bool {
-			restored = append(restored, item{Seq: membership.Seq(e.Number), Class: stream.Class(k),
-				Size: e.Message.Size(), Message: &outgoing{m: e.Message, d: e.Delivery}})
-			return true
-		}); err != nil {
-			return nil, err
-		}
-		if err := n.Store.Records(markName(id, k), func(_ string, value []byte) bool {
-			marks[k], missing[k] = parseMark(value)
-			return false
-		}); err != nil {
-			return nil, err
-		}
+		p.logs[k] = mqtt.SessionKey{Mountpoint: store.InternalMountpoint, ClientID: logName(id, k)}
 		b.AddSession(&store.Session{Key: p.logs[k], Expiry: store.Forever, Offline: time.Now()})
 	}
-	n.Metrics.DeliveriesRestored.Inc(int64(len(restored)))
-	b.Submit(n.Store, n.Committed)
-	p.in = stream.NewInbox(marks)
-	for k := range missing {
-		p.in.Lacks(stream.Class(k), missing[k])
+	if err := p.restore(); err != nil {
+		return nil, err
 	}
-	limits := stream.Config{SpillAfter: n.Config.SpillAfter, SpillLimit: int64(n.Config.SpillLimit)}
-	p.out = stream.NewOutbox(limits, n.Incarnation, restored)
+	b.Submit(n.Store, n.Committed)
 	return p, nil
 }
 
-// markName returns the name of the handoff queue for a peer, and of the mark of the messages from it.
-func markName(n membership.Node, class int) string {
+// restore adds the channels that have messages or marks in the store.
+func (p *Peer) restore() (err error) {
+	st, all := p.node.Store, map[string]*storedChannel{}
+	for k := range p.logs {
+		if p.commonMarks[k], err = store.ReadRecord(st, logName(p.ID, k)); err != nil {
+			return err
+		}
+	}
+	of := func(mountpoint string) *storedChannel {
+		if all[mountpoint] == nil {
+			all[strings.Clone(mountpoint)] = &storedChannel{marks: p.commonMarks}
+		}
+		return all[mountpoint]
+	}
+	for k := range p.logs {
+		if _, err := st.Queue(p.logs[k], 0, func(e store.Entry) bool {
+			x := of(channelName(e.Message, e.Delivery.Share))
+			x.items = append(x.items, item{Seq: membership.Seq(e.Number), Class: stream.Class(k),
+				Size: e.Message.Size(), Message: &outgoing{m: e.Message, d: e.Delivery}})
+			return true
+		}); err != nil {
+			return err
+		}
+		prefix := markName(p.ID, k, "")
+		if err := st.Records(prefix, func(name string, value []byte) bool {
+			of(name[len(prefix):]).marks[k] = slices.Clone(value)
+			return true
+		}); err != nil {
+			return err
+		}
+	}
+	for _, mountpoint := range slices.Sorted(maps.Keys(all)) {
+		p.node.Metrics.DeliveriesRestored.Inc(int64(len(all[mountpoint].items)))
+		p.addChannel(mountpoint, all[mountpoint])
+	}
+	return nil
+}
+
+// logName returns the name of the handoff queue for a peer.
+func logName(n membership.Node, class int) string {
 	return format.NodeName(format.LinkMark, n) + string([]byte{byte(class)})
+}
+
+// markName returns the name of the mark of a mountpoint's messages from a peer.
+func markName(n membership.Node, class int, mountpoint string) string {
+	return logName(n, class) + "/" + mountpoint
 }
 
 // Key implements router.Subscriber: a node is no session.
@@ -152,16 +187,27 @@ type Status struct {
 func (p *Peer) Status() Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s := Status{Takes: p.takes, Added: p.added, Changed: p.changed, Receiving: p.conn != nil && p.in.Pending()}
+	s := Status{Takes: p.takes, Added: p.added, Changed: p.changed}
+	for _, ch := range p.channels {
+		messages, bytes, logged := ch.out.Backlog()
+		s.Waiting, s.Bytes, s.Logged = s.Waiting+messages, s.Bytes+bytes, s.Logged+logged
+		s.Receiving = s.Receiving || p.conn != nil && (ch.routing || ch.in.Pending())
+	}
 	if s.Heard = time.Unix(0, 0); p.takes && p.conn != nil {
 		s.Heard = p.conn.link.Heard()
 	} else if !p.changed.IsZero() && p.conn == nil {
 		s.Heard = p.changed.Add(-link.Silence)
 	}
-	if s.Waiting, s.Bytes, s.Logged = p.out.Backlog(); p.conn != nil {
+	if p.conn != nil {
 		s.LinkIncarnation, s.FailedOver = p.conn.link.Peer.Incarnation, p.conn.link.Peer.Machine != ""
 	}
 	return s
+}
+
+// HasRoom reports whether a mountpoint has used at most half of what it can have of the handoff queue.
+func (p *Peer) HasRoom(mountpoint string) bool {
+	payer := ledger.Mountpoint(mountpoint)
+	return p.pools.handoff.Check(payer, max(leastWindow, p.pools.handoff.UsedBy(payer))) == nil
 }
 
 // Flush implements router.Subscriber.
@@ -210,25 +256,28 @@ func (p *Peer) Send(kind link.Kind, body []byte) bool {
 // After calls f, perhaps before it returns, once the peer has acknowledged all earlier messages or was removed.
 func (p *Peer) After(f func()) {
 	p.mu.Lock()
-	p.fences = append(p.fences, fence{p.out.Marks(), f})
+	all := p.channels
 	p.mu.Unlock()
-	p.passFences()
+	var left atomic.Int64
+	left.Store(int64(len(all)) + 1)
+	passed := func() {
+		if left.Add(-1) == 0 {
+			f()
+		}
+	}
+	for _, ch := range all {
+		p.AfterIn(ch.mountpoint, passed)
+	}
+	passed()
 }
 
-// passFences calls the functions that are due. Later fences have greater marks.
-func (p *Peer) passFences() {
+// AfterIn is After for the messages of one mountpoint.
+func (p *Peer) AfterIn(mountpoint string, f func()) {
 	p.mu.Lock()
-	n := 0
-	for n < len(p.fences) && p.out.Done(p.fences[n].marks) {
-		n++
-	}
-	due := p.fences[:n]
-	p.fences = p.fences[n:]
+	ch := p.channelLocked(mountpoint)
+	ch.fences = append(ch.fences, fence{p.numbers, f})
 	p.mu.Unlock()
-	for _, x := range due {
-		x.f()
-	}
-	clear(due)
+	ch.passFences()
 }
 
 // Attach returns the user of a link that has opened.
@@ -236,12 +285,15 @@ func (p *Peer) Attach(l *link.Link) link.User {
 	now := time.Now()
 	c := &conn{link: l, openBy: now.Add(local.Patience)}
 	c.writer = writer{p: p}
-	c.reader = reader{p: p, pace: pace{since: now}}
+	c.reader = reader{p: p, conn: c, began: now, intakes: map[string]*intake{}}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.conn, p.changed = c, now
-	if p.failed && p.node.Store.Refuses(false) == nil { // else they would be delivered again, and still not be stored
-		p.failed, p.held, p.in = false, nil, stream.NewInbox(p.in.Marks())
+	p.attached++
+	p.conn, p.changed, c.number = c, now, p.attached
+	for _, ch := range p.channels {
+		if ch.credit = 0; ch.failed && p.node.Store.Refuses(false) == nil { // else they would be delivered again, and still not be stored
+			ch.failed, ch.held, ch.in = false, nil, stream.NewInbox(ch.in.Marks())
+		}
 	}
 	return c
 }
@@ -250,12 +302,19 @@ func (p *Peer) Attach(l *link.Link) link.User {
 func (p *Peer) Detach() {
 	p.mu.Lock()
 	p.conn, p.takes, p.changed = nil, false, time.Now()
-	logs, dropped, unsent := p.out.Down()
-	p.mu.Unlock()
-	for _, x := range unsent {
-		x.Message.each(func(m *mqtt.Message) { p.node.Drop(m, mqtt.DropLinkDown) })
+	all := p.channels
+	left := make([]struct{ logs, dropped, unsent []item }, len(all))
+	for i, ch := range all {
+		ch.addInTransit(-ch.inTransit)
+		left[i].logs, left[i].dropped, left[i].unsent = ch.out.Down()
 	}
-	p.spill(logs, dropped)
+	p.mu.Unlock()
+	for i, ch := range all {
+		for _, x := range left[i].unsent {
+			x.Message.each(func(m *mqtt.Message) { p.node.Drop(m, mqtt.DropLinkDown) })
+		}
+		p.spill(ch, left[i].logs, left[i].dropped)
+	}
 }
 
 // Remove empties and deletes the handoff queue of a node that is no member any longer. A message for a share group goes
@@ -267,10 +326,12 @@ func (p *Peer) Remove(take func(m *mqtt.Message, to Address, b *router.Batch)) {
 	var list []item
 	p.mu.Lock()
 	p.removed = true
-	p.out.Unacknowledged(func(x *item) bool {
-		list = append(list, *x)
-		return true
-	})
+	for _, ch := range p.channels {
+		ch.out.Unacknowledged(func(x *item) bool {
+			list = append(list, *x)
+			return true
+		})
+	}
 	p.mu.Unlock()
 	for page := range slices.Chunk(list, maxBatch) {
 		var b router.Batch
@@ -293,9 +354,14 @@ func (p *Peer) Remove(take func(m *mqtt.Message, to Address, b *router.Batch)) {
 	}
 	b.Submit(p.node.Store, p.node.Committed)
 	p.mu.Lock()
-	for k, upTo := range p.out.Marks() {
-		p.out.Acknowledged(now, stream.Class(k), upTo)
+	all := p.channels
+	for _, ch := range all {
+		for k, upTo := range ch.out.Marks() {
+			ch.out.Acknowledged(now, stream.Class(k), upTo)
+		}
 	}
 	p.mu.Unlock()
-	p.passFences()
+	for _, ch := range all {
+		ch.passFences()
+	}
 }

@@ -6,39 +6,46 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lunemq/lunemq/broker/beat"
-	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/cluster/forward/stream"
-	"github.com/lunemq/lunemq/cluster/gossip"
-	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
-	"github.com/lunemq/lunemq/cluster/transport/format"
-	"github.com/lunemq/lunemq/cluster/transport/link"
 )
 
 // maxBatch is how many numbered messages are routed before their commit.
 const maxBatch = 256
 
-// reader routes the messages of a link, and commits them in batches. Owned by the goroutine that reads the link.
-type reader struct {
-	p *Peer
+// intake routes what one link brings for one channel, and commits it in batches. Owned by the reader for the default
+// mountpoint, and otherwise by routeParcels.
+type intake struct {
+	p       *Peer // immutable, like the next two
+	conn    *conn
+	channel *channel
 
 	// Of the present batch:
 	batch router.Batch
 	taken []numbered
 	held  []numbered // those of taken that also wait for something else than the commit
 	bytes int64
-	now   time.Time // when the first message came; zero = there is none
-	stamp int64     // of now
 
-	lastID uint64 // of the last message,
-	topic  string // and its topic name
-	pace   pace
-	skewed bool // the alarm about the peer's clock was raised
+	pace pace
 	// deferred is set, by class, once a message could not be stored. It and all later ones stay with the sender.
 	deferred [2]bool
+}
+
+// arrival is a decoded message or burst.
+type arrival struct {
+	received
+	number numbered      // zero for QoS 0
+	burst  *packet.Burst // of which m is the template; nil = m alone
+}
+
+// size returns the bytes that the sender has counted.
+func (a *arrival) size() int64 {
+	if a.burst != nil {
+		return int64(a.burst.Count*a.m.Size() + a.burst.PayloadSize())
+	}
+	return int64(a.m.Size())
 }
 
 // numbered names a message of a stream.
@@ -47,54 +54,23 @@ type numbered struct {
 	seq   membership.Seq
 }
 
-// start returns the time of the present batch.
-func (r *reader) start() time.Time {
-	if r.now.IsZero() {
-		r.now = time.Now()
-		r.stamp = beat.Stamp(r.now)
+// route routes an arrival to this node's clients.
+func (r *intake) route(now time.Time, a arrival) (err error) {
+	p, x, n := r.p, a.received, a.number
+	r.bytes += a.size()
+	if r.batch.NoAck = n.seq == 0; a.burst != nil {
+		p.node.Router.ReceiveBurst(now, a.burst, &r.batch)
+		return nil
 	}
-	return r.now
-}
-
-// gossip applies a frame of gossip.
-func (r *reader) gossip(body []byte) error {
-	m, err := gossip.Decode(body)
-	if err != nil {
-		return err
-	}
-	t := r.p.links.Table
-	t.Lock()
-	defer t.Unlock()
-	r.p.Gossiped = time.Now()
-	err = t.Receive(r.p.Gossiped, r.p.ID, m)
-	t.Apply()
-	return err
-}
-
-// parse decodes a message.
-func (r *reader) parse(now time.Time, body []byte) (x received, err error) {
-	if x, err = parseMessage(now, body, &r.lastID, r.topic); err != nil {
-		return x, err
-	}
-	r.topic, x.m.Origin, x.m.Received = x.m.Topic, r.p.origin, r.stamp
-	return x, nil
-}
-
-// message routes one message to this node's clients.
-func (r *reader) message(c *conn, f link.Frame) error {
-	p, now := r.p, r.start()
-	x, err := r.parse(now, f.Body)
-	if err != nil {
-		return err
-	}
-	r.bytes += int64(x.m.Size())
-	if r.batch.NoAck = f.Kind == link.Publish0; !r.batch.NoAck {
-		n := numbered{stream.Class(f.Kind - link.Publish1), f.Seq}
-		if r.defers(c, n.class, x) {
+	if !r.batch.NoAck {
+		if r.defers(n.class, x) {
 			return nil
 		}
+		fresh := false
 		p.mu.Lock()
-		fresh, err := p.in.Received(n.class, n.seq)
+		if r.conn.number == p.attached { // else the next link brings it again, perhaps behind messages whose commit has failed
+			fresh, err = r.channel.in.Received(n.class, n.seq)
+		}
 		p.mu.Unlock()
 		if err != nil || !fresh {
 			return err
@@ -110,9 +86,6 @@ func (r *reader) message(c *conn, f link.Frame) error {
 	if !r.batch.NoAck && r.batch.Store.Dependencies() > awaited {
 		r.held = append(r.held, r.taken[len(r.taken)-1])
 	}
-	if len(r.taken) >= maxBatch {
-		r.commit(c)
-	}
 	return err
 }
 
@@ -124,11 +97,12 @@ const retryEvery = 200 * time.Millisecond
 
 // defers reports whether a message must stay with its sender, because it or an earlier one of its class cannot be
 // stored. That is decided before any subscriber has it, so its retransmission is no duplicate.
-func (r *reader) defers(c *conn, k stream.Class, x received) bool {
+func (r *intake) defers(k stream.Class, x received) bool {
 	p := r.p
 	if r.deferred[k] || !p.unstorable(x, &r.batch) {
 		return r.deferred[k]
 	}
+	c := r.conn
 	r.deferred[k] = true
 	p.node.Log.Warn("cluster: cannot store messages from another node; they stay queued there", "node", p.Node(), "qos", int(k)+1,
 		"err", p.node.Store.Refuses(true))
@@ -162,71 +136,15 @@ func (p *Peer) uses(c *conn) bool {
 	return p.conn == c
 }
 
-// burst routes messages of QoS 0 that have come together.
-func (r *reader) burst(body []byte) error {
-	if len(body) == 0 {
-		return format.ErrMalformed
-	}
-	v := mqtt.V311
-	if body[0] != 0 {
-		v = mqtt.V5
-	}
-	x, _, packets, err := parseHead(r.start(), body[1:], &r.lastID, r.topic)
-	if err != nil {
-		return err
-	}
-	dec := packet.Decoder{Version: v}
-	decoded, size, _ := dec.Decode(packets)
-	first, ok := decoded.(*packet.Publish)
-	if !ok || first.Topic != x.m.Topic {
-		return format.ErrMalformed
-	}
-	var run packet.Burst
-	run.Begin(x.m, first, packets[:size], v)
-	run.Extend(packets, len(packets), func(uint16, int) bool { return true })
-	if !isPlain(&run) || len(run.Packets) < len(packets) || x.share != nil {
-		return format.ErrMalformed
-	}
-	run.ID, x.m.Origin, x.m.Received = x.m.ID, r.p.origin, r.stamp
-	r.topic, r.lastID = x.m.Topic, r.lastID+uint64(run.Count-1)
-	r.bytes += int64(run.Count*x.m.Size() + run.PayloadSize())
-	r.batch.NoAck = true
-	r.p.node.Router.ReceiveBurst(r.now, &run, &r.batch)
-	return nil
-}
-
-// offer gives a message to a member of its share group once one is known here, and then calls done. The last member may
-// be between two nodes. After a second the group counts as ended.
-func (p *Peer) offer(x received, done func(error)) {
-	p.node.Go(func() {
-		for began := time.Now(); p.node.Sleep(p.node.Context, 20*time.Millisecond); {
-			var b router.Batch
-			now := time.Now()
-			n := p.node.Router.Receive(now, x.m, x.share, p, x.hops, &b)
-			if n == 0 && now.Sub(began) < local.Patience {
-				continue
-			}
-			if n == 0 {
-				p.node.Metrics.DeliveriesMade.Inc(1)
-				p.node.Drop(x.m, mqtt.DropSessionEnded)
-			}
-			b.Store.Admitted = true
-			b.Submit(p.node.Router, p.node.Store, done)
-			b.Flush(now, p.node.Router)
-			return
-		}
-	})
-}
-
 // commit submits the batch with the marks up to which messages are here, and flushes its receivers.
-func (r *reader) commit(c *conn) {
-	p, now := r.p, time.Now()
+func (r *intake) commit() {
+	p, ch, now := r.p, r.channel, time.Now()
 	taken, held, bytes := r.taken, r.held, r.bytes
-	r.taken, r.held, r.bytes, r.now = nil, nil, 0, time.Time{}
+	r.taken, r.held, r.bytes = nil, nil, 0
 	if bytes == 0 && len(taken) == 0 {
 		return
 	}
-	done := func(err error) { c.committed(taken, held, bytes, err) }
+	done := func(err error) { r.committed(taken, held, bytes, err) }
 	if st := &r.batch.Store; st.Empty() {
 		done(nil)
 	} else {
@@ -235,10 +153,12 @@ func (r *reader) commit(c *conn) {
 			marks[n.class] = n.seq
 		}
 		p.mu.Lock()
-		p.held = append(p.held, held...)
+		if len(held) > 0 {
+			ch.held = append(ch.held, held)
+		}
 		for k, seq := range marks {
 			if seq > 0 {
-				st.PinRecord(markName(p.ID, k), appendMark(nil, stream.Class(k), seq, p.held))
+				st.PinRecord(markName(p.ID, k, ch.mountpoint), appendMark(nil, stream.Class(k), seq, ch.held))
 			}
 		}
 		p.mu.Unlock()
@@ -248,24 +168,26 @@ func (r *reader) commit(c *conn) {
 	}
 	r.pace.receivers(now, p.node.Resumed(now), &r.batch)
 	r.batch.Flush(now, p.node.Router)
-	r.pace.wait(p.node.Context.Done())
 }
 
 // committed has the messages of a batch acknowledged. If their commit has failed, it ends the link, so that they come
-// again.
-func (c *conn) committed(taken, held []numbered, bytes int64, err error) {
-	p := c.reader.p
+// again. It is called from any goroutine.
+func (r *intake) committed(taken, held []numbered, bytes int64, err error) {
+	p, ch := r.p, r.channel
 	p.mu.Lock()
 	if len(held) > 0 {
-		p.held = slices.DeleteFunc(p.held, func(n numbered) bool { return slices.Contains(held, n) })
+		ch.held = slices.DeleteFunc(ch.held, func(list []numbered) bool { return &list[0] == &held[0] })
 	}
-	if p.failed = p.failed || err != nil; err == nil {
+	if ch.failed = ch.failed || err != nil; err == nil {
 		for _, n := range taken {
-			p.in.Done(n.class, n.seq)
+			ch.in.Done(n.class, n.seq)
 		}
-		c.credit += bytes
+		if p.conn == r.conn {
+			ch.credit += bytes
+		}
 	}
-	present, sends := p.conn, len(taken) > 0 || c.credit >= window/8
+	ch.schedule()
+	present, sends := p.conn, len(taken) > 0 || ch.owesCredit()
 	p.mu.Unlock()
 	switch {
 	case present == nil:
@@ -279,11 +201,13 @@ func (c *conn) committed(taken, held []numbered, bytes int64, err error) {
 
 // appendMark appends the record of the number up to which a peer's messages are here. Behind it are the numbers of held
 // messages, which must come again after a restart. Each has 8 bytes.
-func appendMark(b []byte, k stream.Class, upTo membership.Seq, held []numbered) []byte {
+func appendMark(b []byte, k stream.Class, upTo membership.Seq, held [][]numbered) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(upTo))
-	for _, n := range held {
-		if n.class == k {
-			b = binary.BigEndian.AppendUint64(b, uint64(n.seq))
+	for _, list := range held {
+		for _, n := range list {
+			if n.class == k {
+				b = binary.BigEndian.AppendUint64(b, uint64(n.seq))
+			}
 		}
 	}
 	return b

@@ -65,9 +65,11 @@ func (p *Peer) Deliver(now time.Time, run *packet.Burst, d mqtt.Delivery, _ mqtt
 	var few [8]stream.Verdict
 	verdicts := few[:0]
 	p.mu.Lock()
+	ch := p.channelLocked(run.Template.Mountpoint)
+	ch.schedule()
 	for i := range all {
 		all[i] = outgoing{m: run.Message(i), d: d}
-		verdicts = append(verdicts, p.push(now, &all[i], b))
+		verdicts = append(verdicts, p.push(ch, now, &all[i], b))
 	}
 	flush, p.dirty = !p.dirty, true
 	p.mu.Unlock()
@@ -91,7 +93,9 @@ func (p *Peer) deliverBurst(run *packet.Burst, d mqtt.Delivery) (flush bool) {
 	x := &outgoing{m: kept.Template, burst: kept, d: d}
 	size := run.Count*x.m.Size() + run.PayloadSize()
 	p.mu.Lock()
-	_, v := p.out.Push(time.Time{}, x, byte(d.QoS), size)
+	ch := p.channelLocked(x.m.Mountpoint)
+	ch.schedule()
+	_, v := ch.out.Push(time.Time{}, x, byte(d.QoS), size)
 	flush, p.dirty = !p.dirty, true
 	p.mu.Unlock()
 	p.node.Metrics.RouterMatchesRemote.Inc(int64(run.Count))
@@ -102,23 +106,25 @@ func (p *Peer) deliverBurst(run *packet.Burst, d mqtt.Delivery) (flush bool) {
 }
 
 // push adds a delivery to the outbox. Called with the lock held.
-func (p *Peer) push(now time.Time, x *outgoing, b *store.Batch) stream.Verdict {
+func (p *Peer) push(ch *channel, now time.Time, x *outgoing, b *store.Batch) stream.Verdict {
 	var seq membership.Seq
 	var v stream.Verdict
 	if x.m.QoS == mqtt.ExactlyOnce && x.d.QoS == mqtt.AtLeastOnce && x.d.Persistent {
 		// b may store the packet identifier. After a crash the publisher's retransmission is then not routed again.
-		seq, v = p.out.PushLogged(now, x, stream.QoS1, x.m.Size())
+		seq, v = ch.out.PushLogged(now, x, stream.QoS1, x.m.Size())
+	} else if x.d.QoS == mqtt.AtLeastOnce && ch.out.Overrun() && p.node.Registry.Tenants.Of(ch.mountpoint) != nil {
+		seq, v = ch.out.PushLogged(now, x, stream.QoS1, x.m.Size()) // the ledger counts the handoff queue
 	} else {
-		seq, v = p.out.Push(now, x, byte(x.d.QoS), x.m.Size())
+		seq, v = ch.out.Push(now, x, byte(x.d.QoS), x.m.Size())
 	}
 	switch v {
 	case stream.Await:
-		if x.d.Persistent || p.out.Crowded() {
+		if x.d.Persistent || ch.out.Crowded() {
 			x.awaited = b.AddDependency()
 		}
-		p.tickIn(p.node.Config.SpillAfter)
+		p.tickIn(ch, p.node.Config.SpillAfter)
 	case stream.Log:
-		p.log(classOf(x.d.QoS), seq, x, b)
+		p.log(ch, classOf(x.d.QoS), seq, x, b)
 	}
 	return v
 }
@@ -146,7 +152,8 @@ func (p *Peer) DeliverViaHandoff(now time.Time, m *mqtt.Message, d mqtt.Delivery
 	p.pushLogged(now, &outgoing{m: m, d: d}, classOf(d.QoS), m.Size(), b)
 }
 
-// Pass adds a message with an Address to b. Such messages are sent after the commit, and arrive in order.
+// Pass adds a message with an Address to b. Such messages are sent after the commit, and those of one mountpoint
+// arrive in order.
 func (p *Peer) Pass(now time.Time, to Address, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
 	p.node.Metrics.DeliveriesMade.Inc(1)
 	size := m.Size()
@@ -159,33 +166,36 @@ func (p *Peer) Pass(now time.Time, to Address, m *mqtt.Message, d mqtt.Delivery,
 
 func (p *Peer) pushLogged(now time.Time, x *outgoing, k stream.Class, size int, b *store.Batch) {
 	p.mu.Lock()
-	seq, v := p.out.PushLogged(now, x, k, size)
+	ch := p.channelLocked(channelName(x.m, x.d.Share))
+	ch.schedule()
+	seq, v := ch.out.PushLogged(now, x, k, size)
 	if v == stream.Log {
-		p.log(k, seq, x, b)
+		p.log(ch, k, seq, x, b)
 	}
 	p.mu.Unlock()
 	p.countDrop(x.m, v)
 }
 
 // log adds a message to the handoff queue, in a batch that the caller submits. Called with the lock held.
-func (p *Peer) log(k stream.Class, seq membership.Seq, x *outgoing, b *store.Batch) {
+func (p *Peer) log(ch *channel, k stream.Class, seq membership.Seq, x *outgoing, b *store.Batch) {
 	it := mqtt.Queued{Number: uint64(seq), Message: x.m, Delivery: x.d}
 	// A disk that is nearly full takes addressed messages. Otherwise no session could leave it.
 	lazy := addressOf(x.d.Share).Kind != 0
 	b.Add(store.Op{Kind: store.Append, Lazy: lazy, Key: p.logs[k], Entry: store.Entry{Queued: it}})
 	b.Sync = true
-	b.Then(func(err error) { p.logged(k, seq, x, err) })
+	b.Then(func(err error) { p.logged(ch, k, seq, x, err) })
 }
 
 // logged takes the result of that commit.
-func (p *Peer) logged(k stream.Class, seq membership.Seq, x *outgoing, err error) {
+func (p *Peer) logged(ch *channel, k stream.Class, seq membership.Seq, x *outgoing, err error) {
 	p.mu.Lock()
 	var queued bool
 	if err != nil {
-		queued = p.out.Unlogged(k, seq)
+		queued = ch.out.Unlogged(k, seq)
 	} else {
-		queued = p.out.Logged(k, seq)
+		queued = ch.out.Logged(k, seq)
 	}
+	ch.schedule()
 	removed := p.removed
 	p.mu.Unlock()
 	switch {
@@ -203,13 +213,13 @@ func (p *Peer) logged(k stream.Class, seq membership.Seq, x *outgoing, err error
 }
 
 // acknowledged takes an acknowledgement: it releases publishers and trims the handoff queue.
-func (p *Peer) acknowledged(awaited, logged []item) {
+func (p *Peer) acknowledged(ch *channel, awaited, logged []item) {
 	for _, x := range awaited {
 		x.Message.release(nil)
 	}
 	p.trim(logged)
 	p.node.Metrics.DeliveriesHandedOver.Inc(int64(len(awaited) + len(logged)))
-	p.passFences()
+	ch.passFences()
 }
 
 // trim removes messages from the handoff queue.
@@ -226,28 +236,28 @@ func (p *Peer) trim(list []item) {
 }
 
 // tickIn schedules a call of tick, unless one is pending. Called with the lock held.
-func (p *Peer) tickIn(d time.Duration) {
-	if !p.ticking {
-		p.ticking = true
-		time.AfterFunc(d, p.tick)
+func (p *Peer) tickIn(ch *channel, d time.Duration) {
+	if !ch.ticking {
+		ch.ticking = true
+		time.AfterFunc(d, func() { p.tick(ch) })
 	}
 }
 
 // tick moves messages to the handoff queue if their publishers have waited too long for the peer.
-func (p *Peer) tick() {
+func (p *Peer) tick(ch *channel) {
 	now := time.Now()
 	p.mu.Lock()
-	p.ticking = false
-	logs, dropped, next := p.out.Tick(now)
+	ch.ticking = false
+	logs, dropped, next := ch.out.Tick(now)
 	if !next.IsZero() {
-		p.tickIn(max(time.Millisecond, next.Sub(now)))
+		p.tickIn(ch, max(time.Millisecond, next.Sub(now)))
 	}
 	p.mu.Unlock()
-	p.spill(logs, dropped)
+	p.spill(ch, logs, dropped)
 }
 
 // spill writes messages to the handoff queue, and then releases their publishers.
-func (p *Peer) spill(logs, dropped []item) {
+func (p *Peer) spill(ch *channel, logs, dropped []item) {
 	for _, x := range dropped {
 		p.node.Drop(x.Message.m, mqtt.DropLinkFull)
 		x.Message.release(nil)
@@ -258,7 +268,7 @@ func (p *Peer) spill(logs, dropped []item) {
 	var b store.Batch
 	p.mu.Lock()
 	for _, x := range logs {
-		p.log(x.Class, x.Seq, x.Message, &b)
+		p.log(ch, x.Class, x.Seq, x.Message, &b)
 	}
 	p.mu.Unlock()
 	b.Submit(p.node.Store, func(err error) {

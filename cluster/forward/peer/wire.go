@@ -35,6 +35,14 @@ func addressOf(s *mqtt.Share) Address {
 	return Address{s.Name[1], s.Filter, s.Name[2:]}
 }
 
+// channelName returns the mountpoint whose channel carries a delivery. For an Address it is that of the session.
+func channelName(m *mqtt.Message, share *mqtt.Share) string {
+	if to := addressOf(share); to.Kind != 0 {
+		return format.ParseSession(to.Session).Mountpoint
+	}
+	return m.Mountpoint
+}
+
 // Flags of a message between nodes; bits 0 and 1 are the QoS of its delivery.
 const (
 	wireRetain = 1 << (iota + 2)

@@ -7,7 +7,7 @@
 //
 // # Numbers
 //
-// A pair of nodes has two streams of numbered messages in each direction, one for QoS 1 and one for
+// A pair of nodes has two streams of numbered messages for each direction and mountpoint, one for QoS 1 and one for
 // QoS 2. A QoS 2 message that waits for its commit thus delays no QoS 1 message. QoS 0 has no numbers.
 // Within a stream messages are sent in the order of their numbers and acknowledged cumulatively. After
 // a reconnect they are sent again from the first unacknowledged one, and the receiver discards

@@ -57,6 +57,9 @@ func (b *Inbox) Marks() [2]membership.Seq {
 	return b.done
 }
 
+// Repeat makes Acknowledge report the marks, which the peer may not know.
+func (b *Inbox) Repeat() { b.acked = [classes]membership.Seq{} }
+
 // Received reports whether a message is new. If so, the caller must call Done for it later, and
 // write its number as the mark of its class in the message's commit. Earlier messages must be in the
 // same commit or an earlier one. An error means that the peer violates the protocol.

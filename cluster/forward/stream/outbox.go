@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
@@ -23,6 +24,10 @@ type Config struct {
 	SpillAfter time.Duration // how long publishers wait for a peer that acknowledges nothing; 0 = 200 ms
 	SpillLimit int64         // bytes in the log; 0 = 1 GiB
 	QueueLimit int64         // bytes of QoS 0 that wait for the link; 0 = 16 MiB
+	// Log and Queue are charged with the same bytes, and may refuse them earlier. They may be nil.
+	Log, Queue *ledger.Hold
+	// Numbers has the last number of each class, for outboxes that share a log and a lock; nil = the outbox has its own.
+	Numbers *[2]membership.Seq
 }
 
 // longest is how many times SpillAfter a publisher waits at most, if the peer acknowledges messages, but slowly.
@@ -67,10 +72,10 @@ const (
 	DropFull
 )
 
-// Outbox holds the messages for one peer. Owned by the holder of the peer's lock.
+// Outbox holds the messages of one mountpoint for one peer. Owned by the holder of the peer's lock.
 type Outbox[M any] struct {
 	c       Config
-	next    [classes]membership.Seq
+	next    *[classes]membership.Seq
 	items   [classes]fifo[Item[M]] // unacknowledged, by number
 	sent    [classes]int           // how many of items are on their way
 	zero    fifo[Item[M]]          // QoS 0, not sent yet
@@ -90,11 +95,12 @@ type Outbox[M any] struct {
 func NewOutbox[M any](c Config, incarnation uint32, restored []Item[M]) *Outbox[M] {
 	c.SpillAfter = cmp.Or(c.SpillAfter, 200*time.Millisecond)
 	c.SpillLimit, c.QueueLimit = cmp.Or(c.SpillLimit, 1<<30), cmp.Or(c.QueueLimit, 16<<20)
-	o := &Outbox[M]{c: c, spills: true}
+	o := &Outbox[M]{c: c, spills: true, next: cmp.Or(c.Numbers, new([classes]membership.Seq))}
 	for k := range o.next {
-		o.next[k] = membership.FirstSeq(incarnation)
+		o.next[k] = max(o.next[k], membership.FirstSeq(incarnation))
 	}
 	for _, x := range restored {
+		c.Log.Charge(int64(x.Size))
 		o.enter(&x, logged)
 		o.add(x)
 	}
@@ -115,6 +121,11 @@ func (o *Outbox[M]) enter(x *Item[M], s state) {
 	}
 }
 
+// reserveLog reserves room in the log, and reports whether there was any.
+func (o *Outbox[M]) reserveLog(size int) bool {
+	return size == 0 || o.logSize+int64(size) <= o.c.SpillLimit && o.c.Log.Reserve(int64(size)) == nil
+}
+
 // gone notes that an item is no longer there.
 func (o *Outbox[M]) gone(x *Item[M]) {
 	o.waiting -= int64(x.Size)
@@ -122,6 +133,7 @@ func (o *Outbox[M]) gone(x *Item[M]) {
 		return
 	}
 	o.logSize -= int64(x.Size)
+	o.c.Log.Release(int64(x.Size))
 	if x.Class == QoS1 {
 		o.spilled--
 	}
@@ -136,7 +148,7 @@ func (o *Outbox[M]) Push(now time.Time, m M, qos byte, size int) (membership.Seq
 		return o.number(Item[M]{Class: QoS1, Size: size, Message: m, since: now}, o.spills)
 	case !o.up:
 		return 0, DropDown
-	case o.zeroing+int64(size) > o.c.QueueLimit:
+	case o.zeroing+int64(size) > o.c.QueueLimit || o.c.Queue.Reserve(int64(size)) != nil:
 		return 0, DropFull
 	}
 	o.zero.push(Item[M]{Size: size, Message: m, since: now})
@@ -154,7 +166,7 @@ func (o *Outbox[M]) PushLogged(now time.Time, m M, k Class, size int) (membershi
 func (o *Outbox[M]) number(x Item[M], logs bool) (membership.Seq, Verdict) {
 	v := Await
 	if logs {
-		if o.logSize+int64(x.Size) > o.c.SpillLimit {
+		if !o.reserveLog(x.Size) {
 			return 0, DropFull
 		}
 		v = Log
@@ -202,6 +214,9 @@ func (o *Outbox[M]) Unlogged(k Class, s membership.Seq) (removed bool) {
 // Otherwise memory would grow while publishers are faster than the link.
 func (o *Outbox[M]) Crowded() bool { return o.waiting > o.c.QueueLimit/4 }
 
+// Overrun reports whether so many publishers wait that their messages exceed Config.QueueLimit.
+func (o *Outbox[M]) Overrun() bool { return o.waiting-o.logSize > o.c.QueueLimit }
+
 // spill returns the QoS 1 items that wait for the peer, to be logged. Items that do not fit in the log
 // are dropped and returned separately. Later messages are logged too, until relax ends that.
 func (o *Outbox[M]) spill() (log, dropped []Item[M]) {
@@ -209,7 +224,7 @@ func (o *Outbox[M]) spill() (log, dropped []Item[M]) {
 	o.sent[QoS1] -= o.items[QoS1].remove(o.sent[QoS1], func(x *Item[M]) bool {
 		switch {
 		case x.state != awaiting:
-		case o.logSize+int64(x.Size) > o.c.SpillLimit:
+		case !o.reserveLog(x.Size):
 			o.gone(x)
 			dropped = append(dropped, *x)
 			return false
@@ -273,6 +288,7 @@ func (o *Outbox[M]) Down() (log, dropped, unsent []Item[M]) {
 	o.sent = [classes]int{}
 	unsent = slices.Clone(o.zero.items())
 	o.zero.drop(len(unsent))
+	o.c.Queue.Release(o.zeroing)
 	o.zeroing = 0
 	log, dropped = o.spill()
 	return log, dropped, unsent
@@ -303,7 +319,7 @@ func (o *Outbox[M]) Acknowledged(now time.Time, k Class, upTo membership.Seq) (a
 }
 
 // Marks returns the number of the last message of each class.
-func (o *Outbox[M]) Marks() [2]membership.Seq { return o.next }
+func (o *Outbox[M]) Marks() [2]membership.Seq { return *o.next }
 
 // Done reports whether the peer has acknowledged all messages up to marks.
 func (o *Outbox[M]) Done(marks [2]membership.Seq) bool {
@@ -347,6 +363,7 @@ func (o *Outbox[M]) take(turn int) (x Item[M], ok bool) {
 		x = o.zero.items()[0]
 		o.zero.drop(1)
 		o.zeroing -= int64(x.Size)
+		o.c.Queue.Release(int64(x.Size))
 		return x, true
 	}
 	i, all := o.sent[turn], o.items[turn].items()

@@ -186,7 +186,9 @@ func (r *Retained) stamp(p place, w *write) gossip.Stamp {
 // record.
 func (r *Retained) put(p place, m *mqtt.Message, stamp gossip.Stamp) (won bool) {
 	if len(m.Payload) == 0 {
-		m, won = nil, r.table.Delete(true, table.Retained, p.key(), stamp)
+		// Beyond its share, a tenant gets no tombstone for a topic that has no record.
+		omitted := r.table.MayAddRecord(p.mountpoint) != nil && r.table.Get(table.Retained, p.key()).Stamp.Clock == 0
+		m, won = nil, omitted || r.table.Delete(true, table.Retained, p.key(), stamp)
 	} else {
 		won = r.table.Put(true, table.Retained, p.key(), stamp, format.AppendRetained(nil, m))
 	}

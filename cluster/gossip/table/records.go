@@ -25,6 +25,7 @@ import (
 //	H NODE             its marks
 type records struct {
 	gossip.Memory
+	meter   meter
 	b       store.Batch
 	started bool // else this incarnation may yet be refused, and must not change the store
 }
@@ -125,6 +126,8 @@ func (r *records) saveVolatileLogs(t *gossip.Table, commit func()) {
 
 // Put implements gossip.Storage.
 func (r *records) Put(l gossip.Log, x gossip.Record) {
+	r.release(l, x.Kind, x.Key)
+	r.meter.charge(&x, 1)
 	r.Memory.Put(l, x)
 	if l.Durable {
 		v := x.Stamp.Append(append(binary.AppendUvarint(nil, uint64(x.Seq)), byte(x.Op)))
@@ -134,6 +137,7 @@ func (r *records) Put(l gossip.Log, x gossip.Record) {
 
 // Remove implements gossip.Storage.
 func (r *records) Remove(l gossip.Log, k gossip.Kind, key string) {
+	r.release(l, k, key)
 	r.Memory.Remove(l, k, key)
 	if l.Durable {
 		r.b.DropRecord(recordName(l, k, key))
@@ -149,5 +153,6 @@ func (r *records) Clear(l gossip.Log) {
 		})
 		r.b.DropRecord(format.NodeName(format.GossipMarks, l.Node))
 	}
+	r.chargeLog(l, -1)
 	r.Memory.Clear(l)
 }

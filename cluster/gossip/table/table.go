@@ -70,6 +70,12 @@ func Open(n *local.Node) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
+	if n.MemoryPool != nil {
+		disk.meter = meter{n.MemoryPool("cluster_records", 2), n.MemoryPool("cluster_tombstones", 8)}
+		for l := range disk.Logs() {
+			disk.chargeLog(l, 1)
+		}
+	}
 	if n.Replication.Standalone { // the directory has not counted the incarnations on other machines
 		n.Incarnation = max(n.Incarnation, disk.Logs()[gossip.Log{Node: n.Self, Durable: true}].Have.Incarnation()+1)
 	}

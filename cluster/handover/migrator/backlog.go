@@ -251,7 +251,7 @@ func (s *session) fetchPage(x *migration.Backlog, failing *outage) time.Duration
 	if failing.holder != first.Holder {
 		*failing = outage{holder: first.Holder, since: time.Now()}
 	}
-	leave := t.awaitTurn(first.Holder.Node)
+	leave := t.awaitTurn(s.source(first.Holder.Node))
 	entries, through, err := t.requestPage(s.name, &first)
 	pause := retryFetch
 	if err == nil {
@@ -332,7 +332,7 @@ func (s *session) resumeLate(x *migration.Backlog) time.Duration {
 }
 
 // awaitTurn waits until one more page may be fetched from a node. The caller calls leave when it has stored the page.
-func (t *Migrator) awaitTurn(holder membership.Node) (leave func()) {
+func (t *Migrator) awaitTurn(holder source) (leave func()) {
 	t.mu.Lock()
 	turns := t.fetching[holder]
 	if turns == nil {

@@ -345,7 +345,7 @@ func (t *Migrator) Elsewhere(key mqtt.SessionKey) registry.Recipient {
 }
 
 // Room implements registry.Recipient.
-func (r recipient) Room() bool { return r.p.Status().Logged <= int64(r.t.node.Config.SpillLimit)/2 }
+func (r recipient) Room() bool { return r.p.HasRoom(format.ParseSession(r.name).Mountpoint) }
 
 // Deliver implements registry.Recipient.
 func (r recipient) Deliver(now time.Time, run *packet.Burst, d mqtt.Delivery, _ mqtt.Readiness,

@@ -38,11 +38,11 @@ type Migrator struct {
 	mu       sync.Mutex
 	machine  *migration.Machine
 	sessions map[string]*session // those that migration, or have moved recently
-	windows  map[membership.Node]window
+	windows  map[source]window
 	// remainders has the backlogs that this node stores for sessions that have left, by the ID of the migration.
 	remainders map[uint64]*remainder
-	// fetching limits the pages of backlogs that are requested from each node at a time.
-	fetching map[membership.Node]chan struct{}
+	// fetching limits the pages of backlogs that are requested from each source at a time.
+	fetching map[source]chan struct{}
 	// admitted has the clients between the answer of Connect and Attached, which closes the channel.
 	admitted map[string]chan struct{}
 }
@@ -50,8 +50,8 @@ type Migrator struct {
 // New reads what the store has of migrations. It must be called before sessions are restored.
 func New(n *local.Node, tb *table.Table, m *members.Members, calls *call.Calls) (*Migrator, error) {
 	t := &Migrator{node: n, table: tb, members: m, calls: calls, sessions: map[string]*session{},
-		windows: map[membership.Node]window{}, admitted: map[string]chan struct{}{},
-		remainders: map[uint64]*remainder{}, fetching: map[membership.Node]chan struct{}{}}
+		windows: map[source]window{}, admitted: map[string]chan struct{}{},
+		remainders: map[uint64]*remainder{}, fetching: map[source]chan struct{}{}}
 	records, err := readRecords(n)
 	if err != nil {
 		return nil, err
@@ -204,7 +204,7 @@ func (t *Migrator) FormerOwners(key mqtt.SessionKey) (nodes []membership.Node, n
 		}
 		for n, done := range notified {
 			if p := t.members.Peer(n); p != nil {
-				p.After(func() { close(done) })
+				p.AfterIn(key.Mountpoint, func() { close(done) })
 			} else {
 				close(done)
 			}
@@ -271,7 +271,7 @@ func (w *Wait) Progress() Progress {
 	s, t := w.s, w.s.t
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return Progress{s.wait != w, s.state.From, t.windows[s.state.From].answered}
+	return Progress{s.wait != w, s.state.From, t.windows[s.source(s.state.From)].answered}
 }
 
 // Follow asks the node of a newer ownership record, if the node that was asked is unreachable. That node may have failed
@@ -334,9 +334,10 @@ func (t *Migrator) message(from membership.Node, x *migration.Message) {
 		}
 	}
 	t.event(x.Client, func(m *migration.Machine) []migration.Effect {
-		if w, asked := t.windows[from]; asked && (x.Type == migration.Ready || x.Type == migration.Moved) {
+		owner := source{from, format.ParseSession(x.Client).Mountpoint}
+		if w, asked := t.windows[owner]; asked && (x.Type == migration.Ready || x.Type == migration.Moved) {
 			w.answered = time.Now()
-			t.windows[from] = w
+			t.windows[owner] = w
 		}
 		return m.Receive(from, x)
 	})

@@ -328,7 +328,7 @@ func (w *worker) send(x *step) {
 func (t *Migrator) log(to membership.Node, m *migration.Message, b *store.Batch) {
 	if p := t.members.Peer(to); p != nil {
 		x := &mqtt.Message{Topic: "session", QoS: mqtt.ExactlyOnce, Payload: m.Marshal()}
-		p.Pass(time.Now(), peer.Address{Kind: peer.Control}, x, mqtt.Delivery{QoS: x.QoS}, b)
+		p.Pass(time.Now(), peer.Address{Kind: peer.Control, Session: m.Client}, x, mqtt.Delivery{QoS: x.QoS}, b)
 	}
 }
 
@@ -337,7 +337,7 @@ func (t *Migrator) sendMark(owner, earlier membership.Node, m *migration.Message
 	m.Number = t.node.Line()
 	after := func(n membership.Node, f func()) {
 		if p := t.members.Peer(n); p != nil {
-			p.After(f)
+			p.AfterIn(format.ParseSession(m.Client).Mountpoint, f)
 		} else {
 			f()
 		}

@@ -6,11 +6,19 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
-// movesPerOwner is how many sessions migrate from one node to this one at a time. Thousands of clients may connect at
+// migrationsPerOwner is how many sessions migrate from one source to this node at a time. Thousands of clients may connect at
 // once. Without a limit, their migrations would all be ahead of each message in stores and on links.
 const migrationsPerOwner = 128
 
-// window limits the migrations from one node. Guarded by Migrator.mu.
+// source stands for the sessions of one mountpoint at another node. Each has its own limits, so no tenant waits for another.
+type source struct {
+	node       membership.Node
+	mountpoint string
+}
+
+func (s *session) source(n membership.Node) source { return source{n, s.key.Mountpoint} }
+
+// window limits the migrations from one source. Guarded by Migrator.mu.
 type window struct {
 	running  int
 	answered time.Time  // last answer to a request
@@ -28,10 +36,10 @@ func (s *session) ask(x step) {
 	switch {
 	case s.turn.owner != x.To:
 		s.endTurn()
-		w := s.t.windows[x.To]
+		w := s.t.windows[s.source(x.To)]
 		w.waiting, s.turn = append(w.waiting, s), turn{x.To, &x}
-		s.t.windows[x.To] = w
-		s.t.advance(x.To)
+		s.t.windows[s.source(x.To)] = w
+		s.t.advance(s.source(x.To))
 	case s.turn.ask != nil:
 		s.turn.ask = &x
 	default:
@@ -43,18 +51,18 @@ func (s *session) ask(x step) {
 func (s *session) endTurn() {
 	x := s.turn
 	if s.turn = (turn{}); x.owner != 0 && x.ask == nil {
-		w := s.t.windows[x.owner]
+		w := s.t.windows[s.source(x.owner)]
 		w.running--
-		s.t.windows[x.owner] = w
-		s.t.advance(x.owner)
+		s.t.windows[s.source(x.owner)] = w
+		s.t.advance(s.source(x.owner))
 	}
 }
 
 // advance begins waiting migrations while there is room. Called with the lock held.
-func (t *Migrator) advance(owner membership.Node) {
+func (t *Migrator) advance(owner source) {
 	w := t.windows[owner]
 	for ; w.running < migrationsPerOwner && len(w.waiting) > 0; w.waiting = w.waiting[1:] {
-		if s := w.waiting[0]; s.turn.owner == owner && s.turn.ask != nil {
+		if s := w.waiting[0]; s.turn.owner == owner.node && s.turn.ask != nil {
 			s.push(*s.turn.ask)
 			s.turn.ask = nil
 			w.running++

@@ -35,6 +35,10 @@ const (
 
 	Migration // of package migrator
 	Call      // of package call
+
+	// Channel names the mountpoint of the following messages, acknowledgements and credits. Their numbers need not be above
+	// those of earlier frames.
+	Channel
 	kinds
 )
 
@@ -42,7 +46,7 @@ func (k Kind) String() string {
 	if k == 0 || k >= kinds {
 		return fmt.Sprintf("kind %d", byte(k))
 	}
-	return [...]string{"", "publish 0", "publish 1", "publish 2", "ack 1", "ack 2", "open", "credit", "gossip", "claim", "ping", "pong", "bye", "log", "copies", "run", "move", "call"}[k]
+	return [...]string{"", "publish 0", "publish 1", "publish 2", "ack 1", "ack 2", "open", "credit", "gossip", "claim", "ping", "pong", "bye", "log", "copies", "run", "move", "call", "channel"}[k]
 }
 
 // numbered reports whether frames of the kind have a number, and in which stream.
@@ -96,6 +100,9 @@ func (b *Batch) Room() int { return max(0, batchSize-b.size) }
 // Add appends a frame without a number whose body is head and then payload. Long
 // payloads are not copied: they must not change any more.
 func (b *Batch) Add(k Kind, head, payload []byte) {
+	if k == Channel {
+		clear(b.last[:])
+	}
 	b.buf = append(b.buf, byte(k))
 	b.body(0, false, head, payload)
 }
@@ -222,7 +229,9 @@ func (r *reader) next() (f Frame, err error) {
 			continue
 		}
 		f = Frame{Kind: Kind(r.buf[r.start]), Body: r.buf[body:end:end]}
-		r.start = end
+		if r.start = end; f.Kind == Channel {
+			clear(r.last[:])
+		}
 		if _, ok := f.Kind.numbered(); ok {
 			last := lastOf(&r.last, f.Kind)
 			delta, used := binary.Uvarint(f.Body)

@@ -1,0 +1,154 @@
+package peer
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/routing/router"
+	"github.com/lunemq/lunemq/cluster/internal/local"
+)
+
+// turnDeliveries is the number of deliveries after which a mountpoint's batch ends, and it waits for its next turn.
+const turnDeliveries = 5000
+
+// parcel has arrivals from one link that wait for routeParcels.
+type parcel struct {
+	intake   *intake
+	arrivals []arrival
+	bytes    int64 // in pools.unrouted
+}
+
+// enqueue has arrivals routed in the background. It is called by the reader, and does not block.
+func (r *intake) enqueue(list []arrival) {
+	p, ch, bytes := r.p, r.channel, int64(0)
+	for i := range list {
+		bytes += list[i].size()
+	}
+	p.pools.unrouted.Charge(ledger.Mountpoint(ch.mountpoint), bytes)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n := len(ch.unrouted); n == 0 || ch.unrouted[n-1].intake != r {
+		ch.unrouted = append(ch.unrouted, parcel{intake: r})
+	}
+	last := &ch.unrouted[len(ch.unrouted)-1]
+	if last.arrivals, last.bytes = append(last.arrivals, list...), last.bytes+bytes; !ch.routing {
+		ch.routing = true
+		p.node.Go(func() { p.routeParcels(ch) })
+	}
+}
+
+// routeParcels routes the parcels of a channel until there are none, or the node stops.
+func (p *Peer) routeParcels(ch *channel) {
+	var matches router.Batch
+	for {
+		p.mu.Lock()
+		parcels := ch.unrouted
+		ch.unrouted, ch.routing = nil, len(parcels) > 0
+		p.mu.Unlock()
+		if len(parcels) == 0 {
+			return
+		}
+		for _, x := range parcels {
+			turn := func() { x.arrivals = x.intake.routeBatch(x.arrivals, &matches) }
+			for len(x.arrivals) > 0 {
+				if p.node.InTenantTurn(p.node.Context, ch.mountpoint, turn) != nil {
+					return // a later message would raise the mark above these
+				}
+				x.intake.pace.wait(p.node.Context.Done())
+			}
+			p.pools.unrouted.Release(ledger.Mountpoint(ch.mountpoint), x.bytes)
+		}
+	}
+}
+
+// routeBatch routes and commits the first arrivals, and returns the others. matches is scratch.
+func (r *intake) routeBatch(list []arrival, matches *router.Batch) []arrival {
+	n, now := r.p.node, time.Now()
+	for count := 0; len(list) > 0 && count < maxBatch && r.batch.Deliveries() < turnDeliveries; count++ {
+		a := list[0]
+		if a.burst != nil {
+			a.burst = new(a.burst.Cut(1 + turnDeliveries/max(1, n.Router.Fanout(a.m, matches))))
+		} else if a.share == nil {
+			n.LimitFanout(a.m, matches)
+		}
+		if a.burst == nil || list[0].burst.Count == 0 {
+			list[0], list = arrival{}, list[1:]
+		}
+		if err := r.route(now, a); err != nil {
+			r.conn.link.End(err)
+		}
+	}
+	r.commit()
+	return list
+}
+
+// offerEvery is the time between two attempts to find a member of a share group.
+const offerEvery = 20 * time.Millisecond
+
+// offered is a message for a share group of which no member is known here.
+type offered struct {
+	received
+	since time.Time
+	done  func(error)
+}
+
+// offer gives a message to a member of its share group once one is known here, and then calls done. The last member may
+// be between two nodes. After a second the group counts as ended.
+func (p *Peer) offer(x received, done func(error)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	ch := p.channelLocked(x.m.Mountpoint)
+	if ch.offers = append(ch.offers, offered{x, time.Now(), done}); !ch.offering {
+		ch.offering = true
+		p.node.Go(func() { p.repeatOffers(ch) })
+	}
+}
+
+// repeatOffers tries the offers of a channel until there are none, or the node stops.
+func (p *Peer) repeatOffers(ch *channel) {
+	var list []offered
+	for p.node.Sleep(p.node.Context, offerEvery) {
+		p.mu.Lock()
+		list = append(list, ch.offers...)
+		ch.offers, ch.offering = nil, len(list) > 0
+		p.mu.Unlock()
+		if len(list) == 0 {
+			return
+		}
+		for page := range slices.Chunk(list, maxBatch) {
+			if p.node.InTenantTurn(p.node.Context, ch.mountpoint, func() { p.tryOffers(page) }) != nil {
+				return
+			}
+		}
+		list = slices.DeleteFunc(list, func(x offered) bool { return x.m == nil })
+	}
+}
+
+// tryOffers routes offers in one batch, and clears those that have ended.
+func (p *Peer) tryOffers(list []offered) {
+	var b router.Batch
+	var ended []func(error)
+	now := time.Now()
+	for i, x := range list {
+		if p.node.Router.Receive(now, x.m, x.share, p, x.hops, &b) == 0 {
+			if now.Sub(x.since) < local.Patience {
+				continue
+			}
+			p.node.Metrics.DeliveriesMade.Inc(1)
+			p.node.Drop(x.m, mqtt.DropSessionEnded)
+		}
+		ended, list[i] = append(ended, x.done), offered{}
+	}
+	if len(ended) == 0 {
+		return
+	}
+	b.Store.Admitted = true
+	b.Submit(p.node.Router, p.node.Store, func(err error) {
+		for _, done := range ended {
+			done(err)
+		}
+	})
+	b.Flush(now, p.node.Router)
+}

@@ -1,0 +1,103 @@
+package table
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/cluster/gossip"
+	"github.com/lunemq/lunemq/cluster/transport/format"
+)
+
+// meter charges the records of all logs to their mountpoints, except the default one. A node cannot refuse the records of
+// another. But all nodes have the same records, so each refuses its own clients when a tenant has reached its share. The zero
+// value charges nothing.
+type meter struct{ values, tombstones *ledger.Pool }
+
+// Memory in bytes, besides key and value.
+const (
+	recordBytes = 200 // with its index
+	levelBytes  = 100 // of a route in the router
+)
+
+// mountpointOf returns the mountpoint with which the keys of all kinds begin.
+func mountpointOf(key string) string {
+	return key[:max(0, strings.IndexByte(key, 0))]
+}
+
+// charge adds a record, or with -1 subtracts it.
+func (m meter) charge(x *gossip.Record, sign int64) {
+	mountpoint, pool, bytes := mountpointOf(x.Key), m.values, recordBytes+len(x.Key)+len(x.Value)
+	switch {
+	case mountpoint == "" || pool == nil:
+		return
+	case x.Op != gossip.Put:
+		pool = m.tombstones
+	case x.Kind == LiveRoute || x.Kind == PersistentRoute:
+		bytes += len(x.Key) + levelBytes*(1+strings.Count(x.Key, "/"))
+	}
+	pool.Charge(ledger.Mountpoint(mountpoint), sign*int64(bytes))
+}
+
+// release subtracts the record that a log has of a key, if any.
+func (r *records) release(l gossip.Log, k gossip.Kind, key string) {
+	if mountpointOf(key) == "" {
+		return
+	}
+	if x, had := r.Get(l, k, key); had {
+		r.meter.charge(&x, -1)
+	}
+}
+
+// chargeLog is meter.charge for all records of a log.
+func (r *records) chargeLog(l gossip.Log, sign int64) {
+	r.After(l, 0, func(x gossip.Record) bool {
+		r.meter.charge(&x, sign)
+		return true
+	})
+}
+
+var (
+	errValues = errors.New("the tenant has reached its share of the sessions, subscriptions and retained messages of the cluster " +
+		"(see ledger show pool=cluster_records): remove some, or raise memory_limit")
+	errTombstones = errors.New("the tenant has reached its share of the deletions that are kept for other nodes " +
+		"(see ledger show pool=cluster_tombstones): start or remove the nodes that are offline")
+)
+
+// connectReserve is the divisor of the part of its share that a tenant can use only for connections.
+const connectReserve = 16
+
+// check returns an error if a mountpoint is a tenant without room for further records.
+func (t *Table) check(mountpoint string, connects bool) error {
+	if t.node.Registry.Tenants.Of(mountpoint) == nil {
+		return nil
+	}
+	full := func(p *ledger.Pool) bool {
+		limit := p.Capacity()
+		if limit <= 0 || p.Used() < limit/2 {
+			return false
+		}
+		room := p.RoomIn(mountpoint, 0)
+		return room == 0 || !connects && room < p.UsedIn(mountpoint)/connectReserve
+	}
+	switch m := t.disk.meter; {
+	case full(m.values):
+		return errValues
+	case full(m.tombstones):
+		return errTombstones
+	}
+	return nil
+}
+
+// MayAddRecord implements registry.ClusterShares. It needs no lock.
+func (t *Table) MayAddRecord(mountpoint string) error { return t.check(mountpoint, false) }
+
+// MayConnect implements registry.ClusterShares. A client that has a record always may. It takes the lock.
+func (t *Table) MayConnect(key mqtt.SessionKey) error {
+	err := t.check(key.Mountpoint, true)
+	if err != nil && t.Lookup(format.SessionName(key)).Stamp.Node != 0 {
+		return nil
+	}
+	return err
+}

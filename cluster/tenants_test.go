@@ -1,0 +1,277 @@
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/core"
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/transport/format"
+)
+
+// byPrefix admits a client with the identifier MOUNTPOINT-NAME to that mountpoint.
+type byPrefix struct{}
+
+func (byPrefix) AuthOnRegister(_ context.Context, q *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	mountpoint, name, _ := strings.Cut(q.Client.Key.ClientID, "-")
+	return hook.Accept, &hook.RegisterResult{Key: &mqtt.SessionKey{Mountpoint: mountpoint, ClientID: name}}
+}
+
+// tenantPair has a tenant's persistent subscriber of a at node 2, and its publisher at node 1.
+type tenantPair struct{ sub, pub *brokertest.Client }
+
+func twoTenants(t *testing.T, set ...string) (x *clustertest.Nodes, acme, beta tenantPair) {
+	x = clustertest.Open(t, 2, clustertest.Options{Log: slog.New(slog.DiscardHandler), Set: append(set, "plugins.by_prefix=on", "allow_anonymous=off"),
+		Plugins: func() []broker.Plugin { return []broker.Plugin{brokertest.Hooks("by_prefix", byPrefix{})} },
+		Break: func(b *core.Broker) {
+			b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
+		}})
+	connect := func(tenant string) (p tenantPair) {
+		p.sub, _ = x.Node(2).Connect(durable(tenant + "-c"))
+		p.sub.Subscribe(mqtt.ExactlyOnce, "a")
+		p.pub, _ = x.Node(1).Connect(packet.Connect{ClientID: tenant + "-pub", CleanStart: true})
+		return p
+	}
+	acme, beta = connect("acme"), connect("beta")
+	converge(x)
+	return x, acme, beta
+}
+
+func poolOf(n *clustertest.Node, name string) *ledger.Pool {
+	all := n.Ledger.Pools()
+	return all[slices.IndexFunc(all, func(p *ledger.Pool) bool { return p.Budget().Name == name })]
+}
+
+func TestTenants_ShareTheHandoffQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, beta := twoTenants(t, "cluster.spill_limit=1MB")
+		x.Node(2).Kill()
+		payload := strings.Repeat("x", 20_000)
+		publishEach(t, acme.pub, slices.Repeat([]string{payload}, 60)...)
+		publishEach(t, beta.pub, payload)
+		x.Node(1).Kill()
+		x.Node(1).Start()
+		pool := poolOf(x.Node(1), "handoff."+x.Node(2).Name)
+		if n := pool.UsedIn("acme"); n < 700_000 {
+			t.Errorf("%d bytes are charged after a restart", n)
+		}
+		x.Node(2).Start()
+		converge(x)
+		c, _ := x.Node(2).Connect(durable("beta-c"))
+		if got := receiveAll(t, c); len(got) != 1 || pool.Used() != 0 {
+			t.Errorf("the other tenant got %d messages, and %d bytes stay charged", len(got), pool.Used())
+		}
+	})
+}
+
+// TestTenants_PausedAtTheReceiver: forwarded messages wait for their tenant's commits, mostly at the sender. Another tenant's
+// messages and sessions pass them. They arrive once and in order, also if the link ends meanwhile.
+func TestTenants_PausedAtTheReceiver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, beta := twoTenants(t)
+		account, unrouted := x.Node(2).Tenants.Of("acme"), poolOf(x.Node(2), "link_unrouted")
+		account.Uncommitted.Add(1 << 30)
+		want := numbers(40)
+		for i := range want {
+			want[i] += strings.Repeat(" ", 200_000)
+		}
+		publishEach(t, acme.pub, want...)
+		began := time.Now()
+		publishEach(t, beta.pub, "x")
+		beta.sub.Take()
+		if _, ack := x.Node(1).Connect(durable("beta-c")); !ack.SessionPresent || time.Since(began) > 100*time.Millisecond {
+			t.Errorf("the other tenant got %+v after %v", ack, time.Since(began))
+		}
+		if acme.sub.Silent(time.Second); unrouted.Used() == 0 || unrouted.Used() > 5<<20 {
+			t.Errorf("%d bytes wait at the receiver", unrouted.Used())
+		}
+		x.Sever(1, 2)
+		converge(x)
+		account.Uncommitted.Add(-1 << 30)
+		if got := receiveAll(t, acme.sub); !slices.Equal(got, want) || unrouted.Used() != 0 {
+			t.Errorf("got %.2q, and %d bytes stay charged", got, unrouted.Used())
+		}
+		atRest(t, x, 2)
+	})
+}
+
+func TestTenants_MarksSurviveARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, beta := twoTenants(t)
+		beta.sub.Close()
+		quiesce()
+		x.Node(2).Tenants.Of("acme").Uncommitted.Add(1 << 30)
+		x.Cut(2, 1)
+		publishEach(t, acme.pub, "acme") // has the lower number, and is not stored
+		publishEach(t, beta.pub, "beta") // is stored, but not acknowledged
+		quiesce()
+		x.Node(2).Kill()
+		x.Sever(1, 2)
+		x.Heal()
+		x.Node(2).Start()
+		converge(x)
+		for _, tenant := range []string{"acme", "beta"} {
+			c, _ := x.Node(2).Connect(durable(tenant + "-c"))
+			expect(t, c, tenant)
+		}
+	})
+}
+
+// TestTenants_MarkWithoutMountpoint: the mark that an earlier version has stored holds for each channel.
+func TestTenants_MarkWithoutMountpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, _ := twoTenants(t)
+		acme.sub.Close()
+		quiesce()
+		x.Cut(2, 1)
+		publishEach(t, acme.pub, "x")
+		quiesce()
+		n, b := x.Node(2), store.Batch{Sync: true}
+		if err := n.Store.Records(format.LinkMark, func(name string, value []byte) bool {
+			b.DropRecord(name)
+			b.PutRecord(strings.TrimSuffix(name, "/acme"), value)
+			return true
+		}); err != nil || b.Empty() {
+			t.Fatalf("no mark: %v", err)
+		}
+		b.Submit(n.Store, func(error) {})
+		synctest.Wait()
+		n.Kill()
+		x.Sever(1, 2)
+		x.Heal()
+		n.Start()
+		c, _ := n.Connect(durable("acme-c"))
+		if expect(t, c, "x"); x.Node(1).Cluster.Waiting() != 0 {
+			t.Error("the message is not acknowledged")
+		}
+	})
+}
+
+func TestTenants_UnstorableMessageBlocksNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, beta := twoTenants(t)
+		clean, _ := x.Node(2).Connect(packet.Connect{ClientID: "beta-c", CleanStart: true})
+		clean.Subscribe(mqtt.ExactlyOnce, "a")
+		x.Node(2).LowDisk(true)
+		publishEach(t, acme.pub, "waits")
+		publishEach(t, beta.pub, "passes")
+		expect(t, clean, "passes")
+		x.Node(2).LowDisk(false)
+		expect(t, acme.sub, "waits")
+	})
+}
+
+// tally is a subscriber that counts its deliveries by QoS.
+type tally struct {
+	tripwire
+	counts *[3]int
+}
+
+func (*tally) Key() mqtt.SessionKey { return mqtt.SessionKey{Mountpoint: "acme", ClientID: "tally"} }
+
+func (s *tally) Deliver(_ time.Time, run *packet.Burst, d mqtt.Delivery, _ mqtt.Readiness, _ *store.Batch) (int, bool) {
+	s.counts[d.QoS] += run.Count
+	return run.Count, false
+}
+
+func TestTenants_FanoutAtTheReceiver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, _ := twoTenants(t, "memory_limit=100MB")
+		const receivers, burst = 30_000, 10
+		var counts [3]int
+		for range receivers {
+			x.Node(2).Router.Subscribe("acme", mqtt.Subscription{Filter: "wide", QoS: mqtt.AtLeastOnce}, &tally{counts: &counts}, false)
+		}
+		converge(x)
+		acme.pub.Publish(packet.Publish{Topic: "wide", QoS: mqtt.AtLeastOnce})
+		acme.pub.Send(slices.Repeat([]packet.Packet{&packet.Publish{Topic: "wide"}}, burst)...)
+		if quiesce(); counts != [3]int{(1 + burst) * receivers} {
+			t.Errorf("deliveries by QoS: %v", counts)
+		}
+	})
+}
+
+func TestTenants_OffersShareAGoroutine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, _ := twoTenants(t)
+		member, _ := x.Node(2).Connect(packet.Connect{ClientID: "acme-member", CleanStart: true})
+		member.Subscribe(mqtt.AtLeastOnce, "$share/g/jobs")
+		converge(x)
+		x.Cut(2, 1)
+		member.Close()
+		synctest.Wait()
+		before := runtime.NumGoroutine()
+		for range 1000 {
+			acme.pub.Publish(packet.Publish{Topic: "jobs", QoS: mqtt.AtLeastOnce})
+		}
+		if pass(300 * time.Millisecond); runtime.NumGoroutine() > before+500 {
+			t.Errorf("%d more goroutines", runtime.NumGoroutine()-before)
+		}
+		x.Heal()
+		acme.sub.Send(&packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "$share/g/jobs", QoS: mqtt.AtLeastOnce}}})
+		if got := receiveAll(t, acme.sub); len(got) != 1000 {
+			t.Errorf("the next member got %d messages", len(got))
+		}
+	})
+}
+
+// TestTenants_ShareTheRecords: a tenant's records count on all nodes, and its tombstones until all nodes have them.
+func TestTenants_ShareTheRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, beta := twoTenants(t)
+		n := x.Node(1)
+		limit := func(name string) *ledger.Pool {
+			return n.Ledger.Pool(ledger.Budget{Name: name, Resource: ledger.Memory, Limit: func() int64 { return 100_000 }})
+		}
+		records, tombstones := limit("cluster_records"), limit("cluster_tombstones")
+		subscribes := func(p tenantPair) bool { return !p.pub.Subscribe(0, fmt.Sprint(time.Now().UnixNano()))[0].IsError() }
+		before := records.Used()
+		greedy, _ := x.Node(2).Connect(packet.Connect{ClientID: "acme-greedy", CleanStart: true})
+		greedy.Subscribe(0, numbers(270)...)
+		if converge(x); subscribes(acme) {
+			t.Errorf("the tenant has %d bytes, and gets more", records.UsedIn("acme"))
+		}
+		greedy.Close()
+		if pass(10 * time.Second); records.Used() != before || tombstones.Used() != 0 {
+			t.Errorf("%d and %d bytes stay charged", records.Used()-before, tombstones.Used())
+		}
+
+		x.Node(2).Kill()
+		for i := range 1000 {
+			acme.pub.Publish(packet.Publish{Topic: fmt.Sprint(i), Retain: true, Payload: []byte("x")})
+			acme.pub.Publish(packet.Publish{Topic: fmt.Sprint(i), Retain: true})
+			synctest.Wait()
+		}
+		if code := acme.pub.Publish(packet.Publish{Topic: "new", Retain: true, QoS: mqtt.AtLeastOnce}); code != mqtt.QuotaExceeded {
+			t.Errorf("a deletion got %v", code)
+		}
+		for i := range 100 {
+			c, _ := n.TryConnect(packet.Connect{ClientID: fmt.Sprint("acme-", i), CleanStart: true})
+			c.Close()
+			synctest.Wait()
+		}
+		if tombstones.Used() > 91_000 || subscribes(acme) || !subscribes(beta) {
+			t.Errorf("%d bytes of tombstones, or the wrong tenant is refused", tombstones.Used())
+		}
+		n.Connect(packet.Connect{ClientID: "acme-0", CleanStart: true})
+		x.Node(2).Start()
+		if pass(20 * time.Second); !subscribes(acme) {
+			t.Error("the tenant is still refused")
+		}
+	})
+}
