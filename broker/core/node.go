@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,13 +131,13 @@ func (n *Node) Publish(ctx context.Context, m *mqtt.Message, done func(error)) e
 // dueDeliveries is the number of deliveries after which a commit of PublishDue ends.
 const dueDeliveries = 5000
 
-// PublishDue publishes some of the entries of a schedule that are due, in the commit that removes them, and returns
+// PublishDue publishes some of the entries of a lane, in the commit that removes them, and returns
 // their number. Those that their publisher may no longer publish are dropped. Expiry intervals begin now.
-// It returns an error
-// while the node could not acknowledge a client's message.
-func (n *Node) PublishDue(ctx context.Context, s *spool.Schedule) (int, error) {
+// It waits for the commits of the lane's tenant. It returns an error while the node could not acknowledge a client's message,
+// or while the next message would take the tenant beyond its share of the disk.
+func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 	b := n.broker
-	err := b.Store.Refuses(true)
+	err := cmp.Or(b.Server.InTenantTurn(ctx, lane.Mountpoint, func() {}), b.Store.Refuses(true))
 	if err == nil && b.Server.Permits != nil {
 		err = b.Server.Permits(packet.TypePublish)
 	}
@@ -147,11 +148,21 @@ func (n *Node) PublishDue(ctx context.Context, s *spool.Schedule) (int, error) {
 		return 0, err
 	}
 	published, deliveries, matches := 0, 0, new(router.Batch)
-	last := func(e spool.Entry) bool {
+	var growth int64
+	var noDisk error
+	fits := func(e spool.Entry) bool {
+		if b.Ledger.DiskIsShort() && b.Tenants.Of(lane.Mountpoint) != nil {
+			spools, _ := b.Router.Recorders(e.Message)
+			growth += int64(max(0, len(spools)-1) * e.Message.Size()) // the first one gets the space of the entry
+			noDisk = b.Ledger.CheckDisk(lane.Mountpoint, ledger.Mountpoint(lane.Mountpoint), growth)
+		}
+		if noDisk != nil || deliveries >= dueDeliveries {
+			return false
+		}
 		deliveries += b.Router.Fanout(e.Message, matches)
-		return deliveries >= dueDeliveries
+		return true
 	}
-	_, err = s.Release(time.Now(), last, func(due []spool.Entry, removal *store.Batch) error {
+	err = lane.Release(time.Now(), fits, func(due []spool.Entry, removal *store.Batch) error {
 		now, batch := time.Now(), router.Batch{Store: *removal}
 		for i := range due {
 			m := *due[i].Message
@@ -173,6 +184,9 @@ func (n *Node) PublishDue(ctx context.Context, s *spool.Schedule) (int, error) {
 		batch.Flush(now, b.Router)
 		return <-committed
 	})
+	if published == 0 {
+		return 0, cmp.Or(err, noDisk)
+	}
 	return published, err
 }
 

@@ -23,8 +23,8 @@
 //
 // # Locks
 //
-// In this order: Set.moving, queue.removing, Set.mu, queue.mu. Publishers take only the last, which is not held while
+// In this order: Set.moving, Schedule.releasing, queue.removing, Set.mu, queue.mu. Publishers take only the last, which is not held while
 // the store is read or a commit is awaited.
 //
-// Read first: spool.go, then trim.go, schedule.go, move.go and log.go.
+// Read first: spool.go, then trim.go, schedule.go, dispatch.go, move.go and log.go.
 package spool

@@ -40,6 +40,10 @@ type Schedule struct {
 	// downstream returns an error if a message to its final topic would be refused now.
 	downstream func(*mqtt.Message) error
 
+	// releasing is held from the choice of entries to remove until the result of the commit. Lanes share it, because they have
+	// different entries. queue.removing only serializes head.
+	releasing sync.RWMutex
+
 	config   ScheduleConfig
 	counter  uint32
 	reserved uint32 // the stored counter: the next start continues there
@@ -47,7 +51,8 @@ type Schedule struct {
 	// No entry is at or below low, so readers need not step over the tombstones of removed entries. lowest is the
 	// same for the entries that were committed since the last read began.
 	low, lowest uint64
-	waitsFor    uint64 // the first entry at that read; only an earlier one must wake the reader
+	unseen      uint64 // like lowest, since the last search of Dispatch began
+	waitsFor    uint64 // the first entry that was not due at that search; only an earlier one must wake Dispatch
 }
 
 // counterBlock is how many numbers are reserved at a time.
@@ -225,6 +230,7 @@ func (s *Schedule) committed(number uint64, m *mqtt.Message, acked bool, err err
 		return
 	}
 	s.stored, s.low, s.lowest = true, min(s.low, number-1), min(s.lowest, number-1)
+	s.unseen = min(s.unseen, number-1)
 	s.stats.Appended++
 	if number < s.waitsFor {
 		s.notifyLocked()
@@ -240,29 +246,26 @@ func (s *Schedule) Each(f func(Entry) bool) error {
 	return s.scan(low, f)
 }
 
-// head returns the first entries, as far as they are due at a time. next is the due time of the one that follows, zero
-// if there is none. changed is closed when an entry is added before that one. Called with s.removing held.
-func (s *Schedule) head(now time.Time, limit int) (list []Entry, next time.Time, changed <-chan struct{}, err error) {
+// head returns the first entries.
+func (s *Schedule) head(limit int) ([]Entry, error) {
+	s.removing.Lock()
+	defer s.removing.Unlock()
 	s.mu.Lock()
 	low := s.low
-	s.lowest, s.waitsFor, changed = math.MaxUint64, math.MaxUint64, s.changedLocked()
+	s.lowest = math.MaxUint64
 	s.mu.Unlock()
-	first, following, room := uint64(math.MaxUint64), uint64(math.MaxUint64), pageBytes
-	err = s.scan(low, func(e Entry) bool {
-		if first = min(first, e.Number); len(list) == limit || room <= 0 || e.Due.After(now) {
-			next, following = e.Due, e.Number
-			return false
-		}
-		list, room = append(list, e), room-e.Message.Size()
-		return true
-	})
+	list, err := s.page(low, math.MaxUint64, limit, pageBytes)
 	if err != nil {
-		return nil, next, changed, err
+		return nil, err
+	}
+	first := uint64(math.MaxUint64)
+	if len(list) > 0 {
+		first = list[0].Number
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.low, s.waitsFor = min(first-1, s.lowest), following
-	return list, next, changed, nil
+	s.low = min(first-1, s.lowest)
+	return list, nil
 }
 
 // removeInto adds the removal of entries to b.
@@ -279,56 +282,6 @@ func (s *Schedule) removeInto(list []Entry, b *store.Batch) {
 		}
 		s.set.changed()
 	})
-}
-
-// releasePage is the number of messages that are published in one commit.
-const releasePage = 256
-
-// Wait returns nil once an entry is due, or the error of ctx or of the store.
-func (s *Schedule) Wait(ctx context.Context) error {
-	for ctx.Err() == nil {
-		s.removing.Lock()
-		_, next, changed, err := s.head(time.Time{}, 0)
-		s.removing.Unlock()
-		wait, overdue := time.Until(next), time.Time{}
-		if !next.IsZero() && wait <= 0 {
-			overdue = next
-		}
-		s.mu.Lock()
-		s.stats.Oldest = overdue
-		s.mu.Unlock()
-		if err != nil || !overdue.IsZero() {
-			return err
-		}
-		var due <-chan time.Time
-		if !next.IsZero() {
-			due = time.After(min(wait, time.Second)) // timers do not follow changes of the clock
-		}
-		select {
-		case <-changed:
-		case <-due:
-		case <-ctx.Done():
-		}
-	}
-	return ctx.Err()
-}
-
-// Release removes some entries that are due. If there are any, it calls publish, which must submit b with the effects of
-// their messages and wait for the result. So a message is published in the commit that removes it.
-// last is asked about each entry in turn whether the commit should end with it.
-func (s *Schedule) Release(now time.Time, last func(Entry) bool, publish func(due []Entry, b *store.Batch) error) (int, error) {
-	s.removing.Lock()
-	defer s.removing.Unlock()
-	list, _, _, err := s.head(now, releasePage)
-	if len(list) == 0 {
-		return 0, err
-	}
-	if i := slices.IndexFunc(list, last); i >= 0 {
-		list = list[:i+1]
-	}
-	var b store.Batch
-	s.removeInto(list, &b)
-	return len(list), publish(list, &b)
 }
 
 // Delete deletes the entries that match, and returns their number, also after an error. An entry is either deleted or
@@ -349,8 +302,8 @@ func (s *Schedule) Delete(ctx context.Context, match func(*Entry) bool) (total i
 
 // deletePage is Delete for the page that follows a number. last is where the next one begins.
 func (s *Schedule) deletePage(after uint64, match func(*Entry) bool) (n int, last uint64, err error) {
-	s.removing.Lock()
-	defer s.removing.Unlock()
+	s.releasing.Lock()
+	defer s.releasing.Unlock()
 	list, err := s.page(after, math.MaxUint64, pageEntries, pageBytes)
 	if err != nil || len(list) == 0 {
 		return 0, math.MaxUint64, err
@@ -374,9 +327,9 @@ func (s *Schedule) Purge(ctx context.Context) (int, error) {
 
 // export implements movable.
 func (s *Schedule) export(f func([]Entry, *store.Batch)) (int, error) {
-	s.removing.Lock()
-	defer s.removing.Unlock()
-	list, _, _, err := s.head(time.Unix(0, math.MaxInt64), pageEntries)
+	s.releasing.Lock()
+	defer s.releasing.Unlock()
+	list, err := s.head(pageEntries)
 	if len(list) == 0 {
 		return 0, err
 	}

@@ -84,34 +84,17 @@ func (p *plugin) Reload(context.Context) error {
 	return nil
 }
 
-// retryAfter is the pause after a node could not publish.
-const retryAfter = 250 * time.Millisecond
-
 // run publishes the messages of a node when they are due.
 func (p *plugin) run(ctx context.Context, n *broker.Node) {
-	s, failing := n.Schedule(name), false
-	for {
-		published, err := 0, s.Wait(ctx)
-		if err == nil {
-			published, err = n.PublishDue(ctx, s)
-		}
+	n.Schedule(name).Dispatch(ctx, func(lane *spool.Lane) error {
+		published, err := n.PublishDue(ctx, lane)
 		if err == nil {
 			p.published.Inc(int64(published))
-			failing = false
-			continue
 		}
-		if ctx.Err() != nil {
-			return
-		}
-		if !failing {
-			p.host.Log.Warn("delayed messages are due but cannot be published yet; they are kept", "node", n.Name(), "err", err)
-		}
-		failing = true
-		select {
-		case <-time.After(retryAfter):
-		case <-ctx.Done():
-		}
-	}
+		return err
+	}, func(mountpoint string, err error) {
+		p.host.Log.Warn("delayed messages are due but cannot be published yet; they are kept", "node", n.Name(), "mountpoint", mountpoint, "err", err)
+	})
 }
 
 // Metrics implements broker.MetricProvider. The backlog and the refusals are those of the spool.

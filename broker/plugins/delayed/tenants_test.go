@@ -1,0 +1,63 @@
+package delayed
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/core"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/spool"
+)
+
+// TestTenantDelaysNoOther: the due messages of a tenant wait for its commits, or for its share of the disk. Those of another
+// tenant pass them, and all are published once and in order.
+func TestTenantDelaysNoOther(t *testing.T) {
+	for _, cause := range []string{"commits", "disk"} {
+		synctest.Test(t, func(t *testing.T) {
+			var sinks broker.Service
+			for _, name := range []string{"acme", "acme2", "beta"} {
+				sinks.Spools = append(sinks.Spools, spool.Config{Name: name, Mountpoint: name[:4], Filters: []string{"#"}})
+			}
+			var room atomic.Int64
+			room.Store(-1)
+			b := start(t, brokertest.Options{Plugins: []broker.Plugin{brokertest.Services(map[string]broker.Service{"sinks": sinks})},
+				Prepare: func(b *core.Broker) { b.Ledger.DiskRoom = func(bool) int64 { return room.Load() } }})
+			b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
+			sent := map[string]int{}
+			for i := range 5000 {
+				mountpoint := [...]string{"acme", "acme", "acme", "beta"}[i%4]
+				b.Inject(&mqtt.Message{Mountpoint: mountpoint, Topic: prefix + "1/a", QoS: mqtt.AtLeastOnce, Payload: fmt.Append(nil, sent[mountpoint])})
+				sent[mountpoint]++
+			}
+			check := func(sink string, want int) {
+				t.Helper()
+				<-time.After(1100 * time.Millisecond)
+				list, _ := b.Node.Spool(sink).Read(0, 10_000, 1<<30)
+				if len(list) != want {
+					t.Fatalf("%s: %s has %d messages, want %d", cause, sink, len(list), want)
+				}
+				for i, e := range list {
+					if string(e.Message.Payload) != fmt.Sprint(i) {
+						t.Fatalf("%s: message %d of %s is %s", cause, i, sink, e.Message.Payload)
+					}
+				}
+			}
+			if synctest.Wait(); cause == "disk" {
+				room.Store(1000)
+			} else {
+				b.Tenants.Of("acme").Uncommitted.Store(1 << 30)
+			}
+			check("beta", sent["beta"])
+			check("acme", 0)
+			b.Tenants.Of("acme").Uncommitted.Store(0)
+			room.Store(-1)
+			check("acme", sent["acme"])
+		})
+	}
+}

@@ -1,0 +1,235 @@
+package spool
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+const (
+	// releasePage is the number of messages that are published in one commit.
+	releasePage = 256
+	// maxSpans bounds the memory of a Lane. Beyond it the lane steps over the entries of others.
+	maxSpans = 4096
+	// retryAfter is the pause after entries could not be read or published.
+	retryAfter = 250 * time.Millisecond
+)
+
+// Lane has the due entries of one mountpoint in a Schedule. It is used by one goroutine.
+type Lane struct {
+	Mountpoint string
+
+	schedule *Schedule
+	// spans include the numbers of all those entries that Dispatch has found. They are sorted by their beginning, and may
+	// overlap. Guarded by the schedule's lock.
+	spans []span
+	early bool // the last Release has met an entry that is not due, for example after a change of the clock
+}
+
+// span has the numbers above after and up to through.
+type span struct{ after, through uint64 }
+
+func (l *Lane) addLocked(x span) {
+	i, _ := slices.BinarySearchFunc(l.spans, x.after+1, func(s span, n uint64) int { return cmp.Compare(s.after, n) })
+	if i > 0 && (l.spans[i-1].through >= x.after || len(l.spans) >= maxSpans) {
+		l.spans[i-1].through = max(l.spans[i-1].through, x.through)
+	} else {
+		l.spans = slices.Insert(l.spans, i, x)
+	}
+}
+
+// Release removes the first entries of the lane, as far as fits accepts them. If there are any, it calls publish, which must submit
+// b with the effects of their messages and wait for the result. So a message is published in the commit that removes it. After
+// an error of publish or of the store, the entries are kept.
+func (l *Lane) Release(now time.Time, fits func(Entry) bool, publish func(due []Entry, b *store.Batch) error) error {
+	s := l.schedule
+	s.releasing.RLock()
+	defer s.releasing.RUnlock()
+	s.mu.Lock()
+	spans := l.spans[:min(len(l.spans), releasePage)]
+	l.spans = l.spans[len(spans):]
+	s.mu.Unlock()
+	list, done, err := l.read(now, spans, fits)
+	if err == nil && len(list) > 0 {
+		var b store.Batch
+		s.removeInto(list, &b)
+		err = publish(list, &b)
+	}
+	if err != nil {
+		done = 0
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, x := range slices.Backward(spans) {
+		if x.through > done {
+			l.addLocked(span{max(x.after, done), x.through})
+		}
+	}
+	return err
+}
+
+// read returns a page of the lane's entries in some spans, and the number up to which it has all of them.
+func (l *Lane) read(now time.Time, spans []span, fits func(Entry) bool) (list []Entry, done uint64, err error) {
+	room, scanned, full := pageBytes, 0, false
+	l.early = false
+	for _, x := range spans {
+		err = l.schedule.scan(max(done, x.after), func(e Entry) bool {
+			if e.Number > x.through {
+				return false
+			}
+			own := e.Message.Mountpoint == l.Mountpoint
+			l.early = own && e.Due.After(now)
+			if full = l.early || len(list) == releasePage || room <= 0 || scanned == pageEntries || own && !fits(e); full {
+				return false
+			}
+			if done, scanned = e.Number, scanned+1; own {
+				list, room = append(list, e), room-e.Message.Size()
+			}
+			return e.Number < x.through
+		})
+		if err != nil || full {
+			break
+		}
+		done = max(done, x.through)
+	}
+	return list, done, err
+}
+
+// dispatcher is a call of Dispatch.
+type dispatcher struct {
+	schedule *Schedule
+	release  func(*Lane) error
+	failed   func(mountpoint string, err error)
+	searched uint64           // entries up to this number were given to their lanes
+	lanes    map[string]*Lane // those with a goroutine; guarded by the schedule's lock
+	running  sync.WaitGroup
+	common   chan struct{} // held during release for a mountpoint that is not a tenant
+}
+
+// Dispatch calls release again and again for each mountpoint that has due entries, until ctx ends. release must call
+// Lane.Release or return an error. Tenants are served concurrently, and other mountpoints take turns. failed gets the first
+// of each series of errors, including those of the store; the work is tried again. A schedule has one such call at a time.
+func (s *Schedule) Dispatch(ctx context.Context, release func(*Lane) error, failed func(mountpoint string, err error)) {
+	d := &dispatcher{schedule: s, release: release, failed: failed, lanes: map[string]*Lane{}, common: make(chan struct{}, 1)}
+	defer d.running.Wait()
+	for failing := false; ctx.Err() == nil; {
+		next, changed, err := d.search(ctx)
+		overdue := false
+		if err == nil {
+			overdue, err = s.noteOverdue()
+		}
+		var due <-chan time.Time
+		switch {
+		case err != nil:
+			if due, changed = time.After(retryAfter), nil; !failing {
+				failed("", err)
+			}
+		case !next.IsZero():
+			due = time.After(min(time.Until(next), time.Second)) // timers do not follow changes of the clock
+		case overdue:
+			due = time.After(time.Second)
+		}
+		failing = err != nil
+		select {
+		case <-changed:
+		case <-due:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// noteOverdue updates Stats.Oldest, and reports whether the first entry is due.
+func (s *Schedule) noteOverdue() (bool, error) {
+	first, err := s.head(1)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stats.Oldest = (time.Time{}); len(first) > 0 && !first[0].Due.After(time.Now()) {
+		s.stats.Oldest = first[0].Due
+	}
+	return !s.stats.Oldest.IsZero(), err
+}
+
+// search gives a page of due entries to their lanes. next is the due time of the entry that follows, zero if there is none.
+// changed is closed when an entry is added before that one.
+func (d *dispatcher) search(ctx context.Context) (next time.Time, changed <-chan struct{}, err error) {
+	s, now := d.schedule, time.Now()
+	s.mu.Lock()
+	d.searched = max(s.low, min(d.searched, s.unseen))
+	s.unseen, s.waitsFor, changed = math.MaxUint64, math.MaxUint64, s.changedLocked()
+	s.mu.Unlock()
+	type series struct {
+		mountpoint string
+		numbers    span
+	}
+	var found []series
+	last, following, count := d.searched, uint64(math.MaxUint64), 0
+	if err := s.scan(last, func(e Entry) bool {
+		if count++; count > pageEntries || e.Due.After(now) {
+			next, following = e.Due, e.Number
+			return false
+		}
+		if n := len(found); n == 0 || found[n-1].mountpoint != e.Message.Mountpoint {
+			found = append(found, series{strings.Clone(e.Message.Mountpoint), span{after: last}})
+		}
+		found[len(found)-1].numbers.through, last = e.Number, e.Number
+		return true
+	}); err != nil {
+		return next, changed, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d.searched, s.waitsFor = following-1, following
+	for _, x := range found {
+		l := d.lanes[x.mountpoint]
+		if l == nil {
+			l = &Lane{Mountpoint: x.mountpoint, schedule: s}
+			d.lanes[x.mountpoint] = l
+			d.running.Go(func() { d.serve(ctx, l) })
+		}
+		l.addLocked(x.numbers)
+	}
+	return next, changed, nil
+}
+
+// serve releases the entries of a lane until it has none, or ctx ends.
+func (d *dispatcher) serve(ctx context.Context, l *Lane) {
+	for failing := false; ctx.Err() == nil && !d.retire(l); {
+		err := d.releaseInTurn(l)
+		if err != nil && !failing && ctx.Err() == nil {
+			d.failed(l.Mountpoint, err)
+		}
+		if failing = err != nil; failing || l.early {
+			select {
+			case <-time.After(retryAfter):
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+func (d *dispatcher) releaseInTurn(l *Lane) error {
+	if isTenant := d.schedule.set.ledger.IsTenant; isTenant == nil || !isTenant(l.Mountpoint) {
+		d.common <- struct{}{}
+		defer func() { <-d.common }()
+	}
+	return d.release(l)
+}
+
+// retire removes a lane if it is empty, and reports whether it was.
+func (d *dispatcher) retire(l *Lane) bool {
+	s := d.schedule
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(l.spans) > 0 {
+		return false
+	}
+	delete(d.lanes, l.Mountpoint)
+	s.notifyLocked() // for noteOverdue
+	return true
+}
