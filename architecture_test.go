@@ -32,7 +32,7 @@ var layers = [][]string{
 		"conf/tlsconfig", "conf/value", "docs", "scripting/lua/lualib/bundled", "scripting/lua/sandbox", "scripting/wasm/meter",
 		"telemetry/alarm", "telemetry/metric", "telemetry/snmp/ber"},
 	{"broker/limits/ledger"},
-	{"broker/admin", "broker/hook", "broker/limits/pressure", "broker/mqtt/packet", "broker/mqtt/topic", "broker/session/queue",
+	{"broker/admin", "broker/hook", "broker/limits/fair", "broker/limits/pressure", "broker/mqtt/packet", "broker/mqtt/topic", "broker/session/queue",
 		"broker/store", "broker/transport/engine/epoll", "broker/transport/engine/goroutine", "broker/transport/listener",
 		"cluster/forward/stream", "cluster/gossip", "cluster/handover/migration", "cluster/membership/etcd/member",
 		"cluster/membership/memory", "cluster/transport/call", "cluster/transport/link", "cmd/internal/systemd", "conf",

@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/shared"
@@ -15,6 +16,17 @@ import (
 // plugin. The pool keeps its charges when the plugin restarts.
 func (h *Host) MemoryPool(name string, divisor int64) *ledger.Pool {
 	return h.broker.core.Node.MemoryPool(name, divisor)
+}
+
+// TenantPool is MemoryPool for memory that a setting already limits, so that only tenants need a share.
+func (h *Host) TenantPool(name string, divisor int64) fair.Pool {
+	pool := h.MemoryPool(name, divisor)
+	return func(mountpoint string) *ledger.Hold {
+		if h.Tenants().Of(mountpoint) == nil {
+			return nil
+		}
+		return pool.Hold(ledger.Mountpoint(mountpoint))
+	}
 }
 
 // FeedMessages returns the pool for the messages that feeds have read for subscribers, from before they are read until

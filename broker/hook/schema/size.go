@@ -1,0 +1,28 @@
+package schema
+
+// NotificationBytes estimates the memory that a queued notification keeps, in bytes. fill sets its arguments.
+func NotificationBytes(fill func(*Values)) int64 {
+	const perNotification, perTopic, perText = 512, 160, 16
+	var v Values
+	fill(&v)
+	n := perNotification + len(v.Key.ClientID)
+	if v.Client != nil {
+		n += len(v.Client.Username)
+	}
+	if v.Message != nil {
+		n += v.Message.Size()
+	}
+	for i := range v.Topics {
+		n += perTopic + len(v.Topics[i].Filter)
+	}
+	for _, filter := range v.Filters {
+		n += perText + len(filter)
+	}
+	if p := v.Properties; p != nil {
+		n += len(p.AuthMethod) + len(p.AuthData)
+		for _, u := range p.User {
+			n += 2*perText + len(u.Key) + len(u.Value)
+		}
+	}
+	return int64(n)
+}

@@ -1,0 +1,91 @@
+package fair
+
+import (
+	"context"
+	"sync"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+)
+
+// Pool is a pool of the ledger in which only tenants are charged, see broker.Host.TenantPool. nil has no tenants.
+type Pool func(mountpoint string) *ledger.Hold
+
+// Hold returns an empty Hold of a mountpoint, or nil if that is not a tenant. It does not block.
+func (p Pool) Hold(mountpoint string) *ledger.Hold {
+	if p == nil {
+		return nil
+	}
+	return p(mountpoint)
+}
+
+// Tenant returns the mountpoint of a result of Pool.Hold, "" for nil.
+func Tenant(h *ledger.Hold) string { return h.Principal().Identity().Mountpoint }
+
+// Queue returns the items of each mountpoint in order, and those of different mountpoints in turns. The zero value is empty.
+// Not safe for concurrent use.
+type Queue[T any] struct {
+	items map[string][]T // none is empty
+	turns []string       // the keys of items, the next one first
+	total int
+}
+
+// Len returns the number of items.
+func (q *Queue[T]) Len() int { return q.total }
+
+// LenOf returns the number of items of a mountpoint.
+func (q *Queue[T]) LenOf(mountpoint string) int { return len(q.items[mountpoint]) }
+
+// Push adds an item.
+func (q *Queue[T]) Push(mountpoint string, x T) {
+	if q.items == nil {
+		q.items = map[string][]T{}
+	}
+	own := q.items[mountpoint]
+	if own == nil {
+		q.turns = append(q.turns, mountpoint)
+	}
+	q.items[mountpoint] = append(own, x)
+	q.total++
+}
+
+// Pop removes the next item. The queue must not be empty.
+func (q *Queue[T]) Pop() (x T) {
+	mountpoint := q.turns[0]
+	own := q.items[mountpoint]
+	x, own[0] = own[0], x
+	if q.turns = q.turns[1:]; len(own) > 1 {
+		q.items[mountpoint], q.turns = own[1:], append(q.turns, mountpoint)
+	} else {
+		delete(q.items, mountpoint)
+	}
+	q.total--
+	return x
+}
+
+// Slots has a semaphore for each mountpoint. In front of a queue that serves in the order of arrival, it bounds how many
+// callers of one mountpoint can be ahead of another's. Safe for concurrent use. The zero value is ready.
+type Slots struct {
+	semaphores sync.Map // of chan struct{}, by slotsKey
+}
+
+type slotsKey struct {
+	mountpoint string
+	limit      int
+}
+
+// Take waits until fewer than limit callers with this mountpoint and limit hold a slot. The caller must call release, unless Take
+// returns the error of ctx.
+func (s *Slots) Take(ctx context.Context, mountpoint string, limit int) (release func(), err error) {
+	key := slotsKey{mountpoint, limit}
+	entry, found := s.semaphores.Load(key)
+	if !found {
+		entry, _ = s.semaphores.LoadOrStore(key, make(chan struct{}, limit))
+	}
+	slots := entry.(chan struct{})
+	select {
+	case slots <- struct{}{}:
+		return func() { <-slots }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
