@@ -8,6 +8,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/schema"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -130,14 +131,15 @@ func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Value
 	delete(f, "payload")
 	delete(f, "payload_base64")
 	f.payload(&t.Webhook, v)
-	response, age, err := e.call(ctx, t, f.body())
+	memory := e.deps.Cache.Hold(v.Key.Mountpoint)
+	response, age, err := e.call(ctx, t, fair.Tenant(memory), f.body())
 	if err == nil {
 		a, err = readAnswer(response, e.deps.VerneMQ)
 	}
 	finish = func(err error) {
 		t.finish(err)
-		if err == nil && cacheable && age > 0 && a.cacheable() && len(response) <= maxCachedAnswer {
-			e.cache.put(time.Now(), t.cacheKey(f), s, a, age)
+		if err == nil && cacheable && age > 0 && a.cacheable() && len(response) <= maxCachedAnswer && memory.Reserve(cachedBytes(response)) == nil {
+			e.cache.put(time.Now(), t.cacheKey(f), s, a, age, memory)
 		}
 	}
 	return a, finish, err

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
 
 // cacheKey is the cache key of an answer: a hash of endpoint, hook and arguments, so that the cache
@@ -19,23 +22,27 @@ type cached struct {
 	from      *stats
 	answer    *answer
 	expires   time.Time
-	heapIndex int // index in the heap
+	memory    *ledger.Hold // nil outside a tenant
+	heapIndex int          // index in the heap
 }
 
-// cache stores answers until they expire. If it is full, it removes the answer that would expire
-// first. Safe for concurrent use. No other lock is taken while mu is held.
+// cache stores answers until they expire. If it is full, the tenant with the most loses the answer that would expire
+// first. All other clients count as one tenant. Safe for concurrent use. No other lock is taken while mu is held.
 //
 // ttlcache does not fit: its capacity is fixed, and it starts a goroutine for each eviction.
 type cache struct {
 	mu       sync.Mutex
 	capacity int
 	entries  map[cacheKey]*cached
-	byExpiry expiryHeap
-	timer    *time.Timer // nil while the cache is empty
+	byExpiry map[string]*expiryHeap // by tenant; none is empty
+	timer    *time.Timer            // nil while the cache is empty
 }
 
 // maxCachedAnswer is the maximum size of a cached answer in bytes.
 const maxCachedAnswer = 64 << 10
+
+// cachedBytes estimates the memory of an entry with the parsed form of a response.
+func cachedBytes(response []byte) int64 { return 512 + 8*int64(len(response)) }
 
 // get returns an answer that has not expired, or nil.
 func (c *cache) get(now time.Time, key cacheKey) *answer {
@@ -47,34 +54,55 @@ func (c *cache) get(now time.Time, key cacheKey) *answer {
 	return nil
 }
 
-func (c *cache) put(now time.Time, key cacheKey, from *stats, said *answer, age time.Duration) {
+// put adds an answer, and closes memory when that is removed.
+func (c *cache) put(now time.Time, key cacheKey, from *stats, said *answer, age time.Duration, memory *ledger.Hold) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.capacity == 0 {
+		memory.Close()
 		return
 	}
 	if old := c.entries[key]; old != nil {
 		c.removeLocked(old)
 	}
-	for len(c.byExpiry) >= c.capacity {
-		c.removeLocked(c.byExpiry[0])
-	}
+	c.shrinkLocked(c.capacity - 1)
 	if c.entries == nil {
-		c.entries = map[cacheKey]*cached{}
+		c.entries, c.byExpiry = map[cacheKey]*cached{}, map[string]*expiryHeap{}
 	}
-	e := &cached{key: key, from: from, answer: said, expires: now.Add(age)}
+	e := &cached{key: key, from: from, answer: said, expires: now.Add(age), memory: memory}
 	c.entries[key] = e
-	heap.Push(&c.byExpiry, e)
+	tenant := fair.Tenant(memory)
+	if c.byExpiry[tenant] == nil {
+		c.byExpiry[tenant] = new(expiryHeap)
+	}
+	heap.Push(c.byExpiry[tenant], e)
 	from.cached.Add(1)
 	if c.timer == nil || e.heapIndex == 0 {
 		c.armLocked(now)
 	}
 }
 
+// shrinkLocked removes entries until at most n are left.
+func (c *cache) shrinkLocked(n int) {
+	for len(c.entries) > n {
+		var largest expiryHeap
+		for _, h := range c.byExpiry {
+			if h.Len() > len(largest) {
+				largest = *h
+			}
+		}
+		c.removeLocked(largest[0])
+	}
+}
+
 // removeLocked removes an entry.
 func (c *cache) removeLocked(e *cached) {
 	delete(c.entries, e.key)
-	heap.Remove(&c.byExpiry, e.heapIndex)
+	tenant := fair.Tenant(e.memory)
+	if heap.Remove(c.byExpiry[tenant], e.heapIndex); c.byExpiry[tenant].Len() == 0 {
+		delete(c.byExpiry, tenant)
+	}
+	e.memory.Close()
 	e.from.cached.Add(-1)
 }
 
@@ -84,8 +112,14 @@ func (c *cache) armLocked(now time.Time) {
 		c.timer.Stop()
 		c.timer = nil
 	}
-	if len(c.byExpiry) > 0 {
-		c.timer = time.AfterFunc(max(time.Second, c.byExpiry[0].expires.Sub(now)), c.expire)
+	var first time.Time
+	for _, h := range c.byExpiry {
+		if at := (*h)[0].expires; first.IsZero() || at.Before(first) {
+			first = at
+		}
+	}
+	if !first.IsZero() {
+		c.timer = time.AfterFunc(max(time.Second, first.Sub(now)), c.expire)
 	}
 }
 
@@ -93,8 +127,10 @@ func (c *cache) expire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	for len(c.byExpiry) > 0 && !now.Before(c.byExpiry[0].expires) {
-		c.removeLocked(c.byExpiry[0])
+	for _, h := range c.byExpiry {
+		for h.Len() > 0 && !now.Before((*h)[0].expires) {
+			c.removeLocked((*h)[0])
+		}
 	}
 	c.armLocked(now)
 }
@@ -103,9 +139,7 @@ func (c *cache) expire() {
 func (c *cache) clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for len(c.byExpiry) > 0 {
-		c.removeLocked(c.byExpiry[0])
-	}
+	c.shrinkLocked(0)
 	c.armLocked(time.Now())
 }
 
@@ -114,9 +148,7 @@ func (c *cache) resize(most int) (before int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before, c.capacity = c.capacity, most
-	for len(c.byExpiry) > most {
-		c.removeLocked(c.byExpiry[0])
-	}
+	c.shrinkLocked(most)
 	c.armLocked(time.Now())
 	return before
 }

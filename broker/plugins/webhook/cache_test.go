@@ -97,7 +97,7 @@ func TestCache_Ends(t *testing.T) {
 		c := cache{capacity: 3}
 		var s stats
 		for i := range 5 { // the later, the shorter
-			c.put(time.Now(), cacheKey{byte(i)}, &s, &answer{}, time.Duration(50-10*i)*time.Second)
+			c.put(time.Now(), cacheKey{byte(i)}, &s, &answer{}, time.Duration(50-10*i)*time.Second, nil)
 		}
 		have := func(want string) {
 			t.Helper()
@@ -116,13 +116,13 @@ func TestCache_Ends(t *testing.T) {
 		have("014")
 		<-time.After(11 * time.Second)
 		have("01")
-		c.put(time.Now(), cacheKey{0}, &s, &answer{}, time.Second)
+		c.put(time.Now(), cacheKey{0}, &s, &answer{}, time.Second, nil)
 		<-time.After(2 * time.Second)
 		have("1")
 		<-time.After(time.Minute)
 		have("")
 		c.resize(0)
-		c.put(time.Now(), cacheKey{1}, &s, &answer{}, time.Second)
+		c.put(time.Now(), cacheKey{1}, &s, &answer{}, time.Second, nil)
 		have("")
 	})
 }

@@ -28,8 +28,8 @@ var (
 
 // call sends one request within the response_timeout. It returns the body of the response and the
 // time for which it may be cached. It returns errGone if ctx has ended, which is not an error of
-// the endpoint.
-func (e *Engine) call(ctx context.Context, t *target, body []byte) (response []byte, age time.Duration, err error) {
+// the endpoint. tenant is set for the request of a tenant that has not waited for its turn yet.
+func (e *Engine) call(ctx context.Context, t *target, tenant string, body []byte) (response []byte, age time.Duration, err error) {
 	began := time.Now()
 	s := t.stats
 	s.requests.Add(1)
@@ -38,7 +38,7 @@ func (e *Engine) call(ctx context.Context, t *target, body []byte) (response []b
 	s.total.BytesSent.Inc(int64(len(body)))
 	within, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
-	response, age, err = e.post(within, t, body)
+	response, age, err = e.post(within, t, tenant, body)
 	took := time.Since(began)
 	s.elapsed.Add(took.Microseconds())
 	s.total.ElapsedMS.Inc(took.Milliseconds())
@@ -71,7 +71,14 @@ func (t *target) finish(err error) {
 	t.stats.endpoint.failed(t.Hook, err)
 }
 
-func (e *Engine) post(ctx context.Context, t *target, body []byte) ([]byte, time.Duration, error) {
+func (e *Engine) post(ctx context.Context, t *target, tenant string, body []byte) ([]byte, time.Duration, error) {
+	if p := t.stats.endpoint; tenant != "" { // package http gives out connections in the order of the requests
+		release, err := p.requests.Take(ctx, tenant, p.connections())
+		if err != nil {
+			return nil, 0, err
+		}
+		defer release()
+	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, t.Endpoint.text, bytes.NewReader(body))
 	if err != nil {
 		return nil, 0, plain(err)

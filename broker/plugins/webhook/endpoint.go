@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/logs"
 )
@@ -26,6 +27,7 @@ type endpoint struct {
 	log    *slog.Logger
 	alarms *alarm.List
 	senders
+	requests fair.Slots // of hooks that decide
 
 	failures atomic.Int64 // consecutive failures
 	used     atomic.Bool  // a hook uses the endpoint

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/conf/value"
 	"github.com/lunemq/lunemq/telemetry/alarm"
@@ -47,6 +48,8 @@ type Deps struct {
 	Metrics *Metrics
 	Alarms  *alarm.List
 	VerneMQ bool // compatibility = vernemq
+	// Notifications and Cache are the memory of tenants.
+	Notifications, Cache fair.Pool
 	// Changed is called when the set of hooks has changed. The hook chain must then be built again
 	// from Plugin. It must not block.
 	Changed func()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/schema"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -32,7 +33,10 @@ func (h *Hooks) notify(key mqtt.SessionKey, name string, m *mqtt.Message, fill f
 			size = len(m.Payload)
 		}
 		s.waiting.Add(1)
-		ok := s.endpoint.enqueue(key, size, func() {
+		memory := h.e.deps.Notifications.Hold(key.Mountpoint)
+		fits := memory == nil || memory.Reserve(schema.NotificationBytes(fill)) == nil
+		ok := fits && s.endpoint.enqueue(key, fair.Tenant(memory), size, func() {
+			defer memory.Close()
 			defer s.waiting.Add(-1)
 			var v schema.Values
 			fill(&v)
@@ -41,6 +45,7 @@ func (h *Hooks) notify(key mqtt.SessionKey, name string, m *mqtt.Message, fill f
 			h.e.deliver(t, at, f.body())
 		})
 		if !ok {
+			memory.Close()
 			s.waiting.Add(-1)
 			s.dropped.Add(1)
 			s.endpoint.full(name)
@@ -56,7 +61,7 @@ func (e *Engine) deliver(t *target, at time.Time, body []byte) {
 			e.undelivered.Add(1)
 			return
 		}
-		_, _, err := e.call(e.stopped, t, body)
+		_, _, err := e.call(e.stopped, t, "", body)
 		if err == errGone {
 			e.undelivered.Add(1)
 			return

@@ -3,6 +3,8 @@ package webhook
 import (
 	"sync"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/quota"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -16,12 +18,15 @@ type senders struct {
 	maxBytes   int // maximum size of their payloads
 	waiting    int
 	bytes      int
+	tenants    map[string]backlog // their parts of waiting and bytes; without zeros
 	working    int
 	clients    map[mqtt.SessionKey]*clientQueue // clients with notifications
-	ready      []*clientQueue                   // those that no goroutine serves at present
+	ready      fair.Queue[*clientQueue]         // those that no goroutine serves at present
 	closed     bool
 	done       chan struct{} // closed by the last goroutine after close; nil before
 }
+
+type backlog struct{ waiting, bytes int }
 
 // clientQueue has the notifications of one client, oldest first.
 type clientQueue struct {
@@ -30,8 +35,9 @@ type clientQueue struct {
 }
 
 type notification struct {
-	size int // size of the payload in bytes
-	send func()
+	tenant string // "" = none
+	size   int    // size of the payload in bytes
+	send   func()
 }
 
 // configure changes the limits.
@@ -41,27 +47,34 @@ func (s *senders) configure(most, room, maxBytes int) {
 	s.maxWorkers, s.maxWaiting, s.maxBytes = most, room, maxBytes
 }
 
-// enqueue queues a notification after earlier ones of the same client. It returns false if a limit
-// is reached.
-func (s *senders) enqueue(key mqtt.SessionKey, size int, send func()) bool {
+// connections returns the limit of connections.
+func (s *senders) connections() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed || s.waiting >= s.maxWaiting || s.bytes > 0 && s.bytes+size > s.maxBytes {
+	return max(1, s.maxWorkers)
+}
+
+// enqueue queues a notification after earlier ones of the same client. It returns false if a limit
+// is reached, or the share that the client's tenant has of it.
+func (s *senders) enqueue(key mqtt.SessionKey, tenant string, size int, send func()) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed || !s.fitsLocked(tenant, size) {
 		return false
 	}
-	s.waiting++
-	s.bytes += size
+	n := notification{tenant, size, send}
+	s.countLocked(n, 1)
 	q := s.clients[key]
 	if q != nil {
-		q.list = append(q.list, notification{size, send})
+		q.list = append(q.list, n)
 		return true
 	}
 	if s.clients == nil {
 		s.clients = map[mqtt.SessionKey]*clientQueue{}
 	}
-	q = &clientQueue{key: key, list: []notification{{size, send}}}
+	q = &clientQueue{key: key, list: []notification{n}}
 	s.clients[key] = q
-	s.ready = append(s.ready, q)
+	s.ready.Push(n.tenant, q)
 	if s.working < s.maxWorkers {
 		s.working++
 		go s.work()
@@ -69,7 +82,31 @@ func (s *senders) enqueue(key mqtt.SessionKey, size int, send func()) bool {
 	return true
 }
 
-// work sends notifications, one for each client in turn.
+// fitsLocked applies the limits. One notification of any size may exceed that of bytes, but not a tenant's: it would displace all
+// others.
+func (s *senders) fitsLocked(tenant string, size int) bool {
+	if tenant == "" {
+		return s.waiting < s.maxWaiting && (s.bytes == 0 || s.bytes+size <= s.maxBytes)
+	}
+	own := s.tenants[tenant]
+	return quota.May(int64(own.waiting), int64(s.maxWaiting-s.waiting)) && int64(size) <= quota.Room(int64(own.bytes), int64(s.maxBytes-s.bytes))
+}
+
+// countLocked adds a notification to the totals, or with -1 subtracts it.
+func (s *senders) countLocked(n notification, sign int) {
+	if s.waiting, s.bytes = s.waiting+sign, s.bytes+sign*n.size; n.tenant == "" {
+		return
+	}
+	if s.tenants == nil {
+		s.tenants = map[string]backlog{}
+	}
+	own := s.tenants[n.tenant]
+	if s.tenants[n.tenant] = (backlog{own.waiting + sign, own.bytes + sign*n.size}); own.waiting+sign == 0 {
+		delete(s.tenants, n.tenant)
+	}
+}
+
+// work sends notifications. Tenants take turns, and so do the clients of each.
 func (s *senders) work() {
 	for {
 		q, n := s.next()
@@ -84,27 +121,24 @@ func (s *senders) work() {
 func (s *senders) next() (*clientQueue, notification) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.ready) == 0 || s.working > s.maxWorkers {
+	if s.ready.Len() == 0 || s.working > s.maxWorkers {
 		if s.working--; s.working == 0 && s.done != nil {
 			close(s.done)
 			s.done = nil
 		}
 		return nil, notification{}
 	}
-	q := s.ready[0]
-	s.ready[0] = nil
-	s.ready = s.ready[1:]
+	q := s.ready.Pop()
 	return q, q.list[0]
 }
 
 func (s *senders) sent(q *clientQueue, n notification) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.waiting--
-	s.bytes -= n.size
+	s.countLocked(n, -1)
 	q.list[0] = notification{}
 	if q.list = q.list[1:]; len(q.list) > 0 {
-		s.ready = append(s.ready, q)
+		s.ready.Push(n.tenant, q)
 		return
 	}
 	delete(s.clients, q.key)

@@ -24,7 +24,7 @@ func TestSenders(t *testing.T) {
 		told := make(chan string, 1000)
 		for i := range 10 {
 			for _, client := range []string{"a", "b", "c", "d", "e"} {
-				if !c.enqueue(mqtt.SessionKey{ClientID: client}, 1, func() { <-time.After(time.Second); told <- fmt.Sprint(client, i) }) {
+				if !c.enqueue(mqtt.SessionKey{ClientID: client}, "", 1, func() { <-time.After(time.Second); told <- fmt.Sprint(client, i) }) {
 					t.Fatal("no room")
 				}
 			}
@@ -58,7 +58,7 @@ func TestSenders_Bounds(t *testing.T) {
 		var c senders
 		c.configure(1, 3, 100)
 		release := make(chan struct{})
-		send := func(size int) bool { return c.enqueue(mqtt.SessionKey{}, size, func() { <-release }) }
+		send := func(size int) bool { return c.enqueue(mqtt.SessionKey{}, "", size, func() { <-release }) }
 		if got := fmt.Sprint(send(500), send(1)); got != "true false" {
 			t.Errorf("bytes: got %s", got)
 		}

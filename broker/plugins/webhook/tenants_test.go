@@ -1,0 +1,47 @@
+package webhook
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
+
+func TestSenders_TenantLeavesRoomAndTurns(t *testing.T) {
+	for _, size := range []int{0, 100} {
+		synctest.Test(t, func(t *testing.T) {
+			var s senders
+			s.configure(1, 100, 5000)
+			for i := range 200 {
+				s.enqueue(mqtt.SessionKey{Mountpoint: "acme", ClientID: fmt.Sprint(i)}, "acme", size, func() { <-time.After(time.Second) })
+			}
+			began, waited := time.Now(), time.Hour
+			s.enqueue(mqtt.SessionKey{Mountpoint: "beta"}, "beta", size, func() { waited = time.Since(began) })
+			if <-s.close(); waited > 2*time.Second || len(s.tenants) > 0 {
+				t.Errorf("size %d: the other tenant waited %v; still counted: %v", size, waited, s.tenants)
+			}
+		})
+	}
+}
+
+func TestCache_TenantEvictsItsOwn(t *testing.T) {
+	c, pool, now := cache{capacity: 10}, new(ledger.Ledger).Pool(ledger.Budget{}), time.Now()
+	put := func(tenant string, key byte, age time.Duration) {
+		memory := pool.Hold(ledger.Mountpoint(tenant))
+		memory.Charge(1)
+		c.put(now, cacheKey{key}, new(stats), &answer{}, age, memory)
+	}
+	put("beta", 255, time.Hour)
+	for i := range byte(100) {
+		put("acme", i, 2*time.Hour)
+	}
+	if c.get(now, cacheKey{255}) == nil || pool.Used() != 10 {
+		t.Errorf("the other tenant's answer is gone, or %d are charged", pool.Used())
+	}
+	if c.clear(); pool.Used() != 0 {
+		t.Errorf("%d are still charged", pool.Used())
+	}
+}
