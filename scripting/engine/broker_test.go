@@ -638,3 +638,32 @@ func TestAnonymous(t *testing.T) {
 	l.save(yes + ", auth_on_register = function() return false end}")
 	l.logs(`allow_anonymous is on: clients without a user name may connect without authentication" plugins=lua`)
 }
+
+func TestAPI_DefaultsToTheClientsMountpoint(t *testing.T) {
+	l := startLua(t, `
+		local function yes() return true end
+		hooks = {auth_on_publish_m5 = yes, auth_on_subscribe_m5 = yes}
+		function hooks.auth_on_register_m5(m)
+			return true, {subscriber_id = {mountpoint = m.client_id == "inside" and "acme" or "", client_id = "c"}}
+		end
+		function hooks.on_publish_m5(m)
+			if m.topic == "leave" then
+				lunemq.disconnect_by_subscriber_id({client_id = "c"})
+				return
+			end
+			lunemq.publish({topic = "t", payload = "hook"})
+			lunemq.publish({topic = "t", payload = "named", mountpoint = ""})
+			timer.after(0, function() lunemq.publish({topic = "t", payload = "timer"}) end)
+		end`)
+	inside, _ := l.dial(packet.Connect{Version: mqtt.V5, ClientID: "inside"})
+	outside, _ := l.dial(packet.Connect{Version: mqtt.V5, ClientID: "outside"})
+	inside.Subscribe(0, "t")
+	outside.Subscribe(0, "t")
+	inside.Send(&packet.Publish{Topic: "go"})
+	if got := string(outside.Take().Payload) + string(inside.Take().Payload) + string(inside.Take().Payload); got != "namedhooktimer" {
+		t.Errorf("got %s", got)
+	}
+	inside.Send(&packet.Publish{Topic: "leave"})
+	inside.Ended()
+	outside.Quiet()
+}

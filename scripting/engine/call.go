@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
 
@@ -56,7 +58,8 @@ func (st stage) begin(c *call, ctx context.Context, s *Script, k slot, a *about)
 		*c = call{ctx: ctx, e: st.e, s: s, v: v, slot: k, client: a.client, began: time.Now()}
 		from := v.poolFor(k)
 		if c.in = from.ready(); c.in == nil {
-			if c.in, c.err = from.take(v.cfg.Load().Timeout); c.err == errRetired {
+			tenant := fair.Tenant(st.e.deps.Notifications.Hold(a.client.Mountpoint))
+			if c.in, c.err = from.takeInTurn(tenant, v.cfg.Load().Timeout); c.err == errRetired {
 				continue
 			}
 			if waited := time.Since(c.began); c.err == nil && waited > 100*time.Microsecond {
@@ -65,7 +68,7 @@ func (st stage) begin(c *call, ctx context.Context, s *Script, k slot, a *about)
 		}
 		s.stats[k].Calls.Inc(1)
 		if c.err == nil {
-			c.in.Begin(ctx, v.withSharedMemory(v.cfg.Load().limits()))
+			c.in.Begin(lualib.WithMountpoint(ctx, a.client.Mountpoint), v.withSharedMemory(v.cfg.Load().limits()))
 		}
 		return true
 	}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 	"github.com/lunemq/lunemq/scripting/resources"
 	"github.com/lunemq/lunemq/telemetry/alarm"
@@ -297,7 +298,11 @@ func (c *callbacks) call(name string, port *resources.Port, find func(*instance)
 				return nil
 			}
 		} else {
-			in.Begin(e.observers.ctx, v.withSharedMemory(v.cfg.Load().limits()))
+			ctx := e.observers.ctx
+			if timer, is := callback.(lualib.ClientTimer); is {
+				ctx, callback = lualib.WithMountpoint(ctx, timer.Mountpoint), timer.Function
+			}
+			in.Begin(ctx, v.withSharedMemory(v.cfg.Load().limits()))
 			err = in.Invoke(callback)
 			if steps := in.Steps(); steps > verySlowFactor*slowCall && from.keep { // hooks would wait for it on a loop
 				e.moveToWorkers(v, fmt.Sprintf("calls of %s execute %d instructions", name, steps))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 	"github.com/lunemq/lunemq/scripting/resources"
@@ -31,6 +32,8 @@ type Deps struct {
 	Host       *lualib.Host
 	// Resources keeps the metrics, alarms and timers of scripts; nil = nothing exports their metrics.
 	Resources *resources.Host
+	// Notifications is the memory for the queued notifications of tenants.
+	Notifications fair.Pool
 	// Inline makes the engine call observing hooks synchronously, even for scripts that may block. Timers are then
 	// called only by RunTimer.
 	Inline bool

@@ -8,12 +8,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/hook/schema"
+	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
 // queues is the number of workers that call the observing hooks of a script that may wait.
-// queueLength is the maximum number of notifications that wait for one worker. Notifications about
-// one client keep their order.
+// queueLength is the maximum number of notifications that wait for one worker, of each tenant and of all other clients.
+// Notifications about one client keep their order.
 const (
 	queues      = 4
 	queueLength = 4096
@@ -29,42 +32,47 @@ type notifications struct {
 	dropped droppedLog
 }
 
-// queue has the notifications for one worker, the oldest first. Safe for concurrent use. No other
+// queue has the notifications for one worker, at which tenants take turns. Safe for concurrent use. No other
 // lock is taken while mu is held.
 type queue struct {
 	mu      sync.Mutex
-	waiting []func()
+	waiting fair.Queue[notification]
 	served  bool // a worker is running
 }
 
-// put appends f. idle means that the caller must start a worker. ok is false if the queue is full.
-func (l *queue) put(f func()) (idle, ok bool) {
+type notification struct {
+	call   func()
+	memory *ledger.Hold // nil outside a tenant
+}
+
+// put appends n. idle means that the caller must start a worker. ok is false if the queue is full.
+func (l *queue) put(n notification) (idle, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.waiting) >= queueLength {
+	tenant := fair.Tenant(n.memory)
+	if l.waiting.LenOf(tenant) >= queueLength {
 		return false, false
 	}
-	l.waiting = append(l.waiting, f)
+	l.waiting.Push(tenant, n)
 	idle, l.served = !l.served, true
 	return idle, true
 }
 
-// next returns the next notification. If there is none, it returns nil, and the worker exits.
-func (l *queue) next() (f func()) {
+// next returns the next notification. If there is none, the worker exits.
+func (l *queue) next() (n notification, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.waiting) == 0 {
-		l.waiting, l.served = nil, false
-		return nil
+	if l.waiting.Len() == 0 {
+		l.served = false
+		return n, false
 	}
-	f, l.waiting[0] = l.waiting[0], nil
-	l.waiting = l.waiting[1:]
-	return f
+	return l.waiting.Pop(), true
 }
 
 func (l *queue) serve() {
-	for f := l.next(); f != nil; f = l.next() {
-		f()
+	for n, ok := l.next(); ok; n, ok = l.next() {
+		n.call()
+		n.memory.Close()
 	}
 }
 
@@ -72,7 +80,9 @@ func (l *queue) serve() {
 func (l *queue) clear() (n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n, l.waiting = len(l.waiting), nil
+	for ; l.waiting.Len() > 0; n++ {
+		l.waiting.Pop().memory.Close()
+	}
 	return n
 }
 
@@ -161,20 +171,25 @@ func (o *observers) inBackground(f func()) {
 	}
 }
 
-// enqueue queues f after earlier notifications about the same client. If the queue is full, it drops
-// and counts f.
-func (o *observers) enqueue(s *Script, key mqtt.SessionKey, f func()) {
+// enqueue queues f after earlier notifications about the same client. If the queue is full, or the client's tenant has no
+// memory for the arguments that fill sets, it drops and counts f.
+func (o *observers) enqueue(s *Script, key mqtt.SessionKey, fill func(*schema.Values), f func()) {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
 	if o.closed {
 		return
 	}
 	l := &s.notifications.queues[maphash.Comparable(o.seed, key)%queues]
-	idle, ok := l.put(f)
+	idle, ok := false, false
+	memory := o.e.deps.Notifications.Hold(key.Mountpoint)
+	if memory == nil || memory.Reserve(schema.NotificationBytes(fill)) == nil {
+		idle, ok = l.put(notification{f, memory})
+	}
 	if idle {
 		o.done.Go(l.serve)
 	}
 	if !ok {
+		memory.Close()
 		o.e.deps.Metrics.EventsDropped.Inc(1)
 		s.notifications.dropped.add(o.e.deps.Log, s.name)
 	}

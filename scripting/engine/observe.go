@@ -26,7 +26,7 @@ func (e *Engine) notifyWith(ctx context.Context, a about, k slot, fill func(*sch
 			continue
 		}
 		if (v.onWorkers.Load() || v.hasSideEffects) && !e.deps.Inline {
-			e.observers.enqueue(s, a.client, func() { e.notifyScript(ctx, s, k, a, fill) })
+			e.observers.enqueue(s, a.client, fill, func() { e.notifyScript(ctx, s, k, a, fill) })
 			continue
 		}
 		e.notifyScript(ctx, s, k, a, fill)

@@ -1,11 +1,14 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/fair"
 )
 
 // instance is a runner in a pool. Owned by the call that has taken it.
@@ -27,6 +30,7 @@ type pool struct {
 	retired    atomic.Bool
 	maxWaiting int          // maximum number of waiting calls
 	waiting    atomic.Int64 // number of waiting calls
+	tenants    fair.Slots   // see takeInTurn
 
 	mu    sync.Mutex
 	queue []chan *instance
@@ -94,6 +98,26 @@ func (p *pool) take(timeout time.Duration) (*instance, error) {
 	}
 	p.created.Add(-1)
 	return p.wait(timeout)
+}
+
+// waitersPerTenant is how many calls of one tenant may be in the queue of a pool.
+const waitersPerTenant = 2
+
+// takeInTurn is take for the call of a tenant, "" = none. Its further calls wait outside the queue, so they neither fill it nor
+// delay the calls of others.
+func (p *pool) takeInTurn(tenant string, timeout time.Duration) (*instance, error) {
+	if tenant == "" {
+		return p.take(timeout)
+	}
+	deadline := time.Now().Add(timeout)
+	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	defer cancel()
+	release, err := p.tenants.Take(ctx, tenant, waitersPerTenant)
+	if err != nil {
+		return nil, errTimeout
+	}
+	defer release()
+	return p.take(time.Until(deadline))
 }
 
 func (p *pool) wait(timeout time.Duration) (*instance, error) {

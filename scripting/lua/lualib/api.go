@@ -14,7 +14,7 @@ import (
 var apiClient = Param{"subscriber_id", "table", "mountpoint and client_id"}
 
 var apiModule = Module{
-	Name: "vmq_api", Doc: "Controls the broker. Also available as lunemq.",
+	Name: "vmq_api", Doc: "Controls the broker. Also available as lunemq. In the hook of a client with a mountpoint, and in timers that it starts, that mountpoint is the default.",
 	Functions: []Function{
 		{Name: "disconnect_by_subscriber_id", Params: []Param{apiClient, {"options", "table?", "do_cleanup = true also deletes the session"}}, Returns: "string",
 			Doc: `Disconnects a client. Returns \"ok\" or \"not_found\".`},
@@ -55,7 +55,9 @@ func (b *binding) apiKey(L *lua.LState, i int, what string) mqtt.SessionKey {
 		L.RaiseError("%s: client_id is missing or not a string", what)
 	}
 	mountpoint := t.RawGetString("mountpoint")
-	if mountpoint != lua.LNil && mountpoint.Type() != lua.LTString {
+	if mountpoint == lua.LNil {
+		mountpoint = lua.LString(b.mountpoint())
+	} else if mountpoint.Type() != lua.LTString {
 		L.RaiseError("%s: mountpoint is not a string", what)
 	}
 	b.state.Charge(L, len(lua.LVAsString(mountpoint))+len(id))
@@ -100,7 +102,7 @@ func (b *binding) apiPublish(L *lua.LState) int {
 	}
 	r := a.Publish
 	now := time.Now()
-	m := &mqtt.Message{Topic: *r.Topic, Payload: *r.Payload}
+	m := &mqtt.Message{Mountpoint: b.mountpoint(), Topic: *r.Topic, Payload: *r.Payload}
 	if r.QoS != nil {
 		m.QoS = *r.QoS
 	}

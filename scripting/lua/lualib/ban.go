@@ -43,6 +43,9 @@ func (b *binding) changeBan(L *lua.LState, what string, fields []string, change 
 	t := L.Get(1).(*lua.LTable)
 	b.state.Complete(L, t)
 	args := map[string]string{}
+	if mountpoint := b.mountpoint(); mountpoint != "" {
+		args["mountpoint"] = mountpoint
+	}
 	t.ForEach(func(k, v lua.LValue) {
 		name := k.String()
 		seconds, isNumber := v.(lua.LNumber)

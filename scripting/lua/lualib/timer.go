@@ -55,7 +55,11 @@ func (b *binding) timerStart(L *lua.LState, what string, repeat bool) int {
 	} else {
 		b.state.Outlive(L, b.port.Pending)
 	}
-	switch id, err := b.port.Start(when, fn); {
+	var callback any = fn
+	if mountpoint := b.mountpoint(); mountpoint != "" {
+		callback = ClientTimer{fn, mountpoint}
+	}
+	switch id, err := b.port.Start(when, callback); {
 	case err != nil:
 		L.RaiseError("%s: %s", what, err.Error())
 	case id == 0:
