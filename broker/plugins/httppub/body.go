@@ -9,7 +9,10 @@ import (
 	"net/http"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/conn"
+	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
 
 // requestBody reads the body of a publish request in two steps: before the login at most
@@ -18,8 +21,55 @@ import (
 type requestBody struct {
 	r      *http.Request
 	client *broker.Request
+	memory *ledger.Hold // nil unless the request is of a tenant, or has the API key of a mountpoint
+	turns  *fair.Slots  // for parsing such requests
 	data   []byte
 	whole  bool // data is the whole body
+}
+
+const (
+	// requestBytes is the memory of a request with its connection, its headers and its user properties.
+	requestBytes = 128 << 10
+	// parsedAtOnce is the number of requests of a mountpoint that are parsed at a time.
+	parsedAtOnce = 2
+)
+
+// reserve reserves n bytes in the ledger until the end of the request.
+func (b *requestBody) reserve(n int) error {
+	if err := b.memory.Reserve(int64(n)); err != nil {
+		return refuse(http.StatusTooManyRequests, fmt.Sprintf("%v: %v; send smaller or fewer requests at a time, or raise memory_limit", admin.ErrNoMemory, err))
+	}
+	return nil
+}
+
+// hold is reserve for input, which the client counts too.
+func (b *requestBody) hold(n int) error {
+	if err := b.reserve(n); err != nil {
+		return err
+	}
+	return b.client.Hold(n)
+}
+
+// awaitTurn waits until the request may be parsed. The caller must not block before it calls release.
+func (b *requestBody) awaitTurn() (release func(), err error) {
+	if b.memory == nil {
+		return func() {}, nil
+	}
+	return b.turns.Take(b.r.Context(), fair.Tenant(b.memory), parsedAtOnce)
+}
+
+// parse reads and parses the whole request. The client must be logged in.
+func (b *requestBody) parse() (*publishRequest, error) {
+	data, err := b.all()
+	if err != nil {
+		return nil, err
+	}
+	release, err := b.awaitTurn()
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return parsePublish(b.r, data)
 }
 
 // credentialsFirst is the remedy for a large JSON body whose credentials come too late.
@@ -37,6 +87,11 @@ func (b *requestBody) credentials(inBody bool) (conn.Credentials, error) {
 	if err := b.read(b.client.InputLimit()); err != nil {
 		return conn.Credentials{}, err
 	}
+	release, err := b.awaitTurn()
+	if err != nil {
+		return conn.Credentials{}, err
+	}
+	defer release()
 	if b.whole { // a syntax error is more useful to the caller than the missing credentials that it causes
 		p, err := parsePublish(b.r, b.data)
 		if err != nil {
@@ -50,6 +105,11 @@ func (b *requestBody) credentials(inBody bool) (conn.Credentials, error) {
 		name, err := d.Token()
 		if err != nil || d.Decode(&raw) != nil { // data ends within this member
 			break
+		}
+		if text, isName := name.(string); isName {
+			if err := new(parameter).UnmarshalText([]byte(text)); err != nil {
+				return conn.Credentials{}, err
+			}
 		}
 		if name == "client_id" || name == "user" || name == "password" {
 			setField(fields, name.(string), raw)
@@ -94,12 +154,12 @@ func (b *requestBody) all() ([]byte, error) {
 		return nil, b.client.Oversized(fmt.Sprintf("the request is too large for a message of at most %d bytes (max_message_size, max_packet_size, or 1/128 of memory_limit)", b.client.InputLimit()))
 	}
 	if cap(b.data)-len(b.data) > len(b.data)/8 { // a queued message must not keep more than its size
-		if err := b.client.Hold(len(b.data)); err != nil {
+		if err := b.hold(len(b.data)); err != nil {
 			return nil, err
 		}
 		b.data = bytes.Clone(b.data)
 	}
-	return b.data, b.client.Hold(copies * len(b.data))
+	return b.data, b.hold(copies * len(b.data))
 }
 
 // firstRead is the size in bytes of the first buffer for a body.
@@ -120,7 +180,7 @@ func (b *requestBody) read(most int) error {
 			if err := b.client.Reserve(b.r.Context(), size, most); err != nil {
 				return err
 			}
-			if err := b.client.Hold(size - cap(b.data)); err != nil {
+			if err := b.hold(size - cap(b.data)); err != nil {
 				return err
 			}
 			b.data = append(make([]byte, 0, size), b.data...)

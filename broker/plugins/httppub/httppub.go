@@ -15,6 +15,8 @@ import (
 	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/transport/listener"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/conf/value"
@@ -70,11 +72,11 @@ var statusOf = map[conn.Cause]int{
 // handler returns the handler of /restmqtt/api/v1/publish. The fields of own override
 // http_pub.* for one listener. The response follows once an acknowledgement could be sent: 200 with
 // the number of deliveries, 400 for an invalid request, 401 or 403 if the client or the message is
-// refused, 413 for a message that is too large, 429 above max_message_rate, 503 if the broker cannot
+// refused, 413 for a message that is too large, 429 above max_message_rate or a tenant's share of memory, 503 if the broker cannot
 // accept the message at present.
 func (p *plugin) handler(own listener.Publish) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		deliveries, err := publish(p.host, w, r, own)
+		deliveries, err := publish(p.host, &p.turns, w, r, own)
 		status, answer := http.StatusOK, map[string]any{"result": "ok", "copies": deliveries}
 		if err != nil {
 			no := &refusal{http.StatusServiceUnavailable, err.Error()}
@@ -94,7 +96,7 @@ func (p *plugin) handler(own listener.Publish) http.Handler {
 }
 
 // publish publishes the message of a request. It only translates: the in-process client decides.
-func publish(host *broker.Host, w http.ResponseWriter, r *http.Request, own listener.Publish) (deliveries int, err error) {
+func publish(host *broker.Host, turns *fair.Slots, w http.ResponseWriter, r *http.Request, own listener.Publish) (deliveries int, err error) {
 	if r.Method != http.MethodPost && r.Method != http.MethodPut {
 		w.Header().Set("Allow", "POST, PUT")
 		return 0, refuse(http.StatusMethodNotAllowed, "use POST or PUT")
@@ -123,7 +125,14 @@ func publish(host *broker.Host, w http.ResponseWriter, r *http.Request, own list
 		return as
 	}
 
-	body := &requestBody{r: r, client: client}
+	body := &requestBody{r: r, client: client, turns: turns}
+	if bound != "" || host.Tenants().Of(peer.Mountpoint) != nil {
+		body.memory = host.RequestMemory().Hold(ledger.Mountpoint(peer.Mountpoint))
+		defer body.memory.Close()
+	}
+	if err := body.reserve(requestBytes); err != nil {
+		return 0, err
+	}
 	first, err := body.credentials(!peer.Proven)
 	if err != nil {
 		return 0, err
@@ -138,11 +147,7 @@ func publish(host *broker.Host, w http.ResponseWriter, r *http.Request, own list
 	if bound != "" && client.Mountpoint() != bound {
 		return 0, refuse(http.StatusForbidden, "the client belongs to another mountpoint than the API key")
 	}
-	data, err := body.all()
-	if err != nil {
-		return 0, err
-	}
-	p, err := parsePublish(r, data)
+	p, err := body.parse()
 	if err != nil {
 		return 0, err
 	}

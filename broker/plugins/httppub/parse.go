@@ -94,7 +94,19 @@ func misnamed(query url.Values) error {
 }
 
 func unknownParameter(name string) error {
-	return refuse(http.StatusBadRequest, fmt.Sprintf("unknown parameter %q; accepted: %s, user_property", name, strings.Join(publishFields, ", ")))
+	return refuse(http.StatusBadRequest, fmt.Sprintf("unknown parameter %.100q; accepted: %s, user_property", name, strings.Join(publishFields, ", ")))
+}
+
+// parameter is the name of a member of a JSON body.
+type parameter string
+
+// UnmarshalText implements encoding.TextUnmarshaler. An unknown name ends the decoding, before many of them take memory.
+func (p *parameter) UnmarshalText(text []byte) error {
+	name := string(text)
+	if *p = parameter(name); !slices.Contains(publishFields, name) && !slices.Contains(userFields, name) {
+		return unknownParameter(name)
+	}
+	return nil
 }
 
 // readJSON reads a body that is a JSON object with all parameters.
@@ -102,8 +114,11 @@ func readJSON(r *http.Request, body []byte, fields map[string]string, props *pac
 	if t, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); t != "application/json" {
 		return refuse(http.StatusBadRequest, "topic is missing: put it into the query, a header, or a JSON object in the body (Content-Type: application/json)")
 	}
-	var object map[string]json.RawMessage
+	var object map[parameter]json.RawMessage
 	if err := json.Unmarshal(body, &object); err != nil {
+		if errors.As(err, new(*refusal)) {
+			return err
+		}
 		text := err.Error()
 		var other *json.UnmarshalTypeError
 		if errors.As(err, &other) { // its text contains names of Go types
@@ -112,20 +127,17 @@ func readJSON(r *http.Request, body []byte, fields map[string]string, props *pac
 		return refuse(http.StatusBadRequest, "the body is not a JSON object: "+text)
 	}
 	for _, name := range userFields {
-		if raw, there := object[name]; there {
+		if raw, there := object[parameter(name)]; there {
 			user, err := userObjects(name, raw)
 			if err != nil {
 				return err
 			}
 			props.UserProperties = append(props.UserProperties, user...)
-			delete(object, name)
+			delete(object, parameter(name))
 		}
 	}
 	for name, raw := range object {
-		if !slices.Contains(publishFields, name) {
-			return unknownParameter(name)
-		}
-		setField(fields, name, raw)
+		setField(fields, string(name), raw)
 	}
 	return nil
 }
@@ -286,9 +298,15 @@ func userObjects(name string, text []byte) (list []mqtt.UserProperty, err error)
 	return list, nil
 }
 
+// maxUserProperties limits those of one parameter. Parsed, each takes many times its size.
+const maxUserProperties = 1024
+
 // members appends the members of the object that d has just entered, up to its closing brace.
 func members(d *json.Decoder, list []mqtt.UserProperty) ([]mqtt.UserProperty, error) {
 	for d.More() {
+		if len(list) == maxUserProperties {
+			return nil, fmt.Errorf("more than %d user properties", maxUserProperties)
+		}
 		k, err := d.Token()
 		if err != nil {
 			return nil, err

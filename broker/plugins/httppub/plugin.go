@@ -5,12 +5,16 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin/web"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 )
 
 // Plugin returns the plugin http_pub.
 func Plugin() broker.Plugin { return new(plugin) }
 
-type plugin struct{ host *broker.Host }
+type plugin struct {
+	host  *broker.Host
+	turns fair.Slots
+}
 
 func (*plugin) Name() string               { return "http_pub" }
 func (*plugin) Stop(context.Context) error { return nil }
