@@ -7,11 +7,13 @@ import (
 	"encoding/json"
 	"errors"
 	"math"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/spool"
@@ -80,24 +82,37 @@ func (p *page) bytes() (n int64) {
 }
 
 // scanSlots limits the concurrent scans to maxScans. The readers of one mountpoint get half of them, so that others do not wait
-// behind all of these. Safe for concurrent use.
+// behind all of these. Outside the default mountpoint they also get only half of the processors. Safe for concurrent use.
 type scanSlots struct {
 	all          chan struct{}
-	byMountpoint sync.Map // of chan struct{}
+	byMountpoint fair.Slots
+	named        int // limit of a mountpoint other than the default one
 }
 
-func newScanSlots() *scanSlots { return &scanSlots{all: make(chan struct{}, maxScans)} }
+func newScanSlots() *scanSlots {
+	return &scanSlots{all: make(chan struct{}, maxScans), named: max(1, min(maxScans, runtime.GOMAXPROCS(0))/2)}
+}
+
+// awaitTurn waits for a slot of the reader's mountpoint, see fair.Slots.Take.
+func (s *scanSlots) awaitTurn(ctx context.Context, r *request) (release func(), err error) {
+	if mountpoint := r.Reader.Identity().Mountpoint; mountpoint != "" {
+		return s.byMountpoint.Take(ctx, mountpoint, s.named)
+	}
+	return s.byMountpoint.Take(ctx, "", maxScans/2)
+}
 
 // scan is scanPage once it is the turn of the reader.
 func (s *scanSlots) scan(ctx context.Context, log *spool.Log, r *request) (*page, error) {
-	own, _ := s.byMountpoint.LoadOrStore(r.Reader.Identity().Mountpoint, make(chan struct{}, maxScans/2))
-	for _, slots := range []chan struct{}{own.(chan struct{}), s.all} {
-		select {
-		case slots <- struct{}{}:
-			defer func() { <-slots }()
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
+	release, err := s.awaitTurn(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	select {
+	case s.all <- struct{}{}:
+		defer func() { <-s.all }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
 	return scanPage(log, r)
 }
@@ -287,6 +302,11 @@ func fetchPage(ctx context.Context, scans *scanSlots, n *broker.Node, node strin
 	if err != nil {
 		return nil, err
 	}
+	release, err := scans.awaitTurn(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	p := &page{}
 	head, entries, _ := bytes.Cut(answer, []byte{'\n'})
 	if err := json.Unmarshal(head, p); err != nil {

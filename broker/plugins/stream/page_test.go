@@ -2,6 +2,8 @@ package stream
 
 import (
 	"context"
+	"runtime"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,8 +24,9 @@ func TestScanSlots_OtherMountpointDoesNotWaitBehindAllReaders(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
+		var finished atomic.Int64
 		for range 100 {
-			go func() { _ = scan(ctx, "acme") }()
+			go func() { _ = scan(ctx, "acme"); finished.Add(1) }()
 		}
 		synctest.Wait()
 		served := make(chan error, 1)
@@ -33,9 +36,22 @@ func TestScanSlots_OtherMountpointDoesNotWaitBehindAllReaders(t *testing.T) {
 		synctest.Wait()
 		<-s.all
 		synctest.Wait()
-		own, _ := s.byMountpoint.Load("acme")
-		if err, waiting := <-served, len(own.(chan struct{})); err != nil || waiting == 0 {
+		if err, waiting := <-served, 100-finished.Load(); err != nil || waiting == 0 {
 			t.Errorf("served with %v while %d other readers wait", err, waiting)
+		}
+	})
+}
+
+func TestScanSlots_MountpointLeavesAProcessor(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	synctest.Test(t, func(t *testing.T) {
+		s := newScanSlots()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		for i, mountpoint := range []string{"acme", "beta", "acme"} {
+			if _, err := s.awaitTurn(ctx, &request{Reader: ledger.Mountpoint(mountpoint)}); (err != nil) != (i == 2) {
+				t.Errorf("scan %d: %v", i, err)
+			}
 		}
 	})
 }

@@ -156,20 +156,13 @@ func (p *pool) nextTake(now time.Time) (_ *source, _ *request, later time.Time) 
 	if len(sources) == 0 {
 		return nil, nil, later
 	}
-	var waiting []*subscriber
-	for _, x := range p.subscribers {
-		if x.roomLocked(settings) > 0 {
-			waiting = append(waiting, x)
-		}
-	}
-	slices.SortFunc(waiting, func(a, b *subscriber) int {
-		return cmp.Or(cmp.Compare(len(a.jobs), len(b.jobs)), cmp.Compare(a.served, b.served))
-	})
+	changes := p.changes
+	waiting, first := p.rankLocked(settings)
 	slices.SortFunc(sources, func(a, b *source) int { return cmp.Compare(a.taken, b.taken) }) // they take turns
 	for _, s := range sources {
 		early := len(p.sources) > 1 && now.Sub(s.ready) < headStart
 		var wants []want
-		for _, x := range candidates(waiting) {
+		for _, x := range first {
 			w := want{Subscriber: x.id, User: x.messages.Principal(), Room: x.roomLocked(settings), Load: len(x.jobs), Repeats: x.repeats > 0, Last: x.last > 0}
 			if early && w.Load > 0 {
 				later = earliest(later, s.ready.Add(headStart))
@@ -182,13 +175,37 @@ func (p *pool) nextTake(now time.Time) (_ *source, _ *request, later time.Time) 
 		}
 		if len(wants) > 0 {
 			p.serial++
-			if s.withheld = p.changes; len(wants) < len(waiting) && early {
+			if s.withheld = changes; len(wants) < waiting && early {
 				s.withheld-- // the others have not been considered
 			}
 			return s, &request{Pool: p.id, Definition: settings.definition, Take: &take{p.serial, wants}}, later
 		}
 	}
 	return nil, nil, later
+}
+
+// rankLocked returns the number of subscribers that have room, and the candidates among them, those with the fewest jobs first.
+// It sorts without the lock, for which the event loops of all tenants wait in subscriber.Done.
+func (p *pool) rankLocked(settings *active) (waiting int, first []*subscriber) {
+	type rank struct {
+		of     *subscriber
+		load   int
+		served uint64
+	}
+	var ranks []rank
+	for _, x := range p.subscribers {
+		if x.roomLocked(settings) > 0 {
+			ranks = append(ranks, rank{x, len(x.jobs), x.served})
+		}
+	}
+	p.mu.Unlock()
+	defer p.mu.Lock()
+	slices.SortFunc(ranks, func(a, b rank) int { return cmp.Or(cmp.Compare(a.load, b.load), cmp.Compare(a.served, b.served)) })
+	sorted := make([]*subscriber, len(ranks))
+	for i, r := range ranks {
+		sorted[i] = r.of
+	}
+	return len(sorted), candidates(sorted)
 }
 
 // candidates returns the first maxWants subscribers, and the first one of as many further users. So the subscribers of a user
