@@ -192,15 +192,18 @@ func (s *tally) Deliver(_ time.Time, run *packet.Burst, d mqtt.Delivery, _ mqtt.
 func TestTenants_FanoutAtTheReceiver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, acme, _ := twoTenants(t, "memory_limit=100MB")
-		const receivers, burst = 30_000, 10
+		const receivers, burst = 15_000, 10
 		var counts [3]int
 		for range receivers {
-			x.Node(2).Router.Subscribe("acme", mqtt.Subscription{Filter: "wide", QoS: mqtt.AtLeastOnce}, &tally{counts: &counts}, false)
+			s := &tally{counts: &counts}
+			for i, filter := range []string{"wide", "wide/#"} {
+				x.Node(2).Router.Subscribe("acme", mqtt.Subscription{Filter: filter, QoS: mqtt.AtLeastOnce, ID: uint32(1 + i)}, s, false)
+			}
 		}
 		converge(x)
 		acme.pub.Publish(packet.Publish{Topic: "wide", QoS: mqtt.AtLeastOnce})
 		acme.pub.Send(slices.Repeat([]packet.Packet{&packet.Publish{Topic: "wide"}}, burst)...)
-		if quiesce(); counts != [3]int{(1 + burst) * receivers} {
+		if quiesce(); counts != [3]int{2 * burst * receivers, receivers} {
 			t.Errorf("deliveries by QoS: %v", counts)
 		}
 	})
@@ -272,6 +275,25 @@ func TestTenants_ShareTheRecords(t *testing.T) {
 		x.Node(2).Start()
 		if pass(20 * time.Second); !subscribes(acme) {
 			t.Error("the tenant is still refused")
+		}
+	})
+}
+
+func TestTenants_RetainedWritesWaitForTheLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, _ := twoTenants(t)
+		account := x.Node(1).Tenants.Of("acme")
+		x.Cut(1, 2)
+		for i := 0; account.Uncommitted.Load() < 4<<20; i++ {
+			if i == 100 {
+				t.Fatal("the tenant is not paused")
+			}
+			acme.pub.Send(&packet.Publish{Topic: fmt.Sprint("r/", i), Payload: make([]byte, 500_000), Retain: true})
+			pass(10 * time.Millisecond)
+		}
+		x.Heal()
+		if converge(x); account.Uncommitted.Load() != 0 {
+			t.Errorf("%d bytes stay charged", account.Uncommitted.Load())
 		}
 	})
 }

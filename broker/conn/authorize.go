@@ -413,7 +413,7 @@ func (s *Server) Unstorable(qos mqtt.QoS, remembers func() bool, m *mqtt.Message
 	if err := s.MayRetain(m); err != nil {
 		return err
 	}
-	if s.exceedsFanout(m, b) {
+	if s.ExceedsFanout(m, b) {
 		return errFanout
 	}
 	err := s.Store.Refuses(true)

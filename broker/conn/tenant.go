@@ -174,7 +174,7 @@ func (s *Server) queueWill(m *mqtt.Message, publish func()) {
 
 // awaitsTenantCommits reports whether the packet with this first byte must wait for the tenant's batches. Called with the lock held.
 func (c *Conn) awaitsTenantCommits(now time.Time, first byte) bool {
-	if packet.Type(first>>4) != packet.TypePublish || !c.accepted() || !overcommitted(c.account(), 0) {
+	if t := packet.Type(first >> 4); t != packet.TypePublish && t != packet.TypeSubscribe || !c.accepted() || !overcommitted(c.account(), 0) {
 		return false
 	}
 	c.ensurePending().throttled = now.Add(rand.N(commitPause) + time.Millisecond) // at random, so that each gets its chance
@@ -191,8 +191,8 @@ const (
 var errFanout = errors.New("conn: the message has more receivers on this node than a tenant may have, one for each 4 kB of memory_limit: " +
 	"use several topics or QoS 0, or raise memory_limit")
 
-// exceedsFanout reports whether a QoS 1 or 2 message must be refused with errFanout.
-func (s *Server) exceedsFanout(m *mqtt.Message, b *router.Batch) bool {
+// ExceedsFanout reports whether a QoS 1 or 2 message must be refused with errFanout.
+func (s *Server) ExceedsFanout(m *mqtt.Message, b *router.Batch) bool {
 	if s.Tenants.Of(m.Mountpoint) == nil {
 		return false
 	}
@@ -200,11 +200,11 @@ func (s *Server) exceedsFanout(m *mqtt.Message, b *router.Batch) bool {
 	return limit > 0 && int64(s.Router.Fanout(m, b)) > limit/fanoutShare/deliveryBytes
 }
 
-// LimitFanout lowers the QoS of a will, delayed or forwarded message to 0 if a publisher would be refused for the number of its receivers.
+// LimitFanout lowers the QoS of a will or delayed message to 0 if a publisher would be refused for the number of its receivers.
 func (s *Server) LimitFanout(m *mqtt.Message, b *router.Batch) {
-	if m.QoS > mqtt.AtMostOnce && s.exceedsFanout(m, b) {
+	if m.QoS > mqtt.AtMostOnce && s.ExceedsFanout(m, b) {
 		m.QoS = mqtt.AtMostOnce
-		s.Log.Warn("a will, delayed or forwarded message is published with QoS 0", "mountpoint", m.Mountpoint, "client_id", m.Publisher.ClientID, "err", errFanout)
+		s.Log.Warn("a will or delayed message is published with QoS 0", "mountpoint", m.Mountpoint, "client_id", m.Publisher.ClientID, "err", errFanout)
 	}
 }
 

@@ -120,6 +120,17 @@ func (t *Table) Pending(n Node) bool {
 	return false
 }
 
+// Streamed returns the number up to which Outgoing has returned a log of this node for all peers that are ready for it.
+func (t *Table) Streamed(l Log) Seq {
+	upTo := ^Seq(0)
+	for _, p := range t.peers {
+		if c := p.streams[l]; c != nil && c.ready {
+			upTo = min(upTo, c.at)
+		}
+	}
+	return upTo
+}
+
 // Notify calls f for each peer that has become Pending since the last call, and possibly for other pending ones. Records
 // from one peer cause no work for the others.
 func (t *Table) Notify(f func(Node)) {

@@ -83,7 +83,7 @@ type Account struct {
 	Received, Deliveries, Dropped, Throttled, ConnectionsRefused, RetainRefused atomic.Int64
 	// Processors is held by each goroutine that does costly work for the tenant's clients. It is taken before all other locks.
 	Processors Semaphore
-	// Uncommitted is the memory of their batches that wait for the store, in bytes.
+	// Uncommitted is the memory of their batches that wait for the store, and of their records that wait for a link, in bytes.
 	Uncommitted atomic.Int64
 	// Publishing is held while a publisher without a connection waits for those, and routes its message.
 	Publishing Semaphore

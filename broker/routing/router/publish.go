@@ -15,6 +15,8 @@ type Batch struct {
 	Store store.Batch
 	// NoAck is set if no publisher waits for an acknowledgement of the next messages.
 	NoAck bool
+	// OncePerSession merges the deliveries for overlapping subscriptions even if they have different identifiers. One of these is kept.
+	OncePerSession bool
 	// WillClock is mqtt.Will.Clock of the will that is being published, otherwise 0.
 	WillClock uint64
 
@@ -141,7 +143,7 @@ func (r *Router) match(m *mqtt.Message, b *Batch) {
 // Spec: MQTT 5.0 §4.6 [MQTT-4.6.0-5].
 func (r *Router) plain(now time.Time, burst *packet.Burst, b *Batch) (deliveries int) {
 	several := b.result.Filters > 1
-	if several && !r.each {
+	if several && (!r.each || b.OncePerSession) {
 		return r.merge(now, burst, b.result.Plain, b)
 	}
 	if several && burst.Count > 1 { // a session gets all deliveries of a message before the next message
@@ -239,6 +241,9 @@ func (r *Router) merge(now time.Time, burst *packet.Burst, list []subtrie.Match[
 			continue
 		}
 		key := mergeKey{x.Subscriber, d.SubscriptionID}
+		if b.OncePerSession {
+			key.id = 0
+		}
 		identified = identified || key.id != 0
 		i, again := b.mergedIndex[key]
 		if !again {

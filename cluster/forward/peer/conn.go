@@ -128,6 +128,7 @@ func (c *conn) fillGossip(b *link.Batch) (all, opens bool) {
 		for _, m := range t.Outgoing(p.ID) {
 			b.Add(link.Gossip, gossip.Append(nil, m), nil)
 		}
+		t.ReleaseSent()
 	}
 	for t.Pending(p.ID) {
 		if b.Room() == 0 {

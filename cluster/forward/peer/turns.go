@@ -70,9 +70,9 @@ func (r *intake) routeBatch(list []arrival, matches *router.Batch) []arrival {
 		a := list[0]
 		if a.burst != nil {
 			a.burst = new(a.burst.Cut(1 + turnDeliveries/max(1, n.Router.Fanout(a.m, matches))))
-		} else if a.share == nil {
-			n.LimitFanout(a.m, matches)
 		}
+		// The message may have been acknowledged, so each session must get it. Their number is limited by their memory.
+		r.batch.OncePerSession = a.m.QoS > mqtt.AtMostOnce && a.share == nil && n.ExceedsFanout(a.m, matches)
 		if a.burst == nil || list[0].burst.Count == 0 {
 			list[0], list = arrival{}, list[1:]
 		}

@@ -26,6 +26,7 @@ import (
 type records struct {
 	gossip.Memory
 	meter   meter
+	unsent  unsent
 	b       store.Batch
 	started bool // else this incarnation may yet be refused, and must not change the store
 }
@@ -128,6 +129,7 @@ func (r *records) saveVolatileLogs(t *gossip.Table, commit func()) {
 func (r *records) Put(l gossip.Log, x gossip.Record) {
 	r.release(l, x.Kind, x.Key)
 	r.meter.charge(&x, 1)
+	r.unsent.add(l, &x)
 	r.Memory.Put(l, x)
 	if l.Durable {
 		v := x.Stamp.Append(append(binary.AppendUvarint(nil, uint64(x.Seq)), byte(x.Op)))

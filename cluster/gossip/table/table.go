@@ -71,6 +71,7 @@ func Open(n *local.Node) (*Table, error) {
 		return nil, err
 	}
 	if n.MemoryPool != nil {
+		disk.unsent = unsent{n.Self, n.Registry.Tenants, map[gossip.Log][]unsentRecord{}}
 		disk.meter = meter{n.MemoryPool("cluster_records", 2), n.MemoryPool("cluster_tombstones", 8)}
 		for l := range disk.Logs() {
 			disk.chargeLog(l, 1)
@@ -208,6 +209,7 @@ func (t *Table) AfterCommit(done func(error)) { t.waiting = append(t.waiting, do
 var errNotStarted = errors.New("cluster: this node stopped before it joined the cluster")
 
 func (t *Table) commit() {
+	t.ReleaseSent()
 	switch b := &t.disk.b; {
 	case t.disk.started && len(b.Ops)+len(t.waiting) > 0:
 		for _, done := range t.waiting {
