@@ -186,12 +186,12 @@ race-all: RACY_CLUSTER = ./cluster/...
 race-all: RACE_SKIP = Hostile
 race-all: race ## the same for all packages
 
-# The version before this one. Its nodes are to work with those of this one.
-.PHONY: previous
-previous:
-	@version=$$(packaging/previous cluster) && test -e dist/previous/$$version || { source=$$(mktemp -d) && trap "rm -rf $$source" EXIT && \
-	  rm -rf dist/previous && git archive $$version | tar -x -C $$source && \
-	  $(GO) -C $$source build -o $(CURDIR)/dist/previous/lunemq ./cmd/lunemq && touch dist/previous/$$version; }
+# The versions before this one: the one whose nodes work with those of this one, and the one whose store it opens.
+.PHONY: previous previous-standalone
+previous previous-standalone:
+	@version=$$(packaging/previous $(if $(filter previous,$@),cluster)) && test -e dist/$@/$$version || { source=$$(mktemp -d) && trap "rm -rf $$source" EXIT && \
+	  rm -rf dist/$@ && git archive $$version | tar -x -C $$source && \
+	  $(GO) -C $$source build -o $(CURDIR)/dist/$@/lunemq ./cmd/lunemq && touch dist/$@/$$version; }
 
 # The name of a test with the tag integration says what runs it: make integration runs TestIntegration*, and a part of
 # make acceptance runs TestAcceptance*. TestTargets_RunEveryTest in cmd/e2e/guides fails for a test that no target runs.
@@ -226,7 +226,7 @@ accept = $(HEAVY) $(GO) test -vet=off -tags integration,$(TAGS) -run '^TestAccep
 acceptance-broker: build crashloop ## crashes, bridges, sinks and logins, also during floods; it needs a quiet machine
 	$(call accept,1,$(IN_BROKER))
 
-acceptance-cluster: build previous ## clusters of real processes: failover, partitions, etcd, rolling upgrades, each kind of fault once
+acceptance-cluster: build previous previous-standalone ## clusters of real processes: failover, partitions, etcd, rolling upgrades, each kind of fault once
 	$(call accept,2,$(IN_CLUSTER))
 
 acceptance-dashboard: dashboard build ## all views of the dashboard in Chromium

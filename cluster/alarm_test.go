@@ -73,13 +73,13 @@ func TestAlarm_NodeDownOnce(t *testing.T) {
 		pass(time.Minute)
 		want := []string{name(1) + ": node_down " + name(3)}
 		list, a := nodeDown(x, 1, 2)
-		if !slices.Equal(list, want) || !strings.Contains(a.Cost, "have not reconnected elsewhere: 3;") || !strings.Contains(a.Text, "its clients can connect to the other nodes") ||
+		if !slices.Equal(list, want) || !strings.Contains(a.Cost, "with a persistent session there: 3;") || !strings.Contains(a.Text, "refused until it is back or removed") ||
 			a.CommandLine("x") != "x cluster show" {
 			t.Errorf("got %q, want %q: %+v", list, want, a)
 		}
-		x.Node(2).Connect(durable("b"))
+		x.Node(2).Connect(packet.Connect{ClientID: "b", CleanStart: true})
 		pass(2 * time.Minute)
-		if list, a := nodeDown(x, 1, 2); !slices.Equal(list, want) || !strings.Contains(a.Cost, "have not reconnected elsewhere: 2;") {
+		if list, a := nodeDown(x, 1, 2); !slices.Equal(list, want) || !strings.Contains(a.Cost, "with a persistent session there: 2;") {
 			t.Errorf("a client is at another node: %q, %+v", list, a)
 		}
 		x.Node(1).Kill()
@@ -103,10 +103,10 @@ func TestAlarm_NoLink(t *testing.T) {
 		pass(time.Minute)
 		x.Cut(2, 3)
 		x.Cut(3, 2)
-		pass(time.Minute)
+		pass(15 * time.Second)
 		list, a := nodeDown(x, 1, 2, 3)
 		if want := []string{x.Node(2).Name + ": node_down " + x.Node(3).Name, x.Node(3).Name + ": node_down " + x.Node(2).Name}; !slices.Equal(list, want) ||
-			!strings.Contains(a.Text, "it is running, but this node has had no link to it") {
+			!strings.Contains(a.Text, "it is running, but the link between "+x.Node(3).Name+" and "+x.Node(2).Name) {
 			t.Errorf("got %q, want %q: %+v", list, want, a)
 		}
 		x.Heal()

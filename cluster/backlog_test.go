@@ -441,8 +441,7 @@ func TestBacklog_RestartWhilePrepared(t *testing.T) {
 	})
 }
 
-// TestBacklog_WithoutReplicas: newer messages do not wait for a holder that is down. The backlog follows when it is back,
-// also if the client has moved on.
+// TestBacklog_WithoutReplicas: newer messages wait for a holder that is down, also if the client has moved on.
 func TestBacklog_WithoutReplicas(t *testing.T) {
 	for _, at := range []int{2, 3} {
 		synctest.Test(t, func(t *testing.T) {
@@ -450,17 +449,10 @@ func TestBacklog_WithoutReplicas(t *testing.T) {
 			x.begin(5)
 			x.Node(1).Kill()
 			x.publish(1)
-			for !slices.Contains(x.got, x.sent[len(x.sent)-1]) {
-				x.read(1)
-			}
+			pass(time.Minute)
 			x.move(at)
 			x.Node(1).Start()
-			newer := slices.Clone(x.got[len(x.got)-3:])
-			x.got = x.got[:len(x.got)-3]
-			if x.read(backlogSize - len(x.got)); !slices.Equal(slices.Concat(x.got, newer), x.sent) {
-				t.Errorf("got %q, and %q in between", x.got, newer)
-			}
-			x.finish()
+			x.complete()
 		})
 	}
 }
@@ -481,12 +473,7 @@ func TestBacklog_Forwarded(t *testing.T) {
 			x.Node(1).Restore(backup)
 			x.Node(1).Start()
 		},
-		"the owner is lost": func(x *transit) { takeOut(x, 2); x.c.Client, _ = x.Node(3).Connect(durable("c")) },
-		"the owner is replaced": func(x *transit) {
-			x.Node(2).Kill()
-			x.c.Client, _ = x.Node(3).Connect(durable("c"))
-			x.Node(2).Start()
-		},
+		"the owner rejoins": func(x *transit) { takeOut(x, 2); pass(time.Minute); x.Node(2).Start() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -517,7 +504,10 @@ func TestBacklog_ReplacedForLong(t *testing.T) {
 		x := newTransit(t, clustertest.Options{DiskLatency: 20 * time.Millisecond})
 		x.Heal()
 		x.Node(1).Kill()
-		x.c.Client = replaced(t, x.Node(2))
+		if err := x.Node(2).TakeOut(x.Node(1)); err != nil {
+			t.Fatal(err)
+		}
+		x.c.Client = created(t, x.Node(2), "a")
 		x.Node(1).Start()
 		x.Together()
 		for pass(300 * time.Millisecond); x.Node(1).Registry.Get(mqtt.SessionKey{ClientID: "c"}) != nil && len(x.sent) < 2*backlogSize; {
@@ -626,8 +616,7 @@ func TestBacklog_ForwardedWithLowDisk(t *testing.T) {
 			if err := x.Node(4).TakeOut(x.Node(2)); err != nil {
 				t.Fatal(err)
 			}
-			x.c.Client, _ = x.Node(1).Connect(durable("c"))
-			x.c.Close()
+			created(t, x.Node(1), "a").Close()
 			x.Node(1).LowDisk(true)
 			pass(2 * time.Minute)
 			x.Node(1).LowDisk(false)

@@ -43,10 +43,8 @@ type (
 
 // Kinds of an Event.
 const (
-	SessionMigrated  = local.SessionMigrated
-	SessionReplaced  = local.SessionReplaced
-	BacklogPostponed = local.BacklogPostponed
-	BacklogKept      = local.BacklogKept
+	SessionMigrated = local.SessionMigrated
+	BacklogKept     = local.BacklogKept
 )
 
 // Cluster is this node's part of the cluster. Safe for concurrent use.
@@ -95,7 +93,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	if c.migrator, err = migrator.New(n, c.table, c.members, c.calls); err != nil {
 		return nil, err
 	}
-	c.recovery = recovery.New(n, c.table, c.members, c.calls, c.migrator, c.wills)
+	c.recovery = recovery.New(n, c.table, c.members, c.calls, c.migrator)
 	parts := sessions.Parts{Node: n, Table: c.table, Members: c.members, Calls: c.calls, Migrator: c.migrator,
 		Recovery: c.recovery, Wills: c.wills, Lease: c.lease}
 	c.spools = spools.New(n, c.members, c.calls)

@@ -24,7 +24,7 @@
 //	handover/ownership *   the order of a client's connections
 //	handover/migrator      session migration
 //	handover/migration *   its protocol
-//	handover/recovery      sessions whose owner does not answer
+//	handover/recovery      unreachable and removed owners; fenced sessions
 //	handover/spools        the spools of a node that leaves; calls between services
 //	handover/wills         wills of a failed node's clients
 //	records                shared records between machines; etcd orders their changes (broker/shared)
@@ -33,11 +33,29 @@
 //	clustertest            clusters in memory, for scripted tests
 //	simulation             whole nodes under seeded faults
 //
-// # Replicas and failover
+// # One consistency model
 //
-// If stores are replicated, a node that fails runs again on another machine within seconds. To the other nodes this
-// failover is a restart, so they wait for its sessions. Sessions are replaced only without replicas, for a clean start,
-// or when the node is removed from the cluster.
+// A persistent session is served only from the store that has it, and migrates only with its owner's consent. No node
+// rebuilds it from gossip. Replicas change only how long an owner is away: with them it runs again on another machine
+// within seconds, which to the other nodes is a restart. Without them its clients are refused until it is back. So are
+// those of an owner that only other nodes reach.
+//
+// Two things end a session without its owner, and both need a quorum. A clean start fences it with an ownership record of
+// a much greater epoch. The removal of the owner from etcd deletes its records. An owner without replicas needs no quorum
+// to serve the sessions that it has.
+//
+// A node needs its lease to create a persistent session, so it knows each one that has had a SUBACK. A session before its
+// first SUBACK, or one without replicas, may be unknown beyond a partition. Package recovery then merges the two.
+//
+// # Clocks
+//
+// Wall clocks decide only when sessions and messages expire or are due. Subscriptions are ordered by their positions in a
+// log, and ownership records by epochs. Leases are durations. Retained writes, and connections that know nothing of each
+// other, are ordered by the cluster clock (gossip.Clock), which the nodes synchronize themselves.
+//
+// # Versions
+//
+// Links negotiate a version of the protocol, for rolling upgrades. There is one so far, see link.Newest.
 //
 // # Waiting
 //

@@ -263,13 +263,13 @@ func TestLeave_Together(t *testing.T) {
 func TestLeave_BothSides(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 3)
-		c, _ := couple(x, 1, 1)
-		part(x, 1, 2)
-		part(x, 3, 2)
-		synctest.Wait()
-		c.Close()
-		c, _ = x.Node(2).Connect(durable("c"))
-		c.Close()
+		isolate(x, 2)
+		created(t, x.Node(1), "a").Close()
+		quiesce()
+		created(t, x.Node(2), "a")
+		for range 2 { // so this record has the greater epoch
+			found(t, x.Node(2)).Close()
+		}
 		pass(time.Second)
 		found(t, x.Node(1)).Close()
 		x.Heal()
@@ -389,7 +389,7 @@ func TestLeave_Routes(t *testing.T) {
 			t.Fatal(err)
 		}
 		converge(x)
-		pass(70 * time.Second) // its session has ended where it was taken to
+		pass(70 * time.Second) // its session has ended
 		if code := pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce}); code != mqtt.NoMatchingSubscribers {
 			t.Errorf("afterwards: %v", code)
 		}
@@ -451,9 +451,8 @@ func TestLeave_Sought(t *testing.T) {
 	})
 }
 
-// TestLeave_Dead: a node that has died is taken out, or restarts with an empty disk. The persistent sessions that it
-// had are at the others, with what is published until their clients are back, for as long as they last. Wills are
-// published once: of a client whose session goes on, when it is due.
+// TestLeave_Dead: a node that has died is taken out, or restarts with an empty disk. Its sessions end, so their wills
+// are published once, without their delay.
 func TestLeave_Dead(t *testing.T) {
 	for _, wiped := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -481,20 +480,14 @@ func TestLeave_Dead(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			watcher.Take() // of the client that has no session
-			converge(x)
-			publish(t, pub, mqtt.AtLeastOnce)
-			watcher.Quiet()
-			pass(time.Minute)
 			watcher.Take()
-			c, _ = x.Node(2).Connect(durable("c"))
-			for range 2 {
-				brokertest.Next[*packet.Publish](c)
-			}
-			c.Quiet()
+			watcher.Take()
+			pass(time.Minute)
+			watcher.Quiet()
+			expect(t, created(t, x.Node(2)))
 			converge(x)
 			if n := x.Node(1).Metrics.Dropped(int(mqtt.DropLinkDown)).Count(); n != 0 {
-				t.Errorf("wiped %v: %d messages that others have got count as dropped", wiped, n)
+				t.Errorf("wiped %v: %d messages count as dropped for a link", wiped, n)
 			}
 			if n := x.Node(1).Registry.Len() + x.Node(2).Registry.Len(); n != 3 {
 				t.Errorf("wiped %v: %d sessions are left, want those of watcher, pub and c", wiped, n)
@@ -561,7 +554,9 @@ func TestLeave_Accepted(t *testing.T) {
 		part(x, 1, 2)
 		part(x, 3, 2)
 		synctest.Wait()
-		c, _ = x.Node(2).Connect(durable("c"))
+		clean := durable("c")
+		clean.CleanStart = true
+		c, _ = x.Node(2).Connect(clean)
 		send(false, 7, "2")
 		left := make(chan error)
 		go func() { left <- x.Node(1).Leave() }()

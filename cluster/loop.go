@@ -10,7 +10,7 @@ import (
 
 // loop publishes what has changed at this node, and does what is due.
 func (c *Cluster) loop() {
-	n, watcher := c.node, members.NewWatcher(c.members)
+	n, watcher := c.node, members.NewWatcher(c.members, c.recovery.LinkCut)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for nextSecond, minute := (time.Time{}), (time.Time{}); ; {
@@ -64,7 +64,7 @@ func (c *Cluster) tick(now time.Time) (next time.Time) {
 
 // sweep frees what is no longer needed.
 func (c *Cluster) sweep(now time.Time) {
-	c.recovery.Sweep(now)
+	c.migrator.Sweep(now)
 	c.table.Lock()
 	defer c.table.Unlock()
 	c.table.Sweep(now)

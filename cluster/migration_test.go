@@ -38,8 +38,7 @@ func TestMigration_LargeQueue(t *testing.T) {
 // killedMigration is a migration from node 1 to node 2 during which one of them was killed.
 type killedMigration struct {
 	*clustertest.Nodes
-	c, pub   *brokertest.Client // c has sent CONNECT to node 2; pub is at node 3
-	prepared bool               // node 2 had stored the whole queue
+	c, pub *brokertest.Client // c has sent CONNECT to node 2; pub is at node 3
 }
 
 // killAtEachCommit kills a node at the first commit of a migration, in a new cluster at the second, and so on. It calls
@@ -50,15 +49,12 @@ func killAtEachCommit(t *testing.T, victim int, then func(t *testing.T, m killed
 		t.Run(fmt.Sprintf("node %d commit %d", victim, commit), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var m killedMigration
-				var at trap
 				var left atomic.Int64
-				var prepared atomic.Bool
 				unplugged := make(chan bool, 1)
 				m.Nodes = clustertest.Open(t, 3, clustertest.Options{Disk: func(b *store.Batch) {
-					if at.disk(b); left.Add(-1) == 0 {
-						was := prepared.Load() // the end of the link deletes the draft, too
+					if left.Add(-1) == 0 {
 						m.Node(victim).Unplug()
-						unplugged <- was
+						unplugged <- true
 					}
 				}})
 				m.c, m.pub = couple(m.Nodes, 1, 3)
@@ -66,11 +62,10 @@ func killAtEachCommit(t *testing.T, victim int, then func(t *testing.T, m killed
 				converge(m.Nodes)
 				publishEach(t, m.pub, numbers(3)...)
 				converge(m.Nodes)
-				at.onPrepare("c", func() { prepared.Store(true) })
 				left.Store(commit)
 				m.c = begin(t, m.Node(2), durable("c"))
 				select {
-				case m.prepared = <-unplugged:
+				case <-unplugged:
 					done = false
 					m.Node(victim).Kill()
 					then(t, m)

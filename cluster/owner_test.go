@@ -41,6 +41,8 @@ func TestCluster_Owner(t *testing.T) {
 		_, ack := connect(2, "bob", packet.Connect{ClientID: "short"})
 		return ack.Code == mqtt.Success
 	})
+	x.Node(3).Start()
+	x.Together()
 	ann, ack := connect(2, "ann", durable("c"))
 	if ack.Code != mqtt.Success {
 		t.Fatalf("ann gets %v", ack.Code)

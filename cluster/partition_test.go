@@ -34,7 +34,7 @@ func testQuorum(t *testing.T, r *rand.Rand, quorum bool) {
 	many = append(many, all[len(few):size/2+1]...)
 	var clients []*brokertest.Client
 	connect := func(n int) (accepted bool) {
-		c, ack := x.Node(n + 1).TryConnect(durable("c"))
+		c, ack := x.Node(n + 1).TryConnect(packet.Connect{ClientID: "c", CleanStart: true})
 		clients = append(clients, c)
 		return ack != nil
 	}
@@ -83,9 +83,7 @@ func testQuorum(t *testing.T, r *rand.Rand, quorum bool) {
 		x.Node(a + 1).Blind(false)
 	}
 	converge(x)
-	if _, ack := x.Node(few[0] + 1).Connect(durable("c")); ack.SessionPresent != quorum { // else it was at both generations
-		t.Errorf("%s: session present is %t", policy, ack.SessionPresent)
-	}
+	connected(1)
 }
 
 // TestPartition_Netsplit: while a member cannot be reached, each operation is refused that

@@ -23,14 +23,25 @@ func isolate(x *clustertest.Nodes, n int) {
 	synctest.Wait()
 }
 
-// replaced connects the client c to a node, and expects session present 0.
-func replaced(t *testing.T, n *clustertest.Node) *brokertest.Client {
+// created connects the client c to a node, expects session present 0, and subscribes to the filters.
+func created(t *testing.T, n *clustertest.Node, filters ...string) *brokertest.Client {
 	t.Helper()
 	c, ack := n.Connect(durable("c"))
 	if ack.Code != mqtt.Success || ack.SessionPresent {
 		t.Errorf("got %v, session present %t; want a new session", ack.Code, ack.SessionPresent)
 	}
+	for _, filter := range filters {
+		c.Subscribe(mqtt.ExactlyOnce, filter)
+	}
 	return c
+}
+
+// unavailable expects a node to refuse a client with Server unavailable.
+func unavailable(t *testing.T, n *clustertest.Node, p packet.Connect) {
+	t.Helper()
+	if _, ack := n.TryConnect(p); ack == nil || ack.Code != mqtt.ServerUnavailable {
+		t.Errorf("got %+v, want Server unavailable", ack)
+	}
 }
 
 // TestRecovery_Connect has the rows of the table in the document of package sessions. The session is at node 1, and its
@@ -58,12 +69,13 @@ func TestRecovery_Connect(t *testing.T) {
 		{name: "no expiry, owner dead", clean: true, fault: kill, want: "new"},
 		{name: "no expiry, links stall", clean: true, fault: stall(2, 3), want: "new", most: takeoverTimeout},
 		{name: "slow move", want: "present", least: busy, most: busy},
-		{name: "copies", failover: failover, fault: kill, want: "refused", least: failover, most: failover + takeoverTimeout},
+		{name: "copies", failover: failover, fault: kill, want: "closed", least: failover, most: failover + takeoverTimeout},
 		{name: "one link down", fault: func(x nodes) { part(x, 1, 2) }, want: "refused", most: takeoverTimeout},
 		{name: "one link stalls", fault: stall(2), want: "refused", most: takeoverTimeout},
-		{name: "owner dead", fault: kill, want: "new", least: takeoverTimeout / 4, most: takeoverTimeout},
-		{name: "owner long dead", fault: func(x nodes) { kill(x); pass(takeoverTimeout) }, want: "new"},
-		{name: "links stall", fault: stall(2, 3), want: "new", least: takeoverTimeout / 2, most: takeoverTimeout},
+		{name: "owner dead", fault: kill, want: "refused", least: takeoverTimeout / 4, most: takeoverTimeout},
+		{name: "owner long dead", fault: func(x nodes) { kill(x); pass(takeoverTimeout) }, want: "refused", most: takeoverTimeout},
+		{name: "replicas, one link stalls", failover: time.Minute, fault: stall(2), want: "refused", most: 3 * takeoverTimeout},
+		{name: "links stall", fault: stall(2, 3), want: "refused", least: takeoverTimeout / 2, most: takeoverTimeout},
 	} {
 		for home := 1; home <= 3; home++ {
 			t.Run(fmt.Sprint(row.name, ", home ", home), func(t *testing.T) {
@@ -82,7 +94,9 @@ func TestRecovery_Connect(t *testing.T) {
 					}
 					synctest.Wait()
 					began, got := time.Now(), "new"
-					if _, ack := x.Node(2).TryConnect(p); ack == nil || ack.Code.IsError() {
+					if _, ack := x.Node(2).TryConnect(p); ack == nil {
+						got = "closed"
+					} else if ack.Code == mqtt.ServerUnavailable {
 						got = "refused"
 					} else if ack.SessionPresent {
 						got = "present"
@@ -93,7 +107,10 @@ func TestRecovery_Connect(t *testing.T) {
 					if x.Node(1).Broker == nil {
 						x.Node(1).Start()
 					}
-					if row.want == "refused" {
+					if row.name == "links stall" {
+						x.Heal()
+					}
+					if !row.clean {
 						if _, ack := x.Node(3).Connect(p); !ack.SessionPresent {
 							t.Error("node 3 has not found the session")
 						}
@@ -108,8 +125,8 @@ func TestRecovery_Connect(t *testing.T) {
 
 // deadOwner kills node 1 with the message "queued" in the queue of the client c. The message "logged" waits for it in
 // the handoff queue of node 3, which has the publisher.
-func deadOwner(t *testing.T) (x *clustertest.Nodes, pub *brokertest.Client) {
-	x = clustertest.Start(t, 3)
+func deadOwner(t *testing.T, set ...string) (x *clustertest.Nodes, pub *brokertest.Client) {
+	x = clustertest.Start(t, 3, set...)
 	other, _ := x.Node(1).Connect(durable("other")) // so later messages go into the handoff queue, too
 	other.Subscribe(mqtt.ExactlyOnce, "a")
 	c, pub := couple(x, 1, 3)
@@ -122,54 +139,117 @@ func deadOwner(t *testing.T) (x *clustertest.Nodes, pub *brokertest.Client) {
 	return x, pub
 }
 
-// TestRecovery_OwnerReturns: a dead owner returns while the client is connected elsewhere. The connection stays, and
-// each message arrives once. That holds after a restart of the other nodes, too.
+// TestRecovery_OwnerReturns: a client is refused while its owner is down, and then finds all its messages in order.
 func TestRecovery_OwnerReturns(t *testing.T) {
-	for _, restart := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			x, pub := deadOwner(t)
-			c := replaced(t, x.Node(2))
-			publishEach(t, pub, "since")
-			if expect(t, c, "since"); restart {
-				for n := 2; n <= 3; n++ {
-					x.Node(n).Kill()
-					x.Node(n).Start()
-				}
-				c = found(t, x.Node(3))
-			}
-			x.Node(1).Start()
-			expect(t, c, "queued", "logged")
-			if atRest(t, x, 3); x.Node(1).Registry.Get(mqtt.SessionKey{ClientID: "c"}) != nil {
-				t.Error("the earlier owner still has the session")
-			}
-		})
-	}
-}
-
-// TestRecovery_OwnerTakenOut: the handoff queue for a dead owner reaches the session once, when the owner is taken out.
-func TestRecovery_OwnerTakenOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x, pub := deadOwner(t)
-		c := replaced(t, x.Node(2))
-		publishEach(t, pub, "since")
-		expect(t, c, "since")
-		if err := x.Node(2).TakeOut(x.Node(1)); err != nil {
-			t.Fatal(err)
+		x, _ := deadOwner(t)
+		unavailable(t, x.Node(2), durable("c"))
+		x.Node(1).Start()
+		converge(x)
+		if got := receiveAll(t, found(t, x.Node(2))); !slices.Equal(got, []string{"queued", "logged"}) {
+			t.Errorf("got %q", got)
 		}
-		expect(t, c, "logged")
 		atRest(t, x, 3)
 	})
 }
 
+// TestRecovery_OwnerTakenOut: the sessions of a removed node end. Their messages are dropped when the client begins a new
+// session, or after cluster.forget_after.
+func TestRecovery_OwnerTakenOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _ := deadOwner(t, "cluster.forget_after=2min")
+		if err := x.Node(2).TakeOut(x.Node(1)); err != nil {
+			t.Fatal(err)
+		}
+		expect(t, created(t, x.Node(3)))
+		for want := int64(1); want <= 2; want++ {
+			if got := x.Node(3).Metrics.Dropped(int(mqtt.DropSessionEnded)).Count(); got != want {
+				t.Errorf("%d messages are dropped, want %d", got, want)
+			}
+			pass(4 * time.Minute)
+		}
+		atRest(t, x, 3)
+	})
+}
+
+// TestRecovery_OwnerRejoins: a removed node that comes back with its sessions gets the messages that waited for it.
+func TestRecovery_OwnerRejoins(t *testing.T) {
+	for _, how := range []string{"at once", "later", "restored"} {
+		t.Run(how, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				x := clustertest.Open(t, 3, clustertest.Options{Latency: 5 * time.Millisecond})
+				c, pub := couple(x, 1, 3)
+				c.Close()
+				publishEach(t, pub, "queued")
+				pass(5 * time.Second)
+				backup := x.Node(1).Backup()
+				x.Node(1).Kill()
+				publishEach(t, pub, numbers(5)...)
+				if err := x.Node(2).TakeOut(x.Node(1)); err != nil {
+					t.Fatal(err)
+				}
+				want := append(numbers(5), "queued")
+				if how == "later" {
+					pass(2 * time.Minute)
+					x.Node(3).Kill()
+					x.Node(3).Start()
+				} else {
+					publishEach(t, pub, "between")
+					want = append(want, "between")
+				}
+				if how == "restored" {
+					x.Node(1).Restore(backup)
+					want = append(numbers(5), "between") // a backup of clustertest has no queues
+				}
+				x.Node(1).Start()
+				if how == "later" {
+					converge(x)
+				}
+				expect(t, found(t, x.Node(2)), want...)
+				atRest(t, x, 3)
+			})
+		})
+	}
+}
+
+// TestRecovery_Quorum: without a quorum, a node serves its own sessions but fences no other. Of two nodes, the one that
+// reaches etcd has the quorum.
+func TestRecovery_Quorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 2)
+		_, pub := couple(x, 2, 2)
+		p := durable("other")
+		old, _ := x.Node(1).Connect(p)
+		converge(x)
+		part(x, 1, 2)
+		x.Node(2).Blind(true)
+		p.CleanStart = true
+		unavailable(t, x.Node(2), p)
+		publishEach(t, pub, "x")
+		expect(t, found(t, x.Node(2)), "x")
+		x.Node(2).Blind(false)
+		quiesce()
+		began := time.Now()
+		c, ack := x.Node(2).Connect(p)
+		if ack.Code != mqtt.Success || time.Since(began) > 0 {
+			t.Errorf("a clean start gets %v after %v", ack.Code, time.Since(began))
+		}
+		x.Heal()
+		old.Ended()
+		c.Quiet()
+		atRest(t, x, 2)
+	})
+}
+
 // TestRecovery_CleanStart: after a clean start, the messages of the earlier generation do not arrive. The clean start
-// begins the new generation, or follows it.
+// may follow a refusal.
 func TestRecovery_CleanStart(t *testing.T) {
 	for _, first := range []bool{true, false} {
 		for _, returns := range []bool{true, false} {
 			synctest.Test(t, func(t *testing.T) {
 				x, pub := deadOwner(t)
 				if !first {
-					replaced(t, x.Node(3))
+					unavailable(t, x.Node(3), durable("c"))
 				}
 				p := durable("c")
 				p.CleanStart = true
@@ -187,52 +267,21 @@ func TestRecovery_CleanStart(t *testing.T) {
 	}
 }
 
-// TestRecovery_OwnerDiesInMigration: the old owner is killed at any commit of a migration, and stays dead. The client has
-// its queue at once if the session was prepared, else when the old owner is back.
+// TestRecovery_OwnerDiesInMigration: the old owner is killed at any commit of a migration. The client gets its session or
+// is refused, and has each message once when the old owner is back.
 func TestRecovery_OwnerDiesInMigration(t *testing.T) {
 	killAtEachCommit(t, 1, func(t *testing.T, m killedMigration) {
-		if ack := brokertest.Next[*packet.Connack](m.c); ack.Code != mqtt.Success {
+		ack := brokertest.Next[*packet.Connack](m.c)
+		if !ack.SessionPresent && ack.Code != mqtt.ServerUnavailable {
 			t.Fatal(ack.Code)
 		}
 		publishEach(t, m.pub, "3")
-		got := receiveAll(t, m.c)
-		if m.prepared && !slices.Equal(got, numbers(4)) {
-			t.Errorf("got %q from a prepared session", got)
-		}
 		m.Node(1).Start()
-		got = append(got, receiveAll(t, m.c)...)
-		if !slices.Equal(distinct(got), numbers(4)) || len(got) != 4 {
-			t.Errorf("got %q", got)
+		if converge(m.Nodes); !ack.SessionPresent {
+			m.c = found(t, m.Node(2))
 		}
+		expect(t, m.c, numbers(4)...)
 		atRest(t, m.Nodes, 3)
-	})
-}
-
-// TestRecovery_PacketIdentifier: after session present 0, a client reuses the identifier of a QoS 2 message that it has
-// not released. The new message is no repeat. The earlier owner's identifiers do not count when it is back.
-func TestRecovery_PacketIdentifier(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Start(t, 3)
-		sub, _ := x.Node(3).Connect(durable("sub"))
-		sub.Subscribe(mqtt.ExactlyOnce, "a")
-		c, _ := x.Node(1).Connect(durable("c"))
-		send := func(dup bool, id uint16, payload string) {
-			c.Send(&packet.Publish{Topic: "a", Dup: dup, QoS: mqtt.ExactlyOnce, PacketID: id, Payload: []byte(payload)})
-			brokertest.Next[*packet.Pubrec](c)
-		}
-		send(false, 6, "0")
-		send(false, 7, "1")
-		converge(x)
-		isolate(x, 1)
-		c = replaced(t, x.Node(2))
-		send(false, 7, "2")
-		x.Heal()
-		converge(x)
-		c = found(t, x.Node(1))
-		send(true, 7, "2")
-		send(false, 6, "3")
-		expect(t, sub, numbers(4)...)
-		atRest(t, x, 3)
 	})
 }
 
@@ -247,13 +296,11 @@ func TestRecovery_PacketIdentifierRanges(t *testing.T) {
 			x.Node(node).Inject(&mqtt.Message{Topic: fmt.Sprint("a/", i), QoS: mqtt.AtLeastOnce, Payload: []byte("x")})
 			return int(c.Take().PacketID) / 0x8000
 		}
+		part(x, 1, 2)
 		var at [clients]int
 		for i := range at {
 			at[i] = half(1, i)
 		}
-		converge(x)
-		part(x, 1, 2)
-		synctest.Wait()
 		for i := range at {
 			if half(2, i) == at[i] {
 				t.Errorf("both nodes begin in half %d of the packet identifiers", at[i])
@@ -262,19 +309,21 @@ func TestRecovery_PacketIdentifierRanges(t *testing.T) {
 	})
 }
 
-// TestRecovery_BothSides: a client connects to the other side of a partition, and back. After the partition it is
+// TestRecovery_BothSides: a new client connects to both sides of a partition, and back. After the partition it is
 // disconnected, and gets session present 0. No completed QoS 2 message comes again, and none is lost.
 func TestRecovery_BothSides(t *testing.T) {
 	for _, killed := range []int{0, 2, 3} { // after the partition; 0 = none
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Start(t, 3)
-			c, majority := couple(x, 2, 1)
+			majority, _ := x.Node(1).Connect(packet.Connect{ClientID: "majority", CleanStart: true})
 			minority, _ := x.Node(3).Connect(packet.Connect{ClientID: "minority", CleanStart: true})
 			isolate(x, 3)
+			created(t, x.Node(2), "a").Close()
 			pass(8 * time.Second)
-			c.Close()
-			c = replaced(t, x.Node(3))
-			c.Subscribe(mqtt.ExactlyOnce, "a")
+			c := created(t, x.Node(3), "a")
+			for range 2 { // so this record has the greater epoch
+				c = found(t, x.Node(3))
+			}
 			publishEach(t, minority, "a0", "a1")
 			expect(t, c, "a0", "a1")
 			c.Close()
@@ -289,32 +338,11 @@ func TestRecovery_BothSides(t *testing.T) {
 				x.Node(killed).Start()
 				converge(x)
 			}
-			expect(t, replaced(t, x.Node(2)), "b0", "b1")
+			expect(t, created(t, x.Node(2)), "b0", "b1")
 			expect(t, found(t, x.Node(1)))
 			atRest(t, x, 3)
 		})
 	}
-}
-
-// TestRecovery_NewOwnerCutOff: the new owner is cut off as soon as the client is there. The client's next node replaces
-// the session, and the message that was in flight comes again.
-func TestRecovery_NewOwnerCutOff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Start(t, 3)
-		c, pub := couple(x, 1, 3)
-		c.Close()
-		publishEach(t, pub, "x")
-		x.Slow(20 * time.Millisecond)
-		c = found(t, x.Node(2))
-		isolate(x, 2)
-		brokertest.Next[*packet.Publish](c)
-		c.Close()
-		c = replaced(t, x.Node(3))
-		publishEach(t, pub, "since")
-		x.Heal()
-		expect(t, c, "x", "since")
-		atRest(t, x, 3)
-	})
 }
 
 // TestRecovery_MemberCutOff: a member learns of a new generation only from the earlier owner. None of its messages is
@@ -323,14 +351,12 @@ func TestRecovery_MemberCutOff(t *testing.T) {
 	for _, filter := range []string{"a", "$share/g/a"} {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Start(t, 3)
-			c, _ := x.Node(1).Connect(durable("c"))
-			c.Subscribe(mqtt.ExactlyOnce, filter)
-			c.Close()
+			isolate(x, 2)
+			created(t, x.Node(1), filter).Close()
 			pub, _ := x.Node(3).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-			converge(x)
-			isolate(x, 1)
+			quiesce()
 			isolate(x, 3)
-			c = replaced(t, x.Node(2))
+			c := created(t, x.Node(2), filter)
 			x.Heal()
 			isolate(x, 3)
 			pass(2 * time.Second) // node 1 abandons the session
@@ -356,8 +382,7 @@ func TestRecovery_NewGenerationHasMigrated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var at trap
 		x := clustertest.Open(t, 4, clustertest.Options{Disk: at.disk, Latency: 20 * time.Millisecond})
-		c, pub := couple(x, 3, 4)
-		c.Close()
+		pub, _ := x.Node(4).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 		partition := func() {
 			part(x, 1, 4)
 			part(x, 2, 3)
@@ -365,8 +390,9 @@ func TestRecovery_NewGenerationHasMigrated(t *testing.T) {
 		}
 		partition()
 		part(x, 1, 3)
-		replaced(t, x.Node(2))
-		c = found(t, x.Node(1))
+		created(t, x.Node(3), "a").Close()
+		created(t, x.Node(2), "a")
+		c := found(t, x.Node(1))
 		drained := make(chan struct{})
 		at.onDrain(func() {
 			x.Cut(1, 3) // before it sends the records of node 2
@@ -386,49 +412,18 @@ func TestRecovery_NewGenerationHasMigrated(t *testing.T) {
 	})
 }
 
-// TestRecovery_OwnerWithoutRecords: a session has moved to a node that stalls before its records reach the client's next
-// node. The new generation has the subscriptions of the owner before.
-func TestRecovery_OwnerWithoutRecords(t *testing.T) {
+// TestRecovery_NoSecondSession: a node without a lease creates no persistent session, since it may not know the first one.
+func TestRecovery_NoSecondSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Start(t, 3)
-		p := durable(homed(x.Node(1)))
-		c, _ := x.Node(1).Connect(p)
-		c.Subscribe(mqtt.ExactlyOnce, "a")
-		pub, _ := x.Node(3).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+		x := clustertest.Open(t, 3, clustertest.Options{Failover: 15 * time.Second, FailoverAfter: 5 * time.Second})
 		converge(x)
-		part(x, 2, 3)
-		pass(takeoverTimeout)
-		x.Node(2).Connect(p)
-		synctest.Wait()
-		x.Cut(1, 2) // at the end of a link, node 1 would offer the records
-		c, _ = x.Node(3).Connect(p)
-		publishEach(t, pub, "x")
-		expect(t, c, "x")
-	})
-}
-
-// TestRecovery_OwnerDiesWithDrain: an earlier owner dies before a member knows the new generation. The member still has
-// the subscriptions for another one.
-func TestRecovery_OwnerDiesWithDrain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var at trap
-		x := clustertest.Open(t, 3, clustertest.Options{Disk: at.disk})
-		c, pub := couple(x, 1, 3)
-		c.Close()
-		isolate(x, 2)
-		replaced(t, x.Node(2))
-		drained := make(chan struct{})
-		at.onDrain(func() {
-			x.Cut(3, 1) // so node 3 cannot ask for the records of node 2
-			close(drained)
-		})
+		isolate(x, 3)
+		created(t, x.Node(1), "a")
+		if _, ack := x.Node(3).TryConnect(durable("c")); ack != nil {
+			t.Errorf("got %+v", ack)
+		}
 		x.Heal()
-		part(x, 2, 3)
-		<-drained
-		quiesce()
-		x.Node(1).Kill()
-		c = replaced(t, x.Node(3))
-		publishEach(t, pub, "x")
-		expect(t, c, "x")
+		converge(x)
+		found(t, x.Node(3))
 	})
 }

@@ -166,7 +166,9 @@ func TestLater_Will(t *testing.T) {
 				isolate(x, 3)
 			}
 			pass(time.Second)
-			c := reconnect(t, x.Node(2), device(q.persistent))
+			p := device(q.persistent)
+			p.CleanStart = true
+			c := reconnect(t, x.Node(2), p)
 			write(t, c, "will", "online")
 			if q.ended {
 				c.Send(&packet.Disconnect{})

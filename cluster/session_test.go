@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"fmt"
 	"log/slog"
-	"maps"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -306,48 +305,6 @@ func TestCluster_RetainedAtOnce(t *testing.T) {
 		x.Heal()
 		converge(x)
 	})
-}
-
-// TestCluster_DeadNode: while a node is away its clients find their subscriptions on
-// another one, publishers go on, and what waits on the dead node's disk, or for it in
-// another node's log, is delivered when it returns.
-func TestCluster_DeadNode(t *testing.T) {
-	x := clustertest.Start(t, 3)
-	c, _ := x.Node(3).Connect(durable("c"))
-	c.Subscribe(mqtt.AtLeastOnce, "a")
-	c.Close()
-	x.Together()
-	pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-	send := func(s string) {
-		t.Helper()
-		began := time.Now()
-		if code := pub.Publish(packet.Publish{Topic: "a", QoS: 1, Payload: []byte(s)}); code.IsError() {
-			t.Fatalf("%s: %v", s, code)
-		}
-		if d := time.Since(began); d > 5*time.Second {
-			t.Errorf("%s: the publisher waited %v", s, d)
-		}
-	}
-	send("on its disk")
-	x.Node(3).Stop()
-	send("in the log")
-	c, ack := x.Node(2).Connect(durable("c"))
-	if ack.SessionPresent {
-		t.Error("session present although the packet identifiers are on a dead node")
-	}
-	send("new")
-	got := map[string]int{}
-	got[string(c.Take().Payload)]++
-	x.Node(3).Start()
-	for range 2 {
-		got[string(c.Take().Payload)]++
-	}
-	if want := map[string]int{"on its disk": 1, "in the log": 1, "new": 1}; !maps.Equal(got, want) {
-		t.Errorf("got %v", got)
-	}
-	x.Together()
-	c.Quiet()
-	brokertest.Eventually(t, func() bool { return x.Node(3).Registry.Get(mqtt.SessionKey{ClientID: "c"}) == nil })
 }
 
 // TestCluster_Will: the will of a client whose node dies is published once, by one of

@@ -30,7 +30,7 @@ type attachment struct {
 	// authData is that of the last step of enhanced authentication.
 	authData    []byte
 	expires     time.Time // of the client's credential; zero = never
-	sessionLost bool      // the session was created without the node that owned it
+	sessionLost bool      // the client has also used a second session, during a partition
 	// reassess is set if the session does not say what hooks have granted to this client, and unknownOrigins if it may also
 	// have messages of ended subscriptions that it does not know, from a client with other permissions.
 	reassess, unknownOrigins bool
@@ -67,7 +67,10 @@ func (a *attachment) coordinate(now time.Time) {
 	k.Register(now, &a.reg, func(lost bool, err error) {
 		a.conn.spawn(func() {
 			defer a.conn.resumeInput()
-			if now := time.Now(); err != nil {
+			if now := time.Now(); errors.Is(err, registry.ErrUnreachable) {
+				a.conn.refuse(now, hook.Verdict{Decision: hook.Deny, Code: mqtt.ServerUnavailable, Reason: err.Error(),
+					ReasonString: registry.ErrUnreachable.Error()})
+			} else if err != nil {
 				a.conn.refuse(now, hook.Verdict{Outage: hook.ClusterOutage, Reason: err.Error()})
 			} else {
 				a.sessionLost = lost

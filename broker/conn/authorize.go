@@ -244,7 +244,7 @@ func (s *Server) MayWill(ctx context.Context, now time.Time, chain *hook.Chain, 
 	if mod != nil {
 		asked := will.Request()
 		mod.Apply(now, m)
-		if asked != will.Request() && s.KeepsAuthorization() {
+		if asked != will.Request() {
 			will.Requested = &asked
 		}
 		set(&will.Expiry, mod.Expiry) // from its publication on

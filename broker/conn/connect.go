@@ -189,7 +189,7 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 	params.Lifetime = in.conn.listener.Lifetime
 	asked := cfg.SessionExpiry(p)
 	reg := registry.Connection{Attachment: in.conn, Info: in.conn.info, CleanStart: p.CleanStart, Expiry: asked,
-		Offline: cfg.OfflineLimits(), Inherits: login.Inherits, NameOnly: !in.conn.srv.KeepsAuthorization(),
+		Offline: cfg.OfflineLimits(), Inherits: login.Inherits,
 		SuppressWills: cfg.SuppressTakeover, Owns: cfg.OwnedByUser() && !in.conn.listener.InProcess}
 	if mod != nil {
 		applyRegister(mod, &reg, &params, p)

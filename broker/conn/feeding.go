@@ -172,9 +172,6 @@ func (o *openedFeeds) closeUnused() {
 	}
 }
 
-// errOldNodes refuses a subscription whose position some replica might be unable to read.
-var errOldNodes = &FeedError{mqtt.ImplementationSpecificError, "this subscription is not available until all nodes of the cluster are upgraded"}
-
 // openFeeds opens readers for the new subscriptions to feeds among the topics of q, and refuses those that fail. Called on a
 // worker, without the lock.
 func (c *Conn) openFeeds(q *hook.Subscribe) openedFeeds {
@@ -194,10 +191,7 @@ func (c *Conn) openFeeds(q *hook.Subscribe) openedFeeds {
 			continue
 		}
 		sub.QoS = min(sub.QoS, mqtt.AtLeastOnce)
-		r, err := FeedReader(nil), error(errOldNodes)
-		if k := c.srv.Registry.Coordinator; k == nil || k.ReadsPositions() {
-			r, err = feed.Open(ctx, &FeedRequest{Client: c.info, Subscription: sub, Properties: q.Properties.User})
-		}
+		r, err := feed.Open(ctx, &FeedRequest{Client: c.info, Subscription: sub, Properties: q.Properties.User})
 		if err != nil {
 			v := feedRefusal(err)
 			t.Code, o.errs[t.Filter], o.reason = v.SubscribeCode(), err, cmp.Or(o.reason, v.ReasonString)

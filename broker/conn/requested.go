@@ -12,13 +12,6 @@ import (
 // Permissions apply to what a client asks for, not to what a plugin makes of it. So a rewritten subscription or will
 // keeps its mqtt.Request, and re-authorization repeats that request.
 
-// KeepsAuthorization reports whether sessions may record their principal and how their subscriptions and wills were authorized.
-// Nodes of earlier versions cannot read that. Called without a client's lock.
-func (s *Server) KeepsAuthorization() bool {
-	k := s.Registry.Coordinator
-	return k == nil || k.ReadsAuthorization()
-}
-
 // RequestOf returns mqtt.Subscription.Requested for a subscription that plugins have made from an entry of a SUBSCRIBE. asked
 // is the zero value if they have added it. A subscription to a feed has none: the feed says which permissions it needs.
 func (s *Server) RequestOf(asked hook.Topic, sub mqtt.Subscription) *mqtt.Request {

@@ -13,7 +13,6 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/conn"
-	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session/registry"
@@ -84,33 +83,6 @@ func (alone) Will(mqtt.SessionKey, *mqtt.Will)                                  
 func (alone) Ended(mqtt.SessionKey)                                                {}
 func (alone) Owner(mqtt.SessionKey) string                                         { return "" }
 func (alone) Announce(_ mqtt.SessionKey, _ bool, then func(error))                 { then(nil) }
-func (alone) ReadsAuthorization() bool                                             { return true }
-func (alone) ReadsPositions() bool                                                 { return true }
-
-// upgrading is a registry.Coordinator of a cluster with nodes of an earlier version.
-type upgrading struct{ alone }
-
-func (upgrading) ReadsAuthorization() bool { return false }
-func (upgrading) ReadsPositions() bool     { return false }
-
-// TestRetained_OlderNodes: a subscription gets no position while other nodes could not read it.
-func TestRetained_OlderNodes(t *testing.T) {
-	for _, k := range []registry.Coordinator{alone{}, upgrading{}} {
-		b := brokertest.Start(t, brokertest.Options{Set: []string{"max_inflight_messages=1"}, Prepare: func(b *core.Broker) {
-			b.Registry.Coordinator, b.Registry.Part = k, func() (int, int) { return 0, 1 }
-		}})
-		for i := range 200 {
-			b.Inject(&mqtt.Message{Topic: fmt.Sprint("t/", i), Payload: []byte("x"), QoS: 1, Retain: true})
-		}
-		c, _ := b.Connect(packet.Connect{Version: mqtt.V311, ClientID: "c"})
-		c.Subscribe(1, "#")
-		brokertest.Next[*packet.Publish](c)
-		rec, _ := b.Registry.Migrations().Record(mqtt.SessionKey{ClientID: "c"})
-		if got := rec.Subscriptions[0].Retained; (got != nil) != k.ReadsPositions() {
-			t.Errorf("%T: the position is %v", k, got)
-		}
-	}
-}
 
 // TestRetained_Slow: what is noted for a client that does not take its retained messages stays
 // small, on however many topics others publish.

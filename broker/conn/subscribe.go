@@ -185,9 +185,7 @@ func applyVerdicts(q *hook.Subscribe, v hook.Verdict, mod *hook.SubscribeResult)
 func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.ReasonCode,
 	byPlugin []*hook.Verdict, feeds openedFeeds, epoch uint32) (set changeSet, granted []hook.Topic) {
 	set.feeds = feeds
-	k := in.conn.srv.Registry.Coordinator
-	positions := k == nil || k.ReadsPositions()
-	requests, origins := in.conn.srv.KeepsAuthorization(), originsOf(asked, topics)
+	origins := originsOf(asked, topics)
 	byHook := in.grantedByHook(origins, topics, epoch)
 	cl := in.conn.lock()
 	defer in.conn.unlock(cl)
@@ -195,7 +193,6 @@ func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.Reas
 		refuseAll(codes, mqtt.UnspecifiedError)
 		return set, nil
 	}
-	requests = requests || !cl.Session().NameOnly()
 	in.removeRewritten(cl, asked, byPlugin, &set)
 	answer := func(i int, code mqtt.ReasonCode) {
 		if i < len(codes) {
@@ -236,12 +233,10 @@ func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.Reas
 		if in.conn.srv.feedOf(t.Subscription.Filter) != nil {
 			t.Subscription.QoS = min(t.Subscription.QoS, mqtt.AtLeastOnce)
 		}
-		if t.Subscription.Requested, t.Subscription.ByHook = nil, false; requests {
-			t.Subscription.ByHook = i < len(byHook) && byHook[i]
-			t.Subscription.Requested = in.conn.srv.requestAt(cl, origins, i, t.Subscription)
-		}
+		t.Subscription.ByHook = i < len(byHook) && byHook[i]
+		t.Subscription.Requested = in.conn.srv.requestAt(cl, origins, i, t.Subscription)
 		in.conn.checkedAt(epoch)
-		in.addSubscription(cl, t.Subscription, positions, &set)
+		in.addSubscription(cl, t.Subscription, &set)
 		answer(i, mqtt.ReasonCode(t.Subscription.QoS))
 		if len(granted) == i { // all granted so far: share topics, with a capacity that makes append copy
 			granted = topics[: i+1 : i+1]
@@ -258,9 +253,8 @@ func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.Reas
 	return set, granted
 }
 
-// addSubscription makes one subscription. positions says that the session may store its position in the retained
-// messages. Called with the lock held.
-func (in *reader) addSubscription(cl *registry.Client, sub mqtt.Subscription, positions bool, set *changeSet) {
+// addSubscription makes one subscription. Called with the lock held.
+func (in *reader) addSubscription(cl *registry.Client, sub mqtt.Subscription, set *changeSet) {
 	st, sent := cl.Session(), topic.Join(sub.ShareName, sub.Filter)
 	if st.Recorded() {
 		set.made = append(set.made, in.conn.beginChange(st, sent))
@@ -275,9 +269,8 @@ func (in *reader) addSubscription(cl *registry.Client, sub mqtt.Subscription, po
 		in.conn.srv.Router.Subscribe(in.conn.info.Key.Mountpoint, sub, cl, st.Persistent())
 	} else if from, has := in.conn.srv.Router.SubscribeRetained(in.conn.info.Key.Mountpoint, sub, cl, st.Persistent()); has {
 		job := retainJob{sub: sub, cursor: from}
-		if _, round := from.Position(); positions {
-			job.saved = st.AwaitRetained(sent, round)
-		}
+		_, round := from.Position()
+		job.saved = st.AwaitRetained(sent, round)
 		set.jobs = append(set.jobs, job) // [MQTT-3.3.1-9] to [MQTT-3.3.1-11]
 		if in.conn.srv.Registry.Coordinator != nil {
 			in.conn.noteLive()

@@ -203,12 +203,10 @@ func (b *Broker) checkSubscription(ctx context.Context, client *hook.Client, sen
 	if granted.QoS == asked.Subscription.QoS {
 		granted.QoS = min(granted.QoS, sub.QoS) // not more than SUBACK has granted
 	}
-	if granted != sub && b.Server.KeepsAuthorization() {
+	if granted != sub {
 		granted.Requested = b.Server.RequestOf(asked, granted)
 	}
-	if b.Server.KeepsAuthorization() {
-		granted.ByHook = b.Server.NeedsHook(client, asked)
-	}
+	granted.ByHook = b.Server.NeedsHook(client, asked)
 	return &granted, v
 }
 

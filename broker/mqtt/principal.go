@@ -58,11 +58,6 @@ func (p Principal) Username() string {
 	return ""
 }
 
-// NameOnly returns p as earlier versions know it: a user name in a mountpoint.
-func (p Principal) NameOnly() Principal {
-	return Identity{Mountpoint: p.Identity().Mountpoint, Name: p.Username()}.Principal()
-}
-
 // String describes p for operators, without its mountpoint.
 func (p Principal) String() string {
 	switch id := p.Identity(); {

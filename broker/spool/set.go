@@ -40,7 +40,6 @@ type Set struct {
 	ledger  *ledger.Ledger
 	node    string // its name
 	changed func()
-	trims   atomic.Pointer[func() bool]
 	sealed  atomic.Bool
 	closed  atomic.Bool
 
@@ -100,15 +99,6 @@ func (s *Set) spawn(f func()) bool {
 	}
 	s.work.Go(f)
 	return true
-}
-
-// TrimIf sets a function that reports whether all replicas of the store can apply store.Trim. While they cannot,
-// entries are removed one by one.
-func (s *Set) TrimIf(f func() bool) { s.trims.Store(&f) }
-
-func (s *Set) canTrim() bool {
-	f := s.trims.Load()
-	return f == nil || (*f)()
 }
 
 // open returns a queue of a kind, and reads it from the store if this is the first call for its name.

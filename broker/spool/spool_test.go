@@ -239,16 +239,12 @@ func TestTrim_FailsOnAFencedStore(t *testing.T) {
 	}
 }
 
-func TestTrim_WithoutRangesForOlderReplicas(t *testing.T) {
-	d, upgraded := newDisk(), false
-	set, s := open(t, d, Config{})
-	set.TrimIf(func() bool { return upgraded })
+func TestTrim_RemovesRanges(t *testing.T) {
+	d := newDisk()
+	_, s := open(t, d, Config{})
 	fill(s, 300, 1)
-	page := all(s)
-	check(s.Trim(page[99].Number))
-	upgraded = true
-	check(s.Trim(page[199].Number))
-	if d.kinds[store.Complete] != 100 || d.kinds[store.Trim] != 1 || len(all(s)) != 100 {
+	check(s.Trim(all(s)[199].Number))
+	if d.kinds[store.Complete] != 0 || d.kinds[store.Trim] != 1 || len(all(s)) != 100 {
 		t.Errorf("operations: %v", d.kinds)
 	}
 }

@@ -116,7 +116,7 @@ func (s *Spool) Trim(through uint64, rejected ...Rejected) error {
 // remove commits b together with the removal of the entries up to a number, whose marks are list. Called with
 // s.removing held.
 func (s *Spool) remove(through uint64, list []mark, b *store.Batch) error {
-	if len(list) >= minRange && s.set.canTrim() {
+	if len(list) >= minRange {
 		b.Add(store.Op{Kind: store.Trim, Key: s.key, Entry: store.Entry{Queued: mqtt.Queued{Number: through}}})
 	} else {
 		for _, m := range list {

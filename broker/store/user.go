@@ -14,9 +14,6 @@ type User struct {
 	Ended     string // ended subscriptions whose messages may remain, in a form of package session
 }
 
-// UnknownUser is the user name of a session on an unreachable node. No client can have it [MQTT-1.5.4-2].
-const UnknownUser = "\x00"
-
 // Session.Username is principalPrefix and fields. Earlier versions know only [ownedPrefix] NAME [grantsSeparator GRANTS].
 const (
 	principalPrefix = "\x00\x02"

@@ -23,7 +23,7 @@ func TestUser_RoundTrip(t *testing.T) {
 }
 
 func TestUser_FormOfEarlierVersions(t *testing.T) {
-	u := User{Principal: mqtt.Identity{Source: "users", Name: "kim"}.Principal().NameOnly(), Owned: true, Grants: "{}", Ended: "x"}
+	u := User{Principal: mqtt.Identity{Name: "kim"}.Principal(), Owned: true, Grants: "{}", Ended: "x"}
 	if got := u.Encode(); got != "\x00=kim\x00\x01{}" {
 		t.Errorf("got %q", got)
 	}

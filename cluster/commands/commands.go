@@ -52,8 +52,8 @@ func (c *Commands) List(stop func()) []admin.Command {
 		{
 			Path: "cluster leave", Doc: "Remove a node from the cluster\n\n" +
 				"A running node migrates its sessions, their messages and its spools to the other nodes, then stops.\n" +
-				"If the node is down, the other nodes take over its sessions and subscriptions; messages on\n" +
-				"its disk are delivered if it rejoins later (lunemq rejoin on its machine).\n\n" +
+				"If the node is down and has not failed over, its sessions end, and their clients must subscribe again.\n" +
+				"Their queued messages are delivered only if it rejoins later (lunemq rejoin on its machine).\n\n" +
 				"If this command is interrupted (^C, a lost terminal), the node stays in the cluster, accepts\n" +
 				"clients again, and keeps the sessions that it has not migrated. Run it again to continue.", Changes: true,
 			Args: []admin.Arg{{Name: "node", Doc: "nodename of the node"}},

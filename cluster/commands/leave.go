@@ -61,7 +61,7 @@ func (c *Commands) leave(ctx context.Context, x *admin.Call, stop func()) (admin
 func (c *Commands) outcome(n membership.Node) admin.Text {
 	text := fmt.Sprintf("Persistent sessions migrated to the other nodes, with their messages: %d.\n", len(c.Members.Sessions(n)))
 	if c.Node.HasReplicas(n) && len(c.Node.Directory.View().Members) == 3 {
-		text += "Two nodes remain, so stores are not replicated. Until a third node joins, losing a disk loses its messages.\n"
+		text += "Two nodes remain, so stores are not replicated. Until a third node joins, the sessions of a node are unavailable while it is down, and losing a disk loses its messages.\n"
 	}
 	return admin.Text(text + "Done")
 }
@@ -84,16 +84,13 @@ func (c *Commands) takeOut(ctx context.Context, x *admin.Call, m membership.Memb
 	case m.Alive:
 		return nil, fmt.Errorf("%s has no link to this node, but its lease in etcd has not expired: if it is down, try again in half a minute; if it is running, run cluster leave on that node", m.Name)
 	case c.Node.HasReplicas(m.ID) && !force:
-		return nil, fmt.Errorf("%s has replicas on other machines and is not running anywhere: wait for its failover (cluster show says what it needs); with --yes it leaves, and messages queued for its clients or in its spools are lost", m.Name)
+		return nil, fmt.Errorf("%s has replicas on other machines and is not running anywhere: wait for its failover (cluster show says what it needs); with --yes it leaves, its sessions end, and messages queued for its clients or in its spools are lost", m.Name)
 	}
-	count, err := c.Recovery.ReassignDead(ctx, m.ID)
-	if err == nil {
-		err = strike(ctx, c.Node.Directory, m.ID)
-	}
-	if err != nil {
+	count := len(c.Members.Sessions(m.ID))
+	if err := strike(ctx, c.Node.Directory, m.ID); err != nil {
 		return nil, err
 	}
-	return admin.Text(fmt.Sprintf("Done. Persistent sessions of %s that continue on the other nodes: %d. Messages on its disk are delivered if it rejoins (lunemq rejoin on its machine).", m.Name, count)), nil
+	return admin.Text(fmt.Sprintf("Done. Persistent sessions that have ended with %s: %d. Their clients get new sessions and must subscribe again. Messages that were queued for them are delivered only if it rejoins (lunemq rejoin on its machine).", m.Name, count)), nil
 }
 
 // leaves reports whether a node leaves the cluster within a lease. Its link may end before its answer arrives.
@@ -214,7 +211,7 @@ func (c *Commands) empty(ctx context.Context) error {
 			}
 			return true
 		})
-		c.Recovery.Reassign(ctx, n.Self, names, round)
+		c.Recovery.Reassign(ctx, names, round)
 		why := c.unfinished()
 		if why == "" {
 			why = c.flush(ctx)

@@ -50,7 +50,7 @@ type cell struct {
 	Uint     *uint64  `cbor:"4,keyasint,omitempty"`
 	Float    *float64 `cbor:"5,keyasint,omitempty"`
 	UnixNano *int64   `cbor:"6,keyasint,omitempty"`
-	// IsLines marks a String that is an admin.Lines. Nodes of earlier versions read it as a string.
+	// IsLines marks a String that is an admin.Lines.
 	IsLines bool `cbor:"7,keyasint,omitempty"`
 }
 

@@ -27,6 +27,7 @@ func (t *Table) Receive(now time.Time, from Node, m Message) error {
 	case *Records:
 		t.records(now, p, m)
 	case *Digest:
+		t.clock.synchronize(now, m.Clock)
 		return t.digest(now, p, m)
 	case *Want:
 		t.wanted(p, m)
@@ -64,9 +65,8 @@ func (t *Table) records(now time.Time, p *peer, m *Records) {
 		t.want(now, p, l, s, s.Have, false)
 		return
 	case m.Last > s.Have:
-		if t.apply(now, l, s, m, s.Have) {
-			s.Have = m.Last
-		}
+		t.apply(now, l, s, m, s.Have)
+		s.Have = m.Last
 	}
 	t.st.Mark(l, s.Marks)
 	if m.More && l.Node != p.node && !m.Reset && s.from == p.node {
@@ -75,31 +75,20 @@ func (t *Table) records(now time.Time, p *peer, m *Records) {
 	}
 }
 
-// apply stores the records of another node's log that follow a number. It stops before a record with a
-// stamp too far ahead, and then returns false.
-func (t *Table) apply(now time.Time, l Log, s *logState, m *Records, have Seq) bool {
-	limit := ClockAt(now.Add(maxAhead))
+// apply stores the records of another node's log that follow a number.
+func (t *Table) apply(now time.Time, l Log, s *logState, m *Records, have Seq) {
 	for _, r := range m.Records {
 		if r.Seq <= have {
 			continue
 		}
-		if r.Stamp.Clock > limit {
-			s.ahead = r.Stamp.Clock
-			return false
-		}
-		t.observe(r.Stamp.Clock)
+		t.clock.synchronize(now, r.Stamp.Clock)
 		if old, had := t.st.Get(l, r.Kind, r.Key); !had || old.Seq < r.Seq || m.Reset && !old.same(&r) {
 			t.change(l, r.Kind, r.Key, func() { t.keep(l, s, r) })
 			if r.Kind&Shared != 0 && r.Op != Withdraw {
 				t.yieldIfSuperseded(r.Kind, r.Key)
 			}
 		}
-		if have != 0 {
-			s.Have = max(s.Have, r.Seq)
-		}
 	}
-	s.ahead = 0
-	return true
 }
 
 // applyReset handles a page of a log that is sent from its beginning.
@@ -116,10 +105,7 @@ func (t *Table) applyReset(now time.Time, p *peer, s *logState, m *Records) {
 	for _, r := range m.Records {
 		x.seen[recordKey{r.Kind, r.Key}] = true
 	}
-	if !t.apply(now, m.Log, s, m, 0) {
-		s.reset = nil
-		return
-	}
+	t.apply(now, m.Log, s, m, 0)
 	x.at = m.Last
 	if m.More {
 		return

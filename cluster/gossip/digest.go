@@ -30,16 +30,12 @@ func (t *Table) Tick(now time.Time) time.Time {
 		return t.next
 	}
 	t.next = beat.Next(now, digestEvery)
+	t.Clock(now) // for the digest
 	complete := t.complete(now)
 	for _, l := range slices.SortedFunc(maps.Keys(t.logs), Log.compare) {
 		s := t.logs[l]
 		if s.from != 0 && now.Sub(s.asked) >= wantAgain {
 			s.from = 0
-		}
-		if s.ahead != 0 && s.ahead <= ClockAt(now.Add(maxAhead)) {
-			if p := t.peers[l.Node]; p != nil {
-				t.want(now, p, l, s, s.Have, false)
-			}
 		}
 		if complete {
 			t.forget(now, l, s)

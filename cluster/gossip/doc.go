@@ -26,5 +26,7 @@
 // sent the clock up to which deletions were forgotten, and withdraws its older records that the peer
 // no longer has.
 //
+// Stamps and digests carry the cluster clock ([Clock]), so the wall clocks of the nodes need not agree.
+//
 // Read first: logs.go, then table.go and apply.go.
 package gossip

@@ -13,7 +13,6 @@ type logState struct {
 	puts  int
 	tombs []tomb // deletions and withdrawals, by number
 	reset *reset // set while the log is sent from its beginning
-	ahead Clock  // of the record that is held back, 0 if none is
 	// behind is Have + 1 at the writer's last digest, so that 0 is none.
 	behind Seq
 	asked  time.Time
@@ -48,7 +47,7 @@ func (t *Table) load(l Log, m Marks) {
 		if r.Op != Put {
 			s.tombs = append(s.tombs, tomb{r.Seq, r.Kind, r.Key})
 		}
-		t.observe(r.Stamp.Clock)
+		t.clock.observe(r.Stamp.Clock)
 		if l.Node == t.c.Self {
 			s.Have = max(s.Have, r.Seq)
 		}
@@ -71,22 +70,6 @@ func (t *Table) peek(l Log) logState {
 		return *s
 	}
 	return logState{}
-}
-
-// Clock returns a stamp's clock for now: later than every clock given or seen. Unlike the other methods, it
-// is safe for concurrent use.
-func (t *Table) Clock(now time.Time) Clock {
-	t.observe(ClockAt(now) - 1)
-	return Clock(t.clock.Add(1))
-}
-
-// observe advances the clock to c, unless it is further ahead.
-func (t *Table) observe(c Clock) {
-	for {
-		if old := t.clock.Load(); old >= uint64(c) || t.clock.CompareAndSwap(old, uint64(c)) {
-			return
-		}
-	}
 }
 
 // Put gives a key a value in this node's log, durable or of this incarnation. A key of a kind that is not shared must
@@ -129,7 +112,7 @@ func (t *Table) write(durable bool, r Record) bool {
 	if best.Stamp.Compare(r.Stamp) > 0 {
 		return false
 	}
-	t.observe(r.Stamp.Clock)
+	t.clock.observe(r.Stamp.Clock)
 	t.change(l, r.Kind, r.Key, func() {
 		t.add(l, r)
 		t.yield(r.Kind, r.Key, l)

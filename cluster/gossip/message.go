@@ -26,6 +26,7 @@ type LogMark struct {
 // hash of that list.
 type Digest struct {
 	Hash  uint64
+Clock Clock // the latest reading of the sender
 	Full  bool
 	Reply bool // the digest needs no answer
 	Marks []LogMark

@@ -164,6 +164,11 @@ func (t *Table) Outgoing(n Node) []Message {
 		out = append(out, t.full(p, !p.wantsReply))
 		p.digestDue, p.wantsReply = false, false
 	}
+	for _, m := range out {
+		if d, is := m.(*Digest); is {
+			d.Clock = t.clock.observe(0)
+		}
+	}
 	if len(p.serving) > 0 {
 		x := &p.serving[0]
 		m := t.page(x.Log, x.at)

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"hash/fnv"
-	"time"
 
 	"github.com/lunemq/lunemq/cluster/membership"
 )
@@ -48,15 +47,6 @@ const (
 	Delete             // removes the value, everywhere
 	Withdraw           // cancels this log's earlier record of the key
 )
-
-// Clock is a hybrid logical clock: milliseconds since 1970 in the upper 48 bits, microseconds in the
-// next 10, and a counter in the lower 6 that may overflow into them (Kulkarni et al. 2014).
-type Clock uint64
-
-// ClockAt returns the first stamp of a moment.
-func ClockAt(t time.Time) Clock {
-	return Clock(t.UnixMilli())<<16 | Clock(t.Nanosecond()/1000%1000)<<6
-}
 
 // Stamp orders records of one shared key: the epoch first, then the clock, then
 // the node. Kinds of one writer have the zero stamp.

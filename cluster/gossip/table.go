@@ -4,16 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
-const (
-	digestEvery = time.Second
-	maxAhead    = time.Minute // stamps further ahead are held back
-)
+const digestEvery = time.Second
 
 // Config configures a Table.
 type Config struct {
@@ -56,7 +52,7 @@ type Change struct {
 type Table struct {
 	c       Config
 	st      Storage
-	clock   atomic.Uint64     // the newest Clock given or seen
+	clock   clusterClock
 	logs    map[Log]*logState // this node's logs and its replicas of the others
 	changes []Change          // since the last call of Changes
 	scratch []Version         // see versions
@@ -87,6 +83,7 @@ func New(now time.Time, c Config, st Storage) *Table {
 	t := &Table{
 		c:       c,
 		st:      st,
+		clock:   clusterClock{start: now, offset: now.UnixMicro()},
 		logs:    map[Log]*logState{},
 		members: map[Node]*member{},
 		peers:   map[Node]*peer{},
@@ -100,6 +97,7 @@ func New(now time.Time, c Config, st Storage) *Table {
 		}
 		t.load(l, m)
 	}
+	t.clock.synchronize(now, t.clock.latest)
 	for _, durable := range []bool{false, true} {
 		l := Log{c.Self, durable}
 		s := t.log(l)

@@ -61,8 +61,8 @@ func (w *world) check() (wrong []string) {
 			bad("the table of %d differs from that of %d", h.id, first.id)
 		}
 		for l, s := range h.t.logs {
-			if len(s.tombs) > 0 || s.ahead != 0 {
-				bad("node %d keeps %d deletions of %d and holds back clock %d", h.id, len(s.tombs), l.Node, s.ahead)
+			if len(s.tombs) > 0 {
+				bad("node %d keeps %d deletions of %d", h.id, len(s.tombs), l.Node)
 			}
 			if w.nodes[l.Node] == nil {
 				bad("node %d has a log of %d, which has left", h.id, l.Node)

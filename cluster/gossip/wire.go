@@ -11,7 +11,7 @@ import (
 // Layout of a message: one byte for its type, then
 //
 //	Records  log, flags (1 reset, 2 merge, 4 more), prev, last - prev, count, records
-//	Digest   flags (1 full, 2 reply), hash (8 bytes);
+//	Digest   flags (1 full, 2 reply), hash (8 bytes), clock (8 bytes);
 //	         full: count, (log, have, forgot, sum (8 bytes)) ..., overruled, accepted, floor
 //	Want     log, flags (1 merge), after
 //	log      node (8 bytes), 1 byte: 1 = durable
@@ -53,6 +53,7 @@ func (m *Want) append(dst []byte) []byte {
 func (m *Digest) append(dst []byte) []byte {
 	dst = append(dst, typeDigest, flags(m.Full, m.Reply))
 	dst = binary.BigEndian.AppendUint64(dst, m.Hash)
+	dst = binary.BigEndian.AppendUint64(dst, uint64(m.Clock))
 	if !m.Full {
 		return dst
 	}
@@ -148,7 +149,7 @@ func Decode(p []byte) (Message, error) {
 
 func (r *reader) digest() *Digest {
 	f := r.flag(4)
-	d := &Digest{Full: f&1 != 0, Reply: f&2 != 0, Hash: r.Uint64()}
+	d := &Digest{Full: f&1 != 0, Reply: f&2 != 0, Hash: r.Uint64(), Clock: Clock(r.Uint64())}
 	if !d.Full {
 		return d
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
-	"github.com/lunemq/lunemq/cluster/transport/link"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
@@ -126,12 +125,8 @@ func (n network) Others() (names []string, ok bool) {
 
 func (n network) Call(ctx context.Context, member string, request []byte, each func([]byte) error) error {
 	m, _ := n.node.Directory.View().Named(member)
-	switch s := n.members.Mesh().State(m.ID); {
-	case m.ID == n.node.Self:
-	case !s.Up:
+	if m.ID != n.node.Self && !n.members.Linked(m.ID) {
 		return call.ErrNoLink
-	case s.Version < link.SharedRecords: // it would close the link
-		return errors.New("it runs an earlier version")
 	}
 	return n.calls.Call(ctx, m.ID, call.Records, request, each)
 }

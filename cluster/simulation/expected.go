@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/lunemq/lunemq/cluster/simulation/history"
 )
@@ -32,13 +31,6 @@ var knownDefects = []struct {
 		return left >= 0 && r[:sent+left].isCutOff(r[sent].Node)
 	}},
 	{"migration-stuck", func(f history.Finding, r round) bool { return f.Rule == MigrationStuck && r.has(history.Bypassed) }},
-	{"replaced-session", func(f history.Finding, r round) bool {
-		if f.Rule == NotDrained && strings.Contains(f.Text, "the spool queue.") {
-			return r.wasReplaced("worker0") && r.wasReplaced("worker1")
-		}
-		lost := f.Rule == NotReleased || f.Rule == history.MessageLost && f.Client == streamReader
-		return lost && r.wasReplaced(f.Client)
-	}},
 }
 
 // round has the events between the healthy states before and after the message or client of a finding.
@@ -48,10 +40,6 @@ func (r round) any(f func(history.Event) bool) bool { return slices.ContainsFunc
 
 func (r round) has(k history.Kind) bool {
 	return r.any(func(e history.Event) bool { return e.Kind == k })
-}
-
-func (r round) wasReplaced(client string) bool {
-	return r.any(func(e history.Event) bool { return e.Kind == history.Replaced && e.Client == client })
 }
 
 // nodeOf returns the node to which a message was first sent.
@@ -79,9 +67,6 @@ func (r round) isCutOff(node int) bool {
 // expectedFailure returns the name of the known defect that explains a finding, or "".
 func expectedFailure(events []history.Event, f history.Finding) string {
 	from, to := history.Span(events, f)
-	if f.Client == streamReader { // a subscription that it has lost stays lost
-		from = 0
-	}
 	for _, d := range knownDefects {
 		if d.explains(f, events[from:to]) {
 			return d.name

@@ -168,29 +168,38 @@ func (x injection) freeze() func() {
 	}
 }
 
-// maxSkew is the largest error of a clock. Nodes hold back changes that are dated more than a minute ahead.
-const maxSkew = 100 * time.Second
+// maxSkew is the largest error of a clock.
+const maxSkew = time.Hour
 
-// skewClock steps a clock. A small error may stay.
+// outrunClocks sets all wall clocks ahead of every time that they have shown. Otherwise sessions and delayed messages that
+// were dated by a wrong clock would be due only after hours.
+func (w *world) outrunClocks() {
+	for _, m := range w.members() {
+		w.change(func() { m.setClock(3 * maxSkew) })
+	}
+}
+
+func (m *machine) setClock(offset time.Duration) {
+	if m.clock = offset; m.process != nil {
+		m.process.goroutines.SetClock(offset)
+	}
+}
+
+// skewClock steps a clock. The error may stay, and the cluster must recover all the same.
 func (x injection) skewClock() func() {
 	if !sched.Deterministic {
 		return nil
 	}
 	m := x.m
 	set := func(limit time.Duration) {
-		offset := upTo(x.rand, 2*limit) - limit
+		offset := pick(x.rand, upTo(x.rand, 2*limit)-limit, limit, -limit)
 		x.note("the clock of node %d is off by %v", m.number, offset.Round(time.Millisecond))
-		x.change(func() {
-			m.clock = offset
-			if m.process != nil {
-				m.process.goroutines.SetClock(offset)
-			}
-		})
+		x.change(func() { m.setClock(offset) })
 	}
 	m.disturb()
 	x.history.Add(history.Event{Kind: history.Skewed, Node: m.number})
-	set(pick(x.rand, time.Second, 25*time.Second, maxSkew))
-	return func() { set(pick(x.rand, time.Millisecond, 5*time.Second)) }
+	set(pick(x.rand, time.Second, 25*time.Second, maxSkew, maxSkew))
+	return func() { set(pick(x.rand, time.Millisecond, 5*time.Second, maxSkew)) }
 }
 
 func (x injection) loseDisk() func() {

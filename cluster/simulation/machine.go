@@ -343,10 +343,6 @@ func (p *process) observe(e cluster.Event) {
 	switch e.Kind {
 	case cluster.SessionMigrated:
 		x.Kind = history.Migrated
-	case cluster.SessionReplaced:
-		x.Kind = history.Replaced
-	case cluster.BacklogPostponed:
-		x.Kind = history.Postponed
 	case cluster.BacklogKept:
 		p.machine.w.report.cover("backlogs in transit")
 		return

@@ -70,7 +70,7 @@ func (w *world) result() history.Result {
 	for _, e := range events {
 		fmt.Fprintln(hash, int64(e.At), e)
 		switch e.Kind {
-		case history.Acked, history.Repeated, history.Migrated, history.Replaced, history.Refused, history.Started, history.FailedOver:
+		case history.Acked, history.Repeated, history.Migrated, history.Refused, history.Started, history.FailedOver:
 			res.Covered["event "+string(e.Kind)]++
 		}
 	}

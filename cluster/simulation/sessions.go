@@ -101,7 +101,7 @@ func (w *world) expiry() {
 	})
 	w.checks = append(w.checks, func() {
 		if skewed {
-			time.Sleep(2 * maxSkew)
+			time.Sleep(200 * time.Second)
 		}
 		for len(gone) > 0 {
 			c := <-gone

@@ -61,7 +61,7 @@ const (
 	faultPhase = 12 * time.Second // new faults begin for so long in each round
 	aftermath  = 4 * time.Second  // clients continue for so long after the last one has ended
 	lullAfter  = 8 * time.Second  // covers a failover
-	// recoveryLimit is the time in which a cluster without faults must become healthy. It exceeds maxSkew.
+	// recoveryLimit is the time in which a cluster without faults must become healthy.
 	recoveryLimit = 4 * time.Minute
 
 	// Messages, reconnects and faults come in short bursts, so that few of them cause many collisions.
@@ -127,6 +127,9 @@ func (w *world) finish() {
 		w.report.add(NoService, "clients could not finish their work in a healthy cluster")
 		return
 	}
+	if round(w.history.Events()).has(history.Skewed) {
+		w.outrunClocks()
+	}
 	time.Sleep(max(maxDelay, sessionExpiry) + time.Second)
 	if !w.await(NotDrained, w.undrained) {
 		return
@@ -142,10 +145,7 @@ func (w *world) finish() {
 		f()
 	}
 	checks := []func([]history.Event) []history.Finding{history.Missing, history.Twice, history.Inverted, history.Mixed,
-		history.Stray, history.Unrefused, history.Stale, history.Unequal, history.Wills}
-	if w.plan.Replicas > 1 {
-		checks = append(checks, history.Absent)
-	}
+		history.Stray, history.Unrefused, history.Stale, history.Unequal, history.Wills, history.Absent}
 	for _, f := range checks {
 		w.report.addFindings(f(w.history.Events())...)
 	}

@@ -182,7 +182,7 @@ func moved(x *release) {
 	x.resume("mqtt-lunemq-1", "moved", "waits")
 }
 
-// wiped: a pod is lost with its disk. Its clients keep their subscriptions.
+// wiped: a pod is lost with its disk. Its sessions continue from the replicas.
 func wiped(x *release) {
 	x.leave("mqtt-lunemq-2", "wiped")
 	x.kubectl("delete pvc data-mqtt-lunemq-2 --wait=false")
@@ -190,7 +190,7 @@ func wiped(x *release) {
 	x.together(3)
 	x.send("mqtt-lunemq-0", "wiped", "later")
 	c, _ := x.connect("mqtt-lunemq-2", "wiped")
-	for string(c.Take().Payload) != "later" { // with replicas, what waited on the disk comes first
+	for string(c.Take().Payload) != "later" { // what waited on the disk comes first
 	}
 	c.Close()
 	if out := x.admin("mqtt-lunemq-2", "retain", "show"); !strings.Contains(out, "kept") {

@@ -92,7 +92,7 @@ var (
 		Command: "query SELECT topic, payload_size FROM retain_srv ORDER BY payload_size DESC LIMIT 10"})
 
 	NodeDown = declare(Entry{Text: "node_down", Number: 40, Severity: Critical, Subject: "node",
-		Help:    "A cluster node is unreachable. Its clients keep their subscriptions on the other nodes, and messages for it are queued. Clears when it is reachable again or has left the cluster.",
+		Help:    "A cluster node is unreachable. This node cannot serve its persistent sessions, and messages for it are queued. Clears when it is reachable again or has left the cluster.",
 		Remedy:  "start the node or repair the network to it; if its machine is lost permanently, see REPLACING A MACHINE in lunemq-cluster(7)",
 		Command: "cluster show"})
 
@@ -107,7 +107,7 @@ var (
 		Command: "cluster show"})
 
 	ClocksDiffer = declare(Entry{Text: "clocks_differ", Number: 43, Severity: Warning, Subject: "node",
-		Help:    "The clocks of two nodes differ. The difference is over half a second, so that the older of two retained messages may replace the newer one. Clears when the clocks agree.",
+		Help:    "The clocks of two nodes differ. The difference is over half a second, so that messages and sessions may expire early or late. Clears when the clocks agree.",
 		Remedy:  "run chrony or systemd-timesyncd on all nodes",
 		Command: "doctor"})
 

@@ -64,7 +64,7 @@ var clusterEntries = []Entry{
 	{Name: "cluster_failovers", Field: "Failovers", Unit: "failovers", OID: "10.21", Help: "Failovers of other nodes to this machine."},
 	{Name: "cluster_failover_milliseconds", Field: "FailoverTime", Kind: KindGauge, Unit: "milliseconds", OID: "10.22", Help: "Duration of the last failover to this machine, from the last message of the node's previous machine until the node was ready; 0 if there was none."},
 	{Name: "cluster_session_migrations", Field: "SessionMigrations", Unit: "sessions", OID: "10.23", Help: "Sessions that migrated to this node."},
-	{Name: "cluster_sessions_replaced", Field: "SessionsReplaced", Unit: "sessions", OID: "10.24", Help: "Sessions that this node replaced by new ones because their node was unreachable."},
+	{Name: "cluster_sessions_replaced", Field: "SessionsReplaced", Unit: "sessions", OID: "10.24", Help: "Persistent sessions that a clean start at this node replaced while their node was unreachable."},
 }
 
 // The balance holds from the start of the process, so a reset does not

@@ -138,7 +138,7 @@ var cluster = dashboard{"cluster", "Cluster", []graph{
 		help:  "By the machine that took over, including the time to notice the failure.",
 		lines: []line{{metric: "cluster_failover_milliseconds", by: byNode}}},
 	{title: "Session migrations", unit: rate("sessions"), sparse: true,
-		help: "Clients that reconnect to another node. A session is replaced if its node is unreachable.",
+		help: "Clients that reconnect to another node. A clean start replaces a session whose node is unreachable.",
 		lines: []line{
 			{metric: "cluster_session_migrations", legend: "migrated", color: blue},
 			{metric: "cluster_sessions_replaced", legend: "replaced", color: red}}},

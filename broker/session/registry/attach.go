@@ -25,7 +25,6 @@ type Connection struct {
 	SuppressWills bool   // suppress_lwt_on_session_takeover
 	Owns          bool   // the session belongs to the user of Info alone: session_owner = user
 	Inherits      string // see hook.Login.Inherits
-	NameOnly      bool   // a node of the cluster may be unable to read a principal
 	// Ready is called, perhaps by Attach, once the previous connections have
 	// processed their packets. New packets must not overtake those.
 	Ready func()
@@ -159,7 +158,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	n.Attachment.Joined(c)
 	c.setExpiry(n.Expiry)
 	c.setPayer(Payer(n.Info))
-	c.st.Principal, c.st.Owned, c.st.Started = n.principalFor(c.st), n.Owns, uint32(now.Unix())
+	c.st.Principal, c.st.Owned, c.st.Started = n.Info.Principal, n.Owns, uint32(now.Unix())
 	c.st.Grants = n.Info.Grants()
 	c.Account()
 	c.confine()

@@ -10,12 +10,16 @@ import (
 // ErrUnconfirmed is wrapped by the errors of Coordinator.Announce.
 var ErrUnconfirmed = errors.New("the subscription was not confirmed in time; the client can retry")
 
+// ErrUnreachable is wrapped by an error of Coordinator.Register that may last until an operator acts. The client gets a
+// CONNACK with Server unavailable, so that it can try another server. Spec: MQTT 5.0 §3.2.2.2.
+var ErrUnreachable = errors.New("the session of this client is on an unreachable node")
+
 // Coordinator ensures that a client has one session in the whole cluster. Its methods must not
 // block.
 type Coordinator interface {
 	// Register is called for a client that may connect, before its connection gets the session. then is
 	// called once, perhaps before Register returns, without any lock held by the caller: the session,
-	// wherever it was, is in this registry now. fresh is set if it was created without its previous owner:
+	// wherever it was, is in this registry now. fresh is set if the client has also used a second session:
 	// the client must be told that no session is present. An error refuses the client.
 	Register(now time.Time, n *Connection, then func(fresh bool, err error))
 	// Owner returns the user that has a client's session on another node, as store.Session has it;
@@ -29,11 +33,6 @@ type Coordinator interface {
 	// not waited for, unless the session is persistent and the cluster has replicas. After an error the
 	// subscriptions must not be acknowledged.
 	Announce(key mqtt.SessionKey, persistent bool, then func(error))
-	// ReadsPositions reports whether all nodes can read a subscription with mqtt.Subscription.Retained. Called without
-	// any lock.
-	ReadsPositions() bool
-	// ReadsAuthorization is ReadsPositions for the principal of a session, mqtt.Request and mqtt.Subscription.ByHook.
-	ReadsAuthorization() bool
 	// Will reports the client's new will. w is nil if the client has no connection with a will, or if its
 	// will was published. Called with the client's lock held.
 	Will(key mqtt.SessionKey, w *mqtt.Will)

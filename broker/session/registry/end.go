@@ -102,7 +102,7 @@ func (r *Registry) dropLate(key mqtt.SessionKey, held []mqtt.Queued) {
 	}
 	r.with(key, func(c *Client) {
 		var b store.Batch
-		for _, it := range held { // not store.Trim, which replicas of an earlier version lack
+		for _, it := range held {
 			if c.st.Recorded() && c.st.Follows(it.Number) {
 				b.Add(store.Op{Kind: store.Complete, Key: key, Entry: store.Entry{Queued: mqtt.Queued{Number: it.Number}}})
 			}

@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -17,8 +16,6 @@ func (c *Client) forbids(topic string) bool {
 		return false
 	case c.info != nil:
 		return !c.info.MayReceive(topic)
-	case strings.HasPrefix(c.st.Principal.Username(), store.UnknownUser): // its permissions are not known before it connects
-		return false
 	}
 	return c.reg.MightReceive != nil && !c.reg.MightReceive(c.key, c.st.Principal.Username(), c.st.Grants, topic)
 }

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"github.com/lunemq/lunemq/broker/mqtt"
-	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -36,16 +35,5 @@ func (n *Connection) MayHave(earlier mqtt.Principal, owned bool) bool {
 
 // Owner returns the owner of the connection's session, for other nodes.
 func (n *Connection) Owner() store.User {
-	if n.NameOnly {
-		return store.User{Principal: n.Info.Principal.NameOnly(), Owned: n.Owns}
-	}
 	return store.User{Principal: n.Info.Principal, Owned: n.Owns}
-}
-
-// principalFor returns the principal to record in a session. If that has one already, all nodes can read it.
-func (n *Connection) principalFor(st *session.State) mqtt.Principal {
-	if st.NameOnly() {
-		return n.Owner().Principal
-	}
-	return n.Info.Principal
 }

@@ -33,7 +33,7 @@ func (r *Registry) Reserve(n *Connection, b *store.Batch) error {
 	rec := c.st.Record()
 	if persistent && !n.CleanStart && c.st.Persistent() && !n.Replaces(c.st.Principal, c.st.Owned) { // it is resumed
 		u := c.st.User()
-		u.Principal, u.Owned, u.Grants = n.principalFor(c.st), n.Owns, n.Info.Grants().Encode()
+		u.Principal, u.Owned, u.Grants = n.Info.Principal, n.Owns, n.Info.Grants().Encode()
 		rec.Username, rec.Expiry = u.Encode(), n.Expiry
 		n.session = c.st
 	}

@@ -4,14 +4,12 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin/query"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
-	"github.com/lunemq/lunemq/broker/store"
 )
 
 // Sources returns the sources for queries about sessions, queues, subscriptions and messages. All
@@ -179,7 +177,7 @@ func (c *Client) Info(subscriptions bool) (i Info, ok bool) {
 	}
 	s := c.st
 	queued, bytes := s.Queued()
-	i = Info{Client: c.info, Will: c.will, Grants: s.Grants, Key: c.key, Username: strings.TrimPrefix(s.Principal.Username(), store.UnknownUser),
+	i = Info{Client: c.info, Will: c.will, Grants: s.Grants, Key: c.key, Username: s.Principal.Username(),
 		Principal: s.Principal,
 		Online:    c.online, Persistent: s.Persistent(), Queued: queued,
 		QueueBytes: bytes, Inflight: s.Inflight(), Since: time.Unix(int64(s.Since), 0),

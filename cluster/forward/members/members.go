@@ -28,9 +28,8 @@ type Events struct {
 	Reach func()
 	// Link is called when a link has opened or ended.
 	Link func(n membership.Node, open bool)
-	// Leaving is called repeatedly for a peer that is no member, until it returns false. before is the last view in the
-	// first call.
-	Leaving func(n membership.Node, before *membership.View) bool
+	// Leaving is called repeatedly for a peer that is no member, until it returns false.
+	Leaving func(n membership.Node) bool
 	// Removing is called after that, while the table still has the peer's records. Removed follows without them.
 	Removing, Removed func(p *peer.Peer)
 }
@@ -173,7 +172,7 @@ func (m *Members) update() error {
 	m.parting = false
 	for n, p := range m.Peers() {
 		_, member := m.view.Member(n)
-		if !member && started && !m.Events.Leaving(n, before) {
+		if !member && started && !m.Events.Leaving(n) {
 			m.Events.Removing(p)
 			left = append(left, p)
 			continue

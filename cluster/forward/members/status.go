@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/cluster/forward/peer"
@@ -44,46 +45,8 @@ func (m *Members) List() (list []Member) {
 	return list
 }
 
-// Speak reports whether all other members are known to speak a version of the protocol that this node speaks. It needs
-// no lock.
-func (m *Members) Speak(version uint16) bool {
-	self := membership.Member{ID: m.node.Self, Version: m.node.Version}
-	return speak(version, self, m.node.Directory.View().Members, m.mesh.States)
-}
-
-// LinkSpeaks reports whether there is a link to a node that uses at least a version of the protocol. It needs no lock.
-func (m *Members) LinkSpeaks(n membership.Node, version uint16) bool {
-	s := m.mesh.State(n)
-	return s.Up && s.Version >= version
-}
-
-// MachinesSpeak is Speak for the machines of the other members, which keep replicas of this node's store. The link to a
-// node that has failed over says nothing about its machine. It needs no lock.
-func (m *Members) MachinesSpeak(version uint16) bool {
-	links := m.mesh.States()
-	for _, x := range m.node.Directory.View().Members {
-		speaks := x.ID == m.node.Self && m.node.Machine == "" || x.Version == m.node.Version
-		i := slices.IndexFunc(links, func(s link.State) bool { return s.Node == x.ID && s.Up })
-		if p := m.Peer(x.ID); i >= 0 && p != nil && !p.Status().FailedOver {
-			speaks = links[i].Version >= version
-		}
-		if !speaks {
-			return false
-		}
-	}
-	return true
-}
-
-// speak implements Speak. A member without a link is known to speak the version only if it runs the same build.
-func speak(version uint16, self membership.Member, all []membership.Member, links func() []link.State) bool {
-	for _, x := range all {
-		if x.ID != self.ID && x.Version != self.Version &&
-			!slices.ContainsFunc(links(), func(s link.State) bool { return s.Node == x.ID && s.Version >= version }) {
-			return false
-		}
-	}
-	return true
-}
+// Linked reports whether there is a link to a node. It needs no lock.
+func (m *Members) Linked(n membership.Node) bool { return m.mesh.State(n).Up }
 
 // Waiting returns how many messages other members have not acknowledged. It needs no lock.
 func (m *Members) Waiting() (n int64) {
@@ -157,10 +120,41 @@ const (
 type Watcher struct {
 	m        *Members
 	reported map[string]time.Time // last report about each node that is down, by name
+	linkCut  func(membership.Node) bool
+	cuts     map[string]*cut // of the nodes without a link, by name
 }
 
-// NewWatcher returns a Watcher.
-func NewWatcher(m *Members) *Watcher { return &Watcher{m, map[string]time.Time{}} }
+// cut says whether other nodes reach a node to which this one has no link.
+type cut struct {
+	probes   atomic.Int64 // how many in a row have found that
+	reported bool
+}
+
+// NewWatcher returns a Watcher. linkCut reports whether a node answers only other nodes, and may block.
+func NewWatcher(m *Members, linkCut func(membership.Node) bool) *Watcher {
+	return &Watcher{m, map[string]time.Time{}, linkCut, map[string]*cut{}}
+}
+
+// isCut reports whether only the link to a node is down, and probes it for the next call.
+func (w *Watcher) isCut(x *Member) bool {
+	c := w.cuts[x.Name]
+	if c == nil {
+		c = new(cut)
+		w.cuts[x.Name] = c
+	}
+	if is := c.probes.Load() >= 2; is != c.reported { // the links of a node that starts open one by one
+		c.reported = is
+		delete(w.reported, x.Name)
+	}
+	w.m.node.Go(func() {
+		if w.linkCut(x.ID) {
+			c.probes.Add(1)
+		} else {
+			c.probes.Store(0)
+		}
+	})
+	return c.reported
+}
 
 // Watch is to be called every second, without the lock.
 func (w *Watcher) Watch(now time.Time) {
@@ -181,6 +175,7 @@ func (w *Watcher) Watch(now time.Time) {
 			n.Alarms.Clear(alarm.LinkBacklog, x.Name)
 		}
 		if x.Self || x.Linked {
+			delete(w.cuts, x.Name)
 			delete(w.reported, x.Name)
 		} else if !x.Added.IsZero() {
 			w.missing(now, x, first >= 0 && list[first].Self)
@@ -207,12 +202,12 @@ func (w *Watcher) watchEtcd(now time.Time) {
 }
 
 // missing raises the alarm about a node without a link. A dead node is one alarm: that of the first node by name that
-// runs. If the node keeps its lease, it runs, and only nodes without a link to it raise the alarm.
+// runs. If the node keeps its lease or answers others, it runs, and only nodes without a link to it raise the alarm.
 func (w *Watcher) missing(now time.Time, x *Member, first bool) {
 	n := w.m.node
 	since := slices.MaxFunc([]time.Time{n.Started(), x.Added, x.Changed}, time.Time.Compare)
 	n.Alarms.Clear(alarm.ClocksDiffer, x.Name)
-	runs := x.Alive && n.Directory.View().Reachable && now.Sub(since) >= leasePatience
+	runs := w.isCut(x) || x.Alive && n.Directory.View().Reachable && now.Sub(since) >= leasePatience
 	if now.Sub(since) < linkPatience || !first && !runs {
 		delete(w.reported, x.Name)
 		return
@@ -223,7 +218,7 @@ func (w *Watcher) missing(now time.Time, x *Member, first bool) {
 	w.reported[x.Name] = now
 	text := "it has been unreachable since " + since.UTC().Format(time.RFC3339)
 	if runs {
-		text = "it is running, but this node has had no link to it since " + since.UTC().Format(time.RFC3339)
+		text = "it is running, but the link between " + n.Name + " and " + x.Name + " has been down since " + since.UTC().Format(time.RFC3339)
 	}
 	if x.Err != nil {
 		text += " (" + x.Err.Error() + ")"
@@ -234,11 +229,10 @@ func (w *Watcher) missing(now time.Time, x *Member, first bool) {
 	case n.HasReplicas(x.ID):
 		text += "; its clients get their sessions back when it restarts or fails over"
 	default:
-		text += "; its clients can connect to the other nodes, where they keep their subscriptions and receive new messages; " +
-			"earlier messages are delivered when it is back"
+		text += "; clients that have a persistent session there are refused until it is back or removed"
 	}
 	n.Go(func() {
-		cost := fmt.Sprintf("clients with a persistent session that have not reconnected elsewhere: %d; messages queued for them on this node: %d", len(w.m.Sessions(x.ID)), x.Waiting)
+		cost := fmt.Sprintf("clients with a persistent session there: %d; messages queued for them on this node: %d", len(w.m.Sessions(x.ID)), x.Waiting)
 		n.Alarms.Raise(alarm.NodeDown, x.Name, text, alarm.Cause{Cost: cost})
 	})
 }

@@ -24,8 +24,7 @@
 //
 // A new node gets its first lease when its store is replicated.
 //
-// For safety clocks need not agree, but their rates must not differ by more than a sixteenth. For progress they must
-// agree within a minute: gossip holds back records that are further ahead, so their position is not reached.
+// Clocks need not agree, but their rates must not differ by more than a sixteenth.
 //
 // Source: Gray and Cheriton, "Leases", 1989; Moraru et al., "Paxos Quorum Leases", 2014.
 //

@@ -20,7 +20,7 @@ import (
 
 // Reasons why a node has no lease.
 var (
-	ErrNoQuorum     = errors.New("cluster: this node cannot confirm the subscriptions of other nodes with a quorum of the members; check the links with cluster show, and that the clocks of the machines agree")
+	ErrNoQuorum     = errors.New("cluster: this node cannot confirm the subscriptions of other nodes with a quorum of the members; check the links with cluster show")
 	ErrUnreplicated = errors.New("cluster: the store of this node is not replicated yet")
 )
 

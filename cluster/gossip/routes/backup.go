@@ -26,10 +26,10 @@ import (
 //
 // A nil backup has no messages.
 type backup struct {
-	made     gossip.Clock
+	made     time.Time
 	members  []membership.Node // of the cluster at that time
 	entries  map[place]gossip.Entry
-	survived bool // another node has a message of that time
+	survived bool // another node has a message of the backup, or of one of its members
 }
 
 // MarkBackup adds to b the records that keep a store, restored from a backup of the time made, from overwriting or
@@ -50,7 +50,7 @@ func MarkBackup(st store.Reader, made time.Time, b *store.Batch) error {
 			x.members = append(x.members, l.Node)
 		}
 	}
-	head := wire.AppendUvarints(nil, uint64(gossip.ClockAt(made.Add(time.Second)))) // made is rounded down
+	head := wire.AppendUvarints(nil, uint64(made.Add(time.Second).UnixMilli())) // made is rounded down
 	for _, n := range x.members {
 		head = wire.AppendUvarints(head, uint64(n))
 	}
@@ -82,7 +82,7 @@ func readBackup(st store.Reader) (x *backup, err error) {
 	var bad error
 	err = st.Records(format.Backup, func(_ string, value []byte) bool {
 		r := format.Read(value)
-		x = &backup{made: gossip.Clock(r.Uvarint()), entries: map[place]gossip.Entry{}}
+		x = &backup{made: time.UnixMilli(int64(r.Uvarint())), entries: map[place]gossip.Entry{}}
 		for len(r.Rest) > 0 && !r.Bad {
 			x.members = append(x.members, membership.Node(r.Uvarint()))
 		}
@@ -116,8 +116,8 @@ func (x *backup) newer(p place, than gossip.Stamp) bool {
 }
 
 // observe takes note of another node's record.
-func (x *backup) observe(e *gossip.Entry) {
-	if x != nil && e.Present && e.Stamp.Clock <= x.made {
+func (x *backup) observe(key string, e *gossip.Entry) {
+	if x != nil && e.Present && (slices.Contains(x.members, e.Stamp.Node) || e.Stamp == x.entries[placeOf(key)].Stamp) {
 		x.survived = true
 	}
 }

@@ -164,7 +164,7 @@ func (r *Retained) publishWrite(p place, last *write) {
 	}
 	w := last
 	for w != nil && !w.halted.IsZero() &&
-		r.table.ConnectedElsewhere(format.SessionName(w.m.Publisher), gossip.ClockAt(w.halted)) {
+		r.table.ConnectedElsewhere(format.SessionName(w.m.Publisher), r.table.ClockAt(time.Now(), w.halted)) {
 		w = w.previous
 	}
 	if w == nil || !r.put(p, w.m, r.stamp(p, w)) || w != last {
@@ -215,7 +215,7 @@ func (r *Retained) watch(changes []gossip.Change) {
 			r.follow(placeOf(x.Key))
 			r.node.Wake()
 		case x.Now.Node != r.node.Self || !x.Now.Present:
-			r.backup.observe(&x.Now)
+			r.backup.observe(x.Key, &x.Now)
 			r.follow(placeOf(x.Key))
 		}
 	}
@@ -264,7 +264,7 @@ func (r *Retained) Reconcile() {
 	defer r.mu.Unlock()
 	first := t.Stamp(0)
 	if r.backup != nil {
-		first.Clock = r.backup.made
+		first.Clock = min(first.Clock, t.ClockAt(time.Now(), r.backup.made))
 	}
 	var value []byte
 	kept.Each(func(m *mqtt.Message) bool {
@@ -285,7 +285,7 @@ func (r *Retained) Reconcile() {
 	var deleted []place
 	for l := range t.Logs() {
 		t.Each(l, table.Retained, 0, func(x gossip.Record) bool {
-			r.backup.observe(&gossip.Entry{Stamp: x.Stamp, Present: l.Node != r.node.Self})
+			r.backup.observe(x.Key, &gossip.Entry{Stamp: x.Stamp, Present: l.Node != r.node.Self})
 			if p := placeOf(x.Key); !p.local() && r.pending[p] == nil && kept.Get(p.mountpoint, p.topic) == nil {
 				deleted = append(deleted, p)
 			}

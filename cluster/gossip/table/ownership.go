@@ -19,14 +19,14 @@ type Ownership struct {
 	Facts
 }
 
-// GenerationStep is added to the epoch of an ownership record that replaces a persistent session without consent. The
+// GenerationStep is added to the epoch of an ownership record by which a clean start fences a persistent session. The
 // earlier owner then cannot win by further connections of the client during a partition.
 const GenerationStep = 1 << 24
 
 // Facts are the value of an ownership record. They migrate with the session. Immutable once written.
 type Facts struct {
 	// Generation is the time at which the session was created without the consent of an earlier owner, because there
-	// was none or it did not answer. Sessions of different generations share only the client identifier.
+	// was none or it was fenced. Sessions of different generations share only the client identifier.
 	Generation gossip.Clock
 	// Cleared is the time of the last clean start in this generation, 0 = there was none.
 	Cleared gossip.Clock
@@ -38,37 +38,21 @@ type Facts struct {
 	User string
 	// NotPresent says that the client is to get session present 0: its packet identifiers may be of another generation.
 	NotPresent bool
-	// Without is the owner that did not answer when this generation began, 0 = there was none.
-	Without membership.Node
-	// Lines has a number for each member that answered then. The member's messages above it went to this generation.
-	Lines map[membership.Node]uint64
-	// Copied is the number up to which this generation began with the queue of the generation CopiedOf, because a
-	// migration was complete but for the owner's consent. 0 = it began without a queue.
-	Copied   uint64
-	CopiedOf gossip.Clock
-}
-
-// Had reports whether a member has sent a message to this generation, too. number is 0 if there is no other delivery.
-func (f *Facts) Had(origin membership.Node, number uint64) bool {
-	line, known := f.Lines[origin]
-	return known && number > line
 }
 
 // Append appends the facts:
 //
-//	generation | cleared | connected | expiry in seconds | without | copied | of | not present 1 | user | lines
+//	generation | cleared | connected | expiry in seconds | not present 1 | user
 func (f *Facts) Append(b []byte) []byte {
-	b = wire.AppendUvarints(b, uint64(f.Generation), uint64(f.Cleared), uint64(f.Connected),
-		uint64(f.Expiry/time.Second), uint64(f.Without), f.Copied, uint64(f.CopiedOf))
-	return appendNumbers(format.AppendBytes(format.AppendFlag(b, f.NotPresent), f.User), f.Lines)
+	b = wire.AppendUvarints(b, uint64(f.Generation), uint64(f.Cleared), uint64(f.Connected), uint64(f.Expiry/time.Second))
+	return format.AppendBytes(format.AppendFlag(b, f.NotPresent), f.User)
 }
 
 // ReadFacts reads what Facts.Append has written.
 func ReadFacts(r *format.Reader) Facts {
 	return Facts{Generation: gossip.Clock(r.Uvarint()), Cleared: gossip.Clock(r.Uvarint()),
 		Connected: gossip.Clock(r.Uvarint()), Expiry: time.Duration(r.Uvarint()) * time.Second,
-		Without: membership.Node(r.Uvarint()), Copied: r.Uvarint(), CopiedOf: gossip.Clock(r.Uvarint()),
-		NotPresent: r.Byte() != 0, User: r.String(), Lines: readNumbers[uint64](r)}
+		NotPresent: r.Byte() != 0, User: r.String()}
 }
 
 // OwnershipOf reads a record of kind Session.
@@ -83,7 +67,7 @@ func OwnershipOf(e gossip.Entry) Ownership {
 // Ownership returns the ownership record of a session.
 func (t *Table) Ownership(name string) Ownership {
 	e := t.Get(Session, name)
-	if x, is := t.withdrawn[name]; is && x.above(e) {
+	if x, is := t.withdrawn[name]; is && x.above(e) && t.Keeps(x.Node) {
 		e = x.Entry
 	}
 	return OwnershipOf(e)
@@ -134,7 +118,7 @@ func (x *withdrawn) above(e gossip.Entry) bool {
 func (t *Table) noteWithdrawn(c *gossip.Change) {
 	x, is := t.withdrawn[c.Key]
 	switch next := (withdrawn{c.Before, time.Now()}); {
-	case is && x.above(c.Now) && x.above(c.Before):
+	case is && t.Keeps(x.Node) && x.above(c.Now) && x.above(c.Before):
 	case c.Before.Present && !c.Over && next.above(c.Now):
 		t.withdrawn[c.Key] = next
 	case is:

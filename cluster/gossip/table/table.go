@@ -2,7 +2,6 @@ package table
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -13,8 +12,6 @@ import (
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
-	"github.com/lunemq/lunemq/cluster/transport/format"
-	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
 // The kinds of records. Values are part of the protocol. A name is that of format.SessionName.
@@ -22,7 +19,7 @@ import (
 //	kind             log       key                          value
 //	LiveRoute        volatile  mountpoint 0 share 0 filter  QoS, members online; for sessions without expiry
 //	PersistentRoute  durable   the same                     the same, for persistent sessions
-//	Subscription     durable   name 0 filter                options; read if the session's node fails
+//	Subscription     durable   name 0 filter                options; read if the session's node is removed
 //	Will             volatile  name                         the will; read if the client's node fails
 //	Retained         durable   mountpoint 0 topic           the message
 //	PublishedWill    durable   name                         1 if published, else none; the stamp has the ownership epoch
@@ -245,25 +242,6 @@ func (t *Table) Marks(nodes ...membership.Node) Marks {
 	m := Marks{}
 	for _, n := range nodes {
 		m[n] = t.Have(gossip.Log{Node: n, Durable: true})
-	}
-	return m
-}
-
-func appendNumbers[N ~uint64](b []byte, m map[membership.Node]N) []byte {
-	b = binary.AppendUvarint(b, uint64(len(m)))
-	for n, v := range m {
-		b = wire.AppendUvarints(b, uint64(n), uint64(v))
-	}
-	return b
-}
-
-func readNumbers[N ~uint64](r *format.Reader) (m map[membership.Node]N) {
-	for count := r.Uvarint(); count > 0 && !r.Bad; count-- {
-		if m == nil {
-			m = map[membership.Node]N{}
-		}
-		n := membership.Node(r.Uvarint())
-		m[n] = N(r.Uvarint())
 	}
 	return m
 }

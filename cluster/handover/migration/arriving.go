@@ -30,9 +30,9 @@ func (m *Machine) Abandon(client string) []Effect {
 	return m.done(s)
 }
 
-// Replace is Abandon for the node that replaces the session, because the owner does not answer. It also ends the
-// migration to this node. A prepared session is not dropped: it may be the only copy.
-func (m *Machine) Replace(client string) []Effect {
+// Discard is Abandon for the node at which a clean start fences the session. It also ends the migration to this node. The
+// caller deletes what has been copied.
+func (m *Machine) Discard(client string) []Effect {
 	s := m.get(client)
 	if a := s.Arrival; a != nil && s.stage != prepared {
 		m.send(s, a.From, Message{Type: Cancel, ID: a.ID})

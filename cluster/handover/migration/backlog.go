@@ -5,10 +5,8 @@ import "slices"
 // Backlog lists the parts of a session's queue that earlier owners still store. It belongs to the session: the owner
 // stores it, and it migrates with the queue. Immutable; nil is empty. See the package documentation for the rules.
 type Backlog struct {
-	// Due has the segments that have a place in the queue, in the order of the queue.
+	// Due has the segments in the order of the queue.
 	Due []Segment `cbor:"1,keyasint,omitempty"`
-	// Late has the segments that have lost their place because their holder was unreachable.
-	Late []Segment `cbor:"2,keyasint,omitempty"`
 }
 
 // Segment is a range of the queue that one earlier owner stores. The segments of one holder are in ascending order.
@@ -29,9 +27,9 @@ type Segment struct {
 func (b *Backlog) edit(f func(x *Backlog)) *Backlog {
 	x := &Backlog{}
 	if b != nil {
-		x.Due, x.Late = slices.Clone(b.Due), slices.Clone(b.Late)
+		x.Due = slices.Clone(b.Due)
 	}
-	if f(x); len(x.Due)+len(x.Late) == 0 {
+	if f(x); len(x.Due) == 0 {
 		return nil
 	}
 	return x
@@ -83,35 +81,7 @@ func of(holder Former) func(Segment) bool {
 // Without returns the Backlog without the segments of a holder.
 func (b *Backlog) Without(holder Former) *Backlog {
 	return b.edit(func(x *Backlog) {
-		x.Due, x.Late = slices.DeleteFunc(x.Due, of(holder)), slices.DeleteFunc(x.Late, of(holder))
-	})
-}
-
-// Postpone returns the Backlog in which later messages do not wait for the segments of a holder.
-func (b *Backlog) Postpone(holder Former) *Backlog {
-	return b.edit(func(x *Backlog) {
-		for _, s := range x.Due {
-			if s.Holder == holder {
-				x.Late = append(x.Late, s)
-			}
-		}
 		x.Due = slices.DeleteFunc(x.Due, of(holder))
-	})
-}
-
-// mostMessages bounds the messages of a segment. The numbers of a queue are sparse, so its range may be far larger.
-const mostMessages = 1 << 32
-
-// Resume returns the Backlog in which the late segments of a holder follow the message with the number last.
-func (b *Backlog) Resume(holder Former, last uint64) *Backlog {
-	return b.edit(func(x *Backlog) {
-		for _, s := range x.Late {
-			if s.Holder == holder {
-				s.After, s.UpTo = last, last+min(s.To-s.From, mostMessages)
-				x.Due, last = append(x.Due, s), s.UpTo
-			}
-		}
-		x.Late = slices.DeleteFunc(x.Late, of(holder))
 	})
 }
 
@@ -120,7 +90,7 @@ func (b *Backlog) Holders() (first []Segment) {
 	if b == nil {
 		return nil
 	}
-	for _, s := range slices.Concat(b.Due, b.Late) {
+	for _, s := range b.Due {
 		if !slices.ContainsFunc(first, of(s.Holder)) {
 			first = append(first, s)
 		}

@@ -84,16 +84,6 @@ func (w *world) transfer(i int) (what string, f func(w *world)) {
 		if w.linked(i, int(b.Due[0].Holder.Node)) {
 			return "fetches a page", func(w *world) { w.fetchPage(i) }
 		}
-	default:
-		for _, s := range b.Late {
-			if w.linked(i, int(s.Holder.Node)) {
-				return "resumes the backlog", func(w *world) {
-					n := &w.nodes[i]
-					n.backlog = b.Resume(s.Holder, n.last)
-					n.last = n.backlog.Due[len(n.backlog.Due)-1].UpTo
-				}
-			}
-		}
 	}
 	return "", nil
 }
@@ -145,13 +135,6 @@ func (w *world) storePage(i int) {
 	if n.backlog, done = n.backlog.Advance(p.through, len(p.messages), 0); done {
 		w.release(i, s.Holder, s.To, false)
 	}
-	w.serve(i)
-}
-
-// postpone has the messages of all nodes lose their order.
-func (w *world) postpone(i int) {
-	n := &w.nodes[i]
-	n.backlog, w.excused = n.backlog.Postpone(n.backlog.Due[0].Holder), [5]bool{true, true, true, true, true}
 	w.serve(i)
 }
 

@@ -55,8 +55,6 @@
 //   - The Backlog does not change while State.Wanted is set. The next owner gets it with the Queue, see Backlog.Split,
 //     and fetches from the same holders, which may include itself.
 //   - The commit that ends the session sends Fetched to each holder.
-//   - A holder without replicas may be down for long. Backlog.Postpone lets newer messages pass, and Backlog.Resume gives
-//     its messages a new place.
 //
 // # What the caller has to do
 //
@@ -86,8 +84,8 @@
 //	full disk at the old owner      its decision only deletes
 //	node leaves the cluster         the others call Connect for its sessions, without a client; it leaves when it has
 //	                                neither a session nor a Record
-//	owner does not answer           the caller ends the migration with Replace, and begins another session; a node that
-//	                                then learns of it calls Abandon. See package recovery
+//	owner does not answer           the caller ends the migration with Cancel, or with Discard for a clean start; a node
+//	                                that learns of the new session calls Abandon. See package recovery
 //	owner never comes back          Absent when it is no member any longer: package ownership names another owner, or the
 //	                                client begins a new session
 //	earlier owner never comes back  when it is no member any longer, messages on their way there are lost with it

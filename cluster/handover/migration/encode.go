@@ -48,15 +48,10 @@ type encoded struct {
 // Marshal encodes the message as CBOR.
 func (x *Message) Marshal() []byte { return wire.Marshal(encoded{*x, x.Payload()}) }
 
-// ParseMessage decodes the result of Message.Marshal, or a message that protocol version 7 has left in a handoff
-// queue. The message does not refer to b.
+// ParseMessage decodes the result of Message.Marshal. The message does not refer to b.
 func ParseMessage(b []byte) (*Message, error) {
 	x := &encoded{Message: Message{Paths: Paths{}}}
-	if len(b) > 0 && Type(b[0]) <= Forget { // a CBOR map starts with 0xa0 or more
-		if !x.readVersion7(b) {
-			return nil, errFormat
-		}
-	} else if err := wire.Unmarshal(b, x); err != nil {
+	if err := wire.Unmarshal(b, x); err != nil {
 		return nil, err
 	}
 	if x.Type == 0 || x.Type > Fetched || x.Paths == nil {
@@ -69,18 +64,6 @@ func ParseMessage(b []byte) (*Message, error) {
 	}
 	x.Body = x.Payload
 	return &x.Message, nil
-}
-
-// readVersion7 reads the positional form of a message, and reports whether it is well-formed:
-//
-//	Type | Client | ID | Node | Member | Number | Owner | Paths | Former | Returns | Payload.Session
-func (x *encoded) readVersion7(b []byte) bool {
-	d := &wire.Reader{Rest: b}
-	x.Type, x.Client, x.ID = Type(d.Byte()), d.String(), d.Uvarint()
-	x.Node, x.Member, x.Number = Node(d.Uvarint()), Node(d.Uvarint()), d.Uvarint()
-	x.Owner, x.Paths, x.Former, x.Returns = d.Uvarint() != 0, readPaths(d), readFormer(d), readList(d)
-	x.Payload.Session = append([]byte(nil), d.Rest...)
-	return !d.Bad
 }
 
 func appendNumbers(b []byte, numbers ...uint64) []byte {

@@ -51,13 +51,12 @@ func TestEncode(t *testing.T) {
 	}
 }
 
-// TestParseMessage_Compatibility: the encodings of earlier and later versions are accepted.
+// TestParseMessage_Compatibility: the encodings of this and later versions are accepted.
 func TestParseMessage_Compatibility(t *testing.T) {
 	want := &Message{Type: Subscribed, Client: "c", ID: 7, Paths: Paths{}, Body: Payload{Session: []byte("s")}}
 	for name, b := range map[string]string{
-		"stored by version 7": "\x0f\x01c\x07\x00\x00\x00\x00\x00\x00\x00s",
-		"version 8":           "\xa4\x01\x0f\x02\x41c\x03\x07\x0b\xa1\x03\x41s",
-		"unknown field 99":    "\xa5\x01\x0f\x02\x41c\x03\x07\x0b\xa1\x03\x41s\x18\x63\x82\x01\x02",
+		"version 1":        "\xa4\x01\x0f\x02\x41c\x03\x07\x0b\xa1\x03\x41s",
+		"unknown field 99": "\xa5\x01\x0f\x02\x41c\x03\x07\x0b\xa1\x03\x41s\x18\x63\x82\x01\x02",
 	} {
 		if got, err := ParseMessage([]byte(b)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, %v, want %+v", name, got, err, want)

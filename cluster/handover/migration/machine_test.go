@@ -250,11 +250,11 @@ func TestRetry(t *testing.T) {
 func TestReplace(t *testing.T) {
 	m := start(2, false, Record{})
 	m.Connect("c", 1)
-	if got := m.Replace("c"); find(got, Send, Cancel) == nil || m.State("c").Known {
+	if got := m.Discard("c"); find(got, Send, Cancel) == nil || m.State("c").Known {
 		t.Errorf("got %+v, want Cancel", got)
 	}
 	m = start(2, false, Record{Arrival: &Arrival{ID: 9, From: 1}})
-	if got := m.Replace("c"); len(got) != 1 || got[0].Do != Save || !got[0].Record.Idle() {
+	if got := m.Discard("c"); len(got) != 1 || got[0].Do != Save || !got[0].Record.Idle() {
 		t.Errorf("prepared: got %+v, want only an idle record", got)
 	}
 	if got := m.Receive(1, &Message{Type: Released, Client: "c", ID: 9}); len(got) != 0 {

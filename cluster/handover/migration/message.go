@@ -54,6 +54,8 @@ type Payload struct {
 	Session []byte `cbor:"3,keyasint,omitempty"`
 	// Marks is the position in each node's gossip log that the receiver must reach before it handles the message.
 	Marks map[Node]membership.Seq `cbor:"4,keyasint,omitempty"`
+	// Sent is, in Ready, the wall clock of the sender in milliseconds since 1970. The times in Session are by that clock.
+	Sent int64 `cbor:"5,keyasint,omitempty"`
 }
 
 // Type says what a Message is.

@@ -58,9 +58,6 @@ func (w *world) events() (out []event) {
 	}
 	for i := 1; i <= w.size; i++ {
 		n := &w.nodes[i]
-		if x := n.backlog; n.conn && x != nil && len(x.Due) > 0 && !w.linked(i, int(x.Due[0].Holder.Node)) {
-			add(chance, fmt.Sprintf("%d postpones the backlog", i), func(w *world) { w.postpone(i) })
-		}
 		if n.up && len(n.timers) > 0 && (quiet || w.left.early > 0) {
 			add(due, fmt.Sprintf("timer of %d", i), func(w *world) { w.expire(i, quiet) })
 		}

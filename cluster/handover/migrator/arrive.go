@@ -74,6 +74,7 @@ func (w *worker) subscribe(m *migration.Message) {
 	rec := r.Session(w.session.key)
 	err := cmp.Or(owner.End(), r.End())
 	if err == nil {
+		rebase(rec, time.Since(time.UnixMilli(m.Payload().Sent)))
 		err = w.beginArrival(rec, m.Number)
 	}
 	if err != nil {
@@ -81,6 +82,16 @@ func (w *worker) subscribe(m *migration.Message) {
 		return
 	}
 	w.route(w.session.client, slices.DeleteFunc(rec.Subscriptions, isShared), true)
+}
+
+// rebase converts the times of a session to this machine's wall clock, which is ahead of the old owner's by skew. Less
+// than a second is taken for latency.
+func rebase(rec *store.Session, skew time.Duration) {
+	for _, t := range []*time.Time{&rec.Offline, &rec.WillDue} {
+		if !t.IsZero() && skew.Abs() >= time.Second {
+			*t = t.Add(skew)
+		}
+	}
 }
 
 func isShared(sub mqtt.Subscription) bool { return sub.ShareName != "" }

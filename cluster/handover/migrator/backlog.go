@@ -2,7 +2,6 @@ package migrator
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -10,11 +9,9 @@ import (
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
-	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
 	"github.com/lunemq/lunemq/cluster/transport/format"
-	"github.com/lunemq/lunemq/cluster/transport/link"
 	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
@@ -98,13 +95,12 @@ func (s *session) DropBacklog(b *store.Batch) {
 	}
 }
 
-// abandonBacklog has the holders forward the backlog of a session that is replaced. It returns the number after which
-// the queue was incomplete, if it was.
-func (w *worker) abandonBacklog() (after uint64, incomplete bool) {
+// abandonBacklog has the holders forward the backlog of a session that is replaced.
+func (w *worker) abandonBacklog() {
 	s := w.session
 	var x *migration.Backlog
 	if s.locked(func() { x, s.backlog = s.backlog, nil }); x == nil {
-		return 0, false
+		return
 	}
 	release := func(b *store.Batch) {
 		s.saveBacklog(nil, b)
@@ -118,10 +114,6 @@ func (w *worker) abandonBacklog() (after uint64, incomplete bool) {
 	} else {
 		w.report(err)
 	}
-	if len(x.Due) == 0 {
-		return 0, false
-	}
-	return x.Due[0].After, true
 }
 
 // release tells a holder, after the commit of b, that its entries up to a number are not needed any more, and that no
@@ -152,8 +144,6 @@ func (s *session) fetchBacklog() {
 			return
 		case waits:
 			pause = retryFetch
-		case len(x.Due) == 0:
-			pause = s.resumeLate(x)
 		default:
 			pause = s.fetchPage(x, &failing)
 		}
@@ -281,11 +271,6 @@ func (s *session) fetchPage(x *migration.Backlog, failing *outage) time.Duration
 			n.Log.Warn("cluster: a part of a session's backlog is on a node that was removed; it is delivered if that node rejoins",
 				"client_id", id, "node", holder, "messages", first.Messages)
 		}
-	case pause == retryFetch && !n.HasReplicas(first.Holder.Node) && n.Registry.Migrations().Online(s.key):
-		n.Log.Info("cluster: a part of a session's backlog is on an unreachable node; newer messages are delivered first",
-			"client_id", id, "node", holder)
-		n.Report(local.Event{Kind: local.BacklogPostponed, Session: s.key})
-		_ = s.fill(x, x.Postpone(first.Holder), nil, false) // the next attempt repeats it
 	case !failing.logged:
 		failing.logged = true
 		n.Log.Warn("cluster: cannot transfer the backlog of a session; its messages of QoS 1 and 2 wait",
@@ -298,37 +283,6 @@ func (s *session) fetchPage(x *migration.Backlog, failing *outage) time.Duration
 func (t *Migrator) removed(n membership.Node) bool {
 	_, is := t.node.Directory.View().Member(n)
 	return !is && n != t.node.Self && t.members.Peer(n) == nil
-}
-
-// resumeLate gives the late segments of a holder that is back a place at the end of the queue. It returns the pause
-// before the next attempt.
-func (s *session) resumeLate(x *migration.Backlog) time.Duration {
-	t := s.t
-	i := slices.IndexFunc(x.Late, func(late migration.Segment) bool {
-		return t.members.LinkSpeaks(late.Holder.Node, link.Backlogs) || late.Holder.Node == t.node.Self || t.removed(late.Holder.Node)
-	})
-	if i < 0 {
-		return retryStore
-	}
-	err := s.change(x, func(w *worker) error { // the first page stores the new place
-		found := w.migrations.OpenGap(s.key, t.node.Limits(), func(last uint64) (g *mqttsession.Gap) {
-			s.locked(func() {
-				if s.backlog == x {
-					s.backlog = x.Resume(x.Late[i].Holder, last)
-					g = gapOf(s.backlog)
-				}
-			})
-			return g
-		})
-		if !found {
-			s.DropBacklog(&w.b)
-		}
-		return nil
-	})
-	if err != nil {
-		return retryFetch
-	}
-	return 0
 }
 
 // awaitTurn waits until one more page may be fetched from a node. The caller calls leave when it has stored the page.
@@ -346,7 +300,7 @@ func (t *Migrator) awaitTurn(holder membership.Node) (leave func()) {
 
 // requestPage returns the first entries of a segment, and the holder's number up to which they are complete.
 func (t *Migrator) requestPage(client string, s *migration.Segment) (entries []store.Entry, through uint64, err error) {
-	if s.Holder.Node != t.node.Self && !t.members.LinkSpeaks(s.Holder.Node, link.Backlogs) {
+	if s.Holder.Node != t.node.Self && !t.members.Linked(s.Holder.Node) {
 		return nil, 0, call.ErrNoLink
 	}
 	var p backlogPage

@@ -14,7 +14,6 @@ import (
 	"github.com/lunemq/lunemq/cluster/handover/migration"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/format"
-	"github.com/lunemq/lunemq/cluster/transport/link"
 )
 
 // DeliveryOf returns origin and number of a message that was routed here, or zeros if it has no other delivery.
@@ -81,7 +80,7 @@ func (s *session) Ended(fresh bool) {
 func (s *session) Forward(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
 	t := s.t
 	p := passed{Delivery: t.DeliveryOf(m, d)}.of(d)
-	if d.Share != nil && t.members.Speak(link.Backlogs) {
+	if d.Share != nil {
 		p.share, p.id = d.Share, d.SubscriptionID
 	}
 	var to membership.Node
@@ -118,15 +117,14 @@ func flushAfter(b *store.Batch, c *registry.Client) {
 //
 //	generation | origin | number | earlier owner | its migration | flags 1 | [share name, filter] | [subscription identifier]
 //
-// The identifier is present only for a share group, or one of several deliveries of a message. Nodes of an earlier version
-// take such a note for that of an operator: they deliver the message, but perhaps twice.
+// The identifier is present only for a share group, or one of several deliveries of a message.
 type passed struct {
 	migration.Delivery
 	generation gossip.Clock // of the session that the message was sent to
 	salvaged   bool         // it has not taken the paths of package migration
 	operator   bool
 	separate   bool        // see mqtt.Delivery.Separate
-	share      *mqtt.Share // the group whose other members get the message if the session ends; since link.Backlogs
+	share      *mqtt.Share // the group whose other members get the message if the session ends
 	id         uint32      // subscription identifier, if separate or shared
 }
 
@@ -208,8 +206,6 @@ func (t *Migrator) deliver(now time.Time, client string, p passed, m *mqtt.Messa
 	c, old := p.Delivery, p.salvaged || !p.operator && p.generation != claim.Generation
 	switch {
 	case !old:
-	case claim.Had(p.Origin, p.Number):
-		return nil
 	case claim.Node == 0 || claim.Cleared > p.generation && p.generation != claim.Generation:
 		t.drop(client, m)
 		return nil
@@ -219,9 +215,7 @@ func (t *Migrator) deliver(now time.Time, client string, p passed, m *mqtt.Messa
 	default: // the paths of this generation do not apply
 		c = migration.Delivery{}
 	}
-	// Messages from a queue or for a share group need no subscription in a replacement: it may not have recalled all.
-	replaced := claim.Without != 0 && p.generation != claim.Generation
-	due := p.operator || !old && p.Number != 0 || replaced && p.Number == 0
+	due := p.operator || !old && p.Number != 0
 	var to membership.Node
 	taken := false
 	flush, found := t.node.Registry.Migrations().DeliverForwarded(now, format.ParseSession(client), m,
@@ -314,7 +308,7 @@ func (t *Migrator) Addressed(now time.Time, from membership.Node, to peer.Addres
 }
 
 // dismiss answers the Released for a session that was discarded here, if no ownership record tells the old owner so. A
-// replacement that is in progress completes first: until its record exists, messages for it go by way of the old owner.
+// clean start that is in progress completes first: until its record exists, messages for it go by way of the old owner.
 func (t *Migrator) dismiss(from membership.Node, x *migration.Message, b *store.Batch) {
 	done := b.AddDependency()
 	t.mu.Lock()

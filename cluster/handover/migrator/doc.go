@@ -10,7 +10,8 @@
 //	backlog.go   the owner fetches the rest of a long queue after CONNACK
 //	remainder.go an earlier owner stores that rest
 //	delivery.go  which deliveries of messages count, and which are passed on
-//	replace.go   sessions that are replaced without consent, see package recovery
+//	replace.go   sessions that lose to a later generation, see package recovery
+//	orphans.go   messages for the sessions of a removed node
 //	records.go   what a restart needs
 //
 // # Locks

@@ -39,7 +39,7 @@ func (w *worker) describe(m *migration.Message, p *migration.Payload) bool {
 		return false
 	}
 	w.session.locked(func() { w.session.generation, w.session.epoch = c.Generation, max(c.Generation, c.Cleared)+1 })
-	m.Number = last
+	m.Number, p.Sent = last, time.Now().UnixMilli()
 	p.Owner, p.Session = appendOwnership(nil, &c), format.AppendSession(nil, rec)
 	return true
 }

@@ -41,6 +41,8 @@ type Migrator struct {
 	windows  map[membership.Node]window
 	// remainders has the backlogs that this node stores for sessions that have left, by the ID of the migration.
 	remainders map[uint64]*remainder
+	// orphans has the messages for the sessions of removed nodes, by session.
+	orphans map[string][]*orphans
 	// fetching limits the pages of backlogs that are requested from each node at a time.
 	fetching map[membership.Node]chan struct{}
 	// admitted has the clients between the answer of Connect and Attached, which closes the channel.
@@ -51,7 +53,8 @@ type Migrator struct {
 func New(n *local.Node, tb *table.Table, m *members.Members, calls *call.Calls) (*Migrator, error) {
 	t := &Migrator{node: n, table: tb, members: m, calls: calls, sessions: map[string]*session{},
 		windows: map[membership.Node]window{}, admitted: map[string]chan struct{}{},
-		remainders: map[uint64]*remainder{}, fetching: map[membership.Node]chan struct{}{}}
+		remainders: map[uint64]*remainder{}, orphans: map[string][]*orphans{},
+		fetching: map[membership.Node]chan struct{}{}}
 	records, err := readRecords(n)
 	if err != nil {
 		return nil, err
@@ -346,7 +349,8 @@ func (t *Migrator) message(from membership.Node, x *migration.Message) {
 // while a link is down. The body of an Ask is the time that it has waited, so the nodes' clocks need not agree.
 func superseded(c *registry.Client, ask *migration.Message) bool {
 	i, ok := c.Info(false)
-	return ok && i.Online && time.Since(i.Started) < ask.Payload().Waited
+	age := time.Since(i.Started) // negative if the clock was set back
+	return ok && i.Online && age >= 0 && age < ask.Payload().Waited
 }
 
 // Owner returns the node to ask for a session with an ownership record, 0 if there is no session. One without expiry

@@ -13,7 +13,6 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
 	"github.com/lunemq/lunemq/cluster/transport/format"
-	"github.com/lunemq/lunemq/cluster/transport/link"
 	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
@@ -53,17 +52,12 @@ func (t *Migrator) eachPage(key mqtt.SessionKey, after, upTo uint64, f func(p *p
 	return nil
 }
 
-var (
-	errNotLeaving = errors.New("the session is no longer migrating there")
-	errInTransit  = errors.New("the session's backlog is still in transit, and the version of this node cannot take it over; the client can retry")
-)
+var errNotLeaving = errors.New("the session is no longer migrating there")
 
 // queueRequest is the request of call.Queue.
 type queueRequest struct {
 	Client string `cbor:"1,keyasint,omitempty"`
 	ID     uint64 `cbor:"2,keyasint,omitempty"` // of the migration
-	// Backlog is set if the caller understands queuePage.Backlog.
-	Backlog bool `cbor:"3,keyasint,omitempty"`
 }
 
 // queuePage is one part of the answer to call.Queue.
@@ -112,14 +106,11 @@ func (t *Migrator) sendQueue(ctx context.Context, from membership.Node, request 
 	if !ok {
 		return errNotLeaving
 	}
-	if backlog != nil && !q.Backlog {
-		return errInTransit
-	}
 	if err := t.node.Commit(&store.Batch{}); err != nil { // the client's last acknowledgements
 		return err
 	}
 	r.After = r.UpTo
-	if q.Backlog && !all.LIFO && all.Bytes > t.pageSize() && t.members.Speak(link.Backlogs) && t.members.MachinesSpeak(link.Backlogs) {
+	if !all.LIFO && all.Bytes > t.pageSize() {
 		if err := t.cut(key, r, &all); err != nil {
 			return err
 		}
@@ -179,13 +170,14 @@ func (w *worker) fetch(from membership.Node, id uint64) {
 	if w.session.client == nil { // subscribe has failed
 		return
 	}
-	request := wire.Marshal(queueRequest{Client: w.session.name, ID: id, Backlog: true})
+	var last uint64
+	request := wire.Marshal(queueRequest{Client: w.session.name, ID: id})
 	err := t.calls.Call(t.node.Context, from, call.Queue, request, func(part []byte) error {
 		var p queuePage
 		if err := wire.Unmarshal(part, &p); err != nil {
 			return err
 		}
-		w.session.upTo, w.session.offered = p.Last, p.Backlog
+		last, w.session.offered = p.Last, p.Backlog
 		for _, id := range p.Inbound {
 			w.b.Add(store.Op{Kind: store.PutInbound, Key: w.session.key, PacketID: id})
 		}
@@ -203,7 +195,7 @@ func (w *worker) fetch(from membership.Node, id uint64) {
 	})
 	switch {
 	case err == nil:
-		t.message(from, &migration.Message{Type: migration.Queue, Client: w.session.name, ID: id, Number: w.session.upTo})
+		t.message(from, &migration.Message{Type: migration.Queue, Client: w.session.name, ID: id, Number: last})
 	case !errors.Is(err, call.ErrNoLink) && err.Error() != errNotLeaving.Error(): // else the migration restarts
 		w.fail(err)
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
 	"github.com/lunemq/lunemq/cluster/transport/format"
-	"github.com/lunemq/lunemq/cluster/transport/link"
 	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
@@ -28,6 +27,8 @@ type remainder struct {
 	Epoch  gossip.Clock `cbor:"3,keyasint,omitempty"` // see session.epoch
 	// The entries above After and up to UpTo count. The next owner has copied the others.
 	UpTo uint64 `cbor:"4,keyasint,omitempty"`
+	// Orphaned is when the first entry of orphans was stored, in seconds since 1970; 0 for a backlog.
+	Orphaned int64 `cbor:"8,keyasint,omitempty"`
 
 	// Guarded by Migrator.mu:
 	After uint64 `cbor:"5,keyasint,omitempty"`
@@ -55,7 +56,11 @@ func (t *Migrator) readRemainders() error {
 	return t.node.EachRecord(store.BacklogPrefix, func(_ string, value []byte) error {
 		r := &remainder{wake: make(chan struct{}, 1)}
 		err := wire.Unmarshal(value, r)
-		t.remainders[r.ID] = r
+		if r.Orphaned != 0 {
+			t.orphans[r.Client] = append(t.orphans[r.Client], &orphans{remainder: r})
+		} else {
+			t.remainders[r.ID] = r
+		}
 		return err
 	})
 }
@@ -231,7 +236,7 @@ func (t *Migrator) orphaned(r *remainder) bool {
 		if m.ID == t.node.Self {
 			continue
 		}
-		if nodes = append(nodes, m.ID); !t.members.LinkSpeaks(m.ID, link.Backlogs) {
+		if nodes = append(nodes, m.ID); !t.members.Linked(m.ID) {
 			return false
 		}
 	}
@@ -262,6 +267,9 @@ func (t *Migrator) forward(r *remainder) error {
 			var shared []mqtt.Queued
 			for _, e := range p.entries {
 				if after = e.Number; !ended {
+					if r.Orphaned == 0 && e.Delivery.Share == nil && t.KeepOrphan(r.Client, e.Message, e.Delivery, &b) {
+						continue
+					}
 					e.Delivery.Separate = e.Delivery.SubscriptionID != 0 // the queue has an entry for each identifier
 					t.Salvage(time.Now(), r.Client, r.Epoch, migration.Delivery{}, e.Message, e.Delivery, &b)
 				} else if e.Delivery.Share != nil {

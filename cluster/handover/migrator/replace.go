@@ -13,44 +13,9 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
-// Replace ends the wait with a session of a new generation, without the consent of the owner. The session is rec, or
-// what has been copied if that is complete. claim is called when its subscriptions are stored and in the routing table.
-// It returns the epoch above which the session is claimed, and the facts.
-func (w *Wait) Replace(owner membership.Node, rec *store.Session, claim func() (uint64, table.Facts)) {
-	w.replace(owner, func(x *worker, prepared bool) (err error) {
-		if !prepared {
-			x.cancelArrival()
-			err = x.beginArrival(rec, 0)
-		} else if first, ok := x.abandonBacklog(); ok { // the owner has the rest, whether it has released the session or not
-			x.session.upTo = min(x.session.upTo, first)
-		}
-		if err == nil {
-			err = x.endArrival()
-		}
-		if err != nil {
-			x.cancelArrival()
-			return err
-		}
-		of := x.session.claim.Generation
-		if x.session.claim.Stamp.Epoch, x.session.claim.Facts = claim(); prepared {
-			x.session.claim.Copied, x.session.claim.CopiedOf = x.session.upTo, of
-		}
-		x.putOwnership()
-		return nil
-	})
-}
-
-// Discard is Replace for a client that needs nothing of its session. It calls done, and then ends the wait without one.
+// Discard ends the wait without a session and without the consent of the owner, for a client that needs nothing of its
+// session. It calls done before. It does nothing if another node is asked by now.
 func (w *Wait) Discard(owner membership.Node, done func()) {
-	w.replace(owner, func(x *worker, _ bool) error {
-		x.cancelArrival()
-		done()
-		return nil
-	})
-}
-
-// replace ends the migration, unless another node is asked by now, and adds the step that ends the wait.
-func (w *Wait) replace(owner membership.Node, do func(x *worker, prepared bool) error) {
 	s, t := w.s, w.s.t
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -60,15 +25,15 @@ func (w *Wait) replace(owner membership.Node, do func(x *worker, prepared bool) 
 	if s.state.Left {
 		s.abandonFormer()
 	}
-	prepared := s.state.Prepared
 	s.state.Gathers = false // so that follow does not cancel the arrival
 	s.replacing++
 	s.push(step{do: func(x *worker) {
-		err := do(x, prepared)
+		x.cancelArrival()
+		done()
 		x.session.locked(func() { s.replacing-- })
-		x.answer(err)
+		x.answer(nil)
 	}})
-	t.take(s.name, t.machine.Replace(s.name))
+	t.take(s.name, t.machine.Discard(s.name))
 }
 
 // watch finds sessions that are here, or were, and that another node has replaced. Called with the table's lock held.
@@ -82,6 +47,9 @@ func (t *Migrator) watch(changes []gossip.Change) {
 			t.Abandon(x.Key, table.OwnershipOf(x.Before).Facts)
 		}
 		t.checkFormer(x.Key)
+		if x.Now.Present {
+			t.releaseOrphans(x.Key)
+		}
 	}
 }
 
@@ -162,9 +130,6 @@ func (w *worker) surrender(old table.Facts) {
 	t.Drain(w.session.name, old, rec.Subscriptions, func() { w.migrations.Withdraw(w.session.key) })
 	t.node.Router.Barrier()
 	after := uint64(0)
-	if winner.CopiedOf == old.Generation {
-		after = winner.Copied
-	}
 	for {
 		upTo, ok := w.migrations.Stored(w.session.key, t.node.Context.Done())
 		if !ok {
@@ -212,8 +177,8 @@ func (w *worker) reclaim(old *table.Facts) table.Ownership {
 	return c
 }
 
-// Salvage passes a message that was sent to an earlier generation of a session to the present one, unless that has had
-// it. Called without a lock.
+// Salvage passes a message that was sent to an earlier generation of a session to the present one.
+// Called without a lock.
 func (t *Migrator) Salvage(now time.Time, client string, generation gossip.Clock, c migration.Delivery, m *mqtt.Message,
 	d mqtt.Delivery, b *store.Batch) {
 	p := passed{Delivery: migration.Delivery{Origin: c.Origin, Number: c.Number}, generation: generation, salvaged: true}
@@ -225,6 +190,9 @@ func (t *Migrator) Redirect(to peer.Address, m *mqtt.Message, b *router.Batch) {
 	if to.Kind == peer.Passed {
 		p := parsePassed(to.Note)
 		p.By, p.salvaged = migration.Former{}, !p.operator
+		if p.share == nil && t.KeepOrphan(to.Session, m, mqtt.Delivery{QoS: m.QoS, Retain: m.Retain, SubscriptionID: p.id}, &b.Store) {
+			return
+		}
 		flushAfter(&b.Store,
 			t.deliver(time.Now(), to.Session, p, m, mqtt.Delivery{QoS: m.QoS, Retain: m.Retain}, &b.Store))
 	}

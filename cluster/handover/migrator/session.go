@@ -53,7 +53,6 @@ type session struct {
 	// What steps keep for later ones. Owned by the goroutine that carries out steps:
 	attached bool                // the registry's client has the session as its Transit
 	claim    table.Ownership     // of the old owner, while the session arrives
-	upTo     uint64              // number of the last message of the queue that was copied
 	offered  *migration.Backlog  // what the old owner has not copied, until the session is prepared
 	copied   []note              // of the copied messages that may have come here directly, too
 	client   *registry.Client    // that arrives

@@ -49,7 +49,7 @@ func (r *Recovery) addDrain(name string, old table.Facts, subs []mqtt.Subscripti
 	r.node.Committed(r.node.Commit(&b))
 	d.subscribe()
 	withdraw()
-	d.start() // publishes them again: other nodes know them by client and filter, and may have to replace the session
+	d.start() // publishes them again: other nodes know them by client and filter
 }
 
 // Start restores the drains of the last incarnation. It is called before the first link.
@@ -165,7 +165,7 @@ func (r *Recovery) flush(n membership.Node, nodes []membership.Node, list []*dra
 	err := call.ErrNoLink
 	if slices.ContainsFunc(list, complete) { // else the calls would cost commits for as long as the links are down
 		silent = r.catchUp(ctx, nodes)
-		err = r.line(ctx, n, r.table.Marks(nodes...), true, func(line uint64) {
+		err = r.line(ctx, n, r.table.Marks(nodes...), func(line uint64) {
 			each(func(d *drain) {
 				if _, known := d.lines[n]; !known && complete(d) {
 					d.lines[n] = line

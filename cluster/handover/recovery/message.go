@@ -28,8 +28,7 @@ type forkRequest struct {
 	Session string `cbor:"1,keyasint,omitempty"`
 }
 
-// TakeRequest is the request of call.Take: it asks a node to become the owner of sessions.
+// TakeRequest is the request of call.Take: it asks a node to become the owner of sessions of the caller.
 type TakeRequest struct {
-	From     membership.Node `cbor:"1,keyasint,omitempty"` // their current owner
-	Sessions []string        `cbor:"2,keyasint,omitempty"`
+	Sessions []string `cbor:"1,keyasint,omitempty"`
 }

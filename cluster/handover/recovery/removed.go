@@ -2,8 +2,6 @@ package recovery
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -23,13 +21,10 @@ import (
 // reassignPage is how many sessions a node is asked to take at a time.
 const reassignPage = 100
 
-// Reassign has other nodes take the sessions of a node: by consent if it is this one, else as a new generation. Each
-// session goes to its coordinator among them, in later rounds to the next. It returns when all have answered.
-func (r *Recovery) Reassign(ctx context.Context, from membership.Node, names []string, round int) {
-	nodes := r.others(from)
-	if from != r.node.Self {
-		nodes = append(nodes, r.node.Self)
-	}
+// Reassign has other nodes take sessions of this one. Each session goes to its coordinator among them, in later rounds to
+// the next. It returns when all have answered.
+func (r *Recovery) Reassign(ctx context.Context, names []string, round int) {
+	nodes := r.members.Reachable()
 	if len(nodes) == 0 {
 		return
 	}
@@ -40,7 +35,7 @@ func (r *Recovery) Reassign(ctx context.Context, from membership.Node, names []s
 	}
 	call.Each(nodes, func(n membership.Node) error {
 		for page := range slices.Chunk(shares[n], reassignPage) {
-			request := wire.Marshal(TakeRequest{from, page})
+			request := wire.Marshal(TakeRequest{page})
 			if err := r.calls.Call(ctx, n, call.Take, request, nil); err != nil {
 				return err
 			}
@@ -49,80 +44,100 @@ func (r *Recovery) Reassign(ctx context.Context, from membership.Node, names []s
 	})
 }
 
-// ReassignDead replaces all persistent sessions of a node that does not run, and returns their number.
-func (r *Recovery) ReassignDead(ctx context.Context, dead membership.Node) (count int, err error) {
-	for round := 0; ; round++ {
-		names := r.members.Sessions(dead)
-		if count = max(count, len(names)); len(names) == 0 {
-			return count, nil
-		}
-		if round > 0 && !r.node.Sleep(ctx, 20*time.Millisecond) {
-			return count, fmt.Errorf("%d sessions of %s have not been taken over yet; run the command again to continue", len(names), r.node.NameOf(dead))
-		}
-		r.Reassign(ctx, dead, names, round)
-	}
-}
-
 // removal is a peer that is no member any longer.
 type removal struct {
-	since time.Time
-	after gossip.Seq            // its sessions before this record are elsewhere
+	waits bool // awaitSuccessors runs
+	// lines has a number for each node that has joined meanwhile. This node's messages above it were routed there, too.
+	lines map[membership.Node]uint64
 	subs  *subtrie.Trie[string] // of its sessions, by name; set by Removing
 }
 
-// removeWithin is how long such a peer is kept at most.
-const removeWithin = 30 * time.Second
+// A node that was repaired or restored removes its former identity, and joins as a new member within joinWithin. The
+// former one stays a peer until the new one has claimed the sessions, for removeWithin at most.
+const (
+	joinWithin   = 2 * time.Second
+	removeWithin = 30 * time.Second
+)
 
-// Leaving is members.Events.Leaving: it waits until the sessions of the peer are at other nodes. A node that has left
-// in order has none. One that was replaced by a node with an empty disk has, and the first member reassigns them.
-func (r *Recovery) Leaving(n membership.Node, before *membership.View) bool {
-	x := r.removed[n]
-	if x == nil {
-		x = &removal{since: time.Now()}
-		r.removed[n] = x
-		first := !slices.ContainsFunc(before.Members, func(m membership.Member) bool {
-			now, _ := r.members.View().Member(m.ID)
-			return now.Alive && m.ID < r.node.Self
-		})
-		if _, was := before.Member(n); was && before.Reachable && first { // else this node's records may be old
-			r.node.Go(func() { r.reassignRemoved(n) })
-		}
+// Leaving is members.Events.Leaving. A node that has left in order has no sessions, and is not waited for.
+func (r *Recovery) Leaving(n membership.Node) bool {
+	if x := r.removed[n]; x != nil {
+		return x.waits
 	}
-	has := false
-	r.table.Each(gossip.Log{Node: n, Durable: true}, table.Session, x.after, func(rec gossip.Record) bool {
-		if has = r.table.Get(table.Session, rec.Key).Node == n; !has {
-			x.after = rec.Seq
-		}
-		return !has
+	x := &removal{lines: map[membership.Node]uint64{}}
+	r.removed[n] = x
+	r.table.Each(gossip.Log{Node: n, Durable: true}, table.Session, 0, func(rec gossip.Record) bool {
+		x.waits = r.table.Get(table.Session, rec.Key).Node == n
+		return !x.waits
 	})
-	return has && time.Since(x.since) < removeWithin
+	if x.waits {
+		r.node.Go(func() { r.awaitSuccessors(x) })
+	}
+	return x.waits
 }
 
-func (r *Recovery) reassignRemoved(n membership.Node) {
+// awaitSuccessors waits until the members that join at the time of a removal have claimed the sessions on their disks.
+func (r *Recovery) awaitSuccessors(x *removal) {
+	const pause = 20 * time.Millisecond
 	ctx, cancel := context.WithTimeout(r.node.Context, removeWithin)
 	defer cancel()
-	if _, err := r.ReassignDead(ctx, n); err != nil && !errors.Is(ctx.Err(), context.Canceled) {
-		r.node.Log.Warn("cluster: not all sessions of a removed node were taken over", "node", n.String(), "err", err)
+	began := time.Now()
+	var joined []membership.Node
+	for joined == nil && time.Since(began) < joinWithin && r.node.Sleep(ctx, pause) {
+		for _, m := range r.members.List() {
+			if !m.Self && began.Sub(m.Added) < joinWithin {
+				joined = append(joined, m.ID)
+			}
+		}
 	}
+	call.Each(joined, func(n membership.Node) error {
+		current := func() bool { return r.catchUp(ctx, []membership.Node{n}) == nil }
+		// A node takes no sessions before it has claimed its own.
+		open := func() bool { return r.calls.Call(ctx, n, call.Take, wire.Marshal(TakeRequest{}), nil) == nil }
+		for !r.members.Linked(n) || !current() {
+			if !r.node.Sleep(ctx, pause) {
+				return nil
+			}
+		}
+		line := r.node.Line()
+		r.table.Lock()
+		x.lines[n] = line
+		r.table.Unlock()
+		for !open() || !current() {
+			if !r.node.Sleep(ctx, pause) {
+				break
+			}
+		}
+		return nil
+	})
+	r.table.Lock()
+	defer r.table.Unlock()
+	x.waits = r.node.Stopped() // the next incarnation completes the removal
+	r.node.Wake()
 }
 
 // Removing is members.Events.Removing. It keeps the subscriptions for which messages wait.
 func (r *Recovery) Removing(p *peer.Peer) {
-	subs := subtrie.New[string]()
-	if r.removed[p.ID].subs = subs; p.Status().Waiting == 0 {
-		return
-	}
-	r.table.Each(gossip.Log{Node: p.ID, Durable: true}, table.Subscription, 0, func(x gossip.Record) bool {
-		if name, sub, ok := parseSubscription(x); ok && sub.ShareName == "" && r.table.Ownership(name).Without != 0 {
+	subs, log := subtrie.New[string](), gossip.Log{Node: p.ID, Durable: true}
+	r.removed[p.ID].subs = subs
+	stayed := map[string]bool{} // a session that has migrated gets its messages at its new node
+	r.table.Each(log, table.Session, 0, func(x gossip.Record) bool {
+		value, now := format.Read(x.Value), r.table.Ownership(x.Key)
+		stayed[x.Key] = now.Node == p.ID || now.Node != 0 && now.Generation != table.ReadFacts(&value).Generation
+		return true
+	})
+	r.table.Each(log, table.Subscription, 0, func(x gossip.Record) bool {
+		if name, sub, ok := parseSubscription(x); ok && sub.ShareName == "" && stayed[name] {
 			subs.Insert(format.ParseSession(name).Mountpoint, sub, name)
 		}
 		return true
 	})
 }
 
-// Removed is members.Events.Removed. It passes the messages in the handoff queue to the sessions that were replaced.
+// Removed is members.Events.Removed. It passes the messages in the handoff queue to the sessions that have a new owner,
+// and keeps those for the others as orphans.
 func (r *Recovery) Removed(p *peer.Peer) {
-	subs := r.removed[p.ID].subs
+	subs, lines := r.removed[p.ID].subs, r.removed[p.ID].lines
 	delete(r.removed, p.ID)
 	var found subtrie.Result[string]
 	r.node.Go(func() {
@@ -143,7 +158,11 @@ func (r *Recovery) Removed(p *peer.Peer) {
 			}
 			for name, q := range best {
 				d := mqtt.Delivery{QoS: q}
-				r.migrator.Salvage(time.Now(), name, 0, r.migrator.DeliveryOf(m, d), m, d, &b.Store)
+				c := r.migrator.DeliveryOf(m, d)
+				line, joined := lines[r.table.Lookup(name).Node]
+				if (!joined || c.Number <= line) && !r.migrator.KeepOrphan(name, m, d, &b.Store) {
+					r.migrator.Salvage(time.Now(), name, 0, c, m, d, &b.Store)
+				}
 			}
 		})
 	})

@@ -8,15 +8,17 @@
 //
 // # If the owner does not answer
 //
-// The time counts from the CONNECT, or from the end of the link if that was earlier. It restarts with each answer
-// of the owner about any session (wait.go).
+// The time counts from the CONNECT. It restarts with each answer of the owner about any session (wait.go).
 //
-//	clean start, or no expiry        the client begins a new session, after cluster.takeover_timeout at most
+//	the session has no expiry        the client begins a new session, after cluster.takeover_timeout at most
+//	clean start                      the same if this node has a quorum, which fences the old session; else it is refused
 //	another node claims the session  that node is asked
 //	the owner answers this node      it is busy, and the client waits on
-//	the owner has replicas           the client waits while it starts on another machine, and is then refused
 //	other nodes reach the owner      the client is refused, and finds its session at one of them
-//	no node reaches it               the session is replaced (package recovery)
+//	the owner has replicas           the client waits for the failover; if that is late, its connection is closed
+//	it has none                      the client is refused until the owner is back or removed
+//
+// A refusal is a CONNACK with Server unavailable.
 //
 // Spec: MQTT 5.0 §3.1.4.
 //

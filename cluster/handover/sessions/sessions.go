@@ -2,7 +2,6 @@ package sessions
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -51,8 +50,6 @@ type Sessions struct {
 	ended      []mqtt.SessionKey
 	announced  []func(error) // wait for the next round of announce
 	announcing bool
-
-	readsAuthorization atomic.Bool // see ReadsAuthorization
 }
 
 // registration is a connection that waits for its session, or a session that is reassigned to this node.
@@ -63,9 +60,10 @@ type registration struct {
 	then  func(fresh bool, err error)
 	began time.Time
 	epoch uint64 // that the coordinator has granted
-	// forced is set if another node takes from out of the cluster. A node that fails while it leaves by itself is still
-	// a member, and keeps its sessions.
-	forced bool
+	// volatile is set if the session ends with its connection.
+	volatile bool
+	// cut is since when only other nodes reach the owner; zero = that is not so.
+	cut time.Time
 	// discarded is set if the client begins a new session without the consent of the owner.
 	discarded bool
 }
@@ -122,9 +120,13 @@ func (s *Sessions) admit(x *registration, a *ownership.Admit) {
 		c = table.Ownership{Node: a.Owner}
 	}
 	owner := s.Migrator.Owner(c)
+	x.volatile = c.Volatile
 	switch {
 	case s.Node.Stopped():
 		s.Table.Later(func() { s.arrived(x, members.ErrLeaves) })
+		return
+	case x.conn != nil && x.conn.Expiry > 0 && owner == 0 && !s.Lease.Held():
+		s.Node.Go(func() { s.admitWithLease(x) })
 		return
 	case x.conn == nil && owner != x.from: // its client has taken it meanwhile
 		s.Table.Later(func() { s.arrived(x, migrator.ErrNewer) })
@@ -138,6 +140,19 @@ func (s *Sessions) admit(x *registration, a *ownership.Admit) {
 			s.await(x, w, c.Volatile || x.conn != nil && x.conn.CleanStart)
 		}
 	})
+}
+
+// admitWithLease repeats admit when this node has a lease. Without one it may not know the client's session, and would
+// create a second one.
+func (s *Sessions) admitWithLease(x *registration) {
+	if err := s.Lease.Wait(s.Node.Context); err != nil {
+		s.arrived(x, err)
+		return
+	}
+	s.Table.Lock()
+	defer s.Table.Unlock()
+	c := s.Table.Ownership(x.name)
+	s.admit(x, &ownership.Admit{Epoch: max(x.epoch, c.Stamp.Epoch+1), Owner: c.Node})
 }
 
 // arrived continues a registration when its session is here, or cannot be had.
@@ -177,6 +192,7 @@ func (s *Sessions) claim(x *registration) {
 	c := s.Table.Ownership(x.name)
 	if x.discarded && !c.Volatile {
 		x.epoch += table.GenerationStep
+		s.Node.Metrics.SessionsReplaced.Inc(1)
 	}
 	if c.Node != s.Node.Self || x.discarded {
 		c = table.Ownership{Facts: table.Facts{Generation: now}}

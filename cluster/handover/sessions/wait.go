@@ -15,7 +15,6 @@ import (
 	"github.com/lunemq/lunemq/cluster/handover/recovery"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
-	"github.com/lunemq/lunemq/cluster/transport/link"
 	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
@@ -30,40 +29,71 @@ func (s *Sessions) await(x *registration, w *migrator.Wait, discards bool) {
 	again := func(d time.Duration) {
 		time.AfterFunc(d, func() { s.Node.Go(func() { s.await(x, w, discards) }) })
 	}
-	member, _ := s.Node.Directory.View().Member(p.Owner)
-	takenOut := x.forced && p.Owner == x.from && !member.Alive && !s.Members.Peer(p.Owner).Up()
+	_, member := s.Node.Directory.View().Member(p.Owner)
 	switch left := time.Until(s.deadline(x, p, discards)); {
 	case p.Over:
 	case time.Since(x.began) > longestWait:
 		w.Refuse(errors.New("cluster: the session of this client was not migrated in time; the client can retry"))
 	case !discards && s.Node.Store.Refuses(false) != nil: // this node is cut off from its replicas
 		w.Refuse(s.Node.Store.Refuses(false))
-	case p.Owner == 0 || left > 0 && !takenOut:
+	case p.Owner == 0 || left > 0:
 		again(min(max(left, time.Millisecond), s.Recovery.Step())) // the owner or its link may change
-	case discards:
-		w.Discard(p.Owner, func() { x.discarded = true })
+	case !discards && !member && s.Members.Peer(p.Owner) != nil: // the session is about to end, or to get a new owner
 		again(Interval)
 	default:
 		s.Node.Go(func() {
-			switch reach := s.Recovery.Probe(p.Owner); {
-			case reach == recovery.Direct:
+			var err error
+			switch {
+			case !discards:
+				err = s.refusal(x, p)
+			case x.volatile || s.Recovery.HasQuorum(p.Owner):
+				w.Discard(p.Owner, func() { x.discarded = true })
+			case s.Recovery.Probe(p.Owner) != recovery.Direct:
+				err = s.unreachable(p.Owner, "a clean start needs that node or a quorum")
+			}
+			if err != nil && w.Progress().Owner == p.Owner {
+				w.Refuse(err)
+			} else {
 				again(s.Recovery.Step())
-			case reach == recovery.Indirect:
-				w.Refuse(fmt.Errorf("cluster: the session of this client is on %s, which only other nodes can reach; the client can connect to one of them", member.Name))
-			case !takenOut && (x.conn == nil || s.Node.HasReplicas(p.Owner)):
-				w.Refuse(fmt.Errorf("cluster: the session of this client is on %s, which is unreachable; the client can retry", member.Name))
-			default:
-				s.Recovery.Replace(w, x.name, p.Owner)
-				again(Interval)
 			}
 		})
 	}
 }
 
-// deadline returns until when a registration waits for an owner. The steps of a recovery follow it.
+// refusal probes an owner that has missed its deadline. It returns nil if the client is to wait on.
+func (s *Sessions) refusal(x *registration, p migrator.Progress) error {
+	n, reach := s.Node, s.Recovery.Probe(p.Owner)
+	if reach != recovery.Indirect {
+		x.cut = time.Time{}
+	} else if x.cut.IsZero() {
+		x.cut = time.Now()
+	}
+	switch replicated := n.HasReplicas(p.Owner); {
+	case reach == recovery.Direct:
+	case reach == recovery.Indirect:
+		if !replicated || time.Since(x.cut) >= n.Config.TakeoverTimeout { // after a failover, links open one by one
+			return s.unreachable(p.Owner, "the link to it is down, and the client can connect to another node")
+		}
+	case !replicated:
+		return s.unreachable(p.Owner, "start it, or remove it with cluster leave")
+	case time.Since(x.lastAnswer(p)) >= n.Config.TakeoverTimeout+n.Replication.Failover-2*s.Recovery.Step():
+		return fmt.Errorf("cluster: the session of this client is on %s, which has not failed over yet; the client can retry", n.NameOf(p.Owner))
+	}
+	return nil
+}
+
+func (s *Sessions) unreachable(owner membership.Node, remedy string) error {
+	return fmt.Errorf("cluster: %w, %s: %s", registry.ErrUnreachable, s.Node.NameOf(owner), remedy)
+}
+
+// lastAnswer returns since when a registration has heard nothing of the owner.
+func (x *registration) lastAnswer(p migrator.Progress) time.Time {
+	return slices.MaxFunc([]time.Time{x.began, p.Answered}, time.Time.Compare)
+}
+
+// deadline returns until when a registration waits for an owner before it asks other nodes.
 func (s *Sessions) deadline(x *registration, p migrator.Progress, discards bool) time.Time {
-	n, owner := s.Node, s.Members.Peer(p.Owner)
-	since := slices.MaxFunc([]time.Time{x.began, p.Answered}, time.Time.Compare)
+	n, owner, since := s.Node, s.Members.Peer(p.Owner), x.lastAnswer(p)
 	switch {
 	case p.Owner == 0:
 		return time.Now().Add(Interval)
@@ -71,23 +101,17 @@ func (s *Sessions) deadline(x *registration, p migrator.Progress, discards bool)
 		return x.began
 	case discards:
 		return since.Add(n.Config.TakeoverTimeout)
-	case n.HasReplicas(p.Owner):
-		return since.Add(n.Config.TakeoverTimeout + n.Replication.Failover - s.Recovery.Step())
 	}
-	if link := owner.Status(); link.LinkIncarnation == 0 {
-		down := slices.MaxFunc([]time.Time{link.Changed, n.Started()}, time.Time.Compare)
-		since = slices.MinFunc([]time.Time{since, down}, time.Time.Compare)
-	}
-	return since.Add(n.Config.TakeoverTimeout - 2*s.Recovery.Step())
+	return since.Add(n.Config.TakeoverTimeout - s.Recovery.Step())
 }
 
 var errStarting = errors.New("the node is starting")
 
 // serveTake handles call.Take, and returns when the sessions have come or failed.
-func (s *Sessions) serveTake(ctx context.Context, caller membership.Node, request []byte, _ io.Writer) error {
+func (s *Sessions) serveTake(ctx context.Context, from membership.Node, request []byte, _ io.Writer) error {
 	var q recovery.TakeRequest
 	err := wire.Unmarshal(request, &q)
-	from, names := q.From, q.Sessions
+	names := q.Sessions
 	switch {
 	case err != nil:
 		return err
@@ -100,7 +124,7 @@ func (s *Sessions) serveTake(ctx context.Context, caller membership.Node, reques
 	s.Table.Lock()
 	for _, name := range names {
 		if !s.registrar.Registering(name) { // else its client is here
-			x := &registration{name: name, from: from, forced: caller != from, began: now, then: func(bool, error) { done <- struct{}{} }}
+			x := &registration{name: name, from: from, began: now, then: func(bool, error) { done <- struct{}{} }}
 			s.do(s.registrar.Connect(now, name, x))
 			count++
 		}
@@ -114,18 +138,6 @@ func (s *Sessions) serveTake(ctx context.Context, caller membership.Node, reques
 		}
 	}
 	return nil
-}
-
-// ReadsPositions implements registry.Coordinator.
-func (s *Sessions) ReadsPositions() bool { return s.Members.Speak(link.RetainedPositions) }
-
-// ReadsAuthorization implements registry.Coordinator. Once true it stays true: the stores then have requests, and the version
-// of a member is unknown while it restarts for a later upgrade.
-func (s *Sessions) ReadsAuthorization() bool {
-	if !s.readsAuthorization.Load() && s.Members.Speak(link.Authorization) && s.Members.MachinesSpeak(link.Authorization) {
-		s.readsAuthorization.Store(true)
-	}
-	return s.readsAuthorization.Load()
 }
 
 // Announce implements registry.Coordinator. All calls that wait when a round begins share it.

@@ -11,7 +11,6 @@ import (
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
-	"github.com/lunemq/lunemq/cluster/transport/link"
 )
 
 // A request of call.Service is: length of the service's name | name | request. The answer has no part if the service
@@ -34,10 +33,7 @@ func (x *Mover) Call(ctx context.Context, node, service string, request []byte) 
 	switch {
 	case !found:
 		return nil, false, fmt.Errorf("%w: %s is not a member of the cluster", admin.ErrUnreachable, node)
-	case m.ID == x.node.Self, x.members.LinkSpeaks(m.ID, link.Spools):
-	case x.members.LinkSpeaks(m.ID, link.Oldest): // an earlier version, which would close the link
-		return nil, false, nil
-	default:
+	case m.ID != x.node.Self && !x.members.Linked(m.ID):
 		return nil, false, fmt.Errorf("%w from %s: %w", admin.ErrUnreachable, node, call.ErrNoLink)
 	}
 	body := append(append(binary.AppendUvarint(nil, uint64(len(service))), service...), request...)

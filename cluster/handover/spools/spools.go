@@ -14,7 +14,6 @@ import (
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
-	"github.com/lunemq/lunemq/cluster/transport/link"
 )
 
 // Mover moves the spools of this node, and takes those of others. Safe for concurrent use.
@@ -31,7 +30,6 @@ type Mover struct {
 // New returns the mover of a node, and connects its services with the other nodes.
 func New(n *local.Node, m *members.Members, calls *call.Calls) *Mover {
 	x := &Mover{node: n, members: m, calls: calls, set: n.Services.Spools()}
-	x.set.TrimIf(func() bool { return m.MachinesSpeak(link.Spools) })
 	calls.Handle(call.Parcel, x.receive)
 	calls.Handle(call.Service, x.serve)
 	n.Services.Connect(x)
@@ -85,7 +83,7 @@ func (x *Mover) send(ctx context.Context, p *spool.Parcel) (declined string, err
 
 // offer calls receive on a node.
 func (x *Mover) offer(ctx context.Context, to membership.Node, parcel []byte) (declined string, err error) {
-	if !x.members.LinkSpeaks(to, link.Spools) {
+	if !x.members.Linked(to) {
 		return "", call.ErrNoLink
 	}
 	err = x.calls.Call(ctx, to, call.Parcel, parcel, func(part []byte) error {
@@ -158,7 +156,7 @@ func (x *Mover) Move(ctx context.Context) (remains string) {
 
 // choose returns a node that takes parcels. It asks first, because a parcel that comes back loses its place in the order.
 func (x *Mover) choose(ctx context.Context) (membership.Node, error) {
-	err := errors.New("no other node with this version of LuneMQ is reachable")
+	err := errors.New("no other node is reachable")
 	for _, n := range x.targets() {
 		var declined string
 		if declined, err = x.offer(ctx, n, nil); err == nil && declined == "" {
@@ -182,7 +180,7 @@ func (x *Mover) targets() (list []membership.Node) {
 	for _, n := range x.members.Reachable() {
 		_, member := x.node.Directory.View().Member(n)
 		switch p := x.members.Peer(n); {
-		case p == nil || !member || !x.members.LinkSpeaks(n, link.Spools):
+		case p == nil || !member || !x.members.Linked(n):
 		case p.Status().FailedOver:
 			failedOver = append(failedOver, n)
 		default:

@@ -69,7 +69,7 @@ func (w *Wills) check(now time.Time, n membership.Node, x *deadNode) (list []due
 	if len(x.now) == 0 {
 		return nil
 	}
-	recent, nodes := gossip.ClockAt(now.Add(-w.node.Config.NodeDownAfter)), w.executors()
+	recent, nodes := w.table.ClockAt(now, now.Add(-w.node.Config.NodeDownAfter)), w.executors()
 	page := x.now[:min(len(x.now), willsPerTurn)]
 	x.now = x.now[len(page):]
 	for _, l := range page {
@@ -87,7 +87,7 @@ func (w *Wills) check(now time.Time, n membership.Node, x *deadNode) (list []due
 				continue
 			}
 			if l.notBefore = x.since.Add(will.Delay); !now.Before(l.notBefore) {
-				list = append(list, due{l.name, owner.Stamp.Epoch, max(owner.Stamp.Clock, gossip.ClockAt(x.since)), will})
+				list = append(list, due{l.name, owner.Stamp.Epoch, max(owner.Stamp.Clock, w.table.ClockAt(now, x.since)), will})
 				continue
 			}
 		}

@@ -110,7 +110,7 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 		}
 	}
 	if !since.IsZero() {
-		x.clock = max(gossip.Clock(will.Clock), gossip.ClockAt(since))
+		x.clock = max(gossip.Clock(will.Clock), w.table.ClockAt(x.at, since))
 	}
 	hold := !superseded && (relayed || x.behind || !w.lease.Held()) && !w.node.Stopped() && !w.TakenOver(x.name)
 	if hold {

@@ -63,7 +63,7 @@ func (w *Wills) findRestarted(changes []gossip.Change) {
 	r, now := &w.restarts, time.Now()
 	ended := map[string]gossip.Stamp{} // sessions that have ended with it
 	for i := range changes {
-		if x := &changes[i]; x.Over && x.Kind == table.Session && x.Before.Present {
+		if x := &changes[i]; x.Kind == table.Session && x.Before.Present && (x.Over || !w.table.Keeps(x.Before.Node)) {
 			ended[x.Key] = x.Before.Stamp
 		}
 	}

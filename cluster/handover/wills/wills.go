@@ -204,17 +204,6 @@ func (w *Wills) Cancel(name string, claim gossip.Stamp) {
 	w.table.Apply()
 }
 
-// Pending returns the unpublished will of a client of a failed node, and when it is due. It returns nil if there is
-// none.
-func (w *Wills) Pending(n membership.Node, name string) (*mqtt.Will, time.Time) {
-	since, gone := w.members.Gone()[n]
-	will := parse(w.table.Of(n, table.Will, name).Value)
-	if will == nil || !gone || w.Published(name) {
-		return nil, time.Time{}
-	}
-	return will, since.Add(max(will.Delay, w.node.Config.NodeDownAfter))
-}
-
 // keepPublished is how long a record of kind table.PublishedWill stays at least. A node that is back has it by then.
 const keepPublished = time.Hour
 
@@ -225,7 +214,7 @@ func (w *Wills) Sweep(now time.Time) {
 	}
 	for name := range w.published {
 		by, c := w.table.Get(table.PublishedWill, name).Stamp, w.table.Ownership(name)
-		old := by.Clock < gossip.ClockAt(now.Add(-keepPublished)) && !w.members.IsGone(c.Node)
+		old := by.Clock < w.table.ClockAt(now, now.Add(-keepPublished)) && !w.members.IsGone(c.Node)
 		if old || c.Node != 0 && c.Stamp.Epoch > by.Epoch {
 			w.table.Delete(true, table.PublishedWill, name, w.table.Stamp(by.Epoch))
 		}

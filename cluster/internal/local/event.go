@@ -9,10 +9,6 @@ type EventKind byte
 const (
 	// SessionMigrated: this node has become the owner of the session.
 	SessionMigrated EventKind = iota + 1
-	// SessionReplaced: this node has replaced the session without the consent of its owner.
-	SessionReplaced
-	// BacklogPostponed: a part of the session's backlog is on an unreachable node, and newer messages go first.
-	BacklogPostponed
 	// BacklogKept: the session leaves this node, which keeps a part of its backlog until the new owner fetches it.
 	BacklogKept
 )
@@ -28,12 +24,9 @@ type Event struct {
 
 // Report counts an event of this node, and passes it to Parts.Observe.
 func (n *Node) Report(e Event) {
-	switch e.Kind {
-	case SessionMigrated:
-		n.Metrics.SessionMigrations.Inc(1)
-	case SessionReplaced:
-		n.Metrics.SessionsReplaced.Inc(1)
-	}
+if e.Kind == SessionMigrated {
+n.Metrics.SessionMigrations.Inc(1)
+}
 	if n.Observe != nil {
 		e.Node = n.Name
 		n.Observe(e)

@@ -58,7 +58,7 @@ func (m *Machine) updateAlarms(now time.Time) {
 			raise(alarm.ReplicasMissing, node, missingPatience,
 				fmt.Sprintf("%d of %d replicas are current; %s", len(s.Current), s.Wanted, risk))
 		}
-		if has && own.Leader == 0 && own.Changed > 0 && s.On == 0 { // a removed replica has no leader either
+		if has && own.Leader == 0 && own.Changed > 0 && s.On == 0 && m.leaderBeyondCut(node) == 0 { // a removed replica has no leader either
 			var on []string
 			for _, c := range own.Replicas {
 				on = append(on, name(c.Node))
@@ -98,6 +98,9 @@ func (m *Machine) Summary(node membership.Node) (copies, problem string) {
 		if x, is := m.view.Load().Member(node); is && m.allEmpty(node) {
 			return fmt.Sprintf("0 of %d", s.Wanted), "no replica of its store is left: run cluster leave node=" + x.Name +
 				" --yes, then lunemq rejoin on its machine"
+		}
+		if x, is := m.view.Load().Member(m.leaderBeyondCut(node)); is {
+			return fmt.Sprintf("? of %d", s.Wanted), "it has a quorum, but the link between this machine and " + x.Name + " is down; repair the network"
 		}
 		q := m.quorumOf(node)
 		return fmt.Sprintf("? of %d", s.Wanted), q.advice()

@@ -1,7 +1,10 @@
 package placement
 
 import (
+	"context"
 	"fmt"
+	"net"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -151,6 +154,37 @@ func TestMachine_ReplicaLeftElsewhere(t *testing.T) {
 		s.again(5, time.Minute, 3)
 		if copies, problem := s.all[3].Summary(3); copies != "? of 3" {
 			t.Errorf("got %s: %s", copies, problem)
+		}
+	})
+}
+
+// TestMachine_OneLinkCut: machines 1 and 3 reach only machine 2. Every store keeps its quorum.
+func TestMachine_OneLinkCut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		defer s.close()
+		link, cut := context.WithCancel(t.Context())
+		s.cut = func(from membership.Node, to string) (net.Conn, error) {
+			if from == 2 || to == address(2) {
+				return s.dial(to)
+			} else if link.Err() != nil {
+				return nil, os.ErrDeadlineExceeded
+			}
+			c, err := s.dial(to)
+			if err == nil {
+				context.AfterFunc(link, func() { _ = c.Close() })
+			}
+			return c, err
+		}
+		s.found(3)
+		s.await(3)
+		cut()
+		<-time.After(time.Minute)
+		if got := slices.Concat(s.alarmedOf(1, alarm.NoQuorum), s.alarmedOf(3, alarm.NoQuorum)); got != nil {
+			t.Errorf("no_quorum is raised for %v", got)
+		}
+		if _, problem := s.all[0].Summary(3); !strings.Contains(problem, "the link between this machine and node3 is down") {
+			t.Errorf("the problem is %q", problem)
 		}
 	})
 }

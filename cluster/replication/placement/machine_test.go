@@ -31,6 +31,9 @@ import (
 
 // site is a cluster of machines in this process. Nodes have the numbers from 1 on.
 type site struct {
+	// cut, if set, replaces dial.
+	cut func(from membership.Node, to string) (net.Conn, error)
+
 	t    *testing.T
 	mu   sync.Mutex // guards the fields below
 	all  []*host    // by number - 1
@@ -91,7 +94,12 @@ func (s *site) start(n membership.Node, founds bool) {
 		Hello: func() link.Hello {
 			return link.Hello{Node: n, Name: fmt.Sprint("node", uint64(n)), Incarnation: began, Clock: time.Now()}
 		},
-		Dial: func(_ context.Context, a string) (net.Conn, error) { return s.dial(a) },
+		Dial: func(_ context.Context, a string) (net.Conn, error) {
+			if s.cut != nil {
+				return s.cut(n, a)
+			}
+			return s.dial(a)
+		},
 		Run: func(node membership.Node, r *replica.Store) (func(), error) {
 			if node != n && h.busy.Load() {
 				return nil, errors.New("too little memory")

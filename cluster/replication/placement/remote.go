@@ -35,6 +35,7 @@ type report struct {
 	replicaIDs []uint64 // the IDs of all replicas of the group, as that one knows them
 	// current are the machines with a current replica, if that machine leads the group, else nil.
 	current []membership.Node
+	leader  membership.Node // the machine that the replica follows; 0 = none
 }
 
 // hasForeignReplicas reports whether the machine has replicas of the stores of other nodes. Called with Machine.mu held.
@@ -87,7 +88,7 @@ func (m *Machine) report() {
 		if !ok {
 			continue
 		}
-		x := replicaMessage{Node: node, ID: s.Self.ID, Changed: s.Changed, Current: m.current(s)}
+		x := replicaMessage{Node: node, ID: s.Self.ID, Changed: s.Changed, Current: m.current(s), Leader: s.Leader}
 		for _, c := range s.Replicas {
 			x.Group = append(x.Group, c.ID)
 		}
@@ -135,6 +136,7 @@ type replicaMessage struct {
 	Changed uint64            `cbor:"3,keyasint,omitempty"`
 	Group   []uint64          `cbor:"4,keyasint,omitempty"`
 	Current []membership.Node `cbor:"5,keyasint,omitempty"`
+	Leader  membership.Node   `cbor:"6,keyasint,omitempty"`
 }
 
 // Receive implements link.User.
@@ -152,7 +154,7 @@ func (o *remoteMachine) Receive(l *link.Link, f link.Frame) error {
 		}
 		reports := map[membership.Node]report{}
 		for _, x := range status.Replicas {
-			reports[x.Node] = report{x.ID, x.Changed, x.Group, x.Current}
+			reports[x.Node] = report{x.ID, x.Changed, x.Group, x.Current, x.Leader}
 		}
 		o.m.mu.Lock()
 		o.reports, o.space = reports, status.Space

@@ -83,3 +83,16 @@ func (m *Machine) reported() map[membership.Node]NodeStatus {
 	}
 	return all
 }
+
+// leaderBeyondCut returns the machine that leads a node's group according to another one, if this machine has had no link to
+// it for longer than a failover takes to begin. Otherwise it returns 0. A leader without a quorum steps down.
+func (m *Machine) leaderBeyondCut(node membership.Node) membership.Node {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, o := range m.remotes {
+		if leader := o.reports[node].leader; o.link != nil && leader != 0 && m.silence(leader) > m.c.FailoverAfter {
+			return leader
+		}
+	}
+	return 0
+}

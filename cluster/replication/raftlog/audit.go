@@ -36,7 +36,7 @@ const (
 	Diverged          // it has committed entries that the group does not have
 )
 
-// msgAudit is the type of an audit. Raft never sends this type. An audit has no To, so earlier versions ignore it.
+// msgAudit is the type of an audit. Raft never sends this type. An audit has no To.
 const msgAudit = pb.MsgUnreachable
 
 const (
@@ -80,7 +80,7 @@ type report struct {
 	led             uint64 // 1 if it knows one
 	evict           uint64 // 1 if the sender leads, and the receiver may be replaced
 
-	voters []membership.Node // their machines, as of changed; earlier versions send none
+	voters []membership.Node // their machines, as of changed
 
 	// Not sent:
 	node membership.Node // of the sender

@@ -336,17 +336,16 @@ func TestDamaged_OneAtATime(t *testing.T) {
 	}
 }
 
-// TestFrame_Checksum: a changed bit anywhere behind the prefix of a frame is noticed. To earlier versions the checksum
-// is a message for no group.
+// TestFrame_Checksum: a changed bit anywhere in a frame is noticed.
 func TestFrame_Checksum(t *testing.T) {
 	c := newCore(config{self: 1})
 	c.send(2, 1, &pb.Message{Entries: []*pb.Entry{{Data: []byte("payload")}}})
 	frame := c.out.frames[0].data
 	seal(frame)
-	if err := c.receive(2, frame); err != nil || !intact(frame) || !intact(frame[checksumEnd:]) {
+	if err := c.receive(2, frame); err != nil || !intact(frame) {
 		t.Fatalf("an intact frame is refused: %v", err)
 	}
-	for i := len(checksumPrefix); i < len(frame); i++ {
+	for i := range frame {
 		frame[i] ^= 1
 		if err := new(Log).Receive(2, frame); err == nil {
 			t.Errorf("a changed bit in byte %d is not noticed", i)

@@ -146,7 +146,7 @@ func encodeEntry(list []proposal) (entry []byte, n int) {
 	return entry, n
 }
 
-// A frame begins with the CRC-32C of its rest. To earlier versions, which send none, that is a message for group 0: its
+// A frame begins with the CRC-32C of its rest. It has the form of a message for group 0: its
 // length, and the field Context with four bytes.
 const (
 	checksumPrefix = "\x00\x06\x62\x04"
@@ -163,9 +163,9 @@ func seal(frame []byte) {
 	binary.BigEndian.PutUint32(frame[len(checksumPrefix):], crc32.Checksum(frame[checksumEnd:], castagnoli))
 }
 
-// intact reports whether a frame has the right checksum, or none.
+// intact reports whether a frame has the right checksum.
 func intact(frame []byte) bool {
-	return len(frame) < checksumEnd || string(frame[:len(checksumPrefix)]) != checksumPrefix ||
+	return len(frame) >= checksumEnd && string(frame[:len(checksumPrefix)]) == checksumPrefix &&
 		binary.BigEndian.Uint32(frame[len(checksumPrefix):]) == crc32.Checksum(frame[checksumEnd:], castagnoli)
 }
 

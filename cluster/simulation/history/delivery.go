@@ -57,8 +57,6 @@ func read(events []Event) *facts {
 			f.witnessed = true
 		case Skewed:
 			f.skewed = true
-		case Replaced:
-			f.broken(e.Client, span{i, i})
 		case Ended:
 			had[e.Client] = false
 		case Asked:
@@ -89,7 +87,7 @@ func (f *facts) reader(client string) string {
 }
 
 // replaced reports whether a message that a reader got at a place may have reached two generations of its session. The
-// message was sent before all nodes had found each other after the replacement. With replicas, that exception is
+// message was sent before all nodes had found each other after the replacement. That exception is
 // only for a session that not all nodes know yet: Absent reports the others.
 func (f *facts) replaced(reader string, message, at int) bool {
 	sent := f.sent[message]
@@ -245,12 +243,6 @@ func (f *facts) bypassed(client string, message, at int) bool {
 	return false
 }
 
-// postponed reports whether a message that a client got at a place may have been in a backlog that was postponed.
-func (f *facts) postponed(client string, message, at int) bool {
-	sent := min(f.sent[message], at) // a damaged history may have the receipt first
-	return slices.ContainsFunc(f.events[sent:at], func(e Event) bool { return e.Kind == Postponed && e.Client == client })
-}
-
 // onlyRepeat reports whether a client may have got only the repeat of a repeated message: it had not subscribed at the
 // first PUBLISH, or that had QoS 1 and its node was killed.
 func (f *facts) onlyRepeat(client string, message int) bool {
@@ -292,8 +284,7 @@ func Inverted(events []Event) (bad []Finding) {
 		in := flow{e.Client, s.Client, s.Node, s.Topic, s.QoS}
 		if before, is := last[in]; is && f.sent[before] > f.sent[e.Message] {
 			repeat := f.lately[e.Message] > f.sent[before] && f.onlyRepeat(e.Client, e.Message)
-			if !repeat && !f.replaced(e.Client, e.Message, i) && !f.bypassed(e.Client, e.Message, i) &&
-				!f.postponed(e.Client, e.Message, i) {
+			if !repeat && !f.replaced(e.Client, e.Message, i) && !f.bypassed(e.Client, e.Message, i) {
 				bad = append(bad, found(OutOfOrder, e.Client, e.Message, "%s got message %d (QoS %d, %s) at %d behind message %d", e.Client, e.Message, s.QoS, s.Topic, i, before))
 			}
 			continue
@@ -303,15 +294,15 @@ func Inverted(events []Event) (bad []Finding) {
 	return bad
 }
 
-// Absent returns the clients whose sessions were replaced, or that got session present 0 after all nodes knew them.
+// Absent returns the clients that got session present 0 after all nodes knew them.
 func Absent(events []Event) (bad []Finding) {
-	known, ended := map[string]bool{}, map[string]bool{}
+	known := map[string]bool{}
 	for i, e := range events {
 		if e.Kind == Subscribed || e.Kind == Known {
 			known[e.Client] = true
 		} else if e.Kind == Ended {
-			known[e.Client], ended[e.Client] = false, true
-		} else if e.Kind == Opened && !e.Present && known[e.Client] || e.Kind == Replaced && !ended[e.Client] {
+			known[e.Client] = false
+		} else if e.Kind == Opened && !e.Present && known[e.Client] {
 			bad = append(bad, found(SessionLost, e.Client, 0, "%s did not find its session at %d", e.Client, i))
 		}
 	}

@@ -33,11 +33,9 @@ const (
 
 // Events that a node reports about the session of Client.
 const (
-	Migrated  Kind = "migrated"  // Node has become its owner
-	Bypassed  Kind = "bypassed"  // that migration has not waited for the messages of Node
-	Replaced  Kind = "replaced"  // Node has replaced it without the consent of its owner
-	Postponed Kind = "postponed" // its backlog is on an unreachable node without replicas, and newer messages go first
-	Dropped   Kind = "dropped"   // Message, Reason
+	Migrated Kind = "migrated" // Node has become its owner
+	Bypassed Kind = "bypassed" // that migration has not waited for the messages of Node
+	Dropped  Kind = "dropped"  // Message, Reason
 )
 
 // Events of the cluster.

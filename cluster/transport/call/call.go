@@ -26,9 +26,9 @@ const (
 	Command               // commands
 	Follow                // commands
 	Records               // records
-	Parcel                // spools; from link.Spools on
-	Service               // spools; from link.Spools on
-	Backlog               // migrator; from link.Backlogs on
+	Parcel                // spools
+	Service               // spools
+	Backlog               // migrator
 	methods
 )
 

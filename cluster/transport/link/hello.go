@@ -9,29 +9,12 @@ import (
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
-// Versions of the protocol that this build speaks. No release had a version before 8.
+// Versions of the protocol that this build speaks. A link uses the greatest one that both sides speak, see State.Version.
+// A release that changes the protocol raises Newest, and keeps the version of the release before it for rolling upgrades.
 const (
-	Oldest = 8
-	Newest = 14
+	Oldest = 1
+	Newest = 1
 )
-
-// RetainedPositions is the first version whose nodes read mqtt.Subscription.Retained in replicated changes and in
-// migrating sessions.
-const RetainedPositions = 9
-
-// SharedRecords is the first version whose nodes answer call.Records, with changes that etcd orders.
-const SharedRecords = 14
-
-// Spools is the first version whose replicas apply store.Trim, and whose nodes know call.Parcel and call.Service.
-const Spools = 10
-
-// Backlogs is the first version whose replicas apply store.MoveQueue, and whose nodes know call.Backlog and
-// the share group of a message that follows its session.
-const Backlogs = 11
-
-// Authorization is the first version whose nodes and replicas read the principal of a session, the mqtt.Request of a
-// subscription or will, and mqtt.Subscription.ByHook.
-const Authorization = 13
 
 // Hello is the first message of each side, and describes its node.
 type Hello struct {

@@ -111,7 +111,7 @@ func New(c Config) (*Mesh, error) {
 // target returns the Target that reaches this mesh.
 func (m *Mesh) target() Target { return Target{m.c.Local.Hello().Node, m.c.Machine} }
 
-// route implements Local.route. Earlier versions send no Target and reach the node of this process.
+// route implements Local.route. A dialler without a Target reaches the node of this process.
 func (m *Mesh) route(to Target) *Local {
 	if to == (Target{}) {
 		to.Node = m.c.Local.Hello().Node

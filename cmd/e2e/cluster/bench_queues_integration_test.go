@@ -276,7 +276,7 @@ func TestBenchQueues_Failover(t *testing.T) {
 func TestAcceptance_QueuesAcrossVersions(t *testing.T) {
 	t.Parallel()
 	dir, s, queued := t.TempDir(), backlogShape{sessions: 4, topics: 2}, 0
-	previous := e2etest.Binary(t, "previous/lunemq")
+	previous := e2etest.Binary(t, "previous-standalone/lunemq")
 	for i, program := range []string{previous, "", previous, "", ""} {
 		d := e2etest.StartPrepared(t, dir, runs(program), unboundedQueues...)
 		if i == 0 {

@@ -25,14 +25,17 @@ func TestAcceptance_ClusterKill(t *testing.T) {
 	l.More(3000)
 	x.Kill(3)
 	killed := time.Now()
-	for _, s := range subs {
-		s.Connect(2)
+	if _, ack := x.Connect(2, packet.Connect{ClientID: subs[0].ID, HasSessionExpiry: true, SessionExpiry: 3600}); ack.Code != mqtt.ServerUnavailable {
+		t.Errorf("a client of the dead node gets %v", ack.Code)
 	}
-	back := time.Since(killed)
 	l.More(3000)
 	x.Start(3)
-	subs[1].Connect(1) // while the messages on the node's disk return
-	subs[2].Connect(3)
+	for i, s := range subs {
+		if !s.Connect(1 + i) {
+			t.Errorf("%s: its session is gone", s.ID)
+		}
+	}
+	back := time.Since(killed)
 	l.More(1000)
 	longest := l.EndPromptly()
 	took := x.CheckHistory()

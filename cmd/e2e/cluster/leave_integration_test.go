@@ -18,7 +18,7 @@ import (
 
 // TestAcceptance_ClusterTakenOut: a dead node is removed from the cluster, which keeps the
 // retained messages. The node does not start before the command rejoin. Then it delivers the
-// messages that waited for its sessions, which clients have created again on other nodes.
+// messages that waited for its sessions.
 func TestAcceptance_ClusterTakenOut(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
@@ -45,7 +45,7 @@ func TestAcceptance_ClusterTakenOut(t *testing.T) {
 	x.Kill(3)
 	x.Until("node 3 is dead", func() bool {
 		out, err := x.Admin(1, "cluster", "leave", "node="+x.Name(3))
-		if err == nil && !strings.Contains(out, "continue on the other nodes: 1.") {
+		if err == nil && !strings.Contains(out, "have ended with "+x.Name(3)+": 1.") {
 			t.Errorf("the answer lacks the number of sessions: %s", out)
 		}
 		return err == nil
@@ -70,7 +70,7 @@ func TestAcceptance_ClusterTakenOut(t *testing.T) {
 	x.AwaitConverged()
 	kept(3)
 	c, ack := x.Connect(1, away)
-	if m := c.Take(); ack.SessionPresent || string(m.Payload) != "waits" {
+	if m := c.Take(); !ack.SessionPresent || string(m.Payload) != "waits" {
 		t.Errorf("session present %v, got %q", ack.SessionPresent, m.Payload)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -127,33 +126,5 @@ func TestAcceptance_SpoolsFailOverAndMove(t *testing.T) {
 	c.await(x)
 	if out, err := x.Admin(1, "delayed", "show"); err != nil || strings.Count(out, "data/cancelled/") != 9 {
 		t.Errorf("%v\n%s", err, out)
-	}
-}
-
-// TestAcceptance_SpoolsWithAnEarlierVersion: a machine that runs the version of "packaging/previous cluster" keeps the
-// replica of a store with spools.
-func TestAcceptance_SpoolsWithAnEarlierVersion(t *testing.T) {
-	t.Parallel() // it mostly waits
-	c, x := newCollector(t), e2etest.NewCluster(t)
-	x.Replicas = 0
-	x.Prepare = func(i int, cmd *exec.Cmd) {
-		if i == 3 {
-			cmd.Path = e2etest.Binary(t, "previous/lunemq")
-		}
-	}
-	x.Start(1, 2, 3)
-	x.AwaitConverged()
-	x.AwaitReplicated()
-	if out, err := x.Admin(1, append([]string{"set"}, c.settings...)...); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	c.down.Store(true)
-	c.publish(x, 1, "", "backlog", 500)
-	c.await(x)
-	x.Fail(2, "stopped") // further commits need the earlier version
-	c.publish(x, 1, "", "later", 10)
-	c.await(x)
-	if x.Nodes[3].HasLogged("has unknown flags") {
-		t.Errorf("the earlier version cannot apply a change:\n%s", x.Nodes[3].Log)
 	}
 }

@@ -113,7 +113,7 @@ func TestAcceptance_DashboardDeadNode(t *testing.T) {
 	b.EnterKey(x.Nodes[2].Admin(t, "api-key", "create")[0])
 	b.Sees("#state", "3 of 3 nodes running", "no alarms")
 	x.Kill(3)
-	b.Sees(".alarms", "node down", x.Name(3), "its clients can connect to the other nodes", "have not reconnected elsewhere: 1;", "cluster show")
+	b.Sees(".alarms", "node down", x.Name(3), "refused until it is back or removed", "with a persistent session there: 1;", "cluster show")
 	if n := e2etest.Eval[int](b, "document.querySelectorAll('.alarms li').length"); n != 1 {
 		t.Errorf("%d alarms:\n%s", n, b.Text(".alarms"))
 	}

@@ -111,7 +111,6 @@ func (x *Cluster) Start(nodes ...int) {
 		}
 		all.Go(func() {
 			x.Nodes[i] = StartPrepared(x.T, x.Data(i), func(cmd *exec.Cmd) {
-				cmd.Stderr = &logWatcher{seen: x.Seen, log: cmd.Stderr}
 				if x.Prepare != nil {
 					x.Prepare(i, cmd)
 				}

@@ -3,14 +3,11 @@
 package e2etest
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
-	"regexp"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -69,29 +66,6 @@ func (r *History) Got(client string, node, message int, q mqtt.QoS) {
 func (r *History) Ack(client string, node, message int) {
 	r.Acked.Add(1)
 	r.Add(history.Event{Kind: history.Acked, Client: client, Node: node, Message: message})
-}
-
-// logWatcher forwards a node's log and records the replaced sessions that it reports.
-type logWatcher struct {
-	seen *History
-	log  io.Writer
-	rest []byte // a line that has not ended
-}
-
-var replacedLine = regexp.MustCompile(`replacing a session.* client_id=(\S+)`)
-
-func (w *logWatcher) Write(p []byte) (int, error) {
-	w.rest = append(w.rest, p...)
-	for {
-		line, rest, ended := bytes.Cut(w.rest, []byte("\n"))
-		if !ended {
-			return w.log.Write(p)
-		}
-		if m := replacedLine.FindSubmatch(line); m != nil {
-			w.seen.Add(history.Event{Kind: history.Replaced, Client: string(m[1])})
-		}
-		w.rest = rest
-	}
 }
 
 // CheckHistory waits until all acknowledged messages have arrived and nothing more comes. It reports lost,

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -9,16 +8,15 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
-	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/forward/members"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/handover/migrator"
-	"github.com/lunemq/lunemq/cluster/handover/wills"
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
@@ -33,12 +31,8 @@ type Recovery struct {
 	members  *members.Members
 	calls    *call.Calls
 	migrator *migrator.Migrator
-	wills    *wills.Wills
 
 	removed map[membership.Node]*removal // guarded by the table's lock
-
-	indexing sync.Mutex // guards index; before the table's lock
-	index    index
 
 	mu       sync.Mutex // a leaf; guards what follows, and the drains
 	probes   map[membership.Node]*probe
@@ -47,9 +41,8 @@ type Recovery struct {
 }
 
 // New returns a Recovery that handles its calls, and takes the drains of the migrator.
-func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls, migrator *migrator.Migrator,
-	w *wills.Wills) *Recovery {
-	r := &Recovery{node: n, table: t, members: m, calls: calls, migrator: migrator, wills: w,
+func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls, migrator *migrator.Migrator) *Recovery {
+	r := &Recovery{node: n, table: t, members: m, calls: calls, migrator: migrator,
 		removed: map[membership.Node]*removal{}, probes: map[membership.Node]*probe{},
 		drains: map[*drain]struct{}{}, flushing: map[membership.Node]bool{}}
 	migrator.Drain = r.addDrain
@@ -59,7 +52,7 @@ func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls, m
 	return r
 }
 
-// Step returns how long Probe takes at most. Drawing the lines in Replace takes as long.
+// Step returns how long Probe takes at most.
 func (r *Recovery) Step() time.Duration { return r.node.Config.TakeoverTimeout / 5 }
 
 // Reach says which nodes a node answers.
@@ -127,46 +120,43 @@ func (r *Recovery) serveReach(ctx context.Context, _ membership.Node, request []
 	return r.calls.Call(ctx, q.Node, call.Ping, nil, nil)
 }
 
-// Replace ends a wait with a new generation of the session that a silent owner has.
-func (r *Recovery) Replace(w *migrator.Wait, name string, owner membership.Node) {
-	rec := &store.Session{Key: format.ParseSession(name), Offline: time.Now()}
-	r.table.Lock()
-	old := r.table.Ownership(name)
-	rec.Will, rec.WillDue = r.wills.Pending(owner, name)
-	r.table.Unlock()
-	rec.Subscriptions = r.subscriptions(cmp.Or(old.Node, owner), name) // this node may have no records of the owner
-	user := store.ParseUser(rec.Key.Mountpoint, old.User)
-	user.Principal = user.Principal.NameOnly() // routes do not say how the subscriptions were authorized
-	rec.Username, rec.Expiry = cmp.Or(user.Encode(), store.UnknownUser), cmp.Or(old.Expiry, store.Forever)
-	w.Replace(owner, rec, func() (uint64, table.Facts) {
-		f := table.Facts{Connected: old.Connected, Expiry: old.Expiry, User: old.User, NotPresent: true, Without: owner,
-			Lines: map[membership.Node]uint64{}}
-		r.node.Log.Info("cluster: replacing a session because its node is unreachable; queued messages are delivered when that node is back",
-			"client_id", rec.Key.ClientID, "node", r.node.NameOf(owner))
-		r.node.Report(local.Event{Kind: local.SessionReplaced, Session: rec.Key})
-		r.table.Publish()
-		marks := r.table.Marks(r.node.Self)
-		ctx, cancel := context.WithTimeout(r.node.Context, r.Step())
-		defer cancel()
-		var mu sync.Mutex
-		call.Each(append(r.others(owner), r.node.Self), func(n membership.Node) error {
-			return r.line(ctx, n, marks, false, func(line uint64) {
-				mu.Lock()
-				defer mu.Unlock()
-				f.Lines[n] = line
-			})
-		})
-		r.table.Lock()
-		defer r.table.Unlock()
-		f.Generation = r.table.Clock(time.Now())
-		return max(old.Stamp.Epoch, r.table.Ownership(name).Stamp.Epoch) + table.GenerationStep, f
-	})
+// LinkCut reports whether a node answers other nodes, but not this one. It takes up to Step.
+func (r *Recovery) LinkCut(n membership.Node) bool { return r.Probe(n) == Indirect }
+
+// HasQuorum reports whether a quorum of the members answers this node, or else a quorum of etcd, which breaks the tie
+// between two nodes. It does not ask the node silent, and takes up to cluster.takeover_timeout and a Step.
+func (r *Recovery) HasQuorum(silent membership.Node) bool {
+	view := r.node.Directory.View()
+	if r.answer(r.others(silent), len(view.Members)/2) {
+		return true
+	}
+	if !view.Reachable {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(r.node.Context, r.Step())
+	defer cancel()
+	_, err := r.node.Directory.Head(ctx)
+	return err == nil
 }
 
-// line asks a member for the number above which its messages follow the records up to marks. With flush it also waits
+// answer reports whether at least count of the nodes answer a ping. It does not wait for the others.
+func (r *Recovery) answer(nodes []membership.Node, count int) bool {
+	ctx, cancel := context.WithTimeout(r.node.Context, r.node.Config.TakeoverTimeout)
+	defer cancel()
+	var answers atomic.Int64
+	call.Each(nodes, func(n membership.Node) error {
+		if r.calls.Call(ctx, n, call.Ping, nil, nil) == nil && answers.Add(1) >= int64(count) {
+			cancel()
+		}
+		return nil
+	})
+	return answers.Load() >= int64(count)
+}
+
+// line asks a member for the number above which its messages follow the records up to marks. It also waits
 // until this node has acknowledged the member's earlier messages.
-func (r *Recovery) line(ctx context.Context, n membership.Node, marks table.Marks, flush bool, f func(uint64)) error {
-	return r.calls.Call(ctx, n, call.Line, wire.Marshal(lineRequest{marks, flush}), func(part []byte) error {
+func (r *Recovery) line(ctx context.Context, n membership.Node, marks table.Marks, f func(uint64)) error {
+	return r.calls.Call(ctx, n, call.Line, wire.Marshal(lineRequest{marks, true}), func(part []byte) error {
 		var a lineAnswer
 		err := wire.Unmarshal(part, &a)
 		if err == nil {
@@ -202,7 +192,7 @@ func (r *Recovery) nodes() []membership.Node {
 
 // Flush returns when a member has this node's records, and this node has acknowledged all that it has sent before.
 func (r *Recovery) Flush(ctx context.Context, n membership.Node) error {
-	return r.line(ctx, n, r.table.Marks(r.node.Self), true, func(uint64) {})
+	return r.line(ctx, n, r.table.Marks(r.node.Self), func(uint64) {})
 }
 
 // serveLine handles call.Line.
@@ -226,31 +216,6 @@ func (r *Recovery) serveLine(ctx context.Context, from membership.Node, request 
 	return err
 }
 
-// index has the subscriptions of one node by session. The table has them in the order of their changes. The index is
-// only built when a node has failed.
-type index struct {
-	node membership.Node
-	upTo gossip.Seq
-	used time.Time
-	subs map[string][]mqtt.Subscription
-}
-
-// subscriptions returns those that a session has at a node.
-func (r *Recovery) subscriptions(n membership.Node, name string) []mqtt.Subscription {
-	r.indexing.Lock()
-	defer r.indexing.Unlock()
-	if upTo := r.table.Marks(n)[n]; r.index.node != n || r.index.upTo != upTo {
-		r.index = index{node: n, upTo: upTo, subs: map[string][]mqtt.Subscription{}}
-		r.table.Scan(n, table.Subscription, func(x gossip.Record) {
-			if name, sub, ok := parseSubscription(x); ok {
-				r.index.subs[name] = append(r.index.subs[name], sub)
-			}
-		})
-	}
-	r.index.used = time.Now()
-	return slices.Clone(r.index.subs[name])
-}
-
 // parseSubscription reads a record of kind table.Subscription.
 func parseSubscription(x gossip.Record) (name string, sub mqtt.Subscription, ok bool) {
 	i := strings.LastIndexByte(x.Key, 0)
@@ -259,14 +224,4 @@ func parseSubscription(x gossip.Record) (name string, sub mqtt.Subscription, ok 
 	var err error
 	sub.ShareName, sub.Filter, err = topic.Split(x.Key[i+1:])
 	return x.Key[:max(i, 0)], sub, err == nil && i >= 0
-}
-
-// Sweep frees the index if it has not been used for a minute.
-func (r *Recovery) Sweep(now time.Time) {
-	if r.indexing.TryLock() {
-		defer r.indexing.Unlock()
-		if now.Sub(r.index.used) > time.Minute {
-			r.index = index{}
-		}
-	}
 }
