@@ -92,7 +92,7 @@ func (w *world) expiry() {
 		time.Sleep(time.Until(w.burst(c.rand, 10)))
 		first := c.node
 		present := c.reconnect(packet.Connect{})
-		known := subscribed && !history.Apart(w.history.Events(), first, c.node) // see the exception for new sessions
+		known := subscribed && (w.plan.Replicas > 1 || !history.Apart(w.history.Events(), first, c.node)) // see the exception for unreplicated nodes
 		if !present && known && time.Since(began) < sessionExpiry && !skewed {
 			w.report.addFindings(history.Finding{Rule: Expiry, Client: c.id, Text: "the session of " + c.id + " has ended early"})
 		}

@@ -121,9 +121,7 @@ type Node struct {
 	wake    chan struct{}
 	started atomic.Pointer[time.Time]
 	origins atomic.Pointer[[]membership.Node] // by mqtt.Message.Origin; replaced under mu
-	ticked  atomic.Int64                      // last call of Tick, in ns since 1970
-	halted  atomic.Int64                      // last call before a halt
-	resumed atomic.Int64                      // last call after a halt
+	ticks   atomic.Pointer[ticks]
 
 	mu     sync.Mutex
 	closed bool
@@ -136,6 +134,7 @@ func New(p Parts) *Node {
 	n.Self, n.Incarnation = p.Directory.Self()
 	n.Context, n.cancel = context.WithCancel(context.Background())
 	n.started.Store(&time.Time{})
+	n.ticks.Store(&ticks{})
 	n.origins.Store(&[]membership.Node{n.Self})
 	return n
 }
@@ -198,18 +197,26 @@ const (
 	warnAfter   = 4 * time.Second
 )
 
+// ticks has times of Tick, with monotonic readings so that they stay in the past when the wall clock is set back. Immutable.
+type ticks struct {
+	last            time.Time
+	halted, resumed time.Time // before and after the latest halt
+}
+
+// pause returns the time since the last Tick. Only the wall clock runs while the machine is suspended.
+func (t *ticks) pause(now time.Time) time.Duration {
+	if t.last.IsZero() {
+		return 0
+	}
+	return max(now.Sub(t.last), now.Round(0).Sub(t.last))
+}
+
 // Tick records a turn of the loop. A long pause means that the process was halted.
 func (n *Node) Tick(now time.Time) {
-	defer n.ticked.Store(now.UnixNano()) // last, so that LastHalt never misses the pause
-	last := n.ticked.Load()
-	if last == 0 || now.UnixNano()-last <= int64(haltedAfter) {
-		return
-	}
-	n.halted.Store(last)
-	n.resumed.Store(now.UnixNano())
-	if now.UnixNano()-last > int64(warnAfter) {
+	halted, resumed := n.LastHalt(now)
+	if pause := n.ticks.Swap(&ticks{now, halted, resumed}).pause(now); pause > warnAfter {
 		n.Log.Warn("cluster: this node was stalled: its process or machine was paused or overloaded, or the clock was changed",
-			"for", now.Sub(time.Unix(0, last)).Round(time.Second).String(),
+			"for", pause.Round(time.Second).String(),
 			"remedy", "links and clients that timed out reconnect automatically")
 	}
 }
@@ -222,10 +229,11 @@ func (n *Node) Resumed(now time.Time) time.Time {
 
 // LastHalt returns the last time at which this node ran before its latest halt, and Resumed.
 func (n *Node) LastHalt(now time.Time) (halted, resumed time.Time) {
-	if last := n.ticked.Load(); last != 0 && now.Sub(time.Unix(0, last)) > haltedAfter {
-		return time.Unix(0, last), now
+	t := n.ticks.Load()
+	if pause := t.pause(now); pause > haltedAfter {
+		return now.Add(-pause), now
 	}
-	return time.Unix(0, n.halted.Load()), time.Unix(0, n.resumed.Load())
+	return t.halted, t.resumed
 }
 
 // NameOf returns the nodename of a member, or the number of a former member.

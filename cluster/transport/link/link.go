@@ -59,7 +59,8 @@ type Link struct {
 	Version uint16
 	Address net.Addr // of the other side
 
-	heard   atomic.Int64 // see Heard; in ns since 1970
+	opened  time.Time
+	heard   atomic.Int64 // see Heard; in ns since opened
 	Dialled bool         // by this side
 
 	conn  *established
@@ -75,7 +76,7 @@ type Link struct {
 }
 
 func newLink(s *established, dialled bool, user User, count *Counters) *Link {
-	return &Link{Peer: s.peer, Version: s.version, Address: s.RemoteAddr(), Dialled: dialled,
+	return &Link{Peer: s.peer, Version: s.version, Address: s.RemoteAddr(), Dialled: dialled, opened: time.Now(),
 		conn: s, user: user, count: count, wake: make(chan struct{}, 1), ended: make(chan struct{})}
 }
 
@@ -127,7 +128,7 @@ func (l *Link) run() error {
 }
 
 // Heard returns when the link last received a byte.
-func (l *Link) Heard() time.Time { return time.Unix(0, l.heard.Load()) }
+func (l *Link) Heard() time.Time { return l.opened.Add(time.Duration(l.heard.Load())) }
 
 // timedReader reads the connection, and fails after Silence without a byte.
 type timedReader struct{ *Link }
@@ -137,7 +138,7 @@ func (r timedReader) Read(p []byte) (int, error) {
 	n, err := r.conn.from.Read(p)
 	if n > 0 {
 		r.count.BytesReceived.Add(int64(n))
-		r.heard.Store(time.Now().UnixNano())
+		r.heard.Store(int64(time.Since(r.opened)))
 	}
 	if e := net.Error(nil); errors.As(err, &e) && e.Timeout() {
 		err = fmt.Errorf("link: nothing received for %v", Silence)

@@ -25,9 +25,7 @@ func TestAcceptance_ClusterKill(t *testing.T) {
 	l.More(3000)
 	x.Kill(3)
 	killed := time.Now()
-	if _, ack := x.Connect(2, packet.Connect{ClientID: subs[0].ID, HasSessionExpiry: true, SessionExpiry: 3600}); ack.Code != mqtt.ServerUnavailable {
-		t.Errorf("a client of the dead node gets %v", ack.Code)
-	}
+	expectUnavailable(x, 2, subs[0])
 	l.More(3000)
 	x.Start(3)
 	for i, s := range subs {
@@ -102,7 +100,7 @@ func TestAcceptance_ClusterMigration(t *testing.T) {
 
 // TestAcceptance_ClusterFreeze: a node is paused and continues, once before the others consider it
 // dead and once after that. Clients of other nodes are not delayed, no message is lost, and clients
-// of the paused node can use other nodes.
+// of the paused node find their sessions at other nodes afterwards.
 func TestAcceptance_ClusterFreeze(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.StartCluster(t)
@@ -114,21 +112,21 @@ func TestAcceptance_ClusterFreeze(t *testing.T) {
 	l := x.Publish(mqtt.AtLeastOnce, 1, 2, 1, 2)
 	l.More(1000)
 	x.Freeze(func() {
-		began := time.Now()
-		subs[3].Connect(2) // the other one waits for its node
-		t.Logf("a client of the frozen node was back after %v", time.Since(began))
+		expectUnavailable(x, 2, subs[3])
 		l.More(200)
 	})
+	subs[3].Connect(2)
 	l.More(500)
 	x.AwaitConverged()
 	x.Freeze(func() {
-		subs[2].Connect(1)
 		x.Until("the node is missed", func() bool {
 			out, _ := x.Admin(1, "cluster", "show")
 			return strings.Contains(out, "false")
 		})
 		l.More(200)
 	})
+	x.AwaitConverged()
+	subs[2].Connect(1)
 	l.More(500)
 	longest := l.EndPromptly()
 	took := x.CheckHistory()
@@ -229,4 +227,13 @@ func TestAcceptance_ClusterStorm(t *testing.T) {
 	x.Until("one session", func() bool { return len(x.Sessions("storm")) == 1 })
 	slices.Sort(took)
 	t.Logf("%.0f connects a second; after that a session is at another node within %v at the median, %v at the 95th percentile", connects/storm.Seconds(), took[50], took[95])
+}
+
+// expectUnavailable checks that a node refuses a subscriber because it cannot reach its session.
+func expectUnavailable(x *e2etest.Cluster, node int, s *e2etest.Subscriber) {
+	x.T.Helper()
+	_, ack := x.Connect(node, packet.Connect{ClientID: s.ID, HasSessionExpiry: true, SessionExpiry: 3600})
+	if ack == nil || ack.Code != mqtt.ServerUnavailable {
+		x.T.Errorf("%s gets %+v, want Server unavailable", s.ID, ack)
+	}
 }

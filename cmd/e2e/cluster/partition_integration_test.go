@@ -48,7 +48,7 @@ func TestAcceptance_ClusterPartition(t *testing.T) {
 	awaitMissing(x, 1, 1)
 	awaitMissing(x, 3, 2)
 	missed := time.Since(began)
-	subs[1].Connect(2)        // its old session stays on the other side
+	expectUnavailable(x, 2, subs[1])
 	for i := 1; i <= 3; i++ { // both sides take new clients, subscriptions and retained messages
 		c, ack := x.Connect(i, packet.Connect{ClientID: "both", HasSessionExpiry: true, SessionExpiry: 3600})
 		if ack.Code.IsError() {
@@ -79,7 +79,7 @@ func TestAcceptance_ClusterPartition(t *testing.T) {
 }
 
 // TestAcceptance_ClusterQuorum: with cluster.partition = quorum, a separated node disconnects its
-// clients and refuses new ones with a reason, and the other nodes accept them. No client is
+// clients and refuses new ones with a reason, and its sessions wait for it. No client is
 // connected to both sides. When the node is back, it serves clients again.
 func TestAcceptance_ClusterQuorum(t *testing.T) {
 	t.Parallel() // it mostly waits
@@ -115,9 +115,7 @@ func TestAcceptance_ClusterQuorum(t *testing.T) {
 		out, _ := x.Admin(3, "alarm", "show")
 		return strings.Contains(out, "etcd_unreachable")
 	})
-	for i, s := range subs {
-		s.Connect(1 + i%2)
-	}
+	expectUnavailable(x, 1, subs[0])
 	l.More(500)
 	w.all(3, linkState{}, linkState{})
 	healed := time.Now()
@@ -127,7 +125,9 @@ func TestAcceptance_ClusterQuorum(t *testing.T) {
 	})
 	back := time.Since(healed)
 	x.AwaitConverged()
-	subs[0].Connect(3)
+	for i, s := range subs {
+		s.Connect(1 + i)
+	}
 	l.More(200)
 	longest := l.End()
 	took := x.CheckHistory()

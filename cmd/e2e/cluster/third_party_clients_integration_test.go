@@ -200,9 +200,7 @@ func (b *balancer) publishes(topic string, tell io.Writer, acked <-chan struct{}
 
 // TestIntegration_ClusterThirdParty: a load balancer moves clients of other projects, with persistent
 // sessions, between nodes, while one node is killed and another is paused. They receive every
-// acknowledged message, those of QoS 2 once. Clients that move during that time use QoS 1: these
-// libraries deliver a message of QoS 2 after PUBREL, and only the node that is missing knows its
-// packet identifier.
+// acknowledged message, those of QoS 2 once. The clients of the missing node wait for it.
 func TestIntegration_ClusterThirdParty(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.StartCluster(t)
@@ -225,11 +223,12 @@ func TestIntegration_ClusterThirdParty(t *testing.T) {
 	o.move(l, 3, 3)
 	o.move(l, 2, 1)
 	x.Kill(3)
-	o.move(l, 0, 2)
+	l.More(200)
 	x.Start(3)
 	x.AwaitConverged()
+	o.move(l, 0, 2)
 	o.move(l, 2, 1)
-	x.Freeze(func() { o.move(l, 0, 2) })
+	x.Freeze(func() { l.More(200) })
 	x.AwaitConverged()
 	o.move(l, 3, 3)
 	close(stop)
