@@ -177,6 +177,11 @@ func TestAcceptance_ClusterOneWay(t *testing.T) {
 	awaitMissing(x, 3, 1)
 	missed := time.Since(began)
 	awaitMissing(x, 2, 0)
+	for _, node := range []int{1, 3} {
+		if out, _ := x.Admin(node, "cluster", "rebuild"); !strings.Contains(out, "have a quorum") {
+			t.Errorf("cluster rebuild on node %d: %s", node, out)
+		}
+	}
 	l.More(300)
 	subs[0].Connect(2) // from one side of the broken link to the node between
 	l.More(300)

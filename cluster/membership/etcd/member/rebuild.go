@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -26,12 +28,7 @@ func (m *Member) Plan(ctx context.Context) (string, error) {
 	if !m.hasData() {
 		return "", fmt.Errorf("etcd: %s has no etcd data to rebuild from; try %s", m.c.Name, strings.Join(rest, " or "))
 	}
-	all := append(m.others(), self.Client())
-	err := m.with(all, 3*time.Second, func(ctx context.Context, c *clientv3.Client) error {
-		_, err := c.MemberList(ctx)
-		return err
-	})
-	if err == nil {
+	if m.hasQuorum(append(m.others(), self.Client())) {
 		return "", errors.New("etcd: the members have a quorum; there is nothing to rebuild")
 	}
 	if ctx.Err() != nil {
@@ -42,6 +39,25 @@ func (m *Member) Plan(ctx context.Context) (string, error) {
 		"and only if the quorum is lost permanently; otherwise start those nodes. Sessions and messages are not affected. A "+
 		"node that joined or left the cluster just before the loss may have to do so again.",
 		m.c.Name, strings.Join(rest, " and ")), nil
+}
+
+// hasQuorum reports whether any of the endpoints answers a linearizable read. Each is asked by itself: a member that is cut
+// off from the leader fails although the others have a quorum.
+func (m *Member) hasQuorum(endpoints []string) bool {
+	var answered atomic.Bool
+	var asking sync.WaitGroup
+	for _, endpoint := range endpoints {
+		asking.Go(func() {
+			if m.with([]string{endpoint}, 3*time.Second, func(ctx context.Context, c *clientv3.Client) error {
+				_, err := c.MemberList(ctx)
+				return err
+			}) == nil {
+				answered.Store(true)
+			}
+		})
+	}
+	asking.Wait()
+	return answered.Load()
 }
 
 // Rebuild restarts etcd from this node's data alone, and waits until it serves.
