@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session/registry"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/commands"
 	"github.com/lunemq/lunemq/cluster/forward/members"
 	"github.com/lunemq/lunemq/cluster/forward/peer"
@@ -79,6 +80,9 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	if c.table, err = table.Open(n); err != nil {
 		return nil, err
 	}
+	if n.Rejoined {
+		b.ForgetWills()
+	}
 	c.calls = call.New(call.Config{Self: n.Self, Context: n.Context, Go: n.Go,
 		Send: func(to membership.Node, frame []byte) bool { return c.members.Peer(to).Send(link.Call, frame) }})
 	links := &peer.Links{Node: n, Table: c.table, Receive: c.receive}
@@ -95,13 +99,13 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	if c.migrator, err = migrator.New(n, c.table, c.members, c.calls); err != nil {
 		return nil, err
 	}
-	c.recovery = recovery.New(n, c.table, c.members, c.calls, c.migrator, c.wills)
+	c.recovery = recovery.New(n, c.table, c.members, c.calls, c.migrator)
 	parts := sessions.Parts{Node: n, Table: c.table, Members: c.members, Calls: c.calls, Migrator: c.migrator,
 		Recovery: c.recovery, Wills: c.wills, Lease: c.lease}
 	c.spools = spools.New(n, c.members, c.calls)
 	c.sessions, c.commands = sessions.New(parts), commands.New(parts, c.spools)
 	links.Addressed, links.Hold, links.Unpublished = c.migrator.Addressed, c.migrator.Hold, c.retained.Unpublished
-	c.wills.TakenOver = c.sessions.TakenOver
+	c.wills.TakenOver, c.migrator.FlushWills = c.sessions.TakenOver, c.wills.Flush
 	c.local.Changed = c.migrator.Subscribed
 	c.table.Watch(func([]gossip.Change) { c.open() })
 	c.members.Events = members.Events{Added: c.remote.Load, Presence: c.remote.Reload, Members: c.migrator.Members,
@@ -115,6 +119,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	r.Subscribe = func(x *registry.Client, sub mqtt.Subscription) {
 		p.Router.Subscribe(x.Key().Mountpoint, sub, x, x.Session().Persistent())
 	}
+	r.HoldRoute = func(x *registry.Client, sub mqtt.Subscription, b *store.Batch) { p.Router.HoldRoute(x, sub, b) }
 	b.Server.Permits, b.Server.Lease = c.Permits, c.lease
 	return c, nil
 }
@@ -132,7 +137,6 @@ func (c *Cluster) receive(from membership.Node, kind link.Kind, body []byte) err
 
 // link is members.Events.Link.
 func (c *Cluster) link(n membership.Node, open bool) {
-	c.wills.Link(n, open)
 	c.migrator.Link(n, open)
 	if !open {
 		c.calls.Severed(n)
@@ -175,8 +179,8 @@ func (c *Cluster) part() (part, parts int) {
 // node. The channel is closed when clients can register.
 func (c *Cluster) Run() (opened <-chan struct{}) {
 	c.table.Start()
-	if err := errors.Join(c.recovery.Start(), c.migrator.Start(), c.wills.Start()); err != nil {
-		c.node.Log.Error("cluster: cannot read the session migrations and wills that were pending when this node stopped", "err", err)
+	if err := errors.Join(c.recovery.Start(), c.migrator.Start()); err != nil {
+		c.node.Log.Error("cluster: cannot read the session migrations that were pending when this node stopped", "err", err)
 	}
 	c.retained.Reconcile()
 	c.table.Publish()

@@ -26,7 +26,7 @@
 //	handover/migration *   its protocol
 //	handover/recovery      sessions whose owner does not answer
 //	handover/spools        the spools of a node that leaves; calls between services
-//	handover/wills         wills of a failed node's clients
+//	handover/wills         when this node publishes the wills of its clients
 //	records                shared records between machines; etcd orders their changes (broker/shared)
 //	commands               administration
 //	internal/local         identity, settings and goroutines of this node
@@ -38,6 +38,25 @@
 // If stores are replicated, a node that fails runs again on another machine within seconds. To the other nodes this
 // failover is a restart, so they wait for its sessions. Sessions are replaced only without replicas, for a clean start,
 // or when the node is removed from the cluster.
+//
+// # Wills, commits and share groups
+//
+// A will is in the store of its client's node, from the commit that attaches the connection to the commit that has its
+// deliveries, including those in handoff queues. No other node knows it: after a failure the node's next incarnation
+// publishes it, and the fencing of the store makes that happen once. A delayed will is in the session's record and migrates
+// with it. A node publishes a will that is due before it lets the client continue elsewhere (package wills). So a refused
+// connection changes nothing.
+//
+// Commits of a store are ordered. What a crash could undo has no effect outside the node before its commit:
+//
+//	a subscription ends   its route stays, and matching messages are not acknowledged (router.Router.HoldRoute)
+//	a session ends        its ownership record stays, and a node that asks for the session waits
+//	a member's Line       is submitted ahead of the messages that count because of it (package migrator)
+//
+// A message for a share group names its group in every queue. It leaves a queue only with a member's acknowledgement, or
+// once it is in the next queue: that of another member, or a handoff queue. If it finds its session ended, that node gives
+// it to the group again. The backlog of a session that has ended, and the handoff queue for a removed node, stay in the store
+// until they are empty, and the next incarnation continues with them.
 //
 // # Waiting
 //

@@ -270,7 +270,7 @@ func TestLease_Will(t *testing.T) {
 		silence(x, 3, 3)
 		c.Subscribe(mqtt.AtLeastOnce, "a")
 		mortal.Close()
-		pass(100 * time.Millisecond)
+		pass(time.Minute)
 		x.Heal()
 		expect(t, c, "gone")
 	})

@@ -452,8 +452,8 @@ func TestLeave_Sought(t *testing.T) {
 }
 
 // TestLeave_Dead: a node that has died is taken out, or restarts with an empty disk. The persistent sessions that it
-// had are at the others, with what is published until their clients are back, for as long as they last. Wills are
-// published once: of a client whose session goes on, when it is due.
+// had are at the others, with what is published until their clients are back, for as long as they last. Its wills are
+// lost with its store.
 func TestLeave_Dead(t *testing.T) {
 	for _, wiped := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -481,12 +481,10 @@ func TestLeave_Dead(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			watcher.Take() // of the client that has no session
 			converge(x)
 			publish(t, pub, mqtt.AtLeastOnce)
-			watcher.Quiet()
 			pass(time.Minute)
-			watcher.Take()
+			watcher.Quiet()
 			c, _ = x.Node(2).Connect(durable("c"))
 			for range 2 {
 				brokertest.Next[*packet.Publish](c)

@@ -28,14 +28,13 @@ func (c *Cluster) loop() {
 		}
 		now := time.Now()
 		n.Tick(now)
-		everySecond := !now.Before(nextSecond)
-		if everySecond {
+		if !now.Before(nextSecond) {
 			nextSecond = beat.Next(now, time.Second)
 			c.local.Recount()
 			watcher.Watch(now)
 		}
 		c.table.Publish()
-		more := c.wills.Turn(now, everySecond)
+		more := c.wills.Turn(now)
 		c.recovery.Turn()
 		if now.Sub(minute) > time.Minute {
 			minute = now
@@ -68,7 +67,4 @@ func (c *Cluster) sweep(now time.Time) {
 	c.table.Lock()
 	defer c.table.Unlock()
 	c.table.Sweep(now)
-	if now.Sub(c.node.Started()) > time.Minute { // by then this node has the ownership records of the others
-		c.wills.Sweep(now)
-	}
 }

@@ -212,17 +212,16 @@ func TestLater_WillOfLastConnection(t *testing.T) {
 				x.Node(3).Start()
 			}
 			healed(t, x, want)
-			if got := receiveAll(t, watcher); !slices.Contains(got, "offline") || then == "returns" && got[0] != "offline" {
+			if got := receiveAll(t, watcher); !slices.Contains(got, "offline") || got[0] != "offline" {
 				t.Errorf("the subscriber got %q", got)
 			}
 		})
 	}
 }
 
-// TestLater_WillOfDeadNode: the nodes that publish the wills of a dead node do not know that a client is back.
+// TestLater_WillOfDeadNode: a client is back at another node before its own node is.
 func TestLater_WillOfDeadNode(t *testing.T) {
-	o := clustertest.Options{Set: []string{"cluster.node_down_after=5s"}}
-	threeNodes(t, "partition", o, func(t *testing.T, x *clustertest.Nodes) {
+	threeNodes(t, "partition", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
 		p := device(false)
 		p.ClientID = homed(x.Node(3), x.Node(1))
 		x.Node(3).Connect(p)

@@ -350,10 +350,11 @@ func TestCluster_DeadNode(t *testing.T) {
 	brokertest.Eventually(t, func() bool { return x.Node(3).Registry.Get(mqtt.SessionKey{ClientID: "c"}) == nil })
 }
 
-// TestCluster_Will: the will of a client whose node dies is published once, by one of
-// the others, and not if the client has connected elsewhere meanwhile.
-func TestCluster_Will(t *testing.T) {
-	x := clustertest.Start(t, 3, "cluster.node_down_after=1s")
+// TestCluster_Will: the will of a client whose node dies is published once, when the node
+// runs again, and not if the client has connected elsewhere meanwhile.
+func TestCluster_Will(t *testing.T) { threeNodes(t, "killed", clustertest.Options{}, willOfKilledNode) }
+
+func willOfKilledNode(t *testing.T, x *clustertest.Nodes) {
 	watcher, _ := x.Node(1).Connect(packet.Connect{ClientID: "watcher", CleanStart: true})
 	watcher.Subscribe(mqtt.AtLeastOnce, "will/#")
 	for _, id := range []string{"dies", "moves", "leaves"} {
@@ -363,17 +364,11 @@ func TestCluster_Will(t *testing.T) {
 			c.Ended()
 		}
 	}
-	// A node tells in order: who knows of the last subscription knows of the goodbye.
-	brokertest.Eventually(t, func() bool { return x.Node(3).Registry.Get(mqtt.SessionKey{ClientID: "leaves"}) == nil })
-	last, _ := x.Node(3).Connect(packet.Connect{ClientID: "last", CleanStart: true})
-	last.Subscribe(mqtt.AtMostOnce, "last")
-	for n := 1; n <= 2; n++ {
-		brokertest.Eventually(t, func() bool { return x.Node(n).Inject(&mqtt.Message{Topic: "last"}) > 0 })
-	}
-	x.Together()
+	converge(x)
 	x.Node(3).Kill()
 	brokertest.Eventually(t, func() bool { return x.Node(2).Cluster.Links() == 1 })
 	x.Node(2).Connect(packet.Connect{ClientID: "moves", CleanStart: true})
+	x.Node(3).Start()
 	if m := watcher.Take(); m.Topic != "will/dies" {
 		t.Errorf("got %s", m.Topic)
 	}

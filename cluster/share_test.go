@@ -3,6 +3,8 @@ package cluster_test
 import (
 	"flag"
 	"fmt"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 )
 
@@ -189,4 +192,81 @@ func TestShare_StalledMember(t *testing.T) {
 			brokertest.Next[*packet.Publish](stalled)
 		}
 	})
+}
+
+// offlineMember leaves a persistent member of the share group g on a node.
+func offlineMember(x *clustertest.Nodes, node int, id string) {
+	c, _ := x.Node(node).Connect(durable(id))
+	c.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
+	c.Close()
+	converge(x)
+}
+
+// TestShare_MemberEnds: the messages of a member whose session ends go to another member, also if its node crashes.
+func TestShare_MemberEnds(t *testing.T) {
+	for name, end := range map[string]func(x *clustertest.Nodes){
+		"clean start while its node is down": func(x *clustertest.Nodes) {
+			x.Node(3).Kill()
+			x.Node(2).Connect(cleanStart)
+		},
+		"crash before the other node has them": func(x *clustertest.Nodes) {
+			x.Cut(3, 1)
+			x.Node(3).Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "c"}, mqtt.AdministrativeAction, true)
+			synctest.Wait()
+			x.Node(3).Kill()
+			x.Heal()
+		},
+	} {
+		threeNodes(t, name, clustertest.Options{Set: []string{"shared_subscription_policy=local_only"}}, func(t *testing.T, x *clustertest.Nodes) {
+			offlineMember(x, 3, "c")
+			offlineMember(x, 1, "other")
+			pub := writer(x, 3)
+			for _, p := range numbers(30) {
+				pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: []byte(p)})
+			}
+			end(x)
+			x.Node(3).Start()
+			atRest(t, x, 3)
+			expect(t, reconnect(t, x.Node(1), durable("other")), numbers(30)...)
+		})
+	}
+}
+
+// TestShare_CrashBetweenPages: a node crashes while it passes on the backlog of a session that has ended, or the handoff queue
+// of a node that was removed. Its next incarnation continues, and the other member gets each message once.
+func TestShare_CrashBetweenPages(t *testing.T) {
+	for name, owner := range map[string]int{"backlog": 1, "handoff queue": 3} {
+		var node *clustertest.Node
+		var pages atomic.Int32
+		o := clustertest.Options{Disk: func(b *store.Batch) {
+			if hasOp(b, store.Append, "other") && pages.Add(1) == 2 {
+				node.Stall()
+			}
+		}}
+		threeNodes(t, name, o, func(t *testing.T, x *clustertest.Nodes) {
+			node = x.Node(1)
+			offlineMember(x, owner, "c")
+			x.Node(3).Kill()
+			publishEach(t, writer(x, 1), numbers(1000)...)
+			offlineMember(x, 1, "other")
+			if owner == 1 {
+				node.Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "c"}, mqtt.AdministrativeAction, true)
+			} else {
+				x.Node(2).Connect(cleanStart)
+				if err := x.Node(2).TakeOut(x.Node(3)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if quiesce(); pages.Load() < 2 {
+				t.Fatal("the node has not stalled")
+			}
+			node.Kill()
+			node.Start()
+			got := receiveAll(t, reconnect(t, node, durable("other")))
+			if slices.Sort(got); !slices.Equal(got, distinct(numbers(1000))) || node.Registry.EndedBacklogs() > 0 {
+				t.Errorf("got %d messages, %d different ones", len(got), len(distinct(got)))
+			}
+			atRest(t, x, 3)
+		})
+	}
 }

@@ -151,3 +151,36 @@ func TestOwnership_RenewedAfterUncommittedEnd(t *testing.T) {
 		})
 	}
 }
+
+// TestRemoval_NotCommitted: a crash revives a subscription whose removal was not committed. It gets all messages that were
+// acknowledged meanwhile.
+func TestRemoval_NotCommitted(t *testing.T) {
+	for name, remove := range map[string]func(*testing.T, *clustertest.Node, *brokertest.Client){
+		"UNSUBSCRIBE": func(_ *testing.T, _ *clustertest.Node, c *brokertest.Client) {
+			c.Send(&packet.Unsubscribe{PacketID: 9, Filters: []string{"a"}})
+		},
+		"deleted": func(_ *testing.T, n *clustertest.Node, _ *brokertest.Client) {
+			n.Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "c"}, mqtt.AdministrativeAction, true)
+		},
+		"clean start": func(t *testing.T, n *clustertest.Node, c *brokertest.Client) {
+			c.Close()
+			synctest.Wait()
+			begin(t, n, cleanStart)
+		},
+	} {
+		threeNodes(t, name, clustertest.Options{Failover: 10 * time.Second}, func(t *testing.T, x *clustertest.Nodes) {
+			n, near := x.Node(1), writer(x, 1)
+			c, far := couple(x, 1, 2)
+			n.Stall()
+			remove(t, n, c)
+			quiesce()
+			publish(t, far, mqtt.AtLeastOnce)
+			publish(t, far, mqtt.ExactlyOnce)
+			near.Send(&packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, PacketID: 1})
+			near.Silent(time.Second)
+			n.Kill()
+			n.Start()
+			expect(t, found(t, n), "x", "x")
+		})
+	}
+}

@@ -12,12 +12,10 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
-	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
-	"github.com/lunemq/lunemq/cluster/gossip"
 )
 
 // mourner is a client of the first node that gets wills.
@@ -42,32 +40,6 @@ func willed(delay uint32) packet.Connect {
 	p := durable("c")
 	p.Will = &packet.Will{Topic: "will", Payload: []byte("gone"), QoS: 1, Delay: delay}
 	return p
-}
-
-// TestWill_NodeReturns: a delayed will that waited on the disk of a node when that died is not published
-// when the node is back: others have done it, or the client has come back to one of them.
-func TestWill_NodeReturns(t *testing.T) {
-	for _, back := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			x := clustertest.Open(t, 3, clustertest.Options{Set: []string{"cluster.node_down_after=1s"}, Log: slog.New(slog.DiscardHandler)})
-			watcher := mourner(x)
-			c := willed(2)
-			dies, _ := x.Node(3).Connect(c)
-			dies.Close()
-			converge(x)
-			x.Node(3).Kill()
-			if back {
-				x.Node(2).Connect(durable("c"))
-			}
-			pass(4 * time.Second)
-			if !back {
-				watcher.Take()
-			}
-			x.Node(3).Start()
-			converge(x)
-			watcher.Quiet()
-		})
-	}
 }
 
 // TestWill_SessionEnds: a delayed will is published when its client starts a new session, also at another node.
@@ -108,64 +80,11 @@ func TestWill_Suppressed(t *testing.T) {
 	}
 }
 
-// TestWill_LinkCut: of the nodes that are left one publishes a will, also when two of them cannot reach each
-// other.
-func TestWill_LinkCut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Open(t, 4, clustertest.Options{Set: []string{"cluster.node_down_after=1s"}, Log: slog.New(slog.DiscardHandler)})
-		watcher, _ := x.Node(3).Connect(durable("watcher"))
-		watcher.Subscribe(mqtt.AtLeastOnce, "will")
-		crowd(x.Node(4))
-		converge(x)
-		part(x, 1, 2)
-		x.Node(4).Kill()
-		pass(4 * time.Second)
-		x.Heal()
-		for range clients {
-			watcher.Take()
-		}
-		watcher.Quiet()
-	})
-}
-
-// TestWill_Silent: for the wills of a dead node's clients it counts since when the node is silent, not since when its
-// lease in etcd has run out, which is ten seconds later. A node that was started meanwhile does its part as soon.
-func TestWill_Silent(t *testing.T) {
-	for _, restarts := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)}) // cluster.node_down_after is 15 s
-			watcher := mourner(x)
-			crowd(x.Node(3))
-			converge(x)
-			silent := time.Now()
-			part(x, 1, 3)
-			part(x, 2, 3)
-			pass(9 * time.Second)
-			if restarts {
-				x.Node(2).Shutdown()
-				x.Node(2).Start()
-			}
-			pass(time.Second)
-			x.Node(3).Kill() // its lease ends with that
-			pass(3 * time.Second)
-			watcher.Quiet()
-			for range clients {
-				watcher.Take()
-			}
-			if took := time.Since(silent); took > 17*time.Second {
-				t.Errorf("after %v", took)
-			}
-			pass(20 * time.Second)
-			watcher.Quiet()
-		})
-	}
-}
-
 // TestWill_NodeStops: a node that stops publishes the wills of its clients, and the others do not do it
 // again when it stays away.
 func TestWill_NodeStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Open(t, 3, clustertest.Options{Set: []string{"cluster.node_down_after=1s"}, Log: slog.New(slog.DiscardHandler)})
+		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
 		watcher := mourner(x)
 		x.Node(3).Connect(packet.Connect{ClientID: "c", CleanStart: true, Will: &packet.Will{Topic: "will", Payload: []byte("gone"), QoS: 1}})
 		converge(x)
@@ -179,7 +98,7 @@ func TestWill_NodeStops(t *testing.T) {
 	})
 }
 
-// TestWill_NodeRestarts: a node is killed and back before the others take it for dead. The wills of
+// TestWill_NodeRestarts: a node is killed and starts again. The wills of
 // the clients that it had are published all the same, but for those that have come back in time.
 func TestWill_NodeRestarts(t *testing.T) {
 	for _, q := range []struct {
@@ -228,57 +147,12 @@ func TestWill_NodeRestarts(t *testing.T) {
 	}
 }
 
-// TestWill_Meanwhile: a node is killed and started again while another one is stopped. That one knows the clients which
-// the killed one had, and leaves their wills to those who were there.
-func TestWill_Meanwhile(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
-		watcher := mourner(x)
-		crowd(x.Node(3))
-		converge(x)
-		x.Node(2).Shutdown()
-		x.Node(3).Kill()
-		x.Node(3).Start()
-		converge(x)
-		for range clients {
-			watcher.Take()
-		}
-		x.Cut(1, 2) // that the wills are published is heard late
-		x.Cut(2, 1)
-		x.Node(2).Start()
-		pass(4 * time.Second)
-		x.Heal()
-		converge(x)
-		watcher.Quiet()
-	})
-}
-
-// TestWill_BackTogether: a node that was killed is back together with one that was stopped. Whoever was there
-// publishes the wills of its clients, also those that would be the other one's to publish.
-func TestWill_BackTogether(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
-		watcher := mourner(x)
-		crowd(x.Node(3))
-		converge(x)
-		x.Node(2).Shutdown()
-		x.Node(3).Kill()
-		x.Node(2).Start()
-		x.Node(3).Start()
-		for range clients {
-			watcher.Take()
-		}
-		pass(20 * time.Second)
-		watcher.Quiet()
-	})
-}
-
-// TestWill_Frozen: a node that was halted finds the connections of its clients ended. The others have published
-// their wills, unless it was back too soon for that, or the client has come to one of them.
+// TestWill_Frozen: a node that was halted finds the connections of its clients ended. It publishes
+// their wills, unless the client has connected to another node.
 func TestWill_Frozen(t *testing.T) {
-	for _, q := range []struct{ soon, back, is bool }{{}, {back: true}, {soon: true, is: true}, {soon: true, back: true}} {
+	for _, q := range []struct{ soon, back, is bool }{{is: true}, {back: true}, {soon: true, is: true}, {soon: true, back: true}} {
 		synctest.Test(t, func(t *testing.T) {
-			x := clustertest.Open(t, 3, clustertest.Options{Set: []string{"cluster.node_down_after=1s"}, Log: slog.New(slog.DiscardHandler)})
+			x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
 			watcher := mourner(x)
 			c, _ := x.Node(3).Connect(willed(0))
 			converge(x)
@@ -290,11 +164,8 @@ func TestWill_Frozen(t *testing.T) {
 				asleep = 20 * time.Second
 			}
 			pass(asleep)
-			if !q.soon {
-				watcher.Take()
-			}
 			if q.back {
-				x.Node(2).Connect(durable("c"))
+				x.Node(2).Connect(cleanStart)
 			}
 			x.Node(3).Cluster.Slept(asleep)
 			c.Close()
@@ -311,8 +182,8 @@ func TestWill_Frozen(t *testing.T) {
 	}
 }
 
-// TestWill_FrozenStops: a node that was halted is stopped before it has heard whether the others have published
-// the wills of its clients.
+// TestWill_FrozenStops: a node that was halted is stopped before it has heard whether its clients have connected
+// to other nodes.
 func TestWill_FrozenStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
@@ -334,7 +205,7 @@ func TestWill_FrozenStops(t *testing.T) {
 // before it can reach it itself. It does not take them for dead.
 func TestWill_BackElsewhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Open(t, 3, clustertest.Options{Set: []string{"cluster.node_down_after=5s"}, Log: slog.New(slog.DiscardHandler)})
+		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
 		watcher := mourner(x)
 		part(x, 3, 1)
 		part(x, 3, 2)
@@ -356,82 +227,6 @@ func TestWill_BackElsewhere(t *testing.T) {
 	})
 }
 
-// TestWill_NoQuorum: who cannot reach etcd's quorum does not take the clients of other nodes for dead, unless
-// cluster.wills_without_quorum is on.
-func TestWill_NoQuorum(t *testing.T) {
-	for _, on := range []string{"off", "on"} {
-		synctest.Test(t, func(t *testing.T) {
-			x := clustertest.Open(t, 3, clustertest.Options{Set: []string{"cluster.node_down_after=1s", "cluster.wills_without_quorum=" + on}, Log: slog.New(slog.DiscardHandler)})
-			watcher := mourner(x)
-			x.Node(3).Connect(willed(0))
-			converge(x)
-			x.Node(1).Blind(true)
-			part(x, 1, 2)
-			part(x, 1, 3)
-			pass(time.Minute)
-			if on == "on" {
-				watcher.Take()
-			}
-			watcher.Quiet()
-		})
-	}
-}
-
-// TestWill_Once: the wills of a dead node's clients, once published, are not published again when the nodes that did it
-// are restarted or leave the cluster, and the dead one is back after that. What is said of them is forgotten once the
-// clients are back.
-func TestWill_Once(t *testing.T) {
-	for _, nodes := range longtest.Pick([]int{4}, []int{2, 4}) {
-		for _, leaves := range []bool{false, true} {
-			synctest.Test(t, func(t *testing.T) {
-				x := clustertest.Open(t, nodes, clustertest.Options{Set: []string{"cluster.node_down_after=1s"}, Log: slog.New(slog.DiscardHandler)})
-				watcher, dies := mourner(x), x.Node(nodes)
-				const clients = 20
-				for i := range clients {
-					p := durable(fmt.Sprint("c", i))
-					p.Will = &packet.Will{Topic: "will", Payload: fmt.Append(nil, i), QoS: 1, Delay: 2}
-					c, _ := dies.Connect(p)
-					c.Close()
-				}
-				converge(x)
-				dies.Kill()
-				pass(4 * time.Second)
-				for range clients {
-					watcher.Take()
-				}
-				for n := 2; n < nodes; n++ {
-					if leaves && n == 2 {
-						if err := x.Node(n).Leave(); err != nil {
-							t.Fatal(err)
-						}
-						pass(4 * time.Second)
-						continue
-					}
-					x.Node(n).Shutdown()
-					pass(4 * time.Second)
-					x.Node(n).Start()
-					pass(4 * time.Second)
-				}
-				watcher.Quiet()
-				x.Node(1).Shutdown()
-				x.Node(1).Start()
-				watcher, _ = x.Node(1).Connect(durable("watcher"))
-				dies.Start()
-				converge(x)
-				pass(time.Minute)
-				watcher.Quiet()
-				for i := range clients {
-					x.Node(1).Connect(durable(fmt.Sprint("c", i)))
-				}
-				pass(2 * time.Minute)
-				if n := x.Node(1).Cluster.PublishedWills(); n > 0 {
-					t.Errorf("%d wills are remembered", n)
-				}
-			})
-		}
-	}
-}
-
 // TestCluster_Halted: the log of a node that was halted says so once: its other lines are about links and clients
 // that have ended.
 func TestCluster_Halted(t *testing.T) {
@@ -448,12 +243,12 @@ func TestCluster_Halted(t *testing.T) {
 	})
 }
 
-// TestWill_OneCommit: the node that publishes the will of a dead node's client stores the messages in the commit that
-// says so, also those for clients of other nodes. A crash between the two would lose them.
+// TestWill_OneCommit: a node stores the messages of a will in the commit that
+// deletes it, also those for clients of other nodes. A crash between the two would lose them.
 func TestWill_OneCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var commits atomic.Int64
-		x := clustertest.Open(t, 3, clustertest.Options{Set: []string{"cluster.node_down_after=1s"}, Log: slog.New(slog.DiscardHandler), Disk: func(b *store.Batch) {
+		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler), Disk: func(b *store.Batch) {
 			here, elsewhere, spent := 0, 0, 0
 			for _, op := range b.Ops {
 				switch {
@@ -461,7 +256,7 @@ func TestWill_OneCommit(t *testing.T) {
 					elsewhere++
 				case op.Kind == store.Append:
 					here++
-				case op.Kind == store.PutRetained && op.Message.Mountpoint == store.InternalMountpoint && op.Message.Topic[0] == 'g' && gossip.Kind(op.Message.Topic[9]) == gossip.Shared|3:
+				case op.Kind == store.DropRetained && strings.HasPrefix(op.Message.Topic, store.WillPrefix):
 					spent++
 				}
 			}
@@ -469,13 +264,14 @@ func TestWill_OneCommit(t *testing.T) {
 				commits.Add(1)
 			}
 		}})
-		for i := 1; i <= 2; i++ {
+		for i := 2; i <= 3; i++ {
 			c, _ := x.Node(i).Connect(durable(fmt.Sprint("watcher", i)))
 			c.Subscribe(mqtt.AtLeastOnce, "will")
 		}
 		crowd(x.Node(3))
 		converge(x)
 		x.Node(3).Kill()
+		x.Node(3).Start()
 		pass(4 * time.Second)
 		if n := commits.Load(); n != clients {
 			t.Errorf("%d commits have all of a will, want %d", n, clients)
@@ -513,50 +309,7 @@ func TestWill_Last(t *testing.T) {
 	}
 }
 
-// TestWill_HeldAndPublished: a node that was cut off holds a will that the others have published. It does not publish
-// it again when the client connects to one of them.
-func TestWill_HeldAndPublished(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		x := replicated(t, 3, clustertest.Options{Set: []string{"cluster.node_down_after=1s"}, Log: slog.New(slog.DiscardHandler)})
-		watcher := mourner(x)
-		old, _ := x.Node(3).Connect(device(false))
-		converge(x)
-		isolate(x, 3)
-		x.Node(3).Blind(true)
-		pass(30 * time.Second)
-		watcher.Take()
-		old.Close()
-		pass(100 * time.Millisecond)
-		x.Heal()
-		x.Node(3).Blind(false)
-		x.Together()
-		pass(200 * time.Millisecond)
-		reconnect(t, x.Node(2), cleanStart)
-		pass(20 * time.Second)
-		watcher.Quiet()
-	})
-}
-
-// TestWill_HeldAndCancelled: a held will is still published if its client then connects to a node that has no link
-// with the holder.
-func TestWill_HeldAndCancelled(t *testing.T) {
-	threeNodes(t, "link cut", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
-		watcher := mourner(x)
-		old, _ := x.Node(3).Connect(device(true))
-		converge(x)
-		part(x, 2, 3)
-		pass(time.Second)
-		old.Close()
-		pass(100 * time.Millisecond)
-		reconnect(t, x.Node(2), cleanStart)
-		x.Heal()
-		pass(20 * time.Second)
-		watcher.Take()
-		watcher.Quiet()
-	})
-}
-
-// TestWill_HeldAndRefused: that also holds if the client is refused there, because its session is with the holder.
+// TestWill_HeldAndRefused: a held will is published if its client is refused by a node that has no link with the holder.
 func TestWill_HeldAndRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Set: []string{"cluster.takeover_timeout=200"}})
@@ -593,5 +346,142 @@ func TestWill_HeldAndMigrated(t *testing.T) {
 		pass(20 * time.Second)
 		watcher.Take()
 		watcher.Quiet()
+	})
+}
+
+// TestWill_Refused: a connection that is refused does not cancel the will of one that is still open.
+func TestWill_Refused(t *testing.T) {
+	threeNodes(t, "link cut", clustertest.Options{Set: []string{"cluster.takeover_timeout=200"}}, func(t *testing.T, x *clustertest.Nodes) {
+		watcher := mourner(x)
+		old, _ := x.Node(3).Connect(willed(0))
+		converge(x)
+		part(x, 2, 3)
+		pass(time.Second)
+		if p, err := begin(t, x.Node(2), durable("c")).Receive(); err == nil && !p.(*packet.Connack).Code.IsError() {
+			t.Fatal("the client was accepted")
+		}
+		pass(4 * time.Second)
+		old.Close()
+		expect(t, watcher, "gone")
+	})
+}
+
+// TestWill_Blackout: wills survive the crash of all nodes, also of one that is about to publish them.
+func TestWill_Blackout(t *testing.T) {
+	threeNodes(t, "three times", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		mourner(x)
+		crowd(x.Node(3))
+		for _, runs := range []time.Duration{time.Second, 5 * time.Second, 5 * time.Second} {
+			for n := 1; n <= 3; n++ {
+				x.Node(n).Kill()
+			}
+			for n := 1; n <= 3; n++ {
+				x.Node(n).Start()
+			}
+			pass(runs)
+		}
+		expect(t, reconnect(t, x.Node(1), durable("watcher")), numbers(clients)...)
+	})
+}
+
+// TestWill_NodeReturns: a delayed will that became due while its node was down is published when that is back, unless the
+// client has a new session.
+func TestWill_NodeReturns(t *testing.T) {
+	for _, back := range []bool{false, true} {
+		threeNodes(t, fmt.Sprint("back=", back), clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+			watcher := mourner(x)
+			c, _ := x.Node(3).Connect(willed(2))
+			c.Close()
+			converge(x)
+			if x.Node(3).Kill(); back {
+				x.Node(2).Connect(cleanStart)
+			}
+			pass(time.Minute)
+			if x.Node(3).Start(); !back {
+				watcher.Take()
+			}
+			expect(t, watcher)
+		})
+	}
+}
+
+// TestWill_BeforeNextConnection: a client waits for its session while its node fails over. Its will precedes its next
+// message, although the link to the subscriber's node is slow.
+func TestWill_BeforeNextConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := replicated(t, 3, clustertest.Options{})
+		watcher := mourner(x)
+		x.Node(3).Connect(device(true))
+		converge(x)
+		x.Node(3).Kill()
+		x.Node(3).Start()
+		x.Together()
+		x.Cut(3, 1)
+		time.AfterFunc(500*time.Millisecond, x.Heal)
+		write(t, reconnect(t, x.Node(2), durable("c")), "will", "online")
+		if got := receiveAll(t, watcher); !slices.Equal(got, []string{"offline", "online"}) {
+			t.Errorf("got %q", got)
+		}
+		healed(t, x, "will=online")
+	})
+}
+
+// TestWill_Fenced: a node that cannot commit closes the connections whose wills are stored, and leaves these to its next
+// incarnation. It still accepts clean sessions, and publishes their wills itself.
+func TestWill_Fenced(t *testing.T) {
+	threeNodes(t, "no quorum", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		watcher, near, n := mourner(x), writer(x, 3), x.Node(3)
+		near.Subscribe(mqtt.AtMostOnce, "#")
+		old, _ := n.Connect(device(false))
+		converge(x)
+		n.LoseQuorum()
+		brokertest.Next[*packet.Disconnect](old)
+		c := reconnect(t, n, packet.Connect{ClientID: "late", CleanStart: true, Will: &packet.Will{Topic: "other", Payload: []byte("late")}})
+		expect(t, c)
+		c.Close()
+		expect(t, near, "late")
+		n.Kill()
+		n.Start()
+		expect(t, watcher, "offline")
+	})
+}
+
+// TestWill_LowDisk: persistent sessions get the wills that are due while the disk is short of space. Those that exceed
+// the reserve wait for space.
+func TestWill_LowDisk(t *testing.T) {
+	threeNodes(t, "12 MB", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		const count = 200
+		mourner(x).Close()
+		n := x.Node(1)
+		n.LowDisk(true)
+		for _, id := range numbers(count) {
+			reconnect(t, n, packet.Connect{ClientID: id, CleanStart: true, Will: &packet.Will{Topic: "will", QoS: 1, Payload: make([]byte, 60_000)}}).Close()
+		}
+		pass(time.Minute)
+		if i, _ := n.Registry.Get(mqtt.SessionKey{ClientID: "watcher"}).Info(false); i.Queued == 0 || i.Queued == count {
+			t.Errorf("%d wills are queued", i.Queued)
+		}
+		n.LowDisk(false)
+		quiesce()
+		n.Kill()
+		n.Start()
+		if got := len(receiveAll(t, reconnect(t, n, durable("watcher")))); got != count {
+			t.Errorf("got %d wills", got)
+		}
+	})
+}
+
+// TestWill_Rejoin: a node that was removed does not publish its old wills when it rejoins.
+func TestWill_Rejoin(t *testing.T) {
+	threeNodes(t, "removed", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		watcher := mourner(x)
+		crowd(x.Node(3))
+		converge(x)
+		x.Node(3).Kill()
+		if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
+			t.Fatal(err)
+		}
+		x.Node(3).Start()
+		expect(t, watcher)
 	})
 }

@@ -194,9 +194,10 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 	if w.Expiry > 0 {
 		m.Expires = now.Add(w.Expiry)
 	}
-	if s.Store.Refuses(true) != nil { // b is not to be refused because of the will
+	if s.Store.Refuses(!b.Admitted) != nil { // b is not to be refused because of the will
 		return func() { s.Inject(now, info, &m, w) }
 	}
+	b.Admitted = true // a refusal would delete the will without its deliveries
 	opened := s.Gate.Opened()
 	if opened {
 		if s.unlessWillWaits(&m, func() { _, flush = s.route(now, info, &m, w, b) }); flush != nil {
@@ -205,7 +206,7 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 	}
 	record := registry.KeepWill(w, b)
 	publish := func() {
-		var b store.Batch
+		b := store.Batch{Admitted: true}
 		b.DropRecord(record)
 		s.inject(time.Now(), info, &m, w, &b)
 	}

@@ -120,6 +120,7 @@ func (in *reader) removeSubscription(cl *registry.Client, sent string, revoked b
 	in.conn.SyncFeed(sent)
 	cl.Account()
 	st.PutSubscription(&in.batch.Store, sent, false)
+	in.conn.srv.Router.HoldRoute(cl, sub, &in.batch.Store)
 	in.conn.srv.Router.Unsubscribe(in.conn.info.Key.Mountpoint, sub, cl)
 	set.removed = append(set.removed, sent)
 	if sub.ShareName != "" {

@@ -292,6 +292,7 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 		b.Router.Subscribe(key.Mountpoint, *sub, c, st.Persistent())
 	} else {
 		st.Unsubscribed(sent)
+		b.Router.HoldRoute(c, old, &batch)
 		b.Router.Unsubscribe(key.Mountpoint, old, c)
 		if old.ShareName != "" {
 			moved = st.Unsent(&mqtt.Share{Name: old.ShareName, Filter: old.Filter}, &batch)

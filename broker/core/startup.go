@@ -53,6 +53,9 @@ func (b *Broker) prepareStart() error {
 	return nil
 }
 
+// ForgetWills keeps Load from publishing the wills of the previous incarnation. The caller has deleted them from the store.
+func (b *Broker) ForgetWills() { b.start.wills = nil }
+
 // Load restores persistent sessions and retained messages, and then opens the gate. After an error, or
 // when ctx ends, the broker must be stopped. Called once, after Open.
 func (b *Broker) Load(ctx context.Context) error {

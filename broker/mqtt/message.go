@@ -190,8 +190,10 @@ type Will struct {
 	Expiry  time.Duration // message expiry interval, 0 = none
 	Delay   time.Duration // will delay interval
 	// Clock is a cluster's logical time at which the client had no newer connection. A retained will does not
-	// replace a later message that its node has not received yet. 0 = the time of publication. It is not stored.
-	Clock uint64 `json:"-"`
+	// replace a later message that its node has not received yet. 0 = the time of publication. The record of a session omits it.
+	Clock uint64 `json:",omitempty"`
+	// Volatile is set if a cluster node has accepted the will after its store had failed. No later incarnation knows of it.
+	Volatile bool `json:"-"`
 	// Requested is set if a plugin has changed the topic name, the QoS or the retain flag.
 	Requested *Request `json:",omitempty"`
 }

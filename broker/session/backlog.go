@@ -149,19 +149,19 @@ func (s *State) Unread() (after uint64, n int) {
 	return s.backlog.after, s.backlog.count
 }
 
-// Backlog describes the messages of a session that are only in the store.
+// Backlog describes the messages of a session that are only in the store. Its JSON encoding is stored.
 type Backlog struct {
 	Messages      int
-	After, Before uint64 // those that can be read have numbers in between
-	Shared        bool   // some may be for share groups
-	gone          map[uint64]struct{}
-	gap           *Gap // a page of it may be in the store already; the other node still has that page
+	After, Before uint64              // those that can be read have numbers in between
+	Shared        bool                // some may be for share groups
+	Gone          map[uint64]struct{} // see Removed
+	Gap           *Gap                // a page of it may be in the store already; the other node still has that page
 }
 
 // Removed reports whether an entry of the store has left the backlog. It is for the result of TakeBacklog.
 func (l Backlog) Removed(number uint64) bool {
-	_, is := l.gone[number]
-	return is || l.gap != nil && l.gap.After < number && number <= l.gap.UpTo
+	_, is := l.Gone[number]
+	return is || l.Gap != nil && l.Gap.After < number && number <= l.Gap.UpTo
 }
 
 // Backlog returns the messages that are only in the store.
@@ -183,17 +183,17 @@ func (s *State) TakeBacklog() Backlog {
 		gap, s.backlog.gap = s.backlog.gap, nil
 	}
 	l := s.Backlog()
-	l.gap = gap
+	l.Gap = gap
 	if l.Messages > 0 && s.backlog.corrections != nil {
 		x := s.backlog.corrections
-		if l.Before, l.gone = s.number+1, x.gone; l.gone == nil { // committed messages may follow a pending one
-			l.gone = map[uint64]struct{}{}
+		if l.Before, l.Gone = s.number+1, x.gone; l.Gone == nil { // committed messages may follow a pending one
+			l.Gone = map[uint64]struct{}{}
 		}
 		for _, it := range x.recent {
 			if !l.Removed(it.Number) {
 				ensure(&s.Queue).Push(it, queue.Limits{Messages: -1})
 				l.Messages--
-				l.gone[it.Number] = struct{}{}
+				l.Gone[it.Number] = struct{}{}
 			}
 		}
 	}

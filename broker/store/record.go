@@ -20,10 +20,10 @@ func IsSpool(key mqtt.SessionKey) bool {
 }
 
 // BacklogPrefix begins the names of the sessions and records of InternalMountpoint that hold the backlog of a session
-// that has migrated to another node. Like spools, they stay when a node rejoins or is restored from a backup.
+// that has migrated to another node, or ended. Like spools, they stay when a node rejoins or is restored from a backup.
 const BacklogPrefix = "R"
 
-// IsBacklog reports whether a session holds the backlog of a session that has migrated.
+// IsBacklog reports whether a session holds the backlog of a session that has migrated or ended.
 func IsBacklog(key mqtt.SessionKey) bool {
 	return key.Mountpoint == InternalMountpoint && strings.HasPrefix(key.ClientID, BacklogPrefix)
 }
@@ -35,7 +35,8 @@ func IsHandoffQueue(key mqtt.SessionKey) bool {
 
 // Beginnings of the names of other records.
 const (
-	WillPrefix         = "W"        // the will of a connected client
+	WillPrefix         = "W"        // the will of a connected client, or one that is due and has to wait
+	EndedPrefix        = "E"        // the backlog of a session that has ended, until its share groups have their messages
 	PluginStatePrefix  = "P"        // broker.Host.SaveState
 	PluginRecordPrefix = "K"        // broker.Host.SaveRecords
 	ImportedRecord     = "imported" // the store was created by lunemq import
@@ -44,7 +45,7 @@ const (
 // IsRestored reports whether a record stays when its store is restored from a backup. The others describe the node's
 // exchanges with other nodes and brokers, which have gone on since.
 func IsRestored(record string) bool {
-	for _, prefix := range [...]string{SpoolPrefix, BacklogPrefix, WillPrefix, PluginStatePrefix, PluginRecordPrefix, ImportedRecord} {
+	for _, prefix := range [...]string{SpoolPrefix, BacklogPrefix, WillPrefix, EndedPrefix, PluginStatePrefix, PluginRecordPrefix, ImportedRecord} {
 		if strings.HasPrefix(record, prefix) {
 			return true
 		}

@@ -224,7 +224,7 @@ func (b *Batch) AddSession(r *Session) {
 }
 
 // Empty reports whether there is nothing to commit and nothing to wait for.
-func (b *Batch) Empty() bool { return len(b.Ops) == 0 && b.deps == nil }
+func (b *Batch) Empty() bool { return len(b.Ops) == 0 && b.deps == nil && b.then == nil }
 
 // ProgressOnly reports whether the batch only records the progress of messages, and no caller waits for it. A
 // store may then wait for more changes. After a crash these messages are delivered again.

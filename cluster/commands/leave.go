@@ -264,6 +264,12 @@ func (c *Commands) flush(ctx context.Context) string {
 // unfinished says what the other nodes still need of this one, "" = nothing.
 func (c *Commands) unfinished() string {
 	const remedy = "which is unreachable: start it, or if it is lost permanently, remove it with cluster leave node=%[1]s"
+	if n := c.Wills.Held(); n > 0 {
+		return fmt.Sprintf("the wills of %d clients are not published yet", n)
+	}
+	if n := c.Node.Registry.EndedBacklogs(); n > 0 {
+		return fmt.Sprintf("%d sessions that have ended are still passing messages to their share groups", n)
+	}
 	list := c.Members.List()
 	for _, m := range list {
 		switch {

@@ -13,24 +13,6 @@ var knownDefects = []struct {
 	name     string
 	explains func(history.Finding, round) bool
 }{
-	{"shared-message-dropped", func(f history.Finding, _ round) bool { return f.Rule == history.SharedDropped }},
-	{"will-cancelled", func(f history.Finding, _ round) bool { return f.Rule == history.WillCancelled }},
-	{"will-not-stored", func(f history.Finding, r round) bool {
-		return f.Rule == history.WillLost && (r.has(history.NoSpace) || r.failsWithAnother(r.nodeOf(f.Message)))
-	}},
-	{"will-repeated", func(f history.Finding, r round) bool {
-		return f.Rule == history.Duplicate && r.any(func(will history.Event) bool {
-			return will.Kind == history.Willed && will.Message == f.Message && r.isCutOff(will.Node)
-		})
-	}},
-	{"will-of-live-client", func(f history.Finding, r round) bool {
-		if f.Rule != history.WillUndue {
-			return false
-		}
-		sent := slices.IndexFunc(r, func(e history.Event) bool { return e.Message == f.Message })
-		left := slices.IndexFunc(r[sent:], func(e history.Event) bool { return e.Kind == history.Left && e.Client == f.Client })
-		return left >= 0 && r[:sent+left].isCutOff(r[sent].Node)
-	}},
 	{"migration-stuck", func(f history.Finding, r round) bool { return f.Rule == MigrationStuck && r.has(history.Bypassed) }},
 	{"replaced-session", func(f history.Finding, r round) bool {
 		if f.Rule == NotDrained && strings.Contains(f.Text, "the spool queue.") {
@@ -52,28 +34,6 @@ func (r round) has(k history.Kind) bool {
 
 func (r round) wasReplaced(client string) bool {
 	return r.any(func(e history.Event) bool { return e.Kind == history.Replaced && e.Client == client })
-}
-
-// nodeOf returns the node to which a message was first sent.
-func (r round) nodeOf(message int) int {
-	return r[slices.IndexFunc(r, func(e history.Event) bool { return e.Message == message })].Node
-}
-
-// failsWithAnother reports whether a node has stopped, and another node or a link has failed too.
-func (r round) failsWithAnother(node int) bool {
-	return r.any(func(e history.Event) bool { return e.Kind == history.Killed && e.Node == node }) &&
-		r.any(func(e history.Event) bool { return e.Kind == history.Broken && (e.Node != node || e.Other != 0) })
-}
-
-// isCutOff reports whether the links of a node to two others were cut.
-func (r round) isCutOff(node int) bool {
-	others := map[int]bool{}
-	for _, e := range r {
-		if e.Kind == history.Broken && e.Other != 0 && (e.Node == node || e.Other == node) {
-			others[e.Node+e.Other-node] = true
-		}
-	}
-	return len(others) >= 2
 }
 
 // expectedFailure returns the name of the known defect that explains a finding, or "".

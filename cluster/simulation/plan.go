@@ -35,7 +35,7 @@ func NewPlan(seed uint64) Plan {
 		Latency:     pick(r, 200*time.Microsecond, 2*time.Millisecond, 5*time.Millisecond),
 		DiskLatency: pick(r, 200*time.Microsecond, 2*time.Millisecond, 10*time.Millisecond),
 		QueuePage:   pick(r, 0, 1, 1, 1000),
-		Settings: []string{"cluster.spill_after=" + pick(r, "200", "30"), "cluster.node_down_after=" + pick(r, "15", "15", "3"),
+		Settings: []string{"cluster.spill_after=" + pick(r, "200", "30"),
 			"cluster.restore_after=" + pick(r, "600", "600", "10")},
 		Scheduler: sched.Options{YieldOdds: pick[uint64](r, 4, 32), PauseOdds: pick[uint64](r, 0, 300, 3000),
 			MaxPause: pick(r, time.Millisecond, 20*time.Millisecond)}}

@@ -23,6 +23,8 @@ type Announcer interface {
 	// removed (now is nil; sub has only filter and share name). It is called with the
 	// client's lock held and must not block.
 	Subscribed(key mqtt.SessionKey, sub mqtt.Subscription, before, now *Interest)
+	// Hold keeps a route announced as a subscription would, until it is called again without held. It must not block.
+	Hold(x Route, held bool)
 }
 
 // cluster is the part of the router for other nodes.
@@ -31,6 +33,7 @@ type cluster struct {
 	retained  Replicator
 	ids       atomic.Uint64 // last message identifier
 	sections  sections
+	removals  removals
 }
 
 // Join makes the router a part of a cluster. Messages get identifiers above lastID, which no other
@@ -38,6 +41,7 @@ type cluster struct {
 func (r *Router) Join(a Announcer, retained Replicator, lastID uint64) {
 	r.cluster = &cluster{announcer: a, retained: retained, sections: sections{waits: make(chan struct{}, 1)}}
 	r.cluster.ids.Store(lastID)
+	r.cluster.removals.filters, r.cluster.removals.pending = subtrie.New[*removal](), map[*mqtt.Ticket]*removal{}
 }
 
 // setID assigns consecutive identifiers to the messages of a burst of this node.
@@ -67,8 +71,7 @@ func (n *cluster) subscribe(r *Router, mountpoint string, sub mqtt.Subscription,
 }
 
 func (n *cluster) unsubscribe(r *Router, mountpoint string, of mqtt.Share, s Subscriber) {
-	if old, had := r.subs.Get(mountpoint, of, s); had {
-		r.subs.Remove(mountpoint, of.Name, of.Filter, s)
+	if old, had := r.subs.Get(mountpoint, of, s); had && r.subs.Remove(mountpoint, of.Name, of.Filter, s) {
 		n.announcer.Subscribed(s.Key(), mqtt.Subscription{ShareName: of.Name, Filter: of.Filter}, interest(old), nil)
 	}
 }
@@ -161,7 +164,9 @@ func (r *Router) Receive(now time.Time, m *mqtt.Message, share *mqtt.Share, from
 		return r.ReceiveBurst(now, packet.Single(m), b)
 	}
 	defer r.cluster.sections.leave(r.cluster.sections.enter())
-	deliveries = r.receiveShared(now, m, share, from, hops, b)
+	if deliveries = r.receiveShared(now, m, share, from, hops, b); deliveries == 0 {
+		r.awaitRemovals(m, b)
+	}
 	b.counts.deliveries += int64(deliveries)
 	return deliveries
 }
@@ -173,6 +178,7 @@ func (r *Router) ReceiveBurst(now time.Time, burst *packet.Burst, b *Batch) (del
 	r.matchLocal(burst.Template, b)
 	burst.Shared = len(b.result.Plain) > 1
 	deliveries = r.plain(now, burst, b)
+	r.awaitRemovals(burst.Template, b)
 	b.counts.deliveries += int64(deliveries)
 	return deliveries
 }

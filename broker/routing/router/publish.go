@@ -94,6 +94,7 @@ func (r *Router) PublishBurst(now time.Time, burst *packet.Burst, b *Batch) (del
 		deliveries += r.share(now, *burst, &b.result.Groups[i], b)
 	}
 	b.admission = admission{}
+	r.awaitRemovals(burst.Template, b)
 	b.count(burst.Count, deliveries, tapped)
 	return deliveries + tapped
 }

@@ -227,8 +227,11 @@ func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber,
 		if c := choices[*it.Delivery.Share]; found && c != nil && c.left > 0 && c.to.Subscriber.Readiness() >= c.ready {
 			to, c.left = c.to, c.left-1
 		} else if found {
+			if to, found = r.choose(r.Policy(), &g, from); !found && permanently && r.Policy() == LocalOnly {
+				to, found = r.choose(PreferLocal, &g, from)
+			}
 			// Unless a member is idle, a choice visits all. In a large group it then holds for several messages.
-			if to, found = r.choose(r.Policy(), &g, from); found && g.Members.Len() >= visitsPerMessage {
+			if found && g.Members.Len() >= visitsPerMessage {
 				if ready := to.Subscriber.Readiness(); ready < mqtt.Idle {
 					choices[*it.Delivery.Share] = &choice{to, ready, g.Members.Len() / visitsPerMessage}
 				}
@@ -244,7 +247,10 @@ func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber,
 			continue
 		}
 		d := shared(it.Message, &g, to)
-		if _, dirty := to.Subscriber.Deliver(now, packet.Single(it.Message), d, mqtt.Offline, b); dirty {
+		if node, ok := to.Subscriber.(HandoffSubscriber); ok && d.QoS > mqtt.AtMostOnce { // no publisher would send it again
+			r.metrics.RouterMatchesRemote.Inc(1)
+			node.DeliverViaHandoff(now, it.Message, d, b)
+		} else if _, dirty := to.Subscriber.Deliver(now, packet.Single(it.Message), d, mqtt.Offline, b); dirty {
 			flush = append(flush, to.Subscriber)
 		}
 	}

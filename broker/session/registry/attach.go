@@ -153,11 +153,17 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 		c.begin(now, after)
 		work.fresh = true
 	}
+	if c.will != nil || n.Will != nil {
+		work.willWrite = willWrite{c, c.reservation, true}
+	}
+	if n.Will != nil && r.fenced() {
+		n.Will.Volatile = true
+	}
 	c.setWill(n.Will, b)
 	waits := n.Ready != nil && c.hasBusy() && c.awaits(both(c.storeAgain, n.Ready))
 	c.conn, c.info, c.offline = n.Attachment, n.Info, unique.Make(n.Offline)
 	n.Attachment.Joined(c)
-	c.setExpiry(n.Expiry)
+	c.setExpiry(n.Expiry, b)
 	c.setPayer(Payer(n.Info))
 	c.st.Principal, c.st.Owned, c.st.Started = n.principalFor(c.st), n.Owns, uint32(now.Unix())
 	c.st.Grants = n.Info.Grants()
@@ -176,7 +182,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	}()
 	r.stopTimer(c)
 	c.Unlock()
-	r.readEnded(c, &work)
+	r.readEnded(c, &work, b)
 	receivers := r.HandOver(now, c, true, work.moved, b)
 	if work.will != nil {
 		receivers = both(receivers, r.Publish(now, work.info, work.will, b))
@@ -200,6 +206,7 @@ type followUp struct {
 	expired     bool
 	expected    bool // the batch counts in shard.unsubmitted
 	will        *mqtt.Will
+	willWrite   willWrite
 	info        *hook.Client
 	published   func() // flushes the receivers of will; nil = nothing to do
 	dropped     []mqtt.Queued
@@ -300,10 +307,11 @@ func (r *Registry) commitAndFinish(now time.Time, c *Client, f *followUp, b *sto
 	defer r.batchSubmitted(c.key, f) // after a panic
 	if f.subscribed != nil {
 		for _, sub := range f.subscribed {
+			c.holdRoute(sub, b)
 			r.Unsubscribe(c, sub)
 		}
 	}
-	r.readEnded(c, f)
+	r.readEnded(c, f, b)
 	flush := r.HandOver(now, c, f.ended, f.moved, b)
 	if f.will != nil {
 		f.published = r.Publish(now, f.info, f.will, b)
@@ -339,6 +347,9 @@ func (r *Registry) Detach(now time.Time, c *Client, a Attachment, withWill bool)
 
 // leave updates the client after the end of its connection. Called with the lock held.
 func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp, b *store.Batch) {
+	if c.will != nil {
+		work.willWrite = willWrite{c, c.reservation, false}
+	}
 	if !withWill {
 		c.setWill(nil, b)
 	}

@@ -287,6 +287,11 @@ func (c *Client) deliverEnded(now time.Time, m *mqtt.Message, d mqtt.Delivery, b
 		c.reg.Dropped(c.key, m, mqtt.DropSessionEnded)
 		return false
 	}
+	if d.QoS > mqtt.AtMostOnce { // or two such members would pass the message back and forth
+		c.Lock()
+		c.reg.Unsubscribe(c, mqtt.Subscription{ShareName: d.Share.Name, Filter: d.Share.Filter})
+		c.Unlock()
+	}
 	others := c.reg.HandOver(now, c, true, []mqtt.Queued{{Message: m, Delivery: d}}, b)
 	c.Lock()
 	c.ensurePending().passed = append(c.ensurePending().passed, others)

@@ -34,9 +34,8 @@ type Coordinator interface {
 	ReadsPositions() bool
 	// ReadsAuthorization is ReadsPositions for the principal of a session, mqtt.Request and mqtt.Subscription.ByHook.
 	ReadsAuthorization() bool
-	// Will reports the client's new will. w is nil if the client has no connection with a will, or if its
-	// will was published. Called with the client's lock held.
+	// Will sets the Clock of a client's will, unless it has one. Called with the client's lock held.
 	Will(key mqtt.SessionKey, w *mqtt.Will)
-	// Ended reports that a session has ended and is no longer in the registry. Called with the client's lock held.
+	// Ended reports that a session has ended and is no longer in the registry. If it was stored, its deletion is committed.
 	Ended(key mqtt.SessionKey)
 }

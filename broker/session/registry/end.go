@@ -11,9 +11,17 @@ import (
 // held.
 func (c *Client) endLocked(f *followUp, b *store.Batch) {
 	for _, sub := range c.st.Subscriptions() {
+		c.holdRoute(sub, b)
 		c.reg.Unsubscribe(c, sub)
 	}
 	c.drop(f, b)
+}
+
+// holdRoute is Deps.HoldRoute, which may be nil.
+func (c *Client) holdRoute(sub mqtt.Subscription, b *store.Batch) {
+	if c.reg.HoldRoute != nil {
+		c.reg.HoldRoute(c, sub, b)
+	}
 }
 
 // drop is endLocked without the removal of subscriptions. Called with the lock held.
@@ -37,7 +45,8 @@ const manySubscriptions = 1000
 // endSession ends the session and removes the client. The caller then calls commitAndFinish without
 // the lock. Called with the lock held.
 func (r *Registry) endSession(c *Client, f *followUp, b *store.Batch) {
-	if c.st.Recorded() {
+	stored := c.st.Recorded()
+	if stored || f.willWrite.client != nil {
 		r.expectBatch(c.key, f)
 	}
 	if c.st.SubscriptionCount() > manySubscriptions {
@@ -47,6 +56,17 @@ func (r *Registry) endSession(c *Client, f *followUp, b *store.Batch) {
 		c.endLocked(f, b)
 	}
 	r.forget(c)
+	switch {
+	case r.Coordinator == nil:
+	case f.expected:
+		b.Then(func(err error) {
+			if err == nil || !stored {
+				r.Coordinator.Ended(c.key)
+			}
+		})
+	default:
+		r.Coordinator.Ended(c.key)
+	}
 }
 
 // unsubmitted counts the batches that delete or replace the stored session of a client, and are not submitted yet.
@@ -69,6 +89,8 @@ func (r *Registry) expectBatch(key mqtt.SessionKey, f *followUp) {
 
 // batchSubmitted is called once the batch of f is submitted. Further calls do nothing.
 func (r *Registry) batchSubmitted(key mqtt.SessionKey, f *followUp) {
+	f.willWrite.repair()
+	f.willWrite = willWrite{}
 	if f.held != nil {
 		go r.dropLate(key, f.held)
 		f.held = nil

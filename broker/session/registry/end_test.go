@@ -86,3 +86,24 @@ func TestEnd_ReconnectBeforeDeletion(t *testing.T) {
 		}
 	})
 }
+
+// TestWill_ReconnectBeforeDeletion: the deletion of a will does not delete that of the next connection.
+func TestWill_ReconnectBeforeDeletion(t *testing.T) {
+	for _, expiry := range []time.Duration{0, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			r, e := newTest()
+			defer r.Close()
+			c, d, _ := attach(r, e, expiry, will(0))
+			r.Publish = func(time.Time, *hook.Client, *mqtt.Will, *store.Batch) func() { // before the commit
+				go attach(r, e, expiry, will(0))
+				synctest.Wait()
+				return func() {}
+			}
+			r.Detach(time.Now(), c, d, true)
+			synctest.Wait()
+			if stored, err := ReadLost(r.Store); len(stored) != 1 {
+				t.Errorf("expiry %v: %d wills are stored (%v)", expiry, len(stored), err)
+			}
+		})
+	}
+}

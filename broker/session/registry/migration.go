@@ -364,7 +364,7 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 	v.r.with(key, func(c *Client) {
 		wanted := c.arriving() // its subscriptions are only in the store
 		for _, sub := range c.st.Subscriptions() {
-			matches := topic.Match(sub.Filter, m.Topic)
+			matches := topic.Match(sub.Filter, m.Topic) && (d.Share == nil || *d.Share == mqtt.Share{Name: sub.ShareName, Filter: sub.Filter})
 			if wanted = wanted || matches; matches && sub.ShareName == "" {
 				ids = append(ids, sub.ID)
 			}

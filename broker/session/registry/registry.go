@@ -30,6 +30,8 @@ type Deps struct {
 	// persistent or clean. nil = not in a cluster.
 	// Called with the client's lock held.
 	Subscribe func(c *Client, sub mqtt.Subscription)
+	// HoldRoute is router.Router.HoldRoute. nil = not in a cluster.
+	HoldRoute func(c *Client, sub mqtt.Subscription, b *store.Batch)
 	// Coordinator is nil outside a cluster.
 	Coordinator Coordinator
 	// Part returns the part of the packet identifiers with which this node
@@ -92,6 +94,7 @@ type Registry struct {
 	// abandoned is set once Detach must do nothing, see Abandon.
 	abandoned atomic.Bool
 	passes    passes
+	ended     sync.Map      // of struct{}, by the name of each endedBacklog that is being passed on
 	closed    chan struct{} // closed by Close
 	close     sync.Once
 }
@@ -182,9 +185,6 @@ func (r *Registry) forget(c *Client) {
 		if x := c.transit(); x != nil {
 			c.pending.transit = nil
 			defer x.Ended(false)
-		}
-		if r.Coordinator != nil {
-			defer r.Coordinator.Ended(c.key)
 		}
 	}
 	c.charge(0)

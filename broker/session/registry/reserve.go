@@ -59,13 +59,14 @@ func (r *Registry) Cancel(n *Connection) {
 
 // setExpiry sets the session expiry interval. Other nodes are told if the session becomes persistent or
 // stops being persistent. Called with the lock held.
-func (c *Client) setExpiry(expiry time.Duration) {
+func (c *Client) setExpiry(expiry time.Duration, b *store.Batch) {
 	persistent := c.st.Persistent()
 	c.st.Expiry = expiry
 	if c.reg.Subscribe == nil || persistent == c.st.Persistent() {
 		return
 	}
 	for _, sub := range c.st.Subscriptions() {
+		c.holdRoute(sub, b)
 		c.reg.Subscribe(c, sub)
 	}
 }

@@ -37,8 +37,8 @@ func (r *Registry) pages(key mqtt.SessionKey, l session.Backlog, f func(page []m
 
 // readEnded handles the backlog of a session that has ended. It must be called before the deletion of the session is
 // submitted, and without any lock. The messages are only counted, unless hooks or share groups need them. Then the first
-// page is added to f, and the others follow in the background after finish.
-func (r *Registry) readEnded(c *Client, f *followUp) {
+// page is added to f, and the others follow in the background after finish. b keeps these stored for share groups.
+func (r *Registry) readEnded(c *Client, f *followUp, b *store.Batch) {
 	l := f.unread
 	if l.Messages == 0 {
 		return
@@ -50,20 +50,27 @@ func (r *Registry) readEnded(c *Client, f *followUp) {
 	first, finished := make(chan []mqtt.Queued, 1), make(chan struct{})
 	go func() {
 		left, began := l.Messages, false
-		_ = r.pages(c.key, l, func(page []mqtt.Queued) bool { // unreadable messages are counted
+		var kept *endedBacklog
+		err := r.pages(c.key, l, func(page []mqtt.Queued) bool { // unreadable messages are counted
 			if left -= len(page); began {
-				return r.discardEnded(c, page)
+				return r.discardEnded(c, page, kept)
 			}
-			began = true
+			if began = true; l.Shared && left > 0 {
+				kept = r.keepEnded(c.key, l, page, b)
+			}
 			first <- page
 			select { // later pages must not overtake this one
 			case <-finished:
-				return true
+				return kept == nil || <-kept.stored == nil
 			case <-r.closed:
 				return false
 			}
 		})
-		r.countUnread(c.key, left)
+		if kept == nil || r.finishEnded(kept, err) {
+			r.countUnread(c.key, left)
+		} else {
+			r.Metrics.DeliveriesHandedOver.Inc(int64(left))
+		}
 		close(first)
 	}()
 	f.sort(<-first)
@@ -81,8 +88,9 @@ func (f *followUp) sort(items []mqtt.Queued) {
 	}
 }
 
-// discardEnded drops or redistributes messages of a session that has ended. It returns false if the broker stops.
-func (r *Registry) discardEnded(c *Client, page []mqtt.Queued) bool {
+// discardEnded drops or redistributes messages of a session that has ended, and deletes them from kept, which may be nil.
+// It returns false if the broker stops.
+func (r *Registry) discardEnded(c *Client, page []mqtt.Queued, kept *endedBacklog) bool {
 	var f followUp
 	f.sort(page)
 	for _, it := range f.dropped {
@@ -95,6 +103,7 @@ func (r *Registry) discardEnded(c *Client, page []mqtt.Queued) bool {
 	}
 	var b store.Batch
 	done := make(chan error, 1)
+	kept.trim(page, &b)
 	flush := r.HandOver(time.Now(), c, true, f.moved, &b)
 	r.commit(&b, func(err error) { done <- err })
 	flush()

@@ -39,8 +39,12 @@ func (r *Registry) Suspend(until time.Time) {
 // Hold stops session expiry and delayed wills until Release.
 func (r *Registry) Hold() { r.hold(true) }
 
-// Release ends Hold. Timers that have become due meanwhile fire immediately.
-func (r *Registry) Release() { r.hold(false) }
+// Release ends Hold. Timers that have become due meanwhile fire immediately. It also resumes passing on the backlogs
+// of sessions that ended in an earlier incarnation.
+func (r *Registry) Release() {
+	r.hold(false)
+	r.resumeEnded()
+}
 
 func (r *Registry) hold(held bool) {
 	r.timers.mu.Lock()

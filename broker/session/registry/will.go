@@ -11,19 +11,55 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// setWill sets the client's will, nil for none. In a cluster, other nodes are notified, which publish
-// the will if this node fails. Otherwise b, unless it is nil, stores the will for the next start
+// setWill sets the client's will, nil for none. b, unless it is nil, stores the will for the next start
 // after a crash. Called with the lock held.
 func (c *Client) setWill(w *mqtt.Will, b *store.Batch) {
-	switch {
-	case c.will == nil && w == nil:
-	case c.reg.Coordinator != nil:
+	if w != nil && c.reg.Coordinator != nil {
 		c.reg.Coordinator.Will(c.key, w)
-	case b != nil:
+	}
+	if b != nil && (c.will != nil || w != nil) {
 		c.storeWill(w, b)
 	}
 	c.will = w
 	c.Account()
+}
+
+// HasStoredWill reports whether the client has a will that the next incarnation of its node would publish.
+func (c *Client) HasStoredWill() bool {
+	c.Lock()
+	defer c.Unlock()
+	return c.will != nil && !c.will.Volatile
+}
+
+// fenced reports whether this is a cluster node whose store has failed. It still serves sessions that end with their
+// connections.
+func (r *Registry) fenced() bool { return r.Coordinator != nil && r.Store.Refuses(false) != nil }
+
+// willWrite is the state of a client for which a batch has written or deleted the record of the will.
+type willWrite struct {
+	client      *Client // nil = the batch does neither
+	reservation uint64
+	connected   bool
+}
+
+// repair writes the record again if the connection has changed before the batch was submitted: the batch for that change
+// may have overtaken it. Called without the lock.
+func (x willWrite) repair() {
+	c := x.client
+	if c == nil {
+		return
+	}
+	var b store.Batch
+	c.Lock()
+	defer c.Unlock()
+	switch {
+	case x == willWrite{c, c.reservation, c.conn != nil}:
+	case c.conn != nil:
+		c.storeWill(c.will, &b)
+	default:
+		c.storeWill(nil, &b)
+	}
+	c.reg.commit(&b, nil)
 }
 
 // willPrefix begins the names of stored records with the wills of connected clients.
@@ -33,15 +69,19 @@ func willName(key mqtt.SessionKey) string { return willPrefix + key.Mountpoint +
 
 // storeWill adds to b the record of a connected client's will. nil removes the record.
 func (c *Client) storeWill(w *mqtt.Will, b *store.Batch) {
-	if c.reg.Coordinator != nil {
+	if c.reg.fenced() || w != nil && w.Volatile {
 		return
 	}
 	if w == nil {
 		b.DropRecord(willName(c.key))
 		return
 	}
-	value, _ := json.Marshal(w) // cannot fail
-	b.PutRecord(willName(c.key), value)
+	value, _ := json.Marshal(w)   // cannot fail
+	if c.reg.Coordinator != nil { // a node that is short of disk space is about to fail over
+		b.PinRecord(willName(c.key), value)
+	} else {
+		b.PutRecord(willName(c.key), value)
+	}
 }
 
 // LostWills are the wills of clients that were connected when the broker crashed.
@@ -66,7 +106,7 @@ func ReadLost(st store.Reader) (LostWills, error) {
 func KeepWill(w *mqtt.Will, b *store.Batch) (record string) {
 	record = willName(mqtt.SessionKey{ClientID: store.InternalMountpoint + strconv.FormatUint(rand.Uint64(), 36)}) // of no client
 	value, _ := json.Marshal(w)                                                                                    // cannot fail
-	b.PutRecord(record, value)
+	b.PinRecord(record, value)
 	return record
 }
 
@@ -78,7 +118,7 @@ func (r *Registry) PublishLost(now time.Time, lost LostWills) {
 	for key, w := range lost {
 		var b store.Batch
 		waits := false
-		if c := r.Get(key); c != nil && r.Coordinator == nil {
+		if c := r.Get(key); c != nil {
 			c.Lock()
 			if c.reservation > 0 { // the client has reconnected
 				if c.conn == nil || c.will == nil { // otherwise the record contains the new will
@@ -99,7 +139,7 @@ func (r *Registry) PublishLost(now time.Time, lost LostWills) {
 		}
 		b.DropRecord(willName(key))
 		flush := func() {}
-		if !waits && r.Coordinator == nil { // otherwise other nodes publish it
+		if !waits {
 			flush = r.Publish(now, nil, w, &b)
 		}
 		r.commit(&b, nil)
@@ -119,8 +159,8 @@ func (r *Registry) DiscardWill(c *Client, a Attachment) {
 	r.commit(&b, nil)
 }
 
-// DropWill removes the will of an offline client, if there is one. It is called after another node has
-// published the will or the client has connected there.
+// DropWill removes the will of an offline client, if there is one. It is called after the client has
+// connected to another node.
 func (r *Registry) DropWill(key mqtt.SessionKey) {
 	var b store.Batch
 	r.with(key, func(c *Client) {

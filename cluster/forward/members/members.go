@@ -47,19 +47,18 @@ type Members struct {
 	split atomic.Pointer[split]
 
 	view     *membership.View
-	reported []membership.Node             // to Events.Members
-	gone     map[membership.Node]time.Time // since when
-	leased   time.Time                     // when this node's lease last began
-	parting  bool                          // a peer is no member
-	opening  []*peer.Peer                  // whose links may not have sent Open yet
-	leaving  bool                          // this node leaves
+	reported []membership.Node            // to Events.Members
+	gone     map[membership.Node]struct{} // see IsGone
+	parting  bool                         // a peer is no member
+	opening  []*peer.Peer                 // whose links may not have sent Open yet
+	leaving  bool                         // this node leaves
 }
 
 // New returns Members without peers. It sets links.Opened.
 func New(links *peer.Links) (*Members, error) {
 	n := links.Node
 	m := &Members{node: n, table: links.Table, links: links, view: &membership.View{},
-		gone: map[membership.Node]time.Time{}}
+		gone: map[membership.Node]struct{}{}}
 	m.peers.Store(&map[membership.Node]*peer.Peer{})
 	links.Opened = func(p *peer.Peer) {
 		m.presence(p.ID)
@@ -86,7 +85,7 @@ func (m *Members) wakeLinks() {
 	}
 }
 
-// Load adds the members, and former members of which the store still has records. It takes the lock.
+// Load adds the members, and former members of which the store still has records or a handoff queue. It takes the lock.
 func (m *Members) Load() (err error) {
 	m.table.Lock()
 	defer m.table.Unlock()
@@ -95,7 +94,11 @@ func (m *Members) Load() (err error) {
 			err = errors.Join(err, m.add(l.Node))
 		}
 	}
-	err = errors.Join(err, m.update())
+	queued, failed := peer.Stored(m.node)
+	for _, n := range queued {
+		err = errors.Join(err, m.add(n))
+	}
+	err = errors.Join(err, failed, m.update())
 	m.view = &membership.View{} // the next update opens the links
 	return err
 }
@@ -123,18 +126,11 @@ func (m *Members) Reachable() (nodes []membership.Node) {
 // View returns the list of members that is in use.
 func (m *Members) View() *membership.View { return m.view }
 
-// Gone returns the peers without link and lease, each with the time since which it is silent. The caller must not
-// change them.
-func (m *Members) Gone() map[membership.Node]time.Time { return m.gone }
-
 // IsGone reports whether a peer has neither link nor lease.
 func (m *Members) IsGone(n membership.Node) bool {
 	_, is := m.gone[n]
 	return is
 }
-
-// Leased returns when this node's lease last began, zero if it had none yet.
-func (m *Members) Leased() time.Time { return m.leased }
 
 // Parting reports whether a peer is no member any longer.
 func (m *Members) Parting() bool { return m.parting }
@@ -158,9 +154,7 @@ func (m *Members) Update() error {
 
 func (m *Members) update() error {
 	now, before, started := time.Now(), m.view, !m.node.Started().IsZero()
-	if m.view = m.node.Directory.View(); m.view.Lease && !before.Lease {
-		m.leased = now
-	}
+	m.view = m.node.Directory.View()
 	var list []link.Peer
 	for _, x := range m.view.Members {
 		if err := m.add(x.ID); err != nil {
@@ -251,14 +245,13 @@ func (m *Members) logChanges(before *membership.View) {
 func (m *Members) presence(n membership.Node) {
 	x, _ := m.view.Member(n)
 	p := m.Peer(n)
-	alive := x.Alive && (m.view.Lease || !m.node.Config.QuorumlessWills) // without etcd, leases are out of date
-	gone := !alive && !p.Up()
+	gone := !x.Alive && !p.Up()
 	if p == nil || gone == m.IsGone(n) {
 		return
 	}
 	m.clearOldIncarnations(n, x.Incarnation)
 	if delete(m.gone, n); gone {
-		m.gone[n] = m.silentSince(p.Status())
+		m.gone[n] = struct{}{}
 	}
 	m.Events.Presence(n)
 }
@@ -270,20 +263,6 @@ func (m *Members) clearOldIncarnations(n membership.Node, run uint32) {
 		m.table.Began(n, run, table.LiveRoute)
 		m.table.Apply()
 	}
-}
-
-// leastGone is how long a node is gone at least before it counts as dead. It may have stopped in order while it had no
-// link to this node; other nodes then report that its wills are published.
-const leastGone = 5 * time.Second
-
-// silentSince returns since when a peer that is gone has been silent. Its link usually ends long before its lease.
-func (m *Members) silentSince(s peer.Status) time.Time {
-	since := s.Changed
-	if since.IsZero() && !m.view.Lease {
-		since = s.Added
-	}
-	first := time.Now().Add(-max(0, min(membership.Term, m.node.Config.NodeDownAfter-leastGone)))
-	return slices.MaxFunc([]time.Time{first, since}, time.Time.Compare)
 }
 
 // Up implements link.Handler.

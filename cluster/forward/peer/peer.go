@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"encoding/binary"
 	"slices"
 	"sync"
 	"time"
@@ -89,6 +90,7 @@ func New(links *Links, id membership.Node) (*Peer, error) {
 		}
 		b.AddSession(&store.Session{Key: p.logs[k], Expiry: store.Forever, Offline: time.Now()})
 	}
+	b.PinRecord(format.NodeName(format.Peer, id), nil)
 	n.Metrics.DeliveriesRestored.Inc(int64(len(restored)))
 	b.Submit(n.Store, n.Committed)
 	p.in = stream.NewInbox(marks)
@@ -98,6 +100,18 @@ func New(links *Links, id membership.Node) (*Peer, error) {
 	limits := stream.Config{SpillAfter: n.Config.SpillAfter, SpillLimit: int64(n.Config.SpillLimit)}
 	p.out = stream.NewOutbox(limits, n.Incarnation, restored)
 	return p, nil
+}
+
+// Stored returns the nodes for which the store has a handoff queue.
+func Stored(n *local.Node) (nodes []membership.Node, err error) {
+	err = n.EachRecord(format.Peer, func(name string, _ []byte) error {
+		if len(name) != 8 {
+			return format.ErrMalformed
+		}
+		nodes = append(nodes, membership.Node(binary.BigEndian.Uint64([]byte(name))))
+		return nil
+	})
+	return nodes, err
 }
 
 // markName returns the name of the handoff queue for a peer, and of the mark of the messages from it.
@@ -260,7 +274,7 @@ func (p *Peer) Detach() {
 
 // Remove empties and deletes the handoff queue of a node that is no member any longer. A message for a share group goes
 // to another member of it. take gets the others in order, with their Address if any, and adds to b what it keeps.
-// Called without a lock.
+// Each message leaves the queue in that commit, so the next incarnation can continue. Called without a lock.
 func (p *Peer) Remove(take func(m *mqtt.Message, to Address, b *router.Batch)) {
 	p.Detach()
 	now := time.Now()
@@ -273,8 +287,10 @@ func (p *Peer) Remove(take func(m *mqtt.Message, to Address, b *router.Batch)) {
 	})
 	p.mu.Unlock()
 	for page := range slices.Chunk(list, maxBatch) {
-		var b router.Batch
+		b := router.Batch{Store: store.Batch{Admitted: true}} // it removes as much as it adds
+		var flushes []func()
 		for _, x := range page {
+			b.Store.Add(store.Op{Kind: store.Complete, Key: p.logs[x.Class], Entry: store.Entry{Queued: mqtt.Queued{Number: uint64(x.Seq)}}})
 			m := *x.Message.m
 			m.QoS, m.Retain = x.Message.d.QoS, x.Message.d.Retain
 			if to := addressOf(x.Message.d.Share); to.Kind != 0 || x.Message.d.Share == nil {
@@ -282,12 +298,17 @@ func (p *Peer) Remove(take func(m *mqtt.Message, to Address, b *router.Batch)) {
 				continue
 			}
 			p.node.Metrics.DeliveriesHandedOver.Inc(1)
-			p.offer(received{m: &m, share: x.Message.d.Share}, p.node.Committed)
+			shared := []mqtt.Queued{{Message: &m, Delivery: x.Message.d}}
+			flushes = append(flushes, p.node.Registry.Migrations().PassOnShared(now, mqtt.SessionKey{Mountpoint: m.Mountpoint}, shared, &b.Store))
 		}
 		b.Submit(p.node.Router, p.node.Store, p.node.Committed)
 		b.Flush(now, p.node.Router)
+		for _, flush := range flushes {
+			flush()
+		}
 	}
 	var b store.Batch
+	b.DropRecord(format.NodeName(format.Peer, p.ID))
 	for _, key := range p.logs {
 		b.Add(store.Op{Kind: store.DeleteSession, Lazy: true, Key: key})
 	}

@@ -107,7 +107,8 @@ func (r *reader) message(c *conn, f link.Frame) error {
 	} else if p.node.Router.Receive(now, x.m, x.share, p, x.hops, &r.batch) == 0 && x.share != nil && !r.batch.NoAck {
 		p.offer(x, r.batch.Store.AddDependency())
 	}
-	if !r.batch.NoAck && r.batch.Store.Dependencies() > awaited {
+	// Other messages wait only for earlier commits of this store (router.Router.HoldRoute), and must not come twice.
+	if x.share != nil && !r.batch.NoAck && r.batch.Store.Dependencies() > awaited {
 		r.held = append(r.held, r.taken[len(r.taken)-1])
 	}
 	if len(r.taken) >= maxBatch {

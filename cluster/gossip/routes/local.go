@@ -62,20 +62,8 @@ func (o *Local) Subscribed(key mqtt.SessionKey, sub mqtt.Subscription, before, n
 	if router.NodeLocal(sub.Filter) {
 		return
 	}
-	name := key.Mountpoint + "\x00" + sub.ShareName + "\x00" + sub.Filter
 	o.mu.Lock()
-	c := o.counts[name]
-	if c == nil {
-		c = &counts{}
-		if o.counts[name] = c; sub.ShareName != "" {
-			o.groups[name] = struct{}{}
-		}
-	}
-	old := c.routes(0)
-	c.add(before, -1)
-	if c.add(now, 1); c.routes(0) != old {
-		o.changed[name] = struct{}{}
-	}
+	o.count(key.Mountpoint, mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}, before, now)
 	present := now != nil && now.Persistent
 	durable := present || before != nil && before.Persistent
 	if durable {
@@ -87,6 +75,39 @@ func (o *Local) Subscribed(key mqtt.SessionKey, sub mqtt.Subscription, before, n
 		o.Changed(key)
 	}
 	o.node.Wake()
+}
+
+// Hold implements router.Announcer.
+func (o *Local) Hold(x router.Route, held bool) {
+	if router.NodeLocal(x.Of.Filter) {
+		return
+	}
+	var before *router.Interest
+	now := &router.Interest{QoS: x.QoS, Persistent: x.Persistent}
+	if !held {
+		before, now = now, nil
+	}
+	o.mu.Lock()
+	o.count(x.Mountpoint, x.Of, before, now)
+	o.mu.Unlock()
+	o.node.Wake()
+}
+
+// count counts a change of a subscription. Called with the lock held.
+func (o *Local) count(mountpoint string, of mqtt.Share, before, now *router.Interest) {
+	name := mountpoint + "\x00" + of.Name + "\x00" + of.Filter
+	c := o.counts[name]
+	if c == nil {
+		c = &counts{}
+		if o.counts[name] = c; of.Name != "" {
+			o.groups[name] = struct{}{}
+		}
+	}
+	old := c.routes(0)
+	c.add(before, -1)
+	if c.add(now, 1); c.routes(0) != old {
+		o.changed[name] = struct{}{}
+	}
 }
 
 func (c *counts) add(i *router.Interest, by int32) {

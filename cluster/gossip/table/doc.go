@@ -1,5 +1,5 @@
-// Package table has what every node knows of all others: routes, retained messages, ownership records of sessions,
-// wills. It connects package gossip with the store, and with the packages that give the records their meaning.
+// Package table has what every node knows of all others: routes, retained messages, ownership records of sessions.
+// It connects package gossip with the store, and with the packages that give the records their meaning.
 //
 // # Use
 //

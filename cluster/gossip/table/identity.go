@@ -25,8 +25,8 @@ func renew(c *local.Node) error {
 		return err
 	}
 	var b store.Batch
-	if was != 0 { // otherwise it is the first time
-		for _, prefix := range format.OfMember() {
+	if c.Rejoined = was != 0; c.Rejoined { // otherwise it is the first time
+		for _, prefix := range append(format.OfMember(), store.WillPrefix) { // its clients have moved on long ago
 			if err := c.Store.Records(prefix, func(name string, _ []byte) bool {
 				b.DropRecord(name)
 				return true

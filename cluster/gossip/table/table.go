@@ -23,17 +23,13 @@ import (
 //	LiveRoute        volatile  mountpoint 0 share 0 filter  QoS, members online; for sessions without expiry
 //	PersistentRoute  durable   the same                     the same, for persistent sessions
 //	Subscription     durable   name 0 filter                options; read if the session's node fails
-//	Will             volatile  name                         the will; read if the client's node fails
 //	Retained         durable   mountpoint 0 topic           the message
-//	PublishedWill    durable   name                         1 if published, else none; the stamp has the ownership epoch
 //	Session          both      name                         see Ownership
 const (
 	LiveRoute       gossip.Kind = 1
 	PersistentRoute gossip.Kind = 2
 	Subscription    gossip.Kind = 3
-	Will            gossip.Kind = 4
 	Retained                    = gossip.Shared | 2
-	PublishedWill               = gossip.Shared | 3
 	Session                     = gossip.Shared | 4
 )
 
@@ -75,7 +71,7 @@ func Open(n *local.Node) (*Table, error) {
 	}
 	c := gossip.Config{Self: n.Self, Incarnation: n.Incarnation, Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		ForgetAfter: n.Config.ForgetAfter,
-		Inherited:   func(k gossip.Kind) bool { return k == Retained || k == PublishedWill }}
+		Inherited:   func(k gossip.Kind) bool { return k == Retained }}
 	return &Table{Table: gossip.New(time.Now(), c, disk), node: n, disk: disk, withdrawn: map[string]withdrawn{}}, nil
 }
 
@@ -226,13 +222,6 @@ func (t *Table) resetBatch() {
 	if t.disk.b.Reset(); cap(t.disk.b.Ops) > maxSpareOps {
 		t.disk.b.Ops = nil
 	}
-}
-
-// CommitWith submits b in one commit with the changed records.
-func (t *Table) CommitWith(b *store.Batch) {
-	b.Ops, b.Indivisible = slices.Concat(t.disk.b.Ops, b.Ops), true
-	t.resetBatch()
-	b.Submit(t.node.Store, t.node.Committed)
 }
 
 // Marks say how much of some nodes' durable logs a node has.

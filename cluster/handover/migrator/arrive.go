@@ -148,6 +148,31 @@ func (w *worker) own(record []byte) {
 	w.putOwnership()
 }
 
+// line gives the state machine the Line of a member for a session that is here. From then on the member's direct messages
+// count. The record that says so is submitted ahead of them: without it, a restart would also count their deliveries by way
+// of the earlier owner.
+func (w *worker) line(from membership.Node, x *migration.Message) {
+	t, s := w.t, w.session
+	if w.commit() != nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if slices.ContainsFunc(s.steps, func(x step) bool { return x.do == nil && x.Do.Entry() }) { // older records go first
+		s.push(step{do: func(w *worker) { w.line(from, x) }})
+		return
+	}
+	effects := t.machine.Receive(from, x)
+	for i := range effects {
+		if e := &effects[i]; e.Do == migration.Save && len(e.Record.Paths) > 0 {
+			var b store.Batch
+			b.PinRecord(format.Migration+s.name, e.Record.Append(nil))
+			b.Submit(t.node.Store, t.node.Committed)
+		}
+	}
+	t.take(s.name, effects)
+}
+
 // logArrival logs a migration, with the members that it has not waited for: their messages may arrive out of order.
 func (w *worker) logArrival(record []byte) {
 	n := w.t.node

@@ -14,7 +14,6 @@ import (
 	"github.com/lunemq/lunemq/cluster/handover/migration"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/format"
-	"github.com/lunemq/lunemq/cluster/transport/link"
 )
 
 // DeliveryOf returns origin and number of a message that was routed here, or zeros if it has no other delivery.
@@ -81,16 +80,13 @@ func (s *session) Ended(fresh bool) {
 func (s *session) Forward(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
 	t := s.t
 	p := passed{Delivery: t.DeliveryOf(m, d)}.of(d)
-	if d.Share != nil && t.members.Speak(link.Backlogs) {
-		p.share, p.id = d.Share, d.SubscriptionID
-	}
 	var to membership.Node
 	var replaced bool
 	s.locked(func() {
 		p.generation, replaced = s.generation, s.replacing > 0
 		to = t.machine.Take(s.name, &p.Delivery, s.leaves == 0)
 	})
-	if d.Share != nil && (d.QoS == mqtt.AtMostOnce || to == 0) { // another member of the group gets it
+	if d.Share != nil && (d.QoS == mqtt.AtMostOnce || to != t.node.Self && t.members.Peer(to) == nil) { // another member of the group gets it
 		return false
 	}
 	t.node.Metrics.DeliveriesHandedOver.Inc(1)
@@ -126,7 +122,7 @@ type passed struct {
 	salvaged   bool         // it has not taken the paths of package migration
 	operator   bool
 	separate   bool        // see mqtt.Delivery.Separate
-	share      *mqtt.Share // the group whose other members get the message if the session ends; since link.Backlogs
+	share      *mqtt.Share // the group whose other members get the message if the session ends
 	id         uint32      // subscription identifier, if separate or shared
 }
 
@@ -138,10 +134,14 @@ const (
 
 // of returns p for a delivery that the session was to get.
 func (p passed) of(d mqtt.Delivery) passed {
-	if p.separate, p.id = d.Separate, 0; d.Separate {
+	if p.separate, p.share, p.id = d.Separate, d.Share, 0; d.Separate || d.Share != nil {
 		p.id = d.SubscriptionID
 	}
 	return p
+}
+
+func (p passed) address(client string) peer.Address {
+	return peer.Address{Kind: peer.Passed, Session: client, Note: p.note()}
 }
 
 func (p *passed) note() string {
@@ -188,16 +188,42 @@ func parsePassed(note string) (p passed) {
 func (t *Migrator) pass(now time.Time, to membership.Node, client string, p passed, m *mqtt.Message, d mqtt.Delivery,
 	b *store.Batch) {
 	if x := t.members.Peer(to); x != nil {
-		x.Pass(now, peer.Address{Kind: peer.Passed, Session: client, Note: p.note()}, m, d, b)
+		x.Pass(now, p.address(client), m, d, b)
 	} else {
-		t.drop(client, m)
+		t.drop(now, client, p, m, b)
 	}
 }
 
-// drop counts a message for a session that has ended.
-func (t *Migrator) drop(client string, m *mqtt.Message) {
-	t.node.Metrics.DeliveriesMade.Inc(1)
-	t.node.Registry.Dropped(format.ParseSession(client), m, mqtt.DropSessionEnded)
+// drop takes a message for a session that has ended, or no longer wants it. One for a share group goes to another member
+// in the commit of b. Others are counted as dropped. Called without a lock.
+//
+// Spec: MQTT 5.0 §4.8.2.
+func (t *Migrator) drop(now time.Time, client string, p passed, m *mqtt.Message, b *store.Batch) {
+	key := format.ParseSession(client)
+	if p.share == nil {
+		t.node.Metrics.DeliveriesMade.Inc(1)
+		t.node.Registry.Dropped(key, m, mqtt.DropSessionEnded)
+		return
+	}
+	t.leaveGroup(client, *p.share)
+	it := mqtt.Queued{Message: m, Delivery: mqtt.Delivery{QoS: m.QoS, Share: p.share}}
+	flush := t.node.Registry.Migrations().PassOnShared(now, key, []mqtt.Queued{it}, b)
+	b.Then(func(error) { go flush() })
+}
+
+// leaveGroup removes the subscribers that stand in for a session from a share group, because they would bring a message
+// back to drop. One that forwards to the next owner stays.
+func (t *Migrator) leaveGroup(client string, group mqtt.Share) {
+	t.mu.Lock()
+	s, key := t.sessions[client], format.ParseSession(client)
+	forwards := s != nil && s.state.Left && s.replacing == 0
+	t.mu.Unlock()
+	t.node.Router.Members(key.Mountpoint, group, func(x router.Subscriber) {
+		c, isClient := x.(*registry.Client)
+		if x.Key() == key && !(isClient && (forwards || c == t.node.Registry.Get(key))) {
+			t.node.Router.Unsubscribe(key.Mountpoint, mqtt.Subscription{ShareName: group.Name, Filter: group.Filter}, x)
+		}
+	})
 }
 
 // deliver gives a message that was passed on to its session, or passes it further. It returns a client that needs a
@@ -211,7 +237,7 @@ func (t *Migrator) deliver(now time.Time, client string, p passed, m *mqtt.Messa
 	case claim.Had(p.Origin, p.Number):
 		return nil
 	case claim.Node == 0 || claim.Cleared > p.generation && p.generation != claim.Generation:
-		t.drop(client, m)
+		t.drop(now, client, p, m, b)
 		return nil
 	case claim.Node != self:
 		t.pass(now, claim.Node, client, p, m, d, b)
@@ -238,8 +264,8 @@ func (t *Migrator) deliver(now time.Time, client string, p passed, m *mqtt.Messa
 	if !taken && (to == self || to == 0) && t.table.Lookup(client).Stamp != claim.Stamp { // it may have been replaced meanwhile
 		return t.deliver(now, client, p, m, d, b)
 	}
-	if !taken && to == self {
-		t.drop(client, m)
+	if !taken && (to == self || to == 0 && p.share != nil) {
+		t.drop(now, client, p, m, b)
 	} else if !taken && to != 0 {
 		t.pass(now, to, client, p, m, d, b)
 	} else if !taken && c.Number != 0 {

@@ -49,6 +49,7 @@ func (w *worker) leave(x *step) {
 	t, now := w.t, time.Now()
 	r, _ := migration.ParseRecord(x.record)
 	t.log(x.To, &x.Message, &w.b)
+	next, stranded := t.members.Peer(x.To), []mqtt.Queued(nil) // the next owner may have left the cluster
 	former, err := w.migrations.EndDeparture(w.session.key, &w.b, func(_ uint64, subs []mqtt.Subscription) bool {
 		w.saveFormer(subs)
 		w.leaveBacklog(x.Message.ID)
@@ -62,11 +63,18 @@ func (w *worker) leave(x *step) {
 				if p.Delivery = n.Delivery; !n.passed {
 					p.By = r.By(t.node.Self, n.Origin, n.Delivery.Number)
 				}
-				t.pass(now, x.To, w.session.name, p.of(n.Queued.Delivery), n.Message, n.Queued.Delivery, &w.b)
+				if next == nil {
+					stranded = append(stranded, n.Queued)
+					continue
+				}
+				next.Pass(now, p.of(n.Queued.Delivery).address(w.session.name), n.Message, n.Queued.Delivery, &w.b)
 			}
 		}
 		return true
 	})
+	for _, it := range stranded { // not under the client's lock
+		t.drop(now, w.session.name, passed{}.of(it.Delivery), it.Message, &w.b)
+	}
 	w.session.former, w.session.attached = former, false
 	if w.report(err); err == nil {
 		w.session.locked(func() { w.session.leaves-- })

@@ -23,6 +23,9 @@ import (
 // Migrator is this node's part in all migrations. Sessions are named as by format.SessionName. Safe for concurrent
 // use.
 type Migrator struct {
+	// FlushWills is wills.Wills.Flush. Set before Start.
+	FlushWills func(client string)
+
 	// Drain takes the subscriptions of a session of an earlier generation that is here, or was. It calls withdraw
 	// when they are in the store and the routing table, to remove their previous subscriber. Of a session that was
 	// here, old has only the generation. Set before Start.
@@ -106,12 +109,12 @@ func (t *Migrator) Stays(client string) bool {
 	return t.machine.Owns(client) && !t.machine.State(client).Wanted
 }
 
-// Yielding reports whether a client's connection is being closed because another node has asked for its session.
+// Yielding reports whether another node has asked for a client's session.
 func (t *Migrator) Yielding(client string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.sessions[client]
-	return s != nil && s.yielding
+	return s != nil && s.state.Wanted
 }
 
 // Count returns the number of sessions that are migrating, have migrated recently or have a backlog here, and the number
@@ -332,6 +335,12 @@ func (t *Migrator) message(from membership.Node, x *migration.Message) {
 			t.members.Peer(from).Send(link.Migration, refusal.Marshal())
 			return
 		}
+	}
+	if x.Type == migration.Line && x.Owner {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.get(x.Client).push(step{do: func(w *worker) { w.line(from, x) }})
+		return
 	}
 	t.event(x.Client, func(m *migration.Machine) []migration.Effect {
 		if w, asked := t.windows[from]; asked && (x.Type == migration.Ready || x.Type == migration.Moved) {

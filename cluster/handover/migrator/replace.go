@@ -174,6 +174,9 @@ func (w *worker) surrender(old table.Facts) {
 			for _, e := range p.entries {
 				if w.b.Add(store.Op{Kind: store.Complete, Key: w.session.key, Entry: e}); !e.Released {
 					e.Delivery.Separate = e.Delivery.SubscriptionID != 0 // the queue has an entry for each identifier
+					if e.Delivery.QoS == mqtt.ExactlyOnce && e.PacketID != 0 {
+						e.Delivery.Share = nil // no other member may get it [MQTT-4.8.2-5]
+					}
 					t.Salvage(time.Now(), w.session.name, old.Generation, migration.Delivery{}, e.Message, e.Delivery, &w.b)
 				}
 			}

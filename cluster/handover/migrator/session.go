@@ -32,7 +32,6 @@ type session struct {
 	working    bool  // a goroutine carries out steps
 	wait       *Wait // nil = no connection waits
 	arriving   bool  // the registry's session is on its way here
-	yielding   bool  // see Migrator.Yielding
 	held       bool  // the registry was told that the session is busy
 	subscribed bool  // a step for changed subscriptions is pending
 	leaves     int   // Leave entries that are not committed
@@ -227,9 +226,7 @@ func (w *worker) carry(x *step) {
 	case migration.Send:
 		w.send(x)
 	case migration.Disconnect:
-		w.session.locked(func() { w.session.yielding = true })
 		w.disconnect()
-		w.session.locked(func() { w.session.yielding = false })
 	case migration.Leave:
 		w.leave(x)
 	case migration.Resubscribe:
@@ -296,6 +293,7 @@ func (w *worker) send(x *step) {
 			}
 		})
 	case m.Type == migration.Ready:
+		t.FlushWills(w.session.name)
 		if !w.describe(m, &p) {
 			return
 		}
@@ -307,7 +305,12 @@ func (w *worker) send(x *step) {
 			p.Marks = t.table.Marks(nodes...)
 		}
 	case m.Type == migration.Moved && m.Node == 0:
-		if c := t.table.Lookup(w.session.name); c.Stamp.Node != 0 { // the other node may not know this ownership record yet
+		t.FlushWills(w.session.name)
+		c := t.table.Lookup(w.session.name)
+		if c.Node == t.node.Self && !c.Volatile && t.node.Commit(&store.Batch{}) != nil { // the end of the session is not committed
+			return
+		}
+		if c.Stamp.Node != 0 { // the other node may not know this ownership record yet
 			p.Marks = t.table.Marks(c.Stamp.Node)
 		}
 	case m.Type == migration.Announce && x.To != t.node.Self:

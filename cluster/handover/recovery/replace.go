@@ -18,7 +18,6 @@ import (
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/handover/migrator"
-	"github.com/lunemq/lunemq/cluster/handover/wills"
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
@@ -33,7 +32,6 @@ type Recovery struct {
 	members  *members.Members
 	calls    *call.Calls
 	migrator *migrator.Migrator
-	wills    *wills.Wills
 
 	removed map[membership.Node]*removal // guarded by the table's lock
 
@@ -47,9 +45,8 @@ type Recovery struct {
 }
 
 // New returns a Recovery that handles its calls, and takes the drains of the migrator.
-func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls, migrator *migrator.Migrator,
-	w *wills.Wills) *Recovery {
-	r := &Recovery{node: n, table: t, members: m, calls: calls, migrator: migrator, wills: w,
+func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls, migrator *migrator.Migrator) *Recovery {
+	r := &Recovery{node: n, table: t, members: m, calls: calls, migrator: migrator,
 		removed: map[membership.Node]*removal{}, probes: map[membership.Node]*probe{},
 		drains: map[*drain]struct{}{}, flushing: map[membership.Node]bool{}}
 	migrator.Drain = r.addDrain
@@ -132,7 +129,6 @@ func (r *Recovery) Replace(w *migrator.Wait, name string, owner membership.Node)
 	rec := &store.Session{Key: format.ParseSession(name), Offline: time.Now()}
 	r.table.Lock()
 	old := r.table.Ownership(name)
-	rec.Will, rec.WillDue = r.wills.Pending(owner, name)
 	r.table.Unlock()
 	rec.Subscriptions = r.subscriptions(cmp.Or(old.Node, owner), name) // this node may have no records of the owner
 	user := store.ParseUser(rec.Key.Mountpoint, old.User)

@@ -129,8 +129,6 @@ func (s *Sessions) admit(x *registration, a *ownership.Admit) {
 	case x.conn == nil && owner != x.from: // its client has taken it meanwhile
 		s.Table.Later(func() { s.arrived(x, migrator.ErrNewer) })
 		return
-	case x.conn != nil && c.Stamp.Node != 0 && c.Node != s.Node.Self && c.Node != 0 && !s.Members.Peer(c.Node).Up():
-		s.Wills.Cancel(x.name, c.Stamp)
 	}
 	s.Table.Later(func() {
 		s.Wills.Release(x.name)
@@ -237,7 +235,7 @@ func (s *Sessions) Ended(key mqtt.SessionKey) {
 }
 
 // takeEnded is a table.Source. It deletes the ownership records of sessions that have ended, unless the client has a
-// new one.
+// new one, or its will is held.
 func (s *Sessions) takeEnded() func(time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -247,7 +245,7 @@ func (s *Sessions) takeEnded() func(time.Time) {
 		for _, key := range ended {
 			name := format.SessionName(key)
 			if e := s.Table.Get(table.Session, name); e.Present && e.Node == s.Node.Self &&
-				s.Node.Registry.Get(key) == nil {
+				s.Node.Registry.Get(key) == nil && !s.Wills.Holds(name) {
 				s.Table.Delete(!e.Volatile, table.Session, name, s.following(e.Stamp))
 			}
 		}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
@@ -86,7 +85,6 @@ func (s *Sessions) reconcile() {
 		for i, c := range page {
 			users[i] = c.Owner().Encode()
 		}
-		var published []mqtt.SessionKey
 		s.Table.Lock()
 		for i, client := range page {
 			name := format.SessionName(client.Key())
@@ -99,15 +97,9 @@ func (s *Sessions) reconcile() {
 				f := table.Facts{Generation: stamp.Clock, User: users[i]}
 				s.Table.Put(true, table.Session, name, stamp, f.Append(nil))
 			}
-			if s.Wills.Published(name) {
-				published = append(published, client.Key())
-			}
 		}
 		s.Table.Apply()
 		s.Table.Unlock()
-		for _, key := range published {
-			s.Node.Registry.DropWill(key)
-		}
 	}
 }
 

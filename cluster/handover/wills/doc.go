@@ -1,17 +1,16 @@
-// Package wills publishes the wills of the clients of a failed node. Each node puts the wills of its clients into the
-// table, so that a will costs no disk write.
+// Package wills decides when a node publishes the will of one of its clients. The registry stores wills and finds them due,
+// as in a standalone broker; see the documentation of package cluster.
 //
-//	the node stays gone     after cluster.node_down_after, the first member in the client's order publishes (dead.go)
-//	the node is back        its new incarnation has no wills; the same member publishes those of the old incarnation (restarted.go)
-//	the node was halted,    it holds back the wills of its own clients until it knows what the others did (held.go)
-//	or misses a member
+// A will that is due is published at once, with these exceptions:
 //
-// A will is discarded if its client has connected to another node without the consent of the old one: it would follow
-// the messages of the new connection. A node that cannot know that publishes the will, but dates its retained message
-// back to when it last knew (mqtt.Will.Clock).
+//	the client has connected to another node   it is discarded: it would follow the messages of the new connection
+//	the store has failed                       the next incarnation has it, and publishes it
+//	the node has no lease, or no disk space    it is held until it has
+//	the node may have missed a connection      it is held for a moment: after a start or halt, or while a member is silent
 //
-// A node that publishes a will for another one writes a record table.PublishedWill in the commit of the messages. No
-// node publishes the will of that connection again. The record is also written for a client that waits for its session.
+// A held will stays in the store, and its client's ownership record stays in the table. So the next connection asks this
+// node, which publishes the will before it answers. A node that cannot know of that connection dates the will's retained
+// message back to when it last knew (mqtt.Will.Clock).
 //
 // Spec: MQTT 5.0 §3.1.2.5, §3.1.3.2.2.
 //

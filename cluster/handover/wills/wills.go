@@ -1,236 +1,185 @@
 package wills
 
 import (
+	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/forward/members"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/lease"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/internal/local"
-	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/format"
+	"github.com/lunemq/lunemq/cluster/transport/link"
 )
 
-// Wills are this node's part in the wills of the cluster. Callers hold the table's lock, unless a method says
-// otherwise.
+// Wills publishes the wills of this node's clients. Safe for concurrent use; callers hold no lock unless a method says so.
 type Wills struct {
+	// TakenOver reports whether a new connection of a client is waiting for its session on this node. The old connection's
+	// will must precede it. Called with the table's lock held; set before the node starts.
+	TakenOver func(name string) bool
+
 	node    *local.Node
 	table   *table.Table
 	members *members.Members
 	lease   *lease.Lease
-	// TakenOver reports whether a new connection of a client is taking its session from this node, with consent. The
-	// old connection's will must precede it. Called with the table's lock held; set before the node starts.
-	TakenOver func(name string) bool
 
-	published map[string]struct{} // names of this node's records of kind table.PublishedWill
-	dead      map[membership.Node]*deadNode
-	restarts  restarts
+	published atomic.Uint64 // counts wills
+	flushed   atomic.Uint64 // how many of them Flush has waited for
+	reserved  atomic.Int64  // bytes of diskReserve that are used
+
+	// Guarded by the table's lock:
 	held      held
 	refreshed time.Time
-
-	mu      sync.Mutex                     // a leaf; guards changed
-	changed map[mqtt.SessionKey]*mqtt.Will // nil = the client has no will any longer
 }
 
-// due is a will that this node has to publish.
+// due is a will that is due.
 type due struct {
-	name  string
-	epoch uint64       // of the client's ownership record
-	clock gossip.Clock // see mqtt.Will.Clock
-	will  *mqtt.Will
+	key  mqtt.SessionKey
+	name string
+	info *hook.Client // nil after a restart
+	will *mqtt.Will
+	// known is the last time at which this node knew that the client had no other connection; 0 = it still does.
+	known  gossip.Clock
+	at     time.Time
+	behind bool // this node was halted, or is starting
+
+	// Of a will that is held:
+	record     string
+	ticket     *mqtt.Ticket // of the batch that writes the record
+	superseded bool         // guarded by the table's lock
+	released   bool         // likewise
+	once       sync.Once
 }
 
-// stamped returns the will as it is published.
-func (x *due) stamped() *mqtt.Will {
-	will := *x.will
-	will.Clock = uint64(x.clock)
-	return &will
-}
+// diskReserve is how many bytes the deliveries of wills may take while the disk is short of space.
+const diskReserve = 8 << 20
 
-// back reports whether a will's client has connected again, even if that connection has ended too.
-func (w *Wills) back(x *due) bool {
-	c := w.table.Ownership(x.name)
-	return c.Stamp.Node != 0 && c.Stamp.Epoch > x.epoch || x.clock != 0 && w.table.ConnectedElsewhere(x.name, x.clock)
-}
+// silentAfter is how long a healthy link may be silent.
+const silentAfter = link.Beat * 3 / 2
 
-// delivered is the value of a record of kind table.PublishedWill whose will was really published. That of a will that
-// was only cancelled is empty.
-const delivered = "\x01"
-
-// willsPerTurn is how many wills are checked before the lock is released.
-const willsPerTurn = 1000
-
-// New returns Wills as a source and watcher of the table. It needs no lock.
+// New returns Wills as a watcher of the table.
 func New(n *local.Node, t *table.Table, m *members.Members, l *lease.Lease) *Wills {
-	w := &Wills{node: n, table: t, members: m, lease: l, published: map[string]struct{}{}, dead: map[membership.Node]*deadNode{},
-		restarts: newRestarts(n.Self, t)}
-	t.Each(gossip.Log{Node: n.Self, Durable: true}, table.PublishedWill, 0, func(r gossip.Record) bool {
-		w.published[r.Key] = struct{}{}
-		return true
-	})
-	t.AddSource(w.take)
+	w := &Wills{node: n, table: t, members: m, lease: l}
 	t.Watch(w.watch)
 	return w
 }
 
-// Set notes the will of a client of this node, nil = none. It needs no lock and does not block.
+// Set is registry.Coordinator.Will.
 func (w *Wills) Set(key mqtt.SessionKey, will *mqtt.Will) {
-	if will != nil && will.Clock == 0 {
+	switch {
+	case will.Clock != 0:
+	case w.node.Started().IsZero(): // it is restored with its session, and the client may have connected elsewhere since
+		will.Clock = 1
+		if c := w.table.Lookup(format.SessionName(key)); c.Node == w.node.Self {
+			will.Clock = uint64(c.Stamp.Clock)
+		}
+	default:
 		will.Clock = uint64(w.table.Clock(time.Now()))
 	}
-	w.mu.Lock()
-	if w.changed == nil {
-		w.changed = map[mqtt.SessionKey]*mqtt.Will{}
-	}
-	w.changed[key] = will
-	w.mu.Unlock()
-	w.node.Wake()
 }
 
-// take is a table.Source.
-func (w *Wills) take() func(time.Time) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	changed := w.changed
-	w.changed = nil
-	return func(time.Time) {
-		for key, will := range changed {
-			if name := format.SessionName(key); will != nil {
-				w.table.Put(false, table.Will, name, gossip.Stamp{}, format.AppendWill(nil, will))
-			} else if w.table.Of(w.node.Self, table.Will, name).Present {
-				w.table.Delete(false, table.Will, name, gossip.Stamp{})
-			}
-		}
+// Publish is registry.Deps.Publish.
+func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *store.Batch) (flush func()) {
+	if w.fenced() && !will.Volatile {
+		return func() {}
 	}
-}
-
-// parse reads a record of kind table.Will. It returns nil if that is malformed or missing.
-func parse(value []byte) *mqtt.Will {
-	r := format.Read(value)
-	if will := r.Will(); r.Complete() {
-		return will
+	x := &due{key: will.Message.Publisher, info: info, will: will, at: time.Now()}
+	if info != nil {
+		x.key = info.Key
 	}
-	return nil
-}
-
-func (w *Wills) watch(changes []gossip.Change) {
-	self := w.node.Self
-	for i := range changes {
-		switch x := &changes[i]; {
-		case x.Kind == table.Session && x.Now.Present && x.Now.Node != self && w.held.byName[x.Key] != nil:
-			name := x.Key
-			w.node.Go(func() { w.Release(name) })
-		case x.Kind != table.PublishedWill:
-		case x.Lost && x.Now.Present: // this node's disk has lost it
-			w.table.Put(true, table.PublishedWill, x.Key, x.Now.Stamp, x.Now.Value)
-		case x.Now.Present && x.Now.Node == self:
-			w.published[x.Key] = struct{}{}
-		default:
-			delete(w.published, x.Key)
-			if c := w.table.Ownership(x.Key); x.Now.Present && c.Node == self && c.Stamp.Epoch == x.Now.Stamp.Epoch {
-				w.node.Go(func() { w.node.Registry.DropWill(format.ParseSession(x.Key)) })
-			}
-		}
-	}
-	w.findRestarted(changes)
-}
-
-// Turn publishes wills that are due, and reports whether there is more to do now. everySecond is set once a second. It
-// takes the lock.
-func (w *Wills) Turn(now time.Time, everySecond bool) (more bool) {
+	x.name = format.SessionName(x.key)
 	w.table.Lock()
-	var list []due
-	if w.members.View().Lease && w.lease.Held() || w.node.Config.QuorumlessWills {
-		list, more = w.dueOfDead(now, everySecond)
-		list = append(list, w.dueOfRestarted(now)...)
+	uncertain, superseded := w.assess(x), w.superseded(x)
+	hold := (uncertain || !w.canPublish()) && !superseded && !will.Volatile && !w.TakenOver(x.name) && w.held.fits(x)
+	if hold {
+		x.record, x.ticket = registry.KeepWill(will, b), b.Ticket()
+		w.held.add(x)
+		w.refresh(x.at)
 	}
 	w.table.Unlock()
-	for _, x := range list {
-		w.table.Lock()
-		back := w.back(&x) // while earlier wills were published
-		w.table.Unlock()
-		if back {
-			continue
+	if superseded || hold {
+		return func() {}
+	}
+	return w.publish(now, x, b)
+}
+
+// fenced reports whether the store has failed for the rest of this incarnation.
+func (w *Wills) fenced() bool { return w.node.Store.Refuses(false) != nil }
+
+// canPublish reports whether a will would reach all persistent sessions.
+func (w *Wills) canPublish() bool {
+	return w.lease.Held() && w.node.Store.Refuses(w.reserved.Load() >= diskReserve) == nil
+}
+
+// superseded reports whether the client has connected to another node. Called with the table's lock held.
+func (w *Wills) superseded(x *due) bool {
+	return x.superseded || w.table.ConnectedElsewhere(x.name, gossip.Clock(x.will.Clock))
+}
+
+// assess sets x.known and x.behind, and reports whether the ownership record of a later connection may be about to arrive.
+// Called with the table's lock held.
+func (w *Wills) assess(x *due) (uncertain bool) {
+	since := x.at
+	for n, p := range w.members.Peers() {
+		if s := p.Status(); !s.Takes || x.at.Sub(s.Heard) > silentAfter {
+			if uncertain = uncertain || !w.members.IsGone(n); s.Heard.Before(since) {
+				since = s.Heard
+			}
 		}
-		var b store.Batch
-		flush := w.node.PublishWill(now, nil, x.stamped(), &b)
-		w.table.Lock()
-		w.table.Put(true, table.PublishedWill, x.name, w.table.Stamp(x.epoch), []byte(delivered))
-		w.table.CommitWith(&b)
-		w.table.Unlock()
-		flush()
 	}
-	w.publishHeld(now)
-	return more
-}
-
-// executors returns the nodes of which one publishes a will. While leases hold, all nodes agree on them.
-func (w *Wills) executors() []membership.Node {
-	v, nodes := w.members.View(), []membership.Node{w.node.Self}
-	if !v.Lease {
-		return append(nodes, w.members.Reachable()...)
-	}
-	for _, m := range v.Members {
-		if m.Alive && m.ID != w.node.Self {
-			nodes = append(nodes, m.ID)
+	x.behind = w.node.Started().IsZero()
+	if halted, resumed := w.node.LastHalt(x.at); x.at.Sub(resumed) <= holdLeast {
+		if x.behind = true; halted.Before(since) {
+			since = halted
 		}
 	}
-	return nodes
-}
-
-// Published reports whether another node has dealt with the will of a client's last connection.
-func (w *Wills) Published(name string) bool {
-	return w.publishedSince(name, w.table.Get(table.Session, name).Stamp)
-}
-
-// publishedSince is Published for an ownership record. It also compares clocks, since epochs restart when a session is
-// forgotten.
-func (w *Wills) publishedSince(name string, claim gossip.Stamp) bool {
-	by := w.table.Get(table.PublishedWill, name)
-	return by.Present && by.Stamp.Epoch >= claim.Epoch && by.Stamp.Clock >= claim.Clock
-}
-
-// Cancel keeps all nodes from publishing the will of a client that is back, and waits for its session.
-func (w *Wills) Cancel(name string, claim gossip.Stamp) {
-	var value []byte
-	if w.publishedSince(name, claim) {
-		value = w.table.Get(table.PublishedWill, name).Value
+	if since.Before(x.at) {
+		x.known = max(gossip.Clock(x.will.Clock), gossip.ClockAt(since))
 	}
-	w.table.Put(true, table.PublishedWill, name, w.table.Stamp(claim.Epoch), value)
-	w.table.Apply()
+	return uncertain || x.behind
 }
 
-// Pending returns the unpublished will of a client of a failed node, and when it is due. It returns nil if there is
-// none.
-func (w *Wills) Pending(n membership.Node, name string) (*mqtt.Will, time.Time) {
-	since, gone := w.members.Gone()[n]
-	will := parse(w.table.Of(n, table.Will, name).Value)
-	if will == nil || !gone || w.Published(name) {
-		return nil, time.Time{}
+// publish adds the deliveries of a will to b, which deletes it.
+func (w *Wills) publish(now time.Time, x *due, b *store.Batch) (flush func()) {
+	will := *x.will
+	will.Clock = uint64(x.known)
+	defer w.published.Add(1)
+	if w.node.Store.Refuses(true) == nil {
+		w.reserved.Store(0)
+	} else if w.reserved.Load() < diskReserve {
+		b.Admitted = true
+		defer func() { w.reserved.Add(int64(b.Size())) }()
 	}
-	return will, since.Add(max(will.Delay, w.node.Config.NodeDownAfter))
+	return w.node.PublishWill(now, x.info, &will, b)
 }
 
-// keepPublished is how long a record of kind table.PublishedWill stays at least. A node that is back has it by then.
-const keepPublished = time.Hour
-
-// Sweep deletes this node's records of wills that no node can publish again.
-func (w *Wills) Sweep(now time.Time) {
-	if !w.members.Current() { // the client's node may be the only one that has its ownership record
+// Flush is called before a client continues at another node. It publishes the client's held wills, and waits until the
+// reachable nodes have all wills, for local.Patience at most.
+func (w *Wills) Flush(name string) {
+	w.Release(name)
+	count := w.published.Load()
+	if count <= w.flushed.Load() {
 		return
 	}
-	for name := range w.published {
-		by, c := w.table.Get(table.PublishedWill, name).Stamp, w.table.Ownership(name)
-		old := by.Clock < gossip.ClockAt(now.Add(-keepPublished)) && !w.members.IsGone(c.Node)
-		if old || c.Node != 0 && c.Stamp.Epoch > by.Epoch {
-			w.table.Delete(true, table.PublishedWill, name, w.table.Stamp(by.Epoch))
+	defer w.flushed.Store(count)
+	ctx, cancel := context.WithTimeout(w.node.Context, local.Patience)
+	defer cancel()
+	for _, p := range w.members.Peers() {
+		if s := p.Status(); s.LinkIncarnation == 0 || s.Takes && time.Since(s.Heard) > silentAfter {
+			continue
+		}
+		done := make(chan struct{})
+		p.After(func() { close(done) })
+		select {
+		case <-done:
+		case <-ctx.Done():
 		}
 	}
 }
-
-// Records returns the number of this node's records of kind table.PublishedWill.
-func (w *Wills) Records() int { return len(w.published) }

@@ -114,6 +114,7 @@ type Node struct {
 	Parts
 	Self        membership.Node
 	Incarnation uint32 // the incarnation
+	Rejoined    bool   // the store is that of a former member; set by table.Open
 	// Context ends when the node stops.
 	Context context.Context
 

@@ -118,13 +118,10 @@ func Missing(events []Event) (bad []Finding) {
 		reader  string
 		message int
 	}
-	got, ended := map[delivery]bool{}, map[string]bool{}
+	got := map[delivery]bool{}
 	for _, e := range events {
-		switch e.Kind {
-		case Got:
+		if e.Kind == Got {
 			got[delivery{f.reader(e.Client), e.Message}] = true
-		case Ended:
-			ended[f.reader(e.Client)] = true
 		}
 	}
 	done := map[[2]string]bool{}
@@ -142,11 +139,7 @@ func Missing(events []Event) (bad []Finding) {
 			if _, acked := f.acked[e.Message]; !acked || got[delivery{who, e.Message}] {
 				continue
 			}
-			rule := MessageLost
-			if s.Group != "" && ended[who] {
-				rule = SharedDropped
-			}
-			bad = append(bad, found(rule, who, e.Message, "%s lacks message %d (QoS %d, %s, sent at %d, acknowledged at %d)", who, e.Message, e.QoS, e.Topic, i+j, f.acked[e.Message]))
+			bad = append(bad, found(MessageLost, who, e.Message, "%s lacks message %d (QoS %d, %s, sent at %d, acknowledged at %d)", who, e.Message, e.QoS, e.Topic, i+j, f.acked[e.Message]))
 		}
 	}
 	return bad

@@ -11,7 +11,6 @@ type Rule string
 // The rules that this package checks.
 const (
 	MessageLost      Rule = "message-lost"
-	SharedDropped    Rule = "shared-message-dropped" // lost for a group in which sessions of members have ended
 	Duplicate        Rule = "duplicate"
 	OutOfOrder       Rule = "out-of-order"
 	StrayMessage     Rule = "stray-message"
@@ -21,7 +20,6 @@ const (
 	RetainedStale    Rule = "retained-stale"
 	RetainedDiffers  Rule = "retained-differs"
 	WillLost         Rule = "will-lost"
-	WillCancelled    Rule = "will-cancelled" // lost after another CONNECT of its client was refused
 	WillUndue        Rule = "will-undue"
 )
 

@@ -18,9 +18,7 @@ type life struct {
 	began    bool // CONNACK came
 	ended    bool // the connection has ended
 	left     bool // with DISCONNECT
-	known    bool // all nodes know that
-	killed   bool // its node was killed before they did
-	soon     bool // and is back, before the client is: the others publish a will that is not delayed
+	killed   bool // its node has crashed or failed over
 	back     bool // the client has another connection
 }
 
@@ -32,41 +30,52 @@ func (f *facts) fate(at int) fate {
 	l.stopping = f.cut(w.Node, w.Node, at)
 	for i := range f.events[at+1:] {
 		switch e := &f.events[at+1+i]; {
-		case e.Kind == Healed && l.killed:
-			l.soon = true
 		case e.Kind == Healed:
-			if l.known = l.ended; l.known && (l.left || !w.Delay) {
-				return l.fate(w.Delay, false)
+			if l.left {
+				return forgotten
 			}
-		case e.Kind == Killed && e.Node == w.Node && !l.known:
-			if l.killed = true; l.left || l.ended && !w.Delay {
-				return unknown // it may have known, and told nobody
+		case (e.Kind == Killed || e.Kind == FailedOver) && e.Node == w.Node:
+			if l.killed = true; l.left {
+				return unknown // DISCONNECT has no acknowledgement, and may not have been committed
 			}
-		case e.Kind == Started && e.Node == w.Node:
-			l.soon = l.killed && !l.back
 		case e.Kind == Mourned && (l.ended || l.killed):
 			return l.fate(w.Delay, !l.back)
 		case e.Kind == Broken && e.Node == w.Node && e.Other == 0:
 			l.stopping = true
-		case e.Client != w.Client, e.Kind == Asked && f.refused(at+1+i):
+		case e.Client != w.Client, l.back, e.Kind == Asked && l.began && f.refused(at+1+i):
 		case e.Kind == Migrated && w.Delay && f.abandoned(w.Client, e.Node, at):
 			return unknown // that node accepts the connection only now, which discards a delayed will
 		case e.Kind == Opened:
-			if l.ended && !l.back && !l.left && e.Node != w.Node && f.cut(w.Node, e.Node, at+1+i) {
-				return unknown // the old connection's node may learn of the new one first, and discard the will
-			}
 			l.began, l.back = true, l.ended
 		case !l.ended && (e.Kind == Left || e.Kind == Closed || e.Kind == Asked):
 			l.ended, l.left = true, e.Kind == Left
 			if !l.began || l.left && (l.killed || l.stopping) {
 				return unknown
 			}
-			if e.Kind == Asked && e.Node != w.Node && f.cut(w.Node, e.Node, at+1+i) {
-				return unknown // the old connection's node cannot tell whether the new one was refused
-			}
 		}
 	}
 	return l.fate(w.Delay, false)
+}
+
+// superseded reports whether the client of the will at a place may have got a session without the consent of the will's node.
+// That node then discards the will. A session that has migrated from there has its consent.
+func (f *facts) superseded(at int) bool {
+	w, apart := &f.events[at], false
+	for i, e := range f.events[at:] {
+		switch {
+		case e.Client != w.Client:
+		case e.Kind == Replaced:
+			return true
+		case e.Kind == Migrated:
+			apart = false
+		case e.Node == w.Node || !f.cut(w.Node, e.Node, at+i):
+		case e.Kind == Opened && !e.Present:
+			return true
+		case e.Kind == Asked && !f.refused(at+i):
+			apart = true
+		}
+	}
+	return apart
 }
 
 // refused reports whether the CONNECT at a place in the history was refused.
@@ -94,24 +103,6 @@ func (f *facts) abandoned(client string, node, at int) bool {
 	return false
 }
 
-// refusedAcrossCut reports whether another node, which may not have reached that of the will at a place, has refused the
-// will's client, and the first connection was still open afterwards.
-func (f *facts) refusedAcrossCut(at int) (refused bool) {
-	w := &f.events[at]
-	for i, e := range f.events[at:] {
-		switch {
-		case e.Kind == Killed && e.Node == w.Node:
-			return false
-		case e.Client != w.Client:
-		case e.Kind == Closed:
-			return refused
-		case e.Kind == Refused:
-			refused = e.Node != w.Node && f.cut(w.Node, e.Node, at+i)
-		}
-	}
-	return false
-}
-
 // cut reports whether two nodes may have been unable to reach each other at a place in the history.
 func (f *facts) cut(a, b, at int) bool { return Apart(f.events[:at], a, b) }
 
@@ -132,8 +123,8 @@ func Apart(events []Event, a, b int) bool {
 // for longer than that.
 func (l *life) fate(delayed, gone bool) fate {
 	switch {
-	case !l.began, l.soon && l.back && !delayed: // who was quicker?
-	case l.left, l.back && (delayed || l.killed):
+	case !l.began:
+	case l.left, l.back && delayed:
 		return forgotten
 	case gone, l.ended && !delayed:
 		return published
@@ -173,14 +164,11 @@ func Wills(events []Event) (bad []Finding) {
 		if w.Kind != Willed {
 			continue
 		}
-		fate, rule := f.fate(i), WillLost
-		if f.refusedAcrossCut(i) {
-			rule = WillCancelled
-		}
+		fate := f.fate(i)
 		for _, who := range readers[w.Topic] {
 			switch at, had := got[who][w.Message]; {
-			case fate == published && !had:
-				bad = append(bad, found(rule, w.Client, w.Message, "%s lacks the will %d of %s, sent at %d", who, w.Message, w.Client, i))
+			case fate == published && !had && !f.superseded(i):
+				bad = append(bad, found(WillLost, w.Client, w.Message, "%s lacks the will %d of %s, sent at %d", who, w.Message, w.Client, i))
 			case fate == forgotten && had:
 				bad = append(bad, found(WillUndue, w.Client, w.Message, "%s got the will %d of %s at %d, which was sent at %d and not to be published", who, w.Message, w.Client, at, i))
 			}

@@ -15,8 +15,8 @@ const (
 	IncarnationMarks   = "H" // table
 	Backup             = "B" // routes: the store was restored from a backup
 	BackupEntry        = "b" // routes: a retained message of that backup, which the cluster may have replaced or deleted since
-	HeldWill           = "w" // wills: a will that waits for the records of other nodes
 	LinkMark           = "m" // peer: up to which number another node's messages are stored
+	Peer               = "p" // peer: the store has a handoff queue for a node
 	Migration          = "t" // migrator: a migration.Record
 	Draft              = "T" // migrator: the session is on its way here, and incomplete
 	NextOwnership      = "v" // migrator: the ownership record of a session that is on its way here
@@ -27,7 +27,7 @@ const (
 
 // OfMember returns the letters of records that are valid only for the member that wrote them.
 func OfMember() []string {
-	return []string{GossipRecord, GossipMarks, LinkMark, Migration, NextOwnership, Former, Segments, Drain}
+	return []string{GossipRecord, GossipMarks, LinkMark, Peer, Migration, NextOwnership, Former, Segments, Drain}
 }
 
 // NodeName returns the beginning of the name of a record about a node.

@@ -83,14 +83,12 @@ var kinds = []kind{
 			s.publish(packet.Publish{Topic: "orders", Payload: []byte("new")})
 			s.expect(c, "new")
 		}},
-	{name: "wills",
+	{name: "wills", writers: []string{"broker/session/registry:PinRecord"},
 		fill: func(s *deployment) {
 			s.connect(packet.Connect{ClientID: "lamp", CleanStart: true, Will: &packet.Will{Topic: "lamp", Payload: []byte("gone"), QoS: 1, Retain: true}})
 		},
 		check: func(s *deployment) {
-			if len(s.dirs) == 1 { // see docs/guides/backup.md for clusters
-				s.expect(s.subscribe("lamp"), "gone")
-			}
+			s.expect(s.subscribe("lamp"), "gone")
 		}},
 	{name: "delayed messages", writers: []string{"broker/plugins/delayed:spool.ScheduleConfig", "broker/spool:PinRecord"},
 		fill: publishing("$delayed/3600/later"), show: "spool list name=delayed", want: "precious"},
