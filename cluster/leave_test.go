@@ -451,8 +451,8 @@ func TestLeave_Sought(t *testing.T) {
 	})
 }
 
-// TestLeave_Dead: a node that has died is taken out, or restarts with an empty disk. Its sessions end, so their wills
-// are published once, without their delay.
+// TestLeave_Dead: a node that has died is taken out, or restarts with an empty disk. Its sessions end, and its wills are
+// lost with its store.
 func TestLeave_Dead(t *testing.T) {
 	for _, wiped := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -480,8 +480,6 @@ func TestLeave_Dead(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			watcher.Take()
-			watcher.Take()
 			pass(time.Minute)
 			watcher.Quiet()
 			expect(t, created(t, x.Node(2)))

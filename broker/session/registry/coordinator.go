@@ -33,9 +33,8 @@ type Coordinator interface {
 	// not waited for, unless the session is persistent and the cluster has replicas. After an error the
 	// subscriptions must not be acknowledged.
 	Announce(key mqtt.SessionKey, persistent bool, then func(error))
-	// Will reports the client's new will. w is nil if the client has no connection with a will, or if its
-	// will was published. Called with the client's lock held.
+	// Will sets the Clock of a client's will, unless it has one. Called with the client's lock held.
 	Will(key mqtt.SessionKey, w *mqtt.Will)
-	// Ended reports that a session has ended and is no longer in the registry. Called with the client's lock held.
+	// Ended reports that a session has ended and is no longer in the registry. If it was stored, its deletion is committed.
 	Ended(key mqtt.SessionKey)
 }

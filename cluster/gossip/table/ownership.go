@@ -32,8 +32,6 @@ type Facts struct {
 	Cleared gossip.Clock
 	// Connected is the time at which the client last connected.
 	Connected gossip.Clock
-	// Expiry is the session expiry interval, in whole seconds. 0 = the session does not expire.
-	Expiry time.Duration
 	// User is the user name as store.Session has it.
 	User string
 	// NotPresent says that the client is to get session present 0: its packet identifiers may be of another generation.
@@ -44,14 +42,14 @@ type Facts struct {
 //
 //	generation | cleared | connected | expiry in seconds | not present 1 | user
 func (f *Facts) Append(b []byte) []byte {
-	b = wire.AppendUvarints(b, uint64(f.Generation), uint64(f.Cleared), uint64(f.Connected), uint64(f.Expiry/time.Second))
+	b = wire.AppendUvarints(b, uint64(f.Generation), uint64(f.Cleared), uint64(f.Connected))
 	return format.AppendBytes(format.AppendFlag(b, f.NotPresent), f.User)
 }
 
 // ReadFacts reads what Facts.Append has written.
 func ReadFacts(r *format.Reader) Facts {
 	return Facts{Generation: gossip.Clock(r.Uvarint()), Cleared: gossip.Clock(r.Uvarint()),
-		Connected: gossip.Clock(r.Uvarint()), Expiry: time.Duration(r.Uvarint()) * time.Second,
+		Connected:  gossip.Clock(r.Uvarint()),
 		NotPresent: r.Byte() != 0, User: r.String()}
 }
 
