@@ -22,7 +22,16 @@ func (w *world) spawn(prefix string, bursts int, run func(*client)) {
 // wills starts clients with wills.
 func (w *world) wills() {
 	w.topics = append(w.topics, "t/will")
-	w.checks = append(w.checks, func() { w.history.Add(history.Event{Kind: history.Mourned}) })
+	w.checks = append(w.checks, func() {
+		w.history.Add(history.Event{Kind: history.Mourned})
+		if !slices.Contains(w.plan.Faults, "clock") {
+			return
+		}
+		// Like the expiry of sessions, delayed wills wait after a clock was set back.
+		for late := time.Now().Add(2 * maxSkew); history.Wills(w.history.Events()) != nil && time.Now().Before(late); {
+			time.Sleep(5 * time.Second)
+		}
+	})
 	w.spawn("will", 1, (*client).leaveWill)
 }
 
