@@ -213,7 +213,9 @@ type followUp struct {
 	moved       []mqtt.Queued                        // messages of share groups, for other members
 	subscribed  iter.Seq2[string, mqtt.Subscription] // that endSession has left in the routing table; nil = none
 	unread      session.Backlog                      // of a session that has ended
-	finished    chan struct{}                        // closed by finish, see readEnded; nil = nothing waits
+	unreadBytes int64                                // at most
+	payer       mqtt.Principal                       // of these
+	finished    func()                               // started by finish, see readEnded; may be nil
 	groups      []mqtt.Share                         // whose messages in the backlog go to other members
 	held        []mqtt.Queued                        // messages of the session that has ended, see dropLate
 }
@@ -243,7 +245,7 @@ func (r *Registry) finish(key mqtt.SessionKey, f *followUp) {
 		f.published()
 	}
 	if f.finished != nil {
-		close(f.finished)
+		go f.finished()
 	}
 }
 

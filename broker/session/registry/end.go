@@ -31,6 +31,7 @@ func (c *Client) drop(f *followUp, b *store.Batch) {
 		x.DropBacklog(b)
 	}
 	f.held = c.st.Held()
+	f.unreadBytes, f.payer = c.messageBytes(), c.payer
 	f.unread = c.st.TakeBacklog()
 	c.st.End(func(it mqtt.Queued) { f.dropped = append(f.dropped, it) },
 		func(it mqtt.Queued) { f.moved = append(f.moved, it) })

@@ -1,11 +1,14 @@
 package registry
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
@@ -18,46 +21,42 @@ import (
 type endedBacklog struct {
 	Session mqtt.SessionKey
 	Backlog session.Backlog
+	Bytes   int64 // at most
 
-	name   string     // of the record
-	stored chan error // gets the result of the commit that ends the session
+	name    string         // of the record
+	payer   mqtt.Principal // zero after a restart
+	awaited *mqtt.Share    // the group that had no room for the next page; may be nil
 }
+
+// endedBytes is about the memory of an endedBacklog with its goroutine.
+const endedBytes = 16 << 10
 
 func (x *endedBacklog) queue() mqtt.SessionKey {
 	return mqtt.SessionKey{Mountpoint: store.InternalMountpoint, ClientID: store.BacklogPrefix + x.name}
 }
 
-// trim adds the deletion of all messages up to the end of a page to b. It does nothing if x is nil.
+// trim adds the deletion of all messages up to the end of a page to b.
 func (x *endedBacklog) trim(page []mqtt.Queued, b *store.Batch) {
-	if x != nil {
-		b.Add(store.Op{Kind: store.Trim, Key: x.queue(), Entry: store.Entry{Queued: mqtt.Queued{Number: page[len(page)-1].Number}}})
+	if len(page) > 0 {
+		x.Backlog.After = page[len(page)-1].Number
+		for _, it := range page {
+			x.Bytes = max(0, x.Bytes-int64(it.Message.Size()))
+		}
+		b.Add(store.Op{Kind: store.Trim, Key: x.queue(), Entry: store.Entry{Queued: mqtt.Queued{Number: x.Backlog.After}}})
 	}
 }
 
 // keepEnded changes b, which deletes a session and passes on the first page of its backlog, so that it keeps the rest.
-func (r *Registry) keepEnded(key mqtt.SessionKey, l session.Backlog, first []mqtt.Queued, b *store.Batch) *endedBacklog {
-	x := &endedBacklog{key, l, fmt.Sprintf("%s%016x", store.EndedPrefix, rand.Uint64()), make(chan error, 1)}
+func (r *Registry) keepEnded(key mqtt.SessionKey, f *followUp, first []mqtt.Queued, b *store.Batch) *endedBacklog {
+	x := &endedBacklog{Session: key, Backlog: f.unread, Bytes: f.unreadBytes, payer: f.payer,
+		name: fmt.Sprintf("%s%016x", store.EndedPrefix, rand.Uint64())}
 	r.ended.Store(x.name, struct{}{})
 	b.Ops = slices.Insert(b.Ops, 0, store.Op{Kind: store.MoveQueue, Key: key, Session: &store.Session{Key: x.queue(), Expiry: store.Forever}})
 	x.trim(first, b)
 	value, _ := json.Marshal(x) // cannot fail
 	b.PinRecord(x.name, value)
 	b.Admitted = true
-	b.Then(func(err error) { x.stored <- err })
 	return x
-}
-
-// finishEnded deletes a backlog after it was read with the result err. It returns false if the next incarnation has to
-// continue instead.
-func (r *Registry) finishEnded(x *endedBacklog, err error) bool {
-	if err != nil || !r.pause(0) || r.Store.Refuses(false) != nil {
-		return false
-	}
-	var b store.Batch
-	b.Add(store.Op{Kind: store.DeleteSession, Key: x.queue()})
-	b.DropRecord(x.name)
-	r.commit(&b, func(error) { r.ended.Delete(x.name) })
-	return true
 }
 
 // resumeEnded passes on the backlogs that an earlier incarnation has left, in the background.
@@ -71,18 +70,81 @@ func (r *Registry) resumeEnded() {
 			return true
 		}
 		if _, running := r.ended.LoadOrStore(name, struct{}{}); !running {
-			go r.passOnEnded(x)
+			go r.passOnEnded(r.Migrations().Former(x.Session, nil), x, func(n int) { r.Metrics.DeliveriesRestored.Inc(int64(n)) })
 		}
 		return true
 	})
 }
 
-func (r *Registry) passOnEnded(x *endedBacklog) {
-	c := r.Migrations().Former(x.Session, nil)
-	r.finishEnded(x, r.pages(x.queue(), x.Backlog, func(page []mqtt.Queued) bool {
-		r.Metrics.DeliveriesRestored.Inc(int64(len(page)))
-		return r.discardEnded(c, page, x)
-	}))
+// passOnEnded drops or redistributes the messages of a backlog, and deletes it. It calls count with the length of each page. It
+// returns false if the next incarnation has to continue instead. No page is in memory while it waits for a share group.
+func (r *Registry) passOnEnded(c *Client, x *endedBacklog, count func(messages int)) bool {
+	payer := ledger.Payer(x.Session.Mountpoint, x.payer)
+	memory, disk := r.pools.sessions.Hold(payer), r.pools.queues.Hold(payer)
+	defer memory.Close()
+	defer disk.Close()
+	memory.Charge(endedBytes)
+	disk.Charge(x.Bytes)
+	for wait := time.Duration(0); r.pause(wait); {
+		n, err := r.passEndedPage(c, x, disk)
+		switch count(n); {
+		case err != nil:
+			return false
+		case x.awaited != nil:
+			wait = longer(wait)
+		case n > 0:
+			wait = 0
+		default:
+			var b store.Batch
+			b.Add(store.Op{Kind: store.DeleteSession, Key: x.queue()})
+			b.DropRecord(x.name)
+			r.commit(&b, func(error) { r.ended.Delete(x.name) })
+			return true
+		}
+	}
+	return false
+}
+
+// passEndedPage handles the next page for passOnEnded and returns its length, or sets x.awaited.
+func (r *Registry) passEndedPage(c *Client, x *endedBacklog, disk *ledger.Hold) (int, error) {
+	if a := r.Tenants.Of(x.Session.Mountpoint); a != nil {
+		a.Ending.Lock()
+		defer a.Ending.Unlock()
+	}
+	full := func(share *mqtt.Share) bool {
+		connected, ready := r.takers(c, *share, true)
+		return connected && !ready
+	}
+	if !r.pause(0) {
+		return 0, context.Canceled
+	}
+	if err := r.Store.Refuses(false); err != nil || x.awaited != nil && full(x.awaited) {
+		return 0, err
+	}
+	x.awaited = nil
+	page, err := r.firstPage(x.queue(), x.Backlog)
+	if err != nil || page == nil {
+		return 0, err
+	}
+	var f followUp
+	f.sort(page)
+	for i, it := range f.moved {
+		if share := it.Delivery.Share; (i == 0 || *share != *f.moved[i-1].Delivery.Share) && full(share) {
+			x.awaited = share
+			return 0, nil
+		}
+	}
+	for _, it := range f.dropped {
+		r.Dropped(c.key, it.Message, mqtt.DropSessionEnded)
+	}
+	var b store.Batch
+	done := make(chan error, 1)
+	x.trim(page, &b)
+	disk.Release(disk.Size() - x.Bytes) // first, so that the other members have the room
+	flush := r.HandOver(time.Now(), c, true, f.moved, &b)
+	r.commit(&b, func(err error) { done <- err })
+	flush()
+	return len(page), <-done
 }
 
 // EndedBacklogs returns the number of sessions that have ended and still have messages for share groups.

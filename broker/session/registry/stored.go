@@ -35,9 +35,15 @@ func (r *Registry) pages(key mqtt.SessionKey, l session.Backlog, f func(page []m
 	return err
 }
 
-// readEnded handles the backlog of a session that has ended. It must be called before the deletion of the session is
+// firstPage reads the first page of a backlog; nil = it is empty.
+func (r *Registry) firstPage(key mqtt.SessionKey, l session.Backlog) (page []mqtt.Queued, err error) {
+	err = r.pages(key, l, func(p []mqtt.Queued) bool { page = p; return false })
+	return page, err
+}
+
+// readEnded handles the backlog of a session that has ended. It must be called before b, which deletes the session, is
 // submitted, and without any lock. The messages are only counted, unless hooks or share groups need them. Then the first
-// page is added to f, and the others follow in the background after finish. b keeps these stored for share groups.
+// page is added to f, and b keeps the others stored until they follow in the background, after finish.
 func (r *Registry) readEnded(c *Client, f *followUp, b *store.Batch) {
 	l := f.unread
 	if l.Messages == 0 {
@@ -47,34 +53,24 @@ func (r *Registry) readEnded(c *Client, f *followUp, b *store.Batch) {
 		r.countUnread(c.key, l.Messages)
 		return
 	}
-	first, finished := make(chan []mqtt.Queued, 1), make(chan struct{})
-	go func() {
-		left, began := l.Messages, false
-		var kept *endedBacklog
-		err := r.pages(c.key, l, func(page []mqtt.Queued) bool { // unreadable messages are counted
-			if left -= len(page); began {
-				return r.discardEnded(c, page, kept)
-			}
-			if began = true; l.Shared && left > 0 {
-				kept = r.keepEnded(c.key, l, page, b)
-			}
-			first <- page
-			select { // later pages must not overtake this one
-			case <-finished:
-				return kept == nil || <-kept.stored == nil
-			case <-r.closed:
-				return false
-			}
-		})
-		if kept == nil || r.finishEnded(kept, err) {
+	var first []mqtt.Queued
+	if r.Tenants.Of(c.key.Mountpoint) == nil { // a tenant has memory for one page, however many of its sessions end
+		first, _ = r.firstPage(c.key, l) // unreadable messages are counted
+		if f.sort(first); len(first) == 0 || len(first) == l.Messages {
+			r.countUnread(c.key, l.Messages-len(first))
+			return
+		}
+	}
+	x, stored := r.keepEnded(c.key, f, first, b), make(chan error, 1)
+	b.Then(func(err error) { stored <- err })
+	f.finished = func() {
+		left := l.Messages - len(first)
+		if <-stored == nil && r.passOnEnded(c, x, func(n int) { left -= n }) {
 			r.countUnread(c.key, left)
 		} else {
 			r.Metrics.DeliveriesHandedOver.Inc(int64(left))
 		}
-		close(first)
-	}()
-	f.sort(<-first)
-	f.finished = finished
+	}
 }
 
 // sort adds messages of a session that has ended to those that are dropped or go to other members of their share groups.
@@ -86,39 +82,6 @@ func (f *followUp) sort(items []mqtt.Queued) {
 			f.dropped = append(f.dropped, it)
 		}
 	}
-}
-
-// discardEnded drops or redistributes messages of a session that has ended, and deletes them from kept, which may be nil.
-// It returns false if the broker stops.
-func (r *Registry) discardEnded(c *Client, page []mqtt.Queued, kept *endedBacklog) bool {
-	var f followUp
-	f.sort(page)
-	for _, it := range f.dropped {
-		r.Dropped(c.key, it.Message, mqtt.DropSessionEnded)
-	}
-	for i, it := range f.moved {
-		if share := *it.Delivery.Share; (i == 0 || share != *f.moved[i-1].Delivery.Share) && !r.awaitTakers(c, share) {
-			return false
-		}
-	}
-	var b store.Batch
-	done := make(chan error, 1)
-	kept.trim(page, &b)
-	flush := r.HandOver(time.Now(), c, true, f.moved, &b)
-	r.commit(&b, func(err error) { done <- err })
-	flush()
-	return <-done == nil && r.pause(0)
-}
-
-// awaitTakers waits until the other members of a share group can take a page that must leave a session. It returns false
-// if the registry is closed, or the store has failed: it cannot be reopened while the backlog is being read.
-func (r *Registry) awaitTakers(from *Client, share mqtt.Share) bool {
-	for wait := time.Duration(0); r.pause(wait) && r.Store.Refuses(false) == nil; wait = longer(wait) {
-		if connected, ready := r.takers(from, share, true); ready || !connected {
-			return true
-		}
-	}
-	return false
 }
 
 // longer returns the next interval at which the members of a share group are checked for room.
@@ -262,9 +225,9 @@ func (c *Client) passOn(x *pass) (more bool) {
 		x.wait = longer(x.wait)
 		return true
 	}
-	var page []mqtt.Queued
 	x.wait, l.After = 0, max(l.After, x.after)
-	if err := r.pages(c.key, l, func(p []mqtt.Queued) bool { page = p; return false }); err != nil || page == nil {
+	page, err := r.firstPage(c.key, l)
+	if err != nil || page == nil {
 		return false
 	}
 	moved, left, err := c.passPage(page, share, permanently)

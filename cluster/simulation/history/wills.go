@@ -64,8 +64,6 @@ func (f *facts) superseded(at int) bool {
 	for i, e := range f.events[at:] {
 		switch {
 		case e.Client != w.Client:
-		case e.Kind == Replaced:
-			return true
 		case e.Kind == Migrated:
 			apart = false
 		case e.Node == w.Node || !f.cut(w.Node, e.Node, at+i):

@@ -363,6 +363,25 @@ var floods = []resource{
 		}
 		return timetest.Until(time.Minute, func() bool { return x.counted("queue_message_in") >= 400*200 })
 	}},
+	{name: "ended sessions with a backlog", restart: true, exhaust: func(x *tenant) bool {
+		var groups []string
+		for i := range 300 {
+			groups = append(groups, fmt.Sprintf("$share/%d/t", i))
+			c, err := x.connect(packet.Connect{ClientID: fmt.Sprint(i), SessionExpiry: 3600})
+			x.check(cmp.Or(err, c.subscribe(groups[i]), c.Close()))
+		}
+		publisher := x.client()
+		for range 8 {
+			x.check(publisher.publish("t", noise, false))
+		}
+		stalled, err := x.connect(packet.Connect{ReceiveMaximum: 1})
+		x.check(cmp.Or(err, stalled.subscribe(groups...)))
+		for i := range groups {
+			_, err := x.connect(packet.Connect{ClientID: fmt.Sprint(i)})
+			x.check(err)
+		}
+		return !refused(100, func(int) error { return x.do("session/show") })
+	}},
 	{name: "all pools at once", restart: true, exhaust: func(x *tenant) bool {
 		for round := range 2 {
 			x = x.anotherUser()
