@@ -854,7 +854,7 @@ modules:
       - name: lmqClusterSessionsReplaced
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.24
         type: counter
-        help: "Sessions that this node replaced by new ones because their node was unreachable."
+        help: "Persistent sessions that a clean start at this node replaced while their node was unreachable."
       - name: lmqPeerAddress
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.10.100.1.2
         type: DisplayString

@@ -523,7 +523,7 @@ function auth_cache.match_publish(mountpoint, client_id, topic, qos, payload, re
 ---@return boolean|table
 function auth_cache.match_subscribe(mountpoint, client_id, topic, qos) end
 
----Controls the broker. Also available as lunemq.
+---Controls the broker. Also available as lunemq. In the hook of a client with a mountpoint, and in timers that it starts, that mountpoint is the default.
 ---@class lunemq.lib.vmq_api
 vmq_api = {}
 
