@@ -365,17 +365,18 @@ var floods = []resource{
 	}},
 	{name: "ended sessions with a backlog", restart: true, exhaust: func(x *tenant) bool {
 		var groups []string
-		for i := range 300 {
+		for i := range 1200 {
 			groups = append(groups, fmt.Sprintf("$share/%d/t", i))
 			c, err := x.connect(packet.Connect{ClientID: fmt.Sprint(i), SessionExpiry: 3600})
 			x.check(cmp.Or(err, c.subscribe(groups[i]), c.Close()))
 		}
 		publisher := x.client()
-		for range 8 {
+		for range 30 {
 			x.check(publisher.publish("t", noise, false))
 		}
 		stalled, err := x.connect(packet.Connect{ReceiveMaximum: 1})
-		x.check(cmp.Or(err, stalled.subscribe(groups...)))
+		x.check(err)
+		_ = stalled.subscribe(groups...) // a message may precede the SUBACK
 		for i := range groups {
 			_, err := x.connect(packet.Connect{ClientID: fmt.Sprint(i)})
 			x.check(err)
