@@ -127,7 +127,8 @@ func (ls *Listeners) openWebLocked(spec listener.Spec, h listener.HTTP, started 
 	d := &openListener{name: spec.Name, spec: ls.addCallbacks(spec)}
 	limit, reserve := pressure.Descriptors()
 	d.spec.MaxDescriptor = limit - reserve/2 // so that administration works when clients have used up theirs
-	guard := portguard.DefaultLimits()
+	_, memory := ls.server.Pressure.Memory()
+	guard := portguard.HTTPLimits(memory)
 	d.spec.Guard = &guard
 	var err error
 	if d.web, err = listener.OpenWeb(d.spec); err != nil {

@@ -166,7 +166,7 @@ func (o Options) guard(module string, mode Mode, h http.Handler) http.Handler {
 			case wait > 0:
 				tooMany(w, r, wait, "too many wrong API keys from this address")
 			case known != nil:
-				if protect(r); isProbe(module, r) || o.allow(w, known) {
+				if protect(known); isProbe(module, r) || o.allow(w, known) {
 					h.ServeHTTP(w, known)
 				}
 			case o.allow(w, r):

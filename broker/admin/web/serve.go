@@ -71,7 +71,7 @@ type guardKey struct{}
 // too many are protected, the request runs unprotected.
 func protect(r *http.Request) {
 	entry, _ := r.Context().Value(guardKey{}).(*portguard.Entry)
-	entry.Protect()
+	entry.ProtectFor(Mountpoint(r))
 }
 
 // Serve serves requests on ln until ctx ends, and closes ln. It then ends streams, gives other

@@ -37,6 +37,19 @@ func DefaultLimits() Limits {
 		ScarceFrom: (limit - reserve) / 4 * 3, Scarce: min(limit/128, reserve/12)}
 }
 
+// httpConnectionBytes is the memory that a peer can make package http keep for a connection, mostly with 16 kB of short headers.
+const httpConnectionBytes = 256 << 10
+
+// HTTPLimits returns DefaultLimits, lowered so that each kind of connection fits into an eighth of a memory limit in bytes; 0 = none.
+func HTTPLimits(memory int64) Limits {
+	l := DefaultLimits()
+	if memory > 0 {
+		most := max(32, int(memory/8/httpConnectionBytes))
+		l.Evictable, l.Protected = min(l.Evictable, most), min(l.Protected, most)
+	}
+	return l
+}
+
 // grace is the least time that a connection gets before it is evicted. Without it, a backlog of
 // silent connections would evict a good one before its request is read.
 const grace = 10 * time.Millisecond
@@ -51,12 +64,13 @@ type Guard struct {
 	byAge     list.List                   // all evictable entries, the oldest first
 	busiest   netip.Prefix                // see victim
 	protected int
+	byOwner   map[string]int // of these; without zeros
 }
 
 // New returns a guard. evicted, which may be nil, is called for each connection that was closed to
 // make room for another.
 func New(l Limits, evicted func(peer net.Addr)) *Guard {
-	return &Guard{limits: l, evicted: evicted, sources: map[netip.Prefix]*list.List{}}
+	return &Guard{limits: l, evicted: evicted, sources: map[netip.Prefix]*list.List{}, byOwner: map[string]int{}}
 }
 
 // SetTotal changes Limits.Total. It takes effect with the next connection.
@@ -78,6 +92,7 @@ type Entry struct {
 	since           time.Time
 	inSource, inAge *list.Element
 	protected       bool
+	owner           string // while it is protected
 	timeout         *time.Timer
 }
 
@@ -163,6 +178,9 @@ func (e *Entry) remove() bool {
 	case e.protected:
 		e.protected = false
 		g.protected--
+		if g.byOwner[e.owner]--; g.byOwner[e.owner] == 0 {
+			delete(g.byOwner, e.owner)
+		}
 	case e.inAge != nil:
 		own := g.sources[e.source]
 		if own.Remove(e.inSource); own.Len() == 0 {
@@ -178,7 +196,10 @@ func (e *Entry) remove() bool {
 
 // Protect exempts the connection from eviction and from Limits.Timeout. It returns false and changes
 // nothing if the connection is closed or too many are protected.
-func (e *Entry) Protect() bool {
+func (e *Entry) Protect() bool { return e.ProtectFor("") }
+
+// ProtectFor is Protect for an owner, such as a tenant, which gets half of the places that the others leave. "" may have all.
+func (e *Entry) ProtectFor(owner string) bool {
 	if e == nil {
 		return true
 	}
@@ -189,8 +210,12 @@ func (e *Entry) Protect() bool {
 	if total := g.limits.Total; total > 0 {
 		most = min(most, total*9/10)
 	}
+	if owner != "" {
+		most -= g.byOwner[owner]
+	}
 	if g.protected < most && e.remove() {
-		e.protected = true
+		e.protected, e.owner = true, owner
+		g.byOwner[owner]++
 		g.protected++
 	}
 	return e.protected

@@ -122,3 +122,24 @@ func TestListener_SurvivesLackOfDescriptors(t *testing.T) {
 		}
 	})
 }
+
+func TestGuard_OwnersLeavePlaces(t *testing.T) {
+	g := New(Limits{Evictable: 100, Protected: 8}, nil)
+	for range 2 { // Remove frees the places
+		var all []*Entry
+		for _, x := range []struct {
+			owner string
+			want  int
+		}{{"acme", 4}, {"beta", 2}, {"", 2}} {
+			for i := range 8 {
+				e := g.Add(&fake{from: "10.0.0.1"})
+				if all = append(all, e); e.ProtectFor(x.owner) != (i < x.want) {
+					t.Fatalf("connection %d of %q", i, x.owner)
+				}
+			}
+		}
+		for _, e := range all {
+			e.Remove()
+		}
+	}
+}

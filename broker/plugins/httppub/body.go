@@ -28,7 +28,7 @@ type requestBody struct {
 }
 
 const (
-	// requestBytes is the memory of a request with its connection, its headers and its user properties.
+	// requestBytes is the memory of a request with its user properties. The listener limits that of connections.
 	requestBytes = 128 << 10
 	// parsedAtOnce is the number of requests of a mountpoint that are parsed at a time.
 	parsedAtOnce = 2

@@ -126,12 +126,15 @@ func publish(host *broker.Host, turns *fair.Slots, w http.ResponseWriter, r *htt
 	}
 
 	body := &requestBody{r: r, client: client, turns: turns}
-	if bound != "" || host.Tenants().Of(peer.Mountpoint) != nil {
-		body.memory = host.RequestMemory().Hold(ledger.Mountpoint(peer.Mountpoint))
-		defer body.memory.Close()
+	defer func() { body.memory.Close() }()
+	charge := func(mountpoint string) error {
+		body.memory = host.RequestMemory().Hold(ledger.Mountpoint(mountpoint))
+		return body.reserve(requestBytes + cap(body.data))
 	}
-	if err := body.reserve(requestBytes); err != nil {
-		return 0, err
+	if bound != "" {
+		if err := charge(bound); err != nil {
+			return 0, err
+		}
 	}
 	first, err := body.credentials(!peer.Proven)
 	if err != nil {
@@ -146,6 +149,11 @@ func publish(host *broker.Host, turns *fair.Slots, w http.ResponseWriter, r *htt
 	}
 	if bound != "" && client.Mountpoint() != bound {
 		return 0, refuse(http.StatusForbidden, "the client belongs to another mountpoint than the API key")
+	}
+	if bound == "" && host.Tenants().Of(client.Mountpoint()) != nil { // only now, or a stranger could use up the tenant's share
+		if err := charge(client.Mountpoint()); err != nil {
+			return 0, err
+		}
 	}
 	p, err := body.parse()
 	if err != nil {

@@ -383,6 +383,20 @@ var floods = []resource{
 		}
 		return !refused(100, func(int) error { return x.do("session/show") })
 	}},
+	{name: "request headers", exhaust: func(x *tenant) bool {
+		head := fmt.Sprintf("POST /api/v1/user/import HTTP/1.1\r\nHost: h\r\nX-Api-Key: %s\r\nContent-Length: 1000\r\n", x.key)
+		for i := range 2000 {
+			head += fmt.Sprintf("%x:\r\n", i)
+		}
+		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
+		for _, request := range slices.Repeat([]string{head, head + "\r\n"}, 1500) {
+			nc, err := dialer.Dial("tcp", x.broker.Ready["http.default"])
+			x.check(err)
+			x.t.Cleanup(func() { _ = nc.Close() })
+			_, _ = io.WriteString(nc, request)
+		}
+		return x.work() == nil && x.counted("connections_refused") > 0
+	}},
 	{name: "all pools at once", restart: true, exhaust: func(x *tenant) bool {
 		for round := range 2 {
 			x = x.anotherUser()
