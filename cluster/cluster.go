@@ -96,7 +96,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	if c.retained, err = routes.NewRetained(n, c.table, c.members); err != nil {
 		return nil, err
 	}
-	c.wills = wills.New(n, c.table, c.members, c.lease)
+	c.wills = wills.New(n, c.table, c.members, c.lease, c.retained)
 	if c.migrator, err = migrator.New(n, c.table, c.members, c.calls); err != nil {
 		return nil, err
 	}

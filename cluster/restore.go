@@ -6,13 +6,29 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/gossip/routes"
+	"github.com/lunemq/lunemq/cluster/handover/wills"
 )
 
 // PrepareRestore prepares a backup of the time made for the start of a new member. It deletes the records and messages
-// about other nodes, and returns their number. See store.IsRestored for what stays. It marks the retained messages, so that
-// they do not undo what a surviving cluster has changed since.
+// about other nodes, and returns their number. See store.IsRestored for what stays. It marks the retained messages and wills,
+// so that they do not undo what a surviving cluster has changed since.
 func PrepareRestore(st store.Store, made time.Time) (deleted int, err error) {
-	b := store.Batch{Sync: true}
+	var b store.Batch
+	if err := wills.MarkBackup(st, made, &b); err != nil {
+		return 0, err
+	}
+	return prepareNewMember(st, made, &b)
+}
+
+// PrepareRepaired is PrepareRestore for a store that was salvaged. Its wills are current, and are published as after a crash.
+func PrepareRepaired(st store.Store) (deleted int, err error) {
+	return prepareNewMember(st, time.Now(), new(store.Batch))
+}
+
+// prepareNewMember completes b and commits it.
+func prepareNewMember(st store.Store, made time.Time, b *store.Batch) (deleted int, err error) {
+	b.Sync = true
+	before := len(b.Ops)
 	err = st.Sessions(func(r *store.Session) bool {
 		if store.IsHandoffQueue(r.Key) {
 			b.Add(store.Op{Kind: store.DeleteSession, Key: r.Key})
@@ -27,13 +43,13 @@ func PrepareRestore(st store.Store, made time.Time) (deleted int, err error) {
 			return true
 		})
 	}
-	if deleted = len(b.Ops); err == nil {
-		err = routes.MarkBackup(st, made, &b)
+	if deleted = len(b.Ops) - before; err == nil {
+		err = routes.MarkBackup(st, made, b)
 	}
 	if err != nil {
 		return 0, err
 	}
 	done := make(chan error, 1)
-	st.Commit(&b, func(err error) { done <- err })
+	st.Commit(b, func(err error) { done <- err })
 	return deleted, <-done
 }

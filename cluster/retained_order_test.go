@@ -340,13 +340,17 @@ func TestLater_Restore(t *testing.T) {
 	}
 }
 
-// TestLater_RestoreIntoNewCluster: a backup provides the retained messages of a cluster that was lost, except for those
+// TestLater_RestoreIntoNewCluster: a backup provides the retained messages and wills of a cluster that was lost, except for those
 // that were written again.
 func TestLater_RestoreIntoNewCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := clustertest.Options{Log: slog.New(slog.DiscardHandler)}
 		x := clustertest.Open(t, 4, o)
 		retain(x.Node(1), [2]string{"kept", "old"}, [2]string{"changed", "old"})
+		for _, topic := range []string{"changed", "lamp"} {
+			x.Node(1).Connect(packet.Connect{ClientID: topic, CleanStart: true, Will: &packet.Will{Topic: topic, Payload: []byte("gone"), Retain: true}})
+		}
+		write(t, writer(x, 1), "lamp", "on")
 		converge(x)
 		backup := x.Node(1).Backup()
 		pass(time.Minute)
@@ -368,7 +372,8 @@ func TestLater_RestoreIntoNewCluster(t *testing.T) {
 		write(t, writer(x, 1), "changed", "new")
 		x.Node(3).Restore(backup)
 		x.Node(3).Start()
-		healed(t, x, "changed=new kept=old")
+		pass(time.Minute)
+		healed(t, x, "changed=new kept=old lamp=gone")
 	})
 }
 

@@ -476,12 +476,43 @@ func TestWill_Rejoin(t *testing.T) {
 	threeNodes(t, "removed", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
 		watcher := mourner(x)
 		crowd(x.Node(3))
+		reconnect(t, x.Node(3), willed(30)).Close()
 		converge(x)
 		x.Node(3).Kill()
+		pass(time.Minute)
 		if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
 			t.Fatal(err)
 		}
 		x.Node(3).Start()
 		expect(t, watcher)
 	})
+}
+
+// TestWill_Restore: a cluster that has survived does not get the wills of a backup again.
+func TestWill_Restore(t *testing.T) {
+	for _, delay := range []uint32{0, 30} {
+		threeNodes(t, fmt.Sprint("delay=", delay), clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+			watcher, p := mourner(x), device(true)
+			p.Will.Delay = delay
+			c := reconnect(t, x.Node(3), p)
+			if delay > 0 {
+				c.Close()
+			}
+			converge(x)
+			backup := x.Node(3).Backup()
+			c.Close()
+			pass(time.Minute)
+			expect(t, watcher, "offline")
+			write(t, writer(x, 1), "will", "new")
+			expect(t, watcher, "new")
+			x.Node(3).Kill()
+			if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
+				t.Fatal(err)
+			}
+			x.Node(3).Restore(backup)
+			x.Node(3).Start()
+			expect(t, watcher)
+			healed(t, x, "will=new")
+		})
+	}
 }

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"syscall"
-	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin/progress"
@@ -161,7 +160,7 @@ func (r repair) salvage(ctx context.Context, dir string, replicated bool) error 
 	var peerMessages int
 	if newMember {
 		x, err := datadir.VerifyStore(ctx, report.Dir, func(d *pebblestore.Store) (err error) {
-			if _, err = cluster.PrepareRestore(d, time.Now()); err == nil {
+			if _, err = cluster.PrepareRepaired(d); err == nil {
 				report.Kept, err = d.Verify(ctx)
 			}
 			return err

@@ -3,6 +3,7 @@ package routes
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
@@ -29,7 +30,8 @@ type backup struct {
 	made     time.Time
 	members  []membership.Node // of the cluster at that time
 	entries  map[place]gossip.Entry
-	survived bool // another node has a message of the backup, or of one of its members
+	latest   gossip.Clock // of the entries
+	survived bool         // another node has a message of the backup, or of one of its members
 }
 
 // MarkBackup adds to b the records that keep a store, restored from a backup of the time made, from overwriting or
@@ -46,10 +48,18 @@ func MarkBackup(st store.Reader, made time.Time, b *store.Batch) error {
 	x = cmp.Or(x, &backup{})
 	all := slices.Collect(maps.Keys(logs.Logs()))
 	for _, l := range all {
-		if !slices.Contains(x.members, l.Node) {
-			x.members = append(x.members, l.Node)
-		}
+		x.members = append(x.members, l.Node)
 	}
+	if err := st.Records(format.Peer, func(name string, _ []byte) bool { // a member may have written no record
+		if id := []byte(name[len(format.Peer):]); len(id) == 8 {
+			x.members = append(x.members, membership.Node(binary.BigEndian.Uint64(id)))
+		}
+		return true
+	}); err != nil {
+		return err
+	}
+	slices.Sort(x.members)
+	x.members = slices.Compact(x.members)
 	head := wire.AppendUvarints(nil, uint64(made.Add(time.Second).UnixMilli())) // made is rounded down
 	for _, n := range x.members {
 		head = wire.AppendUvarints(head, uint64(n))
@@ -95,6 +105,7 @@ func readBackup(st store.Reader) (x *backup, err error) {
 			e := gossip.Entry{Stamp: gossip.ReadStamp(&r.Reader), Present: true}
 			e.Value, r.Rest = bytes.Clone(r.Rest), nil
 			x.entries[placeOf(name[len(format.BackupEntry):])] = e
+			x.latest = max(x.latest, e.Stamp.Clock)
 			bad = r.End()
 			return bad == nil
 		})
@@ -169,6 +180,11 @@ func (r *Retained) resolveBackup() {
 		return
 	}
 	r.backup = nil
+	if !slices.ContainsFunc(r.members.View().Members, func(m membership.Member) bool {
+		return m.ID != r.node.Self && slices.Contains(x.members, m.ID)
+	}) {
+		r.lost = &backup{members: x.members, latest: x.latest}
+	}
 	taken := 0
 	for p, e := range x.entries {
 		has := r.table.Get(table.Retained, p.key())
@@ -185,4 +201,14 @@ func (r *Retained) resolveBackup() {
 		r.node.Log.Info("cluster: retained messages of the restored backup were compared with those of the cluster",
 			"cluster_survived", survived, "restored", taken, "discarded", len(x.entries)-taken)
 	}
+}
+
+// ClusterLost implements wills.Backup. Unlike clusterSurvived it ignores messages, which may be from the backup of another
+// node. Only the incarnation that has resolved the backup reports a loss.
+func (r *Retained) ClusterLost() (lost, known bool) { return r.lost != nil, r.backup == nil }
+
+// WrittenSinceBackup implements wills.Backup.
+func (r *Retained) WrittenSinceBackup(mountpoint, topic string) bool {
+	has := r.table.Get(table.Retained, place{mountpoint, topic}.key()).Stamp
+	return has.Clock > r.lost.latest || has.Clock != 0 && !slices.Contains(r.lost.members, has.Node)
 }

@@ -25,6 +25,7 @@ type Retained struct {
 	table   *table.Table
 	members *members.Members
 	backup  *backup // nil unless the store was restored; guarded by the table's lock
+	lost    *backup // that backup without entries, once none of its members is known to be left; likewise
 
 	mu      sync.Mutex // held while the router's messages change; after the table's lock
 	pending map[place]*write

@@ -3,6 +3,7 @@ package table
 import (
 	"encoding/binary"
 	"errors"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
@@ -45,13 +46,14 @@ func renew(c *local.Node) error {
 	return nil // a later incarnation can store it
 }
 
-// renounce adds to a batch the deletion of the handoff queues, and of the retained messages that the cluster had.
+// renounce adds to a batch the deletion of the handoff queues, the delayed wills, and the retained messages that the cluster had.
 func renounce(c *local.Node, b *store.Batch) error {
 	var logs []mqtt.SessionKey
 	if err := c.Store.Sessions(func(s *store.Session) bool {
 		if store.IsHandoffQueue(s.Key) {
 			logs = append(logs, s.Key)
 		}
+		DropDelayedWill(s, b)
 		return true
 	}); err != nil {
 		return err
@@ -80,4 +82,13 @@ func renounce(c *local.Node, b *store.Batch) error {
 		}
 		return true
 	})
+}
+
+// DropDelayedWill adds to b the deletion of the will, if any, from the session of a former member.
+func DropDelayedWill(s *store.Session, b *store.Batch) {
+	if s.Will != nil {
+		without := *s
+		without.Will, without.WillDue = nil, time.Time{}
+		b.Add(store.Op{Kind: store.PutSession, Replaces: true, Key: s.Key, Session: &without})
+	}
 }

@@ -132,7 +132,8 @@ func (w *Wills) next(now time.Time) *due {
 	}
 	x := w.held.queue[0]
 	age := min(now.Sub(x.at), now.Sub(w.node.Started()))
-	waits := age < holdLeast || x.behind && age < holdMost && !w.members.Current() || !w.canPublish() || x.ticket.Held()
+	waits := age < holdLeast || x.behind && age < holdMost && (!w.members.Current() || w.awaitsCluster(x)) ||
+		!w.canPublish() || x.ticket.Held()
 	if waits && !x.released {
 		return nil
 	}
@@ -149,10 +150,10 @@ func (w *Wills) release(x *due) {
 	flush := func() {}
 	x.once.Do(func() {
 		w.table.Lock()
-		superseded := w.superseded(x)
+		discard := w.superseded(x) || w.outdated(x)
 		w.table.Unlock()
 		b := store.Batch{Sync: true}
-		if b.DropRecord(x.record); !superseded && !w.fenced() {
+		if b.DropRecord(x.record); !discard && !w.fenced() {
 			flush = w.publish(time.Now(), x, &b)
 		}
 		removed := b.AddDependency()

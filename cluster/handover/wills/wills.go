@@ -29,6 +29,7 @@ type Wills struct {
 	table   *table.Table
 	members *members.Members
 	lease   *lease.Lease
+	backup  Backup
 
 	counts   sync.Map     // of *counts, by mountpoint
 	reserved atomic.Int64 // bytes of diskReserve that are used
@@ -72,8 +73,8 @@ const diskReserve = 8 << 20
 const silentAfter = link.Beat * 3 / 2
 
 // New returns Wills as a watcher of the table.
-func New(n *local.Node, t *table.Table, m *members.Members, l *lease.Lease) *Wills {
-	w := &Wills{node: n, table: t, members: m, lease: l}
+func New(n *local.Node, t *table.Table, m *members.Members, l *lease.Lease, backup Backup) *Wills {
+	w := &Wills{node: n, table: t, members: m, lease: l, backup: backup}
 	t.Watch(w.watch)
 	return w
 }
@@ -83,7 +84,7 @@ func (w *Wills) Set(key mqtt.SessionKey, will *mqtt.Will) {
 	switch {
 	case will.Clock != 0:
 	case w.node.Started().IsZero(): // it is restored with its session, and the client may have connected elsewhere since
-		will.Clock = 1
+		will.Clock = clockUnknown
 		if c := w.table.Lookup(format.SessionName(key)); c.Node == w.node.Self {
 			will.Clock = uint64(c.Stamp.Clock)
 		}
@@ -110,8 +111,9 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 		w.held.add(x)
 		w.refresh(x.at)
 	}
+	discard := superseded || w.outdated(x)
 	w.table.Unlock()
-	if superseded || hold {
+	if hold || discard {
 		return func() {}
 	}
 	return w.publish(now, x, b)

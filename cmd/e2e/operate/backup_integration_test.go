@@ -146,8 +146,8 @@ func (s *deployment) checkFiles(from, to string) {
 }
 
 // recordsNotRestored matches the records about other members (see package format), of replication, and of Node.SaveState.
-// A restored node also begins a new partition of each stream.
-var recordsNotRestored = regexp.MustCompile(`^record "(i"|[gGhHmp]|replica/mark"|N(bridge\.|probe|\\x00log ))`)
+// A restored node also begins a new partition of each stream, and renames its wills, which their kind checks.
+var recordsNotRestored = regexp.MustCompile(`^record "(i"|[gGhHmpW]|replica/mark"|N(bridge\.|probe|\\x00log ))`)
 
 // compareStores checks that a restored store has all that the backup has.
 func (s *deployment) compareStores(backup, data string) {

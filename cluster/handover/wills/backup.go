@@ -1,0 +1,76 @@
+package wills
+
+import (
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session/registry"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster/gossip/table"
+	"github.com/lunemq/lunemq/cluster/transport/format"
+)
+
+// Values of mqtt.Will.Clock that precede all readings.
+const (
+	clockUnknown = 1 + iota
+	clockOfBackup
+)
+
+// Backup knows what has happened since the backup from which the store was restored. Called with the table's lock held.
+type Backup interface {
+	// ClusterLost reports whether no member of that time is left. known is false until the members have answered.
+	ClusterLost() (lost, known bool)
+	// WrittenSinceBackup reports whether a topic has a later retained message or deletion. Valid if the cluster is lost.
+	WrittenSinceBackup(mountpoint, topic string) bool
+}
+
+// MarkBackup adds to b what keeps a cluster node's backup of the time made from publishing its wills in a cluster that has
+// survived. Wills whose delay has not passed are discarded, because the record of a session cannot carry the mark.
+func MarkBackup(st store.Store, made time.Time, b *store.Batch) error {
+	if member, err := store.ReadRecord(st, format.Identity); err != nil || member == nil {
+		return err
+	}
+	connected, err := registry.ReadLost(st)
+	if err != nil {
+		return err
+	}
+	now := time.Now()
+	keep := func(w mqtt.Will) {
+		w.Clock = clockOfBackup
+		registry.KeepWill(&w, b)
+	}
+	if err := st.Sessions(func(s *store.Session) bool {
+		if w := connected[s.Key]; w != nil && w.Delay > 0 && made.Add(min(w.Delay, s.Expiry)).After(now) {
+			delete(connected, s.Key)
+		}
+		if s.Will != nil && !s.WillDue.After(now) {
+			keep(*s.Will)
+		}
+		table.DropDelayedWill(s, b)
+		return true
+	}); err != nil {
+		return err
+	}
+	for _, w := range connected {
+		keep(*w)
+	}
+	return st.Records(store.WillPrefix, func(name string, _ []byte) bool {
+		b.DropRecord(name)
+		return true
+	})
+}
+
+// awaitsCluster reports whether a will is of a backup, and the fate of its cluster is unknown. Called with the table's
+// lock held.
+func (w *Wills) awaitsCluster(x *due) bool {
+	_, known := w.backup.ClusterLost()
+	return x.will.Clock == clockOfBackup && !known
+}
+
+// outdated reports whether a will is of a backup, and may have been published or cancelled since. Called with the table's
+// lock held.
+func (w *Wills) outdated(x *due) bool {
+	lost, _ := w.backup.ClusterLost()
+	m := x.will.Message
+	return x.will.Clock == clockOfBackup && (!lost || m.Retain && w.backup.WrittenSinceBackup(m.Mountpoint, m.Topic))
+}
