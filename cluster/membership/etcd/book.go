@@ -82,3 +82,20 @@ func merge(id string, a, b *book) *book {
 	}
 	return out
 }
+
+// predecessor returns the member of old, or 0, whose machine has begun b after it lost its disk, and with it the only
+// member of etcd. It could not remove its former identity when it joined, because etcd was empty.
+func (b *book) predecessor(old *book) membership.Node {
+	for id, founder := range b.Members {
+		if _, known := old.Members[id]; known || founder.Joined != (moment{b.ID, 1}) || old.knows(founder.Joined) {
+			continue
+		}
+		for former, r := range old.Members {
+			// The founder has no address before its first announcement.
+			if r.Name == founder.Name && (founder.Address == "" || founder.Address == r.Address) {
+				return former
+			}
+		}
+	}
+	return 0
+}

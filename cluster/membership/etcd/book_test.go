@@ -130,3 +130,24 @@ func TestMerge_Random(t *testing.T) {
 		}
 	}
 }
+
+func TestBook_Predecessor(t *testing.T) {
+	begun := func(id string, n membership.Node, name, address string) *book {
+		return &book{head{ID: id, Revision: 1}, map[membership.Node]record{n: {Name: name, Address: address, Joined: moment{id, 1}}}}
+	}
+	first := begun("x", 1, "a", "a:1")
+	for name, c := range map[string]struct {
+		found *book
+		want  membership.Node
+	}{
+		"empty disk":         {begun("y", 9, "a", "a:1"), 1},
+		"not announced":      {begun("y", 9, "a", ""), 1},
+		"another machine":    {begun("y", 9, "a", "b:1"), 0},
+		"another name":       {begun("y", 9, "b", "a:1"), 0},
+		"etcd from a backup": {first, 0},
+	} {
+		if got := c.found.predecessor(joined(first, 2)); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}

@@ -112,6 +112,9 @@ func (d *Directory) read(ctx context.Context, c *clientv3.Client) (*snapshot, er
 			return s, nil
 		}
 		merged := merge(rand.Text(), s.book, mine.Book)
+		if former := s.book.predecessor(mine.Book); former != mine.ID {
+			delete(merged.Members, former)
+		}
 		d.o.Log.Warn("etcd has lost cluster members; restoring them", "known", len(mine.Book.Members), "found", len(s.book.Members), "now", len(merged.Members))
 		if _, err := d.write(ctx, c, s, merged); err != nil {
 			return nil, err
