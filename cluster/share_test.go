@@ -270,3 +270,22 @@ func TestShare_CrashBetweenPages(t *testing.T) {
 		})
 	}
 }
+
+// TestShare_LastMemberRejoins: messages that wait for a removed node stay for the only member of their group.
+func TestShare_LastMemberRejoins(t *testing.T) {
+	threeNodes(t, "removed", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		offlineMember(x, 3, "c")
+		x.Node(3).Kill()
+		publishEach(t, writer(x, 1), numbers(5)...)
+		if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
+			t.Fatal(err)
+		}
+		pass(time.Minute)
+		x.Node(1).Kill()
+		x.Node(1).Start()
+		x.Node(3).Start()
+		converge(x)
+		expect(t, reconnect(t, x.Node(2), durable("c")), numbers(5)...)
+		atRest(t, x, 3)
+	})
+}

@@ -332,9 +332,10 @@ func (p *Peer) Detach() {
 }
 
 // Remove empties and deletes the handoff queue of a node that is no member any longer. A message for a share group goes
-// to another member of it. take gets the others in order, with their Address if any, and adds to b what it keeps.
+// to another member of it, unless keep returns true. take gets the others in order, with their Address if any. Both add
+// to b what they keep.
 // Each message leaves the queue in that commit, so the next incarnation can continue. Called without a lock.
-func (p *Peer) Remove(take func(m *mqtt.Message, to Address, b *router.Batch)) {
+func (p *Peer) Remove(take func(m *mqtt.Message, to Address, b *router.Batch), keep func(*mqtt.Message, mqtt.Delivery, *store.Batch) bool) {
 	p.Detach()
 	now := time.Now()
 	var list []item
@@ -359,6 +360,9 @@ func (p *Peer) Remove(take func(m *mqtt.Message, to Address, b *router.Batch)) {
 				continue
 			}
 			p.node.Metrics.DeliveriesHandedOver.Inc(1)
+			if keep(&m, x.Message.d, &b.Store) {
+				continue
+			}
 			shared := []mqtt.Queued{{Message: &m, Delivery: x.Message.d}}
 			flushes = append(flushes, p.node.Registry.Migrations().PassOnShared(now, mqtt.SessionKey{Mountpoint: m.Mountpoint}, shared, &b.Store))
 		}

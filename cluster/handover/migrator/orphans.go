@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster/transport/format"
 	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
@@ -22,8 +24,12 @@ type orphans struct {
 	created bool   // the queue and its record are committed
 }
 
-// KeepOrphan adds a message to b if its session has no owner, and reports whether it has. Called without a lock.
+// KeepOrphan adds a message to b if its session has no owner, and reports whether it has. A message for a share group
+// is kept only if the group has no other member. Called without a lock.
 func (t *Migrator) KeepOrphan(client string, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
+	if d.Share != nil && t.hasOtherMember(client, *d.Share) {
+		return false
+	}
 	t.table.Lock() // so that watch finds the orphans
 	defer t.table.Unlock()
 	if t.table.Ownership(client).Node != 0 {
@@ -53,6 +59,12 @@ func (t *Migrator) KeepOrphan(client string, m *mqtt.Message, d mqtt.Delivery, b
 		o.created = o.created || err == nil
 	})
 	return true
+}
+
+func (t *Migrator) hasOtherMember(client string, group mqtt.Share) (has bool) {
+	key := format.ParseSession(client)
+	t.node.Router.Members(key.Mountpoint, group, func(x router.Subscriber) { has = has || x.Key() != key })
+	return has
 }
 
 // releaseOrphans forwards the orphans of a session, which drops them if it has no owner. It does not block.

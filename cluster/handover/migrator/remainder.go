@@ -267,7 +267,7 @@ func (t *Migrator) forward(r *remainder) error {
 			var shared []mqtt.Queued
 			for _, e := range p.entries {
 				if after = e.Number; !ended {
-					if r.Orphaned == 0 && e.Delivery.Share == nil && t.KeepOrphan(r.Client, e.Message, e.Delivery, &b) {
+					if r.Orphaned == 0 && t.KeepOrphan(r.Client, e.Message, e.Delivery, &b) {
 						continue
 					}
 					e.Delivery.Separate = e.Delivery.SubscriptionID != 0 // the queue has an entry for each identifier

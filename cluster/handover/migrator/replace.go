@@ -193,7 +193,7 @@ func (t *Migrator) Redirect(to peer.Address, m *mqtt.Message, b *router.Batch) {
 	if to.Kind == peer.Passed {
 		p := parsePassed(to.Note)
 		p.By, p.salvaged = migration.Former{}, !p.operator
-		if p.share == nil && t.KeepOrphan(to.Session, m, mqtt.Delivery{QoS: m.QoS, Retain: m.Retain, SubscriptionID: p.id}, &b.Store) {
+		if t.KeepOrphan(to.Session, m, mqtt.Delivery{QoS: m.QoS, Retain: m.Retain, Share: p.share, SubscriptionID: p.id}, &b.Store) {
 			return
 		}
 		flushAfter(&b.Store,

@@ -8,6 +8,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/routing/subtrie"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/forward/peer"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
@@ -48,8 +49,14 @@ func (r *Recovery) Reassign(ctx context.Context, names []string, round int) {
 type removal struct {
 	waits bool // awaitSuccessors runs
 	// lines has a number for each node that has joined meanwhile. This node's messages above it were routed there, too.
-	lines map[membership.Node]uint64
-	subs  *subtrie.Trie[string] // of its sessions, by name; set by Removing
+	lines  map[membership.Node]uint64
+	subs   *subtrie.Trie[string] // of its sessions, by name; set by Removing
+	groups map[group][]string    // the members among its sessions; likewise
+}
+
+type group struct {
+	mountpoint string
+	share      mqtt.Share
 }
 
 // A node that was repaired or restored removes its former identity, and joins as a new member within joinWithin. The
@@ -119,7 +126,8 @@ func (r *Recovery) awaitSuccessors(x *removal) {
 // Removing is members.Events.Removing. It keeps the subscriptions for which messages wait.
 func (r *Recovery) Removing(p *peer.Peer) {
 	subs, log := subtrie.New[string](), gossip.Log{Node: p.ID, Durable: true}
-	r.removed[p.ID].subs = subs
+	groups := map[group][]string{}
+	r.removed[p.ID].subs, r.removed[p.ID].groups = subs, groups
 	stayed := map[string]bool{} // a session that has migrated gets its messages at its new node
 	r.table.Each(log, table.Session, 0, func(x gossip.Record) bool {
 		value, now := format.Read(x.Value), r.table.Ownership(x.Key)
@@ -129,6 +137,9 @@ func (r *Recovery) Removing(p *peer.Peer) {
 	r.table.Each(log, table.Subscription, 0, func(x gossip.Record) bool {
 		if name, sub, ok := parseSubscription(x); ok && sub.ShareName == "" && stayed[name] {
 			subs.Insert(format.ParseSession(name).Mountpoint, sub, name)
+		} else if ok && stayed[name] {
+			g := group{format.ParseSession(name).Mountpoint, mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}}
+			groups[g] = append(groups[g], name)
 		}
 		return true
 	})
@@ -137,7 +148,7 @@ func (r *Recovery) Removing(p *peer.Peer) {
 // Removed is members.Events.Removed. It passes the messages in the handoff queue to the sessions that have a new owner,
 // and keeps those for the others as orphans.
 func (r *Recovery) Removed(p *peer.Peer) {
-	subs, lines := r.removed[p.ID].subs, r.removed[p.ID].lines
+	subs, groups, lines := r.removed[p.ID].subs, r.removed[p.ID].groups, r.removed[p.ID].lines
 	delete(r.removed, p.ID)
 	var found subtrie.Result[string]
 	r.node.Go(func() {
@@ -164,6 +175,13 @@ func (r *Recovery) Removed(p *peer.Peer) {
 					r.migrator.Salvage(time.Now(), name, 0, c, m, d, &b.Store)
 				}
 			}
+		}, func(m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
+			for _, name := range groups[group{m.Mountpoint, *d.Share}] {
+				if r.table.Lookup(name).Node == 0 {
+					return r.migrator.KeepOrphan(name, m, d, b)
+				}
+			}
+			return false
 		})
 	})
 }
