@@ -395,7 +395,7 @@ var floods = []resource{
 			x.t.Cleanup(func() { _ = nc.Close() })
 			_, _ = io.WriteString(nc, request)
 		}
-		return x.work() == nil && x.counted("connections_refused") > 0
+		return timetest.Until(time.Minute, func() bool { return x.counted("connections_refused") > 2500 })
 	}},
 	{name: "all pools at once", restart: true, exhaust: func(x *tenant) bool {
 		for round := range 2 {
