@@ -94,6 +94,11 @@ func (r *Registry) Restore(now time.Time, rec *store.Session, kept StoredQueue, 
 	c, _ := r.locked(rec.Key)
 	defer c.Unlock()
 	c.restore(now, rec, kept, limits)
+	if kept.Sent > 0 && rec.Offline.IsZero() { // the session's next record says that the store has all identifiers
+		var b store.Batch
+		c.st.PutIdentifiers(&b)
+		r.commit(&b, nil)
+	}
 	r.Metrics.QueueInitializedFromStorage.Inc(1)
 	r.Metrics.DeliveriesRestored.Inc(int64(len(kept.Entries) + kept.More))
 	return c
