@@ -183,6 +183,9 @@ func New(cfg *Config, p Parts) (*Broker, error) {
 	return b, nil
 }
 
+// clusterBytes is about the memory that a node of a cluster needs for etcd, replicas and the buffers of its links.
+const clusterBytes = 96 << 20
+
 // compose returns a broker with its store, registry, routing table and server. chain returns the hooks, nil = those of
 // the broker itself.
 func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Chain) (*Broker, error) {
@@ -196,7 +199,13 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.Failovers.host = b
 	b.Tenants = p.tenants
 	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil }, DiskRoom: p.Pressure.DiskRoom}
-	b.Ledger.LimitTenants(func() int64 { _, limit := p.Pressure.Memory(); return limit })
+	b.Ledger.LimitTenants(func() int64 {
+		_, limit := p.Pressure.Memory()
+		if p.Shared != nil && p.Shared.Clustered() {
+			limit -= min(clusterBytes, limit/3)
+		}
+		return limit
+	})
 	if chain == nil {
 		chain = b.chain.Load
 	}
