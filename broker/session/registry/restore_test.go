@@ -6,9 +6,52 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/queue"
 	"github.com/lunemq/lunemq/broker/store"
 )
+
+// TestRead_Sent: of a long queue only the messages in flight are loaded. If the client was connected when the broker
+// ended, these are all up to the last one with an identifier. The store is not read any further.
+func TestRead_Sent(t *testing.T) {
+	const all, last = 5 * session.LoadPage, 3*session.LoadPage + 1
+	for _, c := range []struct {
+		offline       time.Time
+		last, entries int
+	}{
+		{time.Time{}, last, last},
+		{time.Now(), last, 1},
+		{time.Time{}, 1, 1},
+		{time.Time{}, 0, 0},
+	} {
+		reached := 0
+		read := func(f func(store.Entry) bool) ([]uint16, error) {
+			for n := 1; n <= all; n++ {
+				reached = n
+				e := store.Entry{Queued: mqtt.Queued{Number: uint64(n), Message: &mqtt.Message{Payload: []byte("x")}}}
+				if n == c.last {
+					e.PacketID = uint16(n)
+				}
+				if !f(e) {
+					break
+				}
+			}
+			return []uint16{7}, nil
+		}
+		sum, _ := store.Summarize(read)
+		reached = 0
+		k, err := Read(&store.Session{Offline: c.offline, Queue: sum}, read, queue.Limits{}, nil)
+		if reached > c.last+min(c.last, 1) {
+			t.Errorf("%+v: read up to message %d", c, reached)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(k.Entries) != c.entries || k.More != all-c.entries || k.Last != all || k.Sent != uint64(c.last) || len(k.Inbound) != 1 {
+			t.Errorf("%+v: %d entries, %d more, last %d, sent %d", c, len(k.Entries), k.More, k.Last, k.Sent)
+		}
+	}
+}
 
 // assignLog is a store that notes the entries which get a packet identifier.
 type assignLog struct {
