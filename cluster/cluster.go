@@ -46,6 +46,7 @@ type (
 const (
 	SessionMigrated = local.SessionMigrated
 	BacklogKept     = local.BacklogKept
+	OrderRestored   = local.OrderRestored
 )
 
 // Cluster is this node's part of the cluster. Safe for concurrent use.

@@ -175,6 +175,11 @@ type trigger struct {
 	act    func()
 }
 
+// onCopy runs act when the new owner begins to copy a client's session.
+func (p *trap) onCopy(id string, act func()) {
+	p.armed.Store(&trigger{store.PutRetained, format.Draft + format.SessionName(mqtt.SessionKey{ClientID: id}), act})
+}
+
 // onPrepare runs act when the new owner has copied a client's queue, before it asks the old owner to decide.
 func (p *trap) onPrepare(id string, act func()) {
 	p.armed.Store(&trigger{store.DropRetained, format.Draft + format.SessionName(mqtt.SessionKey{ClientID: id}), act})

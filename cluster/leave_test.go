@@ -266,7 +266,7 @@ func TestLeave_BothSides(t *testing.T) {
 		isolate(x, 2)
 		created(t, x.Node(1), "a").Close()
 		quiesce()
-		created(t, x.Node(2), "a")
+		forked(t, x, 2, "a")
 		for range 2 { // so this record has the greater epoch
 			found(t, x.Node(2)).Close()
 		}

@@ -99,7 +99,8 @@ func TestMigration_Killed(t *testing.T) {
 // TestMigration_NewOwnerStops: the new owner stops before it has copied the queue. The session stays with the old owner.
 func TestMigration_NewOwnerStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Start(t, 3)
+		var at trap
+		x := clustertest.Open(t, 3, clustertest.Options{Disk: at.disk})
 		id := homed(x.Node(1))
 		c, _ := x.Node(1).Connect(durable(id))
 		c.Subscribe(mqtt.ExactlyOnce, "a")
@@ -107,12 +108,13 @@ func TestMigration_NewOwnerStops(t *testing.T) {
 		other, _ := x.Node(2).Connect(durable("other"))
 		other.Subscribe(mqtt.ExactlyOnce, "a")
 		converge(x)
-		x.Cut(3, 2) // the migration waits a second for node 3
+		at.onCopy(id, func() { x.Cut(2, 1) })
 		begin(t, x.Node(2), durable(id))
 		synctest.Wait()
 		publishEach(t, pub, "x")
 		other.Take()
 		synctest.Wait()
+		x.Sever(1, 2)
 		x.Node(2).Stop()
 		x.Heal()
 		x.Node(2).Start()
@@ -131,13 +133,14 @@ func TestMigration_NewOwnerStops(t *testing.T) {
 // CONNECT does not take the session when the link is back.
 func TestMigration_ClientReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Open(t, 3, clustertest.Options{Failover: 5 * time.Second})
+		var at trap
+		x := clustertest.Open(t, 3, clustertest.Options{Disk: at.disk, Failover: 5 * time.Second})
 		id := homed(x.Node(1))
 		c, _ := x.Node(1).Connect(durable(id))
 		c.Subscribe(mqtt.ExactlyOnce, "a")
 		pub, _ := x.Node(3).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 		converge(x)
-		x.Cut(3, 2) // the migration waits a second for node 3
+		at.onCopy(id, func() { x.Cut(2, 1) })
 		earlier := begin(t, x.Node(2), durable(id))
 		pass(100 * time.Millisecond)
 		part(x, 1, 2)
@@ -327,7 +330,7 @@ func TestMigration_MemberOutOfDate(t *testing.T) {
 			x.Cut(1, n)
 			x.Cut(n, 1)
 		}
-		x.Cut(4, 2) // the migration waits a second for node 4
+		x.Cut(4, 2) // node 4 does not switch
 		c = begin(t, x.Node(2), durable(id))
 		synctest.Wait()
 		x.Slow(50 * time.Millisecond) // node 2's own records arrive before those of other nodes
@@ -423,7 +426,7 @@ func TestMigration_SharedKilled(t *testing.T) {
 		near, _ := x.Node(2).Connect(durable("near"))
 		far, _ := x.Node(3).Connect(durable("far"))
 		converge(x)
-		x.Cut(4, 2) // the migration waits a second for node 4
+		x.Cut(4, 2) // node 4 does not switch
 		begin(t, x.Node(2), durable(id))
 		synctest.Wait()
 		publishEach(t, near, "0", "1")

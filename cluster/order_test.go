@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -47,7 +48,7 @@ func TestOrder_PublisherChangesNodes(t *testing.T) {
 }
 
 // TestOrder_MemberJoins: a node joins just after a session has begun to migrate, and a client publishes there. The
-// migration waits for that node as for the others, so the order is kept.
+// order is kept.
 func TestOrder_MemberJoins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var at trap
@@ -57,13 +58,12 @@ func TestOrder_MemberJoins(t *testing.T) {
 		}
 		couple(x, 1, 3)
 		joined := make(chan struct{})
-		draft := format.Draft + format.SessionName(mqtt.SessionKey{ClientID: "c"})
-		at.armed.Store(&trigger{store.PutRetained, draft, func() {
+		at.onCopy("c", func() {
 			x.Node(4).Start()
 			pass(100 * time.Millisecond)
 			x.Slow(20 * time.Millisecond) // the way by the old owner takes longer than the direct one
 			close(joined)
-		}})
+		})
 		c := begin(t, x.Node(2), durable("c"))
 		<-joined
 		pub, _ := x.Node(4).Connect(packet.Connect{ClientID: "newcomer", CleanStart: true})
@@ -80,5 +80,130 @@ func TestOrder_MemberJoins(t *testing.T) {
 				t.Fatalf("got %d messages; message %d is not followed by its successor: %.10q", len(got), i-1, got[i:min(i+5, len(got))])
 			}
 		}
+	})
+}
+
+// steadily publishes the payloads to a with QoS 2, faster than links answer, and calls the actions before the payloads at their
+// indexes.
+func steadily(n *clustertest.Node, payloads []string, actions map[int]func()) {
+	for i, p := range payloads {
+		if act := actions[i]; act != nil {
+			act()
+		}
+		n.Inject(&mqtt.Message{Topic: "a", QoS: mqtt.ExactlyOnce, Payload: []byte(p)})
+		pass(5 * time.Millisecond)
+	}
+}
+
+// expectOrdered checks that a client receives exactly these messages, in this order.
+func expectOrdered(t *testing.T, c *brokertest.Client, want []string) {
+	t.Helper()
+	if got := receiveAll(t, c); !slices.Equal(got, want) {
+		t.Errorf("got %d messages, want %d in order: %v", len(got), len(want), got)
+	}
+}
+
+// TestOrder_SubscriberChangesNodes: the session leaves node 1 while the publisher's node 3 cannot reach that one, or the next
+// owner. The link returns under steady traffic.
+func TestOrder_SubscriberChangesNodes(t *testing.T) {
+	for _, cut := range []int{1, 2} {
+		for _, route := range [][]int{{2}, {2, 1}, {2, 4}, {2, 4, 1}, {2, 1, 2}, {4, 3}} {
+			for _, expiry := range []uint32{0, 3600} {
+				if expiry == 0 && len(route) > 1 {
+					continue
+				}
+				t.Run(fmt.Sprint(cut, route, expiry), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
+						x := clustertest.Open(t, 4, clustertest.Options{Latency: 20 * time.Millisecond})
+						c, _ := couple(x, 1, 3)
+						c.Close()
+						part(x, cut, 3)
+						actions := map[int]func(){100 * len(route): x.Heal}
+						for i, node := range route {
+							p := durable("c")
+							if i == len(route)-1 {
+								p.SessionExpiry = expiry
+							}
+							actions[10+100*i] = func() { c = begin(t, x.Node(node), p) }
+						}
+						want := numbers(100*len(route) + 300)
+						steadily(x.Node(3), want, actions)
+						expectOrdered(t, c, want)
+						atRest(t, x, 4)
+					})
+				})
+			}
+		}
+	}
+}
+
+// TestOrder_FaultBetweenMarks: a node crashes while the queue has a place reserved for late messages.
+func TestOrder_FaultBetweenMarks(t *testing.T) {
+	for _, killed := range []int{1, 2, 3} {
+		synctest.Test(t, func(t *testing.T) {
+			var at trap
+			x := clustertest.Open(t, 4, clustertest.Options{Disk: at.disk, Latency: 20 * time.Millisecond})
+			c, _ := couple(x, 1, 3)
+			c.Close()
+			at.armed.Store(&trigger{store.PutRetained, format.Segments, func() { x.Cut(3, 1) }})
+			want := numbers(200)
+			steadily(x.Node(3), want, map[int]func(){10: func() { begin(t, x.Node(2), durable("c")) }})
+			if at.armed.Load() != nil {
+				t.Fatal("no place was reserved")
+			}
+			unavailable(t, x.Node(4), durable("c")) // the session is pinned
+			x.Node(killed).Kill()
+			x.Heal()
+			x.Node(killed).Start()
+			converge(x)
+			expectOrdered(t, found(t, x.Node(4)), want)
+			atRest(t, x, 4)
+		})
+	}
+}
+
+// TestOrder_Lifo: a queue without order loses nothing when a place is reserved in it.
+func TestOrder_Lifo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 3, clustertest.Options{Latency: 20 * time.Millisecond, Set: []string{"queue_type=lifo"}})
+		c, _ := couple(x, 1, 3)
+		steadily(x.Node(3), numbers(200), map[int]func(){10: func() { c = begin(t, x.Node(2), durable("c")) }})
+		expect(t, c, numbers(200)...)
+		atRest(t, x, 3)
+	})
+}
+
+// TestOrder_SubscriptionIdentifier: messages keep it on every way to a session that migrates.
+func TestOrder_SubscriptionIdentifier(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 3, clustertest.Options{Latency: 20 * time.Millisecond})
+		c, _ := couple(x, 1, 3)
+		c.Send(&packet.Subscribe{PacketID: 9, SubscriptionID: 7, Topics: []packet.TopicFilter{{Filter: "a", QoS: mqtt.AtLeastOnce}}})
+		brokertest.Next[*packet.Suback](c)
+		steadily(x.Node(3), numbers(200), map[int]func(){10: func() { c = begin(t, x.Node(2), durable("c")) }})
+		brokertest.Next[*packet.Connack](c)
+		for range 200 {
+			if m := c.Take(); !slices.Equal(m.SubscriptionIDs, []uint32{7}) {
+				t.Fatalf("message %s has the identifiers %v", m.Payload, m.SubscriptionIDs)
+			}
+		}
+	})
+}
+
+// TestOrder_SilentMember: CONNACK does not wait for a third node.
+func TestOrder_SilentMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 3, clustertest.Options{Failover: 5 * time.Second})
+		p := durable(homed(x.Node(1)))
+		x.Node(1).Connect(p)
+		converge(x)
+		x.Cut(3, 1)
+		x.Cut(3, 2)
+		began := time.Now()
+		if _, ack := x.Node(2).Connect(p); !ack.SessionPresent || time.Since(began) > 50*time.Millisecond {
+			t.Errorf("got %+v after %v", ack, time.Since(began))
+		}
+		x.Heal()
+		atRest(t, x, 3)
 	})
 }

@@ -36,6 +36,27 @@ func created(t *testing.T, n *clustertest.Node, filters ...string) *brokertest.C
 	return c
 }
 
+// asSurvivor runs f while etcd takes all other nodes for dead. Without replicas, a node then creates sessions on its own. That is
+// the only way to a second session, apart from a node that rejoins.
+func asSurvivor(x *clustertest.Nodes, node int, f func()) {
+	blind := func(is bool) {
+		for i := range x.Node(node).Cluster.Members() {
+			x.Node(i + 1).Blind(is && i+1 != node)
+		}
+		pass(12 * time.Second)
+	}
+	blind(true)
+	f()
+	blind(false)
+}
+
+// forked is created at a node without a quorum.
+func forked(t *testing.T, x *clustertest.Nodes, node int, filter string) (c *brokertest.Client) {
+	t.Helper()
+	asSurvivor(x, node, func() { c = created(t, x.Node(node), filter) })
+	return c
+}
+
 // unavailable expects a node to refuse a client with Server unavailable.
 func unavailable(t *testing.T, n *clustertest.Node, p packet.Connect) {
 	t.Helper()
@@ -301,11 +322,13 @@ func TestRecovery_PacketIdentifierRanges(t *testing.T) {
 		for i := range at {
 			at[i] = half(1, i)
 		}
-		for i := range at {
-			if half(2, i) == at[i] {
-				t.Errorf("both nodes begin in half %d of the packet identifiers", at[i])
+		asSurvivor(x, 2, func() {
+			for i := range at {
+				if half(2, i) == at[i] {
+					t.Errorf("both nodes begin in half %d of the packet identifiers", at[i])
+				}
 			}
-		}
+		})
 	})
 }
 
@@ -320,7 +343,7 @@ func TestRecovery_BothSides(t *testing.T) {
 			isolate(x, 3)
 			created(t, x.Node(2), "a").Close()
 			pass(8 * time.Second)
-			c := created(t, x.Node(3), "a")
+			c := forked(t, x, 3, "a")
 			for range 2 { // so this record has the greater epoch
 				c = found(t, x.Node(3))
 			}
@@ -356,7 +379,7 @@ func TestRecovery_MemberCutOff(t *testing.T) {
 			pub, _ := x.Node(3).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 			quiesce()
 			isolate(x, 3)
-			c := created(t, x.Node(2), filter)
+			c := forked(t, x, 2, filter)
 			x.Heal()
 			isolate(x, 3)
 			pass(2 * time.Second) // node 1 abandons the session
@@ -390,7 +413,7 @@ func TestRecovery_NewGenerationHasMigrated(t *testing.T) {
 		}
 		partition()
 		part(x, 1, 3)
-		created(t, x.Node(3), "a").Close()
+		forked(t, x, 3, "a").Close()
 		created(t, x.Node(2), "a")
 		c := found(t, x.Node(1))
 		drained := make(chan struct{})
@@ -409,21 +432,5 @@ func TestRecovery_NewGenerationHasMigrated(t *testing.T) {
 			t.Errorf("got %q", got)
 		}
 		atRest(t, x, 4)
-	})
-}
-
-// TestRecovery_NoSecondSession: a node without a lease creates no persistent session, since it may not know the first one.
-func TestRecovery_NoSecondSession(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Open(t, 3, clustertest.Options{Failover: 15 * time.Second, FailoverAfter: 5 * time.Second})
-		converge(x)
-		isolate(x, 3)
-		created(t, x.Node(1), "a")
-		if _, ack := x.Node(3).TryConnect(durable("c")); ack != nil {
-			t.Errorf("got %+v", ack)
-		}
-		x.Heal()
-		converge(x)
-		found(t, x.Node(3))
 	})
 }

@@ -282,9 +282,11 @@ func TestLater_Session(t *testing.T) {
 				isolate(x, 3)
 				pass(time.Second)
 				var first *brokertest.Client
-				for range connections {
-					first = reconnect(t, x.Node(3), device(old == "persistent"))
-				}
+				asSurvivor(x, 3, func() {
+					for range connections {
+						first = reconnect(t, x.Node(3), device(old == "persistent"))
+					}
+				})
 				pass(time.Second)
 				c := reconnect(t, x.Node(2), durable("c"))
 				c.Subscribe(mqtt.ExactlyOnce, "a")

@@ -100,6 +100,9 @@ func (c *client) connect(p packet.Connect, wait time.Duration) (present bool, er
 		return false, err
 	}
 	c.add(history.Event{Kind: history.Opened, Present: ack.SessionPresent})
+	if c.expiry == neverExpires {
+		c.add(history.Event{Kind: history.Known})
+	}
 	return ack.SessionPresent, nil
 }
 

@@ -8,7 +8,6 @@
 //	faults.go, resize.go    faults, joins and removals
 //	workloads.go, client.go clients and features
 //	health.go               recovery and the final state
-//	expected.go             known defects
 //	history                 typed events and their checks
 //	sched, simnet, simos    the deterministic scheduler, the network, and the disk with broker.System
 //	simulate                the program behind make simulate

@@ -339,17 +339,13 @@ func (p *process) add(e history.Event) {
 
 // observe implements cluster.Parts.Observe.
 func (p *process) observe(e cluster.Event) {
-	x := history.Event{Client: e.Session.ClientID, Node: nodeNumber(e.Node)}
 	switch e.Kind {
 	case cluster.SessionMigrated:
-		x.Kind = history.Migrated
+		p.add(history.Event{Kind: history.Migrated, Client: e.Session.ClientID, Node: nodeNumber(e.Node)})
 	case cluster.BacklogKept:
 		p.machine.w.report.cover("backlogs in transit")
-		return
-	}
-	p.add(x)
-	for _, name := range e.NotAwaited {
-		p.add(history.Event{Kind: history.Bypassed, Client: x.Client, Node: nodeNumber(name)})
+	case cluster.OrderRestored:
+		p.machine.w.report.cover("messages put back in order")
 	}
 }
 

@@ -80,7 +80,7 @@ func (s forgetful) Commit(b *store.Batch, done func(error)) {
 	s.Store.Commit(b, done)
 }
 
-// withoutFaults runs three nodes in another process, and returns the unexpected failures.
+// withoutFaults runs three nodes in another process, and returns the failures.
 func withoutFaults(t *testing.T, args ...string) []history.Failure {
 	t.Helper()
 	seed := 0
@@ -94,7 +94,7 @@ func withoutFaults(t *testing.T, args ...string) []history.Failure {
 	if err != nil || json.Unmarshal(out, &res) != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	return slices.DeleteFunc(res.Failures, func(f history.Failure) bool { return f.Expected != "" })
+	return res.Failures
 }
 
 var checkPlanted = flag.Bool("planted", false, "run TestPlantedBugs_AreFound, which needs the deterministic runtime")
@@ -118,15 +118,5 @@ func TestPlantedBugs_AreFound(t *testing.T) {
 				t.Errorf("got %v, want %s", got, bug.rule)
 			}
 		})
-	}
-}
-
-// TestKnownDefects_AreDocumented: the simulation accepts no failure that users are not told of.
-func TestKnownDefects_AreDocumented(t *testing.T) {
-	page := string(must(os.ReadFile("../../docs/concepts/cluster-guarantees.md")))
-	for _, d := range knownDefects {
-		if !strings.Contains(page, "`"+d.name+"`") {
-			t.Errorf("cluster-guarantees.md does not describe %s", d.name)
-		}
 	}
 }

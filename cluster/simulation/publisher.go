@@ -44,7 +44,6 @@ func (c *client) publish(routes ...route) {
 func (p *publisher) run() {
 	w := p.w
 	p.reconnect(packet.Connect{})
-	p.add(history.Event{Kind: history.Known})
 	w.setup.Done()
 	for !w.over.Load() || len(p.open) > 0 {
 		open := p.receive(w.burst(p.rand, 1), p.handle)

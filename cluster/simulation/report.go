@@ -80,13 +80,12 @@ func (w *world) result() history.Result {
 	fmt.Fprintln(hash, rand.Uint64()) // differs if the schedule does, even where no client has noticed
 	res.Hash = fmt.Sprintf("%x", hash.Sum(nil)[:8])
 	for _, f := range w.report.findings {
-		expected := expectedFailure(events, f)
-		i := slices.IndexFunc(res.Failures, func(x history.Failure) bool { return x.Rule == f.Rule && x.Expected == expected })
+		i := slices.IndexFunc(res.Failures, func(x history.Failure) bool { return x.Rule == f.Rule })
 		if i >= 0 {
 			res.Failures[i].More++
 			continue
 		}
-		res.Failures = append(res.Failures, history.Failure{Finding: f, Expected: expected, Timeline: history.Timeline(events, f)})
+		res.Failures = append(res.Failures, history.Failure{Finding: f, Timeline: history.Timeline(events, f)})
 	}
 	return res
 }

@@ -89,20 +89,14 @@ func (w *world) expiry() {
 	gone := make(chan *client, 1000)
 	w.spawn("expiring", 8, func(c *client) {
 		c.expiry = uint32(sessionExpiry / time.Second)
-		began, subscribed := time.Now(), false
+		began := time.Now()
 		c.reconnect(packet.Connect{})
 		_ = c.conn.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "t/expiring", QoS: mqtt.AtLeastOnce}}})
-		c.receive(w.burst(c.rand, 2), func(p packet.Packet) {
-			if ack, is := p.(*packet.Suback); is {
-				subscribed = !ack.Codes[0].IsError()
-			}
-		})
+		c.receive(w.burst(c.rand, 2), ignore)
 		c.close()
 		time.Sleep(time.Until(w.burst(c.rand, 10)))
-		first := c.node
 		present := c.reconnect(packet.Connect{})
-		known := subscribed && (w.plan.Replicas > 1 || !history.Apart(w.history.Events(), first, c.node)) // see the exception for unreplicated nodes
-		if !present && known && time.Since(began) < sessionExpiry && !skewed {
+		if !present && time.Since(began) < sessionExpiry && !skewed {
 			w.report.addFindings(history.Finding{Rule: Expiry, Client: c.id, Text: "the session of " + c.id + " has ended early"})
 		}
 		c.close()

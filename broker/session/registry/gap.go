@@ -49,6 +49,11 @@ func (v Migrations) OpenGap(key mqtt.SessionKey, limits queue.Limits, gap func(l
 				c.offline = unique.Make(limits)
 				c.keepBacklog()
 			}
+			if !c.st.Recorded() { // it was resumed without expiry, and messages behind a gap are only in the store
+				var b store.Batch
+				c.st.PutAs(&b, c.st.Record())
+				v.r.commit(&b, nil)
+			}
 		}
 	})
 	return found

@@ -57,7 +57,7 @@ func FuzzWire(f *testing.F) {
 		}, func(p []byte) (received, error) { return parseMessage(now, p, new(uint64), "a") }),
 		codec(f, &ownership.Message{Type: ownership.Grant, Client: "m\x00c", ID: 4, Revision: 5, Epoch: 6, Present: true, Stamp: gossip.Stamp{Epoch: 1, Clock: 2, Node: 3}},
 			(*ownership.Message).Marshal, ownership.Parse),
-		codec(f, &migration.Message{Type: migration.Ready, Client: "c", ID: 1, Body: migration.Payload{Waited: 1}, Paths: migration.Paths{3: {{Line: 2}}}, Former: []migration.Former{{Node: 4, ID: 5}}},
+		codec(f, &migration.Message{Type: migration.Ready, Client: "c", ID: 1, Body: migration.Payload{Waited: 1}, Paths: migration.Paths{3: {Line: 2}}, Former: []migration.Former{{Node: 4, ID: 5}}},
 			(*migration.Message).Marshal, migration.ParseMessage),
 		codec(f, &store.Session{Username: "u", Expiry: time.Hour, Offline: now, Will: will, Subscriptions: []mqtt.Subscription{{ShareName: "g", Filter: "a/+", QoS: 2, ID: 7}}},
 			func(x *store.Session) []byte { return format.AppendSession(nil, x) },

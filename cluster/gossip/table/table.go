@@ -20,12 +20,14 @@ import (
 //	LiveRoute        volatile  mountpoint 0 share 0 filter  QoS, members online; for sessions without expiry
 //	PersistentRoute  durable   the same                     the same, for persistent sessions
 //	Subscription     durable   name 0 filter                options; read if the session's node is removed
+//	Claim            durable   name                         none; the node is creating that session
 //	Retained         durable   mountpoint 0 topic           the message
 //	Session          both      name                         see Ownership
 const (
 	LiveRoute       gossip.Kind = 1
 	PersistentRoute gossip.Kind = 2
 	Subscription    gossip.Kind = 3
+	Claim           gossip.Kind = 5
 	Retained                    = gossip.Shared | 2
 	Session                     = gossip.Shared | 4
 )
@@ -262,6 +264,14 @@ func (t *Table) reached(a *awaited) bool {
 
 // Await waits until this node has applied and stored the records that the node from has. It takes the lock.
 func (t *Table) Await(ctx context.Context, from membership.Node, m Marks) error {
+	if err := t.Reach(ctx, from, m); err != nil {
+		return err
+	}
+	return t.node.Commit(&store.Batch{})
+}
+
+// Reach is Await without the wait for the store.
+func (t *Table) Reach(ctx context.Context, from membership.Node, m Marks) error {
 	a := &awaited{m, make(chan struct{})}
 	t.Lock()
 	if !t.reached(a) {
@@ -274,7 +284,7 @@ func (t *Table) Await(ctx context.Context, from membership.Node, m Marks) error 
 	t.Unlock()
 	select {
 	case <-a.done:
-		return t.node.Commit(&store.Batch{})
+		return nil
 	case <-ctx.Done():
 		t.Lock()
 		defer t.Unlock()

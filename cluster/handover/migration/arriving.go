@@ -1,6 +1,9 @@
 package migration
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Connect says that a client has connected here. owner is the node that has its session, as far as is known. The
 // answer is Admit, Refuse or Absent.
@@ -85,171 +88,61 @@ func (m *Machine) answered(s *session, x *Message) {
 	case Moved, Retry:
 		m.ask(s, x.Node, a.From)
 	case Ready:
-		m.gather(s, x)
-	case Marked:
-		m.marked(s, x)
+		s.stage, a.Paths, a.Former = copying, x.Paths, x.Former
+		m.do(s, Subscribe).Message = *x
+		m.send(s, a.From, Message{Type: Fetch, ID: a.ID})
+	case Pinned:
+		s.pinned = x.ID
 	case Queue:
 		if s.stage != copying { // the link ended as the transfer completed, and the copy has been deleted
 			return
 		}
 		s.stage = prepared
-		m.save(s, Prepare).Message = *x
-		m.send(s, a.From, Message{Type: Release, ID: a.ID, Number: x.Number, Paths: a.Paths})
+		e := m.save(s, Prepare)
+		e.Message, e.Reserve = *x, s.loop() != 0
+		m.send(s, a.From, Message{Type: Release, ID: a.ID, Number: x.Number})
 	case Refused:
 		m.drop(s)
 		m.do(s, Refuse)
 	case Released:
-		m.own(s, x.Returns)
+		m.own(s)
 	}
 }
 
-// marked notes that the messages of a member have come to the old owner.
-func (m *Machine) marked(s *session, x *Message) {
-	if s.stage == gathering {
-		s.Arrival.Paths[x.Member].mark(x)
-		m.announce(s, x.Member)
-	}
-}
-
-// gather has this node take part in routing for a session as the old owner describes it.
-func (m *Machine) gather(s *session, x *Message) {
+// loop returns Record.Loop for a session that is about to arrive.
+func (s *session) loop() Node {
 	a := s.Arrival
-	s.stage, a.Former, a.Paths = gathering, slices.Clone(x.Former), Paths{}
-	for _, n := range m.members {
-		a.Paths[n] = x.Paths[n].after(Former{a.From, a.ID})
+	if s.Next != a.From && !slices.ContainsFunc(a.Former, func(f Former) bool { return f.Node == s.Next }) {
+		return 0 // this node forwards nothing that counts
 	}
-	m.do(s, Subscribe).Message = *x
-	if len(x.Returns) > 0 { // the paths stay as they are
-		m.fetch(s)
-		return
-	}
-	m.do(s, Timer).ID = a.ID
-	m.announceAll(s)
-}
-
-// include adds paths for members that have joined since the Ready. Without one, a member would be awaited but not
-// asked for its Line, and its messages would lose their order.
-func (a *Arrival) include(members []Node) {
-	for _, n := range members {
-		if p := a.Paths[n]; p == nil {
-			a.Paths[n] = p.after(Former{a.From, a.ID})
+	for _, p := range a.Paths {
+		if p.By.Node != 0 {
+			return s.Next
 		}
 	}
+	return 0
 }
 
-// awaits reports whether the queue has to wait for a member's Mark, so that its messages keep their order.
-func (m *Machine) awaits(s *session, n Node) bool { return m.linked[n] && !s.Arrival.Paths[n].direct() }
-
-func (m *Machine) fetch(s *session) {
-	s.stage = copying
-	m.send(s, s.Arrival.From, Message{Type: Fetch, ID: s.Arrival.ID})
-}
-
-// own makes this node the owner.
-func (m *Machine) own(s *session, returns []uint64) {
-	a, next := s.Arrival, s.Next
-	s.Record = Record{ID: a.ID, Paths: Paths{}, Returns: slices.Clone(returns)}
+// own makes this node the owner. The messages of all members continue to come by way of earlier owners.
+func (m *Machine) own(s *session) {
+	a := s.Arrival
+	previous := Former{a.From, a.ID}
+	s.Record = Record{ID: a.ID, Paths: Paths{}, Loop: s.loop()}
 	for _, n := range m.members {
-		p := a.Paths[n]
-		if p.direct() {
-			p = Path{{Line: open}}
-		} else if p == nil { // it has joined since
-			p = p.after(Former{a.From, a.ID})
-		}
-		s.Paths[n] = p
+		s.Paths[n] = Path{By: cmp.Or(a.Paths[n].By, previous)}
 	}
 	again := func(f Former) bool { return f.Node == a.From || f.Node == m.self }
-	s.Former = append(slices.DeleteFunc(a.Former, again), Former{a.From, a.ID})
-	s.stage = asking
+	s.Former = append(slices.DeleteFunc(slices.Clone(a.Former), again), previous)
+	s.stage, s.reported = asking, 0
 	s.prune(m.gone)
-	// Else next has been forgotten, as this node will be: nothing that counts is on its way by it.
-	returning := slices.ContainsFunc(s.Former, func(f Former) bool { return f.Node == next })
-	if returning {
-		s.Returns = append(s.Returns, a.ID)
-	}
 	m.save(s, Own)
-	if returning { // behind what this node has passed on until now
-		m.send(s, next, Message{Type: Mark, ID: a.ID, Owner: true})
-	}
+	m.do(s, Admit)
+	m.send(s, s.Loop, Message{Type: Return, ID: s.ID})
 	for _, f := range s.Former {
-		if f.Node != a.From { // which has all subscriptions
+		if f != previous { // which has all subscriptions
 			m.send(s, f.Node, Message{Type: Subscribed, ID: f.ID})
 		}
 	}
-	m.do(s, Admit)
-	m.limitWait(s)
+	m.reportPinned(s)
 	m.announceAll(s)
-}
-
-// confirming returns the migration that members have to confirm, and the paths that follow from that. While the session
-// leaves there is none: the next owner goes by the paths as they were.
-func (m *Machine) confirming(s *session) (id uint64, p Paths) {
-	switch a := s.Arrival; {
-	case a != nil && s.stage == gathering:
-		return a.ID, a.Paths
-	case a != nil || s.Next != 0 || s.leaving.from != 0 || len(s.Returns) > 0:
-		return 0, nil
-	}
-	return s.ID, s.Paths
-}
-
-// announce asks a member for what is missing: its Line, and then a Mark for each Leg.
-func (m *Machine) announce(s *session, n Node) {
-	id, paths := m.confirming(s)
-	if p := paths[n]; p != nil && (s.Arrival == nil || !p.direct()) {
-		m.send(s, n, Message{Type: Announce, ID: id, Node: p.missing(), Owner: s.Arrival == nil})
-	}
-}
-
-func (m *Machine) announceAll(s *session) {
-	for _, n := range m.members {
-		m.announce(s, n)
-	}
-}
-
-// line notes from which number on a member sends the session's messages here.
-func (m *Machine) line(s *session, from Node, x *Message) {
-	id, paths := m.confirming(s)
-	p := paths[from]
-	switch {
-	case p == nil, x.ID != id, x.Owner != (s.Arrival == nil):
-	case p[len(p)-1].By != Former{}:
-		// A later message may have come by the other way already, or was not kept.
-		p[len(p)-1].Line = max(x.Number, s.seen[from])
-		paths[from] = append(p, Leg{Line: open})
-		if x.Owner {
-			m.save(s, Save)
-		}
-		m.announce(s, from)
-	case x.Owner && p.direct():
-		if delete(s.Paths, from); len(s.Paths) == 0 { // until then a restart only repeats the Announce
-			m.finish(s)
-		}
-	}
-}
-
-// mark notes that messages have come: all that a node had passed on, or a member's up to a number. An earlier owner
-// passes the Mark on.
-func (m *Machine) mark(s *session, x *Message) {
-	switch {
-	case s.Next != 0:
-		m.send(s, s.Next, *x)
-	case x.Owner:
-		if i := slices.Index(s.Returns, x.ID); i >= 0 {
-			s.Returns = slices.Delete(slices.Clone(s.Returns), i, i+1)
-			m.save(s, Save)
-			m.announceAll(s)
-		}
-	case s.leaving.from != 0:
-		if s.leaving.id == x.ID {
-			m.send(s, s.leaving.from, Message{Type: Marked, ID: x.ID, Node: x.Node, Member: x.Member, Number: x.Number})
-		}
-	case m.owns(s):
-		id, paths := m.confirming(s)
-		if p := paths[x.Member]; p != nil && id == x.ID {
-			p.mark(x)
-			m.save(s, Save)
-			m.announce(s, x.Member)
-		}
-	}
 }

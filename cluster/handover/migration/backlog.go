@@ -1,6 +1,9 @@
 package migration
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // Backlog lists the parts of a session's queue that earlier owners still store. It belongs to the session: the owner
 // stores it, and it migrates with the queue. Immutable; nil is empty. See the package documentation for the rules.
@@ -53,6 +56,28 @@ func (b *Backlog) Split(holder Former, after, upTo uint64, messages, bytes int) 
 		}
 		add(upTo)
 	})
+}
+
+// A place for late messages has room for lateMessages. The holder gives them any ascending numbers up to LateEnd.
+const (
+	lateMessages = 1 << 30
+	LateEnd      = math.MaxInt64
+)
+
+// Reserve returns the Backlog with a place for late messages behind the queue's last number. holder is the owner, with an ID
+// that is new. It stores these messages like a backlog, and fetches them from itself once they are complete.
+func (b *Backlog) Reserve(holder Former, last uint64) *Backlog {
+	return b.edit(func(x *Backlog) {
+		x.Due = append(x.Due, Segment{Holder: holder, To: LateEnd, After: last, UpTo: last + lateMessages})
+	})
+}
+
+// Reserved returns the holder of the last segment if that is from Reserve, and otherwise zero.
+func (b *Backlog) Reserved() Former {
+	if b == nil || b.Due[len(b.Due)-1].To != LateEnd {
+		return Former{}
+	}
+	return b.Due[len(b.Due)-1].Holder
 }
 
 // Advance returns the Backlog after a page of the first segment that is due: messages entries of bytes in all, up to the

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
 // This file adds backlogs in transit to the world of the simulation. A page has one message.
@@ -66,6 +68,27 @@ func (w *world) keepRemainder(i int, id uint64) {
 	n.staying = remainder{}
 }
 
+// reserve returns a backlog with a place for late messages, and the new last number of its queue.
+func (w *world) reserve(i int, b *Backlog, last uint64) (*Backlog, uint64) {
+	w.places++
+	return b.Reserve(Former{Node(i), w.places}, last), last + lateMessages
+}
+
+// keepLate stores a message for that place.
+func (w *world) keepLate(i int, x message) {
+	n := &w.nodes[i]
+	id := n.backlog.Reserved().ID
+	n.remainders = slices.Clone(n.remainders)
+	k := slices.IndexFunc(n.remainders, func(r remainder) bool { return r.id == id })
+	if k < 0 {
+		k, n.remainders = len(n.remainders), append(n.remainders, remainder{id: id})
+	}
+	r := &n.remainders[k]
+	x.place = uint64(len(r.queue) + 1)
+	r.queue = append(slices.Clip(r.queue), x)
+	w.late++
+}
+
 // behindGap reports whether a message must wait for the backlog.
 func (w *world) behindGap(i int, x message) bool {
 	b := w.nodes[i].backlog
@@ -80,7 +103,7 @@ func (w *world) transfer(i int) (what string, f func(w *world)) {
 	case n.page.of != nil:
 		return "stores a page", func(w *world) { w.storePage(i) }
 	case b == nil || w.frozen(i):
-	case len(b.Due) > 0:
+	case len(b.Due) > 1 || !n.m.State(client).Reserved || w.planted == "a reserved place is closed early":
 		if w.linked(i, int(b.Due[0].Holder.Node)) {
 			return "fetches a page", func(w *world) { w.fetchPage(i) }
 		}
@@ -171,9 +194,9 @@ func (w *world) dropRemainder(i int, x *Message) {
 // appendBacklog appends what decides about the transfer to the key of a world.
 func (n *node) appendBacklog(b []byte) []byte {
 	b = n.nextBacklog.appendKey(n.backlog.appendKey(b))
-	b = appendNumbers(b, n.last, n.nextLast, n.staying.id, n.page.through, bit(n.page.of == n.backlog), uint64(len(n.remainders)))
+	b = wire.AppendUvarints(b, n.last, n.nextLast, n.staying.id, n.page.through, uint64(flag8(n.page.of == n.backlog)), uint64(len(n.remainders)))
 	for _, r := range n.remainders {
-		b = appendMessages(appendNumbers(b, r.id), r.queue)
+		b = appendMessages(wire.AppendUvarints(b, r.id), r.queue)
 	}
 	return appendMessages(b, n.page.messages)
 }
@@ -191,7 +214,7 @@ func roam(seed int, planted string) *world {
 	choose := chooser(r)
 	n := func(most int) int8 { return int8(r.IntN(most + 1)) }
 	w := newWorld(budget{nodes: 3 + n(1), publish: n(12), connect: 1 + n(7), clean: n(3) / 3, expire: n(7) / 7, leave: n(1), split: 9})
-	if w.planted = planted; seed%3 > 0 { // without faults, order is strict
+	if w.planted = planted; seed%3 > 0 {
 		w.left.kill, w.left.cut, w.left.early = n(3), n(3), n(1)
 	}
 	for range 4 + r.IntN(14) {
@@ -213,21 +236,24 @@ func roam(seed int, planted string) *world {
 // TestSimulation_Backlog: a backlog in transit arrives complete, in order and once, wherever the client goes and
 // whichever node or link fails.
 func TestSimulation_Backlog(t *testing.T) {
-	fetched := 0
+	fetched, late := 0, 0
 	for seed := *first; seed < *first+*seeds/4; seed++ {
 		w := roam(seed, "")
+		late += w.late
 		if fetched += w.fetched; w.wrong != "" {
 			t.Fatalf("seed %d: %s\n%s", seed, w.wrong, w.trace)
 		}
 	}
-	if fetched < *seeds/2 {
-		t.Errorf("only %d messages were fetched", fetched)
+	if fetched < *seeds/2 || late == 0 {
+		t.Errorf("only %d messages were fetched, %d of them late", fetched, late)
 	}
 }
 
 // TestSimulation_Planted: the simulation notices nodes that break a rule of the transfer.
 func TestSimulation_Planted(t *testing.T) {
 	for planted, want := range map[string]string{
+		"late messages go to the end":                     "comes behind",
+		"a reserved place is closed early":                "has a backlog in transit",
 		"new messages do not wait":                        "comes behind",
 		"the transfer continues while the session leaves": "is there 0 times",
 		"the holder deletes a page that it has sent":      "is there 0 times",

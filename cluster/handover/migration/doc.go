@@ -9,14 +9,13 @@
 //	new owner B                                              old owner A
 //	            -- Ask ------------------------------------> ends the connection, goes on receiving
 //	            <------------------------------------ Ready -- subscriptions, paths
-//	gathering   -- Announce --> each member
-//	            <-- Line, and Mark by way of A -- each member
-//	            <----------------------------------- Marked -- for each Mark
 //	copying     -- Fetch ---------------------------------->
 //	            <------------------------------------ Queue -- B commits it, see Backlogs
 //	prepared    -- Release --------------------------------> one entry: session deleted, Next = B    <- the decision
-//	owned       <--------------------------------- Released -- passes on what still arrives
+//	owned       <--------------------------------- Released -- forwards what still arrives
+//	            B serves the client; the rest happens in the background
 //	            -- Announce --> each member
+//	            <-- Mark, by way of A -- each member
 //	            -- Forget ---------------------------------> forgotten
 //
 // An entry is one commit of the store. A has everything until the decision. So a failure loses nothing:
@@ -28,20 +27,22 @@
 //
 // # One delivery of each message counts
 //
-// While a session migrates, members send its messages to several nodes. A member that knows the subscriptions at B says
-// so with a number, its Line. Messages up to the Line reach the session by way of A, later ones directly; other
-// deliveries are dropped. The member's Mark follows all messages up to the Line, so none of them can come later.
+// Only A and B take part in the decision. After it, members send the session's messages to both, and at first only the
+// deliveries by way of A count. Each member switches to the direct way on its own (path.go), however late. The session may
+// move on meanwhile: Record.Paths and Record.Former go with it.
 //
-// The queue is copied when all linked members have sent their Marks, which keeps the order of messages. A member that
-// does not answer within a second, or joins when the copying has begun, delays no migration. Its messages go on coming
-// by way of A, perhaps behind newer ones, until it answers. A path says through which nodes a member's messages reach
-// the session. The session may move on meanwhile: Record.Paths and Record.Former go with it. A passes on only the
-// messages of such members, once its decision is committed; Record.Onward names them.
+// A member that knows the subscriptions at B sends a Mark by way of A, behind its messages up to a number. If B has seen no
+// newer message, it counts the direct deliveries from then on. Otherwise the newest one becomes the Line of the path.
+// Messages up to the Line still count by way of A, and a second Mark says that they have come.
 //
-// If the session returns to A before A has forgotten it, A sends a Mark behind all that it has passed on. Until that is
-// back, the paths stay as they are. Another node that asks for the session waits for it, but no longer than a second. A
-// may then be an earlier owner twice. Delivery.By tells the two apart: it names the migration by which the session
-// left.
+// # Order
+//
+// Messages of one member take two ways at once in two cases: between its two Marks, and when a session returns to an earlier
+// owner, until a Return has followed what that node had forwarded. In both, the owner reserves a place in the queue for the
+// older messages, and the client gets nothing behind it. The session is pinned meanwhile: it does not migrate. The first Mark
+// has shown that the way is open, so this takes long only if a fault begins within it.
+//
+// A node may be an earlier owner twice. Delivery.By tells the two apart: it names the migration by which the session left.
 //
 // # Backlogs
 //
@@ -59,9 +60,10 @@
 // # What the caller has to do
 //
 //   - Complete the effects of a client in their order. Commit a logged message with the entry before it.
-//   - Answer Announce when the sender's subscriptions are stored here and, from an owner, its ownership record. Read the number
+//   - Answer Announce when the sender's subscriptions and ownership record are stored here. Read the number
 //     with local.Node.Line. Numbers grow, also over restarts.
-//   - Give each delivery for a session that is or was here to Machine.Take, and for one on its way here to Machine.Gather.
+//   - Give each delivery for a session that is or was here to Machine.Take, and a forwarded one also to Machine.Late.
+//   - Give the owner a Mark or Return only when the messages ahead of it are committed.
 //   - Have an earlier owner take part in routing until Withdraw: messages come by way of it. A new subscription applies
 //     to a member's messages as soon as the member knows it from the nodes on their path. With replicas the SUBACK
 //     waits for that, see Machine.FormerOwners. Without, it may come earlier.
@@ -92,5 +94,5 @@
 //
 // Spec: MQTT 5.0 §3.1.4 (takeover), §4.3 (delivery), §4.6 (order).
 //
-// Read first: message.go, then leaving.go and arriving.go.
+// Read first: message.go, then leaving.go, arriving.go and path.go.
 package migration

@@ -1,7 +1,6 @@
 package migration
 
 import (
-	"encoding/binary"
 	"errors"
 	"maps"
 	"slices"
@@ -13,14 +12,14 @@ var errFormat = errors.New("migration: malformed message or record")
 
 // Append appends the record in its stored form, the one that ParseRecord reads:
 //
-//	ID | Next | Paths | Onward | Former | Returns | and if there is an Arrival: ID | From | Paths | Former
+//	ID | Next | Paths | Onward | Former | Loop | and if there is an Arrival: ID | From | Paths | Former
 //
 // Numbers are varints. Before a list is its length.
 func (r *Record) Append(b []byte) []byte {
-	b = appendFormer(appendPaths(appendPaths(appendNumbers(b, r.ID, uint64(r.Next)), r.Paths), r.Onward), r.Former)
-	b = appendList(b, r.Returns)
+	b = appendNodes(appendPaths(wire.AppendUvarints(b, r.ID, uint64(r.Next)), r.Paths), r.Onward)
+	b = wire.AppendUvarints(appendFormer(b, r.Former), uint64(r.Loop))
 	if a := r.Arrival; a != nil {
-		b = appendFormer(appendPaths(appendNumbers(b, a.ID, uint64(a.From)), a.Paths), a.Former)
+		b = appendFormer(appendPaths(wire.AppendUvarints(b, a.ID, uint64(a.From)), a.Paths), a.Former)
 	}
 	return b
 }
@@ -28,12 +27,12 @@ func (r *Record) Append(b []byte) []byte {
 // ParseRecord reads what Record.Append has written.
 func ParseRecord(b []byte) (r Record, err error) {
 	d := &wire.Reader{Rest: b}
-	r = Record{ID: d.Uvarint(), Next: Node(d.Uvarint()), Paths: readPaths(d), Onward: readPaths(d)}
-	r.Former, r.Returns = readFormer(d), readList(d)
+	r = Record{ID: d.Uvarint(), Next: Node(d.Uvarint()), Paths: readPaths(d), Onward: readNodes(d)}
+	r.Former, r.Loop = readFormer(d), Node(d.Uvarint())
 	if len(d.Rest) > 0 {
 		r.Arrival = &Arrival{ID: d.Uvarint(), From: Node(d.Uvarint()), Paths: readPaths(d), Former: readFormer(d)}
 	}
-	if !d.Complete() {
+	if !d.Complete() || r.Loop != 0 && len(r.Former) == 0 {
 		return Record{}, errFormat
 	}
 	return r, nil
@@ -54,39 +53,17 @@ func ParseMessage(b []byte) (*Message, error) {
 	if err := wire.Unmarshal(b, x); err != nil {
 		return nil, err
 	}
-	if x.Type == 0 || x.Type > Fetched || x.Paths == nil {
+	if x.Type == 0 || x.Type > Fetched || x.Paths == nil || x.Type == Announce && x.Node == 0 {
 		return nil, errFormat
-	}
-	for _, p := range x.Paths {
-		if len(p) == 0 { // see Path
-			return nil, errFormat
-		}
 	}
 	x.Body = x.Payload
 	return &x.Message, nil
 }
 
-func appendNumbers(b []byte, numbers ...uint64) []byte {
-	for _, n := range numbers {
-		b = binary.AppendUvarint(b, n)
-	}
-	return b
-}
-
-func bit(is bool) uint64 {
-	if is {
-		return 1
-	}
-	return 0
-}
-
 func appendPaths(b []byte, p Paths) []byte {
-	b = appendNumbers(b, uint64(len(p)))
+	b = wire.AppendUvarints(b, uint64(len(p)))
 	for _, n := range slices.Sorted(maps.Keys(p)) {
-		b = appendNumbers(b, uint64(n), uint64(len(p[n])))
-		for _, l := range p[n] {
-			b = appendNumbers(b, uint64(l.By.Node), l.By.ID, l.Line, bit(l.Done))
-		}
+		b = wire.AppendUvarints(b, uint64(n), uint64(p[n].By.Node), p[n].By.ID, p[n].Line)
 	}
 	return b
 }
@@ -94,21 +71,16 @@ func appendPaths(b []byte, p Paths) []byte {
 func readPaths(d *wire.Reader) Paths {
 	p := Paths{}
 	for count := d.Uvarint(); count > 0 && !d.Bad; count-- {
-		n, legs := Node(d.Uvarint()), d.Uvarint()
-		if legs == 0 { // see Path
-			d.Fail()
-		}
-		for ; legs > 0 && !d.Bad; legs-- {
-			p[n] = append(p[n], Leg{Former{Node(d.Uvarint()), d.Uvarint()}, d.Uvarint(), d.Uvarint() != 0})
-		}
+		n := Node(d.Uvarint())
+		p[n] = Path{Former{Node(d.Uvarint()), d.Uvarint()}, d.Uvarint()}
 	}
 	return p
 }
 
 func appendFormer(b []byte, list []Former) []byte {
-	b = appendNumbers(b, uint64(len(list)))
+	b = wire.AppendUvarints(b, uint64(len(list)))
 	for _, f := range list {
-		b = appendNumbers(b, uint64(f.Node), f.ID)
+		b = wire.AppendUvarints(b, uint64(f.Node), f.ID)
 	}
 	return b
 }
@@ -120,13 +92,17 @@ func readFormer(d *wire.Reader) (list []Former) {
 	return list
 }
 
-func appendList(b []byte, list []uint64) []byte {
-	return appendNumbers(appendNumbers(b, uint64(len(list))), list...)
+func appendNodes(b []byte, list []Node) []byte {
+	b = wire.AppendUvarints(b, uint64(len(list)))
+	for _, n := range list {
+		b = wire.AppendUvarints(b, uint64(n))
+	}
+	return b
 }
 
-func readList(d *wire.Reader) (list []uint64) {
+func readNodes(d *wire.Reader) (list []Node) {
 	for count := d.Uvarint(); count > 0 && !d.Bad; count-- {
-		list = append(list, d.Uvarint())
+		list = append(list, Node(d.Uvarint()))
 	}
 	return list
 }

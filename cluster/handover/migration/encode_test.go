@@ -9,11 +9,11 @@ import (
 
 // TestEncode: records and messages are read as they were written. Without their end they are refused.
 func TestEncode(t *testing.T) {
-	paths := Paths{3: {{By: Former{1, 8}, Line: 300, Done: true}, {Line: open}}, 9: {{By: Former{2, 1 << 50}, Line: open}}}
+	paths := Paths{3: {By: Former{1, 8}, Line: 300}, 9: {By: Former{2, 1 << 50}}}
 	for _, want := range []Record{
-		{ID: 7, Next: 2, Paths: Paths{}, Onward: paths},
-		{ID: 1 << 60, Returns: []uint64{5, 1 << 50}, Paths: paths, Onward: Paths{}, Former: []Former{{1, 7}, {1 << 40, 9}}},
-		{Paths: Paths{}, Onward: Paths{}, Arrival: &Arrival{ID: 8, From: 1, Paths: paths, Former: []Former{{2, 5}}}},
+		{ID: 7, Next: 2, Paths: Paths{}, Onward: []Node{3, 9}},
+		{ID: 1 << 60, Loop: 1, Paths: paths, Former: []Former{{1, 7}, {1 << 40, 9}}},
+		{Paths: Paths{}, Arrival: &Arrival{ID: 8, From: 1, Paths: paths, Former: []Former{{2, 5}}}},
 	} {
 		b := want.Append(nil)
 		if got, err := ParseRecord(b); err != nil || !reflect.DeepEqual(got, want) {
@@ -26,14 +26,14 @@ func TestEncode(t *testing.T) {
 		}
 	}
 	for _, bad := range [][]byte{
-		(&Record{Paths: Paths{3: {}}}).Append(nil), // a path has a leg
+		(&Record{Loop: 1}).Append(nil), // without an earlier owner
 		append((&Record{Arrival: &Arrival{ID: 8}}).Append(nil), 0),
 	} {
 		if got, err := ParseRecord(bad); err == nil {
 			t.Errorf("%x is read as %+v", bad, got)
 		}
 	}
-	want := &Message{Type: Ready, Client: "a\x00client", ID: 1, Node: 2, Member: 3, Number: 1 << 40, Owner: true, Paths: paths, Former: []Former{{4, 5}}, Returns: []uint64{6}}
+	want := &Message{Type: Ready, Client: "a\x00client", ID: 1, Node: 2, Member: 3, Number: 1 << 40, Run: 9, Paths: paths, Former: []Former{{4, 5}}, Except: []Node{6}}
 	want.Body = Payload{Waited: 1, Owner: []byte("owner"), Session: []byte("session"), Marks: map[Node]membership.Seq{1: 2}}
 	b := want.Marshal()
 	if got, err := ParseMessage(b); err != nil || !reflect.DeepEqual(got, want) {
@@ -44,7 +44,7 @@ func TestEncode(t *testing.T) {
 			t.Errorf("the first %d bytes are read as %+v", n, got)
 		}
 	}
-	for _, bad := range []Message{{}, {Type: Fetched + 1}, {Type: Ready, Paths: Paths{3: {}}}} {
+	for _, bad := range []Message{{}, {Type: Fetched + 1}, {Type: Announce}} {
 		if _, err := ParseMessage(bad.Marshal()); err == nil {
 			t.Errorf("%+v is accepted", bad)
 		}

@@ -12,24 +12,17 @@ func (w *world) append(b []byte) []byte {
 			b = append(b, x.topics, x.generation)
 		}
 		b = append(b, w.promised[i][:w.published[i]+1]...)
-		b = appendMessages(appendMessages(appendMessages(b, n.kept), n.queue), n.prepared)
-		if w.splits {
-			b = n.appendBacklog(b)
-		}
-		b = append(b, byte(len(n.timers)))
-		for _, id := range n.timers {
-			b = append(b, byte(id>>8), byte(id))
-		}
+		b = append(n.appendBacklog(appendMessages(appendMessages(b, n.queue), n.prepared)), flag8(n.timer))
 		b = append(b, byte(len(n.marks)))
 		for _, x := range n.marks {
-			b = append(b, byte(x.after), byte(x.to), byte(x.m.ID>>8), byte(x.m.ID), byte(x.m.Number))
+			b = append(b, byte(x.after), byte(x.to), byte(x.m.ID>>8), byte(x.m.ID), byte(x.m.Number), byte(x.m.Run>>8))
 		}
 		b = n.record.Append(append(b, flag8(n.record.Arrival != nil)))
 		if n.m != nil {
 			b = append(b, byte(n.m.lastID), flag8(n.m.linked[1], n.m.linked[2], n.m.linked[3], n.m.linked[4]))
 			if s := n.m.sessions[client]; s != nil {
 				b = s.Record.Append(append(b, 1, flag8(s.Arrival != nil)))
-				b = append(b, byte(s.stage), byte(s.seen[1]), byte(s.seen[2]), byte(s.seen[3]), byte(s.seen[4]))
+				b = append(b, byte(s.stage), byte(s.pinned), byte(s.reported), byte(s.seen[1]), byte(s.seen[2]), byte(s.seen[3]), byte(s.seen[4]))
 				b = append(b, byte(s.leaving.from), byte(s.leaving.id>>8), byte(s.leaving.id), byte(s.waiting.from), byte(s.waiting.id>>8), byte(s.waiting.id))
 			}
 		}
@@ -38,12 +31,10 @@ func (w *world) append(b []byte) []byte {
 			for _, x := range slices.Concat(w.links[i][j][0], w.links[i][j][1]) {
 				b = append(b, x.message.origin, x.message.number, byte(x.by.Node), byte(x.by.ID>>8), byte(x.by.ID), x.message.topic, x.wants.topics, x.wants.generation, flag8(x.gone))
 				if x := x.control; x != nil {
-					b = append(b, byte(x.Type), byte(x.ID>>8), byte(x.ID), byte(x.Node), byte(x.Member), byte(x.Number), flag8(x.Owner))
-					b = appendList(appendFormer(appendPaths(b, x.Paths), x.Former), x.Returns)
+					b = append(b, byte(x.Type), byte(x.ID>>8), byte(x.ID), byte(x.Node), byte(x.Member), byte(x.Number), byte(x.Run>>8))
+					b = appendNodes(appendFormer(appendPaths(b, x.Paths), x.Former), x.Except)
 					if body, ok := x.Body.(copied); ok {
-						if b = appendMessages(b, body.queue); w.splits {
-							b = body.backlog.appendKey(b)
-						}
+						b = body.backlog.appendKey(appendMessages(b, body.queue))
 					}
 					if x, ok := x.Body.(wants); ok {
 						b = append(b, x.topics, x.generation)
@@ -56,8 +47,8 @@ func (w *world) append(b []byte) []byte {
 		}
 	}
 	b = appendMessages(b, w.got)
-	e, l := w.excused, w.left
-	return append(b, flag8(e[1], e[2], e[3], e[4]), byte(l.publish), byte(l.connect), byte(l.kill), byte(l.cut), byte(l.early), byte(l.subscribe), byte(l.clean), byte(l.expire), byte(l.leave), byte(l.split))
+	l := w.left
+	return append(b, byte(l.publish), byte(l.connect), byte(l.kill), byte(l.cut), byte(l.early), byte(l.subscribe), byte(l.clean), byte(l.expire), byte(l.leave), byte(l.split))
 }
 
 func flag8(flags ...bool) (b byte) {

@@ -7,7 +7,7 @@ func (m *Machine) Receive(from Node, x *Message) []Effect {
 	case Ask:
 		m.refuse(s, s.waiting)
 		s.waiting = request{from, x.ID}
-		m.limitWait(s)
+		m.reportPinned(s)
 	case Fetch:
 		if s.leaving == (request{from, x.ID}) {
 			m.send(s, from, Message{Type: Queue, ID: x.ID})
@@ -23,17 +23,27 @@ func (m *Machine) Receive(from Node, x *Message) []Effect {
 		}
 	case Announce:
 		m.announced(s, from, x)
-	case Line:
-		m.line(s, from, x)
-	case Mark:
-		m.mark(s, x)
+	case Mark, Return:
+		switch {
+		case s.Next != 0:
+			m.send(s, s.Next, *x)
+		case x.Type == Mark:
+			m.mark(s, x)
+		default:
+			m.returned(s, x)
+		}
 	case Subscribed:
 		if s.Next != 0 && s.ID == x.ID {
 			m.do(s, Resubscribe).Message = *x
 		}
 	case Forget:
-		if s.Next != 0 && s.ID == x.ID {
+		switch {
+		case s.Next == 0 || s.ID != x.ID:
+		case len(x.Except) == 0:
 			m.forget(s)
+		default:
+			s.Onward = x.Except
+			m.save(s, Save)
 		}
 	default:
 		m.answered(s, x)
@@ -50,8 +60,8 @@ func (m *Machine) forget(s *session) {
 }
 
 // busy reports whether a request for the session has to wait: it is not known yet whether this node is the owner, or
-// messages that it has passed on are to come back.
-func (s *session) busy() bool { return s.stage == prepared || len(s.Returns) > 0 }
+// its queue waits for older messages.
+func (s *session) busy() bool { return s.stage == prepared || s.overtaken() }
 
 // answer agrees to prepare a migration, or names the node to ask.
 func (m *Machine) answer(s *session, r request) {
@@ -60,7 +70,7 @@ func (m *Machine) answer(s *session, r request) {
 		m.refuse(s, s.leaving)
 		s.leaving = r
 		m.do(s, Disconnect)
-		m.send(s, r.from, Message{Type: Ready, ID: r.id, Paths: s.Paths, Former: s.Former, Returns: s.Returns})
+		m.send(s, r.from, Message{Type: Ready, ID: r.id, Paths: s.Paths, Former: s.Former})
 	case s.Next == 0 && s.Arrival != nil:
 		m.send(s, r.from, Message{Type: Moved, ID: r.id, Node: s.Arrival.From})
 	default:
@@ -78,8 +88,8 @@ func (m *Machine) abort(s *session) {
 func (m *Machine) release(s *session, r request, x *Message) {
 	switch {
 	case s.leaving == r:
-		released := Message{Type: Released, Client: s.client, ID: r.id, Number: x.Number, Returns: s.Returns}
-		s.leaving, s.Record = request{}, Record{ID: r.id, Next: r.from, Paths: s.Paths, Onward: x.Paths}
+		released := Message{Type: Released, Client: s.client, ID: r.id, Number: x.Number}
+		s.leaving, s.Record = request{}, Record{ID: r.id, Next: r.from, Paths: s.Paths}
 		e := m.save(s, Leave)
 		e.To, e.Message = r.from, released
 	case s.Next != r.from || s.ID != r.id: // else the answer is in the handoff queue
@@ -126,9 +136,9 @@ func (m *Machine) Remove(client string) []Effect {
 func (m *Machine) End(client string) []Effect {
 	s := m.get(client)
 	m.restart(s, s.leaving)
-	s.Returns = nil
+	s.Loop = 0
 	for n := range s.Paths {
-		s.Paths[n] = Path{{Line: open}}
+		s.Paths[n] = Path{}
 	}
 	m.save(s, Save)
 	m.abort(s)

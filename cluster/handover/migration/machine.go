@@ -9,6 +9,7 @@ import (
 type Machine struct {
 	outbox
 	has      func(client string) bool
+	run      uint64 // identifies this incarnation
 	lastID   uint64
 	members  []Node
 	sessions map[string]*session
@@ -19,10 +20,12 @@ type session struct {
 	Record
 	client string
 	// What follows is lost with a restart, as is an Arrival that is not prepared.
-	stage   stage
-	leaving request         // the migration that the owner has agreed to prepare
-	waiting request         // a request that waits
-	seen    map[Node]uint64 // the greatest number of each member's messages that have come
+	stage    stage
+	leaving  request         // the migration that the owner has agreed to prepare
+	waiting  request         // a request that waits
+	seen     map[Node]uint64 // the greatest number of each member's messages that have come
+	pinned   uint64          // the last request of this node that was answered with Pinned
+	reported int             // len(Paths) when earlier owners were last told
 }
 
 // request is a node's wish for a session.
@@ -35,8 +38,7 @@ type request struct {
 type stage uint8
 
 const (
-	asking    stage = iota
-	gathering       // messages are kept here, too
+	asking stage = iota
 	copying
 	prepared // everything is stored; the old owner decides
 )
@@ -44,7 +46,7 @@ const (
 // New returns the Machine of an incarnation. has reports whether a client's session is stored here and is this node's.
 // From firstID on, the machine numbers migrations: no other incarnation of any node may use the same numbers.
 func New(self Node, firstID uint64, has func(client string) bool, records map[string]Record) *Machine {
-	m := &Machine{has: has, lastID: firstID, sessions: map[string]*session{}}
+	m := &Machine{has: has, run: firstID, lastID: firstID, sessions: map[string]*session{}}
 	m.self, m.linked = self, map[Node]bool{self: true}
 	for client, r := range records {
 		s := m.get(client)
@@ -70,10 +72,6 @@ func (m *Machine) owns(s *session) bool {
 
 // done returns the effects of an event, with what had to wait for it. It forgets the session if that is at rest.
 func (m *Machine) done(s *session) []Effect {
-	awaited := func(n Node) bool { return m.awaits(s, n) }
-	if s.stage == gathering && !slices.ContainsFunc(m.members, awaited) {
-		m.fetch(s)
-	}
 	if r := s.waiting; r.from != 0 && !s.busy() {
 		s.waiting = request{}
 		m.answer(s, r)
@@ -86,7 +84,7 @@ func (m *Machine) done(s *session) []Effect {
 	return out
 }
 
-// each calls f for all sessions that migration.
+// each calls f for all sessions that are migrating.
 func (m *Machine) each(f func(s *session)) (out []Effect) {
 	for _, client := range slices.Sorted(maps.Keys(m.sessions)) {
 		s := m.sessions[client]
@@ -112,9 +110,7 @@ func (m *Machine) Members(nodes []Node) []Effect {
 		if a := s.Arrival; a != nil && m.gone(a.From) {
 			m.ask(s, 0, a.From)
 		}
-		if s.stage == gathering {
-			s.Arrival.include(m.members)
-		}
+		m.send(s, s.Loop, Message{Type: Return, ID: s.ID}) // a restart may have lost it
 		m.announceAll(s)
 	})
 }
@@ -129,9 +125,8 @@ func (m *Machine) Linked(n Node) []Effect {
 		case a == nil:
 			m.announce(s, n)
 		case a.From != n:
-			m.announce(s, n)
 		case s.stage == prepared:
-			m.send(s, n, Message{Type: Release, ID: a.ID, Paths: a.Paths})
+			m.send(s, n, Message{Type: Release, ID: a.ID})
 		default:
 			m.ask(s, n, n)
 		}
@@ -158,11 +153,13 @@ func (m *Machine) Severed(n Node) []Effect {
 type State struct {
 	Known    bool // else all deliveries of messages count
 	From     Node // the node that is asked for the session; 0 = it is not on its way here
-	Gathers  bool // the session is on its way here and takes part in routing: Gather is to be called
+	Pinned   bool // From cannot release it before messages of other nodes have arrived there
+	Copying  bool // the session is on its way here and takes part in routing, but keeps no message
 	Prepared bool // all of it is stored here
 	Left     bool // another node has the session, and its messages still come here: Take is to be called
 	Came     bool // the session has come here recently
 	Wanted   bool // a client waits at another node: until that ends, the session and its will stay as they are
+	Reserved bool // the place of the last Effect.Reserve still takes messages
 	// To may copy the queue, by the migration ID. Both are 0 if no node may.
 	To Node
 	ID uint64
@@ -175,9 +172,10 @@ func (m *Machine) State(client string) State {
 		return State{}
 	}
 	x := State{Known: true, Left: s.Next != 0, Came: s.ID != 0 && s.Next == 0,
-		Wanted: s.leaving.from|s.waiting.from != 0, To: s.leaving.from, ID: s.leaving.id}
+		Reserved: s.overtaken(), Wanted: s.leaving.from|s.waiting.from != 0, To: s.leaving.from, ID: s.leaving.id}
 	if a := s.Arrival; a != nil {
-		x.From, x.Gathers, x.Prepared = a.From, s.stage != asking, s.stage == prepared
+		x.From, x.Copying, x.Prepared = a.From, s.stage != asking, s.stage == prepared
+		x.Pinned = s.pinned == a.ID && s.stage == asking
 	}
 	return x
 }
@@ -188,26 +186,10 @@ func (m *Machine) Owns(client string) bool {
 	return s != nil && m.owns(s) || s == nil && m.has(client)
 }
 
-// Expired says that a second has passed since a Timer.
-func (m *Machine) Expired(client string, id uint64) []Effect {
-	s := m.get(client)
-	if a := s.Arrival; a != nil && a.ID == id && s.stage == gathering {
-		m.fetch(s)
-	}
-	if r := s.waiting; r.id == id && s.stage != prepared {
-		s.waiting = request{}
-		m.answer(s, r)
-	}
-	return m.done(s)
-}
-
 // Take says what to do with a delivery of a message that matches the subscriptions of a session that is here, or was.
 // The session is to keep it if to is this node, and no node if to is 0. Otherwise the delivery is to be passed on to
 // that node through the handoff queue. Take sets its By for that.
-//
-// stored says that the session's Leave entries are committed. Until then a restart may undo the migration, and the new
-// owner then drops what it has received directly. So no delivery is discarded here for that one.
-func (m *Machine) Take(client string, c *Delivery, stored bool) (to Node) {
+func (m *Machine) Take(client string, c *Delivery) (to Node) {
 	s, direct := m.sessions[client], c.By == Former{}
 	if s == nil {
 		if m.has(client) && (direct || c.Number == 0) {
@@ -219,7 +201,7 @@ func (m *Machine) Take(client string, c *Delivery, stored bool) (to Node) {
 	by := s.Paths.by(c.Origin, c.Number)
 	switch {
 	case s.Next != 0:
-		if stored && c.Number != 0 && s.Onward[c.Origin] != nil && s.Onward.by(c.Origin, c.Number) == (Former{}) {
+		if c.Number != 0 && s.Onward != nil && !slices.Contains(s.Onward, c.Origin) {
 			return 0
 		}
 		if direct {
@@ -236,12 +218,12 @@ func (m *Machine) Take(client string, c *Delivery, stored bool) (to Node) {
 	return 0
 }
 
-// Gather reports whether a session that is on its way here is to keep a message that was sent to this node.
-func (m *Machine) Gather(client string, origin Node, number uint64) bool {
+// Late reports whether a delivery that counts, and that the node from has forwarded, belongs in the place of the last
+// Effect.Reserve instead of at the end of the queue.
+func (m *Machine) Late(client string, from Node, c Delivery) bool {
 	s := m.sessions[client]
-	if s == nil || s.Arrival == nil {
+	if s == nil || c.Number == 0 || !s.overtaken() {
 		return false
 	}
-	s.seen[origin] = max(s.seen[origin], number)
-	return s.Arrival.Direct(origin, number)
+	return s.Loop == 0 || from == s.Former[len(s.Former)-1].Node // a loop ends with the previous owner
 }

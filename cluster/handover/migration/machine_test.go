@@ -21,7 +21,7 @@ func start(self Node, has bool, r Record) *Machine {
 	return m
 }
 
-// TestStale: messages and timers of an earlier attempt or move decide nothing.
+// TestStale: messages of an earlier attempt or move decide nothing.
 func TestStale(t *testing.T) {
 	m := start(1, true, Record{})
 	m.Receive(2, &Message{Type: Ask, Client: "c", ID: 5})
@@ -29,24 +29,16 @@ func TestStale(t *testing.T) {
 	if find(got, Leave, Released) != nil || find(got, Send, Retry) == nil {
 		t.Errorf("Release: got %+v, want Retry", got)
 	}
-	m = start(2, true, Record{ID: 7, Paths: Paths{3: {{By: Former{1, 7}, Line: 5}, {Line: open}}}, Former: []Former{{1, 7}}})
-	if got := m.Receive(1, &Message{Type: Mark, Client: "c", ID: 6, Node: 1, Member: 3, Number: 9}); len(got) != 0 {
-		t.Errorf("Mark: got %+v", got)
+	m = start(2, true, Record{ID: 7, Paths: Paths{3: {By: Former{1, 7}}}, Former: []Former{{1, 7}}})
+	for _, x := range []Message{{ID: 6, Run: 100}, {ID: 7, Run: 99}} {
+		x.Type, x.Client, x.Member, x.Number = Mark, "c", 3, 9
+		if got := m.Receive(1, &x); len(got) != 0 {
+			t.Errorf("%+v: got %+v", x, got)
+		}
 	}
 	m = start(1, false, Record{ID: 7, Next: 2})
 	if got := m.Receive(2, &Message{Type: Forget, Client: "c", ID: 5}); len(got) != 0 {
 		t.Errorf("Forget: got %+v", got)
-	}
-	m = start(2, false, Record{})
-	id := m.Connect("c", 1)[0].Message.ID
-	if e := find(m.Receive(1, &Message{Type: Ready, Client: "c", ID: id}), Timer, 0); e == nil || e.ID != id {
-		t.Fatalf("got %+v, want a timer for %d", e, id)
-	}
-	if got := m.Expired("c", id-1); len(got) != 0 {
-		t.Errorf("timer: got %+v", got)
-	}
-	if got := m.Expired("c", id); find(got, Send, Fetch) == nil {
-		t.Errorf("timer: got %+v, want Fetch", got)
 	}
 }
 
@@ -70,7 +62,7 @@ func TestAsk_Undecided(t *testing.T) {
 // TestSubscribed: subscriptions that are made later are sent to earlier owners. A migration that is being prepared
 // begins anew, since the next owner has the old ones.
 func TestSubscribed(t *testing.T) {
-	m := start(2, true, Record{ID: 7, Paths: Paths{3: {{Line: open}}}, Former: []Former{{1, 7}}})
+	m := start(2, true, Record{ID: 7, Paths: Paths{3: {}}, Former: []Former{{1, 7}}})
 	m.Receive(3, &Message{Type: Ask, Client: "c", ID: 9})
 	got := m.Subscribed("c")
 	if e := find(got, Send, Moved); e == nil || e.To != 3 || e.Message.Node != 2 || m.State("c").Wanted {
@@ -90,19 +82,19 @@ func TestSubscribed(t *testing.T) {
 
 // TestEnd: what earlier owners pass on is not for a session that has begun anew.
 func TestEnd(t *testing.T) {
-	m := start(2, true, Record{ID: 7, Paths: Paths{3: {{By: Former{1, 7}, Line: open}}}, Former: []Former{{1, 7}}})
-	if m.Take("c", &Delivery{Origin: 3, Number: 4, By: Former{1, 7}}, true) != 2 || m.Take("c", &Delivery{Origin: 3, Number: 4}, true) != 0 {
+	m := start(2, true, Record{ID: 7, Paths: Paths{3: {By: Former{1, 7}}}, Former: []Former{{1, 7}}})
+	if m.Take("c", &Delivery{Origin: 3, Number: 4, By: Former{1, 7}}) != 2 || m.Take("c", &Delivery{Origin: 3, Number: 4}) != 0 {
 		t.Error("the copy of the earlier owner does not count before")
 	}
 	m.End("c")
-	if m.Take("c", &Delivery{Origin: 3, Number: 4, By: Former{1, 7}}, true) != 0 || m.Take("c", &Delivery{Origin: 3, Number: 4}, true) != 2 {
+	if m.Take("c", &Delivery{Origin: 3, Number: 4, By: Former{1, 7}}) != 0 || m.Take("c", &Delivery{Origin: 3, Number: 4}) != 2 {
 		t.Error("the copy of the earlier owner counts")
 	}
 }
 
 // TestMembers: a member that leaves the cluster is not waited for.
 func TestMembers(t *testing.T) {
-	r := Record{ID: 7, Paths: Paths{3: {{By: Former{1, 7}, Line: open}}}, Former: []Former{{1, 7}, {3, 5}}}
+	r := Record{ID: 7, Paths: Paths{3: {By: Former{1, 7}}}, Former: []Former{{1, 7}, {3, 5}}}
 	m := New(2, 100, func(string) bool { return true }, map[string]Record{"c": r})
 	m.Members([]Node{1, 2, 3})
 	if e := find(m.Linked(1), Send, Forget); e != nil {
@@ -129,10 +121,10 @@ func TestMembers_OwnerGone(t *testing.T) {
 
 // TestMembers_FormerGone: what was on its way to an earlier owner that has left the cluster is not waited for.
 func TestMembers_FormerGone(t *testing.T) {
-	r := Record{ID: 9, Paths: Paths{2: {{By: Former{1, 7}, Line: 4}, {Line: open}}}, Former: []Former{{1, 7}}, Returns: []uint64{9}}
+	r := Record{ID: 9, Paths: Paths{2: {By: Former{1, 7}}}, Former: []Former{{1, 7}}, Loop: 1}
 	m := start(2, true, r)
 	m.Members([]Node{2, 3})
-	got := m.Receive(2, &Message{Type: Line, Client: "c", ID: 9, Owner: true, Number: 5})
+	got := m.Receive(2, &Message{Type: Mark, Client: "c", ID: 9, Run: 100, Member: 2, Number: 5})
 	if e := find(got, Save, 0); e == nil || !e.Record.Idle() {
 		t.Errorf("the owner: got %+v, want an idle record", got)
 	}
@@ -143,66 +135,75 @@ func TestMembers_FormerGone(t *testing.T) {
 	}
 }
 
-// TestReturns: a node that asks for a session waits until the messages are back that the owner had passed on, but no
-// longer than a second. The next owner waits for them, too, before it changes the paths.
-func TestReturns(t *testing.T) {
-	r := Record{ID: 7, Paths: Paths{3: {{Line: open}}}, Former: []Former{{2, 7}}, Returns: []uint64{7}}
-	ask, back := &Message{Type: Ask, Client: "c", ID: 9}, &Message{Type: Mark, Client: "c", ID: 7, Owner: true}
-	m := start(1, true, r)
-	if got := m.Receive(3, ask); len(got) != 1 || got[0].Do != Timer || got[0].ID != 9 {
-		t.Fatalf("Ask: got %+v, want a timer", got)
+// TestReturn: a session that has returned is pinned until the messages are back that its owner had forwarded. A restart repeats
+// the Return, which is not in the commit that makes the node the owner.
+func TestReturn(t *testing.T) {
+	m := start(1, true, Record{ID: 7, Paths: Paths{3: {By: Former{1, 5}}}, Former: []Former{{2, 7}}, Loop: 2})
+	back := find(m.Members([]Node{1, 2, 3}), Send, Return)
+	if back == nil || back.To != 2 {
+		t.Fatalf("got %+v, want a Return for node 2", back)
 	}
-	if got := m.Receive(2, back); find(got, Send, Ready) == nil {
+	if got := m.Receive(3, &Message{Type: Ask, Client: "c", ID: 9}); len(got) != 1 || find(got, Send, Pinned) == nil {
+		t.Fatalf("Ask: got %+v, want Pinned", got)
+	}
+	if got := m.Receive(2, &back.Message); find(got, Send, Ready) == nil {
 		t.Errorf("the messages are back: got %+v, want Ready", got)
 	}
+}
 
-	m = start(1, true, r)
-	m.Receive(3, ask)
-	e := find(m.Expired("c", 9), Send, Ready)
-	if e == nil || len(e.Message.Returns) != 1 {
-		t.Fatalf("after a second: got %+v, want Ready with Returns", e)
+// TestMark: a member switches with one Mark if no newer message has come, and otherwise with two.
+func TestMark(t *testing.T) {
+	by := Former{1, 7}
+	m := start(2, true, Record{ID: 7, Paths: Paths{1: {By: by}, 3: {By: by}}, Former: []Former{by}})
+	mark := func(member Node, number uint64) []Effect {
+		return m.Receive(1, &Message{Type: Mark, Client: "c", ID: 7, Run: 100, Member: member, Number: number})
 	}
-	e = find(m.Receive(3, &Message{Type: Release, Client: "c", ID: 9}), Leave, Released)
-	if e == nil || len(e.Message.Returns) != 1 {
-		t.Fatalf("got %+v, want Released with Returns", e)
+	if e := find(mark(1, 5), Switch, 0); e == nil || e.Reserve || m.Take("c", &Delivery{Origin: 1, Number: 6}) != 2 {
+		t.Errorf("an idle member: got %+v", e)
 	}
-	next := start(3, false, Record{Arrival: &Arrival{ID: 9, From: 1, Paths: Paths{2: {{By: Former{1, 9}, Line: open}}}}})
-	if got := next.Receive(1, &e.Message); find(got, Own, 0) == nil || find(got, Send, Announce) != nil {
-		t.Errorf("the next owner: got %+v, want Own without Announce", got)
+	if e := find(m.Expired("c"), Send, Forget); e == nil || len(e.Message.Except) != 1 || len(m.Expired("c")) != 0 {
+		t.Errorf("got %+v, want one Forget except for node 3", e)
 	}
-	if got := next.Receive(1, back); find(got, Send, Announce) == nil {
-		t.Errorf("the messages are at the next owner: got %+v, want Announce", got)
+	m.Take("c", &Delivery{Origin: 3, Number: 6})
+	if e := find(mark(3, 5), Switch, 0); e == nil || !e.Reserve || len(mark(3, 5)) != 0 {
+		t.Fatalf("a busy member: got %+v", e)
+	}
+	if c := (Delivery{3, 6, by}); m.Take("c", &c) != 2 || !m.Late("c", 1, c) || m.Take("c", &Delivery{Origin: 3, Number: 7}) != 2 {
+		t.Error("the messages up to the Line are not late, or the next one does not count")
+	}
+	if got := mark(3, 7); find(got, Send, Forget) == nil || m.State("c").Known {
+		t.Errorf("the second Mark: got %+v", got)
 	}
 }
 
 // TestTake_Single: a message without other deliveries, as for a share group, gets to the session by any way.
 func TestTake_Single(t *testing.T) {
-	owner := start(2, true, Record{ID: 7, Paths: Paths{3: {{Line: open}}}})
+	owner := start(2, true, Record{ID: 7, Paths: Paths{3: {}}})
 	former := start(1, false, Record{ID: 7, Next: 2})
 	c := Delivery{Origin: 3}
-	if to := former.Take("c", &c, true); to != 2 {
+	if to := former.Take("c", &c); to != 2 {
 		t.Errorf("the earlier owner passes it on to %d, want 2", to)
 	}
-	if to := owner.Take("c", &c, true); to != 2 {
+	if to := owner.Take("c", &c); to != 2 {
 		t.Errorf("sent to the owner: %d, want 2", to)
 	}
-	if c.By = (Former{1, 7}); former.Take("c", &c, true) != 2 {
+	if c.By = (Former{1, 7}); former.Take("c", &c) != 2 {
 		t.Error("the earlier owner does not pass on what has come back")
 	}
-	if owner.Take("c", &c, true) != 2 {
+	if owner.Take("c", &c) != 2 {
 		t.Error("the owner does not keep what was passed on")
 	}
-	if c.Number = 5; owner.Take("c", &c, true) != 0 {
+	if c.Number = 5; owner.Take("c", &c) != 0 {
 		t.Error("the owner keeps a second copy")
 	}
-	if c = (Delivery{Origin: 3, By: Former{1, 7}}); New(2, 100, func(string) bool { return true }, nil).Take("c", &c, true) != 2 {
+	if c = (Delivery{Origin: 3, By: Former{1, 7}}); New(2, 100, func(string) bool { return true }, nil).Take("c", &c) != 2 {
 		t.Error("an owner for a long time does not keep what was passed on")
 	}
 }
 
 // TestAbandon: nodes that want a replaced session are refused. A migration to this node continues.
 func TestAbandon(t *testing.T) {
-	m := start(1, true, Record{ID: 7, Paths: Paths{3: {{Line: open}}}})
+	m := start(1, true, Record{ID: 7, Paths: Paths{3: {}}})
 	m.Receive(2, &Message{Type: Ask, Client: "c", ID: 9})
 	got := m.Abandon("c")
 	if e := find(got, Save, 0); e == nil || !e.Record.Idle() || find(got, Send, Refused) == nil || m.State("c").Known {
@@ -267,8 +268,7 @@ func TestReplace(t *testing.T) {
 func TestQueueAfterLinkEnds(t *testing.T) {
 	m := start(2, false, Record{})
 	id := m.Connect("c", 1)[0].Message.ID
-	m.Receive(1, &Message{Type: Ready, Client: "c", ID: id})
-	if got := m.Expired("c", id); find(got, Send, Fetch) == nil {
+	if got := m.Receive(1, &Message{Type: Ready, Client: "c", ID: id}); find(got, Send, Fetch) == nil {
 		t.Fatalf("got %+v, want Fetch", got)
 	}
 	m.Severed(1)

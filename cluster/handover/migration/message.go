@@ -2,7 +2,6 @@ package migration
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -18,20 +17,21 @@ type Message struct {
 	Client string `cbor:"2,keyasint,omitempty"`
 	// ID is that of the migration. Each attempt has its own.
 	ID uint64 `cbor:"3,keyasint,omitempty"`
-	// Node is, in Moved, the node to ask, or 0 if the session is unknown; in Announce and Mark, the node by way of
-	// which the Mark is sent, or 0 for a Line.
+	// Node is, in Moved, the node to ask, or 0 if the session is unknown; in Announce, the node by way of which the Mark is
+	// to be sent.
 	Node Node `cbor:"4,keyasint,omitempty"`
-	// Member is the one that has sent a Mark, in Mark and Marked.
+	// Member is the one that has sent a Mark.
 	Member Node `cbor:"5,keyasint,omitempty"`
-	// Number is, in Line and Mark, the last message that the member has numbered; in Queue and Release, the last
-	// entry of the copied queue. The caller fills it in when it sends a Line, a Mark or a Queue.
+	// Number is, in Mark, the last message that the member has numbered; in Queue and Release, the last entry of the copied
+	// queue. The caller fills it in when it sends a Mark or a Queue.
 	Number uint64 `cbor:"6,keyasint,omitempty"`
-	// Owner says in an Announce that the sender owns the session. It comes back in the Line. In a Mark it says that the
-	// sender was an earlier owner, and all that it has passed on is ahead of this.
-	Owner   bool     `cbor:"7,keyasint,omitempty"`
-	Paths   Paths    `cbor:"8,keyasint,omitempty"`
-	Former  []Former `cbor:"9,keyasint,omitempty"`
-	Returns []uint64 `cbor:"10,keyasint,omitempty"`
+	// Run is, in Announce and its Mark, the incarnation of the owner. A restart forgets which messages have come.
+	Run uint64 `cbor:"7,keyasint,omitempty"`
+	// Paths and Former are, in Ready, those of the Record.
+	Paths  Paths    `cbor:"8,keyasint,omitempty"`
+	Former []Former `cbor:"9,keyasint,omitempty"`
+	// Except has, in Forget, the members whose messages are still to be forwarded.
+	Except []Node `cbor:"10,keyasint,omitempty"`
 	// Ended says in a Fetched that the session has ended.
 	Ended bool `cbor:"12,keyasint,omitempty"`
 	// Body is opaque to the state machine. Between nodes it is a Payload.
@@ -61,19 +61,19 @@ type Payload struct {
 // Type says what a Message is.
 type Type uint8
 
-// The messages, in the order of a migration.
+// The messages. Values are part of the protocol.
 const (
 	Ask        Type = iota + 1 // new owner to old: a client has connected here
 	Moved                      // answer: another node has the session
 	Ready                      // answer: the connection has ended
-	Announce                   // new owner to each member: send the session's messages here, too
-	Marked                     // old owner to new: a Mark has arrived
+	Announce                   // owner to each member: send the session's messages here, too, and then a Mark
+	Pinned                     // answer to Ask: the session must first get older messages
 	Fetch                      // new owner to old: send the queue
 	Queue                      // answer
 	Release                    // new owner to old: everything is stored here
 	Refused                    // answer: the client has connected elsewhere since
 	Cancel                     // new owner to old: the client has gone
-	Line                       // member to new owner: what has a greater number is sent to you, too
+	Return                     // owner to itself, behind all that it had forwarded as an earlier owner
 	Mark                       // member to owner, by way of an earlier one: all up to the number is ahead of this
 	Released                   // old owner to new: the session is yours
 	Retry                      // old owner to new: the session stays, ask again
@@ -86,15 +86,21 @@ const (
 )
 
 func (t Type) String() string {
-	return [...]string{"none", "ask", "moved", "ready", "announce", "marked", "fetch", "queue", "release", "refused",
-		"cancel", "line", "mark", "released", "retry", "subscribed", "forget", "fetched"}[t]
+	return [...]string{"none", "ask", "moved", "ready", "announce", "pinned", "fetch", "queue", "release", "refused",
+		"cancel", "return", "mark", "released", "retry", "subscribed", "forget", "fetched"}[t]
 }
 
 // Logged reports whether a message must go through the handoff queue, in order with the messages of clients. It is
 // committed in one entry with the effect before it.
-func (t Type) Logged() bool { return t >= Mark }
+func (t Type) Logged() bool {
+	switch t {
+	case Return, Mark, Released, Retry, Subscribed, Forget, Fetched:
+		return true
+	}
+	return false
+}
 
-// Copy is what has arrived of a message for a session.
+// Delivery is what has arrived of a message for a session.
 type Delivery struct {
 	Origin Node   // the member to which the message was published
 	Number uint64 // that it got there; 0 = there is no other delivery, as for a share group
@@ -112,13 +118,8 @@ type Former struct {
 type Arrival struct {
 	ID     uint64
 	From   Node
-	Paths  Paths // as they are to be after the migration
+	Paths  Paths // at From; immutable, like Former
 	Former []Former
-}
-
-// Direct reports whether the delivery of a message that is sent here counts, and not that in the old owner's queue.
-func (a *Arrival) Direct(origin Node, number uint64) bool {
-	return len(a.Paths[origin]) > 0 && a.Paths.by(origin, number) == Former{}
 }
 
 // Record is what a node has to know about a session after a restart. There is none for a session that has not
@@ -128,13 +129,12 @@ type Record struct {
 	Next Node   // 0 = the session is here, or was never
 	// Paths are those to the session while it is, or was, here.
 	Paths Paths
-	// Onward are the paths at Next. Messages that go there directly need not be passed on. Immutable.
-	Onward Paths
+	// Onward has the members whose messages are forwarded to Next; nil = all. Immutable.
+	Onward []Node
 	// Former has the earlier owners that still pass on messages, in the order in which the session has left them.
 	Former []Former
-	// Returns has the migrations by which the session has returned to an earlier owner, each until all has arrived that
-	// that node had passed on before. Meanwhile Paths stay as they are.
-	Returns []uint64
+	// Loop is the node to which this one forwarded messages before the session returned, until they are all back; else 0.
+	Loop Node
 	// Arrival is set from the moment on at which the session is stored here, until the old owner has answered.
 	Arrival *Arrival
 }
@@ -142,18 +142,6 @@ type Record struct {
 // By returns Delivery.By for a message that an earlier owner, self, passes on.
 func (r *Record) By(self, origin Node, number uint64) Former {
 	return cmp.Or(r.Paths.by(origin, number), Former{self, r.ID})
-}
-
-// Indirect returns the members whose messages may still come by way of an earlier owner, in ascending order. Only
-// their messages can arrive out of order.
-func (r *Record) Indirect() (members []Node) {
-	for n, p := range r.Paths {
-		if !p.direct() {
-			members = append(members, n)
-		}
-	}
-	slices.Sort(members)
-	return members
 }
 
 // Idle reports whether the record can be deleted.
@@ -173,15 +161,15 @@ type Effect struct {
 	// After is set if this node sends its Mark: first it waits until that node has acknowledged all messages up to the
 	// Number.
 	After Node
-	// ID is for Timer.
-	ID uint64
+	// Reserve has Prepare or Switch reserve a place at the end of the queue, see Backlog.Reserve and Machine.Late.
+	Reserve bool
 }
 
 // Action says what an Effect is.
 type Action uint8
 
 func (a Action) String() string {
-	return [...]string{"none", "send", "save", "prepare", "leave", "own", "drop", "disconnect", "subscribe",
+	return [...]string{"none", "send", "save", "switch", "prepare", "leave", "own", "drop", "disconnect", "subscribe",
 		"resubscribe", "withdraw", "admit", "refuse", "absent", "timer"}[a]
 }
 
@@ -193,8 +181,9 @@ const (
 	Send Action = iota + 1
 	// Save stores the Record alone.
 	Save
-	// Prepare stores a session that is not this node's yet, with the part of the Queue for which Arrival.Direct is
-	// false. Behind that go the messages that were kept.
+	// Switch is a Save that must be submitted ahead of any message that the session takes after the event.
+	Switch
+	// Prepare stores a session that is not this node's yet, with its Queue.
 	Prepare
 	// Leave deletes the session and sends the Message. What the queue has behind its Number is passed on to the same
 	// node, with Record.By.

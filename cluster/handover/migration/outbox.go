@@ -40,21 +40,11 @@ func (o *outbox) restart(s *session, r request) {
 	o.send(s, r.from, Message{Type: Moved, ID: r.id, Node: o.self})
 }
 
-// limitWait has a request wait for a second at most until the messages are back.
-func (o *outbox) limitWait(s *session) {
-	if len(s.Returns) > 0 && s.waiting.from != 0 {
-		o.do(s, Timer).ID = s.waiting.id
+// reportPinned tells a node whose request waits that this depends on other nodes.
+func (o *outbox) reportPinned(s *session) {
+	if s.overtaken() {
+		o.send(s, s.waiting.from, Message{Type: Pinned, ID: s.waiting.id})
 	}
-}
-
-// announced answers a node that has subscribed for a session.
-func (o *outbox) announced(s *session, from Node, x *Message) {
-	if x.Node == 0 {
-		o.send(s, from, Message{Type: Line, ID: x.ID, Owner: x.Owner})
-		return
-	}
-	o.send(s, x.Node, Message{Type: Mark, ID: x.ID, Node: x.Node, Member: o.self})
-	o.out[len(o.out)-1].After = from
 }
 
 // withdraw ends what a migration needs at this node before the old owner has agreed to it.
@@ -77,7 +67,7 @@ func (o *outbox) drop(s *session) {
 func (o *outbox) finish(s *session) {
 	var former []Former
 	if len(s.Paths) == 0 {
-		former, s.Former = s.Former, nil
+		former, s.Former, s.Loop = s.Former, nil, 0
 	}
 	o.save(s, Save)
 	for _, f := range former {

@@ -2,78 +2,135 @@ package migration
 
 import (
 	"cmp"
-	"math"
+	"maps"
 	"slices"
 )
 
-// Path says how the messages of a member reach a session. It has at least one Leg.
-type Path []Leg
-
-// Leg says that messages up to the number Line, and above that of the Leg before, come by way of an earlier owner. By
-// is zero if they are sent to the owner directly. The last Leg has the Line open.
-type Leg struct {
-	By   Former `cbor:"1,keyasint,omitempty"`
+// Path says how the messages of a member reach a session, until the member has switched to the owner.
+type Path struct {
+	// By is the earlier owner that forwards them. If it is zero or the owner itself, they already count when they come
+	// directly, and the member has only to confirm that it knows the owner.
+	By Former `cbor:"1,keyasint,omitempty"`
+	// Line, if not 0, is the number of the last message that counts by way of By. Some of these are still to come.
 	Line uint64 `cbor:"2,keyasint,omitempty"`
-	Done bool   `cbor:"3,keyasint,omitempty"` // all of them have come
 }
 
-const open = math.MaxUint64
-
-// Paths has the members that may not send all messages directly yet, or not know the owner.
+// Paths has the members that have not switched yet.
 type Paths map[Node]Path
 
+// by returns the earlier owner whose delivery of a message counts, or zero for the direct one.
 func (p Paths) by(origin Node, number uint64) Former {
-	for _, l := range p[origin] {
-		if number <= l.Line {
-			return l.By
-		}
+	if x := p[origin]; x.Line == 0 || number <= x.Line {
+		return x.By
 	}
 	return Former{}
 }
 
-// after returns the path for the owner after from.
-func (p Path) after(from Former) Path {
-	if p == nil {
-		return Path{{By: from, Line: open}}
-	}
-	p = slices.Clone(p)
-	for i := range p {
-		p[i].By = cmp.Or(p[i].By, from)
-	}
-	return p
-}
-
-// missing returns the Node of the first Leg that has a Line and is not Done, or 0.
-func (p Path) missing() Node {
-	for _, l := range p {
-		if !l.Done && l.Line != open {
-			return l.By.Node
+// overtaken reports whether messages that count are on their way by earlier owners, although newer ones of the same member
+// can reach the session on a shorter way.
+func (r *Record) overtaken() bool {
+	for _, p := range r.Paths {
+		if p.Line != 0 {
+			return true
 		}
 	}
-	return 0
+	return r.Loop != 0
 }
 
-// direct reports whether all messages that are still to come are sent to the owner directly.
-func (p Path) direct() bool { return p != nil && p.missing() == 0 && p[len(p)-1].By == Former{} }
+// switches reports whether members may switch now. While the session leaves, the next owner relies on the paths as they were.
+func (s *session) switches() bool {
+	return s.Next == 0 && s.Arrival == nil && s.leaving.from == 0 && s.Loop == 0
+}
 
-// mark notes that messages have come, as a Mark says.
-func (p Path) mark(x *Message) {
-	for i, l := range p {
-		p[i].Done = l.Done || l.By.Node == x.Node && l.Line <= x.Number
+// announce asks a member for a Mark, unless it has switched.
+func (m *Machine) announce(s *session, n Node) {
+	if p, pending := s.Paths[n]; pending && s.switches() {
+		m.send(s, n, Message{Type: Announce, ID: s.ID, Run: m.run, Node: cmp.Or(p.By.Node, m.self)})
 	}
+}
+
+func (m *Machine) announceAll(s *session) {
+	for _, n := range m.members {
+		m.announce(s, n)
+	}
+}
+
+// announced answers an Announce with a Mark.
+func (m *Machine) announced(s *session, owner Node, x *Message) {
+	m.send(s, x.Node, Message{Type: Mark, ID: x.ID, Run: x.Run, Member: m.self})
+	m.out[len(m.out)-1].After = owner
+}
+
+// mark switches a member to the direct way. All its messages up to the number of the Mark have come on both ways. If a newer
+// one has come on either, it counts by way of the earlier owner, and a second Mark completes the switch.
+func (m *Machine) mark(s *session, x *Message) {
+	p, pending := s.Paths[x.Member]
+	if !pending || !s.switches() || x.ID != s.ID || x.Run != m.run || x.Number < p.Line {
+		return
+	}
+	if seen := s.seen[x.Member]; p.Line == 0 && seen > x.Number && p.By.Node != 0 && p.By.Node != m.self {
+		reserved := s.overtaken()
+		s.Paths[x.Member] = Path{p.By, seen}
+		m.save(s, Switch).Reserve = !reserved
+		m.announce(s, x.Member)
+		return
+	}
+	delete(s.Paths, x.Member)
+	m.save(s, Switch)
+	if len(s.Paths) == 0 {
+		m.finish(s)
+	} else {
+		m.do(s, Timer)
+	}
+}
+
+// returned notes that all messages are back that this node had forwarded before the session returned to it.
+func (m *Machine) returned(s *session, x *Message) {
+	if s.Loop != 0 && x.ID == s.ID {
+		s.Loop = 0
+		m.save(s, Switch)
+		m.announceAll(s)
+	}
+}
+
+// Expired says that a second has passed since a Timer. A member that has not switched by then may take long, so earlier owners
+// stop forwarding the messages of the others.
+func (m *Machine) Expired(client string) []Effect {
+	s := m.get(client)
+	if s.switches() && len(s.Paths) != s.reported {
+		s.reported = len(s.Paths)
+		for _, f := range s.Former {
+			m.send(s, f.Node, Message{Type: Forget, ID: f.ID, Except: slices.Sorted(maps.Keys(s.Paths))})
+		}
+	}
+	return m.done(s)
+}
+
+// Switching reports whether the messages of a member still come by way of an earlier owner, although this node has links to
+// both. That normally ends within a few commits.
+func (m *Machine) Switching(client string) bool {
+	s := m.sessions[client]
+	if s == nil || s.Next != 0 || s.leaving.from != 0 {
+		return false
+	}
+	for n, p := range s.Paths {
+		if m.linked[n] && m.linked[p.By.Node] {
+			return true
+		}
+	}
+	return false
 }
 
 // prune removes earlier owners that have left the cluster. Messages that were on their way there do not come.
 func (r *Record) prune(gone func(n Node) bool) {
 	all := len(r.Former)
-	r.Former = slices.DeleteFunc(r.Former, func(f Former) bool { return gone(f.Node) })
-	if len(r.Former) == all {
+	if r.Former = slices.DeleteFunc(r.Former, func(f Former) bool { return gone(f.Node) }); len(r.Former) == all {
 		return
 	}
-	r.Returns = nil
-	for _, p := range r.Paths {
-		for i := range p {
-			p[i].Done = true
+	r.Loop = 0
+	for n, p := range r.Paths {
+		if gone(p.By.Node) {
+			r.Paths[n] = Path{}
 		}
 	}
 }

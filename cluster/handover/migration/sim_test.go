@@ -58,7 +58,7 @@ func (w *world) events() (out []event) {
 	}
 	for i := 1; i <= w.size; i++ {
 		n := &w.nodes[i]
-		if n.up && len(n.timers) > 0 && (quiet || w.left.early > 0) {
+		if n.up && n.timer && (quiet || w.left.early > 0) {
 			add(due, fmt.Sprintf("timer of %d", i), func(w *world) { w.expire(i, quiet) })
 		}
 		if n.up && w.left.publish > 0 {
@@ -114,7 +114,7 @@ func (w *world) heal(i, j int) {
 }
 
 func (w *world) cutOff(i, j int) {
-	w.cut[i][j], w.cut[j][i], w.excused[i], w.excused[j] = true, true, true, true
+	w.cut[i][j], w.cut[j][i] = true, true
 	w.sever(i, j)
 }
 
@@ -141,26 +141,17 @@ func (w *world) leave(i int) {
 
 func (w *world) expire(i int, quiet bool) {
 	n := &w.nodes[i]
-	id := n.timers[0]
-	n.timers = n.timers[1:]
-	effects := n.m.Expired(client, id)
-	if len(effects) == 0 {
-		return
-	}
+	n.timer = false
 	if !quiet {
 		w.left.early--
-	} else if w.whole() {
-		w.fail("node %d waits for a timer, though all nodes run", i)
 	}
-	w.excused = [5]bool{true, true, true, true, true}
-	w.do(i, effects)
+	w.do(i, n.m.Expired(client))
 }
 
 func (w *world) kill(i int) {
 	n := &w.nodes[i]
-	n.up, n.m, n.conn, n.waiting, n.kept, n.timers, n.marks = false, nil, false, false, nil, nil, nil
+	n.up, n.m, n.conn, n.waiting, n.timer, n.marks = false, nil, false, false, false, nil
 	n.staying, n.page = remainder{}, page{}
-	w.excused[i] = true
 	for j := 1; j <= w.size; j++ {
 		if j != i && w.nodes[j].up && !w.cut[i][j] {
 			w.sever(i, j)
@@ -199,9 +190,6 @@ func (w *world) rest() {
 	owners := 0
 	for i := 1; i <= w.size; i++ {
 		n := &w.nodes[i]
-		if len(n.timers) > 0 {
-			return
-		}
 		if n.here {
 			owners++
 			all = append(all, n.queue...)
@@ -234,7 +222,7 @@ func (w *world) rest() {
 	}
 }
 
-// stuck checks that nodes that reach each other do without the others: a client does not wait for an owner, and an
+// stuck checks that nodes that reach each other do without the others: a client waits for an owner only if it is told why, and an
 // earlier owner knows what the session has subscribed to.
 func (w *world) stuck() {
 	for i := 1; i <= w.size; i++ {
@@ -249,7 +237,7 @@ func (w *world) stuck() {
 			continue
 		}
 		from := int(n.m.sessions[client].Arrival.From)
-		if owner := &w.nodes[from]; w.linked(i, from) && owner.here && len(owner.timers)+len(n.timers) == 0 {
+		if owner := &w.nodes[from]; w.linked(i, from) && owner.here && !(owner.record.overtaken() && n.m.State(client).Pinned) {
 			w.fail("the client waits at %d, though node %d has its session", i, from)
 		}
 	}
@@ -372,7 +360,7 @@ func TestSimulation(t *testing.T) {
 		switch seed % 4 {
 		case 0:
 			w.left.expire = 1
-		case 1: // without faults, order is strict
+		case 1:
 			w.left.kill, w.left.cut, w.left.early = 0, 0, 0
 		}
 		b := w.left

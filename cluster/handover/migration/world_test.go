@@ -24,7 +24,7 @@ type wants struct {
 // claim says which node has the session. The greatest number counts.
 type claim struct{ number, owner uint8 }
 
-// announced is the Body of an Announce. claim is zero if the sender is not the owner.
+// announced is the Body of an Announce.
 type announced struct {
 	wants wants
 	claim claim
@@ -55,8 +55,7 @@ type node struct {
 	conn    bool // the client is served
 	waiting bool // the client waits for CONNACK
 	clean   bool // and wants a clean start
-	kept    []message
-	timers  []uint64
+	timer   bool
 	marks   []mark
 	// unnumbered is how many messages were in the queue when another node asked for the session, or -1. A queue on disk
 	// has no numbers, and those in memory are noted only while Machine.Wanted is true.
@@ -94,14 +93,14 @@ type world struct {
 	cut        [5][5]bool
 	published  [5]uint8
 	promised   [5][32]uint8 // the generation of the session for which a message was, plus 1
+	places     uint64       // that were reserved
 	claims     uint8        // the greatest
 	got        []message    // by the client
 	generation uint8        // how often the session has begun anew
 	expired    bool
-	excused    [5]bool // the order of these nodes' messages may have changed
 	left       budget
-	splits     bool   // the budget had some
 	planted    string // a rule that the nodes break
+	late       int    // messages that went to a reserved place
 	fetched    int    // messages of backlogs
 	wrong      string
 	trace      *trace
@@ -137,7 +136,7 @@ func (t *trace) names() (list []string) {
 }
 
 func newWorld(b budget) *world {
-	w := &world{size: max(3, int(b.nodes)), left: b, claims: 1, splits: b.split > 0}
+	w := &world{size: max(3, int(b.nodes)), left: b, claims: 1}
 	w.nodes[1].here, w.nodes[1].has.topics = true, 1
 	for i := 1; i <= w.size; i++ {
 		w.nodes[i].claim, w.nodes[i].routes[1].topics, w.nodes[i].up = claim{1, 1}, 1, true
@@ -227,21 +226,17 @@ func (w *world) do(i int, effects []Effect) {
 			} else {
 				w.push(i, int(e.To), item{control: x})
 			}
+		case Switch:
+			if e.Reserve {
+				n.backlog, n.last = w.reserve(i, n.backlog, n.last)
+			}
 		case Prepare:
-			n.prepared = nil
-			unnumbered := w.unnumbered(n.record.Arrival)
 			body := e.Message.Body.(copied)
 			n.nextLast, n.nextBacklog = body.last, body.backlog
-			for k, x := range body.queue {
-				if !n.record.Arrival.Direct(Node(x.origin), uint64(x.number)) {
-					if !body.stays(x) {
-						n.prepared = append(n.prepared, x)
-					}
-				} else if k < unnumbered {
-					w.fail("node %d needs the number of message %v, which was queued before it asked", i, x)
-				}
+			n.prepared = slices.DeleteFunc(slices.Clone(body.queue), body.stays)
+			if e.Reserve {
+				n.nextBacklog, n.nextLast = w.reserve(i, n.nextBacklog, n.nextLast)
 			}
-			n.prepared, n.kept = append(n.prepared, n.kept...), nil
 		case Leave:
 			w.push(i, int(e.To), item{control: &e.Message})
 			for _, x := range n.queue[e.Message.Number:] {
@@ -265,7 +260,7 @@ func (w *world) do(i int, effects []Effect) {
 				n.unnumbered = len(n.queue)
 			}
 		case Subscribe:
-			n.next, n.kept = e.Message.Body.(wants), nil
+			n.next = e.Message.Body.(wants)
 		case Resubscribe:
 			if x := e.Message.Body.(wants); x.generation == n.has.generation {
 				w.want(i, x.topics)
@@ -289,7 +284,7 @@ func (w *world) do(i int, effects []Effect) {
 				}
 			}
 		case Timer:
-			n.timers = append(slices.Clip(n.timers), e.ID)
+			n.timer = true
 		}
 	}
 	if !n.m.State(client).Wanted {
@@ -306,16 +301,6 @@ func (w *world) do(i int, effects []Effect) {
 		w.receive(i, i, x)
 	}
 	w.sendMarks(i)
-}
-
-// unnumbered returns how many messages of a queue that is copied have no numbers. If the old owner has begun another
-// move since, this one does not come about.
-func (w *world) unnumbered(a *Arrival) int {
-	n := &w.nodes[a.From]
-	if n.m == nil || n.m.sessions[client] == nil || n.m.sessions[client].leaving.id != a.ID {
-		return 0
-	}
-	return n.unnumbered
 }
 
 // sendMarks sends the marks that need not wait any longer.
@@ -341,16 +326,12 @@ func (w *world) sendMarks(i int) {
 // fill completes a message as the user of the machine does.
 func (w *world) fill(i, to int, x Message) *Message {
 	n := &w.nodes[i]
-	x.Paths, x.Former, x.Returns = copyPaths(x.Paths), slices.Clone(x.Former), slices.Clone(x.Returns)
+	x.Paths, x.Former = maps.Clone(x.Paths), slices.Clone(x.Former)
 	switch x.Type {
-	case Line:
-		x.Number = uint64(w.published[i])
 	case Ready:
 		x.Body = n.has
 	case Announce:
-		if x.Body = (announced{n.has, n.claim}); !x.Owner {
-			x.Body = announced{wants: n.next}
-		}
+		x.Body = announced{n.has, n.claim}
 	case Subscribed:
 		x.Body = n.has
 	case Queue:
@@ -375,25 +356,20 @@ func (w *world) receive(from, to int, x *Message) {
 }
 
 // take gives a delivery of a message for the client to a node.
-func (w *world) take(i int, x item) {
+func (w *world) take(from, i int, x item) {
 	n := &w.nodes[i]
 	x.message.place = 0
 	c := Delivery{Node(x.message.origin), uint64(x.message.number), x.by}
-	if c.By == (Former{}) {
-		if n.next.topics&x.message.topic != 0 && n.m.Gather(client, c.Origin, c.Number) {
-			if n.record.Arrival != nil {
-				n.prepared = append(slices.Clip(n.prepared), x.message)
-			} else {
-				n.kept = append(slices.Clip(n.kept), x.message)
-			}
-		}
-		if n.has.topics&x.message.topic == 0 {
-			return
-		}
+	if c.By == (Former{}) && n.has.topics&x.message.topic == 0 {
+		return
 	}
-	switch to := int(n.m.Take(client, &c, true)); to {
+	switch to := int(n.m.Take(client, &c)); to {
 	case 0:
 	case i:
+		if x.by != (Former{}) && n.m.Late(client, Node(from), c) && w.planted != "late messages go to the end" {
+			w.keepLate(i, x.message)
+			return
+		}
 		n.enqueue(x.message)
 		w.serve(i)
 	default:
@@ -413,7 +389,7 @@ func (w *world) serve(i int) {
 		for _, y := range w.got {
 			if x == y {
 				w.fail("message %v comes twice", x)
-			} else if x.origin == y.origin && x.number < y.number && !w.excused[x.origin] {
+			} else if x.origin == y.origin && x.number < y.number {
 				w.fail("message %v comes behind %v", x, y)
 			}
 		}
@@ -430,7 +406,7 @@ func (w *world) publish(i int, topic uint8) {
 			continue
 		}
 		if j == i {
-			w.take(i, item{message: x})
+			w.take(i, i, item{message: x})
 		} else {
 			w.push(i, j, item{message: x})
 		}
@@ -438,7 +414,7 @@ func (w *world) publish(i int, topic uint8) {
 }
 
 // promise notes for which session a message is. A subscription made after the first takes effect for a node's messages
-// when the node knows it from the owner that they go to.
+// when the node knows it from the owner, and from the earlier one that they go to.
 func (w *world) promise(i int, x message) {
 	w.promised[i][x.number] = 0
 	if x.topic == 1 && w.generation == 0 {
@@ -447,7 +423,7 @@ func (w *world) promise(i int, x message) {
 	for owner := 1; owner <= w.size; owner++ {
 		if n := &w.nodes[owner]; n.here {
 			to := cmp.Or(int(n.record.Paths.by(Node(i), uint64(x.number)).Node), owner)
-			r, known := w.nodes[i].routes[to], w.nodes[i].routes[owner].topics&x.topic != 0 || !w.linked(i, owner)
+			r, known := w.nodes[i].routes[to], w.nodes[i].routes[owner].topics&x.topic != 0
 			if known && r.topics&w.nodes[to].has.topics&x.topic != 0 && r.generation == w.generation {
 				w.promised[i][x.number] = w.generation + 1
 			}
@@ -516,26 +492,18 @@ func (w *world) deliver(from, to, lane int) {
 	case x.wants.topics != 0:
 		w.hear(to, from, x.wants)
 	default:
-		w.take(to, x)
+		w.take(from, to, x)
 	}
 	if w.nodes[from].up {
 		w.sendMarks(from)
 	}
 }
 
-func copyPaths(p Paths) Paths {
-	p = maps.Clone(p)
-	for n := range p {
-		p[n] = slices.Clone(p[n])
-	}
-	return p
-}
-
 func copyRecord(r Record) Record {
-	r.Paths, r.Former, r.Returns = copyPaths(r.Paths), slices.Clone(r.Former), slices.Clone(r.Returns)
+	r.Paths, r.Former = maps.Clone(r.Paths), slices.Clone(r.Former)
 	if r.Arrival != nil {
 		a := *r.Arrival
-		a.Paths, a.Former = copyPaths(a.Paths), slices.Clone(a.Former)
+		a.Paths, a.Former = maps.Clone(a.Paths), slices.Clone(a.Former)
 		r.Arrival = &a
 	}
 	return r

@@ -2,9 +2,7 @@ package migrator
 
 import (
 	"cmp"
-	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -115,19 +113,16 @@ func (w *worker) beginArrival(rec *store.Session, last uint64) (err error) {
 	return err
 }
 
-// prepare completes the copy of a queue. It deletes the copied messages that count as sent here directly.
-func (w *worker) prepare(record []byte) {
-	r, _ := migration.ParseRecord(record)
-	for i := range w.session.copied {
-		if n := &w.session.copied[i]; r.Arrival.Direct(n.Origin, n.Delivery.Number) {
-			w.b.Add(store.Op{Kind: store.Complete, Key: w.session.key, Entry: store.Entry{Queued: n.Queued}})
-		}
+// prepare completes the copy of a queue.
+func (w *worker) prepare(e *migration.Effect) {
+	if e.Reserve {
+		w.session.offered = w.t.reserve(w.session.offered, e.Message.Number)
 	}
 	if x := w.session.offered; x != nil {
 		w.session.saveBacklog(x, &w.b)
 		w.session.locked(func() { w.session.backlog = x })
 	}
-	w.session.copied, w.session.offered = nil, nil
+	w.session.offered = nil
 	w.setRecord(format.Draft, nil)
 }
 
@@ -144,59 +139,21 @@ func (w *worker) cancelArrival() {
 	w.setRecord(format.NextOwnership, nil)
 	w.setRecord(format.Segments, nil)
 	_ = w.commit()
-	w.session.client, w.session.copied, w.session.offered, w.session.attached = nil, nil, nil, false
-	w.session.locked(func() { w.session.arriving, w.session.backlog = false, nil })
+	w.session.client, w.session.offered, w.session.attached = nil, nil, false
+	w.session.locked(func() { w.session.arriving, w.session.backlog, w.session.decided = false, nil, decisions{} })
 }
 
 // own completes a session that has come, and claims it.
-func (w *worker) own(record []byte) {
-	w.logArrival(record)
+func (w *worker) own() {
+	w.t.node.Report(local.Event{Kind: local.SessionMigrated, Session: w.session.key})
+	w.t.node.Log.Debug("cluster: a session has migrated to this node", "client_id", w.session.key.ClientID)
+	w.forgetDecisions()
 	if err := w.endArrival(); err != nil {
 		w.answer(err)
 		return
 	}
 	w.openBacklog()
 	w.putOwnership()
-}
-
-// line gives the state machine the Line of a member for a session that is here. From then on the member's direct messages
-// count. The record that says so is submitted ahead of them: without it, a restart would also count their deliveries by way
-// of the earlier owner.
-func (w *worker) line(from membership.Node, x *migration.Message) {
-	t, s := w.t, w.session
-	if w.commit() != nil {
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if slices.ContainsFunc(s.steps, func(x step) bool { return x.do == nil && x.Do.Entry() }) { // older records go first
-		s.push(step{do: func(w *worker) { w.line(from, x) }})
-		return
-	}
-	effects := t.machine.Receive(from, x)
-	for i := range effects {
-		if e := &effects[i]; e.Do == migration.Save && len(e.Record.Paths) > 0 {
-			var b store.Batch
-			b.PinRecord(format.Migration+s.name, e.Record.Append(nil))
-			b.Submit(t.node.Store, t.node.Committed)
-		}
-	}
-	t.take(s.name, effects)
-}
-
-// logArrival logs a migration, with the members that it has not waited for: their messages may arrive out of order.
-func (w *worker) logArrival(record []byte) {
-	n := w.t.node
-	if n.Observe == nil && !n.Log.Enabled(n.Context, slog.LevelDebug) {
-		return
-	}
-	r, _ := migration.ParseRecord(record)
-	var names []string
-	for _, member := range r.Indirect() {
-		names = append(names, n.NameOf(member))
-	}
-	n.Report(local.Event{Kind: local.SessionMigrated, Session: w.session.key, NotAwaited: names})
-	n.Log.Debug("cluster: a session has migrated to this node", "client_id", w.session.key.ClientID, "not_awaited", strings.Join(names, " "))
 }
 
 // endArrival gives the registry the whole session, and the routing table all its subscriptions.

@@ -69,12 +69,15 @@ func (w *worker) openBacklog() {
 		s.DropBacklog(&w.b)
 		return
 	}
-	s.locked(func() {
-		if !s.fetching {
-			s.fetching = true
-			w.t.node.Go(s.fetchBacklog)
-		}
-	})
+	s.locked(s.startFetching)
+}
+
+// startFetching starts fetchBacklog, unless it runs. Called with the lock held.
+func (s *session) startFetching() {
+	if !s.fetching {
+		s.fetching = true
+		s.t.node.Go(s.fetchBacklog)
+	}
 }
 
 // DropBacklog implements registry.Transit. The backlog of a session that is only prepared belongs to the old owner.
@@ -138,12 +141,13 @@ func (s *session) fetchBacklog() {
 			// Until the old owner has decided, it has no remainder, and would answer with an empty page.
 			x, waits = s.backlog, s.state.Prepared || s.state.Wanted || s.state.Left
 			s.fetching = x != nil
+			waits = waits || s.state.Reserved && x != nil && x.Due[0].Holder == x.Reserved()
 		})
 		switch {
 		case x == nil:
 			return
 		case waits:
-			pause = retryFetch
+			pause = min(pause+pause/2+time.Millisecond, retryFetch)
 		default:
 			pause = s.fetchPage(x, &failing)
 		}

@@ -35,12 +35,12 @@ func (s *session) Counts(m *mqtt.Message, d mqtt.Delivery) bool {
 	if s.last = (note{Delivery: c}); s.replacing > 0 {
 		return true
 	}
-	if s.arriving && s.state.Gathers {
-		return t.machine.Gather(s.name, c.Origin, c.Number)
+	if s.arriving && s.state.Copying && !s.state.Left {
+		return false
 	}
-	to := t.machine.Take(s.name, &s.last.Delivery, s.leaves == 0)
-	s.last.passed = to != t.node.Self // the session is about to leave, and takes the message along
-	return to != 0
+	x := s.decide(c)
+	s.last = note{Delivery: x.Delivery, passed: x.to != t.node.Self}
+	return x.to == t.node.Self || x.to != 0 && !s.arriving // a session that is about to leave takes the message along
 }
 
 // Queued implements registry.Transit.
@@ -84,7 +84,8 @@ func (s *session) Forward(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *st
 	var replaced bool
 	s.locked(func() {
 		p.generation, replaced = s.generation, s.replacing > 0
-		to = t.machine.Take(s.name, &p.Delivery, s.leaves == 0)
+		x := s.decide(p.Delivery)
+		p.Delivery, to = x.Delivery, x.to
 	})
 	if d.Share != nil && (d.QoS == mqtt.AtMostOnce || to != t.node.Self && t.members.Peer(to) == nil) { // another member of the group gets it
 		return false
@@ -112,30 +113,28 @@ func flushAfter(b *store.Batch, c *registry.Client) {
 // passed describes a message that is passed on for one session. It is the Note of a peer.Address, which is empty for a
 // message that an operator has moved:
 //
-//	generation | origin | number | earlier owner | its migration | flags 1 | [share name, filter] | [subscription identifier]
-//
-// The identifier is present only for a share group, or one of several deliveries of a message.
+//	generation | origin | number | earlier owner | its migration | flags 1 | [share name, filter] | subscription identifier
 type passed struct {
 	migration.Delivery
 	generation gossip.Clock // of the session that the message was sent to
 	salvaged   bool         // it has not taken the paths of package migration
 	operator   bool
-	separate   bool        // see mqtt.Delivery.Separate
-	share      *mqtt.Share // the group whose other members get the message if the session ends
-	id         uint32      // subscription identifier, if separate or shared
+	separate   bool            // see mqtt.Delivery.Separate
+	share      *mqtt.Share     // the group whose other members get the message if the session ends
+	id         uint32          // subscription identifier
+	from       membership.Node // the node that has sent it, if any; not part of the note
 }
 
 // Flags of a note.
 const (
 	noteSalvaged = 1 << iota
 	noteShared
+	noteSeparate
 )
 
 // of returns p for a delivery that the session was to get.
 func (p passed) of(d mqtt.Delivery) passed {
-	if p.separate, p.share, p.id = d.Separate, d.Share, 0; d.Separate || d.Share != nil {
-		p.id = d.SubscriptionID
-	}
+	p.separate, p.share, p.id = d.Separate, d.Share, d.SubscriptionID
 	return p
 }
 
@@ -155,15 +154,15 @@ func (p *passed) note() string {
 	if p.salvaged {
 		flags = noteSalvaged
 	}
+	if p.separate {
+		flags |= noteSeparate
+	}
 	if p.share == nil {
 		b = append(b, flags)
 	} else {
 		b = format.AppendBytes(format.AppendBytes(append(b, flags|noteShared), p.share.Name), p.share.Filter)
 	}
-	if p.separate || p.share != nil {
-		b = binary.AppendUvarint(b, uint64(p.id))
-	}
-	return string(b)
+	return string(binary.AppendUvarint(b, uint64(p.id)))
 }
 
 func parsePassed(note string) (p passed) {
@@ -174,9 +173,7 @@ func parsePassed(note string) (p passed) {
 	if p.salvaged = flags&noteSalvaged != 0; flags&noteShared != 0 {
 		p.share = &mqtt.Share{Name: r.String(), Filter: r.String()}
 	}
-	if len(r.Rest) > 0 {
-		p.separate, p.id = p.share == nil, uint32(r.Uvarint())
-	}
+	p.separate, p.id = flags&noteSeparate != 0, uint32(r.Uvarint())
 	if !r.Complete() {
 		return passed{operator: true}
 	}
@@ -245,13 +242,18 @@ func (t *Migrator) deliver(now time.Time, client string, p passed, m *mqtt.Messa
 	due := p.operator || !old && p.Number != 0
 	var to membership.Node
 	taken := false
-	flush, found := t.node.Registry.Migrations().DeliverForwarded(now, format.ParseSession(client), m,
-		mqtt.Delivery{QoS: d.QoS, Retain: d.Retain, Separate: p.separate, Share: p.share, SubscriptionID: p.id}, b, func(wanted bool) bool {
-			to, taken = t.takePassed(client, c, wanted || due)
-			return taken
-		})
+	how := mqtt.Delivery{QoS: d.QoS, Retain: d.Retain, Separate: p.separate, Share: p.share, SubscriptionID: p.id}
+	flush, found := t.node.Registry.Migrations().DeliverForwarded(now, format.ParseSession(client), m, how, b, func(wanted bool) bool {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		to, taken = t.takePassed(client, c, wanted || due)
+		late := taken && t.machine.Late(client, p.from, c) && t.get(client).keepLate(epochOf(claim), m, how, b)
+		return taken && !late
+	})
 	if !found {
+		t.mu.Lock()
 		to, _ = t.takePassed(client, c, false)
+		t.mu.Unlock()
 	}
 	if to == 0 && c.Number == 0 { // this node has forgotten the session, and there is no other delivery
 		to = claim.Node
@@ -282,12 +284,10 @@ func (t *Migrator) awaitSteps(client string, b *store.Batch) {
 
 // takePassed returns the node that is to have such a message, 0 if another delivery counts. taken says that the
 // registry's session takes it, which must have asked for it. One that is about to leave, or to be abandoned, takes it
-// along.
+// along. Called with the lock held.
 func (t *Migrator) takePassed(client string, c migration.Delivery, wanted bool) (to membership.Node, taken bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	s := t.sessions[client]
-	to = t.machine.Take(client, &c, s == nil || s.leaves == 0)
+	to = t.machine.Take(client, &c)
 	if s == nil {
 		return to, to != 0 && wanted
 	}
@@ -304,8 +304,9 @@ func (t *Migrator) takePassed(client string, c migration.Delivery, wanted bool) 
 func (t *Migrator) Addressed(now time.Time, from membership.Node, to peer.Address, m *mqtt.Message,
 	b *router.Batch) error {
 	if to.Kind == peer.Passed {
-		d := mqtt.Delivery{QoS: m.QoS, Retain: m.Retain}
-		if c := t.deliver(now, to.Session, parsePassed(to.Note), m, d, &b.Store); c != nil {
+		d, p := mqtt.Delivery{QoS: m.QoS, Retain: m.Retain}, parsePassed(to.Note)
+		p.from = from
+		if c := t.deliver(now, to.Session, p, m, d, &b.Store); c != nil {
 			b.AddFlush(c)
 		}
 		return nil
@@ -314,12 +315,13 @@ func (t *Migrator) Addressed(now time.Time, from membership.Node, to peer.Addres
 	if err != nil {
 		return err
 	}
+	isMark := x.Type == migration.Mark || x.Type == migration.Return
 	switch owner := t.table.Lookup(x.Client).Node; {
 	case x.Type == migration.Fetched:
 		t.fetched(x, &b.Store)
 		return nil
 	case t.knows(x.Client):
-	case x.Type == migration.Mark: // this node passes on nothing more, and the owner must not wait for it
+	case isMark: // this node passes on nothing more, and the owner must not wait for it
 		t.log(owner, x, &b.Store)
 		return nil
 	case x.Type == migration.Released && owner == from:
@@ -329,6 +331,16 @@ func (t *Migrator) Addressed(now time.Time, from membership.Node, to peer.Addres
 	done := b.Store.AddDependency() // the other node keeps the message until its effects are stored
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if isMark && !t.machine.State(x.Client).Left {
+		b.Store.Then(func(err error) { // the messages ahead of it are committed
+			if err != nil {
+				done(err)
+			} else {
+				t.node.Go(func() { t.receiveMark(from, x, done) })
+			}
+		})
+		return nil
+	}
 	t.take(x.Client, t.machine.Receive(from, x))
 	t.get(x.Client).push(step{do: func(w *worker) { done(w.settle()) }})
 	return nil

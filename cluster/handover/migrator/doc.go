@@ -10,6 +10,7 @@
 //	backlog.go   the owner fetches the rest of a long queue after CONNACK
 //	remainder.go an earlier owner stores that rest
 //	delivery.go  which deliveries of messages count, and which are passed on
+//	order.go     members switch to the new owner, and their messages keep their order
 //	replace.go   sessions that lose to a later generation, see package recovery
 //	orphans.go   messages for the sessions of a removed node
 //	records.go   what a restart needs
@@ -22,9 +23,8 @@
 //
 // # Store
 //
-// A session on its way here is in the store as soon as this node takes part in routing. Its messages are stored and
-// acknowledged at once, so no publisher waits for a migration. Their numbers are above those of the queue that is still
-// to be copied. A record format.Draft marks the session until all of it is there, apart from its backlog.
+// A session on its way here is in the store as soon as this node takes part in routing. Its new messages get numbers above
+// those of the queue that is copied. A record format.Draft marks the session until all of it is there, apart from its backlog.
 //
 // The record format.Segments lists the parts of the backlog that other nodes store. Such a node has a remainder: the
 // session's former queue and a record, both named with store.BacklogPrefix. If the session is replaced, or no member wants

@@ -38,7 +38,7 @@ func (w *worker) describe(m *migration.Message, p *migration.Payload) bool {
 		w.session.Ended(false)
 		return false
 	}
-	w.session.locked(func() { w.session.generation, w.session.epoch = c.Generation, max(c.Generation, c.Cleared)+1 })
+	w.session.locked(func() { w.session.generation, w.session.epoch = c.Generation, epochOf(c) })
 	m.Number, p.Sent = last, time.Now().UnixMilli()
 	p.Owner, p.Session = appendOwnership(nil, &c), format.AppendSession(nil, rec)
 	return true
@@ -76,9 +76,7 @@ func (w *worker) leave(x *step) {
 		t.drop(now, w.session.name, passed{}.of(it.Delivery), it.Message, &w.b)
 	}
 	w.session.former, w.session.attached = former, false
-	if w.report(err); err == nil {
-		w.session.locked(func() { w.session.leaves-- })
-	}
+	w.report(err)
 }
 
 // notifyFormers has earlier owners learn the present subscriptions.

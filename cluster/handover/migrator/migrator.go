@@ -40,12 +40,14 @@ type Migrator struct {
 
 	mu       sync.Mutex
 	machine  *migration.Machine
-	sessions map[string]*session // those that migration, or have moved recently
+	sessions map[string]*session // those that are migrating, or have migrated recently
 	windows  map[source]window
 	// remainders has the backlogs that this node stores for sessions that have left, by the ID of the migration.
 	remainders map[uint64]*remainder
 	// orphans has the messages for the sessions of removed nodes, by session.
-	orphans map[string][]*orphans
+	orphans map[string][]*remainder
+	// appended is the number of the last entry that was appended to any of these.
+	appended uint64
 	// fetching limits the pages of backlogs that are requested from each source at a time.
 	fetching map[source]chan struct{}
 	// admitted has the clients between the answer of Connect and Attached, which closes the channel.
@@ -56,8 +58,8 @@ type Migrator struct {
 func New(n *local.Node, tb *table.Table, m *members.Members, calls *call.Calls) (*Migrator, error) {
 	t := &Migrator{node: n, table: tb, members: m, calls: calls, sessions: map[string]*session{},
 		windows: map[source]window{}, admitted: map[string]chan struct{}{},
-		remainders: map[uint64]*remainder{}, orphans: map[string][]*orphans{},
-		fetching: map[source]chan struct{}{}}
+		remainders: map[uint64]*remainder{}, orphans: map[string][]*remainder{},
+		fetching: map[source]chan struct{}{}, appended: uint64(membership.FirstSeq(n.Incarnation))}
 	records, err := readRecords(n)
 	if err != nil {
 		return nil, err
@@ -121,12 +123,12 @@ func (t *Migrator) Yielding(client string) bool {
 }
 
 // Count returns the number of sessions that are migrating, have migrated recently or have a backlog here, and the number
-// of those that other nodes want now.
+// of those that other nodes want now, or whose messages are about to switch to them.
 func (t *Migrator) Count() (all, wanted int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, s := range t.sessions {
-		if s.state.Wanted || s.state.Left && s.working {
+		if s.state.Wanted || s.state.Left && (s.working || time.Since(s.left) < local.Patience) {
 			wanted++
 		}
 	}
@@ -270,6 +272,7 @@ type Progress struct {
 	Owner membership.Node // that is asked for the session; 0 = this node has to do the rest
 	// Answered is when that node last answered about any session. It may have thousands to move before this one.
 	Answered time.Time
+	Pinned   bool // see migration.State
 }
 
 // Progress returns how far the migration is.
@@ -277,7 +280,7 @@ func (w *Wait) Progress() Progress {
 	s, t := w.s, w.s.t
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return Progress{s.wait != w, s.state.From, t.windows[s.source(s.state.From)].answered}
+	return Progress{s.wait != w, s.state.From, t.windows[s.source(s.state.From)].answered, s.state.Pinned}
 }
 
 // Follow asks the node of a newer ownership record, if the node that was asked is unreachable. That node may have failed
@@ -339,10 +342,8 @@ func (t *Migrator) message(from membership.Node, x *migration.Message) {
 			return
 		}
 	}
-	if x.Type == migration.Line && x.Owner {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.get(x.Client).push(step{do: func(w *worker) { w.line(from, x) }})
+	if x.Type == migration.Mark {
+		t.receiveMark(from, x, nil)
 		return
 	}
 	t.event(x.Client, func(m *migration.Machine) []migration.Effect {

@@ -11,21 +11,13 @@ import (
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/transport/format"
-	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
-
-// orphans are stored messages for a session whose node was removed from the cluster. That node may rejoin with the session,
-// so they are forwarded when the session has an owner again, and dropped after cluster.forget_after.
-type orphans struct {
-	*remainder
-	// Guarded by Migrator.mu:
-	last    uint64 // number of the last entry; 0 if an earlier incarnation has stored them
-	pending int    // entries that are not committed
-	created bool   // the queue and its record are committed
-}
 
 // KeepOrphan adds a message to b if its session has no owner, and reports whether it has. A message for a share group
 // is kept only if the group has no other member. Called without a lock.
+//
+// The session's node was removed from the cluster, and may rejoin with it. So orphans are forwarded when the session has an owner
+// again, and dropped after cluster.forget_after.
 func (t *Migrator) KeepOrphan(client string, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
 	if d.Share != nil && t.hasOtherMember(client, *d.Share) {
 		return false
@@ -38,26 +30,11 @@ func (t *Migrator) KeepOrphan(client string, m *mqtt.Message, d mqtt.Delivery, b
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	list := t.orphans[client]
-	if len(list) == 0 || list[len(list)-1].last == 0 {
-		r := &remainder{Client: client, ID: rand.Uint64(), UpTo: math.MaxUint64, Orphaned: time.Now().Unix()}
-		list = append(list, &orphans{remainder: r})
+	if len(list) == 0 || list[len(list)-1].restored {
+		list = append(list, &remainder{Client: client, ID: rand.Uint64(), UpTo: math.MaxUint64, Orphaned: time.Now().Unix()})
 		t.orphans[client] = list
 	}
-	o := list[len(list)-1]
-	if !o.created {
-		b.AddSession(&store.Session{Key: o.key(), Expiry: store.Forever})
-		b.PinRecord(o.key().ClientID, wire.Marshal(o.remainder))
-	}
-	o.last++
-	o.pending++
-	b.Add(store.Op{Kind: store.Append, Key: o.key(), Entry: store.Entry{Queued: mqtt.Queued{Number: o.last, Message: m, Delivery: d}}})
-	b.Sync, b.Admitted = true, true // the message only changes its place on the disk
-	b.Then(func(err error) {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		o.pending--
-		o.created = o.created || err == nil
-	})
+	t.appendTo(list[len(list)-1], m, d, b)
 	return true
 }
 
@@ -74,10 +51,7 @@ func (t *Migrator) releaseOrphans(client string) {
 	for _, o := range t.orphans[client] {
 		t.node.Go(func() {
 			for {
-				t.mu.Lock()
-				stored := o.pending == 0
-				t.mu.Unlock()
-				if stored && t.forward(o.remainder) == nil || !t.node.Sleep(t.node.Context, retryStore) {
+				if t.forward(o) == nil || !t.node.Sleep(t.node.Context, retryStore) {
 					return
 				}
 			}
@@ -92,7 +66,7 @@ func (t *Migrator) Sweep(now time.Time) {
 	t.mu.Lock()
 	all := maps.Clone(t.orphans)
 	t.mu.Unlock()
-	recent := func(o *orphans) bool { return now.Sub(time.Unix(o.Orphaned, 0)) < t.node.Config.ForgetAfter }
+	recent := func(o *remainder) bool { return now.Sub(time.Unix(o.Orphaned, 0)) < t.node.Config.ForgetAfter }
 	for client, list := range all {
 		if !slices.ContainsFunc(list, recent) || t.table.Lookup(client).Node != 0 {
 			t.releaseOrphans(client)

@@ -16,7 +16,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
-// pageSize is about how many bytes of a queue are read and committed at a time, see local.Parts.QueuePage.
+// defaultPageSize is about how many bytes of a queue are read and committed at a time, see local.Parts.QueuePage.
 const defaultPageSize = 256 << 10
 
 func (t *Migrator) pageSize() int { return cmp.Or(t.node.QueuePage, defaultPageSize) }
@@ -62,18 +62,11 @@ type queueRequest struct {
 
 // queuePage is one part of the answer to call.Queue.
 type queuePage struct {
-	Last    uint64       `cbor:"1,keyasint,omitempty"` // number of the last message of the whole queue
-	Inbound []uint16     `cbor:"2,keyasint,omitempty"` // see page.inbound
-	Entries []queueEntry `cbor:"3,keyasint,omitempty"`
+	Last    uint64   `cbor:"1,keyasint,omitempty"` // number of the last message of the whole queue
+	Inbound []uint16 `cbor:"2,keyasint,omitempty"` // see page.inbound
+	Entries [][]byte `cbor:"3,keyasint,omitempty"` // see format.AppendEntry
 	// Backlog has the parts of the queue that are not in the answer. Each page has the same.
 	Backlog *migration.Backlog `cbor:"4,keyasint,omitempty"`
-}
-
-// queueEntry is a queued message, with the origin and number by which duplicates are recognized.
-type queueEntry struct {
-	Entry  []byte          `cbor:"1,keyasint,omitempty"` // see format.AppendEntry
-	Origin membership.Node `cbor:"2,keyasint,omitempty"`
-	Number uint64          `cbor:"3,keyasint,omitempty"`
 }
 
 // sendQueue handles call.Queue. Of a long queue it sends the head, and the messages that have come since the Ask.
@@ -86,14 +79,12 @@ func (t *Migrator) sendQueue(ctx context.Context, from membership.Node, request 
 	key := format.ParseSession(client)
 	all := t.node.Registry.Migrations().Extent(key)
 	_, ok := t.node.Registry.Migrations().Stored(key, ctx.Done())
-	copies := map[uint64]migration.Delivery{}
 	r := &remainder{Client: client, ID: id, UpTo: all.Last, wake: make(chan struct{}, 1)}
 	var backlog *migration.Backlog
 	t.mu.Lock()
 	s := t.sessions[client]
 	if x := t.machine.State(client); ok && x.To == from && x.ID == id {
 		for _, n := range s.notes {
-			copies[n.Queued.Number] = n.Delivery
 			if r.UpTo = min(r.UpTo, n.Queued.Number-1); n.Queued.Number <= all.Last {
 				all.Messages, all.Bytes = all.Messages-1, all.Bytes-n.Message.Size()
 			}
@@ -127,10 +118,9 @@ func (t *Migrator) sendQueue(ctx context.Context, from membership.Node, request 
 		}
 	}
 	send := func(p *page) error {
-		out := queuePage{Last: all.Last, Inbound: p.inbound, Entries: make([]queueEntry, len(p.entries)), Backlog: backlog}
+		out := queuePage{Last: all.Last, Inbound: p.inbound, Entries: make([][]byte, len(p.entries)), Backlog: backlog}
 		for i := range p.entries {
-			c := copies[p.entries[i].Number]
-			out.Entries[i] = queueEntry{format.AppendEntry(nil, &p.entries[i]), c.Origin, c.Number}
+			out.Entries[i] = format.AppendEntry(nil, &p.entries[i])
 		}
 		_, err := w.Write(wire.Marshal(out))
 		return err
@@ -182,14 +172,12 @@ func (w *worker) fetch(from membership.Node, id uint64) {
 			w.b.Add(store.Op{Kind: store.PutInbound, Key: w.session.key, PacketID: id})
 		}
 		for _, x := range p.Entries {
-			r := format.Read(x.Entry)
+			r := format.Read(x)
 			e := r.Entry()
 			if err := r.End(); err != nil {
 				return cmp.Or(err, w.commit())
 			}
-			if w.b.Add(store.Op{Kind: store.Append, Key: w.session.key, Entry: e}); x.Number != 0 {
-				w.session.copied = append(w.session.copied, note{Queued: e.Queued, Delivery: migration.Delivery{Origin: x.Origin, Number: x.Number}})
-			}
+			w.b.Add(store.Op{Kind: store.Append, Key: w.session.key, Entry: e})
 		}
 		return w.commit()
 	})

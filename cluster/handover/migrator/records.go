@@ -32,7 +32,7 @@ func (w *worker) saveFormer(subs []mqtt.Subscription) {
 	w.setRecord(format.Former, format.AppendSession(value, &store.Session{Subscriptions: subs}))
 }
 
-// appendClaim appends what the next owner needs of an ownership record: epoch | facts.
+// appendOwnership appends what the next owner needs of an ownership record: epoch | facts.
 func appendOwnership(b []byte, c *table.Ownership) []byte {
 	return c.Facts.Append(binary.AppendUvarint(b, c.Stamp.Epoch))
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
-// remainder is the backlog that this node stores for a session that has left. The exported fields are its record. It and
-// the queue have the name key().ClientID.
+// remainder is a queue outside of its session: the backlog of one that has left, late messages, or orphans. The exported
+// fields are its record. It and the queue have the name key().ClientID.
 type remainder struct {
 	Client string       `cbor:"1,keyasint,omitempty"`
 	ID     uint64       `cbor:"2,keyasint,omitempty"` // of the migration
@@ -37,7 +37,10 @@ type remainder struct {
 	Ended    bool `cbor:"7,keyasint,omitempty"` // the session has ended
 	unwanted int  // checks in a row in which no node wanted the entries
 	// claimed is the greatest number that a Fetched has named, even if its commit is still in progress.
-	claimed uint64
+	claimed  uint64
+	pending  int  // appended entries that are not committed
+	created  bool // the queue and its record are committed
+	restored bool // an earlier incarnation has created it
 
 	wake chan struct{} // has an element when Released was set
 }
@@ -51,13 +54,46 @@ func (r *remainder) trim(upTo uint64, b *store.Batch) {
 	b.Add(store.Op{Kind: store.Trim, Lazy: true, Key: r.key(), Entry: store.Entry{Queued: mqtt.Queued{Number: upTo}}})
 }
 
+// appendTo adds a further message of a remainder to b. Called with the lock held.
+func (t *Migrator) appendTo(r *remainder, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
+	if !r.created {
+		b.AddSession(&store.Session{Key: r.key(), Expiry: store.Forever})
+		b.PinRecord(r.key().ClientID, wire.Marshal(r))
+	}
+	t.appended++
+	r.pending++
+	b.Add(store.Op{Kind: store.Append, Key: r.key(), Entry: store.Entry{Queued: mqtt.Queued{Number: t.appended, Message: m, Delivery: d}}})
+	b.Sync, b.Admitted = true, true // the message is acknowledged, and only changes its place
+	b.Then(func(err error) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		r.pending--
+		r.created = r.created || err == nil
+	})
+}
+
+// awaitAppends waits until the entries of a remainder are committed. It returns an error if the node stops.
+func (t *Migrator) awaitAppends(r *remainder) error {
+	for {
+		t.mu.Lock()
+		stored := r.pending == 0
+		t.mu.Unlock()
+		if stored {
+			return nil
+		}
+		if !t.node.Sleep(t.node.Context, time.Millisecond) {
+			return t.node.Context.Err()
+		}
+	}
+}
+
 // readRemainders reads the records of the remainders.
 func (t *Migrator) readRemainders() error {
 	return t.node.EachRecord(store.BacklogPrefix, func(_ string, value []byte) error {
-		r := &remainder{wake: make(chan struct{}, 1)}
+		r := &remainder{created: true, restored: true, wake: make(chan struct{}, 1)}
 		err := wire.Unmarshal(value, r)
 		if r.Orphaned != 0 {
-			t.orphans[r.Client] = append(t.orphans[r.Client], &orphans{remainder: r})
+			t.orphans[r.Client] = append(t.orphans[r.Client], r)
 		} else {
 			t.remainders[r.ID] = r
 		}
@@ -128,6 +164,9 @@ func (t *Migrator) serveBacklog(_ context.Context, _ membership.Node, request []
 	}
 	p, size := backlogPage{Through: q.UpTo}, 0
 	if r != nil {
+		if err := t.awaitAppends(r); err != nil {
+			return err
+		}
 		_, err := t.node.Store.Queue(r.key(), q.After, func(e store.Entry) bool {
 			switch {
 			case e.Number > q.UpTo:
@@ -251,6 +290,9 @@ func (t *Migrator) orphaned(r *remainder) bool {
 // forward passes the entries of a released remainder to the client's present session, and deletes the remainder. If the
 // session has ended, only the messages for share groups are passed on, to other members.
 func (t *Migrator) forward(r *remainder) error {
+	if err := t.awaitAppends(r); err != nil {
+		return err
+	}
 	t.mu.Lock()
 	after, ended := r.After, r.Ended
 	t.mu.Unlock()

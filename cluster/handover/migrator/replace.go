@@ -25,7 +25,7 @@ func (w *Wait) Discard(owner membership.Node, done func()) {
 	if s.state.Left {
 		s.abandonFormer()
 	}
-	s.state.Gathers = false // so that follow does not cancel the arrival
+	s.state.Copying = false // so that follow does not cancel the arrival
 	s.replacing++
 	s.push(step{do: func(x *worker) {
 		x.cancelArrival()

@@ -34,7 +34,6 @@ type session struct {
 	arriving   bool  // the registry's session is on its way here
 	held       bool  // the registry was told that the session is busy
 	subscribed bool  // a step for changed subscriptions is pending
-	leaves     int   // Leave entries that are not committed
 	failed     bool  // a commit of a step has failed
 	replacing  int   // steps of replace.go that are pending
 	// generation is that of the session that has left, or is about to.
@@ -47,17 +46,22 @@ type session struct {
 	fetching bool       // a goroutine fetches the backlog
 	staying  *remainder // what stays here if the session leaves by the migration that has last copied the queue
 	// epoch is above the session's generation and its last clean start, as of its last Ready.
-	epoch gossip.Clock
+	epoch    gossip.Clock
+	left     time.Time // when the session was last released
+	decided  decisions
+	switched chan struct{} // closed when migration.Machine.Switching ends; nil = not awaited
 
 	// What steps keep for later ones. Owned by the goroutine that carries out steps:
 	attached bool                // the registry's client has the session as its Transit
 	claim    table.Ownership     // of the old owner, while the session arrives
 	offered  *migration.Backlog  // what the old owner has not copied, until the session is prepared
-	copied   []note              // of the copied messages that may have come here directly, too
 	client   *registry.Client    // that arrives
 	former   *registry.Client    // the subscriber for a session that has left,
 	subs     []mqtt.Subscription // and its subscriptions
 }
+
+// epochOf returns session.epoch for an ownership record.
+func epochOf(c table.Ownership) gossip.Clock { return max(c.Generation, c.Cleared) + 1 }
 
 // note says how a queued message has come.
 type note struct {
@@ -77,15 +81,12 @@ type step struct {
 func (s *session) add(e *migration.Effect) {
 	x := step{Effect: *e}
 	x.Message.Paths, x.Record = maps.Clone(e.Message.Paths), migration.Record{}
-	for n, p := range x.Message.Paths {
-		x.Message.Paths[n] = slices.Clone(p)
-	}
 	x.Message.Former = slices.Clone(e.Message.Former)
 	if e.Do.Entry() && !e.Record.Idle() {
 		x.record = e.Record.Append(nil)
 	}
 	if e.Do == migration.Leave {
-		s.leaves++
+		s.left = time.Now()
 	}
 	if e.Do == migration.Disconnect {
 		s.noting, s.notes = true, nil
@@ -113,7 +114,7 @@ func (s *session) follow() {
 	if x.From != s.turn.owner {
 		s.endTurn()
 	}
-	if s.state.Gathers && !x.Gathers && !x.Came {
+	if s.state.Copying && !x.Copying && !x.Came {
 		s.push(step{do: (*worker).cancelArrival})
 	}
 	if s.state.Left && !x.Left {
@@ -121,6 +122,10 @@ func (s *session) follow() {
 	}
 	if s.state.Wanted && !x.Wanted && !x.Left {
 		s.noting, s.notes = false, nil
+	}
+	if s.switched != nil && !m.Switching(s.name) {
+		close(s.switched)
+		s.switched = nil
 	}
 	if s.state = x; s.held && !s.busy() {
 		s.held = false
@@ -233,11 +238,11 @@ func (w *worker) carry(x *step) {
 	case migration.Subscribe:
 		w.subscribe(&x.Message)
 	case migration.Prepare:
-		w.prepare(x.record)
+		w.prepare(&x.Effect)
 	case migration.Drop: // in the same commit, since the session would be taken for this node's after a restart
 		w.cancelArrival()
 	case migration.Own:
-		w.own(x.record)
+		w.own()
 	case migration.Admit:
 		w.admit()
 	case migration.Refuse:
@@ -245,9 +250,9 @@ func (w *worker) carry(x *step) {
 	case migration.Absent:
 		w.absent(x.To)
 	case migration.Timer:
-		t, name, id := w.t, w.session.name, x.ID
+		t, name := w.t, w.session.name
 		time.AfterFunc(time.Second, func() {
-			t.event(name, func(m *migration.Machine) []migration.Effect { return m.Expired(name, id) })
+			t.event(name, func(m *migration.Machine) []migration.Effect { return m.Expired(name) })
 		})
 	}
 }
@@ -315,8 +320,6 @@ func (w *worker) send(x *step) {
 	case m.Type == migration.Announce && x.To != t.node.Self:
 		t.table.Publish()
 		p.Marks = t.table.Marks(t.node.Self)
-	case m.Type == migration.Line:
-		m.Number = t.node.Line()
 	}
 	if x.To == t.node.Self {
 		t.message(x.To, m)

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -126,11 +125,13 @@ func (r *Recovery) LinkCut(n membership.Node) bool { return r.Probe(n) == Indire
 // HasQuorum reports whether a quorum of the members answers this node, or else a quorum of etcd, which breaks the tie
 // between two nodes. It does not ask the node silent, and takes up to cluster.takeover_timeout and a Step.
 func (r *Recovery) HasQuorum(silent membership.Node) bool {
-	view := r.node.Directory.View()
-	if r.answer(r.others(silent), len(view.Members)/2) {
-		return true
-	}
-	if !view.Reachable {
+	needed := len(r.node.Directory.View().Members) / 2
+	ping := func(ctx context.Context, n membership.Node) error { return r.calls.Call(ctx, n, call.Ping, nil, nil) }
+	return len(r.answer(r.others(silent), needed, ping)) >= needed || r.reachesEtcd()
+}
+
+func (r *Recovery) reachesEtcd() bool {
+	if !r.node.Directory.View().Reachable {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(r.node.Context, r.Step())
@@ -139,18 +140,47 @@ func (r *Recovery) HasQuorum(silent membership.Node) bool {
 	return err == nil
 }
 
-// answer reports whether at least count of the nodes answer a ping. It does not wait for the others.
-func (r *Recovery) answer(nodes []membership.Node, count int) bool {
+// SyncWithQuorum has a quorum of the members commit the records of this node, and then fetches theirs. It reports whether that has
+// succeeded, after cluster.takeover_timeout and a Step at most.
+//
+// With orEtcd and a quorum of etcd, fewer members suffice: all that run, or one half with the first member by name.
+func (r *Recovery) SyncWithQuorum(orEtcd bool) bool {
+	all, marks := r.node.Directory.View().Members, r.table.Marks(r.node.Self)
+	r.node.Wake() // gossip takes the records there
+	synced := r.answer(r.members.Reachable(), len(all)/2, func(ctx context.Context, n membership.Node) error {
+		var a lineAnswer
+		err := r.calls.Call(ctx, n, call.Line, wire.Marshal(lineRequest{Marks: marks}), func(part []byte) error {
+			return wire.Unmarshal(part, &a)
+		})
+		return errors.Join(err, r.table.Reach(ctx, n, a.Marks))
+	})
+	if len(synced) >= len(all)/2 {
+		return true
+	}
+	synced = append(synced, r.node.Self)
+	first := slices.MinFunc(all, func(a, b membership.Member) int { return strings.Compare(a.Name, b.Name) })
+	missing := slices.ContainsFunc(all, func(m membership.Member) bool { return m.Alive && !slices.Contains(synced, m.ID) })
+	return orEtcd && (!missing || 2*len(synced) == len(all) && slices.Contains(synced, first.ID)) && r.reachesEtcd()
+}
+
+// answer asks all nodes at once, and returns those that answer. It does not wait for more than enough of them.
+func (r *Recovery) answer(nodes []membership.Node, enough int, ask func(context.Context, membership.Node) error) (answered []membership.Node) {
 	ctx, cancel := context.WithTimeout(r.node.Context, r.node.Config.TakeoverTimeout)
 	defer cancel()
-	var answers atomic.Int64
+	var mu sync.Mutex
 	call.Each(nodes, func(n membership.Node) error {
-		if r.calls.Call(ctx, n, call.Ping, nil, nil) == nil && answers.Add(1) >= int64(count) {
+		err := ask(ctx, n)
+		mu.Lock()
+		defer mu.Unlock()
+		if err == nil {
+			answered = append(answered, n)
+		}
+		if len(answered) >= enough {
 			cancel()
 		}
-		return nil
+		return err
 	})
-	return answers.Load() >= int64(count)
+	return answered
 }
 
 // line asks a member for the number above which its messages follow the records up to marks. It also waits

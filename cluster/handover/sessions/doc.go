@@ -4,7 +4,8 @@
 //
 //  1. The client's coordinator grants the connection its turn, and names the owner of the session (package ownership).
 //  2. If that is another node, it ends the old connection and consents to the migration (packages migration and migrator).
-//  3. The registry attaches the connection. This node claims the session in the table, and then sends CONNACK.
+//  3. If a persistent session is to begin, a quorum commits this node's claim, and answers with its own records (create.go).
+//  4. The registry attaches the connection. This node writes the ownership record, and then sends CONNACK.
 //
 // # If the owner does not answer
 //
@@ -14,6 +15,7 @@
 //	clean start                      the same if this node has a quorum, which fences the old session; else it is refused
 //	another node claims the session  that node is asked
 //	the owner answers this node      it is busy, and the client waits on
+//	the session is pinned there      the client waits as for a failover, and is then refused
 //	other nodes reach the owner      the client is refused, and finds its session at one of them
 //	the owner has replicas           the client waits for the failover; if that is late, its connection is closed
 //	it has none                      the client is refused until the owner is back or removed

@@ -43,6 +43,8 @@ type Sessions struct {
 	admitted  map[*registry.Connection]*registration // until Registered
 	early     []*registration                        // that came before opened was closed
 	opening   bool
+	proposed  []*registration // whose claims wait for the next round
+	proposing bool            // runRounds runs
 	ticked    time.Time
 
 	mu         sync.Mutex // a leaf; guards what follows
@@ -59,6 +61,8 @@ type registration struct {
 	then  func(fresh bool, err error)
 	began time.Time
 	epoch uint64 // that the coordinator has granted
+	// known is the stamp of the ownership record that this node had when it looked for the session.
+	known gossip.Stamp
 	// volatile is set if the session ends with its connection.
 	volatile bool
 	// cut is since when only other nodes reach the owner; zero = that is not so.
@@ -115,6 +119,7 @@ func (s *Sessions) do(effects []ownership.Effect) {
 func (s *Sessions) admit(x *registration, a *ownership.Admit) {
 	x.epoch = a.Epoch
 	c := s.Table.Ownership(x.name)
+	x.known, x.discarded = c.Stamp, false
 	if c.Node != a.Owner { // the coordinator knows a later ownership record
 		c = table.Ownership{Node: a.Owner}
 	}
@@ -123,9 +128,6 @@ func (s *Sessions) admit(x *registration, a *ownership.Admit) {
 	switch {
 	case s.Node.Stopped():
 		s.Table.Later(func() { s.arrived(x, members.ErrLeaves) })
-		return
-	case x.conn != nil && x.conn.Expiry > 0 && owner == 0 && !s.Lease.Held():
-		s.Node.Go(func() { s.admitWithLease(x) })
 		return
 	case x.conn == nil && owner != x.from: // its client has taken it meanwhile
 		s.Table.Later(func() { s.arrived(x, migrator.ErrNewer) })
@@ -139,26 +141,27 @@ func (s *Sessions) admit(x *registration, a *ownership.Admit) {
 	})
 }
 
-// admitWithLease repeats admit when this node has a lease. Without one it may not know the client's session, and would
-// create a second one.
-func (s *Sessions) admitWithLease(x *registration) {
-	if err := s.Lease.Wait(s.Node.Context); err != nil {
-		s.arrived(x, err)
-		return
-	}
-	s.Table.Lock()
-	defer s.Table.Unlock()
-	c := s.Table.Ownership(x.name)
-	s.admit(x, &ownership.Admit{Epoch: max(x.epoch, c.Stamp.Epoch+1), Owner: c.Node})
-}
-
 // arrived continues a registration when its session is here, or cannot be had.
 func (s *Sessions) arrived(x *registration, err error) {
-	if err != nil || x.conn == nil {
+	switch {
+	case err != nil || x.conn == nil:
 		s.release(x, err == nil)
 		x.then(false, err)
-		return
+	case s.creates(x):
+		s.propose(x)
+	case s.Node.HasReplicas(s.Node.Self):
+		s.proceed(x)
+	default:
+		s.Migrator.AfterSwitch(x.name, switchWait, func() { s.proceed(x) })
 	}
+}
+
+// switchWait is how long CONNACK waits at most, without replicas, for the members to switch to the new owner. If the old one
+// fails before that, their messages wait until it is back.
+const switchWait = 250 * time.Millisecond
+
+// proceed lets the registry attach the connection.
+func (s *Sessions) proceed(x *registration) {
 	s.Table.Lock()
 	s.admitted[x.conn] = x
 	c := s.Table.Ownership(x.name)
@@ -212,6 +215,7 @@ func (s *Sessions) release(x *registration, admitted bool) {
 	}
 	s.Table.Lock()
 	defer s.Table.Unlock()
+	s.withdrawClaim(x.name) // behind the ownership record
 	var stamp gossip.Stamp
 	if c := s.Table.Ownership(x.name); c.Node == s.Node.Self {
 		stamp = c.Stamp

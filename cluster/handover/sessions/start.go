@@ -34,6 +34,7 @@ func (s *Sessions) Open(now time.Time) {
 	s.opening = true
 	s.Node.Go(func() {
 		s.reconcile()
+		s.withdrawOldClaims()
 		select {
 		case <-s.Lease.Replicated():
 		case <-s.Node.Context.Done(): // Register refuses the clients
@@ -57,7 +58,7 @@ func (s *Sessions) Open(now time.Time) {
 // longestCopy is how long clients wait at most while other nodes send their records.
 const longestCopy = time.Minute
 
-// copying reports whether this node lacks records of a member that runs. That ends a second after the start, or after
+// catchingUp reports whether this node lacks records of a member that runs. That ends a second after the start, or after
 // the member's last gossip. Called with the table's lock held.
 func (s *Sessions) catchingUp(now time.Time) bool {
 	running := now.Sub(s.Node.Started())

@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/handover/recovery"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
+	"github.com/lunemq/lunemq/cluster/transport/format"
 	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
@@ -70,6 +71,9 @@ func (s *Sessions) refusal(x *registration, p migrator.Progress) error {
 	}
 	switch replicated := n.HasReplicas(p.Owner); {
 	case reach == recovery.Direct:
+		if p.Pinned && time.Since(x.began) >= s.patience(p.Owner) {
+			return s.unreachable(p.Owner, "it waits there for messages of a node that has just failed, and the client can connect there")
+		}
 	case reach == recovery.Indirect:
 		if !replicated || time.Since(x.cut) >= n.Config.TakeoverTimeout { // after a failover, links open one by one
 			return s.unreachable(p.Owner, "the link to it is down, and the client can connect to another node")
@@ -80,6 +84,14 @@ func (s *Sessions) refusal(x *registration, p migrator.Progress) error {
 		return fmt.Errorf("cluster: the session of this client is on %s, which has not failed over yet; the client can retry", n.NameOf(p.Owner))
 	}
 	return nil
+}
+
+// patience returns how long a client waits for a fault to end, in a cluster that has the node n.
+func (s *Sessions) patience(n membership.Node) time.Duration {
+	if s.Node.HasReplicas(n) {
+		return s.Node.Config.TakeoverTimeout + s.Node.Replication.Failover
+	}
+	return s.Node.Config.TakeoverTimeout
 }
 
 func (s *Sessions) unreachable(owner membership.Node, remedy string) error {
@@ -146,12 +158,14 @@ func (s *Sessions) Announce(key mqtt.SessionKey, persistent bool, then func(erro
 		s.propagate(key, then)
 		return
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.announced = append(s.announced, then); !s.announcing {
-		s.announcing = true
-		s.Node.Go(s.announce)
-	}
+	s.Migrator.AfterSwitch(format.SessionName(key), s.Node.Config.SpillAfter, func() { // an earlier owner lacks the subscriptions
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.announced = append(s.announced, then); !s.announcing {
+			s.announcing = true
+			s.Node.Go(s.announce)
+		}
+	})
 }
 
 // propagate calls then once no node acknowledges messages without the subscriptions of a session. After a migration,

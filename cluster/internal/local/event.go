@@ -11,6 +11,8 @@ const (
 	SessionMigrated EventKind = iota + 1
 	// BacklogKept: the session leaves this node, which keeps a part of its backlog until the new owner fetches it.
 	BacklogKept
+	// OrderRestored: messages have come by way of an earlier owner, and are put ahead of newer ones.
+	OrderRestored
 )
 
 // Event is the argument of Parts.Observe.
@@ -18,8 +20,6 @@ type Event struct {
 	Kind    EventKind
 	Node    string // the name of the node that reports it
 	Session mqtt.SessionKey
-	// NotAwaited has the names of the nodes whose messages a migration has not waited for.
-	NotAwaited []string
 }
 
 // Report counts an event of this node, and passes it to Parts.Observe.

@@ -14,22 +14,15 @@ type facts struct {
 	lately  map[int]int       // place of the last one
 	roamed  map[int]bool      // messages that were sent to more than one node
 	acked   map[int]int       // place of Acked
-	healed  []int             // places of Healed
-	breaks  map[string][]span // where a session was replaced
 	members map[string]string // group of a client
 
 	subscribed map[string]int // place of the first Subscribed, by client
-	witnessed  bool           // the history has Migrated events
-	skewed     bool           // it has Skewed events
+	skewed     bool           // the history has Skewed events
 }
-
-// span is from one place of a history to another.
-type span struct{ from, to int }
 
 func read(events []Event) *facts {
 	f := &facts{events: events, sent: map[int]int{}, again: map[int]int{}, lately: map[int]int{}, roamed: map[int]bool{},
-		subscribed: map[string]int{}, acked: map[int]int{}, breaks: map[string][]span{}, members: map[string]string{}}
-	had, asked := map[string]bool{}, map[string]int{}
+		subscribed: map[string]int{}, acked: map[int]int{}, members: map[string]string{}}
 	for i, e := range events {
 		switch e.Kind {
 		case Subscribed:
@@ -51,31 +44,11 @@ func read(events []Event) *facts {
 			}
 		case Acked:
 			f.acked[e.Message] = i
-		case Healed:
-			f.healed = append(f.healed, i)
-		case Migrated:
-			f.witnessed = true
 		case Skewed:
 			f.skewed = true
-		case Ended:
-			had[e.Client] = false
-		case Asked:
-			asked[e.Client] = i
-		case Opened:
-			if had[e.Client] && !e.Present {
-				f.broken(e.Client, span{asked[e.Client], i})
-			}
-			delete(asked, e.Client)
-			had[e.Client] = true
 		}
 	}
 	return f
-}
-
-// broken notes a break, for the whole share group if the client is in one.
-func (f *facts) broken(client string, at span) {
-	who := f.reader(client)
-	f.breaks[who] = append(f.breaks[who], at)
 }
 
 // reader is who reads a message once: a client, or a share group.
@@ -84,29 +57,6 @@ func (f *facts) reader(client string) string {
 		return "$share/" + g
 	}
 	return client
-}
-
-// replaced reports whether a message that a reader got at a place may have reached two generations of its session. The
-// message was sent before all nodes had found each other after the replacement. That exception is
-// only for a session that not all nodes know yet: Absent reports the others.
-func (f *facts) replaced(reader string, message, at int) bool {
-	sent := f.sent[message]
-	for _, b := range f.breaks[reader] {
-		if b.from > at {
-			continue
-		}
-		over := len(f.events)
-		for _, h := range f.healed {
-			if h > b.to {
-				over = h
-				break
-			}
-		}
-		if sent < over {
-			return true
-		}
-	}
-	return false
 }
 
 // Missing returns the messages of QoS 1 and 2 that were acknowledged and that a subscriber lacks.
@@ -178,8 +128,7 @@ func Unrefused(events []Event) (bad []Finding) {
 	return bad
 }
 
-// Twice returns the messages that a reader got more than once with QoS 2. That is allowed only if the
-// session of the reader was replaced, or that of a publisher that has repeated the message.
+// Twice returns the messages that a reader got more than once with QoS 2.
 func Twice(events []Event) (bad []Finding) {
 	f := read(events)
 	first := map[string]map[int]int{}
@@ -194,46 +143,11 @@ func Twice(events []Event) (bad []Finding) {
 		at, had := first[who][e.Message]
 		if !had {
 			first[who][e.Message] = i
-		} else if again := f.again[e.Message]; !f.replaced(who, e.Message, i) && (again == 0 || !f.replaced(events[again].Client, e.Message, again)) {
+		} else {
 			bad = append(bad, found(Duplicate, who, e.Message, "%s got message %d of QoS 2 at %d and again at %d (sent at %d)", who, e.Message, at, i, f.sent[e.Message]))
 		}
 	}
 	return bad
-}
-
-// bypassed reports whether a message is subject to the second exception of order: the session has migrated without
-// waiting for the node at which the message was sent, and this node and the owners did not all reach each other. In
-// a history without Migrated events, as of real processes, any migration may have been such a one.
-func (f *facts) bypassed(client string, message, at int) bool {
-	sent, last, skipped := f.sent[message], 0, false
-	broken, had := map[[2]int]bool{}, map[int]bool{}
-	for i, e := range f.events[:at] {
-		switch {
-		case (e.Kind == Opened || e.Kind == Migrated) && e.Client == client:
-			last = e.Node
-			had[last] = true
-		case e.Kind == Bypassed && e.Client == client && e.Node == f.events[sent].Node:
-			skipped = true
-		case e.Kind == Broken:
-			broken[[2]int{e.Node, e.Other}], broken[[2]int{e.Other, e.Node}] = true, true
-		case e.Kind == Healed && i < sent:
-			clear(broken)
-			clear(had)
-			had[last], skipped = true, false
-		}
-	}
-	if len(had) < 2 || f.witnessed && !skipped {
-		return false
-	}
-	had[f.events[sent].Node] = true
-	for a := range had {
-		for b := range had {
-			if a != b && (broken[[2]int{a, b}] || broken[[2]int{a, 0}]) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // onlyRepeat reports whether a client may have got only the repeat of a repeated message: it had not subscribed at the
@@ -277,7 +191,7 @@ func Inverted(events []Event) (bad []Finding) {
 		in := flow{e.Client, s.Client, s.Node, s.Topic, s.QoS}
 		if before, is := last[in]; is && f.sent[before] > f.sent[e.Message] {
 			repeat := f.lately[e.Message] > f.sent[before] && f.onlyRepeat(e.Client, e.Message)
-			if !repeat && !f.replaced(e.Client, e.Message, i) && !f.bypassed(e.Client, e.Message, i) {
+			if !repeat {
 				bad = append(bad, found(OutOfOrder, e.Client, e.Message, "%s got message %d (QoS %d, %s) at %d behind message %d", e.Client, e.Message, s.QoS, s.Topic, i, before))
 			}
 			continue
@@ -287,7 +201,7 @@ func Inverted(events []Event) (bad []Finding) {
 	return bad
 }
 
-// Absent returns the clients that got session present 0 after all nodes knew them.
+// Absent returns the clients that got session present 0 although they had a persistent session.
 func Absent(events []Event) (bad []Finding) {
 	known := map[string]bool{}
 	for i, e := range events {

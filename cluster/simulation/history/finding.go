@@ -93,7 +93,6 @@ type Result struct {
 // Failure is the first Finding of its kind in a run.
 type Failure struct {
 	Finding
-	More     int    // the number of further ones
-	Expected string // the name of the known defect that causes it, or ""
+	More     int // the number of further ones
 	Timeline []string
 }

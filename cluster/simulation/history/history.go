@@ -20,7 +20,7 @@ const (
 	Left       Kind = "disconnect"   // the connection has ended with DISCONNECT, which discards the will
 	Closed     Kind = "closed"       // it has ended without
 	Subscribed Kind = "suback"       // Topic, Group: the session must get the later messages
-	Known      Kind = "known"        // every node knows the session; Subscribed says that, too
+	Known      Kind = "known"        // the client must find its session from now on; Subscribed says that, too
 	Ended      Kind = "session-ends" // the client is about to discard its session, or to let it expire
 	Willed     Kind = "will"         // Message, Topic, QoS, Delay, Node: sent with the last CONNECT
 	Sent       Kind = "publish"      // Message, Node, Topic, QoS, Retain, Empty, Relayed, Wait
@@ -34,7 +34,6 @@ const (
 // Events that a node reports about the session of Client.
 const (
 	Migrated Kind = "migrated" // Node has become its owner
-	Bypassed Kind = "bypassed" // that migration has not waited for the messages of Node
 	Dropped  Kind = "dropped"  // Message, Reason
 )
 

@@ -28,7 +28,6 @@ func TestHistory(t *testing.T) {
 	asked, healed := Event{Kind: Asked, Client: "c"}, Event{Kind: Healed}
 	opened := func(present bool) Event { return Event{Kind: Opened, Client: "c", Present: present} }
 	migrated := Event{Kind: Migrated, Client: "c", Node: 3}
-	bypassed := func(node int) Event { return Event{Kind: Bypassed, Client: "c", Node: node} }
 	begin := []Event{asked, opened(false), sub("c", "")}
 	for _, x := range []struct {
 		name   string
@@ -52,13 +51,8 @@ func TestHistory(t *testing.T) {
 		{"twice with QoS 1", Twice, []Event{sent(1, 1), got("c", 1, 1), got("c", 1, 1)}, 0},
 		{"twice in a group", Twice, []Event{sub("a", "g"), sub("b", "g"), sent(1, 2), got("a", 1, 2), got("b", 1, 2)}, 1},
 		{"twice after a takeover", Twice, []Event{sent(1, 2), got("c", 1, 2), asked, opened(true), got("c", 1, 2)}, 1},
-		{"twice after a claim without the owner", Twice, []Event{sent(1, 2), got("c", 1, 2), asked, opened(false), got("c", 1, 2)}, 0},
 		{"twice after a refused CONNECT", Twice, []Event{sent(1, 2), got("c", 1, 2), asked, asked, opened(true), got("c", 1, 2)}, 1},
-		{"twice before that claim", Twice, []Event{sent(1, 2), got("c", 1, 2), got("c", 1, 2), asked, opened(false)}, 1},
-		{"twice, sent after healing", Twice, []Event{asked, opened(false), healed, sent(1, 2), got("c", 1, 2), got("c", 1, 2)}, 1},
 		{"twice from its publisher", Twice, []Event{sent(1, 2), {Kind: Repeated, Client: "p", Message: 1}, got("c", 1, 2), got("c", 1, 2)}, 1},
-		{"twice from its publisher, whose session was claimed without its owner", Twice, []Event{{Kind: Opened, Client: "p"}, {Kind: Asked, Client: "p"}, {Kind: Opened, Client: "p"},
-			sent(1, 2), {Kind: Repeated, Client: "p", Message: 1}, got("c", 1, 2), got("c", 1, 2)}, 0},
 		{"inverted", Inverted, []Event{sent(1, 1), sent(2, 1), got("c", 2, 1), got("c", 1, 1)}, 1},
 		{"inverted, after a repeat", Inverted, []Event{sent(1, 1), sent(2, 1), got("c", 1, 1), got("c", 2, 1), got("c", 1, 1), got("c", 2, 1)}, 0},
 		{"another QoS", Inverted, []Event{sent(1, 1), sent(2, 2), got("c", 2, 2), got("c", 1, 1)}, 0},
@@ -68,15 +62,7 @@ func TestHistory(t *testing.T) {
 		{"repeated after a crash", Inverted, []Event{sent(1, 1), sent(2, 1), {Kind: Killed}, {Kind: Repeated, Message: 1}, got("c", 2, 1), got("c", 1, 1)}, 0},
 		{"the publisher changes nodes", Inverted, []Event{from(1, sent(1, 1)), from(2, sent(2, 1)), got("c", 2, 1), got("c", 1, 1)}, 0},
 		{"the publisher returns", Inverted, []Event{from(1, sent(1, 1)), from(2, sent(2, 1)), from(1, sent(3, 1)), got("c", 3, 1), got("c", 1, 1)}, 1},
-		{"returned late", Inverted, []Event{sent(1, 1), asked, opened(false), sent(2, 1), got("c", 2, 1), healed, got("c", 1, 1)}, 0},
-		{"held up between nodes", Inverted, []Event{{Kind: Opened, Client: "c", Present: true, Node: 2}, {Kind: Broken, Node: 1, Other: 2}, from(1, sent(1, 1)), from(1, sent(2, 1)),
-			migrated, bypassed(1), from(3, got("c", 2, 1)), from(3, got("c", 1, 1))}, 0},
-		{"held up between others", Inverted, []Event{{Kind: Opened, Client: "c", Present: true, Node: 2}, {Kind: Broken, Node: 1, Other: 4}, from(1, sent(1, 1)), from(1, sent(2, 1)),
-			migrated, bypassed(1), from(3, got("c", 2, 1)), from(3, got("c", 1, 1))}, 1},
-		{"held up before", Inverted, []Event{{Kind: Opened, Client: "c", Present: true, Node: 2}, {Kind: Broken, Node: 1, Other: 2}, healed, from(1, sent(1, 1)), from(1, sent(2, 1)),
-			migrated, bypassed(1), from(3, got("c", 2, 1)), from(3, got("c", 1, 1))}, 1},
-		{"the migration has waited", Inverted, []Event{{Kind: Opened, Client: "c", Present: true, Node: 2}, {Kind: Broken, Node: 1, Other: 2}, from(1, sent(1, 1)), from(1, sent(2, 1)),
-			migrated, bypassed(4), from(3, got("c", 2, 1)), from(3, got("c", 1, 1))}, 1},
+		{"the subscriber changes nodes", Inverted, []Event{{Kind: Broken, Node: 1, Other: 2}, sent(1, 1), sent(2, 1), migrated, got("c", 2, 1), healed, got("c", 1, 1)}, 1},
 		{"a publisher's is absent", Absent, []Event{{Kind: Known, Client: "p"}, {Kind: Opened, Client: "p"}}, 1},
 		{"not known yet", Absent, []Event{{Kind: Opened, Client: "p"}, {Kind: Opened, Client: "p"}}, 0},
 		{"present", Absent, []Event{asked, opened(true)}, 0},

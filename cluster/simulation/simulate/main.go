@@ -1,5 +1,5 @@
 // Command simulate builds the simulation with a deterministic runtime, and runs each seed in a process of its own. It is
-// run from the root of the source tree, by make simulate. The exit status is 1 after a failure that is not expected.
+// run from the root of the source tree, by make simulate. The exit status is 1 after a failure.
 package main
 
 import (
@@ -34,7 +34,7 @@ func main() {
 	flag.IntVar(&o.jobs, "jobs", runtime.NumCPU(), "seeds to run at a time; each needs about 500 MB")
 	flag.DurationVar(&o.duration, "for", 0, "run seeds for this time, instead of a number of them")
 	flag.IntVar(&o.replay, "replay", 0, "run so many of the first seeds twice, and fail if their histories differ")
-	flag.BoolVar(&o.failFast, "failfast", false, "stop at the first failure that is not expected")
+	flag.BoolVar(&o.failFast, "failfast", false, "stop at the first failure")
 	flag.BoolVar(&o.stock, "stock", false, "use the unchanged runtime")
 	flag.BoolVar(&o.planted, "planted", false, "first check that planted bugs are noticed")
 	flag.StringVar(&o.patch, "patch", "", "a patch that adds a bug: build with it, and fail unless a seed finds it")

@@ -42,11 +42,11 @@ func (r runner) run(seed int) history.Result {
 			res.Failures = append(res.Failures, failure(noReplay, "a second run has the history "+again.Hash))
 		}
 	}
-	if r.unpatched != nil && !r.single() && unexpected(res) != "" && unexpected(r.unpatched.once(seed)) != "" {
+	if r.unpatched != nil && !r.single() && firstRule(res) != "" && unexpected(r.unpatched.once(seed)) != "" {
 		fmt.Printf("seed %d does not count: it also fails without the patch\n", seed)
 		res.Failures = nil
 	}
-	if !r.single() && unexpected(res) == "" {
+	if !r.single() && firstRule(res) == "" {
 		_ = os.Remove(r.tracePath(seed))
 	}
 	return res
@@ -79,12 +79,10 @@ func failure(rule history.Rule, text string) history.Failure {
 	return history.Failure{Finding: history.Finding{Rule: rule, Text: text}}
 }
 
-// unexpected returns the rule of the first failure that is no known defect, or "".
-func unexpected(res history.Result) history.Rule {
-	for _, f := range res.Failures {
-		if f.Expected == "" {
-			return f.Rule
-		}
+// firstRule returns the rule of the first failure, or "".
+func firstRule(res history.Result) history.Rule {
+	if len(res.Failures) == 0 {
+		return ""
 	}
-	return ""
+	return res.Failures[0].Rule
 }

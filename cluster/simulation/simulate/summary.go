@@ -24,12 +24,10 @@ type summary struct {
 	abandoned int
 	covered   map[string]int
 	failed    map[int]history.Rule
-	expected  map[string][]int // seeds, by known defect
 }
 
 func newSummary(o options, replays bool) *summary {
-	return &summary{options: o, replays: replays, began: time.Now(), covered: map[string]int{}, failed: map[int]history.Rule{},
-		expected: map[string][]int{}}
+	return &summary{options: o, replays: replays, began: time.Now(), covered: map[string]int{}, failed: map[int]history.Rule{}}
 }
 
 func (s *summary) next() (seed int, more bool) {
@@ -57,7 +55,7 @@ func (s *summary) add(seed int, res history.Result) {
 		s.covered[what] += n
 	}
 	state, hash := "ok", res.Hash
-	if rule := unexpected(res); rule != "" {
+	if rule := firstRule(res); rule != "" {
 		state, s.failed[seed] = "FAIL", rule
 	}
 	if s.patch != "" && !s.single() {
@@ -79,17 +77,10 @@ func (s *summary) addFailure(seed int, f history.Failure) {
 	if f.More > 0 {
 		f.Text += fmt.Sprintf(", and %d more", f.More)
 	}
-	if f.Expected == "" {
-		fmt.Printf("  --- FAIL: seed %d: %s\n", seed, f.Finding)
-	} else {
-		fmt.Printf("  known defect %s (see cluster-guarantees.md): %s\n", f.Expected, f.Finding)
-		s.expected[f.Expected] = append(s.expected[f.Expected], seed)
-	}
-	if f.Expected == "" || s.single() {
-		fmt.Printf("  %6s %11s\n", "event", "seconds")
-		for _, line := range f.Timeline {
-			fmt.Println(" ", line)
-		}
+	fmt.Printf("  --- FAIL: seed %d: %s\n", seed, f.Finding)
+	fmt.Printf("  %6s %11s\n", "event", "seconds")
+	for _, line := range f.Timeline {
+		fmt.Println(" ", line)
 	}
 }
 
@@ -99,10 +90,6 @@ func (s *summary) print() {
 	}
 	for _, what := range slices.Sorted(maps.Keys(s.covered)) {
 		fmt.Printf("%9d %s\n", s.covered[what], what)
-	}
-	for _, name := range slices.Sorted(maps.Keys(s.expected)) {
-		seeds := slices.Compact(s.expected[name])
-		fmt.Printf("known defect %s: %d seeds, the first is %d\n", name, len(seeds), slices.Min(seeds))
 	}
 	fmt.Printf("%d of %d seeds passed in %v\n", s.started-s.abandoned-len(s.failed), s.started, time.Since(s.began).Round(time.Second))
 	if len(s.failed) > 0 {
@@ -119,7 +106,7 @@ func (s *summary) checkCoverage() error {
 		return nil
 	}
 	for _, what := range []string{"event acknowledged", "event migrated", "event failover", "event republish",
-		"repeats to clients", "wills published", "wills forgotten", "backlogs in transit"} {
+		"repeats to clients", "wills published", "wills forgotten", "backlogs in transit", "messages put back in order"} {
 		if s.covered[what] < s.started/4 {
 			return fmt.Errorf("%d seeds cover %q only %d times", s.started, what, s.covered[what])
 		}

@@ -1,0 +1,156 @@
+package migrator
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	mqttsession "github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster/gossip"
+	"github.com/lunemq/lunemq/cluster/handover/migration"
+	"github.com/lunemq/lunemq/cluster/internal/local"
+	"github.com/lunemq/lunemq/cluster/membership"
+	"github.com/lunemq/lunemq/cluster/transport/format"
+)
+
+// receiveMark adds the step for a Mark or Return. done, if not nil, is called when its effects are stored.
+func (t *Migrator) receiveMark(from membership.Node, x *migration.Message, done func(error)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.get(x.Client).push(step{do: func(w *worker) { w.mark(from, x, done) }})
+}
+
+// mark gives the state machine a Mark or Return. That changes which deliveries count and where they go, so the session takes
+// none until its queue and the order of commits agree with it.
+func (w *worker) mark(from membership.Node, x *migration.Message, done func(error)) {
+	t, s := w.t, w.session
+	_ = w.commit() // settle reports an error
+	receive := func(last uint64) (gap *mqttsession.Gap) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if slices.ContainsFunc(s.steps, func(x step) bool { return x.do == nil && x.Do.Entry() }) { // older records go first
+			s.push(step{do: func(w *worker) { w.mark(from, x, done) }})
+			return nil
+		}
+		effects := t.machine.Receive(from, x)
+		if len(effects) > 0 && effects[0].Do == migration.Switch {
+			gap, effects = w.submitSwitch(&effects[0], last), effects[1:]
+		}
+		if t.take(s.name, effects); done != nil {
+			s.push(step{do: func(w *worker) { done(w.settle()) }})
+		}
+		return gap
+	}
+	if !w.migrations.OpenGap(s.key, t.node.Limits(), receive) {
+		receive(0)
+	}
+}
+
+// submitSwitch submits a migration.Switch, and returns the gap in the queue if that has changed. last is the number of the
+// session's newest message. Called with both locks held.
+func (w *worker) submitSwitch(e *migration.Effect, last uint64) (gap *mqttsession.Gap) {
+	t, s, b := w.t, w.session, store.Batch{Sync: true, Admitted: true}
+	b.PinRecord(format.Migration+s.name, e.Record.Append(nil))
+	if e.Reserve {
+		s.backlog = t.reserve(s.backlog, last)
+		s.saveBacklog(s.backlog, &b)
+		s.startFetching()
+		gap = gapOf(s.backlog)
+	}
+	stored := make(chan error, 1)
+	b.Submit(t.node.Store, func(err error) { stored <- err })
+	s.push(step{do: func(w *worker) { w.report(<-stored) }})
+	return gap
+}
+
+// reserve returns a backlog with a new place for late messages.
+func (t *Migrator) reserve(x *migration.Backlog, last uint64) *migration.Backlog {
+	return x.Reserve(migration.Former{Node: t.node.Self, ID: rand.Uint64()}, last)
+}
+
+// keepLate adds a message for the reserved place of the queue to b, and reports whether there is such a place. For epoch, see
+// session.epoch. Called with the lock held.
+func (s *session) keepLate(epoch gossip.Clock, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
+	t, holder := s.t, s.backlog.Reserved()
+	if holder.Node != t.node.Self {
+		return false
+	}
+	r := t.remainders[holder.ID]
+	if r == nil {
+		r = &remainder{Client: s.name, ID: holder.ID, Epoch: epoch, UpTo: migration.LateEnd, wake: make(chan struct{}, 1)}
+		t.remainders[r.ID] = r
+		t.node.Go(func() { t.keep(r) })
+		t.node.Report(local.Event{Kind: local.OrderRestored, Session: s.key})
+	}
+	t.appendTo(r, m, d, b)
+	return true
+}
+
+// AfterSwitch calls then, from any goroutine, when the messages of all reachable members come directly to a session that has
+// migrated here, after limit at the latest.
+func (t *Migrator) AfterSwitch(client string, limit time.Duration, then func()) {
+	t.mu.Lock()
+	if !t.machine.Switching(client) {
+		t.mu.Unlock()
+		then()
+		return
+	}
+	defer t.mu.Unlock()
+	s := t.get(client)
+	if s.switched == nil {
+		s.switched = make(chan struct{})
+	}
+	switched := s.switched
+	t.node.Go(func() {
+		select {
+		case <-switched:
+		case <-time.After(limit):
+		case <-t.node.Context.Done():
+		}
+		then()
+	})
+}
+
+// decision is a result of migration.Machine.Take.
+type decision struct {
+	migration.Delivery
+	to membership.Node
+}
+
+// decisions has the latest ones about direct deliveries while a session returns to this node. It then has two subscribers: one
+// that forwards, and one that arrives. Both must treat a message alike, also if the session arrives between the two.
+type decisions struct {
+	newer, older map[migration.Delivery]decision
+}
+
+// keptDecisions is far above the number of messages that are routed at the same time.
+const keptDecisions = 4096
+
+// decide is migration.Machine.Take for a message that the router delivers. Called with the lock held.
+func (s *session) decide(c migration.Delivery) decision {
+	kept := &s.decided
+	if d, is := kept.newer[c]; is {
+		return d
+	} else if d, is := kept.older[c]; is {
+		return d
+	}
+	d := decision{Delivery: c}
+	d.to = s.t.machine.Take(s.name, &d.Delivery)
+	if s.state.Left && s.state.Prepared && c.Number != 0 {
+		if kept.newer == nil || len(kept.newer) == keptDecisions {
+			kept.newer, kept.older = map[migration.Delivery]decision{}, kept.newer
+		}
+		kept.newer[c] = d
+	}
+	return d
+}
+
+// forgetDecisions waits until a session that has returned forwards no further message.
+func (w *worker) forgetDecisions() {
+	if s := w.session; s.former != nil {
+		w.t.node.Router.Barrier()
+		s.locked(func() { s.decided = decisions{} })
+	}
+}
