@@ -309,8 +309,8 @@ bench-users: ## what a login costs with a million users and with ten, and the me
 	$(HEAVY) $(GO) test -run '^$$' -bench ManyUsers -benchtime 1x ./broker/plugins/users
 
 .PHONY: bench-cluster
-bench-cluster: build ## what it costs that clients are connected to different nodes, as a table, and what a link gains by batches
-	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^TestBench(Cluster|Replicas)' -count=1 -timeout 12m -v ./cmd/e2e/cluster
+bench-cluster: build ## what forwarding, replicas and a fleet of devices cost, as tables; BEFORE=another lunemq adds ratios for the fleet
+	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^TestBench(Cluster|Replicas)' -count=1 -timeout 20m -v ./cmd/e2e/cluster -args -bench-before '$(abspath $(BEFORE))'
 	$(HEAVY) $(GO) test -run '^$$' -bench Link_Batch ./cluster/transport/link
 
 PARTS ?= nodes,simulation,store,remote

@@ -44,8 +44,13 @@
 // a much greater epoch. The removal of the owner from etcd deletes its records. An owner without replicas needs no quorum
 // to serve the sessions that it has.
 //
-// A node needs its lease to create a persistent session, so it knows each one that has had a SUBACK. A session before its
-// first SUBACK, or one without replicas, may be unknown beyond a partition. Package recovery then merges the two.
+// A persistent session begins when a quorum has committed its node's claim, and knows of no other (package sessions). It changes
+// its owner by one commit of the old one. So a partition yields no second session. Only a disk that the cluster had given up can
+// bring one: that of a node that rejoins, or that was the last to run. Package recovery then passes its messages on.
+//
+// Connections are not proxied to the owner. That would cost for as long as they last, end them with a node that their clients
+// have not chosen, and authenticate them on another machine. Instead CONNACK waits only for the handover between two nodes. The
+// routes of the other members, and the backlog, follow in the background and in order (package migration).
 //
 // # Clocks
 //
@@ -81,7 +86,7 @@
 // A publisher waits for the nodes at which persistent sessions want its message, and for any node with a large backlog.
 // After cluster.spill_after without an acknowledgement, the handoff queue takes over: it stores messages for another
 // node until that acknowledges them (package stream). A CONNECT waits for the client's coordinator and for the owner of
-// its session. If the session migrates, it also waits up to a second for the linked members, but not for its backlog:
+// its session, or for a quorum if it begins a persistent one. It does not wait for the backlog of a session that migrates:
 // newer messages of QoS 1 and 2 wait for that. A SUBACK waits until the other nodes have the subscription, for
 // cluster.spill_after at most. With replicas, a publisher also waits while its node has no lease, and the SUBACK of a
 // persistent session until the leases of silent nodes have expired. Nothing else waits for another node.

@@ -4,8 +4,8 @@
 // # Two generations
 //
 // A session that is created without the consent of an earlier owner is a new generation. That happens if a clean start
-// fences the session of an unreachable node, and if a node does not know that the client has a session: it was created
-// beyond a partition, or is on the disk of a node that rejoins.
+// fences the session of an unreachable node, and if a node does not know that the client has a session: it is on the disk
+// of a node that rejoins, or that has created it without a quorum of the members (see Recovery.SyncWithQuorum).
 //
 // The node with the lesser ownership record ends the client's connection and passes its queue on
 // (migrator.Migrator.Abandon). A drain keeps the subscriptions until every member has sent what it had for that node
