@@ -127,7 +127,7 @@ func (w *world) finish() {
 		w.report.add(NoService, "clients could not finish their work in a healthy cluster")
 		return
 	}
-	if round(w.history.Events()).has(history.Skewed) {
+	if w.happened(history.Skewed) {
 		w.outrunClocks()
 	}
 	time.Sleep(max(maxDelay, sessionExpiry) + time.Second)
@@ -201,7 +201,9 @@ func (w *world) awaitBurst(r *rand.Rand, n int) bool {
 }
 
 // happened reports whether the history has an event of a kind.
-func (w *world) happened(k history.Kind) bool { return round(w.history.Events()).has(k) }
+func (w *world) happened(k history.Kind) bool {
+	return slices.ContainsFunc(w.history.Events(), func(e history.Event) bool { return e.Kind == k })
+}
 
 // note adds a line to the timelines.
 func (w *world) note(format string, args ...any) {

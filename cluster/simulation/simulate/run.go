@@ -42,7 +42,7 @@ func (r runner) run(seed int) history.Result {
 			res.Failures = append(res.Failures, failure(noReplay, "a second run has the history "+again.Hash))
 		}
 	}
-	if r.unpatched != nil && !r.single() && firstRule(res) != "" && unexpected(r.unpatched.once(seed)) != "" {
+	if r.unpatched != nil && !r.single() && firstRule(res) != "" && firstRule(r.unpatched.once(seed)) != "" {
 		fmt.Printf("seed %d does not count: it also fails without the patch\n", seed)
 		res.Failures = nil
 	}
