@@ -91,7 +91,9 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 		return nil, err
 	}
 	c.records = records.New(n, c.members, c.calls)
-	c.lease = lease.New(n, c.table, c.members, c.calls)
+	if c.lease, err = lease.New(n, c.table, c.members, c.calls); err != nil {
+		return nil, err
+	}
 	c.local, c.remote = routes.NewLocal(n, c.table), routes.NewRemote(n, c.table, c.members)
 	if c.retained, err = routes.NewRetained(n, c.table, c.members); err != nil {
 		return nil, err
@@ -229,6 +231,7 @@ func (c *Cluster) Close() {
 	c.records.Close()
 	c.members.Mesh().Close()
 	c.node.Wait()
+	c.lease.Close()
 	c.table.Publish()
 	c.table.Close()
 }

@@ -67,7 +67,8 @@
 //
 // Commits of a store are ordered. What a crash could undo has no effect outside the node before its commit:
 //
-//	a subscription ends   its route stays, and matching messages are not acknowledged (router.Router.HoldRoute)
+//	a subscription ends   its route stays, and matching messages are not acknowledged (router.Router.HoldRoute); its
+//	                      end is submitted ahead of the messages that miss it (registry.Client.StoreAhead)
 //	a session ends        its ownership record stays, and a node that asks for the session waits
 //	a member's Line       is submitted ahead of the messages that count because of it (package migrator)
 //
@@ -84,7 +85,7 @@
 // its session. If the session migrates, it also waits up to a second for the linked members, but not for its backlog:
 // newer messages of QoS 1 and 2 wait for that. A SUBACK waits until the other nodes have the subscription, for
 // cluster.spill_after at most. With replicas, a publisher also waits while its node has no lease, and the SUBACK of a
-// persistent session until the leases of silent nodes have expired. Nothing else waits for another node.
+// persistent session until the leases of silent or crashed nodes have expired. Nothing else waits for another node.
 //
 // # Locks
 //

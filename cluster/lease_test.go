@@ -330,3 +330,60 @@ func TestLease_TwoMembers(t *testing.T) {
 		expect(t, c, "x")
 	})
 }
+
+// TestLease_EarlyFailover: a node that seems to have crashed may only be cut off. A SUBACK waits for its lease although its
+// successor answers, unless it is known to have ended.
+func TestLease_EarlyFailover(t *testing.T) {
+	const leastLease = failoverAfter * 3 / 5 // just before a renewal
+	for name, row := range map[string]struct {
+		machines     []string // of the successors
+		stops, waits bool
+		setting      time.Duration // their cluster.failover_after
+	}{
+		"failover":              {[]string{"other"}, false, true, failoverAfter},
+		"failover, and restart": {[]string{"other", "other"}, false, true, failoverAfter},
+		"shorter setting":       {[]string{"other"}, false, true, time.Second},
+		"restart":               {[]string{""}, false, false, failoverAfter},
+		"handover":              {[]string{"other"}, true, false, failoverAfter},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				setting := failoverAfter
+				x := replicated(t, 3, clustertest.Options{Replicas: func(_ string, c *cluster.Replication) { c.FailoverAfter = setting }})
+				c, _ := x.Node(1).Connect(durable("c"))
+				n, began := x.Node(3), time.Now()
+				if setting = row.setting; row.stops {
+					n.Shutdown()
+				}
+				for _, n.Machine = range row.machines {
+					n.Kill()
+					n.Start()
+					x.Together()
+				}
+				subscribeWithin(t, c, "a", failoverAfter)
+				if took := time.Since(began); took >= leastLease != row.waits {
+					t.Errorf("SUBACK after %v", took)
+				}
+				subscribeWithin(t, c, "b", 100*time.Millisecond)
+			})
+		})
+	}
+}
+
+// TestLease_SubscribeDuringRound: a SUBSCRIBE does not wait for an earlier one to time out.
+func TestLease_SubscribeDuringRound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := replicated(t, 3, clustertest.Options{})
+		first, _ := x.Node(1).Connect(durable("first"))
+		c, _ := x.Node(1).Connect(durable("c"))
+		silence(x, 3, 1)
+		p := &packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "a", QoS: mqtt.AtLeastOnce}}}
+		first.Send(p)
+		pass(100 * time.Millisecond)
+		began := time.Now()
+		c.Send(p)
+		if brokertest.Await[*packet.Disconnect](c); time.Since(began) > failoverAfter+10*time.Millisecond {
+			t.Errorf("closed after %v", time.Since(began))
+		}
+	})
+}

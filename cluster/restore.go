@@ -20,9 +20,14 @@ func PrepareRestore(st store.Store, made time.Time) (deleted int, err error) {
 	return prepareNewMember(st, made, &b)
 }
 
-// PrepareRepaired is PrepareRestore for a store that was salvaged. Its wills are current, and are published as after a crash.
+// PrepareRepaired is PrepareRestore for a store that was salvaged. Its wills are published as after a crash, but replace no
+// retained message that the cluster has written since.
 func PrepareRepaired(st store.Store) (deleted int, err error) {
-	return prepareNewMember(st, time.Now(), new(store.Batch))
+	var b store.Batch
+	if err := wills.MarkRepaired(st, &b); err != nil {
+		return 0, err
+	}
+	return prepareNewMember(st, time.Now(), &b)
 }
 
 // prepareNewMember completes b and commits it.

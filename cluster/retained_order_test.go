@@ -402,3 +402,21 @@ func TestLater_FullDisk(t *testing.T) {
 		healed(t, x, "a=later b=after")
 	})
 }
+
+// TestLater_LongAbsence: a node that returns after cluster.forget_after keeps the writes that only it has, and revives no message
+// that the others have deleted.
+func TestLater_LongAbsence(t *testing.T) {
+	threeNodes(t, "cut off", clustertest.Options{Set: []string{"cluster.forget_after=1min"}}, func(t *testing.T, x *clustertest.Nodes) {
+		one, three := writer(x, 1), writer(x, 3)
+		write(t, three, "deleted", "old")
+		converge(x)
+		isolate(x, 3)
+		write(t, three, "unseen", "kept")
+		write(t, three, "replaced", "old")
+		pass(time.Second)
+		write(t, one, "replaced", "new")
+		write(t, one, "deleted", "")
+		pass(2 * time.Minute)
+		healed(t, x, "replaced=new unseen=kept")
+	})
+}

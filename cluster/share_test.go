@@ -289,3 +289,47 @@ func TestShare_LastMemberRejoins(t *testing.T) {
 		atRest(t, x, 3)
 	})
 }
+
+// TestShare_CrashAfterUnsubscribe: a node crashes while it passes on the backlog of a member that has left its group. The other
+// member gets the rest, whatever becomes of the session.
+func TestShare_CrashAfterUnsubscribe(t *testing.T) {
+	for _, then := range []string{"stays away", "clean start", "node leaves"} {
+		var node *clustertest.Node
+		var pages atomic.Int32
+		o := clustertest.Options{Disk: func(b *store.Batch) {
+			if hasOp(b, store.Append, "other") && pages.Add(1) == 2 {
+				node.Stall()
+			}
+		}}
+		threeNodes(t, then, o, func(t *testing.T, x *clustertest.Nodes) {
+			node = x.Node(1)
+			offlineMember(x, 1, "c")
+			publishEach(t, writer(x, 1), numbers(1000)...)
+			p := durable("c")
+			p.ReceiveMaximum = 1
+			c := reconnect(t, node, p)
+			brokertest.Next[*packet.Publish](c)
+			offlineMember(x, 1, "other")
+			c.Send(&packet.Unsubscribe{PacketID: 9, Filters: []string{"$share/g/a"}})
+			if quiesce(); pages.Load() < 2 {
+				t.Fatal("the node has not stalled")
+			}
+			node.Kill()
+			node.Start()
+			switch then {
+			case "clean start":
+				reconnect(t, node, cleanStart)
+			case "node leaves":
+				x.Together()
+				if err := node.Leave(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			pass(5 * time.Second)
+			got := receiveAll(t, reconnect(t, x.Node(2), durable("other")))
+			if slices.Sort(got); !slices.Equal(got, distinct(numbers(1000)[1:])) {
+				t.Errorf("got %d messages, %d different ones", len(got), len(distinct(got)))
+			}
+		})
+	}
+}

@@ -184,3 +184,52 @@ func TestRemoval_NotCommitted(t *testing.T) {
 		})
 	}
 }
+
+// lateRemoval is a store at which the batch that removes or narrows the subscription of c never arrives, once it is armed.
+type lateRemoval struct {
+	store.Store
+	armed *atomic.Bool
+}
+
+func (s lateRemoval) Commit(b *store.Batch, done func(error)) {
+	if b.Sync && (hasOp(b, store.DeleteSubscription, "c") || hasOp(b, store.PutSubscription, "c") || hasOp(b, store.DeleteSession, "c")) &&
+		s.armed.Swap(false) {
+		timetest.AfterFunc(time.Second, func() { done(store.ErrFenced) })
+		return
+	}
+	s.Store.Commit(b, done)
+}
+
+// TestRemoval_Overtaken: a message that has missed a subscription is committed before the batch that removes it, and the node
+// crashes in between. The subscription does not return without the message.
+func TestRemoval_Overtaken(t *testing.T) {
+	for _, how := range []string{"UNSUBSCRIBE", "QoS 0", "clean start", "expiry 0"} {
+		var armed atomic.Bool
+		o := clustertest.Options{Failover: 10 * time.Second, Break: func(b *core.Broker) { b.Server.Store = lateRemoval{b.Store, &armed} }}
+		threeNodes(t, how, o, func(t *testing.T, x *clustertest.Nodes) {
+			n := x.Node(1)
+			other := reconnect(t, n, durable("other"))
+			other.Subscribe(mqtt.ExactlyOnce, "a")
+			c, far := couple(x, 1, 2)
+			armed.Store(true)
+			switch how {
+			case "UNSUBSCRIBE":
+				c.Send(&packet.Unsubscribe{PacketID: 9, Filters: []string{"a"}})
+			case "QoS 0":
+				c.Send(&packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "a"}}})
+			default:
+				begin(t, n, packet.Connect{ClientID: "c", CleanStart: how == "clean start"})
+			}
+			pass(10 * time.Millisecond)
+			if publishEach(t, far, "missed"); armed.Load() {
+				t.Fatal("no batch was held back")
+			}
+			n.Kill()
+			n.Start()
+			converge(x)
+			publishEach(t, far, "later")
+			quiesce()
+			expect(t, reconnect(t, x.Node(2), durable("c")))
+		})
+	}
+}

@@ -15,7 +15,9 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/membership"
 )
 
 // mourner is a client of the first node that gets wills.
@@ -515,4 +517,87 @@ func TestWill_Restore(t *testing.T) {
 			healed(t, x, "will=new")
 		})
 	}
+}
+
+// TestWill_Repair: the wills of a salvaged store are published, but undo no later write of their topics.
+func TestWill_Repair(t *testing.T) {
+	threeNodes(t, "salvaged", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		n, one := x.Node(3), writer(x, 1)
+		for _, topic := range []string{"changed", "deleted", "same"} {
+			will := &packet.Will{Topic: topic, Payload: []byte("gone"), QoS: 1, Retain: true}
+			write(t, reconnect(t, n, packet.Connect{ClientID: topic, CleanStart: true, Will: will}), topic, "old")
+		}
+		converge(x)
+		n.Kill()
+		if err := x.Node(1).TakeOut(n); err != nil {
+			t.Fatal(err)
+		}
+		write(t, one, "changed", "new")
+		write(t, one, "deleted", "")
+		pass(time.Minute)
+		one.Subscribe(mqtt.AtLeastOnce, "#")
+		expect(t, one, "new", "old")
+		n.Repair()
+		n.Start()
+		healed(t, x, "changed=new same=gone")
+		expect(t, one, "gone", "gone", "gone")
+	})
+}
+
+// TestWill_ManyHeld: wills wait for the lease however many they are. Further clients with a will are refused meanwhile.
+func TestWill_ManyHeld(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := replicated(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
+		n, p := x.Node(3), cleanStart
+		p.Will = &packet.Will{Topic: "other", Payload: make([]byte, 65_000)}
+		var all []*brokertest.Client
+		for _, p.ClientID = range numbers(1050) {
+			all = append(all, reconnect(t, n, p))
+		}
+		p.ClientID, p.Will = "last", &packet.Will{Topic: "will", QoS: 1, Payload: p.Will.Payload}
+		last := reconnect(t, n, p)
+		isolate(x, 3)
+		watcher := mourner(x)
+		for _, c := range all {
+			c.Close()
+		}
+		quiesce()
+		last.Close()
+		if _, ack := n.TryConnect(device(false)); ack != nil && ack.Code == mqtt.Success {
+			t.Error("a client with a will was accepted")
+		}
+		quiesce()
+		x.Heal()
+		if got := len(receiveAll(t, watcher)); got != 1 {
+			t.Errorf("got %d wills", got)
+		}
+		reconnect(t, n, device(false))
+	})
+}
+
+// TestWill_BeforeFirstLease: a client continues elsewhere just after its node has started. Its will waits for that node's lease.
+func TestWill_BeforeFirstLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var leased time.Time
+		x := replicated(t, 3, clustertest.Options{Replicas: func(_ string, c *cluster.Replication) {
+			from := leased
+			c.Tenure = func(membership.Node) time.Duration {
+				if time.Now().Before(from) {
+					return 0
+				}
+				return failoverAfter
+			}
+		}})
+		watcher, n := mourner(x), x.Node(3)
+		n.Connect(willed(0))
+		converge(x)
+		n.Kill()
+		leased = time.Now().Add(800 * time.Millisecond)
+		n.Start()
+		begin(t, x.Node(2), durable("c"))
+		if watcher.Take(); !n.Cluster.Lease().Held() {
+			t.Error("the will was published without a lease")
+		}
+		quiesce()
+	})
 }

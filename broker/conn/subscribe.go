@@ -260,7 +260,11 @@ func (in *reader) addSubscription(cl *registry.Client, sub mqtt.Subscription, se
 	if st.Recorded() {
 		set.made = append(set.made, in.conn.beginChange(st, sent))
 	}
+	old, _ := st.Subscription(sent)
 	isNew := st.Subscribed(sent, sub)
+	if !isNew && sub.QoS < old.QoS {
+		cl.StoreAhead(old, &in.batch.Store, sent)
+	}
 	fed := in.conn.isFed(cl, sent)
 	if fed {
 		in.conn.addFeeding(cl, sub, set)

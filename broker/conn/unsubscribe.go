@@ -120,7 +120,7 @@ func (in *reader) removeSubscription(cl *registry.Client, sent string, revoked b
 	in.conn.SyncFeed(sent)
 	cl.Account()
 	st.PutSubscription(&in.batch.Store, sent, false)
-	in.conn.srv.Router.HoldRoute(cl, sub, &in.batch.Store)
+	cl.StoreAhead(sub, &in.batch.Store, sent)
 	in.conn.srv.Router.Unsubscribe(in.conn.info.Key.Mountpoint, sub, cl)
 	set.removed = append(set.removed, sent)
 	if sub.ShareName != "" {
@@ -230,6 +230,7 @@ func (c *Conn) revertChange(cl *registry.Client, x *change) {
 	} else if now, has := x.st.Unsubscribed(x.sent); has {
 		c.srv.Router.Unsubscribe(c.info.Key.Mountpoint, now, cl)
 	}
+	cl.StoreSubscriptions(x.sent)
 	c.SyncFeed(x.sent)
 	cl.Account()
 }

@@ -287,16 +287,21 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 	}
 	if stays {
 		st.Subscribed(sent, *sub)
+		c.StoreAhead(old, &batch, sent)
 		b.Router.Subscribe(key.Mountpoint, *sub, c, st.Persistent())
 	} else {
 		st.Unsubscribed(sent)
-		b.Router.HoldRoute(c, old, &batch)
+		changed := []string{sent}
+		if sub != nil {
+			changed = append(changed, topic.Join(sub.ShareName, sub.Filter))
+			st.Subscribed(changed[1], *sub)
+		}
+		c.StoreAhead(old, &batch, changed...)
 		b.Router.Unsubscribe(key.Mountpoint, old, c)
 		if old.ShareName != "" {
 			moved = st.Unsent(&mqtt.Share{Name: old.ShareName, Filter: old.Filter}, &batch)
 		}
 		if sub != nil {
-			st.Subscribed(topic.Join(sub.ShareName, sub.Filter), *sub)
 			b.Router.Subscribe(key.Mountpoint, *sub, c, st.Persistent())
 		}
 	}

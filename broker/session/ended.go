@@ -18,6 +18,8 @@ type endedSubscriptions struct {
 	List []endedSubscription `json:"list,omitempty"`
 	// Overflow is set if List had no room for one. A message without a subscription then needs an ACL rule for its topic.
 	Overflow bool `json:"overflow,omitempty"`
+	// Shared is set if one was a shared subscription, even if List had no room for it.
+	Shared bool `json:"shared,omitempty"`
 
 	revokedAt time.Time // of the last revocation in this process
 }
@@ -75,7 +77,7 @@ func decodeEnded(text string) *endedSubscriptions {
 	}
 	l := new(endedSubscriptions)
 	if json.Unmarshal([]byte(text), l) != nil {
-		return &endedSubscriptions{Overflow: true}
+		return &endedSubscriptions{Overflow: true, Shared: true}
 	}
 	return l
 }
@@ -93,16 +95,28 @@ func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, rev
 	if revoked {
 		l.revokedAt = now
 	}
+	if sub.ShareName != "" && !l.Shared {
+		l.Shared, changed = true, true
+	}
 	had := len(l.List)
 	full := !l.Overflow && l.bytes()+e.bytes() > maxEndedBytes
 	l.List = slices.DeleteFunc(l.List, func(x endedSubscription) bool { return x.Sent == sent || full && !s.mayHold(x.subscription()) })
 	if l.bytes()+e.bytes() > maxEndedBytes {
 		first := !l.Overflow && !e.ByHook // what a hook has granted stands
 		l.Overflow = l.Overflow || first
-		return first || len(l.List) < had
+		return changed || first || len(l.List) < had
 	}
 	l.List = append(l.List, e)
 	return true
+}
+
+// LeftGroup reports whether the session may have messages of a share group that it has left.
+func (s *State) LeftGroup() bool { return s.ended != nil && s.ended.Shared }
+
+// InGroup reports whether the session is a member of a share group.
+func (s *State) InGroup(g mqtt.Share) bool {
+	_, is := s.Subscription(topic.Join(g.Name, g.Filter))
+	return is
 }
 
 // DoubtEnded forgets which ended subscriptions a hook has granted, because the session has another user now. incomplete says
@@ -177,8 +191,7 @@ func (s *State) revoked(msg *mqtt.Message, share *mqtt.Share, f Filter) (is bool
 // subscribes reports whether an active subscription delivers a message.
 func (s *State) subscribes(it *mqtt.Queued, f Filter) bool {
 	if share := it.Delivery.Share; share != nil {
-		_, has := s.Subscription(topic.Join(share.Name, share.Filter))
-		return has
+		return s.InGroup(*share)
 	}
 	if s.SubscriptionCount() > maxScan {
 		return f.Subscribes(it.Message)

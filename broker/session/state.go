@@ -158,7 +158,8 @@ func (s *State) Restore(r *store.Session, entries []store.Entry, inbound []uint1
 		}
 	}
 	if more > 0 {
-		s.backlog = &backlog{count: more, bytes: moreBytes, after: after, shared: r.InShareGroup()}
+		shared := r.InShareGroup() || s.LeftGroup() || s.NameOnly() // such a record does not tell
+		s.backlog = &backlog{count: more, bytes: moreBytes, after: after, shared: shared}
 	}
 	for _, id := range inbound {
 		s.accept(id)

@@ -52,3 +52,10 @@ func (n *Node) Restore(x *Backup) {
 	}
 	n.disk = persistent{st}
 }
+
+// Repair prepares the store of a node that was taken out, as lunemq store repair does after it has salvaged it.
+func (n *Node) Repair() {
+	if _, err := cluster.PrepareRepaired(n.disk.open()); err != nil {
+		n.nodes.t.Fatal(err)
+	}
+}

@@ -73,6 +73,8 @@ type Node struct {
 	Cluster *cluster.Cluster
 	Name    string
 	Shared  *shared.Replica
+	// Machine, if set, replaces Options.Machine from the next start on.
+	Machine string
 	// Files is the disk without the store: it has the shared records, and reports the free space.
 	Files simos.Disk
 

@@ -153,7 +153,7 @@ func (t *Table) recoverOwn(now time.Time, p *peer, m *Records) {
 		return
 	}
 	if c.kept != nil {
-		t.giveUp(m.Log, p.overruled, c.lost, c.kept)
+		t.giveUp(m.Log, p.overruled, c.at, c.lost, c.kept)
 	}
 	c.asking, c.kept, c.ready = false, nil, true
 	for _, other := range p.streams {

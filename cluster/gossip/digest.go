@@ -85,7 +85,7 @@ func (t *Table) digest(now time.Time, p *peer, d *Digest) error {
 	}
 	for _, x := range d.Marks {
 		if x.Log.Node == t.c.Self {
-			t.follow(now, x.Log, t.log(x.Log), x.Forgot)
+			t.follow(now, p, x.Log, t.log(x.Log), x.Forgot)
 			continue
 		}
 		t.compare(now, p, x)
@@ -156,7 +156,7 @@ func (t *Table) compare(now time.Time, p *peer, x LogMark) {
 		return
 	}
 	s := t.log(l)
-	t.follow(now, l, s, x.Forgot)
+	t.follow(now, p, l, s, x.Forgot)
 	if l.Node == p.node {
 		// The peer streams this log. If the replica has not advanced between two of its digests, the streamed records
 		// were not applied here.
@@ -170,8 +170,9 @@ func (t *Table) compare(now time.Time, p *peer, x LogMark) {
 	case x.Have <= s.Have && t.peers[l.Node] != nil: // its writer streams it
 	case x.Have > s.Have:
 		t.want(now, p, l, s, s.Have, false)
-	case x.Have == s.Have && x.Sum != s.sum:
-		// Only the writer knows which replica is right. Until it is back, the replicas are merged.
+	case x.Have == s.Have && x.Sum != s.sum && t.peek(Log{l.Node, true}).Overruled == 0:
+		// Only the writer knows which replica is right. Until it is back, the replicas are merged, unless that could
+		// bring back values whose deletions were forgotten.
 		t.want(now, p, l, s, 0, true)
 	}
 }

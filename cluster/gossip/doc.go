@@ -24,7 +24,7 @@
 // other. It is forgotten once every member is known to hold it and no log has an older record of its
 // key. A member that was offline for longer than ForgetAfter does not delay this. On its return it is
 // sent the clock up to which deletions were forgotten, and withdraws its older records that the peer
-// no longer has.
+// no longer has. Writes of retained messages that the peer never received stay.
 //
 // Stamps and digests carry the cluster clock ([Clock]), so the wall clocks of the nodes need not agree.
 //

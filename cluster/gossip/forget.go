@@ -1,6 +1,9 @@
 package gossip
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // exempt reports whether a member has been offline for so long that deletions are forgotten without
 // it.
@@ -53,15 +56,35 @@ func (t *Table) forget(now time.Time, l Log, s *logState) {
 
 // follow forgets the deletions that a peer has forgotten. The conditions were met there, so a record
 // that looks older than a deletion was written without knowledge of it.
-func (t *Table) follow(now time.Time, l Log, s *logState, forgot Seq) {
+func (t *Table) follow(now time.Time, p *peer, l Log, s *logState, forgot Seq) {
 	n := 0
 	for ; n < len(s.tombs) && s.tombs[n].seq <= forgot; n++ {
 		x := s.tombs[n]
 		if r, ok := t.st.Get(l, x.kind, x.key); ok && r.Seq == x.seq {
-			t.change(l, x.kind, x.key, func() { t.forgetOne(now, l, s, r) })
+			t.change(l, x.kind, x.key, func() {
+				if r.Op == Delete && r.Kind&Shared != 0 {
+					t.dropOverruled(p, &r)
+				}
+				t.forgetOne(now, l, s, r)
+			})
 		}
 	}
 	t.trimTombs(l, s, n)
+}
+
+// dropOverruled drops the values of absent members that a peer has dropped with a deletion. Such a member need not be
+// exempt here yet.
+func (t *Table) dropOverruled(p *peer, deletion *Record) {
+	for _, o := range t.versions(deletion.Kind, deletion.Key) {
+		if o.Op != Put || o.Stamp.Compare(deletion.Stamp) > 0 || o.Log.Node == t.c.Self || t.peers[o.Log.Node] != nil {
+			continue
+		}
+		s := t.log(o.Log)
+		if slices.ContainsFunc(p.has, func(x LogMark) bool { return x.Log == o.Log && x.Have == s.Have && x.Sum != s.sum }) {
+			t.drop(o.Log, s, o.Record)
+			t.overruleMember(o.Log.Node, deletion.Stamp.Clock)
+		}
+	}
 }
 
 // forgetOne removes one deletion or withdrawal.
@@ -115,12 +138,16 @@ func (t *Table) older(now time.Time, in Log, r *Record) (found bool) {
 func (t *Table) overrule(now time.Time, c Clock) {
 	for n, m := range t.members {
 		if t.exempt(now, n, m) {
-			l := Log{n, true}
-			s := t.log(l)
-			s.Overruled = max(s.Overruled, c)
-			t.st.Mark(l, s.Marks)
+			t.overruleMember(n, c)
 		}
 	}
+}
+
+func (t *Table) overruleMember(n Node, c Clock) {
+	l := Log{n, true}
+	s := t.log(l)
+	s.Overruled = max(s.Overruled, c)
+	t.st.Mark(l, s.Marks)
 }
 
 // accept records that a member has caught up with the deletions that were forgotten without it.
@@ -133,11 +160,13 @@ func (t *Table) accept(n Node, c Clock) {
 }
 
 // giveUp withdraws own values of shared keys that a peer no longer has, if they date from up to a
-// clock or a number.
-func (t *Table) giveUp(l Log, overruled Clock, upTo Seq, kept map[recordKey]bool) {
+// clock or a number. The peer has received the log up to seen. A later write of an inherited kind stays: no
+// forgotten deletion knew of it.
+func (t *Table) giveUp(l Log, overruled Clock, seen, upTo Seq, kept map[recordKey]bool) {
 	var gone []Record
 	t.st.After(l, 0, func(r Record) bool {
-		old := r.Stamp.Clock <= overruled || r.Seq <= upTo
+		unseen := r.Seq > seen && r.Stamp.Node == t.c.Self && t.c.Inherited != nil && t.c.Inherited(r.Kind)
+		old := r.Stamp.Clock <= overruled && !unseen || r.Seq <= upTo
 		if r.Op == Put && r.Kind&Shared != 0 && old && !kept[recordKey{r.Kind, r.Key}] {
 			gone = append(gone, r)
 		}

@@ -278,10 +278,13 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 // Spec: MQTT 5.0 §4.8.2.
 func (c *Client) deliverEnded(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (flush bool) {
 	c.Lock()
-	x := c.transit()
+	x, ending := c.transit(), c.pending != nil && c.pending.ending
 	c.Unlock()
 	if x != nil && x.Forward(now, m, d, b) {
 		return false
+	}
+	if ending && d.QoS > mqtt.AtMostOnce {
+		c.reg.Store.Commit(&store.Batch{Sync: true}, b.AddDependency()) // follows that of expireAhead
 	}
 	if d.Share == nil {
 		c.reg.Dropped(c.key, m, mqtt.DropSessionEnded)

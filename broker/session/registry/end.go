@@ -10,6 +10,7 @@ import (
 // endLocked ends the session and removes its subscriptions, messages and record. Called with the lock
 // held.
 func (c *Client) endLocked(f *followUp, b *store.Batch) {
+	c.expireAhead(f.will)
 	for _, sub := range c.st.Subscriptions() {
 		c.holdRoute(sub, b)
 		c.reg.Unsubscribe(c, sub)
@@ -51,6 +52,7 @@ func (r *Registry) endSession(c *Client, f *followUp, b *store.Batch) {
 		r.expectBatch(c.key, f)
 	}
 	if c.st.SubscriptionCount() > manySubscriptions {
+		c.ensurePending().ending = c.expireAhead(f.will)
 		f.subscribed = c.st.TakeSubscriptions()
 		c.drop(f, b)
 	} else {

@@ -101,6 +101,9 @@ func (v Migrations) FillGap(key mqtt.SessionKey, entries []store.Entry, rest *se
 			if c.setGap(rest, len(entries), bytes); len(groups) > 0 {
 				st.NoteShared()
 			}
+			if rest == nil {
+				c.resumePassOn()
+			}
 			filled = c
 			joined()
 		}

@@ -77,7 +77,9 @@ func (r *Registry) with(key mqtt.SessionKey, f func(c *Client)) {
 // SetTransit sets the Transit of a client, nil = none. A session that was kept from ending may end then.
 func (v Migrations) SetTransit(key mqtt.SessionKey, x Transit) {
 	v.r.with(key, func(c *Client) {
-		c.ensurePending().transit = x
+		if c.ensurePending().transit = x; x == nil {
+			c.resumePassOn()
+		}
 		if c.releasePending(); c.away != nil {
 			v.r.startTimer(c)
 		}

@@ -7,6 +7,7 @@ type pendingWork struct {
 	transit   Transit   // nil = all deliveries are accepted
 	left      bool      // another node has the session; transit forwards messages
 	withdrawn bool      // the session is about to end, and its subscriptions must stay out of the routing table
+	ending    bool      // the session has ended before its routes were held, and that may not be committed
 	arriving  *arriving // the older part of the queue is still being transferred
 }
 
@@ -20,7 +21,7 @@ func (c *Client) ensurePending() *pendingWork {
 
 // releasePending drops c.pending if it is empty.
 func (c *Client) releasePending() {
-	if x := c.pending; x != nil && len(x.passed)+len(x.busy) == 0 && x.transit == nil && x.arriving == nil && !x.withdrawn {
+	if x := c.pending; x != nil && len(x.passed)+len(x.busy) == 0 && x.transit == nil && x.arriving == nil && !x.withdrawn && !x.ending {
 		c.pending = nil
 	}
 }

@@ -65,6 +65,9 @@ func (c *Client) setExpiry(expiry time.Duration, b *store.Batch) {
 	if c.reg.Subscribe == nil || persistent == c.st.Persistent() {
 		return
 	}
+	if persistent {
+		c.expireAhead(nil)
+	}
 	for _, sub := range c.st.Subscriptions() {
 		c.holdRoute(sub, b)
 		c.reg.Subscribe(c, sub)

@@ -101,6 +101,12 @@ func ReadLost(st store.Reader) (LostWills, error) {
 	})
 }
 
+// Rewrite adds to b the record of a will that the caller has changed.
+func (l LostWills) Rewrite(key mqtt.SessionKey, b *store.Batch) {
+	value, _ := json.Marshal(l[key]) // cannot fail
+	b.PinRecord(willName(key), value)
+}
+
 // KeepWill adds to b a record of a will that has to wait. Unless the record is dropped, the next
 // incarnation publishes the will.
 func KeepWill(w *mqtt.Will, b *store.Batch) (record string) {

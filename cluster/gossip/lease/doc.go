@@ -17,10 +17,13 @@
 //
 // # Restarts and failover
 //
-// Grants are not stored. A node that starts assumes that it has just granted a lease to every member. An incarnation
-// that was cut off may still run while its successor does, and confirms subscriptions in the name of the node. So a node
-// grants only during its tenure, in which its replicas will not replace it for silence, and its grant to itself ends with
-// that tenure, or when its store fails.
+// Grants are not stored. A node that starts assumes that it has just granted a lease to every member.
+//
+// An incarnation that was cut off may still run, and hold a lease, while its successor does: a firewall that rejects
+// connections looks like a process that has ended. So a grant is to one incarnation, and a successor confirms subscriptions
+// only for itself until that lease must have expired. No grant outlasts the tenure of the granting node, which ends within
+// its cluster.failover_after of the successor's election. The store has that setting, and shows whether the predecessor has
+// stopped or ran on the same machine, in which case nothing waits (predecessor.go).
 //
 // A new node gets its first lease when its store is replicated.
 //

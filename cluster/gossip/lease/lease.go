@@ -34,7 +34,9 @@ type Lease struct {
 	members *members.Members
 	calls   *call.Calls
 	term    time.Duration
+	earlier predecessors
 
+	recorded   atomic.Bool               // the record of this incarnation is committed
 	expiry     atomic.Pointer[time.Time] // nil while no lease is required; replaced under mu
 	wake       chan struct{}             // capacity 1: renew now
 	replicated chan struct{}             // closed when the store is replicated
@@ -44,16 +46,27 @@ type Lease struct {
 	mu       sync.Mutex
 	renewed  chan struct{}                 // closed and replaced when expiry changes
 	received map[membership.Node]time.Time // expiry of the latest grant from each node, including this one
-	granted  map[membership.Node]time.Time // expiry of the latest grant to each node
+	granted  map[holder]time.Time          // expiry of the grants to other nodes
 	pending  []propagation                 // for the next round of propagate
-	running  bool                          // a goroutine runs these rounds
+	running  bool                          // a goroutine starts these rounds
+
+	lastRound chan struct{} // closed when the latest round has reported its result; owned by that goroutine
 }
 
-// New returns a Lease that is not held yet, and registers its handler with calls.
-func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls) *Lease {
-	l := &Lease{node: n, table: t, members: m, calls: calls, term: n.Replication.FailoverAfter * 4 / 5,
+// holder is an incarnation of a node.
+type holder struct {
+	node        membership.Node
+	incarnation uint32 // 0 = any
+}
+
+// termOf returns how long a grant lasts at most.
+func termOf(failoverAfter time.Duration) time.Duration { return failoverAfter * 4 / 5 }
+
+// New returns a Lease that is not held yet, and registers its handler with calls. It fails if the store is unreadable.
+func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls) (*Lease, error) {
+	l := &Lease{node: n, table: t, members: m, calls: calls, term: termOf(n.Replication.FailoverAfter),
 		wake: make(chan struct{}, 1), replicated: make(chan struct{}), stopping: make(chan struct{}),
-		renewed: make(chan struct{}), received: map[membership.Node]time.Time{}, granted: map[membership.Node]time.Time{}}
+		renewed: make(chan struct{}), received: map[membership.Node]time.Time{}, granted: map[holder]time.Time{}}
 	if l.enabled() {
 		now := time.Now()
 		l.expiry.Store(&now)
@@ -61,7 +74,7 @@ func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls) *
 		close(l.replicated)
 	}
 	calls.Handle(call.Ping, l.serve)
-	return l
+	return l, l.readPredecessors()
 }
 
 // enabled reports whether this node is configured for replicas, and has not started standalone.
@@ -138,6 +151,9 @@ func (l *Lease) Wake() {
 
 // Run renews the lease until the node stops.
 func (l *Lease) Run() {
+	if c := &l.node.Replication; c.FailoverAfter > 0 && !c.Standalone { // a node that needs no lease still grants them
+		l.node.Go(l.keepRecord)
+	}
 	if !l.enabled() {
 		return
 	}
@@ -210,16 +226,18 @@ func (l *Lease) renew() {
 		l.node.Go(func() {
 			ctx, cancel := context.WithDeadline(l.node.Context, expiry)
 			defer cancel()
-			if at, err := l.call(ctx, n, request{op: opGrant, term: l.term, have: l.fingerprint()}); err == nil && l.reach(ctx, n, at) == nil {
-				l.receive(n, expiry)
+			a, err := l.call(ctx, n, request{op: opGrant, term: l.term, have: l.fingerprint(), incarnation: l.node.Incarnation})
+			if err == nil && l.reach(ctx, n, a.at) == nil {
+				l.receive(n, now.Add(a.term))
 			}
 		})
 	}
 }
 
-// tenure returns how long this incarnation can be sure that no later one runs elsewhere.
+// tenure returns how long the grants of this incarnation may last. It ends within cluster.failover_after of the election of
+// a successor.
 func (l *Lease) tenure() time.Duration {
-	if errors.Is(l.node.Store.Refuses(false), store.ErrFenced) {
+	if !l.recorded.Load() && l.term > 0 || errors.Is(l.node.Store.Refuses(false), store.ErrFenced) {
 		return 0
 	} else if tenure := l.node.Replication.Tenure; tenure != nil {
 		return tenure(l.node.Self)
@@ -227,7 +245,7 @@ func (l *Lease) tenure() time.Duration {
 	return math.MaxInt64
 }
 
-// resign ends the lease early, because a later incarnation may confirm subscriptions in the name of this node.
+// resign ends the lease early.
 func (l *Lease) resign() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

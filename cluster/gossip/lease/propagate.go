@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/session/registry"
@@ -18,8 +19,9 @@ var ErrUnconfirmed = fmt.Errorf("cluster: no quorum of the members responds: %w"
 
 // propagation is a call of Propagate.
 type propagation struct {
-	via  []membership.Node
-	done func(error)
+	via   []membership.Node
+	done  func(error)
+	began time.Time
 }
 
 // Pull waits until this node has the latest subscriptions of another one, or that is no longer a member. It
@@ -29,28 +31,28 @@ func (l *Lease) Pull(ctx context.Context, from membership.Node) error {
 		if _, member := l.node.Directory.View().Member(from); !member {
 			return nil
 		}
-		at, err := l.call(ctx, from, request{op: opPublish})
+		a, err := l.call(ctx, from, request{op: opPublish})
 		if err != nil {
 			return err
 		}
-		return l.reach(ctx, from, at)
+		return l.reach(ctx, from, a.at)
 	})
 }
 
 // Propagate calls done with nil once every node that holds a lease, now or later, has the subscriptions made so far at
-// this node, and those that Pull has fetched from the nodes via. If a round takes longer than cluster.failover_after,
-// done gets ErrUnconfirmed. Propagate does not block. All calls that are waiting when a round begins share it, so a
-// call may first wait for the end of the running round.
+// this node, and those that Pull has fetched from the nodes via. Otherwise done gets ErrUnconfirmed within
+// cluster.failover_after. Results come in the order of the calls. Propagate does not block.
 func (l *Lease) Propagate(via []membership.Node, done func(error)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.pending = append(l.pending, propagation{via, done}); !l.running {
+	if l.pending = append(l.pending, propagation{via, done, time.Now()}); !l.running {
 		l.running = true
 		l.node.Go(l.propagate)
 	}
 }
 
-// propagate runs rounds until no call is waiting.
+// propagate starts rounds until no call is waiting. The calls that arrive during a round share the next one, which
+// starts early if that round has to wait for a lease to expire.
 func (l *Lease) propagate() {
 	for {
 		l.mu.Lock()
@@ -73,16 +75,28 @@ func (l *Lease) propagate() {
 				delete(at.marks, n)
 			}
 		}
-		err := l.round(at)
-		for _, p := range list {
-			p.done(err)
+		previous, ended := l.lastRound, make(chan struct{})
+		l.lastRound = ended
+		l.node.Go(func() {
+			defer close(ended)
+			err := l.round(at, list[0].began.Add(l.node.Replication.FailoverAfter))
+			if previous != nil { // its deadline is earlier
+				<-previous
+			}
+			for _, p := range list {
+				p.done(err)
+			}
+		})
+		select {
+		case <-ended:
+		case <-time.After(l.term / 16):
 		}
 	}
 }
 
 // round returns nil when no node holds a lease without having reached a position.
-func (l *Lease) round(at position) error {
-	ctx, cancel := context.WithTimeout(l.node.Context, l.node.Replication.FailoverAfter)
+func (l *Lease) round(at position, deadline time.Time) error {
+	ctx, cancel := context.WithDeadline(l.node.Context, deadline)
 	defer cancel()
 	all := l.memberIDs()
 	if l.allConfirm(ctx, all, at) {
@@ -111,43 +125,50 @@ func (l *Lease) round(at position) error {
 }
 
 // allConfirm reports whether all other members confirm a position promptly. It returns false if one of them knows of
-// newer members, which may hold a lease.
+// newer members or an earlier incarnation, which may hold a lease.
 func (l *Lease) allConfirm(ctx context.Context, all []membership.Node, at position) bool {
 	others := slices.DeleteFunc(slices.Clone(all), func(n membership.Node) bool { return n == l.node.Self })
-	if slices.ContainsFunc(others, func(n membership.Node) bool { return !l.members.Peer(n).Up() }) {
+	if l.overlaps() || slices.ContainsFunc(others, func(n membership.Node) bool { return !l.members.Peer(n).Up() }) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(l.node.Config.SpillAfter, l.term/16))
 	defer cancel()
 	return errors.Join(call.Each(others, func(n membership.Node) error {
 		theirs, err := l.call(ctx, n, request{op: opConfirm, at: at})
-		if theirs.revision > at.revision {
+		if theirs.at.revision > at.revision || theirs.incarnation != 0 {
 			return ErrUnconfirmed
 		}
 		return err
 	})...) == nil
 }
 
-// revoke waits until each grant that this node has made so far has expired, or its holder has reached a position.
+// revoke waits until each grant of this node so far, also of earlier incarnations, has expired, or its holder has reached a
+// position.
 func (l *Lease) revoke(ctx context.Context, at position) error {
-	inherited := l.node.Started().Add(withDrift(l.term)) // from the previous incarnation
 	l.mu.Lock()
-	maps.DeleteFunc(l.granted, func(_ membership.Node, expiry time.Time) bool { return time.Since(expiry) > 0 })
+	maps.DeleteFunc(l.granted, func(_ holder, expiry time.Time) bool { return time.Since(expiry) > 0 })
 	grants := maps.Clone(l.granted)
 	l.mu.Unlock()
-	for _, n := range l.memberIDs() {
-		if n != l.node.Self && grants[n].Before(inherited) && time.Until(inherited) > 0 {
-			grants[n] = inherited
+	if time.Until(l.earlier.grantsEnd) > 0 {
+		for _, n := range l.memberIDs() {
+			grants[holder{node: n}] = l.earlier.grantsEnd
 		}
 	}
-	call.Each(slices.Collect(maps.Keys(grants)), func(n membership.Node) error {
-		ctx, cancel := context.WithDeadline(ctx, grants[n])
-		defer cancel()
-		return l.retry(ctx, func() error {
-			_, err := l.call(ctx, n, request{op: opConfirm, at: at})
-			return err
+	var all sync.WaitGroup
+	for h, expiry := range grants {
+		all.Go(func() {
+			ctx, cancel := context.WithDeadline(ctx, expiry)
+			defer cancel()
+			_ = l.retry(ctx, func() error { // an error means that the grant has expired, or the caller has given up
+				a, err := l.call(ctx, h.node, request{op: opConfirm, at: at})
+				if a.incarnation > h.incarnation {
+					return ErrUnconfirmed
+				}
+				return err
+			})
 		})
-	})
+	}
+	all.Wait()
 	return ctx.Err()
 }
 

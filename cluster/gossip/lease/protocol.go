@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -21,23 +22,24 @@ type position struct {
 	marks    table.Marks
 }
 
-// message is the encoded form of a request, and of its answer, which has only the position.
+// message is the encoded form of a request, and of its answer.
 type message struct {
-	Op         byte        `cbor:"1,keyasint,omitempty"`
-	TermMillis int64       `cbor:"2,keyasint,omitempty"`
-	Revision   int64       `cbor:"3,keyasint,omitempty"`
-	Marks      table.Marks `cbor:"4,keyasint,omitempty"`
-	Have       uint64      `cbor:"5,keyasint,omitempty"`
+	Op          byte        `cbor:"1,keyasint,omitempty"`
+	TermMillis  int64       `cbor:"2,keyasint,omitempty"`
+	Revision    int64       `cbor:"3,keyasint,omitempty"`
+	Marks       table.Marks `cbor:"4,keyasint,omitempty"`
+	Have        uint64      `cbor:"5,keyasint,omitempty"`
+	Incarnation uint32      `cbor:"6,keyasint,omitempty"`
 }
 
 func (q request) marshal() []byte {
-	return wire.Marshal(message{q.op, q.term.Milliseconds(), q.at.revision, q.at.marks, q.have})
+	return wire.Marshal(message{q.op, q.term.Milliseconds(), q.at.revision, q.at.marks, q.have, q.incarnation})
 }
 
 func parseRequest(b []byte) (request, error) {
 	var m message
 	err := wire.Unmarshal(b, &m)
-	return request{m.Op, time.Duration(m.TermMillis) * time.Millisecond, position{m.Revision, m.Marks}, m.Have}, err
+	return request{m.Op, time.Duration(m.TermMillis) * time.Millisecond, position{m.Revision, m.Marks}, m.Have, m.Incarnation}, err
 }
 
 // Operations. Values are part of the protocol.
@@ -52,21 +54,23 @@ const (
 // answer omits the marks, one for each member, unless the caller needs them.
 type request struct {
 	op   byte
-	term time.Duration
+	term time.Duration // requested, or granted
 	at   position
 	have uint64 // the caller's table.Table.Fingerprint; 0 = unknown
+	// incarnation is that of the caller of opGrant. In an answer it is 0, unless an earlier incarnation of the answering node
+	// may still hold a lease. A confirmation is then valid only for the one that is named.
+	incarnation uint32
 }
 
 var errNotLeader = errors.New("a quorum of its replicas does not follow it")
 
 // call sends a request to a node, which may be this one.
-func (l *Lease) call(ctx context.Context, to membership.Node, q request) (at position, err error) {
-	err = l.calls.Call(ctx, to, call.Ping, q.marshal(), func(answer []byte) error {
-		a, err := parseRequest(answer)
-		at = a.at
+func (l *Lease) call(ctx context.Context, to membership.Node, q request) (a request, err error) {
+	err = l.calls.Call(ctx, to, call.Ping, q.marshal(), func(answer []byte) (err error) {
+		a, err = parseRequest(answer)
 		return err
 	})
-	return at, err
+	return a, err
 }
 
 // serve is the call.Handler for a request.
@@ -75,9 +79,10 @@ func (l *Lease) serve(ctx context.Context, from membership.Node, body []byte, w 
 	if err != nil {
 		return err
 	}
+	var a request
 	switch q.op {
 	case opGrant:
-		err = l.grant(from, q.term)
+		a.term, err = l.grant(holder{from, q.incarnation}, q.term)
 	case opPublish:
 		l.table.Publish()
 	case opConfirm:
@@ -90,20 +95,26 @@ func (l *Lease) serve(ctx context.Context, from membership.Node, body []byte, w 
 		err = format.ErrMalformed
 	}
 	if err == nil {
-		_, err = w.Write(request{at: l.answer(q)}.marshal())
+		if a.at = l.answer(q); l.overlaps() {
+			a.incarnation = l.node.Incarnation
+		}
+		_, err = w.Write(a.marshal())
 	}
 	return err
 }
 
-// grant records a grant. The position must be read afterwards: a grant that revoke misses then has its subscriptions.
-func (l *Lease) grant(to membership.Node, term time.Duration) error {
-	if l.tenure() <= 0 {
-		return errNotLeader
+// grant records a grant, and returns its term. The position must be read afterwards: a grant that revoke misses then has
+// its subscriptions.
+func (l *Lease) grant(to holder, term time.Duration) (time.Duration, error) {
+	if term = min(term, cmp.Or(l.term, term), l.tenure()); term <= 0 {
+		return 0, errNotLeader
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.granted[to] = time.Now().Add(withDrift(term))
-	return nil
+	if expiry := time.Now().Add(withDrift(term)); expiry.After(l.granted[to]) {
+		l.granted[to] = expiry
+	}
+	return term, nil
 }
 
 // withDrift returns the time after which a term has ended also on a slower clock.

@@ -30,8 +30,17 @@ type backup struct {
 	made     time.Time
 	members  []membership.Node // of the cluster at that time
 	entries  map[place]gossip.Entry
-	latest   gossip.Clock // of the entries
-	survived bool         // another node has a message of the backup, or of one of its members
+	latest   gossip.Clock   // of the entries
+	replaced map[place]bool // topics whose entry the cluster has replaced or deleted
+	survived bool           // another node has a message of the backup, or of one of its members
+}
+
+// merged is what wills need of a backup after resolveBackup.
+type merged struct {
+	members  []membership.Node
+	latest   gossip.Clock
+	lost     bool // none of the members is left
+	replaced map[place]bool
 }
 
 // MarkBackup adds to b the records that keep a store, restored from a backup of the time made, from overwriting or
@@ -92,7 +101,7 @@ func readBackup(st store.Reader) (x *backup, err error) {
 	var bad error
 	err = st.Records(format.Backup, func(_ string, value []byte) bool {
 		r := format.Read(value)
-		x = &backup{made: time.UnixMilli(int64(r.Uvarint())), entries: map[place]gossip.Entry{}}
+		x = &backup{made: time.UnixMilli(int64(r.Uvarint())), entries: map[place]gossip.Entry{}, replaced: map[place]bool{}}
 		for len(r.Rest) > 0 && !r.Bad {
 			x.members = append(x.members, membership.Node(r.Uvarint()))
 		}
@@ -136,6 +145,9 @@ func (x *backup) observe(key string, e *gossip.Entry) {
 // forgetBackupOf is called when the backup's message of a topic has been replaced or deleted.
 func (r *Retained) forgetBackupOf(p place) {
 	if x := r.backup; x != nil && x.entries[p].Present {
+		if r.table.Get(table.Retained, p.key()).Stamp != x.entries[p].Stamp {
+			x.replaced[p] = true
+		}
 		delete(x.entries, p)
 		r.dropRecord(format.BackupEntry + p.key())
 	}
@@ -180,17 +192,18 @@ func (r *Retained) resolveBackup() {
 		return
 	}
 	r.backup = nil
-	if !slices.ContainsFunc(r.members.View().Members, func(m membership.Member) bool {
+	lost := !slices.ContainsFunc(r.members.View().Members, func(m membership.Member) bool {
 		return m.ID != r.node.Self && slices.Contains(x.members, m.ID)
-	}) {
-		r.lost = &backup{members: x.members, latest: x.latest}
-	}
+	})
+	r.merged = &merged{x.members, x.latest, lost, x.replaced}
 	taken := 0
 	for p, e := range x.entries {
 		has := r.table.Get(table.Retained, p.key())
 		deleted := survived && has.Stamp.Clock == 0 || r.node.Router.Retained().Get(p.mountpoint, p.topic) == nil
 		if !deleted && has.Stamp != e.Stamp && r.table.Put(true, table.Retained, p.key(), e.Stamp, e.Value) {
 			taken++
+		} else if has.Stamp != e.Stamp {
+			x.replaced[p] = true
 		}
 		r.follow(p)
 		r.dropRecord(format.BackupEntry + p.key())
@@ -205,10 +218,13 @@ func (r *Retained) resolveBackup() {
 
 // ClusterLost implements wills.Backup. Unlike clusterSurvived it ignores messages, which may be from the backup of another
 // node. Only the incarnation that has resolved the backup reports a loss.
-func (r *Retained) ClusterLost() (lost, known bool) { return r.lost != nil, r.backup == nil }
+func (r *Retained) ClusterLost() (lost, known bool) {
+	return r.merged != nil && r.merged.lost, r.backup == nil
+}
 
 // WrittenSinceBackup implements wills.Backup.
 func (r *Retained) WrittenSinceBackup(mountpoint, topic string) bool {
-	has := r.table.Get(table.Retained, place{mountpoint, topic}.key()).Stamp
-	return has.Clock > r.lost.latest || has.Clock != 0 && !slices.Contains(r.lost.members, has.Node)
+	x, p := r.merged, place{mountpoint, topic}
+	has := r.table.Get(table.Retained, p.key()).Stamp
+	return x == nil || x.replaced[p] || has.Clock > x.latest || has.Clock != 0 && !slices.Contains(x.members, has.Node)
 }

@@ -25,7 +25,7 @@ type Retained struct {
 	table   *table.Table
 	members *members.Members
 	backup  *backup // nil unless the store was restored; guarded by the table's lock
-	lost    *backup // that backup without entries, once none of its members is known to be left; likewise
+	merged  *merged // nil until this incarnation has resolved that backup; likewise
 
 	mu      sync.Mutex // held while the router's messages change; after the table's lock
 	pending map[place]*write

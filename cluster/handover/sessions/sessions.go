@@ -90,6 +90,10 @@ func (s *Sessions) Register(now time.Time, n *registry.Connection, then func(fre
 	x := &registration{name: format.SessionName(n.Info.Key), conn: n, then: then, began: now}
 	s.Table.Lock()
 	defer s.Table.Unlock()
+	if err := s.Wills.Admit(n.Info.Key.Mountpoint); err != nil && n.Will != nil {
+		s.Table.Later(func() { then(false, err) })
+		return
+	}
 	if s.isOpen() {
 		s.do(s.registrar.Connect(now, x.name, x))
 	} else {

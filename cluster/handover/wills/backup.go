@@ -14,13 +14,14 @@ import (
 const (
 	clockUnknown = 1 + iota
 	clockOfBackup
+	clockOfRepair
 )
 
 // Backup knows what has happened since the backup from which the store was restored. Called with the table's lock held.
 type Backup interface {
 	// ClusterLost reports whether no member of that time is left. known is false until the members have answered.
 	ClusterLost() (lost, known bool)
-	// WrittenSinceBackup reports whether a topic has a later retained message or deletion. Valid if the cluster is lost.
+	// WrittenSinceBackup reports whether a topic may have a later retained message or deletion.
 	WrittenSinceBackup(mountpoint, topic string) bool
 }
 
@@ -60,11 +61,45 @@ func MarkBackup(st store.Store, made time.Time, b *store.Batch) error {
 	})
 }
 
-// awaitsCluster reports whether a will is of a backup, and the fate of its cluster is unknown. Called with the table's
+// MarkRepaired adds to b what keeps the retained wills in a salvaged store from replacing later writes. The node joins as a new
+// member, so the cluster may have forgotten the later connections of their clients.
+func MarkRepaired(st store.Store, b *store.Batch) error {
+	connected, err := registry.ReadLost(st)
+	if err != nil {
+		return err
+	}
+	for key, w := range connected {
+		if w.Message.Retain && w.Clock != clockOfBackup {
+			w.Clock = clockOfRepair
+			connected.Rewrite(key, b)
+		}
+	}
+	return st.Sessions(func(s *store.Session) bool {
+		if s.Will != nil && s.Will.Message.Retain && !s.WillDue.After(time.Now()) {
+			w := *s.Will
+			w.Clock = clockOfRepair
+			registry.KeepWill(&w, b)
+			table.DropDelayedWill(s, b)
+		}
+		return true
+	})
+}
+
+// overwritten reports whether a will is of a salvaged store, and its topic may have been written since. It takes the table's lock.
+func (w *Wills) overwritten(x *due) bool {
+	if x.will.Clock != clockOfRepair {
+		return false
+	}
+	w.table.Lock()
+	defer w.table.Unlock()
+	return w.backup.WrittenSinceBackup(x.will.Message.Mountpoint, x.will.Message.Topic)
+}
+
+// awaitsCluster reports whether a will is of a backup or repair, and the fate of its cluster is unknown. Called with the table's
 // lock held.
 func (w *Wills) awaitsCluster(x *due) bool {
 	_, known := w.backup.ClusterLost()
-	return x.will.Clock == clockOfBackup && !known
+	return (x.will.Clock == clockOfBackup || x.will.Clock == clockOfRepair) && !known
 }
 
 // outdated reports whether a will is of a backup, and may have been published or cancelled since. Called with the table's

@@ -5,6 +5,7 @@
 //
 //	the client has connected to another node   it is discarded: it would follow the messages of the new connection
 //	it is from a backup                        it is discarded, unless the whole cluster was lost (backup.go)
+//	it is from a salvaged store                it is not retained if its topic was written since
 //	the store has failed                       the next incarnation has it, and publishes it
 //	the node has no lease, or no disk space    it is held until it has
 //	the node may have missed a connection      it is held for a moment: after a start or halt, or while a member is silent

@@ -1,6 +1,7 @@
 package wills
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -16,9 +17,11 @@ const (
 	holdMost  = 10 * time.Second
 )
 
-// Held wills may take maxHeld bytes of memory, each its message and heldOverhead. Further ones are published at once.
+// Held wills may take maxHeld bytes of memory, each its message and heldOverhead. Beyond that, clients with a will are
+// refused in the mountpoints that have more than fairHeld.
 const (
 	maxHeld      = 64 << 20
+	fairHeld     = maxHeld / 64
 	heldOverhead = 512
 )
 
@@ -27,8 +30,9 @@ const willsPerTurn = 1000
 
 // held has the wills that are due and have to wait.
 type held struct {
-	queue  []*due // oldest first; some may be released already
-	bytes  int    // of queue
+	queue  []*due         // oldest first; some may be released already
+	bytes  int            // of queue
+	shares map[string]int // of bytes, by mountpoint
 	byName map[string][]*due
 }
 
@@ -40,17 +44,27 @@ func (x *due) size() int {
 	return x.will.Message.Size() + heldOverhead
 }
 
-func (h *held) fits(x *due) bool { return h.bytes+x.size() <= maxHeld }
+var errTooMany = errors.New("cluster: too many wills are waiting on this node; the client can retry, or connect to another node")
+
+// Admit returns an error if a new connection with a will must be refused. Called with the table's lock held.
+func (w *Wills) Admit(mountpoint string) error {
+	if w.held.bytes > maxHeld && w.held.shares[mountpoint] > fairHeld {
+		return errTooMany
+	}
+	return nil
+}
 
 func (h *held) add(x *due) {
 	if h.byName == nil {
-		h.byName = map[string][]*due{}
+		h.byName, h.shares = map[string][]*due{}, map[string]int{}
 	}
+	h.shares[x.key.Mountpoint] += x.size()
 	h.queue, h.byName[x.name], h.bytes = append(h.queue, x), append(h.byName[x.name], x), h.bytes+x.size()
 }
 
 func (h *held) pop() *due {
 	x := h.queue[0]
+	h.shares[x.key.Mountpoint] -= x.size()
 	h.queue[0], h.queue, h.bytes = nil, h.queue[1:], h.bytes-x.size()
 	return x
 }

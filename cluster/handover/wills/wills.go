@@ -105,7 +105,7 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 	x.name = format.SessionName(x.key)
 	w.table.Lock()
 	uncertain, superseded := w.assess(x), w.superseded(x)
-	hold := (uncertain || !w.canPublish()) && !superseded && !will.Volatile && !w.TakenOver(x.name) && w.held.fits(x)
+	hold := (uncertain || !w.canPublish()) && !superseded && !will.Volatile && !w.TakenOver(x.name)
 	if hold {
 		x.record, x.ticket = registry.KeepWill(will, b), b.Ticket()
 		w.held.add(x)
@@ -159,6 +159,10 @@ func (w *Wills) assess(x *due) (uncertain bool) {
 func (w *Wills) publish(now time.Time, x *due, b *store.Batch) (flush func()) {
 	will := *x.will
 	will.Clock = uint64(x.known)
+	if w.overwritten(x) {
+		m := *will.Message
+		m.Retain, will.Message = false, &m
+	}
 	defer w.countsOf(x.key.Mountpoint).published.Add(1)
 	if w.node.Store.Refuses(true) == nil {
 		w.reserved.Store(0)
@@ -172,6 +176,7 @@ func (w *Wills) publish(now time.Time, x *due, b *store.Batch) (flush func()) {
 // Flush is called before a client continues at another node. It publishes the client's held wills, and waits until the
 // reachable nodes have all wills of its mountpoint, for local.Patience at most.
 func (w *Wills) Flush(name string) {
+	w.awaitLease(name)
 	w.Release(name)
 	mountpoint := format.ParseSession(name).Mountpoint
 	c := w.countsOf(mountpoint)
@@ -192,5 +197,18 @@ func (w *Wills) Flush(name string) {
 		case <-done:
 		case <-ctx.Done():
 		}
+	}
+}
+
+// awaitLease waits for the lease, for local.Patience at most, if a will of a client is held. Other nodes can ask for a session
+// before a node that starts has its first lease, and with it the subscriptions that were made in its absence.
+func (w *Wills) awaitLease(name string) {
+	w.table.Lock()
+	holds := w.Holds(name)
+	w.table.Unlock()
+	if holds {
+		ctx, cancel := context.WithTimeout(w.node.Context, local.Patience)
+		defer cancel()
+		_ = w.lease.Wait(ctx) // without a quorum, the will still has to precede the next connection
 	}
 }

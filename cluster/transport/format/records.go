@@ -15,6 +15,7 @@ const (
 	IncarnationMarks   = "H" // table
 	Backup             = "B" // routes: the store was restored from a backup
 	BackupEntry        = "b" // routes: a retained message of that backup, which the cluster may have replaced or deleted since
+	Lease              = "l" // lease: what the next incarnation has to wait for
 	LinkMark           = "m" // peer: up to which number another node's messages are stored
 	Peer               = "p" // peer: the store has a handoff queue for a node
 	Migration          = "t" // migrator: a migration.Record
@@ -27,7 +28,7 @@ const (
 
 // OfMember returns the letters of records that are valid only for the member that wrote them.
 func OfMember() []string {
-	return []string{GossipRecord, GossipMarks, LinkMark, Peer, Migration, NextOwnership, Former, Segments, Drain}
+	return []string{GossipRecord, GossipMarks, Lease, LinkMark, Peer, Migration, NextOwnership, Former, Segments, Drain}
 }
 
 // NodeName returns the beginning of the name of a record about a node.

@@ -1,0 +1,85 @@
+package registry
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// leftGroups continues PassOn after a restart or migration, for the share groups that a session has left. It finds them in the
+// queue, one page in each task.
+//
+// Spec: MQTT 5.0 §4.8.2.
+type leftGroups struct {
+	client *Client
+	st     *session.State
+	groups map[mqtt.Share]bool // of the messages so far
+	after  uint64              // number of the last message that was read
+	wait   time.Duration
+}
+
+// resumePassOn starts a leftGroups if the session needs one. Called with the lock held.
+func (c *Client) resumePassOn() {
+	if c.st.LeftGroup() {
+		(&leftGroups{client: c, st: c.st, groups: map[mqtt.Share]bool{}}).schedule()
+	}
+}
+
+func (x *leftGroups) schedule() { x.client.reg.Tenants.Of(x.client.key.Mountpoint).Later(x, x.step) }
+
+func (x *leftGroups) note(it mqtt.Queued) {
+	if it.Delivery.Share != nil {
+		x.groups[*it.Delivery.Share] = true
+	}
+}
+
+func (x *leftGroups) step() {
+	c, r := x.client, x.client.reg
+	var b store.Batch
+	var l session.Backlog
+	c.Lock()
+	ended := c.dead || c.st != x.st || !r.pause(0) || c.st.HasGap() // FillGap starts again
+	// While timers are held, the router may lack the other members.
+	waits := !ended && (r.timers.stopped(time.Now()) || c.migratingLocked())
+	if !ended {
+		l = c.st.Backlog()
+	}
+	c.Unlock()
+	switch {
+	case ended:
+		return
+	case waits:
+		x.wait = longer(x.wait)
+		time.AfterFunc(x.wait, x.schedule)
+		return
+	}
+	l.After = max(l.After, x.after)
+	if page, _ := r.firstPage(c.key, l); page != nil { // unreadable messages stay in the session
+		for _, it := range page {
+			x.note(it)
+		}
+		x.after = page[len(page)-1].Number
+		x.schedule()
+		return
+	}
+	c.Lock()
+	if c.st != x.st || !c.mayPassOn(true) {
+		c.Unlock()
+		x.schedule()
+		return
+	}
+	c.st.Each(x.note)
+	left := slices.DeleteFunc(slices.Collect(maps.Keys(x.groups)), c.st.InGroup)
+	unsent := c.st.UnsentOf(left, &b)
+	c.Unlock()
+	flush := r.HandOver(time.Now(), c, true, unsent, &b)
+	r.commit(&b, nil)
+	flush()
+	for _, group := range left {
+		c.PassOn(group, true)
+	}
+}
