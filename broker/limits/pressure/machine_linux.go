@@ -2,6 +2,7 @@ package pressure
 
 import (
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -35,10 +36,16 @@ func memTotal() int64 {
 }
 
 // resident returns the bytes of the process in memory and swap. 0 means unknown.
-func resident() (n int64) {
+func resident() int64 { return statusBytes("VmRSS", "VmSwap") }
+
+// residentFiles returns the part of that which Go's own limit does not count: the program and mapped files.
+func residentFiles() int64 { return statusBytes("RssFile", "RssShmem") }
+
+// statusBytes returns the sum of some fields of the process's status.
+func statusBytes(fields ...string) (n int64) {
 	for line := range lines("/proc/self/status") {
 		name, value, _ := strings.Cut(line, ":")
-		if name == "VmRSS" || name == "VmSwap" {
+		if slices.Contains(fields, name) {
 			kilobytes, _ := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(value), " kB"), 10, 64)
 			n += kilobytes << 10
 		}

@@ -14,3 +14,5 @@ func resident() int64 { return 0 }
 func diskSpace(string) (free, size int64, err error) {
 	return 0, 0, errors.New("pressure: free disk space cannot be determined on this system")
 }
+
+func residentFiles() int64 { return 0 }

@@ -21,13 +21,6 @@ func inUse() int64 {
 	return held - min(free, int64(s[2].Value.Uint64()), held)
 }
 
-// outside returns the memory that Go's own limit does not count: the program and mapped files.
-func outside() int64 {
-	s := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
-	metrics.Read(s)
-	return max(0, resident()-int64(s[0].Value.Uint64()-s[1].Value.Uint64()))
-}
-
 // collect runs a garbage collection if there is much garbage, or always if all is set. Near its
 // limit Go would collect only later, and garbage must not count as memory in use.
 func collect(all bool) bool {

@@ -55,7 +55,9 @@ type Watch struct {
 	shortage    shortage
 	growth      growth
 
-	sampling sync.Mutex // guards the order of samples
+	sampling  sync.Mutex // guards the order of samples, and these two
+	program   int64      // the most bytes that were resident outside of Go's limit
+	heapLimit int64
 
 	machine
 }
@@ -75,8 +77,9 @@ type machine struct {
 	total    func() int64
 	disk     func(dir string) (free, size int64, err error)
 	scavenge func(now time.Time) bool
-	// simulated is set if the limit is not that of this process.
-	simulated bool
+	// These two are nil if the limit is not that of this process.
+	outside      func() int64
+	setHeapLimit func(bytes int64) int64
 }
 
 // interval is the time between two samples while clients send, and idle while no client does.
@@ -103,9 +106,9 @@ func NewWithMeter(cfg *Config, dir string, alarms *alarm.List, m Meter) *Watch {
 	w := &Watch{alarms: alarms, dir: dir, stop: make(chan struct{}), wake: make(chan struct{}, 1),
 		growth: growth{signal: make(chan struct{}, 1)},
 		machine: machine{memory: inUse, collect: collect, total: machineMemory, disk: diskSpace,
-			scavenge: new(scavenger).run}}
+			scavenge: new(scavenger).run, outside: residentFiles, setHeapLimit: debug.SetMemoryLimit}}
 	if m != nil {
-		w.machine = machine{memory: m.MemoryUsed, total: m.MemoryTotal, disk: m.DiskSpace, simulated: true,
+		w.machine = machine{memory: m.MemoryUsed, total: m.MemoryTotal, disk: m.DiskSpace,
 			scavenge: func(time.Time) bool { return false }}
 	}
 	w.Apply(cfg)
@@ -129,11 +132,23 @@ func (w *Watch) Apply(cfg *Config) {
 	w.limit.Store(limit)
 	w.retained.Store(int64(cfg.Retained.Of(value.ByteSize(limit))))
 	w.sessions.Store(int64(cfg.Sessions.Of(value.ByteSize(limit))))
-	if limit > 0 && !w.simulated {
-		// Go exceeds its limit by the large allocations that happen during a collection.
-		debug.SetMemoryLimit(limit - min(max(outside(), programBytes), limit/4) - limit/receiveShare)
-	}
 	w.sample()
+}
+
+// limitHeap gives Go's garbage collector what the program file leaves of the limit. More of that file becomes resident as
+// features are used: twice programBytes in a cluster. Called with sampling held.
+func (w *Watch) limitHeap(used, limit int64) {
+	if limit <= 0 || w.setHeapLimit == nil {
+		return
+	}
+	if used >= limit/4 {
+		w.program = max(w.program, w.outside()>>20<<20) // in whole MB, because a change stops all goroutines
+	}
+	// Go exceeds its limit by the large allocations that happen during a collection.
+	if n := limit - min(max(w.program, programBytes), limit/4) - limit/receiveShare; n != w.heapLimit {
+		w.heapLimit = n
+		w.setHeapLimit(n)
+	}
 }
 
 // Close stops the sampling.
@@ -242,6 +257,7 @@ func (w *Watch) sampleMemory() {
 	defer w.sampling.Unlock()
 	held, taken, limit := w.input.held.Load(), w.input.received.Load(), w.limit.Load()
 	used := w.memory()
+	w.limitHeap(used, limit)
 	if limit > 0 && used >= limit/10*9 && w.collect != nil && w.collect(w.shortage.uncollected.Swap(false)) {
 		held, taken = w.input.held.Load(), w.input.received.Load()
 		used = w.memory()

@@ -312,3 +312,16 @@ func TestRelieve_Stalemate(t *testing.T) {
 		t.Error("ample memory in between does not count")
 	}
 }
+
+func TestWatch_HeapLimitFollowsTheProgram(t *testing.T) {
+	w, used, _ := watch(t)
+	var program, heap int64
+	w.outside, w.setHeapLimit = func() int64 { return program }, func(n int64) int64 { heap = n; return 0 }
+	limit := w.limit.Load()
+	for _, program = range []int64{30 << 20, 55 << 20} {
+		*used = limit / 2
+		if w.sample(); heap+program != limit-limit/receiveShare {
+			t.Errorf("%d bytes of heap beside a program of %d", heap, program)
+		}
+	}
+}

@@ -37,7 +37,7 @@ const (
 // journalRemedy is the advice for a damaged Journal.
 const journalRemedy = "run `lunemq store repair`, which explains how to fetch it from other nodes"
 
-// OpenJournal opens the database in dir, or creates one. It uses only the options Log, FS and SpaceTimeout.
+// OpenJournal opens the database in dir, or creates one. It uses only the options Log, FS, CacheBytes, MemTables and SpaceTimeout.
 // failed is called once if the disk fails; then no write succeeds until the journal is opened again. It must
 // not block, and take no lock that is held during Read or Write: these may call it.
 func OpenJournal(dir string, o Options, failed func(error)) (*Journal, error) {
@@ -78,12 +78,15 @@ func (j *Journal) open(o Options) error {
 	if err != nil {
 		return err
 	}
+	size, tables := journalTable, journalTables
+	if o.CacheBytes < DefaultCache { // the machine has little memory
+		size, tables = size/2, tables*2
+	}
 	config := &pebble.Options{
 		FS: j.guard, Lock: j.lock, Logger: logger{o.Log}, EventListener: listener(j.fail),
 		FormatMajorVersion: pebbleFormat,
-		CacheSize:          2 * journalTable, MemTableSize: journalTable, MemTableStopWritesThreshold: memTables,
-		L0CompactionThreshold: journalTables, L0CompactionFileThreshold: journalTables,
-		L0StopWritesThreshold: 4 * journalTables,
+		CacheSize:          2 * int64(size), MemTableSize: uint64(size), MemTableStopWritesThreshold: o.MemTables,
+		L0CompactionThreshold: tables, L0CompactionFileThreshold: tables, L0StopWritesThreshold: 4 * tables,
 	}
 	config.Experimental.CompactionScheduler = newScheduler(j.failing)
 	config.EnsureDefaults()

@@ -38,12 +38,13 @@ type core struct {
 
 // config is constant.
 type config struct {
-	self     membership.Node
-	failover int // ticks of silence after which a leader is replaced
-	logBytes int // how much of a group's log is kept for replicas that are behind
-	rand     *rand.Rand
-	disk     disk
-	logger   raft.Logger
+	self        membership.Node
+	failover    int // ticks of silence after which a leader is replaced
+	logBytes    int // how much of a group's log is kept for replicas that are behind
+	recentLimit int // see entries
+	rand        *rand.Rand
+	disk        disk
+	logger      raft.Logger
 }
 
 // output is the work of one turn. Its parts may overlap.
@@ -76,7 +77,7 @@ func (c *core) load(id membership.Node, mark []byte, fresh uint64) (*group, erro
 		return nil, wrap(id, err)
 	}
 	g := &group{core: c, id: id, at: at, contacts: map[uint64]contact{}, asked: map[uint64]int{}}
-	g.log = entries{group: id, disk: c.disk, at: &g.at}
+	g.log = entries{group: id, disk: c.disk, at: &g.at, recentLimit: c.recentLimit}
 	if err := g.log.load(); err != nil {
 		return nil, wrap(id, err)
 	}
@@ -136,7 +137,7 @@ func (c *core) rebuild(id membership.Node, mark []byte, fresh uint64) (bodies []
 	if g.at, err = decodePosition(mark); err != nil || g.at.changed == 0 {
 		return nil, nil, err
 	}
-	g.log = entries{group: id, disk: c.disk, at: &g.at}
+	g.log = entries{group: id, disk: c.disk, at: &g.at, recentLimit: c.recentLimit}
 	if err := errors.Join(g.log.load(), g.log.reconcile(fresh)); err != nil {
 		return nil, nil, err
 	}

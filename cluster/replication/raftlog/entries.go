@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -18,6 +19,14 @@ const (
 	maxEntry  = 1 << 20 // an entry, unless one proposal is longer
 	maxRecent = 8 << 20 // the newest entries of a group, which stay in memory
 )
+
+// recentLimit returns entries.recentLimit for Options.CacheBytes.
+func recentLimit(cache int64) int {
+	if cache >= pebblestore.DefaultCache {
+		return maxRecent
+	}
+	return int(cache / 8)
+}
 
 // Numbers of parts in a log. If there are more, the oldest is deleted.
 const (
@@ -52,6 +61,7 @@ type entries struct {
 	last        uint64
 	recent      []*pb.Entry // the newest entries, up to last
 	recentBytes int
+	recentLimit int         // of recentBytes, without the last append; 0 = maxRecent
 	sinceSync   int         // bytes appended since the state machine was last asked to sync
 	parts       [][2]uint64 // index and term of the last entry of each part; the state machine has synced them
 }
@@ -137,7 +147,7 @@ func (l *entries) restart(index, term uint64) {
 
 // append adds entries. They replace those with the same index and all behind them.
 func (l *entries) append(list []*pb.Entry) {
-	for len(l.recent) > 0 && l.recentBytes > maxRecent {
+	for len(l.recent) > 0 && l.recentBytes > cmp.Or(l.recentLimit, maxRecent) {
 		l.recentBytes -= len(l.recent[0].GetData())
 		l.recent[0] = nil
 		l.recent = l.recent[1:]

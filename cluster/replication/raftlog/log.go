@@ -29,6 +29,10 @@ type Options struct {
 	// LogBytes is how much of its log a group keeps for replicas that are away. Beyond that they need a snapshot.
 	// Default 256 MB. For replicas that are catching up the leader keeps up to 16 times as much.
 	LogBytes int
+	// CacheBytes and MemTables are the pebblestore.Options of this machine's stores. Below their defaults, the log keeps less in
+	// memory too.
+	CacheBytes int64
+	MemTables  int
 	// Low reports whether the disk has little space. The logs then keep no more than LogBytes, and replicas take no
 	// snapshots. It must not block. nil = there is always enough.
 	Low func() bool
@@ -124,13 +128,14 @@ func Open(dir string, o Options) (*Log, error) {
 	l := &Log{o: o, opened: time.Now(), wake: make(chan struct{}, 1), broken: make(chan error, 1), queues: map[*group]*queue{},
 		ended: make(chan struct{}), clock: newClock(time.Now())}
 	failed := func(err error) { l.broken <- err }
-	db, err := pebblestore.OpenJournal(dir, pebblestore.Options{Log: o.Log, FS: o.FS, SpaceTimeout: o.FailoverAfter}, failed)
+	db, err := pebblestore.OpenJournal(dir, pebblestore.Options{Log: o.Log, FS: o.FS, SpaceTimeout: o.FailoverAfter,
+		CacheBytes: o.CacheBytes, MemTables: o.MemTables}, failed)
 	if err != nil {
 		return nil, err
 	}
 	l.db = db
 	l.core = newCore(config{
-		self: o.Self, failover: int(o.FailoverAfter / tick), logBytes: o.LogBytes, disk: db,
+		self: o.Self, failover: int(o.FailoverAfter / tick), logBytes: o.LogBytes, recentLimit: recentLimit(o.CacheBytes), disk: db,
 		rand:   rand.New(rand.NewPCG(random(), random())),
 		logger: &raft.DefaultLogger{Logger: slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug)},
 	})
