@@ -15,15 +15,16 @@ import (
 
 // call is one call of a script's hook. Its methods are called in the order begin, run, end.
 type call struct {
-	ctx    context.Context
-	e      *Engine
-	s      *Script
-	v      *version
-	in     *instance
-	slot   slot
-	client mqtt.SessionKey // zero = none
-	began  time.Time
-	err    error
+	ctx     context.Context
+	e       *Engine
+	s       *Script
+	v       *version
+	in      *instance
+	slot    slot
+	client  mqtt.SessionKey // zero = none
+	began   time.Time
+	err     error
+	release func() // of pool.takeShare; may be nil
 
 	recorded recorded // zero unless the call is recorded
 }
@@ -56,21 +57,33 @@ func (st stage) begin(c *call, ctx context.Context, s *Script, k slot, a *about)
 			return false
 		}
 		*c = call{ctx: ctx, e: st.e, s: s, v: v, slot: k, client: a.client, began: time.Now()}
-		from := v.poolFor(k)
-		if c.in = from.ready(); c.in == nil {
-			tenant := fair.Tenant(st.e.deps.Notifications.Hold(a.client.Mountpoint))
-			if c.in, c.err = from.takeInTurn(tenant, v.cfg.Load().Timeout); c.err == errRetired {
-				continue
-			}
-			if waited := time.Since(c.began); c.err == nil && waited > 100*time.Microsecond {
-				s.stats[k].Waited.Inc(waited.Microseconds())
-			}
+		if c.take(); c.err == errRetired {
+			continue
 		}
 		s.stats[k].Calls.Inc(1)
 		if c.err == nil {
 			c.in.Begin(lualib.WithMountpoint(ctx, a.client.Mountpoint), v.withSharedMemory(v.cfg.Load().limits()))
 		}
 		return true
+	}
+}
+
+// take gets a state, or sets c.err.
+func (c *call) take() {
+	from, shares := c.v.poolFor(c.slot), c.client.Mountpoint != "" && c.v.onWorkers.Load()
+	if !shares {
+		if c.in = from.ready(); c.in != nil {
+			return
+		}
+	}
+	tenant, timeout := fair.Tenant(c.e.deps.Notifications.Hold(c.client.Mountpoint)), c.v.cfg.Load().Timeout
+	if shares && tenant != "" {
+		c.in, c.release, c.err = from.takeShare(tenant, timeout)
+	} else {
+		c.in, c.err = from.takeInTurn(tenant, timeout)
+	}
+	if waited := time.Since(c.began); c.err == nil && waited > 100*time.Microsecond {
+		c.s.stats[c.slot].Waited.Inc(waited.Microseconds())
 	}
 }
 
@@ -103,6 +116,9 @@ func (c *call) end(v *hook.Verdict) {
 		} else {
 			c.v.poolFor(c.slot).discard(c.in)
 		}
+	}
+	if c.release != nil {
+		c.release()
 	}
 	switch {
 	case c.err == nil:

@@ -31,6 +31,7 @@ type pool struct {
 	maxWaiting int          // maximum number of waiting calls
 	waiting    atomic.Int64 // number of waiting calls
 	tenants    fair.Slots   // see takeInTurn
+	holders    fair.Slots   // see takeShare
 
 	mu    sync.Mutex
 	queue []chan *instance
@@ -118,6 +119,22 @@ func (p *pool) takeInTurn(tenant string, timeout time.Duration) (*instance, erro
 	}
 	defer release()
 	return p.take(time.Until(deadline))
+}
+
+// takeShare is takeInTurn for a call that may block. A tenant gets three quarters of the states for those, and at least one. Unless
+// there is an error, the caller calls release after it has returned the state.
+func (p *pool) takeShare(tenant string, timeout time.Duration) (in *instance, release func(), err error) {
+	deadline := time.Now().Add(timeout)
+	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	defer cancel()
+	if release, err = p.holders.Take(ctx, tenant, max(1, len(p.free)*3/4)); err != nil {
+		return nil, nil, errTimeout
+	}
+	if in, err = p.takeInTurn(tenant, time.Until(deadline)); err != nil {
+		release()
+		return nil, nil, err
+	}
+	return in, release, nil
 }
 
 func (p *pool) wait(timeout time.Duration) (*instance, error) {

@@ -43,3 +43,14 @@ func TestPool_TenantDoesNotFillTheQueue(t *testing.T) {
 		<-time.After(time.Minute)
 	})
 }
+
+func TestPool_TenantLeavesAState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPool(4, 10, func() (*instance, error) { return new(instance), nil })
+		for i, tenant := range []string{"acme", "acme", "acme", "acme", "beta"} {
+			if _, _, err := p.takeShare(tenant, time.Second); (err != nil) != (i == 3) {
+				t.Errorf("call %d: %v", i, err)
+			}
+		}
+	})
+}
