@@ -287,6 +287,18 @@ func (n *Node) Call(ctx context.Context, node, service string, request []byte) (
 	return answer, err
 }
 
+// CallBytes returns about the memory that a call with a request or answer of a size needs on each of the two nodes: a goroutine,
+// and the data in its encoded and its decoded form.
+func (*Node) CallBytes(size int) int64 { return 8<<10 + 3*int64(size) }
+
+// ChargeCall charges CallBytes to the principal for which Service.Serve works, until the answer is sent. ctx is that of Serve.
+// Nothing is refused: the calling node must bound its calls, for example by reserving as much.
+func (n *Node) ChargeCall(ctx context.Context, who mqtt.Principal, size int) {
+	hold := n.Ledger().Pool(ledger.Budget{Name: "served_calls", Resource: ledger.Memory}).Hold(who)
+	hold.Charge(n.CallBytes(size))
+	context.AfterFunc(ctx, hold.Close)
+}
+
 // tapLocked configures the spools of all services, and connects them with the router.
 func (n *Node) tapLocked() error {
 	if n.stopped { // its spools are fed until its last client has gone
@@ -413,8 +425,7 @@ func (c Control) Serve(ctx context.Context, from, service string, request []byte
 	r.serving.Add(1) // runs are cancelled under the lock, so Wait has not been called
 	n.services.mu.Unlock()
 	defer r.serving.Done()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, cancel := context.WithCancel(ctx) // the caller ends it when the answer is sent
 	defer context.AfterFunc(r.ctx, cancel)()
 	select {
 	case <-r.began:

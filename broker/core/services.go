@@ -33,7 +33,7 @@ type Service struct {
 	// still trim its spools. Calls for one name and node never overlap.
 	Run func(ctx context.Context, n *Node)
 	// Serve, if set, answers Node.Call of other nodes, concurrently. It is called only while the context of Run lasts,
-	// and ctx ends with that. from is the name of the calling node.
+	// and ctx ends with that, or when the answer is sent. from is the name of the calling node. See Node.ChargeCall.
 	Serve func(ctx context.Context, n *Node, from string, request []byte) ([]byte, error)
 }
 

@@ -2,6 +2,7 @@ package stream
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
@@ -22,10 +23,15 @@ const (
 	patience = time.Second
 	// clockSkew is how far the clock of a node that joins may be behind without a gap for readers that began at latest.
 	clockSkew = time.Minute
+	// maxTenantFilter is the length of a tenant's FILTER in bytes. It is part of each request to another node.
+	maxTenantFilter = 1 << 10
 )
 
 // readerBytes returns the memory of an idle reader: its goroutine, and a request with a small page for each node.
-func readerBytes(n *broker.Node) int64 { return 16<<10 + int64(1+len(n.Others()))*(8<<10+smallPage) }
+func readerBytes(n *broker.Node, query *request) int64 {
+	body, _ := json.Marshal(query) // cannot fail
+	return 16<<10 + int64(1+len(n.Others()))*(n.CallBytes(len(body))+smallPage)
+}
 
 // feed implements broker.Feed.
 type feed struct{ plugin *plugin }
@@ -58,6 +64,9 @@ func (f feed) parse(r *broker.FeedRequest, now time.Time) (subscription, error) 
 		if sub.start, err = parseTime(start, now); err != nil {
 			return invalid("%v", err)
 		}
+	}
+	if len(filter) > maxTenantFilter && f.plugin.host.Tenants().Of(s.Mountpoint) != nil {
+		return invalid("the topic filter after %s%s/ may have %d bytes", feedPrefix, name, maxTenantFilter)
 	}
 	if hasFilter && filter == "" {
 		return invalid("the topic filter after %s%s/ is empty", feedPrefix, name)
@@ -93,7 +102,8 @@ func (f feed) Open(ctx context.Context, n *broker.Node, r *broker.FeedRequest) (
 		}
 		return nil, &broker.FeedError{Code: mqtt.QuotaExceeded, Reason: reason}
 	}
-	memory, err := f.plugin.host.ReserveFeedReader(r.Client.Principal, readerBytes(n))
+	query := request{Stream: s.name, Mountpoint: &s.Mountpoint, Filters: sub.filters, Wait: true, Reader: r.Client.Principal}
+	memory, err := f.plugin.host.ReserveFeedReader(r.Client.Principal, readerBytes(n, &query))
 	if err != nil {
 		slot.Close()
 		return nil, err
@@ -116,7 +126,7 @@ func (f feed) Open(ctx context.Context, n *broker.Node, r *broker.FeedRequest) (
 				"client_id", client.ClientID, "mountpoint", client.Mountpoint, "remedy", "raise max_age or max_bytes of the stream")
 		}
 	}
-	query := request{Stream: s.name, From: at.clone(), Mountpoint: &s.Mountpoint, Filters: sub.filters, Wait: true, Reader: r.Client.Principal}
+	query.From = at.clone()
 	return &reader{stream: s, usage: use, merger: f.plugin.newMerger(n, query, patience, gap), annotates: r.Client.Version == mqtt.V5,
 		slot: slot, memory: memory, finished: at, freed: make(chan struct{}, 1)}, nil
 }

@@ -272,9 +272,10 @@ func (p *plugin) serve(ctx context.Context, n *broker.Node, _ string, body []byt
 	if r.Describe {
 		return json.Marshal(p.describe(n, r.Stream))
 	}
+	n.ChargeCall(ctx, r.Reader, len(body))
 	if r.Room > smallPage {
 		hold := p.host.MemoryPool("stream_answers", 32).Hold(r.Reader)
-		defer hold.Close()
+		defer context.AfterFunc(ctx, hold.Close)
 		for pause := minPause; hold.Admit(2*r.Room) != nil; pause = min(2*pause, retryInterval) { // the page and its encoding
 			if !sleep(ctx, pause) {
 				return nil, ctx.Err()

@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,7 +19,9 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
@@ -417,6 +420,32 @@ func TestReadersWaitForMemory(t *testing.T) {
 		stalled.Close()
 		if time.Sleep(time.Second); pool.Used() != 0 {
 			t.Errorf("still charged: %v", pool.Charges())
+		}
+	})
+}
+
+func TestRequestsAreChargedOnBothNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := start(t, brokertest.Options{Network: brokertest.Pipes(), Set: []string{"listener.tcp.default.mountpoint=acme", "stream.s.mountpoint=acme"}})
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+		c, filter, all := connect(b, "c"), strings.Repeat("<", maxTenantFilter), b.Ledger.TenantMemory()
+		if codes := c.Subscribe(1, "$stream/s/"+filter, "$stream/s/x"+filter); codes[0].IsError() || codes[1] != mqtt.TopicFilterInvalid {
+			t.Errorf("SUBACK has %v", codes)
+		}
+		if n := b.Node.MemoryPool("feed_readers", 16).Used(); n < 50<<10 {
+			t.Errorf("the reader has %d bytes", n)
+		}
+		synctest.Wait()
+		before := all.Used()
+		body, _ := json.Marshal(request{Stream: "s", Filters: []string{filter}, Room: pageBytes, Reader: ledger.Mountpoint("acme")})
+		ctx, sent := context.WithCancel(t.Context())
+		_, _, err := b.Control().Serve(ctx, "other", service, body)
+		if synctest.Wait(); err != nil || all.Used()-before != b.Node.CallBytes(len(body))+2*pageBytes {
+			t.Errorf("an unsent answer has %d bytes: %v", all.Used()-before, err)
+		}
+		sent()
+		if synctest.Wait(); all.Used() != before {
+			t.Errorf("%d bytes stay charged", all.Used()-before)
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/spool"
 )
@@ -141,6 +142,7 @@ func (q *queue) serve(ctx context.Context, n *broker.Node, _ string, body []byte
 	}
 	if len(a.entries) > 0 {
 		a.Encoded = spool.AppendEntries(nil, a.entries)
+		n.ChargeCall(ctx, ledger.Mountpoint(q.settings.Load().Mountpoint), len(a.Encoded))
 	}
 	return json.Marshal(a)
 }
