@@ -60,7 +60,7 @@ type RecordMeter struct {
 // MeterRecords charges the records of a collection until ctx ends, including stored ones and those from other nodes. The pool
 // has the name of the collection, see MemoryPool.
 func (h *Host) MeterRecords(ctx context.Context, collection string, divisor int64, cost RecordCost) *RecordMeter {
-	m := &RecordMeter{named: h.MemoryPool(collection, divisor), cost: cost,
+	m := &RecordMeter{named: h.MemoryPool(collection, divisor).Replicated(), cost: cost,
 		operator: h.Ledger().Pool(ledger.Budget{Name: collection + "_default", Resource: ledger.Memory})}
 	h.Shared(collection).Watch(ctx, func(e shared.Event) {
 		if e.Initial {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/hook"
@@ -294,6 +295,95 @@ func TestTenants_RetainedWritesWaitForTheLink(t *testing.T) {
 		x.Heal()
 		if converge(x); account.Uncommitted.Load() != 0 {
 			t.Errorf("%d bytes stay charged", account.Uncommitted.Load())
+		}
+	})
+}
+
+func TestTenants_NextConnectionFollowsAWaitingWill(t *testing.T) {
+	for i := range 8 {
+		node, takeover, persistent := 1+i&1, i&2 != 0, i&4 != 0
+		t.Run(fmt.Sprintf("node=%d,takeover=%v,persistent=%v", node, takeover, persistent), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				x, acme, _ := twoTenants(t)
+				wide, _ := x.Node(1).Connect(durable("acme-wide"))
+				for _, name := range numbers(100) {
+					wide.Subscribe(0, "$share/"+name+"/a")
+				}
+				wide.Close()
+				next := packet.Connect{ClientID: "acme-device", CleanStart: true}
+				if persistent {
+					next = durable(next.ClientID)
+				}
+				first := next
+				first.Will = &packet.Will{Topic: "a", QoS: 1, Payload: []byte("offline")}
+				c, _ := x.Node(1).Connect(first)
+				converge(x)
+				turn := x.Node(1).Tenants.Of("acme").Publishing
+				x.Node(1).Tenants.Of("acme").WaitingWills.Add(1)
+				turn.Lock()
+				if time.AfterFunc(900*time.Millisecond, turn.Unlock); !takeover {
+					c.Close()
+					pass(200 * time.Millisecond)
+				}
+				c, _ = x.Node(node).Connect(next)
+				c.Publish(packet.Publish{Topic: "a", QoS: 1, Payload: []byte("online")})
+				for _, want := range []string{"offline", "online"} {
+					if got := acme.sub.Take().Payload; string(got) != want {
+						t.Errorf("got %s, want %s", got, want)
+					}
+				}
+			})
+		})
+	}
+}
+
+// limitTenantMemory gives the pool tenant_memory of a node 1 MB, and charges so many bytes to acme.
+func limitTenantMemory(n *clustertest.Node, charge int64) {
+	n.Ledger.Pool(ledger.Budget{Name: "tenant_memory", Resource: ledger.Memory, Separate: true, Limit: func() int64 { return 1 << 20 }}).
+		Charge(ledger.Mountpoint("acme"), charge)
+}
+
+func TestTenants_OverdraftStopsMigrations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _, _ := twoTenants(t)
+		limitTenantMemory(x.Node(1), 2<<20)
+		for _, tenant := range []string{"acme", "beta"} {
+			if _, ack := x.Node(1).TryConnect(durable(tenant + "-c")); (ack == nil) != (tenant == "acme") {
+				t.Errorf("%s gets %v", tenant, ack)
+			}
+		}
+		if _, ack := x.Node(2).Connect(durable("acme-c")); !ack.SessionPresent {
+			t.Error("the session is lost")
+		}
+	})
+}
+
+func TestTenants_LargerTakeoverNeedsRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _, _ := twoTenants(t, "session_owner=any")
+		limitTenantMemory(x.Node(1), 1<<20)
+		for _, name := range []string{strings.Repeat("x", 40_000), ""} {
+			_, ack := x.Node(1).TryConnect(packet.Connect{ClientID: "acme-pub", CleanStart: true, HasUsername: name != "", Username: name})
+			if (ack == nil) != (name != "") {
+				t.Errorf("a name of %d bytes gets %v", len(name), ack)
+			}
+		}
+	})
+}
+
+func TestTenants_HangingUpDoesNotAbandonACommand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _, _ := twoTenants(t)
+		ctx, hangUp := context.WithCancel(admin.WithMemory(t.Context(), x.Node(1).Node.RequestMemory().Hold(ledger.Mountpoint("acme"))))
+		defer hangUp()
+		x.Node(2).Cluster.Serve(func(context.Context, []string) (admin.Result, error) {
+			hangUp()
+			<-time.After(time.Second)
+			return admin.Alert{"done"}, nil
+		})
+		nodes := x.Node(1).Cluster.Nodes()
+		if _, err := nodes.Run(ctx, nodes.Others()[0], nil); err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -40,7 +40,7 @@ func (b *Broker) UnaccountedMemory(prefixes ...string) int64 {
 		}
 		unaccounted := liveHeap()
 		for _, p := range b.Ledger.Pools() {
-			if p.Budget().Resource == ledger.Memory && p != b.Ledger.TenantMemory() {
+			if p.Budget().Resource == ledger.Memory && p != b.Ledger.TenantMemory() && p != b.Ledger.ReplicatedMemory() {
 				unaccounted -= p.Used()
 			}
 		}

@@ -61,6 +61,10 @@ func (a *attachment) coordinate(now time.Time) {
 		a.resume(now)
 		return
 	}
+	if v := a.conn.srv.mayFetchSession(&a.reg); v.Decision != hook.OK {
+		a.conn.refuse(now, v)
+		return
+	}
 	cl := a.conn.lock()
 	a.conn.busy++
 	a.conn.unlock(cl)
@@ -130,7 +134,7 @@ func (a *attachment) attach(now time.Time) {
 	a.conn.m.SetExpiry(now, a.expires)
 	a.conn.busy += 2 // undone by accept and resumeInput
 	a.conn.setupMu.Unlock()
-	a.reg.Ready = a.conn.resumeInput
+	a.reg.Ready = a.conn.resumeAfterWill
 	client, present, flush := a.conn.srv.Registry.Attach(now, a.reg, &b)
 	flush = sync.OnceFunc(flush)
 	defer func() {

@@ -207,6 +207,18 @@ func (s *Server) online(c *hook.Client) bool {
 	return cl != nil && cl.Online()
 }
 
+// replacedFootprint returns the footprint of the connection that a client has already, 0 = none.
+func (s *Server) replacedFootprint(c *hook.Client) int64 {
+	if cl := s.Registry.Get(c.Key); cl != nil {
+		cl.Lock()
+		defer cl.Unlock()
+		if old, ok := cl.Connection().(*Conn); ok {
+			return old.footprint()
+		}
+	}
+	return 0
+}
+
 // reserveSlot counts the connection for its tenant and its user or network. If there is no room, it refuses the
 // client and returns false.
 func (in *reader) reserveSlot(now time.Time) bool {
@@ -217,7 +229,7 @@ func (in *reader) reserveSlot(now time.Time) bool {
 	srv, info, account := in.conn.srv, in.conn.info, in.conn.account()
 	switch tenant := ledger.Mountpoint(info.Key.Mountpoint); {
 	case tenant.IsZero():
-	case account == nil || srv.exemptFromTenantLimit(in.conn.listener, info):
+	case account == nil || in.conn.listener.InProcess || srv.replacedFootprint(info) >= in.conn.footprint():
 		srv.connections.Charge(tenant, 1)
 		srv.connectionMemory.Charge(registry.Payer(info), in.conn.footprint())
 	case srv.connectionMemory.Reserve(registry.Payer(info), in.conn.footprint()) != nil:
@@ -225,6 +237,8 @@ func (in *reader) reserveSlot(now time.Time) bool {
 		in.conn.refuse(now, hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage,
 			Reason: "the tenant or its user has reached its share of memory_limit (see ledger show); close connections, or raise the limit"})
 		return false
+	case srv.exemptFromTenantLimit(in.conn.listener, info):
+		srv.connections.Charge(tenant, 1)
 	case srv.connections.Reserve(tenant, 1) != nil:
 		srv.connectionMemory.Release(registry.Payer(info), in.conn.footprint())
 		account.ConnectionsRefused.Add(1)

@@ -78,6 +78,7 @@ type Server struct {
 
 	reservedIDs      sync.Map // of struct{}, by mqtt.SessionKey: see Reserve
 	openTopics       sync.Map // of map[string][]string, by owner: see OpenTopics
+	waitingWills     sync.Map // of chan struct{}, by mqtt.SessionKey: see WaitingWill
 	feeds            atomic.Pointer[map[string]Feed]
 	partials         partials
 	epochs           epochs
@@ -198,23 +199,28 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 		return func() { s.Inject(now, info, &m, w) }
 	}
 	b.Admitted = true // a refusal would delete the will without its deliveries
-	opened := s.Gate.Opened()
+	key, opened := m.Publisher, s.Gate.Opened()
+	if info != nil {
+		key = info.Key
+	}
 	if opened {
-		if s.unlessWillWaits(&m, func() { _, flush = s.route(now, info, &m, w, b) }); flush != nil {
+		if s.unlessWillWaits(key, &m, func() { _, flush = s.route(now, info, &m, w, b) }); flush != nil {
 			return flush
 		}
 	}
 	record := registry.KeepWill(w, b)
-	publish := func() {
+	publish := func(committed func(error)) {
 		b := store.Batch{Admitted: true}
 		b.DropRecord(record)
+		b.Then(committed)
 		s.inject(time.Now(), info, &m, w, &b)
 	}
+	if opened {
+		return s.queueWill(key, &m, publish)
+	}
 	return func() {
-		if opened {
-			s.queueWill(&m, publish)
-		} else if !s.Gate.before(publish) {
-			publish()
+		if f := func() { publish(func(error) {}) }; !s.Gate.before(f) {
+			f()
 		}
 	}
 }

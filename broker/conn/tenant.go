@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
+	"github.com/lunemq/lunemq/broker/session/registry"
 )
 
 // account returns the account of the client's mountpoint, or nil.
@@ -31,6 +32,22 @@ func tenantFull(c *hook.Client) hook.Verdict {
 // replaces a connection.
 func (s *Server) exemptFromTenantLimit(d *Listener, c *hook.Client) bool {
 	return d.InProcess || s.online(c)
+}
+
+// overdraftShare is the divisor of the limit of ledger.Ledger.TenantMemory for the overdraft that stops session migrations.
+const overdraftShare = 8
+
+// mayFetchSession decides whether a client's session may migrate to this node. It is charged whatever its size, so a tenant
+// could otherwise create sessions on other nodes and collect them here without end.
+func (s *Server) mayFetchSession(n *registry.Connection) hook.Verdict {
+	key, all := n.Info.Key, s.ledger.TenantMemory()
+	a := s.Tenants.Of(key.Mountpoint)
+	if a == nil || n.CleanStart || all.Overdraft(key.Mountpoint) <= all.Capacity()/overdraftShare || s.Registry.Get(key) != nil {
+		return hook.Accept
+	}
+	a.ConnectionsRefused.Add(1)
+	return hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage, Reason: "the tenant is above its share of memory_limit on this node " +
+		"(see ledger show), so no further sessions migrate here; use another node, remove sessions, or raise the limit"}
 }
 
 // sessionExpiry returns the session expiry interval that the tenant permits.
@@ -139,37 +156,6 @@ func whenCommitted(ctx context.Context, a *tenancy.Account, publish func()) erro
 	}
 	publish()
 	return nil
-}
-
-// wideWill is the number of receivers from which a will may have to wait. Others keep their place before the messages of the
-// client's next connection.
-const wideWill = 100
-
-// unlessWillWaits calls publish for a will, unless it has many receivers and its tenant is short of commits or time.
-func (s *Server) unlessWillWaits(m *mqtt.Message, publish func()) {
-	switch a := s.Tenants.Of(m.Mountpoint); {
-	case a == nil || s.Router.Candidates(m, new(router.Batch)) < wideWill:
-		publish()
-	case a.WaitingWills.Load() == 0 && !overcommitted(a, -maxUncommitted):
-		a.IfTimeLeft(publish)
-	}
-}
-
-// waitingWillBytes is about the memory of the goroutine of a will that waits.
-const waitingWillBytes = 4 << 10
-
-// queueWill calls publish for such a will later.
-func (s *Server) queueWill(m *mqtt.Message, publish func()) {
-	a, size := s.Tenants.Of(m.Mountpoint), int64(m.Size()+waitingWillBytes)
-	if a == nil { // it was deleted meanwhile
-		publish()
-		return
-	}
-	a.WaitingWills.Add(size)
-	s.tasks.Go(func() {
-		defer a.WaitingWills.Add(-size)
-		_ = whenCommitted(context.Background(), a, publish) // only the context could fail
-	})
 }
 
 // awaitsTenantCommits reports whether the packet with this first byte must wait for the tenant's batches. Called with the lock held.

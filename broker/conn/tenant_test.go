@@ -131,6 +131,7 @@ func TestTenant_ConnectionMemory(t *testing.T) {
 		if accepted < 100 || accepted > 200 {
 			t.Errorf("%d connections fit into 1 MB", accepted)
 		}
+		b.Connect(packet.Connect{ClientID: "0", CleanStart: true}) // a takeover needs no room
 		b.Registry.DisconnectAll(time.Now(), mqtt.AdministrativeAction)
 		if <-time.After(time.Minute); b.Registry.Ledger.TenantMemory().Used() != 0 {
 			t.Errorf("still charged: %v", b.Registry.Ledger.TenantMemory().Charges())

@@ -206,6 +206,9 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		}
 		return limit
 	})
+	if p.Shared != nil && p.Shared.Clustered() {
+		b.Ledger.LimitReplicated()
+	}
 	if chain == nil {
 		chain = b.chain.Load
 	}

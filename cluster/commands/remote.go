@@ -80,6 +80,15 @@ func (c *Commands) Run(ctx context.Context, node string, words []string) (admin.
 	if !found {
 		return nil, fmt.Errorf("%s is not a member of the cluster", node)
 	}
+	if admin.Memory(ctx) != nil { // the command would continue there, so a tenant must not get its slot back by hanging up
+		deadline, limited := ctx.Deadline()
+		if !limited {
+			deadline = time.Now().Add(time.Minute)
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(context.WithoutCancel(ctx), deadline)
+		defer cancel()
+	}
 	var answer []byte
 	switch err := c.Calls.Call(ctx, m.ID, call.Command, wire.Marshal(request{words}), func(part []byte) error {
 		answer = part

@@ -58,6 +58,7 @@ type Ledger struct {
 
 	absent       atomic.Int64 // see SetAbsentNodes
 	tenantMemory *Pool
+	replicated   *Pool // see LimitReplicated
 	disk         diskPools
 
 	mu    sync.Mutex
@@ -73,7 +74,7 @@ func (l *Ledger) Pool(b Budget) *Pool {
 	}
 	p := l.pools[b.Name]
 	if p == nil {
-		p = &Pool{ledger: l, tenants: map[string]int64{}, principals: map[mqtt.Principal]int64{}}
+		p = &Pool{ledger: l, tenants: map[string]int64{}, overdrafts: map[string]int64{}, principals: map[mqtt.Principal]int64{}}
 		l.pools[b.Name] = p
 	}
 	p.budget.Store(&b)
@@ -87,15 +88,19 @@ func (l *Ledger) Pools() []*Pool {
 	return slices.SortedFunc(maps.Values(l.pools), func(a, b *Pool) int { return strings.Compare(a.Budget().Name, b.Budget().Name) })
 }
 
-// Pool has the charges against one budget. Safe for concurrent use; under its lock only that of Ledger.TenantMemory is taken.
+// Pool has the charges against one budget. Safe for concurrent use; under its lock only those of Ledger.TenantMemory and
+// Ledger.ReplicatedMemory are taken.
 type Pool struct {
-	ledger *Ledger
-	budget atomic.Pointer[Budget]
-	total  atomic.Int64 // written with mu held
+	ledger     *Ledger
+	budget     atomic.Pointer[Budget]
+	total      atomic.Int64 // written with mu held
+	replicated atomic.Bool  // see Replicated
 
 	mu         sync.Mutex
 	tenants    map[string]int64 // by mountpoint, except the default one; without zeros
 	principals map[mqtt.Principal]int64
+	overdrafts map[string]int64 // the part of tenants that is beyond their shares; without zeros
+	overdrawn  int64            // their sum
 	inherited  map[string]int64 // by mountpoint, the number of nodes that are back but whose limits a tenant still needs
 }
 
@@ -128,6 +133,9 @@ func (p *Pool) admit(who mqtt.Principal, n, free int64, charge bool) error {
 	if p.parentRefuses(who, mountpoint, n) {
 		return ErrTenantMemory
 	}
+	if p.replicatedRefuses(mountpoint, n) {
+		return ErrReplicatedMemory
+	}
 	limit, tenantLimit := int64(0), int64(-1)
 	if b.Limit != nil {
 		limit = b.Limit()
@@ -149,7 +157,7 @@ func (p *Pool) admit(who mqtt.Principal, n, free int64, charge bool) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if limit > 0 {
-		free = min(free, limit-p.total.Load())
+		free = min(free, limit-p.usedFor(mountpoint))
 	}
 	if b.Migrates && tenantLimit > 0 {
 		tenantLimit = p.raised(mountpoint, tenantLimit)
@@ -176,7 +184,7 @@ func (p *Pool) admit(who mqtt.Principal, n, free int64, charge bool) error {
 }
 
 // Charge adds n, which may be negative, whatever the limits. It is for what cannot be refused any more, such as restored
-// or acknowledged data.
+// or acknowledged data. See Overdraft.
 func (p *Pool) Charge(who mqtt.Principal, n int64) {
 	if n != 0 {
 		p.mu.Lock()
@@ -189,14 +197,18 @@ func (p *Pool) Charge(who mqtt.Principal, n int64) {
 func (p *Pool) Release(who mqtt.Principal, n int64) { p.Charge(who, -n) }
 
 func (p *Pool) add(who mqtt.Principal, n int64) {
-	p.total.Add(n)
-	addTo(p.principals, who, n)
 	if mountpoint := who.Identity().Mountpoint; mountpoint != "" {
+		p.overdraw(mountpoint, n)
 		addTo(p.tenants, mountpoint, n)
 		if parent := p.parent(mountpoint); parent != nil {
 			parent.Charge(who, n)
 		}
+		if p.replicated.Load() {
+			p.ledger.replicated.Charge(who, n)
+		}
 	}
+	p.total.Add(n)
+	addTo(p.principals, who, n)
 }
 
 func addTo[K comparable](rows map[K]int64, key K, n int64) {

@@ -155,3 +155,35 @@ func TestTenantMemory(t *testing.T) {
 		t.Errorf("%d are left", n)
 	}
 }
+
+func TestOverdraft_CostsOthersNoRoom(t *testing.T) {
+	l := &Ledger{IsTenant: func(string) bool { return true }}
+	l.LimitTenants(func() int64 { return 30_000 })
+	p, all := l.Pool(Budget{Resource: Memory, Limit: func() int64 { return 10_000 }}), l.TenantMemory()
+	p.Charge(user("c", 0), 2000)
+	p.Charge(user("a", 0), 20_000)
+	if n := all.Overdraft("a"); n != 20_000-7200 || p.Check(user("a", 1), 1) == nil {
+		t.Errorf("the overdraft is %d, or the tenant gets more", n)
+	}
+	if _ = fill(t, p, user("b", 0)); p.UsedIn("b") != 800*81/100 {
+		t.Errorf("the other tenant gets %d", p.UsedIn("b"))
+	}
+	if p.ReleaseAll(); p.overdrawn != 0 || all.overdrawn != 0 {
+		t.Errorf("overdrafts are left: %v, %v", p.overdrafts, all.overdrafts)
+	}
+}
+
+func TestReplicatedMemory(t *testing.T) {
+	l := &Ledger{IsTenant: func(string) bool { return true }}
+	l.LimitTenants(func() int64 { return 90_000 })
+	l.LimitReplicated()
+	pool := func(name string) *Pool { return l.Pool(Budget{Name: name, Resource: Memory}) }
+	pool("records").Replicated().Charge(Mountpoint("a"), 5000)
+	p := pool("retained").Replicated()
+	if err := fill(t, p, user("a", 0)); !errors.Is(err, ErrReplicatedMemory) || p.Used() != 4000 {
+		t.Errorf("%v after %d", err, p.Used())
+	}
+	if err := errors.Join(p.Reserve(user("b", 0), 800), pool("local").Reserve(user("a", 0), 10_000)); err != nil {
+		t.Error(err)
+	}
+}

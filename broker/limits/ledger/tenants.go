@@ -10,7 +10,12 @@ import (
 // ErrTenantMemory is the error of Pool.Reserve and Pool.Check if the pool has room, but Ledger.TenantMemory has none.
 var ErrTenantMemory = errors.New("the tenant or its user has reached its share of memory_limit in all pools together (see ledger show pool=tenant_memory)")
 
+// ErrReplicatedMemory is the same for Ledger.ReplicatedMemory.
+var ErrReplicatedMemory = errors.New("the tenant has reached its share of the memory for what all nodes keep (see ledger show pool=tenant_replicated)")
+
 const (
+	// replicatedShare is the divisor of the limit of TenantMemory for that of ReplicatedMemory.
+	replicatedShare = 3
 	// brokerBytes is about the memory of the program and its store, without any client.
 	brokerBytes = 96 << 20
 	// A tenant that has reached its share of TenantMemory can still make small reservations in a pool of which it has
@@ -43,14 +48,42 @@ func (p *Pool) parent(mountpoint string) *Pool {
 // parentRefuses reports whether TenantMemory has no room for n more bytes of a principal in this pool.
 func (p *Pool) parentRefuses(who mqtt.Principal, mountpoint string, n int64) bool {
 	parent := p.parent(mountpoint)
-	if parent == nil || parent.Check(who, n) == nil || !p.ledger.isTenant(mountpoint) {
-		return false
-	}
-	limit := parent.Capacity()
-	return n > limit/smallReservation || p.UsedIn(mountpoint) >= limit/smallHolding
+	return parent != nil && parent.Check(who, n) != nil && p.ledger.isTenant(mountpoint) && !p.small(parent, mountpoint, n)
 }
 
 // RoomIn returns how much more a tenant could reserve if it released so much first. The pool must have a limit.
 func (p *Pool) RoomIn(mountpoint string, released int64) int64 {
-	return quota.Room(p.UsedIn(mountpoint)-released, p.Capacity()-p.Used()+released)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return quota.Room(p.tenants[mountpoint]-released, p.Capacity()-p.usedFor(mountpoint)+released)
+}
+
+// LimitReplicated opens the pool ReplicatedMemory, for a node of a cluster. It must directly follow LimitTenants.
+func (l *Ledger) LimitReplicated() {
+	l.replicated = l.Pool(Budget{Name: "tenant_replicated", Resource: Memory, Separate: true,
+		Limit: func() int64 { return l.tenantMemory.Capacity() / replicatedShare }})
+}
+
+// ReplicatedMemory returns the pool that has the sum of the Replicated ones, or nil before LimitReplicated. A node cannot refuse
+// what another has accepted, so this is how far a tenant can overdraw TenantMemory through other nodes.
+func (l *Ledger) ReplicatedMemory() *Pool { return l.replicated }
+
+// Replicated declares that all nodes of a cluster have the contents of a memory pool, and returns p. It must be called before
+// the first charge.
+func (p *Pool) Replicated() *Pool {
+	p.replicated.Store(p.ledger.replicated != nil)
+	return p
+}
+
+// replicatedRefuses reports whether ReplicatedMemory has no room for n more bytes of a mountpoint in this pool.
+func (p *Pool) replicatedRefuses(mountpoint string, n int64) bool {
+	sum := p.ledger.replicated
+	return p.replicated.Load() && p.ledger.isTenant(mountpoint) && sum.Capacity() > 0 && n > sum.RoomIn(mountpoint, 0) &&
+		!p.small(sum, mountpoint, n)
+}
+
+// small reports whether a reservation is granted although a pool that sums up this one has no room.
+func (p *Pool) small(sum *Pool, mountpoint string, n int64) bool {
+	limit := sum.Capacity()
+	return n <= limit/smallReservation && p.UsedIn(mountpoint) < limit/smallHolding
 }

@@ -39,7 +39,7 @@ func (s *Store) ChargeTo(l *ledger.Ledger, free func() int64, tenantLimit func(m
 			return 0
 		}
 		return s.limit()
-	}})
+	}}).Replicated()
 	s.ledger = l
 	l.CountOnDisk(s.pool)
 }

@@ -95,8 +95,9 @@ type offered struct {
 }
 
 // offer gives a message to a member of its share group once one is known here, and then calls done. The last member may
-// be between two nodes. After a second the group counts as ended.
+// be between two nodes. After a second the group counts as ended. The window of the channel bounds these messages.
 func (p *Peer) offer(x received, done func(error)) {
+	p.pools.unrouted.Charge(ledger.Mountpoint(x.m.Mountpoint), int64(x.m.Size()))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	ch := p.channelLocked(x.m.Mountpoint)
@@ -139,6 +140,7 @@ func (p *Peer) tryOffers(list []offered) {
 			p.node.Metrics.DeliveriesMade.Inc(1)
 			p.node.Drop(x.m, mqtt.DropSessionEnded)
 		}
+		p.pools.unrouted.Release(ledger.Mountpoint(x.m.Mountpoint), int64(x.m.Size()))
 		ended, list[i] = append(ended, x.done), offered{}
 	}
 	if len(ended) == 0 {

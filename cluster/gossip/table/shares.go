@@ -81,11 +81,13 @@ func (t *Table) check(mountpoint string, connects bool) error {
 		room := p.RoomIn(mountpoint, 0)
 		return room == 0 || !connects && room < p.UsedIn(mountpoint)/connectReserve
 	}
-	switch m := t.disk.meter; {
+	switch m, sum := t.disk.meter, t.node.Registry.Ledger.ReplicatedMemory(); {
 	case full(m.values):
 		return errValues
 	case full(m.tombstones):
 		return errTombstones
+	case sum != nil && full(sum):
+		return ledger.ErrReplicatedMemory
 	}
 	return nil
 }

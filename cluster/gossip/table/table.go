@@ -65,7 +65,7 @@ func Open(n *local.Node) (*Table, error) {
 	}
 	if n.MemoryPool != nil {
 		disk.unsent = unsent{n.Self, n.Registry.Tenants, map[gossip.Log][]unsentRecord{}}
-		disk.meter = meter{n.MemoryPool("cluster_records", 2), n.MemoryPool("cluster_tombstones", 8)}
+		disk.meter = meter{n.MemoryPool("cluster_records", 2).Replicated(), n.MemoryPool("cluster_tombstones", 8).Replicated()}
 		for l := range disk.Logs() {
 			disk.chargeLog(l, 1)
 		}

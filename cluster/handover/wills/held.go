@@ -4,9 +4,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
+	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
 // A will is held for holdLeast, in which the ownership records of a silent node arrive through the others. After a halt
@@ -28,7 +30,6 @@ const willsPerTurn = 1000
 // held has the wills that are due and have to wait.
 type held struct {
 	queue  []*due // oldest first; some may be released already
-	bytes  int    // of queue
 	byName map[string][]*due
 }
 
@@ -40,18 +41,23 @@ func (x *due) size() int {
 	return x.will.Message.Size() + heldOverhead
 }
 
-func (h *held) fits(x *due) bool { return h.bytes+x.size() <= maxHeld }
+// reserve charges a will that is to be held, and reports whether its mountpoint has room for it.
+func (w *Wills) reserve(x *due) bool {
+	x.memory = w.memory.Hold(ledger.Mountpoint(x.key.Mountpoint))
+	return x.memory.Reserve(int64(x.size())) == nil
+}
 
 func (h *held) add(x *due) {
 	if h.byName == nil {
 		h.byName = map[string][]*due{}
 	}
-	h.queue, h.byName[x.name], h.bytes = append(h.queue, x), append(h.byName[x.name], x), h.bytes+x.size()
+	h.queue, h.byName[x.name] = append(h.queue, x), append(h.byName[x.name], x)
 }
 
 func (h *held) pop() *due {
 	x := h.queue[0]
-	h.queue[0], h.queue, h.bytes = nil, h.queue[1:], h.bytes-x.size()
+	h.queue[0], h.queue = nil, h.queue[1:]
+	x.memory.Close()
 	return x
 }
 
@@ -61,12 +67,17 @@ func (h *held) remove(x *due) {
 		delete(h.byName, x.name)
 	}
 	if len(h.byName) == 0 {
+		for len(h.queue) > 0 {
+			h.pop()
+		}
 		*h = held{}
 	}
 }
 
-// Holds reports whether a will of a client is held. Called with the table's lock held.
-func (w *Wills) Holds(name string) bool { return w.held.byName[name] != nil }
+// Holds reports whether a will of a client is held, or waits for its tenant's turn. Called with the table's lock held.
+func (w *Wills) Holds(name string) bool {
+	return w.held.byName[name] != nil || w.node.WaitingWill(format.ParseSession(name)) != nil
+}
 
 // Held returns the number of clients whose wills are held.
 func (w *Wills) Held() int {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
@@ -30,6 +31,7 @@ type Wills struct {
 	members *members.Members
 	lease   *lease.Lease
 	backup  Backup
+	memory  *ledger.Pool // of held wills
 
 	counts   sync.Map     // of *counts, by mountpoint
 	reserved atomic.Int64 // bytes of diskReserve that are used
@@ -40,7 +42,10 @@ type Wills struct {
 }
 
 // counts has the number of published wills of a mountpoint, and how many of them Flush has waited for.
-type counts struct{ published, flushed atomic.Uint64 }
+type counts struct {
+	published, flushed atomic.Uint64
+	waiting            atomic.Int64 // for their tenant's turn; they count as published again afterwards
+}
 
 func (w *Wills) countsOf(mountpoint string) *counts {
 	c, _ := w.counts.LoadOrStore(mountpoint, new(counts))
@@ -60,6 +65,7 @@ type due struct {
 
 	// Of a will that is held:
 	record     string
+	memory     *ledger.Hold
 	ticket     *mqtt.Ticket // of the batch that writes the record
 	superseded bool         // guarded by the table's lock
 	released   bool         // likewise
@@ -75,6 +81,7 @@ const silentAfter = link.Beat * 3 / 2
 // New returns Wills as a watcher of the table.
 func New(n *local.Node, t *table.Table, m *members.Members, l *lease.Lease, backup Backup) *Wills {
 	w := &Wills{node: n, table: t, members: m, lease: l, backup: backup}
+	w.memory = n.Registry.Ledger.Pool(ledger.Budget{Name: "held_wills", Resource: ledger.Memory, Limit: func() int64 { return maxHeld }})
 	t.Watch(w.watch)
 	return w
 }
@@ -105,7 +112,7 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 	x.name = format.SessionName(x.key)
 	w.table.Lock()
 	uncertain, superseded := w.assess(x), w.superseded(x)
-	hold := (uncertain || !w.canPublish()) && !superseded && !will.Volatile && !w.TakenOver(x.name) && w.held.fits(x)
+	hold := (uncertain || !w.canPublish()) && !superseded && !will.Volatile && !w.TakenOver(x.name) && w.reserve(x)
 	if hold {
 		x.record, x.ticket = registry.KeepWill(will, b), b.Ticket()
 		w.held.add(x)
@@ -166,17 +173,43 @@ func (w *Wills) publish(now time.Time, x *due, b *store.Batch) (flush func()) {
 		b.Admitted = true
 		defer func() { w.reserved.Add(int64(b.Size())) }()
 	}
-	return w.node.PublishWill(now, x.info, &will, b)
+	flush = w.node.PublishWill(now, x.info, &will, b)
+	if done := w.node.WaitingWill(x.key); done != nil {
+		c := w.countsOf(x.key.Mountpoint)
+		c.waiting.Add(1)
+		w.node.Go(func() {
+			defer c.waiting.Add(-1)
+			if w.awaitTurn(done) && !w.fenced() {
+				c.published.Add(1)
+				w.node.Registry.Coordinator.Ended(x.key) // its ownership record may have stayed for the will
+			}
+		})
+	}
+	return flush
+}
+
+// awaitTurn waits for a result of local.Node.WaitingWill. It returns false if the node stops.
+func (w *Wills) awaitTurn(done <-chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	case <-w.node.Context.Done():
+		return false
+	}
 }
 
 // Flush is called before a client continues at another node. It publishes the client's held wills, and waits until the
 // reachable nodes have all wills of its mountpoint, for local.Patience at most.
 func (w *Wills) Flush(name string) {
 	w.Release(name)
-	mountpoint := format.ParseSession(name).Mountpoint
+	key := format.ParseSession(name)
+	if done := w.node.WaitingWill(key); done != nil {
+		w.awaitTurn(done)
+	}
+	mountpoint := key.Mountpoint
 	c := w.countsOf(mountpoint)
-	count := c.published.Load()
-	if count <= c.flushed.Load() {
+	waiting, count := c.waiting.Load(), c.published.Load()
+	if waiting == 0 && count <= c.flushed.Load() {
 		return
 	}
 	defer c.flushed.Store(count)

@@ -66,6 +66,8 @@ type Parts struct {
 	QueuePage int
 	// Reserved reports whether a session belongs to a plugin.
 	Reserved func(mqtt.SessionKey) bool
+	// WaitingWill is the method of conn.Server.
+	WaitingWill func(key mqtt.SessionKey) <-chan struct{}
 	// PublishWill routes a will, see registry.Deps.Publish.
 	PublishWill func(now time.Time, info *hook.Client, w *mqtt.Will, b *store.Batch) (flush func())
 	// Parting, if set, returns what the operator must do before this node leaves, "" = nothing. force is --yes.

@@ -1,0 +1,88 @@
+package conn
+
+import (
+	"context"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/routing/router"
+)
+
+// wideWill is the number of receivers from which a tenant's will may have to wait.
+const wideWill = 100
+
+// unlessWillWaits calls publish for the will of a client, unless it has many receivers and its tenant is short of commits or time,
+// or an earlier one is waiting.
+func (s *Server) unlessWillWaits(key mqtt.SessionKey, m *mqtt.Message, publish func()) {
+	switch a := s.Tenants.Of(m.Mountpoint); {
+	case s.WaitingWill(key) != nil:
+	case a == nil || s.Router.Candidates(m, new(router.Batch)) < wideWill:
+		publish()
+	case a.WaitingWills.Load() == 0 && !overcommitted(a, -maxUncommitted):
+		a.IfTimeLeft(publish)
+	}
+}
+
+// waitingWillBytes is about the memory of the goroutine of a will that waits.
+const waitingWillBytes = 4 << 10
+
+// queueWill makes such a will the WaitingWill of its client. After start, it calls publish in the tenant's turn.
+func (s *Server) queueWill(key mqtt.SessionKey, m *mqtt.Message, publish func(committed func(error))) (start func()) {
+	a, size, done := s.Tenants.Of(m.Mountpoint), int64(m.Size()+waitingWillBytes), make(chan struct{})
+	earlier, _ := s.waitingWills.Swap(key, done)
+	committed := func(error) {
+		s.waitingWills.CompareAndDelete(key, done)
+		close(done)
+	}
+	return func() {
+		if a != nil { // it may have been deleted meanwhile
+			a.WaitingWills.Add(size)
+		}
+		s.tasks.Go(func() {
+			if earlier != nil {
+				<-earlier.(chan struct{})
+			}
+			_ = whenCommitted(context.Background(), a, func() { publish(committed) }) // only the context could fail
+			if a != nil {
+				a.WaitingWills.Add(-size)
+			}
+		})
+	}
+}
+
+// WaitingWill returns nil unless a will of a client waits for its tenant's turn. The channel is closed when the commit that
+// publishes it has ended. It does not block.
+func (s *Server) WaitingWill(key mqtt.SessionKey) <-chan struct{} {
+	if key.Mountpoint != "" {
+		if done, waits := s.waitingWills.Load(key); waits {
+			return done.(chan struct{})
+		}
+	}
+	return nil
+}
+
+// willPoll is the time between two checks whether a connection that waits for a will has ended.
+const willPoll = 100 * time.Millisecond
+
+// resumeAfterWill calls resumeInput when the wills of the client's earlier connections no longer wait, so that its messages
+// follow them.
+func (c *Conn) resumeAfterWill() {
+	done := c.srv.WaitingWill(c.info.Key)
+	if done == nil {
+		c.resumeInput()
+		return
+	}
+	c.spawn(func() {
+		defer c.resumeInput()
+		for ended := false; !ended; { // the ledger no longer counts a connection that has ended
+			select {
+			case <-done:
+				return
+			case <-time.After(willPoll):
+			}
+			cl := c.lock()
+			ended = c.ended
+			c.unlock(cl)
+		}
+	})
+}
