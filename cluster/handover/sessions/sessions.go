@@ -82,6 +82,7 @@ func New(p Parts) *Sessions {
 	p.Table.AddSource(s.takeEnded)
 	p.Table.Watch(s.watch)
 	p.Calls.Handle(call.Take, s.serveTake)
+	p.Calls.Handle(call.WillWaits, s.serveWillWaits)
 	return s
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/cluster/forward/members"
+	"github.com/lunemq/lunemq/cluster/gossip/lease"
 	"github.com/lunemq/lunemq/cluster/handover/migrator"
 	"github.com/lunemq/lunemq/cluster/handover/recovery"
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -47,6 +48,7 @@ func (s *Sessions) await(x *registration, w *migrator.Wait, discards bool) {
 			switch {
 			case !discards:
 				err = s.refusal(x, p)
+			case s.willWaits(x, p.Owner):
 			case x.volatile || s.Recovery.HasQuorum(p.Owner):
 				w.Discard(p.Owner, func() { x.discarded = true })
 			case s.Recovery.Probe(p.Owner) != recovery.Direct:
@@ -59,6 +61,27 @@ func (s *Sessions) await(x *registration, w *migrator.Wait, discards bool) {
 			}
 		})
 	}
+}
+
+var errNoWill = errors.New("no will of the client is waiting")
+
+// willWaits reports whether an owner is late only because the client's will waits for its tenant's turn. A session that began
+// now would publish ahead of that will.
+func (s *Sessions) willWaits(x *registration, owner membership.Node) bool {
+	if s.Node.Registry.Tenants.Of(format.ParseSession(x.name).Mountpoint) == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(s.Node.Context, s.Recovery.Step())
+	defer cancel()
+	return s.Calls.Call(ctx, owner, call.WillWaits, []byte(x.name), nil) == nil
+}
+
+// serveWillWaits handles call.WillWaits. The request is the name of a session.
+func (s *Sessions) serveWillWaits(_ context.Context, _ membership.Node, request []byte, _ io.Writer) error {
+	if s.Node.WaitingWill(format.ParseSession(string(request))) == nil {
+		return errNoWill
+	}
+	return nil
 }
 
 // refusal probes an owner that has missed its deadline. It returns nil if the client is to wait on.
@@ -190,7 +213,14 @@ func (s *Sessions) propagate(key mqtt.SessionKey, then func(error)) {
 			then(fmt.Errorf("cluster: %s, which still forwards messages to this session, is unreachable: %w", s.Node.NameOf(n), registry.ErrUnconfirmed))
 			return
 		}
-		s.Lease.Propagate(formers, then)
+		result := make(chan error, 1)
+		s.Lease.Propagate(formers, func(err error) { result <- err })
+		select {
+		case err := <-result:
+			then(err)
+		case <-ctx.Done():
+			then(lease.ErrUnconfirmed)
+		}
 	})
 }
 

@@ -5,9 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
+	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
 // A will is held for holdLeast, in which the ownership records of a silent node arrive through the others. After a halt
@@ -17,11 +19,10 @@ const (
 	holdMost  = 10 * time.Second
 )
 
-// Held wills may take maxHeld bytes of memory, each its message and heldOverhead. Beyond that, clients with a will are
-// refused in the mountpoints that have more than fairHeld.
+// Held wills may take maxHeld bytes of memory, each its message and heldOverhead. Clients with a will are refused in a
+// mountpoint that has reached its share of that.
 const (
 	maxHeld      = 64 << 20
-	fairHeld     = maxHeld / 64
 	heldOverhead = 512
 )
 
@@ -30,9 +31,7 @@ const willsPerTurn = 1000
 
 // held has the wills that are due and have to wait.
 type held struct {
-	queue  []*due         // oldest first; some may be released already
-	bytes  int            // of queue
-	shares map[string]int // of bytes, by mountpoint
+	queue  []*due // oldest first; some may be released already
 	byName map[string][]*due
 }
 
@@ -48,7 +47,7 @@ var errTooMany = errors.New("cluster: too many wills are waiting on this node; t
 
 // Admit returns an error if a new connection with a will must be refused. Called with the table's lock held.
 func (w *Wills) Admit(mountpoint string) error {
-	if w.held.bytes > maxHeld && w.held.shares[mountpoint] > fairHeld {
+	if len(w.held.queue) > 0 && w.memory.Check(ledger.Mountpoint(mountpoint), heldOverhead) != nil {
 		return errTooMany
 	}
 	return nil
@@ -56,16 +55,15 @@ func (w *Wills) Admit(mountpoint string) error {
 
 func (h *held) add(x *due) {
 	if h.byName == nil {
-		h.byName, h.shares = map[string][]*due{}, map[string]int{}
+		h.byName = map[string][]*due{}
 	}
-	h.shares[x.key.Mountpoint] += x.size()
-	h.queue, h.byName[x.name], h.bytes = append(h.queue, x), append(h.byName[x.name], x), h.bytes+x.size()
+	h.queue, h.byName[x.name] = append(h.queue, x), append(h.byName[x.name], x)
 }
 
 func (h *held) pop() *due {
 	x := h.queue[0]
-	h.shares[x.key.Mountpoint] -= x.size()
-	h.queue[0], h.queue, h.bytes = nil, h.queue[1:], h.bytes-x.size()
+	h.queue[0], h.queue = nil, h.queue[1:]
+	x.memory.Close()
 	return x
 }
 
@@ -75,12 +73,17 @@ func (h *held) remove(x *due) {
 		delete(h.byName, x.name)
 	}
 	if len(h.byName) == 0 {
+		for len(h.queue) > 0 {
+			h.pop()
+		}
 		*h = held{}
 	}
 }
 
-// Holds reports whether a will of a client is held. Called with the table's lock held.
-func (w *Wills) Holds(name string) bool { return w.held.byName[name] != nil }
+// Holds reports whether a will of a client is held, or waits for its tenant's turn. Called with the table's lock held.
+func (w *Wills) Holds(name string) bool {
+	return w.held.byName[name] != nil || w.node.WaitingWill(format.ParseSession(name)) != nil
+}
 
 // Held returns the number of clients whose wills are held.
 func (w *Wills) Held() int {
