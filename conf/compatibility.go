@@ -18,11 +18,12 @@ var otherBrokers = map[string]string{"vernemq": "VerneMQ", "mosquitto": "Mosquit
 // fromVerneMQ reports whether the sources were written for VerneMQ: the file is called
 // vernemq.conf, or there are variables of VerneMQ's container image.
 func (src Sources) fromVerneMQ() bool {
-	return filepath.Base(src.File) == "vernemq.conf" ||
-		slices.ContainsFunc(src.Env, func(kv string) bool {
-			return strings.HasPrefix(strings.ToUpper(kv), imagePrefix)
-		})
+	return filepath.Base(src.File) == "vernemq.conf" || src.hasImageVariables()
 }
+
+func (src Sources) hasImageVariables() bool { return slices.ContainsFunc(src.Env, isImageVariable) }
+
+func isImageVariable(name string) bool { return strings.HasPrefix(strings.ToUpper(name), imagePrefix) }
 
 // chooseDefaults selects the defaults of this broker or those of another one. CompatibilitySetting decides,
 // or else the kind of the sources.

@@ -32,7 +32,7 @@ type loader struct {
 // source that cannot be read. All other errors are in the Result's Problems. An invalid value is
 // replaced by its default, so a Result with errors must only be reported, see Result.Err.
 func (s *Schema) Load(src Sources) (*Result, error) {
-	entries, problems, err := src.collect(s.dataDir)
+	entries, problems, err := src.collect(s)
 	if err != nil {
 		return nil, err
 	}

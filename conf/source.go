@@ -21,8 +21,10 @@ type Sources struct {
 	Set     []string // KEY=VALUE of each --set, in order
 	RunTime []string // KEY=VALUE of each command set, in order; see Result.Set
 
-	// ReadFile reads File and DATA_DIR/runtime.conf. nil = os.ReadFile.
+	// ReadFile reads File and DATA_DIR/runtime.conf. nil = os.ReadFile; only then are VerneMQ's default paths searched.
 	ReadFile func(path string) ([]byte, error)
+	// Root is the directory that has the paths of VerneMQ's container image, such as /vernemq/etc. "" = /.
+	Root string
 }
 
 // OriginKind is the kind of a source.
@@ -50,7 +52,7 @@ type Origin struct {
 func (o Origin) String() string {
 	switch o.Kind {
 	case FromFile, FromRuntimeFile:
-		if o.Line == 0 { // implied by a configuration of Mosquitto
+		if o.Line == 0 { // implied by a configuration of Mosquitto, or by a file of VerneMQ
 			return o.File
 		}
 		return fmt.Sprintf("%s:%d", o.File, o.Line)
@@ -79,9 +81,8 @@ func (o Origin) place() string {
 	return o.String()
 }
 
-// collect reads all sources except the defaults, in ascending priority. dataDir returns the data
-// directory from the entries so far.
-func (src Sources) collect(dataDir func([]Entry) string) ([]Entry, []Problem, error) {
+// collect reads all sources except the defaults, in ascending priority.
+func (src Sources) collect(s *Schema) ([]Entry, []Problem, error) {
 	read := src.ReadFile
 	if read == nil {
 		read = os.ReadFile
@@ -97,11 +98,13 @@ func (src Sources) collect(dataDir func([]Entry) string) ([]Entry, []Problem, er
 	env, bad := envEntries(src.Env)
 	problems = append(problems, bad...)
 	problems = append(problems, readValues(read, filepath.Dir(src.File), env)...)
-	entries = append(entries, env...)
+	vernemq := vernemqFiles{Sources: src, schema: s, read: read}
+	entries = vernemq.merge(entries, env)
+	problems = append(problems, vernemq.problems...)
 	flags, bad := assignments(FromSetFlag, src.Set)
 	problems = append(problems, bad...)
 
-	if dir := dataDir(slices.Concat(entries, flags)); dir != "" {
+	if dir := s.dataDir(slices.Concat(entries, flags)); dir != "" {
 		path := filepath.Join(dir, RuntimeFile)
 		text, err := read(path)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -1,0 +1,74 @@
+package operate
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
+	"github.com/lunemq/lunemq/conf"
+)
+
+// TestVerneMQImage_Deployments: set-ups modelled on public Compose files, Dockerfiles and Helm values keep their
+// settings in our image, or the difference is reported.
+func TestVerneMQImage_Deployments(t *testing.T) {
+	type files = map[string]string
+	const rules = "user meter\ntopic meters/#\n"
+	for name, c := range map[string]struct {
+		files files
+		env   string   // without DOCKER_VERNEMQ_
+		want  []string // among the values and the problems; with "!" absent
+	}{
+		"chart with an ACL and a volume": {files{"vernemq/etc/vmq.acl": rules, "vernemq/data/meta": "", "vernemq/log/old": ""},
+			"LISTENER__TCP__LOCALHOST=127.0.0.1:1883 KUBERNETES_LABEL_SELECTOR=a",
+			[]string{"acl.acl_file=/vernemq/etc/vmq.acl", "data_dir=/vernemq/data/lunemq", "listener.tcp.default=10.1.2.3:1883", "retained messages are not read", "!error:"}},
+		"files behind the link, and no variable for them": {files{"etc/vernemq/vmq.acl": rules, "etc/vernemq/vmq.passwd": ""}, "ACCEPT_EULA=yes",
+			[]string{"acl.acl_file=/etc/vernemq/vmq.acl", "passwd.password_file=/etc/vernemq/vmq.passwd", "!error:"}},
+		"derived image with a local file": {files{"vernemq/etc/site.acl": rules,
+			"etc/vernemq/vernemq.conf.local": "listener.tcp.plant = ###IPADDRESS###:1884\nvmq_acl.acl_file = ./etc/site.acl\n"}, "ALLOW_ANONYMOUS=on USER_GUEST=x",
+			[]string{"allow_anonymous=off", "!passwd.user.guest", "!listener.ws.default=", "!listener.tcp.default=", "listener.tcp.plant=10.1.2.3:1884",
+				"acl.acl_file=/vernemq/etc/site.acl", "the variable is ignored", "!error:"}},
+		"gateway with a bridge in conf.d": {files{"vernemq/etc/conf.d/up.conf": "vmq_bridge.tcp.up = 10.0.0.9:1883\nvmq_bridge.tcp.up.topic.1 = * out 1\n"},
+			"PLUGINS__VMQ_BRIDGE=on VMQ_BRIDGE__TCP__UP=10.0.0.9:1883", []string{"bridge.tcp.up.topic.1=", "!error:"}},
+		"database login with a changed script": {files{"vernemq/share/lua/auth/mysql.lua": ""},
+			"PLUGINS.vmq_diversity=on PLUGINS.vmq_acl=off VMQ_DIVERSITY.auth_mysql.enabled=on VMQ_DIVERSITY.mysql.password_hash_method=md5",
+			[]string{"script.auth_mysql.script=/vernemq/share/lua/auth/mysql.lua", "script.script_dir=/vernemq/share/lua", "plugins.acl=off", "!error:"}},
+		"webhooks, and a port for metrics": {nil, "PLUGINS__VMQ_WEBHOOKS=on VMQ_WEBHOOKS__IN__HOOK=auth_on_register " +
+			"VMQ_WEBHOOKS__IN__ENDPOINT=http://auth/in LISTENER__HTTP__METRICS=0.0.0.0:8888", []string{"!listener.http.default=", "topic_max_depth=10\n", "!error:"}},
+		"mounted directory without variables": {files{"vernemq/etc/vernemq.conf": "max_client_id_size = 23\n", "vernemq/etc/vmq.acl": rules, "vernemq/etc/vm.args": ""}, "",
+			[]string{"compatibility=vernemq", "max_client_id_size=23", "acl.acl_file=/vernemq/etc/vmq.acl", "vm.args: warning", "!error:"}},
+		"contradiction": {files{"vernemq/etc/conf.d/a.conf": "allow_anonymous = off\n"}, "ALLOW_ANONYMOUS=on", []string{"a.conf:1: error:"}},
+		"Erlang terms":  {files{"vernemq/etc/advanced.config": "[]."}, "", []string{"advanced.config: error:"}},
+		"existing data": {files{"vernemq/data/meta": "", "var/lib/lunemq/lock": ""}, "", []string{"data_dir=/var/lib/lunemq", "the volume is not used"}},
+		"VerneMQ's package on the same machine": {files{"etc/vernemq/vmq.acl": rules, "etc/vernemq/vernemq.conf": "allow_anonymous = on\n"}, "",
+			[]string{"!vmq.acl", "allow_anonymous=off"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			src := conf.Sources{File: e2etest.Path("packaging", "image", "lunemq.conf"), Root: t.TempDir(), Env: []string{"DOCKER_IP_ADDRESS=10.1.2.3"}}
+			for path, text := range c.files {
+				path = filepath.Join(src.Root, path)
+				if e2etest.Mkdir(filepath.Dir(path)) != nil || os.WriteFile(path, []byte(text), 0o600) != nil {
+					t.Fatal("cannot write", path)
+				}
+			}
+			for v := range strings.FieldsSeq(c.env) {
+				src.Env = append(src.Env, "DOCKER_VERNEMQ_"+v)
+			}
+			res, err := e2etest.Program().Load(src)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := fmt.Sprintln(res.Problems)
+			for _, v := range res.Values() {
+				got += v.Key + "=" + strings.TrimPrefix(v.Value, src.Root) + "\n"
+			}
+			for _, want := range c.want {
+				if text, absent := strings.CutPrefix(want, "!"); strings.Contains(got, text) == absent {
+					t.Errorf("want %q; problems: %v", want, res.Problems)
+				}
+			}
+		})
+	}
+}
