@@ -213,6 +213,9 @@ func (h *Host) Subscriptions(key mqtt.SessionKey) ([]mqtt.Subscription, bool) {
 // TopicDepth returns topic_max_depth.
 func (h *Host) TopicDepth() int { return h.broker.core.Settings().Session.TopicMaxDepth }
 
+// ExceedsPayload reports whether a payload of n bytes is above max_payload_size.
+func (h *Host) ExceedsPayload(n int) bool { return h.broker.core.Settings().Session.ExceedsPayload(n) }
+
 // MaxMessageSize returns max_message_size in bytes, 0 for no limit.
 func (h *Host) MaxMessageSize() int { return int(h.broker.core.Settings().Session.MaxMessageSize) }
 

@@ -35,10 +35,12 @@ type attachment struct {
 	// have messages of ended subscriptions that it does not know, from a client with other permissions.
 	reassess, unknownOrigins bool
 	reported                 bool // the coordinator has been told the result
+	counted                  bool // it was added to Server.newClients
 }
 
 // reportAttach tells the coordinator the result of an attachment. Only the first call has an effect.
 func (s *Server) reportAttach(now time.Time, a *attachment, err error) {
+	s.newClients.release(a)
 	if s.Registry.Coordinator != nil && !a.reported {
 		a.reported = true
 		s.Registry.Coordinator.Registered(now, &a.reg, err)
@@ -83,6 +85,9 @@ func (a *attachment) coordinate(now time.Time) {
 // reserveSession reserves the session and attaches the client. Another connection of the client continues
 // until the new session record is committed.
 func (a *attachment) reserveSession(now time.Time) {
+	if !a.withinMaxClients(now) {
+		return
+	}
 	var b store.Batch
 	if err := a.conn.srv.Registry.Reserve(&a.reg, &b); err != nil {
 		a.conn.srv.reportAttach(now, a, err)

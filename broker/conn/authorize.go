@@ -133,6 +133,9 @@ func (s *Server) MayRegister(ctx context.Context, d *Listener, chain *hook.Chain
 	default:
 		v.Code = mqtt.NotAuthorized
 	}
+	if v.Code == mqtt.BadUserNameOrPassword && s.Settings.Load().HideBadPassword {
+		v.Code = mqtt.NotAuthorized
+	}
 	if v.Decision != hook.OK {
 		return v, mod
 	}
@@ -311,12 +314,21 @@ func isBridgeState(m *mqtt.Message) (bridge string, ok bool) {
 // reservedTopic refuses messages with a topic name of the broker's own.
 var reservedTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.TopicNameInvalid, Reason: "topic names beginning with $ are reserved for the broker"}
 
+// largePayload refuses a message above max_payload_size. PUBACK and PUBREC cannot carry PacketTooLarge.
+var largePayload = hook.Verdict{Decision: hook.Deny, Code: mqtt.ImplementationSpecificError,
+	Reason: "the payload exceeds max_payload_size", ReasonString: "the payload is too large"}
+
+func (s *Server) exceedsPayload(n int) bool { return s.Settings.Load().Session.ExceedsPayload(n) }
+
 // MayPublish decides whether a message or a will may be published. A plugin that changes it to
 // something that no client could publish refuses it.
 func (s *Server) MayPublish(ctx context.Context, chain *hook.Chain,
 	q *hook.Publish) (hook.Verdict, *hook.PublishResult) {
 	if s.exceedsProperties(q.Message) {
 		return manyProperties, nil
+	}
+	if s.exceedsPayload(len(q.Message.Payload)) {
+		return largePayload, nil
 	}
 	if !special(q.Message) {
 		return s.askPublish(ctx, chain, q)

@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
@@ -208,7 +209,7 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 		in.conn.throttle(now, wait)
 	}
 	if p.Will != nil {
-		if err := params.TakesWill(p.Will, p.Version); err != nil {
+		if err := cmp.Or(params.TakesWill(p.Will, p.Version), cfg.CheckPayload(p.Will.Payload)); err != nil {
 			in.refuseLargeWill(now, err)
 			return
 		}

@@ -272,7 +272,7 @@ func checkMessage(cfg *session.Config, maxMessageSize int, m *mqtt.Message) erro
 	if n, most := publishOf(m).Size(mqtt.V5), cfg.PublishLimit(maxMessageSize); n > most {
 		return mqtt.Errorf("conn: publish", mqtt.PacketTooLarge, "the message is too large: %d bytes as a PUBLISH, the limit is %d (max_message_size, max_packet_size, or 1/128 of memory_limit)", n, most)
 	}
-	return nil
+	return cfg.CheckPayload(m.Payload)
 }
 
 // publishOf returns the packet in which a network client would send m.

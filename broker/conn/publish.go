@@ -68,7 +68,7 @@ func (in *reader) decide(now time.Time, slot session.Slot, input []byte) {
 	srv, m := in.conn.srv, in.burst.Template
 	qos := m.QoS // the packet's QoS determines the response, whatever plugins change
 	byTopic := !special(m) && !srv.Trace.On() && (len(m.Properties) == 0 || !srv.exceedsProperties(m)) &&
-		!in.chain.SelectsPublish(m.Topic) && in.chain.PermitsTopic(in.conn.info, m.Topic, &in.hooks)
+		!srv.exceedsPayload(len(m.Payload)) && !in.chain.SelectsPublish(m.Topic) && in.chain.PermitsTopic(in.conn.info, m.Topic, &in.hooks)
 	if !byTopic || m.Retain {
 		m = in.detach()
 	}
@@ -101,7 +101,7 @@ func (in *reader) askPlugins(now time.Time, slot session.Slot, m *mqtt.Message) 
 	in.hookArgs = hook.Publish{Client: in.conn.info, Message: m, Counts: &in.hooks, Record: in.conn.recorder(m.Topic)}
 	v, mod := in.conn.srv.MayPublish(context.Background(), in.chain, &in.hookArgs)
 	if v.Decision != hook.OK {
-		in.refusePublish(now, slot, m, v, in.conn.srv.reserved(m))
+		in.refusePublish(now, slot, m, v, in.conn.srv.reserved(m) || in.conn.srv.exceedsPayload(len(m.Payload)))
 		return false
 	}
 	if in.conn.srv.reserved(m) {
@@ -139,8 +139,9 @@ func (in *reader) extend(input []byte) {
 	if c.ended || c.inputPaused() {
 		return
 	}
+	cfg := c.srv.Settings.Load().Session
 	burst.Extend(input, most, func(id uint16, size int) bool {
-		return size < largeCost && !in.chain.BlocksPublish(burst.Template.Topic, size) && c.m.ReceiveAlike(burst.QoS, id, size)
+		return size < largeCost && !cfg.ExceedsPayload(size) && !in.chain.BlocksPublish(burst.Template.Topic, size) && c.m.ReceiveAlike(burst.QoS, id, size)
 	})
 	in.received.publish += int64(burst.Count - 1)
 	in.bytesRead += len(burst.Packets) - in.packetSize
@@ -311,7 +312,7 @@ func (in *reader) refusePublish(now time.Time, slot session.Slot, m *mqtt.Messag
 	}
 }
 
-// noteDenied counts and logs a message that MayPublish refuses, with quiet for its reserved topic.
+// noteDenied counts and logs a message that MayPublish refuses, with quiet for its reserved topic or its size.
 func (e *endpoint) noteDenied(m *mqtt.Message, v hook.Verdict, quiet bool) {
 	mt := e.srv.Metrics
 	mt.MessagesReceived.Inc(1)

@@ -32,6 +32,7 @@ type Settings struct {
 	AllowAnonymous    bool
 	CheckUsernames    bool
 	IgnoreRefusedWill bool          // refuse_unauthorized_will = off
+	HideBadPassword   bool          // answer NotAuthorized in place of BadUserNameOrPassword, as Mosquitto does
 	ShareConnections  bool          // see MayKeepConnection
 	ConnectTimeout    time.Duration // until CONNECT is complete
 	RefusalMemory     time.Duration // login_refusal_memory
@@ -82,6 +83,7 @@ type Server struct {
 	partials         partials
 	epochs           epochs
 	reservations     reservations
+	newClients       newClients
 	loads            loadSlots
 	ledger           *ledger.Ledger
 	connections      *ledger.Pool // by mountpoint, except the default one

@@ -294,6 +294,7 @@ func (b *Broker) apply(cfg *Config) {
 	}
 	b.settings.Store(&conn.Settings{Session: &sessions, AllowAnonymous: cfg.Access.AllowAnonymous, IgnoreRefusedWill: !cfg.Access.RefuseWill,
 		CheckUsernames:   cfg.Access.CheckUsernames,
+		HideBadPassword:  cfg.Compatibility == "mosquitto",
 		ShareConnections: cfg.Listeners.Share, ConnectTimeout: cfg.Listeners.ConnectTimeout, RefusalMemory: cfg.Access.RefusalMemory})
 }
 

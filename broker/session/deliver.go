@@ -19,12 +19,14 @@ const softOutput = 64 << 10
 func (m *Machine) Deliver(now time.Time, it mqtt.Queued, b *store.Batch) {
 	if !m.needsVerdicts && m.st.Queue.Len() == 0 && !m.resume && m.st.backlog.len() == 0 {
 		if it.Delivery.QoS == mqtt.AtMostOnce && m.assigning == 0 {
-			if m.out.pending() >= int(m.cfg.MaxOutputBytes) {
+			if m.out.pending() < int(m.cfg.MaxOutputBytes) {
+				m.emit(now, &it, nil, b)
+				return
+			}
+			if !m.cfg.queuesQoS0() {
 				m.ensureTally().drop(it, mqtt.DropOutputFull)
 				return
 			}
-			m.emit(now, &it, nil, b)
-			return
 		}
 		kept := it.Ticket != nil || m.storesIDFirst(it.Delivery.QoS)
 		if !kept && m.maySend(it.Delivery.QoS) && m.out.pending() < softOutput && !m.overtakes(it.Delivery.QoS) {
@@ -35,8 +37,11 @@ func (m *Machine) Deliver(now time.Time, it mqtt.Queued, b *store.Batch) {
 	l := m.limits(it.Delivery.QoS)
 	if m.needsVerdicts && it.Delivery.QoS == mqtt.AtMostOnce && m.hasQuota() &&
 		m.st.Queue.Bytes()+m.out.pending() >= int(m.cfg.MaxOutputBytes) {
-		m.ensureTally().drop(it, mqtt.DropOutputFull)
-		return
+		if !m.cfg.queuesQoS0() {
+			m.ensureTally().drop(it, mqtt.DropOutputFull)
+			return
+		}
+		l = m.params.Online
 	}
 	if m.st.backlog.len() == 0 && ensure(&m.st.Queue).Put(&it, l) {
 		return

@@ -97,6 +97,14 @@ func (p *Params) TakesWill(w *packet.Will, v mqtt.Version) error {
 	return nil
 }
 
+// CheckPayload returns PacketTooLarge if a payload is above max_payload_size.
+func (c *Config) CheckPayload(payload []byte) error {
+	if c.ExceedsPayload(len(payload)) {
+		return mqtt.Errorf("session: publish", mqtt.PacketTooLarge, "the payload has %d bytes, max_payload_size is %d", len(payload), int(c.MaxPayloadSize))
+	}
+	return nil
+}
+
 // Publishable returns an error if no client may publish with that QoS and RETAIN.
 func (c *Config) Publishable(q mqtt.QoS, retain bool) error {
 	if int(q) > c.MaxQoS { // [MQTT-3.2.2-11]

@@ -81,6 +81,9 @@ func (f Files) Convert(path string) (*Result, error) {
 	c.set(line{}, "compatibility", "mosquitto")
 	c.convertListeners()
 	c.convertTable(&c.general, "", true)
+	if l := c.general.last("max_queued_messages"); l.value == "0" {
+		c.warn(l, "a queue is still limited to its fair share of memory_limit, or of the disk")
+	}
 	c.convertPersistence()
 	c.convertLog()
 	c.convertBridges()

@@ -129,7 +129,7 @@ func TestGraphite_Live(t *testing.T) {
 func TestSystree_Limits(t *testing.T) {
 	r := e2etest.ServeWithACL(t, "topic #\n", "systree_interval=1000", "topic_max_depth=3")
 	r.Logged("topic_max_depth is 3")
-	most := brokertest.Config(t).Sessions.Config.TopicMaxDepth
+	most := brokertest.Config(t, "compatibility=vernemq").Sessions.Config.TopicMaxDepth // the lowest default
 	for _, e := range telemetrytest.Metrics().Entries {
 		name := "$SYS/node/" + strings.ReplaceAll(e.Name, "_", "/")
 		if e.Kind == metric.KindHistogram {

@@ -139,7 +139,7 @@ func (g *generator) configuration(differing bool) {
 	}
 	g.files["conf.d/off.conf.disabled"] = "allow_anonymous true\n"
 	if differing {
-		g.differing = pick(g, "mount_point site/", "message_size_limit 100", "queue_qos0_messages true", "max_connections 2",
+		g.differing = pick(g, "mount_point site/", "queue_qos0_messages true", "max_connections 2",
 			"max_keepalive 10", "psk_hint hint", "auto_id_prefix x-", "max_inflight_bytes 100", "http_dir /var/www")
 		main += g.differing + "\n"
 	}
@@ -197,7 +197,8 @@ func (g *generator) security() (lines string) {
 func (g *generator) general() (lines string) {
 	for _, line := range []string{
 		g.flag("retain_available", g.chance(70)), g.flag("upgrade_outgoing_qos", g.chance(50)), g.flag("persistence", false),
-		g.word("max_packet_size", pick(g, 2000, 9000)), g.word("max_queued_messages", 500),
+		g.word("max_packet_size", pick(g, 2000, 9000)), g.word("max_queued_messages", 500), // for 0, see findings/mosquitto-unlimited-queue-closes-on-refusal.sh
+		g.word("message_size_limit", pick(g, 0, 30, 1000)),
 		g.word("max_inflight_messages", pick(g, 0, 1, 10)), g.word("sys_interval", 0), g.flag("set_tcp_nodelay", true),
 	} {
 		if g.chance(10) {
@@ -271,6 +272,8 @@ func (g *generator) visitor(i int) *visitor {
 		m := message{topic: pick(g, topics...), qos: pick[mqtt.QoS](g, 0, 1, 1, 1, 2), retain: g.chance(25)}
 		if g.chance(2) && !websocket { // lunemq check reports that max_packet_size differs there
 			m.size = 5000
+		} else if g.chance(10) {
+			m.size = 1 // just above a message_size_limit of 30
 		}
 		v.messages = append(v.messages, m)
 	}

@@ -3,8 +3,11 @@
 package mosquitto
 
 import (
+	"bufio"
 	"crypto/tls"
+	"encoding/binary"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"slices"
@@ -115,7 +118,7 @@ func (p *player) dial(l login) (net.Conn, error) {
 	return net.Dial("tcp", address)
 }
 
-// connect notes whether a client is accepted. The reason codes of refusals are not compared.
+// connect notes whether a client is accepted. Of the reason codes of refusals, only that for a wrong password is compared.
 func (p *player) connect(v *visitor, step string, l login) {
 	hello := &packet.Connect{Version: v.version, ClientID: v.id, CleanStart: v.again == nil, KeepAlive: 600,
 		HasUsername: l.hasUser, Username: l.user, HasPassword: l.password != "", Password: []byte(l.password)}
@@ -130,6 +133,9 @@ func (p *player) connect(v *visitor, step string, l login) {
 		p.note(v, step, "refused")
 		return
 	}
+	if v.version == mqtt.V5 {
+		nc = &legalAcks{Conn: nc, in: bufio.NewReader(nc)}
+	}
 	c := &connection{Conn: client.New(nc, v.version)}
 	c.Timeout = patience
 	ack, err := c.Connect(hello)
@@ -139,6 +145,9 @@ func (p *player) connect(v *visitor, step string, l login) {
 	if err != nil || ack.Code.IsError() {
 		_ = nc.Close()
 		p.note(v, step, "refused")
+		if ack != nil && ack.Code == mqtt.BadUserNameOrPassword && l.password == "wrong" {
+			p.note(v, step, ack.Code.String())
+		}
 		return
 	}
 	p.conns[v] = c
@@ -256,4 +265,36 @@ func (p *player) collect(step string) {
 		p.note(v, step, c.received...)
 		c.received = nil
 	})
+}
+
+// legalAcks replaces the reason code with which Mosquitto refuses a payload above message_size_limit, because MQTT does not
+// allow it. lunemq check reports this difference.
+type legalAcks struct {
+	net.Conn
+	in   *bufio.Reader
+	rest []byte // of the current packet
+}
+
+func (c *legalAcks) Read(p []byte) (int, error) {
+	if len(c.rest) == 0 {
+		first, err := c.in.ReadByte()
+		if err != nil {
+			return 0, err
+		}
+		size, err := binary.ReadUvarint(c.in)
+		if err != nil {
+			return 0, err
+		}
+		body := make([]byte, size)
+		if _, err := io.ReadFull(c.in, body); err != nil {
+			return 0, err
+		}
+		if kind := packet.Type(first >> 4); (kind == packet.TypePuback || kind == packet.TypePubrec) && size > 2 && body[2] == byte(mqtt.PacketTooLarge) {
+			body[2] = byte(mqtt.ImplementationSpecificError)
+		}
+		c.rest = append(binary.AppendUvarint([]byte{first}, size), body...)
+	}
+	n := copy(p, c.rest)
+	c.rest = c.rest[n:]
+	return n, nil
 }

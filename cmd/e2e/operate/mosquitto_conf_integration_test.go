@@ -84,8 +84,7 @@ func TestIntegration_MosquittoConf(t *testing.T) {
 	}
 }
 
-// answer returns the messages that mosquitto_sub receives, or what the broker thinks of mosquitto_pub. For a wrong
-// password that is "not authorised" in Mosquitto, and "bad user name or password" here.
+// answer returns the messages that mosquitto_sub receives, or what the broker thinks of mosquitto_pub.
 func answer(t *testing.T, step, port string) string {
 	t.Helper()
 	words := strings.Fields(step)
@@ -100,7 +99,7 @@ func answer(t *testing.T, step, port string) string {
 		t.Fatal(err)
 	case words[0] == "sub":
 		return "with " + string(out)
-	case refused && status.ExitCode() != 4 && status.ExitCode() != 5:
+	case refused && status.ExitCode() != 5:
 		return err.Error()
 	case refused:
 		return "refused"
