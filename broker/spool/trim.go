@@ -22,6 +22,17 @@ type Rejected struct {
 // maxReason is the length in bytes at which a reason is cut off.
 const maxReason = 1024
 
+// Reject appends a message that is not in the spool to its dead letters, and waits for the commit. The errors are those of Adopt.
+func (s *Spool) Reject(m *mqtt.Message, reason string) error {
+	if s.dead == nil {
+		return errNoDeadLetters
+	}
+	s.mu.Lock()
+	id := s.ids.next(time.Now())
+	s.mu.Unlock()
+	return s.dead.Adopt([]Entry{{ID: id, Message: m, Reason: reason[:min(len(reason), maxReason)]}})
+}
+
 // mark is what the removal of an entry needs to know of it.
 type mark struct {
 	number uint64

@@ -69,6 +69,6 @@ func TestBridge_Limits(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 	p.wait("limited", func(r bridge.Row) bool {
-		return r.Dropped == 1 && local.Metrics.MaxMessageRateReached.Count() == 1
+		return r.DeadLetters == 1 && r.Dropped == 0 && local.Metrics.MaxMessageRateReached.Count() == 1
 	})
 }

@@ -28,7 +28,7 @@ func Commands(running func() *Bridges) []admin.Command {
 	}
 	return []admin.Command{
 		{Path: "bridge show", Columns: columns, Scope: admin.ScopeAll,
-			Doc: "Show bridges to other brokers with their queues and errors\n\nbuffer_size is the number of queued messages, buffer_max its limit (-1 = none), and\nmqtt_process_mailbox_len the number of messages sent and not acknowledged.\nbuffer_dropped_msgs counts lost messages, and dead_letters is the number of those that\nthe remote broker did not accept. In a cluster only active_node is connected, and all\nnodes show its state. error says why a bridge is not up; last_error stays after a recovery.\nset_aside is the number of messages, in both directions, that wait because one of their\ntopic was refused.",
+			Doc: "Show bridges to other brokers with their queues and errors\n\nbuffer_size is the number of queued messages, buffer_max its limit (-1 = none), and\nmqtt_process_mailbox_len the number of messages sent and not acknowledged.\nbuffer_dropped_msgs counts lost messages, and dead_letters is the number of those that\none of the brokers did not accept. In a cluster only active_node is connected, and all\nnodes show its state. error says why a bridge is not up; last_error stays after a recovery.\nset_aside is the number of messages, in both directions, that wait because one of their\ntopic was refused.",
 			Run: with(func(_ context.Context, s *Bridges, _ *admin.Call) (admin.Result, error) { return s.show(), nil })},
 		{Path: "bridge start", Args: []admin.Arg{{Name: "name", Doc: "name of the bridge, as in bridge.tcp.NAME (default all)"}}, Changes: true, Scope: admin.ScopeSelected,
 			Doc: "Reconnect disconnected bridges immediately\n\nOtherwise they retry within restart_timeout.",

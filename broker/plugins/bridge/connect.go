@@ -45,7 +45,7 @@ func (r *runner) relayOnce(ctx context.Context, out *outbox, subs *subscriptions
 			remote.disconnect()
 			return err
 		}
-		x.localLimits = limitsOf(own)
+		x.localLimits, x.inbox = limitsOf(own), r.inbox
 		x.localLimits.depth, x.localLimits.message = r.set.host.TopicDepth(), r.set.host.MaxMessageSize()
 		if remote.maxPacket = 0; x.localLimits.packet > 0 { // the local topic name may be shorter
 			remote.maxPacket = x.localLimits.packet + maxHeader

@@ -25,11 +25,11 @@ func checkPublish(p *packet.Publish) error {
 	return topic.ValidateName(p.Topic, 0)
 }
 
-// publishLocal publishes a message of the remote broker.
-func (r *relay) publishLocal(p *packet.Publish) {
+// publishLocal publishes a message of the remote broker. After an error the message is not acknowledged.
+func (r *relay) publishLocal(p *packet.Publish) error {
 	if !r.remote.skipped && r.b.handleIDAnswer(p) {
 		r.b.proveBrokerID(r.remote)
-		return
+		return nil
 	}
 	t, name := matchIn(r.b.topics, p.Topic)
 	q := *p
@@ -42,28 +42,30 @@ func (r *relay) publishLocal(p *packet.Publish) {
 	switch {
 	case t == nil || name == "":
 		why = "its topic no longer matches an incoming pattern"
-	case isBrokerTopic(name):
-		why = "its topic name is reserved for this broker; give the pattern a local prefix"
 	case topic.ValidateName(name, 0) != nil:
 		why = "its topic name is too long with the prefix"
-	case topic.ValidateName(name, r.localLimits.depth) != nil:
-		why = "its topic name has more than topic_max_depth levels"
-	case r.remote.skipped || r.localLimits.packet > 0 && q.Size(mqtt.V5) > r.localLimits.packet:
-		why = "it exceeds max_packet_size"
-	case r.localLimits.message > 0 && p.Size(r.remote.dec.Version) > r.localLimits.message:
-		why = "it exceeds max_message_size"
+	case r.remote.skipped:
+		why = "it exceeds max_packet_size, and is too large for a dead letter"
 	case p.QoS == mqtt.AtMostOnce && !r.local.room():
 		why = "the remote broker sends faster than messages can be routed"
 	case r.b.hasMark(p.Properties) || (r.b.echoed(t, r.link.noEcho) || r.b.isLoopback()) &&
 		r.b.echoes.returned(p.Topic, p.Payload, time.Now()):
 		r.b.history.looped.Add(1)
 		r.ackRemote(p)
-		return
+		return nil
 	}
 	if why != "" {
 		r.b.drop(p.Topic, why)
+		r.b.status.last.Record("an incoming message was dropped: " + why)
 		r.ackRemote(p)
-		return
+		return nil
+	}
+	if why := r.undeliverable(p, &q); why != "" {
+		if err := r.inbox.reject(&q, why); err != nil {
+			return err
+		}
+		r.ackRemote(p)
+		return nil
 	}
 	if p.QoS == mqtt.ExactlyOnce && !p.Dup {
 		// A new message. If the local session knows its identifier, that is from a session
@@ -73,6 +75,26 @@ func (r *relay) publishLocal(p *packet.Publish) {
 	r.recordEcho(q.Topic, q.Payload, time.Now())
 	r.local.send(&q)
 	r.b.history.in[p.QoS].Add(1)
+	return nil
+}
+
+const reservedName = "its topic name is reserved for this broker; give the pattern a local prefix"
+
+// undeliverable returns why the local broker would refuse a message, or "".
+func (r *relay) undeliverable(received, local *packet.Publish) string {
+	switch l := r.localLimits; {
+	case isBrokerTopic(local.Topic):
+		return reservedName
+	case topic.ValidateName(local.Topic, l.depth) != nil:
+		return "its topic name has more than topic_max_depth levels"
+	case l.packet > 0 && local.Size(mqtt.V5) > l.packet:
+		return "it exceeds max_packet_size"
+	case l.message > 0 && received.Size(r.remote.dec.Version) > l.message:
+		return "it exceeds max_message_size"
+	case r.b.set.host.ExceedsPayload(len(local.Payload)):
+		return "it exceeds max_payload_size"
+	}
+	return ""
 }
 
 // ackRemote acknowledges a message of the remote broker that is not published here.

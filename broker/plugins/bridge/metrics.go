@@ -61,7 +61,7 @@ func (p *plugin) Metrics() []metric.Definition {
 		{Name: "bridge_oldest_seconds", OID: "11.12", Unit: "seconds", Instrument: &p.rows, Table: &table, Field: "OldestSeconds", Column: 17, Kind: metric.KindGauge,
 			Help: "Age of the oldest message that is queued for the remote broker, 0 if there is none."},
 		{Name: "bridge_dead_letters", OID: "11.13", Unit: "messages", Instrument: &p.rows, Table: &table, Field: "DeadLetters", Column: 18, Kind: metric.KindGauge,
-			Help: "Messages in the dead-letter spool of a bridge, which the remote broker did not accept."},
+			Help: "Messages in the dead-letter spool of a bridge, which one of the brokers did not accept."},
 		{Name: "bridge_errors", OID: "11.14", Unit: "errors", Instrument: &p.rows, Table: &table, Field: "Errors", Column: 19,
 			Help: "Failed and lost connections, refused subscriptions and rejected messages of a bridge."},
 	}

@@ -229,3 +229,22 @@ func TestBridge_AllRefused(t *testing.T) {
 	remote.with(func() { full = false })
 	brokertest.Eventually(t, func() bool { return !raised.Load() })
 }
+
+func TestBridge_UndeliverableIncomingIsDeadLetter(t *testing.T) {
+	remote := brokertest.Start(t, brokertest.Options{})
+	local, p := start(t, brokertest.Options{Set: []string{"topic_max_depth=10", "max_payload_size=100"}}, remote.Addr, "topic.1=* in 2")
+	p.wait("up", isUp)
+	sub, _ := local.Connect(packet.Connect{ClientID: "sub", CleanStart: true})
+	pub, _ := remote.Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+	sub.Subscribe(0, "#")
+	deep := strings.Repeat("a/", 11) + "a"
+	pub.Publish(packet.Publish{Topic: deep, QoS: 2})
+	pub.Publish(packet.Publish{Topic: "large", QoS: 1, Payload: make([]byte, 101)})
+	p.wait("two dead letters", func(r bridge.Row) bool { return r.DeadLetters == 2 && r.Dropped == 0 })
+	local.Set("topic_max_depth=12")
+	local.Admin("bridge retry name=br")
+	if got := sub.Take().Topic; got != deep {
+		t.Errorf("got %s", got)
+	}
+	p.wait("one dead letter", func(r bridge.Row) bool { return r.DeadLetters == 1 && r.SetAside == 0 })
+}

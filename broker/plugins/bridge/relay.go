@@ -21,7 +21,8 @@ import (
 type relay struct {
 	b           *bridge
 	remote      *wire
-	local       *wire // nil without incoming patterns
+	local       *wire  // nil without incoming patterns
+	inbox       *inbox // likewise
 	localLimits limits
 	keepAlive   time.Duration
 	link        link
@@ -283,8 +284,7 @@ func (r *relay) fromRemote(p packet.Packet) error {
 		if err := checkPublish(p); err != nil {
 			return err
 		}
-		r.publishLocal(p)
-		return nil
+		return r.publishLocal(p)
 	case *packet.Pubrel:
 		r.release(packet.Ack{PacketID: p.PacketID})
 		return nil
