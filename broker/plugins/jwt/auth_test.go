@@ -59,14 +59,16 @@ func TestClaims(t *testing.T) {
 		fmt.Sprint(`"exp":`, in(-time.Hour)):      {"refused", "the token expired at"},
 		fmt.Sprint(`"nbf":`, in(time.Hour)):       {"jwt.a.clock_skew", "not valid before"},
 		fmt.Sprint(`"exp":`, 1000*in(-time.Hour)): {"refused", "exp is not a Unix time in seconds"},
-		`"exp":0`:             {"the token expired at 1970"},
-		`"exp":null`:          {"exp is not a Unix time"},
-		`"aud":"other"`:       {"jwt.a.audience"},
-		`"iss":["one"]`:       {"no jwt.NAME.issuer is"},
-		`"scope":"connected"`: {"jwt.a.require_claims", "scope=connect"},
-		`"sub":""`:            {"jwt.a.username", "the claim sub is missing"},
-		`"sub":"a\u0000"`:     {"jwt.a.username", "control characters"},
-		`"device":["a","b"]`:  {"jwt.a.client_id", "several values"},
+		`"exp":"1"`:                               {"the token expired at 1970"},
+		`"exp":"NaN"`:                             {"exp is not a Unix time"},
+		`"exp":0`:                                 {"the token expired at 1970"},
+		`"exp":null`:                              {"exp is not a Unix time"},
+		`"aud":"other"`:                           {"jwt.a.audience"},
+		`"iss":["one"]`:                           {"no jwt.NAME.issuer is"},
+		`"scope":"connected"`:                     {"jwt.a.require_claims", "scope=connect"},
+		`"sub":""`:                                {"jwt.a.username", "the claim sub is missing"},
+		`"sub":"a\u0000"`:                         {"jwt.a.username", "control characters"},
+		`"device":["a","b"]`:                      {"jwt.a.client_id", "several values"},
 	} {
 		explains(t, b, valid(base+more), want...)
 	}
@@ -110,6 +112,13 @@ func TestRules(t *testing.T) {
 			"pub a/1, sub a/1, pub b/2, pub public/x/y", "pub a/2, sub +/2"},
 		{`"acl":[{"permission":"deny","action":"publish","topic":"#","retain":true},{"permission":"allow","action":"publish","topic":"a","qos":[0,1]}]`,
 			"pub a", "retain a, pub2 a, retain devices/ann/state"},
+		{`"acl":[{"permission":"allow","action":"pub","topics":["a","b"],"qos":"0,1","retain":0},{"permission":"allow","action":"pub","topic":"c","qos":[]}]`,
+			"pub a, pub b", "retain a, pub2 a, pub c"},
+		{`"acl":[{"permission":"deny","action":"all","topic":"a/1","ipaddr":"127.0.0.0/8"},{"permission":"allow","action":"all","topic":"b","ipaddr":"10.0.0.1"},
+			{"permission":"allow","action":"all","topic":"a/+","username_re":"^an","listener_re":"^tcp:"},{"permission":"allow","action":"all","topic":"c","clientid_re":"x"},
+			{"permission":"allow","action":"all","topic":"d","zone":"z"},{"permission":"deny","action":"all","topic":"public/z","zone":"z"}]`,
+			"pub a/2", "pub a/1, pub b, pub c, pub d, pub public/z"},
+		{`"client_attrs":{"site":"s"},"acl":{"pub":["a/${client_attrs.site}","b/${client_attrs.none}","c/${cert_common_name}"]}`, "pub a/s", "pub b/, pub c/"},
 	} {
 		client, ack := b.Connect(withPassword(valid(c[0])))
 		if ack.Code != mqtt.Success {
@@ -125,14 +134,23 @@ func TestRules(t *testing.T) {
 		`"acl":"all"`: "want an array of rules", `"acl":{"publish":["a"]}`: "want an array of rules", `"acl":{"pub":["a/#/b"]}`: "is not a topic filter",
 		`"acl":[{"permission":"Deny","action":"all","topic":"a"}]`:            "rule 1: permission",
 		`"acl":[{"permission":"allow","action":"all","topic":"a","qos":[3]}]`: "rule 1: qos",
-		`"acl":[{"permission":"allow","action":"all","topic":"${peerhost}"}]`: "unknown placeholder",
+		`"acl":[{"permission":"allow","action":"all","topic":"${nonesuch}"}]`: "unknown placeholder",
+
+		`"acl":[{"permission":"allow","action":"all","topic":"a","clientid_re":"\\pL{1000}"}]`: "too large",
 	} {
 		explains(t, b, valid(claims), "refused", want)
 	}
-	hostile := withPassword(valid(`"acl":{"sub":["c/${clientid}"]}`))
-	hostile.ClientID = "#"
-	if _, ack := b.Connect(hostile); ack.Code == mqtt.Success {
-		t.Error("a client identifier widens a rule")
+	for _, id := range []string{"#", "+", "a/b", "%u"} {
+		hostile := withPassword(valid(`"acl":{"sub":["t","c/${clientid}"]}`))
+		hostile.ClientID = id
+		c, _ := b.Connect(hostile)
+		if got := permissions(c, "sub t, sub c/ann, sub c/"+id); got != "sub t" {
+			t.Errorf("the client identifier %s allows %s", id, got)
+		}
+		hostile.Password = []byte(valid(`"acl":[{"permission":"deny","action":"all","topic":"c/${clientid}"}]`))
+		if _, ack := b.Connect(hostile); ack.Code == mqtt.Success {
+			t.Errorf("the client identifier %s escapes a deny rule", id)
+		}
 	}
 }
 

@@ -140,7 +140,8 @@ func (p *provider) accept(now time.Time, t *token, c *hook.Client) (*login, *ref
 	if p.Mountpoint == "off" { // as for a listener
 		l.key.Mountpoint = ""
 	}
-	if l.grants, r = p.grants(t.claims, acl.Identity{Mountpoint: l.key.Mountpoint, Username: l.username, ClientID: l.key.ClientID}); r != nil {
+	id := acl.Identity{Mountpoint: l.key.Mountpoint, Username: l.username, ClientID: l.key.ClientID}
+	if l.grants, r = p.grants(&subject{id: id, client: c, claims: t.claims}); r != nil {
 		return nil, r
 	}
 	return l, nil

@@ -79,6 +79,9 @@ func expandName(template string, c claims) (string, error) {
 	return names[0], nil
 }
 
+// unsafeValue is the error for a value that would change the structure of a filter.
+type unsafeValue struct{ error }
+
 // expandFilter returns the topic filters that a template stands for. A value can never change the structure of a
 // filter: it adds no level, wildcard or placeholder, and does not lead into the topics that begin with "$".
 func expandFilter(template string, values lookup) ([]string, error) {
@@ -86,7 +89,7 @@ func expandFilter(template string, values lookup) ([]string, error) {
 		list, err := values(name)
 		for _, v := range list {
 			if v == "" || strings.ContainsAny(v, "/+#\x00") {
-				return nil, fmt.Errorf("${%s} is %.80q, which cannot be part of a topic level", name, v)
+				return nil, unsafeValue{fmt.Errorf("${%s} is %.80q, which cannot be part of a topic level", name, v)}
 			}
 		}
 		return list, err
@@ -101,10 +104,10 @@ func expandFilter(template string, values lookup) ([]string, error) {
 		got := acl.Classify(f)
 		widened := got != want || strings.HasPrefix(template, "${") && strings.HasPrefix(f, "$")
 		for i, level := range strings.Split(f, "/") {
-			widened = widened || level != levels[i] && slices.Contains(acl.Placeholders[:], level)
+			widened = widened || level != levels[i] && slices.ContainsFunc(acl.Placeholders[:], func(p string) bool { return strings.Contains(level, p) })
 		}
 		if widened {
-			return nil, fmt.Errorf("%.200q expands to %.200q, which has a placeholder or a $ from a value", template, f)
+			return nil, unsafeValue{fmt.Errorf("%.200q expands to %.200q, which has a placeholder or a $ from a value", template, f)}
 		}
 	}
 	return filters, nil

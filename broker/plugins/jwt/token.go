@@ -130,6 +130,9 @@ func (c claims) date(name string) (time.Time, error) {
 		return time.Time{}, nil
 	}
 	n, _ := v.(json.Number)
+	if text, ok := v.(string); ok && json.Valid([]byte(text)) { // as in EMQX; NaN is not valid
+		n = json.Number(text)
+	}
 	seconds, err := n.Float64()
 	if err != nil || seconds < 0 || seconds > maxDate { // milliseconds would never expire
 		return time.Time{}, fmt.Errorf("the claim %s is not a Unix time in seconds", name)
