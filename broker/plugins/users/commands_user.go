@@ -125,7 +125,7 @@ const maxMemory = 64 << 10
 
 // checkGivenHash checks a hash that was made elsewhere.
 func checkGivenHash(hash string) error {
-	h, err := pwhash.Parse(hash)
+	h, err := pwhash.ParseStored(hash)
 	if err == nil && h.Cost() > maxCost {
 		return errors.New("the hash takes too long to check; set the password instead")
 	}
@@ -181,6 +181,8 @@ func userRows(_ directory, c *admin.Call) func(name, record string) [][]any {
 		login := "none"
 		if u.scram != "" {
 			login = "password,scram"
+		} else if u.provisional() {
+			login = "password,weak"
 		} else if u.hash != "" {
 			login = "password"
 		}

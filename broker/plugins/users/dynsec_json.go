@@ -1,9 +1,6 @@
 package users
 
 import (
-	"encoding/json"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -108,6 +105,7 @@ func (o object) number(name string, absent, limit int) int {
 		return absent
 	} else if !ok {
 		o.fail("Invalid/missing " + name)
+		return absent
 	}
 	return int(max(-float64(limit), min(n, float64(limit))))
 }
@@ -164,12 +162,19 @@ func (o object) clientID(label string, id *string) {
 }
 
 func (o object) rule() rule {
+	r := o.ruleTarget()
+	r.Allow, r.Priority = o.boolean("allow", false), o.number("priority", 0, maxPriority)
+	return r
+}
+
+// ruleTarget returns a rule with only its action and filter.
+func (o object) ruleTarget() rule {
 	name := o.text("acltype")
 	a := slices.IndexFunc(actionNames[:], func(known string) bool { return strings.EqualFold(known, name) })
 	if a < 0 {
 		o.fail("Unknown acltype")
 	}
-	r := rule{Action: action(max(a, 0)), Filter: o.text("topic"), Allow: o.boolean("allow", false), Priority: o.number("priority", 0, maxPriority)}
+	r := rule{Action: action(max(a, 0)), Filter: o.text("topic")}
 	if !printable(r.Filter) {
 		o.fail("Topic not valid UTF-8")
 	} else if acl.CheckFilter(r.Filter) != nil {
@@ -200,123 +205,5 @@ func (o object) role(r *role) {
 			x = kept
 		}
 		r.Rules = append(r.Rules, x)
-	}
-}
-
-// hash returns the hashed password of a client in dynamic-security.json, or "".
-func (o object) hash() (hash string) {
-	encoded, password := o.optional("encoded_password", "encoded_password"), o.optional("password", "password")
-	switch {
-	case encoded != nil: // Mosquitto 2.1
-		hash = *encoded
-	case password != nil:
-		hash = fmt.Sprintf("$7$%d$%s$%s", o.number("iterations", 0, 1<<30), o.text("salt"), *password)
-	default:
-		return ""
-	}
-	if err := checkGivenHash(hash); err != nil {
-		o.fail("password: " + err.Error())
-	}
-	return hash
-}
-
-// readDynamicSecurity reads the dynamic-security.json of Mosquitto 2.0 or 2.1.
-func readDynamicSecurity(path, text string) (*imported, error) {
-	var parsed any
-	if err := json.Unmarshal([]byte(strings.TrimPrefix(text, "\ufeff")), &parsed); err != nil {
-		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-			path = fmt.Sprintf("%s:%d", path, 1+strings.Count(text[:min(int(syntax.Offset), len(text))], "\n"))
-		}
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	file, _ := newObject(parsed)
-	x, found := newImported(), false
-	for _, section := range []struct {
-		name string
-		kind kind
-		read func(name string, o object)
-	}{{"roles", kindRole, x.readRole}, {"clients", kindUser, x.readClient}, {"groups", kindGroup, x.readGroup}} {
-		entries, given := file.objects(section.name)
-		found = found || given
-		seen := map[string]bool{}
-		for i := 0; i < len(entries) && *file.err == nil; i++ {
-			name := entries[i].name(section.kind)
-			if seen[name] {
-				file.fail("the name occurs twice")
-			}
-			seen[name] = true
-			if section.read(name, entries[i]); *file.err != nil {
-				return nil, fmt.Errorf("%s: %s[%d] (%q): %w", path, section.name, i, name, *file.err)
-			}
-		}
-	}
-	if !found {
-		file.fail("it has no clients, groups or roles")
-	}
-	if x.readDefaults(file); *file.err != nil {
-		return nil, fmt.Errorf("%s: %w", path, *file.err)
-	}
-	return x, nil
-}
-
-func (x *imported) readRole(name string, o object) {
-	r := new(role)
-	o.role(r)
-	x.roles[name] = r
-	if slices.ContainsFunc(r.Rules, func(y rule) bool { return y.Action == subscribePattern && y.Filter == "#" && y.Allow }) && len(x.notes) == 0 {
-		x.notes = append(x.notes, fmt.Sprintf("role %q: as in Mosquitto 2.1, # does not cover filters that begin with $, such as shared subscriptions", name))
-	}
-}
-
-func (x *imported) readClient(name string, o object) {
-	u := &user{credentials: credentials{hash: o.hash()}, Disabled: o.boolean("disabled", false)}
-	o.texts(&u.texts)
-	o.clientID("clientid", &u.ClientID)
-	o.refs("roles", kindRole, &u.Roles)
-	o.refs("groups", kindGroup, &u.Groups)
-	x.users[name] = u
-}
-
-func (x *imported) readGroup(name string, o object) {
-	g := new(group)
-	o.texts(&g.texts)
-	o.refs("roles", kindRole, &g.Roles)
-	x.groups[name] = g
-	members, _ := o.objects("clients")
-	for _, entry := range members {
-		member := entry.ref(kindUser)
-		u := x.users[member.Name]
-		if u == nil {
-			o.fail(fmt.Sprintf("clients: the file has no client %q", member.Name))
-			return
-		}
-		u.Groups.remove(name)
-		u.Groups.add(ref{name, member.Priority})
-	}
-}
-
-func (x *imported) readDefaults(file object) {
-	anonymous := file.optional("anonymousGroup", "anonymousGroup")
-	if anonymous != nil && *anonymous != "" && x.groups[*anonymous] == nil {
-		file.fail(fmt.Sprintf("anonymousGroup: the file has no group %q", *anonymous))
-	}
-	v, given := file.get("defaultACLAccess")
-	members, ok := v.(map[string]any)
-	if given && !ok {
-		file.fail("defaultACLAccess is not an object")
-	}
-	allow := map[action]bool{}
-	for _, d := range defaultNames {
-		allow[d.action] = object{members: members, err: file.err}.boolean(d.name, false)
-	}
-	x.defaults = func(d *defaults) {
-		if anonymous != nil {
-			d.AnonymousGroup = *anonymous
-		}
-		for a := range allow {
-			if given {
-				d.set(a, allow[a])
-			}
-		}
 	}
 }

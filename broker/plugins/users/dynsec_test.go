@@ -136,7 +136,7 @@ func TestDynamicSecurityFile_Alarm(t *testing.T) {
 	path := file(t, "{")
 	r := start(t, brokertest.Options{Set: []string{"users.dynamic_security_file=" + path}})
 	brokertest.Eventually(t, func() bool { return len(r.Alarms.Active()) == 1 })
-	if got := r.plugin.Warnings(r.Host.Config()); len(got) != 1 {
+	if got := r.plugin.Check(r.Host.Config()); len(got) != 1 {
 		t.Errorf("got %v", got)
 	}
 	if err := os.WriteFile(path, []byte(file21), 0o600); err != nil {
@@ -148,9 +148,36 @@ func TestDynamicSecurityFile_Alarm(t *testing.T) {
 	r.connack(withSecret("ann"), mqtt.Success)
 }
 
+func TestDynamicSecurityFile_SkipsLikeMosquitto(t *testing.T) {
+	text := `{"clients":[7,
+{"username":"ann","encoded_password":"` + hash21 + `","roles":[{"rolename":"gone"},{"rolename":"r"}]},
+{"username":"bob","encoded_password":"` + hash21 + `","groups":[{"groupname":"g"}]},
+{"username":"plain","password":"secret"},
+{"textname":"nameless"}],
+"groups":[{"groupname":"g","roles":[{"rolename":"r"}],"clients":[{"username":"gone"}]}],
+"roles":[{"rolename":"r","acls":[{"acltype":"send","topic":"b","allow":true},
+{"acltype":"publishClientSend","topic":"a/%u","allow":true},
+{"acltype":"subscribePattern","topic":"#","allow":true}]}]}`
+	r := start(t, brokertest.Options{Set: []string{"compatibility=mosquitto", "plugins.acl=off", "users.dynamic_security_file=" + file(t, text)}})
+	ann, _ := r.Connect(withSecret("ann"))
+	bob, _ := r.Connect(withSecret("bob"))
+	r.may(ann, "pub a/ann", "!pub b")
+	r.may(bob, "!pub a/bob")
+	r.connack(withSecret("plain"), mqtt.NotAuthorized)
+	r.connack(login("ann"), mqtt.NotAuthorized)
+	r.says("role show", "the default for publishClientReceive is deny")
+	lines := map[int]bool{}
+	for _, p := range r.plugin.Warnings(r.Host.Config()) {
+		lines[p.Line] = true
+	}
+	if len(lines) != 9 || r.plugin.Check(r.Host.Config()) != nil {
+		t.Errorf("want a warning for each line, and no error; got %v", lines)
+	}
+}
+
 // FuzzDynamicSecurityFile: no file causes a panic.
 func FuzzDynamicSecurityFile(f *testing.F) {
 	f.Add(file21)
 	f.Add(`{"clients":[1,{"username":"a","password":"x"}],"groups":{},"defaultACLAccess":[]}`)
-	f.Fuzz(func(_ *testing.T, text string) { _, _ = readDynamicSecurity("f", text) })
+	f.Fuzz(func(_ *testing.T, text string) { _, _ = readDynamicSecurity("f", text, true) })
 }

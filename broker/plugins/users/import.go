@@ -5,8 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +20,7 @@ import (
 	aclfile "github.com/lunemq/lunemq/broker/plugins/acl"
 	"github.com/lunemq/lunemq/broker/plugins/internal/watched"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
+	"github.com/lunemq/lunemq/broker/store/datadir"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/conf/value"
 )
@@ -30,41 +34,98 @@ type imported struct {
 	// merge is nil if users are complete. Otherwise it adds what the file says about a user to a stored one, and reports
 	// whether that replaces something.
 	merge func(stored, given *user) (replaces bool)
-	notes []string
+	// ownedRoles is the prefix of stored roles that must not remain unless the file has them; "" = none.
+	ownedRoles string
+
+	path  string
+	lines map[string]int // of users, groups and roles, by their key in the default mountpoint
+	notes []conf.Problem // what is skipped, or has another meaning here
 }
 
-func newImported() *imported {
-	return &imported{roles: map[string]*role{}, groups: map[string]*group{}, users: map[string]*user{}}
+func newImported(path string) *imported {
+	return &imported{roles: map[string]*role{}, groups: map[string]*group{}, users: map[string]*user{}, path: path, lines: map[string]int{}}
+}
+
+// maxNotes limits the notes about a file, and its errors.
+const maxNotes = 1000
+
+// note adds a warning about a line, or with 0 about the file.
+func (x *imported) note(line int, format string, args ...any) {
+	p := conf.Problem{File: x.path, Severity: conf.Warning}
+	switch {
+	case len(x.notes) > maxNotes:
+		return
+	case len(x.notes) == maxNotes:
+		p.Text = "further warnings are omitted"
+	default:
+		p.Line, p.Text = line, fmt.Sprintf(format, args...)
+	}
+	x.notes = append(x.notes, p)
+}
+
+func (x *imported) errorAt(line int, err error) error {
+	return fmt.Errorf("%s:%d: %w", x.path, line, err)
+}
+
+// errorOf adds the line of a user, group or role to an error, if it is known.
+func (x *imported) errorOf(k kind, name string, err error) error {
+	if line := x.lines[k.key("", name)]; line > 0 {
+		return x.errorAt(line, err)
+	}
+	return err
 }
 
 func (x *imported) String() string {
-	summary := fmt.Sprintf("Imported %d users, %d groups and %d roles", len(x.users), len(x.groups), len(x.roles))
-	return strings.Join(append([]string{summary}, x.notes...), "\n")
+	lines := []string{fmt.Sprintf("Imported %d users, %d groups and %d roles", len(x.users), len(x.groups), len(x.roles))}
+	for _, p := range x.notes {
+		lines = append(lines, p.String())
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (x *imported) conflict(k kind, name string) error {
+	return x.errorOf(k, name, fmt.Errorf("%w and differs from the file; nothing was imported; user import --replace overwrites it", &existsError{k, name}))
+}
+
+// deleteStale deletes the roles that remain of an earlier version of the file.
+func (x *imported) deleteStale(e editor, replace bool) error {
+	if x.ownedRoles == "" {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(maps.Collect(e.all(kindRole)))) {
+		if !strings.HasPrefix(name, x.ownedRoles) || x.roles[name] != nil {
+			continue
+		}
+		if !replace {
+			return x.conflict(kindRole, name)
+		}
+		if err := e.delete(kindRole, name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // store adds the content to a directory. Unless replace is set, a stored record that differs is an error.
 func (x *imported) store(e editor, replace bool) error {
-	conflict := func(k kind, name string) error {
-		return fmt.Errorf("%w and differs from the file; nothing was imported; user import --replace overwrites it", &existsError{k, name})
-	}
 	differs := func(k kind, name, record string) bool {
 		stored, err := e.get(k, name)
 		return !replace && err == nil && stored != record
 	}
 	for _, name := range slices.Sorted(maps.Keys(x.roles)) {
 		if x.roles[name].sort(); differs(kindRole, name, encode(x.roles[name])) {
-			return conflict(kindRole, name)
+			return x.conflict(kindRole, name)
 		}
 		if err := e.putRole(name, x.roles[name]); err != nil {
-			return err
+			return x.errorOf(kindRole, name, err)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(x.groups)) {
 		if differs(kindGroup, name, encode(x.groups[name])) {
-			return conflict(kindGroup, name)
+			return x.conflict(kindGroup, name)
 		}
 		if err := e.putGroup(name, x.groups[name]); err != nil {
-			return fmt.Errorf("group %q: %w", name, err)
+			return x.errorOf(kindGroup, name, fmt.Errorf("group %q: %w", name, err))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(x.users)) {
@@ -77,17 +138,17 @@ func (x *imported) store(e editor, replace bool) error {
 				replaces, u = x.merge(stored, u), stored
 			}
 			if replaces && !replace {
-				return conflict(kindUser, name)
+				return x.conflict(kindUser, name)
 			}
 		}
 		if err := e.putUser(name, u); err != nil {
-			return fmt.Errorf("user %q: %w", name, err)
+			return x.errorOf(kindUser, name, fmt.Errorf("user %q: %w", name, err))
 		}
 	}
 	if x.defaults != nil {
 		e.editDefaults(x.defaults)
 	}
-	return nil
+	return x.deleteStale(e, replace)
 }
 
 // passwordFile is the login source of password files.
@@ -98,10 +159,14 @@ func readPasswords(path, text string) (*imported, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := newImported()
+	x := newImported(path)
+	for number, line := range watched.Lines(text) {
+		name, _, _ := strings.Cut(line, ":")
+		x.lines[kindUser.key("", strings.TrimSpace(name))] = number
+	}
 	for name, hash := range hashes {
 		if err := errors.Join(checkName(name), checkGivenHash(hash)); err != nil {
-			return nil, fmt.Errorf("%s: user %q: %w", path, name, err)
+			return nil, x.errorOf(kindUser, name, fmt.Errorf("user %q: %w", name, err))
 		}
 		x.users[name] = &user{credentials: credentials{hash: hash}, Inherits: passwordFile}
 	}
@@ -126,7 +191,7 @@ func readACL(path, text string, mosquitto bool) (*imported, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := newImported()
+	x := newImported(path)
 	var bad watched.BadLines
 	for _, l := range lines {
 		if err := checkLine(l); err != nil {
@@ -144,7 +209,7 @@ func readACL(path, text string, mosquitto bool) (*imported, error) {
 			x.users[l.User] = &user{Roles: refsTo([]string{name})}
 		}
 		if x.roles[name] == nil {
-			x.roles[name] = new(role)
+			x.roles[name], x.lines[kindRole.key("", name)] = new(role), l.Number
 		}
 		priority := 0
 		if l.Deny { // not overriding: the lines of a user take precedence over patterns
@@ -162,7 +227,7 @@ func readACL(path, text string, mosquitto bool) (*imported, error) {
 		}
 	}
 	if mosquitto {
-		x.notes = append(x.notes, "unlike Mosquitto's ACL file, roles permit a subscription only if a rule covers its whole filter")
+		x.note(0, "unlike Mosquitto's ACL file, roles permit a subscription only if a rule covers its whole filter")
 	}
 	return x, bad.Err()
 }
@@ -187,11 +252,11 @@ func checkLine(l aclfile.Line) error {
 
 func (p *plugin) importCommand() admin.Command {
 	return admin.Command{Path: "user import", Changes: true, Run: p.runImport,
-		Doc: "Import a password file, an ACL file or Mosquitto's dynamic-security.json\n\nThe file is imported as a whole, or not at all. Users and roles that it does not\nmention stay as they are.",
-		Args: []admin.Arg{
+		Doc: "Import a password file, an ACL file, or the users of Mosquitto or EMQX\n\nIt also reads dynamic-security.json, EMQX's CSV and JSON files, and its acl.conf.\nThe file is imported as a whole, or not at all. Users and roles that it does not\nmention stay as they are.",
+		Args: append([]admin.Arg{
 			{Name: "source", Secret: true, Doc: "the content of the file; with @FILE lunemq-admin reads it"},
 			{Name: "path", Doc: "instead of source, the path of a file that the broker reads; for files above 30 MB"},
-			{Name: "type", Doc: "passwd, acl, mosquitto-acl or dynamic-security; by default it is detected, and an ACL file has the meaning of acl.format"}},
+			{Name: "type", Doc: "passwd, acl, mosquitto-acl, dynamic-security, emqx-users or emqx-acl; by default it is detected, and an ACL file has the meaning of acl.format"}}, emqxArgs...),
 		Flags: []admin.Flag{{Name: "replace", Doc: "overwrite passwords, users, groups and roles that differ from the file"}},
 		SocketOnly: func(c *admin.Call) string {
 			if _, given := c.Args["path"]; given {
@@ -233,9 +298,13 @@ func (p *plugin) runImport(ctx context.Context, c *admin.Call) (admin.Result, er
 	case "acl", "mosquitto-acl":
 		x, err = readACL(path, text, fileType != "acl")
 	case "dynamic-security":
-		x, err = readDynamicSecurity(path, text)
+		x, err = readDynamicSecurity(path, text, false)
+	case "emqx-users":
+		x, err = readEMQXUsers(path, text, c)
+	case "emqx-acl":
+		x, err = readEMQXACL(path, text, limited(c.Arg("mountpoint")))
 	default:
-		return nil, usageError("type", fmt.Errorf("%q is not passwd, acl, mosquitto-acl or dynamic-security", fileType))
+		return nil, usageError("type", fmt.Errorf("%q is not passwd, acl, mosquitto-acl, dynamic-security, emqx-users or emqx-acl", fileType))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w\nnothing was imported; the file was read as type=%s", err, fileType)
@@ -243,8 +312,19 @@ func (p *plugin) runImport(ctx context.Context, c *admin.Call) (admin.Result, er
 	return p.change(ctx, c, x.String(), func(e editor) error { return x.store(e, c.Bool("replace", false)) })
 }
 
+// The beginnings of EMQX's files.
+var (
+	emqxACLStart   = regexp.MustCompile(`^\x{feff}?(\s|%.*\n)*\{\s*(allow|deny)\b`)
+	emqxUsersStart = regexp.MustCompile(`^\x{feff}?\s*(\[\s*[{\]]|[\w", ]*\buser_id\b[\w", ]*(\r?\n|$))`)
+)
+
 // detect returns the type of a file by its first line.
 func detect(text string, cfg *conf.Result) string {
+	if emqxACLStart.MatchString(text) {
+		return "emqx-acl"
+	} else if emqxUsersStart.MatchString(text) {
+		return "emqx-users"
+	}
 	for _, line := range watched.Lines(text) {
 		words := strings.Fields(line)
 		switch format, _ := cfg.Get("acl.format"); {
@@ -302,7 +382,7 @@ func (p *plugin) awaitImport(ctx context.Context) {
 }
 
 func (p *plugin) importOnce(ctx context.Context, path string) error {
-	x, readErr := readDynamicSecurityFile(path)
+	x, readErr := readDynamicSecurityFile(p.host.Load().ActiveConfig(), path)
 	first := false
 	_, err := p.update(ctx, "", func(e editor) error {
 		_, done := e.tx.Get(keyImported)
@@ -321,28 +401,63 @@ func (p *plugin) importOnce(ctx context.Context, path string) error {
 	return err
 }
 
-func readDynamicSecurityFile(path string) (*imported, error) {
+func replacesMosquitto(cfg *conf.Result) bool { return broker.Core(cfg).Compatibility == "mosquitto" }
+
+func readDynamicSecurityFile(cfg *conf.Result, path string) (*imported, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
-	return readDynamicSecurity(path, string(data))
+	return readDynamicSecurity(path, string(data), replacesMosquitto(cfg))
 }
 
-// Warnings implements broker.Warner. A problem of the file is no error, since it is not needed after its import.
-func (*plugin) Warnings(cfg *conf.Result) []conf.Problem {
-	const setting = "users.dynamic_security_file"
+// examineFile reads users.dynamic_security_file, if it is set. The error is a *value.SettingError.
+func examineFile(cfg *conf.Result) (notes []conf.Problem, missing bool, err error) {
 	path := conf.Section[Config](cfg).File
 	if path == "" {
+		return nil, false, nil
+	}
+	x, err := readDynamicSecurityFile(cfg, path)
+	if err != nil {
+		return nil, errors.Is(err, fs.ErrNotExist), &value.SettingError{Setting: "users.dynamic_security_file", Err: err}
+	}
+	return x.notes, false, nil
+}
+
+// checkBeforeImport keeps a configuration of Mosquitto from running without the restrictions in its file. A missing file
+// is left to the alarm, since another node may have imported it.
+func checkBeforeImport(host *broker.Host) error {
+	if _, done := host.Shared(pluginName).Get(keyImported); done || !replacesMosquitto(host.Config()) {
 		return nil
 	}
-	_, err := readDynamicSecurityFile(path)
-	if err == nil {
-		return nil
+	if _, missing, err := examineFile(host.Config()); !missing {
+		return err
 	}
-	problems := cfg.Explain(&value.SettingError{Setting: setting, Err: err})
-	for i := range problems {
-		problems[i].Severity, problems[i].Remedy = conf.Warning, "fix the file, or remove the setting if the file has been imported"
+	return nil
+}
+
+// hasRun reports whether a broker has used data_dir, and so may have imported the file.
+func hasRun(cfg *conf.Result) bool {
+	_, err := os.Stat(filepath.Join(broker.Core(cfg).DataDir, datadir.LockFile))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// Check implements broker.Checker.
+func (*plugin) Check(cfg *conf.Result) []error {
+	if _, missing, err := examineFile(cfg); err != nil && !(missing && hasRun(cfg)) {
+		return []error{err}
 	}
-	return problems
+	return nil
+}
+
+// Warnings implements broker.Warner.
+func (*plugin) Warnings(cfg *conf.Result) []conf.Problem {
+	notes, missing, err := examineFile(cfg)
+	if missing && hasRun(cfg) {
+		for _, p := range cfg.Explain(err) {
+			p.Severity, p.Remedy = conf.Warning, "remove the setting if the file has been imported"
+			notes = append(notes, p)
+		}
+	}
+	return notes
 }

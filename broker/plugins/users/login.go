@@ -1,6 +1,7 @@
 package users
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,15 +31,18 @@ func (p *plugin) newCredentials(password string) (credentials, error) {
 	return c, err
 }
 
-// proofOf returns the hook.Verdict.Proof for a hash, which may be the zero one.
-func proofOf(h *pwhash.Hash) uint64 { return h.Proof()&^3 | 4 }
+// ownProof marks a hook.Verdict.Proof as one of this plugin.
+func ownProof(n uint64) uint64 { return n&^3 | 4 }
 
 func (c credentials) proof() uint64 {
+	if c.Proof != 0 {
+		return c.Proof
+	}
 	var h pwhash.Hash
 	if c.hash != "" {
-		h, _ = pwhash.Parse(c.hash) // it was checked before it was stored
+		h, _ = pwhash.ParseStored(c.hash) // it was checked before it was stored
 	}
-	return proofOf(&h)
+	return ownProof(h.Proof())
 }
 
 // authenticatedHere reports whether this plugin has accepted a client.
@@ -98,6 +102,14 @@ func badCredentials(name, reason string) hook.Verdict {
 //
 // Neither the reason code nor the duration of a refusal reveals which users exist.
 func (p *plugin) AuthOnRegister(ctx context.Context, r *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	return p.register(ctx, r, true)
+}
+
+func (d dryRun) AuthOnRegister(ctx context.Context, r *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	return d.register(ctx, r, false)
+}
+
+func (p *plugin) register(ctx context.Context, r *hook.Register, upgrades bool) (hook.Verdict, *hook.RegisterResult) {
 	if login, ok := r.AuthState.(*scramLogin); ok {
 		return p.registerSCRAM(login, r)
 	}
@@ -116,7 +128,11 @@ func (p *plugin) AuthOnRegister(ctx context.Context, r *hook.Register) (hook.Ver
 	r.Vouch(u.login())
 	switch {
 	case u.hash != "":
-		return p.checkPassword(s, c.Username, u, r), nil
+		v := p.checkPassword(s, c.Username, u, r)
+		if v.Decision == hook.OK && upgrades {
+			p.requestUpgrade(u, r)
+		}
+		return v, nil
 	case record != "" && c.Proven:
 		return u.admit(c.Username, c, u.proof(), "the listener has proven the name, and the user has no password"), nil
 	case s.counts[c.Key.Mountpoint].users == 0:
@@ -139,14 +155,14 @@ func (p *plugin) checkPassword(s *snapshot, name string, u *user, r *hook.Regist
 	if r.Password == nil { // a later plugin must not give the user's roles to a client that only knows the name
 		return hook.Verdict{Decision: hook.Deny, File: "user " + name, Reason: "the client sent no password"}
 	}
-	h, _ := pwhash.Parse(u.hash) // it was checked before it was stored
+	h, _ := pwhash.ParseStored(u.hash) // it was checked before it was stored
 	switch right, gone := p.checker.Check(&h, s.slowest(r.Client.Key.Mountpoint), r); {
 	case gone:
 		return hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: "the client disconnected before its password was checked"}
 	case !right:
 		return badCredentials(name, fmt.Sprintf("wrong password for user %q", name))
 	}
-	return u.admit(name, r.Client, proofOf(&h), "the password is correct")
+	return u.admit(name, r.Client, cmp.Or(u.Proof, ownProof(h.Proof())), "the password is correct")
 }
 
 // admit implements hook.Plugin.Admit. It applies the restrictions of a user to clients that have proven its name by a

@@ -18,7 +18,7 @@ func recordCost(key, value string) (mountpoint string, bytes int64) {
 		return mountpoint, 96 + max(size, 512)
 	}
 	// A filter is in the record, in the trie and in its outcome. Each rule and each reference has a priority.
-	return mountpoint, 512 + 3*size + 128*int64(strings.Count(value, `"prio":`))
+	return mountpoint, 512 + 3*size + 128*int64(strings.Count(value, `"prio":`)+strings.Count(value, `"kind":`))
 }
 
 // importCost estimates the bytes of memory that the import of a file needs until it is stored.
@@ -27,6 +27,10 @@ func importCost(fileType, text string) int64 {
 	switch fileType {
 	case "dynamic-security":
 		return jsonCost(text)
+	case "emqx-users":
+		return jsonCost(text) + 1024*lines
+	case "emqx-acl":
+		return 16*admin.EscapedLen(text) + 2048*int64(strings.Count(text, ","))
 	case "passwd":
 		return 4*admin.EscapedLen(text) + 512*lines
 	}
@@ -54,7 +58,7 @@ func (p *plugin) checkHashMemory(ctx context.Context, tx *shared.Tx) error {
 			continue
 		}
 		hash := decodeUser(c.New).hash
-		if h, _ := pwhash.Parse(hash); int64(h.Memory()) > most && !strings.Contains(c.Old, hash) {
+		if h, _ := pwhash.ParseStored(hash); int64(h.Memory()) > most && !strings.Contains(c.Old, hash) {
 			return fmt.Errorf("the hash of the user %q needs more than %d KiB to check; set the password instead, or raise memory_limit", name, most)
 		}
 	}

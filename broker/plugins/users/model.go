@@ -138,10 +138,12 @@ func (t texts) String() string {
 	return strings.Join(parts, ": ")
 }
 
-// credentials are what is stored of a password. Both are "" for a user without one.
+// credentials are what is stored of a password. They are empty for a user without one.
 type credentials struct {
-	hash  string // see pwhash.Parse
+	hash  string // see pwhash.ParseStored
 	scram string // see newVerifier; "" if only the hash is known
+	// Proof identifies a password whose hash may be replaced, so that its clients stay connected. 0 = the hash does.
+	Proof uint64 `json:"proof,omitempty"`
 }
 
 // user is stored as its hash, U+0000, its verifier, U+0000 and JSON, so that the first two need no decoding.
@@ -186,6 +188,9 @@ type role struct {
 	texts
 	Rules       []rule `json:"rules,omitempty"`        // by action, then by priority, then as added
 	NoWildcards bool   `json:"no_wildcards,omitempty"` // subscriptions with wildcards are refused
+	// Only is set in a role from EMQX's acl.conf, and selects the clients that it applies to. As there, its literal rules
+	// ignore share names, and in its deny rules the value of a placeholder may span levels.
+	Only *selector `json:"only,omitempty"`
 }
 
 // action is what a rule is about. The numbers are stored.

@@ -27,7 +27,7 @@ type Config struct {
 
 // Plugin returns the plugin users.
 func Plugin() broker.Plugin {
-	p := &plugin{reviewer: reviewer{pending: map[string]*revocation{}}}
+	p := &plugin{reviewer: reviewer{pending: map[string]*revocation{}}, upgrades: make(chan *upgrade, maxUpgrades)}
 	p.current.Store(new(snapshot))
 	return p
 }
@@ -41,6 +41,7 @@ type plugin struct {
 	current atomic.Pointer[snapshot]
 
 	checker    pwhash.Checker
+	upgrades   chan *upgrade
 	reviewer   reviewer
 	requesting sync.Map // the *hook.Client of each request whose reply may not have been sent
 	// importing is closed after the first attempt to import users.dynamic_security_file; nil = nothing waits.
@@ -60,6 +61,9 @@ func (*plugin) Settings() []any        { return []any{&Config{}} }
 func (*plugin) DefaultPriority() int { return 100 }
 
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
+	if err := checkBeforeImport(host); err != nil {
+		return err
+	}
 	p.host.Store(host)
 	p.meter.Store(host.MeterRecords(ctx, pluginName, 8, recordCost))
 	records := host.Shared(pluginName)
@@ -75,6 +79,7 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	})
 	records.Watch(ctx, func(e shared.Event) { f.changed(ctx, e) })
 	p.running.Store(true)
+	host.Go(func() { p.runUpgrades(ctx) })
 	p.startImport(ctx, host)
 	return nil
 }

@@ -20,6 +20,7 @@ type compiledRole struct {
 	denies      bool      // it may refuse to publish or subscribe
 	filters     bool      // withheld is not empty
 	noWildcards *outcome  // the refusal of subscriptions with wildcards; nil = they are allowed
+	only        matcher   // see role.Only; nil = all clients
 }
 
 // kind and overridingKind select the rules for an action in compiledRole.rules.
@@ -64,6 +65,9 @@ func compile(name string, r *role) *compiledRole {
 	if r.NoWildcards {
 		c.noWildcards = &outcome{hook.Deny, source, "the role does not allow subscriptions with wildcards"}
 	}
+	if r.Only != nil {
+		c.only = r.Only.compile()
+	}
 	var withheld []acl.Entry
 	entries := make([]acl.Entry, 0, len(r.Rules))
 	for _, x := range r.Rules {
@@ -76,6 +80,8 @@ func compile(name string, r *role) *compiledRole {
 			e.Syntax, e.Kinds = acl.Literal, (x.Action + 1).kind()
 		} else if x.Priority == overriding {
 			e.Kinds, c.overrides = e.Kinds|x.Action.overridingKind(), true
+		} else if r.Only != nil && !x.Allow && !strings.HasPrefix(x.Filter, anyShare) { // match also tries the filter alone
+			e.Syntax = acl.MosquittoDeny
 		}
 		if !x.Allow && x.Action == receive {
 			withheld = append(withheld, e)
@@ -87,6 +93,16 @@ func compile(name string, r *role) *compiledRole {
 	}
 	c.rules, c.withheld, c.filters = acl.Compile(entries), acl.Compile(withheld), len(withheld) > 0
 	return c
+}
+
+// match returns the rank of the first rule about a topic name or a filter as it was sent.
+func (r *compiledRole) match(q *acl.Query, a action, sent string) int32 {
+	rank := r.rules.Covering(q, a.kind(), sent)
+	if r.only != nil && a == subscribePattern && strings.HasPrefix(sent, acl.SharePrefix) {
+		_, filter, _ := topic.Split(sent)
+		rank = min(rank, r.rules.Covering(q, a.kind(), filter))
+	}
+	return rank
 }
 
 // outcome returns the outcome for the result of a lookup other than acl.NoMatch.
@@ -183,7 +199,7 @@ func (s *snapshot) newPolicy(c *hook.Client, record string) policy {
 func (p policy) addRoles(added map[*compiledRole]bool, names []string) {
 	for _, name := range names {
 		switch r := p.realm.roles[name]; {
-		case r == nil || added[r]:
+		case r == nil || added[r] || r.only != nil && !r.only(&p.id):
 		case len(p.roles) == maxClientRoles && limited(p.id.Mountpoint):
 			p.excessive = true
 			return
@@ -246,7 +262,7 @@ func (p policy) decide(a action, topic string, c *conditions) *outcome {
 		if wildcards && r.noWildcards != nil {
 			return r.noWildcards
 		}
-		if rank := r.rules.Covering(&q, a.kind(), topic); rank != acl.NoMatch {
+		if rank := r.match(&q, a, topic); rank != acl.NoMatch {
 			return r.outcome(rank)
 		}
 	}

@@ -147,7 +147,7 @@ func (s *snapshot) countUser(mountpoint, record string, n int) {
 	key := hashParameters(c.hash)
 	use, known := s.hashes[mountpoint][key]
 	if !known {
-		use.example, _ = pwhash.Parse(c.hash) // it was checked before it was stored
+		use.example, _ = pwhash.ParseStored(c.hash) // it was checked before it was stored
 	}
 	if use.users += n; use.users > 0 {
 		s.hashes[mountpoint][key] = use

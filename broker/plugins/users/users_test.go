@@ -317,8 +317,8 @@ func TestBadInput(t *testing.T) {
 		"user import path=" + file(t, "a:secret\n"):   ":1",
 		"user import path=" + file(t, "topic a/%u\n"): "placeholder",
 		"user import path=" + file(t, "{\n\n,"):       ":3: invalid character",
-		"user import path=" + file(t, `{"roles":[{"rolename":"x"}],"clients":[{"username":"b","roles":[{"rolename":"typo"}]}]}`): `user "b": role "typo" does not exist`,
-		"user import path=" + file(t, `{"roles":[{"rolename":"x","acls":[{"acltype":"send","topic":"a"}]}]}`):                    `roles[0] ("x"): Unknown acltype`,
+		"user import path=" + file(t, `{"clients":[{"username":"b"},{"username":"b","disabled":true}]}`): `:1: user "b" is also in line 1`,
+		"user import path=" + file(t, `{"roles":{}}`):                                                    "roles is not an array",
 	} {
 		r.says(line, want, "!secret")
 	}

@@ -8,7 +8,7 @@ import { address, args, changeColumn, Listing, mainButton, rowButton } from "./l
 
 export const title = "Access";
 
-const logins = { none: "no password", password: "password", "password,scram": "password, SCRAM" };
+const logins = { none: "no password", password: "password", "password,scram": "password, SCRAM", "password,weak": "password, weak hash" };
 const noUsers = "There are no users here yet. Users of a password file are not listed; lunemq-admin user import adds them.";
 
 export function open(place, parameters, signal) {

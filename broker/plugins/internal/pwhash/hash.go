@@ -25,6 +25,7 @@ type Hash struct {
 	passes     uint8  // of Argon2id over its memory
 	lanes      uint8
 	size       uint8 // bytes of sum in use
+	emqx       *EMQX // nil = another kind
 	salt       []byte
 	sum        [sha512.Size]byte
 }
@@ -69,6 +70,9 @@ func (h *Hash) Weak() bool { return h.memory*uint32(h.passes) < newMemory*newPas
 
 // Matches reports whether h is the hash of password. Its duration does not depend on the result.
 func (h *Hash) Matches(password []byte) bool {
+	if h.emqx != nil {
+		return subtle.ConstantTimeCompare(h.emqx.sum(h, password), h.sum[:h.size]) == 1
+	}
 	sum := h.of(password)
 	return subtle.ConstantTimeCompare(sum[:], h.sum[:]) == 1
 }
