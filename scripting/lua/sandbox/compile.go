@@ -32,6 +32,7 @@ type Program struct {
 	formulas  []*formula
 	mentions  map[string]bool // global names read, and names of fields
 	names     map[string]bool // constant strings
+	spaced    []string        // the constants that have a space, see provenance
 	source    string
 }
 
@@ -112,6 +113,7 @@ func (p *Program) addFunctions(f *lua.FunctionProto) {
 	f.Code, f.Constants, f.FunctionPrototypes = slices.Clone(f.Code), slices.Clone(f.Constants), slices.Clone(f.FunctionPrototypes)
 	f.DbgSourcePositions, f.DbgCalls = slices.Clone(f.DbgSourcePositions), append([]lua.DbgCall(nil), f.DbgCalls...)
 	p.functions = append(p.functions, f)
+	p.noteSpaced(f.Constants)
 	for _, inner := range f.FunctionPrototypes {
 		p.addFunctions(inner)
 	}

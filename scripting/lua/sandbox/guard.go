@@ -101,7 +101,15 @@ func (s guardLib) concat(L *lua.LState) int {
 	if len(buf) >= minAppend {
 		s.lastConcat = buf
 	}
-	L.Push(lua.LString(unsafe.String(unsafe.SliceData(buf), len(buf))))
+	result := unsafe.String(unsafe.SliceData(buf), len(buf))
+	if s.provenance.active() {
+		joined := joining{provenance: &s.provenance}
+		for i := 1; i <= n; i++ {
+			joined.add(Text(L.Get(i)))
+		}
+		joined.end(result)
+	}
+	L.Push(lua.LString(result))
 	return 1
 }
 

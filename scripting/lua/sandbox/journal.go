@@ -86,6 +86,7 @@ func (j *journal) addTo(w *walker) {
 // Freeze ends the loading. Each call then finds the current state, because Reset restores it.
 // States that keep the changes of calls use Keep instead.
 func (s *State) Freeze() {
+	s.provenance.endLoad()
 	j := journal{old: map[*lua.LTable]struct{}{}, functions: map[*lua.LFunction]*lua.LTable{}, threads: s.journal.threads,
 		typeMetas: s.typeMetas, snapshots: map[*lua.LTable]*lua.LTable{}, metas: map[*lua.LTable]lua.LValue{}}
 	boxes := map[*lua.LTable]lua.LValue{}
@@ -161,6 +162,7 @@ func (s *State) Reset() (ok bool) {
 	s.account.release()
 	s.lazyTables.reset()
 	s.objects.reset()
+	s.provenance.reset()
 	s.nested, s.lastConcat = 0, nil
 	if s.keeps {
 		return !s.tainted && s.withinLiveLimit()

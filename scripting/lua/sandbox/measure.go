@@ -177,6 +177,7 @@ const measureInterval = 1 << 20
 // bytes, 0 = no limit. roots are passed to Root, except nil.
 func (s *State) Keep(maxLive int64, roots ...*lua.LFunction) {
 	s.keeps, s.maxLive = true, maxLive
+	s.provenance.endLoad()
 	for _, fn := range roots {
 		if fn != nil {
 			s.Root(fn)

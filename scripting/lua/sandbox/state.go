@@ -40,6 +40,7 @@ type State struct {
 	account      *account
 	journal      journal
 	lazyTables   lazyTables
+	provenance   provenance
 	loading      []string                    // modules that are being loaded
 	loaded       *lua.LTable                 // package.loaded
 	preload      *lua.LTable                 // package.preload
@@ -135,6 +136,7 @@ func (s *State) addProgram(p *Program) {
 	if !s.programs[p] {
 		s.programs[p] = true
 		s.lazyTables.addConstants(p.names)
+		s.provenance.addProgram(p)
 	}
 }
 

@@ -186,7 +186,7 @@ func (s stringLib) format(L *lua.LState) int {
 		s.Charge(L, 2*len(v)) // for the growing builder
 		b.WriteString(v)
 	}
-	arg := 1
+	arg, joined := 1, joining{provenance: &s.provenance}
 	for i := 0; i < len(text); i++ {
 		if text[i] != '%' {
 			j := strings.IndexByte(text[i:], '%')
@@ -194,11 +194,13 @@ func (s stringLib) format(L *lua.LState) int {
 				j = len(text) - i
 			}
 			write(text[i : i+j])
+			joined.addFormat(text, text[i:i+j])
 			i += j - 1
 			continue
 		}
 		if i+1 < len(text) && text[i+1] == '%' {
 			write("%")
+			joined.add("%")
 			i++
 			continue
 		}
@@ -207,8 +209,10 @@ func (s stringLib) format(L *lua.LState) int {
 		var part string
 		s.holding(b.Cap(), func() { part = formatOne(L, spec, verb, arg) })
 		write(part)
+		joined.add(part)
 		i = end
 	}
+	joined.end(b.String())
 	s.Charge(L, costString)
 	L.Push(lua.LString(b.String()))
 	return 1

@@ -76,6 +76,7 @@ func (s tableLib) tableConcat(L *lua.LState) int {
 	t, sep := L.CheckTable(1), optString(L, 2)
 	i, j := optInt(L, 3, 1), optInt(L, 4, t.Len())
 	var b strings.Builder
+	joined := joining{provenance: &s.provenance}
 	for k := i; k <= j; k++ {
 		v := Item(t, k)
 		if !lua.LVCanConvToString(v) {
@@ -86,9 +87,14 @@ func (s tableLib) tableConcat(L *lua.LState) int {
 		s.Charge(L, 2*(len(sep)+len(text))) // for the growing builder
 		if k > i {
 			b.WriteString(sep)
+			if sep != "" {
+				joined.add(sep)
+			}
 		}
 		b.WriteString(text)
+		joined.add(text)
 	}
+	joined.end(b.String())
 	s.Charge(L, costString)
 	L.Push(lua.LString(b.String()))
 	return 1

@@ -12,4 +12,5 @@ type Config struct {
 	Password value.Secret `key:"script.redis.password" reload:"live" doc:"Password for Redis; empty = none."`
 	Database int          `key:"script.redis.database" default:"0" range:"0..1000000" reload:"live" doc:"Number of the database."`
 	PoolSize int          `key:"script.redis.pool_size" default:"5" range:"1..10000" reload:"live" doc:"Maximum number of connections in a pool."`
+	Split    bool         `key:"script.redis.split_commands" default:"off" vernemq:"on" reload:"live" doc:"Accept Redis commands that a script builds with .., string.format or table.concat. They are split only at the spaces that are in the source of the script, so data cannot add arguments. off: such a command can have one argument."`
 }

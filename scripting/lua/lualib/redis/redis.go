@@ -113,14 +113,27 @@ var unary = []string{"decr", "del", "dump", "exists", "expiretime", "get", "getd
 // costWord is the memory for a command of short words, in bytes for each byte of the command.
 const costWord = 24
 
-func (d *Database) cmd(L *lua.LState, s *sandbox.State) int {
+// arguments returns those in the command string of a call.
+func (d *Database) arguments(L *lua.LState, s *sandbox.State) (args []any, err error) {
 	command := lua.LVAsString(L.Get(2))
-	literal := s.Mentions(command)
 	s.Charge(L, len(command))
+	if d.config.Load().Split || s.Global("compatibility") == lua.LString("vernemq") {
+		if words := s.Words(command); len(words) > 0 && !strings.Contains(words[0], " ") {
+			for _, w := range words {
+				args = flatten(L, s, args, w)
+			}
+			return args, nil
+		}
+	}
+	literal := s.Mentions(command)
 	if literal || !strings.Contains(command, " ") { // split may return a list of short words
 		s.Charge(L, costWord*len(command))
 	}
-	args, err := split(command, literal, L.GetTop() > 2)
+	return split(command, literal, L.GetTop() > 2)
+}
+
+func (d *Database) cmd(L *lua.LState, s *sandbox.State) int {
+	args, err := d.arguments(L, s)
 	if err != nil {
 		L.RaiseError("redis.cmd: %s", err.Error())
 	}
