@@ -5,6 +5,7 @@ package mosquitto
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -245,13 +246,19 @@ func (g *generator) login() login {
 	return l
 }
 
+var windowOfOne = regexp.MustCompile(`max_inflight_messages +1\b`)
+
+// hasWindowOfOne reports whether Mosquitto may stall when a session changes its user, see
+// findings/mosquitto-stalls-after-forbidden-message.sh.
+func (g *generator) hasWindowOfOne() bool { return windowOfOne.MatchString(fmt.Sprint(g.files)) }
+
 func (g *generator) visitor(i int) *visitor {
 	v := &visitor{id: fmt.Sprint("c", i), version: pick(g, mqtt.V31, mqtt.V311, mqtt.V311, mqtt.V5, mqtt.V5), first: g.login(),
 		qos: pick[mqtt.QoS](g, 0, 1, 1, 2), late: pick(g, filters...)}
 	switch {
 	case g.chance(25):
 		v.again = &v.first
-		if g.chance(40) {
+		if g.chance(40) && !g.hasWindowOfOne() {
 			other := g.login()
 			v.again = &other
 		}

@@ -49,7 +49,7 @@ func TestVerneMQImage_Deployments(t *testing.T) {
 			src := conf.Sources{File: e2etest.Path("packaging", "image", "lunemq.conf"), Root: t.TempDir(), Env: []string{"DOCKER_IP_ADDRESS=10.1.2.3"}}
 			for path, text := range c.files {
 				path = filepath.Join(src.Root, path)
-				if e2etest.Mkdir(filepath.Dir(path)) != nil || os.WriteFile(path, []byte(text), 0o600) != nil {
+				if os.MkdirAll(filepath.Dir(path), 0o700) != nil || os.WriteFile(path, []byte(text), 0o600) != nil {
 					t.Fatal("cannot write", path)
 				}
 			}
