@@ -1046,7 +1046,7 @@ modules:
       - name: lmqBridgeDeadLettersTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.13
         type: gauge
-        help: "Messages in the dead-letter spool of a bridge, which the remote broker did not accept. The sum of all rows."
+        help: "Messages in the dead-letter spool of a bridge, which one of the brokers did not accept. The sum of all rows."
       - name: lmqBridgeErrorsTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.14
         type: counter
@@ -1150,7 +1150,7 @@ modules:
       - name: lmqBridgeDeadLetters
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.11.100.1.18
         type: gauge
-        help: "Messages in the dead-letter spool of a bridge, which the remote broker did not accept."
+        help: "Messages in the dead-letter spool of a bridge, which one of the brokers did not accept."
         indexes:
           - {labelname: lmqBridgeBridge, type: DisplayString}
       - name: lmqBridgeErrors
