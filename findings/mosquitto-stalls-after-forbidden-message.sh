@@ -17,7 +17,7 @@ for n in 1 10; do
 	for _ in $(seq 100); do [ -S $n ] || sleep 0.1; done
 	mosquitto_sub --unix $n -u a -i c -c -q 1 -t '#' -E
 	for topic in x y; do mosquitto_pub --unix $n -u a -q 1 -t $topic -m $topic; done
-	echo "$n: $(mosquitto_sub --unix $n -u b -i c -c -U other -C 1 -W 2 2>&1)" >>output
+	echo "$n: $(mosquitto_sub --unix $n -u b -i c -c -t other -C 1 -W 2 2>&1)" >>output
 	kill $!
 	wait
 done
