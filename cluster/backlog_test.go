@@ -428,7 +428,11 @@ func TestBacklog_RestartWhilePrepared(t *testing.T) {
 		converge(x.Nodes) // messages that arrive during a migration are copied with it
 		armed.Store(true)
 		x.c.Client = begin(t, x.Node(2), durable("c"))
-		<-decided
+		select {
+		case <-decided:
+		case <-time.After(time.Second):
+			t.Fatal("node 1 has kept no backlog")
+		}
 		x.Node(2).Kill()
 		part(x.Nodes, 1, 2)
 		x.Node(2).Start()

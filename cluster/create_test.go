@@ -88,3 +88,35 @@ func TestCreate_TwoNodes(t *testing.T) {
 		reconnect(t, x.Node(2), durable("other"))
 	})
 }
+
+// TestCreate_CleanStartFencesClaim: the claim of a dead node does not refuse a clean start.
+func TestCreate_CleanStartFencesClaim(t *testing.T) {
+	fourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *trap) {
+		converge(x)
+		x.Slow(50 * time.Millisecond)
+		created(t, x.Node(1))
+		part(x, 1, 2)
+		part(x, 1, 3)
+		part(x, 1, 4)
+		x.Node(1).Kill()
+		pass(time.Minute)
+		p := durable("c")
+		p.CleanStart = true
+		if _, ack := x.Node(3).TryConnect(p); ack == nil || ack.Code.IsError() {
+			t.Errorf("clean start with a quorum: %+v", ack)
+		}
+	})
+}
+
+// TestCreate_CleanStartInMinority: etcd is no quorum for a node that is cut off from a running majority.
+func TestCreate_CleanStartInMinority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 3)
+		couple(x, 1, 2)
+		isolate(x, 3)
+		p := durable("c")
+		p.CleanStart = true
+		unavailable(t, x.Node(3), p)
+		found(t, x.Node(2))
+	})
+}

@@ -88,7 +88,8 @@
 // After cluster.spill_after without an acknowledgement, the handoff queue takes over: it stores messages for another
 // node until that acknowledges them (package stream). A CONNECT waits for the client's coordinator and for the owner of
 // its session, or for a quorum if it begins a persistent one. It does not wait for the backlog of a session that migrates:
-// newer messages of QoS 1 and 2 wait for that. A SUBACK waits until the other nodes have the subscription, for
+// newer messages of QoS 1 and 2 wait for that, and SUBSCRIBE and UNSUBSCRIBE up to a second for the routes of the members.
+// A SUBACK waits until the other nodes have the subscription, for
 // cluster.spill_after at most. With replicas, a publisher also waits while its node has no lease, and the SUBACK of a
 // persistent session until the leases of silent or crashed nodes have expired. Nothing else waits for another node.
 //

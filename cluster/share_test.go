@@ -253,6 +253,7 @@ func TestShare_CrashBetweenPages(t *testing.T) {
 				node.Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "c"}, mqtt.AdministrativeAction, true)
 			} else {
 				x.Node(2).Connect(cleanStart)
+				quiesce() // or node 1 may take node 3 for the owner, and wait for it to rejoin
 				if err := x.Node(2).TakeOut(x.Node(3)); err != nil {
 					t.Fatal(err)
 				}

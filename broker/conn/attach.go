@@ -140,6 +140,9 @@ func (a *attachment) attach(now time.Time) {
 	a.conn.busy += 2 // undone by accept and resumeInput
 	a.conn.setupMu.Unlock()
 	a.reg.Ready = a.conn.resumeAfterWill
+	if await := a.reg.AwaitRoutes; await != nil {
+		a.conn.holdSubscriptions(await)
+	}
 	client, present, flush := a.conn.srv.Registry.Attach(now, a.reg, &b)
 	flush = sync.OnceFunc(flush)
 	defer func() {

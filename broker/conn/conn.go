@@ -79,6 +79,7 @@ type pendingWork struct {
 	stuck     time.Time          // when the socket stopped being writable
 	unwritten []unwritten        // oldest first
 	parked    parkedInput
+	routes    routeState
 	// reservation is that of the next packet of the input; nil = none.
 	reservation *reservation
 	charged     int64   // bytes in Server.queues
@@ -97,7 +98,7 @@ func (c *Conn) ensurePending() *pendingWork {
 func (c *Conn) releasePending() {
 	if x := c.pending; x != nil && x.outbox == nil && x.changes == nil && x.jobs == nil && x.live == nil && x.feeds == nil &&
 		x.idle == nil && x.throttled.IsZero() && x.stuck.IsZero() && x.ending == nil && x.reservation == nil && x.charged == 0 &&
-		len(x.unwritten) == 0 && x.parked.bytes == 0 {
+		len(x.unwritten) == 0 && x.parked.bytes == 0 && x.routes == routesReady {
 		c.pending = nil
 	}
 }

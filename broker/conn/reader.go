@@ -85,7 +85,8 @@ func (in *reader) take(now time.Time, p []byte) (n int, ev session.Event, stoppe
 	cl := in.conn.lock()
 	defer in.conn.unlock(cl)
 	for n < len(p) && !in.conn.ended && ev.Kind == session.None {
-		if stopped = in.conn.inputPaused() || in.awaitsGate(p[n]) || in.batchFull() || in.conn.awaitsTenantCommits(now, p[n]); stopped {
+		if stopped = in.conn.inputPaused() || in.awaitsGate(p[n]) || in.batchFull() || in.conn.awaitsTenantCommits(now, p[n]) ||
+			in.conn.awaitsRoutes(p[n]); stopped {
 			break
 		}
 		typ := packet.Type(p[n] >> 4)

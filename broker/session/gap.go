@@ -51,6 +51,13 @@ func (s *State) SetGap(g *Gap, messages, bytes int) {
 	l.drop = min(l.drop, l.count)
 }
 
+// WidenGap adds a missing message of a size in bytes to the Gap, which must exist.
+func (s *State) WidenGap(size int) {
+	l := s.backlog
+	l.count, l.bytes = l.count+1, l.bytes+size
+	l.gap.Messages, l.gap.Bytes = l.gap.Messages+1, l.gap.Bytes+size
+}
+
 // NoteShared notes that messages for a share group have arrived from the Gap.
 func (s *State) NoteShared() { ensure(&s.backlog).shared = true }
 

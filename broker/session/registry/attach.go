@@ -28,6 +28,9 @@ type Connection struct {
 	// Ready is called, perhaps by Attach, once the previous connections have
 	// processed their packets. New packets must not overtake those.
 	Ready func()
+	// AwaitRoutes, if the Coordinator has set it, calls then when messages from other nodes follow the session's subscriptions on this
+	// node. SUBSCRIBE and UNSUBSCRIBE wait for that.
+	AwaitRoutes func(then func())
 
 	reservation uint64         // order among the connections of the client, 0 = not reserved
 	session     *session.State // the session whose record Reserve has stored,
@@ -363,7 +366,7 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 		return
 	}
 	work.wentOffline, work.reason = true, mqtt.DropQueueFull
-	work.moved = c.st.Unsent(nil, b)
+	work.moved = c.Removing(c.st.Unsent(nil, b), b)
 	c.dropQoS0()
 	c.keepBacklog()
 	if l := c.st.Backlog(); l.Shared {

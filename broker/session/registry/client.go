@@ -141,7 +141,7 @@ func (c *Client) TakeUnsent(of *mqtt.Share, b *store.Batch) []mqtt.Queued {
 	if c.dead || c.online || c.migratingLocked() { // they migrate with the session
 		return nil
 	}
-	return c.st.Unsent(of, b)
+	return c.Removing(c.st.Unsent(of, b), b)
 }
 
 // Persistent reports whether QoS 1 and 2 messages for the client must be stored.
@@ -372,7 +372,7 @@ func (c *Client) redistributeUnsent(now time.Time) {
 	var b store.Batch
 	c.Lock()
 	if !c.online && !c.dead && !c.migratingLocked() {
-		work.moved = c.st.Unsent(nil, &b)
+		work.moved = c.Removing(c.st.Unsent(nil, &b), &b)
 	}
 	c.Unlock()
 	if len(work.moved) > 0 {

@@ -141,3 +141,19 @@ func (c *Client) setGap(g *session.Gap, messages, bytes int) {
 		c.reg.Metrics.DeliveriesHandedOver.Inc(-n)
 	}
 }
+
+// admitLate counts one more message for the gap, or returns why it must be dropped. Called with the lock held.
+func (c *Client) admitLate(now time.Time, m *mqtt.Message, d mqtt.Delivery) mqtt.DropReason {
+	if !c.st.HasGap() { // the session is just arriving
+		return mqtt.DropNone
+	}
+	admitted, full := c.admit(now, m.Size(), d)
+	if n, bytes := c.st.Queued(); full == mqtt.DropNone && !admitted && !c.queueLimits().Fits(n, bytes, m.Size()) {
+		full = mqtt.DropQueueFull
+	}
+	if full == mqtt.DropNone {
+		c.st.WidenGap(m.Size())
+		c.reg.Metrics.DeliveriesTakenOver.Inc(1)
+	}
+	return full
+}

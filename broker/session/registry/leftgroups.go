@@ -74,7 +74,7 @@ func (x *leftGroups) step() {
 	}
 	c.st.Each(x.note)
 	left := slices.DeleteFunc(slices.Collect(maps.Keys(x.groups)), c.st.InGroup)
-	unsent := c.st.UnsentOf(left, &b)
+	unsent := c.Removing(c.st.UnsentOf(left, &b), &b)
 	c.Unlock()
 	flush := r.HandOver(time.Now(), c, true, unsent, &b)
 	r.commit(&b, nil)

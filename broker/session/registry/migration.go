@@ -48,6 +48,17 @@ func (c *Client) migratingLocked() bool {
 	return c.arriving() || c.transit() != nil && c.transit().Busy()
 }
 
+// Removing is called with the lock held when b takes messages out of the session. A migration copies the queue from the store, so it
+// waits for that commit. Removing returns items.
+func (c *Client) Removing(items []mqtt.Queued, b *store.Batch) []mqtt.Queued {
+	if len(items) > 0 && c.reg.Coordinator != nil {
+		x := c.ensurePending()
+		x.removals.Add(1)
+		b.Then(func(error) { x.removals.Add(-1) })
+	}
+	return items
+}
+
 // acceptsDelivery reports whether the session accepts a delivery. Called with the lock held.
 func (c *Client) acceptsDelivery(m *mqtt.Message, d mqtt.Delivery) bool {
 	if c.pending == nil || c.dead || c.transit() == nil || c.transit().Counts(m, d) {
@@ -154,7 +165,7 @@ func (v Migrations) BeginDeparture(now time.Time, key mqtt.SessionKey, x Transit
 	}
 }
 
-// Stored waits until the store has all messages that a session has now, and returns the number of the last one. ok is
+// Stored waits until the store has exactly the messages that a session has now, and returns the number of the last one. ok is
 // false if there is no session, or if stop is closed before.
 func (v Migrations) Stored(key mqtt.SessionKey, stop <-chan struct{}) (upTo uint64, ok bool) {
 	for first := true; ; first = false {
@@ -164,7 +175,7 @@ func (v Migrations) Stored(key mqtt.SessionKey, stop <-chan struct{}) (upTo uint
 				upTo = c.st.Number()
 			}
 			if !c.arriving() {
-				ok = c.st.Stored(upTo)
+				ok = c.st.Stored(upTo) && (c.pending == nil || c.pending.removals.Load() == 0)
 				return
 			}
 			a := c.pending.arriving
@@ -357,9 +368,11 @@ func (v Migrations) CancelArrival(key mqtt.SessionKey, b *store.Batch) {
 // lock held; wanted says whether a subscription matches. It returns the client if that needs a flush. found
 // is false if there is no session.
 //
+// If counts returns a function late, the message belongs into the session's gap. late is called to store it, if the limits permit.
+//
 // Spec: MQTT 5.0 §3.3.4.
 func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt.Message, d mqtt.Delivery, b *store.Batch,
-	counts func(wanted bool) bool) (flush *Client, found bool) {
+	counts func(wanted bool) (is bool, late func())) (flush *Client, found bool) {
 	var to *Client
 	var ids []uint32
 	var outcomes []outcome
@@ -371,7 +384,17 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 				ids = append(ids, sub.ID)
 			}
 		}
-		if found = true; !counts(wanted) {
+		is, late := counts(wanted)
+		if found = true; !is {
+			return
+		}
+		if late != nil {
+			if why := c.admitLate(now, m, d); why == mqtt.DropNone {
+				late()
+			} else {
+				v.r.Metrics.DeliveriesMade.Inc(1)
+				to, ids, outcomes = c, []uint32{d.SubscriptionID}, []outcome{{refused, m, why}}
+			}
 			return
 		}
 		slices.Sort(ids)

@@ -1,5 +1,7 @@
 package registry
 
+import "sync/atomic"
+
 // pendingWork holds state that most clients need only briefly. Guarded by the client's lock.
 type pendingWork struct {
 	passed    []func()  // flushes of clients that got messages after the session's end
@@ -9,6 +11,8 @@ type pendingWork struct {
 	withdrawn bool      // the session is about to end, and its subscriptions must stay out of the routing table
 	ending    bool      // the session has ended before its routes were held, and that may not be committed
 	arriving  *arriving // the older part of the queue is still being transferred
+
+	removals atomic.Int32 // batches of Removing that are not committed; their callbacks do not take the lock
 }
 
 // ensurePending returns c.pending, which it allocates if necessary.
@@ -21,7 +25,8 @@ func (c *Client) ensurePending() *pendingWork {
 
 // releasePending drops c.pending if it is empty.
 func (c *Client) releasePending() {
-	if x := c.pending; x != nil && len(x.passed)+len(x.busy) == 0 && x.transit == nil && x.arriving == nil && !x.withdrawn && !x.ending {
+	if x := c.pending; x != nil && len(x.passed)+len(x.busy) == 0 && x.transit == nil && x.arriving == nil && !x.withdrawn && !x.ending &&
+		x.removals.Load() == 0 {
 		c.pending = nil
 	}
 }

@@ -62,7 +62,7 @@ func (c *Client) take(page []QueuedMessage, b *store.Batch) (items []mqtt.Queued
 		}
 	}
 	items = c.st.Remove(func(it mqtt.Queued) bool { return chosen[idOf(&it)] }, b)
-	return append(items, c.st.RemoveStored(stored, b)...), nil
+	return c.Removing(append(items, c.st.RemoveStored(stored, b)...), b), nil
 }
 
 // commitRemoval commits b, which removes items from the session, and waits for the result.

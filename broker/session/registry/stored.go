@@ -269,7 +269,7 @@ func (c *Client) passPage(page []mqtt.Queued, share mqtt.Share, permanently bool
 	if !c.mayPassOn(permanently) {
 		items = nil
 	} else {
-		items = c.st.RemoveStored(items, &b)
+		items = c.Removing(c.st.RemoveStored(items, &b), &b)
 	}
 	c.Unlock()
 	if len(items) == 0 {

@@ -155,7 +155,11 @@ func (w *writer) addMessage(b *link.Batch, now time.Time, x *item) {
 		return
 	}
 	m := x.Message.m
-	w.head = appendMessage(w.head[:0], now, m, &x.Message.d, &w.lastID)
+	var publisher string
+	if x.Seq != 0 && w.p.node.NamesPublishers() && m.Publisher.Mountpoint == m.Mountpoint {
+		publisher = m.Publisher.ClientID
+	}
+	w.head = appendMessage(w.head[:0], now, m, &x.Message.d, publisher, &w.lastID)
 	if x.Seq != 0 {
 		b.AddNumbered(link.Publish1+link.Kind(x.Class), x.Seq, w.head, m.Payload)
 		return
@@ -172,7 +176,7 @@ func (w *writer) addBurst(b *link.Batch, now time.Time, x *outgoing) {
 	w.buffers = append(w.buffers, run.buffer)
 	w.p.node.Metrics.DeliveriesHandedOver.Inc(int64(run.Count))
 	m.ID = run.ID
-	w.head = appendMessage(format.AppendFlag(w.head[:0], run.V5), now, &m, &x.d, &w.lastID)
+	w.head = appendMessage(format.AppendFlag(w.head[:0], run.V5), now, &m, &x.d, "", &w.lastID)
 	w.lastID += uint64(run.Count - 1)
 	b.Add(link.Burst, w.head, run.Packets)
 }

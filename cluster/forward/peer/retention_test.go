@@ -23,7 +23,7 @@ func TestWriter_FreesLargeBuffers(t *testing.T) {
 
 func TestParseMessage_PartsAreSeparate(t *testing.T) {
 	m := &mqtt.Message{Topic: "a", Properties: make([]byte, 1<<20)}
-	frame := append(appendMessage(nil, time.Time{}, m, &mqtt.Delivery{}, new(uint64)), make([]byte, 100)...)
+	frame := append(appendMessage(nil, time.Time{}, m, &mqtt.Delivery{}, "", new(uint64)), make([]byte, 100)...)
 	x, err := parseMessage(time.Time{}, frame, new(uint64), "")
 	if err != nil {
 		t.Fatal(err)

@@ -50,13 +50,13 @@ const (
 	wireShare
 	wireMountpoint
 	wireProperties
-	wireHops // other nodes have forwarded it
+	wireHops // other nodes have forwarded it, or it names its publisher
 )
 
 // appendMessage appends the part of a message before its payload. It replaces last, the ID of the message before.
 //
-//	flags 1 | ID minus last | [ms to live] | topic | [mountpoint] | [share name, filter] | [hops] | [properties]
-func appendMessage(b []byte, now time.Time, m *mqtt.Message, d *mqtt.Delivery, last *uint64) []byte {
+//	flags 1 | ID minus last | [ms to live] | topic | [mountpoint] | [share name, filter] | [hops, client identifier] | [properties]
+func appendMessage(b []byte, now time.Time, m *mqtt.Message, d *mqtt.Delivery, publisher string, last *uint64) []byte {
 	flags := byte(d.QoS)
 	set := func(is bool, bit byte) {
 		if is {
@@ -68,7 +68,7 @@ func appendMessage(b []byte, now time.Time, m *mqtt.Message, d *mqtt.Delivery, l
 	set(d.Share != nil, wireShare)
 	set(m.Mountpoint != "", wireMountpoint)
 	set(len(m.Properties) > 0, wireProperties)
-	set(d.SubscriptionID != 0, wireHops)
+	set(d.SubscriptionID != 0 || publisher != "", wireHops)
 	b = binary.AppendVarint(append(b, flags), int64(m.ID-*last))
 	*last = m.ID
 	if flags&wireExpires != 0 {
@@ -82,7 +82,7 @@ func appendMessage(b []byte, now time.Time, m *mqtt.Message, d *mqtt.Delivery, l
 		b = format.AppendBytes(format.AppendBytes(b, d.Share.Name), d.Share.Filter)
 	}
 	if flags&wireHops != 0 {
-		b = binary.AppendUvarint(b, uint64(d.SubscriptionID))
+		b = format.AppendBytes(binary.AppendUvarint(b, uint64(d.SubscriptionID)), publisher)
 	}
 	if flags&wireProperties != 0 {
 		b = format.AppendBytes(b, m.Properties)
@@ -134,6 +134,9 @@ func parseHead(now time.Time, p []byte, last *uint64, topic string) (
 	}
 	if flags&wireHops != 0 {
 		x.hops = uint32(r.Uvarint())
+		if id := r.String(); id != "" {
+			m.Publisher = mqtt.SessionKey{Mountpoint: m.Mountpoint, ClientID: id}
+		}
 	}
 	if flags&wireProperties != 0 {
 		properties = r.Bytes()

@@ -53,7 +53,7 @@ func FuzzWire(f *testing.F) {
 	checks := []func(*testing.T, []byte){
 		codec(f, received{&sent, share, 1}, func(x received) []byte {
 			d := &mqtt.Delivery{QoS: x.m.QoS, Retain: x.m.Retain, Share: x.share, SubscriptionID: x.hops}
-			return append(appendMessage(nil, now, x.m, d, new(uint64)), x.m.Payload...)
+			return append(appendMessage(nil, now, x.m, d, x.m.Publisher.ClientID, new(uint64)), x.m.Payload...)
 		}, func(p []byte) (received, error) { return parseMessage(now, p, new(uint64), "a") }),
 		codec(f, &ownership.Message{Type: ownership.Grant, Client: "m\x00c", ID: 4, Revision: 5, Epoch: 6, Present: true, Stamp: gossip.Stamp{Epoch: 1, Clock: 2, Node: 3}},
 			(*ownership.Message).Marshal, ownership.Parse),

@@ -2,6 +2,7 @@ package migration
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 )
 
@@ -88,7 +89,7 @@ func (m *Machine) answered(s *session, x *Message) {
 	case Moved, Retry:
 		m.ask(s, x.Node, a.From)
 	case Ready:
-		s.stage, a.Paths, a.Former = copying, x.Paths, x.Former
+		s.stage, a.Paths, a.Former = copying, m.withMembers(x.Paths), x.Former
 		m.do(s, Subscribe).Message = *x
 		m.send(s, a.From, Message{Type: Fetch, ID: a.ID})
 	case Pinned:
@@ -107,6 +108,16 @@ func (m *Machine) answered(s *session, x *Message) {
 	case Released:
 		m.own(s)
 	}
+}
+
+// withMembers returns a copy of paths that has all members. Nodes that have left the cluster stay in it.
+func (m *Machine) withMembers(paths Paths) Paths {
+	all := Paths{}
+	for _, n := range m.members {
+		all[n] = Path{}
+	}
+	maps.Copy(all, paths)
+	return all
 }
 
 // loop returns Record.Loop for a session that is about to arrive.
@@ -128,8 +139,8 @@ func (m *Machine) own(s *session) {
 	a := s.Arrival
 	previous := Former{a.From, a.ID}
 	s.Record = Record{ID: a.ID, Paths: Paths{}, Loop: s.loop()}
-	for _, n := range m.members {
-		s.Paths[n] = Path{By: cmp.Or(a.Paths[n].By, previous)}
+	for n, p := range m.withMembers(a.Paths) {
+		s.Paths[n] = Path{By: cmp.Or(p.By, previous)}
 	}
 	again := func(f Former) bool { return f.Node == a.From || f.Node == m.self }
 	s.Former = append(slices.DeleteFunc(slices.Clone(a.Former), again), previous)

@@ -99,7 +99,6 @@ func (m *Machine) each(f func(s *session)) (out []Effect) {
 func (m *Machine) Members(nodes []Node) []Effect {
 	m.members = slices.Clone(nodes)
 	return m.each(func(s *session) {
-		maps.DeleteFunc(s.Paths, func(n Node, _ Path) bool { return m.gone(n) })
 		if s.Next != 0 && m.gone(s.Next) {
 			m.forget(s)
 		}

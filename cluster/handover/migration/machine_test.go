@@ -92,7 +92,7 @@ func TestEnd(t *testing.T) {
 	}
 }
 
-// TestMembers: a member that leaves the cluster is not waited for.
+// TestMembers: the messages of a member that leaves the cluster count until a Mark in its name has followed them.
 func TestMembers(t *testing.T) {
 	r := Record{ID: 7, Paths: Paths{3: {By: Former{1, 7}}}, Former: []Former{{1, 7}, {3, 5}}}
 	m := New(2, 100, func(string) bool { return true }, map[string]Record{"c": r})
@@ -100,7 +100,11 @@ func TestMembers(t *testing.T) {
 	if e := find(m.Linked(1), Send, Forget); e != nil {
 		t.Fatalf("got %+v before node 3 has confirmed", e)
 	}
-	got := m.Members([]Node{1, 2})
+	mark := find(m.Members([]Node{1, 2}), Send, Mark)
+	if mark == nil || mark.To != 1 || m.Take("c", &Delivery{3, 9, Former{1, 7}}) != 2 {
+		t.Fatalf("got %+v, want a Mark by way of node 1, and its messages to count", mark)
+	}
+	got := m.Receive(1, &mark.Message)
 	if e := find(got, Send, Forget); e == nil || e.To != 1 || e.Message.ID != 7 {
 		t.Fatalf("got %+v, want Forget for node 1", got)
 	}

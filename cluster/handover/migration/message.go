@@ -23,7 +23,7 @@ type Message struct {
 	// Member is the one that has sent a Mark.
 	Member Node `cbor:"5,keyasint,omitempty"`
 	// Number is, in Mark, the last message that the member has numbered; in Queue and Release, the last entry of the copied
-	// queue. The caller fills it in when it sends a Mark or a Queue.
+	// queue; in Ask, the cluster clock. The caller fills it in, except in Release.
 	Number uint64 `cbor:"6,keyasint,omitempty"`
 	// Run is, in Announce and its Mark, the incarnation of the owner. A restart forgets which messages have come.
 	Run uint64 `cbor:"7,keyasint,omitempty"`

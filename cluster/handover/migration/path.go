@@ -3,6 +3,7 @@ package migration
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 )
 
@@ -42,22 +43,29 @@ func (s *session) switches() bool {
 	return s.Next == 0 && s.Arrival == nil && s.leaving.from == 0 && s.Loop == 0
 }
 
-// announce asks a member for a Mark, unless it has switched.
+// announce asks a member for a Mark, unless it has switched. For one that has left the cluster, the owner sends the Mark itself:
+// earlier owners may still have its messages.
 func (m *Machine) announce(s *session, n Node) {
-	if p, pending := s.Paths[n]; pending && s.switches() {
-		m.send(s, n, Message{Type: Announce, ID: s.ID, Run: m.run, Node: cmp.Or(p.By.Node, m.self)})
+	p, pending := s.Paths[n]
+	switch via := cmp.Or(p.By.Node, m.self); {
+	case !pending || !s.switches():
+	case m.gone(n):
+		m.sendMark(s, m.self, via, Message{ID: s.ID, Run: m.run, Member: n, Number: math.MaxUint64})
+	default:
+		m.send(s, n, Message{Type: Announce, ID: s.ID, Run: m.run, Node: via})
 	}
 }
 
 func (m *Machine) announceAll(s *session) {
-	for _, n := range m.members {
+	for _, n := range slices.Sorted(maps.Keys(s.Paths)) {
 		m.announce(s, n)
 	}
 }
 
-// announced answers an Announce with a Mark.
-func (m *Machine) announced(s *session, owner Node, x *Message) {
-	m.send(s, x.Node, Message{Type: Mark, ID: x.ID, Run: x.Run, Member: m.self})
+// sendMark sends x as a Mark to the owner, by way of a node.
+func (m *Machine) sendMark(s *session, owner, via Node, x Message) {
+	x.Type = Mark
+	m.send(s, via, x)
 	m.out[len(m.out)-1].After = owner
 }
 
@@ -119,6 +127,18 @@ func (m *Machine) Switching(client string) bool {
 		}
 	}
 	return false
+}
+
+// Detour returns an earlier owner without a link, by way of which the messages of a linked member have to come; 0 if there is none.
+func (m *Machine) Detour(client string) Node {
+	if s := m.sessions[client]; s != nil {
+		for _, n := range m.members {
+			if via := s.Paths[n].By.Node; m.linked[n] && via != 0 && !m.linked[via] {
+				return via
+			}
+		}
+	}
+	return 0
 }
 
 // prune removes earlier owners that have left the cluster. Messages that were on their way there do not come.

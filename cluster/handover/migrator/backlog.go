@@ -74,6 +74,9 @@ func (w *worker) openBacklog() {
 
 // startFetching starts fetchBacklog, unless it runs. Called with the lock held.
 func (s *session) startFetching() {
+	if s.backlog.Reserved().Node == s.t.node.Self {
+		s.warnIfPinned()
+	}
 	if !s.fetching {
 		s.fetching = true
 		s.t.node.Go(s.fetchBacklog)

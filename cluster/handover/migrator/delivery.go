@@ -243,12 +243,18 @@ func (t *Migrator) deliver(now time.Time, client string, p passed, m *mqtt.Messa
 	var to membership.Node
 	taken := false
 	how := mqtt.Delivery{QoS: d.QoS, Retain: d.Retain, Separate: p.separate, Share: p.share, SubscriptionID: p.id}
-	flush, found := t.node.Registry.Migrations().DeliverForwarded(now, format.ParseSession(client), m, how, b, func(wanted bool) bool {
+	flush, found := t.node.Registry.Migrations().DeliverForwarded(now, format.ParseSession(client), m, how, b, func(wanted bool) (bool, func()) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		to, taken = t.takePassed(client, c, wanted || due)
-		late := taken && t.machine.Late(client, p.from, c) && t.get(client).keepLate(epochOf(claim), m, how, b)
-		return taken && !late
+		if !taken || !t.machine.Late(client, p.from, c) {
+			return taken, nil
+		}
+		holder := t.get(client).backlog.Reserved()
+		if holder.Node != self {
+			return true, nil
+		}
+		return true, func() { t.keepLate(&remainder{Client: client, ID: holder.ID, Epoch: epochOf(claim)}, m, how, b) }
 	})
 	if !found {
 		t.mu.Lock()

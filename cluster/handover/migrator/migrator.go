@@ -336,7 +336,7 @@ func (t *Migrator) message(from membership.Node, x *migration.Message) {
 	if x.Type == migration.Ask {
 		if c := t.node.Registry.Get(format.ParseSession(x.Client)); c != nil && t.stopping.Load() && c.Persistent() {
 			return // the next incarnation is asked again
-		} else if c != nil && superseded(c, x) {
+		} else if c != nil && (superseded(c, x) || t.overtaken(x)) {
 			refusal := migration.Message{Type: migration.Refused, Client: x.Client, ID: x.ID}
 			t.members.Peer(from).Send(link.Migration, refusal.Marshal())
 			return
@@ -354,6 +354,18 @@ func (t *Migrator) message(from membership.Node, x *migration.Message) {
 		}
 		return m.Receive(from, x)
 	})
+}
+
+// overtaken reports whether an Ask was held up in its link, and a later one is being served.
+func (t *Migrator) overtaken(ask *migration.Message) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s := t.get(ask.Client)
+	if s.state.Wanted && ask.Number < s.asked {
+		return true
+	}
+	s.asked = ask.Number
+	return false
 }
 
 // superseded reports whether a client has connected here since the connection of an Ask began to wait. That happens

@@ -8,7 +8,6 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	mqttsession "github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
-	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -70,22 +69,44 @@ func (t *Migrator) reserve(x *migration.Backlog, last uint64) *migration.Backlog
 	return x.Reserve(migration.Former{Node: t.node.Self, ID: rand.Uint64()}, last)
 }
 
-// keepLate adds a message for the reserved place of the queue to b, and reports whether there is such a place. For epoch, see
-// session.epoch. Called with the lock held.
-func (s *session) keepLate(epoch gossip.Clock, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
-	t, holder := s.t, s.backlog.Reserved()
-	if holder.Node != t.node.Self {
-		return false
-	}
-	r := t.remainders[holder.ID]
-	if r == nil {
-		r = &remainder{Client: s.name, ID: holder.ID, Epoch: epoch, UpTo: migration.LateEnd, wake: make(chan struct{}, 1)}
+// keepLate adds a message for the reserved place of a queue to b. r describes the remainder for that place, which may exist
+// already. Called with the client's lock held.
+func (t *Migrator) keepLate(r *remainder, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.remainders[r.ID] == nil {
+		r.UpTo, r.wake = migration.LateEnd, make(chan struct{}, 1)
 		t.remainders[r.ID] = r
 		t.node.Go(func() { t.keep(r) })
-		t.node.Report(local.Event{Kind: local.OrderRestored, Session: s.key})
+		t.node.Report(local.Event{Kind: local.OrderRestored, Session: format.ParseSession(r.Client)})
 	}
-	t.appendTo(r, m, d, b)
-	return true
+	t.appendTo(t.remainders[r.ID], m, d, b)
+}
+
+// Switching is migration.Machine.Switching.
+func (t *Migrator) Switching(client string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.machine.Switching(client)
+}
+
+// Detour is migration.Machine.Detour.
+func (t *Migrator) Detour(client string) membership.Node {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.machine.Detour(client)
+}
+
+// warnIfPinned logs if a place that was just reserved stays open for long. Called with the lock held.
+func (s *session) warnIfPinned() {
+	n, place := s.t.node, s.backlog.Reserved()
+	time.AfterFunc(n.Config.TakeoverTimeout, func() {
+		var open bool
+		if s.locked(func() { open = s.state.Reserved && s.backlog.Reserved() == place }); open && !n.Stopped() {
+			n.Log.Warn("cluster: a node or link has failed just after a session migrated; its messages of QoS 1 and 2 wait for older ones",
+				"client_id", s.key.ClientID, "remedy", "restore the nodes and links that cluster show reports as down")
+		}
+	})
 }
 
 // AfterSwitch calls then, from any goroutine, when the messages of all reachable members come directly to a session that has
@@ -103,14 +124,14 @@ func (t *Migrator) AfterSwitch(client string, limit time.Duration, then func()) 
 		s.switched = make(chan struct{})
 	}
 	switched := s.switched
-	t.node.Go(func() {
+	go func() { // also after the node has stopped
 		select {
 		case <-switched:
 		case <-time.After(limit):
 		case <-t.node.Context.Done():
 		}
 		then()
-	})
+	}()
 }
 
 // decision is a result of migration.Machine.Take.

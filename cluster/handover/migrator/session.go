@@ -48,6 +48,8 @@ type session struct {
 	// epoch is above the session's generation and its last clean start, as of its last Ready.
 	epoch    gossip.Clock
 	left     time.Time // when the session was last released
+	asked    uint64    // Number of the latest Ask
+	counted  bool      // by local.Node.CountMigrated
 	decided  decisions
 	switched chan struct{} // closed when migration.Machine.Switching ends; nil = not awaited
 
@@ -122,6 +124,10 @@ func (s *session) follow() {
 	}
 	if s.state.Wanted && !x.Wanted && !x.Left {
 		s.noting, s.notes = false, nil
+	}
+	if x.Came != s.counted {
+		s.counted = x.Came
+		s.t.node.CountMigrated(x.Came)
 	}
 	if s.switched != nil && !m.Switching(s.name) {
 		close(s.switched)
@@ -291,6 +297,9 @@ func (w *worker) send(x *step) {
 		w.fetch(x.To, m.ID)
 		return
 	case m.Type == migration.Ask:
+		t.table.Lock()
+		m.Number = uint64(t.table.Clock(time.Now()))
+		t.table.Unlock()
 		w.session.locked(func() {
 			if w.session.wait != nil {
 				p.Waited = time.Since(w.session.wait.began)
@@ -339,7 +348,7 @@ func (t *Migrator) log(to membership.Node, m *migration.Message, b *store.Batch)
 
 // sendMark sends a Mark when the new owner and the earlier one have acknowledged all messages that were routed before.
 func (t *Migrator) sendMark(owner, earlier membership.Node, m *migration.Message) {
-	m.Number = t.node.Line()
+	m.Number = max(m.Number, t.node.Line()) // it is set for a member that has left
 	after := func(n membership.Node, f func()) {
 		if p := t.members.Peer(n); p != nil {
 			p.AfterIn(format.ParseSession(m.Client).Mountpoint, f)

@@ -122,12 +122,12 @@ func (r *Recovery) serveReach(ctx context.Context, _ membership.Node, request []
 // LinkCut reports whether a node answers other nodes, but not this one. It takes up to Step.
 func (r *Recovery) LinkCut(n membership.Node) bool { return r.Probe(n) == Indirect }
 
-// HasQuorum reports whether a quorum of the members answers this node, or else a quorum of etcd, which breaks the tie
-// between two nodes. It does not ask the node silent, and takes up to cluster.takeover_timeout and a Step.
-func (r *Recovery) HasQuorum(silent membership.Node) bool {
-	needed := len(r.node.Directory.View().Members) / 2
+// HasQuorum reports whether a quorum answers this node, see isQuorum. It does not ask the node silent, and takes up to
+// cluster.takeover_timeout and a Step.
+func (r *Recovery) HasQuorum(silent membership.Node, orEtcd bool) bool {
+	all := r.node.Directory.View().Members
 	ping := func(ctx context.Context, n membership.Node) error { return r.calls.Call(ctx, n, call.Ping, nil, nil) }
-	return len(r.answer(r.others(silent), needed, ping)) >= needed || r.reachesEtcd()
+	return r.isQuorum(all, r.answer(r.others(silent), len(all)/2, ping), orEtcd)
 }
 
 func (r *Recovery) reachesEtcd() bool {
@@ -142,8 +142,6 @@ func (r *Recovery) reachesEtcd() bool {
 
 // SyncWithQuorum has a quorum of the members commit the records of this node, and then fetches theirs. It reports whether that has
 // succeeded, after cluster.takeover_timeout and a Step at most.
-//
-// With orEtcd and a quorum of etcd, fewer members suffice: all that run, or one half with the first member by name.
 func (r *Recovery) SyncWithQuorum(orEtcd bool) bool {
 	all, marks := r.node.Directory.View().Members, r.table.Marks(r.node.Self)
 	r.node.Wake() // gossip takes the records there
@@ -154,13 +152,19 @@ func (r *Recovery) SyncWithQuorum(orEtcd bool) bool {
 		})
 		return errors.Join(err, r.table.Reach(ctx, n, a.Marks))
 	})
-	if len(synced) >= len(all)/2 {
+	return r.isQuorum(all, synced, orEtcd)
+}
+
+// isQuorum reports whether this node and some others are more than half of all members. With orEtcd and a quorum of etcd, fewer
+// suffice: all that run, or one half with the first member by name.
+func (r *Recovery) isQuorum(all []membership.Member, others []membership.Node, orEtcd bool) bool {
+	if len(others) >= len(all)/2 {
 		return true
 	}
-	synced = append(synced, r.node.Self)
+	nodes := append(others, r.node.Self)
 	first := slices.MinFunc(all, func(a, b membership.Member) int { return strings.Compare(a.Name, b.Name) })
-	missing := slices.ContainsFunc(all, func(m membership.Member) bool { return m.Alive && !slices.Contains(synced, m.ID) })
-	return orEtcd && (!missing || 2*len(synced) == len(all) && slices.Contains(synced, first.ID)) && r.reachesEtcd()
+	missing := slices.ContainsFunc(all, func(m membership.Member) bool { return m.Alive && !slices.Contains(nodes, m.ID) })
+	return orEtcd && (!missing || 2*len(nodes) == len(all) && slices.Contains(nodes, first.ID)) && r.reachesEtcd()
 }
 
 // answer asks all nodes at once, and returns those that answer. It does not wait for more than enough of them.

@@ -67,6 +67,9 @@ func (s *Sessions) runRounds() {
 func (s *Sessions) decide(x *registration, confirmed bool) {
 	c, rival := s.Table.Ownership(x.name), s.rival(x.name)
 	exists := c.Node != 0 && c.Node != s.Node.Self && c.Stamp != x.known
+	if confirmed && !exists && rival != 0 && x.conn.CleanStart && !s.Members.Peer(rival).Up() {
+		x.discarded, rival = true, 0 // this fences the session, if that node has stored one
+	}
 	if confirmed && !exists && rival == 0 {
 		s.Table.Later(func() { s.proceed(x) })
 		return

@@ -175,6 +175,9 @@ func (s *Sessions) proceed(x *registration) {
 	if fresh {
 		s.Node.Registry.Migrations().ForgetInbound(x.conn.Info.Key)
 	}
+	if s.Migrator.Switching(x.name) {
+		x.conn.AwaitRoutes = func(then func()) { s.Migrator.AfterSwitch(x.name, local.Patience, then) }
+	}
 	x.then(fresh, nil)
 }
 

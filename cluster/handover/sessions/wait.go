@@ -49,7 +49,7 @@ func (s *Sessions) await(x *registration, w *migrator.Wait, discards bool) {
 			case !discards:
 				err = s.refusal(x, p)
 			case s.willWaits(x, p.Owner):
-			case x.volatile || s.Recovery.HasQuorum(p.Owner):
+			case x.volatile || s.Recovery.HasQuorum(p.Owner, !s.Lease.Required()):
 				w.Discard(p.Owner, func() { x.discarded = true })
 			case s.Recovery.Probe(p.Owner) != recovery.Direct:
 				err = s.unreachable(p.Owner, "a clean start needs that node or a quorum")
@@ -181,14 +181,21 @@ func (s *Sessions) Announce(key mqtt.SessionKey, persistent bool, then func(erro
 		s.propagate(key, then)
 		return
 	}
-	s.Migrator.AfterSwitch(format.SessionName(key), s.Node.Config.SpillAfter, func() { // an earlier owner lacks the subscriptions
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.announced = append(s.announced, then); !s.announcing {
-			s.announcing = true
-			s.Node.Go(s.announce)
-		}
-	})
+	if via := s.Migrator.Detour(format.SessionName(key)); via != 0 && persistent {
+		s.Node.Go(func() { then(s.stillForwards(via)) })
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.announced = append(s.announced, then); !s.announcing {
+		s.announcing = true
+		s.Node.Go(s.announce)
+	}
+}
+
+// stillForwards is the error of a subscription that an earlier owner lacks.
+func (s *Sessions) stillForwards(n membership.Node) error {
+	return fmt.Errorf("cluster: %s, which still forwards messages to this session, is unreachable: %w", s.Node.NameOf(n), registry.ErrUnconfirmed)
 }
 
 // propagate calls then once no node acknowledges messages without the subscriptions of a session. After a migration,
@@ -210,7 +217,7 @@ func (s *Sessions) propagate(key mqtt.SessionKey, then func(error)) {
 				}
 			case <-ctx.Done():
 			}
-			then(fmt.Errorf("cluster: %s, which still forwards messages to this session, is unreachable: %w", s.Node.NameOf(n), registry.ErrUnconfirmed))
+			then(s.stillForwards(n))
 			return
 		}
 		result := make(chan error, 1)

@@ -121,7 +121,9 @@ type Node struct {
 	Parts
 	Self        membership.Node
 	Incarnation uint32 // the incarnation
-	Rejoined    bool   // the store is that of a former member; set by table.Open
+
+	migrated atomic.Int64 // see CountMigrated
+	Rejoined bool         // the store is that of a former member; set by table.Open
 	// Context ends when the node stops.
 	Context context.Context
 
@@ -324,3 +326,16 @@ func (n *Node) Drop(m *mqtt.Message, r mqtt.DropReason) {
 		n.Dropped(m, r)
 	}
 }
+
+// CountMigrated adds or removes a session of this node that still gets messages by way of earlier owners.
+func (n *Node) CountMigrated(add bool) {
+	if add {
+		n.migrated.Add(1)
+	} else {
+		n.migrated.Add(-1)
+	}
+}
+
+// NamesPublishers reports whether messages for other nodes must name their publisher. An earlier owner of its session needs that
+// for No Local (MQTT 5.0 §3.8.3.1).
+func (n *Node) NamesPublishers() bool { return n.migrated.Load() > 0 }
