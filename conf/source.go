@@ -100,7 +100,6 @@ func (src Sources) collect(s *Schema) ([]Entry, []Problem, error) {
 	problems = append(problems, readValues(read, filepath.Dir(src.File), env)...)
 	vernemq := vernemqFiles{Sources: src, schema: s, read: read}
 	entries = vernemq.merge(entries, env)
-	problems = append(problems, vernemq.problems...)
 	flags, bad := assignments(FromSetFlag, src.Set)
 	problems = append(problems, bad...)
 
@@ -114,7 +113,9 @@ func (src Sources) collect(s *Schema) ([]Entry, []Problem, error) {
 		entries, problems = append(entries, kept...), append(problems, bad...)
 	}
 	set, bad := assignments(FromSet, src.RunTime)
-	return slices.Concat(entries, flags, set), append(problems, bad...), nil
+	entries = slices.Concat(entries, flags, set)
+	vernemq.checkACL(entries)
+	return entries, slices.Concat(problems, vernemq.problems, bad), nil
 }
 
 func assignments(kind OriginKind, texts []string) ([]Entry, []Problem) {

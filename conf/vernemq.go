@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -132,6 +133,47 @@ func (v *vernemqFiles) withDefaults(entries []Entry, find func(string) string) [
 		v.report(wholeFile(path), Error, "Erlang terms cannot be read, and this file may restrict clients", "write its content as settings, and remove it")
 	}
 	return entries
+}
+
+// defaultACL is the default of acl.acl_file. In our image it matches allTopics.
+const defaultACL = "/etc/lunemq/lunemq.acl"
+
+var allTopics = regexp.MustCompile(`(?m)^topic #\s*$`)
+
+// checkACL reports the files from which VerneMQ may have taken its ACL and that are not read, unless a setting chooses the
+// ACL file. They are not applied instead, because those of an installed VerneMQ may permit more than ours.
+func (v *vernemqFiles) checkACL(entries []Entry) {
+	const key, remedy = "acl.acl_file", "set acl.acl_file to the ACL file that should apply"
+	if v.File == "" || v.ReadFile != nil || len(v.schema.find(key)) == 0 {
+		return
+	}
+	used, set := v.last(entries, key)
+	if plugin, _ := v.last(entries, "plugins.acl"); plugin.Value == "off" || set && used.Origin != wholeFile(used.Value) {
+		return
+	}
+	active := cmp.Or(used.Value, v.Root+defaultACL)
+	rules, _ := v.read(active) // the plugin reports the error
+	paths := v.places("etc/vmq.acl")
+	if beside := filepath.Join(filepath.Dir(v.File), "vmq.acl"); !slices.Contains(paths, beside) {
+		paths = append(paths, beside)
+	}
+	if !set && !v.fromVerneMQ() {
+		paths = append(paths, v.places("etc/vernemq.conf")...)
+	}
+	for _, path := range paths {
+		if !exists(path) || slices.ContainsFunc(entries, func(e Entry) bool { return e.Origin.File == path }) {
+			continue
+		}
+		switch other, err := v.read(path); {
+		case err == nil && bytes.Equal(other, rules):
+		case set:
+			v.report(wholeFile(path), Error, "the file differs from "+active+", and VerneMQ may have used either", remedy)
+		case allTopics.Match(rules):
+			v.report(wholeFile(path), Error, "this file of VerneMQ is not read, and "+active+" permits all topics", remedy)
+		default:
+			v.report(wholeFile(path), Warning, "this file of VerneMQ is not read; the ACL file is "+active, remedy)
+		}
+	}
 }
 
 func (v *vernemqFiles) mergeImage(main, env []Entry) []Entry {

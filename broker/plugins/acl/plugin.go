@@ -153,6 +153,15 @@ func (*plugin) Check(cfg *conf.Result) []error {
 }
 
 func (*plugin) Warnings(cfg *conf.Result) []conf.Problem {
+	list := skippedLines(cfg)
+	if file, _ := cfg.Get("acl.acl_file"); file.Origin.Kind == conf.FromDefault && broker.Core(cfg).Compatibility == "vernemq" {
+		list = append(list, conf.Problem{File: file.Value, Severity: conf.Warning, Remedy: "set acl.acl_file to confirm",
+			Text: "this file applies in place of a vmq.acl; VerneMQ's ACL permits all topics as shipped, and none if its directory lacks the file"})
+	}
+	return list
+}
+
+func skippedLines(cfg *conf.Result) []conf.Problem {
 	strict := *conf.Section[Config](cfg)
 	if !strict.Skip || strict.Format == formatMosquitto {
 		return nil // Check reports invalid lines

@@ -16,6 +16,10 @@ import (
 func TestVerneMQImage_Deployments(t *testing.T) {
 	type files = map[string]string
 	const rules = "user meter\ntopic meters/#\n"
+	imageACL, err := os.ReadFile(e2etest.Path("packaging", "image", "lunemq.acl"))
+	if err != nil {
+		t.Fatal(err)
+	}
 	for name, c := range map[string]struct {
 		files files
 		env   string   // without DOCKER_VERNEMQ_
@@ -38,12 +42,24 @@ func TestVerneMQImage_Deployments(t *testing.T) {
 		"webhooks, and a port for metrics": {nil, "PLUGINS__VMQ_WEBHOOKS=on VMQ_WEBHOOKS__IN__HOOK=auth_on_register " +
 			"VMQ_WEBHOOKS__IN__ENDPOINT=http://auth/in LISTENER__HTTP__METRICS=0.0.0.0:8888", []string{"!listener.http.default=", "topic_max_depth=10\n", "!error:"}},
 		"mounted directory without variables": {files{"vernemq/etc/vernemq.conf": "max_client_id_size = 23\n", "vernemq/etc/vmq.acl": rules, "vernemq/etc/vm.args": ""}, "",
-			[]string{"compatibility=vernemq", "max_client_id_size=23", "acl.acl_file=/vernemq/etc/vmq.acl", "vm.args: warning", "!error:"}},
+			[]string{"compatibility=vernemq", "max_client_id_size=23", "acl.acl_file=/vernemq/etc/vmq.acl", "vm.args: warning", "!in place of a vmq.acl", "!error:"}},
 		"contradiction": {files{"vernemq/etc/conf.d/a.conf": "allow_anonymous = off\n"}, "ALLOW_ANONYMOUS=on", []string{"a.conf:1: error:"}},
 		"Erlang terms":  {files{"vernemq/etc/advanced.config": "[]."}, "", []string{"advanced.config: error:"}},
 		"existing data": {files{"vernemq/data/meta": "", "var/lib/lunemq/lock": ""}, "", []string{"data_dir=/var/lib/lunemq", "the volume is not used"}},
 		"VerneMQ's package on the same machine": {files{"etc/vernemq/vmq.acl": rules, "etc/vernemq/vernemq.conf": "allow_anonymous = on\n"}, "",
-			[]string{"!vmq.acl", "allow_anonymous=off"}},
+			[]string{"acl.acl_file=/etc/lunemq/lunemq.acl", "vmq.acl: warning:", "allow_anonymous=off", "!error:"}},
+		"ACL behind the link, without variables": {files{"etc/vernemq/vmq.acl": rules, "etc/lunemq/lunemq.acl": string(imageACL)}, "",
+			[]string{"vmq.acl: error:"}},
+		"configuration behind the link, without variables": {files{"etc/vernemq/vernemq.conf": "vmq_acl.acl_file = /site.acl\n", "etc/lunemq/lunemq.acl": string(imageACL)}, "",
+			[]string{"vernemq.conf: error:"}},
+		"mounted directory without an ACL": {files{"vernemq/etc/vernemq.conf": "allow_anonymous = off\n"}, "",
+			[]string{"in place of a vmq.acl", "!error:"}},
+		"two different ACL files": {files{"vernemq/etc/vmq.acl": "topic #\n", "etc/vernemq/vmq.acl": rules}, "ACCEPT_EULA=yes",
+			[]string{"etc/vernemq/vmq.acl: error:"}},
+		"two ACL files, and a choice": {files{"vernemq/etc/vmq.acl": "topic #\n", "etc/vernemq/vmq.acl": rules}, "VMQ_ACL__ACL_FILE=/vernemq/etc/vmq.acl",
+			[]string{"!error:"}},
+		"one ACL file in both places": {files{"vernemq/etc/vmq.acl": rules, "etc/vernemq/vmq.acl": rules}, "",
+			[]string{"!error:"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			src := conf.Sources{File: e2etest.Path("packaging", "image", "lunemq.conf"), Root: t.TempDir(), Env: []string{"DOCKER_IP_ADDRESS=10.1.2.3"}}
@@ -60,7 +76,7 @@ func TestVerneMQImage_Deployments(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := fmt.Sprintln(res.Problems)
+			got := fmt.Sprintln(res.Problems, e2etest.Program().Warnings(res))
 			for _, v := range res.Values() {
 				got += v.Key + "=" + strings.TrimPrefix(v.Value, src.Root) + "\n"
 			}
