@@ -20,13 +20,30 @@ func (*plugin) Check(cfg *conf.Result) []error {
 	return engine.Check(conf.Section[engine.Config](cfg), broker.Core(cfg).DataDir)
 }
 
-// Warnings returns a warning for each call of a function that scripts do not have.
-func (*plugin) Warnings(cfg *conf.Result) (list []conf.Problem) {
-	for _, c := range engine.MissingCalls(conf.Section[engine.Config](cfg)) {
-		list = append(list, conf.Problem{File: c.File, Line: c.Line, Severity: conf.Warning,
-			Text: "the script calls " + c.Function + ", which is not available to scripts, so the call fails", Remedy: c.Remedy + "; see lunemq-lua(7)"})
+// Warnings returns a warning for each call of a function that scripts do not have, or that a database driver will refuse.
+func (p *plugin) Warnings(cfg *conf.Result) (list []conf.Problem) {
+	for _, program := range engine.Programs(conf.Section[engine.Config](cfg)) {
+		for _, c := range program.Missing {
+			list = append(list, conf.Problem{File: c.File, Line: c.Line, Severity: conf.Warning,
+				Text: "the script calls " + c.Function + ", which is not available to scripts, so the call fails", Remedy: c.Remedy + "; see lunemq-lua(7)"})
+		}
+		for _, d := range p.drivers {
+			if !program.Mentions(d.Module) {
+				continue
+			}
+			db := d.Open(cfg)
+			if w, ok := db.(scriptWarner); ok {
+				list = append(list, w.Warnings(program)...)
+			}
+			db.Close()
+		}
 	}
 	return list
+}
+
+// scriptWarner is a lualib.Database that can tell from the source of a script which calls will fail.
+type scriptWarner interface {
+	Warnings(*sandbox.Program) []conf.Problem
 }
 
 // ChangeWarnings names the scripts that a change has broken, or that could not be loaded with it.

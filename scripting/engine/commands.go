@@ -302,7 +302,7 @@ func Names(cfg *Config) (names []string) {
 
 // Mentioning returns the names of the Lua scripts of cfg whose source names one of the hook points.
 func Mentioning(cfg *Config, points ...string) (names []string) {
-	for _, p := range programs(cfg) {
+	for _, p := range Programs(cfg) {
 		if slices.ContainsFunc(points, func(point string) bool { return p.Names(point) || p.Names(point+"_m5") }) {
 			names = append(names, shortName(cfg, p.Name))
 		}
@@ -313,23 +313,15 @@ func Mentioning(cfg *Config, points ...string) (names []string) {
 // ExternalLibraries returns the sorted names of the modules that may wait for external services and that a
 // script of cfg mentions.
 func ExternalLibraries(cfg *Config) (names []string) {
-	for _, p := range programs(cfg) {
+	for _, p := range Programs(cfg) {
 		names = append(names, lualib.ExternalLibraries(p)...)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
-// MissingCalls returns the calls of Lua 5.1 functions that scripts cannot use.
-func MissingCalls(cfg *Config) (calls []sandbox.Call) {
-	for _, p := range programs(cfg) {
-		calls = append(calls, p.Missing...)
-	}
-	return calls
-}
-
-// programs returns the compiled scripts of cfg in Lua. It omits those with errors.
-func programs(cfg *Config) (list []*sandbox.Program) {
+// Programs returns the compiled scripts of cfg in Lua. It omits those with errors.
+func Programs(cfg *Config) (list []*sandbox.Program) {
 	paths, _ := configuredPaths(cfg)
 	for _, path := range paths {
 		f, err := readSource(path)

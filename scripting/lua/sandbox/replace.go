@@ -8,6 +8,7 @@ type replacer struct {
 	depth
 	each  func(ast.Expr) ast.Expr
 	chain func(operands []ast.Expr) ast.Expr
+	after func(ast.Stmt) // gets each statement after its parts; may be nil
 }
 
 func (w *replacer) stmts(list []ast.Stmt) {
@@ -43,6 +44,9 @@ func (w *replacer) stmts(list []ast.Stmt) {
 			w.stmts(x.Func.Stmts)
 		case *ast.ReturnStmt:
 			w.exprs(x.Exprs)
+		}
+		if w.after != nil {
+			w.after(s)
 		}
 	}
 }
