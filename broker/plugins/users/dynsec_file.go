@@ -32,6 +32,8 @@ func readDynamicSecurity(path, text string, alone bool) (*imported, error) {
 		for _, o := range x.entries(file, section.name) {
 			name := o.name(section.kind)
 			switch first, repeated := seen[name]; {
+			case *o.err != nil && section.kind != kindUser && o.optional(nameMembers[section.kind], "") != nil:
+				return nil, x.errorAt(o.line(), fmt.Errorf("%s %.80q: %w; rename it, since Mosquitto applies its rules", section.kind, name, checkName(name)))
 			case x.tolerate(o, "the entry is skipped"):
 			case repeated && sameJSON(first.members, o.members):
 			case repeated:
@@ -165,6 +167,10 @@ func (x *imported) readClient(name string, o object) {
 	}
 	o.texts(&u.texts)
 	o.clientID("clientid", &u.ClientID)
+	if id, _ := o.get("clientid"); id == "" {
+		x.note(o.line(), "clientid is empty, which matches no client in Mosquitto; client %q is disabled", name)
+		u.Disabled = true
+	}
 	u.Roles = x.existing(o, "roles", kindRole)
 	if len(x.entries(o, "groups")) > 0 {
 		x.note(o.line(), "client %q: groups is ignored, as in Mosquitto; only the clients of a group are its members", name)

@@ -175,6 +175,18 @@ func TestDynamicSecurityFile_SkipsLikeMosquitto(t *testing.T) {
 	}
 }
 
+func TestDynamicSecurityFile_KeepsRestrictions(t *testing.T) {
+	for _, text := range []string{`{"roles":[{"rolename":""}]}`, `{"groups":[{"groupname":"a\tb"}]}`} {
+		if _, err := readDynamicSecurity("f", text, true); err == nil {
+			t.Errorf("%s: an entry that Mosquitto applies is skipped", text)
+		}
+	}
+	x, err := readDynamicSecurity("f", `{"roles":[{}],"clients":[{"username":"ann","clientid":""},{"username":"bob","clientid":[]}]}`, true)
+	if err != nil || !x.users["ann"].Disabled || x.users["bob"].Disabled {
+		t.Errorf("want only ann disabled; got %v, %v", x, err)
+	}
+}
+
 // FuzzDynamicSecurityFile: no file causes a panic.
 func FuzzDynamicSecurityFile(f *testing.F) {
 	f.Add(file21)
