@@ -554,7 +554,7 @@ func TestLeave_Accepted(t *testing.T) {
 		synctest.Wait()
 		clean := durable("c")
 		clean.CleanStart = true
-		c, _ = x.Node(2).Connect(clean)
+		asSurvivor(x, 2, func() { c, _ = x.Node(2).Connect(clean) })
 		send(false, 7, "2")
 		left := make(chan error)
 		go func() { left <- x.Node(1).Leave() }()

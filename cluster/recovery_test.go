@@ -249,12 +249,14 @@ func TestRecovery_Quorum(t *testing.T) {
 		publishEach(t, pub, "x")
 		expect(t, found(t, x.Node(2)), "x")
 		x.Node(2).Blind(false)
-		quiesce()
+		x.Node(1).Blind(true)
+		pass(12 * time.Second)
 		began := time.Now()
 		c, ack := x.Node(2).Connect(p)
 		if ack.Code != mqtt.Success || time.Since(began) > 0 {
 			t.Errorf("a clean start gets %v after %v", ack.Code, time.Since(began))
 		}
+		x.Node(1).Blind(false)
 		x.Heal()
 		old.Ended()
 		c.Quiet()
