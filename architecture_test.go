@@ -45,9 +45,11 @@ var layers = [][]string{
 		"telemetry/snmp/mib"},
 	{"broker/plugins/sink/internal/httppost", "broker/routing/router", "broker/session/registry", "broker/spool", "broker/store/datadir", "cluster/replication/raftlog",
 		"cmd/lunemq-bench/load", "scripting/lua/luaconv", "scripting/wasm/layout"},
-	{"broker/conn", "broker/plugins/sink/*", "broker/store/mosquittodb", "cluster/internal/local", "cluster/replication/replica", "scripting/lua/lualib", "scripting/wasm"},
+	{"broker/conn", "broker/plugins/sink/*", "cmd/internal/mosquittodb", "cluster/internal/local", "cluster/replication/replica", "scripting/lua/lualib", "scripting/wasm"},
 	{"broker/core", "broker/plugins/sink/targets", "cluster/gossip/table", "cluster/replication/placement", "scripting/engine", "scripting/lua/lualib/memcached",
 		"scripting/lua/lualib/mongodb", "scripting/lua/lualib/mysql", "scripting/lua/lualib/postgres", "scripting/lua/lualib/redis"},
+	{"broker/internal/*"},
+	{"broker/internal/settings"},
 	{"scripting/scripttest", "broker", "cluster/forward/peer", "scripting/stubs"},
 	{"broker/plugins/*", "cluster/forward/members", "docs/examples/custom/*", "scripting", "telemetry/graphite",
 		"telemetry/prometheus", "telemetry/snmp", "telemetry/systree"},
@@ -237,7 +239,8 @@ func checkBoundaries(files []*file) (bad []string) {
 			switch {
 			case !ours:
 			case within(from, "broker") && !isPlugin(from) && (isPlugin(to) || within(to, "cluster")),
-				isPlugin(from) && within(to, "cluster"),
+				isPlugin(from) && within(to, "cluster", "broker/internal"),
+				within(from, "broker/store") && within(to, "broker/session", "broker/routing"),
 				within(from, "cluster") && (isPlugin(to) || from != "cluster/node" && (to == "broker" || to == "broker/core" && f.path != "cluster/cluster.go")):
 				bad = append(bad, f.path+" imports "+to)
 			}
@@ -310,6 +313,58 @@ func checkDocs(files []*file) (bad []string) {
 		}
 	}
 	return bad
+}
+
+// commentSubject matches the first word of a comment if it is written like an identifier and followed by a verb.
+var commentSubject = regexp.MustCompile(`^([a-z]\w*|[A-Z]\w*[a-z]\w*[A-Z]\w*) (?:are|\w+s)\b|^([A-Z][a-z]+) (?:is|has|returns|reports|implements)\b`)
+
+// testName matches the functions whose comments may describe what they test.
+var testName = regexp.MustCompile(`^([Tt]est|Example|Benchmark|Fuzz)[A-Z_]`)
+
+// checkComments: the comment of a declaration does not begin with the name of another one, as it may after a rename.
+func checkComments(files []*file) (bad []string) {
+	for _, f := range files {
+		check := func(doc *ast.CommentGroup, names ...*ast.Ident) {
+			m := commentSubject.FindStringSubmatch(doc.Text())
+			if m == nil || len(names) == 0 || slices.Contains([]string{"It", "This", "That", "There", "Each", "What", "Nothing"}, m[2]) {
+				return
+			}
+			if !slices.ContainsFunc(names, func(n *ast.Ident) bool { return n.Name == m[1]+m[2] }) {
+				bad = append(bad, fmt.Sprintf("%s:%d: the comment of %s is about %s", f.path, f.fset.Position(doc.Pos()).Line, names[0].Name, m[1]+m[2]))
+			}
+		}
+		ast.Inspect(f.ast, func(n ast.Node) bool {
+			switch n := n.(type) {
+			case *ast.FuncDecl:
+				if !testName.MatchString(n.Name.Name) || testName.MatchString(n.Doc.Text()) {
+					check(n.Doc, n.Name)
+				}
+				return false
+			case *ast.GenDecl:
+				check(n.Doc, declared(n)...)
+			case *ast.ValueSpec:
+				check(n.Doc, n.Names...)
+			case *ast.Field:
+				check(n.Doc, n.Names...)
+			}
+			return true
+		})
+	}
+	return bad
+}
+
+// declared returns the names of a declaration that is not a group.
+func declared(d *ast.GenDecl) []*ast.Ident {
+	if len(d.Specs) != 1 {
+		return nil
+	}
+	switch s := d.Specs[0].(type) {
+	case *ast.TypeSpec:
+		return []*ast.Ident{s.Name}
+	case *ast.ValueSpec:
+		return s.Names
+	}
+	return nil
 }
 
 // checkHabits: no skips, no open ends.
@@ -530,7 +585,7 @@ func TestArchitecture(t *testing.T) {
 		paths = append(paths, checkPaths(name, string(text))...)
 	}
 	for rule, bad := range map[string][]string{"paths": paths, "layers": checkLayers(files), "boundaries": checkBoundaries(files), "homes": checkHomes(files), "purity": checkPure(files),
-		"documents": checkDocs(files), "habits": checkHabits(files), "waits": checkWaits(files), "root": checkRoot(names)} {
+		"documents": checkDocs(files), "comments": checkComments(files), "habits": checkHabits(files), "waits": checkWaits(files), "root": checkRoot(names)} {
 		for _, b := range bad {
 			t.Errorf("%s: %s", rule, b)
 		}
@@ -587,6 +642,7 @@ func TestRules_CanFail(t *testing.T) {
 		"part uses broker":   one(checkBoundaries, "cluster/forward/peer/x.go", `package peer; import _ "`+module+`broker"`),
 		"broker uses part":   one(checkBoundaries, "broker/x.go", `package broker; import _ "`+module+`cluster/internal/local"`),
 		"core uses plugin":   one(checkBoundaries, "broker/core/x.go", `package core; import _ "`+module+`scripting/lua/sandbox"`),
+		"store uses session": one(checkBoundaries, "broker/store/datadir/x.go", `package datadir; import _ "`+module+`broker/session"`),
 		"plugin uses core":   one(checkBoundaries, "broker/plugins/acl/x.go", `package acl; var x = host.Core()`),
 		"plugin in cluster":  one(checkBoundaries, "scripting/x.go", `package scripting; import _ "`+module+`cluster/membership"`),
 		"plugin uses plugin": one(checkLayers, "broker/plugins/acl/x.go", `package acl; import _ "`+module+`broker/plugins/passwd"`),
@@ -597,6 +653,7 @@ func TestRules_CanFail(t *testing.T) {
 		"goroutine":          one(checkPure, "broker/session/x.go", `package session; func f() { go f() }`),
 		"no package doc":     one(checkDocs, "broker/conn/x.go", "package conn"),
 		"doc without file":   one(checkDocs, "broker/conn/doc.go", "// Package conn is.\npackage conn"),
+		"stale comment":      one(checkComments, "broker/x.go", "package x\n// homeTimeout is long.\nconst coordinatorTimeout = 1"),
 		"skipped test":       one(checkHabits, "broker/conn/x_test.go", "package conn\nfunc f() { t.Skip() }"),
 		"sleeping helper":    one(checkWaits, "broker/brokertest/x.go", `package brokertest; import "time"; func f() { time.Sleep(1) }`),
 		"root":               func() []string { return checkRoot([]string{"misc"}) },

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 
 	"github.com/lunemq/lunemq/broker/admin"
-	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/shared"
@@ -69,12 +68,11 @@ func (p *Parent) Stop(cause error) { p.broker.requestStop(cause) }
 func (p *Parent) OnClose(f func()) { p.broker.onClose(f) }
 
 // SetAside implements shared.SyncConfig.SetAside.
-func (p *Parent) SetAside(save func(path string) error) error { return p.broker.setAside(save) }
+func (p *Parent) SetAside(save func(path string) error) error { return p.broker.records.SetAside(save) }
 
 // ServeAdmin serves commands on the admin socket until ctx ends, for the time in which the broker waits for its
 // store. notReady is the answer to health checks.
 func (p *Parent) ServeAdmin(ctx context.Context, notReady string, commands ...admin.Command) error {
-	b := p.broker
 	r := admin.NewRegistry()
 	if err := r.Add(append(commands, r.HelpCommands()...)...); err != nil {
 		return err
@@ -83,7 +81,5 @@ func (p *Parent) ServeAdmin(ctx context.Context, notReady string, commands ...ad
 	if err != nil {
 		return err
 	}
-	o := b.webOptions(r)
-	o.Health.Ready = func() []string { return []string{notReady} }
-	return web.Serve(ctx, ln, web.NewLocal(o), b.log.Logger)
+	return p.broker.admin.ServeStarting(ctx, ln, r, notReady)
 }

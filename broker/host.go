@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/hook"
@@ -75,7 +76,7 @@ func (h *Host) stop(ctx context.Context) {
 }
 
 // Logger returns a logger for another area than that of Log. The command log level selects lines by area.
-func (h *Host) Logger(area string) *slog.Logger { return h.broker.log.area(area) }
+func (h *Host) Logger(area string) *slog.Logger { return h.broker.log.Area(area) }
 
 // Program returns the version and the plugins of the broker.
 func (h *Host) Program() *Program { return h.broker.program }
@@ -261,3 +262,7 @@ func (h *Host) ActiveConfig() *conf.Result { return h.broker.Config() }
 
 // Core returns the internals of the broker, for plugins that explain its decisions. They are not a stable API.
 func (h *Host) Core() *core.Broker { return h.broker.core }
+
+// Audit adds an action to the audit log, for a plugin that takes commands in another way than as admin commands.
+// x.Command must not contain secrets.
+func (h *Host) Audit(x web.Action) { h.broker.admin.Audit.Record(x) }

@@ -6,8 +6,10 @@ import (
 	"iter"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/shared"
 )
@@ -120,4 +122,13 @@ func (m *RecordMeter) fits(growth map[string]int64) error {
 		}
 	}
 	return nil
+}
+
+// Tenants returns the limits and the counters of mountpoints on this machine. The broker enforces the limits that a
+// plugin sets there.
+func (h *Host) Tenants() *tenancy.Accounts { return h.broker.core.Tenants }
+
+// TenantUsage returns what a mountpoint other than the default one holds on this machine.
+func (h *Host) TenantUsage(mountpoint string) core.TenantUsage {
+	return h.broker.core.TenantUsage(mountpoint)
 }

@@ -15,7 +15,7 @@ import (
 
 // Plugin is a feature of the broker. One value belongs to one broker.
 //
-// Everything beyond its life cycle is optional. A plugin may implement [SettingsProvider], [Reloader],
+// Everything beyond its life cycle is optional. A plugin may implement [SettingsProvider], [Reloader], [Validator],
 // [HookProvider], [DefaultEnabled], [DefaultPrioritized], [VerneMQOptional], [RuleGranter], [SettingHasher], [Registrar],
 // [CommandProvider], [SubcommandProvider], [MetricProvider],
 // [AlarmProvider], [RouteProvider], [AddressProvider], [Exporter], [Checker], [Warner], [ChangeWarner],
@@ -26,7 +26,7 @@ import (
 // has gone. Any other plugin runs as long as the broker does, stops before clients are disconnected, and
 // has its own settings to turn it off.
 //
-// The broker calls Start, Stop, Reload and Hooks one at a time. Other methods may be called concurrently,
+// The broker calls Start, Stop, Validate, Reload and Hooks one at a time. Other methods may be called concurrently,
 // also while the plugin does not run.
 type Plugin interface {
 	// Name returns the NAME of plugins.NAME: lower-case letters, digits and underscores.
@@ -50,9 +50,16 @@ type SettingsProvider interface {
 
 // Reloader is a plugin that applies changes of the configuration while it runs.
 type Reloader interface {
-	// Reload is called after any change, when Host.Config returns the new configuration. If a plugin returns an
-	// error, the change fails, and all plugins are reloaded again with the previous configuration.
+	// Reload is called after any change, when Host.Config returns the new configuration. It cannot refuse the change; a
+	// [Validator] can. An error, such as that of a file that has vanished since, raises the alarm config_reload_failed.
 	Reload(ctx context.Context) error
+}
+
+// Validator is a plugin that may refuse a change of the configuration for reasons outside of the settings, such as a missing file.
+type Validator interface {
+	// Validate is called while the plugin runs, before any plugin gets the next configuration. It must change nothing. An error
+	// refuses the whole change, so it should be about settings that differ from Host.Config.
+	Validate(next *conf.Result) error
 }
 
 // HookProvider is a plugin with hooks.

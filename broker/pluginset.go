@@ -2,12 +2,14 @@ package broker
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/conf"
+	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
 // pluginSet starts, reloads and stops the plugins of a broker. Safe for concurrent use.
@@ -18,7 +20,7 @@ type pluginSet struct {
 	config atomic.Pointer[conf.Result]
 	stale  atomic.Bool // a goroutine is about to rebuild the chain
 
-	mu      sync.Mutex // held during calls of Start, Stop, Reload and Hooks
+	mu      sync.Mutex // held during calls of Start, Stop, Validate, Reload and Hooks
 	closing bool       // the broker stops: no plugin starts any more, and the chain stays as it is
 }
 
@@ -26,7 +28,7 @@ type pluginSet struct {
 func (s *pluginSet) start(cfg *conf.Result) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := s.configureLocked(cfg)
+	err := s.startLocked(cfg)
 	if err == nil {
 		err = s.broker.core.SetHooks(s.hooksLocked(cfg))
 	}
@@ -37,43 +39,59 @@ func (s *pluginSet) start(cfg *conf.Result) error {
 	return err
 }
 
-// reload applies a configuration to the plugins and to the core. After an error some plugins may have the new
-// one, so the caller reloads the previous one. changed has the settings that differ, for on_config_change.
-func (s *pluginSet) reload(cfg *conf.Result, changed map[string]string) (err error) {
+// Apply implements settings.Plugins. Whatever can refuse a configuration does so before a running plugin or the core gets it.
+func (s *pluginSet) Apply(next *conf.Result, changed map[string]string) (unapplied []error, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closing {
-		return ErrClosed
+		return nil, ErrClosed
 	}
-	previous := s.config.Load()
-	defer func() {
-		if err != nil { // a rebuild that waits for s.mu must not use the refused configuration
-			s.config.Store(previous)
+	staying := slices.DeleteFunc(slices.Clone(s.hosts), func(h *Host) bool { return h.run.Load() == nil || !runs(h.plugin, next) })
+	if err := s.prepareLocked(next, staying); err != nil {
+		return nil, err
+	}
+	for _, h := range staying {
+		if r, ok := h.plugin.(Reloader); ok {
+			if err := r.Reload(h.run.Load().ctx); err != nil {
+				unapplied = append(unapplied, fmt.Errorf("plugin %s: %w", h.plugin.Name(), err))
+			}
 		}
-	}()
-	if err := s.configureLocked(cfg); err != nil {
-		return err
 	}
-	if err := s.broker.core.Reload(Core(cfg), s.hooksLocked(cfg), changed); err != nil {
-		return err
+	if err := s.broker.core.Reload(Core(next), s.hooksLocked(next), changed); err != nil { // a listener was started meanwhile
+		return append(unapplied, err), nil
 	}
-	s.stopLocked(func(x Plugin) bool { return !runs(x, cfg) }) // no chain has them any more
-	return nil
+	s.stopLocked(func(x Plugin) bool { return !runs(x, next) }) // no chain has them any more
+	return unapplied, nil
 }
 
-// configureLocked starts the plugins that cfg enables, and reloads those of them that run already.
-func (s *pluginSet) configureLocked(cfg *conf.Result) error {
-	s.config.Store(cfg)
-	for _, h := range s.hosts {
-		if !runs(h.plugin, cfg) {
-			continue
-		}
-		if run := h.run.Load(); run == nil {
-			if err := h.start(); err != nil {
+// prepareLocked has the plugins that keep running validate a configuration, and starts those that it enables, without using
+// their hooks yet. After an error it stops them again.
+func (s *pluginSet) prepareLocked(next *conf.Result, staying []*Host) error {
+	for _, h := range staying {
+		if v, ok := h.plugin.(Validator); ok {
+			if err := v.Validate(next); err != nil {
 				return err
 			}
-		} else if r, ok := h.plugin.(Reloader); ok {
-			if err := r.Reload(run.ctx); err != nil {
+		}
+	}
+	previous := s.config.Load()
+	err := s.startLocked(next)
+	if err == nil {
+		err = s.broker.core.CheckHooks(s.hooksLocked(next))
+	}
+	if err != nil {
+		s.config.Store(previous)
+		s.stopLocked(func(x Plugin) bool { return !runs(x, previous) })
+	}
+	return err
+}
+
+// startLocked starts the plugins that cfg enables and that do not run yet.
+func (s *pluginSet) startLocked(cfg *conf.Result) error {
+	s.config.Store(cfg)
+	for _, h := range s.hosts {
+		if runs(h.plugin, cfg) && h.run.Load() == nil {
+			if err := h.start(); err != nil {
 				return err
 			}
 		}
@@ -117,6 +135,13 @@ func (s *pluginSet) rebuild() {
 	}
 }
 
+// rebuildIfStale is rebuild, but does not wait for the lock if no hooks have changed.
+func (s *pluginSet) rebuildIfStale() {
+	if s.stale.Load() {
+		s.rebuild()
+	}
+}
+
 // beginClose stops the plugins without hooks. From then on the set no longer calls the core, so that the core
 // may call endClose while it holds its lock.
 func (s *pluginSet) beginClose() {
@@ -152,4 +177,38 @@ func running[T any](s *pluginSet) (list []T) {
 		}
 	}
 	return list
+}
+
+// exporterTargets returns the targets of all plugins that are an Exporter.
+func (s *pluginSet) exporterTargets() (rows []metric.ExporterRow) {
+	for _, x := range running[Exporter](s) {
+		rows = append(rows, x.Targets()...)
+	}
+	return rows
+}
+
+// HashSetting implements settings.Plugins.
+func (s *pluginSet) HashSetting(key, text string) string {
+	for _, x := range s.broker.program.Plugins {
+		if h, ok := x.(SettingHasher); ok {
+			text = h.HashSetting(key, text)
+		}
+	}
+	return text
+}
+
+// ChangeWarnings implements settings.Plugins.
+func (s *pluginSet) ChangeWarnings(before, after *conf.Result) (list []string) {
+	for _, x := range enabled[ChangeWarner](s.broker.program, after) {
+		list = append(list, x.ChangeWarnings(before, after)...)
+	}
+	return list
+}
+
+// HasRegistrations implements settings.Plugins.
+func (s *pluginSet) HasRegistrations(name string) bool {
+	return slices.ContainsFunc(s.broker.program.Plugins, func(x Plugin) bool {
+		r, ok := x.(Registrar)
+		return ok && x.Name() == name && r.HasRegistrations()
+	})
 }

@@ -12,8 +12,11 @@ import (
 	"sync"
 
 	"github.com/lunemq/lunemq/broker/admin/diagnose"
+	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/core"
+	"github.com/lunemq/lunemq/broker/internal/settings"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
+	"github.com/lunemq/lunemq/broker/transport/listener"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/metric"
@@ -209,18 +212,6 @@ func (p *Program) status(cfg *conf.Result) string {
 	return ""
 }
 
-// Explain returns the lines that describe an error to operators. If the error is about a file that the
-// configuration names, they say where it is named.
-func Explain(cfg *conf.Result, err error) (lines []string) {
-	for _, problem := range cfg.Explain(err) {
-		lines = append(lines, problem.String())
-	}
-	if lines == nil {
-		lines = []string{err.Error()}
-	}
-	return lines
-}
-
 // NewErrors returns the texts of the errors of after that before does not have. It is meant for a ChangeWarner.
 func NewErrors(before, after []error) (texts []string) {
 	for _, err := range after {
@@ -230,3 +221,17 @@ func NewErrors(before, after []error) (texts []string) {
 	}
 	return texts
 }
+
+// routes returns the paths that plugins serve on a listener.
+func (p *Program) routes(c listener.HTTP, o web.Options) (list []web.Route) {
+	for _, x := range p.Plugins {
+		if r, ok := x.(RouteProvider); ok {
+			list = append(list, r.Routes(HTTPListener{Config: c, Server: o})...)
+		}
+	}
+	return list
+}
+
+// Explain returns the lines that describe an error to operators. If the error is about a file that the
+// configuration names, they say where it is named.
+func Explain(cfg *conf.Result, err error) (lines []string) { return settings.Explain(cfg, err) }

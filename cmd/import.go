@@ -17,8 +17,8 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin/progress"
 	"github.com/lunemq/lunemq/broker/store/datadir"
-	"github.com/lunemq/lunemq/broker/store/mosquittodb"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
+	"github.com/lunemq/lunemq/cmd/internal/mosquittodb"
 	"github.com/lunemq/lunemq/conf"
 )
 

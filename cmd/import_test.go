@@ -16,7 +16,7 @@ import (
 )
 
 // sampleDB was written by Mosquitto for the clients of TestIntegration_ImportStates.
-var sampleDB = e2etest.Path("broker", "store", "mosquittodb", "testdata", "mosquitto-2.0.11.db")
+var sampleDB = e2etest.Path("cmd", "internal", "mosquittodb", "testdata", "mosquitto-2.0.11.db")
 
 // decades is the expiry interval in sampleDB, in seconds.
 const decades = 2_000_000_000

@@ -122,6 +122,11 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	return nil
 }
 
+// Validate implements broker.Validator.
+func (p *plugin) Validate(next *conf.Result) error {
+	return p.engine.Load().Validate(engineConfig(next))
+}
+
 // Reload compiles scripts again if their databases have changed, since they open connection pools when they are loaded.
 func (p *plugin) Reload(context.Context) error {
 	cfg := p.host.Config()

@@ -48,6 +48,27 @@ func (c *Config) PluginOrder() (names []string) {
 	return names
 }
 
+// CheckHooks returns the error that SetHooks would.
+func (b *Broker) CheckHooks(list []hook.Plugin) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	_, err := b.listenerChains(b.newChain(list))
+	return err
+}
+
+// listenerChains restricts a chain to the plugins of each listener. Called with b.mu held.
+func (b *Broker) listenerChains(chain *hook.Chain) ([]*hook.Chain, error) {
+	chains := make([]*hook.Chain, len(b.Listeners.all))
+	for i, d := range b.Listeners.all {
+		c, err := chain.Restrict(d.auth, d.authz)
+		if err != nil {
+			return nil, fmt.Errorf("broker: listener.%s: %w", d.name, err)
+		}
+		chains[i] = c
+	}
+	return chains, nil
+}
+
 // buildChains builds the chains of all listeners. Called with b.mu held.
 func (b *Broker) buildChains(cfg *Config, list []hook.Plugin) error {
 	list = slices.Clone(list)
@@ -56,13 +77,9 @@ func (b *Broker) buildChains(cfg *Config, list []hook.Plugin) error {
 		list[i].Stats = func(point string) *metric.HookRow { return b.Metrics.Hooks.Row(name, point) }
 	}
 	chain := b.newChain(list)
-	chains := make([]*hook.Chain, len(b.Listeners.all))
-	for i, d := range b.Listeners.all {
-		c, err := chain.Restrict(d.auth, d.authz)
-		if err != nil {
-			return fmt.Errorf("broker: listener.%s: %w", d.name, err)
-		}
-		chains[i] = c
+	chains, err := b.listenerChains(chain)
+	if err != nil {
+		return err
 	}
 	for i, d := range b.Listeners.all {
 		d.chain.Store(chains[i])

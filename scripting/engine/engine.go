@@ -172,6 +172,14 @@ func (e *Engine) Shutdown() (finish func()) {
 	}
 }
 
+// Validate returns the error that Configure would.
+func (e *Engine) Validate(cfg *Config) error {
+	if cfg.Dir == e.cfg.Load().Dir { // an unreadable folder that is not new has an alarm, and must not block other changes
+		return nil
+	}
+	return checkDirReadable(cfg, e.deps.OnlyFiles)
+}
+
 // Configure applies a configuration. servers are the databases whose settings have changed, see
 // lualib.Database.Update. It reloads only the affected scripts, because a reload resets the state of
 // a script.
@@ -179,10 +187,8 @@ func (e *Engine) Configure(cfg *Config, servers ...string) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	old := e.cfg.Load()
-	if cfg.Dir != old.Dir { // an unreadable folder that is not new has an alarm, and must not block other changes
-		if err := checkDirReadable(cfg, e.deps.OnlyFiles); err != nil {
-			return err
-		}
+	if err := e.Validate(cfg); err != nil {
+		return err
 	}
 	e.cfg.Store(cfg)
 	e.sharedMemory.Resize(int64(cfg.TotalMemory))

@@ -69,6 +69,11 @@ func newModule(host *broker.Host) (*mib.Module, error) {
 	return mib.New(host.Catalogue.Schema(), alarms), err
 }
 
+// Validate implements broker.Validator.
+func (p *plugin) Validate(next *conf.Result) error {
+	return p.agent.Load().Validate(*conf.Section[agent.Config](next))
+}
+
 func (p *plugin) Reload(context.Context) error {
 	return p.agent.Load().Apply(*conf.Section[agent.Config](p.host.Config()))
 }

@@ -79,11 +79,19 @@ func (a *ACL) Configure(c Config, declared func(listener string) bool) error {
 	return a.configureListeners(c, declared)
 }
 
-func (a *ACL) configureListeners(c Config, declared func(listener string) bool) error {
-	paths := c.Listeners.Paths()
+// checkFormat returns an error if the format does not permit the files of listeners.
+func (a *ACL) checkFormat(paths map[string]string) error {
 	if len(paths) > 0 && !a.mosquitto { // a session would keep the subscriptions that another listener has granted
 		return &value.SettingError{Setting: listenerPrefix + slices.Min(slices.Collect(maps.Keys(paths))),
 			Err: errors.New("an ACL file for one listener requires acl.format = mosquitto")}
+	}
+	return nil
+}
+
+func (a *ACL) configureListeners(c Config, declared func(listener string) bool) error {
+	paths := c.Listeners.Paths()
+	if err := a.checkFormat(paths); err != nil {
+		return err
 	}
 	changed, err := a.listeners.Configure(paths, declared,
 		func(listener, path string) (*watched.File[rules], error) {

@@ -2,6 +2,7 @@ package acl
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"io"
@@ -76,11 +77,16 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	return nil
 }
 
+// Validate implements broker.Validator.
+func (p *plugin) Validate(next *conf.Result) error {
+	c := conf.Section[Config](next)
+	paths := c.Listeners.Paths()
+	return cmp.Or(checkListeners(next), p.acl.checkFormat(paths), p.acl.file.Validate(c.File),
+		p.acl.listeners.Validate(paths, listenerPrefix, p.acl.file))
+}
+
 func (p *plugin) Reload(context.Context) error {
 	cfg := p.host.Config()
-	if err := checkListeners(cfg); err != nil {
-		return err
-	}
 	return p.acl.Configure(*conf.Section[Config](cfg), watched.Declared(cfg))
 }
 

@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 
 	"github.com/lunemq/lunemq/broker"
@@ -32,6 +33,18 @@ func (p *plugin) Start(_ context.Context, host *broker.Host) error {
 	p.rows.Set(all.Rows)
 	p.host = host
 	p.bridges.Store(all)
+	return nil
+}
+
+// Validate implements broker.Validator.
+func (p *plugin) Validate(next *conf.Result) error {
+	for _, spec := range conf.Section[Config](next).Specs() {
+		for _, c := range p.bridges.Load().newBridge(spec).spools() {
+			if err := c.Check(); err != nil {
+				return fmt.Errorf("bridge %s: %w", spec.Name, err)
+			}
+		}
+	}
 	return nil
 }
 

@@ -57,7 +57,30 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		state, _ := host.LoadState()
 		_ = json.Unmarshal(state, &p.saved) // they only help during an outage
 	}
+	if err := p.Validate(host.Config()); err != nil {
+		return err
+	}
 	return p.Reload(ctx)
+}
+
+// Validate implements broker.Validator.
+func (p *plugin) Validate(next *conf.Result) error {
+	cfg := conf.Section[Config](next)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, name := range cfg.names() {
+		if x := cfg.Providers[name]; x.Secret.IsZero() && !p.loadsLocked(name, x.source()) {
+			if err := x.source().checkFiles(name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// loadsLocked reports whether the keys of a provider come from a source already.
+func (p *plugin) loadsLocked(name string, s source) bool {
+	return p.loaders[name] != nil && p.loaders[name].source == s
 }
 
 // Reload keeps the cached keys of providers whose source is the same, and loads them again.
@@ -65,14 +88,6 @@ func (p *plugin) Reload(ctx context.Context) error {
 	cfg := conf.Section[Config](p.host.Config())
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	unchanged := func(name string, s source) bool { return p.loaders[name] != nil && p.loaders[name].source == s }
-	for _, name := range cfg.names() {
-		if x := cfg.Providers[name]; x.Secret.IsZero() && !unchanged(name, x.source()) {
-			if err := x.source().checkFiles(name); err != nil {
-				return err
-			}
-		}
-	}
 	next, loaders := &settings{methods: cfg.Methods}, map[string]*loader{}
 	for _, name := range cfg.names() {
 		x := &provider{Provider: cfg.Providers[name], name: name}
@@ -83,7 +98,7 @@ func (p *plugin) Reload(ctx context.Context) error {
 			x.hmac = new(keySet)
 			x.hmac.add("", "", secret, err) // CheckConfig has seen that it is valid
 			continue
-		case unchanged(name, x.source()):
+		case p.loadsLocked(name, x.source()):
 			loaders[name] = p.loaders[name]
 			loaders[name].cache.request()
 		default:

@@ -27,7 +27,20 @@ func (*plugin) Settings() []any { return []any{&Config{}, conf.CrossCheck(warnUn
 
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	p.host = host
+	if err := p.Validate(host.Config()); err != nil {
+		return err
+	}
 	return p.Reload(ctx)
+}
+
+// Validate implements broker.Validator.
+func (p *plugin) Validate(next *conf.Result) error {
+	cfg := conf.Section[Config](next)
+	if p.stop != nil && cfg.equal(p.directory.Load().config) {
+		return nil
+	}
+	_, err := cfg.security("")
+	return err
 }
 
 // Reload keeps the connections unless a setting of the plugin has changed.
@@ -35,9 +48,6 @@ func (p *plugin) Reload(ctx context.Context) error {
 	cfg := conf.Section[Config](p.host.Config())
 	if p.stop != nil && cfg.equal(p.directory.Load().config) {
 		return nil
-	}
-	if _, err := cfg.security(""); err != nil {
-		return err
 	}
 	d := newDirectory(cfg, p.host.Alarms)
 	if p.stop != nil {

@@ -1,6 +1,7 @@
 package passwd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -106,11 +107,16 @@ func (p *plugin) hashPersisted(host *broker.Host) {
 	}
 }
 
+// Validate implements broker.Validator.
+func (p *plugin) Validate(next *conf.Result) error {
+	c := conf.Section[Config](next)
+	_, err := p.users.settingUsers.Load().update(c.Users)
+	return cmp.Or(checkListeners(next), err, p.users.file.Validate(c.File),
+		p.users.listeners.Validate(c.Listeners.Paths(), listenerPrefix, p.users.file))
+}
+
 func (p *plugin) Reload(context.Context) error {
 	cfg := p.host.Config()
-	if err := checkListeners(cfg); err != nil {
-		return err
-	}
 	return p.users.Configure(*conf.Section[Config](cfg), watched.Declared(cfg))
 }
 

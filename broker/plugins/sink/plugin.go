@@ -49,6 +49,16 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	return p.Reload(ctx)
 }
 
+// Validate implements broker.Validator.
+func (p *plugin) Validate(next *conf.Result) error {
+	for _, c := range conf.Section[Config](next).list() {
+		if _, err := driverFor(p.drivers, c); err != nil {
+			return settingError(c, err)
+		}
+	}
+	return nil
+}
+
 // Reload restarts the sinks whose settings have changed. Their backlogs are written with the new settings.
 func (p *plugin) Reload(context.Context) error {
 	var next []*sink

@@ -37,6 +37,20 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	return p.Reload(ctx)
 }
 
+// Validate implements broker.Validator.
+func (p *plugin) Validate(next *conf.Result) error {
+	rules := conf.Section[Config](next).Rules
+	var all []metric.Spec
+	for _, name := range slices.Sorted(maps.Keys(rules)) {
+		r := rules[name]
+		all = append(all, r.specs(name)...)
+	}
+	if err := p.host.Metrics.Custom.Check(owner, all...); err != nil {
+		return fmt.Errorf("%s: %w", owner, err)
+	}
+	return nil
+}
+
 // Reload keeps the series of the rules that read the same values as before.
 func (p *plugin) Reload(context.Context) error {
 	rules, custom := conf.Section[Config](p.host.Config()).Rules, &p.host.Metrics.Custom
@@ -50,9 +64,6 @@ func (p *plugin) Reload(context.Context) error {
 		if all = append(all, r.specs(name)...); r.Filter == old.Filter && r.Mountpoint == old.Mountpoint && r.Value == old.Value {
 			kept = append(kept, r.specs(name)...)
 		}
-	}
-	if err := custom.Check(owner, all...); err != nil {
-		return fmt.Errorf("%s: %w", owner, err)
 	}
 	p.rules = nil // after an error, the next reload applies everything
 	_, err := custom.Replace(owner, kept...)

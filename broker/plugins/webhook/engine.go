@@ -101,12 +101,15 @@ func Check(cfg *Config) []error {
 	return nil
 }
 
+func needsNewClient(old, next *Config) bool {
+	return old == nil || old.Security != next.Security || old.MaxConnections != next.MaxConnections || old.IdleTimeout != next.IdleTimeout
+}
+
 // Configure applies a configuration. After an error the previous one stays active.
 func (e *Engine) Configure(cfg *Config) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.cfg == nil || e.cfg.Security != cfg.Security || e.cfg.MaxConnections != cfg.MaxConnections ||
-		e.cfg.IdleTimeout != cfg.IdleTimeout {
+	if needsNewClient(e.cfg, cfg) {
 		c, err := newClient(cfg, e.deps.Log)
 		if err != nil {
 			return err

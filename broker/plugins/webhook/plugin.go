@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,14 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		host.Mirror(ctx, sharedCollection, p.applyShared(ctx, host, e))
 	}
 	return err
+}
+
+// Validate implements broker.Validator.
+func (p *plugin) Validate(next *conf.Result) error {
+	if cfg := conf.Section[Config](next); needsNewClient(conf.Section[Config](p.host.Config()), cfg) {
+		return cmp.Or(Check(cfg)...)
+	}
+	return nil
 }
 
 func (p *plugin) Reload(context.Context) error {

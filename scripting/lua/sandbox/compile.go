@@ -72,6 +72,10 @@ func CompileForCoverage(name, source string) (*Program, error) {
 }
 
 func compile(name, source string, r rewriter) (*Program, error) {
+	if errLayout != nil {
+		return nil, &SyntaxError{File: name, Line: 1, Problem: "this program was built with a version of gopher-lua that the sandbox cannot confine: " + errLayout.Error(),
+			Remedy: "build it with the version of github.com/yuin/gopher-lua that LuneMQ's go.mod names"}
+	}
 	if len(source) > maxSource {
 		return nil, &SyntaxError{File: name, Line: 1, Problem: fmt.Sprintf("the source is longer than %d bytes", maxSource), Remedy: "split it into modules and load them with require"}
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -89,14 +90,8 @@ func (a *Agent) Apply(c Config) error {
 	if a.closed {
 		return errors.New("snmp: closed")
 	}
-	if a.engine == nil && len(c.Listen)+len(c.Targets) > 0 {
-		e, err := OpenEngine(a.o.Dir, c.enterprise(), a.o.Now())
-		if err != nil {
-			return err
-		}
-		a.engine = e
-		boots, _ := e.At(a.o.Now())
-		a.o.Log.Info("snmp: engine", "id", hex.EncodeToString([]byte(e.ID())), "boots", boots) // receivers of v3 traps must know it
+	if err := a.openEngine(&c); err != nil {
+		return err
 	}
 	id := ""
 	if a.engine != nil {
@@ -133,6 +128,45 @@ func (c *Config) enterprise() uint32 {
 		return c.Enterprise[len(enterprises)] &^ (1 << 31)
 	}
 	return 0
+}
+
+// Validate returns the error that Apply would, and leaves the sockets and targets as they are. It cannot try a port that the agent
+// itself uses with another address.
+func (a *Agent) Validate(c Config) error {
+	if err := c.err(); err != nil {
+		return err
+	}
+	a.applying.Lock()
+	defer a.applying.Unlock()
+	list, own := slices.Clone(c.Listen), slices.Collect(maps.Values(a.sockets))
+	for i, address := range list {
+		samePort := func(conn *net.UDPConn) bool { return conn.LocalAddr().(*net.UDPAddr).Port == int(address.Port) }
+		if a.sockets[address.Beside(c.Listen)] == nil && slices.ContainsFunc(own, samePort) {
+			list[i].Port = 0
+		}
+	}
+	opened, err := a.bind(list)
+	if err != nil {
+		return err
+	}
+	for _, conn := range opened {
+		_ = conn.Close()
+	}
+	return a.openEngine(&c)
+}
+
+// openEngine opens the engine's file when it is first needed.
+func (a *Agent) openEngine(c *Config) error {
+	if a.engine == nil && len(c.Listen)+len(c.Targets) > 0 {
+		e, err := OpenEngine(a.o.Dir, c.enterprise(), a.o.Now())
+		if err != nil {
+			return err
+		}
+		a.engine = e
+		boots, _ := e.At(a.o.Now())
+		a.o.Log.Info("snmp: engine", "id", hex.EncodeToString([]byte(e.ID())), "boots", boots) // receivers of v3 traps must know it
+	}
+	return nil
 }
 
 // open binds all addresses that are not bound yet, or none. If an address is in use, it closes the

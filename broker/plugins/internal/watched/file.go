@@ -49,6 +49,7 @@ type File[T any] struct {
 	// Current is the content. It is not nil after Start.
 	Current atomic.Pointer[T]
 
+	watched    atomic.Pointer[string] // source.path, for other goroutines
 	source     source
 	interval   time.Duration
 	failed     string // last logged error
@@ -83,6 +84,7 @@ func (f *File[T]) Start(ctx context.Context, path string, interval time.Duration
 		return f.settingError(err)
 	}
 	f.Current.Store(parsed)
+	f.watched.Store(&path)
 	ctx, f.stop = context.WithCancel(ctx)
 	f.requests, f.done = make(chan request), make(chan struct{})
 	go f.run(ctx)
@@ -115,9 +117,34 @@ func (f *File[T]) ask(r request) error {
 // changes of the configuration.
 func (f *File[T]) Watch(path string, interval time.Duration) error {
 	if path == "" {
-		return f.settingError(fmt.Errorf("auth: the path of the %s is empty; set it or disable the plugin", f.Description))
+		return f.emptyPath()
 	}
 	return f.ask(request{path: path, interval: interval})
+}
+
+// Validate returns the error that Watch would return for a path. It changes nothing.
+func (f *File[T]) Validate(path string) error {
+	if path == *f.watched.Load() {
+		return nil
+	}
+	return f.try(f.Setting, path)
+}
+
+// try reads another file in the format of f.
+func (f *File[T]) try(setting, path string) error {
+	probe := File[T]{Description: f.Description, MissingRemedy: f.MissingRemedy, Setting: setting, Parse: f.Parse, SkipBad: f.SkipBad, Deps: Discard()}
+	if path == "" {
+		return probe.emptyPath()
+	}
+	_, _, err := probe.load(&source{path: path}, true)
+	if err != nil {
+		f.Deps.Errors.Inc(1)
+	}
+	return probe.settingError(err)
+}
+
+func (f *File[T]) emptyPath() error {
+	return f.settingError(fmt.Errorf("auth: the path of the %s is empty; set it or disable the plugin", f.Description))
 }
 
 // settingError adds the setting that names the file to an error.
@@ -164,6 +191,7 @@ func (f *File[T]) reload(r request) error {
 		f.Deps.Alarms.Clear(f.Alarm, f.source.path)
 	}
 	f.source = next
+	f.watched.Store(new(next.path))
 	if r.path != "" {
 		f.interval = r.interval
 	}

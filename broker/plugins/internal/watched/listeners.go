@@ -82,6 +82,19 @@ func (p *PerListener[T]) Of(listener string, main *File[T]) *T {
 	return main.Current.Load()
 }
 
+// Validate returns the error of a file in paths that is new for its listener, and has the format of main. prefix is that of the settings.
+func (p *PerListener[T]) Validate(paths map[string]string, prefix string, main *File[T]) error {
+	for name, path := range paths {
+		if f := p.All()[name]; f != nil && *f.watched.Load() == path {
+			continue
+		}
+		if err := main.try(prefix+name, path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Configure calls open for listeners that had no file, and update for the others. A listener that is not in paths
 // loses its file only if declared reports true for it: one that was removed from the configuration accepts clients
 // until the broker restarts. changed reports whether a listener got or lost a file.

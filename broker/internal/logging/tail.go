@@ -1,4 +1,4 @@
-package broker
+package logging
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 var tailColumns = []string{"time", "level", "component", "message", "details"}
 
 // tailCommand returns the command log tail.
-func (l *logging) tailCommand() admin.Command {
+func (l *Log) tailCommand() admin.Command {
 	return admin.Command{
 		Path: "log tail", Columns: tailColumns, Timeline: "time", Scope: admin.ScopeAllByDefault,
 		Settings: true, // lines may quote the URLs of settings
@@ -31,7 +31,7 @@ func (l *logging) tailCommand() admin.Command {
 	}
 }
 
-func (l *logging) tail(c *admin.Call) (admin.Result, error) {
+func (l *Log) tail(c *admin.Call) (admin.Result, error) {
 	limit, err := c.Int("limit", 100, 0)
 	if err != nil {
 		return nil, err

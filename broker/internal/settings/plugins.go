@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 )
 
 // switchCommands returns the commands that switch plugins on and off at run time.
-func (b *Broker) switchCommands() []admin.Command {
+func (m *Manager) switchCommands() []admin.Command {
 	flags := []admin.Flag{
 		{Name: "name", Short: "n", Kind: admin.FlagValue, Doc: "the plugin, as in plugins.NAME"},
 		{Name: "persist", Kind: admin.FlagBool, Doc: "keep it after a restart, in DATA_DIR/runtime.conf"},
@@ -23,7 +23,7 @@ func (b *Broker) switchCommands() []admin.Command {
 	}
 	command := func(word, doc, value string) admin.Command {
 		return admin.Command{Path: "plugin " + word, Doc: doc, Flags: flags, Changes: true,
-			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) { return b.switchPlugin(c, value) }}
+			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) { return m.switchPlugin(c, value) }}
 	}
 	return []admin.Command{
 		command("enable", "Enable a plugin at run time\n\nWithout --persist the change is lost at the next restart.", "on"),
@@ -31,7 +31,7 @@ func (b *Broker) switchCommands() []admin.Command {
 	}
 }
 
-func (b *Broker) switchPlugin(c *admin.Call, value string) (admin.Result, error) {
+func (m *Manager) switchPlugin(c *admin.Call, value string) (admin.Result, error) {
 	for _, f := range []string{"path", "module", "function", "arity", "hook"} {
 		if _, given := c.Flag(f); given {
 			return nil, fmt.Errorf("%w: --%s: plugins written in Erlang cannot be loaded; replace the plugin with a Lua script", admin.ErrUsage, f)
@@ -41,20 +41,18 @@ func (b *Broker) switchPlugin(c *admin.Call, value string) (admin.Result, error)
 	if name == "" {
 		return nil, fmt.Errorf("%w: --name is missing", admin.ErrUsage)
 	}
-	schema, err := b.program.Schema()
+	schema, err := m.Program.Schema()
 	if err != nil {
 		return nil, err
 	}
-	b.mu.Lock()
-	now, given := b.res.Get("plugins." + name)
-	b.mu.Unlock()
+	now, given := m.Active().Get("plugins." + name)
 	if !given {
 		now.Value = "off"
 	}
 	switch {
 	case schema.Class("plugins."+name, value) != conf.Works:
 		return nil, fmt.Errorf("plugin_not_found: unknown plugin %q; plugin show and lunemq config list them", name)
-	case now.Value == value && c.Bool("persist", false) && b.afterRestart("plugins."+name) != value: // lost at a restart
+	case now.Value == value && c.Bool("persist", false) && m.afterRestart("plugins."+name) != value: // lost at a restart
 	case now.Value == value && value == "on":
 		return nil, errors.New("already_enabled: the plugin " + strings.TrimPrefix(name, "vmq_") + " is on")
 	case now.Value == value:
@@ -62,5 +60,5 @@ func (b *Broker) switchPlugin(c *admin.Call, value string) (admin.Result, error)
 	}
 	set := *c
 	set.Args = map[string]string{"plugins." + name: value}
-	return b.set(&set)
+	return m.set(&set)
 }

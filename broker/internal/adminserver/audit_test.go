@@ -1,33 +1,28 @@
-package broker
+package adminserver
 
 import (
-	"io"
+	"log/slog"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/admin/web"
-	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
 // TestAudit_Refused: requests with wrong keys do not replace changes in the audit list.
 func TestAudit_Refused(t *testing.T) {
-	log, err := openLog(core.LogConfig{Console: "off", Level: "info"}, io.Discard)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a := audit{log: log}
-	a.open(new(ledger.Ledger))
+	a := Audit{log: slog.New(slog.DiscardHandler)}
+	a.Open(new(ledger.Ledger))
 	now := time.Now()
-	a.note(web.Action{At: now, Caller: "uid 0", Command: "set max_qos=1", Changes: true})
+	a.Record(web.Action{At: now, Caller: "uid 0", Command: "set max_qos=1", Changes: true})
 	for i := range 2 * maxActions {
-		a.note(web.Action{At: now.Add(time.Duration(i+1) * time.Second), Caller: "key x", Command: "GET /api/v1/set", Failed: true, Denied: true})
+		a.Record(web.Action{At: now.Add(time.Duration(i+1) * time.Second), Caller: "key x", Command: "GET /api/v1/set", Failed: true, Denied: true})
 	}
-	a.note(web.Action{At: now.Add(-time.Second), Caller: "key x", Command: "queue show", Result: "no such session", Failed: true}) // not listed
-	c := a.command()
+	a.Record(web.Action{At: now.Add(-time.Second), Caller: "key x", Command: "queue show", Result: "no such session", Failed: true}) // not listed
+	c := a.Command()
 	all, err := c.Run(t.Context(), &admin.Call{Command: &c, Options: []admin.Option{{Name: "limit", Value: "0", Set: true}}})
 	if err != nil {
 		t.Fatal(err)
@@ -38,8 +33,8 @@ func TestAudit_Refused(t *testing.T) {
 }
 
 func TestAudit_FloodReplacesOnlyItsOwnEntries(t *testing.T) {
-	var a audit
-	a.open(new(ledger.Ledger))
+	var a Audit
+	a.Open(new(ledger.Ledger))
 	add := func(mountpoint, key string) {
 		a.changes.add(web.Action{Caller: key, Principal: mqtt.Identity{Mountpoint: mountpoint, Source: mqtt.SourceAPIKey, Name: key}.Principal()})
 	}

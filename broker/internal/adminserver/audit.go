@@ -1,8 +1,9 @@
-package broker
+package adminserver
 
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -25,9 +26,9 @@ const (
 	maxAuditText    = 256
 )
 
-// audit keeps and logs the actions of operators. Safe for concurrent use.
-type audit struct {
-	log *logging
+// Audit keeps and logs the actions of operators. Safe for concurrent use.
+type Audit struct {
+	log *slog.Logger
 
 	mu                sync.Mutex
 	changes, refusals auditList
@@ -39,14 +40,14 @@ type auditList struct {
 	actions []web.Action // the oldest first
 }
 
-// open charges the lists to a ledger. A node that waits for its replicas takes commands before it has one.
-func (a *audit) open(l *ledger.Ledger) {
+// Open charges the lists to a ledger. A node that waits for its replicas takes commands before it has one.
+func (a *Audit) Open(l *ledger.Ledger) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.openLocked(l)
 }
 
-func (a *audit) openLocked(l *ledger.Ledger) {
+func (a *Audit) openLocked(l *ledger.Ledger) {
 	a.changes.open(l, "audit_changes", maxActions)
 	a.refusals.open(l, "audit_refusals", maxRefusals)
 }
@@ -58,9 +59,9 @@ func (l *auditList) open(in *ledger.Ledger, name string, limit int64) {
 	}
 }
 
-// note records an action. Changes and refusals are kept in memory and logged; other actions are logged at
+// Record records an action. Changes and refusals are kept in memory and logged; other actions are logged at
 // level debug.
-func (a *audit) note(x web.Action) {
+func (a *Audit) Record(x web.Action) {
 	x.Command, x.Caller, x.Result = cutOff(x.Command, maxAuditCommand), cutOff(x.Caller, maxAuditText), cutOff(x.Result, maxAuditText)
 	line := []any{"who", x.Caller, "from", x.From, "command", x.Command, "result", x.Result}
 	if !x.Changes && !(x.Denied && x.Caller != "anonymous") {
@@ -109,8 +110,8 @@ func (l *auditList) add(x web.Action) {
 	l.actions = slices.Delete(l.actions, at, at+1)
 }
 
-// command returns the command audit show.
-func (a *audit) command() admin.Command {
+// Command returns the command audit show.
+func (a *Audit) Command() admin.Command {
 	columns := []string{"time", "who", "from", "command", "result", "failed"}
 	return admin.Command{
 		Path: "audit show", Columns: columns, Timeline: "time", Scope: admin.ScopeAll,
@@ -139,7 +140,3 @@ func (a *audit) command() admin.Command {
 		},
 	}
 }
-
-// Audit adds an action to the audit log, for a plugin that takes commands in another way than as admin commands.
-// x.Command must not contain secrets.
-func (h *Host) Audit(x web.Action) { h.broker.audit.note(x) }

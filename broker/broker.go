@@ -14,14 +14,15 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/core"
-	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/internal/adminserver"
+	"github.com/lunemq/lunemq/broker/internal/logging"
+	"github.com/lunemq/lunemq/broker/internal/records"
+	"github.com/lunemq/lunemq/broker/internal/settings"
 	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store"
-	"github.com/lunemq/lunemq/broker/store/datadir"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/broker/transport/listener"
 	"github.com/lunemq/lunemq/conf"
@@ -55,27 +56,20 @@ type Broker struct {
 
 	starting sync.Mutex // held during Start, so that Close waits for it
 
+	settings *settings.Manager
+
 	// These fields are set by Start.
-	log        *logging
+	log        *logging.Log
 	core       *core.Broker
 	plugins    pluginSet
-	shared     *shared.Replica
-	mirrors    mirrors
+	records    *records.Records
 	keys       *admin.Keys
-	audit      audit
+	admin      *adminserver.Server
 	registry   *admin.Registry
 	disk       *pebblestore.Store // nil = sessions are kept in memory only
 	crashedPID string             // process ID of the previous broker if it was killed or has crashed
 	addresses  []string
 	cleanups   []func() // called in reverse order after the stop
-	http       sync.WaitGroup
-
-	mu      sync.Mutex // serializes changes of the configuration, and guards res and initial
-	res     *conf.Result
-	active  atomic.Pointer[conf.Result] // res, for readers that must not wait for mu
-	initial *conf.Result                // the configuration at the start
-
-	verifying sync.Mutex // guards the directory that store verify uses
 }
 
 // Options connect a broker with its process. The zero value suits a broker inside another program.
@@ -143,9 +137,7 @@ func (p *Program) New(cfg *conf.Result, o Options) (*Broker, error) {
 	if o.System == nil {
 		o.System = operatingSystem{}
 	}
-	b := &Broker{program: p, options: o, initial: cfg, shared: shared.New()}
-	b.mirrors.ready = make(chan struct{})
-	b.setConfigLocked(cfg)
+	b := &Broker{program: p, options: o, settings: settings.New(cfg)}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.close = sync.OnceValue(b.shutDown)
 	return b, nil
@@ -160,8 +152,9 @@ func (p *Program) Assemble(cfg *conf.Result, parts core.Parts) (*Broker, error) 
 		return nil, err
 	}
 	b.started.Store(true)
-	b.log = &logging{Log: &logs.Log{Logger: parts.Log}}
-	b.audit.log = b.log
+	b.log = &logging.Log{Log: &logs.Log{Logger: parts.Log}}
+	parts.Alarms = cmp.Or(parts.Alarms, new(alarm.List))
+	b.prepare(shared.New(), parts.Alarms)
 	if err := b.assemble(parts); err != nil {
 		return nil, err
 	}
@@ -169,8 +162,8 @@ func (p *Program) Assemble(cfg *conf.Result, parts core.Parts) (*Broker, error) 
 	return b, nil
 }
 
-// config returns the settings of the core. The caller holds b.mu, or is Start.
-func (b *Broker) config() *core.Config { return Core(b.res) }
+// config returns the settings of the core.
+func (b *Broker) config() *core.Config { return Core(b.Config()) }
 
 // Start opens the store and the listeners, starts the plugins, and returns when the broker serves clients. If ctx ends
 // before that, the broker stops as with Done; afterwards ctx has no effect. After an error all resources are
@@ -205,177 +198,6 @@ func (b *Broker) Start(ctx context.Context) error {
 	return err
 }
 
-func (b *Broker) start() (err error) {
-	cfg := b.config()
-	if b.log, err = openLog(cfg.Log, b.options.console(cfg.Log)); err != nil {
-		return err
-	}
-	b.onClose(b.log.close)
-	b.audit.log = b.log
-	if err := b.openDataDir(cfg); err != nil {
-		return err
-	}
-	parts, err := b.openParts(cfg)
-	if err != nil {
-		return err
-	}
-	var gc *pressure.Collector
-	if b.options.TuneGC {
-		gc = pressure.NewCollector(parts.Pressure)
-		b.onClose(gc.Close)
-	}
-	b.log.Info("lunemq starting", "version", b.program.Version, "node", cfg.NodeName.String(), "data_dir", cfg.DataDir)
-	if err := b.assemble(parts); err != nil {
-		return err
-	}
-	b.mirror(b.ctx, settingsCollection, b.applySettings)
-	if !b.clustered() {
-		b.caughtUp()
-	}
-	if first := b.pluginStatus(b.Config()); first != "" {
-		b.log.Warn(first)
-	}
-	if err := b.listen(Core(b.Config())); err != nil {
-		return err
-	}
-	if err := b.load(cfg, gc); err != nil {
-		return err
-	}
-	cluster := b.program.Cluster
-	if cluster != nil {
-		if err := cluster.Join(b.ctx); err != nil {
-			return err
-		}
-	}
-	if b.clustered() && b.ctx.Err() == nil {
-		b.caughtUp()
-	}
-	b.core.SetReady()
-	if cluster != nil {
-		cluster.Ready()
-	}
-	for _, o := range b.log.Outputs() { // whoever has seen Start return finds the start in the log
-		if o.Flush != nil {
-			o.Flush()
-		}
-	}
-	return nil
-}
-
-// openDataDir creates data_dir and the directory of the admin socket, and locks data_dir against other processes.
-func (b *Broker) openDataDir(cfg *core.Config) error {
-	unlock, died, err := b.options.System.LockDataDir(cfg)
-	if err != nil {
-		return err
-	}
-	b.crashedPID = died
-	b.onClose(unlock)
-	if err := b.openShared(cfg.DataDir); err != nil {
-		return err
-	}
-	b.keys = admin.NewKeys(b.shared, keysConfig(cfg.Admin), rand.Reader)
-	if cluster := b.program.Cluster; cluster != nil && cluster.ID(b.Config()) != "" {
-		b.shared.ExpectCluster()
-	}
-	if err := b.keys.ImportFile(b.ctx, filepath.Join(cfg.DataDir, datadir.Keys)); !errors.Is(err, shared.ErrNoQuorum) {
-		return err
-	}
-	return nil // see importKeys
-}
-
-// openParts opens what the core is made of. In a cluster it may wait for other nodes.
-func (b *Broker) openParts(cfg *core.Config) (p core.Parts, err error) {
-	p = core.Parts{Version: b.program.Version, Log: b.log.Logger, Keys: b.keys, Alarms: new(alarm.List), Sockets: b.options.Sockets}
-	p.Pressure = pressure.NewWithMeter(&cfg.Pressure, cfg.DataDir, p.Alarms, b.options.System.Meter())
-	b.onClose(p.Pressure.Close)
-	if cluster := b.program.Cluster; cluster != nil {
-		parent := &Parent{Config: b.res, Version: p.Version, Log: p.Log, Alarms: p.Alarms, Pressure: p.Pressure, Shared: b.shared,
-			System: b.options.System, broker: b}
-		if err := cluster.Open(parent); err != nil {
-			return p, err
-		}
-	}
-	if conf.Section[pebblestore.Config](b.res).Engine != "memory" {
-		p.Pressure.Reserve(pressure.MinDiskReserve)
-	}
-	if p.Store, err = b.openStore(cfg, p.Pressure, p.Alarms); err != nil {
-		return p, err
-	}
-	p.Engine = b.options.System.NewEngine(func(err error, stack []byte) { b.log.Error("panic", "err", err, "stack", string(stack)) })
-	return p, nil
-}
-
-// assemble creates the core and starts the plugins. After an error the engine and the store are closed, and b.core is nil.
-func (b *Broker) assemble(parts core.Parts) error {
-	parts.ParseListeners = conf.Fill[listener.Config]
-	parts.Shared = b.shared
-	parts.PluginMetrics = b.program.pluginMetrics(b.Config)
-	var c *core.Broker
-	var err error
-	if parts.AlarmNames, err = b.program.Alarms(); err == nil {
-		c, err = core.New(b.config(), parts)
-	}
-	if err != nil {
-		parts.Engine.Close(err)
-		_ = parts.Store.Close()
-		return err
-	}
-	b.core, b.plugins.broker, c.Drained = c, b, b.plugins.endClose
-	b.audit.open(c.Ledger)
-	for _, x := range b.program.Plugins {
-		b.plugins.hosts = append(b.plugins.hosts, newHost(b, x))
-	}
-	c.Metrics.Exporters.Set(b.exporterTargets)
-	if err := b.plugins.start(b.res); err != nil {
-		_ = c.Stop(b.config().ShutdownTimeout) // err is the cause
-		b.core = nil
-		return err
-	}
-	return nil
-}
-
-// listen opens the listeners for other nodes, clients and operators, in this order.
-func (b *Broker) listen(cfg *core.Config) (err error) {
-	var links []string
-	if cluster := b.program.Cluster; cluster != nil {
-		if links, err = cluster.Attach(b.core); err != nil {
-			return err
-		}
-	}
-	clients, err := b.core.Open()
-	if err != nil {
-		return err
-	}
-	operators, err := b.openAdmin(cfg)
-	if err != nil {
-		return err
-	}
-	b.addresses = slices.Concat(clients, links, operators)
-	for _, x := range running[AddressProvider](&b.plugins) {
-		b.addresses = append(b.addresses, x.Addresses()...)
-	}
-	return nil
-}
-
-// loadingGC is the lowest GOGC while persistent sessions are loaded.
-const loadingGC = 400
-
-// load restores the persistent sessions while clients already connect. A stop waits up to shutdown_timeout for
-// that, since wills may have to be stored for them. gc may be nil.
-func (b *Broker) load(cfg *core.Config, gc *pressure.Collector) error {
-	loading, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	defer context.AfterFunc(b.ctx, func() {
-		defer time.AfterFunc(cfg.ShutdownTimeout, cancel).Stop()
-		<-loading.Done()
-	})()
-	if gc != nil {
-		gc.SetMinimum(loadingGC)
-		defer gc.ResetMinimum()
-	}
-	return b.core.Load(loading)
-}
-
 // Addresses returns "NAME=ADDRESS" for each socket that Start has opened, such as "tcp.default=127.0.0.1:1883".
 func (b *Broker) Addresses() []string { return slices.Clone(b.addresses) }
 
@@ -390,19 +212,47 @@ func (b *Broker) Address(name string) string {
 }
 
 // Config returns the active configuration. The caller must not change its values.
-func (b *Broker) Config() *conf.Result { return b.active.Load() }
+func (b *Broker) Config() *conf.Result { return b.settings.Active() }
 
-// setConfigLocked makes a configuration the active one.
-func (b *Broker) setConfigLocked(cfg *conf.Result) {
-	b.res = cfg
-	b.active.Store(cfg)
+// Reload reads the configuration and the files that it names again, and returns what has changed. After an error
+// everything stays as it was, and the alarm config_reload_failed is raised.
+func (b *Broker) Reload() ([]conf.Change, error) {
+	if !b.serving.Load() {
+		return nil, ErrClosed
+	}
+	return b.settings.Reload()
+}
+
+// Set changes settings of the running broker until it is closed, like lunemq-admin set. Each assignment is KEY=VALUE.
+// After an error nothing has changed.
+func (b *Broker) Set(assignments ...string) error {
+	if !b.serving.Load() {
+		return ErrClosed
+	}
+	return b.settings.Set(assignments...)
+}
+
+// reloading implements settings.Deps.Reloading.
+func (b *Broker) reloading() (done func()) {
+	if b.options.Reloading == nil {
+		return func() {}
+	}
+	report := b.options.Reloading()
+	return func() { report(b.Status()) }
+}
+
+// reconfigure implements settings.Deps.Changed.
+func (b *Broker) reconfigure(cfg *core.Config) {
+	if b.keys != nil { // not made by Assemble
+		b.log.Apply(cfg.Log)
+		b.keys.Apply(keysConfig(cfg.Admin))
+	}
 }
 
 // Status returns one line for a service manager: what the operator has to do before clients can connect, or else the
 // name of the node.
-func (b *Broker) Status() string { return b.statusOf(b.Config()) }
-
-func (b *Broker) statusOf(cfg *conf.Result) string {
+func (b *Broker) Status() string {
+	cfg := b.Config()
 	return cmp.Or(b.pluginStatus(cfg), "serves "+Core(cfg).NodeName.String())
 }
 
@@ -416,6 +266,16 @@ func (b *Broker) pluginStatus(cfg *conf.Result) string {
 
 // Commands returns the commands that lunemq-admin can run.
 func (b *Broker) Commands() *admin.Registry { return b.registry }
+
+// PluginCommands returns the admin commands of the plugins. Start includes them in Commands.
+func (b *Broker) PluginCommands() (list []admin.Command) {
+	for _, h := range b.plugins.hosts {
+		if p, ok := h.plugin.(CommandProvider); ok {
+			list = append(list, p.Commands(h)...)
+		}
+	}
+	return list
+}
 
 // Log returns the log of the broker.
 func (b *Broker) Log() *slog.Logger { return b.log.Logger }
@@ -471,7 +331,7 @@ func (b *Broker) shutDown() error {
 	b.core.Alarms.Freeze()
 	b.plugins.beginClose()
 	err := b.core.Stop(Core(b.Config()).ShutdownTimeout)
-	b.http.Wait()
+	b.admin.Wait()
 	if err != nil && !errors.Is(err, store.ErrFenced) {
 		b.log.Error("shutdown was not clean", "err", err)
 		return err
@@ -485,4 +345,12 @@ func (b *Broker) onClose(f func()) { b.cleanups = append(b.cleanups, f) }
 
 func keysConfig(a core.AdminConfig) admin.KeysConfig {
 	return admin.KeysConfig{MinLength: a.MinKey, MaxDays: a.MaxExpiry}
+}
+
+// console returns the stream for log.console = console.
+func (o Options) console(c core.LogConfig) io.Writer {
+	if c.Stream == "stdout" {
+		return cmp.Or[io.Writer](o.Stdout, os.Stdout)
+	}
+	return cmp.Or[io.Writer](o.Stderr, os.Stderr)
 }

@@ -1,62 +1,86 @@
-package broker
+package records
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store/datadir"
+	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
-// Shared returns a collection of records that are stored, and equal on all nodes of a cluster. Its name should begin with
-// that of the plugin. The stored records are loaded before plugins start, and a member of a cluster catches up before it
-// admits clients. A backup contains them.
-func (h *Host) Shared(collection string) *shared.Collection {
-	return h.broker.shared.Collection(collection)
+// Deps has what Records need from their broker.
+type Deps struct {
+	DataDir string
+	Log     *slog.Logger
+	Alarms  *alarm.List
+	// Applied is called when all mirrors have been brought up to date.
+	Applied func()
 }
 
-// openShared loads the shared records from the data directory.
-func (b *Broker) openShared(dir string) error {
-	r, err := shared.OpenFS(b.options.System.RecordsFS(), filepath.Join(dir, datadir.Shared))
+// Records are the shared records of a broker, with their mirrors. Safe for concurrent use.
+type Records struct {
+	*shared.Replica
+	deps  Deps
+	ready chan struct{} // closed when the node has caught up
+
+	mu      sync.Mutex // a leaf
+	mirrors []*mirror
+}
+
+// New returns the Records of a replica.
+func New(replica *shared.Replica, d Deps) *Records {
+	return &Records{Replica: replica, deps: d, ready: make(chan struct{})}
+}
+
+// Load reads the replica in a data directory. Its error names the remedy.
+func Load(disk shared.FS, dir string) (*shared.Replica, error) {
+	r, err := shared.OpenFS(disk, filepath.Join(dir, datadir.Shared))
 	if errors.Is(err, shared.ErrDamaged) {
-		return fmt.Errorf("%w: in a cluster, move it away, and the node fetches the records from the others; "+
+		return nil, fmt.Errorf("%w: in a cluster, move it away, and the node fetches the records from the others; "+
 			"otherwise replace it by the file of that name in a backup", err)
 	} else if err != nil {
-		return fmt.Errorf("cannot read the shared records: %w", err)
+		return nil, fmt.Errorf("cannot read the shared records: %w", err)
 	}
-	b.shared = r
-	b.onClose(r.Close)
-	return nil
+	return r, nil
 }
 
-// caughtUp is called once, when the node has the shared records of the reachable members, or has none to ask.
-func (b *Broker) caughtUp() {
-	if b.clustered() {
-		b.importKeys()
-	}
-	b.applyMirrors()
-	close(b.mirrors.ready)
-	b.core.Server.Admission.Open()
+// StartMirrors applies all records. It is called once, when the node has those of the reachable members, or has none to ask.
+func (r *Records) StartMirrors() {
+	r.applyMirrors()
+	close(r.ready)
 }
 
-// importKeys adds the API keys of a file in the data directory to those of the cluster, as soon as that has a quorum.
-func (b *Broker) importKeys() {
-	path := filepath.Join(Core(b.Config()).DataDir, datadir.Keys)
-	err := b.keys.ImportFile(b.ctx, path)
+// Started reports whether StartMirrors has applied the records.
+func (r *Records) Started() bool {
+	select {
+	case <-r.ready:
+		return true
+	default:
+		return false
+	}
+}
+
+// ImportKeys adds the API keys of a file in the data directory to those of the cluster, as soon as that has a quorum.
+func (r *Records) ImportKeys(ctx context.Context, keys *admin.Keys) {
+	path := filepath.Join(r.deps.DataDir, datadir.Keys)
+	err := keys.ImportFile(ctx, path)
 	if err == nil {
 		return
 	}
-	b.log.Warn("the API keys of a file are not valid yet; trying again in the background", "err", err)
+	r.deps.Log.Warn("the API keys of a file are not valid yet; trying again in the background", "err", err)
 	go func() {
-		for ; err != nil; err = b.keys.ImportFile(b.ctx, path) {
+		for ; err != nil; err = keys.ImportFile(ctx, path) {
 			select {
-			case <-b.ctx.Done():
+			case <-ctx.Done():
 				return
 			case <-time.After(time.Second):
 			}
@@ -64,21 +88,21 @@ func (b *Broker) importKeys() {
 	}()
 }
 
-// setAside implements shared.SyncConfig.SetAside.
-func (b *Broker) setAside(save func(path string) error) error {
-	path := filepath.Join(Core(b.Config()).DataDir, datadir.Shared+datadir.AsideSuffix())
+// SetAside implements shared.SyncConfig.SetAside.
+func (r *Records) SetAside(save func(path string) error) error {
+	path := filepath.Join(r.deps.DataDir, datadir.Shared+datadir.AsideSuffix())
 	if err := save(path); err != nil {
 		return fmt.Errorf("cannot set the shared records of this node aside: %w", err)
 	}
-	b.log.Warn("this node has joined a cluster that has other shared records (users, API keys and more): its own were set aside",
+	r.deps.Log.Warn("this node has joined a cluster that has other shared records (users, API keys and more): its own were set aside",
 		"file", path, "remedy", "to add them to those of the cluster: lunemq-admin records import "+path)
 	return nil
 }
 
 var recordsColumns = []string{"collection", "records"}
 
-// recordsCommands returns the commands about the shared records.
-func (b *Broker) recordsCommands() []admin.Command {
+// Commands returns the commands about the shared records.
+func (r *Records) Commands() []admin.Command {
 	return []admin.Command{
 		{
 			Path: "records show", Scope: admin.ScopeAll, Columns: append(slices.Clone(recordsColumns), "bytes", "checksum"),
@@ -86,13 +110,13 @@ func (b *Broker) recordsCommands() []admin.Command {
 			Flags: []admin.Flag{{Name: "collections", Doc: "a row for each collection"}},
 			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) {
 				if !c.Bool("collections", false) {
-					s := b.shared.Status()
+					s := r.Status()
 					return admin.Table{Columns: []string{"records", "bytes", "checksum"},
 						Rows: [][]any{{s.Records, s.Bytes, fmt.Sprintf("%016x", s.Checksum)}}}, nil
 				}
 				t := admin.Table{Columns: recordsColumns}
-				for _, name := range b.shared.Collections() {
-					t.Rows = append(t.Rows, []any{name, b.shared.Collection(name).Len()})
+				for _, name := range r.Collections() {
+					t.Rows = append(t.Rows, []any{name, r.Collection(name).Len()})
 				}
 				return t, nil
 			},
@@ -103,15 +127,13 @@ func (b *Broker) recordsCommands() []admin.Command {
 				"records are not changed. Records that were deleted since are added again. Without --yes the\ncommand only counts.",
 			Flags: []admin.Flag{{Name: "collection", Kind: admin.FlagValue, Doc: "only these collections, separated by commas"},
 				{Name: "yes", Short: "y", Doc: "add the records"}},
-			Run: b.importRecords,
+			Run: r.importRecords,
 		},
 		{
 			Path: "records apply", Internal: true, Changes: true, Doc: "Wait until this node has applied the shared settings and scripts",
 			Run: func(context.Context, *admin.Call) (admin.Result, error) {
-				select {
-				case <-b.mirrors.ready:
-					b.applyMirrors()
-				default: // the start applies them
+				if r.Started() { // else the start applies them
+					r.applyMirrors()
 				}
 				return admin.Done, nil
 			},
@@ -123,7 +145,7 @@ func (b *Broker) recordsCommands() []admin.Command {
 var errDryRun = errors.New("dry run")
 
 // importRecords implements the command records import.
-func (b *Broker) importRecords(ctx context.Context, c *admin.Call) (admin.Result, error) {
+func (r *Records) importRecords(ctx context.Context, c *admin.Call) (admin.Result, error) {
 	if len(c.Words) != 1 {
 		return nil, fmt.Errorf("%w: records import needs the path of one file", admin.ErrUsage)
 	}
@@ -146,7 +168,7 @@ func (b *Broker) importRecords(ctx context.Context, c *admin.Call) (admin.Result
 	t := admin.Table{Columns: c.Command.Columns, Note: "nothing was changed; add --yes to add the records"}
 	for _, name := range names {
 		added, source := 0, from.Collection(name)
-		receipt, err := b.shared.Collection(name).Update(ctx, func(tx *shared.Tx) error {
+		receipt, err := r.Collection(name).Update(ctx, func(tx *shared.Tx) error {
 			added = 0
 			for key, value := range source.Scan("") {
 				if _, exists := tx.Get(key); !exists {

@@ -1,4 +1,4 @@
-package broker
+package storage
 
 import (
 	"context"
@@ -20,7 +20,7 @@ func TestRestartAfterFullDisk(t *testing.T) {
 			defer cancel()
 			var low, restarted atomic.Bool
 			low.Store(true)
-			go restartAfterFullDisk(ctx, failedStore{&os.PathError{Op: "fsync", Err: cause}}, low.Load, func() { restarted.Store(true) })
+			go RestartAfterFullDisk(ctx, failedStore{&os.PathError{Op: "fsync", Err: cause}}, low.Load, func() { restarted.Store(true) })
 			if <-time.After(time.Minute); restarted.Load() {
 				t.Errorf("%v: restarted on a full disk", cause)
 			}

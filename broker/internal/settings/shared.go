@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"context"
@@ -40,19 +40,21 @@ func (s sharedSetting) put(tx *shared.Tx, key string, persist bool) {
 	tx.Put(key, string(text))
 }
 
-// clustered reports whether the configuration has a cluster.
-func (b *Broker) clustered() bool { return b.shared.Clustered() }
+// Follow applies the changes that were made with --all, until ctx ends.
+func (m *Manager) Follow(ctx context.Context) {
+	m.Records.Mirror(ctx, settingsCollection, m.applySettings)
+}
 
 // shareSet implements admin.Command.Share for set.
-func (b *Broker) shareSet(ctx context.Context, c *admin.Call, run func() []admin.Reply) (recorded bool, err error) {
-	if !b.clustered() {
+func (m *Manager) shareSet(ctx context.Context, c *admin.Call, run func() []admin.Reply) (recorded bool, err error) {
+	if !m.Records.Clustered() {
 		run()
 		return false, nil
 	}
 	values := map[string]string{}
 	runAndRead := func() []admin.Reply {
 		replies := run()
-		if res := b.Config(); replies[0].Err == nil {
+		if res := m.Active(); replies[0].Err == nil {
 			for key := range c.Args { // the values as they were stored: passwords are hashed
 				if v, ok := res.RunTimeValue(key); ok {
 					values[res.Canonical(key)] = v
@@ -61,7 +63,7 @@ func (b *Broker) shareSet(ctx context.Context, c *admin.Call, run func() []admin
 		}
 		return replies
 	}
-	err = b.share(ctx, c, settingsCollection, runAndRead, func(tx *shared.Tx, _ []admin.Reply) error {
+	err = m.Records.Share(ctx, c, settingsCollection, runAndRead, func(tx *shared.Tx, _ []admin.Reply) error {
 		now := time.Now()
 		for key, value := range values {
 			sharedSetting{Value: value, At: now}.put(tx, key, c.Bool("persist", false))
@@ -72,22 +74,22 @@ func (b *Broker) shareSet(ctx context.Context, c *admin.Call, run func() []admin
 }
 
 // shareReset implements admin.Command.Share for config reset.
-func (b *Broker) shareReset(ctx context.Context, c *admin.Call, run func() []admin.Reply) (recorded bool, err error) {
-	if !b.clustered() {
+func (m *Manager) shareReset(ctx context.Context, c *admin.Call, run func() []admin.Reply) (recorded bool, err error) {
+	if !m.Records.Clustered() {
 		run()
 		return false, nil
 	}
-	res := b.Config()
+	res := m.Active()
 	keys := resetKeys(res, c)
 	unnamed := len(keys) == 0
 	if unnamed {
 		keys = res.RunTimeSettings()
-		for key := range b.shared.Collection(settingsCollection).Scan("") {
+		for key := range m.Records.Collection(settingsCollection).Scan("") {
 			keys = append(keys, strings.TrimPrefix(key, temporaryPrefix))
 		}
-		keys, _ = b.splitByOwner(res, keys)
+		keys, _ = m.splitByOwner(res, keys)
 	}
-	err = b.share(ctx, c, settingsCollection, run, func(tx *shared.Tx, replies []admin.Reply) error {
+	err = m.Records.Share(ctx, c, settingsCollection, run, func(tx *shared.Tx, replies []admin.Reply) error {
 		recorded = slices.ContainsFunc(replies, func(r admin.Reply) bool { return r.Err == nil })
 		now := time.Now()
 		for _, key := range keys {
@@ -103,16 +105,11 @@ func (b *Broker) shareReset(ctx context.Context, c *admin.Call, run func() []adm
 	return recorded, err
 }
 
-// applySettings implements Applier. Settings may depend on each other, so it tries all together first, and then those of
+// applySettings is a records.Applier. Settings may depend on each other, so it tries all together first, and then those of
 // each command by themselves. Changes without --persist end with a restart, and so do not apply to a node that starts.
-func (b *Broker) applySettings(records map[string]string) map[string]error {
+func (m *Manager) applySettings(records map[string]string) map[string]error {
 	failed, all := map[string]error{}, map[string]sharedSetting{}
-	starting := true
-	select {
-	case <-b.mirrors.ready:
-		starting = false
-	default:
-	}
+	starting := !m.Records.Started()
 	for key, text := range records {
 		var s sharedSetting
 		if err := json.Unmarshal([]byte(text), &s); err != nil {
@@ -121,9 +118,9 @@ func (b *Broker) applySettings(records map[string]string) map[string]error {
 			all[key] = s
 		}
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(all) == 0 || b.applySettingsLocked(all) == nil {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(all) == 0 || m.applySettingsLocked(all) == nil {
 		return failed
 	}
 	commands := map[int64]map[string]sharedSetting{}
@@ -135,7 +132,7 @@ func (b *Broker) applySettings(records map[string]string) map[string]error {
 		commands[at][key] = s
 	}
 	for _, at := range slices.Sorted(maps.Keys(commands)) {
-		if err := b.applySettingsLocked(commands[at]); err != nil {
+		if err := m.applySettingsLocked(commands[at]); err != nil {
 			for key := range commands[at] {
 				failed[key] = err
 			}
@@ -144,15 +141,15 @@ func (b *Broker) applySettings(records map[string]string) map[string]error {
 	return failed
 }
 
-func (b *Broker) applySettingsLocked(list map[string]sharedSetting) error {
+func (m *Manager) applySettingsLocked(list map[string]sharedSetting) error {
 	var reset, forget, persistent, temporary []string
 	for _, key := range slices.Sorted(maps.Keys(list)) {
 		s := list[key]
 		switch name, isTemporary := strings.CutPrefix(key, temporaryPrefix); {
-		case s.Unnamed && b.ownerOf(b.res, name) != "":
+		case s.Unnamed && m.ownerOf(m.Active(), name) != "":
 		case s.Reset:
 			forget = append(forget, name)
-			if _, set := b.res.RunTimeValue(name); set {
+			if _, set := m.Active().RunTimeValue(name); set {
 				reset = append(reset, name)
 			}
 		case isTemporary:
@@ -161,28 +158,28 @@ func (b *Broker) applySettingsLocked(list map[string]sharedSetting) error {
 			persistent = append(persistent, name+"="+s.Value)
 		}
 	}
-	before := b.res
+	before := m.Active()
 	next, _, err := before.Reset(reset...)
 	if err == nil {
 		next, _, err = next.Set(slices.Concat(persistent, temporary)...)
 	}
 	if err == nil {
-		err = b.checkCertificatesLocked(next)
+		err = m.checkCertificatesLocked(next)
 	}
 	if err != nil {
 		return err
 	}
 	if len(conf.Changes(before, next)) > 0 {
-		err = b.applyConfigLocked(next)
+		err = m.applyConfigLocked(next)
 	} else {
-		b.keepIdentityLocked(next)
-		b.setConfigLocked(next)
+		m.keepIdentityLocked(next)
+		m.active.Store(next)
 	}
 	if err == nil && len(forget) > 0 {
-		err = before.Forget(b.runtimeFile(), forget...)
+		err = before.Forget(m.RuntimeFile(), forget...)
 	}
 	if err == nil && len(persistent) > 0 {
-		err = conf.Persist(b.runtimeFile(), persistent...)
+		err = conf.Persist(m.RuntimeFile(), persistent...)
 	}
 	return err
 }

@@ -1,4 +1,4 @@
-package broker
+package logging
 
 import (
 	"fmt"
@@ -32,12 +32,12 @@ func TestLog_Journal(t *testing.T) {
 		} else {
 			t.Setenv("JOURNAL_STREAM", "1:2")
 		}
-		l, err := openLog(core.LogConfig{Console: "console", Format: "text", Level: "info"}, f)
+		l, err := Open(core.LogConfig{Console: "console", Format: "text", Level: "info"}, f)
 		if err != nil {
 			t.Fatal(err)
 		}
 		l.Warn("careful")
-		l.close()
+		l.Close()
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -79,13 +79,5 @@ func TestLogFile_Moved(t *testing.T) {
 		if text, err := os.ReadFile(path); err != nil || string(text) != want {
 			t.Errorf("%s: got %q, %v", path, text, err)
 		}
-	}
-}
-
-// TestLog_Stream: log.console.stream chooses between the two streams of the console.
-func TestLog_Stream(t *testing.T) {
-	p := Options{Stdout: os.Stdout, Stderr: os.Stderr}
-	if p.console(core.LogConfig{Stream: "stdout"}) != os.Stdout || p.console(core.LogConfig{Stream: "stderr"}) != os.Stderr {
-		t.Error("the log goes to the other stream")
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
@@ -170,13 +171,14 @@ func (e *events) expect(t *testing.T, want ...string) {
 	e.list = nil
 }
 
-// recorder is a plugin without hooks that logs its life cycle. It refuses max_qos = 0.
+// recorder is a plugin without hooks that logs its life cycle. The one named b refuses max_qos = 0.
 type recorder struct {
-	name     string
-	log      *events
-	startErr error
-	host     *broker.Host
-	ctx      context.Context
+	name      string
+	log       *events
+	startErr  error
+	reloadErr error
+	host      *broker.Host
+	ctx       context.Context
 }
 
 func (p *recorder) Name() string { return p.name }
@@ -189,11 +191,13 @@ func (p *recorder) Start(ctx context.Context, host *broker.Host) error {
 }
 
 func (p *recorder) Reload(context.Context) error {
-	if active, _ := p.host.ActiveConfig().Get("max_qos"); active.Value == "0" {
-		p.log.add("a change is active before it was accepted")
-	}
 	qos, _ := p.host.Config().Get("max_qos")
-	if p.log.add("reload", p.name, qos.Value); qos.Value == "0" {
+	p.log.add("reload", p.name, qos.Value)
+	return p.reloadErr
+}
+
+func (p *recorder) Validate(next *conf.Result) error {
+	if qos, _ := next.Get("max_qos"); qos.Value == "0" && p.name == "b" {
 		return errors.New("refused")
 	}
 	return nil
@@ -216,13 +220,37 @@ func TestPlugins_LifeCycle(t *testing.T) {
 	if err := b.Set("max_qos=0"); err == nil {
 		t.Error("a change that a plugin refuses has succeeded")
 	}
-	log.expect(t, "reload a 0", "reload a 2", "reload h 2", "reload b 2")
+	log.expect(t)
 	if err := errors.Join(b.Set("plugins.h=off"), b.Set("plugins.h=on")); err != nil {
 		t.Fatal(err)
 	}
-	log.expect(t, "reload a 2", "reload b 2", "stop h context canceled", "reload a 2", "start h", "ready h", "reload b 2")
+	log.expect(t, "reload a 2", "reload b 2", "stop h context canceled", "start h", "ready h", "reload a 2", "reload b 2")
 	_ = b.Close() // checked by the cleanup
 	log.expect(t, "stop b context canceled", "stop a context canceled", "stop h context canceled")
+}
+
+func TestSet_FailedStartReachesNoRunningPlugin(t *testing.T) {
+	log, failure := new(events), errors.New("planted")
+	b := start(t, broker.Settings{"plugins.g": "off", "plugins.h": "off"}, &recorder{name: "a", log: log},
+		&hooked{recorder{name: "g", log: log}}, &hooked{recorder{name: "h", log: log, startErr: failure}})
+	log.expect(t, "start a", "ready a")
+	if err := b.Set("plugins.g=on", "plugins.h=on", "max_qos=1"); !errors.Is(err, failure) {
+		t.Errorf("got %v", err)
+	}
+	log.expect(t, "start g", "ready g", "start h", "ready h", "stop g context canceled")
+}
+
+func TestSet_FailedReloadRaisesAlarm(t *testing.T) {
+	p := &recorder{name: "a", log: new(events)}
+	b := start(t, nil, p)
+	for _, p.reloadErr = range []error{errors.New("planted"), nil} {
+		if _, err := b.Reload(); err != nil {
+			t.Fatal(err)
+		}
+		if active := fmt.Sprint(p.host.Alarms.Active()); strings.Contains(active, "planted") != (p.reloadErr != nil) {
+			t.Errorf("after %v: %s", p.reloadErr, active)
+		}
+	}
 }
 
 func TestPlugins_FailedStart(t *testing.T) {

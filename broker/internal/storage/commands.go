@@ -1,4 +1,4 @@
-package broker
+package storage
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
@@ -18,19 +19,29 @@ import (
 	"github.com/lunemq/lunemq/conf/atomicfile"
 )
 
-// storeCommands returns the commands for the store on disk.
-func (b *Broker) storeCommands() []admin.Command {
+// Admin implements the commands about a node's store. Safe for concurrent use.
+type Admin struct {
+	Disk          *pebblestore.Store // nil = sessions are kept in memory only
+	Shared        *shared.Replica
+	DataDir       string
+	Node, Version string // recorded in backups
+
+	verifying sync.Mutex // guards the directory that store verify uses
+}
+
+// Commands returns the commands for the store on disk.
+func (a *Admin) Commands() []admin.Command {
 	with := func(f func(context.Context, *pebblestore.Store, *admin.Call) (admin.Result, error)) admin.RunFunc {
 		return func(ctx context.Context, c *admin.Call) (admin.Result, error) {
-			if b.disk == nil {
+			if a.Disk == nil {
 				return nil, errors.New("there is no store on disk: persistence.engine is memory")
 			}
-			return f(ctx, b.disk, c)
+			return f(ctx, a.Disk, c)
 		}
 	}
 	return []admin.Command{
 		{
-			Path: "store backup", Words: "DIR", Changes: true, SocketOnly: admin.NamesFiles, Run: with(b.backup),
+			Path: "store backup", Words: "DIR", Changes: true, SocketOnly: admin.NamesFiles, Run: with(a.backup),
 			Doc: "Write a consistent backup of this broker's data to a new directory\n\nClients are not interrupted. The backup contains sessions, their messages, retained\nmessages, API keys and the values saved by set. Restore it with lunemq restore DIR. The\nbroker writes the directory, so give an absolute path.",
 		},
 		{
@@ -55,14 +66,14 @@ func (b *Broker) storeCommands() []admin.Command {
 			}),
 		},
 		{
-			Path: "store verify", Words: "DIR", SocketOnly: admin.NamesFiles, Columns: []string{"sessions", "subscriptions", "messages", "retained"}, Run: with(b.verify),
+			Path: "store verify", Words: "DIR", SocketOnly: admin.NamesFiles, Columns: []string{"sessions", "subscriptions", "messages", "retained"}, Run: with(a.verify),
 			Doc: "Check that the store, or a backup, is fully readable\n\nThe command reads a copy, so any damage that it finds does not stop the broker.",
 		},
 	}
 }
 
 // backup implements the command store backup.
-func (b *Broker) backup(_ context.Context, d *pebblestore.Store, c *admin.Call) (admin.Result, error) {
+func (a *Admin) backup(_ context.Context, d *pebblestore.Store, c *admin.Call) (admin.Result, error) {
 	if len(c.Words) != 1 {
 		return nil, fmt.Errorf("%w: store backup needs the path of a new directory", admin.ErrUsage)
 	}
@@ -73,21 +84,18 @@ func (b *Broker) backup(_ context.Context, d *pebblestore.Store, c *admin.Call) 
 	if err = os.Mkdir(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot create the backup directory: %w", err)
 	}
-	b.mu.Lock()
-	from := b.config().DataDir
-	b.mu.Unlock()
 	defer c.ReportEvery(time.Second, func() string { return fmt.Sprintf("%d MB written", sizeOf(dir)>>20) })()
 	err = d.Backup(filepath.Join(dir, datadir.Store))
 	if err == nil {
-		err = b.shared.Backup(filepath.Join(dir, datadir.Shared))
+		err = a.Shared.Backup(filepath.Join(dir, datadir.Shared))
 	}
 	for _, name := range []string{datadir.SettingsApplied, conf.RuntimeFile} {
 		if err == nil {
-			err = datadir.CopyFile(filepath.Join(from, name), filepath.Join(dir, name))
+			err = datadir.CopyFile(filepath.Join(a.DataDir, name), filepath.Join(dir, name))
 		}
 	}
 	if err == nil {
-		text, _ := json.Marshal(datadir.BackupInfo{Node: b.core.NodeName(), Version: b.program.Version, Made: time.Now().UTC().Truncate(time.Second)})
+		text, _ := json.Marshal(datadir.BackupInfo{Node: a.Node, Version: a.Version, Made: time.Now().UTC().Truncate(time.Second)})
 		err = atomicfile.Write(filepath.Join(dir, datadir.BackupFile), append(text, '\n'), 0o600) // also syncs dir
 	}
 	if err == nil {
@@ -111,12 +119,10 @@ func sizeOf(dir string) (size int64) {
 }
 
 // verify implements the command store verify.
-func (b *Broker) verify(ctx context.Context, d *pebblestore.Store, c *admin.Call) (res admin.Result, err error) {
-	b.verifying.Lock()
-	defer b.verifying.Unlock()
-	b.mu.Lock()
-	copied := filepath.Join(b.config().DataDir, "verify")
-	b.mu.Unlock()
+func (a *Admin) verify(ctx context.Context, d *pebblestore.Store, c *admin.Call) (res admin.Result, err error) {
+	a.verifying.Lock()
+	defer a.verifying.Unlock()
+	copied := filepath.Join(a.DataDir, "verify")
 	if err := os.RemoveAll(copied); err != nil { // left by a process that was killed
 		return nil, err
 	}

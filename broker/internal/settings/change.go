@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"cmp"
@@ -15,15 +15,15 @@ import (
 
 // keepIdentityLocked copies the node name and the data folder into next, since they cannot change
 // before a restart.
-func (b *Broker) keepIdentityLocked(next *conf.Result) {
-	initial, cfg := Core(b.initial), Core(next)
+func (m *Manager) keepIdentityLocked(next *conf.Result) {
+	initial, cfg := coreOf(m.initial), coreOf(next)
 	cfg.NodeName, cfg.DataDir = initial.NodeName, initial.DataDir
 }
 
 // pendingRestartLocked returns the changed settings that take effect only after a restart.
-func (b *Broker) pendingRestartLocked() map[string]conf.Change {
+func (m *Manager) pendingRestartLocked() map[string]conf.Change {
 	list := map[string]conf.Change{}
-	for _, c := range conf.Changes(b.initial, b.res) {
+	for _, c := range conf.Changes(m.initial, m.Active()) {
 		if c.Reload == "restart" {
 			list[c.Key] = c
 		}
@@ -33,8 +33,8 @@ func (b *Broker) pendingRestartLocked() map[string]conf.Change {
 
 // changedByRestartLocked returns the values of next, the configuration of the next start, for the settings
 // whose active value differs.
-func (b *Broker) changedByRestartLocked(next *conf.Result) map[string]string {
-	waiting, list := b.pendingRestartLocked(), map[string]string{}
+func (m *Manager) changedByRestartLocked(next *conf.Result) map[string]string {
+	waiting, list := m.pendingRestartLocked(), map[string]string{}
 	add := func(now *conf.Result, waits bool) {
 		for _, c := range conf.Changes(now, next) {
 			if (waiting[c.Key].Key != "") == waits {
@@ -44,14 +44,14 @@ func (b *Broker) changedByRestartLocked(next *conf.Result) map[string]string {
 			}
 		}
 	}
-	add(b.res, false)
-	add(b.initial, true)
+	add(m.Active(), false)
+	add(m.initial, true)
 	return list
 }
 
 // currentValueLocked returns the value of a setting that stays active until a restart.
-func (b *Broker) currentValueLocked(v conf.Value) conf.Value {
-	if now, ok := b.initial.Get(v.Key); ok {
+func (m *Manager) currentValueLocked(v conf.Value) conf.Value {
+	if now, ok := m.initial.Get(v.Key); ok {
 		return now
 	}
 	v.Value = "none"
@@ -60,8 +60,8 @@ func (b *Broker) currentValueLocked(v conf.Value) conf.Value {
 
 // answerChangeLocked returns the answer to a change of settings. It names those that need a restart,
 // followed by the text more.
-func (b *Broker) answerChangeLocked(changes []conf.Change, keys []string, more string) admin.Result {
-	waiting := b.pendingRestartLocked()
+func (m *Manager) answerChangeLocked(changes []conf.Change, keys []string, more string) admin.Result {
+	waiting := m.pendingRestartLocked()
 	var pending []string
 	for _, c := range conf.Summarize(changes) {
 		if waiting[c.Key].Key != "" {
@@ -69,7 +69,7 @@ func (b *Broker) answerChangeLocked(changes []conf.Change, keys []string, more s
 		}
 	}
 	for _, key := range keys { // a setting that was set to its old value is not in changes
-		if v, ok := b.res.Get(key); ok && waiting[v.Key].Key != "" && !slices.Contains(pending, v.Key) {
+		if v, ok := m.Active().Get(key); ok && waiting[v.Key].Key != "" && !slices.Contains(pending, v.Key) {
 			pending = append(pending, v.Key)
 		}
 	}
@@ -103,32 +103,31 @@ func scopeOfChange(changes []conf.Change, persist bool) (lines string) {
 
 // newWarningsLocked returns the warnings that a change of settings has caused, each on a separate line.
 // They are part of the answer, since the sender of the command may not see the log.
-func (b *Broker) newWarningsLocked(before *conf.Result) string {
+func (m *Manager) newWarningsLocked(before *conf.Result) string {
 	var out strings.Builder
-	for _, p := range b.res.NewWarnings(before) {
+	for _, p := range m.Active().NewWarnings(before) {
 		out.WriteString("\n" + p.String())
 	}
-	for _, x := range enabled[ChangeWarner](b.program, b.res) {
-		for _, text := range x.ChangeWarnings(before, b.res) {
-			out.WriteString("\nwarning: " + text)
-		}
+	for _, text := range m.Plugins.ChangeWarnings(before, m.Active()) {
+		out.WriteString("\nwarning: " + text)
+	}
+	if m.unapplied != nil {
+		out.WriteString("\nwarning: " + m.unappliedTextLocked())
 	}
 	return out.String()
 }
 
 // configCheck implements the command config check. It shows what a configuration file would change
 // in this broker.
-func (b *Broker) configCheck(c *admin.Call) (admin.Result, error) {
+func (m *Manager) configCheck(c *admin.Call) (admin.Result, error) {
 	if len(c.Words) != 1 {
 		return nil, fmt.Errorf("%w: config check needs the path of one file", admin.ErrUsage)
 	}
-	schema, err := b.program.Schema()
+	schema, err := m.Program.Schema()
 	if err != nil {
 		return nil, err
 	}
-	b.mu.Lock()
-	now := b.res
-	b.mu.Unlock()
+	now := m.Active()
 	from := now.Sources()
 	if from.File, err = filepath.Abs(c.Words[0]); err != nil { // absolute, so that problems name the file that was read
 		return nil, err
@@ -146,7 +145,7 @@ func (b *Broker) configCheck(c *admin.Call) (admin.Result, error) {
 	}
 	t := admin.Table{Columns: checkColumns}
 	var notes []string
-	for _, err := range b.program.CheckFiles(next) {
+	for _, err := range m.Program.CheckFiles(next) {
 		notes = append(notes, Explain(next, err)...)
 		t.Failed = true
 	}
@@ -169,8 +168,8 @@ var checkColumns = []string{"key", "now", "new", "takes effect"}
 var takesEffect = map[string]string{"live": "immediately", "new sessions": "for new sessions", "restart": "after a restart"}
 
 // configReload implements config reload.
-func (b *Broker) configReload() (admin.Result, error) {
-	changed, err := b.reload()
+func (m *Manager) configReload() (admin.Result, error) {
+	changed, err := m.Reload()
 	if err != nil {
 		return nil, fmt.Errorf("the previous configuration stays active: %w", err)
 	}
@@ -180,7 +179,7 @@ func (b *Broker) configReload() (admin.Result, error) {
 		t.Rows = append(t.Rows, []any{x.Key, old, now, takesEffect[x.Reload]})
 	}
 	var notes []string
-	for _, a := range b.core.Alarms.Active() { // a bad file does not prevent the other changes
+	for _, a := range m.Alarms.Active() { // a bad file does not prevent the other changes
 		if strings.HasSuffix(a.Name.String(), "_reload_failed") {
 			t.Failed, notes = true, append(notes, a.Subject+" was not reloaded; "+a.Text)
 		}
@@ -191,9 +190,9 @@ func (b *Broker) configReload() (admin.Result, error) {
 	if len(changed) == 0 {
 		notes = []string{"no setting has changed; " + notes[0]}
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, key := range b.res.Overridden() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, key := range m.Active().Overridden() {
 		notes = append(notes, "a value set at run time overrides the file: config reset "+key+" removes it")
 	}
 	t.Note = strings.Join(notes, "\n")
@@ -202,9 +201,9 @@ func (b *Broker) configReload() (admin.Result, error) {
 
 var reloadColumns = []string{"key", "old", "new", "takes effect"}
 
-// runtimeEntries returns the entries of the runtime file.
-func (b *Broker) runtimeEntries() ([]conf.Entry, error) {
-	list, problems, err := conf.ReadPersisted(b.runtimeFile())
+// RuntimeEntries returns the entries of the runtime file.
+func (m *Manager) RuntimeEntries() ([]conf.Entry, error) {
+	list, problems, err := conf.ReadPersisted(m.RuntimeFile())
 	if err == nil && len(problems) > 0 {
 		err = errors.New(problems[0].String())
 	}

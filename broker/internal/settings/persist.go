@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"context"
@@ -12,31 +12,29 @@ import (
 	"github.com/lunemq/lunemq/conf"
 )
 
-// withPersistFlag adds the flag --persist to the commands listener start and listener delete. They belong to
+// WithPersistFlag adds the flag --persist to the commands listener start and listener delete. They belong to
 // the core, which cannot write the configuration.
-func (b *Broker) withPersistFlag(list []admin.Command) []admin.Command {
+func (m *Manager) WithPersistFlag(list []admin.Command) []admin.Command {
 	for i := range list {
 		c := &list[i]
 		switch c.Path {
 		case "listener start":
 			c.Doc = "Start an MQTT or HTTP listener\n\nWithout --persist, the listener is lost when the broker restarts."
-			c.AddPersist("keep it after a restart, in DATA_DIR/runtime.conf", b.startListener)
+			c.AddPersist("keep it after a restart, in DATA_DIR/runtime.conf", m.startListener)
 		case "listener delete":
 			c.Doc += "\n\nWith --persist, a listener created by listener start --persist stays deleted after a\nrestart."
-			c.AddPersist("remove it from DATA_DIR/runtime.conf as well", b.deleteListener)
+			c.AddPersist("remove it from DATA_DIR/runtime.conf as well", m.deleteListener)
 		}
 	}
 	return list
 }
 
-// nextStart returns the configuration that a restart would load from the present files, or the error
-// with which it would fail. b.mu must not be held.
-func (b *Broker) nextStart() (*conf.Result, error) {
-	b.mu.Lock()
-	from := b.res.Sources()
-	b.mu.Unlock()
+// NextStart returns the configuration that a restart would load from the present files, or the error
+// with which it would fail.
+func (m *Manager) NextStart() (*conf.Result, error) {
+	from := m.Active().Sources()
 	from.RunTime = nil
-	schema, err := b.program.Schema()
+	schema, err := m.Program.Schema()
 	if err != nil {
 		return nil, err
 	}
@@ -48,9 +46,9 @@ func (b *Broker) nextStart() (*conf.Result, error) {
 }
 
 // afterRestart returns the value that a setting will have after a restart, "" if the present files have
-// errors. b.mu must not be held.
-func (b *Broker) afterRestart(key string) string {
-	next, err := b.nextStart()
+// errors.
+func (m *Manager) afterRestart(key string) string {
+	next, err := m.NextStart()
 	if err != nil {
 		return ""
 	}
@@ -61,7 +59,7 @@ func (b *Broker) afterRestart(key string) string {
 }
 
 // startListener opens a listener and, with --persist, adds it to the runtime file.
-func (b *Broker) startListener(ctx context.Context, c *admin.Call, run admin.RunFunc) (admin.Result, error) {
+func (m *Manager) startListener(ctx context.Context, c *admin.Call, run admin.RunFunc) (admin.Result, error) {
 	if !c.Bool("persist", false) {
 		if _, err := run(ctx, c); err != nil {
 			return nil, err
@@ -75,35 +73,35 @@ func (b *Broker) startListener(ctx context.Context, c *admin.Call, run admin.Run
 	if err != nil {
 		return nil, err
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if v, taken := b.res.Get(key); taken {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if v, taken := m.Active().Get(key); taken {
 		return nil, fmt.Errorf("%s is already in the configuration: %s = %s", v.Origin, key, v.Value)
 	}
-	if _, _, err := b.res.Set(lines...); err != nil {
+	if _, _, err := m.Active().Set(lines...); err != nil {
 		return nil, err
 	}
 	if _, err := run(ctx, c); err != nil {
 		return nil, err
 	}
-	if initial, _, err := b.initial.Set(lines...); err == nil { // so that it is not shown as waiting for a restart
-		b.initial = initial
+	if initial, _, err := m.initial.Set(lines...); err == nil { // so that it is not shown as waiting for a restart
+		m.initial = initial
 	}
-	if err := conf.Persist(b.runtimeFile(), lines...); err != nil {
+	if err := conf.Persist(m.RuntimeFile(), lines...); err != nil {
 		return nil, fmt.Errorf("the listener is running, but will be lost at the next restart: %w", err)
 	}
 	return admin.Text("Done; saved as " + key), nil
 }
 
 // deleteListener removes a listener and, with --persist, its lines in the runtime file.
-func (b *Broker) deleteListener(ctx context.Context, c *admin.Call, run admin.RunFunc) (admin.Result, error) {
+func (m *Manager) deleteListener(ctx context.Context, c *admin.Call, run admin.RunFunc) (admin.Result, error) {
 	res, absent := run(ctx, c)
 	if absent != nil && !errors.Is(absent, admin.ErrNotFound) || !c.Bool("persist", false) {
 		return res, absent
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	kept, err := b.runtimeEntries()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	kept, err := m.RuntimeEntries()
 	if err != nil {
 		return nil, err
 	}
@@ -123,11 +121,40 @@ func (b *Broker) deleteListener(ctx context.Context, c *admin.Call, run admin.Ru
 		return nil, absent
 	}
 	if forget == nil {
-		return nil, fmt.Errorf("the listener is deleted until the next restart: it is not in %s; remove it from the configuration file as well", b.runtimeFile())
+		return nil, fmt.Errorf("the listener is deleted until the next restart: it is not in %s; remove it from the configuration file as well", m.RuntimeFile())
 	}
-	if next, _, err := b.res.Reset(forget...); err == nil { // this fails for a listener that was added after the start
-		b.keepIdentityLocked(next)
-		b.setConfigLocked(next)
+	if next, _, err := m.Active().Reset(forget...); err == nil { // this fails for a listener that was added after the start
+		m.keepIdentityLocked(next)
+		m.active.Store(next)
 	}
-	return admin.Done, b.res.Forget(b.runtimeFile(), forget...)
+	return admin.Done, m.Active().Forget(m.RuntimeFile(), forget...)
+}
+
+// Persist implements broker.Host.Persist.
+func (m *Manager) Persist(assignments ...string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	next, _, err := m.Active().Set(assignments...)
+	if err == nil {
+		err = m.applyConfigLocked(next)
+	}
+	if err != nil {
+		return err
+	}
+	return conf.Persist(m.RuntimeFile(), assignments...)
+}
+
+// Forget implements broker.Host.Forget.
+func (m *Manager) Forget(keys ...string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	before := m.Active()
+	next, _, err := before.Reset(keys...)
+	if err == nil {
+		err = m.applyConfigLocked(next)
+	}
+	if err != nil {
+		return err
+	}
+	return before.Forget(m.RuntimeFile(), keys...)
 }

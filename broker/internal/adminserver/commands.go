@@ -1,4 +1,4 @@
-package broker
+package adminserver
 
 import (
 	"cmp"
@@ -8,12 +8,14 @@ import (
 	"strings"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
-// ledgerCommand returns the command ledger show.
-func (b *Broker) ledgerCommand() admin.Command {
+// LedgerCommand returns the command ledger show.
+func LedgerCommand(b *core.Broker) admin.Command {
 	columns := []string{"node", "pool", "resource", "used", "limit", "largest_mountpoints", "largest_holders"}
 	return admin.Command{
 		Path: "ledger show", Columns: columns, Scope: admin.ScopeAllByDefault, PerNode: true,
@@ -26,7 +28,7 @@ func (b *Broker) ledgerCommand() admin.Command {
 			if err != nil {
 				return nil, err
 			}
-			t, n := admin.Table{Columns: columns}, b.core.NodeOf(ctx)
+			t, n := admin.Table{Columns: columns}, b.NodeOf(ctx)
 			for _, p := range n.Ledger().Pools() {
 				if !strings.HasPrefix(p.Budget().Name, c.Arg("pool")) {
 					continue
@@ -78,4 +80,23 @@ func largestCharges[K comparable](charges map[K]int64, n int, name func(K) strin
 		lines = append(lines, fmt.Sprintf("%s: %d", name(key), charges[key]))
 	}
 	return lines
+}
+
+// ExporterCommand returns the command exporter show.
+func ExporterCommand(targets func() []metric.ExporterRow) admin.Command {
+	columns := []string{"exporter", "target", "address", "state", "sent", "waiting", "dropped", "errors", "error"}
+	return admin.Command{
+		Path: "exporter show", Columns: columns, Scope: admin.ScopeAllByDefault, Settings: true,
+		Doc: "Show the targets that metrics and alarms are sent to\n\n" +
+			"sent, waiting and dropped count points for Graphite, and notifications for SNMP. error says\n" +
+			"why a target is down. SNMP traps are not acknowledged, so their target is up as long as they\n" +
+			"can be sent. snmp show has the requests to the SNMP agent.",
+		Run: func(context.Context, *admin.Call) (admin.Result, error) {
+			t := admin.Table{Columns: columns}
+			for _, x := range targets() {
+				t.Rows = append(t.Rows, []any{x.Kind, x.Name, x.Address, x.State, x.Sent, x.Waiting, x.Dropped, x.Errors, x.Error})
+			}
+			return t, nil
+		},
+	}
 }

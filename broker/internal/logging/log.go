@@ -1,7 +1,6 @@
-package broker
+package logging
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -17,8 +16,8 @@ import (
 	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
-// logging is the log with its outputs. Safe for concurrent use.
-type logging struct {
+// Log is the log with its outputs. Safe for concurrent use.
+type Log struct {
 	*logs.Log
 	file    *logFile // nil = the log is not written to a file
 	closers []func()
@@ -26,17 +25,9 @@ type logging struct {
 	recent logs.Recent // for debug bundle
 }
 
-// console returns the stream for log.console = console.
-func (o Options) console(c core.LogConfig) io.Writer {
-	if c.Stream == "stdout" {
-		return cmp.Or[io.Writer](o.Stdout, os.Stdout)
-	}
-	return cmp.Or[io.Writer](o.Stderr, os.Stderr)
-}
-
-// openLog opens the outputs that the configuration asks for.
-func openLog(c core.LogConfig, console io.Writer) (*logging, error) {
-	l := &logging{}
+// Open opens the outputs that the configuration asks for.
+func Open(c core.LogConfig, console io.Writer) (*Log, error) {
+	l := &Log{}
 	var outputs []logs.Output
 	add := func(name, form string, w io.Writer, as func(string, io.Writer) slog.Handler) {
 		lines := logs.NewWriter(w, func(missed int, why error) {
@@ -133,9 +124,9 @@ func terminal(w io.Writer) bool {
 	return err == nil && i.Mode()&os.ModeCharDevice != 0
 }
 
-// apply sets the levels of the configuration, which replace those of the command log level, and
+// Apply sets the levels of the configuration, which replace those of the command log level, and
 // reopens the log file for log rotation.
-func (l *logging) apply(c core.LogConfig) {
+func (l *Log) Apply(c core.LogConfig) {
 	level, _ := logs.ParseLevel(c.Level)
 	l.ClearLevels()
 	_ = l.SetLevel("", level)
@@ -146,18 +137,22 @@ func (l *logging) apply(c core.LogConfig) {
 	}
 }
 
-func (l *logging) close() {
-	l.Close()
+// Recent returns the latest lines, for debug bundle.
+func (l *Log) Recent() []byte { return l.recent.Bytes() }
+
+// Close writes the pending lines and closes the outputs.
+func (l *Log) Close() {
+	l.Log.Close()
 	for _, f := range l.closers {
 		f()
 	}
 }
 
-// area returns the logger of a part of the broker. Their names are in logs.Areas.
-func (l *logging) area(name string) *slog.Logger { return l.With("area", name) }
+// Area returns the logger of a part of the broker. Their names are in logs.Areas.
+func (l *Log) Area(name string) *slog.Logger { return l.With("area", name) }
 
-// commands returns the commands log tail, log show config and log level.
-func (l *logging) commands() []admin.Command {
+// Commands returns the commands log tail, log show config and log level.
+func (l *Log) Commands() []admin.Command {
 	areas := ""
 	for _, a := range logs.Areas {
 		areas += fmt.Sprintf("\n  %-8s %s", a.Name, a.Doc)

@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"context"
@@ -11,15 +11,12 @@ import (
 	"strings"
 
 	"github.com/lunemq/lunemq/broker/admin"
-	"github.com/lunemq/lunemq/broker/admin/debug"
 	"github.com/lunemq/lunemq/conf"
 )
 
-// commands returns the admin commands of the core and of the plugins, and those about the configuration.
-func (b *Broker) commands() []admin.Command {
-	all := slices.Concat(b.withPersistFlag(b.core.Commands()), b.PluginCommands(), b.storeCommands(), b.log.commands(),
-		debug.Commands(b.program.FullVersion(), b.log.recent.Bytes), b.switchCommands(), b.recordsCommands())
-	return append(all, b.audit.command(), b.ledgerCommand(), b.exporterCommand(),
+// Commands returns the commands about the configuration.
+func (m *Manager) Commands() []admin.Command {
+	return append(m.switchCommands(),
 		admin.Command{
 			Path: "config show", Doc: "Show every setting with its value, origin and default\n\nThe column after_restart shows the value after the next restart, if it differs. That is the\ncase for values changed by set without --persist, for settings that take effect only at\nstart, and for lines of the configuration file that changed after it was loaded.",
 			Args: []admin.Arg{{Name: "app", Doc: "has no effect; accepted for scripts written for VerneMQ"}}, Words: "KEY",
@@ -28,72 +25,62 @@ func (b *Broker) commands() []admin.Command {
 				{Name: "key", Short: "k", Kind: admin.FlagValue, Doc: "only settings with this prefix; same as KEY"},
 			},
 			Columns: configColumns, Scope: admin.ScopeSelected, Settings: true,
-			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) { return b.configShow(c), nil },
+			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) { return m.configShow(c), nil },
 		},
 		admin.Command{
 			Path: "config check", Words: "FILE", Columns: checkColumns, SocketOnly: admin.NamesFiles,
 			Doc: "Show what a configuration file would change in this broker\n\nThis is a dry run. The broker reads the file, so give an absolute path. Environment\nvariables, flags and values changed by set apply as they do to the active file.",
-			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) { return b.configCheck(c) },
+			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) { return m.configCheck(c) },
 		},
 		admin.Command{
 			Path: "config reload", Doc: "Reload the configuration, ACL and password files, and show what changed\n\nsystemctl reload does the same, but prints no result. If there is an error, nothing changes.",
 			Columns: reloadColumns, Changes: true, Scope: admin.ScopeSelected,
-			Run: func(context.Context, *admin.Call) (admin.Result, error) { return b.configReload() },
+			Run: func(context.Context, *admin.Call) (admin.Result, error) { return m.configReload() },
 		},
 		admin.Command{
 			Path: "config reset", Doc: "Reset settings to their values in files and flags\n\nUndoes set, plugin enable and plugin disable, including changes saved with --persist. KEY is\na setting, or an entry that was added at run time, such as sink.NAME, with its options.\nWithout KEY, all settings are reset except those of listeners from listener start and of\nwebhooks from webhooks register. Such webhooks also keep their plugin enabled.",
 			Args: []admin.Arg{{Name: "app", Doc: "has no effect; accepted for scripts written for VerneMQ"}}, Words: "KEY",
 			Flags:   []admin.Flag{{Name: "key", Short: "k", Kind: admin.FlagValue, Doc: "the setting to reset (default: all settings changed by set)"}},
-			Changes: true, Scope: admin.ScopeSelected, SocketOnly: b.protectedReset, Share: b.shareReset,
-			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) { return b.reset(c) },
+			Changes: true, Scope: admin.ScopeSelected, SocketOnly: m.protectedReset, Share: m.shareReset,
+			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) { return m.reset(c) },
 		},
 		admin.Command{
 			Path: "show", Doc: "Show the values of settings\n\nconfig show also shows their origins, and describe shows their documentation.", Words: "KEY", Scope: admin.ScopeSelected, Settings: true,
-			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) { return b.show(c) },
+			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) { return m.show(c) },
 		},
 		admin.Command{
 			Path: "describe", Doc: "Describe settings", Words: "KEY", Settings: true,
-			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) { return b.describe(c) },
+			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) { return m.describe(c) },
 		},
 		admin.Command{
-			Path: "set", Doc: "Change settings of the running broker\n\nMost apply to new sessions only. Without --persist the values are lost at\nthe next restart. With --all, nodes that are unreachable receive the change later.", FreeArgs: true, Changes: true, Scope: admin.ScopeSelected, Redact: b.shown,
-			SocketOnly: b.confined, Share: b.shareSet,
+			Path: "set", Doc: "Change settings of the running broker\n\nMost apply to new sessions only. Without --persist the values are lost at\nthe next restart. With --all, nodes that are unreachable receive the change later.", FreeArgs: true, Changes: true, Scope: admin.ScopeSelected, Redact: m.shown,
+			SocketOnly: m.confined, Share: m.shareSet,
 			Flags: []admin.Flag{{Name: "persist", Kind: admin.FlagBool, Doc: "keep the values after a restart, in DATA_DIR/runtime.conf"}},
-			Run:   func(_ context.Context, c *admin.Call) (admin.Result, error) { return b.set(c) },
+			Run:   func(_ context.Context, c *admin.Call) (admin.Result, error) { return m.set(c) },
 		})
-}
-
-// PluginCommands returns the admin commands of the plugins. Start includes them in Commands.
-func (b *Broker) PluginCommands() (list []admin.Command) {
-	for _, h := range b.plugins.hosts {
-		if p, ok := h.plugin.(CommandProvider); ok {
-			list = append(list, p.Commands(h)...)
-		}
-	}
-	return list
 }
 
 var configColumns = []string{"key", "value", "origin", "default", "reload", "after_restart"}
 
-func (b *Broker) configShow(c *admin.Call) admin.Table {
-	next, err := b.nextStart()
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (m *Manager) configShow(c *admin.Call) admin.Table {
+	next, err := m.NextStart()
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	t := admin.Table{Columns: configColumns}
 	after := map[string]string{}
 	if err != nil {
 		t.Note = "a restart would fail: " + err.Error()
 	} else {
-		after = b.changedByRestartLocked(next)
+		after = m.changedByRestartLocked(next)
 	}
 	prefixes := c.Words
 	if key, given := c.Flag("key"); given || len(prefixes) == 0 {
 		prefixes = append(prefixes, key)
 	}
-	waiting := b.pendingRestartLocked()
-	for _, v := range b.res.Values() {
+	waiting := m.pendingRestartLocked()
+	for _, v := range m.Active().Values() {
 		if waiting[v.Key].Key != "" {
-			v = b.currentValueLocked(v)
+			v = m.currentValueLocked(v)
 		}
 		next, changes := after[v.Key]
 		wanted := slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(v.Key, p) })
@@ -106,16 +93,16 @@ func (b *Broker) configShow(c *admin.Call) admin.Table {
 
 // show implements the command show. Like vmq-admin, it prints a column per key and, in a cluster, a
 // row per node.
-func (b *Broker) show(c *admin.Call) (admin.Result, error) {
+func (m *Manager) show(c *admin.Call) (admin.Result, error) {
 	if len(c.Words) == 0 {
 		return nil, fmt.Errorf("%w: show needs the names of settings", admin.ErrUsage)
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	t := admin.Table{Columns: []string{"node"}, Rows: [][]any{{b.config().NodeName.String()}}}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t := admin.Table{Columns: []string{"node"}, Rows: [][]any{{coreOf(m.Active()).NodeName.String()}}}
 	var notes []string
 	for _, key := range c.Words {
-		v, next, err := b.settingLocked(key)
+		v, next, err := m.settingLocked(key)
 		if err != nil {
 			return nil, err
 		}
@@ -131,27 +118,27 @@ func (b *Broker) show(c *admin.Call) (admin.Result, error) {
 
 // settingLocked returns the active value of a setting, and the change that waits
 // for a restart, if any.
-func (b *Broker) settingLocked(name string) (v conf.Value, next conf.Change, err error) {
-	v, ok := b.res.Get(name)
+func (m *Manager) settingLocked(name string) (v conf.Value, next conf.Change, err error) {
+	v, ok := m.Active().Get(name)
 	if !ok {
 		return v, next, fmt.Errorf("%w: unknown setting %q; config show lists all", admin.ErrUsage, name)
 	}
-	next, waits := b.pendingRestartLocked()[v.Key]
+	next, waits := m.pendingRestartLocked()[v.Key]
 	if waits {
-		v = b.currentValueLocked(v)
+		v = m.currentValueLocked(v)
 	}
 	return v, next, nil
 }
 
-func (b *Broker) describe(c *admin.Call) (admin.Result, error) {
+func (m *Manager) describe(c *admin.Call) (admin.Result, error) {
 	if len(c.Words) == 0 {
 		return nil, fmt.Errorf("%w: describe needs the names of settings", admin.ErrUsage)
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	var out strings.Builder
 	for i, key := range c.Words {
-		v, next, err := b.settingLocked(key)
+		v, next, err := m.settingLocked(key)
 		if err != nil {
 			return nil, err
 		}
@@ -169,7 +156,7 @@ func (b *Broker) describe(c *admin.Call) (admin.Result, error) {
 		if limits := v.Range(); limits != "" {
 			fmt.Fprintf(&out, "  range: %s\n", limits)
 		}
-		if b.res.LocalOnly(v.Key) {
+		if m.Active().LocalOnly(v.Key) {
 			out.WriteString("  API keys cannot change it: it refers to a local file or directory, or holds a secret\n")
 		}
 	}
@@ -178,46 +165,42 @@ func (b *Broker) describe(c *admin.Call) (admin.Result, error) {
 
 // confined implements admin.Command.SocketOnly for set. It covers settings that name files and folders,
 // hold secrets, or decide where a secret is sent.
-func (b *Broker) confined(c *admin.Call) string {
-	b.mu.Lock()
-	res := b.res
-	b.mu.Unlock()
+func (m *Manager) confined(c *admin.Call) string {
+	res := m.Active()
 	for _, key := range c.Keys {
 		if res.LocalOnly(key) {
 			return key + " refers to a local file or directory, or holds a secret"
 		}
 	}
-	return b.protectedSetting(c, c.Keys)
+	return m.protectedSetting(c, c.Keys)
 }
 
 // shown returns a value in the form that may be logged: secrets are hidden.
-func (b *Broker) shown(key, value string) string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.res.Redacted(key, value)
+func (m *Manager) shown(key, value string) string {
+	return m.Active().Redacted(key, value)
 }
 
-// runtimeFile returns the path of the file with values that were set at run time and are kept after
+// RuntimeFile returns the path of the file with values that were set at run time and are kept after
 // a restart.
-func (b *Broker) runtimeFile() string {
-	return filepath.Join(b.core.Config().DataDir, conf.RuntimeFile)
+func (m *Manager) RuntimeFile() string {
+	return filepath.Join(coreOf(m.Active()).DataDir, conf.RuntimeFile)
 }
 
 // set implements the command set. It refuses settings that need a restart, unless --persist keeps them
 // for it.
-func (b *Broker) set(c *admin.Call) (admin.Result, error) {
+func (m *Manager) set(c *admin.Call) (admin.Result, error) {
 	if len(c.Args) == 0 {
 		return nil, fmt.Errorf("%w: set needs KEY=VALUE", admin.ErrUsage)
 	}
 	var assignments []string
 	for k, v := range c.Args {
-		assignments = append(assignments, k+"="+b.hashSetting(k, v))
+		assignments = append(assignments, k+"="+m.Plugins.HashSetting(k, v))
 	}
 	sort.Strings(assignments)
 	persist := c.Bool("persist", false)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	next, changes, err := b.res.Set(assignments...)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	next, changes, err := m.Active().Set(assignments...)
 	if err != nil {
 		return nil, err
 	}
@@ -232,26 +215,26 @@ func (b *Broker) set(c *admin.Call) (admin.Result, error) {
 			return nil, fmt.Errorf("%s takes effect only at start: change it in the file, or use --persist and restart", x.Key)
 		}
 	}
-	before := b.res
-	if err := b.checkCertificatesLocked(next); err != nil {
+	before := m.Active()
+	if err := m.checkCertificatesLocked(next); err != nil {
 		return nil, err
 	}
-	if err := b.applyConfigLocked(next); err != nil {
+	if err := m.applyConfigLocked(next); err != nil {
 		return nil, err
 	}
 	if persist {
-		if err := conf.Persist(b.runtimeFile(), assignments...); err != nil {
+		if err := conf.Persist(m.RuntimeFile(), assignments...); err != nil {
 			return nil, err
 		}
 	}
-	more := b.newWarningsLocked(before) + scopeOfChange(changes, persist)
-	return b.answerChangeLocked(changes, slices.Sorted(maps.Keys(c.Args)), more), nil
+	more := m.newWarningsLocked(before) + scopeOfChange(changes, persist)
+	return m.answerChangeLocked(changes, slices.Sorted(maps.Keys(c.Args)), more), nil
 }
 
 // checkCertificatesLocked returns an error if a change of settings names bad certificates. A reload would keep the
 // previous ones and only log that, and a persisted value would prevent the next start.
-func (b *Broker) checkCertificatesLocked(next *conf.Result) error {
-	if bad := Core(next).Listeners.CheckChanged(&b.config().Listeners); bad != nil {
+func (m *Manager) checkCertificatesLocked(next *conf.Result) error {
+	if bad := coreOf(next).Listeners.CheckChanged(&coreOf(m.Active()).Listeners); bad != nil {
 		return fmt.Errorf("%w; nothing was changed; set or reset related files, such as a certificate and its key, in one command", errors.Join(bad...))
 	}
 	return nil

@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"net"
@@ -13,41 +13,41 @@ import (
 // reset implements the command config reset. It undoes set, and plugin enable and disable, which are forms of
 // set. What other commands have added stays unless it is named: removing a webhook that decides could permit
 // all clients.
-func (b *Broker) reset(c *admin.Call) (admin.Result, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	before, more := b.res, ""
+func (m *Manager) reset(c *admin.Call) (admin.Result, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	before, more := m.Active(), ""
 	keys := resetKeys(before, c)
 	named := len(keys) > 0
 	if !named {
 		var kept []string
-		if keys, kept = b.splitByOwner(before, before.RunTimeSettings()); len(kept) > 0 {
+		if keys, kept = m.splitByOwner(before, before.RunTimeSettings()); len(kept) > 0 {
 			more = "; registered webhooks and started listeners are unchanged: " + strings.Join(kept, ", ")
 		}
 	}
 	next, changes, err := before.Reset(keys...)
 	if err == nil && named {
-		err = b.checkCertificatesLocked(next)
+		err = m.checkCertificatesLocked(next)
 	}
 	if err == nil {
-		err = b.applyConfigLocked(next)
+		err = m.applyConfigLocked(next)
 	}
 	if err == nil {
-		err = before.Forget(b.runtimeFile(), keys...)
+		err = before.Forget(m.RuntimeFile(), keys...)
 	}
 	if err != nil {
 		return nil, err
 	}
 	var disabled []string
-	for _, x := range b.program.Plugins {
-		if runs(x, before) && !runs(x, next) {
-			disabled = append(disabled, x.Name())
+	for _, name := range coreOf(before).PluginOrder() {
+		if !coreOf(next).Access.Plugins[name].On {
+			disabled = append(disabled, name)
 		}
 	}
 	if len(disabled) > 0 {
 		more += "\ndisabled plugins: " + strings.Join(disabled, ", ")
 	}
-	return b.answerChangeLocked(changes, keys, more+b.newWarningsLocked(before)), nil
+	return m.answerChangeLocked(changes, keys, more+m.newWarningsLocked(before)), nil
 }
 
 // resetKeys returns the settings that a call of config reset names.
@@ -64,9 +64,9 @@ func resetKeys(cfg *conf.Result, c *admin.Call) (keys []string) {
 
 // splitByOwner splits the canonical names of settings into those that config reset removes by default, and the
 // owners of the others, see ownerOf.
-func (b *Broker) splitByOwner(cfg *conf.Result, keys []string) (set, owners []string) {
+func (m *Manager) splitByOwner(cfg *conf.Result, keys []string) (set, owners []string) {
 	for _, key := range keys {
-		if owner := b.ownerOf(cfg, key); owner == "" {
+		if owner := m.ownerOf(cfg, key); owner == "" {
 			set = append(set, key)
 		} else if !slices.Contains(owners, owner) {
 			owners = append(owners, owner)
@@ -77,13 +77,11 @@ func (b *Broker) splitByOwner(cfg *conf.Result, keys []string) (set, owners []st
 
 // ownerOf returns the registered webhook, the plugin with registrations or the started listener that key
 // belongs to, otherwise "".
-func (b *Broker) ownerOf(cfg *conf.Result, key string) string {
+func (m *Manager) ownerOf(cfg *conf.Result, key string) string {
 	switch parts := strings.Split(key, "."); {
 	case len(parts) >= 2 && parts[0] == "plugins":
-		for _, x := range b.program.Plugins {
-			if r, ok := x.(Registrar); ok && x.Name() == parts[1] && r.HasRegistrations() {
-				return "plugins." + x.Name()
-			}
+		if m.Plugins.HasRegistrations(parts[1]) {
+			return "plugins." + parts[1]
 		}
 	case len(parts) == 3 && strings.HasPrefix(parts[1], RegisteredPrefix):
 		return strings.Join(parts[:2], ".")

@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"context"
@@ -12,9 +12,9 @@ import (
 
 // protectedSetting implements admin.Command.SocketOnly for a call that changes these settings. It refuses
 // those that could send a stored secret elsewhere, see conf.Result.ProtectedBy.
-func (b *Broker) protectedSetting(c *admin.Call, keys []string) string {
-	elsewhere := len(otherTargets(c)) > 0 || c.Bool("all", false) && b.clustered() // also nodes that join later
-	all := b.configurations()
+func (m *Manager) protectedSetting(c *admin.Call, keys []string) string {
+	elsewhere := len(otherTargets(c)) > 0 || c.Bool("all", false) && m.Records.Clustered() // also nodes that join later
+	all := m.configurations()
 	for _, key := range keys {
 		for _, res := range all {
 			if secret := res.ProtectedBy(key); secret != "" {
@@ -36,25 +36,25 @@ func otherTargets(c *admin.Call) []string {
 
 // configurations returns the active configuration, that of the start, and the one that a reload or
 // restart would load. Each may have secrets that the others lack.
-func (b *Broker) configurations() []*conf.Result {
-	next, _ := b.nextStart() // one with errors counts, too
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return slices.DeleteFunc([]*conf.Result{b.res, b.initial, next}, func(r *conf.Result) bool { return r == nil })
+func (m *Manager) configurations() []*conf.Result {
+	next, _ := m.NextStart() // one with errors counts, too
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.DeleteFunc([]*conf.Result{m.Active(), m.initial, next}, func(r *conf.Result) bool { return r == nil })
 }
 
 // protectedReset implements admin.Command.SocketOnly for config reset. Without names it resets secrets
 // together with their addresses, which is safe.
-func (b *Broker) protectedReset(c *admin.Call) string {
-	return b.protectedSetting(c, resetKeys(b.Config(), c))
+func (m *Manager) protectedReset(c *admin.Call) string {
+	return m.protectedSetting(c, resetKeys(m.Active(), c))
 }
 
-// guardLoginHook implements Host.GuardLoginHook.
-func (b *Broker) guardLoginHook(c *admin.Call) string {
+// GuardLoginHook implements broker.Host.GuardLoginHook.
+func (m *Manager) GuardLoginHook(c *admin.Call) string {
 	if hook, given := c.Args["hook"]; given && !strings.HasPrefix(hook, "auth_on_register") {
 		return ""
 	}
-	all := b.configurations()
+	all := m.configurations()
 	for _, res := range all {
 		for _, v := range res.Values() {
 			if v.Value != "" && res.IsLoginSecret(v.Key) {
@@ -89,14 +89,4 @@ func loginSecretElsewhere(c *admin.Call, own *conf.Result) string {
 		return err.Error()
 	}
 	return ""
-}
-
-// hashSetting returns the value of a setting as it may be stored, see SettingHasher.
-func (b *Broker) hashSetting(key, text string) string {
-	for _, x := range b.program.Plugins {
-		if h, ok := x.(SettingHasher); ok {
-			text = h.HashSetting(key, text)
-		}
-	}
-	return text
 }
