@@ -25,7 +25,7 @@ const module = "github.com/lunemq/lunemq/"
 // layers lists all packages from the bottom up. A package imports only packages of earlier layers. A trailing /*
 // stands for the packages in that directory which are not listed themselves.
 var layers = [][]string{
-	{"broker/beat"},
+	{"broker/beat", "broker/retry", "conf/filestamp"},
 	{"broker/admin/progress", "broker/limits/backoff", "broker/limits/portguard", "broker/limits/quota", "broker/limits/tenancy", "broker/mqtt",
 		"broker/mqtt/acl", "broker/mqtt/jsonpath", "broker/mqtt/sparkplug", "broker/shared", "broker/transport/engine", "broker/transport/origin", "broker/transport/socket", "cluster/membership",
 		"cluster/transport/wire", "cmd/internal/kubernetes", "cmd/internal/version", "conf/atomicfile", "conf/mosquitto",
@@ -83,6 +83,7 @@ var shells = []string{"cluster/replication/raftlog/log.go", "cluster/replication
 
 // singleHome: third-party modules that appear in one package only, or in those separated by spaces.
 var singleHome = map[string]string{
+	"github.com/cenkalti/backoff":        "broker/retry",
 	"github.com/google/renameio":         "conf/atomicfile",
 	"github.com/fxamacker/cbor":          "cluster/transport/wire",
 	"github.com/youmark/pkcs8":           "conf/tlsconfig",

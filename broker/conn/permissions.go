@@ -11,6 +11,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/registry"
 )
@@ -89,7 +90,7 @@ func (c *Conn) recheckPermissions() {
 	c.epoch = c.srv.epochs.current.Load()
 	if !c.listener.InProcess && c.srv.epochs.changed(c.info, since) && !c.plainlyPermitted(cl.Session()) {
 		c.m.Suspend()
-		c.spawn(func() { c.reauthorize(time.Second) })
+		c.spawn(func() { c.reauthorize(new(retry.Backoff)) })
 	}
 }
 
@@ -135,7 +136,7 @@ const maxReauthorizeDelay = 8 * time.Second
 
 // reauthorize lets a suspended session continue once the plugins have decided. Otherwise it tries again after a delay. Messages
 // wait in the queue meanwhile.
-func (c *Conn) reauthorize(delay time.Duration) {
+func (c *Conn) reauthorize(backoff *retry.Backoff) {
 	admitted := c.stillAdmitted()
 	if !admitted && delay > time.Second { // the plugin has had time to disconnect it
 		c.srv.RecheckAdmission(c.client.Load())
@@ -147,14 +148,14 @@ func (c *Conn) reauthorize(delay time.Duration) {
 	case decided:
 		c.m.Continue()
 	default:
-		if admitted && delay == time.Second {
+		if admitted && !backoff.Failing() {
 			c.log(slog.LevelWarn, "messages are held back: no ACL permits a subscription any more, and a plugin that might has failed or is off")
 		}
-		time.AfterFunc(delay, func() {
+		time.AfterFunc(backoff.Next(time.Second, maxReauthorizeDelay), func() {
 			cl := c.lock()
 			defer c.unlock(cl)
 			if !c.ended {
-				c.spawn(func() { c.reauthorize(min(2*delay, maxReauthorizeDelay)) })
+				c.spawn(func() { c.reauthorize(backoff) })
 			}
 		})
 	}

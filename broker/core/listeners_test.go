@@ -70,7 +70,7 @@ func speaks(t *testing.T, nc net.Conn, v mqtt.Version, username string) {
 
 const aliceOnly = "user alice\ntopic alice/#\n"
 
-// files are what a listener of these tests is told of TLS.
+// tlsKeys are the TLS settings of a listener in these tests.
 func tlsKeys(kind string, ca *certtest.CA, server *certtest.Pair) []string {
 	at := "listener." + kind + ".t"
 	return []string{at + "=127.0.0.1:0", at + ".cafile=" + ca.CertFile, at + ".certfile=" + server.CertFile, at + ".keyfile=" + server.KeyFile,

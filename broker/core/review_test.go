@@ -44,7 +44,7 @@ func (x *reviewed) write(acl, passwd string) {
 	}
 }
 
-// change activates other files, and waits until is true.
+// setIf activates other files, and waits until is true.
 func (x *reviewed) setIf(acl, passwd string, is func() bool) {
 	x.t.Helper()
 	x.write(acl, passwd)

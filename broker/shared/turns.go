@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // turns are named locks that are granted in the order of the requests. The zero value is ready for use.
@@ -89,14 +91,7 @@ func (s *Sync) grantTurn(ctx context.Context, name string, limit time.Duration, 
 	defer release()
 	defer time.AfterFunc(limit, release).Stop() // emit may block
 	if err = emit([]byte{requestTurn}); err == nil {
-		sleep(ctx, limit)
+		retry.Sleep(ctx, limit)
 	}
 	return err
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

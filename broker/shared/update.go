@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 const (
@@ -82,7 +84,7 @@ func retry(ctx context.Context, f func() error) error {
 		if err := f(); !errors.Is(err, errConflict) {
 			return err
 		}
-		sleep(ctx, rand.N(1+i*10*time.Millisecond))
+		retry.Sleep(ctx, rand.N(1+i*10*time.Millisecond))
 	}
 	return unchanged(errConflict)
 }

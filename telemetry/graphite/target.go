@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // initialBackoff is the pause after the first failure of a connection. It doubles with each
@@ -104,7 +106,7 @@ func slot(now time.Time, every time.Duration) time.Time {
 // send keeps a connection and empties the buffer.
 func (t *target) send() {
 	defer close(t.finished)
-	pause, logged := initialBackoff, false
+	backoff, logged := retry.Backoff{}, false
 	for {
 		since := time.Now()
 		made, err := t.connection(&logged)
@@ -119,10 +121,9 @@ func (t *target) send() {
 			logged = true
 		}
 		if made && time.Since(since) > t.cfg.Reconnect {
-			pause = initialBackoff
+			backoff.Reset()
 		}
-		pause = min(pause, t.cfg.Reconnect)
-		timer := time.NewTimer(pause)
+		timer := time.NewTimer(backoff.Next(initialBackoff, t.cfg.Reconnect))
 		select {
 		case <-timer.C:
 		case <-t.draining:
@@ -132,7 +133,6 @@ func (t *target) send() {
 			timer.Stop()
 			return
 		}
-		pause *= 2
 	}
 }
 

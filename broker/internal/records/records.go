@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store/datadir"
 	"github.com/lunemq/lunemq/telemetry/alarm"
@@ -78,12 +79,8 @@ func (r *Records) ImportKeys(ctx context.Context, keys *admin.Keys) {
 	}
 	r.deps.Log.Warn("the API keys of a file are not valid yet; trying again in the background", "err", err)
 	go func() {
-		for ; err != nil; err = keys.ImportFile(ctx, path) {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(time.Second):
-			}
+		for err != nil && retry.Sleep(ctx, time.Second) {
+			err = keys.ImportFile(ctx, path)
 		}
 	}()
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
@@ -48,12 +49,7 @@ func RestartAfterFullDisk(ctx context.Context, d failable, low func() bool, rest
 	case <-ctx.Done():
 		return
 	}
-	for pebblestore.OutOfSpace(d.Failed()) {
-		select {
-		case <-time.After(spaceInterval):
-		case <-ctx.Done():
-			return
-		}
+	for pebblestore.OutOfSpace(d.Failed()) && retry.Sleep(ctx, spaceInterval) {
 		if !low() {
 			restart()
 			return

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
@@ -78,7 +79,7 @@ func (r *running) report(ctx context.Context) {
 		case <-expiry:
 		case <-r.changed:
 		}
-		if active > cheapCount && !pause(ctx, reportPause) {
+		if active > cheapCount && !retry.Sleep(ctx, reportPause) {
 			return
 		}
 	}

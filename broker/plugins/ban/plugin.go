@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/conf"
 )
@@ -147,16 +148,6 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// pause waits for d, and returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // recheckPause is the least time between two passes over the clients, so that a stream of bans does not keep a processor busy.
 const recheckPause = 200 * time.Millisecond
 
@@ -172,7 +163,7 @@ func (r *running) disconnectBanned(ctx context.Context) {
 			return
 		}
 		r.metrics.disconnected.Inc(int64(r.host.RecheckAdmission()))
-		if !pause(ctx, recheckPause) {
+		if !retry.Sleep(ctx, recheckPause) {
 			return
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/shared"
 )
 
@@ -170,7 +171,7 @@ func (r *running) store(ctx context.Context) {
 			} else if ctx.Err() == nil {
 				r.host.Alarms.Raise(AlarmNotStored, "", "bans of scripts apply only on this node for now: "+err.Error())
 				signal(r.scripted.ready)
-				pause(ctx, retryInterval)
+				retry.Sleep(ctx, retryInterval)
 			}
 		}
 	}

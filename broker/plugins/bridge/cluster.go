@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/spool"
 )
@@ -113,12 +114,12 @@ func (r *runner) awaitVacancy(ctx context.Context, active string) bool {
 		if r.active.Load() == 0 && ctx.Err() == nil {
 			r.mirror(s.State, s.Error)
 		}
-		if !sleep(ctx, wait) {
+		if !retry.Sleep(ctx, wait) {
 			return false
 		}
 	}
 	rank, _ := slices.BinarySearch(r.node.Others(), r.node.Name())
-	return sleep(ctx, time.Duration(rank)*claimStagger)
+	return retry.Sleep(ctx, time.Duration(rank)*claimStagger)
 }
 
 // takeOver makes this node the active one, unless the claim has changed. Of two nodes that do so at the same time, the
@@ -134,7 +135,7 @@ func (r *runner) takeOver(ctx context.Context, before claim) {
 	})
 	if err != nil && ctx.Err() == nil {
 		r.mirror(down, "no node is active, and this one cannot take over: "+err.Error())
-		sleep(ctx, pollInterval)
+		retry.Sleep(ctx, pollInterval)
 	} else if c := r.claim(); before.Node != "" && c.Node == r.node.Name() {
 		r.set.log.Warn("this node has taken over a bridge", "bridge", r.spec.Name, "node", c.Node, "from", before.Node)
 	}
@@ -262,7 +263,7 @@ func (r *runner) handOver(ctx context.Context, active string) {
 		}
 		if failing = err != nil; failing {
 			sources.rewind()
-			sleep(ctx, pollInterval/2)
+			retry.Sleep(ctx, pollInterval/2)
 		}
 	}
 }
@@ -273,7 +274,7 @@ func (r *runner) compareSettings(ctx context.Context) {
 	if !r.hasOutgoing() {
 		return
 	}
-	for since := time.Now(); sleep(ctx, max(r.set.timing.Alarm/3, pollInterval/5)); {
+	for since := time.Now(); retry.Sleep(ctx, max(r.set.timing.Alarm/3, pollInterval/5)); {
 		var differ []string
 		for _, other := range r.node.Others() {
 			if s, err := r.askStatus(ctx, r.node, other); errors.Is(err, broker.ErrNoService) || err == nil && s.Outgoing != r.outgoing() {

@@ -5,6 +5,8 @@ import (
 	"hash/fnv"
 	"slices"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // holds are the topics that wait because one of their messages was refused. The messages stay in their spool, and only
@@ -31,7 +33,7 @@ type hold struct {
 	restored bool
 
 	refused position      // of the last refusal
-	delay   time.Duration // the back-off; 0 = the last message has passed
+	backoff retry.Backoff // reset when the last message has passed
 	due     time.Time     // of the next attempt
 	since   time.Time     // of the first refusal in a row
 	accepts uint64        // search.accepts at the last refusal
@@ -99,7 +101,7 @@ func (h *hold) precedes(p position) bool { return h != nil && len(h.waiting) > 0
 
 // resume lets a topic continue at once, unless it is backing off.
 func (s *holds) resume(h *hold) {
-	if h.delay == 0 && !h.ready {
+	if !h.backoff.Failing() && !h.ready {
 		h.ready, s.ready = true, append(s.ready, h)
 	}
 }
@@ -158,7 +160,7 @@ func (s *holds) release(h *hold, p position, passed bool) {
 		return
 	}
 	if !h.precedes(p) && p >= h.refused {
-		h.delay, h.due = 0, time.Time{}
+		h.backoff, h.due = retry.Backoff{}, time.Time{}
 		h.streak++
 		s.passed++
 	}
@@ -170,8 +172,7 @@ func (h *hold) backOff(p position, now time.Time, limit time.Duration) time.Dura
 	if h.since.IsZero() {
 		h.since = now
 	}
-	h.delay = max(initialBackoff, min(2*h.delay, limit))
-	h.refused, h.due, h.streak = p, now.Add(h.delay), 0
+	h.refused, h.due, h.streak = p, now.Add(h.backoff.Next(initialBackoff, max(initialBackoff, limit))), 0
 	return now.Sub(h.since)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -152,7 +153,7 @@ func (x *inbox) run(ctx context.Context) {
 		if idle {
 			_ = x.spool.Wait(ctx, x.read) // the loop ends with ctx
 		} else {
-			sleep(ctx, initialBackoff/4)
+			retry.Sleep(ctx, initialBackoff/4)
 		}
 	}
 }

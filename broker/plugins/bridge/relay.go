@@ -10,6 +10,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // relay is one connection to the remote broker. The goroutine of run drives the outbox and the subscriptions. Two
@@ -99,7 +100,7 @@ func (r *relay) run(ctx context.Context) error {
 	start(r.readRemote)
 	start(func() error {
 		if err := r.remote.write(r.stop); err != nil {
-			sleep(ctx, 100*time.Millisecond) // the reader may find acknowledgements, or a DISCONNECT with the reason
+			retry.Sleep(ctx, 100*time.Millisecond) // the reader may find acknowledgements, or a DISCONNECT with the reason
 			return &closed{mqtt.UnspecifiedError, "the connection to the remote broker was closed: " + err.Error()}
 		}
 		return nil

@@ -2,11 +2,11 @@ package bridge
 
 import (
 	"context"
-	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // runner runs a bridge on one node. The goroutine of bridge.run owns it.
@@ -59,21 +59,9 @@ func (r *runner) persist(ctx context.Context, what string, f func() error) bool 
 		if !logged && ctx.Err() == nil {
 			r.set.log.Warn("bridge is waiting for the store", "bridge", r.spec.Name, "task", what, "err", err)
 		}
-		sleep(ctx, time.Second)
+		retry.Sleep(ctx, time.Second)
 	}
 	return false
-}
-
-// sleep waits for d, and returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
 }
 
 // lead keeps the bridge connected to the remote broker until ctx ends.
@@ -92,22 +80,22 @@ func (r *runner) lead(ctx context.Context) {
 	}
 	defer out.close()
 	subs := newSubscriptions(r.bridge)
-	for wait := time.Duration(0); ; {
+	var backoff retry.Backoff
+	for {
 		began := time.Now()
 		err := r.relayOnce(ctx, out, subs)
 		if ctx.Err() != nil {
 			return
 		}
 		if r.failed(err); time.Since(began) > r.spec.Restart || out.searching() {
-			wait = 0
+			backoff.Reset()
 		}
-		wait = min(max(initialBackoff, 2*wait), r.spec.Restart)
-		t := time.NewTimer(wait - rand.N(wait/4))
+		t := time.NewTimer(backoff.Next(initialBackoff, r.spec.Restart))
 		select {
 		case <-ctx.Done():
 		case <-t.C:
 		case <-r.retryNow:
-			wait = 0
+			backoff.Reset()
 		}
 		t.Stop()
 	}

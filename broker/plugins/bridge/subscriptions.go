@@ -8,6 +8,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // subscriptions keeps the subscriptions of a bridge at the remote broker. It sends one filter at a time, because cloud
@@ -29,7 +30,7 @@ type request struct {
 	done    bool
 	err     error     // why it is not done, nil before the first answer
 	retryAt time.Time // after a refusal; zero = now
-	backoff time.Duration
+	backoff retry.Backoff
 	closes  int // consecutive connections that ended while it was pending
 }
 
@@ -137,7 +138,9 @@ func (s *subscriptions) answered(id uint16, refusal error, now time.Time) {
 	if s.pending == r {
 		s.pending = nil
 	}
-	if r.done, r.err, r.backoff = true, nil, 0; r.kind == unsubscribe {
+	r.done, r.err = true, nil
+	r.backoff.Reset()
+	if r.kind == unsubscribe {
 		s.b.history.filters.Delete(r.filter.Filter)
 	}
 }
@@ -150,8 +153,8 @@ func (s *subscriptions) refuse(r *request, why error, now time.Time) {
 		r.done = true
 		return
 	}
-	r.backoff = min(max(time.Second, 2*r.backoff), s.b.spec.Restart)
-	r.err, r.retryAt = fmt.Errorf("the subscription to %s was refused: %w", r.filter.Filter, why), now.Add(r.backoff)
+	r.err = fmt.Errorf("the subscription to %s was refused: %w", r.filter.Filter, why)
+	r.retryAt = now.Add(r.backoff.Next(time.Second, s.b.spec.Restart))
 	s.b.lacksSubscription(r.err)
 }
 
@@ -165,9 +168,8 @@ func (s *subscriptions) disconnected(err error, now time.Time) error {
 		return err
 	}
 	r.done = r.kind != subscribe
-	r.backoff = min(time.Second<<min(r.closes-maxCloses, 20), maxClosedBackoff)
 	r.err = fmt.Errorf("the remote broker closes the connection when the bridge subscribes to %s", r.filter.Filter)
-	r.retryAt = now.Add(r.backoff)
+	r.retryAt = now.Add(r.backoff.Next(time.Second, maxClosedBackoff))
 	return &blamed{err, "the subscription to " + r.filter.Filter + " was pending"}
 }
 

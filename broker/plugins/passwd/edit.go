@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/lunemq/lunemq/conf/atomicfile"
+	"github.com/lunemq/lunemq/conf/filestamp"
 )
 
 // UserFile is a password file that is being edited.
@@ -89,8 +90,7 @@ func (f *UserFile) unchanged() error {
 		return nil
 	case err != nil:
 		return err
-	case f.info == nil || !os.SameFile(now, f.info) || now.Size() != f.info.Size() ||
-		!now.ModTime().Equal(f.info.ModTime()):
+	case !filestamp.Same(now, f.info):
 		return fmt.Errorf("auth: %s: %w", f.path, errChanged)
 	}
 	return nil

@@ -84,13 +84,3 @@ func (p *plugin) serve(_ context.Context, n *broker.Node, _ string, _ []byte) ([
 	}
 	return nil, errors.New("the session of the probe is not connected yet")
 }
-
-// sleep reports false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 const (
@@ -69,7 +70,7 @@ func (r *responder) run(ctx context.Context, enabled bool) {
 		began := time.Now()
 		err := r.attempt(ctx, enabled)
 		r.plugin.generations.Store(r.node, err)
-		if !sleep(ctx, time.Second) {
+		if !retry.Sleep(ctx, time.Second) {
 			return
 		}
 		if err.Error() != logged || time.Since(began) > time.Minute {

@@ -11,12 +11,13 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/beat"
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // send probes all members from the machine's own node until ctx ends.
 func (p *plugin) send(ctx context.Context, n *broker.Node) {
 	defer p.setTargets(nil)
-	for sleep(ctx, beat.Until(p.config.Load().Interval)) { // on the beat, the nodes share their commits
+	for retry.Sleep(ctx, beat.Until(p.config.Load().Interval)) { // on the beat, the nodes share their commits
 		c := p.config.Load()
 		round, cancel := context.WithTimeout(ctx, c.Interval*9/10)
 		var probes sync.WaitGroup

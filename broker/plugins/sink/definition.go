@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // compareInterval is how often a node compares a sink with the other nodes.
@@ -47,7 +48,7 @@ func (s *sink) definition() []byte {
 func (s *sink) compareDefinitions(ctx context.Context, n peers) {
 	defer s.status.alarms.Clear(AlarmDiffers, s.config.Name)
 	for before := ""; ; {
-		if sleep(ctx, compareInterval); ctx.Err() != nil {
+		if retry.Sleep(ctx, compareInterval); ctx.Err() != nil {
 			return
 		}
 		now := s.difference(ctx, n)

@@ -13,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
@@ -83,18 +84,18 @@ func (w *worker) run(ctx context.Context) {
 	defer status.set(w.node, "", "")
 	defer w.target.Close()
 	defer w.removal.Wait()
-	for pause := minPause; ; {
+	var backoff retry.Backoff
+	for {
 		err := w.round(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
 			w.failed(err)
-			sleep(ctx, pause)
-			pause = min(2*pause, maxPause)
+			retry.Sleep(ctx, backoff.Next(minPause, maxPause))
 		default:
 			status.set(w.node, "up", "")
-			pause = minPause
+			backoff.Reset()
 			w.awaitBatch(ctx)
 		}
 	}
@@ -103,15 +104,6 @@ func (w *worker) run(ctx context.Context) {
 func (w *worker) failed(err error) {
 	w.sink.status.count(w.node, counts{errors: 1})
 	w.sink.status.set(w.node, "down", describe(w.sink.config, err))
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }
 
 // awaitBatch returns when a batch is due, or after idleCheck without a message.
@@ -123,7 +115,7 @@ func (w *worker) awaitBatch(ctx context.Context) {
 	}
 	c := w.sink.config
 	if s := w.spool.Stats(); s.Entries < int64(c.BatchSize) && s.Bytes < min(batchBytes, s.MaxBytes/4) {
-		sleep(ctx, c.BatchDelay-max(0, time.Since(s.Oldest)))
+		retry.Sleep(ctx, c.BatchDelay-max(0, time.Since(s.Oldest)))
 	}
 }
 
@@ -163,7 +155,7 @@ func (w *worker) call(ctx context.Context, grace time.Duration, f func(context.C
 	c := w.sink.config
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.Timeout)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { sleep(limited, grace); cancel() })()
+	defer context.AfterFunc(ctx, func() { retry.Sleep(limited, grace); cancel() })()
 	err := f(limited)
 	if err != nil && errors.Is(limited.Err(), context.DeadlineExceeded) {
 		return c.Errorf("timeout", "check the target and the network, or raise the limit", "%s did not answer within %v", c.URL.Server(), c.Timeout)
@@ -219,7 +211,8 @@ func (w *worker) trim(ctx context.Context, b *batch) (held *item) {
 
 // remove trims the spool. It retries until the commit succeeds or ctx ends.
 func (w *worker) remove(ctx context.Context, through uint64, rejected []spool.Rejected, skipped int64) {
-	for pause := minPause; ; pause = min(2*pause, maxPause) {
+	var backoff retry.Backoff
+	for {
 		err := w.spool.Trim(through, rejected...)
 		if err == nil {
 			w.sink.status.count(w.node, counts{skipped: skipped, rejected: int64(len(rejected))})
@@ -229,7 +222,7 @@ func (w *worker) remove(ctx context.Context, through uint64, rejected []spool.Re
 			return
 		}
 		w.failed(fmt.Errorf("the written messages cannot be removed from the backlog: %w", err))
-		sleep(ctx, pause)
+		retry.Sleep(ctx, backoff.Next(minPause, maxPause))
 	}
 }
 

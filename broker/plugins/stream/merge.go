@@ -11,6 +11,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // retryInterval is the time between two requests to a node that fails, and between two looks at the list of nodes.
@@ -87,7 +88,8 @@ func (m *merger) close() {
 // The caller releases m.spent from m.memory once it has finished with these steps and all earlier ones. There may be no steps.
 func (m *merger) next(ctx context.Context) ([]step, error) {
 	m.taken, m.spent = nil, 0
-	for pause := minPause; ; {
+	var backoff retry.Backoff
+	for {
 		if err := m.collect(); err != nil {
 			return nil, err
 		}
@@ -97,7 +99,7 @@ func (m *merger) next(ctx context.Context) ([]step, error) {
 		wait := retryInterval
 		if !m.ask(now) && len(m.taken) == 0 {
 			m.dropPages()
-			wait, pause = pause, min(2*pause, retryInterval)
+			wait = backoff.Next(minPause, retryInterval)
 		}
 		if steps := m.taken; len(steps) > 0 || m.spent > 0 {
 			m.taken = nil

@@ -16,6 +16,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
@@ -121,7 +122,7 @@ func (s *scanSlots) scan(ctx context.Context, log *spool.Log, r *request) (*page
 func readPage(ctx context.Context, scans *scanSlots, log *spool.Log, r *request) (*page, error) {
 	if log == nil {
 		if r.Wait {
-			sleep(ctx, retryInterval) // the stream may be configured later
+			retry.Sleep(ctx, retryInterval) // the stream may be configured later
 		}
 		return &page{}, ctx.Err()
 	}
@@ -276,8 +277,9 @@ func (p *plugin) serve(ctx context.Context, n *broker.Node, _ string, body []byt
 	if r.Room > smallPage {
 		hold := p.host.MemoryPool("stream_answers", 32).Hold(r.Reader)
 		defer context.AfterFunc(ctx, hold.Close)
-		for pause := minPause; hold.Admit(2*r.Room) != nil; pause = min(2*pause, retryInterval) { // the page and its encoding
-			if !sleep(ctx, pause) {
+		var backoff retry.Backoff
+		for hold.Admit(2*r.Room) != nil { // the page and its encoding
+			if !retry.Sleep(ctx, backoff.Next(minPause, retryInterval)) {
 				return nil, ctx.Err()
 			}
 		}

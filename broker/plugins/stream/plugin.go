@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/telemetry/metric"
@@ -132,7 +133,7 @@ const (
 
 // expire removes the messages of a log that are older than max_age, until ctx ends.
 func (s *stream) expire(ctx context.Context, log *spool.Log) {
-	for wait := time.Duration(0); sleep(ctx, wait); {
+	for wait := time.Duration(0); retry.Sleep(ctx, wait); {
 		_ = log.Expire(ctx, time.Now().Add(-s.MaxAge)) // the store reports its failure, and the next round tries again
 		if wait = s.MaxAge; !log.Stats().Oldest.IsZero() {
 			wait -= time.Since(log.Stats().Oldest)
@@ -148,7 +149,7 @@ const checkInterval = 30 * time.Second
 // see that twice in a row, since nodes start and reload one after another.
 func (p *plugin) compareDefinitions(ctx context.Context, n *broker.Node, s *stream) {
 	defer p.host.Alarms.Clear(AlarmDiffers, s.name)
-	for before := ""; sleep(ctx, checkInterval); {
+	for before := ""; retry.Sleep(ctx, checkInterval); {
 		now := ""
 		for _, x := range describeOthers(ctx, n, s.name, 5*time.Second) {
 			switch {
@@ -170,7 +171,7 @@ func (p *plugin) compareDefinitions(ctx context.Context, n *broker.Node, s *stre
 
 // watchUnused raises an alarm while a node has messages of a stream that is not configured, until ctx ends.
 func (p *plugin) watchUnused(ctx context.Context, n *broker.Node, streams map[string]*stream) {
-	for wait := time.Duration(0); sleep(ctx, wait); wait = checkInterval {
+	for wait := time.Duration(0); retry.Sleep(ctx, wait); wait = checkInterval {
 		p.checkUnused(n, streams)
 	}
 	for name := range storedLogs(n) {
@@ -197,13 +198,4 @@ func storedLogs(n *broker.Node) map[string]*spool.Log {
 		}
 	}
 	return logs
-}
-
-// sleep waits for d, and reports whether ctx still lasts.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

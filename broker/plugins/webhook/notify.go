@@ -7,6 +7,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook/schema"
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 const (
@@ -56,7 +57,8 @@ func (h *Hooks) notify(key mqtt.SessionKey, name string, m *mqtt.Message, fill f
 // deliver sends a notification that was queued at the time at. It retries if the endpoint cannot be
 // reached.
 func (e *Engine) deliver(t *target, at time.Time, body []byte) {
-	for pause := firstRetry; ; pause = min(2*pause, lastRetry) {
+	var backoff retry.Backoff
+	for {
 		if e.stopped.Err() != nil {
 			e.undelivered.Add(1)
 			return
@@ -66,14 +68,13 @@ func (e *Engine) deliver(t *target, at time.Time, body []byte) {
 			e.undelivered.Add(1)
 			return
 		}
-		if t.finish(err); err == nil || !isDialError(err) || !t.stats.endpoint.used.Load() ||
+		t.finish(err)
+		pause := backoff.Next(firstRetry, lastRetry)
+		if err == nil || !isDialError(err) || !t.stats.endpoint.used.Load() ||
 			time.Since(at)+pause > retryFor {
 			return
 		}
-		select {
-		case <-e.stopped.Done():
-		case <-time.After(pause):
-		}
+		retry.Sleep(e.stopped, pause)
 	}
 }
 

@@ -8,9 +8,9 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"sync"
 
+	"github.com/lunemq/lunemq/conf/filestamp"
 	"github.com/lunemq/lunemq/conf/tlsconfig"
 	"github.com/lunemq/lunemq/conf/value"
 )
@@ -41,7 +41,7 @@ type tlsDialer struct {
 	log     *slog.Logger
 
 	mu   sync.Mutex
-	seen []os.FileInfo // state of the files when they were read; nil = missing
+	seen filestamp.Stamp // of the last reading
 	conf *tls.Config
 }
 
@@ -57,7 +57,7 @@ func (t *tlsDialer) dial(ctx context.Context, network, address string) (net.Conn
 func (t *tlsDialer) current() *tls.Config {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.changed() {
+	if !t.seen.Equal(t.s.stamp()) {
 		if err := t.readLocked(); err != nil {
 			t.log.Error("cannot reload the webhook certificates; the previous ones stay active", "err", err)
 		}
@@ -65,27 +65,11 @@ func (t *tlsDialer) current() *tls.Config {
 	return t.conf
 }
 
-func (t *tlsDialer) stamps() (list []os.FileInfo) {
-	for _, path := range []string{t.s.CAFile, t.s.CertFile, t.s.KeyFile} {
-		info, _ := os.Stat(path) // reading reports a missing file
-		list = append(list, info)
-	}
-	return list
-}
-
-func (t *tlsDialer) changed() bool {
-	for i, now := range t.stamps() {
-		if old := t.seen[i]; (now == nil) != (old == nil) || now != nil &&
-			(!os.SameFile(now, old) || now.Size() != old.Size() || !now.ModTime().Equal(old.ModTime())) {
-			return true
-		}
-	}
-	return false
-}
+func (s *Security) stamp() filestamp.Stamp { return filestamp.Of(s.CAFile, s.CertFile, s.KeyFile) }
 
 // readLocked reads the files. mu must be held, unless t is not shared yet.
 func (t *tlsDialer) readLocked() error {
-	t.seen = t.stamps() // before reading, so that a change meanwhile is detected next time
+	t.seen = t.s.stamp()
 	c, err := t.s.config(t.revoked)
 	if err == nil {
 		t.conf = c

@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
@@ -108,7 +109,7 @@ func (d *dispatcher) run(ctx context.Context, s *spool.Spool) {
 	})
 	for ctx.Err() == nil {
 		if !d.remove(s) {
-			sleep(ctx, retryPause)
+			retry.Sleep(ctx, retryPause)
 			continue
 		}
 		select {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 const (
@@ -273,7 +274,7 @@ func (p *pool) watch(ctx context.Context, s *source) {
 			continue
 		}
 		if version == 0 && !first { // a call has failed
-			sleep(ctx, retryPause)
+			retry.Sleep(ctx, retryPause)
 		}
 		call, cancel := context.WithTimeout(ctx, longPoll+callTimeout)
 		a, err := p.part.call(call, s.node, &request{Definition: p.part.queue.settings.Load().definition, Wait: &version})
@@ -300,7 +301,7 @@ func (p *pool) report(ctx context.Context, s *source) {
 		}
 		list := !time.Now().Before(due)
 		if !p.sendReport(ctx, s, list) {
-			sleep(ctx, retryPause)
+			retry.Sleep(ctx, retryPause)
 			signal(s.send)
 		} else if list {
 			due = time.Now().Add(heartbeat)

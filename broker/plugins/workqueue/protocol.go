@@ -155,13 +155,6 @@ func signal(c chan struct{}) {
 	}
 }
 
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-}
-
 // at returns a channel that receives at a time, or never for the zero time.
 func at(t time.Time) <-chan time.Time {
 	if t.IsZero() {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
@@ -178,7 +179,7 @@ func (p *part) compareDefinitions(ctx context.Context) {
 	alarms, name := p.queue.host.Alarms, p.queue.name
 	defer alarms.Clear(AlarmDiffers, name)
 	for before := ""; ; {
-		if sleep(ctx, compareInterval); ctx.Err() != nil {
+		if retry.Sleep(ctx, compareInterval); ctx.Err() != nil {
 			return
 		}
 		now := p.difference(ctx)

@@ -6,12 +6,12 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/conf/filestamp"
 	"github.com/lunemq/lunemq/conf/tlsconfig"
 	"github.com/lunemq/lunemq/conf/value"
 )
@@ -42,8 +42,8 @@ type certLoader struct {
 	identity  bool
 	every     time.Duration // 0 = never
 	checkedAt time.Time
-	files     []os.FileInfo // of the last reading; nil entries for missing files
-	loadErr   error         // of the last reading
+	files     filestamp.Stamp // of the last reading
+	loadErr   error           // of the last reading
 }
 
 // newCertLoader reads the files of o.
@@ -64,7 +64,7 @@ func (c *certLoader) configure(o TLS, identity bool, every time.Duration) error 
 	same := reflect.DeepEqual(o, c.opts) && identity == c.identity
 	c.every, c.checkedAt = every, time.Now()
 	defer c.tracker.wake() // also for a new interval
-	if same && !c.changed(fileInfos(o)) {
+	if same && c.files.Equal(o.stamp()) {
 		return c.loadErr
 	}
 	c.opts, c.identity = o, identity
@@ -76,7 +76,7 @@ func (c *certLoader) current(now time.Time) *tlsState {
 	if c.mu.TryLock() { // otherwise another goroutine does so
 		if c.every > 0 && now.Sub(c.checkedAt) >= c.every {
 			c.checkedAt = now
-			if c.changed(fileInfos(c.opts)) {
+			if !c.files.Equal(c.opts.stamp()) {
 				err := c.readLocked()
 				c.tracker.wake()
 				if c.reloaded != nil {
@@ -96,32 +96,11 @@ func (c *certLoader) nextCheck() (at time.Time, ok bool) {
 	return c.checkedAt.Add(c.every), c.every > 0
 }
 
-// fileInfos returns the size, time and identity of each file, to recognize changes.
-func fileInfos(o TLS) []os.FileInfo {
-	var list []os.FileInfo
-	for _, path := range []string{o.CAFile, o.CertFile, o.KeyFile, o.CRLFile} {
-		info, _ := os.Stat(path) // reading reports missing files
-		list = append(list, info)
-	}
-	return list
-}
-
-func (c *certLoader) changed(now []os.FileInfo) bool {
-	for i, info := range now {
-		if c.files == nil || (info == nil) != (c.files[i] == nil) {
-			return true
-		}
-		if old := c.files[i]; info != nil &&
-			(!os.SameFile(info, old) || info.Size() != old.Size() || !info.ModTime().Equal(old.ModTime())) {
-			return true
-		}
-	}
-	return false
-}
+func (o TLS) stamp() filestamp.Stamp { return filestamp.Of(o.CAFile, o.CertFile, o.KeyFile, o.CRLFile) }
 
 // readLocked loads the files and applies them if they are valid.
 func (c *certLoader) readLocked() error {
-	c.files = fileInfos(c.opts) // before reading, so that a change meanwhile is detected next time
+	c.files = c.opts.stamp()
 	s, err := load(c.opts, c.identity)
 	if c.loadErr = err; err == nil {
 		c.state.Store(s)

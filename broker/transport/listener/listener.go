@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/portguard"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/conf/value"
 )
 
@@ -345,12 +346,12 @@ func (l *Listener) Resume() error {
 // acceptAll is the acceptor goroutine.
 func (l *Listener) acceptAll(socket net.Listener, stop <-chan struct{}, done chan<- struct{}) {
 	defer close(done)
-	var pause time.Duration
+	var backoff retry.Backoff
 	var pace pacer
 	for l.waitForRate(&pace, stop) && l.waitForRoom(socket) {
 		err := l.acceptOne(socket)
 		if err == nil {
-			pause = 0
+			backoff.Reset()
 			pace.accepted(l.live.Load().maxRate)
 			continue
 		}
@@ -359,11 +360,10 @@ func (l *Listener) acceptAll(socket net.Listener, stop <-chan struct{}, done cha
 			return
 		default:
 		}
-		pause = min(max(2*pause, minPause), maxPause)
 		if l.spec.Events.Failed != nil && err != error(NoDescriptors) {
 			l.spec.Events.Failed(fmt.Errorf("listener: %s: %w", l.spec.Name, err))
 		}
-		timer := time.NewTimer(pause)
+		timer := time.NewTimer(backoff.Next(minPause, maxPause))
 		select {
 		case <-timer.C:
 		case <-stop:

@@ -26,7 +26,7 @@ func Order(client string, nodes []gossip.Node) []gossip.Node {
 	})
 }
 
-// asking is a registration at its coordinator.
+// request is a registration at its coordinator.
 type request struct {
 	from gossip.Node
 	id   uint64

@@ -9,7 +9,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/gossip"
 )
 
-// homeTimeout is how long a coordinator may be silent before the next one is asked.
+// coordinatorTimeout is how long a coordinator may be silent before the next one is asked.
 const coordinatorTimeout = time.Second
 
 // Config is what a Registrar needs to know.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
@@ -23,7 +23,8 @@ const pause = 100 * time.Millisecond
 // reaches another of etcd's members, so a frozen member costs only one try.
 func (d *Directory) call(ctx context.Context, f func(ctx context.Context, c *clientv3.Client) error) error {
 	var last error
-	for wait := pause; ; wait = min(2*wait, d.o.Lease/4) {
+	var backoff retry.Backoff
+	for {
 		err := d.once(ctx, f)
 		if err == nil || final(err) {
 			return err
@@ -32,7 +33,7 @@ func (d *Directory) call(ctx context.Context, f func(ctx context.Context, c *cli
 			last = err // more informative than a timeout
 		}
 		select {
-		case <-time.After(wait/2 + rand.N(wait)):
+		case <-time.After(backoff.Next(pause, d.o.Lease/4)):
 		case <-ctx.Done():
 			return d.unreachable(last)
 		case <-d.ctx.Done():

@@ -97,7 +97,7 @@ func (l *Local) config(server bool) *tls.Config {
 	return c
 }
 
-// shaken is a connection after its handshake.
+// established is a connection after its handshake.
 type established struct {
 	net.Conn
 	from    *bufio.Reader // what was read beyond the handshake is in it

@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // Pauses between attempts to dial; they double.
@@ -66,7 +67,7 @@ func (p *peer) end(why error) {
 
 // keep dials whenever there is no link.
 func (p *peer) keep() {
-	pause, warned := firstPause, false
+	backoff, warned := retry.Backoff{}, false
 	timer := time.NewTimer(p.yields())
 	defer timer.Stop()
 	for {
@@ -75,10 +76,10 @@ func (p *peer) keep() {
 			return
 		case <-p.kick:
 			if p.fails() {
-				pause = wait(timer, pause, 0)
+				timer.Reset(backoff.Next(firstPause, lastPause))
 				continue
 			}
-			pause = firstPause
+			backoff.Reset()
 			if wait := p.yields(); wait > 0 && p.open() == nil {
 				timer.Reset(wait)
 				continue
@@ -107,9 +108,9 @@ func (p *peer) keep() {
 			warned = true
 		}
 		if errors.As(err, new(unreached)) || errors.Is(err, Elsewhere) { // it may run again at any moment
-			pause = wait(timer, min(pause, shortPause), time.Since(began))
+			timer.Reset(backoff.Next(firstPause, shortPause) - time.Since(began))
 		} else {
-			pause = wait(timer, pause, 0)
+			timer.Reset(backoff.Next(firstPause, lastPause))
 		}
 	}
 }
@@ -128,13 +129,6 @@ type unreached struct{ error }
 
 // Unwrap is for errors.Is.
 func (e unreached) Unwrap() error { return e.error }
-
-// wait sets the timer for the next attempt, of whose pause a part is over, and returns the pause
-// after that.
-func wait(timer *time.Timer, pause, over time.Duration) time.Duration {
-	timer.Reset(pause/2 + rand.N(pause) - over)
-	return min(2*pause, lastPause)
-}
 
 // fails reports whether a link has been brief since the last call.
 func (p *peer) fails() bool {

@@ -15,7 +15,7 @@ import (
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
 
-// table evaluates a Lua expression.
+// tableOf evaluates a Lua expression.
 func tableOf(t *testing.T, expr string) *lua.LTable {
 	t.Helper()
 	p, err := sandbox.Compile("x.lua", "v = "+expr)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // targetSpec is a target as the configuration has it, comparable.
@@ -167,15 +169,6 @@ func (t *target) run(ctx context.Context) {
 	}
 }
 
-func pause(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-}
-
 // deliver sends a notification once. After a failure it waits, and run tries again what is then
 // needed. Only the first failure in a row is logged.
 //
@@ -195,7 +188,7 @@ func (t *target) deliver(ctx context.Context, e *event) {
 			t.failing = true
 			t.log.Warn("snmp: notification not delivered; retrying until the target accepts it", "notification", e.OID, "err", err)
 		}
-		pause(ctx, retryWait)
+		retry.Sleep(ctx, retryWait)
 		return
 	}
 	success := trapsSent

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/conf"
+	"github.com/lunemq/lunemq/conf/filestamp"
 	"github.com/lunemq/lunemq/conf/value"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/metric"
@@ -293,8 +294,7 @@ func (f *File[T]) load(s *source, force bool) (parsed *T, read bool, err error) 
 	if err != nil {
 		return nil, false, f.unreadable(s, err)
 	}
-	if !force && s.info != nil && os.SameFile(s.info, info) && s.info.Size() == info.Size() &&
-		s.info.ModTime().Equal(info.ModTime()) && s.read.Sub(info.ModTime()) > timeResolution {
+	if !force && filestamp.Same(s.info, info) && s.read.Sub(info.ModTime()) > timeResolution {
 		return nil, false, s.err
 	}
 	now := time.Now()

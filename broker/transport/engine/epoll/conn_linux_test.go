@@ -84,7 +84,7 @@ func newStepped(t testing.TB) *stepped {
 	return &stepped{l, t}
 }
 
-// add serves nc by the loop.
+// serve serves nc by the loop.
 func (l *stepped) serve(nc engine.NetConn, h engine.Handler) *conn {
 	l.t.Helper()
 	fd, err := detach(nc)
