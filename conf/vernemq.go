@@ -157,6 +157,10 @@ func (v *vernemqFiles) checkACL(entries []Entry) {
 	if beside := filepath.Join(filepath.Dir(v.File), "vmq.acl"); !slices.Contains(paths, beside) {
 		paths = append(paths, beside)
 	}
+	if dir := v.replacedEtc(); dir != "" && !slices.ContainsFunc(paths, exists) && allTopics.Match(rules) {
+		v.report(wholeFile(dir), Error, "the directory has no vmq.acl, without which VerneMQ's ACL permits nothing, but "+active+" permits all topics",
+			"add a vmq.acl, which may be empty, or set acl.acl_file")
+	}
 	if !set && !v.fromVerneMQ() {
 		paths = append(paths, v.places("etc/vernemq.conf")...)
 	}
@@ -174,6 +178,31 @@ func (v *vernemqFiles) checkACL(entries []Entry) {
 			v.report(wholeFile(path), Warning, "this file of VerneMQ is not read; the ACL file is "+active, remedy)
 		}
 	}
+}
+
+// replacedEtc returns the directory that seems to replace VerneMQ's etc as a whole, and so hides its shipped vmq.acl, or "".
+// It is a mount point, or has a vernemq.conf that is not one.
+func (v *vernemqFiles) replacedEtc() string {
+	for _, dir := range v.places("etc") {
+		file := filepath.Join(dir, "vernemq.conf")
+		if exists(dir) && (v.isMountPoint(dir) || exists(file) && !v.isMountPoint(file)) {
+			return dir
+		}
+	}
+	return ""
+}
+
+// isMountPoint is false if that cannot be told.
+//
+// Source: proc_pid_mountinfo(5).
+func (v *vernemqFiles) isMountPoint(path string) bool {
+	mounts, _ := v.read(v.Root + "/proc/self/mountinfo")
+	for line := range strings.Lines(string(mounts)) {
+		if fields := strings.Fields(line); len(fields) > 4 && v.Root+fields[4] == path {
+			return true
+		}
+	}
+	return false
 }
 
 func (v *vernemqFiles) mergeImage(main, env []Entry) []Entry {

@@ -22,18 +22,21 @@ func (*plugin) Check(cfg *conf.Result) []error {
 
 // Warnings returns a warning for each call of a function that scripts do not have, or that a database driver will refuse.
 func (p *plugin) Warnings(cfg *conf.Result) (list []conf.Problem) {
-	for _, program := range engine.Programs(conf.Section[engine.Config](cfg)) {
+	scripts := conf.Section[engine.Config](cfg)
+	for _, program := range engine.Programs(scripts) {
 		for _, c := range program.Missing {
 			list = append(list, conf.Problem{File: c.File, Line: c.Line, Severity: conf.Warning,
 				Text: "the script calls " + c.Function + ", which is not available to scripts, so the call fails", Remedy: c.Remedy + "; see lunemq-lua(7)"})
 		}
+		all := engine.WithModules(scripts, program)
 		for _, d := range p.drivers {
-			if !program.Mentions(d.Module) {
+			if !slices.ContainsFunc(all, func(x *sandbox.Program) bool { return x.Mentions(d.Module) }) {
 				continue
 			}
 			db := d.Open(cfg)
 			if w, ok := db.(scriptWarner); ok {
-				list = append(list, w.Warnings(program)...)
+				reported := func(x conf.Problem) bool { return slices.Contains(list, x) } // scripts share modules
+				list = append(list, slices.DeleteFunc(w.Warnings(all...), reported)...)
 			}
 			db.Close()
 		}
@@ -43,7 +46,7 @@ func (p *plugin) Warnings(cfg *conf.Result) (list []conf.Problem) {
 
 // scriptWarner is a lualib.Database that can tell from the source of a script which calls will fail.
 type scriptWarner interface {
-	Warnings(*sandbox.Program) []conf.Problem
+	Warnings(scriptAndModules ...*sandbox.Program) []conf.Problem
 }
 
 // ChangeWarnings names the scripts that a change has broken, or that could not be loaded with it.

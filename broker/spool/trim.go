@@ -22,15 +22,19 @@ type Rejected struct {
 // maxReason is the length in bytes at which a reason is cut off.
 const maxReason = 1024
 
-// Reject appends a message that is not in the spool to its dead letters, and waits for the commit. The errors are those of Adopt.
-func (s *Spool) Reject(m *mqtt.Message, reason string) error {
+// Reject appends messages that are not in the spool to its dead letters, and waits for the one commit. The caller sets
+// Message and Reason of the entries, and Reject their IDs. The errors are those of Adopt.
+func (s *Spool) Reject(entries []Entry) error {
 	if s.dead == nil {
 		return errNoDeadLetters
 	}
+	now := time.Now()
 	s.mu.Lock()
-	id := s.ids.next(time.Now())
+	for i, e := range entries {
+		entries[i].ID, entries[i].Reason = s.ids.next(now), e.Reason[:min(len(e.Reason), maxReason)]
+	}
 	s.mu.Unlock()
-	return s.dead.Adopt([]Entry{{ID: id, Message: m, Reason: reason[:min(len(reason), maxReason)]}})
+	return s.dead.Adopt(entries)
 }
 
 // mark is what the removal of an entry needs to know of it.

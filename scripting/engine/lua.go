@@ -169,29 +169,54 @@ func (p *luaProgram) require(v *version, name string) (*sandbox.Program, error) 
 	if m := p.modules[name]; m != nil {
 		return m.program, nil
 	}
+	cfg := v.cfg.Load()
+	path, f, err := findModule(cfg, v.name, name)
+	if err != nil {
+		return nil, err
+	}
+	x, err := v.engine.compileLua(shortName(cfg, path), f.text)
+	if err != nil {
+		return nil, err
+	}
+	p.modules[name] = &module{path, f.sum, x}
+	return x, nil
+}
+
+// findModule reads the file of a module that a script requires.
+func findModule(cfg *Config, script, name string) (path string, f source, err error) {
 	literal := strings.TrimSuffix(name, ".lua")
 	rel := filepath.FromSlash(strings.ReplaceAll(literal, ".", "/")) + ".lua"
 	if !filepath.IsLocal(filepath.FromSlash(literal)) {
-		return nil, errors.New("want the path of a file below script.script_dir without .lua, such as auth/auth_commons")
+		return "", f, errors.New("want the path of a file below script.script_dir without .lua, such as auth/auth_commons")
 	}
-	cfg := v.cfg.Load()
 	for _, path := range modulePaths(cfg, rel, filepath.FromSlash(literal)+".lua", filepath.Join(strings.TrimSuffix(rel, ".lua"), "init.lua")) {
 		f, err := readModule(path)
 		// A script named timer.lua that requires "timer" means the library.
-		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || shortName(cfg, path) == v.name {
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || shortName(cfg, path) == script {
 			continue
 		}
-		if err != nil {
-			return nil, err
-		}
-		x, err := v.engine.compileLua(shortName(cfg, path), f.text)
-		if err != nil {
-			return nil, err
-		}
-		p.modules[name] = &module{path, f.sum, x}
-		return x, nil
+		return path, f, err
 	}
-	return nil, fmt.Errorf("%s %w in %s or %s", rel, sandbox.ErrNoModule, cfg.Dir, cfg.BundledDir)
+	return "", f, fmt.Errorf("%s %w in %s or %s", rel, sandbox.ErrNoModule, cfg.Dir, cfg.BundledDir)
+}
+
+// WithModules returns one of Programs, followed by the modules that it requires, directly or through others. It runs no
+// code, and omits modules with errors or whose name is not known before run time.
+func WithModules(cfg *Config, script *sandbox.Program) []*sandbox.Program {
+	list, seen := []*sandbox.Program{script}, map[string]bool{}
+	for i := 0; i < len(list); i++ {
+		for _, name := range list[i].Arguments("require", 0) {
+			path, f, err := findModule(cfg, shortName(cfg, script.Name), name.Text)
+			if err != nil || seen[path] {
+				continue
+			}
+			seen[path] = true
+			if p, err := sandbox.Compile(path, f.text); err == nil {
+				list = append(list, p)
+			}
+		}
+	}
+	return list
 }
 
 // modulePaths returns the possible paths of a module in the order of the search. In Lua a dot in the

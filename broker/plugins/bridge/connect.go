@@ -29,7 +29,7 @@ func (r *runner) relayOnce(ctx context.Context, out *outbox, subs *subscriptions
 	}
 	r.sessionLost = r.sessionLost || r.spec.CleanSession || !ack.SessionPresent && r.spec.Version != int(mqtt.V31)
 	r.resubscribe = r.resubscribe || !ack.SessionPresent
-	x := &relay{b: r.bridge, remote: remote, out: out, subs: subs, keepAlive: r.spec.KeepAlive,
+	x := &relay{b: r.bridge, remote: remote, out: out, subs: subs, keepAlive: r.spec.KeepAlive, acks: ackQueue{send: remote.send},
 		link:    link{send: remote.send, room: remote.room, limits: limitsOf(ack), window: r.window(ack), noEcho: private},
 		answers: make(chan answer, 3*maxInFlight), stop: make(chan struct{}), released: map[uint16]struct{}{}}
 	if ack.HasServerKeepAlive { // [MQTT-3.1.2-21]
@@ -45,7 +45,7 @@ func (r *runner) relayOnce(ctx context.Context, out *outbox, subs *subscriptions
 			remote.disconnect()
 			return err
 		}
-		x.localLimits, x.inbox = limitsOf(own), r.inbox
+		x.localLimits, x.rejects = limitsOf(own), newRejectQueue(r, &x.acks)
 		x.localLimits.depth, x.localLimits.message = r.set.host.TopicDepth(), r.set.host.MaxMessageSize()
 		if remote.maxPacket = 0; x.localLimits.packet > 0 { // the local topic name may be shorter
 			remote.maxPacket = x.localLimits.packet + maxHeader

@@ -51,21 +51,17 @@ func (r *relay) publishLocal(p *packet.Publish) error {
 	case r.b.hasMark(p.Properties) || (r.b.echoed(t, r.link.noEcho) || r.b.isLoopback()) &&
 		r.b.echoes.returned(p.Topic, p.Payload, time.Now()):
 		r.b.history.looped.Add(1)
-		r.ackRemote(p)
+		r.acks.discarded(p)
 		return nil
 	}
 	if why != "" {
 		r.b.drop(p.Topic, why)
 		r.b.status.last.Record("an incoming message was dropped: " + why)
-		r.ackRemote(p)
+		r.acks.discarded(p)
 		return nil
 	}
 	if why := r.undeliverable(p, &q); why != "" {
-		if err := r.inbox.reject(&q, why); err != nil {
-			return err
-		}
-		r.ackRemote(p)
-		return nil
+		return r.rejects.add(&q, why)
 	}
 	if p.QoS == mqtt.ExactlyOnce && !p.Dup {
 		// A new message. If the local session knows its identifier, that is from a session
@@ -73,6 +69,7 @@ func (r *relay) publishLocal(p *packet.Publish) error {
 		r.local.send(&packet.Pubrel{Ack: packet.Ack{PacketID: p.PacketID}})
 	}
 	r.recordEcho(q.Topic, q.Payload, time.Now())
+	r.acks.forwarded(p)
 	r.local.send(&q)
 	r.b.history.in[p.QoS].Add(1)
 	return nil
@@ -95,14 +92,4 @@ func (r *relay) undeliverable(received, local *packet.Publish) string {
 		return "it exceeds max_payload_size"
 	}
 	return ""
-}
-
-// ackRemote acknowledges a message of the remote broker that is not published here.
-func (r *relay) ackRemote(p *packet.Publish) {
-	switch a := (packet.Ack{PacketID: p.PacketID}); p.QoS {
-	case mqtt.AtLeastOnce:
-		r.remote.send(&packet.Puback{Ack: a})
-	case mqtt.ExactlyOnce: // its PUBREL is answered like any unknown one
-		r.remote.send(&packet.Pubrec{Ack: a})
-	}
 }

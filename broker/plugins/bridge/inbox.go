@@ -3,10 +3,7 @@ package bridge
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -86,29 +83,6 @@ func (x *inbox) Record(now time.Time, burst *packet.Burst, acked bool, b *store.
 		t.uncommitted, t.pass = t.uncommitted-1, x.pass
 	})
 	return n
-}
-
-// reject stores a message that the local broker would refuse as a dead letter, and waits for the commit. Any goroutine may call it.
-func (x *inbox) reject(p *packet.Publish, why string) error {
-	key := x.r.sessionKey(x.r.node)
-	m := &mqtt.Message{Mountpoint: key.Mountpoint, Topic: strings.Clone(p.Topic), Payload: slices.Clone(p.Payload),
-		Properties: slices.Clone(p.Properties), Publisher: key, QoS: p.QoS, Retain: p.Retain}
-	if peer, ok := x.r.peerClient(); ok { // see localHooks.AuthOnPublish
-		m.Publisher = peer
-	}
-	if p.HasMessageExpiry {
-		m.Expires = time.Now().Add(time.Duration(p.MessageExpiry) * time.Second)
-	}
-	switch err := x.spool.Reject(m, why); {
-	case err == nil:
-		x.r.noteDeadLetter(m.Topic, why)
-		x.r.status.last.Record(fmt.Sprintf("an incoming message with the topic %.200s is a dead letter: %s", m.Topic, why))
-	case p.QoS == mqtt.AtMostOnce:
-		x.r.drop(m.Topic, why+", and no dead letter can be stored")
-	default:
-		return fmt.Errorf("a message cannot be stored as a dead letter, and will be received again: %w", err)
-	}
-	return nil
 }
 
 // index adds the new entries of the spool to their holds.

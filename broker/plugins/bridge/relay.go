@@ -21,8 +21,9 @@ import (
 type relay struct {
 	b           *bridge
 	remote      *wire
-	local       *wire  // nil without incoming patterns
-	inbox       *inbox // likewise
+	local       *wire        // nil without incoming patterns
+	rejects     *rejectQueue // likewise
+	acks        ackQueue
 	localLimits limits
 	keepAlive   time.Duration
 	link        link
@@ -107,6 +108,7 @@ func (r *relay) run(ctx context.Context) error {
 	if r.local != nil {
 		wires = append(wires, r.local)
 		start(r.readLocal)
+		all.Go(func() { r.rejects.run(cancel) })
 		start(func() error { return r.local.write(r.stop) })
 	}
 	if err := r.loop(ctx); err != nil {
@@ -225,6 +227,9 @@ func (r *relay) ping() error {
 }
 
 func (r *relay) readRemote() error {
+	if r.rejects != nil {
+		defer r.rejects.close()
+	}
 	for {
 		p, err := r.remote.next()
 		if err != nil && !errors.As(err, new(*mqtt.Error)) {
@@ -259,9 +264,9 @@ func (r *relay) readLocal() error {
 func (r *relay) fromLocal(p packet.Packet) error {
 	switch p := p.(type) {
 	case *packet.Puback:
-		return r.forwardAck(p.Ack, func(a packet.Ack) { r.remote.send(&packet.Puback{Ack: a}) })
+		return r.forwardAck(p.Ack)
 	case *packet.Pubrec:
-		return r.forwardAck(p.Ack, func(a packet.Ack) { r.remote.send(&packet.Pubrec{Ack: a}) })
+		return r.forwardAck(p.Ack)
 	case *packet.Pubcomp:
 		r.mu.Lock()
 		_, asked := r.released[p.PacketID]
@@ -329,7 +334,7 @@ func (r *relay) release(a packet.Ack) {
 // forwardAck forwards an acknowledgement of the local broker. If the code refuses the message for good, the message is
 // dropped. Any other error means that not even the inbox can store it. Then the connection ends, and the remote broker
 // repeats the message on the next one.
-func (r *relay) forwardAck(a packet.Ack, send func(packet.Ack)) error {
+func (r *relay) forwardAck(a packet.Ack) error {
 	switch {
 	case isPermanent(a.Code):
 		r.b.drop("", "the local broker refused it: "+withReason(a.Code, a.ReasonString))
@@ -338,6 +343,6 @@ func (r *relay) forwardAck(a packet.Ack, send func(packet.Ack)) error {
 	default:
 		a.Code = mqtt.Success
 	}
-	send(packet.Ack{PacketID: a.PacketID, Code: a.Code})
+	r.acks.answered(a)
 	return nil
 }

@@ -137,6 +137,7 @@ func TestRules(t *testing.T) {
 		`"acl":[{"permission":"allow","action":"all","topic":"${nonesuch}"}]`: "unknown placeholder",
 
 		`"acl":[{"permission":"allow","action":"all","topic":"a","clientid_re":"\\pL{1000}"}]`: "too large",
+		`"acl":[{"permission":"deny","action":"all","topic":"$delayed/#"}]`:                    "cannot be denied",
 	} {
 		explains(t, b, valid(claims), "refused", want)
 	}
@@ -151,6 +152,31 @@ func TestRules(t *testing.T) {
 		if _, ack := b.Connect(hostile); ack.Code == mqtt.Success {
 			t.Errorf("the client identifier %s escapes a deny rule", id)
 		}
+	}
+}
+
+func TestRules_DenyForUnknownListenerApplies(t *testing.T) {
+	b := start(t, "jwt.a.secret="+secret, "listener.tcp.other=127.0.0.2:0")
+	for condition, want := range map[string]string{
+		`"listener":"tcp:default"`: "pub a", `"listener":"tcp:other"`: "pub public/x", `"listener":"ssl:external"`: "",
+		`"listener_re":"^tcp:"`: "pub a", `"listener_re":"other$"`: "pub public/x", `"listener_re":"^quic:"`: "",
+	} {
+		c, _ := b.Connect(withPassword(valid(`"acl":[{"permission":"deny","action":"all","topic":"public/x",` + condition +
+			`},{"permission":"allow","action":"all","topic":"a",` + condition + `}]`)))
+		if got := permissions(c, "pub a, pub public/x"); got != want {
+			t.Errorf("%s: allows %q, want %q", condition, got, want)
+		}
+	}
+}
+
+func TestRules_CostIsBounded(t *testing.T) {
+	b := start(t, "jwt.a.secret="+secret)
+	const a = "${client_attrs.a}"
+	for _, topics := range []string{strings.Repeat(a, 1800), strings.Repeat(a+`","`, 900) + a} {
+		explains(t, b, valid(`"client_attrs":{"a":"`+strings.Repeat("x", 16000)+`"},"acl":{"pub":["`+topics+`"]}`), "refused", "expands to more than")
+	}
+	for _, class := range []string{`\\pL`, `B-\\x{1e900}`, "B-\U0001e900"} {
+		explains(t, b, valid(`"acl":[{"permission":"allow","action":"all","topic":"a","clientid_re":"(?i)[`+strings.Repeat(class, 500)+`]"}]`), "refused", "too large")
 	}
 }
 

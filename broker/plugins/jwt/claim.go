@@ -20,8 +20,14 @@ type subject struct {
 	id     acl.Identity // with the names that the token gives
 	client *hook.Client
 	claims claims
-	work   int64 // see maxPatternWork
+
+	listeners func() []string // the configured ones, see emqxListener
+	expander  expander
+	work      int64 // see maxPatternWork
 }
+
+// emqxListener returns EMQX's form of a name such as "tcp.default".
+func emqxListener(name string) string { return strings.Replace(name, ".", ":", 1) }
 
 // placeholder implements lookup for the topics of an ACL claim. A missing value is "".
 func (s *subject) placeholder(name string) ([]string, error) {
@@ -39,7 +45,7 @@ func (s *subject) placeholder(name string) ([]string, error) {
 		if a := s.client.Peer.Addr(); a.IsValid() {
 			value = a.Unmap().String()
 		}
-	case strings.HasPrefix(name, "client_attrs."):
+	case strings.HasPrefix(name, "client_attrs.") && len(name) <= maxName: // find is quadratic in the length
 		value, _ = s.claims.find(name).(string)
 	case name != "zone":
 		return nil, fmt.Errorf("unknown placeholder ${%.40s}; want username, clientid, cert_common_name, peerhost or client_attrs.NAME", name)
@@ -151,20 +157,43 @@ const maxPatternWork = 4 << 20
 
 var errPatternWork = errors.New("the regular expressions of the token are too large; use fewer or simpler ones")
 
-// matches reports whether a regular expression matches a part of a name.
-func (s *subject) matches(pattern, name string) (bool, error) {
-	const parsing, compiling = 500, 50
-	if s.work += parsing * int64(len(pattern)); s.work > maxPatternWork {
+// matches reports whether a regular expression matches a part of one of the names.
+func (s *subject) matches(pattern string, names ...string) (bool, error) {
+	const compiling = 50
+	if s.work += parsingWork(pattern); s.work > maxPatternWork {
 		return false, errPatternWork
 	}
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
 		return false, err
 	}
-	if s.work += instructions(parsed) * int64(compiling+len(name)); s.work > maxPatternWork {
+	size := compiling
+	for _, name := range names {
+		size += len(name)
+	}
+	if s.work += instructions(parsed) * int64(size); s.work > maxPatternWork {
 		return false, errPatternWork
 	}
-	return regexp.MatchString(pattern, name)
+	re, err := regexp.Compile("()" + pattern) // the group avoids the analysis for one-pass matching, which is not linear
+	return err == nil && slices.ContainsFunc(names, re.MatchString), err
+}
+
+var (
+	ignoresCase  = regexp.MustCompile(`\(\?[msU]*i`)
+	unicodeClass = regexp.MustCompile(`\\[pP]`)
+	unicodeRange = regexp.MustCompile(`-(\\x|[^[:ascii:]])`)
+)
+
+// parsingWork estimates the cost of parsing. The parser copies and sorts a table for each Unicode class, and folds the case
+// of a range character by character.
+func parsingWork(pattern string) int64 {
+	const perByte, perClass, perFoldedRange = 500, 50_000, 1_000_000
+	count := func(re *regexp.Regexp) int64 { return int64(len(re.FindAllStringIndex(pattern, -1))) }
+	work := perByte*int64(len(pattern)) + perClass*count(unicodeClass)
+	if ignoresCase.MatchString(pattern) {
+		work += perFoldedRange * count(unicodeRange)
+	}
+	return work
 }
 
 // instructions estimates the size of a compiled regular expression.
@@ -179,12 +208,15 @@ func instructions(re *syntax.Regexp) int64 {
 // appliesTo reports whether a client meets the conditions of a rule. There are no zones, so a condition on the zone holds for
 // a deny rule, and never for an allow rule.
 func (x *claimRule) appliesTo(s *subject) (bool, error) {
-	listener := strings.Replace(s.client.Through().Name, ".", ":", 1)
-	applies := (x.Listener == nil || *x.Listener == listener) && (x.Zone == nil && x.ZonePattern == nil || x.Permission == "deny")
+	applies, err := x.appliesToListener(s)
+	if err != nil {
+		return false, fmt.Errorf("listener_re: %w", err)
+	}
+	applies = applies && (x.Zone == nil && x.ZonePattern == nil || x.Permission == "deny")
 	for _, c := range []struct {
 		name, value string
 		pattern     *string
-	}{{"clientid_re", s.id.ClientID, x.ClientIDPattern}, {"username_re", s.id.Username, x.UsernamePattern}, {"listener_re", listener, x.ListenerPattern}} {
+	}{{"clientid_re", s.id.ClientID, x.ClientIDPattern}, {"username_re", s.id.Username, x.UsernamePattern}} {
 		if c.pattern == nil {
 			continue
 		}
@@ -207,6 +239,27 @@ func (x *claimRule) appliesTo(s *subject) (bool, error) {
 	return applies && (network.Contains(peer) || peer.Is4() && network.Addr().Is4In6() && network.Contains(netip.AddrFrom16(peer.As16()))), nil
 }
 
+// appliesToListener reports whether the client's listener meets the conditions of a rule. A deny rule that selects no
+// configured listener applies to all, since the one that it means may have another name here.
+func (x *claimRule) appliesToListener(s *subject) (bool, error) {
+	applies, err := x.selectsAny(s, emqxListener(s.client.Through().Name))
+	if err != nil || applies || x.Permission != "deny" {
+		return applies, err
+	}
+	known, err := x.selectsAny(s, s.listeners()...)
+	return !known, err
+}
+
+func (x *claimRule) selectsAny(s *subject, listeners ...string) (bool, error) {
+	if x.Listener != nil {
+		listeners = slices.DeleteFunc(slices.Clone(listeners), func(name string) bool { return name != *x.Listener })
+	}
+	if x.ListenerPattern == nil {
+		return len(listeners) > 0, nil
+	}
+	return s.matches(*x.ListenerPattern, listeners...)
+}
+
 // addTopics adds a rule like r for each topic of an ACL claim: "eq FILTER", or a filter with placeholders. If a value cannot be
 // inserted, an allow rule grants nothing, and a deny rule is an error.
 func (l *ruleList) addTopics(r acl.Rule, s *subject, topics ...string) error {
@@ -215,7 +268,7 @@ func (l *ruleList) addTopics(r acl.Rule, s *subject, topics ...string) error {
 		if topic, r.Literal = strings.CutPrefix(topic, "eq "); r.Literal {
 			err = l.add(r, topic)
 		} else {
-			err = l.addTemplates([]string{topic}, r, s.placeholder)
+			err = l.addTemplates([]string{topic}, r, &s.expander, s.placeholder)
 		}
 		if _, unsafe := errors.AsType[unsafeValue](err); err != nil && (r.Deny || !unsafe) {
 			return err

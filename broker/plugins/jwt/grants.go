@@ -3,6 +3,7 @@ package jwt
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
 )
@@ -28,10 +29,10 @@ func (p *provider) grants(s *subject) (*acl.Grants, *refusal) {
 			return nil, p.refuse("acl_claim", wrap("the claim "+p.ACLClaim, err))
 		}
 	}
-	if err := rules.addTemplates(p.Publish, acl.Rule{Write: true}, c.texts); err != nil {
+	if err := rules.addTemplates(p.Publish, acl.Rule{Write: true}, &s.expander, c.texts); err != nil {
 		return nil, p.refuse("publish", err)
 	}
-	if err := rules.addTemplates(p.Subscribe, acl.Rule{Read: true}, c.texts); err != nil {
+	if err := rules.addTemplates(p.Subscribe, acl.Rule{Read: true}, &s.expander, c.texts); err != nil {
 		return nil, p.refuse("subscribe", err)
 	}
 	if denyRest {
@@ -54,15 +55,18 @@ func (l *ruleList) add(r acl.Rule, filters ...string) error {
 		if err := r.Validate(); err != nil {
 			return err
 		}
+		if r.Deny && r.Write && strings.HasPrefix(r.Filter, "$delayed/") {
+			return fmt.Errorf("%.200q cannot be denied, because a delayed message is checked by its target topic; deny that topic instead", r.Filter)
+		}
 		*l = append(*l, r)
 	}
 	return nil
 }
 
 // addTemplates adds a rule like r for each filter that the templates stand for.
-func (l *ruleList) addTemplates(templates []string, r acl.Rule, values lookup) error {
+func (l *ruleList) addTemplates(templates []string, r acl.Rule, x *expander, values lookup) error {
 	for _, t := range templates {
-		filters, err := expandFilter(t, values)
+		filters, err := x.expandFilter(t, values)
 		if err == nil {
 			err = l.add(r, filters...)
 		}

@@ -75,7 +75,7 @@ func (p *plugin) Reload(ctx context.Context) error {
 	}
 	next, loaders := &settings{methods: cfg.Methods}, map[string]*loader{}
 	for _, name := range cfg.names() {
-		x := &provider{Provider: cfg.Providers[name], name: name}
+		x := &provider{Provider: cfg.Providers[name], name: name, listeners: p.listeners}
 		next.providers = append(next.providers, x)
 		switch {
 		case !x.Secret.IsZero():
@@ -94,6 +94,15 @@ func (p *plugin) Reload(ctx context.Context) error {
 	p.settings.Store(next)
 	p.replaceLoadersLocked(loaders)
 	return nil
+}
+
+func (p *plugin) listeners() (names []string) {
+	for _, l := range broker.Core(p.host.ActiveConfig()).Listeners.Declared() {
+		if l.Client != nil {
+			names = append(names, emqxListener(l.Spec.Name))
+		}
+	}
+	return names
 }
 
 func (p *plugin) Stop(context.Context) error {

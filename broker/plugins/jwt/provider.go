@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
@@ -20,6 +21,8 @@ type provider struct {
 	name  string
 	hmac  *keySet   // nil with public keys
 	cache *keyCache // nil with a secret
+
+	listeners func() []string // see subject.listeners
 }
 
 // login is what a valid token says about its client. Immutable.
@@ -141,7 +144,7 @@ func (p *provider) accept(now time.Time, t *token, c *hook.Client) (*login, *ref
 		l.key.Mountpoint = ""
 	}
 	id := acl.Identity{Mountpoint: l.key.Mountpoint, Username: l.username, ClientID: l.key.ClientID}
-	if l.grants, r = p.grants(&subject{id: id, client: c, claims: t.claims}); r != nil {
+	if l.grants, r = p.grants(&subject{id: id, client: c, claims: t.claims, listeners: sync.OnceValue(p.listeners)}); r != nil {
 		return nil, r
 	}
 	return l, nil

@@ -33,27 +33,46 @@ func checkFilterTemplate(template string) error {
 // lookup returns the values of a variable: none if it is missing, several for an array.
 type lookup func(name string) ([]string, error)
 
+// maxExpansion limits the text that templates read and produce for the rules of one token, in bytes.
+const maxExpansion = 512 << 10
+
+var errExpansion = fmt.Errorf("the token expands to more than %d bytes; use fewer or shorter values", maxExpansion)
+
+// expander expands templates within one budget of maxExpansion. The zero value is ready.
+type expander struct{ used int }
+
+func (x *expander) charge(bytes int) error {
+	if x.used += bytes; x.used > maxExpansion {
+		return errExpansion
+	}
+	return nil
+}
+
 // expand returns a text for each combination of the values of a template's variables. Values are not expanded again.
-func expand(template string, values lookup) ([]string, error) {
-	results, end := []string{""}, 0
+func (x *expander) expand(template string, values lookup) ([]string, error) {
+	var parts [][]string // the alternatives for each part of the text
+	count, end := 1, 0
 	for _, at := range variable.FindAllStringSubmatchIndex(template, -1) {
 		list, err := values(template[at[2]:at[3]])
 		if err != nil {
 			return nil, err
 		}
-		if len(results)*len(list) > maxRules {
+		if count *= len(list); count > maxRules {
 			return nil, fmt.Errorf("%.200q expands to more than %d values", template, maxRules)
 		}
-		var next []string
-		for _, r := range results {
-			for _, v := range list {
-				next = append(next, r+template[end:at[0]]+v)
+		parts, end = append(parts, []string{template[end:at[0]]}, list), at[1]
+	}
+	parts = append(parts, []string{template[end:]})
+	results, chosen := make([]string, count), make([]string, len(parts))
+	for n := range results {
+		rest := n
+		for i, list := range slices.Backward(parts) {
+			chosen[i], rest = list[rest%len(list)], rest/len(list)
+			if err := x.charge(len(chosen[i])); err != nil {
+				return nil, err
 			}
 		}
-		results, end = next, at[1]
-	}
-	for i := range results {
-		results[i] += template[end:]
+		results[n] = strings.Join(chosen, "")
 	}
 	return results, nil
 }
@@ -63,7 +82,7 @@ const maxName = 1024
 
 // expandName returns the user name, client identifier or mountpoint that a template stands for.
 func expandName(template string, c claims) (string, error) {
-	names, err := expand(template, func(name string) ([]string, error) {
+	names, err := new(expander).expand(template, func(name string) ([]string, error) {
 		list, err := c.texts(name)
 		if err == nil && (len(list) != 1 || list[0] == "") {
 			err = fmt.Errorf("the claim %s is missing or empty, or has several values", name)
@@ -84,10 +103,13 @@ type unsafeValue struct{ error }
 
 // expandFilter returns the topic filters that a template stands for. A value can never change the structure of a
 // filter: it adds no level, wildcard or placeholder, and does not lead into the topics that begin with "$".
-func expandFilter(template string, values lookup) ([]string, error) {
-	filters, err := expand(template, func(name string) ([]string, error) {
+func (x *expander) expandFilter(template string, values lookup) ([]string, error) {
+	filters, err := x.expand(template, func(name string) ([]string, error) {
 		list, err := values(name)
 		for _, v := range list {
+			if err := x.charge(len(v)); err != nil {
+				return nil, err
+			}
 			if v == "" || strings.ContainsAny(v, "/+#\x00") {
 				return nil, unsafeValue{fmt.Errorf("${%s} is %.80q, which cannot be part of a topic level", name, v)}
 			}

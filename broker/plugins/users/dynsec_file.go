@@ -126,7 +126,7 @@ func (x *imported) readRole(name string, o object) {
 		}
 		repeated := seen[y]
 		seen[y] = true
-		y.Allow, y.Priority = entry.boolean("allow", false), entry.number("priority", 0, maxPriority)
+		y = entry.rule()
 		x.tolerate(entry, "the value is ignored")
 		x.notePriority(entry)
 		if why := versionDifference(y); why != "" {
@@ -149,7 +149,10 @@ func versionDifference(r rule) string {
 	case r.Action.literal():
 	case slices.ContainsFunc(levels, func(l string) bool { return slices.Contains(acl.Placeholders[:], l) }):
 		return "in " + r.Filter + ", the levels %u and %c are placeholders, as in Mosquitto 2.1, and so is %m; in 2.0 they are ordinary text"
-	case r.Action > receive && (levels[0] == "#" || levels[0] == "+"):
+	case r.Action <= receive || levels[0] != "#" && levels[0] != "+":
+	case r.Dollar:
+		return "as in Mosquitto 2.0, " + r.Filter + " also denies filters that begin with $, such as shared subscriptions; in 2.1 it does not"
+	default:
 		return "as in Mosquitto 2.1, " + r.Filter + " does not cover filters that begin with $, such as shared subscriptions; in 2.0 it does"
 	}
 	return ""

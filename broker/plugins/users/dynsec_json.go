@@ -164,6 +164,7 @@ func (o object) clientID(label string, id *string) {
 func (o object) rule() rule {
 	r := o.ruleTarget()
 	r.Allow, r.Priority = o.boolean("allow", false), o.number("priority", 0, maxPriority)
+	r.Dollar = !r.Allow && r.Action > receive && !r.Action.literal() && strings.IndexAny(r.Filter, "#+$/") == 0
 	return r
 }
 
@@ -201,7 +202,7 @@ func (o object) role(r *role) {
 	for _, entry := range entries {
 		x := entry.rule()
 		// Tools send back all rules of a role, which must not weaken those of role deny.
-		if kept := (rule{x.Action, x.Filter, x.Allow, overriding}); x.Priority == maxPriority && before[kept] {
+		if kept := (rule{Action: x.Action, Filter: x.Filter, Allow: x.Allow, Priority: overriding}); x.Priority == maxPriority && before[kept] {
 			x = kept
 		}
 		r.Rules = append(r.Rules, x)

@@ -233,7 +233,7 @@ func (x *emqxACL) rules(r acl.Rule, term any) ([]rule, error) {
 		case r.Deny:
 			return []rule{{Action: subscribeLiteral, Filter: text}}, nil
 		}
-		return []rule{{subscribeLiteral, text, true, 0}, {receive, text, true, 0}}, nil
+		return []rule{{Action: subscribeLiteral, Filter: text, Allow: true}, {Action: receive, Filter: text, Allow: true}}, nil
 	}
 	rules := expand(r, 0)
 	switch {

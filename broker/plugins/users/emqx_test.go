@@ -34,6 +34,7 @@ func TestEMQXUsers_Algorithms(t *testing.T) {
 			if stored().proof() != proof {
 				t.Error("the new hash counts as a new password")
 			}
+			r.says(command+file(t, "user_id,password_hash,salt\nann,"+hash+",NaCl\n"), ":2: ", "a login puts in place", "--replace")
 			r.may(ann, "pub a", "sub $SYS/x")
 			r.says("user show username=bob", "password,weak", "!superuser")
 			ann, _ = r.Connect(withSecret("ann"))
@@ -57,6 +58,7 @@ func TestEMQXImport_AllOrNothing(t *testing.T) {
 		allow + `{deny, {'or', [{user, "a"}, {zone, "z"}]}, all, ["#"]}.`: ":2: a role cannot depend on zone",
 		allow + `{deny, all, {publish, [{retain, true}]}, ["#"]}.`:        ":2: a role cannot depend on qos",
 		allow + `{deny, all, all, ["${client_attrs.x}"]}.`:                "cannot be skipped",
+		allow + `{deny, all, publish, ["$delayed/#"]}.`:                   "cannot be skipped",
 		allow + `{deny, all}`:                                             ":2: the rule does not end",
 	} {
 		r.says("user import algorithm=md5 path="+file(t, text), want, "nothing was imported", "!secret")

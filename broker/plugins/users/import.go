@@ -133,6 +133,10 @@ func (x *imported) store(e editor, replace bool) error {
 		if record, err := e.get(kindUser, name); err == nil {
 			stored := decodeUser(record)
 			u.Generation, u.Inherits = stored.Generation, cmp.Or(u.Inherits, stored.Inherits)
+			if !replace && u.provisional() && stored.Proof != 0 && !stored.provisional() {
+				return x.errorOf(kindUser, name, fmt.Errorf("%w with a strong hash, such as a login puts in place of the file's weak one, so the passwords cannot be compared; "+
+					"nothing was imported; remove the user from the file, or overwrite the password with user import --replace", &existsError{kindUser, name}))
+			}
 			replaces := record != u.encode()
 			if x.merge != nil {
 				replaces, u = x.merge(stored, u), stored

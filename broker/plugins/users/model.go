@@ -217,6 +217,9 @@ type rule struct {
 	Filter   string `json:"filter"`
 	Allow    bool   `json:"allow"`
 	Priority int    `json:"prio"`
+	// Dollar makes wildcards match a leading "$" too. It is set in the subscribePattern and unsubscribePattern rules of dynamic
+	// security that deny, as in Mosquitto 2.0.
+	Dollar bool `json:"dollar,omitempty"`
 }
 
 func (r *role) has(a action, filter string) bool {
@@ -239,7 +242,9 @@ func (r *role) sort() {
 
 // expand returns the rules that mean what a line of an ACL file means: reading includes shared subscriptions.
 func expand(from acl.Rule, priority int) (list []rule) {
-	add := func(a action, filter string) { list = append(list, rule{a, filter, !from.Deny, priority}) }
+	add := func(a action, filter string) {
+		list = append(list, rule{Action: a, Filter: filter, Allow: !from.Deny, Priority: priority})
+	}
 	if from.Write {
 		add(send, from.Filter)
 	}

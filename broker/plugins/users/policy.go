@@ -14,13 +14,14 @@ import (
 // compiledRole is a role that is ready for decisions. Immutable.
 type compiledRole struct {
 	rules       acl.Trie
-	withheld    acl.Trie  // the rules that deny receiving
-	outcomes    []outcome // by rank
-	overrides   bool      // some rules are overriding
-	denies      bool      // it may refuse to publish or subscribe
-	filters     bool      // withheld is not empty
-	noWildcards *outcome  // the refusal of subscriptions with wildcards; nil = they are allowed
-	only        matcher   // see role.Only; nil = all clients
+	withheld    acl.Trie     // the rules that deny receiving
+	outcomes    []outcome    // by rank
+	overrides   bool         // some rules are overriding
+	denies      bool         // it may refuse to publish or subscribe
+	filters     bool         // withheld is not empty
+	noWildcards *outcome     // the refusal of subscriptions with wildcards; nil = they are allowed
+	only        matcher      // see role.Only; nil = all clients
+	wide        *wideDenials // nil = none
 }
 
 // kind and overridingKind select the rules for an action in compiledRole.rules.
@@ -69,6 +70,7 @@ func compile(name string, r *role) *compiledRole {
 		c.only = r.Only.compile()
 	}
 	var withheld []acl.Entry
+	var wide wideEntries
 	entries := make([]acl.Entry, 0, len(r.Rules))
 	for _, x := range r.Rules {
 		if x.Action >= actions { // of a later version
@@ -88,19 +90,29 @@ func compile(name string, r *role) *compiledRole {
 		} else if !x.Allow && x.Action <= subscribePattern {
 			c.denies = true
 		}
+		wide.add(x, e)
 		entries = append(entries, e)
 		c.outcomes = append(c.outcomes, outcome{decisionOf(x.Allow), source, effect(x.Allow) + " " + verb + " " + x.Filter})
 	}
 	c.rules, c.withheld, c.filters = acl.Compile(entries), acl.Compile(withheld), len(withheld) > 0
+	c.wide = wide.compile()
 	return c
 }
 
 // match returns the rank of the first rule about a topic name or a filter as it was sent.
 func (r *compiledRole) match(q *acl.Query, a action, sent string) int32 {
-	rank := r.rules.Covering(q, a.kind(), sent)
+	rank := r.covering(q, a, sent)
 	if r.only != nil && a == subscribePattern && strings.HasPrefix(sent, acl.SharePrefix) {
 		_, filter, _ := topic.Split(sent)
-		rank = min(rank, r.rules.Covering(q, a.kind(), filter))
+		rank = min(rank, r.covering(q, a, filter))
+	}
+	return rank
+}
+
+func (r *compiledRole) covering(q *acl.Query, a action, topic string) int32 {
+	rank := r.rules.Covering(q, a.kind(), topic)
+	if r.wide != nil {
+		rank = min(rank, r.wide.covering(q, a, topic))
 	}
 	return rank
 }

@@ -38,7 +38,7 @@ func TestRoles_SameAsLinearSearch(t *testing.T) {
 		for i := range roles {
 			roles[i] = &role{NoWildcards: rng.OneIn(6)}
 			for range rng.IntN(100) {
-				roles[i].Rules = append(roles[i].Rules, rule{action(rng.IntN(int(actions) + 1)), rng.Rule(), rng.OneIn(2), []int{-1, 0, 0, 5, overriding}[rng.IntN(5)]})
+				roles[i].Rules = append(roles[i].Rules, rule{action(rng.IntN(int(actions) + 1)), rng.Rule(), rng.OneIn(2), []int{-1, 0, 0, 5, overriding}[rng.IntN(5)], false})
 			}
 		}
 		p := policyWith(id, roles...)
@@ -77,7 +77,7 @@ func TestRoles_SameAsLinearSearch(t *testing.T) {
 func branching(n int) *role {
 	r := new(role)
 	for i := range n {
-		r.Rules = append(r.Rules, rule{send, strings.NewReplacer("0", "a/", "1", "+/").Replace(fmt.Sprintf("%08bx", i)), true, 0})
+		r.Rules = append(r.Rules, rule{send, strings.NewReplacer("0", "a/", "1", "+/").Replace(fmt.Sprintf("%08bx", i)), true, 0, false})
 	}
 	return r
 }
@@ -88,7 +88,7 @@ const almostMatched = "a/a/a/a/a/a/a/a/y"
 func large(n int, a action, allow bool) *role {
 	r := new(role)
 	for i := range n {
-		r.Rules = append(r.Rules, rule{a, fmt.Sprint(i, "/x"), allow, 0})
+		r.Rules = append(r.Rules, rule{a, fmt.Sprint(i, "/x"), allow, 0, false})
 	}
 	return r
 }

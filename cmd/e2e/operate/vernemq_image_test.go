@@ -52,8 +52,12 @@ func TestVerneMQImage_Deployments(t *testing.T) {
 			[]string{"vmq.acl: error:"}},
 		"configuration behind the link, without variables": {files{"etc/vernemq/vernemq.conf": "vmq_acl.acl_file = /site.acl\n", "etc/lunemq/lunemq.acl": string(imageACL)}, "",
 			[]string{"vernemq.conf: error:"}},
-		"mounted directory without an ACL": {files{"vernemq/etc/vernemq.conf": "allow_anonymous = off\n"}, "",
-			[]string{"in place of a vmq.acl", "!error:"}},
+		"mounted directory without an ACL": {files{"vernemq/etc/vernemq.conf": "allow_anonymous = off\n", "etc/lunemq/lunemq.acl": string(imageACL)}, "",
+			[]string{"etc: error: the directory has no vmq.acl"}},
+		"mounted directory with only passwords": {files{"etc/vernemq/vmq.passwd": "", "etc/lunemq/lunemq.acl": string(imageACL),
+			"proc/self/mountinfo": "2 1 8:1 /site /etc/vernemq rw\n"}, "ACCEPT_EULA=yes", []string{"error: the directory has no vmq.acl"}},
+		"one mounted file beside the shipped ACL": {files{"vernemq/etc/vernemq.conf": "allow_anonymous = off\n", "etc/lunemq/lunemq.acl": string(imageACL),
+			"proc/self/mountinfo": "2 1 8:1 /site.conf /vernemq/etc/vernemq.conf rw\n"}, "", []string{"in place of a vmq.acl", "!error:"}},
 		"two different ACL files": {files{"vernemq/etc/vmq.acl": "topic #\n", "etc/vernemq/vmq.acl": rules}, "ACCEPT_EULA=yes",
 			[]string{"etc/vernemq/vmq.acl: error:"}},
 		"two ACL files, and a choice": {files{"vernemq/etc/vmq.acl": "topic #\n", "etc/vernemq/vmq.acl": rules}, "VMQ_ACL__ACL_FILE=/vernemq/etc/vmq.acl",
@@ -86,5 +90,24 @@ func TestVerneMQImage_Deployments(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestVerneMQScripts_CheckFollowsRequire(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"a.lua": `require "lib/outer"`, "b.lua": `require "lib.inner"`, "lib/outer.lua": `return require("lib.inner")`,
+		"lib/inner.lua": `function f() require "lib/outer" redis.cmd("p", "MULTI") end`, "lib/unused.lua": `redis.cmd("p", "MULTI")`,
+	} {
+		if os.MkdirAll(filepath.Join(dir, "lib"), 0o700) != nil || os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600) != nil {
+			t.Fatal("cannot write", name)
+		}
+	}
+	res, err := e2etest.Program().Load(conf.Sources{Set: []string{"plugins.lua=on", "script.script_dir=" + dir}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprint(e2etest.Program().Warnings(res)); strings.Count(got, "MULTI") != 1 || !strings.Contains(got, "inner.lua:1") {
+		t.Errorf("want one warning about inner.lua; got %s", got)
 	}
 }

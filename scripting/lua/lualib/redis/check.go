@@ -8,11 +8,17 @@ import (
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
 
-// Warnings names the calls of redis.cmd in a script that will raise an error, and those for which the source does not tell.
-func (d *Database) Warnings(p *sandbox.Program) (list []conf.Problem) {
+// Warnings names the calls of redis.cmd that will raise an error, and those for which the source does not tell. programs
+// are a script and its modules.
+func (d *Database) Warnings(programs ...*sandbox.Program) (list []conf.Problem) {
 	const separately = `pass each value as a further argument, as in redis.cmd(pool, "SET", key, value)`
-	splits := d.config.Load().Split || p.Names("vernemq") // the value of the global compatibility
-	for _, a := range p.Arguments("redis.cmd", 1) {
+	splits := d.config.Load().Split
+	var commands []sandbox.Argument
+	for _, p := range programs {
+		splits = splits || p.Names("vernemq") // the value of the global compatibility
+		commands = append(commands, p.Arguments("redis.cmd", 1)...)
+	}
+	for _, a := range commands {
 		w := conf.Problem{File: a.File, Line: a.Line, Severity: conf.Warning}
 		name, _, spaced := strings.Cut(strings.TrimSpace(a.Text), " ")
 		switch _, err := split(a.Text, a.Literal, a.More); {

@@ -137,6 +137,7 @@ func (d *Database) cmd(L *lua.LState, s *sandbox.State) int {
 	if err != nil {
 		L.RaiseError("redis.cmd: %s", err.Error())
 	}
+	words := args[1:]
 	for i := 3; i <= L.GetTop(); i++ {
 		args = flatten(L, s, args, lualib.Copy(L, s, fmt.Sprintf("redis.cmd: argument #%d", i), L.Get(i)))
 	}
@@ -154,6 +155,8 @@ func (d *Database) cmd(L *lua.LState, s *sandbox.State) int {
 	v, err := pool.do(ctx, args)
 	var reply redis.Error
 	switch {
+	case errors.As(err, &reply) && missplit(words, reply.Error()): // false would look like an answer
+		L.RaiseError("redis.cmd: %.60s: %s; the command is split only at spaces that are written in the script, so pass values as further arguments", name, err.Error())
 	case errors.As(err, &reply) && !fatal(reply.Error()):
 		L.Push(lua.LFalse)
 	case err != nil:
@@ -162,6 +165,13 @@ func (d *Database) cmd(L *lua.LState, s *sandbox.State) int {
 		L.Push(result(L, s, v))
 	}
 	return 1
+}
+
+// missplit reports whether an error reply may be due to how the command string was split. words are the arguments from that
+// string; VerneMQ never sends one that is empty or has a space.
+func missplit(words []any, reply string) bool {
+	differs := func(w any) bool { return w == "" || strings.Contains(w.(string), " ") }
+	return len(words) > 0 && strings.Contains(reply, "wrong number of arguments") || strings.HasPrefix(reply, "ERR ") && slices.ContainsFunc(words, differs)
 }
 
 // fatal reports whether an error concerns the server or the login, and not the command.
