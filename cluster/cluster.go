@@ -46,6 +46,7 @@ type (
 const (
 	SessionMigrated = local.SessionMigrated
 	BacklogKept     = local.BacklogKept
+	OrderRestored   = local.OrderRestored
 )
 
 // Cluster is this node's part of the cluster. Safe for concurrent use.
@@ -73,6 +74,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	p.Router, p.Registry, p.Services, p.Store, p.Metrics, p.Alarms = b.Router, b.Registry, b.Control(), b.Store, b.Metrics, b.Alarms
 	p.PublishWill, p.Reserved, p.Limits = b.Server.PublishWill, b.Server.IsReserved, b.OfflineLimits
 	p.Dropped = func(m *mqtt.Message, r mqtt.DropReason) { b.Registry.OnDrop(mqtt.SessionKey{}, m, r) }
+	p.WaitingWill = b.Server.WaitingWill
 	p.InTenantTurn, p.ExceedsFanout, p.MemoryPool = b.Server.InTenantTurn, b.Server.ExceedsFanout, b.Node.MemoryPool
 	n := local.New(p)
 	c = &Cluster{node: n}
@@ -91,7 +93,9 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 		return nil, err
 	}
 	c.records = records.New(n, c.members, c.calls)
-	c.lease = lease.New(n, c.table, c.members, c.calls)
+	if c.lease, err = lease.New(n, c.table, c.members, c.calls); err != nil {
+		return nil, err
+	}
 	c.local, c.remote = routes.NewLocal(n, c.table), routes.NewRemote(n, c.table, c.members)
 	if c.retained, err = routes.NewRetained(n, c.table, c.members); err != nil {
 		return nil, err
@@ -229,6 +233,7 @@ func (c *Cluster) Close() {
 	c.records.Close()
 	c.members.Mesh().Close()
 	c.node.Wait()
+	c.lease.Close()
 	c.table.Publish()
 	c.table.Close()
 }

@@ -266,7 +266,7 @@ func TestLeave_BothSides(t *testing.T) {
 		isolate(x, 2)
 		created(t, x.Node(1), "a").Close()
 		quiesce()
-		created(t, x.Node(2), "a")
+		forked(t, x, 2, "a")
 		for range 2 { // so this record has the greater epoch
 			found(t, x.Node(2)).Close()
 		}
@@ -554,7 +554,7 @@ func TestLeave_Accepted(t *testing.T) {
 		synctest.Wait()
 		clean := durable("c")
 		clean.CleanStart = true
-		c, _ = x.Node(2).Connect(clean)
+		asSurvivor(x, 2, func() { c, _ = x.Node(2).Connect(clean) })
 		send(false, 7, "2")
 		left := make(chan error)
 		go func() { left <- x.Node(1).Leave() }()

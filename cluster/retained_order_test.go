@@ -282,9 +282,11 @@ func TestLater_Session(t *testing.T) {
 				isolate(x, 3)
 				pass(time.Second)
 				var first *brokertest.Client
-				for range connections {
-					first = reconnect(t, x.Node(3), device(old == "persistent"))
-				}
+				asSurvivor(x, 3, func() {
+					for range connections {
+						first = reconnect(t, x.Node(3), device(old == "persistent"))
+					}
+				})
 				pass(time.Second)
 				c := reconnect(t, x.Node(2), durable("c"))
 				c.Subscribe(mqtt.ExactlyOnce, "a")
@@ -400,5 +402,23 @@ func TestLater_FullDisk(t *testing.T) {
 		x.Node(2).Kill()
 		x.Node(2).Start()
 		healed(t, x, "a=later b=after")
+	})
+}
+
+// TestLater_LongAbsence: a node that returns after cluster.forget_after keeps the writes that only it has, and revives no message
+// that the others have deleted.
+func TestLater_LongAbsence(t *testing.T) {
+	threeNodes(t, "cut off", clustertest.Options{Set: []string{"cluster.forget_after=1min"}}, func(t *testing.T, x *clustertest.Nodes) {
+		one, three := writer(x, 1), writer(x, 3)
+		write(t, three, "deleted", "old")
+		converge(x)
+		isolate(x, 3)
+		write(t, three, "unseen", "kept")
+		write(t, three, "replaced", "old")
+		pass(time.Second)
+		write(t, one, "replaced", "new")
+		write(t, one, "deleted", "")
+		pass(2 * time.Minute)
+		healed(t, x, "replaced=new unseen=kept")
 	})
 }

@@ -141,7 +141,7 @@ func (c *Client) TakeUnsent(of *mqtt.Share, b *store.Batch) []mqtt.Queued {
 	if c.dead || c.online || c.migratingLocked() { // they migrate with the session
 		return nil
 	}
-	return c.st.Unsent(of, b)
+	return c.Removing(c.st.Unsent(of, b), b)
 }
 
 // Persistent reports whether QoS 1 and 2 messages for the client must be stored.
@@ -278,10 +278,13 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 // Spec: MQTT 5.0 §4.8.2.
 func (c *Client) deliverEnded(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (flush bool) {
 	c.Lock()
-	x := c.transit()
+	x, ending := c.transit(), c.pending != nil && c.pending.ending
 	c.Unlock()
 	if x != nil && x.Forward(now, m, d, b) {
 		return false
+	}
+	if ending && d.QoS > mqtt.AtMostOnce {
+		c.reg.Store.Commit(&store.Batch{Sync: true}, b.AddDependency()) // follows that of expireAhead
 	}
 	if d.Share == nil {
 		c.reg.Dropped(c.key, m, mqtt.DropSessionEnded)
@@ -369,7 +372,7 @@ func (c *Client) redistributeUnsent(now time.Time) {
 	var b store.Batch
 	c.Lock()
 	if !c.online && !c.dead && !c.migratingLocked() {
-		work.moved = c.st.Unsent(nil, &b)
+		work.moved = c.Removing(c.st.Unsent(nil, &b), &b)
 	}
 	c.Unlock()
 	if len(work.moved) > 0 {

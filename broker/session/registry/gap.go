@@ -49,6 +49,11 @@ func (v Migrations) OpenGap(key mqtt.SessionKey, limits queue.Limits, gap func(l
 				c.offline = unique.Make(limits)
 				c.keepBacklog()
 			}
+			if !c.st.Recorded() { // it was resumed without expiry, and messages behind a gap are only in the store
+				var b store.Batch
+				c.st.PutAs(&b, c.st.Record())
+				v.r.commit(&b, nil)
+			}
 		}
 	})
 	return found
@@ -101,6 +106,9 @@ func (v Migrations) FillGap(key mqtt.SessionKey, entries []store.Entry, rest *se
 			if c.setGap(rest, len(entries), bytes); len(groups) > 0 {
 				st.NoteShared()
 			}
+			if rest == nil {
+				c.resumePassOn()
+			}
 			filled = c
 			joined()
 		}
@@ -132,4 +140,20 @@ func (c *Client) setGap(g *session.Gap, messages, bytes int) {
 	} else {
 		c.reg.Metrics.DeliveriesHandedOver.Inc(-n)
 	}
+}
+
+// admitLate counts one more message for the gap, or returns why it must be dropped. Called with the lock held.
+func (c *Client) admitLate(now time.Time, m *mqtt.Message, d mqtt.Delivery) mqtt.DropReason {
+	if !c.st.HasGap() { // the session is just arriving
+		return mqtt.DropNone
+	}
+	admitted, full := c.admit(now, m.Size(), d)
+	if n, bytes := c.st.Queued(); full == mqtt.DropNone && !admitted && !c.queueLimits().Fits(n, bytes, m.Size()) {
+		full = mqtt.DropQueueFull
+	}
+	if full == mqtt.DropNone {
+		c.st.WidenGap(m.Size())
+		c.reg.Metrics.DeliveriesTakenOver.Inc(1)
+	}
+	return full
 }

@@ -11,10 +11,12 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/cluster/forward/members"
+	"github.com/lunemq/lunemq/cluster/gossip/lease"
 	"github.com/lunemq/lunemq/cluster/handover/migrator"
 	"github.com/lunemq/lunemq/cluster/handover/recovery"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
+	"github.com/lunemq/lunemq/cluster/transport/format"
 	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
@@ -46,7 +48,8 @@ func (s *Sessions) await(x *registration, w *migrator.Wait, discards bool) {
 			switch {
 			case !discards:
 				err = s.refusal(x, p)
-			case x.volatile || s.Recovery.HasQuorum(p.Owner):
+			case s.willWaits(x, p.Owner):
+			case x.volatile || s.Recovery.HasQuorum(p.Owner, !s.Lease.Required()):
 				w.Discard(p.Owner, func() { x.discarded = true })
 			case s.Recovery.Probe(p.Owner) != recovery.Direct:
 				err = s.unreachable(p.Owner, "a clean start needs that node or a quorum")
@@ -60,6 +63,27 @@ func (s *Sessions) await(x *registration, w *migrator.Wait, discards bool) {
 	}
 }
 
+var errNoWill = errors.New("no will of the client is waiting")
+
+// willWaits reports whether an owner is late only because the client's will waits for its tenant's turn. A session that began
+// now would publish ahead of that will.
+func (s *Sessions) willWaits(x *registration, owner membership.Node) bool {
+	if s.Node.Registry.Tenants.Of(format.ParseSession(x.name).Mountpoint) == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(s.Node.Context, s.Recovery.Step())
+	defer cancel()
+	return s.Calls.Call(ctx, owner, call.WillWaits, []byte(x.name), nil) == nil
+}
+
+// serveWillWaits handles call.WillWaits. The request is the name of a session.
+func (s *Sessions) serveWillWaits(_ context.Context, _ membership.Node, request []byte, _ io.Writer) error {
+	if s.Node.WaitingWill(format.ParseSession(string(request))) == nil {
+		return errNoWill
+	}
+	return nil
+}
+
 // refusal probes an owner that has missed its deadline. It returns nil if the client is to wait on.
 func (s *Sessions) refusal(x *registration, p migrator.Progress) error {
 	n, reach := s.Node, s.Recovery.Probe(p.Owner)
@@ -70,6 +94,9 @@ func (s *Sessions) refusal(x *registration, p migrator.Progress) error {
 	}
 	switch replicated := n.HasReplicas(p.Owner); {
 	case reach == recovery.Direct:
+		if p.Pinned && time.Since(x.began) >= s.patience(p.Owner) {
+			return s.unreachable(p.Owner, "it waits there for messages of a node that has just failed, and the client can connect there")
+		}
 	case reach == recovery.Indirect:
 		if !replicated || time.Since(x.cut) >= n.Config.TakeoverTimeout { // after a failover, links open one by one
 			return s.unreachable(p.Owner, "the link to it is down, and the client can connect to another node")
@@ -80,6 +107,14 @@ func (s *Sessions) refusal(x *registration, p migrator.Progress) error {
 		return fmt.Errorf("cluster: the session of this client is on %s, which has not failed over yet; the client can retry", n.NameOf(p.Owner))
 	}
 	return nil
+}
+
+// patience returns how long a client waits for a fault to end, in a cluster that has the node n.
+func (s *Sessions) patience(n membership.Node) time.Duration {
+	if s.Node.HasReplicas(n) {
+		return s.Node.Config.TakeoverTimeout + s.Node.Replication.Failover
+	}
+	return s.Node.Config.TakeoverTimeout
 }
 
 func (s *Sessions) unreachable(owner membership.Node, remedy string) error {
@@ -146,12 +181,21 @@ func (s *Sessions) Announce(key mqtt.SessionKey, persistent bool, then func(erro
 		s.propagate(key, then)
 		return
 	}
+	if via := s.Migrator.Detour(format.SessionName(key)); via != 0 && persistent {
+		s.Node.Go(func() { then(s.stillForwards(via)) })
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.announced = append(s.announced, then); !s.announcing {
 		s.announcing = true
 		s.Node.Go(s.announce)
 	}
+}
+
+// stillForwards is the error of a subscription that an earlier owner lacks.
+func (s *Sessions) stillForwards(n membership.Node) error {
+	return fmt.Errorf("cluster: %s, which still forwards messages to this session, is unreachable: %w", s.Node.NameOf(n), registry.ErrUnconfirmed)
 }
 
 // propagate calls then once no node acknowledges messages without the subscriptions of a session. After a migration,
@@ -173,10 +217,17 @@ func (s *Sessions) propagate(key mqtt.SessionKey, then func(error)) {
 				}
 			case <-ctx.Done():
 			}
-			then(fmt.Errorf("cluster: %s, which still forwards messages to this session, is unreachable: %w", s.Node.NameOf(n), registry.ErrUnconfirmed))
+			then(s.stillForwards(n))
 			return
 		}
-		s.Lease.Propagate(formers, then)
+		result := make(chan error, 1)
+		s.Lease.Propagate(formers, func(err error) { result <- err })
+		select {
+		case err := <-result:
+			then(err)
+		case <-ctx.Done():
+			then(lease.ErrUnconfirmed)
+		}
 	})
 }
 

@@ -66,6 +66,8 @@ type Parts struct {
 	QueuePage int
 	// Reserved reports whether a session belongs to a plugin.
 	Reserved func(mqtt.SessionKey) bool
+	// WaitingWill is the method of conn.Server.
+	WaitingWill func(key mqtt.SessionKey) <-chan struct{}
 	// PublishWill routes a will, see registry.Deps.Publish.
 	PublishWill func(now time.Time, info *hook.Client, w *mqtt.Will, b *store.Batch) (flush func())
 	// Parting, if set, returns what the operator must do before this node leaves, "" = nothing. force is --yes.
@@ -119,7 +121,9 @@ type Node struct {
 	Parts
 	Self        membership.Node
 	Incarnation uint32 // the incarnation
-	Rejoined    bool   // the store is that of a former member; set by table.Open
+
+	migrated atomic.Int64 // see CountMigrated
+	Rejoined bool         // the store is that of a former member; set by table.Open
 	// Context ends when the node stops.
 	Context context.Context
 
@@ -322,3 +326,16 @@ func (n *Node) Drop(m *mqtt.Message, r mqtt.DropReason) {
 		n.Dropped(m, r)
 	}
 }
+
+// CountMigrated adds or removes a session of this node that still gets messages by way of earlier owners.
+func (n *Node) CountMigrated(add bool) {
+	if add {
+		n.migrated.Add(1)
+	} else {
+		n.migrated.Add(-1)
+	}
+}
+
+// NamesPublishers reports whether messages for other nodes must name their publisher. An earlier owner of its session needs that
+// for No Local (MQTT 5.0 §3.8.3.1).
+func (n *Node) NamesPublishers() bool { return n.migrated.Load() > 0 }

@@ -17,18 +17,19 @@ type Method byte
 
 // The methods, with the package that handles each.
 const (
-	Ping    Method = iota // lease; without a request it only returns
-	Queue                 // migrator
-	Line                  // recovery
-	Reach                 // recovery
-	Fork                  // recovery
-	Take                  // sessions
-	Command               // commands
-	Follow                // commands
-	Records               // records
-	Parcel                // spools
-	Service               // spools
-	Backlog               // migrator
+	Ping      Method = iota // lease; without a request it only returns
+	Queue                   // migrator
+	Line                    // recovery
+	Reach                   // recovery
+	Fork                    // recovery
+	Take                    // sessions
+	Command                 // commands
+	Follow                  // commands
+	Records                 // records
+	Parcel                  // spools
+	Service                 // spools
+	Backlog                 // migrator
+	WillWaits               // sessions
 	methods
 )
 
