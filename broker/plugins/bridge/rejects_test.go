@@ -26,7 +26,7 @@ type gated struct {
 }
 
 func (s *gated) Commit(b *store.Batch, done func(error)) {
-	if !slices.ContainsFunc(b.Ops, func(op store.Op) bool { return op.Message != nil && op.Message.Topic == tooDeep }) {
+	if !slices.ContainsFunc(b.Ops, func(op store.Op) bool { return op.Entry.Message != nil && op.Entry.Message.Topic == tooDeep }) {
 		s.Store.Commit(b, done)
 		return
 	}
@@ -84,7 +84,7 @@ func TestBridge_IncomingDeadLettersDoNotBlock(t *testing.T) {
 				got = append(got, p.PacketID)
 			}
 		}
-		if !slices.Equal(got, want) || s.commits.Load() > 2 {
+		if !slices.Equal(got, want) || s.commits.Load() == 0 || s.commits.Load() > 2 {
 			t.Errorf("%d commits with the result %v: acknowledged %v", s.commits.Load(), failure, got)
 		}
 	}
