@@ -78,13 +78,28 @@ func EscapedLen(text string) int64 {
 }
 
 // ReserveOutput reserves the buffers in which a result is formatted. padded is set for WriteText, which makes each cell as
-// wide as the widest one of its column.
+// wide as the widest one of its column. A command that changes something calls it before the change, unless its answer is short.
 func ReserveOutput(ctx context.Context, r Result, padded bool) error {
-	t, isTable := r.(Table)
-	if !isTable || Memory(ctx) == nil {
+	if Memory(ctx) == nil {
 		return nil
 	}
-	const copies, punctuation, borderLines = 3, 8, 4
+	const copies = 3
+	var bytes int64
+	switch r := r.(type) {
+	case Table:
+		bytes = r.formattedBytes(padded)
+	case Text:
+		bytes = EscapedLen(string(r))
+	case Alert:
+		for _, line := range r {
+			bytes += EscapedLen(line)
+		}
+	}
+	return Reserve(ctx, copies*bytes)
+}
+
+func (t Table) formattedBytes(padded bool) int64 {
+	const punctuation, borderLines = 8, 4
 	var bytes, width int64
 	lines := int64(len(t.Rows) + borderLines)
 	for i, name := range t.Columns {
@@ -102,9 +117,17 @@ func ReserveOutput(ctx context.Context, r Result, padded bool) error {
 		width += widest
 	}
 	if padded {
-		bytes = lines * width
+		return lines * width
 	}
-	return Reserve(ctx, copies*bytes)
+	return bytes
+}
+
+// Abbreviate replaces the middle of a text with "..." if it has more than limit bytes, for messages that quote a request.
+func Abbreviate(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit/2]+"..."+text[len(text)-limit/2:], "")
 }
 
 var repeatCount = regexp.MustCompile(`[{,]\d+,?}`)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/conf/value"
 )
 
 // maxBody is the maximum size of a request's body in bytes. The admin socket accepts modules of
@@ -54,7 +55,7 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 	tokens, err := tokensOf(w, r, most)
 	if errors.Is(err, admin.ErrNoMemory) {
 		_, _ = io.CopyN(io.Discard, r.Body, most) // many clients read no answer before they have sent the body
-		Answer(w, r, http.StatusTooManyRequests, admin.Alert{err.Error()})
+		Answer(w, r, http.StatusTooManyRequests, alertOf(r, err.Error()))
 		return
 	}
 	var call *admin.Call
@@ -62,7 +63,7 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 		call, err = o.Registry.Parse(tokens)
 	}
 	if err != nil {
-		Answer(w, r, http.StatusBadRequest, admin.Alert{err.Error()})
+		Answer(w, r, http.StatusBadRequest, alertOf(r, err.Error()))
 		return
 	}
 	if c := call.Command; c != nil && (!o.mayRun(w, r, call) || call.Changes() && !o.MayChange(w, r)) {
@@ -86,13 +87,13 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case errors.Is(err, admin.ErrNoMemory):
-		answer(w, r, http.StatusTooManyRequests, admin.Alert{err.Error()})
+		answer(w, r, http.StatusTooManyRequests, alertOf(r, err.Error()))
 	case errors.Is(err, admin.ErrForbidden):
-		answer(w, r, http.StatusForbidden, admin.Alert{err.Error()})
+		answer(w, r, http.StatusForbidden, alertOf(r, err.Error()))
 	case errors.Is(err, admin.ErrUsage):
-		answer(w, r, http.StatusBadRequest, withoutURLSecrets(admin.Alert{err.Error()}))
+		answer(w, r, http.StatusBadRequest, alertOf(r, value.HideURLSecrets(err.Error())))
 	case err != nil:
-		answer(w, r, http.StatusOK, withoutURLSecrets(admin.Alert{err.Error()}))
+		answer(w, r, http.StatusOK, alertOf(r, value.HideURLSecrets(err.Error())))
 	default:
 		if s, ok := result.(admin.Stream); ok {
 			o.stream(w, r, s, call.Format)
@@ -103,6 +104,14 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 		}
 		answer(w, r, http.StatusOK, result)
 	}
+}
+
+// alertOf returns the answer for an error. That for a tenant fits into requestBytes, however much of the request it quotes.
+func alertOf(r *http.Request, text string) admin.Alert {
+	if Mountpoint(r) != "" {
+		text = admin.Abbreviate(text, requestBytes/32)
+	}
+	return admin.Alert{text}
 }
 
 // mayRun reports whether a call is allowed over HTTP. If not, it sends the response.

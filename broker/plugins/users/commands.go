@@ -1,6 +1,7 @@
 package users
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -106,6 +107,9 @@ var descriptionArg = admin.Arg{Name: "description", Doc: "a note for operators"}
 
 // change makes the change of a command, and returns its answer.
 func (p *plugin) change(ctx context.Context, c *admin.Call, answer string, edit func(editor) error) (admin.Result, error) {
+	if err := admin.ReserveOutput(ctx, admin.Text(answer), false); err != nil {
+		return nil, err
+	}
 	receipt, err := p.update(ctx, c.Arg("mountpoint"), edit)
 	if err != nil {
 		return nil, err
@@ -139,24 +143,28 @@ func (p *plugin) listing(k kind, arg string, rows func(directory, *admin.Call) f
 		if err != nil {
 			return nil, err
 		}
-		d, err := p.read(c.Arg("mountpoint"))
+		d, err := p.read(ctx, c.Arg("mountpoint"))
 		if err != nil {
 			return nil, err
 		}
+		defer d.memory.reset()
 		t, rowsOf := admin.Table{Columns: c.Command.Columns}, rows(d, c)
 		if name := c.Arg(arg); name != "" {
-			record, err := d.get(k, name)
+			record, err := d.load(k, name)
 			if err != nil {
 				return nil, err
 			}
 			err = t.Append(ctx, rowsOf(name, record)...)
-			return t, err
+			return t, cmp.Or(d.memory.err, err)
 		}
 		after, _ := c.Flag("after")
 		shown := 0
 		for name, record := range d.after(k, after) {
 			if err := ctx.Err(); err != nil { // a search may visit millions
 				return nil, err
+			}
+			if !d.memory.mayDecode(record) {
+				break
 			}
 			more := rowsOf(name, record)
 			if len(more) == 0 {
@@ -171,6 +179,6 @@ func (p *plugin) listing(k kind, arg string, rows func(directory, *admin.Call) f
 			}
 			after = name
 		}
-		return t, nil
+		return t, d.memory.err
 	}
 }

@@ -162,6 +162,13 @@ func (p *plugin) showRoles(ctx context.Context, c *admin.Call) (admin.Result, er
 			if !search.Matches(name) && !slices.ContainsFunc(r.Rules, func(x rule) bool { return search.Matches(x.Filter) }) {
 				return nil
 			}
+			// The rows exist before the table reserves them.
+			rows := workMemory{ctx: ctx}
+			defer rows.reset()
+			if !rows.reserve(int64(len(r.Rules)) * 2 * entryBytes) {
+				d.memory.err = rows.err
+				return nil
+			}
 			return roleRows(name, r, settings.Everyone.has(name))
 		}
 	})(ctx, c)
@@ -179,7 +186,7 @@ func (p *plugin) showRoles(ctx context.Context, c *admin.Call) (admin.Result, er
 
 // roleRows returns a row for each rule, deny rules first. Rules that expand has made together share one.
 func roleRows(name string, r *role, everyone bool) (rows [][]any) {
-	left := map[rule]bool{}
+	left, description := map[rule]bool{}, r.texts.String()
 	for _, x := range r.Rules {
 		left[x] = true
 	}
@@ -210,10 +217,10 @@ func roleRows(name string, r *role, everyone bool) (rows [][]any) {
 		if x.Priority != 0 && x.Priority != overriding {
 			priority = x.Priority
 		}
-		rows = append(rows, []any{name, effect(x.Allow), access, x.Filter, priority, everyone, r.texts.String()})
+		rows = append(rows, []any{name, effect(x.Allow), access, x.Filter, priority, everyone, description})
 	}
 	if len(rows) == 0 {
-		return [][]any{{name, nil, nil, nil, nil, everyone, r.texts.String()}}
+		return [][]any{{name, nil, nil, nil, nil, everyone, description}}
 	}
 	slices.SortStableFunc(rows, func(a, b []any) int { return strings.Compare(b[1].(string), a[1].(string)) })
 	return rows

@@ -26,6 +26,7 @@ type records interface {
 type directory struct {
 	records    records
 	mountpoint string
+	memory     *workMemory
 }
 
 // missingError is about a user, group or role that does not exist.
@@ -53,6 +54,15 @@ func (d directory) get(k kind, name string) (string, error) {
 	return record, nil
 }
 
+// load is get for a record that will be decoded.
+func (d directory) load(k kind, name string) (string, error) {
+	record, err := d.get(k, name)
+	if !d.memory.mayDecode(record) {
+		return "", d.memory.err
+	}
+	return record, err
+}
+
 // absent returns an error if the name is taken.
 func (d directory) absent(k kind, name string) error {
 	if _, err := d.get(k, name); err == nil {
@@ -72,22 +82,22 @@ func (d directory) exist(k kind, names ...string) error {
 }
 
 func (d directory) user(name string) (*user, error) {
-	record, err := d.get(kindUser, name)
+	record, err := d.load(kindUser, name)
 	return decodeUser(record), err
 }
 
 func (d directory) group(name string) (*group, error) {
-	record, err := d.get(kindGroup, name)
+	record, err := d.load(kindGroup, name)
 	return decode[group](record), err
 }
 
 func (d directory) role(name string) (*role, error) {
-	record, err := d.get(kindRole, name)
+	record, err := d.load(kindRole, name)
 	return decode[role](record), err
 }
 
 func (d directory) defaults() *defaults {
-	record, _ := d.get(kindDefaults, "")
+	record, _ := d.load(kindDefaults, "")
 	return decode[defaults](record)
 }
 
@@ -110,12 +120,13 @@ func (d directory) after(k kind, name string) iter.Seq2[string, string] {
 	}
 }
 
-// mentioning yields the users that may refer to a name. It does not decode the others, of which there can be millions.
-func (d directory) mentioning(name string) iter.Seq2[string, *user] {
-	quoted := encode(name)
+// mentioning yields the users that may refer to a name with a prefix. It does not decode the others, of which there can
+// be millions.
+func (d directory) mentioning(prefix string) iter.Seq2[string, *user] {
+	quoted := strings.TrimSuffix(encode(prefix), `"`)
 	return func(yield func(string, *user) bool) {
 		for username, record := range d.all(kindUser) {
-			if strings.Contains(record, quoted) && !yield(username, decodeUser(record)) {
+			if strings.Contains(record, quoted) && (!d.memory.mayDecode(record) || !yield(username, decodeUser(record))) {
 				return
 			}
 		}
@@ -127,7 +138,13 @@ func (d directory) members() map[string][]string {
 	members := map[string][]string{}
 	for name, u := range d.mentioning("groups") { // the name of the field
 		for _, g := range u.Groups {
-			members[g.Name] = append(members[g.Name], name)
+			bytes := 32 // a string in a list that grows
+			if members[g.Name] == nil {
+				bytes += entryBytes + len(g.Name)
+			}
+			if d.memory.reserve(int64(bytes)) {
+				members[g.Name] = append(members[g.Name], name)
+			}
 		}
 	}
 	return members
@@ -138,13 +155,17 @@ func (d directory) memberCounts() map[string]int {
 	combinations := map[string]int{}
 	for _, record := range d.all(kindUser) {
 		if i := strings.Index(record, `"groups":[`); i >= 0 { // within a JSON string the quotes would be escaped
-			combinations[record[i:]]++
+			if fields := record[i:]; combinations[fields] > 0 || d.memory.reserve(entryBytes) {
+				combinations[fields]++
+			}
 		}
 	}
 	counts := map[string]int{}
 	for fields, users := range combinations {
 		for _, g := range decode[user]("{" + fields).Groups {
-			counts[g.Name] += users
+			if counts[g.Name] > 0 || d.memory.reserve(int64(entryBytes+len(g.Name))) {
+				counts[g.Name] += users
+			}
 		}
 	}
 	return counts
@@ -157,7 +178,12 @@ type editor struct {
 	tx *shared.Tx
 }
 
-func (e editor) put(k kind, name, record string) { e.tx.Put(k.key(e.mountpoint, name), record) }
+// put stores a record, unless e.memory fails. The transaction keeps each version that it writes.
+func (e editor) put(k kind, name, record string) {
+	if key := k.key(e.mountpoint, name); e.memory.reserve(int64(entryBytes + len(key) + len(record))) {
+		e.tx.Put(key, record)
+	}
+}
 
 // generationKey is the key of user.Generation for new users. Each deletion of a user makes it another random number.
 func (d directory) generationKey() string { return keyGeneration + " " + d.mountpoint }
@@ -196,7 +222,7 @@ func (e editor) putUser(name string, u *user) error {
 		return err
 	}
 	e.put(kindUser, name, record)
-	return nil
+	return e.memory.err
 }
 
 func (e editor) putGroup(name string, g *group) error {
@@ -207,7 +233,7 @@ func (e editor) putGroup(name string, g *group) error {
 		return err
 	}
 	e.put(kindGroup, name, encode(g))
-	return nil
+	return e.memory.err
 }
 
 func (e editor) putRole(name string, r *role) error {
@@ -216,7 +242,7 @@ func (e editor) putRole(name string, r *role) error {
 	}
 	r.sort()
 	e.put(kindRole, name, encode(r))
-	return nil
+	return e.memory.err
 }
 
 // editUser stores what edit makes of an existing user.
@@ -283,19 +309,33 @@ func (e editor) delete(k kind, name string) error {
 			}
 		})
 	case kindRole:
-		for username, u := range e.mentioning(name) {
-			if u.Roles.remove(name) {
-				e.put(kindUser, username, u.encode())
-			}
-		}
-		for groupName, record := range e.all(kindGroup) {
-			if g := decode[group](record); g.Roles.remove(name) {
-				e.put(kindGroup, groupName, encode(g))
-			}
-		}
-		e.editDefaults(func(d *defaults) { d.Everyone.remove(name) })
+		e.removeRoleRefs(name, map[string]bool{name: true})
 	}
-	return nil
+	return e.memory.err
+}
+
+// removeRoleRefs removes the references to roles whose names share a prefix. It writes each record once.
+func (e editor) removeRoleRefs(prefix string, names map[string]bool) {
+	remove := func(l *refs) bool {
+		before := len(*l)
+		*l = slices.DeleteFunc(*l, func(r ref) bool { return names[r.Name] })
+		return len(*l) < before
+	}
+	for name, u := range e.mentioning(prefix) {
+		if remove(&u.Roles) {
+			e.put(kindUser, name, u.encode())
+		}
+	}
+	quoted := `"name":` + strings.TrimSuffix(encode(prefix), `"`)
+	for name, record := range e.all(kindGroup) {
+		if !strings.Contains(record, quoted) || !e.memory.mayDecode(record) {
+			continue
+		}
+		if g := decode[group](record); remove(&g.Roles) {
+			e.put(kindGroup, name, encode(g))
+		}
+	}
+	e.editDefaults(func(d *defaults) { remove(&d.Everyone) })
 }
 
 func (e editor) removeMembers(group string) {

@@ -144,11 +144,13 @@ func (s service) run(ctx context.Context, c *hook.Client, name string, o object)
 	}
 	x, began := commands[i], time.Now()
 	if x.read != nil {
-		d, err := s.read(c.Key.Mountpoint)
+		d, err := s.read(ctx, c.Key.Mountpoint)
 		o.reserve = func(bytes int64) error { return admin.Reserve(ctx, bytes) }
 		var data any
 		if err == nil {
 			data, err = x.read(d, o)
+			err = cmp.Or(d.memory.err, err)
+			d.memory.reset()
 		}
 		if err = cmp.Or(*o.err, err); err != nil {
 			return response{Command: x.name, Error: errorText(err)}

@@ -48,6 +48,9 @@ func readDynamicSecurity(path, text string, alone bool) (*imported, error) {
 	if !found {
 		return nil, x.errorAt(1, protocolError("it has no clients, groups or roles"))
 	}
+	for _, u := range x.users {
+		u.Groups.add() // sorts what readGroup has appended
+	}
 	x.readDefaults(file, alone)
 	return x, nil
 }
@@ -116,7 +119,7 @@ func (x *imported) notePriority(o object) {
 func (x *imported) readRole(name string, o object) {
 	r := &role{NoWildcards: !o.boolean("allowwildcardsubs", true)}
 	if o.texts(&r.texts); r.NoWildcards {
-		x.note(o.line(), "role %q: allowwildcardsubs applies, as in Mosquitto 2.1; 2.0 ignores it", name)
+		x.note(o.line(), "role %.80q: allowwildcardsubs applies, as in Mosquitto 2.1; 2.0 ignores it", name)
 	}
 	seen := map[rule]bool{}
 	for _, entry := range x.entries(o, "acls") {
@@ -130,10 +133,10 @@ func (x *imported) readRole(name string, o object) {
 		x.tolerate(entry, "the value is ignored")
 		x.notePriority(entry)
 		if why := versionDifference(y); why != "" {
-			x.note(entry.line(), "role %q: %s", name, why)
+			x.note(entry.line(), "role %.80q: %s", name, why)
 		}
 		if repeated {
-			x.note(entry.line(), "role %q has this type and topic twice; the second rule is kept only if it denies, while Mosquitto 2.0.11 keeps it and 2.1 skips it", name)
+			x.note(entry.line(), "role %.80q has this type and topic twice; the second rule is kept only if it denies, while Mosquitto 2.0.11 keeps it and 2.1 skips it", name)
 		}
 		if !repeated || !y.Allow {
 			r.Rules = append(r.Rules, y)
@@ -197,7 +200,8 @@ func (x *imported) readGroup(name string, o object) {
 	o.texts(&g.texts)
 	x.groups[name] = g
 	for _, member := range x.existing(o, "clients", kindUser) {
-		x.users[member.Name].Groups.add(ref{name, member.Priority})
+		u := x.users[member.Name]
+		u.Groups = append(u.Groups, ref{name, member.Priority})
 	}
 }
 

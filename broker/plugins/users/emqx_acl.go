@@ -134,12 +134,12 @@ var errWho = errors.New(`want all, or a condition such as {username, "NAME"}`)
 func (x *emqxACL) selector(term any) (s selector, err error) {
 	t, _ := term.(tuple)
 	switch x.selectors++; {
+	case x.tenant && x.selectors > maxSelectors:
+		return s, fmt.Errorf("the rule has more than %d conditions", maxSelectors)
 	case term == atom("all"):
 		return selector{Kind: "all"}, nil
 	case len(t) < 2:
 		return s, errWho
-	case x.tenant && x.selectors > maxSelectors:
-		return s, fmt.Errorf("the rule has more than %d conditions", maxSelectors)
 	}
 	switch kind, _ := t[0].(atom); kind {
 	case "user", "username":

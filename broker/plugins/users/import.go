@@ -49,6 +49,9 @@ func newImported(path string) *imported {
 // maxNotes limits the notes about a file, and its errors.
 const maxNotes = 1000
 
+// maxNoteBytes limits the text of a note, since many of them can repeat one long name.
+const maxNoteBytes = 600
+
 // note adds a warning about a line, or with 0 about the file.
 func (x *imported) note(line int, format string, args ...any) {
 	p := conf.Problem{File: x.path, Severity: conf.Warning}
@@ -58,7 +61,7 @@ func (x *imported) note(line int, format string, args ...any) {
 	case len(x.notes) == maxNotes:
 		p.Text = "further warnings are omitted"
 	default:
-		p.Line, p.Text = line, fmt.Sprintf(format, args...)
+		p.Line, p.Text = line, admin.Abbreviate(fmt.Sprintf(format, args...), maxNoteBytes)
 	}
 	x.notes = append(x.notes, p)
 }
@@ -92,18 +95,24 @@ func (x *imported) deleteStale(e editor, replace bool) error {
 	if x.ownedRoles == "" {
 		return nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(maps.Collect(e.all(kindRole)))) {
+	stale := map[string]bool{}
+	for name := range e.all(kindRole) {
 		if !strings.HasPrefix(name, x.ownedRoles) || x.roles[name] != nil {
 			continue
 		}
 		if !replace {
 			return x.conflict(kindRole, name)
 		}
-		if err := e.delete(kindRole, name); err != nil {
-			return err
+		if !e.memory.reserve(int64(2*entryBytes + len(name))) {
+			return e.memory.err
 		}
+		stale[name] = true
+		e.tx.Delete(kindRole.key(e.mountpoint, name))
 	}
-	return nil
+	if len(stale) > 0 {
+		e.removeRoleRefs(x.ownedRoles, stale)
+	}
+	return e.memory.err
 }
 
 // store adds the content to a directory. Unless replace is set, a stored record that differs is an error.

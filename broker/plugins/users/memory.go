@@ -18,7 +18,50 @@ func recordCost(key, value string) (mountpoint string, bytes int64) {
 		return mountpoint, 96 + max(size, 512)
 	}
 	// A filter is in the record, in the trie and in its outcome. Each rule and each reference has a priority.
-	return mountpoint, 512 + 3*size + 128*int64(strings.Count(value, `"prio":`)+strings.Count(value, `"kind":`))
+	return mountpoint, 512 + 3*size + 128*int64(strings.Count(value, `"prio":`)+strings.Count(value, `"kind":`)+strings.Count(value, `"dollar":`))
+}
+
+// workMemory reserves what one read or transaction needs because of the stored records, which the size of its request does
+// not tell. It keeps the first error. The work is then incomplete, and its result must be discarded.
+type workMemory struct {
+	ctx     context.Context // of the request, see admin.WithMemory
+	used    int64
+	decoded int64 // the part of used that is for the largest record so far
+	err     error
+}
+
+// smallWork is the number of bytes that count as part of the request, so that a full mountpoint can still change a user.
+const smallWork = 64 << 10
+
+// entryBytes is about the memory of an entry of a map, a list or a transaction, without its text.
+const entryBytes = 96
+
+func (m *workMemory) reserved() int64 { return max(0, m.used-smallWork) }
+
+// reserve reports whether so many more bytes may be allocated.
+func (m *workMemory) reserve(bytes int64) bool {
+	if m.err == nil {
+		if m.err = admin.Reserve(m.ctx, max(0, m.used+bytes-smallWork)-m.reserved()); m.err == nil {
+			m.used += bytes
+		}
+	}
+	return m.err == nil
+}
+
+// mayDecode reserves the memory to decode a record and to encode it again. Records are decoded one after the other.
+func (m *workMemory) mayDecode(record string) bool {
+	if admin.Memory(m.ctx) == nil {
+		return true
+	}
+	more := max(0, int64(2*len(record)+entryBytes*strings.Count(record, `{"`))-m.decoded)
+	m.decoded += more
+	return m.reserve(more)
+}
+
+// reset releases the memory, and forgets the error.
+func (m *workMemory) reset() {
+	admin.Memory(m.ctx).Release(m.reserved())
+	*m = workMemory{ctx: m.ctx}
 }
 
 // importCost estimates the bytes of memory that the import of a file needs until it is stored.

@@ -3,7 +3,9 @@ package users
 import (
 	"context"
 	"errors"
+	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"weak"
@@ -47,12 +49,18 @@ func TestLargeUser_IsRefusedButCanBeDisabled(t *testing.T) {
 
 func TestSupersededRecords_SlowDownOnlyTheTenant(t *testing.T) {
 	r := start(t, brokertest.Options{Pressure: pressure.NewFixed(0, 1<<30)})
-	r.do("role add role=r mountpoint=acme", "role deny role=r topic=a mountpoint=acme")
+	r.do("role add role=r mountpoint=beta", "role add role=r mountpoint=acme", "role deny role=r topic=a mountpoint=acme")
 	pool, acme := r.plugin.supersededPool(), ledger.Mountpoint("acme")
 	if pool.UsedIn("acme") == 0 {
 		t.Error("the earlier version of the role is not charged")
 	}
+	if pool.UsedIn("beta") != 0 {
+		t.Error("another tenant is charged")
+	}
 	pool.Charge(acme, pool.Capacity())
+	if _, err := r.plugin.tryUpdate(admin.WithMemory(t.Context(), pool.Hold(acme)), "acme", func(editor) error { return nil }); !errors.Is(err, errReviewsBehind) {
+		t.Errorf("a change that already waits for its turn: %v", err)
+	}
 	ctx, cancel := context.WithCancel(admin.WithMemory(t.Context(), pool.Hold(acme)))
 	cancel()
 	if r.plugin.awaitReviews(ctx, "acme") == nil || r.plugin.awaitReviews(ctx, "beta") != nil {
@@ -68,5 +76,56 @@ func TestIdleClient_KeepsNoRoles(t *testing.T) {
 	old := weak.Make((&snapshot{realms: map[string]*realm{"": r}}).policyOf(c).role(0))
 	if runtime.GC(); old.Value() != nil || c.KeptPolicy() == nil {
 		t.Error("the client keeps the role in memory")
+	}
+}
+
+func TestSmallRequest_ReservesForStoredRecords(t *testing.T) {
+	r := start(t, brokertest.Options{Pressure: pressure.NewFixed(0, 1<<30)}, "role add role=r mountpoint=acme")
+	for i := range 10 {
+		r.do("user import mountpoint=acme path=" + file(t, fmt.Sprintf(
+			`{"roles":[{"rolename":"r"}],"groups":[{"groupname":"%d","textname":"%0100000d","roles":[{"rolename":"r"}]}]}`, i, 0)))
+	}
+	within := func(limit int64, run func(context.Context) error) error {
+		pool := r.plugin.host.Load().Ledger().Pool(ledger.Budget{Name: fmt.Sprint("test", limit), Resource: ledger.Memory, Limit: func() int64 { return limit }})
+		err := run(admin.WithMemory(t.Context(), pool.Hold(ledger.Mountpoint("acme"))))
+		if pool.Used() != 0 {
+			t.Errorf("%d bytes stay reserved", pool.Used())
+		}
+		return err
+	}
+	deleteRole := func(ctx context.Context) error {
+		_, err := r.plugin.update(ctx, "acme", func(e editor) error { return e.delete(kindRole, "r") })
+		return err
+	}
+	list := func(ctx context.Context) error {
+		noRows := func(directory, *admin.Call) func(string, string) [][]any {
+			return func(string, string) [][]any { return nil }
+		}
+		_, err := r.plugin.listing(kindGroup, "group", noRows)(ctx, &admin.Call{Command: new(admin.Command), Args: map[string]string{"mountpoint": "acme"}})
+		return err
+	}
+	for i, err := range []error{within(50_000, list), within(800_000, deleteRole)} {
+		if !errors.Is(err, admin.ErrNoMemory) {
+			t.Errorf("request %d: %v", i, err)
+		}
+	}
+	if err := errors.Join(within(700_000, list), within(4<<20, deleteRole)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestEMQXACL_AllCountsAsCondition(t *testing.T) {
+	_, err := readEMQXACL("f", `{allow, {'and', [`+strings.Repeat("all,", maxSelectors)+`all]}, all, ["a"]}.`, true)
+	if err == nil || !strings.Contains(err.Error(), "conditions") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestUpgrades_MountpointsTakeTurns(t *testing.T) {
+	var q upgradeQueue
+	for q.push(&upgrade{mountpoint: "acme"}) {
+	}
+	if x := (&upgrade{mountpoint: "beta"}); !q.push(x) || !slices.Contains(q.take(), x) {
+		t.Error("one mountpoint holds up another")
 	}
 }

@@ -3,6 +3,7 @@ package users
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -27,7 +28,7 @@ type Config struct {
 
 // Plugin returns the plugin users.
 func Plugin() broker.Plugin {
-	p := &plugin{reviewer: reviewer{pending: map[string]*revocation{}}, upgrades: make(chan *upgrade, maxUpgrades)}
+	p := &plugin{reviewer: reviewer{pending: map[string]*revocation{}}, upgrades: upgradeQueue{wake: make(chan struct{}, 1)}}
 	p.current.Store(new(snapshot))
 	return p
 }
@@ -41,7 +42,7 @@ type plugin struct {
 	current atomic.Pointer[snapshot]
 
 	checker    pwhash.Checker
-	upgrades   chan *upgrade
+	upgrades   upgradeQueue
 	reviewer   reviewer
 	requesting sync.Map // the *hook.Client of each request whose reply may not have been sent
 	// importing is closed after the first attempt to import users.dynamic_security_file; nil = nothing waits.
@@ -151,12 +152,12 @@ func (p *plugin) syncHooks() {
 
 var errOff = errors.New("the plugin users is off; set plugins.users = on")
 
-// read returns the directory of a mountpoint as it is now.
-func (p *plugin) read(mountpoint string) (directory, error) {
+// read returns the directory of a mountpoint as it is now. The caller checks and resets its memory.
+func (p *plugin) read(ctx context.Context, mountpoint string) (directory, error) {
 	if !p.running.Load() {
 		return directory{}, errOff
 	}
-	return directory{p.current.Load().view, mountpoint}, nil
+	return directory{p.current.Load().view, mountpoint, &workMemory{ctx: ctx}}, nil
 }
 
 // update changes a mountpoint on all nodes. edit may be called again, see shared.Collection.Update.
@@ -164,12 +165,31 @@ func (p *plugin) update(ctx context.Context, mountpoint string, edit func(editor
 	if !p.running.Load() {
 		return shared.Receipt{}, errOff
 	}
-	if err := p.awaitReviews(ctx, mountpoint); err != nil {
-		return shared.Receipt{}, err
+	for {
+		if err := p.awaitReviews(ctx, mountpoint); err != nil {
+			return shared.Receipt{}, err
+		}
+		if receipt, err := p.tryUpdate(ctx, mountpoint, edit); !errors.Is(err, errReviewsBehind) {
+			return receipt, err
+		}
 	}
+}
+
+var errReviewsBehind = errors.New("earlier changes are still being applied to the sessions")
+
+func (p *plugin) tryUpdate(ctx context.Context, mountpoint string, edit func(editor) error) (shared.Receipt, error) {
+	memory := &workMemory{ctx: ctx}
+	defer memory.reset()
 	defer p.awaitChanges(ctx, mountpoint)
 	return p.host.Load().Shared(pluginName).For(mountpoint).Update(ctx, func(tx *shared.Tx) error {
-		if err := edit(editor{directory{tx, mountpoint}, tx}); err != nil {
+		if p.reviewsBehind(ctx, mountpoint) { // by the changes that had their turn before this one
+			return errReviewsBehind
+		}
+		memory.reset()
+		err := edit(editor{directory{tx, mountpoint, memory}, tx})
+		if memory.err != nil {
+			return fmt.Errorf("nothing was changed: %w", memory.err)
+		} else if err != nil {
 			return err
 		}
 		if err := p.checkHashMemory(ctx, tx); err != nil {

@@ -170,9 +170,14 @@ func (p *plugin) supersededPool() *ledger.Pool {
 	return p.host.Load().MemoryPool("users_superseded", 16)
 }
 
-// awaitReviews slows down a tenant that replaces records faster than its sessions are checked. The operator does not wait.
+// reviewsBehind reports whether a tenant replaces records faster than its sessions are checked. It is false for the operator.
+func (p *plugin) reviewsBehind(ctx context.Context, mountpoint string) bool {
+	pool := p.supersededPool()
+	return admin.Memory(ctx) != nil && pool.Capacity() > 0 && pool.UsedIn(mountpoint) > pool.Capacity()/2
+}
+
 func (p *plugin) awaitReviews(ctx context.Context, mountpoint string) error {
-	for pool := p.supersededPool(); admin.Memory(ctx) != nil && pool.Capacity() > 0 && pool.UsedIn(mountpoint) > pool.Capacity()/2; {
+	for p.reviewsBehind(ctx, mountpoint) {
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():

@@ -173,6 +173,28 @@ var resources = []resource{
 		return refused(1, func(int) error { return x.do("user/import", "source", strings.Repeat("topic a\n", 100_000)) }) &&
 			refused(300, func(i int) error { return x.do("user/import", "source", fmt.Sprint("user u", i, "\n", &rules)) }) && x.fills("users")
 	}, use: addRole},
+	{name: "amplified imports", exhaust: func(x *tenant) bool {
+		roles := `{"rolename":"emqx-rule-0"}`
+		for i := 1; i < 64; i++ {
+			roles += fmt.Sprintf(`,{"rolename":"emqx-rule-%d"}`, i)
+		}
+		for i := range 12 {
+			x.check(x.do("user/import", "source", fmt.Sprintf(`{"roles":[%s],"groups":[{"roles":[%[1]s],"groupname":"%d","textname":"%0200000d"}]}`, roles, i, i)))
+		}
+		x.check(x.do("user/import?--replace", "source", "{allow, all}."))
+		return x.lacks("emqx-rule-63", "role/show") == nil
+	}, use: addRole},
+	{name: "amplified answers", exhaust: func(x *tenant) bool {
+		rules := `{}`
+		for i := range 1000 {
+			rules += fmt.Sprintf(`,{"acltype":"subscribePattern","topic":"+/%d"}`, i)
+		}
+		long := strings.Repeat("\u00ad", 8000)
+		warnings, err := x.request("user/import", "source", fmt.Sprintf(`{"roles":[{"rolename":"%s","textname":"a","textdescription":"%0200000d","acls":[%s]}]}`, long, 0, rules))
+		x.check(err)
+		refusal, _ := x.request("user/import", "source", "a", "type", long)
+		return len(warnings) < 1<<20 && len(refusal) < 16<<10 && x.do("role/show") != nil
+	}, use: addRole},
 	{name: "costly hashes and filters", exhaust: func(x *tenant) bool {
 		hash := "$argon2id$v=19$m=65536,t=1,p=1$c2FsdHNhbHQ$" + strings.Repeat("A", 43)
 		return strings.Contains(fmt.Sprint(x.do("user/import", "source", "h:"+hash+"\n")), "KiB to check") &&
