@@ -48,6 +48,9 @@ func readDynamicSecurity(path, text string, alone bool) (*imported, error) {
 	if !found {
 		return nil, x.errorAt(1, protocolError("it has no clients, groups or roles"))
 	}
+	for _, u := range x.users {
+		u.Groups.add() // sorts what readGroup has appended
+	}
 	x.readDefaults(file, alone)
 	return x, nil
 }
@@ -116,7 +119,7 @@ func (x *imported) notePriority(o object) {
 func (x *imported) readRole(name string, o object) {
 	r := &role{NoWildcards: !o.boolean("allowwildcardsubs", true)}
 	if o.texts(&r.texts); r.NoWildcards {
-		x.note(o.line(), "role %q: allowwildcardsubs applies, as in Mosquitto 2.1; 2.0 ignores it", name)
+		x.note(o.line(), "role %.80q: allowwildcardsubs applies, as in Mosquitto 2.1; 2.0 ignores it", name)
 	}
 	seen := map[rule]bool{}
 	for _, entry := range x.entries(o, "acls") {
@@ -126,14 +129,14 @@ func (x *imported) readRole(name string, o object) {
 		}
 		repeated := seen[y]
 		seen[y] = true
-		y.Allow, y.Priority = entry.boolean("allow", false), entry.number("priority", 0, maxPriority)
+		y = entry.rule()
 		x.tolerate(entry, "the value is ignored")
 		x.notePriority(entry)
 		if why := versionDifference(y); why != "" {
-			x.note(entry.line(), "role %q: %s", name, why)
+			x.note(entry.line(), "role %.80q: %s", name, why)
 		}
 		if repeated {
-			x.note(entry.line(), "role %q has this type and topic twice; the second rule is kept only if it denies, while Mosquitto 2.0.11 keeps it and 2.1 skips it", name)
+			x.note(entry.line(), "role %.80q has this type and topic twice; the second rule is kept only if it denies, while Mosquitto 2.0.11 keeps it and 2.1 skips it", name)
 		}
 		if !repeated || !y.Allow {
 			r.Rules = append(r.Rules, y)
@@ -149,7 +152,10 @@ func versionDifference(r rule) string {
 	case r.Action.literal():
 	case slices.ContainsFunc(levels, func(l string) bool { return slices.Contains(acl.Placeholders[:], l) }):
 		return "in " + r.Filter + ", the levels %u and %c are placeholders, as in Mosquitto 2.1, and so is %m; in 2.0 they are ordinary text"
-	case r.Action > receive && (levels[0] == "#" || levels[0] == "+"):
+	case r.Action <= receive || levels[0] != "#" && levels[0] != "+":
+	case r.Dollar:
+		return "as in Mosquitto 2.0, " + r.Filter + " also denies filters that begin with $, such as shared subscriptions; in 2.1 it does not"
+	default:
 		return "as in Mosquitto 2.1, " + r.Filter + " does not cover filters that begin with $, such as shared subscriptions; in 2.0 it does"
 	}
 	return ""
@@ -194,7 +200,8 @@ func (x *imported) readGroup(name string, o object) {
 	o.texts(&g.texts)
 	x.groups[name] = g
 	for _, member := range x.existing(o, "clients", kindUser) {
-		x.users[member.Name].Groups.add(ref{name, member.Priority})
+		u := x.users[member.Name]
+		u.Groups = append(u.Groups, ref{name, member.Priority})
 	}
 }
 
