@@ -387,3 +387,50 @@ func TestTenants_HangingUpDoesNotAbandonACommand(t *testing.T) {
 		}
 	})
 }
+
+func TestTenants_ShareGlobalMaxClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _, _ := twoTenants(t, "global_max_clients=30")
+		for _, name := range numbers(30) {
+			x.Node(1).TryConnect(durable("acme-" + name))
+		}
+		expect := func(id string, want mqtt.ReasonCode) {
+			t.Helper()
+			if _, ack := x.Node(1).Connect(durable(id)); ack.Code != want {
+				t.Errorf("%s gets %v, want %v", id, ack.Code, want)
+			}
+		}
+		expect("acme-new", mqtt.ServerBusy)
+		expect("acme-c", mqtt.ServerBusy) // its session is on the other node
+		expect("acme-pub", mqtt.Success)
+		expect("beta-new", mqtt.Success)
+		x.Node(1).Ledger.SetAbsentNodes(1)
+		expect("acme-c", mqtt.Success)
+	})
+}
+
+func TestTenants_ShareGroupsAreRecounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, _ := twoTenants(t, "shared_subscription_policy=random")
+		near, _ := x.Node(1).Connect(durable("acme-near"))
+		near.Subscribe(1, "$share/g/t")
+		acme.sub.Subscribe(1, "$share/g/t")
+		acme.sub.Close()
+		pass(3 * time.Second)
+		member := x.Node(2).Registry.Get(mqtt.SessionKey{Mountpoint: "acme", ClientID: "c"})
+		member.Lock()
+		estimate := x.Node(2).Router.EstimateOnline("acme", mqtt.Share{Name: "g", Filter: "t"})
+		if member.Unlock(); estimate != 1 {
+			t.Errorf("a locked member counts as %d", estimate)
+		}
+		x.Cut(1, 2) // so that no message is passed back
+		began := time.Now()
+		for range 20 {
+			acme.pub.Send(&packet.Publish{Topic: "t"})
+			near.Take()
+		}
+		if x.Heal(); time.Since(began) > time.Second {
+			t.Error("messages went to the node of the offline member")
+		}
+	})
+}

@@ -34,15 +34,15 @@ type attachment struct {
 	// reassess is set if the session does not say what hooks have granted to this client, and unknownOrigins if it may also
 	// have messages of ended subscriptions that it does not know, from a client with other permissions.
 	reassess, unknownOrigins bool
-	reported                 bool // the coordinator has been told the result
+	mustReport               bool // the coordinator waits for the result
 	counted                  bool // it was added to Server.newClients
 }
 
 // reportAttach tells the coordinator the result of an attachment. Only the first call has an effect.
 func (s *Server) reportAttach(now time.Time, a *attachment, err error) {
 	s.newClients.release(a)
-	if s.Registry.Coordinator != nil && !a.reported {
-		a.reported = true
+	if a.mustReport {
+		a.mustReport = false
 		s.Registry.Coordinator.Registered(now, &a.reg, err)
 	}
 }
@@ -67,19 +67,26 @@ func (a *attachment) coordinate(now time.Time) {
 		a.conn.refuse(now, v)
 		return
 	}
+	// Otherwise a tenant could fill this node with sessions from others. Those of a failed node must find room.
+	if a.conn.account() != nil && !a.conn.srv.ledger.NodesAreAbsent() && !a.withinMaxClients(now) {
+		return
+	}
 	cl := a.conn.lock()
 	a.conn.busy++
 	a.conn.unlock(cl)
 	k.Register(now, &a.reg, func(lost bool, err error) {
 		a.conn.spawn(func() {
 			defer a.conn.resumeInput()
+			if err != nil {
+				a.conn.srv.newClients.release(a)
+			}
 			if now := time.Now(); errors.Is(err, registry.ErrUnreachable) {
 				a.conn.refuse(now, hook.Verdict{Decision: hook.Deny, Code: mqtt.ServerUnavailable, Reason: err.Error(),
 					ReasonString: registry.ErrUnreachable.Error()})
 			} else if err != nil {
 				a.conn.refuse(now, hook.Verdict{Outage: hook.ClusterOutage, Reason: err.Error()})
 			} else {
-				a.sessionLost = lost
+				a.sessionLost, a.mustReport = lost, true
 				a.resume(now)
 			}
 		})

@@ -6,40 +6,66 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/quota"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
 )
 
 var errMaxClients = errors.New("global_max_clients is reached; remove offline sessions, or raise it")
 
+var errClientShare = errors.New("global_max_clients is nearly reached, and the client's tenant has most of the sessions; remove its offline sessions, or raise the limit")
+
 // newClients has the clients that global_max_clients has admitted and that may not be in the registry yet. Safe for
-// concurrent use; under its lock only those of the registry's shards are taken.
+// concurrent use; under its lock only those of the registry's shards and of the ledger are taken.
 type newClients struct {
 	mu      sync.Mutex
 	pending map[*attachment]mqtt.SessionKey
 }
 
-// admit reports whether a client has a session, or there is room for one. It then counts until release.
-func (n *newClients) admit(a *attachment, r *registry.Registry, limit int) bool {
+// admit returns an error unless a client has a session, or there is room for one. It then counts until release.
+func (n *newClients) admit(a *attachment, r *registry.Registry, limit int) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	key := a.reg.Info.Key
-	if r.Get(key) == nil && r.Len()+len(n.pending) >= limit {
-		unregistered := 0
-		for _, other := range n.pending {
-			if other != key && r.Get(other) == nil {
-				unregistered++
-			}
-		}
-		if r.Len()+unregistered >= limit {
-			return false
+	if r.Get(key) == nil {
+		if err := n.refuses(key, r, limit); err != nil {
+			return err
 		}
 	}
 	if n.pending == nil {
 		n.pending = map[*attachment]mqtt.SessionKey{}
 	}
 	n.pending[a], a.counted = key, true
-	return true
+	return nil
+}
+
+// refuses returns an error if there is no room for a new session. A tenant has the usual share. Called with the lock held.
+func (n *newClients) refuses(key mqtt.SessionKey, r *registry.Registry, limit int) error {
+	tenant, pending := r.Tenants.Of(key.Mountpoint) != nil, int64(len(n.pending))
+	check := func(all, own int64) error { // that are not in the registry
+		free := int64(limit-r.Len()) - all
+		if free <= 0 {
+			return errMaxClients
+		}
+		if tenant {
+			if sessions, _ := r.Usage(key.Mountpoint); !quota.May(sessions+own, free) {
+				return errClientShare
+			}
+		}
+		return nil
+	}
+	if check(pending, pending) == nil {
+		return nil
+	}
+	var all, own int64
+	for _, other := range n.pending {
+		if other != key && r.Get(other) == nil {
+			if all++; other.Mountpoint == key.Mountpoint {
+				own++
+			}
+		}
+	}
+	return check(all, own)
 }
 
 func (n *newClients) release(a *attachment) {
@@ -54,11 +80,15 @@ func (n *newClients) release(a *attachment) {
 func (a *attachment) withinMaxClients(now time.Time) bool {
 	s := a.conn.srv
 	limit := s.Settings.Load().Session.MaxClients
-	if limit == 0 || a.conn.listener.InProcess || s.newClients.admit(a, s.Registry, limit) {
+	if limit == 0 || a.conn.listener.InProcess {
 		return true
 	}
-	s.reportAttach(now, a, errMaxClients)
-	v := hook.Verdict{Decision: hook.Deny, Code: mqtt.ServerBusy, Reason: errMaxClients.Error()}
+	err := s.newClients.admit(a, s.Registry, limit)
+	if err == nil {
+		return true
+	}
+	s.reportAttach(now, a, err)
+	v := hook.Verdict{Decision: hook.Deny, Code: mqtt.ServerBusy, Reason: err.Error()}
 	if !a.conn.v5() {
 		v.Outage = hook.ConnectionsOutage
 	}

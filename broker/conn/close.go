@@ -59,7 +59,7 @@ func (c *Conn) finish(now time.Time, err error, withWill bool, bye func()) {
 	after := c.closeAfterResponses(now, err, bye)
 	c.spawn(func() {
 		after()
-		c.detach(now, withWill)
+		c.inTurn(withWill, func() { c.detach(now, withWill) }) // a takeover during the wait publishes the will
 	})
 }
 

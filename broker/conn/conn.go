@@ -315,5 +315,5 @@ func (c *Conn) detach(now time.Time, withWill bool) {
 	if !withWill {
 		c.srv.Registry.DiscardWill(cl, c)
 	}
-	c.spawn(func() { c.srv.Registry.Detach(now, cl, c, withWill) })
+	c.spawn(func() { c.inTurn(true, func() { c.srv.Registry.Detach(now, cl, c, withWill) }) })
 }

@@ -238,8 +238,8 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 		}
 	}
 	if in.conn.srv.Gate.Opened() {
-		if in.conn.account() != nil && !in.onWorker { // ending a session can take long, and the engine knows no group yet
-			in.runOnWorker(a.coordinate)
+		if in.conn.account() != nil {
+			in.runOnWorker(a.coordinateInTurn)
 		} else {
 			a.coordinate(now)
 		}
@@ -250,7 +250,7 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 		if now := time.Now(); err != nil {
 			in.conn.refuse(now, hook.Verdict{Outage: hook.StoreOutage, Reason: err.Error()})
 		} else {
-			a.coordinate(now)
+			a.coordinateInTurn(now)
 		}
 	})
 }

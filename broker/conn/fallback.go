@@ -18,6 +18,12 @@ type Fallback interface {
 
 // checkStorage checks that a message can be stored. fallback is true if the listener's Fallback must take it.
 func (in *reader) checkStorage(slot session.Slot, qos mqtt.QoS, m *mqtt.Message) (fallback bool, err error) {
+	if in.onWorker { // the checks find the receivers
+		if a := in.conn.account(); a != nil {
+			a.Processors.Lock()
+			defer a.Processors.Unlock()
+		}
+	}
 	f := in.conn.listener.Fallback
 	if f == nil || !f.Holds(m) {
 		err = in.conn.srv.Unstorable(qos, func() bool { return in.storesPacketID(slot) }, m, &in.batch)

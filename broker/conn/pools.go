@@ -16,6 +16,8 @@ func (s *Server) ChargeTo(l *ledger.Ledger) {
 	s.queues = l.Pool(ledger.Budget{Name: "queues.long", Resource: ledger.Memory, Limit: s.longQueueLimit, Separate: true})
 	s.connectionMemory = l.Pool(ledger.Budget{Name: "connection_memory", Resource: ledger.Memory, Limit: s.partOfMemory(2)})
 	s.handshakes = l.Pool(ledger.Budget{Name: "handshakes", Resource: ledger.Memory, Limit: s.partOfMemory(16)})
+	// Separate, because a tenant that has reached its share of memory must still be able to replace its connections.
+	s.registrations = l.Pool(ledger.Budget{Name: "registrations", Resource: ledger.Memory, Limit: s.partOfMemory(16), Separate: true})
 	s.reservations.ledger = l
 	s.reservations.pool = l.Pool(ledger.Budget{Name: "large_packets", Resource: ledger.Memory,
 		Limit: func() int64 { return s.Pressure.Packets().Receiving }})

@@ -90,6 +90,7 @@ type Server struct {
 	connections      *ledger.Pool // by mountpoint, except the default one
 	connectionMemory *ledger.Pool // likewise
 	handshakes       *ledger.Pool
+	registrations    *ledger.Pool // of tenants
 	queues           *ledger.Pool // the memory of long queues; a message counts for each queue that has it
 	loginInput       atomic.Int64 // bytes received from clients that are not logged in
 	conflicts        conflicts

@@ -120,7 +120,9 @@ func (in *reader) authorizeSubscribe(now time.Time, slot session.Slot, q *hook.S
 		feeds = in.conn.openFeeds(q)
 		reason = cmp.Or(reason, feeds.reason)
 	}
-	set, granted := in.addSubscriptions(asked, q.Topics, codes, byPlugin, feeds, epoch)
+	var set changeSet
+	var granted []hook.Topic
+	in.conn.inTurn(in.onWorker, func() { set, granted = in.addSubscriptions(asked, q.Topics, codes, byPlugin, feeds, epoch) })
 	feeds.closeUnused()
 	in.replies = append(in.replies, reply{slot: slot, kind: session.WantSubscribe, subs: codes, user: user,
 		reason: reason, jobs: set.jobs, feedings: set.feedings, made: set.made, stored: len(set.made) > 0})
@@ -211,7 +213,10 @@ func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.Reas
 		var noRoom error
 		if !t.Code.IsError() { // those before it in the packet count too
 			sent := topic.Join(t.Subscription.ShareName, t.Subscription.Filter)
-			if noRoom = cl.MaySubscribe(sent); noRoom != nil || in.conn.m.Full(sent) {
+			if noRoom = cl.MaySubscribe(sent); noRoom == nil {
+				noRoom = in.conn.mayUsePattern(t.Subscription.Filter)
+			}
+			if noRoom != nil || in.conn.m.Full(sent) {
 				t.Code = mqtt.QuotaExceeded
 			}
 		}
@@ -286,7 +291,7 @@ func (in *reader) addSubscription(cl *registry.Client, sub mqtt.Subscription, se
 }
 
 // recordDeniedFilter records why a topic is refused. byPlugin is nil if the broker itself refuses it. noRoom is
-// the error of registry.Client.MaySubscribe or Feed.Open. Called with the lock held.
+// the error of registry.Client.MaySubscribe, mayUsePattern or Feed.Open. Called with the lock held.
 func (in *reader) recordDeniedFilter(t hook.Topic, byPlugin *hook.Verdict, noRoom error) {
 	var why hook.Verdict
 	switch {

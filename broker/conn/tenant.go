@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
+	"github.com/lunemq/lunemq/broker/routing/subtrie"
 	"github.com/lunemq/lunemq/broker/session/registry"
 )
 
@@ -102,7 +103,11 @@ func (c *Conn) Group() sync.Locker {
 // inTurn calls work. If that is costly, it first waits until the tenant has a processor for it. Costly work must not block, nor
 // be part of Receive. Called without the lock.
 func (c *Conn) inTurn(costly bool, work func()) {
-	if a := c.account(); a != nil && costly {
+	if !costly {
+		work()
+		return
+	}
+	if a := c.account(); a != nil {
 		a.Processors.Lock()
 		defer a.Processors.Unlock()
 	}
@@ -192,6 +197,20 @@ func (s *Server) LimitFanout(m *mqtt.Message, b *router.Batch) {
 		m.QoS = mqtt.AtMostOnce
 		s.Log.Warn("a will or delayed message is published with QoS 0", "mountpoint", m.Mountpoint, "client_id", m.Publisher.ClientID, "err", errFanout)
 	}
+}
+
+// maxTenantPatterns bounds the search for the receivers of a tenant's message, on whichever goroutine it runs.
+const maxTenantPatterns = 128
+
+var errManyPatterns = fmt.Errorf("conn: the filters of the tenant that have + after level %d already use %d different combinations of levels for it: "+
+	"put + at the same levels as in another filter, or use #", subtrie.ShallowLevels, maxTenantPatterns)
+
+// mayUsePattern returns errManyPatterns if the client's tenant may not have a filter.
+func (c *Conn) mayUsePattern(filter string) error {
+	if c.account() != nil && !c.srv.Router.HasPatternRoom(c.info.Key.Mountpoint, filter, maxTenantPatterns) {
+		return errManyPatterns
+	}
+	return nil
 }
 
 // maxTenantProperties limits the properties of a tenant's message. Hooks, sinks and commands decode them, and then need hundreds

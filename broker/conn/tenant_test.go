@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,10 +16,13 @@ import (
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/backoff"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/session/registry"
+	"github.com/lunemq/lunemq/broker/store"
 )
 
 // costlyRules stands for rules that take time.
@@ -135,6 +139,111 @@ func TestTenant_ConnectionMemory(t *testing.T) {
 		b.Registry.DisconnectAll(time.Now(), mqtt.AdministrativeAction)
 		if <-time.After(time.Minute); b.Registry.Ledger.TenantMemory().Used() != 0 {
 			t.Errorf("still charged: %v", b.Registry.Ledger.TenantMemory().Charges())
+		}
+	})
+}
+
+func TestTenant_WildcardPatterns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := withTenant(t, brokertest.Options{})
+		c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true})
+		deep := func(i int64) string {
+			return strings.NewReplacer("0", "a/", "1", "+/").Replace(strconv.FormatInt(256+i, 2)) + "+"
+		}
+		expect := func(filter string, want mqtt.ReasonCode) {
+			t.Helper()
+			c.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: filter}}})
+			if got := brokertest.Next[*packet.Suback](c).Codes[0]; got != want {
+				t.Errorf("%s: got %v, want %v", filter, got, want)
+			}
+		}
+		for i := range int64(128) {
+			expect(deep(i), mqtt.Success)
+		}
+		expect(deep(128), mqtt.QuotaExceeded)
+		expect("$share/g/"+deep(128), mqtt.QuotaExceeded)
+		expect(strings.ReplaceAll(deep(1), "a", "b")+"/c/#", mqtt.Success)
+		expect("+/+/+/+/+/+/+/a/b/#", mqtt.Success)
+		c.Send(&packet.Unsubscribe{PacketID: 1, Filters: []string{deep(0), deep(1)}})
+		brokertest.Next[*packet.Unsuback](c)
+		expect(deep(128), mqtt.Success)
+		expect(deep(129), mqtt.QuotaExceeded)
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": nil})
+		expect(deep(129), mqtt.Success)
+	})
+}
+
+func TestTenant_AnyWillWaitsWithoutTime(t *testing.T) {
+	for _, running := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			b := withTenant(t, brokertest.Options{})
+			acme := b.Tenants.Of("acme")
+			sub, _ := b.Connect(packet.Connect{ClientID: "sub", CleanStart: true})
+			sub.Subscribe(0, "t")
+			c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true, Will: &packet.Will{Topic: "t"}})
+			for range 2 * cap(acme.Processors) {
+				go acme.IfTimeLeft(func() { <-time.After(time.Second) })
+			}
+			if synctest.Wait(); !running {
+				timetest.Sleep(2 * time.Second)
+			}
+			began := time.Now()
+			occupy(&acme.Wills, 2*time.Second)
+			c.Close()
+			if sub.Take(); time.Since(began) < 2*time.Second {
+				t.Errorf("running=%v: the will was published outside the tenant's turn", running)
+			}
+		})
+	}
+}
+
+func TestTenant_WillsCountAsCommits(t *testing.T) {
+	key, will := mqtt.SessionKey{Mountpoint: "acme", ClientID: "c"}, &mqtt.Will{Message: &mqtt.Message{Payload: make([]byte, 10_000)}}
+	var b store.Batch
+	registry.LostWills{key: will}.Rewrite(key, &b)
+	b.Add(store.Op{Kind: store.PutSession, Key: key, Session: &store.Session{Will: will}})
+	sizes := map[string]int{}
+	if b.Sizes(func(mountpoint string, bytes int) { sizes[mountpoint] += bytes }); sizes["acme"] < 20_000 {
+		t.Errorf("got %v", sizes)
+	}
+}
+
+func TestTenant_RegistrationsWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := withTenant(t, brokertest.Options{})
+		acme := b.Tenants.Of("acme")
+		pool := b.Ledger.Pool(ledger.Budget{Name: "registrations", Limit: func() int64 { return 1 << 20 }})
+		expectWait := func(want time.Duration, p packet.Connect) {
+			t.Helper()
+			began := time.Now()
+			if b.Connect(p); time.Since(began).Round(time.Second) != want {
+				t.Errorf("%s has waited for %v, want %v", p.ClientID, time.Since(began), want)
+			}
+		}
+		for range cap(acme.Registering) {
+			acme.Registering.Lock()
+			time.AfterFunc(time.Second, acme.Registering.Unlock)
+		}
+		expectWait(time.Second, packet.Connect{ClientID: "late"})
+
+		acme.Uncommitted.Add(4 << 20)
+		time.AfterFunc(time.Second, func() { acme.Uncommitted.Add(-4 << 20) })
+		expectWait(0, packet.Connect{ClientID: "small"})
+		expectWait(time.Second, packet.Connect{ClientID: "large", Will: &packet.Will{Topic: "t", Payload: make([]byte, 2000)}})
+
+		occupy(&acme.Results, 2*time.Second)
+		time.AfterFunc(time.Second, func() {
+			if len(acme.Registering) != 0 || pool.Used() == 0 {
+				t.Error("a slow registration must give up its place, and stay charged")
+			}
+		})
+		expectWait(2*time.Second, packet.Connect{ClientID: "slow", HasSessionExpiry: true, SessionExpiry: 60})
+		if synctest.Wait(); pool.Used() != 0 {
+			t.Errorf("%d bytes stay charged", pool.Used())
+		}
+		pool.Charge(ledger.Mountpoint("acme"), 950_000)
+		if _, ack := b.TryConnect(packet.Connect{ClientID: "excess"}); ack != nil {
+			t.Errorf("got %v", ack)
 		}
 	})
 }

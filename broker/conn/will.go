@@ -8,22 +8,24 @@ import (
 	"github.com/lunemq/lunemq/broker/routing/router"
 )
 
-// wideWill is the number of receivers from which a tenant's will may have to wait.
+// wideWill is the number of receivers from which a tenant's will waits for its commits, and behind its other wills.
 const wideWill = 100
 
-// unlessWillWaits calls publish for the will of a client, unless it has many receivers and its tenant is short of commits or time,
-// or an earlier one is waiting.
+// unlessWillWaits calls publish for the will of a client, unless its tenant is short of time, or short of commits for its many
+// receivers, or an earlier one is waiting.
 func (s *Server) unlessWillWaits(key mqtt.SessionKey, m *mqtt.Message, publish func()) {
-	switch a := s.Tenants.Of(m.Mountpoint); {
-	case s.WaitingWill(key) != nil:
-	case a == nil || s.Router.Candidates(m, new(router.Batch)) < wideWill:
-		publish()
-	case a.WaitingWills.Load() == 0 && !overcommitted(a, -maxUncommitted):
-		a.IfTimeLeft(publish)
+	if s.WaitingWill(key) != nil {
+		return
 	}
+	a := s.Tenants.Of(m.Mountpoint)
+	a.IfTimeLeft(func() {
+		if a == nil || a.WaitingWills.Load() == 0 && !overcommitted(a, -maxUncommitted) || s.Router.Candidates(m, new(router.Batch)) < wideWill {
+			publish()
+		}
+	})
 }
 
-// waitingWillBytes is about the memory of the goroutine of a will that waits.
+// waitingWillBytes is about the memory of a will that waits, without its message.
 const waitingWillBytes = 4 << 10
 
 // queueWill makes such a will the WaitingWill of its client. After start, it calls publish in the tenant's turn.
@@ -38,7 +40,9 @@ func (s *Server) queueWill(key mqtt.SessionKey, m *mqtt.Message, publish func(co
 		if a != nil { // it may have been deleted meanwhile
 			a.WaitingWills.Add(size)
 		}
-		s.tasks.Go(func() {
+		s.tasks.Add(1)
+		task := func() {
+			defer s.tasks.Done()
 			if earlier != nil {
 				<-earlier.(chan struct{})
 			}
@@ -46,7 +50,12 @@ func (s *Server) queueWill(key mqtt.SessionKey, m *mqtt.Message, publish func(co
 			if a != nil {
 				a.WaitingWills.Add(-size)
 			}
-		})
+		}
+		if a == nil || earlier != nil { // the earlier one may not be in the queue yet
+			go task()
+		} else {
+			a.Wills.Go(task)
+		}
 	}
 }
 

@@ -12,7 +12,7 @@
 //
 //	registry shard    the map of clients
 //	registry timers   the heap of session expiries and delayed wills
-//	retain.Store      the order of retained messages and subscriptions
+//	retain.Store      the order of retained messages and subscriptions of one mountpoint
 //	subtrie writer    one change of the routing table
 //	conn.Gate         the packets that wait for the end of the startup
 //

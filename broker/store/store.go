@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -263,7 +264,11 @@ func (b *Batch) Sizes(f func(mountpoint string, bytes int)) {
 			m = op.Entry.Message
 		}
 		if m != nil {
-			mountpoint = m.Mountpoint
+			if mountpoint = m.Mountpoint; mountpoint == InternalMountpoint && strings.HasPrefix(m.Topic, WillPrefix) {
+				mountpoint, _, _ = strings.Cut(m.Topic[len(WillPrefix):], "\x00")
+			}
+		} else if op.Session != nil && op.Session.Will != nil {
+			m = op.Session.Will.Message
 		}
 		if mountpoint != series {
 			f(series, n)

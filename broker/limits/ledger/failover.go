@@ -14,6 +14,9 @@ func (l *Ledger) SetAbsentNodes(n int) {
 	l.absent.Store(int64(n))
 }
 
+// NodesAreAbsent reports whether the number of SetAbsentNodes is above 0.
+func (l *Ledger) NodesAreAbsent() bool { return l.absent.Load() > 0 }
+
 // inherit lets the tenants that are above their own limit keep that of so many other nodes.
 func (p *Pool) inherit(nodes int64) {
 	p.mu.Lock()

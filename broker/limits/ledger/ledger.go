@@ -44,7 +44,7 @@ type Budget struct {
 	TenantLimit func(mountpoint string) int64
 	// Migrates is set if the charges of a node that has failed can move to this one, see Ledger.SetAbsentNodes.
 	Migrates bool
-	// Separate is set for memory that is not added to Ledger.TenantMemory, because it gets there in another way.
+	// Separate is set for memory that is not added to Ledger.TenantMemory, for example because it gets there in another way.
 	Separate bool
 }
 

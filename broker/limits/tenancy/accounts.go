@@ -68,7 +68,8 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 		}
 		if all[mountpoint] == nil {
 			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0)), Publishing: make(Semaphore, 1), Loading: make(Semaphore, 2),
-				Redistributing: make(Semaphore, 1), Ending: make(Semaphore, 1), Reviewing: make(Semaphore, 1), Reauthorizing: make(Semaphore, 8)}
+				Redistributing: make(Semaphore, 1), Ending: make(Semaphore, 1), Reviewing: make(Semaphore, 1), Reauthorizing: make(Semaphore, 8),
+				Registering: make(Semaphore, 64)}
 		}
 		if old := all[mountpoint].limits.Swap(l); old != nil && old.MessageRate != l.MessageRate {
 			all[mountpoint].paidUntil.Store(0)
@@ -89,6 +90,10 @@ type Account struct {
 	Publishing Semaphore
 	// WaitingWills is the memory of the wills that wait for Publishing, in bytes.
 	WaitingWills atomic.Int64
+	// Wills publishes those.
+	Wills Queue
+	// Registering is held while an authenticated client gets its session.
+	Registering Semaphore
 	// Loading is held while a page of a queue is read from the store, which permits few such reads at a time.
 	Loading Semaphore
 	// Redistributing is held while many messages of share groups are given to other members.
@@ -108,6 +113,7 @@ type Account struct {
 	paidUntil atomic.Int64
 	// busyUntil is the same for the time of IfTimeLeft.
 	busyUntil atomic.Int64
+	timed     atomic.Int64 // running calls of IfTimeLeft
 	later     Queue
 }
 
@@ -163,6 +169,7 @@ const timeShare = 10
 
 // IfTimeLeft calls work unless the tenant's earlier calls have taken more than a tenth of the time. It is for work on a
 // goroutine that other clients need, which the caller can also do later on another one. A nil account always has time.
+// A call is charged when it ends, so only two for each processor run at once.
 func (a *Account) IfTimeLeft(work func()) {
 	if a == nil {
 		work()
@@ -170,7 +177,8 @@ func (a *Account) IfTimeLeft(work func()) {
 	}
 	began := time.Now()
 	now, until := beat.Stamp(began), a.busyUntil.Load()
-	if until-now > int64(burst) {
+	defer a.timed.Add(-1)
+	if a.timed.Add(1) > int64(2*cap(a.Processors)) || until-now > int64(burst) {
 		return
 	}
 	a.busyUntil.CompareAndSwap(until, max(until, now))

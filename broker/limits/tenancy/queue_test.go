@@ -28,7 +28,7 @@ func TestLater(t *testing.T) {
 
 func TestIfTimeLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, used := new(Account), time.Duration(0)
+		a, used := &Account{Processors: make(Semaphore, 1)}, time.Duration(0)
 		for end := time.Now().Add(9 * time.Second); time.Now().Before(end); time.Sleep(time.Millisecond) {
 			a.IfTimeLeft(func() {
 				time.Sleep(time.Millisecond)

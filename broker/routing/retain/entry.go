@@ -43,7 +43,7 @@ type properties struct {
 	foreign    bool   // the publisher's mountpoint is not the message's
 }
 
-// origins caches the last origins by client identifier. Guarded by the store's lock.
+// origins caches the last origins by client identifier. Guarded by the lock of its space.
 type origins struct {
 	seed maphash.Seed
 	last [64]*origin

@@ -24,12 +24,8 @@ func (s *Store) NextBranch(now time.Time, mountpoint, prefix string, behind *str
 	if behind != nil && compare(below(*behind), from) > 0 {
 		from = below(*behind)
 	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	sp := s.spaces[mountpoint]
-	if sp == nil {
-		return b, false
-	}
+	sp := s.rlock(mountpoint)
+	defer sp.mu.RUnlock()
 	spent := 0
 	sp.ascend(from, func(e *entry) bool {
 		name := e.topic()

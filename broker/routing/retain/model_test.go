@@ -146,7 +146,7 @@ func (p *pair) empty() {
 		p.remove(k)
 	}
 	s := p.store
-	if s.Len() != 0 || s.Bytes() != 0 || len(s.spaces) != 0 || len(s.order) != 0 || s.expiring != 0 {
+	if s.Len() != 0 || s.Bytes() != 0 || s.unnamed.sorted != nil || len(s.order) != 0 || s.unnamed.expiring != 0 {
 		p.t.Fatalf("empty store holds %+v", s)
 	}
 }

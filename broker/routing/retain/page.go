@@ -38,8 +38,11 @@ func (c Cursor) sees(e *entry) bool { return c.maxRound == 0 || e.origin.round()
 // Limits for the work while the lock is held, in visited messages.
 const (
 	pageBudget = 4096
-	seekCost   = 16   // of finding a position in the tree
-	longTopic  = 1024 // bytes of a topic name that count as another message
+	// contendedBudget applies while space.writers wait. In a cluster they hold locks that all mountpoints need.
+	contendedBudget = 128
+	longFilter      = 32   // bytes of a filter that count as another message in each step
+	seekCost        = 16   // of finding a position in the tree
+	longTopic       = 1024 // bytes of a topic name that count as another message
 )
 
 func cost(name string) int { return 1 + len(name)/longTopic }
@@ -56,10 +59,10 @@ func cost(name string) int { return 1 + len(name)/longTopic }
 // Spec: MQTT 5.0 §3.3.1.3 [MQTT-3.3.1-9], §4.7.
 func (s *Store) Page(now time.Time, mountpoint, filter string, cursor Cursor, limit int,
 	dst []*mqtt.Message) (out []*mqtt.Message, next Cursor, more bool) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
+	sp := s.rlock(mountpoint)
+	defer sp.mu.RUnlock()
 	if !topic.HasWildcard(filter) {
-		if e := s.getLocked(mountpoint, filter); e != nil && !cursor.moved && cursor.sees(e) && !e.expired(now) {
+		if e := sp.byTopic[filter]; e != nil && !cursor.moved && cursor.sees(e) && !e.expired(now) {
 			dst = append(dst, Snapshot{*e, mountpoint}.Message())
 		}
 		return dst, cursor.Behind(mountpoint, filter), false
@@ -67,10 +70,6 @@ func (s *Store) Page(now time.Time, mountpoint, filter string, cursor Cursor, li
 	from := literal(filter)
 	if cursor.moved {
 		from = after(cursor.topic)
-	}
-	sp := s.spaces[mountpoint]
-	if sp == nil {
-		return dst, cursor, false
 	}
 	return sp.pageLocked(now, filter, from, cursor, limit, dst)
 }
@@ -95,8 +94,8 @@ func (sp *space) pageLocked(now time.Time, filter, from string, cursor Cursor, l
 				dst = append(dst, m)
 			}
 			cursor = cursor.Behind(sp.mountpoint, e.topic())
-			spent += cost(e.topic())
-			if more = spent > pageBudget; more {
+			spent += cost(e.topic()) + len(filter)/longFilter
+			if more = spent > pageBudget || spent > contendedBudget && sp.writers.Load() > 0; more {
 				return false
 			}
 			if does == jump {
@@ -115,12 +114,7 @@ func (sp *space) pageLocked(now time.Time, filter, from string, cursor Cursor, l
 // Spec: MQTT 5.0 §3.3.2.3.3.
 func (s *Store) Expired(now time.Time, cursor Cursor, limit int, dst []*mqtt.Message) (out []*mqtt.Message,
 	next Cursor, more bool) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if s.expiring == 0 {
-		return dst, cursor, false
-	}
-	return s.scan(cursor, limit, dst, func(e *entry) bool { return e.expired(now) })
+	return s.scan(cursor, limit, dst, func(sp *space) bool { return sp.expiring > 0 }, func(e *entry) bool { return e.expired(now) })
 }
 
 // Each calls f for each message, including expired ones, by mountpoint and topic levels, until f
@@ -132,9 +126,7 @@ func (s *Store) Each(f func(*mqtt.Message) bool) { s.From(Cursor{}, f) }
 func (s *Store) From(cursor Cursor, f func(*mqtt.Message) bool) {
 	var page []*mqtt.Message
 	for more := true; more; {
-		s.mu.RLock()
-		page, cursor, more = s.scan(cursor, eachPage, page[:0], func(*entry) bool { return true })
-		s.mu.RUnlock()
+		page, cursor, more = s.scan(cursor, eachPage, page[:0], func(*space) bool { return true }, func(*entry) bool { return true })
 		for _, m := range page {
 			if !f(m) {
 				return
@@ -145,13 +137,16 @@ func (s *Store) From(cursor Cursor, f func(*mqtt.Message) bool) {
 
 const eachPage = 256
 
-// scan appends up to limit selected messages of all mountpoints. Called with the lock held.
-func (s *Store) scan(cursor Cursor, limit int, dst []*mqtt.Message, want func(*entry) bool) (out []*mqtt.Message,
+// scan appends up to limit messages that want selects, of the mountpoints that in selects.
+func (s *Store) scan(cursor Cursor, limit int, dst []*mqtt.Message, in func(*space) bool, want func(*entry) bool) (out []*mqtt.Message,
 	next Cursor, more bool) {
 	full, made, spent := len(dst)+max(limit, 1), messageAllocator{}, 0
-	i, _ := s.find(cursor.mountpoint)
-	for ; i < len(s.order) && !more; i++ {
-		sp, from := s.order[i], ""
+	for sp := s.spaceFrom(cursor.mountpoint); sp != nil && !more; sp = s.spaceFrom(sp.mountpoint + "\x00") {
+		if sp.mu.RLock(); !in(sp) {
+			sp.mu.RUnlock()
+			continue
+		}
+		from := ""
 		if cursor.moved && cursor.mountpoint == sp.mountpoint {
 			from = after(cursor.topic)
 		}
@@ -169,6 +164,7 @@ func (s *Store) scan(cursor Cursor, limit int, dst []*mqtt.Message, want func(*e
 			spent += cost(e.topic())
 			return true
 		})
+		sp.mu.RUnlock()
 	}
 	return dst, cursor, more
 }

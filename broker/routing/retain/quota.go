@@ -17,14 +17,14 @@ func (s *Store) RefusesTopic(m *mqtt.Message) error {
 	if s.mayAddTopic == nil || m.Mountpoint == "" {
 		return nil
 	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.refusesTopicLocked(m)
+	sp := s.rlock(m.Mountpoint)
+	defer sp.mu.RUnlock()
+	return s.refusesTopicLocked(sp, m)
 }
 
-func (s *Store) refusesTopicLocked(m *mqtt.Message) error {
+func (s *Store) refusesTopicLocked(sp *space, m *mqtt.Message) error {
 	if s.mayAddTopic != nil {
-		if err := s.mayAddTopic(m.Mountpoint); err != nil && s.getLocked(m.Mountpoint, m.Topic) == nil {
+		if err := s.mayAddTopic(m.Mountpoint); err != nil && sp.byTopic[m.Topic] == nil {
 			return err
 		}
 	}
@@ -46,17 +46,14 @@ func (s *Store) ChargeTo(l *ledger.Ledger, free func() int64, tenantLimit func(m
 
 // Usage returns the number and the bytes of the messages of a mountpoint other than the default one.
 func (s *Store) Usage(mountpoint string) (messages int, bytes int64) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if sp := s.spaces[mountpoint]; sp != nil {
-		return len(sp.byTopic), s.pool.UsedIn(mountpoint)
-	}
-	return 0, 0
+	sp := s.rlock(mountpoint)
+	defer sp.mu.RUnlock()
+	return len(sp.byTopic), s.pool.UsedIn(mountpoint)
 }
 
 // growthLocked returns the bytes that m needs beyond the message that it replaces.
-func (s *Store) growthLocked(m *mqtt.Message) int64 {
-	if e := s.getLocked(m.Mountpoint, m.Topic); e != nil {
+func (s *Store) growthLocked(sp *space, m *mqtt.Message) int64 {
+	if e := sp.byTopic[m.Topic]; e != nil {
 		return sizeOf(m) - max(e.bytes(), overhead+int64(len(m.Topic))+smallPayload)
 	}
 	return sizeOf(m) + headroom(m.Mountpoint, len(m.Payload))
@@ -78,26 +75,26 @@ func headroom(mountpoint string, payload int) int64 {
 // Refuses returns an error of package ledger or of RefusesTopic if Publish would not store m. Near the limit it refuses messages of the
 // tenants and users with the most retained data. A message that replaces one of similar size is always accepted.
 func (s *Store) Refuses(m *mqtt.Message) error {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.refusesLocked(m)
+	sp := s.rlock(m.Mountpoint)
+	defer sp.mu.RUnlock()
+	return s.refusesLocked(sp, m)
 }
 
 // refusesLocked is Refuses for callers that hold the lock.
-func (s *Store) refusesLocked(m *mqtt.Message) error {
-	if err := s.refusesTopicLocked(m); err != nil {
+func (s *Store) refusesLocked(sp *space, m *mqtt.Message) error {
+	if err := s.refusesTopicLocked(sp, m); err != nil {
 		return err
 	}
 	payer := ledger.Payer(m.Mountpoint, m.Owner)
 	if s.ledger.DiskIsShort() && !payer.IsZero() {
-		if err := s.ledger.CheckDisk(m.Mountpoint, payer, s.growthLocked(m)); err != nil {
+		if err := s.ledger.CheckDisk(m.Mountpoint, payer, s.growthLocked(sp, m)); err != nil {
 			return err
 		}
 	}
 	if s.pool.Check(payer, sizeOf(m)+smallPayload) == nil { // saves the lookup of the topic
 		return nil
 	}
-	return s.pool.Check(payer, s.growthLocked(m))
+	return s.pool.Check(payer, s.growthLocked(sp, m))
 }
 
 // sizeOf returns the bytes that m needs when stored.

@@ -16,66 +16,108 @@ import (
 )
 
 // Store holds the retained messages of all mountpoints, one per topic name. Safe for concurrent
-// use. Its lock is held for a limited number of steps, and not while the caller's functions run,
+// use. Each mountpoint has its own lock. That is held for a limited number of steps, and not while the caller's functions run,
 // except those of Publish and Join.
 //
 // Spec: MQTT 5.0 §3.3.1.3.
 type Store struct {
 	mayAddTopic func(mountpoint string) error // see LimitTopics; may be nil
+	limit       func() int64                  // see Limit
+	pool        *ledger.Pool                  // the bytes of all messages
+	ledger      *ledger.Ledger
 
-	mu       sync.RWMutex
-	spaces   map[string]*space // by mountpoint, without empty ones
-	order    []*space          // sorted by mountpoint
-	count    int
-	pool     *ledger.Pool // the bytes of all messages
-	ledger   *ledger.Ledger
-	expiring int // messages with an expiry time
-	origins  origins
+	unnamed space    // of the default mountpoint
+	named   sync.Map // of *space, by mountpoint; empty ones stay, because cursors refer to their rounds
+
+	count      atomic.Int64
+	generation atomic.Uint64
+
+	mu    sync.Mutex // a leaf; guards the fields below
+	order []*space   // those with messages, sorted by mountpoint
 	// reverted has messages that were reverted after another one had replaced them,
 	// and the messages before them.
 	reverted map[messageID]predecessor
-	limit    func() int64 // see Limit
-
-	// round increases with the first change after a Join. So messages stored after a Join
-	// are of a later round.
-	round  uint64
-	joined atomic.Bool // Join was called in this round; set with the lock held for reading
-
-	generation atomic.Uint64
 }
 
 // space holds the messages of one mountpoint.
 type space struct {
 	mountpoint string
-	byTopic    map[string]*entry
-	most       int                   // largest length of byTopic since it was made
-	sorted     *btree.BTreeG[*entry] // by compare
+	joins      sync.RWMutex // see HoldJoins; taken before mu
+	writers    atomic.Int32 // that wait for mu; 0 in the default mountpoint
+
+	mu       sync.RWMutex
+	byTopic  map[string]*entry     // nil without messages, like the next two
+	sorted   *btree.BTreeG[*entry] // by compare
+	origins  *origins
+	most     int // largest length of byTopic since it was made
+	expiring int // messages with an expiry time
+
+	// round increases with the first change after a Join. So messages stored after a Join
+	// are of a later round.
+	round  uint64
+	joined atomic.Bool // Join was called in this round; set with the lock held for reading
 }
 
 // treeDegree is half of the most entries of a node.
 const treeDegree = 32
 
-func newSpace(mountpoint string) *space {
-	return &space{mountpoint: mountpoint, byTopic: map[string]*entry{},
-		sorted: btree.NewG(treeDegree, func(a, b *entry) bool { return compare(a.topic(), b.topic()) < 0 })}
+// space returns the space of a mountpoint, which it creates if necessary.
+func (s *Store) space(mountpoint string) *space {
+	if mountpoint == "" {
+		return &s.unnamed
+	}
+	sp, found := s.named.Load(mountpoint)
+	if !found {
+		name := strings.Clone(mountpoint)
+		sp, _ = s.named.LoadOrStore(name, &space{mountpoint: name, round: 1})
+	}
+	return sp.(*space)
+}
+
+// noSpace stands for the mountpoints that have never been used, so that readers create nothing.
+var noSpace space
+
+// rlock returns the space of a mountpoint, locked for reading.
+func (s *Store) rlock(mountpoint string) *space {
+	sp := &noSpace
+	if mountpoint == "" {
+		sp = &s.unnamed
+	} else if x, found := s.named.Load(mountpoint); found {
+		sp = x.(*space)
+	}
+	sp.mu.RLock()
+	return sp
+}
+
+// lock returns the space of a mountpoint, locked for writing.
+func (s *Store) lock(mountpoint string) *space {
+	sp := s.space(mountpoint)
+	if mountpoint != "" {
+		sp.writers.Add(1)
+		defer sp.writers.Add(-1)
+	}
+	sp.mu.Lock()
+	return sp
 }
 
 // ascend calls f for each entry from a position on until f returns false.
 func (sp *space) ascend(from string, f func(*entry) bool) {
-	sp.sorted.AscendGreaterOrEqual(&entry{name: unsafe.StringData(from), nameLen: uint32(len(from))}, f)
+	if sp.sorted != nil {
+		sp.sorted.AscendGreaterOrEqual(&entry{name: unsafe.StringData(from), nameLen: uint32(len(from))}, f)
+	}
 }
 
 // New returns an empty store.
 func New() *Store {
-	s := &Store{spaces: map[string]*space{}, origins: origins{seed: maphash.MakeSeed()}, round: 1}
+	s := &Store{unnamed: space{round: 1}}
 	s.ChargeTo(new(ledger.Ledger), nil, nil)
 	return s
 }
 
-func (s *Store) changed() {
-	if s.joined.Load() {
-		s.joined.Store(false)
-		s.round++
+func (s *Store) changed(sp *space) {
+	if sp.joined.Load() {
+		sp.joined.Store(false)
+		sp.round++
 	}
 	s.generation.Add(1)
 }
@@ -85,17 +127,18 @@ func (s *Store) changed() {
 //
 // Spec: MQTT 5.0 §3.3.1.3 [MQTT-3.3.1-5].
 func (s *Store) Put(m *mqtt.Message) (old Snapshot) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.putLocked(m, nil)
+	sp := s.lock(m.Mountpoint)
+	defer sp.mu.Unlock()
+	return s.putLocked(sp, m, nil)
 }
 
 // PutRemote is Put for a message that was published at another node. All cursors select it, because
 // a new subscription may or may not receive it from there.
 func (s *Store) PutRemote(m *mqtt.Message) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.putLocked(m, s.origins.of(m, 0))
+	sp := s.lock(m.Mountpoint)
+	defer sp.mu.Unlock()
+	s.open(sp)
+	s.putLocked(sp, m, sp.origins.of(m, 0))
 }
 
 // Publish stores m, or deletes the message of its topic if m is empty or there is no room. It calls match,
@@ -105,13 +148,13 @@ func (s *Store) PutRemote(m *mqtt.Message) {
 //
 // Spec: MQTT 5.0 §3.3.1.3 [MQTT-3.3.1-5], [MQTT-3.3.1-6].
 func (s *Store) Publish(m *mqtt.Message, match func(), promised bool) (old Snapshot, kept bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	sp := s.lock(m.Mountpoint)
+	defer sp.mu.Unlock()
 	match()
-	if len(m.Payload) == 0 || !promised && s.refusesLocked(m) != nil {
-		return s.deleteLocked(m.Mountpoint, m.Topic, nil), false
+	if len(m.Payload) == 0 || !promised && s.refusesLocked(sp, m) != nil {
+		return s.deleteLocked(sp, m.Topic, nil), false
 	}
-	return s.putLocked(m, nil), true
+	return s.putLocked(sp, m, nil), true
 }
 
 // Join calls subscribe, which adds a subscription, at one point in the order of changes. The cursor
@@ -120,30 +163,46 @@ func (s *Store) Publish(m *mqtt.Message, match func(), promised bool) (old Snaps
 //
 // Spec: MQTT 5.0 §3.3.1.3 [MQTT-3.3.1-9], §4.3.3.
 func (s *Store) Join(mountpoint string, subscribe func()) (from Cursor, has bool) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
+	sp := s.space(mountpoint)
+	sp.joins.RLock()
+	defer sp.joins.RUnlock()
+	sp.mu.RLock()
+	defer sp.mu.RUnlock()
 	subscribe()
-	if s.spaces[mountpoint] == nil {
+	if sp.byTopic == nil {
 		return Cursor{}, false
 	}
-	if !s.joined.Load() {
-		s.joined.Store(true)
+	if !sp.joined.Load() {
+		sp.joined.Store(true)
 	}
-	return Cursor{maxRound: s.round}, true
+	return Cursor{maxRound: sp.round}, true
+}
+
+// HoldJoins makes calls of Join in a mountpoint wait until the result is unlocked. The caller can then find the subscribers
+// for Publish in advance, without the locks that Publish is called with.
+func (s *Store) HoldJoins(mountpoint string) sync.Locker {
+	joins := &s.space(mountpoint).joins
+	joins.Lock()
+	return joins
+}
+
+// open prepares a space for a message. Called with its lock held.
+func (s *Store) open(sp *space) {
+	if sp.byTopic != nil {
+		return
+	}
+	sp.byTopic, sp.origins = map[string]*entry{}, &origins{seed: maphash.MakeSeed()}
+	sp.sorted = btree.NewG(treeDegree, func(a, b *entry) bool { return compare(a.topic(), b.topic()) < 0 })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.order = slices.Insert(s.order, s.find(sp.mountpoint), sp)
 }
 
 // putLocked is Put for callers that hold the lock. before is the origin of a message that is restored, otherwise nil.
-func (s *Store) putLocked(m *mqtt.Message, before *origin) (old Snapshot) {
-	s.changed()
-	if before == nil {
-		before = s.origins.of(m, s.round)
-	}
-	sp := s.spaces[m.Mountpoint]
-	if sp == nil {
-		sp = newSpace(m.Mountpoint)
-		s.spaces[m.Mountpoint] = sp
-		i, _ := s.find(m.Mountpoint)
-		s.order = slices.Insert(s.order, i, sp)
+func (s *Store) putLocked(sp *space, m *mqtt.Message, before *origin) (old Snapshot) {
+	s.changed(sp)
+	if s.open(sp); before == nil {
+		before = sp.origins.of(m, sp.round)
 	}
 	e := sp.byTopic[m.Topic]
 	if e == nil {
@@ -152,6 +211,7 @@ func (s *Store) putLocked(m *mqtt.Message, before *origin) (old Snapshot) {
 		sp.byTopic[m.Topic] = e
 		sp.most = max(sp.most, len(sp.byTopic))
 		sp.sorted.ReplaceOrInsert(e)
+		s.count.Add(1)
 	} else {
 		old = Snapshot{*e, sp.mountpoint}
 		s.add(sp, e, -1)
@@ -164,48 +224,54 @@ func (s *Store) putLocked(m *mqtt.Message, before *origin) (old Snapshot) {
 
 // add counts an entry (by = 1) or removes it from the counts (by = -1).
 func (s *Store) add(sp *space, e *entry, by int) {
-	s.count += by
 	s.pool.Charge(ledger.Payer(sp.mountpoint, e.origin.owner), (e.bytes()+headroom(sp.mountpoint, int(e.dataLen)))*int64(by))
 	if e.expires() {
-		s.expiring += by
+		sp.expiring += by
 	}
 }
 
-// find returns the position of a mountpoint in order, and whether it is present.
-func (s *Store) find(mountpoint string) (int, bool) {
-	return slices.BinarySearchFunc(s.order, mountpoint, func(sp *space, m string) int {
+// find returns the position in order that a mountpoint has or would have. Called with s.mu held.
+func (s *Store) find(mountpoint string) int {
+	i, _ := slices.BinarySearchFunc(s.order, mountpoint, func(sp *space, m string) int {
 		return strings.Compare(sp.mountpoint, m)
 	})
+	return i
+}
+
+// spaceFrom returns the first space with messages whose mountpoint is not less than the given one, or nil.
+func (s *Store) spaceFrom(mountpoint string) *space {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if i := s.find(mountpoint); i < len(s.order) {
+		return s.order[i]
+	}
+	return nil
 }
 
 // Delete deletes and returns the retained message of a topic.
 //
 // Spec: MQTT 5.0 §3.3.1.3 [MQTT-3.3.1-6].
 func (s *Store) Delete(mountpoint, topic string) (old Snapshot) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.deleteLocked(mountpoint, topic, nil)
+	sp := s.lock(mountpoint)
+	defer sp.mu.Unlock()
+	return s.deleteLocked(sp, topic, nil)
 }
 
 // DeleteIf deletes m if it is still the retained message of its topic.
 func (s *Store) DeleteIf(m *mqtt.Message) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.deleteLocked(m.Mountpoint, m.Topic, m).Exists()
+	sp := s.lock(m.Mountpoint)
+	defer sp.mu.Unlock()
+	return s.deleteLocked(sp, m.Topic, m).Exists()
 }
 
 // deleteLocked deletes the message of a topic, for callers that hold the lock. If only is not nil, it must be
 // that message.
-func (s *Store) deleteLocked(mountpoint, topic string, only *mqtt.Message) (old Snapshot) {
-	sp := s.spaces[mountpoint]
-	if sp == nil {
-		return old
-	}
+func (s *Store) deleteLocked(sp *space, topic string, only *mqtt.Message) (old Snapshot) {
 	e := sp.byTopic[topic]
 	if e == nil || only != nil && !e.is(only) {
 		return old
 	}
-	s.changed()
+	s.changed(sp)
 	s.add(sp, e, -1)
 	delete(sp.byTopic, topic)
 	if n := len(sp.byTopic); 8*n < sp.most { // Go's maps never shrink
@@ -214,12 +280,14 @@ func (s *Store) deleteLocked(mountpoint, topic string, only *mqtt.Message) (old 
 		sp.byTopic, sp.most = smaller, n
 	}
 	sp.sorted.Delete(e)
-	if len(sp.byTopic) == 0 {
-		delete(s.spaces, mountpoint)
-		i, _ := s.find(mountpoint)
+	if s.count.Add(-1); len(sp.byTopic) == 0 {
+		sp.byTopic, sp.sorted, sp.origins = nil, nil, nil
+		s.mu.Lock()
+		i := s.find(sp.mountpoint)
 		s.order = slices.Delete(s.order, i, i+1)
+		s.mu.Unlock()
 	}
-	return Snapshot{*e, mountpoint}
+	return Snapshot{*e, sp.mountpoint}
 }
 
 // Generation returns a number that increases with each change, before the change is visible. While
@@ -259,8 +327,9 @@ func (s *Store) AgeReverted() {
 // later message of the topic stays. If that one is reverted too, the topic has the message before m
 // again.
 func (s *Store) Revert(m *mqtt.Message, old Snapshot) {
+	sp := s.lock(m.Mountpoint)
+	defer sp.mu.Unlock()
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	for old.Exists() {
 		k := messageID{m.Mountpoint, m.Topic, address(old.e.payload())}
 		before, refused := s.reverted[k]
@@ -270,26 +339,29 @@ func (s *Store) Revert(m *mqtt.Message, old Snapshot) {
 		delete(s.reverted, k) // no other message has replaced it
 		old = before.Snapshot
 	}
-	e := s.getLocked(m.Mountpoint, m.Topic)
+	s.mu.Unlock()
+	e := sp.byTopic[m.Topic]
 	switch {
 	case len(m.Payload) > 0 && (e == nil || !e.is(m)):
+		s.mu.Lock()
+		defer s.mu.Unlock()
 		if s.reverted == nil || len(s.reverted) >= maxReverted {
 			s.reverted = map[messageID]predecessor{}
 		}
 		s.reverted[messageID{m.Mountpoint, m.Topic, address(m.Payload)}] = predecessor{Snapshot: old}
 	case len(m.Payload) == 0 && e != nil: // a later message stays
 	case old.Exists():
-		s.putLocked(old.Message(), old.e.origin)
+		s.putLocked(sp, old.Message(), old.e.origin)
 	default:
-		s.deleteLocked(m.Mountpoint, m.Topic, nil)
+		s.deleteLocked(sp, m.Topic, nil)
 	}
 }
 
 // Get returns the retained message of a topic, or nil. It may have expired.
 func (s *Store) Get(mountpoint, topic string) *mqtt.Message {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if e := s.getLocked(mountpoint, topic); e != nil {
+	sp := s.rlock(mountpoint)
+	defer sp.mu.RUnlock()
+	if e := sp.byTopic[topic]; e != nil {
 		return Snapshot{*e, mountpoint}.Message()
 	}
 	return nil
@@ -298,9 +370,9 @@ func (s *Store) Get(mountpoint, topic string) *mqtt.Message {
 // Current returns m if it is still the retained message of its topic. Otherwise it returns the
 // message that PutRemote has stored instead, or nil.
 func (s *Store) Current(m *mqtt.Message) *mqtt.Message {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	e := s.getLocked(m.Mountpoint, m.Topic)
+	sp := s.rlock(m.Mountpoint)
+	defer sp.mu.RUnlock()
+	e := sp.byTopic[m.Topic]
 	switch {
 	case e == nil:
 		return nil
@@ -312,17 +384,10 @@ func (s *Store) Current(m *mqtt.Message) *mqtt.Message {
 	return Snapshot{*e, m.Mountpoint}.Message()
 }
 
-func (s *Store) getLocked(mountpoint, topic string) *entry {
-	if sp := s.spaces[mountpoint]; sp != nil {
-		return sp.byTopic[topic]
-	}
-	return nil
-}
-
 // Mountpoints returns all mountpoints with messages, sorted.
 func (s *Store) Mountpoints() []string {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	list := make([]string, len(s.order))
 	for i, sp := range s.order {
 		list[i] = sp.mountpoint
@@ -331,11 +396,7 @@ func (s *Store) Mountpoints() []string {
 }
 
 // Len returns the number of messages, expired ones included.
-func (s *Store) Len() int {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.count
-}
+func (s *Store) Len() int { return int(s.count.Load()) }
 
 // Bytes returns an estimate of the memory in use, in bytes.
 func (s *Store) Bytes() int64 { return s.pool.Used() }

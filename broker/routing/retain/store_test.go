@@ -402,3 +402,32 @@ func heap() int64 {
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
 }
+
+func TestStore_MountpointsShareNoLock(t *testing.T) {
+	s, acme, beta := New(), message("t"), message("t")
+	acme.Mountpoint, beta.Mountpoint = "acme", "beta"
+	s.Publish(acme, func() {
+		s.Put(beta)
+		from, _ := s.Join("beta", func() {})
+		if page, _, _ := s.Page(time.Time{}, "beta", "#", from, 1, nil); len(page) != 1 || s.Len() != 1 {
+			t.Errorf("got %v of %d", page, s.Len())
+		}
+	}, true)
+}
+
+func TestPage_YieldsToWriters(t *testing.T) {
+	s := New()
+	for i := range 1000 {
+		s.Put(&mqtt.Message{Mountpoint: "acme", Topic: fmt.Sprint(i), Payload: []byte("x")})
+	}
+	yields := func(filter string) bool {
+		_, _, more := s.Page(time.Time{}, "acme", filter, Cursor{}, 1, nil)
+		return more
+	}
+	if yields("+/x") || !yields(strings.Repeat("+/", 127)+"x") {
+		t.Error("the work of a page does not depend on its filter")
+	}
+	if s.space("acme").writers.Add(1); !yields("+/x") {
+		t.Error("a writer waits for a whole page")
+	}
+}

@@ -131,7 +131,25 @@ const onlyStalled = 1 << 30
 
 // Online returns Route.Online for a share group: the number of members that are connected to this node and take
 // messages, or a special value if all connected ones have stopped taking them.
-func (r *Router) Online(mountpoint string, of mqtt.Share) (n uint32) {
+func (r *Router) Online(mountpoint string, of mqtt.Share) uint32 {
+	return r.online(mountpoint, of, Subscriber.Readiness)
+}
+
+// EstimateOnline is Online for a caller that must not wait for the lock of a client. A member that is locked counts as busy.
+func (r *Router) EstimateOnline(mountpoint string, of mqtt.Share) uint32 {
+	return r.online(mountpoint, of, func(s Subscriber) mqtt.Readiness {
+		client, is := s.(interface{ TryReadiness() (mqtt.Readiness, bool) })
+		if !is {
+			return s.Readiness()
+		}
+		if ready, ok := client.TryReadiness(); ok {
+			return ready
+		}
+		return mqtt.Busy
+	})
+}
+
+func (r *Router) online(mountpoint string, of mqtt.Share, readiness func(Subscriber) mqtt.Readiness) (n uint32) {
 	g, ok := r.subs.Group(mountpoint, of)
 	if !ok {
 		return 0
@@ -139,7 +157,7 @@ func (r *Router) Online(mountpoint string, of mqtt.Share) (n uint32) {
 	connected := false
 	for i := range g.Members.Len() {
 		if x := g.Members.At(i); x.Options.Flags&subtrie.Remote == 0 {
-			ready := x.Subscriber.Readiness()
+			ready := readiness(x.Subscriber)
 			if connected = connected || ready > mqtt.Offline; ready > mqtt.Stalled {
 				n++
 			}

@@ -40,8 +40,11 @@ func (r *Router) retainReplicated(m *mqtt.Message, b *Batch, acked bool) {
 	if acked {
 		stored, b.replicated = b.Store.AddDependency(), true
 	}
+	joins := r.retained.HoldJoins(m.Mountpoint)
+	r.match(m, b) // not within Write, for which all mountpoints wait
 	r.cluster.retained.Write(func() *mqtt.Message {
-		written, _ := r.replaceRetained(m, b, acked)
+		defer joins.Unlock()
+		written, _ := r.replaceRetained(m, func() {}, acked)
 		return written
 	}, b.WillClock, stored)
 }

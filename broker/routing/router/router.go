@@ -72,6 +72,11 @@ func (r *Router) SubscribeRetained(mountpoint string, sub mqtt.Subscription, s S
 	return r.retained.Join(mountpoint, func() { r.Subscribe(mountpoint, sub, s, persistent) })
 }
 
+// HasPatternRoom is subtrie.Trie.HasPatternRoom for the subscriptions of this node and the routes to others.
+func (r *Router) HasPatternRoom(mountpoint, filter string, limit int) bool {
+	return r.subs.HasPatternRoom(mountpoint, filter, limit)
+}
+
 // Prefetch makes the following calls of Subscribe for these filters faster, see subtrie.Trie.
 func (r *Router) Prefetch(mountpoint string, filters []string) { r.subs.Prefetch(mountpoint, filters) }
 

@@ -21,13 +21,17 @@ type Trie[S comparable] struct {
 	mem   int64      // bytes in use
 	steps []step[S]  // scratch memory of Remove
 	last  *subs[S]   // the latest result of single
+	// patterns counts subscriptions by mountpoint and deepPattern, without zeros.
+	patterns map[string]map[string]int
 
 	count, bytes atomic.Int64 // for Len and Bytes
 	changes      atomic.Uint64
 }
 
 // New returns an empty table.
-func New[S comparable]() *Trie[S] { return &Trie[S]{seed: maphash.MakeSeed()} }
+func New[S comparable]() *Trie[S] {
+	return &Trie[S]{seed: maphash.MakeSeed(), patterns: map[string]map[string]int{}}
+}
 
 // Insert adds a subscription. isNew is false if it replaces the options of an existing one. The
 // filter must be valid (topic.ValidateFilter) and is kept in memory.
@@ -44,6 +48,7 @@ func (t *Trie[S]) Put(mountpoint string, of mqtt.Share, o Options, s S) (isNew b
 	isNew = t.put(t.place(t.root(mountpoint), of.Filter), of, Match[S]{s, o})
 	if isNew {
 		t.count.Add(1)
+		t.countPattern(mountpoint, of.Filter, 1)
 	}
 	t.bytes.Store(t.mem)
 	t.changes.Add(1)
@@ -68,6 +73,7 @@ func (t *Trie[S]) Remove(mountpoint, share, filter string, s S) (had bool) {
 	if subs != nil && t.take(subs, share, s) {
 		had = true
 		t.count.Add(-1)
+		t.countPattern(mountpoint, filter, -1)
 		if subs.Load() == nil {
 			t.removeEmpty()
 		}

@@ -80,7 +80,7 @@ type messageCharges struct {
 	queues, overflow, short, pinned int64
 
 	quota     mqtt.DropReason // the quota for which the oldest messages must free overflow; DropNone = none
-	evicting  bool            // the client is in Registry.evictions
+	evicting  bool            // the client is in Registry.evictionsOf
 	deferring bool            // see Client.Defer
 }
 

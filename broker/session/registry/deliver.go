@@ -96,6 +96,15 @@ func (c *Client) Readiness() mqtt.Readiness {
 	return c.readinessLocked()
 }
 
+// TryReadiness is Readiness, except that ok is false instead of waiting for the lock.
+func (c *Client) TryReadiness() (r mqtt.Readiness, ok bool) {
+	if !c.mu.TryLock() {
+		return r, false
+	}
+	defer c.Unlock()
+	return c.readinessLocked(), true
+}
+
 // readinessLocked is Readiness for callers that hold the lock.
 func (c *Client) readinessLocked() mqtt.Readiness {
 	switch {

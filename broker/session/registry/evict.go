@@ -17,13 +17,25 @@ type evictions struct {
 	running bool
 }
 
+// evictionsOf returns the evictions of a mountpoint. Each tenant has its own, because it decides how long a round takes.
+func (r *Registry) evictionsOf(mountpoint string) *evictions {
+	if r.Tenants.Of(mountpoint) == nil {
+		return &r.evictions
+	}
+	e, found := r.tenantEvictions.Load(mountpoint)
+	if !found {
+		e, _ = r.tenantEvictions.LoadOrStore(mountpoint, new(evictions))
+	}
+	return e.(*evictions)
+}
+
 // evictionPause is the longest time between two rounds, while the oldest messages are being committed or migrated.
 const evictionPause = 16 * time.Millisecond
 
 // requestEviction has old messages dropped until the queue is within its limits, and has not grown beyond a quota. Called
 // with the lock held.
 func (c *Client) requestEviction(full mqtt.DropReason) {
-	x, e := c.messages, &c.reg.evictions
+	x, e := c.messages, c.reg.evictionsOf(c.key.Mountpoint)
 	if full != mqtt.DropQueueFull {
 		x.quota = full
 	}
@@ -35,7 +47,7 @@ func (c *Client) requestEviction(full mqtt.DropReason) {
 	defer e.mu.Unlock()
 	if e.clients = append(e.clients, c); !e.running {
 		e.running = true
-		go c.reg.runEvictions()
+		go c.reg.runEvictions(e)
 	}
 }
 
@@ -49,9 +61,9 @@ func (e *evictions) next(unfinished []*Client) []*Client {
 }
 
 // runEvictions drops one page of each client in turn.
-func (r *Registry) runEvictions() {
+func (r *Registry) runEvictions(e *evictions) {
 	var wait time.Duration
-	for round := r.evictions.next(nil); len(round) > 0; {
+	for round := e.next(nil); len(round) > 0; {
 		var unfinished []*Client
 		wait = min(longer(wait), evictionPause)
 		for _, c := range round {
@@ -73,7 +85,7 @@ func (r *Registry) runEvictions() {
 		if len(unfinished) > 0 {
 			r.pause(wait)
 		}
-		round = r.evictions.next(unfinished)
+		round = e.next(unfinished)
 	}
 }
 

@@ -86,13 +86,14 @@ type Registry struct {
 	timers timers
 	// reached is the highest message number of all removed sessions. New
 	// sessions start after it, so that no number is used twice.
-	reached      atomic.Uint64
-	reservations atomic.Uint64 // counts connections
-	pools        pools
-	census       census
-	evictions    evictions
-	fullQueues   fullQueues
-	disconnects  disconnectLog
+	reached         atomic.Uint64
+	reservations    atomic.Uint64 // counts connections
+	pools           pools
+	census          census
+	evictions       evictions
+	tenantEvictions sync.Map // of *evictions, by mountpoint
+	fullQueues      fullQueues
+	disconnects     disconnectLog
 	// abandoned is set once Detach must do nothing, see Abandon.
 	abandoned atomic.Bool
 	passes    passes

@@ -27,9 +27,15 @@ type Local struct {
 
 	mu      sync.Mutex
 	counts  map[string]*counts  // by key of the route
-	groups  map[string]struct{} // keys of share groups
+	groups  map[string]*groups  // by mountpoint
 	changed map[string]struct{} // keys of records that are out of date
 	subs    []subscription      // changes of persistent sessions, in order
+}
+
+// groups are the share groups of a mountpoint. Guarded by Local.mu.
+type groups struct {
+	online     map[string]uint32 // route.online as it was published, by key
+	recounting bool              // recountTenant is running
 }
 
 // counts are the subscriptions to a filter or share group, by QoS: of sessions without expiry, and of persistent ones.
@@ -51,7 +57,7 @@ type route struct {
 
 // NewLocal returns a Local without subscriptions, as a source of the table.
 func NewLocal(n *local.Node, t *table.Table) *Local {
-	o := &Local{node: n, table: t, counts: map[string]*counts{}, groups: map[string]struct{}{},
+	o := &Local{node: n, table: t, counts: map[string]*counts{}, groups: map[string]*groups{},
 		changed: map[string]struct{}{}}
 	t.AddSource(o.take)
 	return o
@@ -100,7 +106,10 @@ func (o *Local) count(mountpoint string, of mqtt.Share, before, now *router.Inte
 	if c == nil {
 		c = &counts{}
 		if o.counts[name] = c; of.Name != "" {
-			o.groups[name] = struct{}{}
+			if o.groups[mountpoint] == nil {
+				o.groups[mountpoint] = &groups{online: map[string]uint32{}}
+			}
+			o.groups[mountpoint].online[name] = 0
 		}
 	}
 	old := c.routes(0)
@@ -136,7 +145,59 @@ func (c *counts) routes(online uint32) (r [2]route) {
 func (o *Local) Recount() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	maps.Copy(o.changed, o.groups)
+	for mountpoint, g := range o.groups {
+		switch {
+		case len(g.online) == 0:
+			delete(o.groups, mountpoint)
+		case o.node.Registry.Tenants.Of(mountpoint) == nil:
+			for key := range g.online {
+				o.changed[key] = struct{}{}
+			}
+		case !g.recounting:
+			g.recounting = true
+			go o.recountTenant(g)
+		}
+	}
+}
+
+// maxRecounted is the number of a tenant's records that one Recount changes. One client can be in very many groups.
+const maxRecounted = 2000
+
+// recountTenant marks the groups whose records are out of date. So the cluster's loop spends no time on the others.
+func (o *Local) recountTenant(g *groups) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	marked := 0
+	for key, published := range g.online { // a map may change during the iteration
+		o.mu.Unlock()
+		x, _ := parseKey(key)
+		online := o.node.Router.Online(x.Mountpoint, x.Of)
+		o.mu.Lock()
+		if online != published && o.counts[key] != nil {
+			o.changed[key] = struct{}{}
+			if marked++; marked == maxRecounted {
+				break
+			}
+		}
+	}
+	if g.recounting = false; marked > 0 {
+		o.node.Wake()
+	}
+}
+
+// countOnline returns route.online for the record of a share group.
+func (o *Local) countOnline(key string, x router.Route) uint32 {
+	count := o.node.Router.Online
+	if o.node.Registry.Tenants.Of(x.Mountpoint) != nil {
+		count = o.node.Router.EstimateOnline // the records of all tenants wait; recountTenant corrects it
+	}
+	online := count(x.Mountpoint, x.Of)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.counts[key] != nil {
+		o.groups[x.Mountpoint].online[key] = online
+	}
+	return online
 }
 
 // take is a table.Source.
@@ -146,7 +207,9 @@ func (o *Local) take() func(time.Time) {
 	for key := range o.changed {
 		if changed[key] = *o.counts[key]; changed[key] == (counts{}) {
 			delete(o.counts, key)
-			delete(o.groups, key)
+			if x, _ := parseKey(key); x.Of.Name != "" {
+				delete(o.groups[x.Mountpoint].online, key)
+			}
 		}
 	}
 	o.changed, o.subs = map[string]struct{}{}, nil // a cleared map would keep its size, and be slow to walk
@@ -156,7 +219,7 @@ func (o *Local) take() func(time.Time) {
 	for i, key := range keys {
 		c, online := changed[key], uint32(0)
 		if x, _ := parseKey(key); x.Of.Name != "" {
-			online = o.node.Router.Online(x.Mountpoint, x.Of)
+			online = o.countOnline(key, x)
 		}
 		routes[i] = c.routes(online)
 	}

@@ -62,6 +62,19 @@ var resources = []resource{
 			return err
 		})
 	}, set: []string{"max_session_memory=400kB"}},
+	{name: "global_max_clients", exhaust: func(x *tenant) bool {
+		return refused(200, func(int) error { _, err := x.connect(packet.Connect{}); return err })
+	}, use: func(x *tenant) error {
+		c, err := x.connect(packet.Connect{})
+		if err == nil {
+			err = c.Close()
+		}
+		return err
+	}, set: []string{"global_max_clients=100"}},
+	{name: "wildcard patterns", exhaust: func(x *tenant) bool {
+		c, levels := x.client(), strings.NewReplacer("0", "a/", "1", "+/")
+		return refused(1000, func(i int) error { return c.subscribe(levels.Replace(fmt.Sprintf("%0100b+", i))) })
+	}, use: func(x *tenant) error { return x.echo(strings.Repeat("+/", 20)+"t", strings.Repeat("a/", 20)+"t") }},
 	{name: "subscriptions", exhaust: func(x *tenant) bool {
 		c := x.client()
 		return refused(5000, func(i int) error { return c.subscribe(fmt.Sprintf("%030000d", i)) })
