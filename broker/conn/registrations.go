@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"context"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -13,24 +14,26 @@ import (
 const (
 	// registrationBytes is about the memory of the worker and the state of a client that waits for its session.
 	registrationBytes = 16 << 10
-	// smallConnect is the size in bytes up to which a CONNECT does not wait for its tenant's commits.
-	smallConnect = 1 << 10
+	// A CONNECT that has more than smallConnect bytes to store waits for its tenant's commits, and is one of largeConnects at most.
+	smallConnect  = 1 << 10
+	largeConnects = 8
 	// registrationTurn is how long a client keeps its place in tenancy.Account.Registering at most. It may be waiting for a
 	// node that has failed, which must not keep the tenant's other clients out.
 	registrationTurn = 500 * time.Millisecond
 )
 
-// connectBytes returns about the memory of the decoded CONNECT.
-func (a *attachment) connectBytes() int {
+// connectBytes returns about the memory of the decoded CONNECT, and the part of it that may be stored.
+func (a *attachment) connectBytes() (all, stored int) {
 	p := a.connect
-	n := len(p.ClientID) + len(p.Username) + len(p.Password) + len(p.AuthMethod) + len(p.AuthData)
+	stored = len(p.ClientID) + len(p.Username)
 	if w := p.Will; w != nil {
-		n += len(w.Topic) + len(w.Payload) + len(w.Properties)
+		stored += len(w.Topic) + len(w.Payload) + len(w.Properties)
 	}
+	all = stored + len(p.Password) + len(p.AuthMethod) + len(p.AuthData)
 	for _, u := range p.UserProperties {
-		n += 32 + len(u.Key) + len(u.Value)
+		all += 32 + len(u.Key) + len(u.Value)
 	}
-	return n
+	return all, stored
 }
 
 // coordinateInTurn is coordinate for a worker. The store and the cluster serve registrations in the order of their arrival, so a
@@ -44,7 +47,8 @@ func (a *attachment) coordinateInTurn(time.Time) {
 
 // awaitTurn waits for a place in Account.Registering. If it returns false, the connection has ended or is about to.
 func (a *attachment) awaitTurn(account *tenancy.Account) bool {
-	c, size, began := a.conn, a.connectBytes(), time.Now()
+	c, began := a.conn, time.Now()
+	size, stored := a.connectBytes()
 	memory := c.srv.registrations.Hold(registry.Payer(c.info))
 	if memory.Admit(int64(registrationBytes+2*size)) != nil { // the input buffer has the packet too
 		account.ConnectionsRefused.Add(1)
@@ -52,12 +56,19 @@ func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 			Reason: "too many clients of the tenant or its user are connecting at once (see ledger show pool=registrations); the client can retry"})
 		return false
 	}
-	account.Registering.Lock()
 	gaveUp := func() bool { return time.Since(began) > registrationTurn && c.gone() } // some clients never wait for CONNACK
-	for size > smallConnect && overcommitted(account, 0) && !gaveUp() {
-		time.Sleep(rand.N(commitPause) + time.Millisecond)
+	releaseLarge := func() {}
+	if stored > smallConnect {
+		releaseLarge, _ = c.srv.largeConnects.Take(context.Background(), c.info.Key.Mountpoint, largeConnects) // only the context could fail
+		for overcommitted(account, 0) && !gaveUp() {
+			time.Sleep(rand.N(commitPause) + time.Millisecond)
+		}
 	}
-	release := sync.OnceFunc(account.Registering.Unlock)
+	account.Registering.Lock()
+	release := sync.OnceFunc(func() {
+		account.Registering.Unlock()
+		releaseLarge()
+	})
 	timeout := time.AfterFunc(registrationTurn, release)
 	cl := c.lock()
 	c.Idle(func() { // the connection is busy until its registration has ended, in whatever way

@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/trace"
 	"github.com/lunemq/lunemq/broker/limits/backoff"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
@@ -85,6 +86,7 @@ type Server struct {
 	epochs           epochs
 	reservations     reservations
 	newClients       newClients
+	largeConnects    fair.Slots
 	loads            loadSlots
 	ledger           *ledger.Ledger
 	connections      *ledger.Pool // by mountpoint, except the default one
