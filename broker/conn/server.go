@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/trace"
 	"github.com/lunemq/lunemq/broker/limits/backoff"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
@@ -85,11 +86,13 @@ type Server struct {
 	epochs           epochs
 	reservations     reservations
 	newClients       newClients
+	largeConnects    fair.Slots
 	loads            loadSlots
 	ledger           *ledger.Ledger
 	connections      *ledger.Pool // by mountpoint, except the default one
 	connectionMemory *ledger.Pool // likewise
 	handshakes       *ledger.Pool
+	registrations    *ledger.Pool // of tenants
 	queues           *ledger.Pool // the memory of long queues; a message counts for each queue that has it
 	loginInput       atomic.Int64 // bytes received from clients that are not logged in
 	conflicts        conflicts

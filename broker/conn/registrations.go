@@ -1,0 +1,86 @@
+package conn
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
+	"github.com/lunemq/lunemq/broker/session/registry"
+)
+
+const (
+	// registrationBytes is about the memory of the worker and the state of a client that waits for its session.
+	registrationBytes = 16 << 10
+	// A CONNECT that has more than smallConnect bytes to store waits for its tenant's commits, and is one of largeConnects at most.
+	smallConnect  = 1 << 10
+	largeConnects = 8
+	// registrationTurn is how long a client keeps its place in tenancy.Account.Registering at most. It may be waiting for a
+	// node that has failed, which must not keep the tenant's other clients out.
+	registrationTurn = 500 * time.Millisecond
+)
+
+// connectBytes returns about the memory of the decoded CONNECT, and the part of it that may be stored.
+func (a *attachment) connectBytes() (all, stored int) {
+	p := a.connect
+	stored = len(p.ClientID) + len(p.Username)
+	if w := p.Will; w != nil {
+		stored += len(w.Topic) + len(w.Payload) + len(w.Properties)
+	}
+	all = stored + len(p.Password) + len(p.AuthMethod) + len(p.AuthData)
+	for _, u := range p.UserProperties {
+		all += 32 + len(u.Key) + len(u.Value)
+	}
+	return all, stored
+}
+
+// coordinateInTurn is coordinate for a worker. The store and the cluster serve registrations in the order of their arrival, so a
+// tenant has only a few in progress. The others wait here, as far as the ledger has room for them.
+func (a *attachment) coordinateInTurn(time.Time) {
+	c := a.conn
+	if account := c.account(); account == nil || c.listener.InProcess || a.awaitTurn(account) {
+		a.coordinate(time.Now())
+	}
+}
+
+// awaitTurn waits for a place in Account.Registering. If it returns false, the connection has ended or is about to.
+func (a *attachment) awaitTurn(account *tenancy.Account) bool {
+	c, began := a.conn, time.Now()
+	size, stored := a.connectBytes()
+	memory := c.srv.registrations.Hold(registry.Payer(c.info))
+	if memory.Admit(int64(registrationBytes+2*size)) != nil { // the input buffer has the packet too
+		account.ConnectionsRefused.Add(1)
+		c.refuse(began, hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage,
+			Reason: "too many clients of the tenant or its user are connecting at once (see ledger show pool=registrations); the client can retry"})
+		return false
+	}
+	gaveUp := func() bool { return time.Since(began) > registrationTurn && c.gone() } // some clients never wait for CONNACK
+	releaseLarge := func() {}
+	if stored > smallConnect {
+		releaseLarge, _ = c.srv.largeConnects.Take(context.Background(), c.info.Key.Mountpoint, largeConnects) // only the context could fail
+		for overcommitted(account, 0) && !gaveUp() {
+			time.Sleep(rand.N(commitPause) + time.Millisecond)
+		}
+	}
+	account.Registering.Lock()
+	release := sync.OnceFunc(func() {
+		account.Registering.Unlock()
+		releaseLarge()
+	})
+	timeout := time.AfterFunc(registrationTurn, release)
+	cl := c.lock()
+	c.Idle(func() { // the connection is busy until its registration has ended, in whatever way
+		timeout.Stop()
+		release()
+		memory.Close()
+	})
+	c.unlock(cl)
+	if gaveUp() {
+		c.refuse(time.Now(), hook.Verdict{Decision: hook.Deny, Outage: hook.ConnectionsOutage,
+			Reason: "the client has left while it waited for other clients of the tenant to connect"})
+		return false
+	}
+	return true
+}
