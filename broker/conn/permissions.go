@@ -138,7 +138,7 @@ const maxReauthorizeDelay = 8 * time.Second
 // wait in the queue meanwhile.
 func (c *Conn) reauthorize(backoff *retry.Backoff) {
 	admitted := c.stillAdmitted()
-	if !admitted && delay > time.Second { // the plugin has had time to disconnect it
+	if !admitted && backoff.Failing() { // the plugin has had time to disconnect it
 		c.srv.RecheckAdmission(c.client.Load())
 	}
 	decided := admitted && c.srv.Reauthorize(c.info, true)

@@ -217,7 +217,7 @@ func (s *Sync) observe(h head) error {
 // CatchUp pulls from the reachable members, as long as that takes. It returns an error that wraps ErrNoQuorum if the
 // replica may still lack changes. It works without etcd.
 func (s *Sync) CatchUp(ctx context.Context) error {
-	return retry(ctx, func() error {
+	return repeatOnConflict(ctx, func() error {
 		h, _ := s.read(ctx, stragglerWait)
 		_, err := s.follow(ctx, h, time.Hour, false)
 		return err

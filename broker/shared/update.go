@@ -47,14 +47,14 @@ func (c *Collection) Update(ctx context.Context, f func(tx *Tx) error) (Receipt,
 	}
 	defer release()
 	if s == nil {
-		return Receipt{}, retry(ctx, func() error { return c.updateAlone(f) })
+		return Receipt{}, repeatOnConflict(ctx, func() error { return c.updateAlone(f) })
 	}
 	if last := s.outage.Load(); last != nil && last.at.After(began) { // or each one in the queue would wait for a timeout
 		return Receipt{}, unchanged(last.err)
 	}
 	var h head
 	var made change
-	err = retry(ctx, func() (err error) {
+	err = repeatOnConflict(ctx, func() (err error) {
 		defer s.takeTurn(ctx, c.turn(), answerWait)()
 		if h, err = s.prepare(ctx); err != nil {
 			return unchanged(err)
@@ -78,8 +78,8 @@ func (c *Collection) Update(ctx context.Context, f func(tx *Tx) error) (Receipt,
 	return Receipt{}, unknown(err)
 }
 
-// retry repeats f while it returns errConflict.
-func retry(ctx context.Context, f func() error) error {
+// repeatOnConflict repeats f while it returns errConflict.
+func repeatOnConflict(ctx context.Context, f func() error) error {
 	for i := range time.Duration(maxAttempts) {
 		if err := f(); !errors.Is(err, errConflict) {
 			return err
