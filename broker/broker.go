@@ -36,6 +36,8 @@ var (
 	// ErrRestart is the Broker.Err of a broker that must be replaced by a new one, for example to reopen its store
 	// after the disk was full.
 	ErrRestart = errors.New("broker: restart needed")
+	// ErrPartlyApplied means that a change of settings was valid and is active, but a Reloader has failed to apply it.
+	ErrPartlyApplied = settings.ErrPartlyApplied
 )
 
 // Settings are settings by name, with values as in the configuration file.
@@ -214,8 +216,8 @@ func (b *Broker) Address(name string) string {
 // Config returns the active configuration. The caller must not change its values.
 func (b *Broker) Config() *conf.Result { return b.settings.Active() }
 
-// Reload reads the configuration and the files that it names again, and returns what has changed. After an error
-// everything stays as it was, and the alarm config_reload_failed is raised.
+// Reload reads the configuration and the files that it names again, and returns what has changed. An error raises the
+// alarm config_reload_failed. Unless it is ErrPartlyApplied, everything stays as it was.
 func (b *Broker) Reload() ([]conf.Change, error) {
 	if !b.serving.Load() {
 		return nil, ErrClosed
@@ -224,7 +226,7 @@ func (b *Broker) Reload() ([]conf.Change, error) {
 }
 
 // Set changes settings of the running broker until it is closed, like lunemq-admin set. Each assignment is KEY=VALUE.
-// After an error nothing has changed.
+// After an error other than ErrPartlyApplied nothing has changed.
 func (b *Broker) Set(assignments ...string) error {
 	if !b.serving.Load() {
 		return ErrClosed

@@ -244,7 +244,7 @@ func TestSet_FailedReloadRaisesAlarm(t *testing.T) {
 	p := &recorder{name: "a", log: new(events)}
 	b := start(t, nil, p)
 	for _, p.reloadErr = range []error{errors.New("planted"), nil} {
-		if _, err := b.Reload(); err != nil {
+		if _, err := b.Reload(); !errors.Is(err, p.reloadErr) {
 			t.Fatal(err)
 		}
 		if active := fmt.Sprint(p.host.Alarms.Active()); strings.Contains(active, "planted") != (p.reloadErr != nil) {

@@ -36,6 +36,8 @@ type attachment struct {
 	reassess, unknownOrigins bool
 	mustReport               bool // the coordinator waits for the result
 	counted                  bool // it was added to Server.newClients
+	// endTurn releases what awaitTurn has taken; it may be nil, and be called again.
+	endTurn func()
 }
 
 // reportAttach tells the coordinator the result of an attachment. Only the first call has an effect.
@@ -218,6 +220,9 @@ func (a *attachment) connack(present bool) session.Accepted {
 
 // accept answers CONNECT once the session is stored, and resumes input.
 func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
+	if a.endTurn != nil { // input may still have to wait for a will
+		defer a.endTurn()
+	}
 	var groups []mqtt.Share
 	retained, gated := false, !a.conn.srv.Gate.Opened()
 	cl := a.conn.lock()

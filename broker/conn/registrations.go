@@ -70,12 +70,13 @@ func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 		releaseLarge()
 	})
 	timeout := time.AfterFunc(registrationTurn, release)
-	cl := c.lock()
-	c.Idle(func() { // the connection is busy until its registration has ended, in whatever way
+	a.endTurn = sync.OnceFunc(func() {
 		timeout.Stop()
 		release()
 		memory.Close()
 	})
+	cl := c.lock()
+	c.Idle(a.endTurn) // the connection is busy until its registration has ended, in whatever way
 	c.unlock(cl)
 	if gaveUp() {
 		c.refuse(time.Now(), hook.Verdict{Decision: hook.Deny, Outage: hook.ConnectionsOutage,

@@ -25,13 +25,19 @@ func (s *Server) unlessWillWaits(key mqtt.SessionKey, m *mqtt.Message, publish f
 	})
 }
 
-// waitingWillBytes is about the memory of a will that waits, without its message.
-const waitingWillBytes = 4 << 10
+// About the memory of a will that waits, without its message, and of a goroutine.
+const (
+	waitingWillBytes = 512
+	goroutineBytes   = 4 << 10
+)
 
 // queueWill makes such a will the WaitingWill of its client. After start, it calls publish in the tenant's turn.
 func (s *Server) queueWill(key mqtt.SessionKey, m *mqtt.Message, publish func(committed func(error))) (start func()) {
 	a, size, done := s.Tenants.Of(m.Mountpoint), int64(m.Size()+waitingWillBytes), make(chan struct{})
 	earlier, _ := s.waitingWills.Swap(key, done)
+	if earlier != nil {
+		size += goroutineBytes
+	}
 	committed := func(error) {
 		s.waitingWills.CompareAndDelete(key, done)
 		close(done)

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // network is a simulated cluster.
@@ -151,7 +153,7 @@ const etcd = "etcd"
 func (x *node) travel(ctx context.Context, to string) error {
 	n := x.net
 	if n.latency > 0 {
-		sleep(ctx, rand.N(n.latency))
+		retry.Sleep(ctx, rand.N(n.latency))
 	}
 	n.mu.Lock()
 	err := n.faults[[2]string{x.name, to}]

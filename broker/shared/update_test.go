@@ -18,6 +18,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 var histories = flag.Uint64("histories", 6, "number of histories that TestUpdate_IsLinearizable checks")
@@ -134,7 +135,7 @@ func linearizable(t *testing.T, seed uint64, plant func(*network)) bool {
 			var clients sync.WaitGroup
 			for i := range 2 * len(names) {
 				clients.Go(func() {
-					for ; ctx.Err() == nil; sleep(ctx, rand.N(time.Second)) {
+					for ; ctx.Err() == nil; retry.Sleep(ctx, rand.N(time.Second)) {
 						put := fmt.Sprint(clock.Add(1))
 						if rand.N(4) == 0 {
 							put = ""
@@ -170,7 +171,7 @@ func TestUpdate_CheckerFindsPlantedBugs(t *testing.T) {
 		"members confirm what they have not stored": func(n *network) { n.dropPushes.Store(true) },
 		"the swap does not compare": func(n *network) {
 			n.interceptSwaps(func(ctx context.Context, x *node, _, next string) (string, error) {
-				sleep(ctx, rand.N(time.Second))
+				retry.Sleep(ctx, rand.N(time.Second))
 				n.setHead(next)
 				return next, nil
 			})

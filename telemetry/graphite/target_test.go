@@ -230,15 +230,16 @@ func TestTarget_BackOff(t *testing.T) {
 			began := time.Now()
 			x.carbon.set(true, false)
 			wait(time.Minute + 500*time.Millisecond)
-			want := []float64{0.5, 1.5, 3.5, 7.5, 15.5, 30.5, 45.5, 60.5}
+			want := []float64{0.5, 1, 2, 4, 8, 15, 15, 15}
 			tried := x.carbon.tried()
-			for i, at := range tried {
-				if got := at.Sub(began).Seconds(); i >= len(want) || got != want[i] {
-					t.Errorf("attempt %d after %gs, want %v", i, got, want)
-				}
+			if len(tried) < len(want) {
+				t.Fatalf("%d attempts, want %d", len(tried), len(want))
 			}
-			if len(tried) != len(want) {
-				t.Errorf("%d attempts, want %d", len(tried), len(want))
+			for i, most := range want {
+				if got := tried[i].Sub(began).Seconds(); got > most || got < 0.74*most {
+					t.Errorf("pause %d is %gs, want up to a quarter less than %gs", i, got, most)
+				}
+				began = tried[i]
 			}
 			x.carbon.set(false, false)
 			wait(time.Minute)

@@ -111,8 +111,8 @@ func (m *Manager) newWarningsLocked(before *conf.Result) string {
 	for _, text := range m.Plugins.ChangeWarnings(before, m.Active()) {
 		out.WriteString("\nwarning: " + text)
 	}
-	if m.unapplied != nil {
-		out.WriteString("\nwarning: " + m.unappliedTextLocked())
+	if m.partial != nil {
+		out.WriteString("\nwarning: " + m.partial.Error())
 	}
 	return out.String()
 }
@@ -170,7 +170,9 @@ var takesEffect = map[string]string{"live": "immediately", "new sessions": "for 
 // configReload implements config reload.
 func (m *Manager) configReload() (admin.Result, error) {
 	changed, err := m.Reload()
-	if err != nil {
+	if errors.Is(err, ErrPartlyApplied) {
+		return nil, err
+	} else if err != nil {
 		return nil, fmt.Errorf("the previous configuration stays active: %w", err)
 	}
 	t := admin.Table{Columns: reloadColumns}

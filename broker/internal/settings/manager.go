@@ -53,9 +53,9 @@ type Manager struct {
 	Deps
 	active atomic.Pointer[conf.Result] // written with mu held
 
-	mu        sync.Mutex   // serializes changes
-	initial   *conf.Result // the configuration at the start
-	unapplied []error      // of the last change, see Plugins.Apply
+	mu      sync.Mutex   // serializes changes
+	initial *conf.Result // the configuration at the start
+	partial error        // wraps ErrPartlyApplied if that is true of the last change
 }
 
 // New returns a Manager for the configuration with which a broker starts.

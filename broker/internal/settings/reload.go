@@ -38,9 +38,11 @@ func (m *Manager) Reload() ([]conf.Change, error) {
 		m.Log.Error("cannot reload the configuration; the previous one stays active", "err", err)
 		return nil, err
 	}
-	if m.unapplied == nil {
-		m.Alarms.Clear(alarm.ConfigReloadFailed, file)
+	if m.partial != nil {
+		m.Metrics.ConfigReloadErrors.Inc(1)
+		return changed, m.partial
 	}
+	m.Alarms.Clear(alarm.ConfigReloadFailed, file)
 	m.Metrics.ConfigReloads.Inc(1)
 	m.Log.Info("configuration reloaded", "file", file, "changed", len(changed))
 	for _, key := range next.Overridden() {
@@ -57,10 +59,7 @@ func (m *Manager) applyConfigLocked(next *conf.Result) error {
 	if err != nil {
 		return err
 	}
-	m.unapplied = unapplied
-	if unapplied != nil {
-		m.Alarms.Raise(alarm.ConfigReloadFailed, next.Sources().File, m.unappliedTextLocked())
-	}
+	m.reportPartialLocked(unapplied)
 	for _, c := range conf.Summarize(changes) {
 		if c.Reload == "restart" {
 			remedy := "restart the broker at a convenient time"
@@ -81,8 +80,19 @@ func (m *Manager) applyConfigLocked(next *conf.Result) error {
 	return nil
 }
 
-func (m *Manager) unappliedTextLocked() string {
-	return fmt.Sprintf("the new configuration is active only in part; config reload tries again: %v", errors.Join(m.unapplied...))
+// ErrPartlyApplied is described at broker.ErrPartlyApplied.
+var ErrPartlyApplied = errors.New("the new configuration is active only in part")
+
+// reportPartialLocked keeps the alarm up to date with the errors of parts that have failed to apply a change.
+func (m *Manager) reportPartialLocked(unapplied []error) {
+	file := m.Active().Sources().File
+	if unapplied != nil {
+		m.partial = fmt.Errorf("%w; config reload tries again: %w", ErrPartlyApplied, errors.Join(unapplied...))
+		m.Alarms.Raise(alarm.ConfigReloadFailed, file, m.partial.Error())
+	} else if m.partial != nil {
+		m.partial = nil
+		m.Alarms.Clear(alarm.ConfigReloadFailed, file)
+	}
 }
 
 func changedSettings(changes []conf.Change) map[string]string {
@@ -104,7 +114,10 @@ func (m *Manager) Set(assignments ...string) error {
 	if i := slices.IndexFunc(changes, func(c conf.Change) bool { return c.Reload == "restart" }); i >= 0 {
 		return fmt.Errorf("broker: %s takes effect only at start", changes[i].Key)
 	}
-	return m.applyConfigLocked(next)
+	if err := m.applyConfigLocked(next); err != nil {
+		return err
+	}
+	return m.partial
 }
 
 // Explain implements broker.Explain.

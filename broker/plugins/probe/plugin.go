@@ -56,10 +56,11 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 // Reload also sets the service while the probe is off: a node may still have the session of its responder.
 func (p *plugin) Reload(context.Context) error {
 	c := conf.Section[Config](p.host.Config())
-	if old := p.config.Swap(c); old != nil && old.Enabled == c.Enabled {
+	old := p.config.Swap(c)
+	if old != nil && old.Enabled == c.Enabled {
 		return nil
 	}
-	return p.host.SetService(name, broker.Service{Serve: p.serve, Run: func(ctx context.Context, n *broker.Node) {
+	err := p.host.SetService(name, broker.Service{Serve: p.serve, Run: func(ctx context.Context, n *broker.Node) {
 		var sender sync.WaitGroup
 		if c.Enabled && !n.FailedOver() {
 			sender.Go(func() { p.send(ctx, n) })
@@ -67,6 +68,10 @@ func (p *plugin) Reload(context.Context) error {
 		(&responder{plugin: p, node: n}).run(ctx, c.Enabled)
 		sender.Wait()
 	}})
+	if err != nil {
+		p.config.Store(old)
+	}
+	return err
 }
 
 func (p *plugin) enabled() bool {

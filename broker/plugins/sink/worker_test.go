@@ -17,6 +17,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/broker/plugins/sink/targettest"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
@@ -150,7 +151,7 @@ func (*rig) Close()                        {}
 func (r *rig) Write(ctx context.Context, records []*target.Record) error {
 	var latency time.Duration
 	r.with(func() { latency = r.latency })
-	if sleep(ctx, latency); ctx.Err() != nil {
+	if retry.Sleep(ctx, latency); ctx.Err() != nil {
 		return ctx.Err()
 	}
 	r.mu.Lock()

@@ -58,10 +58,12 @@ func (p *plugin) Reload(context.Context) error {
 		if q == nil {
 			q = &queue{name: name, host: p.host, log: p.host.Log, pools: &p.pools, parts: map[*broker.Node]*part{}}
 			q.ctx, q.cancel = context.WithCancel(context.Background())
-		} else if reflect.DeepEqual(q.settings.Load().Settings, settings) {
+		} else if !q.unconfigured && reflect.DeepEqual(q.settings.Load().Settings, settings) {
 			continue
 		}
-		if err := q.configure(settings); err != nil {
+		err := q.configure(settings)
+		q.unconfigured = err != nil
+		if err != nil {
 			return err
 		}
 		p.mu.Lock()

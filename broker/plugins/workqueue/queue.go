@@ -39,6 +39,8 @@ type queue struct {
 	pools    *sync.WaitGroup // the goroutines of the pools of all queues
 	settings atomic.Pointer[active]
 	counts   struct{ completed, failed, expired, rejected atomic.Int64 }
+	// unconfigured is set while the service lacks the settings. Only Reload uses it.
+	unconfigured bool
 
 	mu    sync.Mutex // guards parts and their pools; before a pool's lock
 	parts map[*broker.Node]*part

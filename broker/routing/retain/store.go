@@ -27,13 +27,15 @@ type Store struct {
 	ledger      *ledger.Ledger
 
 	unnamed space    // of the default mountpoint
-	named   sync.Map // of *space, by mountpoint; empty ones stay, because cursors refer to their rounds
+	named   sync.Map // of *space, by mountpoint; empty ones stay until Sweep
 
 	count      atomic.Int64
 	generation atomic.Uint64
 
 	mu    sync.Mutex // a leaf; guards the fields below
 	order []*space   // those with messages, sorted by mountpoint
+	// sweptRound is the greatest round of a swept space. Cursors may still refer to it, so new spaces begin above it.
+	sweptRound uint64
 	// reverted has messages that were reverted after another one had replaced them,
 	// and the messages before them.
 	reverted map[messageID]predecessor
@@ -43,6 +45,7 @@ type Store struct {
 type space struct {
 	mountpoint string
 	joins      sync.RWMutex // see HoldJoins; taken before mu
+	swept      bool         // it is no longer in Store.named; set with both locks held
 	writers    atomic.Int32 // that wait for mu; 0 in the default mountpoint
 
 	mu       sync.RWMutex
@@ -69,7 +72,7 @@ func (s *Store) space(mountpoint string) *space {
 	sp, found := s.named.Load(mountpoint)
 	if !found {
 		name := strings.Clone(mountpoint)
-		sp, _ = s.named.LoadOrStore(name, &space{mountpoint: name, round: 1})
+		sp, _ = s.named.LoadOrStore(name, &space{mountpoint: name})
 	}
 	return sp.(*space)
 }
@@ -97,7 +100,29 @@ func (s *Store) lock(mountpoint string) *space {
 		defer sp.writers.Add(-1)
 	}
 	sp.mu.Lock()
+	if sp.swept {
+		sp.mu.Unlock()
+		return s.lock(mountpoint)
+	}
 	return sp
+}
+
+// sweep forgets a space if it has no messages and is not in use.
+func (s *Store) sweep(sp *space) {
+	if !sp.joins.TryLock() {
+		return
+	}
+	defer sp.joins.Unlock()
+	if !sp.mu.TryLock() {
+		return
+	}
+	defer sp.mu.Unlock()
+	if sp.byTopic == nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		sp.swept, s.sweptRound = true, max(s.sweptRound, sp.round)
+		s.named.CompareAndDelete(sp.mountpoint, sp)
+	}
 }
 
 // ascend calls f for each entry from a position on until f returns false.
@@ -166,6 +191,9 @@ func (s *Store) Join(mountpoint string, subscribe func()) (from Cursor, has bool
 	sp := s.space(mountpoint)
 	sp.joins.RLock()
 	defer sp.joins.RUnlock()
+	if sp.swept {
+		return s.Join(mountpoint, subscribe)
+	}
 	sp.mu.RLock()
 	defer sp.mu.RUnlock()
 	subscribe()
@@ -181,9 +209,13 @@ func (s *Store) Join(mountpoint string, subscribe func()) (from Cursor, has bool
 // HoldJoins makes calls of Join in a mountpoint wait until the result is unlocked. The caller can then find the subscribers
 // for Publish in advance, without the locks that Publish is called with.
 func (s *Store) HoldJoins(mountpoint string) sync.Locker {
-	joins := &s.space(mountpoint).joins
-	joins.Lock()
-	return joins
+	sp := s.space(mountpoint)
+	sp.joins.Lock()
+	if sp.swept {
+		sp.joins.Unlock()
+		return s.HoldJoins(mountpoint)
+	}
+	return &sp.joins
 }
 
 // open prepares a space for a message. Called with its lock held.
@@ -195,6 +227,9 @@ func (s *Store) open(sp *space) {
 	sp.sorted = btree.NewG(treeDegree, func(a, b *entry) bool { return compare(a.topic(), b.topic()) < 0 })
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if sp.round == 0 {
+		sp.round = s.sweptRound + 1
+	}
 	s.order = slices.Insert(s.order, s.find(sp.mountpoint), sp)
 }
 
@@ -306,12 +341,15 @@ type messageID struct {
 // predecessor is the message before one that was reverted.
 type predecessor struct {
 	Snapshot
-	aged bool // AgeReverted has seen it
+	aged bool // Sweep has seen it
 }
 
-// AgeReverted frees the messages that Revert has remembered since before the previous call. They
+// Sweep frees empty mountpoints, and the messages that Revert has remembered since before the previous call. These
 // are needed only until the commit of the next change of their topic has ended. Call it periodically.
-func (s *Store) AgeReverted() {
+func (s *Store) Sweep() {
+	for _, sp := range s.named.Range {
+		s.sweep(sp.(*space))
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, p := range s.reverted {

@@ -228,14 +228,14 @@ func TestTakeBack(t *testing.T) {
 	}
 }
 
-// TestAgeReverted: a failed change that was followed by a successful one does not stay in memory.
-func TestAgeReverted(t *testing.T) {
+// TestSweep: a failed change that was followed by a successful one does not stay in memory.
+func TestSweep(t *testing.T) {
 	s, failed := New(), message("t")
 	before := s.Put(failed)
 	s.Put(message("t"))
 	s.Revert(failed, before)
 	for _, want := range []int{1, 0} {
-		if s.AgeReverted(); len(s.reverted) != want {
+		if s.Sweep(); len(s.reverted) != want {
 			t.Errorf("%d messages are remembered, want %d", len(s.reverted), want)
 		}
 	}

@@ -16,7 +16,7 @@ const purgePage = 256
 //
 // Spec: MQTT 5.0 §3.3.2.3.3.
 func (r *Router) PurgeExpired(now time.Time, st store.Committer, done func(error)) (n int) {
-	r.retained.AgeReverted()
+	r.retained.Sweep()
 	var page []*mqtt.Message
 	var cursor retain.Cursor
 	for more := true; more; {

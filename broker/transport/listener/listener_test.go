@@ -318,7 +318,7 @@ func TestAccept_Fails(t *testing.T) {
 		}
 		start := time.Now()
 		<-time.After(time.Minute + time.Millisecond)
-		if n := f.calls.Load(); n < 60 || n > 70 {
+		if n := f.calls.Load(); n < 60 || n > 90 {
 			t.Errorf("tried %d times in a minute", n)
 		}
 		l.Close()

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
@@ -152,7 +153,10 @@ func (a *Agent) Validate(c Config) error {
 	for _, conn := range opened {
 		_ = conn.Close()
 	}
-	return a.openEngine(&c)
+	if a.engine == nil && len(c.Listen)+len(c.Targets) > 0 {
+		_, _, err = readEngineFile(filepath.Join(a.o.Dir, EngineFile), c.enterprise())
+	}
+	return err
 }
 
 // openEngine opens the engine's file when it is first needed.

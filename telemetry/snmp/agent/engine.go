@@ -49,32 +49,17 @@ const engineRandom = 8
 // Spec: RFC 3414 §2.2.2; RFC 3411 §5 (format 5).
 func OpenEngine(dir string, enterprise uint32, now time.Time) (*Engine, error) {
 	path := filepath.Join(dir, EngineFile)
-	var f engineFile
-	text, err := os.ReadFile(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		id := binary.BigEndian.AppendUint32(nil, 1<<31|enterprise)
-		id = append(id, 5)
-		random := make([]byte, engineRandom)
-		_, _ = rand.Read(random) // never fails, see its documentation
-		f.EngineID = hex.EncodeToString(append(id, random...))
-	case err != nil:
-		return nil, fmt.Errorf("snmp: %w", err)
-	default:
-		if err := json.Unmarshal(text, &f); err != nil {
-			return nil, fmt.Errorf("snmp: %s: %w", path, err)
-		}
-	}
-	id, err := hex.DecodeString(f.EngineID)
-	if err != nil || len(id) < 5 || len(id) > 32 || f.Boots < 0 {
-		return nil, fmt.Errorf("snmp: %s does not contain an engine ID of 5 to 32 octets and a boot count; remove it to get a new identity", path)
+	f, id, err := readEngineFile(path, enterprise)
+	if err != nil {
+		return nil, err
 	}
 	// At the highest number of starts the engine refuses authenticated messages, and the
 	// number stays.
 	if f.Boots < math.MaxInt32 {
 		f.Boots++
 	}
-	if text, err = json.Marshal(f); err == nil {
+	text, err := json.Marshal(f)
+	if err == nil {
 		err = atomicfile.Write(path, append(text, '\n'), 0o600)
 	}
 	if err != nil {
@@ -89,4 +74,29 @@ func (e *Engine) ID() string { return e.id }
 // At returns the number of starts, and the seconds since the last one.
 func (e *Engine) At(now time.Time) (boots, seconds int32) {
 	return e.boots, int32(min(max(now.Sub(e.start)/time.Second, 0), math.MaxInt32))
+}
+
+// readEngineFile returns the content of the file and its engine ID, or a new identity if there is no file.
+func readEngineFile(path string, enterprise uint32) (engineFile, []byte, error) {
+	var f engineFile
+	text, err := os.ReadFile(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		id := binary.BigEndian.AppendUint32(nil, 1<<31|enterprise)
+		id = append(id, 5)
+		random := make([]byte, engineRandom)
+		_, _ = rand.Read(random) // never fails, see its documentation
+		f.EngineID = hex.EncodeToString(append(id, random...))
+	case err != nil:
+		return f, nil, fmt.Errorf("snmp: %w", err)
+	default:
+		if err := json.Unmarshal(text, &f); err != nil {
+			return f, nil, fmt.Errorf("snmp: %s: %w", path, err)
+		}
+	}
+	id, err := hex.DecodeString(f.EngineID)
+	if err != nil || len(id) < 5 || len(id) > 32 || f.Boots < 0 {
+		return f, nil, fmt.Errorf("snmp: %s does not contain an engine ID of 5 to 32 octets and a boot count; remove it to get a new identity", path)
+	}
+	return f, id, nil
 }

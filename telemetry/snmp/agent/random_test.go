@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest/longtest"
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // network loses informs and acknowledgements on the way to receivers, by address.
@@ -32,7 +33,7 @@ type link struct {
 
 func (l link) send(ctx context.Context, e *event, _ time.Duration) error {
 	delay, lost := l.fate()
-	if pause(ctx, delay); lost || ctx.Err() != nil {
+	if retry.Sleep(ctx, delay); lost || ctx.Err() != nil {
 		return errors.New("lost")
 	}
 	l.mu.Lock()
