@@ -79,6 +79,7 @@ type pendingWork struct {
 	stuck     time.Time          // when the socket stopped being writable
 	unwritten []unwritten        // oldest first
 	parked    parkedInput
+	input     inputCharge
 	routes    routeState
 	// reservation is that of the next packet of the input; nil = none.
 	reservation *reservation
@@ -98,7 +99,7 @@ func (c *Conn) ensurePending() *pendingWork {
 func (c *Conn) releasePending() {
 	if x := c.pending; x != nil && x.outbox == nil && x.changes == nil && x.jobs == nil && x.live == nil && x.feeds == nil &&
 		x.idle == nil && x.throttled.IsZero() && x.stuck.IsZero() && x.ending == nil && x.reservation == nil && x.charged == 0 &&
-		len(x.unwritten) == 0 && x.parked.bytes == 0 && x.routes == routesReady {
+		len(x.unwritten) == 0 && x.parked.bytes == 0 && x.input.account == nil && x.routes == routesReady {
 		c.pending = nil
 	}
 }
@@ -222,6 +223,7 @@ func (c *Conn) endReceive(now time.Time, n int, arrived, stopped bool) (park boo
 	c.timeParked(now, n, stopped)
 	held := c.inputPaused()
 	park = (stopped || held) && !c.ended
+	c.chargeInput(park)
 	if stopped && !held { // the batch was full, or input may resume
 		c.ec.Wake()
 	}
@@ -289,6 +291,7 @@ func (c *Conn) close(now time.Time, err error) (first bool) {
 	c.srv.reservations.release(c.takeReservation()...)
 	c.endFeeds()
 	c.chargeQueue(0)
+	c.chargeInput(false)
 	c.forgetEnding()
 	c.m.Abandon()
 	c.write(now)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -83,6 +84,45 @@ func (c *Conn) sliceEnd() time.Time {
 		return time.Time{}
 	}
 	return time.Now().Add(tenantSlice)
+}
+
+// From maxParkedInput bytes of tenancy.Account.ParkedInput on, a tenant's connections read shortRead bytes at a time. The rest waits
+// in their sockets.
+const (
+	maxParkedInput = 8 << 20
+	shortRead      = 1 << 10
+)
+
+// ReadLimit implements engine.ReadLimiter. A client that has not logged in may belong to any tenant.
+func (c *Conn) ReadLimit() int {
+	if c.client.Load() == nil {
+		if len(c.srv.Tenants.All()) > 0 {
+			return shortRead
+		}
+	} else if a := c.account(); a != nil && a.ParkedInput.Load() >= maxParkedInput {
+		return shortRead
+	}
+	return math.MaxInt
+}
+
+// inputCharge is what a connection has added to the ParkedInput of an account.
+type inputCharge struct {
+	account *tenancy.Account // nil = nothing
+	bytes   int64
+}
+
+// chargeInput updates that charge. Called with the lock held.
+func (c *Conn) chargeInput(parked bool) {
+	if x := c.pending; x != nil && x.input.account != nil {
+		x.input.account.ParkedInput.Add(-x.input.bytes)
+		x.input = inputCharge{}
+	}
+	if n := int64(c.unread.Load()); parked && n > shortRead && c.client.Load() != nil {
+		if a := c.account(); a != nil {
+			a.ParkedInput.Add(n)
+			c.ensurePending().input = inputCharge{a, n}
+		}
+	}
 }
 
 // manyFilters reports whether a packet with n topic filters needs a worker.
@@ -165,7 +205,9 @@ func whenCommitted(ctx context.Context, a *tenancy.Account, publish func()) erro
 
 // awaitsTenantCommits reports whether the packet with this first byte must wait for the tenant's batches. Called with the lock held.
 func (c *Conn) awaitsTenantCommits(now time.Time, first byte) bool {
-	if t := packet.Type(first >> 4); t != packet.TypePublish && t != packet.TypeSubscribe || !c.accepted() || !overcommitted(c.account(), 0) {
+	t := packet.Type(first >> 4)
+	commits := t == packet.TypePublish || t == packet.TypeSubscribe || t == packet.TypeUnsubscribe
+	if !commits || !c.accepted() || !overcommitted(c.account(), 0) {
 		return false
 	}
 	c.ensurePending().throttled = now.Add(rand.N(commitPause) + time.Millisecond) // at random, so that each gets its chance

@@ -247,3 +247,30 @@ func TestTenant_RegistrationsWait(t *testing.T) {
 		}
 	})
 }
+
+func TestTenant_ParkedInput(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Set: []string{"listener.tcp.default.mountpoint=acme"}})
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+		a, key := b.Tenants.Of("acme"), mqtt.SessionKey{Mountpoint: "acme", ClientID: "c"}
+		for _, end := range []func(){
+			func() { a.Uncommitted.Store(0) },
+			func() { b.Registry.Disconnect(time.Now(), key, mqtt.AdministrativeAction, true) },
+		} {
+			c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true})
+			c.Send(&packet.Publish{Topic: "t", Payload: make([]byte, 20_000)}) // the engine's buffer grows
+			synctest.Wait()
+			a.Uncommitted.Store(1 << 30)
+			c.Send(&packet.Publish{Topic: "t", Payload: make([]byte, 2000)})
+			synctest.Wait()
+			if a.ParkedInput.Load() == 0 {
+				t.Error("the input of a paused connection is not counted")
+			}
+			end()
+			timetest.Sleep(time.Minute)
+			if n := a.ParkedInput.Load(); n != 0 {
+				t.Errorf("%d bytes stay counted", n)
+			}
+		}
+	})
+}

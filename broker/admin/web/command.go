@@ -26,7 +26,7 @@ const (
 
 // The memory of a request, in bytes.
 const (
-	requestBytes = 256 << 10 // its connection, and a small answer
+	RequestBytes = 256 << 10 // its connection, and a small answer
 	bodyCopies   = 5         // while it is read, unescaped and logged
 	tokenBytes   = 256
 )
@@ -46,11 +46,6 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 	most := int64(maxBody)
 	if o.local {
 		most = maxLocalBody
-	}
-	if Mountpoint(r) != "" {
-		hold := o.Registry.Memory.Hold(principalOf(r))
-		defer hold.Close()
-		r = r.WithContext(admin.WithMemory(r.Context(), hold))
 	}
 	tokens, err := tokensOf(w, r, most)
 	if errors.Is(err, admin.ErrNoMemory) {
@@ -106,10 +101,10 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// alertOf returns the answer for an error. That for a tenant fits into requestBytes, however much of the request it quotes.
+// alertOf returns the answer for an error. That for a tenant fits into RequestBytes, however much of the request it quotes.
 func alertOf(r *http.Request, text string) admin.Alert {
 	if Mountpoint(r) != "" {
-		text = admin.Abbreviate(text, requestBytes/32)
+		text = admin.Abbreviate(text, RequestBytes/32)
 	}
 	return admin.Alert{text}
 }
@@ -189,7 +184,7 @@ func tokensOf(w http.ResponseWriter, r *http.Request, most int64) ([]string, err
 	if size < 0 || size > most {
 		size = most
 	}
-	if err := admin.Reserve(r.Context(), requestBytes+bodyCopies*size); err != nil {
+	if err := admin.Reserve(r.Context(), RequestBytes+bodyCopies*size); err != nil {
 		return nil, err
 	}
 	var tokens []string

@@ -89,7 +89,7 @@ func New(o Options) http.Handler {
 		case route.Module != "" && mode == "":
 			mux.Handle(route.Pattern, notServed(route.Module))
 		case route.Module != "":
-			mux.Handle(route.Pattern, o.guard(route.Module, mode, route.confine()))
+			mux.Handle(route.Pattern, o.guard(route.Module, mode, o.confine(route)))
 		case o.mode("mgmt") != "" || o.mode("status") != "":
 			mux.Handle(route.Pattern, route.Handler)
 		}
@@ -97,13 +97,19 @@ func New(o Options) http.Handler {
 	return mux
 }
 
-// confine returns the handler of the route, which refuses API keys that are bound to a mountpoint unless it is Confined.
-func (route Route) confine() http.Handler {
+// confine returns the handler of a route, which refuses API keys that are bound to a mountpoint unless it is Confined.
+// The requests of such keys have an admin.Memory.
+func (o Options) confine(route Route) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if mountpoint := Mountpoint(r); mountpoint != "" && !route.Confined {
 			Answer(w, r, http.StatusForbidden, admin.Alert{fmt.Sprintf(
 				"forbidden: the API key is bound to the mountpoint %q, and %s is not limited to a mountpoint", mountpoint, route.Pattern)})
 			return
+		}
+		if Mountpoint(r) != "" && o.Registry != nil {
+			hold := o.Registry.Memory.Hold(principalOf(r))
+			defer hold.Close()
+			r = r.WithContext(admin.WithMemory(r.Context(), hold))
 		}
 		route.Handler.ServeHTTP(w, r)
 	})

@@ -39,10 +39,11 @@ type Journal struct {
 	refused, dropped groups
 }
 
-// groups holds the groups of one kind, at most maxKept. The group with the oldest last event goes first.
+// groups holds the groups of one kind, up to maxGroups and maxBytes. The group with the oldest last event goes first.
 type groups struct {
 	byIdentity map[identity]*list.Element
 	order      list.List // of *group, by the time of the last event
+	bytes      int       // of their texts
 }
 
 // group counts the events of one client that have the same reason.
@@ -70,8 +71,9 @@ type identity struct {
 }
 
 const (
-	maxGroups = 10_000 // groups of each kind
-	maxText   = 500    // bytes of a stored text; topics may have 64 kB
+	maxGroups = 10_000  // groups of each kind
+	maxBytes  = 4 << 20 // of their texts
+	maxText   = 500     // bytes of a stored text; topics may have 64 kB
 	maxTopics = 8
 	maxPause  = 10 * time.Minute
 )
@@ -98,29 +100,45 @@ func (j *Journal) Add(r Refusal) {
 }
 
 func (x *groups) add(r *Refusal) {
-	if last := x.order.Back(); last != nil {
-		if g := last.Value.(*group); g.repeats(r) {
-			g.add(r)
-			return
+	g := x.find(r)
+	if g != nil {
+		x.bytes -= g.textBytes()
+		g.add(r)
+	} else {
+		g = &group{first: r.At}
+		g.add(r)
+		g.id = g.identity() // of the group's own strings
+		if x.byIdentity == nil {
+			x.byIdentity = map[identity]*list.Element{}
 		}
+		x.byIdentity[g.id] = x.order.PushBack(g)
 	}
-	id := r.identity()
-	if e := x.byIdentity[id]; e != nil {
-		e.Value.(*group).add(r)
-		x.order.MoveToBack(e)
-		return
-	}
-	if x.byIdentity == nil {
-		x.byIdentity = map[identity]*list.Element{}
-	}
-	if x.order.Len() == maxGroups {
+	x.bytes += g.textBytes()
+	for x.order.Len() > maxGroups || x.bytes > maxBytes {
 		oldest := x.order.Remove(x.order.Front()).(*group)
+		x.bytes -= oldest.textBytes()
 		delete(x.byIdentity, oldest.id)
 	}
-	g := &group{first: r.At}
-	g.add(r)
-	g.id = g.identity() // of the group's own strings
-	x.byIdentity[g.id] = x.order.PushBack(g)
+}
+
+// find returns the group of an event, which becomes the newest, or nil.
+func (x *groups) find(r *Refusal) *group {
+	e := x.order.Back()
+	if e == nil || !e.Value.(*group).repeats(r) {
+		if e = x.byIdentity[r.identity()]; e == nil {
+			return nil
+		}
+		x.order.MoveToBack(e)
+	}
+	return e.Value.(*group)
+}
+
+func (g *group) textBytes() int {
+	n := len(g.Key.ClientID) + len(g.User) + len(g.Reason)
+	for _, topic := range g.topics {
+		n += len(topic)
+	}
+	return n
 }
 
 // repeats reports whether an event is the same as the last one apart from its time, topic and port. It

@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"fmt"
 	"runtime"
 	"strings"
 	"testing"
@@ -27,5 +28,16 @@ func TestJournal_CopiesTexts(t *testing.T) {
 	got := j.Of(mqtt.SessionKey{Mountpoint: "a", ClientID: "aa"})
 	if len(got) != 1 || got[0].Times != 3 || got[0].User != "aaa" || got[0].Topic != "aaaa" || got[0].Reason != "aaaaa" {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestJournal_LongTexts(t *testing.T) {
+	var j Journal
+	for i := range 2000 * maxTopics {
+		j.Add(Refusal{Line: int32(i / maxTopics), Topic: fmt.Sprintf("%0*d", maxText, i)})
+	}
+	kept := j.last(maxGroups, func(*group) bool { return true })
+	if len(kept) != maxBytes/(maxTopics*maxText) || kept[len(kept)-1].Line != 1999 {
+		t.Errorf("%d groups are kept", len(kept))
 	}
 }

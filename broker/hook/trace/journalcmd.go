@@ -23,7 +23,7 @@ func (j *Journal) Command() admin.Command {
 		Doc: `Show the last refusals and dropped messages, with their reasons
 
 There is a row for each client and reason, with the number of events and the time of the last
-one. The newest is at the end. Each node keeps 10000 rows about refusals and as many about
+one. The newest is at the end. Each node keeps up to 10000 rows about refusals and as many about
 drops. The reasons are those of explain connect, publish and subscribe.`,
 		Args: []admin.Arg{
 			{Name: "client-id", Doc: "only this client identifier"},

@@ -86,6 +86,8 @@ type Account struct {
 	Processors Semaphore
 	// Uncommitted is the memory of their batches that wait for the store, and of their records that wait for a link, in bytes.
 	Uncommitted atomic.Int64
+	// ParkedInput is the number of bytes that paused connections have read, but not processed.
+	ParkedInput atomic.Int64
 	// Publishing is held while a publisher without a connection waits for those, and routes its message.
 	Publishing Semaphore
 	// WaitingWills is the memory of the wills that wait for Publishing, in bytes.

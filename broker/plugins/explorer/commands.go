@@ -15,6 +15,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 )
 
@@ -90,7 +91,15 @@ func (x commands) answer(ctx context.Context, c *admin.Call) (admin.Result, erro
 	if err := json.Unmarshal([]byte(c.Arg("request")), &q); err != nil || q.Limit < 0 || q.Limit > maxRows || q.Bytes < 0 {
 		return nil, fmt.Errorf("%w: the request is invalid", admin.ErrUsage)
 	}
-	encoded, err := json.Marshal(x.plugin.report(ctx, x.host, &q))
+	r := x.plugin.report(ctx, x.host, &q)
+	if q.Mountpoint != "" {
+		hold := x.host.RequestMemory().Hold(ledger.Mountpoint(q.Mountpoint))
+		defer hold.Close()
+		if err := admin.Reserve(admin.WithMemory(ctx, hold), r.transferBytes()); err != nil {
+			return nil, err
+		}
+	}
+	encoded, err := json.Marshal(r)
 	return admin.Text(encoded), err
 }
 

@@ -34,6 +34,18 @@ type report struct {
 	Notes      []string
 }
 
+// transferBytes estimates the memory that the rows need on their way between two nodes, at each of them.
+func (r *report) transferBytes() (n int64) {
+	const copies, rowBytes = 4, 512
+	for _, x := range r.Rows {
+		n += rowBytes + admin.EscapedLen(x.Topic)
+		if m := x.Message; m != nil {
+			n += admin.EscapedLen(m.Publisher) + admin.EscapedLen(m.ContentType) + int64(len(m.Value.Data))
+		}
+	}
+	return copies * n
+}
+
 // row is a branch, or for request.Topic that topic alone.
 type row struct {
 	Topic    string
@@ -96,7 +108,11 @@ func branches(ctx context.Context, node *broker.Node, q *request) (rows []row) {
 			break
 		}
 		if after = &b.Topic; b.Count > 0 || b.Capped {
-			rows = append(rows, row{Topic: b.Topic, Children: b.Children, Retained: b.Count, Capped: b.Capped, Message: retainedOf(b.Message, q.Bytes)})
+			m := retainedOf(b.Message, q.Bytes)
+			if m != nil {
+				m.Publisher, m.ContentType = "", "" // the tree does not show them, and they can be long
+			}
+			rows = append(rows, row{Topic: b.Topic, Children: b.Children, Retained: b.Count, Capped: b.Capped, Message: m})
 		}
 	}
 	return rows
@@ -137,6 +153,9 @@ func (p *plugin) gather(ctx context.Context, host *broker.Host, c *admin.Call, q
 	sum := p.report(ctx, host, q)
 	if len(c.Others()) == 0 {
 		return sum, ctx.Err()
+	}
+	if err := admin.Reserve(ctx, int64(len(c.Others()))*sum.transferBytes()); err != nil { // they have the same retained messages
+		return nil, err
 	}
 	encoded, _ := json.Marshal(q) // numbers and strings
 	limited, cancel := context.WithTimeout(ctx, patience)

@@ -18,7 +18,14 @@ func (o api) command(r *http.Request, words ...string) (admin.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return o.Run(r, call)
+	if err := admin.Reserve(r.Context(), web.RequestBytes); err != nil {
+		return nil, err
+	}
+	result, err := o.Run(r, call)
+	if err == nil && !call.Changes() {
+		err = admin.ReserveOutput(r.Context(), result, false)
+	}
+	return result, err
 }
 
 // serveClient returns whether a client is connected, and with topics also its subscriptions:
@@ -102,6 +109,9 @@ func mountpointFlag(r *http.Request) string {
 func statusOf(err error) int {
 	if errors.Is(err, admin.ErrForbidden) {
 		return http.StatusForbidden
+	}
+	if errors.Is(err, admin.ErrNoMemory) {
+		return http.StatusTooManyRequests
 	}
 	return http.StatusInternalServerError
 }

@@ -3,7 +3,9 @@ package registry
 import (
 	"context"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -16,8 +18,8 @@ type QueuedMessage struct {
 
 // Messages calls f for each message of the session until f returns false: first those in flight,
 // then the queue in order. Messages that are only in the store are read from there. f is called
-// without a lock, so concurrent changes may be seen or missed. It returns errors of the store and
-// of ctx.
+// without a lock, so concurrent changes may be seen or missed. It returns errors of the store,
+// of ctx and of admin.Reserve.
 func (c *Client) Messages(ctx context.Context, f func(QueuedMessage) bool) error {
 	return c.messagesFrom(ctx, 0, f)
 }
@@ -58,13 +60,47 @@ func (c *Client) messagesFrom(ctx context.Context, first uint64, f func(QueuedMe
 	if err := c.reg.barrier(ctx); err != nil {
 		return err
 	}
-	_, err := c.reg.Store.Queue(c.key, max(after+1, first)-1, func(e store.Entry) bool {
-		return e.Number <= last && ctx.Err() == nil && (e.PacketID != 0 || f(QueuedMessage{Queued: e.Queued, Stored: true}))
-	})
-	if err == nil {
-		err = ctx.Err()
+	return c.storedMessages(ctx, max(after+1, first)-1, last, f)
+}
+
+// pageCopies is how often a command may have a page in memory: queue move also encodes and commits it.
+const pageCopies = 4
+
+// storedMessages calls f for the queued messages in the store above a number and up to last. It reads a page before it calls f,
+// which may be slow: an open read would keep deleted data on disk.
+func (c *Client) storedMessages(ctx context.Context, after, last uint64, f func(QueuedMessage) bool) error {
+	var reserved int64
+	defer func() { admin.Memory(ctx).Release(reserved) }()
+	for more := true; more; {
+		var page []mqtt.Queued
+		var bytes int64
+		more = false
+		_, err := c.reg.Store.Queue(c.key, after, func(e store.Entry) bool {
+			if e.Number > last {
+				return false
+			}
+			if e.PacketID == 0 {
+				page, bytes = append(page, e.Queued), bytes+int64(e.Message.Size())
+			}
+			after, more = e.Number, len(page) == session.LoadPage || bytes >= session.LoadBytes
+			return !more
+		})
+		if err != nil {
+			return err
+		}
+		if need := pageCopies * bytes; need > reserved {
+			if err := admin.Reserve(ctx, need-reserved); err != nil {
+				return err
+			}
+			reserved = need
+		}
+		for _, it := range page {
+			if ctx.Err() != nil || !f(QueuedMessage{Queued: it, Stored: true}) {
+				return ctx.Err()
+			}
+		}
 	}
-	return err
+	return ctx.Err()
 }
 
 // barrier waits until all previous commits can be read.

@@ -7,10 +7,11 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// editPage is the number of messages that are removed or moved in one commit.
+// editPage is the number of messages that are removed or moved in one commit, unless they reach session.LoadBytes first.
 const editPage = 1000
 
 // errMigrating is the error of queue commands while the session migrates to another node.
@@ -20,13 +21,15 @@ var errMigrating = errors.New("the session is migrating between nodes; try again
 func (c *Client) edit(ctx context.Context, is func(*QueuedMessage) bool, f func(page []QueuedMessage) error) error {
 	var page []QueuedMessage
 	var bad error
+	bytes := 0
 	err := c.Messages(ctx, func(h QueuedMessage) bool {
 		if h.Inflight || !is(&h) {
 			return true
 		}
-		if page = append(page, h); len(page) == editPage {
+		page, bytes = append(page, h), bytes+h.Message.Size()
+		if len(page) == editPage || bytes >= session.LoadBytes {
 			bad = f(page)
-			page = page[:0]
+			page, bytes = nil, 0
 		}
 		return bad == nil
 	})

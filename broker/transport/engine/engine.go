@@ -20,6 +20,13 @@ type Handler interface {
 	Closed(now time.Time, err error)
 }
 
+// ReadLimiter is a Handler that may not consume a long read soon. Engines that share their read buffer ask it, because they have to
+// keep a copy of the rest.
+type ReadLimiter interface {
+	// ReadLimit returns the maximum number of bytes for the next read, at least 1. It is called like Receive.
+	ReadLimit() int
+}
+
 // Conn is one connection as its handler uses it. All methods are safe for concurrent use and do not block.
 // Once the connection is closed they have no effect.
 type Conn interface {

@@ -138,7 +138,7 @@ func (q *quorum) advice() string {
 	case !q.lostWithout(len(q.cutOff) + len(silent)):
 		return "its replicas are being reconfigured or are electing a leader; if this persists, see the alarm no_quorum"
 	case !q.lostWithout(len(silent)):
-		return "no link to machines with its replicas, although they are running: " + strings.Join(q.cutOff, ", ") + "; repair the network"
+		return "no link to machines with its replicas, which etcd last saw running: " + strings.Join(q.cutOff, ", ") + "; repair the network, or start them"
 	}
 	text := "its replicas have no quorum; unreachable machines: " + strings.Join(silent, ", ") + "; start them, or repair the network"
 	if q.lost() && q.reached != nil {

@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -98,6 +99,17 @@ var resources = []resource{
 		}
 		c := x.client()
 		return refused(1500, func(i int) error { return c.publish(fmt.Sprint("t/", i%10), noise[:largePayload], false) }) || x.dropped()
+	}},
+	{name: "dropping a queue of large messages", exhaust: func(x *tenant) bool {
+		c, err := x.connect(packet.Connect{ClientID: "away", SessionExpiry: 3600})
+		x.check(err)
+		x.check(errors.Join(c.subscribe("t"), c.Close()))
+		c = x.client()
+		for range memoryLimit / largePayload * 5 / 4 {
+			x.check(c.publish("t", noise[:largePayload], false))
+		}
+		x.check(x.do("queue/drop", "client-id", "away", "--yes", ""))
+		return x.dropped()
 	}},
 	{name: "persistent subscribers that do not read", exhaust: func(x *tenant) bool {
 		x.stall(40, packet.Connect{SessionExpiry: 3600}, 30_000, mqtt.AtLeastOnce)

@@ -121,6 +121,9 @@ func (c *conn) read(now time.Time) (int, error) {
 	} else {
 		room = c.runner().buf[copy(c.runner().buf, left):]
 	}
+	if h, limits := c.h.(engine.ReadLimiter); limits {
+		room = room[:min(len(room), h.ReadLimit())]
+	}
 	n, err := rawRead(c.fd, room)
 	switch {
 	case err == syscall.EAGAIN:
