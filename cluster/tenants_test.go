@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,10 +38,15 @@ func (byPrefix) AuthOnRegister(_ context.Context, q *hook.Register) (hook.Verdic
 type tenantPair struct{ sub, pub *brokertest.Client }
 
 func twoTenants(t *testing.T, set ...string) (x *clustertest.Nodes, acme, beta tenantPair) {
+	return twoTenantsWith(t, func(*core.Broker) {}, set...)
+}
+
+func twoTenantsWith(t *testing.T, prepare func(*core.Broker), set ...string) (x *clustertest.Nodes, acme, beta tenantPair) {
 	x = clustertest.Open(t, 2, clustertest.Options{Log: slog.New(slog.DiscardHandler), Set: append(set, "plugins.by_prefix=on", "allow_anonymous=off"),
 		Plugins: func() []broker.Plugin { return []broker.Plugin{brokertest.Hooks("by_prefix", byPrefix{})} },
 		Break: func(b *core.Broker) {
 			b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
+			prepare(b)
 		}})
 	connect := func(tenant string) (p tenantPair) {
 		p.sub, _ = x.Node(2).Connect(durable(tenant + "-c"))
@@ -431,6 +437,28 @@ func TestTenants_ShareGroupsAreRecounted(t *testing.T) {
 		}
 		if x.Heal(); time.Since(began) > time.Second {
 			t.Error("messages went to the node of the offline member")
+		}
+	})
+}
+
+func TestTenants_MigrationNeedsDiskShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var room atomic.Int64
+		room.Store(-1)
+		x, acme, beta := twoTenantsWith(t, func(b *core.Broker) { b.Registry.Room = func() (int64, int64) { return room.Load(), -1 } })
+		acme.sub.Close()
+		beta.sub.Close()
+		quiesce()
+		publishEach(t, acme.pub, strings.Repeat("x", 200_000))
+		publishEach(t, beta.pub, strings.Repeat("x", 70_000))
+		room.Store(1_600_000)
+		if _, ack := x.Node(1).TryConnect(durable("acme-c")); ack != nil {
+			t.Errorf("got %+v", ack)
+		}
+		for node, id := range map[int]string{1: "beta-c", 2: "acme-c"} {
+			if got := len(receiveAll(t, reconnect(t, x.Node(node), durable(id)))); got != 1 {
+				t.Errorf("%s gets %d messages", id, got)
+			}
 		}
 	})
 }

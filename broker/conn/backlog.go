@@ -68,6 +68,8 @@ const (
 	maxLoaders = 4
 	// loadPause is how long a slot stays taken after a large page while memory is short.
 	loadPause = 250 * time.Millisecond
+	// confinedLoadRate is how many bytes per second a tenant loads while it pins too much memory, so that the counts keep up.
+	confinedLoadRate = 8 << 20
 )
 
 // readBacklog reads one page, and counts its memory.
@@ -77,7 +79,17 @@ func (c *Conn) readBacklog(want backlogRange) (page []store.Entry, err error) {
 	release := func() { <-slots.used }
 	if a := c.account(); a != nil {
 		a.Loading.Lock()
-		release = func() { <-slots.used; a.Loading.Unlock() }
+		cl := c.lock()
+		confined := cl.OverAllowance()
+		c.unlock(cl)
+		release = func() {
+			<-slots.used
+			if confined {
+				time.AfterFunc(time.Duration(bytes)*time.Second/confinedLoadRate, a.Loading.Unlock)
+			} else {
+				a.Loading.Unlock()
+			}
+		}
 	}
 	slots.used <- struct{}{}
 	defer func() {

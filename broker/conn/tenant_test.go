@@ -258,10 +258,10 @@ func TestTenant_ParkedInput(t *testing.T) {
 			func() { b.Registry.Disconnect(time.Now(), key, mqtt.AdministrativeAction, true) },
 		} {
 			c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true})
-			c.Send(&packet.Publish{Topic: "t", Payload: make([]byte, 20_000)}) // the engine's buffer grows
+			c.Raw(append([]byte{0x30, 0x80, 0x10, 0, 1, 't'}, make([]byte, 2044)...)) // a PUBLISH without its last byte
 			synctest.Wait()
 			a.Uncommitted.Store(1 << 30)
-			c.Send(&packet.Publish{Topic: "t", Payload: make([]byte, 2000)})
+			c.Raw([]byte{0})
 			synctest.Wait()
 			if a.ParkedInput.Load() == 0 {
 				t.Error("the input of a paused connection is not counted")

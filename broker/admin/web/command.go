@@ -50,7 +50,7 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 	tokens, err := tokensOf(w, r, most)
 	if errors.Is(err, admin.ErrNoMemory) {
 		_, _ = io.CopyN(io.Discard, r.Body, most) // many clients read no answer before they have sent the body
-		Answer(w, r, http.StatusTooManyRequests, alertOf(r, err.Error()))
+		Answer(w, r, http.StatusTooManyRequests, AlertOf(r, err.Error()))
 		return
 	}
 	var call *admin.Call
@@ -58,7 +58,7 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 		call, err = o.Registry.Parse(tokens)
 	}
 	if err != nil {
-		Answer(w, r, http.StatusBadRequest, alertOf(r, err.Error()))
+		Answer(w, r, http.StatusBadRequest, AlertOf(r, err.Error()))
 		return
 	}
 	if c := call.Command; c != nil && (!o.mayRun(w, r, call) || call.Changes() && !o.MayChange(w, r)) {
@@ -82,13 +82,13 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case errors.Is(err, admin.ErrNoMemory):
-		answer(w, r, http.StatusTooManyRequests, alertOf(r, err.Error()))
+		answer(w, r, http.StatusTooManyRequests, AlertOf(r, err.Error()))
 	case errors.Is(err, admin.ErrForbidden):
-		answer(w, r, http.StatusForbidden, alertOf(r, err.Error()))
+		answer(w, r, http.StatusForbidden, AlertOf(r, err.Error()))
 	case errors.Is(err, admin.ErrUsage):
-		answer(w, r, http.StatusBadRequest, alertOf(r, value.HideURLSecrets(err.Error())))
+		answer(w, r, http.StatusBadRequest, AlertOf(r, value.HideURLSecrets(err.Error())))
 	case err != nil:
-		answer(w, r, http.StatusOK, alertOf(r, value.HideURLSecrets(err.Error())))
+		answer(w, r, http.StatusOK, AlertOf(r, value.HideURLSecrets(err.Error())))
 	default:
 		if s, ok := result.(admin.Stream); ok {
 			o.stream(w, r, s, call.Format)
@@ -101,8 +101,8 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// alertOf returns the answer for an error. That for a tenant fits into RequestBytes, however much of the request it quotes.
-func alertOf(r *http.Request, text string) admin.Alert {
+// AlertOf returns the answer for an error. That for a tenant fits into RequestBytes, however much of the request it quotes.
+func AlertOf(r *http.Request, text string) admin.Alert {
 	if Mountpoint(r) != "" {
 		text = admin.Abbreviate(text, RequestBytes/32)
 	}

@@ -47,7 +47,7 @@ func (o api) serveClient(w http.ResponseWriter, r *http.Request) {
 		err = errors.New("session show has no table")
 	}
 	if err != nil {
-		web.Answer(w, r, statusOf(err), admin.Alert{err.Error()})
+		web.Answer(w, r, statusOf(err), web.AlertOf(r, err.Error()))
 		return
 	}
 	status, list := "unknown", map[string]any{}
@@ -94,7 +94,7 @@ func (o api) serveDisconnect(w http.ResponseWriter, r *http.Request) {
 	switch _, err := o.command(r, words...); {
 	case errors.Is(err, context.Canceled):
 	case err != nil:
-		web.Answer(w, r, statusOf(err), admin.Alert{err.Error()})
+		web.Answer(w, r, statusOf(err), web.AlertOf(r, err.Error()))
 	default:
 		web.WriteJSON(w, http.StatusOK, map[string]any{"result": "ok"})
 	}

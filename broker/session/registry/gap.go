@@ -3,6 +3,7 @@ package registry
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"time"
 	"unique"
 
@@ -19,6 +20,8 @@ type Extent struct {
 	// Messages and Bytes count the messages on this node that are not in flight.
 	Messages, Bytes int
 	LIFO            bool
+	// AllBytes is the size of all messages on this node, including those in flight.
+	AllBytes int64
 }
 
 // Extent describes the queue of a session. It is zero if there is no session.
@@ -27,6 +30,7 @@ func (v Migrations) Extent(key mqtt.SessionKey) (x Extent) {
 		x.Messages, x.Bytes = c.st.Queued()
 		n, bytes := c.st.Missing()
 		x.Messages, x.Bytes = x.Messages-n, x.Bytes-bytes
+		x.AllBytes = c.messageBytes() - int64(bytes)
 		x.Last, x.Sent, x.LIFO = c.st.Number(), c.st.LastInflight(), c.limits().LIFO
 	})
 	return x
@@ -156,4 +160,23 @@ func (c *Client) admitLate(now time.Time, m *mqtt.Message, d mqtt.Delivery) mqtt
 		c.reg.Metrics.DeliveriesTakenOver.Inc(1)
 	}
 	return full
+}
+
+// migrationRoom divides the free disk space for MayStore. Replicas and logs multiply what is copied, and a migration can wait.
+const migrationRoom = 16
+
+// MayStore returns an error if disk space is short, and the tenant of a session has no share left for bytes of its queue that come
+// from another node. Each session gets its own copy of a message that they have shared there. The sessions of absent nodes always
+// find room.
+func (v Migrations) MayStore(key mqtt.SessionKey, bytes int) (err error) {
+	r := v.r
+	room, _ := r.room()
+	if room < 0 || bytes == 0 || r.Tenants.Of(key.Mountpoint) == nil || r.Ledger.NodesAreAbsent() {
+		return nil
+	}
+	r.with(key, func(c *Client) { err = r.pools.queues.CheckWithin(c.payer, int64(bytes), room/migrationRoom) })
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("disk space is short, and the queue of the session does not fit on this node: %w; connect to the node that has it, or free disk space", err)
 }

@@ -63,9 +63,6 @@ func (c *Client) messagesFrom(ctx context.Context, first uint64, f func(QueuedMe
 	return c.storedMessages(ctx, max(after+1, first)-1, last, f)
 }
 
-// pageCopies is how often a command may have a page in memory: queue move also encodes and commits it.
-const pageCopies = 4
-
 // storedMessages calls f for the queued messages in the store above a number and up to last. It reads a page before it calls f,
 // which may be slow: an open read would keep deleted data on disk.
 func (c *Client) storedMessages(ctx context.Context, after, last uint64, f func(QueuedMessage) bool) error {
@@ -88,11 +85,11 @@ func (c *Client) storedMessages(ctx context.Context, after, last uint64, f func(
 		if err != nil {
 			return err
 		}
-		if need := pageCopies * bytes; need > reserved {
-			if err := admin.Reserve(ctx, need-reserved); err != nil {
+		if bytes > reserved {
+			if err := admin.Reserve(ctx, bytes-reserved); err != nil {
 				return err
 			}
-			reserved = need
+			reserved = bytes
 		}
 		for _, it := range page {
 			if ctx.Err() != nil || !f(QueuedMessage{Queued: it, Stored: true}) {

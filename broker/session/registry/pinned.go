@@ -136,10 +136,15 @@ func (c *Client) pinned(seen payloadSet, connections bool) (n int) {
 	return 0
 }
 
+// OverAllowance reports whether the client's tenant or user has pinned too much at the last count.
+func (c *Client) OverAllowance() bool {
+	parties := c.reg.census.confined.Load()
+	return parties != nil && (*parties)[c.reg.Ledger.Party(c.payer)]
+}
+
 // confine sets whether the session is confined, by the last count. A client that keeps up is spared until memory is short.
 func (c *Client) confine() {
-	parties := c.reg.census.confined.Load()
-	c.st.Confined = parties != nil && (*parties)[c.reg.Ledger.Party(c.payer)] && (c.messageBytes() > granule || c.reg.memoryShort())
+	c.st.Confined = c.OverAllowance() && (c.messageBytes() > granule || c.reg.memoryShort())
 }
 
 // pins reports whether a confined session must refuse a message, because it cannot wait in the store.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -93,6 +94,7 @@ type Registry struct {
 	evictions       evictions
 	tenantEvictions sync.Map // of *evictions, by mountpoint
 	fullQueues      fullQueues
+	edits           fair.Slots // of queues
 	disconnects     disconnectLog
 	// abandoned is set once Detach must do nothing, see Abandon.
 	abandoned atomic.Bool

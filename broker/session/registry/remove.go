@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session"
@@ -19,6 +20,14 @@ var errMigrating = errors.New("the session is migrating between nodes; try again
 
 // edit calls f for pages of the queued messages for which is returns true. Messages in flight stay.
 func (c *Client) edit(ctx context.Context, is func(*QueuedMessage) bool, f func(page []QueuedMessage) error) error {
+	if admin.Memory(ctx) != nil { // one at a time instead of a reservation, so that a tenant without room can free some
+		release, err := c.reg.edits.Take(ctx, c.key.Mountpoint, 1)
+		if err != nil {
+			return err
+		}
+		defer release()
+		ctx = admin.WithMemory(ctx, nil)
+	}
 	var page []QueuedMessage
 	var bad error
 	bytes := 0

@@ -248,7 +248,7 @@ func (s *session) fetchPage(x *migration.Backlog, failing *outage) time.Duration
 	if failing.holder != first.Holder {
 		*failing = outage{holder: first.Holder, since: time.Now()}
 	}
-	leave := t.awaitTurn(s.source(first.Holder.Node))
+	leave := t.awaitTurn(t.fetching, s.source(first.Holder.Node), pagesPerHolder)
 	entries, through, err := t.requestPage(s.name, &first)
 	pause := retryFetch
 	if err == nil {
@@ -258,7 +258,13 @@ func (s *session) fetchPage(x *migration.Backlog, failing *outage) time.Duration
 			bytes += entries[i].Message.Size()
 		}
 		next, done := x.Advance(through, len(entries), bytes)
-		pause, err = retryStore, s.fill(x, next, entries, done)
+		pause = retryStore
+		if first.Holder.Node != n.Self {
+			err = n.Registry.Migrations().MayStore(s.key, bytes)
+		}
+		if err == nil {
+			err = s.fill(x, next, entries, done)
+		}
 	}
 	if leave(); err == nil {
 		*failing = outage{}
@@ -292,13 +298,13 @@ func (t *Migrator) removed(n membership.Node) bool {
 	return !is && n != t.node.Self && t.members.Peer(n) == nil
 }
 
-// awaitTurn waits until one more page may be fetched from a node. The caller calls leave when it has stored the page.
-func (t *Migrator) awaitTurn(holder source) (leave func()) {
+// awaitTurn waits until fewer than limit transfers of a kind run from a node. The caller calls leave when it has stored the data.
+func (t *Migrator) awaitTurn(all map[source]chan struct{}, holder source, limit int) (leave func()) {
 	t.mu.Lock()
-	turns := t.fetching[holder]
+	turns := all[holder]
 	if turns == nil {
-		turns = make(chan struct{}, pagesPerHolder)
-		t.fetching[holder] = turns
+		turns = make(chan struct{}, limit)
+		all[holder] = turns
 	}
 	t.mu.Unlock()
 	turns <- struct{}{}

@@ -48,8 +48,8 @@ type Migrator struct {
 	orphans map[string][]*remainder
 	// appended is the number of the last entry that was appended to any of these.
 	appended uint64
-	// fetching limits the pages of backlogs that are requested from each source at a time.
-	fetching map[source]chan struct{}
+	// fetching limits the pages of backlogs that are requested from each source at a time, and copying the large queues.
+	fetching, copying map[source]chan struct{}
 	// admitted has the clients between the answer of Connect and Attached, which closes the channel.
 	admitted map[string]chan struct{}
 }
@@ -59,7 +59,7 @@ func New(n *local.Node, tb *table.Table, m *members.Members, calls *call.Calls) 
 	t := &Migrator{node: n, table: tb, members: m, calls: calls, sessions: map[string]*session{},
 		windows: map[source]window{}, admitted: map[string]chan struct{}{},
 		remainders: map[uint64]*remainder{}, orphans: map[string][]*remainder{},
-		fetching: map[source]chan struct{}{}, appended: uint64(membership.FirstSeq(n.Incarnation))}
+		copying: map[source]chan struct{}{}, fetching: map[source]chan struct{}{}, appended: uint64(membership.FirstSeq(n.Incarnation))}
 	records, err := readRecords(n)
 	if err != nil {
 		return nil, err

@@ -54,10 +54,23 @@ func (t *Migrator) eachPage(key mqtt.SessionKey, after, upTo uint64, f func(p *p
 
 var errNotLeaving = errors.New("the session is no longer migrating there")
 
+// A queue is small if copying it needs up to smallQueue bytes of memory. Of the others, largeQueues are copied from a source at a time.
+const (
+	smallQueue  = 64 << 10
+	largeQueues = 4
+	// inboundBytes is about the memory of an inbound packet identifier in a commit, and inboundPage their number in one.
+	inboundBytes = 256
+	inboundPage  = 1000
+)
+
+var errLarge = errors.New("the queue is large")
+
 // queueRequest is the request of call.Queue.
 type queueRequest struct {
 	Client string `cbor:"1,keyasint,omitempty"`
 	ID     uint64 `cbor:"2,keyasint,omitempty"` // of the migration
+	// OnlySmall asks for errLarge instead of a queue that needs more than smallQueue.
+	OnlySmall bool `cbor:"3,keyasint,omitempty"`
 }
 
 // queuePage is one part of the answer to call.Queue.
@@ -78,6 +91,9 @@ func (t *Migrator) sendQueue(ctx context.Context, from membership.Node, request 
 	id, client := q.ID, q.Client
 	key := format.ParseSession(client)
 	all := t.node.Registry.Migrations().Extent(key)
+	if q.OnlySmall && all.AllBytes > smallQueue {
+		return errLarge
+	}
 	_, ok := t.node.Registry.Migrations().Stored(key, ctx.Done())
 	r := &remainder{Client: client, ID: id, UpTo: all.Last, wake: make(chan struct{}, 1)}
 	var backlog *migration.Backlog
@@ -117,7 +133,12 @@ func (t *Migrator) sendQueue(ctx context.Context, from membership.Node, request 
 			return errNotLeaving
 		}
 	}
+	sent := false
 	send := func(p *page) error {
+		if q.OnlySmall && !sent && len(p.inbound)*inboundBytes > smallQueue {
+			return errLarge
+		}
+		sent = true
 		out := queuePage{Last: all.Last, Inbound: p.inbound, Entries: make([][]byte, len(p.entries)), Backlog: backlog}
 		for i := range p.entries {
 			out.Entries[i] = format.AppendEntry(nil, &p.entries[i])
@@ -160,31 +181,57 @@ func (w *worker) fetch(from membership.Node, id uint64) {
 	if w.session.client == nil { // subscribe has failed
 		return
 	}
-	var last uint64
-	request := wire.Marshal(queueRequest{Client: w.session.name, ID: id})
-	err := t.calls.Call(t.node.Context, from, call.Queue, request, func(part []byte) error {
-		var p queuePage
-		if err := wire.Unmarshal(part, &p); err != nil {
-			return err
-		}
-		last, w.session.offered = p.Last, p.Backlog
-		for _, id := range p.Inbound {
-			w.b.Add(store.Op{Kind: store.PutInbound, Key: w.session.key, PacketID: id})
-		}
-		for _, x := range p.Entries {
-			r := format.Read(x)
-			e := r.Entry()
-			if err := r.End(); err != nil {
-				return cmp.Or(err, w.commit())
-			}
-			w.b.Add(store.Op{Kind: store.Append, Key: w.session.key, Entry: e})
-		}
-		return w.commit()
-	})
+	last, err := w.copyQueue(from, queueRequest{Client: w.session.name, ID: id, OnlySmall: true})
+	if err != nil && err.Error() == errLarge.Error() {
+		leave := t.awaitTurn(t.copying, w.session.source(from), largeQueues)
+		last, err = w.copyQueue(from, queueRequest{Client: w.session.name, ID: id})
+		leave()
+	}
 	switch {
 	case err == nil:
 		t.message(from, &migration.Message{Type: migration.Queue, Client: w.session.name, ID: id, Number: last})
 	case !errors.Is(err, call.ErrNoLink) && err.Error() != errNotLeaving.Error(): // else the migration restarts
 		w.fail(err)
 	}
+}
+
+// copyQueue stores the answer to a request, and returns the number of the queue's last message.
+func (w *worker) copyQueue(from membership.Node, q queueRequest) (last uint64, err error) {
+	err = w.t.calls.Call(w.t.node.Context, from, call.Queue, wire.Marshal(q), func(part []byte) error {
+		var p queuePage
+		if err := wire.Unmarshal(part, &p); err != nil {
+			return err
+		}
+		last, w.session.offered = p.Last, p.Backlog
+		return w.storePage(&p)
+	})
+	return last, err
+}
+
+// storePage commits a page to the draft of the session.
+func (w *worker) storePage(p *queuePage) error {
+	key, bytes := w.session.key, 0
+	for _, x := range p.Entries {
+		bytes += len(x)
+	}
+	if err := w.migrations.MayStore(key, bytes); err != nil {
+		return err
+	}
+	for i, id := range p.Inbound {
+		w.b.Add(store.Op{Kind: store.PutInbound, Key: key, PacketID: id})
+		if (i+1)%inboundPage == 0 {
+			if err := w.commit(); err != nil {
+				return err
+			}
+		}
+	}
+	for _, x := range p.Entries {
+		r := format.Read(x)
+		e := r.Entry()
+		if err := r.End(); err != nil {
+			return cmp.Or(err, w.commit())
+		}
+		w.b.Add(store.Op{Kind: store.Append, Key: key, Entry: e})
+	}
+	return w.commit()
 }
