@@ -7,7 +7,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,15 +37,10 @@ func (byPrefix) AuthOnRegister(_ context.Context, q *hook.Register) (hook.Verdic
 type tenantPair struct{ sub, pub *brokertest.Client }
 
 func twoTenants(t *testing.T, set ...string) (x *clustertest.Nodes, acme, beta tenantPair) {
-	return twoTenantsWith(t, func(*core.Broker) {}, set...)
-}
-
-func twoTenantsWith(t *testing.T, prepare func(*core.Broker), set ...string) (x *clustertest.Nodes, acme, beta tenantPair) {
 	x = clustertest.Open(t, 2, clustertest.Options{Log: slog.New(slog.DiscardHandler), Set: append(set, "plugins.by_prefix=on", "allow_anonymous=off"),
 		Plugins: func() []broker.Plugin { return []broker.Plugin{brokertest.Hooks("by_prefix", byPrefix{})} },
 		Break: func(b *core.Broker) {
 			b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
-			prepare(b)
 		}})
 	connect := func(tenant string) (p tenantPair) {
 		p.sub, _ = x.Node(2).Connect(durable(tenant + "-c"))
@@ -443,20 +437,18 @@ func TestTenants_ShareGroupsAreRecounted(t *testing.T) {
 
 func TestTenants_MigrationNeedsDiskShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var room atomic.Int64
-		room.Store(-1)
-		x, acme, beta := twoTenantsWith(t, func(b *core.Broker) { b.Registry.Room = func() (int64, int64) { return room.Load(), -1 } })
+		x, acme, beta := twoTenants(t, "min_free_disk=51192MB") // 8 MB below what a simulated disk has free
 		acme.sub.Close()
 		beta.sub.Close()
 		quiesce()
-		publishEach(t, acme.pub, strings.Repeat("x", 200_000))
+		publishEach(t, acme.pub, strings.Repeat("x", 600_000))
 		publishEach(t, beta.pub, strings.Repeat("x", 70_000))
-		room.Store(1_600_000)
+		converge(x)
 		if _, ack := x.Node(1).TryConnect(durable("acme-c")); ack != nil {
 			t.Errorf("got %+v", ack)
 		}
-		for node, id := range map[int]string{1: "beta-c", 2: "acme-c"} {
-			if got := len(receiveAll(t, reconnect(t, x.Node(node), durable(id)))); got != 1 {
+		for i, id := range []string{"beta-c", "acme-c"} {
+			if got := len(receiveAll(t, reconnect(t, x.Node(1+i), durable(id)))); got != 1 {
 				t.Errorf("%s gets %d messages", id, got)
 			}
 		}
