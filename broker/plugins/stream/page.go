@@ -276,7 +276,7 @@ func (p *plugin) serve(ctx context.Context, n *broker.Node, _ string, body []byt
 	n.ChargeCall(ctx, r.Reader, len(body))
 	if r.Room > smallPage {
 		hold := p.host.MemoryPool("stream_answers", 32).Hold(r.Reader)
-		defer context.AfterFunc(ctx, hold.Close)
+		defer func() { context.AfterFunc(ctx, hold.Close) }() // the answer is sent after the return
 		var backoff retry.Backoff
 		for hold.Admit(2*r.Room) != nil { // the page and its encoding
 			if !retry.Sleep(ctx, backoff.Next(minPause, retryInterval)) {

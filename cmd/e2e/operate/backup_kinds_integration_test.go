@@ -45,7 +45,8 @@ func counting(want string) func(*deployment) {
 }
 
 var kinds = []kind{
-	{name: "settings", writers: []string{"broker:Collection", "broker:DataDir"},
+	{name: "settings", writers: []string{"broker:DataDir", "broker/internal/settings:Collection", "broker/internal/settings:Mirror",
+		"broker/internal/settings:DataDir", "broker/internal/records:DataDir"},
 		setup: []string{"set --all --persist retry_interval=17", "set --persist max_inflight_messages=31"},
 		show:  "show retry_interval max_inflight_messages", want: "31"},
 	{name: "API keys", writers: []string{"broker/admin:Collection"},
@@ -128,6 +129,11 @@ var kinds = []kind{
 // otherWriters are the uses of storage that are not in kinds, with the reasons.
 var otherWriters = map[string]string{
 	"broker:Shared":                           "only reads",
+	"broker:Collection":                       "the mechanism itself",
+	"broker:Mirror":                           "the mechanism itself",
+	"broker/internal/records:Collection":      "the mechanism itself",
+	"broker/internal/storage:DataDir":         "makes and verifies backups",
+	"broker/plugins/users:DataDir":            "only reads",
 	"broker/core:DataDir":                     "the setting itself",
 	"broker/core:PinRecord":                   "Node.SaveState, which is not restored",
 	"broker/plugins/bridge:SaveState":         "the state of a session at the remote broker, which has gone on since",

@@ -17,6 +17,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -108,8 +109,9 @@ var resources = []resource{
 		for range memoryLimit / largePayload * 5 / 4 {
 			x.check(c.publish("t", noise[:largePayload], false))
 		}
-		x.check(x.do("queue/drop", "client-id", "away", "--yes", ""))
-		return x.dropped()
+		answer, err := x.request("queue/drop", "client-id", "away", "--yes", "true")
+		x.check(err)
+		return regexp.MustCompile(`\d{4} messages dropped`).MatchString(answer)
 	}},
 	{name: "persistent subscribers that do not read", exhaust: func(x *tenant) bool {
 		x.stall(40, packet.Connect{SessionExpiry: 3600}, 30_000, mqtt.AtLeastOnce)
