@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"math"
 	"sync/atomic"
 	"time"
 )
@@ -51,6 +52,14 @@ func (m *Message) Expired(now time.Time) bool {
 	return !m.Expires.IsZero() && !now.Before(m.Expires)
 }
 
+// ExpiryInterval returns the Message Expiry Interval with which a message that expires is sent, in seconds and at least 1. It
+// rounds to the nearest second: now may have been read just before the message arrived, and the interval must not grow.
+//
+// Spec: MQTT 5.0 §3.3.2.3.3 [MQTT-3.3.2-6].
+func (m *Message) ExpiryInterval(now time.Time) uint32 {
+	return uint32(min(max(1, (m.Expires.Sub(now)+time.Second/2)/time.Second), math.MaxUint32))
+}
+
 // Size is the number of bytes the message accounts for in queues: topic,
 // payload, properties and a fixed overhead for its structures.
 func (m *Message) Size() int {
@@ -73,7 +82,7 @@ type Delivery struct {
 	SubscriptionID uint32   // of a matching subscription, 0 = none has one
 	MoreIDs        []uint32 // further identifiers, only in entries that earlier versions have stored; read-only
 	Share          *Share   // the share group that the delivery is for, nil = none
-	Persistent     bool     // to another node: a persistent session is among the receivers
+	Persistent     bool     // it must survive a crash: for a durable share group, or a persistent session of another node
 }
 
 // Share identifies a share group: share name and topic filter. Immutable.

@@ -108,8 +108,7 @@ func (m *Machine) fill(p *packet.Publish, now time.Time, d *mqtt.Delivery, msg *
 		p.SubscriptionIDs = scratch.ids
 	}
 	if !msg.Expires.IsZero() { // [MQTT-3.3.2-6]
-		left := (msg.Expires.Sub(now) + time.Second - 1) / time.Second
-		p.HasMessageExpiry, p.MessageExpiry = true, uint32(max(1, left))
+		p.HasMessageExpiry, p.MessageExpiry = true, msg.ExpiryInterval(now)
 	}
 }
 

@@ -339,8 +339,7 @@ func (o *outbox) publish(it *item, now time.Time) packet.Publish {
 		p.PacketID, p.Dup = it.id, it.phase == sent
 	}
 	if !m.Expires.IsZero() { // [MQTT-3.3.2-6]
-		left := (m.Expires.Sub(now) + time.Second - 1) / time.Second
-		p.HasMessageExpiry, p.MessageExpiry = true, uint32(min(max(1, int64(left)), math.MaxUint32))
+		p.HasMessageExpiry, p.MessageExpiry = true, m.ExpiryInterval(now)
 	}
 	return p
 }
