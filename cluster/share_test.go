@@ -334,3 +334,33 @@ func TestShare_CrashAfterUnsubscribe(t *testing.T) {
 		})
 	}
 }
+
+// TestShare_CleanMemberCrashes: the node of a member without a persistent session crashes. A member that has joined later gets
+// what was not acknowledged, except what was sent with QoS 2.
+func TestShare_CleanMemberCrashes(t *testing.T) {
+	for qos, first := range map[mqtt.QoS]int{mqtt.AtLeastOnce: 0, mqtt.ExactlyOnce: 5} {
+		for _, from := range []int{2, 3} {
+			threeNodes(t, fmt.Sprint("QoS ", qos, " from node ", from), clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+				c, _ := x.Node(3).Connect(packet.Connect{Version: mqtt.V5, ClientID: "c", CleanStart: true, ReceiveMaximum: 5})
+				c.Subscribe(qos, "$share/g/a")
+				converge(x)
+				pub := writer(x, from)
+				publishEach(t, pub, "acknowledged")
+				expect(t, c, "acknowledged")
+				publishEach(t, pub, numbers(30)...)
+				other, _ := x.Node(1).Connect(packet.Connect{ClientID: "other", CleanStart: true})
+				other.Subscribe(qos, "$share/g/a")
+				quiesce()
+				x.Node(3).Kill()
+				x.Node(3).Start()
+				quiesce()
+				expect(t, other, numbers(30)[first:]...)
+				other.Close()
+				atRest(t, x, 3)
+				if n := x.Node(1).Registry.EndedBacklogs() + x.Node(3).Registry.EndedBacklogs(); n > 0 {
+					t.Errorf("%d queues remain", n)
+				}
+			})
+		}
+	}
+}

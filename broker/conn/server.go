@@ -327,6 +327,11 @@ func (s *Server) collect(now time.Time, mountpoint string, share mqtt.Share) {
 		s     *Server
 		share mqtt.Share
 	}
+	s.Router.StoreHeld(mountpoint, share, func(x router.Subscriber) {
+		if member, ok := x.(*registry.Client); ok {
+			member.StoreForGroups()
+		}
+	})
 	a, complete := s.Tenants.Of(mountpoint), false
 	a.IfTimeLeft(func() { // the tenant's other clients wait meanwhile
 		began := time.Now()

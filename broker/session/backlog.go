@@ -154,6 +154,7 @@ type Backlog struct {
 	Messages      int
 	After, Before uint64              // those that can be read have numbers in between
 	Shared        bool                // some may be for share groups
+	Inflight      bool                // entries that are in flight with QoS 1 count too
 	Gone          map[uint64]struct{} // see Removed
 	Gap           *Gap                // a page of it may be in the store already; the other node still has that page
 }

@@ -199,7 +199,7 @@ func (m *Machine) overtakes(q mqtt.QoS) bool { return m.assigning > 0 && q == mq
 // storesIDFirst reports whether a message is sent only once its packet identifier is stored: with QoS 2,
 // and with QoS 1 if it would otherwise overtake such a message.
 func (m *Machine) storesIDFirst(q mqtt.QoS) bool {
-	return m.st.stored && (q == mqtt.ExactlyOnce || q == mqtt.AtLeastOnce && m.assigning > 0)
+	return (q == mqtt.ExactlyOnce || q == mqtt.AtLeastOnce && m.assigning > 0) && (m.st.stored || m.st.GroupQueue() != nil)
 }
 
 // Flow encodes as many messages as quota and output allow: first those in flight before a

@@ -142,7 +142,8 @@ func (s *State) GiveBack(items []mqtt.Queued, b *store.Batch) (lost []mqtt.Queue
 		return found
 	}
 	b.Ops = slices.DeleteFunc(b.Ops, func(op store.Op) bool {
-		return op.Kind == store.Complete && op.Key == *s.Key && returned(op.Entry.Number)
+		own := op.Key == *s.Key || s.GroupQueue() != nil && op.Key == *s.GroupQueue()
+		return op.Kind == store.Complete && own && returned(op.Entry.Number)
 	})
 	var later []mqtt.Queued
 	for it, ok := s.Queue.Pop(false); ok; it, ok = s.Queue.Pop(false) {

@@ -54,14 +54,26 @@ func (s *State) Kept() bool { return s.kept }
 
 // Complete adds the removal of a stored message to b.
 func (s *State) Complete(it mqtt.Queued, b *store.Batch) {
-	if s.stored && it.Delivery.QoS > mqtt.AtMostOnce {
+	if it.Delivery.QoS == mqtt.AtMostOnce {
+		return
+	}
+	if s.stored {
 		b.Add(store.Op{Kind: store.Complete, Key: *s.Key, Entry: store.Entry{Queued: it}})
+	}
+	if it.Delivery.Share != nil && s.GroupQueue() != nil {
+		b.Add(store.Op{Kind: store.Complete, Key: *s.GroupQueue(), Entry: store.Entry{Queued: it}})
 	}
 }
 
 // putIdentifier adds to b that f is in flight under its packet identifier.
 func (s *State) putIdentifier(f *inflight, b *store.Batch) {
-	b.Add(store.Op{Kind: store.Assign, Key: *s.Key, Entry: store.Entry{Queued: f.item, PacketID: f.id()}})
+	e := store.Entry{Queued: f.item, PacketID: f.id()}
+	if s.stored {
+		b.Add(store.Op{Kind: store.Assign, Key: *s.Key, Entry: e})
+	}
+	if key := s.GroupQueue(); key != nil {
+		b.Add(store.Op{Kind: store.Assign, Key: *key, Entry: e})
+	}
 }
 
 // putRelease adds to b that the client has a QoS 2 message.

@@ -97,10 +97,11 @@ func NewState(key *mqtt.SessionKey, now time.Time, after uint64) *State {
 }
 
 // PutRecord adds the session's record to b if the session is persistent, and deletes it if it is no longer.
-// A session that is resumed with the expiry interval 0 keeps its record while only the store has some of its messages.
+// A session that is resumed with the expiry interval 0 keeps its record while only the store has some of its messages,
+// or some belong to share groups.
 func (s *State) PutRecord(b *store.Batch, sync bool) {
 	switch {
-	case s.Persistent() || s.stored && (s.backlog.len() > 0 || s.Spilled() != nil):
+	case s.Persistent() || s.stored && (s.backlog.len() > 0 || s.Spilled() != nil || s.HoldsForGroup()):
 		isNew := !s.stored
 		s.PutAs(b, s.Record())
 		if isNew {
@@ -190,7 +191,7 @@ func (m *Machine) Forget(s Slot) {
 // Spec: MQTT 5.0 §4.8.2.
 func (s *State) End(drop, move func(mqtt.Queued)) {
 	s.window.each(func(x *inflight) {
-		if x.item.Delivery.Share != nil && (x.item.Delivery.QoS == mqtt.AtLeastOnce || x.step == stepAssigning) {
+		if x.returnsToGroup() {
 			move(x.item)
 			return
 		}

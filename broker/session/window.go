@@ -64,6 +64,8 @@ type window struct {
 
 	uncertain uint64 // QoS 1 messages up to this number may have been sent before a crash
 
+	groupQueue *mqtt.SessionKey // see State.GroupQueue
+
 	timer    ackTimer
 	arrivals *[]arrival // those before State.arrival, the oldest first; nil = none
 }

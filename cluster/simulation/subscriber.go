@@ -131,7 +131,7 @@ func (s *subscriber) handle(p packet.Packet) {
 			if code.IsError() {
 				return
 			}
-			if x := s.subscriptions[s.granted]; s.expiry > 0 {
+			if x := s.subscriptions[s.granted]; s.expiry > 0 || x.group != "" {
 				s.add(history.Event{Kind: history.Subscribed, Topic: x.topic, Group: x.group})
 			}
 			s.newest.Store(int32(s.granted))
@@ -161,7 +161,7 @@ func (s *subscriber) deliver(p *packet.Publish) {
 		s.held[p.PacketID] = n
 	}
 	e := history.Event{Kind: history.Got, Message: n, Topic: p.Topic, QoS: p.QoS}
-	if s.expiry == 0 { // each session is a reader of its own
+	if s.expiry == 0 && s.subscriptions[0].group == "" { // each session is a reader of its own
 		e.Client = fmt.Sprint(s.id, "#", s.sessions)
 	}
 	if !p.Retain {

@@ -114,7 +114,7 @@ func (w *world) endingMembers() {
 	w.routes = append(w.routes, to("t/work"), to("t/work"))
 	list := []subscription{{"$share/h/t/work", "t/work", "h", mqtt.AtLeastOnce}}
 	w.newClient("lasting-member").subscribe(list...)
-	for i, expiry := range []uint32{neverExpires, 2} {
+	for i, expiry := range []uint32{neverExpires, 2, 0} {
 		s := &subscriber{client: w.newClient(fmt.Sprint("ending-member", i)), subscriptions: list, discards: true}
 		s.expiry = expiry
 		s.start()

@@ -78,7 +78,7 @@ func (r *Router) Admit(m *mqtt.Message, b *Batch) error {
 		if !ok {
 			continue
 		}
-		if err := check(x.Subscriber, shared(m, &g, x)); err != nil {
+		if err := check(x.Subscriber, r.shared(m, &g, x)); err != nil {
 			return err
 		}
 		if members == nil {

@@ -252,7 +252,7 @@ func (r *Router) forwardShared(now time.Time, m *mqtt.Message, g *subtrie.Group[
 		return 0
 	}
 	to = r.permittedMember(m, g, to, from, hops)
-	d := shared(m, g, to)
+	d := r.shared(m, g, to)
 	if to.Options.Flags&subtrie.Remote != 0 {
 		d.SubscriptionID = hops + 1
 	}

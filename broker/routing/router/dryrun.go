@@ -1,7 +1,6 @@
 package router
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -89,9 +88,9 @@ func (r *Router) dryRunPlain(now time.Time, m *mqtt.Message, b *Batch, gets map[
 // withOwnCursor returns the group with its own round robin cursor, so that the original one does not
 // advance.
 func withOwnCursor(g subtrie.Group[Subscriber]) subtrie.Group[Subscriber] {
-	next := new(atomic.Uint64)
-	next.Store(g.Next.Load())
-	g.Next = next
+	own := new(subtrie.GroupState)
+	own.Next.Store(g.Next.Load())
+	g.GroupState = own
 	return g
 }
 

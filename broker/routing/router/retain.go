@@ -95,7 +95,7 @@ func (r *Router) Refused(m *mqtt.Message, b *Batch, st store.Committer) error {
 func (r *Router) needsStore(m *mqtt.Message, b *Batch) bool {
 	r.match(m, b)
 	for i := range b.result.Groups {
-		if storesForGroup(m, &b.result.Groups[i]) {
+		if r.storesForGroup(m, &b.result.Groups[i]) {
 			return true
 		}
 	}
@@ -106,15 +106,17 @@ func (r *Router) needsStore(m *mqtt.Message, b *Batch) bool {
 func (r *Router) ReceiveNeedsStore(m *mqtt.Message, share *mqtt.Share, b *Batch) bool {
 	if share != nil {
 		g, ok := r.subs.Group(m.Mountpoint, *share)
-		return ok && storesForGroup(m, &g)
+		return ok && r.storesForGroup(m, &g)
 	}
 	r.matchLocal(m, b)
 	return slices.ContainsFunc(b.result.Plain, func(x subtrie.Match[Subscriber]) bool { return stores(m, x) })
 }
 
-func storesForGroup(m *mqtt.Message, g *subtrie.Group[Subscriber]) bool {
+func (r *Router) storesForGroup(m *mqtt.Message, g *subtrie.Group[Subscriber]) bool {
 	for k := range g.Members.Len() {
-		if stores(m, g.Members.At(k)) {
+		x := g.Members.At(k)
+		d := r.shared(m, g, x)
+		if stores(m, x) || d.Persistent && d.QoS > mqtt.AtMostOnce && (x.Options.Flags&subtrie.Remote == 0 || m.QoS == mqtt.ExactlyOnce) {
 			return true
 		}
 	}

@@ -62,6 +62,11 @@ func (r *Router) Subscribe(mountpoint string, sub mqtt.Subscription, s Subscribe
 		return
 	}
 	r.subs.Insert(mountpoint, sub, s)
+	if persistent && sub.ShareName != "" {
+		if g, ok := r.subs.Group(mountpoint, mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}); ok {
+			g.Durable.Store(true)
+		}
+	}
 }
 
 // SubscribeRetained is Subscribe for a subscription that also receives retained messages. The

@@ -161,7 +161,7 @@ func (r *Router) sharePart(now time.Time, part packet.Burst, g *subtrie.Group[Su
 		if part.Count > 1 {
 			least = x.Subscriber.Readiness()
 		}
-		n := b.deliver(now, &part, x.Subscriber, shared(part.Template, g, x), least)
+		n := b.deliver(now, &part, x.Subscriber, r.shared(part.Template, g, x), least)
 		part.Cut(n)
 		deliveries += n
 	}
@@ -183,10 +183,24 @@ func (r *Router) member(m *mqtt.Message, g *subtrie.Group[Subscriber], b *Batch)
 }
 
 // shared returns the delivery for the chosen member.
-func shared(m *mqtt.Message, g *subtrie.Group[Subscriber], x subtrie.Match[Subscriber]) mqtt.Delivery {
+func (r *Router) shared(m *mqtt.Message, g *subtrie.Group[Subscriber], x subtrie.Match[Subscriber]) mqtt.Delivery {
 	d, _ := delivery(m, x)
-	d.Retain, d.Share = false, g.Share
+	d.Retain, d.Share, d.Persistent = false, g.Share, r.durable(g)
 	return d
+}
+
+// durable reports whether a group can outlive a crash of this node. Its QoS 1 and 2 messages are then stored, whichever member
+// has them.
+func (r *Router) durable(g *subtrie.Group[Subscriber]) bool {
+	return r.cluster != nil || g.Durable.Load()
+}
+
+// StoreHeld is called after a member has joined a group. If that has made the group durable, it calls f for each member, whose
+// earlier messages may not be stored.
+func (r *Router) StoreHeld(mountpoint string, share mqtt.Share, f func(Subscriber)) {
+	if g, ok := r.subs.Group(mountpoint, share); ok && g.Durable.Load() && !g.Stored.Swap(true) {
+		r.Members(mountpoint, share, f)
+	}
 }
 
 // SetPolicy sets shared_subscription_policy.
@@ -246,7 +260,7 @@ func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber,
 			left = append(left, it)
 			continue
 		}
-		d := shared(it.Message, &g, to)
+		d := r.shared(it.Message, &g, to)
 		if node, ok := to.Subscriber.(HandoffSubscriber); ok && d.QoS > mqtt.AtMostOnce { // no publisher would send it again
 			r.metrics.RouterMatchesRemote.Inc(1)
 			node.DeliverViaHandoff(now, it.Message, d, b)

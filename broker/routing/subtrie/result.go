@@ -30,9 +30,14 @@ func (m Members[S]) At(i int) Match[S] { return m.all.at(i) }
 type Group[S comparable] struct {
 	Share   *mqtt.Share // the same pointer as long as the group has members
 	Members Members[S]
-	// Next counts the messages of the group for round robin. All callers of Match share it, and
-	// only they change it.
-	Next *atomic.Uint64
+	*GroupState
+}
+
+// GroupState is what all callers of Match share about a group. Only they change it.
+type GroupState struct {
+	Next    atomic.Uint64 // counts the messages for round robin
+	Durable atomic.Bool   // a persistent session has been a member
+	Stored  atomic.Bool   // the messages from before that are stored too
 }
 
 // Result collects the matches of a topic name. Owned by one goroutine. Its slices are reused after

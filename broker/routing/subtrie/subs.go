@@ -24,12 +24,14 @@ type many[S comparable] struct {
 // group is a share group of one filter. It exists until its last member leaves.
 type group[S comparable] struct {
 	share   *mqtt.Share
-	next    atomic.Uint64
+	state   GroupState
 	members atomic.Pointer[chunks[Match[S]]]
 }
 
 // result returns the current state of the group.
-func (g *group[S]) result() Group[S] { return Group[S]{g.share, Members[S]{g.members.Load()}, &g.next} }
+func (g *group[S]) result() Group[S] {
+	return Group[S]{g.share, Members[S]{g.members.Load()}, &g.state}
+}
 
 // ofSubscriber returns the key of the subscription of s, for chunks.put and remove.
 func (t *Trie[S]) ofSubscriber(s S) change[Match[S]] {

@@ -241,8 +241,8 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 		c.st.NoteArrival(now)
 	}
 	it := mqtt.Queued{Number: c.st.NextNumber(d.QoS), Message: m, Delivery: d}
-	if d.QoS > mqtt.AtMostOnce && (c.st.Persistent() || c.st.Recorded()) {
-		b.Add(store.Op{Kind: store.Append, Key: c.key, Entry: store.Entry{Queued: it}})
+	if key := c.storedIn(&d); key != nil {
+		b.Add(store.Op{Kind: store.Append, Key: *key, Entry: store.Entry{Queued: it}})
 		b.Sync = true
 		it.Ticket = b.Ticket()
 	}

@@ -48,15 +48,32 @@ func (x *endedBacklog) trim(page []mqtt.Queued, b *store.Batch) {
 
 // keepEnded changes b, which deletes a session and passes on the first page of its backlog, so that it keeps the rest.
 func (r *Registry) keepEnded(key mqtt.SessionKey, f *followUp, first []mqtt.Queued, b *store.Batch) *endedBacklog {
-	x := &endedBacklog{Session: key, Backlog: f.unread, Bytes: f.unreadBytes, payer: f.payer,
-		name: fmt.Sprintf("%s%016x", store.EndedPrefix, rand.Uint64())}
-	r.ended.Store(x.name, struct{}{})
+	x := &endedBacklog{Session: key, Backlog: f.unread, Bytes: f.unreadBytes, payer: f.payer}
+	r.addEnded(x)
 	b.Ops = slices.Insert(b.Ops, 0, store.Op{Kind: store.MoveQueue, Key: key, Session: &store.Session{Key: x.queue(), Expiry: store.Forever}})
 	x.trim(first, b)
+	x.save(b)
+	return x
+}
+
+// addEnded names a new backlog, and keeps resumeEnded from taking it.
+func (r *Registry) addEnded(x *endedBacklog) {
+	x.name = fmt.Sprintf("%s%016x", store.EndedPrefix, rand.Uint64())
+	r.ended.Store(x.name, struct{}{})
+}
+
+// save adds the record to b.
+func (x *endedBacklog) save(b *store.Batch) {
 	value, _ := json.Marshal(x) // cannot fail
 	b.PinRecord(x.name, value)
 	b.Admitted = true
-	return x
+}
+
+// deleteEnded adds the deletion of a backlog and its record to b.
+func (r *Registry) deleteEnded(x *endedBacklog, b *store.Batch) {
+	b.Add(store.Op{Kind: store.DeleteSession, Key: x.queue()})
+	b.DropRecord(x.name)
+	b.Then(func(error) { r.ended.Delete(x.name) })
 }
 
 // resumeEnded passes on the backlogs that an earlier incarnation has left, in the background.
@@ -96,9 +113,8 @@ func (r *Registry) passOnEnded(c *Client, x *endedBacklog, count func(messages i
 			wait = 0
 		default:
 			var b store.Batch
-			b.Add(store.Op{Kind: store.DeleteSession, Key: x.queue()})
-			b.DropRecord(x.name)
-			r.commit(&b, func(error) { r.ended.Delete(x.name) })
+			r.deleteEnded(x, &b)
+			r.commit(&b, nil)
 			return true
 		}
 	}
@@ -147,7 +163,7 @@ func (r *Registry) passEndedPage(c *Client, x *endedBacklog, disk *ledger.Hold) 
 	return len(page), <-done
 }
 
-// EndedBacklogs returns the number of sessions that have ended and still have messages for share groups.
+// EndedBacklogs returns the number of stored queues that have messages for share groups and belong to no persistent session.
 func (r *Registry) EndedBacklogs() (n int) {
 	for range r.ended.Range {
 		n++

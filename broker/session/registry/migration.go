@@ -17,8 +17,8 @@ import (
 // message may be delivered for it to several nodes. Its methods do not block. All but Forward are called
 // with the client's lock held.
 type Transit interface {
-	// Counts reports whether the session accepts a delivery that was sent to this node.
-	Counts(m *mqtt.Message, d mqtt.Delivery) bool
+	// AcceptsDelivery reports whether the session accepts a delivery that was sent to this node.
+	AcceptsDelivery(m *mqtt.Message, d mqtt.Delivery) bool
 	// Queued is called for each message that the session has taken.
 	Queued(it mqtt.Queued)
 	// Busy reports whether a client waits for the session, here or at another node. It must not end meanwhile.
@@ -61,7 +61,7 @@ func (c *Client) Removing(items []mqtt.Queued, b *store.Batch) []mqtt.Queued {
 
 // acceptsDelivery reports whether the session accepts a delivery. Called with the lock held.
 func (c *Client) acceptsDelivery(m *mqtt.Message, d mqtt.Delivery) bool {
-	if c.pending == nil || c.dead || c.transit() == nil || c.transit().Counts(m, d) {
+	if c.pending == nil || c.dead || c.transit() == nil || c.transit().AcceptsDelivery(m, d) {
 		return true
 	}
 	c.reg.Metrics.DeliveriesHandedOver.Inc(1)

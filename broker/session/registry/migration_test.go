@@ -17,11 +17,11 @@ var moving = mqtt.SessionKey{ClientID: "c"}
 // transit is a Transit that is always busy, and refuses messages with the topic "copy".
 type transit struct{ e *events }
 
-func (transit) Counts(m *mqtt.Message, _ mqtt.Delivery) bool { return m.Topic != "copy" }
-func (transit) Queued(mqtt.Queued)                           {}
-func (transit) Busy() bool                                   { return true }
-func (transit) DropBacklog(*store.Batch)                     {}
-func (transit) Ended(bool)                                   {}
+func (transit) AcceptsDelivery(m *mqtt.Message, _ mqtt.Delivery) bool { return m.Topic != "copy" }
+func (transit) Queued(mqtt.Queued)                                    {}
+func (transit) Busy() bool                                            { return true }
+func (transit) DropBacklog(*store.Batch)                              {}
+func (transit) Ended(bool)                                            {}
 func (x transit) Forward(_ time.Time, m *mqtt.Message, _ mqtt.Delivery, _ *store.Batch) bool {
 	x.e.add("forward " + m.Topic)
 	return true

@@ -18,7 +18,7 @@ func (r *Registry) pages(key mqtt.SessionKey, l session.Backlog, f func(page []m
 		if e.Number >= l.Before {
 			return false
 		}
-		if e.PacketID != 0 || l.Removed(e.Number) {
+		if e.PacketID != 0 && !(l.Inflight && e.Delivery.QoS == mqtt.AtLeastOnce) || l.Removed(e.Number) {
 			return true
 		}
 		page, bytes, left = append(page, e.Queued), bytes+e.Message.Size(), left-1

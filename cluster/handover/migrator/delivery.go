@@ -24,8 +24,8 @@ func (t *Migrator) DeliveryOf(m *mqtt.Message, d mqtt.Delivery) (c migration.Del
 	return c
 }
 
-// Counts implements registry.Transit.
-func (s *session) Counts(m *mqtt.Message, d mqtt.Delivery) bool {
+// AcceptsDelivery implements registry.Transit.
+func (s *session) AcceptsDelivery(m *mqtt.Message, d mqtt.Delivery) bool {
 	if d.QoS == mqtt.AtMostOnce { // it is never passed on
 		return true
 	}

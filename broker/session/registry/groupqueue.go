@@ -1,0 +1,53 @@
+package registry
+
+import (
+	"math"
+	"strings"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// storedIn returns the queue in the store for a delivery to the session, or nil if it is not stored. Called with the lock held.
+func (c *Client) storedIn(d *mqtt.Delivery) *mqtt.SessionKey {
+	switch {
+	case d.QoS == mqtt.AtMostOnce:
+		return nil
+	case c.st.Persistent() || c.st.Recorded():
+		return &c.key
+	case d.Share == nil:
+		return nil
+	case d.Persistent && c.st.GroupQueue() == nil:
+		c.openGroupQueue()
+	}
+	return c.st.GroupQueue()
+}
+
+// StoreForGroups stores the unacknowledged messages of share groups that a session without a record has. It is called when such
+// a group becomes durable.
+func (c *Client) StoreForGroups() {
+	c.Lock()
+	defer c.Unlock()
+	if !c.dead && !c.st.Recorded() && c.st.GroupQueue() == nil && c.st.HoldsForGroup() {
+		c.openGroupQueue()
+	}
+}
+
+// openGroupQueue creates the session.State.GroupQueue. It has the record of an endedBacklog, which is what it is after a crash.
+// Called with the lock held.
+func (c *Client) openGroupQueue() {
+	x := &endedBacklog{Session: c.key, Backlog: session.Backlog{Messages: math.MaxInt32, Before: math.MaxUint64, Shared: true, Inflight: true}}
+	c.reg.addEnded(x)
+	b := store.Batch{Sync: true}
+	c.st.OpenGroupQueue(x.queue(), &b)
+	x.save(&b)
+	c.reg.commit(&b, nil)
+}
+
+// closeGroupQueue adds the deletion of that queue to b, which gives its messages to other members. Called with the lock held.
+func (c *Client) closeGroupQueue(b *store.Batch) {
+	if key := c.st.GroupQueue(); key != nil {
+		c.reg.deleteEnded(&endedBacklog{name: strings.TrimPrefix(key.ClientID, store.BacklogPrefix)}, b)
+	}
+}
