@@ -111,6 +111,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	c.sessions, c.commands = sessions.New(parts), commands.New(parts, c.spools)
 	links.Addressed, links.Hold, links.Unpublished = c.migrator.Addressed, c.migrator.Hold, c.retained.Unpublished
 	c.wills.TakenOver, c.migrator.FlushWills = c.sessions.TakenOver, c.wills.Flush
+	c.migrator.RoutesStale = c.remote.Stale
 	c.local.Changed = c.migrator.Subscribed
 	c.table.Watch(func([]gossip.Change) { c.open() })
 	c.members.Events = members.Events{Added: c.remote.Load, Presence: c.remote.Reload, Members: c.migrator.Members,

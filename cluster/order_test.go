@@ -207,3 +207,25 @@ func TestOrder_SilentMember(t *testing.T) {
 		atRest(t, x, 3)
 	})
 }
+
+// TestOrder_LiveRouteIsLate: a session is resumed without expiry beyond a cut link, so its route becomes a live one. After the
+// repair, the publisher's node must not switch to the new owner before it uses that route.
+func TestOrder_LiveRouteIsLate(t *testing.T) {
+	for _, absent := range []bool{false, true} { // from etcd
+		t.Run(fmt.Sprint("absent=", absent), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				x := clustertest.Open(t, 4, clustertest.Options{Latency: 20 * time.Millisecond})
+				c, _ := couple(x, 1, 3)
+				c.Close()
+				x.Node(2).Blind(absent)
+				pass(12 * time.Second)
+				part(x, 2, 3)
+				subscribe(writer(x, 2), filters(10000)) // these routes come first
+				c = reconnect(t, x.Node(2), packet.Connect{ClientID: "c"})
+				want := numbers(400)
+				steadily(x.Node(3), want, map[int]func(){0: x.Heal})
+				expectOrdered(t, c, want)
+			})
+		})
+	}
+}

@@ -247,14 +247,14 @@ func (t *Table) Marks(nodes ...membership.Node) Marks {
 
 // awaited is a call of Await.
 type awaited struct {
-	marks Marks
-	done  chan struct{}
+	logs map[gossip.Log]gossip.Seq
+	done chan struct{}
 }
 
 // reached reports whether this node has the records that a call of Await waits for, and ends the call then.
 func (t *Table) reached(a *awaited) bool {
-	for n, upTo := range a.marks {
-		if t.Keeps(n) && t.Have(gossip.Log{Node: n, Durable: true}) < upTo {
+	for log, upTo := range a.logs {
+		if t.Keeps(log.Node) && t.Have(log) < upTo {
 			return false
 		}
 	}
@@ -272,11 +272,31 @@ func (t *Table) Await(ctx context.Context, from membership.Node, m Marks) error 
 
 // Reach is Await without the wait for the store.
 func (t *Table) Reach(ctx context.Context, from membership.Node, m Marks) error {
-	a := &awaited{m, make(chan struct{})}
+	logs := make(map[gossip.Log]gossip.Seq, len(m))
+	for n, upTo := range m {
+		logs[gossip.Log{Node: n, Durable: true}] = upTo
+	}
+	return t.reach(ctx, from, logs)
+}
+
+// VolatileMark returns the end of this node's volatile log. It takes the lock.
+func (t *Table) VolatileMark() gossip.Seq {
+	t.Lock()
+	defer t.Unlock()
+	return t.Have(gossip.Log{Node: t.node.Self})
+}
+
+// ReachVolatile is Reach for the VolatileMark of the node from.
+func (t *Table) ReachVolatile(ctx context.Context, from membership.Node, upTo gossip.Seq) error {
+	return t.reach(ctx, from, map[gossip.Log]gossip.Seq{{Node: from}: upTo})
+}
+
+func (t *Table) reach(ctx context.Context, from membership.Node, logs map[gossip.Log]gossip.Seq) error {
+	a := &awaited{logs, make(chan struct{})}
 	t.Lock()
 	if !t.reached(a) {
-		for n, upTo := range m {
-			t.Fetch(time.Now(), from, gossip.Log{Node: n, Durable: true}, upTo)
+		for log, upTo := range logs {
+			t.Fetch(time.Now(), from, log, upTo)
 		}
 		t.awaited = append(t.awaited, a)
 		t.node.Wake()

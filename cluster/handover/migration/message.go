@@ -56,6 +56,8 @@ type Payload struct {
 	Marks map[Node]membership.Seq `cbor:"4,keyasint,omitempty"`
 	// Sent is, in Ready, the wall clock of the sender in milliseconds since 1970. The times in Session are by that clock.
 	Sent int64 `cbor:"5,keyasint,omitempty"`
+	// Volatile is, in Announce, the end of the sender's volatile log. That has the routes of a session without expiry.
+	Volatile membership.Seq `cbor:"6,keyasint,omitempty"`
 }
 
 // Type says what a Message is.

@@ -25,6 +25,8 @@ import (
 type Migrator struct {
 	// FlushWills is wills.Wills.Flush. Set before Start.
 	FlushWills func(client string)
+	// RoutesStale is routes.Remote.Stale. Set before Start.
+	RoutesStale func() bool
 
 	// Drain takes the subscriptions of a session of an earlier generation that is here, or was. It calls withdraw
 	// when they are in the store and the routing table, to remove their previous subscriber. Of a session that was
@@ -324,11 +326,28 @@ func (t *Migrator) Receive(from membership.Node, frame []byte) error {
 	t.node.Go(func() {
 		ctx, cancel := context.WithTimeout(t.node.Context, time.Minute) // the next link repeats it
 		defer cancel()
-		if t.table.Await(ctx, from, marks) == nil || x.Type != migration.Announce {
+		err := t.table.Await(ctx, from, marks)
+		if x.Type != migration.Announce || err == nil && t.awaitLiveRoutes(ctx, from, x.Payload().Volatile) {
 			t.message(from, x)
 		}
 	})
 	return nil
+}
+
+// awaitLiveRoutes waits until the router has the live routes of a node, up to a position in its volatile log. It returns false
+// if ctx ends first.
+func (t *Migrator) awaitLiveRoutes(ctx context.Context, of membership.Node, upTo gossip.Seq) bool {
+	if t.table.ReachVolatile(ctx, of, upTo) != nil {
+		return false
+	}
+	for {
+		t.table.Lock()
+		active := !t.members.IsGone(of) && !t.RoutesStale()
+		t.table.Unlock()
+		if active || !t.node.Sleep(ctx, retryFetch) {
+			return active
+		}
+	}
 }
 
 // message takes a message of package migration, also one of this node.

@@ -328,7 +328,7 @@ func (w *worker) send(x *step) {
 		}
 	case m.Type == migration.Announce && x.To != t.node.Self:
 		t.table.Publish()
-		p.Marks = t.table.Marks(t.node.Self)
+		p.Marks, p.Volatile = t.table.Marks(t.node.Self), t.table.VolatileMark()
 	}
 	if x.To == t.node.Self {
 		t.message(x.To, m)
