@@ -103,7 +103,8 @@ func (t *Table) trimTombs(l Log, s *logState, n int) {
 		return
 	}
 	clear(s.tombs[:n])
-	if s.tombs = s.tombs[n:]; len(s.tombs) <= n { // free the memory, at a cost that the removed ones bound
+	s.tombs = s.tombs[n:]
+	if len(s.tombs) <= n { // free the memory, at a cost that the removed ones bound
 		s.tombs = append([]tomb(nil), s.tombs...)
 	}
 	t.st.Mark(l, s.Marks)

@@ -145,7 +145,8 @@ func (t *Table) keep(l Log, s *logState, r Record) {
 		i--
 	}
 	s.tombs = slices.Insert(s.tombs, i, tomb{r.Seq, r.Kind, r.Key})
-	if s.pruned = min(s.pruned, len(s.tombs)); len(s.tombs) > 2*s.pruned+64 {
+	s.pruned = min(s.pruned, len(s.tombs))
+	if len(s.tombs) > 2*s.pruned+64 {
 		t.pruneTombs(l, s)
 	}
 }
@@ -320,7 +321,8 @@ func (t *Table) VolatileLogs(f func(*Records)) {
 			continue
 		}
 		for m := t.page(l, 0); ; m = t.page(l, m.Last) {
-			if f(m); !m.More {
+			f(m)
+			if !m.More {
 				break
 			}
 		}

@@ -92,7 +92,8 @@ func (m *Memory) unindex(x *memoryLog, k recordKey) {
 	if x.has(m.first[k]) {
 		m.first[k], x = list[0], list[0].log
 	}
-	if list = slices.DeleteFunc(list, x.has); len(list) > 0 {
+	list = slices.DeleteFunc(list, x.has)
+	if len(list) > 0 {
 		m.further[k] = list
 	} else {
 		delete(m.further, k)

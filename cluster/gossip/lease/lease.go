@@ -73,7 +73,7 @@ func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls) (
 	} else {
 		close(l.replicated)
 	}
-	calls.Handle(call.Ping, l.serve)
+	calls.Handle(call.Lease, l.serve)
 	return l, l.readPredecessors()
 }
 

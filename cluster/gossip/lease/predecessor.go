@@ -61,7 +61,8 @@ func (l *Lease) save(r record) {
 	b := store.Batch{Sync: true}
 	b.PinRecord(format.Lease, wire.Marshal(r))
 	b.Submit(l.node.Store, func(err error) {
-		if l.node.Committed(err); err == nil {
+		l.node.Committed(err)
+		if err == nil {
 			l.recorded.Store(true)
 			l.Wake()
 		}

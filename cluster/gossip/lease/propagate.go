@@ -45,7 +45,8 @@ func (l *Lease) Pull(ctx context.Context, from membership.Node) error {
 func (l *Lease) Propagate(via []membership.Node, done func(error)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.pending = append(l.pending, propagation{via, done, time.Now()}); !l.running {
+	l.pending = append(l.pending, propagation{via, done, time.Now()})
+	if !l.running {
 		l.running = true
 		l.node.Go(l.propagate)
 	}

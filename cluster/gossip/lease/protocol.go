@@ -50,7 +50,7 @@ const (
 	opRevoke                  // opConfirm, then revoke the grants that were made before
 )
 
-// request is the body of a call.Ping. The answer is the position of the node. Every node asks every other one, so the
+// request is the body of a call.Lease. The answer is the position of the node. Every node asks every other one, so the
 // answer omits the marks, one for each member, unless the caller needs them.
 type request struct {
 	op   byte
@@ -66,7 +66,7 @@ var errNotLeader = errors.New("a quorum of its replicas does not follow it")
 
 // call sends a request to a node, which may be this one.
 func (l *Lease) call(ctx context.Context, to membership.Node, q request) (a request, err error) {
-	err = l.calls.Call(ctx, to, call.Ping, q.marshal(), func(answer []byte) (err error) {
+	err = l.calls.Call(ctx, to, call.Lease, q.marshal(), func(answer []byte) (err error) {
 		a, err = parseRequest(answer)
 		return err
 	})
@@ -95,7 +95,8 @@ func (l *Lease) serve(ctx context.Context, from membership.Node, body []byte, w 
 		err = format.ErrMalformed
 	}
 	if err == nil {
-		if a.at = l.answer(q); l.overlaps() {
+		a.at = l.answer(q)
+		if l.overlaps() {
 			a.incarnation = l.node.Incarnation
 		}
 		_, err = w.Write(a.marshal())
@@ -106,7 +107,8 @@ func (l *Lease) serve(ctx context.Context, from membership.Node, body []byte, w 
 // grant records a grant, and returns its term. The position must be read afterwards: a grant that revoke misses then has
 // its subscriptions.
 func (l *Lease) grant(to holder, term time.Duration) (time.Duration, error) {
-	if term = min(term, cmp.Or(l.term, term), l.tenure()); term <= 0 {
+	term = min(term, cmp.Or(l.term, term), l.tenure())
+	if term <= 0 {
 		return 0, errNotLeader
 	}
 	l.mu.Lock()
@@ -195,7 +197,8 @@ func (l *Lease) reached(from membership.Node, at position, fetch bool) bool {
 		if !l.table.Keeps(n) || l.table.Have(log) >= upTo {
 			continue
 		}
-		if complete = false; fetch {
+		complete = false
+		if fetch {
 			l.table.Fetch(time.Now(), from, log, upTo)
 			l.node.Wake()
 		}

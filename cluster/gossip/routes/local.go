@@ -105,7 +105,8 @@ func (o *Local) count(mountpoint string, of mqtt.Share, before, now *router.Inte
 	c := o.counts[name]
 	if c == nil {
 		c = &counts{}
-		if o.counts[name] = c; of.Name != "" {
+		o.counts[name] = c
+		if of.Name != "" {
 			if o.groups[mountpoint] == nil {
 				o.groups[mountpoint] = &groups{online: map[string]uint32{}}
 			}
@@ -114,7 +115,8 @@ func (o *Local) count(mountpoint string, of mqtt.Share, before, now *router.Inte
 	}
 	old := c.routes(0)
 	c.add(before, -1)
-	if c.add(now, 1); c.routes(0) != old {
+	c.add(now, 1)
+	if c.routes(0) != old {
 		o.changed[name] = struct{}{}
 	}
 }
@@ -175,12 +177,14 @@ func (o *Local) recountTenant(g *groups) {
 		o.mu.Lock()
 		if online != published && o.counts[key] != nil {
 			o.changed[key] = struct{}{}
-			if marked++; marked == maxRecounted {
+			marked++
+			if marked == maxRecounted {
 				break
 			}
 		}
 	}
-	if g.recounting = false; marked > 0 {
+	g.recounting = false
+	if marked > 0 {
 		o.node.Wake()
 	}
 }
@@ -205,7 +209,8 @@ func (o *Local) take() func(time.Time) {
 	o.mu.Lock()
 	changed, subs := make(map[string]counts, len(o.changed)), o.subs
 	for key := range o.changed {
-		if changed[key] = *o.counts[key]; changed[key] == (counts{}) {
+		changed[key] = *o.counts[key]
+		if changed[key] == (counts{}) {
 			delete(o.counts, key)
 			if x, _ := parseKey(key); x.Of.Name != "" {
 				delete(o.groups[x.Mountpoint].online, key)

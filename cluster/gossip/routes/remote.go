@@ -72,7 +72,8 @@ func (r *Remote) Turn() {
 	for _, x := range r.stale[:n] {
 		r.update(x.node, x.key)
 	}
-	if r.stale = r.stale[n:]; r.Stale() {
+	r.stale = r.stale[n:]
+	if r.Stale() {
 		r.node.Wake()
 	} else {
 		r.stale = nil
@@ -94,7 +95,8 @@ func (r *Remote) update(n membership.Node, key string) {
 	if live := parseRoute(r.table.Of(n, table.LiveRoute, key)); live.present && !r.members.IsGone(n) {
 		v = route{true, max(v.qos, live.qos), live.online}
 	}
-	if x.QoS, x.Online = v.qos, v.online; v.present {
+	x.QoS, x.Online = v.qos, v.online
+	if v.present {
 		r.node.Router.AddRoute(p, x)
 	} else {
 		r.node.Router.RemoveRoute(p, x.Mountpoint, x.Of)

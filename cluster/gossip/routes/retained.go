@@ -90,7 +90,8 @@ func (r *Retained) Write(change func() *mqtt.Message, willClock uint64, stored f
 	if old := r.pending[p]; old != nil {
 		w.clock, w.stored = max(w.clock, old.clock), old.stored
 		if !w.halted.IsZero() {
-			if w.previous = old; !old.halted.IsZero() && old.m.Publisher == w.m.Publisher {
+			w.previous = old
+			if !old.halted.IsZero() && old.m.Publisher == w.m.Publisher {
 				w.previous = old.previous
 			}
 		}

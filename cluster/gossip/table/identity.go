@@ -26,7 +26,8 @@ func renew(c *local.Node) error {
 		return err
 	}
 	var b store.Batch
-	if c.Rejoined = was != 0; c.Rejoined { // otherwise it is the first time
+	c.Rejoined = was != 0
+	if c.Rejoined { // otherwise it is the first time
 		for _, prefix := range append(format.OfMember(), store.WillPrefix) { // its clients have moved on long ago
 			if err := c.Store.Records(prefix, func(name string, _ []byte) bool {
 				b.DropRecord(name)

@@ -74,7 +74,8 @@ func openRecords(st store.Reader) (*records, error) {
 				v.Rest = nil
 			}
 		}
-		if bad = v.End(); bad != nil {
+		bad = v.End()
+		if bad != nil {
 			bad = fmt.Errorf("cluster: the record %q of the store is damaged", name)
 		} else if name[:1] == format.IncarnationRecords || name[:1] == format.IncarnationMarks {
 			r.b.DropRecord(name)
@@ -118,7 +119,8 @@ func (r *records) saveVolatileLogs(t *gossip.Table, commit func()) {
 		name := binary.BigEndian.AppendUint32([]byte(format.NodeName(format.IncarnationRecords, m.Log.Node)), n)
 		r.b.PutRecord(string(name), gossip.Append(nil, m))
 		r.b.PutRecord(format.NodeName(format.IncarnationMarks, m.Log.Node), appendLogMarks(marks[m.Log]))
-		if n++; n%16 == 0 { // a megabyte
+		n++
+		if n%16 == 0 { // a megabyte
 			commit()
 		}
 	})

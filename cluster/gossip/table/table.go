@@ -226,7 +226,8 @@ func (t *Table) commit() {
 const maxSpareOps = 1 << 13
 
 func (t *Table) resetBatch() {
-	if t.disk.b.Reset(); cap(t.disk.b.Ops) > maxSpareOps {
+	t.disk.b.Reset()
+	if cap(t.disk.b.Ops) > maxSpareOps {
 		t.disk.b.Ops = nil
 	}
 }

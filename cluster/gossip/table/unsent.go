@@ -36,7 +36,8 @@ func (t *Table) ReleaseSent() {
 		for sent := t.Streamed(l); len(list) > 0 && (list[0].seq <= sent || t.closed); list = list[1:] {
 			list[0].account.Uncommitted.Add(-list[0].bytes)
 		}
-		if logs[l] = list; len(list) == 0 {
+		logs[l] = list
+		if len(list) == 0 {
 			delete(logs, l)
 		}
 	}

@@ -32,7 +32,8 @@ func (b *Backlog) edit(f func(x *Backlog)) *Backlog {
 	if b != nil {
 		x.Due = slices.Clone(b.Due)
 	}
-	if f(x); len(x.Due) == 0 {
+	f(x)
+	if len(x.Due) == 0 {
 		return nil
 	}
 	return x
@@ -92,7 +93,8 @@ func (b *Backlog) Advance(through uint64, messages, bytes int) (rest *Backlog, d
 		}
 		x.Due = x.Due[1:]
 		i := slices.IndexFunc(x.Due, of(s.Holder))
-		if done = i < 0; !done {
+		done = i < 0
+		if !done {
 			x.Due[i].Messages, x.Due[i].Bytes = s.Messages, s.Bytes
 		}
 	})

@@ -54,7 +54,8 @@ func (m *Machine) Receive(from Node, x *Message) []Effect {
 // forget deletes what an earlier owner knows of a session.
 func (m *Machine) forget(s *session) {
 	s.Record = Record{Arrival: s.Arrival}
-	if m.save(s, Save); s.stage == asking {
+	m.save(s, Save)
+	if s.stage == asking {
 		m.do(s, Withdraw)
 	}
 }

@@ -50,7 +50,8 @@ func New(self Node, firstID uint64, has func(client string) bool, records map[st
 	m.self, m.linked = self, map[Node]bool{self: true}
 	for client, r := range records {
 		s := m.get(client)
-		if s.Record = r; r.Arrival != nil {
+		s.Record = r
+		if r.Arrival != nil {
 			s.stage = prepared
 		}
 	}

@@ -176,7 +176,13 @@ func (a Action) String() string {
 }
 
 // Entry reports whether the action stores the Record.
-func (a Action) Entry() bool { return a >= Save && a <= Drop }
+func (a Action) Entry() bool {
+	switch a {
+	case Save, Switch, Prepare, Leave, Own, Drop:
+		return true
+	}
+	return false
+}
 
 // The actions. Save to Drop are entries: each is committed at once, with the Record, in place of the one before.
 const (

@@ -16,7 +16,8 @@ func (o *outbox) do(s *session, a Action) *Effect {
 }
 
 func (o *outbox) send(s *session, to Node, x Message) {
-	if x.Client = s.client; to != 0 && (o.linked[to] || x.Type.Logged()) {
+	x.Client = s.client
+	if to != 0 && (o.linked[to] || x.Type.Logged()) {
 		e := o.do(s, Send)
 		e.To, e.Message = to, x
 	}
@@ -25,7 +26,8 @@ func (o *outbox) send(s *session, to Node, x Message) {
 // save makes an entry.
 func (o *outbox) save(s *session, a Action) *Effect {
 	e := o.do(s, a)
-	if e.Record = s.Record; s.stage != prepared {
+	e.Record = s.Record
+	if s.stage != prepared {
 		e.Record.Arrival = nil
 	}
 	return e
@@ -57,7 +59,8 @@ func (o *outbox) withdraw(s *session) {
 
 // drop ends a migration that the old owner has not agreed to.
 func (o *outbox) drop(s *session) {
-	if s.Arrival = nil; s.stage == prepared {
+	s.Arrival = nil
+	if s.stage == prepared {
 		o.save(s, Drop)
 	}
 	o.withdraw(s)

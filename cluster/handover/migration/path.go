@@ -144,7 +144,8 @@ func (m *Machine) Detour(client string) Node {
 // prune removes earlier owners that have left the cluster. Messages that were on their way there do not come.
 func (r *Record) prune(gone func(n Node) bool) {
 	all := len(r.Former)
-	if r.Former = slices.DeleteFunc(r.Former, func(f Former) bool { return gone(f.Node) }); len(r.Former) == all {
+	r.Former = slices.DeleteFunc(r.Former, func(f Former) bool { return gone(f.Node) })
+	if len(r.Former) == all {
 		return
 	}
 	r.Loop = 0

@@ -18,22 +18,24 @@ func (w *worker) answer(err error) {
 	if failed := w.commit(); err == nil {
 		err = failed
 	}
-	var x *Wait
+	var wait *Wait
 	w.session.locked(func() {
-		if x, w.session.wait = w.session.wait, nil; x != nil && err == nil {
-			w.t.admitted[w.session.name] = make(chan struct{})
+		wait, w.session.wait = w.session.wait, nil
+		if wait != nil && err == nil {
+			w.migrator.admitted[w.session.name] = make(chan struct{})
 		}
 	})
-	if x != nil {
-		x.then(err)
+	if wait != nil {
+		wait.then(err)
 	}
 }
 
 // admit gives the client its session. If that was replaced meanwhile, it asks for the replacement.
 func (w *worker) admit() {
 	var replaced bool
-	if w.session.locked(func() { replaced = w.session.replacing > 0 }); replaced {
-		w.absent(w.t.node.Self)
+	w.session.locked(func() { replaced = w.session.replacing > 0 })
+	if replaced {
+		w.absent(w.migrator.node.Self)
 	} else {
 		w.answer(nil)
 	}
@@ -41,20 +43,21 @@ func (w *worker) admit() {
 
 // fail ends a migration that this node cannot complete, and refuses the client.
 func (w *worker) fail(err error) {
-	w.t.event(w.session.name, func(m *migration.Machine) []migration.Effect { return m.Cancel(w.session.name) })
+	w.migrator.event(w.session.name, func(machine *migration.Machine) []migration.Effect { return machine.Cancel(w.session.name) })
 	w.answer(err)
 }
 
 // absent asks the next node, if one has claimed a session that the last one does not know. Else there is no session.
 // Each ownership record is followed once: its node may name the last one again.
 func (w *worker) absent(asked membership.Node) {
-	t, again := w.t, false
-	c := t.table.Lookup(w.session.name)
-	if owner := t.Owner(c); owner != 0 && owner != asked {
+	m, again := w.migrator, false
+	c := m.table.Lookup(w.session.name)
+	if owner := m.Owner(c); owner != 0 && owner != asked {
 		w.session.locked(func() {
-			if again = w.session.wait != nil && w.session.wait.followed != c.Stamp; again {
+			again = w.session.wait != nil && w.session.wait.followed != c.Stamp
+			if again {
 				w.session.wait.followed = c.Stamp
-				t.take(w.session.name, t.machine.Connect(w.session.name, owner))
+				m.applyEffects(w.session.name, m.machine.Connect(w.session.name, owner))
 			}
 		})
 	}
@@ -65,15 +68,15 @@ func (w *worker) absent(asked membership.Node) {
 
 // subscribe has this node take part in routing for the session of a Ready. Share groups follow when the session is
 // here, since their messages have only one delivery.
-func (w *worker) subscribe(m *migration.Message) {
+func (w *worker) subscribe(msg *migration.Message) {
 	w.cancelArrival()
-	owner, r := format.Read(m.Payload().Owner), format.Read(m.Payload().Session)
+	owner, r := format.Read(msg.Payload().Owner), format.Read(msg.Payload().Session)
 	w.session.claim = readOwnership(&owner)
 	rec := r.Session(w.session.key)
 	err := cmp.Or(owner.End(), r.End())
 	if err == nil {
-		rebase(rec, time.Since(time.UnixMilli(m.Payload().Sent)))
-		err = w.beginArrival(rec, m.Number)
+		rebase(rec, time.Since(time.UnixMilli(msg.Payload().Sent)))
+		err = w.beginArrival(rec, msg.Number)
 	}
 	if err != nil {
 		w.fail(err)
@@ -85,9 +88,9 @@ func (w *worker) subscribe(m *migration.Message) {
 // rebase converts the times of a session to this machine's wall clock, which is ahead of the old owner's by skew. Less
 // than a second is taken for latency.
 func rebase(rec *store.Session, skew time.Duration) {
-	for _, t := range []*time.Time{&rec.Offline, &rec.WillDue} {
-		if !t.IsZero() && skew.Abs() >= time.Second {
-			*t = t.Add(skew)
+	for _, at := range []*time.Time{&rec.Offline, &rec.WillDue} {
+		if !at.IsZero() && skew.Abs() >= time.Second {
+			*at = at.Add(skew)
 		}
 	}
 }
@@ -96,18 +99,18 @@ func isShared(sub mqtt.Subscription) bool { return sub.ShareName != "" }
 
 // beginArrival adds a session to the registry, and as a draft to the store.
 func (w *worker) beginArrival(rec *store.Session, last uint64) (err error) {
-	before := len(w.b.Ops)
+	before := len(w.batch.Ops)
 	w.session.locked(func() { w.session.arriving = true })
 	w.setRecord(format.Draft, []byte{})
 	w.setRecord(format.NextOwnership, appendOwnership(nil, &w.session.claim))
-	w.t.members.CountAbsent() // the session may come sooner after a failover than the periodic count
-	w.session.client, err = w.migrations.BeginArrival(time.Now(), rec, last, w.t.node.Limits(), w.session, &w.b)
+	w.migrator.members.CountAbsent() // the session may come sooner after a failover than the periodic count
+	w.session.client, err = w.migrations.BeginArrival(time.Now(), rec, last, w.migrator.node.Limits(), w.session, &w.batch)
 	if w.session.client == nil {
-		w.b.Ops = w.b.Ops[:before]
+		w.batch.Ops = w.batch.Ops[:before]
 		w.session.locked(func() { w.session.arriving = false })
 		return err
 	}
-	w.b.Reset()
+	w.batch.Reset()
 	w.session.attached = true
 	w.report(err)
 	return err
@@ -116,11 +119,11 @@ func (w *worker) beginArrival(rec *store.Session, last uint64) (err error) {
 // prepare completes the copy of a queue.
 func (w *worker) prepare(e *migration.Effect) {
 	if e.Reserve {
-		w.session.offered = w.t.reserve(w.session.offered, e.Message.Number)
+		w.session.offered = w.migrator.reserve(w.session.offered, e.Message.Number)
 	}
-	if x := w.session.offered; x != nil {
-		w.session.saveBacklog(x, &w.b)
-		w.session.locked(func() { w.session.backlog = x })
+	if backlog := w.session.offered; backlog != nil {
+		w.session.saveBacklog(backlog, &w.batch)
+		w.session.locked(func() { w.session.backlog = backlog })
 	}
 	w.session.offered = nil
 	w.setRecord(format.Draft, nil)
@@ -131,10 +134,10 @@ func (w *worker) cancelArrival() {
 	if w.session.client == nil {
 		return
 	}
-	if rec, err := w.t.node.Store.Session(w.session.key); err == nil && rec != nil {
+	if rec, err := w.migrator.node.Store.Session(w.session.key); err == nil && rec != nil {
 		w.route(w.session.client, rec.Subscriptions, false)
 	}
-	w.migrations.CancelArrival(w.session.key, &w.b)
+	w.migrations.CancelArrival(w.session.key, &w.batch)
 	w.setRecord(format.Draft, nil)
 	w.setRecord(format.NextOwnership, nil)
 	w.setRecord(format.Segments, nil)
@@ -145,8 +148,8 @@ func (w *worker) cancelArrival() {
 
 // own completes a session that has come, and claims it.
 func (w *worker) own() {
-	w.t.node.Report(local.Event{Kind: local.SessionMigrated, Session: w.session.key})
-	w.t.node.Log.Debug("cluster: a session has migrated to this node", "client_id", w.session.key.ClientID)
+	w.migrator.node.Report(local.Event{Kind: local.SessionMigrated, Session: w.session.key})
+	w.migrator.node.Log.Debug("cluster: a session has migrated to this node", "client_id", w.session.key.ClientID)
 	w.forgetDecisions()
 	if err := w.endArrival(); err != nil {
 		w.answer(err)
@@ -158,7 +161,7 @@ func (w *worker) own() {
 
 // endArrival gives the registry the whole session, and the routing table all its subscriptions.
 func (w *worker) endArrival() error {
-	n := w.t.node
+	n := w.migrator.node
 	w.setRecord(format.Draft, nil)
 	err := w.commit()
 	if err == nil {
@@ -175,17 +178,17 @@ func (w *worker) endArrival() error {
 // putOwnership claims a session above the ownership record of its last owner. A greater one means that the session was
 // replaced while it moved.
 func (w *worker) putOwnership() {
-	t := w.t
-	t.table.Publish() // a node that has the ownership record has the subscriptions
-	t.table.Lock()
-	defer t.table.Unlock()
+	m := w.migrator
+	m.table.Publish() // a node that has the ownership record has the subscriptions
+	m.table.Lock()
+	defer m.table.Unlock()
 	w.session.locked(func() { w.session.arriving = false })
-	if !t.table.PutOwnership(w.session.name, w.session.claim.Stamp.Epoch+1, true, &w.session.claim.Facts) {
-		t.Abandon(w.session.name, w.session.claim.Facts)
+	if !m.table.PutOwnership(w.session.name, w.session.claim.Stamp.Epoch+1, true, &w.session.claim.Facts) {
+		m.Abandon(w.session.name, w.session.claim.Facts)
 	}
-	t.table.Later(func() { // behind the ownership record
+	m.table.Later(func() { // behind the ownership record
 		var b store.Batch
 		b.DropRecord(format.NextOwnership + w.session.name)
-		b.Submit(t.node.Store, t.node.Committed)
+		b.Submit(m.node.Store, m.node.Committed)
 	})
 }

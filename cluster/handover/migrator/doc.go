@@ -6,6 +6,7 @@
 //	window.go    how many migrate at a time
 //	leave.go     steps of the old owner
 //	arrive.go    steps of the new owner
+//	page.go      the pages in which queues are read and sent
 //	queue.go     the copy of a queue
 //	backlog.go   the owner fetches the rest of a long queue after CONNACK
 //	remainder.go an earlier owner stores that rest

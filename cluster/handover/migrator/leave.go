@@ -13,11 +13,11 @@ import (
 // gets the session first.
 func (w *worker) disconnect() {
 	var admitted chan struct{}
-	w.session.locked(func() { admitted = w.t.admitted[w.session.name] })
+	w.session.locked(func() { admitted = w.migrator.admitted[w.session.name] })
 	await := func(c chan struct{}) {
 		select {
 		case <-c:
-		case <-w.t.node.Context.Done():
+		case <-w.migrator.node.Context.Done():
 		}
 	}
 	if admitted != nil {
@@ -31,49 +31,50 @@ func (w *worker) disconnect() {
 
 // describe sets the payload and Number of a Ready. It returns false if the session has ended, as one without expiry does
 // with its connection.
-func (w *worker) describe(m *migration.Message, p *migration.Payload) bool {
+func (w *worker) describe(msg *migration.Message, p *migration.Payload) bool {
 	rec, last := w.migrations.Record(w.session.key)
-	c := w.t.table.Lookup(w.session.name)
+	c := w.migrator.table.Lookup(w.session.name)
 	if rec == nil {
 		w.session.Ended(false)
 		return false
 	}
 	w.session.locked(func() { w.session.generation, w.session.epoch = c.Generation, epochOf(c) })
-	m.Number, p.Sent = last, time.Now().UnixMilli()
+	msg.Number, p.Sent = last, time.Now().UnixMilli()
 	p.Owner, p.Session = appendOwnership(nil, &c), format.AppendSession(nil, rec)
 	return true
 }
 
 // leave gives the session to the node that has its queue up to a number. Later messages are passed on.
-func (w *worker) leave(x *step) {
-	t, now := w.t, time.Now()
-	r, _ := migration.ParseRecord(x.record)
-	t.log(x.To, &x.Message, &w.b)
-	next, stranded := t.members.Peer(x.To), []mqtt.Queued(nil) // the next owner may have left the cluster
-	former, err := w.migrations.EndDeparture(w.session.key, &w.b, func(_ uint64, subs []mqtt.Subscription) bool {
+func (w *worker) leave(st *step) {
+	m, now := w.migrator, time.Now()
+	r, _ := migration.ParseRecord(st.record)
+	m.sendDurably(st.To, &st.Message, &w.batch)
+	next, stranded := m.members.Peer(st.To), []mqtt.Queued(nil) // the next owner may have left the cluster
+	former, err := w.migrations.EndDeparture(w.session.key, &w.batch, func(_ uint64, subs []mqtt.Subscription) bool {
 		w.saveFormer(subs)
-		w.leaveBacklog(x.Message.ID)
-		var notes []note
-		var p passed
+		w.leaveBacklog(st.Message.ID)
+		var recorded []recordedDelivery
+		var p forwardHeader
 		w.session.locked(func() {
-			notes, p.generation, w.session.noting, w.session.notes = w.session.notes, w.session.generation, false, nil
+			recorded, p.generation, w.session.recordingDeliveries, w.session.recorded = w.session.recorded, w.session.generation, false, nil
 		})
-		for i := range notes {
-			if n := &notes[i]; n.Queued.Number > x.Message.Number {
-				if p.Delivery = n.Delivery; !n.passed {
-					p.By = r.By(t.node.Self, n.Origin, n.Delivery.Number)
+		for i := range recorded {
+			if n := &recorded[i]; n.Queued.Number > st.Message.Number {
+				p.Delivery = n.Delivery
+				if !n.afterRelease {
+					p.By = r.By(m.node.Self, n.Origin, n.Delivery.Number)
 				}
 				if next == nil {
 					stranded = append(stranded, n.Queued)
 					continue
 				}
-				next.Pass(now, p.of(n.Queued.Delivery).address(w.session.name), n.Message, n.Queued.Delivery, &w.b)
+				next.Pass(now, p.of(n.Queued.Delivery).address(w.session.name), n.Message, n.Queued.Delivery, &w.batch)
 			}
 		}
 		return true
 	})
 	for _, it := range stranded { // not under the client's lock
-		t.drop(now, w.session.name, passed{}.of(it.Delivery), it.Message, &w.b)
+		m.drop(now, w.session.name, forwardHeader{}.of(it.Delivery), it.Message, &w.batch)
 	}
 	w.session.former, w.session.attached = former, false
 	w.report(err)
@@ -82,8 +83,9 @@ func (w *worker) leave(x *step) {
 // notifyFormers has earlier owners learn the present subscriptions.
 func (w *worker) notifyFormers() {
 	w.session.locked(func() {
-		if w.session.subscribed = false; w.t.machine.Owns(w.session.name) {
-			w.t.take(w.session.name, w.t.machine.Subscribed(w.session.name))
+		w.session.subscribed = false
+		if w.migrator.machine.Owns(w.session.name) {
+			w.migrator.applyEffects(w.session.name, w.migrator.machine.Subscribed(w.session.name))
 		}
 	})
 }

@@ -57,8 +57,8 @@ type Migrator struct {
 }
 
 // New reads what the store has of migrations. It must be called before sessions are restored.
-func New(n *local.Node, tb *table.Table, m *members.Members, calls *call.Calls) (*Migrator, error) {
-	t := &Migrator{node: n, table: tb, members: m, calls: calls, sessions: map[string]*session{},
+func New(n *local.Node, tb *table.Table, peers *members.Members, calls *call.Calls) (*Migrator, error) {
+	m := &Migrator{node: n, table: tb, members: peers, calls: calls, sessions: map[string]*session{},
 		windows: map[source]window{}, admitted: map[string]chan struct{}{},
 		remainders: map[uint64]*remainder{}, orphans: map[string][]*remainder{},
 		copying: map[source]chan struct{}{}, fetching: map[source]chan struct{}{}, appended: uint64(membership.FirstSeq(n.Incarnation))}
@@ -66,125 +66,125 @@ func New(n *local.Node, tb *table.Table, m *members.Members, calls *call.Calls) 
 	if err != nil {
 		return nil, err
 	}
-	t.machine = migration.New(n.Self, n.LastID(), t.has, records)
+	m.machine = migration.New(n.Self, n.LastID(), m.has, records)
 	for client := range records {
-		t.get(client)
+		m.get(client)
 	}
-	if err := errors.Join(t.readBacklogs(), t.readRemainders()); err != nil {
+	if err := errors.Join(m.readBacklogs(), m.readRemainders()); err != nil {
 		return nil, err
 	}
-	tb.Watch(t.watch)
-	calls.Handle(call.Backlog, t.serveBacklog)
-	calls.Handle(call.Queue, t.sendQueue)
-	return t, nil
+	tb.Watch(m.watch)
+	calls.Handle(call.Backlog, m.serveBacklog)
+	calls.Handle(call.Queue, m.sendQueue)
+	return m, nil
 }
 
 // has reports whether a session is here and belongs to this node. Called with the lock held.
-func (t *Migrator) has(client string) bool {
-	s := t.sessions[client]
-	return (s == nil || !s.arriving && s.replacing == 0) && t.node.Registry.Get(format.ParseSession(client)) != nil
+func (m *Migrator) has(client string) bool {
+	s := m.sessions[client]
+	return (s == nil || !s.arriving && s.replacing == 0) && m.node.Registry.Get(format.ParseSession(client)) != nil
 }
 
 // get returns a session, which it adds if necessary. Called with the lock held.
-func (t *Migrator) get(client string) *session {
-	s := t.sessions[client]
+func (m *Migrator) get(client string) *session {
+	s := m.sessions[client]
 	if s == nil {
-		s = &session{t: t, name: client, key: format.ParseSession(client)}
-		t.sessions[client] = s
+		s = &session{migrator: m, name: client, key: format.ParseSession(client)}
+		m.sessions[client] = s
 	}
 	return s
 }
 
 // knows reports whether a session is here, on its way here, or has left recently.
-func (t *Migrator) knows(client string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.machine.Owns(client) || t.machine.State(client).Known
+func (m *Migrator) knows(client string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.machine.Owns(client) || m.machine.State(client).Known
 }
 
 // Owns reports whether a session belongs to this node, even if it is about to migrate.
-func (t *Migrator) Owns(client string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.machine.Owns(client)
+func (m *Migrator) Owns(client string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.machine.Owns(client)
 }
 
 // Stays reports whether a session belongs to this node, and no other node wants it.
-func (t *Migrator) Stays(client string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.machine.Owns(client) && !t.machine.State(client).Wanted
+func (m *Migrator) Stays(client string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.machine.Owns(client) && !m.machine.State(client).Wanted
 }
 
 // Yielding reports whether another node has asked for a client's session.
-func (t *Migrator) Yielding(client string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	s := t.sessions[client]
+func (m *Migrator) Yielding(client string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := m.sessions[client]
 	return s != nil && s.state.Wanted
 }
 
 // Count returns the number of sessions that are migrating, have migrated recently or have a backlog here, and the number
 // of those that other nodes want now, or whose messages are about to switch to them.
-func (t *Migrator) Count() (all, wanted int) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, s := range t.sessions {
+func (m *Migrator) Count() (all, wanted int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.sessions {
 		if s.state.Wanted || s.state.Left && (s.working || time.Since(s.left) < local.Patience) {
 			wanted++
 		}
 	}
-	return len(t.sessions) + len(t.remainders), wanted
+	return len(m.sessions) + len(m.remainders), wanted
 }
 
 // Stopping has this node begin no further migrations to other nodes. A migration that a stop interrupts leaves its
 // client waiting.
-func (t *Migrator) Stopping() { t.stopping.Store(true) }
+func (m *Migrator) Stopping() { m.stopping.Store(true) }
 
 // event gives the state machine an event about one client, or about all if client is "".
-func (t *Migrator) event(client string, f func(m *migration.Machine) []migration.Effect) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.take(client, f(t.machine))
+func (m *Migrator) event(client string, f func(machine *migration.Machine) []migration.Effect) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.applyEffects(client, f(m.machine))
 }
 
-// take begins to carry out the effects of such an event. Called with the lock held.
-func (t *Migrator) take(client string, effects []migration.Effect) {
+// applyEffects begins to carry out the effects of such an event. Called with the lock held.
+func (m *Migrator) applyEffects(client string, effects []migration.Effect) {
 	for i := range effects {
-		t.get(effects[i].Client).add(&effects[i])
+		m.get(effects[i].Client).add(&effects[i])
 	}
 	if client != "" {
-		t.get(client).follow()
+		m.get(client).follow()
 		return
 	}
-	for _, s := range t.sessions {
+	for _, s := range m.sessions {
 		s.follow()
 	}
 }
 
 // Members is called with the nodes of the cluster when they change.
-func (t *Migrator) Members(nodes []membership.Node) {
-	t.event("", func(m *migration.Machine) []migration.Effect { return m.Members(nodes) })
+func (m *Migrator) Members(nodes []membership.Node) {
+	m.event("", func(machine *migration.Machine) []migration.Effect { return machine.Members(nodes) })
 }
 
 // Link is called when a link has opened or ended.
-func (t *Migrator) Link(n membership.Node, open bool) {
-	t.event("", func(m *migration.Machine) []migration.Effect {
+func (m *Migrator) Link(n membership.Node, open bool) {
+	m.event("", func(machine *migration.Machine) []migration.Effect {
 		if open {
-			return m.Linked(n)
+			return machine.Linked(n)
 		}
-		return m.Severed(n)
+		return machine.Severed(n)
 	})
 }
 
 // Subscribed is called with the client's lock held when a persistent session has other subscriptions.
-func (t *Migrator) Subscribed(key mqtt.SessionKey) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if len(t.sessions) == 0 {
+func (m *Migrator) Subscribed(key mqtt.SessionKey) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.sessions) == 0 {
 		return
 	}
-	if s := t.sessions[format.SessionName(key)]; s != nil && !s.arriving && !s.subscribed && !s.state.Left {
+	if s := m.sessions[format.SessionName(key)]; s != nil && !s.arriving && !s.subscribed && !s.state.Left {
 		s.subscribed = true
 		s.push(step{do: (*worker).notifyFormers})
 	}
@@ -192,16 +192,16 @@ func (t *Migrator) Subscribed(key mqtt.SessionKey) {
 
 // FormerOwners returns the other nodes by way of which messages may still reach a session of this node. Each has a
 // channel in notified, which is closed when that node has stored the session's present subscriptions, or has left.
-func (t *Migrator) FormerOwners(key mqtt.SessionKey) (nodes []membership.Node, notified map[membership.Node]chan struct{}) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	s := t.sessions[format.SessionName(key)]
+func (m *Migrator) FormerOwners(key mqtt.SessionKey) (nodes []membership.Node, notified map[membership.Node]chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := m.sessions[format.SessionName(key)]
 	if s == nil {
 		return nil, nil
 	}
 	notified = map[membership.Node]chan struct{}{}
-	for _, n := range t.machine.FormerOwners(s.name) {
-		if t.members.Peer(n) != nil && notified[n] == nil {
+	for _, n := range m.machine.FormerOwners(s.name) {
+		if m.members.Peer(n) != nil && notified[n] == nil {
 			nodes, notified[n] = append(nodes, n), make(chan struct{})
 		}
 	}
@@ -213,7 +213,7 @@ func (t *Migrator) FormerOwners(key mqtt.SessionKey) (nodes []membership.Node, n
 			return
 		}
 		for n, done := range notified {
-			if p := t.members.Peer(n); p != nil {
+			if p := m.members.Peer(n); p != nil {
 				p.AfterIn(key.Mountpoint, func() { close(done) })
 			} else {
 				close(done)
@@ -230,7 +230,7 @@ var ErrNewer = errors.New("cluster: superseded by a newer connection of the clie
 
 // Wait is a connection that waits for its session.
 type Wait struct {
-	s        *session
+	session  *session
 	then     func(error)
 	began    time.Time
 	named    membership.Node // the owner that Connect or Follow has last asked
@@ -240,30 +240,30 @@ type Wait struct {
 // Connect brings the session of a client here. owner is the node that has claimed it, 0 = none. then is called once,
 // from any goroutine. Without an error the registry has the session, if there is one, and keeps it until Attached. The
 // result is nil if then has been called already. A client has one Wait at a time.
-func (t *Migrator) Connect(client string, owner membership.Node, then func(error)) *Wait {
-	t.mu.Lock()
-	if t.sessions[client] == nil && (owner == 0 || owner == t.node.Self) {
-		t.admitted[client] = make(chan struct{})
-		t.mu.Unlock()
+func (m *Migrator) Connect(client string, owner membership.Node, then func(error)) *Wait {
+	m.mu.Lock()
+	if m.sessions[client] == nil && (owner == 0 || owner == m.node.Self) {
+		m.admitted[client] = make(chan struct{})
+		m.mu.Unlock()
 		then(nil)
 		return nil
 	}
-	defer t.mu.Unlock()
-	s := t.get(client)
-	s.wait = &Wait{s: s, then: then, began: time.Now(), named: owner}
-	t.take(client, t.machine.Connect(client, owner))
+	defer m.mu.Unlock()
+	s := m.get(client)
+	s.wait = &Wait{session: s, then: then, began: time.Now(), named: owner}
+	m.applyEffects(client, m.machine.Connect(client, owner))
 	return s.wait
 }
 
 // Attached is called when a connection that was admitted has its session, or has failed.
-func (t *Migrator) Attached(client string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if c := t.admitted[client]; c != nil {
+func (m *Migrator) Attached(client string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if c := m.admitted[client]; c != nil {
 		close(c)
-		delete(t.admitted, client)
+		delete(m.admitted, client)
 	}
-	if s := t.sessions[client]; s != nil {
+	if s := m.sessions[client]; s != nil {
 		s.follow()
 	}
 }
@@ -279,22 +279,23 @@ type Progress struct {
 
 // Progress returns how far the migration is.
 func (w *Wait) Progress() Progress {
-	s, t := w.s, w.s.t
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return Progress{s.wait != w, s.state.From, t.windows[s.source(s.state.From)].answered, s.state.Pinned}
+	s, m := w.session, w.session.migrator
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return Progress{s.wait != w, s.state.From, m.windows[s.source(s.state.From)].answered, s.state.Pinned}
 }
 
 // Follow asks the node of a newer ownership record, if the node that was asked is unreachable. That node may have failed
 // just after it had released the session.
 func (w *Wait) Follow() {
-	s, t := w.s, w.s.t
-	c := t.table.Lookup(s.name)
-	owner := t.Owner(c)
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	s, m := w.session, w.session.migrator
+	c := m.table.Lookup(s.name)
+	owner := m.Owner(c)
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if s.wait == w && owner != 0 && owner != w.named && owner != s.state.From {
-		if t.take(s.name, t.machine.Redirect(s.name, owner)); s.state.From == owner {
+		m.applyEffects(s.name, m.machine.Redirect(s.name, owner))
+		if s.state.From == owner {
 			w.named = owner
 		}
 	}
@@ -302,33 +303,33 @@ func (w *Wait) Follow() {
 
 // Refuse ends the wait with an error, and the migration unless it is prepared.
 func (w *Wait) Refuse(err error) {
-	s, t := w.s, w.s.t
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	s, m := w.session, w.session.migrator
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if s.wait == w {
 		s.wait = nil
-		t.take(s.name, t.machine.Cancel(s.name))
-		t.node.Go(func() { w.then(err) })
+		m.applyEffects(s.name, m.machine.Cancel(s.name))
+		m.node.Go(func() { w.then(err) })
 	}
 }
 
 // Receive takes a frame of kind link.Migration. The message waits until this node's table has reached its marks.
-func (t *Migrator) Receive(from membership.Node, frame []byte) error {
-	x, err := migration.ParseMessage(frame)
+func (m *Migrator) Receive(from membership.Node, frame []byte) error {
+	msg, err := migration.ParseMessage(frame)
 	if err != nil {
 		return err
 	}
-	marks := table.Marks(x.Payload().Marks)
+	marks := table.Marks(msg.Payload().Marks)
 	if len(marks) == 0 {
-		t.message(from, x)
+		m.message(from, msg)
 		return nil
 	}
-	t.node.Go(func() {
-		ctx, cancel := context.WithTimeout(t.node.Context, time.Minute) // the next link repeats it
+	m.node.Go(func() {
+		ctx, cancel := context.WithTimeout(m.node.Context, time.Minute) // the next link repeats it
 		defer cancel()
-		err := t.table.Await(ctx, from, marks)
-		if x.Type != migration.Announce || err == nil && t.awaitLiveRoutes(ctx, from, x.Payload().Volatile) {
-			t.message(from, x)
+		err := m.table.Await(ctx, from, marks)
+		if msg.Type != migration.Announce || err == nil && m.awaitLiveRoutes(ctx, from, msg.Payload().Volatile) {
+			m.message(from, msg)
 		}
 	})
 	return nil
@@ -336,50 +337,50 @@ func (t *Migrator) Receive(from membership.Node, frame []byte) error {
 
 // awaitLiveRoutes waits until the router has the live routes of a node, up to a position in its volatile log. It returns false
 // if ctx ends first.
-func (t *Migrator) awaitLiveRoutes(ctx context.Context, of membership.Node, upTo gossip.Seq) bool {
-	if t.table.ReachVolatile(ctx, of, upTo) != nil {
+func (m *Migrator) awaitLiveRoutes(ctx context.Context, of membership.Node, upTo gossip.Seq) bool {
+	if m.table.ReachVolatile(ctx, of, upTo) != nil {
 		return false
 	}
 	for {
-		t.table.Lock()
-		active := !t.members.IsGone(of) && !t.RoutesStale()
-		t.table.Unlock()
-		if active || !t.node.Sleep(ctx, retryFetch) {
+		m.table.Lock()
+		active := !m.members.IsGone(of) && !m.RoutesStale()
+		m.table.Unlock()
+		if active || !m.node.Sleep(ctx, retryFetch) {
 			return active
 		}
 	}
 }
 
 // message takes a message of package migration, also one of this node.
-func (t *Migrator) message(from membership.Node, x *migration.Message) {
-	if x.Type == migration.Ask {
-		if c := t.node.Registry.Get(format.ParseSession(x.Client)); c != nil && t.stopping.Load() && c.Persistent() {
+func (m *Migrator) message(from membership.Node, msg *migration.Message) {
+	if msg.Type == migration.Ask {
+		if c := m.node.Registry.Get(format.ParseSession(msg.Client)); c != nil && m.stopping.Load() && c.Persistent() {
 			return // the next incarnation is asked again
-		} else if c != nil && (superseded(c, x) || t.overtaken(x)) {
-			refusal := migration.Message{Type: migration.Refused, Client: x.Client, ID: x.ID}
-			t.members.Peer(from).Send(link.Migration, refusal.Marshal())
+		} else if c != nil && (superseded(c, msg) || m.overtaken(msg)) {
+			refusal := migration.Message{Type: migration.Refused, Client: msg.Client, ID: msg.ID}
+			m.members.Peer(from).Send(link.Migration, refusal.Marshal())
 			return
 		}
 	}
-	if x.Type == migration.Mark {
-		t.receiveMark(from, x, nil)
+	if msg.Type == migration.Mark {
+		m.receiveMark(from, msg, nil)
 		return
 	}
-	t.event(x.Client, func(m *migration.Machine) []migration.Effect {
-		owner := source{from, format.ParseSession(x.Client).Mountpoint}
-		if w, asked := t.windows[owner]; asked && (x.Type == migration.Ready || x.Type == migration.Moved) {
+	m.event(msg.Client, func(machine *migration.Machine) []migration.Effect {
+		owner := source{from, format.ParseSession(msg.Client).Mountpoint}
+		if w, asked := m.windows[owner]; asked && (msg.Type == migration.Ready || msg.Type == migration.Moved) {
 			w.answered = time.Now()
-			t.windows[owner] = w
+			m.windows[owner] = w
 		}
-		return m.Receive(from, x)
+		return machine.Receive(from, msg)
 	})
 }
 
 // overtaken reports whether an Ask was held up in its link, and a later one is being served.
-func (t *Migrator) overtaken(ask *migration.Message) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	s := t.get(ask.Client)
+func (m *Migrator) overtaken(ask *migration.Message) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := m.get(ask.Client)
 	if s.state.Wanted && ask.Number < s.asked {
 		return true
 	}
@@ -397,8 +398,8 @@ func superseded(c *registry.Client, ask *migration.Message) bool {
 
 // Owner returns the node to ask for a session with an ownership record, 0 if there is no session. One without expiry
 // has ended with the link to its node.
-func (t *Migrator) Owner(c table.Ownership) membership.Node {
-	if p := t.members.Peer(c.Node); c.Node != t.node.Self && (p == nil || c.Volatile && !p.Up()) {
+func (m *Migrator) Owner(c table.Ownership) membership.Node {
+	if p := m.members.Peer(c.Node); c.Node != m.node.Self && (p == nil || c.Volatile && !p.Up()) {
 		return 0
 	}
 	return c.Node

@@ -15,34 +15,35 @@ import (
 )
 
 // receiveMark adds the step for a Mark or Return. done, if not nil, is called when its effects are stored.
-func (t *Migrator) receiveMark(from membership.Node, x *migration.Message, done func(error)) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.get(x.Client).push(step{do: func(w *worker) { w.mark(from, x, done) }})
+func (m *Migrator) receiveMark(from membership.Node, msg *migration.Message, done func(error)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.get(msg.Client).push(step{do: func(w *worker) { w.mark(from, msg, done) }})
 }
 
 // mark gives the state machine a Mark or Return. That changes which deliveries count and where they go, so the session takes
 // none until its queue and the order of commits agree with it.
-func (w *worker) mark(from membership.Node, x *migration.Message, done func(error)) {
-	t, s := w.t, w.session
+func (w *worker) mark(from membership.Node, msg *migration.Message, done func(error)) {
+	m, s := w.migrator, w.session
 	_ = w.commit() // settle reports an error
 	receive := func(last uint64) (gap *mqttsession.Gap) {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		if slices.ContainsFunc(s.steps, func(x step) bool { return x.do == nil && x.Do.Entry() }) { // older records go first
-			s.push(step{do: func(w *worker) { w.mark(from, x, done) }})
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if slices.ContainsFunc(s.steps, func(st step) bool { return st.do == nil && st.Do.Entry() }) { // older records go first
+			s.push(step{do: func(w *worker) { w.mark(from, msg, done) }})
 			return nil
 		}
-		effects := t.machine.Receive(from, x)
+		effects := m.machine.Receive(from, msg)
 		if len(effects) > 0 && effects[0].Do == migration.Switch {
 			gap, effects = w.submitSwitch(&effects[0], last), effects[1:]
 		}
-		if t.take(s.name, effects); done != nil {
+		m.applyEffects(s.name, effects)
+		if done != nil {
 			s.push(step{do: func(w *worker) { done(w.settle()) }})
 		}
 		return gap
 	}
-	if !w.migrations.OpenGap(s.key, t.node.Limits(), receive) {
+	if !w.migrations.OpenGap(s.key, m.node.Limits(), receive) {
 		receive(0)
 	}
 }
@@ -50,59 +51,60 @@ func (w *worker) mark(from membership.Node, x *migration.Message, done func(erro
 // submitSwitch submits a migration.Switch, and returns the gap in the queue if that has changed. last is the number of the
 // session's newest message. Called with both locks held.
 func (w *worker) submitSwitch(e *migration.Effect, last uint64) (gap *mqttsession.Gap) {
-	t, s, b := w.t, w.session, store.Batch{Sync: true, Admitted: true}
+	m, s, b := w.migrator, w.session, store.Batch{Sync: true, Admitted: true}
 	b.PinRecord(format.Migration+s.name, e.Record.Append(nil))
 	if e.Reserve {
-		s.backlog = t.reserve(s.backlog, last)
+		s.backlog = m.reserve(s.backlog, last)
 		s.saveBacklog(s.backlog, &b)
 		s.startFetching()
 		gap = gapOf(s.backlog)
 	}
 	stored := make(chan error, 1)
-	b.Submit(t.node.Store, func(err error) { stored <- err })
+	b.Submit(m.node.Store, func(err error) { stored <- err })
 	s.push(step{do: func(w *worker) { w.report(<-stored) }})
 	return gap
 }
 
 // reserve returns a backlog with a new place for late messages.
-func (t *Migrator) reserve(x *migration.Backlog, last uint64) *migration.Backlog {
-	return x.Reserve(migration.Former{Node: t.node.Self, ID: rand.Uint64()}, last)
+func (m *Migrator) reserve(backlog *migration.Backlog, last uint64) *migration.Backlog {
+	return backlog.Reserve(migration.Former{Node: m.node.Self, ID: rand.Uint64()}, last)
 }
 
 // keepLate adds a message for the reserved place of a queue to b. r describes the remainder for that place, which may exist
 // already. Called with the client's lock held.
-func (t *Migrator) keepLate(r *remainder, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.remainders[r.ID] == nil {
+func (m *Migrator) keepLate(r *remainder, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.remainders[r.ID] == nil {
 		r.UpTo, r.wake = migration.LateEnd, make(chan struct{}, 1)
-		t.remainders[r.ID] = r
-		t.node.Go(func() { t.keep(r) })
-		t.node.Report(local.Event{Kind: local.OrderRestored, Session: format.ParseSession(r.Client)})
+		m.remainders[r.ID] = r
+		m.node.Go(func() { m.keep(r) })
+		m.node.Report(local.Event{Kind: local.OrderRestored, Session: format.ParseSession(r.Client)})
 	}
-	t.appendTo(t.remainders[r.ID], m, d, b)
+	m.appendTo(m.remainders[r.ID], msg, d, b)
 }
 
 // Switching is migration.Machine.Switching.
-func (t *Migrator) Switching(client string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.machine.Switching(client)
+func (m *Migrator) Switching(client string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.machine.Switching(client)
 }
 
 // Detour is migration.Machine.Detour.
-func (t *Migrator) Detour(client string) membership.Node {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.machine.Detour(client)
+func (m *Migrator) Detour(client string) membership.Node {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.machine.Detour(client)
 }
 
 // warnIfPinned logs if a place that was just reserved stays open for long. Called with the lock held.
 func (s *session) warnIfPinned() {
-	n, place := s.t.node, s.backlog.Reserved()
+	n, place := s.migrator.node, s.backlog.Reserved()
 	time.AfterFunc(n.Config.TakeoverTimeout, func() {
 		var open bool
-		if s.locked(func() { open = s.state.Reserved && s.backlog.Reserved() == place }); open && !n.Stopped() {
+		s.locked(func() { open = s.state.Reserved && s.backlog.Reserved() == place })
+		if open && !n.Stopped() {
 			n.Log.Warn("cluster: a node or link has failed just after a session migrated; its messages of QoS 1 and 2 wait for older ones",
 				"client_id", s.key.ClientID, "remedy", "restore the nodes and links that cluster show reports as down")
 		}
@@ -111,15 +113,15 @@ func (s *session) warnIfPinned() {
 
 // AfterSwitch calls then, from any goroutine, when the messages of all reachable members come directly to a session that has
 // migrated here, after limit at the latest.
-func (t *Migrator) AfterSwitch(client string, limit time.Duration, then func()) {
-	t.mu.Lock()
-	if !t.machine.Switching(client) {
-		t.mu.Unlock()
+func (m *Migrator) AfterSwitch(client string, limit time.Duration, then func()) {
+	m.mu.Lock()
+	if !m.machine.Switching(client) {
+		m.mu.Unlock()
 		then()
 		return
 	}
-	defer t.mu.Unlock()
-	s := t.get(client)
+	defer m.mu.Unlock()
+	s := m.get(client)
 	if s.switched == nil {
 		s.switched = make(chan struct{})
 	}
@@ -128,7 +130,7 @@ func (t *Migrator) AfterSwitch(client string, limit time.Duration, then func()) 
 		select {
 		case <-switched:
 		case <-time.After(limit):
-		case <-t.node.Context.Done():
+		case <-m.node.Context.Done():
 		}
 		then()
 	}()
@@ -158,7 +160,7 @@ func (s *session) decide(c migration.Delivery) decision {
 		return d
 	}
 	d := decision{Delivery: c}
-	d.to = s.t.machine.Take(s.name, &d.Delivery)
+	d.to = s.migrator.machine.Take(s.name, &d.Delivery)
 	if s.state.Left && s.state.Prepared && c.Number != 0 {
 		if kept.newer == nil || len(kept.newer) == keptDecisions {
 			kept.newer, kept.older = map[migration.Delivery]decision{}, kept.newer
@@ -171,7 +173,7 @@ func (s *session) decide(c migration.Delivery) decision {
 // forgetDecisions waits until a session that has returned forwards no further message.
 func (w *worker) forgetDecisions() {
 	if s := w.session; s.former != nil {
-		w.t.node.Router.Barrier()
+		w.migrator.node.Router.Barrier()
 		s.locked(func() { s.decided = decisions{} })
 	}
 }

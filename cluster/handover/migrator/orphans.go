@@ -18,58 +18,58 @@ import (
 //
 // The session's node was removed from the cluster, and may rejoin with it. So orphans are forwarded when the session has an owner
 // again, and dropped after cluster.forget_after.
-func (t *Migrator) KeepOrphan(client string, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
-	if d.Share != nil && t.hasOtherMember(client, *d.Share) {
+func (m *Migrator) KeepOrphan(client string, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
+	if d.Share != nil && m.hasOtherMember(client, *d.Share) {
 		return false
 	}
-	t.table.Lock() // so that watch finds the orphans
-	defer t.table.Unlock()
-	if t.table.Ownership(client).Node != 0 {
+	m.table.Lock() // so that watch finds the orphans
+	defer m.table.Unlock()
+	if m.table.Ownership(client).Node != 0 {
 		return false
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	list := t.orphans[client]
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	list := m.orphans[client]
 	if len(list) == 0 || list[len(list)-1].restored {
 		list = append(list, &remainder{Client: client, ID: rand.Uint64(), UpTo: math.MaxUint64, Orphaned: time.Now().Unix()})
-		t.orphans[client] = list
+		m.orphans[client] = list
 	}
-	t.appendTo(list[len(list)-1], m, d, b)
+	m.appendTo(list[len(list)-1], msg, d, b)
 	return true
 }
 
-func (t *Migrator) hasOtherMember(client string, group mqtt.Share) (has bool) {
+func (m *Migrator) hasOtherMember(client string, group mqtt.Share) (has bool) {
 	key := format.ParseSession(client)
-	t.node.Router.Members(key.Mountpoint, group, func(x router.Subscriber) { has = has || x.Key() != key })
+	m.node.Router.Members(key.Mountpoint, group, func(member router.Subscriber) { has = has || member.Key() != key })
 	return has
 }
 
 // releaseOrphans forwards the orphans of a session, which drops them if it has no owner. It does not block.
-func (t *Migrator) releaseOrphans(client string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, o := range t.orphans[client] {
-		t.node.Go(func() {
+func (m *Migrator) releaseOrphans(client string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, o := range m.orphans[client] {
+		m.node.Go(func() {
 			for {
-				if t.forward(o) == nil || !t.node.Sleep(t.node.Context, retryStore) {
+				if m.forward(o) == nil || !m.node.Sleep(m.node.Context, retryStore) {
 					return
 				}
 			}
 		})
 	}
-	delete(t.orphans, client)
+	delete(m.orphans, client)
 }
 
 // Sweep releases the orphans that have waited for cluster.forget_after, and those whose release a restart has
 // interrupted. Called without a lock.
-func (t *Migrator) Sweep(now time.Time) {
-	t.mu.Lock()
-	all := maps.Clone(t.orphans)
-	t.mu.Unlock()
-	recent := func(o *remainder) bool { return now.Sub(time.Unix(o.Orphaned, 0)) < t.node.Config.ForgetAfter }
+func (m *Migrator) Sweep(now time.Time) {
+	m.mu.Lock()
+	all := maps.Clone(m.orphans)
+	m.mu.Unlock()
+	recent := func(o *remainder) bool { return now.Sub(time.Unix(o.Orphaned, 0)) < m.node.Config.ForgetAfter }
 	for client, list := range all {
-		if !slices.ContainsFunc(list, recent) || t.table.Lookup(client).Node != 0 {
-			t.releaseOrphans(client)
+		if !slices.ContainsFunc(list, recent) || m.table.Lookup(client).Node != 0 {
+			m.releaseOrphans(client)
 		}
 	}
 }

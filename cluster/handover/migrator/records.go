@@ -18,9 +18,9 @@ import (
 // setRecord adds a record of the session to the batch. nil deletes it.
 func (w *worker) setRecord(letter string, value []byte) {
 	if value == nil {
-		w.b.DropRecord(letter + w.session.name)
+		w.batch.DropRecord(letter + w.session.name)
 	} else {
-		w.b.PinRecord(letter+w.session.name, value)
+		w.batch.PinRecord(letter+w.session.name, value)
 	}
 }
 
@@ -65,23 +65,24 @@ func readRecords(n *local.Node) (map[string]migration.Record, error) {
 
 // Start continues the migrations of the last incarnation. It is called when the sessions are restored, before the first
 // link.
-func (t *Migrator) Start() error {
+func (m *Migrator) Start() error {
 	workers := map[string]*worker{}
-	t.mu.Lock()
-	for name, s := range t.sessions {
-		s.state, workers[name] = t.machine.State(name), s.worker()
+	m.mu.Lock()
+	for name, s := range m.sessions {
+		s.state, workers[name] = m.machine.State(name), s.worker()
 		s.arriving, s.working = s.state.Prepared, true // steps wait until the end
 	}
-	t.mu.Unlock()
+	m.mu.Unlock()
 	var stale store.Batch
 	claims := map[string]table.Ownership{}
-	err := errors.Join(t.node.EachRecord(format.NextOwnership, func(client string, value []byte) error {
+	err := errors.Join(m.node.EachRecord(format.NextOwnership, func(client string, value []byte) error {
 		r := format.Read(value)
-		if claims[client] = readOwnership(&r); workers[client] == nil {
+		claims[client] = readOwnership(&r)
+		if workers[client] == nil {
 			stale.DropRecord(format.NextOwnership + client)
 		}
 		return r.End()
-	}), t.node.EachRecord(format.Former, func(client string, value []byte) error {
+	}), m.node.EachRecord(format.Former, func(client string, value []byte) error {
 		r, key := format.Read(value), format.ParseSession(client)
 		old, subs := table.Facts{Generation: gossip.Clock(r.Uvarint())}, r.Session(key).Subscriptions
 		if w := workers[client]; w != nil && w.session.state.Left {
@@ -92,55 +93,57 @@ func (t *Migrator) Start() error {
 		}
 		return r.End()
 	}))
-	stale.Submit(t.node.Store, t.node.Committed)
-	t.mu.Lock()
-	for _, r := range t.remainders {
-		t.node.Go(func() { t.keep(r) })
+	stale.Submit(m.node.Store, m.node.Committed)
+	m.mu.Lock()
+	for _, r := range m.remainders {
+		m.node.Go(func() { m.keep(r) })
 	}
-	t.mu.Unlock()
+	m.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(workers)) {
 		w := workers[name]
-		claim, claims := claims[name]
+		claim, unclaimed := claims[name]
 		w.session.claim = claim
-		w.resume(claims)
-		t.node.Go(w.session.work)
+		w.resume(unclaimed)
+		m.node.Go(w.session.work)
 	}
 	return err
 }
 
-// resume restores what the steps of the last incarnation had done. claims says that they had not claimed the session
+// resume restores what the steps of the last incarnation had done. unclaimed says that they had not claimed the session
 // yet.
-func (w *worker) resume(claims bool) {
-	t := w.t
-	var x migration.State
+func (w *worker) resume(unclaimed bool) {
+	m := w.migrator
+	var state migration.State
 	var reserved uint64
 	w.session.locked(func() {
-		x = w.session.state
+		state = w.session.state
 		if g := gapOf(w.session.backlog); g != nil {
 			reserved = g.Last
 		}
 	})
 	w.route(w.session.former, w.session.subs, true)
 	switch {
-	case x.Prepared:
+	case state.Prepared:
 		rec, _ := w.migrations.Record(w.session.key)
-		if w.session.client = w.migrations.ResumeArrival(w.session.key, reserved, w.session); w.session.client != nil {
+		w.session.client = w.migrations.ResumeArrival(w.session.key, reserved, w.session)
+		if w.session.client != nil {
 			w.session.attached = true
 			w.route(w.session.client, slices.DeleteFunc(rec.Subscriptions, func(sub mqtt.Subscription) bool {
 				return !isShared(sub)
 			}), false)
 		}
-	case x.Came && t.node.Registry.Get(w.session.key) == nil: // it has ended with the last incarnation
+	case state.Came && m.node.Registry.Get(w.session.key) == nil: // it has ended with the last incarnation
 		w.session.Ended(false)
-	case x.Came:
-		if w.attach(); claims && t.table.Lookup(w.session.name).Node != t.node.Self {
+	case state.Came:
+		w.attach()
+		if unclaimed && m.table.Lookup(w.session.name).Node != m.node.Self {
 			w.putOwnership()
 		}
 	}
-	if !x.Prepared {
+	if !state.Prepared {
 		w.openBacklog()
 	}
-	t.table.Lock()
-	defer t.table.Unlock()
-	t.checkFormer(w.session.name)
+	m.table.Lock()
+	defer m.table.Unlock()
+	m.checkFormer(w.session.name)
 }

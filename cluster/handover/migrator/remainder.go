@@ -55,47 +55,47 @@ func (r *remainder) trim(upTo uint64, b *store.Batch) {
 }
 
 // appendTo adds a further message of a remainder to b. Called with the lock held.
-func (t *Migrator) appendTo(r *remainder, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
+func (m *Migrator) appendTo(r *remainder, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
 	if !r.created {
 		b.AddSession(&store.Session{Key: r.key(), Expiry: store.Forever})
 		b.PinRecord(r.key().ClientID, wire.Marshal(r))
 	}
-	t.appended++
+	m.appended++
 	r.pending++
-	b.Add(store.Op{Kind: store.Append, Key: r.key(), Entry: store.Entry{Queued: mqtt.Queued{Number: t.appended, Message: m, Delivery: d}}})
+	b.Add(store.Op{Kind: store.Append, Key: r.key(), Entry: store.Entry{Queued: mqtt.Queued{Number: m.appended, Message: msg, Delivery: d}}})
 	b.Sync, b.Admitted = true, true // the message is acknowledged, and only changes its place
 	b.Then(func(err error) {
-		t.mu.Lock()
-		defer t.mu.Unlock()
+		m.mu.Lock()
+		defer m.mu.Unlock()
 		r.pending--
 		r.created = r.created || err == nil
 	})
 }
 
 // awaitAppends waits until the entries of a remainder are committed. It returns an error if the node stops.
-func (t *Migrator) awaitAppends(r *remainder) error {
+func (m *Migrator) awaitAppends(r *remainder) error {
 	for {
-		t.mu.Lock()
+		m.mu.Lock()
 		stored := r.pending == 0
-		t.mu.Unlock()
+		m.mu.Unlock()
 		if stored {
 			return nil
 		}
-		if !t.node.Sleep(t.node.Context, time.Millisecond) {
-			return t.node.Context.Err()
+		if !m.node.Sleep(m.node.Context, time.Millisecond) {
+			return m.node.Context.Err()
 		}
 	}
 }
 
 // readRemainders reads the records of the remainders.
-func (t *Migrator) readRemainders() error {
-	return t.node.EachRecord(store.BacklogPrefix, func(_ string, value []byte) error {
+func (m *Migrator) readRemainders() error {
+	return m.node.EachRecord(store.BacklogPrefix, func(_ string, value []byte) error {
 		r := &remainder{created: true, restored: true, wake: make(chan struct{}, 1)}
 		err := wire.Unmarshal(value, r)
 		if r.Orphaned != 0 {
-			t.orphans[r.Client] = append(t.orphans[r.Client], r)
+			m.orphans[r.Client] = append(m.orphans[r.Client], r)
 		} else {
-			t.remainders[r.ID] = r
+			m.remainders[r.ID] = r
 		}
 		return err
 	})
@@ -104,24 +104,25 @@ func (t *Migrator) readRemainders() error {
 // leaveBacklog adds to the decision of a migration what becomes of the session's backlog: the next owner has its list, and
 // the entries that were not copied become a remainder. Called with the client's lock held.
 func (w *worker) leaveBacklog(id uint64) {
-	s, t := w.session, w.t
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	s, m := w.session, w.migrator
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if s.backlog != nil {
-		s.saveBacklog(nil, &w.b)
+		s.saveBacklog(nil, &w.batch)
 	}
 	r := s.staying
-	if s.backlog, s.staying = nil, nil; r == nil || r.ID != id {
+	s.backlog, s.staying = nil, nil
+	if r == nil || r.ID != id {
 		return
 	}
-	w.b.Add(store.Op{Kind: store.MoveQueue, Key: s.key, Session: &store.Session{Key: r.key(), Expiry: store.Forever}})
-	w.b.PinRecord(r.key().ClientID, wire.Marshal(r))
-	w.t.node.Report(local.Event{Kind: local.BacklogKept, Session: s.key})
-	t.remainders[id] = r
-	w.b.Then(func(error) { t.node.Go(func() { t.keep(r) }) }) // it may be released already
+	w.batch.Add(store.Op{Kind: store.MoveQueue, Key: s.key, Session: &store.Session{Key: r.key(), Expiry: store.Forever}})
+	w.batch.PinRecord(r.key().ClientID, wire.Marshal(r))
+	w.migrator.node.Report(local.Event{Kind: local.BacklogKept, Session: s.key})
+	m.remainders[id] = r
+	w.batch.Then(func(error) { m.node.Go(func() { m.keep(r) }) }) // it may be released already
 }
 
-// backlogRequest is the request of call.Backlog.
+// backlogRequest is the request of call.Backlog. The answer is a page.
 type backlogRequest struct {
 	Client string `cbor:"1,keyasint,omitempty"`
 	ID     uint64 `cbor:"2,keyasint,omitempty"` // of the migration that has left the remainder
@@ -132,95 +133,81 @@ type backlogRequest struct {
 	Check bool `cbor:"5,keyasint,omitempty"`
 }
 
-// backlogPage is the answer to call.Backlog.
-type backlogPage struct {
-	Through uint64   `cbor:"1,keyasint,omitempty"` // the page has all entries up to this number
-	Entries [][]byte `cbor:"2,keyasint,omitempty"` // see format.AppendEntry
-}
-
 var errWanted = errors.New("the backlog is wanted")
 
 // serveBacklog handles call.Backlog. A remainder that is released or unknown is empty: its entries are forwarded.
-func (t *Migrator) serveBacklog(_ context.Context, _ membership.Node, request []byte, w io.Writer) error {
+func (m *Migrator) serveBacklog(_ context.Context, _ membership.Node, request []byte, w io.Writer) error {
 	var q backlogRequest
 	if err := wire.Unmarshal(request, &q); err != nil {
 		return err
 	}
 	if q.Check {
-		return t.checkWanted(&q)
+		return m.checkWanted(&q)
 	}
 	var b store.Batch
-	t.mu.Lock()
-	r := t.remainders[q.ID]
+	m.mu.Lock()
+	r := m.remainders[q.ID]
 	if r != nil && !r.Released {
 		r.After, r.unwanted = max(r.After, q.After), 0
 		r.trim(q.After, &b)
 	} else {
 		r = nil
 	}
-	t.mu.Unlock()
-	if err := t.node.Commit(&b); err != nil { // also if b is empty: this incarnation may have been replaced
+	m.mu.Unlock()
+	if err := m.node.Commit(&b); err != nil { // also if b is empty: this incarnation may have been replaced
 		return err
 	}
-	p, size := backlogPage{Through: q.UpTo}, 0
+	p := &page{Through: q.UpTo}
 	if r != nil {
-		if err := t.awaitAppends(r); err != nil {
-			return err
+		err := m.awaitAppends(r)
+		if err == nil {
+			p, err = m.readPage(r.key(), q.After, q.UpTo)
 		}
-		_, err := t.node.Store.Queue(r.key(), q.After, func(e store.Entry) bool {
-			switch {
-			case e.Number > q.UpTo:
-				return false
-			case size >= t.pageSize():
-				p.Through = e.Number - 1
-				return false
-			}
-			size, p.Entries = size+e.Message.Size(), append(p.Entries, format.AppendEntry(nil, &e))
-			return true
-		})
 		if err != nil {
 			return err
 		}
+		p.Inbound = nil // the session has taken them along
 	}
 	_, err := w.Write(wire.Marshal(p))
 	return err
 }
 
 // checkWanted returns errWanted if a session of this node lists a remainder, or is migrating and may take the list along.
-func (t *Migrator) checkWanted(q *backlogRequest) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	lists := func(x migration.Segment) bool { return x.Holder.ID == q.ID }
-	if s := t.sessions[q.Client]; s != nil && (s.state.Known || slices.ContainsFunc(s.backlog.Holders(), lists)) {
+func (m *Migrator) checkWanted(q *backlogRequest) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	lists := func(segment migration.Segment) bool { return segment.Holder.ID == q.ID }
+	if s := m.sessions[q.Client]; s != nil && (s.state.Known || slices.ContainsFunc(s.backlog.Holders(), lists)) {
 		return errWanted
 	}
 	return nil
 }
 
 // fetched handles a migration.Fetched: it releases the remainder with the commit of b.
-func (t *Migrator) fetched(x *migration.Message, b *store.Batch) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	r := t.remainders[x.ID]
-	if s := t.sessions[x.Client]; r == nil && s != nil && s.staying != nil && s.staying.ID == x.ID {
+func (m *Migrator) fetched(msg *migration.Message, b *store.Batch) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	r := m.remainders[msg.ID]
+	if s := m.sessions[msg.Client]; r == nil && s != nil && s.staying != nil && s.staying.ID == msg.ID {
 		// The next owner has replaced the session before this node has stored its decision, which will include this.
-		s.staying.After, s.staying.Released, s.staying.Ended = max(s.staying.After, x.Number), true, x.Ended
+		s.staying.After, s.staying.Released, s.staying.Ended = max(s.staying.After, msg.Number), true, msg.Ended
 	}
 	if r == nil || r.Released {
 		return
 	}
-	r.claimed = max(r.claimed, x.Number)
+	r.claimed = max(r.claimed, msg.Number)
 	next := *r
-	next.After, next.Released, next.Ended = max(r.After, r.claimed), true, x.Ended
+	next.After, next.Released, next.Ended = max(r.After, r.claimed), true, msg.Ended
 	b.PinRecord(r.key().ClientID, wire.Marshal(&next))
 	b.Sync = true
 	b.Then(func(err error) {
 		if err != nil {
 			return
 		}
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		if r.After = max(r.After, next.After); !r.Released {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		r.After = max(r.After, next.After)
+		if !r.Released {
 			r.Released, r.Ended = true, next.Ended
 			r.wake <- struct{}{}
 		}
@@ -235,85 +222,88 @@ const (
 )
 
 // keep waits until a remainder is released. Then it forwards the entries that were not fetched, and deletes it.
-func (t *Migrator) keep(r *remainder) {
+func (m *Migrator) keep(r *remainder) {
 	for {
-		t.mu.Lock()
+		m.mu.Lock()
 		released, unwanted := r.Released, r.unwanted
-		t.mu.Unlock()
+		m.mu.Unlock()
 		switch {
 		case released:
-			if t.forward(r) == nil || !t.node.Sleep(t.node.Context, retryStore) {
+			if m.forward(r) == nil || !m.node.Sleep(m.node.Context, retryStore) {
 				return
 			}
 			continue
 		case unwanted >= orphanChecks:
-			t.node.Log.Warn("cluster: no node fetches the backlog that this node stores for a session; forwarding it",
+			m.node.Log.Warn("cluster: no node fetches the backlog that this node stores for a session; forwarding it",
 				"client_id", format.ParseSession(r.Client).ClientID)
 			var b store.Batch
-			t.fetched(&migration.Message{ID: r.ID}, &b)
-			t.node.Committed(t.node.Commit(&b))
+			m.fetched(&migration.Message{ID: r.ID}, &b)
+			m.node.Committed(m.node.Commit(&b))
 		}
 		select {
 		case <-r.wake:
-		case <-t.node.Context.Done():
+		case <-m.node.Context.Done():
 			return
 		case <-time.After(orphanInterval):
-			orphaned := t.orphaned(r)
-			t.mu.Lock()
-			if r.unwanted++; !orphaned {
+			orphaned := m.orphaned(r)
+			m.mu.Lock()
+			r.unwanted++
+			if !orphaned {
 				r.unwanted = 0
 			}
-			t.mu.Unlock()
+			m.mu.Unlock()
 		}
 	}
 }
 
 // orphaned reports whether all members answer that they do not want a remainder.
-func (t *Migrator) orphaned(r *remainder) bool {
-	view, nodes := t.node.Directory.View(), []membership.Node{t.node.Self}
-	for _, m := range view.Members {
-		if m.ID == t.node.Self {
+func (m *Migrator) orphaned(r *remainder) bool {
+	view, nodes := m.node.Directory.View(), []membership.Node{m.node.Self}
+	for _, member := range view.Members {
+		if member.ID == m.node.Self {
 			continue
 		}
-		if nodes = append(nodes, m.ID); !t.members.Linked(m.ID) {
+		nodes = append(nodes, member.ID)
+		if !m.members.Linked(member.ID) {
 			return false
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.node.Context, orphanInterval)
+	ctx, cancel := context.WithTimeout(m.node.Context, orphanInterval)
 	defer cancel()
 	request := wire.Marshal(backlogRequest{Client: r.Client, ID: r.ID, Check: true})
 	return view.Reachable && errors.Join(call.Each(nodes, func(n membership.Node) error {
-		return t.calls.Call(ctx, n, call.Backlog, request, nil)
+		return m.calls.Call(ctx, n, call.Backlog, request, nil)
 	})...) == nil
 }
 
 // forward passes the entries of a released remainder to the client's present session, and deletes the remainder. If the
 // session has ended, only the messages for share groups are passed on, to other members.
-func (t *Migrator) forward(r *remainder) error {
-	if err := t.awaitAppends(r); err != nil {
+func (m *Migrator) forward(r *remainder) error {
+	if err := m.awaitAppends(r); err != nil {
 		return err
 	}
-	t.mu.Lock()
+	m.mu.Lock()
 	after, ended := r.After, r.Ended
-	t.mu.Unlock()
+	m.mu.Unlock()
 	var b store.Batch
 	if after < r.UpTo {
 		// The Fetched may have overtaken the gossip. The session would then still be a member of its groups on its last node.
-		if ended && !t.node.Sleep(t.node.Context, local.Patience) {
-			return t.node.Context.Err()
+		if ended && !m.node.Sleep(m.node.Context, local.Patience) {
+			return m.node.Context.Err()
 		}
-		err := t.eachPage(r.key(), after, r.UpTo, func(p *page) error {
-			if err := t.awaitRoom(r.Client); err != nil {
+		err := m.eachPage(r.key(), after, r.UpTo, func(p *page) error {
+			if err := m.awaitRoom(r.Client); err != nil {
 				return err
 			}
 			var shared []mqtt.Queued
-			for _, e := range p.entries {
-				if after = e.Number; !ended {
-					if r.Orphaned == 0 && t.KeepOrphan(r.Client, e.Message, e.Delivery, &b) {
+			for _, e := range p.Entries {
+				after = e.Number
+				if !ended {
+					if r.Orphaned == 0 && m.KeepOrphan(r.Client, e.Message, e.Delivery, &b) {
 						continue
 					}
 					e.Delivery.Separate = e.Delivery.SubscriptionID != 0 // the queue has an entry for each identifier
-					t.Salvage(time.Now(), r.Client, r.Epoch, migration.Delivery{}, e.Message, e.Delivery, &b)
+					m.Salvage(time.Now(), r.Client, r.Epoch, migration.Delivery{}, e.Message, e.Delivery, &b)
 				} else if e.Delivery.Share != nil {
 					shared = append(shared, e.Queued)
 				}
@@ -321,15 +311,15 @@ func (t *Migrator) forward(r *remainder) error {
 			if ended && shared == nil {
 				return nil
 			}
-			if ended && !t.awaitWithdrawal(r.Client) {
-				return t.node.Context.Err()
+			if ended && !m.awaitWithdrawal(r.Client) {
+				return m.node.Context.Err()
 			}
-			flush := t.node.Registry.Migrations().PassOnShared(time.Now(), format.ParseSession(r.Client), shared, &b)
+			flush := m.node.Registry.Migrations().PassOnShared(time.Now(), format.ParseSession(r.Client), shared, &b)
 			defer flush()
 			r.trim(after, &b)
 			b.Admitted = true // a disk that is nearly full would otherwise commit only the trim
 			defer b.Reset()
-			return t.node.Commit(&b)
+			return m.node.Commit(&b)
 		})
 		if err != nil {
 			return err
@@ -337,38 +327,38 @@ func (t *Migrator) forward(r *remainder) error {
 	}
 	b.Add(store.Op{Kind: store.DeleteSession, Lazy: true, Key: r.key()})
 	b.DropRecord(r.key().ClientID)
-	if err := t.node.Commit(&b); err != nil {
+	if err := m.node.Commit(&b); err != nil {
 		return err
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	delete(t.remainders, r.ID)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.remainders, r.ID)
 	return nil
 }
 
 // awaitWithdrawal waits until a session that has left is no longer a member of share groups here. Messages for that member
 // would follow the session, and end with it. It returns false if the node stops.
-func (t *Migrator) awaitWithdrawal(client string) bool {
+func (m *Migrator) awaitWithdrawal(client string) bool {
 	for {
-		t.mu.Lock()
-		s := t.sessions[client]
+		m.mu.Lock()
+		s := m.sessions[client]
 		withdrawn := s == nil || !s.state.Left && !s.working
-		t.mu.Unlock()
-		if withdrawn || !t.node.Sleep(t.node.Context, retryFetch) {
+		m.mu.Unlock()
+		if withdrawn || !m.node.Sleep(m.node.Context, retryFetch) {
 			return withdrawn
 		}
 	}
 }
 
 // awaitRoom waits until the handoff queue for the owner of a session has room for a page.
-func (t *Migrator) awaitRoom(client string) error {
+func (m *Migrator) awaitRoom(client string) error {
 	for {
-		p := t.members.Peer(t.table.Lookup(client).Node)
-		if p == nil || (recipient{t, p, client}).Room() {
-			return t.node.Context.Err()
+		p := m.members.Peer(m.table.Lookup(client).Node)
+		if p == nil || (recipient{m, p, client}).Room() {
+			return m.node.Context.Err()
 		}
-		if !t.node.Sleep(t.node.Context, retryFetch) {
-			return t.node.Context.Err()
+		if !m.node.Sleep(m.node.Context, retryFetch) {
+			return m.node.Context.Err()
 		}
 	}
 }

@@ -16,9 +16,9 @@ import (
 // Discard ends the wait without a session and without the consent of the owner, for a client that needs nothing of its
 // session. It calls done before. It does nothing if another node is asked by now.
 func (w *Wait) Discard(owner membership.Node, done func()) {
-	s, t := w.s, w.s.t
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	s, m := w.session, w.session.migrator
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if s.wait != w || s.state.From != owner {
 		return
 	}
@@ -33,38 +33,38 @@ func (w *Wait) Discard(owner membership.Node, done func()) {
 		x.session.locked(func() { s.replacing-- })
 		x.answer(nil)
 	}})
-	t.take(s.name, t.machine.Discard(s.name))
+	m.applyEffects(s.name, m.machine.Discard(s.name))
 }
 
 // watch finds sessions that are here, or were, and that another node has replaced. Called with the table's lock held.
-func (t *Migrator) watch(changes []gossip.Change) {
+func (m *Migrator) watch(changes []gossip.Change) {
 	for i := range changes {
-		x := &changes[i]
-		if x.Kind != table.Session || x.Lost {
+		change := &changes[i]
+		if change.Kind != table.Session || change.Lost {
 			continue
 		}
-		if x.Before.Present && x.Before.Node == t.node.Self && x.Now.Stamp.Node != 0 && x.Now.Node != t.node.Self {
-			t.Abandon(x.Key, table.OwnershipOf(x.Before).Facts)
+		if change.Before.Present && change.Before.Node == m.node.Self && change.Now.Stamp.Node != 0 && change.Now.Node != m.node.Self {
+			m.Abandon(change.Key, table.OwnershipOf(change.Before).Facts)
 		}
-		t.checkFormer(x.Key)
-		if x.Now.Present {
-			t.releaseOrphans(x.Key)
+		m.checkFormer(change.Key)
+		if change.Now.Present {
+			m.releaseOrphans(change.Key)
 		}
 	}
 }
 
 // checkFormer abandons the subscriber for a session that has left, if the ownership record is deleted or of another
 // generation. Called with the table's lock held.
-func (t *Migrator) checkFormer(client string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	s := t.sessions[client]
+func (m *Migrator) checkFormer(client string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := m.sessions[client]
 	if s == nil || !s.state.Left {
 		return
 	}
-	if c := t.table.Ownership(client); c.Stamp.Node != 0 && c.Generation != s.generation {
+	if c := m.table.Ownership(client); c.Stamp.Node != 0 && c.Generation != s.generation {
 		s.abandonFormer()
-		t.take(client, t.machine.Abandon(client))
+		m.applyEffects(client, m.machine.Abandon(client))
 	}
 }
 
@@ -73,8 +73,8 @@ func (s *session) abandonFormer() {
 	old := table.Facts{Generation: s.generation}
 	s.abandon(func(w *worker) {
 		if w.session.former != nil {
-			s.t.node.Log.Debug("cluster: a session that had migrated away was replaced", "client_id", w.session.key.ClientID)
-			s.t.Drain(s.name, old, w.session.subs, w.removeFormer)
+			s.migrator.node.Log.Debug("cluster: a session that had migrated away was replaced", "client_id", w.session.key.ClientID)
+			s.migrator.Drain(s.name, old, w.session.subs, w.removeFormer)
 		}
 	})
 }
@@ -82,41 +82,41 @@ func (s *session) abandonFormer() {
 // abandon adds a step during which the session's messages go to the present generation. Called with the lock held.
 func (s *session) abandon(do func(w *worker)) {
 	s.replacing++
-	s.t.holds.Add(1)
+	s.migrator.holds.Add(1)
 	s.push(step{do: func(w *worker) {
 		do(w)
 		w.session.locked(func() { s.replacing-- })
-		if s.t.holds.Add(-1) == 0 {
-			s.t.node.Wake()
+		if s.migrator.holds.Add(-1) == 0 {
+			s.migrator.node.Wake()
 		}
 	}})
 }
 
 // Hold is peer.Links.Hold. A message that comes before its session is abandoned has no number in the queue, and may
 // reach the client twice.
-func (t *Migrator) Hold() bool { return t.holds.Load() > 0 }
+func (m *Migrator) Hold() bool { return m.holds.Load() > 0 }
 
 // Abandon gives up a session of this node, if it has one, because a greater ownership record has won. Its connection
 // ends, and its messages go to the session of that ownership record. old are the facts of this node's ownership record.
 // Called with the table's lock held.
-func (t *Migrator) Abandon(client string, old table.Facts) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if s := t.sessions[client]; !t.machine.Owns(client) || s != nil && s.arriving { // else putClaim decides
+func (m *Migrator) Abandon(client string, old table.Facts) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if s := m.sessions[client]; !m.machine.Owns(client) || s != nil && s.arriving { // else putOwnership decides
 		return
 	}
-	if t.admitted[client] != nil { // the ownership record does not show this connection yet
-		old.Connected = t.table.Clock(time.Now())
+	if m.admitted[client] != nil { // the ownership record does not show this connection yet
+		old.Connected = m.table.Clock(time.Now())
 	}
-	t.get(client).abandon(func(w *worker) { w.surrender(old) })
-	t.take(client, t.machine.Abandon(client))
+	m.get(client).abandon(func(w *worker) { w.surrender(old) })
+	m.applyEffects(client, m.machine.Abandon(client))
 }
 
 // surrender is the step of Abandon.
 func (w *worker) surrender(old table.Facts) {
-	t := w.t
+	m := w.migrator
 	winner := w.reclaim(&old)
-	if winner.Node == t.node.Self { // the client has connected here since
+	if winner.Node == m.node.Self { // the client has connected here since
 		return
 	}
 	w.disconnect()
@@ -125,38 +125,39 @@ func (w *worker) surrender(old table.Facts) {
 	if rec == nil {
 		return
 	}
-	t.node.Log.Debug("cluster: a session was replaced on another node; forwarding its messages", "client_id", w.session.key.ClientID)
-	t.node.Registry.DropWill(w.session.key)
-	t.Drain(w.session.name, old, rec.Subscriptions, func() { w.migrations.Withdraw(w.session.key) })
-	t.node.Router.Barrier()
+	m.node.Log.Debug("cluster: a session was replaced on another node; forwarding its messages", "client_id", w.session.key.ClientID)
+	m.node.Registry.DropWill(w.session.key)
+	m.Drain(w.session.name, old, rec.Subscriptions, func() { w.migrations.Withdraw(w.session.key) })
+	m.node.Router.Barrier()
 	after := uint64(0)
 	for {
-		upTo, ok := w.migrations.Stored(w.session.key, t.node.Context.Done())
+		upTo, ok := w.migrations.Stored(w.session.key, m.node.Context.Done())
 		if !ok {
 			return
 		}
-		err := t.eachPage(w.session.key, after, upTo, func(p *page) error {
-			for _, e := range p.entries {
-				if w.b.Add(store.Op{Kind: store.Complete, Key: w.session.key, Entry: e}); !e.Released {
+		err := m.eachPage(w.session.key, after, upTo, func(p *page) error {
+			for _, e := range p.Entries {
+				w.batch.Add(store.Op{Kind: store.Complete, Key: w.session.key, Entry: e})
+				if !e.Released {
 					e.Delivery.Separate = e.Delivery.SubscriptionID != 0 // the queue has an entry for each identifier
 					if e.Delivery.QoS == mqtt.ExactlyOnce && e.PacketID != 0 {
 						e.Delivery.Share = nil // no other member may get it [MQTT-4.8.2-5]
 					}
-					t.Salvage(time.Now(), w.session.name, old.Generation, migration.Delivery{}, e.Message, e.Delivery, &w.b)
+					m.Salvage(time.Now(), w.session.name, old.Generation, migration.Delivery{}, e.Message, e.Delivery, &w.batch)
 				}
 			}
 			return w.commit()
 		})
 		if err == nil {
 			empty := func(last uint64, _ []mqtt.Subscription) bool { return last == upTo }
-			if c, err := w.migrations.EndDeparture(w.session.key, &w.b, empty); c != nil {
+			if c, err := w.migrations.EndDeparture(w.session.key, &w.batch, empty); c != nil {
 				w.session.attached = false
 				w.report(err)
 				return
 			}
 			after = upTo
 		}
-		if !t.node.Sleep(t.node.Context, 100*time.Millisecond) {
+		if !m.node.Sleep(m.node.Context, 100*time.Millisecond) {
 			return
 		}
 	}
@@ -166,37 +167,37 @@ func (w *worker) surrender(old table.Facts) {
 // again. Such a record has a greater epoch if its node was cut off while the client reconnected to it. A persistent
 // session keeps its record unless it was last used before this one began.
 func (w *worker) reclaim(old *table.Facts) table.Ownership {
-	t := w.t
+	m := w.migrator
 	rec, _ := w.migrations.Record(w.session.key)
-	t.table.Lock()
-	defer t.table.Unlock()
-	c := t.table.Ownership(w.session.name)
+	m.table.Lock()
+	defer m.table.Unlock()
+	c := m.table.Ownership(w.session.name)
 	earlier := c.Time() < old.Connected &&
 		(c.Node == 0 || c.Volatile || max(c.Stamp.Clock, c.Generation) < old.Generation)
-	if earlier && c.Stamp.Node != t.node.Self && t.node.Registry.Get(w.session.key) != nil &&
-		t.table.PutOwnership(w.session.name, c.Stamp.Epoch+1, rec != nil, old) {
-		return t.table.Ownership(w.session.name)
+	if earlier && c.Stamp.Node != m.node.Self && m.node.Registry.Get(w.session.key) != nil &&
+		m.table.PutOwnership(w.session.name, c.Stamp.Epoch+1, rec != nil, old) {
+		return m.table.Ownership(w.session.name)
 	}
 	return c
 }
 
 // Salvage passes a message that was sent to an earlier generation of a session to the present one.
 // Called without a lock.
-func (t *Migrator) Salvage(now time.Time, client string, generation gossip.Clock, c migration.Delivery, m *mqtt.Message,
+func (m *Migrator) Salvage(now time.Time, client string, generation gossip.Clock, c migration.Delivery, msg *mqtt.Message,
 	d mqtt.Delivery, b *store.Batch) {
-	p := passed{Delivery: migration.Delivery{Origin: c.Origin, Number: c.Number}, generation: generation, salvaged: true}
-	flushAfter(b, t.deliver(now, client, p.of(d), m, d, b))
+	p := forwardHeader{Delivery: migration.Delivery{Origin: c.Origin, Number: c.Number}, generation: generation, salvaged: true}
+	flushAfter(b, m.deliver(now, client, p.of(d), msg, d, b))
 }
 
 // Redirect passes a message with an address, which was meant for a node that is no member any longer, to its session.
-func (t *Migrator) Redirect(to peer.Address, m *mqtt.Message, b *router.Batch) {
+func (m *Migrator) Redirect(to peer.Address, msg *mqtt.Message, b *router.Batch) {
 	if to.Kind == peer.Passed {
-		p := parsePassed(to.Note)
+		p := parseForwardHeader(to.Note)
 		p.By, p.salvaged = migration.Former{}, !p.operator
-		if t.KeepOrphan(to.Session, m, mqtt.Delivery{QoS: m.QoS, Retain: m.Retain, Share: p.share, SubscriptionID: p.id}, &b.Store) {
+		if m.KeepOrphan(to.Session, msg, mqtt.Delivery{QoS: msg.QoS, Retain: msg.Retain, Share: p.share, SubscriptionID: p.id}, &b.Store) {
 			return
 		}
 		flushAfter(&b.Store,
-			t.deliver(time.Now(), to.Session, p, m, mqtt.Delivery{QoS: m.QoS, Retain: m.Retain}, &b.Store))
+			m.deliver(time.Now(), to.Session, p, msg, mqtt.Delivery{QoS: msg.QoS, Retain: msg.Retain}, &b.Store))
 	}
 }

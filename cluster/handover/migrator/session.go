@@ -21,26 +21,26 @@ import (
 
 // session is one that is migrating, or has migrated recently. It implements registry.Transit.
 type session struct {
-	t    *Migrator
-	name string
-	key  mqtt.SessionKey
+	migrator *Migrator
+	name     string
+	key      mqtt.SessionKey
 
 	// Guarded by Migrator.mu:
-	state      migration.State // as of the last event
-	steps      []step
-	turn       turn
-	working    bool  // a goroutine carries out steps
-	wait       *Wait // nil = no connection waits
-	arriving   bool  // the registry's session is on its way here
-	held       bool  // the registry was told that the session is busy
-	subscribed bool  // a step for changed subscriptions is pending
-	failed     bool  // a commit of a step has failed
-	replacing  int   // steps of replace.go that are pending
+	state        migration.State // as of the last event
+	steps        []step
+	turn         turn
+	working      bool  // a goroutine carries out steps
+	wait         *Wait // nil = no connection waits
+	arriving     bool  // the registry's session is on its way here
+	reportedBusy bool  // the registry was told that the session is busy
+	subscribed   bool  // a step for changed subscriptions is pending
+	failed       bool  // a commit of a step has failed
+	replacing    int   // steps of replace.go that are pending
 	// generation is that of the session that has left, or is about to.
-	generation gossip.Clock
-	noting     bool // another node wants the session, so notes are taken
-	notes      []note
-	last       note // of the message that the session takes now, without Queued
+	generation          gossip.Clock
+	recordingDeliveries bool // another node wants the session, so its deliveries are recorded
+	recorded            []recordedDelivery
+	last                recordedDelivery // of the message that the session takes now, without Queued
 	// backlog has the parts of the queue that earlier owners store; nil = none. A change replaces the pointer.
 	backlog  *migration.Backlog
 	fetching bool       // a goroutine fetches the backlog
@@ -65,11 +65,11 @@ type session struct {
 // epochOf returns session.epoch for an ownership record.
 func epochOf(c table.Ownership) gossip.Clock { return max(c.Generation, c.Cleared) + 1 }
 
-// note says how a queued message has come.
-type note struct {
+// recordedDelivery is a message that the session has queued while it was leaving, with the path on which it came.
+type recordedDelivery struct {
 	mqtt.Queued
 	migration.Delivery
-	passed bool // it came after the state machine had given the session away, so By is set for the next owner
+	afterRelease bool // it came after the state machine had given the session away, so By is set for the next owner
 }
 
 // step is an effect, or other work that has to keep its order with effects.
@@ -81,121 +81,122 @@ type step struct {
 
 // add adds the step for an effect. Called with the lock held.
 func (s *session) add(e *migration.Effect) {
-	x := step{Effect: *e}
-	x.Message.Paths, x.Record = maps.Clone(e.Message.Paths), migration.Record{}
-	x.Message.Former = slices.Clone(e.Message.Former)
+	st := step{Effect: *e}
+	st.Message.Paths, st.Record = maps.Clone(e.Message.Paths), migration.Record{}
+	st.Message.Former = slices.Clone(e.Message.Former)
 	if e.Do.Entry() && !e.Record.Idle() {
-		x.record = e.Record.Append(nil)
+		st.record = e.Record.Append(nil)
 	}
 	if e.Do == migration.Leave {
 		s.left = time.Now()
 	}
 	if e.Do == migration.Disconnect {
-		s.noting, s.notes = true, nil
+		s.recordingDeliveries, s.recorded = true, nil
 	}
 	if e.Do == migration.Send && e.Message.Type == migration.Ask {
-		s.ask(x)
+		s.ask(st)
 	} else {
-		s.push(x)
+		s.push(st)
 	}
 }
 
 // push adds a step. Called with the lock held.
-func (s *session) push(x step) {
-	s.steps = append(s.steps, x)
+func (s *session) push(st step) {
+	s.steps = append(s.steps, st)
 	if !s.working {
 		s.working = true
-		s.t.node.Go(s.work)
+		s.migrator.node.Go(s.work)
 	}
 }
 
 // follow adds the steps for a new state, and forgets a session that is at rest. Called with the lock held.
 func (s *session) follow() {
-	m := s.t.machine
-	x := m.State(s.name)
-	if x.From != s.turn.owner {
+	machine := s.migrator.machine
+	state := machine.State(s.name)
+	if state.From != s.turn.owner {
 		s.endTurn()
 	}
-	if s.state.Copying && !x.Copying && !x.Came {
+	if s.state.Copying && !state.Copying && !state.Came {
 		s.push(step{do: (*worker).cancelArrival})
 	}
-	if s.state.Left && !x.Left {
+	if s.state.Left && !state.Left {
 		s.push(step{do: (*worker).removeFormer})
 	}
-	if s.state.Wanted && !x.Wanted && !x.Left {
-		s.noting, s.notes = false, nil
+	if s.state.Wanted && !state.Wanted && !state.Left {
+		s.recordingDeliveries, s.recorded = false, nil
 	}
-	if x.Came != s.counted {
-		s.counted = x.Came
-		s.t.node.CountMigrated(x.Came)
+	if state.Came != s.counted {
+		s.counted = state.Came
+		s.migrator.node.CountMigrated(state.Came)
 	}
-	if s.switched != nil && !m.Switching(s.name) {
+	if s.switched != nil && !machine.Switching(s.name) {
 		close(s.switched)
 		s.switched = nil
 	}
-	if s.state = x; s.held && !s.busy() {
-		s.held = false
+	s.state = state
+	if s.reportedBusy && !s.busy() {
+		s.reportedBusy = false
 		s.push(step{do: (*worker).attach}) // the session may end again
 	}
 	switch {
-	case s.working || x.Known || s.busy() || s.backlog != nil:
+	case s.working || state.Known || s.busy() || s.backlog != nil:
 	case s.attached:
 		s.push(step{do: (*worker).detach})
 	default:
-		delete(s.t.sessions, s.name)
+		delete(s.migrator.sessions, s.name)
 	}
 }
 
 // busy reports whether a client waits for the session, or it has left. Called with the lock held.
 func (s *session) busy() bool {
-	return s.state.Wanted || s.state.Left || s.replacing > 0 || s.wait != nil || s.t.admitted[s.name] != nil
+	return s.state.Wanted || s.state.Left || s.replacing > 0 || s.wait != nil || s.migrator.admitted[s.name] != nil
 }
 
 // worker carries out the steps of a session, one after the other.
 type worker struct {
-	t          *Migrator
+	migrator   *Migrator
 	session    *session
 	migrations registry.Migrations
-	b          store.Batch // what the next commit stores
+	batch      store.Batch // what the next commit stores
 }
 
 func (s *session) worker() *worker {
-	return &worker{t: s.t, session: s, migrations: s.t.node.Registry.Migrations()}
+	return &worker{migrator: s.migrator, session: s, migrations: s.migrator.node.Registry.Migrations()}
 }
 
 // work carries out steps until there are none. Entries share a commit, unless a step between them needs one.
 func (s *session) work() {
-	for w, t := s.worker(), s.t; ; {
-		t.mu.Lock()
-		if len(s.steps) == 0 && w.b.Empty() {
+	for w, m := s.worker(), s.migrator; ; {
+		m.mu.Lock()
+		if len(s.steps) == 0 && w.batch.Empty() {
 			s.working, s.steps = false, nil
 			s.follow()
-			t.mu.Unlock()
+			m.mu.Unlock()
 			return
 		}
-		x := step{do: func(w *worker) { _ = w.commit() }}
+		st := step{do: func(w *worker) { _ = w.commit() }}
 		if len(s.steps) > 0 {
-			x, s.steps = s.steps[0], s.steps[1:]
+			st, s.steps = s.steps[0], s.steps[1:]
 		}
-		t.mu.Unlock()
-		w.carry(&x)
+		m.mu.Unlock()
+		w.execute(&st)
 	}
 }
 
 // locked calls f with the lock held.
 func (s *session) locked(f func()) {
-	s.t.mu.Lock()
-	defer s.t.mu.Unlock()
+	s.migrator.mu.Lock()
+	defer s.migrator.mu.Unlock()
 	f()
 }
 
 // commit stores the batch, and waits for it.
 func (w *worker) commit() error {
-	if w.b.Empty() {
+	if w.batch.Empty() {
 		return nil
 	}
-	err := w.t.node.Commit(&w.b)
-	w.b.Reset()
+	err := w.migrator.node.Commit(&w.batch)
+	w.batch.Reset()
 	w.report(err)
 	return err
 }
@@ -204,8 +205,9 @@ func (w *worker) commit() error {
 func (w *worker) settle() error {
 	var failed bool
 	err := w.commit()
-	if w.session.locked(func() { failed = w.session.failed }); err == nil && failed {
-		err = w.t.node.Commit(&store.Batch{})
+	w.session.locked(func() { failed = w.session.failed })
+	if err == nil && failed {
+		err = w.migrator.node.Commit(&store.Batch{})
 	}
 	return err
 }
@@ -216,35 +218,35 @@ func (w *worker) report(err error) {
 		w.session.locked(func() { w.session.failed = true })
 	}
 	if err != nil && !errors.Is(err, store.ErrFenced) {
-		w.t.node.Log.Error("cluster: cannot store a change of a migrating session", "client_id", w.session.key.ClientID, "err", err)
+		w.migrator.node.Log.Error("cluster: cannot store a change of a migrating session", "client_id", w.session.key.ClientID, "err", err)
 	}
 }
 
-func (w *worker) carry(x *step) {
-	if x.do != nil {
-		x.do(w)
+func (w *worker) execute(st *step) {
+	if st.do != nil {
+		st.do(w)
 		return
 	}
-	if log := w.t.node.Log; log.Enabled(w.t.node.Context, slog.LevelDebug) {
-		log.Debug("cluster: migration step", "client_id", w.session.key.ClientID, "step", x.Do, "to", x.To, "message", x.Message.Type,
-			"move", x.Message.ID, "node", x.Message.Node, "number", x.Message.Number)
+	if log := w.migrator.node.Log; log.Enabled(w.migrator.node.Context, slog.LevelDebug) {
+		log.Debug("cluster: migration step", "client_id", w.session.key.ClientID, "step", st.Do, "to", st.To, "message", st.Message.Type,
+			"move", st.Message.ID, "node", st.Message.Node, "number", st.Message.Number)
 	}
-	if x.Do.Entry() {
-		w.setRecord(format.Migration, x.record)
+	if st.Do.Entry() {
+		w.setRecord(format.Migration, st.record)
 	}
-	switch x.Do {
+	switch st.Do {
 	case migration.Send:
-		w.send(x)
+		w.send(st)
 	case migration.Disconnect:
 		w.disconnect()
 	case migration.Leave:
-		w.leave(x)
+		w.leave(st)
 	case migration.Resubscribe:
-		w.resubscribe(x.Message.Payload().Session)
+		w.resubscribe(st.Message.Payload().Session)
 	case migration.Subscribe:
-		w.subscribe(&x.Message)
+		w.subscribe(&st.Message)
 	case migration.Prepare:
-		w.prepare(&x.Effect)
+		w.prepare(&st.Effect)
 	case migration.Drop: // in the same commit, since the session would be taken for this node's after a restart
 		w.cancelArrival()
 	case migration.Own:
@@ -254,11 +256,11 @@ func (w *worker) carry(x *step) {
 	case migration.Refuse:
 		w.answer(ErrNewer)
 	case migration.Absent:
-		w.absent(x.To)
+		w.absent(st.To)
 	case migration.Timer:
-		t, name := w.t, w.session.name
+		m, name := w.migrator, w.session.name
 		time.AfterFunc(time.Second, func() {
-			t.event(name, func(m *migration.Machine) []migration.Effect { return m.Expired(name) })
+			m.event(name, func(machine *migration.Machine) []migration.Effect { return machine.Expired(name) })
 		})
 	}
 }
@@ -275,96 +277,96 @@ func (w *worker) detach() {
 }
 
 // send sends a message of package migration. One that is not logged follows the commit of the entries before it.
-func (w *worker) send(x *step) {
-	t, m := w.t, &x.Message
+func (w *worker) send(st *step) {
+	m, msg := w.migrator, &st.Message
 	var p migration.Payload
 	switch {
-	case x.After != 0:
-		t.node.Go(func() { t.sendMark(x.After, x.To, m) })
+	case st.After != 0:
+		m.node.Go(func() { m.sendMark(st.After, st.To, msg) })
 		return
-	case m.Type == migration.Subscribed:
+	case msg.Type == migration.Subscribed:
 		if rec, _ := w.migrations.Record(w.session.key); rec != nil {
-			m.Body = migration.Payload{Session: format.AppendSession(nil, &store.Session{Subscriptions: rec.Subscriptions})}
-			t.log(x.To, m, &w.b)
+			msg.Body = migration.Payload{Session: format.AppendSession(nil, &store.Session{Subscriptions: rec.Subscriptions})}
+			m.sendDurably(st.To, msg, &w.batch)
 		}
 		return
-	case m.Type.Logged():
-		t.log(x.To, m, &w.b)
+	case msg.Type.Logged():
+		m.sendDurably(st.To, msg, &w.batch)
 		return
 	case w.commit() != nil:
 		return
-	case m.Type == migration.Fetch:
-		w.fetch(x.To, m.ID)
+	case msg.Type == migration.Fetch:
+		w.fetch(st.To, msg.ID)
 		return
-	case m.Type == migration.Ask:
-		t.table.Lock()
-		m.Number = uint64(t.table.Clock(time.Now()))
-		t.table.Unlock()
+	case msg.Type == migration.Ask:
+		m.table.Lock()
+		msg.Number = uint64(m.table.Clock(time.Now()))
+		m.table.Unlock()
 		w.session.locked(func() {
 			if w.session.wait != nil {
 				p.Waited = time.Since(w.session.wait.began)
 			}
 		})
-	case m.Type == migration.Ready:
-		t.FlushWills(w.session.name)
-		if !w.describe(m, &p) {
+	case msg.Type == migration.Ready:
+		m.FlushWills(w.session.name)
+		if !w.describe(msg, &p) {
 			return
 		}
-		if len(m.Former) > 0 { // the next owner relays the records of earlier owners with its ownership record
-			nodes := []membership.Node{t.node.Self}
-			for _, f := range m.Former {
+		if len(msg.Former) > 0 { // the next owner relays the records of earlier owners with its ownership record
+			nodes := []membership.Node{m.node.Self}
+			for _, f := range msg.Former {
 				nodes = append(nodes, f.Node)
 			}
-			p.Marks = t.table.Marks(nodes...)
+			p.Marks = m.table.Marks(nodes...)
 		}
-	case m.Type == migration.Moved && m.Node == 0:
-		t.FlushWills(w.session.name)
-		c := t.table.Lookup(w.session.name)
-		if c.Node == t.node.Self && !c.Volatile && t.node.Commit(&store.Batch{}) != nil { // the end of the session is not committed
+	case msg.Type == migration.Moved && msg.Node == 0:
+		m.FlushWills(w.session.name)
+		c := m.table.Lookup(w.session.name)
+		if c.Node == m.node.Self && !c.Volatile && m.node.Commit(&store.Batch{}) != nil { // the end of the session is not committed
 			return
 		}
 		if c.Stamp.Node != 0 { // the other node may not know this ownership record yet
-			p.Marks = t.table.Marks(c.Stamp.Node)
+			p.Marks = m.table.Marks(c.Stamp.Node)
 		}
-	case m.Type == migration.Announce && x.To != t.node.Self:
-		t.table.Publish()
-		p.Marks, p.Volatile = t.table.Marks(t.node.Self), t.table.VolatileMark()
+	case msg.Type == migration.Announce && st.To != m.node.Self:
+		m.table.Publish()
+		p.Marks, p.Volatile = m.table.Marks(m.node.Self), m.table.VolatileMark()
 	}
-	if x.To == t.node.Self {
-		t.message(x.To, m)
+	if st.To == m.node.Self {
+		m.message(st.To, msg)
 	} else {
-		m.Body = p
-		t.members.Peer(x.To).Send(link.Migration, m.Marshal())
+		msg.Body = p
+		m.members.Peer(st.To).Send(link.Migration, msg.Marshal())
 	}
 }
 
-// log adds a message of package migration to b. It arrives behind the messages that were passed on before.
-func (t *Migrator) log(to membership.Node, m *migration.Message, b *store.Batch) {
-	if p := t.members.Peer(to); p != nil {
-		x := &mqtt.Message{Topic: "session", QoS: mqtt.ExactlyOnce, Payload: m.Marshal()}
-		p.Pass(time.Now(), peer.Address{Kind: peer.Control, Session: m.Client}, x, mqtt.Delivery{QoS: x.QoS}, b)
+// sendDurably adds a message of package migration to b. It arrives behind the messages that were passed on before.
+func (m *Migrator) sendDurably(to membership.Node, msg *migration.Message, b *store.Batch) {
+	if p := m.members.Peer(to); p != nil {
+		envelope := &mqtt.Message{Topic: "session", QoS: mqtt.ExactlyOnce, Payload: msg.Marshal()}
+		p.Pass(time.Now(), peer.Address{Kind: peer.Control, Session: msg.Client}, envelope, mqtt.Delivery{QoS: envelope.QoS}, b)
 	}
 }
 
 // sendMark sends a Mark when the new owner and the earlier one have acknowledged all messages that were routed before.
-func (t *Migrator) sendMark(owner, earlier membership.Node, m *migration.Message) {
-	m.Number = max(m.Number, t.node.Line()) // it is set for a member that has left
+func (m *Migrator) sendMark(owner, earlier membership.Node, msg *migration.Message) {
+	msg.Number = max(msg.Number, m.node.Line()) // it is set for a member that has left
 	after := func(n membership.Node, f func()) {
-		if p := t.members.Peer(n); p != nil {
-			p.AfterIn(format.ParseSession(m.Client).Mountpoint, f)
+		if p := m.members.Peer(n); p != nil {
+			p.AfterIn(format.ParseSession(msg.Client).Mountpoint, f)
 		} else {
 			f()
 		}
 	}
 	after(owner, func() {
 		after(earlier, func() {
-			if earlier == t.node.Self {
-				t.message(earlier, m)
+			if earlier == m.node.Self {
+				m.message(earlier, msg)
 				return
 			}
 			var b store.Batch
-			t.log(earlier, m, &b)
-			b.Submit(t.node.Store, t.node.Committed)
+			m.sendDurably(earlier, msg, &b)
+			b.Submit(m.node.Store, m.node.Committed)
 		})
 	})
 }
@@ -373,9 +375,9 @@ func (t *Migrator) sendMark(owner, earlier membership.Node, m *migration.Message
 func (w *worker) route(c *registry.Client, subs []mqtt.Subscription, add bool) {
 	for _, sub := range subs {
 		if add {
-			w.t.node.Router.Subscribe(w.session.key.Mountpoint, sub, c, true)
+			w.migrator.node.Router.Subscribe(w.session.key.Mountpoint, sub, c, true)
 		} else {
-			w.t.node.Router.Unsubscribe(w.session.key.Mountpoint, sub, c)
+			w.migrator.node.Router.Unsubscribe(w.session.key.Mountpoint, sub, c)
 		}
 	}
 }

@@ -32,35 +32,36 @@ type turn struct {
 }
 
 // ask adds the step of a request for the session, or has it wait. Called with the lock held.
-func (s *session) ask(x step) {
+func (s *session) ask(st step) {
 	switch {
-	case s.turn.owner != x.To:
+	case s.turn.owner != st.To:
 		s.endTurn()
-		w := s.t.windows[s.source(x.To)]
-		w.waiting, s.turn = append(w.waiting, s), turn{x.To, &x}
-		s.t.windows[s.source(x.To)] = w
-		s.t.advance(s.source(x.To))
+		w := s.migrator.windows[s.source(st.To)]
+		w.waiting, s.turn = append(w.waiting, s), turn{st.To, &st}
+		s.migrator.windows[s.source(st.To)] = w
+		s.migrator.advance(s.source(st.To))
 	case s.turn.ask != nil:
-		s.turn.ask = &x
+		s.turn.ask = &st
 	default:
-		s.push(x)
+		s.push(st)
 	}
 }
 
 // endTurn gives up the session's place, if it has one. Called with the lock held.
 func (s *session) endTurn() {
-	x := s.turn
-	if s.turn = (turn{}); x.owner != 0 && x.ask == nil {
-		w := s.t.windows[s.source(x.owner)]
+	own := s.turn
+	s.turn = (turn{})
+	if own.owner != 0 && own.ask == nil {
+		w := s.migrator.windows[s.source(own.owner)]
 		w.running--
-		s.t.windows[s.source(x.owner)] = w
-		s.t.advance(s.source(x.owner))
+		s.migrator.windows[s.source(own.owner)] = w
+		s.migrator.advance(s.source(own.owner))
 	}
 }
 
 // advance begins waiting migrations while there is room. Called with the lock held.
-func (t *Migrator) advance(owner source) {
-	w := t.windows[owner]
+func (m *Migrator) advance(owner source) {
+	w := m.windows[owner]
 	for ; w.running < migrationsPerOwner && len(w.waiting) > 0; w.waiting = w.waiting[1:] {
 		if s := w.waiting[0]; s.turn.owner == owner.node && s.turn.ask != nil {
 			s.push(*s.turn.ask)
@@ -69,7 +70,8 @@ func (t *Migrator) advance(owner source) {
 		}
 		w.waiting[0] = nil
 	}
-	if t.windows[owner] = w; w.running == 0 {
-		delete(t.windows, owner)
+	m.windows[owner] = w
+	if w.running == 0 {
+		delete(m.windows, owner)
 	}
 }

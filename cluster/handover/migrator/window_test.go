@@ -9,7 +9,7 @@ import (
 func TestWindow_OfEachMountpoint(t *testing.T) {
 	m := &Migrator{windows: map[source]window{}}
 	begins := func(mountpoint string) bool {
-		s := &session{t: m, key: mqtt.SessionKey{Mountpoint: mountpoint}, working: true}
+		s := &session{migrator: m, key: mqtt.SessionKey{Mountpoint: mountpoint}, working: true}
 		var request step
 		request.To = 2
 		s.ask(request)

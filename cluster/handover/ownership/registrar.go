@@ -227,7 +227,8 @@ func (r *Registrar) Tick(now time.Time) []Effect {
 			continue
 		}
 		if x.phase == atCoordinator {
-			if x.silent = append(x.silent, x.coordinator); len(x.silent) >= len(r.reach) {
+			x.silent = append(x.silent, x.coordinator)
+			if len(x.silent) >= len(r.reach) {
 				x.silent = nil
 			}
 		}

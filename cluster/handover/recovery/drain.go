@@ -123,7 +123,8 @@ func (r *Recovery) Turn() {
 	for d := range r.drains {
 		done := true
 		for _, n := range nodes {
-			if done = done && d.flushed[n]; !d.flushed[n] && !time.Now().Before(d.retry[n]) {
+			done = done && d.flushed[n]
+			if !d.flushed[n] && !time.Now().Before(d.retry[n]) {
 				waiting[n] = append(waiting[n], d)
 			}
 		}
@@ -223,7 +224,8 @@ func (r *Recovery) serveFork(_ context.Context, from membership.Node, request []
 	r.table.Lock()
 	c := r.table.Ownership(name)
 	stays := c.Node == r.node.Self && r.migrator.Stays(name)
-	if c.NotPresent = true; stays {
+	c.NotPresent = true
+	if stays {
 		r.table.PutOwnership(name, c.Stamp.Epoch, !c.Volatile, &c.Facts)
 	}
 	r.table.Unlock()

@@ -153,12 +153,14 @@ func (r *Recovery) Removed(p *peer.Peer) {
 	var found subtrie.Result[string]
 	r.node.Go(func() {
 		p.Remove(func(m *mqtt.Message, to peer.Address, b *router.Batch) {
-			if found.Reset(); to.Kind != 0 {
+			found.Reset()
+			if to.Kind != 0 {
 				r.node.Metrics.DeliveriesHandedOver.Inc(1)
 				r.migrator.Redirect(to, m, b)
 				return
 			}
-			if subs.Match(m.Mountpoint, m.Topic, &found); len(found.Plain) == 0 {
+			subs.Match(m.Mountpoint, m.Topic, &found)
+			if len(found.Plain) == 0 {
 				r.node.Drop(m, mqtt.DropLinkDown)
 				return
 			}

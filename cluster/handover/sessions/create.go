@@ -18,9 +18,9 @@ var errNoQuorum = errors.New("a new persistent session needs a quorum of the nod
 
 // creates reports whether a connection that was admitted would begin a persistent session that another node might have, or
 // be about to begin. A clean start that fences a session has had its quorum.
-func (s *Sessions) creates(x *registration) bool {
-	key := x.conn.Info.Key
-	if x.conn.Expiry == 0 || x.discarded && !x.volatile || len(s.Node.Directory.View().Members) < 2 || s.Node.Reserved(key) {
+func (s *Sessions) creates(reg *registration) bool {
+	key := reg.conn.Info.Key
+	if reg.conn.Expiry == 0 || reg.discarded && !reg.volatile || len(s.Node.Directory.View().Members) < 2 || s.Node.Reserved(key) {
 		return false
 	}
 	c := s.Node.Registry.Get(key)
@@ -28,15 +28,16 @@ func (s *Sessions) creates(x *registration) bool {
 }
 
 // propose writes the claim for a new session, and has a quorum commit it. All claims that wait when a round begins share it.
-func (s *Sessions) propose(x *registration) {
+func (s *Sessions) propose(reg *registration) {
 	if err := s.Node.Store.Refuses(false); err != nil {
-		s.refuseAdmitted(x, err)
+		s.refuseAdmitted(reg, err)
 		return
 	}
 	s.Table.Lock()
 	defer s.Table.Unlock()
-	s.Table.Put(true, table.Claim, x.name, gossip.Stamp{}, nil)
-	if s.proposed = append(s.proposed, x); !s.proposing {
+	s.Table.Put(true, table.Claim, reg.name, gossip.Stamp{}, nil)
+	s.proposed = append(s.proposed, reg)
+	if !s.proposing {
 		s.proposing = true
 		s.Node.Go(s.runRounds)
 	}
@@ -55,8 +56,8 @@ func (s *Sessions) runRounds() {
 		}
 		confirmed := s.Recovery.SyncWithQuorum(!s.Lease.Required())
 		s.Table.Lock()
-		for _, x := range list {
-			s.decide(x, confirmed)
+		for _, reg := range list {
+			s.decide(reg, confirmed)
 		}
 		s.Table.Unlock()
 	}
@@ -64,17 +65,17 @@ func (s *Sessions) runRounds() {
 
 // decide continues a registration after the round of its claim. Any two quorums share a node, so of two nodes that claim a
 // session, at least one now has the other's claim or ownership record. Called with the table's lock held.
-func (s *Sessions) decide(x *registration, confirmed bool) {
-	c, rival := s.Table.Ownership(x.name), s.rival(x.name)
-	exists := c.Node != 0 && c.Node != s.Node.Self && c.Stamp != x.known
-	if confirmed && !exists && rival != 0 && x.conn.CleanStart && !s.Members.Peer(rival).Up() {
-		x.discarded, rival = true, 0 // this fences the session, if that node has stored one
+func (s *Sessions) decide(reg *registration, confirmed bool) {
+	c, rival := s.Table.Ownership(reg.name), s.rival(reg.name)
+	exists := c.Node != 0 && c.Node != s.Node.Self && c.Stamp != reg.known
+	if confirmed && !exists && rival != 0 && reg.conn.CleanStart && !s.Members.Peer(rival).Up() {
+		reg.discarded, rival = true, 0 // this fences the session, if that node has stored one
 	}
 	if confirmed && !exists && rival == 0 {
-		s.Table.Later(func() { s.proceed(x) })
+		s.Table.Later(func() { s.proceed(reg) })
 		return
 	}
-	s.withdrawClaim(x.name)
+	s.withdrawClaim(reg.name)
 	limit := s.patience(s.Node.Self)
 	if !confirmed && s.Lease.Required() { // no failover helps
 		limit = s.Node.Replication.FailoverAfter
@@ -84,11 +85,11 @@ func (s *Sessions) decide(x *registration, confirmed bool) {
 	case s.Node.Stopped():
 		err = members.ErrLeaves
 	case exists:
-		s.Migrator.Attached(x.name)
-		s.admit(x, &ownership.Admit{Epoch: max(x.epoch, c.Stamp.Epoch+1), Owner: c.Node})
+		s.Migrator.Attached(reg.name)
+		s.admit(reg, &ownership.Admit{Epoch: max(reg.epoch, c.Stamp.Epoch+1), Owner: c.Node})
 		return
-	case time.Since(x.began) < limit:
-		time.AfterFunc(Interval/2+rand.N(Interval), func() { s.Node.Go(func() { s.propose(x) }) }) // at random: both may yield
+	case time.Since(reg.began) < limit:
+		time.AfterFunc(Interval/2+rand.N(Interval), func() { s.Node.Go(func() { s.propose(reg) }) }) // at random: both may yield
 		return
 	case rival != 0:
 		err = s.unreachable(rival, "it was creating the session")
@@ -97,12 +98,12 @@ func (s *Sessions) decide(x *registration, confirmed bool) {
 	default:
 		err = fmt.Errorf("cluster: %w, or may be: %w", registry.ErrUnreachable, errNoQuorum)
 	}
-	s.Table.Later(func() { s.refuseAdmitted(x, err) })
+	s.Table.Later(func() { s.refuseAdmitted(reg, err) })
 }
 
-func (s *Sessions) refuseAdmitted(x *registration, err error) {
-	s.release(x, true)
-	x.then(false, err)
+func (s *Sessions) refuseAdmitted(reg *registration, err error) {
+	s.release(reg, true)
+	reg.then(false, err)
 }
 
 // rival returns another member that has a claim for a session, or 0. Called with the table's lock held.

@@ -92,7 +92,7 @@ func (s *Sessions) Register(now time.Time, n *registry.Connection, then func(fre
 		then(false, members.ErrLeaves)
 		return
 	}
-	x := &registration{name: format.SessionName(n.Info.Key), conn: n, then: then, began: now}
+	reg := &registration{name: format.SessionName(n.Info.Key), conn: n, then: then, began: now}
 	s.Table.Lock()
 	defer s.Table.Unlock()
 	if err := s.Wills.Admit(n.Info.Key.Mountpoint); err != nil && n.Will != nil {
@@ -100,9 +100,9 @@ func (s *Sessions) Register(now time.Time, n *registry.Connection, then func(fre
 		return
 	}
 	if s.isOpen() {
-		s.do(s.registrar.Connect(now, x.name, x))
+		s.do(s.registrar.Connect(now, reg.name, reg))
 	} else {
-		s.early = append(s.early, x)
+		s.early = append(s.early, reg)
 	}
 }
 
@@ -121,43 +121,43 @@ func (s *Sessions) do(effects []ownership.Effect) {
 }
 
 // admit gets the session for the registration that is next. Called with the table's lock held.
-func (s *Sessions) admit(x *registration, a *ownership.Admit) {
-	x.epoch = a.Epoch
-	c := s.Table.Ownership(x.name)
-	x.known, x.discarded = c.Stamp, false
+func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
+	reg.epoch = a.Epoch
+	c := s.Table.Ownership(reg.name)
+	reg.known, reg.discarded = c.Stamp, false
 	if c.Node != a.Owner { // the coordinator knows a later ownership record
 		c = table.Ownership{Node: a.Owner}
 	}
 	owner := s.Migrator.Owner(c)
-	x.volatile = c.Volatile
+	reg.volatile = c.Volatile
 	switch {
 	case s.Node.Stopped():
-		s.Table.Later(func() { s.arrived(x, members.ErrLeaves) })
+		s.Table.Later(func() { s.arrived(reg, members.ErrLeaves) })
 		return
-	case x.conn == nil && owner != x.from: // its client has taken it meanwhile
-		s.Table.Later(func() { s.arrived(x, migrator.ErrNewer) })
+	case reg.conn == nil && owner != reg.from: // its client has taken it meanwhile
+		s.Table.Later(func() { s.arrived(reg, migrator.ErrNewer) })
 		return
 	}
 	s.Table.Later(func() {
-		s.Wills.Release(x.name)
-		if w := s.Migrator.Connect(x.name, owner, func(err error) { s.arrived(x, err) }); w != nil {
-			s.await(x, w, c.Volatile || x.conn != nil && x.conn.CleanStart)
+		s.Wills.Release(reg.name)
+		if w := s.Migrator.Connect(reg.name, owner, func(err error) { s.arrived(reg, err) }); w != nil {
+			s.await(reg, w, c.Volatile || reg.conn != nil && reg.conn.CleanStart)
 		}
 	})
 }
 
 // arrived continues a registration when its session is here, or cannot be had.
-func (s *Sessions) arrived(x *registration, err error) {
+func (s *Sessions) arrived(reg *registration, err error) {
 	switch {
-	case err != nil || x.conn == nil:
-		s.release(x, err == nil)
-		x.then(false, err)
-	case s.creates(x):
-		s.propose(x)
+	case err != nil || reg.conn == nil:
+		s.release(reg, err == nil)
+		reg.then(false, err)
+	case s.creates(reg):
+		s.propose(reg)
 	case s.Node.HasReplicas(s.Node.Self):
-		s.proceed(x)
+		s.proceed(reg)
 	default:
-		s.Migrator.AfterSwitch(x.name, switchWait, func() { s.proceed(x) })
+		s.Migrator.AfterSwitch(reg.name, switchWait, func() { s.proceed(reg) })
 	}
 }
 
@@ -166,69 +166,70 @@ func (s *Sessions) arrived(x *registration, err error) {
 const switchWait = 250 * time.Millisecond
 
 // proceed lets the registry attach the connection.
-func (s *Sessions) proceed(x *registration) {
+func (s *Sessions) proceed(reg *registration) {
 	s.Table.Lock()
-	s.admitted[x.conn] = x
-	c := s.Table.Ownership(x.name)
+	s.admitted[reg.conn] = reg
+	c := s.Table.Ownership(reg.name)
 	s.Table.Unlock()
 	fresh := c.Node == s.Node.Self && c.NotPresent
 	if fresh {
-		s.Node.Registry.Migrations().ForgetInbound(x.conn.Info.Key)
+		s.Node.Registry.Migrations().ForgetInbound(reg.conn.Info.Key)
 	}
-	if s.Migrator.Switching(x.name) {
-		x.conn.AwaitRoutes = func(then func()) { s.Migrator.AfterSwitch(x.name, local.Patience, then) }
+	if s.Migrator.Switching(reg.name) {
+		reg.conn.AwaitRoutes = func(then func()) { s.Migrator.AfterSwitch(reg.name, local.Patience, then) }
 	}
-	x.then(fresh, nil)
+	reg.then(fresh, nil)
 }
 
 // Registered implements registry.Coordinator.
 func (s *Sessions) Registered(_ time.Time, n *registry.Connection, err error) {
 	s.Table.Lock()
-	x := s.admitted[n]
-	if delete(s.admitted, n); x != nil && err == nil {
-		s.claim(x)
+	reg := s.admitted[n]
+	delete(s.admitted, n)
+	if reg != nil && err == nil {
+		s.claim(reg)
 	}
 	s.Table.Unlock()
-	if x != nil {
-		s.release(x, true)
+	if reg != nil {
+		s.release(reg, true)
 	}
 }
 
 // claim claims the session that a connection has. Called with the table's lock held.
-func (s *Sessions) claim(x *registration) {
-	n, now := x.conn, s.Table.Clock(time.Now())
-	c := s.Table.Ownership(x.name)
-	if x.discarded && !c.Volatile {
-		x.epoch += table.GenerationStep
+func (s *Sessions) claim(reg *registration) {
+	n, now := reg.conn, s.Table.Clock(time.Now())
+	c := s.Table.Ownership(reg.name)
+	if reg.discarded && !c.Volatile {
+		reg.epoch += table.GenerationStep
 		s.Node.Metrics.SessionsReplaced.Inc(1)
 	}
-	if c.Node != s.Node.Self || x.discarded {
+	if c.Node != s.Node.Self || reg.discarded {
 		c = table.Ownership{Facts: table.Facts{Generation: now}}
 	}
 	c.Connected, c.NotPresent, c.User = now, false, n.Owner().Encode()
 	if n.CleanStart {
 		c.Cleared = now
 	}
-	if !s.Table.PutOwnership(x.name, max(x.epoch, c.Stamp.Epoch+1), n.Expiry > 0, &c.Facts) {
-		s.Migrator.Abandon(x.name, c.Facts)
+	if !s.Table.PutOwnership(reg.name, max(reg.epoch, c.Stamp.Epoch+1), n.Expiry > 0, &c.Facts) {
+		s.Migrator.Abandon(reg.name, c.Facts)
 	} else if s.Node.Registry.Get(n.Info.Key) == nil { // the session has ended already
 		s.Ended(n.Info.Key)
 	}
 }
 
 // release ends a registration, so that the next one of the client can begin.
-func (s *Sessions) release(x *registration, admitted bool) {
+func (s *Sessions) release(reg *registration, admitted bool) {
 	if admitted {
-		s.Migrator.Attached(x.name)
+		s.Migrator.Attached(reg.name)
 	}
 	s.Table.Lock()
 	defer s.Table.Unlock()
-	s.withdrawClaim(x.name) // behind the ownership record
+	s.withdrawClaim(reg.name) // behind the ownership record
 	var stamp gossip.Stamp
-	if c := s.Table.Ownership(x.name); c.Node == s.Node.Self {
+	if c := s.Table.Ownership(reg.name); c.Node == s.Node.Self {
 		stamp = c.Stamp
 	}
-	s.do(s.registrar.Claimed(time.Now(), x.name, stamp))
+	s.do(s.registrar.Claimed(time.Now(), reg.name, stamp))
 }
 
 // Owner implements registry.Coordinator.

@@ -47,9 +47,9 @@ func (s *Sessions) Open(now time.Time) {
 		s.Table.Lock()
 		defer s.Table.Unlock()
 		close(s.opened)
-		for _, x := range s.early {
-			x.began = time.Now()
-			s.do(s.registrar.Connect(x.began, x.name, x))
+		for _, reg := range s.early {
+			reg.began = time.Now()
+			s.do(s.registrar.Connect(reg.began, reg.name, reg))
 		}
 		s.early = nil
 	})
@@ -110,22 +110,22 @@ func (s *Sessions) reconcile() {
 // was never committed. Without a record, the client would get a second session elsewhere.
 func (s *Sessions) watch(changes []gossip.Change) {
 	for i := range changes {
-		x := &changes[i]
-		if x.Kind == table.Session && !x.Lost && x.Before.Present && x.Before.Node == s.Node.Self && x.Now.Stamp.Node == 0 &&
-			s.Migrator.Owns(x.Key) {
-			s.Table.Put(true, table.Session, x.Key, s.following(x.Before.Stamp), x.Before.Value)
+		change := &changes[i]
+		if change.Kind == table.Session && !change.Lost && change.Before.Present && change.Before.Node == s.Node.Self && change.Now.Stamp.Node == 0 &&
+			s.Migrator.Owns(change.Key) {
+			s.Table.Put(true, table.Session, change.Key, s.following(change.Before.Stamp), change.Before.Value)
 			s.Node.Wake()
 		}
-		if x.Kind != table.Session || !x.Lost || !x.Now.Present {
+		if change.Kind != table.Session || !change.Lost || !change.Now.Present {
 			continue
 		}
-		stamp := s.following(x.Now.Stamp)
-		if s.Table.Get(table.Session, x.Key).Stamp.Compare(x.Now.Stamp) >= 0 {
+		stamp := s.following(change.Now.Stamp)
+		if s.Table.Get(table.Session, change.Key).Stamp.Compare(change.Now.Stamp) >= 0 {
 			continue
-		} else if s.Migrator.Owns(x.Key) {
-			s.Table.Put(true, table.Session, x.Key, stamp, x.Now.Value)
+		} else if s.Migrator.Owns(change.Key) {
+			s.Table.Put(true, table.Session, change.Key, stamp, change.Now.Value)
 		} else {
-			s.Table.Delete(true, table.Session, x.Key, stamp)
+			s.Table.Delete(true, table.Session, change.Key, stamp)
 		}
 		s.Node.Wake()
 	}

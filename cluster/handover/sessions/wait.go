@@ -25,16 +25,16 @@ const longestWait = 5 * time.Minute
 
 // await decides what happens if the owner of a session does not answer, see the package's documentation. discards says
 // that the client needs nothing of the session.
-func (s *Sessions) await(x *registration, w *migrator.Wait, discards bool) {
+func (s *Sessions) await(reg *registration, w *migrator.Wait, discards bool) {
 	w.Follow()
 	p := w.Progress()
 	again := func(d time.Duration) {
-		time.AfterFunc(d, func() { s.Node.Go(func() { s.await(x, w, discards) }) })
+		time.AfterFunc(d, func() { s.Node.Go(func() { s.await(reg, w, discards) }) })
 	}
 	_, member := s.Node.Directory.View().Member(p.Owner)
-	switch left := time.Until(s.deadline(x, p, discards)); {
+	switch left := time.Until(s.deadline(reg, p, discards)); {
 	case p.Over:
-	case time.Since(x.began) > longestWait:
+	case time.Since(reg.began) > longestWait:
 		w.Refuse(errors.New("cluster: the session of this client was not migrated in time; the client can retry"))
 	case !discards && s.Node.Store.Refuses(false) != nil: // this node is cut off from its replicas
 		w.Refuse(s.Node.Store.Refuses(false))
@@ -47,10 +47,10 @@ func (s *Sessions) await(x *registration, w *migrator.Wait, discards bool) {
 			var err error
 			switch {
 			case !discards:
-				err = s.refusal(x, p)
-			case s.willWaits(x, p.Owner):
-			case x.volatile || s.Recovery.HasQuorum(p.Owner, !s.Lease.Required()):
-				w.Discard(p.Owner, func() { x.discarded = true })
+				err = s.refusal(reg, p)
+			case s.willWaits(reg, p.Owner):
+			case reg.volatile || s.Recovery.HasQuorum(p.Owner, !s.Lease.Required()):
+				w.Discard(p.Owner, func() { reg.discarded = true })
 			case s.Recovery.Probe(p.Owner) != recovery.Direct:
 				err = s.unreachable(p.Owner, "a clean start needs that node or a quorum")
 			}
@@ -67,13 +67,13 @@ var errNoWill = errors.New("no will of the client is waiting")
 
 // willWaits reports whether an owner is late only because the client's will waits for its tenant's turn. A session that began
 // now would publish ahead of that will.
-func (s *Sessions) willWaits(x *registration, owner membership.Node) bool {
-	if s.Node.Registry.Tenants.Of(format.ParseSession(x.name).Mountpoint) == nil {
+func (s *Sessions) willWaits(reg *registration, owner membership.Node) bool {
+	if s.Node.Registry.Tenants.Of(format.ParseSession(reg.name).Mountpoint) == nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(s.Node.Context, s.Recovery.Step())
 	defer cancel()
-	return s.Calls.Call(ctx, owner, call.WillWaits, []byte(x.name), nil) == nil
+	return s.Calls.Call(ctx, owner, call.WillWaits, []byte(reg.name), nil) == nil
 }
 
 // serveWillWaits handles call.WillWaits. The request is the name of a session.
@@ -85,25 +85,25 @@ func (s *Sessions) serveWillWaits(_ context.Context, _ membership.Node, request 
 }
 
 // refusal probes an owner that has missed its deadline. It returns nil if the client is to wait on.
-func (s *Sessions) refusal(x *registration, p migrator.Progress) error {
+func (s *Sessions) refusal(reg *registration, p migrator.Progress) error {
 	n, reach := s.Node, s.Recovery.Probe(p.Owner)
 	if reach != recovery.Indirect {
-		x.cut = time.Time{}
-	} else if x.cut.IsZero() {
-		x.cut = time.Now()
+		reg.cut = time.Time{}
+	} else if reg.cut.IsZero() {
+		reg.cut = time.Now()
 	}
 	switch replicated := n.HasReplicas(p.Owner); {
 	case reach == recovery.Direct:
-		if p.Pinned && time.Since(x.began) >= s.patience(p.Owner) {
+		if p.Pinned && time.Since(reg.began) >= s.patience(p.Owner) {
 			return s.unreachable(p.Owner, "it waits there for messages of a node that has just failed, and the client can connect there")
 		}
 	case reach == recovery.Indirect:
-		if !replicated || time.Since(x.cut) >= n.Config.TakeoverTimeout { // after a failover, links open one by one
+		if !replicated || time.Since(reg.cut) >= n.Config.TakeoverTimeout { // after a failover, links open one by one
 			return s.unreachable(p.Owner, "the link to it is down, and the client can connect to another node")
 		}
 	case !replicated:
 		return s.unreachable(p.Owner, "start it, or remove it with cluster leave")
-	case time.Since(x.lastAnswer(p)) >= n.Config.TakeoverTimeout+n.Replication.Failover-2*s.Recovery.Step():
+	case time.Since(reg.lastAnswer(p)) >= n.Config.TakeoverTimeout+n.Replication.Failover-2*s.Recovery.Step():
 		return fmt.Errorf("cluster: the session of this client is on %s, which has not failed over yet; the client can retry", n.NameOf(p.Owner))
 	}
 	return nil
@@ -122,18 +122,18 @@ func (s *Sessions) unreachable(owner membership.Node, remedy string) error {
 }
 
 // lastAnswer returns since when a registration has heard nothing of the owner.
-func (x *registration) lastAnswer(p migrator.Progress) time.Time {
-	return slices.MaxFunc([]time.Time{x.began, p.Answered}, time.Time.Compare)
+func (reg *registration) lastAnswer(p migrator.Progress) time.Time {
+	return slices.MaxFunc([]time.Time{reg.began, p.Answered}, time.Time.Compare)
 }
 
 // deadline returns until when a registration waits for an owner before it asks other nodes.
-func (s *Sessions) deadline(x *registration, p migrator.Progress, discards bool) time.Time {
-	n, owner, since := s.Node, s.Members.Peer(p.Owner), x.lastAnswer(p)
+func (s *Sessions) deadline(reg *registration, p migrator.Progress, discards bool) time.Time {
+	n, owner, since := s.Node, s.Members.Peer(p.Owner), reg.lastAnswer(p)
 	switch {
 	case p.Owner == 0:
 		return time.Now().Add(Interval)
 	case owner == nil || discards && !owner.Up():
-		return x.began
+		return reg.began
 	case discards:
 		return since.Add(n.Config.TakeoverTimeout)
 	}
@@ -159,8 +159,8 @@ func (s *Sessions) serveTake(ctx context.Context, from membership.Node, request 
 	s.Table.Lock()
 	for _, name := range names {
 		if !s.registrar.Registering(name) { // else its client is here
-			x := &registration{name: name, from: from, began: now, then: func(bool, error) { done <- struct{}{} }}
-			s.do(s.registrar.Connect(now, name, x))
+			reg := &registration{name: name, from: from, began: now, then: func(bool, error) { done <- struct{}{} }}
+			s.do(s.registrar.Connect(now, name, reg))
 			count++
 		}
 	}
@@ -187,7 +187,8 @@ func (s *Sessions) Announce(key mqtt.SessionKey, persistent bool, then func(erro
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.announced = append(s.announced, then); !s.announcing {
+	s.announced = append(s.announced, then)
+	if !s.announcing {
 		s.announcing = true
 		s.Node.Go(s.announce)
 	}

@@ -38,7 +38,8 @@ func (x *Mover) Call(ctx context.Context, node, service string, request []byte) 
 	}
 	body := append(append(binary.AppendUvarint(nil, uint64(len(service))), service...), request...)
 	err = x.calls.Call(ctx, m.ID, call.Service, body, func(part []byte) error {
-		if served = len(part) > 0; served {
+		served = len(part) > 0
+		if served {
 			answer = part[1:]
 		}
 		return nil

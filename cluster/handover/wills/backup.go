@@ -86,26 +86,26 @@ func MarkRepaired(st store.Store, b *store.Batch) error {
 }
 
 // overwritten reports whether a will is of a salvaged store, and its topic may have been written since. It takes the table's lock.
-func (w *Wills) overwritten(x *due) bool {
-	if x.will.Clock != clockOfRepair {
+func (w *Wills) overwritten(pending *due) bool {
+	if pending.will.Clock != clockOfRepair {
 		return false
 	}
 	w.table.Lock()
 	defer w.table.Unlock()
-	return w.backup.WrittenSinceBackup(x.will.Message.Mountpoint, x.will.Message.Topic)
+	return w.backup.WrittenSinceBackup(pending.will.Message.Mountpoint, pending.will.Message.Topic)
 }
 
 // awaitsCluster reports whether a will is of a backup or repair, and the fate of its cluster is unknown. Called with the table's
 // lock held.
-func (w *Wills) awaitsCluster(x *due) bool {
+func (w *Wills) awaitsCluster(pending *due) bool {
 	_, known := w.backup.ClusterLost()
-	return (x.will.Clock == clockOfBackup || x.will.Clock == clockOfRepair) && !known
+	return (pending.will.Clock == clockOfBackup || pending.will.Clock == clockOfRepair) && !known
 }
 
 // outdated reports whether a will is of a backup, and may have been published or cancelled since. Called with the table's
 // lock held.
-func (w *Wills) outdated(x *due) bool {
+func (w *Wills) outdated(pending *due) bool {
 	lost, _ := w.backup.ClusterLost()
-	m := x.will.Message
-	return x.will.Clock == clockOfBackup && (!lost || m.Retain && w.backup.WrittenSinceBackup(m.Mountpoint, m.Topic))
+	m := pending.will.Message
+	return pending.will.Clock == clockOfBackup && (!lost || m.Retain && w.backup.WrittenSinceBackup(m.Mountpoint, m.Topic))
 }

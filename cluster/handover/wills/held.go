@@ -36,11 +36,11 @@ type held struct {
 }
 
 // size returns what a will counts for. Those of an earlier incarnation are in memory anyway.
-func (x *due) size() int {
-	if x.info == nil {
+func (pending *due) size() int {
+	if pending.info == nil {
 		return 0
 	}
-	return x.will.Message.Size() + heldOverhead
+	return pending.will.Message.Size() + heldOverhead
 }
 
 var errTooMany = errors.New("cluster: too many wills are waiting on this node; the client can retry, or connect to another node")
@@ -53,24 +53,25 @@ func (w *Wills) Admit(mountpoint string) error {
 	return nil
 }
 
-func (h *held) add(x *due) {
+func (h *held) add(pending *due) {
 	if h.byName == nil {
 		h.byName = map[string][]*due{}
 	}
-	h.queue, h.byName[x.name] = append(h.queue, x), append(h.byName[x.name], x)
+	h.queue, h.byName[pending.name] = append(h.queue, pending), append(h.byName[pending.name], pending)
 }
 
 func (h *held) pop() *due {
-	x := h.queue[0]
+	pending := h.queue[0]
 	h.queue[0], h.queue = nil, h.queue[1:]
-	x.memory.Close()
-	return x
+	pending.memory.Close()
+	return pending
 }
 
-func (h *held) remove(x *due) {
-	x.released = true
-	if h.byName[x.name] = slices.DeleteFunc(h.byName[x.name], func(o *due) bool { return o == x }); len(h.byName[x.name]) == 0 {
-		delete(h.byName, x.name)
+func (h *held) remove(pending *due) {
+	pending.released = true
+	h.byName[pending.name] = slices.DeleteFunc(h.byName[pending.name], func(o *due) bool { return o == pending })
+	if len(h.byName[pending.name]) == 0 {
+		delete(h.byName, pending.name)
 	}
 	if len(h.byName) == 0 {
 		for len(h.queue) > 0 {
@@ -96,8 +97,8 @@ func (w *Wills) Held() int {
 func (w *Wills) watch(changes []gossip.Change) {
 	for i := range changes {
 		if c := &changes[i]; c.Kind == table.Session {
-			for _, x := range w.held.byName[c.Key] {
-				x.superseded = w.superseded(x)
+			for _, pending := range w.held.byName[c.Key] {
+				pending.superseded = w.superseded(pending)
 			}
 		}
 	}
@@ -117,19 +118,19 @@ func (w *Wills) Release(name string) {
 	w.table.Lock()
 	list := slices.Clone(w.held.byName[name])
 	w.table.Unlock()
-	for _, x := range list {
-		w.release(x)
+	for _, pending := range list {
+		w.release(pending)
 	}
 }
 
 // Turn publishes the wills that were held long enough, and reports whether there may be more.
 func (w *Wills) Turn(now time.Time) (more bool) {
 	for range willsPerTurn {
-		x := w.next(now)
-		if x == nil {
+		pending := w.next(now)
+		if pending == nil {
 			return false
 		}
-		w.release(x)
+		w.release(pending)
 	}
 	return true
 }
@@ -147,40 +148,42 @@ func (w *Wills) next(now time.Time) *due {
 	if len(w.held.queue) == 0 {
 		return nil
 	}
-	x := w.held.queue[0]
-	age := min(now.Sub(x.at), now.Sub(w.node.Started()))
-	waits := age < holdLeast || x.behind && age < holdMost && (!w.members.Current() || w.awaitsCluster(x)) ||
-		!w.canPublish() || x.ticket.Held()
-	if waits && !x.released {
+	pending := w.held.queue[0]
+	age := min(now.Sub(pending.at), now.Sub(w.node.Started()))
+	waits := age < holdLeast || pending.behind && age < holdMost && (!w.members.Current() || w.awaitsCluster(pending)) ||
+		!w.canPublish() || pending.ticket.Held()
+	if waits && !pending.released {
 		return nil
 	}
 	return w.held.pop()
 }
 
 // release publishes or discards a held will. It returns when that is done, also by another goroutine.
-func (w *Wills) release(x *due) {
-	for x.ticket.Held() { // the deletion of the record must not overtake it
+func (w *Wills) release(pending *due) {
+	for pending.ticket.Held() { // the deletion of the record must not overtake it
 		if !w.node.Sleep(w.node.Context, 100*time.Microsecond) {
 			return
 		}
 	}
 	flush := func() {}
-	x.once.Do(func() {
+	pending.once.Do(func() {
 		w.table.Lock()
-		discard := w.superseded(x) || w.outdated(x)
+		discard := w.superseded(pending) || w.outdated(pending)
 		w.table.Unlock()
 		b := store.Batch{Sync: true}
-		if b.DropRecord(x.record); !discard && !w.fenced() {
-			flush = w.publish(time.Now(), x, &b)
+		b.DropRecord(pending.record)
+		if !discard && !w.fenced() {
+			flush = w.publish(time.Now(), pending, &b)
 		}
 		removed := b.AddDependency()
 		b.Submit(w.node.Store, func(err error) {
-			if w.node.Committed(err); err == nil {
-				w.node.Registry.Coordinator.Ended(x.key) // its ownership record may have stayed for the will
+			w.node.Committed(err)
+			if err == nil {
+				w.node.Registry.Coordinator.Ended(pending.key) // its ownership record may have stayed for the will
 			}
 		})
 		w.table.Lock()
-		w.held.remove(x)
+		w.held.remove(pending)
 		w.table.Unlock()
 		removed(nil)
 	})

@@ -105,27 +105,27 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 	if w.fenced() && !will.Volatile {
 		return func() {}
 	}
-	x := &due{key: will.Message.Publisher, info: info, will: will, at: time.Now()}
+	pending := &due{key: will.Message.Publisher, info: info, will: will, at: time.Now()}
 	if info != nil {
-		x.key = info.Key
+		pending.key = info.Key
 	}
-	x.name = format.SessionName(x.key)
+	pending.name = format.SessionName(pending.key)
 	w.table.Lock()
-	uncertain, superseded := w.assess(x), w.superseded(x)
-	hold := (uncertain || !w.canPublish()) && !superseded && !will.Volatile && !w.TakenOver(x.name)
+	uncertain, superseded := w.assess(pending), w.superseded(pending)
+	hold := (uncertain || !w.canPublish()) && !superseded && !will.Volatile && !w.TakenOver(pending.name)
 	if hold {
-		x.record, x.ticket = registry.KeepWill(will, b), b.Ticket()
-		x.memory = w.memory.Hold(ledger.Mountpoint(x.key.Mountpoint))
-		x.memory.Charge(int64(x.size())) // Admit limits them
-		w.held.add(x)
-		w.refresh(x.at)
+		pending.record, pending.ticket = registry.KeepWill(will, b), b.Ticket()
+		pending.memory = w.memory.Hold(ledger.Mountpoint(pending.key.Mountpoint))
+		pending.memory.Charge(int64(pending.size())) // Admit limits them
+		w.held.add(pending)
+		w.refresh(pending.at)
 	}
-	discard := superseded || w.outdated(x)
+	discard := superseded || w.outdated(pending)
 	w.table.Unlock()
 	if hold || discard {
 		return func() {}
 	}
-	return w.publish(now, x, b)
+	return w.publish(now, pending, b)
 }
 
 // fenced reports whether the store has failed for the rest of this incarnation.
@@ -137,57 +137,59 @@ func (w *Wills) canPublish() bool {
 }
 
 // superseded reports whether the client has connected to another node. Called with the table's lock held.
-func (w *Wills) superseded(x *due) bool {
-	return x.superseded || w.table.ConnectedElsewhere(x.name, gossip.Clock(x.will.Clock))
+func (w *Wills) superseded(pending *due) bool {
+	return pending.superseded || w.table.ConnectedElsewhere(pending.name, gossip.Clock(pending.will.Clock))
 }
 
-// assess sets x.known and x.behind, and reports whether the ownership record of a later connection may be about to arrive.
+// assess sets pending.known and pending.behind, and reports whether the ownership record of a later connection may be about to arrive.
 // Called with the table's lock held.
-func (w *Wills) assess(x *due) (uncertain bool) {
-	since := x.at
+func (w *Wills) assess(pending *due) (uncertain bool) {
+	since := pending.at
 	for n, p := range w.members.Peers() {
-		if s := p.Status(); !s.Takes || x.at.Sub(s.Heard) > silentAfter {
-			if uncertain = uncertain || !w.members.IsGone(n); s.Heard.Before(since) {
+		if s := p.Status(); !s.Takes || pending.at.Sub(s.Heard) > silentAfter {
+			uncertain = uncertain || !w.members.IsGone(n)
+			if s.Heard.Before(since) {
 				since = s.Heard
 			}
 		}
 	}
-	x.behind = w.node.Started().IsZero()
-	if halted, resumed := w.node.LastHalt(x.at); x.at.Sub(resumed) <= holdLeast {
-		if x.behind = true; halted.Before(since) {
+	pending.behind = w.node.Started().IsZero()
+	if halted, resumed := w.node.LastHalt(pending.at); pending.at.Sub(resumed) <= holdLeast {
+		pending.behind = true
+		if halted.Before(since) {
 			since = halted
 		}
 	}
-	if since.Before(x.at) {
-		x.known = max(gossip.Clock(x.will.Clock), w.table.ClockAt(x.at, since))
+	if since.Before(pending.at) {
+		pending.known = max(gossip.Clock(pending.will.Clock), w.table.ClockAt(pending.at, since))
 	}
-	return uncertain || x.behind
+	return uncertain || pending.behind
 }
 
 // publish adds the deliveries of a will to b, which deletes it.
-func (w *Wills) publish(now time.Time, x *due, b *store.Batch) (flush func()) {
-	will := *x.will
-	will.Clock = uint64(x.known)
-	if w.overwritten(x) {
+func (w *Wills) publish(now time.Time, pending *due, b *store.Batch) (flush func()) {
+	will := *pending.will
+	will.Clock = uint64(pending.known)
+	if w.overwritten(pending) {
 		m := *will.Message
 		m.Retain, will.Message = false, &m
 	}
-	defer w.countsOf(x.key.Mountpoint).published.Add(1)
+	defer w.countsOf(pending.key.Mountpoint).published.Add(1)
 	if w.node.Store.Refuses(true) == nil {
 		w.reserved.Store(0)
 	} else if w.reserved.Load() < diskReserve {
 		b.Admitted = true
 		defer func() { w.reserved.Add(int64(b.Size())) }()
 	}
-	flush = w.node.PublishWill(now, x.info, &will, b)
-	if done := w.node.WaitingWill(x.key); done != nil {
-		c := w.countsOf(x.key.Mountpoint)
+	flush = w.node.PublishWill(now, pending.info, &will, b)
+	if done := w.node.WaitingWill(pending.key); done != nil {
+		c := w.countsOf(pending.key.Mountpoint)
 		c.waiting.Add(1)
 		w.node.Go(func() {
 			defer c.waiting.Add(-1)
 			if w.awaitTurn(done) && !w.fenced() {
 				c.published.Add(1)
-				w.node.Registry.Coordinator.Ended(x.key) // its ownership record may have stayed for the will
+				w.node.Registry.Coordinator.Ended(pending.key) // its ownership record may have stayed for the will
 			}
 		})
 	}

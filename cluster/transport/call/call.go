@@ -17,7 +17,7 @@ type Method byte
 
 // The methods, with the package that handles each.
 const (
-	Ping      Method = iota // lease; without a request it only returns
+	Ping      Method = iota // needs no handler, and only returns
 	Queue                   // migrator
 	Line                    // recovery
 	Reach                   // recovery
@@ -30,6 +30,7 @@ const (
 	Service                 // spools
 	Backlog                 // migrator
 	WillWaits               // sessions
+	Lease                   // lease
 	methods
 )
 
@@ -227,7 +228,7 @@ type answer struct {
 }
 
 func (c *Calls) serve(k key, m Method, request []byte) {
-	if m == Ping && len(request) == 0 {
+	if m == Ping {
 		c.send(k, end, nil)
 		return
 	}

@@ -1,0 +1,94 @@
+package migrator
+
+import (
+	"cmp"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster/transport/format"
+	"github.com/lunemq/lunemq/cluster/transport/wire"
+)
+
+// defaultPageSize is about how many bytes of a queue are read and committed at a time, see local.Parts.QueuePage.
+const defaultPageSize = 256 << 10
+
+func (m *Migrator) pageSize() int { return cmp.Or(m.node.QueuePage, defaultPageSize) }
+
+// page is the unit in which a queue is read, sent to another node and committed there.
+type page struct {
+	Entries entries `cbor:"1,keyasint,omitempty"`
+	Through uint64  `cbor:"2,keyasint,omitempty"` // the page has all entries up to this number
+	// Inbound has the packet identifiers of QoS 2 messages from the client, only in the last page.
+	Inbound []uint16 `cbor:"3,keyasint,omitempty"`
+}
+
+// readPage returns the first page of a queue's entries above the number after and up to upTo.
+func (m *Migrator) readPage(key mqtt.SessionKey, after, upTo uint64) (*page, error) {
+	p, size := &page{Through: upTo}, 0
+	inbound, err := m.node.Store.Queue(key, after, func(e store.Entry) bool {
+		switch {
+		case e.Number > upTo:
+			return false
+		case size >= m.pageSize():
+			p.Through = e.Number - 1
+			return false
+		}
+		size, p.Entries = size+e.Message.Size(), append(p.Entries, e)
+		return true
+	})
+	if p.Through == upTo {
+		p.Inbound = inbound
+	}
+	return p, err
+}
+
+// eachPage calls f with all pages of such a range. There is at least one.
+func (m *Migrator) eachPage(key mqtt.SessionKey, after, upTo uint64, f func(p *page) error) error {
+	for {
+		p, err := m.readPage(key, after, upTo)
+		if err != nil {
+			return err
+		}
+		if err := f(p); err != nil || p.Through == upTo {
+			return err
+		}
+		after = p.Through
+	}
+}
+
+// entries are the messages of a page.
+type entries []store.Entry
+
+// size returns the sum of their mqtt.Message.Size.
+func (list entries) size() (bytes int) {
+	for i := range list {
+		bytes += list[i].Message.Size()
+	}
+	return bytes
+}
+
+// MarshalCBOR encodes the entries as an array of byte strings, see format.AppendEntry.
+func (list entries) MarshalCBOR() ([]byte, error) {
+	encoded := make([][]byte, len(list))
+	for i := range list {
+		encoded[i] = format.AppendEntry(nil, &list[i])
+	}
+	return wire.Marshal(encoded), nil
+}
+
+// UnmarshalCBOR is the inverse of MarshalCBOR.
+func (list *entries) UnmarshalCBOR(data []byte) error {
+	var encoded [][]byte
+	if err := wire.Unmarshal(data, &encoded); err != nil {
+		return err
+	}
+	*list = make(entries, len(encoded))
+	for i := range encoded {
+		r := format.Read(encoded[i])
+		(*list)[i] = r.Entry()
+		if err := r.End(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
