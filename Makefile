@@ -171,7 +171,8 @@ release-test: ## follow the README.md of such a release, as root: apt, dnf, cont
 RACY = ./broker/core ./broker/conn ./scripting/engine ./broker ./broker/session/registry ./broker/routing/router ./broker/spool ./broker/shared \
   ./broker/transport/engine/epoll ./broker/transport/listener ./broker/hook \
   ./broker/plugins/bridge ./broker/plugins/sink ./broker/plugins/webhook ./broker/plugins/workqueue
-RACY_CLUSTER = ./cluster ./cluster/replication/replica ./cluster/transport/call ./cluster/transport/link
+RACY_CLUSTER = ./cluster $(addprefix ./cluster/handover/,migrator recovery sessions spools wills) \
+  ./cluster/replication/replica ./cluster/transport/call ./cluster/transport/link
 # TestOutput_Bounded alone takes two minutes under the detector.
 RACE_SKIP = Hostile|Output_Bounded
 

@@ -134,7 +134,7 @@ type file struct {
 
 func (f *file) dir() string { return path.Dir(f.path) }
 func (f *file) isTest() bool {
-	return strings.HasSuffix(f.path, "_test.go") || strings.HasSuffix(f.dir(), "test") || within(f.dir(), "cluster/simulation")
+	return strings.HasSuffix(f.path, "_test.go") || strings.HasSuffix(f.dir(), "test") || within(f.dir(), "cluster/simulation", "cluster/clustertest")
 }
 
 func parse(t *testing.T, name, text string) *file {
@@ -404,7 +404,7 @@ var mayPause = []string{
 	// These are helpers of tests in bubbles. Unlike timetest.Sleep, their pauses can be interrupted.
 	"broker/admin/web/stream_test.go ticks",
 	"broker/brokertest/wiretest/engine.go run",
-	"cluster/spool_test.go run", "cluster/spool_test.go load",
+	"cluster/handover/spools/spool_test.go run", "cluster/handover/spools/spool_test.go load",
 	"telemetry/snmp/agent/notify_test.go send",
 }
 

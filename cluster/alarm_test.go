@@ -11,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
@@ -25,20 +26,20 @@ func TestAlarm_NodeDown(t *testing.T) {
 				t.Errorf("%s: alarm %v, want %v", when, got, want)
 			}
 		}
-		pass(2 * time.Second)
+		scenario.Sleep(2 * time.Second)
 		check("at the start", false)
-		pass(time.Minute)
+		scenario.Sleep(time.Minute)
 		x.Node(2).Stop()
-		pass(2 * time.Second)
+		scenario.Sleep(2 * time.Second)
 		check("stopped", false)
 		x.Node(2).Start()
-		converge(x)
+		scenario.Converge(x)
 		check("started anew", false)
 		x.Node(2).Kill()
-		pass(7 * time.Second)
+		scenario.Sleep(7 * time.Second)
 		check("away", true)
 		x.Node(2).Start()
-		converge(x)
+		scenario.Converge(x)
 		check("back", false)
 	})
 }
@@ -63,14 +64,14 @@ func TestAlarm_NodeDownOnce(t *testing.T) {
 		x := clustertest.Start(t, 3)
 		name := func(n int) string { return x.Node(n).Name }
 		for _, id := range []string{"a", "b", "c"} {
-			c, _ := x.Node(3).Connect(durable(id))
+			c, _ := x.Node(3).Connect(scenario.Persistent(id))
 			c.Subscribe(mqtt.AtLeastOnce, id)
 		}
 		x.Node(3).Connect(packet.Connect{ClientID: "clean", CleanStart: true})
-		converge(x)
-		pass(time.Minute)
+		scenario.Converge(x)
+		scenario.Sleep(time.Minute)
 		x.Node(3).Kill()
-		pass(time.Minute)
+		scenario.Sleep(time.Minute)
 		want := []string{name(1) + ": node_down " + name(3)}
 		list, a := nodeDown(x, 1, 2)
 		if !slices.Equal(list, want) || !strings.Contains(a.Cost, "with a persistent session there: 3;") || !strings.Contains(a.Text, "refused until it is back or removed") ||
@@ -78,18 +79,18 @@ func TestAlarm_NodeDownOnce(t *testing.T) {
 			t.Errorf("got %q, want %q: %+v", list, want, a)
 		}
 		x.Node(2).Connect(packet.Connect{ClientID: "b", CleanStart: true})
-		pass(2 * time.Minute)
+		scenario.Sleep(2 * time.Minute)
 		if list, a := nodeDown(x, 1, 2); !slices.Equal(list, want) || !strings.Contains(a.Cost, "with a persistent session there: 2;") {
 			t.Errorf("a client is at another node: %q, %+v", list, a)
 		}
 		x.Node(1).Kill()
-		pass(time.Minute)
+		scenario.Sleep(time.Minute)
 		if list, _ := nodeDown(x, 2); len(list) != 2 {
 			t.Errorf("the node with the alarm is dead, too: %q", list)
 		}
 		x.Node(1).Start()
 		x.Node(3).Start()
-		converge(x)
+		scenario.Converge(x)
 		if list, _ := nodeDown(x, 1, 2, 3); len(list) != 0 {
 			t.Errorf("all are back: %q", list)
 		}
@@ -100,17 +101,17 @@ func TestAlarm_NodeDownOnce(t *testing.T) {
 func TestAlarm_NoLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 3)
-		pass(time.Minute)
+		scenario.Sleep(time.Minute)
 		x.Cut(2, 3)
 		x.Cut(3, 2)
-		pass(15 * time.Second)
+		scenario.Sleep(15 * time.Second)
 		list, a := nodeDown(x, 1, 2, 3)
 		if want := []string{x.Node(2).Name + ": node_down " + x.Node(3).Name, x.Node(3).Name + ": node_down " + x.Node(2).Name}; !slices.Equal(list, want) ||
 			!strings.Contains(a.Text, "it is running, but the link between "+x.Node(3).Name+" and "+x.Node(2).Name) {
 			t.Errorf("got %q, want %q: %+v", list, want, a)
 		}
 		x.Heal()
-		converge(x)
+		scenario.Converge(x)
 		if list, _ := nodeDown(x, 1, 2, 3); len(list) != 0 {
 			t.Errorf("healed: %q", list)
 		}
@@ -142,7 +143,7 @@ func TestAlarm_Etcd(t *testing.T) {
 			for n := 1; n <= 3; n++ {
 				x.Node(n).Blind(is)
 			}
-			pass(time.Minute)
+			scenario.Sleep(time.Minute)
 			for n := 1; n <= 3; n++ {
 				if got := slices.ContainsFunc(x.Node(n).Alarms.Active(), func(a alarm.Alarm) bool { return a.Name == alarm.EtcdUnreachable }); got != is {
 					t.Errorf("etcd out of reach %v: node %d has the alarm: %v", is, n, got)
@@ -153,15 +154,15 @@ func TestAlarm_Etcd(t *testing.T) {
 		if note := shown(t, x.Node(1)).Note; !strings.Contains(note, "etcd has been unreachable since") {
 			t.Errorf("cluster show does not say it: %q", note)
 		}
-		c, pub := couple(x, 1, 2)
-		publish(t, pub, mqtt.ExactlyOnce)
+		c, pub := scenario.ConnectPair(x, 1, 2)
+		scenario.Publish(t, pub, mqtt.ExactlyOnce)
 		c.Take()
-		converge(x)
-		c = found(t, x.Node(3))
-		publish(t, pub, mqtt.ExactlyOnce)
+		scenario.Converge(x)
+		c = scenario.ExpectResumed(t, x.Node(3))
+		scenario.Publish(t, pub, mqtt.ExactlyOnce)
 		c.Take()
 		blind(false)
-		publish(t, pub, mqtt.ExactlyOnce)
+		scenario.Publish(t, pub, mqtt.ExactlyOnce)
 		c.Take()
 	})
 }

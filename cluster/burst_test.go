@@ -8,6 +8,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // burst is n messages to a topic that arrive together, numbered; some are large.
@@ -90,7 +91,7 @@ func TestCluster_BurstDropped(t *testing.T) {
 	sub, _ := x.Node(2).Connect(packet.Connect{ClientID: "sub", CleanStart: true})
 	sub.Subscribe(mqtt.AtMostOnce, "a")
 	x.Together()
-	part(x, 1, 2)
+	scenario.CutLink(x, 1, 2)
 	brokertest.Eventually(t, func() bool { return x.Node(1).Cluster.Links() == 0 })
 	pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 	const each = 50

@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // TestCluster_Publish: a message reaches the clients of every node, once, with the
@@ -56,7 +57,7 @@ func TestCluster_OncePerNode(t *testing.T) {
 		const size = 10_000
 		crosses := func(clients int, q mqtt.QoS) {
 			t.Helper()
-			converge(x)
+			scenario.Converge(x)
 			before := x.Node(1).Cluster.Rows()[0].BytesSent
 			x.Node(1).Inject(&mqtt.Message{Topic: "a/b", QoS: q, Payload: make([]byte, size)})
 			synctest.Wait()
@@ -88,9 +89,9 @@ func TestCluster_SYS(t *testing.T) {
 			c.Subscribe(mqtt.AtLeastOnce, "$SYS/#")
 			subs = append(subs, c)
 		}
-		converge(x)
+		scenario.Converge(x)
 		x.Node(1).Inject(&mqtt.Message{Topic: "$SYS/node1/x", QoS: mqtt.AtLeastOnce, Retain: true, Payload: []byte("x")})
-		converge(x)
+		scenario.Converge(x)
 		subs[0].Take()
 		subs[1].Quiet()
 		late, _ := x.Node(2).Connect(packet.Connect{ClientID: "late", CleanStart: true})
@@ -108,15 +109,15 @@ func TestCluster_LostWrites(t *testing.T) {
 				b.Reset()
 			}
 		}})
-		c, _ := x.Node(2).Connect(durable("c"))
+		c, _ := x.Node(2).Connect(scenario.Persistent("c"))
 		c.Subscribe(mqtt.AtLeastOnce, "kept")
-		converge(x)
+		scenario.Converge(x)
 		full.Store(true)
 		c.Subscribe(mqtt.AtLeastOnce, "lost")
 		c.Send(&packet.Unsubscribe{PacketID: 99, Filters: []string{"kept"}})
 		brokertest.Await[*packet.Unsuback](c)
 		c.Publish(packet.Publish{Topic: "r", QoS: mqtt.AtLeastOnce, Retain: true, Payload: []byte("retained")})
-		converge(x)
+		scenario.Converge(x)
 		x.Node(2).Kill()
 		full.Store(false)
 		x.Node(2).Start()
@@ -141,8 +142,8 @@ func TestCluster_SlowStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		x := clustertest.Open(t, 2, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
-		x.Node(2).Connect(durable("c")) // it does not close its connection after DISCONNECT
-		pass(9500*time.Millisecond - time.Since(began))
+		x.Node(2).Connect(scenario.Persistent("c")) // it does not close its connection after DISCONNECT
+		scenario.Sleep(9500*time.Millisecond - time.Since(began))
 		x.Node(2).Shutdown()
 	})
 }

@@ -16,22 +16,8 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
-
-// filters returns n filters as plants have them.
-func filters(n int) (list []string) {
-	for i := range n {
-		list = append(list, fmt.Sprintf("plant/hall%02d/cell%04d/temperature", i%40, i/40))
-	}
-	return list
-}
-
-// subscribe has a client subscribe to all, a thousand at a time.
-func subscribe(c *brokertest.Client, list []string) {
-	for part := range slices.Chunk(list, 1000) {
-		c.Subscribe(mqtt.AtLeastOnce, part...)
-	}
-}
 
 // TestGossip_Cost: how many bytes cross a link for what clients want, and for nothing.
 func TestGossip_Cost(t *testing.T) {
@@ -44,7 +30,7 @@ func TestGossip_Cost(t *testing.T) {
 		}
 		f := func(what string, limit float64, n int, do func()) {
 			t.Helper()
-			converge(x)
+			scenario.Converge(x)
 			before := crossed()
 			do()
 			synctest.Wait()
@@ -56,21 +42,21 @@ func TestGossip_Cost(t *testing.T) {
 		}
 		idle := func(what string) {
 			t.Helper()
-			f("second of two idle nodes, "+what, 200, 60, func() { pass(time.Minute) })
+			f("second of two idle nodes, "+what, 200, 60, func() { scenario.Sleep(time.Minute) })
 		}
 		idle("which know nothing")
 		const n = 10_000
-		list := filters(n)
+		list := scenario.Filters(n)
 		connect := func(id string, expiry uint32) *brokertest.Client {
 			c, _ := x.Node(1).Connect(packet.Connect{ClientID: id, CleanStart: true, HasSessionExpiry: expiry > 0, SessionExpiry: expiry})
 			return c
 		}
 		first, second := connect("first", 0), connect("second", 0)
-		f("new filter", 48, n, func() { subscribe(first, list) })
-		f("further subscription to it", 0.1, n, func() { subscribe(second, list) })
+		f("new filter", 48, n, func() { scenario.Subscribe(first, list) })
+		f("further subscription to it", 0.1, n, func() { scenario.Subscribe(second, list) })
 		for _, which := range []string{"first", "further"} {
 			lasting := connect(which+" durable", 3600)
-			f(which+" durable subscription to it", 24+float64(len(strings.Join(list, "")))/n, n, func() { subscribe(lasting, list) })
+			f(which+" durable subscription to it", 24+float64(len(strings.Join(list, "")))/n, n, func() { scenario.Subscribe(lasting, list) })
 		}
 		idle("which know much")
 	})
@@ -82,17 +68,17 @@ func TestGossip_Restart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 2, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
 		const n = 5000
-		list := filters(n + 200)
-		c, _ := x.Node(1).Connect(durable("c"))
-		subscribe(c, list[:n])
+		list := scenario.Filters(n + 200)
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
+		scenario.Subscribe(c, list[:n])
 		retain(x.Node(1), [2]string{"large", strings.Repeat("x", 100_000)})
 		for i, end := range []func(){x.Node(2).Stop, x.Node(2).Kill} {
-			converge(x)
+			scenario.Converge(x)
 			before := x.Node(1).Cluster.Rows()[0].BytesSent
 			end()
-			subscribe(c, list[n+100*i:][:100])
+			scenario.Subscribe(c, list[n+100*i:][:100])
 			x.Node(2).Start()
-			converge(x)
+			scenario.Converge(x)
 			if got := x.Node(1).Cluster.Rows()[0].BytesSent - before; got > 30_000 {
 				t.Errorf("a node that has missed 100 of %d subscriptions is sent %d bytes", n, got)
 			}
@@ -106,18 +92,18 @@ func TestGossip_RestartAmidClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 2, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
 		const n = 5000
-		list := filters(n + 100)
+		list := scenario.Filters(n + 100)
 		c, _ := x.Node(1).Connect(packet.Connect{ClientID: "c", CleanStart: true})
-		subscribe(c, list[:n])
-		converge(x)
+		scenario.Subscribe(c, list[:n])
+		scenario.Converge(x)
 		before := x.Node(1).Cluster.Rows()[0].BytesSent
 		x.Node(2).Shutdown()
-		pass(time.Second) // else some of it is sent to a link that has ended
-		subscribe(c, list[n:])
+		scenario.Sleep(time.Second) // else some of it is sent to a link that has ended
+		scenario.Subscribe(c, list[n:])
 		c.Send(&packet.Unsubscribe{PacketID: 60_000, Filters: list[:10]})
 		brokertest.Next[*packet.Unsuback](c)
 		x.Node(2).Start()
-		converge(x)
+		scenario.Converge(x)
 		if got := x.Node(1).Cluster.Rows()[0].BytesSent - before; got > 15_000 { // all would be 110 thousand; connections that others replace take some, too
 			t.Errorf("a node that has missed 110 changes is sent %d bytes", got)
 		}
@@ -136,24 +122,24 @@ func TestGossip_Partition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
 		n := longtest.Pick(1000, 5000)
-		list := filters(4 * n)
+		list := scenario.Filters(4 * n)
 		sides := map[int][]string{1: list[:2*n], 3: list[2*n:]}
 		clients := map[int]*brokertest.Client{}
 		for node, list := range sides {
 			clients[node], _ = x.Node(node).Connect(packet.Connect{ClientID: fmt.Sprint("c", node), CleanStart: true})
-			subscribe(clients[node], list[:n])
+			scenario.Subscribe(clients[node], list[:n])
 		}
-		converge(x)
-		part(x, 1, 3)
-		part(x, 2, 3)
-		pass(time.Minute)
+		scenario.Converge(x)
+		scenario.CutLink(x, 1, 3)
+		scenario.CutLink(x, 2, 3)
+		scenario.Sleep(time.Minute)
 		for node, list := range sides {
-			subscribe(clients[node], list[n:])
+			scenario.Subscribe(clients[node], list[n:])
 			clients[node].Send(&packet.Unsubscribe{PacketID: 60_000, Filters: list[:n]})
 			brokertest.Next[*packet.Unsuback](clients[node])
 		}
 		x.Heal()
-		pass(1500 * time.Millisecond)
+		scenario.Sleep(1500 * time.Millisecond)
 		for node := 2; node <= 3; node++ {
 			if x.Node(node).Cluster.Links() != 2 || x.Node(node).Cluster.Hash() != x.Node(1).Cluster.Hash() {
 				t.Errorf("nodes 1 and %d do not know the same", node)
@@ -244,7 +230,7 @@ func BenchmarkGossip_Filters(b *testing.B) {
 	for b.Loop() {
 		x := gossips(b, 3)
 		c, _ := x.Node(1).Connect(packet.Connect{ClientID: "c", CleanStart: true})
-		subscribe(c, filters(100_000))
+		scenario.Subscribe(c, scenario.Filters(100_000))
 		began := time.Now()
 		equal(b, x, 3)
 		took = append(took, time.Since(began))
@@ -269,7 +255,7 @@ func benchmarkStart(b *testing.B, before int) {
 			x.Node(3).Shutdown()
 		}
 		c, _ := x.Node(1).Connect(packet.Connect{ClientID: "c", CleanStart: true})
-		subscribe(c, filters(1_000_000))
+		scenario.Subscribe(c, scenario.Filters(1_000_000))
 		if equal(b, x, before); before == 3 {
 			x.Node(3).Shutdown()
 		}
@@ -287,15 +273,15 @@ func BenchmarkGossip_Partition(b *testing.B) {
 	var took []time.Duration
 	for b.Loop() {
 		x := gossips(b, 3)
-		part(x, 1, 3)
-		part(x, 2, 3)
+		scenario.CutLink(x, 1, 3)
+		scenario.CutLink(x, 2, 3)
 		brokertest.Eventually(b, func() bool { return x.Node(3).Cluster.Links() == 0 })
-		list := filters(20_000)
+		list := scenario.Filters(20_000)
 		for i, n := range []int{1, 3} {
 			c, _ := x.Node(n).Connect(packet.Connect{ClientID: fmt.Sprint("c", n), CleanStart: true})
-			subscribe(c, list[i*10_000:][:10_000])
+			scenario.Subscribe(c, list[i*10_000:][:10_000])
 		}
-		pass(time.Minute)
+		scenario.Sleep(time.Minute)
 		began := time.Now()
 		x.Heal()
 		equal(b, x, 3)
@@ -311,7 +297,7 @@ func BenchmarkMove(b *testing.B) {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			x := gossips(b, 3)
 			for i := range n {
-				c, _ := x.Node(1).Connect(durable(fmt.Sprint("c", i)))
+				c, _ := x.Node(1).Connect(scenario.Persistent(fmt.Sprint("c", i)))
 				c.Subscribe(mqtt.AtLeastOnce, fmt.Sprint("to/", i))
 				c.Send(&packet.Disconnect{})
 				c.Close()
@@ -320,7 +306,7 @@ func BenchmarkMove(b *testing.B) {
 			var took []time.Duration
 			for i := 0; b.Loop(); i++ {
 				began := time.Now()
-				c, _ := x.Node(2 + i/n%2).Connect(durable(fmt.Sprint("c", i%n)))
+				c, _ := x.Node(2 + i/n%2).Connect(scenario.Persistent(fmt.Sprint("c", i%n)))
 				took = append(took, time.Since(began))
 				c.Send(&packet.Disconnect{})
 				c.Close()
@@ -336,7 +322,7 @@ func BenchmarkMove_Death(b *testing.B) {
 	for b.Loop() {
 		x := gossips(b, 3)
 		c, _ := x.Node(1).Connect(packet.Connect{ClientID: "many", CleanStart: true})
-		subscribe(c, filters(300_000))
+		scenario.Subscribe(c, scenario.Filters(300_000))
 		equal(b, x, 3)
 		for _, step := range []struct {
 			what string

@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // TestGrowth_Leases: the bytes on a link for leases and for confirming subscriptions do not depend on the number of members.
@@ -17,9 +18,9 @@ func TestGrowth_Leases(t *testing.T) {
 	longtest.Only(t)
 	measure := func(size int) (idle, subscribing int64) {
 		synctest.Test(t, func(t *testing.T) {
-			x := replicated(t, size, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
+			x := scenario.StartReplicated(t, size, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
 			perLink := func(f func()) (bytes int64) {
-				converge(x)
+				scenario.Converge(x)
 				before := x.Node(1).Cluster.Rows()
 				f()
 				for i, row := range x.Node(1).Cluster.Rows() {
@@ -27,8 +28,8 @@ func TestGrowth_Leases(t *testing.T) {
 				}
 				return bytes / int64(size-1)
 			}
-			idle = perLink(func() { pass(time.Minute) })
-			c, _ := x.Node(1).Connect(durable("c"))
+			idle = perLink(func() { scenario.Sleep(time.Minute) })
+			c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 			subscribing = perLink(func() {
 				for i := range 100 {
 					c.Subscribe(mqtt.AtLeastOnce, fmt.Sprint("to/", i))

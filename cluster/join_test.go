@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // TestJoin_Answers: cluster join towards a node of the same etcd has nothing left to do, towards any
@@ -39,6 +40,6 @@ func TestShow_Wait(t *testing.T) {
 			}
 		}
 		x.Heal()
-		pass(time.Second)
+		scenario.Sleep(time.Second)
 	})
 }

@@ -17,21 +17,10 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 	"github.com/lunemq/lunemq/cluster/gossip/lease"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
-
-const failoverAfter = 5 * time.Second
-
-// replicated starts nodes that behave as with replicas, and waits until the grants assumed at a start have expired.
-func replicated(t *testing.T, size int, o clustertest.Options) *clustertest.Nodes {
-	t.Helper()
-	o.Failover, o.FailoverAfter, o.Latency = 3*failoverAfter, failoverAfter, 2*time.Millisecond
-	x := clustertest.Open(t, size, o)
-	t.Cleanup(x.Heal)
-	pass(failoverAfter)
-	return x
-}
 
 // silence silently drops everything between some nodes and the others.
 func silence(x *clustertest.Nodes, size int, side ...int) {
@@ -72,11 +61,11 @@ func TestLease_CutOff(t *testing.T) {
 		for _, qos := range []mqtt.QoS{mqtt.AtLeastOnce, mqtt.ExactlyOnce} {
 			t.Run(fmt.Sprint(row.size, " nodes, QoS ", qos), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					x := replicated(t, row.size, clustertest.Options{})
+					x := scenario.StartReplicated(t, row.size, clustertest.Options{})
 					pub := publisherAt(x.Node(3))
-					c, _ := x.Node(1).Connect(durable("c"))
+					c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 					silence(x, row.size, row.side...)
-					subscribeWithin(t, c, "a", failoverAfter)
+					subscribeWithin(t, c, "a", scenario.FailoverAfter)
 					pub.Send(&packet.Publish{Topic: "a", QoS: qos, PacketID: 1})
 					if d := brokertest.Await[*packet.Disconnect](pub); d.Code != mqtt.ServerBusy {
 						t.Errorf("got %+v", d)
@@ -86,11 +75,11 @@ func TestLease_CutOff(t *testing.T) {
 					}
 					subscribeWithin(t, c, "b", time.Second) // the leases have expired
 					x.Heal()
-					pass(failoverAfter)
-					converge(x)
-					publish(t, publisherAt(x.Node(3)), qos)
-					expect(t, c, "x")
-					atRest(t, x, row.size)
+					scenario.Sleep(scenario.FailoverAfter)
+					scenario.Converge(x)
+					scenario.Publish(t, publisherAt(x.Node(3)), qos)
+					scenario.Expect(t, c, "x")
+					scenario.ExpectAtRest(t, x, row.size)
 				})
 			})
 		}
@@ -114,22 +103,22 @@ func TestLease_Silent(t *testing.T) {
 		for _, filter := range []string{"a", "$share/g/a"} {
 			t.Run(name+" "+filter, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					x := replicated(t, 3, clustertest.Options{})
+					x := scenario.StartReplicated(t, 3, clustertest.Options{})
 					pub := publisherAt(x.Node(3))
-					c, _ := x.Node(1).Connect(durable("c"))
+					c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 					for _, cut := range row.cuts {
 						x.Cut(cut[0], cut[1])
 					}
-					subscribeWithin(t, c, filter, failoverAfter)
+					subscribeWithin(t, c, filter, scenario.FailoverAfter)
 					if row.brief {
 						time.AfterFunc(100*time.Millisecond, x.Heal)
 					}
-					publish(t, pub, mqtt.AtLeastOnce)
-					pass(3 * failoverAfter)
-					publishEach(t, pub, "y")
+					scenario.Publish(t, pub, mqtt.AtLeastOnce)
+					scenario.Sleep(3 * scenario.FailoverAfter)
+					scenario.PublishEach(t, pub, "y")
 					x.Heal()
-					pass(failoverAfter)
-					expect(t, c, "x", "y")
+					scenario.Sleep(scenario.FailoverAfter)
+					scenario.Expect(t, c, "x", "y")
 				})
 			})
 		}
@@ -141,13 +130,13 @@ func TestLease_Restart(t *testing.T) {
 	for _, restarted := range [][]int{{3}, {1, 2}} {
 		t.Run(fmt.Sprint(restarted), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				x := replicated(t, 3, clustertest.Options{})
+				x := scenario.StartReplicated(t, 3, clustertest.Options{})
 				silence(x, 3, 3)
 				for _, n := range restarted {
 					x.Node(n).Kill()
 					x.Node(n).Start()
 				}
-				c, _ := x.Node(1).Connect(durable(homed(x.Node(1))))
+				c, _ := x.Node(1).Connect(scenario.Persistent(scenario.CoordinatedBy(x.Node(1))))
 				c.Subscribe(mqtt.AtLeastOnce, "a")
 				if x.Node(3).Cluster.Lease().Held() {
 					t.Error("node 3 holds a lease without the subscription")
@@ -160,15 +149,15 @@ func TestLease_Restart(t *testing.T) {
 // TestLease_SubscriberCutOff: without a quorum only sessions that end with their connection get a SUBACK.
 func TestLease_SubscriberCutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := replicated(t, 3, clustertest.Options{})
-		c, _ := x.Node(1).Connect(durable("c"))
+		x := scenario.StartReplicated(t, 3, clustertest.Options{})
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		clean := publisherAt(x.Node(1))
 		silence(x, 3, 1)
 		subscribeWithin(t, clean, "a", time.Second)
 		c.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "a", QoS: mqtt.AtLeastOnce}}})
 		brokertest.Await[*packet.Disconnect](c)
 		clean.Publish(packet.Publish{Topic: "a", Payload: []byte("QoS 0")})
-		expect(t, clean, "QoS 0")
+		scenario.Expect(t, clean, "QoS 0")
 	})
 }
 
@@ -176,17 +165,17 @@ func TestLease_SubscriberCutOff(t *testing.T) {
 func TestLease_ReplacedIncarnation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var deposed atomic.Bool
-		x := replicated(t, 5, clustertest.Options{Replicas: func(name string, c *cluster.Replication) {
+		x := scenario.StartReplicated(t, 5, clustertest.Options{Replicas: func(name string, c *cluster.Replication) {
 			c.Tenure = func(membership.Node) time.Duration {
 				if deposed.Load() && strings.HasPrefix(name, "node5") {
 					return 0
 				}
-				return failoverAfter
+				return scenario.FailoverAfter
 			}
 		}})
 		silence(x, 5, 3, 4, 5)
 		deposed.Store(true)
-		pass(failoverAfter)
+		scenario.Sleep(scenario.FailoverAfter)
 		for n := 3; n <= 5; n++ {
 			if x.Node(n).Cluster.Lease().Held() {
 				t.Errorf("node %d holds a lease", n)
@@ -199,7 +188,7 @@ func TestLease_ReplacedIncarnation(t *testing.T) {
 func TestLease_EndsBeforeFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		end := time.Now().Add(time.Minute)
-		x := replicated(t, 5, clustertest.Options{Replicas: func(name string, c *cluster.Replication) {
+		x := scenario.StartReplicated(t, 5, clustertest.Options{Replicas: func(name string, c *cluster.Replication) {
 			if strings.HasPrefix(name, "node1") {
 				c.Tenure = func(membership.Node) time.Duration { return time.Until(end) }
 			}
@@ -210,10 +199,10 @@ func TestLease_EndsBeforeFailover(t *testing.T) {
 				t.Errorf("node 1 holds a lease: %v, node 2: %v; want %v", a, b, want)
 			}
 		}
-		pass(time.Until(end) - time.Millisecond)
+		scenario.Sleep(time.Until(end) - time.Millisecond)
 		check(true)
 		x.Node(2).LoseQuorum()
-		pass(time.Millisecond)
+		scenario.Sleep(time.Millisecond)
 		check(false)
 	})
 }
@@ -221,16 +210,16 @@ func TestLease_EndsBeforeFailover(t *testing.T) {
 // TestLease_UnknownMember: a node that has not heard of a new member cannot know its subscriptions.
 func TestLease_UnknownMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := replicated(t, 4, clustertest.Options{})
+		x := scenario.StartReplicated(t, 4, clustertest.Options{})
 		if err := x.Node(4).Leave(); err != nil {
 			t.Fatal(err)
 		}
-		converge(x)
+		scenario.Converge(x)
 		x.Node(3).Blind(true)
 		x.Node(4).Start()
-		quiesce()
-		c, _ := x.Node(4).Connect(durable(homed(x.Node(4))))
-		subscribeWithin(t, c, "a", failoverAfter)
+		scenario.Quiesce()
+		c, _ := x.Node(4).Connect(scenario.Persistent(scenario.CoordinatedBy(x.Node(4))))
+		subscribeWithin(t, c, "a", scenario.FailoverAfter)
 		if x.Node(3).Cluster.Lease().Held() {
 			t.Error("node 3 holds a lease without the subscription")
 		}
@@ -240,46 +229,46 @@ func TestLease_UnknownMember(t *testing.T) {
 // TestLease_Migrated: a new subscription also covers the messages that still come by way of the session's former owner.
 func TestLease_Migrated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := replicated(t, 3, clustertest.Options{})
-		id := homed(x.Node(1))
-		c, _ := x.Node(1).Connect(durable(id))
+		x := scenario.StartReplicated(t, 3, clustertest.Options{})
+		id := scenario.CoordinatedBy(x.Node(1))
+		c, _ := x.Node(1).Connect(scenario.Persistent(id))
 		c.Subscribe(mqtt.ExactlyOnce, "before")
 		pub := publisherAt(x.Node(3))
-		part(x, 2, 3)
-		pass(failoverAfter)
-		c, _ = x.Node(2).Connect(durable(id))
-		quiesce()
+		scenario.CutLink(x, 2, 3)
+		scenario.Sleep(scenario.FailoverAfter)
+		c, _ = x.Node(2).Connect(scenario.Persistent(id))
+		scenario.Quiesce()
 		x.Slow(40 * time.Millisecond)
-		for _, topic := range numbers(20) {
-			subscribeWithin(t, c, topic, failoverAfter)
+		for _, topic := range scenario.Numbers(20) {
+			subscribeWithin(t, c, topic, scenario.FailoverAfter)
 			pub.Publish(packet.Publish{Topic: topic, QoS: mqtt.ExactlyOnce, Payload: []byte(topic)})
 			c.Take()
 		}
 		x.Heal()
-		expect(t, c)
+		scenario.Expect(t, c)
 	})
 }
 
 // TestLease_Will: a will waits until its node knows the subscriptions again.
 func TestLease_Will(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := replicated(t, 3, clustertest.Options{})
+		x := scenario.StartReplicated(t, 3, clustertest.Options{})
 		mortal, _ := x.Node(3).Connect(packet.Connect{ClientID: "mortal", CleanStart: true,
 			Will: &packet.Will{Topic: "a", Payload: []byte("gone"), QoS: mqtt.AtLeastOnce}})
-		c, _ := x.Node(1).Connect(durable("c"))
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		silence(x, 3, 3)
 		c.Subscribe(mqtt.AtLeastOnce, "a")
 		mortal.Close()
-		pass(time.Minute)
+		scenario.Sleep(time.Minute)
 		x.Heal()
-		expect(t, c, "gone")
+		scenario.Expect(t, c, "gone")
 	})
 }
 
 // TestLease_HTTP: a publisher without a connection is told to try again.
 func TestLease_HTTP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := replicated(t, 3, clustertest.Options{})
+		x := scenario.StartReplicated(t, 3, clustertest.Options{})
 		server, ctx := x.Node(3).Server, context.Background()
 		c := conn.NewLocal(server, &conn.Listener{Versions: []int{4}, Chain: server.Chain}, &hook.Client{})
 		defer c.Close()
@@ -287,7 +276,7 @@ func TestLease_HTTP(t *testing.T) {
 			t.Fatal(err)
 		}
 		silence(x, 3, 3)
-		pass(failoverAfter)
+		scenario.Sleep(scenario.FailoverAfter)
 		_, err := c.Publish(ctx, &mqtt.Message{Topic: "a", QoS: mqtt.AtLeastOnce})
 		if r, ok := errors.AsType[*conn.Refusal](err); !ok || r.Cause != conn.Unavailable {
 			t.Errorf("got %v", err)
@@ -299,7 +288,7 @@ func TestLease_HTTP(t *testing.T) {
 func TestLease_Unreplicated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var done atomic.Bool
-		x := replicated(t, 3, clustertest.Options{Replicas: func(_ string, c *cluster.Replication) {
+		x := scenario.StartReplicated(t, 3, clustertest.Options{Replicas: func(_ string, c *cluster.Replication) {
 			c.Unreplicated = func() error {
 				if done.Load() {
 					return nil
@@ -307,50 +296,50 @@ func TestLease_Unreplicated(t *testing.T) {
 				return errors.New("one replica")
 			}
 		}})
-		c := begin(t, x.Node(1), durable("c"))
-		c.Silent(failoverAfter)
+		c := scenario.SendConnect(t, x.Node(1), scenario.Persistent("c"))
+		c.Silent(scenario.FailoverAfter)
 		if err := x.Node(1).Cluster.Lease().Err(); !errors.Is(err, lease.ErrUnreplicated) {
 			t.Errorf("got %v", err)
 		}
 		done.Store(true)
 		brokertest.Await[*packet.Connack](c)
-		publish(t, c, mqtt.AtLeastOnce)
+		scenario.Publish(t, c, mqtt.AtLeastOnce)
 	})
 }
 
 // TestLease_TwoMembers: a cluster of two has no replicas, so each node continues without the other.
 func TestLease_TwoMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := replicated(t, 2, clustertest.Options{})
+		x := scenario.StartReplicated(t, 2, clustertest.Options{})
 		x.Node(2).Kill()
-		pass(3 * failoverAfter)
-		c, _ := x.Node(1).Connect(durable("c"))
+		scenario.Sleep(3 * scenario.FailoverAfter)
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		subscribeWithin(t, c, "a", time.Second)
-		publish(t, publisherAt(x.Node(1)), mqtt.AtLeastOnce)
-		expect(t, c, "x")
+		scenario.Publish(t, publisherAt(x.Node(1)), mqtt.AtLeastOnce)
+		scenario.Expect(t, c, "x")
 	})
 }
 
 // TestLease_EarlyFailover: a node that seems to have crashed may only be cut off. A SUBACK waits for its lease although its
 // successor answers, unless it is known to have ended.
 func TestLease_EarlyFailover(t *testing.T) {
-	const leastLease = failoverAfter * 3 / 5 // just before a renewal
+	const leastLease = scenario.FailoverAfter * 3 / 5 // just before a renewal
 	for name, row := range map[string]struct {
 		machines     []string // of the successors
 		stops, waits bool
 		setting      time.Duration // their cluster.failover_after
 	}{
-		"failover":              {[]string{"other"}, false, true, failoverAfter},
-		"failover, and restart": {[]string{"other", "other"}, false, true, failoverAfter},
+		"failover":              {[]string{"other"}, false, true, scenario.FailoverAfter},
+		"failover, and restart": {[]string{"other", "other"}, false, true, scenario.FailoverAfter},
 		"shorter setting":       {[]string{"other"}, false, true, time.Second},
-		"restart":               {[]string{""}, false, false, failoverAfter},
-		"handover":              {[]string{"other"}, true, false, failoverAfter},
+		"restart":               {[]string{""}, false, false, scenario.FailoverAfter},
+		"handover":              {[]string{"other"}, true, false, scenario.FailoverAfter},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				setting := failoverAfter
-				x := replicated(t, 3, clustertest.Options{Replicas: func(_ string, c *cluster.Replication) { c.FailoverAfter = setting }})
-				c, _ := x.Node(1).Connect(durable("c"))
+				setting := scenario.FailoverAfter
+				x := scenario.StartReplicated(t, 3, clustertest.Options{Replicas: func(_ string, c *cluster.Replication) { c.FailoverAfter = setting }})
+				c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 				n, began := x.Node(3), time.Now()
 				if setting = row.setting; row.stops {
 					n.Shutdown()
@@ -360,7 +349,7 @@ func TestLease_EarlyFailover(t *testing.T) {
 					n.Start()
 					x.Together()
 				}
-				subscribeWithin(t, c, "a", failoverAfter)
+				subscribeWithin(t, c, "a", scenario.FailoverAfter)
 				if took := time.Since(began); took >= leastLease != row.waits {
 					t.Errorf("SUBACK after %v", took)
 				}
@@ -373,16 +362,16 @@ func TestLease_EarlyFailover(t *testing.T) {
 // TestLease_SubscribeDuringRound: a SUBSCRIBE does not wait for an earlier one to time out.
 func TestLease_SubscribeDuringRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := replicated(t, 3, clustertest.Options{})
-		first, _ := x.Node(1).Connect(durable("first"))
-		c, _ := x.Node(1).Connect(durable("c"))
+		x := scenario.StartReplicated(t, 3, clustertest.Options{})
+		first, _ := x.Node(1).Connect(scenario.Persistent("first"))
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		silence(x, 3, 1)
 		p := &packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "a", QoS: mqtt.AtLeastOnce}}}
 		first.Send(p)
-		pass(100 * time.Millisecond)
+		scenario.Sleep(100 * time.Millisecond)
 		began := time.Now()
 		c.Send(p)
-		if brokertest.Await[*packet.Disconnect](c); time.Since(began) > failoverAfter+10*time.Millisecond {
+		if brokertest.Await[*packet.Disconnect](c); time.Since(began) > scenario.FailoverAfter+10*time.Millisecond {
 			t.Errorf("closed after %v", time.Since(began))
 		}
 	})

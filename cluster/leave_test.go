@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -19,6 +18,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // retain has a client of a node retain messages, "" deletes.
@@ -30,20 +30,6 @@ func retain(n *clustertest.Node, messages ...[2]string) {
 	c.Close()
 }
 
-// retained returns what is retained at each of some nodes.
-func retained(nodes ...*clustertest.Node) (all []string) {
-	for _, n := range nodes {
-		var list []string
-		n.Router.Retained().Each(func(m *mqtt.Message) bool {
-			list = append(list, m.Topic+"="+string(m.Payload))
-			return true
-		})
-		slices.Sort(list)
-		all = append(all, strings.Join(list, " "))
-	}
-	return all
-}
-
 // TestLeave_Retained: what was retained at a node stays when it leaves, or is taken out when it
 // has died. When it comes back with its old disk, the others know better.
 func TestLeave_Retained(t *testing.T) {
@@ -51,7 +37,7 @@ func TestLeave_Retained(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Start(t, 3)
 			retain(x.Node(3), [2]string{"stays", "1"}, [2]string{"changes", "1"}, [2]string{"ends", "1"}, [2]string{"over", "1"}, [2]string{"over", ""})
-			converge(x)
+			scenario.Converge(x)
 			if dead {
 				x.Node(3).Kill()
 				if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
@@ -60,15 +46,15 @@ func TestLeave_Retained(t *testing.T) {
 			} else if err := x.Node(3).Leave(); err != nil {
 				t.Fatal(err)
 			}
-			converge(x)
-			if got := retained(x.Node(1), x.Node(2)); got[0] != "changes=1 ends=1 stays=1" || got[1] != got[0] {
+			scenario.Converge(x)
+			if got := scenario.Retained(x.Node(1), x.Node(2)); got[0] != "changes=1 ends=1 stays=1" || got[1] != got[0] {
 				t.Errorf("dead %v: the others have %q", dead, got)
 			}
 			retain(x.Node(1), [2]string{"changes", "2"}, [2]string{"ends", ""}, [2]string{"new", "2"})
-			converge(x)
+			scenario.Converge(x)
 			x.Node(3).Start()
-			converge(x)
-			if got := retained(x.Node(1), x.Node(2), x.Node(3)); got[0] != "changes=2 new=2 stays=1" || got[1] != got[0] || got[2] != got[0] {
+			scenario.Converge(x)
+			if got := scenario.Retained(x.Node(1), x.Node(2), x.Node(3)); got[0] != "changes=2 new=2 stays=1" || got[1] != got[0] || got[2] != got[0] {
 				t.Errorf("dead %v: when it is back: %q", dead, got)
 			}
 		})
@@ -82,9 +68,9 @@ func TestLeave_Back(t *testing.T) {
 		x := clustertest.Start(t, 2)
 		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 		for range 2 {
-			sub, _ := x.Node(2).Connect(durable("sub"))
+			sub, _ := x.Node(2).Connect(scenario.Persistent("sub"))
 			sub.Subscribe(mqtt.ExactlyOnce, "a")
-			converge(x)
+			scenario.Converge(x)
 			for i := range 20 {
 				pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: []byte{byte(i)}})
 			}
@@ -93,12 +79,12 @@ func TestLeave_Back(t *testing.T) {
 					t.Fatalf("got %d, want %d", m.Payload[0], i)
 				}
 			}
-			converge(x) // they are acknowledged
+			scenario.Converge(x) // they are acknowledged
 			if err := x.Node(2).Leave(); err != nil {
 				t.Fatal(err)
 			}
 			x.Node(2).Start()
-			converge(x)
+			scenario.Converge(x)
 		}
 	})
 }
@@ -108,16 +94,16 @@ func TestLeave_Back(t *testing.T) {
 func TestLeave_BackWithHandoffQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 3)
-		_, pub := couple(x, 1, 3)
-		isolate(x, 3)
-		publishEach(t, pub, "x")
+		_, pub := scenario.ConnectPair(x, 1, 3)
+		scenario.Isolate(x, 3)
+		scenario.PublishEach(t, pub, "x")
 		x.Node(3).Kill()
 		x.Heal()
 		if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
 			t.Fatal(err)
 		}
 		x.Node(3).Start()
-		atRest(t, x, 3)
+		scenario.ExpectAtRest(t, x, 3)
 	})
 }
 
@@ -126,9 +112,9 @@ func TestLeave_BackWithHandoffQueue(t *testing.T) {
 func TestLeave_Waits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 3)
-		sub, _ := x.Node(2).Connect(durable("sub"))
+		sub, _ := x.Node(2).Connect(scenario.Persistent("sub"))
 		sub.Subscribe(mqtt.AtLeastOnce, "a")
-		converge(x)
+		scenario.Converge(x)
 		x.Node(2).Kill()
 		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 		pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: []byte("1")})
@@ -139,11 +125,11 @@ func TestLeave_Waits(t *testing.T) {
 			t.Errorf("a client is answered %v", ack.Code)
 		}
 		x.Node(2).Start()
-		converge(x)
+		scenario.Converge(x)
 		if err := x.Node(1).Leave(); err != nil {
 			t.Fatal(err)
 		}
-		sub, _ = x.Node(3).Connect(durable("sub"))
+		sub, _ = x.Node(3).Connect(scenario.Persistent("sub"))
 		if m := sub.Take(); string(m.Payload) != "1" {
 			t.Errorf("got %q", m.Payload)
 		}
@@ -171,9 +157,9 @@ func TestLeave_Progress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
-		_, pub := couple(x, 2, 1)
+		_, pub := scenario.ConnectPair(x, 2, 1)
 		x.Node(2).Kill()
-		publish(t, pub, mqtt.AtLeastOnce)
+		scenario.Publish(t, pub, mqtt.AtLeastOnce)
 		lines, err := leave(t.Context(), x.Node(1), "--timeout=10", "--summary-interval=4")
 		if err == nil {
 			t.Fatal("it leaves with a message for a node that is away")
@@ -200,21 +186,21 @@ func TestLeave_BrokenOff(t *testing.T) {
 	for _, again := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Start(t, 3)
-			_, pub := couple(x, 2, 1)
+			_, pub := scenario.ConnectPair(x, 2, 1)
 			x.Node(2).Kill()
-			publish(t, pub, mqtt.AtLeastOnce)
+			scenario.Publish(t, pub, mqtt.AtLeastOnce)
 			ctx, cancel := context.WithCancel(t.Context())
 			var first, second error
 			var calls sync.WaitGroup
 			calls.Go(func() { _, first = leave(ctx, x.Node(1)) })
-			pass(3 * time.Second)
+			scenario.Sleep(3 * time.Second)
 			if again {
 				calls.Go(func() { _, second = leave(t.Context(), x.Node(1)) })
 				synctest.Wait()
 			}
 			cancel()
-			pass(time.Second)
-			c, ack := x.Node(1).TryConnect(durable("new"))
+			scenario.Sleep(time.Second)
+			c, ack := x.Node(1).TryConnect(scenario.Persistent("new"))
 			if accepted := ack != nil; accepted == again {
 				t.Errorf("told again %v: a client is answered %+v", again, ack)
 			}
@@ -237,10 +223,10 @@ func TestLeave_Together(t *testing.T) {
 		x := clustertest.Start(t, 3)
 		const clients = 20
 		for i := range clients {
-			c, _ := x.Node(2 + i%2).Connect(durable(fmt.Sprint("c", i)))
+			c, _ := x.Node(2 + i%2).Connect(scenario.Persistent(fmt.Sprint("c", i)))
 			c.Subscribe(mqtt.AtLeastOnce, "a")
 		}
-		converge(x)
+		scenario.Converge(x)
 		var calls sync.WaitGroup
 		for _, n := range []int{2, 3} {
 			calls.Go(func() {
@@ -263,22 +249,22 @@ func TestLeave_Together(t *testing.T) {
 func TestLeave_BothSides(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 3)
-		isolate(x, 2)
-		created(t, x.Node(1), "a").Close()
-		quiesce()
-		forked(t, x, 2, "a")
+		scenario.Isolate(x, 2)
+		scenario.ExpectNewSession(t, x.Node(1), "a").Close()
+		scenario.Quiesce()
+		scenario.Fork(t, x, 2, "a")
 		for range 2 { // so this record has the greater epoch
-			found(t, x.Node(2)).Close()
+			scenario.ExpectResumed(t, x.Node(2)).Close()
 		}
-		pass(time.Second)
-		found(t, x.Node(1)).Close()
+		scenario.Sleep(time.Second)
+		scenario.ExpectResumed(t, x.Node(1)).Close()
 		x.Heal()
-		converge(x)
+		scenario.Converge(x)
 		if err := x.Node(2).Leave(); err != nil {
 			t.Fatal(err)
 		}
 		for _, present := range []bool{false, true} {
-			c, ack := x.Node(3).Connect(durable("c"))
+			c, ack := x.Node(3).Connect(scenario.Persistent("c"))
 			if ack.SessionPresent != present {
 				t.Errorf("the session is present: %v, want %v", ack.SessionPresent, present)
 			}
@@ -298,8 +284,8 @@ func TestLeave_Silent(t *testing.T) {
 			}
 		}
 		check("is running: run cluster leave on that node")
-		part(x, 1, 2)
-		quiesce()
+		scenario.CutLink(x, 1, 2)
+		scenario.Quiesce()
 		check("if it is down, try again in half a minute")
 		_ = x.Node(1).Cluster.Parts().Directory.Close() // it does not answer any longer
 		check("start its other members")
@@ -310,15 +296,15 @@ func TestLeave_Silent(t *testing.T) {
 // meanwhile. The session keeps the message that was in flight there.
 func TestLeave_Coordinator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var at trap
-		x := clustertest.Open(t, 4, clustertest.Options{Disk: at.disk})
-		id := homed(x.Node(4))
-		client := durable(id)
+		var at scenario.Trap
+		x := clustertest.Open(t, 4, clustertest.Options{Disk: at.Disk})
+		id := scenario.CoordinatedBy(x.Node(4))
+		client := scenario.Persistent(id)
 		c, _ := x.Node(2).Connect(client)
 		c.Subscribe(mqtt.ExactlyOnce, "a")
-		converge(x)
+		scenario.Converge(x)
 		c.Close()
-		at.onPrepare(id, func() {
+		at.OnPrepare(id, func() {
 			x.Node(4).Kill()
 			if err := x.Node(1).TakeOut(x.Node(4)); err != nil {
 				t.Error(err)
@@ -331,15 +317,15 @@ func TestLeave_Coordinator(t *testing.T) {
 			brokertest.Next[*packet.Publish](c)
 			c.Close()
 		})
-		begin(t, x.Node(3), client)
-		converge(x)
-		pass(3 * time.Second)
+		scenario.SendConnect(t, x.Node(3), client)
+		scenario.Converge(x)
+		scenario.Sleep(3 * time.Second)
 		c, ack := x.Node(3).Connect(client)
 		if !ack.SessionPresent {
 			t.Error("the session was not found")
 		}
-		expect(t, c, "x")
-		atRest(t, x, 4)
+		scenario.Expect(t, c, "x")
+		scenario.ExpectAtRest(t, x, 4)
 	})
 }
 
@@ -348,15 +334,15 @@ func TestLeave_Coordinator(t *testing.T) {
 func TestLeave_MemberDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 4)
-		c, pub := couple(x, 3, 1)
+		c, pub := scenario.ConnectPair(x, 3, 1)
 		c.Close()
-		part(x, 1, 3)
-		quiesce()
-		publish(t, pub, mqtt.AtLeastOnce)
-		publish(t, pub, mqtt.ExactlyOnce)
+		scenario.CutLink(x, 1, 3)
+		scenario.Quiesce()
+		scenario.Publish(t, pub, mqtt.AtLeastOnce)
+		scenario.Publish(t, pub, mqtt.ExactlyOnce)
 		x.Node(1).Kill()
 		x.Heal()
-		converge(x)
+		scenario.Converge(x)
 		if err := x.Node(3).Leave(); err == nil || !strings.Contains(err.Error(), "may be queued on node1@127.0.0.1") {
 			t.Fatalf("got %v, want an error that names node 1", err)
 		}
@@ -364,8 +350,8 @@ func TestLeave_MemberDown(t *testing.T) {
 		if err := x.Node(3).Leave(); err != nil {
 			t.Fatal(err)
 		}
-		converge(x)
-		c = found(t, x.Node(2))
+		scenario.Converge(x)
+		c = scenario.ExpectResumed(t, x.Node(2))
 		for range 2 {
 			brokertest.Next[*packet.Publish](c)
 		}
@@ -380,7 +366,7 @@ func TestLeave_Routes(t *testing.T) {
 		c, _ := x.Node(3).Connect(packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 30})
 		pub, _ := x.Node(1).Connect(packet.Connect{Version: mqtt.V5, ClientID: "other", CleanStart: true})
 		c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
-		converge(x)
+		scenario.Converge(x)
 		x.Node(3).Kill()
 		if code := pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce}); code != mqtt.Success {
 			t.Errorf("while it may come back: %v", code)
@@ -388,8 +374,8 @@ func TestLeave_Routes(t *testing.T) {
 		if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
 			t.Fatal(err)
 		}
-		converge(x)
-		pass(70 * time.Second) // its session has ended
+		scenario.Converge(x)
+		scenario.Sleep(70 * time.Second) // its session has ended
 		if code := pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce}); code != mqtt.NoMatchingSubscribers {
 			t.Errorf("afterwards: %v", code)
 		}
@@ -401,16 +387,16 @@ func TestLeave_Routes(t *testing.T) {
 func TestLeave_Shared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 3)
-		gone, _ := x.Node(3).Connect(durable("gone"))
+		gone, _ := x.Node(3).Connect(scenario.Persistent("gone"))
 		gone.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		converge(x)
+		scenario.Converge(x)
 		x.Node(3).Kill()
 		synctest.Wait()
-		publish(t, pub, mqtt.AtLeastOnce)
-		member, _ := x.Node(2).Connect(durable("member"))
+		scenario.Publish(t, pub, mqtt.AtLeastOnce)
+		member, _ := x.Node(2).Connect(scenario.Persistent("member"))
 		member.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
-		converge(x)
+		scenario.Converge(x)
 		member.Quiet()
 		if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
 			t.Fatal(err)
@@ -427,16 +413,16 @@ func TestLeave_Sought(t *testing.T) {
 		last, _ := x.Node(2).Connect(packet.Connect{ClientID: "last", CleanStart: true})
 		last.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
 		pub, _ := x.Node(3).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		converge(x)
+		scenario.Converge(x)
 		x.Cut(2, 3) // which does not hear that
 		last.Close()
 		synctest.Wait()
-		publish(t, pub, mqtt.ExactlyOnce)
+		scenario.Publish(t, pub, mqtt.ExactlyOnce)
 		x.Heal()
 		synctest.Wait()
 		left := make(chan error, 1)
 		go func() { left <- x.Node(2).Leave() }()
-		pass(300 * time.Millisecond)
+		scenario.Sleep(300 * time.Millisecond)
 		if len(left) > 0 {
 			t.Error("the node has left with a message in its hands")
 		}
@@ -446,7 +432,7 @@ func TestLeave_Sought(t *testing.T) {
 		if err := <-left; err != nil {
 			t.Error(err)
 		}
-		pass(5 * time.Second)
+		scenario.Sleep(5 * time.Second)
 		next.Quiet()
 	})
 }
@@ -457,20 +443,20 @@ func TestLeave_Dead(t *testing.T) {
 	for _, wiped := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Start(t, 3)
-			watcher := mourner(x)
-			c, _ := x.Node(3).Connect(willed(60))
+			watcher := scenario.WillSubscriber(x)
+			c, _ := x.Node(3).Connect(scenario.WithWill(60))
 			c.Subscribe(mqtt.ExactlyOnce, "a")
 			short, _ := x.Node(3).Connect(packet.Connect{ClientID: "short", HasSessionExpiry: true, SessionExpiry: 30})
 			short.Subscribe(mqtt.ExactlyOnce, "a")
-			brief := willed(0)
+			brief := scenario.WithWill(0)
 			brief.ClientID, brief.HasSessionExpiry, brief.SessionExpiry = "brief", false, 0
 			x.Node(3).Connect(brief)
 			pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-			converge(x)
+			scenario.Converge(x)
 			id, _ := x.Node(3).Cluster.Parts().Directory.Self()
 			x.Node(3).Kill()
 			synctest.Wait()
-			publish(t, pub, mqtt.AtLeastOnce)
+			scenario.Publish(t, pub, mqtt.AtLeastOnce)
 			var err error
 			if wiped {
 				err = x.Node(1).Cluster.Parts().Directory.Leave(t.Context(), id) // as the new one does
@@ -480,10 +466,10 @@ func TestLeave_Dead(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			pass(time.Minute)
+			scenario.Sleep(time.Minute)
 			watcher.Quiet()
-			expect(t, created(t, x.Node(2)))
-			converge(x)
+			scenario.Expect(t, scenario.ExpectNewSession(t, x.Node(2)))
+			scenario.Converge(x)
 			if n := x.Node(1).Metrics.Dropped(int(mqtt.DropLinkDown)).Count(); n != 0 {
 				t.Errorf("wiped %v: %d messages count as dropped for a link", wiped, n)
 			}
@@ -499,13 +485,13 @@ func TestLeave_Log(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		x := clustertest.Open(t, 2, clustertest.Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
-		converge(x)
+		scenario.Converge(x)
 		if err := x.Node(2).Leave(); err != nil {
 			t.Fatal(err)
 		}
-		pass(time.Second)
+		scenario.Sleep(time.Second)
 		x.Node(2).Start()
-		converge(x)
+		scenario.Converge(x)
 		text := regexp.MustCompile(` self=\S+`).ReplaceAllString(log.String(), "")
 		for _, want := range []string{`node left or was removed" node=node2@127.0.0.1 members=1`, `node joined" node=node2@127.0.0.1 members=2`} {
 			if !strings.Contains(text, want) {
@@ -539,32 +525,32 @@ func TestShow_Outside(t *testing.T) {
 func TestLeave_Accepted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 3)
-		c, _ := x.Node(1).Connect(durable("c"))
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		send := func(dup bool, id uint16, text string) {
 			c.Send(&packet.Publish{Topic: "a", Dup: dup, QoS: mqtt.ExactlyOnce, PacketID: id, Payload: []byte(text)})
 			brokertest.Next[*packet.Pubrec](c)
 		}
 		send(false, 6, "1")
 		c.Close()
-		sub, _ := x.Node(3).Connect(durable("sub"))
+		sub, _ := x.Node(3).Connect(scenario.Persistent("sub"))
 		sub.Subscribe(mqtt.ExactlyOnce, "a")
-		converge(x)
-		part(x, 1, 2)
-		part(x, 3, 2)
+		scenario.Converge(x)
+		scenario.CutLink(x, 1, 2)
+		scenario.CutLink(x, 3, 2)
 		synctest.Wait()
-		clean := durable("c")
+		clean := scenario.Persistent("c")
 		clean.CleanStart = true
-		asSurvivor(x, 2, func() { c, _ = x.Node(2).Connect(clean) })
+		scenario.AsSurvivor(x, 2, func() { c, _ = x.Node(2).Connect(clean) })
 		send(false, 7, "2")
 		left := make(chan error)
 		go func() { left <- x.Node(1).Leave() }()
-		pass(time.Second)
+		scenario.Sleep(time.Second)
 		x.Heal()
 		if err := <-left; err != nil {
 			t.Fatal(err)
 		}
-		converge(x)
-		c = found(t, x.Node(2))
+		scenario.Converge(x)
+		c = scenario.ExpectResumed(t, x.Node(2))
 		send(true, 7, "2")
 		send(false, 6, "3")
 		for _, want := range []string{"2", "3"} {
@@ -586,7 +572,7 @@ func TestLeave_Needed(t *testing.T) {
 			}
 			return "start lunemq@c"
 		}
-		c, _ := x.Node(1).Connect(durable("c"))
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		if err := x.Node(1).Leave(); err == nil || err.Error() != "start lunemq@c. Use --yes to leave anyway" {
 			t.Errorf("got %v", err)
 		}
@@ -605,7 +591,7 @@ func TestLeave_Unanswered(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Open(t, 2, clustertest.Options{Machine: "lunemq@127.0.0.9"})
 			guest := x.Node(2).Cluster
-			converge(x)
+			scenario.Converge(x)
 			guest.Serve(func(context.Context, []string) (admin.Result, error) {
 				x.Sever(1, 2)
 				if leaves {
@@ -630,20 +616,20 @@ func TestLeave_KilledMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Failover: 15 * time.Second})
 		n := x.Node(1)
-		c, _ := n.Connect(durable("c"))
+		c, _ := n.Connect(scenario.Persistent("c"))
 		c.Subscribe(mqtt.AtLeastOnce, "a")
 		c.Close()
-		converge(x)
+		scenario.Converge(x)
 		x.Cut(2, 1) // its request arrives, but no node can ask for the session
 		x.Cut(3, 1)
 		go func() { _ = n.Admin("cluster", "leave", "node="+n.Name, "--timeout=1") }()
-		pass(1500 * time.Millisecond)
+		scenario.Sleep(1500 * time.Millisecond)
 		n.Kill()
 		x.Heal()
-		pass(5 * time.Second)
+		scenario.Sleep(5 * time.Second)
 		n.Start()
-		converge(x)
-		if _, ack := x.Node(2).Connect(durable("c")); !ack.SessionPresent {
+		scenario.Converge(x)
+		if _, ack := x.Node(2).Connect(scenario.Persistent("c")); !ack.SessionPresent {
 			t.Error("the session was replaced")
 		}
 	})

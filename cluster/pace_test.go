@@ -11,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // TestPace: three times as many messages as a client's queue holds have waited for its node, and come at once.
@@ -26,9 +27,9 @@ func TestPace(t *testing.T) {
 		c, stuck, pub := connect(2, "c"), connect(2, "stuck"), connect(1, "pub")
 		c.Subscribe(mqtt.AtLeastOnce, "a")
 		stuck.Subscribe(mqtt.AtLeastOnce, "a")
-		converge(x)
-		part(x, 1, 2)
-		pass(10 * time.Second)
+		scenario.Converge(x)
+		scenario.CutLink(x, 1, 2)
+		scenario.Sleep(10 * time.Second)
 		for i := range messages {
 			pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: fmt.Append(nil, i)})
 		}

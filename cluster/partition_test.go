@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 var partitions = flag.Int("partitions", longtest.Pick(3, 12), "partitions to simulate with cluster.partition = quorum, one in three of them without")
@@ -39,18 +40,18 @@ func testQuorum(t *testing.T, r *rand.Rand, quorum bool) {
 		return ack != nil
 	}
 	connect(few[0])
-	converge(x)
+	scenario.Converge(x)
 	for _, a := range few {
 		x.Node(a + 1).Blind(true)
 		for _, b := range many {
-			part(x, a+1, b+1)
+			scenario.CutLink(x, a+1, b+1)
 		}
 	}
-	pass(time.Duration(r.IntN(8000)) * time.Millisecond)
+	scenario.Sleep(time.Duration(r.IntN(8000)) * time.Millisecond)
 	if !connect(many[0]) {
 		t.Fatal("the majority refuses a client")
 	}
-	pass(11 * time.Second)
+	scenario.Sleep(11 * time.Second)
 	connected := func(want int) {
 		t.Helper()
 		n := 0
@@ -72,7 +73,7 @@ func testQuorum(t *testing.T, r *rand.Rand, quorum bool) {
 		}
 		connect(r.IntN(size))
 		connected(1)
-		pass(time.Duration(r.IntN(500)) * time.Millisecond)
+		scenario.Sleep(time.Duration(r.IntN(500)) * time.Millisecond)
 		connected(1)
 	}
 	if accepted := connect(few[0]); accepted == quorum {
@@ -82,7 +83,7 @@ func testQuorum(t *testing.T, r *rand.Rand, quorum bool) {
 	for _, a := range few {
 		x.Node(a + 1).Blind(false)
 	}
-	converge(x)
+	scenario.Converge(x)
 	connected(1)
 }
 
@@ -93,7 +94,7 @@ func TestPartition_Netsplit(t *testing.T) {
 	for i, off := range operations {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Start(t, 2, "allow_"+off+"_during_netsplit=off")
-			c, _ := x.Node(1).Connect(durable("c"))
+			c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 			c.Subscribe(mqtt.AtLeastOnce, "a")
 			check := func(when string, refused int) {
 				t.Helper()
@@ -112,11 +113,11 @@ func TestPartition_Netsplit(t *testing.T) {
 				}
 			}
 			check("all are there", -1)
-			part(x, 1, 2)
-			pass(time.Second)
+			scenario.CutLink(x, 1, 2)
+			scenario.Sleep(time.Second)
 			check("one is missing", i)
 			x.Heal()
-			converge(x)
+			scenario.Converge(x)
 			check("it is back", -1)
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // TestRefuse_AcrossNodes: a full queue takes the message that is on its way, and then other nodes refuse publishers until
@@ -18,26 +19,26 @@ func TestRefuse_AcrossNodes(t *testing.T) {
 	for _, filter := range []string{"a/#", "$share/g/a"} {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Start(t, 2, "queue_when_full=refuse", "max_offline_messages=3")
-			c, _ := x.Node(2).Connect(durable("c"))
+			c, _ := x.Node(2).Connect(scenario.Persistent("c"))
 			c.Subscribe(mqtt.AtLeastOnce, filter)
 			c.Close()
-			other, _ := x.Node(2).Connect(durable("other"))
+			other, _ := x.Node(2).Connect(scenario.Persistent("other"))
 			other.Subscribe(mqtt.AtLeastOnce, "b")
 			pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-			converge(x)
+			scenario.Converge(x)
 			for i := range 30 {
 				code := pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: fmt.Append(nil, i)})
-				if pass(time.Second); (code == mqtt.QuotaExceeded) != (i > 3) {
+				if scenario.Sleep(time.Second); (code == mqtt.QuotaExceeded) != (i > 3) {
 					t.Errorf("%s, message %d: %v", filter, i, code)
 				}
 			}
 			pub.Publish(packet.Publish{Topic: "b", QoS: mqtt.AtLeastOnce, Payload: []byte("b")})
-			expect(t, other, "b")
-			c = found(t, x.Node(2))
-			expect(t, c, numbers(4)...)
-			publish(t, pub, mqtt.AtLeastOnce)
-			expect(t, c, "x")
-			atRest(t, x, 2)
+			scenario.Expect(t, other, "b")
+			c = scenario.ExpectResumed(t, x.Node(2))
+			scenario.Expect(t, c, scenario.Numbers(4)...)
+			scenario.Publish(t, pub, mqtt.AtLeastOnce)
+			scenario.Expect(t, c, "x")
+			scenario.ExpectAtRest(t, x, 2)
 		})
 	}
 }
@@ -60,16 +61,16 @@ const quotaPayload = 200_000
 func TestRefuse_DuringPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := withTenant(t, 2, tenancy.Refuse)
-		c, pub := couple(x, 2, 1)
+		c, pub := scenario.ConnectPair(x, 2, 1)
 		c.Close()
-		part(x, 1, 2)
-		pass(10 * time.Second)
+		scenario.CutLink(x, 1, 2)
+		scenario.Sleep(10 * time.Second)
 		for range 35 {
-			publishEach(t, pub, string(make([]byte, quotaPayload)))
+			scenario.PublishEach(t, pub, string(make([]byte, quotaPayload)))
 		}
 		x.Heal()
-		converge(x)
-		got, dropped := len(receiveAll(t, found(t, x.Node(2)))), x.Node(2).Metrics.Dropped(int(mqtt.DropTenantFull)).Count()
+		scenario.Converge(x)
+		got, dropped := len(scenario.ReceiveAll(t, scenario.ExpectResumed(t, x.Node(2)))), x.Node(2).Metrics.Dropped(int(mqtt.DropTenantFull)).Count()
 		if got < 24 || dropped == 0 || got+int(dropped) != 35 {
 			t.Errorf("%d messages have arrived, and %d are dropped", got, dropped)
 		}
@@ -80,27 +81,27 @@ func TestRefuse_DuringPartition(t *testing.T) {
 func TestQuota_AbsentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := withTenant(t, 3, tenancy.DropNew)
-		c, pub := couple(x, 3, 2)
+		c, pub := scenario.ConnectPair(x, 3, 2)
 		c.Close()
-		other, _ := x.Node(1).Connect(durable("other"))
+		other, _ := x.Node(1).Connect(scenario.Persistent("other"))
 		other.Subscribe(mqtt.AtLeastOnce, "a")
-		converge(x)
+		scenario.Converge(x)
 		payload := string(make([]byte, quotaPayload))
-		publishEach(t, pub, payload, payload)
-		quiesce()
-		c = found(t, x.Node(1))
-		quiesce()
+		scenario.PublishEach(t, pub, payload, payload)
+		scenario.Quiesce()
+		c = scenario.ExpectResumed(t, x.Node(1))
+		scenario.Quiesce()
 		if n := x.Node(3).TenantUsage("acme"); n.QueuedBytes != 0 || n.Sessions != 0 {
 			t.Errorf("the former node is still charged: %+v", n)
 		}
 		x.Node(3).Kill()
-		pass(5 * time.Second)
-		publishEach(t, pub, payload)
+		scenario.Sleep(5 * time.Second)
+		scenario.PublishEach(t, pub, payload)
 		x.Node(3).Start()
-		converge(x)
-		publishEach(t, pub, payload)
-		quiesce()
-		if a, b := len(receiveAll(t, c)), len(receiveAll(t, other)); a != 4 || b != 4 {
+		scenario.Converge(x)
+		scenario.PublishEach(t, pub, payload)
+		scenario.Quiesce()
+		if a, b := len(scenario.ReceiveAll(t, c)), len(scenario.ReceiveAll(t, other)); a != 4 || b != 4 {
 			t.Errorf("the sessions got %d and %d of 4 messages", a, b)
 		}
 	})

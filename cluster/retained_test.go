@@ -16,6 +16,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // TestCluster_RetainedTraffic: a retained message crosses each link once as gossip, and once more if the other node
@@ -153,10 +154,10 @@ func TestCluster_RetainedMany(t *testing.T) {
 func TestCluster_RetainedLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // where the two do not dial each other at once, and begin twice
 		x := clustertest.Start(t, 2)
-		sub, _ := x.Node(2).Connect(durable("sub"))
+		sub, _ := x.Node(2).Connect(scenario.Persistent("sub"))
 		sub.Subscribe(mqtt.ExactlyOnce, "a/#")
 		x.Together()
-		part(x, 1, 2)
+		scenario.CutLink(x, 1, 2)
 		brokertest.Eventually(t, func() bool { return x.Node(1).Cluster.Links() == 0 })
 		before := x.Node(1).Cluster.Rows()[0].BytesSent
 		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
@@ -194,9 +195,9 @@ func TestCluster_RetainedMeanwhile(t *testing.T) {
 			x.Node(3).Stop()
 			retain(1+round%2, "a", round)
 			retain(2-round%2, "b", round)
-			converge(x)
+			scenario.Converge(x)
 			x.Node(3).Start()
-			converge(x)
+			scenario.Converge(x)
 			for n := 1; n <= 3; n++ {
 				for _, topic := range []string{"a", "b"} {
 					if m := x.Node(n).Router.Retained().Get("", topic); m == nil || string(m.Payload) != fmt.Sprint(round) {
@@ -218,7 +219,7 @@ func TestCluster_RetainedDeleted(t *testing.T) {
 			c, _ := x.Node(n).Connect(packet.Connect{ClientID: fmt.Sprint("pub", n), CleanStart: true})
 			c.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Retain: true, Payload: []byte(payload)})
 			c.Close()
-			pass(10 * time.Millisecond)
+			scenario.Sleep(10 * time.Millisecond)
 		}
 		retain(3, "first")
 		retain(3, "")
@@ -226,7 +227,7 @@ func TestCluster_RetainedDeleted(t *testing.T) {
 		x.Cut(2, 3)
 		retain(2, "")
 		x.Heal()
-		converge(x)
+		scenario.Converge(x)
 		for n := 1; n <= 3; n++ {
 			if m := x.Node(n).Router.Retained().Get("", "a"); m != nil {
 				t.Errorf("node %d still has %q", n, m.Payload)
@@ -251,27 +252,27 @@ func TestCluster_RetainedLost(t *testing.T) {
 		}
 		pub.Close()
 		for range 2 { // a session that has ended leaves its epoch
-			c, _ := x.Node(2).Connect(durable("pub"))
+			c, _ := x.Node(2).Connect(scenario.Persistent("pub"))
 			c.Close()
-			converge(x)
+			scenario.Converge(x)
 		}
 		pub, _ = x.Node(2).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		pass(5 * time.Second)
+		scenario.Sleep(5 * time.Second)
 		retain("a/changed", "old")
 		retain("a/deleted", "old")
 		retain("a/same", "old")
-		converge(x)
+		scenario.Converge(x)
 		lost.Store(true)
 		retain("a/changed", "new")
 		retain("a/deleted", "")
 		retain("a/new", "new")
-		converge(x)
+		scenario.Converge(x)
 		x.Node(2).Kill()
 		lost.Store(false)
 		x.Node(2).Refuse() // and it lacks no less when it is let in
 		x.Node(2).Start()
-		converge(x)
-		for i, got := range retained(x.Node(1), x.Node(2), x.Node(3)) {
+		scenario.Converge(x)
+		for i, got := range scenario.Retained(x.Node(1), x.Node(2), x.Node(3)) {
 			if want := "a/changed=new a/new=new a/same=old"; got != want {
 				t.Errorf("node %d has %s, want %s", i+1, got, want)
 			}
@@ -296,8 +297,8 @@ func TestCluster_RetainedCrash(t *testing.T) {
 		retain("deleted", "old")
 		retain("replaced", "old")
 		retain("kept", "old")
-		converge(x)
-		part(x, 1, 2)
+		scenario.Converge(x)
+		scenario.CutLink(x, 1, 2)
 		crashes.Store(true)
 		retain("deleted", "")
 		retain("replaced", "new")
@@ -305,8 +306,8 @@ func TestCluster_RetainedCrash(t *testing.T) {
 		crashes.Store(false)
 		x.Heal()
 		x.Node(1).Start()
-		converge(x)
-		for i, got := range retained(x.Node(1), x.Node(2)) {
+		scenario.Converge(x)
+		for i, got := range scenario.Retained(x.Node(1), x.Node(2)) {
 			if want := "kept=old replaced=new"; got != want {
 				t.Errorf("node %d has %s, want %s", i+1, got, want)
 			}
@@ -331,18 +332,18 @@ func TestCluster_RetainedSince(t *testing.T) {
 			pub.Close()
 		}
 		retain(1, "old", "old")
-		converge(x)
-		part(x, 1, 2)
+		scenario.Converge(x)
+		scenario.CutLink(x, 1, 2)
 		crashes.Store(true)
 		retain(1, "", "new")
 		x.Node(1).Kill()
 		crashes.Store(false)
 		x.Heal()
-		pass(time.Second)
+		scenario.Sleep(time.Second)
 		retain(2, "newest", "newest")
 		x.Node(1).Start()
-		converge(x)
-		for i, got := range retained(x.Node(1), x.Node(2)) {
+		scenario.Converge(x)
+		for i, got := range scenario.Retained(x.Node(1), x.Node(2)) {
 			if want := "deleted=newest replaced=newest"; got != want {
 				t.Errorf("node %d has %s, want %s", i+1, got, want)
 			}

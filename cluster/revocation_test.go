@@ -28,6 +28,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/users"
 	"github.com/lunemq/lunemq/broker/plugins/workqueue"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // deliveryPath is a way by which messages on secret/NAME reach a client of the user kim.
@@ -161,7 +162,7 @@ type revocationRig struct {
 }
 
 func loginAs(id, username, password string) packet.Connect {
-	p := durable(id)
+	p := scenario.Persistent(id)
 	p.Username, p.HasUsername, p.Password, p.HasPassword = username, true, []byte(password), true
 	return p
 }
@@ -228,7 +229,7 @@ func newRevocationRig(t *testing.T, kind revocationKind, size int) *revocationRi
 				brokertest.Hooks("granter", &r.hook)}
 		}})
 	r.first, r.last = r.nodes.Node(1), r.nodes.Node(size)
-	converge(r.nodes)
+	scenario.Converge(r.nodes)
 	byFile("")(r)
 	commands("role add role=all", "role allow role=all topic=#", "role allow role=all topic=$queue/q", "user add username=staff password=pw roles=all",
 		"role add role=r", "user add username=kim password=pw roles=r")(r)
@@ -261,7 +262,7 @@ func (r *revocationRig) prepare(writer *brokertest.Client, p deliveryPath) *inbo
 	c, _ := r.first.Connect(login)
 	if p.retain {
 		r.publish(writer, p, 0, p.before)
-		quiesce()
+		scenario.Quiesce()
 	}
 	if p.filter == "" {
 		p.filter = "secret/" + p.name + "/#"
@@ -273,7 +274,7 @@ func (r *revocationRig) prepare(writer *brokertest.Client, p deliveryPath) *inbo
 		r.publish(writer, p, 0, p.before)
 	}
 	if p.unsubscribe {
-		quiesce()
+		scenario.Quiesce()
 		c.Send(&packet.Unsubscribe{PacketID: 9, Filters: []string{p.filter}})
 	}
 	return &inbox{c: c, topics: map[string]bool{}}
@@ -310,7 +311,7 @@ func (r *revocationRig) run(kind revocationKind, connected bool) {
 		}
 	}
 	member := r.staff("member", "$share/g/secret/share/#", "$queue/q")
-	quiesce()
+	scenario.Quiesce()
 
 	kind.revoke(r)
 	for i, p := range deliveryPaths {
@@ -326,7 +327,7 @@ func (r *revocationRig) run(kind revocationKind, connected bool) {
 			t.Errorf("%s: kim got %d messages after the revocation", p.name, len(kim[i].topics))
 		}
 	}
-	pass(time.Until(due))
+	scenario.Sleep(time.Until(due))
 	readAll([]*inbox{watcher}, true)
 	if want := map[bool]int{true: 2}[kind.stands || kind.keepsDeferred]; len(watcher.topics) != want {
 		t.Errorf("of the will and the delayed message, %v were published; want %d", watcher.topics, want)

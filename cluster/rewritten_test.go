@@ -11,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // TestMigration_RewrittenSubscription: the new node re-authorizes the filter that the client has sent.
@@ -26,19 +27,19 @@ func TestMigration_RewrittenSubscription(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Set: []string{before, "plugins.prefix=on", "plugins.prefix.priority=1"},
 			Plugins: func() []broker.Plugin { return []broker.Plugin{brokertest.Hooks("prefix", brokertest.Prefix{})} }})
-		converge(x)
-		c, _ := x.Node(1).Connect(durable("c"))
+		scenario.Converge(x)
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		c.Subscribe(mqtt.AtLeastOnce, "sensors/#")
 		n := x.Node(2)
-		c = found(t, n)
+		c = scenario.ExpectResumed(t, n)
 		if got := n.Broker.Admin("session reauthorize username= client-id=c"); !strings.Contains(got, "Unchanged") {
 			t.Errorf("session reauthorize: %s", got)
 		}
 		n.Inject(&mqtt.Message{Topic: "/sensors/1", QoS: 1, Payload: []byte("permitted")})
-		expect(t, c, "permitted")
+		scenario.Expect(t, c, "permitted")
 		n.Set(after)
-		quiesce()
+		scenario.Quiesce()
 		n.Inject(&mqtt.Message{Topic: "/sensors/1", QoS: 1, Payload: []byte("revoked")})
-		expect(t, c)
+		scenario.Expect(t, c)
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // TestCluster_SharedTakeover: what is published to a share group while its only member
@@ -31,9 +32,9 @@ var moves = flag.Int("moves", 1, "runs of TestCluster_SharedTakeover")
 func sharedTakeover(t *testing.T) {
 	x := clustertest.Start(t, 3)
 	const messages = 600
-	first, _ := x.Node(1).Connect(durable("member"))
+	first, _ := x.Node(1).Connect(scenario.Persistent("member"))
 	first.Subscribe(1, "$share/g/a")
-	c := &receiver{first, map[uint16]bool{}}
+	c := &scenario.Receiver{first, map[uint16]bool{}}
 	x.Together()
 	pub, _ := x.Node(2).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 	done := make(chan struct{})
@@ -46,10 +47,10 @@ func sharedTakeover(t *testing.T) {
 	got := map[string]bool{}
 	for node := 2; len(got) < messages; node++ {
 		for range min(20, messages-len(got)) {
-			got[string(c.take(t).Payload)] = true
+			got[string(c.Take(t).Payload)] = true
 		}
 		if len(got) < messages {
-			c.Client, _ = x.Node(1 + node%3).Connect(durable("member"))
+			c.Client, _ = x.Node(1 + node%3).Connect(scenario.Persistent("member"))
 		}
 	}
 	<-done
@@ -73,7 +74,7 @@ func TestShare_Policies(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Start(t, 3, "shared_subscription_policy="+o.policy)
 			for i, n := range []int{1, 2, 3, 3, 3, 3} {
-				c, _ := x.Node(n).Connect(durable(fmt.Sprint("member", i)))
+				c, _ := x.Node(n).Connect(scenario.Persistent(fmt.Sprint("member", i)))
 				c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 				if n == 1 && !o.here || n > 1 && !o.there {
 					c.Close()
@@ -85,10 +86,10 @@ func TestShare_Policies(t *testing.T) {
 					}
 				}()
 			}
-			converge(x)
+			scenario.Converge(x)
 			pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 			for range messages {
-				publish(t, pub, mqtt.AtLeastOnce)
+				scenario.Publish(t, pub, mqtt.AtLeastOnce)
 			}
 			synctest.Wait()
 			second, third := x.Node(2).Metrics.DeliveriesMade.Count(), x.Node(3).Metrics.DeliveriesMade.Count()
@@ -114,18 +115,18 @@ func TestShare_KilledWhileHolding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 20
 		x := clustertest.Start(t, 3)
-		member, _ := x.Node(2).Connect(durable("member2"))
+		member, _ := x.Node(2).Connect(scenario.Persistent("member2"))
 		member.Subscribe(mqtt.AtLeastOnce, "$share/g/s")
-		stored, _ := x.Node(2).Connect(durable("stored"))
+		stored, _ := x.Node(2).Connect(scenario.Persistent("stored"))
 		stored.Subscribe(mqtt.AtLeastOnce, "d")
-		other, _ := x.Node(3).Connect(durable("member3"))
+		other, _ := x.Node(3).Connect(scenario.Persistent("member3"))
 		other.Subscribe(mqtt.AtLeastOnce, "$share/g/s")
 		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		converge(x)
+		scenario.Converge(x)
 		x.Cut(2, 3)
 		member.Close()
 		synctest.Wait()
-		for i, p := range numbers(n) { // half of them go to node 2, which has no member online
+		for i, p := range scenario.Numbers(n) { // half of them go to node 2, which has no member online
 			pub.Send(&packet.Publish{Topic: "s", QoS: mqtt.AtLeastOnce, PacketID: uint16(1 + i), Payload: []byte(p)})
 		}
 		pub.Send(&packet.Publish{Topic: "d", QoS: mqtt.AtLeastOnce, PacketID: n + 1})
@@ -134,9 +135,9 @@ func TestShare_KilledWhileHolding(t *testing.T) {
 		x.Heal()
 		x.Node(2).Start()
 		x.Together()
-		member, _ = x.Node(2).Connect(durable("member2"))
-		got := append(receiveAll(t, member), receiveAll(t, other)...)
-		if len(distinct(got)) != n {
+		member, _ = x.Node(2).Connect(scenario.Persistent("member2"))
+		got := append(scenario.ReceiveAll(t, member), scenario.ReceiveAll(t, other)...)
+		if len(scenario.Distinct(got)) != n {
 			t.Errorf("got %v", got)
 		}
 	})
@@ -147,19 +148,19 @@ func TestShare_KilledWhileHolding(t *testing.T) {
 func TestShare_NextMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 2)
-		c, _ := x.Node(1).Connect(durable("c"))
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 		pub, _ := x.Node(2).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		converge(x)
+		scenario.Converge(x)
 		x.Cut(1, 2) // node 2 does not learn of the UNSUBSCRIBE
 		c.Send(&packet.Unsubscribe{PacketID: 9, Filters: []string{"$share/g/a"}})
 		brokertest.Next[*packet.Unsuback](c)
-		publish(t, pub, mqtt.AtLeastOnce)
+		scenario.Publish(t, pub, mqtt.AtLeastOnce)
 		synctest.Wait()
 		c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 		c.Take()
 		x.Heal()
-		converge(x)
+		scenario.Converge(x)
 		c.Quiet()
 	})
 }
@@ -173,22 +174,22 @@ func TestShare_StalledMember(t *testing.T) {
 		stalled.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 		near, _ := x.Node(1).Connect(packet.Connect{ClientID: "near", CleanStart: true})
 		far, _ := x.Node(3).Connect(packet.Connect{ClientID: "far", CleanStart: true})
-		publish(t, near, mqtt.AtLeastOnce)
+		scenario.Publish(t, near, mqtt.AtLeastOnce)
 		brokertest.Next[*packet.Publish](stalled)
-		worker, _ := x.Node(2).Connect(durable("worker"))
+		worker, _ := x.Node(2).Connect(scenario.Persistent("worker"))
 		worker.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
-		pass(5 * time.Second)
+		scenario.Sleep(5 * time.Second)
 		for range 10 {
 			for _, pub := range []*brokertest.Client{near, far} {
-				publish(t, pub, mqtt.AtLeastOnce)
+				scenario.Publish(t, pub, mqtt.AtLeastOnce)
 				worker.Take()
 			}
 		}
 		synctest.Wait()
 		worker.Close()
-		pass(5 * time.Second)
+		scenario.Sleep(5 * time.Second)
 		for _, pub := range []*brokertest.Client{near, far} {
-			publish(t, pub, mqtt.AtLeastOnce)
+			scenario.Publish(t, pub, mqtt.AtLeastOnce)
 			brokertest.Next[*packet.Publish](stalled)
 		}
 	})
@@ -196,10 +197,10 @@ func TestShare_StalledMember(t *testing.T) {
 
 // offlineMember leaves a persistent member of the share group g on a node.
 func offlineMember(x *clustertest.Nodes, node int, id string) {
-	c, _ := x.Node(node).Connect(durable(id))
+	c, _ := x.Node(node).Connect(scenario.Persistent(id))
 	c.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
 	c.Close()
-	converge(x)
+	scenario.Converge(x)
 }
 
 // TestShare_MemberEnds: the messages of a member whose session ends go to another member, also if its node crashes.
@@ -207,7 +208,7 @@ func TestShare_MemberEnds(t *testing.T) {
 	for name, end := range map[string]func(x *clustertest.Nodes){
 		"clean start while its node is down": func(x *clustertest.Nodes) {
 			x.Node(3).Kill()
-			x.Node(2).Connect(cleanStart)
+			x.Node(2).Connect(scenario.CleanStart)
 		},
 		"crash before the other node has them": func(x *clustertest.Nodes) {
 			x.Cut(3, 1)
@@ -217,17 +218,17 @@ func TestShare_MemberEnds(t *testing.T) {
 			x.Heal()
 		},
 	} {
-		threeNodes(t, name, clustertest.Options{Set: []string{"shared_subscription_policy=local_only"}}, func(t *testing.T, x *clustertest.Nodes) {
+		scenario.ThreeNodes(t, name, clustertest.Options{Set: []string{"shared_subscription_policy=local_only"}}, func(t *testing.T, x *clustertest.Nodes) {
 			offlineMember(x, 3, "c")
 			offlineMember(x, 1, "other")
-			pub := writer(x, 3)
-			for _, p := range numbers(30) {
+			pub := scenario.Publisher(x, 3)
+			for _, p := range scenario.Numbers(30) {
 				pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: []byte(p)})
 			}
 			end(x)
 			x.Node(3).Start()
-			atRest(t, x, 3)
-			expect(t, reconnect(t, x.Node(1), durable("other")), numbers(30)...)
+			scenario.ExpectAtRest(t, x, 3)
+			scenario.Expect(t, scenario.Reconnect(t, x.Node(1), scenario.Persistent("other")), scenario.Numbers(30)...)
 		})
 	}
 }
@@ -243,51 +244,51 @@ func TestShare_CrashBetweenPages(t *testing.T) {
 				node.Stall()
 			}
 		}}
-		threeNodes(t, name, o, func(t *testing.T, x *clustertest.Nodes) {
+		scenario.ThreeNodes(t, name, o, func(t *testing.T, x *clustertest.Nodes) {
 			node = x.Node(1)
 			offlineMember(x, owner, "c")
 			x.Node(3).Kill()
-			publishEach(t, writer(x, 1), numbers(1000)...)
+			scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(1000)...)
 			offlineMember(x, 1, "other")
 			if owner == 1 {
 				node.Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "c"}, mqtt.AdministrativeAction, true)
 			} else {
-				x.Node(2).Connect(cleanStart)
-				quiesce() // or node 1 may take node 3 for the owner, and wait for it to rejoin
+				x.Node(2).Connect(scenario.CleanStart)
+				scenario.Quiesce() // or node 1 may take node 3 for the owner, and wait for it to rejoin
 				if err := x.Node(2).TakeOut(x.Node(3)); err != nil {
 					t.Fatal(err)
 				}
 			}
-			if quiesce(); pages.Load() < 2 {
+			if scenario.Quiesce(); pages.Load() < 2 {
 				t.Fatal("the node has not stalled")
 			}
 			node.Kill()
 			node.Start()
-			got := receiveAll(t, reconnect(t, node, durable("other")))
-			if slices.Sort(got); !slices.Equal(got, distinct(numbers(1000))) || node.Registry.EndedBacklogs() > 0 {
-				t.Errorf("got %d messages, %d different ones", len(got), len(distinct(got)))
+			got := scenario.ReceiveAll(t, scenario.Reconnect(t, node, scenario.Persistent("other")))
+			if slices.Sort(got); !slices.Equal(got, scenario.Distinct(scenario.Numbers(1000))) || node.Registry.EndedBacklogs() > 0 {
+				t.Errorf("got %d messages, %d different ones", len(got), len(scenario.Distinct(got)))
 			}
-			atRest(t, x, 3)
+			scenario.ExpectAtRest(t, x, 3)
 		})
 	}
 }
 
 // TestShare_LastMemberRejoins: messages that wait for a removed node stay for the only member of their group.
 func TestShare_LastMemberRejoins(t *testing.T) {
-	threeNodes(t, "removed", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+	scenario.ThreeNodes(t, "removed", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
 		offlineMember(x, 3, "c")
 		x.Node(3).Kill()
-		publishEach(t, writer(x, 1), numbers(5)...)
+		scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(5)...)
 		if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
 			t.Fatal(err)
 		}
-		pass(time.Minute)
+		scenario.Sleep(time.Minute)
 		x.Node(1).Kill()
 		x.Node(1).Start()
 		x.Node(3).Start()
-		converge(x)
-		expect(t, reconnect(t, x.Node(2), durable("c")), numbers(5)...)
-		atRest(t, x, 3)
+		scenario.Converge(x)
+		scenario.Expect(t, scenario.Reconnect(t, x.Node(2), scenario.Persistent("c")), scenario.Numbers(5)...)
+		scenario.ExpectAtRest(t, x, 3)
 	})
 }
 
@@ -302,34 +303,34 @@ func TestShare_CrashAfterUnsubscribe(t *testing.T) {
 				node.Stall()
 			}
 		}}
-		threeNodes(t, then, o, func(t *testing.T, x *clustertest.Nodes) {
+		scenario.ThreeNodes(t, then, o, func(t *testing.T, x *clustertest.Nodes) {
 			node = x.Node(1)
 			offlineMember(x, 1, "c")
-			publishEach(t, writer(x, 1), numbers(1000)...)
-			p := durable("c")
+			scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(1000)...)
+			p := scenario.Persistent("c")
 			p.ReceiveMaximum = 1
-			c := reconnect(t, node, p)
+			c := scenario.Reconnect(t, node, p)
 			brokertest.Next[*packet.Publish](c)
 			offlineMember(x, 1, "other")
 			c.Send(&packet.Unsubscribe{PacketID: 9, Filters: []string{"$share/g/a"}})
-			if quiesce(); pages.Load() < 2 {
+			if scenario.Quiesce(); pages.Load() < 2 {
 				t.Fatal("the node has not stalled")
 			}
 			node.Kill()
 			node.Start()
 			switch then {
 			case "clean start":
-				reconnect(t, node, cleanStart)
+				scenario.Reconnect(t, node, scenario.CleanStart)
 			case "node leaves":
 				x.Together()
 				if err := node.Leave(); err != nil {
 					t.Fatal(err)
 				}
 			}
-			pass(5 * time.Second)
-			got := receiveAll(t, reconnect(t, x.Node(2), durable("other")))
-			if slices.Sort(got); !slices.Equal(got, distinct(numbers(1000)[1:])) {
-				t.Errorf("got %d messages, %d different ones", len(got), len(distinct(got)))
+			scenario.Sleep(5 * time.Second)
+			got := scenario.ReceiveAll(t, scenario.Reconnect(t, x.Node(2), scenario.Persistent("other")))
+			if slices.Sort(got); !slices.Equal(got, scenario.Distinct(scenario.Numbers(1000)[1:])) {
+				t.Errorf("got %d messages, %d different ones", len(got), len(scenario.Distinct(got)))
 			}
 		})
 	}
@@ -340,23 +341,23 @@ func TestShare_CrashAfterUnsubscribe(t *testing.T) {
 func TestShare_CleanMemberCrashes(t *testing.T) {
 	for qos, first := range map[mqtt.QoS]int{mqtt.AtLeastOnce: 0, mqtt.ExactlyOnce: 5} {
 		for _, from := range []int{2, 3} {
-			threeNodes(t, fmt.Sprint("QoS ", qos, " from node ", from), clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+			scenario.ThreeNodes(t, fmt.Sprint("QoS ", qos, " from node ", from), clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
 				c, _ := x.Node(3).Connect(packet.Connect{Version: mqtt.V5, ClientID: "c", CleanStart: true, ReceiveMaximum: 5})
 				c.Subscribe(qos, "$share/g/a")
-				converge(x)
-				pub := writer(x, from)
-				publishEach(t, pub, "acknowledged")
-				expect(t, c, "acknowledged")
-				publishEach(t, pub, numbers(30)...)
+				scenario.Converge(x)
+				pub := scenario.Publisher(x, from)
+				scenario.PublishEach(t, pub, "acknowledged")
+				scenario.Expect(t, c, "acknowledged")
+				scenario.PublishEach(t, pub, scenario.Numbers(30)...)
 				other, _ := x.Node(1).Connect(packet.Connect{ClientID: "other", CleanStart: true})
 				other.Subscribe(qos, "$share/g/a")
-				quiesce()
+				scenario.Quiesce()
 				x.Node(3).Kill()
 				x.Node(3).Start()
-				quiesce()
-				expect(t, other, numbers(30)[first:]...)
+				scenario.Quiesce()
+				scenario.Expect(t, other, scenario.Numbers(30)[first:]...)
 				other.Close()
-				atRest(t, x, 3)
+				scenario.ExpectAtRest(t, x, 3)
 				if n := x.Node(1).Registry.EndedBacklogs() + x.Node(3).Registry.EndedBacklogs(); n > 0 {
 					t.Errorf("%d queues remain", n)
 				}

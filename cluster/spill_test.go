@@ -9,6 +9,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
@@ -18,10 +19,10 @@ func TestSpill_Once(t *testing.T) {
 	for _, dead := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Start(t, 3)
-			c, pub := couple(x, 3, 1)
+			c, pub := scenario.ConnectPair(x, 3, 1)
 			other, _ := x.Node(2).Connect(packet.Connect{ClientID: "other", CleanStart: true})
 			other.Subscribe(mqtt.AtLeastOnce, "b")
-			converge(x)
+			scenario.Converge(x)
 			if dead {
 				x.Node(3).Kill()
 			} else {
@@ -50,9 +51,9 @@ func TestSpill_Once(t *testing.T) {
 				x.Node(3).Start()
 			}
 			x.Heal()
-			converge(x)
+			scenario.Converge(x)
 			if dead {
-				c = found(t, x.Node(3))
+				c = scenario.ExpectResumed(t, x.Node(3))
 			}
 			for range 101 {
 				c.Take()
@@ -70,7 +71,7 @@ func TestSpill_Crowded(t *testing.T) {
 		sub, _ := x.Node(2).Connect(packet.Connect{ClientID: "sub", CleanStart: true})
 		sub.Subscribe(mqtt.AtLeastOnce, "a")
 		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		converge(x)
+		scenario.Converge(x)
 		const size = 1 << 20
 		send := func(n int, want time.Duration) {
 			t.Helper()
@@ -95,10 +96,10 @@ func TestSpill_Crowded(t *testing.T) {
 		if n := x.Node(1).Cluster.Rows()[0].LogBytes; n > 0 {
 			t.Errorf("%d bytes went to the log of a link that works", n)
 		}
-		converge(x)
+		scenario.Converge(x)
 		stand()
 		send(3, 0)
-		pass(150 * time.Millisecond)
+		scenario.Sleep(150 * time.Millisecond)
 		send(1, 50*time.Millisecond)
 		send(5, 0)
 		x.Heal()
@@ -114,7 +115,7 @@ func TestSpill_Crowded(t *testing.T) {
 func TestSpill_Limit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 2, "cluster.spill_limit=1MB")
-		_, pub := couple(x, 2, 1)
+		_, pub := scenario.ConnectPair(x, 2, 1)
 		x.Node(2).Kill()
 		send := func(n int) {
 			t.Helper()
@@ -123,7 +124,7 @@ func TestSpill_Limit(t *testing.T) {
 					t.Fatal(code)
 				}
 			}
-			quiesce()
+			scenario.Quiesce()
 		}
 		check := func(when string, raised, drops bool) {
 			t.Helper()
@@ -143,11 +144,11 @@ func TestSpill_Limit(t *testing.T) {
 		}
 		x.Node(1).Balanced()
 		x.Node(2).Start()
-		c := found(t, x.Node(2))
+		c := scenario.ExpectResumed(t, x.Node(2))
 		for range 19 {
 			c.Take()
 		}
-		converge(x)
+		scenario.Converge(x)
 		check("it is back", false, true)
 	})
 }

@@ -11,14 +11,15 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // TestStepAside: a node that cannot commit is not ready, and disconnects idle clients with persistent sessions. Other
 // clients stay.
 func TestStepAside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Open(t, 3, clustertest.Options{Failover: shortFailover})
-		c, pub := couple(x, 1, 1)
+		x := clustertest.Open(t, 3, clustertest.Options{Failover: scenario.ShortFailover})
+		c, pub := scenario.ConnectPair(x, 1, 1)
 		n := x.Node(1)
 		if why := n.Ready(); why != nil {
 			t.Fatal(why)
@@ -30,7 +31,7 @@ func TestStepAside(t *testing.T) {
 		if p := c.Ended(); p == nil || p.Code != mqtt.UseAnotherServer {
 			t.Errorf("got %+v, want DISCONNECT", p)
 		}
-		quiesce()
+		scenario.Quiesce()
 		if code := pub.Publish(packet.Publish{Topic: "b", QoS: mqtt.AtLeastOnce}); code.IsError() {
 			t.Errorf("a client without a persistent session got %v", code)
 		}
@@ -45,26 +46,26 @@ func TestLowDisk_Forwarded(t *testing.T) {
 		t.Run(filter, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				x := clustertest.Open(t, 2, clustertest.Options{})
-				c, _ := x.Node(1).Connect(durable("c"))
+				c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 				c.Subscribe(mqtt.ExactlyOnce, filter)
 				clean, _ := x.Node(1).Connect(packet.Connect{ClientID: "clean", CleanStart: true})
 				clean.Subscribe(mqtt.ExactlyOnce, "a", "b")
 				pub, _ := x.Node(2).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-				converge(x)
+				scenario.Converge(x)
 				splits := x.Node(2).Metrics.NetsplitDetected.Count()
 				x.Node(1).LowDisk(true)
 				want := []string{"1", "2", "3"}
-				publishEach(t, pub, want...)
-				quiesce()
+				scenario.PublishEach(t, pub, want...)
+				scenario.Quiesce()
 				if n := x.Node(2).Metrics.NetsplitDetected.Count() - splits; n > 0 {
 					t.Errorf("the link went down %d times", n)
 				}
-				early := receiveAll(t, clean)
+				early := scenario.ReceiveAll(t, clean)
 				pub.Publish(packet.Publish{Topic: "b", Payload: []byte("QoS 0")})
-				expect(t, clean, "QoS 0")
+				scenario.Expect(t, clean, "QoS 0")
 				x.Node(1).LowDisk(false)
-				quiesce()
-				for _, got := range [][]string{receiveAll(t, c), append(early, receiveAll(t, clean)...)} {
+				scenario.Quiesce()
+				for _, got := range [][]string{scenario.ReceiveAll(t, c), append(early, scenario.ReceiveAll(t, clean)...)} {
 					if !slices.Equal(got, want) {
 						t.Errorf("got %q, want %q", got, want)
 					}
@@ -81,15 +82,15 @@ func TestLowDisk_WhileRouting(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var armed atomic.Bool
 			x := clustertest.Open(t, 2, clustertest.Options{})
-			c, pub := couple(x, 1, from)
+			c, pub := scenario.ConnectPair(x, 1, from)
 			x.Node(1).Router.Subscribe("", mqtt.Subscription{Filter: "a"}, &tripwire{func() {
 				x.Node(1).LowDisk(armed.Swap(false))
 			}}, false)
 			armed.Store(true)
-			publishEach(t, pub, "x")
-			quiesce()
+			scenario.PublishEach(t, pub, "x")
+			scenario.Quiesce()
 			x.Node(1).LowDisk(false)
-			expect(t, c, "x")
+			scenario.Expect(t, c, "x")
 		})
 	}
 }
@@ -111,14 +112,14 @@ func (w *tripwire) Deliver(_ time.Time, run *packet.Burst, _ mqtt.Delivery, _ mq
 func TestLowDisk_Sender(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 2, clustertest.Options{})
-		_, pub := couple(x, 1, 2)
+		_, pub := scenario.ConnectPair(x, 1, 2)
 		clean, _ := x.Node(2).Connect(packet.Connect{ClientID: "clean", CleanStart: true})
 		clean.Subscribe(mqtt.ExactlyOnce, "a")
 		x.Node(2).LowDisk(true)
 		if code := pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.ExactlyOnce}); !code.IsError() {
 			t.Errorf("got %v", code)
 		}
-		expect(t, clean)
+		scenario.Expect(t, clean)
 	})
 }
 
@@ -126,16 +127,16 @@ func TestLowDisk_Sender(t *testing.T) {
 func TestHandoff_CountsFailedCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 2, clustertest.Options{})
-		c, _ := x.Node(1).Connect(durable("c"))
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		c.Subscribe(mqtt.AtLeastOnce, "a")
 		n := x.Node(2)
 		pub, _ := n.Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		converge(x)
+		scenario.Converge(x)
 		x.Cut(2, 1)
 		pub.Send(&packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, PacketID: 1})
 		synctest.Wait()
 		n.LowDisk(true)
-		quiesce()
+		scenario.Quiesce()
 		if got, bad := n.Metrics.Dropped(int(mqtt.DropStoreFailed)).Count(), n.Imbalance(); got != 1 || bad != "" {
 			t.Errorf("%d drops; %s", got, bad)
 		}

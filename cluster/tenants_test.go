@@ -22,6 +22,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
@@ -43,13 +44,13 @@ func twoTenants(t *testing.T, set ...string) (x *clustertest.Nodes, acme, beta t
 			b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
 		}})
 	connect := func(tenant string) (p tenantPair) {
-		p.sub, _ = x.Node(2).Connect(durable(tenant + "-c"))
+		p.sub, _ = x.Node(2).Connect(scenario.Persistent(tenant + "-c"))
 		p.sub.Subscribe(mqtt.ExactlyOnce, "a")
 		p.pub, _ = x.Node(1).Connect(packet.Connect{ClientID: tenant + "-pub", CleanStart: true})
 		return p
 	}
 	acme, beta = connect("acme"), connect("beta")
-	converge(x)
+	scenario.Converge(x)
 	return x, acme, beta
 }
 
@@ -63,8 +64,8 @@ func TestTenants_ShareTheHandoffQueue(t *testing.T) {
 		x, acme, beta := twoTenants(t, "cluster.spill_limit=1MB")
 		x.Node(2).Kill()
 		payload := strings.Repeat("x", 20_000)
-		publishEach(t, acme.pub, slices.Repeat([]string{payload}, 60)...)
-		publishEach(t, beta.pub, payload)
+		scenario.PublishEach(t, acme.pub, slices.Repeat([]string{payload}, 60)...)
+		scenario.PublishEach(t, beta.pub, payload)
 		x.Node(1).Kill()
 		x.Node(1).Start()
 		pool := poolOf(x.Node(1), "handoff."+x.Node(2).Name)
@@ -72,9 +73,9 @@ func TestTenants_ShareTheHandoffQueue(t *testing.T) {
 			t.Errorf("%d bytes are charged after a restart", n)
 		}
 		x.Node(2).Start()
-		converge(x)
-		c, _ := x.Node(2).Connect(durable("beta-c"))
-		if got := receiveAll(t, c); len(got) != 1 || pool.Used() != 0 {
+		scenario.Converge(x)
+		c, _ := x.Node(2).Connect(scenario.Persistent("beta-c"))
+		if got := scenario.ReceiveAll(t, c); len(got) != 1 || pool.Used() != 0 {
 			t.Errorf("the other tenant got %d messages, and %d bytes stay charged", len(got), pool.Used())
 		}
 	})
@@ -87,27 +88,27 @@ func TestTenants_PausedAtTheReceiver(t *testing.T) {
 		x, acme, beta := twoTenants(t)
 		account, unrouted := x.Node(2).Tenants.Of("acme"), poolOf(x.Node(2), "link_unrouted")
 		account.Uncommitted.Add(1 << 30)
-		want := numbers(40)
+		want := scenario.Numbers(40)
 		for i := range want {
 			want[i] += strings.Repeat(" ", 200_000)
 		}
-		publishEach(t, acme.pub, want...)
+		scenario.PublishEach(t, acme.pub, want...)
 		began := time.Now()
-		publishEach(t, beta.pub, "x")
+		scenario.PublishEach(t, beta.pub, "x")
 		beta.sub.Take()
-		if _, ack := x.Node(1).Connect(durable("beta-c")); !ack.SessionPresent || time.Since(began) > 100*time.Millisecond {
+		if _, ack := x.Node(1).Connect(scenario.Persistent("beta-c")); !ack.SessionPresent || time.Since(began) > 100*time.Millisecond {
 			t.Errorf("the other tenant got %+v after %v", ack, time.Since(began))
 		}
 		if acme.sub.Silent(time.Second); unrouted.Used() == 0 || unrouted.Used() > 5<<20 {
 			t.Errorf("%d bytes wait at the receiver", unrouted.Used())
 		}
 		x.Sever(1, 2)
-		converge(x)
+		scenario.Converge(x)
 		account.Uncommitted.Add(-1 << 30)
-		if got := receiveAll(t, acme.sub); !slices.Equal(got, want) || unrouted.Used() != 0 {
+		if got := scenario.ReceiveAll(t, acme.sub); !slices.Equal(got, want) || unrouted.Used() != 0 {
 			t.Errorf("got %.2q, and %d bytes stay charged", got, unrouted.Used())
 		}
-		atRest(t, x, 2)
+		scenario.ExpectAtRest(t, x, 2)
 	})
 }
 
@@ -115,20 +116,20 @@ func TestTenants_MarksSurviveARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, acme, beta := twoTenants(t)
 		beta.sub.Close()
-		quiesce()
+		scenario.Quiesce()
 		x.Node(2).Tenants.Of("acme").Uncommitted.Add(1 << 30)
 		x.Cut(2, 1)
-		publishEach(t, acme.pub, "acme") // has the lower number, and is not stored
-		publishEach(t, beta.pub, "beta") // is stored, but not acknowledged
-		quiesce()
+		scenario.PublishEach(t, acme.pub, "acme") // has the lower number, and is not stored
+		scenario.PublishEach(t, beta.pub, "beta") // is stored, but not acknowledged
+		scenario.Quiesce()
 		x.Node(2).Kill()
 		x.Sever(1, 2)
 		x.Heal()
 		x.Node(2).Start()
-		converge(x)
+		scenario.Converge(x)
 		for _, tenant := range []string{"acme", "beta"} {
-			c, _ := x.Node(2).Connect(durable(tenant + "-c"))
-			expect(t, c, tenant)
+			c, _ := x.Node(2).Connect(scenario.Persistent(tenant + "-c"))
+			scenario.Expect(t, c, tenant)
 		}
 	})
 }
@@ -138,10 +139,10 @@ func TestTenants_MarkWithoutMountpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, acme, _ := twoTenants(t)
 		acme.sub.Close()
-		quiesce()
+		scenario.Quiesce()
 		x.Cut(2, 1)
-		publishEach(t, acme.pub, "x")
-		quiesce()
+		scenario.PublishEach(t, acme.pub, "x")
+		scenario.Quiesce()
 		n, b := x.Node(2), store.Batch{Sync: true}
 		if err := n.Store.Records(format.LinkMark, func(name string, value []byte) bool {
 			b.DropRecord(name)
@@ -156,8 +157,8 @@ func TestTenants_MarkWithoutMountpoint(t *testing.T) {
 		x.Sever(1, 2)
 		x.Heal()
 		n.Start()
-		c, _ := n.Connect(durable("acme-c"))
-		if expect(t, c, "x"); x.Node(1).Cluster.Waiting() != 0 {
+		c, _ := n.Connect(scenario.Persistent("acme-c"))
+		if scenario.Expect(t, c, "x"); x.Node(1).Cluster.Waiting() != 0 {
 			t.Error("the message is not acknowledged")
 		}
 	})
@@ -169,11 +170,11 @@ func TestTenants_UnstorableMessageBlocksNoOther(t *testing.T) {
 		clean, _ := x.Node(2).Connect(packet.Connect{ClientID: "beta-c", CleanStart: true})
 		clean.Subscribe(mqtt.ExactlyOnce, "a")
 		x.Node(2).LowDisk(true)
-		publishEach(t, acme.pub, "waits")
-		publishEach(t, beta.pub, "passes")
-		expect(t, clean, "passes")
+		scenario.PublishEach(t, acme.pub, "waits")
+		scenario.PublishEach(t, beta.pub, "passes")
+		scenario.Expect(t, clean, "passes")
 		x.Node(2).LowDisk(false)
-		expect(t, acme.sub, "waits")
+		scenario.Expect(t, acme.sub, "waits")
 	})
 }
 
@@ -201,10 +202,10 @@ func TestTenants_FanoutAtTheReceiver(t *testing.T) {
 				x.Node(2).Router.Subscribe("acme", mqtt.Subscription{Filter: filter, QoS: mqtt.AtLeastOnce, ID: uint32(1 + i)}, s, false)
 			}
 		}
-		converge(x)
+		scenario.Converge(x)
 		acme.pub.Publish(packet.Publish{Topic: "wide", QoS: mqtt.AtLeastOnce})
 		acme.pub.Send(slices.Repeat([]packet.Packet{&packet.Publish{Topic: "wide"}}, burst)...)
-		if quiesce(); counts != [3]int{2 * burst * receivers, receivers} {
+		if scenario.Quiesce(); counts != [3]int{2 * burst * receivers, receivers} {
 			t.Errorf("deliveries by QoS: %v", counts)
 		}
 	})
@@ -215,7 +216,7 @@ func TestTenants_OffersShareAGoroutine(t *testing.T) {
 		x, acme, _ := twoTenants(t)
 		member, _ := x.Node(2).Connect(packet.Connect{ClientID: "acme-member", CleanStart: true})
 		member.Subscribe(mqtt.AtLeastOnce, "$share/g/jobs")
-		converge(x)
+		scenario.Converge(x)
 		x.Cut(2, 1)
 		member.Close()
 		synctest.Wait()
@@ -223,12 +224,12 @@ func TestTenants_OffersShareAGoroutine(t *testing.T) {
 		for range 1000 {
 			acme.pub.Publish(packet.Publish{Topic: "jobs", QoS: mqtt.AtLeastOnce})
 		}
-		if pass(300 * time.Millisecond); runtime.NumGoroutine() > before+500 {
+		if scenario.Sleep(300 * time.Millisecond); runtime.NumGoroutine() > before+500 {
 			t.Errorf("%d more goroutines", runtime.NumGoroutine()-before)
 		}
 		x.Heal()
 		acme.sub.Send(&packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "$share/g/jobs", QoS: mqtt.AtLeastOnce}}})
-		if got := receiveAll(t, acme.sub); len(got) != 1000 {
+		if got := scenario.ReceiveAll(t, acme.sub); len(got) != 1000 {
 			t.Errorf("the next member got %d messages", len(got))
 		}
 	})
@@ -246,12 +247,12 @@ func TestTenants_ShareTheRecords(t *testing.T) {
 		subscribes := func(p tenantPair) bool { return !p.pub.Subscribe(0, fmt.Sprint(time.Now().UnixNano()))[0].IsError() }
 		before := records.Used()
 		greedy, _ := x.Node(2).Connect(packet.Connect{ClientID: "acme-greedy", CleanStart: true})
-		greedy.Subscribe(0, numbers(270)...)
-		if converge(x); subscribes(acme) {
+		greedy.Subscribe(0, scenario.Numbers(270)...)
+		if scenario.Converge(x); subscribes(acme) {
 			t.Errorf("the tenant has %d bytes, and gets more", records.UsedIn("acme"))
 		}
 		greedy.Close()
-		if pass(10 * time.Second); records.Used() != before || tombstones.Used() != 0 {
+		if scenario.Sleep(10 * time.Second); records.Used() != before || tombstones.Used() != 0 {
 			t.Errorf("%d and %d bytes stay charged", records.Used()-before, tombstones.Used())
 		}
 
@@ -274,7 +275,7 @@ func TestTenants_ShareTheRecords(t *testing.T) {
 		}
 		n.Connect(packet.Connect{ClientID: "acme-0", CleanStart: true})
 		x.Node(2).Start()
-		if pass(20 * time.Second); !subscribes(acme) {
+		if scenario.Sleep(20 * time.Second); !subscribes(acme) {
 			t.Error("the tenant is still refused")
 		}
 	})
@@ -290,10 +291,10 @@ func TestTenants_RetainedWritesWaitForTheLink(t *testing.T) {
 				t.Fatal("the tenant is not paused")
 			}
 			acme.pub.Send(&packet.Publish{Topic: fmt.Sprint("r/", i), Payload: make([]byte, 500_000), Retain: true})
-			pass(10 * time.Millisecond)
+			scenario.Sleep(10 * time.Millisecond)
 		}
 		x.Heal()
-		if converge(x); account.Uncommitted.Load() != 0 {
+		if scenario.Converge(x); account.Uncommitted.Load() != 0 {
 			t.Errorf("%d bytes stay charged", account.Uncommitted.Load())
 		}
 	})
@@ -305,25 +306,25 @@ func TestTenants_NextConnectionFollowsAWaitingWill(t *testing.T) {
 		t.Run(fmt.Sprintf("node=%d,takeover=%v,persistent=%v", node, takeover, persistent), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				x, acme, _ := twoTenants(t)
-				wide, _ := x.Node(1).Connect(durable("acme-wide"))
-				for _, name := range numbers(100) {
+				wide, _ := x.Node(1).Connect(scenario.Persistent("acme-wide"))
+				for _, name := range scenario.Numbers(100) {
 					wide.Subscribe(0, "$share/"+name+"/a")
 				}
 				wide.Close()
 				next := packet.Connect{ClientID: "acme-device", CleanStart: true}
 				if persistent {
-					next = durable(next.ClientID)
+					next = scenario.Persistent(next.ClientID)
 				}
 				first := next
 				first.Will = &packet.Will{Topic: "a", QoS: 1, Payload: []byte("offline")}
 				c, _ := x.Node(1).Connect(first)
-				converge(x)
+				scenario.Converge(x)
 				turn := x.Node(1).Tenants.Of("acme").Publishing
 				x.Node(1).Tenants.Of("acme").WaitingWills.Add(1)
 				turn.Lock()
 				if time.AfterFunc(3100*time.Millisecond, turn.Unlock); !takeover {
 					c.Close()
-					pass(200 * time.Millisecond)
+					scenario.Sleep(200 * time.Millisecond)
 				}
 				c, _ = x.Node(node).Connect(next)
 				c.Publish(packet.Publish{Topic: "a", QoS: 1, Payload: []byte("online")})
@@ -348,11 +349,11 @@ func TestTenants_OverdraftStopsMigrations(t *testing.T) {
 		x, _, _ := twoTenants(t)
 		limitTenantMemory(x.Node(1), 2<<20)
 		for _, tenant := range []string{"acme", "beta"} {
-			if _, ack := x.Node(1).TryConnect(durable(tenant + "-c")); (ack == nil) != (tenant == "acme") {
+			if _, ack := x.Node(1).TryConnect(scenario.Persistent(tenant + "-c")); (ack == nil) != (tenant == "acme") {
 				t.Errorf("%s gets %v", tenant, ack)
 			}
 		}
-		if _, ack := x.Node(2).Connect(durable("acme-c")); !ack.SessionPresent {
+		if _, ack := x.Node(2).Connect(scenario.Persistent("acme-c")); !ack.SessionPresent {
 			t.Error("the session is lost")
 		}
 	})
@@ -391,12 +392,12 @@ func TestTenants_HangingUpDoesNotAbandonACommand(t *testing.T) {
 func TestTenants_ShareGlobalMaxClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, _, _ := twoTenants(t, "global_max_clients=30")
-		for _, name := range numbers(30) {
-			x.Node(1).TryConnect(durable("acme-" + name))
+		for _, name := range scenario.Numbers(30) {
+			x.Node(1).TryConnect(scenario.Persistent("acme-" + name))
 		}
 		expect := func(id string, want mqtt.ReasonCode) {
 			t.Helper()
-			if _, ack := x.Node(1).Connect(durable(id)); ack.Code != want {
+			if _, ack := x.Node(1).Connect(scenario.Persistent(id)); ack.Code != want {
 				t.Errorf("%s gets %v, want %v", id, ack.Code, want)
 			}
 		}
@@ -412,11 +413,11 @@ func TestTenants_ShareGlobalMaxClients(t *testing.T) {
 func TestTenants_ShareGroupsAreRecounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, acme, _ := twoTenants(t, "shared_subscription_policy=random")
-		near, _ := x.Node(1).Connect(durable("acme-near"))
+		near, _ := x.Node(1).Connect(scenario.Persistent("acme-near"))
 		near.Subscribe(1, "$share/g/t")
 		acme.sub.Subscribe(1, "$share/g/t")
 		acme.sub.Close()
-		pass(3 * time.Second)
+		scenario.Sleep(3 * time.Second)
 		member := x.Node(2).Registry.Get(mqtt.SessionKey{Mountpoint: "acme", ClientID: "c"})
 		member.Lock()
 		estimate := x.Node(2).Router.EstimateOnline("acme", mqtt.Share{Name: "g", Filter: "t"})
@@ -440,15 +441,15 @@ func TestTenants_MigrationNeedsDiskShare(t *testing.T) {
 		x, acme, beta := twoTenants(t, "min_free_disk=51192MB") // 8 MB below what a simulated disk has free
 		acme.sub.Close()
 		beta.sub.Close()
-		quiesce()
-		publishEach(t, acme.pub, strings.Repeat("x", 600_000))
-		publishEach(t, beta.pub, strings.Repeat("x", 70_000))
-		converge(x)
-		if _, ack := x.Node(1).TryConnect(durable("acme-c")); ack != nil {
+		scenario.Quiesce()
+		scenario.PublishEach(t, acme.pub, strings.Repeat("x", 600_000))
+		scenario.PublishEach(t, beta.pub, strings.Repeat("x", 70_000))
+		scenario.Converge(x)
+		if _, ack := x.Node(1).TryConnect(scenario.Persistent("acme-c")); ack != nil {
 			t.Errorf("got %+v", ack)
 		}
 		for i, id := range []string{"beta-c", "acme-c"} {
-			if got := len(receiveAll(t, reconnect(t, x.Node(1+i), durable(id)))); got != 1 {
+			if got := len(scenario.ReceiveAll(t, scenario.Reconnect(t, x.Node(1+i), scenario.Persistent(id)))); got != 1 {
 				t.Errorf("%s gets %d messages", id, got)
 			}
 		}

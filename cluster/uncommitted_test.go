@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // hasOp reports whether a batch has a change of a kind for a client.
@@ -26,23 +27,23 @@ func hasOp(b *store.Batch, kind store.OpKind, client string) bool {
 func TestQoS2_DowngradedNotForwarded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Failover: 10 * time.Second})
-		c, _ := x.Node(1).Connect(durable("c"))
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		c.Subscribe(mqtt.AtLeastOnce, "a")
-		pub, _ := x.Node(2).Connect(durable("pub"))
-		converge(x)
+		pub, _ := x.Node(2).Connect(scenario.Persistent("pub"))
+		scenario.Converge(x)
 		x.Cut(2, 1)
 		m := packet.Publish{Topic: "a", QoS: mqtt.ExactlyOnce, PacketID: 7, Payload: []byte("x")}
 		pub.Send(&m)
-		pass(10 * time.Millisecond)
+		scenario.Sleep(10 * time.Millisecond)
 		x.Node(2).Kill()
 		x.Heal()
 		x.Node(2).Start()
-		converge(x)
-		pub, _ = x.Node(2).Connect(durable("pub"))
+		scenario.Converge(x)
+		pub, _ = x.Node(2).Connect(scenario.Persistent("pub"))
 		m.Dup = true
 		pub.Send(&m)
 		brokertest.Next[*packet.Pubrec](pub)
-		expect(t, c, "x")
+		scenario.Expect(t, c, "x")
 	})
 }
 
@@ -72,17 +73,17 @@ func TestQoS2_RepeatedBeforeCommit(t *testing.T) {
 					b.Server.Store = slowRecord{b.Store, &armed}
 				}})
 				n := x.Node(1)
-				c, _ := n.Connect(durable("c"))
+				c, _ := n.Connect(scenario.Persistent("c"))
 				c.Subscribe(mqtt.ExactlyOnce, "a")
-				old, _ := n.Connect(durable("pub"))
+				old, _ := n.Connect(scenario.Persistent("pub"))
 				if name == "PUBREL" {
 					old.Send(m)
 					brokertest.Next[*packet.Pubrec](old)
 				}
-				converge(x)
+				scenario.Converge(x)
 				armed.Store(true)
-				pub := begin(t, n, durable("pub"))
-				pass(10 * time.Millisecond)
+				pub := scenario.SendConnect(t, n, scenario.Persistent("pub"))
+				scenario.Sleep(10 * time.Millisecond)
 				n.Stall()
 				old.Send(p)
 				brokertest.Next[*packet.Connack](pub)
@@ -108,19 +109,19 @@ func TestOwnership_RenewedDuringMigration(t *testing.T) {
 						x.Node(1).Stall()
 					}
 				}})
-			c, _ := x.Node(1).Connect(durable("c"))
+			c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 			c.Close()
-			converge(x)
+			scenario.Converge(x)
 			armed.Store(true)
-			begin(t, x.Node(1), durable("c"))
-			pass(100 * time.Millisecond)
+			scenario.SendConnect(t, x.Node(1), scenario.Persistent("c"))
+			scenario.Sleep(100 * time.Millisecond)
 			armed.Store(false)
 			x.Node(1).Kill()
-			begin(t, x.Node(2), durable("c"))
-			pass(100 * time.Millisecond)
+			scenario.SendConnect(t, x.Node(2), scenario.Persistent("c"))
+			scenario.Sleep(100 * time.Millisecond)
 			x.Node(1).Start()
 			for range 2000 {
-				if pass(time.Millisecond); x.Node(3).Registry.Coordinator.Owner(mqtt.SessionKey{ClientID: "c"}) == "" {
+				if scenario.Sleep(time.Millisecond); x.Node(3).Registry.Coordinator.Owner(mqtt.SessionKey{ClientID: "c"}) == "" {
 					t.Fatalf("seed %d: the session has no owner", seed)
 				}
 			}
@@ -135,17 +136,17 @@ func TestOwnership_RenewedAfterUncommittedEnd(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Open(t, 3, clustertest.Options{Failover: 10 * time.Second})
 			n := x.Node(1)
-			c, _ := n.Connect(durable("c"))
+			c, _ := n.Connect(scenario.Persistent("c"))
 			c.Subscribe(mqtt.AtLeastOnce, "a")
-			converge(x)
+			scenario.Converge(x)
 			n.LoseQuorum()
 			n.Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "c"}, mqtt.AdministrativeAction, true)
-			pass(stalled)
+			scenario.Sleep(stalled)
 			n.Kill()
 			n.Start()
-			converge(x)
-			x.Node(2).Connect(durable("c"))
-			if pass(3 * time.Second); n.Registry.Len() != 0 {
+			scenario.Converge(x)
+			x.Node(2).Connect(scenario.Persistent("c"))
+			if scenario.Sleep(3 * time.Second); n.Registry.Len() != 0 {
 				t.Errorf("after a stall of %v the client has two sessions", stalled)
 			}
 		})
@@ -165,22 +166,22 @@ func TestRemoval_NotCommitted(t *testing.T) {
 		"clean start": func(t *testing.T, n *clustertest.Node, c *brokertest.Client) {
 			c.Close()
 			synctest.Wait()
-			begin(t, n, cleanStart)
+			scenario.SendConnect(t, n, scenario.CleanStart)
 		},
 	} {
-		threeNodes(t, name, clustertest.Options{Failover: 10 * time.Second}, func(t *testing.T, x *clustertest.Nodes) {
-			n, near := x.Node(1), writer(x, 1)
-			c, far := couple(x, 1, 2)
+		scenario.ThreeNodes(t, name, clustertest.Options{Failover: 10 * time.Second}, func(t *testing.T, x *clustertest.Nodes) {
+			n, near := x.Node(1), scenario.Publisher(x, 1)
+			c, far := scenario.ConnectPair(x, 1, 2)
 			n.Stall()
 			remove(t, n, c)
-			quiesce()
-			publish(t, far, mqtt.AtLeastOnce)
-			publish(t, far, mqtt.ExactlyOnce)
+			scenario.Quiesce()
+			scenario.Publish(t, far, mqtt.AtLeastOnce)
+			scenario.Publish(t, far, mqtt.ExactlyOnce)
 			near.Send(&packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, PacketID: 1})
 			near.Silent(time.Second)
 			n.Kill()
 			n.Start()
-			expect(t, found(t, n), "x", "x")
+			scenario.Expect(t, scenario.ExpectResumed(t, n), "x", "x")
 		})
 	}
 }
@@ -206,11 +207,11 @@ func TestRemoval_Overtaken(t *testing.T) {
 	for _, how := range []string{"UNSUBSCRIBE", "QoS 0", "clean start", "expiry 0"} {
 		var armed atomic.Bool
 		o := clustertest.Options{Failover: 10 * time.Second, Break: func(b *core.Broker) { b.Server.Store = lateRemoval{b.Store, &armed} }}
-		threeNodes(t, how, o, func(t *testing.T, x *clustertest.Nodes) {
+		scenario.ThreeNodes(t, how, o, func(t *testing.T, x *clustertest.Nodes) {
 			n := x.Node(1)
-			other := reconnect(t, n, durable("other"))
+			other := scenario.Reconnect(t, n, scenario.Persistent("other"))
 			other.Subscribe(mqtt.ExactlyOnce, "a")
-			c, far := couple(x, 1, 2)
+			c, far := scenario.ConnectPair(x, 1, 2)
 			armed.Store(true)
 			switch how {
 			case "UNSUBSCRIBE":
@@ -218,18 +219,18 @@ func TestRemoval_Overtaken(t *testing.T) {
 			case "QoS 0":
 				c.Send(&packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "a"}}})
 			default:
-				begin(t, n, packet.Connect{ClientID: "c", CleanStart: how == "clean start"})
+				scenario.SendConnect(t, n, packet.Connect{ClientID: "c", CleanStart: how == "clean start"})
 			}
-			pass(10 * time.Millisecond)
-			if publishEach(t, far, "missed"); armed.Load() {
+			scenario.Sleep(10 * time.Millisecond)
+			if scenario.PublishEach(t, far, "missed"); armed.Load() {
 				t.Fatal("no batch was held back")
 			}
 			n.Kill()
 			n.Start()
-			converge(x)
-			publishEach(t, far, "later")
-			quiesce()
-			expect(t, reconnect(t, x.Node(2), durable("c")))
+			scenario.Converge(x)
+			scenario.PublishEach(t, far, "later")
+			scenario.Quiesce()
+			scenario.Expect(t, scenario.Reconnect(t, x.Node(2), scenario.Persistent("c")))
 		})
 	}
 }

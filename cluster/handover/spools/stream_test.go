@@ -1,4 +1,4 @@
-package cluster_test
+package spools_test
 
 import (
 	"context"
@@ -23,6 +23,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/stream"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
@@ -42,7 +43,7 @@ func openWithStream(t *testing.T, nodes int, o clustertest.Options) (*clustertes
 	o.Set = append(o.Set, "stream.s.topic=a", "acl.acl_file="+rules)
 	o.Plugins = func() []broker.Plugin { return []broker.Plugin{stream.Plugin()} }
 	x := clustertest.Open(t, nodes, o)
-	converge(x)
+	scenario.Converge(x)
 	return x, &history{t: t}
 }
 
@@ -58,7 +59,7 @@ func (h *history) fill(name string, count, padding int, nodes ...*clustertest.No
 				h.acked = append(h.acked, text)
 			}
 		})
-		pass(time.Millisecond)
+		scenario.Sleep(time.Millisecond)
 	}
 }
 
@@ -143,20 +144,20 @@ func TestStream_MergesNodesByArrival(t *testing.T) {
 func TestStream_SessionResumesOnAnyNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, h := openWithStream(t, 3, clustertest.Options{ReplicaCount: 3, Failover: 15 * time.Second})
-		c, _ := x.Node(1).Connect(durable("c"))
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		c.Subscribe(mqtt.AtLeastOnce, "$stream/s")
 		c.Close()
 		h.fill("m", 120, 0, x.Node(1), x.Node(2), x.Node(3))
 		var got []string
 		for _, at := range []int{2, 3, 1} {
-			c = found(t, x.Node(at))
+			c = scenario.ExpectResumed(t, x.Node(at))
 			got = append(got, takeTexts(c, 30)...)
-			pass(time.Second)
+			scenario.Sleep(time.Second)
 		}
 		x.Node(1).Kill() // with its disk
 		x.Node(1).Start()
-		converge(x)
-		h.checkOrder(found(t, x.Node(2)), got...)
+		scenario.Converge(x)
+		h.checkOrder(scenario.ExpectResumed(t, x.Node(2)), got...)
 	})
 }
 
@@ -180,7 +181,7 @@ func TestStream_NodeIsAway(t *testing.T) {
 			t.Errorf("the other nodes' messages took %v", took)
 		}
 		x.Node(3).Start()
-		converge(x)
+		scenario.Converge(x)
 		h.fill("later", 3, 0, x.Node(3))
 		h.check(c, got...)
 		h.acked = h.acked[30:]
@@ -197,19 +198,19 @@ func TestStream_NodesLeave(t *testing.T) {
 		for _, n := range []*clustertest.Node{x.Node(2), x.Node(1)} { // the second has the partition of the first
 			var load sync.WaitGroup
 			load.Go(func() { h.fill(n.Name, 300, 0, n, x.Node(3)) })
-			pass(50 * time.Millisecond)
+			scenario.Sleep(50 * time.Millisecond)
 			if err := n.Admin("cluster", "leave", "node="+n.Name); err != nil {
 				t.Fatal(err)
 			}
 			load.Wait()
 			n.Shutdown()
 		}
-		pass(2 * time.Second)
+		scenario.Sleep(2 * time.Second)
 		h.check(done, all...)
 		h.check(slow, some...)
 		x.Node(3).Kill()
 		x.Node(3).Start()
-		converge(x)
+		scenario.Converge(x)
 		h.checkOrder(follow(x.Node(4), "new", "earliest"))
 		if gaps := streamMetric(x.Node(4), "gaps"); gaps != 0 {
 			t.Errorf("%d gaps", gaps)
@@ -232,12 +233,12 @@ func TestStream_LeaveIsInterrupted(t *testing.T) {
 		}})
 		n := x.Node(2)
 		h.fill("m", 100, 64<<10, n)
-		strike.Store(new(func() { part(x, 1, 2) }))
+		strike.Store(new(func() { scenario.CutLink(x, 1, 2) }))
 		if err := n.Admin("cluster", "leave", "node="+n.Name, "--timeout=2"); err == nil {
 			t.Fatal("the node has left")
 		}
 		x.Heal()
-		converge(x)
+		scenario.Converge(x)
 		h.fill("after", 5, 0, n)
 		c := follow(x.Node(1), "c", "earliest")
 		if h.checkOrder(c); streamMetric(x.Node(1), "messages") == 0 {
@@ -270,7 +271,7 @@ func TestStream_NodeIsRestored(t *testing.T) {
 				n.Restore(backup)
 			}
 			n.Start()
-			converge(x)
+			scenario.Converge(x)
 			h.fill("after", 5, 0, n)
 			h.checkOrder(c, got...)
 			h.checkOrder(follow(n, "new", "earliest"))
@@ -284,7 +285,7 @@ func TestStream_NodeIsRestored(t *testing.T) {
 func TestStream_ExpiresOnAllNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, h := openWithStream(t, 3, clustertest.Options{Set: []string{"stream.s.max_age=1min"}})
-		c, _ := x.Node(1).Connect(durable("c"))
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		c.Subscribe(mqtt.AtLeastOnce, "$stream/s")
 		c.Close()
 		h.fill("old", 200, 0, x.Node(2), x.Node(3))
@@ -292,15 +293,15 @@ func TestStream_ExpiresOnAllNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 		x.Node(3).Shutdown()
-		pass(40 * time.Second)
+		scenario.Sleep(40 * time.Second)
 		if n, err := export(t, x.Node(1), func() {}); n != 200 || err != nil {
 			t.Errorf("%d lines, %v", n, err)
 		}
 		h.acked = nil
-		pass(30 * time.Second)
+		scenario.Sleep(30 * time.Second)
 		h.fill("new", 2, 0, x.Node(2))
-		pass(45 * time.Second)
-		h.checkOrder(found(t, x.Node(1)))
+		scenario.Sleep(45 * time.Second)
+		h.checkOrder(scenario.ExpectResumed(t, x.Node(1)))
 		expired := streamMetric(x.Node(1), "expired") + streamMetric(x.Node(2), "expired")
 		if gaps := streamMetric(x.Node(1), "gaps"); gaps == 0 || expired != 200 || len(x.Node(1).Node.Log("stream.s").Partitions()) != 1 {
 			t.Errorf("%d gaps, %d expired", gaps, expired)
@@ -313,11 +314,11 @@ func TestStream_ClocksDiffer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, h := openWithStream(t, 2, clustertest.Options{})
 		x.Node(2).Server.Inject(time.Now().Add(time.Hour), nil, &mqtt.Message{Topic: "a", QoS: mqtt.AtLeastOnce}, nil)
-		converge(x)
+		scenario.Converge(x)
 		c := follow(x.Node(1), "c", "latest")
 		x.Node(2).Kill()
 		x.Node(2).Start()
-		converge(x)
+		scenario.Converge(x)
 		h.fill("m", 4, 0, x.Node(2), x.Node(1))
 		h.check(c)
 	})
@@ -328,7 +329,7 @@ func TestStream_DefinitionsDiffer(t *testing.T) {
 		x, _ := openWithStream(t, 2, clustertest.Options{})
 		for _, topic := range []string{"b", "a"} {
 			x.Node(2).Set("stream.s.topic=" + topic)
-			pass(65 * time.Second)
+			scenario.Sleep(65 * time.Second)
 			if slices.ContainsFunc(x.Node(1).Alarms.Active(), func(a alarm.Alarm) bool { return a.Name == stream.AlarmDiffers }) != (topic == "b") {
 				t.Errorf("%s: %v", topic, x.Node(1).Alarms.Active())
 			}

@@ -1,4 +1,4 @@
-package cluster_test
+package migrator_test
 
 import (
 	"fmt"
@@ -10,88 +10,43 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
-	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
-	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // TestMigration_LargeQueue: a queue of many pages migrates whole and in order.
 func TestMigration_LargeQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 3)
-		c, pub := couple(x, 1, 3)
+		c, pub := scenario.ConnectPair(x, 1, 3)
 		c.Close()
 		var want []string
 		for i := range 300 {
 			want = append(want, fmt.Sprintf("%-20000d", i))
 		}
-		publishEach(t, pub, want...)
-		if got := receiveAll(t, found(t, x.Node(2))); !slices.Equal(got, want) {
+		scenario.PublishEach(t, pub, want...)
+		if got := scenario.ReceiveAll(t, scenario.ExpectResumed(t, x.Node(2))); !slices.Equal(got, want) {
 			t.Errorf("got %d messages, want %d in order", len(got), len(want))
 		}
-		atRest(t, x, 3)
+		scenario.ExpectAtRest(t, x, 3)
 	})
-}
-
-// killedMigration is a migration from node 1 to node 2 during which one of them was killed.
-type killedMigration struct {
-	*clustertest.Nodes
-	c, pub *brokertest.Client // c has sent CONNECT to node 2; pub is at node 3
-}
-
-// killAtEachCommit kills a node at the first commit of a migration, in a new cluster at the second, and so on. It calls
-// then for each. The queue has the messages 0, 1 and 2.
-func killAtEachCommit(t *testing.T, victim int, then func(t *testing.T, m killedMigration)) {
-	for commit, done := int64(1), false; !done; commit += longtest.Pick[int64](4, 1) {
-		done = true
-		t.Run(fmt.Sprintf("node %d commit %d", victim, commit), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				var m killedMigration
-				var left atomic.Int64
-				unplugged := make(chan bool, 1)
-				m.Nodes = clustertest.Open(t, 3, clustertest.Options{Disk: func(b *store.Batch) {
-					if left.Add(-1) == 0 {
-						m.Node(victim).Unplug()
-						unplugged <- true
-					}
-				}})
-				m.c, m.pub = couple(m.Nodes, 1, 3)
-				m.c.Close()
-				converge(m.Nodes)
-				publishEach(t, m.pub, numbers(3)...)
-				converge(m.Nodes)
-				left.Store(commit)
-				m.c = begin(t, m.Node(2), durable("c"))
-				select {
-				case <-unplugged:
-					done = false
-					m.Node(victim).Kill()
-					then(t, m)
-				case <-time.After(100 * time.Millisecond):
-					if left.Store(0); commit < 5 {
-						t.Errorf("the move has only %d commits", commit-1)
-					}
-				}
-			})
-		})
-	}
 }
 
 // TestMigration_Killed: either node is killed at any commit of a migration, and restarts. The client finds its session at
 // any node, and receives each message once.
 func TestMigration_Killed(t *testing.T) {
 	for victim := 1; victim <= 2; victim++ {
-		killAtEachCommit(t, victim, func(t *testing.T, m killedMigration) {
-			m.c.Close()
-			publishEach(t, m.pub, "3")
+		scenario.KillAtEachCommit(t, victim, func(t *testing.T, m scenario.KilledMigration) {
+			m.Client.Close()
+			scenario.PublishEach(t, m.Publisher, "3")
 			m.Node(victim).Start()
 			m.Together()
-			c := found(t, m.Node(1+rand.IntN(3)))
-			publishEach(t, m.pub, "4")
-			expect(t, c, numbers(5)...)
-			atRest(t, m.Nodes, 3)
+			c := scenario.ExpectResumed(t, m.Node(1+rand.IntN(3)))
+			scenario.PublishEach(t, m.Publisher, "4")
+			scenario.Expect(t, c, scenario.Numbers(5)...)
+			scenario.ExpectAtRest(t, m.Nodes, 3)
 		})
 	}
 }
@@ -99,33 +54,33 @@ func TestMigration_Killed(t *testing.T) {
 // TestMigration_NewOwnerStops: the new owner stops before it has copied the queue. The session stays with the old owner.
 func TestMigration_NewOwnerStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var at trap
-		x := clustertest.Open(t, 3, clustertest.Options{Disk: at.disk})
-		id := homed(x.Node(1))
-		c, _ := x.Node(1).Connect(durable(id))
+		var at scenario.Trap
+		x := clustertest.Open(t, 3, clustertest.Options{Disk: at.Disk})
+		id := scenario.CoordinatedBy(x.Node(1))
+		c, _ := x.Node(1).Connect(scenario.Persistent(id))
 		c.Subscribe(mqtt.ExactlyOnce, "a")
 		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		other, _ := x.Node(2).Connect(durable("other"))
+		other, _ := x.Node(2).Connect(scenario.Persistent("other"))
 		other.Subscribe(mqtt.ExactlyOnce, "a")
-		converge(x)
-		at.onCopy(id, func() { x.Cut(2, 1) })
-		begin(t, x.Node(2), durable(id))
+		scenario.Converge(x)
+		at.OnCopy(id, func() { x.Cut(2, 1) })
+		scenario.SendConnect(t, x.Node(2), scenario.Persistent(id))
 		synctest.Wait()
-		publishEach(t, pub, "x")
+		scenario.PublishEach(t, pub, "x")
 		other.Take()
 		synctest.Wait()
 		x.Sever(1, 2)
 		x.Node(2).Stop()
 		x.Heal()
 		x.Node(2).Start()
-		atRest(t, x, 3)
+		scenario.ExpectAtRest(t, x, 3)
 		if key := (mqtt.SessionKey{ClientID: id}); x.Node(1).Registry.Get(key) == nil || x.Node(2).Registry.Get(key) != nil {
 			t.Error("the session has left its node")
 		}
-		c, _ = x.Node(1).Connect(durable(id))
-		expect(t, c, "x")
-		other, _ = x.Node(2).Connect(durable("other"))
-		expect(t, other)
+		c, _ = x.Node(1).Connect(scenario.Persistent(id))
+		scenario.Expect(t, c, "x")
+		other, _ = x.Node(2).Connect(scenario.Persistent("other"))
+		scenario.Expect(t, other)
 	})
 }
 
@@ -133,26 +88,26 @@ func TestMigration_NewOwnerStops(t *testing.T) {
 // CONNECT does not take the session when the link is back.
 func TestMigration_ClientReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var at trap
-		x := clustertest.Open(t, 3, clustertest.Options{Disk: at.disk, Failover: 5 * time.Second})
-		id := homed(x.Node(1))
-		c, _ := x.Node(1).Connect(durable(id))
+		var at scenario.Trap
+		x := clustertest.Open(t, 3, clustertest.Options{Disk: at.Disk, Failover: 5 * time.Second})
+		id := scenario.CoordinatedBy(x.Node(1))
+		c, _ := x.Node(1).Connect(scenario.Persistent(id))
 		c.Subscribe(mqtt.ExactlyOnce, "a")
 		pub, _ := x.Node(3).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		converge(x)
-		at.onCopy(id, func() { x.Cut(2, 1) })
-		earlier := begin(t, x.Node(2), durable(id))
-		pass(100 * time.Millisecond)
-		part(x, 1, 2)
-		pass(2 * time.Second)
-		c, _ = x.Node(1).Connect(durable(id))
+		scenario.Converge(x)
+		at.OnCopy(id, func() { x.Cut(2, 1) })
+		earlier := scenario.SendConnect(t, x.Node(2), scenario.Persistent(id))
+		scenario.Sleep(100 * time.Millisecond)
+		scenario.CutLink(x, 1, 2)
+		scenario.Sleep(2 * time.Second)
+		c, _ = x.Node(1).Connect(scenario.Persistent(id))
 		x.Heal()
 		if p, _ := earlier.Receive(); p != nil && !p.(*packet.Connack).Code.IsError() {
 			t.Fatal("the earlier connection has got the session")
 		}
-		publishEach(t, pub, "x")
-		expect(t, c, "x")
-		atRest(t, x, 3)
+		scenario.PublishEach(t, pub, "x")
+		scenario.Expect(t, c, "x")
+		scenario.ExpectAtRest(t, x, 3)
 	})
 }
 
@@ -161,21 +116,21 @@ func TestMigration_ClientReturns(t *testing.T) {
 func TestMigration_MemberDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 4)
-		c, pub := couple(x, 1, 4)
+		c, pub := scenario.ConnectPair(x, 1, 4)
 		x.Cut(1, 4) // the acknowledgement is lost
-		publishEach(t, pub, "delivered")
+		scenario.PublishEach(t, pub, "delivered")
 		c.Take()
 		x.Cut(4, 1)
-		publishEach(t, pub, "0", "1")
+		scenario.PublishEach(t, pub, "0", "1")
 		pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: []byte("2")})
 		x.Node(4).Kill()
 		x.Heal()
-		found(t, x.Node(2))
-		c = found(t, x.Node(3))
-		quiesce()
+		scenario.ExpectResumed(t, x.Node(2))
+		c = scenario.ExpectResumed(t, x.Node(3))
+		scenario.Quiesce()
 		x.Node(4).Start()
-		expect(t, c, numbers(3)...)
-		atRest(t, x, 4)
+		scenario.Expect(t, c, scenario.Numbers(3)...)
+		scenario.ExpectAtRest(t, x, 4)
 	})
 }
 
@@ -183,20 +138,20 @@ func TestMigration_MemberDown(t *testing.T) {
 // The messages follow the session.
 func TestMigration_MemberReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var at trap
-		x := clustertest.Open(t, 3, clustertest.Options{Disk: at.disk})
-		_, pub := couple(x, 1, 3)
+		var at scenario.Trap
+		x := clustertest.Open(t, 3, clustertest.Options{Disk: at.Disk})
+		_, pub := scenario.ConnectPair(x, 1, 3)
 		x.Cut(3, 1)
-		publishEach(t, pub, "0", "1")
+		scenario.PublishEach(t, pub, "0", "1")
 		x.Node(3).Stop()
 		x.Heal()
-		quiesce()
-		at.onPrepare("c", func() {
+		scenario.Quiesce()
+		at.OnPrepare("c", func() {
 			x.Node(3).Start()
-			pass(time.Second)
+			scenario.Sleep(time.Second)
 		})
-		expect(t, found(t, x.Node(2)), "0", "1")
-		atRest(t, x, 3)
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(2)), "0", "1")
+		scenario.ExpectAtRest(t, x, 3)
 	})
 }
 
@@ -206,27 +161,27 @@ func TestMigration_MemberCutOff(t *testing.T) {
 	for _, filter := range []string{"a", "$share/g/a"} {
 		for _, early := range []bool{true, false} {
 			synctest.Test(t, func(t *testing.T) {
-				var at trap
-				x := clustertest.Open(t, 3, clustertest.Options{Disk: at.disk})
-				c, _ := x.Node(1).Connect(durable("c"))
+				var at scenario.Trap
+				x := clustertest.Open(t, 3, clustertest.Options{Disk: at.Disk})
+				c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 				c.Subscribe(mqtt.ExactlyOnce, filter)
 				pub, _ := x.Node(3).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-				converge(x)
-				if at.onPrepare("c", func() { part(x, 2, 3) }); early {
-					part(x, 2, 3)
-					quiesce()
+				scenario.Converge(x)
+				if at.OnPrepare("c", func() { scenario.CutLink(x, 2, 3) }); early {
+					scenario.CutLink(x, 2, 3)
+					scenario.Quiesce()
 				}
-				c = found(t, x.Node(2))
-				publishEach(t, pub, "0", "1")
+				c = scenario.ExpectResumed(t, x.Node(2))
+				scenario.PublishEach(t, pub, "0", "1")
 				if early {
-					expect(t, c, "0", "1")
+					scenario.Expect(t, c, "0", "1")
 				}
 				if x.Heal(); early {
-					expect(t, c)
+					scenario.Expect(t, c)
 				} else {
-					expect(t, c, "0", "1")
+					scenario.Expect(t, c, "0", "1")
 				}
-				atRest(t, x, 3)
+				scenario.ExpectAtRest(t, x, 3)
 			})
 		}
 	}
@@ -237,16 +192,16 @@ func TestMigration_MemberCutOff(t *testing.T) {
 func TestMigration_SubscriptionIdentifiers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 3)
-		c, pub := couple(x, 1, 3)
+		c, pub := scenario.ConnectPair(x, 1, 3)
 		for i, filter := range []string{"+", "#"} {
 			c.Send(&packet.Subscribe{PacketID: 9, SubscriptionID: uint32(i + 1), Topics: []packet.TopicFilter{{Filter: filter, QoS: mqtt.AtLeastOnce}}})
 			brokertest.Next[*packet.Suback](c)
 		}
-		converge(x)
-		part(x, 2, 3)
-		quiesce()
-		c = found(t, x.Node(2))
-		publishEach(t, pub, "x")
+		scenario.Converge(x)
+		scenario.CutLink(x, 2, 3)
+		scenario.Quiesce()
+		c = scenario.ExpectResumed(t, x.Node(2))
+		scenario.PublishEach(t, pub, "x")
 		var got []string
 		for range 3 {
 			p := brokertest.Next[*packet.Publish](c)
@@ -256,7 +211,7 @@ func TestMigration_SubscriptionIdentifiers(t *testing.T) {
 			t.Errorf("identifiers and QoS: %q", got)
 		}
 		x.Heal()
-		expect(t, c)
+		scenario.Expect(t, c)
 	})
 }
 
@@ -266,23 +221,23 @@ func TestMigration_HandoffQueueOfOthers(t *testing.T) {
 	for _, way := range [][]int{{2}, {2, 1}} {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Start(t, 3)
-			other, _ := x.Node(2).Connect(durable("other"))
+			other, _ := x.Node(2).Connect(scenario.Persistent("other"))
 			other.Subscribe(mqtt.ExactlyOnce, "a")
-			c, pub := couple(x, 1, 3)
+			c, pub := scenario.ConnectPair(x, 1, 3)
 			x.Cut(3, 2)
-			publishEach(t, pub, "x")
+			scenario.PublishEach(t, pub, "x")
 			c.Take()
 			synctest.Wait()
 			for _, n := range way {
-				c = found(t, x.Node(n))
-				quiesce()
+				c = scenario.ExpectResumed(t, x.Node(n))
+				scenario.Quiesce()
 			}
 			x.Node(3).Kill()
 			x.Heal()
 			x.Node(3).Start()
-			expect(t, other, "x")
-			expect(t, c)
-			atRest(t, x, 3)
+			scenario.Expect(t, other, "x")
+			scenario.Expect(t, c)
+			scenario.ExpectAtRest(t, x, 3)
 		})
 	}
 }
@@ -292,23 +247,23 @@ func TestMigration_HandoffQueueOfOthers(t *testing.T) {
 func TestMigration_SameOwnerTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 3)
-		_, pub := couple(x, 1, 3)
-		part(x, 1, 3)
-		publish(t, pub, mqtt.AtLeastOnce)
-		x.Node(2).Connect(durable("c"))
-		x.Node(1).Connect(durable("c"))
+		_, pub := scenario.ConnectPair(x, 1, 3)
+		scenario.CutLink(x, 1, 3)
+		scenario.Publish(t, pub, mqtt.AtLeastOnce)
+		x.Node(2).Connect(scenario.Persistent("c"))
+		x.Node(1).Connect(scenario.Persistent("c"))
 		synctest.Wait()
-		publish(t, pub, mqtt.AtLeastOnce)
-		c, _ := x.Node(2).Connect(durable("c"))
-		pass(10 * time.Millisecond)
+		scenario.Publish(t, pub, mqtt.AtLeastOnce)
+		c, _ := x.Node(2).Connect(scenario.Persistent("c"))
+		scenario.Sleep(10 * time.Millisecond)
 		x.Node(3).Kill()
 		x.Heal()
 		x.Node(3).Start()
 		c.Take()
 		c.Take()
-		pass(5 * time.Second)
+		scenario.Sleep(5 * time.Second)
 		c.Quiet()
-		atRest(t, x, 3)
+		scenario.ExpectAtRest(t, x, 3)
 	})
 }
 
@@ -317,33 +272,33 @@ func TestMigration_SameOwnerTwice(t *testing.T) {
 func TestMigration_MemberOutOfDate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 4)
-		id := homed(x.Node(2), x.Node(3))
-		c, _ := x.Node(3).Connect(durable(id))
+		id := scenario.CoordinatedBy(x.Node(2), x.Node(3))
+		c, _ := x.Node(3).Connect(scenario.Persistent(id))
 		c.Subscribe(mqtt.ExactlyOnce, "a")
-		converge(x)
+		scenario.Converge(x)
 		x.Node(1).Stop()
 		for range 2 {
 			c.Close()
-			c, _ = x.Node(3).Connect(durable(id))
+			c, _ = x.Node(3).Connect(scenario.Persistent(id))
 		}
 		for _, n := range []int{3, 4} {
 			x.Cut(1, n)
 			x.Cut(n, 1)
 		}
 		x.Cut(4, 2) // node 4 does not switch
-		c = begin(t, x.Node(2), durable(id))
+		c = scenario.SendConnect(t, x.Node(2), scenario.Persistent(id))
 		synctest.Wait()
 		x.Slow(50 * time.Millisecond) // node 2's own records arrive before those of other nodes
 		x.Node(1).Start()
 		const n = 100
 		for i := range n {
 			x.Node(1).Inject(&mqtt.Message{Topic: "a", QoS: mqtt.ExactlyOnce, Payload: fmt.Append(nil, i)})
-			pass(5 * time.Millisecond)
+			scenario.Sleep(5 * time.Millisecond)
 		}
 		x.Heal()
 		brokertest.Next[*packet.Connack](c)
-		expect(t, c, numbers(n)...)
-		atRest(t, x, 4)
+		scenario.Expect(t, c, scenario.Numbers(n)...)
+		scenario.ExpectAtRest(t, x, 4)
 	})
 }
 
@@ -354,26 +309,26 @@ func TestMigration_Swap(t *testing.T) {
 		x.Together()
 		var clients [4]*brokertest.Client
 		for i := range clients {
-			clients[i], _ = x.Node(1 + i%2).Connect(durable(fmt.Sprint("c", i)))
+			clients[i], _ = x.Node(1 + i%2).Connect(scenario.Persistent(fmt.Sprint("c", i)))
 			clients[i].Subscribe(mqtt.ExactlyOnce, "a")
 			clients[i].Close()
 		}
-		converge(x)
+		scenario.Converge(x)
 		var over atomic.Bool
 		for n := 1; n <= 3; n++ {
 			pub, _ := x.Node(n).Connect(packet.Connect{ClientID: fmt.Sprint("pub", n), CleanStart: true})
 			go func() {
 				for i := uint16(1); !over.Load(); i++ {
 					pub.Send(&packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, PacketID: i, Payload: []byte("x")})
-					pass(100 * time.Microsecond)
+					scenario.Sleep(100 * time.Microsecond)
 				}
 			}()
 		}
-		pass(50 * time.Millisecond)
+		scenario.Sleep(50 * time.Millisecond)
 		began, acks := time.Now(), make(chan time.Duration, len(clients))
 		for i := range clients {
 			go func() {
-				c := begin(t, x.Node(2-i%2), durable(fmt.Sprint("c", i)))
+				c := scenario.SendConnect(t, x.Node(2-i%2), scenario.Persistent(fmt.Sprint("c", i)))
 				if ack := brokertest.Next[*packet.Connack](c); !ack.SessionPresent {
 					t.Errorf("client %d: the session was not found", i)
 				}
@@ -386,7 +341,7 @@ func TestMigration_Swap(t *testing.T) {
 			}
 		}
 		over.Store(true)
-		pass(time.Second)
+		scenario.Sleep(time.Second)
 	})
 }
 
@@ -395,19 +350,19 @@ func TestMigration_Swap(t *testing.T) {
 func TestMigration_AfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 3)
-		c, pub := couple(x, 2, 1)
+		c, pub := scenario.ConnectPair(x, 2, 1)
 		c.Close()
 		lives, _ := x.Node(3).Connect(packet.Connect{ClientID: "lives", CleanStart: true})
 		lives.Subscribe(mqtt.AtLeastOnce, "b")
-		converge(x)
+		scenario.Converge(x)
 		pub.Publish(packet.Publish{Topic: "b", QoS: mqtt.AtLeastOnce, Payload: []byte("x")})
 		lives.Take()
-		converge(x)
+		scenario.Converge(x)
 		x.Node(3).Kill()
 		x.Node(3).Start()
-		converge(x)
+		scenario.Converge(x)
 		began := time.Now()
-		found(t, x.Node(3))
+		scenario.ExpectResumed(t, x.Node(3))
 		if took := time.Since(began); took > 500*time.Millisecond {
 			t.Errorf("the client had to wait for %v", took)
 		}
@@ -419,25 +374,25 @@ func TestMigration_AfterRestart(t *testing.T) {
 func TestMigration_SharedKilled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 4)
-		id := homed(x.Node(1))
-		c, _ := x.Node(1).Connect(durable(id))
+		id := scenario.CoordinatedBy(x.Node(1))
+		c, _ := x.Node(1).Connect(scenario.Persistent(id))
 		c.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
 		c.Close()
-		near, _ := x.Node(2).Connect(durable("near"))
-		far, _ := x.Node(3).Connect(durable("far"))
-		converge(x)
+		near, _ := x.Node(2).Connect(scenario.Persistent("near"))
+		far, _ := x.Node(3).Connect(scenario.Persistent("far"))
+		scenario.Converge(x)
 		x.Cut(4, 2) // node 4 does not switch
-		begin(t, x.Node(2), durable(id))
+		scenario.SendConnect(t, x.Node(2), scenario.Persistent(id))
 		synctest.Wait()
-		publishEach(t, near, "0", "1")
-		publishEach(t, far, "2", "3")
+		scenario.PublishEach(t, near, "0", "1")
+		scenario.PublishEach(t, far, "2", "3")
 		x.Node(2).Kill()
 		x.Heal()
 		x.Node(2).Start()
 		x.Together()
-		c, _ = x.Node(1).Connect(durable(id))
-		expect(t, c, numbers(4)...)
-		atRest(t, x, 4)
+		c, _ = x.Node(1).Connect(scenario.Persistent(id))
+		scenario.Expect(t, c, scenario.Numbers(4)...)
+		scenario.ExpectAtRest(t, x, 4)
 	})
 }
 
@@ -447,15 +402,15 @@ func TestMigration_RetainedPosition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 3, "receive_max_client=10")
 		pub, _ := x.Node(3).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		want := numbers(300)
+		want := scenario.Numbers(300)
 		for _, p := range want {
 			pub.Publish(packet.Publish{Topic: "r/" + p, QoS: mqtt.AtLeastOnce, Retain: true, Payload: []byte(p)})
 		}
-		converge(x)
-		c, _ := x.Node(1).Connect(durable("c"))
+		scenario.Converge(x)
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		c.Subscribe(mqtt.AtLeastOnce, "r/#")
 		synctest.Wait()
-		expect(t, found(t, x.Node(2)), want...)
-		expect(t, found(t, x.Node(3)))
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(2)), want...)
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(3)))
 	})
 }

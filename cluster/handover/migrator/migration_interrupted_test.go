@@ -1,4 +1,4 @@
-package cluster_test
+package migrator_test
 
 import (
 	"fmt"
@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // TestMigration_Interrupted: the link between two nodes breaks for a moment while a session is copied from one to the other,
@@ -31,9 +32,9 @@ func TestMigration_Interrupted(t *testing.T) {
 					x.Sever(1, 2)
 				}
 			}})
-			c, _ := x.Node(1).Connect(durable("c"))
+			c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 			c.Subscribe(mqtt.ExactlyOnce, "a/+")
-			converge(x)
+			scenario.Converge(x)
 			c.Close()
 			var sent atomic.Int64
 			var ended atomic.Bool
@@ -49,16 +50,16 @@ func TestMigration_Interrupted(t *testing.T) {
 					}
 				})
 			}
-			pass(500 * time.Millisecond)
+			scenario.Sleep(500 * time.Millisecond)
 			left.Store(breaks)
-			c, ack := x.Node(2).Connect(durable("c"))
+			c, ack := x.Node(2).Connect(scenario.Persistent("c"))
 			if !ack.SessionPresent {
 				t.Error("the session was not found")
 			}
-			pass(500 * time.Millisecond)
+			scenario.Sleep(500 * time.Millisecond)
 			ended.Store(true)
 			all.Wait()
-			if got := receiveAll(t, c); len(got) != int(sent.Load()) {
+			if got := scenario.ReceiveAll(t, c); len(got) != int(sent.Load()) {
 				t.Errorf("%d breaks: got %d messages of %d", breaks, len(got), sent.Load())
 			}
 		})
@@ -78,21 +79,21 @@ func TestMigration_DecisionNotStored(t *testing.T) {
 					x.Node(1).Stall()
 				}
 			}})
-			c, pub := couple(x, 1, 3)
+			c, pub := scenario.ConnectPair(x, 1, 3)
 			c.Close()
 			var all sync.WaitGroup
-			all.Go(func() { c, _ = x.Node(2).Connect(durable("c")) })
-			pass(100 * time.Millisecond)
+			all.Go(func() { c, _ = x.Node(2).Connect(scenario.Persistent("c")) })
+			scenario.Sleep(100 * time.Millisecond)
 			if !stalled.Load() {
 				t.Fatal("the session was not released")
 			}
-			all.Go(func() { publish(t, pub, qos) })
-			pass(500 * time.Millisecond)
+			all.Go(func() { scenario.Publish(t, pub, qos) })
+			scenario.Sleep(500 * time.Millisecond)
 			x.Node(1).Kill()
 			x.Node(1).Start()
 			all.Wait()
-			converge(x)
-			if got := receiveAll(t, c); len(got) != 1 {
+			scenario.Converge(x)
+			if got := scenario.ReceiveAll(t, c); len(got) != 1 {
 				t.Errorf("QoS %d: got %d messages, want 1", qos, len(got))
 			}
 		})
@@ -104,11 +105,11 @@ func TestMigration_DecisionNotStored(t *testing.T) {
 func TestStopping(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Failover: 10 * time.Second})
-		c, _ := couple(x, 1, 3)
+		c, _ := scenario.ConnectPair(x, 1, 3)
 		x.Node(1).Cluster.Stopping()
 		c.Close()
-		c = begin(t, x.Node(2), durable("c"))
-		pass(time.Second)
+		c = scenario.SendConnect(t, x.Node(2), scenario.Persistent("c"))
+		scenario.Sleep(time.Second)
 		if n := x.Node(2).Registry.Len(); n != 0 {
 			t.Errorf("node 2 has %d sessions while node 1 stops", n)
 		}
@@ -126,7 +127,7 @@ func TestLeave_Replicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Failover: 10 * time.Second})
 		x.Node(3).Kill()
-		pass(time.Minute)
+		scenario.Sleep(time.Minute)
 		leave := []string{"cluster", "leave", "node=" + x.Node(3).Name}
 		if err := x.Node(1).Admin(leave...); err == nil || !strings.Contains(err.Error(), "is not running anywhere") {
 			t.Errorf("got %v, want an error that says that it runs nowhere", err)

@@ -1,4 +1,4 @@
-package cluster_test
+package sessions_test
 
 import (
 	"fmt"
@@ -14,78 +14,21 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
-
-// durable is a CONNECT of a client whose session outlives its connection.
-func durable(id string) packet.Connect {
-	return packet.Connect{ClientID: id, HasSessionExpiry: true, SessionExpiry: 3600}
-}
-
-// receiver is a client with its half of a session: the identifiers of QoS 2 messages
-// that it has and that were not released yet.
-type receiver struct {
-	*brokertest.Client
-	held map[uint16]bool
-}
-
-// take returns the next message that is new to the client.
-func (r *receiver) take(t *testing.T) *packet.Publish {
-	t.Helper()
-	for {
-		p, err := r.Receive()
-		if err != nil {
-			t.Fatal(err)
-		}
-		switch p := p.(type) {
-		case *packet.Pubrel:
-			delete(r.held, p.PacketID)
-			r.Send(&packet.Pubcomp{Ack: packet.Ack{PacketID: p.PacketID}})
-		case *packet.Publish:
-			switch p.QoS {
-			case mqtt.AtLeastOnce:
-				r.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.PacketID}})
-			case mqtt.ExactlyOnce:
-				r.Send(&packet.Pubrec{Ack: packet.Ack{PacketID: p.PacketID}})
-				if r.held[p.PacketID] {
-					continue
-				}
-				r.held[p.PacketID] = true
-			}
-			return p
-		default:
-			t.Fatalf("got %s %+v", p.Type(), p)
-		}
-	}
-}
-
-// quiet checks that no message is on its way to the client.
-func (r *receiver) quiet(t *testing.T) {
-	t.Helper()
-	r.Send(&packet.Pingreq{})
-	for {
-		switch p, err := r.Receive(); p := p.(type) {
-		case *packet.Pubrel:
-			r.Send(&packet.Pubcomp{Ack: packet.Ack{PacketID: p.PacketID}})
-		case *packet.Pingresp:
-			return
-		default:
-			t.Fatalf("got %v %+v, want silence", err, p)
-		}
-	}
-}
 
 // TestCluster_Takeover: a client finds its session, subscriptions and messages on
 // whatever node it connects to, in order, and its old connection ends.
 func TestCluster_Takeover(t *testing.T) {
 	x := clustertest.Start(t, 3)
-	first, ack := x.Node(1).Connect(durable("c"))
+	first, ack := x.Node(1).Connect(scenario.Persistent("c"))
 	if ack.SessionPresent {
 		t.Fatal("session present before there was one")
 	}
 	first.Subscribe(mqtt.ExactlyOnce, "a/#")
 	x.Together()
 	pub, _ := x.Node(2).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-	second, ack := x.Node(3).Connect(durable("c"))
+	second, ack := x.Node(3).Connect(scenario.Persistent("c"))
 	if !ack.SessionPresent {
 		t.Error("the session was not found")
 	}
@@ -95,9 +38,9 @@ func TestCluster_Takeover(t *testing.T) {
 	for i := range 20 {
 		pub.Publish(packet.Publish{Topic: "a/b", QoS: mqtt.QoS(1 + i%2), Payload: []byte(fmt.Sprint(i))})
 	}
-	c := &receiver{second, map[uint16]bool{}}
+	c := &scenario.Receiver{second, map[uint16]bool{}}
 	for i := range 5 {
-		if m := c.take(t); string(m.Payload) != fmt.Sprint(i) {
+		if m := c.Take(t); string(m.Payload) != fmt.Sprint(i) {
 			t.Fatalf("got %s, want %d", m.Payload, i)
 		}
 	}
@@ -106,14 +49,14 @@ func TestCluster_Takeover(t *testing.T) {
 	for i := 20; i < 200; i++ {
 		pub.Publish(packet.Publish{Topic: "a/b", QoS: mqtt.QoS(1 + i%2), Payload: []byte(fmt.Sprint(i))})
 	}
-	third, ack := x.Node(2).Connect(durable("c"))
+	third, ack := x.Node(2).Connect(scenario.Persistent("c"))
 	if !ack.SessionPresent {
 		t.Error("the session was not found again")
 	}
 	c.Client = third // its last answers may not have been read
 	seen := map[mqtt.QoS]int{}
 	for got := map[string]bool{}; len(got) < 195; {
-		m := c.take(t)
+		m := c.Take(t)
 		n := 0
 		_, _ = fmt.Sscan(string(m.Payload), &n)
 		if n < seen[m.QoS] {
@@ -123,7 +66,7 @@ func TestCluster_Takeover(t *testing.T) {
 			got[string(m.Payload)] = true
 		}
 	}
-	c.quiet(t)
+	c.Quiet(t)
 	for i := 1; i <= 3; i++ {
 		x.Node(i).Balanced()
 	}
@@ -134,9 +77,9 @@ func TestCluster_Takeover(t *testing.T) {
 func TestCluster_TakeoverUnderLoad(t *testing.T) {
 	x := clustertest.Start(t, 3)
 	const publishers, messages = 3, 300
-	first, _ := x.Node(1).Connect(durable("c"))
+	first, _ := x.Node(1).Connect(scenario.Persistent("c"))
 	first.Subscribe(mqtt.ExactlyOnce, "p/+")
-	c := &receiver{first, map[uint16]bool{}}
+	c := &scenario.Receiver{first, map[uint16]bool{}}
 	x.Together()
 	var pubs sync.WaitGroup
 	for p := range publishers {
@@ -150,7 +93,7 @@ func TestCluster_TakeoverUnderLoad(t *testing.T) {
 	next := map[string]int{}
 	total := 0
 	take := func() {
-		m := c.take(t)
+		m := c.Take(t)
 		if want := fmt.Sprint(next[m.Topic]); string(m.Payload) != want {
 			t.Fatalf("%s: got %s, want %s", m.Topic, m.Payload, want)
 		}
@@ -164,7 +107,7 @@ func TestCluster_TakeoverUnderLoad(t *testing.T) {
 		if total == publishers*messages {
 			break
 		}
-		next, ack := x.Node(1 + node%3).Connect(durable("c"))
+		next, ack := x.Node(1 + node%3).Connect(scenario.Persistent("c"))
 		if !ack.SessionPresent {
 			t.Fatal("the session was not found")
 		}
@@ -180,13 +123,13 @@ func TestCluster_TakeoverUnderLoad(t *testing.T) {
 // another node, with its messages.
 func TestCluster_CleanStart(t *testing.T) {
 	x := clustertest.Start(t, 2)
-	c, _ := x.Node(1).Connect(durable("c"))
+	c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 	c.Subscribe(mqtt.AtLeastOnce, "a")
 	c.Close()
 	brokertest.Eventually(t, func() bool { return x.Node(1).Server.Connected.Load() == 0 })
 	pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 	pub.Publish(packet.Publish{Topic: "a", QoS: 1, Payload: []byte("old")})
-	clean := durable("c")
+	clean := scenario.Persistent("c")
 	clean.CleanStart = true
 	c, ack := x.Node(2).Connect(clean)
 	if ack.SessionPresent {
@@ -303,13 +246,15 @@ func TestCluster_RetainedAtOnce(t *testing.T) {
 			}
 		}
 		x.Heal()
-		converge(x)
+		scenario.Converge(x)
 	})
 }
 
 // TestCluster_Will: the will of a client whose node dies is published once, when the node
 // runs again, and not if the client has connected elsewhere meanwhile.
-func TestCluster_Will(t *testing.T) { threeNodes(t, "killed", clustertest.Options{}, willOfKilledNode) }
+func TestCluster_Will(t *testing.T) {
+	scenario.ThreeNodes(t, "killed", clustertest.Options{}, willOfKilledNode)
+}
 
 func willOfKilledNode(t *testing.T, x *clustertest.Nodes) {
 	watcher, _ := x.Node(1).Connect(packet.Connect{ClientID: "watcher", CleanStart: true})
@@ -321,7 +266,7 @@ func willOfKilledNode(t *testing.T, x *clustertest.Nodes) {
 			c.Ended()
 		}
 	}
-	converge(x)
+	scenario.Converge(x)
 	x.Node(3).Kill()
 	brokertest.Eventually(t, func() bool { return x.Node(2).Cluster.Links() == 1 })
 	x.Node(2).Connect(packet.Connect{ClientID: "moves", CleanStart: true})
@@ -337,21 +282,21 @@ func willOfKilledNode(t *testing.T, x *clustertest.Nodes) {
 func TestCluster_Storm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Latency: time.Millisecond, Log: slog.New(slog.DiscardHandler)})
-		first, _ := x.Node(1).Connect(durable("c"))
+		first, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		first.Subscribe(mqtt.AtLeastOnce, "a")
-		converge(x)
+		scenario.Converge(x)
 		for i := range longtest.Pick(200, 2000) {
-			begin(t, x.Node(1+i%3), durable("c"))
-			pass(time.Millisecond)
+			scenario.SendConnect(t, x.Node(1+i%3), scenario.Persistent("c"))
+			scenario.Sleep(time.Millisecond)
 		}
 		began := time.Now()
-		_, ack := x.Node(1).Connect(durable("c"))
+		_, ack := x.Node(1).Connect(scenario.Persistent("c"))
 		if took := time.Since(began); took > time.Second || !ack.SessionPresent {
 			t.Errorf("connected after %v, session present: %v", took, ack.SessionPresent)
 		}
-		converge(x) // connections from before may still have come
-		c, _ := x.Node(1).Connect(durable("c"))
-		converge(x)
+		scenario.Converge(x) // connections from before may still have come
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
+		scenario.Converge(x)
 		at := 0
 		for n := 1; n <= 3; n++ {
 			if x.Node(n).Registry.Get(mqtt.SessionKey{ClientID: "c"}) != nil {
@@ -362,7 +307,7 @@ func TestCluster_Storm(t *testing.T) {
 			t.Errorf("%d nodes have the session", at)
 		}
 		pub, _ := x.Node(3).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		publish(t, pub, mqtt.AtLeastOnce)
+		scenario.Publish(t, pub, mqtt.AtLeastOnce)
 		c.Take()
 	})
 }

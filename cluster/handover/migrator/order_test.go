@@ -1,4 +1,4 @@
-package cluster_test
+package migrator_test
 
 import (
 	"fmt"
@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
@@ -21,13 +22,13 @@ func TestOrder_PublisherChangesNodes(t *testing.T) {
 	for _, q := range []mqtt.QoS{mqtt.AtLeastOnce, mqtt.ExactlyOnce} {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Start(t, 3)
-			c, _ := couple(x, 3, 1)
-			part(x, 1, 3)
-			part(x, 2, 3)
+			c, _ := scenario.ConnectPair(x, 3, 1)
+			scenario.CutLink(x, 1, 3)
+			scenario.CutLink(x, 2, 3)
 			sent := map[int][]string{} // by node
-			for i, payloads := range slices.Collect(slices.Chunk(numbers(15), 5)) {
+			for i, payloads := range slices.Collect(slices.Chunk(scenario.Numbers(15), 5)) {
 				node := 1 + i%2
-				pub, _ := x.Node(node).Connect(durable("mover"))
+				pub, _ := x.Node(node).Connect(scenario.Persistent("mover"))
 				for _, p := range payloads {
 					if code := pub.Publish(packet.Publish{Topic: "a", QoS: q, Payload: []byte(p)}); code.IsError() {
 						t.Fatal(code)
@@ -36,7 +37,7 @@ func TestOrder_PublisherChangesNodes(t *testing.T) {
 				sent[node] = append(sent[node], payloads...)
 			}
 			x.Heal()
-			got := receiveAll(t, c)
+			got := scenario.ReceiveAll(t, c)
 			for node, want := range sent {
 				others := func(p string) bool { return !slices.Contains(want, p) }
 				if have := slices.DeleteFunc(slices.Clone(got), others); !slices.Equal(have, want) {
@@ -51,30 +52,30 @@ func TestOrder_PublisherChangesNodes(t *testing.T) {
 // order is kept.
 func TestOrder_MemberJoins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var at trap
-		x := clustertest.Open(t, 4, clustertest.Options{Disk: at.disk})
+		var at scenario.Trap
+		x := clustertest.Open(t, 4, clustertest.Options{Disk: at.Disk})
 		if err := x.Node(4).Leave(); err != nil {
 			t.Fatal(err)
 		}
-		couple(x, 1, 3)
+		scenario.ConnectPair(x, 1, 3)
 		joined := make(chan struct{})
-		at.onCopy("c", func() {
+		at.OnCopy("c", func() {
 			x.Node(4).Start()
-			pass(100 * time.Millisecond)
+			scenario.Sleep(100 * time.Millisecond)
 			x.Slow(20 * time.Millisecond) // the way by the old owner takes longer than the direct one
 			close(joined)
 		})
-		c := begin(t, x.Node(2), durable("c"))
+		c := scenario.SendConnect(t, x.Node(2), scenario.Persistent("c"))
 		<-joined
 		pub, _ := x.Node(4).Connect(packet.Connect{ClientID: "newcomer", CleanStart: true})
-		want := numbers(800)
+		want := scenario.Numbers(800)
 		for _, p := range want {
-			publishEach(t, pub, p)
-			pass(2 * time.Millisecond)
+			scenario.PublishEach(t, pub, p)
+			scenario.Sleep(2 * time.Millisecond)
 		}
 		x.Heal()
 		brokertest.Next[*packet.Connack](c)
-		got := receiveAll(t, c)
+		got := scenario.ReceiveAll(t, c)
 		for i := range want {
 			if i >= len(got) || got[i] != want[i] {
 				t.Fatalf("got %d messages; message %d is not followed by its successor: %.10q", len(got), i-1, got[i:min(i+5, len(got))])
@@ -91,14 +92,14 @@ func steadily(n *clustertest.Node, payloads []string, actions map[int]func()) {
 			act()
 		}
 		n.Inject(&mqtt.Message{Topic: "a", QoS: mqtt.ExactlyOnce, Payload: []byte(p)})
-		pass(5 * time.Millisecond)
+		scenario.Sleep(5 * time.Millisecond)
 	}
 }
 
 // expectOrdered checks that a client receives exactly these messages, in this order.
 func expectOrdered(t *testing.T, c *brokertest.Client, want []string) {
 	t.Helper()
-	if got := receiveAll(t, c); !slices.Equal(got, want) {
+	if got := scenario.ReceiveAll(t, c); !slices.Equal(got, want) {
 		t.Errorf("got %d messages, want %d in order: %v", len(got), len(want), got)
 	}
 }
@@ -115,21 +116,21 @@ func TestOrder_SubscriberChangesNodes(t *testing.T) {
 				t.Run(fmt.Sprint(cut, route, expiry), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						x := clustertest.Open(t, 4, clustertest.Options{Latency: 20 * time.Millisecond})
-						c, _ := couple(x, 1, 3)
+						c, _ := scenario.ConnectPair(x, 1, 3)
 						c.Close()
-						part(x, cut, 3)
+						scenario.CutLink(x, cut, 3)
 						actions := map[int]func(){100 * len(route): x.Heal}
 						for i, node := range route {
-							p := durable("c")
+							p := scenario.Persistent("c")
 							if i == len(route)-1 {
 								p.SessionExpiry = expiry
 							}
-							actions[10+100*i] = func() { c = begin(t, x.Node(node), p) }
+							actions[10+100*i] = func() { c = scenario.SendConnect(t, x.Node(node), p) }
 						}
-						want := numbers(100*len(route) + 300)
+						want := scenario.Numbers(100*len(route) + 300)
 						steadily(x.Node(3), want, actions)
 						expectOrdered(t, c, want)
-						atRest(t, x, 4)
+						scenario.ExpectAtRest(t, x, 4)
 					})
 				})
 			}
@@ -141,23 +142,23 @@ func TestOrder_SubscriberChangesNodes(t *testing.T) {
 func TestOrder_FaultBetweenMarks(t *testing.T) {
 	for _, killed := range []int{1, 2, 3} {
 		synctest.Test(t, func(t *testing.T) {
-			var at trap
-			x := clustertest.Open(t, 4, clustertest.Options{Disk: at.disk, Latency: 20 * time.Millisecond})
-			c, _ := couple(x, 1, 3)
+			var at scenario.Trap
+			x := clustertest.Open(t, 4, clustertest.Options{Disk: at.Disk, Latency: 20 * time.Millisecond})
+			c, _ := scenario.ConnectPair(x, 1, 3)
 			c.Close()
-			at.armed.Store(&trigger{store.PutRetained, format.Segments, func() { x.Cut(3, 1) }})
-			want := numbers(200)
-			steadily(x.Node(3), want, map[int]func(){10: func() { begin(t, x.Node(2), durable("c")) }})
-			if at.armed.Load() != nil {
+			at.OnRecord(format.Segments, func() { x.Cut(3, 1) })
+			want := scenario.Numbers(200)
+			steadily(x.Node(3), want, map[int]func(){10: func() { scenario.SendConnect(t, x.Node(2), scenario.Persistent("c")) }})
+			if at.Armed() {
 				t.Fatal("no place was reserved")
 			}
-			unavailable(t, x.Node(4), durable("c")) // the session is pinned
+			scenario.ExpectUnavailable(t, x.Node(4), scenario.Persistent("c")) // the session is pinned
 			x.Node(killed).Kill()
 			x.Heal()
 			x.Node(killed).Start()
-			converge(x)
-			expectOrdered(t, found(t, x.Node(4)), want)
-			atRest(t, x, 4)
+			scenario.Converge(x)
+			expectOrdered(t, scenario.ExpectResumed(t, x.Node(4)), want)
+			scenario.ExpectAtRest(t, x, 4)
 		})
 	}
 }
@@ -166,10 +167,10 @@ func TestOrder_FaultBetweenMarks(t *testing.T) {
 func TestOrder_Lifo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Latency: 20 * time.Millisecond, Set: []string{"queue_type=lifo"}})
-		c, _ := couple(x, 1, 3)
-		steadily(x.Node(3), numbers(200), map[int]func(){10: func() { c = begin(t, x.Node(2), durable("c")) }})
-		expect(t, c, numbers(200)...)
-		atRest(t, x, 3)
+		c, _ := scenario.ConnectPair(x, 1, 3)
+		steadily(x.Node(3), scenario.Numbers(200), map[int]func(){10: func() { c = scenario.SendConnect(t, x.Node(2), scenario.Persistent("c")) }})
+		scenario.Expect(t, c, scenario.Numbers(200)...)
+		scenario.ExpectAtRest(t, x, 3)
 	})
 }
 
@@ -177,10 +178,10 @@ func TestOrder_Lifo(t *testing.T) {
 func TestOrder_SubscriptionIdentifier(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Latency: 20 * time.Millisecond})
-		c, _ := couple(x, 1, 3)
+		c, _ := scenario.ConnectPair(x, 1, 3)
 		c.Send(&packet.Subscribe{PacketID: 9, SubscriptionID: 7, Topics: []packet.TopicFilter{{Filter: "a", QoS: mqtt.AtLeastOnce}}})
 		brokertest.Next[*packet.Suback](c)
-		steadily(x.Node(3), numbers(200), map[int]func(){10: func() { c = begin(t, x.Node(2), durable("c")) }})
+		steadily(x.Node(3), scenario.Numbers(200), map[int]func(){10: func() { c = scenario.SendConnect(t, x.Node(2), scenario.Persistent("c")) }})
 		brokertest.Next[*packet.Connack](c)
 		for range 200 {
 			if m := c.Take(); !slices.Equal(m.SubscriptionIDs, []uint32{7}) {
@@ -194,9 +195,9 @@ func TestOrder_SubscriptionIdentifier(t *testing.T) {
 func TestOrder_SilentMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Failover: 5 * time.Second})
-		p := durable(homed(x.Node(1)))
+		p := scenario.Persistent(scenario.CoordinatedBy(x.Node(1)))
 		x.Node(1).Connect(p)
-		converge(x)
+		scenario.Converge(x)
 		x.Cut(3, 1)
 		x.Cut(3, 2)
 		began := time.Now()
@@ -204,7 +205,7 @@ func TestOrder_SilentMember(t *testing.T) {
 			t.Errorf("got %+v after %v", ack, time.Since(began))
 		}
 		x.Heal()
-		atRest(t, x, 3)
+		scenario.ExpectAtRest(t, x, 3)
 	})
 }
 
@@ -215,14 +216,14 @@ func TestOrder_LiveRouteIsLate(t *testing.T) {
 		t.Run(fmt.Sprint("absent=", absent), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				x := clustertest.Open(t, 4, clustertest.Options{Latency: 20 * time.Millisecond})
-				c, _ := couple(x, 1, 3)
+				c, _ := scenario.ConnectPair(x, 1, 3)
 				c.Close()
 				x.Node(2).Blind(absent)
-				pass(12 * time.Second)
-				part(x, 2, 3)
-				subscribe(writer(x, 2), filters(10000)) // these routes come first
-				c = reconnect(t, x.Node(2), packet.Connect{ClientID: "c"})
-				want := numbers(400)
+				scenario.Sleep(12 * time.Second)
+				scenario.CutLink(x, 2, 3)
+				scenario.Subscribe(scenario.Publisher(x, 2), scenario.Filters(10000)) // these routes come first
+				c = scenario.Reconnect(t, x.Node(2), packet.Connect{ClientID: "c"})
+				want := scenario.Numbers(400)
 				steadily(x.Node(3), want, map[int]func(){0: x.Heal})
 				expectOrdered(t, c, want)
 			})

@@ -1,4 +1,4 @@
-package cluster_test
+package spools_test
 
 import (
 	"context"
@@ -21,6 +21,7 @@ import (
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // database is the target of a sink on all nodes, for the topic a.
@@ -48,7 +49,7 @@ func openWithSink(t *testing.T, nodes int, o clustertest.Options) (*clustertest.
 			}}})}
 	}
 	x := clustertest.Open(t, nodes, o)
-	converge(x)
+	scenario.Converge(x)
 	return x, db
 }
 
@@ -121,7 +122,7 @@ func (db *database) load(n *clustertest.Node, name string) (stop func()) {
 func (db *database) check(t *testing.T, repeats int) {
 	t.Helper()
 	db.down.Store(false)
-	pass(10 * time.Second)
+	scenario.Sleep(10 * time.Second)
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	if len(db.acked) == 0 {
@@ -147,10 +148,10 @@ func TestSpool_TakesOnlyMessagesOfItsNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, db := openWithSink(t, 3, clustertest.Options{})
 		db.down.Store(true)
-		c, pub := couple(x, 2, 1)
-		publishEach(t, pub, "1", "2")
+		c, pub := scenario.ConnectPair(x, 2, 1)
+		scenario.PublishEach(t, pub, "1", "2")
 		pub.Publish(packet.Publish{Topic: "a", Payload: []byte("3"), QoS: mqtt.AtLeastOnce, Retain: true})
-		expect(t, c, "1", "2", "3")
+		scenario.Expect(t, c, "1", "2", "3")
 		for i, want := range []int64{3, 0, 0} {
 			if got := x.Node(i + 1).Node.Spool("db").Stats().Entries; got != want {
 				t.Errorf("node %d has %d entries", i+1, got)
@@ -165,11 +166,11 @@ func TestSpool_SurvivesLostDisks(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			db.down.Store(i == 2)
 			stop := db.load(x.Node(i), fmt.Sprint(i))
-			pass(301 * time.Millisecond)
+			scenario.Sleep(301 * time.Millisecond)
 			x.Node(i).Kill()
 			stop()
 			x.Node(i).Start()
-			converge(x)
+			scenario.Converge(x)
 		}
 		db.check(t, 3*batchSize)
 	})
@@ -184,7 +185,7 @@ func TestSpool_CutOffNodeStopsAfterOneBatch(t *testing.T) {
 		}
 		x.Node(1).LoseQuorum()
 		db.down.Store(false)
-		pass(time.Second)
+		scenario.Sleep(time.Second)
 		db.mu.Lock()
 		if len(db.rows) != batchSize {
 			t.Errorf("it has written %d rows", len(db.rows))
@@ -202,18 +203,18 @@ func TestSpool_MovesWhenItsNodeLeavesUnderLoad(t *testing.T) {
 		n := x.Node(3)
 		c, _ := n.Connect(packet.Connect{ClientID: "c", CleanStart: true, Will: &packet.Will{Topic: "a", Payload: []byte("will"), QoS: mqtt.AtLeastOnce}})
 		c.Publish(packet.Publish{Topic: "a", Payload: []byte("bad"), QoS: mqtt.AtLeastOnce})
-		pass(time.Second)
+		scenario.Sleep(time.Second)
 		db.down.Store(true)
 		db.acked = append(db.acked, "will")
 		for i := range 200 {
 			db.publish(n.Node, "a", fmt.Sprint("large", i), 64<<10)
 		}
 		stops := []func(){db.load(n, "leaving"), db.load(x.Node(1), "1"), db.load(x.Node(2), "2")}
-		pass(100 * time.Millisecond)
+		scenario.Sleep(100 * time.Millisecond)
 		if err := n.Admin("cluster", "leave", "node="+n.Name, "--kill_sessions"); err != nil {
 			t.Fatal(err)
 		}
-		pass(100 * time.Millisecond) // it must acknowledge nothing now
+		scenario.Sleep(100 * time.Millisecond) // it must acknowledge nothing now
 		for _, stop := range stops {
 			stop()
 		}
@@ -245,7 +246,7 @@ func TestSpool_MoveIsInterrupted(t *testing.T) {
 				db.publish(n.Node, "a", fmt.Sprint(i), 64<<10)
 				db.publish(n.Node, "$delayed/5/a", fmt.Sprint("delayed", i), 0)
 			}
-			f := func() { part(x, 1, 2) }
+			f := func() { scenario.CutLink(x, 1, 2) }
 			if fault == "sender" {
 				f = n.Unplug
 			}
@@ -257,7 +258,7 @@ func TestSpool_MoveIsInterrupted(t *testing.T) {
 				n.Kill()
 				n.Start()
 			}
-			converge(x)
+			scenario.Converge(x)
 			db.publish(n.Node, "a", "after", 0)
 			if db.check(t, 0); !slices.Contains(db.acked, "after") || n.Control().Spools().Outbox() != nil {
 				t.Errorf("%s: the node has not resumed", fault)
@@ -301,7 +302,7 @@ func TestSpool_StaysWhenANodeRejoinsOrIsRestored(t *testing.T) {
 				n.Restore(backup)
 			}
 			n.Start()
-			converge(x)
+			scenario.Converge(x)
 			db.publish(n.Node, "a", "after", 0)
 			if db.check(t, 0); len(db.rows) != 3 || db.rows["before"][0].Origin == db.rows["after"][0].Origin {
 				t.Errorf("restored %t: got %v", restored, db.rows)
@@ -337,7 +338,7 @@ func TestService_CallsAnotherNode(t *testing.T) {
 func TestDelayed_ReachesOtherNodesOnTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, _ := openWithSink(t, 3, clustertest.Options{})
-		c, pub := couple(x, 2, 1)
+		c, pub := scenario.ConnectPair(x, 2, 1)
 		began := time.Now()
 		pub.Publish(packet.Publish{Topic: "$delayed/5/a", Payload: []byte("x"), QoS: mqtt.ExactlyOnce, Retain: true})
 		x.Node(1).Kill()
@@ -345,10 +346,10 @@ func TestDelayed_ReachesOtherNodesOnTime(t *testing.T) {
 		if m, took := c.Take(), time.Since(began); m.Topic != "a" || took < 5*time.Second || took > 6*time.Second {
 			t.Errorf("%+v after %v", m, took)
 		}
-		converge(x)
-		if got := retained(x.Node(1), x.Node(3)); !slices.Equal(got, []string{"a=x", "a=x"}) {
+		scenario.Converge(x)
+		if got := scenario.Retained(x.Node(1), x.Node(3)); !slices.Equal(got, []string{"a=x", "a=x"}) {
 			t.Errorf("retained: %q", got)
 		}
-		expect(t, c)
+		scenario.Expect(t, c)
 	})
 }

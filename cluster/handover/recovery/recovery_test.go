@@ -1,4 +1,4 @@
-package cluster_test
+package recovery_test
 
 import (
 	"fmt"
@@ -11,59 +11,11 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // takeoverTimeout is the default of cluster.takeover_timeout.
 const takeoverTimeout = 2 * time.Second
-
-// isolate cuts the links of one of three nodes.
-func isolate(x *clustertest.Nodes, n int) {
-	part(x, n, 1+n%3)
-	part(x, n, 1+(n+1)%3)
-	synctest.Wait()
-}
-
-// created connects the client c to a node, expects session present 0, and subscribes to the filters.
-func created(t *testing.T, n *clustertest.Node, filters ...string) *brokertest.Client {
-	t.Helper()
-	c, ack := n.Connect(durable("c"))
-	if ack.Code != mqtt.Success || ack.SessionPresent {
-		t.Errorf("got %v, session present %t; want a new session", ack.Code, ack.SessionPresent)
-	}
-	for _, filter := range filters {
-		c.Subscribe(mqtt.ExactlyOnce, filter)
-	}
-	return c
-}
-
-// asSurvivor runs f while etcd takes all other nodes for dead. Without replicas, a node then creates sessions on its own. That is
-// the only way to a second session, apart from a node that rejoins.
-func asSurvivor(x *clustertest.Nodes, node int, f func()) {
-	blind := func(is bool) {
-		for i := range x.Node(node).Cluster.Members() {
-			x.Node(i + 1).Blind(is && i+1 != node)
-		}
-		pass(12 * time.Second)
-	}
-	blind(true)
-	f()
-	blind(false)
-}
-
-// forked is created at a node without a quorum.
-func forked(t *testing.T, x *clustertest.Nodes, node int, filter string) (c *brokertest.Client) {
-	t.Helper()
-	asSurvivor(x, node, func() { c = created(t, x.Node(node), filter) })
-	return c
-}
-
-// unavailable expects a node to refuse a client with Server unavailable.
-func unavailable(t *testing.T, n *clustertest.Node, p packet.Connect) {
-	t.Helper()
-	if _, ack := n.TryConnect(p); ack == nil || ack.Code != mqtt.ServerUnavailable {
-		t.Errorf("got %+v, want Server unavailable", ack)
-	}
-}
 
 // TestRecovery_Connect has the rows of the table in the document of package sessions. The session is at node 1, and its
 // client connects to node 2. Each node is the client's coordinator in turn.
@@ -91,25 +43,25 @@ func TestRecovery_Connect(t *testing.T) {
 		{name: "no expiry, links stall", clean: true, fault: stall(2, 3), want: "new", most: takeoverTimeout},
 		{name: "slow move", want: "present", least: busy, most: busy},
 		{name: "copies", failover: failover, fault: kill, want: "closed", least: failover, most: failover + takeoverTimeout},
-		{name: "one link down", fault: func(x nodes) { part(x, 1, 2) }, want: "refused", most: takeoverTimeout},
+		{name: "one link down", fault: func(x nodes) { scenario.CutLink(x, 1, 2) }, want: "refused", most: takeoverTimeout},
 		{name: "one link stalls", fault: stall(2), want: "refused", most: takeoverTimeout},
 		{name: "owner dead", fault: kill, want: "refused", least: takeoverTimeout / 4, most: takeoverTimeout},
-		{name: "owner long dead", fault: func(x nodes) { kill(x); pass(takeoverTimeout) }, want: "refused", most: takeoverTimeout},
+		{name: "owner long dead", fault: func(x nodes) { kill(x); scenario.Sleep(takeoverTimeout) }, want: "refused", most: takeoverTimeout},
 		{name: "replicas, one link stalls", failover: time.Minute, fault: stall(2), want: "refused", most: 3 * takeoverTimeout},
 		{name: "links stall", fault: stall(2, 3), want: "refused", least: takeoverTimeout / 2, most: takeoverTimeout},
 	} {
 		for home := 1; home <= 3; home++ {
 			t.Run(fmt.Sprint(row.name, ", home ", home), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					var at trap
-					x := clustertest.Open(t, 3, clustertest.Options{Failover: row.failover, Disk: at.disk})
-					p := durable(homed(x.Node(home)))
+					var at scenario.Trap
+					x := clustertest.Open(t, 3, clustertest.Options{Failover: row.failover, Disk: at.Disk})
+					p := scenario.Persistent(scenario.CoordinatedBy(x.Node(home)))
 					if row.clean {
 						p = packet.Connect{ClientID: p.ClientID}
 					}
 					x.Node(1).Connect(p)
-					if converge(x); row.fault == nil {
-						at.onPrepare(p.ClientID, func() { pass(busy) })
+					if scenario.Converge(x); row.fault == nil {
+						at.OnPrepare(p.ClientID, func() { scenario.Sleep(busy) })
 					} else {
 						row.fault(x)
 					}
@@ -137,7 +89,7 @@ func TestRecovery_Connect(t *testing.T) {
 						}
 					}
 					x.Heal()
-					atRest(t, x, 3)
+					scenario.ExpectAtRest(t, x, 3)
 				})
 			})
 		}
@@ -148,15 +100,15 @@ func TestRecovery_Connect(t *testing.T) {
 // the handoff queue of node 3, which has the publisher.
 func deadOwner(t *testing.T, set ...string) (x *clustertest.Nodes, pub *brokertest.Client) {
 	x = clustertest.Start(t, 3, set...)
-	other, _ := x.Node(1).Connect(durable("other")) // so later messages go into the handoff queue, too
+	other, _ := x.Node(1).Connect(scenario.Persistent("other")) // so later messages go into the handoff queue, too
 	other.Subscribe(mqtt.ExactlyOnce, "a")
-	c, pub := couple(x, 1, 3)
+	c, pub := scenario.ConnectPair(x, 1, 3)
 	c.Close()
-	converge(x)
-	publishEach(t, pub, "queued")
-	converge(x)
+	scenario.Converge(x)
+	scenario.PublishEach(t, pub, "queued")
+	scenario.Converge(x)
 	x.Node(1).Kill()
-	publishEach(t, pub, "logged")
+	scenario.PublishEach(t, pub, "logged")
 	return x, pub
 }
 
@@ -164,13 +116,13 @@ func deadOwner(t *testing.T, set ...string) (x *clustertest.Nodes, pub *brokerte
 func TestRecovery_OwnerReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, _ := deadOwner(t)
-		unavailable(t, x.Node(2), durable("c"))
+		scenario.ExpectUnavailable(t, x.Node(2), scenario.Persistent("c"))
 		x.Node(1).Start()
-		converge(x)
-		if got := receiveAll(t, found(t, x.Node(2))); !slices.Equal(got, []string{"queued", "logged"}) {
+		scenario.Converge(x)
+		if got := scenario.ReceiveAll(t, scenario.ExpectResumed(t, x.Node(2))); !slices.Equal(got, []string{"queued", "logged"}) {
 			t.Errorf("got %q", got)
 		}
-		atRest(t, x, 3)
+		scenario.ExpectAtRest(t, x, 3)
 	})
 }
 
@@ -182,14 +134,14 @@ func TestRecovery_OwnerTakenOut(t *testing.T) {
 		if err := x.Node(2).TakeOut(x.Node(1)); err != nil {
 			t.Fatal(err)
 		}
-		expect(t, created(t, x.Node(3)))
+		scenario.Expect(t, scenario.ExpectNewSession(t, x.Node(3)))
 		for want := int64(1); want <= 2; want++ {
 			if got := x.Node(3).Metrics.Dropped(int(mqtt.DropSessionEnded)).Count(); got != want {
 				t.Errorf("%d messages are dropped, want %d", got, want)
 			}
-			pass(4 * time.Minute)
+			scenario.Sleep(4 * time.Minute)
 		}
-		atRest(t, x, 3)
+		scenario.ExpectAtRest(t, x, 3)
 	})
 }
 
@@ -199,35 +151,35 @@ func TestRecovery_OwnerRejoins(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				x := clustertest.Open(t, 3, clustertest.Options{Latency: 5 * time.Millisecond})
-				c, pub := couple(x, 1, 3)
+				c, pub := scenario.ConnectPair(x, 1, 3)
 				c.Close()
-				publishEach(t, pub, "queued")
-				pass(5 * time.Second)
+				scenario.PublishEach(t, pub, "queued")
+				scenario.Sleep(5 * time.Second)
 				backup := x.Node(1).Backup()
 				x.Node(1).Kill()
-				publishEach(t, pub, numbers(5)...)
+				scenario.PublishEach(t, pub, scenario.Numbers(5)...)
 				if err := x.Node(2).TakeOut(x.Node(1)); err != nil {
 					t.Fatal(err)
 				}
-				want := append(numbers(5), "queued")
+				want := append(scenario.Numbers(5), "queued")
 				if how == "later" {
-					pass(2 * time.Minute)
+					scenario.Sleep(2 * time.Minute)
 					x.Node(3).Kill()
 					x.Node(3).Start()
 				} else {
-					publishEach(t, pub, "between")
+					scenario.PublishEach(t, pub, "between")
 					want = append(want, "between")
 				}
 				if how == "restored" {
 					x.Node(1).Restore(backup)
-					want = append(numbers(5), "between") // a backup of clustertest has no queues
+					want = append(scenario.Numbers(5), "between") // a backup of clustertest has no queues
 				}
 				x.Node(1).Start()
 				if how == "later" {
-					converge(x)
+					scenario.Converge(x)
 				}
-				expect(t, found(t, x.Node(2)), want...)
-				atRest(t, x, 3)
+				scenario.Expect(t, scenario.ExpectResumed(t, x.Node(2)), want...)
+				scenario.ExpectAtRest(t, x, 3)
 			})
 		})
 	}
@@ -238,19 +190,19 @@ func TestRecovery_OwnerRejoins(t *testing.T) {
 func TestRecovery_Quorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 2)
-		_, pub := couple(x, 2, 2)
-		p := durable("other")
+		_, pub := scenario.ConnectPair(x, 2, 2)
+		p := scenario.Persistent("other")
 		old, _ := x.Node(1).Connect(p)
-		converge(x)
-		part(x, 1, 2)
+		scenario.Converge(x)
+		scenario.CutLink(x, 1, 2)
 		x.Node(2).Blind(true)
 		p.CleanStart = true
-		unavailable(t, x.Node(2), p)
-		publishEach(t, pub, "x")
-		expect(t, found(t, x.Node(2)), "x")
+		scenario.ExpectUnavailable(t, x.Node(2), p)
+		scenario.PublishEach(t, pub, "x")
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(2)), "x")
 		x.Node(2).Blind(false)
 		x.Node(1).Blind(true)
-		pass(12 * time.Second)
+		scenario.Sleep(12 * time.Second)
 		began := time.Now()
 		c, ack := x.Node(2).Connect(p)
 		if ack.Code != mqtt.Success || time.Since(began) > 0 {
@@ -260,7 +212,7 @@ func TestRecovery_Quorum(t *testing.T) {
 		x.Heal()
 		old.Ended()
 		c.Quiet()
-		atRest(t, x, 2)
+		scenario.ExpectAtRest(t, x, 2)
 	})
 }
 
@@ -272,19 +224,19 @@ func TestRecovery_CleanStart(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				x, pub := deadOwner(t)
 				if !first {
-					unavailable(t, x.Node(3), durable("c"))
+					scenario.ExpectUnavailable(t, x.Node(3), scenario.Persistent("c"))
 				}
-				p := durable("c")
+				p := scenario.Persistent("c")
 				p.CleanStart = true
 				c, _ := x.Node(2).Connect(p)
 				c.Subscribe(mqtt.ExactlyOnce, "a")
-				if publishEach(t, pub, "since"); returns {
+				if scenario.PublishEach(t, pub, "since"); returns {
 					x.Node(1).Start()
 				} else if err := x.Node(2).TakeOut(x.Node(1)); err != nil {
 					t.Fatal(err)
 				}
-				expect(t, c, "since")
-				atRest(t, x, 3)
+				scenario.Expect(t, c, "since")
+				scenario.ExpectAtRest(t, x, 3)
 			})
 		}
 	}
@@ -293,18 +245,18 @@ func TestRecovery_CleanStart(t *testing.T) {
 // TestRecovery_OwnerDiesInMigration: the old owner is killed at any commit of a migration. The client gets its session or
 // is refused, and has each message once when the old owner is back.
 func TestRecovery_OwnerDiesInMigration(t *testing.T) {
-	killAtEachCommit(t, 1, func(t *testing.T, m killedMigration) {
-		ack := brokertest.Next[*packet.Connack](m.c)
+	scenario.KillAtEachCommit(t, 1, func(t *testing.T, m scenario.KilledMigration) {
+		ack := brokertest.Next[*packet.Connack](m.Client)
 		if !ack.SessionPresent && ack.Code != mqtt.ServerUnavailable {
 			t.Fatal(ack.Code)
 		}
-		publishEach(t, m.pub, "3")
+		scenario.PublishEach(t, m.Publisher, "3")
 		m.Node(1).Start()
-		if converge(m.Nodes); !ack.SessionPresent {
-			m.c = found(t, m.Node(2))
+		if scenario.Converge(m.Nodes); !ack.SessionPresent {
+			m.Client = scenario.ExpectResumed(t, m.Node(2))
 		}
-		expect(t, m.c, numbers(4)...)
-		atRest(t, m.Nodes, 3)
+		scenario.Expect(t, m.Client, scenario.Numbers(4)...)
+		scenario.ExpectAtRest(t, m.Nodes, 3)
 	})
 }
 
@@ -314,17 +266,17 @@ func TestRecovery_PacketIdentifierRanges(t *testing.T) {
 		const clients = 8
 		x := clustertest.Start(t, 2)
 		half := func(node, i int) int {
-			c, _ := x.Node(node).Connect(durable(fmt.Sprint("c", i)))
+			c, _ := x.Node(node).Connect(scenario.Persistent(fmt.Sprint("c", i)))
 			c.Subscribe(mqtt.AtLeastOnce, fmt.Sprint("a/", i))
 			x.Node(node).Inject(&mqtt.Message{Topic: fmt.Sprint("a/", i), QoS: mqtt.AtLeastOnce, Payload: []byte("x")})
 			return int(c.Take().PacketID) / 0x8000
 		}
-		part(x, 1, 2)
+		scenario.CutLink(x, 1, 2)
 		var at [clients]int
 		for i := range at {
 			at[i] = half(1, i)
 		}
-		asSurvivor(x, 2, func() {
+		scenario.AsSurvivor(x, 2, func() {
 			for i := range at {
 				if half(2, i) == at[i] {
 					t.Errorf("both nodes begin in half %d of the packet identifiers", at[i])
@@ -342,30 +294,30 @@ func TestRecovery_BothSides(t *testing.T) {
 			x := clustertest.Start(t, 3)
 			majority, _ := x.Node(1).Connect(packet.Connect{ClientID: "majority", CleanStart: true})
 			minority, _ := x.Node(3).Connect(packet.Connect{ClientID: "minority", CleanStart: true})
-			isolate(x, 3)
-			created(t, x.Node(2), "a").Close()
-			pass(8 * time.Second)
-			c := forked(t, x, 3, "a")
+			scenario.Isolate(x, 3)
+			scenario.ExpectNewSession(t, x.Node(2), "a").Close()
+			scenario.Sleep(8 * time.Second)
+			c := scenario.Fork(t, x, 3, "a")
 			for range 2 { // so this record has the greater epoch
-				c = found(t, x.Node(3))
+				c = scenario.ExpectResumed(t, x.Node(3))
 			}
-			publishEach(t, minority, "a0", "a1")
-			expect(t, c, "a0", "a1")
+			scenario.PublishEach(t, minority, "a0", "a1")
+			scenario.Expect(t, c, "a0", "a1")
 			c.Close()
-			c = found(t, x.Node(2))
-			publishEach(t, minority, "b0", "b1")
-			publishEach(t, majority, "c0", "c1")
-			expect(t, c, "c0", "c1")
+			c = scenario.ExpectResumed(t, x.Node(2))
+			scenario.PublishEach(t, minority, "b0", "b1")
+			scenario.PublishEach(t, majority, "c0", "c1")
+			scenario.Expect(t, c, "c0", "c1")
 			x.Heal()
 			c.Ended()
-			if converge(x); killed != 0 {
+			if scenario.Converge(x); killed != 0 {
 				x.Node(killed).Kill()
 				x.Node(killed).Start()
-				converge(x)
+				scenario.Converge(x)
 			}
-			expect(t, created(t, x.Node(2)), "b0", "b1")
-			expect(t, found(t, x.Node(1)))
-			atRest(t, x, 3)
+			scenario.Expect(t, scenario.ExpectNewSession(t, x.Node(2)), "b0", "b1")
+			scenario.Expect(t, scenario.ExpectResumed(t, x.Node(1)))
+			scenario.ExpectAtRest(t, x, 3)
 		})
 	}
 }
@@ -376,27 +328,27 @@ func TestRecovery_MemberCutOff(t *testing.T) {
 	for _, filter := range []string{"a", "$share/g/a"} {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Start(t, 3)
-			isolate(x, 2)
-			created(t, x.Node(1), filter).Close()
+			scenario.Isolate(x, 2)
+			scenario.ExpectNewSession(t, x.Node(1), filter).Close()
 			pub, _ := x.Node(3).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-			quiesce()
-			isolate(x, 3)
-			c := forked(t, x, 2, filter)
+			scenario.Quiesce()
+			scenario.Isolate(x, 3)
+			c := scenario.Fork(t, x, 2, filter)
 			x.Heal()
-			isolate(x, 3)
-			pass(2 * time.Second) // node 1 abandons the session
+			scenario.Isolate(x, 3)
+			scenario.Sleep(2 * time.Second) // node 1 abandons the session
 			x.Heal()
-			part(x, 2, 3)
+			scenario.CutLink(x, 2, 3)
 			x.Slow(40 * time.Millisecond)
-			for _, p := range numbers(200) {
-				publishEach(t, pub, p)
-				pass(10 * time.Millisecond)
+			for _, p := range scenario.Numbers(200) {
+				scenario.PublishEach(t, pub, p)
+				scenario.Sleep(10 * time.Millisecond)
 			}
 			x.Heal()
-			if got := receiveAll(t, c); len(distinct(got)) != 200 || len(got) > 250 {
-				t.Errorf("got %d messages, %d distinct; want 200", len(got), len(distinct(got)))
+			if got := scenario.ReceiveAll(t, c); len(scenario.Distinct(got)) != 200 || len(got) > 250 {
+				t.Errorf("got %d messages, %d distinct; want 200", len(got), len(scenario.Distinct(got)))
 			}
-			atRest(t, x, 3)
+			scenario.ExpectAtRest(t, x, 3)
 		})
 	}
 }
@@ -405,34 +357,34 @@ func TestRecovery_MemberCutOff(t *testing.T) {
 // messages have to go by way of a node of which both lack the records. None of them is lost.
 func TestRecovery_NewGenerationHasMigrated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var at trap
-		x := clustertest.Open(t, 4, clustertest.Options{Disk: at.disk, Latency: 20 * time.Millisecond})
+		var at scenario.Trap
+		x := clustertest.Open(t, 4, clustertest.Options{Disk: at.Disk, Latency: 20 * time.Millisecond})
 		pub, _ := x.Node(4).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 		partition := func() {
-			part(x, 1, 4)
-			part(x, 2, 3)
-			part(x, 2, 4)
+			scenario.CutLink(x, 1, 4)
+			scenario.CutLink(x, 2, 3)
+			scenario.CutLink(x, 2, 4)
 		}
 		partition()
-		part(x, 1, 3)
-		forked(t, x, 3, "a").Close()
-		created(t, x.Node(2), "a")
-		c := found(t, x.Node(1))
+		scenario.CutLink(x, 1, 3)
+		scenario.Fork(t, x, 3, "a").Close()
+		scenario.ExpectNewSession(t, x.Node(2), "a")
+		c := scenario.ExpectResumed(t, x.Node(1))
 		drained := make(chan struct{})
-		at.onDrain(func() {
+		at.OnDrain(func() {
 			x.Cut(1, 3) // before it sends the records of node 2
 			close(drained)
 		})
 		x.Heal()
 		partition()
 		<-drained
-		quiesce()
-		publishEach(t, pub, "x")
+		scenario.Quiesce()
+		scenario.PublishEach(t, pub, "x")
 		x.Heal()
-		converge(x)
-		if got := receiveAll(t, c); len(distinct(got)) != 1 {
+		scenario.Converge(x)
+		if got := scenario.ReceiveAll(t, c); len(scenario.Distinct(got)) != 1 {
 			t.Errorf("got %q", got)
 		}
-		atRest(t, x, 4)
+		scenario.ExpectAtRest(t, x, 4)
 	})
 }

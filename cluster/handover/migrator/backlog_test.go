@@ -1,4 +1,4 @@
-package cluster_test
+package migrator_test
 
 import (
 	"fmt"
@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // backlogSize is the number of messages that wait for the client of a transit.
@@ -25,19 +26,19 @@ type transit struct {
 	*clustertest.Nodes
 	t    *testing.T
 	pub  *brokertest.Client
-	c    receiver
+	c    scenario.Receiver
 	sent []string
 	got  []string
 }
 
 func newTransit(t *testing.T, o clustertest.Options) *transit {
 	o.QueuePage, o.Set = 1, append(o.Set, "max_offline_messages=-1", "max_online_messages=-1")
-	x := &transit{Nodes: clustertest.Open(t, 4, o), t: t, c: receiver{held: map[uint16]bool{}}}
-	x.c.Client, x.pub = couple(x.Nodes, 1, 4)
+	x := &transit{Nodes: clustertest.Open(t, 4, o), t: t, c: scenario.Receiver{Held: map[uint16]bool{}}}
+	x.c.Client, x.pub = scenario.ConnectPair(x.Nodes, 1, 4)
 	x.c.Close()
 	synctest.Wait() // until the broker has noticed, it sends the messages instead of queuing them
 	x.publish(backlogSize)
-	converge(x.Nodes)
+	scenario.Converge(x.Nodes)
 	x.Slow(10 * time.Millisecond)
 	return x
 }
@@ -46,7 +47,7 @@ func (x *transit) publish(n int) {
 	x.t.Helper()
 	for range n {
 		x.sent = append(x.sent, fmt.Sprint(len(x.sent)))
-		publishEach(x.t, x.pub, x.sent[len(x.sent)-1])
+		scenario.PublishEach(x.t, x.pub, x.sent[len(x.sent)-1])
 	}
 }
 
@@ -54,13 +55,13 @@ func (x *transit) publish(n int) {
 func (x *transit) move(n int) {
 	x.t.Helper()
 	x.c.Close()
-	x.c.Client = found(x.t, x.Node(n))
+	x.c.Client = scenario.ExpectResumed(x.t, x.Node(n))
 }
 
 func (x *transit) read(n int) {
 	x.t.Helper()
 	for range n {
-		x.got = append(x.got, string(x.c.take(x.t).Payload))
+		x.got = append(x.got, string(x.c.Take(x.t).Payload))
 	}
 }
 
@@ -92,10 +93,10 @@ func (x *transit) begin(read int) {
 func (x *transit) finish() {
 	x.t.Helper()
 	x.Heal()
-	if rest := receiveAll(x.t, x.c.Client); len(rest) > 0 {
+	if rest := scenario.ReceiveAll(x.t, x.c.Client); len(rest) > 0 {
 		x.t.Errorf("further messages: %q", rest)
 	}
-	atRest(x.t, x.Nodes, 4)
+	scenario.ExpectAtRest(x.t, x.Nodes, 4)
 	for n := 1; n <= 4; n++ {
 		if x.Node(n).Broker != nil && x.remainders(n) > 0 {
 			x.t.Errorf("node %d still stores a backlog", n)
@@ -138,7 +139,7 @@ func TestBacklog_AfterConnack(t *testing.T) {
 func TestBacklog_Faults(t *testing.T) {
 	restart := func(x *transit, n int, end func(*clustertest.Node)) {
 		end(x.Node(n))
-		pass(3 * time.Second)
+		scenario.Sleep(3 * time.Second)
 		x.Node(n).Start()
 	}
 	leave := func(x *transit, n int) {
@@ -156,7 +157,7 @@ func TestBacklog_Faults(t *testing.T) {
 		"the new owner stops":   func(x *transit) { restart(x, 2, stop); x.move(3) },
 		"the new owner leaves":  func(x *transit) { leave(x, 2); x.move(3) },
 		"the link breaks":       func(x *transit) { x.Sever(1, 2) },
-		"the link stays cut":    func(x *transit) { part(x.Nodes, 1, 2); pass(5 * time.Second); x.move(3) },
+		"the link stays cut":    func(x *transit) { scenario.CutLink(x.Nodes, 1, 2); scenario.Sleep(5 * time.Second); x.move(3) },
 		"the client reconnects": func(x *transit) { x.move(2) },
 		"the client goes on":    func(x *transit) { x.move(3) },
 		"the client goes back":  func(x *transit) { x.move(1) },
@@ -165,7 +166,7 @@ func TestBacklog_Faults(t *testing.T) {
 		"on, and both crash":    func(x *transit) { x.move(3); restart(x, 2, kill); restart(x, 1, kill) },
 		"the new owner's disk is full": func(x *transit) {
 			x.Node(2).LowDisk(true)
-			pass(3 * time.Second)
+			scenario.Sleep(3 * time.Second)
 			x.Node(2).LowDisk(false)
 		},
 		"the client roams": func(x *transit) {
@@ -201,8 +202,8 @@ func TestBacklog_OwnerLearnedLate(t *testing.T) {
 		x.move(2)
 		x.Node(1).Kill()
 		x.c.Close()
-		x.c.Client = begin(t, x.Node(3), durable("c"))
-		pass(100 * time.Millisecond)
+		x.c.Client = scenario.SendConnect(t, x.Node(3), scenario.Persistent("c"))
+		scenario.Sleep(100 * time.Millisecond)
 		x.Heal()
 		if p, err := x.c.Receive(); err != nil || !p.(*packet.Connack).SessionPresent {
 			t.Fatalf("got %v, %v", p, err)
@@ -238,11 +239,11 @@ func TestBacklog_CrashAtCommit(t *testing.T) {
 					}
 				}})
 				armed.Store(true)
-				x.c.Client = begin(t, x.Node(2), durable("c"))
+				x.c.Client = scenario.SendConnect(t, x.Node(2), scenario.Persistent("c"))
 				<-crashed
 				x.Node(c.node).Kill()
 				x.Node(c.node).Start()
-				converge(x.Nodes)
+				scenario.Converge(x.Nodes)
 				x.move(2)
 				x.complete()
 			})
@@ -274,7 +275,7 @@ func TestBacklog_Failover(t *testing.T) {
 func TestBacklog_SessionEnds(t *testing.T) {
 	clean := func(n int) func(*transit) {
 		return func(x *transit) {
-			p := durable("c")
+			p := scenario.Persistent("c")
 			p.CleanStart = true
 			x.c.Client, _ = x.Node(n).Connect(p)
 		}
@@ -284,9 +285,9 @@ func TestBacklog_SessionEnds(t *testing.T) {
 		"clean start elsewhere": clean(3),
 		"expiry": func(x *transit) {
 			x.c.Send(&packet.Disconnect{HasSessionExpiry: true, SessionExpiry: 1})
-			pass(3 * time.Second)
+			scenario.Sleep(3 * time.Second)
 			var ack *packet.Connack
-			if x.c.Client, ack = x.Node(2).Connect(durable("c")); ack.SessionPresent {
+			if x.c.Client, ack = x.Node(2).Connect(scenario.Persistent("c")); ack.SessionPresent {
 				x.t.Error("the session has not expired")
 			}
 		},
@@ -311,20 +312,20 @@ func TestBacklog_SessionEnds(t *testing.T) {
 func TestBacklog_ShareGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := &transit{t: t, Nodes: clustertest.Open(t, 4, clustertest.Options{QueuePage: 1, Failover: 10 * time.Second})}
-		member, _ := x.Node(1).Connect(durable("c"))
+		member, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		member.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
 		member.Close()
 		x.pub, _ = x.Node(4).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		converge(x.Nodes)
+		scenario.Converge(x.Nodes)
 		x.publish(backlogSize)
-		other, _ := x.Node(3).Connect(durable("other"))
+		other, _ := x.Node(3).Connect(scenario.Persistent("other"))
 		other.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
 		other.Close()
-		converge(x.Nodes)
+		scenario.Converge(x.Nodes)
 		x.Slow(10 * time.Millisecond)
 		x.Node(2).Connect(packet.Connect{ClientID: "c", CleanStart: true})
-		x.c.Client, _ = x.Node(3).Connect(durable("other"))
-		expect(t, x.c.Client, x.sent...)
+		x.c.Client, _ = x.Node(3).Connect(scenario.Persistent("other"))
+		scenario.Expect(t, x.c.Client, x.sent...)
 		x.finish()
 	})
 }
@@ -340,24 +341,24 @@ func TestBacklog_ShareGroupPageInCommit(t *testing.T) {
 					go x.Node(2).Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "c"}, mqtt.UseAnotherServer, true)
 				}
 			}})
-			x.c.Client, _ = x.Node(1).Connect(durable("c"))
+			x.c.Client, _ = x.Node(1).Connect(scenario.Persistent("c"))
 			x.c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 			x.c.Close()
 			x.pub, _ = x.Node(4).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-			converge(x.Nodes)
+			scenario.Converge(x.Nodes)
 			x.publish(backlogSize)
-			other, _ := x.Node(3).Connect(durable("other"))
+			other, _ := x.Node(3).Connect(scenario.Persistent("other"))
 			other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 			other.Close()
-			converge(x.Nodes)
+			scenario.Converge(x.Nodes)
 			armed.Store(true)
 			x.move(2)
 			x.c.Close()
-			if pass(10 * time.Second); armed.Load() {
+			if scenario.Sleep(10 * time.Second); armed.Load() {
 				t.Fatal("the page was not transferred")
 			}
-			x.c.Client, _ = x.Node(3).Connect(durable("other"))
-			got := receiveAll(t, x.c.Client)
+			x.c.Client, _ = x.Node(3).Connect(scenario.Persistent("other"))
+			got := scenario.ReceiveAll(t, x.c.Client)
 			if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(x.sent))) {
 				t.Errorf("page %d: got %d messages: %q", page, len(got), got)
 			}
@@ -370,18 +371,18 @@ func TestBacklog_ShareGroupPageInCommit(t *testing.T) {
 func TestBacklog_ShareGroupBehindGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := &transit{t: t, Nodes: clustertest.Open(t, 4, clustertest.Options{QueuePage: 1, Failover: 10 * time.Second})}
-		x.c.Client, _ = x.Node(1).Connect(durable("c"))
+		x.c.Client, _ = x.Node(1).Connect(scenario.Persistent("c"))
 		x.c.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
 		x.c.Close()
 		x.pub, _ = x.Node(4).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		converge(x.Nodes)
+		scenario.Converge(x.Nodes)
 		x.publish(backlogSize)
-		converge(x.Nodes) // messages that arrive during a migration are copied with it
+		scenario.Converge(x.Nodes) // messages that arrive during a migration are copied with it
 		x.Slow(100 * time.Millisecond)
 		x.move(2)
-		pass(2 * time.Second)
+		scenario.Sleep(2 * time.Second)
 		x.publish(2)
-		other, _ := x.Node(3).Connect(durable("other"))
+		other, _ := x.Node(3).Connect(scenario.Persistent("other"))
 		other.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
 		if x.remainders(1) != 1 {
 			t.Fatal("the backlog is not in transit")
@@ -389,14 +390,14 @@ func TestBacklog_ShareGroupBehindGap(t *testing.T) {
 		x.Node(2).Connect(packet.Connect{ClientID: "c", CleanStart: true})
 		x.Heal()
 		x.c.Client = other
-		got := receiveAll(t, other)
+		got := scenario.ReceiveAll(t, other)
 		// The messages that were in flight have QoS 2, and end with the session.
 		for _, want := range x.sent[backlogSize/2:] {
 			if !slices.Contains(got, want) {
 				t.Errorf("message %s is missing", want)
 			}
 		}
-		if len(distinct(got)) != len(got) {
+		if len(scenario.Distinct(got)) != len(got) {
 			t.Errorf("duplicates in %q", got)
 		}
 		x.finish()
@@ -425,21 +426,21 @@ func TestBacklog_RestartWhilePrepared(t *testing.T) {
 		x.c.Close()
 		synctest.Wait()
 		x.publish(backlogSize)
-		converge(x.Nodes) // messages that arrive during a migration are copied with it
+		scenario.Converge(x.Nodes) // messages that arrive during a migration are copied with it
 		armed.Store(true)
-		x.c.Client = begin(t, x.Node(2), durable("c"))
+		x.c.Client = scenario.SendConnect(t, x.Node(2), scenario.Persistent("c"))
 		select {
 		case <-decided:
 		case <-time.After(time.Second):
 			t.Fatal("node 1 has kept no backlog")
 		}
 		x.Node(2).Kill()
-		part(x.Nodes, 1, 2)
+		scenario.CutLink(x.Nodes, 1, 2)
 		x.Node(2).Start()
-		pass(2 * time.Second)
+		scenario.Sleep(2 * time.Second)
 		x.publish(5)
 		x.Heal()
-		converge(x.Nodes)
+		scenario.Converge(x.Nodes)
 		x.move(2)
 		x.complete()
 	})
@@ -453,7 +454,7 @@ func TestBacklog_WithoutReplicas(t *testing.T) {
 			x.begin(5)
 			x.Node(1).Kill()
 			x.publish(1)
-			pass(time.Minute)
+			scenario.Sleep(time.Minute)
 			x.move(at)
 			x.Node(1).Start()
 			x.complete()
@@ -470,26 +471,26 @@ func TestBacklog_Forwarded(t *testing.T) {
 		}
 	}
 	for name, fault := range map[string]func(x *transit){
-		"the holder rejoins": func(x *transit) { takeOut(x, 1); pass(time.Minute); x.Node(1).Start() },
+		"the holder rejoins": func(x *transit) { takeOut(x, 1); scenario.Sleep(time.Minute); x.Node(1).Start() },
 		"the holder is restored": func(x *transit) {
 			backup := x.Node(1).Backup()
 			takeOut(x, 1)
 			x.Node(1).Restore(backup)
 			x.Node(1).Start()
 		},
-		"the owner rejoins": func(x *transit) { takeOut(x, 2); pass(time.Minute); x.Node(2).Start() },
+		"the owner rejoins": func(x *transit) { takeOut(x, 2); scenario.Sleep(time.Minute); x.Node(2).Start() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				x := newTransit(t, clustertest.Options{})
 				x.begin(5)
-				pass(50 * time.Millisecond) // a session is lost with an owner that no other node knows of yet
+				scenario.Sleep(50 * time.Millisecond) // a session is lost with an owner that no other node knows of yet
 				x.Node(2).Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "c"}, mqtt.UseAnotherServer, false)
 				fault(x)
-				pass(time.Minute)
-				x.c.Client, _ = x.Node(3).Connect(durable("c"))
-				x.got = append(x.got, receiveAll(t, x.c.Client)...)
+				scenario.Sleep(time.Minute)
+				x.c.Client, _ = x.Node(3).Connect(scenario.Persistent("c"))
+				x.got = append(x.got, scenario.ReceiveAll(t, x.c.Client)...)
 				for _, want := range x.sent[backlogSize/2 : backlogSize] { // an owner that is lost takes the others along
 					if !slices.Contains(x.got, want) {
 						t.Fatalf("message %s is missing in %q", want, x.got)
@@ -511,16 +512,16 @@ func TestBacklog_ReplacedForLong(t *testing.T) {
 		if err := x.Node(2).TakeOut(x.Node(1)); err != nil {
 			t.Fatal(err)
 		}
-		x.c.Client = created(t, x.Node(2), "a")
+		x.c.Client = scenario.ExpectNewSession(t, x.Node(2), "a")
 		x.Node(1).Start()
 		x.Together()
-		for pass(300 * time.Millisecond); x.Node(1).Registry.Get(mqtt.SessionKey{ClientID: "c"}) != nil && len(x.sent) < 2*backlogSize; {
+		for scenario.Sleep(300 * time.Millisecond); x.Node(1).Registry.Get(mqtt.SessionKey{ClientID: "c"}) != nil && len(x.sent) < 2*backlogSize; {
 			x.publish(1)
 		}
 		if len(x.sent) == backlogSize {
 			t.Fatal("the queue was forwarded before the first new message")
 		}
-		got := receiveAll(t, x.c.Client)
+		got := scenario.ReceiveAll(t, x.c.Client)
 		if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(x.sent))) {
 			t.Errorf("got %q", got)
 		}
@@ -532,20 +533,20 @@ func TestBacklog_ReplacedForLong(t *testing.T) {
 func TestBacklog_ShareGroupMemberStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := &transit{t: t, Nodes: clustertest.Open(t, 4, clustertest.Options{QueuePage: 1})}
-		x.c.Client, _ = x.Node(1).Connect(durable("c"))
+		x.c.Client, _ = x.Node(1).Connect(scenario.Persistent("c"))
 		x.c.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
 		x.c.Close()
 		x.pub, _ = x.Node(4).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		converge(x.Nodes)
+		scenario.Converge(x.Nodes)
 		x.publish(backlogSize)
-		other, _ := x.Node(3).Connect(durable("other"))
+		other, _ := x.Node(3).Connect(scenario.Persistent("other"))
 		other.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
 		other.Close()
-		converge(x.Nodes)
+		scenario.Converge(x.Nodes)
 		x.move(2)
-		got := receiveAll(t, x.c.Client)
-		other, _ = x.Node(3).Connect(durable("other"))
-		got = append(got, receiveAll(t, other)...)
+		got := scenario.ReceiveAll(t, x.c.Client)
+		other, _ = x.Node(3).Connect(scenario.Persistent("other"))
+		got = append(got, scenario.ReceiveAll(t, other)...)
 		if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(x.sent))) {
 			t.Errorf("got %d messages: %q", len(got), got)
 		}
@@ -566,12 +567,12 @@ func TestBacklog_LastPageRefused(t *testing.T) {
 		armed.Store(true)
 		x.move(2)
 		x.c.Close()
-		if pass(10 * time.Second); armed.Load() {
+		if scenario.Sleep(10 * time.Second); armed.Load() {
 			t.Fatal("the backlog was not transferred")
 		}
 		x.Node(2).Kill()
 		x.Node(2).Start()
-		converge(x.Nodes)
+		scenario.Converge(x.Nodes)
 		x.move(2)
 		x.complete()
 	})
@@ -582,29 +583,29 @@ func TestBacklog_ForwardedWithLowDisk(t *testing.T) {
 	t.Run("another member of the share group", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			x := &transit{t: t, Nodes: clustertest.Open(t, 4, clustertest.Options{QueuePage: 1, Failover: 10 * time.Second})}
-			member, _ := x.Node(1).Connect(durable("c"))
+			member, _ := x.Node(1).Connect(scenario.Persistent("c"))
 			member.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 			member.Close()
 			x.pub, _ = x.Node(4).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-			converge(x.Nodes)
+			scenario.Converge(x.Nodes)
 			x.publish(backlogSize)
-			converge(x.Nodes) // messages that arrive during a migration are copied with it
-			other, _ := x.Node(1).Connect(durable("other"))
+			scenario.Converge(x.Nodes) // messages that arrive during a migration are copied with it
+			other, _ := x.Node(1).Connect(scenario.Persistent("other"))
 			x.Slow(100 * time.Millisecond)
-			x.Node(2).Connect(durable("c"))
+			x.Node(2).Connect(scenario.Persistent("c"))
 			other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 			other.Close()
-			if pass(time.Second); x.remainders(1) != 1 {
+			if scenario.Sleep(time.Second); x.remainders(1) != 1 {
 				t.Fatal("the backlog is not in transit")
 			}
 			x.Node(1).LowDisk(true)
 			x.Node(2).Connect(packet.Connect{ClientID: "c", CleanStart: true})
-			pass(time.Minute)
+			scenario.Sleep(time.Minute)
 			x.Node(1).Kill() // the member has its first messages in memory, too
 			x.Node(1).Start()
-			converge(x.Nodes)
-			x.c.Client, _ = x.Node(1).Connect(durable("other"))
-			got := receiveAll(t, x.c.Client)
+			scenario.Converge(x.Nodes)
+			x.c.Client, _ = x.Node(1).Connect(scenario.Persistent("other"))
+			got := scenario.ReceiveAll(t, x.c.Client)
 			if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(x.sent))) {
 				t.Errorf("got %d messages: %q", len(got), got)
 			}
@@ -615,17 +616,17 @@ func TestBacklog_ForwardedWithLowDisk(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			x := newTransit(t, clustertest.Options{})
 			x.begin(5)
-			pass(50 * time.Millisecond)
+			scenario.Sleep(50 * time.Millisecond)
 			x.Node(2).Kill()
 			if err := x.Node(4).TakeOut(x.Node(2)); err != nil {
 				t.Fatal(err)
 			}
-			created(t, x.Node(1), "a").Close()
+			scenario.ExpectNewSession(t, x.Node(1), "a").Close()
 			x.Node(1).LowDisk(true)
-			pass(2 * time.Minute)
+			scenario.Sleep(2 * time.Minute)
 			x.Node(1).LowDisk(false)
-			x.c.Client, _ = x.Node(1).Connect(durable("c"))
-			got := receiveAll(t, x.c.Client)
+			x.c.Client, _ = x.Node(1).Connect(scenario.Persistent("c"))
+			got := scenario.ReceiveAll(t, x.c.Client)
 			for _, want := range x.sent[backlogSize/2 : backlogSize] { // an owner that is lost takes the others along
 				if !slices.Contains(got, want) {
 					t.Fatalf("message %s is missing in %q", want, got)
@@ -655,16 +656,16 @@ func TestBacklog_ReleasedTwice(t *testing.T) {
 				close(crashed)
 			}
 		}})
-		x.c.Client, _ = x.Node(1).Connect(durable("c"))
+		x.c.Client, _ = x.Node(1).Connect(scenario.Persistent("c"))
 		x.c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 		x.c.Close()
 		x.pub, _ = x.Node(4).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		converge(x.Nodes)
+		scenario.Converge(x.Nodes)
 		x.publish(backlogSize)
-		other, _ := x.Node(3).Connect(durable("other"))
+		other, _ := x.Node(3).Connect(scenario.Persistent("other"))
 		other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 		other.Close()
-		converge(x.Nodes)
+		scenario.Converge(x.Nodes)
 		ends.Store(true)
 		crashes.Store(true)
 		x.move(2)
@@ -672,9 +673,9 @@ func TestBacklog_ReleasedTwice(t *testing.T) {
 		<-crashed
 		x.Node(1).Kill()
 		x.Node(1).Start()
-		pass(10 * time.Second)
-		x.c.Client, _ = x.Node(3).Connect(durable("other"))
-		got := receiveAll(t, x.c.Client)
+		scenario.Sleep(10 * time.Second)
+		x.c.Client, _ = x.Node(3).Connect(scenario.Persistent("other"))
+		got := scenario.ReceiveAll(t, x.c.Client)
 		if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(x.sent))) {
 			t.Errorf("got %d messages: %q", len(got), got)
 		}
@@ -687,20 +688,20 @@ func TestBacklog_ReleasedTwice(t *testing.T) {
 func TestBacklog_SharedMessageFollows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := &transit{t: t, Nodes: clustertest.Open(t, 4, clustertest.Options{Set: []string{"shared_subscription_policy=local_only"}})}
-		x.c.Client, _ = x.Node(1).Connect(durable("c"))
+		x.c.Client, _ = x.Node(1).Connect(scenario.Persistent("c"))
 		x.c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 		x.pub, _ = x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		converge(x.Nodes)
+		scenario.Converge(x.Nodes)
 		x.Slow(100 * time.Millisecond)
 		x.move(2)
 		x.c.Close()
 		x.publish(5) // node 1 has not forgotten the session yet
 		x.Heal()
-		converge(x.Nodes)
-		other, _ := x.Node(2).Connect(durable("other"))
+		scenario.Converge(x.Nodes)
+		other, _ := x.Node(2).Connect(scenario.Persistent("other"))
 		other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 		x.Node(2).Connect(packet.Connect{ClientID: "c", CleanStart: true})
-		got := receiveAll(t, other)
+		got := scenario.ReceiveAll(t, other)
 		if slices.Sort(got); !slices.Equal(got, x.sent) {
 			t.Errorf("got %q", got)
 		}

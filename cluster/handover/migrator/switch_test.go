@@ -1,47 +1,33 @@
-package cluster_test
+package migrator_test
 
 import (
-	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
-// fourNodes runs a test on four nodes with latency, without and with replicas.
-func fourNodes(t *testing.T, test func(*testing.T, *clustertest.Nodes, *trap), set ...string) {
-	for _, d := range []time.Duration{0, 5 * time.Second} {
-		t.Run(fmt.Sprint("replicas=", d > 0), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				var at trap
-				o := clustertest.Options{Disk: at.disk, Latency: 20 * time.Millisecond, Failover: d, FailoverAfter: d, Set: set}
-				test(t, clustertest.Open(t, 4, o), &at)
-			})
-		})
-	}
-}
-
 // TestSwitch_MemberLeaves: the old owner still has messages of a node that has left the cluster.
 func TestSwitch_MemberLeaves(t *testing.T) {
-	fourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *trap) {
-		_, pub := couple(x, 1, 3)
-		at.onClaim("c", func() { part(x, 1, 2) })
-		c := found(t, x.Node(2))
-		quiesce()
-		publishEach(t, pub, numbers(5)...)
+	scenario.FourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *scenario.Trap) {
+		_, pub := scenario.ConnectPair(x, 1, 3)
+		at.OnClaim("c", func() { scenario.CutLink(x, 1, 2) })
+		c := scenario.ExpectResumed(t, x.Node(2))
+		scenario.Quiesce()
+		scenario.PublishEach(t, pub, scenario.Numbers(5)...)
 		if err := x.Node(3).Leave(); err != nil {
 			t.Fatal(err)
 		}
-		quiesce()
+		scenario.Quiesce()
 		x.Heal()
-		converge(x)
-		expect(t, c, numbers(5)...)
+		scenario.Converge(x)
+		scenario.Expect(t, c, scenario.Numbers(5)...)
 	})
 }
 
@@ -51,30 +37,30 @@ func TestSwitch_FirstPackets(t *testing.T) {
 		"unsubscribe": func(t *testing.T, x *clustertest.Nodes, c *brokertest.Client) {
 			c.Send(&packet.Unsubscribe{PacketID: 4, Filters: []string{"a"}})
 			brokertest.Next[*packet.Unsuback](c)
-			steadily(x.Node(3), numbers(10), nil)
-			expect(t, c)
+			steadily(x.Node(3), scenario.Numbers(10), nil)
+			scenario.Expect(t, c)
 		},
 		"nolocal": func(t *testing.T, x *clustertest.Nodes, c *brokertest.Client) {
 			c.Send(&packet.Publish{Topic: "n", QoS: 1, PacketID: 3, Payload: []byte("x")})
-			expect(t, c)
+			scenario.Expect(t, c)
 		},
 		"pipelined": func(t *testing.T, x *clustertest.Nodes, c *brokertest.Client) {
 			c.Send(&packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "b", QoS: 1}}},
 				&packet.Publish{Topic: "b", QoS: 1, PacketID: 3, Payload: []byte("x")})
-			expect(t, c, "x")
+			scenario.Expect(t, c, "x")
 		},
 		"downgrade": func(t *testing.T, x *clustertest.Nodes, c *brokertest.Client) {
 			c.Send(&packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "a", QoS: 0}}})
-			steadily(x.Node(3), numbers(10), nil)
-			expect(t, c, numbers(10)...)
+			steadily(x.Node(3), scenario.Numbers(10), nil)
+			scenario.Expect(t, c, scenario.Numbers(10)...)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *trap) {
-				c, _ := couple(x, 1, 3)
+			scenario.FourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *scenario.Trap) {
+				c, _ := scenario.ConnectPair(x, 1, 3)
 				c.Send(&packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "n", QoS: 1, NoLocal: true}}})
-				converge(x)
-				f(t, x, found(t, x.Node(2)))
+				scenario.Converge(x)
+				f(t, x, scenario.ExpectResumed(t, x.Node(2)))
 			})
 		})
 	}
@@ -82,16 +68,16 @@ func TestSwitch_FirstPackets(t *testing.T) {
 
 // TestSwitch_RetainedUpdate: a subscription right after CONNACK gets a retained message that is written meanwhile.
 func TestSwitch_RetainedUpdate(t *testing.T) {
-	fourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *trap) {
-		_, pub := couple(x, 1, 2)
+	scenario.FourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *scenario.Trap) {
+		_, pub := scenario.ConnectPair(x, 1, 2)
 		pub.Publish(packet.Publish{Topic: "r", QoS: 1, Retain: true, Payload: []byte("old")})
-		converge(x)
+		scenario.Converge(x)
 		x.Slow(10 * time.Millisecond)
-		c := found(t, x.Node(2))
+		c := scenario.ExpectResumed(t, x.Node(2))
 		c.Send(&packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "r", QoS: 1}}})
-		pass(5 * time.Millisecond)
+		scenario.Sleep(5 * time.Millisecond)
 		pub.Publish(packet.Publish{Topic: "r", QoS: 1, Retain: true, Payload: []byte("new")})
-		if got := receiveAll(t, c); !slices.Contains(got, "new") {
+		if got := scenario.ReceiveAll(t, c); !slices.Contains(got, "new") {
 			t.Errorf("got %q", got)
 		}
 	})
@@ -99,54 +85,54 @@ func TestSwitch_RetainedUpdate(t *testing.T) {
 
 // TestSwitch_HigherQoS: replacing a subscription does not interrupt its messages (MQTT 5.0 §3.8.4).
 func TestSwitch_HigherQoS(t *testing.T) {
-	fourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *trap) {
-		c, _ := couple(x, 1, 2)
+	scenario.FourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *scenario.Trap) {
+		c, _ := scenario.ConnectPair(x, 1, 2)
 		c.Subscribe(0, "a")
-		converge(x)
+		scenario.Converge(x)
 		x.Slow(10 * time.Millisecond)
-		c = found(t, x.Node(2))
+		c = scenario.ExpectResumed(t, x.Node(2))
 		c.Send(&packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "a", QoS: 1}}})
-		steadily(x.Node(2), numbers(20), nil)
-		expect(t, c, numbers(20)...)
+		steadily(x.Node(2), scenario.Numbers(20), nil)
+		scenario.Expect(t, c, scenario.Numbers(20)...)
 	})
 }
 
 // TestSwitch_QueueLimit: messages for a reserved place count for the limits of the queue.
 func TestSwitch_QueueLimit(t *testing.T) {
-	fourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *trap) {
-		couple(x, 1, 3)
-		part(x, 2, 4) // node 4 does not switch
-		at.armed.Store(&trigger{store.PutRetained, format.Segments, func() { part(x, 3, 1) }})
+	scenario.FourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *scenario.Trap) {
+		scenario.ConnectPair(x, 1, 3)
+		scenario.CutLink(x, 2, 4) // node 4 does not switch
+		at.OnRecord(format.Segments, func() { scenario.CutLink(x, 3, 1) })
 		var c *brokertest.Client
-		steadily(x.Node(3), numbers(200), map[int]func(){10: func() { c = begin(t, x.Node(2), durable("c")) }})
+		steadily(x.Node(3), scenario.Numbers(200), map[int]func(){10: func() { c = scenario.SendConnect(t, x.Node(2), scenario.Persistent("c")) }})
 		c.Close()
-		quiesce()
-		steadily(x.Node(4), numbers(500), nil)
+		scenario.Quiesce()
+		steadily(x.Node(4), scenario.Numbers(500), nil)
 		x.Heal()
-		converge(x)
-		if got := receiveAll(t, found(t, x.Node(2))); len(got) > 300 {
+		scenario.Converge(x)
+		if got := scenario.ReceiveAll(t, scenario.ExpectResumed(t, x.Node(2))); len(got) > 300 {
 			t.Errorf("%d messages in a queue for 100", len(got))
 		}
-		atRest(t, x, 4)
+		scenario.ExpectAtRest(t, x, 4)
 	}, "max_offline_messages=100")
 }
 
 // TestSwitch_CleanStart: a clean start ends a session that is pinned.
 func TestSwitch_CleanStart(t *testing.T) {
 	for _, node := range []int{2, 4} {
-		fourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *trap) {
-			c, pub := couple(x, 1, 2)
+		scenario.FourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *scenario.Trap) {
+			c, pub := scenario.ConnectPair(x, 1, 2)
 			c.Close()
-			at.armed.Store(&trigger{store.PutRetained, format.Segments, func() { part(x, 3, 1) }})
-			steadily(x.Node(3), numbers(200), map[int]func(){10: func() { c = begin(t, x.Node(2), durable("c")) }})
-			p := durable("c")
+			at.OnRecord(format.Segments, func() { scenario.CutLink(x, 3, 1) })
+			steadily(x.Node(3), scenario.Numbers(200), map[int]func(){10: func() { c = scenario.SendConnect(t, x.Node(2), scenario.Persistent("c")) }})
+			p := scenario.Persistent("c")
 			p.CleanStart = true
-			c = reconnect(t, x.Node(node), p)
+			c = scenario.Reconnect(t, x.Node(node), p)
 			c.Subscribe(2, "a")
-			publishEach(t, pub, "x")
+			scenario.PublishEach(t, pub, "x")
 			x.Heal()
-			expect(t, c, "x")
-			atRest(t, x, 4)
+			scenario.Expect(t, c, "x")
+			scenario.ExpectAtRest(t, x, 4)
 		})
 	}
 }
@@ -154,19 +140,19 @@ func TestSwitch_CleanStart(t *testing.T) {
 // TestSwitch_OldOwnerCutOff: the client's own node has not switched. No Local holds, and a subscription that the old owner lacks
 // is not acknowledged.
 func TestSwitch_OldOwnerCutOff(t *testing.T) {
-	fourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *trap) {
-		c, _ := couple(x, 1, 3)
+	scenario.FourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *scenario.Trap) {
+		c, _ := scenario.ConnectPair(x, 1, 3)
 		c.Send(&packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "a", QoS: 2, NoLocal: true}}})
-		converge(x)
-		at.onClaim("c", func() { part(x, 1, 2) })
-		c = found(t, x.Node(2))
-		publishEach(t, c, "own")
+		scenario.Converge(x)
+		at.OnClaim("c", func() { scenario.CutLink(x, 1, 2) })
+		c = scenario.ExpectResumed(t, x.Node(2))
+		scenario.PublishEach(t, c, "own")
 		c.Send(&packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "b", QoS: 1}}})
 		if p, _ := c.Receive(); p != nil && p.Type() == packet.TypeSuback {
 			t.Errorf("got %+v", p)
 		}
 		x.Heal()
-		expect(t, found(t, x.Node(2)))
-		atRest(t, x, 4)
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(2)))
+		scenario.ExpectAtRest(t, x, 4)
 	})
 }

@@ -1,7 +1,6 @@
-package cluster_test
+package wills_test
 
 import (
-	"bytes"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -17,15 +16,9 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
-
-// mourner is a client of the first node that gets wills.
-func mourner(x *clustertest.Nodes) *brokertest.Client {
-	c, _ := x.Node(1).Connect(durable("watcher"))
-	c.Subscribe(mqtt.ExactlyOnce, "will")
-	return c
-}
 
 // clients is how many crowd connects.
 const clients = 20
@@ -37,13 +30,6 @@ func crowd(n *clustertest.Node) {
 	}
 }
 
-// willed is the CONNECT of the client c, whose will is delayed for so many seconds.
-func willed(delay uint32) packet.Connect {
-	p := durable("c")
-	p.Will = &packet.Will{Topic: "will", Payload: []byte("gone"), QoS: 1, Delay: delay}
-	return p
-}
-
 // TestWill_SessionEnds: a delayed will is published when its client starts a new session, also at another node.
 //
 // Spec: MQTT 5.0 §3.1.2.5.
@@ -51,16 +37,16 @@ func TestWill_SessionEnds(t *testing.T) {
 	for _, node := range []int{3, 2} {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
-			watcher := mourner(x)
-			c := willed(60)
+			watcher := scenario.WillSubscriber(x)
+			c := scenario.WithWill(60)
 			old, _ := x.Node(3).Connect(c)
 			old.Close()
-			converge(x)
+			scenario.Converge(x)
 			x.Node(node).Connect(packet.Connect{ClientID: "c", CleanStart: true})
 			if m := watcher.Take(); string(m.Payload) != "gone" {
 				t.Errorf("got %q", m.Payload)
 			}
-			converge(x)
+			scenario.Converge(x)
 			watcher.Quiet()
 		})
 	}
@@ -71,12 +57,12 @@ func TestWill_Suppressed(t *testing.T) {
 	for _, node := range []int{3, 2} {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Open(t, 3, clustertest.Options{Set: []string{"suppress_lwt_on_session_takeover=on"}, Log: slog.New(slog.DiscardHandler)})
-			watcher := mourner(x)
-			c := willed(0)
+			watcher := scenario.WillSubscriber(x)
+			c := scenario.WithWill(0)
 			x.Node(3).Connect(c)
-			converge(x)
-			x.Node(node).Connect(durable("c"))
-			converge(x)
+			scenario.Converge(x)
+			x.Node(node).Connect(scenario.Persistent("c"))
+			scenario.Converge(x)
 			watcher.Quiet()
 		})
 	}
@@ -87,15 +73,15 @@ func TestWill_Suppressed(t *testing.T) {
 func TestWill_NodeStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
-		watcher := mourner(x)
+		watcher := scenario.WillSubscriber(x)
 		x.Node(3).Connect(packet.Connect{ClientID: "c", CleanStart: true, Will: &packet.Will{Topic: "will", Payload: []byte("gone"), QoS: 1}})
-		converge(x)
+		scenario.Converge(x)
 		x.Node(3).Shutdown()
 		watcher.Take()
-		pass(4 * time.Second)
+		scenario.Sleep(4 * time.Second)
 		watcher.Quiet()
 		x.Node(3).Start()
-		converge(x)
+		scenario.Converge(x)
 		watcher.Quiet()
 	})
 }
@@ -120,87 +106,33 @@ func TestWill_NodeRestarts(t *testing.T) {
 		t.Run(q.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
-				watcher := mourner(x)
-				p := willed(q.delay)
+				watcher := scenario.WillSubscriber(x)
+				p := scenario.WithWill(q.delay)
 				if !q.lasts {
 					p = packet.Connect{ClientID: "c", CleanStart: true, Will: p.Will}
 				}
 				c, _ := x.Node(3).Connect(p)
-				converge(x)
+				scenario.Converge(x)
 				if q.away {
 					c.Close()
-					pass(time.Second)
+					scenario.Sleep(time.Second)
 				}
 				x.Node(3).Kill()
 				x.Node(3).Start()
 				x.Together()
 				if q.back {
-					x.Node(3).Connect(durable("c"))
+					x.Node(3).Connect(scenario.Persistent("c"))
 				}
-				pass(4 * time.Second)
+				scenario.Sleep(4 * time.Second)
 				if q.is {
 					watcher.Take()
 				}
 				watcher.Quiet()
-				pass(20 * time.Second)
+				scenario.Sleep(20 * time.Second)
 				watcher.Quiet()
 			})
 		})
 	}
-}
-
-// TestWill_Frozen: a node that was halted finds the connections of its clients ended. It publishes
-// their wills, unless the client has connected to another node.
-func TestWill_Frozen(t *testing.T) {
-	for _, q := range []struct{ soon, back, is bool }{{is: true}, {back: true}, {soon: true, is: true}, {soon: true, back: true}} {
-		synctest.Test(t, func(t *testing.T) {
-			x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
-			watcher := mourner(x)
-			c, _ := x.Node(3).Connect(willed(0))
-			converge(x)
-			asleep := 5 * time.Second
-			part(x, 3, 1)
-			part(x, 3, 2)
-			if !q.soon {
-				x.Node(3).Blind(true)
-				asleep = 20 * time.Second
-			}
-			pass(asleep)
-			if q.back {
-				x.Node(2).Connect(cleanStart)
-			}
-			x.Node(3).Cluster.Slept(asleep)
-			c.Close()
-			synctest.Wait()
-			x.Node(3).Blind(false)
-			x.Heal()
-			converge(x)
-			pass(10 * time.Second)
-			if q.is {
-				watcher.Take()
-			}
-			watcher.Quiet()
-		})
-	}
-}
-
-// TestWill_FrozenStops: a node that was halted is stopped before it has heard whether its clients have connected
-// to other nodes.
-func TestWill_FrozenStops(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
-		watcher := mourner(x)
-		c, _ := x.Node(3).Connect(willed(0))
-		converge(x)
-		x.Node(3).Cluster.Slept(5 * time.Second)
-		c.Close()
-		synctest.Wait()
-		x.Node(3).Shutdown()
-		x.Node(3).Start()
-		watcher.Take()
-		pass(20 * time.Second)
-		watcher.Quiet()
-	})
 }
 
 // TestWill_BackElsewhere: a node that was away for long is back, and one of the others hears of its clients
@@ -208,40 +140,24 @@ func TestWill_FrozenStops(t *testing.T) {
 func TestWill_BackElsewhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
-		watcher := mourner(x)
-		part(x, 3, 1)
-		part(x, 3, 2)
+		watcher := scenario.WillSubscriber(x)
+		scenario.CutLink(x, 3, 1)
+		scenario.CutLink(x, 3, 2)
 		x.Node(3).Blind(true)
-		pass(30 * time.Second)
+		scenario.Sleep(30 * time.Second)
 		x.Heal()
-		part(x, 3, 2)
-		pass(2 * time.Second)
+		scenario.CutLink(x, 3, 2)
+		scenario.Sleep(2 * time.Second)
 		for i := range 20 {
-			p := durable(fmt.Sprint("c", i))
-			p.Will = willed(0).Will
+			p := scenario.Persistent(fmt.Sprint("c", i))
+			p.Will = scenario.WithWill(0).Will
 			x.Node(3).Connect(p)
 		}
-		pass(3 * time.Second)
+		scenario.Sleep(3 * time.Second)
 		x.Node(3).Blind(false)
 		x.Heal()
-		converge(x)
+		scenario.Converge(x)
 		watcher.Quiet()
-	})
-}
-
-// TestCluster_Halted: the log of a node that was halted says so once: its other lines are about links and clients
-// that have ended.
-func TestCluster_Halted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var log bytes.Buffer
-		x := clustertest.Open(t, 2, clustertest.Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
-		converge(x)
-		x.Node(2).Cluster.Slept(20 * time.Second)
-		pass(5 * time.Second)
-		synctest.Wait()
-		if n := strings.Count(log.String(), "was stalled"); n != 1 {
-			t.Errorf("%d lines", n)
-		}
 	})
 }
 
@@ -267,14 +183,14 @@ func TestWill_OneCommit(t *testing.T) {
 			}
 		}})
 		for i := 2; i <= 3; i++ {
-			c, _ := x.Node(i).Connect(durable(fmt.Sprint("watcher", i)))
+			c, _ := x.Node(i).Connect(scenario.Persistent(fmt.Sprint("watcher", i)))
 			c.Subscribe(mqtt.AtLeastOnce, "will")
 		}
 		crowd(x.Node(3))
-		converge(x)
+		scenario.Converge(x)
 		x.Node(3).Kill()
 		x.Node(3).Start()
-		pass(4 * time.Second)
+		scenario.Sleep(4 * time.Second)
 		if n := commits.Load(); n != clients {
 			t.Errorf("%d commits have all of a will, want %d", n, clients)
 		}
@@ -287,18 +203,18 @@ func TestWill_Last(t *testing.T) {
 	for q := mqtt.AtLeastOnce; q <= mqtt.ExactlyOnce; q++ {
 		synctest.Test(t, func(t *testing.T) {
 			x := clustertest.Open(t, 2, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
-			c, _ := x.Node(2).Connect(durable("c"))
+			c, _ := x.Node(2).Connect(scenario.Persistent("c"))
 			c.Subscribe(q, "a")
 			pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true, Will: &packet.Will{Topic: "a", QoS: q, Payload: []byte("will")}})
-			converge(x)
-			part(x, 1, 2)
-			pass(time.Second)
+			scenario.Converge(x)
+			scenario.CutLink(x, 1, 2)
+			scenario.Sleep(time.Second)
 			want := []string{"0", "1", "2", "3", "will"}
 			for _, s := range want[:4] {
 				pub.Publish(packet.Publish{Topic: "a", QoS: q, Payload: []byte(s)})
 			}
 			pub.Close()
-			pass(time.Second)
+			scenario.Sleep(time.Second)
 			x.Heal()
 			var got []string
 			for range want {
@@ -315,18 +231,18 @@ func TestWill_Last(t *testing.T) {
 func TestWill_HeldAndRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{Set: []string{"cluster.takeover_timeout=200"}})
-		watcher := mourner(x)
-		old, _ := x.Node(3).Connect(willed(0))
-		converge(x)
-		part(x, 2, 3)
-		pass(time.Second)
+		watcher := scenario.WillSubscriber(x)
+		old, _ := x.Node(3).Connect(scenario.WithWill(0))
+		scenario.Converge(x)
+		scenario.CutLink(x, 2, 3)
+		scenario.Sleep(time.Second)
 		old.Close()
-		pass(100 * time.Millisecond)
-		if p, err := begin(t, x.Node(2), durable("c")).Receive(); err == nil && !p.(*packet.Connack).Code.IsError() {
+		scenario.Sleep(100 * time.Millisecond)
+		if p, err := scenario.SendConnect(t, x.Node(2), scenario.Persistent("c")).Receive(); err == nil && !p.(*packet.Connack).Code.IsError() {
 			t.Fatal("the client was accepted")
 		}
 		x.Heal()
-		pass(20 * time.Second)
+		scenario.Sleep(20 * time.Second)
 		watcher.Take()
 		watcher.Quiet()
 	})
@@ -336,16 +252,16 @@ func TestWill_HeldAndRefused(t *testing.T) {
 func TestWill_HeldAndMigrated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Open(t, 3, clustertest.Options{})
-		watcher := mourner(x)
-		x.Node(3).Connect(willed(0))
-		converge(x)
-		part(x, 2, 3)
-		pass(100 * time.Millisecond)
+		watcher := scenario.WillSubscriber(x)
+		x.Node(3).Connect(scenario.WithWill(0))
+		scenario.Converge(x)
+		scenario.CutLink(x, 2, 3)
+		scenario.Sleep(100 * time.Millisecond)
 		time.AfterFunc(time.Second, x.Heal)
 		if err := x.Node(3).Leave(); err != nil {
 			t.Fatal(err)
 		}
-		pass(20 * time.Second)
+		scenario.Sleep(20 * time.Second)
 		watcher.Take()
 		watcher.Quiet()
 	})
@@ -353,25 +269,25 @@ func TestWill_HeldAndMigrated(t *testing.T) {
 
 // TestWill_Refused: a connection that is refused does not cancel the will of one that is still open.
 func TestWill_Refused(t *testing.T) {
-	threeNodes(t, "link cut", clustertest.Options{Set: []string{"cluster.takeover_timeout=200"}}, func(t *testing.T, x *clustertest.Nodes) {
-		watcher := mourner(x)
-		old, _ := x.Node(3).Connect(willed(0))
-		converge(x)
-		part(x, 2, 3)
-		pass(time.Second)
-		if p, err := begin(t, x.Node(2), durable("c")).Receive(); err == nil && !p.(*packet.Connack).Code.IsError() {
+	scenario.ThreeNodes(t, "link cut", clustertest.Options{Set: []string{"cluster.takeover_timeout=200"}}, func(t *testing.T, x *clustertest.Nodes) {
+		watcher := scenario.WillSubscriber(x)
+		old, _ := x.Node(3).Connect(scenario.WithWill(0))
+		scenario.Converge(x)
+		scenario.CutLink(x, 2, 3)
+		scenario.Sleep(time.Second)
+		if p, err := scenario.SendConnect(t, x.Node(2), scenario.Persistent("c")).Receive(); err == nil && !p.(*packet.Connack).Code.IsError() {
 			t.Fatal("the client was accepted")
 		}
-		pass(4 * time.Second)
+		scenario.Sleep(4 * time.Second)
 		old.Close()
-		expect(t, watcher, "gone")
+		scenario.Expect(t, watcher, "gone")
 	})
 }
 
 // TestWill_Blackout: wills survive the crash of all nodes, also of one that is about to publish them.
 func TestWill_Blackout(t *testing.T) {
-	threeNodes(t, "three times", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
-		mourner(x)
+	scenario.ThreeNodes(t, "three times", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		scenario.WillSubscriber(x)
 		crowd(x.Node(3))
 		for _, runs := range []time.Duration{time.Second, 5 * time.Second, 5 * time.Second} {
 			for n := 1; n <= 3; n++ {
@@ -380,9 +296,9 @@ func TestWill_Blackout(t *testing.T) {
 			for n := 1; n <= 3; n++ {
 				x.Node(n).Start()
 			}
-			pass(runs)
+			scenario.Sleep(runs)
 		}
-		expect(t, reconnect(t, x.Node(1), durable("watcher")), numbers(clients)...)
+		scenario.Expect(t, scenario.Reconnect(t, x.Node(1), scenario.Persistent("watcher")), scenario.Numbers(clients)...)
 	})
 }
 
@@ -390,19 +306,19 @@ func TestWill_Blackout(t *testing.T) {
 // client has a new session.
 func TestWill_NodeReturns(t *testing.T) {
 	for _, back := range []bool{false, true} {
-		threeNodes(t, fmt.Sprint("back=", back), clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
-			watcher := mourner(x)
-			c, _ := x.Node(3).Connect(willed(2))
+		scenario.ThreeNodes(t, fmt.Sprint("back=", back), clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+			watcher := scenario.WillSubscriber(x)
+			c, _ := x.Node(3).Connect(scenario.WithWill(2))
 			c.Close()
-			converge(x)
+			scenario.Converge(x)
 			if x.Node(3).Kill(); back {
-				x.Node(2).Connect(cleanStart)
+				x.Node(2).Connect(scenario.CleanStart)
 			}
-			pass(time.Minute)
+			scenario.Sleep(time.Minute)
 			if x.Node(3).Start(); !back {
 				watcher.Take()
 			}
-			expect(t, watcher)
+			scenario.Expect(t, watcher)
 		})
 	}
 }
@@ -411,63 +327,63 @@ func TestWill_NodeReturns(t *testing.T) {
 // message, although the link to the subscriber's node is slow.
 func TestWill_BeforeNextConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := replicated(t, 3, clustertest.Options{})
-		watcher := mourner(x)
-		x.Node(3).Connect(device(true))
-		converge(x)
+		x := scenario.StartReplicated(t, 3, clustertest.Options{})
+		watcher := scenario.WillSubscriber(x)
+		x.Node(3).Connect(scenario.WithRetainedWill(true))
+		scenario.Converge(x)
 		x.Node(3).Kill()
 		x.Node(3).Start()
 		x.Together()
 		x.Cut(3, 1)
 		time.AfterFunc(500*time.Millisecond, x.Heal)
-		write(t, reconnect(t, x.Node(2), durable("c")), "will", "online")
-		if got := receiveAll(t, watcher); !slices.Equal(got, []string{"offline", "online"}) {
+		scenario.Retain(t, scenario.Reconnect(t, x.Node(2), scenario.Persistent("c")), "will", "online")
+		if got := scenario.ReceiveAll(t, watcher); !slices.Equal(got, []string{"offline", "online"}) {
 			t.Errorf("got %q", got)
 		}
-		healed(t, x, "will=online")
+		scenario.HealAndExpectRetained(t, x, "will=online")
 	})
 }
 
 // TestWill_Fenced: a node that cannot commit closes the connections whose wills are stored, and leaves these to its next
 // incarnation. It still accepts clean sessions, and publishes their wills itself.
 func TestWill_Fenced(t *testing.T) {
-	threeNodes(t, "no quorum", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
-		watcher, near, n := mourner(x), writer(x, 3), x.Node(3)
+	scenario.ThreeNodes(t, "no quorum", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		watcher, near, n := scenario.WillSubscriber(x), scenario.Publisher(x, 3), x.Node(3)
 		near.Subscribe(mqtt.AtMostOnce, "#")
-		old, _ := n.Connect(device(false))
-		converge(x)
+		old, _ := n.Connect(scenario.WithRetainedWill(false))
+		scenario.Converge(x)
 		n.LoseQuorum()
 		brokertest.Next[*packet.Disconnect](old)
-		c := reconnect(t, n, packet.Connect{ClientID: "late", CleanStart: true, Will: &packet.Will{Topic: "other", Payload: []byte("late")}})
-		expect(t, c)
+		c := scenario.Reconnect(t, n, packet.Connect{ClientID: "late", CleanStart: true, Will: &packet.Will{Topic: "other", Payload: []byte("late")}})
+		scenario.Expect(t, c)
 		c.Close()
-		expect(t, near, "late")
+		scenario.Expect(t, near, "late")
 		n.Kill()
 		n.Start()
-		expect(t, watcher, "offline")
+		scenario.Expect(t, watcher, "offline")
 	})
 }
 
 // TestWill_LowDisk: persistent sessions get the wills that are due while the disk is short of space. Those that exceed
 // the reserve wait for space.
 func TestWill_LowDisk(t *testing.T) {
-	threeNodes(t, "12 MB", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+	scenario.ThreeNodes(t, "12 MB", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
 		const count = 200
-		mourner(x).Close()
+		scenario.WillSubscriber(x).Close()
 		n := x.Node(1)
 		n.LowDisk(true)
-		for _, id := range numbers(count) {
-			reconnect(t, n, packet.Connect{ClientID: id, CleanStart: true, Will: &packet.Will{Topic: "will", QoS: 1, Payload: make([]byte, 60_000)}}).Close()
+		for _, id := range scenario.Numbers(count) {
+			scenario.Reconnect(t, n, packet.Connect{ClientID: id, CleanStart: true, Will: &packet.Will{Topic: "will", QoS: 1, Payload: make([]byte, 60_000)}}).Close()
 		}
-		pass(time.Minute)
+		scenario.Sleep(time.Minute)
 		if i, _ := n.Registry.Get(mqtt.SessionKey{ClientID: "watcher"}).Info(false); i.Queued == 0 || i.Queued == count {
 			t.Errorf("%d wills are queued", i.Queued)
 		}
 		n.LowDisk(false)
-		quiesce()
+		scenario.Quiesce()
 		n.Kill()
 		n.Start()
-		if got := len(receiveAll(t, reconnect(t, n, durable("watcher")))); got != count {
+		if got := len(scenario.ReceiveAll(t, scenario.Reconnect(t, n, scenario.Persistent("watcher")))); got != count {
 			t.Errorf("got %d wills", got)
 		}
 	})
@@ -475,103 +391,103 @@ func TestWill_LowDisk(t *testing.T) {
 
 // TestWill_Rejoin: a node that was removed does not publish its old wills when it rejoins.
 func TestWill_Rejoin(t *testing.T) {
-	threeNodes(t, "removed", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
-		watcher := mourner(x)
+	scenario.ThreeNodes(t, "removed", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		watcher := scenario.WillSubscriber(x)
 		crowd(x.Node(3))
-		reconnect(t, x.Node(3), willed(30)).Close()
-		converge(x)
+		scenario.Reconnect(t, x.Node(3), scenario.WithWill(30)).Close()
+		scenario.Converge(x)
 		x.Node(3).Kill()
-		pass(time.Minute)
+		scenario.Sleep(time.Minute)
 		if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
 			t.Fatal(err)
 		}
 		x.Node(3).Start()
-		expect(t, watcher)
+		scenario.Expect(t, watcher)
 	})
 }
 
 // TestWill_Restore: a cluster that has survived does not get the wills of a backup again.
 func TestWill_Restore(t *testing.T) {
 	for _, delay := range []uint32{0, 30} {
-		threeNodes(t, fmt.Sprint("delay=", delay), clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
-			watcher, p := mourner(x), device(true)
+		scenario.ThreeNodes(t, fmt.Sprint("delay=", delay), clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+			watcher, p := scenario.WillSubscriber(x), scenario.WithRetainedWill(true)
 			p.Will.Delay = delay
-			c := reconnect(t, x.Node(3), p)
+			c := scenario.Reconnect(t, x.Node(3), p)
 			if delay > 0 {
 				c.Close()
 			}
-			converge(x)
+			scenario.Converge(x)
 			backup := x.Node(3).Backup()
 			c.Close()
-			pass(time.Minute)
-			expect(t, watcher, "offline")
-			write(t, writer(x, 1), "will", "new")
-			expect(t, watcher, "new")
+			scenario.Sleep(time.Minute)
+			scenario.Expect(t, watcher, "offline")
+			scenario.Retain(t, scenario.Publisher(x, 1), "will", "new")
+			scenario.Expect(t, watcher, "new")
 			x.Node(3).Kill()
 			if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
 				t.Fatal(err)
 			}
 			x.Node(3).Restore(backup)
 			x.Node(3).Start()
-			expect(t, watcher)
-			healed(t, x, "will=new")
+			scenario.Expect(t, watcher)
+			scenario.HealAndExpectRetained(t, x, "will=new")
 		})
 	}
 }
 
 // TestWill_Repair: the wills of a salvaged store are published, but undo no later write of their topics.
 func TestWill_Repair(t *testing.T) {
-	threeNodes(t, "salvaged", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
-		n, one := x.Node(3), writer(x, 1)
+	scenario.ThreeNodes(t, "salvaged", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		n, one := x.Node(3), scenario.Publisher(x, 1)
 		for _, topic := range []string{"changed", "deleted", "same"} {
 			will := &packet.Will{Topic: topic, Payload: []byte("gone"), QoS: 1, Retain: true}
-			write(t, reconnect(t, n, packet.Connect{ClientID: topic, CleanStart: true, Will: will}), topic, "old")
+			scenario.Retain(t, scenario.Reconnect(t, n, packet.Connect{ClientID: topic, CleanStart: true, Will: will}), topic, "old")
 		}
-		converge(x)
+		scenario.Converge(x)
 		n.Kill()
 		if err := x.Node(1).TakeOut(n); err != nil {
 			t.Fatal(err)
 		}
-		write(t, one, "changed", "new")
-		write(t, one, "deleted", "")
-		pass(time.Minute)
+		scenario.Retain(t, one, "changed", "new")
+		scenario.Retain(t, one, "deleted", "")
+		scenario.Sleep(time.Minute)
 		one.Subscribe(mqtt.AtLeastOnce, "#")
-		expect(t, one, "new", "old")
+		scenario.Expect(t, one, "new", "old")
 		n.Repair()
 		n.Start()
-		healed(t, x, "changed=new same=gone")
-		expect(t, one, "gone", "gone", "gone")
+		scenario.HealAndExpectRetained(t, x, "changed=new same=gone")
+		scenario.Expect(t, one, "gone", "gone", "gone")
 	})
 }
 
 // TestWill_ManyHeld: wills wait for the lease however many they are. Further clients with a will are refused meanwhile.
 func TestWill_ManyHeld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := replicated(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
-		n, p := x.Node(3), cleanStart
+		x := scenario.StartReplicated(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
+		n, p := x.Node(3), scenario.CleanStart
 		p.Will = &packet.Will{Topic: "other", Payload: make([]byte, 65_000)}
 		var all []*brokertest.Client
-		for _, p.ClientID = range numbers(1050) {
-			all = append(all, reconnect(t, n, p))
+		for _, p.ClientID = range scenario.Numbers(1050) {
+			all = append(all, scenario.Reconnect(t, n, p))
 		}
 		p.ClientID, p.Will = "last", &packet.Will{Topic: "will", QoS: 1, Payload: p.Will.Payload}
-		last := reconnect(t, n, p)
-		isolate(x, 3)
-		watcher := mourner(x)
+		last := scenario.Reconnect(t, n, p)
+		scenario.Isolate(x, 3)
+		watcher := scenario.WillSubscriber(x)
 		for _, c := range all {
 			c.Close()
 		}
-		quiesce()
+		scenario.Quiesce()
 		last.Close()
-		if _, ack := n.TryConnect(device(false)); ack != nil && ack.Code == mqtt.Success {
+		if _, ack := n.TryConnect(scenario.WithRetainedWill(false)); ack != nil && ack.Code == mqtt.Success {
 			t.Error("a client with a will was accepted")
 		}
-		quiesce()
+		scenario.Quiesce()
 		x.Heal()
-		if got := len(receiveAll(t, watcher)); got != 1 {
+		if got := len(scenario.ReceiveAll(t, watcher)); got != 1 {
 			t.Errorf("got %d wills", got)
 		}
-		reconnect(t, n, device(false))
+		scenario.Reconnect(t, n, scenario.WithRetainedWill(false))
 	})
 }
 
@@ -579,25 +495,25 @@ func TestWill_ManyHeld(t *testing.T) {
 func TestWill_BeforeFirstLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var leased time.Time
-		x := replicated(t, 3, clustertest.Options{Replicas: func(_ string, c *cluster.Replication) {
+		x := scenario.StartReplicated(t, 3, clustertest.Options{Replicas: func(_ string, c *cluster.Replication) {
 			from := leased
 			c.Tenure = func(membership.Node) time.Duration {
 				if time.Now().Before(from) {
 					return 0
 				}
-				return failoverAfter
+				return scenario.FailoverAfter
 			}
 		}})
-		watcher, n := mourner(x), x.Node(3)
-		n.Connect(willed(0))
-		converge(x)
+		watcher, n := scenario.WillSubscriber(x), x.Node(3)
+		n.Connect(scenario.WithWill(0))
+		scenario.Converge(x)
 		n.Kill()
 		leased = time.Now().Add(800 * time.Millisecond)
 		n.Start()
-		begin(t, x.Node(2), durable("c"))
+		scenario.SendConnect(t, x.Node(2), scenario.Persistent("c"))
 		if watcher.Take(); !n.Cluster.Lease().Held() {
 			t.Error("the will was published without a lease")
 		}
-		quiesce()
+		scenario.Quiesce()
 	})
 }

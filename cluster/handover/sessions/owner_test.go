@@ -1,4 +1,4 @@
-package cluster_test
+package sessions_test
 
 import (
 	"testing"
@@ -7,6 +7,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
 // TestCluster_Owner: a client neither ends nor resumes the session of another user name on another node, also
@@ -27,23 +28,23 @@ func TestCluster_Owner(t *testing.T) {
 			}
 		}
 	}
-	ann, _ := connect(3, "ann", durable("c"))
+	ann, _ := connect(3, "ann", scenario.Persistent("c"))
 	ann.Subscribe(mqtt.AtLeastOnce, "a")
 	short, _ := connect(3, "ann", packet.Connect{ClientID: "short"})
 	x.Together()
-	refused(1, durable("c"))
+	refused(1, scenario.Persistent("c"))
 	refused(2, packet.Connect{ClientID: "short"})
 	ann.Quiet()
 	short.Quiet()
 	x.Node(3).Stop()
-	refused(1, durable("c"))
+	refused(1, scenario.Persistent("c"))
 	brokertest.Eventually(t, func() bool { // the session has ended with its node
 		_, ack := connect(2, "bob", packet.Connect{ClientID: "short"})
 		return ack.Code == mqtt.Success
 	})
 	x.Node(3).Start()
 	x.Together()
-	ann, ack := connect(2, "ann", durable("c"))
+	ann, ack := connect(2, "ann", scenario.Persistent("c"))
 	if ack.Code != mqtt.Success {
 		t.Fatalf("ann gets %v", ack.Code)
 	}

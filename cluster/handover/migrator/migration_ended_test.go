@@ -1,4 +1,4 @@
-package cluster_test
+package migrator_test
 
 import (
 	"sync/atomic"
@@ -10,23 +10,20 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
-
-const shortFailover = 5 * time.Second
-
-var cleanStart = packet.Connect{ClientID: "c", CleanStart: true}
 
 // TestMigration_EndedWhileMemberIsDown: a session ends before a member has confirmed its migration. The node no longer
 // offers it.
 func TestMigration_EndedWhileMemberIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Open(t, 3, clustertest.Options{Failover: shortFailover, Latency: 20 * time.Millisecond})
-		couple(x, 1, 1)
+		x := clustertest.Open(t, 3, clustertest.Options{Failover: scenario.ShortFailover, Latency: 20 * time.Millisecond})
+		scenario.ConnectPair(x, 1, 1)
 		x.Node(3).Kill()
-		quiesce()
-		x.Node(2).Connect(cleanStart)
-		quiesce()
-		if _, ack := x.Node(1).Connect(cleanStart); ack.Code != mqtt.Success {
+		scenario.Quiesce()
+		x.Node(2).Connect(scenario.CleanStart)
+		scenario.Quiesce()
+		if _, ack := x.Node(1).Connect(scenario.CleanStart); ack.Code != mqtt.Success {
 			t.Errorf("got %+v", ack)
 		}
 	})
@@ -35,20 +32,20 @@ func TestMigration_EndedWhileMemberIsDown(t *testing.T) {
 // TestMigration_ToEarlierOwnerOfEndedSession: such a node asks for the client's next session.
 func TestMigration_ToEarlierOwnerOfEndedSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Open(t, 4, clustertest.Options{Failover: shortFailover})
-		_, pub := couple(x, 1, 1)
+		x := clustertest.Open(t, 4, clustertest.Options{Failover: scenario.ShortFailover})
+		_, pub := scenario.ConnectPair(x, 1, 1)
 		x.Node(4).Kill()
-		quiesce()
-		c, _ := x.Node(2).Connect(cleanStart)
+		scenario.Quiesce()
+		c, _ := x.Node(2).Connect(scenario.CleanStart)
 		c.Close()
-		quiesce()
-		c, _ = x.Node(3).Connect(durable("c"))
+		scenario.Quiesce()
+		c, _ = x.Node(3).Connect(scenario.Persistent("c"))
 		c.Subscribe(mqtt.ExactlyOnce, "a")
 		c.Close()
-		quiesce()
-		publishEach(t, pub, "x")
-		quiesce()
-		if got := receiveAll(t, found(t, x.Node(2))); len(got) != 1 {
+		scenario.Quiesce()
+		scenario.PublishEach(t, pub, "x")
+		scenario.Quiesce()
+		if got := scenario.ReceiveAll(t, scenario.ExpectResumed(t, x.Node(2))); len(got) != 1 {
 			t.Errorf("got %q", got)
 		}
 	})
@@ -57,18 +54,18 @@ func TestMigration_ToEarlierOwnerOfEndedSession(t *testing.T) {
 // TestMigration_LongerThanExpiry: a session does not expire while its client waits for it.
 func TestMigration_LongerThanExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var at trap
-		x := clustertest.Open(t, 3, clustertest.Options{Failover: shortFailover, Disk: at.disk})
-		p := durable(homed(x.Node(1)))
+		var at scenario.Trap
+		x := clustertest.Open(t, 3, clustertest.Options{Failover: scenario.ShortFailover, Disk: at.Disk})
+		p := scenario.Persistent(scenario.CoordinatedBy(x.Node(1)))
 		p.SessionExpiry = 1
 		c, _ := x.Node(1).Connect(p)
 		c.Subscribe(mqtt.ExactlyOnce, "a")
 		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		converge(x)
-		publishEach(t, pub, "x")
-		at.onClaim(p.ClientID, func() { pass(3 * time.Second) })
+		scenario.Converge(x)
+		scenario.PublishEach(t, pub, "x")
+		at.OnClaim(p.ClientID, func() { scenario.Sleep(3 * time.Second) })
 		c, ack := x.Node(2).Connect(p)
-		if got := receiveAll(t, c); !ack.SessionPresent || len(got) != 1 {
+		if got := scenario.ReceiveAll(t, c); !ack.SessionPresent || len(got) != 1 {
 			t.Errorf("got %+v and %q", ack, got)
 		}
 	})
@@ -77,21 +74,21 @@ func TestMigration_LongerThanExpiry(t *testing.T) {
 // TestMigration_CleanStartGetsNoSharedMessage: a message for the old session's share group does not reach the new session.
 func TestMigration_CleanStartGetsNoSharedMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Open(t, 3, clustertest.Options{Failover: shortFailover})
-		c, _ := x.Node(1).Connect(durable("c"))
+		x := clustertest.Open(t, 3, clustertest.Options{Failover: scenario.ShortFailover})
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 		c.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
 		pub, _ := x.Node(3).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		converge(x)
+		scenario.Converge(x)
 		x.Cut(3, 1)
-		publishEach(t, pub, "x")
+		scenario.PublishEach(t, pub, "x")
 		x.Node(3).Kill()
 		x.Heal()
-		quiesce()
-		c, _ = x.Node(2).Connect(cleanStart)
-		quiesce()
+		scenario.Quiesce()
+		c, _ = x.Node(2).Connect(scenario.CleanStart)
+		scenario.Quiesce()
 		x.Node(3).Start()
-		converge(x)
-		if got := receiveAll(t, c); len(got) != 0 {
+		scenario.Converge(x)
+		if got := scenario.ReceiveAll(t, c); len(got) != 0 {
 			t.Errorf("got %q", got)
 		}
 	})
@@ -101,15 +98,15 @@ func TestMigration_CleanStartGetsNoSharedMessage(t *testing.T) {
 // forgets the session.
 func TestMigration_DiscardedAfterRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var at trap
-		x := clustertest.Open(t, 3, clustertest.Options{Failover: shortFailover, Disk: at.disk})
-		couple(x, 1, 3)
+		var at scenario.Trap
+		x := clustertest.Open(t, 3, clustertest.Options{Failover: scenario.ShortFailover, Disk: at.Disk})
+		scenario.ConnectPair(x, 1, 3)
 		released := make(chan struct{})
-		at.onRelease("c", func() {
+		at.OnRelease("c", func() {
 			x.Node(1).Unplug()
 			close(released)
 		})
-		c := begin(t, x.Node(2), cleanStart)
+		c := scenario.SendConnect(t, x.Node(2), scenario.CleanStart)
 		<-released
 		synctest.Wait()
 		x.Node(1).Kill()
@@ -117,10 +114,10 @@ func TestMigration_DiscardedAfterRelease(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.Close()
-		quiesce()
+		scenario.Quiesce()
 		x.Node(1).Start()
-		converge(x)
-		atRest(t, x, 3)
+		scenario.Converge(x)
+		scenario.ExpectAtRest(t, x, 3)
 	})
 }
 
@@ -128,28 +125,28 @@ func TestMigration_DiscardedAfterRelease(t *testing.T) {
 func TestMigration_PassesOnOnlyWhatCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var logged atomic.Int64
-		x := clustertest.Open(t, 3, clustertest.Options{Failover: shortFailover, Disk: func(b *store.Batch) {
+		x := clustertest.Open(t, 3, clustertest.Options{Failover: scenario.ShortFailover, Disk: func(b *store.Batch) {
 			for _, op := range b.Ops {
 				if op.Kind == store.Append && op.Key.Mountpoint == store.InternalMountpoint {
 					logged.Add(1)
 				}
 			}
 		}})
-		for _, id := range numbers(20) {
-			c, _ := x.Node(1).Connect(durable(id))
+		for _, id := range scenario.Numbers(20) {
+			c, _ := x.Node(1).Connect(scenario.Persistent(id))
 			c.Subscribe(mqtt.AtLeastOnce, "a")
 		}
 		pub, _ := x.Node(2).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
-		converge(x)
+		scenario.Converge(x)
 		x.Node(3).Kill()
-		quiesce()
-		for _, id := range numbers(20) {
-			x.Node(2).Connect(durable(id))
+		scenario.Quiesce()
+		for _, id := range scenario.Numbers(20) {
+			x.Node(2).Connect(scenario.Persistent(id))
 		}
-		quiesce()
+		scenario.Quiesce()
 		logged.Store(0)
-		publish(t, pub, mqtt.AtLeastOnce)
-		quiesce()
+		scenario.Publish(t, pub, mqtt.AtLeastOnce)
+		scenario.Quiesce()
 		if n := logged.Load(); n > 1 {
 			t.Errorf("link logs have taken %d entries for one message", n)
 		}
