@@ -10,7 +10,6 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
-	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 	"github.com/lunemq/lunemq/cluster/transport/format"
