@@ -6,6 +6,7 @@ import (
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/routing/router"
+	"github.com/lunemq/lunemq/broker/spool"
 )
 
 // Service is work that a plugin does for each node that runs on this machine, with the spools that it needs.
@@ -56,6 +57,24 @@ var ErrNoService = core.ErrNoService
 // The services of a plugin end, and their functions have returned, before Plugin.Stop is called.
 func (h *Host) SetService(name string, s Service) error {
 	return h.broker.core.Services.Set(h.plugin.Name(), name, s)
+}
+
+// Consume stores the messages that config selects in a spool, and passes them to handle in batches, at least once. It sets a service
+// with the name of the spool, and has the errors of SetService. Calls of handle overlap only for different nodes. Their errors are
+// logged, counted, shown by spool show and retried.
+//
+// A plugin that needs several batches in flight uses a spool.Consumer in Service.Run instead.
+func (h *Host) Consume(config spool.Config, handle spool.Handler) error {
+	return h.SetService(config.Name, Service{Spools: []spool.Config{config}, Run: func(ctx context.Context, n *Node) {
+		c := n.Spool(config.Name).NewConsumer(spool.ConsumerConfig{OnFailure: func(err error, first bool) {
+			if first {
+				h.Log.Warn("the messages of a spool cannot be delivered; they are kept and retried", "spool", config.Name, "node", n.Name(), "err", err)
+			}
+		}})
+		for c.Wait(ctx) == nil {
+			c.Drain(ctx, handle)
+		}
+	}})
 }
 
 // RemoveService ends a service, if it exists. Its spools are no longer fed, and keep their entries.

@@ -53,7 +53,7 @@ func openWithSink(t *testing.T, nodes int, o clustertest.Options) (*clustertest.
 }
 
 func (db *database) run(ctx context.Context, n *broker.Node) {
-	s := n.Spool("db")
+	c := n.Spool("db").NewConsumer(spool.ConsumerConfig{MaxPause: 10 * time.Millisecond})
 	pause := func() bool {
 		select {
 		case <-time.After(10 * time.Millisecond):
@@ -61,23 +61,22 @@ func (db *database) run(ctx context.Context, n *broker.Node) {
 		}
 		return ctx.Err() == nil
 	}
-	for s.Wait(ctx, 0) == nil && pause() {
-		page, _ := s.Read(0, batchSize, 1<<20)
-		if len(page) == 0 || db.down.Load() {
+	for c.Wait(ctx) == nil && pause() {
+		if db.down.Load() {
 			continue
 		}
-		var rejected []spool.Rejected
+		page, _ := c.Lease(batchSize, 1<<20)
 		db.mu.Lock()
 		for _, e := range page {
 			if text := strings.TrimSpace(string(e.Message.Payload)); text == "bad" {
-				rejected = append(rejected, spool.Rejected{Entry: e, Reason: "bad"})
+				c.Reject(e, "bad")
 			} else {
 				db.rows[text] = append(db.rows[text], e.ID)
 			}
 		}
 		db.mu.Unlock()
-		for s.Trim(page[len(page)-1].Number, rejected...) != nil && pause() {
-		}
+		c.Ack(page...)
+		c.Retry(ctx, c.Commit)
 	}
 }
 

@@ -96,9 +96,13 @@ func (s *Server) SetFeeds(byPrefix map[string]Feed) { s.feeds.Store(&byPrefix) }
 func (s *Server) feedOf(filter string) Feed {
 	if feeds := s.feeds.Load(); feeds != nil && strings.HasPrefix(filter, "$") {
 		for prefix, feed := range *feeds {
-			if strings.HasPrefix(filter, prefix) {
-				return feed
+			if !strings.HasPrefix(filter, prefix) {
+				continue
 			}
+			if feedPrefix(filter) != "" {
+				return prefixedFeed{feed}
+			}
+			return feed
 		}
 	}
 	return nil

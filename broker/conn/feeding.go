@@ -329,6 +329,7 @@ func (c *Conn) feedRoom(f *feeding) int {
 // sendFed sends the waiting messages of one subscription, and returns how many.
 func (c *Conn) sendFed(now time.Time, l *feedings, f *feeding) (sent int) {
 	d := mqtt.Delivery{QoS: min(f.sub.QoS, mqtt.AtLeastOnce), SubscriptionID: f.sub.ID}
+	prefix := feedPrefix(f.sub.Filter)
 	for len(f.waiting) > 0 && c.m.FeedRoom(d.QoS) > 0 {
 		o := f.waiting[0]
 		if f.waiting[0], f.waiting = (fedOffer{}), f.waiting[1:]; len(f.waiting) == 0 {
@@ -338,9 +339,10 @@ func (c *Conn) sendFed(now time.Time, l *feedings, f *feeding) (sent int) {
 			l.finish(f, o.message, FeedResult{Outcome: FeedSkipped})
 			continue
 		}
-		number, skipped := uint64(0), mqtt.DropHook
-		if !o.verdict.Drop {
-			number, skipped = c.m.SendFed(now, o.message.Message, o.verdict.Message, d)
+		var number uint64
+		replacement, skipped := o.prefixed(prefix)
+		if skipped == mqtt.DropNone {
+			number, skipped = c.m.SendFed(now, o.message.Message, replacement, d)
 		}
 		if skipped != mqtt.DropNone {
 			l.finish(f, o.message, FeedResult{Outcome: FeedSkipped, Drop: skipped})

@@ -128,6 +128,20 @@ func (c *Conn) recordDeliveryDrop(topic string, v hook.Verdict) {
 		File: v.File, Line: v.Line, Reason: cmp.Or(v.Reason, "a plugin refused it in on_deliver")})
 }
 
+// noteRepeat counts a QoS 2 message whose packet identifier is in use. Without DUP it is probably a new message of a faulty client,
+// but must not be delivered either [MQTT-4.3.3-10].
+func (c *Conn) noteRepeat(p *packet.Publish, topic string) {
+	c.srv.Metrics.MQTTPublishRepeated.Inc(1)
+	if p.Dup {
+		return
+	}
+	v := hook.Verdict{Reason: "the client has reused a QoS 2 packet identifier without sending PUBREL, so the message counts as a repeat; " +
+		"make the client use QoS 1"}
+	topic = strings.Clone(topic)
+	c.recordAnswer("publish", topic, "acknowledged, not delivered", v)
+	c.logRefusal("QoS 2 message", topic, v)
+}
+
 // logRefusal logs a refusal, once per connection and kind. It adds a hint for the most frequent cause:
 // anonymous clients need a plugin's permission, too.
 func (e *endpoint) logRefusal(what, topic string, v hook.Verdict) {

@@ -132,6 +132,9 @@ func (in *reader) take(now time.Time, p []byte) (n int, ev session.Event, stoppe
 			in.conn.fail(now, err)
 			return n, session.Event{}, false
 		}
+		if ev.Repeat {
+			in.conn.noteRepeat(pkt.(*packet.Publish), ev.Topic)
+		}
 	}
 	return n, ev, stopped
 }

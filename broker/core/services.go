@@ -30,7 +30,7 @@ type Service struct {
 	// Run, if set, is called in a goroutine for each node once that is ready. ctx ends when the service is replaced or
 	// removed, the plugin stops, or the node stops on this machine, as it does when it is fenced. It also ends when the
 	// node begins to leave the cluster; if that is interrupted, Run is called again. Run must then return soon, and may
-	// still trim its spools. Calls for one name and node never overlap.
+	// still commit its consumers. Calls for one name and node never overlap.
 	Run func(ctx context.Context, n *Node)
 	// Serve, if set, answers Node.Call of other nodes, concurrently. It is called only while the context of Run lasts,
 	// and ctx ends with that, or when the answer is sent. from is the name of the calling node. See Node.ChargeCall.

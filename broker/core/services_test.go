@@ -116,9 +116,10 @@ func TestSpool_FullRefusesPublishers(t *testing.T) {
 		t.Error(got)
 	}
 
-	s := b.Node.Spool("sink.x")
-	page, _ := s.Read(0, 1, 1)
-	if err := s.Trim(page[0].Number, spool.Rejected{Entry: page[0], Reason: "too_large"}); err != nil {
+	consumer := b.Node.Spool("sink.x").NewConsumer(spool.ConsumerConfig{})
+	page, _ := consumer.Lease(1, 1)
+	consumer.Reject(page[0], "too_large")
+	if err := consumer.Commit(); err != nil {
 		t.Fatal(err)
 	}
 	brokertest.Eventually(t, func() bool { return !spoolAlarm(b, alarm.SpoolFilling) })
@@ -132,9 +133,10 @@ func TestSpool_Commands(t *testing.T) {
 	b := startWithSpool(t, nil, spool.Config{Filters: []string{"#"}}, nil)
 	b.Inject(&mqtt.Message{Topic: "a", Payload: []byte("bad")})
 	b.Inject(&mqtt.Message{Topic: "a", Payload: []byte("good")})
-	s := b.Node.Spool("sink.x")
-	page, _ := s.Read(0, 1, 1)
-	if err := s.Trim(page[0].Number, spool.Rejected{Entry: page[0], Reason: "not_a_number"}); err != nil {
+	consumer := b.Node.Spool("sink.x").NewConsumer(spool.ConsumerConfig{})
+	page, _ := consumer.Lease(1, 1)
+	consumer.Reject(page[0], "not_a_number")
+	if err := consumer.Commit(); err != nil {
 		t.Fatal(err)
 	}
 	b.Services.Remove("services", "x")

@@ -112,16 +112,16 @@ func BenchmarkSpool_CPU(b *testing.B) {
 		var work sync.WaitGroup
 		began := cpu()
 		work.Go(func() {
-			for s, n := x.Node.Spool("x"), 0; n < b.N; {
+			for c, n := x.Node.Spool("x").NewConsumer(spool.ConsumerConfig{}), 0; n < b.N; {
 				if topic == "session/a" {
 					sub.Take()
 					n++
 					continue
 				}
-				_ = s.Wait(b.Context(), 0)
+				_ = c.Wait(b.Context())
 				<-time.After(10 * time.Millisecond) // a sink collects a batch
-				page, err := s.Read(0, 1000, 4<<20)
-				if err != nil || s.Trim(page[len(page)-1].Number) != nil {
+				page, err := c.Lease(1000, 4<<20)
+				if c.Ack(page...); err != nil || c.Commit() != nil {
 					b.Error("the spool has failed")
 					return
 				}

@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	spoolColumns      = []string{"node", "name", "state", "entries", "bytes", "max_bytes", "oldest", "dead_letters", "refused", "dropped"}
+	spoolColumns      = []string{"node", "name", "state", "entries", "bytes", "max_bytes", "oldest", "dead_letters", "refused", "dropped", "last_error", "last_error_at"}
 	spoolEntryColumns = []string{"node", "id", "arrived", "client_id", "mountpoint", "topic", "qos", "size", "payload", "reason"}
 	spoolFullColumns  = append(slices.Clip(spoolEntryColumns), "encoding", "properties")
 	spoolCountColumns = []string{"node", "messages"}
@@ -32,7 +32,8 @@ func (b *Broker) spoolCommands() []admin.Command {
 			Path: "spool show", Columns: spoolColumns,
 			Doc: "Show the backlogs of sinks, bridges, work queues and delayed messages\n\n" +
 				"Each node has its own part of a spool. The state is ok, full, or unused if the spool is no\n" +
-				"longer configured. refused and dropped count since the node has started.",
+				"longer configured. refused and dropped count since the node has started. last_error says why\n" +
+				"a delivery has last failed, and stays after a recovery.",
 			Run: func(ctx context.Context, _ *admin.Call) (admin.Result, error) { return b.NodeOf(ctx).showSpools(), nil },
 		},
 		{
@@ -145,8 +146,9 @@ func (n *Node) showSpools() admin.Table {
 		if !x.Oldest.IsZero() {
 			oldest = x.Oldest.Truncate(time.Second)
 		}
+		lastError, lastErrorAt := q.LastError()
 		t.Rows = append(t.Rows, []any{n.name, q.Name(), state, x.Entries, x.Bytes, limit, oldest, dead.Entries,
-			x.Refused, x.Dropped() + dead.Dropped()})
+			x.Refused, x.Dropped() + dead.Dropped(), lastError, lastErrorAt})
 	}
 	return t
 }

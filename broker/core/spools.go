@@ -37,7 +37,8 @@ func (s *Services) spoolRows() (rows []metric.SpoolRow) {
 			}
 			rows = append(rows, metric.SpoolRow{Name: name, Entries: x.Entries, Bytes: x.Bytes, MaxBytes: x.MaxBytes,
 				OldestSeconds: int64(now.Sub(x.Oldest) / time.Second), Appended: x.Appended, Refused: x.Refused,
-				DroppedFull: x.DroppedFull, DroppedOldest: x.DroppedOldest, DroppedStore: x.DroppedStore})
+				DroppedFull: x.DroppedFull, DroppedOldest: x.DroppedOldest, DroppedStore: x.DroppedStore,
+				Consumed: x.Consumed, Rejected: x.Rejected, Failed: x.Failed})
 		}
 	}
 	return rows

@@ -28,9 +28,10 @@ const (
 // packet is decoded.
 type Event struct {
 	Kind   EventKind
+	Repeat bool // the packet is a QoS 2 PUBLISH whose packet identifier is in use; it is not routed
 	Slot   Slot
 	Packet packet.Packet
-	Topic  string // WantPublish: topic name, alias resolved; valid as long as Packet
+	Topic  string // WantPublish and Repeat: topic name, alias resolved; valid as long as Packet
 }
 
 // Params are the limits of one connection: the configuration as modified by

@@ -38,7 +38,9 @@ func (m *Machine) publish(p *packet.Publish, b *store.Batch) (Event, error) {
 	}
 	if p.QoS == mqtt.ExactlyOnce {
 		if m.st.inbound.has(p.PacketID) { // [MQTT-4.3.3-10]
-			return m.repeated(p.PacketID, b), nil
+			ev := m.repeated(p.PacketID, b)
+			ev.Repeat, ev.Topic = true, name
+			return ev, nil
 		}
 		if int(m.awaiting) >= m.params.ReceiveMaximum {
 			return Event{}, mqtt.Errorf(op, mqtt.ReceiveMaximumExceeded, "more than %d messages unacknowledged", m.params.ReceiveMaximum)

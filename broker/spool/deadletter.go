@@ -15,8 +15,12 @@ func (s *Spool) Each(ctx context.Context, f func(Entry) bool) error {
 	return errors.Join(err, ctx.Err())
 }
 
+// Retries returns the number of calls of Retry and RetryOne. A consumer that remembers what its target refuses forgets it when this changes.
+func (s *Spool) Retries() int64 { return s.retries.Load() }
+
 // RetryOne is Retry for the dead letter with an ID. It returns 0 if there is none.
 func (s *Spool) RetryOne(ctx context.Context, id ID) (int, error) {
+	s.retries.Add(1)
 	e, err := s.findDeadLetter(ctx, id)
 	if e == nil {
 		return 0, err
@@ -70,8 +74,6 @@ func (s *Spool) takeOne(e Entry, f func(*store.Batch)) (int, error) {
 	}
 	var b store.Batch
 	f(&b)
-	if _, err := s.removeEach([]Entry{e}, nil, &b); err != nil {
-		return 0, err
-	}
-	return 1, nil
+	n, _, err := s.removeSettled([]settlement{{mark: e.mark()}}, false, &b)
+	return n, err
 }

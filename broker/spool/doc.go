@@ -3,7 +3,8 @@
 // A Spool is a queue without a client, and a Schedule is one that is ordered by due time. A Log is a history for many
 // readers, whose partitions are stored like spools with the name NAME@ID. A message is appended in the
 // batch of its publisher, so its acknowledgement covers the entry, and in a cluster the entry is replicated and fails
-// over with the node. Entries are not kept in memory. Plugins get their spools from broker.Host.SetService.
+// over with the node. Entries are not kept in memory. Plugins get their spools from broker.Host.Consume or
+// SetService, and take the entries out with a Consumer.
 //
 // # Storage
 //
@@ -23,8 +24,8 @@
 //
 // # Locks
 //
-// In this order: Set.moving, Schedule.releasing, queue.removing, Set.mu, queue.mu. Publishers take only the last, which is not held while
-// the store is read or a commit is awaited.
+// In this order: Consumer.committing, Consumer.mu, Set.moving, Schedule.releasing, queue.removing, Set.mu, queue.mu. Publishers take only
+// the last, which is not held while the store is read or a commit is awaited.
 //
-// Read first: spool.go, then trim.go, schedule.go, dispatch.go, move.go and log.go.
+// Read first: spool.go and consumer.go, then trim.go, schedule.go, dispatch.go, move.go and log.go.
 package spool

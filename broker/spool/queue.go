@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
@@ -36,6 +37,8 @@ type Counters struct {
 	// DroppedStore were above a share of the disk, or not taken by the store or by a node that is leaving.
 	DroppedFull, DroppedStore int64
 	DroppedOldest             int64 // see Config.DropOldest
+	// Consumed were acknowledged and removed, and Rejected became dead letters. Failed counts attempts, see Consumer.Fail.
+	Consumed, Rejected, Failed int64
 }
 
 // Dropped returns the number of messages that were dropped for any reason.
@@ -48,6 +51,9 @@ func (c *Counters) Add(o Counters) {
 	c.DroppedFull += o.DroppedFull
 	c.DroppedStore += o.DroppedStore
 	c.DroppedOldest += o.DroppedOldest
+	c.Consumed += o.Consumed
+	c.Rejected += o.Rejected
+	c.Failed += o.Failed
 }
 
 // Errors of spools. Each is wrapped by a Refusal.
@@ -79,12 +85,7 @@ func (r *Refusal) Unwrap() error { return r.cause }
 
 // Count counts the message as refused. It is separate from Refuses, which is also asked about messages that are not
 // published.
-func (r *Refusal) Count() {
-	r.queue.mu.Lock()
-	defer r.queue.mu.Unlock()
-	r.queue.stats.Refused++
-	r.queue.set.changed()
-}
+func (r *Refusal) Count() { r.queue.count(Counters{Refused: 1}) }
 
 // Kinds of queues. The values are stored.
 const (
@@ -104,6 +105,8 @@ type queue struct {
 
 	pool  *ledger.Pool // the bytes of the entries by owner, including uncommitted ones
 	limit atomic.Int64 // of pool
+
+	lastError admin.LastError // see Consumer.Fail
 
 	// removing is held from the choice of entries to remove until the result of the commit.
 	removing sync.Mutex
@@ -137,6 +140,16 @@ func (q *queue) Stats() Stats {
 	s := q.stats
 	s.Entries, s.Bytes = max(0, s.Entries), max(0, s.Bytes) // a Schedule may still be counting
 	return s
+}
+
+// LastError returns the reason and the time of the last failed attempt as cells of a table, or nil.
+func (q *queue) LastError() (text, at any) { return q.lastError.Cells() }
+
+func (q *queue) count(c Counters) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.stats.Add(c)
+	q.set.changed()
 }
 
 // createLocked adds the session to a batch that appends, until one such batch is committed.

@@ -1,10 +1,6 @@
 package spool
 
-import (
-	"slices"
-
-	"github.com/lunemq/lunemq/broker/store"
-)
+import "github.com/lunemq/lunemq/broker/store"
 
 // Span returns two numbers: no entry is at or below removed, and no committed one is above newest. It does not block.
 func (s *Spool) Span() (removed, newest uint64) { return s.bounds() }
@@ -22,59 +18,59 @@ func (s *Spool) Dropped(number uint64) (bool, error) {
 	return err == nil && len(still) == 0, err
 }
 
-// Remove is Trim for a consumer that finishes entries in any order. It removes those of finished and rejected, which
-// must be results of Read that no earlier call has removed, and appends the latter to the dead-letter spool. Entries that
-// were purged, dropped or moved meanwhile are ignored. It returns the number of new dead letters.
-func (s *Spool) Remove(finished []Entry, rejected []Rejected) (deadLetters int, err error) {
-	s.removing.Lock()
-	defer s.removing.Unlock()
-	return s.removeEach(finished, rejected, &store.Batch{})
-}
-
-// removeEach implements Remove, and commits b with the removal. Called with s.removing held.
-func (s *Spool) removeEach(finished []Entry, rejected []Rejected, b *store.Batch) (deadLetters int, err error) {
-	s.mu.Lock()
-	s.sparse, s.marks = true, nil
-	from, through := s.trimmed, s.newest
-	s.mu.Unlock()
-
-	entries := slices.Clip(finished)
-	for _, r := range rejected {
-		r.Entry.Reason = r.Reason[:min(len(r.Reason), maxReason)]
-		entries = append(entries, r.Entry)
-	}
+// removeSettled commits b with the removal of entries, which are sorted by number, and with their dead letters. With inOrder it
+// stops at the first entry of the spool that is not among them. It returns how many it has removed, and how many of those
+// were rejected. Called with s.removing held.
+func (s *Spool) removeSettled(rest []settlement, inOrder bool, b *store.Batch) (removed, rejected int, err error) {
 	var letters []Entry
-	var list []mark
-	gone := map[uint64]bool{}
-	for i, e := range entries {
-		if dropped, err := s.Dropped(e.Number); err != nil {
-			return 0, err
-		} else if dropped {
-			continue
+	marks := make([]mark, 0, len(rest))
+	take := func(x settlement) {
+		if marks = append(marks, x.mark); x.letter != nil {
+			letters = append(letters, *x.letter)
 		}
-		list, gone[e.Number] = append(list, e.mark()), true
-		if s.complete(e.Number, b); i >= len(finished) {
-			letters = append(letters, e)
-		}
-	}
-	if len(list) == 0 {
-		return 0, s.set.store.Refuses(false)
 	}
 	// trimmed advances to the first entry that stays, so that readers need not step over tombstones.
-	if err := s.scan(from, func(e Entry) bool {
-		if !gone[e.Number] {
-			through = min(through, e.Number-1)
+	_, through := s.bounds()
+	if err := s.walk(func(m mark) bool {
+		for len(rest) > 0 && rest[0].number < m.number { // purged or dropped
+			rest = rest[1:]
 		}
-		return gone[e.Number]
+		if len(rest) == 0 || rest[0].number > m.number {
+			through = min(through, m.number-1)
+			return false
+		}
+		take(rest[0])
+		rest = rest[1:]
+		return true
 	}); err != nil {
-		return 0, err
+		return 0, 0, err
+	}
+	s.deleteFirst(through, marks, b)
+	for _, x := range rest {
+		if inOrder || x.number <= through {
+			continue
+		}
+		if dropped, err := s.Dropped(x.number); err != nil {
+			return 0, 0, err
+		} else if !dropped {
+			take(x)
+			s.complete(x.number, b)
+		}
+	}
+	if len(marks) == 0 {
+		return 0, 0, s.set.store.Refuses(false)
+	}
+	if marks[len(marks)-1].number > through {
+		s.mu.Lock()
+		s.sparse, s.marks = true, nil
+		s.mu.Unlock()
 	}
 	if len(letters) > 0 && s.dead != nil {
 		s.dead.adopt(letters, b)
 	}
-	if err := s.commitRemoval(through, list, b); err != nil {
-		return 0, err
+	if err := s.commitRemoval(through, marks, b); err != nil {
+		return 0, 0, err
 	}
 	_ = s.findOldest() // the entries are removed, and the caller must not repeat that; the next Read reports the error
-	return len(letters), nil
+	return len(marks), len(letters), nil
 }

@@ -13,20 +13,20 @@ func TestRemove_InAnyOrder(t *testing.T) {
 	_, s := open(t, d, Config{})
 	fill(s, 6, 1)
 	e := all(s)
-	if n := must(s.Remove([]Entry{e[5], e[1]}, []Rejected{{e[3], "bad"}})); n != 1 || payloads(all(s)) != "0 2 4" || payloads(all(s.DeadLetters())) != "3" {
+	if n := must(remove(s, []Entry{e[5], e[1]}, []rejection{{e[3], "bad"}})); n != 1 || payloads(all(s)) != "0 2 4" || payloads(all(s.DeadLetters())) != "3" {
 		t.Fatalf("%d rejected; left: %s", n, payloads(all(s)))
 	}
 	exact(t, s)
 	_, s = open(t, d, Config{})
 	exact(t, s)
-	must(s.Remove(e[:1], nil))
+	must(remove(s, e[:1], nil))
 	if removed, _ := s.Span(); removed != e[2].Number-1 || payloads(all(s)) != "2 4" {
 		t.Errorf("removed through %d; left: %s", removed, payloads(all(s)))
 	}
 	exact(t, s)
 	must(s.Purge(t.Context()))
 	fill(s, 1, 2)
-	if n := must(s.Remove(e[2:3], []Rejected{{e[4], "purged"}})); n != 0 || payloads(all(s)) != "00" {
+	if n := must(remove(s, e[2:3], []rejection{{e[4], "purged"}})); n != 0 || payloads(all(s)) != "00" {
 		t.Errorf("%d rejected; left: %s", n, payloads(all(s)))
 	}
 	exact(t, s)
@@ -36,7 +36,7 @@ func TestNote_StaysWithItsEntryAndCounts(t *testing.T) {
 	set, s := open(t, newDisk(), Config{Note: func(m *mqtt.Message) ([]byte, *ledger.Hold) { return append([]byte("on "), m.Payload...), nil }})
 	check(set.commit(record(s, time.Now(), "x", true)))
 	e := all(s)[0]
-	check(s.Trim(e.Number, Rejected{e, "bad"}))
+	check(trim(s, e.Number, rejection{e, "bad"}))
 	must(s.Retry(t.Context()))
 	moved := must(ParseEntries(AppendEntries(nil, all(s))))[0]
 	if string(moved.Note) != "on x" || moved.ID != e.ID || !moved.Due.IsZero() || s.Stats().Bytes != int64(e.Message.Size()+4) {
@@ -49,7 +49,7 @@ func TestDeadLetters_OneAtATime(t *testing.T) {
 	_, s := open(t, d, Config{})
 	fill(s, 4, 1)
 	e := all(s)
-	check(s.Trim(e[3].Number, Rejected{e[0], "bad"}, Rejected{e[1], "bad"}, Rejected{e[2], "bad"}, Rejected{e[3], "bad"}))
+	check(trim(s, e[3].Number, rejection{e[0], "bad"}, rejection{e[1], "bad"}, rejection{e[2], "bad"}, rejection{e[3], "bad"}))
 	if n := must(s.RetryOne(t.Context(), e[1].ID)) + must(s.DeleteDeadLetter(t.Context(), e[3].ID)); n != 2 {
 		t.Errorf("%d were found", n)
 	}

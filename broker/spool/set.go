@@ -30,6 +30,7 @@ const (
 type Queue interface {
 	Name() string
 	Stats() Stats
+	LastError() (text, at any)
 	Purge(ctx context.Context) (int, error)
 	movable
 }

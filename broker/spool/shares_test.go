@@ -29,13 +29,13 @@ func TestFair_ShareSurvivesARestart(t *testing.T) {
 	for s.Refuses(greedy) == nil {
 		check(s.Append(greedy))
 	}
-	check(s.Trim(all(s)[0].Number)) // stores a checkpoint
+	check(trim(s, all(s)[0].Number)) // stores a checkpoint
 	check(s.Append(greedy))
 	_, s = open(t, st, config)
 	if !errors.Is(s.Refuses(greedy), ErrFull) || s.Refuses(modest) != nil || !s.Full() || s.pool.UsedBy(greedy.Owner) != 89_000 {
 		t.Errorf("charges: %v", s.pool.Charges())
 	}
-	check(s.Trim(all(s)[10].Number))
+	check(trim(s, all(s)[10].Number))
 	if exact(t, s); s.Full() || len(s.pool.Charges()) != 1 {
 		t.Errorf("charges: %v", s.pool.Charges())
 	}
@@ -106,7 +106,7 @@ func TestFair_DropOldestTakesFromTheLargestUser(t *testing.T) {
 				t.Fatalf("entry of %v: dropped %t", e.Message.Owner, dropped)
 			}
 		}
-		if n := must(s.Remove(read[:40], []Rejected{{read[40], "dropped meanwhile"}})); n != 0 || s.Stats().Entries != 79 {
+		if n := must(remove(s, read[:40], []rejection{{read[40], "dropped meanwhile"}})); n != 0 || s.Stats().Entries != 79 {
 			t.Errorf("%d dead letters; %+v", n, s.Stats())
 		}
 		exact(t, s)

@@ -45,8 +45,7 @@ type Config struct {
 // DeadLetterSuffix ends the name of the spool that has the rejected entries of another one.
 const DeadLetterSuffix = ".rejected"
 
-// Spool is a queue of messages in the order of their arrival. Safe for concurrent use, but it has one consumer: Trim
-// removes entries for all readers.
+// Spool is a queue of messages in the order of their arrival. Safe for concurrent use, but it has one Consumer at a time.
 type Spool struct {
 	queue
 	dead *Spool // nil in a dead-letter spool
@@ -62,12 +61,14 @@ type Spool struct {
 	pendingEntries int64
 	unsaved        int64  // bytes appended since the last checkpoint
 	marks          []mark // the entries that follow trimmed, as far as they were read
-	sparse         bool   // Remove or thin is in use, so marks would become outdated
+	sparse         bool   // entries are removed out of order, so marks would become outdated
 	maintaining    bool
 	note           atomic.Pointer[func(*mqtt.Message) ([]byte, *ledger.Hold)] // Config.Note
 
 	fair   atomic.Bool // Config.Fair
 	shares shares
+
+	retries atomic.Int64
 }
 
 // run is a series of entries of one owner that one batch appends.

@@ -136,7 +136,7 @@ func TestRead_StopsAtAnEntryThatIsNotCommitted(t *testing.T) {
 		set, s := open(t, newDisk(), Config{})
 		seventh, eighth := record(s, time.Now(), "7", true), record(s, time.Now(), "8", true)
 		failed, tenth := record(s, time.Now(), "9", false), record(s, time.Now(), "10", true)
-		check(errors.Join(set.commit(eighth), set.commit(tenth), s.Trim(1<<63)))
+		check(errors.Join(set.commit(eighth), set.commit(tenth), trim(s, 1<<63)))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if got := all(s); len(got) > 0 || s.Wait(ctx, 0) == nil {
@@ -160,7 +160,7 @@ func TestNumbers_ContinueWhenTheClockIsBehind(t *testing.T) {
 	set, s := open(t, d, Config{})
 	check(set.commit(record(s, now.Add(time.Hour), "ahead", true)))
 	first := all(s)[0]
-	check(s.Trim(first.Number))
+	check(trim(s, first.Number))
 
 	set, s = open(t, d, Config{}) // on another machine, and empty
 	check(set.commit(record(s, now, "behind", true)))
@@ -192,18 +192,18 @@ func TestTrim_DeadLettersKeepTheirIDs(t *testing.T) {
 	_, s := open(t, st, Config{})
 	fill(s, 200, 3)
 	page := must(s.Read(0, 150, 1<<20))
-	bad := Rejected{page[7], "no such column"}
-	check(errors.Join(s.Trim(page[99].Number, bad), s.Trim(page[99].Number, bad)))
+	bad := rejection{page[7], "no such column"}
+	check(errors.Join(trim(s, page[99].Number, bad), trim(s, page[99].Number, bad)))
 
 	_, s = open(t, st, Config{})
 	dead := all(s.DeadLetters())
-	if len(dead) != 1 || dead[0].ID != bad.Entry.ID || dead[0].Reason != bad.Reason || all(s)[0].ID != page[100].ID {
+	if len(dead) != 1 || dead[0].ID != bad.entry.ID || dead[0].Reason != bad.reason || all(s)[0].ID != page[100].ID {
 		t.Fatalf("dead letters after a restart: %+v", dead)
 	}
 	if n := must(s.Retry(t.Context())); n != 1 || len(all(s.DeadLetters())) != 0 {
 		t.Errorf("%d retried", n)
 	}
-	if last := all(s)[100]; last.ID != bad.Entry.ID || last.Reason != "" || string(last.Message.Payload) != "007" {
+	if last := all(s)[100]; last.ID != bad.entry.ID || last.Reason != "" || string(last.Message.Payload) != "007" {
 		t.Errorf("the retried entry is %+v", last)
 	}
 	exact(t, s)
@@ -218,7 +218,7 @@ func TestTrim_OfMoreThanWasRead(t *testing.T) {
 	_, s := open(t, newDisk(), Config{})
 	fill(s, maxMarks+10, 1)
 	list := all(s)
-	check(s.Trim(list[maxMarks+4].Number, Rejected{list[1], "a"}, Rejected{list[maxMarks+2], "b"}))
+	check(trim(s, list[maxMarks+4].Number, rejection{list[1], "a"}, rejection{list[maxMarks+2], "b"}))
 	if got := s.Stats().Entries; got != 5 || s.DeadLetters().Stats().Entries != 2 {
 		t.Errorf("%d entries are left", got)
 	}
@@ -231,7 +231,7 @@ func TestTrim_FailsOnAFencedStore(t *testing.T) {
 	fill(s, 3, 1)
 	page := all(s)
 	d.fail(store.ErrFenced)
-	if err := s.Trim(page[1].Number, Rejected{page[0], "bad"}); !errors.Is(err, store.ErrFenced) {
+	if err := trim(s, page[1].Number, rejection{page[0], "bad"}); !errors.Is(err, store.ErrFenced) {
 		t.Errorf("got %v", err)
 	}
 	if got := payloads(all(s)); got != "0 1 2" || s.DeadLetters().Stats().Entries != 0 {
@@ -243,7 +243,7 @@ func TestTrim_RemovesRanges(t *testing.T) {
 	d := newDisk()
 	_, s := open(t, d, Config{})
 	fill(s, 300, 1)
-	check(s.Trim(all(s)[199].Number))
+	check(trim(s, all(s)[199].Number))
 	if d.kinds[store.Complete] != 0 || d.kinds[store.Trim] != 1 || len(all(s)) != 100 {
 		t.Errorf("operations: %v", d.kinds)
 	}
@@ -292,7 +292,7 @@ func TestRead_AfterRepairHasGivenUpEntries(t *testing.T) {
 		set, s := open(t, d, Config{})
 		fill(s, 4, 1)
 		list := all(s)
-		check(s.Trim(list[0].Number))
+		check(trim(s, list[0].Number))
 		var b store.Batch
 		s.complete(list[2].Number, &b)
 		s.complete(list[3].Number, &b)
@@ -303,7 +303,7 @@ func TestRead_AfterRepairHasGivenUpEntries(t *testing.T) {
 		defer cancel()
 		for rounds := 0; s.Wait(ctx, 0) == nil; rounds++ {
 			if page := all(s); len(page) > 0 {
-				check(s.Trim(page[len(page)-1].Number))
+				check(trim(s, page[len(page)-1].Number))
 			}
 			if rounds > 2 {
 				t.Fatal("the consumer spins")
@@ -337,7 +337,7 @@ func TestConcurrent_EachEntryOnceAndInOrder(t *testing.T) {
 			}
 			after, n, next[p] = e.Number, n+1, i+1
 		}
-		check(s.Trim(after))
+		check(trim(s, after))
 	}
 	work.Wait()
 	exact(t, s)
@@ -348,7 +348,7 @@ func TestMove_SurvivesARestartAtEachStep(t *testing.T) {
 	a, s := open(t, from, Config{})
 	fill(s, pageEntries+5, 1)
 	want := all(s)
-	check(s.Trim(want[0].Number, Rejected{want[0], "bad"}))
+	check(trim(s, want[0].Number, rejection{want[0], "bad"}))
 	small := Config{MaxBytes: 1000} // room for the dead letter, but not for the entries
 	b, _ := open(t, to, small)
 	first, _, err := a.Export(2)

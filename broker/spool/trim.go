@@ -13,12 +13,6 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// Rejected is an entry that the consumer cannot deliver, and the reason for operators.
-type Rejected struct {
-	Entry  Entry
-	Reason string
-}
-
 // maxReason is the length in bytes at which a reason is cut off.
 const maxReason = 1024
 
@@ -34,7 +28,11 @@ func (s *Spool) Reject(entries []Entry) error {
 		entries[i].ID, entries[i].Reason = s.ids.next(now), e.Reason[:min(len(e.Reason), maxReason)]
 	}
 	s.mu.Unlock()
-	return s.dead.Adopt(entries)
+	err := s.dead.Adopt(entries)
+	if err == nil {
+		s.count(Counters{Rejected: int64(len(entries))})
+	}
+	return err
 }
 
 // mark is what the removal of an entry needs to know of it.
@@ -46,13 +44,13 @@ type mark struct {
 
 func (e *Entry) mark() mark { return mark{e.Number, e.size(), e.owner()} }
 
-// maxMarks is the number of marks that are kept in memory, and of entries that one commit removes.
+// maxMarks is the number of marks that are kept in memory, and of entries that one commit drops.
 const maxMarks = 1 << 15
 
 // minRange is the number of entries from which a range deletion is cheaper for the store than single deletions.
 const minRange = 64
 
-// remember keeps the marks of the entries that follow after, so that Trim need not read them again.
+// remember keeps the marks of the entries that follow after, so that their removal need not read them again.
 func (s *Spool) remember(after uint64, list []Entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,74 +68,47 @@ func (s *Spool) remember(after uint64, list []Entry) {
 // first returns the marks of the first entries up to a number, and no more once they have maxBytes. It returns fewer
 // only if there are maxMarks. through must not be above s.newest. Called with s.removing held.
 func (s *Spool) first(through uint64, maxBytes int64) (list []mark, err error) {
-	add := func(m mark) bool {
+	err = s.walk(func(m mark) bool {
 		if m.number > through {
 			return false
 		}
 		list, maxBytes = append(list, m), maxBytes-m.size
 		return m.number < through && maxBytes > 0 && len(list) < maxMarks
-	}
-	s.mu.Lock()
-	after, known := s.trimmed, s.marks // only a removal changes these elements
-	s.mu.Unlock()
-	for _, m := range known {
-		if after = m.number; !add(m) {
-			return list, nil
-		}
-	}
-	err = s.scan(after, func(e Entry) bool { return add(e.mark()) })
+	})
 	return list, err
 }
 
-// Trim removes all entries up to a number. In the same commit it appends those of them that are rejected to the
-// dead-letter spool. It waits for the commit, and works on a nearly full disk. Entries that are already removed are
-// ignored.
-//
-// After an error, such as store.ErrFenced, another machine may have continued with the spool. The consumer must then
-// deliver no further entries until a repeated call succeeds.
-func (s *Spool) Trim(through uint64, rejected ...Rejected) error {
-	s.removing.Lock()
-	defer s.removing.Unlock()
-	for {
-		from, newest := s.bounds()
-		if through = min(through, newest); through <= from {
-			return s.set.store.Refuses(false)
+// walk calls f with the marks of the committed entries, in order, until it returns false. Called with s.removing held.
+func (s *Spool) walk(f func(mark) bool) error {
+	s.mu.Lock()
+	after, newest, known := s.trimmed, s.newest, s.marks // only a removal changes these elements
+	s.mu.Unlock()
+	for _, m := range known {
+		if after = m.number; !f(m) {
+			return nil
 		}
-		list, err := s.first(through, math.MaxInt64)
-		if err != nil {
-			return err
-		}
-		to := through
-		if len(list) == maxMarks {
-			to = list[maxMarks-1].number
-		}
-		var b store.Batch
-		var letters []Entry
-		for _, r := range rejected {
-			if e := r.Entry; e.Number > from && e.Number <= to {
-				e.Reason = r.Reason[:min(len(r.Reason), maxReason)]
-				letters = append(letters, e)
-			}
-		}
-		if len(letters) > 0 && s.dead != nil {
-			s.dead.adopt(letters, &b)
-		}
-		if err := s.remove(to, list, &b); err != nil || to == through {
-			return err
-		}
+	}
+	if after >= newest {
+		return nil
+	}
+	return s.scan(after, func(e Entry) bool { return e.Number <= newest && f(e.mark()) })
+}
+
+// deleteFirst adds the deletion of the entries up to a number, whose marks are list, to b.
+func (s *Spool) deleteFirst(through uint64, list []mark, b *store.Batch) {
+	if len(list) >= minRange {
+		b.Add(store.Op{Kind: store.Trim, Key: s.key, Entry: store.Entry{Queued: mqtt.Queued{Number: through}}})
+		return
+	}
+	for _, m := range list {
+		s.complete(m.number, b)
 	}
 }
 
 // remove commits b together with the removal of the entries up to a number, whose marks are list. Called with
 // s.removing held.
 func (s *Spool) remove(through uint64, list []mark, b *store.Batch) error {
-	if len(list) >= minRange {
-		b.Add(store.Op{Kind: store.Trim, Key: s.key, Entry: store.Entry{Queued: mqtt.Queued{Number: through}}})
-	} else {
-		for _, m := range list {
-			s.complete(m.number, b)
-		}
-	}
+	s.deleteFirst(through, list, b)
 	if err := s.commitRemoval(through, list, b); err != nil {
 		return err
 	}
@@ -343,6 +314,7 @@ func (s *Spool) Retry(ctx context.Context) (total int, err error) {
 	if s.dead == nil {
 		return 0, errNoDeadLetters
 	}
+	s.retries.Add(1)
 	_, last := s.dead.bounds()
 	for ctx.Err() == nil {
 		if trimmed, _ := s.dead.bounds(); trimmed >= last {

@@ -254,6 +254,10 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.2.47
         type: counter
         help: "Number of observations: time from reading a message, from its publisher or from another node, to writing it to a subscriber's socket. Sampled under load. Messages that waited for an offline client or were read from disk do not count."
+      - name: lmqMqttPublishRepeated
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.2.48
+        type: counter
+        help: "QoS 2 PUBLISH packets that were acknowledged but not delivered, because their packet identifier was still in use. A few are normal after reconnects."
       - name: lmqPacketName
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.2.100.1.4
         type: DisplayString
@@ -2469,6 +2473,18 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.9
         type: counter
         help: "Messages without an acknowledgement that were not stored in a spool because the disk or their share of it was full, the store had failed, or the node was leaving the cluster. The sum of all rows."
+      - name: lmqSpoolConsumedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.10
+        type: counter
+        help: "Messages that the consumer of a spool, such as a sink, bridge or work queue, has finished and removed. Dead letters do not count. The sum of all rows."
+      - name: lmqSpoolRejectedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.11
+        type: counter
+        help: "Messages that became dead letters of a spool. The sum of all rows."
+      - name: lmqSpoolFailedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.12
+        type: counter
+        help: "Failed attempts of the consumer of a spool to deliver or remove messages. The sum of all rows."
       - name: lmqSpoolEntries
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.2
         type: gauge
@@ -2523,6 +2539,24 @@ modules:
         help: "Messages without an acknowledgement that were not stored in a spool because the disk or their share of it was full, the store had failed, or the node was leaving the cluster."
         indexes:
           - {labelname: lmqSpoolSpool, type: DisplayString}
+      - name: lmqSpoolConsumed
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.11
+        type: counter
+        help: "Messages that the consumer of a spool, such as a sink, bridge or work queue, has finished and removed. Dead letters do not count."
+        indexes:
+          - {labelname: lmqSpoolSpool, type: DisplayString}
+      - name: lmqSpoolRejected
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.12
+        type: counter
+        help: "Messages that became dead letters of a spool."
+        indexes:
+          - {labelname: lmqSpoolSpool, type: DisplayString}
+      - name: lmqSpoolFailed
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.13
+        type: counter
+        help: "Failed attempts of the consumer of a spool to deliver or remove messages."
+        indexes:
+          - {labelname: lmqSpoolSpool, type: DisplayString}
       - name: lmqSpoolName
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.27.100.1.101
         type: DisplayString
@@ -2553,18 +2587,10 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.2
         type: counter
         help: "Messages for which the hook on_sink returned false. The sum of all rows."
-      - name: lmqSinkRejectedTotal
-        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.3
-        type: counter
-        help: "Messages that a sink has moved to its dead letters. The sum of all rows."
       - name: lmqSinkBatchesTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.4
         type: counter
         help: "Writes of a sink that the target has confirmed. The sum of all rows."
-      - name: lmqSinkErrorsTotal
-        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.5
-        type: counter
-        help: "Attempts of a sink to connect or write that failed and are retried. The sum of all rows."
       - name: lmqSinkUpTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.6
         type: gauge
@@ -2605,22 +2631,10 @@ modules:
         help: "Messages for which the hook on_sink returned false."
         indexes:
           - {labelname: lmqSinkSink, type: DisplayString}
-      - name: lmqSinkRejected
-        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.8
-        type: counter
-        help: "Messages that a sink has moved to its dead letters."
-        indexes:
-          - {labelname: lmqSinkSink, type: DisplayString}
       - name: lmqSinkBatches
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.9
         type: counter
         help: "Writes of a sink that the target has confirmed."
-        indexes:
-          - {labelname: lmqSinkSink, type: DisplayString}
-      - name: lmqSinkErrors
-        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.10
-        type: counter
-        help: "Attempts of a sink to connect or write that failed and are retried."
         indexes:
           - {labelname: lmqSinkSink, type: DisplayString}
       - name: lmqSinkUp
@@ -2808,6 +2822,10 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.12
         type: counter
         help: "Times that messages of a stream were deleted before a subscription had read them. The sum of all rows."
+      - name: lmqStreamStuckTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.13
+        type: counter
+        help: "Readers of a stream that left a message unacknowledged for over a minute, or disconnected after acknowledging only later ones. Each counts once per connection. The sum of all rows."
       - name: lmqStreamMessages
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.2
         type: gauge
@@ -2880,6 +2898,12 @@ modules:
         help: "Times that messages of a stream were deleted before a subscription had read them."
         indexes:
           - {labelname: lmqStreamStream, type: DisplayString}
+      - name: lmqStreamStuck
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.14
+        type: counter
+        help: "Readers of a stream that left a message unacknowledged for over a minute, or disconnected after acknowledging only later ones. Each counts once per connection."
+        indexes:
+          - {labelname: lmqStreamStream, type: DisplayString}
       - name: lmqStreamName
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.31.100.1.101
         type: DisplayString
@@ -2910,18 +2934,10 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.4
         type: counter
         help: "Jobs that a subscriber has acknowledged, or that were sent to one with QoS 0. The sum of all rows."
-      - name: lmqWorkqueueFailedTotal
-        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.5
-        type: counter
-        help: "Attempts of jobs that failed: the subscriber disconnected, refused the job, could not receive it, or exceeded ack_timeout. The sum of all rows."
       - name: lmqWorkqueueExpiredTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.6
         type: counter
         help: "Jobs that were deleted because their message expiry interval had passed. The sum of all rows."
-      - name: lmqWorkqueueRejectedTotal
-        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.7
-        type: counter
-        help: "Jobs that a work queue has moved to its dead letters. The sum of all rows."
       - name: lmqWorkqueueSubscribers
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.100.1.2
         type: gauge
@@ -2946,22 +2962,10 @@ modules:
         help: "Jobs that a subscriber has acknowledged, or that were sent to one with QoS 0."
         indexes:
           - {labelname: lmqWorkqueueQueue, type: DisplayString}
-      - name: lmqWorkqueueFailed
-        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.100.1.6
-        type: counter
-        help: "Attempts of jobs that failed: the subscriber disconnected, refused the job, could not receive it, or exceeded ack_timeout."
-        indexes:
-          - {labelname: lmqWorkqueueQueue, type: DisplayString}
       - name: lmqWorkqueueExpired
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.100.1.7
         type: counter
         help: "Jobs that were deleted because their message expiry interval had passed."
-        indexes:
-          - {labelname: lmqWorkqueueQueue, type: DisplayString}
-      - name: lmqWorkqueueRejected
-        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.32.100.1.8
-        type: counter
-        help: "Jobs that a work queue has moved to its dead letters."
         indexes:
           - {labelname: lmqWorkqueueQueue, type: DisplayString}
       - name: lmqWorkqueueQueueName

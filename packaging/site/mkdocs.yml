@@ -92,6 +92,7 @@ nav:
       - guides/webassembly.md
       - guides/sinks.md
       - guides/work-queues.md
+      - guides/small-devices.md
       - guides/sparkplug.md
       - guides/bridges.md
       - guides/http-publish.md

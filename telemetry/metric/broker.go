@@ -42,6 +42,7 @@ type Broker struct {
 	MQTTDisconnectSent                           Coded
 	MQTTAuthReceived, MQTTAuthSent               Coded
 	MQTTPublishAuthError, MQTTSubscribeAuthError Versioned
+	MQTTPublishRepeated                          Counter
 	MQTTInvalidMsgSizeError                      Versioned
 	MQTTPublishError                             Versioned
 	MQTTSubscribeError, MQTTUnsubscribeError     Versioned

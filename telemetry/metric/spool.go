@@ -5,6 +5,7 @@ type SpoolRow struct {
 	Name                                                        string
 	Entries, Bytes, MaxBytes, OldestSeconds                     int64
 	Appended, Refused, DroppedFull, DroppedOldest, DroppedStore int64
+	Consumed, Rejected, Failed                                  int64
 }
 
 var spoolEntries = []Entry{
@@ -17,4 +18,7 @@ var spoolEntries = []Entry{
 	{Name: "spool_dropped_full", Field: "Spools.DroppedFull", Labels: []string{"spool"}, Table: "spool", Column: 8, Unit: "messages", noReset: true, OID: "27.7", Help: "Messages without an acknowledgement (QoS 0, wills, messages of scripts) that were not stored because a spool was full."},
 	{Name: "spool_dropped_oldest", Field: "Spools.DroppedOldest", Labels: []string{"spool"}, Table: "spool", Column: 9, Unit: "messages", noReset: true, OID: "27.8", Help: "Messages deleted from a full spool with when_full = drop_oldest, or from a full dead-letter spool."},
 	{Name: "spool_dropped_store", Field: "Spools.DroppedStore", Labels: []string{"spool"}, Table: "spool", Column: 10, Unit: "messages", noReset: true, OID: "27.9", Help: "Messages without an acknowledgement that were not stored in a spool because the disk or their share of it was full, the store had failed, or the node was leaving the cluster."},
+	{Name: "spool_consumed", Field: "Spools.Consumed", Labels: []string{"spool"}, Table: "spool", Column: 11, Unit: "messages", noReset: true, OID: "27.10", Help: "Messages that the consumer of a spool, such as a sink, bridge or work queue, has finished and removed. Dead letters do not count."},
+	{Name: "spool_rejected", Field: "Spools.Rejected", Labels: []string{"spool"}, Table: "spool", Column: 12, Unit: "messages", noReset: true, OID: "27.11", Help: "Messages that became dead letters of a spool."},
+	{Name: "spool_failed", Field: "Spools.Failed", Labels: []string{"spool"}, Table: "spool", Column: 13, Unit: "attempts", noReset: true, OID: "27.12", Help: "Failed attempts of the consumer of a spool to deliver or remove messages."},
 }

@@ -199,7 +199,7 @@ var flows = dashboard{"flows", "Data flows", []graph{
 		help: "A full spool refuses publishers. Rejected messages are kept as dead letters. The others are lost.",
 		lines: append([]line{
 			{metric: "spool_refused", legend: "refused"},
-			{metric: "sink_rejected", legend: "rejected by sinks"}}, flowDrops...)},
+			{metric: "spool_rejected", legend: "rejected"}}, flowDrops...)},
 
 	{title: "Jobs completed", unit: rate("jobs"), optional: true, help: "By work queue.",
 		lines: []line{{metric: "workqueue_completed", by: "queue"}}},

@@ -28,7 +28,6 @@ type bridge struct {
 	active    atomic.Int32                   // nodes of this machine that are the active one
 	inFlight  atomic.Int64
 	setAside  atomic.Int64 // outgoing messages that wait in holds
-	retries   atomic.Int64 // calls of bridge retry
 	retryNow  chan struct{}
 	echoes    echoes
 	handovers handovers

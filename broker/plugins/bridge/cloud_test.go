@@ -208,7 +208,7 @@ func TestBridge_Subscriptions(t *testing.T) {
 }
 
 // TestBridge_DeadLetters: messages that the remote broker does not take become dead letters, whichever way it refuses
-// them. The others arrive, and bridge retry sends the dead letters again.
+// them. The others arrive, and spool retry sends the dead letters again.
 func TestBridge_DeadLetters(t *testing.T) {
 	tooLarge := func(p *packet.Publish) bool { return len(p.Payload) > 128<<10 }
 	forbidden := func(p *packet.Publish) bool { return p.Topic == "secret" }
@@ -251,7 +251,7 @@ func TestBridge_DeadLetters(t *testing.T) {
 				t.Errorf("arrived %v, bridge %+v", got, r)
 			}
 			remote.with(func() { strict = false })
-			local.Admin("bridge retry name=br")
+			local.Admin("spool retry name=bridge.br")
 			p.wait("without dead letters", func(r bridge.Row) bool {
 				return isIdle(r) && r.DeadLetters == 0 && len(remote.received()) == len(c.messages)
 			})

@@ -227,43 +227,33 @@ func (h *handovers) adopt(to *spool.Spool, from string, entries []spool.Entry) e
 	return nil
 }
 
-// Limits of one request of handOver.
-const (
-	handoverEntries = 1000
-	handoverBytes   = 512 << 10
-)
-
 // handOver moves the entries of this node's spools to the active node until ctx ends.
 func (r *runner) handOver(ctx context.Context, active string) {
 	if active == "" {
 		return
 	}
-	sources := newSources(r.spoolsOf(r.node))
-	defer sources.close()
-	for failing := false; ctx.Err() == nil; {
-		src, page, err := sources.read(handoverEntries, handoverBytes)
-		if err == nil && len(page) == 0 {
-			select {
-			case <-ctx.Done():
-			case <-sources.ready:
-			}
-			continue
-		}
-		if err == nil {
-			call, cancel := context.WithTimeout(ctx, 6*callTimeout)
-			_, err = r.node.Call(call, active, r.service(), spool.AppendEntries([]byte{handoverRequest}, page))
-			cancel()
-		}
-		if err == nil {
-			err = src.spool.Trim(page[len(page)-1].Number)
-		}
-		if err != nil && !failing && ctx.Err() == nil {
+	sources := newSources(r.spoolsOf(r.node), spool.ConsumerConfig{MaxPause: pollInterval / 2, OnFailure: func(err error, first bool) {
+		if first {
 			r.history.errors.Add(1)
 			r.set.log.Warn("bridge cannot hand its messages over to the active node; they stay queued", "bridge", r.spec.Name, "active", active, "err", err)
 		}
-		if failing = err != nil; failing {
-			sources.rewind()
-			retry.Sleep(ctx, pollInterval/2)
+	}})
+	defer sources.close()
+	send := func(ctx context.Context, batch []spool.Entry, _ func(spool.Entry, string)) error {
+		ctx, cancel := context.WithTimeout(ctx, 6*callTimeout)
+		defer cancel()
+		_, err := r.node.Call(ctx, active, r.service(), spool.AppendEntries([]byte{handoverRequest}, batch))
+		return err
+	}
+	for ctx.Err() == nil {
+		for _, src := range sources.list {
+			if !src.empty.Load() && src.Drain(ctx, send) {
+				sources.watch(src)
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-sources.ready:
 		}
 	}
 }

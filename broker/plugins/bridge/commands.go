@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/lunemq/lunemq/broker/admin"
-	"github.com/lunemq/lunemq/broker/spool"
 )
 
 // columns are those of bridge show. VerneMQ's come first.
@@ -28,7 +27,7 @@ func Commands(running func() *Bridges) []admin.Command {
 	}
 	return []admin.Command{
 		{Path: "bridge show", Columns: columns, Scope: admin.ScopeAll,
-			Doc: "Show bridges to other brokers with their queues and errors\n\nbuffer_size is the number of queued messages, buffer_max its limit (-1 = none), and\nmqtt_process_mailbox_len the number of messages sent and not acknowledged.\nbuffer_dropped_msgs counts lost messages, and dead_letters is the number of those that\none of the brokers did not accept. In a cluster only active_node is connected, and all\nnodes show its state. error says why a bridge is not up; last_error stays after a recovery.\nset_aside is the number of messages, in both directions, that wait because one of their\ntopic was refused.",
+			Doc: "Show bridges to other brokers with their queues and errors\n\nbuffer_size is the number of queued messages, buffer_max its limit (-1 = none), and\nmqtt_process_mailbox_len the number of messages sent and not acknowledged.\nbuffer_dropped_msgs counts lost messages, and dead_letters is the number of those that\none of the brokers did not accept. In a cluster only active_node is connected, and all\nnodes show its state. error says why a bridge is not up; last_error stays after a recovery.\nset_aside is the number of messages, in both directions, that wait because one of their\ntopic was refused. spool show, spool list and spool retry handle the dead letters.",
 			Run: with(func(_ context.Context, s *Bridges, _ *admin.Call) (admin.Result, error) { return s.show(), nil })},
 		{Path: "bridge start", Args: []admin.Arg{{Name: "name", Doc: "name of the bridge, as in bridge.tcp.NAME (default all)"}}, Changes: true, Scope: admin.ScopeSelected,
 			Doc: "Reconnect disconnected bridges immediately\n\nOtherwise they retry within restart_timeout.",
@@ -37,14 +36,6 @@ func Commands(running func() *Bridges) []admin.Command {
 					return nil, fmt.Errorf("unknown bridge %q; bridge show lists them", name)
 				}
 				return admin.Done, nil
-			})},
-		{Path: "bridge retry", Changes: true,
-			Args: []admin.Arg{{Name: "name", Required: true, Doc: "name of the bridge, as in bridge.tcp.NAME"},
-				{Name: "id", Doc: "only the dead letter with this ID, as spool list shows it"}},
-			Scope: admin.ScopeAll, PerNode: true, Columns: retryColumns,
-			Doc: "Send the dead letters of a bridge again\n\nspool list name=bridge.NAME.rejected shows them with their reasons.",
-			Run: with(func(ctx context.Context, s *Bridges, c *admin.Call) (admin.Result, error) {
-				return s.retryDeadLetters(ctx, c)
 			})},
 	}
 }
@@ -60,35 +51,4 @@ func (s *Bridges) show() admin.Table {
 			r.Since, r.Error, r.DeadLetters, r.ClientID, r.Active, lastError, lastErrorAt, r.SetAside})
 	}
 	return t
-}
-
-var retryColumns = []string{"name", "messages"}
-
-// retryDeadLetters moves the dead letters of the command's node back to the bridge's spools.
-func (s *Bridges) retryDeadLetters(ctx context.Context, c *admin.Call) (admin.Result, error) {
-	name, retry := c.Arg("name"), (*spool.Spool).Retry
-	if text, one := c.Args["id"]; one {
-		id, err := spool.ParseID(text)
-		if err != nil {
-			return nil, fmt.Errorf("%w: id=: %w", admin.ErrUsage, err)
-		}
-		retry = func(q *spool.Spool, ctx context.Context) (int, error) { return q.RetryOne(ctx, id) }
-	}
-	b := s.find(name)
-	if b == nil {
-		return nil, fmt.Errorf("unknown bridge %q; bridge show lists them", name)
-	}
-	b.retries.Add(1)
-	total, node := 0, s.host.Node(ctx)
-	spools := b.spoolsOf(node)
-	if q := node.Spool(b.service() + incomingSuffix); q != nil {
-		spools = append(spools, q)
-	}
-	for _, q := range spools {
-		n, err := retry(q, ctx)
-		if total += n; err != nil {
-			return nil, err
-		}
-	}
-	return admin.Table{Columns: retryColumns, Rows: [][]any{{name, total}}}, nil
 }

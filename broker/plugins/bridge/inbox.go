@@ -21,9 +21,9 @@ const incomingSuffix = ".incoming"
 // inbox keeps the incoming messages for which the local broker has no room, and later ones of their topics, and
 // publishes them when it has. The local connection appends to it as a broker.Fallback; one goroutine calls the other methods.
 type inbox struct {
-	r     *runner
-	spool *spool.Spool
-	read  uint64 // number of the last entry that is in holds
+	r        *runner
+	spool    *spool.Spool
+	consumer *spool.Consumer // its leased entries are in holds
 
 	mu     sync.Mutex // guards the fields below; a leaf
 	holds  holds
@@ -38,7 +38,13 @@ type unreadTopic struct {
 }
 
 func newInbox(r *runner) *inbox {
-	return &inbox{r: r, spool: r.node.Spool(r.service() + incomingSuffix), unread: map[topicKey]*unreadTopic{}}
+	s := r.node.Spool(r.service() + incomingSuffix)
+	c := s.NewConsumer(spool.ConsumerConfig{MaxPause: time.Second, OnFailure: func(err error, first bool) {
+		if first {
+			r.set.log.Warn("bridge is waiting for the store", "bridge", r.spec.Name, "task", "publishing the incoming messages that are set aside", "err", err)
+		}
+	}})
+	return &inbox{r: r, spool: s, consumer: c, unread: map[topicKey]*unreadTopic{}}
 }
 
 // Name implements broker.Fallback.
@@ -93,21 +99,21 @@ func (x *inbox) index() error {
 	x.pass++
 	x.mu.Unlock()
 	_, newest := x.spool.Span()
+	more := x.consumer.More()
 	x.mu.Lock()
-	for x.read < newest {
+	for more {
 		if x.holds.full() {
 			return nil
 		}
 		x.mu.Unlock()
-		page, err := x.spool.Read(x.read, maxItems, maxBytes)
+		page, err := x.consumer.Lease(maxItems, maxBytes)
 		x.mu.Lock()
 		if err != nil {
 			return err
 		}
-		x.read = newest
+		more = len(page) > 0 && page[len(page)-1].Number < newest
 		for _, e := range page {
 			x.holds.put(x.holds.ensure(keyOfTopic(e.Message.Topic)), positionOf(0, e.Number))
-			x.read = e.Number
 		}
 	}
 	maps.DeleteFunc(x.unread, func(_ topicKey, t *unreadTopic) bool { return t.uncommitted == 0 && t.pass < x.pass })
@@ -116,7 +122,7 @@ func (x *inbox) index() error {
 
 // run publishes the messages until ctx ends.
 func (x *inbox) run(ctx context.Context) {
-	for x.r.persist(ctx, "reading the incoming messages that are set aside", x.index) {
+	for x.consumer.Retry(ctx, x.index) {
 		if list := x.publishDue(ctx); len(list) > 0 {
 			x.settle(ctx, list)
 			continue
@@ -125,7 +131,7 @@ func (x *inbox) run(ctx context.Context) {
 		idle := len(x.holds.byTopic)+len(x.unread) == 0
 		x.mu.Unlock()
 		if idle {
-			_ = x.spool.Wait(ctx, x.read) // the loop ends with ctx
+			_ = x.consumer.Wait(ctx) // the loop ends with ctx
 		} else {
 			retry.Sleep(ctx, initialBackoff/4)
 		}
@@ -154,7 +160,7 @@ func (x *inbox) publishDue(ctx context.Context) (list []*attempt) {
 			break
 		}
 		list = append(list, a)
-		if a.entry, a.err = readEntry(x.spool, a.position.number()); a.err != nil {
+		if a.entry, a.err = x.consumer.Reread(a.position.number()); a.err != nil {
 			break
 		} else if a.entry == nil {
 			continue
@@ -183,8 +189,6 @@ func (x *inbox) publishDue(ctx context.Context) (list []*attempt) {
 
 // settle removes the messages that are finished from the spool, and makes the others wait again.
 func (x *inbox) settle(ctx context.Context, list []*attempt) {
-	var finished []spool.Entry
-	var rejected []spool.Rejected
 	for _, a := range list {
 		if a.err != nil && ctx.Err() == nil {
 			x.refused(a)
@@ -193,18 +197,12 @@ func (x *inbox) settle(ctx context.Context, list []*attempt) {
 			a.hold.since = time.Time{}
 		}
 		if a.rejected != "" {
-			rejected = append(rejected, spool.Rejected{Entry: *a.entry, Reason: a.rejected})
+			x.consumer.Reject(*a.entry, a.rejected)
 		} else if a.err == nil && a.entry != nil {
-			finished = append(finished, *a.entry)
+			x.consumer.Ack(*a.entry)
 		}
 	}
-	remove := func() error {
-		_, err := x.spool.Remove(finished, rejected)
-		return err
-	}
-	if remove() != nil { // the first call does not depend on ctx, so that a stop repeats nothing
-		x.r.persist(ctx, "removing incoming messages that it has published", remove)
-	}
+	x.consumer.Retry(ctx, x.consumer.Commit)
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, a := range list {
@@ -214,6 +212,7 @@ func (x *inbox) settle(ctx context.Context, list []*attempt) {
 
 // refused decides whether a failed attempt is repeated or becomes a dead letter.
 func (x *inbox) refused(a *attempt) {
+	x.consumer.Fail(a.err.Error())
 	overdue := a.hold.backOff(a.position, time.Now(), x.r.spec.Restart) >= x.r.set.timing.Quota
 	if a.entry == nil {
 		x.r.status.last.Record(a.err.Error())

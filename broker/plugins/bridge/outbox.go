@@ -73,9 +73,8 @@ type item struct {
 	passed   bool      // a later message of its topic was acknowledged first
 	suspicion
 
-	hold      *hold // of its topic; nil if there is none, or the item is finished
-	kept      bool  // it is finished, but its entry waits in a hold
-	unordered bool  // it has had a hold, so it may follow items with higher numbers
+	hold *hold // of its topic; nil if there is none, or the item is finished
+	kept bool  // it is finished, but its entry waits in a hold
 }
 
 // Limits of the entries that an outbox keeps in memory. It reads at least one.
@@ -85,7 +84,7 @@ const (
 )
 
 func newOutbox(b *bridge, store stateStore, spools []*spool.Spool) *outbox {
-	return &outbox{b: b, sources: newSources(spools), journal: journal{store: store, key: b.journalKey()}}
+	return &outbox{b: b, sources: newSources(spools, spool.ConsumerConfig{}), journal: journal{store: store, key: b.journalKey()}}
 }
 
 // load reads the journal and the held topics.
@@ -155,6 +154,7 @@ func (o *outbox) disconnected(err error, suspect bool) error {
 	o.releases = nil
 	if suspect && len(flying) > 0 {
 		err = o.blame(flying, err)
+		flying[0].from.Fail(err.Error())
 	}
 	o.link = nil
 	_ = o.trim() // the next connection tries again
@@ -321,7 +321,7 @@ func (o *outbox) admit(it *item, now time.Time) bool {
 		p := o.publish(it, now)
 		if size := p.Size(mqtt.Version(o.b.spec.Version)); limits.packet > 0 && size > limits.packet {
 			o.reject(it, fmt.Sprintf("it exceeds the maximum packet size of the remote broker, %d bytes", limits.packet))
-		} else if o.search.isRefused(it, now, o.b.retries.Load()) {
+		} else if o.search.isRefused(it, now, o.sources.retries()) {
 			o.reject(it, "the remote broker has just closed the connection for a message with this topic that was no larger")
 		} else {
 			return true
@@ -457,32 +457,22 @@ func (o *outbox) trim() error {
 	if err := o.saveHolds(); err != nil {
 		return err
 	}
-	// A range may contain entries that must stay.
-	singly := len(o.holds.byTopic) > 0 || slices.ContainsFunc(o.items, func(it *item) bool { return it.unordered })
 	for len(o.items) > 0 && o.items[0].phase == finished {
 		src, n, bytes := o.items[0].from, 0, 0
-		var done []spool.Entry
-		var rejected []spool.Rejected
 		for ; n < len(o.items) && o.items[n].phase == finished && o.items[n].from == src; n++ {
 			if it := o.items[n]; src != nil {
 				if bytes += it.Message.Size(); it.rejected != "" {
-					rejected = append(rejected, spool.Rejected{Entry: it.Entry, Reason: it.rejected})
-				} else if singly && !it.kept {
-					done = append(done, it.Entry)
+					src.Reject(it.Entry, it.rejected)
+				} else if !it.kept {
+					src.Ack(it.Entry)
 				}
 			}
 		}
-		var err error
-		switch {
-		case src == nil:
+		if src == nil {
 			o.journal.dirty = true
-		case singly:
-			_, err = src.spool.Remove(done, rejected)
-		default:
-			err = src.spool.Trim(o.items[n-1].Number, rejected...)
-		}
-		if err != nil {
-			return fmt.Errorf("bridge: removing sent messages from the spool: %w", err)
+		} else if err := src.Commit(); err != nil {
+			src.Fail(err.Error())
+			return fmt.Errorf("bridge: %w", err)
 		}
 		clear(o.items[:n])
 		o.items, o.bytes, o.next = o.items[n:], o.bytes-bytes, max(0, o.next-n)

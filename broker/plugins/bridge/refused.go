@@ -7,7 +7,6 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
-	"github.com/lunemq/lunemq/broker/spool"
 )
 
 // This file connects the outbox with its holds. While a topic has a hold, each of its unfinished messages that has been
@@ -25,7 +24,7 @@ func (it *item) mayWait() bool {
 // attach makes an unfinished item part of the hold of its topic, if there is one.
 func (o *outbox) attach(it *item) {
 	if h := o.holds.find(it.topic); h != nil && it.hold == nil && it.from != nil && it.phase != finished {
-		it.hold, it.unordered = h, true
+		it.hold = h
 		o.holds.acquire(h)
 	}
 }
@@ -53,6 +52,7 @@ func (o *outbox) setAside(it *item) {
 // refusedForNow handles a reason code after which the message may be accepted later.
 func (o *outbox) refusedForNow(it *item, a packet.Ack, now time.Time) {
 	h, why := o.holdTopic(it), "the remote broker refused it: "+withReason(a.Code, a.ReasonString)
+	it.from.Fail(why)
 	if it.passed {
 		o.repeatAfter(it)
 		o.next = 0
@@ -132,7 +132,7 @@ func (o *outbox) reload(now time.Time) error {
 			break
 		}
 		src := o.sources.list[p.source()]
-		e, err := readEntry(src.spool, p.number())
+		e, err := src.Reread(p.number())
 		if e == nil {
 			h.since = time.Time{}
 			if o.holds.release(h, p, err == nil); err != nil {
@@ -141,25 +141,10 @@ func (o *outbox) reload(now time.Time) error {
 			continue
 		}
 		it := o.newItem(src, *e)
-		it.hold, it.unordered = h, true
+		it.hold = h
 		o.items, o.bytes = append(o.items, it), o.bytes+e.Message.Size()
 	}
 	return nil
-}
-
-// readEntry returns the entry with a number, or nil if it was purged or dropped.
-func readEntry(s *spool.Spool, number uint64) (*spool.Entry, error) {
-	if removed, _ := s.Span(); number <= removed {
-		return nil, nil
-	}
-	page, err := s.Read(number-1, 1, 1)
-	if err != nil {
-		return nil, fmt.Errorf("bridge: reading the spool: %w", err)
-	}
-	if len(page) == 0 || page[0].Number != number {
-		return nil, nil
-	}
-	return &page[0], nil
 }
 
 // saveHolds stores the held topics if they have changed.

@@ -242,7 +242,7 @@ func TestBridge_UndeliverableIncomingIsDeadLetter(t *testing.T) {
 	pub.Publish(packet.Publish{Topic: "large", QoS: 1, Payload: make([]byte, 101)})
 	p.wait("two dead letters", func(r bridge.Row) bool { return r.DeadLetters == 2 && r.Dropped == 0 })
 	local.Set("topic_max_depth=12")
-	local.Admin("bridge retry name=br")
+	local.Admin("spool retry name=bridge.br.incoming")
 	if got := sub.Take().Topic; got != deep {
 		t.Errorf("got %s", got)
 	}

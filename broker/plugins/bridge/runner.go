@@ -35,7 +35,7 @@ func (b *bridge) run(ctx context.Context, n *broker.Node) {
 		return
 	}
 	if b.hasIncoming() { // also on a node that is no longer the active one
-		if r.inbox = newInbox(r); !r.persist(ctx, "reading the incoming messages that are set aside", r.inbox.index) {
+		if r.inbox = newInbox(r); !r.inbox.consumer.Retry(ctx, r.inbox.index) {
 			return
 		}
 		var draining sync.WaitGroup

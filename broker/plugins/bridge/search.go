@@ -48,7 +48,7 @@ type search struct {
 	recent    bool   // the last connection was one of them
 
 	refused map[string]refusedSize // by topic
-	retries int64                  // bridge.retries when refused was last valid
+	retries int64                  // sources.retries when refused was last valid
 
 	window      int // reduced limit of messages in flight, 0 = none
 	windowUntil time.Time

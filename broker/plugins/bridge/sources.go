@@ -18,19 +18,18 @@ type sources struct {
 	waiters sync.WaitGroup
 }
 
-// source is a spool with the position of its reader.
+// source is the consumer of one spool.
 type source struct {
-	spool *spool.Spool
+	*spool.Consumer
 	index int         // in sources.list
-	read  uint64      // number of the last entry that was read
 	empty atomic.Bool // a goroutine waits for the next entry
 }
 
-func newSources(spools []*spool.Spool) *sources {
+func newSources(spools []*spool.Spool, config spool.ConsumerConfig) *sources {
 	s := &sources{ready: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	for i, x := range spools {
-		s.list = append(s.list, &source{spool: x, index: i})
+		s.list = append(s.list, &source{Consumer: x.NewConsumer(config), index: i})
 	}
 	return s
 }
@@ -41,32 +40,35 @@ func (s *sources) read(limit, maxBytes int) (*source, []spool.Entry, error) {
 		if src.empty.Load() {
 			continue
 		}
-		page, err := src.spool.Read(src.read, limit, maxBytes)
+		page, err := src.Lease(limit, maxBytes)
 		if err != nil {
 			return nil, nil, err
 		}
 		if len(page) > 0 {
-			src.read = page[len(page)-1].Number
 			return src, page, nil
 		}
-		src.empty.Store(true)
-		after := src.read
-		s.waiters.Go(func() {
-			if src.spool.Wait(s.ctx, after) == nil {
-				src.empty.Store(false)
-				signal(s.ready)
-			}
-		})
+		s.watch(src)
 	}
 	return nil, nil, nil
 }
 
-// rewind makes read return all entries again that have not been trimmed. They are those of the last read, whose
-// source is therefore not marked as empty.
-func (s *sources) rewind() {
+// watch marks a source as empty until it has a new entry, and then signals ready.
+func (s *sources) watch(src *source) {
+	src.empty.Store(true)
+	s.waiters.Go(func() {
+		if src.Wait(s.ctx) == nil {
+			src.empty.Store(false)
+			signal(s.ready)
+		}
+	})
+}
+
+// retries returns how often an operator has retried dead letters.
+func (s *sources) retries() (n int64) {
 	for _, src := range s.list {
-		src.read = 0
+		n += src.Spool().Retries()
 	}
+	return n
 }
 
 func (s *sources) close() {

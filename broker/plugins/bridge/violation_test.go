@@ -73,7 +73,7 @@ func TestBridge_Violation(t *testing.T) {
 			if code := liar(t, l, c.first, c.answer); code != c.code {
 				t.Errorf("the bridge says %s, want %s", code, c.code)
 			}
-			r := p.wait("down", func(r bridge.Row) bool { return r.State == "down" })
+			r := p.wait("down", func(r bridge.Row) bool { return r.State == "down" && r.Error != "" })
 			if !strings.Contains(r.Error, c.says) || r.Dropped != 0 || c.answer != nil && r.Waiting+r.InFlight != 1 {
 				t.Errorf("got %+v", r)
 			}

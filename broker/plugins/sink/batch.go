@@ -58,16 +58,13 @@ func (b *batch) fail(x *item, err error, certain bool) {
 
 func (b *batch) hopeless() bool { return !b.failing.IsZero() && time.Since(b.failing) >= patience }
 
-// send passes the unfinished entries through the hook and writes them. Afterwards each is finished, has a failure, or was
+// send passes the entries through the hook and writes them. Afterwards each is finished, has a failure, or was
 // not tried. An error concerns the target as a whole.
 func (b *batch) send(ctx context.Context) (err error) {
 	s := b.worker.sink
 	ready, usesHook := make([]*item, 0, len(b.items)), s.config.UsesHook()
 	for i, decoded := 0, 0; i < len(b.items) && !b.hopeless() && err == nil; i++ {
 		x := &b.items[i]
-		if x.finished {
-			continue
-		}
 		x.record = target.Record{ID: x.entry.ID.String(), Arrival: x.entry.Time(), Message: x.entry.Message}
 		if s.config.Decode == "sparkplug" {
 			b.decode(x)

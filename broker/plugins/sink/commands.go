@@ -30,9 +30,9 @@ func (p *plugin) show(n *broker.Node) admin.Table {
 			continue
 		}
 		now, stats := s.status.of(n.Name()), backlog.Stats()
-		lastError, lastErrorAt := now.last.Cells()
+		lastError, lastErrorAt := backlog.LastError()
 		t.Rows = append(t.Rows, []any{n.Name(), s.config.Name, s.config.URL.Server(), cmp.Or(now.state, "starting"), moment(now.since),
-			stats.Entries, moment(stats.Oldest), now.sent, backlog.DeadLetters().Stats().Entries, stats.Dropped(), now.errors, now.err,
+			stats.Entries, moment(stats.Oldest), now.sent, backlog.DeadLetters().Stats().Entries, stats.Dropped(), stats.Failed, now.err,
 			lastError, lastErrorAt})
 	}
 	return t

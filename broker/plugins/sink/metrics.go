@@ -9,21 +9,21 @@ import (
 )
 
 // Row is one sink on this machine, including the nodes that have failed over to it. The metrics of its spool have
-// the backlog and the drops.
+// the backlog, the failures, the dead letters and the drops.
 type Row struct {
 	Name, Target, State, Error string
 	Since                      time.Time // of State
 
-	Up                      int64 // 1 = the last attempt has succeeded
-	Sent, Skipped, Rejected int64 // messages
-	Batches, Errors         int64
+	Up            int64 // 1 = the last attempt has succeeded
+	Sent, Skipped int64 // messages
+	Batches       int64
 }
 
 func (p *plugin) machineRows() (rows []Row) {
 	for _, s := range p.running() {
 		all := s.status.total()
 		r := Row{Name: s.config.Name, Target: s.config.URL.Server(), State: cmp.Or(all.state, "starting"), Error: all.err, Since: all.since,
-			Sent: all.sent, Skipped: all.skipped, Rejected: all.rejected, Batches: all.batches, Errors: all.errors}
+			Sent: all.sent, Skipped: all.skipped, Batches: all.batches}
 		if all.state == "up" {
 			r.Up = 1
 		}
@@ -46,9 +46,7 @@ func (p *plugin) Metrics() []metric.Definition {
 	list := []metric.Definition{
 		{Name: "sink_sent", OID: "29.1", Column: 6, Field: "Sent", Unit: "messages", Help: "Messages that the target of a sink has confirmed."},
 		{Name: "sink_skipped", OID: "29.2", Column: 7, Field: "Skipped", Unit: "messages", Help: "Messages for which the hook on_sink returned false."},
-		{Name: "sink_rejected", OID: "29.3", Column: 8, Field: "Rejected", Unit: "messages", Help: "Messages that a sink has moved to its dead letters."},
 		{Name: "sink_batches", OID: "29.4", Column: 9, Field: "Batches", Unit: "batches", Help: "Writes of a sink that the target has confirmed."},
-		{Name: "sink_errors", OID: "29.5", Column: 10, Field: "Errors", Unit: "errors", Help: "Attempts of a sink to connect or write that failed and are retried."},
 		{Name: "sink_up", OID: "29.6", Column: 11, Field: "Up", Unit: "sinks", Kind: metric.KindGauge, Help: "Sinks whose last attempt to connect or write has succeeded."},
 	}
 	for i := range list {

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
@@ -31,14 +30,13 @@ type nodeStatus struct {
 	state string // starting, up or down; "" while the sink does not run for the node
 	since time.Time
 	err   string // why it is down
-	last  *admin.LastError
 }
 
 // counts are the results of a sink since the broker started.
-type counts struct{ sent, skipped, rejected, batches, errors int64 }
+type counts struct{ sent, skipped, batches int64 }
 
 func (c *counts) add(d counts) {
-	*c = counts{c.sent + d.sent, c.skipped + d.skipped, c.rejected + d.rejected, c.batches + d.batches, c.errors + d.errors}
+	*c = counts{c.sent + d.sent, c.skipped + d.skipped, c.batches + d.batches}
 }
 
 func (s *status) nodeLocked(node string) *nodeStatus {
@@ -46,7 +44,7 @@ func (s *status) nodeLocked(node string) *nodeStatus {
 		s.nodes = map[string]*nodeStatus{}
 	}
 	if s.nodes[node] == nil {
-		s.nodes[node] = &nodeStatus{last: new(admin.LastError)}
+		s.nodes[node] = &nodeStatus{}
 	}
 	return s.nodes[node]
 }
@@ -66,7 +64,6 @@ func (s *status) set(node, state, err string) {
 		n.state, n.since = state, time.Now()
 	}
 	n.err = err
-	n.last.Record(err)
 	if all := s.totalLocked(); all.state != "down" {
 		s.alarms.Clear(AlarmDown, s.name)
 	} else if time.Since(all.since) >= alarmDelay {

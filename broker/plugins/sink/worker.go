@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,8 +19,6 @@ import (
 const (
 	// batchBytes ends a batch. It is below the default limit of a Kafka topic.
 	batchBytes = 900 << 10
-	// The pause after a failure doubles from minPause to maxPause.
-	minPause, maxPause = 100 * time.Millisecond, 5 * time.Second
 	// idleCheck is the interval at which an idle sink calls Target.Connect.
 	idleCheck = 2 * time.Second
 	// stopGrace is how long a write may continue after the sink was told to stop. Interrupting it causes repeats.
@@ -40,14 +37,6 @@ type sink struct {
 	proven atomic.Bool
 }
 
-// backlog is the part of *spool.Spool that a worker uses.
-type backlog interface {
-	Read(after uint64, limit, maxBytes int) ([]spool.Entry, error)
-	Wait(ctx context.Context, after uint64) error
-	Trim(through uint64, rejected ...spool.Rejected) error
-	Stats() spool.Stats
-}
-
 // worker writes the spool of one node to the target. Owned by one goroutine.
 //
 // A message that fails may be bad, or the settings, the script or the target may be. It becomes a dead letter only if there
@@ -58,23 +47,22 @@ type backlog interface {
 //
 // Without evidence it stays in the spool, and the worker tries later messages to find a witness.
 type worker struct {
-	sink   *sink
-	node   string
-	spool  backlog
-	target target.Target
-	fields []target.Field // all that the settings declare
+	sink    *sink
+	node    string
+	backlog *spool.Consumer
+	target  target.Target
+	fields  []target.Field // all that the settings declare
 
-	removal   sync.WaitGroup     // the Trim that is under way
-	abandoned bool               // a removal has failed for good; a later one would delete its dead letters
-	trimmed   uint64             // number of the last entry that it has removed, or is removing
-	witness   uint64             // highest number that the target has confirmed
-	probed    uint64             // the search for a witness continues after this number
-	settled   map[uint64]outcome // entries that are finished, but cannot be removed before an earlier one is
+	removal sync.WaitGroup // the commit that is under way
+	trimmed uint64         // all entries up to this number are settled
+	witness uint64         // highest number that the target has confirmed
+	probed  uint64         // the search for a witness continues after this number
 }
 
-func (s *sink) newWorker(node string, b backlog) *worker {
+func (s *sink) newWorker(node string, from *spool.Spool) *worker {
 	t, _ := s.driver.New(s.config) // driverFor has checked the settings
-	return &worker{sink: s, node: node, spool: b, target: t, fields: s.config.AllFields(), settled: map[uint64]outcome{}}
+	backlog := from.NewConsumer(spool.ConsumerConfig{InOrder: true, OnFailure: func(err error, _ bool) { s.status.set(node, "down", err.Error()) }})
+	return &worker{sink: s, node: node, backlog: backlog, target: t, fields: s.config.AllFields()}
 }
 
 // run works until ctx ends.
@@ -84,37 +72,27 @@ func (w *worker) run(ctx context.Context) {
 	defer status.set(w.node, "", "")
 	defer w.target.Close()
 	defer w.removal.Wait()
-	var backoff retry.Backoff
-	for {
-		err := w.round(ctx)
-		switch {
-		case ctx.Err() != nil:
-			return
-		case err != nil:
-			w.failed(err)
-			retry.Sleep(ctx, backoff.Next(minPause, maxPause))
-		default:
-			status.set(w.node, "up", "")
-			backoff.Reset()
-			w.awaitBatch(ctx)
+	attempt := func() error {
+		if err := w.round(ctx); err != nil {
+			return errors.New(describe(w.sink.config, err))
 		}
+		return nil
 	}
-}
-
-func (w *worker) failed(err error) {
-	w.sink.status.count(w.node, counts{errors: 1})
-	w.sink.status.set(w.node, "down", describe(w.sink.config, err))
+	for w.backlog.Retry(ctx, attempt) {
+		status.set(w.node, "up", "")
+		w.awaitBatch(ctx)
+	}
 }
 
 // awaitBatch returns when a batch is due, or after idleCheck without a message.
 func (w *worker) awaitBatch(ctx context.Context) {
 	idle, cancel := context.WithTimeout(ctx, idleCheck)
 	defer cancel()
-	if w.spool.Wait(idle, w.trimmed) != nil {
+	if w.backlog.Spool().Wait(idle, w.trimmed) != nil {
 		return
 	}
 	c := w.sink.config
-	if s := w.spool.Stats(); s.Entries < int64(c.BatchSize) && s.Bytes < min(batchBytes, s.MaxBytes/4) {
+	if s := w.backlog.Spool().Stats(); s.Entries < int64(c.BatchSize) && s.Bytes < min(batchBytes, s.MaxBytes/4) {
 		retry.Sleep(ctx, c.BatchDelay-max(0, time.Since(s.Oldest)))
 	}
 }
@@ -127,12 +105,13 @@ func (w *worker) round(ctx context.Context) error {
 	b, err := w.read(w.trimmed)
 	if err != nil || len(b.items) == 0 {
 		w.removal.Wait()
+		w.backlog.Retry(ctx, w.backlog.Commit) // an entry that held up settled ones may have been dropped
 		return err
 	}
 	witness := w.witness
 	err = b.send(ctx)
 	held := w.trim(ctx, b)
-	if err != nil || held != nil || !b.full || w.spool.Stats().Entries < 2*int64(len(b.items)) {
+	if err != nil || held != nil || !b.full || w.backlog.Spool().Stats().Entries < 2*int64(len(b.items)) {
 		w.removal.Wait() // only another full batch is written meanwhile
 	}
 	switch {
@@ -164,7 +143,8 @@ func (w *worker) call(ctx context.Context, grace time.Duration, f func(context.C
 }
 
 func (w *worker) read(after uint64) (*batch, error) {
-	entries, err := w.spool.Read(after, w.sink.config.BatchSize, batchBytes)
+	w.backlog.SeekAfter(after)
+	entries, err := w.backlog.Lease(w.sink.config.BatchSize, batchBytes)
 	if err != nil {
 		return nil, fmt.Errorf("the backlog cannot be read: %w", err)
 	}
@@ -172,7 +152,7 @@ func (w *worker) read(after uint64) (*batch, error) {
 	size := 0
 	for i := range entries {
 		size += entries[i].Message.Size()
-		b.items[i].entry, b.items[i].outcome = &entries[i], w.settled[entries[i].Number]
+		b.items[i].entry = &entries[i]
 	}
 	b.full = len(entries) == w.sink.config.BatchSize || size >= batchBytes
 	return b, nil
@@ -181,49 +161,38 @@ func (w *worker) read(after uint64) (*batch, error) {
 // trim starts to remove the finished entries at the beginning of a batch, and returns the first other one, or nil. It
 // waits for the previous removal, so a machine that is cut off from its cluster stops writing after two batches.
 func (w *worker) trim(ctx context.Context, b *batch) (held *item) {
-	through, skipped := w.trimmed, int64(0)
-	var rejected []spool.Rejected
 	for i := range b.items {
 		x := &b.items[i]
 		if x.failure != nil && b.condemns(x) {
 			x.outcome = outcome{finished: true, reason: describe(w.sink.config, x.failure)}
 		}
-		switch {
-		case held == nil && x.finished:
-			if through = x.entry.Number; x.reason != "" {
-				rejected = append(rejected, spool.Rejected{Entry: *x.entry, Reason: x.reason})
-			} else if x.skipped {
-				skipped++
-			}
-		case held == nil:
+		if held == nil && x.finished {
+			w.trimmed = x.entry.Number
+		} else if held == nil {
 			held = x
-		case x.finished:
-			w.settled[x.entry.Number] = x.outcome
 		}
 	}
-	if w.removal.Wait(); through > w.trimmed && !w.abandoned {
-		w.removal.Go(func() { w.remove(ctx, through, rejected, skipped) })
-		w.trimmed = through
-		maps.DeleteFunc(w.settled, func(number uint64, _ outcome) bool { return number <= through })
-	}
+	w.settle(b)
+	w.removal.Wait()
+	w.removal.Go(func() { w.backlog.Retry(ctx, w.backlog.Commit) })
 	return held
 }
 
-// remove trims the spool. It retries until the commit succeeds or ctx ends.
-func (w *worker) remove(ctx context.Context, through uint64, rejected []spool.Rejected, skipped int64) {
-	var backoff retry.Backoff
-	for {
-		err := w.spool.Trim(through, rejected...)
-		if err == nil {
-			w.sink.status.count(w.node, counts{skipped: skipped, rejected: int64(len(rejected))})
-			return
+// settle acknowledges or rejects the finished entries of a batch.
+func (w *worker) settle(b *batch) {
+	var skipped int64
+	for i := range b.items {
+		x := &b.items[i]
+		if x.reason != "" {
+			w.backlog.Reject(*x.entry, x.reason)
+		} else if x.finished {
+			w.backlog.Ack(*x.entry)
 		}
-		if w.abandoned = ctx.Err() != nil; w.abandoned {
-			return
+		if x.skipped {
+			skipped++
 		}
-		w.failed(fmt.Errorf("the written messages cannot be removed from the backlog: %w", err))
-		retry.Sleep(ctx, backoff.Next(minPause, maxPause))
 	}
+	w.sink.status.count(w.node, counts{skipped: skipped})
 }
 
 // findWitness sends entries after a number until the target confirms one, for about the time of patience. The next call
@@ -237,11 +206,7 @@ func (w *worker) findWitness(ctx context.Context, after uint64) (found bool, err
 		}
 		err = b.send(ctx)
 		if w.probed = b.lastTried; w.witness > b.witness {
-			for _, x := range b.items {
-				if x.finished {
-					w.settled[x.entry.Number] = x.outcome
-				}
-			}
+			w.settle(b)
 			return true, err
 		}
 		if err != nil {

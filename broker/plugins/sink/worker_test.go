@@ -14,43 +14,50 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/broker/plugins/sink/targettest"
 	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/spool"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/broker/store/memstore"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
 // rig is a worker in simulated time, with a spool and a target in memory. The target finds payloads that begin with
 // "invalid" invalid, and rejects batches with one that begins with "rejected" or "ambiguous".
 type rig struct {
-	t    *testing.T
-	sink *sink
-	stop func()
+	t     *testing.T
+	sink  *sink
+	stop  func()
+	spool *spool.Spool
 
-	mu        sync.Mutex
-	appended  chan struct{} // is closed and replaced
-	last      uint64
-	entries   []spool.Entry
-	stored    []string // payloads
-	dead      []string
-	fault     error // of all writes
-	trimErr   error
-	failBelow uint64 // trimErr applies only below this number; 0 = to all
-	latency   time.Duration
-	script    func(payload string) (hook.Verdict, *hook.SinkResult)
+	mu      sync.Mutex
+	stored  []string // payloads
+	fault   error    // of all writes
+	trimErr error
+	latency time.Duration
+	script  func(payload string) (hook.Verdict, *hook.SinkResult)
 }
 
 func simulate(t *testing.T, f func(r *rig), settings ...string) {
 	c := targettest.Config(t, append(settings, "url=test://a", "password=s3cret")...)
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, appended: make(chan struct{})}
+		r := &rig{t: t}
+		set, err := spool.Open(rigStore{memstore.New(), r}, new(ledger.Ledger), "n", func() {})
+		if err == nil {
+			r.spool, err = set.Configure(&spool.Config{Name: "test"})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer set.Close()
 		r.sink = &sink{config: c, onSink: r.onSink, driver: &target.Driver{New: func(*target.Config) (target.Target, error) { return r, nil }},
 			status: &status{name: c.Name, log: slog.New(slog.DiscardHandler), alarms: new(alarm.List)}}
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
-		running.Go(func() { r.sink.newWorker("n", r).run(ctx) })
+		running.Go(func() { r.sink.newWorker("n", r.spool).run(ctx) })
 		r.stop = func() { cancel(); running.Wait() }
 		defer r.stop()
 		synctest.Wait()
@@ -64,15 +71,29 @@ func (r *rig) with(f func()) {
 	f()
 }
 
+// rigStore fails removals with rig.trimErr.
+type rigStore struct {
+	store.Store
+	r *rig
+}
+
+func (s rigStore) Commit(b *store.Batch, done func(error)) {
+	var err error
+	if s.r.with(func() { err = s.r.trimErr }); err != nil && b.Admitted {
+		done(err)
+		return
+	}
+	s.Store.Commit(b, done)
+}
+
 func (r *rig) publish(payloads ...string) {
-	r.with(func() {
-		for _, p := range payloads {
-			r.last += 3
-			r.entries = append(r.entries, spool.Entry{Number: r.last, ID: spool.ID{Time: uint64(time.Now().UnixNano())}, Message: &mqtt.Message{Payload: []byte(p)}})
-		}
-		close(r.appended)
-		r.appended = make(chan struct{})
-	})
+	var list []*mqtt.Message
+	for _, p := range payloads {
+		list = append(list, &mqtt.Message{Payload: []byte(p)})
+	}
+	if err := r.spool.Append(list...); err != nil {
+		r.t.Fatal(err)
+	}
 }
 
 // after lets time pass, and checks the payloads in the target, in the dead letters and in the backlog.
@@ -80,10 +101,16 @@ func (r *rig) after(d time.Duration, stored, dead string, backlog int) {
 	r.t.Helper()
 	<-time.After(d)
 	synctest.Wait()
+	var rejected []string
+	letters, _ := r.spool.DeadLetters().Read(0, 1<<20, 1<<30)
+	for _, e := range letters {
+		rejected = append(rejected, string(e.Message.Payload))
+	}
+	left := int(r.spool.Stats().Entries)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if strings.Join(r.stored, " ") != stored || strings.Join(r.dead, " ") != dead || len(r.entries) != backlog {
-		r.t.Fatalf("got %q, dead letters %q, backlog %d; want %q, %q, %d", r.stored, r.dead, len(r.entries), stored, dead, backlog)
+	if strings.Join(r.stored, " ") != stored || strings.Join(rejected, " ") != dead || left != backlog {
+		r.t.Fatalf("got %q, dead letters %q, backlog %d; want %q, %q, %d", r.stored, rejected, left, stored, dead, backlog)
 	}
 }
 
@@ -94,55 +121,6 @@ func (r *rig) alarm(want string) {
 	if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || !strings.Contains(got[0].Text, want)) {
 		r.t.Errorf("got the alarms %v, want %q", got, want)
 	}
-}
-
-func (r *rig) Read(after uint64, limit, _ int) (page []spool.Entry, _ error) {
-	r.with(func() {
-		for _, e := range r.entries {
-			if e.Number > after && len(page) < limit {
-				page = append(page, e)
-			}
-		}
-	})
-	return page, nil
-}
-
-func (r *rig) Wait(ctx context.Context, after uint64) error {
-	for {
-		r.mu.Lock()
-		has, appended := len(r.entries) > 0 && r.last > after, r.appended
-		if r.mu.Unlock(); has {
-			return nil
-		}
-		select {
-		case <-appended:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-}
-
-func (r *rig) Trim(through uint64, rejected ...spool.Rejected) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.trimErr != nil && (r.failBelow == 0 || through < r.failBelow) {
-		return r.trimErr
-	}
-	r.entries = slices.DeleteFunc(r.entries, func(e spool.Entry) bool { return e.Number <= through })
-	for _, x := range rejected {
-		r.dead = append(r.dead, string(x.Entry.Message.Payload))
-	}
-	return nil
-}
-
-func (r *rig) Stats() spool.Stats {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	s := spool.Stats{Entries: int64(len(r.entries)), MaxBytes: 1 << 30}
-	if s.Entries > 0 {
-		s.Oldest = r.entries[0].Time()
-	}
-	return s
 }
 
 func (*rig) Connect(context.Context) error { return nil }
@@ -222,7 +200,7 @@ func TestBadMessagesAreFound(t *testing.T) {
 		r.after(time.Second, "a b c", "invalid1 rejected1 rejected2 ambiguous rejected3", 0)
 		r.publish("invalid2")
 		r.after(time.Second, "a b c", "invalid1 rejected1 rejected2 ambiguous rejected3 invalid2", 0)
-		if got := r.sink.status.total(); got.rejected != 6 || got.errors != 0 {
+		if got := r.spool.Stats(); got.Rejected != 6 || got.Failed != 0 {
 			t.Errorf("got %+v", got)
 		}
 	})
@@ -312,14 +290,15 @@ func TestFencedNodeStops(t *testing.T) {
 	}, "batch_size=2")
 }
 
-// TestStopAfterFailedTrim: the removal of the next batch must not take the dead letters of the failed one with it.
+// TestStopAfterFailedTrim: the removal of the next batch must store the dead letters of the failed one.
 func TestStopAfterFailedTrim(t *testing.T) {
 	simulate(t, func(r *rig) {
-		r.with(func() { r.trimErr, r.failBelow = errors.New("busy"), 9 })
+		r.with(func() { r.trimErr = errors.New("busy") })
 		r.publish("a", "invalid", "b", "c")
 		r.after(time.Second, "a b c", "", 4)
+		r.with(func() { r.trimErr = nil })
 		r.stop()
-		r.after(0, "a b c", "", 4)
+		r.after(0, "a b c", "invalid", 0)
 	}, "batch_size=2")
 }
 

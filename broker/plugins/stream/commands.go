@@ -28,8 +28,8 @@ func (p *plugin) Commands(host *broker.Host) []admin.Command {
 			Doc: "Show streams with their sizes and readers\n\n" +
 				"Each node has its own part of a stream. The state is ok, or unused if the stream is no\n" +
 				"longer configured. gaps counts how often messages were deleted before a subscription had\n" +
-				"read them, and last_error names the last such client. dropped counts the messages that the\n" +
-				"store could not write.",
+				"read them. last_error names the last such client, or one whose position is stuck at an\n" +
+				"unacknowledged message. dropped counts the messages that the store could not write.",
 			Columns: showColumns, Scope: admin.ScopeAllByDefault, PerNode: true, Confine: admin.ConfineFlag("mountpoint"),
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) { return p.show(c, host.Node(ctx)), nil },
 		},

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strconv"
 	"strings"
 	"sync"
@@ -103,7 +104,7 @@ func (f feed) Open(ctx context.Context, n *broker.Node, r *broker.FeedRequest) (
 		return nil, &broker.FeedError{Code: mqtt.QuotaExceeded, Reason: reason}
 	}
 	query := request{Stream: s.name, Mountpoint: &s.Mountpoint, Filters: sub.filters, Wait: true, Reader: r.Client.Principal}
-	memory, err := f.plugin.host.ReserveFeedReader(r.Client.Principal, readerBytes(n, &query))
+	memory, err := f.plugin.host.ReserveFeedReader(r.Client.Principal, readerBytes(n, &query)+int64(len(r.Position)))
 	if err != nil {
 		slot.Close()
 		return nil, err
@@ -126,9 +127,11 @@ func (f feed) Open(ctx context.Context, n *broker.Node, r *broker.FeedRequest) (
 				"client_id", client.ClientID, "mountpoint", client.Mountpoint, "remedy", "raise max_age or max_bytes of the stream")
 		}
 	}
-	query.From = at.clone()
-	return &reader{stream: s, usage: use, merger: f.plugin.newMerger(n, query, patience, gap), annotates: r.Client.Version == mqtt.V5,
-		slot: slot, memory: memory, finished: at, freed: make(chan struct{}, 1)}, nil
+	query.From = at.rewound()
+	merger := f.plugin.newMerger(n, query, patience, gap)
+	merger.resumed = at
+	return &reader{stream: s, usage: use, merger: merger, annotates: r.Client.Version == mqtt.V5, client: client, log: f.plugin.host.Log,
+		slot: slot, memory: memory, finished: at.rewound(), freed: make(chan struct{}, 1)}, nil
 }
 
 // end returns the position behind the last message of a stream. It asks the nodes, because their clocks may differ.
@@ -150,6 +153,8 @@ type reader struct {
 	stream    *stream
 	usage     *usage
 	merger    *merger
+	client    mqtt.SessionKey
+	log       *slog.Logger
 	slot      *ledger.Hold  // of max_readers
 	memory    *ledger.Hold  // readerBytes
 	annotates bool          // messages get the user properties ts and id
@@ -159,12 +164,16 @@ type reader struct {
 	finished position   // the client needs nothing up to here again
 	open     []openStep // the steps behind finished, in order
 	first    uint64     // FeedMessage.Number of open[0]
+	answered uint64     // the highest FeedMessage.Number that the client has answered, plus 1
+
+	watch    *time.Timer // see watchLocked; nil while it is not set
+	reported bool        // that the position is stuck
 }
 
-// openStep is a step that Position does not include yet.
+// openStep is a step behind reader.finished.
 type openStep struct {
 	partition, number uint64
-	done              bool
+	message           *mqtt.Message // nil once the step is done
 	// frees is the memory to release when the position passes the step. Any message may keep its whole page in memory.
 	frees int64
 }
@@ -199,10 +208,12 @@ func (r *reader) Next(ctx context.Context, _ int) ([]broker.FeedMessage, error) 
 	page := make([]broker.FeedMessage, 0, len(steps))
 	r.mu.Lock()
 	for _, x := range steps {
+		var m *mqtt.Message
 		if x.entry != nil {
-			page = append(page, broker.FeedMessage{Message: x.entry.Message, Number: r.first + uint64(len(r.open))})
+			m = x.entry.Message
+			page = append(page, broker.FeedMessage{Message: m, Number: r.first + uint64(len(r.open))})
 		}
-		r.open = append(r.open, openStep{x.partition, x.number, x.entry == nil, 0})
+		r.open = append(r.open, openStep{x.partition, x.number, m, 0})
 	}
 	if n := len(r.open); n > 0 {
 		r.merger.memory.Charge(stepBytes * int64(len(steps)))
@@ -211,6 +222,7 @@ func (r *reader) Next(ctx context.Context, _ int) ([]broker.FeedMessage, error) 
 		r.merger.memory.Release(r.merger.spent)
 	}
 	r.advanceLocked()
+	r.watchLocked()
 	r.mu.Unlock()
 	if r.annotates {
 		annotate(page, steps)
@@ -255,7 +267,7 @@ func appendAnnotations(b []byte, e *spool.Entry) []byte {
 func (r *reader) Done(m broker.FeedMessage, result broker.FeedResult) {
 	switch result.Outcome {
 	case broker.FeedAbandoned, broker.FeedUnsent:
-		return // the next connection begins before it
+		return // the next connection gets it
 	case broker.FeedAcknowledged:
 		r.usage.delivered.Add(1)
 	default:
@@ -263,14 +275,17 @@ func (r *reader) Done(m broker.FeedMessage, result broker.FeedResult) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.open[m.Number-r.first].done = true
+	r.open[m.Number-r.first].message = nil
+	if result.Outcome != broker.FeedSkipped {
+		r.answered = max(r.answered, m.Number+1)
+	}
 	r.advanceLocked()
 }
 
 // advanceLocked moves the position over the steps that are done, up to the first one that is not.
 func (r *reader) advanceLocked() {
 	crowded := len(r.open) >= maxOpen
-	for ; len(r.open) > 0 && r.open[0].done; r.open, r.first = r.open[1:], r.first+1 {
+	for ; len(r.open) > 0 && r.open[0].message == nil; r.open, r.first = r.open[1:], r.first+1 {
 		r.finished.Last[r.open[0].partition] = r.open[0].number
 		r.merger.memory.Release(r.open[0].frees)
 	}
@@ -282,15 +297,9 @@ func (r *reader) advanceLocked() {
 	}
 }
 
-// Position implements broker.FeedReader.
-func (r *reader) Position() []byte {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.finished.encode()
-}
-
 // Close implements broker.FeedReader.
 func (r *reader) Close() {
+	r.endWatch()
 	r.merger.close()
 	r.memory.Close()
 	r.slot.Close()

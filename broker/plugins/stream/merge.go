@@ -27,6 +27,8 @@ type merger struct {
 	// query is the template of the requests. From is the position behind what next has returned. With Wait the merger
 	// follows the stream; without, it ends when all nodes have been read.
 	query request
+	// resumed is the stored position of a subscription. The merger leaves out what that has acknowledged. Immutable.
+	resumed position
 	// patience is how long entries wait for a node that may have earlier ones.
 	patience time.Duration
 	gap      func()            // is called when retention has overtaken the position
@@ -261,8 +263,15 @@ func (m *merger) receive(a answer) error {
 
 // advance adds a step to the result, unless another node has supplied that part of the partition.
 func (m *merger) advance(x step) {
-	if m.query.From.advance(x.partition, x.number) {
-		m.taken = append(m.taken, x)
+	if !m.query.From.advance(x.partition, x.number) {
+		return
+	}
+	if x.entry != nil && m.resumed.skip(x.partition, x.number-1) >= x.number {
+		x.entry = nil
+	}
+	m.taken = append(m.taken, x)
+	if to := m.resumed.skip(x.partition, x.number); to > x.number {
+		m.advance(step{partition: x.partition, number: to})
 	}
 }
 

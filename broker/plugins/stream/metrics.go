@@ -22,9 +22,9 @@ type usageKey struct {
 
 // usage counts the readers of a stream on a node.
 type usage struct {
-	readers                  *ledger.Pool // nil without a node
-	delivered, skipped, gaps atomic.Int64
-	lastError                admin.LastError
+	readers                         *ledger.Pool // nil without a node
+	delivered, skipped, gaps, stuck atomic.Int64
+	lastError                       admin.LastError
 
 	counted Row // the counters when they were last read; guarded by plugin.mu
 }
@@ -61,12 +61,12 @@ type Row struct {
 
 	Messages, Bytes, MaxBytes, OldestSeconds, Readers int64
 	Stored, Dropped, Expired, Evicted                 int64 // messages
-	Delivered, Skipped, Gaps                          int64
+	Delivered, Skipped, Gaps, Stuck                   int64
 }
 
 func (r *Row) addCounters(x *Row) {
 	r.Stored, r.Dropped, r.Expired, r.Evicted = r.Stored+x.Stored, r.Dropped+x.Dropped, r.Expired+x.Expired, r.Evicted+x.Evicted
-	r.Delivered, r.Skipped, r.Gaps = r.Delivered+x.Delivered, r.Skipped+x.Skipped, r.Gaps+x.Gaps
+	r.Delivered, r.Skipped, r.Gaps, r.Stuck = r.Delivered+x.Delivered, r.Skipped+x.Skipped, r.Gaps+x.Gaps, r.Stuck+x.Stuck
 }
 
 // machineRows omits streams that are empty and not configured.
@@ -83,7 +83,7 @@ func (p *plugin) machineRows() (rows []Row) {
 	for key, x := range stats {
 		u := p.usageLocked(key.stream, key.node)
 		u.counted = Row{Stored: x.Appended, Dropped: x.DroppedStore, Expired: x.Expired, Evicted: x.DroppedOldest,
-			Delivered: u.delivered.Load(), Skipped: u.skipped.Load(), Gaps: u.gaps.Load()}
+			Delivered: u.delivered.Load(), Skipped: u.skipped.Load(), Gaps: u.gaps.Load(), Stuck: u.stuck.Load()}
 		if sums[key.stream] == nil {
 			sums[key.stream] = &Row{Name: key.stream}
 		}
@@ -128,6 +128,7 @@ func (p *plugin) Metrics() []metric.Definition {
 		{Name: "stream_delivered", OID: "31.10", Column: 11, Field: "Delivered", Unit: "messages", Help: "Messages of a stream that readers have acknowledged, or were sent with QoS 0."},
 		{Name: "stream_skipped", OID: "31.11", Column: 12, Field: "Skipped", Unit: "messages", Help: "Messages of a stream that a reader refused or was not sent: expired, too large, denied by an ACL or a hook, or its own with No Local."},
 		{Name: "stream_gaps", OID: "31.12", Column: 13, Field: "Gaps", Unit: "gaps", Help: "Times that messages of a stream were deleted before a subscription had read them."},
+		{Name: "stream_stuck", OID: "31.13", Column: 14, Field: "Stuck", Unit: "subscriptions", Help: "Readers of a stream that left a message unacknowledged for over a minute, or disconnected after acknowledging only later ones. Each counts once per connection."},
 	}
 	for i := range list {
 		list[i].Instrument, list[i].Table = &p.rows, &table

@@ -20,6 +20,8 @@ type position struct {
 	Start uint64 `json:",omitempty"`
 	// began is when the reader first started. What was removed before that is not a gap.
 	began uint64
+	// unacked has the numbers up to Last that the client has not acknowledged, ascending, by partition. Clones share it.
+	unacked map[uint64][]uint64
 }
 
 func newPosition(start uint64, now time.Time) position {
@@ -54,6 +56,30 @@ func (p position) clone() position {
 	return p
 }
 
+// rewound returns the position before the first unacknowledged entry of each partition.
+func (p position) rewound() position {
+	p = p.clone()
+	for id := range p.Last {
+		p.Last[id] = p.skip(id, 0)
+	}
+	p.unacked = nil
+	return p
+}
+
+// unackedAfter returns the unacknowledged entries of a partition above a number.
+func (p *position) unackedAfter(partition, number uint64) []uint64 {
+	i, _ := slices.BinarySearch(p.unacked[partition], number+1)
+	return p.unacked[partition][i:]
+}
+
+// skip returns the end of the acknowledged entries that directly follow a number, or that number.
+func (p *position) skip(partition, number uint64) uint64 {
+	if rest := p.unackedAfter(partition, number); len(rest) > 0 {
+		return rest[0] - 1
+	}
+	return max(number, p.Last[partition])
+}
+
 // manyPartitions is the size of a position from which it is pruned.
 const manyPartitions = 64
 
@@ -61,11 +87,13 @@ const manyPartitions = 64
 func (p *position) prune(expired uint64) {
 	if len(p.Last) > manyPartitions {
 		maps.DeleteFunc(p.Last, func(_, number uint64) bool { return number < expired })
+		maps.DeleteFunc(p.unacked, func(id uint64, _ []uint64) bool { return p.Last[id] == 0 })
 		p.Start, p.began = max(p.Start, expired), max(p.began, expired)
 	}
 }
 
-// positionVersion begins a stored position. Start, began, and the pairs of Last follow, with 8 bytes for each number.
+// positionVersion begins a stored position. Start, began, and the pairs of Last follow, with 8 bytes for each number. Further pairs
+// of a partition have the number before each unacknowledged entry. They descend, so the last pair alone is a position that loses nothing.
 const positionVersion = 1
 
 func (p *position) encode() []byte {
@@ -73,6 +101,9 @@ func (p *position) encode() []byte {
 	b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, p.Start), p.began)
 	for _, id := range slices.Sorted(maps.Keys(p.Last)) {
 		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, id), p.Last[id])
+		for _, number := range slices.Backward(p.unacked[id]) {
+			b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, id), number-1)
+		}
 	}
 	return b
 }
@@ -82,8 +113,14 @@ func decodePosition(b []byte) (p position, ok bool) {
 		return p, false
 	}
 	p = position{Last: map[uint64]uint64{}, Start: binary.BigEndian.Uint64(b[1:]), began: binary.BigEndian.Uint64(b[9:])}
+	p.unacked = map[uint64][]uint64{}
 	for b = b[17:]; len(b) > 0; b = b[16:] {
-		p.Last[binary.BigEndian.Uint64(b)] = binary.BigEndian.Uint64(b[8:])
+		if id, number := binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]); !p.advance(id, number) {
+			p.unacked[id] = append(p.unacked[id], number+1)
+		}
+	}
+	for _, list := range p.unacked {
+		slices.Reverse(list)
 	}
 	return p, true
 }

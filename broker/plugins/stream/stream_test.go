@@ -255,7 +255,7 @@ func TestPersistentSessionResumesAfterARestart(t *testing.T) {
 	b = open()
 	publish(t, connect(b, "pub"), "a=4")
 	c, _ = b.Connect(persistent)
-	expect(t, c, "a=2", "a=3", "a=4")
+	expect(t, c, "a=2", "a=4")
 	subscribe(c, "$stream/s")
 	c.Close()
 	publish(t, connect(b, "pub"), "a=5")
@@ -448,4 +448,17 @@ func TestRequestsAreChargedOnBothNodes(t *testing.T) {
 			t.Errorf("%d bytes stay charged", all.Used()-before)
 		}
 	})
+}
+
+func TestPrefixedTopicsMatchTheFilter(t *testing.T) {
+	b := start(t, brokertest.Options{ACL: "topic a/#\ntopic read $stream/s\n"})
+	publish(t, connect(b, "pub"), "a/"+strings.Repeat("x", 65530)+"=too long with the prefix", "a/x=1", "a/y=2")
+	c := connect(b, "c")
+	if code := c.Subscribe(1, "$stream/s/$topic/b/#")[0]; code != mqtt.NotAuthorized {
+		t.Errorf("a forbidden filter: %v", code)
+	}
+	subscribe(c, "$stream/s@earliest/$topic/#")
+	expect(t, c, "$stream/s@earliest/$topic/a/x=1", "$stream/s@earliest/$topic/a/y=2")
+	subscribe(c, "$stream/s@-1h/$topic/a/y")
+	expect(t, c, "$stream/s@-1h/$topic/a/y=2")
 }

@@ -49,7 +49,7 @@ func TestCluster_IdleSubscribersComeFirst(t *testing.T) {
 		a.publish("1 2")
 		a.receive(near, "1")
 		ack(far, 0, b.receive(far, "2")...)
-		a.counts(Row{Subscribers: 1, InProgress: 1, Completed: 1})
+		a.counts(counts{Subscribers: 1, InProgress: 1, Completed: 1})
 	})
 }
 
@@ -69,7 +69,7 @@ func TestCluster_ACutLinkReturnsItsJobs(t *testing.T) {
 		ack(near, 0, a.receive(near, "1 2")[1])
 		cut.Store(false)
 		<-time.After(2 * longPoll)
-		a.counts(Row{Subscribers: 1, Completed: 2}) // the result of job 1 has arrived late
+		a.counts(counts{Subscribers: 1, Completed: 2}) // the result of job 1 has arrived late
 
 		near.Close()
 		synctest.Wait()

@@ -12,9 +12,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
-	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
-	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
@@ -23,8 +21,6 @@ const (
 	pageEntries, pageBytes = 256, 1 << 20
 	// It leases no new jobs while this many wait for another attempt, since each take looks at all of them.
 	maxReturned = 10_000
-	// It leases nothing while this many finished jobs wait for their removal. That stops a machine that is cut off.
-	maxUnremoved = 4096
 	// minSkipDelay is the least time before a subscriber is offered a job again that it could not receive.
 	minSkipDelay = time.Second
 )
@@ -53,13 +49,12 @@ type dispatcher struct {
 	wake   chan struct{} // for run
 	// inProgress is the number of leased jobs. Metrics read it without waiting for the disk.
 	inProgress atomic.Int64
-	lastError  admin.LastError // of an attempt, or of the store
 
-	mu       sync.Mutex   // held while the spool is read
-	spool    *spool.Spool // nil while run does not run
+	mu       sync.Mutex      // held while the spool is read
+	spool    *spool.Spool    // nil while run does not run
+	consumer *spool.Consumer // set by the first call of run
 	version  uint64
 	changed  chan struct{} // closed when version changes; nil if no call waits
-	cursor   uint64        // number of the last entry that was read
 	removed  uint64        // no job is at or below this number
 	fresh    []spool.Entry // read, and never leased
 	jobs     map[uint64]*job
@@ -67,12 +62,9 @@ type dispatcher struct {
 	pools    map[uint64]time.Time // when each has last called
 	due      time.Time            // the next end of a delay; zero = none
 
-	// finished and rejected wait for their removal, which includes a commit that is under way.
-	finished []spool.Entry
-	rejected []spool.Rejected
-	spent    []*ledger.Hold // their memory
-	starved  bool           // a job was withheld for lack of memory since the last removal
-	failing  bool           // the last removal has failed
+	spent   []*ledger.Hold // the memory of the finished jobs that are not removed yet
+	starved bool           // a job was withheld for lack of memory since the last removal
+	stalled bool           // likewise, because the consumer was stalled
 }
 
 func newDispatcher(q *queue, n *broker.Node) *dispatcher {
@@ -96,6 +88,13 @@ func (d *dispatcher) releaseMemory() {
 func (d *dispatcher) run(ctx context.Context, s *spool.Spool) {
 	d.mu.Lock()
 	d.spool = s
+	if d.consumer == nil {
+		d.consumer = s.NewConsumer(spool.ConsumerConfig{MaxPause: retryPause, OnFailure: func(err error, first bool) {
+			if first {
+				d.queue.log.Warn("a work queue cannot remove finished jobs; it gives out no more until it can", "queue", d.queue.name, "node", d.node, "err", err)
+			}
+		}})
+	}
 	d.offerLocked()
 	d.mu.Unlock()
 	var watching sync.WaitGroup
@@ -107,11 +106,7 @@ func (d *dispatcher) run(ctx context.Context, s *spool.Spool) {
 			d.mu.Unlock()
 		}
 	})
-	for ctx.Err() == nil {
-		if !d.remove(s) {
-			retry.Sleep(ctx, retryPause)
-			continue
-		}
+	for d.consumer.Retry(ctx, d.remove) {
 		select {
 		case <-d.wake:
 		case <-at(d.expire(time.Now())):
@@ -123,7 +118,7 @@ func (d *dispatcher) run(ctx context.Context, s *spool.Spool) {
 	d.spool = nil
 	d.offerLocked()
 	d.mu.Unlock()
-	d.remove(s)
+	_ = d.remove() // otherwise the jobs are offered again
 }
 
 // offerLocked ends the calls of wait.
@@ -134,39 +129,25 @@ func (d *dispatcher) offerLocked() {
 	}
 }
 
-// remove removes the finished jobs from the spool in one commit, and reports whether that has succeeded.
-func (d *dispatcher) remove(s *spool.Spool) bool {
+// remove removes the finished jobs from the spool, and releases their memory.
+func (d *dispatcher) remove() error {
 	d.mu.Lock()
-	finished, rejected, spent := d.finished, d.rejected, d.spent // others only append
+	spent := d.spent // others only append
 	d.mu.Unlock()
-	if len(finished)+len(rejected)+len(spent) == 0 {
-		return true
+	if err := d.consumer.Commit(); err != nil {
+		return err
 	}
-	letters, err := s.Remove(finished, rejected)
 	d.mu.Lock()
 	defer d.unlock()
-	if err != nil {
-		if !d.failing {
-			d.queue.log.Warn("a work queue cannot remove finished jobs; it gives out no more until it can", "queue", d.queue.name, "node", d.node, "err", err)
-		}
-		d.failing = true
-		d.lastError.Record(err.Error())
-		return false
-	}
 	for _, hold := range spent {
 		hold.Close()
 	}
-	if d.stalledLocked() || d.starved {
+	if d.stalled || d.starved && len(spent) > 0 {
+		d.stalled, d.starved = false, false
 		d.offerLocked()
 	}
-	d.spent, d.starved = slices.Clone(d.spent[len(spent):]), false
-	d.queue.counts.rejected.Add(int64(letters))
-	d.finished, d.rejected, d.failing = slices.Clone(d.finished[len(finished):]), slices.Clone(d.rejected[len(rejected):]), false
-	return true
-}
-
-func (d *dispatcher) stalledLocked() bool {
-	return d.failing || len(d.finished)+len(d.rejected) >= maxUnremoved
+	d.spent = slices.Clone(d.spent[len(spent):])
+	return nil
 }
 
 // expire ends the leases of silent pools, and the delays that are over. It returns when it must be called again.
@@ -327,8 +308,7 @@ func (d *dispatcher) settleLocked(now time.Time, settings *active, pool uint64, 
 	// The first skip by each subscriber is free, so that a few of them cannot use up the attempts before a suitable
 	// one has had its turn.
 	if x.Outcome != unsent && (x.Outcome != skipped || again || len(j.avoid) > pageEntries) {
-		d.queue.counts.failed.Add(1)
-		d.lastError.Record(x.Reason)
+		d.consumer.Fail(x.Reason)
 		if j.failures++; j.failures >= settings.MaxAttempts {
 			d.finishLocked(j, fmt.Sprintf("attempt %d of %d failed: %s", j.failures, settings.MaxAttempts, x.Reason))
 			return
@@ -349,9 +329,9 @@ func (d *dispatcher) finishLocked(j *job, reason string) {
 
 func (d *dispatcher) discardLocked(e spool.Entry, reason string) {
 	if reason == "" {
-		d.finished = append(d.finished, e)
+		d.consumer.Ack(e)
 	} else {
-		d.rejected = append(d.rejected, spool.Rejected{Entry: e, Reason: reason})
+		d.consumer.Reject(e, reason)
 	}
 	signal(d.wake)
 }
@@ -374,7 +354,8 @@ func (d *dispatcher) discardsLocked(now time.Time, settings *active, e spool.Ent
 // takeLocked leases jobs: first those that were returned, then new ones.
 func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t *take) (*answer, error) {
 	a := &answer{Version: d.version}
-	if d.stalledLocked() {
+	if d.consumer.Stalled() {
+		d.stalled = true
 		return a, nil
 	}
 	wants, room, bytes, starved := slices.Clone(t.Wants), 0, 0, false
@@ -430,13 +411,12 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 		}
 		if len(d.fresh) == 0 {
 			var err error
-			if d.fresh, err = d.spool.Read(d.cursor, pageEntries, pageBytes); err != nil {
+			if d.fresh, err = d.consumer.Lease(pageEntries, pageBytes); err != nil {
 				return nil, err // the next heartbeat of the pool ends the leases above
 			}
 			if read = true; len(d.fresh) == 0 {
 				return a, nil
 			}
-			d.cursor = d.fresh[len(d.fresh)-1].Number
 		}
 		if e := d.fresh[0]; d.discardsLocked(now, settings, e) || lease(&job{entry: e}) {
 			d.fresh[0], d.fresh = spool.Entry{}, d.fresh[1:]
@@ -447,8 +427,7 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 		signal(d.wake)
 		return a, nil
 	}
-	_, newest := d.spool.Span()
-	a.More = len(d.fresh) > 0 || newest > d.cursor || !open() && len(d.returned) > 0
+	a.More = len(d.fresh) > 0 || d.consumer.More() || !open() && len(d.returned) > 0
 	return a, nil
 }
 

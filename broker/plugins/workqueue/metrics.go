@@ -6,18 +6,17 @@ import (
 )
 
 // Row is one work queue on this machine, including the nodes that have failed over to it. A job counts at the node that
-// stores it, wherever its subscriber is. The metrics of the queue's spool have the size and the drops.
+// stores it, wherever its subscriber is. The metrics of the queue's spool have the size, the failures, the dead letters and the drops.
 type Row struct {
 	Name string
 
-	Subscribers, Waiting, InProgress     int64
-	Completed, Failed, Expired, Rejected int64
+	Subscribers, Waiting, InProgress int64
+	Completed, Expired               int64
 }
 
 func (p *plugin) machineRows() (rows []Row) {
 	for _, q := range p.running() {
-		r := Row{Name: q.name, Completed: q.counts.completed.Load(), Failed: q.counts.failed.Load(), Expired: q.counts.expired.Load(),
-			Rejected: q.counts.rejected.Load()}
+		r := Row{Name: q.name, Completed: q.counts.completed.Load(), Expired: q.counts.expired.Load()}
 		for _, n := range q.host.Nodes() {
 			part := q.part(n)
 			leased := part.dispatcher.inProgress.Load()
@@ -42,9 +41,7 @@ func (p *plugin) Metrics() []metric.Definition {
 		{Name: "workqueue_waiting", OID: "32.2", Column: 3, Field: "Waiting", Unit: "messages", Kind: metric.KindGauge, Help: "Jobs of a work queue that wait for a subscriber."},
 		{Name: "workqueue_in_progress", OID: "32.3", Column: 4, Field: "InProgress", Unit: "messages", Kind: metric.KindGauge, Help: "Jobs of a work queue that a subscriber has and has not acknowledged."},
 		{Name: "workqueue_completed", OID: "32.4", Column: 5, Field: "Completed", Unit: "messages", Help: "Jobs that a subscriber has acknowledged, or that were sent to one with QoS 0."},
-		{Name: "workqueue_failed", OID: "32.5", Column: 6, Field: "Failed", Unit: "attempts", Help: "Attempts of jobs that failed: the subscriber disconnected, refused the job, could not receive it, or exceeded ack_timeout."},
 		{Name: "workqueue_expired", OID: "32.6", Column: 7, Field: "Expired", Unit: "messages", Help: "Jobs that were deleted because their message expiry interval had passed."},
-		{Name: "workqueue_rejected", OID: "32.7", Column: 8, Field: "Rejected", Unit: "messages", Help: "Jobs that a work queue has moved to its dead letters."},
 	}
 	for i := range list {
 		list[i].Instrument, list[i].Table = &p.rows, &table

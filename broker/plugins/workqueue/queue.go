@@ -38,7 +38,7 @@ type queue struct {
 	cancel   context.CancelFunc
 	pools    *sync.WaitGroup // the goroutines of the pools of all queues
 	settings atomic.Pointer[active]
-	counts   struct{ completed, failed, expired, rejected atomic.Int64 }
+	counts   struct{ completed, expired atomic.Int64 }
 	// unconfigured is set while the service lacks the settings. Only Reload uses it.
 	unconfigured bool
 

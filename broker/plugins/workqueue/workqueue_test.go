@@ -84,11 +84,15 @@ func ack(w *brokertest.Client, code mqtt.ReasonCode, jobs ...*packet.Publish) {
 	}
 }
 
-func (r *rig) counts(want Row) {
+// counts are the metrics of the queue and of its spool.
+type counts struct{ Subscribers, Waiting, InProgress, Completed, Expired, Failed, Rejected int64 }
+
+func (r *rig) counts(want counts) {
 	r.t.Helper()
 	timetest.Sleep(100 * time.Millisecond)
-	if want.Name = "q"; r.plugin.machineRows()[0] != want {
-		r.t.Errorf("got  %+v\nwant %+v", r.plugin.machineRows()[0], want)
+	q, s := r.plugin.machineRows()[0], r.plugin.host.Nodes()[0].Spool("queue.q").Stats()
+	if got := (counts{q.Subscribers, q.Waiting, q.InProgress, q.Completed, q.Expired, s.Failed, s.Rejected}); got != want {
+		r.t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 }
 
@@ -103,12 +107,12 @@ func (r *rig) says(command, want string) {
 func TestJobsWaitAndGoToOneSubscriberEach(t *testing.T) {
 	simulate(t, "queue.q.prefetch=2", func(r *rig) {
 		r.publish("1 2 3 4 5")
-		r.counts(Row{Waiting: 5})
+		r.counts(counts{Waiting: 5})
 		a := r.worker(packet.Connect{Version: mqtt.V311, ClientID: "a"}, 2)
 		first := r.receive(a, "1 2")
 		b := r.worker(named("b"), 1)
 		second := r.receive(b, "3 4")
-		r.counts(Row{Subscribers: 2, Waiting: 1, InProgress: 4})
+		r.counts(counts{Subscribers: 2, Waiting: 1, InProgress: 4})
 		ack(a, 0, first[1])
 		r.receive(a, "5")
 		a.Close()
@@ -121,7 +125,7 @@ func TestJobsWaitAndGoToOneSubscriberEach(t *testing.T) {
 		r.publish("6")
 		ack(a, 0, r.receive(a, "6")...)
 		ack(b, 0, again...)
-		r.counts(Row{Subscribers: 2, Completed: 6, Failed: 2})
+		r.counts(counts{Subscribers: 2, Completed: 6, Failed: 2})
 		r.publish("7 8")
 		r.receive(b, "7")
 		r.receive(a, "8")
@@ -137,7 +141,7 @@ func TestQoS0AndExpiry(t *testing.T) {
 		r.publish("1 2 3")
 		timetest.Sleep(time.Minute)
 		r.receive(r.worker(named("w"), 0), "1 2 3")
-		r.counts(Row{Subscribers: 1, Completed: 3, Expired: 1})
+		r.counts(counts{Subscribers: 1, Completed: 3, Expired: 1})
 	})
 }
 
@@ -153,14 +157,14 @@ func TestAJobThatKillsWorkersBecomesTheOnlyDeadLetter(t *testing.T) {
 		w := r.worker(named("w"), 1)
 		ack(w, 0, r.receive(w, "1")...)
 		ack(w, 0, r.receive(w, "2")...)
-		r.counts(Row{Subscribers: 1, Completed: 2, Failed: 7, Rejected: 1})
+		r.counts(counts{Subscribers: 1, Completed: 2, Failed: 7, Rejected: 1})
 		r.says("spool list name=queue.q.rejected", `attempt 3 of 3 failed: client "w" disconnected`)
-		r.says("queue retry name=q", "1")
+		r.says("spool retry name=queue.q", "1")
 		r.receive(w, "poison")
-		r.says("queue purge name=q", "1")
+		r.says("spool purge name=queue.q", "1")
 		w.Close()
 		r.receive(r.worker(named("next"), 1), "")
-		r.counts(Row{Subscribers: 1, Completed: 2, Failed: 7, Rejected: 1})
+		r.counts(counts{Subscribers: 1, Completed: 2, Failed: 7, Rejected: 1})
 	})
 }
 
@@ -175,7 +179,7 @@ func TestRefusedJobsWaitWithoutBlockingOthers(t *testing.T) {
 			t.Errorf("offered again after %v", time.Since(began))
 		}
 		r.says("spool list name=queue.q.rejected", "reason code 0x80")
-		r.says("queue purge name=q --dead-letters", "1")
+		r.says("spool purge name=queue.q.rejected", "1")
 	})
 }
 
@@ -188,7 +192,7 @@ func TestJobsThatASubscriberCannotReceive(t *testing.T) {
 		other := r.worker(named("other"), 1)
 		ack(other, 0, r.receive(other, large)...)
 		other.Close()
-		r.counts(Row{Subscribers: 1, Completed: 2})
+		r.counts(counts{Subscribers: 1, Completed: 2})
 		r.publish(large)
 		timetest.Sleep(10 * time.Second)
 		r.says("spool list name=queue.q.rejected", `client "small" cannot receive it`)
@@ -213,7 +217,7 @@ func TestAStuckJobKeepsNoOtherInTheStore(t *testing.T) {
 			r.publish(fmt.Sprint(i))
 			ack(w, 0, r.receive(w, fmt.Sprint(i))...)
 		}
-		r.counts(Row{Subscribers: 1, InProgress: 1, Completed: 50})
+		r.counts(counts{Subscribers: 1, InProgress: 1, Completed: 50})
 		r.Stop()
 		r = open()
 		w = r.worker(named("w"), 1)
@@ -222,7 +226,7 @@ func TestAStuckJobKeepsNoOtherInTheStore(t *testing.T) {
 		r.receive(w, "")
 		r.receive(r.worker(named("other"), 1), "stuck")
 		ack(w, 0, late...)
-		r.counts(Row{Subscribers: 2, Completed: 1, Failed: 1})
+		r.counts(counts{Subscribers: 2, Completed: 1, Failed: 1})
 	})
 }
 
@@ -261,7 +265,7 @@ func TestAnACLThatGrantsAllSubscriptionsStillProtectsJobs(t *testing.T) {
 		r.Set("acl.acl_file=" + revoked)
 		r.publish("2")
 		w.Silent(10 * time.Second)
-		r.counts(Row{Waiting: 1, Completed: 1})
+		r.counts(counts{Waiting: 1, Completed: 1})
 	})
 }
 
@@ -274,7 +278,7 @@ func TestReload(t *testing.T) {
 		r.Set("queue.q.prefetch=2")
 		ack(w, 0, append(held, r.receive(w, "2")...)...)
 		ack(w, 0, r.receive(w, "3")...)
-		r.counts(Row{Subscribers: 1, Completed: 3})
+		r.counts(counts{Subscribers: 1, Completed: 3})
 
 		r.Set("queue.q.topic=secret/+")
 		r.publisher.Publish(packet.Publish{Topic: "secret/x", QoS: 1, PacketID: 1})
@@ -318,7 +322,7 @@ func TestLeasesOfOtherNodes(t *testing.T) {
 		}
 		call(request{Report: &report{Results: []result{{Number: held, Serial: 1, Outcome: abandoned}}}})
 		<-time.After(time.Minute)
-		r.counts(Row{Subscribers: 1, InProgress: 3})
+		r.counts(counts{Subscribers: 1, InProgress: 3})
 	})
 }
 
@@ -335,7 +339,7 @@ func TestWorkerGetsOnlyItsShareOfMemory(t *testing.T) {
 				greedy.Close()
 			}
 		}
-		r.counts(Row{Subscribers: 1, Completed: 30, Failed: 18})
+		r.counts(counts{Subscribers: 1, Completed: 30, Failed: 18})
 		for _, p := range r.Ledger.Pools() {
 			if name := p.Budget().Name; p.Used() != 0 && (name == "feed_messages" || name == "workqueue_leases" || name == "queue.q") {
 				t.Errorf("%s: %v", name, p.Charges())
@@ -395,9 +399,28 @@ func TestDropOldestKeepsTheJobsOfAModestUser(t *testing.T) {
 		synctest.Wait()
 		w = r.worker(named("w"), 1)
 		ack(w, 0, r.receive(w, "modest "+large+large)...)
-		r.counts(Row{Subscribers: 1, Completed: 4, Failed: 3})
+		r.counts(counts{Subscribers: 1, Completed: 4, Failed: 3})
 		if n := r.Node.MemoryPool("workqueue_leases", 8).Used(); n != 0 {
 			t.Errorf("%d bytes are still charged", n)
 		}
+	})
+}
+
+func TestPrefixedTopicsMatchTheFilter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, brokertest.Options{ACL: "topic jobs/+\ntopic read $queue/q\n"})
+		session := packet.Connect{Version: mqtt.V311, ClientID: "w"}
+		w, _ := r.Connect(session)
+		w.Subscribe(1, "$queue/q/$topic/#")
+		for range 2 {
+			r.publish("1")
+			if got := w.Take().Topic; got != "$queue/q/$topic/jobs/x" {
+				t.Errorf("got %s", got)
+			}
+			w.Quiet()
+			w.Close()
+			w, _ = r.Connect(session)
+		}
+		r.counts(counts{Subscribers: 1, Completed: 2})
 	})
 }

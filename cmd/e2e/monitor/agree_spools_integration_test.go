@@ -38,7 +38,7 @@ func (x *agreeing) sinks() {
 		from.Publish(packet.Publish{Topic: "open/sink/away", QoS: q, Payload: make([]byte, 300)})
 		from.Publish(packet.Publish{Topic: "open/sink/ring", QoS: q, Payload: make([]byte, 300)})
 	}
-	x.expect("counter.sink_rejected{sink=web}", "gauge.sink_up{sink=web}", "counter.sink_errors{sink=away}",
+	x.expect("counter.spool_rejected{spool=sink.web}", "gauge.sink_up{sink=web}", "counter.spool_failed{spool=sink.away}",
 		"gauge.spool_oldest_seconds{spool=sink.away}", "counter.spool_dropped_oldest{spool=sink.ring}")
 }
 
@@ -68,6 +68,16 @@ func (x *agreeing) streams() {
 	x.await("counter.stream_evicted{stream=ring}", func(n int64) bool { return n > 1 })
 	x.client(session).Take()
 	x.client(packet.Connect{MaximumPacketSize: 100}).Subscribe(1, "$stream/ring@earliest") // it can receive none
+	skipping := x.client(packet.Connect{})
+	skipping.Subscribe(1, "$stream/ring@earliest")
+	brokertest.Next[*packet.Publish](skipping)
+	skipping.Take()
+	skipping.Send(&packet.Disconnect{})
+	for range 2 {
+		from.Send(&packet.Publish{Topic: "open/twice", QoS: 2, PacketID: 999})
+		brokertest.Next[*packet.Pubrec](from)
+	}
+	x.expect("counter.stream_stuck{stream=ring}", "counter.mqtt_publish_repeated")
 	x.expect("counter.stream_expired{stream=brief}", "counter.stream_gaps{stream=ring}", "counter.stream_skipped{stream=ring}",
 		"counter.stream_delivered{stream=ring}", "gauge.stream_readers{stream=ring}", "gauge.stream_oldest_seconds{stream=ring}")
 }
@@ -90,10 +100,11 @@ func (x *agreeing) worker() {
 	c.Take()
 	c.Send(&packet.Puback{Ack: packet.Ack{PacketID: brokertest.Next[*packet.Publish](c).PacketID, Code: mqtt.QuotaExceeded}})
 	brokertest.Next[*packet.Publish](c)
-	for _, name := range []string{"counter.workqueue_completed", "counter.workqueue_rejected", "counter.workqueue_expired",
+	for _, name := range []string{"counter.workqueue_completed", "counter.workqueue_expired",
 		"gauge.workqueue_subscribers", "gauge.workqueue_in_progress", "gauge.workqueue_waiting"} {
 		x.expect(name + "{queue=jobs}")
 	}
+	x.expect("counter.spool_rejected{spool=queue.jobs}")
 }
 
 // sparkplug publishes a birth that defines the alias 1, data with the alias 2 for a sink, a death, and a malformed death.

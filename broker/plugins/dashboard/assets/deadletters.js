@@ -61,12 +61,9 @@ export function open(place, parameters, signal) {
 
   // retry asks whether to retry the dead letter m, or all of the spool.
   function retry(spool, m) {
-    // bridge retry also makes the bridge forget which messages the remote broker has refused.
-    const bridge = spools.get(spool)?.some((s) => s.state !== "unused") && /^bridge\.([^.]+)/.exec(spool)?.[1];
-    const words = bridge ? ["bridge", "retry", "name=" + bridge] : ["spool", "retry", "name=" + spool];
     ask(`Retry ${subject(spool, m)}?`,
       "Messages return to the end of the backlog. Fix the cause first, or they become dead letters again.",
-      "Retry", () => apply(words, m, "Retried"), { danger: false });
+      "Retry", () => apply(["spool", "retry", "name=" + spool], m, "Retried"), { danger: false });
   }
 
   function remove(spool, m) {

@@ -1,0 +1,242 @@
+package spool
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/retry"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// ConsumerConfig describes a Consumer. The zero value is valid.
+type ConsumerConfig struct {
+	// InOrder keeps a settled entry in the spool until all earlier ones are settled, so dead letters keep their order.
+	InOrder bool
+	// MaxPause limits the pause of Retry, which doubles from 100 ms; 0 = 5 s.
+	MaxPause time.Duration
+	// OnFailure, if set, gets the errors of Retry. first is set for the first one of a call.
+	OnFailure func(err error, first bool)
+}
+
+// Consumer takes the entries out of a spool, at least once:
+//
+//	waiting ---Lease---> leased --Ack or Reject--> settled --Commit--> deleted, or a dead letter
+//	        <-SeekAfter-
+//
+// Only Commit is stored. The next Consumer of the spool, perhaps on another machine, gets all other entries again. Use one at a
+// time for a spool. It has no goroutine, and need not be closed. Safe for concurrent use.
+type Consumer struct {
+	spool  *Spool
+	config ConsumerConfig
+
+	committing sync.Mutex // held during Commit
+
+	// mu is held while Lease reads, so that an entry that is being removed is either absent or still in settled.
+	mu      sync.Mutex
+	cursor  uint64       // Lease continues after this number
+	settled []settlement // by number
+	failing bool         // the last Commit has failed
+}
+
+// settlement is an entry that is to be removed.
+type settlement struct {
+	mark
+	letter    *Entry // nil unless it is rejected
+	submitted bool   // a Commit has included it
+}
+
+// NewConsumer returns a consumer that begins with the oldest entry.
+func (s *Spool) NewConsumer(config ConsumerConfig) *Consumer {
+	return &Consumer{spool: s, config: config}
+}
+
+// Spool returns the spool of the consumer.
+func (c *Consumer) Spool() *Spool { return c.spool }
+
+// Lease returns the next entries that are not settled, within the limits of Spool.Read. It may block for the disk, and does not wait for
+// new entries. An error is one of the store.
+func (c *Consumer) Lease(limit, maxBytes int) ([]Entry, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for {
+		page, err := c.spool.Read(c.cursor, limit, maxBytes)
+		if len(page) == 0 {
+			return nil, err
+		}
+		c.cursor = page[len(page)-1].Number
+		page = slices.DeleteFunc(page, func(e Entry) bool {
+			_, settled := c.findLocked(e.Number)
+			return settled
+		})
+		if len(page) > 0 {
+			return page, nil
+		}
+	}
+}
+
+// findLocked returns the index that an entry has in settled, or would have.
+func (c *Consumer) findLocked(number uint64) (i int, found bool) {
+	if n := len(c.settled); n == 0 || c.settled[n-1].number < number {
+		return n, false
+	}
+	return slices.BinarySearchFunc(c.settled, number, func(x settlement, n uint64) int { return cmp.Compare(x.number, n) })
+}
+
+// SeekAfter makes Lease continue after an Entry.Number. SeekAfter(0) thus ends all leases.
+func (c *Consumer) SeekAfter(after uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cursor = after
+}
+
+func (c *Consumer) position() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.cursor
+}
+
+// More reports whether Lease may have entries.
+func (c *Consumer) More() bool {
+	removed, newest := c.spool.bounds()
+	return newest > max(removed, c.position())
+}
+
+// Wait returns nil once Lease may have entries, or the error of ctx.
+func (c *Consumer) Wait(ctx context.Context) error { return c.spool.Wait(ctx, c.position()) }
+
+// Reread returns a leased entry of which the caller has kept only the number, or nil if it was purged or dropped. An error is one of the store.
+func (c *Consumer) Reread(number uint64) (*Entry, error) {
+	if removed, _ := c.spool.bounds(); number <= removed {
+		return nil, nil
+	}
+	page, err := c.spool.page(number-1, number, 1, 1)
+	if len(page) == 0 {
+		return nil, err
+	}
+	return &page[0], nil
+}
+
+// Ack settles leased entries as done. Until they are committed, further calls of Ack and Reject for them are ignored. Afterwards
+// there must be none.
+func (c *Consumer) Ack(entries ...Entry) {
+	for i := range entries {
+		c.settle(settlement{mark: entries[i].mark()})
+	}
+}
+
+// Reject is Ack for an entry that becomes a dead letter. Operators see the first 1024 bytes of the reason.
+func (c *Consumer) Reject(e Entry, reason string) {
+	e.Reason = reason[:min(len(reason), maxReason)]
+	c.settle(settlement{mark: e.mark(), letter: &e})
+}
+
+func (c *Consumer) settle(x settlement) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if i, found := c.findLocked(x.number); !found {
+		c.settled = slices.Insert(c.settled, i, x)
+	}
+}
+
+// Commit removes the settled entries and stores the rejected ones as dead letters, atomically. It waits for the disk, and works
+// if that is nearly full. Entries that were purged, dropped or moved meanwhile are ignored.
+//
+// After an error, such as store.ErrFenced, the entries stay settled. Another machine may have continued with the spool, so the
+// caller must deliver no further entries until a repeated call succeeds.
+func (c *Consumer) Commit() error {
+	c.committing.Lock()
+	defer c.committing.Unlock()
+	c.mu.Lock()
+	for i := range c.settled {
+		c.settled[i].submitted = true
+	}
+	list := slices.Clone(c.settled)
+	c.mu.Unlock()
+	if len(list) == 0 {
+		return nil
+	}
+
+	s := c.spool
+	s.removing.Lock()
+	removed, letters, err := s.removeSettled(list, c.config.InOrder, &store.Batch{})
+	s.removing.Unlock()
+	s.count(Counters{Consumed: int64(removed - letters), Rejected: int64(letters)})
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.failing = err != nil; c.failing {
+		return fmt.Errorf("finished messages cannot be removed: %w", err)
+	}
+	through, _ := s.bounds()
+	c.settled = slices.DeleteFunc(c.settled, func(x settlement) bool { return x.number <= through || x.submitted && !c.config.InOrder })
+	return nil
+}
+
+// maxUncommitted is the number of settled entries at which a consumer is stalled.
+const maxUncommitted = 4096
+
+// Stalled reports whether Commit fails or is far behind, as on a machine that is cut off. A caller that does not wait for
+// Commit must then deliver no further entries.
+func (c *Consumer) Stalled() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.failing || len(c.settled) >= maxUncommitted
+}
+
+// Fail counts a failed attempt, and keeps the reason as the spool's last error. Leases stay.
+func (c *Consumer) Fail(reason string) {
+	c.spool.count(Counters{Failed: 1})
+	c.spool.lastError.Record(reason)
+}
+
+// Retry calls attempt until it succeeds, with growing pauses, and passes each error to Fail. It reports whether ctx still lasts.
+// The first call is made even if ctx has ended, so Retry(ctx, c.Commit) stores the progress of a consumer that stops.
+func (c *Consumer) Retry(ctx context.Context, attempt func() error) bool {
+	var backoff retry.Backoff
+	for {
+		err := attempt()
+		if err == nil || ctx.Err() != nil {
+			return ctx.Err() == nil
+		}
+		c.Fail(err.Error())
+		if c.config.OnFailure != nil {
+			c.config.OnFailure(err, !backoff.Failing())
+		}
+		if !retry.Sleep(ctx, backoff.Next(100*time.Millisecond, cmp.Or(c.config.MaxPause, 5*time.Second))) {
+			return false
+		}
+	}
+}
+
+// Handler delivers a batch, oldest entry first, and must return soon after ctx ends. If it returns nil, the entries are acknowledged,
+// except those that it has passed to reject. After an error, those others are offered again. It must not change the batch.
+type Handler func(ctx context.Context, batch []Entry, reject func(e Entry, reason string)) error
+
+// Limits of the batch of a Handler.
+const batchEntries, batchBytes = 1000, 512 << 10
+
+// Drain passes batches of up to 1000 entries or about 512 kB to h until the spool is empty, and commits each. It retries
+// all errors, and reports whether ctx still lasts.
+func (c *Consumer) Drain(ctx context.Context, h Handler) bool {
+	attempt := func() error {
+		batch, err := c.Lease(batchEntries, batchBytes)
+		if len(batch) == 0 {
+			return err
+		}
+		if err := h(ctx, batch, c.Reject); err != nil {
+			c.SeekAfter(0)
+			return err
+		}
+		c.Ack(batch...)
+		return nil
+	}
+	for ctx.Err() == nil && c.More() {
+		c.Retry(ctx, attempt)
+		c.Retry(ctx, c.Commit)
+	}
+	return ctx.Err() == nil
+}

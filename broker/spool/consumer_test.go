@@ -1,0 +1,120 @@
+package spool
+
+import (
+	"context"
+	"errors"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+type rejection struct {
+	entry  Entry
+	reason string
+}
+
+func rejecting(s *Spool, rejected []rejection) *Consumer {
+	c := s.NewConsumer(ConsumerConfig{})
+	for _, r := range rejected {
+		c.Reject(r.entry, r.reason)
+	}
+	return c
+}
+
+// trim commits all entries up to a number.
+func trim(s *Spool, through uint64, rejected ...rejection) error {
+	c := rejecting(s, rejected)
+	s.removing.Lock()
+	check(s.walk(func(m mark) bool {
+		if m.number <= through {
+			c.settle(settlement{mark: m})
+		}
+		return m.number < through
+	}))
+	s.removing.Unlock()
+	return c.Commit()
+}
+
+// remove commits some entries, and returns the number of new dead letters.
+func remove(s *Spool, finished []Entry, rejected []rejection) (int64, error) {
+	c, before := rejecting(s, rejected), s.Stats().Rejected
+	c.Ack(finished...)
+	err := c.Commit()
+	return s.Stats().Rejected - before, err
+}
+
+// TestConsumer_Model settles entries in random order while commits fail. Each commit must leave exactly the right entries.
+func TestConsumer_Model(t *testing.T) {
+	for seed := range uint64(40) {
+		random, d, inOrder := rand.New(rand.NewPCG(seed, 0)), newDisk(), seed%2 == 0
+		_, s := open(t, d, Config{})
+		fill(s, 300, 3)
+		c, left := s.NewConsumer(ConsumerConfig{InOrder: inOrder}), all(s)
+		settled, rejected := map[uint64]bool{}, int64(0)
+		for len(left) > 0 {
+			if random.IntN(3) == 0 {
+				c.SeekAfter(0)
+			}
+			for _, e := range must(c.Lease(1+random.IntN(150), math.MaxInt)) {
+				switch n := random.IntN(3 + 5*int(seed)); {
+				case settled[e.Number]:
+					t.Fatalf("seed %d: %s was leased after it was settled", seed, e.Message.Payload)
+				case n == 0:
+					continue
+				case n == 1:
+					c.Reject(e, "bad")
+					rejected++
+				}
+				c.Ack(e)
+				settled[e.Number] = true
+			}
+			if random.IntN(3) == 0 {
+				d.fail(store.ErrFenced)
+			}
+			err, blocked := c.Commit(), false
+			d.fail(nil)
+			left = slices.DeleteFunc(left, func(e Entry) bool {
+				blocked = blocked || inOrder && !settled[e.Number]
+				return err == nil && settled[e.Number] && !blocked
+			})
+			if payloads(all(s)) != payloads(left) || c.Stalled() != (err != nil) {
+				t.Fatalf("seed %d, error %v:\ngot  %s\nwant %s", seed, err, payloads(all(s)), payloads(left))
+			}
+			exact(t, s)
+		}
+		if x := s.Stats(); x.Rejected != rejected || x.Consumed != 300-rejected || s.DeadLetters().Stats().Entries != rejected || len(c.settled) > 0 {
+			t.Errorf("seed %d: got %+v, want %d dead letters", seed, x, rejected)
+		}
+	}
+}
+
+func TestConsumer_DrainStopsWhileFenced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisk()
+		_, s := open(t, d, Config{})
+		fill(s, batchEntries+1, 4)
+		d.fail(store.ErrFenced)
+		time.AfterFunc(time.Hour, func() { d.fail(nil) })
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		var sizes []int
+		began := time.Now()
+		s.NewConsumer(ConsumerConfig{}).Drain(ctx, func(_ context.Context, batch []Entry, _ func(Entry, string)) error {
+			switch sizes = append(sizes, len(batch)); len(sizes) {
+			case 1:
+				return errors.New("down")
+			case 3:
+				stop() // this batch is still committed
+			}
+			return nil
+		})
+		if !slices.Equal(sizes, []int{batchEntries, batchEntries, 1}) || time.Since(began) < time.Hour || s.Stats().Entries != 0 {
+			t.Errorf("batches of %v within %v; %+v", sizes, time.Since(began), s.Stats())
+		}
+	})
+}
