@@ -14,37 +14,31 @@ import (
 
 	paho "github.com/eclipse/paho.mqtt.golang"
 
+	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/stream"
+	"github.com/lunemq/lunemq/broker/plugins/workqueue"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
 // serveJobs starts a broker whose work queue q and stream s have the messages jobs/1 to jobs/20, of 300 bytes each.
-func serveJobs(t *testing.T) *e2etest.Server {
-	r := e2etest.ServeWithACL(t, "topic jobs/+\ntopic read $queue/q\ntopic read $stream/s\n", "queue.q.topic=jobs/+", "stream.s.topic=jobs/+")
-	c := r.Client(packet.Connect{ClientID: "publisher", CleanStart: true})
+func serveJobs(t *testing.T) *brokertest.Broker {
+	r := brokertest.Start(t, brokertest.Options{Plugins: []broker.Plugin{workqueue.Plugin(), stream.Plugin()},
+		ACL: "topic jobs/+\ntopic end\ntopic read $queue/q\ntopic read $stream/s\n", Set: []string{"queue.q.topic=jobs/+", "stream.s.topic=jobs/+"}})
+	c, _ := r.Connect(packet.Connect{ClientID: "publisher", CleanStart: true})
 	for i := range 20 {
 		c.Publish(packet.Publish{Topic: fmt.Sprint("jobs/", i+1), QoS: 1, Payload: make([]byte, 300)})
 	}
 	return r
 }
 
-// checkHandledJobs checks a library that selects handlers by filter. subscribe prints the topics that the handler gets.
-func checkHandledJobs(t *testing.T, subscribe func(address, filter string, out io.Writer)) {
-	for filter, want := range map[string]int{"$queue/q": 0, "$queue/q/$topic/#": 20, "$stream/s@earliest/$topic/jobs/+": 20} {
-		var out brokertest.Output
-		r := serveJobs(t)
-		subscribe(r.Ready["tcp.default"], filter, &out)
-		brokertest.Eventually(t, func() bool {
-			return strings.HasPrefix(r.Metric("workqueue_completed"), "20") || strings.HasPrefix(r.Metric("stream_delivered"), "20")
-		})
-		brokertest.Eventually(t, func() bool { return strings.Count(out.String(), "jobs/") == want })
-	}
-}
+func jobsLeft(r *brokertest.Broker) int64 { return r.Node.Spool("queue.q").Stats().Entries }
 
 func TestIntegration_PahoHandlerGetsPrefixedTopics(t *testing.T) {
 	var out brokertest.Output
-	c := paho.NewClient(paho.NewClientOptions().AddBroker(serveJobs(t).Ready["tcp.default"]))
+	c := paho.NewClient(paho.NewClientOptions().AddBroker(serveJobs(t).Addr))
 	e2etest.WaitToken(t, c.Connect())
 	defer c.Disconnect(0)
 	handler := func(_ paho.Client, m paho.Message) { fmt.Fprintln(&out, m.Topic()) }
@@ -70,10 +64,19 @@ func fromDebian(t *testing.T, kind, suite, script string) string {
 
 func TestAcceptance_NetMQTTSimple(t *testing.T) {
 	dir := fromDebian(t, "deb", "trixie", "apt-get download libnet-mqtt-simple-perl; dpkg -x *.deb .")
-	checkHandledJobs(t, func(address, filter string, out io.Writer) {
+	for filter, handled := range map[string]int{"$queue/q": 0, "$queue/q/$topic/#": 20, "$stream/s@earliest/$topic/jobs/+": 20} {
+		var out brokertest.Output
+		r := serveJobs(t)
 		e2etest.Background(t, command(t, "perl", "-I", dir+"/usr/share/perl5", "-MNet::MQTT::Simple", "-E",
-			`$| = 1; Net::MQTT::Simple->new($ARGV[0])->run($ARGV[1] => sub { say $_[0] })`, address, filter), out)
-	})
+			`$| = 1; Net::MQTT::Simple->new($ARGV[0])->run($ARGV[1] => sub { say $_[0] }, "end" => sub { say "end" })`, r.Addr, filter), &out)
+		brokertest.Eventually(t, func() bool {
+			sent := jobsLeft(r) == 0 || strings.Contains(out.String(), "jobs/20")
+			return sent && r.Inject(&mqtt.Message{Topic: "end"}) > 0
+		})
+		if e2etest.AwaitOutput(t, &out, "end"); strings.Count(out.String(), "jobs/") != handled {
+			t.Errorf("%s: want %d messages, got:\n%s", filter, handled, &out)
+		}
+	}
 }
 
 // TestAcceptance_LwIP builds lwIP from Debian's source package, because the library lacks the MQTT client.
@@ -82,14 +85,14 @@ func TestAcceptance_LwIP(t *testing.T) {
 	run(t, "bash", "-ec", `mkdir "$0/arch"; touch "$0/arch/cc.h"
 		clang -o "$0/worker" -I testdata/lwip -I "$0" -I "$0/src/include" testdata/lwip/worker.c "$0"/src/{core,core/ipv4,apps/mqtt}/*.c`, dir)
 	r := serveJobs(t)
-	_, port, _ := net.SplitHostPort(r.Ready["tcp.default"])
+	_, port, _ := net.SplitHostPort(r.Addr)
 	if got := run(t, dir+"/worker", port, "$queue/q", strings.Repeat("t", 789)); got != "ERR_MEM\n" {
 		t.Errorf("with a token of 789 bytes: %s", got)
 	}
 	var out brokertest.Output
 	e2etest.Background(t, command(t, dir+"/worker", port, "$queue/q"), &out)
 	brokertest.Eventually(t, func() bool {
-		return strings.Count(out.String(), " 300\n") == 20 && strings.HasPrefix(r.Metric("workqueue_completed"), "20")
+		return strings.Count(out.String(), " 300\n") == 20 && jobsLeft(r) == 0
 	})
 }
 
