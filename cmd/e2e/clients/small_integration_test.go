@@ -85,6 +85,7 @@ func TestAcceptance_LwIP(t *testing.T) {
 	run(t, "bash", "-ec", `mkdir "$0/arch"; touch "$0/arch/cc.h"
 		clang -o "$0/worker" -I testdata/lwip -I "$0" -I "$0/src/include" testdata/lwip/worker.c "$0"/src/{core,core/ipv4,apps/mqtt}/*.c`, dir)
 	r := serveJobs(t)
+	r.Set("max_inflight_messages=1") // it misreads a packet that spans two TCP segments
 	_, port, _ := net.SplitHostPort(r.Addr)
 	if got := run(t, dir+"/worker", port, "$queue/q", strings.Repeat("t", 789)); got != "ERR_MEM\n" {
 		t.Errorf("with a token of 789 bytes: %s", got)
