@@ -290,6 +290,8 @@ type SinkResult struct {
 	Topic   *string
 	Payload *[]byte
 	Fields  map[string]any // values of the sink's fields by name: string, float64 or bool
+	// Rows, unless it is nil, has the fields of each row that the message becomes. Fields applies to all of them.
+	Rows []map[string]any
 }
 
 // Auth is the argument of OnAuth: one step of enhanced authentication.

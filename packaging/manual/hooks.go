@@ -87,7 +87,7 @@ func fieldType(f *schema.Field) string {
 	name := map[schema.Kind]string{
 		schema.Text: "string", schema.Bytes: "bytes", schema.Binary: "binary", schema.Address: "string", schema.Integer: "integer", schema.Boolean: "boolean",
 		schema.Object: "object", schema.List: "list", schema.Topics: "list", schema.UserProperties: "list", schema.Changes: "object",
-		schema.Scalars: "object",
+		schema.Scalars: "object", schema.Rows: "list",
 	}[f.Kind]
 	if f.Words() != nil {
 		name = codes(f.Words())

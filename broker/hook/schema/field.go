@@ -33,6 +33,7 @@ const (
 	UserProperties // has entries with the members key and val
 	Changes        // is Values.Changes
 	Scalars        // has members of any name, each a string, a number or a boolean
+	Rows           // has entries of the kind Scalars
 )
 
 // Value is one value, in the form in which all formats get and return it. They return Text for

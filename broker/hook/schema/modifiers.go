@@ -206,6 +206,8 @@ var (
 			at: func(v *Values) any { return &v.Answer.Sink.Payload }},
 		{Name: "fields", Kind: Scalars, LuaOnly: true, Doc: "values of the sink's fields by name: strings, numbers or booleans; only in Lua",
 			at: func(v *Values) any { return &v.Answer.Sink.Fields }},
+		{Name: "rows", Kind: Rows, LuaOnly: true, Doc: "a table like fields for each row that the message becomes; only in Lua",
+			at: func(v *Values) any { return &v.Answer.Sink.Rows }},
 	}
 	unsubscribeModifiers = []*Field{{Name: "topics", Kind: List, Doc: "replaces the topic filters, by position", Members: filters.Members, at: func(v *Values) any {
 		v.Answer.Filters = []string{}

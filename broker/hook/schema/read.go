@@ -36,6 +36,8 @@ func read[V any](v *Values, in Format[V], f *Field, x V) error {
 		}
 	case f.Kind == Scalars:
 		err = scalars(f.at(v).(*map[string]any), in, f, x)
+	case f.Kind == Rows:
+		err = rows(f.at(v).(*[]map[string]any), in, f, x)
 	case f.list != nil:
 		err = entries(v, in, f, x)
 	default:
@@ -64,6 +66,25 @@ func scalars[V any](to *map[string]any, in Format[V], f *Field, x V) error {
 			err = fmt.Errorf("want a string, a number or a boolean, got %s", value)
 		}
 		return within(name, err)
+	})
+}
+
+// maxCells limits the rows plus their values in one answer. A script can list one table many times at little cost to itself.
+const maxCells = 100_000
+
+func rows[V any](to *[]map[string]any, in Format[V], f *Field, x V) error {
+	*to = []map[string]any{}
+	cells := 0
+	return in.Items(f, x, func(x V) error {
+		var row map[string]any
+		if err := scalars(&row, in, f, x); err != nil {
+			return within(fmt.Sprint(len(*to)+1), err)
+		}
+		if cells += 1 + len(row); cells > maxCells {
+			return fmt.Errorf("want at most %d rows and values together", maxCells)
+		}
+		*to = append(*to, row)
+		return nil
 	})
 }
 

@@ -3,6 +3,7 @@ package jsonpath
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"strconv"
 	"strings"
 	"unsafe"
@@ -109,6 +110,29 @@ func (v Value) Text() string {
 		return v.Raw
 	}
 	return unquote(v.Raw)
+}
+
+// Items returns the members of an object with their names, or the elements of an array with their indexes, in order.
+// Other kinds have none.
+func (v Value) Items() iter.Seq2[string, Value] {
+	return func(yield func(string, Value) bool) {
+		if v.Kind != Array && v.Kind != Object {
+			return
+		}
+		s := search{text: v.Raw}
+		for i, at := 0, SkipSpace(v.Raw, 1); at < len(v.Raw)-1; i++ {
+			key := strconv.Itoa(i)
+			if v.Kind == Object {
+				end, _ := stringEnd(v.Raw, at)
+				key, at = unquote(v.Raw[at:end]), SkipSpace(v.Raw, SkipSpace(v.Raw, end)+1)
+			}
+			end := s.value(at, 0, nil, true)
+			if !yield(key, s.found) {
+				return
+			}
+			at = SkipSpace(v.Raw, SkipSpace(v.Raw, end)+1)
+		}
+	}
 }
 
 // Get returns the value at the path. If an object has a name twice, the last one counts. The error is

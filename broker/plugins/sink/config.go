@@ -14,7 +14,7 @@ import (
 
 // Config has all sinks of the configuration. Immutable.
 type Config struct {
-	_ struct{} `doc:"Sinks: write messages to PostgreSQL, Kafka, InfluxDB, VictoriaMetrics, Graphite or HTTP servers"`
+	_ struct{} `doc:"Sinks: write messages to PostgreSQL, MySQL, Kafka, InfluxDB, VictoriaMetrics, Graphite or HTTP servers"`
 
 	Sinks map[string]target.Config `key:"sink.NAME" reload:"live" doc:"A sink."`
 }
@@ -55,7 +55,7 @@ func (c *Config) CheckConfig(report func(key, text, remedy string)) {
 				report(f.Setting, f.Setting+" has no source", "set one, such as payload.PATH, or remove the line")
 			}
 		}
-		if (s.CertFile == "") != (s.KeyFile == "") {
+		if (s.TLS.CertFile == "") != (s.TLS.KeyFile == "") {
 			report(s.Key("certfile"), "only one of certfile and keyfile is set", "set both, or neither")
 		}
 	}
@@ -64,7 +64,7 @@ func (c *Config) CheckConfig(report func(key, text, remedy string)) {
 // ConfigWarnings implements conf.ConfigWarner.
 func (c *Config) ConfigWarnings(report func(key, text, remedy string)) {
 	for _, s := range c.list() {
-		if s.Insecure {
+		if s.TLS.Insecure {
 			report(s.Key("insecure"), "the sink "+s.Name+" does not verify its target, so a server that impersonates it gets the password and the messages",
 				"set "+s.Key("cafile")+" instead")
 		}
@@ -107,6 +107,9 @@ func driverFor(drivers []target.Driver, c *target.Config) (*target.Driver, error
 	d := &drivers[i]
 	if settings := c.Unsupported(d); len(settings) > 0 {
 		return nil, c.Errorf(settings[0], "remove it, or check "+c.Key("url"), "a sink of the type %s does not have this setting", d.Name)
+	}
+	if _, err := c.Mapping(); err != nil {
+		return nil, err
 	}
 	_, err := d.New(c)
 	return d, err

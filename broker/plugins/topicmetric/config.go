@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,6 +27,7 @@ type Rule struct {
 	Filter     string        `key:"filter" default:"" doc:"Topic filter, such as plant/+/temp. Required."`
 	Mountpoint string        `key:"mountpoint" default:"" doc:"Mountpoint of the topics."`
 	Value      string        `key:"value" default:"" doc:"Field of the JSON payload to export as the gauge NAME, such as temp or readings[0].value. A dot stands for the whole payload. The gauge has a label for each wildcard of the filter. Messages without a number there are counted in NAME_invalid."`
+	Pattern    string        `key:"pattern" default:"" doc:"Instead of value, for payloads that are text: a regular expression (RE2) whose only group is the number. Payloads above 1 kB count as invalid."`
 	Labels     []string      `key:"labels" default:"" doc:"Names of the labels, one for each wildcard of the filter. By default they are named by their position in the topic: level2 for plant/+/temp."`
 	PerTopic   bool          `key:"per_topic" default:"off" doc:"Give the counters the same labels as the gauge, instead of counting all matching messages together."`
 	Expire     time.Duration `key:"expire" default:"10min" unit:"s" range:"0s..366d" words:"never=0" doc:"Remove a series of the gauge, or a labelled one of a counter, when it has had no message for this long."`
@@ -69,8 +71,20 @@ func (r *Rule) check() (option, remedy string, err error) {
 	if _, err := r.path(); err != nil {
 		return ".value", "name a field such as temp or readings[0].value, or write a dot for the whole payload", err
 	}
-	return "", "", nil
+	if r.Pattern == "" {
+		return "", "", nil
+	}
+	pattern, err := regexp.Compile(r.Pattern)
+	switch {
+	case r.Value != "":
+		return ".pattern", "remove one of them", errors.New("value is set too")
+	case err == nil && pattern.NumSubexp() != 1:
+		err = fmt.Errorf("it has %d groups", pattern.NumSubexp())
+	}
+	return ".pattern", "write a regular expression with one group around the number, and (?:...) for other groups", err
 }
+
+func (r *Rule) hasGauge() bool { return r.Value != "" || r.Pattern != "" }
 
 func (r *Rule) path() (jsonpath.Path, error) {
 	if r.Value == wholePayload {
@@ -89,7 +103,7 @@ func (r *Rule) wildcards() (levels []int) {
 	return levels
 }
 
-// The metrics of a rule, in the order of specs. The last two exist only with a Value.
+// The metrics of a rule, in the order of specs. The last two exist only with a Value or a Pattern.
 const (
 	messages = iota
 	bytes
@@ -117,12 +131,14 @@ func (r *Rule) specs(name string) []metric.Spec {
 		counter("_messages", "messages", "Messages published to %s."),
 		counter("_bytes", "bytes", "Payload bytes published to %s."),
 	}
-	if r.Value == "" {
+	if !r.hasGauge() {
 		return list
 	}
 	what := "The field " + metric.Printable(r.Value, 100)
 	if r.Value == wholePayload {
 		what = "The payload"
+	} else if r.Pattern != "" {
+		what = "A number in the payload"
 	}
 	return append(list, counter("_invalid", "messages", "Messages published to %s that did not have the number."),
 		metric.Spec{Name: name, Kind: metric.KindGauge, Labels: labels, Unit: r.Unit, Expire: r.Expire, MaxSeries: r.MaxSeries,

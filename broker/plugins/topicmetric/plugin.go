@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -61,7 +62,7 @@ func (p *plugin) Reload(context.Context) error {
 	var all, kept []metric.Spec
 	for _, name := range names {
 		r, old := rules[name], p.rules[name]
-		if all = append(all, r.specs(name)...); r.Filter == old.Filter && r.Mountpoint == old.Mountpoint && r.Value == old.Value {
+		if all = append(all, r.specs(name)...); r.Filter == old.Filter && r.Mountpoint == old.Mountpoint && r.Value == old.Value && r.Pattern == old.Pattern {
 			kept = append(kept, r.specs(name)...)
 		}
 	}
@@ -102,12 +103,16 @@ type meter struct {
 	perTopic  bool
 	path      jsonpath.Path
 	whole     bool
+	pattern   *regexp.Regexp // replaces path; may be nil
 }
 
 func newMeter(r *Rule, families []*metric.Family) *meter {
 	m := &meter{families: families, rest: strings.HasSuffix(r.Filter, "#"), perTopic: r.PerTopic, whole: r.Value == wholePayload}
 	m.path, _ = r.path() // CheckConfig has accepted it
-	if r.PerTopic || r.Value != "" {
+	if r.Pattern != "" {
+		m.pattern, m.whole = regexp.MustCompile(r.Pattern), true
+	}
+	if r.PerTopic || r.hasGauge() {
 		m.wildcards = r.wildcards()
 	}
 	return m
@@ -152,8 +157,21 @@ func (m *meter) labels(list []string, topic string) []string {
 // maxNumber is the length in bytes of the longest payload that is read as a number although it is not JSON.
 const maxNumber = 64
 
+// maxText is the length in bytes of the longest payload for a pattern, which runs while the message is routed.
+const maxText = 1024
+
 // number returns the value in a payload: a number, a boolean as 1 or 0, or a string with a number.
 func (m *meter) number(payload []byte) (float64, bool) {
+	if m.pattern != nil {
+		if len(payload) > maxText {
+			return 0, false
+		}
+		match := m.pattern.FindSubmatch(payload)
+		if match == nil {
+			return 0, false
+		}
+		payload = match[1]
+	}
 	var text string
 	switch v, err := m.path.GetBytes(payload); {
 	case err != nil && m.whole && len(payload) <= maxNumber: // such as +021.5

@@ -93,6 +93,11 @@ func (s *server) Write(ctx context.Context, records []*target.Record) error {
 	return nil
 }
 
+// Preview implements target.Previewer.
+func (s *server) Preview(_ context.Context, rows []*target.Record) ([]string, error) {
+	return target.Preview(rows, s.lines.append), nil
+}
+
 func (s *server) send(ctx context.Context, lines []byte) error {
 	conn := s.conn
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })

@@ -44,6 +44,11 @@ func newEncoder(c *target.Config) (*encoder, error) {
 			return nil, &target.Error{Setting: f.Setting, Text: fmt.Sprintf("%q is not a valid name in Graphite", f.Name), Remedy: remedy}
 		}
 	}
+	for _, f := range e.fields {
+		if t := f.Source.Type(); t == target.TypeText || t == target.TypeJSON {
+			return nil, &target.Error{Setting: f.Setting, Text: "Graphite stores only numbers", Remedy: "declare another type, or make it a tag"}
+		}
+	}
 	if _, ok := c.Tags["name"]; ok {
 		return nil, c.Errorf("tag.name", "choose another name", "carbon drops a tag called name, which merges the series")
 	}
@@ -68,7 +73,7 @@ func validName(name string) bool {
 // appendNode appends a value as one part of a name. The levels of the source topic become several parts.
 func appendNode(b []byte, s target.Source, text string) []byte {
 	nodes := []string{text}
-	if s.String() == "topic" {
+	if s.Selector() == "topic" {
 		nodes = strings.Split(text, "/")
 	}
 	for i, node := range nodes {
@@ -119,7 +124,7 @@ func (e *encoder) append(b []byte, r *target.Record) ([]byte, error) {
 	if t.Unix() < minTime || t.Unix() > maxTime {
 		return nil, e.clock.Errorf(t, "is outside the years 2000 to 2105")
 	}
-	start := len(b)
+	start, series := len(b), append(name, tags...)
 	for i := range e.fields {
 		f := &e.fields[i]
 		v, err := r.Value(f)
@@ -129,12 +134,15 @@ func (e *encoder) append(b []byte, r *target.Record) ([]byte, error) {
 		if v.Decoded().Kind == target.Missing {
 			continue
 		}
-		number, err := v.AsFloat()
+		number, err := v.AsFloat(64)
 		if err != nil {
 			return nil, f.Errorf("%w", err)
 		}
 		if len(name)+len(f.Name)+len(tags) >= maxName {
 			return nil, errors.New("the name and the tags are longer than 2 kB")
+		}
+		if err := r.ClaimPoint(series, f.Name, t); err != nil {
+			return nil, err
 		}
 		if b = append(b, name...); f.Name != "" {
 			b = append(append(b, '.'), f.Name...)

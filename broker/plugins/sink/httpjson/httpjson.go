@@ -76,9 +76,15 @@ func (e *endpoint) Write(ctx context.Context, records []*target.Record) error {
 		return err
 	case r.RejectsData():
 		// Servers also answer 400 to a wrong parameter or header, but then they would not have accepted the last request.
-		return &target.Rejection{Err: errors.New(e.client.Describe(r)), Ambiguous: !wasAccepting && r.Status != http.StatusRequestEntityTooLarge}
+		return &target.Rejection{Err: errors.New(e.client.Describe(r)), Ambiguous: !wasAccepting && r.Status != http.StatusRequestEntityTooLarge,
+			Divisible: r.Status == http.StatusRequestEntityTooLarge}
 	}
 	return e.client.Failure(r)
+}
+
+// Preview implements target.Previewer.
+func (e *endpoint) Preview(_ context.Context, rows []*target.Record) ([]string, error) {
+	return target.Preview(rows, func(b []byte, r *target.Record) ([]byte, error) { return target.AppendObject(b, r, e.fields) }), nil
 }
 
 func (e *endpoint) Close() {

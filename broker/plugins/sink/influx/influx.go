@@ -110,13 +110,20 @@ func (s *server) Write(ctx context.Context, records []*target.Record) error {
 	r, err := s.client.Post(ctx, body)
 	if err == nil && r.RejectsData() {
 		// InfluxDB has stored the other lines. Sending them again overwrites them with the same values.
-		return &target.Rejection{Err: errors.New(s.client.Describe(r)), Ambiguous: r.Status != http.StatusRequestEntityTooLarge && !aboutData.Match(r.Body)}
+		return &target.Rejection{Err: errors.New(s.client.Describe(r)), Ambiguous: r.Status != http.StatusRequestEntityTooLarge && !aboutData.Match(r.Body),
+			Divisible: r.Status == http.StatusRequestEntityTooLarge}
 	}
 	if err == nil {
 		err = s.check(r)
 	}
 	s.connected = err == nil
 	return err
+}
+
+// Preview implements target.Previewer.
+func (s *server) Preview(ctx context.Context, rows []*target.Record) ([]string, error) {
+	err := s.Connect(ctx) // it tells which server the lines are for
+	return target.Preview(rows, s.lines.append), err
 }
 
 func (s *server) Close() {

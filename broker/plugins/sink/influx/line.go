@@ -75,6 +75,10 @@ func (e *encoder) append(b []byte, r *target.Record) ([]byte, error) {
 	if b, err = e.appendTags(escape(b, string(name), ", "), r); err != nil {
 		return nil, err
 	}
+	t, err := e.time(r)
+	if err != nil {
+		return nil, err
+	}
 	key, separator := len(b)-start, byte(' ')
 	for i := range e.fields {
 		f := &e.fields[i]
@@ -87,17 +91,16 @@ func (e *encoder) append(b []byte, r *target.Record) ([]byte, error) {
 		case key+len(f.Name) > maxSeriesKey:
 			return nil, errors.New("the measurement and the tags are longer than 64 kB")
 		}
-		if b, err = e.appendValue(append(escape(append(b, separator), f.Name, ",= "), '='), v); err != nil {
+		if err := r.ClaimPoint(b[start:start+key], f.Name, t); err != nil {
+			return nil, err
+		}
+		if b, err = e.appendValue(append(escape(append(b, separator), f.Name, ",= "), '='), &f.Source, v); err != nil {
 			return nil, f.Errorf("%w", err)
 		}
 		separator = ','
 	}
 	if separator == ' ' {
 		return nil, target.ErrNoValue
-	}
-	t, err := e.time(r)
-	if err != nil {
-		return nil, err
 	}
 	if b = strconv.AppendInt(append(b, ' '), t.UnixNano(), 10); e.victoria && len(b)-start > victoriaMaxLine {
 		return nil, errors.New("the line is longer than 256 kB")
@@ -134,17 +137,22 @@ func escapesDelimiter(text string) bool {
 	return strings.HasSuffix(text, `\`) || strings.Contains(text, `\ `) || strings.Contains(text, `\,`) || strings.Contains(text, `\=`)
 }
 
-// appendValue writes all numbers as floats. JSON does not tell 21 from 21.0, and a field of InfluxDB has one type.
-func (e *encoder) appendValue(b []byte, v target.Value) ([]byte, error) {
+// appendValue writes numbers as floats unless they are declared as integers: JSON does not tell 21 from 21.0, and the first
+// value fixes the type of a field of InfluxDB. For the same reason a text must be declared.
+func (e *encoder) appendValue(b []byte, s *target.Source, v target.Value) ([]byte, error) {
 	switch {
+	case !e.victoria && s.Type() == target.TypeInteger:
+		return append(append(b, v.Text...), 'i'), nil
 	case e.victoria || v.Kind == target.Number || v.Kind == target.Time: // VictoriaMetrics would store a text as 0
-		f, err := v.AsFloat()
+		f, err := v.AsFloat(64)
 		if e.victoria && math.Abs(f) >= victoriaMaxValue {
 			err = fmt.Errorf("%s is so large that VictoriaMetrics would round the other values of its series", v.Quoted())
 		}
 		return append(b, target.FormatFloat(f)...), err
 	case v.Kind == target.Bool:
 		return append(b, v.Text...), nil
+	case s.Untyped():
+		return nil, fmt.Errorf(`%s would make this a text field for all series; declare "as text" if it is one, otherwise "as float"`, v.Quoted())
 	case !utf8.ValidString(v.Text):
 		return nil, fmt.Errorf("%s is not UTF-8", v.Quoted())
 	}

@@ -3,17 +3,13 @@ package kafka
 import (
 	"cmp"
 	"context"
-	"errors"
-	"regexp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 )
@@ -21,7 +17,7 @@ import (
 // Driver returns the driver for kafka URLs.
 func Driver() target.Driver {
 	return target.Driver{Name: "kafka", Example: "kafka://HOST:9092/TOPIC", New: newProducer,
-		Settings: []string{"key", "header", "time", "max_ahead", "username", "password", "sasl"},
+		Settings: []string{"destinations", "key", "header", "time", "max_ahead", "username", "password", "sasl"},
 		Accepts:  func(c *target.Config) bool { return c.URL.Scheme() == "kafka" }}
 }
 
@@ -37,10 +33,9 @@ type producer struct {
 	fields  []target.Field // nil = the value is the payload
 	clock   target.Clock
 
-	client *kgo.Client // nil while it is disconnected
+	client *kgo.Client     // nil while it is disconnected
+	known  map[string]bool // chosen topics that client has found
 }
-
-var validTopic = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
 
 func newProducer(c *target.Config) (target.Target, error) {
 	u := c.URL.Parsed()
@@ -49,37 +44,9 @@ func newProducer(c *target.Config) (target.Target, error) {
 	if c.RecordKey.IsZero() {
 		p.key.Source = target.Builtin("topic")
 	}
-	switch user, password := c.Login(); {
-	case len(c.URL.Hosts(0)) == 0 || u.RawQuery != "":
-		return nil, c.Errorf("url", "write kafka://HOST:PORT,HOST:PORT/TOPIC", "a Kafka URL has hosts, a topic and no parameters")
-	case !validTopic.MatchString(p.topic) || p.topic == "." || p.topic == "..":
-		return nil, c.Errorf("url", "end the URL with /TOPIC: up to 249 letters, digits, dots, - and _", "%q is not a valid Kafka topic", p.topic)
-	case (user == "") != (password == ""):
-		return nil, c.Errorf("username", "set both, or neither", "SASL needs a user name and a password")
-	}
-	return p, nil
-}
-
-// options returns the options of the client. RecordDeliveryTimeout is not among them: it runs from a record's timestamp,
-// so it would fail a backlog without sending it.
-func (p *producer) options() ([]kgo.Opt, error) {
-	list := []kgo.Opt{kgo.SeedBrokers(p.config.URL.Hosts(9092)...), kgo.ClientID("lunemq"), kgo.DisableClientMetrics(),
-		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerBatchMaxBytes(maxRecord), kgo.MetadataMinAge(250 * time.Millisecond),
-		kgo.RequestRetries(1), kgo.RecordRetries(5)} // the sink retries, and reports the cause meanwhile
-	config, err := p.config.TLSConfig()
-	if config != nil {
-		list = append(list, kgo.DialTLSConfig(config))
-	}
-	switch user, password := p.config.Login(); {
-	case user == "":
-	case p.config.SASL == "plain":
-		list = append(list, kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism()))
-	case p.config.SASL == "scram-sha-256":
-		list = append(list, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
-	default:
-		list = append(list, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
-	}
-	return list, err
+	var name target.Template
+	_ = name.UnmarshalText([]byte(p.topic)) // Config.Mapping reports the error
+	return p, Check(c, strings.Join(name.Literals(), "x"))
 }
 
 // Connect requests the metadata of the topic, without creating it.
@@ -87,18 +54,16 @@ func (p *producer) Connect(ctx context.Context) error {
 	if p.client != nil {
 		return nil
 	}
-	options, err := p.options()
+	// RecordDeliveryTimeout is not set: it runs from a record's timestamp, so it would fail a backlog without sending it.
+	client, err := NewClient(p.config, kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerBatchMaxBytes(maxRecord),
+		kgo.RequestRetries(1), kgo.RecordRetries(5)) // the sink retries, and reports the cause meanwhile
 	if err != nil {
 		return err
 	}
-	if p.client, err = kgo.NewClient(options...); err != nil {
-		return p.config.Unreachable(err)
-	}
-	request := kmsg.NewPtrMetadataRequest()
-	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &p.topic}}
-	response, err := request.RequestWith(ctx, p.client)
-	if err == nil && len(response.Topics) > 0 {
-		err = kerr.ErrorForCode(response.Topics[0].ErrorCode)
+	if p.client, p.known = client, map[string]bool{}; p.config.Chooses() {
+		err = client.Ping(ctx)
+	} else {
+		err = FindTopic(ctx, client, p.topic)
 	}
 	if err != nil {
 		return p.fail(err)
@@ -110,36 +75,66 @@ func (p *producer) Connect(ctx context.Context) error {
 // that was deleted and recreated.
 func (p *producer) fail(err error) error {
 	p.Close()
-	c := p.config
-	switch user, _ := c.Login(); {
-	case isAny(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID):
-		return c.Errorf("url", "create the topic, or correct the URL", "the Kafka topic %s does not exist", p.topic)
-	case isAny(err, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState):
-		return c.Errorf("sasl", "choose a mechanism that the listener has enabled", "%v", err)
-	case isAny(err, kerr.SaslAuthenticationFailed):
-		return c.Errorf("password", "check the user name, the password and "+c.Key("sasl"), "%v", err)
-	case isAny(err, kerr.TopicAuthorizationFailed, kerr.ClusterAuthorizationFailed):
-		return c.Errorf("username", "permit the user to write to the topic "+p.topic, "%v", err)
-	case errors.As(err, new(*kerr.Error)):
-		return c.Errorf("url", "check the state of the topic's partitions and replicas", "%v", err)
-	case user != "":
-		e := c.Unreachable(err)
-		e.Remedy += "; some servers also close the connection if " + c.Key("password") + " is wrong"
-		return e
-	}
-	return c.Unreachable(err)
+	return Explain(p.config, p.topic, err)
 }
 
-func isAny(err error, list ...error) bool {
-	return slices.ContainsFunc(list, func(e error) bool { return errors.Is(err, e) })
+// findChosen looks up the topics that records have chosen, and returns why some cannot be used.
+func (p *producer) findChosen(ctx context.Context, records []*target.Record) (unusable map[string]error, err error) {
+	unusable = map[string]error{}
+	for rows := range target.Messages(records) {
+		for _, r := range rows {
+			if name := r.Destination; name != "" && !p.known[name] && unusable[name] == nil {
+				switch err := FindTopic(ctx, p.client, name); {
+				case err == nil:
+					p.known[name] = true
+				case isAny(err, kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, kerr.TopicAuthorizationFailed):
+					unusable[name] = Explain(p.config, name, err)
+				default:
+					return nil, p.fail(err)
+				}
+			}
+			if unusable[r.Destination] != nil {
+				break
+			}
+		}
+	}
+	return unusable, nil
+}
+
+// Preview implements target.Previewer.
+func (p *producer) Preview(ctx context.Context, rows []*target.Record) ([]string, error) {
+	var unusable map[string]error
+	err := p.Connect(ctx)
+	if err == nil {
+		unusable, err = p.findChosen(ctx, rows)
+	}
+	return target.Preview(rows, func(b []byte, r *target.Record) ([]byte, error) {
+		x, err := p.encode(r)
+		if err != nil {
+			return nil, err
+		}
+		b = fmt.Appendf(b, "%s: key=%q time=%s", x.Topic, x.Key, x.Timestamp.UTC().Truncate(time.Millisecond).Format(time.RFC3339Nano))
+		for _, h := range x.Headers {
+			b = fmt.Appendf(b, " header.%s=%q", h.Key, h.Value)
+		}
+		return fmt.Appendf(b, " value=%#q", x.Value), unusable[x.Topic]
+	}), err
 }
 
 func (p *producer) Write(ctx context.Context, records []*target.Record) error {
+	unusable, err := p.findChosen(ctx, records)
+	if err != nil {
+		return err
+	}
 	batch, origin := make([]*kgo.Record, 0, len(records)), make(map[*kgo.Record]*target.Record, len(records))
-	for _, r := range records {
-		var x *kgo.Record
-		if x, r.Invalid = p.encode(r); r.Invalid == nil {
+	for rows := range target.Messages(records) {
+		start := len(batch)
+		if !target.Validate(rows, func(r *target.Record) error {
+			x, err := p.encode(r)
 			batch, origin[x] = append(batch, x), r
+			return cmp.Or(unusable[r.Destination], err)
+		}) {
+			batch = batch[:start]
 		}
 	}
 	// The library ignores the context of a record that is in flight. Closing the client ends the wait in any state.
@@ -157,6 +152,8 @@ func (p *producer) Write(ctx context.Context, records []*target.Record) error {
 			origin[result.Record].Confirmed = true
 		case isAny(result.Err, kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp):
 			rejected = result.Err // for all records of its batch, also those that would be accepted alone
+		case p.config.Chooses() && isAny(result.Err, kerr.TopicAuthorizationFailed): // the user may see it, but not write to it
+			rejected = result.Err
 		default:
 			failed = cmp.Or(failed, result.Err)
 		}
@@ -165,13 +162,13 @@ func (p *producer) Write(ctx context.Context, records []*target.Record) error {
 	case failed != nil:
 		return p.fail(failed)
 	case rejected != nil:
-		return &target.Rejection{Err: rejected}
+		return &target.Rejection{Err: rejected, Divisible: isAny(rejected, kerr.MessageTooLarge, kerr.RecordListTooLarge)}
 	}
 	return nil
 }
 
 func (p *producer) encode(r *target.Record) (x *kgo.Record, err error) {
-	x = &kgo.Record{Topic: p.topic, Value: r.Message.Payload}
+	x = &kgo.Record{Topic: cmp.Or(r.Destination, p.topic), Value: r.Message.Payload}
 	if x.Timestamp, err = p.clock.Time(r); err != nil {
 		return nil, err
 	}
@@ -182,6 +179,8 @@ func (p *producer) encode(r *target.Record) (x *kgo.Record, err error) {
 		if x.Value, err = target.AppendObject(nil, r, p.fields); err != nil {
 			return nil, err
 		}
+	} else if v := r.Content(); v.Kind != target.Payload {
+		x.Value = v.AppendJSON(nil)
 	}
 	if x.Value == nil {
 		x.Value = []byte{} // nil would delete the key from a compacted topic

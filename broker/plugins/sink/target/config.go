@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -18,11 +19,12 @@ import (
 
 // Config has the settings of one sink. Those with the tag driver apply only to the drivers that list them. Immutable.
 type Config struct {
-	Name string // the NAME of sink.NAME
+	Name    string // the NAME of sink.NAME
+	Section string // the first word of the settings, for errors; "" = sink
 
 	Topics     []string       `key:"topic" doc:"Topic filters, separated by commas. The sink writes each message that matches one of them. Put the value in single quotes if it contains #."`
 	Mountpoint string         `key:"mountpoint" doc:"Mountpoint whose messages the sink writes."`
-	URL        URL            `key:"url" protects:"sink.NAME." doc:"The target: postgres://HOST/DATABASE, kafka://HOST:PORT/TOPIC, graphite://HOST:PORT, or an http:// or https:// URL. PostgreSQL and Kafka accept several hosts, separated by commas."`
+	URL        URL            `key:"url" protects:"sink.NAME." doc:"The target: postgres://HOST/DATABASE, mysql://HOST/DATABASE, kafka://HOST:PORT/TOPIC, graphite://HOST:PORT, or an http:// or https:// URL. Databases and Kafka accept several hosts, separated by commas. TOPIC may have sources in braces; see destinations."`
 	MaxBytes   value.ByteSize `key:"max_bytes" default:"1GB" range:"1kB.." doc:"Maximum size of the backlog on each node. The dead letters have the same limit."`
 	WhenFull   string         `key:"when_full" default:"refuse" enum:"refuse,drop_oldest" doc:"What happens when the backlog reaches max_bytes. refuse: publishers are refused, and QoS 0 messages are dropped. drop_oldest: the oldest messages of the backlog are dropped."`
 	BatchSize  int            `key:"batch_size" default:"1000" range:"1..10000" unit:"messages" doc:"Maximum number of messages in one write. A batch also ends at about 1 MB."`
@@ -31,35 +33,47 @@ type Config struct {
 	Decode     string         `key:"decode" default:"none" enum:"none,sparkplug" doc:"sparkplug: convert Sparkplug B payloads to JSON before fields and on_sink see them. Aliases are resolved if sparkplug.enabled is on. A malformed payload becomes a dead letter."`
 	Hook       bool           `key:"hook" default:"off" doc:"Call the hook on_sink for each message before it is sent. Messages wait while no script answers. The source hook turns this on, too."`
 
-	Fields      map[string]Source `key:"field.FIELD" doc:"Source of a column or field: id, ts, topic, topic.N, client_id, mountpoint, qos, retain, payload, payload.PATH, property.NAME, user_property.NAME, user_properties, hook, or a text in double quotes with sources in braces."`
-	Table       string            `key:"table" driver:"true" doc:"PostgreSQL: the table, as in SQL, with an optional schema."`
-	Format      string            `key:"format" driver:"true" default:"auto" enum:"auto,json_lines,json_array,influxdb,victoriametrics" doc:"HTTP: format of the requests. influxdb and victoriametrics are the line protocol, validated for that server. auto = the line protocol for the server that answers if the path of the URL ends in /write, otherwise json_lines."`
-	Measurement Template          `key:"measurement" driver:"true" doc:"Line protocol: the measurement, a text with sources in braces. If empty, the name of the sink is used."`
-	Metric      Template          `key:"metric" driver:"true" doc:"Graphite: the name of the metric, a text with sources in braces, such as plant.{topic.2}. The name of each field is appended. If empty, {topic} is used."`
-	Tags        map[string]Source `key:"tag.TAG" driver:"true" doc:"Line protocol and Graphite: source of a tag."`
-	Time        Source            `key:"time" driver:"true" doc:"Line protocol, Graphite and Kafka: source of the timestamp. Its value is an RFC 3339 time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds. If empty, the time of arrival is used."`
-	MaxAhead    time.Duration     `key:"max_ahead" driver:"true" default:"3600" unit:"s" range:"0.." doc:"Line protocol, Graphite and Kafka: a message whose timestamp is this much later than its arrival becomes a dead letter. 0 = no limit."`
-	MaxAge      time.Duration     `key:"max_age" driver:"true" default:"0" unit:"s" range:"0.." doc:"Line protocol and Graphite: the retention of the target. A message with an older timestamp becomes a dead letter, because the target would drop it silently. 0 = no limit, or the retention that VictoriaMetrics reports."`
-	RecordKey   Source            `key:"key" driver:"true" doc:"Kafka: source of the record's key, which selects the partition. If empty, the MQTT topic is used."`
-	Headers     map[string]Source `key:"header.HEADER" driver:"true" doc:"Kafka: source of a header of the record."`
+	Fields       map[string]Source `key:"field.FIELD" doc:"Source of a column or field: id, ts, topic, topic.N, client_id, mountpoint, qos, retain, payload, payload.PATH, property.NAME, user_property.NAME, user_properties, row, row.PATH, row_key, match.GROUP, hook, or a text in double quotes with sources in braces. A or B takes B if A is missing. A type may follow: as text, integer, float, round(PLACES), boolean, json, time(UNIT), time(ZONE) or time(FORMAT, ZONE)."`
+	Rows         Source            `key:"rows" doc:"An array or object in the payload, as payload or payload.PATH. Each of its elements becomes a row, which fields read with the sources row, row.PATH and row_key. If empty, a message is one row."`
+	Pattern      string            `key:"pattern" doc:"Regular expression (RE2) for payloads that are text. The source match.GROUP is one of its groups, by name or number. A payload that does not match becomes a dead letter."`
+	Table        string            `key:"table" driver:"true" doc:"SQL: the table, with an optional schema. It may have sources in braces; see destinations."`
+	Destinations []string          `key:"destinations" driver:"true" doc:"SQL and Kafka: the tables or topics that messages may choose, separated by commas; * stands for any characters. Required if the name has sources in braces. A message that chooses another becomes a dead letter."`
+	UpsertKey    []string          `key:"upsert_key" driver:"true" doc:"SQL: keep only the latest row for each value of these columns, which need a unique index. If empty, every row is kept."`
+	UpsertOrder  string            `key:"upsert_order" driver:"true" default:"ts" doc:"SQL: the column with the time or number that decides which row is the latest. Among equal values the later arrival wins."`
+	Format       string            `key:"format" driver:"true" default:"auto" enum:"auto,json_lines,json_array,influxdb,victoriametrics" doc:"HTTP: format of the requests. influxdb and victoriametrics are the line protocol, validated for that server. auto = the line protocol for the server that answers if the path of the URL ends in /write, otherwise json_lines."`
+	Measurement  Template          `key:"measurement" driver:"true" doc:"Line protocol: the measurement, a text with sources in braces. If empty, the name of the sink is used."`
+	Metric       Template          `key:"metric" driver:"true" doc:"Graphite: the name of the metric, a text with sources in braces, such as plant.{topic.2}. The name of each field is appended. If empty, {topic} is used."`
+	Tags         map[string]Source `key:"tag.TAG" driver:"true" doc:"Line protocol and Graphite: source of a tag."`
+	Time         Source            `key:"time" driver:"true" doc:"Line protocol, Graphite and Kafka: source of the timestamp. Declare its unit, zone or format as for a field, such as payload.at as time(ms). If empty, the time of arrival is used."`
+	MaxAhead     time.Duration     `key:"max_ahead" driver:"true" default:"3600" unit:"s" range:"0.." doc:"Line protocol, Graphite, Kafka and upserts: a message whose timestamp is this much later than its arrival becomes a dead letter. 0 = no limit."`
+	MaxAge       time.Duration     `key:"max_age" driver:"true" default:"0" unit:"s" range:"0.." doc:"Line protocol and Graphite: the retention of the target. A message with an older timestamp becomes a dead letter, because the target would drop it silently. 0 = no limit, or the retention that VictoriaMetrics reports."`
+	RecordKey    Source            `key:"key" driver:"true" doc:"Kafka: source of the record's key, which selects the partition. If empty, the MQTT topic is used."`
+	Headers      map[string]Source `key:"header.HEADER" driver:"true" doc:"Kafka: source of a header of the record."`
 
-	Username    string                  `key:"username" driver:"true" doc:"User name for PostgreSQL, Kafka (SASL) or HTTP basic authentication. It overrides the one in the URL."`
+	Username    string                  `key:"username" driver:"true" doc:"User name for the database, Kafka (SASL) or HTTP basic authentication. It overrides the one in the URL."`
 	Password    value.Secret            `key:"password" driver:"true" doc:"Password of that user. It overrides the one in the URL."`
 	SASL        string                  `key:"sasl" driver:"true" default:"scram-sha-512" enum:"plain,scram-sha-256,scram-sha-512" doc:"Kafka: the SASL mechanism. It is used if there is a user name."`
 	Token       value.Secret            `key:"token" driver:"true" doc:"HTTP: API token for the Authorization header. It is sent as Bearer, or as Token for the line protocol unless format is victoriametrics."`
 	HTTPHeaders map[string]value.Secret `key:"http_header.HEADER" driver:"true" protects:"sink." doc:"HTTP: a header of each request. Its value is treated as a secret."`
 
-	TLS         bool         `key:"tls" default:"off" doc:"Require TLS, and verify the target's certificate. https:// URLs and the other TLS settings turn this on, too."`
-	CAFile      string       `key:"cafile" doc:"CA certificates (PEM) used to verify the target. If empty, the system CAs are used."`
+	TLS TLS
+}
+
+// TLS has the TLS settings of a sink or source.
+type TLS struct {
+	Required    bool         `key:"tls" default:"off" doc:"Require TLS, and verify the server's certificate. https:// URLs and the other TLS settings turn this on, too."`
+	CAFile      string       `key:"cafile" doc:"CA certificates (PEM) used to verify the server. If empty, the system CAs are used."`
 	CertFile    string       `key:"certfile" doc:"Client certificate (PEM), followed by any intermediate CA certificates. If empty, none is sent."`
 	KeyFile     string       `key:"keyfile" doc:"Private key (PEM) of certfile."`
 	KeyPassword value.Secret `key:"keyfile_password" protects:"none" doc:"Password of an encrypted keyfile."`
-	SNI         string       `key:"sni" doc:"Server name for SNI, which the target's certificate must match. If empty, the host of the URL is used."`
-	Insecure    bool         `key:"insecure" default:"off" doc:"Do not verify the target's certificate. Any server at the address can then read the password and the messages."`
+	SNI         string       `key:"sni" doc:"Server name for SNI, which the server's certificate must match. If empty, the host of the URL is used."`
+	Insecure    bool         `key:"insecure" default:"off" doc:"Do not verify the server's certificate. Any server at the address can then read the password and the messages."`
 }
 
 // Key returns the full name of a setting of the sink.
-func (c *Config) Key(setting string) string { return "sink." + c.Name + "." + setting }
+func (c *Config) Key(setting string) string {
+	return cmp.Or(c.Section, "sink") + "." + c.Name + "." + setting
+}
 
 // Unsupported returns the settings that differ from their defaults although the driver does not have them.
 func (c *Config) Unsupported(d *Driver) (settings []string) {
@@ -114,8 +128,11 @@ func (c *Config) AllFields() []Field {
 
 // UsesHook reports whether the sink calls on_sink.
 func (c *Config) UsesHook() bool {
-	return c.Hook || slices.ContainsFunc(c.AllFields(), func(f Field) bool { return f.Source.kind == fromHook })
+	return c.Hook || slices.ContainsFunc(c.AllFields(), func(f Field) bool { return f.Source.has((*Source).needsHook) })
 }
+
+// Chooses reports whether messages choose their table or Kafka topic.
+func (c *Config) Chooses() bool { return len(c.Destinations) > 0 }
 
 // Login returns the user name and the password, from their settings or else from the URL.
 func (c *Config) Login() (user, password string) {
@@ -133,7 +150,7 @@ func (c *Config) Login() (user, password string) {
 
 // UsesTLS reports whether the settings require TLS.
 func (c *Config) UsesTLS() bool {
-	return c.TLS || c.URL.Scheme() == "https" || c.CAFile != "" || c.CertFile != "" || c.KeyFile != "" || c.SNI != "" || c.Insecure
+	return c.TLS.Required || c.URL.Scheme() == "https" || c.TLS.CAFile != "" || c.TLS.CertFile != "" || c.TLS.KeyFile != "" || c.TLS.SNI != "" || c.TLS.Insecure
 }
 
 // TLSConfig reads the TLS files. It returns nil if the sink does not use TLS. The server name is empty unless sni is
@@ -142,8 +159,8 @@ func (c *Config) TLSConfig() (*tls.Config, error) {
 	if !c.UsesTLS() {
 		return nil, nil
 	}
-	config, err := tlsconfig.Client{ServerName: c.SNI, CAFile: c.CAFile, Insecure: c.Insecure,
-		CertFile: c.CertFile, KeyFile: c.KeyFile, KeyPassword: c.KeyPassword.Reveal()}.Config()
+	config, err := tlsconfig.Client{ServerName: c.TLS.SNI, CAFile: c.TLS.CAFile, Insecure: c.TLS.Insecure,
+		CertFile: c.TLS.CertFile, KeyFile: c.TLS.KeyFile, KeyPassword: c.TLS.KeyPassword.Reveal()}.Config()
 	if file, ok := errors.AsType[*tlsconfig.FileError](err); ok {
 		return nil, c.Errorf(file.Setting, "name a PEM file that the broker can read", "%s", strings.TrimPrefix(err.Error(), file.Setting+": "))
 	}

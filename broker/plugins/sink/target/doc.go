@@ -2,5 +2,5 @@
 // fields, and the Target interface that the drivers beside this package implement. Package targettest has the test
 // suite that every driver passes.
 //
-// Read first: target.go, then source.go.
+// Read first: target.go, then source.go and mapping.go.
 package target

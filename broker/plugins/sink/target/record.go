@@ -15,38 +15,55 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
-// Record is a message on its way to a target. Owned by the sink's goroutine.
+// Record is a message, or one of its rows, on its way to a target. Owned by the sink's goroutine.
 type Record struct {
 	ID      string // 32 hexadecimal digits; the same in every repeat
 	Arrival time.Time
 	Message *mqtt.Message  // read-only
 	Hook    map[string]any // the fields that on_sink has returned, see hook.SinkResult
+	// Destination is the table or Kafka topic that the message has chosen; "" unless Config.Chooses.
+	Destination string
 
 	// Results of Target.Write.
 	Invalid   error // why the record cannot be sent
 	Confirmed bool
 
 	properties *packet.MessageProperties // nil until they are needed
+	row        *row                      // nil if the record is the whole message
+	shared     *shared                   // nil without rows and a pattern
 }
 
-// Value returns the value of a field: the one from on_sink, or else that of its source. The error names the setting.
+// Value returns the value of a field in its declared type: the one from on_sink, or else that of its source. The error
+// names the setting.
 func (r *Record) Value(f *Field) (Value, error) {
-	switch x := r.Hook[f.Name].(type) {
+	v, err := r.undeclared(f)
+	if c := f.Source.declared; c != nil && err == nil {
+		v, err = c.apply(v, r.Arrival)
+	}
+	if err != nil {
+		return Value{}, f.Errorf("%w", err)
+	}
+	return v, nil
+}
+
+// undeclared returns the value of a field before its conversion.
+func (r *Record) undeclared(f *Field) (Value, error) {
+	hooked := r.Hook[f.Name]
+	if r.row != nil && r.row.hook[f.Name] != nil {
+		hooked = r.row.hook[f.Name]
+	}
+	switch x := hooked.(type) {
 	case string:
 		return Value{Kind: Text, Text: x}, nil
 	case bool:
 		return Value{Kind: Bool, Text: strconv.FormatBool(x)}, nil
 	case float64:
 		if math.IsNaN(x) || math.IsInf(x, 0) {
-			return Value{}, f.Errorf("on_sink returned %v, which is not a finite number", x)
+			return Value{}, fmt.Errorf("on_sink returned %v, which is not a finite number", x)
 		}
 		return Value{Kind: Number, Text: FormatFloat(x)}, nil
 	}
-	v, err := r.get(&f.Source)
-	if err != nil {
-		err = f.Errorf("%w", err)
-	}
-	return v, err
+	return r.get(&f.Source)
 }
 
 // Errorf returns the error for a record whose value of the field is unusable. It begins with the setting.
@@ -54,13 +71,51 @@ func (f *Field) Errorf(format string, args ...any) error {
 	return fmt.Errorf("%s = %s: %w", f.Setting, f.Source, fmt.Errorf(format, args...))
 }
 
+// get returns the value of the first alternative that the message has.
 func (r *Record) get(s *Source) (Value, error) {
+	v, err := r.selected(s)
+	if err == nil && v.Kind == Missing && s.fallback != nil {
+		return r.get(s.fallback)
+	}
+	return v, err
+}
+
+// Content returns the row, or the payload of a message without rows.
+func (r *Record) Content() Value {
+	if r.row != nil {
+		return r.row.value
+	}
+	return payload(r.Message.Payload)
+}
+
+func payload(b []byte) Value {
+	return Value{Kind: Payload, Text: unsafe.String(unsafe.SliceData(b), len(b))}
+}
+
+func (r *Record) inPayload(path *jsonpath.Path) (Value, error) {
+	if r.row != nil {
+		if v, ok := r.shared.paths[path]; ok {
+			return v, nil
+		}
+	}
+	found, err := path.GetBytes(r.Message.Payload)
+	if err != nil {
+		return Value{}, fmt.Errorf("the payload cannot be read: %w", err)
+	}
+	v := fromJSON(found)
+	if r.row != nil {
+		r.shared.paths[path] = v
+	}
+	return v, nil
+}
+
+func (r *Record) selected(s *Source) (Value, error) {
 	m := r.Message
 	switch s.kind {
 	case fromID:
 		return Value{Kind: Text, Text: r.ID}, nil
 	case fromArrival:
-		return Value{Kind: Time, Time: r.Arrival}, nil
+		return Value{Kind: Time, Time: time.UnixMicro(r.Arrival.UnixMicro())}, nil
 	case fromTopic:
 		return Value{Kind: Text, Text: m.Topic}, nil
 	case fromLevel:
@@ -74,13 +129,27 @@ func (r *Record) get(s *Source) (Value, error) {
 	case fromRetain:
 		return Value{Kind: Bool, Text: strconv.FormatBool(m.Retain)}, nil
 	case fromPayload:
-		return Value{Kind: Payload, Text: unsafe.String(unsafe.SliceData(m.Payload), len(m.Payload))}, nil
+		return payload(m.Payload), nil
 	case fromPath:
-		v, err := s.path.GetBytes(m.Payload)
-		if err != nil {
-			return Value{}, fmt.Errorf("the payload cannot be read: %w", err)
+		return r.inPayload(s.path)
+	case fromRow:
+		return r.Content(), nil
+	case fromRowPath:
+		if r.row == nil {
+			return r.inPayload(s.path)
 		}
-		return fromJSON(v), nil
+		if r.row.value.Kind == JSON {
+			v, err := s.path.Get(r.row.value.Text)
+			return fromJSON(v), err
+		}
+	case fromRowKey:
+		if r.row != nil {
+			return r.row.key, nil
+		}
+	case fromMatch:
+		if at := r.shared.match[2*group(r.shared.pattern, s.name):]; at[0] >= 0 {
+			return payload(m.Payload[at[0]:at[1]]), nil
+		}
 	case fromContentType:
 		return text(r.Properties().ContentType, r.Properties().HasContentType), nil
 	case fromResponseTopic:
@@ -177,8 +246,11 @@ func (k *Clock) Time(r *Record) (time.Time, error) {
 		if err != nil {
 			return t, err
 		}
-		if t, err = v.AsTime(); err != nil {
+		if t, err = v.AsTime(r.Arrival); err != nil {
 			return t, k.field.Errorf("%w", err)
+		}
+		if v.Kind == Time && t.Equal(time.UnixMicro(r.Arrival.UnixMicro())) {
+			t = r.Arrival // the source ts lacks the nanoseconds that keep the points of a burst apart
 		}
 	}
 	switch {
@@ -197,18 +269,6 @@ func (k *Clock) Errorf(t time.Time, format string, args ...any) error {
 
 // ErrNoValue is the reason why a time series cannot store a message that has none of the sink's fields.
 var ErrNoValue = errors.New("the message has a value for none of the sink's fields")
-
-// Encode calls encode for each record, which appends it to b. It sets Invalid in the records for which that fails, and
-// returns b without their bytes, and the number of the others.
-func Encode(b []byte, records []*Record, encode func(b []byte, r *Record) ([]byte, error)) (_ []byte, valid int) {
-	for _, r := range records {
-		var more []byte
-		if more, r.Invalid = encode(b, r); r.Invalid == nil {
-			b, valid = more, valid+1
-		}
-	}
-	return b, valid
-}
 
 // WithDefaults returns fields, preceded by the sources with the given names for which there is no field of that name.
 func (c *Config) WithDefaults(fields []Field, names ...string) (list []Field) {

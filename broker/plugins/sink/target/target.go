@@ -27,7 +27,8 @@ type Target interface {
 	// connected it returns at once; an idle sink calls it every few seconds.
 	Connect(ctx context.Context) error
 	// Write validates records and sends the valid ones in order. It is called after a successful Connect, with at least
-	// one record. It sets Record.Invalid in each record that it leaves out. A nil result confirms all others.
+	// one record. It sets Record.Invalid in each record that it leaves out, and leaves out all rows of a message or none
+	// (see Validate). A nil result confirms all others.
 	//
 	// The error is a *Rejection if the target has refused the data of one or more records. Any other error concerns the
 	// target as a whole. After an error, records may have been stored or not; those that are known to be stored have
@@ -43,11 +44,20 @@ type Warner interface {
 	Warnings() []*Error
 }
 
+// Previewer is a Target that can show what it would write, for sink test.
+type Previewer interface {
+	// Preview is like Write for the rows of one message, but stores nothing, and returns a text for each row. It connects
+	// by itself. If that fails, it may return texts together with the error.
+	Preview(ctx context.Context, rows []*Record) ([]string, error)
+}
+
 // Rejection is the error of a target that has refused the data of a batch.
 type Rejection struct {
 	Err error
 	// Ambiguous is set if a fault of the target may give the same answer for good data.
 	Ambiguous bool
+	// Divisible is set if the write was too large, so that the rows of one message may be accepted in parts.
+	Divisible bool
 }
 
 // Error returns the text of Err.

@@ -119,7 +119,7 @@ func (u URL) String() string {
 	} else if parsed.User != nil {
 		user = parsed.User.String() + "@"
 	}
-	text := parsed.Scheme + "://" + user + parsed.Host + parsed.EscapedPath()
+	text := parsed.Scheme + "://" + user + parsed.Host + strings.NewReplacer("%7B", "{", "%7D", "}").Replace(parsed.EscapedPath())
 	if parsed.RawQuery == "" {
 		return text
 	}
