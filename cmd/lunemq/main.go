@@ -21,6 +21,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/pubsub"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
 	"github.com/lunemq/lunemq/broker/plugins/sink/targets"
+	"github.com/lunemq/lunemq/broker/plugins/source"
 	"github.com/lunemq/lunemq/broker/plugins/sparkplug"
 	"github.com/lunemq/lunemq/broker/plugins/stream"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
@@ -51,6 +52,7 @@ func plugins() []broker.Plugin {
 		ban.Plugin(),
 		bridge.Plugin(),
 		sink.Plugin(targets.All()...),
+		source.Plugin(),
 		tenant.Plugin(),
 		delayed.Plugin(),
 		workqueue.Plugin(),

@@ -91,6 +91,8 @@ nav:
       - guides/webhooks.md
       - guides/webassembly.md
       - guides/sinks.md
+      - guides/sink-recipes.md
+      - guides/kafka-source.md
       - guides/work-queues.md
       - guides/small-devices.md
       - guides/sparkplug.md

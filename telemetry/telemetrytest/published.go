@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
 	"github.com/lunemq/lunemq/broker/plugins/probe"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
+	"github.com/lunemq/lunemq/broker/plugins/source"
 	"github.com/lunemq/lunemq/broker/plugins/sparkplug"
 	"github.com/lunemq/lunemq/broker/plugins/stream"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
@@ -30,7 +31,7 @@ import (
 // program has the plugins with numbers in the MIB. A test of cmd/lunemq checks that none is missing.
 func program() *broker.Program {
 	return &broker.Program{Plugins: []broker.Plugin{acl.Plugin(), passwd.Plugin(), users.Plugin(), scripting.Plugin(), webhook.Plugin(), bridge.Plugin(), delayed.Plugin(),
-		sink.Plugin(), stream.Plugin(), workqueue.Plugin(), sparkplug.Plugin(), probe.Plugin(),
+		sink.Plugin(), source.Plugin(), stream.Plugin(), workqueue.Plugin(), sparkplug.Plugin(), probe.Plugin(),
 		jwt.Plugin(), ldap.Plugin(), ban.Plugin(), tenant.Plugin(), topicmetric.Plugin()}}
 }
 

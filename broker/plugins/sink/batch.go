@@ -7,14 +7,17 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lunemq/lunemq/broker/hook"
-	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
 // patience is how long a worker goes on with a batch while every message fails without evidence against it.
 const patience = time.Second
+
+// A batch ends when its rows and decoded payloads have batchMemory bytes, or when its messages have chosen batchDestinations
+// tables or topics. Otherwise it could exceed the timeout again and again.
+const batchMemory, batchDestinations = 8 << 20, 100
 
 // batch is one attempt to send consecutive entries of the spool.
 type batch struct {
@@ -24,13 +27,13 @@ type batch struct {
 	witness   uint64    // that of the worker before the attempt
 	lastTried uint64    // all entries up to this number have a result
 	failing   time.Time // since when all messages fail without evidence; zero = the last one did not
-	counts    counts
+	writes    int64     // that the target has confirmed
 }
 
 // outcome is what has become of an entry. The zero value means that it must still be sent.
 type outcome struct {
 	finished bool
-	skipped  bool   // by on_sink
+	skipped  bool   // it has no rows
 	reason   string // why it is a dead letter; "" = it was confirmed or skipped
 }
 
@@ -39,8 +42,10 @@ type item struct {
 	entry *spool.Entry
 	outcome
 	record  target.Record
-	failure error // of this attempt
-	certain bool  // the failure concerns the data, unless the settings are wrong
+	rows    []*target.Record  // those that the target has not confirmed
+	single  [1]*target.Record // the memory of rows, unless there are more
+	failure error             // of this attempt
+	certain bool              // the failure concerns the data, unless the settings are wrong
 }
 
 // condemns reports whether there is evidence that a failure is the message's fault, see worker.
@@ -62,21 +67,31 @@ func (b *batch) hopeless() bool { return !b.failing.IsZero() && time.Since(b.fai
 // not tried. An error concerns the target as a whole.
 func (b *batch) send(ctx context.Context) (err error) {
 	s := b.worker.sink
-	ready, usesHook := make([]*item, 0, len(b.items)), s.config.UsesHook()
-	for i, decoded := 0, 0; i < len(b.items) && !b.hopeless() && err == nil; i++ {
+	ready, chosen := make([]*item, 0, len(b.items)), map[string]bool{}
+	hold := s.memory.Hold(ledger.Mountpoint(s.config.Mountpoint))
+	defer hold.Close()
+	for i, total, limit := 0, 0, s.maxExpanded(); i < len(b.items) && !b.hopeless(); i++ {
 		x := &b.items[i]
-		x.record = target.Record{ID: x.entry.ID.String(), Arrival: x.entry.Time(), Message: x.entry.Message}
-		if s.config.Decode == "sparkplug" {
-			b.decode(x)
-			if decoded += len(x.record.Message.Payload); decoded >= s.maxDecoded() {
-				b.items, b.full = b.items[:i+1], true
+		if size := s.prepare(ctx, x, limit); size > 0 {
+			hold.Charge(int64(size))
+			total += size
+		}
+		if err = ctx.Err(); err != nil { // the hook may have been interrupted
+			*x = item{entry: x.entry}
+			break
+		}
+		if x.failure != nil {
+			b.fail(x, x.failure, x.certain)
+		} else if b.failing = (time.Time{}); !x.finished {
+			ready = append(ready, x)
+		}
+		for _, r := range x.rows {
+			if r.Destination != "" {
+				chosen[r.Destination] = true
 			}
 		}
-		if usesHook && !x.finished {
-			err = b.callHook(ctx, x)
-		}
-		if !x.finished && x.failure == nil {
-			ready = append(ready, x)
+		if total >= min(limit, batchMemory) || len(chosen) >= batchDestinations {
+			b.items, b.full = b.items[:i+1], true
 		}
 	}
 	if b.failing = (time.Time{}); err == nil {
@@ -88,54 +103,7 @@ func (b *batch) send(ctx context.Context) (err error) {
 		}
 		b.lastTried = x.entry.Number
 	}
-	s.status.count(b.worker.node, b.counts)
 	return err
-}
-
-// decode converts the payload of an item. A malformed one is the message's fault, whatever the target would say.
-func (b *batch) decode(x *item) {
-	var err error
-	if x.record.Message, err = b.worker.sink.decodeSparkplug(x.entry.Message, x.entry.Note); err != nil {
-		x.outcome = outcome{finished: true, reason: err.Error()}
-	}
-}
-
-var errNoAnswer = errors.New("no script answered on_sink; it must return true, false or a table of modifiers")
-
-// callHook asks on_sink, and applies its answer. It returns an error if ctx has ended.
-func (b *batch) callHook(ctx context.Context, x *item) error {
-	s, r := b.worker.sink, &x.record
-	v, result := s.onSink(sparkplug.WithStored(ctx, &sparkplug.Stored{Topic: r.Message.Topic, Excerpt: x.entry.Note}),
-		&hook.Sink{Name: s.config.Name, ID: r.ID, Time: r.Arrival, Message: r.Message})
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case v.Outage != 0:
-		b.fail(x, fmt.Errorf("on_sink failed: %s", v.Reason), false)
-		return nil
-	case v.Decision == hook.Next:
-		b.fail(x, errNoAnswer, false)
-		return nil
-	case v.Decision == hook.Deny:
-		x.outcome = outcome{finished: true, skipped: true}
-	case result != nil:
-		for name := range result.Fields {
-			if !slices.ContainsFunc(b.worker.fields, func(f target.Field) bool { return f.Name == name }) {
-				b.fail(x, fmt.Errorf("on_sink returned the field %.40q, which the sink does not have; add %s = hook", name, s.config.Key("field.NAME")), false)
-				return nil
-			}
-		}
-		m := *r.Message
-		if result.Topic != nil {
-			m.Topic = *result.Topic
-		}
-		if result.Payload != nil {
-			m.Payload = *result.Payload
-		}
-		r.Message, r.Hook = &m, result.Fields
-	}
-	b.failing = time.Time{}
-	return nil
 }
 
 // write sends items in order. If the target rejects them, it sends each half on its own, until the bad ones are alone.
@@ -143,27 +111,27 @@ func (b *batch) write(ctx context.Context, items []*item) error {
 	if len(items) == 0 || b.hopeless() {
 		return nil
 	}
-	w, records := b.worker, make([]*target.Record, len(items))
-	for i, x := range items {
-		records[i] = &x.record
-	}
-	err := w.call(ctx, stopGrace, func(ctx context.Context) error { return w.target.Write(ctx, records) })
-	var rest []*item
-	sent := b.counts.sent
+	w, records := b.worker, make([]*target.Record, 0, len(items))
 	for _, x := range items {
-		switch {
-		case x.record.Invalid != nil && (err == nil || isRejection(err)): // otherwise it may have been judged by an outdated schema
-			b.fail(x, x.record.Invalid, true)
-		case x.record.Invalid == nil && (err == nil || x.record.Confirmed):
-			x.finished, b.failing, w.witness = true, time.Time{}, max(w.witness, x.entry.Number)
-			b.counts.sent++
+		records = append(records, x.rows...)
+	}
+	err := w.write(ctx, records, len(items) == 1)
+	var rest []*item
+	sent := false
+	for _, x := range items {
+		invalid := x.rows[0].Invalid
+		switch x.rows = unconfirmed(x.rows); {
+		case invalid != nil && (err == nil || isRejection(err)): // otherwise it may have been judged by an outdated schema
+			b.fail(x, invalid, true)
+		case invalid == nil && (err == nil || len(x.rows) == 0):
+			x.finished, sent, b.failing, w.witness = true, true, time.Time{}, max(w.witness, x.entry.Number)
 		default:
 			rest = append(rest, x)
 		}
 	}
-	if b.counts.sent > sent {
+	if sent {
 		w.sink.proven.Store(true)
-		b.counts.batches++
+		b.writes++
 	}
 	rejection, ok := errors.AsType[*target.Rejection](err)
 	switch {
@@ -177,6 +145,32 @@ func (b *batch) write(ctx context.Context, items []*item) error {
 		return err
 	}
 	return b.write(ctx, rest[len(rest)/2:])
+}
+
+// write calls the target. With divide, it halves the rows of one message until they are small enough for the target.
+func (w *worker) write(ctx context.Context, rows []*target.Record, divide bool) error {
+	err := w.call(ctx, stopGrace, func(ctx context.Context) error { return w.target.Write(ctx, rows) })
+	if rejection, ok := errors.AsType[*target.Rejection](err); !ok || !rejection.Divisible || !divide || len(rows) == 1 {
+		return err
+	}
+	rest := unconfirmed(slices.Clone(rows))
+	for half := range slices.Chunk(rest, (len(rows)+1)/2) {
+		err := w.write(ctx, half, true)
+		for _, r := range half {
+			if err == nil && r.Invalid != nil && !errors.Is(r.Invalid, target.ErrNoValue) { // such as a time that has become too old
+				err = &target.Rejection{Err: r.Invalid}
+			}
+			r.Invalid = nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func unconfirmed(rows []*target.Record) []*target.Record {
+	return slices.DeleteFunc(rows, func(r *target.Record) bool { return r.Confirmed })
 }
 
 func isRejection(err error) bool { return errors.As(err, new(*target.Rejection)) }

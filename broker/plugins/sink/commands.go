@@ -18,8 +18,10 @@ func (p *plugin) Commands(host *broker.Host) []admin.Command {
 		Doc: "Show sinks with their backlogs and errors\n\n" +
 			"backlog counts the messages that the target has not confirmed, and oldest is the arrival of\n" +
 			"the first. To see, resend or delete dead letters, use spool list, spool retry or spool purge\n" +
-			"with name=sink.NAME.rejected. error says why a sink is down; last_error stays after a recovery.",
-		Run: func(ctx context.Context, _ *admin.Call) (admin.Result, error) { return p.show(host.Node(ctx)), nil }}}
+			"with name=sink.NAME.rejected. error says why a sink is down; last_error stays after a recovery.\n" +
+			"A sink is failing while its messages become dead letters.",
+		Run: func(ctx context.Context, _ *admin.Call) (admin.Result, error) { return p.show(host.Node(ctx)), nil }},
+		p.testCommand(host)}
 }
 
 func (p *plugin) show(n *broker.Node) admin.Table {
@@ -29,10 +31,10 @@ func (p *plugin) show(n *broker.Node) admin.Table {
 		if backlog == nil { // the sink has just been removed
 			continue
 		}
-		now, stats := s.status.of(n.Name()), backlog.Stats()
+		now, stats := s.status.Of(n.Name()), backlog.Stats()
 		lastError, lastErrorAt := backlog.LastError()
-		t.Rows = append(t.Rows, []any{n.Name(), s.config.Name, s.config.URL.Server(), cmp.Or(now.state, "starting"), moment(now.since),
-			stats.Entries, moment(stats.Oldest), now.sent, backlog.DeadLetters().Stats().Entries, stats.Dropped(), stats.Failed, now.err,
+		t.Rows = append(t.Rows, []any{n.Name(), s.config.Name, s.config.URL.Server(), cmp.Or(now.State, "starting"), moment(now.Since),
+			stats.Entries, moment(stats.Oldest), now.Sent, backlog.DeadLetters().Stats().Entries, stats.Dropped(), stats.Failed, now.Error,
 			lastError, lastErrorAt})
 	}
 	return t

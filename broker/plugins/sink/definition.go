@@ -30,7 +30,8 @@ func (s *sink) settings() map[string]string {
 	all := map[string]string{c.Key("topic"): strings.Join(slices.Sorted(slices.Values(c.Topics)), ","), c.Key("mountpoint"): c.Mountpoint,
 		c.Key("url"): s.driver.Name, c.Key("table"): c.Table, c.Key("measurement"): c.Measurement.String(),
 		c.Key("metric"): c.Metric.String(), c.Key("hook"): fmt.Sprint(c.UsesHook())}
-	all[c.Key("decode")] = c.Decode
+	maps.Copy(all, map[string]string{c.Key("decode"): c.Decode, c.Key("rows"): c.Rows.String(), c.Key("pattern"): c.Pattern,
+		c.Key("destinations"): strings.Join(c.Destinations, ","), c.Key("upsert_key"): strings.Join(c.UpsertKey, ","), c.Key("upsert_order"): c.UpsertOrder})
 	for _, f := range c.AllFields() {
 		all[f.Setting] = f.Source.String()
 	}
@@ -46,16 +47,16 @@ func (s *sink) definition() []byte {
 // compareDefinitions raises an alarm while another node lacks the sink or defines it differently, until ctx ends. It
 // must see that twice in a row, since nodes start and reload one after another.
 func (s *sink) compareDefinitions(ctx context.Context, n peers) {
-	defer s.status.alarms.Clear(AlarmDiffers, s.config.Name)
+	defer s.status.Alarms.Clear(AlarmDiffers, s.config.Name)
 	for before := ""; ; {
 		if retry.Sleep(ctx, compareInterval); ctx.Err() != nil {
 			return
 		}
 		now := s.difference(ctx, n)
 		if now == "" {
-			s.status.alarms.Clear(AlarmDiffers, s.config.Name)
+			s.status.Alarms.Clear(AlarmDiffers, s.config.Name)
 		} else if now == before {
-			s.status.alarms.Raise(AlarmDiffers, s.config.Name, now)
+			s.status.Alarms.Raise(AlarmDiffers, s.config.Name, now)
 		}
 		before = now
 	}

@@ -50,8 +50,10 @@ func (p *plugin) examine(ctx context.Context, c *target.Config) (found []diagnos
 	}
 	f := diagnose.Finding{Check: "sinks", What: c.Name, Text: c.URL.Server() + " responded in " + time.Since(began).Round(10*time.Microsecond).String()}
 	if s := p.find(c.Name); s != nil {
-		if now := s.status.total(); now.state == "down" {
-			f.State, f.Text, f.Remedy = diagnose.Bad, now.err, "fix the cause; the sink keeps its messages and retries"
+		if now := s.status.Total(); now.State == "down" {
+			f.State, f.Text, f.Remedy = diagnose.Bad, now.Error, "fix the cause; the sink keeps its messages and retries"
+		} else if now.State == "failing" {
+			f.State, f.Text, f.Remedy = diagnose.Bad, now.Error, "correct the mapping with the help of sink test, then run spool retry"
 		}
 	}
 	found = append(found, f)

@@ -21,10 +21,10 @@ type Row struct {
 
 func (p *plugin) machineRows() (rows []Row) {
 	for _, s := range p.running() {
-		all := s.status.total()
-		r := Row{Name: s.config.Name, Target: s.config.URL.Server(), State: cmp.Or(all.state, "starting"), Error: all.err, Since: all.since,
-			Sent: all.sent, Skipped: all.skipped, Batches: all.batches}
-		if all.state == "up" {
+		all := s.status.Total()
+		r := Row{Name: s.config.Name, Target: s.config.URL.Server(), State: cmp.Or(all.State, "starting"), Error: all.Error, Since: all.Since,
+			Sent: all.Sent, Skipped: all.Skipped, Batches: all.Batches}
+		if all.State == "up" {
 			r.Up = 1
 		}
 		rows = append(rows, r)
@@ -36,18 +36,18 @@ var table = metric.Table{Name: "sink", OID: "29.100", Index: []metric.Column{
 	{Name: "sink", Field: "Name", Number: 1, Help: "Name of the sink."},
 }, Facts: []metric.Column{
 	{Name: "target", Field: "Target", Number: 2, Help: "Scheme and hosts of the target."},
-	{Name: "state", Field: "State", Number: 3, Words: []string{"", "starting", "up", "down"}, Help: "Whether the last attempt to connect or write has succeeded."},
+	{Name: "state", Field: "State", Number: 3, Words: []string{"", "starting", "up", "down", "failing"}, Help: "Whether the last attempt to connect or write has succeeded; failing = its messages become dead letters."},
 	{Name: "since", Field: "Since", Time: true, Number: 4, Help: "When it entered that state."},
-	{Name: "error", Field: "Error", Number: 5, Help: "Why the sink is down, otherwise empty."},
+	{Name: "error", Field: "Error", Number: 5, Help: "Why the sink is down or failing, otherwise empty."},
 }, Help: "Sinks, which write messages to databases and other services."}
 
 // Metrics implements broker.MetricProvider.
 func (p *plugin) Metrics() []metric.Definition {
 	list := []metric.Definition{
 		{Name: "sink_sent", OID: "29.1", Column: 6, Field: "Sent", Unit: "messages", Help: "Messages that the target of a sink has confirmed."},
-		{Name: "sink_skipped", OID: "29.2", Column: 7, Field: "Skipped", Unit: "messages", Help: "Messages for which the hook on_sink returned false."},
+		{Name: "sink_skipped", OID: "29.2", Column: 7, Field: "Skipped", Unit: "messages", Help: "Messages for which the hook on_sink returned false, or whose list of rows was empty."},
 		{Name: "sink_batches", OID: "29.4", Column: 9, Field: "Batches", Unit: "batches", Help: "Writes of a sink that the target has confirmed."},
-		{Name: "sink_up", OID: "29.6", Column: 11, Field: "Up", Unit: "sinks", Kind: metric.KindGauge, Help: "Sinks whose last attempt to connect or write has succeeded."},
+		{Name: "sink_up", OID: "29.6", Column: 11, Field: "Up", Unit: "sinks", Kind: metric.KindGauge, Help: "Sinks whose last attempt to connect or write has succeeded, unless their messages become dead letters."},
 	}
 	for i := range list {
 		list[i].Instrument, list[i].Table = &p.rows, &table

@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
+	"github.com/lunemq/lunemq/broker/plugins/internal/health"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/conf"
@@ -26,7 +28,7 @@ func Plugin(drivers ...target.Driver) broker.Plugin {
 type plugin struct {
 	drivers []target.Driver
 	rows    metric.Rows[Row]
-	host    *broker.Host     // for Start and Reload
+	host    *broker.Host     // set by Start
 	births  sparkplug.Births // nil if the program lacks the plugin sparkplug
 
 	mu    sync.Mutex // guards sinks; no other lock is taken while it is held
@@ -63,11 +65,11 @@ func (p *plugin) Validate(next *conf.Result) error {
 func (p *plugin) Reload(context.Context) error {
 	var next []*sink
 	for _, c := range conf.Section[Config](p.host.Config()).list() {
-		d, err := driverFor(p.drivers, c)
+		s, err := p.newSink(c)
 		if err != nil {
-			return settingError(c, err)
+			return err
 		}
-		next = append(next, &sink{config: c, driver: d, onSink: p.host.OnSink, births: p.births, notes: p.host.MemoryPool("sparkplug_excerpts", 16)})
+		next = append(next, s)
 	}
 	for _, s := range p.running() {
 		if !slices.ContainsFunc(next, func(n *sink) bool { return n.config.Name == s.config.Name }) {
@@ -79,11 +81,12 @@ func (p *plugin) Reload(context.Context) error {
 		old := p.find(s.config.Name)
 		switch {
 		case old == nil:
-			s.status = &status{name: s.config.Name, log: p.host.Log, alarms: p.host.Alarms}
+			s.status = &health.Status{Kind: "sink", Name: s.config.Name, Log: p.host.Log, Alarms: p.host.Alarms, Alarm: AlarmDown,
+				Warning: "a sink cannot write; it keeps its messages and retries"}
 		case reflect.DeepEqual(old.config, s.config):
 			continue
 		default:
-			s.status = old.status
+			s.status, s.latest = old.status, old.latest
 		}
 		if err := p.host.SetService(s.spoolName(), s.service()); err != nil {
 			return err
@@ -93,6 +96,16 @@ func (p *plugin) Reload(context.Context) error {
 		p.mu.Unlock()
 	}
 	return nil
+}
+
+func (p *plugin) newSink(c *target.Config) (*sink, error) {
+	d, err := driverFor(p.drivers, c)
+	if err != nil {
+		return nil, settingError(c, err)
+	}
+	mapping, _ := c.Mapping() // driverFor has checked it
+	return &sink{config: c, driver: d, mapping: mapping, usesHook: c.UsesHook(), onSink: p.host.OnSink, births: p.births,
+		notes: p.host.MemoryPool("sparkplug_excerpts", 16), memory: p.host.MemoryPool("sink_rows", 16), latest: new(atomic.Pointer[spool.Entry])}, nil
 }
 
 func (p *plugin) remove(s *sink) {

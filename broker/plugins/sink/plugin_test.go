@@ -183,3 +183,28 @@ func TestCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestSinkTest(t *testing.T) {
+	r := start(t, "sink.web.rows=payload", "sink.web.field.v=row as integer")
+	for arguments, want := range map[string]string{
+		"":                                    "give topic=",
+		`topic=a/1 payload=[1,"2"]`:           `"v":2}`,
+		"topic=a/1 payload-base64=WzNd":       `"v":3}`,
+		"topic=a/1 payload=[1,2.5]":           "row 2: sink.web.field.v",
+		"topic=a/1 payload=[2.5] field.v=row": `"v":2.5}`,
+		"topic=a/1 payload=[]":                "skipped",
+		"topic=b/1 payload=[]":                "matches a/#",
+		"topic=a/1 field.v=match.1":           "no pattern",
+		"topic=a/1 url=http://other/":         "cannot be tried",
+	} {
+		if got := r.Admin("sink test name=web " + arguments); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", arguments, got, want)
+		}
+	}
+	r.publish("a/1", "[7]")
+	r.receives(`"v":7}`)
+	r.shows("sink test name=web", strings.TrimSpace(r.received.String())) // and nothing else was sent
+	r.down.Store(true)
+	r.publish("a/1", "[8]")
+	r.shows("sink test name=web", `"v":8}`)
+}

@@ -11,8 +11,8 @@ import (
 )
 
 // prepare decodes the entry of an item, passes it through on_sink and splits it. Afterwards the item is finished, has a
-// failure, or has rows. size is about the memory that it holds besides the entry, in bytes.
-func (s *sink) prepare(ctx context.Context, x *item) (size int) {
+// failure, or has rows. size is about the memory that it holds besides the entry, in bytes. limit is maxExpanded.
+func (s *sink) prepare(ctx context.Context, x *item, limit int) (size int) {
 	r := &x.record
 	*r = target.Record{ID: x.entry.ID.String(), Arrival: x.entry.Time(), Message: x.entry.Message}
 	if s.config.Decode == "sparkplug" {
@@ -27,7 +27,7 @@ func (s *sink) prepare(ctx context.Context, x *item) (size int) {
 		hooked, x.failure = s.callHook(ctx, x)
 	}
 	if x.failure == nil {
-		x.rows, size, x.failure = s.mapping.Append(x.single[:0], r, hooked, s.maxExpanded())
+		x.rows, size, x.failure = s.mapping.Append(x.single[:0], r, hooked, limit)
 		x.certain = true
 	}
 	if x.failure == nil && len(x.rows) == 0 {

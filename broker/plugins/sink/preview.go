@@ -107,7 +107,7 @@ func (s *sink) asEntry(m *mqtt.Message) *spool.Entry {
 
 // lastMessage returns the newest message that was written, waits, or is a dead letter; or else a retained one.
 func (s *sink) lastMessage(n *broker.Node) (*spool.Entry, error) {
-	last := s.status.of(n.Name()).latest
+	last := s.latest.Load()
 	if backlog := n.Spool(s.spoolName()); backlog != nil {
 		for _, from := range []*spool.Spool{backlog, backlog.DeadLetters()} {
 			_, newest := from.Span()
@@ -139,9 +139,11 @@ func (s *sink) preview(ctx context.Context, e *spool.Entry) admin.Table {
 		return t
 	}
 	x := item{entry: e}
-	switch s.prepare(ctx, &x); {
+	switch s.prepare(ctx, &x, s.maxExpanded()); {
 	case x.reason != "":
 		return add("dead letter", x.reason, true)
+	case x.failure != nil && !x.certain:
+		return add("hook failed", describe(s.config, x.failure), true)
 	case x.failure != nil:
 		return add("dead letter", describe(s.config, x.failure), true)
 	case x.skipped:

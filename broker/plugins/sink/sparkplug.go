@@ -8,10 +8,10 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 )
 
-// maxDecoded limits a decoded payload, in bytes. A batch ends when its decoded payloads have as much.
-func (s *sink) maxDecoded() int {
+// maxExpanded limits the decoded payload of a message, and its rows, in bytes each.
+func (s *sink) maxExpanded() int {
 	const most = 64 << 20
-	return int(min(cmp.Or(s.notes.Capacity()/4, most), most))
+	return int(min(cmp.Or(s.memory.Capacity()/4, most), most))
 }
 
 // noteBirth returns the definitions of the metrics of a Sparkplug message. They are stored with it, because a later birth
@@ -42,7 +42,7 @@ func (s *sink) decodeSparkplug(m *mqtt.Message, note []byte) (*mqtt.Message, err
 		return m, err
 	}
 	decoded, undefined := *m, 0
-	if decoded.Payload, undefined, err = sparkplug.JSON(m.Payload, birth, s.maxDecoded()); err != nil {
+	if decoded.Payload, undefined, err = sparkplug.JSON(m.Payload, birth, s.maxExpanded()); err != nil {
 		return m, err
 	}
 	if s.births != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
+	"github.com/lunemq/lunemq/broker/plugins/internal/health"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/spool"
@@ -27,12 +28,16 @@ const (
 
 // sink is one sink with one version of its settings. Safe for concurrent use.
 type sink struct {
-	config *target.Config
-	driver *target.Driver
-	onSink func(context.Context, *hook.Sink) (hook.Verdict, *hook.SinkResult)
-	births sparkplug.Births // may be nil
-	notes  *ledger.Pool     // the results of noteBirth until they are stored
-	status *status
+	config   *target.Config
+	driver   *target.Driver
+	mapping  *target.Mapping
+	usesHook bool
+	onSink   func(context.Context, *hook.Sink) (hook.Verdict, *hook.SinkResult)
+	births   sparkplug.Births // may be nil
+	notes    *ledger.Pool     // the results of noteBirth until they are stored
+	memory   *ledger.Pool     // the rows of a batch
+	status   *health.Status
+	latest   *atomic.Pointer[spool.Entry] // the end of the last batch, for sink test; like status it outlives the settings
 	// proven is set once the target has confirmed a message with these settings.
 	proven atomic.Bool
 }
@@ -51,7 +56,6 @@ type worker struct {
 	node    string
 	backlog *spool.Consumer
 	target  target.Target
-	fields  []target.Field // all that the settings declare
 
 	removal sync.WaitGroup // the commit that is under way
 	trimmed uint64         // all entries up to this number are settled
@@ -61,15 +65,15 @@ type worker struct {
 
 func (s *sink) newWorker(node string, from *spool.Spool) *worker {
 	t, _ := s.driver.New(s.config) // driverFor has checked the settings
-	backlog := from.NewConsumer(spool.ConsumerConfig{InOrder: true, OnFailure: func(err error, _ bool) { s.status.set(node, "down", err.Error()) }})
-	return &worker{sink: s, node: node, backlog: backlog, target: t, fields: s.config.AllFields()}
+	backlog := from.NewConsumer(spool.ConsumerConfig{InOrder: true, OnFailure: func(err error, _ bool) { s.status.Set(node, "down", err.Error()) }})
+	return &worker{sink: s, node: node, backlog: backlog, target: t}
 }
 
 // run works until ctx ends.
 func (w *worker) run(ctx context.Context) {
 	status := w.sink.status
-	status.set(w.node, "starting", "")
-	defer status.set(w.node, "", "")
+	status.Set(w.node, "starting", "")
+	defer status.Set(w.node, "", "")
 	defer w.target.Close()
 	defer w.removal.Wait()
 	attempt := func() error {
@@ -79,7 +83,7 @@ func (w *worker) run(ctx context.Context) {
 		return nil
 	}
 	for w.backlog.Retry(ctx, attempt) {
-		status.set(w.node, "up", "")
+		status.Set(w.node, "up", "")
 		w.awaitBatch(ctx)
 	}
 }
@@ -180,7 +184,7 @@ func (w *worker) trim(ctx context.Context, b *batch) (held *item) {
 
 // settle acknowledges or rejects the finished entries of a batch.
 func (w *worker) settle(b *batch) {
-	var skipped int64
+	results := health.Results{Batches: b.writes}
 	for i := range b.items {
 		x := &b.items[i]
 		if x.reason != "" {
@@ -189,10 +193,13 @@ func (w *worker) settle(b *batch) {
 			w.backlog.Ack(*x.entry)
 		}
 		if x.skipped {
-			skipped++
+			results.Skipped++
+		} else if x.finished {
+			results.Add(x.reason)
 		}
 	}
-	w.sink.status.count(w.node, counts{skipped: skipped})
+	w.sink.status.Count(w.node, results)
+	w.sink.latest.Store(new(*b.items[len(b.items)-1].entry))
 }
 
 // findWitness sends entries after a number until the target confirms one, for about the time of patience. The next call
@@ -205,7 +212,7 @@ func (w *worker) findWitness(ctx context.Context, after uint64) (found bool, err
 			return false, err
 		}
 		err = b.send(ctx)
-		if w.probed = b.lastTried; w.witness > b.witness {
+		if w.probed = b.lastTried; b.writes > 0 {
 			w.settle(b)
 			return true, err
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/plugins/internal/health"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/broker/plugins/sink/targettest"
 	"github.com/lunemq/lunemq/broker/retry"
@@ -54,7 +56,12 @@ func simulate(t *testing.T, f func(r *rig), settings ...string) {
 		}
 		defer set.Close()
 		r.sink = &sink{config: c, onSink: r.onSink, driver: &target.Driver{New: func(*target.Config) (target.Target, error) { return r, nil }},
-			status: &status{name: c.Name, log: slog.New(slog.DiscardHandler), alarms: new(alarm.List)}}
+			status:   &health.Status{Name: c.Name, Log: slog.New(slog.DiscardHandler), Alarms: new(alarm.List), Alarm: AlarmDown},
+			usesHook: c.UsesHook(), latest: new(atomic.Pointer[spool.Entry]),
+			memory: new(ledger.Ledger).Pool(ledger.Budget{Name: "rows", Resource: ledger.Memory, Limit: func() int64 { return 400_000 }})}
+		if r.sink.mapping, err = c.Mapping(); err != nil {
+			t.Fatal(err)
+		}
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { r.sink.newWorker("n", r.spool).run(ctx) })
@@ -117,7 +124,7 @@ func (r *rig) after(d time.Duration, stored, dead string, backlog int) {
 // alarm checks that an alarm with a text is active, or none for "".
 func (r *rig) alarm(want string) {
 	r.t.Helper()
-	got := r.sink.status.alarms.Active()
+	got := r.sink.status.Alarms.Active()
 	if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || !strings.Contains(got[0].Text, want)) {
 		r.t.Errorf("got the alarms %v, want %q", got, want)
 	}
@@ -137,7 +144,9 @@ func (r *rig) Write(ctx context.Context, records []*target.Record) error {
 	err := r.fault
 	var valid []string
 	for _, x := range records {
-		switch p := string(x.Message.Payload); {
+		switch p := x.Content().Text; {
+		case p == "large" && len(records) > 2:
+			return &target.Rejection{Err: errors.New("status 413"), Divisible: true}
 		case strings.HasPrefix(p, "invalid"):
 			x.Invalid = errors.New("no number")
 		case strings.HasPrefix(p, "rejected"), strings.HasPrefix(p, "ambiguous"):
@@ -169,7 +178,7 @@ func TestBatching(t *testing.T) {
 		r.publish("c", "d", "e", "f")
 		r.after(time.Millisecond, "a b c d e", "", 1)
 		r.after(time.Second, "a b c d e f", "", 0)
-		if got := r.sink.status.total().counts; got != (counts{sent: 6, batches: 3}) {
+		if got := r.sink.status.Total(); got.Sent != 6 || got.Batches != 3 {
 			t.Errorf("got %+v", got)
 		}
 	}, "batch_size=3")
@@ -272,7 +281,7 @@ func TestHook(t *testing.T) {
 			}
 		})
 		r.after(10*time.Second, "A B", "poison unknown", 0)
-		if got := r.sink.status.total(); got.skipped != 1 {
+		if got := r.sink.status.Total(); got.Skipped != 1 {
 			t.Errorf("got %+v", got)
 		}
 	}, "field.x=hook")
@@ -352,4 +361,46 @@ func TestDefinitionsAreCompared(t *testing.T) {
 			r.alarm(step.want)
 		}
 	}, "topic=a")
+}
+
+func TestOnlyDeadLettersIsNotUp(t *testing.T) {
+	simulate(t, func(r *rig) {
+		state := func(want, reason string) {
+			t.Helper()
+			if got := r.sink.status.Total(); got.State != want || !strings.Contains(got.Error, reason) {
+				t.Errorf("got %+v, want %s", got, want)
+			}
+		}
+		r.publish("a", "invalid")
+		r.after(time.Second, "a", "invalid", 0)
+		state("up", "")
+		r.publish("rejected", "invalid")
+		r.after(time.Hour, "a", "invalid rejected invalid", 0)
+		state("failing", "no number")
+		r.publish("b")
+		r.after(time.Second, "a b", "invalid rejected invalid", 0)
+		state("up", "")
+	})
+}
+
+func TestRows(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.publish(`["a","b"]`, `[]`, `["c","rejected"]`, `7`, `["large","d","e","f","g"]`)
+		r.after(time.Second, "a b large d e f g", `["c","rejected"] 7`, 0)
+		if got := r.sink.status.Total(); got.Sent != 2 || got.Skipped != 1 {
+			t.Errorf("got %+v", got)
+		}
+	}, "rows=payload")
+}
+
+// TestRows_MemoryIsBounded: many rows end a batch, and too many make a dead letter.
+func TestRows_MemoryIsBounded(t *testing.T) {
+	list := func(n int) string { return "[0" + strings.Repeat(",0", n-1) + "]" }
+	simulate(t, func(r *rig) {
+		r.publish(list(150), list(150), list(150), list(150), list(5000), list(1))
+		r.after(time.Second, strings.Repeat("0 ", 600)+"0", list(5000), 0)
+		if got := r.sink.status.Total(); got.Batches != 3 {
+			t.Errorf("got %+v", got)
+		}
+	}, "rows=payload")
 }

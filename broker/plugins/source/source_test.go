@@ -145,8 +145,8 @@ func TestLoopEnds(t *testing.T) {
 func TestTenant(t *testing.T) {
 	r, limits := start(t, "source.s.mountpoint=acme", "source.s.retain=on"), tenancy.NoLimits()
 	limits.MessageRate = 1000
-	r.Host.Tenants().Update(map[string]*tenancy.Limits{"acme": &limits})
-	account, produced := r.Host.Tenants().Of("acme"), int64(0)
+	r.Tenants.Update(map[string]*tenancy.Limits{"acme": &limits})
+	account, produced := r.Tenants.Of("acme"), int64(0)
 	brokertest.Eventually(t, func() bool {
 		for account.Pace(time.Now()) < 100*time.Millisecond { // the other clients of the tenant
 		}

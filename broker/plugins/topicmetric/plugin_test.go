@@ -101,6 +101,13 @@ func TestGaugeAndCounters(t *testing.T) {
 	})
 }
 
+func TestPattern(t *testing.T) {
+	run(t, []string{"topic_metric.t.filter=+", `topic_metric.t.pattern=:([^:\x00]+)`}, func(r *rig) {
+		r.send("a", "17.5:2.5\x00", "b", "17.5:nan\x00", "c", "7", "d", strings.Repeat("x", 1024)+":1")
+		r.expect("t{level1=a} = 2.5", "t_bytes = 1045", "t_invalid = 3", "t_messages = 4")
+	})
+}
+
 func TestReload(t *testing.T) {
 	run(t, []string{"topic_metric.a.filter=a", "topic_metric.b.filter=b"}, func(r *rig) {
 		r.send("a", "1", "b", "1")

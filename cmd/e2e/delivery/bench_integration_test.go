@@ -25,6 +25,7 @@ import (
 
 var (
 	benchMessages = flag.Int("bench.messages", 300000, "messages in each run of TestBenchSink; the Lua hook gets a tenth")
+	benchTyped    = flag.Bool("bench.typed", true, "declare the types of the sink's fields")
 	benchRounds   = flag.Int("bench.rounds", 3, "runs of TestBenchSink; it prints the medians")
 )
 
@@ -51,6 +52,9 @@ func TestBenchSink(t *testing.T) {
 	d.sql(`CREATE TABLE sunk (id uuid PRIMARY KEY, ts timestamptz, topic text, payload text);
 		CREATE TABLE hooked (id bigserial PRIMARY KEY, ts timestamptz DEFAULT now(), topic text, payload text)`)
 	settings := []string{"sink.db.topic=sunk/+", "sink.db.url=" + d.url(), "sink.db.table=sunk", "max_online_messages=-1"}
+	if *benchTyped {
+		settings = append(settings, "sink.db.field.ts=ts as time", "sink.db.field.topic=topic as text", "sink.db.field.payload=payload as text")
+	}
 	toTable := func(table string, count int, nodes ...*e2etest.Process) cost {
 		d.sql("TRUNCATE " + table + "; CHECKPOINT")
 		return measure(t, table, count, nodes, func() {

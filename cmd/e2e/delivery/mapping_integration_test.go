@@ -66,7 +66,7 @@ func TestIntegration_CheckNamesTheLine(t *testing.T) {
 		if err := os.WriteFile(file, []byte("sink.s.topic = a\nsink.s.url = mysql://db/d\nsink.s.table = t\n"+line+"\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if out, err := exec.Command(e2etest.Binary(t, "lunemq"), "check", "-c", file).CombinedOutput(); err == nil || !strings.Contains(string(out), "lunemq.conf:4: error") {
+		if out, err := exec.Command(e2etest.Binary(t, "lunemq"), "check", "--conf", file).CombinedOutput(); err == nil || !strings.Contains(string(out), "lunemq.conf:4: error") {
 			t.Errorf("%s: got %v\n%s", line, err, out)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/pubsub"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
 	"github.com/lunemq/lunemq/broker/plugins/sink/targets"
+	"github.com/lunemq/lunemq/broker/plugins/source"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
 	"github.com/lunemq/lunemq/broker/plugins/users"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
@@ -46,6 +47,7 @@ func Program() *broker.Program {
 		ban.Plugin(),
 		bridge.Plugin(),
 		sink.Plugin(targets.All()...),
+		source.Plugin(),
 		tenant.Plugin(),
 		httppub.Plugin(),
 		httpapi.Plugin(),

@@ -357,7 +357,7 @@ func TestAcceptance_Agreement(t *testing.T) {
 	take()
 	x.client(packet.Connect{ClientID: "stored", HasSessionExpiry: true, SessionExpiry: 10000}).Take()
 	for _, step := range []func(){x.sessions, x.answers, x.refusals, x.drops, x.listeners, x.scripts, x.files, x.webhooks, x.bridges,
-		x.probe, x.jobs, x.custom, x.sinks, x.delayed, x.streams, x.sparkplug, x.users, x.tokens, x.bans, x.tenants, x.directory, x.worker} {
+		x.probe, x.jobs, x.custom, x.sinks, x.sources, x.delayed, x.streams, x.sparkplug, x.users, x.tokens, x.bans, x.tenants, x.directory, x.worker} {
 		step()
 	}
 	x.expect("counter.exporter_dropped{exporter=graphite,target=away}")

@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/sink/kafka/kafkatest"
 )
 
 // startTarget starts the target of an HTTP sink, and returns its URL. It rejects requests that contain the word "wrong".
@@ -40,6 +41,14 @@ func (x *agreeing) sinks() {
 	}
 	x.expect("counter.spool_rejected{spool=sink.web}", "gauge.sink_up{sink=web}", "counter.spool_failed{spool=sink.away}",
 		"gauge.spool_oldest_seconds{spool=sink.away}", "counter.spool_dropped_oldest{spool=sink.ring}")
+}
+
+// sources publishes one Kafka record.
+func (x *agreeing) sources() {
+	kafka := kafkatest.Start(x.t, 1, "t")
+	kafka.Produce("t", "k", "v")
+	x.admin(x.t, "set", "source.k.url="+kafka.URL("t"), "source.k.topic=open/source")
+	x.expect("counter.source_published{source=k}", "gauge.source_up{source=k}")
 }
 
 // delayed publishes one delayed message and cancels another.

@@ -25,6 +25,8 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
 	"github.com/lunemq/lunemq/broker/plugins/probe"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
+	"github.com/lunemq/lunemq/broker/plugins/sink/kafka/kafkatest"
+	"github.com/lunemq/lunemq/broker/plugins/source"
 	"github.com/lunemq/lunemq/broker/plugins/stream"
 	"github.com/lunemq/lunemq/broker/plugins/users"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
@@ -122,9 +124,9 @@ func startNotifying(t *testing.T) (*traffic, *notifications) {
 		"acl.acl_reload_interval=0", "passwd.password_reload_interval=0", "alarm.queue_drops=1", "alarm.auth_failures=1", "max_offline_messages=5",
 		"listener.tcp.one=127.0.0.1:0", "listener.tcp.one.max_connections=1", "listener.tcp.ends=127.0.0.1:0",
 		"users.dynamic_security_file=" + dir + "/dynamic-security.json",
-		// The alarms of these two have a delay, which passes while others are raised.
+		// The alarms of these three have a delay, which passes while others are raised.
 		"plugins.bridge=on", "bridge.tcp.away=127.0.0.1:1", "bridge.tcp.away.topic.1=open/over/*", "bridge.tcp.away.restart_timeout=1",
-		"sink.away.topic=open/away", "sink.away.url=http://127.0.0.1:1/",
+		"sink.away.topic=open/away", "sink.away.url=http://127.0.0.1:1/", "source.away.topic=open/away", "source.away.url=kafka://127.0.0.1:1/t",
 		"snmp.target.noc=" + received.addr, "snmp.target.noc.community=told", "snmp.target.noc.kind=inform"}
 	for name, left := range map[string]time.Duration{"good": 100 * 24 * time.Hour, "soon": 5 * 24 * time.Hour, "over": -30 * time.Minute} {
 		p := ca.Issue(t, name, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(left) })
@@ -222,6 +224,7 @@ func causes(x *traffic) map[alarm.Name][2]func() {
 		}, admin("webhooks", "deregister", "hook=on_publish_m5", "endpoint=http://127.0.0.1:1/")},
 		bridge.AlarmDown:         {nothing, admin("set", "plugins.bridge=off")},
 		sink.AlarmDown:           {nothing, admin("set", "sink.away.url="+target)},
+		source.AlarmDown:         {nothing, admin("set", "source.away.url="+kafkatest.Start(x.t, 1, "t").URL("t"))},
 		users.AlarmImportFailed:  {nothing, func() { x.write("dynamic-security.json", `{"clients": [], "groups": [], "roles": []}`) }},
 		jwt.AlarmKeysUnavailable: {admin("set", "plugins.jwt=on", "jwt.away.audience=mqtt", "jwt.away.jwks_url=https://127.0.0.1:1/"), admin("set", "plugins.jwt=off")},
 		ldap.AlarmUnavailable:    {admin("set", "plugins.ldap=on", "ldap.url=ldap://127.0.0.1:1,ldap://127.0.0.1:2", "ldap.base_dn=dc=example"), nothing},

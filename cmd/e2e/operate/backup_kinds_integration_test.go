@@ -99,7 +99,8 @@ var kinds = []kind{
 	{name: "bridges", writers: []string{"broker/plugins/bridge:spool.Config", "broker/plugins/bridge:Shared"},
 		setup: []string{"set --persist plugins.bridge=on bridge.tcp.far=127.0.0.1:9 'bridge.tcp.far.topic.1=far out 1 retain'"},
 		fill:  publishing("far"), show: "spool list name=bridge.far --all=false", want: "precious"},
-	{name: "dead letters", setup: []string{"set --all --persist queue.q.topic=jobs queue.q.max_attempts=1"},
+	{name: "dead letters", writers: []string{"broker/plugins/source:spool.Config"}, // a source stores nothing else
+		setup: []string{"set --all --persist queue.q.topic=jobs queue.q.max_attempts=1"},
 		fill: func(s *deployment) {
 			c := s.subscribe("$queue/q")
 			publishing("jobs")(s)

@@ -38,7 +38,7 @@ hooks = {
   auth_on_subscribe_m5 = function() return { topics = topics5, properties = { p_user_property = users } } end,
   on_unsubscribe = function() return { "x", "$share/g/y" } end,
   on_unsubscribe_m5 = function() return { topics = { "x", "$share/g/y" } } end,
-  on_sink = function() return with(message, { fields = { n = 21.5, s = "x", b = false } }) end,
+  on_sink = function() return with(message, { fields = { n = 21.5, s = "x", b = false }, rows = { { n = 1 }, { s = "y" } } }) end,
   on_deliver = function() return message end,
   on_deliver_m5 = function() return with(message, { properties = properties }) end,
 }

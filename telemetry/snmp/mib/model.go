@@ -81,7 +81,7 @@ var areas = []area{
 	{27, "Spools", "spools"}, {28, "Delayed", "delayed messages"}, {29, "Sinks", "sinks"},
 	{30, "Custom", "metrics that scripts and topic_metric define"},
 	{31, "Streams", "streams"}, {32, "WorkQueues", "work queues"}, {33, "Sparkplug", "Sparkplug B"},
-	{34, "Probe", "the delivery probe"},
+	{34, "Probe", "the delivery probe"}, {35, "Sources", "Kafka sources"},
 }
 
 // camel joins words with underscores, hyphens or spaces between them: "Socket"

@@ -13,6 +13,10 @@ export const kinds = {
     part: (r) => ({ name: r.name, target: r.target, state: r.state, backlog: r.backlog, dropped: r.dropped,
       spool: "sink." + r.name }),
   },
+  Source: {
+    command: "source show", settings: "source.NAME.url",
+    part: (r) => ({ name: r.name, target: r.servers, state: r.state, spool: "source." + r.name }),
+  },
   Bridge: {
     command: "bridge show", plugin: "bridge", settings: "bridge.tcp.NAME",
     part: (r) => ({

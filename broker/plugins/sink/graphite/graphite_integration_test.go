@@ -47,6 +47,17 @@ func TestIntegration_Carbon(t *testing.T) {
 		return nil
 	})
 
+	x = targettest.Open(t, Driver(), url, "rows=payload", "metric=rows.{row[0]}", "field.v=row[1] as boolean", "time=row[2] as time(Asia/Tokyo)")
+	local := time.Unix(at+9*3600, 0).UTC().Format(time.DateTime)
+	x.RefusesRows(x.Rows("t", fmt.Sprintf(`[["c", "ON", %[1]q], ["c", "OFF", %[1]q]]`, local)), "would overwrite")
+	x.Accepts(x.Rows("t", fmt.Sprintf(`[["a", "ON", %[1]q], ["b", "OFF", %[1]q]]`, local))...)
+	targettest.Eventually(t, "rows with declared types", func() error {
+		if got := points("rows/*/v.wsp"); !slices.Equal(got, []string{fmt.Sprintln(1, at), fmt.Sprintln(0, at)}) {
+			return fmt.Errorf("got %q", got)
+		}
+		return nil
+	})
+
 	targettest.Run(t, targettest.Server{Driver: Driver(), Settings: []string{url}, DropsRepeats: true, Unconfirmed: true,
 		Stop: func() { s.Shutdown(syscall.SIGTERM) }, Start: s.Start,
 		Stored: func() (list []int) {

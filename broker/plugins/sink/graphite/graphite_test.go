@@ -20,7 +20,7 @@ func TestLines(t *testing.T) {
 		{"tag.site=topic tag.none=topic.9", "~a/b c;", "1", "_a.b_c_;site=_a/b_c_ 1" + at},
 		{"field.v=payload.v time=payload.at", "a", `{"v": 1, "at": 1699999999999}`, "a.v 1 1699999999\n"},
 		{"field.v=payload.v time=payload.at", "a", `{"v": 1, "at": 1700086400}`, "!max_ahead"},
-		{"field.v=payload.v time=payload.at", "a", `{"v": 1, "at": 12345}`, "!outside the years"},
+		{"field.v=payload.v time=payload.at", "a", `{"v": 1, "at": "1970-01-01T03:25:45Z"}`, "!outside the years"},
 		{"max_age=1d", "a", "1", "!max_age"},
 		{"", "a", "1\nb 2 3", "!not a finite number"},
 		{"", "a", "Inf", "!not a finite number"},

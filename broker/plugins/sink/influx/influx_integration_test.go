@@ -119,7 +119,7 @@ func TestIntegration_InfluxDB(t *testing.T) {
 	open("url=http://"+s.Address()+"/write?db=none").Fails(r, "sink.test.url: ", "database not found")
 	open("url=http://"+s.Address()+"/write").Fails(r, "sink.test.url: ", "database is required")
 
-	for name, setting := range map[string]string{"tags": "tag.x=payload.x", "strings": "field.x=payload.x"} {
+	for name, setting := range map[string]string{"tags": "tag.x=payload.x", "strings": "field.x=payload.x as text"} {
 		want, got := roundTrip(t, open("measurement="+name, setting, "field.n=payload.n"), "x"), map[float64]string{}
 		for _, row := range query("SELECT n, x FROM " + name) {
 			got[row[1].(float64)], _ = row[2].(string)
@@ -131,13 +131,22 @@ func TestIntegration_InfluxDB(t *testing.T) {
 
 	x, at := open("measurement={topic} x,y", "field.v=payload.v", "field.on=payload.on", "time=payload.at"), time.Now().UnixMilli()
 	x.Accepts(record(map[string]any{"v": 21, "at": at}), record(map[string]any{"v": 21.5, "on": true, "at": at + 1}))
-	x.Refuses(record(map[string]any{"v": "warm", "at": at}), "field type conflict")
-	x.Refuses(record(map[string]any{"v": 1, "at": 1e9}), "beyond retention")
+	x.Refuses(record(map[string]any{"v": true, "at": at}), "field type conflict")
+	x.Refuses(record(map[string]any{"v": 1, "at": at - 20*86400e3}), "beyond retention")
 	x.Refuses(record(map[string]any{"v": 1, "at": at + 2*3600e3}), "max_ahead")
 	x.Refuses(record(map[string]any{"v": 1}), "sink.test.time")
 	x.Refuses(record(map[string]any{"at": at}), "none of the sink's fields")
 	if got, want := query(`SELECT v, "on" FROM "t x,y"`), [][]any{{float64(at), 21.0, nil}, {float64(at + 1), 21.5, true}}; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+
+	open("measurement=typed", "field.f=payload").Refuses(targettest.Record("t", "unavailable"), "text field for all")
+	x = open("measurement=typed", "rows=payload", "tag.k=row.k", "field.f=row.f as float", "field.i=row.i as integer")
+	x.RefusesRows(x.Rows("t", `[{"f": "unavailable"}]`), "finite")
+	x.RefusesRows(x.Rows("t", `[{"f": 1}, {"f": 2}]`), "would overwrite row 1")
+	x.Accepts(x.Rows("t", `[{"k": "a", "f": "21.5", "i": 9007199254740993}, {"k": "none"}, {"k": "b", "f": 2, "i": 9007199254740992}]`)...)
+	if got := query("SELECT sum(f), spread(i) FROM typed"); fmt.Sprint(got) != "[[0 23.5 1]]" {
+		t.Errorf("got %v", got)
 	}
 
 	targettest.Run(t, targettest.Server{Driver: Driver(), Settings: settings, DropsRepeats: true, Stop: s.Stop, Start: s.Start,

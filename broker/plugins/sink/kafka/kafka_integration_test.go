@@ -152,3 +152,17 @@ func TestIntegration_KafkaRecords(t *testing.T) {
 	c.create(topic)
 	targettest.Eventually(t, "a topic that was deleted and created again", func() error { return x.Send(pair[1]) })
 }
+
+func TestIntegration_KafkaChosenTopics(t *testing.T) {
+	t.Parallel()
+	c, prefix := newCluster(t), "lunemq-"+rand.Text()
+	c.create(prefix + "a")
+	x := targettest.Open(t, Driver(), c.url(prefix+"{row_key}"), "destinations=lunemq-*", "rows=payload")
+	rows := x.Rows("t", `{"a": {"n": 1}, "b": "x"}`)
+	x.RefusesRows(rows, prefix+"b does not exist")
+	c.create(prefix + "b")
+	x.Accepts(rows...)
+	if got := append(c.read(prefix+"a", "%s"), c.read(prefix+"b", "%s")...); strings.Join(got, "") != "{\"n\": 1}\n\"x\"\n" {
+		t.Errorf("got %q", got)
+	}
+}

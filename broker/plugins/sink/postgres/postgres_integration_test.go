@@ -44,6 +44,10 @@ func TestIntegration_Postgres(t *testing.T) {
 	t.Run("settings", s.settings)
 	t.Run("constraints", s.constraints)
 	t.Run("schema changes", s.schemaChanges)
+	t.Run("change during a write", s.concurrentChange)
+	s.sql(t, "CREATE EXTENSION citext")
+	targettest.Database{Open: s.open, Query: s.sql, Dialect: strings.NewReplacer("$ID", "uuid", "$TIME", "timestamptz", "$KEY", "text",
+		"$FOLDING", "citext", "$WIDEN", "ALTER v TYPE float8")}.Run(t)
 	s.sql(t, "CREATE TABLE suite (id uuid PRIMARY KEY, n int)")
 	targettest.Run(t, targettest.Server{Driver: Driver(), Settings: []string{"url=" + s.url, "table=suite"}, DropsRepeats: true, Stop: s.Stop, Start: s.Start,
 		Stored: func() (list []int) {
@@ -56,16 +60,16 @@ func TestIntegration_Postgres(t *testing.T) {
 }
 
 func (s server) types(t *testing.T) {
-	s.sql(t, "CREATE TYPE mood AS ENUM ('ok'); CREATE DOMAIN short AS varchar(3); CREATE DOMAIN stamp AS timestamptz")
+	s.sql(t, "CREATE TYPE mood AS ENUM ('ok'); CREATE DOMAIN short AS varchar(3); CREATE DOMAIN stamp AS timestamptz; CREATE DOMAIN cents AS numeric(5,2); CREATE DOMAIN price AS cents")
 	for i, tt := range []struct {
 		column, source string
 		stored         map[string]string // by payload; ! and a part of the reason if it is refused
 	}{
 		{"int", "payload", map[string]string{"21": "21", "21.0": "21", "1e3": "1000", `"7"`: "7", "true": "1", "21.5": "!whole number", "3000000000": "!out of range", "": "!whole number", "null": "NULL"}},
 		{"bigint", "payload.v", map[string]string{`{"v": 9007199254740993}`: "9007199254740993", `{}`: "NULL", `{"v": []}`: "!whole number"}},
-		{"double precision", "payload", map[string]string{"21.5": "21.5", "+21.5\n": "21.5", "NaN": "!finite", "1e999": "!out of range", "warm": "!finite"}},
+		{"double precision", "payload", map[string]string{"21.5": "21.5", "+21.5\n": "21.5", "NaN": "!finite", "9007199254740993": "!would become", "1e399": "!out of range", "warm": "!finite"}},
 		{"numeric", "payload", map[string]string{"0.12345678901234567890123": "0.12345678901234567890123", "false": "0"}},
-		{"boolean", "payload", map[string]string{"true": "true", "0": "false", "ON": "true", "2": "!invalid input"}},
+		{"boolean", "payload", map[string]string{"true": "true", "0": "false", "ON": "true", "2": "!not a boolean"}},
 		{"text", "payload", map[string]string{`{"a": "ü\n"}`: `{"a": "ü\n"}`, `"},{"c0":"`: `"},{"c0":"`, "": "", "a\x00": "!bytea", "\xff": "!bytea"}},
 		{"text", "payload.v", map[string]string{`{"v": "a\tb"}`: "a\tb", `{"v": {"a": 1}}`: `{"a": 1}`, `{"v": "\u0000"}`: "!NUL"}},
 		{"char(3)", "payload", map[string]string{"abc": "abc", "abcd": "!too long"}},
@@ -73,14 +77,23 @@ func (s server) types(t *testing.T) {
 		{"bytea", "payload", map[string]string{"\x00\xff\\": `\x00ff5c`}},
 		{"jsonb", "payload", map[string]string{`{"a":1}`: `{"a": 1}`, `"s"`: `"s"`, `1},{"c0":2`: "!not JSON", `"\u0000"`: "!Unicode"}},
 		{"jsonb", "payload.v", map[string]string{`{"v": "s"}`: `"s"`, `{"v": [1]}`: "[1]"}},
-		{"float8[]", "payload", map[string]string{"[1, 2.5]": "{1,2.5}", `["x"]`: "!invalid input"}},
-		{"varchar(2)[]", "payload", map[string]string{`["a\"", null]`: `{"a\"",NULL}`, "{b}": "{b}", `["abc"]`: "!too long", "null": "NULL"}},
+		{"float8[]", "payload", map[string]string{"[1, 2.5]": "{1,2.5}", `["x"]`: "!finite"}},
+		{"varchar(2)[]", "payload", map[string]string{`["a\"", null]`: `{"a\"",NULL}`, "{b}": "!JSON array", `["abc"]`: "!too long", "null": "NULL"}},
 		{"bit(2)", "payload", map[string]string{"10": "10", "101": "!does not match"}},
 		{"short DEFAULT 'x'", "payload.v", map[string]string{"{}": "x", `{"v": "abcd"}`: "!too long"}},
-		{"stamp", "payload", map[string]string{"1700000000123": "2023-11-14 22:13:20.123+00", "2023-11-14 22:13:20": "2023-11-14 22:13:20+00", "soon": "!invalid input"}},
+		{"stamp", "payload", map[string]string{"1700000000123": "2023-11-14 22:13:20.123+00", "2023-11-14 22:13:20": "!no time zone", "now": "!ISO", "86400": "!ambiguous"}},
 		{"timestamp", "payload", map[string]string{"2023-11-14T23:13:20+01:00": "2023-11-14 22:13:20"}},
 		{"timestamptz", "ts", map[string]string{"": "2023-11-14 22:13:20.123456+00"}},
 		{"bigint", "ts", map[string]string{"": "1700000000123456"}},
+		{"real", "payload", map[string]string{"21.3": "21.3", "21.299999237060547": "21.3", "16777217": "!would become"}},
+		{"price", "payload", map[string]string{"1.500": "1.50", "1.555": "!rounded", "1000": "!overflow"}},
+		{"price[]", "payload", map[string]string{"[[1.5]]": "{{1.50}}", "[1.555]": "!rounded"}},
+		{"numeric(5,-2)", "payload", map[string]string{"1200": "1200", "1250": "!rounded"}},
+		{"varchar(3)", "payload", map[string]string{"äöü": "äöü", "abc ": "!too long"}},
+		{"timestamptz(0)", "payload", map[string]string{"1700000000": "2023-11-14 22:13:20+00", "1700000000.6": "!fraction"}},
+		{"date", "payload as time(%Y%m%d, Asia/Tokyo)", map[string]string{"20261227": "2026-12-27"}},
+		{"date", "payload", map[string]string{"2026-12-27": "2026-12-27", "01/02/03": "!ISO", "1700000000": "!time of day"}},
+		{"interval", "payload", map[string]string{"90 seconds": "00:01:30", "90": "!no unit"}},
 		{"mood", "payload", map[string]string{"ok": "ok", "sad": "!invalid input"}},
 		{"int NOT NULL DEFAULT 5", "payload.v", map[string]string{"{}": "5"}},
 		{"int NOT NULL", "payload.v", map[string]string{"{}": "!NOT NULL"}},
@@ -171,4 +184,26 @@ func (s server) schemaChanges(t *testing.T) {
 	x.Accepts(r)
 	s.sql(t, "DROP TABLE changing")
 	x.Fails(r, "sink.test.table")
+}
+
+// concurrentChange: a batch that waits for ALTER TABLE is converted for the new type.
+func (s server) concurrentChange(t *testing.T) {
+	s.sql(t, "CREATE TABLE busy (payload real)")
+	x := s.open(t, "table=busy")
+	x.Accepts(targettest.Record("t", "1"))
+	alter := exec.CommandContext(t.Context(), "psql", "-Xq", s.url, "-c", `ALTER TABLE busy ALTER payload TYPE float8;
+		DO $$ BEGIN WHILE NOT EXISTS (SELECT FROM pg_locks WHERE NOT granted) LOOP PERFORM pg_sleep(0.01); END LOOP; END $$`)
+	if err := alter.Start(); err != nil {
+		t.Fatal(err)
+	}
+	targettest.Eventually(t, "the lock", func() error {
+		if s.sql(t, "SELECT 1 FROM pg_locks WHERE relation = 'busy'::regclass AND mode = 'AccessExclusiveLock'") == "" {
+			return errors.New("not yet")
+		}
+		return nil
+	})
+	x.Accepts(targettest.Record("t", "21.3"))
+	if err, got := alter.Wait(), s.sql(t, "SELECT max(payload) FROM busy"); err != nil || got != "21.3" {
+		t.Errorf("got %s, %v", got, err)
+	}
 }

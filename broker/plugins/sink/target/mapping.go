@@ -107,6 +107,9 @@ const rowOverhead, valueOverhead = 384, 32
 // r itself. size is about the memory that they need in addition to the message, in bytes; it is an error if that exceeds
 // limit. Errors concern the message, and leave list as it was.
 func (m *Mapping) Append(list []*Record, r *Record, hooked []map[string]any, limit int) (_ []*Record, size int, err error) {
+	if hooked != nil && len(hooked) == 0 {
+		return list, 0, nil
+	}
 	if m.pattern != nil {
 		r.shared = &shared{pattern: m.pattern, match: m.pattern.FindSubmatchIndex(r.Message.Payload)}
 		if r.shared.match == nil {
@@ -149,9 +152,7 @@ func (m *Mapping) Append(list []*Record, r *Record, hooked []map[string]any, lim
 		return x.locate(m.choose(&x))
 	})
 	if err != nil {
-		clear(all[len(list):])
-		clear(list[len(list):cap(list)])
-		return list, 0, err
+		return list, size, err
 	}
 	return all, size, nil
 }

@@ -59,18 +59,6 @@ func FuzzAppendObject(f *testing.F) {
 	})
 }
 
-func TestValue_AsTime(t *testing.T) {
-	for text, want := range map[string]int64{"1700000000": 1700000000e9, "1700000000.123": 1700000000123e6, "1700000000123": 1700000000123e6,
-		"1.700000000123e12": 1700000000123e6, "1700000000123456": 1700000000123456e3, "1700000000123456789": 1700000000123456789,
-		`"1700000000"`: 1700000000e9, "2023-11-14T23:13:20+01:00": 1700000000e9, `"2023-11-14 22:13:20.5Z"`: 17000000005e8,
-		"true": -1, "-5": -1, "1e30": -1, "NaN": -1, "yesterday": -1, "2023-11-14T22:13:20": -1, "null": -1, "": -1} {
-		got, err := target.Value{Kind: target.Payload, Text: text}.AsTime()
-		if (err != nil) != (want < 0) || err == nil && got.UnixNano() != want {
-			t.Errorf("%s: got %v, %v", text, got, err)
-		}
-	}
-}
-
 func TestURL_HidesSecrets(t *testing.T) {
 	for text, want := range map[string]string{
 		"postgres://ann:s3cret%2F@a:1,b/db?sslmode=require&password=s3cret": "postgres://ann:********@a:1,b/db?sslmode=require&password=********",

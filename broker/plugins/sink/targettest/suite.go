@@ -131,14 +131,15 @@ var records atomic.Int64
 
 // Record returns a record with a new ID that has just arrived from the client "client".
 func Record(topic, payload string) *target.Record {
-	return &target.Record{ID: fmt.Sprintf("%032x", records.Add(1)), Arrival: time.Now(),
+	return &target.Record{ID: fmt.Sprintf("%016x%016x", records.Add(1), 0), Arrival: time.Now(),
 		Message: &mqtt.Message{Topic: topic, Payload: []byte(payload), QoS: 1, Publisher: mqtt.SessionKey{ClientID: "client"}}}
 }
 
 // Target is a target under test. It is closed at the end of the test.
 type Target struct {
 	target.Target
-	t *testing.T
+	t       *testing.T
+	mapping *target.Mapping
 }
 
 // Open returns a target that is not connected.
@@ -153,7 +154,21 @@ func Open(t *testing.T, d target.Driver, settings ...string) *Target {
 		t.Fatal(err)
 	}
 	t.Cleanup(x.Close)
-	return &Target{x, t}
+	mapping, err := c.Mapping()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &Target{x, t, mapping}
+}
+
+// Rows returns the rows of a new message.
+func (x *Target) Rows(topic, payload string) []*target.Record {
+	x.t.Helper()
+	rows, _, err := x.mapping.Append(nil, Record(topic, payload), nil, 64<<20)
+	if err != nil {
+		x.t.Fatal(err)
+	}
+	return rows
 }
 
 // Invalid checks that a driver refuses settings with an error that begins with want.
@@ -193,7 +208,13 @@ func (x *Target) Accepts(records ...*target.Record) {
 // Refuses checks that a record is invalid, or rejected unambiguously, for a reason that contains want.
 func (x *Target) Refuses(r *target.Record, want string) {
 	x.t.Helper()
-	err := x.Send(r)
+	x.RefusesRows([]*target.Record{r}, want)
+}
+
+// RefusesRows is Refuses for the rows of a message.
+func (x *Target) RefusesRows(rows []*target.Record, want string) {
+	x.t.Helper()
+	r, err := rows[0], x.Send(rows...)
 	rejection, rejected := errors.AsType[*target.Rejection](err)
 	if !(err == nil && r.Invalid != nil || rejected && !rejection.Ambiguous) || !strings.Contains(errors.Join(err, r.Invalid).Error(), want) {
 		x.t.Errorf("%s %.80q: got %v and %v, want a bad record: %s", r.Message.Topic, r.Message.Payload, err, r.Invalid, want)
