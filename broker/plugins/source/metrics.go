@@ -24,15 +24,15 @@ func (p *plugin) machineRows() (rows []Row) {
 	return rows
 }
 
-var table = metric.Table{Name: "source", OID: "35.100", Help: "Sources, which publish the records of Kafka topics.",
+var table = metric.Table{Name: "source", OID: "29.101", Help: "Sources, which publish the records of Kafka topics.",
 	Index: []metric.Column{{Name: "source", Field: "Name", Number: 1, Help: "Name of the source."}}}
 
 // Metrics implements broker.MetricProvider.
 func (p *plugin) Metrics() []metric.Definition {
 	return []metric.Definition{
-		{Name: "source_published", OID: "35.1", Column: 2, Field: "Published", Unit: "messages", Instrument: &p.rows, Table: &table,
+		{Name: "source_published", OID: "29.11", Column: 2, Field: "Published", Unit: "messages", Instrument: &p.rows, Table: &table,
 			Help: "Kafka records that a source has published."},
-		{Name: "source_up", OID: "35.2", Column: 3, Field: "Up", Unit: "sources", Kind: metric.KindGauge, Instrument: &p.rows, Table: &table,
+		{Name: "source_up", OID: "29.12", Column: 3, Field: "Up", Unit: "sources", Kind: metric.KindGauge, Instrument: &p.rows, Table: &table,
 			Help: "Sources that are in their consumer group and can publish."},
 	}
 }

@@ -78,10 +78,10 @@ var areas = []area{
 	{19, "Histograms", "distributions of durations"}, {20, "Notify", "what notifications carry"},
 	{21, "Records", "records that all nodes share"}, {22, "Tenants", "tenants"}, {23, "Users", "users and roles"},
 	{24, "Jwt", "authentication with JSON Web Tokens"}, {25, "Ldap", "authentication with LDAP"}, {26, "Bans", "bans"},
-	{27, "Spools", "spools"}, {28, "Delayed", "delayed messages"}, {29, "Sinks", "sinks"},
+	{27, "Spools", "spools"}, {28, "Delayed", "delayed messages"}, {29, "Sinks", "sinks and sources"},
 	{30, "Custom", "metrics that scripts and topic_metric define"},
 	{31, "Streams", "streams"}, {32, "WorkQueues", "work queues"}, {33, "Sparkplug", "Sparkplug B"},
-	{34, "Probe", "the delivery probe"}, {35, "Sources", "Kafka sources"},
+	{34, "Probe", "the delivery probe"},
 }
 
 // camel joins words with underscores, hyphens or spaces between them: "Socket"
