@@ -2586,7 +2586,7 @@ modules:
       - name: lmqSinkSkippedTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.2
         type: counter
-        help: "Messages for which the hook on_sink returned false. The sum of all rows."
+        help: "Messages for which the hook on_sink returned false, or whose list of rows was empty. The sum of all rows."
       - name: lmqSinkBatchesTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.4
         type: counter
@@ -2594,7 +2594,15 @@ modules:
       - name: lmqSinkUpTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.6
         type: gauge
-        help: "Sinks whose last attempt to connect or write has succeeded. The sum of all rows."
+        help: "Sinks whose last attempt to connect or write has succeeded, unless their messages become dead letters. The sum of all rows."
+      - name: lmqSourcePublishedTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.11
+        type: counter
+        help: "Kafka records that a source has published. The sum of all rows."
+      - name: lmqSourceUpTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.12
+        type: gauge
+        help: "Sources that are in their consumer group and can publish. The sum of all rows."
       - name: lmqSinkTarget
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.2
         type: DisplayString
@@ -2604,7 +2612,7 @@ modules:
       - name: lmqSinkState
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.3
         type: gauge
-        help: "Whether the last attempt to connect or write has succeeded."
+        help: "Whether the last attempt to connect or write has succeeded; failing = its messages become dead letters."
         indexes:
           - {labelname: lmqSinkSink, type: DisplayString}
       - name: lmqSinkSince
@@ -2616,7 +2624,7 @@ modules:
       - name: lmqSinkError
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.5
         type: DisplayString
-        help: "Why the sink is down, otherwise empty."
+        help: "Why the sink is down or failing, otherwise empty."
         indexes:
           - {labelname: lmqSinkSink, type: DisplayString}
       - name: lmqSinkSent
@@ -2628,7 +2636,7 @@ modules:
       - name: lmqSinkSkipped
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.7
         type: counter
-        help: "Messages for which the hook on_sink returned false."
+        help: "Messages for which the hook on_sink returned false, or whose list of rows was empty."
         indexes:
           - {labelname: lmqSinkSink, type: DisplayString}
       - name: lmqSinkBatches
@@ -2640,7 +2648,7 @@ modules:
       - name: lmqSinkUp
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.100.1.11
         type: gauge
-        help: "Sinks whose last attempt to connect or write has succeeded."
+        help: "Sinks whose last attempt to connect or write has succeeded, unless their messages become dead letters."
         indexes:
           - {labelname: lmqSinkSink, type: DisplayString}
       - name: lmqSinkName
@@ -2649,6 +2657,24 @@ modules:
         help: "Name of the sink."
         indexes:
           - {labelname: lmqSinkSink, type: DisplayString}
+      - name: lmqSourcePublished
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.101.1.2
+        type: counter
+        help: "Kafka records that a source has published."
+        indexes:
+          - {labelname: lmqSourceSource, type: DisplayString}
+      - name: lmqSourceUp
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.101.1.3
+        type: gauge
+        help: "Sources that are in their consumer group and can publish."
+        indexes:
+          - {labelname: lmqSourceSource, type: DisplayString}
+      - name: lmqSourceName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.29.101.1.101
+        type: DisplayString
+        help: "Name of the source."
+        indexes:
+          - {labelname: lmqSourceSource, type: DisplayString}
       - name: lmqMetricSeries
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.30.1
         type: gauge
