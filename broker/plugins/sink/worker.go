@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -56,6 +57,7 @@ type worker struct {
 	node    string
 	backlog *spool.Consumer
 	target  target.Target
+	items   []item // the memory of each round's batch; zero between rounds
 
 	removal sync.WaitGroup // the commit that is under way
 	trimmed uint64         // all entries up to this number are settled
@@ -106,12 +108,14 @@ func (w *worker) round(ctx context.Context) error {
 	if err := w.call(ctx, 0, w.target.Connect); err != nil {
 		return err
 	}
-	b, err := w.read(w.trimmed)
+	b, err := w.read(w.trimmed, w.items)
 	if err != nil || len(b.items) == 0 {
 		w.removal.Wait()
 		w.backlog.Retry(ctx, w.backlog.Commit) // an entry that held up settled ones may have been dropped
 		return err
 	}
+	w.items = b.items
+	defer clear(b.items)
 	witness := w.witness
 	err = b.send(ctx)
 	held := w.trim(ctx, b)
@@ -146,13 +150,13 @@ func (w *worker) call(ctx context.Context, grace time.Duration, f func(context.C
 	return err
 }
 
-func (w *worker) read(after uint64) (*batch, error) {
+func (w *worker) read(after uint64, unused []item) (*batch, error) {
 	w.backlog.SeekAfter(after)
 	entries, err := w.backlog.Lease(w.sink.config.BatchSize, batchBytes)
 	if err != nil {
 		return nil, fmt.Errorf("the backlog cannot be read: %w", err)
 	}
-	b := &batch{worker: w, witness: w.witness, items: make([]item, len(entries)), lastTried: after}
+	b := &batch{worker: w, witness: w.witness, items: slices.Grow(unused[:0], len(entries))[:len(entries)], lastTried: after}
 	size := 0
 	for i := range entries {
 		size += entries[i].Message.Size()
@@ -206,7 +210,7 @@ func (w *worker) settle(b *batch) {
 // continues where this one has stopped, and starts again after the newest entry.
 func (w *worker) findWitness(ctx context.Context, after uint64) (found bool, err error) {
 	for began := time.Now(); time.Since(began) < patience; {
-		b, err := w.read(max(after, w.probed))
+		b, err := w.read(max(after, w.probed), nil)
 		if err != nil || len(b.items) == 0 {
 			w.probed = 0
 			return false, err
