@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
+	"github.com/lunemq/lunemq/broker/plugins/internal/health"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/spool"
@@ -27,12 +29,16 @@ const (
 
 // sink is one sink with one version of its settings. Safe for concurrent use.
 type sink struct {
-	config *target.Config
-	driver *target.Driver
-	onSink func(context.Context, *hook.Sink) (hook.Verdict, *hook.SinkResult)
-	births sparkplug.Births // may be nil
-	notes  *ledger.Pool     // the results of noteBirth until they are stored
-	status *status
+	config   *target.Config
+	driver   *target.Driver
+	mapping  *target.Mapping
+	usesHook bool
+	onSink   func(context.Context, *hook.Sink) (hook.Verdict, *hook.SinkResult)
+	births   sparkplug.Births // may be nil
+	notes    *ledger.Pool     // the results of noteBirth until they are stored
+	memory   *ledger.Pool     // the rows of a batch
+	status   *health.Status
+	latest   *atomic.Pointer[spool.Entry] // the end of the last batch, for sink test; like status it outlives the settings
 	// proven is set once the target has confirmed a message with these settings.
 	proven atomic.Bool
 }
@@ -51,7 +57,7 @@ type worker struct {
 	node    string
 	backlog *spool.Consumer
 	target  target.Target
-	fields  []target.Field // all that the settings declare
+	items   []item // the memory of each round's batch; zero between rounds
 
 	removal sync.WaitGroup // the commit that is under way
 	trimmed uint64         // all entries up to this number are settled
@@ -61,15 +67,15 @@ type worker struct {
 
 func (s *sink) newWorker(node string, from *spool.Spool) *worker {
 	t, _ := s.driver.New(s.config) // driverFor has checked the settings
-	backlog := from.NewConsumer(spool.ConsumerConfig{InOrder: true, OnFailure: func(err error, _ bool) { s.status.set(node, "down", err.Error()) }})
-	return &worker{sink: s, node: node, backlog: backlog, target: t, fields: s.config.AllFields()}
+	backlog := from.NewConsumer(spool.ConsumerConfig{InOrder: true, OnFailure: func(err error, _ bool) { s.status.Set(node, "down", err.Error()) }})
+	return &worker{sink: s, node: node, backlog: backlog, target: t}
 }
 
 // run works until ctx ends.
 func (w *worker) run(ctx context.Context) {
 	status := w.sink.status
-	status.set(w.node, "starting", "")
-	defer status.set(w.node, "", "")
+	status.Set(w.node, "starting", "")
+	defer status.Set(w.node, "", "")
 	defer w.target.Close()
 	defer w.removal.Wait()
 	attempt := func() error {
@@ -79,7 +85,7 @@ func (w *worker) run(ctx context.Context) {
 		return nil
 	}
 	for w.backlog.Retry(ctx, attempt) {
-		status.set(w.node, "up", "")
+		status.Set(w.node, "up", "")
 		w.awaitBatch(ctx)
 	}
 }
@@ -102,12 +108,14 @@ func (w *worker) round(ctx context.Context) error {
 	if err := w.call(ctx, 0, w.target.Connect); err != nil {
 		return err
 	}
-	b, err := w.read(w.trimmed)
+	b, err := w.read(w.trimmed, w.items)
 	if err != nil || len(b.items) == 0 {
 		w.removal.Wait()
 		w.backlog.Retry(ctx, w.backlog.Commit) // an entry that held up settled ones may have been dropped
 		return err
 	}
+	w.items = b.items
+	defer clear(b.items)
 	witness := w.witness
 	err = b.send(ctx)
 	held := w.trim(ctx, b)
@@ -142,13 +150,13 @@ func (w *worker) call(ctx context.Context, grace time.Duration, f func(context.C
 	return err
 }
 
-func (w *worker) read(after uint64) (*batch, error) {
+func (w *worker) read(after uint64, unused []item) (*batch, error) {
 	w.backlog.SeekAfter(after)
 	entries, err := w.backlog.Lease(w.sink.config.BatchSize, batchBytes)
 	if err != nil {
 		return nil, fmt.Errorf("the backlog cannot be read: %w", err)
 	}
-	b := &batch{worker: w, witness: w.witness, items: make([]item, len(entries)), lastTried: after}
+	b := &batch{worker: w, witness: w.witness, items: slices.Grow(unused[:0], len(entries))[:len(entries)], lastTried: after}
 	size := 0
 	for i := range entries {
 		size += entries[i].Message.Size()
@@ -180,7 +188,7 @@ func (w *worker) trim(ctx context.Context, b *batch) (held *item) {
 
 // settle acknowledges or rejects the finished entries of a batch.
 func (w *worker) settle(b *batch) {
-	var skipped int64
+	results := health.Results{Batches: b.writes}
 	for i := range b.items {
 		x := &b.items[i]
 		if x.reason != "" {
@@ -189,23 +197,26 @@ func (w *worker) settle(b *batch) {
 			w.backlog.Ack(*x.entry)
 		}
 		if x.skipped {
-			skipped++
+			results.Skipped++
+		} else if x.finished {
+			results.Add(x.reason)
 		}
 	}
-	w.sink.status.count(w.node, counts{skipped: skipped})
+	w.sink.status.Count(w.node, results)
+	w.sink.latest.Store(new(*b.items[len(b.items)-1].entry))
 }
 
 // findWitness sends entries after a number until the target confirms one, for about the time of patience. The next call
 // continues where this one has stopped, and starts again after the newest entry.
 func (w *worker) findWitness(ctx context.Context, after uint64) (found bool, err error) {
 	for began := time.Now(); time.Since(began) < patience; {
-		b, err := w.read(max(after, w.probed))
+		b, err := w.read(max(after, w.probed), nil)
 		if err != nil || len(b.items) == 0 {
 			w.probed = 0
 			return false, err
 		}
 		err = b.send(ctx)
-		if w.probed = b.lastTried; w.witness > b.witness {
+		if w.probed = b.lastTried; b.writes > 0 {
 			w.settle(b)
 			return true, err
 		}
