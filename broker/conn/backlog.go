@@ -117,7 +117,7 @@ func (c *Conn) continueLoading() (want backlogRange, ok bool) {
 	if !c.ended && cl.Attached(c) {
 		want, ok = c.nextBacklogPage(cl)
 	}
-	c.loading = ok
+	c.running.set(loadingBacklog, ok)
 	return want, ok
 }
 
@@ -139,7 +139,7 @@ func (c *Conn) backlogLoaded(want backlogRange, page []store.Entry, err error) (
 		return true // continueLoading ends the loop
 	}
 	if err != nil {
-		c.loading = false
+		c.running.remove(loadingBacklog)
 		c.fail(time.Now(), err)
 		return false
 	}

@@ -59,7 +59,7 @@ func (c *Conn) finish(now time.Time, err error, withWill bool, bye func()) {
 	after := c.closeAfterResponses(now, err, bye)
 	c.spawn(func() {
 		after()
-		c.inTurn(withWill, func() { c.detach(now, withWill) }) // a takeover during the wait publishes the will
+		c.withProcessor(withWill, func() { c.detach(now, withWill) }) // a takeover during the wait publishes the will
 	})
 }
 
@@ -107,7 +107,7 @@ func (c *Conn) hangUp(now time.Time, err error, bye func()) (after func()) {
 
 // responsesPending reports whether responses are still to come. Called with the lock held.
 func (c *Conn) responsesPending() bool {
-	return c.m.HasResponses() && (c.receiving || c.busy > 0 || c.uncommitted.answers > 0)
+	return c.m.HasResponses() && (c.running.has(receiving) || c.busy > 0 || c.uncommitted.answers > 0)
 }
 
 // forgetEnding notes that the connection is closed. Called with the lock held.
@@ -140,7 +140,7 @@ func (c *Conn) resumeInput() {
 
 // Idle implements registry.Attachment.
 func (c *Conn) Idle(f func()) bool {
-	if !c.receiving && c.busy == 0 {
+	if !c.running.has(receiving) && c.busy == 0 {
 		return true
 	}
 	w := c.ensurePending()
@@ -151,7 +151,7 @@ func (c *Conn) Idle(f func()) bool {
 // idleCallbacks returns the functions that waited until the connection is idle. The caller calls the result
 // without the lock. Called with the lock held.
 func (c *Conn) idleCallbacks() func() {
-	if c.pending == nil || c.receiving || c.busy > 0 {
+	if c.pending == nil || c.running.has(receiving) || c.busy > 0 {
 		return func() {}
 	}
 	after := func() {}

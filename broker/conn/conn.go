@@ -27,28 +27,21 @@ type Conn struct {
 	setupMu sync.Mutex                      // replaces the client's lock while client is nil
 
 	// The client's lock guards these fields, and the session machine.
-	reader           *reader       // nil while there is no input
-	pending          *pendingWork  // nil while the connection is idle
-	buf              *buffer       // what the machine has to send and to store; nil if there is nothing
-	armed            time.Duration // the engine's deadline, relative to the start of the machine; 0 = none
-	uncommitted      weight        // of the batches that wait for their commit
-	busy             int32         // workers and commits that input waits for
-	epoch            uint32        // of Server.epochs at which the client's permissions were checked, or unchecked
-	uncountedOut     int16         // bytes queued or encoded but not yet reported to Server.Pressure
-	writesPaid       uint16        // see DelayFlush; in units of writeInterval since the start of the machine, modulo 2^16
-	level            mqtt.Version  // as detected by the decoder
-	login            loginState    // which connection counts include this one
-	ended            bool          // no more input is processed and no more messages are delivered
-	receiving        bool          // Receive is running
-	blocked          bool          // the socket is not writable
-	midPacket        bool          // the last write ended within a packet
-	outputFull       bool          // input is paused until the socket accepts more, see outputBacklogged
-	awaitsCommits    bool          // input is paused for commits, see commitsBacklogged
-	gated            bool          // input is paused until the gate opens and wakes it
-	draining         bool          // drainOutbox is running
-	loading          bool          // loadBacklog is running
-	sendingRetained  bool          // sendRetained is running
-	callingOnDeliver bool          // callOnDeliver is running or scheduled
+	reader       *reader       // nil while there is no input
+	pending      *pendingWork  // nil while the connection is idle
+	buf          *buffer       // what the machine has to send and to store; nil if there is nothing
+	armed        time.Duration // the engine's deadline, relative to the start of the machine; 0 = none
+	uncommitted  weight        // of the batches that wait for their commit
+	busy         int32         // workers and commits that input waits for
+	epoch        uint32        // of Server.epochs at which the client's permissions were checked, or unchecked
+	uncountedOut int16         // bytes queued or encoded but not yet reported to Server.Pressure
+	writesPaid   uint16        // see DelayFlush; in units of writeInterval since the start of the machine, modulo 2^16
+	level        mqtt.Version  // as detected by the decoder
+	login        loginState    // which connection counts include this one
+	running      flags[activity]
+	paused       flags[pauseReason]
+	socket       flags[socketState]
+	ended        bool // no more input is processed and no more messages are delivered; never reset
 
 	// The goroutine that has the reader owns these fields.
 	assignedID  bool         // the broker chose the client identifier
@@ -87,6 +80,21 @@ type pendingWork struct {
 	ending      *ending // nil = the connection has not ended, or is closed
 }
 
+// empty reports whether no work is left.
+func (w *pendingWork) empty() bool {
+	return !w.hasInput() && !w.hasOutput() && w.changes == nil && w.ending == nil
+}
+
+// hasInput reports whether input is paused, holds memory, or is waited for.
+func (w *pendingWork) hasInput() bool {
+	return !w.throttled.IsZero() || w.routes != routesReady || w.parked.bytes != 0 || w.input.account != nil || w.reservation != nil || w.idle != nil
+}
+
+// hasOutput reports whether deliveries are still to be fetched, stored or written.
+func (w *pendingWork) hasOutput() bool {
+	return w.jobs != nil || w.live != nil || w.feeds != nil || w.outbox != nil || w.charged != 0 || !w.stuck.IsZero() || len(w.unwritten) > 0
+}
+
 // ensurePending returns c.pending, and allocates it if necessary. Called with the lock held.
 func (c *Conn) ensurePending() *pendingWork {
 	if c.pending == nil {
@@ -97,9 +105,7 @@ func (c *Conn) ensurePending() *pendingWork {
 
 // releasePending drops c.pending if it is empty. Called with the lock held.
 func (c *Conn) releasePending() {
-	if x := c.pending; x != nil && x.outbox == nil && x.changes == nil && x.jobs == nil && x.live == nil && x.feeds == nil &&
-		x.idle == nil && x.throttled.IsZero() && x.stuck.IsZero() && x.ending == nil && x.reservation == nil && x.charged == 0 &&
-		len(x.unwritten) == 0 && x.parked.bytes == 0 && x.input.account == nil && x.routes == routesReady {
+	if c.pending != nil && c.pending.empty() {
 		c.pending = nil
 	}
 }
@@ -152,35 +158,37 @@ func (c *Conn) unlock(cl *registry.Client) {
 
 // Receive implements engine.Handler.
 func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
-	goOn, park := c.beginReceive(now)
+	proceed, park := c.beginReceive(now)
 	switch {
 	case park:
 		return 0, true
-	case !goOn:
+	case !proceed:
 		return len(p), false
 	}
-	whole := false
+	completed := false
 	defer func() {
-		if !whole { // a panic, which the engine reports
+		if !completed { // a panic, which the engine reports
 			c.abortReceive()
 		}
 	}()
 	stopped := false // Wake is called when input may resume, perhaps before the park
 	sliceEnd := c.sliceEnd()
-	for more := true; more; {
-		var ev session.Event
-		var k int
-		k, ev, stopped = c.reader.take(now, p[n:])
-		n += k
+	for {
+		var pkt inbound
+		var taken int
+		taken, stopped = c.reader.take(now, p[n:], &pkt)
+		n += taken
 		if len(c.reader.acked) > 0 {
 			c.reader.reportAcks()
 		}
-		if more = ev.Kind != session.None; more {
-			c.reader.timePacket(now, n)
-			n += c.reader.handle(now, ev, p[n-c.reader.packetSize:])
-			if n < len(p) && !sliceEnd.IsZero() && time.Until(sliceEnd) < 0 {
-				more, stopped = false, true
-			}
+		if pkt.event.Kind == session.None {
+			break
+		}
+		pkt.input, pkt.received = p[n-pkt.size:], c.reader.timePacket(now, n)
+		n += c.reader.handle(now, &pkt)
+		if n < len(p) && !sliceEnd.IsZero() && time.Until(sliceEnd) < 0 {
+			stopped = true
+			break
 		}
 	}
 	c.srv.Metrics.BytesReceived.Inc(int64(n))
@@ -189,20 +197,20 @@ func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
 	later, _ := c.ec.(engine.Postponer)
 	c.reader.endBatch(now, later)
 	park, idle := c.endReceive(now, n, arrived, stopped)
-	whole = true
+	completed = true
 	c.reader.startWork()
 	idle()
 	return n, park
 }
 
 // beginReceive reports whether Receive may proceed. Otherwise park says whether input must stay parked.
-func (c *Conn) beginReceive(now time.Time) (goOn, park bool) {
+func (c *Conn) beginReceive(now time.Time) (proceed, park bool) {
 	cl := c.lock()
 	defer c.unlock(cl)
 	if c.ended || c.busy > 0 {
 		return false, !c.ended
 	}
-	c.receiving = true
+	c.running.add(receiving)
 	c.borrowReader()
 	c.reader.slow = now.Sub(c.m.LastReceive()) >= slowPublisher
 	c.timeInput(now)
@@ -221,21 +229,21 @@ func (c *Conn) endReceive(now time.Time, n int, arrived, stopped bool) (park boo
 		c.waitedForReservation() // a wait that is over does not count in the new period
 	}
 	c.timeParked(now, n, stopped)
-	held := c.inputPaused()
-	park = (stopped || held) && !c.ended
+	paused := c.inputPaused()
+	park = (stopped || paused) && !c.ended
 	c.chargeInput(park)
-	if stopped && !held { // the batch was full, or input may resume
+	if stopped && !paused { // the batch was full, or input may resume
 		c.ec.Wake()
 	}
 	c.arm()
-	c.receiving = false
+	c.running.remove(receiving)
 	return park, c.idleCallbacks()
 }
 
 // abortReceive ends a Receive that has panicked, so that nothing waits for it.
 func (c *Conn) abortReceive() {
 	cl := c.lock()
-	c.receiving = false
+	c.running.remove(receiving)
 	if c.reader != nil {
 		defer c.reader.batch.Store.Discard(errPanic) // without the lock; a spool would wait for its result
 		c.busy -= int32(len(c.reader.tasks))
@@ -250,7 +258,7 @@ func (c *Conn) abortReceive() {
 // Writable implements engine.Handler.
 func (c *Conn) Writable(now time.Time) {
 	cl := c.lock()
-	c.blocked = false
+	c.socket.remove(unwritable)
 	c.unlock(cl)
 	c.send(now)
 }
@@ -318,5 +326,5 @@ func (c *Conn) detach(now time.Time, withWill bool) {
 	if !withWill {
 		c.srv.Registry.DiscardWill(cl, c)
 	}
-	c.spawn(func() { c.inTurn(true, func() { c.srv.Registry.Detach(now, cl, c, withWill) }) })
+	c.spawn(func() { c.withProcessor(true, func() { c.srv.Registry.Detach(now, cl, c, withWill) }) })
 }

@@ -2,7 +2,6 @@ package conn
 
 import (
 	"errors"
-	"log/slog"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
@@ -93,29 +92,32 @@ func (c *Conn) rearm() {
 // inputPaused reports whether input must wait: for a worker, CONNACK, a throttle, commits, the gate, memory, routes, or a
 // client that reads too slowly. The end of each of these calls Wake. Called with the lock held.
 func (c *Conn) inputPaused() bool {
-	return c.busy > 0 || c.throttled() || c.uncommitted.tooMuch() || c.gated && !c.srv.Gate.Opened() || c.outputBacklogged() ||
+	return c.busy > 0 || c.throttled() || c.uncommitted.tooMuch() || c.paused.has(forGate) && !c.srv.Gate.Opened() || c.outputBacklogged() ||
 		c.commitsBacklogged() || c.awaitsReservation() || c.pending != nil && c.pending.routes == routesAwaited
 }
 
 // commitsBacklogged reports whether input waits for commits. Called with the lock held.
 func (c *Conn) commitsBacklogged() bool {
-	c.awaitsCommits = c.uncommitted.bytes > 0 && (c.m.Crowded() || c.srv.Store.Busy())
-	return c.awaitsCommits
+	backlogged := c.uncommitted.bytes > 0 && (c.m.Crowded() || c.srv.Store.Busy())
+	c.paused.set(forCommits, backlogged)
+	return backlogged
 }
 
 // outputBacklogged reports whether input waits because twice max_output_bytes wait for the socket. Responses
 // have no other limit. Messages alone do not fill as much, so that input of slow subscribers is
 // still read. The engine ends clients that read nothing at all. Called with the lock held.
 func (c *Conn) outputBacklogged() bool {
-	c.outputFull = c.outputFull || c.blocked && c.m.Pending() >= 2*c.maxOutput()
-	return c.outputFull
+	if c.socket.has(unwritable) && c.m.Pending() >= 2*c.maxOutput() {
+		c.paused.add(forOutput)
+	}
+	return c.paused.has(forOutput)
 }
 
 // caughtUp resumes input if the client has read enough. Called with the lock held after each
 // write.
 func (c *Conn) caughtUp(now time.Time) {
-	if c.outputFull && (!c.blocked || c.m.Pending() < c.maxOutput()) {
-		c.outputFull = false
+	if c.paused.has(forOutput) && (!c.socket.has(unwritable) || c.m.Pending() < c.maxOutput()) {
+		c.paused.remove(forOutput)
 		c.m.RestartKeepAlive(now) // the client may have sent packets while input was paused
 		c.ec.Wake()
 	}
@@ -133,58 +135,10 @@ func (c *Conn) throttle(now time.Time, d time.Duration) {
 	c.unlock(cl)
 }
 
-// limitBytes throttles a client that has sent more than most bytes in this second.
-func (in *reader) limitBytes(now time.Time, n, most int) {
-	if r := &in.conn.ensureExtra().read; r.above(now, n, most) {
-		in.conn.throttle(now, r.rest(now))
-	}
-}
-
-// rate is a counter of events or bytes that starts again from 0 after a second.
-type rate struct {
-	limit  int // 0 = unlimited
-	since  time.Time
-	count  int
-	logged bool // reaching the limit has been logged
-}
-
-// exceeded counts one and reports whether the limit is reached.
-func (r *rate) exceeded(now time.Time) bool {
-	return r.limit > 0 && r.above(now, 1, r.limit-1)
-}
-
-// above counts n and reports whether the count of this second is above most.
-func (r *rate) above(now time.Time, n, most int) bool {
-	if now.Sub(r.since) >= time.Second {
-		r.since, r.count = now, 0
-	}
-	r.count += n
-	return r.count > most
-}
-
-// rest is the time left of the present second.
-func (r *rate) rest(now time.Time) time.Duration { return r.since.Add(time.Second).Sub(now) }
-
-// paceMessages counts a message. At max_message_rate, the client is not read for the rest of the
-// second. The log says so once per connection.
-func (in *reader) paceMessages(now time.Time) {
-	in.paceTenant(now)
-	if in.conn.extra == nil || !in.conn.extra.published.exceeded(now) {
-		return
-	}
-	r := &in.conn.extra.published
-	in.conn.srv.Metrics.MaxMessageRateReached.Inc(1)
-	if !r.logged {
-		r.logged = true
-		in.conn.log(slog.LevelWarn, "client reached max_message_rate and is throttled; further occurrences are counted in the metric max_message_rate_reached", slog.Int("max_message_rate", r.limit))
-	}
-	in.conn.throttle(now, r.rest(now))
-}
-
 // optionalState is the state that most connections do not need. Owned like the reader.
 type optionalState struct {
-	published rate            // PUBLISH packets, for max_message_rate
-	read      rate            // bytes, for memory_limit
+	published messageRate     // PUBLISH packets, for max_message_rate
+	read      rateWindow      // bytes, for memory_limit
 	policy    *router.Policy  // for share groups, nil = the router's
 	excess    *excess         // nil unless memory is short
 	auth      *authentication // nil without enhanced authentication

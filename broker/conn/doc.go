@@ -6,12 +6,12 @@
 // client yet. No plugin, store or routing is waited for under it.
 //
 // Every PUBLISH takes the same steps, see reader.decide. Its message points into the input until something has to keep
-// it or to see more than its topic name (reader.detach). While it does, the packets behind it that differ only in their
+// it or to see more than its topic name (publication.detach). While it does, the packets behind it that differ only in their
 // payloads are routed with it, as one packet.Burst.
 //
 // What a client may do is decided in authorize.go, so that the command explain gives the same answers.
 // Publishers without a connection, such as HTTP requests, scripts and $SYS, enter through local.go.
 //
 // Spec: MQTT 5.0 §3, §4.
-// Read first: conn.go, then reader.go and publish.go.
+// Read first: conn.go and state.go, then reader.go and publish.go.
 package conn

@@ -27,7 +27,7 @@ func (c *Conn) Live() int {
 // Loading reports whether the backlog is being read.
 func (c *Conn) Loading() bool {
 	defer c.unlock(c.lock())
-	return c.loading
+	return c.running.has(loadingBacklog)
 }
 
 // RetainedPage reads retained messages for a subscription, as sendRetained does,

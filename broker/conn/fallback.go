@@ -5,7 +5,6 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/router"
-	"github.com/lunemq/lunemq/broker/session"
 )
 
 // Fallback stores the messages of an in-process client that would be refused with "quota exceeded". They are
@@ -17,16 +16,16 @@ type Fallback interface {
 }
 
 // checkStorage checks that a message can be stored. fallback is true if the listener's Fallback must take it.
-func (in *reader) checkStorage(slot session.Slot, qos mqtt.QoS, m *mqtt.Message) (fallback bool, err error) {
-	if in.onWorker { // the checks find the receivers
+func (in *reader) checkStorage(on executor, pub *publication) (fallback bool, err error) {
+	if on == worker { // the checks find the receivers
 		if a := in.conn.account(); a != nil {
 			a.Processors.Lock()
 			defer a.Processors.Unlock()
 		}
 	}
-	f := in.conn.listener.Fallback
+	f, m := in.conn.listener.Fallback, pub.burst.Template
 	if f == nil || !f.Holds(m) {
-		err = in.conn.srv.Unstorable(qos, func() bool { return in.storesPacketID(slot) }, m, &in.batch)
+		err = in.conn.srv.Unstorable(pub.qos, func() bool { return in.storesPacketID(pub.slot) }, m, &in.batch)
 		if err == nil || f == nil || storeCode(err) != mqtt.QuotaExceeded {
 			return false, err
 		}
@@ -34,16 +33,16 @@ func (in *reader) checkStorage(slot session.Slot, qos mqtt.QoS, m *mqtt.Message)
 	return true, f.Refuses(m)
 }
 
-// setAside gives the message of in.burst to the listener's Fallback. The packet identifier of a QoS 2 message is in the
+// storeInFallback gives a message to the listener's Fallback. The packet identifier of a QoS 2 message is in the
 // same commit, so a repeated packet is not stored twice.
-func (in *reader) setAside(now time.Time, slot session.Slot, qos mqtt.QoS) {
-	in.detach()
-	if qos == mqtt.ExactlyOnce {
-		in.storePacketID(slot)
+func (in *reader) storeInFallback(now time.Time, pub *publication) {
+	pub.detach()
+	if pub.qos == mqtt.ExactlyOnce {
+		in.storePacketID(pub.slot)
 		in.batch.Store.Admitted = true
 	}
-	in.conn.listener.Fallback.Record(now, &in.burst, qos > mqtt.AtMostOnce, &in.batch.Store)
-	if qos > mqtt.AtMostOnce {
-		in.acknowledge(slot, 1, mqtt.Success, true)
+	in.conn.listener.Fallback.Record(now, &pub.burst, pub.qos > mqtt.AtMostOnce, &in.batch.Store)
+	if pub.qos > mqtt.AtMostOnce {
+		in.acknowledge(pub.slot, 1, mqtt.Success, true)
 	}
 }

@@ -29,28 +29,35 @@ type parkedInput struct {
 	bytes    int
 }
 
+// arrival says when the input that a reader is processing was read.
+type arrival struct {
+	stamp  int64 // beat.Stamp of the current packet
+	parked int   // bytes at the beginning of the input that were read before this Receive; 0 once they are processed
+}
+
 // timeInput dates the beginning of the input. Called with the lock held, when Receive begins.
 func (c *Conn) timeInput(now time.Time) {
 	if in, p := c.reader, c.pending; p != nil && p.parked.bytes > 0 {
-		in.began, in.readEarlier = p.parked.received, p.parked.bytes
+		in.arrival = arrival{stamp: p.parked.received, parked: p.parked.bytes}
 	} else {
-		in.began, in.readEarlier = beat.Stamp(now), 0
+		in.arrival = arrival{stamp: beat.Stamp(now)}
 	}
 }
 
-// timePacket dates the packet that ends after n bytes of the input.
-func (in *reader) timePacket(now time.Time, n int) {
-	if in.readEarlier > 0 && n > in.readEarlier {
-		in.began, in.readEarlier = beat.Stamp(now), 0
+// timePacket returns the beat.Stamp of the packet that ends after n bytes of the input.
+func (in *reader) timePacket(now time.Time, n int) int64 {
+	if in.arrival.parked > 0 && n > in.arrival.parked {
+		in.arrival = arrival{stamp: beat.Stamp(now)}
 	}
+	return in.arrival.stamp
 }
 
 // timeParked dates the input that is left after n bytes. Unless stopped is set, that is an incomplete packet, which waits
 // for its client. Called with the lock held, when Receive ends.
 func (c *Conn) timeParked(now time.Time, n int, stopped bool) {
 	switch in := c.reader; {
-	case stopped && n < in.readEarlier:
-		c.ensurePending().parked = parkedInput{in.began, in.readEarlier - n}
+	case stopped && n < in.arrival.parked:
+		c.ensurePending().parked = parkedInput{in.arrival.stamp, in.arrival.parked - n}
 	case stopped:
 		c.ensurePending().parked = parkedInput{beat.Stamp(now), int(c.unread.Load())}
 	case c.pending != nil && c.pending.parked.bytes > 0:
@@ -61,9 +68,8 @@ func (c *Conn) timeParked(now time.Time, n int, stopped bool) {
 
 // timeAcknowledgements returns the timing of the PUBACK and PUBREC packets of the batch, if it is sampled.
 func (in *reader) timeAcknowledgements(now time.Time) (t timing) {
-	if in.acknowledges > 0 {
-		t = timing{in.began, int64(in.acknowledges) * in.conn.srv.Metrics.PubackSampler.Take(now)}
-		in.acknowledges = 0
+	if in.counts.acknowledged > 0 {
+		t = timing{in.arrival.stamp, int64(in.counts.acknowledged) * in.conn.srv.Metrics.PubackSampler.Take(now)}
 	}
 	return t
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
-	"github.com/lunemq/lunemq/broker/session"
 )
 
 // Lease says whether the router has the persistent subscriptions of all other nodes. Without them, an
@@ -35,13 +34,13 @@ func (s *Server) LeaseErr() error {
 
 var errClosedWithoutLease = errors.New("conn: the connection was closed while this node waited for a quorum of the cluster")
 
-// awaitLease parks further input until the message of in.burst can be routed. If that takes too long, it closes the
+// awaitLease parks further input until pub can be routed. If that takes too long, it closes the
 // connection. The client then sends the message again, perhaps to another node; after a reason code it
 // would discard it. Called without the lock.
 //
 // Spec: MQTT 5.0 §4.4 [MQTT-4.4.0-2].
-func (in *reader) awaitLease(slot session.Slot) {
-	m := in.detach()
+func (in *reader) awaitLease(pub *publication) {
+	m := pub.detach()
 	in.runOnWorker(func(time.Time) {
 		err, now := in.conn.srv.Lease.Wait(context.Background()), time.Now()
 		cl := in.conn.lock()
@@ -49,7 +48,7 @@ func (in *reader) awaitLease(slot session.Slot) {
 			err = errClosedWithoutLease
 		}
 		if err != nil {
-			in.conn.m.Forget(slot)
+			in.conn.m.Forget(pub.slot)
 			in.conn.fail(now, mqtt.Errorf("conn: publish", mqtt.ServerBusy, "%v", err))
 		}
 		in.conn.unlock(cl)
@@ -57,6 +56,6 @@ func (in *reader) awaitLease(slot session.Slot) {
 			in.conn.noteUnstored(m, err)
 			return
 		}
-		in.decide(now, slot, nil)
+		in.decide(now, worker, pub, nil)
 	})
 }

@@ -409,8 +409,8 @@ type paceKey struct {
 }
 
 type pace struct {
-	rate  rate
-	until time.Time // no message is accepted before
+	window rateWindow
+	until  time.Time // no message is accepted before
 }
 
 // take counts a message of a client that may publish limit per second, 0 = any number. If it must be
@@ -423,8 +423,8 @@ func (p *paces) take(now time.Time, c *hook.Client, limit int) (wait time.Durati
 	}
 	if limit > 0 {
 		x := p.entry(now, c)
-		if x.rate.limit = limit; x.rate.exceeded(now) {
-			x.until = now.Add(x.rate.rest(now))
+		if x.window.add(now, 1) >= limit {
+			x.until = x.window.end()
 		}
 	}
 	return 0
@@ -447,7 +447,7 @@ func (p *paces) entry(now time.Time, c *hook.Client) *pace {
 	if now.Sub(p.swept) >= time.Second {
 		live := map[paceKey]*pace{} // a new map, because maps do not shrink
 		for key, x := range p.of {
-			if now.Before(x.until) || x.rate.rest(now) > 0 {
+			if now.Before(x.until) || now.Before(x.window.end()) {
 				live[key] = x
 			}
 		}
@@ -455,7 +455,7 @@ func (p *paces) entry(now time.Time, c *hook.Client) *pace {
 	}
 	key := paceKey{c.Key, c.Username}
 	if p.of[key] == nil {
-		p.of[key] = &pace{rate: rate{since: now}}
+		p.of[key] = &pace{window: rateWindow{start: now}}
 	}
 	return p.of[key]
 }

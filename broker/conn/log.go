@@ -156,7 +156,7 @@ func (e *endpoint) traceReceived(now time.Time, v mqtt.Version, p packet.Packet,
 
 // traceSent traces the first n bytes of output. Called with the lock held.
 func (c *Conn) traceSent(n int, out ...[]byte) {
-	o := trace.Output{Version: max(c.level, c.m.Version()), Begins: !c.midPacket, Alias: c.m.AliasTopic}
+	o := trace.Output{Version: max(c.level, c.m.Version()), Begins: !c.socket.has(midPacket), Alias: c.m.AliasTopic}
 	for _, p := range out {
 		p = p[:min(n, len(p))]
 		o.Bytes = append(o.Bytes, p)

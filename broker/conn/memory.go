@@ -277,7 +277,7 @@ func connectionMemory(cl *registry.Client, now time.Time) (c *Conn, bytes int, s
 	}
 	bytes = c.Buffered(func(p []byte) int { return len(p) }) + cl.ConnectionMemory() + c.feedings().bytes()
 	cl.Session().Each(func(it mqtt.Queued) { bytes += registry.EntryBytes + it.Message.Size() })
-	return c, bytes, c.blocked && now.Sub(c.pending.stuck) >= stallTimeout
+	return c, bytes, c.socket.has(unwritable) && now.Sub(c.pending.stuck) >= stallTimeout
 }
 
 // Buffered implements registry.Attachment.

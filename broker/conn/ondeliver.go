@@ -35,12 +35,13 @@ func (c *Conn) needsVerdict(topic string) bool {
 // waiting messages. With async, or if a plugin may block, another goroutine asks, at most one per
 // connection. Called with the lock held; the caller calls the result without it.
 func (c *Conn) thenOnDeliver(first func(), async bool) func() {
-	if c.callingOnDeliver || c.ended {
+	if c.running.has(callingOnDeliver) || c.ended {
 		return first
 	}
-	if _, c.callingOnDeliver = c.m.Undecided(); !c.callingOnDeliver {
+	if _, waiting := c.m.Undecided(); !waiting {
 		return first
 	}
+	c.running.add(callingOnDeliver)
 	most := max(verdictPage, queueLength(c.client.Load()))
 	return func() {
 		if first != nil {
@@ -116,7 +117,7 @@ func (c *Conn) nextUndecided() (q session.Undecided, ok bool) {
 		if !c.ended {
 			_, ok = c.m.Undecided()
 		}
-		c.callingOnDeliver = ok
+		c.running.set(callingOnDeliver, ok)
 		c.unlock(cl)
 		if after != nil {
 			after()

@@ -26,11 +26,11 @@ func (c *Conn) Deliver(now time.Time, it mqtt.Queued, admitted bool, b *store.Ba
 	c.m.RequireVerdicts(c.needsVerdict(it.Message.Topic))
 	c.lendBuffer()
 	had := c.m.Held()
-	switch short := c.OverShare(); {
+	switch overShare := c.OverShare(); {
 	case admitted:
-		c.m.Enqueue(it, short)
-	case c.m.Spill(&it, short, b):
-	case short:
+		c.m.Enqueue(it, overShare)
+	case c.m.Spill(&it, overShare, b):
+	case overShare:
 		c.m.Overflow(it, mqtt.DropUserFull, b)
 	default:
 		c.m.Deliver(now, it, b)
@@ -66,7 +66,7 @@ func (c *Conn) DeliverBurst(now time.Time, burst *packet.Burst, d mqtt.Delivery)
 // writeIfNearlyFull writes the output if messages would soon be dropped, only because the engine writes later. Called with
 // the lock held.
 func (c *Conn) writeIfNearlyFull() {
-	if !c.blocked && c.m.NearlyFull() {
+	if !c.socket.has(unwritable) && c.m.NearlyFull() {
 		c.write(time.Now())
 	}
 }
@@ -77,12 +77,12 @@ const minWriteThrough = 16 << 10
 // writeThrough writes the output and a large burst after it. It returns how many bytes of the burst were
 // written. Called with the lock held.
 func (c *Conn) writeThrough(burst *packet.Burst, d mqtt.Delivery) (written int) {
-	if len(burst.Packets) < minWriteThrough || c.blocked || !c.m.Verbatim(burst, d) || c.srv.Trace.On() {
+	if len(burst.Packets) < minWriteThrough || c.socket.has(unwritable) || !c.m.Verbatim(burst, d) || c.srv.Trace.On() {
 		return 0
 	}
 	had := c.m.Pending()
 	n := c.writeOnce(burst.Packets)
-	if c.blocked {
+	if c.socket.has(unwritable) {
 		c.ensurePending().stuck = time.Now()
 	}
 	return max(0, n-had)
@@ -168,17 +168,17 @@ func (c *Conn) flush(now time.Time) (after func()) {
 	c.m.Taken(0)
 	c.chargeQueue(c.longQueueBytes())
 	c.caughtUp(now)
-	more := !c.sendingRetained && c.wantsRetainJob()
+	startRetained := !c.running.has(sendingRetained) && c.wantsRetainJob()
 	drops := c.flushTally(now)
 	if c.needsLoader() {
-		c.loading = true
+		c.running.add(loadingBacklog)
 		c.spawn(c.loadBacklog)
 	}
-	if len(drops) == 0 && !more && (c.buf == nil || c.buf.own.Empty()) {
+	if len(drops) == 0 && !startRetained && (c.buf == nil || c.buf.own.Empty()) {
 		c.releaseBuffer()
 		return nil
 	}
-	return c.deferredWork(drops, assigns, more)
+	return c.deferredWork(drops, assigns, startRetained)
 }
 
 // accepted reports whether the client was accepted. Before that, the machine has no session. Called
@@ -189,7 +189,7 @@ func (c *Conn) accepted() bool {
 
 // needsLoader reports whether loadBacklog should start. Called with the lock held.
 func (c *Conn) needsLoader() bool {
-	if c.loading || c.ended || !c.accepted() {
+	if c.running.has(loadingBacklog) || c.ended || !c.accepted() {
 		return false
 	}
 	cl := c.client.Load()
@@ -203,16 +203,16 @@ func (c *Conn) needsLoader() bool {
 // write writes the output. It reports whether the socket took all of it, so that more may be
 // encoded.
 func (c *Conn) write(now time.Time) bool {
-	if c.m.Pending() == 0 || c.blocked {
+	if c.m.Pending() == 0 || c.socket.has(unwritable) {
 		return false
 	}
-	for c.m.Pending() > 0 && !c.blocked {
+	for c.m.Pending() > 0 && !c.socket.has(unwritable) {
 		c.writeOnce(nil)
-		if c.blocked {
+		if c.socket.has(unwritable) {
 			c.ensurePending().stuck = now
 		}
 	}
-	return !c.blocked
+	return !c.socket.has(unwritable)
 }
 
 // writeOnce writes the output, and behind after it. It returns how many bytes of both were written.
@@ -221,12 +221,12 @@ func (c *Conn) writeOnce(behind []byte) int {
 	n, offered := c.writeSocket(behind)
 	c.srv.Metrics.BytesSent.Inc(int64(n))
 	c.count(session.BytesSent, n)
-	c.blocked = n < offered
+	c.socket.set(unwritable, n < offered)
 	c.m.Taken(min(n, had))
 	if c.pending != nil && len(c.pending.unwritten) > 0 {
 		c.timeWritten(n)
 	}
-	c.midPacket = n < had || n > had && n < had+len(behind)
+	c.socket.set(midPacket, n < had || n > had && n < had+len(behind))
 	return n
 }
 
@@ -270,8 +270,8 @@ type outgoing struct {
 
 // deferredWork returns what must be done without the lock: hooks about drops, the connection's batch
 // for the store, further retained messages.
-func (c *Conn) deferredWork(drops []session.Drop, assigns, more bool) func() {
-	drains := false
+func (c *Conn) deferredWork(drops []session.Drop, assigns, startRetained bool) func() {
+	startDrain := false
 	if c.buf != nil && !c.buf.own.Empty() {
 		last := &c.ensurePending().outbox
 		for *last != nil {
@@ -279,16 +279,19 @@ func (c *Conn) deferredWork(drops []session.Drop, assigns, more bool) func() {
 		}
 		*last = &outgoing{batch: c.buf.own, assigns: assigns, upTo: c.m.Assigning()}
 		c.buf.own = store.Batch{}
-		drains, c.draining = !c.draining, true
+		startDrain = !c.running.has(drainingOutbox)
+		c.running.add(drainingOutbox)
 	}
 	c.releaseBuffer()
-	c.sendingRetained = c.sendingRetained || more
+	if startRetained {
+		c.running.add(sendingRetained)
+	}
 	return func() {
 		c.reportDrops(drops)
-		if drains {
+		if startDrain {
 			c.drainOutbox()
 		}
-		if more {
+		if startRetained {
 			c.spawn(c.sendRetained)
 		}
 	}
@@ -303,7 +306,7 @@ func (c *Conn) drainOutbox() {
 			o = c.pending.outbox
 		}
 		if o == nil {
-			c.draining = false
+			c.running.remove(drainingOutbox)
 			c.unlock(cl)
 			return
 		}

@@ -29,7 +29,7 @@ func (p *pacedReceivers) Postpone(s interface{ Flush(now time.Time) }, _ bool) b
 
 // DelayFlush implements registry.Pacer. It is a leaky bucket: each write moves c.writesPaid ahead by one interval.
 func (c *Conn) DelayFlush(now time.Time) bool {
-	if c.ended || c.blocked { // there would be no write
+	if c.ended || c.socket.has(unwritable) { // there would be no write
 		return false
 	}
 	elapsed := c.m.Since(now)

@@ -16,97 +16,112 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// publish authorizes and routes the message of a PUBLISH, which is the first in.packetSize bytes of input. It returns the
-// length of the further packets that it has routed in the same burst. If it must wait, a worker continues, and further
-// input is parked. Called without the lock.
-func (in *reader) publish(now time.Time, ev session.Event, input []byte) (more int) {
-	p, m := ev.Packet.(*packet.Publish), &in.template
-	*m = mqtt.Message{Mountpoint: in.conn.info.Key.Mountpoint, Topic: ev.Topic, Payload: p.Payload,
-		Properties: p.Properties, Publisher: in.conn.info.Key, QoS: p.QoS, Retain: p.Retain, Received: in.began,
+// publication is a PUBLISH that is being authorized and routed. Its message is in one of two states:
+//
+//   - Borrowed, at first: it points into the read buffer. Only the event loop may use it, and extend may add further packets.
+//   - Detached: it is a copy, which may be kept, and changed until it is routed.
+type publication struct {
+	slot     session.Slot // of the first response
+	qos      mqtt.QoS     // of the packet; it determines the response, whatever plugins change
+	burst    packet.Burst // its Template is the message
+	borrowed mqtt.Message // the message, until it is detached
+	hookArgs hook.Publish // set by askPlugins
+}
+
+// detach copies the message out of the read buffer, unless that has been done, and returns it.
+func (pub *publication) detach() *mqtt.Message {
+	pub.burst = *packet.Single(pub.burst.Message(0))
+	return pub.burst.Template
+}
+
+func (pub *publication) detached() bool { return pub.burst.Packets == nil }
+
+// publish authorizes and routes the message of a PUBLISH. It returns the length of the further packets that it has routed in
+// the same burst. If it must wait, a worker continues, and further input is parked; so a reader has one publication at
+// a time. Called without the lock.
+func (in *reader) publish(now time.Time, pkt *inbound) (more int) {
+	p, pub := pkt.event.Packet.(*packet.Publish), &in.scratch.publication
+	pub.slot, pub.qos = pkt.event.Slot, p.QoS
+	m := &pub.borrowed
+	*m = mqtt.Message{Mountpoint: in.conn.info.Key.Mountpoint, Topic: pkt.event.Topic, Payload: p.Payload,
+		Properties: p.Properties, Publisher: in.conn.info.Key, QoS: p.QoS, Retain: p.Retain, Received: pkt.received,
 		Owner: in.conn.info.Principal}
 	if p.HasMessageExpiry {
 		m.Expires = now.Add(time.Duration(p.MessageExpiry) * time.Second)
 	}
-	in.burst.Begin(m, p, input[:in.packetSize], in.dec.Version)
+	pub.burst.Begin(m, p, pkt.input[:pkt.size], in.dec.Version)
 	switch {
 	case !in.conn.srv.mayAcknowledge(m.QoS):
-		in.awaitLease(ev.Slot)
+		in.awaitLease(pub)
 	case in.chain.BlocksPublish(in.conn.srv.hookTopic(m.Topic), len(m.Payload)):
-		in.detach()
-		slot := ev.Slot
-		in.runOnWorker(func(now time.Time) { in.decide(now, slot, nil) })
+		pub.detach()
+		in.runOnWorker(func(now time.Time) { in.decide(now, worker, pub, nil) })
 	default:
-		in.matchAhead(input)
-		in.decide(now, ev.Slot, input)
+		in.matchAhead(pkt.input)
+		in.decide(now, eventLoop, pub, pkt.input)
 	}
-	return max(0, len(in.burst.Packets)-in.packetSize)
-}
-
-// detach copies the message of in.burst out of the input, unless that has been done, and returns it. The message may then
-// be kept, and changed until it is routed.
-func (in *reader) detach() *mqtt.Message {
-	in.burst = *packet.Single(in.burst.Message(0))
-	return in.burst.Template
+	return max(0, len(pub.burst.Packets)-pkt.size)
 }
 
 // matchAhead finds the subscriptions for the packets that input begins with together, unless an earlier call has.
 func (in *reader) matchAhead(input []byte) {
-	if in.matchedAhead > 0 {
-		in.matchedAhead--
+	if in.counts.matchedAhead > 0 {
+		in.counts.matchedAhead--
 		return
 	}
 	var topics [router.MaxAhead]string
 	if found := packet.Topics(input, topics[:]); found > 1 {
 		in.conn.srv.Router.MatchAhead(in.conn.info.Key.Mountpoint, topics[:found], &in.batch)
-		in.matchedAhead = found - 1
+		in.counts.matchedAhead = found - 1
 	}
 }
 
-// decide authorizes the message of in.burst, checks that it can be stored, and routes it. slot is that of its response.
-// input begins with its packet, unless the message is detached.
-func (in *reader) decide(now time.Time, slot session.Slot, input []byte) {
-	srv, m := in.conn.srv, in.burst.Template
-	qos := m.QoS // the packet's QoS determines the response, whatever plugins change
+// decide authorizes a publication, checks that it can be stored, and routes it. input begins with its packet, unless it
+// is detached.
+func (in *reader) decide(now time.Time, on executor, pub *publication, input []byte) {
+	srv, m := in.conn.srv, pub.burst.Template
 	byTopic := !special(m) && !srv.Trace.On() && (len(m.Properties) == 0 || !srv.exceedsProperties(m)) &&
 		!srv.exceedsPayload(len(m.Payload)) && !in.chain.SelectsPublish(m.Topic) && in.chain.PermitsTopic(in.conn.info, m.Topic, &in.hooks)
 	if !byTopic || m.Retain {
-		m = in.detach()
+		m = pub.detach()
 	}
-	if !byTopic && !in.askPlugins(now, slot, m) {
+	if !byTopic && !in.askPlugins(now, pub) {
 		return
 	}
-	if fallback, err := in.checkStorage(slot, qos, m); err != nil {
-		in.refuseUnstorable(now, slot, in.detach(), err)
-	} else if fallback {
-		in.setAside(now, slot, qos)
-	} else {
-		if m.Retain && qos == mqtt.AtMostOnce {
+	switch fallback, err := in.checkStorage(on, pub); {
+	case err != nil:
+		in.refuseUnstorable(now, pub.slot, pub.detach(), err)
+	case fallback:
+		in.storeInFallback(now, pub)
+	default:
+		if m.Retain && pub.qos == mqtt.AtMostOnce {
 			in.conn.warnUnretained(m)
 		}
-		in.extend(input)
-		in.route(now, slot, qos)
+		in.extend(pub, input)
+		in.route(now, on, pub)
 		if !byTopic && in.chain.HasOnPublish() {
-			srv.onPublish(in.chain, &in.hookArgs)
+			srv.onPublish(in.chain, &pub.hookArgs)
 		}
 	}
 	if byTopic {
-		in.hooks.Permitted(in.burst.Count)
+		in.hooks.Permitted(pub.burst.Count)
 	}
 	in.paceMessages(now)
 }
 
 // askPlugins shows a detached message to the plugins, and applies their changes. It returns false if the message is not
 // to be routed: it was refused, or is a request to a service.
-func (in *reader) askPlugins(now time.Time, slot session.Slot, m *mqtt.Message) bool {
-	in.hookArgs = hook.Publish{Client: in.conn.info, Message: m, Counts: &in.hooks, Record: in.conn.recorder(m.Topic)}
-	v, mod := in.conn.srv.MayPublish(context.Background(), in.chain, &in.hookArgs)
+func (in *reader) askPlugins(now time.Time, pub *publication) bool {
+	m := pub.burst.Template
+	pub.hookArgs = hook.Publish{Client: in.conn.info, Message: m, Counts: &in.hooks, Record: in.conn.recorder(m.Topic)}
+	v, mod := in.conn.srv.MayPublish(context.Background(), in.chain, &pub.hookArgs)
 	if v.Decision != hook.OK {
-		in.refusePublish(now, slot, m, v, in.conn.srv.reserved(m) || in.conn.srv.exceedsPayload(len(m.Payload)))
+		in.refusePublish(now, pub.slot, m, v, in.conn.srv.reserved(m) || in.conn.srv.exceedsPayload(len(m.Payload)))
 		return false
 	}
 	if in.conn.srv.reserved(m) {
 		if service, _ := in.chain.Service(m.Topic); service != nil {
-			in.serve(slot, service, m)
+			in.serve(pub.slot, service, m)
 			return false
 		}
 	}
@@ -119,20 +134,20 @@ func (in *reader) askPlugins(now time.Time, slot session.Slot, m *mqtt.Message) 
 // maxAckedBurst is the maximum number of packets in a burst of QoS 1 or 2. Each needs an acknowledgement.
 const maxAckedBurst = 256
 
-// extend adds the packets to in.burst that follow it in input and differ only in payload and packet identifier. The
+// extend adds the packets to pub.burst that follow it in input and differ only in payload and packet identifier. The
 // decision on the first holds for them, because nothing has looked at its payload: otherwise it would be detached.
-func (in *reader) extend(input []byte) {
-	c, burst := in.conn, &in.burst
-	otherTopic := in.matchedAhead > 0 // of the next packet
-	if burst.Packets == nil || otherTopic || !burst.Continues(input) || c.routesSingly() || in.batch.Admitted() {
+func (in *reader) extend(pub *publication, input []byte) {
+	c, burst := in.conn, &pub.burst
+	otherTopic := in.counts.matchedAhead > 0 // of the next packet
+	if pub.detached() || otherTopic || !burst.Continues(input) || c.routesSingly() || in.batch.Admitted() {
 		return
 	}
-	most := 1 + maxDeliveries/max(1, c.srv.Router.Fanout(burst.Template, &in.batch))
+	limit := 1 + maxDeliveries/max(1, c.srv.Router.Fanout(burst.Template, &in.batch))
 	if c.account() != nil {
-		most = 1 + tenantDeliveries/max(1, c.srv.Router.Candidates(burst.Template, &in.batch))
+		limit = 1 + tenantDeliveries/max(1, c.srv.Router.Candidates(burst.Template, &in.batch))
 	}
 	if burst.QoS > mqtt.AtMostOnce {
-		most = min(most, maxAckedBurst)
+		limit = min(limit, maxAckedBurst)
 	}
 	cl := c.lock()
 	defer c.unlock(cl)
@@ -140,11 +155,12 @@ func (in *reader) extend(input []byte) {
 		return
 	}
 	cfg := c.srv.Settings.Load().Session
-	burst.Extend(input, most, func(id uint16, size int) bool {
+	firstSize := len(burst.Packets)
+	burst.Extend(input, limit, func(id uint16, size int) bool {
 		return size < largeCost && !cfg.ExceedsPayload(size) && !in.chain.BlocksPublish(burst.Template.Topic, size) && c.m.ReceiveAlike(burst.QoS, id, size)
 	})
 	in.received.publish += int64(burst.Count - 1)
-	in.bytesRead += len(burst.Packets) - in.packetSize
+	in.counts.bytesRead += len(burst.Packets) - firstSize
 }
 
 // serve passes an authorized request to a service on a worker, and then acknowledges it.
@@ -161,42 +177,42 @@ func (in *reader) serve(slot session.Slot, service hook.Service, m *mqtt.Message
 	})
 }
 
-// route routes in.burst. qos is that of its packets, and slot that of the first response.
-func (in *reader) route(now time.Time, slot session.Slot, qos mqtt.QoS) {
+// route delivers the messages of pub, and adds their responses to the batch.
+func (in *reader) route(now time.Time, on executor, pub *publication) {
 	before := in.batch.Store.NumPending()
-	if qos == mqtt.ExactlyOnce {
-		in.storePacketID(slot)
+	if pub.qos == mqtt.ExactlyOnce {
+		in.storePacketID(pub.slot)
 	}
-	in.batch.NoAck = qos == mqtt.AtMostOnce
+	in.batch.NoAck = pub.qos == mqtt.AtMostOnce
 	var deliveries int
-	in.conn.inTurn(in.onWorker, func() { deliveries = in.conn.srv.Router.PublishBurst(now, &in.burst, &in.batch) })
-	in.conn.countRouted(in.burst.Count, deliveries)
-	if qos > mqtt.AtMostOnce {
+	in.conn.withProcessor(on == worker, func() { deliveries = in.conn.srv.Router.PublishBurst(now, &pub.burst, &in.batch) })
+	in.conn.countRouted(pub.burst.Count, deliveries)
+	if pub.qos > mqtt.AtMostOnce {
 		code, stored := mqtt.Success, in.batch.Store.NumPending() > before
-		if stored && qos == mqtt.ExactlyOnce {
+		if stored && pub.qos == mqtt.ExactlyOnce {
 			in.batch.Store.Admitted = true
 		}
 		if deliveries == 0 && in.conn.v5() {
 			code = mqtt.NoMatchingSubscribers
 		}
-		in.acknowledge(slot, in.burst.Count, code, stored)
+		in.acknowledge(pub.slot, pub.burst.Count, code, stored)
 	}
 }
 
 // acknowledge adds the responses to n PUBLISH packets from slot on. It extends the last reply if that is the same.
 func (in *reader) acknowledge(slot session.Slot, n int, code mqtt.ReasonCode, stored bool) {
-	in.acknowledges += n
+	in.counts.acknowledged += n
 	if len(in.replies) > 0 {
 		last := &in.replies[len(in.replies)-1]
 		if last.kind == session.WantPublish && last.slot+session.Slot(last.more)+1 == slot &&
 			last.code == code && last.stored == stored && last.reason == "" {
 			last.more += n
-			in.moreReplies += n
+			in.counts.moreReplies += n
 			return
 		}
 	}
 	in.replies = append(in.replies, reply{slot: slot, more: n - 1, kind: session.WantPublish, code: code, stored: stored})
-	in.moreReplies += n - 1
+	in.counts.moreReplies += n - 1
 }
 
 // storesPacketID reports whether the identifier of a QoS 2 message must be stored.

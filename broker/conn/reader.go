@@ -16,34 +16,50 @@ import (
 // to be stored, answered and flushed. A connection borrows one from a pool when Receive begins. It
 // returns it when Receive ends or, if input is parked for a worker, when that worker ends.
 type reader struct {
-	onWorker     bool // a task is running
-	conn         *Conn
-	dec          packet.Decoder
-	chain        *hook.Chain // as it was when Receive began
-	batch        router.Batch
-	replies      []reply
-	moreReplies  int                   // responses beyond the first of each reply
-	tasks        []func(now time.Time) // for a worker
-	flushes      []func()              // to be called once the batch is submitted
-	matchedAhead int                   // further packets that matchAhead has covered
-	slow         bool                  // the client had been silent for slowPublisher when Receive began
-	paced        pacedReceivers        // for its batches
-	hooks        hook.Counts           // of the batch
-	received     packetCounts          // in the batch
-	published    int                   // PUBLISH packets since Receive began
-	began        int64                 // beat.Stamp at which the present packet was read
-	readEarlier  int                   // bytes at the beginning of the input that were parked
-	acknowledges int                   // PUBLISH packets of the batch that are accepted with a response
-	acked        []hook.Ack            // for on_message_acked, see reportAcks
-	next         *reservation          // for the next packet of the input; nil = none
-	reserved     []*reservation        // for packets of the batch
-	packetSize   int                   // bytes of the packet that was decoded last
-	bytesRead    int                   // bytes of the packets of the batch
+	// Set when Receive begins.
+	conn  *Conn
+	chain *hook.Chain
+	slow  bool // the client had been silent for slowPublisher
 
-	// Scratch space for the PUBLISH packets that are being routed.
-	hookArgs hook.Publish
-	burst    packet.Burst
-	template mqtt.Message // of burst, while that points into the input
+	// Progress through the input.
+	dec       packet.Decoder
+	arrival   arrival
+	next      *reservation          // for the next packet; nil = none
+	published int                   // PUBLISH packets since Receive began
+	acked     []hook.Ack            // for on_message_acked, see reportAcks
+	tasks     []func(now time.Time) // for a worker
+
+	// The current batch. Packets add to these fields, and endBatch empties them.
+	batch    router.Batch
+	replies  []reply
+	flushes  []func()       // to be called once the batch is submitted
+	reserved []*reservation // for its packets
+	counts   batchCounts
+	hooks    hook.Counts
+	received packetCounts
+
+	// Memory for values that would otherwise escape to the heap. Only the function that fills one refers to it here;
+	// others get it as an argument.
+	scratch struct {
+		publication publication    // see publish
+		receivers   pacedReceivers // see endBatch
+	}
+}
+
+// batchCounts are the counters that start from zero with each batch.
+type batchCounts struct {
+	bytesRead    int // of its packets
+	moreReplies  int // responses beyond the first of each reply
+	acknowledged int // PUBLISH packets that are accepted with a response
+	matchedAhead int // further packets that matchAhead has covered
+}
+
+// inbound is a packet for which the machine has returned an event. It points into the read buffer, so a worker must not use it.
+type inbound struct {
+	event    session.Event
+	input    []byte // the packet and all input behind it
+	size     int    // of the packet, in bytes
+	received int64  // beat.Stamp at which it was read
 }
 
 var readers = sync.Pool{New: func() any { return new(reader) }}
@@ -70,41 +86,44 @@ const maxReplies = 1024
 func (in *reader) release() {
 	in.conn.reader = nil
 	in.received.flush(in.conn.srv.Metrics, in.conn.level == mqtt.V5) // of a batch that ended in a panic
-	in.conn, in.tasks, in.hookArgs, in.chain, in.burst, in.template = nil, nil, hook.Publish{}, nil, packet.Burst{}, mqtt.Message{}
-	in.bytesRead, in.moreReplies, in.next = 0, 0, nil
-	in.published, in.began, in.acknowledges = 0, 0, 0
+	in.conn, in.chain, in.tasks, in.next = nil, nil, nil, nil
+	in.counts, in.published = batchCounts{}, 0
+	in.scratch.publication = publication{}
 	in.dec.Release()
 	if cap(in.replies) <= maxReplies && cap(in.batch.Store.Ops) <= maxReplies {
 		readers.Put(in)
 	}
 }
 
-// take passes the packets of p to the machine until one of them produces an event. n is the length of
-// the packets taken. stopped says that further packets must wait.
-func (in *reader) take(now time.Time, p []byte) (n int, ev session.Event, stopped bool) {
+// take passes the packets of p to the machine until one of them produces an event, and sets the event and size
+// of last, which must be zero. n is the length of the packets taken. stopped says that further packets must wait.
+func (in *reader) take(now time.Time, p []byte, last *inbound) (n int, stopped bool) {
 	cl := in.conn.lock()
 	defer in.conn.unlock(cl)
-	for n < len(p) && !in.conn.ended && ev.Kind == session.None {
-		if stopped = in.conn.inputPaused() || in.awaitsGate(p[n]) || in.batchFull() || in.conn.awaitsTenantCommits(now, p[n]) ||
-			in.conn.awaitsRoutes(p[n]); stopped {
-			break
+	for n < len(p) && !in.conn.ended && last.event.Kind == session.None {
+		if in.conn.inputPaused() || in.awaitsGate(p[n]) || in.batchFull() || in.conn.awaitsTenantCommits(now, p[n]) ||
+			in.conn.awaitsRoutes(p[n]) {
+			return n, true
 		}
 		typ := packet.Type(p[n] >> 4)
 		if typ != packet.TypePublish { // its response needs the buffer later
 			in.conn.lendBuffer()
 			if k := in.acks(now, p[n:]); k > 0 {
-				n, in.bytesRead = n+k, in.bytesRead+k
+				n += k
+				in.counts.bytesRead += k
 				continue
 			}
 		}
 		var key string
 		in.dec.MaxSize, key = in.conn.m.PacketLimit(typ)
-		if ready, err := in.reserve(p[n:]); err != nil {
+		ready, err := in.reserve(p[n:])
+		if err != nil {
 			in.conn.countDecodeError(err)
 			in.conn.fail(now, err)
 			break
-		} else if stopped = !ready; stopped {
-			break
+		}
+		if !ready {
+			return n, true
 		}
 		pkt, k, err := in.dec.Decode(p[n:])
 		in.conn.level = in.dec.Version
@@ -117,37 +136,40 @@ func (in *reader) take(now time.Time, p []byte) (n int, ev session.Event, stoppe
 		if k == 0 {
 			break
 		}
-		n, in.bytesRead, in.packetSize = n+k, in.bytesRead+k, k
+		n += k
+		in.counts.bytesRead += k
+		last.size = k
 		if in.next != nil {
 			in.consumeReservation()
 		}
 		in.countPacket(typ, pkt)
-		ev, err = in.conn.m.Receive(now, pkt, &in.batch.Store)
+		last.event, err = in.conn.m.Receive(now, pkt, &in.batch.Store)
 		if in.conn.srv.Trace.On() {
-			in.conn.traceReceived(now, in.conn.level, pkt, p[n-k:n], ev.Topic)
+			in.conn.traceReceived(now, in.conn.level, pkt, p[n-k:n], last.event.Topic)
 		}
 		if err != nil {
 			in.conn.countFailed(pkt.Type())
 			in.conn.identify(pkt)
 			in.conn.fail(now, err)
-			return n, session.Event{}, false
+			last.event = session.Event{}
+			break
 		}
 	}
-	return n, ev, stopped
+	return n, false
 }
 
-// handle processes the event of the packet that input begins with. It returns the length of the further packets that it
+// handle processes the event of a packet. It returns the length of the further packets that it
 // has consumed. Called without the lock.
-func (in *reader) handle(now time.Time, ev session.Event, input []byte) (more int) {
-	switch ev.Kind {
+func (in *reader) handle(now time.Time, pkt *inbound) (more int) {
+	switch ev := &pkt.event; ev.Kind {
 	case session.WantPublish:
-		return in.publish(now, ev, input)
+		return in.publish(now, pkt)
 	case session.WantCommit:
 		in.replies = append(in.replies, reply{slot: ev.Slot, kind: ev.Kind})
 	case session.WantSubscribe:
-		in.subscribe(now, ev)
+		in.subscribe(now, *ev)
 	case session.WantUnsubscribe:
-		in.unsubscribe(now, ev)
+		in.unsubscribe(now, *ev)
 	case session.WantConnect:
 		in.connect(now, ev.Packet.(*packet.Connect))
 	case session.WantAuth:
@@ -189,18 +211,19 @@ func (in *reader) acks(now time.Time, p []byte) int {
 // startWork starts a worker if there are tasks. The reader then belongs to the worker.
 func (in *reader) startWork() {
 	if len(in.tasks) > 0 {
-		in.conn.srv.tasks.Go(in.worker)
+		in.conn.srv.tasks.Go(in.runTasks)
 		return
 	}
 	in.release()
 }
 
-func (in *reader) worker() {
+// runTasks is the worker. It releases the reader, and resumes input.
+func (in *reader) runTasks() {
 	c, done := in.conn, 0
 	for len(in.tasks) > 0 {
 		f := in.tasks[0]
 		in.tasks = in.tasks[1:]
-		in.task(f)
+		in.runTask(f)
 		done++
 	}
 	in.release()
@@ -214,8 +237,8 @@ func (in *reader) worker() {
 
 var errPanic = errors.New("conn: the batch was discarded after a panic")
 
-// task runs one task. A panic ends this connection, not the broker.
-func (in *reader) task(f func(now time.Time)) {
+// runTask runs one task. A panic ends this connection, not the broker.
+func (in *reader) runTask(f func(now time.Time)) {
 	defer func() {
 		if r := recover(); r != nil {
 			in.conn.srv.Metrics.HookErrors.Inc(1)
@@ -228,9 +251,7 @@ func (in *reader) task(f func(now time.Time)) {
 		}
 	}()
 	now := time.Now()
-	in.onWorker = true
 	f(now)
-	in.onWorker = false
 	in.endBatch(now, nil)
 }
 
@@ -252,8 +273,10 @@ func (in *reader) awaitsGate(first byte) bool {
 	}
 	switch packet.Type(first >> 4) {
 	case packet.TypePublish, packet.TypeSubscribe, packet.TypeUnsubscribe, packet.TypeDisconnect:
-		in.conn.gated = in.conn.gated || in.conn.srv.Gate.after(in.conn.ec.Wake)
-		return in.conn.gated && !in.conn.srv.Gate.Opened()
+		if !in.conn.paused.has(forGate) && in.conn.srv.Gate.after(in.conn.ec.Wake) {
+			in.conn.paused.add(forGate)
+		}
+		return in.conn.paused.has(forGate) && !in.conn.srv.Gate.Opened()
 	}
 	return false
 }

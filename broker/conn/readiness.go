@@ -25,11 +25,11 @@ func (c *Conn) Readiness() mqtt.Readiness {
 	case queued > 0 && !c.HasRoom(1):
 		return mqtt.Full
 	case inflight > 0 && time.Since(c.m.LastProgress()) >= stalledAfter,
-		c.blocked && c.pending != nil && time.Since(c.pending.stuck) >= stalledAfter:
+		c.socket.has(unwritable) && c.pending != nil && time.Since(c.pending.stuck) >= stalledAfter:
 		return mqtt.Stalled
 	}
 	levels := bits.Len(uint((queued + inflight) / fewOutstanding))
-	if queued > 0 || c.blocked {
+	if queued > 0 || c.socket.has(unwritable) {
 		levels++
 	}
 	return mqtt.Idle - min(mqtt.Readiness(levels), mqtt.Idle-mqtt.Busy)

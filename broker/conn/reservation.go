@@ -150,7 +150,7 @@ func (l *reservations) closeStalled() {
 	l.mu.Unlock()
 	for _, r := range stalled {
 		cl := r.c.lock()
-		idle := r.c.reservation() == r && (r.c.outputFull || !r.c.inputPaused()) // the client is the cause
+		idle := r.c.reservation() == r && (r.c.paused.has(forOutput) || !r.c.inputPaused()) // the client is the cause
 		r.c.unlock(cl)
 		if idle {
 			r.c.shed(time.Now(), "the client stalled or is too slow in the middle of a large packet while other clients are waiting to send theirs")

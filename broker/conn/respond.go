@@ -33,10 +33,10 @@ type reply struct {
 func (in *reader) endBatch(now time.Time, later router.Postponer) {
 	b := &in.batch
 	in.hooks.Flush()
-	in.matchedAhead = 0
 	in.releaseAfterCommit()
 	if in.slow {
-		in.paced.now, later = now, &in.paced
+		in.scratch.receivers = pacedReceivers{now}
+		later = &in.scratch.receivers
 	} else if len(in.replies) > 0 { // receivers that acknowledge need their messages soon
 		later = nil
 	}
@@ -59,7 +59,7 @@ func (in *reader) endBatch(now time.Time, later router.Postponer) {
 		done := in.conn.commitDone // the reader may serve another connection by then
 		b.Submit(in.conn.srv.Router, in.conn.srv.Store, in.conn.afterCommit(func(err error) { done(waiting, what, timed, err) }))
 	}
-	in.bytesRead, in.moreReplies = 0, 0
+	in.counts = batchCounts{}
 	b.Store.Reset()
 	b.Postpone(now, in.conn.srv.Router, later)
 	for _, f := range in.flushes {
@@ -108,7 +108,7 @@ func (c *Conn) commitDone(waiting []reply, what weight, acks timing, err error) 
 		c.spawn(sent)
 	}
 	cl := c.lock() // only now: a connection that has ended closes when no commit is pending
-	wake := c.uncommitted.remove(what) || c.awaitsCommits
+	wake := c.uncommitted.remove(what) || c.paused.has(forCommits)
 	c.unlock(cl)
 	c.sendWithoutWait(now)
 	if err == nil {
@@ -229,8 +229,8 @@ func (w *weight) tooMuch() bool { return w.answers > maxAnswers || w.bytes > max
 
 // weigh returns the weight of the present batch.
 func (in *reader) weigh() weight {
-	return weight{answers: int32(len(in.replies) + in.moreReplies),
-		bytes: int32(in.bytesRead + opBytes*len(in.batch.Store.Ops))}
+	return weight{answers: int32(len(in.replies) + in.counts.moreReplies),
+		bytes: int32(in.counts.bytesRead + opBytes*len(in.batch.Store.Ops))}
 }
 
 // maxDeliveries is the maximum number of deliveries in one batch. They take about 50 ms, during which the

@@ -111,7 +111,7 @@ func (c *Conn) sendRetained() {
 		now := time.Now()
 		p = retainedPage{job: job, list: p.list[:0]}
 		var after []func()
-		c.inTurn(true, func() {
+		c.withProcessor(true, func() {
 			c.readRetainedPage(now, &p, most)
 			after = c.deliverNextRetained(now, &p, &b)
 		})
@@ -256,7 +256,7 @@ func (c *Conn) nextRetainJob() (retainJob, bool) {
 	cl := c.lock()
 	defer c.unlock(cl)
 	if !c.wantsRetainJob() {
-		c.sendingRetained = false
+		c.running.remove(sendingRetained)
 		return retainJob{}, false
 	}
 	return c.pending.jobs.list[0], true
@@ -271,7 +271,7 @@ func (c *Conn) wantsRetainJob() bool {
 // queueDrained reports whether the client has taken all messages. Called with the lock held.
 func (c *Conn) queueDrained() bool {
 	cl := c.client.Load()
-	return !c.ended && !c.blocked && cl.Attached(c) && queueLength(cl) == 0 && !cl.Deferring()
+	return !c.ended && !c.socket.has(unwritable) && cl.Attached(c) && queueLength(cl) == 0 && !cl.Deferring()
 }
 
 // deliverNextRetained delivers a page of the first job, unless the client no longer takes messages.

@@ -36,18 +36,18 @@ func (in *reader) yieldLock(cl *registry.Client) bool {
 func (in *reader) subscribe(now time.Time, ev session.Event) {
 	p := ev.Packet.(*packet.Subscribe)
 	if !in.conn.manyFilters(len(p.Topics)) {
-		in.checkFilters(now, ev.Slot, p, in.chain.BlocksSubscribe() ||
+		in.checkFilters(now, eventLoop, ev.Slot, p, in.chain.BlocksSubscribe() ||
 			slices.ContainsFunc(p.Topics, func(f packet.TopicFilter) bool { return in.conn.srv.feedOf(f.Filter) != nil }))
 		return
 	}
 	own := *p
 	own.Topics = slices.Clone(p.Topics) // the packet is not valid outside this call
 	slot := ev.Slot
-	in.runOnWorker(func(now time.Time) { in.checkFilters(now, slot, &own, false) })
+	in.runOnWorker(func(now time.Time) { in.checkFilters(now, worker, slot, &own, false) })
 }
 
 // checkFilters checks the topic filters and asks the plugins about them.
-func (in *reader) checkFilters(now time.Time, slot session.Slot, p *packet.Subscribe, blocks bool) {
+func (in *reader) checkFilters(now time.Time, on executor, slot session.Slot, p *packet.Subscribe, blocks bool) {
 	q := &hook.Subscribe{Client: in.conn.info, Topics: make([]hook.Topic, len(p.Topics))}
 	q.Properties.User, q.Properties.SubscriptionID = p.UserProperties, p.SubscriptionID
 	cl := in.conn.lock()
@@ -73,20 +73,20 @@ func (in *reader) checkFilters(now time.Time, slot session.Slot, p *packet.Subsc
 		q.Record = in.conn.srv.Trace.Recorder(in.conn.info, filters...)
 	}
 	if !blocks {
-		in.authorizeSubscribe(now, slot, q)
+		in.authorizeSubscribe(now, on, slot, q)
 		return
 	}
-	in.runOnWorker(func(now time.Time) { in.authorizeSubscribe(now, slot, q) })
+	in.runOnWorker(func(now time.Time) { in.authorizeSubscribe(now, worker, slot, q) })
 }
 
 // authorizeSubscribe asks the plugins and makes the subscriptions that they permit.
-func (in *reader) authorizeSubscribe(now time.Time, slot session.Slot, q *hook.Subscribe) {
+func (in *reader) authorizeSubscribe(now time.Time, on executor, slot session.Slot, q *hook.Subscribe) {
 	codes := make([]mqtt.ReasonCode, len(q.Topics))
-	onWorker := slices.ContainsFunc(q.Topics, func(t hook.Topic) bool { return in.conn.srv.feedOf(t.Filter) != nil })
+	hasFeeds := slices.ContainsFunc(q.Topics, func(t hook.Topic) bool { return in.conn.srv.feedOf(t.Filter) != nil })
 	epoch := in.conn.srv.epochs.current.Load()
 	var v hook.Verdict
 	var mod *hook.SubscribeResult
-	in.conn.inTurn(len(q.Topics) > tenantFilters && !in.chain.BlocksSubscribe(), func() { v, mod = in.conn.srv.MaySubscribe(context.Background(), in.chain, q) })
+	in.conn.withProcessor(len(q.Topics) > tenantFilters && !in.chain.BlocksSubscribe(), func() { v, mod = in.conn.srv.MaySubscribe(context.Background(), in.chain, q) })
 	asked := q.Topics
 	byPlugin := applyVerdicts(q, v, mod)
 	var user []mqtt.UserProperty
@@ -116,13 +116,13 @@ func (in *reader) authorizeSubscribe(now time.Time, slot session.Slot, q *hook.S
 		byPlugin, reason = nil, ""
 	}
 	var feeds openedFeeds
-	if onWorker { // a filter that a plugin has rewritten to a feed is otherwise opened later
+	if hasFeeds { // a filter that a plugin has rewritten to a feed is otherwise opened later
 		feeds = in.conn.openFeeds(q)
 		reason = cmp.Or(reason, feeds.reason)
 	}
 	var set changeSet
 	var granted []hook.Topic
-	in.conn.inTurn(in.onWorker, func() { set, granted = in.addSubscriptions(asked, q.Topics, codes, byPlugin, feeds, epoch) })
+	in.conn.withProcessor(on == worker, func() { set, granted = in.addSubscriptions(asked, q.Topics, codes, byPlugin, feeds, epoch) })
 	feeds.closeUnused()
 	in.replies = append(in.replies, reply{slot: slot, kind: session.WantSubscribe, subs: codes, user: user,
 		reason: reason, jobs: set.jobs, feedings: set.feedings, made: set.made, stored: len(set.made) > 0})

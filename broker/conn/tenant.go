@@ -140,9 +140,9 @@ func (c *Conn) Group() sync.Locker {
 	return nil
 }
 
-// inTurn calls work. If that is costly, it first waits until the tenant has a processor for it. Costly work must not block, nor
+// withProcessor calls work. If that is costly, it first waits until the tenant has a processor for it. Costly work must not block, nor
 // be part of Receive. Called without the lock.
-func (c *Conn) inTurn(costly bool, work func()) {
+func (c *Conn) withProcessor(costly bool, work func()) {
 	if !costly {
 		work()
 		return

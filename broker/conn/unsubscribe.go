@@ -24,16 +24,16 @@ func (in *reader) unsubscribe(now time.Time, ev session.Event) {
 		u.Record = in.conn.srv.Trace.Recorder(in.conn.info, p.Filters...)
 	}
 	if !in.chain.BlocksUnsubscribe() && !in.conn.manyFilters(len(p.Filters)) {
-		in.removeSubscriptions(now, ev.Slot, ev.Kind, u)
+		in.removeSubscriptions(now, eventLoop, ev.Slot, ev.Kind, u)
 		return
 	}
 	slot, kind := ev.Slot, ev.Kind
 	u.Filters = slices.Clone(p.Filters) // the packet is not valid outside this call
-	in.runOnWorker(func(now time.Time) { in.removeSubscriptions(now, slot, kind, u) })
+	in.runOnWorker(func(now time.Time) { in.removeSubscriptions(now, worker, slot, kind, u) })
 }
 
 // removeSubscriptions asks the plugins and removes the subscriptions.
-func (in *reader) removeSubscriptions(now time.Time, slot session.Slot, kind session.EventKind, u *hook.Unsubscribe) {
+func (in *reader) removeSubscriptions(now time.Time, on executor, slot session.Slot, kind session.EventKind, u *hook.Unsubscribe) {
 	filters := in.chain.OnUnsubscribe(context.Background(), u)
 	var requested map[string]bool // nil unless plugins have changed the filters
 	if !slices.Equal(filters, u.Filters) {
@@ -49,7 +49,7 @@ func (in *reader) removeSubscriptions(now time.Time, slot session.Slot, kind ses
 		return
 	}
 	verdicts := make([]mqtt.ReasonCode, len(filters))
-	in.conn.inTurn(in.onWorker, func() {
+	in.conn.withProcessor(on == worker, func() {
 		for i, f := range filters {
 			sent := f
 			if len(filters) == len(u.Filters) {

@@ -146,6 +146,9 @@ const (
 
 // Pace counts a message against the rate, and returns how long its publisher must wait before the next one. Waits add up
 // over all publishers (the generic cell rate algorithm), so that the rate holds however many there are.
+//
+// A rate.Limiter does not fit. All event loops would share its lock (BenchmarkPace). And each passes the time of its own read:
+// when times are out of order, a rate.Limiter grants the tokens of the same interval again.
 func (a *Account) Pace(now time.Time) (wait time.Duration) {
 	rate := a.Limits().MessageRate
 	for rate != Unlimited {
