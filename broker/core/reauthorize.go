@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook/trace"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
@@ -354,7 +355,7 @@ func (b *Broker) Review(x hook.Revocation, done func()) {
 		b.reviewer(x, done)()
 		if c, ok := x.(hook.Confined); ok {
 			if b.shared != nil && b.shared.Clustered() {
-				b.sleep(recentFor - reviewRepeatDelay) // Failovers keeps it
+				retry.SleepUnless(b.stopping, recentFor-reviewRepeatDelay) // Failovers keeps it
 			}
 			c.Reviewed()
 		}
@@ -391,7 +392,7 @@ func (b *Broker) reviewer(x hook.Revocation, done func()) func() {
 		if done != nil && ctx.Err() == nil {
 			done()
 		}
-		if b.sleep(reviewRepeatDelay) {
+		if retry.SleepUnless(b.stopping, reviewRepeatDelay) {
 			b.reviewAll(ctx, x)
 		}
 	}
@@ -442,16 +443,6 @@ func lockUnless(mu *sync.Mutex, stop <-chan struct{}) (locked bool) {
 	return true
 }
 
-// sleep waits for d, and returns false if the broker stops.
-func (b *Broker) sleep(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-b.stopping:
-		return false
-	}
-}
-
 // reviewAll checks all sessions against a change. Plugins are asked only about affected ones. It returns the
 // number of changed subscriptions and of their clients.
 func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, subscriptions int64) {
@@ -470,7 +461,7 @@ func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, sub
 	began := time.Now()
 	b.Registry.Each(func(c *registry.Client) bool {
 		if time.Since(began) > reviewSlice {
-			if !b.sleep(reviewSlice) {
+			if !retry.SleepUnless(b.stopping, reviewSlice) {
 				return false
 			}
 			began = time.Now()

@@ -25,10 +25,20 @@ func (b *Backoff) Reset() { *b = Backoff{} }
 func (b *Backoff) Failing() bool { return *b != Backoff{} }
 
 // Sleep waits for d or until ctx ends, and reports whether ctx still lasts.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
+func Sleep(ctx context.Context, d time.Duration) bool { return SleepUnless(ctx.Done(), d) }
+
+// SleepUnless waits for d or until stop is closed, and reports whether stop is still open.
+func SleepUnless(stop <-chan struct{}, d time.Duration) bool {
+	if d > 0 {
+		select {
+		case <-time.After(d):
+		case <-stop:
+		}
 	}
-	return ctx.Err() == nil
+	select {
+	case <-stop:
+		return false
+	default:
+		return true
+	}
 }

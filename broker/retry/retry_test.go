@@ -2,6 +2,7 @@ package retry
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -24,4 +25,22 @@ func TestBackoff(t *testing.T) {
 	if len(seen) < 400 || b.Failing() {
 		t.Errorf("%d different pauses of 500; failing after Reset: %t", len(seen), b.Failing())
 	}
+}
+
+func TestSleepUnless(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stop := make(chan struct{})
+		time.AfterFunc(3*time.Second, func() { close(stop) })
+		check := func(d, want time.Duration, wantOpen bool) {
+			t.Helper()
+			start := time.Now()
+			if open := SleepUnless(stop, d); open != wantOpen || time.Since(start) != want {
+				t.Errorf("got %t after %v, want %t after %v", open, time.Since(start), wantOpen, want)
+			}
+		}
+		check(0, 0, true)
+		check(time.Second, time.Second, true)
+		check(time.Hour, 2*time.Second, false)
+		check(0, 0, false)
+	})
 }

@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"net/netip"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // waitQueue has the attempts of one address that are being checked or wait for their turn. User names take
@@ -46,11 +48,14 @@ func (a *Attempt) Wait(gone func() bool) bool {
 	if a.Start(time.Now()) {
 		return true
 	}
-	for left, step := a.delay, pollInterval; left > 0; left, step = left-step, min(2*step, queuePollInterval) {
+	var polls retry.Backoff
+	for left := a.delay; left > 0; {
 		if gone() {
 			return false
 		}
-		time.Sleep(min(left, step))
+		step := min(left, polls.Next(pollInterval, queuePollInterval))
+		time.Sleep(step)
+		left -= step
 	}
 	if !a.paced {
 		return !gone()

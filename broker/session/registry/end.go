@@ -1,9 +1,8 @@
 package registry
 
 import (
-	"time"
-
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -119,8 +118,9 @@ func (r *Registry) batchSubmitted(key mqtt.SessionKey, f *followUp) {
 // client has a new session by then, the store adds the messages to it. They are removed again, or a restart would deliver them.
 func (r *Registry) dropLate(key mqtt.SessionKey, held []mqtt.Queued) {
 	for _, it := range held {
-		for wait := time.Duration(0); it.Ticket.Held(); {
-			if wait = longer(wait); !r.pause(wait) {
+		var polls retry.Backoff
+		for it.Ticket.Held() {
+			if !retry.SleepUnless(r.closed, nextPoll(&polls)) {
 				return
 			}
 		}

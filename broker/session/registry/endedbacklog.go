@@ -10,6 +10,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -61,7 +62,7 @@ func (r *Registry) keepEnded(key mqtt.SessionKey, f *followUp, first []mqtt.Queu
 
 // resumeEnded passes on the backlogs that an earlier incarnation has left, in the background.
 func (r *Registry) resumeEnded() {
-	if !r.pause(0) {
+	if r.isClosed() {
 		return
 	}
 	_ = r.Store.Records(store.EndedPrefix, func(name string, value []byte) bool { // after an error they wait for the next start
@@ -85,15 +86,16 @@ func (r *Registry) passOnEnded(c *Client, x *endedBacklog, count func(messages i
 	defer disk.Close()
 	memory.Charge(endedBytes)
 	disk.Charge(x.Bytes)
-	for wait := time.Duration(0); r.pause(wait); {
+	var polls retry.Backoff
+	for !r.isClosed() {
 		n, err := r.passEndedPage(c, x, disk)
 		switch count(n); {
 		case err != nil:
 			return false
 		case x.awaited != nil:
-			wait = longer(wait)
+			retry.SleepUnless(r.closed, nextPoll(&polls))
 		case n > 0:
-			wait = 0
+			polls.Reset()
 		default:
 			var b store.Batch
 			b.Add(store.Op{Kind: store.DeleteSession, Key: x.queue()})
@@ -115,7 +117,7 @@ func (r *Registry) passEndedPage(c *Client, x *endedBacklog, disk *ledger.Hold) 
 		connected, ready := r.takers(c, *share, true)
 		return connected && !ready
 	}
-	if !r.pause(0) {
+	if r.isClosed() {
 		return 0, context.Canceled
 	}
 	if err := r.Store.Refuses(false); err != nil || x.awaited != nil && full(x.awaited) {

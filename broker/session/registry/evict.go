@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -62,12 +63,12 @@ func (e *evictions) next(unfinished []*Client) []*Client {
 
 // runEvictions drops one page of each client in turn.
 func (r *Registry) runEvictions(e *evictions) {
-	var wait time.Duration
+	var polls retry.Backoff
 	for round := e.next(nil); len(round) > 0; {
 		var unfinished []*Client
-		wait = min(longer(wait), evictionPause)
+		progress := false
 		for _, c := range round {
-			if !r.pause(0) {
+			if r.isClosed() {
 				return
 			}
 			drops, done := c.evictPage(c.oldestStored())
@@ -75,15 +76,17 @@ func (r *Registry) runEvictions(e *evictions) {
 				r.Dropped(c.key, d.Item.Message, d.Reason)
 			}
 			if len(drops) > 0 {
-				wait = 0
+				progress = true
 				c.Flush(time.Now()) // the queue has another head
 			}
 			if !done {
 				unfinished = append(unfinished, c)
 			}
 		}
-		if len(unfinished) > 0 {
-			r.pause(wait)
+		if progress {
+			polls.Reset()
+		} else if len(unfinished) > 0 {
+			retry.SleepUnless(r.closed, polls.Next(time.Millisecond, evictionPause))
 		}
 		round = e.next(unfinished)
 	}

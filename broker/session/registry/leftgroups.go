@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -19,7 +20,7 @@ type leftGroups struct {
 	st     *session.State
 	groups map[mqtt.Share]bool // of the messages so far
 	after  uint64              // number of the last message that was read
-	wait   time.Duration
+	polls  retry.Backoff
 }
 
 // resumePassOn starts a leftGroups if the session needs one. Called with the lock held.
@@ -42,7 +43,7 @@ func (x *leftGroups) step() {
 	var b store.Batch
 	var l session.Backlog
 	c.Lock()
-	ended := c.dead || c.st != x.st || !r.pause(0) || c.st.HasGap() // FillGap starts again
+	ended := c.dead || c.st != x.st || r.isClosed() || c.st.HasGap() // FillGap starts again
 	// While timers are held, the router may lack the other members.
 	waits := !ended && (r.timers.stopped(time.Now()) || c.migratingLocked())
 	if !ended {
@@ -53,8 +54,7 @@ func (x *leftGroups) step() {
 	case ended:
 		return
 	case waits:
-		x.wait = longer(x.wait)
-		time.AfterFunc(x.wait, x.schedule)
+		time.AfterFunc(nextPoll(&x.polls), x.schedule)
 		return
 	}
 	l.After = max(l.After, x.after)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -84,8 +85,8 @@ func (f *followUp) sort(items []mqtt.Queued) {
 	}
 }
 
-// longer returns the next interval at which the members of a share group are checked for room.
-func longer(wait time.Duration) time.Duration { return min(max(2*wait, time.Millisecond), time.Second) }
+// nextPoll returns the pause before a condition without a signal, such as room at the members of a share group, is checked again.
+func nextPoll(b *retry.Backoff) time.Duration { return b.Next(time.Millisecond, time.Second) }
 
 // countUnread counts n messages of a session that has ended as dropped.
 func (r *Registry) countUnread(key mqtt.SessionKey, n int) {
@@ -95,21 +96,13 @@ func (r *Registry) countUnread(key mqtt.SessionKey, n int) {
 	}
 }
 
-// pause waits for d. It returns false if the registry is closed.
-func (r *Registry) pause(d time.Duration) bool {
-	if d > 0 {
-		t := time.NewTimer(d)
-		defer t.Stop()
-		select {
-		case <-t.C:
-		case <-r.closed:
-		}
-	}
+// isClosed reports whether background work must stop.
+func (r *Registry) isClosed() bool {
 	select {
 	case <-r.closed:
-		return false
-	default:
 		return true
+	default:
+		return false
 	}
 }
 
@@ -178,13 +171,15 @@ type pass struct {
 	kind  passKind
 	after uint64        // number of the last message that is dealt with
 	wait  time.Duration // until the next page
+	polls retry.Backoff // while no member has room
 }
 
 func (x *pass) schedule() {
 	c := x.key.from
 	c.reg.Tenants.Of(c.key.Mountpoint).Later(x, func() {
 		for x.kind == noPass || !c.passOn(x) {
-			if x.kind, x.after, x.wait = c.reg.passes.take(x.key), 0, 0; x.kind == noPass {
+			*x = pass{key: x.key, kind: c.reg.passes.take(x.key)}
+			if x.kind == noPass {
 				return
 			}
 		}
@@ -217,14 +212,15 @@ func (c *Client) mayPassOn(permanently bool) bool {
 func (c *Client) passOn(x *pass) (more bool) {
 	r, share, permanently := c.reg, x.key.share, x.kind == passPermanently
 	l, ok := c.sharedBacklog(permanently)
-	if !ok || !r.pause(0) {
+	if !ok || r.isClosed() {
 		return false
 	}
 	connected, ready := r.takers(c, share, permanently)
 	if connected && !ready {
-		x.wait = longer(x.wait)
+		x.wait = nextPoll(&x.polls)
 		return true
 	}
+	x.polls.Reset()
 	x.wait, l.After = 0, max(l.After, x.after)
 	page, err := r.firstPage(c.key, l)
 	if err != nil || page == nil {

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // pacer spaces the connections that a listener accepts. Owned by the acceptor goroutine; the zero value has no limit.
@@ -35,13 +37,7 @@ func (l *Listener) waitForRate(p *pacer, stop <-chan struct{}) bool {
 	if l.spec.Events.Throttled != nil {
 		l.spec.Events.Throttled()
 	}
-	timer := time.NewTimer(p.pause)
-	defer timer.Stop()
+	pause := p.pause
 	p.pause = 0
-	select {
-	case <-timer.C:
-		return true
-	case <-stop:
-		return false
-	}
+	return retry.SleepUnless(stop, pause)
 }

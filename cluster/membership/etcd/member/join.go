@@ -15,6 +15,8 @@ import (
 	"go.etcd.io/etcd/server/v3/config"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.uber.org/zap"
+
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // errPeersChanged: a start must be prepared again.
@@ -68,7 +70,7 @@ func (m *Member) prepare() (*config.ServerConfig, error) {
 			return nil, m.ctx.Err()
 		}
 		m.setStatus("is waiting for the other nodes: " + waits)
-		m.sleep(300 * time.Millisecond)
+		retry.Sleep(m.ctx, 300*time.Millisecond)
 	}
 	return nil, errPeersChanged
 }

@@ -16,6 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lunemq/lunemq/broker/beat"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
@@ -230,7 +231,7 @@ func (m *Member) diskWasFull() bool {
 
 // restartWithSpace calls Config.Restart as soon as the disk has space again.
 func (m *Member) restartWithSpace() {
-	for ; m.ctx.Err() == nil; m.sleep(2 * time.Second) {
+	for ; m.ctx.Err() == nil; retry.Sleep(m.ctx, 2*time.Second) {
 		if m.c.HasSpace != nil && m.c.HasSpace() {
 			m.c.Restart(errors.New("etcd on this node stopped while the disk was full"))
 			return
@@ -240,7 +241,7 @@ func (m *Member) restartWithSpace() {
 
 // requestRestart calls Config.Restart as soon as the next process would replace the data, so that restarts cannot loop.
 func (m *Member) requestRestart() {
-	for ; m.ctx.Err() == nil && m.tries() >= maxTries; m.sleep(2 * time.Second) {
+	for ; m.ctx.Err() == nil && m.tries() >= maxTries; retry.Sleep(m.ctx, 2*time.Second) {
 		if m.outdated(0) {
 			m.c.Restart(errors.New(m.Status()))
 			return
@@ -259,15 +260,7 @@ func (m *Member) backOff(err error) {
 	}
 	m.setStatusAt(slog.LevelWarn, text)
 	m.c.Alarms.Raise(alarm.EtcdMemberDown, "", "it "+text)
-	m.sleep(2 * time.Second)
-}
-
-// sleep waits for d or until Close.
-func (m *Member) sleep(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-m.ctx.Done():
-	}
+	retry.Sleep(m.ctx, 2*time.Second)
 }
 
 // stopTimeout returns how long stop waits for etcd.
@@ -321,7 +314,7 @@ func (m *Member) supervise() (stale bool, o *rebuildRequest) {
 			stale = m.outdated(uint64(s.MemberID()))
 			if !stale {
 				m.setStatus("has stopped and is restarting")
-				m.sleep(2 * time.Second)
+				retry.Sleep(m.ctx, 2*time.Second)
 			}
 			return stale, nil
 		case <-beat.After(500 * time.Millisecond):

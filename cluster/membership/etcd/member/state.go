@@ -7,6 +7,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // State is what a peer says about its member.
@@ -77,7 +79,7 @@ func (m *Member) awaitListed() (ok bool) {
 		m.status = ""
 		m.mu.Unlock()
 		m.runs()
-		m.sleep(500 * time.Millisecond)
+		retry.Sleep(m.ctx, 500*time.Millisecond)
 	}
 	return false
 }
