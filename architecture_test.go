@@ -25,7 +25,7 @@ const module = "github.com/lunemq/lunemq/"
 // layers lists all packages from the bottom up. A package imports only packages of earlier layers. A trailing /*
 // stands for the packages in that directory which are not listed themselves.
 var layers = [][]string{
-	{"broker/beat", "broker/retry", "conf/filestamp"},
+	{"broker/beat", "broker/retry", "conf/filestamp", "conf/filewatch"},
 	{"broker/admin/progress", "broker/limits/backoff", "broker/limits/portguard", "broker/limits/quota", "broker/limits/tenancy", "broker/mqtt",
 		"broker/mqtt/acl", "broker/mqtt/jsonpath", "broker/mqtt/sparkplug", "broker/shared", "broker/transport/engine", "broker/transport/origin", "broker/transport/socket", "cluster/membership",
 		"cluster/transport/wire", "cmd/internal/kubernetes", "cmd/internal/version", "conf/atomicfile", "conf/mosquitto",
@@ -103,7 +103,7 @@ var singleHome = map[string]string{
 	"github.com/gomodule/redigo":         "scripting/lua/lualib/redis",
 	"github.com/bradfitz/gomemcache":     "scripting/lua/lualib/memcached",
 	"go.mongodb.org/mongo-driver":        "scripting/lua/lualib/mongodb",
-	"github.com/fsnotify/fsnotify":       "scripting",
+	"github.com/fsnotify/fsnotify":       "conf/filewatch",
 	"github.com/golang-jwt/jwt":          "broker/plugins/jwt",
 	"github.com/go-ldap/ldap":            "broker/plugins/ldap",
 	"github.com/gobwas/ws":               "broker/transport/listener",

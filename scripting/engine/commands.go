@@ -206,7 +206,7 @@ func (e *Engine) Load(path string) error {
 	}
 	list = slices.Insert(list, at, s)
 	e.scripts.Store(&list)
-	e.watch.follow(cfg, list)
+	e.follow(cfg, list)
 	e.announceLocked()
 	return nil
 }
@@ -226,7 +226,7 @@ func (e *Engine) Reload(name string) error {
 	}
 	cfg := e.cfg.Load()
 	err := e.updateLocked(cfg, s, true)
-	e.watch.follow(cfg, *e.scripts.Load())
+	e.follow(cfg, *e.scripts.Load())
 	e.scheduleRetryLocked()
 	e.announceLocked()
 	if err != nil {

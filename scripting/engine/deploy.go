@@ -238,7 +238,7 @@ func (e *Engine) applyFileLocked(name string, p *scriptFile, exists bool) error 
 	if s != nil && exists {
 		cfg := e.cfg.Load()
 		err := e.updateLocked(cfg, s, false)
-		e.watch.follow(cfg, *e.scripts.Load())
+		e.follow(cfg, *e.scripts.Load())
 		e.announceLocked()
 		return err
 	}

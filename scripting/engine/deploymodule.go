@@ -55,7 +55,7 @@ func (e *Engine) reloadDependentsLocked(p *scriptFile) error {
 			e.reportLocked(s, err)
 		}
 	}
-	e.watch.follow(cfg, *e.scripts.Load())
+	e.follow(cfg, *e.scripts.Load())
 	e.announceLocked()
 	return errors.Join(problems...)
 }

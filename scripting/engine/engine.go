@@ -14,6 +14,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/conf/filewatch"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 	"github.com/lunemq/lunemq/scripting/resources"
@@ -70,7 +71,7 @@ type Engine struct {
 	dirUnreadable bool            // the folder of scripts could not be read
 	hadCacheUser  bool            // a script that uses auth_cache was loaded; its last calls may insert rules after it has gone
 	unloaded      map[string]bool // unloaded by an operator, although their files exist
-	watch         *watch
+	watch         *filewatch.Watcher
 	retry         *time.Timer // starts the next attempt to load failed scripts, see scheduleRetryLocked
 }
 
@@ -128,9 +129,9 @@ func Start(cfg *Config, d Deps) (*Engine, error) {
 	e.observers.init(e)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	w := newWatch(e.changed, d.Log)
+	w := watchScripts(e.changed, d.Log)
 	e.watch = w
-	e.retry = time.AfterFunc(retryInterval, func() { w.rescanAfter(0) })
+	e.retry = time.AfterFunc(retryInterval, func() { w.CheckAfter(0) })
 	e.refreshLocked(true)
 	if !d.OnlyFiles {
 		for _, path := range disabledScripts(cfg) {
@@ -153,7 +154,7 @@ func (e *Engine) Close() { e.Shutdown()() }
 // notifications for a few seconds at most. Deciding hooks in progress complete.
 func (e *Engine) Shutdown() (finish func()) {
 	e.deps.Metrics.Files.Set(nil)
-	e.watch.close()
+	e.watch.Close()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.retry.Stop()
@@ -253,7 +254,7 @@ func (e *Engine) refreshLocked(configured bool) {
 		}
 		e.deps.Log.Info("script unloaded", "script", s.name)
 	}
-	e.watch.follow(cfg, list)
+	e.follow(cfg, list)
 	e.scheduleRetryLocked()
 	e.announceLocked()
 }
@@ -270,7 +271,7 @@ func (e *core) newScript(cfg *Config, path string) *Script {
 func (e *Engine) updateLocked(cfg *Config, s *Script, force bool) error {
 	v := s.current.Load()
 	f, err := cfg.read(s.path)
-	if err == nil && f.text == "" && (v != nil || !force) && e.watch.withinGrace(&s.emptied) {
+	if err == nil && f.text == "" && (v != nil || !force) && e.withinGrace(&s.emptied) {
 		return nil // it is probably being written
 	}
 	s.emptied = time.Time{}

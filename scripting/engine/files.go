@@ -165,6 +165,6 @@ func (e *Engine) reportDirLocked(cfg *Config, err error) {
 			e.deps.Log.Error("cannot read the script directory; the loaded scripts stay active", "dir", cfg.Dir, "err", err,
 				"remedy", "restore it, or point script.script_dir elsewhere")
 		}
-		e.watch.rescanAfter(time.Second)
+		e.watch.CheckAfter(time.Second)
 	}
 }

@@ -1,13 +1,15 @@
 package engine
 
 import (
+	"context"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
 	"testing/synctest"
 
-	"github.com/fsnotify/fsnotify"
+	"github.com/lunemq/lunemq/conf/filewatch"
 )
 
 // withoutDefaultDir starts an engine whose directory is the default one, and does not exist.
@@ -56,6 +58,6 @@ func TestWatch_PollsWithoutInotify(t *testing.T) {
 
 // withoutInotify makes engines poll their directories, which also works in simulated time.
 func withoutInotify(t *testing.T) {
-	t.Cleanup(func() { newWatcher = fsnotify.NewWatcher })
-	newWatcher = func() (*fsnotify.Watcher, error) { return nil, syscall.EMFILE }
+	t.Cleanup(func() { newWatcher = filewatch.Notify })
+	newWatcher = func(context.Context, *slog.Logger, func()) (*filewatch.Watcher, error) { return nil, syscall.EMFILE }
 }

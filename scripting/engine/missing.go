@@ -19,7 +19,7 @@ func (e *Engine) keepMissingLocked(list []*Script, old map[string]*Script, all b
 		if old[s.path] == nil {
 			continue
 		}
-		back := e.watch.withinGrace(&s.missing)
+		back := e.withinGrace(&s.missing)
 		renamed := s.renamedLocked(list)
 		if all || e.unloaded[s.path] || isDisabled(s.path) || !back && renamed == nil {
 			gone = append(gone, s)

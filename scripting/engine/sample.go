@@ -121,7 +121,7 @@ func (e *Engine) sample(ctx context.Context, s *sampler, limit int, w io.Writer)
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-e.watch.stop:
+		case <-e.watch.Done():
 			return errors.New("scripting: the plugin lua has stopped")
 		case <-tick.C:
 			for k := range s.taken {

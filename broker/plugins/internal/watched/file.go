@@ -10,11 +10,13 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/conf/filestamp"
+	"github.com/lunemq/lunemq/conf/filewatch"
 	"github.com/lunemq/lunemq/conf/value"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/metric"
@@ -34,7 +36,7 @@ func Discard() Deps {
 }
 
 // File keeps the parsed content of a file up to date. The caller sets the exported fields before Start. Its methods
-// are safe for concurrent use; its goroutine owns the other fields.
+// are safe for concurrent use.
 type File[T any] struct {
 	Description   string // "password file"
 	MissingRemedy string // remedy if it cannot be read, with %s for its path
@@ -50,22 +52,14 @@ type File[T any] struct {
 	// Current is the content. It is not nil after Start.
 	Current atomic.Pointer[T]
 
-	watched    atomic.Pointer[string] // source.path, for other goroutines
+	watcher *filewatch.Watcher
+	watched atomic.Pointer[string] // source.path, for Validate, which does not wait for a reading
+
+	mu         sync.Mutex // held during a reading; guards the fields below
 	source     source
 	interval   time.Duration
 	failed     string // last logged error
 	incomplete bool   // the file was written a moment ago and is not read yet
-
-	requests chan request
-	stop     context.CancelFunc
-	done     chan struct{} // closed when the goroutine has ended
-}
-
-// request asks the goroutine to read a file now. Empty path means the current one.
-type request struct {
-	path     string
-	interval time.Duration
-	answer   chan error // capacity 1
 }
 
 // source is a file as it was last read.
@@ -79,6 +73,8 @@ type source struct {
 
 // Start reads path and begins to watch it.
 func (f *File[T]) Start(ctx context.Context, path string, interval time.Duration) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	f.source, f.interval = source{path: path}, interval
 	parsed, _, err := f.load(&f.source, true)
 	if err != nil {
@@ -86,30 +82,36 @@ func (f *File[T]) Start(ctx context.Context, path string, interval time.Duration
 	}
 	f.Current.Store(parsed)
 	f.watched.Store(&path)
-	ctx, f.stop = context.WithCancel(ctx)
-	f.requests, f.done = make(chan request), make(chan struct{})
-	go f.run(ctx)
+	f.watcher = filewatch.Poll(ctx, interval, f.poll)
 	return nil
 }
 
 // Close stops watching the file. Its last content stays active.
 func (f *File[T]) Close() {
-	f.stop()
-	<-f.done
+	f.watcher.Close()
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	f.Deps.Alarms.Clear(f.Alarm, f.source.path)
 }
 
 // Reload reads the file now and applies it if it has changed. After an error the last valid content
 // stays active. The caller reports the error.
-func (f *File[T]) Reload() error { return f.ask(request{}) }
+func (f *File[T]) Reload() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err := f.checkOpen(); err != nil {
+		return err
+	}
+	return f.settingError(f.reread())
+}
 
-func (f *File[T]) ask(r request) error {
-	r.answer = make(chan error, 1)
+// checkOpen returns an error if the file is no longer watched.
+func (f *File[T]) checkOpen() error {
 	select {
-	case f.requests <- r:
-		return f.settingError(<-r.answer)
-	case <-f.done:
+	case <-f.watcher.Done():
 		return fmt.Errorf("auth: cannot reload the %s: the plugin was closed", f.Description)
+	default:
+		return nil
 	}
 }
 
@@ -120,7 +122,19 @@ func (f *File[T]) Watch(path string, interval time.Duration) error {
 	if path == "" {
 		return f.emptyPath()
 	}
-	return f.ask(request{path: path, interval: interval})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err := f.checkOpen(); err != nil {
+		return err
+	}
+	if path == f.source.path {
+		f.log(f.reread())
+	} else if err := f.switchTo(path); err != nil {
+		return f.settingError(err)
+	}
+	f.interval = interval
+	f.watcher.SetInterval(interval)
+	return nil
 }
 
 // Validate returns the error that Watch would return for a path. It changes nothing.
@@ -156,59 +170,41 @@ func (f *File[T]) settingError(err error) error {
 	return &value.SettingError{Setting: f.Setting, Err: err}
 }
 
-func (f *File[T]) run(ctx context.Context) {
-	defer close(f.done)
-	for {
-		var tick <-chan time.Time
-		switch {
-		case f.incomplete:
-			tick = time.After(min(f.interval, timeResolution))
-		case f.interval > 0:
-			tick = time.After(f.interval)
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case r := <-f.requests:
-			r.answer <- f.reload(r)
-		case <-tick:
-			f.poll()
-		}
-	}
-}
-
-// reload handles a request.
-func (f *File[T]) reload(r request) error {
-	next := f.source
-	if r.path != "" && r.path != next.path {
-		next = source{path: r.path}
-	}
-	parsed, read, err := f.load(&next, true)
-	if err != nil && next.path != f.source.path {
-		f.Deps.Errors.Inc(1)
-		return err // the old file is still watched
-	}
-	if next.path != f.source.path {
-		f.Deps.Alarms.Clear(f.Alarm, f.source.path)
-	}
-	f.source = next
-	f.watched.Store(new(next.path))
-	if r.path != "" {
-		f.interval = r.interval
-	}
+// reread reads the file, and applies it if it has changed. Called with mu held.
+func (f *File[T]) reread() error {
+	parsed, read, err := f.load(&f.source, true)
 	if read || err != nil {
 		f.apply(parsed, err)
-	}
-	if r.path != "" && err != nil { // the path has not changed, see Watch
-		f.log(err)
-		return nil
 	}
 	return err
 }
 
+// switchTo reads and applies another file. After an error the old one is still watched. Called with mu held.
+func (f *File[T]) switchTo(path string) error {
+	next := source{path: path}
+	parsed, _, err := f.load(&next, true)
+	if err != nil {
+		f.Deps.Errors.Inc(1)
+		return err
+	}
+	f.Deps.Alarms.Clear(f.Alarm, f.source.path)
+	f.source = next
+	f.watched.Store(&path)
+	f.apply(parsed, nil)
+	return nil
+}
+
 // poll reads the file if it has changed. It logs an error once until it changes.
 func (f *File[T]) poll() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.interval == 0 { // polling was turned off after this check was scheduled
+		return
+	}
 	parsed, read, err := f.load(&f.source, false)
+	if f.incomplete {
+		f.watcher.CheckAfter(min(f.interval, timeResolution))
+	}
 	if read || err != nil && err.Error() != f.failed {
 		f.apply(parsed, err)
 		f.log(err)
@@ -267,7 +263,7 @@ func (f *File[T]) log(err error) {
 			attrs = []any{"file", fmt.Sprintf("%s:%d", bad.File, bad.Line), "problem", bad.Problem, "text", bad.Text, "remedy", bad.Remedy}
 		}
 		if f.SkipBad && len(attrs) > 4 {
-			f.Deps.Log.Warn("skipped an invalid line of the "+f.Description+"", attrs...)
+			f.Deps.Log.Warn("skipped an invalid line of the "+f.Description, attrs...)
 			return
 		}
 		f.Deps.Log.Error("cannot reload the "+f.Description+"; the last valid version stays active", attrs...)
