@@ -82,6 +82,10 @@ lint: ## format, vet and linters, also of the files with the tag integration
 	$(GO) mod tidy -diff
 	for dir in $(WASM_MODULES); do GOOS=wasip1 GOARCH=wasm $(GO) -C $$dir vet -unsafeptr=false ./... && $(GO) -C $$dir mod tidy -diff || exit 1; done # the broker passes addresses as integers
 
+.PHONY: deadcode
+deadcode: ## fail for functions that no program and no test can reach; it needs several GB of memory
+	@dead=$$($(HEAVY) $(TOOLS) deadcode -test -tags integration,$(TAGS) ./...) && test -z "$$dead" || { echo "$$dead"; exit 1; }
+
 .PHONY: lint-workflows
 lint-workflows: ## check the GitHub Actions workflow; it needs actionlint
 	actionlint
