@@ -82,7 +82,7 @@ type Web struct {
 // openConfigured opens the configured listeners for clients, see Broker.Open. Called with mu held.
 func (ls *Listeners) openConfigured() (ready []string, err error) {
 	l := &ls.config.Load().Listeners
-	ls.gate = listener.NewGate(l.MaxHandshakes)
+	ls.gate = listener.NewGate()
 	for _, declared := range l.Declared() {
 		if declared.Client == nil {
 			continue

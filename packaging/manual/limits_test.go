@@ -25,7 +25,6 @@ var notLimits = map[string]string{
 	"topic_alias_max_client": "is a feature", "topic_alias_max_broker": "is a feature", "listener.max_connection_lifetime": "is for load balancers",
 	"listener.max_request_line_length": "is about one HTTP request", "listener.max_header_value_length": "is about one HTTP request",
 	"sink.NAME.max_ahead": "describes the target", "sink.NAME.max_age": "describes the target", "ban.flapping.max_connects": "is a feature",
-	"script.http_max_redirects": "is about one request of a script", "webhooks.max_cached": "is a cache",
 	"bridge.tcp.NAME.max_outgoing_buffered_messages": "is the queue of a bridge", "bridge.ssl.NAME.max_outgoing_buffered_messages": "is the queue of a bridge",
 	"script.postgres.pool_size": "is about a database", "script.cockroachdb.pool_size": "is about a database", "script.mysql.pool_size": "is about a database",
 	"script.mysql2.pool_size": "is about a database", "script.mongodb.pool_size": "is about a database", "script.redis.pool_size": "is about a database",

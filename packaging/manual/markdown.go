@@ -20,6 +20,7 @@ func newTemplate(f Facts) *template.Template {
 
 		"settingSections": func() []settingSection { return settingSections(f.Conf) },
 		"setting":         func(name string) (string, error) { return settingLink(f.Conf, name) },
+		"settingName":     func(name string) (string, error) { return settingName(f.Conf, name) },
 		"vernemqDefaults": func() []conf.Setting { return vernemqDefaults(f.Keys) },
 		"commandGroups":   func() []commandGroup { return commandGroups(f.Commands) },
 		"commandUsage":    commandUsage, "flagUsage": flagUsage,

@@ -52,6 +52,16 @@ func settingSections(file string) (sections []settingSection) {
 	return sections
 }
 
+// settingName returns the name of a setting as a link to its heading.
+func settingName(file, name string) (string, error) {
+	for _, section := range settingSections(file) {
+		if slices.ContainsFunc(section.Settings, func(s setting) bool { return s.Name == name }) {
+			return fmt.Sprintf("[`%s`](#%s)", name, anchor(name)), nil
+		}
+	}
+	return "", fmt.Errorf("there is no setting %s", name)
+}
+
 // settingLink returns a link to a setting, followed by its default.
 func settingLink(file, name string) (string, error) {
 	_, rest, found := strings.Cut(file, "\n# "+name+" = ")

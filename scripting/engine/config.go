@@ -25,7 +25,6 @@ type Config struct {
 	TotalMemory value.ByteSize `key:"script.max_total_memory" default:"256MB" range:"1MB..1000GB" reload:"live" doc:"Maximum memory that all calls in progress may use together, not counting the first megabyte of each."`
 	OnError     string         `key:"script.on_error" default:"refuse" vernemq:"next" risk:"while a script fails, the next plugin decides without it" when:"plugins.lua" enum:"refuse,next" reload:"live" doc:"Result of a deciding hook when the script fails, exceeds a limit or could not be loaded at startup: refuse, or next = pass to the next plugin, as VerneMQ does. A message that on_deliver refuses is dropped for that client."`
 	Filters     bool           `key:"script.filter_deliveries" default:"on" vernemq:"off" risk:"on_deliver cannot keep a message from a client" when:"plugins.lua" reload:"live" doc:"Allow on_deliver to withhold a message from a client, by returning false or an invalid result, or by failing with script.on_error = refuse. off = the client receives the message unchanged."`
-	MaxWaiting  int            `key:"script.max_waiting" default:"1000" range:"0..1000000" unit:"calls" reload:"live" doc:"Maximum number of calls of a script that may wait for a free Lua state; further calls fail."`
 	MaxTimers   int            `key:"script.max_timers" default:"10000" range:"1..1000000" unit:"timers" reload:"live" doc:"Maximum number of pending timers of a script. Beyond it, timer.every and timer.after return false."`
 	Obfuscation value.Secret   `key:"logging.obfuscation_secret" protects:"none" reload:"restart" doc:"Secret for deriving the key that hides passwords from scripts until they call obf.decrypt. Empty, or the word random = a random key per start."`
 
@@ -76,7 +75,7 @@ func equivalent(a, b *Config) bool {
 func (c *Config) requiresReload(next *Config) bool {
 	return c.VerneMQ != next.VerneMQ || c.Dir != next.Dir || c.BundledDir != next.BundledDir || c.MaxMemory != next.MaxMemory ||
 		c.KeepState != next.KeepState ||
-		c.States != next.States || c.MaxStates != next.MaxStates || c.MaxWaiting != next.MaxWaiting
+		c.States != next.States || c.MaxStates != next.MaxStates
 }
 
 // limits returns the limits of a call.

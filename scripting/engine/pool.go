@@ -11,6 +11,9 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/fair"
 )
 
+// maxWaitingCalls is the number of calls of a script that may wait for a free state. Further calls fail.
+const maxWaitingCalls = 1000
+
 // instance is a runner in a pool. Owned by the call that has taken it.
 type instance struct{ runner }
 
@@ -43,7 +46,7 @@ func newPool(size, waiting int, grow func() (*instance, error)) *pool {
 
 // Errors of calls that did not get a state.
 var (
-	errBusy    = errors.New("too many calls are waiting for a Lua state; see script.max_waiting, script.max_states and num_states")
+	errBusy    = errors.New("too many calls are waiting for a Lua state; see script.max_states and num_states")
 	errTimeout = errors.New("no state became free within script.timeout")
 	errRetired = errors.New("scripting: the version was replaced") // try the new version
 )

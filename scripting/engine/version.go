@@ -185,7 +185,7 @@ func (v *version) newPool() *pool {
 		}
 		return &instance{r}, nil
 	}
-	p := newPool(v.cfg.Load().MaxStates, v.cfg.Load().MaxWaiting, grow)
+	p := newPool(v.cfg.Load().MaxStates, maxWaitingCalls, grow)
 	p.replace = v.engine.observers.inBackground
 	p.failed = func(err error) { v.engine.deps.Log.Error("script error", "script", v.name, "err", err) }
 	return p

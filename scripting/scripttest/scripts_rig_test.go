@@ -60,7 +60,7 @@ func start(t *testing.T, script string, databases map[string]lualib.Database, ed
 			t.Fatal(err)
 		}
 	}
-	cfg := &engine.Config{Dir: t.TempDir(), BundledDir: here, States: 1, MaxStates: 8, Timeout: 5 * time.Second, MaxSteps: 10_000_000, MaxMemory: 16 << 20, TotalMemory: 256 << 20, OnError: "refuse", MaxWaiting: 100,
+	cfg := &engine.Config{Dir: t.TempDir(), BundledDir: here, States: 1, MaxStates: 8, Timeout: 5 * time.Second, MaxSteps: 10_000_000, MaxMemory: 16 << 20, TotalMemory: 256 << 20, OnError: "refuse",
 		Files: map[string]engine.FileConfig{"it": {File: path}}}
 	e, err := engine.Start(cfg, engine.Deps{Log: log, Metrics: new(engine.Metrics), Host: r.host, Inline: true})
 	if err != nil {

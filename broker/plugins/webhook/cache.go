@@ -29,7 +29,7 @@ type cached struct {
 // cache stores answers until they expire. If it is full, the tenant with the most loses the answer that would expire
 // first. All other clients count as one tenant. Safe for concurrent use. No other lock is taken while mu is held.
 //
-// ttlcache does not fit: its capacity is fixed, and it starts a goroutine for each eviction.
+// ttlcache does not fit: it cannot evict by tenant, and it starts a goroutine for each eviction.
 type cache struct {
 	mu       sync.Mutex
 	capacity int
@@ -37,6 +37,9 @@ type cache struct {
 	byExpiry map[string]*expiryHeap // by tenant; none is empty
 	timer    *time.Timer            // nil while the cache is empty
 }
+
+// maxCached is the maximum number of cached answers.
+const maxCached = 100_000
 
 // maxCachedAnswer is the maximum size of a cached answer in bytes.
 const maxCachedAnswer = 64 << 10

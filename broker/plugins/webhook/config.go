@@ -25,9 +25,7 @@ type Config struct {
 	IdleTimeout    time.Duration `key:"webhooks.pool_timeout" default:"60000" unit:"ms" range:"0..24h" reload:"live" doc:"How long an idle connection is kept. 0 = for as long as the endpoint keeps it."`
 	Security       Security
 
-	MaxCached       int            `key:"webhooks.max_cached" default:"100000" range:"0..10000000" unit:"answers" reload:"live" doc:"Maximum number of cached responses. Each is kept for its Cache-Control: max-age. A full cache evicts the response that expires first. 0 = no cache."`
-	MaxWaiting      int            `key:"webhooks.max_waiting" default:"100000" range:"1..10000000" unit:"notifications" reload:"live" doc:"Maximum number of notifications queued for one endpoint; further ones are dropped and counted."`
-	MaxWaitingBytes value.ByteSize `key:"webhooks.max_waiting_bytes" default:"64MB" range:"64kB..1000GB" reload:"live" doc:"Maximum size of the payloads queued for one endpoint; further notifications are dropped and counted."`
+	MaxWaiting int `key:"webhooks.max_waiting" default:"100000" range:"1..10000000" unit:"notifications" reload:"live" doc:"Maximum number of notifications queued for one endpoint; further ones are dropped and counted."`
 }
 
 // Security has the TLS options for endpoints.

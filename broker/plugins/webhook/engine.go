@@ -119,7 +119,7 @@ func (e *Engine) Configure(cfg *Config) error {
 		}
 	}
 	e.cfg = cfg
-	e.cache.resize(cfg.MaxCached)
+	e.cache.resize(maxCached)
 	e.refreshLocked()
 	return nil
 }
@@ -152,7 +152,7 @@ func (e *Engine) refreshLocked() {
 		add(w)
 	}
 	for u, p := range e.endpoints {
-		p.configure(e.cfg.MaxConnections, e.cfg.MaxWaiting, int(e.cfg.MaxWaitingBytes))
+		p.configure(e.cfg.MaxConnections, e.cfg.MaxWaiting, maxWaitingBytes)
 		p.use(used[u])
 	}
 	before := e.targets.Swap(&next)

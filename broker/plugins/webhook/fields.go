@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"maps"
-	"slices"
 	"unicode/utf8"
 
 	"github.com/lunemq/lunemq/broker/hook/schema"
@@ -14,15 +13,6 @@ import (
 
 // fields has the arguments of a hook by their names in the body. nil becomes null.
 type fields map[string]any
-
-// Fields returns the sorted names that the requests of a hook may have in their bodies.
-func Fields(name string) (names []string) {
-	for _, a := range hookOf(name).Arguments.Members {
-		names = append(names, cmp.Or(a.Webhook, a.Name))
-	}
-	slices.Sort(names)
-	return names
-}
 
 // hookOf returns the arguments and modifiers of a hook.
 func hookOf(name string) *schema.Hook {

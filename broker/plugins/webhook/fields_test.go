@@ -87,7 +87,7 @@ func TestRequests(t *testing.T) {
 		same(t, tt.hook, q.body, tt.want)
 	}
 	for _, h := range HookNames() {
-		if len(Fields(h)) == 0 {
+		if len(hookOf(h).Arguments.Members) == 0 {
 			t.Errorf("nobody can read what requests for %s have", h)
 		}
 	}

@@ -8,6 +8,9 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
+// maxWaitingBytes limits the payloads that are queued for one endpoint.
+const maxWaitingBytes = 64 << 20
+
 // senders sends notifications to an endpoint: those of one client in order, those of several
 // clients in parallel. The number of goroutines is limited by that of connections. Idle goroutines
 // end. Safe for concurrent use. No other lock is taken while mu is held.

@@ -60,7 +60,7 @@ func (b *syncBuffer) String() string {
 
 // defaults is the configuration as conf fills it, without webhooks.
 func defaults() *Config {
-	return &Config{MaxConnections: 100, IdleTimeout: time.Minute, MaxCached: 100, MaxWaiting: 1000, MaxWaitingBytes: 1 << 20, Hooks: map[string]HookConfig{},
+	return &Config{MaxConnections: 100, IdleTimeout: time.Minute, MaxWaiting: 1000, Hooks: map[string]HookConfig{},
 		Security: Security{MinVersion: "tlsv1.2", Verify: true, Depth: 100, UseCRLs: true}}
 }
 

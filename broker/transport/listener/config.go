@@ -23,8 +23,6 @@ type Config struct {
 
 	// MaxFrame limits each WebSocket frame.
 	MaxFrame value.ByteSize `key:"max_ws_frame_size" default:"268435456" range:"1.." reload:"live" doc:"Maximum payload size of a WebSocket frame. A packet may span several frames."`
-	// MaxHandshakes is for NewGate.
-	MaxHandshakes int `key:"max_tls_handshakes" default:"0" range:"0.." reload:"restart" doc:"Maximum number of TLS handshakes processed concurrently; further ones wait. Handshakes that are waiting for the client do not count. 0 = 4 per CPU."`
 	// Refresh is the interval for checking TLS files, CRLs included.
 	Refresh time.Duration `key:"crl_refresh_interval" default:"60000" unit:"ms" range:"0.." reload:"live" doc:"How often certificates, keys and certificate revocation lists (CRLs) are checked for changes. 0 = only when the configuration is reloaded."`
 

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// perCPU is the default number of concurrent TLS handshakes for each CPU. It is small, so that the first
+// perCPU is the number of concurrent TLS handshakes for each CPU. It is small, so that the first
 // clients of a connection storm are served before they time out, and connected clients get the processor soon.
 const perCPU = 4
 
@@ -19,11 +19,10 @@ type Gate struct {
 	parent  *Gate         // see lane
 }
 
-// NewGate returns a gate for n handshakes at a time. 0 is 4 for each CPU.
-func NewGate(n int) *Gate {
-	if n == 0 {
-		n = perCPU * runtime.GOMAXPROCS(0)
-	}
+// NewGate returns a gate for 4 concurrent handshakes for each CPU.
+func NewGate() *Gate { return newGate(perCPU * runtime.GOMAXPROCS(0)) }
+
+func newGate(n int) *Gate {
 	return &Gate{slots: make(chan struct{}, n), waiting: new(atomic.Int64)}
 }
 
@@ -43,7 +42,7 @@ func (g *Gate) Waiting() int { return int(g.waiting.Load()) }
 
 // Errors of acquire.
 var (
-	errNoSlot = errors.New("timeout while waiting for a TLS handshake slot (max_tls_handshakes)")
+	errNoSlot = errors.New("timeout while waiting for a TLS handshake slot")
 	errClosed = errors.New("the listener is closed")
 )
 

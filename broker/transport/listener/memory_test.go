@@ -48,7 +48,7 @@ func TestMemory_LimitsHandshakes(t *testing.T) {
 
 func TestGate_ListenersTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		gate := NewGate(1)
+		gate := newGate(1)
 		shake := func(g *Gate) time.Duration {
 			waited, _ := g.acquire(time.Hour, nil)
 			<-time.After(time.Second)

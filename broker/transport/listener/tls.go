@@ -33,7 +33,7 @@ type TLS struct {
 	RecordSize int `key:"tls_record_size" default:"16384" range:"64..16384" unit:"bytes" reload:"live" doc:"Maximum data in a TLS record that the broker sends after the handshake. Lower it for devices with a small receive buffer that do not announce its size. Clients that send max_fragment_length or record_size_limit get records within their limit anyway."`
 	// HandshakeTimeout starts when the connection is accepted. Waiting for a slot
 	// of Gate does not count.
-	HandshakeTimeout time.Duration `key:"tls_handshake_timeout" default:"5000" mosquitto:"90000" risk:"connections that never finish the handshake are kept for a long time" unit:"ms" range:"1.." reload:"live" doc:"Time limit for the TLS handshake. The wait for a slot under max_tls_handshakes is timed separately, with the same limit."`
+	HandshakeTimeout time.Duration `key:"tls_handshake_timeout" default:"5000" mosquitto:"90000" risk:"connections that never finish the handshake are kept for a long time" unit:"ms" range:"1.." reload:"live" doc:"Time limit for the TLS handshake. A wait behind other handshakes is timed separately, with the same limit."`
 }
 
 // check reports errors that involve several settings. key is the name of the listener's setting.

@@ -356,7 +356,7 @@ func TestTLS_Unusable(t *testing.T) {
 // A client that sends nothing is disconnected after a time, and does not use up a handshake
 // meanwhile.
 func TestTLS_Timeout(t *testing.T) {
-	gate := NewGate(1)
+	gate := newGate(1)
 	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.Gate, s.TLS.HandshakeTimeout = gate, time.Hour })
 	dial(t, x.Listener)
 	x.admitted(x.ca.Client())
@@ -392,7 +392,7 @@ func TestTLS_Silent(t *testing.T) {
 
 // The number of concurrent handshakes is limited. The others wait until one ends.
 func TestTLS_HandshakesAreBounded(t *testing.T) {
-	gate := NewGate(1)
+	gate := newGate(1)
 	if _, err := gate.acquire(0, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -416,7 +416,7 @@ func TestTLS_HandshakesAreBounded(t *testing.T) {
 
 // Clients that stop sending during a handshake, at any point, do not block others.
 func TestTLS_HalfOpen(t *testing.T) {
-	gate := NewGate(1)
+	gate := newGate(1)
 	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.Gate = gate })
 	for _, begin := range []string{"\x16", "\x16\x03\x01\x02\x00\x01"} {
 		_, _ = dial(t, x.Listener).Write([]byte(begin))
@@ -448,7 +448,7 @@ func (c *twice) Write(p []byte) (int, error) {
 // A client that must repeat its first message, because the broker wants another curve, waits for
 // its turn again.
 func TestTLS_HelloRetry(t *testing.T) {
-	gate := NewGate(1)
+	gate := newGate(1)
 	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.Gate, s.TLS.Curves.ids = gate, []tls.CurveID{tls.CurveP256} })
 	config := x.ca.Client()
 	config.CurvePreferences = []tls.CurveID{tls.X25519, tls.CurveP256}
@@ -471,7 +471,7 @@ func TestTLS_HelloRetry(t *testing.T) {
 
 // Waiting for a handshake ends after a time limit, and when the listener closes.
 func TestTLS_WaitEnds(t *testing.T) {
-	gate := NewGate(1)
+	gate := newGate(1)
 	if _, err := gate.acquire(0, nil); err != nil {
 		t.Fatal(err)
 	}

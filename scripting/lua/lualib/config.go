@@ -8,7 +8,6 @@ type Config struct {
 
 	KVMaxMemory     value.ByteSize `key:"script.kv_max_memory" default:"64MB" range:"64kB..64GB" reload:"restart" doc:"Maximum total memory of the tables of the kv library. An insert beyond the limit raises an error."`
 	HTTPMaxResponse value.ByteSize `key:"script.http_max_response" default:"1MB" range:"1kB..1GB" reload:"restart" doc:"Maximum size of a response body that the http library reads. A larger one raises an error."`
-	HTTPRedirects   int            `key:"script.http_max_redirects" default:"5" range:"1..20" reload:"restart" doc:"Maximum number of redirects that the http library follows."`
 
 	SQLErrors string `key:"script.sql_errors" default:"raise" vernemq:"false" risk:"a script goes on after a statement that its database has refused" when:"plugins.lua" enum:"raise,false" reload:"restart" doc:"What execute does when an SQL server rejects a statement: raise an error, which aborts the hook, or return false and the server's message. An unreachable server always raises an error."`
 
@@ -21,7 +20,6 @@ type Config struct {
 
 func (c *Config) kvMaxMemory() value.ByteSize { return orDefault(c.KVMaxMemory, 64<<20) }
 func (c *Config) httpMaxResponse() int        { return int(orDefault(c.HTTPMaxResponse, 1<<20)) }
-func (c *Config) httpRedirects() int          { return orDefault(c.HTTPRedirects, 5) }
 func (c *Config) bcryptRounds() int           { return orDefault(c.BcryptRounds, 12) }
 func (c *Config) bcryptWorkers() int          { return c.BcryptPool.count() }
 

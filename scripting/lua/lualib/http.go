@@ -16,6 +16,9 @@ import (
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
 
+// maxRedirects is the number of redirects that a request follows.
+const maxRedirects = 5
+
 var httpRequest = []Param{
 	{"pool_id", "string", "a pool"}, {"url", "string", "http://... or https://..."},
 	{"body", "string|table?", "request body; a table is sent as a form"}, {"headers", "table?", "values by name"},
@@ -27,7 +30,7 @@ func httpFunction(name string) Function {
 }
 
 var httpModule = Module{
-	Name: "http", Waits: true, Doc: "HTTP client. Certificates are verified; up to script.http_max_redirects redirects are followed.",
+	Name: "http", Waits: true, Doc: "HTTP client. Certificates are verified; up to 5 redirects are followed.",
 	Functions: []Function{
 		{Name: "ensure_pool", Params: []Param{{"options", "table", "pool_id (pool_http) and size (10): connections per server"}}, Returns: "boolean", Doc: "Creates a connection pool."},
 		httpFunction("get"), httpFunction("put"), httpFunction("post"), httpFunction("delete"),
@@ -48,7 +51,7 @@ var httpModule = Module{
 	},
 }
 
-type httpOptions struct{ size, redirects int }
+type httpOptions struct{ size int }
 
 // httpPool has connections to any number of servers.
 type httpPool struct{ client *http.Client }
@@ -65,8 +68,8 @@ func newHTTPPool(o httpOptions) (*httpPool, error) {
 			IdleConnTimeout: time.Minute, MaxResponseHeaderBytes: 64 << 10, ForceAttemptHTTP2: true,
 		},
 		CheckRedirect: func(_ *http.Request, via []*http.Request) error {
-			if len(via) > o.redirects {
-				return fmt.Errorf("more than %d redirects", o.redirects)
+			if len(via) > maxRedirects {
+				return fmt.Errorf("more than %d redirects", maxRedirects)
 			}
 			return nil
 		},
@@ -77,7 +80,7 @@ func (b *binding) httpEnsure(L *lua.LState) int {
 	o := ReadOptions(L, b.state, "http.ensure_pool")
 	name, size := o.Pool("pool_http", 10)
 	o.Done()
-	if err := b.http.Ensure(name, httpOptions{size, b.Config.httpRedirects()}, newHTTPPool); err != nil {
+	if err := b.http.Ensure(name, httpOptions{size}, newHTTPPool); err != nil {
 		L.RaiseError("http.ensure_pool: %s", err.Error())
 	}
 	L.Push(lua.LTrue)

@@ -114,7 +114,7 @@ func TestConfig(t *testing.T) {
 		t.Fatal(err, res.Problems)
 	}
 	c := conf.Section[Config](res)
-	if c.BcryptRounds != 5 || c.kvMaxMemory() != 1<<20 || c.httpRedirects() != 5 {
+	if c.BcryptRounds != 5 || c.kvMaxMemory() != 1<<20 {
 		t.Errorf("got %+v", c)
 	}
 }

@@ -26,7 +26,6 @@ type Config struct {
 
 	Discovery string `key:"snmp.discovery" default:"listed" enum:"listed,any,off" reload:"live" doc:"Which addresses may discover the engine ID, as most SNMPv3 managers do first. The request is not authenticated, and the response is about twice its size. listed = this host and the sources of users; any = all; off = none: managers must be configured with the engine ID, and no unauthenticated response is larger than its request."`
 	Rate      int    `key:"snmp.rate_limit" default:"10000" range:"0..1000000" unit:"messages/s" reload:"live" doc:"Maximum number of messages per second answered for one IPv4 address or IPv6 /64, with bursts of ten times as many. The limit for error reports is 1/100 of this. Further messages are dropped and counted. 0 = no limit."`
-	Notify    int    `key:"snmp.notification_limit" default:"60" range:"0..100000" unit:"notifications/min" reload:"live" doc:"Notifications about one alarm per minute, with bursts of a third of that. If an alarm flaps faster, its current state is sent when the limit allows; skipped changes are counted in exporter_dropped. 0 = no limit."`
 }
 
 // CommunityConfig is one snmp.community.NAME.

@@ -15,7 +15,7 @@ import (
 
 func TestConfig_Default(t *testing.T) {
 	c := config(t)
-	if len(c.Listen)+len(c.Communities)+len(c.Users)+len(c.Targets) > 0 || c.V1 || c.Discovery != "listed" || c.Enterprise.String() != demoBase || c.Rate != 10000 || c.Notify != 60 {
+	if len(c.Listen)+len(c.Communities)+len(c.Users)+len(c.Targets) > 0 || c.V1 || c.Discovery != "listed" || c.Enterprise.String() != demoBase || c.Rate != 10000 {
 		t.Errorf("%+v", c)
 	}
 	c = config(t, "snmp.listen=127.0.0.1,[::1]:161,:2161", "snmp.user.a.auth=sha:12345678", "snmp.target.t=nms.example.org", "snmp.target.t.user=a")

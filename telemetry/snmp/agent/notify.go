@@ -48,12 +48,12 @@ type Notifier struct {
 	known   known  // nil = not loaded
 	file    knownFile
 	cleared func(alarm string) Notification // see ClearOthers; nil = not called yet
-	perMin  int                             // snmp.notification_limit
+	perMin  int                             // notifications about one alarm; 0 = no limit
 	closed  bool
 }
 
 func newNotifier(o Options, c *counters) *Notifier {
-	n := &Notifier{now: o.Now, log: o.Log, counters: c, node: o.Name, start: o.Start, targets: map[string]*target{},
+	n := &Notifier{now: o.Now, log: o.Log, counters: c, node: o.Name, start: o.Start, perMin: notificationsPerMinute, targets: map[string]*target{},
 		alarms: map[string]*event{}}
 	n.open = func(s targetSpec, e *Engine) sender { return &udpSender{spec: s, engine: e, now: o.Now} }
 	if o.Dir != "" {
@@ -155,7 +155,7 @@ func (n *Notifier) clearOthersLocked() {
 	}
 }
 
-// next returns what a target needs next, nil if there is nothing. later says that snmp.notification_limit
+// next returns what a target needs next, nil if there is nothing. later says that the rate limit
 // holds something back.
 func (n *Notifier) next(t *target) (e *event, later bool) {
 	n.mu.Lock()
@@ -227,12 +227,6 @@ func (n *Notifier) apply(c *Config, engine *Engine) {
 	defer n.mu.Unlock()
 	if n.known == nil {
 		n.known = n.load()
-	}
-	if n.perMin != c.Notify {
-		n.perMin = c.Notify
-		for _, t := range n.targets {
-			t.limit = newAlarmLimiter(n.perMin)
-		}
 	}
 	specs, present := map[string]targetSpec{}, map[string]bool{}
 	for name := range c.Targets {

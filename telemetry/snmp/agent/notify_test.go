@@ -72,7 +72,7 @@ func startNotifier(t *testing.T, r *receiver, dir string, perMin int) (*Notifier
 	n := newNotifier(o, &counters{})
 	n.open = func(targetSpec, *Engine) sender { return r }
 	c := informs("t", "192.0.2.1")
-	c.Notify = perMin
+	n.perMin = perMin
 	n.apply(c, nil)
 	return n, &log
 }
@@ -395,7 +395,7 @@ func TestWire_Silent(t *testing.T) {
 	}
 }
 
-// TestSend_RepeatNumber: an older alarm that snmp.notification_limit held back does not come between the
+// TestSend_RepeatNumber: an older alarm that the rate limit held back does not come between the
 // attempts to send another, which keeps its number.
 func TestSend_RepeatNumber(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -101,7 +101,6 @@ func TestNotifier_Random(t *testing.T) {
 					n.ClearOthers(ended)
 				case x == 17:
 					cfg = informs(fmt.Sprint("t", r.IntN(2)), "a")
-					cfg.Notify = 60
 					n.apply(cfg, nil)
 				case x == 18:
 					n.apply(&Config{}, nil)

@@ -108,8 +108,12 @@ func (n *Notifier) Targets() (list []TargetStats) {
 const (
 	informTimeout = 15 * time.Second
 	retryWait     = 2 * time.Second // after an attempt that failed
-	limitWait     = time.Second     // until snmp.notification_limit is looked at again
+	limitWait     = time.Second     // until the rate limit is looked at again
 )
+
+// notificationsPerMinute limits the notifications about one alarm, with bursts of a third of that. If an alarm flaps faster,
+// its current state is sent when the limit allows.
+const notificationsPerMinute = 60
 
 // alarmTable is how many alarms have a limit of their own.
 const alarmTable = 4096
