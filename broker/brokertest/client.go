@@ -173,7 +173,7 @@ func (c *Client) Ended() *packet.Disconnect {
 	}
 }
 
-// Quiet checks that nothing is on its way to the client: whatever was sent
+// Quiet checks that nothing is in transit to the client: whatever was sent
 // before a PINGREQ is answered before it.
 func (c *Client) Quiet() {
 	c.t.Helper()

@@ -402,7 +402,7 @@ type paces struct {
 	swept time.Time
 }
 
-// paceKey includes the user, so that nobody uses up the rate of another user's client identifier.
+// paceKey includes the user, so that no user uses up the rate of another user's client identifier.
 type paceKey struct {
 	client mqtt.SessionKey
 	user   string

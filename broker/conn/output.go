@@ -259,7 +259,7 @@ func (c *Conn) writeSocket(behind []byte) (n, offered int) {
 // segments are lists for one call of Writev.
 var segments = sync.Pool{New: func() any { list := make([][]byte, 0, 64); return &list }}
 
-// outgoing is a batch of the connection on its way to the store. With assigns it has packet
+// outgoing is a batch of the connection that waits to be submitted. With assigns it has packet
 // identifiers below upTo, which are used after its commit.
 type outgoing struct {
 	batch   store.Batch

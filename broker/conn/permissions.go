@@ -109,16 +109,16 @@ func (c *Conn) plainlyPermitted(st *session.State) bool {
 	if st.SubscriptionCount() > maxInlineChecks || !c.stillAdmitted() {
 		return false
 	}
-	doubtful := func(sent string, sub mqtt.Subscription) bool {
+	needsCheck := func(sent string, sub mqtt.Subscription) bool {
 		return c.srv.feedOf(sub.Filter) != nil || c.srv.Lapsed(c.info, st.Principal, sent, sub)
 	}
 	for sent, sub := range st.Subscriptions() {
-		if doubtful(sent, sub) {
+		if needsCheck(sent, sub) {
 			return false
 		}
 	}
 	for sent, sub := range st.Ended() {
-		if doubtful(sent, sub) {
+		if needsCheck(sent, sub) {
 			return false
 		}
 	}
@@ -168,7 +168,7 @@ func (c *Conn) reauthorize(backoff *retry.Backoff) {
 func (c *Conn) resumePermissions(now time.Time, cl *registry.Client, reassess, unknownOrigins bool) {
 	st := cl.Session()
 	if reassess {
-		st.DoubtEnded(unknownOrigins)
+		st.ResetEndedGrants(unknownOrigins)
 	}
 	st.PruneEnded(now)
 	if c.SyncFilter(cl); st.SubscriptionCount() > 0 || st.Ended() != nil {

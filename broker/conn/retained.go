@@ -120,7 +120,7 @@ func (c *Conn) sendRetained() {
 	}
 }
 
-// retainedPage is some retained messages on their way to a new subscription. Owned by one goroutine.
+// retainedPage is a page of retained messages for a new subscription. Owned by one goroutine.
 type retainedPage struct {
 	job        retainJob // its cursor is before the page until deliverRetained has advanced it
 	list       []*mqtt.Message

@@ -16,7 +16,7 @@ func (c *Conn) Machine() *session.Machine { return c.m }
 
 // count adds n to a counter of the client. Called with the lock held.
 func (c *Conn) count(k session.Counter, n int) {
-	if !c.ended { // afterwards nobody reads the machine's counters
+	if !c.ended { // afterwards the machine's counters are not read
 		n = c.m.Count(k, n)
 	}
 	if n == 0 {

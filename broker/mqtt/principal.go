@@ -28,7 +28,7 @@ const (
 )
 
 // Principal is the result of authentication. Sessions, wills, retained and delayed messages belong to a principal, and
-// resources are charged to it. It is one word, and == compares identities. The zero value is nobody.
+// resources are charged to it. It is one word, and == compares identities. The zero value is no identity.
 type Principal struct{ handle unique.Handle[Identity] }
 
 // Principal returns the principal with this identity. It copies the strings.
@@ -39,7 +39,7 @@ func (id Identity) Principal() Principal {
 	return Principal{unique.Make(id)}
 }
 
-// IsZero reports whether p is nobody.
+// IsZero reports whether p is the zero value.
 func (p Principal) IsZero() bool { return p == Principal{} }
 
 // Identity returns the parts of p.

@@ -48,7 +48,7 @@ type Step struct {
 func (m *Machine) Challenge(s Step) error { return m.sendAuth(mqtt.ContinueAuthentication, s) }
 
 // Authenticated ends enhanced authentication. A connected client gets an AUTH packet; otherwise the
-// caller goes on to register the client. For the error see Challenge.
+// caller then registers the client. For the error see Challenge.
 func (m *Machine) Authenticated(s Step) error {
 	if m.phase == Reauthing {
 		m.phase = Connected

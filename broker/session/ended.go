@@ -119,9 +119,9 @@ func (s *State) InGroup(g mqtt.Share) bool {
 	return is
 }
 
-// DoubtEnded forgets which ended subscriptions a hook has granted, because the session has another user now. incomplete says
+// ResetEndedGrants forgets which ended subscriptions a hook has granted, because the session has another user now. incomplete says
 // that the session may have had others, which it does not know.
-func (s *State) DoubtEnded(incomplete bool) {
+func (s *State) ResetEndedGrants(incomplete bool) {
 	if incomplete {
 		ensure(&s.ended).Overflow = true
 	}

@@ -20,7 +20,7 @@ type Filter interface {
 // them. This covers messages that were queued under other rules, or for another user of the session.
 func (m *Machine) SetFilter(f Filter) { m.ensureExtra().filter = f }
 
-// Suspend stops all messages until Continue, because the client's permissions are in doubt. New ones are queued.
+// Suspend stops all messages until Continue, because the client's permissions must be checked again. New ones are queued.
 func (m *Machine) Suspend() { m.ensureExtra().suspended, m.resume = true, true }
 
 // Suspended reports whether Suspend was called last.

@@ -190,7 +190,7 @@ func (t *target) settle(sink *carbon) error {
 	return nil
 }
 
-// inFlight is how long written points may be on their way when the receiver closes the connection.
+// inFlight is how long written points may be in transit when the receiver closes the connection.
 const inFlight = time.Second
 
 // requeue requeues the points that may have been lost with a connection that ended with err.

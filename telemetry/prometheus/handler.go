@@ -34,7 +34,7 @@ type Handler struct {
 	gathered  collector  // source of families
 	anonymous bool       // families has no paths
 	families  []*dto.MetricFamily
-	pending   chan []*dto.MetricFamily // result of a call of process that is under way; nil = none
+	pending   chan []*dto.MetricFamily // result of a call of process that is in progress; nil = none
 }
 
 // New returns a handler for the metrics of a node.

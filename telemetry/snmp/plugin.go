@@ -22,7 +22,7 @@ import (
 // raised again. The slowest to be noticed is bridge_down, after half a minute.
 const recoveryTime = 40 * time.Second
 
-// sendLimit is how long a stop waits for notifications that are under way.
+// sendLimit is how long a stop waits for notifications that are being sent.
 const sendLimit = 2 * time.Second
 
 // Plugin returns the plugin snmp.

@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // Target is a broker that can be killed and started again with what it has on
@@ -83,7 +85,7 @@ func Run(t Target, p Plan) (*Checker, error) {
 		for i, s := range subs {
 			all.Go(func() {
 				if round == 0 || round == p.Rounds || (round+i)%2 != 0 { // else it stays away, so that messages wait for it
-					for s.run(ctx, p.dialer(there), round == p.Rounds) || p.Steady && pause(ctx) {
+					for s.run(ctx, p.dialer(there), round == p.Rounds) || p.Steady && retry.Sleep(ctx, reconnectPause) {
 					}
 				}
 			})
@@ -94,7 +96,7 @@ func Run(t Target, p Plan) (*Checker, error) {
 			}
 			all.Go(func() {
 				x.run(ctx, p.dialer(addr), round == p.Rounds)
-				for p.Steady && pause(ctx) && (round < p.Rounds || len(x.inflight) > 0) {
+				for p.Steady && retry.Sleep(ctx, reconnectPause) && (round < p.Rounds || len(x.inflight) > 0) {
 					x.run(ctx, p.dialer(addr), round == p.Rounds)
 				}
 			})
@@ -111,15 +113,8 @@ func Run(t Target, p Plan) (*Checker, error) {
 	return check, nil
 }
 
-// pause waits for a moment and reports whether clients should continue.
-func pause(ctx context.Context) bool {
-	select {
-	case <-time.After(50 * time.Millisecond):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
+// reconnectPause is the time between two connections of a client.
+const reconnectPause = 50 * time.Millisecond
 
 // drain waits until everything acknowledged has arrived and nothing more comes
 // for a moment, so that duplicates can arrive too.

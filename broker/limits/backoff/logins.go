@@ -83,7 +83,7 @@ const (
 	logAgain = 10 * time.Minute
 )
 
-// Attempt is one login on its way through Logins. Call Start or Wait, check the password if that
+// Attempt is one login that Logins tracks. Call Start or Wait, check the password if that
 // returns true, and then call End. Owned by one goroutine at a time. A nil Attempt, for a login without a
 // secret, never waits.
 type Attempt struct {

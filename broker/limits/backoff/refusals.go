@@ -45,7 +45,7 @@ const (
 	streak = 3
 )
 
-// Check is one login on its way through Refusals. Call Recall, and unless that has an answer, Accepted or Refused.
+// Check is one login that Refusals tracks. Call Recall, and unless that has an answer, Accepted or Refused.
 type Check[V any] struct {
 	r                *Refusals[V]
 	exact, anyClient uint64 // digests, with and without the client identifier

@@ -2,7 +2,7 @@ package ledger
 
 import "github.com/lunemq/lunemq/broker/mqtt"
 
-// Payer returns the principal to charge for what p holds in a mountpoint. An unverified name identifies nobody, so all
+// Payer returns the principal to charge for what p holds in a mountpoint. An unverified name identifies no user, so all
 // of those pay as one. What has no known owner still counts for its tenant.
 func Payer(mountpoint string, p mqtt.Principal) mqtt.Principal {
 	id := p.Identity()

@@ -1,6 +1,6 @@
 package pressure
 
-// A message is in memory several times on its way: in the read buffer, which grows by doubling, as a
+// A message in transit is in memory several times: in the read buffer, which grows by doubling, as a
 // message, in the store's log and tables, and once per table that a compaction merges. These shares of
 // the memory limit keep all of that within the limit.
 const (

@@ -20,7 +20,7 @@ func ParseWhenFull(name string) (WhenFull, bool) {
 	return WhenFull(max(0, i)), i >= 0
 }
 
-func (w WhenFull) valid() bool { return w >= DropNew && w <= Refuse }
+func (w WhenFull) valid() bool { return w == DropNew || w == DropOldest || w == Refuse }
 
 // String returns the name of w, or "default" if it leaves the choice to the broker.
 func (w WhenFull) String() string {

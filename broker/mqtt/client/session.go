@@ -58,7 +58,7 @@ type Session struct {
 	ended   chan struct{}      // closed when read has ended
 	err     error              // the reason, valid after ended is closed
 	arrived chan struct{}      // capacity 1: backlog has grown
-	room    chan struct{}      // capacity 1: read may go on
+	room    chan struct{}      // capacity 1: read may continue
 	turn    chan struct{}      // capacity 1: held while a request waits for its response
 
 	mu       sync.Mutex

@@ -49,7 +49,7 @@ type ban struct {
 	target
 	details
 	until int64 // Unix time; 0 = never
-	// user narrows an automatic ban to the user who has flapped, so that nobody can get another user's client banned.
+	// user narrows an automatic ban to the user who has flapped, so that no user can get another user's client banned.
 	user string
 }
 

@@ -34,7 +34,7 @@ type report struct {
 	Notes      []string
 }
 
-// transferBytes estimates the memory that the rows need on their way between two nodes, at each of them.
+// transferBytes estimates the memory that the rows need in transit between two nodes, at each of them.
 func (r *report) transferBytes() (n int64) {
 	const copies, rowBytes = 4, 512
 	for _, x := range r.Rows {

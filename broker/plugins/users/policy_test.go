@@ -58,7 +58,8 @@ func TestRoles_SameAsLinearSearch(t *testing.T) {
 		for range 50 {
 			a, name := []action{send, receive, subscribePattern, unsubscribePattern}[rng.IntN(4)], rng.Pick(rng.Name(), rng.Filter())
 			covers := func(x rule) bool { return x.Action == a && acltest.Covers(x.Filter, name, &id) }
-			equals := func(x rule) bool { return a > receive && x.Action == a-1 && x.Filter == name }
+			literal, isPattern := map[action]action{subscribePattern: subscribeLiteral, unsubscribePattern: unsubscribeLiteral}[a]
+			equals := func(x rule) bool { return isPattern && x.Action == literal && x.Filter == name }
 			want := cmp.Or(first(false, func(x rule) bool { return x.Priority == overriding && covers(x) }),
 				first(a == subscribePattern && topic.HasWildcard(name), equals, covers), noRule)
 			if got := p.decide(a, name, nil); got != want {

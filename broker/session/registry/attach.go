@@ -266,7 +266,7 @@ func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []
 	if permanently {
 		return r.HandOverOrDrop(now, c, items, mqtt.DropSessionEnded, b)
 	}
-	b.Admitted = true // b removes as much as it adds, and nobody would repeat it
+	b.Admitted = true // b removes as much as it adds, and would not be retried
 	left, others := r.redistribute(now, c, false, items, b)
 	var orphans []mqtt.Queued
 	for _, it := range c.giveBack(left, b) {
@@ -287,7 +287,7 @@ func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []
 
 // HandOverOrDrop is a permanent HandOver, with the reason for the messages that no other member takes.
 func (r *Registry) HandOverOrDrop(now time.Time, c *Client, items []mqtt.Queued, why mqtt.DropReason, b *store.Batch) (flush func()) {
-	b.Admitted = true // b removes as much as it adds, and nobody would repeat it
+	b.Admitted = true // b removes as much as it adds, and would not be retried
 	left, flush := r.redistribute(now, c, true, items, b)
 	for _, it := range left {
 		r.Dropped(c.key, it.Message, why)

@@ -66,7 +66,7 @@ func (r *Registry) Usage(mountpoint string) (sessions, bytes int64) {
 	return r.pools.count.UsedIn(mountpoint), r.pools.queues.UsedIn(mountpoint) + r.pools.overflow.UsedIn(mountpoint)
 }
 
-// Payer returns the principal that is charged for an authenticated client. An unverified name identifies nobody, so
+// Payer returns the principal that is charged for an authenticated client. An unverified name identifies no user, so
 // such a client pays like the anonymous clients of its network.
 func Payer(c *hook.Client) mqtt.Principal {
 	if c.Principal.Identity().Source == mqtt.SourceUnverified {

@@ -193,8 +193,8 @@ func (c *Calls) Receive(from membership.Node, frame []byte) error {
 	case a == nil:
 	case kind == cancel:
 		a.cancel()
-	case len(a.underWay) > 0:
-		<-a.underWay
+	case len(a.inFlight) > 0:
+		<-a.inFlight
 	}
 	return nil
 }
@@ -223,7 +223,7 @@ type answer struct {
 	key      key
 	ctx      context.Context
 	cancel   context.CancelFunc
-	underWay chan struct{} // one element for each piece that the caller has not taken
+	inFlight chan struct{} // one element for each piece that the caller has not taken
 }
 
 func (c *Calls) serve(k key, m Method, request []byte) {
@@ -231,7 +231,7 @@ func (c *Calls) serve(k key, m Method, request []byte) {
 		c.send(k, end, nil)
 		return
 	}
-	a := &answer{calls: c, key: k, underWay: make(chan struct{}, window)}
+	a := &answer{calls: c, key: k, inFlight: make(chan struct{}, window)}
 	a.ctx, a.cancel = context.WithCancel(c.c.Context)
 	c.mu.Lock()
 	h := c.handlers[m]
@@ -262,7 +262,7 @@ func (c *Calls) serve(k key, m Method, request []byte) {
 func (a *answer) Write(b []byte) (int, error) {
 	for rest := b; ; {
 		select {
-		case a.underWay <- struct{}{}:
+		case a.inFlight <- struct{}{}:
 		case <-a.ctx.Done():
 		}
 		if err := a.ctx.Err(); err != nil {

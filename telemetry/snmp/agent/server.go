@@ -32,7 +32,7 @@ type codec func(g *gosnmp.GoSNMP, message []byte, useResponseSecurityParameters 
 // sourceTable is the number of sources with their own bucket.
 const sourceTable = 4096
 
-// datagram is one message on its way through the server.
+// datagram is one message that the server is processing.
 type datagram struct {
 	now  time.Time
 	from netip.Addr

@@ -21,7 +21,7 @@ type conn struct {
 	mu       sync.Mutex // guards the fields below; only the watcher's lock is taken under it
 	deadline time.Time  // of SetDeadline; zero = none
 	applied  time.Time  // read deadline of nc; zero = none
-	reading  bool       // a read is under way or about to begin
+	reading  bool       // a read is in progress or about to begin
 	parked   bool       // no read until woken
 	woken    bool       // Wake was called since the current Receive began
 	sleeper  *sleeper   // nil unless the reader sleeps
