@@ -18,7 +18,7 @@ func (r *Registry) mergeStreams(ctx context.Context, c *Call) (Result, error) {
 		return own, err
 	}
 	return Stream{File: s.File, Note: s.Note, Run: func(ctx context.Context, w io.Writer) error {
-		x := &mergedStreams{r: r, words: c.line(false), own: s, w: w, streams: map[string]*nodeStream{},
+		x := &mergedStreams{registry: r, words: c.line(false), own: s, w: w, streams: map[string]*nodeStream{},
 			ends: make(chan streamEnd)}
 		return x.run(ctx)
 	}}, nil
@@ -29,12 +29,12 @@ const retryNodes = time.Second
 
 // mergedStreams merges the streams of several nodes. Only run uses the map streams.
 type mergedStreams struct {
-	r       *Registry
-	words   []string
-	own     Stream
-	streams map[string]*nodeStream
-	ends    chan streamEnd
-	stop    context.CancelFunc
+	registry *Registry
+	words    []string
+	own      Stream
+	streams  map[string]*nodeStream
+	ends     chan streamEnd
+	stop     context.CancelFunc
 
 	mu     sync.Mutex // guards the fields below
 	w      io.Writer
@@ -54,19 +54,19 @@ type streamEnd struct {
 
 // run merges the streams until all have ended. It reports an unreachable node once, and continues
 // with it when it is reachable again.
-func (x *mergedStreams) run(ctx context.Context) (err error) {
-	ctx, x.stop = context.WithCancel(ctx)
+func (m *mergedStreams) run(ctx context.Context) (err error) {
+	ctx, m.stop = context.WithCancel(ctx)
 	running := 0
 	defer func() {
-		for x.stop(); running > 0; running-- {
-			<-x.ends
+		for m.stop(); running > 0; running-- {
+			<-m.ends
 		}
 	}()
 	tick := time.NewTicker(retryNodes)
 	defer tick.Stop()
 	for due := true; ; {
 		if due {
-			running += x.begin(ctx)
+			running += m.begin(ctx)
 		}
 		due = false
 		select {
@@ -74,9 +74,9 @@ func (x *mergedStreams) run(ctx context.Context) (err error) {
 			return nil
 		case <-tick.C:
 			due = true
-		case s := <-x.ends:
+		case s := <-m.ends:
 			running--
-			if err = errors.Join(err, x.ended(s)); running == 0 {
+			if err = errors.Join(err, m.ended(s)); running == 0 {
 				return err
 			}
 		}
@@ -84,12 +84,12 @@ func (x *mergedStreams) run(ctx context.Context) (err error) {
 }
 
 // begin starts the missing streams, except those that have ended. It returns their number.
-func (x *mergedStreams) begin(ctx context.Context) (n int) {
-	for _, node := range append([]string{x.r.self}, x.r.nodes.Others()...) {
-		v := x.streams[node]
+func (m *mergedStreams) begin(ctx context.Context) (n int) {
+	for _, node := range append([]string{m.registry.self}, m.registry.nodes.Others()...) {
+		v := m.streams[node]
 		if v == nil {
 			v = &nodeStream{}
-			x.streams[node] = v
+			m.streams[node] = v
 		}
 		if v.running || v.ended {
 			continue
@@ -97,14 +97,14 @@ func (x *mergedStreams) begin(ctx context.Context) (n int) {
 		v.running = true
 		n++
 		go func() {
-			out := &nodeWriter{x: x, node: node}
+			out := &nodeWriter{streams: m, node: node}
 			var err error
-			if node == x.r.self {
-				err = x.own.Run(ctx, out)
+			if node == m.registry.self {
+				err = m.own.Run(ctx, out)
 			} else {
-				err = x.r.nodes.Follow(ctx, node, x.words, out)
+				err = m.registry.nodes.Follow(ctx, node, m.words, out)
 			}
-			x.ends <- streamEnd{node, out.begun, err}
+			m.ends <- streamEnd{node, out.begun, err}
 		}()
 	}
 	return n
@@ -112,8 +112,8 @@ func (x *mergedStreams) begin(ctx context.Context) (n int) {
 
 // ended reports the end of a node's stream to the operator. With File it also returns the error, so
 // that the operator sees it at the end.
-func (x *mergedStreams) ended(s streamEnd) error {
-	v := x.streams[s.node]
+func (m *mergedStreams) ended(s streamEnd) error {
+	v := m.streams[s.node]
 	reported := v.unreachable && !s.wrote
 	v.running, v.unreachable = false, errors.Is(s.err, ErrUnreachable)
 	v.ended = !v.unreachable
@@ -121,46 +121,46 @@ func (x *mergedStreams) ended(s streamEnd) error {
 		return nil
 	}
 	err := fmt.Errorf("%s: %w", s.node, s.err)
-	x.note(err.Error())
-	if x.own.File == "" {
+	m.note(err.Error())
+	if m.own.File == "" {
 		return nil
 	}
 	return err
 }
 
 // note writes a message for the operator between the output of the nodes.
-func (x *mergedStreams) note(text string) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (m *mergedStreams) note(text string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	switch {
-	case x.own.File == "":
-		_, _ = io.WriteString(x.w, text+"\n") // an error means that the reader has left
-	case x.own.Note == nil:
-	case x.headed:
-		_, _ = x.w.Write(x.own.Note(text))
+	case m.own.File == "":
+		_, _ = io.WriteString(m.w, text+"\n") // an error means that the reader has left
+	case m.own.Note == nil:
+	case m.headed:
+		_, _ = m.w.Write(m.own.Note(text))
 	default:
-		x.early = append(x.early, x.own.Note(text)...)
+		m.early = append(m.early, m.own.Note(text)...)
 	}
 }
 
 // nodeWriter is the writer of one node's stream.
 type nodeWriter struct {
-	x     *mergedStreams
-	node  string
-	begun bool
+	streams *mergedStreams
+	node    string
+	begun   bool
 }
 
 // Write implements io.Writer.
-func (p *nodeWriter) Write(b []byte) (int, error) {
-	x, out, first := p.x, b, !p.begun
-	p.begun = true
+func (n *nodeWriter) Write(b []byte) (int, error) {
+	x, out, first := n.streams, b, !n.begun
+	n.begun = true
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	switch {
 	case x.own.File == "":
 		out = nil
 		for line := range bytes.Lines(b) {
-			out = append(append(append(out, p.node...), ' '), line...)
+			out = append(append(append(out, n.node...), ' '), line...)
 		}
 	case first && x.headed:
 		return len(b), nil

@@ -200,9 +200,9 @@ func (r *Registry) executeSelected(ctx context.Context, c *Call, others []string
 type ShareFunc func(ctx context.Context, c *Call, run func() []Reply) (recorded bool, err error)
 
 // Later adds to the error of a node that has not answered that it receives the change from the shared records.
-func (a *Reply) Later() {
-	if a.NoAnswer {
-		a.Err = fmt.Errorf("%w; it receives the change when it is reachable again", a.Err)
+func (r *Reply) Later() {
+	if r.NoAnswer {
+		r.Err = fmt.Errorf("%w; it receives the change when it is reachable again", r.Err)
 	}
 }
 

@@ -16,15 +16,15 @@ type ClientIDs struct {
 }
 
 // choose checks the client identifier of a CONNECT, and replaces it with the user name if the rules say so.
-func (r ClientIDs) choose(p *packet.Connect, c *hook.Client) hook.Verdict {
+func (ids ClientIDs) choose(p *packet.Connect, c *hook.Client) hook.Verdict {
 	switch {
-	case r.Required && p.ClientID == "":
+	case ids.Required && p.ClientID == "":
 		return hook.Verdict{Decision: hook.Deny, Code: mqtt.ClientIdentifierNotValid, Reason: "the client identifier is empty, and allow_zero_length_clientid is off"}
-	case !strings.HasPrefix(p.ClientID, r.Prefix):
+	case !strings.HasPrefix(p.ClientID, ids.Prefix):
 		return hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized, Reason: "the client identifier does not begin with clientid_prefix"}
-	case r.FromUsername && c.Username == "":
+	case ids.FromUsername && c.Username == "":
 		return hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized, Reason: "the client has no user name, and use_username_as_clientid is on"}
-	case r.FromUsername:
+	case ids.FromUsername:
 		p.ClientID = c.Username
 	}
 	return hook.Accept

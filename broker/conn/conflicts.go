@@ -36,25 +36,25 @@ const (
 
 // record counts a takeover from peer. report is true if the conflict should be reported; r.peers then has
 // the addresses in order.
-func (x *conflicts) record(now time.Time, key mqtt.SessionKey, peer netip.Addr) (r conflict, report bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	r = x.of[key]
+func (c *conflicts) record(now time.Time, key mqtt.SessionKey, peer netip.Addr) (r conflict, report bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r = c.of[key]
 	if now.Sub(r.last) >= conflictPause {
 		r = conflict{}
 	}
 	if r.last, r.n = now, r.n+1; peer != r.peers[0] {
 		r.peers = [2]netip.Addr{peer, r.peers[0]}
 	}
-	if len(x.of) >= maxConflicts && now.Sub(x.swept) >= time.Second { // many clients may reconnect at once
-		x.swept = now
-		maps.DeleteFunc(x.of, func(_ mqtt.SessionKey, o conflict) bool { return now.Sub(o.last) >= conflictPause })
+	if len(c.of) >= maxConflicts && now.Sub(c.swept) >= time.Second { // many clients may reconnect at once
+		c.swept = now
+		maps.DeleteFunc(c.of, func(_ mqtt.SessionKey, o conflict) bool { return now.Sub(o.last) >= conflictPause })
 	}
-	if x.of == nil {
-		x.of = map[mqtt.SessionKey]conflict{}
+	if c.of == nil {
+		c.of = map[mqtt.SessionKey]conflict{}
 	}
-	if _, known := x.of[key]; known || len(x.of) < maxConflicts {
-		x.of[key] = r
+	if _, known := c.of[key]; known || len(c.of) < maxConflicts {
+		c.of[key] = r
 	}
 	if r.peers[1].Less(r.peers[0]) { // in the same order each time, so that the log folds repeats
 		r.peers[0], r.peers[1] = r.peers[1], r.peers[0]

@@ -75,10 +75,10 @@ func (c *Conn) feedings() *feedings {
 	return c.pending.feeds
 }
 
-// find returns the subscription to a filter, or nil. l may be nil.
-func (l *feedings) find(filter string) *feeding {
-	if l != nil {
-		for _, f := range l.active {
+// find returns the subscription to a filter, or nil. fs may be nil.
+func (fs *feedings) find(filter string) *feeding {
+	if fs != nil {
+		for _, f := range fs.active {
 			if f.sub.Filter == filter {
 				return f
 			}
@@ -91,10 +91,10 @@ func (l *feedings) find(filter string) *feeding {
 const feedingBytes = 8 << 10
 
 // bytes estimates the memory that the end of the connection frees. The feeds have reserved the messages in the ledger, and may
-// have read as much again. l may be nil.
-func (l *feedings) bytes() (n int) {
-	if l != nil {
-		for _, f := range l.active {
+// have read as much again. fs may be nil.
+func (fs *feedings) bytes() (n int) {
+	if fs != nil {
+		for _, f := range fs.active {
 			n += feedingBytes
 			for _, o := range f.waiting {
 				n += 2 * o.message.Message.Size()
@@ -105,22 +105,22 @@ func (l *feedings) bytes() (n int) {
 }
 
 // finish reports the result of a message to its reader.
-func (l *feedings) finish(f *feeding, m FeedMessage, r FeedResult) {
+func (fs *feedings) finish(f *feeding, m FeedMessage, r FeedResult) {
 	f.reader.Done(m, r)
 	if f.moved = true; r.Outcome == FeedAcknowledged {
-		l.srv.Metrics.DeliveriesMade.Inc(1)
-		l.srv.Metrics.DeliveriesCompleted.Inc(1)
+		fs.srv.Metrics.DeliveriesMade.Inc(1)
+		fs.srv.Metrics.DeliveriesCompleted.Inc(1)
 	}
 }
 
 // land reports the result of a message in flight.
-func (l *feedings) land(number uint64, r FeedResult) (fed bool) {
-	x, fed := l.inflight[number]
+func (fs *feedings) land(number uint64, r FeedResult) (fed bool) {
+	x, fed := fs.inflight[number]
 	if !fed {
 		return false
 	}
-	delete(l.inflight, number)
-	l.finish(x.from, x.message, r)
+	delete(fs.inflight, number)
+	fs.finish(x.from, x.message, r)
 	if x.from.inflight--; x.from.inflight == 0 {
 		x.from.signal()
 	}
@@ -128,34 +128,34 @@ func (l *feedings) land(number uint64, r FeedResult) (fed bool) {
 }
 
 // Answered implements session.FeedObserver.
-func (l *feedings) Answered(number uint64, code mqtt.ReasonCode) bool {
+func (fs *feedings) Answered(number uint64, code mqtt.ReasonCode) bool {
 	if code.IsError() {
-		return l.land(number, FeedResult{Outcome: FeedRefused, Code: code})
+		return fs.land(number, FeedResult{Outcome: FeedRefused, Code: code})
 	}
-	return l.land(number, FeedResult{})
+	return fs.land(number, FeedResult{})
 }
 
 // stop ends a subscription. Its messages in flight stay.
-func (l *feedings) stop(f *feeding) {
+func (fs *feedings) stop(f *feeding) {
 	f.cancel()
 	for _, o := range f.waiting {
-		l.finish(f, o.message, FeedResult{Outcome: FeedUnsent})
+		fs.finish(f, o.message, FeedResult{Outcome: FeedUnsent})
 	}
 	f.waiting = nil
 }
 
 // save stores the positions that have changed. A position is stored with its subscription, so it is submitted with the
 // lock held, before any later removal of that subscription.
-func (l *feedings) save() {
+func (fs *feedings) save() {
 	var b store.Batch
-	for _, f := range l.active {
-		if f.moved && f.reader != nil && l.session.SetFeedPosition(f.sub.Filter, f.reader.Position()) {
-			l.session.PutPosition(f.sub.Filter, &b)
+	for _, f := range fs.active {
+		if f.moved && f.reader != nil && fs.session.SetFeedPosition(f.sub.Filter, f.reader.Position()) {
+			fs.session.PutPosition(f.sub.Filter, &b)
 		}
 		f.moved = false
 	}
 	if !b.Empty() {
-		b.Submit(l.srv.Store, l.srv.committed)
+		b.Submit(fs.srv.Store, fs.srv.committed)
 	}
 }
 

@@ -479,11 +479,11 @@ func NewTrusted(s *Server, name string) *Trusted {
 // Publish routes a message without blocking. Like a client that has read CONNACK, it lowers the QoS to
 // max_qos and clears RETAIN if retain_available is off. It returns a *Refusal for a message above the
 // limits on size and topic depth. The caller must not change m afterwards.
-func (c *Trusted) Publish(now time.Time, m *mqtt.Message) error {
-	if err := c.prepare(m); err != nil {
+func (t *Trusted) Publish(now time.Time, m *mqtt.Message) error {
+	if err := t.prepare(m); err != nil {
 		return err
 	}
-	c.endpoint.srv.Inject(now, nil, m, nil)
+	t.endpoint.srv.Inject(now, nil, m, nil)
 	return nil
 }
 
@@ -493,8 +493,8 @@ const busyPause = 2 * time.Millisecond
 // PublishConfirmed is Publish for a caller that needs the guarantee of an acknowledgement. It waits while the node
 // has no lease or the store is busy, and refuses what a client would be refused. Unless it returns an error, it calls
 // done with the result of the commit, perhaps before it returns. done must not block. The gate must be open.
-func (c *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done func(error)) error {
-	s := c.endpoint.srv
+func (t *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done func(error)) error {
+	s := t.endpoint.srv
 	for s.Store.Busy() {
 		select {
 		case <-time.After(busyPause):
@@ -502,7 +502,7 @@ func (c *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done fu
 			return ctx.Err()
 		}
 	}
-	if err := c.prepare(m); err != nil {
+	if err := t.prepare(m); err != nil {
 		return err
 	}
 	batch := router.Batch{NoAck: m.QoS == mqtt.AtMostOnce}
@@ -514,9 +514,9 @@ func (c *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done fu
 		err = s.Unstorable(m.QoS, func() bool { return false }, m, &batch)
 	}
 	if err != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.endpoint.noteUnstored(m, err)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.endpoint.noteUnstored(m, err)
 		return unstored(err)
 	}
 	now := time.Now()
@@ -531,20 +531,20 @@ func (c *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done fu
 }
 
 // prepare applies the limits to a message, and accounts for it.
-func (c *Trusted) prepare(m *mqtt.Message) error {
-	s := c.endpoint.srv
+func (t *Trusted) prepare(m *mqtt.Message) error {
+	s := t.endpoint.srv
 	cfg := s.Settings.Load().Session
 	m.QoS, m.Retain = min(m.QoS, mqtt.QoS(cfg.MaxQoS)), m.Retain && cfg.RetainAvailable
 	if err := checkMessage(cfg, int(cfg.MaxMessageSize), m); err != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		return c.endpoint.invalid("publish", m.Topic, err)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		return t.endpoint.invalid("publish", m.Topic, err)
 	}
-	m.Owner = mqtt.Identity{Mountpoint: m.Mountpoint, Source: mqtt.SourceBroker, Name: c.endpoint.info.Key.ClientID}.Principal()
+	m.Owner = mqtt.Identity{Mountpoint: m.Mountpoint, Source: mqtt.SourceBroker, Name: t.endpoint.info.Key.ClientID}.Principal()
 	if m.Retain || s.diverted(m) {
-		c.mu.Lock()
-		c.endpoint.warnUnretained(m)
-		c.mu.Unlock()
+		t.mu.Lock()
+		t.endpoint.warnUnretained(m)
+		t.mu.Unlock()
 	}
 	s.Pressure.AddReceived(m.Size())
 	return nil

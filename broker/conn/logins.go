@@ -129,15 +129,15 @@ func (l *logins) len() int64 {
 }
 
 // enter counts a new connection as a login, and closes another one if there are too many.
-func (d *Listener) enter(c *Conn, now time.Time) {
+func (l *Listener) enter(c *Conn, now time.Time) {
 	free, limit := math.MaxInt32, ""
-	if d.Free != nil && !quota.May(d.logins.len(), 1) { // a few logins are always permitted
-		free, limit = d.Free()
+	if l.Free != nil && !quota.May(l.logins.len(), 1) { // a few logins are always permitted
+		free, limit = l.Free()
 	}
-	if d.Mountpoint != "" && d.logins.len() >= int64(ListenerMemory{c.srv, d}.MaxHandshakes()) {
+	if l.Mountpoint != "" && l.logins.len() >= int64(ListenerMemory{c.srv, l}.MaxHandshakes()) {
 		free, limit = 0, "the tenant's share of memory_limit"
 	}
-	if x := d.logins.enter(c, free); x != nil {
+	if x := l.logins.enter(c, free); x != nil {
 		x.refuseLogin(now, hook.Verdict{Decision: hook.Deny, Outage: hook.ConnectionsOutage, Reason: limit + " is nearly reached, and most of the connections from the client's network are not logged in"})
 	}
 }

@@ -92,11 +92,11 @@ type excess struct {
 
 // add counts n bytes of a client that may send most per second. It returns how long the client must
 // pause.
-func (o *excess) add(now time.Time, n, most int) time.Duration {
-	paid := min(math.Round(now.Sub(o.at).Seconds()*float64(most)), float64(o.bytes)) // the pause for the last byte must pay for it
-	o.bytes = min(o.bytes-int(paid)+n, most*(1+maxExcess))
-	o.at = now
-	return time.Duration(max(0, o.bytes-most)) * time.Second / time.Duration(most)
+func (e *excess) add(now time.Time, n, most int) time.Duration {
+	paid := min(math.Round(now.Sub(e.at).Seconds()*float64(most)), float64(e.bytes)) // the pause for the last byte must pay for it
+	e.bytes = min(e.bytes-int(paid)+n, most*(1+maxExcess))
+	e.at = now
+	return time.Duration(max(0, e.bytes-most)) * time.Second / time.Duration(most)
 }
 
 // largePartial is the size in bytes of an incomplete packet from which a connection is considered when
@@ -170,7 +170,7 @@ const (
 
 // holder is a connection with the memory that it holds.
 type holder struct {
-	c       *Conn
+	conn    *Conn
 	owner   mqtt.Principal
 	party   mqtt.Principal // see ledger.Ledger.Party
 	bytes   int
@@ -197,13 +197,13 @@ func (s *Server) Shed(now time.Time, x pressure.Shortage) (ended bool) {
 	for _, h := range list {
 		if h.stalled && freed < x.Stopped {
 			freed += int64(h.bytes)
-			ended = h.c.shed(now, "memory_limit is nearly reached, and this client is stalled with large buffers, or its user holds too much memory") || ended
+			ended = h.conn.shed(now, "memory_limit is nearly reached, and this client is stalled with large buffers, or its user holds too much memory") || ended
 		}
 	}
 	for _, h := range list {
 		if !h.stalled && freed < x.Any {
 			freed += int64(h.bytes)
-			ended = h.c.shed(now, "memory is low, and this client or its user holds the most") || ended
+			ended = h.conn.shed(now, "memory is low, and this client or its user holds the most") || ended
 		}
 	}
 	return ended
@@ -215,7 +215,7 @@ func (s *Server) ShedExcess(now time.Time, excess map[mqtt.Principal]int64) {
 	for _, h := range rank(s.holders(now)) {
 		if excess[h.party] > 0 {
 			excess[h.party] -= int64(h.bytes)
-			h.c.shed(now, "memory is short, and the connections of this tenant or user hold more than their share of memory_limit")
+			h.conn.shed(now, "memory is short, and the connections of this tenant or user hold more than their share of memory_limit")
 		}
 	}
 }

@@ -263,15 +263,15 @@ func (c *Conn) SyncFilter(cl *registry.Client) {
 // deliveryFilter implements session.Filter.
 type deliveryFilter Conn
 
-func (c *deliveryFilter) MayReceive(topic string) bool { return c.info.MayReceive(topic) }
+func (f *deliveryFilter) MayReceive(topic string) bool { return f.info.MayReceive(topic) }
 
-func (c *deliveryFilter) MaySubscribe(topic string) bool {
+func (f *deliveryFilter) MaySubscribe(topic string) bool {
 	t := hook.Topic{Filter: topic, Subscription: mqtt.Subscription{Filter: topic}}
-	return c.listener.InProcess || c.listener.Chain().RulesOnSubscribe(c.info, t, false) == hook.OK
+	return f.listener.InProcess || f.listener.Chain().RulesOnSubscribe(f.info, t, false) == hook.OK
 }
 
-func (c *deliveryFilter) Subscribes(m *mqtt.Message) bool {
-	return c.srv.Router.Subscribes(c.client.Load(), m)
+func (f *deliveryFilter) Subscribes(m *mqtt.Message) bool {
+	return f.srv.Router.Subscribes(f.client.Load(), m)
 }
 
 // reportDrops counts what the machine has dropped. Refused messages of share groups go to other members instead. Called without

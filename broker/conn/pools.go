@@ -45,8 +45,8 @@ func (s *Server) partOfMemory(divisor int64) func() int64 {
 
 // connectionBytes returns about the memory that a client can make the broker keep for its connection, apart from what Buffered
 // measures. With TLS or WebSocket that includes goroutines and the buffers of the engine.
-func (d *Listener) connectionBytes() int64 {
-	if d.TLS || d.WebSocket {
+func (l *Listener) connectionBytes() int64 {
+	if l.TLS || l.WebSocket {
 		return 64 << 10
 	}
 	return 2 << 10

@@ -21,7 +21,7 @@ const largeCost = 256 << 10
 
 // reservation is the right to receive and store one large packet.
 type reservation struct {
-	c       *Conn // nil for a Local client, whose caller limits how long input may take
+	conn    *Conn // nil for a Local client, whose caller limits how long input may take
 	watch   *pressure.Watch
 	wake    func() // called when a request that had to wait is granted
 	owner   mqtt.Principal
@@ -48,17 +48,17 @@ type reservations struct {
 }
 
 // request queues r, and grants it at once if there is room.
-func (l *reservations) request(r *reservation) {
-	l.mu.Lock()
-	if l.granted == nil {
-		l.granted = map[*reservation]struct{}{}
+func (rs *reservations) request(r *reservation) {
+	rs.mu.Lock()
+	if rs.granted == nil {
+		rs.granted = map[*reservation]struct{}{}
 	}
-	l.waiting = append(l.waiting, r)
-	ready := l.grant(r.watch.Packets().Receiving)
-	if len(l.waiting) > 0 && l.timer == nil {
-		l.timer = time.AfterFunc(stallTimeout, l.closeStalled)
+	rs.waiting = append(rs.waiting, r)
+	ready := rs.grant(r.watch.Packets().Receiving)
+	if len(rs.waiting) > 0 && rs.timer == nil {
+		rs.timer = time.AfterFunc(stallTimeout, rs.closeStalled)
 	}
-	l.mu.Unlock()
+	rs.mu.Unlock()
 	for _, x := range ready {
 		if x != r {
 			x.wake()
@@ -67,25 +67,25 @@ func (l *reservations) request(r *reservation) {
 }
 
 // release ends reservations, granted or not.
-func (l *reservations) release(list ...*reservation) {
+func (rs *reservations) release(list ...*reservation) {
 	if len(list) == 0 {
 		return
 	}
-	l.mu.Lock()
+	rs.mu.Lock()
 	for _, r := range list {
-		if _, has := l.granted[r]; !has {
-			l.waiting = slices.DeleteFunc(l.waiting, func(x *reservation) bool { return x == r })
+		if _, has := rs.granted[r]; !has {
+			rs.waiting = slices.DeleteFunc(rs.waiting, func(x *reservation) bool { return x == r })
 			continue
 		}
-		delete(l.granted, r)
-		l.pool.Release(r.owner, r.cost)
+		delete(rs.granted, r)
+		rs.pool.Release(r.owner, r.cost)
 	}
-	ready := l.grant(list[0].watch.Packets().Receiving)
-	if len(l.waiting) == 0 && l.timer != nil {
-		l.timer.Stop()
-		l.timer = nil
+	ready := rs.grant(list[0].watch.Packets().Receiving)
+	if len(rs.waiting) == 0 && rs.timer != nil {
+		rs.timer.Stop()
+		rs.timer = nil
 	}
-	l.mu.Unlock()
+	rs.mu.Unlock()
 	for _, r := range ready {
 		r.wake()
 	}
@@ -93,25 +93,25 @@ func (l *reservations) release(list ...*reservation) {
 
 // grant grants and returns the waiting requests that fit into budget bytes; 0 is unlimited. A request
 // counts as half of the budget at most, so each fits in the end. Called with the lock held.
-func (l *reservations) grant(budget int64) (ready []*reservation) {
+func (rs *reservations) grant(budget int64) (ready []*reservation) {
 	full, fullParties := false, map[mqtt.Principal]bool{}
-	l.waiting = slices.DeleteFunc(l.waiting, func(r *reservation) bool {
+	rs.waiting = slices.DeleteFunc(rs.waiting, func(r *reservation) bool {
 		if budget > 0 {
 			r.cost = max(1, min(r.cost, budget/2))
 		}
-		switch party := l.ledger.Party(r.owner); {
+		switch party := rs.ledger.Party(r.owner); {
 		case budget == 0:
 		case full || fullParties[party]:
 			return false
-		case l.pool.UsedByParty(r.owner)+r.cost > budget/2:
+		case rs.pool.UsedByParty(r.owner)+r.cost > budget/2:
 			fullParties[party] = true
 			return false
-		case l.pool.Used()+r.cost > budget:
+		case rs.pool.Used()+r.cost > budget:
 			full = true
 			return false
 		}
-		l.granted[r] = struct{}{}
-		l.pool.Charge(r.owner, r.cost)
+		rs.granted[r] = struct{}{}
+		rs.pool.Charge(r.owner, r.cost)
 		r.granted.Store(true)
 		ready = append(ready, r)
 		return true
@@ -125,35 +125,35 @@ const maxChecks = 12
 
 // closeStalled closes the connections that have a reservation and have stopped sending, while others
 // wait for one. If a user has none at all, it also closes those that send too slowly for maxChecks.
-func (l *reservations) closeStalled() {
+func (rs *reservations) closeStalled() {
 	var stalled []*reservation
-	l.mu.Lock()
-	if l.timer != nil {
+	rs.mu.Lock()
+	if rs.timer != nil {
 		starved, starvedIn := false, map[mqtt.Principal]bool{} // a party has nothing; a user within a party has nothing
-		for _, r := range l.waiting {
-			if l.pool.UsedBy(r.owner) == 0 {
-				starved, starvedIn[l.ledger.Party(r.owner)] = starved || l.pool.UsedByParty(r.owner) == 0, true
+		for _, r := range rs.waiting {
+			if rs.pool.UsedBy(r.owner) == 0 {
+				starved, starvedIn[rs.ledger.Party(r.owner)] = starved || rs.pool.UsedByParty(r.owner) == 0, true
 			}
 		}
-		for r := range l.granted {
+		for r := range rs.granted {
 			least := int64(minProgress)
-			if starved || starvedIn[l.ledger.Party(r.owner)] {
+			if starved || starvedIn[rs.ledger.Party(r.owner)] {
 				least = max(least, r.cost/maxChecks)
 			}
-			if r.arrived.Swap(0) < least && r.checked && r.c != nil {
+			if r.arrived.Swap(0) < least && r.checked && r.conn != nil {
 				stalled = append(stalled, r)
 			}
 			r.checked = true
 		}
-		l.timer.Reset(stallTimeout)
+		rs.timer.Reset(stallTimeout)
 	}
-	l.mu.Unlock()
+	rs.mu.Unlock()
 	for _, r := range stalled {
-		cl := r.c.lock()
-		idle := r.c.reservation() == r && (r.c.paused.has(forOutput) || !r.c.inputPaused()) // the client is the cause
-		r.c.unlock(cl)
+		cl := r.conn.lock()
+		idle := r.conn.reservation() == r && (r.conn.paused.has(forOutput) || !r.conn.inputPaused()) // the client is the cause
+		r.conn.unlock(cl)
 		if idle {
-			r.c.shed(time.Now(), "the client stalled or is too slow in the middle of a large packet while other clients are waiting to send theirs")
+			r.conn.shed(time.Now(), "the client stalled or is too slow in the middle of a large packet while other clients are waiting to send theirs")
 		}
 	}
 }
@@ -211,7 +211,7 @@ func (in *reader) reserve(p []byte) (bool, error) {
 		}
 	}
 	if cost >= largeCost && in.conn.reservation() == nil {
-		in.next = &reservation{c: in.conn, watch: in.conn.srv.Pressure, wake: in.conn.ec.Wake, owner: registry.Payer(in.conn.info), cost: cost}
+		in.next = &reservation{conn: in.conn, watch: in.conn.srv.Pressure, wake: in.conn.ec.Wake, owner: registry.Payer(in.conn.info), cost: cost}
 		in.conn.ensurePending().reservation = in.next
 		in.conn.srv.reservations.request(in.next)
 		in.next.waited = in.conn.awaitsReservation()

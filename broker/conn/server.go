@@ -136,18 +136,18 @@ type Listener struct {
 }
 
 // acceptsIdentity reports whether a client is authenticated by its certificate alone.
-func (d *Listener) acceptsIdentity(c *hook.Client) bool { return c.Proven && d.AcceptIdentity.Load() }
+func (l *Listener) acceptsIdentity(c *hook.Client) bool { return c.Proven && l.AcceptIdentity.Load() }
 
 // At returns Info with the address that a client has connected to, and the client's certificate, if
 // any.
-func (d *Listener) At(addr netip.AddrPort, cert *x509.Certificate) *hook.ListenerInfo {
-	i := d.Info
+func (l *Listener) At(addr netip.AddrPort, cert *x509.Certificate) *hook.ListenerInfo {
+	i := l.Info
 	i.Addr, i.Cert = addr, cert
 	if cert != nil { // of one client
 		own := i
 		return &own
 	}
-	return d.infos.of(i)
+	return l.infos.of(i)
 }
 
 // Reserve reserves a client identifier ID for in-process connections, and with it each

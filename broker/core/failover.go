@@ -25,8 +25,8 @@ type Failovers struct {
 
 // New composes the broker of another node. It has the sessions and spools of that node and no listeners. Plugins, configuration,
 // alarms, limits and metrics are those of the host. Load and Abandon are called as for other brokers.
-func (g *Failovers) New(name string, s store.Store) (*Broker, error) {
-	h := g.host
+func (f *Failovers) New(name string, s store.Store) (*Broker, error) {
+	h := f.host
 	p := Parts{Version: h.Version, Log: h.Log, Keys: h.Keys, Pressure: h.Pressure, Alarms: h.Alarms,
 		tenants: h.Tenants, Store: s, Engine: goroutine.New(goroutine.Options{})}
 	cfg := h.Config()
@@ -34,7 +34,7 @@ func (g *Failovers) New(name string, s store.Store) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.Drained, b.closed = func() { g.remove(b) }, func() { g.handOver(b) }
+	b.Drained, b.closed = func() { f.remove(b) }, func() { f.handOver(b) }
 	b.Server.Listeners = h.Server.Listeners
 	b.apply(cfg)
 	if err := b.openNode(h.Services, name, true); err != nil {
@@ -43,10 +43,10 @@ func (g *Failovers) New(name string, s store.Store) (*Broker, error) {
 	}
 	b.checkClock(s)
 	b.background.Go(b.purge)
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.list = append(slices.Clone(g.list), b)
-	for _, x := range g.recent {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.list = append(slices.Clone(f.list), b)
+	for _, x := range f.recent {
 		b.Go(b.reviewer(x, nil))
 	}
 	return b, nil
@@ -56,21 +56,21 @@ func (g *Failovers) New(name string, s store.Store) (*Broker, error) {
 const recentFor = time.Minute
 
 // review applies a revocation to the sessions of the nodes that have failed over to this machine, or do so soon.
-func (g *Failovers) review(x hook.Revocation) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, b := range g.list {
+func (f *Failovers) review(x hook.Revocation) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, b := range f.list {
 		b.Go(b.reviewer(x, nil)) // b leaves the list before it waits for its goroutines
 	}
-	if r := g.host.shared; r == nil || !r.Clustered() {
+	if r := f.host.shared; r == nil || !r.Clustered() {
 		return
 	}
-	g.recent = append(g.recent, x)
+	f.recent = append(f.recent, x)
 	time.AfterFunc(recentFor, func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		g.recent[0] = nil
-		g.recent = g.recent[1:]
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.recent[0] = nil
+		f.recent = f.recent[1:]
 	})
 }
 
@@ -80,31 +80,31 @@ func (*Failovers) Commands(b *Broker, node string) []admin.Command {
 }
 
 // remove removes a stopped broker from the host's metrics.
-func (g *Failovers) remove(b *Broker) {
-	g.mu.Lock()
-	g.list = slices.DeleteFunc(slices.Clone(g.list), func(x *Broker) bool { return x == b })
-	g.mu.Unlock()
-	g.host.Services.remove(b.Node)
+func (f *Failovers) remove(b *Broker) {
+	f.mu.Lock()
+	f.list = slices.DeleteFunc(slices.Clone(f.list), func(x *Broker) bool { return x == b })
+	f.mu.Unlock()
+	f.host.Services.remove(b.Node)
 }
 
 // handOver counts the pending deliveries of a closed broker, which stay in its store, as handed over. Until its links
 // and its store are closed, some may still complete or fail.
-func (g *Failovers) handOver(b *Broker) {
+func (f *Failovers) handOver(b *Broker) {
 	var t totals
 	t.add(b)
-	g.host.Metrics.DeliveriesHandedOver.Inc(t.queued + t.inflight + b.fromCluster(Cluster.Waiting))
+	f.host.Metrics.DeliveriesHandedOver.Inc(t.queued + t.inflight + b.fromCluster(Cluster.Waiting))
 }
 
-func (g *Failovers) all() []*Broker {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.list
+func (f *Failovers) all() []*Broker {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.list
 }
 
 // sum adds up a value over the host and the brokers that have failed over to it.
-func (g *Failovers) sum(value func(*Broker) int64) int64 {
-	n := value(g.host)
-	for _, b := range g.all() {
+func (f *Failovers) sum(value func(*Broker) int64) int64 {
+	n := value(f.host)
+	for _, b := range f.all() {
 		n += value(b)
 	}
 	return n

@@ -72,10 +72,10 @@ type feedRevocation struct {
 }
 
 // Subscription implements hook.Revocation.
-func (x feedRevocation) Subscription(c *hook.Client, filter string) bool {
-	return x.Revocation.Subscription(c, filter) ||
-		slices.ContainsFunc(x.server.RequiredFilters(c, filter), func(f string) bool { return x.Revocation.Subscription(c, f) })
+func (r feedRevocation) Subscription(c *hook.Client, filter string) bool {
+	return r.Revocation.Subscription(c, filter) ||
+		slices.ContainsFunc(r.server.RequiredFilters(c, filter), func(f string) bool { return r.Revocation.Subscription(c, f) })
 }
 
 // Describe implements hook.Described.
-func (x feedRevocation) Describe() (changed, disconnected string) { return describe(x.Revocation) }
+func (r feedRevocation) Describe() (changed, disconnected string) { return describe(r.Revocation) }

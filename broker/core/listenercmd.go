@@ -148,10 +148,10 @@ func (ls *Listeners) withListener(c *admin.Call, f func(*openListener) error) (a
 }
 
 // at reports whether address= and port= name the listener.
-func (d *openListener) at(c *admin.Call) bool {
-	host, port := split(d.listener.Addr())
+func (l *openListener) at(c *admin.Call) bool {
+	host, port := split(l.listener.Addr())
 	at := c.Arg("address")
-	return (host == at || d.spec.Address.Host == at && at != "") && strconv.Itoa(port) == c.Arg("port")
+	return (host == at || l.spec.Address.Host == at && at != "") && strconv.Itoa(port) == c.Arg("port")
 }
 
 // listenerAt returns the listener that address= and port= name if it is in state s, otherwise nil.

@@ -63,12 +63,12 @@ type openListener struct {
 	chain       atomic.Pointer[hook.Chain] // nil for HTTP
 }
 
-func (d *openListener) close() {
-	if d.web != nil {
-		_ = d.web.Close()
+func (l *openListener) close() {
+	if l.web != nil {
+		_ = l.web.Close()
 		return
 	}
-	d.listener.Close()
+	l.listener.Close()
 }
 
 // Web is an HTTP listener. The function that serves it also closes it.

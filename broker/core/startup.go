@@ -20,7 +20,7 @@ import (
 // once: by Load, or earlier when its client connects. Operations that need all sessions wait for
 // the gate. Safe for concurrent use.
 type startup struct {
-	b        *Broker
+	broker   *Broker
 	gate     conn.Gate
 	restored atomic.Int64 // sessions
 	failed   atomic.Pointer[error]
@@ -45,7 +45,7 @@ func (b *Broker) prepareStart() error {
 	if err != nil {
 		return fmt.Errorf("broker: reading wills from the store: %w", err)
 	}
-	s := &startup{b: b, wills: wills, budget: b.Registry.Budget(registry.StartShare), requested: map[mqtt.SessionKey]*fetched{},
+	s := &startup{broker: b, wills: wills, budget: b.Registry.Budget(registry.StartShare), requested: map[mqtt.SessionKey]*fetched{},
 		loading: map[mqtt.SessionKey]struct{}{}}
 	s.changed.L = &s.mu
 	b.start, b.Server.Gate, b.Server.Fetch = s, &s.gate, s.fetch
@@ -104,9 +104,9 @@ func (s *startup) logProgress(end <-chan struct{}) {
 		default:
 		}
 		if total < 0 {
-			total, _ = s.b.Store.Count() // load reports errors of the store
+			total, _ = s.broker.Store.Count() // load reports errors of the store
 		}
-		s.b.Log.Info("restoring sessions and retained messages", "restored", s.restored.Load(), "total", total, "retained", s.b.Router.Retained().Len())
+		s.broker.Log.Info("restoring sessions and retained messages", "restored", s.restored.Load(), "total", total, "retained", s.broker.Router.Retained().Len())
 	}
 }
 
@@ -153,14 +153,14 @@ type stored struct {
 
 // load restores all sessions that fetch has not restored, and the retained messages.
 func (s *startup) load() error {
-	now, limits := time.Now(), s.b.settings.Load().Session.OfflineLimits()
+	now, limits := time.Now(), s.broker.settings.Load().Session.OfflineLimits()
 	pages, placed := make(chan []stored, 2), make(chan []stored, 2)
 	var workers sync.WaitGroup
 	workers.Go(func() { // one worker per lock: registry and routing table
 		defer close(placed)
 		for list := range pages {
 			for i := range list {
-				list[i].client = s.b.Registry.Restore(now, list[i].rec, list[i].kept, limits)
+				list[i].client = s.broker.Registry.Restore(now, list[i].rec, list[i].kept, limits)
 			}
 			placed <- list
 		}
@@ -175,7 +175,7 @@ func (s *startup) load() error {
 	})
 	var inner error
 	var list []stored
-	err := s.b.Store.Load(func(rec *store.Session, queue store.QueueReader) bool {
+	err := s.broker.Store.Load(func(rec *store.Session, queue store.QueueReader) bool {
 		if inner = s.cause(); inner != nil || rec.Key.Mountpoint == store.InternalMountpoint || !s.beginLoading(rec.Key) {
 			return inner == nil
 		}
@@ -196,9 +196,9 @@ func (s *startup) load() error {
 		err = inner
 	}
 	if err == nil {
-		err = s.b.Store.Retained(func(m *mqtt.Message) bool {
+		err = s.broker.Store.Retained(func(m *mqtt.Message) bool {
 			if m.Mountpoint != store.InternalMountpoint {
-				s.b.Router.Retained().Put(m)
+				s.broker.Router.Retained().Put(m)
 			}
 			inner = s.cause()
 			return inner == nil
@@ -212,14 +212,14 @@ func (s *startup) load() error {
 
 // restore adds a session to the registry and the routing table.
 func (s *startup) restore(now time.Time, x stored, limits queue.Limits) {
-	x.client = s.b.Registry.Restore(now, x.rec, x.kept, limits)
+	x.client = s.broker.Registry.Restore(now, x.rec, x.kept, limits)
 	s.subscribe(&x)
 }
 
 // subscribe adds the subscriptions of a restored session to the routing table.
 func (s *startup) subscribe(x *stored) {
 	for _, sub := range x.rec.Subscriptions {
-		s.b.Router.Subscribe(x.rec.Key.Mountpoint, sub, x.client, true)
+		s.broker.Router.Subscribe(x.rec.Key.Mountpoint, sub, x.client, true)
 	}
 	s.restored.Add(1)
 }
@@ -305,16 +305,16 @@ func (s *startup) ensureRestored(key mqtt.SessionKey) error {
 
 // read restores one session ahead of load.
 func (s *startup) read(key mqtt.SessionKey) error {
-	if s.b.Registry.Get(key) != nil {
+	if s.broker.Registry.Get(key) != nil {
 		return nil
 	}
-	rec, err := s.b.Store.Session(key)
+	rec, err := s.broker.Store.Session(key)
 	if err != nil || rec == nil {
 		return err
 	}
-	limits := s.b.OfflineLimits()
+	limits := s.broker.OfflineLimits()
 	kept, err := registry.Read(rec, func(f func(store.Entry) bool) ([]uint16, error) {
-		return s.b.Store.Queue(key, 0, f)
+		return s.broker.Store.Queue(key, 0, f)
 	}, limits, s.budget)
 	if err != nil {
 		return err
@@ -325,7 +325,7 @@ func (s *startup) read(key mqtt.SessionKey) error {
 
 // inGroup reports whether a session has a shared subscription.
 func (s *startup) inGroup(key mqtt.SessionKey) bool {
-	c := s.b.Registry.Get(key)
+	c := s.broker.Registry.Get(key)
 	if c == nil {
 		return false
 	}

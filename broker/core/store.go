@@ -18,7 +18,7 @@ import (
 // concurrent use.
 type storeTimer struct {
 	store.Store
-	m              *metric.Broker
+	metrics        *metric.Broker
 	alarms         *alarm.List
 	pendingCommits *pendingCommits
 }
@@ -29,42 +29,42 @@ type pendingCommits struct {
 	since atomic.Int64 // last completion, or first commit after an idle time; a beat.Stamp
 }
 
-func (w *pendingCommits) begin(now time.Time) {
-	if w.n.Add(1) == 1 {
-		w.since.Store(beat.Stamp(now))
+func (c *pendingCommits) begin(now time.Time) {
+	if c.n.Add(1) == 1 {
+		c.since.Store(beat.Stamp(now))
 	}
 }
 
-func (w *pendingCommits) end() {
-	w.since.Store(beat.Stamp(time.Now()))
-	w.n.Add(-1)
+func (c *pendingCommits) end() {
+	c.since.Store(beat.Stamp(time.Now()))
+	c.n.Add(-1)
 }
 
 // stalledFor returns the time since the store last completed a commit, 0 if none is pending.
-func (w *pendingCommits) stalledFor(now time.Time) time.Duration {
-	if w.n.Load() == 0 {
+func (c *pendingCommits) stalledFor(now time.Time) time.Duration {
+	if c.n.Load() == 0 {
 		return 0
 	}
-	return time.Duration(beat.Stamp(now) - w.since.Load())
+	return time.Duration(beat.Stamp(now) - c.since.Load())
 }
 
 // Commit implements store.Committer.
 func (s storeTimer) Commit(b *store.Batch, done func(error)) {
-	start, of, proof := time.Now(), &s.m.StorageDelete, false
+	start, of, proof := time.Now(), &s.metrics.StorageDelete, false
 	if puts(b) {
-		of, proof = &s.m.StorageWrite, b.Sync
+		of, proof = &s.metrics.StorageWrite, b.Sync
 	}
-	s.m.StoreCommits.Inc(1)
+	s.metrics.StoreCommits.Inc(1)
 	s.pendingCommits.begin(start)
 	s.Store.Commit(b, func(err error) {
 		s.pendingCommits.end()
 		took := time.Since(start)
-		s.m.StoreCommit.Observe(took)
+		s.metrics.StoreCommit.Observe(took)
 		of.Observe(took)
 		switch {
 		case errors.Is(err, store.ErrFenced):
 		case err != nil:
-			s.m.StoreErrors.Inc(1)
+			s.metrics.StoreErrors.Inc(1)
 			s.alarms.Raise(alarm.StoreFailing, "", err.Error())
 		case proof: // the data is on the disk
 			s.alarms.Clear(alarm.StoreFailing, "")
@@ -95,19 +95,19 @@ func puts(b *store.Batch) bool {
 
 // Queue implements store.Reader.
 func (s storeTimer) Queue(key mqtt.SessionKey, after uint64, f func(store.Entry) bool) ([]uint16, error) {
-	defer func(start time.Time) { s.m.StorageRead.Observe(time.Since(start)) }(time.Now())
+	defer func(start time.Time) { s.metrics.StorageRead.Observe(time.Since(start)) }(time.Now())
 	return s.Store.Queue(key, after, f)
 }
 
 // Sessions implements store.Reader.
 func (s storeTimer) Sessions(f func(*store.Session) bool) error {
-	defer func(start time.Time) { s.m.StorageScan.Observe(time.Since(start)) }(time.Now())
+	defer func(start time.Time) { s.metrics.StorageScan.Observe(time.Since(start)) }(time.Now())
 	return s.Store.Sessions(f)
 }
 
 // Retained implements store.Reader.
 func (s storeTimer) Retained(f func(*mqtt.Message) bool) error {
-	defer func(start time.Time) { s.m.StorageScan.Observe(time.Since(start)) }(time.Now())
+	defer func(start time.Time) { s.metrics.StorageScan.Observe(time.Since(start)) }(time.Now())
 	return s.Store.Retained(f)
 }
 
@@ -115,8 +115,8 @@ func (s storeTimer) Retained(f func(*mqtt.Message) bool) error {
 // could damage the store. Deletions and replacements are still accepted.
 type diskGuard struct {
 	store.Store
-	watch *pressure.Watch
-	m     *metric.Broker
+	watch   *pressure.Watch
+	metrics *metric.Broker
 }
 
 // Commit implements store.Committer.
@@ -128,7 +128,7 @@ func (g diskGuard) Commit(b *store.Batch, done func(error)) {
 		if rest := lazyOps(b); !rest.Empty() {
 			g.pass(rest, func(error) {}) // storeTimer raises an alarm after an error
 		}
-		g.m.StoreErrors.Inc(1)
+		g.metrics.StoreErrors.Inc(1)
 		done(err)
 		return
 	}

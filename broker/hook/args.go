@@ -150,9 +150,9 @@ type Register struct {
 
 // BeforeRefusal makes the chain call f if no plugin accepts the client. A plugin that passes on an unknown user
 // can so take as long as for a wrong password, without delaying the users of later plugins.
-func (r *Register) BeforeRefusal(f func()) {
-	r = r.AsSent()
-	r.beforeRefusal = append(r.beforeRefusal, f)
+func (reg *Register) BeforeRefusal(f func()) {
+	reg = reg.AsSent()
+	reg.beforeRefusal = append(reg.beforeRefusal, f)
 }
 
 // RegisterResult carries the modifiers of a registration; nil fields

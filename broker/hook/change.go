@@ -60,12 +60,12 @@ func (d description) String() string {
 }
 
 // AsSent returns the request without the changes of earlier hooks.
-func (q *Register) AsSent() *Register { return cmp.Or(q.sent, q) }
+func (reg *Register) AsSent() *Register { return cmp.Or(reg.sent, reg) }
 
 // With implements Request. Of the modifiers, only the clean start flag and the session expiry are visible in a request.
-func (q *Register) With(r *RegisterResult) *Register {
-	next := *q
-	next.sent = q.AsSent()
+func (reg *Register) With(r *RegisterResult) *Register {
+	next := *reg
+	next.sent = reg.AsSent()
 	set(&next.CleanStart, r.CleanStart)
 	if r.SessionExpiry != nil {
 		next.Properties.SessionExpiry = new(uint32(min(*r.SessionExpiry/time.Second, 1<<32-1)))
@@ -101,11 +101,11 @@ func (*Register) Merge(earlier, later *RegisterResult) *RegisterResult {
 	}
 }
 
-func (q *Register) restrict(v Verdict, r *RegisterResult) (Verdict, *RegisterResult) {
+func (reg *Register) restrict(v Verdict, r *RegisterResult) (Verdict, *RegisterResult) {
 	switch {
-	case differs(r.Username, q.Client.Username):
+	case differs(r.Username, reg.Client.Username):
 		return needsGrant(v, "user name"), nil
-	case differs(r.Key, q.Client.Key):
+	case differs(r.Key, reg.Client.Key):
 		return needsGrant(v, "client identifier or mountpoint"), nil
 	case r.Grants != nil:
 		return needsGrant(v, "roles"), nil
@@ -139,7 +139,7 @@ func (*Register) describe(r *RegisterResult) string {
 }
 
 func (*Register) present(r *RegisterResult) bool { return r != nil }
-func (q *Register) recorder() Recorder           { return q.Record }
+func (reg *Register) recorder() Recorder         { return reg.Record }
 
 // Apply applies the modifiers to a message that is not routed yet. An expiry interval starts at now.
 func (r *PublishResult) Apply(now time.Time, m *mqtt.Message) {
@@ -156,27 +156,27 @@ func (r *PublishResult) Apply(now time.Time, m *mqtt.Message) {
 }
 
 // AsSent returns the request without the changes of earlier hooks. An ACL decides on that.
-func (q *Publish) AsSent() *Publish {
-	if q.sent != nil {
-		return q.sent
+func (p *Publish) AsSent() *Publish {
+	if p.sent != nil {
+		return p.sent
 	}
-	return q
+	return p
 }
 
 // With implements Request.
-func (q *Publish) With(r *PublishResult) *Publish {
+func (p *Publish) With(r *PublishResult) *Publish {
 	both := &struct { // one allocation
 		request Publish
 		message mqtt.Message
-	}{*q, *q.Message}
+	}{*p, *p.Message}
 	next := &both.request
-	next.Message, next.sent = &both.message, q.AsSent()
+	next.Message, next.sent = &both.message, p.AsSent()
 	var now time.Time
 	if r.Expiry != nil {
 		now = time.Now()
 	}
 	r.Apply(now, next.Message)
-	if q.Will {
+	if p.Will {
 		next.Message.Expires = time.Time{}
 		set(&next.WillExpiry, r.Expiry)
 		set(&next.WillDelay, r.WillDelay)
@@ -200,20 +200,20 @@ func (*Publish) Merge(earlier, later *PublishResult) *PublishResult {
 	}
 }
 
-func (q *Publish) restrict(v Verdict, r *PublishResult) (Verdict, *PublishResult) {
+func (p *Publish) restrict(v Verdict, r *PublishResult) (Verdict, *PublishResult) {
 	switch {
-	case differs(r.Mountpoint, q.Client.Key.Mountpoint):
+	case differs(r.Mountpoint, p.Client.Key.Mountpoint):
 		return needsGrant(v, "mountpoint"), nil
-	case differs(r.Publisher, q.Client.Key):
+	case differs(r.Publisher, p.Client.Key):
 		return needsGrant(v, "publisher"), nil
-	case r.Topic != nil && entersDollar(q.Message.Topic, *r.Topic):
+	case r.Topic != nil && entersDollar(p.Message.Topic, *r.Topic):
 		return needsGrant(v, toDollar), nil
 	}
-	q.rewriter.note(q.AsSent().Message.Topic, r.Topic)
+	p.rewriter.note(p.AsSent().Message.Topic, r.Topic)
 	return v, r
 }
 
-func (q *Publish) describe(r *PublishResult) string {
+func (p *Publish) describe(r *PublishResult) string {
 	var d description
 	addValue(&d, "topic=%q", r.Topic)
 	addValue(&d, "mountpoint=%q", r.Mountpoint)
@@ -222,14 +222,14 @@ func (q *Publish) describe(r *PublishResult) string {
 	d.add(r.Payload != nil, "payload")
 	d.add(r.Properties != nil || r.Expiry != nil || r.WillDelay != nil, "properties")
 	d.add(r.Throttle > 0, "throttle="+r.Throttle.String())
-	if differs(r.Topic, q.Message.Topic) {
+	if differs(r.Topic, p.Message.Topic) {
 		return joinReasons(d.String(), NotCheckedAgain)
 	}
 	return d.String()
 }
 
 func (*Publish) present(r *PublishResult) bool { return r != nil }
-func (q *Publish) recorder() Recorder          { return q.Record }
+func (p *Publish) recorder() Recorder          { return p.Record }
 
 // Applied returns a copy of m with the modifiers applied.
 func (r *DeliverResult) Applied(m *mqtt.Message) *mqtt.Message {
@@ -241,9 +241,9 @@ func (r *DeliverResult) Applied(m *mqtt.Message) *mqtt.Message {
 }
 
 // With implements Request.
-func (q *Deliver) With(r *DeliverResult) *Deliver {
-	next := *q
-	next.Message = r.Applied(q.Message)
+func (d *Deliver) With(r *DeliverResult) *Deliver {
+	next := *d
+	next.Message = r.Applied(d.Message)
 	return &next
 }
 
@@ -253,8 +253,8 @@ func (*Deliver) Merge(earlier, later *DeliverResult) *DeliverResult {
 		Properties: cmp.Or(later.Properties, earlier.Properties)}
 }
 
-func (q *Deliver) restrict(v Verdict, r *DeliverResult) (Verdict, *DeliverResult) {
-	q.rewriter.note(q.Message.Topic, r.Topic)
+func (d *Deliver) restrict(v Verdict, r *DeliverResult) (Verdict, *DeliverResult) {
+	d.rewriter.note(d.Message.Topic, r.Topic)
 	return v, r
 }
 
@@ -267,11 +267,11 @@ func (*Deliver) describe(r *DeliverResult) string {
 }
 
 func (*Deliver) present(r *DeliverResult) bool { return r != nil }
-func (q *Deliver) recorder() Recorder          { return q.Record }
+func (d *Deliver) recorder() Recorder          { return d.Record }
 
 // With implements Request.
-func (q *Unsubscribe) With(filters []string) *Unsubscribe {
-	next := *q
+func (u *Unsubscribe) With(filters []string) *Unsubscribe {
+	next := *u
 	next.Filters = filters
 	return &next
 }
@@ -286,4 +286,4 @@ func (*Unsubscribe) describe(filters []string) string {
 }
 
 func (*Unsubscribe) present(filters []string) bool { return filters != nil }
-func (q *Unsubscribe) recorder() Recorder          { return q.Record }
+func (u *Unsubscribe) recorder() Recorder          { return u.Record }

@@ -22,10 +22,10 @@ type Login struct {
 }
 
 // Vouch describes the login of a client that the calling plugin is about to accept. It is optional.
-func (r *Register) Vouch(l Login) { r.AsSent().login = l }
+func (reg *Register) Vouch(l Login) { reg.AsSent().login = l }
 
 // Login describes the login after Chain.AuthOnRegister has accepted the client. It is zero if no plugin was asked.
-func (r *Register) Login() Login { return r.login }
+func (reg *Register) Login() Login { return reg.login }
 
 // Authenticated sets the principal of a client. The broker calls it when the names are final.
 func (c *Client) Authenticated(l Login) {
@@ -60,8 +60,8 @@ func foreignSource(r *Register, plugin string) Verdict {
 }
 
 // bound reports whether the plugin that accepts the client with res, which may be nil, has decided on its mountpoint.
-func (r *Register) bound(res *RegisterResult) bool {
-	return r.login.Bound || res != nil && res.Key != nil && res.Key.Mountpoint != r.Client.Key.Mountpoint
+func (reg *Register) bound(res *RegisterResult) bool {
+	return reg.login.Bound || res != nil && res.Key != nil && res.Key.Mountpoint != reg.Client.Key.Mountpoint
 }
 
 // Fingerprint returns the SHA-256 of the client's certificate in lower-case hexadecimal, or "".

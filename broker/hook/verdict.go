@@ -106,39 +106,39 @@ type passed struct {
 type changers []func(point string)
 
 // with returns the list with f, which may be nil, if the answer v includes a change.
-func (l changers) with(f func(string), v *Verdict) changers {
+func (c changers) with(f func(string), v *Verdict) changers {
 	if f != nil && (v.Changed || v.composed && v.Decision == Deny) {
-		return append(l, f)
+		return append(c, f)
 	}
-	return l
+	return c
 }
 
 // refused reports that the request was refused with v.
-func (l changers) refused(point string, v *Verdict) {
-	for _, f := range l {
+func (c changers) refused(point string, v *Verdict) {
+	for _, f := range c {
 		if v.Outage == 0 {
 			f(point)
 		}
 	}
 }
 
-func (l *passed) note(plugin string, v *Verdict) {
+func (p *passed) note(plugin string, v *Verdict) {
 	if v.Reason != "" && !v.Changed {
-		l.plugin, l.reason, l.file = plugin, v.Reason, v.File
+		p.plugin, p.reason, p.file = plugin, v.Reason, v.File
 	}
-	l.outage = max(l.outage, v.Outage)
-	l.invalidCredentials = l.invalidCredentials || v.InvalidCredentials
+	p.outage = max(p.outage, v.Outage)
+	p.invalidCredentials = p.invalidCredentials || v.InvalidCredentials
 }
 
 // undecided returns the refusal after no plugin has decided. listed says that the listener has its
 // own list of plugins.
-func (l *passed) undecided(asked int, listed bool) Verdict {
+func (p *passed) undecided(asked int, listed bool) Verdict {
 	switch {
 	case asked > 0:
 		v := exhausted
-		v.InvalidCredentials = l.invalidCredentials
-		if l.reason != "" {
-			v.Reason, v.File = v.Reason+"; "+l.plugin+": "+l.reason, l.file
+		v.InvalidCredentials = p.invalidCredentials
+		if p.reason != "" {
+			v.Reason, v.File = v.Reason+"; "+p.plugin+": "+p.reason, p.file
 		}
 		return v
 	case listed:

@@ -89,10 +89,10 @@ type decoder struct {
 }
 
 // decode reads a part, and does not keep it.
-func (in *decoder) decode(part []byte) error {
+func (dec *decoder) decode(part []byte) error {
 	for len(part) > 0 {
 		size, n := binary.Uvarint(part[1:])
-		if n <= 0 || size > uint64(len(part)-1-n) || !in.entry(part[0], part[1+n:][:size]) {
+		if n <= 0 || size > uint64(len(part)-1-n) || !dec.entry(part[0], part[1+n:][:size]) {
 			return errMalformed
 		}
 		part = part[1+n+int(size):]
@@ -100,46 +100,46 @@ func (in *decoder) decode(part []byte) error {
 	return nil
 }
 
-func (in *decoder) entry(tag byte, data []byte) (ok bool) {
+func (dec *decoder) entry(tag byte, data []byte) (ok bool) {
 	var err error
-	switch c := in.change; {
+	switch c := dec.change; {
 	case tag == tagCollection:
-		in.collection = string(data)
+		dec.collection = string(data)
 	case tag == tagPut, tag == tagDelete:
-		return in.write(write{record(data), tag == tagDelete})
+		return dec.write(write{record(data), tag == tagDelete})
 	case tag == tagSnapshot:
-		in.snapshot = newState().draft()
-		_, err = binary.Decode(data, binary.BigEndian, &in.snapshot.version)
+		dec.snapshot = newState().draft()
+		_, err = binary.Decode(data, binary.BigEndian, &dec.snapshot.version)
 	case tag == tagChange:
-		in.change = new(change)
-		_, err = binary.Decode(data, binary.BigEndian, &in.change.link)
+		dec.change = new(change)
+		_, err = binary.Decode(data, binary.BigEndian, &dec.change.link)
 	case tag == tagStage && c != nil:
-		c.collection, in.change = in.collection, nil
-		in.step(func(d *draft) { d.stage(*c) })
+		c.collection, dec.change = dec.collection, nil
+		dec.step(func(d *draft) { d.stage(*c) })
 	case tag == tagCommit:
 		var v version
 		_, err = binary.Decode(data, binary.BigEndian, &v)
-		in.step(func(d *draft) { d.commit(v) })
-	case tag == tagMember && in.snapshot != nil:
-		in.snapshot.member = string(data)
+		dec.step(func(d *draft) { d.commit(v) })
+	case tag == tagMember && dec.snapshot != nil:
+		dec.snapshot.member = string(data)
 	default:
-		return tag == tagObsolete && in.firstFormat
+		return tag == tagObsolete && dec.firstFormat
 	}
 	return err == nil
 }
 
-func (in *decoder) write(w write) (ok bool) {
-	if ok = w.record.valid(); ok && in.firstFormat {
+func (dec *decoder) write(w write) (ok bool) {
+	if ok = w.record.valid(); ok && dec.firstFormat {
 		w.record, ok = w.record.upgrade()
 	}
 	switch {
-	case ok && in.change != nil:
-		in.change.writes = append(in.change.writes, w)
-	case ok && in.snapshot != nil:
-		if mine := in.known.get(in.collection, w.record); mine == w.record {
+	case ok && dec.change != nil:
+		dec.change.writes = append(dec.change.writes, w)
+	case ok && dec.snapshot != nil:
+		if mine := dec.known.get(dec.collection, w.record); mine == w.record {
 			w.record = mine
 		}
-		in.snapshot.store(in.collection, w)
+		dec.snapshot.store(dec.collection, w)
 	default:
 		return false
 	}

@@ -116,18 +116,18 @@ type dependencies struct {
 	done      func(error)
 }
 
-func (o *dependencies) committed(err error) {
+func (d *dependencies) committed(err error) {
 	if err != nil {
-		o.failed.CompareAndSwap(nil, &err)
+		d.failed.CompareAndSwap(nil, &err)
 	}
-	if o.remaining.Add(-1) > 0 {
+	if d.remaining.Add(-1) > 0 {
 		return
 	}
-	if e := o.failed.Load(); e != nil {
-		o.done(*e)
+	if e := d.failed.Load(); e != nil {
+		d.done(*e)
 		return
 	}
-	o.done(nil)
+	d.done(nil)
 }
 
 // AddDependency delays done until the returned function has been called. The caller must call it exactly

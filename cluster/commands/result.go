@@ -159,17 +159,17 @@ func parseResult(answer []byte) (admin.Result, error) {
 }
 
 // consistent reports whether the dimensions of a table agree, so that merging it cannot index out of range.
-func (x *result) consistent() bool {
-	o := x.Order
+func (r *result) consistent() bool {
+	o := r.Order
 	if o == nil {
-		return haveWidth(x.Rows, len(x.Columns))
+		return haveWidth(r.Rows, len(r.Columns))
 	}
 	for _, i := range o.Sums {
-		if i < 0 || i >= len(x.Columns)+len(o.Down) {
+		if i < 0 || i >= len(r.Columns)+len(o.Down) {
 			return false
 		}
 	}
-	return haveWidth(x.Rows, len(x.Columns)) && len(o.Keys) == len(x.Rows) && haveWidth(o.Keys, len(o.Down))
+	return haveWidth(r.Rows, len(r.Columns)) && len(o.Keys) == len(r.Rows) && haveWidth(o.Keys, len(o.Down))
 }
 
 func haveWidth(rows [][]cell, width int) bool {

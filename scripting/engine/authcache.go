@@ -13,11 +13,11 @@ import (
 // what the rules permit, and the modifiers of a rule apply last.
 
 // consultsCache reports whether auth_cache answers at this stage, and has not done so yet.
-func (st stage) consultsCache() bool { return !st.cached && (st.late || !st.e.cacheIsLate.Load()) }
+func (st stage) consultsCache() bool { return !st.cached && (st.late || !st.engine.cacheIsLate.Load()) }
 
 // cachedPublish decides on a message of a client with rules. rule permits it, or is nil.
 func (st stage) cachedPublish(ctx context.Context, p *hook.Publish, rule *authcache.Rule) (hook.Verdict, *hook.PublishResult) {
-	st.e.deps.Metrics.AuthCacheHits.Inc(1)
+	st.engine.deps.Metrics.AuthCacheHits.Inc(1)
 	if rule == nil {
 		return uncached, nil
 	}
@@ -37,7 +37,7 @@ func (st stage) cachedPublish(ctx context.Context, p *hook.Publish, rule *authca
 // cachedSubscribe decides on a SUBSCRIBE to which matchSubscribe has answered v and r.
 func (st stage) cachedSubscribe(ctx context.Context, q *hook.Subscribe, v hook.Verdict,
 	r *hook.SubscribeResult) (hook.Verdict, *hook.SubscribeResult) {
-	st.e.deps.Metrics.AuthCacheHits.Inc(1)
+	st.engine.deps.Metrics.AuthCacheHits.Inc(1)
 	if v.Decision == hook.Deny {
 		return v, nil
 	}
@@ -49,7 +49,7 @@ func (st stage) cachedSubscribe(ctx context.Context, q *hook.Subscribe, v hook.V
 	case changes == nil:
 		return v, r
 	}
-	v, r, found := st.e.matchSubscribe(q.With(changes)) // scripts may have added filters
+	v, r, found := st.engine.matchSubscribe(q.With(changes)) // scripts may have added filters
 	if !found {
 		return uncached, nil
 	}

@@ -16,9 +16,9 @@ import (
 // call is one call of a script's hook. Its methods are called in the order begin, run, end.
 type call struct {
 	ctx     context.Context
-	e       *Engine
-	s       *Script
-	v       *version
+	engine  *Engine
+	script  *Script
+	version *version
 	in      *instance
 	slot    slot
 	client  mqtt.SessionKey // zero = none
@@ -56,7 +56,7 @@ func (st stage) begin(c *call, ctx context.Context, s *Script, k slot, a *about)
 		if v == nil || !v.has[k] || !st.asks(v, k) || !v.topics[k].Match(a.topic) {
 			return false
 		}
-		*c = call{ctx: ctx, e: st.e, s: s, v: v, slot: k, client: a.client, began: time.Now()}
+		*c = call{ctx: ctx, engine: st.engine, script: s, version: v, slot: k, client: a.client, began: time.Now()}
 		if c.take(); c.err == errRetired {
 			continue
 		}
@@ -70,27 +70,27 @@ func (st stage) begin(c *call, ctx context.Context, s *Script, k slot, a *about)
 
 // take gets a state, or sets c.err.
 func (c *call) take() {
-	from, shares := c.v.poolFor(c.slot), c.client.Mountpoint != "" && c.v.onWorkers.Load()
+	from, shares := c.version.poolFor(c.slot), c.client.Mountpoint != "" && c.version.onWorkers.Load()
 	if !shares {
 		if c.in = from.ready(); c.in != nil {
 			return
 		}
 	}
-	tenant, timeout := fair.Tenant(c.e.deps.Notifications.Hold(c.client.Mountpoint)), c.v.cfg.Load().Timeout
+	tenant, timeout := fair.Tenant(c.engine.deps.Notifications.Hold(c.client.Mountpoint)), c.version.cfg.Load().Timeout
 	if shares && tenant != "" {
 		c.in, c.release, c.err = from.takeShare(tenant, timeout)
 	} else {
 		c.in, c.err = from.takeInTurn(tenant, timeout)
 	}
 	if waited := time.Since(c.began); c.err == nil && waited > 100*time.Microsecond {
-		c.s.stats[c.slot].Waited.Inc(waited.Microseconds())
+		c.script.stats[c.slot].Waited.Inc(waited.Microseconds())
 	}
 }
 
 // end returns the state to its pool, updates the statistics and reports an error.
 func (c *call) end(v *hook.Verdict) {
 	took := time.Since(c.began)
-	st := c.s.stats[c.slot]
+	st := c.script.stats[c.slot]
 	st.observe(c.began, took)
 	switch {
 	case c.err != nil:
@@ -112,9 +112,9 @@ func (c *call) end(v *hook.Verdict) {
 		steps = c.in.Steps()
 		if ok := c.in.Reset(); ok {
 			c.in.Values().Release()
-			c.v.poolFor(c.slot).put(c.in)
+			c.version.poolFor(c.slot).put(c.in)
 		} else {
-			c.v.poolFor(c.slot).discard(c.in)
+			c.version.poolFor(c.slot).discard(c.in)
 		}
 	}
 	if c.release != nil {
@@ -122,26 +122,26 @@ func (c *call) end(v *hook.Verdict) {
 	}
 	switch {
 	case c.err == nil:
-		c.v.recordSuccess(c.slot, c.began.Add(took))
+		c.version.recordSuccess(c.slot, c.began.Add(took))
 	case c.ctx.Err() == nil: // otherwise the client has disconnected
-		c.v.recordFailure(c.slot, c.began.Add(took), c.err)
+		c.version.recordFailure(c.slot, c.began.Add(took), c.err)
 	}
 	if c.err != nil {
-		c.e.failed(c)
+		c.engine.failed(c)
 	}
-	if c.in != nil && took > stuckCall && !c.v.onWorkers.Load() {
-		c.e.moveToWorkers(c.v, "a call of "+c.slot.name()+" took "+took.Round(time.Millisecond).String())
+	if c.in != nil && took > stuckCall && !c.version.onWorkers.Load() {
+		c.engine.moveToWorkers(c.version, "a call of "+c.slot.name()+" took "+took.Round(time.Millisecond).String())
 	}
-	if steps > slowCall && !c.v.onWorkers.Load() {
-		if steps > verySlowFactor*slowCall || c.s.slow.Add(1) >= maxSlow {
-			c.e.moveToWorkers(c.v, fmt.Sprintf("calls of %s execute %d instructions", c.slot.name(), steps))
+	if steps > slowCall && !c.version.onWorkers.Load() {
+		if steps > verySlowFactor*slowCall || c.script.slow.Add(1) >= maxSlow {
+			c.engine.moveToWorkers(c.version, fmt.Sprintf("calls of %s execute %d instructions", c.slot.name(), steps))
 		}
 	}
 }
 
 // failed counts the error of a call and logs it.
 func (e *core) failed(c *call) {
-	e.reportFailure(c.s, c.s.stats[c.slot], c.slot.name(), c.client.ClientID, c.err)
+	e.reportFailure(c.script, c.script.stats[c.slot], c.slot.name(), c.client.ClientID, c.err)
 }
 
 // reportFailure counts and logs the error of a hook or a callback. clientID may be empty.
@@ -176,7 +176,7 @@ func (e *core) reportFailure(s *Script, st *HookStats, name, clientID string, er
 
 // addPosition adds the line that has decided, or returned modifiers, to a verdict.
 func (c *call) addPosition(v *hook.Verdict, modified bool) {
-	if at := c.e.host.ExternalCall(); at != nil { // a dry run has reached an external service
+	if at := c.engine.host.ExternalCall(); at != nil { // a dry run has reached an external service
 		*v = hook.Verdict{Decision: hook.Deny, Undecided: true, File: at.File, Line: int32(at.Line),
 			Reason: at.Describe()}
 		return
@@ -184,7 +184,7 @@ func (c *call) addPosition(v *hook.Verdict, modified bool) {
 	if v.Decision == hook.Next && !modified {
 		return
 	}
-	v.File = c.s.name
+	v.File = c.script.name
 	if c.in == nil {
 		return
 	}
@@ -195,7 +195,7 @@ func (c *call) addPosition(v *hook.Verdict, modified bool) {
 // answer calls the hook with the prepared arguments. changed means that Values().Answer has
 // modifiers.
 func (c *call) answer(v *hook.Verdict) (changed bool) {
-	if c.s.recording.Load() != nil {
+	if c.script.recording.Load() != nil {
 		c.record()
 	}
 	d, changed, err := c.in.Run(int(c.slot))
@@ -208,7 +208,7 @@ func (c *call) answer(v *hook.Verdict) (changed bool) {
 			return true
 		}
 		if v.Reason == "" {
-			v.Reason = "script " + c.s.name + " returned reason_code " + v.Code.String() + " from " + c.slot.name()
+			v.Reason = "script " + c.script.name + " returned reason_code " + v.Code.String() + " from " + c.slot.name()
 		}
 	case d == hook.Deny:
 		*v = c.refusal()
@@ -220,8 +220,8 @@ func (c *call) answer(v *hook.Verdict) (changed bool) {
 
 // noteChange notes the verdict on an answer with modifiers, and adds a remedy if they lack a grant.
 func (c *call) noteChange(v *hook.Verdict) {
-	switch u := c.v.usageOf(c.slot); {
-	case v.NeedsGrant && !isWasm(c.s.name):
+	switch u := c.version.usageOf(c.slot); {
+	case v.NeedsGrant && !isWasm(c.script.name):
 		v.Reason += "; " + grantRemedy
 	case v.Changed && !u.changed.Load():
 		u.changed.Store(true)

@@ -41,7 +41,7 @@ const defaultMaxTimers = 10_000
 // A function exists only in the state that has created it. on_start, on_stop and the timers of the top level are called in
 // one state, the home. A timer that a call has started is called in the state of that call.
 type callbacks struct {
-	v         *version
+	version   *version
 	resources *resources.Set
 	// pool has the home: it is that of the hooks if the script keeps its state. Otherwise it has just this state, so that
 	// callbacks and hooks do not delay each other.
@@ -62,16 +62,16 @@ type callbacks struct {
 
 // newCallbacks returns the callbacks of a version that is about to be loaded.
 func newCallbacks(v *version) *callbacks {
-	c := &callbacks{v: v, halted: make(chan struct{})}
+	c := &callbacks{version: v, halted: make(chan struct{})}
 	limit := func() int { return cmp.Or(v.cfg.Load().MaxTimers, defaultMaxTimers) }
 	c.resources = v.engine.deps.Resources.NewSet(v.name, limit, c.logLost)
 	return c
 }
 
 func (c *callbacks) logLost(timers int) {
-	e := c.v.engine
+	e := c.version.engine
 	e.timerLog.Log(logBurst, logEvery, func(n int64) {
-		e.deps.Log.Warn("timers of a script were dropped: the state that had started them was discarded", "script", c.v.name,
+		e.deps.Log.Warn("timers of a script were dropped: the state that had started them was discarded", "script", c.version.name,
 			"timers", timers, "not_logged", n, "remedy", "fix the call that failed or exceeded script.max_memory; timers that the top level starts are never dropped")
 	})
 }
@@ -80,23 +80,23 @@ func (c *callbacks) logLost(timers int) {
 func (c *callbacks) prepare(first runner) error {
 	c.hasStart, c.hasStop = first.Callback(onStart) != nil, first.Callback(onStop) != nil
 	c.hasTimers.Store(c.resources.HasInitial())
-	c.pool, c.home = c.v.pool, first.Port()
+	c.pool, c.home = c.version.pool, first.Port()
 	if err := c.resources.Check(); err != nil {
-		return conflictError(c.v.name, err)
+		return conflictError(c.version.name, err)
 	}
 	if c.pool.keep || len(c.names()) == 0 {
 		return nil
 	}
-	in, _, err := claim(c.home, c.v.cfg.Load().Timeout, c.v.pool)
+	in, _, err := claim(c.home, c.version.cfg.Load().Timeout, c.version.pool)
 	if err != nil {
 		return err
 	}
-	c.v.pool.created.Add(-1)
-	c.pool = c.v.newPool()
+	c.version.pool.created.Add(-1)
+	c.pool = c.version.newPool()
 	c.pool.free = c.pool.free[:1]
 	c.pool.created.Store(1)
 	c.pool.put(in)
-	return c.v.pool.prefill(1)
+	return c.version.pool.prefill(1)
 }
 
 // conflictError returns the error of a script whose metrics are not accepted. The other script may be about to go.
@@ -119,11 +119,11 @@ func (c *callbacks) names() (names []string) {
 
 // activate makes the version's metrics visible and starts its callbacks. The previous version must then be retired.
 func (c *callbacks) activate(s *Script) error {
-	previous, err := c.resources.Activate(c.v.program.uses())
+	previous, err := c.resources.Activate(c.version.program.uses())
 	if err != nil {
-		return conflictError(c.v.name, err)
+		return conflictError(c.version.name, err)
 	}
-	if c.script = s; !c.v.engine.deps.Inline {
+	if c.script = s; !c.version.engine.deps.Inline {
 		go c.run(previous)
 	}
 	return nil
@@ -133,7 +133,7 @@ func (c *callbacks) run(previous <-chan struct{}) {
 	defer c.end()
 	<-previous
 	select {
-	case <-c.v.engine.deps.Resources.Ready:
+	case <-c.version.engine.deps.Resources.Ready:
 	case <-c.halted:
 	}
 	sleep := time.NewTimer(0)
@@ -171,7 +171,7 @@ func (c *callbacks) start() {
 		return in.Callback(onStart), nil
 	})
 	if err != nil {
-		c.v.engine.deps.Alarms.Raise(AlarmCallback, c.v.name+" "+onStart, "it has failed: "+err.Error())
+		c.version.engine.deps.Alarms.Raise(AlarmCallback, c.version.name+" "+onStart, "it has failed: "+err.Error())
 		return
 	}
 	port.Started()
@@ -199,7 +199,7 @@ func (c *callbacks) fire(t *resources.Timer) {
 	}
 	if c.resources.Record(t, err == nil) && c.resources.Failing(t) {
 		c.failing = append(c.failing, t)
-		c.v.engine.deps.Alarms.Raise(AlarmCallback, c.v.name+" "+onTimer, "it keeps failing: "+err.Error())
+		c.version.engine.deps.Alarms.Raise(AlarmCallback, c.version.name+" "+onTimer, "it keeps failing: "+err.Error())
 	}
 }
 
@@ -213,7 +213,7 @@ func (c *callbacks) next() (*resources.Timer, time.Time) {
 	}
 	if len(c.failing) > 0 {
 		if c.failing = slices.DeleteFunc(c.failing, func(t *resources.Timer) bool { return !c.resources.Failing(t) }); len(c.failing) == 0 {
-			c.v.engine.deps.Alarms.Clear(AlarmCallback, c.v.name+" "+onTimer)
+			c.version.engine.deps.Alarms.Clear(AlarmCallback, c.version.name+" "+onTimer)
 		}
 	}
 	return c.resources.First()
@@ -224,7 +224,7 @@ func (c *callbacks) halt() {
 	c.haltOnce.Do(func() {
 		c.resources.Halt()
 		close(c.halted)
-		if c.script != nil && c.v.engine.deps.Inline {
+		if c.script != nil && c.version.engine.deps.Inline {
 			c.end()
 		}
 	})
@@ -236,7 +236,7 @@ func (c *callbacks) end() {
 		_ = c.call(onStop, nil, func(in *instance) (any, error) { return in.Callback(onStop), nil }) // it is logged
 	}
 	for _, name := range callbackNames {
-		c.v.engine.deps.Alarms.Clear(AlarmCallback, c.v.name+" "+name)
+		c.version.engine.deps.Alarms.Clear(AlarmCallback, c.version.name+" "+name)
 	}
 	if c.resources.Release(); c.retired.Load() {
 		c.retirePools()
@@ -265,12 +265,12 @@ func (c *callbacks) retirePools() {
 
 // pools returns all pools of the version. One may occur twice.
 func (c *callbacks) pools() []*pool {
-	return []*pool{cmp.Or(c.pool, c.v.pool), c.v.pool, c.v.registerPool}
+	return []*pool{cmp.Or(c.pool, c.version.pool), c.version.pool, c.version.registerPool}
 }
 
 // take returns the instance with a port, or with nil the home. A home that was discarded is replaced.
 func (c *callbacks) take(port *resources.Port) (in *instance, from *pool, err error) {
-	timeout := c.v.cfg.Load().Timeout
+	timeout := c.version.cfg.Load().Timeout
 	if port != nil {
 		return claim(port, timeout, c.pools()...)
 	}
@@ -286,7 +286,7 @@ func (c *callbacks) take(port *resources.Port) (in *instance, from *pool, err er
 // call calls the function that find returns for the instance of take, with the limits of a hook. find may return nil for no
 // call. An error has been counted and logged.
 func (c *callbacks) call(name string, port *resources.Port, find func(*instance) (any, error)) error {
-	e, v, began := c.v.engine, c.v, time.Now()
+	e, v, began := c.version.engine, c.version, time.Now()
 	in, from, err := c.take(port)
 	if err == errGone || err == errRetired { // the timer has gone with its state or its version
 		return nil

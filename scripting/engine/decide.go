@@ -14,13 +14,13 @@ import (
 type Hooks Engine
 
 func (h *Hooks) engine() *Engine { return (*Engine)(h) }
-func (h *Hooks) stage() stage    { return stage{e: h.engine()} }
+func (h *Hooks) stage() stage    { return stage{engine: h.engine()} }
 
 // stage selects the scripts that are asked at one position of the hook chain. With late set it is the Hooks of
 // hook.Plugin.Late.
 type stage struct {
-	e    *Engine
-	late bool // see version.late
+	engine *Engine
+	late   bool // see version.late
 	// cached is set while auth_cache answers in place of the scripts that use it.
 	cached bool
 }
@@ -42,7 +42,7 @@ type question struct {
 // that has modifiers, and returns the verdict that counts; it may change q.
 func (st stage) ask(ctx context.Context, q *question, fill func(*schema.Values),
 	take func(hook.Call, *schema.Answer) hook.Verdict) (v hook.Verdict) {
-	e, k := st.e, q.slot
+	e, k := st.engine, q.slot
 	if samplers := e.samplers.Load(); samplers != nil && !st.late {
 		offer(*samplers, k, q.about, fill)
 	}
@@ -101,7 +101,7 @@ func (h *Hooks) AuthOnPublish(ctx context.Context, p *hook.Publish) (hook.Verdic
 
 func (st stage) AuthOnPublish(ctx context.Context, p *hook.Publish) (v hook.Verdict, _ *hook.PublishResult) {
 	if st.consultsCache() {
-		if rule, found := st.e.host.Cache.Publish(p.Client.Key, p.Client, p.AsSent().Message); found {
+		if rule, found := st.engine.host.Cache.Publish(p.Client.Key, p.Client, p.AsSent().Message); found {
 			return st.cachedPublish(ctx, p, rule)
 		}
 	}
@@ -133,12 +133,12 @@ func (h *Hooks) AuthOnSubscribe(ctx context.Context, s *hook.Subscribe) (hook.Ve
 
 func (st stage) AuthOnSubscribe(ctx context.Context, s *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
 	if st.consultsCache() {
-		if v, r, found := st.e.matchSubscribe(s); found {
+		if v, r, found := st.engine.matchSubscribe(s); found {
 			return st.cachedSubscribe(ctx, s, v, r)
 		}
 	}
 	if s.Again {
-		ctx = lualib.WithReauthorization(ctx, st.e.logAuthLoop)
+		ctx = lualib.WithReauthorization(ctx, st.engine.logAuthLoop)
 	}
 	answers := hook.NewAnswers(s)
 	q := question{about: about{client: s.Client.Key}, slot: slotOf(authOnSubscribe, s.Client), record: s.Record}

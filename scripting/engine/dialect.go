@@ -16,36 +16,36 @@ type dialect struct {
 }
 
 // readDialect reads the global compatibility.
-func (in *luaState) readDialect(cfg *Config) error {
-	switch v := in.state.Global("compatibility"); v {
+func (ls *luaState) readDialect(cfg *Config) error {
+	switch v := ls.state.Global("compatibility"); v {
 	case lua.LNil:
-		in.dialect = dialect{vernemq: cfg.VerneMQ}
+		ls.dialect = dialect{vernemq: cfg.VerneMQ}
 	case lua.LString("vernemq"), lua.LString("lunemq"):
-		in.dialect = dialect{vernemq: v == lua.LString("vernemq"), declared: true}
+		ls.dialect = dialect{vernemq: v == lua.LString("vernemq"), declared: true}
 	default:
-		return fmt.Errorf(`%s: the global compatibility is %.40q, want "lunemq" or "vernemq"`, in.version.name, v.String())
+		return fmt.Errorf(`%s: the global compatibility is %.40q, want "lunemq" or "vernemq"`, ls.version.name, v.String())
 	}
 	return nil
 }
 
-// shareFunctions lets each function without a variant for MQTT 5.0 serve all versions, and sets in.forms. With the global
+// shareFunctions lets each function without a variant for MQTT 5.0 serve all versions, and sets ls.forms. With the global
 // unified_hooks it does so in any dialect, and the functions have the arguments and results of MQTT 5.0.
-func (in *luaState) shareFunctions() error {
-	unified := in.state.Global("unified_hooks")
+func (ls *luaState) shareFunctions() error {
+	unified := ls.state.Global("unified_hooks")
 	if unified != lua.LNil && unified.Type() != lua.LTBool {
-		return fmt.Errorf("%s: unified_hooks is a %s, want true or false", in.version.name, unified.Type())
+		return fmt.Errorf("%s: unified_hooks is a %s, want true or false", ls.version.name, unified.Type())
 	}
-	in.forms = luaHooks
+	ls.forms = luaHooks
 	for k := slot(0); int(k) < slots; k += 2 {
 		switch {
 		case anyVersionHooks[k] == nil: // the hook has one variant only
-		case unified == lua.LTrue && in.fns[k|m5] != nil:
+		case unified == lua.LTrue && ls.fns[k|m5] != nil:
 			return fmt.Errorf("%s: with unified_hooks the function %s serves all MQTT versions; rename or remove %s",
-				in.version.name, k.name(), (k | m5).name())
+				ls.version.name, k.name(), (k | m5).name())
 		case unified == lua.LTrue:
-			in.fns[k|m5], in.forms[k] = in.fns[k], luaHooks[k|m5]
-		case in.fns[k|m5] == nil && !in.dialect.vernemq:
-			in.fns[k|m5], in.forms[k], in.forms[k|m5] = in.fns[k], anyVersionHooks[k], anyVersionHooks[k]
+			ls.fns[k|m5], ls.forms[k] = ls.fns[k], luaHooks[k|m5]
+		case ls.fns[k|m5] == nil && !ls.dialect.vernemq:
+			ls.fns[k|m5], ls.forms[k], ls.forms[k|m5] = ls.fns[k], anyVersionHooks[k], anyVersionHooks[k]
 		}
 	}
 	return nil

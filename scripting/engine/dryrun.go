@@ -41,7 +41,7 @@ func (v *version) dryRun(e *Engine) *version {
 	x := &version{engine: e, name: v.name, sum: v.sum, program: v.program, has: v.has, topics: v.topics,
 		dialect: v.dialect, usesCache: v.usesCache}
 	x.cfg.Store(v.cfg.Load())
-	x.callbacks = &callbacks{v: x, resources: resources.Detached(v.name)}
+	x.callbacks = &callbacks{version: x, resources: resources.Detached(v.name)}
 	x.onWorkers.Store(true) // the caller of a dry run may block
 	x.pool = x.newPool()
 	x.registerPool = x.pool

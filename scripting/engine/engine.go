@@ -452,8 +452,8 @@ func (e *Engine) Plugin() hook.Plugin {
 	}
 	if slices.ContainsFunc(mask[:], func(s hookStatus) bool { return s.late }) {
 		late := p
-		late.Hooks, late.Has = stage{e: e, late: true}, func(point string) bool { return at(point).late }
-		late.DryRun = func() any { return stage{e: e.dryRun().(*Hooks).engine(), late: true} }
+		late.Hooks, late.Has = stage{engine: e, late: true}, func(point string) bool { return at(point).late }
+		late.DryRun = func() any { return stage{engine: e.dryRun().(*Hooks).engine(), late: true} }
 		p.Late = &late
 	}
 	return p

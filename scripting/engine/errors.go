@@ -59,7 +59,7 @@ func (r *recentErrors) all() []failure {
 
 // keepError adds the error of a call to those of its script. It must be called before the instance is reset.
 func (c *call) keepError() {
-	f := failure{time: c.began, client: c.client, hook: c.slot.name(), at: sandbox.Position{File: c.s.name}, text: c.err.Error()}
+	f := failure{time: c.began, client: c.client, hook: c.slot.name(), at: sandbox.Position{File: c.script.name}, text: c.err.Error()}
 	var limit *sandbox.LimitError
 	var inScript *sandbox.ScriptError
 	if c.in != nil && (errors.As(c.err, &limit) || errors.As(c.err, &inScript)) {
@@ -67,7 +67,7 @@ func (c *call) keepError() {
 			f.at = at
 		}
 	}
-	c.s.recent.add(f)
+	c.script.recent.add(f)
 }
 
 // lastError describes the latest error of a script for the column last_error, "" = there was none.

@@ -125,26 +125,26 @@ func (p *luaProgram) load(v *version) (runner, properties, error) {
 }
 
 // start runs the script and reads its global variables.
-func (in *luaState) start(p *luaProgram) (set properties, err error) {
-	v, s := in.version, in.state
-	v.engine.host.OpenWith(s, v.name, in.port, p.libraryFiles(v.cfg.Load()))
+func (ls *luaState) start(p *luaProgram) (set properties, err error) {
+	v, s := ls.version, ls.state
+	v.engine.host.OpenWith(s, v.name, ls.port, p.libraryFiles(v.cfg.Load()))
 	s.SetGlobal("__SCRIPT_INSTANCE_ID__", lua.LNumber(p.lastInstanceID.Add(1)))
 	cfg := v.cfg.Load()
 	if err := s.Load(context.Background(), v.withSharedMemory(cfg.loadLimits()), p.main); err != nil {
 		return set, fmt.Errorf("%s failed to initialize: %w", v.name, withPosition(err))
 	}
-	in.port.Loaded()
-	if err := cmp.Or(in.hooks(v.name), in.readCallbacks()); err != nil {
+	ls.port.Loaded()
+	if err := cmp.Or(ls.hooks(v.name), ls.readCallbacks()); err != nil {
 		return set, err
 	}
-	if err := cmp.Or(in.readDialect(cfg), in.shareFunctions()); err != nil {
+	if err := cmp.Or(ls.readDialect(cfg), ls.shareFunctions()); err != nil {
 		return set, err
 	}
-	set.dialect = in.dialect
+	set.dialect = ls.dialect
 	if err := set.topics.read(s.Global("topic_filters")); err != nil {
 		return set, fmt.Errorf("%s: topic_filters: %w", v.name, err)
 	}
-	for i, fn := range in.fns {
+	for i, fn := range ls.fns {
 		set.has[i] = fn != nil
 	}
 	set.keep, set.states = cfg.KeepState, cfg.States
@@ -247,10 +247,10 @@ type luaState struct {
 }
 
 // hooks reads the functions from the global table hooks.
-func (in *luaState) hooks(name string) error {
-	t, ok := in.state.Global("hooks").(*lua.LTable)
+func (ls *luaState) hooks(name string) error {
+	t, ok := ls.state.Global("hooks").(*lua.LTable)
 	if !ok {
-		if g := in.state.Global("hooks"); g != lua.LNil {
+		if g := ls.state.Global("hooks"); g != lua.LNil {
 			return fmt.Errorf("%s: the global hooks is a %s, want a table of functions by hook name", name, g.Type())
 		}
 		return nil // a module of other scripts
@@ -262,7 +262,7 @@ func (in *luaState) hooks(name string) error {
 			return
 		}
 		if fn, ok := f.(*lua.LFunction); ok {
-			in.fns[s] = fn
+			ls.fns[s] = fn
 		} else {
 			err = fmt.Errorf("%s: the hook %s is a %s, want a function", name, s.name(), f.Type())
 		}
@@ -271,23 +271,23 @@ func (in *luaState) hooks(name string) error {
 }
 
 // Values implements runner.
-func (in *luaState) Values() *schema.Values { return &in.args.Values }
+func (ls *luaState) Values() *schema.Values { return &ls.args.Values }
 
 // Begin implements runner.
-func (in *luaState) Begin(ctx context.Context, l sandbox.Limits) { in.state.Begin(ctx, l) }
+func (ls *luaState) Begin(ctx context.Context, l sandbox.Limits) { ls.state.Begin(ctx, l) }
 
 // Run implements runner.
-func (in *luaState) Run(i int) (d hook.Decision, changed bool, err error) {
-	k, form := slot(i), in.forms[i]
-	first, second, err := in.state.Run2(in.fns[k], in.args.Table(form))
+func (ls *luaState) Run(i int) (d hook.Decision, changed bool, err error) {
+	k, form := slot(i), ls.forms[i]
+	first, second, err := ls.state.Run2(ls.fns[k], ls.args.Table(form))
 	if err != nil || !k.answers() {
 		return hook.Next, false, err
 	}
 	switch first.(type) {
 	case lua.LString, lua.LNumber, *lua.LFunction:
-		in.version.warnInvalidResult(k, first.Type().String(), in.state.Returned())
+		ls.version.warnInvalidResult(k, first.Type().String(), ls.state.Returned())
 	}
-	if in.dialect.vernemq {
+	if ls.dialect.vernemq {
 		second = lua.LNil
 	} else if first == lua.LNil && second.Type() == lua.LTTable { // by analogy with true, {...}
 		first = second
@@ -296,21 +296,21 @@ func (in *luaState) Run(i int) (d hook.Decision, changed bool, err error) {
 	if t == nil {
 		return d, false, nil
 	}
-	in.state.Complete(in.state.L, t) // the script may have returned its argument
+	ls.state.Complete(ls.state.L, t) // the script may have returned its argument
 	point, hasCode := k&^m5, k.authorizes() && t.RawGetString("reason_code") != lua.LNil
 	// In on_auth_m5 the reason code is the decision.
-	in.args.Pass = d == hook.Next && !in.dialect.vernemq && !hasCode
+	ls.args.Pass = d == hook.Next && !ls.dialect.vernemq && !hasCode
 	switch {
 	case hasCode && point != onAuth:
-		err = luaconv.ReadRefusal(&in.args.Values, form.Hook, t)
-	case (point == authOnRegister || point == authOnPublish || point == onDeliver) && (in.args.Pass || d == hook.OK) && isEmpty(t):
+		err = luaconv.ReadRefusal(&ls.args.Values, form.Hook, t)
+	case (point == authOnRegister || point == authOnPublish || point == onDeliver) && (ls.args.Pass || d == hook.OK) && isEmpty(t):
 		return d, false, nil
 	default:
-		err = luaconv.ReadModifiers(&in.args.Values, form.Hook, t)
+		err = luaconv.ReadModifiers(&ls.args.Values, form.Hook, t)
 	}
 	if err != nil {
 		text := err.Error()
-		if at := in.state.Returned(); at.Line > 0 {
+		if at := ls.state.Returned(); at.Line > 0 {
 			text = fmt.Sprintf("%s:%d: %s", at.File, at.Line, text)
 		}
 		err = &sandbox.ScriptError{Message: text}
@@ -320,25 +320,25 @@ func (in *luaState) Run(i int) (d hook.Decision, changed bool, err error) {
 
 // Position implements runner. It returns the last return statement, the line of an error, or the
 // first line of the function.
-func (in *luaState) Position(i int, err error) sandbox.Position {
+func (ls *luaState) Position(i int, err error) sandbox.Position {
 	at := sandbox.ErrorPosition(err)
 	if at.Line == 0 { // no error in Lua, so the returned value has decided
-		at = in.state.Returned()
+		at = ls.state.Returned()
 	}
 	if at.Line == 0 {
-		at = sandbox.Position{File: in.version.name, Line: in.fns[i].Proto.LineDefined}
+		at = sandbox.Position{File: ls.version.name, Line: ls.fns[i].Proto.LineDefined}
 	}
 	return at
 }
 
 // Steps implements runner.
-func (in *luaState) Steps() int64 { return in.state.Steps() }
+func (ls *luaState) Steps() int64 { return ls.state.Steps() }
 
 // Reset implements runner.
-func (in *luaState) Reset() bool { return in.state.Reset() }
+func (ls *luaState) Reset() bool { return ls.state.Reset() }
 
 // Close implements runner.
-func (in *luaState) Close() {
-	in.port.Close()
-	in.state.Close()
+func (ls *luaState) Close() {
+	ls.port.Close()
+	ls.state.Close()
 }

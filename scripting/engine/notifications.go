@@ -46,42 +46,42 @@ type notification struct {
 }
 
 // put appends n. idle means that the caller must start a worker. ok is false if the queue is full.
-func (l *queue) put(n notification) (idle, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (q *queue) put(n notification) (idle, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	tenant := fair.Tenant(n.memory)
-	if l.waiting.LenOf(tenant) >= queueLength {
+	if q.waiting.LenOf(tenant) >= queueLength {
 		return false, false
 	}
-	l.waiting.Push(tenant, n)
-	idle, l.served = !l.served, true
+	q.waiting.Push(tenant, n)
+	idle, q.served = !q.served, true
 	return idle, true
 }
 
 // next returns the next notification. If there is none, the worker exits.
-func (l *queue) next() (n notification, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.waiting.Len() == 0 {
-		l.served = false
+func (q *queue) next() (n notification, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.waiting.Len() == 0 {
+		q.served = false
 		return n, false
 	}
-	return l.waiting.Pop(), true
+	return q.waiting.Pop(), true
 }
 
-func (l *queue) serve() {
-	for n, ok := l.next(); ok; n, ok = l.next() {
+func (q *queue) serve() {
+	for n, ok := q.next(); ok; n, ok = q.next() {
 		n.call()
 		n.memory.Close()
 	}
 }
 
 // clear drops the waiting notifications and returns their number.
-func (l *queue) clear() (n int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for ; l.waiting.Len() > 0; n++ {
-		l.waiting.Pop().memory.Close()
+func (q *queue) clear() (n int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for ; q.waiting.Len() > 0; n++ {
+		q.waiting.Pop().memory.Close()
 	}
 	return n
 }
@@ -102,8 +102,8 @@ func (l *droppedLog) add(log *slog.Logger, script string) {
 
 // observers call the observing hooks of scripts that may wait. Safe for concurrent use.
 type observers struct {
-	e    *Engine
-	seed maphash.Seed
+	engine *Engine
+	seed   maphash.Seed
 	// ctx is the context of all calls of observing hooks. interrupt cancels it.
 	ctx       context.Context
 	interrupt context.CancelFunc
@@ -114,7 +114,7 @@ type observers struct {
 }
 
 func (o *observers) init(e *Engine) {
-	o.e, o.seed = e, maphash.MakeSeed()
+	o.engine, o.seed = e, maphash.MakeSeed()
 	o.ctx, o.interrupt = context.WithCancel(context.Background())
 }
 
@@ -142,8 +142,8 @@ func (o *observers) close(scripts []*Script) {
 			n += s.notifications.queues[i].clear()
 		}
 		if n > 0 {
-			o.e.deps.Metrics.EventsDropped.Inc(int64(n))
-			o.e.deps.Log.Warn("notifications for a script dropped: the plugin stopped before they were processed", "script", s.name, "dropped", n)
+			o.engine.deps.Metrics.EventsDropped.Inc(int64(n))
+			o.engine.deps.Log.Warn("notifications for a script dropped: the plugin stopped before they were processed", "script", s.name, "dropped", n)
 		}
 	}
 	o.interrupt()
@@ -151,7 +151,7 @@ func (o *observers) close(scripts []*Script) {
 		s.retire()
 	}
 	wait()
-	o.e.loopLog.Flush()
+	o.engine.loopLog.Flush()
 	for _, s := range scripts {
 		s.errorLog.Flush()
 	}
@@ -160,7 +160,7 @@ func (o *observers) close(scripts []*Script) {
 // inBackground runs f in a goroutine of its own. It creates missing Lua states, which would take too long
 // on a loop.
 func (o *observers) inBackground(f func()) {
-	if o.e.deps.Inline {
+	if o.engine.deps.Inline {
 		f()
 		return
 	}
@@ -181,7 +181,7 @@ func (o *observers) enqueue(s *Script, key mqtt.SessionKey, fill func(*schema.Va
 	}
 	l := &s.notifications.queues[maphash.Comparable(o.seed, key)%queues]
 	idle, ok := false, false
-	memory := o.e.deps.Notifications.Hold(key.Mountpoint)
+	memory := o.engine.deps.Notifications.Hold(key.Mountpoint)
 	if memory == nil || memory.Reserve(schema.NotificationBytes(fill)) == nil {
 		idle, ok = l.put(notification{f, memory})
 	}
@@ -190,7 +190,7 @@ func (o *observers) enqueue(s *Script, key mqtt.SessionKey, fill func(*schema.Va
 	}
 	if !ok {
 		memory.Close()
-		o.e.deps.Metrics.EventsDropped.Inc(1)
-		s.notifications.dropped.add(o.e.deps.Log, s.name)
+		o.engine.deps.Metrics.EventsDropped.Inc(1)
+		s.notifications.dropped.add(o.engine.deps.Log, s.name)
 	}
 }

@@ -35,7 +35,7 @@ func (e *Engine) notifyWith(ctx context.Context, a about, k slot, fill func(*sch
 
 func (e *Engine) notifyScript(ctx context.Context, s *Script, k slot, a about, fill func(*schema.Values)) {
 	var c call
-	if !(stage{e: e}).begin(&c, ctx, s, k, &a) {
+	if !(stage{engine: e}).begin(&c, ctx, s, k, &a) {
 		return
 	}
 	if c.err == nil {

@@ -47,7 +47,7 @@ type recorded struct {
 
 // record copies the arguments of a call if a recording wants it. The script may change the original.
 func (c *call) record() {
-	r := c.s.recording.Load()
+	r := c.script.recording.Load()
 	if r == nil || r.hook != "" && r.hook != c.slot.name() && r.hook != pointNames[c.slot/2] {
 		return
 	}

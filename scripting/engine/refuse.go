@@ -10,7 +10,7 @@ import (
 // refusal returns the verdict for a script that has returned false.
 func (c *call) refusal() hook.Verdict {
 	return hook.Verdict{Decision: hook.Deny, InvalidCredentials: c.slot&^m5 == authOnRegister,
-		Reason: "script " + c.s.name + " returned false from " + c.slot.name()}
+		Reason: "script " + c.script.name + " returned false from " + c.slot.name()}
 }
 
 // warnInvalidResult warns, once per version and hook, about a result that is no decision, such as "ok" or 0.
@@ -27,11 +27,11 @@ func (v *version) warnInvalidResult(k slot, kind string, at sandbox.Position) {
 // refuse, so the UNSUBSCRIBE is processed unchanged.
 // on_sink always reports the failure, so that the sink keeps the message.
 func (c *call) verdict() hook.Verdict {
-	if c.slot != onSink && (c.v.cfg.Load().OnError == "next" || !c.slot.decides()) {
+	if c.slot != onSink && (c.version.cfg.Load().OnError == "next" || !c.slot.decides()) {
 		return hook.Verdict{Outage: hook.PluginOutage}
 	}
 	return hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage,
-		Reason: "script " + c.s.name + " failed in " + c.slot.name() + ": " + c.err.Error()}
+		Reason: "script " + c.script.name + " failed in " + c.slot.name() + ": " + c.err.Error()}
 }
 
 func failClosedVerdict(s *Script, k slot) hook.Verdict {

@@ -101,8 +101,8 @@ func (p *luaProgram) calls(of func(*sandbox.Program) []sandbox.Call) (list []san
 }
 
 // unsetHooks returns hooks that the source mentions but that are not in the table hooks.
-func (in *luaState) unsetHooks(p *sandbox.Program) (names []string) {
-	t, ok := in.state.Global("hooks").(*lua.LTable)
+func (ls *luaState) unsetHooks(p *sandbox.Program) (names []string) {
+	t, ok := ls.state.Global("hooks").(*lua.LTable)
 	for name := range slotsByName {
 		if ok && p.Names(name) && t.RawGetString(name) == lua.LNil {
 			names = append(names, name)
@@ -154,12 +154,12 @@ func (p *luaProgram) usesObfuscatedPassword(cfg *Config) bool {
 
 // misplacedGlobal returns a global that should probably be in the table hooks, if that table is missing. It
 // returns "" otherwise: modules of other scripts need no hooks.
-func (in *luaState) misplacedGlobal() string {
-	if in.state.Global("hooks") != lua.LNil {
+func (ls *luaState) misplacedGlobal() string {
+	if ls.state.Global("hooks") != lua.LNil {
 		return ""
 	}
 	for _, name := range append(slices.Sorted(maps.Keys(slotsByName)), onStart, onStop, "hook", "Hooks") {
-		if in.state.Global(name) != lua.LNil {
+		if ls.state.Global(name) != lua.LNil {
 			return name
 		}
 	}

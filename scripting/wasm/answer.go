@@ -73,11 +73,11 @@ func (m *format) cell(at uint32, members []layout.Cell) (value, error) {
 }
 
 // given reports whether a cell has a value.
-func (x *value) given(k schema.Kind) bool {
+func (v *value) given(k schema.Kind) bool {
 	if k == schema.Integer || k == schema.Boolean {
-		return x.second != 0
+		return v.second != 0
 	}
-	return x.first != 0
+	return v.first != 0
 }
 
 // Members implements schema.Format.

@@ -52,7 +52,7 @@ type Host struct {
 // Module is a compiled module. Safe for concurrent use. The garbage collector frees it after its
 // instances are closed.
 type Module struct {
-	o         Options
+	options   Options
 	name      string
 	runtime   wazero.Runtime
 	compiled  wazero.CompiledModule
@@ -94,7 +94,7 @@ func compile(name string, binary []byte, o Options, cfg wazero.RuntimeConfig) (*
 	// The offsets in DWARF are those of the code without the counter, and would name wrong lines.
 	cfg = cfg.WithDebugInfoEnabled(false)
 	ctx := context.Background()
-	m := &Module{o: o, name: name, runtime: wazero.NewRuntimeWithConfig(ctx, cfg)}
+	m := &Module{options: o, name: name, runtime: wazero.NewRuntimeWithConfig(ctx, cfg)}
 	_, err = wasi_snapshot_preview1.Instantiate(charging(ctx), m.runtime)
 	if err = errors.Join(err, provideImports(ctx, m.runtime)); err == nil {
 		if m.compiled, err = m.runtime.CompileModule(ctx, metered); err == nil {
@@ -142,8 +142,8 @@ func (m *Module) check() error {
 	if err := signature(exports, exportFilters, false, nil, i32); err != nil {
 		return err
 	}
-	m.hooks, m.exports = make([]*layout.Hook, len(m.o.Hooks)), make([]string, len(m.o.Hooks))
-	for i, hook := range m.o.Hooks {
+	m.hooks, m.exports = make([]*layout.Hook, len(m.options.Hooks)), make([]string, len(m.options.Hooks))
+	for i, hook := range m.options.Hooks {
 		name := hook
 		if exports[name] == nil { // one function may serve all versions of MQTT
 			name = strings.TrimSuffix(name, "_m5")

@@ -30,10 +30,10 @@ type folder struct {
 
 // fold is one failure of one client, or of many.
 type fold struct {
-	h     handler
-	last  slog.Record
-	n     int    // times since the last line
-	cause string // "" = many clients share it
+	handler handler
+	last    slog.Record
+	n       int    // times since the last line
+	cause   string // "" = many clients share it
 }
 
 func (f *folder) init() { f.entries, f.similar = map[string]*fold{}, map[string]int{} }
@@ -61,7 +61,7 @@ func (f *folder) folds(h handler, r slog.Record) bool {
 	}
 	if x != nil {
 		x.n++
-		x.h, x.last = h, r.Clone()
+		x.handler, x.last = h, r.Clone()
 		return true
 	}
 	f.entries[key] = &fold{cause: cause}
@@ -108,11 +108,11 @@ func (f *folder) close() {
 }
 
 // write logs the number of repetitions since the last line.
-func (x *fold) write() {
-	r := x.last
-	if x.cause == "" {
+func (f *fold) write() {
+	r := f.last
+	if f.cause == "" {
 		r = slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
-		x.last.Attrs(func(a slog.Attr) bool {
+		f.last.Attrs(func(a slog.Attr) bool {
 			if !slices.Contains(clientAttrs, a.Key) {
 				r.AddAttrs(a)
 			}
@@ -120,9 +120,9 @@ func (x *fold) write() {
 		})
 		r.AddAttrs(slog.String("clients", "many"))
 	}
-	r.AddAttrs(slog.Int("repeated", x.n), slog.String("last", r.Time.Format(time.TimeOnly)))
+	r.AddAttrs(slog.Int("repeated", f.n), slog.String("last", r.Time.Format(time.TimeOnly)))
 	r.Time = time.Now()
-	_ = x.h.write(context.Background(), r)
+	_ = f.handler.write(context.Background(), r)
 }
 
 // clientAttrs are the attributes that identify a client or operator.

@@ -46,10 +46,10 @@ func (j journal) WithAttrs(a []slog.Attr) slog.Handler { return journal{j.Handle
 func (j journal) WithGroup(name string) slog.Handler { return journal{j.Handler.WithGroup(name), j.to} }
 
 // Write implements io.Writer, for Handle.
-func (x *priorityWriter) Write(p []byte) (int, error) {
-	x.line = strconv.AppendInt(append(x.line[:0], '<'), int64(x.severity), 10)
-	x.line = append(append(x.line, '>'), p...)
-	if _, err := x.w.Write(x.line); err != nil {
+func (pw *priorityWriter) Write(p []byte) (int, error) {
+	pw.line = strconv.AppendInt(append(pw.line[:0], '<'), int64(pw.severity), 10)
+	pw.line = append(append(pw.line, '>'), p...)
+	if _, err := pw.w.Write(pw.line); err != nil {
 		return 0, err
 	}
 	return len(p), nil

@@ -13,7 +13,7 @@ import (
 // logs two of those, and TextHandler would take a fifth of the time that it spends outside the kernel.
 type logfmt struct {
 	slog.Handler // writes to w; WithAttrs and WithGroup return handlers of its type
-	w            *lineWriter
+	out          *lineWriter
 }
 
 // lineWriter serializes the writes of a logfmt and of the handlers derived from it.
@@ -39,11 +39,11 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 }
 
 // Handle implements slog.Handler.
-func (h logfmt) Handle(ctx context.Context, r slog.Record) error {
-	if done, err := h.w.writeSimple(&r); done {
+func (l logfmt) Handle(ctx context.Context, r slog.Record) error {
+	if done, err := l.out.writeSimple(&r); done {
 		return err
 	}
-	return h.Handler.Handle(ctx, r)
+	return l.Handler.Handle(ctx, r)
 }
 
 // writeSimple writes an event if all its values are booleans, or text that needs no escapes.

@@ -43,15 +43,15 @@ const (
 // next line has their number. Safe for concurrent use.
 type Sender struct {
 	slog.Handler
-	s    Syslog
-	tls  *tls.Config
-	host string
-	out  chan []byte
-	lost atomic.Int64
-	stop chan struct{}   // closed by Close: no further attempts
-	ctx  context.Context // ends a second later
-	end  context.CancelFunc
-	done chan struct{}
+	syslog Syslog
+	tls    *tls.Config
+	host   string
+	out    chan []byte
+	lost   atomic.Int64
+	stop   chan struct{}   // closed by Close: no further attempts
+	ctx    context.Context // ends a second later
+	end    context.CancelFunc
+	done   chan struct{}
 
 	reports    atomic.Pointer[slog.Logger] // nil before ReportTo
 	down       bool                        // state and time of the last report; used by run only
@@ -60,7 +60,7 @@ type Sender struct {
 
 // NewSender starts a Sender. It fails if the CA file cannot be read.
 func NewSender(s Syslog) (*Sender, error) {
-	x := &Sender{s: s, out: make(chan []byte, syslogQueueSize), stop: make(chan struct{}), done: make(chan struct{})}
+	x := &Sender{syslog: s, out: make(chan []byte, syslogQueueSize), stop: make(chan struct{}), done: make(chan struct{})}
 	x.ctx, x.end = context.WithCancel(context.Background())
 	if x.host, _ = os.Hostname(); x.host == "" {
 		x.host = "-"
@@ -85,33 +85,33 @@ func NewSender(s Syslog) (*Sender, error) {
 }
 
 // Close sends the waiting lines for at most a second.
-func (x *Sender) Close() {
-	close(x.stop)
+func (s *Sender) Close() {
+	close(s.stop)
 	select {
-	case <-x.done:
+	case <-s.done:
 	case <-time.After(time.Second):
 	}
-	x.end()
+	s.end()
 }
 
 // ReportTo sets the log for a line when the server cannot be reached, and another when it can
-// be reached again. The log may send to x, too.
-func (x *Sender) ReportTo(log *slog.Logger) { x.reports.Store(log) }
+// be reached again. The log may send to s, too.
+func (s *Sender) ReportTo(log *slog.Logger) { s.reports.Store(log) }
 
 // reportState logs whether the server can be reached, at most once a minute: the line is sent to
 // the server, too, and must not fill its log when the connection fails often. With UDP the
 // return of the server is not noticed. Called by run.
-func (x *Sender) reportState(err error) {
-	log := x.reports.Load()
-	if log == nil || x.down == (err != nil) || time.Since(x.reportedAt) < time.Minute || err == nil && x.s.Host != "" &&
-		x.s.Protocol == "udp" {
+func (s *Sender) reportState(err error) {
+	log := s.reports.Load()
+	if log == nil || s.down == (err != nil) || time.Since(s.reportedAt) < time.Minute || err == nil && s.syslog.Host != "" &&
+		s.syslog.Protocol == "udp" {
 		return
 	}
-	if x.down, x.reportedAt = err != nil, time.Now(); x.down {
-		log.Warn("cannot send to the syslog server: lines are buffered, and dropped when the buffer is full", "host", x.s.Host, "port", x.s.Port, "protocol", x.s.Protocol, "err", err)
+	if s.down, s.reportedAt = err != nil, time.Now(); s.down {
+		log.Warn("cannot send to the syslog server: lines are buffered, and dropped when the buffer is full", "host", s.syslog.Host, "port", s.syslog.Port, "protocol", s.syslog.Protocol, "err", err)
 		return
 	}
-	log.Info("sending to the syslog server again", "host", x.s.Host)
+	log.Info("sending to the syslog server again", "host", s.syslog.Host)
 }
 
 // severity is syslog's number for a level: 0 is an emergency, 7 for debugging.
@@ -128,8 +128,8 @@ func severity(l slog.Level) int {
 // line returns one message.
 //
 // Spec: RFC 5424 §6; RFC 3164 §4.1.
-func (x *Sender) line(r *slog.Record, rest []byte, lost int64) []byte {
-	pri := 8*max(0, slices.Index(Facilities, x.s.Facility)) + severity(r.Level)
+func (s *Sender) line(r *slog.Record, rest []byte, lost int64) []byte {
+	pri := 8*max(0, slices.Index(Facilities, s.syslog.Facility)) + severity(r.Level)
 	text := r.Message
 	if len(rest) > 0 {
 		text += " " + string(rest)
@@ -139,10 +139,10 @@ func (x *Sender) line(r *slog.Record, rest []byte, lost int64) []byte {
 	}
 	text = strings.ReplaceAll(text, "\n", " ")
 	var b []byte
-	if x.s.RFC5424 {
-		b = fmt.Appendf(nil, "<%d>1 %s %s %s %d - - %s", pri, r.Time.UTC().Format("2006-01-02T15:04:05.000000Z"), x.host, x.s.App, os.Getpid(), text)
+	if s.syslog.RFC5424 {
+		b = fmt.Appendf(nil, "<%d>1 %s %s %s %d - - %s", pri, r.Time.UTC().Format("2006-01-02T15:04:05.000000Z"), s.host, s.syslog.App, os.Getpid(), text)
 	} else {
-		b = fmt.Appendf(nil, "<%d>%s %s %s[%d]: %s", pri, r.Time.Format(time.Stamp), x.host, x.s.App, os.Getpid(), text)
+		b = fmt.Appendf(nil, "<%d>%s %s %s[%d]: %s", pri, r.Time.Format(time.Stamp), s.host, s.syslog.App, os.Getpid(), text)
 	}
 	return b[:min(len(b), syslogMaxLine)]
 }
@@ -150,31 +150,31 @@ func (x *Sender) line(r *slog.Record, rest []byte, lost int64) []byte {
 // frame adds the end or the length of a message if the transport has no boundaries.
 //
 // Spec: RFC 6587 §3.4.
-func (x *Sender) frame(p []byte) []byte {
+func (s *Sender) frame(p []byte) []byte {
 	switch {
-	case x.s.Host == "" || x.s.Protocol == "udp":
+	case s.syslog.Host == "" || s.syslog.Protocol == "udp":
 		return p
-	case x.s.RFC5424:
+	case s.syslog.RFC5424:
 		return append(fmt.Appendf(nil, "%d ", len(p)), p...)
 	}
 	return append(p, '\n')
 }
 
-func (x *Sender) dial() (net.Conn, error) {
+func (s *Sender) dial() (net.Conn, error) {
 	d := &net.Dialer{Timeout: syslogTimeout}
-	address := net.JoinHostPort(x.s.Host, fmt.Sprint(x.s.Port))
+	address := net.JoinHostPort(s.syslog.Host, fmt.Sprint(s.syslog.Port))
 	switch {
-	case x.s.Host == "":
-		return d.DialContext(x.ctx, "unixgram", "/dev/log")
-	case x.s.Protocol == "tls":
-		return (&tls.Dialer{NetDialer: d, Config: x.tls}).DialContext(x.ctx, "tcp", address)
+	case s.syslog.Host == "":
+		return d.DialContext(s.ctx, "unixgram", "/dev/log")
+	case s.syslog.Protocol == "tls":
+		return (&tls.Dialer{NetDialer: d, Config: s.tls}).DialContext(s.ctx, "tcp", address)
 	}
-	return d.DialContext(x.ctx, x.s.Protocol, address)
+	return d.DialContext(s.ctx, s.syslog.Protocol, address)
 }
 
-func (x *Sender) run() {
+func (s *Sender) run() {
 	var c net.Conn
-	defer close(x.done)
+	defer close(s.done)
 	defer func() {
 		if c != nil {
 			c.Close()
@@ -183,18 +183,18 @@ func (x *Sender) run() {
 	for {
 		var p []byte
 		select {
-		case p = <-x.out:
-		case <-x.stop:
+		case p = <-s.out:
+		case <-s.stop:
 			select {
-			case p = <-x.out:
+			case p = <-s.out:
 			default:
 				return
 			}
 		}
-		for p = x.frame(p); !x.send(&c, p); {
+		for p = s.frame(p); !s.send(&c, p); {
 			select {
 			case <-time.After(syslogRetry):
-			case <-x.stop:
+			case <-s.stop:
 				return
 			}
 		}
@@ -202,22 +202,22 @@ func (x *Sender) run() {
 }
 
 // send writes one message through a connection, a new one if there is none.
-func (x *Sender) send(c *net.Conn, p []byte) (sent bool) {
+func (s *Sender) send(c *net.Conn, p []byte) (sent bool) {
 	if *c == nil {
-		n, err := x.dial()
+		n, err := s.dial()
 		if err != nil {
-			x.reportState(err)
+			s.reportState(err)
 			return false
 		}
 		*c = n
 	}
 	_ = (*c).SetWriteDeadline(time.Now().Add(syslogTimeout))
 	if _, err := (*c).Write(p); err != nil {
-		x.reportState(err)
+		s.reportState(err)
 		(*c).Close()
 		*c = nil
 		return false
 	}
-	x.reportState(nil)
+	s.reportState(nil)
 	return true
 }

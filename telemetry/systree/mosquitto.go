@@ -78,8 +78,8 @@ func packetsSent(f metricSums) int64     { return f.packets("_sent") }
 
 // packets returns the sum of the control packets of one direction: of mqtt_TYPE_sent, but
 // not of mqtt_connack_accepted_sent, which is a part of mqtt_connack_sent.
-func (f metricSums) packets(direction string) (n int64) {
-	for name, v := range f {
+func (s metricSums) packets(direction string) (n int64) {
+	for name, v := range s {
 		if strings.HasPrefix(name, "mqtt_") && strings.HasSuffix(name, direction) && strings.Count(name, "_") == 2 {
 			n += v
 		}

@@ -44,16 +44,16 @@ type Value struct {
 }
 
 // String describes the value in an error.
-func (x Value) String() string {
-	switch x.Kind {
+func (v Value) String() string {
+	switch v.Kind {
 	case Text:
-		return fmt.Sprintf("the string %.40q", x.Text)
+		return fmt.Sprintf("the string %.40q", v.Text)
 	case Integer:
-		return fmt.Sprint(x.Number)
+		return fmt.Sprint(v.Number)
 	case Boolean:
-		return fmt.Sprint(x.Number != 0)
+		return fmt.Sprint(v.Number != 0)
 	}
-	return x.Text
+	return v.Text
 }
 
 // Field is one argument or modifier, or a member of one. Immutable.

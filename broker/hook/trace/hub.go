@@ -130,13 +130,13 @@ func (h *Hub) run(ctx context.Context, w *tracer, first []byte, out io.Writer) e
 }
 
 // drain writes the events before the end of a trace and returns the reason for the end.
-func (w *tracer) drain(out io.Writer) error {
-	for len(w.out) > 0 {
-		if _, err := out.Write(<-w.out); err != nil {
+func (t *tracer) drain(out io.Writer) error {
+	for len(t.out) > 0 {
+		if _, err := out.Write(<-t.out); err != nil {
 			return err
 		}
 	}
-	return w.reason
+	return t.reason
 }
 
 func (h *Hub) change(f func([]*tracer) []*tracer) {

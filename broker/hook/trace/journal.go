@@ -99,36 +99,36 @@ func (j *Journal) Add(r Refusal) {
 	to.add(&r)
 }
 
-func (x *groups) add(r *Refusal) {
-	g := x.find(r)
+func (gs *groups) add(r *Refusal) {
+	g := gs.find(r)
 	if g != nil {
-		x.bytes -= g.textBytes()
+		gs.bytes -= g.textBytes()
 		g.add(r)
 	} else {
 		g = &group{first: r.At}
 		g.add(r)
 		g.id = g.identity() // of the group's own strings
-		if x.byIdentity == nil {
-			x.byIdentity = map[identity]*list.Element{}
+		if gs.byIdentity == nil {
+			gs.byIdentity = map[identity]*list.Element{}
 		}
-		x.byIdentity[g.id] = x.order.PushBack(g)
+		gs.byIdentity[g.id] = gs.order.PushBack(g)
 	}
-	x.bytes += g.textBytes()
-	for x.order.Len() > maxGroups || x.bytes > maxBytes {
-		oldest := x.order.Remove(x.order.Front()).(*group)
-		x.bytes -= oldest.textBytes()
-		delete(x.byIdentity, oldest.id)
+	gs.bytes += g.textBytes()
+	for gs.order.Len() > maxGroups || gs.bytes > maxBytes {
+		oldest := gs.order.Remove(gs.order.Front()).(*group)
+		gs.bytes -= oldest.textBytes()
+		delete(gs.byIdentity, oldest.id)
 	}
 }
 
 // find returns the group of an event, which becomes the newest, or nil.
-func (x *groups) find(r *Refusal) *group {
-	e := x.order.Back()
+func (gs *groups) find(r *Refusal) *group {
+	e := gs.order.Back()
 	if e == nil || !e.Value.(*group).repeats(r) {
-		if e = x.byIdentity[r.identity()]; e == nil {
+		if e = gs.byIdentity[r.identity()]; e == nil {
 			return nil
 		}
-		x.order.MoveToBack(e)
+		gs.order.MoveToBack(e)
 	}
 	return e.Value.(*group)
 }
@@ -230,8 +230,8 @@ func (j *Journal) last(n int, fits func(*group) bool) []group {
 	return out[max(0, len(out)-n):]
 }
 
-func (x *groups) last(n int, fits func(*group) bool) (out []group) {
-	for e := x.order.Back(); e != nil && len(out) < n; e = e.Prev() {
+func (gs *groups) last(n int, fits func(*group) bool) (out []group) {
+	for e := gs.order.Back(); e != nil && len(out) < n; e = e.Prev() {
 		if g := e.Value.(*group); fits(g) {
 			out = append(out, *g)
 			out[len(out)-1].topics = slices.Clone(g.topics)

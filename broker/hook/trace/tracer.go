@@ -48,7 +48,7 @@ type event struct {
 type tracer struct {
 	filter
 	limits
-	w      writer
+	writer writer
 	out    chan []byte
 	done   chan struct{} // closed after reason is set
 	reason error
@@ -77,7 +77,7 @@ type flow struct {
 const maxQueued = 1024
 
 func newTracer(f filter, l limits, w writer) *tracer {
-	return &tracer{filter: f, limits: l, w: w, out: make(chan []byte, maxQueued), done: make(chan struct{}),
+	return &tracer{filter: f, limits: l, writer: w, out: make(chan []byte, maxQueued), done: make(chan struct{}),
 		flows: map[*hook.Client]*flow{}}
 }
 
@@ -109,11 +109,11 @@ func (f *filter) matchesTopic(topics ...string) bool {
 }
 
 // flow returns the state of a connection.
-func (w *tracer) flow(c *hook.Client, key mqtt.SessionKey, v mqtt.Version) *flow {
-	f := w.flows[c]
+func (t *tracer) flow(c *hook.Client, key mqtt.SessionKey, v mqtt.Version) *flow {
+	f := t.flows[c]
 	if f == nil {
 		f = &flow{client: c}
-		w.flows[c] = f
+		t.flows[c] = f
 	}
 	if f.name == "" || f.key != key {
 		f.key, f.name = key, clientName(c, key)
@@ -122,23 +122,23 @@ func (w *tracer) flow(c *hook.Client, key mqtt.SessionKey, v mqtt.Version) *flow
 	return f
 }
 
-func (w *tracer) received(now time.Time, c *hook.Client, key mqtt.SessionKey, v mqtt.Version, p packet.Packet,
+func (t *tracer) received(now time.Time, c *hook.Client, key mqtt.SessionKey, v mqtt.Version, p packet.Packet,
 	raw []byte, name string) {
-	if !w.matchesClient(c, key) || !w.matchesTopic(topicsOf(p, name)...) {
+	if !t.matchesClient(c, key) || !t.matchesTopic(topicsOf(p, name)...) {
 		return
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	e := &event{at: now, packet: p, raw: raw, topic: name}
-	w.emitLocked(now, func() []byte { return w.show(w.flow(c, key, v), e) })
+	t.emitLocked(now, func() []byte { return t.show(t.flow(c, key, v), e) })
 }
 
 // show encodes one packet without its secrets.
-func (w *tracer) show(f *flow, e *event) []byte {
+func (t *tracer) show(f *flow, e *event) []byte {
 	if p, changed := withhold(e.packet, e.topic); changed {
 		e.packet, e.raw = p, p.Append(nil, f.version)
 	}
-	out := w.w.packet(f, e)
+	out := t.writer.packet(f, e)
 	if e.packet.Type() == packet.TypeConnect {
 		f.connected = true
 	}
@@ -146,16 +146,16 @@ func (w *tracer) show(f *flow, e *event) []byte {
 }
 
 // sent decodes the packets in bytes that were written to a client's socket.
-func (w *tracer) sent(now time.Time, c *hook.Client, o *Output) {
-	if !w.matchesClient(c, c.Key) {
+func (t *tracer) sent(now time.Time, c *hook.Client, o *Output) {
+	if !t.matchesClient(c, c.Key) {
 		return
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.ended {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.ended {
 		return
 	}
-	f := w.flow(c, c.Key, o.Version)
+	f := t.flow(c, c.Key, o.Version)
 	if f.synced = f.synced || o.Begins; !f.synced {
 		return
 	}
@@ -177,8 +177,8 @@ func (w *tracer) sent(now time.Time, c *hook.Client, o *Output) {
 		if x, ok := p.(*packet.Publish); ok && x.Topic == "" && x.HasTopicAlias {
 			e.topic = o.Alias(x.TopicAlias)
 		}
-		if at += n; w.matchesTopic(topicsOf(p, e.topic)...) {
-			w.emitLocked(now, func() []byte { return w.show(f, e) })
+		if at += n; t.matchesTopic(topicsOf(p, e.topic)...) {
+			t.emitLocked(now, func() []byte { return t.show(f, e) })
 		}
 	}
 	if f.part = append(f.part[:0], f.part[at:]...); len(f.part) == 0 && cap(f.part) > 64<<10 {
@@ -186,54 +186,54 @@ func (w *tracer) sent(now time.Time, c *hook.Client, o *Output) {
 	}
 }
 
-func (w *tracer) closed(now time.Time, c *hook.Client, err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if f := w.flows[c]; f != nil {
-		w.emitLocked(now, func() []byte { return w.w.closed(f, now, err) })
-		delete(w.flows, c)
+func (t *tracer) closed(now time.Time, c *hook.Client, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if f := t.flows[c]; f != nil {
+		t.emitLocked(now, func() []byte { return t.writer.closed(f, now, err) })
+		delete(t.flows, c)
 	}
 }
 
-func (w *tracer) dropped(now time.Time, key mqtt.SessionKey, m *mqtt.Message, r mqtt.DropReason) {
-	if w.address.IsValid() || !w.matchesKey(key) || !w.matchesTopic(m.Topic) {
+func (t *tracer) dropped(now time.Time, key mqtt.SessionKey, m *mqtt.Message, r mqtt.DropReason) {
+	if t.address.IsValid() || !t.matchesKey(key) || !t.matchesTopic(m.Topic) {
 		return
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.emitLocked(now, func() []byte {
-		return w.w.note(now, clientName(nil, key), fmt.Sprintf("DROP topic=%q reason=%q", m.Topic, r))
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.emitLocked(now, func() []byte {
+		return t.writer.note(now, clientName(nil, key), fmt.Sprintf("DROP topic=%q reason=%q", m.Topic, r))
 	})
 }
 
-func (w *tracer) refused(c *hook.Client, r *Refusal) {
-	if !w.matchesClient(c, r.Key) || w.topic != "" && !w.matchesTopic(r.Topic) {
+func (t *tracer) refused(c *hook.Client, r *Refusal) {
+	if !t.matchesClient(c, r.Key) || t.topic != "" && !t.matchesTopic(r.Topic) {
 		return
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.emitLocked(r.At, func() []byte {
-		return w.w.note(r.At, clientName(c, r.Key), fmt.Sprintf("REFUSED %s topic=%q code=%q: %s", r.What, r.Topic, r.Answer, r.Reason))
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.emitLocked(r.At, func() []byte {
+		return t.writer.note(r.At, clientName(c, r.Key), fmt.Sprintf("REFUSED %s topic=%q code=%q: %s", r.What, r.Topic, r.Answer, r.Reason))
 	})
 }
 
-func (w *tracer) called(c *hook.Client, call hook.Call) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (t *tracer) called(c *hook.Client, call hook.Call) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	at := call.Began.Add(call.Took)
-	w.emitLocked(at, func() []byte { return w.w.note(at, clientName(c, c.Key), describeCall(&call)) })
+	t.emitLocked(at, func() []byte { return t.writer.note(at, clientName(c, c.Key), describeCall(&call)) })
 }
 
 // emitLocked writes one event to the output, or ends the trace if there were too many.
-func (w *tracer) emitLocked(now time.Time, make func() []byte) {
-	if w.ended {
+func (t *tracer) emitLocked(now time.Time, make func() []byte) {
+	if t.ended {
 		return
 	}
-	if now.Sub(w.since) >= w.interval {
-		w.since, w.seen = now, 0
+	if now.Sub(t.since) >= t.interval {
+		t.since, t.seen = now, 0
 	}
-	if w.seen++; w.seen > w.events {
-		w.end(fmt.Errorf("trace stopped: more than %d events in %s; raise --rate-max or select fewer clients or topics", w.events, w.interval))
+	if t.seen++; t.seen > t.events {
+		t.end(fmt.Errorf("trace stopped: more than %d events in %s; raise --rate-max or select fewer clients or topics", t.events, t.interval))
 		return
 	}
 	p := make()
@@ -241,21 +241,21 @@ func (w *tracer) emitLocked(now time.Time, make func() []byte) {
 		return
 	}
 	select {
-	case w.out <- p:
+	case t.out <- p:
 	default:
-		w.end(fmt.Errorf("trace stopped: %d events are queued because the output is too slow", maxQueued))
+		t.end(fmt.Errorf("trace stopped: %d events are queued because the output is too slow", maxQueued))
 	}
 }
 
-func (w *tracer) stop(why error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.end(why)
+func (t *tracer) stop(why error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.end(why)
 }
 
-func (w *tracer) end(why error) {
-	if !w.ended {
-		w.ended, w.reason, w.flows = true, why, nil
-		close(w.done)
+func (t *tracer) end(why error) {
+	if !t.ended {
+		t.ended, t.reason, t.flows = true, why, nil
+		close(t.done)
 	}
 }

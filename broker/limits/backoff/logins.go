@@ -87,7 +87,7 @@ const (
 // returns true, and then call End. Owned by one goroutine at a time. A nil Attempt, for a login without a
 // secret, never waits.
 type Attempt struct {
-	l                        *Logins
+	logins                   *Logins
 	from                     netip.Addr
 	user, client, pair, text uint64 // digests; pair is of address and user, text adds the password
 	continued                bool
@@ -105,7 +105,7 @@ func (l *Logins) Begin(now time.Time, x Login) *Attempt {
 		digest uint64
 		text   string
 	}
-	a := &Attempt{l: l, from: Source(x.From), continued: x.Continued}
+	a := &Attempt{logins: l, from: Source(x.From), continued: x.Continued}
 	if x.Username != "" {
 		a.user = digest(with{digest(x.Mountpoint), x.Username})
 	}
@@ -174,7 +174,7 @@ func (a *Attempt) End(now time.Time, r Result) (log bool) {
 		return false
 	}
 	a.ended = true
-	l := a.l
+	l := a.logins
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, repeated := l.wrong.get(a.text)  // another attempt may have failed with it since Begin

@@ -32,13 +32,13 @@ func (a *Attempt) Start(now time.Time) bool {
 	if a.delay > 0 {
 		return false
 	}
-	a.l.mu.Lock()
-	defer a.l.mu.Unlock()
-	q := a.l.queueOf(a.from)
-	if q.order.Len() == 0 && a.l.hasBudget(now, a.from, q) {
-		a.l.grant(now, a, q)
+	a.logins.mu.Lock()
+	defer a.logins.mu.Unlock()
+	q := a.logins.queueOf(a.from)
+	if q.order.Len() == 0 && a.logins.hasBudget(now, a.from, q) {
+		a.logins.grant(now, a, q)
 	}
-	a.l.advance(now, a.from, q)
+	a.logins.advance(now, a.from, q)
 	return a.hasTurn
 }
 
@@ -60,7 +60,7 @@ func (a *Attempt) Wait(gone func() bool) bool {
 	if !a.paced {
 		return !gone()
 	}
-	l := a.l
+	l := a.logins
 	l.mu.Lock()
 	q := l.queueOf(a.from)
 	place := q.push(a)

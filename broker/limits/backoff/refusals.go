@@ -47,7 +47,7 @@ const (
 
 // Check is one login that Refusals tracks. Call Recall, and unless that has an answer, Accepted or Refused.
 type Check[V any] struct {
-	r                *Refusals[V]
+	refusals         *Refusals[V]
 	exact, anyClient uint64 // digests, with and without the client identifier
 	cleared          uint64
 }
@@ -56,14 +56,14 @@ type Check[V any] struct {
 func (r *Refusals[V]) Begin(x Credentials) Check[V] {
 	id := x.ClientID
 	x.ClientID = ""
-	c := Check[V]{r: r, anyClient: digest(x)}
+	c := Check[V]{refusals: r, anyClient: digest(x)}
 	c.exact = digest([2]uint64{c.anyClient, digest(id)})
 	return c
 }
 
 // Recall returns the answer of a refusal that is younger than memory and may be repeated.
 func (c *Check[V]) Recall(now time.Time, memory time.Duration) (answer V, refused bool) {
-	r := c.r
+	r := c.refusals
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c.cleared = r.cleared
@@ -80,7 +80,7 @@ func (c *Check[V]) Recall(now time.Time, memory time.Duration) (answer V, refuse
 
 // Refused records a refusal, unless Clear was called since Recall.
 func (c *Check[V]) Refused(now time.Time, memory time.Duration, answer V) {
-	r := c.r
+	r := c.refusals
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if c.cleared != r.cleared {
@@ -98,7 +98,7 @@ func (c *Check[V]) Refused(now time.Time, memory time.Duration, answer V) {
 
 // Accepted records that the login has succeeded.
 func (c *Check[V]) Accepted() {
-	r := c.r
+	r := c.refusals
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.refused.delete(c.exact)

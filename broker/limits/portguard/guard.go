@@ -82,7 +82,7 @@ func (g *Guard) SetTotal(n int) {
 
 // Entry is a connection that a Guard tracks. Safe for concurrent use; the methods of nil do nothing.
 type Entry struct {
-	g       *Guard
+	guard   *Guard
 	conn    net.Conn
 	source  netip.Prefix
 	evicted atomic.Bool
@@ -100,7 +100,7 @@ type Entry struct {
 // wait for some milliseconds, which slows a flood down. The caller must call Remove when the
 // connection is closed.
 func (g *Guard) Add(c net.Conn) *Entry {
-	e := &Entry{g: g, conn: c, source: sourceOf(c.RemoteAddr())}
+	e := &Entry{guard: g, conn: c, source: sourceOf(c.RemoteAddr())}
 	fd := Descriptor(c)
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -156,7 +156,7 @@ func (g *Guard) victim() *Entry {
 
 // enlist makes the entry the newest evictable one.
 func (e *Entry) enlist() {
-	g := e.g
+	g := e.guard
 	own := g.sources[e.source]
 	if own == nil {
 		own = list.New()
@@ -170,7 +170,7 @@ func (e *Entry) enlist() {
 
 // remove ends the tracking, and reports whether the entry was tracked.
 func (e *Entry) remove() bool {
-	g := e.g
+	g := e.guard
 	if e.timeout != nil {
 		e.timeout.Stop()
 	}
@@ -203,7 +203,7 @@ func (e *Entry) ProtectFor(owner string) bool {
 	if e == nil {
 		return true
 	}
-	g := e.g
+	g := e.guard
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	most := g.limits.Protected
@@ -226,8 +226,8 @@ func (e *Entry) Release() {
 	if e == nil {
 		return
 	}
-	e.g.mu.Lock()
-	defer e.g.mu.Unlock()
+	e.guard.mu.Lock()
+	defer e.guard.mu.Unlock()
 	if e.remove() {
 		e.enlist()
 	}
@@ -238,8 +238,8 @@ func (e *Entry) Remove() {
 	if e == nil {
 		return
 	}
-	e.g.mu.Lock()
-	defer e.g.mu.Unlock()
+	e.guard.mu.Lock()
+	defer e.guard.mu.Unlock()
 	e.remove()
 }
 

@@ -15,7 +15,7 @@ func (g *Guard) Listener(ln net.Listener) net.Listener { return &listener{ln, g}
 
 type listener struct {
 	net.Listener
-	g *Guard
+	guard *Guard
 }
 
 // retryInterval is the pause after an accept that failed for lack of resources.
@@ -26,7 +26,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
 		if err == nil {
-			return &conn{c, l.g.Add(c)}, nil
+			return &conn{c, l.guard.Add(c)}, nil
 		}
 		var errno syscall.Errno
 		if !errors.As(err, &errno) ||

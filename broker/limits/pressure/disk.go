@@ -71,20 +71,20 @@ func (w *Watch) Stored(n int) {
 }
 
 // left returns the free bytes after all passed bytes are written.
-func (d *space) left() int64 { return d.free.Load() - writeFactor*(d.storing.Load()-d.counted.Load()) }
+func (s *space) left() int64 { return s.free.Load() - writeFactor*(s.storing.Load()-s.counted.Load()) }
 
 // checkLow sets low and full if too little space is left, and reports whether that is new. Only a
 // sample clears them.
-func (d *space) checkLow() (changed bool) {
-	left, need := d.left(), d.need.Load()
+func (s *space) checkLow() (changed bool) {
+	left, need := s.left(), s.need.Load()
 	if need == 0 {
 		return false
 	}
-	if left < need && !d.low.Load() {
-		changed = !d.low.Swap(true)
+	if left < need && !s.low.Load() {
+		changed = !s.low.Swap(true)
 	}
-	if left < need/2 && !d.full.Load() {
-		changed = !d.full.Swap(true) || changed
+	if left < need/2 && !s.full.Load() {
+		changed = !s.full.Swap(true) || changed
 	}
 	return changed
 }

@@ -38,17 +38,17 @@ func collect(all bool) bool {
 
 // run releases unused memory to the system if there is much and little is being allocated, as after
 // many clients have connected. It reports whether it did.
-func (t *scavenger) run(now time.Time) bool {
+func (sc *scavenger) run(now time.Time) bool {
 	s := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/free:bytes"}, {Name: "/gc/heap/live:bytes"}}
 	metrics.Read(s)
 	allocated, objects, free, live := s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64(), s[3].Value.Uint64()
-	quiet := !t.at.IsZero() && float64(allocated-t.allocated) < quietRate*now.Sub(t.at).Seconds()
-	t.at, t.allocated = now, allocated
+	quiet := !sc.at.IsZero() && float64(allocated-sc.allocated) < quietRate*now.Sub(sc.at).Seconds()
+	sc.at, sc.allocated = now, allocated
 	most := live/4 + minScavenge
-	if t.wasBusy { // a long time since the last call
+	if sc.wasBusy { // a long time since the last call
 		most /= 8
 	}
-	t.wasBusy = !quiet
+	sc.wasBusy = !quiet
 	if !quiet || objects+free < live+most {
 		return false
 	}

@@ -9,12 +9,12 @@ import "github.com/lunemq/lunemq/broker/mqtt"
 type Pubcomp struct{ Ack }
 
 // Type returns TypePubcomp.
-func (a *Pubcomp) Type() Type { return TypePubcomp }
+func (p *Pubcomp) Type() Type { return TypePubcomp }
 
 // Append appends the packet in its shortest form. A packet above MaxRemaining
 // appends nothing.
 //
 // Spec: MQTT 5.0 §3.7.2.
-func (a *Pubcomp) Append(dst []byte, v mqtt.Version) []byte {
-	return a.append(dst, v, TypePubcomp, 0x00)
+func (p *Pubcomp) Append(dst []byte, v mqtt.Version) []byte {
+	return p.append(dst, v, TypePubcomp, 0x00)
 }

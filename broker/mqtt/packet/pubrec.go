@@ -9,10 +9,10 @@ import "github.com/lunemq/lunemq/broker/mqtt"
 type Pubrec struct{ Ack }
 
 // Type returns TypePubrec.
-func (a *Pubrec) Type() Type { return TypePubrec }
+func (p *Pubrec) Type() Type { return TypePubrec }
 
 // Append appends the packet in its shortest form. A packet above MaxRemaining
 // appends nothing.
 //
 // Spec: MQTT 5.0 §3.5.2.
-func (a *Pubrec) Append(dst []byte, v mqtt.Version) []byte { return a.append(dst, v, TypePubrec, 0x00) }
+func (p *Pubrec) Append(dst []byte, v mqtt.Version) []byte { return p.append(dst, v, TypePubrec, 0x00) }

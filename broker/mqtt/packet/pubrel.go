@@ -9,10 +9,10 @@ import "github.com/lunemq/lunemq/broker/mqtt"
 type Pubrel struct{ Ack }
 
 // Type returns TypePubrel.
-func (a *Pubrel) Type() Type { return TypePubrel }
+func (p *Pubrel) Type() Type { return TypePubrel }
 
 // Append appends the packet in its shortest form. A packet above MaxRemaining
 // appends nothing.
 //
 // Spec: MQTT 5.0 §3.6.2.
-func (a *Pubrel) Append(dst []byte, v mqtt.Version) []byte { return a.append(dst, v, TypePubrel, 0x02) }
+func (p *Pubrel) Append(dst []byte, v mqtt.Version) []byte { return p.append(dst, v, TypePubrel, 0x02) }

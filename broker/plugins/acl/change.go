@@ -41,26 +41,26 @@ func (*Change) Connection(*hook.Client) bool { return false }
 
 // Subscription reports whether the file permitted a subscription before the change and does not any
 // more.
-func (x *Change) Subscription(c *hook.Client, sent string) bool {
-	now := x.acl.rulesFor(c)
+func (ch *Change) Subscription(c *hook.Client, sent string) bool {
+	now := ch.acl.rulesFor(c)
 	if now.grantsSubscriptions() { // only a rewritten subscription can be lost, see hook.Plugin.Withholds
-		return now.mosquitto.withholds(sent, c) != 0 && x.before.mosquitto.withholds(sent, c) == 0
+		return now.mosquitto.withholds(sent, c) != 0 && ch.before.mosquitto.withholds(sent, c) == 0
 	}
 	if line, _, err := now.permitSubscription(sent, c); line != 0 || err != nil {
 		return false
 	}
-	line, _, _ := x.before.permitSubscription(sent, c)
-	return line != 0 || x.before.grantsSubscriptions()
+	line, _, _ := ch.before.permitSubscription(sent, c)
+	return line != 0 || ch.before.grantsSubscriptions()
 }
 
 // Will reports whether the file permitted the topic of a will before the change and does not any
 // more.
-func (x *Change) Will(c *hook.Client, topic string) bool {
-	now := x.acl.rulesFor(c)
-	if x.file != nil && x.file.Current.Load() != now || c.Listener == nil && len(x.acl.listeners.All()) > 0 {
+func (ch *Change) Will(c *hook.Client, topic string) bool {
+	now := ch.acl.rulesFor(c)
+	if ch.file != nil && ch.file.Current.Load() != now || c.Listener == nil && len(ch.acl.listeners.All()) > 0 {
 		return false // the client has another file, or it is not known which
 	}
 	_, is := now.decide(topic, write, c)
-	_, was := x.before.decide(topic, write, c)
+	_, was := ch.before.decide(topic, write, c)
 	return is != hook.OK && was == hook.OK
 }

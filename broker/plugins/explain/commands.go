@@ -201,14 +201,14 @@ func nodeOf(s router.Subscriber) string {
 
 // receivers explains what happens to the deliveries of a message, on this node and on others.
 func (x *explanation) receivers(ctx context.Context, now time.Time, m *mqtt.Message) {
-	spools, diverted := x.b.Router.Recorders(m)
+	spools, diverted := x.broker.Router.Recorders(m)
 	for _, name := range spools {
 		x.addRow("to spool "+name, "stores it", "", "")
 	}
 	if diverted {
 		return
 	}
-	list := x.b.Router.DryRun(now, m, nil)
+	list := x.broker.Router.DryRun(now, m, nil)
 	if len(list) == 0 {
 		x.addRow("receivers", "none", "", "no subscription matches "+m.Topic)
 	}
@@ -236,7 +236,7 @@ func (x *explanation) receiver(ctx context.Context, now time.Time, m *mqtt.Messa
 		return
 	}
 	if why := c.DropReason(m, p.Delivery); why != mqtt.DropNone {
-		x.addRow(step, "does not receive it", "", "dropped: "+why.String()+": "+x.b.WhyDropped(c.Key(), m, why))
+		x.addRow(step, "does not receive it", "", "dropped: "+why.String()+": "+x.broker.WhyDropped(c.Key(), m, why))
 		return
 	}
 	answer, rule, reason := fmt.Sprintf("receives it with QoS %d", p.Delivery.QoS), "", ""
@@ -251,7 +251,7 @@ func (x *explanation) receiver(ctx context.Context, now time.Time, m *mqtt.Messa
 	to, _ := c.Connection().(*conn.Conn)
 	c.Unlock()
 	if i, there := c.Info(false); there && to != nil {
-		v, as := x.b.Server.MayDeliver(ctx, x.chain,
+		v, as := x.broker.Server.MayDeliver(ctx, x.chain,
 			&hook.Deliver{Client: i.Client, Message: m, QoS: p.Delivery.QoS, Retain: p.Delivery.Retain})
 		rule = v.Where()
 		switch {
@@ -265,7 +265,7 @@ func (x *explanation) receiver(ctx context.Context, now time.Time, m *mqtt.Messa
 			m, answer = as, answer+", rewritten by on_deliver: topic="+as.Topic
 		}
 		if !to.Takes(now, m, p.Delivery) {
-			x.addRow(step, "does not receive it", "", "dropped: "+mqtt.DropTooLarge.String()+": "+x.b.WhyDropped(c.Key(), m, mqtt.DropTooLarge))
+			x.addRow(step, "does not receive it", "", "dropped: "+mqtt.DropTooLarge.String()+": "+x.broker.WhyDropped(c.Key(), m, mqtt.DropTooLarge))
 			return
 		}
 	}
@@ -310,7 +310,7 @@ func (x *explanation) remoteReceivers(ctx context.Context, m *mqtt.Message, list
 // arriving explains what this node does with a message from another node. The table's note is the
 // number of omitted rows.
 func (e explainer) arriving(ctx context.Context, c *admin.Call) (admin.Result, error) {
-	x := &explanation{b: e.Broker, call: c, table: admin.Table{Columns: explainColumns}, chain: e.Chain()}
+	x := &explanation{broker: e.Broker, call: c, table: admin.Table{Columns: explainColumns}, chain: e.Chain()}
 	if !c.Bool("live", false) {
 		x.chain = x.chain.DryRun()
 	}

@@ -28,7 +28,7 @@ import (
 // (conn/authorize.go), and decides nothing itself.
 type explanation struct {
 	authState    any // see hook.AuthResult.State
-	b            *core.Broker
+	broker       *core.Broker
 	client       *hook.Client
 	listener     *conn.Listener
 	chain        *hook.Chain
@@ -116,7 +116,7 @@ func (x *explanation) connect(ctx context.Context, limits *listener.Limits, p *p
 	if why := limits.Check(x.client.Peer.Addr()); why != listener.Admitted {
 		return x.addVerdict("connect", hook.Verdict{Decision: hook.Deny, Reason: "the limit " + why.String() + " is reached"})
 	}
-	if v := x.b.Server.MayConnect(x.listener, x.client); v.Decision != hook.OK {
+	if v := x.broker.Server.MayConnect(x.listener, x.client); v.Decision != hook.OK {
 		return x.addVerdict("connect", v)
 	}
 	if p.AuthMethod != "" {
@@ -126,7 +126,7 @@ func (x *explanation) connect(ctx context.Context, limits *listener.Limits, p *p
 	}
 	q := &hook.Register{Client: x.client, Password: p.Password, AuthState: x.authState, CleanStart: true, Record: x.addCall,
 		Properties: hook.Properties{AuthMethod: p.AuthMethod, AuthData: p.AuthData}}
-	v, mod := x.b.Server.MayRegister(ctx, x.listener, x.chain, q)
+	v, mod := x.broker.Server.MayRegister(ctx, x.listener, x.chain, q)
 	x.client.Proof = v.Proof
 	if v.Decision == hook.OK && mod != nil {
 		if mod.Key != nil {
@@ -140,10 +140,10 @@ func (x *explanation) connect(ctx context.Context, limits *listener.Limits, p *p
 	}
 	if v.Decision == hook.OK {
 		x.client.Authenticated(q.Login())
-		n := &registry.Connection{Info: x.client, Inherits: q.Login().Inherits, Owns: x.b.Settings().Session.OwnedByUser()}
-		if has := x.b.Server.MayUseSession(n); has.Decision != hook.OK {
+		n := &registry.Connection{Info: x.client, Inherits: q.Login().Inherits, Owns: x.broker.Settings().Session.OwnedByUser()}
+		if has := x.broker.Server.MayUseSession(n); has.Decision != hook.OK {
 			v = has
-		} else if stays := x.b.Server.MayKeepConnection(x.listener, x.client, 0); stays.Decision != hook.OK {
+		} else if stays := x.broker.Server.MayKeepConnection(x.listener, x.client, 0); stays.Decision != hook.OK {
 			v = stays
 		}
 	}
@@ -151,7 +151,7 @@ func (x *explanation) connect(ctx context.Context, limits *listener.Limits, p *p
 		return x.addVerdict("connect", v)
 	}
 	now := time.Now()
-	will, w, _ := x.b.Server.MayWill(ctx, now, x.chain, x.client, p.Will, 0, x.addCall)
+	will, w, _ := x.broker.Server.MayWill(ctx, now, x.chain, x.client, p.Will, 0, x.addCall)
 	if x.addVerdict("will", w); w.Decision != hook.OK {
 		w.Reason = "the client has no permission to publish its will"
 		return x.addVerdict("connect", w)
@@ -177,7 +177,7 @@ func (x *explanation) authenticate(ctx context.Context, method string, again boo
 		if i < len(data) {
 			a.Data = []byte(data[i])
 		}
-		v, r := x.b.Server.MayAuthenticate(ctx, x.chain, a)
+		v, r := x.broker.Server.MayAuthenticate(ctx, x.chain, a)
 		if v.Decision == hook.OK {
 			x.authState = r.State
 		}
@@ -194,7 +194,7 @@ func (x *explanation) authenticate(ctx context.Context, method string, again boo
 
 // publish explains whether the client may publish a message, and lists its receivers.
 func (x *explanation) publish(ctx context.Context, now time.Time, m *mqtt.Message) bool {
-	cfg := x.b.Settings().Session
+	cfg := x.broker.Settings().Session
 	err := topic.ValidateName(m.Topic, cfg.TopicMaxDepth)
 	if err == nil {
 		err = cfg.Publishable(m.QoS, m.Retain)
@@ -203,7 +203,7 @@ func (x *explanation) publish(ctx context.Context, now time.Time, m *mqtt.Messag
 		return x.addVerdict("publish", hook.Verdict{Decision: hook.Deny, Reason: err.Error()})
 	}
 	qos := m.QoS
-	v, mod := x.b.Server.MayPublish(ctx, x.chain, &hook.Publish{Client: x.client, Message: m, Record: x.addCall})
+	v, mod := x.broker.Server.MayPublish(ctx, x.chain, &hook.Publish{Client: x.client, Message: m, Record: x.addCall})
 	if v.Decision == hook.OK && mod != nil {
 		before := *m
 		mod.Apply(now, m)
@@ -213,9 +213,9 @@ func (x *explanation) publish(ctx context.Context, now time.Time, m *mqtt.Messag
 		}
 	}
 	if v.Decision == hook.OK {
-		if err := x.b.Server.Unstorable(qos, func() bool { return false }, m, &router.Batch{}); err != nil {
+		if err := x.broker.Server.Unstorable(qos, func() bool { return false }, m, &router.Batch{}); err != nil {
 			v = hook.Verdict{Decision: hook.Deny, Reason: err.Error()}
-		} else if err := x.b.Server.LeaseErr(); err != nil && qos > mqtt.AtMostOnce {
+		} else if err := x.broker.Server.LeaseErr(); err != nil && qos > mqtt.AtMostOnce {
 			v = hook.Verdict{Decision: hook.Deny, Reason: err.Error()}
 		}
 	}
@@ -225,7 +225,7 @@ func (x *explanation) publish(ctx context.Context, now time.Time, m *mqtt.Messag
 	if service, _ := x.chain.Service(m.Topic); service != nil { // requests are not routed
 		return true
 	}
-	if err := x.b.Server.MayRetain(m); err != nil {
+	if err := x.broker.Server.MayRetain(m); err != nil {
 		x.addVerdict("retain", hook.Verdict{Decision: hook.Deny, Reason: err.Error()})
 	}
 	x.receivers(ctx, now, m)
@@ -236,7 +236,7 @@ func (x *explanation) publish(ctx context.Context, now time.Time, m *mqtt.Messag
 func (x *explanation) subscribe(ctx context.Context, f packet.TopicFilter) bool {
 	check := x.conn.Check
 	if x.conn == nil {
-		m := session.NewMachine(x.b.Settings().Session, time.Now())
+		m := session.NewMachine(x.broker.Settings().Session, time.Now())
 		check = func(f packet.TopicFilter) (mqtt.Subscription, mqtt.ReasonCode, error) { return m.Check(f, 0, true) }
 	}
 	sub, code, err := check(f)
@@ -249,7 +249,7 @@ func (x *explanation) subscribe(ctx context.Context, f packet.TopicFilter) bool 
 	}
 	q := &hook.Subscribe{Client: x.client, Topics: []hook.Topic{{Filter: f.Filter, Subscription: sub, Code: code}},
 		Record: x.addCall}
-	v, mod := x.b.Server.MaySubscribe(ctx, x.chain, q)
+	v, mod := x.broker.Server.MaySubscribe(ctx, x.chain, q)
 	if v.Decision == hook.OK && mod != nil && len(mod.Topics) > 0 {
 		t := mod.Topics[0]
 		if t.Code.IsError() {
@@ -259,7 +259,7 @@ func (x *explanation) subscribe(ctx context.Context, f packet.TopicFilter) bool 
 		}
 	}
 	if v.Decision == hook.OK {
-		if err := x.b.Server.SubscribeErr(); err != nil {
+		if err := x.broker.Server.SubscribeErr(); err != nil {
 			v = hook.Verdict{Decision: hook.Deny, Code: mqtt.ImplementationSpecificError, Reason: err.Error()}
 		}
 	}
@@ -271,7 +271,7 @@ func (x *explanation) subscribe(ctx context.Context, f packet.TopicFilter) bool 
 func (e explainer) explain(c *admin.Call) (*explanation, error) {
 	key := mqtt.SessionKey{ClientID: c.Arg("client-id")}
 	key.Mountpoint, _ = c.Flag("mountpoint")
-	x := &explanation{b: e.Broker, call: c, table: admin.Table{Columns: explainColumns}}
+	x := &explanation{broker: e.Broker, call: c, table: admin.Table{Columns: explainColumns}}
 	if len(c.Others()) > 0 {
 		x.table.Columns = append([]string{"node"}, explainColumns...)
 	}

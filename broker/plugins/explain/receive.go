@@ -102,7 +102,7 @@ func (r *reception) subscriptions() {
 	} else {
 		r.addRow("subscriptions", "none", "", "the client receives nothing until it subscribes")
 	}
-	for _, x := range r.b.Server.Journal.Of(r.info.Key) {
+	for _, x := range r.broker.Server.Journal.Of(r.info.Key) {
 		x.Topics = slices.DeleteFunc(x.Topics, func(sent string) bool {
 			_, has := r.info.Subscriptions[sent]
 			return has
@@ -160,21 +160,21 @@ func (r *reception) maxInflight() int {
 // losses adds rows about dropped messages, and a note that says what to do if a limit was reached.
 func (r *reception) losses() {
 	limit := ""
-	for _, x := range r.b.Server.Journal.Of(r.info.Key) {
+	for _, x := range r.broker.Server.Journal.Of(r.info.Key) {
 		if x.What == "deliver" {
 			r.addEvents(x)
 			limit = cmp.Or(x.Limit, limit)
 		}
 	}
 	if limit != "" {
-		r.table.Note = r.b.LimitRemedy(limit, len(r.call.Others()) > 0)
+		r.table.Note = r.broker.LimitRemedy(limit, len(r.call.Others()) > 0)
 	}
 }
 
 // message explains what happens to a message of any publisher.
 func (r *reception) message(ctx context.Context, now time.Time, m *mqtt.Message) {
 	found := false
-	for _, p := range r.b.Router.DryRun(now, m, nil) {
+	for _, p := range r.broker.Router.DryRun(now, m, nil) {
 		if p.Subscriber == r.client {
 			found = true
 			r.receiver(ctx, now, m, r.client, &p)

@@ -86,14 +86,14 @@ type commands struct {
 	host   *broker.Host
 }
 
-func (x commands) answer(ctx context.Context, c *admin.Call) (admin.Result, error) {
+func (cmds commands) answer(ctx context.Context, c *admin.Call) (admin.Result, error) {
 	var q request
 	if err := json.Unmarshal([]byte(c.Arg("request")), &q); err != nil || q.Limit < 0 || q.Limit > maxRows || q.Bytes < 0 {
 		return nil, fmt.Errorf("%w: the request is invalid", admin.ErrUsage)
 	}
-	r := x.plugin.report(ctx, x.host, &q)
+	r := cmds.plugin.report(ctx, cmds.host, &q)
 	if q.Mountpoint != "" {
-		hold := x.host.RequestMemory().Hold(ledger.Mountpoint(q.Mountpoint))
+		hold := cmds.host.RequestMemory().Hold(ledger.Mountpoint(q.Mountpoint))
 		defer hold.Close()
 		if err := admin.Reserve(admin.WithMemory(ctx, hold), r.transferBytes()); err != nil {
 			return nil, err
@@ -112,7 +112,7 @@ func limitOf(c *admin.Call, def, most int) (int, error) {
 	return n, err
 }
 
-func (x commands) tree(ctx context.Context, c *admin.Call, live bool) (_ admin.Result, err error) {
+func (cmds commands) tree(ctx context.Context, c *admin.Call, live bool) (_ admin.Result, err error) {
 	q := request{Prefix: c.Arg("prefix"), Bytes: previewPayload, Payloads: live}
 	q.Mountpoint, _ = c.Flag("mountpoint")
 	if after, given := c.Flag("after"); given {
@@ -129,7 +129,7 @@ func (x commands) tree(ctx context.Context, c *admin.Call, live bool) (_ admin.R
 	if q.Limit, err = limitOf(c, defaultRows, maxRows); err != nil {
 		return nil, err
 	}
-	r, err := x.plugin.gather(ctx, x.host, c, &q)
+	r, err := cmds.plugin.gather(ctx, cmds.host, c, &q)
 	if err != nil {
 		return nil, err
 	}
@@ -166,17 +166,17 @@ func treeNotes(r *report, limit int) (notes []string) {
 }
 
 // topic returns the report about the topic of a call.
-func (x commands) topic(ctx context.Context, c *admin.Call, q request) (*report, error) {
+func (cmds commands) topic(ctx context.Context, c *admin.Call, q request) (*report, error) {
 	q.Topic = c.Arg("topic")
 	q.Mountpoint, _ = c.Flag("mountpoint")
 	if err := topic.ValidateName(q.Topic, 0); err != nil {
 		return nil, fmt.Errorf("%w: %w", admin.ErrUsage, err)
 	}
-	return x.plugin.gather(ctx, x.host, c, &q)
+	return cmds.plugin.gather(ctx, cmds.host, c, &q)
 }
 
-func (x commands) show(ctx context.Context, c *admin.Call) (admin.Result, error) {
-	r, err := x.topic(ctx, c, request{Bytes: shownPayload})
+func (cmds commands) show(ctx context.Context, c *admin.Call) (admin.Result, error) {
+	r, err := cmds.topic(ctx, c, request{Bytes: shownPayload})
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +189,7 @@ func (x commands) show(ctx context.Context, c *admin.Call) (admin.Result, error)
 	return admin.Table{Columns: showColumns, Rows: [][]any{cells}, Note: strings.Join(r.Notes, "\n")}, nil
 }
 
-func (x commands) messages(ctx context.Context, c *admin.Call) (admin.Result, error) {
+func (cmds commands) messages(ctx context.Context, c *admin.Call) (admin.Result, error) {
 	limit, err := limitOf(c, maxRecent, maxRecent)
 	if err != nil {
 		return nil, err
@@ -197,7 +197,7 @@ func (x commands) messages(ctx context.Context, c *admin.Call) (admin.Result, er
 	if err := admin.Reserve(ctx, int64(limit*len(c.Nodes()))*recentPayload); err != nil {
 		return nil, err
 	}
-	r, err := x.topic(ctx, c, request{Limit: limit})
+	r, err := cmds.topic(ctx, c, request{Limit: limit})
 	if err != nil {
 		return nil, err
 	}

@@ -198,19 +198,19 @@ func combine(rows []row, limit int) (joined []row) {
 }
 
 // add adds the traffic of another node. Retained messages are the same on all nodes, except below $SYS.
-func (x *row) add(y *row) {
-	x.Children, x.Capped, x.Retained = x.Children || y.Children, x.Capped || y.Capped, max(x.Retained, y.Retained)
-	x.Message = cmp.Or(x.Message, y.Message)
-	x.Messages += y.Messages
-	if x.Rate != nil && y.Rate != nil {
-		x.Rate = &rate{x.Rate.Messages + y.Rate.Messages, x.Rate.Bytes + y.Rate.Bytes}
+func (r *row) add(y *row) {
+	r.Children, r.Capped, r.Retained = r.Children || y.Children, r.Capped || y.Capped, max(r.Retained, y.Retained)
+	r.Message = cmp.Or(r.Message, y.Message)
+	r.Messages += y.Messages
+	if r.Rate != nil && y.Rate != nil {
+		r.Rate = &rate{r.Rate.Messages + y.Rate.Messages, r.Rate.Bytes + y.Rate.Bytes}
 	} else {
-		x.Rate = nil
+		r.Rate = nil
 	}
-	if y.Seen.After(x.Seen) {
-		x.Seen = y.Seen
+	if y.Seen.After(r.Seen) {
+		r.Seen = y.Seen
 	}
-	if y.Last != nil && (x.Last == nil || y.Last.At.After(x.Last.At)) {
-		x.Last = y.Last
+	if y.Last != nil && (r.Last == nil || y.Last.At.After(r.Last.At)) {
+		r.Last = y.Last
 	}
 }

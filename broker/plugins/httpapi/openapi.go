@@ -17,9 +17,9 @@ type object = map[string]any
 // openAPI returns the OpenAPI document for the commands and the other paths.
 //
 // Spec: OpenAPI 3.0.3.
-func (o api) openAPI() object {
+func (a api) openAPI() object {
 	paths := object{}
-	for _, c := range o.Registry.Commands() {
+	for _, c := range a.Registry.Commands() {
 		paths["/api/v1/"+strings.ReplaceAll(c.Path, " ", "/")] = operations(c)
 	}
 	for path, p := range fixedPaths {
@@ -27,7 +27,7 @@ func (o api) openAPI() object {
 	}
 	return object{
 		"openapi": "3.0.3",
-		"info": object{"title": "LuneMQ", "version": o.Version, "description": "Admin commands and health of a broker. Send requests that change state as POST. " +
+		"info": object{"title": "LuneMQ", "version": a.Version, "description": "Admin commands and health of a broker. Send requests that change state as POST. " +
 			"GET is accepted too if the key is in the header x-api-key or, except from browsers, in the user name."},
 		"paths": paths,
 		"components": object{
@@ -218,6 +218,6 @@ func publish(method string) object {
 			"413": no("The message is too large."), "429": no("Too many requests, or the client has reached max_message_rate."), "503": no("The message cannot be stored, memory is low, or a plugin failed.")}}
 }
 
-func (o api) serveOpenAPI(w http.ResponseWriter, _ *http.Request) {
-	web.WriteJSON(w, http.StatusOK, o.openAPI())
+func (a api) serveOpenAPI(w http.ResponseWriter, _ *http.Request) {
+	web.WriteJSON(w, http.StatusOK, a.openAPI())
 }

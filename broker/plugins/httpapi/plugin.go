@@ -28,15 +28,15 @@ func (p *plugin) Routes(l broker.HTTPListener) []web.Route {
 // api has the handlers for one listener.
 type api struct{ web.Options }
 
-func (o api) routes(node string) []web.Route {
+func (a api) routes(node string) []web.Route {
 	serveStatus := func(w http.ResponseWriter, r *http.Request) {
-		web.WriteJSON(w, http.StatusOK, status(o.Registry, node, r.URL.Query().Get("past") == "true", web.Anonymous(r)))
+		web.WriteJSON(w, http.StatusOK, status(a.Registry, node, r.URL.Query().Get("past") == "true", web.Anonymous(r)))
 	}
 	return []web.Route{
-		o.CommandRoute(),
-		{Module: "mgmt", Pattern: "/api/openapi.json", Handler: http.HandlerFunc(o.serveOpenAPI)},
-		{Module: "api2", Pattern: "/api/v2/client", Handler: http.HandlerFunc(o.serveClient), Confined: true},
-		{Module: "api2", Pattern: "/api/v2/disconnect", Handler: http.HandlerFunc(o.serveDisconnect), Confined: true},
+		a.CommandRoute(),
+		{Module: "mgmt", Pattern: "/api/openapi.json", Handler: http.HandlerFunc(a.serveOpenAPI)},
+		{Module: "api2", Pattern: "/api/v2/client", Handler: http.HandlerFunc(a.serveClient), Confined: true},
+		{Module: "api2", Pattern: "/api/v2/disconnect", Handler: http.HandlerFunc(a.serveDisconnect), Confined: true},
 		{Module: "status", Pattern: "/status.json", Handler: http.HandlerFunc(serveStatus)},
 	}
 }

@@ -13,15 +13,15 @@ import (
 )
 
 // command runs a command for a request of the module api2.
-func (o api) command(r *http.Request, words ...string) (admin.Result, error) {
-	call, err := o.Registry.Parse(words)
+func (a api) command(r *http.Request, words ...string) (admin.Result, error) {
+	call, err := a.Registry.Parse(words)
 	if err != nil {
 		return nil, err
 	}
 	if err := admin.Reserve(r.Context(), web.RequestBytes); err != nil {
 		return nil, err
 	}
-	result, err := o.Run(r, call)
+	result, err := a.Run(r, call)
 	if err == nil && !call.Changes() {
 		err = admin.ReserveOutput(r.Context(), result, false)
 	}
@@ -30,7 +30,7 @@ func (o api) command(r *http.Request, words ...string) (admin.Result, error) {
 
 // serveClient returns whether a client is connected, and with topics also its subscriptions:
 // {"status":"online","topics":{"a/#":1}}.
-func (o api) serveClient(w http.ResponseWriter, r *http.Request) {
+func (a api) serveClient(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	if q.Get("client_id") == "" {
 		web.Answer(w, r, http.StatusBadRequest, admin.Alert{"client_id= is missing"})
@@ -41,7 +41,7 @@ func (o api) serveClient(w http.ResponseWriter, r *http.Request) {
 	if topics {
 		words = append(words, "--topic", "--qos")
 	}
-	result, err := o.command(r, words...)
+	result, err := a.command(r, words...)
 	t, ok := result.(admin.Table)
 	if err == nil && !ok {
 		err = errors.New("session show has no table")
@@ -78,8 +78,8 @@ func (o api) serveClient(w http.ResponseWriter, r *http.Request) {
 func flag(q url.Values, name string) bool { return q.Has(name) && q.Get(name) != "false" }
 
 // serveDisconnect disconnects a client if it is connected, and returns {"result":"ok"}.
-func (o api) serveDisconnect(w http.ResponseWriter, r *http.Request) {
-	if !o.MayChange(w, r) {
+func (a api) serveDisconnect(w http.ResponseWriter, r *http.Request) {
+	if !a.MayChange(w, r) {
 		return
 	}
 	q := r.URL.Query()
@@ -91,7 +91,7 @@ func (o api) serveDisconnect(w http.ResponseWriter, r *http.Request) {
 	if flag(q, "cleanup") {
 		words = append(words, "--cleanup")
 	}
-	switch _, err := o.command(r, words...); {
+	switch _, err := a.command(r, words...); {
 	case errors.Is(err, context.Canceled):
 	case err != nil:
 		web.Answer(w, r, statusOf(err), web.AlertOf(r, err.Error()))

@@ -207,16 +207,16 @@ func instructions(re *syntax.Regexp) int64 {
 
 // appliesTo reports whether a client meets the conditions of a rule. There are no zones, so a condition on the zone holds for
 // a deny rule, and never for an allow rule.
-func (x *claimRule) appliesTo(s *subject) (bool, error) {
-	applies, err := x.appliesToListener(s)
+func (r *claimRule) appliesTo(s *subject) (bool, error) {
+	applies, err := r.appliesToListener(s)
 	if err != nil {
 		return false, fmt.Errorf("listener_re: %w", err)
 	}
-	applies = applies && (x.Zone == nil && x.ZonePattern == nil || x.Permission == "deny")
+	applies = applies && (r.Zone == nil && r.ZonePattern == nil || r.Permission == "deny")
 	for _, c := range []struct {
 		name, value string
 		pattern     *string
-	}{{"clientid_re", s.id.ClientID, x.ClientIDPattern}, {"username_re", s.id.Username, x.UsernamePattern}} {
+	}{{"clientid_re", s.id.ClientID, r.ClientIDPattern}, {"username_re", s.id.Username, r.UsernamePattern}} {
 		if c.pattern == nil {
 			continue
 		}
@@ -226,11 +226,11 @@ func (x *claimRule) appliesTo(s *subject) (bool, error) {
 		}
 		applies = applies && matches
 	}
-	if x.IPAddr == nil {
+	if r.IPAddr == nil {
 		return applies, nil
 	}
-	network, err := netip.ParsePrefix(*x.IPAddr)
-	if single, invalid := netip.ParseAddr(*x.IPAddr); invalid == nil {
+	network, err := netip.ParsePrefix(*r.IPAddr)
+	if single, invalid := netip.ParseAddr(*r.IPAddr); invalid == nil {
 		network = netip.PrefixFrom(single, single.BitLen())
 	} else if err != nil {
 		return false, errors.New("ipaddr: want an IP address or a network such as 10.0.0.0/8")
@@ -241,23 +241,23 @@ func (x *claimRule) appliesTo(s *subject) (bool, error) {
 
 // appliesToListener reports whether the client's listener meets the conditions of a rule. A deny rule that selects no
 // configured listener applies to all, since the one that it means may have another name here.
-func (x *claimRule) appliesToListener(s *subject) (bool, error) {
-	applies, err := x.selectsAny(s, emqxListener(s.client.Through().Name))
-	if err != nil || applies || x.Permission != "deny" {
+func (r *claimRule) appliesToListener(s *subject) (bool, error) {
+	applies, err := r.selectsAny(s, emqxListener(s.client.Through().Name))
+	if err != nil || applies || r.Permission != "deny" {
 		return applies, err
 	}
-	known, err := x.selectsAny(s, s.listeners()...)
+	known, err := r.selectsAny(s, s.listeners()...)
 	return !known, err
 }
 
-func (x *claimRule) selectsAny(s *subject, listeners ...string) (bool, error) {
-	if x.Listener != nil {
-		listeners = slices.DeleteFunc(slices.Clone(listeners), func(name string) bool { return name != *x.Listener })
+func (r *claimRule) selectsAny(s *subject, listeners ...string) (bool, error) {
+	if r.Listener != nil {
+		listeners = slices.DeleteFunc(slices.Clone(listeners), func(name string) bool { return name != *r.Listener })
 	}
-	if x.ListenerPattern == nil {
+	if r.ListenerPattern == nil {
 		return len(listeners) > 0, nil
 	}
-	return s.matches(*x.ListenerPattern, listeners...)
+	return s.matches(*r.ListenerPattern, listeners...)
 }
 
 // addTopics adds a rule like r for each topic of an ACL claim: "eq FILTER", or a filter with placeholders. If a value cannot be

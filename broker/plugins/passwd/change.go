@@ -17,12 +17,12 @@ func (*Change) Will(*hook.Client, string) bool { return false }
 
 // Connection reports whether the password of a connected client is no longer valid, because its
 // user was removed or has another one.
-func (x *Change) Connection(c *hook.Client) bool {
+func (ch *Change) Connection(c *hook.Client) bool {
 	if c.Proof&3 == 0 { // another plugin has checked it
 		return false
 	}
-	u := x.passwd.usersFor(c)
-	h, _, known := x.passwd.find(u, c.Username)
+	u := ch.passwd.usersFor(c)
+	h, _, known := ch.passwd.find(u, c.Username)
 	if u.everyone && !known {
 		return false
 	}

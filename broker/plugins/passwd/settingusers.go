@@ -17,11 +17,11 @@ type settingUsers struct {
 
 // update returns the users of a changed configuration. Users with the same password keep their hash, so that
 // their clients stay connected.
-func (k *settingUsers) update(passwords map[string]value.Secret) (*settingUsers, error) {
+func (u *settingUsers) update(passwords map[string]value.Secret) (*settingUsers, error) {
 	next := &settingUsers{passwords: passwords, hashes: make(map[string]hash, len(passwords))}
 	for name, password := range passwords {
-		h, known := k.hashes[name]
-		if !known || !password.Equal(k.passwords[name]) {
+		h, known := u.hashes[name]
+		if !known || !password.Equal(u.passwords[name]) {
 			var err error
 			if h, err = hashOf(name, password.Reveal()); err != nil {
 				return nil, &value.SettingError{Setting: "passwd.user." + name, Err: err}
@@ -49,6 +49,6 @@ func hashOf(name, password string) (h hash, err error) {
 }
 
 // equal reports whether users and passwords are the same.
-func (k *settingUsers) equal(o *settingUsers) bool {
-	return maps.EqualFunc(k.passwords, o.passwords, value.Secret.Equal)
+func (u *settingUsers) equal(o *settingUsers) bool {
+	return maps.EqualFunc(u.passwords, o.passwords, value.Secret.Equal)
 }

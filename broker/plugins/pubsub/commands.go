@@ -85,7 +85,7 @@ func qosOf(c *admin.Call, def int) (mqtt.QoS, error) {
 
 // connect starts a session for a command. It fails if it would replace the persistent session of a
 // device: its subscriptions and queued messages would be lost.
-func (x *commands) connect(ctx context.Context, c *admin.Call, as broker.ClientOptions) (*broker.Client, error) {
+func (cmds *commands) connect(ctx context.Context, c *admin.Call, as broker.ClientOptions) (*broker.Client, error) {
 	if as.ClientID != "" {
 		result, err := c.Also(ctx, "session", "show", "--client_id="+as.ClientID, "--clean_session=false")
 		if err != nil {
@@ -97,7 +97,7 @@ func (x *commands) connect(ctx context.Context, c *admin.Call, as broker.ClientO
 		}
 	}
 	as.Listener, as.From = cmp.Or(as.Listener, broker.AnyListener), c.From
-	s, err := x.host.Connect(ctx, as)
+	s, err := cmds.host.Connect(ctx, as)
 	if err != nil {
 		return nil, explained(ctx, c, err)
 	}
@@ -105,7 +105,7 @@ func (x *commands) connect(ctx context.Context, c *admin.Call, as broker.ClientO
 }
 
 // publish implements the command publish.
-func (x *commands) publish(ctx context.Context, c *admin.Call) (admin.Result, error) {
+func (cmds *commands) publish(ctx context.Context, c *admin.Call) (admin.Result, error) {
 	m := &mqtt.Message{Topic: c.Arg("topic"), Payload: []byte(c.Arg("payload")), Retain: c.Bool("retain", false)}
 	if err := topic.ValidateName(m.Topic, 0); err != nil {
 		return nil, fmt.Errorf("%w: topic=%s: %w", admin.ErrUsage, m.Topic, err)
@@ -126,13 +126,13 @@ func (x *commands) publish(ctx context.Context, c *admin.Call) (admin.Result, er
 	}
 	m.Properties = properties.Append(nil)
 	as := identityOf(c)
-	x.mu.Lock()
-	s := x.running[as]
-	x.mu.Unlock()
+	cmds.mu.Lock()
+	s := cmds.running[as]
+	cmds.mu.Unlock()
 	if s == nil {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		if s, err = x.connect(ctx, c, as); err != nil {
+		if s, err = cmds.connect(ctx, c, as); err != nil {
 			return nil, err
 		}
 	}
@@ -152,13 +152,13 @@ func (x *commands) publish(ctx context.Context, c *admin.Call) (admin.Result, er
 }
 
 // subscribe implements the command subscribe.
-func (x *commands) subscribe(ctx context.Context, c *admin.Call) (admin.Result, error) {
+func (cmds *commands) subscribe(ctx context.Context, c *admin.Call) (admin.Result, error) {
 	q, err := qosOf(c, 0)
 	if err != nil {
 		return nil, err
 	}
 	as := identityOf(c)
-	s, err := x.connect(ctx, c, as)
+	s, err := cmds.connect(ctx, c, as)
 	if err != nil {
 		return nil, err
 	}
@@ -167,15 +167,15 @@ func (x *commands) subscribe(ctx context.Context, c *admin.Call) (admin.Result, 
 		return nil, explained(ctx, c, err)
 	}
 	if as.ClientID != "" {
-		x.mu.Lock()
-		x.running[as] = s
-		x.mu.Unlock()
+		cmds.mu.Lock()
+		cmds.running[as] = s
+		cmds.mu.Unlock()
 		go func() {
 			<-s.Done()
-			x.mu.Lock()
-			defer x.mu.Unlock()
-			if x.running[as] == s { // and not its successor
-				delete(x.running, as)
+			cmds.mu.Lock()
+			defer cmds.mu.Unlock()
+			if cmds.running[as] == s { // and not its successor
+				delete(cmds.running, as)
 			}
 		}()
 	}

@@ -46,13 +46,13 @@ func errUnknown(mountpoint string) error {
 }
 
 // change calls f with the record of the call's tenant in a transaction.
-func (x commands) change(ctx context.Context, c *admin.Call,
+func (cmds commands) change(ctx context.Context, c *admin.Call,
 	f func(tx *shared.Tx, mountpoint string, l *tenancy.Limits, exists bool) error) (admin.Result, error) {
 	mountpoint := c.Arg("mountpoint")
 	if err := admin.ValidateMountpoint(mountpoint); err != nil {
 		return nil, err
 	}
-	receipt, err := x.records.Update(ctx, func(tx *shared.Tx) error {
+	receipt, err := cmds.records.Update(ctx, func(tx *shared.Tx) error {
 		record, exists := tx.Get(mountpoint)
 		l := decode(record)
 		if err := applyArgs(&l, c); err != nil {
@@ -66,8 +66,8 @@ func (x commands) change(ctx context.Context, c *admin.Call,
 	return admin.Text(receipt.Text(string(admin.Done))), nil
 }
 
-func (x commands) add(ctx context.Context, c *admin.Call) (admin.Result, error) {
-	return x.change(ctx, c, func(tx *shared.Tx, mountpoint string, l *tenancy.Limits, exists bool) error {
+func (cmds commands) add(ctx context.Context, c *admin.Call) (admin.Result, error) {
+	return cmds.change(ctx, c, func(tx *shared.Tx, mountpoint string, l *tenancy.Limits, exists bool) error {
 		if exists {
 			return fmt.Errorf("the tenant %q exists; tenant set changes its limits", mountpoint)
 		}
@@ -76,11 +76,11 @@ func (x commands) add(ctx context.Context, c *admin.Call) (admin.Result, error) 
 	})
 }
 
-func (x commands) set(ctx context.Context, c *admin.Call) (admin.Result, error) {
+func (cmds commands) set(ctx context.Context, c *admin.Call) (admin.Result, error) {
 	if len(c.Args) < 2 {
 		return nil, fmt.Errorf("%w: tenant set needs a limit, such as max_connections=100", admin.ErrUsage)
 	}
-	return x.change(ctx, c, func(tx *shared.Tx, mountpoint string, l *tenancy.Limits, exists bool) error {
+	return cmds.change(ctx, c, func(tx *shared.Tx, mountpoint string, l *tenancy.Limits, exists bool) error {
 		if !exists {
 			return errUnknown(mountpoint)
 		}
@@ -89,8 +89,8 @@ func (x commands) set(ctx context.Context, c *admin.Call) (admin.Result, error) 
 	})
 }
 
-func (x commands) delete(ctx context.Context, c *admin.Call) (admin.Result, error) {
-	return x.change(ctx, c, func(tx *shared.Tx, mountpoint string, _ *tenancy.Limits, exists bool) error {
+func (cmds commands) delete(ctx context.Context, c *admin.Call) (admin.Result, error) {
+	return cmds.change(ctx, c, func(tx *shared.Tx, mountpoint string, _ *tenancy.Limits, exists bool) error {
 		if !exists {
 			return errUnknown(mountpoint)
 		}
@@ -100,21 +100,21 @@ func (x commands) delete(ctx context.Context, c *admin.Call) (admin.Result, erro
 }
 
 // selected returns the tenant that a call names, "" for all.
-func (x commands) selected(c *admin.Call) (string, error) {
+func (cmds commands) selected(c *admin.Call) (string, error) {
 	mountpoint, given := c.Args["mountpoint"]
-	if _, exists := x.records.Get(mountpoint); given && !exists {
+	if _, exists := cmds.records.Get(mountpoint); given && !exists {
 		return "", errUnknown(mountpoint)
 	}
 	return mountpoint, nil
 }
 
-func (x commands) show(_ context.Context, c *admin.Call) (admin.Result, error) {
-	only, err := x.selected(c)
+func (cmds commands) show(_ context.Context, c *admin.Call) (admin.Result, error) {
+	only, err := cmds.selected(c)
 	if err != nil {
 		return nil, err
 	}
 	t := admin.Table{Columns: c.Command.Columns}
-	for mountpoint, record := range x.records.Scan(only) {
+	for mountpoint, record := range cmds.records.Scan(only) {
 		if only != "" && mountpoint != only {
 			break
 		}
@@ -131,13 +131,13 @@ func (x commands) show(_ context.Context, c *admin.Call) (admin.Result, error) {
 	return t, nil
 }
 
-func (x commands) usage(_ context.Context, c *admin.Call) (admin.Result, error) {
-	only, err := x.selected(c)
+func (cmds commands) usage(_ context.Context, c *admin.Call) (admin.Result, error) {
+	only, err := cmds.selected(c)
 	if err != nil {
 		return nil, err
 	}
 	t := admin.Table{Columns: usageColumns}
-	for _, r := range usage(x.host, only) {
+	for _, r := range usage(cmds.host, only) {
 		t.Rows = append(t.Rows, []any{r.Mountpoint, r.Connections, r.Sessions, r.QueuedBytes, r.RetainedMessages, r.RetainedBytes,
 			r.Received, r.Deliveries, r.ConnectionsRefused, r.Throttled, r.Dropped, r.RetainRefused})
 	}

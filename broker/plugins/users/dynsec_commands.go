@@ -377,9 +377,9 @@ func (t texts) with(m members) members {
 	return m
 }
 
-func (l refs) present(k kind) []members {
+func (rs refs) present(k kind) []members {
 	list := []members{}
-	for _, r := range l {
+	for _, r := range rs {
 		m := members{nameMembers[k]: r.Name}
 		if r.Priority != noPriority {
 			m["priority"] = r.Priority

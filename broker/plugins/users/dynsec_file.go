@@ -73,19 +73,19 @@ func sameJSON(a, b any) bool {
 }
 
 // tolerate turns the error of an object into a note, and reports whether it had one.
-func (x *imported) tolerate(o object, consequence string) bool {
+func (imp *imported) tolerate(o object, consequence string) bool {
 	err := *o.err
 	if *o.err = nil; err != nil {
-		x.note(o.line(), "%v; %s", err, consequence)
+		imp.note(o.line(), "%v; %s", err, consequence)
 	}
 	return err != nil
 }
 
 // entries returns the objects of an array, each with an error of its own.
-func (x *imported) entries(o object, name string) []object {
+func (imp *imported) entries(o object, name string) []object {
 	o.err = new(error)
 	list, _ := o.objects(name)
-	x.tolerate(o, "it is skipped")
+	imp.tolerate(o, "it is skipped")
 	for i := range list {
 		list[i].err = new(error)
 	}
@@ -93,56 +93,56 @@ func (x *imported) entries(o object, name string) []object {
 }
 
 // existing returns the references in an array that name a role or client of the file.
-func (x *imported) existing(o object, array string, k kind) (list refs) {
+func (imp *imported) existing(o object, array string, k kind) (list refs) {
 	var all []ref
-	for _, entry := range x.entries(o, array) {
+	for _, entry := range imp.entries(o, array) {
 		r := entry.ref(k)
-		x.tolerate(entry, "the value is ignored")
-		x.notePriority(entry)
-		if k == kindRole && x.roles[r.Name] != nil || k == kindUser && x.users[r.Name] != nil {
+		imp.tolerate(entry, "the value is ignored")
+		imp.notePriority(entry)
+		if k == kindRole && imp.roles[r.Name] != nil || k == kindUser && imp.users[r.Name] != nil {
 			all = append(all, r)
 		} else {
-			x.note(entry.line(), "the file has no %s %q; the reference is skipped, as in Mosquitto", k, r.Name)
+			imp.note(entry.line(), "the file has no %s %q; the reference is skipped, as in Mosquitto", k, r.Name)
 		}
 	}
 	list.add(all...)
 	return list
 }
 
-func (x *imported) notePriority(o object) {
+func (imp *imported) notePriority(o object) {
 	v, _ := o.get("priority")
 	if n, _ := v.(float64); max(n, -n) > maxPriority {
-		x.note(o.line(), "the priority is limited to %d, as in Mosquitto 2.1; 2.0 has no limit", maxPriority)
+		imp.note(o.line(), "the priority is limited to %d, as in Mosquitto 2.1; 2.0 has no limit", maxPriority)
 	}
 }
 
-func (x *imported) readRole(name string, o object) {
+func (imp *imported) readRole(name string, o object) {
 	r := &role{NoWildcards: !o.boolean("allowwildcardsubs", true)}
 	if o.texts(&r.texts); r.NoWildcards {
-		x.note(o.line(), "role %.80q: allowwildcardsubs applies, as in Mosquitto 2.1; 2.0 ignores it", name)
+		imp.note(o.line(), "role %.80q: allowwildcardsubs applies, as in Mosquitto 2.1; 2.0 ignores it", name)
 	}
 	seen := map[rule]bool{}
-	for _, entry := range x.entries(o, "acls") {
+	for _, entry := range imp.entries(o, "acls") {
 		y := entry.ruleTarget()
-		if x.tolerate(entry, "the rule is skipped") {
+		if imp.tolerate(entry, "the rule is skipped") {
 			continue
 		}
 		repeated := seen[y]
 		seen[y] = true
 		y = entry.rule()
-		x.tolerate(entry, "the value is ignored")
-		x.notePriority(entry)
+		imp.tolerate(entry, "the value is ignored")
+		imp.notePriority(entry)
 		if why := versionDifference(y); why != "" {
-			x.note(entry.line(), "role %.80q: %s", name, why)
+			imp.note(entry.line(), "role %.80q: %s", name, why)
 		}
 		if repeated {
-			x.note(entry.line(), "role %.80q has this type and topic twice; the second rule is kept only if it denies, while Mosquitto 2.0.11 keeps it and 2.1 skips it", name)
+			imp.note(entry.line(), "role %.80q has this type and topic twice; the second rule is kept only if it denies, while Mosquitto 2.0.11 keeps it and 2.1 skips it", name)
 		}
 		if !repeated || !y.Allow {
 			r.Rules = append(r.Rules, y)
 		}
 	}
-	x.roles[name] = r
+	imp.roles[name] = r
 }
 
 // versionDifference returns how the meaning of a rule depends on the version of Mosquitto, or "".
@@ -161,27 +161,27 @@ func versionDifference(r rule) string {
 	return ""
 }
 
-func (x *imported) readClient(name string, o object) {
+func (imp *imported) readClient(name string, o object) {
 	u := new(user)
-	if u.hash = o.hash(); x.tolerate(o, fmt.Sprintf("client %q has no password", name)) {
+	if u.hash = o.hash(); imp.tolerate(o, fmt.Sprintf("client %q has no password", name)) {
 		u.hash = ""
 	}
 	u.Disabled = o.boolean("disabled", false)
 	if err := checkGivenHash(u.hash); u.hash != "" && err != nil {
-		x.note(o.line(), "password: %v; client %q is disabled", err, name)
+		imp.note(o.line(), "password: %v; client %q is disabled", err, name)
 		u.hash, u.Disabled = "", true
 	}
 	o.texts(&u.texts)
 	o.clientID("clientid", &u.ClientID)
 	if id, _ := o.get("clientid"); id == "" {
-		x.note(o.line(), "clientid is empty, which matches no client in Mosquitto; client %q is disabled", name)
+		imp.note(o.line(), "clientid is empty, which matches no client in Mosquitto; client %q is disabled", name)
 		u.Disabled = true
 	}
-	u.Roles = x.existing(o, "roles", kindRole)
-	if len(x.entries(o, "groups")) > 0 {
-		x.note(o.line(), "client %q: groups is ignored, as in Mosquitto; only the clients of a group are its members", name)
+	u.Roles = imp.existing(o, "roles", kindRole)
+	if len(imp.entries(o, "groups")) > 0 {
+		imp.note(o.line(), "client %q: groups is ignored, as in Mosquitto; only the clients of a group are its members", name)
 	}
-	x.users[name] = u
+	imp.users[name] = u
 }
 
 // hash returns the hashed password of a client, or "".
@@ -195,26 +195,26 @@ func (o object) hash() string {
 	return ""
 }
 
-func (x *imported) readGroup(name string, o object) {
-	g := &group{Roles: x.existing(o, "roles", kindRole)}
+func (imp *imported) readGroup(name string, o object) {
+	g := &group{Roles: imp.existing(o, "roles", kindRole)}
 	o.texts(&g.texts)
-	x.groups[name] = g
-	for _, member := range x.existing(o, "clients", kindUser) {
-		u := x.users[member.Name]
+	imp.groups[name] = g
+	for _, member := range imp.existing(o, "clients", kindUser) {
+		u := imp.users[member.Name]
 		u.Groups = append(u.Groups, ref{name, member.Priority})
 	}
 }
 
-func (x *imported) readDefaults(file object, alone bool) {
+func (imp *imported) readDefaults(file object, alone bool) {
 	anonymous := file.optional("anonymousGroup", "anonymousGroup")
-	if anonymous != nil && *anonymous != "" && x.groups[*anonymous] == nil {
-		x.note(0, "anonymousGroup: the file has no group %q, so anonymous clients have none, as in Mosquitto", *anonymous)
+	if anonymous != nil && *anonymous != "" && imp.groups[*anonymous] == nil {
+		imp.note(0, "anonymousGroup: the file has no group %q, so anonymous clients have none, as in Mosquitto", *anonymous)
 		*anonymous = ""
 	}
 	v, _ := file.get("defaultACLAccess")
 	access, given := newObject(v)
 	if !given && !alone {
-		x.note(0, "the file has no defaultACLAccess, so the defaults stay as they are; Mosquitto would also deny receiving and unsubscribing without a rule")
+		imp.note(0, "the file has no defaultACLAccess, so the defaults stay as they are; Mosquitto would also deny receiving and unsubscribing without a rule")
 	}
 	allow := map[action]bool{}
 	for _, d := range defaultNames {
@@ -222,9 +222,9 @@ func (x *imported) readDefaults(file object, alone bool) {
 			allow[d.action] = access.boolean(d.name, false)
 		}
 	}
-	x.tolerate(file, "the value is ignored")
-	x.tolerate(access, "it counts as false")
-	x.defaults = func(d *defaults) {
+	imp.tolerate(file, "the value is ignored")
+	imp.tolerate(access, "it counts as false")
+	imp.defaults = func(d *defaults) {
 		if anonymous != nil {
 			d.AnonymousGroup = *anonymous
 		}

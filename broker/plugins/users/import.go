@@ -53,55 +53,55 @@ const maxNotes = 1000
 const maxNoteBytes = 600
 
 // note adds a warning about a line, or with 0 about the file.
-func (x *imported) note(line int, format string, args ...any) {
-	p := conf.Problem{File: x.path, Severity: conf.Warning}
+func (imp *imported) note(line int, format string, args ...any) {
+	p := conf.Problem{File: imp.path, Severity: conf.Warning}
 	switch {
-	case len(x.notes) > maxNotes:
+	case len(imp.notes) > maxNotes:
 		return
-	case len(x.notes) == maxNotes:
+	case len(imp.notes) == maxNotes:
 		p.Text = "further warnings are omitted"
 	default:
 		p.Line, p.Text = line, admin.Abbreviate(fmt.Sprintf(format, args...), maxNoteBytes)
 	}
-	x.notes = append(x.notes, p)
+	imp.notes = append(imp.notes, p)
 }
 
-func (x *imported) errorAt(line int, err error) error {
-	return fmt.Errorf("%s:%d: %w", x.path, line, err)
+func (imp *imported) errorAt(line int, err error) error {
+	return fmt.Errorf("%s:%d: %w", imp.path, line, err)
 }
 
 // errorOf adds the line of a user, group or role to an error, if it is known.
-func (x *imported) errorOf(k kind, name string, err error) error {
-	if line := x.lines[k.key("", name)]; line > 0 {
-		return x.errorAt(line, err)
+func (imp *imported) errorOf(k kind, name string, err error) error {
+	if line := imp.lines[k.key("", name)]; line > 0 {
+		return imp.errorAt(line, err)
 	}
 	return err
 }
 
-func (x *imported) String() string {
-	lines := []string{fmt.Sprintf("Imported %d users, %d groups and %d roles", len(x.users), len(x.groups), len(x.roles))}
-	for _, p := range x.notes {
+func (imp *imported) String() string {
+	lines := []string{fmt.Sprintf("Imported %d users, %d groups and %d roles", len(imp.users), len(imp.groups), len(imp.roles))}
+	for _, p := range imp.notes {
 		lines = append(lines, p.String())
 	}
 	return strings.Join(lines, "\n")
 }
 
-func (x *imported) conflict(k kind, name string) error {
-	return x.errorOf(k, name, fmt.Errorf("%w and differs from the file; nothing was imported; user import --replace overwrites it", &existsError{k, name}))
+func (imp *imported) conflict(k kind, name string) error {
+	return imp.errorOf(k, name, fmt.Errorf("%w and differs from the file; nothing was imported; user import --replace overwrites it", &existsError{k, name}))
 }
 
 // deleteStale deletes the roles that remain of an earlier version of the file.
-func (x *imported) deleteStale(e editor, replace bool) error {
-	if x.ownedRoles == "" {
+func (imp *imported) deleteStale(e editor, replace bool) error {
+	if imp.ownedRoles == "" {
 		return nil
 	}
 	stale := map[string]bool{}
 	for name := range e.all(kindRole) {
-		if !strings.HasPrefix(name, x.ownedRoles) || x.roles[name] != nil {
+		if !strings.HasPrefix(name, imp.ownedRoles) || imp.roles[name] != nil {
 			continue
 		}
 		if !replace {
-			return x.conflict(kindRole, name)
+			return imp.conflict(kindRole, name)
 		}
 		if !e.memory.reserve(int64(2*entryBytes + len(name))) {
 			return e.memory.err
@@ -110,58 +110,58 @@ func (x *imported) deleteStale(e editor, replace bool) error {
 		e.tx.Delete(kindRole.key(e.mountpoint, name))
 	}
 	if len(stale) > 0 {
-		e.removeRoleRefs(x.ownedRoles, stale)
+		e.removeRoleRefs(imp.ownedRoles, stale)
 	}
 	return e.memory.err
 }
 
 // store adds the content to a directory. Unless replace is set, a stored record that differs is an error.
-func (x *imported) store(e editor, replace bool) error {
+func (imp *imported) store(e editor, replace bool) error {
 	differs := func(k kind, name, record string) bool {
 		stored, err := e.get(k, name)
 		return !replace && err == nil && stored != record
 	}
-	for _, name := range slices.Sorted(maps.Keys(x.roles)) {
-		if x.roles[name].sort(); differs(kindRole, name, encode(x.roles[name])) {
-			return x.conflict(kindRole, name)
+	for _, name := range slices.Sorted(maps.Keys(imp.roles)) {
+		if imp.roles[name].sort(); differs(kindRole, name, encode(imp.roles[name])) {
+			return imp.conflict(kindRole, name)
 		}
-		if err := e.putRole(name, x.roles[name]); err != nil {
-			return x.errorOf(kindRole, name, err)
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(x.groups)) {
-		if differs(kindGroup, name, encode(x.groups[name])) {
-			return x.conflict(kindGroup, name)
-		}
-		if err := e.putGroup(name, x.groups[name]); err != nil {
-			return x.errorOf(kindGroup, name, fmt.Errorf("group %q: %w", name, err))
+		if err := e.putRole(name, imp.roles[name]); err != nil {
+			return imp.errorOf(kindRole, name, err)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(x.users)) {
-		u := new(*x.users[name]) // the transaction may be repeated
+	for _, name := range slices.Sorted(maps.Keys(imp.groups)) {
+		if differs(kindGroup, name, encode(imp.groups[name])) {
+			return imp.conflict(kindGroup, name)
+		}
+		if err := e.putGroup(name, imp.groups[name]); err != nil {
+			return imp.errorOf(kindGroup, name, fmt.Errorf("group %q: %w", name, err))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(imp.users)) {
+		u := new(*imp.users[name]) // the transaction may be repeated
 		if record, err := e.get(kindUser, name); err == nil {
 			stored := decodeUser(record)
 			u.Generation, u.Inherits = stored.Generation, cmp.Or(u.Inherits, stored.Inherits)
 			if !replace && u.provisional() && stored.Proof != 0 && !stored.provisional() {
-				return x.errorOf(kindUser, name, fmt.Errorf("%w with a strong hash, such as a login puts in place of the file's weak one, so the passwords cannot be compared; "+
+				return imp.errorOf(kindUser, name, fmt.Errorf("%w with a strong hash, such as a login puts in place of the file's weak one, so the passwords cannot be compared; "+
 					"nothing was imported; remove the user from the file, or overwrite the password with user import --replace", &existsError{kindUser, name}))
 			}
 			replaces := record != u.encode()
-			if x.merge != nil {
-				replaces, u = x.merge(stored, u), stored
+			if imp.merge != nil {
+				replaces, u = imp.merge(stored, u), stored
 			}
 			if replaces && !replace {
-				return x.conflict(kindUser, name)
+				return imp.conflict(kindUser, name)
 			}
 		}
 		if err := e.putUser(name, u); err != nil {
-			return x.errorOf(kindUser, name, fmt.Errorf("user %q: %w", name, err))
+			return imp.errorOf(kindUser, name, fmt.Errorf("user %q: %w", name, err))
 		}
 	}
-	if x.defaults != nil {
-		e.editDefaults(x.defaults)
+	if imp.defaults != nil {
+		e.editDefaults(imp.defaults)
 	}
-	return x.deleteStale(e, replace)
+	return imp.deleteStale(e, replace)
 }
 
 // passwordFile is the login source of password files.

@@ -92,31 +92,31 @@ type ref struct {
 // refs are ordered by priority, and then by name.
 type refs []ref
 
-func (l refs) has(name string) bool {
-	return slices.ContainsFunc(l, func(r ref) bool { return r.Name == name })
+func (rs refs) has(name string) bool {
+	return slices.ContainsFunc(rs, func(r ref) bool { return r.Name == name })
 }
 
 // add adds those whose name is not there yet, and reports whether there were any.
-func (l *refs) add(more ...ref) bool {
-	before, seen := len(*l), map[string]bool{}
-	*l = slices.DeleteFunc(append(*l, more...), func(r ref) (repeated bool) {
+func (rs *refs) add(more ...ref) bool {
+	before, seen := len(*rs), map[string]bool{}
+	*rs = slices.DeleteFunc(append(*rs, more...), func(r ref) (repeated bool) {
 		repeated, seen[r.Name] = seen[r.Name], true
 		return repeated
 	})
-	slices.SortFunc(*l, func(a, b ref) int { return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(a.Name, b.Name)) })
-	return len(*l) > before
+	slices.SortFunc(*rs, func(a, b ref) int { return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(a.Name, b.Name)) })
+	return len(*rs) > before
 }
 
 // remove reports whether the name was there.
-func (l *refs) remove(name string) bool {
-	before := len(*l)
-	*l = slices.DeleteFunc(*l, func(r ref) bool { return r.Name == name })
-	return len(*l) < before
+func (rs *refs) remove(name string) bool {
+	before := len(*rs)
+	*rs = slices.DeleteFunc(*rs, func(r ref) bool { return r.Name == name })
+	return len(*rs) < before
 }
 
-func (l refs) names() []string {
-	names := make([]string, len(l))
-	for i, r := range l {
+func (rs refs) names() []string {
+	names := make([]string, len(rs))
+	for i, r := range rs {
 		names[i] = r.Name
 	}
 	return names

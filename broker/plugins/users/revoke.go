@@ -74,22 +74,22 @@ func (p *plugin) reviewChanges(before, after *snapshot, changes iter.Seq[shared.
 }
 
 // Mountpoint and Reviewed implement hook.Confined.
-func (x *revocation) Mountpoint() string { return x.mountpoint }
-func (x *revocation) Reviewed()          { x.superseded.Close() }
+func (r *revocation) Mountpoint() string { return r.mountpoint }
+func (r *revocation) Reviewed()          { r.superseded.Close() }
 
 const rejected = "its user was deleted or disabled, or has a new password or client identifier"
 
 func (*revocation) Describe() (changed, disconnected string) { return "a user or role", rejected }
 
 // Deleted implements hook.Deletion.
-func (x *revocation) Deleted(c *hook.Client) bool {
-	source, now := c.Principal.Identity().Source, x.plugin.current.Load().recordOf(c)
-	return slices.ContainsFunc(x.before(c), func(s *snapshot) bool {
+func (r *revocation) Deleted(c *hook.Client) bool {
+	source, now := c.Principal.Identity().Source, r.plugin.current.Load().recordOf(c)
+	return slices.ContainsFunc(r.before(c), func(s *snapshot) bool {
 		switch record := s.recordOf(c); {
 		case record == "": // a user that is merely missing, as during a restore, keeps its sessions
 			return false
 		case source == pluginName:
-			return x.plugin.deleted(c.Principal)
+			return r.plugin.deleted(c.Principal)
 		case now != "" && (generationOf(now) == 0 || generationOf(now) == generationOf(record)):
 			return false
 		default: // the user has not resumed the session yet
@@ -99,24 +99,24 @@ func (x *revocation) Deleted(c *hook.Client) bool {
 }
 
 // before returns the snapshots before the changes that may affect a client.
-func (x *revocation) before(c *hook.Client) []*snapshot {
-	if len(x.users) == 0 || !c.HasUser {
-		return x.realms
+func (r *revocation) before(c *hook.Client) []*snapshot {
+	if len(r.users) == 0 || !c.HasUser {
+		return r.realms
 	}
-	return slices.Concat(x.realms, x.users[kindUser.key(c.Key.Mountpoint, c.Username)])
+	return slices.Concat(r.realms, r.users[kindUser.key(c.Key.Mountpoint, c.Username)])
 }
 
-func (x *revocation) Connection(c *hook.Client) bool {
-	earlier := x.before(c)
+func (r *revocation) Connection(c *hook.Client) bool {
+	earlier := r.before(c)
 	if len(earlier) == 0 {
 		return false
 	}
-	now := x.plugin.current.Load()
-	if x.unchecked && c.Proof == 0 && !c.Proven && hasPassword(now.recordOf(c)) &&
+	now := r.plugin.current.Load()
+	if r.unchecked && c.Proof == 0 && !c.Proven && hasPassword(now.recordOf(c)) &&
 		slices.ContainsFunc(earlier, func(s *snapshot) bool { return !hasPassword(s.recordOf(c)) }) {
 		return true // it would have the roles of the user without knowing the password
 	}
-	_, awaitsReply := x.plugin.requesting.Load(c)
+	_, awaitsReply := r.plugin.requesting.Load(c)
 	return !awaitsReply && now.rejects(c)
 }
 
@@ -131,28 +131,28 @@ func (s *snapshot) rejects(c *hook.Client) bool {
 		(u.proof() != c.Proof || u.Generation != 0 && uint64(u.Generation) != c.Principal.Identity().Generation)
 }
 
-func (x *revocation) Subscription(c *hook.Client, filter string) bool {
-	return x.lost(c, subscribePattern, filter) || x.beganToWithhold(c, filter)
+func (r *revocation) Subscription(c *hook.Client, filter string) bool {
+	return r.lost(c, subscribePattern, filter) || r.beganToWithhold(c, filter)
 }
 
 // beganToWithhold reports whether a new deny rule overlaps a filter, which a rewritten subscription would escape.
-func (x *revocation) beganToWithhold(c *hook.Client, filter string) bool {
-	earlier := x.before(c)
-	return len(earlier) > 0 && x.plugin.current.Load().policyOf(c).withholds(filter) != nil &&
+func (r *revocation) beganToWithhold(c *hook.Client, filter string) bool {
+	earlier := r.before(c)
+	return len(earlier) > 0 && r.plugin.current.Load().policyOf(c).withholds(filter) != nil &&
 		slices.ContainsFunc(earlier, func(s *snapshot) bool { return s.newPolicy(c, s.recordOf(c)).withholds(filter) == nil })
 }
 
-func (x *revocation) Will(c *hook.Client, topic string) bool {
-	return x.lost(c, send, topic) || len(x.before(c)) > 0 && x.plugin.current.Load().policyOf(c).disabled
+func (r *revocation) Will(c *hook.Client, topic string) bool {
+	return r.lost(c, send, topic) || len(r.before(c)) > 0 && r.plugin.current.Load().policyOf(c).disabled
 }
 
 // lost reports whether the roles of a client have stopped to allow something, or have begun to deny it.
-func (x *revocation) lost(c *hook.Client, a action, topic string) bool {
-	earlier := x.before(c)
+func (r *revocation) lost(c *hook.Client, a action, topic string) bool {
+	earlier := r.before(c)
 	if len(earlier) == 0 {
 		return false
 	}
-	now := x.plugin.current.Load().policyOf(c).decide(a, topic, nil).Decision
+	now := r.plugin.current.Load().policyOf(c).decide(a, topic, nil).Decision
 	return now == hook.Deny || now == hook.Next && slices.ContainsFunc(earlier, func(s *snapshot) bool {
 		return s.newPolicy(c, s.recordOf(c)).decide(a, topic, nil).Decision == hook.OK
 	})

@@ -14,7 +14,7 @@ import (
 
 // Hooks is the engine as a member of the broker's hook chain.
 type Hooks struct {
-	e *Engine
+	engine *Engine
 	// dryRun is set in a dry run: nothing is sent, and only the cache responds.
 	dryRun bool
 }
@@ -33,7 +33,7 @@ func (h *Hooks) ask(ctx context.Context, name string, fill func(*schema.Values),
 	take func(hook.Call, *schema.Answer) hook.Verdict) hook.Verdict {
 	var f fields
 	var v schema.Values
-	for _, t := range (*h.e.targets.Load())[name] {
+	for _, t := range (*h.engine.targets.Load())[name] {
 		if fill(&v); v.Message != nil && !t.Topics.Match(v.Message.Topic) {
 			continue
 		}
@@ -112,7 +112,7 @@ var errDryRun = errors.New("webhook: nothing is sent in a dry run")
 // the error of reading the answer, or nil.
 func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Values) (
 	a *answer, finish func(error), err error) {
-	e, s, cacheable := h.e, t.stats, t.Hook[:5] == "auth_"
+	e, s, cacheable := h.engine, t.stats, t.Hook[:5] == "auth_"
 	finish = func(error) {}
 	if cacheable && s.cached.Load() > 0 {
 		if a = e.cache.get(time.Now(), t.cacheKey(f)); a != nil {

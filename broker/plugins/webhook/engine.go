@@ -301,13 +301,13 @@ func (e *Engine) Plugin() hook.Plugin {
 		}
 	}
 	return hook.Plugin{
-		Name: "webhooks", Hooks: &Hooks{e: e},
+		Name: "webhooks", Hooks: &Hooks{engine: e},
 		Has:    func(point string) bool { _, has := points[point]; return has },
 		Blocks: func(point string) bool { return points[point] },
 		Topics: func(point string) func(string) bool {
 			return topicsOf(slices.Concat(all[point], all[point+"_m5"])).Matcher()
 		},
-		DryRun: func() any { return &Hooks{e: e, dryRun: true} },
+		DryRun: func() any { return &Hooks{engine: e, dryRun: true} },
 	}
 }
 

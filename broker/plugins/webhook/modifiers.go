@@ -22,7 +22,7 @@ func (w *Webhook) read(v *schema.Values, f *schema.Field, object map[string]any)
 }
 
 // format implements schema.Format.
-type format struct{ w *Webhook }
+type format struct{ webhook *Webhook }
 
 func describe(v any) string {
 	switch x := v.(type) {
@@ -39,10 +39,10 @@ func describe(v any) string {
 }
 
 // Value implements schema.Format.
-func (x format) Value(f *schema.Field, v any) (schema.Value, error) {
+func (form format) Value(f *schema.Field, v any) (schema.Value, error) {
 	switch v := v.(type) {
 	case string:
-		if f.Kind == schema.Binary || f.Name == "payload" && x.w.Base64 {
+		if f.Kind == schema.Binary || f.Name == "payload" && form.webhook.Base64 {
 			return decoded(v)
 		}
 		return schema.Value{Kind: schema.Text, Text: v}, nil

@@ -25,7 +25,7 @@ func (h *Hooks) notify(key mqtt.SessionKey, name string, m *mqtt.Message, fill f
 	if h.dryRun {
 		return
 	}
-	for _, t := range (*h.e.targets.Load())[name] {
+	for _, t := range (*h.engine.targets.Load())[name] {
 		if m != nil && !t.Topics.Match(m.Topic) {
 			continue
 		}
@@ -34,7 +34,7 @@ func (h *Hooks) notify(key mqtt.SessionKey, name string, m *mqtt.Message, fill f
 			size = len(m.Payload)
 		}
 		s.waiting.Add(1)
-		memory := h.e.deps.Notifications.Hold(key.Mountpoint)
+		memory := h.engine.deps.Notifications.Hold(key.Mountpoint)
 		fits := memory == nil || memory.Reserve(schema.NotificationBytes(fill)) == nil
 		ok := fits && s.endpoint.enqueue(key, fair.Tenant(memory), size, func() {
 			defer memory.Close()
@@ -43,7 +43,7 @@ func (h *Hooks) notify(key mqtt.SessionKey, name string, m *mqtt.Message, fill f
 			fill(&v)
 			f := arguments(name, &v)
 			f.payload(&t.Webhook, &v)
-			h.e.deliver(t, at, f.body())
+			h.engine.deliver(t, at, f.body())
 		})
 		if !ok {
 			memory.Close()

@@ -94,7 +94,7 @@ func (r *rig) start(cfg *Config) {
 		r.t.Fatal(err)
 	}
 	r.t.Cleanup(func() { e.End()() })
-	r.e, r.hooks = e, &Hooks{e: e}
+	r.e, r.hooks = e, &Hooks{engine: e}
 }
 
 func (r *rig) serve(w http.ResponseWriter, q *http.Request) {

@@ -18,7 +18,7 @@ import (
 // newClient returns the HTTP client for requests. Like VerneMQ it uses no proxy and follows no
 // redirects.
 func newClient(cfg *Config, log *slog.Logger) (*http.Client, error) {
-	t := &tlsDialer{s: cfg.Security, revoked: &tlsconfig.Revocations{Log: log}, log: log}
+	t := &tlsDialer{security: cfg.Security, revoked: &tlsconfig.Revocations{Log: log}, log: log}
 	if err := t.readLocked(); err != nil {
 		return nil, err
 	}
@@ -35,10 +35,10 @@ func newClient(cfg *Config, log *slog.Logger) (*http.Client, error) {
 // tlsDialer opens TLS connections. It checks its files for each connection, so that new
 // certificates need no restart. Safe for concurrent use. No other lock is taken while mu is held.
 type tlsDialer struct {
-	s       Security
-	plain   net.Dialer
-	revoked *tlsconfig.Revocations
-	log     *slog.Logger
+	security Security
+	plain    net.Dialer
+	revoked  *tlsconfig.Revocations
+	log      *slog.Logger
 
 	mu   sync.Mutex
 	seen filestamp.Stamp // of the last reading
@@ -57,7 +57,7 @@ func (t *tlsDialer) dial(ctx context.Context, network, address string) (net.Conn
 func (t *tlsDialer) current() *tls.Config {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.seen.Equal(t.s.stamp()) {
+	if !t.seen.Equal(t.security.stamp()) {
 		if err := t.readLocked(); err != nil {
 			t.log.Error("cannot reload the webhook certificates; the previous ones stay active", "err", err)
 		}
@@ -69,8 +69,8 @@ func (s *Security) stamp() filestamp.Stamp { return filestamp.Of(s.CAFile, s.Cer
 
 // readLocked reads the files. mu must be held, unless t is not shared yet.
 func (t *tlsDialer) readLocked() error {
-	t.seen = t.s.stamp()
-	c, err := t.s.config(t.revoked)
+	t.seen = t.security.stamp()
+	c, err := t.security.config(t.revoked)
 	if err == nil {
 		t.conf = c
 	}

@@ -33,7 +33,7 @@ const (
 )
 
 // round returns the round of the store in which the message was stored.
-func (f *origin) round() uint64 { return f.flags >> roundBit }
+func (o *origin) round() uint64 { return o.flags >> roundBit }
 
 // properties has the fields that few retained messages have.
 type properties struct {
@@ -140,20 +140,20 @@ const propertiesOverhead = int64(unsafe.Sizeof(origin{}) + unsafe.Sizeof(propert
 
 // Snapshot is the retained message of a topic at one moment, or none. Immutable.
 type Snapshot struct {
-	e          entry
+	entry      entry
 	mountpoint string
 }
 
 // Exists reports whether there was a message.
-func (k Snapshot) Exists() bool { return k.e.origin != nil }
+func (s Snapshot) Exists() bool { return s.entry.origin != nil }
 
 // Message returns the message, or nil. It shares the memory of the stored message and is read-only.
-func (k Snapshot) Message() *mqtt.Message {
-	if !k.Exists() {
+func (s Snapshot) Message() *mqtt.Message {
+	if !s.Exists() {
 		return nil
 	}
 	m := new(mqtt.Message)
-	k.e.message(k.mountpoint, m)
+	s.entry.message(s.mountpoint, m)
 	return m
 }
 

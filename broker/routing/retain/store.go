@@ -251,7 +251,7 @@ func (s *Store) putLocked(sp *space, m *mqtt.Message, before *origin) (old Snaps
 		old = Snapshot{*e, sp.mountpoint}
 		s.add(sp, e, -1)
 		*e = entryOf(m, before)
-		e.name = old.e.name // byTopic refers to it
+		e.name = old.entry.name // byTopic refers to it
 	}
 	s.add(sp, e, 1)
 	return old
@@ -369,7 +369,7 @@ func (s *Store) Revert(m *mqtt.Message, old Snapshot) {
 	defer sp.mu.Unlock()
 	s.mu.Lock()
 	for old.Exists() {
-		k := messageID{m.Mountpoint, m.Topic, address(old.e.payload())}
+		k := messageID{m.Mountpoint, m.Topic, address(old.entry.payload())}
 		before, refused := s.reverted[k]
 		if !refused {
 			break
@@ -389,7 +389,7 @@ func (s *Store) Revert(m *mqtt.Message, old Snapshot) {
 		s.reverted[messageID{m.Mountpoint, m.Topic, address(m.Payload)}] = predecessor{Snapshot: old}
 	case len(m.Payload) == 0 && e != nil: // a later message stays
 	case old.Exists():
-		s.putLocked(sp, old.Message(), old.e.origin)
+		s.putLocked(sp, old.Message(), old.entry.origin)
 	default:
 		s.deleteLocked(sp, m.Topic, nil)
 	}

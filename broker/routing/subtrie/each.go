@@ -9,8 +9,8 @@ import (
 
 // place is a node or table that Each has yet to visit, with the length of the filter above it.
 type place[S comparable] struct {
-	n      *node[S]
-	t      *table[S]
+	node   *node[S]
+	table  *table[S]
 	prefix int
 }
 
@@ -64,8 +64,8 @@ func (w *walk[S]) below(root *node[S]) bool {
 	for len(w.todo) > 0 {
 		p := w.todo[len(w.todo)-1]
 		w.todo = w.todo[:len(w.todo)-1]
-		if p.t != nil {
-			p.t.each(func(n *node[S], sub *table[S]) {
+		if p.table != nil {
+			p.table.each(func(n *node[S], sub *table[S]) {
 				if sub != nil {
 					n = nil
 				}
@@ -73,15 +73,15 @@ func (w *walk[S]) below(root *node[S]) bool {
 			})
 			continue
 		}
-		w.filter = append(append(w.filter[:p.prefix], p.n.label()...), '/')
+		w.filter = append(append(w.filter[:p.prefix], p.node.label()...), '/')
 		filter := string(w.filter[:len(w.filter)-1])
-		if s := p.n.subs.Load(); s != nil && !w.emit(s, filter) {
+		if s := p.node.subs.Load(); s != nil && !w.emit(s, filter) {
 			return false
 		}
 		if w.of != "" && !topic.Overlap(filter+"/#", w.of) {
 			continue
 		}
-		if !w.children(p.n) {
+		if !w.children(p.node) {
 			return false
 		}
 	}

@@ -8,7 +8,7 @@ import (
 // visit is a node to be visited for topic name i. The rest of that name begins at pos; its length plus 1
 // means that no level is left.
 type visit[S comparable] struct {
-	n      *node[S]
+	node   *node[S]
 	i, pos int32
 }
 
@@ -36,21 +36,21 @@ func (t *Trie[S]) Match(mountpoint, topic string, r *Result[S]) {
 		return
 	}
 	root := at.node()
-	r.todo = append(r.todo, visit[S]{n: root})
+	r.todo = append(r.todo, visit[S]{node: root})
 	for len(r.todo) > 0 {
 		last := len(r.todo) - 1
 		v := r.todo[last]
-		r.todo[last].n = nil // do not keep removed nodes in memory
+		r.todo[last].node = nil // do not keep removed nodes in memory
 		r.todo = r.todo[:last]
 		ends := int(v.pos) > len(topic)
 		if ends {
-			r.take(v.n.subs.Load())
+			r.take(v.node.subs.Load())
 		}
-		b := v.n.branch.Load()
+		b := v.node.branch.Load()
 		if b == nil {
 			continue
 		}
-		if v.n != root || topic == "" || topic[0] != '$' {
+		if v.node != root || topic == "" || topic[0] != '$' {
 			r.take(b.hash.Load())
 			if !ends {
 				r.push(b.plus.node(), topic, v.pos)
@@ -71,7 +71,7 @@ func (r *Result[S]) push(n *node[S], topic string, pos int32) {
 		return
 	}
 	if next, ok := r.enter(n, topic, int(pos)); ok {
-		r.todo = append(r.todo, visit[S]{n: n, pos: int32(next)})
+		r.todo = append(r.todo, visit[S]{node: n, pos: int32(next)})
 	}
 }
 
@@ -94,13 +94,13 @@ func (t *Trie[S]) MatchAll(mountpoint string, topics []string, results []*Result
 			r, topic := results[v.i], topics[v.i]
 			ends := int(v.pos) > len(topic)
 			if ends {
-				r.take(v.n.subs.Load())
+				r.take(v.node.subs.Load())
 			}
-			b := v.n.branch.Load()
+			b := v.node.branch.Load()
 			if b == nil {
 				continue
 			}
-			if v.n != root || topic == "" || topic[0] != '$' {
+			if v.node != root || topic == "" || topic[0] != '$' {
 				r.take(b.hash.Load())
 				if plus := b.plus.node(); plus != nil && !ends {
 					next[children] = visit[S]{plus, v.i, v.pos}
@@ -130,8 +130,8 @@ func (t *Trie[S]) MatchAll(mountpoint string, topics []string, results []*Result
 		}
 		preload(next[:children])
 		for _, v := range next[:children] {
-			if pos, ok := results[v.i].enter(v.n, topics[v.i], int(v.pos)); ok {
-				todo = append(todo, visit[S]{v.n, v.i, int32(pos)})
+			if pos, ok := results[v.i].enter(v.node, topics[v.i], int(v.pos)); ok {
+				todo = append(todo, visit[S]{v.node, v.i, int32(pos)})
 			}
 		}
 	}
@@ -144,13 +144,13 @@ func (t *Trie[S]) MatchAll(mountpoint string, topics []string, results []*Result
 //go:noinline
 func preload[S comparable](list []visit[S]) (sum int) {
 	for _, v := range list {
-		sum += int(v.n.text.len)
+		sum += int(v.node.text.len)
 	}
 	for _, v := range list {
-		if label := v.n.label(); label != "" {
+		if label := v.node.label(); label != "" {
 			sum += int(label[0]) + int(label[len(label)-1])
 		}
-		if s := v.n.subs.Load(); s != nil {
+		if s := v.node.subs.Load(); s != nil {
 			sum += int(s.one.Options.QoS)
 		}
 	}

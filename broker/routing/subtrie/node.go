@@ -191,8 +191,8 @@ func (t *Trie[S]) relabel(c *node[S], label string) *node[S] {
 
 // step is a node on the path to a filter, with the slot that refers to it.
 type step[S comparable] struct {
-	at *slot[S]
-	n  *node[S]
+	at   *slot[S]
+	node *node[S]
 }
 
 // locate returns the subscriptions of a filter below the root, or nil, and stores the path in
@@ -229,7 +229,7 @@ func (t *Trie[S]) locate(root *slot[S], filter string) *atomic.Pointer[subs[S]] 
 // removeEmpty removes the empty nodes at the end of t.steps, and merges a node with its only child.
 func (t *Trie[S]) removeEmpty() {
 	for i := len(t.steps) - 1; i >= 0; i-- {
-		n := t.steps[i].n
+		n := t.steps[i].node
 		b := n.branch.Load()
 		if b != nil && b.empty() {
 			n.branch.Store(nil)
@@ -244,7 +244,7 @@ func (t *Trie[S]) removeEmpty() {
 			t.roots().del(&t.mounts, n)
 			t.mem -= n.bytes()
 		case empty:
-			t.detach(t.steps[i-1].n, n)
+			t.detach(t.steps[i-1].node, n)
 		case only == nil || i == 0 || len(n.label())+1+len(label) > mergeLen:
 			return
 		default:

@@ -18,7 +18,7 @@ func (t *Trie[S]) Prefetch(mountpoint string, filters []string) {
 	}
 	var ways [PrefetchWidth]prefetcher[S]
 	for i, f := range filters[:min(PrefetchWidth, len(filters))] {
-		ways[i] = prefetcher[S]{n: at.node(), rest: f}
+		ways[i] = prefetcher[S]{node: at.node(), rest: f}
 	}
 	for open := true; open; {
 		for i := range ways {
@@ -39,61 +39,61 @@ func (t *Trie[S]) Prefetch(mountpoint string, filters []string) {
 
 // prefetcher follows the path to one filter.
 type prefetcher[S comparable] struct {
-	n    *node[S]  // the current node, nil = none
+	node *node[S]  // the current node, nil = none
 	rest string    // the rest of the filter after n
 	kids *table[S] // table in which the next node is searched
 	hash uint64    // unused bits of the hash of the next node's first level
 }
 
 // enter begins the search for the next node.
-func (w *prefetcher[S]) enter(t *Trie[S]) {
-	if w.n == nil {
+func (p *prefetcher[S]) enter(t *Trie[S]) {
+	if p.node == nil {
 		return
 	}
-	b := w.n.branch.Load()
-	w.n = nil
+	b := p.node.branch.Load()
+	p.node = nil
 	if b == nil {
 		return
 	}
-	first := firstLevel(w.rest)
+	first := firstLevel(p.rest)
 	if first == "+" {
-		w.n = b.plus.node()
+		p.node = b.plus.node()
 		return
 	}
-	w.kids, w.hash = b.kids.Load(), t.hash(first)
+	p.kids, p.hash = b.kids.Load(), t.hash(first)
 }
 
 // step visits one table and reports whether there is another one below.
-func (w *prefetcher[S]) step() (deeper bool) {
-	t := w.kids
+func (p *prefetcher[S]) step() (deeper bool) {
+	t := p.kids
 	if t == nil {
 		return false
 	}
-	w.kids = nil
-	bit := uint32(1) << (w.hash % tableFan)
-	w.hash >>= tableBits
+	p.kids = nil
+	bit := uint32(1) << (p.hash % tableFan)
+	p.hash >>= tableBits
 	if t.bitmap&bit == 0 { // also in a list, which practically never exists
 		return false
 	}
 	s := t.slot(bits.OnesCount32(t.bitmap & (bit - 1)))
 	if t.deeper&bit != 0 {
-		w.kids = s.table()
+		p.kids = s.table()
 		return true
 	}
-	w.n = s.node()
+	p.node = s.node()
 	return false
 }
 
 // pass removes the label of the current node from the filter. It returns false at the end of the path.
-func (w *prefetcher[S]) pass() bool {
-	if w.n == nil {
+func (p *prefetcher[S]) pass() bool {
+	if p.node == nil {
 		return false
 	}
-	rest, ok := strings.CutPrefix(w.rest, w.n.label())
+	rest, ok := strings.CutPrefix(p.rest, p.node.label())
 	if !ok || rest == "" || rest[0] != '/' {
-		w.n = nil
+		p.node = nil
 		return false
 	}
-	w.rest = rest[1:]
+	p.rest = rest[1:]
 	return true
 }

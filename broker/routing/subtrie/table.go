@@ -149,10 +149,10 @@ type tables[S comparable] struct {
 }
 
 // add adds n, whose key must not be present.
-func (w tables[S]) add(root *atomic.Pointer[table[S]], n *node[S]) {
-	t, hash := root.Load(), w.hash(n)
+func (ts tables[S]) add(root *atomic.Pointer[table[S]], n *node[S]) {
+	t, hash := root.Load(), ts.hash(n)
 	if t == nil {
-		root.Store(w.single(bitOf(hash, 0), n))
+		root.Store(ts.single(bitOf(hash, 0), n))
 		return
 	}
 	var at *slot[S] // slot that refers to t, nil = root
@@ -165,10 +165,10 @@ func (w tables[S]) add(root *atomic.Pointer[table[S]], n *node[S]) {
 			continue
 		}
 		if t.bitmap&bit == 0 { // also in a list
-			t = w.grown(t, bit, i, n)
+			t = ts.grown(t, bit, i, n)
 		} else {
 			old := t.slot(i).node()
-			t = t.swapped(bit, i, slot[S]{unsafe.Pointer(w.pair(w.hash(old), old, hash, n, depth+1))})
+			t = t.swapped(bit, i, slot[S]{unsafe.Pointer(ts.pair(ts.hash(old), old, hash, n, depth+1))})
 		}
 		if at == nil {
 			root.Store(t)
@@ -189,12 +189,12 @@ func bitOf(hash uint64, depth int) uint32 {
 }
 
 // pair returns a table with two nodes for a depth.
-func (w tables[S]) pair(ah uint64, a *node[S], bh uint64, b *node[S], depth int) *table[S] {
+func (ts tables[S]) pair(ah uint64, a *node[S], bh uint64, b *node[S], depth int) *table[S] {
 	ab, bb := bitOf(ah, depth), bitOf(bh, depth)
 	if ab == bb && ab != 0 {
 		t := newTable[S](ab, ab, 1)
-		t.slot(0).to = unsafe.Pointer(w.pair(ah, a, bh, b, depth+1))
-		*w.mem += t.bytes()
+		t.slot(0).to = unsafe.Pointer(ts.pair(ah, a, bh, b, depth+1))
+		*ts.mem += t.bytes()
 		return t
 	}
 	if ab > bb {
@@ -202,38 +202,38 @@ func (w tables[S]) pair(ah uint64, a *node[S], bh uint64, b *node[S], depth int)
 	}
 	t := newTable[S](ab|bb, 0, 2)
 	t.slot(0).to, t.slot(1).to = unsafe.Pointer(a), unsafe.Pointer(b)
-	*w.mem += t.bytes()
+	*ts.mem += t.bytes()
 	return t
 }
 
 // single returns a table with one node.
-func (w tables[S]) single(bit uint32, n *node[S]) *table[S] {
+func (ts tables[S]) single(bit uint32, n *node[S]) *table[S] {
 	t := newTable[S](bit, 0, 1)
 	t.slot(0).to = unsafe.Pointer(n)
-	*w.mem += t.bytes()
+	*ts.mem += t.bytes()
 	return t
 }
 
 // grown returns t with an additional slot i for n.
-func (w tables[S]) grown(t *table[S], bit uint32, i int, n *node[S]) *table[S] {
+func (ts tables[S]) grown(t *table[S], bit uint32, i int, n *node[S]) *table[S] {
 	old := t.slots()
 	nt := newTable[S](t.bitmap|bit, t.deeper, len(old)+1)
 	slots := nt.slots()
 	copy(slots, old[:i])
 	copy(slots[i+1:], old[i:])
 	slots[i].to = unsafe.Pointer(n)
-	*w.mem += nt.bytes() - t.bytes()
+	*ts.mem += nt.bytes() - t.bytes()
 	return nt
 }
 
 // shrunk returns t without slot i.
-func (w tables[S]) shrunk(t *table[S], bit uint32, i int) *table[S] {
+func (ts tables[S]) shrunk(t *table[S], bit uint32, i int) *table[S] {
 	old := t.slots()
 	nt := newTable[S](t.bitmap&^bit, t.deeper, len(old)-1)
 	slots := nt.slots()
 	copy(slots, old[:i])
 	copy(slots[i:], old[i+1:])
-	*w.mem += nt.bytes() - t.bytes()
+	*ts.mem += nt.bytes() - t.bytes()
 	return nt
 }
 
@@ -247,11 +247,11 @@ func (t *table[S]) swapped(bit uint32, i int, s slot[S]) *table[S] {
 }
 
 // del removes n, which must be present.
-func (w tables[S]) del(root *atomic.Pointer[table[S]], n *node[S]) {
+func (ts tables[S]) del(root *atomic.Pointer[table[S]], n *node[S]) {
 	t := root.Load()
-	nt, left := w.without(t, w.hash(n), 0, n)
+	nt, left := ts.without(t, ts.hash(n), 0, n)
 	if left != nil {
-		nt = w.single(bitOf(w.hash(left), 0), left)
+		nt = ts.single(bitOf(ts.hash(left), 0), left)
 	}
 	if nt != t {
 		root.Store(nt)
@@ -260,7 +260,7 @@ func (w tables[S]) del(root *atomic.Pointer[table[S]], n *node[S]) {
 
 // without removes n from t. It returns the remaining table (t itself if a table below has changed),
 // a single node, or nothing.
-func (w tables[S]) without(t *table[S], hash uint64, depth int, n *node[S]) (*table[S], *node[S]) {
+func (ts tables[S]) without(t *table[S], hash uint64, depth int, n *node[S]) (*table[S], *node[S]) {
 	i, bit := 0, uint32(0)
 	if t.bitmap == 0 {
 		for t.slot(i).node() != n {
@@ -272,12 +272,12 @@ func (w tables[S]) without(t *table[S], hash uint64, depth int, n *node[S]) (*ta
 	}
 	if t.deeper&bit != 0 {
 		sub := t.slot(i).table()
-		ns, left := w.without(sub, hash, depth+1, n)
+		ns, left := ts.without(sub, hash, depth+1, n)
 		switch {
 		case left == nil && ns != sub:
 			t.slot(i).setTable(ns)
 		case left != nil && t.len() == 1:
-			*w.mem -= t.bytes()
+			*ts.mem -= t.bytes()
 			return nil, left
 		case left != nil:
 			return t.swapped(bit, i, slot[S]{unsafe.Pointer(left)}), nil
@@ -285,12 +285,12 @@ func (w tables[S]) without(t *table[S], hash uint64, depth int, n *node[S]) (*ta
 		return t, nil
 	}
 	if t.len() == 1 {
-		*w.mem -= t.bytes()
+		*ts.mem -= t.bytes()
 		return nil, nil
 	}
 	if t.len() == 2 && (t.deeper == 0 || t.bitmap == 0) {
-		*w.mem -= t.bytes()
+		*ts.mem -= t.bytes()
 		return nil, t.slot(1 - i).node()
 	}
-	return w.shrunk(t, bit, i), nil
+	return ts.shrunk(t, bit, i), nil
 }

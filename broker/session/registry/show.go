@@ -29,7 +29,7 @@ func Sources(r *Registry, node string) []query.Source {
 	for i := range list {
 		s := &list[i]
 		s.Fields, s.Key = base.Fields, base.Key
-		x := scan{r: r, node: node, needSubs: s.Name == "subscriptions", needItems: s.Name == "messages"}
+		x := scan{registry: r, node: node, needSubs: s.Name == "subscriptions", needItems: s.Name == "messages"}
 		s.Scan = x.run
 	}
 	return list
@@ -37,7 +37,7 @@ func Sources(r *Registry, node string) []query.Source {
 
 // scan runs queries over the clients.
 type scan struct {
-	r                   *Registry
+	registry            *Registry
 	node                string
 	needSubs, needItems bool // skip sessions without one
 }
@@ -61,13 +61,13 @@ func (s scan) run(ctx context.Context, p *query.Plan, f func(query.Row) bool) (e
 	id, one := p.Exactly(fieldAt("client_id"))
 	mountpoint, there := p.Exactly(fieldAt("mountpoint"))
 	if one && there {
-		if c := s.r.Get(mqtt.SessionKey{Mountpoint: mountpoint, ClientID: id}); c != nil {
+		if c := s.registry.Get(mqtt.SessionKey{Mountpoint: mountpoint, ClientID: id}); c != nil {
 			x.client(c)
 		}
 		return x.err
 	}
 	n := 0
-	s.r.Each(func(c *Client) bool {
+	s.registry.Each(func(c *Client) bool {
 		if n++; n%1024 == 0 && ctx.Err() != nil {
 			x.err = ctx.Err()
 			return false

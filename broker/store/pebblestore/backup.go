@@ -20,22 +20,22 @@ func (s *Store) Backup(dir string) error {
 		return err
 	}
 	return s.withDB(func() error {
-		if at := clean(s.o.FS, dir); at == s.guard.dir || strings.HasPrefix(at, s.guard.dir+"/") {
+		if at := clean(s.options.FS, dir); at == s.guard.dir || strings.HasPrefix(at, s.guard.dir+"/") {
 			return fmt.Errorf("cannot write a backup into the store itself: %s", dir)
 		}
-		if _, err := s.o.FS.Stat(dir); err == nil {
+		if _, err := s.options.FS.Stat(dir); err == nil {
 			return fmt.Errorf("cannot write a backup to %s: it already exists", dir)
 		}
 		live := s.guard.synced.newestLog()
 		err := s.checkpoint(dir)
 		if err == nil {
-			copied := files{dir: dir, o: s.o}
+			copied := files{dir: dir, options: s.options}
 			if err = copied.writeSyncedFile(live); err == nil {
 				err = copied.writeVersion()
 			}
 		}
 		if err != nil {
-			_ = s.o.FS.RemoveAll(dir) // the disk may refuse this too
+			_ = s.options.FS.RemoveAll(dir) // the disk may refuse this too
 			return fmt.Errorf("backup to %s: %w", dir, err)
 		}
 		return nil

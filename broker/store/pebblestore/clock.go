@@ -42,7 +42,7 @@ func (s *Store) due() bool { return s.tick.Load() }
 // stamp adds the newest wall-clock time to the group, unless the last time stamp is recent enough.
 // Called by the committer.
 func (s *Store) stamp() error {
-	now := max(s.o.Now().UnixNano(), s.plan.newest)
+	now := max(s.options.Now().UnixNano(), s.plan.newest)
 	if !s.tick.Swap(false) && now-s.newest.Load() < int64(minStampGap) && s.plan.newest <= s.newest.Load() {
 		return nil
 	}

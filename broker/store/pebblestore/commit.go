@@ -26,22 +26,22 @@ type commitQueue struct {
 	due     bool // the committer must take the batches now
 }
 
-func (l *commitQueue) add(b *store.Batch, done func(error), size int) {
-	from := len(l.ops)
-	l.ops = append(l.ops, b.Ops...)
-	l.batches = append(l.batches, batch{from, len(l.ops), b.Sync, done})
-	l.bytes += size
+func (q *commitQueue) add(b *store.Batch, done func(error), size int) {
+	from := len(q.ops)
+	q.ops = append(q.ops, b.Ops...)
+	q.batches = append(q.batches, batch{from, len(q.ops), b.Sync, done})
+	q.bytes += size
 }
 
 // maxSpareOps is the largest capacity of ops that an empty commitQueue keeps.
 const maxSpareOps = 1 << 13
 
-func (l *commitQueue) reset() {
-	clear(l.ops)
-	clear(l.batches)
-	l.ops, l.batches, l.bytes, l.due = l.ops[:0], l.batches[:0], 0, false
-	if cap(l.ops) > maxSpareOps {
-		l.ops = nil
+func (q *commitQueue) reset() {
+	clear(q.ops)
+	clear(q.batches)
+	q.ops, q.batches, q.bytes, q.due = q.ops[:0], q.batches[:0], 0, false
+	if cap(q.ops) > maxSpareOps {
+		q.ops = nil
 	}
 }
 
@@ -55,7 +55,7 @@ func (s *Store) Commit(b *store.Batch, done func(error)) {
 		return
 	}
 	s.waiting.add(b, done, size)
-	if s.waiting.bytes > s.o.MaxWaiting {
+	if s.waiting.bytes > s.options.MaxWaiting {
 		s.busy.Store(true)
 	}
 	wakes := s.mustWakeLocked(b)
@@ -91,7 +91,7 @@ func (s *Store) runCommitter() {
 		l, g := s.waiting, &group{sync: s.syncDue.Swap(false)}
 		s.syncScheduled = s.syncScheduled && !g.sync
 		for i := range l.batches {
-			if l.batches[i].sync && s.o.Sync {
+			if l.batches[i].sync && s.options.Sync {
 				g.sync = true
 				s.pace.changes.Add(1)
 			}
@@ -184,7 +184,7 @@ func (s *Store) apply(l *commitQueue, g *group) (err error) {
 		return err
 	}
 	s.sessionCache.visible(s.plan.entries)
-	g.b = s.plan.b
+	g.batch = s.plan.b
 	return nil
 }
 
@@ -206,9 +206,9 @@ func (s *Store) syncSoon() {
 
 // group is a commit that is being written to disk.
 type group struct {
-	b    *pebble.Batch // nil if there is no sync to wait for
-	sync bool
-	done []func(error)
+	batch *pebble.Batch // nil if there is no sync to wait for
+	sync  bool
+	done  []func(error)
 }
 
 // finisher has the groups whose done functions must be called when their changes are on disk.
@@ -255,11 +255,11 @@ func (s *Store) runFinisher() {
 			return
 		}
 		for _, g := range groups {
-			if g.b != nil {
-				if err := g.b.SyncWait(); err != nil {
+			if g.batch != nil {
+				if err := g.batch.SyncWait(); err != nil {
 					s.fail(fmt.Errorf("pebblestore: %s: writing to the disk failed: %w", s.dir, err))
 				} else if s.failed() == nil {
-					g.b.Close()
+					g.batch.Close()
 				}
 			}
 			err := s.failed()

@@ -167,26 +167,26 @@ type idAllocator struct {
 
 const numberBlock = 1 << 16
 
-func (n *idAllocator) session() uint64 { n.next[0]++; return n.next[0] }
-func (n *idAllocator) message() uint64 { n.next[1]++; return n.next[1] }
+func (a *idAllocator) session() uint64 { a.next[0]++; return a.next[0] }
+func (a *idAllocator) message() uint64 { a.next[1]++; return a.next[1] }
 
 // write reserves a new block if the current group uses numbers beyond the last one.
-func (n *idAllocator) write(p *plan) error {
-	if n.next[0] <= n.reserved[0] && n.next[1] <= n.reserved[1] {
+func (a *idAllocator) write(p *plan) error {
+	if a.next[0] <= a.reserved[0] && a.next[1] <= a.reserved[1] {
 		return nil
 	}
 	v := []byte{codecVersion}
-	for i := range n.next {
-		if n.next[i] > n.reserved[i] {
-			n.reserved[i] = n.next[i] + numberBlock
+	for i := range a.next {
+		if a.next[i] > a.reserved[i] {
+			a.reserved[i] = a.next[i] + numberBlock
 		}
-		v = binary.AppendUvarint(v, n.reserved[i])
+		v = binary.AppendUvarint(v, a.reserved[i])
 	}
 	return p.b.Set(keyIDs, v, nil)
 }
 
 // read continues after the reserved numbers.
-func (n *idAllocator) read(db *pebble.DB) error {
+func (a *idAllocator) read(db *pebble.DB) error {
 	v, c, err := db.Get(keyIDs)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil
@@ -197,9 +197,9 @@ func (n *idAllocator) read(db *pebble.DB) error {
 	defer c.Close()
 	d := view(v)
 	d.version()
-	for i := range n.next {
-		n.next[i] = d.uvarint(unnumbered - numberBlock)
-		n.reserved[i] = n.next[i]
+	for i := range a.next {
+		a.next[i] = d.uvarint(unnumbered - numberBlock)
+		a.reserved[i] = a.next[i]
 	}
 	if err := d.end(); err != nil {
 		return damaged(keyIDs, err)

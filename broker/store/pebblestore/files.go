@@ -9,19 +9,19 @@ import (
 // storeFile is a file that the database writes from its beginning, in one goroutine at a time.
 type storeFile struct {
 	vfs.File
-	g       *guard
+	guard   *guard
 	number  uint64 // in its name, 0 = none
 	written int64  // bytes
 }
 
 func (g *guard) wrap(f vfs.File, name string) storeFile {
-	return storeFile{File: f, g: g, number: fileNumber(g.PathBase(name))}
+	return storeFile{File: f, guard: g, number: fileNumber(g.PathBase(name))}
 }
 
 // Write implements vfs.File. If the disk is full, it waits for space and then writes the rest.
 func (f *storeFile) Write(p []byte) (int, error) {
 	done := 0
-	_, err := retry(f.g, func() (int, error) {
+	_, err := retry(f.guard, func() (int, error) {
 		n, err := f.File.Write(p[done:])
 		done += n
 		return n, err
@@ -40,7 +40,7 @@ func (f *logFile) note(err error) error {
 	if err != nil {
 		f.err.CompareAndSwap(nil, &err)
 	}
-	return f.g.note(err)
+	return f.guard.note(err)
 }
 
 // Write implements vfs.File.
@@ -58,7 +58,7 @@ func (f *logFile) SyncData() error { return f.synced(f.File.SyncData()) }
 // synced records the result of a sync. After an error, later successes prove nothing.
 func (f *logFile) synced(err error) error {
 	if err == nil && f.err.Load() == nil {
-		f.g.synced.logSynced(f.number, f.written)
+		f.guard.synced.logSynced(f.number, f.written)
 	}
 	return f.note(err)
 }
@@ -73,9 +73,9 @@ func (f *logFile) SyncTo(length int64) (bool, error) {
 // Close returned an error, the database would end the process.
 func (f *logFile) Close() error {
 	if e := f.err.Load(); e != nil {
-		f.g.park(*e)
+		f.guard.park(*e)
 	}
-	return f.g.park(f.File.Close())
+	return f.guard.park(f.File.Close())
 }
 
 // manifestFile is the manifest, which lists the tables, or the marker file that names it. One
@@ -85,26 +85,26 @@ type manifestFile struct{ storeFile }
 // Write implements vfs.File.
 func (f *manifestFile) Write(p []byte) (int, error) {
 	n, err := f.storeFile.Write(p)
-	return n, f.g.parkFlush(err)
+	return n, f.guard.parkFlush(err)
 }
 
 // Sync implements vfs.File.
 func (f *manifestFile) Sync() error {
 	err := f.File.Sync()
 	if err == nil && f.number != 0 {
-		f.g.synced.manifestSynced(f.number, f.written)
+		f.guard.synced.manifestSynced(f.number, f.written)
 	}
-	return f.g.parkFlush(err)
+	return f.guard.parkFlush(err)
 }
 
 // Close implements vfs.File.
-func (f *manifestFile) Close() error { return f.g.parkFlush(f.File.Close()) }
+func (f *manifestFile) Close() error { return f.guard.parkFlush(f.File.Close()) }
 
 // directory is the store's directory. The database syncs it after it has created files.
 type directory struct {
 	vfs.File
-	g *guard
+	guard *guard
 }
 
 // Sync implements vfs.File.
-func (d directory) Sync() error { return d.g.parkFlush(d.File.Sync()) }
+func (d directory) Sync() error { return d.guard.parkFlush(d.File.Sync()) }

@@ -49,7 +49,7 @@ func OpenJournal(dir string, o Options, failed func(error)) (*Journal, error) {
 	if err != nil {
 		return nil, fmt.Errorf("pebblestore: %s is %w: stop it, or set another data_dir for this broker (%v)", dir, ErrLocked, err)
 	}
-	j := &Journal{dir: dir, files: files{dir: dir, o: o}, lock: lock, failed: failed,
+	j := &Journal{dir: dir, files: files{dir: dir, options: o}, lock: lock, failed: failed,
 		failing: make(chan struct{}), closed: make(chan struct{})}
 	j.guard = newGuard(dir, o, j.closed, j.failing, j.fail, func(err error) {
 		if err != nil {

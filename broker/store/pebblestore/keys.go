@@ -48,20 +48,20 @@ type recordKey struct {
 
 const entryKeyLen = 1 + 8 + 1 + 8
 
-func (p recordKey) append(b []byte) []byte {
-	b = binary.BigEndian.AppendUint64(append(b, tagEntry), p.sid)
-	return binary.BigEndian.AppendUint64(append(b, byte(p.kind)), p.number)
+func (k recordKey) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(append(b, tagEntry), k.sid)
+	return binary.BigEndian.AppendUint64(append(b, byte(k.kind)), k.number)
 }
 
 // compare orders record keys as the database does.
-func (p recordKey) compare(q recordKey) int {
+func (k recordKey) compare(q recordKey) int {
 	switch {
-	case p.sid != q.sid:
-		return cmp.Compare(p.sid, q.sid)
-	case p.kind != q.kind:
-		return cmp.Compare(p.kind, q.kind)
+	case k.sid != q.sid:
+		return cmp.Compare(k.sid, q.sid)
+	case k.kind != q.kind:
+		return cmp.Compare(k.kind, q.kind)
 	}
-	return cmp.Compare(p.number, q.number)
+	return cmp.Compare(k.number, q.number)
 }
 
 // parseRecordKey reads a key that begins with tagEntry.

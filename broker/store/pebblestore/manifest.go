@@ -74,11 +74,11 @@ func (m *manifest) apply(record []byte) error {
 //
 // Pebble would treat any bad chunk as the end, and delete the tables that it then does not know.
 func (s *files) readManifest(path string, synced syncState, clean bool) (m manifest, damage string, err error) {
-	name := s.o.FS.PathBase(path)
+	name := s.options.FS.PathBase(path)
 	m = manifest{number: fileNumber(name), tables: map[uint64]keyRange{}}
 	var records int
 	var decodeErr error
-	x, err := scanChunks(s.o.FS, path, 0, func(record []byte) {
+	x, err := scanChunks(s.options.FS, path, 0, func(record []byte) {
 		records++
 		decodeErr = errors.Join(decodeErr, m.apply(record))
 	})

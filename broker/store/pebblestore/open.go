@@ -51,7 +51,7 @@ func Open(dir string, o Options) (*Store, error) {
 		work:    make(chan struct{}, 1),
 		failing: make(chan struct{}), committed: make(chan struct{}), finished: make(chan struct{}),
 		ticked: make(chan struct{})}
-	s.dir, s.o, s.log, s.sessionCache, s.closed = dir, o, o.Log, newSessions(), make(chan struct{})
+	s.dir, s.options, s.log, s.sessionCache, s.closed = dir, o, o.Log, newSessions(), make(chan struct{})
 	s.guard = newGuard(dir, o, s.closed, s.failing, s.fail, s.stalled)
 	s.idle.L, s.finish.more.L = &s.mu, &s.finish.mu
 	if text := o.MarkedDamage(dir); text != "" {
@@ -79,7 +79,7 @@ func (s *Store) open() error {
 	if err != nil {
 		return err
 	}
-	if err := s.guard.synced.open(s.o.FS, s.dir, synced); err != nil {
+	if err := s.guard.synced.open(s.options.FS, s.dir, synced); err != nil {
 		return s.openError(err)
 	}
 	err, ended := s.attempt(func() error { return s.begin(exists) })
@@ -145,7 +145,7 @@ func (s *Store) load() error {
 		return err
 	}
 	// The version file promises that the database exists, so it is written after the database.
-	if _, err := s.o.FS.Stat(s.o.FS.PathJoin(s.dir, versionFile)); err != nil {
+	if _, err := s.options.FS.Stat(s.options.FS.PathJoin(s.dir, versionFile)); err != nil {
 		if err := s.writeVersion(); err != nil {
 			return err
 		}
@@ -200,11 +200,11 @@ func (s *Store) openDB(exists bool) (db *pebble.DB, err error) {
 	}()
 	o := &pebble.Options{
 		FS: s.guard, Lock: s.lock, Logger: logger{s.log}, EventListener: listener(s.fail),
-		CacheSize: s.o.CacheBytes + int64(s.o.MemTables)*int64(s.o.MemTableBytes), MemTableSize: uint64(s.o.MemTableBytes),
-		MemTableStopWritesThreshold: s.o.MemTables,
+		CacheSize: s.options.CacheBytes + int64(s.options.MemTables)*int64(s.options.MemTableBytes), MemTableSize: uint64(s.options.MemTableBytes),
+		MemTableStopWritesThreshold: s.options.MemTables,
 		L0CompactionThreshold:       newTables, L0CompactionFileThreshold: 4 * newTables,
 		L0StopWritesThreshold: 4 * newTables, LBaseMaxBytes: levelBytes,
-		MaxOpenFiles: s.o.MaxOpenFiles, FormatMajorVersion: pebbleFormat,
+		MaxOpenFiles: s.options.MaxOpenFiles, FormatMajorVersion: pebbleFormat,
 		ErrorIfNotExists: exists, ErrorIfExists: !exists, FlushDelayDeleteRange: flushAfterTrim,
 	}
 	for i := range o.Levels {
@@ -268,7 +268,7 @@ func (s *files) inspect() (exists bool, synced syncState, err error) {
 
 // inspectDB is the part of inspect that a Journal shares.
 func (s *files) inspectDB() (exists bool, synced syncState, err error) {
-	d, err := pebble.Peek(s.dir, s.o.FS)
+	d, err := pebble.Peek(s.dir, s.options.FS)
 	if err != nil {
 		return false, synced, err
 	}
@@ -282,14 +282,14 @@ func (s *files) inspectDB() (exists bool, synced syncState, err error) {
 // checkUnused returns an error if a directory without a valid manifest holds
 // messages. If the creation of a store was interrupted, it holds none.
 func (s *files) checkUnused() error {
-	names, err := s.o.FS.List(s.dir)
+	names, err := s.options.FS.List(s.dir)
 	if err != nil {
 		return err
 	}
 	for _, n := range names {
 		filled := strings.HasSuffix(n, ".sst")
 		if strings.HasSuffix(n, ".log") {
-			info, err := s.o.FS.Stat(s.o.FS.PathJoin(s.dir, n))
+			info, err := s.options.FS.Stat(s.options.FS.PathJoin(s.dir, n))
 			filled = err != nil || info.Size() > 0
 		}
 		if filled {

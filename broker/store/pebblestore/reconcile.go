@@ -21,7 +21,7 @@ import (
 // what cannot be decoded or refers to something that is gone, and counts references again.
 type reconciler struct {
 	files *files
-	b     *pebble.Batch
+	batch *pebble.Batch
 	err   error // the first database error
 
 	sessions map[uint64]mqtt.SessionKey // by number
@@ -32,25 +32,25 @@ type reconciler struct {
 }
 
 func newReconciler(s *files) *reconciler {
-	return &reconciler{files: s, b: s.db.NewBatch(), sessions: map[uint64]mqtt.SessionKey{}, owners: map[string]bool{},
+	return &reconciler{files: s, batch: s.db.NewBatch(), sessions: map[uint64]mqtt.SessionKey{}, owners: map[string]bool{},
 		deleted: map[uint64]bool{}, refs: map[uint64]uint64{}, lost: map[string]int{}}
 }
 
-func (r *reconciler) set(key, value []byte) { r.added(r.b.Set(key, value, nil)) }
+func (r *reconciler) set(key, value []byte) { r.added(r.batch.Set(key, value, nil)) }
 
-func (r *reconciler) remove(key []byte) { r.added(r.b.Delete(key, nil)) }
+func (r *reconciler) remove(key []byte) { r.added(r.batch.Delete(key, nil)) }
 
 func (r *reconciler) added(err error) {
-	if r.err = cmp.Or(r.err, err); r.b.Len() > salvageBatch {
+	if r.err = cmp.Or(r.err, err); r.batch.Len() > salvageBatch {
 		r.flush()
 	}
 }
 
 func (r *reconciler) flush() {
 	if r.err == nil {
-		r.err = r.b.Commit(pebble.NoSync) // Close syncs it
+		r.err = r.batch.Commit(pebble.NoSync) // Close syncs it
 	}
-	r.b = r.files.db.NewBatch()
+	r.batch = r.files.db.NewBatch()
 }
 
 // lose deletes a record and counts it for the report.

@@ -67,7 +67,7 @@ func CheckJournal(ctx context.Context, dir string, o Options) error {
 func check(ctx context.Context, dir string, o Options, probe func(string, Options) error) (err error) {
 	o.setDefaults()
 	o.SpaceTimeout = time.Nanosecond
-	x, err := (&files{dir: dir, o: o}).survey(ctx, func(version) {})
+	x, err := (&files{dir: dir, options: o}).survey(ctx, func(version) {})
 	if err != nil {
 		return err
 	}
@@ -187,7 +187,7 @@ func (s *files) survey(ctx context.Context, visit func(version)) (x findings, er
 // surveyManifest returns the readable part of the manifest, and whether it is complete. marked means that the
 // version file exists.
 func (s *files) surveyManifest(x *findings, synced syncState, marked bool) (m manifest, trusted bool, err error) {
-	d, err := pebble.Peek(s.dir, s.o.FS)
+	d, err := pebble.Peek(s.dir, s.options.FS)
 	damage := "the manifest is missing"
 	switch {
 	case environmental(err):
@@ -205,7 +205,7 @@ func (s *files) surveyManifest(x *findings, synced syncState, marked bool) (m ma
 
 func (s *files) surveyTable(x *findings, number uint64, bounds keyRange, visit func(version)) error {
 	name := fmt.Sprintf("%06d.sst", number)
-	t, err := scanTable(s.o.FS, s.o.FS.PathJoin(s.dir, name), bounds, visit)
+	t, err := scanTable(s.options.FS, s.options.FS.PathJoin(s.dir, name), bounds, visit)
 	switch {
 	case environmental(err):
 		return err
@@ -261,7 +261,7 @@ func Salvage(ctx context.Context, dir string, o Options) (r Report, err error) {
 		return r, err
 	}
 	r.Dir = fs.PathJoin(work, receivedDir)
-	x, err := (&files{dir: dir, o: o}).survey(ctx, h.add)
+	x, err := (&files{dir: dir, options: o}).survey(ctx, h.add)
 	if err == nil {
 		err = rebuild(ctx, &r, o, h, x)
 	}

@@ -73,7 +73,7 @@ func busyStore(t *testing.T, seed uint64) (*vfs.MemFS, []string) {
 			t.Fatal("the directory cannot be synced:", err)
 		}
 		fs := killed(mem)
-		m, _, err := (&files{dir: "store", o: Options{FS: fs}}).readManifest(currentManifest(t, fs), syncState{}, false)
+		m, _, err := (&files{dir: "store", options: Options{FS: fs}}).readManifest(currentManifest(t, fs), syncState{}, false)
 		if err != nil {
 			t.Fatal(err)
 		}

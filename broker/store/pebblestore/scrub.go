@@ -40,7 +40,7 @@ func (s *Store) Scrub(ctx context.Context, pause func(bytes int64)) error {
 	}
 	if err == nil && before != nil && s.failed() == nil { // the damaged file is obsolete, or the error was transient
 		s.damage.Store(nil)
-		_ = s.o.FS.Remove(s.o.FS.PathJoin(s.dir, damagedFile))
+		_ = s.options.FS.Remove(s.options.FS.PathJoin(s.dir, damagedFile))
 	}
 	return s.noteDamage(err)
 }
@@ -61,8 +61,8 @@ func (s *Store) Damage() string {
 
 // noteDamage records err if it reports damage, and returns it.
 func (s *Store) noteDamage(err error) error {
-	if IsDamage(err) && s.damage.CompareAndSwap(nil, new(Describe(err))) && s.o.Replica {
-		if err := s.o.MarkDamaged(s.dir, err); err != nil {
+	if IsDamage(err) && s.damage.CompareAndSwap(nil, new(Describe(err))) && s.options.Replica {
+		if err := s.options.MarkDamaged(s.dir, err); err != nil {
 			s.log.Warn("cannot record the damage; it must be detected again after a restart", "dir", s.dir, "err", err)
 		}
 	}
@@ -72,13 +72,13 @@ func (s *Store) noteDamage(err error) error {
 // MarkDamaged records in dir that the database there has the damage that cause describes.
 func (o Options) MarkDamaged(dir string, cause error) error {
 	o.setDefaults()
-	return (&files{dir: dir, o: o}).writeFile(damagedFile, Describe(cause))
+	return (&files{dir: dir, options: o}).writeFile(damagedFile, Describe(cause))
 }
 
 // MarkedDamage returns the first 256 bytes of the damage that is recorded in dir, "" if there is none.
 func (o Options) MarkedDamage(dir string) string {
 	o.setDefaults()
-	text, _ := (&files{dir: dir, o: o}).readFile(damagedFile) // a scrub finds it again
+	text, _ := (&files{dir: dir, options: o}).readFile(damagedFile) // a scrub finds it again
 	return text
 }
 
@@ -152,7 +152,7 @@ func (s *files) scrub(ctx context.Context, r *syncRecorder, pause func(int64)) e
 	}
 	for _, n := range slices.Sorted(maps.Keys(m.tables)) {
 		var x findings
-		info, err := s.o.FS.Stat(s.o.FS.PathJoin(s.dir, fmt.Sprintf("%06d.sst", n)))
+		info, err := s.options.FS.Stat(s.options.FS.PathJoin(s.dir, fmt.Sprintf("%06d.sst", n)))
 		if err == nil && pause == nil {
 			continue
 		}
@@ -192,7 +192,7 @@ func (s *files) liveManifest(r *syncRecorder) (manifest, error) {
 // checkExtent describes what is wrong with the synced part of a log or manifest, or returns "". A write may
 // be in progress after that part. log and record are those of scanChunks.
 func (s *files) checkExtent(name string, e extent, log uint64, record func([]byte)) (string, error) {
-	x, err := scanChunks(s.o.FS, s.o.FS.PathJoin(s.dir, name), log, record)
+	x, err := scanChunks(s.options.FS, s.options.FS.PathJoin(s.dir, name), log, record)
 	switch {
 	case errors.Is(err, iofs.ErrNotExist):
 		return name + " is missing", nil

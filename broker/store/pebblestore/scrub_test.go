@@ -73,7 +73,7 @@ func TestScrub(t *testing.T) {
 				if err := find(s); !errors.Is(err, ErrDamaged) || !strings.Contains(s.Damage(), part) {
 					t.Errorf("got %v, and the damage %q", err, s.Damage())
 				}
-				if got := s.o.MarkedDamage("store"); got != s.Damage() {
+				if got := s.options.MarkedDamage("store"); got != s.Damage() {
 					t.Errorf("the directory records %q", got)
 				}
 				do(t, s, put(key(2)))

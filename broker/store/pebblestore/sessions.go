@@ -76,50 +76,50 @@ func newSessions() *sessionCache {
 	return &sessionCache{byKey: map[mqtt.SessionKey]*session{}, hints: map[uint64]*hint{}}
 }
 
-func (k *sessionCache) remember(key mqtt.SessionKey, s *session) {
-	k.byKey[key] = s
-	k.mu.Lock()
-	k.hints[s.sid] = &hint{last: s.last}
-	k.mu.Unlock()
+func (c *sessionCache) remember(key mqtt.SessionKey, s *session) {
+	c.byKey[key] = s
+	c.mu.Lock()
+	c.hints[s.sid] = &hint{last: s.last}
+	c.mu.Unlock()
 }
 
 // trim empties the cache when it is too large. It may be called only between groups, because within
 // a group byKey has changes that the database lacks.
-func (k *sessionCache) trim() {
-	if len(k.byKey) < maxSessions {
+func (c *sessionCache) trim() {
+	if len(c.byKey) < maxSessions {
 		return
 	}
-	clear(k.byKey)
-	k.mu.Lock()
-	clear(k.hints)
-	k.mu.Unlock()
+	clear(c.byKey)
+	c.mu.Lock()
+	clear(c.hints)
+	c.mu.Unlock()
 }
 
-func (k *sessionCache) forget(key mqtt.SessionKey, s *session) {
-	delete(k.byKey, key)
-	k.mu.Lock()
-	delete(k.hints, s.sid)
-	k.mu.Unlock()
+func (c *sessionCache) forget(key mqtt.SessionKey, s *session) {
+	delete(c.byKey, key)
+	c.mu.Lock()
+	delete(c.hints, s.sid)
+	c.mu.Unlock()
 }
 
 // appended records the number of a new entry. If numbers do not rise, the session loses its hint,
 // which is then no longer valid.
-func (k *sessionCache) appended(s *session, number uint64) {
+func (c *sessionCache) appended(s *session, number uint64) {
 	if number <= s.last {
-		k.mu.Lock()
-		delete(k.hints, s.sid)
-		k.mu.Unlock()
+		c.mu.Lock()
+		delete(c.hints, s.sid)
+		c.mu.Unlock()
 	}
 	s.advance(number)
 }
 
 // visible records the numbers of new entries when readers can see them.
-func (k *sessionCache) visible(entries []entry) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (c *sessionCache) visible(entries []entry) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for i := range entries {
 		if x := &entries[i]; x.fresh && !x.gone {
-			if h := k.hints[x.at.sid]; h != nil {
+			if h := c.hints[x.at.sid]; h != nil {
 				h.last = max(h.last, x.at.number)
 			}
 		}
@@ -128,10 +128,10 @@ func (k *sessionCache) visible(entries []entry) {
 
 // begin returns a copy of a session's hint, or zero if it has none. A reader must call it before it
 // takes its snapshot.
-func (k *sessionCache) begin(sid uint64) hint {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if h := k.hints[sid]; h != nil {
+func (c *sessionCache) begin(sid uint64) hint {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if h := c.hints[sid]; h != nil {
 		return *h
 	}
 	return hint{}
@@ -139,10 +139,10 @@ func (k *sessionCache) begin(sid uint64) hint {
 
 // found updates a session's hint after a reader has read the queue from was.low. first is the
 // number of the first entry, 0 if there was none.
-func (k *sessionCache) found(sid uint64, was hint, first uint64) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	h := k.hints[sid]
+func (c *sessionCache) found(sid uint64, was hint, first uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	h := c.hints[sid]
 	if h == nil {
 		return
 	}

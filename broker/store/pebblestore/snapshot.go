@@ -33,7 +33,7 @@ const (
 // Each file is verified before it is sent. Damage makes Snapshot or a read return an error that wraps ErrDamaged,
 // and Store.Damage reports it.
 func (s *Store) Snapshot() (io.ReadCloser, error) {
-	fs := s.o.FS
+	fs := s.options.FS
 	parent := s.dir + snapshotsSuffix
 	dir := fs.PathJoin(parent, strconv.FormatUint(s.snapshots.Add(1), 10))
 	if err := fs.MkdirAll(parent, 0o700); err != nil {
@@ -62,14 +62,14 @@ type snapshot struct {
 }
 
 // Close implements io.Closer. It deletes the files of the snapshot. It is called once.
-func (x *snapshot) Close() error {
-	_ = x.PipeReader.Close()
-	return <-x.ended
+func (s *snapshot) Close() error {
+	_ = s.PipeReader.Close()
+	return <-s.ended
 }
 
 // archive writes the files of a store, and at the end the one that marks it as complete.
 func (s *Store) archive(dir string, to io.Writer) error {
-	fs, checkpoint := s.o.FS, &files{dir: dir, o: s.o}
+	fs, checkpoint := s.options.FS, &files{dir: dir, options: s.options}
 	names, err := fs.List(dir)
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func archiveFile(fs vfs.FS, dir, name string, w *tar.Writer) error {
 // is closed then. After an error, and after a crash, the store in the directory is the old or the new one. The
 // result is nil if neither can be opened.
 func (s *Store) Replace(r io.Reader) (*Store, error) {
-	fs, parent := s.o.FS, s.dir+snapshotsSuffix
+	fs, parent := s.options.FS, s.dir+snapshotsSuffix
 	dir, old := fs.PathJoin(parent, receivedDir), fs.PathJoin(parent, replacedDir)
 	err := errors.Join(fs.RemoveAll(dir), fs.RemoveAll(old), fs.MkdirAll(dir, 0o700))
 	if err == nil {
@@ -129,14 +129,14 @@ func (s *Store) Replace(r io.Reader) (*Store, error) {
 	if err = s.Close(); err == nil {
 		err = errors.Join(fs.Rename(s.dir, old), fs.Rename(dir, s.dir), syncDir(fs, fs.PathDir(s.dir)))
 	}
-	next, opening := Open(s.dir, s.o)
+	next, opening := Open(s.dir, s.options)
 	return next, errors.Join(err, opening)
 }
 
 // check verifies all checksums of a received store, and opens it. It is in stable storage then.
 func (s *Store) check(dir string) error {
-	o := s.o
-	found, err := (&files{dir: dir, o: o}).survey(context.Background(), func(version) {})
+	o := s.options
+	found, err := (&files{dir: dir, options: o}).survey(context.Background(), func(version) {})
 	if err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func finishReplace(fs vfs.FS, dir string) error {
 
 // Delete closes the store and deletes its directory. After a crash, Open finds the store or creates an empty one.
 func (s *Store) Delete() error {
-	fs, parent := s.o.FS, s.dir+snapshotsSuffix
+	fs, parent := s.options.FS, s.dir+snapshotsSuffix
 	closing := s.Close()
 	err := errors.Join(fs.RemoveAll(parent), fs.MkdirAll(parent, 0o700))
 	if err == nil {

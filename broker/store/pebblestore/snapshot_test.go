@@ -87,7 +87,7 @@ func TestReplace(t *testing.T) {
 			t.Fatalf("%d of %d bytes of a snapshot were restored: %v", n, len(snapshot), err)
 		}
 		do(t, s, put(key(98)), drop(key(98)))
-		if names, err := s.o.FS.List("store" + snapshotsSuffix); err != nil || len(names) > 0 {
+		if names, err := s.options.FS.List("store" + snapshotsSuffix); err != nil || len(names) > 0 {
 			t.Fatalf("files of the snapshot are left: %q, %v", names, err)
 		}
 	}
@@ -104,7 +104,7 @@ func TestReplace(t *testing.T) {
 	}
 	consistent(t, next)
 	do(t, next, put(key(98)))
-	if names, err := s.o.FS.List(""); err != nil || !slices.Equal(names, []string{"store"}) {
+	if names, err := s.options.FS.List(""); err != nil || !slices.Equal(names, []string{"store"}) {
 		t.Errorf("files are left: %q, %v", names, err)
 	}
 }

@@ -63,7 +63,7 @@ type Store struct {
 // without a Store. Safe for concurrent use.
 type files struct {
 	dir          string
-	o            Options
+	options      Options
 	log          *slog.Logger
 	db           *pebble.DB
 	sessionCache *sessionCache
@@ -123,8 +123,8 @@ func (s *Store) stalled(err error) {
 	} else {
 		s.log.Info("the store is writable again")
 	}
-	if s.o.Stalled != nil {
-		s.o.Stalled(err)
+	if s.options.Stalled != nil {
+		s.options.Stalled(err)
 	}
 }
 

@@ -44,26 +44,26 @@ type syncState struct {
 }
 
 // setLog records the extent of the newest log.
-func (x *syncState) setLog(e extent) {
-	if n := len(x.logs); n > 0 && x.logs[n-1].number == e.number {
-		x.logs[n-1] = e
+func (s *syncState) setLog(e extent) {
+	if n := len(s.logs); n > 0 && s.logs[n-1].number == e.number {
+		s.logs[n-1] = e
 		return
 	}
-	if len(x.logs) == syncedLogs {
-		x.logs = slices.Delete(x.logs, 0, 1)
+	if len(s.logs) == syncedLogs {
+		s.logs = slices.Delete(s.logs, 0, 1)
 	}
-	x.logs = append(x.logs, e)
+	s.logs = append(s.logs, e)
 }
 
-func (x *syncState) encode(b *[syncedBytes]byte) []byte {
+func (s *syncState) encode(b *[syncedBytes]byte) []byte {
 	put := func(i int, e extent) {
 		binary.BigEndian.PutUint64(b[i*extentSize:], e.number)
 		binary.BigEndian.PutUint64(b[i*extentSize+8:], uint64(e.size))
 		binary.BigEndian.PutUint64(b[i*extentSize+16:], uint64(e.at))
 	}
 	clear(b[:])
-	put(0, x.manifest)
-	for i, e := range x.logs {
+	put(0, s.manifest)
+	for i, e := range s.logs {
 		put(1+i, e)
 	}
 	binary.BigEndian.PutUint32(b[syncedBytes-4:], checksum(b[:syncedBytes-4]))
@@ -73,7 +73,7 @@ func (x *syncState) encode(b *[syncedBytes]byte) []byte {
 // readSynced reads syncedFile. It holds no data, so a missing or unreadable one only weakens the
 // checks. Stores of earlier versions have none.
 func (s *files) readSynced() (x syncState, err error) {
-	f, err := s.o.FS.Open(s.o.FS.PathJoin(s.dir, syncedFile))
+	f, err := s.options.FS.Open(s.options.FS.PathJoin(s.dir, syncedFile))
 	if errors.Is(err, iofs.ErrNotExist) {
 		return x, nil
 	}
@@ -83,8 +83,8 @@ func (s *files) readSynced() (x syncState, err error) {
 	defer f.Close()
 	b := make([]byte, syncedBytes)
 	if _, err := io.ReadFull(f, b); err != nil || binary.BigEndian.Uint32(b[syncedBytes-4:]) != checksum(b[:syncedBytes-4]) {
-		s.o.Log.Warn("the record of synced commits is unreadable: commits lost from the end of the write-ahead log cannot be detected at this start",
-			"file", s.o.FS.PathJoin(s.dir, syncedFile))
+		s.options.Log.Warn("the record of synced commits is unreadable: commits lost from the end of the write-ahead log cannot be detected at this start",
+			"file", s.options.FS.PathJoin(s.dir, syncedFile))
 		return x, nil
 	}
 	d := view(b)

@@ -58,16 +58,16 @@ func (s *Store) checkClean(used bool) error {
 	if want, err := strconv.ParseUint(text, 10, 64); err != nil || want != n {
 		return fmt.Errorf("%s has the number %.20q, but the database has %d: its last commits are missing", cleanFile, text, n)
 	}
-	if err := s.o.FS.Remove(s.o.FS.PathJoin(s.dir, cleanFile)); err != nil {
+	if err := s.options.FS.Remove(s.options.FS.PathJoin(s.dir, cleanFile)); err != nil {
 		return err
 	}
-	return syncDir(s.o.FS, s.dir)
+	return syncDir(s.options.FS, s.dir)
 }
 
 // readFile returns the text of a small file in the store's directory. It returns "" if the file
 // does not exist.
 func (s *files) readFile(name string) (string, error) {
-	f, err := s.o.FS.Open(s.o.FS.PathJoin(s.dir, name))
+	f, err := s.options.FS.Open(s.options.FS.PathJoin(s.dir, name))
 	if errors.Is(err, iofs.ErrNotExist) {
 		return "", nil
 	}
@@ -87,7 +87,7 @@ func (s *files) readFile(name string) (string, error) {
 
 // writeFile writes a small file atomically.
 func (s *files) writeFile(name, text string) error {
-	fs := s.o.FS
+	fs := s.options.FS
 	path := fs.PathJoin(s.dir, name)
 	if err := writeSynced(fs, path+".new", strings.NewReader(text)); err != nil {
 		return err
@@ -95,7 +95,7 @@ func (s *files) writeFile(name, text string) error {
 	if err := fs.Rename(path+".new", path); err != nil {
 		return err
 	}
-	return syncDir(s.o.FS, s.dir)
+	return syncDir(s.options.FS, s.dir)
 }
 
 // writeSynced writes a file, which is in stable storage then. Its entry in the directory is not.

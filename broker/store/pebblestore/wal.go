@@ -22,7 +22,7 @@ func logName(number uint64) string { return fmt.Sprintf("%06d.log", number) }
 
 // numbered returns the numbers of the files for which is returns true, in ascending order.
 func (s *files) numbered(is func(name string) bool) (numbers []uint64, err error) {
-	names, err := s.o.FS.List(s.dir)
+	names, err := s.options.FS.List(s.dir)
 	for _, name := range names {
 		if n := fileNumber(name); n != 0 && is(name) {
 			numbers = append(numbers, n)
@@ -57,7 +57,7 @@ func (s *files) readLogs(m manifest, synced syncState, batch func([]byte)) (dama
 	for _, n := range slices.Sorted(maps.Keys(logs)) {
 		var before, within uint64 // missing changes
 		begun := false
-		x, err := scanChunks(s.o.FS, s.o.FS.PathJoin(s.dir, logName(n)), n, func(record []byte) {
+		x, err := scanChunks(s.options.FS, s.options.FS.PathJoin(s.dir, logName(n)), n, func(record []byte) {
 			h, ok := batchrepr.ReadHeader(record)
 			if !ok {
 				return
@@ -144,7 +144,7 @@ func (s *files) checkFiles(path string) (syncState, error) {
 // That log is copied while it is written. If it is a reused file, the copy can have old content and
 // then later commits, which looks like damage. So a log is cut off where its commits end.
 func (s *files) writeSyncedFile(live extent) error {
-	names, err := s.o.FS.List(s.dir)
+	names, err := s.options.FS.List(s.dir)
 	if err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (s *files) writeSyncedFile(live extent) error {
 		if isLog(name) {
 			log = e.number
 		}
-		x, err := scanChunks(s.o.FS, s.o.FS.PathJoin(s.dir, name), log, func([]byte) {})
+		x, err := scanChunks(s.options.FS, s.options.FS.PathJoin(s.dir, name), log, func([]byte) {})
 		if err := cmp.Or(err, x.readErr); err != nil {
 			return err
 		}
@@ -179,12 +179,12 @@ func (s *files) writeSyncedFile(live extent) error {
 			state.setLog(e)
 		}
 	}
-	return writeSynced(s.o.FS, s.o.FS.PathJoin(s.dir, syncedFile), bytes.NewReader(state.encode(new([syncedBytes]byte))))
+	return writeSynced(s.options.FS, s.options.FS.PathJoin(s.dir, syncedFile), bytes.NewReader(state.encode(new([syncedBytes]byte))))
 }
 
 // truncate replaces a file by its first size bytes. It does not sync the directory.
 func (s *files) truncate(name string, size int64) error {
-	fs := s.o.FS
+	fs := s.options.FS
 	path := fs.PathJoin(s.dir, name)
 	f, err := fs.Open(path)
 	if err != nil {

@@ -261,7 +261,7 @@ func TestOpen_TornWrites(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i, fs := range left {
-			if _, _, err := (&files{dir: "store", o: Options{FS: fs, Log: s.log}}).inspect(); err != nil && len(paths(t, fs, "", "store")) > 0 {
+			if _, _, err := (&files{dir: "store", options: Options{FS: fs, Log: s.log}}).inspect(); err != nil && len(paths(t, fs, "", "store")) > 0 {
 				t.Fatalf("round %d, moment %d of %d: %v", round, i, len(left), err)
 			}
 		}
@@ -322,7 +322,7 @@ func TestBackup_OvertakenByCommits(t *testing.T) {
 	if err := s.Backup("backup"); err != nil {
 		t.Fatal(err)
 	}
-	if got := length(t, open(t, "backup", Options{FS: s.o.FS}), key(0)); got < before {
+	if got := length(t, open(t, "backup", Options{FS: s.options.FS}), key(0)); got < before {
 		t.Errorf("the backup has %d of %d messages", got, before)
 	}
 }

@@ -96,7 +96,7 @@ func (c *certLoader) nextCheck() (at time.Time, ok bool) {
 	return c.checkedAt.Add(c.every), c.every > 0
 }
 
-func (o TLS) stamp() filestamp.Stamp { return filestamp.Of(o.CAFile, o.CertFile, o.KeyFile, o.CRLFile) }
+func (t TLS) stamp() filestamp.Stamp { return filestamp.Of(t.CAFile, t.CertFile, t.KeyFile, t.CRLFile) }
 
 // readLocked loads the files and applies them if they are valid.
 func (c *certLoader) readLocked() error {
@@ -108,10 +108,10 @@ func (c *certLoader) readLocked() error {
 	return err
 }
 
-// ReadCertificate reads the files of o and returns the certificate for clients. An error is a
+// ReadCertificate reads the files of t and returns the certificate for clients. An error is a
 // *value.SettingError.
-func (o TLS) ReadCertificate() (*x509.Certificate, error) {
-	s, err := load(o, false)
+func (t TLS) ReadCertificate() (*x509.Certificate, error) {
+	s, err := load(t, false)
 	if err != nil {
 		return nil, err
 	}

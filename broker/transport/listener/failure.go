@@ -20,8 +20,8 @@ var helloCheck = []byte("HAPROXYSSLCHK\n")
 
 // cause explains why a TLS handshake failed with err, and names the setting that decides it. crypto/tls has
 // no error values for most failures, so they are recognized by their text.
-func (u *handshakeConn) cause(s *tlsState, err error) error {
-	if alert, ok := u.alert(err); ok {
+func (c *handshakeConn) cause(s *tlsState, err error) error {
+	if alert, ok := c.alert(err); ok {
 		if alert >= 42 && alert <= 48 && alert != 47 {
 			return fmt.Errorf("the client rejected the certificate of the listener: %w; the client must trust the CA of certfile and use a host name that it lists", alert)
 		}
@@ -30,19 +30,19 @@ func (u *handshakeConn) cause(s *tlsState, err error) error {
 	says := func(text string) bool { return strings.Contains(err.Error(), text) }
 	op, _ := errors.AsType[*net.OpError](err)
 	switch {
-	case bytes.Contains(u.hello, helloCheck):
+	case bytes.Contains(c.hello, helloCheck):
 		return ErrHealthCheck
-	case hungUp(err) && op != nil && op.Op == "write" && u.writes > 1: // the client finished, and left before its session ticket
+	case hungUp(err) && op != nil && op.Op == "write" && c.writes > 1: // the client finished, and left before its session ticket
 		return ErrHealthCheck
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return s.timedOut(err)
-	case says("unsupported versions") && u.offer != nil:
-		return fmt.Errorf("no common version: the client offers %s, tls_version allows %s to %s", versionNames(u.offer.SupportedVersions),
+	case says("unsupported versions") && c.offer != nil:
+		return fmt.Errorf("no common version: the client offers %s, tls_version allows %s to %s", versionNames(c.offer.SupportedVersions),
 			tls.VersionName(s.config.MinVersion), tls.VersionName(s.config.MaxVersion))
 	case says("no key exchanges supported"):
-		return noCommonCurve(u.offer)
+		return noCommonCurve(c.offer)
 	case says("no cipher suite supported"):
-		return s.noCommonSuite(u.offer)
+		return s.noCommonSuite(c.offer)
 	case says("didn't provide a certificate"):
 		return errors.New("the client sent no certificate, and require_certificate is on; some clients send none if its CA is not in cafile")
 	case says("negative serial number"):
@@ -51,7 +51,7 @@ func (u *handshakeConn) cause(s *tlsState, err error) error {
 		return fmt.Errorf("%w; Go's TLS cannot use this client certificate, and no setting changes that", err)
 	case says("peer doesn't support"):
 		return fmt.Errorf("%w; the client needs another type of key in certfile and keyfile", err)
-	case hungUp(err) && u.offer != nil:
+	case hungUp(err) && c.offer != nil:
 		return fmt.Errorf("the client closed the connection during the handshake: %w; it may not trust certfile, or the chain may exceed its buffer", err)
 	}
 	return wrongProtocolCause(err)
@@ -61,12 +61,12 @@ func (u *handshakeConn) cause(s *tlsState, err error) error {
 // TLS 1.3 too, which crypto/tls reports as malformed.
 //
 // Spec: RFC 8446 §6.
-func (u *handshakeConn) alert(err error) (tls.AlertError, bool) {
+func (c *handshakeConn) alert(err error) (tls.AlertError, bool) {
 	op, ok := errors.AsType[*net.OpError](err)
 	if !ok || op.Op != "local error" && op.Op != "remote error" {
 		return 0, false
 	}
-	if a := u.last; len(a) == alertSize && a[0] == 21 && a[1] == 3 && a[3] == 0 && a[4] == 2 {
+	if a := c.last; len(a) == alertSize && a[0] == 21 && a[1] == 3 && a[3] == 0 && a[4] == 2 {
 		return tls.AlertError(a[alertSize-1]), true
 	}
 	for alert := tls.AlertError(42); alert <= 48 && op.Op == "remote error"; alert++ { // an encrypted one

@@ -16,7 +16,7 @@ import (
 // handshake is a connection whose TLS, WebSocket or PROXY header is not yet complete. Each has its
 // own goroutine, so a slow client does not delay others.
 type handshake struct {
-	l         *Listener
+	listener  *Listener
 	base      *countedConn
 	conn      net.Conn // the innermost layer so far
 	peer      Peer
@@ -73,7 +73,7 @@ func (l *Listener) admit(c net.Conn) {
 		l.accept(base, p)
 		return
 	}
-	e := &handshake{l: l, base: base, conn: base, peer: p, settings: now, cancelled: make(chan struct{})}
+	e := &handshake{listener: l, base: base, conn: base, peer: p, settings: now, cancelled: make(chan struct{})}
 	excess := l.excessHandshakeLocked()
 	l.pending[e] = struct{}{}
 	l.mu.Unlock()
@@ -107,27 +107,27 @@ func (l *Listener) refuse(peer netip.AddrPort, why Refusal) {
 
 // run is the handshake's goroutine.
 func (e *handshake) run() {
-	defer e.l.handshakes.Done()
+	defer e.listener.handshakes.Done()
 	err := e.unwrap()
 	e.hold.Close()
-	e.l.mu.Lock()
-	delete(e.l.pending, e)
-	e.l.mu.Unlock()
+	e.listener.mu.Lock()
+	delete(e.listener.pending, e)
+	e.listener.mu.Unlock()
 	if err == nil && e.deadline(time.Time{}) {
-		e.l.accept(e.conn, e.peer)
+		e.listener.accept(e.conn, e.peer)
 		return
 	}
 	_ = e.base.Close()
 	var limit Refusal
 	switch why := e.cancelReason(); {
 	case why != Admitted:
-		e.l.refuse(e.peer.Remote, why)
+		e.listener.refuse(e.peer.Remote, why)
 	case err == nil: // the listener was closed
 	case e.base.GuardEntry().Evicted(): // the guard has reported it
 	case errors.As(err, &limit):
-		e.l.refuse(e.peer.Remote, limit)
-	case e.l.spec.Events.Dropped != nil:
-		e.l.spec.Events.Dropped(e.peer.Remote, fmt.Errorf("listener: %s: %w", e.l.spec.Name, err))
+		e.listener.refuse(e.peer.Remote, limit)
+	case e.listener.spec.Events.Dropped != nil:
+		e.listener.spec.Events.Dropped(e.peer.Remote, fmt.Errorf("listener: %s: %w", e.listener.spec.Name, err))
 	}
 }
 
@@ -141,8 +141,8 @@ func (e *handshake) unwrap() (err error) {
 	}()
 	var s *tlsState
 	timeout := e.settings.timeout
-	if e.l.certs != nil {
-		s = e.l.certs.current(e.peer.Since)
+	if e.listener.certs != nil {
+		s = e.listener.certs.current(e.peer.Since)
 		timeout = s.timeout
 	}
 	if e.settings.proxy.Header {
@@ -192,7 +192,7 @@ func (e *handshake) deadline(t time.Time) bool {
 
 // setRemote replaces the connection's address by the one that a proxy names, and counts it there.
 func (e *handshake) setRemote(to netip.AddrPort) Refusal {
-	e.limit = e.l.spec.Limits.move(e.base.ip, to.Addr())
+	e.limit = e.listener.spec.Limits.move(e.base.ip, to.Addr())
 	if e.limit == Admitted {
 		e.base.ip = to.Addr()
 	}

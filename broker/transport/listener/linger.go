@@ -40,7 +40,7 @@ func (l *Listener) lingered() {
 
 // Linger implements engine.Lingerer.
 func (s *Socket) Linger() bool {
-	ok := s.l.linger(s.countedIP())
+	ok := s.listener.linger(s.countedIP())
 	s.mu.Lock()
 	s.lingers = ok
 	s.mu.Unlock()
@@ -49,13 +49,13 @@ func (s *Socket) Linger() bool {
 
 // Linger implements engine.Lingerer.
 func (c *countedConn) Linger() bool {
-	ok := c.l.linger(c.ip)
+	ok := c.listener.linger(c.ip)
 	c.lingers.Store(ok)
 	return ok
 }
 
 // NetConn returns the underlying connection.
-func (u *handshakeConn) NetConn() net.Conn { return u.Conn }
+func (c *handshakeConn) NetConn() net.Conn { return c.Conn }
 
 // NetConn returns the underlying connection, which carries WebSocket frames.
 func (w *wsConn) NetConn() net.Conn { return w.Conn }

@@ -24,11 +24,11 @@ const (
 
 // received reserves the memory for n more bytes of input.
 func (e *handshake) received(n int) error {
-	if e.input += n; e.input <= smallHandshake || e.l.spec.Memory == nil {
+	if e.input += n; e.input <= smallHandshake || e.listener.spec.Memory == nil {
 		return nil
 	}
 	if e.hold == nil {
-		e.hold = e.l.spec.Memory.HandshakeHold(e.peer.Remote.Addr())
+		e.hold = e.listener.spec.Memory.HandshakeHold(e.peer.Remote.Addr())
 	}
 	if err := e.hold.Reserve(int64(inputCopies * n)); err != nil {
 		return fmt.Errorf("no memory for a handshake of more than %d bytes (see ledger show pool=handshakes): %w", smallHandshake, err)

@@ -50,13 +50,13 @@ func listenRaw(l net.Listener) net.Listener {
 
 // prepare sets the options that accepted sockets inherit from the listening socket. They are those that
 // package net sets on each connection.
-func (b *rawListener) prepare(fd uintptr) {
-	b.local = addrPort(b.Addr())
-	if _, ok := b.Addr().(*net.TCPAddr); !ok {
+func (r *rawListener) prepare(fd uintptr) {
+	r.local = addrPort(r.Addr())
+	if _, ok := r.Addr().(*net.TCPAddr); !ok {
 		return
 	}
-	if b.local.Addr().IsUnspecified() {
-		b.local = netip.AddrPort{}
+	if r.local.Addr().IsUnspecified() {
+		r.local = netip.AddrPort{}
 	}
 	const probes = 15 // seconds before the first one, and between them
 	for _, o := range [...][3]int{
@@ -69,39 +69,39 @@ func (b *rawListener) prepare(fd uintptr) {
 }
 
 // Close implements net.Listener.
-func (b *rawListener) Close() error {
-	_ = b.file.Close()
-	return b.Listener.Close()
+func (r *rawListener) Close() error {
+	_ = r.file.Close()
+	return r.Listener.Close()
 }
 
 // accept waits for a connection and returns its non-blocking descriptor.
-func (b *rawListener) accept() (fd int, p Peer, err error) {
-	if err := b.raw.Read(b.try); err != nil {
+func (r *rawListener) accept() (fd int, p Peer, err error) {
+	if err := r.raw.Read(r.try); err != nil {
 		return -1, p, err
 	}
-	if b.errno != 0 {
-		return -1, p, os.NewSyscallError("accept4", b.errno)
+	if r.errno != 0 {
+		return -1, p, os.NewSyscallError("accept4", r.errno)
 	}
-	p = Peer{Remote: sockaddr(&b.sa), Local: b.local, Since: time.Now()}
+	p = Peer{Remote: sockaddr(&r.sa), Local: r.local, Since: time.Now()}
 	if p.Remote.IsValid() && !p.Local.IsValid() {
 		size := uint32(syscall.SizeofSockaddrAny)
-		_, _, _ = syscall.RawSyscall(syscall.SYS_GETSOCKNAME, uintptr(b.fd), uintptr(unsafe.Pointer(&b.sa)),
+		_, _, _ = syscall.RawSyscall(syscall.SYS_GETSOCKNAME, uintptr(r.fd), uintptr(unsafe.Pointer(&r.sa)),
 			uintptr(unsafe.Pointer(&size)))
-		p.Local = sockaddr(&b.sa)
+		p.Local = sockaddr(&r.sa)
 	}
-	return b.fd, p, nil
+	return r.fd, p, nil
 }
 
 // take accepts a connection without waiting. It returns false if there is none.
-func (b *rawListener) take(l uintptr) bool {
+func (r *rawListener) take(l uintptr) bool {
 	for {
 		size := uint32(syscall.SizeofSockaddrAny)
-		n, _, errno := syscall.RawSyscall6(syscall.SYS_ACCEPT4, l, uintptr(unsafe.Pointer(&b.sa)),
+		n, _, errno := syscall.RawSyscall6(syscall.SYS_ACCEPT4, l, uintptr(unsafe.Pointer(&r.sa)),
 			uintptr(unsafe.Pointer(&size)), syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC, 0, 0)
 		if errno == syscall.EINTR || errno == syscall.ECONNABORTED {
 			continue
 		}
-		b.fd, b.errno = int(n), errno
+		r.fd, r.errno = int(n), errno
 		return errno != syscall.EAGAIN
 	}
 }

@@ -12,7 +12,7 @@ type rawListener struct{ net.Listener }
 
 func listenRaw(l net.Listener) net.Listener { return l }
 
-func (b *rawListener) accept() (int, Peer, error) { return -1, Peer{}, errors.ErrUnsupported }
+func (r *rawListener) accept() (int, Peer, error) { return -1, Peer{}, errors.ErrUnsupported }
 
 func (b Buffers) set(int) {}
 

@@ -30,53 +30,53 @@ type certTracker struct {
 }
 
 // add tracks a connection that s has accepted.
-func (x *certTracker) add(base *countedConn, c clientCerts, s *tlsState) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.conns[base] = c
-	if x.timer == nil {
-		x.reviewed, x.woken, x.timer = s, true, time.AfterFunc(0, x.review)
-	} else if s != x.reviewed { // the files changed during the handshake
-		x.reviewed = nil
-		x.wakeLocked()
+func (t *certTracker) add(base *countedConn, c clientCerts, s *tlsState) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.conns[base] = c
+	if t.timer == nil {
+		t.reviewed, t.woken, t.timer = s, true, time.AfterFunc(0, t.review)
+	} else if s != t.reviewed { // the files changed during the handshake
+		t.reviewed = nil
+		t.wakeLocked()
 	}
 }
 
-func (x *certTracker) remove(base *countedConn) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if delete(x.conns, base); len(x.conns) == 0 && x.timer != nil {
-		x.timer.Stop()
-		x.timer = nil
+func (t *certTracker) remove(base *countedConn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if delete(t.conns, base); len(t.conns) == 0 && t.timer != nil {
+		t.timer.Stop()
+		t.timer = nil
 	}
 }
 
 // wake schedules a review.
-func (x *certTracker) wake() {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.wakeLocked()
+func (t *certTracker) wake() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.wakeLocked()
 }
 
-func (x *certTracker) wakeLocked() {
-	if x.timer != nil && !x.woken {
-		x.woken = true
-		x.timer.Reset(0)
+func (t *certTracker) wakeLocked() {
+	if t.timer != nil && !t.woken {
+		t.woken = true
+		t.timer.Reset(0)
 	}
 }
 
 // review reloads files that have changed, and closes the connections that they do not accept.
-func (x *certTracker) review() {
-	x.reviewing.Lock()
-	defer x.reviewing.Unlock()
-	x.certs.current(time.Now())
+func (t *certTracker) review() {
+	t.reviewing.Lock()
+	defer t.reviewing.Unlock()
+	t.certs.current(time.Now())
 	var conns map[*countedConn]clientCerts
-	x.mu.Lock()
-	s := x.certs.state.Load() // under mu, so that a later change wakes the timer again
-	if x.woken = false; s != x.reviewed {
-		x.reviewed, conns = s, maps.Clone(x.conns)
+	t.mu.Lock()
+	s := t.certs.state.Load() // under mu, so that a later change wakes the timer again
+	if t.woken = false; s != t.reviewed {
+		t.reviewed, conns = s, maps.Clone(t.conns)
 	}
-	x.mu.Unlock()
+	t.mu.Unlock()
 
 	var list []Revocation
 	for base, c := range conns {
@@ -86,19 +86,19 @@ func (x *certTracker) review() {
 			delete(conns, base)
 		}
 	}
-	if list != nil && x.revoked != nil {
-		x.revoked(list)
+	if list != nil && t.revoked != nil {
+		t.revoked(list)
 	}
 	for base := range conns {
-		x.remove(base)
+		t.remove(base)
 		base.shutdown()
 	}
 
-	next, due := x.certs.nextCheck()
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.timer != nil && !x.woken && due {
-		x.timer.Reset(time.Until(next))
+	next, due := t.certs.nextCheck()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.timer != nil && !t.woken && due {
+		t.timer.Reset(time.Until(next))
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 // poller calls Detach. Read, Write and the deadlines turn the socket into a connection of package
 // net. Safe for concurrent use.
 type Socket struct {
-	l  *Listener
-	ip [16]byte // see countedIP
+	listener *Listener
+	ip       [16]byte // see countedIP
 
 	mu    sync.Mutex // guards what follows; no other lock is taken under it
 	conn  *net.Conn  // nil unless used as one
@@ -65,9 +65,9 @@ func (s *Socket) Close() error {
 		closeSocket(int(fd))
 	}
 	if lingers {
-		s.l.lingered()
+		s.listener.lingered()
 	} else {
-		s.l.connectionEnded(s.countedIP())
+		s.listener.connectionEnded(s.countedIP())
 	}
 	return err
 }
@@ -194,5 +194,5 @@ func (l *Listener) admitRaw(fd int, p Peer) {
 	l.active++
 	l.total++
 	l.mu.Unlock()
-	l.spec.AcceptRaw(&Socket{l: l, ip: ip.As16(), fd: int32(fd)}, p)
+	l.spec.AcceptRaw(&Socket{listener: l, ip: ip.As16(), fd: int32(fd)}, p)
 }

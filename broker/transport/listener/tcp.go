@@ -81,10 +81,10 @@ type stream interface {
 // so that an engine can use the descriptor.
 type countedConn struct {
 	stream
-	l     *Listener
-	ip    netip.Addr // under which the limits count it
-	ended atomic.Bool
-	entry atomic.Pointer[portguard.Entry] // nil without a guard
+	listener *Listener
+	ip       netip.Addr // under which the limits count it
+	ended    atomic.Bool
+	entry    atomic.Pointer[portguard.Entry] // nil without a guard
 
 	lingers atomic.Bool // does not count as open
 }
@@ -92,16 +92,16 @@ type countedConn struct {
 // Close closes the socket. The first call releases the connection from the limits.
 func (c *countedConn) Close() error {
 	c.entry.Load().Remove()
-	if c.l.certs != nil {
-		c.l.certs.tracker.remove(c)
+	if c.listener.certs != nil {
+		c.listener.certs.tracker.remove(c)
 	}
 	err := c.stream.Close()
 	switch {
 	case c.ended.Swap(true):
 	case c.lingers.Load():
-		c.l.lingered()
+		c.listener.lingered()
 	default:
-		c.l.connectionEnded(c.ip)
+		c.listener.connectionEnded(c.ip)
 	}
 	return err
 }
@@ -136,5 +136,5 @@ func (l *Listener) count(c net.Conn, ip netip.Addr) *countedConn {
 	if n := l.spec.Buffers.Receive; n > 0 {
 		_ = s.SetReadBuffer(n)
 	}
-	return &countedConn{stream: s, l: l, ip: ip}
+	return &countedConn{stream: s, listener: l, ip: ip}
 }

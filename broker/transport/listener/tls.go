@@ -37,17 +37,17 @@ type TLS struct {
 }
 
 // check reports errors that involve several settings. key is the name of the listener's setting.
-func (o *TLS) check(key string, report func(key, text, remedy string)) {
-	if _, _, missing := versionRange(o.Versions); len(o.Versions) == 0 || missing != nil {
-		report(key+".tls_version", fmt.Sprintf("tls_version %q is empty or omits %q", o.Versions, missing), "list all versions between the oldest and the newest")
+func (t *TLS) check(key string, report func(key, text, remedy string)) {
+	if _, _, missing := versionRange(t.Versions); len(t.Versions) == 0 || missing != nil {
+		report(key+".tls_version", fmt.Sprintf("tls_version %q is empty or omits %q", t.Versions, missing), "list all versions between the oldest and the newest")
 	}
-	if o.CertFile == "" || o.KeyFile == "" {
+	if t.CertFile == "" || t.KeyFile == "" {
 		report(key, fmt.Sprintf("%s has no certificate", key), "set certfile and keyfile")
 	}
-	if o.Require && o.CAFile == "" {
+	if t.Require && t.CAFile == "" {
 		report(key+".require_certificate", "require_certificate = on without cafile refuses all clients", "set cafile to the CAs that sign client certificates")
 	}
-	if o.CRLFile != "" && o.CAFile == "" {
+	if t.CRLFile != "" && t.CAFile == "" {
 		report(key+".crlfile", "crlfile without cafile cannot be verified", "set cafile to the CAs that sign the CRLs")
 	}
 }
@@ -70,14 +70,14 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	from := &handshakeConn{Conn: socket.WithRawCalls(e.conn), unread: header, hello: header, last: make([]byte, 0, alertSize)}
 	limit := e.peer.Since.Add(s.timeout)
 	from.acquire = func() error {
-		waited, err := e.l.spec.Gate.acquire(s.timeout, e.cancelled)
+		waited, err := e.listener.spec.Gate.acquire(s.timeout, e.cancelled)
 		if from.holdsSlot = err == nil; err == nil {
 			limit = limit.Add(waited)
 			e.deadline(limit)
 		}
 		return err
 	}
-	from.release, from.received = e.l.spec.Gate.release, e.received
+	from.release, from.received = e.listener.spec.Gate.release, e.received
 	defer from.releaseSlot()
 	c := tls.Server(from, s.config)
 	if err := c.Handshake(); err != nil {
@@ -96,7 +96,7 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 		return nil
 	}
 	e.peer.Cert = list[0]
-	e.l.certs.tracker.add(e.base, clientCerts{list, chains}, s)
+	e.listener.certs.tracker.add(e.base, clientCerts{list, chains}, s)
 	if !s.identity {
 		return nil
 	}
@@ -148,46 +148,46 @@ const recordHeader = 5
 
 // releaseSlot releases the slot if the connection holds one. The handshake then waits for the
 // client.
-func (u *handshakeConn) releaseSlot() {
-	if u.holdsSlot {
-		u.holdsSlot = false
-		u.release()
+func (c *handshakeConn) releaseSlot() {
+	if c.holdsSlot {
+		c.holdsSlot = false
+		c.release()
 	}
 }
 
 // Write sends a part of the handshake.
-func (u *handshakeConn) Write(p []byte) (int, error) {
-	u.releaseSlot()
-	if u.acquire != nil && p[0] != changeCipherSpec {
-		u.retried = bytes.Contains(p, helloRetry)
-		u.writes++
+func (c *handshakeConn) Write(p []byte) (int, error) {
+	c.releaseSlot()
+	if c.acquire != nil && p[0] != changeCipherSpec {
+		c.retried = bytes.Contains(p, helloRetry)
+		c.writes++
 	}
-	return u.Conn.Write(p)
+	return c.Conn.Write(p)
 }
 
 // Read returns the bytes in unread first.
-func (u *handshakeConn) Read(p []byte) (int, error) {
-	u.releaseSlot()
-	if len(u.unread) > 0 {
-		n := copy(p, u.unread)
-		u.unread = u.unread[n:]
+func (c *handshakeConn) Read(p []byte) (int, error) {
+	c.releaseSlot()
+	if len(c.unread) > 0 {
+		n := copy(p, c.unread)
+		c.unread = c.unread[n:]
 		return n, nil
 	}
-	n, err := u.Conn.Read(p)
-	if u.received != nil && err == nil {
-		if err = u.received(n); err != nil {
+	n, err := c.Conn.Read(p)
+	if c.received != nil && err == nil {
+		if err = c.received(n); err != nil {
 			return 0, err
 		}
 	}
-	if u.retried && err == nil {
-		err = u.acquire()
+	if c.retried && err == nil {
+		err = c.acquire()
 	}
-	if u.hello != nil && u.offer == nil {
-		u.hello = append(u.hello, p[:n]...)
+	if c.hello != nil && c.offer == nil {
+		c.hello = append(c.hello, p[:n]...)
 	}
-	if u.last != nil {
-		all := append(u.last[:len(u.last):len(u.last)], p[:n]...)
-		u.last = append(u.last[:0], all[max(0, len(all)-alertSize):]...)
+	if c.last != nil {
+		all := append(c.last[:len(c.last):len(c.last)], p[:n]...)
+		c.last = append(c.last[:0], all[max(0, len(all)-alertSize):]...)
 	}
 	return n, err
 }

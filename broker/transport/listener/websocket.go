@@ -115,7 +115,7 @@ func (e *handshake) upgrade(o *WebSocket, timeout time.Duration) error {
 // checkHeaders decides whether a request may be upgraded, and takes the client's address and name
 // from a trusted proxy.
 func (e *handshake) checkHeaders(o *WebSocket, r *request) error {
-	if !r.sender.IsProgram(r.origin, r.host) && !origin.Permitted(o.Origins, r.origin, r.host, e.l.spec.TLS != nil, e.l.spec.Hosts) {
+	if !r.sender.IsProgram(r.origin, r.host) && !origin.Permitted(o.Origins, r.origin, r.host, e.listener.spec.TLS != nil, e.listener.spec.Hosts) {
 		return reject(http.StatusForbidden, fmt.Sprintf("origin %.100q may not connect to %.100q: it is not in allowed_origins", r.origin, r.host))
 	}
 	if !o.On {

@@ -44,28 +44,28 @@ func WithRawCalls(c net.Conn) net.Conn {
 	return x
 }
 
-func (x *direction) prepare(raw syscall.RawConn, call uintptr) {
-	x.raw, x.call, x.f = raw, call, x.try
+func (d *direction) prepare(raw syscall.RawConn, call uintptr) {
+	d.raw, d.call, d.f = raw, call, d.try
 }
 
 // try makes the system call. It returns false if the call would block.
-func (x *direction) try(fd uintptr) bool {
+func (d *direction) try(fd uintptr) bool {
 	for {
-		n, _, errno := syscall.RawSyscall(x.call, fd, uintptr(unsafe.Pointer(&x.p[0])), uintptr(len(x.p)))
+		n, _, errno := syscall.RawSyscall(d.call, fd, uintptr(unsafe.Pointer(&d.p[0])), uintptr(len(d.p)))
 		if errno == syscall.EINTR {
 			continue
 		}
-		x.n, x.errno = int(n), errno
+		d.n, d.errno = int(n), errno
 		return errno != syscall.EAGAIN
 	}
 }
 
 // Read implements net.Conn.
-func (s *rawConn) Read(p []byte) (int, error) {
+func (c *rawConn) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	x := &s.in
+	x := &c.in
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.p = p
@@ -75,7 +75,7 @@ func (s *rawConn) Read(p []byte) (int, error) {
 	case err != nil:
 		return 0, named("read", err)
 	case x.errno != 0:
-		return 0, s.failure("read", x.errno)
+		return 0, c.failure("read", x.errno)
 	case x.n == 0:
 		return 0, io.EOF
 	}
@@ -83,8 +83,8 @@ func (s *rawConn) Read(p []byte) (int, error) {
 }
 
 // Write implements net.Conn.
-func (s *rawConn) Write(p []byte) (n int, err error) {
-	x := &s.out
+func (c *rawConn) Write(p []byte) (n int, err error) {
+	x := &c.out
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	defer func() { x.p = nil }()
@@ -94,7 +94,7 @@ func (s *rawConn) Write(p []byte) (n int, err error) {
 			return n, named("write", err)
 		}
 		if x.errno != 0 {
-			return n, s.failure("write", x.errno)
+			return n, c.failure("write", x.errno)
 		}
 		n += x.n
 	}
@@ -102,11 +102,11 @@ func (s *rawConn) Write(p []byte) (n int, err error) {
 }
 
 // NetConn returns the underlying connection.
-func (s *rawConn) NetConn() net.Conn { return s.Conn }
+func (c *rawConn) NetConn() net.Conn { return c.Conn }
 
 // failure returns an error in the form of package net.
-func (s *rawConn) failure(op string, errno syscall.Errno) error {
-	return &net.OpError{Op: op, Net: s.LocalAddr().Network(), Source: s.LocalAddr(), Addr: s.RemoteAddr(),
+func (c *rawConn) failure(op string, errno syscall.Errno) error {
+	return &net.OpError{Op: op, Net: c.LocalAddr().Network(), Source: c.LocalAddr(), Addr: c.RemoteAddr(),
 		Err: os.NewSyscallError(op, errno)}
 }
 

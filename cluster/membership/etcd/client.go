@@ -33,7 +33,7 @@ func (d *Directory) call(ctx context.Context, f func(ctx context.Context, c *cli
 			last = err // more informative than a timeout
 		}
 		select {
-		case <-time.After(backoff.Next(pause, d.o.Lease/4)):
+		case <-time.After(backoff.Next(pause, d.options.Lease/4)):
 		case <-ctx.Done():
 			return d.unreachable(last)
 		case <-d.ctx.Done():

@@ -51,7 +51,7 @@ type Options struct {
 // Directory is this process's access to the book in etcd. Safe for concurrent use. Implements
 // membership.Directory.
 type Directory struct {
-	o       Options
+	options Options
 	keys    keys
 	process string // distinguishes this process from others that claim to be the same node
 	etcd    *connection
@@ -120,8 +120,8 @@ func Open(o Options) (*Directory, error) {
 
 // OpenFailover implements membership.MachineDirectory.
 func (d *Directory) OpenFailover(id membership.Node, name string, incarnation uint32) (membership.Directory, error) {
-	o := d.o
-	o.Name, o.Host, o.Dir, o.Alarms = name, "", filepath.Join(d.o.Dir, "guests", id.String()), nil
+	o := d.options
+	o.Name, o.Host, o.Dir, o.Alarms = name, "", filepath.Join(d.options.Dir, "guests", id.String()), nil
 	s := &state{ID: id, Incarnation: incarnation, Joined: true, Book: d.disk.load().Book}
 	if err := errors.Join(os.MkdirAll(o.Dir, 0o700), s.write(o.Dir)); err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
@@ -135,7 +135,7 @@ func (d *Directory) OpenFailover(id membership.Node, name string, incarnation ui
 // newDirectory returns a directory with its goroutines started.
 func newDirectory(o Options, s *state, known substitutes, endpoints []string, t *tls.Config, m *member.Member) *Directory {
 	d := &Directory{
-		o:           o,
+		options:     o,
 		keys:        keysOf(o.Config.Prefix, o.Cluster),
 		process:     rand.Text(),
 		etcd:        newConnection(o.Config, o.Lease, endpoints, t),
@@ -189,11 +189,11 @@ func (d *Directory) Lost() <-chan error { return d.feed.lost }
 
 // apply makes a snapshot this node's view, and checks the node's announcement against it.
 func (d *Directory) apply(s *snapshot) {
-	d.disk.saveBook(s.book, d.o.Log)
+	d.disk.saveBook(s.book, d.options.Log)
 	d.applySubstitutes(s.substitutes)
 	d.mu.Lock()
 	if d.contact.down {
-		d.o.Log.Info("etcd is available", "members", len(s.book.Members), "revision", s.book.Revision)
+		d.options.Log.Info("etcd is available", "members", len(s.book.Members), "revision", s.book.Revision)
 	}
 	d.book, d.alive = s.book, s.alive
 	d.contact.last, d.contact.down, d.contact.warned = time.Now(), false, false

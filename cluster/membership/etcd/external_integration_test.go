@@ -41,10 +41,10 @@ func (s *servers) run(d *Directory) {
 	ctx, cancel := context.WithTimeout(s.Context(), 30*time.Second)
 	defer cancel()
 	id, n := d.Self()
-	if err := d.Join(ctx, membership.Member{ID: id, Name: d.o.Name}); err != nil {
+	if err := d.Join(ctx, membership.Member{ID: id, Name: d.options.Name}); err != nil {
 		s.Fatal(err)
 	}
-	if err := d.Announce(ctx, membership.Member{ID: id, Incarnation: n, Name: d.o.Name, Address: d.o.Name}); err != nil {
+	if err := d.Announce(ctx, membership.Member{ID: id, Incarnation: n, Name: d.options.Name, Address: d.options.Name}); err != nil {
 		s.Fatal(err)
 	}
 }
@@ -61,9 +61,9 @@ func (s *servers) renewed(what string, dirs []*Directory) {
 			until := d.own.until
 			d.mu.Unlock()
 			if !until.After(time.Now()) {
-				s.Fatalf("%s: %s has lost its lease after %s", what, d.o.Name, time.Since(start))
+				s.Fatalf("%s: %s has lost its lease after %s", what, d.options.Name, time.Since(start))
 			}
-			all = all && until.After(start.Add(2*d.o.Lease))
+			all = all && until.After(start.Add(2*d.options.Lease))
 		}
 		return all
 	})
@@ -101,7 +101,7 @@ func TestAcceptance_Outages(t *testing.T) {
 	for _, d := range dirs {
 		s.until("no quorum", func() bool { v := d.View(); return !v.Reachable && !v.Lease })
 		if v := d.View(); len(v.Members) != 3 || v.Revision != before || v.Since.IsZero() {
-			t.Errorf("without a quorum %s sees %+v", d.o.Name, *v)
+			t.Errorf("without a quorum %s sees %+v", d.options.Name, *v)
 		}
 	}
 	s.start(0)

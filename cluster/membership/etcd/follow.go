@@ -13,7 +13,7 @@ import (
 // follow reads the book after each event of the watch, and every quarter of a lease.
 func (d *Directory) follow() {
 	for d.ctx.Err() == nil {
-		next := beat.After(d.o.Lease / 4)
+		next := beat.After(d.options.Lease / 4)
 		ctx, cancel := context.WithTimeout(d.ctx, 2*d.etcd.timeout+pause)
 		err := d.call(ctx, func(ctx context.Context, c *clientv3.Client) error {
 			_, err := d.read(ctx, c)
@@ -57,7 +57,7 @@ func (d *Directory) markUnreachable(err error) {
 	since := d.contact.last
 	d.mu.Unlock()
 	if first {
-		d.o.Log.Warn("etcd is unreachable: using the last known membership", "since", since, "err", err)
+		d.options.Log.Warn("etcd is unreachable: using the last known membership", "since", since, "err", err)
 	}
 	d.publish()
 }

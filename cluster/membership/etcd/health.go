@@ -45,12 +45,12 @@ func (d *Directory) Health(ctx context.Context) (h Health, ok bool) {
 		default:
 			silent = append(silent, name)
 		}
-		if indexOf(d.o.Config.seats(), name) >= 0 {
+		if indexOf(d.options.Config.seats(), name) >= 0 {
 			seeds++
 		}
 	}
 	if !quorum {
-		return d.withoutQuorum(v, slices.DeleteFunc(silent, func(n string) bool { return n == d.o.Name }), withData), true
+		return d.withoutQuorum(v, slices.DeleteFunc(silent, func(n string) bool { return n == d.options.Name }), withData), true
 	}
 	voters := len(states)
 	if list, err := d.voters(ctx); err == nil {
@@ -97,7 +97,7 @@ func (d *Directory) withoutQuorum(v *membership.View, silent, withData []string)
 		return h
 	}
 	h.Remedy = "start " + strings.Join(silent, " and ") + ", or repair the network"
-	if len(withData) > 0 && 2*len(withData) <= len(d.holders()) && time.Since(v.Since) > 2*d.o.Lease {
+	if len(withData) > 0 && 2*len(withData) <= len(d.holders()) && time.Since(v.Since) > 2*d.options.Lease {
 		h.Remedy += "; only if they are lost permanently, run cluster rebuild on " + withData[0]
 	}
 	return h
@@ -135,7 +135,7 @@ func (d *Directory) Pending(ctx context.Context) string {
 		return "cannot list the etcd members: " + err.Error()
 	}
 	holders := d.holders()
-	self, _ := v.Named(d.o.Name)
+	self, _ := v.Named(d.options.Name)
 	spare := slices.ContainsFunc(v.Members, func(m membership.Member) bool { // an older version may not take seats
 		return indexOf(holders, m.Name) < 0 && onOwnMachine(m) && m.Version == self.Version
 	})

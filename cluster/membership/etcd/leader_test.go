@@ -32,9 +32,9 @@ func TestLeader(t *testing.T) {
 		return i
 	}
 	first := await(-1)
-	w.Cut(all[first].o.Name, true)
+	w.Cut(all[first].options.Name, true)
 	second := await(first)
-	w.Cut(all[first].o.Name, false)
+	w.Cut(all[first].options.Name, false)
 	w.sees(3, 3, all...)
 	if all[first].Leader() && all[second].Leader() {
 		t.Error("the node that has returned leads too")

@@ -92,7 +92,7 @@ func (d *Directory) acquireLease(ctx context.Context, c *clientv3.Client) error 
 		return err
 	}
 	sent := time.Now()
-	g, err := c.Grant(ctx, int64((d.o.Lease+time.Second-1)/time.Second))
+	g, err := c.Grant(ctx, int64((d.options.Lease+time.Second-1)/time.Second))
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (d *Directory) acquireLease(ctx context.Context, c *clientv3.Client) error 
 // keep maintains the lease until Close.
 func (d *Directory) keep() {
 	var r renewals
-	for next := beat.After(d.o.Lease / 4); ; {
+	for next := beat.After(d.options.Lease / 4); ; {
 		select {
 		case <-next:
 		case <-d.own.renew:
@@ -139,7 +139,7 @@ func (d *Directory) keep() {
 			}
 			return
 		}
-		next = beat.After(d.o.Lease / 4) // counted from here, so that a slow attempt is repeated at once
+		next = beat.After(d.options.Lease / 4) // counted from here, so that a slow attempt is repeated at once
 		ctx, cancel := context.WithTimeout(d.ctx, 2*d.etcd.timeout+pause)
 		err := d.maintainLease(ctx, &r)
 		cancel()
@@ -178,7 +178,7 @@ func (d *Directory) maintainLease(ctx context.Context, r *renewals) error {
 		if !errors.Is(err, errLease) {
 			return err
 		}
-		d.o.Log.Warn("the lease in etcd expired; acquiring a new one", "lease", fmt.Sprintf("%x", int64(lease)))
+		d.options.Log.Warn("the lease in etcd expired; acquiring a new one", "lease", fmt.Sprintf("%x", int64(lease)))
 	}
 	return d.call(ctx, d.acquireLease)
 }

@@ -51,9 +51,9 @@ func (w *world) sees(members int, alive int, dirs ...*Directory) {
 			select {
 			case <-changed:
 			case err := <-d.Lost():
-				w.Fatalf("%s is told %v", d.o.Name, err)
+				w.Fatalf("%s is told %v", d.options.Name, err)
 			case <-late:
-				w.Fatalf("%s sees %+v, want %d members, %d of them alive", d.o.Name, *v, members, alive)
+				w.Fatalf("%s sees %+v, want %d members, %d of them alive", d.options.Name, *v, members, alive)
 			}
 		}
 	}
@@ -101,7 +101,7 @@ func TestLost(t *testing.T) {
 	for _, x := range []*Directory{b, c, d} {
 		v := x.View()
 		if _, ok := v.Member(ida); ok || v.Revision <= before {
-			t.Errorf("after etcd lost everything %s sees %+v; revision before %d", x.o.Name, *v, before)
+			t.Errorf("after etcd lost everything %s sees %+v; revision before %d", x.options.Name, *v, before)
 		}
 	}
 	for _, x := range []*Directory{b, d} {

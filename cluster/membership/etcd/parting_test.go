@@ -34,7 +34,7 @@ func TestParting(t *testing.T) {
 	}
 	for _, d := range all {
 		id, run := d.Self()
-		m := membership.Member{ID: id, Incarnation: run, Name: d.o.Name}
+		m := membership.Member{ID: id, Incarnation: run, Name: d.options.Name}
 		if err := errors.Join(d.Join(t.Context(), m), d.Announce(t.Context(), m)); err != nil {
 			t.Fatal(err)
 		}

@@ -120,18 +120,18 @@ func (d *Directory) applySubstitutes(s substitutes) {
 	same := maps.Equal(d.substitutes, s)
 	d.substitutes = s
 	d.mu.Unlock()
-	if same || d.o.Config.Mode != Embedded {
+	if same || d.options.Config.Mode != Embedded {
 		return
 	}
-	holders := d.o.holders(s)
+	holders := d.options.holders(s)
 	d.etcd.setEndpoints(clientURLs(holders))
 	if d.member == nil {
 		return
 	}
-	if err := member.Save(substitutesFile(d.o.Dir), s); err != nil {
-		d.o.Log.Error("cannot save the list of etcd members: a restart would use an older one", "err", err)
+	if err := member.Save(substitutesFile(d.options.Dir), s); err != nil {
+		d.options.Log.Error("cannot save the list of etcd members: a restart would use an older one", "err", err)
 	}
-	d.o.Log.Info("the etcd members have changed", "members", fmt.Sprint(holders))
+	d.options.Log.Info("the etcd members have changed", "members", fmt.Sprint(holders))
 	d.member.SetPeers(holders)
 }
 
@@ -139,7 +139,7 @@ func (d *Directory) applySubstitutes(s substitutes) {
 func (d *Directory) holders() []member.Peer {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.o.holders(d.substitutes)
+	return d.options.holders(d.substitutes)
 }
 
 // onOwnMachine reports whether a node runs on its own machine.
@@ -164,19 +164,19 @@ func (d *Directory) fillSeats() {
 				delete(seen, p.Name)
 			case seen[p.Name].IsZero():
 				seen[p.Name] = time.Now()
-			case d.o.RestoreAfter > 0 && time.Since(seen[p.Name]) >= d.o.RestoreAfter:
+			case d.options.RestoreAfter > 0 && time.Since(seen[p.Name]) >= d.options.RestoreAfter:
 				vacant = append(vacant, p)
 			}
 		}
 		if v.Reachable && v.Lease {
 			if err := d.takeSeat(vacant); err != nil && d.ctx.Err() == nil && err.Error() != logged {
 				logged = err.Error()
-				d.o.Log.Warn("this node cannot replace a missing etcd member yet", "err", err)
+				d.options.Log.Warn("this node cannot replace a missing etcd member yet", "err", err)
 			}
 		}
 		select {
 		case <-changed:
-		case <-beat.After(d.o.Lease / 4):
+		case <-beat.After(d.options.Lease / 4):
 		case <-d.ctx.Done():
 			return
 		}
@@ -186,20 +186,20 @@ func (d *Directory) fillSeats() {
 // takeSeat takes the first vacant seat whose holder does not answer. If this node has a seat already, it publishes a
 // change of its address instead.
 func (d *Directory) takeSeat(vacant []member.Peer) error {
-	seats := d.o.Config.seats()
+	seats := d.options.Config.seats()
 	d.mu.Lock()
 	known := d.substitutes
 	d.mu.Unlock()
 	holders := known.holders(seats)
-	if i := indexOf(holders, d.o.Name); i >= 0 {
-		if p := d.o.peer(holders[i]); p != holders[i] {
+	if i := indexOf(holders, d.options.Name); i >= 0 {
+		if p := d.options.peer(holders[i]); p != holders[i] {
 			return d.replaceSubstitutes(known, known.with(seats, i, p))
 		}
 		return nil
 	}
 	for _, old := range vacant {
-		i, p := slices.Index(holders, old), d.o.peer(old)
-		if i < 0 || p == old && string(p.Name) != d.o.Name || d.listens(old) {
+		i, p := slices.Index(holders, old), d.options.peer(old)
+		if i < 0 || p == old && string(p.Name) != d.options.Name || d.listens(old) {
 			continue
 		}
 		if err := d.member.CanListen(p); err != nil {

@@ -82,7 +82,7 @@ func (x *seated) start(nodes ...int) {
 	for _, i := range nodes {
 		d := x.nodes[i]
 		id, run := d.Self()
-		m := membership.Member{ID: id, Incarnation: run, Name: d.o.Name}
+		m := membership.Member{ID: id, Incarnation: run, Name: d.options.Name}
 		if err := errors.Join(d.Join(x.Context(), m), d.Announce(x.Context(), m)); err != nil {
 			x.Fatal(err)
 		}

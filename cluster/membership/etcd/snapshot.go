@@ -115,7 +115,7 @@ func (d *Directory) read(ctx context.Context, c *clientv3.Client) (*snapshot, er
 		if former := s.book.predecessor(mine.Book); former != mine.ID {
 			delete(merged.Members, former)
 		}
-		d.o.Log.Warn("etcd has lost cluster members; restoring them", "known", len(mine.Book.Members), "found", len(s.book.Members), "now", len(merged.Members))
+		d.options.Log.Warn("etcd has lost cluster members; restoring them", "known", len(mine.Book.Members), "found", len(s.book.Members), "now", len(merged.Members))
 		if _, err := d.write(ctx, c, s, merged); err != nil {
 			return nil, err
 		}

@@ -41,7 +41,7 @@ func (m *Machine) updateAlarms(now time.Time) {
 			m.since[f] = now
 		}
 		if now.Sub(m.since[f]) >= patience {
-			m.c.Alarms.Raise(a, f.node, text)
+			m.config.Alarms.Raise(a, f.node, text)
 		}
 	}
 	metrics := &Metrics{Nodes: m.Overview()}
@@ -49,9 +49,9 @@ func (m *Machine) updateAlarms(now time.Time) {
 	for node, s := range metrics.Nodes {
 		own, has := m.Status(node)
 		metrics.Lag = max(metrics.Lag, own.Lag)
-		here := s.On == m.c.Self.ID
-		if here && node != m.c.Self.ID {
-			raise(alarm.NodeFailedOver, node, 0, "it has failed over to "+name(m.c.Self.ID)+m.disks().failoverReason(node))
+		here := s.On == m.config.Self.ID
+		if here && node != m.config.Self.ID {
+			raise(alarm.NodeFailedOver, node, 0, "it has failed over to "+name(m.config.Self.ID)+m.disks().failoverReason(node))
 		}
 		if here && len(s.Current) < s.Wanted {
 			risk := m.placementOf(node).risk(s)
@@ -67,13 +67,13 @@ func (m *Machine) updateAlarms(now time.Time) {
 			if q := m.quorumOf(node); q.lostWithout(len(q.cutOff) + len(q.recent) + len(q.gone)) {
 				text += "; " + q.advice()
 			}
-			raise(alarm.NoQuorum, node, m.c.FailoverAfter+leaderPatience, text)
+			raise(alarm.NoQuorum, node, m.config.FailoverAfter+leaderPatience, text)
 		}
 	}
 	for node, x := range m.incidents {
 		raise(alarm.ReplicaDamaged, node, 0, x.text())
 	}
-	if x := m.incidents[m.c.Self.ID]; x != nil && x.sole && !x.retry.IsZero() {
+	if x := m.incidents[m.config.Self.ID]; x != nil && x.sole && !x.retry.IsZero() {
 		m.soleDamage.Store(new(x.text()))
 	} else {
 		m.soleDamage.Store(nil)
@@ -81,7 +81,7 @@ func (m *Machine) updateAlarms(now time.Time) {
 	for f := range m.since {
 		if !present[f] {
 			delete(m.since, f)
-			m.c.Alarms.Clear(f.alarm, f.node)
+			m.config.Alarms.Clear(f.alarm, f.node)
 		}
 	}
 }
@@ -90,9 +90,9 @@ func (m *Machine) updateAlarms(now time.Time) {
 // the node runs on its own machine.
 func (m *Machine) Summary(node membership.Node) (copies, problem string) {
 	s, p := m.Overview()[node], m.placementOf(node)
-	lost := s.On == m.c.Self.ID && slices.Contains(m.Lost(), node) // a leader notices a lost quorum late
+	lost := s.On == m.config.Self.ID && slices.Contains(m.Lost(), node) // a leader notices a lost quorum late
 	if s.On == 0 || lost {
-		if text := m.soleDamage.Load(); text != nil && node == m.c.Self.ID {
+		if text := m.soleDamage.Load(); text != nil && node == m.config.Self.ID {
 			return fmt.Sprintf("0 of %d", s.Wanted), *text
 		}
 		if x, is := m.view.Load().Member(node); is && m.allEmpty(node) {
@@ -122,7 +122,7 @@ func (m *Machine) allEmpty(node membership.Node) bool {
 	wanted := machines(members, node, m.replicaCount(node))
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	opened := map[membership.Node]bool{m.c.Self.ID: has}
+	opened := map[membership.Node]bool{m.config.Self.ID: has}
 	for _, o := range m.remotes {
 		x, reported := o.reports[node]
 		if opened[o.node] = reported; x.changed > 0 {
@@ -131,7 +131,7 @@ func (m *Machine) allEmpty(node membership.Node) bool {
 	}
 	for _, x := range members {
 		o := m.remotes[x.ID]
-		if x.ID != m.c.Self.ID && (o == nil || o.link == nil || o.reports == nil) {
+		if x.ID != m.config.Self.ID && (o == nil || o.link == nil || o.reports == nil) {
 			return false
 		}
 	}

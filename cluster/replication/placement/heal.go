@@ -47,16 +47,16 @@ type incident struct {
 const soleAdvice = "no other machine has a replica of this store: stop the broker and run `lunemq store repair`, or restore a backup"
 
 // text describes the incident for its alarm.
-func (x *incident) text() string {
+func (inc *incident) text() string {
 	switch {
-	case !x.healed.IsZero():
-		return x.cause + "; it is healthy again"
-	case x.sole:
-		return x.cause + "; " + soleAdvice
-	case !x.retry.IsZero():
-		return x.cause + "; it cannot be used, and is replaced when the other replicas have a leader"
+	case !inc.healed.IsZero():
+		return inc.cause + "; it is healthy again"
+	case inc.sole:
+		return inc.cause + "; " + soleAdvice
+	case !inc.retry.IsZero():
+		return inc.cause + "; it cannot be used, and is replaced when the other replicas have a leader"
 	}
-	return x.cause + "; it is rebuilt when the other replicas have a quorum without it"
+	return inc.cause + "; it is rebuilt when the other replicas have a quorum without it"
 }
 
 // dir returns the directory of this machine's replica of a node's store, or that of theLog.
@@ -83,7 +83,7 @@ func (m *Machine) note(node membership.Node, cause string) *incident {
 		if sole {
 			text = "the data of this node is damaged, and " + soleAdvice
 		}
-		m.c.Log.Error(text, "dir", m.c.dir(node), "cause", cause)
+		m.config.Log.Error(text, "dir", m.config.dir(node), "cause", cause)
 	}
 	return x
 }
@@ -91,7 +91,7 @@ func (m *Machine) note(node membership.Node, cause string) *incident {
 // sole reports whether a replica, or theLog, belongs to this machine's node, and no other machine has a replica of its
 // store or should have one.
 func (m *Machine) sole(node membership.Node) bool {
-	self := m.c.Self.ID
+	self := m.config.Self.ID
 	if node != self && node != theLog || len(m.wanted(self)) != 1 {
 		return false
 	}
@@ -107,7 +107,7 @@ func (m *Machine) sole(node membership.Node) bool {
 
 // resume continues the incident of an earlier process, if that has set a directory aside.
 func (m *Machine) resume(node membership.Node) {
-	if dir := m.c.dir(node) + damagedSuffix; m.incidents[node] == nil && m.c.Store.Exists(dir) {
+	if dir := m.config.dir(node) + damagedSuffix; m.incidents[node] == nil && m.config.Store.Exists(dir) {
 		m.incidents[node] = &incident{cause: "it was set aside as " + dir}
 	}
 }
@@ -115,7 +115,7 @@ func (m *Machine) resume(node membership.Node) {
 // openLog opens the replicated log. A damaged one is set aside: each replica then keeps its state, and joins its group
 // under a new ID. That needs other voters, so without them the error is returned.
 func (m *Machine) openLog() (*raftlog.Log, error) {
-	c, dir := &m.c, m.c.dir(theLog)
+	c, dir := &m.config, m.config.dir(theLog)
 	o := raftlog.Options{Self: c.Self.ID, Send: m.send, FailoverAfter: c.FailoverAfter, Failed: m.logFailed,
 		Low: c.Disk.LowDisk, Log: c.Log, FS: c.Store.FS, CacheBytes: c.Store.CacheBytes, MemTables: c.Store.MemTables}
 	m.resume(theLog)
@@ -151,8 +151,8 @@ func (c *Config) ownReplicated() bool {
 
 // logFailed implements raftlog.Options.Failed. After damage the process restarts, and openLog sets the log aside.
 func (m *Machine) logFailed(err error) {
-	if pebblestore.IsDamage(err) && m.replicated.Load() && m.c.Store.MarkDamaged(m.c.dir(theLog), err) == nil {
-		m.c.Restart(errors.New(pebblestore.Describe(err)))
+	if pebblestore.IsDamage(err) && m.replicated.Load() && m.config.Store.MarkDamaged(m.config.dir(theLog), err) == nil {
+		m.config.Restart(errors.New(pebblestore.Describe(err)))
 	} else {
 		m.fail(err)
 	}
@@ -160,28 +160,28 @@ func (m *Machine) logFailed(err error) {
 
 // fail calls Config.Failed, once.
 func (m *Machine) fail(err error) {
-	if m.c.Failed != nil && !m.failed.Swap(true) {
-		m.c.Failed(err)
+	if m.config.Failed != nil && !m.failed.Swap(true) {
+		m.config.Failed(err)
 	}
 }
 
 // Heals reports whether a restart overcomes an error of this machine's node: its replica has newly turned out to be
 // damaged, and the next process will leave the node to the other replicas until it is refilled.
 func (m *Machine) Heals(err error) bool {
-	return pebblestore.IsDamage(err) && m.replicated.Load() && m.startedHealthy && m.c.Store.MarkedDamage(m.c.Own) != ""
+	return pebblestore.IsDamage(err) && m.replicated.Load() && m.startedHealthy && m.config.Store.MarkedDamage(m.config.Own) != ""
 }
 
 // handedBack reports whether this machine's node, which leads here, is to stay on its damaged replica for now. A
 // process that has started with the damage is the last choice for running the node. While there is just one
 // other machine, that would probably hand it back, and each attempt restarts this process. So it waits for stayFor.
 func (m *Machine) handedBack(node membership.Node, s raftlog.Status) bool {
-	return node == m.c.Self.ID && s.Health == raftlog.Damaged && !m.startedHealthy &&
+	return node == m.config.Self.ID && s.Health == raftlog.Damaged && !m.startedHealthy &&
 		len(m.current(s)) <= 2 && time.Since(m.opened) < stayFor
 }
 
 // suffix returns the suffix with which the replica is set aside.
-func (x *incident) suffix() string {
-	if x.diverged {
+func (inc *incident) suffix() string {
+	if inc.diverged {
 		return divergedSuffix
 	}
 	return damagedSuffix
@@ -189,16 +189,16 @@ func (x *incident) suffix() string {
 
 // setAside renames a replica that is not open. A damaged one replaces an earlier one; diverged ones are numbered.
 func (m *Machine) setAside(node membership.Node, suffix string) error {
-	dir := m.c.dir(node)
+	dir := m.config.dir(node)
 	if suffix == divergedSuffix {
-		for n := 2; m.c.Store.Exists(dir + suffix); n++ {
+		for n := 2; m.config.Store.Exists(dir + suffix); n++ {
 			suffix = fmt.Sprintf("%s.%d", divergedSuffix, n)
 		}
 	}
-	if err := m.c.Store.SetAside(dir, suffix); err != nil {
+	if err := m.config.Store.SetAside(dir, suffix); err != nil {
 		return fmt.Errorf("placement: cannot set %s aside: %w", dir, err)
 	}
-	m.c.Log.Warn("a replica was set aside and is being rebuilt from the other machines", "dir", dir, "kept_as", dir+suffix)
+	m.config.Log.Warn("a replica was set aside and is being rebuilt from the other machines", "dir", dir, "kept_as", dir+suffix)
 	return nil
 }
 
@@ -206,7 +206,7 @@ func (m *Machine) setAside(node membership.Node, suffix string) error {
 func (m *Machine) unusable(x *incident, err error) {
 	x.retry = time.Now().Add(reopenAfter)
 	if errors.Is(err, pebblestore.ErrLocked) { // a failed database that does not close
-		m.c.Restart(err)
+		m.config.Restart(err)
 	}
 }
 
@@ -221,9 +221,9 @@ func (m *Machine) openFailed(node membership.Node, damage string, err error) {
 		m.unusable(x, err)
 	case pebblestore.OutOfSpace(err):
 		m.lackedSpace[node] = true
-	case m.lackedSpace[node] && errors.Is(err, pebblestore.ErrLocked) && spaceOn(m.c.Disk) != full:
+	case m.lackedSpace[node] && errors.Is(err, pebblestore.ErrLocked) && spaceOn(m.config.Disk) != full:
 		// A database that runs out of space while it opens never returns, and keeps its lock.
-		m.c.Restart(fmt.Errorf("%s could not be opened while the disk was full", m.c.dir(node)))
+		m.config.Restart(fmt.Errorf("%s could not be opened while the disk was full", m.config.dir(node)))
 	}
 }
 
@@ -238,14 +238,14 @@ func (m *Machine) mayOpen(node membership.Node) bool {
 		return true
 	}
 	leader := m.reported()[node].On
-	if _, member := m.view.Load().Member(node); leader != 0 || !member && node != m.c.Self.ID {
+	if _, member := m.view.Load().Member(node); leader != 0 || !member && node != m.config.Self.ID {
 		err := m.setAside(node, x.suffix())
 		if err == nil {
 			x.failures, x.retry, x.diverged = 0, time.Time{}, false
 			return true
 		}
 		if time.Now().After(x.retry) {
-			m.c.Log.Error("a damaged replica cannot be replaced yet", "err", err)
+			m.config.Log.Error("a damaged replica cannot be replaced yet", "err", err)
 			m.unusable(x, err)
 		}
 		return false
@@ -282,7 +282,7 @@ func (m *Machine) healReplica(node membership.Node, now time.Time) bool {
 		return false
 	}
 	voters := slices.DeleteFunc(s.Replicas, func(c raftlog.ReplicaStatus) bool { return !c.Voter })
-	if node == m.c.Self.ID {
+	if node == m.config.Self.ID {
 		m.replicated.Store(len(voters) != 1)
 	}
 	switch {
@@ -305,13 +305,13 @@ func (m *Machine) healReplica(node membership.Node, now time.Time) bool {
 		_ = h.replica.Close() // it returns the damage
 		x.failures = 0
 		if err := m.setAside(node, x.suffix()); err != nil {
-			m.c.Log.Error("a damaged replica cannot be replaced yet", "err", err)
+			m.config.Log.Error("a damaged replica cannot be replaced yet", "err", err)
 			m.unusable(x, err)
 		} else {
 			x.diverged = false
 		}
 	case !s.Stopped && h.replica.Failed() == nil:
-	case node == m.c.Self.ID && !m.replicated.Load(): // there is nothing to refill it from
+	case node == m.config.Self.ID && !m.replicated.Load(): // there is nothing to refill it from
 		m.fail(cmp.Or(h.replica.Failed(), errors.New(cause)))
 	default:
 		// Reopened, it can vote until the group can spare it.
@@ -331,10 +331,10 @@ func (m *Machine) settle(node membership.Node, sound bool, now time.Time) {
 	case x == nil || !sound && x.healed.IsZero():
 	case x.healed.IsZero():
 		x.healed = now
-		m.c.Log.Info("the replica is healthy again", "dir", m.c.dir(node))
+		m.config.Log.Info("the replica is healthy again", "dir", m.config.dir(node))
 	case now.Sub(x.healed) >= keepFor:
 		m.forget(node)
-	case m.c.Disk.LowDisk():
+	case m.config.Disk.LowDisk():
 		m.discard(node)
 	}
 }
@@ -347,8 +347,8 @@ func (m *Machine) forget(node membership.Node) {
 
 // discard deletes what was set aside of a replica.
 func (m *Machine) discard(node membership.Node) {
-	if err := m.c.Store.Remove(m.c.dir(node) + damagedSuffix); err != nil {
-		m.c.Log.Warn("cannot delete a damaged replica that was set aside", "err", err)
+	if err := m.config.Store.Remove(m.config.dir(node) + damagedSuffix); err != nil {
+		m.config.Log.Warn("cannot delete a damaged replica that was set aside", "err", err)
 	}
 }
 
@@ -357,7 +357,7 @@ func (m *Machine) discard(node membership.Node) {
 func (m *Machine) mayResetLog(now time.Time) bool {
 	members := m.view.Load().Members
 	slot, elapsed := now.UnixNano()/int64(resetSlot), time.Duration(now.UnixNano())%resetSlot
-	if members[slot%int64(len(members))].ID != m.c.Self.ID || elapsed > 2*interval || !m.replicated.Load() {
+	if members[slot%int64(len(members))].ID != m.config.Self.ID || elapsed > 2*interval || !m.replicated.Load() {
 		return false
 	}
 	overview := m.Overview()
@@ -368,7 +368,7 @@ func (m *Machine) mayResetLog(now time.Time) bool {
 			if !c.Voter {
 				continue
 			}
-			if voters++; c.Node != m.c.Self.ID && slices.Contains(overview[node].Current, c.Node) && m.reaches(node, c.Replica) {
+			if voters++; c.Node != m.config.Self.ID && slices.Contains(overview[node].Current, c.Node) && m.reaches(node, c.Replica) {
 				others++
 			}
 		}
@@ -388,14 +388,14 @@ func (m *Machine) scrub(ctx context.Context) {
 		}
 	}
 	pause := func(bytes int64) {
-		sleep(time.Duration(float64(bytes) / float64(m.c.ScrubRate) * float64(time.Second)))
+		sleep(time.Duration(float64(bytes) / float64(m.config.ScrubRate) * float64(time.Second)))
 	}
 	check := func(node membership.Node, err error) {
 		switch {
 		case pebblestore.IsDamage(err):
 			m.wake()
 		case err != nil && ctx.Err() == nil && !errors.Is(err, pebblestore.ErrClosed):
-			m.c.Log.Warn("the scrub cannot read a replica", "dir", m.c.dir(node), "err", err)
+			m.config.Log.Warn("the scrub cannot read a replica", "dir", m.config.dir(node), "err", err)
 		}
 	}
 	for sleep(2 * interval); ctx.Err() == nil; sleep(scrubRest) {

@@ -301,7 +301,7 @@ func TestHeal_NoOtherMachine(t *testing.T) {
 // TestSetAside_Diverged: a diverged replica does not replace an earlier one.
 func TestSetAside_Diverged(t *testing.T) {
 	o := pebblestore.Options{FS: vfs.NewMem()}
-	m := &Machine{c: Config{Own: "store", Self: membership.Member{ID: 1}, Store: o, Log: slog.New(slog.DiscardHandler)}}
+	m := &Machine{config: Config{Own: "store", Self: membership.Member{ID: 1}, Store: o, Log: slog.New(slog.DiscardHandler)}}
 	for _, want := range []string{"store.diverged", "store.diverged.2", "store.diverged.3"} {
 		if err := errors.Join(o.FS.MkdirAll("store/"+want, 0o700), m.setAside(1, divergedSuffix)); err != nil {
 			t.Fatal(err)

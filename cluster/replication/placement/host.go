@@ -11,12 +11,12 @@ import (
 )
 
 // leads is called by a group when this replica leads it and has no incarnation, and when that has ended.
-func (h *localReplica) leads(is bool) {
+func (r *localReplica) leads(is bool) {
 	select {
-	case <-h.lead: // only the latest call counts
+	case <-r.lead: // only the latest call counts
 	default:
 	}
-	h.lead <- is
+	r.lead <- is
 }
 
 // host runs a node on this machine while its group is led here, until ctx ends.
@@ -25,7 +25,7 @@ func (m *Machine) host(ctx context.Context, node membership.Node, h *localReplic
 	var run *replica.Store
 	var stop func()
 	var alone <-chan time.Time
-	if node == m.c.Self.ID && m.c.Alone != nil {
+	if node == m.config.Self.ID && m.config.Alone != nil {
 		alone = time.After(interval)
 	}
 	for {
@@ -42,7 +42,7 @@ func (m *Machine) host(ctx context.Context, node membership.Node, h *localReplic
 		case <-ctx.Done():
 		}
 		if stop != nil {
-			if node == m.c.Self.ID && to == 0 {
+			if node == m.config.Self.ID && to == 0 {
 				if run.End(); !leads {
 					m.awaitLeader(ctx, node, h)
 				}
@@ -67,18 +67,18 @@ func (m *Machine) host(ctx context.Context, node membership.Node, h *localReplic
 // runAlone runs this machine's node with a store that refuses all commits, until it could run with other machines. It
 // returns false if the node must wait.
 func (m *Machine) runAlone(ctx context.Context, h *localReplica) bool {
-	if s := h.group.Status(); s.Changed == 0 || m.served() || !m.c.Alone() { // without a change, this disk has nothing
+	if s := h.group.Status(); s.Changed == 0 || m.served() || !m.config.Alone() { // without a change, this disk has nothing
 		return false
 	}
-	stop, err := m.c.Run(m.c.Self.ID, h.replica.FencedStore())
+	stop, err := m.config.Run(m.config.Self.ID, h.replica.FencedStore())
 	if err != nil {
-		m.c.Log.Error("this node cannot run without other machines", "err", err)
+		m.config.Log.Error("this node cannot run without other machines", "err", err)
 		return false
 	}
 	defer stop()
 	t := time.NewTicker(interval / 20)
 	defer t.Stop()
-	for len(h.lead) == 0 && !m.served() && m.c.Alone() {
+	for len(h.lead) == 0 && !m.served() && m.config.Alone() {
 		select {
 		case <-t.C:
 		case <-ctx.Done():
@@ -116,7 +116,7 @@ func (m *Machine) awaitLeader(ctx context.Context, node membership.Node, h *loca
 
 // begin begins an incarnation of a node. It returns nil if there is none.
 func (m *Machine) begin(node membership.Node, h *localReplica) (run *replica.Store, stop func()) {
-	if to := m.disks().successors(m.c.Self.ID, h.group.Status()); to != nil {
+	if to := m.disks().successors(m.config.Self.ID, h.group.Status()); to != nil {
 		h.group.Transfer(to[rand.N(len(to))]) // one of them may be unable to run the node
 		return nil, nil
 	}
@@ -132,9 +132,9 @@ func (m *Machine) begin(node membership.Node, h *localReplica) (run *replica.Sto
 	if run = <-begun; run == nil { // the leadership is lost again
 		return nil, nil
 	}
-	end, err := m.c.Run(node, run)
+	end, err := m.config.Run(node, run)
 	if err != nil {
-		m.c.Log.Error("a node cannot run on this machine; another machine with a replica takes it over", "node", node, "err", err)
+		m.config.Log.Error("a node cannot run on this machine; another machine with a replica takes it over", "node", node, "err", err)
 		_ = run.Close()
 		time.Sleep(interval) // there may be no other
 		h.group.Transfer(0)

@@ -70,7 +70,7 @@ type Config struct {
 
 // Machine runs the replicas on this machine. Safe for concurrent use.
 type Machine struct {
-	c        Config
+	config   Config
 	log      *raftlog.Log
 	mesh     *link.Mesh
 	kick     chan struct{} // capacity 1: wakes run
@@ -130,9 +130,9 @@ func (m *Machine) local(node membership.Node) *localReplica {
 }
 
 // close ends the incarnation of the node on this machine, if there is one.
-func (h *localReplica) close() {
-	h.end()
-	<-h.done
+func (r *localReplica) close() {
+	r.end()
+	<-r.done
 }
 
 // New opens the logs. The replicas are opened with the first Update.
@@ -148,7 +148,7 @@ func New(c Config) (*Machine, error) {
 	if c.Restart == nil {
 		c.Restart = c.Failed
 	}
-	m := &Machine{c: c, opened: time.Now(), kick: make(chan struct{}, 1), rebuilds: make(chan rebuildRequest, 1), since: map[problem]time.Time{}}
+	m := &Machine{config: c, opened: time.Now(), kick: make(chan struct{}, 1), rebuilds: make(chan rebuildRequest, 1), since: map[problem]time.Time{}}
 	m.replicas, m.remotes = map[membership.Node]*localReplica{}, map[membership.Node]*remoteMachine{}
 	m.learned = map[membership.Node]time.Time{c.Self.ID: time.Now()}
 	m.shortages, m.lackedSpace = shortages{}, map[membership.Node]bool{}
@@ -178,7 +178,7 @@ func New(c Config) (*Machine, error) {
 
 // dial opens a connection. If the other machine refuses it, its process has ended.
 func (m *Machine) dial(ctx context.Context, address string) (net.Conn, error) {
-	nc, err := m.c.Dial(ctx, address)
+	nc, err := m.config.Dial(ctx, address)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		for _, x := range m.view.Load().Members {
 			if x.Machine == address {
@@ -246,8 +246,8 @@ func (m *Machine) release() {
 		leads := false
 		for _, node := range m.nodes() {
 			s, ok := m.Status(node)
-			if ok && s.Leader == m.c.Self.ID && slices.ContainsFunc(s.Replicas, func(c raftlog.ReplicaStatus) bool {
-				return c.Node != m.c.Self.ID && c.Voter && c.Active
+			if ok && s.Leader == m.config.Self.ID && slices.ContainsFunc(s.Replicas, func(c raftlog.ReplicaStatus) bool {
+				return c.Node != m.config.Self.ID && c.Voter && c.Active
 			}) {
 				leads = true
 				m.local(node).group.Transfer(0)

@@ -61,7 +61,7 @@ func (m *Machine) replicaCount(node membership.Node) int {
 	if o := m.remotes[node]; o != nil && o.replicas > 0 {
 		return o.replicas
 	}
-	return m.c.Replicas
+	return m.config.Replicas
 }
 
 // place opens the replicas that this machine has or should have, has the groups that it leads add and remove replicas,
@@ -78,40 +78,40 @@ func (m *Machine) place() {
 		m.open(node, nil)
 	}
 	for _, x := range members {
-		if slices.Contains(m.wanted(x.ID), m.c.Self.ID) {
+		if slices.Contains(m.wanted(x.ID), m.config.Self.ID) {
 			m.open(x.ID, nil)
 		}
 	}
-	left, disks := len(machines(members, m.c.Self.ID, 1)) == 0, m.disks()
+	left, disks := len(machines(members, m.config.Self.ID, 1)) == 0, m.disks()
 	m.shortages.update(time.Now(), disks)
 	for _, node := range m.nodes() {
 		wanted := m.wanted(node)
 		status, ok := m.Status(node)
 		usable := m.usable(node, status, disks)
 		others, _ := usable.quorum(status)
-		m.local(node).group.Suspend(others && disks[m.c.Self.ID].space == full)
+		m.local(node).group.Suspend(others && disks[m.config.Self.ID].space == full)
 		switch {
 		case ok && m.outdated(node, status):
 			m.drop(node)
 			m.wake()
-		case !ok || left && node == m.c.Self.ID:
+		case !ok || left && node == m.config.Self.ID:
 		case len(wanted) == 0:
 			m.drop(node)
-		case status.Leader == m.c.Self.ID:
+		case status.Leader == m.config.Self.ID:
 			m.local(node).replica.Refuse(usable.refusal(status))
 			m.complete(node, wanted, status)
-			switch to := disks.successors(m.c.Self.ID, status); {
+			switch to := disks.successors(m.config.Self.ID, status); {
 			case m.handedBack(node, status):
 			case status.Health != raftlog.Healthy:
 				m.resign(node, m.current(status), status)
 			case left:
 				m.resign(node, wanted, status)
-			case to != nil && m.shortages.lasting(m.c.Self.ID):
+			case to != nil && m.shortages.lasting(m.config.Self.ID):
 				m.resign(node, to, status)
-			case node != m.c.Self.ID && m.shortages.over(node): // else it would refuse there what it takes here
+			case node != m.config.Self.ID && m.shortages.over(node): // else it would refuse there what it takes here
 				m.resign(node, []membership.Node{node}, status)
 			}
-		case !slices.Contains(wanted, m.c.Self.ID) && m.removed(node, status):
+		case !slices.Contains(wanted, m.config.Self.ID) && m.removed(node, status):
 			m.drop(node)
 		}
 	}
@@ -123,7 +123,7 @@ func (m *Machine) place() {
 func (m *Machine) connect(members []membership.Member) {
 	var peers []link.Peer
 	for _, x := range members {
-		if x.ID != m.c.Self.ID {
+		if x.ID != m.config.Self.ID {
 			peers = append(peers, link.Peer{Node: x.ID, Name: x.Name, Address: x.Machine})
 		}
 	}
@@ -139,7 +139,7 @@ func (m *Machine) connect(members []membership.Member) {
 		status, _ := m.Status(node)
 		for _, c := range status.Replicas {
 			known := slices.ContainsFunc(peers, func(p link.Peer) bool { return p.Node == c.Node })
-			if !known && c.Node != m.c.Self.ID {
+			if !known && c.Node != m.config.Self.ID {
 				peers = append(peers, link.Peer{Node: c.Node, Name: c.Node.String()}) // it has left, and dials this one
 			}
 		}
@@ -150,9 +150,9 @@ func (m *Machine) connect(members []membership.Member) {
 
 // stored returns the nodes that have a replica in Config.Dir.
 func (m *Machine) stored() (list []membership.Node) {
-	names, err := m.c.Store.Stores(m.c.Dir)
+	names, err := m.config.Store.Stores(m.config.Dir)
 	if err != nil {
-		m.c.Log.Error("cannot list the replicas on this machine", "dir", m.c.Dir, "err", err)
+		m.config.Log.Error("cannot list the replicas on this machine", "dir", m.config.Dir, "err", err)
 	}
 	for _, name := range names {
 		if n, err := strconv.ParseUint(name, 16, 64); err == nil && membership.Node(n).String() == name {
@@ -176,18 +176,18 @@ func (m *Machine) open(node membership.Node, join func(membership.Node, raftlog.
 	}
 	m.resume(node)
 	ctx, end := context.WithCancel(context.Background())
-	h := &localReplica{dir: m.c.dir(node), end: end,
+	h := &localReplica{dir: m.config.dir(node), end: end,
 		lead: make(chan bool, 1), transferTo: make(chan membership.Node, 1), done: make(chan struct{})}
 	switch {
 	case join != nil:
-	case node == m.c.Self.ID && m.c.Bootstrap && !m.bootstrapped:
+	case node == m.config.Self.ID && m.config.Bootstrap && !m.bootstrapped:
 		join = m.log.Create
 	default:
 		join = m.log.Join
 	}
 	var err error
 	var damage string
-	h.replica, err = replica.Open(h.dir, m.c.Store, h.leads)
+	h.replica, err = replica.Open(h.dir, m.config.Store, h.leads)
 	if err == nil {
 		if h.group, err = join(node, h.replica); err != nil {
 			damage, err = h.replica.Damage(), fmt.Errorf("%w: %w", errJoin, err)
@@ -196,11 +196,11 @@ func (m *Machine) open(node membership.Node, join func(membership.Node, raftlog.
 	}
 	if err != nil {
 		end()
-		m.c.Log.Error("this machine has no replica of a node's store; retrying", "node", node, "err", err)
+		m.config.Log.Error("this machine has no replica of a node's store; retrying", "node", node, "err", err)
 		m.openFailed(node, damage, err)
 		return
 	}
-	m.bootstrapped = m.bootstrapped || node == m.c.Self.ID
+	m.bootstrapped = m.bootstrapped || node == m.config.Self.ID
 	h.group.SetDamaged(h.replica.Damage() != "")
 	m.mu.Lock()
 	m.replicas[node] = h
@@ -225,7 +225,7 @@ func (m *Machine) drop(node membership.Node) {
 	m.forget(node)
 	err := h.replica.Delete()
 	if err != nil {
-		m.c.Log.Warn("cannot delete a replica that is no longer needed", "node", node, "dir", h.dir, "err", err)
+		m.config.Log.Warn("cannot delete a replica that is no longer needed", "node", node, "dir", h.dir, "err", err)
 	}
 }
 
@@ -238,9 +238,9 @@ func (m *Machine) drop(node membership.Node) {
 // node's own machine is wanted, a node that has failed over keeps all replicas.
 func (m *Machine) complete(node membership.Node, wanted []membership.Node, status raftlog.Status) {
 	switch {
-	case slices.Contains(wanted, m.c.Self.ID):
+	case slices.Contains(wanted, m.config.Self.ID):
 	case len(wanted) > 1:
-		wanted = append(slices.Clone(wanted[:len(wanted)-1]), m.c.Self.ID)
+		wanted = append(slices.Clone(wanted[:len(wanted)-1]), m.config.Self.ID)
 	default: // the replica on the node's own machine may be stale, so replicas are removed only once that machine leads
 		for _, x := range status.Replicas {
 			if !slices.Contains(wanted, x.Node) {
@@ -282,7 +282,7 @@ func (m *Machine) complete(node membership.Node, wanted []membership.Node, statu
 	}
 	if voters(status) == 1 { // a machine with a low disk takes no snapshot, and the second voter would wait for it
 		d := m.disks()
-		list = slices.DeleteFunc(list, func(c raftlog.Replica) bool { return c.Node != m.c.Self.ID && d[c.Node].space != enough })
+		list = slices.DeleteFunc(list, func(c raftlog.Replica) bool { return c.Node != m.config.Self.ID && d[c.Node].space != enough })
 	}
 	group.SetReplicas(list)
 }

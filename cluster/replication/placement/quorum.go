@@ -41,7 +41,7 @@ func (m *Machine) quorumOf(node membership.Node) (q quorum) {
 		}
 		o, list := m.remotes[c.Node], &q.gone
 		switch linked := o != nil && o.link != nil; {
-		case c.Node == m.c.Self.ID:
+		case c.Node == m.config.Self.ID:
 			if own.Changed > 0 && c.ID == own.Self.ID {
 				list = &q.reached
 			}
@@ -53,7 +53,7 @@ func (m *Machine) quorumOf(node membership.Node) (q quorum) {
 			}
 		case member && holdsLease(view, x):
 			list = &q.cutOff
-		case m.silence(c.Node) < m.c.FailoverAfter+leaderPatience:
+		case m.silence(c.Node) < m.config.FailoverAfter+leaderPatience:
 			list = &q.recent
 		}
 		if list == &q.reached && slices.ContainsFunc(own.Replicas, func(s raftlog.ReplicaStatus) bool {
@@ -121,14 +121,14 @@ func holdsLease(v *membership.View, x membership.Member) bool {
 // silence returns for how long this machine has had no link with another one; 0 = it has one. m.mu is held.
 func (m *Machine) silence(machine membership.Node) time.Duration {
 	switch o := m.remotes[machine]; {
-	case machine == m.c.Self.ID || o != nil && o.link != nil:
+	case machine == m.config.Self.ID || o != nil && o.link != nil:
 		return 0
 	case o != nil:
 		return time.Since(o.ended)
 	case !m.learned[machine].IsZero():
 		return time.Since(m.learned[machine])
 	}
-	return time.Since(m.learned[m.c.Self.ID])
+	return time.Since(m.learned[m.config.Self.ID])
 }
 
 // advice explains why a node's store has no leader, and what to do.

@@ -76,7 +76,7 @@ func (m *Machine) rebuild() {
 			h := m.detach(node)
 			h.group.Close()
 			if err := h.replica.Close(); err != nil {
-				m.c.Log.Warn("a replica was not closed cleanly", "node", node, "err", err)
+				m.config.Log.Warn("a replica was not closed cleanly", "node", node, "err", err)
 			}
 			m.open(node, m.log.Rebuild)
 		}

@@ -11,8 +11,8 @@ import (
 
 // remoteMachine is another machine, and the link.User of the links to it.
 type remoteMachine struct {
-	m    *Machine
-	node membership.Node
+	machine *Machine
+	node    membership.Node
 	// replicas is Config.Replicas of that machine; 0 = unknown.
 	replicas int
 
@@ -62,7 +62,7 @@ func (m *Machine) send(to membership.Node, frame []byte) {
 func (m *Machine) Up(l *link.Link) link.User {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	o := &remoteMachine{m: m, node: l.Peer.Node, replicas: int(l.Peer.Replicas), link: l}
+	o := &remoteMachine{machine: m, node: l.Peer.Node, replicas: int(l.Peer.Replicas), link: l}
 	if before := m.remotes[o.node]; before != nil {
 		o.reports, o.space = before.reports, before.space
 	}
@@ -82,7 +82,7 @@ func (m *Machine) Down(l *link.Link, _ error) {
 
 // report sends all other machines a report about the replicas on this one, if it has changed.
 func (m *Machine) report() {
-	status := statusMessage{Space: spaceOn(m.c.Disk)}
+	status := statusMessage{Space: spaceOn(m.config.Disk)}
 	for _, node := range m.nodes() {
 		s, ok := m.Status(node)
 		if !ok {
@@ -107,8 +107,8 @@ func (m *Machine) report() {
 
 // Fill implements link.User.
 func (o *remoteMachine) Fill(l *link.Link, b *link.Batch) {
-	o.m.mu.Lock()
-	defer o.m.mu.Unlock()
+	o.machine.mu.Lock()
+	defer o.machine.mu.Unlock()
 	if o.link != l {
 		return
 	}
@@ -144,9 +144,9 @@ func (o *remoteMachine) Receive(l *link.Link, f link.Frame) error {
 	switch f.Kind {
 	case link.Log:
 		// The bytes go to a log and to a replica, and from each to a table.
-		o.m.c.Disk.Storing(2 * len(f.Body))
-		defer o.m.c.Disk.Stored(2 * len(f.Body))
-		return o.m.log.Receive(o.node, f.Body)
+		o.machine.config.Disk.Storing(2 * len(f.Body))
+		defer o.machine.config.Disk.Stored(2 * len(f.Body))
+		return o.machine.log.Receive(o.node, f.Body)
 	case link.Replicas:
 		var status statusMessage
 		if err := wire.Unmarshal(f.Body, &status); err != nil {
@@ -156,10 +156,10 @@ func (o *remoteMachine) Receive(l *link.Link, f link.Frame) error {
 		for _, x := range status.Replicas {
 			reports[x.Node] = report{x.ID, x.Changed, x.Group, x.Current, x.Leader}
 		}
-		o.m.mu.Lock()
+		o.machine.mu.Lock()
 		o.reports, o.space = reports, status.Space
-		o.m.mu.Unlock()
-		o.m.wake()
+		o.machine.mu.Unlock()
+		o.machine.wake()
 	}
 	return nil
 }

@@ -24,9 +24,9 @@ const (
 // A node does not wait if fewer than three machines keep replicas, or if its store was rebuilt from a single one. The
 // third machine of a cluster also waits, for up to a minute, until the stores of the other two are replicated.
 func (m *Machine) Unreplicated(v *membership.View, founders int) error {
-	self, age := m.c.Self.ID, time.Since(m.opened)
+	self, age := m.config.Self.ID, time.Since(m.opened)
 	status, _ := m.Status(self)
-	if m.c.Replicas < 3 || !m.c.Bootstrap && (voters(status) > 1 || raftlog.Generation(status.Changed) > 0) {
+	if m.config.Replicas < 3 || !m.config.Bootstrap && (voters(status) > 1 || raftlog.Generation(status.Changed) > 0) {
 		return nil
 	}
 	expected, without := 0, 0
@@ -38,7 +38,7 @@ func (m *Machine) Unreplicated(v *membership.View, founders int) error {
 			without++
 		}
 	}
-	if m.c.Bootstrap && age < formingTime {
+	if m.config.Bootstrap && age < formingTime {
 		expected = max(len(v.Members), founders) - without
 	}
 	if expected < 3 {
@@ -50,7 +50,7 @@ func (m *Machine) Unreplicated(v *membership.View, founders int) error {
 	}
 	all, disks := m.Overview(), m.disks()
 	for _, x := range placed.Members {
-		if x.ID != self && (!m.c.Bootstrap || len(placed.Members) > 3 || age > missingPatience || !disks[x.ID].reached) {
+		if x.ID != self && (!m.config.Bootstrap || len(placed.Members) > 3 || age > missingPatience || !disks[x.ID].reached) {
 			continue
 		}
 		current := all[x.ID].Current

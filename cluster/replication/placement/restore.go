@@ -15,14 +15,14 @@ import (
 func (m *Machine) wanted(node membership.Node) []membership.Node {
 	members := m.view.Load().Members
 	usual := machines(members, node, m.replicaCount(node))
-	if m.c.RestoreAfter == 0 || len(usual) <= 1 || !m.anyAbsent(usual) {
+	if m.config.RestoreAfter == 0 || len(usual) <= 1 || !m.anyAbsent(usual) {
 		return usual
 	}
 	home := slices.IndexFunc(members, func(x membership.Member) bool { return x.ID == node })
 	var ring []membership.Node
 	absent := map[membership.Node]time.Duration{}
 	unfit := map[membership.Node]int{} // 1 for a spare machine that would take no snapshot, because its disk is low
-	ownLow := spaceOn(m.c.Disk) != enough
+	ownLow := spaceOn(m.config.Disk) != enough
 	if ownLow {
 		own, _ := m.Status(node)
 		ownLow = own.Changed == 0
@@ -31,12 +31,12 @@ func (m *Machine) wanted(node membership.Node) []membership.Node {
 	for i := range members {
 		machine := members[(home+i)%len(members)].ID
 		ring = append(ring, machine)
-		if d := m.silence(machine); d >= m.c.RestoreAfter {
+		if d := m.silence(machine); d >= m.config.RestoreAfter {
 			absent[machine] = d
 		}
 		switch o := m.remotes[machine]; {
 		case i < len(usual):
-		case machine == m.c.Self.ID && ownLow, o != nil && o.space != enough && o.reports[node].changed == 0:
+		case machine == m.config.Self.ID && ownLow, o != nil && o.space != enough && o.reports[node].changed == 0:
 			unfit[machine] = 1
 		}
 	}
@@ -55,5 +55,5 @@ func (m *Machine) wanted(node membership.Node) []membership.Node {
 func (m *Machine) anyAbsent(machines []membership.Node) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.ContainsFunc(machines, func(n membership.Node) bool { return m.silence(n) >= m.c.RestoreAfter })
+	return slices.ContainsFunc(machines, func(n membership.Node) bool { return m.silence(n) >= m.config.RestoreAfter })
 }

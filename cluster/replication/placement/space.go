@@ -51,7 +51,7 @@ func (m *Machine) disks() disks {
 			d[x.ID] = disk{x.Name, o.space, o.link != nil || time.Since(o.ended) < leaderPatience}
 		}
 	}
-	d[m.c.Self.ID] = disk{m.c.Self.Name, spaceOn(m.c.Disk), true}
+	d[m.config.Self.ID] = disk{m.config.Self.Name, spaceOn(m.config.Disk), true}
 	return d
 }
 

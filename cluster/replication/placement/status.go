@@ -28,7 +28,7 @@ func (m *Machine) Overview() map[membership.Node]NodeStatus {
 			s.Current = m.current(own)
 		}
 		if s.Current != nil {
-			s.On = m.c.Self.ID
+			s.On = m.config.Self.ID
 		} else {
 			s.On, s.Current = reported[x.ID].On, reported[x.ID].Current
 		}
@@ -43,7 +43,7 @@ func (m *Machine) Overview() map[membership.Node]NodeStatus {
 
 // Needed reports whether this machine has replicas of other nodes' stores.
 func (m *Machine) Needed() bool {
-	return slices.ContainsFunc(m.nodes(), func(n membership.Node) bool { return n != m.c.Self.ID })
+	return slices.ContainsFunc(m.nodes(), func(n membership.Node) bool { return n != m.config.Self.ID })
 }
 
 // Reaches reports whether there is a link with the machine of another node.
@@ -57,7 +57,7 @@ func (m *Machine) Reaches(node membership.Node) bool {
 // current returns the machines with a current replica of a group that this machine leads, else nil. A damaged one does
 // not count, unless it is the leader's.
 func (m *Machine) current(s raftlog.Status) (list []membership.Node) {
-	if s.Leader != m.c.Self.ID {
+	if s.Leader != m.config.Self.ID {
 		return nil
 	}
 	for _, c := range s.Replicas {
@@ -90,7 +90,7 @@ func (m *Machine) leaderBeyondCut(node membership.Node) membership.Node {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, o := range m.remotes {
-		if leader := o.reports[node].leader; o.link != nil && leader != 0 && m.silence(leader) > m.c.FailoverAfter {
+		if leader := o.reports[node].leader; o.link != nil && leader != 0 && m.silence(leader) > m.config.FailoverAfter {
 			return leader
 		}
 	}

@@ -66,142 +66,142 @@ type entries struct {
 	parts       [][2]uint64 // index and term of the last entry of each part; the state machine has synced them
 }
 
-func (l *entries) key(kind byte, index uint64) []byte {
-	k := binary.BigEndian.AppendUint64(make([]byte, 0, 17), uint64(l.group))
+func (es *entries) key(kind byte, index uint64) []byte {
+	k := binary.BigEndian.AppendUint64(make([]byte, 0, 17), uint64(es.group))
 	return binary.BigEndian.AppendUint64(append(k, kind), index)
 }
 
 // load reads the record of the log and its parts.
-func (l *entries) load() error {
+func (es *entries) load() error {
 	var bad error
-	err := l.disk.Read(l.key(0, 0), l.key(1, 0), func(key, value []byte) bool {
+	err := es.disk.Read(es.key(0, 0), es.key(1, 0), func(key, value []byte) bool {
 		d := newReader(value)
 		if index := indexOf(key); index != 0 {
-			l.parts = append(l.parts, [2]uint64{index, d.Uvarint()})
+			es.parts = append(es.parts, [2]uint64{index, d.Uvarint()})
 		} else {
-			for _, field := range l.record() {
+			for _, field := range es.record() {
 				*field = d.Uvarint()
 			}
 		}
 		bad = formatError(d)
 		return bad == nil
 	})
-	if err != nil || bad != nil || l.self == 0 {
+	if err != nil || bad != nil || es.self == 0 {
 		return errors.Join(err, bad)
 	}
-	end := l.start
-	if n := len(l.parts); n > 0 {
-		end = l.parts[n-1][0]
+	end := es.start
+	if n := len(es.parts); n > 0 {
+		end = es.parts[n-1][0]
 	}
-	return l.disk.Read(l.key(1, end+1), l.key(1, l.last+1), func(_, value []byte) bool {
-		l.sinceSync += len(value)
+	return es.disk.Read(es.key(1, end+1), es.key(1, es.last+1), func(_, value []byte) bool {
+		es.sinceSync += len(value)
 		return true
 	})
 }
 
 func indexOf(key []byte) uint64 { return binary.BigEndian.Uint64(key[len(key)-8:]) }
 
-func (l *entries) record() []*uint64 {
-	return []*uint64{&l.self, &l.term, &l.vote, &l.commit, &l.start, &l.startTerm, &l.last}
+func (es *entries) record() []*uint64 {
+	return []*uint64{&es.self, &es.term, &es.vote, &es.commit, &es.start, &es.startTerm, &es.last}
 }
 
 // reconcile makes the log fit the state machine after a start. fresh is the ID of a new replica.
-func (l *entries) reconcile(fresh uint64) error {
-	if l.self == 0 || l.at.index < l.start {
+func (es *entries) reconcile(fresh uint64) error {
+	if es.self == 0 || es.at.index < es.start {
 		// The log or the state has been lost, or is older than the other. What this replica has promised is not known,
 		// so it is a new one.
-		l.self, l.term, l.vote = fresh, l.at.term, 0
-		l.restart(l.at.index, l.at.term)
+		es.self, es.term, es.vote = fresh, es.at.term, 0
+		es.restart(es.at.index, es.at.term)
 		return nil
 	}
-	if l.at.index <= l.last {
-		if term, err := l.Term(l.at.index); err != nil || term == l.at.term {
+	if es.at.index <= es.last {
+		if term, err := es.Term(es.at.index); err != nil || term == es.at.term {
 			return err
 		}
 	}
 	// A snapshot was restored, and power failed before the log followed. It may be of a term in which this replica has
 	// not voted.
-	if l.at.term > l.term {
-		l.term, l.vote = l.at.term, 0
+	if es.at.term > es.term {
+		es.term, es.vote = es.at.term, 0
 	}
-	l.restart(l.at.index, l.at.term)
+	es.restart(es.at.index, es.at.term)
 	return nil
 }
 
 // save adds the record to the writes.
-func (l *entries) save() {
+func (es *entries) save() {
 	value := []byte{format}
-	for _, field := range l.record() {
+	for _, field := range es.record() {
 		value = appendUints(value, *field)
 	}
-	l.writes = append(l.writes, pebblestore.Change{Key: l.key(0, 0), Value: value})
+	es.writes = append(es.writes, pebblestore.Change{Key: es.key(0, 0), Value: value})
 }
 
 // restart drops all entries and continues behind an index that the state machine has.
-func (l *entries) restart(index, term uint64) {
-	l.start, l.startTerm, l.last, l.commit = index, term, index, index
-	l.recent, l.recentBytes, l.parts, l.sinceSync = nil, 0, nil, 0
-	l.writes = append(l.writes, pebblestore.Change{Key: l.key(0, 1), Below: l.key(2, 0)})
-	l.save()
+func (es *entries) restart(index, term uint64) {
+	es.start, es.startTerm, es.last, es.commit = index, term, index, index
+	es.recent, es.recentBytes, es.parts, es.sinceSync = nil, 0, nil, 0
+	es.writes = append(es.writes, pebblestore.Change{Key: es.key(0, 1), Below: es.key(2, 0)})
+	es.save()
 }
 
 // append adds entries. They replace those with the same index and all behind them.
-func (l *entries) append(list []*pb.Entry) {
-	for len(l.recent) > 0 && l.recentBytes > cmp.Or(l.recentLimit, maxRecent) {
-		l.recentBytes -= len(l.recent[0].GetData())
-		l.recent[0] = nil
-		l.recent = l.recent[1:]
+func (es *entries) append(list []*pb.Entry) {
+	for len(es.recent) > 0 && es.recentBytes > cmp.Or(es.recentLimit, maxRecent) {
+		es.recentBytes -= len(es.recent[0].GetData())
+		es.recent[0] = nil
+		es.recent = es.recent[1:]
 	}
 	keep := 0
-	if len(l.recent) > 0 && list[0].GetIndex() > l.recent[0].GetIndex() {
-		keep = int(list[0].GetIndex() - l.recent[0].GetIndex())
+	if len(es.recent) > 0 && list[0].GetIndex() > es.recent[0].GetIndex() {
+		keep = int(list[0].GetIndex() - es.recent[0].GetIndex())
 	}
-	for _, e := range l.recent[keep:] {
-		l.recentBytes -= len(e.GetData())
+	for _, e := range es.recent[keep:] {
+		es.recentBytes -= len(e.GetData())
 	}
-	l.recent = append(l.recent[:keep], list...)
+	es.recent = append(es.recent[:keep], list...)
 	for _, e := range list {
-		l.recentBytes += len(e.GetData())
-		l.sinceSync += len(e.GetData())
-		l.writes = append(l.writes, pebblestore.Change{Key: l.key(1, e.GetIndex()),
+		es.recentBytes += len(e.GetData())
+		es.sinceSync += len(e.GetData())
+		es.writes = append(es.writes, pebblestore.Change{Key: es.key(1, e.GetIndex()),
 			Value: appendUints(nil, e.GetTerm(), uint64(e.GetType())), Tail: e.GetData()})
-		l.last = e.GetIndex()
+		es.last = e.GetIndex()
 	}
 }
 
 // endPart ends a part of the log at an entry up to which the state machine has synced.
-func (l *entries) endPart(index, term uint64) {
-	l.writes = append(l.writes, pebblestore.Change{Key: l.key(0, index), Value: appendUints([]byte{format}, term)})
-	l.parts = append(l.parts, [2]uint64{index, term})
+func (es *entries) endPart(index, term uint64) {
+	es.writes = append(es.writes, pebblestore.Change{Key: es.key(0, index), Value: appendUints([]byte{format}, term)})
+	es.parts = append(es.parts, [2]uint64{index, term})
 }
 
 // cut deletes the oldest parts if there are too many. Replicas that are catching up need the entries behind needed.
-func (l *entries) cut(needed uint64) {
-	before := l.start
-	for len(l.parts) > maxParts || len(l.parts) > logParts && l.parts[0][0] <= needed {
-		l.start, l.startTerm, l.parts = l.parts[0][0], l.parts[0][1], l.parts[1:]
+func (es *entries) cut(needed uint64) {
+	before := es.start
+	for len(es.parts) > maxParts || len(es.parts) > logParts && es.parts[0][0] <= needed {
+		es.start, es.startTerm, es.parts = es.parts[0][0], es.parts[0][1], es.parts[1:]
 	}
-	if l.start == before {
+	if es.start == before {
 		return
 	}
-	l.writes = append(l.writes, pebblestore.Change{Key: l.key(0, 1), Below: l.key(0, l.start+1)},
-		pebblestore.Change{Key: l.key(1, 0), Below: l.key(1, l.start+1)})
-	l.save()
+	es.writes = append(es.writes, pebblestore.Change{Key: es.key(0, 1), Below: es.key(0, es.start+1)},
+		pebblestore.Change{Key: es.key(1, 0), Below: es.key(1, es.start+1)})
+	es.save()
 }
 
 // InitialState implements raft.Storage. The state machine has applied only what was committed, but the
 // commit index on disk may be older.
-func (l *entries) InitialState() (*pb.HardState, *pb.ConfState, error) {
-	commit := max(l.commit, l.at.index)
-	return &pb.HardState{Term: new(l.term), Vote: new(l.vote), Commit: &commit}, l.at.confState(), nil
+func (es *entries) InitialState() (*pb.HardState, *pb.ConfState, error) {
+	commit := max(es.commit, es.at.index)
+	return &pb.HardState{Term: new(es.term), Vote: new(es.vote), Commit: &commit}, es.at.confState(), nil
 }
 
 // Entries implements raft.Storage.
-func (l *entries) Entries(from, below, maxSize uint64) (list []*pb.Entry, err error) {
+func (es *entries) Entries(from, below, maxSize uint64) (list []*pb.Entry, err error) {
 	switch {
-	case from <= l.start:
+	case from <= es.start:
 		return nil, raft.ErrCompacted
-	case below > l.last+1:
+	case below > es.last+1:
 		return nil, raft.ErrUnavailable
 	}
 	size := uint64(0)
@@ -213,9 +213,9 @@ func (l *entries) Entries(from, below, maxSize uint64) (list []*pb.Entry, err er
 		list = append(list, e)
 		return true
 	}
-	if len(l.recent) > 0 && from >= l.recent[0].GetIndex() {
-		first := l.recent[0].GetIndex()
-		for _, e := range l.recent[from-first : below-first] {
+	if len(es.recent) > 0 && from >= es.recent[0].GetIndex() {
+		first := es.recent[0].GetIndex()
+		for _, e := range es.recent[from-first : below-first] {
 			if !add(e) {
 				break
 			}
@@ -223,7 +223,7 @@ func (l *entries) Entries(from, below, maxSize uint64) (list []*pb.Entry, err er
 		return list, nil
 	}
 	var bad error
-	err = l.disk.Read(l.key(1, from), l.key(1, below), func(key, value []byte) bool {
+	err = es.disk.Read(es.key(1, from), es.key(1, below), func(key, value []byte) bool {
 		e, err := decodeStored(key, value)
 		if err != nil || e.GetIndex() != from+uint64(len(list)) {
 			bad = errFormat
@@ -247,11 +247,11 @@ func decodeStored(key, value []byte) (*pb.Entry, error) {
 }
 
 // Term implements raft.Storage.
-func (l *entries) Term(i uint64) (uint64, error) {
-	if i == l.start {
-		return l.startTerm, nil
+func (es *entries) Term(i uint64) (uint64, error) {
+	if i == es.start {
+		return es.startTerm, nil
 	}
-	list, err := l.Entries(i, i+1, 0)
+	list, err := es.Entries(i, i+1, 0)
 	if err != nil {
 		return 0, err
 	}
@@ -259,15 +259,15 @@ func (l *entries) Term(i uint64) (uint64, error) {
 }
 
 // LastIndex implements raft.Storage.
-func (l *entries) LastIndex() (uint64, error) { return l.last, nil }
+func (es *entries) LastIndex() (uint64, error) { return es.last, nil }
 
 // FirstIndex implements raft.Storage.
-func (l *entries) FirstIndex() (uint64, error) { return l.start + 1, nil }
+func (es *entries) FirstIndex() (uint64, error) { return es.start + 1, nil }
 
 // Snapshot implements raft.Storage. It announces a snapshot. The index that counts is read from the snapshot that is
 // sent.
-func (l *entries) Snapshot() (*pb.Snapshot, error) {
-	return snapshotOf(l.at), nil
+func (es *entries) Snapshot() (*pb.Snapshot, error) {
+	return snapshotOf(es.at), nil
 }
 
 func snapshotOf(at *position) *pb.Snapshot {

@@ -71,7 +71,7 @@ type Config struct {
 
 // Calls are the calls from and to this node. Safe for concurrent use; its lock is a leaf.
 type Calls struct {
-	c Config
+	config Config
 
 	mu       sync.Mutex
 	handlers [methods]Handler
@@ -93,7 +93,7 @@ type piece struct {
 
 // New returns Calls without handlers.
 func New(c Config) *Calls {
-	return &Calls{c: c, calling: map[key]chan piece{}, serving: map[key]*answer{}}
+	return &Calls{config: c, calling: map[key]chan piece{}, serving: map[key]*answer{}}
 }
 
 // Handle sets the handler of a method. Until then calls of it fail.
@@ -105,10 +105,10 @@ func (c *Calls) Handle(m Method, h Handler) {
 
 func (c *Calls) send(k key, kind byte, data []byte) bool {
 	frame := append(binary.AppendUvarint([]byte{kind}, k.id), data...)
-	if k.node == c.c.Self {
+	if k.node == c.config.Self {
 		return c.Receive(k.node, frame) == nil
 	}
-	return c.c.Send(k.node, frame)
+	return c.config.Send(k.node, frame)
 }
 
 // Call calls a method on a node, which may be this one, and waits for the end of the answer. It calls each, if not nil,
@@ -131,7 +131,7 @@ func (c *Calls) Call(ctx context.Context, to membership.Node, m Method, request 
 	for whole := []byte(nil); ; {
 		var err error
 		select {
-		case <-c.c.Context.Done():
+		case <-c.config.Context.Done():
 			return ErrNoLink
 		case <-ctx.Done():
 			err = ctx.Err()
@@ -232,12 +232,12 @@ func (c *Calls) serve(k key, m Method, request []byte) {
 		return
 	}
 	a := &answer{calls: c, key: k, inFlight: make(chan struct{}, window)}
-	a.ctx, a.cancel = context.WithCancel(c.c.Context)
+	a.ctx, a.cancel = context.WithCancel(c.config.Context)
 	c.mu.Lock()
 	h := c.handlers[m]
 	c.serving[k] = a
 	c.mu.Unlock()
-	c.c.Go(func() {
+	c.config.Go(func() {
 		defer a.cancel()
 		err := errStarting
 		if h != nil {

@@ -34,7 +34,7 @@ func run(t *testing.T, h Handler, f func(t *testing.T, p *pair)) {
 		synctest.Wait()
 		for _, c := range p.nodes[1:] {
 			if len(c.calling)+len(c.serving) > 0 {
-				t.Errorf("node %d still has the calls %v and %v", c.c.Self, c.calling, c.serving)
+				t.Errorf("node %d still has the calls %v and %v", c.config.Self, c.calling, c.serving)
 			}
 		}
 	})

@@ -60,7 +60,7 @@ type State struct {
 
 // Mesh keeps a link with each peer. Safe for concurrent use.
 type Mesh struct {
-	c      Config
+	config Config
 	judge  func(*Hello) error
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -94,10 +94,10 @@ func New(c Config) (*Mesh, error) {
 		d := &net.Dialer{}
 		c.Dial = func(ctx context.Context, address string) (net.Conn, error) { return d.DialContext(ctx, "tcp", address) }
 	}
-	m := &Mesh{c: c, judge: c.Local.Judge, peers: map[membership.Node]*peer{}}
+	m := &Mesh{config: c, judge: c.Local.Judge, peers: map[membership.Node]*peer{}}
 	local := *c.Local
 	local.Judge = m.admit
-	m.c.Local = &local
+	m.config.Local = &local
 	if err := local.Prepare(); err != nil {
 		return nil, err
 	}
@@ -109,15 +109,15 @@ func New(c Config) (*Mesh, error) {
 }
 
 // target returns the Target that reaches this mesh.
-func (m *Mesh) target() Target { return Target{m.c.Local.Hello().Node, m.c.Machine} }
+func (m *Mesh) target() Target { return Target{m.config.Local.Hello().Node, m.config.Machine} }
 
 // route implements Local.route. A dialler without a Target reaches the node of this process.
 func (m *Mesh) route(to Target) *Local {
 	if to == (Target{}) {
-		to.Node = m.c.Local.Hello().Node
+		to.Node = m.config.Local.Hello().Node
 	}
-	if found := m.c.Port.find(to); found != nil {
-		return found.c.Local
+	if found := m.config.Port.find(to); found != nil {
+		return found.config.Local
 	}
 	return nil
 }
@@ -151,8 +151,8 @@ func (m *Mesh) Peers(list []Peer) {
 	if m.ctx.Err() != nil {
 		return
 	}
-	if m.c.Port != nil {
-		m.c.Port.add(m) // from now on the port routes connections here
+	if m.config.Port != nil {
+		m.config.Port.add(m) // from now on the port routes connections here
 	}
 	keep := map[membership.Node]bool{}
 	for _, x := range list {
@@ -203,7 +203,7 @@ func (m *Mesh) Accept(nc net.Conn) {
 	}
 	from := nc.RemoteAddr().String()
 	m.work.Go(func() {
-		s, err := m.c.Local.accepted(m.ctx, nc)
+		s, err := m.config.Local.accepted(m.ctx, nc)
 		entry := portguard.Of(nc)
 		switch {
 		case err == nil && entry.Protect():
@@ -218,7 +218,7 @@ func (m *Mesh) Accept(nc net.Conn) {
 			return // the guard has reported it
 		}
 		if err != nil && m.ctx.Err() == nil && !harmless(err) {
-			m.c.Log.Warn("cluster: a link was not accepted", "peer", from, "err", err)
+			m.config.Log.Warn("cluster: a link was not accepted", "peer", from, "err", err)
 		}
 	})
 }
@@ -288,8 +288,8 @@ func (s *established) leave() {
 
 // Close ends all links with the reason Stopping, and waits for the mesh's goroutines.
 func (m *Mesh) Close() {
-	if m.c.Port != nil {
-		m.c.Port.remove(m)
+	if m.config.Port != nil {
+		m.config.Port.remove(m)
 	}
 	m.mu.Lock()
 	peers := slices.Collect(maps.Values(m.peers))

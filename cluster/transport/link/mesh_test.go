@@ -235,7 +235,7 @@ func TestMesh_Names(t *testing.T) {
 		defer w.close()
 		for n := membership.Node(1); n <= 2; n++ {
 			m := w.start(n, 1).mesh
-			m.c.LookUp = func(_ context.Context, host string) ([]string, error) {
+			m.config.LookUp = func(_ context.Context, host string) ([]string, error) {
 				<-time.After(2 * time.Second)
 				return []string{"nowhere", host}, nil
 			}
@@ -352,7 +352,7 @@ func TestMesh_HungUp(t *testing.T) {
 			w := newWorld(t, 1)
 			m := w.nodes[address(1)].mesh
 			var log strings.Builder
-			m.c.Log = slog.New(slog.NewTextHandler(&log, nil))
+			m.config.Log = slog.New(slog.NewTextHandler(&log, nil))
 			x, y := net.Pipe()
 			m.Accept(y)
 			_, _ = io.WriteString(x, q.says)

@@ -104,7 +104,7 @@ func (p *peer) keep() {
 		p.err = err
 		p.mu.Unlock()
 		if !warned && p.ctx.Err() == nil && !errors.Is(err, Replaced) {
-			p.mesh.c.Log.Warn("cluster: no link", "node", at.Name, "address", at.Address, "err", err)
+			p.mesh.config.Log.Warn("cluster: no link", "node", at.Name, "address", at.Address, "err", err)
 			warned = true
 		}
 		if errors.As(err, new(unreached)) || errors.Is(err, Elsewhere) { // it may run again at any moment
@@ -118,7 +118,7 @@ func (p *peer) keep() {
 // yields returns how long this node lets the peer dial first. Replacing a link interrupts sessions
 // that are being moved.
 func (p *peer) yields() time.Duration {
-	if p.mesh.c.Local.Hello().Node > p.where().Node {
+	if p.mesh.config.Local.Hello().Node > p.where().Node {
 		return yield
 	}
 	return 0
@@ -157,14 +157,14 @@ func (p *peer) connect() error {
 // it does not count against the timeout of each address.
 func (m *Mesh) call(ctx context.Context, host, port string) (nc net.Conn, err error) {
 	hosts := []string{host}
-	if m.c.LookUp != nil {
-		if hosts, err = m.c.LookUp(ctx, host); err != nil {
+	if m.config.LookUp != nil {
+		if hosts, err = m.config.LookUp(ctx, host); err != nil {
 			return nil, err
 		}
 	}
 	for _, host := range hosts {
 		one, hangUp := context.WithTimeout(ctx, calling)
-		nc, err = m.c.Dial(one, net.JoinHostPort(host, port))
+		nc, err = m.config.Dial(one, net.JoinHostPort(host, port))
 		hangUp()
 		if err == nil {
 			break
@@ -185,7 +185,7 @@ func (p *peer) dial(ctx context.Context) (*established, error) {
 	if err != nil {
 		return nil, unreached{err}
 	}
-	s, err := p.mesh.c.Local.dialled(ctx, nc, host, Target{at.Node, p.mesh.c.Machine})
+	s, err := p.mesh.config.Local.dialled(ctx, nc, host, Target{at.Node, p.mesh.config.Machine})
 	if err != nil {
 		return nil, err
 	}
@@ -240,19 +240,19 @@ func (p *peer) prefers(s *established, dialled bool, old *Link) bool {
 	if dialled == old.Dialled { // a node that dials again has lost the earlier link
 		return true
 	}
-	lower := p.mesh.c.Local.Hello().Node < s.peer.Node
+	lower := p.mesh.config.Local.Hello().Node < s.peer.Node
 	return dialled == lower
 }
 
 // serve runs a link to its end.
 func (p *peer) serve(l *Link) {
-	log, name := p.mesh.c.Log, p.where().Name
-	l.user = p.mesh.c.Handler.Up(l)
+	log, name := p.mesh.config.Log, p.where().Name
+	l.user = p.mesh.config.Handler.Up(l)
 	log.Info("cluster: link up", "node", name, "address", l.Address.String(), "version", l.Version)
 	stop := context.AfterFunc(p.ctx, func() { l.End(Stopping) })
 	err := l.run()
 	stop()
-	p.mesh.c.Handler.Down(l, err)
+	p.mesh.config.Handler.Down(l, err)
 	level := slog.LevelWarn
 	if errors.Is(err, errReplaced) || errors.Is(err, Replaced) { // both nodes have dialled at once
 		level = slog.LevelInfo

@@ -53,7 +53,7 @@ func TestPort(t *testing.T) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			if len(m.ups) != n {
-				t.Errorf("%s, machine %v, has %d links, want %d", m.address, m.mesh.c.Machine, len(m.ups), n)
+				t.Errorf("%s, machine %v, has %d links, want %d", m.address, m.mesh.config.Machine, len(m.ups), n)
 			}
 		}
 		up(machine, 1)
@@ -92,7 +92,7 @@ func TestPort_ClosedAfterHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, nodes: map[string]*member{}}
 		dialler, accepter := w.start(1, 1), w.start(2, 1)
-		c := accepter.mesh.c
+		c := accepter.mesh.config
 		c.Port, c.Local.Judge = NewPort(), nil
 		mesh, err := New(c)
 		if err != nil {
@@ -103,7 +103,7 @@ func TestPort_ClosedAfterHandshake(t *testing.T) {
 		defer dialler.mesh.Close()
 		x, y := net.Pipe()
 		mesh.Accept(closedAfterHandshake{y})
-		if s, err := dialler.mesh.c.Local.dialled(t.Context(), x, "node2", Target{Node: 2}); err == nil {
+		if s, err := dialler.mesh.config.Local.dialled(t.Context(), x, "node2", Target{Node: 2}); err == nil {
 			_ = s.Close()
 		}
 		mesh.Close() // synctest reports a deadlock

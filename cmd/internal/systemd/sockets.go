@@ -50,13 +50,13 @@ func (m *Manager) receiveSockets(files []*os.File) (bad []string) {
 }
 
 // address returns what the socket is bound to.
-func (l *inheritedSocket) address() value.Address {
-	bound, ok := l.Addr().(*net.TCPAddr)
+func (s *inheritedSocket) address() value.Address {
+	bound, ok := s.Addr().(*net.TCPAddr)
 	if !ok {
-		return value.Address{Path: l.Addr().String()}
+		return value.Address{Path: s.Addr().String()}
 	}
 	a := value.Address{Host: bound.IP.String(), Port: bound.Port}
-	if c, ok := l.Listener.(syscall.Conn); ok {
+	if c, ok := s.Listener.(syscall.Conn); ok {
 		if raw, err := c.SyscallConn(); err == nil {
 			_ = raw.Control(func(fd uintptr) {
 				on, err := syscall.GetsockoptInt(int(fd), syscall.IPPROTO_IPV6, syscall.IPV6_V6ONLY)
@@ -68,9 +68,9 @@ func (l *inheritedSocket) address() value.Address {
 }
 
 // stored reports whether the socket has a name that Keep gives, so that it is not from a socket unit.
-func (l *inheritedSocket) stored() bool {
-	kind, _, _ := strings.Cut(l.name, ".")
-	return slices.Contains([]string{"tcp", "ssl", "ws", "wss", "http", "https"}, kind) && !strings.HasSuffix(l.name, ".socket")
+func (s *inheritedSocket) stored() bool {
+	kind, _, _ := strings.Cut(s.name, ".")
+	return slices.Contains([]string{"tcp", "ssl", "ws", "wss", "http", "https"}, kind) && !strings.HasSuffix(s.name, ".socket")
 }
 
 // Take returns the passed socket for an address, or nil. In that case it closes inherited sockets that block the address,

@@ -6,10 +6,10 @@ import (
 
 // publisher sends stamped messages to one topic. Owned by its loop.
 type publisher struct {
-	t     *traffic
-	index int
-	name  string
-	c     *conn
+	traffic *traffic
+	index   int
+	name    string
+	conn    *conn
 	// templates has a list for each tail of a picked topic, or one list. The templates of a list take turns.
 	templates [][]template
 	// sent and acked count messages; arrived counts the deliveries that subscribers received.
@@ -23,8 +23,8 @@ type publisher struct {
 
 // room returns how many messages may be sent now.
 func (p *publisher) room() uint64 {
-	finished := p.arrived / p.t.topology.fanout
-	if p.t.o.qos > 0 && (p.acked < finished || p.t.acksOnly) {
+	finished := p.arrived / p.traffic.topology.fanout
+	if p.traffic.options.qos > 0 && (p.acked < finished || p.traffic.acksOnly) {
 		finished = p.acked
 	}
 	if under := p.sent - min(finished+p.assumedLost, p.sent); under < p.window {
@@ -35,7 +35,7 @@ func (p *publisher) room() uint64 {
 
 // emit appends the next message to dst. at is the time at which it should be sent.
 func (p *publisher) emit(dst []byte, at int64) []byte {
-	if p.t.o.qos > 0 {
+	if p.traffic.options.qos > 0 {
 		if p.lastID++; p.lastID == 0 {
 			p.lastID = 1
 		}
@@ -45,7 +45,7 @@ func (p *publisher) emit(dst []byte, at int64) []byte {
 		topic = p.pick(p.sent)
 	}
 	tmpl := &p.templates[0][0]
-	if p.t.o.varied {
+	if p.traffic.options.varied {
 		tmpl = &p.templates[topic%uint64(len(p.templates))][(p.sent+uint64(p.index))%shapes]
 	}
 	dst = tmpl.append(dst, stamp{at, uint32(p.index), p.sent}, p.lastID)
@@ -62,16 +62,16 @@ func (p *publisher) pump() {
 	if n == 0 {
 		return
 	}
-	now, buf := p.t.loop.clock(), p.t.scratch[:0]
+	now, buf := p.traffic.loop.clock(), p.traffic.scratch[:0]
 	for range n {
 		buf = p.emit(buf, now)
-		if p.t.o.single {
-			p.t.loop.send(p.c, buf)
-			now, buf = p.t.loop.clock(), buf[:0]
+		if p.traffic.options.single {
+			p.traffic.loop.send(p.conn, buf)
+			now, buf = p.traffic.loop.clock(), buf[:0]
 		}
 	}
-	if p.t.scratch = buf; len(buf) > 0 {
-		p.t.loop.send(p.c, buf)
+	if p.traffic.scratch = buf; len(buf) > 0 {
+		p.traffic.loop.send(p.conn, buf)
 	}
 }
 
@@ -88,20 +88,20 @@ func (p *publisher) take(c *conn, head byte, body []byte) error {
 		c.out = appendAck(c.out, headPubrel, id)
 	case head == headPubrec, head == headPuback, head == headPubcomp:
 		if refused {
-			p.t.refused++
+			p.traffic.refused++
 		}
 		p.acked++
-		p.lastProgress = p.t.loop.now
+		p.lastProgress = p.traffic.loop.now
 	}
 	return nil
 }
 
 // subscriber receives what publishers send. Owned by its loop.
 type subscriber struct {
-	t     *traffic
-	index int
-	name  string
-	c     *conn
+	traffic *traffic
+	index   int
+	name    string
+	conn    *conn
 }
 
 // receive counts messages and acknowledges them. It ignores the answer to a SUBSCRIBE.
@@ -117,7 +117,7 @@ func (s *subscriber) take(c *conn, head byte, body []byte) error {
 	if head&0xF0 != headPublish {
 		return nil
 	}
-	d, err := parseDelivery(head, body, s.t.o.version)
+	d, err := parseDelivery(head, body, s.traffic.options.version)
 	switch d.qos {
 	case mqtt.AtLeastOnce:
 		c.out = appendAck(c.out, headPuback, d.id)
@@ -125,8 +125,8 @@ func (s *subscriber) take(c *conn, head byte, body []byte) error {
 		c.out = appendAck(c.out, headPubrec, d.id)
 	}
 	// A message that arrives without its properties counts as lost.
-	if !s.t.o.properties || d.properties >= s.t.pubs[0].templates[0][0].properties {
-		s.t.arrive(s.index, d.payload, s.t.loop.now)
+	if !s.traffic.options.properties || d.properties >= s.traffic.pubs[0].templates[0][0].properties {
+		s.traffic.arrive(s.index, d.payload, s.traffic.loop.now)
 	}
 	return err
 }

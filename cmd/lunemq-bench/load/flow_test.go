@@ -21,7 +21,7 @@ func apart(t testing.TB, o *options) *traffic {
 	}
 	t.Cleanup(x.loop.close)
 	for _, p := range x.pubs {
-		p.c = &conn{closed: true}
+		p.conn = &conn{closed: true}
 	}
 	return x
 }
@@ -40,7 +40,7 @@ func TestOpenLoop_IntendedTimes(t *testing.T) {
 	}
 	total := 0
 	for i, p := range x.pubs {
-		in := p.c.out
+		in := p.conn.out
 		for k := int64(0); len(in) > 0; k++ {
 			head, body, n, err := cut(in)
 			if err != nil || n == 0 {
@@ -68,7 +68,7 @@ func TestOpenLoop_IntendedTimes(t *testing.T) {
 func TestOpenLoop_DelayOfTheBrokerIsLatency(t *testing.T) {
 	x := apart(t, &options{publishers: 1, rate: 1000, size: 64, version: mqtt.V311})
 	x.schedule(100e6)
-	for in := x.pubs[0].c.out; len(in) > 0; {
+	for in := x.pubs[0].conn.out; len(in) > 0; {
 		_, body, n, _ := cut(in)
 		d, _ := parseDelivery(headPublish, body, mqtt.V311)
 		x.arrive(0, d.payload, 100e6)
@@ -95,9 +95,9 @@ func TestHotPath_NoAllocation(t *testing.T) {
 		x := apart(t, &options{publishers: 1, size: 128, qos: qos, window: 64, version: mqtt.V5})
 		p, s, c := x.pubs[0], x.subs[0], &conn{closed: true}
 		round := func() {
-			p.c.out, c.out = p.c.out[:0], c.out[:0]
+			p.conn.out, c.out = p.conn.out[:0], c.out[:0]
 			p.pump()
-			if _, err := s.receive(c, p.c.out); err != nil {
+			if _, err := s.receive(c, p.conn.out); err != nil {
 				t.Fatal(err)
 			}
 			p.acked = p.sent

@@ -29,12 +29,12 @@ type conn struct {
 // counts nanoseconds since its start. After the first error, which is kept in the meter, run
 // returns at once.
 type loop struct {
-	meter meter
-	p     *poller
-	conns []*conn // by slot
-	buf   []byte
-	start time.Time
-	now   int64 // time of the clock; read once per round and before messages are stamped
+	meter  meter
+	poller *poller
+	conns  []*conn // by slot
+	buf    []byte
+	start  time.Time
+	now    int64 // time of the clock; read once per round and before messages are stamped
 }
 
 // readSize limits what one read returns.
@@ -42,7 +42,7 @@ const readSize = 256 << 10
 
 func newLoop(pids []int) (*loop, error) {
 	p, err := newPoller()
-	return &loop{meter: meter{pids: pids}, p: p, buf: make([]byte, 2*readSize), start: time.Now()}, err
+	return &loop{meter: meter{pids: pids}, poller: p, buf: make([]byte, 2*readSize), start: time.Now()}, err
 }
 
 // clock reads the clock and returns the time.
@@ -56,14 +56,14 @@ func (l *loop) close() {
 	for _, c := range l.conns {
 		l.drop(c)
 	}
-	l.p.close()
+	l.poller.close()
 }
 
 // add makes the loop serve a socket.
 func (l *loop) add(fd int, c *conn) {
 	c.fd, c.slot = fd, len(l.conns)
 	l.conns = append(l.conns, c)
-	if err := l.p.watch(fd, c.slot, false, false); err != nil {
+	if err := l.poller.watch(fd, c.slot, false, false); err != nil {
 		l.meter.fail(fmt.Errorf("bench: epoll_ctl: %w", err))
 	}
 }
@@ -94,18 +94,18 @@ func (l *loop) drop(c *conn) {
 func (l *loop) run(tick func(now int64) (next int64), done func() bool) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	l.p.exact()
+	l.poller.exact()
 	for l.meter.err == nil {
 		next := tick(l.clock())
 		if done() {
 			return
 		}
 		// done may depend on the time, so it is called at least ten times a second.
-		n, err := l.p.wait(min(time.Duration(next-l.clock()), 100*time.Millisecond))
+		n, err := l.poller.wait(min(time.Duration(next-l.clock()), 100*time.Millisecond))
 		l.meter.fail(err)
 		l.clock()
 		for i := range n {
-			slot, read, write := l.p.event(i)
+			slot, read, write := l.poller.event(i)
 			c := l.conns[slot]
 			if write {
 				l.flush(c)
@@ -197,7 +197,7 @@ func (l *loop) flush(c *conn) {
 	}
 	if full := len(c.out) > 0; full != c.armed && !c.closed {
 		c.armed = full
-		l.meter.fail(l.p.watch(c.fd, c.slot, full, true))
+		l.meter.fail(l.poller.watch(c.fd, c.slot, full, true))
 	}
 }
 

@@ -22,10 +22,10 @@ type relay struct {
 
 // relayed is one connection of the relay.
 type relayed struct {
-	r    *relay
-	dec  packet.Decoder
-	to   []*conn
-	unit int // bytes of a message; 0 = the connection has not published yet
+	relay *relay
+	dec   packet.Decoder
+	to    []*conn
+	unit  int // bytes of a message; 0 = the connection has not published yet
 }
 
 // serveRelay runs a relay at the address in args.
@@ -55,35 +55,35 @@ func (r *relay) accept(ln int) error {
 		if fd < 0 || err != nil {
 			return err
 		}
-		r.loop.add(fd, &conn{receive: (&relayed{r: r}).receive})
+		r.loop.add(fd, &conn{receive: (&relayed{relay: r}).receive})
 	}
 }
 
 // receive answers packets until the connection publishes, and forwards whole messages from then on.
-func (x *relayed) receive(c *conn, p []byte) (used int, err error) {
-	for x.unit == 0 {
-		pkt, n, err := x.dec.Decode(p[used:])
+func (r *relayed) receive(c *conn, p []byte) (used int, err error) {
+	for r.unit == 0 {
+		pkt, n, err := r.dec.Decode(p[used:])
 		if n == 0 || err != nil {
 			return used, err
 		}
 		if _, is := pkt.(*packet.Publish); !is {
 			used += n
 		}
-		if answer := x.answer(c, pkt, n); answer != nil {
-			c.out = answer.Append(c.out, x.dec.Version)
+		if answer := r.answer(c, pkt, n); answer != nil {
+			c.out = answer.Append(c.out, r.dec.Version)
 		}
 	}
-	whole := (len(p) - used) / x.unit * x.unit
-	for _, to := range x.to {
+	whole := (len(p) - used) / r.unit * r.unit
+	for _, to := range r.to {
 		if whole > 0 && !to.closed {
-			x.r.loop.send(to, p[used:used+whole])
+			r.relay.loop.send(to, p[used:used+whole])
 		}
 	}
 	return used + whole, nil
 }
 
 // answer returns the answer to a packet of n bytes, nil for none.
-func (x *relayed) answer(c *conn, p packet.Packet, n int) packet.Packet {
+func (r *relayed) answer(c *conn, p packet.Packet, n int) packet.Packet {
 	switch p := p.(type) {
 	case *packet.Connect:
 		return &packet.Connack{}
@@ -91,14 +91,14 @@ func (x *relayed) answer(c *conn, p packet.Packet, n int) packet.Packet {
 		return &packet.Pingresp{}
 	case *packet.Subscribe:
 		for _, f := range p.Topics {
-			x.r.filters[c] = append(x.r.filters[c], f.Filter)
+			r.relay.filters[c] = append(r.relay.filters[c], f.Filter)
 		}
 		return &packet.Suback{PacketID: p.PacketID, Codes: make([]mqtt.ReasonCode, len(p.Topics))}
 	case *packet.Publish:
-		x.unit = n
-		for to, filters := range x.r.filters {
+		r.unit = n
+		for to, filters := range r.relay.filters {
 			if slices.ContainsFunc(filters, func(f string) bool { return topic.Match(f, p.Topic) }) {
-				x.to = append(x.to, to)
+				r.to = append(r.to, to)
 			}
 		}
 	}

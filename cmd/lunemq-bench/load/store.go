@@ -14,7 +14,7 @@ import (
 func (t *traffic) fill() period {
 	n := uint64(len(t.pubs))
 	for i, p := range t.pubs {
-		p.limit = (uint64(t.o.count) + n - 1 - uint64(i)) / n
+		p.limit = (uint64(t.options.count) + n - 1 - uint64(i)) / n
 	}
 	t.acksOnly = true
 	acked, since := uint64(0), t.loop.clock()
@@ -29,12 +29,12 @@ func (t *traffic) fill() period {
 			if acked != last {
 				since = t.loop.now
 			}
-			return acked == uint64(t.o.count) || t.loop.now-since > int64(t.o.timeout)
+			return acked == uint64(t.options.count) || t.loop.now-since > int64(t.options.timeout)
 		})
 		return acked
 	})
-	if acked < uint64(t.o.count) {
-		t.loop.meter.fail(fmt.Errorf("%w: %d of %d messages were acknowledged", errStalled, acked, t.o.count))
+	if acked < uint64(t.options.count) {
+		t.loop.meter.fail(fmt.Errorf("%w: %d of %d messages were acknowledged", errStalled, acked, t.options.count))
 	}
 	return p
 }
@@ -118,7 +118,7 @@ func runRetained(asked *options) (Report, error) {
 	out := t.drain(func() {
 		t.connect(1, t.dial, t.receive)
 		if t.loop.meter.err == nil { // messages may come before the answer
-			t.loop.send(t.subs[0].c, asked.subscription("#").Append(nil, o.version))
+			t.loop.send(t.subs[0].conn, asked.subscription("#").Append(nil, o.version))
 		}
 	})
 	r := t.stored(in, out)

@@ -22,7 +22,7 @@ type topology struct {
 type traffic struct {
 	topology topology
 	loop     *loop
-	o        *options
+	options  *options
 	pubs     []*publisher
 	subs     []*subscriber
 	seen     []tracker // by publisher; if each message has several receivers, by subscriber and publisher
@@ -44,13 +44,13 @@ func newTraffic(o *options, t topology) (*traffic, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := &traffic{topology: t, o: o, loop: l, stopped: true, lat: newHistogram()}
+	x := &traffic{topology: t, options: o, loop: l, stopped: true, lat: newHistogram()}
 	for i := range o.publishers {
-		x.pubs = append(x.pubs, &publisher{t: x, index: i, name: fmt.Sprintf("%s-p%d", o.prefix, i),
+		x.pubs = append(x.pubs, &publisher{traffic: x, index: i, name: fmt.Sprintf("%s-p%d", o.prefix, i),
 			window: uint64(o.window), limit: math.MaxUint64, templates: [][]template{newTemplates(t.topic(i), t.retain, o)}})
 	}
 	for i := range o.subscribers {
-		x.subs = append(x.subs, &subscriber{t: x, index: i, name: fmt.Sprintf("%s-s%d", o.prefix, i)})
+		x.subs = append(x.subs, &subscriber{traffic: x, index: i, name: fmt.Sprintf("%s-s%d", o.prefix, i)})
 	}
 	x.seen = make([]tracker, uint64(o.publishers)*t.fanout)
 	return x, nil
@@ -72,26 +72,26 @@ func (t *traffic) connect(n int, dial func(i int) (*client.Conn, error), take fu
 
 // dial connects a subscriber without subscribing.
 func (t *traffic) dial(i int) (*client.Conn, error) {
-	c, _, err := t.o.connect(i, t.subs[i].name)
+	c, _, err := t.options.connect(i, t.subs[i].name)
 	return c, err
 }
 
 // receive makes the loop serve a subscriber's connection.
 func (t *traffic) receive(i int, c *client.Conn) {
-	t.subs[i].c = t.loop.serve(c, t.subs[i].name, t.subs[i].receive)
+	t.subs[i].conn = t.loop.serve(c, t.subs[i].name, t.subs[i].receive)
 }
 
 // subscribe connects the subscribers and subscribes them to their filters.
 func (t *traffic) subscribe() {
 	t.connect(len(t.subs), func(i int) (*client.Conn, error) {
-		return t.o.subscribed(i, t.subs[i].name, t.topology.filter(i))
+		return t.options.subscribed(i, t.subs[i].name, t.topology.filter(i))
 	}, t.receive)
 }
 
 // connectPublishers connects the publishers. It makes their windows smaller if the broker allows
 // fewer messages.
 func (t *traffic) connectPublishers() {
-	o := *t.o
+	o := *t.options
 	o.persistent = false
 	if o.brokers.senders != nil {
 		time.Sleep(o.pause) // until that node knows the subscriptions
@@ -103,19 +103,19 @@ func (t *traffic) connectPublishers() {
 			t.pubs[i].window = min(t.pubs[i].window, uint64(ack.ReceiveMaximum))
 		}
 		return c, err
-	}, func(i int, c *client.Conn) { t.pubs[i].c = t.loop.serve(c, t.pubs[i].name, t.pubs[i].receive) })
+	}, func(i int, c *client.Conn) { t.pubs[i].conn = t.loop.serve(c, t.pubs[i].name, t.pubs[i].receive) })
 }
 
 // deleteSessions deletes the subscribers' persistent sessions, by connecting each client once with a clean
 // session.
 func (t *traffic) deleteSessions() {
-	t.o.persistent = false
+	t.options.persistent = false
 	t.connect(len(t.subs), t.dial, func(_ int, c *client.Conn) { _ = c.Close() })
 }
 
 // arrive counts one delivery, unless it is a duplicate.
 func (t *traffic) arrive(subscriber int, payload []byte, now int64) {
-	if t.o.jsonPayload {
+	if t.options.jsonPayload {
 		payload = jsonStamp(new([stampSize]byte), payload)
 	}
 	if len(payload) < stampSize {
@@ -157,11 +157,11 @@ func (t *traffic) tick(now int64) int64 {
 	switch {
 	case t.stopped:
 		return now + arrivalCheck
-	case t.o.rate > 0:
+	case t.options.rate > 0:
 		return t.schedule(now)
 	}
 	for _, p := range t.pubs {
-		if t.o.qos == 0 && p.room() == 0 && now-p.lastProgress >= stallTime {
+		if t.options.qos == 0 && p.room() == 0 && now-p.lastProgress >= stallTime {
 			p.assumedLost += p.window
 		}
 		p.pump()
@@ -174,7 +174,7 @@ func (t *traffic) tick(now int64) int64 {
 // which it should have been sent, so that delays of the generator count as latency.
 func (t *traffic) schedule(now int64) int64 {
 	n := uint64(len(t.pubs))
-	interval := 1e9 / (t.o.rate * float64(n))
+	interval := 1e9 / (t.options.rate * float64(n))
 	for range sendsAtOnce {
 		at := t.began + int64(float64(t.scheduled)*interval)
 		if at > now {
@@ -183,7 +183,7 @@ func (t *traffic) schedule(now int64) int64 {
 		p := t.pubs[t.scheduled%n]
 		t.scheduled++
 		t.scratch = p.emit(t.scratch[:0], at)
-		t.loop.send(p.c, t.scratch)
+		t.loop.send(p.conn, t.scratch)
 	}
 	return now
 }
@@ -201,7 +201,7 @@ func (t *traffic) observe() period {
 	from := t.arrived
 	t.lat.Reset()
 	return t.loop.meter.span(func() uint64 {
-		t.loop.runFor(t.tick, t.o.duration)
+		t.loop.runFor(t.tick, t.options.duration)
 		return t.arrived - from
 	})
 }
@@ -210,7 +210,7 @@ func (t *traffic) observe() period {
 func (t *traffic) finish() {
 	t.stopped = true
 	t.lastArrival = max(t.lastArrival, t.loop.clock())
-	t.loop.run(t.tick, func() bool { return t.missing() == 0 || t.loop.now-t.lastArrival > int64(t.o.timeout) })
+	t.loop.run(t.tick, func() bool { return t.missing() == 0 || t.loop.now-t.lastArrival > int64(t.options.timeout) })
 }
 
 // missing returns the number of deliveries that have not arrived and of acknowledgements that
@@ -218,7 +218,7 @@ func (t *traffic) finish() {
 func (t *traffic) missing() (n uint64) {
 	for _, p := range t.pubs {
 		n += p.sent*t.topology.fanout - p.arrived
-		if t.o.qos > 0 {
+		if t.options.qos > 0 {
 			n += p.sent - p.acked
 		}
 	}
@@ -229,7 +229,7 @@ func (t *traffic) missing() (n uint64) {
 // arrived.
 func (t *traffic) measure() period {
 	t.begin()
-	t.loop.runFor(t.tick, t.o.warmup())
+	t.loop.runFor(t.tick, t.options.warmup())
 	p := t.observe()
 	t.finish()
 	return p

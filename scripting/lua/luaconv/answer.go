@@ -116,7 +116,7 @@ func length(t *lua.LTable) (int, error) {
 }
 
 // Members implements schema.Format.
-func (x format) Members(f *schema.Field, v lua.LValue, member func(string, lua.LValue) error) (err error) {
+func (form format) Members(f *schema.Field, v lua.LValue, member func(string, lua.LValue) error) (err error) {
 	t, ok := v.(*lua.LTable)
 	switch {
 	case !ok && f.Kind == schema.Topics:
@@ -129,7 +129,7 @@ func (x format) Members(f *schema.Field, v lua.LValue, member func(string, lua.L
 		return topic(t, member)
 	}
 	k, v := t.Next(lua.LNil)
-	if k == lua.LNil && !x.empty && f.Kind != schema.Scalars {
+	if k == lua.LNil && !form.empty && f.Kind != schema.Scalars {
 		return errors.New("the table is empty")
 	}
 	for ; k != lua.LNil && err == nil; k, v = t.Next(k) {

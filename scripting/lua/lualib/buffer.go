@@ -9,31 +9,31 @@ import (
 // buffer is a growing output. It charges memory before it allocates, and raises an error at the
 // limit. Owned by the call.
 type buffer struct {
-	L *lua.LState
-	s *sandbox.State
-	b []byte
+	L     *lua.LState
+	state *sandbox.State
+	b     []byte
 }
 
 // initialCapacity is the initial capacity of a buffer in bytes.
 const initialCapacity = 64
 
 // grow ensures capacity for n more bytes.
-func (w *buffer) grow(n int) {
-	if cap(w.b)-len(w.b) >= n {
+func (buf *buffer) grow(n int) {
+	if cap(buf.b)-len(buf.b) >= n {
 		return
 	}
-	size := max(initialCapacity, 2*cap(w.b), len(w.b)+n)
-	w.s.Charge(w.L, size)
-	grown := make([]byte, len(w.b), size)
-	copy(grown, w.b)
-	w.b = grown
+	size := max(initialCapacity, 2*cap(buf.b), len(buf.b)+n)
+	buf.state.Charge(buf.L, size)
+	grown := make([]byte, len(buf.b), size)
+	copy(grown, buf.b)
+	buf.b = grown
 }
 
 // text appends v.
-func (w *buffer) text(v string) {
-	w.grow(len(v))
-	w.b = append(w.b, v...)
+func (buf *buffer) text(v string) {
+	buf.grow(len(v))
+	buf.b = append(buf.b, v...)
 }
 
 // value returns the content as a Lua string.
-func (w *buffer) value() lua.LValue { return Text(w.L, w.s, w.b) }
+func (buf *buffer) value() lua.LValue { return Text(buf.L, buf.state, buf.b) }

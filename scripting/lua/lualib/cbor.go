@@ -27,7 +27,7 @@ var cborModule = Module{
 				return decoded(L, lua.LNil, "cbor", func() lua.LValue { return r.whole(r.value(0)) })
 			},
 			"encode": func(L *lua.LState) int {
-				w := &writer{buffer: buffer{L: L, s: b.state}, name: "cbor.encode"}
+				w := &writer{buffer: buffer{L: L, state: b.state}, name: "cbor.encode"}
 				w.format = cborFormat{w}
 				w.encode(L.Get(1), 0)
 				L.Push(w.value())
@@ -141,8 +141,8 @@ func (r *cborReader) string(major, info byte, n uint64) string {
 		if chunk != major || info == cborIndefinite {
 			reject("an invalid chunk of a string ends at byte %d", r.at)
 		}
-		r.s.Spend(r.L, 4)
-		r.s.Charge(r.L, 2*r.count(n))
+		r.state.Spend(r.L, 4)
+		r.state.Charge(r.L, 2*r.count(n))
 		all.WriteString(r.string(major, info, n))
 	}
 	return all.String()
@@ -198,7 +198,7 @@ func (r *cborReader) tagged(tag uint64, depth int) lua.LValue {
 	case tag == tagRecordList, tag == tagRecord, r.records[tag] != nil:
 		return r.taggedRecord(tag, depth)
 	}
-	return r.pair("cbor_tag", Uint(r.L, r.s, tag), "value", r.value(depth+1))
+	return r.pair("cbor_tag", Uint(r.L, r.state, tag), "value", r.value(depth+1))
 }
 
 // maxBignum is the size in bytes above which an integer exceeds the range of a Lua number.
@@ -213,7 +213,7 @@ func (r *cborReader) bignum(negative bool) lua.LValue {
 		reject("a bignum is not a byte string at byte %d", r.at)
 	}
 	digits := r.string(major, info, n)
-	if r.s.Spend(r.L, 20); len(digits) > maxBignum {
+	if r.state.Spend(r.L, 20); len(digits) > maxBignum {
 		reject("a bignum has %d bytes, more than %d", len(digits), maxBignum)
 	}
 	x := new(big.Int).SetBytes([]byte(digits))
@@ -263,27 +263,27 @@ func (r *cborReader) taggedRecord(tag uint64, depth int) lua.LValue {
 // cborFormat implements binaryFormat with the shortest heads.
 //
 // Spec: RFC 8949 §4.1.
-type cborFormat struct{ w *writer }
+type cborFormat struct{ writer *writer }
 
 func (f cborFormat) head(major byte, n uint64) {
 	switch {
 	case n < 24:
-		f.w.put(major|byte(n), 0, 0)
+		f.writer.put(major|byte(n), 0, 0)
 	case n <= math.MaxUint8:
-		f.w.put(major|24, n, 1)
+		f.writer.put(major|24, n, 1)
 	case n <= math.MaxUint16:
-		f.w.put(major|25, n, 2)
+		f.writer.put(major|25, n, 2)
 	case n <= math.MaxUint32:
-		f.w.put(major|26, n, 4)
+		f.writer.put(major|26, n, 4)
 	default:
-		f.w.put(major|27, n, 8)
+		f.writer.put(major|27, n, 8)
 	}
 }
 
 func (f cborFormat) null()            { f.head(cborSimple, 22) }
 func (f cborFormat) uint(n uint64)    { f.head(cborUint, n) }
 func (f cborFormat) negative(n int64) { f.head(cborNegative, uint64(^n)) }
-func (f cborFormat) float(x float64)  { f.w.putFloat(x, cborSimple|26, cborSimple|27) }
+func (f cborFormat) float(x float64)  { f.writer.putFloat(x, cborSimple|26, cborSimple|27) }
 func (f cborFormat) array(n int)      { f.head(cborArray, uint64(n)) }
 func (f cborFormat) object(n int)     { f.head(cborMap, uint64(n)) }
 
@@ -301,7 +301,7 @@ func (f cborFormat) string(s string) {
 		major = cborText
 	}
 	f.head(major, uint64(len(s)))
-	f.w.bytes(s)
+	f.writer.bytes(s)
 }
 
 func (f cborFormat) special(t *lua.LTable, depth int) bool {
@@ -309,14 +309,14 @@ func (f cborFormat) special(t *lua.LTable, depth int) bool {
 	case tag != lua.LNil:
 		n, ok := integerOf(tag).(uint64)
 		if !ok {
-			f.w.L.RaiseError("cbor.encode: cbor_tag is not a whole number from 0")
+			f.writer.L.RaiseError("cbor.encode: cbor_tag is not a whole number from 0")
 		}
 		f.head(cborTag, n)
-		f.w.encode(t.RawGetString("value"), depth+1)
+		f.writer.encode(t.RawGetString("value"), depth+1)
 	case t.RawGetString("cbor_bytes") != lua.LNil:
-		s := f.w.field(t, "cbor_bytes")
+		s := f.writer.field(t, "cbor_bytes")
 		f.head(cborBytes, uint64(len(s)))
-		f.w.bytes(s)
+		f.writer.bytes(s)
 	default:
 		return false
 	}

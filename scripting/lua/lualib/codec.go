@@ -48,35 +48,35 @@ func decoded(L *lua.LState, failure lua.LValue, what string, decode func() lua.L
 // values creates the Lua values of a decoder. Owned by the call.
 type values struct {
 	L     *lua.LState
-	s     *sandbox.State
+	state *sandbox.State
 	exact bool
 }
 
-func (d *values) null() lua.LValue {
-	if d.exact {
+func (v *values) null() lua.LValue {
+	if v.exact {
 		return Null
 	}
 	return lua.LNil
 }
 
-func (d *values) int(n int64) lua.LValue {
-	if d.exact {
-		return Int(d.L, d.s, n)
+func (v *values) int(n int64) lua.LValue {
+	if v.exact {
+		return Int(v.L, v.state, n)
 	}
 	return lua.LNumber(n)
 }
 
-func (d *values) uint(n uint64) lua.LValue {
-	if d.exact {
-		return Uint(d.L, d.s, n)
+func (v *values) uint(n uint64) lua.LValue {
+	if v.exact {
+		return Uint(v.L, v.state, n)
 	}
 	return lua.LNumber(n)
 }
 
 // text returns a copy of a part of the input, so that a short string does not keep a large payload in memory.
-func (d *values) text(s string) lua.LValue {
-	d.s.Spend(d.L, len(s)/bytesPerStep)
-	d.s.Charge(d.L, len(s)+costString)
+func (v *values) text(s string) lua.LValue {
+	v.state.Spend(v.L, len(s)/bytesPerStep)
+	v.state.Charge(v.L, len(s)+costString)
 	return lua.LString(strings.Clone(s))
 }
 
@@ -86,16 +86,16 @@ const bytesPerStep = 16
 // maxReserved is the number of entries for which a table gets room before they have been read.
 const maxReserved = 32
 
-func (d *values) array(n int) *lua.LTable {
-	t := d.s.NewTable(d.L, min(n, maxReserved), 0)
+func (v *values) array(n int) *lua.LTable {
+	t := v.state.NewTable(v.L, min(n, maxReserved), 0)
 	sandbox.MarkArray(t)
 	return t
 }
 
-func (d *values) object(n int) *lua.LTable { return d.s.NewTable(d.L, 0, min(n, maxReserved)) }
+func (v *values) object(n int) *lua.LTable { return v.state.NewTable(v.L, 0, min(n, maxReserved)) }
 
 // put stores an entry. An integer key beyond 2^53 becomes a decimal string, because rounding would merge keys.
-func (d *values) put(t *lua.LTable, key, value lua.LValue) {
+func (v *values) put(t *lua.LTable, key, value lua.LValue) {
 	switch k := key.(type) {
 	case lua.LString, lua.LBool:
 	case lua.LNumber:
@@ -107,18 +107,18 @@ func (d *values) put(t *lua.LTable, key, value lua.LValue) {
 		if !ok {
 			reject("a map has a key that is not a string, a number or a boolean")
 		}
-		key = d.text(fmt.Sprint(n))
+		key = v.text(fmt.Sprint(n))
 	}
 	if value != lua.LNil || key.Type() == lua.LTString && t.RawGetString(string(key.(lua.LString))) != lua.LNil {
-		d.s.Put(d.L, t, key, value)
+		v.state.Put(v.L, t, key, value)
 	}
 }
 
 // pair returns a table with two fields.
-func (d *values) pair(name string, value lua.LValue, other string, second lua.LValue) *lua.LTable {
-	t := d.object(2)
-	d.put(t, lua.LString(name), value)
-	d.put(t, lua.LString(other), second)
+func (v *values) pair(name string, value lua.LValue, other string, second lua.LValue) *lua.LTable {
+	t := v.object(2)
+	v.put(t, lua.LString(name), value)
+	v.put(t, lua.LString(other), second)
 	return t
 }
 
@@ -137,7 +137,7 @@ func (b *binding) newReader(L *lua.LState) reader {
 
 // enter begins a value.
 func (r *reader) enter(depth int) {
-	if r.s.Spend(r.L, 4); depth > maxDepth {
+	if r.state.Spend(r.L, 4); depth > maxDepth {
 		reject("values are nested more than %d deep at byte %d", maxDepth, r.at)
 	}
 }
@@ -189,7 +189,7 @@ func (r *reader) define(id uint64, names lua.LValue) []lua.LValue {
 	if !ok || !sandbox.IsArray(t) {
 		reject("a record lacks the array of its field names at byte %d", r.at)
 	}
-	r.s.Charge(r.L, costEntry+t.Len()*costItem)
+	r.state.Charge(r.L, costEntry+t.Len()*costItem)
 	list := make([]lua.LValue, t.Len())
 	for i := range list {
 		list[i] = sandbox.Item(t, i+1)
@@ -249,12 +249,12 @@ func (w *writer) putFloat(f float64, single, double byte) {
 }
 
 func (w *writer) bytes(s string) {
-	w.s.Spend(w.L, len(s)/bytesPerStep)
+	w.state.Spend(w.L, len(s)/bytesPerStep)
 	w.text(s)
 }
 
 func (w *writer) encode(v lua.LValue, depth int) {
-	w.s.Spend(w.L, 4)
+	w.state.Spend(w.L, 4)
 	switch n := integerOf(v).(type) {
 	case int64:
 		w.format.negative(n)
@@ -304,7 +304,7 @@ func (w *writer) table(t *lua.LTable, depth int) {
 	if depth >= maxDepth {
 		w.L.RaiseError("%s: tables are nested more than %d deep, or contain themselves", w.name, maxDepth)
 	}
-	if n, ok := ArrayLen(w.L, w.s, t); ok {
+	if n, ok := ArrayLen(w.L, w.state, t); ok {
 		w.format.array(n)
 		for i := range n {
 			w.encode(sandbox.Item(t, i+1), depth+1)
@@ -314,7 +314,7 @@ func (w *writer) table(t *lua.LTable, depth int) {
 	if w.format.special(t, depth) {
 		return
 	}
-	entries := sortedEntries(w.L, w.s, w.name, t)
+	entries := sortedEntries(w.L, w.state, w.name, t)
 	w.format.object(len(entries))
 	for _, e := range entries {
 		w.encode(e[0], depth+1)

@@ -12,29 +12,29 @@ import (
 // form appends the entries of a table as application/x-www-form-urlencoded, sorted by name.
 //
 // Source: WHATWG URL Standard §5.2.
-func (w *buffer) form(t *Table) {
+func (buf *buffer) form(t *Table) {
 	for i, e := range t.Keys {
 		if i > 0 {
-			w.text("&")
+			buf.text("&")
 		}
-		w.escaped(fmt.Sprint(e.Key))
-		w.text("=")
-		w.escaped(formValue(e.Value))
+		buf.escaped(fmt.Sprint(e.Key))
+		buf.text("=")
+		buf.escaped(formValue(e.Value))
 	}
 }
 
 // escaped appends v in the format of url.QueryEscape.
-func (w *buffer) escaped(v string) {
-	w.s.Spend(w.L, len(v)/16)
+func (buf *buffer) escaped(v string) {
+	buf.state.Spend(buf.L, len(v)/16)
 	for i := range len(v) {
-		w.grow(3)
+		buf.grow(3)
 		switch c := v[i]; {
 		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', strings.IndexByte("-_.~", c) >= 0:
-			w.b = append(w.b, c)
+			buf.b = append(buf.b, c)
 		case c == ' ':
-			w.b = append(w.b, '+')
+			buf.b = append(buf.b, '+')
 		default:
-			w.b = append(w.b, '%', "0123456789ABCDEF"[c>>4], "0123456789ABCDEF"[c&15])
+			buf.b = append(buf.b, '%', "0123456789ABCDEF"[c>>4], "0123456789ABCDEF"[c&15])
 		}
 	}
 }

@@ -158,7 +158,7 @@ func TestForm(t *testing.T) {
 	s := sandbox.New(sandbox.Options{})
 	s.Begin(context.Background(), sandbox.Limits{})
 	if err := quick.Check(func(name, v string, raw []byte) bool {
-		w := buffer{L: s.L, s: s}
+		w := buffer{L: s.L, state: s}
 		w.form(&Table{Keys: []Entry{{name, v}, {"~", string(raw)}}})
 		return string(w.b) == url.QueryEscape(name)+"="+url.QueryEscape(v)+"&"+url.QueryEscape("~")+"="+url.QueryEscape(string(raw))
 	}, nil); err != nil {

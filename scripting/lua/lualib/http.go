@@ -155,7 +155,7 @@ func (b *binding) httpRequest(L *lua.LState, ctx context.Context, what, method s
 	form := false
 	switch x := L.Get(3).(type) {
 	case *lua.LTable:
-		w := buffer{L: L, s: b.state}
+		w := buffer{L: L, state: b.state}
 		w.form(Copy(L, b.state, what+": body", x).(*Table))
 		body, form = bytes.NewReader(w.b), true
 	case lua.LString, lua.LNumber:
@@ -195,7 +195,7 @@ func (b *binding) httpBody(L *lua.LState, what string, answer *http.Response) (l
 	if answer.ContentLength > int64(limit) {
 		L.RaiseError("%s: the response has %d bytes, script.http_max_response is %d", what, answer.ContentLength, limit)
 	}
-	w := buffer{L: L, s: b.state}
+	w := buffer{L: L, state: b.state}
 	w.grow(int(max(answer.ContentLength, firstRead)) + 1) // one more byte to detect the end
 	for {
 		w.grow(1)

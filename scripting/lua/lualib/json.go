@@ -35,7 +35,7 @@ var jsonModule = Module{
 	},
 	Values: map[string]lua.LValue{"null": Null},
 	open: func(b *binding) map[string]lua.LGFunction {
-		j := &jsonLib{s: b.state}
+		j := &jsonLib{state: b.state}
 		return map[string]lua.LGFunction{"encode": j.encode, "decode": j.decode, "get": j.get, "array": j.array, "integer": j.integer}
 	},
 }
@@ -45,7 +45,7 @@ var exactParam = Param{"options", "any", "with {exact = true}, null becomes json
 // jsonLib has the functions of the library json for one state, with what they reuse between calls. None of them
 // runs Lua code, so one uses the buffers at a time.
 type jsonLib struct {
-	s     *sandbox.State
+	state *sandbox.State
 	paths map[string]jsonpath.Path
 	spare *jsonBuffers // nil until needed
 }
@@ -70,7 +70,7 @@ func (j *jsonLib) encode(L *lua.LState) int {
 		L.Push(lua.LNil)
 		return 1
 	}
-	w := jsonWriter{buffer{L: L, s: j.s, b: j.buffers().output[:0]}}
+	w := jsonWriter{buffer{L: L, state: j.state, b: j.buffers().output[:0]}}
 	w.table(t, 0)
 	L.Push(w.buffer.value())
 	return 1
@@ -93,13 +93,13 @@ func (j *jsonLib) get(L *lua.LState) int {
 		L.Push(lua.LNil)
 		return 1
 	}
-	j.s.Spend(L, len(document)/8)
+	j.state.Spend(L, len(document)/8)
 	found, err := path.Get(string(document))
 	if err != nil || found.Kind == jsonpath.Missing {
 		return pushJSON(L, lua.LNil, err)
 	}
 	if found.Kind < jsonpath.Array {
-		r := jsonReader{L: L, s: j.s, exact: exactOption(L, 3)}
+		r := jsonReader{L: L, state: j.state, exact: exactOption(L, 3)}
 		v, err := r.scalar(found)
 		return pushJSON(L, v, err)
 	}
@@ -131,7 +131,7 @@ func (j *jsonLib) path(L *lua.LState, text string) jsonpath.Path {
 	if len(text) > maxPathLength {
 		L.RaiseError("json.get: the path is longer than %d bytes", maxPathLength)
 	}
-	j.s.Spend(L, len(text))
+	j.state.Spend(L, len(text))
 	text = strings.Clone(text)
 	p, err := jsonpath.Parse(text)
 	if err != nil {
@@ -147,15 +147,15 @@ func (j *jsonLib) path(L *lua.LState, text string) jsonpath.Path {
 func (j *jsonLib) array(L *lua.LState) int {
 	t, ok := L.Get(1).(*lua.LTable)
 	if !ok {
-		t = j.s.NewTable(L, 0, 0)
+		t = j.state.NewTable(L, 0, 0)
 	}
-	j.s.SetArray(L, t)
+	j.state.SetArray(L, t)
 	L.Push(t)
 	return 1
 }
 
 func (j *jsonLib) integer(L *lua.LState) int {
-	v, ok := parseInteger(L, j.s, text(L, 1))
+	v, ok := parseInteger(L, j.state, text(L, 1))
 	if !ok {
 		L.RaiseError("json.integer: want a string with a decimal integer from -2^63 to 2^64-1")
 	}
@@ -167,7 +167,7 @@ func (j *jsonLib) integer(L *lua.LState) int {
 type jsonWriter struct{ buffer }
 
 func (w *jsonWriter) value(v lua.LValue, depth int) {
-	w.s.Spend(w.L, 1)
+	w.state.Spend(w.L, 1)
 	switch x := v.(type) {
 	case *lua.LNilType:
 		w.text("null")
@@ -210,7 +210,7 @@ const hexDigits = "0123456789abcdef"
 
 // string writes a quoted string. Bytes that are not UTF-8 become U+FFFD.
 func (w *jsonWriter) string(v string) {
-	w.s.Spend(w.L, len(v)/16)
+	w.state.Spend(w.L, len(v)/16)
 	w.text(`"`)
 	for v != "" {
 		n := 0
@@ -250,7 +250,7 @@ func (w *jsonWriter) table(t *lua.LTable, depth int) {
 	if depth >= maxDepth {
 		w.L.RaiseError("json.encode: tables are nested more than %d deep, or contain themselves", maxDepth)
 	}
-	n, isArray := ArrayLen(w.L, w.s, t)
+	n, isArray := ArrayLen(w.L, w.state, t)
 	if !isArray {
 		w.object(t, depth)
 		return
@@ -275,10 +275,10 @@ func (w *jsonWriter) object(t *lua.LTable, depth int) {
 		if !lua.LVCanConvToString(k) {
 			w.L.RaiseError("json.encode: a %s as key cannot be encoded as JSON", k.Type().String())
 		}
-		w.s.Charge(w.L, 4*costItem) // for the growing list, and names that are made from numbers
+		w.state.Charge(w.L, 4*costItem) // for the growing list, and names that are made from numbers
 		members = append(members, member{sandbox.Text(k), v})
 	}
-	w.s.Spend(w.L, len(members))
+	w.state.Spend(w.L, len(members))
 	slices.SortFunc(members, func(a, b member) int { return strings.Compare(a.name, b.name) })
 	w.text(`{`)
 	for i, m := range members {

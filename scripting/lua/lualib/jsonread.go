@@ -20,7 +20,7 @@ var errJSONRange = errors.New("a number in the JSON is too large")
 // call exceeds its memory or instructions.
 type jsonReader struct {
 	L     *lua.LState
-	s     *sandbox.State
+	state *sandbox.State
 	exact bool
 	text  string
 	at    int
@@ -30,10 +30,10 @@ type jsonReader struct {
 
 // read returns the value of a JSON text.
 func (j *jsonLib) read(L *lua.LState, text string, exact bool) (lua.LValue, error) {
-	j.s.Spend(L, len(text)/32)
+	j.state.Spend(L, len(text)/32)
 	spare := j.buffers()
 	defer clear(spare.members[:])
-	r := jsonReader{L: L, s: j.s, exact: exact, text: text, names: &spare.names, open: spare.members[:0]}
+	r := jsonReader{L: L, state: j.state, exact: exact, text: text, names: &spare.names, open: spare.members[:0]}
 	v, err := r.value(0)
 	if err == nil && jsonpath.SkipSpace(text, r.at) != len(text) {
 		err = jsonpath.ErrSyntax
@@ -61,7 +61,7 @@ func (r *jsonReader) token() jsonpath.Value {
 }
 
 func (r *jsonReader) value(depth int) (lua.LValue, error) {
-	r.s.Spend(r.L, 2)
+	r.state.Spend(r.L, 2)
 	c := r.peek()
 	if c != '{' && c != '[' {
 		return r.scalar(r.token())
@@ -108,7 +108,7 @@ func (r *jsonReader) object(depth int) (lua.LValue, error) {
 		r.at++
 		v, err := r.value(depth + 1)
 		if len(r.open) == cap(r.open) {
-			r.s.Charge(r.L, len(r.open)*costMember)
+			r.state.Charge(r.L, len(r.open)*costMember)
 			r.open = append(make([]sandbox.Member, 0, 2*len(r.open)), r.open...)
 		}
 		r.open = append(r.open, sandbox.Member{Name: r.name(name), Value: v})
@@ -117,18 +117,18 @@ func (r *jsonReader) object(depth int) (lua.LValue, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := r.s.NewObject(r.L, r.open[first:])
+	t := r.state.NewObject(r.L, r.open[first:])
 	r.open = r.open[:first]
 	return t, nil
 }
 
 func (r *jsonReader) array(depth int) (lua.LValue, error) {
-	t, n := r.s.NewTable(r.L, 4, 0), 0
+	t, n := r.state.NewTable(r.L, 4, 0), 0
 	sandbox.MarkArray(t)
 	return t, r.elements(']', func() error {
 		v, err := r.value(depth + 1)
 		if n++; err == nil {
-			r.s.Charge(r.L, costItem)
+			r.state.Charge(r.L, costItem)
 			t.RawSetInt(n, v) // also nil, so that the table does not become sparse
 		}
 		return err
@@ -159,7 +159,7 @@ func (r *jsonReader) string(token jsonpath.Value) lua.LValue {
 	if len(token.Raw) == len(`"c"`) {
 		return sandbox.Character(token.Raw[1])
 	}
-	r.s.Charge(r.L, len(token.Raw)+costString)
+	r.state.Charge(r.L, len(token.Raw)+costString)
 	return lua.LString(strings.Clone(token.Text()))
 }
 
@@ -180,7 +180,7 @@ func (r *jsonReader) scalar(token jsonpath.Value) (lua.LValue, error) {
 			return nil, errJSONRange
 		}
 		if r.exact && math.Abs(f) >= maxExact {
-			if v, ok := parseInteger(r.L, r.s, token.Raw); ok {
+			if v, ok := parseInteger(r.L, r.state, token.Raw); ok {
 				return v, nil
 			}
 		}

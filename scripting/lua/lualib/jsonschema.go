@@ -162,14 +162,14 @@ type compiledSchema struct {
 const maxDescribed = 5000
 
 // validate rejects a value that does not match.
-func (x *compiledSchema) validate(L *lua.LState, v any) {
-	x.L, x.describing, x.left = L, false, maxDescribed
-	defer func() { x.L = nil }()
-	if x.negated.Validate(v) != nil {
+func (c *compiledSchema) validate(L *lua.LState, v any) {
+	c.L, c.describing, c.left = L, false, maxDescribed
+	defer func() { c.L = nil }()
+	if c.negated.Validate(v) != nil {
 		return
 	}
-	x.describing = true
-	violation, ok := errors.AsType[*jsonschema.ValidationError](x.schema.Validate(v))
+	c.describing = true
+	violation, ok := errors.AsType[*jsonschema.ValidationError](c.schema.Validate(v))
 	if !ok {
 		reject("the value does not match")
 	}
@@ -192,7 +192,7 @@ func isAlternative(e *jsonschema.ValidationError) bool {
 // instrument makes each subschema that v leads to call charge. The check of a format is the only callback that the
 // library makes before it descends. Without a budget a recursive schema takes exponential time for a small value.
 // Some targets of $dynamicRef are only in unexported fields, so the schemas are found by reflection.
-func (x *compiledSchema) instrument(v reflect.Value, seen map[*jsonschema.Schema]bool) {
+func (c *compiledSchema) instrument(v reflect.Value, seen map[*jsonschema.Schema]bool) {
 	switch t := v.Type(); {
 	case t == reflect.TypeFor[*jsonschema.Schema]():
 		s := (*jsonschema.Schema)(v.UnsafePointer())
@@ -201,27 +201,27 @@ func (x *compiledSchema) instrument(v reflect.Value, seen map[*jsonschema.Schema
 		}
 		seen[s] = true
 		for _, field := range v.Elem().Fields() {
-			x.instrument(field, seen)
+			c.instrument(field, seen)
 		}
-		x.meter(s)
+		c.meter(s)
 	case t == reflect.TypeFor[*jsonschema.DynamicRef]() && !v.IsNil():
-		x.instrument(v.Elem().FieldByName("Ref"), seen)
+		c.instrument(v.Elem().FieldByName("Ref"), seen)
 	case t.Kind() == reflect.Interface && !v.IsNil():
-		x.instrument(v.Elem(), seen)
+		c.instrument(v.Elem(), seen)
 	case t.Kind() == reflect.Slice, t.Kind() == reflect.Map:
 		for _, item := range v.Seq2() {
-			x.instrument(item, seen)
+			c.instrument(item, seen)
 		}
 	}
 }
 
-func (x *compiledSchema) meter(s *jsonschema.Schema) {
+func (c *compiledSchema) meter(s *jsonschema.Schema) {
 	own, metered := s.Format, &jsonschema.Format{}
 	if own != nil {
 		metered.Name = own.Name
 	}
 	metered.Validate = func(v any) error {
-		if x.charge(s, own != nil, v); own != nil {
+		if c.charge(s, own != nil, v); own != nil {
 			return own.Validate(v)
 		}
 		return nil
@@ -233,7 +233,7 @@ func (x *compiledSchema) meter(s *jsonschema.Schema) {
 const visitSteps = 30
 
 // charge charges what a subschema does with a value itself, and its visits to subschemas that return before they charge.
-func (x *compiledSchema) charge(s *jsonschema.Schema, hasFormat bool, v any) {
+func (c *compiledSchema) charge(s *jsonschema.Schema, hasFormat bool, v any) {
 	visits, steps := 1+len(s.AllOf)+len(s.AnyOf)+len(s.OneOf), 0
 	if s.Enum != nil {
 		steps = 4 * len(s.Enum.Values)
@@ -253,8 +253,8 @@ func (x *compiledSchema) charge(s *jsonschema.Schema, hasFormat bool, v any) {
 			steps += uniqueSteps(v)
 		}
 	}
-	x.state.Spend(x.L, steps+visitSteps*visits)
-	if x.left -= visits; x.describing && x.left < 0 {
+	c.state.Spend(c.L, steps+visitSteps*visits)
+	if c.left -= visits; c.describing && c.left < 0 {
 		reject("the value does not match, and is too large to say where")
 	}
 }

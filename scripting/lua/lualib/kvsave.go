@@ -78,17 +78,17 @@ func (t *kvTable) noteUnsaved(key any) {
 	}
 }
 
-// Save writes the changes of persistent tables, and returns when that has succeeded or failed. s must be a result of OpenKV.
-func (s *KV) Save() {
-	s.saver.mu.Lock()
-	defer s.saver.mu.Unlock()
+// Save writes the changes of persistent tables, and returns when that has succeeded or failed. k must be a result of OpenKV.
+func (k *KV) Save() {
+	k.saver.mu.Lock()
+	defer k.saver.mu.Unlock()
 	var failure error
 	attempted := false
-	for _, t := range s.all() {
+	for _, t := range k.all() {
 		rows := t.takeUnsaved()
 		for len(rows) > 0 && failure == nil {
 			n, changes := t.encode(rows)
-			if attempted, failure = true, s.saver.records.SaveRecords(changes); failure == nil {
+			if attempted, failure = true, k.saver.records.SaveRecords(changes); failure == nil {
 				rows = rows[n:]
 			}
 		}
@@ -99,7 +99,7 @@ func (s *KV) Save() {
 		t.mu.Unlock()
 	}
 	if attempted {
-		s.saver.report(failure)
+		k.saver.report(failure)
 	}
 }
 
@@ -197,8 +197,8 @@ func (r *reader) storedValue() any {
 	return nil
 }
 
-// load adds the row of a record. s is not in use yet.
-func (s *KV) load(record []byte) (err error) {
+// load adds the row of a record. k is not in use yet.
+func (k *KV) load(record []byte) (err error) {
 	defer func() {
 		switch problem := recover().(type) {
 		case nil:
@@ -219,13 +219,13 @@ func (s *KV) load(record []byte) (err error) {
 	if !ok || len(values.Items) == 0 {
 		return errors.New("it has no values")
 	}
-	t := s.tables[name]
+	t := k.tables[name]
 	if t == nil {
-		t = s.newTable(name, kind)
-		s.tables[name], t.persistent = t, true
-		s.used.Add(kvTableCost + int64(len(name)))
+		t = k.newTable(name, kind)
+		k.tables[name], t.persistent = t, true
+		k.used.Add(kvTableCost + int64(len(name)))
 	}
 	t.set(key, values.Items, int64(r.number(8)))
-	s.used.Add(t.rows[key].cost())
+	k.used.Add(t.rows[key].cost())
 	return nil
 }

@@ -36,7 +36,7 @@ func newKV(limit int64, clock func() time.Time) *KV {
 }
 
 // now returns the time in nanoseconds since 1970. Expiry uses the wall clock, so that it continues after a restart.
-func (s *KV) now() int64 { return s.clock().UnixNano() }
+func (k *KV) now() int64 { return k.clock().UnixNano() }
 
 // kvTable is one table. A key that has expired is invisible at once. Later changes of the table remove it, and so does
 // a shortage of memory.
@@ -117,73 +117,73 @@ func (r *kvRow) cost() int64 {
 }
 
 // take counts n more bytes, or returns an error if the limit is exceeded.
-func (s *KV) take(n int64) error {
-	if s.used.Add(n) > s.max && n > 0 {
-		s.used.Add(-n)
-		return fmt.Errorf("the tables are full: they hold %d of %d bytes, and %d are to be added; delete something or raise script.kv_max_memory", s.used.Load(), s.max, n)
+func (k *KV) take(n int64) error {
+	if k.used.Add(n) > k.max && n > 0 {
+		k.used.Add(-n)
+		return fmt.Errorf("the tables are full: they hold %d of %d bytes, and %d are to be added; delete something or raise script.kv_max_memory", k.used.Load(), k.max, n)
 	}
 	return nil
 }
 
-func (s *KV) ensure(name, kind string) (*kvTable, error) {
-	if t := s.table(name); t != nil {
+func (k *KV) ensure(name, kind string) (*kvTable, error) {
+	if t := k.table(name); t != nil {
 		return t, nil
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.tables[name] == nil {
-		if err := s.take(kvTableCost + int64(len(name))); err != nil {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.tables[name] == nil {
+		if err := k.take(kvTableCost + int64(len(name))); err != nil {
 			return nil, err
 		}
-		s.tables[name] = s.newTable(name, kind)
+		k.tables[name] = k.newTable(name, kind)
 	}
-	return s.tables[name], nil
+	return k.tables[name], nil
 }
 
-func (s *KV) newTable(name, kind string) *kvTable {
-	return &kvTable{store: s, name: name, kind: kind, rows: map[any]*kvRow{}}
+func (k *KV) newTable(name, kind string) *kvTable {
+	return &kvTable{store: k, name: name, kind: kind, rows: map[any]*kvRow{}}
 }
 
-func (s *KV) table(name string) *kvTable {
-	if s.parent != nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if t := s.tables[name]; t != nil {
+func (k *KV) table(name string) *kvTable {
+	if k.parent != nil {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		if t := k.tables[name]; t != nil {
 			return t
 		}
-		return s.copyFromParentLocked(name)
+		return k.copyFromParentLocked(name)
 	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.tables[name]
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	return k.tables[name]
 }
 
 // copyFromParentLocked copies a table of the parent into this store and returns it, or nil if it does not exist.
-func (s *KV) copyFromParentLocked(name string) *kvTable {
-	t := s.parent.table(name)
+func (k *KV) copyFromParentLocked(name string) *kvTable {
+	t := k.parent.table(name)
 	if t == nil {
 		return nil
 	}
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	x := s.newTable(t.name, t.kind)
+	x := k.newTable(t.name, t.kind)
 	x.ttl = t.ttl
 	for _, r := range t.rows {
 		x.set(r.key, slices.Clip(r.values), r.expires)
 	}
-	s.tables[t.name] = x
+	k.tables[t.name] = x
 	return x
 }
 
-func (s *KV) all() []*kvTable {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return slices.Collect(maps.Values(s.tables))
+func (k *KV) all() []*kvTable {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	return slices.Collect(maps.Values(k.tables))
 }
 
 // removeExpired frees the keys of all tables that have expired, and reports whether there were any.
-func (s *KV) removeExpired() (found bool) {
-	for _, t := range s.all() {
+func (k *KV) removeExpired() (found bool) {
+	for _, t := range k.all() {
 		t.mu.Lock()
 		found = t.sweep(math.MaxInt) > 0 || found
 		t.mu.Unlock()

@@ -162,13 +162,13 @@ func FuzzJSON(f *testing.F) {
 		s := sandbox.New(sandbox.Options{})
 		defer s.Close()
 		s.Begin(context.Background(), sandbox.Limits{})
-		j := jsonLib{s: s}
+		j := jsonLib{state: s}
 		v, err := j.read(s.L, text, false)
 		if err != nil || v == lua.LNil {
 			return
 		}
 		c := Copy(s.L, s, "x", v)
-		w := jsonWriter{buffer{L: s.L, s: s}}
+		w := jsonWriter{buffer{L: s.L, state: s}}
 		w.value(v, 0)
 		again, _ := j.read(s.L, string(w.b), false)
 		if !reflect.DeepEqual(Copy(s.L, s, "x", again), c) && !strings.Contains(text, "null") {

@@ -26,7 +26,7 @@ var msgpackModule = Module{
 				return decoded(L, lua.LNil, "msgpack", func() lua.LValue { return r.whole(r.value(0)) })
 			},
 			"encode": func(L *lua.LState) int {
-				w := &writer{buffer: buffer{L: L, s: b.state}, name: "msgpack.encode"}
+				w := &writer{buffer: buffer{L: L, state: b.state}, name: "msgpack.encode"}
 				w.format = msgpackFormat{w}
 				w.encode(L.Get(1), 0)
 				L.Push(w.value())
@@ -172,42 +172,42 @@ func timestamp(data string) lua.LValue {
 }
 
 // msgpackFormat implements binaryFormat with the shortest formats.
-type msgpackFormat struct{ w *writer }
+type msgpackFormat struct{ writer *writer }
 
 // sized writes n in the smallest format of a family that holds its bits. The format first has least bytes.
 func (f msgpackFormat) sized(first byte, least int, n uint64, bits int) {
 	for ; 8*least < bits; least *= 2 {
 		first++
 	}
-	f.w.put(first, n, least)
+	f.writer.put(first, n, least)
 }
 
 // length writes a length or a number: within the byte fix if it is below limit, or else in the family first.
 func (f msgpackFormat) length(n uint64, fix byte, limit uint64, first byte, least int) {
 	if n < limit {
-		f.w.put(fix|byte(n), 0, 0)
+		f.writer.put(fix|byte(n), 0, 0)
 		return
 	}
 	f.sized(first, least, n, bits.Len64(n))
 }
 
-func (f msgpackFormat) null()           { f.w.put(packNil, 0, 0) }
+func (f msgpackFormat) null()           { f.writer.put(packNil, 0, 0) }
 func (f msgpackFormat) uint(n uint64)   { f.length(n, 0, 128, packUint8, 1) }
-func (f msgpackFormat) float(x float64) { f.w.putFloat(x, packFloat32, packFloat64) }
+func (f msgpackFormat) float(x float64) { f.writer.putFloat(x, packFloat32, packFloat64) }
 func (f msgpackFormat) array(n int)     { f.length(uint64(n), packFixArray, 16, packArray16, 2) }
 func (f msgpackFormat) object(n int)    { f.length(uint64(n), packFixMap, 16, packMap16, 2) }
 
 func (f msgpackFormat) boolean(b bool) {
 	if b {
-		f.w.put(packTrue, 0, 0)
+		f.writer.put(packTrue, 0, 0)
 	} else {
-		f.w.put(packFalse, 0, 0)
+		f.writer.put(packFalse, 0, 0)
 	}
 }
 
 func (f msgpackFormat) negative(n int64) {
 	if n >= -32 {
-		f.w.put(byte(n), 0, 0)
+		f.writer.put(byte(n), 0, 0)
 		return
 	}
 	f.sized(packInt8, 1, uint64(n), 1+bits.Len64(uint64(^n)))
@@ -219,12 +219,12 @@ func (f msgpackFormat) string(s string) {
 		return
 	}
 	f.length(uint64(len(s)), packFixStr, 32, packStr8, 1)
-	f.w.bytes(s)
+	f.writer.bytes(s)
 }
 
 func (f msgpackFormat) binary(s string) {
 	f.length(uint64(len(s)), 0, 0, packBin8, 1)
-	f.w.bytes(s)
+	f.writer.bytes(s)
 }
 
 func (f msgpackFormat) special(t *lua.LTable, _ int) bool {
@@ -232,18 +232,18 @@ func (f msgpackFormat) special(t *lua.LTable, _ int) bool {
 	case kind != lua.LNil:
 		n, ok := kind.(lua.LNumber)
 		if !ok || n != lua.LNumber(int8(n)) {
-			f.w.L.RaiseError("msgpack.encode: msgpack_ext is not a whole number from -128 to 127")
+			f.writer.L.RaiseError("msgpack.encode: msgpack_ext is not a whole number from -128 to 127")
 		}
-		data := f.w.field(t, "data")
+		data := f.writer.field(t, "data")
 		if size := uint64(len(data)); size <= 16 && bits.OnesCount64(size) == 1 {
-			f.w.put(packFixExt1+byte(bits.TrailingZeros64(size)), 0, 0)
+			f.writer.put(packFixExt1+byte(bits.TrailingZeros64(size)), 0, 0)
 		} else {
 			f.length(size, 0, 0, packExt8, 1)
 		}
-		f.w.put(byte(int8(n)), 0, 0)
-		f.w.bytes(data)
+		f.writer.put(byte(int8(n)), 0, 0)
+		f.writer.bytes(data)
 	case t.RawGetString("msgpack_bytes") != lua.LNil:
-		f.binary(f.w.field(t, "msgpack_bytes"))
+		f.binary(f.writer.field(t, "msgpack_bytes"))
 	default:
 		return false
 	}

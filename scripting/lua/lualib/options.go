@@ -12,10 +12,10 @@ import (
 // Options reads the table of an ensure_pool. Missing fields have the configured values. err is the
 // first error.
 type Options struct {
-	l    *lua.LState
-	t    *lua.LTable
-	what string // "redis.ensure_pool"
-	err  error
+	state *lua.LState
+	table *lua.LTable
+	what  string // "redis.ensure_pool"
+	err   error
 
 	usesConfiguredPassword bool   // Password has returned the configured one
 	diverted               string // an option that selects another server than the configured one, or weakens TLS
@@ -25,7 +25,7 @@ type Options struct {
 func ReadOptions(L *lua.LState, s *sandbox.State, what string) *Options {
 	t := L.CheckTable(1)
 	s.Complete(L, t)
-	return &Options{l: L, t: t, what: what}
+	return &Options{state: L, table: t, what: what}
 }
 
 func (o *Options) fail(name, want string, v lua.LValue) {
@@ -36,7 +36,7 @@ func (o *Options) fail(name, want string, v lua.LValue) {
 
 // String returns a string option, or the configured value.
 func (o *Options) String(name, configured string) string {
-	v := o.t.RawGetString(name)
+	v := o.table.RawGetString(name)
 	switch {
 	case v == lua.LNil:
 		return configured
@@ -49,7 +49,7 @@ func (o *Options) String(name, configured string) string {
 
 // Int returns an integer option from low to high, or the configured value.
 func (o *Options) Int(name string, configured, low, high int) int {
-	v := o.t.RawGetString(name)
+	v := o.table.RawGetString(name)
 	n, ok := v.(lua.LNumber)
 	switch {
 	case v == lua.LNil:
@@ -63,7 +63,7 @@ func (o *Options) Int(name string, configured, low, high int) int {
 
 // Bool returns a boolean option, or the configured value.
 func (o *Options) Bool(name string, configured bool) bool {
-	v := o.t.RawGetString(name)
+	v := o.table.RawGetString(name)
 	b, ok := v.(lua.LBool)
 	switch {
 	case v == lua.LNil:
@@ -96,7 +96,7 @@ func (o *Options) Port(configured int) int {
 // Password returns the option password, or the configured one. The latter is only sent to the
 // configured server: Done fails if Server, Port or TLS have returned anything else.
 func (o *Options) Password(configured value.Secret) string {
-	o.usesConfiguredPassword = !configured.IsZero() && o.t.RawGetString("password") == lua.LNil
+	o.usesConfiguredPassword = !configured.IsZero() && o.table.RawGetString("password") == lua.LNil
 	return o.String("password", configured.Reveal())
 }
 
@@ -136,6 +136,6 @@ func (o *Options) Done() {
 			`set the option password, "" for none`, o.what, o.diverted)
 	}
 	if o.err != nil {
-		o.l.RaiseError("%s", o.err.Error())
+		o.state.RaiseError("%s", o.err.Error())
 	}
 }

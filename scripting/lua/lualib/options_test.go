@@ -17,7 +17,7 @@ func TestOptions_StoredPassword(t *testing.T) {
 	} {
 		L := lua.NewState()
 		L.SetGlobal("ensure_pool", L.NewFunction(func(L *lua.LState) int {
-			o := &Options{l: L, t: L.CheckTable(1)}
+			o := &Options{state: L, table: L.CheckTable(1)}
 			o.Server("host", "db")
 			o.Port(5432)
 			o.Password(value.NewSecret("hunter2"))

@@ -145,9 +145,9 @@ func (r protoReader) measure(kind protoreflect.MessageDescriptor, data []byte, d
 	if depth > maxDepth {
 		reject("messages are nested more than %d deep", maxDepth)
 	}
-	r.s.Charge(r.L, protoMessageCost)
+	r.state.Charge(r.L, protoMessageCost)
 	for groups := 0; len(data) > 0; {
-		r.s.Spend(r.L, protoSteps)
+		r.state.Spend(r.L, protoSteps)
 		number, wire, n := protowire.ConsumeTag(data)
 		r.check(kind, n)
 		data = data[n:]
@@ -156,7 +156,7 @@ func (r protoReader) measure(kind protoreflect.MessageDescriptor, data []byte, d
 		case wire == protowire.StartGroupType && groups == 0 && f != nil && f.Kind() == protoreflect.GroupKind:
 			content, n := protowire.ConsumeGroup(number, data)
 			r.check(kind, n)
-			r.s.Spend(r.L, n)
+			r.state.Spend(r.L, n)
 			r.measure(f.Message(), content, depth+1)
 			data = data[n:]
 			continue
@@ -196,8 +196,8 @@ func (r protoReader) measureField(f protoreflect.FieldDescriptor, wire protowire
 			}
 		}
 	}
-	r.s.Spend(r.L, 4*count)
-	r.s.Charge(r.L, count*protoValueCost)
+	r.state.Spend(r.L, 4*count)
+	r.state.Charge(r.L, count*protoValueCost)
 }
 
 // check rejects the input if n is an error of package protowire.
@@ -211,7 +211,7 @@ func (protoReader) check(kind protoreflect.MessageDescriptor, n int) {
 // wire format does not tell an empty one from a missing one.
 func (r protoReader) message(m protoreflect.Message) lua.LValue {
 	fields := m.Descriptor().Fields()
-	r.s.Spend(r.L, 4*fields.Len())
+	r.state.Spend(r.L, 4*fields.Len())
 	t := r.object(min(fields.Len(), 4))
 	for i := range fields.Len() {
 		if f := fields.Get(i); m.Has(f) || !f.HasPresence() {
@@ -231,7 +231,7 @@ func (r protoReader) field(f protoreflect.FieldDescriptor, v protoreflect.Value)
 		}
 		return t
 	case f.IsMap():
-		t, keys := r.object(v.Map().Len()), protoReader{values{r.L, r.s, true}}
+		t, keys := r.object(v.Map().Len()), protoReader{values{r.L, r.state, true}}
 		v.Map().Range(func(k protoreflect.MapKey, v protoreflect.Value) bool {
 			r.put(t, keys.value(f.MapKey(), k.Value()), r.value(f.MapValue(), v))
 			return true
@@ -253,9 +253,9 @@ func (r protoReader) value(f protoreflect.FieldDescriptor, v protoreflect.Value)
 	case protoreflect.FloatKind, protoreflect.DoubleKind:
 		return lua.LNumber(v.Float())
 	case protoreflect.StringKind:
-		return Text(r.L, r.s, v.String())
+		return Text(r.L, r.state, v.String())
 	case protoreflect.BytesKind:
-		return Text(r.L, r.s, v.Bytes())
+		return Text(r.L, r.state, v.Bytes())
 	case protoreflect.MessageKind, protoreflect.GroupKind:
 		return r.message(v.Message())
 	case protoreflect.Uint32Kind, protoreflect.Fixed32Kind, protoreflect.Uint64Kind, protoreflect.Fixed64Kind:

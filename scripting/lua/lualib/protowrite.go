@@ -25,8 +25,8 @@ func (b *binding) protoEncode(L *lua.LState) int {
 
 // protoWriter converts a table to a message. It raises errors.
 type protoWriter struct {
-	L *lua.LState
-	s *sandbox.State
+	L     *lua.LState
+	state *sandbox.State
 }
 
 func (w protoWriter) mismatch(f protoreflect.FieldDescriptor, want string, v lua.LValue) {
@@ -44,7 +44,7 @@ func (w protoWriter) table(f protoreflect.FieldDescriptor, v lua.LValue) *lua.LT
 	if !ok {
 		w.mismatch(f, "a table", v)
 	}
-	w.s.Complete(w.L, t)
+	w.state.Complete(w.L, t)
 	return t
 }
 
@@ -52,9 +52,9 @@ func (w protoWriter) message(m protoreflect.Message, t *lua.LTable, depth int) {
 	if depth >= maxDepth {
 		w.L.RaiseError("protobuf.encode: tables are nested more than %d deep, or contain themselves", maxDepth)
 	}
-	w.s.Spend(w.L, protoSteps*(1+depth/4)) // the library measures a message once for each level above it
-	w.s.Charge(w.L, protoMessageCost)
-	w.s.Complete(w.L, t)
+	w.state.Spend(w.L, protoSteps*(1+depth/4)) // the library measures a message once for each level above it
+	w.state.Charge(w.L, protoMessageCost)
+	w.state.Complete(w.L, t)
 	t.ForEach(func(k, v lua.LValue) {
 		name, _ := k.(lua.LString)
 		f := m.Descriptor().Fields().ByName(protoreflect.Name(name))
@@ -62,7 +62,7 @@ func (w protoWriter) message(m protoreflect.Message, t *lua.LTable, depth int) {
 		case f == nil:
 			w.L.RaiseError("protobuf.encode: %s has no field %q", m.Descriptor().FullName(), clip(k.String()))
 		case v == Null:
-			w.s.Spend(w.L, 1)
+			w.state.Spend(w.L, 1)
 		case f.ContainingOneof() != nil && m.WhichOneof(f.ContainingOneof()) != nil:
 			w.L.RaiseError("protobuf.encode: %s: more than one of its fields has a value", f.ContainingOneof().FullName())
 		default:
@@ -75,7 +75,7 @@ func (w protoWriter) field(m protoreflect.Message, f protoreflect.FieldDescripto
 	switch {
 	case f.IsList():
 		t := w.table(f, v)
-		n, ok := ArrayLen(w.L, w.s, t)
+		n, ok := ArrayLen(w.L, w.state, t)
 		if first, _ := t.Next(lua.LNil); !ok && first != lua.LNil {
 			w.mismatch(f, "an array", v)
 		}
@@ -86,7 +86,7 @@ func (w protoWriter) field(m protoreflect.Message, f protoreflect.FieldDescripto
 	case f.IsMap():
 		entries := m.Mutable(f).Map()
 		w.table(f, v).ForEach(func(k, v lua.LValue) {
-			w.s.Charge(w.L, costEntry)
+			w.state.Charge(w.L, costEntry)
 			entries.Set(w.value(f.MapKey(), k, depth).MapKey(), w.value(f.MapValue(), v, depth))
 		})
 	default:
@@ -95,8 +95,8 @@ func (w protoWriter) field(m protoreflect.Message, f protoreflect.FieldDescripto
 }
 
 func (w protoWriter) value(f protoreflect.FieldDescriptor, v lua.LValue, depth int) protoreflect.Value {
-	w.s.Spend(w.L, protoSteps)
-	w.s.Charge(w.L, protoValueCost)
+	w.state.Spend(w.L, protoSteps)
+	w.state.Charge(w.L, protoValueCost)
 	switch f.Kind() {
 	case protoreflect.MessageKind, protoreflect.GroupKind:
 		m := dynamicpb.NewMessage(f.Message())
@@ -132,8 +132,8 @@ func (w protoWriter) string(f protoreflect.FieldDescriptor, v lua.LValue, depth 
 	if !ok {
 		w.mismatch(f, "a string", v)
 	}
-	w.s.Spend(w.L, len(s)/bytesPerStep*(1+depth/4))
-	w.s.Charge(w.L, 2*len(s)) // its copy and the output
+	w.state.Spend(w.L, len(s)/bytesPerStep*(1+depth/4))
+	w.state.Charge(w.L, 2*len(s)) // its copy and the output
 	return string(s)
 }
 
@@ -161,7 +161,7 @@ func (w protoWriter) enum(f protoreflect.FieldDescriptor, v lua.LValue) protoref
 func (w protoWriter) integer(f protoreflect.FieldDescriptor, v lua.LValue, least int64, most uint64) uint64 {
 	x := v
 	if s, ok := v.(lua.LString); ok && len(s) <= len("-9223372036854775808") {
-		x, _ = parseInteger(w.L, w.s, string(s))
+		x, _ = parseInteger(w.L, w.state, string(s))
 	} else if v == lua.LNumber(0) { // also -0
 		return 0
 	}

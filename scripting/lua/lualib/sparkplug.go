@@ -56,7 +56,7 @@ func (b *binding) sparkplugDecode(L *lua.LState) int {
 			if b.Births != nil && b.dryRun == nil {
 				b.Births.Undefined(undefined)
 			}
-			r := jsonReader{L: L, s: b.state, exact: exact, text: string(text), names: new([128]lua.LValue)}
+			r := jsonReader{L: L, state: b.state, exact: exact, text: string(text), names: new([128]lua.LValue)}
 			v, err := r.value(0)
 			if err != nil {
 				reject("%v", err)

@@ -65,17 +65,17 @@ type estimator struct {
 
 func cutEstimate(text string) string { return strings.Clone(text[:min(len(text), maxEstimate)]) }
 
-func (x estimator) text(e ast.Expr) string {
-	if v := x.exprs[e]; v.literal || v.text != "" {
+func (est estimator) text(e ast.Expr) string {
+	if v := est.exprs[e]; v.literal || v.text != "" {
 		return v.text
 	}
 	return Unknown
 }
 
-func (x estimator) assign(s ast.Stmt) {
+func (est estimator) assign(s ast.Stmt) {
 	set := func(name string, values []ast.Expr, i int) {
-		if delete(x.variables, name); i < len(values) {
-			x.variables[name] = x.exprs[values[i]]
+		if delete(est.variables, name); i < len(values) {
+			est.variables[name] = est.exprs[values[i]]
 		}
 	}
 	switch s := s.(type) {
@@ -93,33 +93,33 @@ func (x estimator) assign(s ast.Stmt) {
 }
 
 // evaluate returns the estimate of an expression whose parts have theirs.
-func (x estimator) evaluate(e ast.Expr) estimate {
+func (est estimator) evaluate(e ast.Expr) estimate {
 	switch e := e.(type) {
 	case *ast.StringExpr:
 		return estimate{text: cutEstimate(e.Value), literal: true}
 	case *ast.IdentExpr:
-		return cmp.Or(x.variables[e.Value], estimate{global: e.Value})
+		return cmp.Or(est.variables[e.Value], estimate{global: e.Value})
 	case *ast.AttrGetExpr:
-		return estimate{global: cutEstimate(x.exprs[e.Object].global + "." + x.text(e.Key))}
+		return estimate{global: cutEstimate(est.exprs[e.Object].global + "." + est.text(e.Key))}
 	case *ast.FuncCallExpr:
-		switch name, args := x.callee(e); {
+		switch name, args := est.callee(e); {
 		case name == "string.format" && len(args) > 0:
-			return x.format(x.text(args[0]), args[1:])
+			return est.format(est.text(args[0]), args[1:])
 		case name == "table.concat" && len(args) == 1:
-			return x.join(itemsOf(args[0]), "")
+			return est.join(itemsOf(args[0]), "")
 		case name == "table.concat" && len(args) == 2:
-			return x.join(itemsOf(args[0]), x.text(args[1]))
+			return est.join(itemsOf(args[0]), est.text(args[1]))
 		}
 	}
 	return estimate{}
 }
 
-func (x estimator) callee(call *ast.FuncCallExpr) (name string, args []ast.Expr) {
-	switch name = x.exprs[call.Func].global; {
+func (est estimator) callee(call *ast.FuncCallExpr) (name string, args []ast.Expr) {
+	switch name = est.exprs[call.Func].global; {
 	case call.Receiver != nil:
 		return "string." + call.Method, append([]ast.Expr{call.Receiver}, call.Args...)
 	case name == "pcall" && len(call.Args) > 0:
-		return x.exprs[call.Args[0]].global, call.Args[1:]
+		return est.exprs[call.Args[0]].global, call.Args[1:]
 	}
 	return name, call.Args
 }
@@ -136,22 +136,22 @@ func itemsOf(e ast.Expr) (items []ast.Expr) {
 	return items
 }
 
-func (x estimator) join(list []ast.Expr, separator string) estimate {
+func (est estimator) join(list []ast.Expr, separator string) estimate {
 	texts := make([]string, min(len(list), maxEstimate))
 	for i := range texts {
-		texts[i] = x.text(list[i])
+		texts[i] = est.text(list[i])
 	}
 	return estimate{text: cutEstimate(strings.Join(texts, separator))}
 }
 
 var formatDirective = regexp.MustCompile(`%[-+ #\d.]*.`)
 
-func (x estimator) format(format string, args []ast.Expr) estimate {
+func (est estimator) format(format string, args []ast.Expr) estimate {
 	return estimate{text: cutEstimate(formatDirective.ReplaceAllStringFunc(format, func(d string) (text string) {
 		if d == "%%" || len(args) == 0 {
 			return "%"
 		}
-		text, args = x.text(args[0]), args[1:]
+		text, args = est.text(args[0]), args[1:]
 		return text
 	}))}
 }

@@ -14,7 +14,7 @@ type coroutineLib struct{ *State }
 
 // coroutines wraps the functions of gopher-lua's library, so that a coroutine uses the account of
 // its creator.
-func (s coroutineLib) coroutines(lib *lua.LTable) functions {
+func (cl coroutineLib) coroutines(lib *lua.LTable) functions {
 	create, resume := lib.RawGetString("create").(*lua.LFunction).GFunction, lib.RawGetString("resume").(*lua.LFunction).GFunction
 	f := functions{"isyieldable": func(L *lua.LState) int {
 		L.Push(lua.LBool(L != L.G.MainThread))
@@ -34,20 +34,20 @@ func (s coroutineLib) coroutines(lib *lua.LTable) functions {
 		return yield(L)
 	}
 	f["create"] = func(L *lua.LState) int {
-		s.create(L, create)
+		cl.create(L, create)
 		return 1
 	}
 	f["resume"] = func(L *lua.LState) int {
-		s.enter(L, L.CheckThread(1))
-		defer s.leave()
-		return s.chargeError(L, resume(L))
+		cl.enter(L, L.CheckThread(1))
+		defer cl.leave()
+		return cl.chargeError(L, resume(L))
 	}
 	f["wrap"] = func(L *lua.LState) int {
-		s.create(L, create)
+		cl.create(L, create)
 		th := L.Get(-1).(*lua.LState)
 		L.Push(L.NewClosure(func(L *lua.LState) int {
-			s.enter(L, th)
-			defer s.leave()
+			cl.enter(L, th)
+			defer cl.leave()
 			L.Insert(th, 1)
 			n := resume(L)
 			if L.Get(-n) != lua.LTrue {
@@ -90,18 +90,18 @@ func suspended(resume lua.LGFunction) lua.LGFunction {
 }
 
 // create creates a coroutine from the function in argument 1.
-func (s coroutineLib) create(L *lua.LState, create lua.LGFunction) {
+func (cl coroutineLib) create(L *lua.LState, create lua.LGFunction) {
 	if L.CheckFunction(1).IsG { // a function in Go cannot yield
 		L.ArgError(1, "Lua function expected")
 	}
-	s.Charge(L, costThread)
+	cl.Charge(L, costThread)
 	ctx := L.RemoveContext() // otherwise each thread gets a context of its own
 	create(L)
 	L.SetContext(ctx)
 	th := L.Get(-1).(*lua.LState)
 	th.SetContext(ctx)
 	th.Push(L.Get(1)) // into the unused place of the function, where walk finds it
-	if j := &s.journal; j.old == nil && !s.keeps {
+	if j := &cl.journal; j.old == nil && !cl.keeps {
 		if j.threads == nil {
 			j.threads = map[*lua.LState]struct{}{}
 		}
@@ -132,14 +132,14 @@ func cannotYield() bool {
 // interpreter is the prefix of gopher-lua's functions in Go's stack traces.
 const interpreter = "github.com/yuin/gopher-lua."
 
-func (s coroutineLib) enter(L *lua.LState, th *lua.LState) {
-	if !s.keeps && s.journal.resumed(th) {
-		s.tainted = true
+func (cl coroutineLib) enter(L *lua.LState, th *lua.LState) {
+	if !cl.keeps && cl.journal.resumed(th) {
+		cl.tainted = true
 	}
-	if s.nested++; s.nested > maxNested {
-		s.nested--
+	if cl.nested++; cl.nested > maxNested {
+		cl.nested--
 		errorf(L, "more than %d coroutines are resumed inside each other", maxNested)
 	}
 }
 
-func (s coroutineLib) leave() { s.nested-- }
+func (cl coroutineLib) leave() { cl.nested-- }

@@ -14,11 +14,11 @@ import (
 // Source: Lua 5.1 §2.9, §5.9.
 type debugLib struct{ *State }
 
-func (s debugLib) debug() functions {
+func (lib debugLib) debug() functions {
 	return functions{
-		"getfenv": s.getfenv, "setfenv": s.setfenv, "getinfo": s.getInfo, "traceback": s.traceback, "setmetatable": s.setMetatable,
+		"getfenv": lib.getfenv, "setfenv": lib.setfenv, "getinfo": lib.getInfo, "traceback": lib.traceback, "setmetatable": lib.setMetatable,
 		"getmetatable": func(L *lua.LState) int {
-			L.Push(s.metatable(L.CheckAny(1)))
+			L.Push(lib.metatable(L.CheckAny(1)))
 			return 1
 		},
 		// Libraries suspend the debug hook while they run. There is never one.
@@ -74,7 +74,7 @@ func checkFunction(L *lua.LState) *lua.LFunction {
 	return f.Fn
 }
 
-func (s debugLib) getfenv(L *lua.LState) int {
+func (lib debugLib) getfenv(L *lua.LState) int {
 	if fn := checkFunction(L); fn.IsG {
 		L.Push(L.G.Global)
 	} else {
@@ -83,12 +83,12 @@ func (s debugLib) getfenv(L *lua.LState) int {
 	return 1
 }
 
-func (s debugLib) setfenv(L *lua.LState) int {
+func (lib debugLib) setfenv(L *lua.LState) int {
 	env, fn := L.CheckTable(2), checkFunction(L)
 	if fn.IsG {
 		errorf(L, "'setfenv' cannot change the environment of a library function or of a thread")
 	}
-	s.setEnv(fn, env)
+	lib.setEnv(fn, env)
 	L.Push(fn)
 	return 1
 }
@@ -112,23 +112,23 @@ func (s *State) setTypeMeta(v, meta lua.LValue) {
 	s.L.SetMetatable(v, cmp.Or(meta, lua.LNil))
 }
 
-func (s debugLib) setMetatable(L *lua.LState) int {
+func (lib debugLib) setMetatable(L *lua.LState) int {
 	meta := checkMetatable(L)
 	switch v := L.CheckAny(1).(type) {
 	case *lua.LTable:
-		s.replaceMetatable(v, meta)
+		lib.replaceMetatable(v, meta)
 	case *lua.LUserData:
 		errorf(L, "cannot change a protected metatable")
 	default:
-		s.journal.envs = s.journal.old != nil
-		s.setTypeMeta(v, meta)
+		lib.journal.envs = lib.journal.old != nil
+		lib.setTypeMeta(v, meta)
 	}
 	L.SetTop(1)
 	return 1
 }
 
 // getInfo describes a function or a level of the stack. It returns all fields, except name, nups and activelines.
-func (s debugLib) getInfo(L *lua.LState) int {
+func (lib debugLib) getInfo(L *lua.LState) int {
 	fn, _ := L.Get(1).(*lua.LFunction)
 	what, source, line, first, last := "C", "=[C]", -1, -1, -1
 	if fn == nil {
@@ -149,7 +149,7 @@ func (s debugLib) getInfo(L *lua.LState) int {
 			what = "main"
 		}
 	}
-	L.Push(s.NewObject(L, []Member{
+	L.Push(lib.NewObject(L, []Member{
 		{lua.LString("what"), lua.LString(what)}, {lua.LString("source"), lua.LString(source)}, {lua.LString("short_src"), lua.LString(source[1:])},
 		{lua.LString("currentline"), lua.LNumber(line)}, {lua.LString("linedefined"), lua.LNumber(first)},
 		{lua.LString("lastlinedefined"), lua.LNumber(last)}, {lua.LString("namewhat"), lua.LString("")}, {lua.LString("func"), function},
@@ -157,7 +157,7 @@ func (s debugLib) getInfo(L *lua.LState) int {
 	return 1
 }
 
-func (s debugLib) traceback(L *lua.LState) int {
+func (lib debugLib) traceback(L *lua.LState) int {
 	msg := ""
 	switch v := L.Get(1).(type) {
 	case lua.LString:
@@ -172,6 +172,6 @@ func (s debugLib) traceback(L *lua.LState) int {
 			out = append(out, fmt.Sprintf("\t%s:%d", f.Fn.Proto.SourceName, f.line()))
 		}
 	}
-	s.pushString(L, msg+"stack traceback:\n"+strings.Join(out, "\n"))
+	lib.pushString(L, msg+"stack traceback:\n"+strings.Join(out, "\n"))
 	return 1
 }

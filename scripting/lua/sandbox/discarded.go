@@ -132,8 +132,8 @@ func (t *tracer) maybe(f func()) {
 // load returns the value of a cell. If its key is not known, it traces the functions of the table, and returns
 // one of its tables.
 func (t *tracer) load(c cell) (v lua.LValue) {
-	if c.t != nil && c.key == nil {
-		for _, item := range Entries(c.t) {
+	if c.table != nil && c.key == nil {
+		for _, item := range Entries(c.table) {
 			if t.steps++; t.steps > maxTraceSteps {
 				break
 			}
@@ -146,17 +146,17 @@ func (t *tracer) load(c cell) (v lua.LValue) {
 		}
 		return v
 	}
-	for i := 0; c.t != nil && i < maxIndexLoop; i++ {
+	for i := 0; c.table != nil && i < maxIndexLoop; i++ {
 		if t.read[c] = true; t.assigned[c] {
 			return nil
 		}
 		t.exposed[c] = true
-		if v = get(c.t, c.key); v != lua.LNil {
+		if v = get(c.table, c.key); v != lua.LNil {
 			return v
 		}
-		meta, _ := metatableOf(c.t).(*lua.LTable)
-		if c.t = nil; meta != nil {
-			c.t, _ = meta.RawGetString("__index").(*lua.LTable)
+		meta, _ := metatableOf(c.table).(*lua.LTable)
+		if c.table = nil; meta != nil {
+			c.table, _ = meta.RawGetString("__index").(*lua.LTable)
 		}
 	}
 	return nil
@@ -170,48 +170,48 @@ type tracedCall struct {
 	locals map[*variable]lua.LValue // variables that the call has declared
 }
 
-func (f tracedCall) declare(by ast.PositionHolder, values []lua.LValue) {
-	for i, v := range f.scopes.locals[by] {
-		if f.locals[v] = nil; i < len(values) {
-			f.locals[v] = values[i]
+func (tc tracedCall) declare(by ast.PositionHolder, values []lua.LValue) {
+	for i, v := range tc.scopes.locals[by] {
+		if tc.locals[v] = nil; i < len(values) {
+			tc.locals[v] = values[i]
 		}
 	}
 }
 
 // block traces statements, and reports whether they end with a return or break.
-func (f tracedCall) block(stmts []ast.Stmt) (leaves bool) {
+func (tc tracedCall) block(stmts []ast.Stmt) (leaves bool) {
 	for _, s := range stmts {
 		switch x := s.(type) {
 		case *ast.AssignStmt:
-			values := append(f.exprs(x.Rhs...), make([]lua.LValue, len(x.Lhs))...)
+			values := append(tc.exprs(x.Rhs...), make([]lua.LValue, len(x.Lhs))...)
 			for i, target := range x.Lhs {
-				f.assign(target, values[i])
+				tc.assign(target, values[i])
 			}
 		case *ast.LocalAssignStmt:
-			f.declare(x, nil) // a local function can use its own name
-			f.declare(x, f.exprs(x.Exprs...))
+			tc.declare(x, nil) // a local function can use its own name
+			tc.declare(x, tc.exprs(x.Exprs...))
 		case *ast.FuncCallStmt:
-			f.value(x.Expr)
+			tc.value(x.Expr)
 		case *ast.DoBlockStmt:
-			leaves = f.block(x.Stmts)
+			leaves = tc.block(x.Stmts)
 		case *ast.IfStmt:
-			f.branches(x)
+			tc.branches(x)
 		case *ast.WhileStmt:
-			f.value(x.Condition)
-			f.maybe(func() { f.block(x.Stmts) })
+			tc.value(x.Condition)
+			tc.maybe(func() { tc.block(x.Stmts) })
 		case *ast.RepeatStmt:
-			f.block(x.Stmts)
-			f.value(x.Condition)
+			tc.block(x.Stmts)
+			tc.value(x.Condition)
 		case *ast.NumberForStmt:
-			f.exprs(x.Init, x.Limit, x.Step)
-			f.declare(x, nil)
-			f.maybe(func() { f.block(x.Stmts) })
+			tc.exprs(x.Init, x.Limit, x.Step)
+			tc.declare(x, nil)
+			tc.maybe(func() { tc.block(x.Stmts) })
 		case *ast.GenericForStmt:
-			element := f.exprs(x.Exprs...)[0] // see invoke
-			f.declare(x, []lua.LValue{nil, element})
-			f.maybe(func() { f.block(x.Stmts) })
+			element := tc.exprs(x.Exprs...)[0] // see invoke
+			tc.declare(x, []lua.LValue{nil, element})
+			tc.maybe(func() { tc.block(x.Stmts) })
 		case *ast.ReturnStmt:
-			f.exprs(x.Exprs...)
+			tc.exprs(x.Exprs...)
 			return true
 		case *ast.BreakStmt:
 			return true
@@ -220,42 +220,42 @@ func (f tracedCall) block(stmts []ast.Stmt) (leaves bool) {
 	return leaves
 }
 
-func (f tracedCall) branches(x *ast.IfStmt) {
-	f.value(x.Condition)
+func (tc tracedCall) branches(x *ast.IfStmt) {
+	tc.value(x.Condition)
 	var then map[cell]bool
-	f.maybe(func() {
-		if !f.block(x.Then) {
-			then = f.assigned
+	tc.maybe(func() {
+		if !tc.block(x.Then) {
+			then = tc.assigned
 		}
 	})
-	switch leaves := f.block(x.Else); {
+	switch leaves := tc.block(x.Else); {
 	case then == nil:
 	case leaves:
-		f.tracer.assigned = then
+		tc.tracer.assigned = then
 	default:
-		maps.DeleteFunc(f.assigned, func(c cell, _ bool) bool { return !then[c] })
+		maps.DeleteFunc(tc.assigned, func(c cell, _ bool) bool { return !then[c] })
 	}
 }
 
-func (f tracedCall) assign(target ast.Expr, value lua.LValue) {
+func (tc tracedCall) assign(target ast.Expr, value lua.LValue) {
 	if x, ok := target.(*ast.IdentExpr); ok {
-		v := f.scopes.uses[x].variable
-		if _, local := f.locals[v]; local {
-			f.locals[v] = value
+		v := tc.scopes.uses[x].variable
+		if _, local := tc.locals[v]; local {
+			tc.locals[v] = value
 			return
 		}
 	}
-	c, _ := f.place(target)
-	f.write(c, target)
+	c, _ := tc.place(target)
+	tc.write(c, target)
 }
 
-func (f tracedCall) write(c cell, target ast.Expr) {
-	if c.t == nil {
+func (tc tracedCall) write(c cell, target ast.Expr) {
+	if c.table == nil {
 		return
 	}
-	f.tracer.writes = append(f.writes, cellWrite{Write{Position{f.file, target.Line()}, sourceName(target)}, c})
+	tc.tracer.writes = append(tc.writes, cellWrite{Write{Position{tc.file, target.Line()}, sourceName(target)}, c})
 	if c.key != nil {
-		f.assigned[c] = true
+		tc.assigned[c] = true
 	}
 }
 
@@ -274,56 +274,56 @@ func sourceName(e ast.Expr) string {
 }
 
 // place returns the cell of a variable or field, or the value of a variable that is not in a cell.
-func (f tracedCall) place(e ast.Expr) (cell, lua.LValue) {
+func (tc tracedCall) place(e ast.Expr) (cell, lua.LValue) {
 	if x, ok := e.(*ast.AttrGetExpr); ok {
-		t, _ := f.value(x.Object).(*lua.LTable)
-		return cell{t, f.value(x.Key)}, nil
+		t, _ := tc.value(x.Object).(*lua.LTable)
+		return cell{t, tc.value(x.Key)}, nil
 	}
 	x := e.(*ast.IdentExpr)
-	v := f.scopes.uses[x].variable
+	v := tc.scopes.uses[x].variable
 	if v == nil {
-		return cell{f.fn.Env, lua.LString(x.Value)}, nil
+		return cell{tc.fn.Env, lua.LString(x.Value)}, nil
 	}
-	if value, local := f.locals[v]; local {
+	if value, local := tc.locals[v]; local {
 		return cell{}, value
 	}
-	if i := slices.Index(f.fn.Proto.DbgUpvalues, boxPrefix+v.name); i >= 0 {
-		return cell{f.fn.Upvalues[i].Value().(*lua.LTable), lua.LNumber(1)}, nil
+	if i := slices.Index(tc.fn.Proto.DbgUpvalues, boxPrefix+v.name); i >= 0 {
+		return cell{tc.fn.Upvalues[i].Value().(*lua.LTable), lua.LNumber(1)}, nil
 	}
-	if i := slices.Index(f.fn.Proto.DbgUpvalues, v.name); i >= 0 {
-		return cell{}, f.fn.Upvalues[i].Value()
+	if i := slices.Index(tc.fn.Proto.DbgUpvalues, v.name); i >= 0 {
+		return cell{}, tc.fn.Upvalues[i].Value()
 	}
 	return cell{}, nil
 }
 
-func (f tracedCall) exprs(list ...ast.Expr) (values []lua.LValue) {
+func (tc tracedCall) exprs(list ...ast.Expr) (values []lua.LValue) {
 	for _, e := range list {
-		values = append(values, f.value(e))
+		values = append(values, tc.value(e))
 	}
 	return values
 }
 
 // value traces an expression and returns its value.
-func (f tracedCall) value(e ast.Expr) (v lua.LValue) {
-	f.tracer.steps++
+func (tc tracedCall) value(e ast.Expr) (v lua.LValue) {
+	tc.tracer.steps++
 	switch x := e.(type) {
 	case *ast.StringExpr:
 		return lua.LString(x.Value)
 	case *ast.IdentExpr, *ast.AttrGetExpr:
-		c, v := f.place(e)
-		return cmp.Or(v, f.load(c))
+		c, v := tc.place(e)
+		return cmp.Or(v, tc.load(c))
 	case *ast.FuncCallExpr:
-		return f.invoke(x)
+		return tc.invoke(x)
 	case *ast.FunctionExpr:
-		f.declare(x, nil)
-		f.maybe(func() { f.block(x.Stmts) })
+		tc.declare(x, nil)
+		tc.maybe(func() { tc.block(x.Stmts) })
 	case *ast.TableExpr:
 		for _, field := range x.Fields {
-			f.exprs(field.Key, field.Value)
+			tc.exprs(field.Key, field.Value)
 		}
 	case *ast.LogicalOpExpr:
-		left := f.value(x.Lhs)
-		f.maybe(func() { v = f.value(x.Rhs) })
+		left := tc.value(x.Lhs)
+		tc.maybe(func() { v = tc.value(x.Rhs) })
 		if _, ok := left.(*lua.LTable); ok && x.Operator == "or" {
 			return left
 		}
@@ -331,47 +331,47 @@ func (f tracedCall) value(e ast.Expr) (v lua.LValue) {
 			return nil
 		}
 	case *ast.RelationalOpExpr:
-		f.exprs(x.Lhs, x.Rhs)
+		tc.exprs(x.Lhs, x.Rhs)
 	case *ast.ArithmeticOpExpr:
-		f.exprs(x.Lhs, x.Rhs)
+		tc.exprs(x.Lhs, x.Rhs)
 	case *ast.StringConcatOpExpr:
-		f.exprs(x.Lhs, x.Rhs)
+		tc.exprs(x.Lhs, x.Rhs)
 	case *ast.UnaryMinusOpExpr:
-		f.value(x.Expr)
+		tc.value(x.Expr)
 	case *ast.UnaryNotOpExpr:
-		f.value(x.Expr)
+		tc.value(x.Expr)
 	case *ast.UnaryLenOpExpr:
-		f.value(x.Expr)
+		tc.value(x.Expr)
 	}
 	return v
 }
 
 // invoke traces a call. For pairs and ipairs it returns an element of the table.
-func (f tracedCall) invoke(x *ast.FuncCallExpr) lua.LValue {
-	callee, args := f.value(x.Func), []lua.LValue(nil)
+func (tc tracedCall) invoke(x *ast.FuncCallExpr) lua.LValue {
+	callee, args := tc.value(x.Func), []lua.LValue(nil)
 	if x.Receiver != nil {
-		self, _ := f.value(x.Receiver).(*lua.LTable)
-		if callee = f.load(cell{self, lua.LString(x.Method)}); self != nil {
+		self, _ := tc.value(x.Receiver).(*lua.LTable)
+		if callee = tc.load(cell{self, lua.LString(x.Method)}); self != nil {
 			args = append(args, self)
 		}
 	}
-	if args = append(args, f.exprs(x.Args...)...); len(x.Args) == 0 {
-		f.call(callee, args)
+	if args = append(args, tc.exprs(x.Args...)...); len(x.Args) == 0 {
+		tc.call(callee, args)
 		return nil
 	}
 	first, _ := args[0].(*lua.LTable)
-	switch f.builtins[callee] {
+	switch tc.builtins[callee] {
 	case "rawset", "insert", "remove":
-		f.write(cell{t: first}, x.Args[0])
+		tc.write(cell{table: first}, x.Args[0])
 	case "pairs", "ipairs":
-		return f.load(cell{t: first})
+		return tc.load(cell{table: first})
 	case "pcall":
-		f.call(args[0], args[1:])
+		tc.call(args[0], args[1:])
 	default:
-		f.call(callee, args)
+		tc.call(callee, args)
 		if fn, _ := callee.(*lua.LFunction); fn == nil || fn.IsG {
 			for _, callback := range args {
-				f.maybe(func() { f.call(callback, nil) })
+				tc.maybe(func() { tc.call(callback, nil) })
 			}
 		}
 	}

@@ -181,14 +181,14 @@ func (b *formulaBuilder) call(x *ast.FuncCallExpr) *formula {
 }
 
 // formulas returns the guard for the formulas of a program.
-func (s guardLib) formulas(list []*formula) lua.LGFunction {
+func (lib guardLib) formulas(list []*formula) lua.LGFunction {
 	return func(L *lua.LState) int {
 		f := list[int(L.Get(1).(lua.LNumber))]
 		if f.op == opLoop {
-			return s.loop(L, f)
+			return lib.loop(L, f)
 		}
-		s.Spend(L, f.size/2)
-		if n, ok := s.number(L, f); ok {
+		lib.Spend(L, f.size/2)
+		if n, ok := lib.number(L, f); ok {
 			L.Push(Number(n))
 		} else {
 			L.Push(lua.LFalse)
@@ -198,7 +198,7 @@ func (s guardLib) formulas(list []*formula) lua.LGFunction {
 }
 
 // value returns the value of a formula, or nil if the interpreter must evaluate it.
-func (s guardLib) value(L *lua.LState, f *formula) lua.LValue {
+func (lib guardLib) value(L *lua.LState, f *formula) lua.LValue {
 	v := lua.LNil
 	switch f.op {
 	case opVariable:
@@ -208,13 +208,13 @@ func (s guardLib) value(L *lua.LState, f *formula) lua.LValue {
 	case opGlobal:
 		v = get(threadOf(L).currentFrame.Parent.Fn.Env, f.text)
 	case opIndex:
-		if t, ok := s.value(L, f.a).(*lua.LTable); ok {
-			if key := s.value(L, f.b); key != nil {
+		if t, ok := lib.value(L, f.a).(*lua.LTable); ok {
+			if key := lib.value(L, f.b); key != nil {
 				v = get(t, key)
 			}
 		}
 	default:
-		if n, ok := s.number(L, f); ok {
+		if n, ok := lib.number(L, f); ok {
 			return Number(n)
 		}
 	}
@@ -225,28 +225,28 @@ func (s guardLib) value(L *lua.LState, f *formula) lua.LValue {
 }
 
 // number returns the value of a formula. ok is false if it is not a number, or if the interpreter must evaluate it.
-func (s guardLib) number(L *lua.LState, f *formula) (n float64, ok bool) {
+func (lib guardLib) number(L *lua.LState, f *formula) (n float64, ok bool) {
 	switch f.op {
 	case opNumber:
 		return f.n, true
 	case opString, opVariable, opGlobal, opIndex:
-		v, ok := s.value(L, f).(lua.LNumber)
+		v, ok := lib.value(L, f).(lua.LNumber)
 		return float64(v), ok
 	case opLength:
-		text, ok := s.value(L, f.a).(lua.LString)
+		text, ok := lib.value(L, f.a).(lua.LString)
 		return float64(len(text)), ok
 	case opByte:
-		text, ok := s.value(L, f.a).(lua.LString)
-		i, isNumber := s.number(L, f.b)
-		if !ok || !isNumber || !(i >= 1 && i <= float64(len(text))) || !s.callsByte(L, f) {
+		text, ok := lib.value(L, f.a).(lua.LString)
+		i, isNumber := lib.number(L, f.b)
+		if !ok || !isNumber || !(i >= 1 && i <= float64(len(text))) || !lib.callsByte(L, f) {
 			return 0, false
 		}
 		return float64(text[int(i)-1]), true
 	}
-	a, ok := s.number(L, f.a)
+	a, ok := lib.number(L, f.a)
 	b := 0.0
 	if ok && f.b != nil {
-		b, ok = s.number(L, f.b)
+		b, ok = lib.number(L, f.b)
 	}
 	switch {
 	case !ok:
@@ -272,15 +272,15 @@ func (s guardLib) number(L *lua.LState, f *formula) (n float64, ok bool) {
 }
 
 // callsByte reports whether the function of opByte is the library's string.byte.
-func (s guardLib) callsByte(L *lua.LState, f *formula) bool {
+func (lib guardLib) callsByte(L *lua.LState, f *formula) bool {
 	if f.f != nil {
-		return s.value(L, f.f) == s.stringByte
+		return lib.value(L, f.f) == lib.stringByte
 	}
-	if !s.byteIsMethod {
-		if meta, ok := s.typeMetas[lua.LTString].(*lua.LTable); ok {
+	if !lib.byteIsMethod {
+		if meta, ok := lib.typeMetas[lua.LTString].(*lua.LTable); ok {
 			methods, ok := meta.RawGetString("__index").(*lua.LTable)
-			s.byteIsMethod = ok && methods.RawGetString("byte") == s.stringByte
+			lib.byteIsMethod = ok && methods.RawGetString("byte") == lib.stringByte
 		}
 	}
-	return s.byteIsMethod
+	return lib.byteIsMethod
 }

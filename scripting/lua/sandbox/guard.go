@@ -58,25 +58,25 @@ type guardLib struct{ *State }
 func internal(f lua.LGFunction) *lua.LFunction { return &lua.LFunction{IsG: true, GFunction: f} }
 
 // functions returns these functions in the order of guardNames.
-func (s guardLib) functions(p *Program) []lua.LValue {
-	if s.guards == nil {
-		s.guards = []lua.LValue{
-			internal(s.concat), internal(s.store), internal(s.global), internal(s.table), internal(s.object), internal(constructorKey), internal(s.closure),
-			internal(s.mod), internal(bound), internal(operateNumbers), s.L.G.Global,
+func (lib guardLib) functions(p *Program) []lua.LValue {
+	if lib.guards == nil {
+		lib.guards = []lua.LValue{
+			internal(lib.concat), internal(lib.store), internal(lib.global), internal(lib.table), internal(lib.object), internal(constructorKey), internal(lib.closure),
+			internal(lib.mod), internal(bound), internal(operateNumbers), lib.L.G.Global,
 		}
 	}
 	file := p.Name
 	line := internal(func(L *lua.LState) int {
-		if s.opts.Line != nil {
-			s.opts.Line(file, int(L.Get(1).(lua.LNumber)))
+		if lib.opts.Line != nil {
+			lib.opts.Line(file, int(L.Get(1).(lua.LNumber)))
 		}
 		return 0
 	})
-	return append(slices.Clip(s.guards), internal(s.formulas(p.formulas)), line, lua.LNil)
+	return append(slices.Clip(lib.guards), internal(lib.formulas(p.formulas)), line, lua.LNil)
 }
 
 // concat implements a .. b .. c.
-func (s guardLib) concat(L *lua.LState) int {
+func (lib guardLib) concat(L *lua.LState) int {
 	n := L.GetTop()
 	size := 0
 	for i := 1; i <= n; i++ {
@@ -86,10 +86,10 @@ func (s guardLib) concat(L *lua.LState) int {
 		case lua.LNumber:
 			size += 24
 		default:
-			return s.concatMeta(L, n)
+			return lib.concatMeta(L, n)
 		}
 	}
-	buf := s.concatBuffer(L, size)
+	buf := lib.concatBuffer(L, size)
 	for i := 1 + min(len(buf), 1); i <= n; i++ {
 		switch v := L.Get(i).(type) {
 		case lua.LString:
@@ -99,11 +99,11 @@ func (s guardLib) concat(L *lua.LState) int {
 		}
 	}
 	if len(buf) >= minAppend {
-		s.lastConcat = buf
+		lib.lastConcat = buf
 	}
 	result := unsafe.String(unsafe.SliceData(buf), len(buf))
-	if s.provenance.active() {
-		joined := joining{provenance: &s.provenance}
+	if lib.provenance.active() {
+		joined := joining{provenance: &lib.provenance}
 		for i := 1; i <= n; i++ {
 			joined.add(Text(L.Get(i)))
 		}
@@ -119,29 +119,29 @@ const minAppend = 256
 // concatBuffer returns a buffer for a result of size bytes. If the first operand is the previous result, as in
 // s = s .. x, the buffer already contains it and has spare capacity, so that such a loop takes linear time.
 // The bytes of existing strings never change.
-func (s guardLib) concatBuffer(L *lua.LState, size int) []byte {
+func (lib guardLib) concatBuffer(L *lua.LState, size int) []byte {
 	first, _ := L.Get(1).(lua.LString)
-	last := s.lastConcat
+	last := lib.lastConcat
 	switch {
 	case len(first) < minAppend || len(first) != len(last) || unsafe.StringData(string(first)) != &last[0]:
-		s.Charge(L, size+costString)
+		lib.Charge(L, size+costString)
 		return make([]byte, 0, size)
 	case size <= cap(last):
-		s.Charge(L, costString)
+		lib.Charge(L, costString)
 		return last
 	}
-	s.Charge(L, size+size/8+costString)
+	lib.Charge(L, size+size/8+costString)
 	return append(make([]byte, 0, size+size/8), last...)
 }
 
 // concatMeta implements concat if an operand has a metamethod. It concatenates from the right.
-func (s guardLib) concatMeta(L *lua.LState, n int) int {
+func (lib guardLib) concatMeta(L *lua.LState, n int) int {
 	right := L.Get(n)
 	for i := n - 1; i >= 1; i-- {
 		left := L.Get(i)
 		if lua.LVCanConvToString(left) && lua.LVCanConvToString(right) {
 			l, r := Text(left), Text(right)
-			s.Charge(L, len(l)+len(r)+costString)
+			lib.Charge(L, len(l)+len(r)+costString)
 			right = lua.LString(l + r)
 			continue
 		}
@@ -171,22 +171,22 @@ func (s guardLib) concatMeta(L *lua.LState, n int) int {
 const maxIndexLoop = 100
 
 // store implements object[key] = value.
-func (s guardLib) store(L *lua.LState) int {
-	s.setIndex(L, L.Get(1), L.Get(2), L.Get(3))
+func (lib guardLib) store(L *lua.LState) int {
+	lib.setIndex(L, L.Get(1), L.Get(2), L.Get(3))
 	return 0
 }
 
-func (s guardLib) setIndex(L *lua.LState, object, key, value lua.LValue) {
+func (lib guardLib) setIndex(L *lua.LState, object, key, value lua.LValue) {
 	for range maxIndexLoop {
 		t, ok := object.(*lua.LTable)
 		if ok && (t.Metatable == lua.LNil || get(t, key) != lua.LNil) {
-			s.rawSet(L, t, key, value)
+			lib.rawSet(L, t, key, value)
 			return
 		}
 		meta := L.GetMetaField(object, "__newindex")
 		switch {
 		case meta == lua.LNil && ok:
-			s.rawSet(L, t, key, value)
+			lib.rawSet(L, t, key, value)
 			return
 		case meta == lua.LNil:
 			L.RaiseError("attempt to index a %s value with key %q", object.Type().String(), clip(key.String()))
@@ -235,22 +235,22 @@ func (s *State) rawSet(L *lua.LState, t *lua.LTable, key, value lua.LValue) {
 }
 
 // global implements name = value for a global variable.
-func (s guardLib) global(L *lua.LState) int {
-	s.setIndex(L, threadOf(L).currentFrame.Parent.Fn.Env, L.Get(1), L.Get(2))
+func (lib guardLib) global(L *lua.LState) int {
+	lib.setIndex(L, threadOf(L).currentFrame.Parent.Fn.Env, L.Get(1), L.Get(2))
 	return 0
 }
 
 // table charges the memory of a table constructor. It may get a position and the elements from
 // there on, which it stores.
-func (s guardLib) table(L *lua.LState) int {
+func (lib guardLib) table(L *lua.LState) int {
 	t := L.Get(1).(*lua.LTable)
 	for i := 3; i <= L.GetTop(); i++ {
 		t.RawSetInt(int(L.Get(2).(lua.LNumber))+i-3, L.Get(i))
 	}
 	if raw(t).dict != nil {
-		s.storePending(t)
+		lib.storePending(t)
 	}
-	s.Charge(L, tableSize(t))
+	lib.Charge(L, tableSize(t))
 	L.SetTop(1)
 	return 1
 }
@@ -261,19 +261,19 @@ const maxTailCalls = 100
 
 // closure charges a new function and gives it the values of the local variables around it. Without
 // an argument it announces a tail call.
-func (s guardLib) closure(L *lua.LState) int {
+func (lib guardLib) closure(L *lua.LState) int {
 	if L.GetTop() == 0 {
 		caller := threadOf(L).currentFrame.Parent
 		caller.TailCall = min(caller.TailCall, maxTailCalls)
 		return 0
 	}
-	s.captureLocals(L, L.Get(1).(*lua.LFunction))
+	lib.captureLocals(L, L.Get(1).(*lua.LFunction))
 	L.SetTop(1)
 	return 1
 }
 
 // mod implements a % b.
-func (s guardLib) mod(L *lua.LState) int {
+func (lib guardLib) mod(L *lua.LState) int {
 	a, isNumber := L.Get(1).(lua.LNumber)
 	b, too := L.Get(2).(lua.LNumber)
 	if isNumber && too {

@@ -24,7 +24,7 @@ type journal struct {
 
 // entry is an overwritten value.
 type entry struct {
-	t        *lua.LTable
+	table    *lua.LTable
 	key, old lua.LValue
 	items    int // length of the array part
 }
@@ -50,23 +50,23 @@ func (j *journal) noteMeta(t *lua.LTable) {
 func (j *journal) deduplicate() {
 	seen := map[cell]bool{}
 	j.entries = slices.DeleteFunc(j.entries, func(e entry) bool {
-		again := seen[cell{e.t, e.key}]
-		seen[cell{e.t, e.key}] = true
+		again := seen[cell{e.table, e.key}]
+		seen[cell{e.table, e.key}] = true
 		return again
 	})
 }
 
 // cell is a place in a table.
 type cell struct {
-	t   *lua.LTable
-	key lua.LValue
+	table *lua.LTable
+	key   lua.LValue
 }
 
 // addTo passes the values that the journal holds to a walker.
 func (j *journal) addTo(w *walker) {
 	w.size += int64(len(j.entries)) * costRecord
 	for _, e := range j.entries {
-		w.add(e.t, e.key, e.old)
+		w.add(e.table, e.key, e.old)
 	}
 	for t, c := range j.snapshots {
 		w.add(t, c)
@@ -75,7 +75,7 @@ func (j *journal) addTo(w *walker) {
 		w.add(t, meta)
 	}
 	for _, v := range j.variables {
-		w.add(v.t, v.old)
+		w.add(v.table, v.old)
 	}
 	for fn, env := range j.functions {
 		w.add(fn, env)
@@ -101,7 +101,7 @@ func (s *State) Freeze() {
 		}
 	}
 	for t, v := range boxes {
-		j.variables = append(j.variables, entry{t: t, old: v})
+		j.variables = append(j.variables, entry{table: t, old: v})
 	}
 	s.journal, s.baseline = j, w.size
 }
@@ -124,7 +124,7 @@ func (s *State) snapshot(t *lua.LTable) {
 	c, r := &lua.LTable{}, raw(t)
 	*raw(c) = rawTable{lua.LNil, slices.Clone(r.array), maps.Clone(r.dict), maps.Clone(r.strdict), slices.Clone(r.keys), maps.Clone(r.k2i)}
 	for _, e := range slices.Backward(j.entries) {
-		if e.t == t {
+		if e.table == t {
 			s.undo(c, e)
 		}
 	}
@@ -170,7 +170,7 @@ func (s *State) Reset() (ok bool) {
 	j := &s.journal
 	if len(j.entries) > 0 {
 		for _, e := range slices.Backward(j.entries) {
-			s.undo(e.t, e)
+			s.undo(e.table, e)
 		}
 		clear(j.entries)
 		if j.entries = j.entries[:0]; cap(j.entries) > maxJournal {
@@ -178,7 +178,7 @@ func (s *State) Reset() (ok bool) {
 		}
 	}
 	for _, v := range j.variables {
-		raw(v.t).array[0] = v.old
+		raw(v.table).array[0] = v.old
 	}
 	if len(j.snapshots)+len(j.metas)+len(s.views) > 0 || j.envs {
 		s.restoreStructure()

@@ -20,9 +20,9 @@ type Filler interface {
 
 // lazy is a table whose fields are created when they are needed.
 type lazy struct {
-	t      *lua.LTable
+	table  *lua.LTable
 	shape  *Shape
-	f      Filler // nil once complete
+	filler Filler // nil once complete
 	eager  []int  // see eagerFields; nil = not looked up yet
 	listed uint64 // a bit for each field that an earlier call has added to the list of keys of t
 	dirty  bool   // the script has stored something in the table
@@ -87,11 +87,11 @@ func (s *State) Lazy(f Filler) *lua.LTable {
 		z.meta.RawSetString("__index", internal(s.lazyIndex))
 	}
 	l := z.take(shape)
-	l.f, l.t.Metatable = f, z.meta
+	l.filler, l.table.Metatable = f, z.meta
 	for _, i := range z.eagerFields(l) {
 		s.fill(l, i)
 	}
-	return l.t
+	return l.table
 }
 
 // take returns an unused table, if possible one with the same shape.
@@ -103,7 +103,7 @@ func (z *lazyTables) take(shape *Shape) *lazy {
 			return z.list[z.used-1]
 		}
 	}
-	z.list = append(z.list, &lazy{t: &lua.LTable{}, shape: shape})
+	z.list = append(z.list, &lazy{table: &lua.LTable{}, shape: shape})
 	last := len(z.list) - 1
 	z.list[z.used], z.list[last] = z.list[last], z.list[z.used]
 	z.used++
@@ -112,15 +112,15 @@ func (z *lazyTables) take(shape *Shape) *lazy {
 
 // fill creates a field and stores it in the table.
 func (s *State) fill(l *lazy, i int) lua.LValue {
-	v := s.createField(l.f, i)
+	v := s.createField(l.filler, i)
 	if v != lua.LNil {
 		if bit := uint64(1) << i; l.listed&bit != 0 && !l.dirty {
-			raw(l.t).strdict[l.shape.Keys[i]] = v
+			raw(l.table).strdict[l.shape.Keys[i]] = v
 		} else {
-			if r := raw(l.t); r.strdict == nil {
+			if r := raw(l.table); r.strdict == nil {
 				r.strdict = map[string]lua.LValue{} // small maps need no hashing
 			}
-			l.t.RawSetString(l.shape.Keys[i], v)
+			l.table.RawSetString(l.shape.Keys[i], v)
 			l.listed |= bit
 		}
 	}
@@ -139,7 +139,7 @@ func (s *State) createField(f Filler, i int) lua.LValue {
 // find returns the lazy table for t, or nil if t is an ordinary table.
 func (z *lazyTables) find(t *lua.LTable) *lazy {
 	for _, l := range z.list[:z.used] {
-		if l.t == t {
+		if l.table == t {
 			return l
 		}
 	}
@@ -156,7 +156,7 @@ func (s *State) lazyIndex(L *lua.LState) int {
 	key, ok := L.Get(2).(lua.LString)
 	l := s.lazyTables.find(L.Get(1).(*lua.LTable))
 	v := lua.LValue(lua.LNil)
-	if ok && l != nil && l.f != nil {
+	if ok && l != nil && l.filler != nil {
 		if i := slices.Index(l.shape.Keys, string(key)); i >= 0 {
 			v = s.fill(l, i)
 		}
@@ -169,7 +169,7 @@ func (s *State) lazyIndex(L *lua.LState) int {
 // table or pass it on.
 func (s *State) Complete(_ *lua.LState, t *lua.LTable) {
 	l := s.lazyTables.find(t)
-	if l == nil || l.f == nil {
+	if l == nil || l.filler == nil {
 		return
 	}
 	for i, key := range l.shape.Keys {
@@ -177,7 +177,7 @@ func (s *State) Complete(_ *lua.LState, t *lua.LTable) {
 			s.fill(l, i)
 		}
 	}
-	l.f, t.Metatable = nil, lua.LNil
+	l.filler, t.Metatable = nil, lua.LNil
 }
 
 // changed must be called before the script or a library stores something in a lazy table. Otherwise
@@ -196,12 +196,12 @@ func (s *State) changed(L *lua.LState, t *lua.LTable, value lua.LValue) {
 // reset takes back the tables of a call. It reuses those that the script has not changed.
 func (z *lazyTables) reset() {
 	for i, l := range z.list[:z.used] {
-		if l.dirty || l.f == nil {
-			z.list[i] = &lazy{t: &lua.LTable{}, shape: l.shape, eager: l.eager}
+		if l.dirty || l.filler == nil {
+			z.list[i] = &lazy{table: &lua.LTable{}, shape: l.shape, eager: l.eager}
 			continue
 		}
-		clear(raw(l.t).strdict)
-		l.f = nil
+		clear(raw(l.table).strdict)
+		l.filler = nil
 	}
 	z.used = 0
 }

@@ -89,7 +89,7 @@ func (b *formulaBuilder) loop(x *ast.NumberForStmt) (f *formula, inside []*varia
 // loop runs the formula of a loop. It returns true and the target of each statement, or false.
 //
 // Source: Lua 5.1 §2.4.5.
-func (s guardLib) loop(L *lua.LState, f *formula) int {
+func (lib guardLib) loop(L *lua.LState, f *formula) int {
 	start, ok1 := L.Get(-3).(lua.LNumber)
 	limit, ok2 := L.Get(-2).(lua.LNumber)
 	step, ok3 := L.Get(-1).(lua.LNumber)
@@ -98,10 +98,10 @@ func (s guardLib) loop(L *lua.LState, f *formula) int {
 		return 1
 	}
 	for i := start - step + step; step > 0 && i <= limit || step <= 0 && i >= limit; i += step {
-		s.Spend(L, 1+f.size/2)
+		lib.Spend(L, 1+f.size/2)
 		L.Replace(f.a.arg, Number(float64(i)))
 		for _, a := range f.body {
-			n, ok := s.number(L, a.value)
+			n, ok := lib.number(L, a.value)
 			if !ok {
 				L.Push(lua.LFalse)
 				return 1

@@ -8,7 +8,7 @@ import (
 
 // matcher returns a matcher for a search. p is the start of the pattern after an anchor.
 func (s stringLib) matcher(L *lua.LState, src, pat string) (m *matcher, p int, anchored bool) {
-	m = &matcher{L: L, s: s.State, src: src, pat: pat}
+	m = &matcher{L: L, state: s.State, src: src, pat: pat}
 	if strings.HasPrefix(pat, "^") {
 		return m, 1, true
 	}
@@ -32,7 +32,7 @@ func (m *matcher) search(i, p int, anchored bool) (from, to int) {
 // push pushes the captures, or the whole match if the pattern has none.
 func (m *matcher) push(L *lua.LState, from, to int) int {
 	if m.n == 0 {
-		L.Push(m.s.substring(L, m.src, m.src[from:to]))
+		L.Push(m.state.substring(L, m.src, m.src[from:to]))
 		return 1
 	}
 	for k := range m.n {
@@ -49,7 +49,7 @@ func (m *matcher) value(L *lua.LState, k int) lua.LValue {
 	case capPosition:
 		return lua.LNumber(c.start + 1)
 	}
-	return m.s.substring(L, m.src, m.capture(k))
+	return m.state.substring(L, m.src, m.capture(k))
 }
 
 // startAt returns the offset for the optional argument init. It returns false for an offset after
@@ -118,7 +118,7 @@ func (s stringLib) gmatch(L *lua.LState) int {
 	s.Charge(L, costClosure+costTable)
 	at := 0
 	L.Push(L.NewClosure(func(L *lua.LState) int {
-		m := &matcher{L: L, s: s.State, src: src, pat: pat}
+		m := &matcher{L: L, state: s.State, src: src, pat: pat}
 		from, to := m.search(at, 0, false)
 		if from < 0 {
 			at = len(src) + 1
@@ -208,7 +208,7 @@ func (s stringLib) replace(L *lua.LState, m *matcher, out *strings.Builder, with
 // first returns the first capture, or the whole match.
 func (m *matcher) first(L *lua.LState, i, e int) lua.LValue {
 	if m.n == 0 {
-		return m.s.substring(L, m.src, m.src[i:e])
+		return m.state.substring(L, m.src, m.src[i:e])
 	}
 	return m.value(L, 0)
 }

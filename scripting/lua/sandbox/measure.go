@@ -40,7 +40,7 @@ func (s *State) walk(w *walker) {
 	w.add(s.outlivingValues()...)
 	w.add(s.typeMetas[:]...)
 	for _, l := range s.lazyTables.list[:s.lazyTables.used] {
-		w.add(l.t)
+		w.add(l.table)
 	}
 	s.journal.addTo(w)
 	for len(w.todo) > 0 {

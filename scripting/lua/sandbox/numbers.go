@@ -129,15 +129,15 @@ var bit32 = functions{
 type utf8Lib struct{ *State }
 
 // utf8 returns the library of Lua 5.3.
-func (s utf8Lib) utf8() *lua.LTable {
-	t := s.library(functions{
-		"char": s.utf8Char, "len": s.utf8Len, "codepoint": s.codepoint, "offset": s.utf8Offset, "codes": s.codes,
+func (lib utf8Lib) utf8() *lua.LTable {
+	t := lib.library(functions{
+		"char": lib.utf8Char, "len": lib.utf8Len, "codepoint": lib.codepoint, "offset": lib.utf8Offset, "codes": lib.codes,
 	})
 	t.RawSetString("charpattern", lua.LString("[%z\x01-\x7F\xC2-\xF4][\x80-\xBF]*"))
 	return t
 }
 
-func (s utf8Lib) utf8Char(L *lua.LState) int {
+func (lib utf8Lib) utf8Char(L *lua.LState) int {
 	var b []byte
 	for i := 1; i <= L.GetTop(); i++ {
 		c := checkInt(L, i)
@@ -146,14 +146,14 @@ func (s utf8Lib) utf8Char(L *lua.LState) int {
 		}
 		b = utf8.AppendRune(b, rune(c))
 	}
-	s.pushString(L, string(b))
+	lib.pushString(L, string(b))
 	return 1
 }
 
-func (s utf8Lib) utf8Len(L *lua.LState) int {
+func (lib utf8Lib) utf8Len(L *lua.LState) int {
 	v := checkString(L, 1)
 	from, to := span(v, optInt(L, 2, 1), optInt(L, 3, -1))
-	s.Spend(L, max(0, to-from)/8)
+	lib.Spend(L, max(0, to-from)/8)
 	n := 0
 	for from < to {
 		r, size := utf8.DecodeRuneInString(v[from:])
@@ -169,7 +169,7 @@ func (s utf8Lib) utf8Len(L *lua.LState) int {
 	return 1
 }
 
-func (s utf8Lib) codepoint(L *lua.LState) int {
+func (lib utf8Lib) codepoint(L *lua.LState) int {
 	v := checkString(L, 1)
 	i := optInt(L, 2, 1)
 	from, to := span(v, i, optInt(L, 3, i))
@@ -188,7 +188,7 @@ func (s utf8Lib) codepoint(L *lua.LState) int {
 	return n
 }
 
-func (s utf8Lib) utf8Offset(L *lua.LState) int {
+func (lib utf8Lib) utf8Offset(L *lua.LState) int {
 	v, n := checkString(L, 1), checkInt(L, 2)
 	i := optInt(L, 3, 1)
 	if L.GetTop() < 3 && n <= 0 {
@@ -201,7 +201,7 @@ func (s utf8Lib) utf8Offset(L *lua.LState) int {
 	if i < 0 || i > len(v) {
 		L.ArgError(3, "position out of bounds")
 	}
-	s.Spend(L, len(v)/8)
+	lib.Spend(L, len(v)/8)
 	cont := func(k int) bool { return k < len(v) && v[k]&0xC0 == 0x80 }
 	if n == 0 {
 		for i > 0 && cont(i) {
@@ -229,9 +229,9 @@ func (s utf8Lib) utf8Offset(L *lua.LState) int {
 	return 1
 }
 
-func (s utf8Lib) codes(L *lua.LState) int {
+func (lib utf8Lib) codes(L *lua.LState) int {
 	v := checkString(L, 1)
-	s.Charge(L, costClosure)
+	lib.Charge(L, costClosure)
 	L.Push(L.NewClosure(func(L *lua.LState) int {
 		i := checkInt(L, 2)
 		if i > 0 {

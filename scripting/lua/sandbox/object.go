@@ -72,12 +72,12 @@ func isObject(x *ast.TableExpr) bool {
 }
 
 // object implements such a constructor. It gets names and values in turn.
-func (s guardLib) object(L *lua.LState) int {
+func (lib guardLib) object(L *lua.LState) int {
 	members := make([]Member, 0, maxObjectFields)
 	for i := 1; i < L.GetTop(); i += 2 {
 		members = append(members, Member{L.Get(i), L.Get(i + 1)})
 	}
-	L.Push(s.NewObject(L, members))
+	L.Push(lib.NewObject(L, members))
 	return 1
 }
 

@@ -9,7 +9,7 @@ import lua "github.com/yuin/gopher-lua"
 // the state and these functions together retain more than the memory limit of a call.
 func (s *State) Outlive(L *lua.LState, held func() []any) {
 	for i := 0; i < s.lazyTables.used; i++ { // completing a table may add others
-		s.Complete(L, s.lazyTables.list[i].t)
+		s.Complete(L, s.lazyTables.list[i].table)
 	}
 	s.objects = objectPool{}
 	if s.outliving = held; !s.keeps {

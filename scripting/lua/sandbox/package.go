@@ -17,52 +17,52 @@ var ErrNoModule = errors.New("not found")
 type packageLib struct{ *State }
 
 // packages returns the table package. require ignores its paths.
-func (s packageLib) packages() *lua.LTable {
-	t := s.library(functions{"seeall": s.seeAll})
+func (lib packageLib) packages() *lua.LTable {
+	t := lib.library(functions{"seeall": lib.seeAll})
 	t.RawSetString("config", lua.LString("/\n;\n?\n!\n-"))
 	t.RawSetString("path", lua.LString("./?.lua"))
 	t.RawSetString("cpath", lua.LString(""))
-	t.RawSetString("loaded", s.loaded)
-	t.RawSetString("preload", s.preload)
+	t.RawSetString("loaded", lib.loaded)
+	t.RawSetString("preload", lib.preload)
 	return t
 }
 
-func (s packageLib) require(L *lua.LState) int {
+func (lib packageLib) require(L *lua.LState) int {
 	name := L.CheckString(1)
-	if v := s.loaded.RawGetString(name); lua.LVAsBool(v) {
+	if v := lib.loaded.RawGetString(name); lua.LVAsBool(v) {
 		L.Push(v)
 		return 1
 	}
-	if slices.Contains(s.loading, name) {
-		L.RaiseError("require %q: the module requires itself (%s)", name, strings.Join(append(s.loading, name), " -> "))
+	if slices.Contains(lib.loading, name) {
+		L.RaiseError("require %q: the module requires itself (%s)", name, strings.Join(append(lib.loading, name), " -> "))
 	}
-	loader := s.loader(L, name)
-	s.loading = append(s.loading, name)
-	depth := len(s.loading)
-	defer func() { s.loading = s.loading[:min(depth-1, len(s.loading))] }()
+	loader := lib.loader(L, name)
+	lib.loading = append(lib.loading, name)
+	depth := len(lib.loading)
+	defer func() { lib.loading = lib.loading[:min(depth-1, len(lib.loading))] }()
 	L.Push(loader)
 	L.Push(lua.LString(name))
 	L.Call(1, 1)
 	if L.Get(-1) == lua.LNil {
-		L.Push(s.loaded.RawGetString(name)) // the module may have stored itself
+		L.Push(lib.loaded.RawGetString(name)) // the module may have stored itself
 	}
 	if L.Get(-1) == lua.LNil {
 		L.Push(lua.LTrue)
 	}
-	s.rawSet(L, s.loaded, lua.LString(name), L.Get(-1))
+	lib.rawSet(L, lib.loaded, lua.LString(name), L.Get(-1))
 	return 1
 }
 
 // loader returns the function that loads a module.
-func (s packageLib) loader(L *lua.LState, name string) lua.LValue {
-	if f := s.preload.RawGetString(name); f != lua.LNil {
+func (lib packageLib) loader(L *lua.LState, name string) lua.LValue {
+	if f := lib.preload.RawGetString(name); f != lua.LNil {
 		return f
 	}
 	p, err := (*Program)(nil), ErrNoModule
-	if s.opts.Require != nil {
-		p, err = s.opts.Require(name)
+	if lib.opts.Require != nil {
+		p, err = lib.opts.Require(name)
 	}
-	if library := s.libraries.RawGetString(name); library != lua.LNil && errors.Is(err, ErrNoModule) {
+	if library := lib.libraries.RawGetString(name); library != lua.LNil && errors.Is(err, ErrNoModule) {
 		return internal(func(L *lua.LState) int {
 			L.Push(library)
 			return 1
@@ -71,37 +71,37 @@ func (s packageLib) loader(L *lua.LState, name string) lua.LValue {
 	if err != nil {
 		L.RaiseError("require %q: %s", name, err.Error())
 	}
-	s.addProgram(p)
-	return s.instantiate(L, p)
+	lib.addProgram(p)
+	return lib.instantiate(L, p)
 }
 
 // module creates a module and makes it the environment of the caller.
-func (s packageLib) module(L *lua.LState) int {
+func (lib packageLib) module(L *lua.LState) int {
 	name, options := L.CheckString(1), L.GetTop()
-	t, ok := s.loaded.RawGetString(name).(*lua.LTable)
+	t, ok := lib.loaded.RawGetString(name).(*lua.LTable)
 	if !ok {
 		t = L.G.Global
 		for part := range strings.SplitSeq(name, ".") {
-			key := s.substring(L, name, part)
+			key := lib.substring(L, name, part)
 			if get(t, key) == lua.LNil {
-				s.rawSet(L, t, key, s.NewTable(L, 0, 0))
+				lib.rawSet(L, t, key, lib.NewTable(L, 0, 0))
 			}
 			if t, ok = get(t, key).(*lua.LTable); !ok {
 				errorf(L, "name conflict for module '%s'", clip(name))
 			}
 		}
-		s.rawSet(L, s.loaded, lua.LString(name), t)
+		lib.rawSet(L, lib.loaded, lua.LString(name), t)
 	}
 	if t.RawGetString("_NAME") == lua.LNil {
-		s.rawSet(L, t, lua.LString("_M"), t)
-		s.rawSet(L, t, lua.LString("_NAME"), lua.LString(name))
-		s.rawSet(L, t, lua.LString("_PACKAGE"), s.substring(L, name, name[:strings.LastIndexByte(name, '.')+1]))
+		lib.rawSet(L, t, lua.LString("_M"), t)
+		lib.rawSet(L, t, lua.LString("_NAME"), lua.LString(name))
+		lib.rawSet(L, t, lua.LString("_PACKAGE"), lib.substring(L, name, name[:strings.LastIndexByte(name, '.')+1]))
 	}
 	caller, _ := frameAt(L, 1)
 	if caller == nil || caller.Fn.IsG {
 		errorf(L, "'module' not called from a Lua function")
 	}
-	s.setEnv(caller.Fn, t)
+	lib.setEnv(caller.Fn, t)
 	for i := 2; i <= options; i++ {
 		L.Push(L.Get(i))
 		L.Push(t)
@@ -111,13 +111,13 @@ func (s packageLib) module(L *lua.LState) int {
 }
 
 // seeAll lets a module read the globals.
-func (s packageLib) seeAll(L *lua.LState) int {
+func (lib packageLib) seeAll(L *lua.LState) int {
 	t := L.CheckTable(1)
-	meta, ok := s.metatable(t).(*lua.LTable)
+	meta, ok := lib.metatable(t).(*lua.LTable)
 	if !ok {
-		meta = s.NewTable(L, 0, 0)
-		s.replaceMetatable(t, meta)
+		meta = lib.NewTable(L, 0, 0)
+		lib.replaceMetatable(t, meta)
 	}
-	s.rawSet(L, meta, lua.LString("__index"), L.G.Global)
+	lib.rawSet(L, meta, lua.LString("__index"), L.G.Global)
 	return 0
 }

@@ -17,7 +17,7 @@ const maxRecursion = 200
 // Source: Lua 5.1 Reference Manual §5.4.1; %f and %g are those of 5.2.
 type matcher struct {
 	L     *lua.LState
-	s     *State
+	state *State
 	src   string
 	pat   string
 	depth int
@@ -44,7 +44,7 @@ func (m *matcher) match(i, p int) int {
 	}
 	defer func() { m.depth-- }()
 	for {
-		m.s.Spend(m.L, 1)
+		m.state.Spend(m.L, 1)
 		if p == len(m.pat) {
 			return i
 		}
@@ -138,7 +138,7 @@ func (m *matcher) greedy(i, p, e int) int {
 	n := 0
 	for i+n < len(m.src) && m.single(m.src[i+n], p, e) {
 		if n++; n&15 == 0 {
-			m.s.Spend(m.L, 16)
+			m.state.Spend(m.L, 16)
 		}
 	}
 	for ; n >= 0; n-- {
@@ -201,7 +201,7 @@ func (m *matcher) balanced(i, p int) int {
 	open, shut, deep := m.pat[p], m.pat[p+1], 1
 	for k := i + 1; k < len(m.src); k++ {
 		if k&15 == 0 {
-			m.s.Spend(m.L, 16)
+			m.state.Spend(m.L, 16)
 		}
 		switch m.src[k] {
 		case shut:
@@ -241,7 +241,7 @@ func (m *matcher) backReference(i int, c byte) int {
 		errorf(m.L, "invalid capture index")
 	}
 	want := m.capture(k)
-	m.s.Spend(m.L, len(want)/16)
+	m.state.Spend(m.L, len(want)/16)
 	if !strings.HasPrefix(m.src[i:], want) {
 		return -1
 	}
@@ -295,7 +295,7 @@ func (m *matcher) single(c byte, p, e int) bool {
 	case '%':
 		return class(c, m.pat[p+1])
 	case '[':
-		m.s.Spend(m.L, (e-p)/16)
+		m.state.Spend(m.L, (e-p)/16)
 		return m.set(c, p, e-1)
 	}
 	return m.pat[p] == c

@@ -11,88 +11,88 @@ type replacer struct {
 	after func(ast.Stmt) // gets each statement after its parts; may be nil
 }
 
-func (w *replacer) stmts(list []ast.Stmt) {
-	defer w.deeper()()
+func (r *replacer) stmts(list []ast.Stmt) {
+	defer r.deeper()()
 	for _, s := range list {
 		switch x := s.(type) {
 		case *ast.AssignStmt:
-			w.exprs(x.Lhs)
-			w.exprs(x.Rhs)
+			r.exprs(x.Lhs)
+			r.exprs(x.Rhs)
 		case *ast.LocalAssignStmt:
-			w.exprs(x.Exprs)
+			r.exprs(x.Exprs)
 		case *ast.FuncCallStmt:
-			x.Expr = w.expr(x.Expr)
+			x.Expr = r.expr(x.Expr)
 		case *ast.DoBlockStmt:
-			w.stmts(x.Stmts)
+			r.stmts(x.Stmts)
 		case *ast.WhileStmt:
-			x.Condition = w.expr(x.Condition)
-			w.stmts(x.Stmts)
+			x.Condition = r.expr(x.Condition)
+			r.stmts(x.Stmts)
 		case *ast.RepeatStmt:
-			x.Condition = w.expr(x.Condition)
-			w.stmts(x.Stmts)
+			x.Condition = r.expr(x.Condition)
+			r.stmts(x.Stmts)
 		case *ast.IfStmt:
-			x.Condition = w.expr(x.Condition)
-			w.stmts(x.Then)
-			w.stmts(x.Else)
+			x.Condition = r.expr(x.Condition)
+			r.stmts(x.Then)
+			r.stmts(x.Else)
 		case *ast.NumberForStmt:
-			x.Init, x.Limit, x.Step = w.expr(x.Init), w.expr(x.Limit), w.expr(x.Step)
-			w.stmts(x.Stmts)
+			x.Init, x.Limit, x.Step = r.expr(x.Init), r.expr(x.Limit), r.expr(x.Step)
+			r.stmts(x.Stmts)
 		case *ast.GenericForStmt:
-			w.exprs(x.Exprs)
-			w.stmts(x.Stmts)
+			r.exprs(x.Exprs)
+			r.stmts(x.Stmts)
 		case *ast.FuncDefStmt:
-			w.stmts(x.Func.Stmts)
+			r.stmts(x.Func.Stmts)
 		case *ast.ReturnStmt:
-			w.exprs(x.Exprs)
+			r.exprs(x.Exprs)
 		}
-		if w.after != nil {
-			w.after(s)
+		if r.after != nil {
+			r.after(s)
 		}
 	}
 }
 
-func (w *replacer) exprs(list []ast.Expr) {
+func (r *replacer) exprs(list []ast.Expr) {
 	for i := range list {
-		list[i] = w.expr(list[i])
+		list[i] = r.expr(list[i])
 	}
 }
 
 // expr returns the replacement of an expression, or nil for nil.
-func (w *replacer) expr(e ast.Expr) ast.Expr {
-	defer w.deeper()()
+func (r *replacer) expr(e ast.Expr) ast.Expr {
+	defer r.deeper()()
 	switch x := e.(type) {
 	case nil:
 		return nil
 	case *ast.AttrGetExpr:
-		x.Object, x.Key = w.expr(x.Object), w.expr(x.Key)
+		x.Object, x.Key = r.expr(x.Object), r.expr(x.Key)
 	case *ast.TableExpr:
 		for _, f := range x.Fields {
-			f.Key, f.Value = w.expr(f.Key), w.expr(f.Value)
+			f.Key, f.Value = r.expr(f.Key), r.expr(f.Value)
 		}
 	case *ast.FuncCallExpr:
-		x.Func, x.Receiver = w.expr(x.Func), w.expr(x.Receiver)
-		w.exprs(x.Args)
+		x.Func, x.Receiver = r.expr(x.Func), r.expr(x.Receiver)
+		r.exprs(x.Args)
 	case *ast.LogicalOpExpr:
-		x.Lhs, x.Rhs = w.expr(x.Lhs), w.expr(x.Rhs)
+		x.Lhs, x.Rhs = r.expr(x.Lhs), r.expr(x.Rhs)
 	case *ast.RelationalOpExpr:
-		x.Lhs, x.Rhs = w.expr(x.Lhs), w.expr(x.Rhs)
+		x.Lhs, x.Rhs = r.expr(x.Lhs), r.expr(x.Rhs)
 	case *ast.ArithmeticOpExpr:
-		x.Lhs, x.Rhs = w.expr(x.Lhs), w.expr(x.Rhs)
+		x.Lhs, x.Rhs = r.expr(x.Lhs), r.expr(x.Rhs)
 	case *ast.StringConcatOpExpr:
-		list := []ast.Expr{w.expr(x.Lhs)}
+		list := []ast.Expr{r.expr(x.Lhs)}
 		next, more := x.Rhs.(*ast.StringConcatOpExpr)
 		for ; more; next, more = next.Rhs.(*ast.StringConcatOpExpr) {
-			list, x = append(list, w.expr(next.Lhs)), next
+			list, x = append(list, r.expr(next.Lhs)), next
 		}
-		return w.chain(append(list, w.expr(x.Rhs)))
+		return r.chain(append(list, r.expr(x.Rhs)))
 	case *ast.UnaryMinusOpExpr:
-		x.Expr = w.expr(x.Expr)
+		x.Expr = r.expr(x.Expr)
 	case *ast.UnaryNotOpExpr:
-		x.Expr = w.expr(x.Expr)
+		x.Expr = r.expr(x.Expr)
 	case *ast.UnaryLenOpExpr:
-		x.Expr = w.expr(x.Expr)
+		x.Expr = r.expr(x.Expr)
 	case *ast.FunctionExpr:
-		w.stmts(x.Stmts)
+		r.stmts(x.Stmts)
 	}
-	return w.each(e)
+	return r.each(e)
 }

@@ -47,44 +47,44 @@ func resolve(chunk []ast.Stmt) *scopes {
 	return z
 }
 
-func (z *scopes) open()  { z.fn.blocks = append(z.fn.blocks, map[string]*variable{}) }
-func (z *scopes) close() { z.fn.blocks = z.fn.blocks[:len(z.fn.blocks)-1] }
+func (ss *scopes) open()  { ss.fn.blocks = append(ss.fn.blocks, map[string]*variable{}) }
+func (ss *scopes) close() { ss.fn.blocks = ss.fn.blocks[:len(ss.fn.blocks)-1] }
 
 // declare adds variables to the innermost block.
-func (z *scopes) declare(by ast.PositionHolder, names ...string) {
+func (ss *scopes) declare(by ast.PositionHolder, names ...string) {
 	for _, n := range names {
-		v := &variable{name: n, in: z.fn}
-		z.fn.blocks[len(z.fn.blocks)-1][n] = v
-		z.locals[by] = append(z.locals[by], v)
+		v := &variable{name: n, in: ss.fn}
+		ss.fn.blocks[len(ss.fn.blocks)-1][n] = v
+		ss.locals[by] = append(ss.locals[by], v)
 	}
 }
 
 // name resolves an occurrence of a name.
-func (z *scopes) name(x *ast.IdentExpr) {
-	for f := z.fn; f != nil; f = f.outer {
+func (ss *scopes) name(x *ast.IdentExpr) {
+	for f := ss.fn; f != nil; f = f.outer {
 		for i := len(f.blocks) - 1; i >= 0; i-- {
 			if v := f.blocks[i][x.Value]; v != nil {
-				v.captured = v.captured || f != z.fn
-				z.uses[x] = use{v, f != z.fn}
+				v.captured = v.captured || f != ss.fn
+				ss.uses[x] = use{v, f != ss.fn}
 				return
 			}
 		}
 	}
 }
 
-func (z *scopes) block(stmts []ast.Stmt) {
-	defer z.deeper()()
-	z.open()
-	z.stmts(stmts)
-	z.close()
+func (ss *scopes) block(stmts []ast.Stmt) {
+	defer ss.deeper()()
+	ss.open()
+	ss.stmts(stmts)
+	ss.close()
 }
 
-func (z *scopes) stmts(stmts []ast.Stmt) {
+func (ss *scopes) stmts(stmts []ast.Stmt) {
 	for i, s := range stmts {
 		if x, ok := s.(*ast.FuncDefStmt); ok {
 			stmts[i] = assignment(x)
 		}
-		z.stmt(stmts[i])
+		ss.stmt(stmts[i])
 	}
 }
 
@@ -98,107 +98,107 @@ func assignment(x *ast.FuncDefStmt) ast.Stmt {
 	return at(&ast.AssignStmt{Lhs: []ast.Expr{target}, Rhs: []ast.Expr{x.Func}}, x)
 }
 
-func (z *scopes) stmt(s ast.Stmt) {
+func (ss *scopes) stmt(s ast.Stmt) {
 	switch x := s.(type) {
 	case *ast.AssignStmt:
-		z.exprs(x.Rhs...)
-		z.exprs(x.Lhs...)
+		ss.exprs(x.Rhs...)
+		ss.exprs(x.Lhs...)
 		for _, l := range x.Lhs {
-			if id, ok := l.(*ast.IdentExpr); ok && z.uses[id].variable != nil {
-				z.uses[id].assigned = true
+			if id, ok := l.(*ast.IdentExpr); ok && ss.uses[id].variable != nil {
+				ss.uses[id].assigned = true
 			}
 		}
 	case *ast.LocalAssignStmt:
 		if isLocalFunction(x) {
-			z.declare(x, x.Names...)
-			z.exprs(x.Exprs...)
+			ss.declare(x, x.Names...)
+			ss.exprs(x.Exprs...)
 			return
 		}
-		z.exprs(x.Exprs...)
-		z.declare(x, x.Names...)
+		ss.exprs(x.Exprs...)
+		ss.declare(x, x.Names...)
 	case *ast.FuncCallStmt:
-		z.expr(x.Expr)
+		ss.expr(x.Expr)
 	case *ast.DoBlockStmt:
-		z.block(x.Stmts)
+		ss.block(x.Stmts)
 	case *ast.WhileStmt:
-		z.expr(x.Condition)
-		z.block(x.Stmts)
+		ss.expr(x.Condition)
+		ss.block(x.Stmts)
 	case *ast.RepeatStmt:
-		z.open()
-		z.stmts(x.Stmts)
-		z.expr(x.Condition) // the condition can use the local variables of the body
-		z.close()
+		ss.open()
+		ss.stmts(x.Stmts)
+		ss.expr(x.Condition) // the condition can use the local variables of the body
+		ss.close()
 	case *ast.IfStmt:
-		z.expr(x.Condition)
-		z.block(x.Then)
-		z.block(x.Else)
+		ss.expr(x.Condition)
+		ss.block(x.Then)
+		ss.block(x.Else)
 	case *ast.NumberForStmt:
-		z.exprs(x.Init, x.Limit, x.Step)
-		z.loop(x, x.Stmts, x.Name)
+		ss.exprs(x.Init, x.Limit, x.Step)
+		ss.loop(x, x.Stmts, x.Name)
 	case *ast.GenericForStmt:
-		z.exprs(x.Exprs...)
-		z.loop(x, x.Stmts, x.Names...)
+		ss.exprs(x.Exprs...)
+		ss.loop(x, x.Stmts, x.Names...)
 	case *ast.ReturnStmt:
-		z.exprs(x.Exprs...)
+		ss.exprs(x.Exprs...)
 	}
 }
 
-func (z *scopes) loop(by ast.Stmt, body []ast.Stmt, names ...string) {
-	z.open()
-	z.declare(by, names...)
-	z.block(body)
-	z.close()
+func (ss *scopes) loop(by ast.Stmt, body []ast.Stmt, names ...string) {
+	ss.open()
+	ss.declare(by, names...)
+	ss.block(body)
+	ss.close()
 }
 
-func (z *scopes) exprs(list ...ast.Expr) {
+func (ss *scopes) exprs(list ...ast.Expr) {
 	for _, e := range list {
-		z.expr(e)
+		ss.expr(e)
 	}
 }
 
-func (z *scopes) expr(e ast.Expr) {
-	defer z.deeper()()
+func (ss *scopes) expr(e ast.Expr) {
+	defer ss.deeper()()
 	switch x := e.(type) {
 	case *ast.IdentExpr:
-		z.name(x)
+		ss.name(x)
 	case *ast.AttrGetExpr:
-		z.exprs(x.Object, x.Key)
+		ss.exprs(x.Object, x.Key)
 	case *ast.TableExpr:
 		for _, f := range x.Fields {
-			z.exprs(f.Key, f.Value)
+			ss.exprs(f.Key, f.Value)
 		}
 	case *ast.FuncCallExpr:
-		z.exprs(x.Func, x.Receiver)
-		z.exprs(x.Args...)
+		ss.exprs(x.Func, x.Receiver)
+		ss.exprs(x.Args...)
 	case *ast.LogicalOpExpr:
-		z.exprs(x.Lhs, x.Rhs)
+		ss.exprs(x.Lhs, x.Rhs)
 	case *ast.RelationalOpExpr:
-		z.exprs(x.Lhs, x.Rhs)
+		ss.exprs(x.Lhs, x.Rhs)
 	case *ast.ArithmeticOpExpr:
-		z.exprs(x.Lhs, x.Rhs)
+		ss.exprs(x.Lhs, x.Rhs)
 	case *ast.StringConcatOpExpr:
-		z.exprs(x.Lhs, x.Rhs)
+		ss.exprs(x.Lhs, x.Rhs)
 	case *ast.UnaryMinusOpExpr:
-		z.expr(x.Expr)
+		ss.expr(x.Expr)
 	case *ast.UnaryNotOpExpr:
-		z.expr(x.Expr)
+		ss.expr(x.Expr)
 	case *ast.UnaryLenOpExpr:
-		z.expr(x.Expr)
+		ss.expr(x.Expr)
 	case *ast.FunctionExpr:
-		z.function(x)
+		ss.function(x)
 	}
 }
 
-func (z *scopes) function(x *ast.FunctionExpr) {
-	z.functions = append(z.functions, x)
-	z.fn = &function{outer: z.fn}
-	z.open()
-	z.declare(x, x.ParList.Names...)
+func (ss *scopes) function(x *ast.FunctionExpr) {
+	ss.functions = append(ss.functions, x)
+	ss.fn = &function{outer: ss.fn}
+	ss.open()
+	ss.declare(x, x.ParList.Names...)
 	if x.ParList.HasVargs {
-		z.declare(x, "arg") // in Lua 5.1 such functions have this local variable
+		ss.declare(x, "arg") // in Lua 5.1 such functions have this local variable
 	}
-	z.block(x.Stmts)
-	z.fn = z.fn.outer
+	ss.block(x.Stmts)
+	ss.fn = ss.fn.outer
 }
 
 // In gopher-lua a function accesses the local variables around it in the registers of their

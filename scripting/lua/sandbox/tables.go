@@ -11,16 +11,16 @@ import (
 type tableLib struct{ *State }
 
 // tables returns the functions of the library table.
-func (s tableLib) tables() functions {
+func (lib tableLib) tables() functions {
 	return functions{
-		"concat": s.tableConcat, "insert": s.insert, "remove": s.remove, "sort": s.sort, "maxn": s.maxn, "getn": getn,
-		"pack": s.tablePack, "unpack": s.unpack, "move": s.move, "foreach": s.foreach, "foreachi": s.foreachi,
+		"concat": lib.tableConcat, "insert": lib.insert, "remove": lib.remove, "sort": lib.sort, "maxn": lib.maxn, "getn": getn,
+		"pack": lib.tablePack, "unpack": lib.unpack, "move": lib.move, "foreach": lib.foreach, "foreachi": lib.foreachi,
 	}
 }
 
-func (s tableLib) maxn(L *lua.LState) int {
+func (lib tableLib) maxn(L *lua.LState) int {
 	t := L.CheckTable(1)
-	s.Complete(L, t)
+	lib.Complete(L, t)
 	limit := lua.LNumber(t.MaxN())
 	t.ForEach(func(k, _ lua.LValue) {
 		if n, ok := k.(lua.LNumber); ok {
@@ -32,9 +32,9 @@ func (s tableLib) maxn(L *lua.LState) int {
 }
 
 // foreach calls a function with each key and value of a table until it returns something.
-func (s tableLib) foreach(L *lua.LState) int {
+func (lib tableLib) foreach(L *lua.LState) int {
 	t, f := L.CheckTable(1), L.CheckFunction(2)
-	s.Complete(L, t)
+	lib.Complete(L, t)
 	for k, v := t.Next(lua.LNil); k != lua.LNil; k, v = t.Next(k) {
 		if visit(L, f, k, v) {
 			return 1
@@ -44,7 +44,7 @@ func (s tableLib) foreach(L *lua.LState) int {
 }
 
 // foreachi calls a function with each index and element of an array until it returns something.
-func (s tableLib) foreachi(L *lua.LState) int {
+func (lib tableLib) foreachi(L *lua.LState) int {
 	t, f := L.CheckTable(1), L.CheckFunction(2)
 	for i := 1; i <= t.Len(); i++ {
 		if visit(L, f, lua.LNumber(i), t.RawGetInt(i)) {
@@ -72,19 +72,19 @@ func getn(L *lua.LState) int {
 	return 1
 }
 
-func (s tableLib) tableConcat(L *lua.LState) int {
+func (lib tableLib) tableConcat(L *lua.LState) int {
 	t, sep := L.CheckTable(1), optString(L, 2)
 	i, j := optInt(L, 3, 1), optInt(L, 4, t.Len())
 	var b strings.Builder
-	joined := joining{provenance: &s.provenance}
+	joined := joining{provenance: &lib.provenance}
 	for k := i; k <= j; k++ {
 		v := Item(t, k)
 		if !lua.LVCanConvToString(v) {
 			errorf(L, "invalid value (%s) at index %d in table for 'concat'", v.Type().String(), k)
 		}
 		text := Text(v)
-		s.Spend(L, 1)
-		s.Charge(L, 2*(len(sep)+len(text))) // for the growing builder
+		lib.Spend(L, 1)
+		lib.Charge(L, 2*(len(sep)+len(text))) // for the growing builder
 		if k > i {
 			b.WriteString(sep)
 			if sep != "" {
@@ -95,30 +95,30 @@ func (s tableLib) tableConcat(L *lua.LState) int {
 		joined.add(text)
 	}
 	joined.end(b.String())
-	s.Charge(L, costString)
+	lib.Charge(L, costString)
 	L.Push(lua.LString(b.String()))
 	return 1
 }
 
 // insert inserts an element and moves those after it.
-func (s tableLib) insert(L *lua.LState) int {
+func (lib tableLib) insert(L *lua.LState) int {
 	t := L.CheckTable(1)
 	n := t.Len()
 	switch L.GetTop() {
 	case 2:
-		s.rawSet(L, t, lua.LNumber(n+1), L.Get(2))
+		lib.rawSet(L, t, lua.LNumber(n+1), L.Get(2))
 	case 3:
 		pos := checkInt(L, 2)
 		if pos < 1 {
 			L.ArgError(2, "position out of bounds")
 		}
 		if pos > n {
-			s.rawSet(L, t, lua.LNumber(pos), L.Get(3))
+			lib.rawSet(L, t, lua.LNumber(pos), L.Get(3))
 			return 0
 		}
-		s.Touch(L, t)
-		s.Spend(L, (n-pos)/16)
-		s.Charge(L, costItem)
+		lib.Touch(L, t)
+		lib.Spend(L, (n-pos)/16)
+		lib.Charge(L, costItem)
 		r := raw(t)
 		if n == len(r.array) {
 			r.array = append(r.array, lua.LNil)
@@ -132,7 +132,7 @@ func (s tableLib) insert(L *lua.LState) int {
 	return 0
 }
 
-func (s tableLib) remove(L *lua.LState) int {
+func (lib tableLib) remove(L *lua.LState) int {
 	t := L.CheckTable(1)
 	n := t.Len()
 	pos := optInt(L, 2, n)
@@ -141,24 +141,24 @@ func (s tableLib) remove(L *lua.LState) int {
 	}
 	if pos == n {
 		v := t.RawGetInt(pos)
-		s.rawSet(L, t, lua.LNumber(pos), lua.LNil)
+		lib.rawSet(L, t, lua.LNumber(pos), lua.LNil)
 		L.Push(v)
 		return 1
 	}
-	s.Touch(L, t)
-	s.Spend(L, (n-pos)/16)
+	lib.Touch(L, t)
+	lib.Spend(L, (n-pos)/16)
 	L.Push(t.Remove(pos))
 	return 1
 }
 
 // sort sorts the array part. An inconsistent comparison function cannot damage the table.
-func (s tableLib) sort(L *lua.LState) int {
+func (lib tableLib) sort(L *lua.LState) int {
 	t := L.CheckTable(1)
 	less := L.OptFunction(2, nil)
 	n := t.Len()
-	s.Touch(L, t)
-	sorted := s.NewTable(L, 0, 0)
-	s.Charge(L, n*costItem)
+	lib.Touch(L, t)
+	sorted := lib.NewTable(L, 0, 0)
+	lib.Charge(L, n*costItem)
 	list := slices.Clone(raw(t).array[:n])
 	if i := slices.Index(list, lua.LNil); i >= 0 {
 		errorf(L, "attempt to sort an array with holes (index %d is nil)", i+1)
@@ -166,7 +166,7 @@ func (s tableLib) sort(L *lua.LState) int {
 	raw(sorted).array = list
 	L.Push(sorted) // where walk finds the elements, even if the comparison function removes them from t
 	before := func(a, b lua.LValue) bool {
-		s.Spend(L, 4)
+		lib.Spend(L, 4)
 		if less == nil {
 			return L.LessThan(a, b)
 		}
@@ -188,14 +188,14 @@ func (s tableLib) sort(L *lua.LState) int {
 		return 0
 	})
 	for i, v := range list {
-		s.put(t, Number(float64(i+1)), v)
+		lib.put(t, Number(float64(i+1)), v)
 	}
 	return 0
 }
 
-func (s tableLib) tablePack(L *lua.LState) int {
+func (lib tableLib) tablePack(L *lua.LState) int {
 	n := L.GetTop()
-	t := s.NewTable(L, n, 1)
+	t := lib.NewTable(L, n, 1)
 	for i := 1; i <= n; i++ {
 		t.RawSetInt(i, L.Get(i))
 	}
@@ -221,12 +221,12 @@ func (s *State) unpack(L *lua.LState) int {
 }
 
 // move implements table.move of Lua 5.3.
-func (s tableLib) move(L *lua.LState) int {
+func (lib tableLib) move(L *lua.LState) int {
 	from, f, e, to := L.CheckTable(1), checkInt(L, 2), checkInt(L, 3), checkInt(L, 4)
 	dst := L.OptTable(5, from)
 	if e >= f {
-		s.Spend(L, max(e-f, 0))
-		set := func(k int) { s.rawSet(L, dst, lua.LNumber(to+k), Item(from, f+k)) }
+		lib.Spend(L, max(e-f, 0))
+		set := func(k int) { lib.rawSet(L, dst, lua.LNumber(to+k), Item(from, f+k)) }
 		if to > e || to <= f || dst != from {
 			for k := 0; k <= e-f; k++ {
 				set(k)

@@ -42,7 +42,7 @@ type Options struct {
 // Each socket has a goroutine. A mutex lets one of them serve at a time, so that walks
 // use one processor at most. They cost the broker only the snapshots of View.
 type Agent struct {
-	o        Options
+	options  Options
 	counters counters
 	notifier *Notifier
 
@@ -66,7 +66,7 @@ func New(o Options) *Agent {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	a := &Agent{o: o, sockets: map[value.Address]*net.UDPConn{}, stop: make(chan struct{})}
+	a := &Agent{options: o, sockets: map[value.Address]*net.UDPConn{}, stop: make(chan struct{})}
 	a.notifier = newNotifier(o, &a.counters)
 	var salt [8]byte
 	_, _ = rand.Read(salt[:])
@@ -154,7 +154,7 @@ func (a *Agent) Validate(c Config) error {
 		_ = conn.Close()
 	}
 	if a.engine == nil && len(c.Listen)+len(c.Targets) > 0 {
-		_, _, err = readEngineFile(filepath.Join(a.o.Dir, EngineFile), c.enterprise())
+		_, _, err = readEngineFile(filepath.Join(a.options.Dir, EngineFile), c.enterprise())
 	}
 	return err
 }
@@ -162,13 +162,13 @@ func (a *Agent) Validate(c Config) error {
 // openEngine opens the engine's file when it is first needed.
 func (a *Agent) openEngine(c *Config) error {
 	if a.engine == nil && len(c.Listen)+len(c.Targets) > 0 {
-		e, err := OpenEngine(a.o.Dir, c.enterprise(), a.o.Now())
+		e, err := OpenEngine(a.options.Dir, c.enterprise(), a.options.Now())
 		if err != nil {
 			return err
 		}
 		a.engine = e
-		boots, _ := e.At(a.o.Now())
-		a.o.Log.Info("snmp: engine", "id", hex.EncodeToString([]byte(e.ID())), "boots", boots) // receivers of v3 traps must know it
+		boots, _ := e.At(a.options.Now())
+		a.options.Log.Info("snmp: engine", "id", hex.EncodeToString([]byte(e.ID())), "boots", boots) // receivers of v3 traps must know it
 	}
 	return nil
 }
@@ -231,7 +231,7 @@ func (a *Agent) drop(list []value.Address) (gone map[value.Address]string) {
 // serve answers on a new socket.
 func (a *Agent) serve(key value.Address, conn *net.UDPConn) {
 	a.sockets[key] = conn
-	a.o.Log.Info("snmp: listening", "address", conn.LocalAddr())
+	a.options.Log.Info("snmp: listening", "address", conn.LocalAddr())
 	a.readers.Go(func() { a.read(conn) })
 }
 
@@ -251,7 +251,7 @@ func (a *Agent) read(conn *net.UDPConn) {
 			continue
 		}
 		a.mu.Lock()
-		reply := a.server.handle(a.o.Now(), from.Addr(), b[:n])
+		reply := a.server.handle(a.options.Now(), from.Addr(), b[:n])
 		a.mu.Unlock()
 		if reply != nil {
 			_, _ = conn.WriteToUDPAddrPort(reply, from) // lost like any datagram

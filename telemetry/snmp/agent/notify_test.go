@@ -334,13 +334,13 @@ func TestWire_Moved(t *testing.T) {
 		cfg := config(t, "snmp.target.t="+host+":"+port, "snmp.target.t.community=pst")
 		w := udpSender{spec: newTargetSpec("t", "n", cfg), now: func() time.Time { return now }}
 		for i, wait := range []time.Duration{0, time.Second, time.Hour} {
-			before := w.g
+			before := w.codec
 			now = now.Add(wait)
 			if err := w.send(t.Context(), &event{Notification: numbered(1)}, time.Second); err != nil {
 				t.Fatal(err)
 			}
-			if i > 0 && (w.g != before) != (follows && wait == time.Hour) {
-				t.Errorf("%s after %v: resolved again %v", host, wait, w.g != before)
+			if i > 0 && (w.codec != before) != (follows && wait == time.Hour) {
+				t.Errorf("%s after %v: resolved again %v", host, wait, w.codec != before)
 			}
 		}
 		w.close()

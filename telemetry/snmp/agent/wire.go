@@ -17,7 +17,7 @@ type udpSender struct {
 	spec   targetSpec
 	engine *Engine
 	now    func() time.Time
-	g      *gosnmp.GoSNMP
+	codec  *gosnmp.GoSNMP
 	opened time.Time // when the name was last resolved; valid while g is set
 }
 
@@ -26,25 +26,25 @@ const resolveAfter = time.Minute
 
 // send implements sender. After a failure it starts over: the name is
 // resolved again, and the engine of a receiver of informs discovered again.
-func (w *udpSender) send(ctx context.Context, e *event, timeout time.Duration) error {
-	named := !w.spec.inform && net.ParseIP(w.spec.host) == nil
-	if w.g == nil || named && w.now().Sub(w.opened) > resolveAfter {
-		g, err := w.connect(ctx, timeout)
+func (s *udpSender) send(ctx context.Context, e *event, timeout time.Duration) error {
+	named := !s.spec.inform && net.ParseIP(s.spec.host) == nil
+	if s.codec == nil || named && s.now().Sub(s.opened) > resolveAfter {
+		g, err := s.connect(ctx, timeout)
 		switch {
 		case err == nil:
-			w.close()
-			w.g = g
-		case w.g == nil:
+			s.close()
+			s.codec = g
+		case s.codec == nil:
 			return err
 		} // else the last known address is better than none
-		w.opened = w.now()
+		s.opened = s.now()
 	}
-	w.g.Context, w.g.Timeout = ctx, timeout
-	conn := w.g.Conn
+	s.codec.Context, s.codec.Timeout = ctx, timeout
+	conn := s.codec.Conn
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
-	if params, ok := w.g.SecurityParameters.(*gosnmp.UsmSecurityParameters); ok && !w.spec.inform {
-		boots, seconds := w.engine.At(w.now())
+	if params, ok := s.codec.SecurityParameters.(*gosnmp.UsmSecurityParameters); ok && !s.spec.inform {
+		boots, seconds := s.engine.At(s.now())
 		params.AuthoritativeEngineBoots, params.AuthoritativeEngineTime = uint32(boots), uint32(seconds)
 	}
 	// sysUpTime first and of this type: gosnmp would put the time of day there.
@@ -56,18 +56,18 @@ func (w *udpSender) send(ctx context.Context, e *event, timeout time.Duration) e
 	for _, b := range e.Objects {
 		vars = append(vars, b.wire())
 	}
-	answer, err := w.g.SendTrap(gosnmp.SnmpTrap{Variables: vars, IsInform: w.spec.inform})
-	if err == nil && w.spec.inform && (answer.PDUType != gosnmp.GetResponse || answer.Error != gosnmp.NoError) {
+	answer, err := s.codec.SendTrap(gosnmp.SnmpTrap{Variables: vars, IsInform: s.spec.inform})
+	if err == nil && s.spec.inform && (answer.PDUType != gosnmp.GetResponse || answer.Error != gosnmp.NoError) {
 		err = errors.New("snmp: the receiver refused the inform")
 	}
-	if err == nil && !w.spec.inform {
-		err = w.refusal()
+	if err == nil && !s.spec.inform {
+		err = s.refusal()
 	}
 	if errors.Is(err, gosnmp.ErrMaxRetriesExceeded) {
 		err = fmt.Errorf("snmp: no acknowledgement within %v", timeout)
 	}
 	if err != nil {
-		w.close()
+		s.close()
 	}
 	return err
 }
@@ -77,9 +77,9 @@ func (w *udpSender) send(ctx context.Context, e *event, timeout time.Duration) e
 const refusalWait = 50 * time.Millisecond
 
 // refusal returns the error that the last trap has caused, nil if there is none.
-func (w *udpSender) refusal() error {
-	_ = w.g.Conn.SetReadDeadline(time.Now().Add(refusalWait))
-	_, err := w.g.Conn.Read(make([]byte, 1))
+func (s *udpSender) refusal() error {
+	_ = s.codec.Conn.SetReadDeadline(time.Now().Add(refusalWait))
+	_, err := s.codec.Conn.Read(make([]byte, 1))
 	if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed) {
 		return nil
 	}
@@ -91,19 +91,19 @@ func (w *udpSender) refusal() error {
 // which gosnmp asks for.
 //
 // Spec: RFC 3414 §1.5.1 (who is authoritative).
-func (w *udpSender) connect(ctx context.Context, timeout time.Duration) (*gosnmp.GoSNMP, error) {
-	g := &gosnmp.GoSNMP{Target: w.spec.host, Port: w.spec.port, Version: gosnmp.Version2c,
-		Community: w.spec.community, Timeout: timeout, Context: ctx}
-	if w.spec.user != "" {
-		params := usmParams(w.spec.user, w.spec.credentials)
+func (s *udpSender) connect(ctx context.Context, timeout time.Duration) (*gosnmp.GoSNMP, error) {
+	g := &gosnmp.GoSNMP{Target: s.spec.host, Port: s.spec.port, Version: gosnmp.Version2c,
+		Community: s.spec.community, Timeout: timeout, Context: ctx}
+	if s.spec.user != "" {
+		params := usmParams(s.spec.user, s.spec.credentials)
 		g.Version, g.SecurityModel, g.MsgFlags, g.SecurityParameters = gosnmp.Version3,
-			gosnmp.UserSecurityModel, w.spec.level.flags(), params
-		if !w.spec.inform {
-			params.AuthoritativeEngineID, g.ContextEngineID = w.engine.ID(), w.engine.ID()
+			gosnmp.UserSecurityModel, s.spec.level.flags(), params
+		if !s.spec.inform {
+			params.AuthoritativeEngineID, g.ContextEngineID = s.engine.ID(), s.engine.ID()
 		}
 	}
 	var err error
-	for _, source := range append(strings.Fields(w.spec.sources), "") {
+	for _, source := range append(strings.Fields(s.spec.sources), "") {
 		if g.LocalAddr = source; source != "" {
 			g.LocalAddr = net.JoinHostPort(source, "0")
 		}
@@ -116,9 +116,9 @@ func (w *udpSender) connect(ctx context.Context, timeout time.Duration) (*gosnmp
 }
 
 // close implements sender.
-func (w *udpSender) close() {
-	if w.g != nil {
-		_ = w.g.Close()
-		w.g = nil
+func (s *udpSender) close() {
+	if s.codec != nil {
+		_ = s.codec.Close()
+		s.codec = nil
 	}
 }

@@ -42,11 +42,11 @@ type waiter struct {
 
 // check waits until the hash may be computed, and reports whether the password of r matches h. gone
 // reports that the client has disconnected meanwhile.
-func (t *hashQueue) check(h *Hash, r *hook.Register) (right, gone bool) {
+func (q *hashQueue) check(h *Hash, r *hook.Register) (right, gone bool) {
 	if h.iterations >= slowHash {
 		user, network := r.Client.Key.Mountpoint+"\x00"+r.Client.Username, r.Client.Network()
-		t.begin(r.Client.Key.Mountpoint, user, network, h.iterations)
-		defer t.end(user, network)
+		q.begin(r.Client.Key.Mountpoint, user, network, h.iterations)
+		defer q.end(user, network)
 		if r.Gone != nil && r.Gone() {
 			return false, true
 		}
@@ -55,38 +55,38 @@ func (t *hashQueue) check(h *Hash, r *hook.Register) (right, gone bool) {
 }
 
 // begin waits until a hash may be computed.
-func (t *hashQueue) begin(mountpoint, user, network string, cost int32) {
-	t.mu.Lock()
-	u, n := t.users.Add(user, 1)-1, t.networks.Add(network, 1)-1
-	if t.busy < Concurrency() {
-		t.busy++
-		t.mu.Unlock()
+func (q *hashQueue) begin(mountpoint, user, network string, cost int32) {
+	q.mu.Lock()
+	u, n := q.users.Add(user, 1)-1, q.networks.Add(network, 1)-1
+	if q.busy < Concurrency() {
+		q.busy++
+		q.mu.Unlock()
 		return
 	}
 	w := waiter{min(u, n), u + n, cost, make(chan struct{})}
-	if t.lines == nil {
-		t.lines = map[string]*line{}
+	if q.lines == nil {
+		q.lines = map[string]*line{}
 	}
-	l := cmp.Or(t.lines[mountpoint], new(line))
-	t.lines[mountpoint], l.waiting, l.start = l, append(l.waiting, w), max(l.start, t.clock)
-	t.mu.Unlock()
+	l := cmp.Or(q.lines[mountpoint], new(line))
+	q.lines[mountpoint], l.waiting, l.start = l, append(l.waiting, w), max(l.start, q.clock)
+	q.mu.Unlock()
 	<-w.turn
 }
 
 // end starts the next hash.
-func (t *hashQueue) end(user, network string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.users.Add(user, -1)
-	t.networks.Add(network, -1)
+func (q *hashQueue) end(user, network string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.users.Add(user, -1)
+	q.networks.Add(network, -1)
 	var l *line
-	for _, x := range t.lines {
+	for _, x := range q.lines {
 		if len(x.waiting) > 0 && (l == nil || x.start < l.start) {
 			l = x
 		}
 	}
 	if l == nil {
-		t.busy, t.lines = t.busy-1, nil
+		q.busy, q.lines = q.busy-1, nil
 		return
 	}
 	next := l.waiting[0] // alternate, so that each one gets its turn
@@ -94,7 +94,7 @@ func (t *hashQueue) end(user, network string) {
 		next = slices.MinFunc(l.waiting, func(a, b waiter) int { return cmp.Or(cmp.Compare(a.few, b.few), cmp.Compare(a.all, b.all)) })
 	}
 	l.waiting = slices.DeleteFunc(l.waiting, func(w waiter) bool { return w.turn == next.turn })
-	t.clock, l.start = l.start, l.start+int64(next.cost)
+	q.clock, l.start = l.start, l.start+int64(next.cost)
 	close(next.turn)
 }
 

@@ -18,11 +18,11 @@ const never = math.MaxInt64
 //
 // Locks are taken in the order out, mu, loop.mu.
 type conn struct {
-	l      *loop
-	nc     engine.NetConn // closed after the descriptor
-	h      engine.Handler // constant once served
-	turn   turnState
-	worker *worker // nil while the loop serves it; set once, by the loop
+	loop    *loop
+	nc      engine.NetConn // closed after the descriptor
+	handler engine.Handler // constant once served
+	turn    turnState
+	worker  *worker // nil while the loop serves it; set once, by the loop
 
 	out sync.Mutex // held while the descriptor is written to or closed
 	fd  int32      // -1 once closed; changed by the loop with out held
@@ -69,7 +69,7 @@ func (c *conn) runner() *runner {
 	if c.worker != nil {
 		return &c.worker.runner
 	}
-	return &c.l.runner
+	return &c.loop.runner
 }
 
 // writeLimit is the state of a connection that is closing, or whose peer must accept output. Guarded by
@@ -150,14 +150,14 @@ func (c *conn) afterWrite(incomplete bool, err error) {
 // watchOutput asks epoll for the moment when the socket takes more output, and starts the write
 // timeout. Called with out and mu held.
 func (c *conn) watchOutput() {
-	if err := c.l.watch(syscall.EPOLL_CTL_MOD, c, true); err != nil {
+	if err := c.loop.watch(syscall.EPOLL_CTL_MOD, c, true); err != nil {
 		c.fail(failure("epoll_ctl", err))
 		return
 	}
 	x := c.ensureWriteLimit()
 	x.unsent = unsent(c.fd)
-	x.until = c.l.s.nanos(time.Now().Add(c.l.s.opts.WriteTimeout))
-	c.l.setTimer(c, x.until)
+	x.until = c.loop.server.nanos(time.Now().Add(c.loop.server.opts.WriteTimeout))
+	c.loop.setTimer(c, x.until)
 }
 
 // SetDeadline implements engine.Conn. It does not move a timer to a later time, because one early
@@ -165,7 +165,7 @@ func (c *conn) watchOutput() {
 func (c *conn) SetDeadline(t time.Time) {
 	at := int64(never)
 	if !t.IsZero() {
-		at = c.l.s.nanos(t)
+		at = c.loop.server.nanos(t)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -174,7 +174,7 @@ func (c *conn) SetDeadline(t time.Time) {
 	}
 	c.deadline = at
 	if c.served && at != never {
-		c.l.setTimer(c, at)
+		c.loop.setTimer(c, at)
 	}
 }
 
@@ -222,5 +222,5 @@ func (c *conn) enqueue() {
 		return
 	}
 	c.queued = true
-	c.l.enqueue(c)
+	c.loop.enqueue(c)
 }

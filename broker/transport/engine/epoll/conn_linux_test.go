@@ -91,8 +91,8 @@ func (l *stepped) serve(nc engine.NetConn, h engine.Handler) *conn {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	l.s.served.Add(1)
-	c := &conn{l: l.loop, nc: nc, h: h, fd: int32(fd), deadline: never}
+	l.server.served.Add(1)
+	c := &conn{loop: l.loop, nc: nc, handler: h, fd: int32(fd), deadline: never}
 	l.add(c)
 	l.t.Cleanup(func() { c.end(nil); c.serve(time.Now()) })
 	return c
@@ -316,11 +316,11 @@ func TestWriteTimeout_SlowPeer(t *testing.T) {
 	c := l.serve(server, &funcs{})
 	for c.Write(make([]byte, 1<<20)) == 1<<20 {
 	}
-	at := l.s.nanos(time.Now())
+	at := l.server.nanos(time.Now())
 	look := func() {
-		at += int64(l.s.opts.WriteTimeout) + int64(time.Hour)
+		at += int64(l.server.opts.WriteTimeout) + int64(time.Hour)
 		c.turn.expired = true
-		c.timeout(l.s.base.Add(time.Duration(at)))
+		c.timeout(l.server.base.Add(time.Duration(at)))
 	}
 	had := c.writeLimit.unsent
 	if _, err := io.ReadFull(client, make([]byte, 256<<10)); err != nil {

@@ -66,8 +66,8 @@ func (s *server) Add(nc engine.NetConn, newHandler func(engine.Conn) engine.Hand
 		l.connectionEnded()
 		return
 	}
-	c := &conn{l: l, nc: nc, fd: int32(fd), deadline: never}
-	if err := s.guard(func() { c.h = newHandler(c) }); err != nil {
+	c := &conn{loop: l, nc: nc, fd: int32(fd), deadline: never}
+	if err := s.guard(func() { c.handler = newHandler(c) }); err != nil {
 		rawClose(int32(fd))
 		_ = nc.Close()
 		l.connectionEnded()

@@ -7,46 +7,46 @@ import "container/heap"
 type timers []*conn
 
 // Len, Less, Swap, Push and Pop implement heap.Interface.
-func (h timers) Len() int           { return len(h) }
-func (h timers) Less(i, k int) bool { return h[i].pos.due < h[k].pos.due }
-func (h timers) Swap(i, k int) {
-	h[i], h[k] = h[k], h[i]
-	h[i].pos.heapIndex, h[k].pos.heapIndex = int32(i+1), int32(k+1)
+func (t timers) Len() int           { return len(t) }
+func (t timers) Less(i, k int) bool { return t[i].pos.due < t[k].pos.due }
+func (t timers) Swap(i, k int) {
+	t[i], t[k] = t[k], t[i]
+	t[i].pos.heapIndex, t[k].pos.heapIndex = int32(i+1), int32(k+1)
 }
 
-func (h *timers) Push(c any) {
-	*h = append(*h, c.(*conn))
-	c.(*conn).pos.heapIndex = int32(len(*h))
+func (t *timers) Push(c any) {
+	*t = append(*t, c.(*conn))
+	c.(*conn).pos.heapIndex = int32(len(*t))
 }
 
-func (h *timers) Pop() any {
-	last := len(*h) - 1
-	c := (*h)[last]
-	(*h)[last], *h = nil, (*h)[:last]
+func (t *timers) Pop() any {
+	last := len(*t) - 1
+	c := (*t)[last]
+	(*t)[last], *t = nil, (*t)[:last]
 	c.pos.heapIndex = 0
 	return c
 }
 
 // first returns the earliest time.
-func (h timers) first() int64 {
-	if len(h) == 0 {
+func (t timers) first() int64 {
+	if len(t) == 0 {
 		return never
 	}
-	return h[0].pos.due
+	return t[0].pos.due
 }
 
 // set adds c or changes its time.
-func (h *timers) set(c *conn, at int64) {
+func (t *timers) set(c *conn, at int64) {
 	if c.pos.due = at; c.pos.heapIndex == 0 {
-		heap.Push(h, c)
+		heap.Push(t, c)
 	} else {
-		heap.Fix(h, int(c.pos.heapIndex)-1)
+		heap.Fix(t, int(c.pos.heapIndex)-1)
 	}
 }
 
 // remove removes c if it is a member.
-func (h *timers) remove(c *conn) {
+func (t *timers) remove(c *conn) {
 	if c.pos.heapIndex != 0 {
-		heap.Remove(h, int(c.pos.heapIndex)-1)
+		heap.Remove(t, int(c.pos.heapIndex)-1)
 	}
 }

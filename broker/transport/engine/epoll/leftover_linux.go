@@ -8,51 +8,51 @@ type leftover struct {
 }
 
 // bytes returns the unconsumed bytes. They are valid until the next call.
-func (b *leftover) bytes() []byte {
-	if b == nil {
+func (l *leftover) bytes() []byte {
+	if l == nil {
 		return nil
 	}
-	return b.p[b.r:]
+	return l.p[l.r:]
 }
 
 // room returns free space for reading, at least a quarter of the buffer and at most bufSize, so that
 // little is left behind a large packet. A full buffer doubles.
-func (b *leftover) room() []byte {
+func (l *leftover) room() []byte {
 	switch {
-	case cap(b.p)-len(b.p) >= cap(b.p)/4:
-	case b.r >= cap(b.p)/4:
-		b.p = b.p[:copy(b.p, b.p[b.r:])]
-		b.r = 0
+	case cap(l.p)-len(l.p) >= cap(l.p)/4:
+	case l.r >= cap(l.p)/4:
+		l.p = l.p[:copy(l.p, l.p[l.r:])]
+		l.r = 0
 	default:
-		larger := make([]byte, len(b.p)-b.r, 2*cap(b.p))
-		copy(larger, b.p[b.r:])
-		b.p, b.r = larger, 0
+		larger := make([]byte, len(l.p)-l.r, 2*cap(l.p))
+		copy(larger, l.p[l.r:])
+		l.p, l.r = larger, 0
 	}
-	return b.p[len(b.p):min(cap(b.p), len(b.p)+bufSize)]
+	return l.p[len(l.p):min(cap(l.p), len(l.p)+bufSize)]
 }
 
 // added appends the n bytes that were read into room, and returns all.
-func (b *leftover) added(n int) []byte {
-	b.p = b.p[:len(b.p)+n]
-	return b.bytes()
+func (l *leftover) added(n int) []byte {
+	l.p = l.p[:len(l.p)+n]
+	return l.bytes()
 }
 
-// keep returns a leftover with the bytes of left, which is the end of b or lies elsewhere. It reuses
-// b unless that is much too large. A buffer that is too small at least doubles, because packets arrive in
+// keep returns a leftover with the bytes of left, which is the end of l or lies elsewhere. It reuses
+// l unless that is much too large. A buffer that is too small at least doubles, because packets arrive in
 // many pieces.
-func (b *leftover) keep(left []byte) *leftover {
+func (l *leftover) keep(left []byte) *leftover {
 	switch {
 	case len(left) == 0:
 		return nil
-	case b == nil || len(left) <= cap(b.p)/4:
+	case l == nil || len(left) <= cap(l.p)/4:
 		return &leftover{p: append([]byte(nil), left...)}
-	case len(b.p) >= len(left) && &b.p[len(b.p)-1] == &left[len(left)-1]:
-		b.r = len(b.p) - len(left)
+	case len(l.p) >= len(left) && &l.p[len(l.p)-1] == &left[len(left)-1]:
+		l.r = len(l.p) - len(left)
 	default:
-		if len(left) > cap(b.p) {
-			b.p = make([]byte, 0, max(len(left), 2*cap(b.p)))
+		if len(left) > cap(l.p) {
+			l.p = make([]byte, 0, max(len(left), 2*cap(l.p)))
 		}
-		b.p, b.r = append(b.p[:0], left...), 0
+		l.p, l.r = append(l.p[:0], left...), 0
 	}
-	return b
+	return l
 }

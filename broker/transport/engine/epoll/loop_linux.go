@@ -26,7 +26,7 @@ const wakeSlot = -1
 
 // runner serves connections in turns. Loops and workers are runners. Owned by one goroutine at a time.
 type runner struct {
-	s          *server
+	server     *server
 	work, next []*conn // of this turn, and of the next one
 	buf        []byte
 
@@ -65,7 +65,7 @@ type loop struct {
 }
 
 func newLoop(s *server, index int) (*loop, error) {
-	l := &loop{runner: runner{s: s, buf: make([]byte, bufSize)}, index: index, workers: map[sync.Locker]*worker{}}
+	l := &loop{runner: runner{server: s, buf: make([]byte, bufSize)}, index: index, workers: map[sync.Locker]*worker{}}
 	l.poller = poller{epfd: -1, evfd: -1, timeoutAt: never}
 	l.poller.onPoll = l.poller.poll
 	if err := l.poller.open(); err != nil {
@@ -78,7 +78,7 @@ func newLoop(s *server, index int) (*loop, error) {
 // run serves the loop until it ends or joins a singleLoop. It returns the loop that this goroutine
 // serves next, or nil.
 func (l *loop) run() *loop {
-	since := l.s.base // the last time at which other goroutines could run
+	since := l.server.base // the last time at which other goroutines could run
 	for l.wait() {
 		now := time.Now()
 		parked := l.poller.polls > 1
@@ -93,8 +93,8 @@ func (l *loop) run() *loop {
 		switch {
 		case !parked:
 		case l.index == 0:
-			if !l.posted && l.load.record(l.s, now) {
-				if next := l.s.runSingle(); next != l {
+			if !l.posted && l.load.record(l.server, now) {
+				if next := l.server.runSingle(); next != l {
 					return next
 				}
 			}
@@ -105,7 +105,7 @@ func (l *loop) run() *loop {
 		}
 	}
 	l.poller.release()
-	l.s.loopsDone.Done()
+	l.server.loopsDone.Done()
 	return nil
 }
 
@@ -126,8 +126,8 @@ func (r *runner) serveAll(now time.Time) {
 		}
 		r.work[i], c.turn.scheduled = nil, false
 		if c.worker == nil && !c.turn.released {
-			if group := engine.GroupOf(c.h); group != nil {
-				c.l.delegate(c, group)
+			if group := engine.GroupOf(c.handler); group != nil {
+				c.loop.delegate(c, group)
 				continue
 			}
 		}
@@ -143,7 +143,7 @@ func (r *runner) serveAll(now time.Time) {
 // loop must end.
 func (l *loop) wait() bool {
 	l.poller.polls = 0
-	now := l.s.nanos(time.Now())
+	now := l.server.nanos(time.Now())
 	busy, ended := l.prepareWait(now)
 	switch {
 	case ended:
@@ -154,7 +154,7 @@ func (l *loop) wait() bool {
 	}
 	l.poller.n = 0
 	if until := l.wakeAt; l.poller.timeoutAt != until && (until < l.poller.timeoutAt || l.poller.timeoutAt <= now) {
-		l.poller.setTimeout(l.s.base, until)
+		l.poller.setTimeout(l.server.base, until)
 	}
 	if err := l.poller.raw.Read(l.poller.onPoll); err != nil {
 		l.poller.timeoutAt = 0 // the deadline has passed: the next wait sets another one
@@ -194,7 +194,7 @@ func (l *loop) collect(now time.Time) {
 		}
 	}
 	l.queue, l.spareQueue = l.spareQueue[:0], l.queue
-	for at := l.s.nanos(now); l.heap.first() <= at; {
+	for at := l.server.nanos(now); l.heap.first() <= at; {
 		c := l.heap[0]
 		l.heap.remove(c)
 		l.dispatch(c, eventExpired)
@@ -295,7 +295,7 @@ func (l *loop) remove(c *conn) {
 // connectionEnded removes a connection from the loop's count.
 func (l *loop) connectionEnded() {
 	l.count.Add(-1)
-	l.s.served.Done()
+	l.server.served.Done()
 }
 
 // connections returns all connections of the loop.
@@ -324,7 +324,7 @@ func (l *loop) setTimer(c *conn, at int64) {
 		l.mu.Unlock()
 		return
 	}
-	at = coalesce(l.s.nanos(time.Now()), at)
+	at = coalesce(l.server.nanos(time.Now()), at)
 	l.heap.set(c, at)
 	if at >= l.wakeAt {
 		l.mu.Unlock()

@@ -38,7 +38,7 @@ const keepPostponed = 4096
 func (r *runner) flushOne(now time.Time, f flusher) {
 	defer func() {
 		if p := recover(); p != nil {
-			_ = r.s.panicked(p)
+			_ = r.server.panicked(p)
 		}
 	}()
 	f.Flush(now)

@@ -16,7 +16,7 @@ func TestPulse(t *testing.T) {
 		<-release
 		return len(p), false
 	}})
-	s := c.l.s
+	s := c.loop.server
 	moves := func(hangs *loop) {
 		t.Helper()
 		first := s.Pulse()
@@ -32,9 +32,9 @@ func TestPulse(t *testing.T) {
 	}
 	<-entered
 	_ = s.Pulse()
-	before := c.l.pulse()
-	moves(c.l)
-	if c.l.pulse() != before {
+	before := c.loop.pulse()
+	moves(c.loop)
+	if c.loop.pulse() != before {
 		t.Error("a loop that hangs shows a pulse")
 	}
 	close(release)

@@ -37,7 +37,7 @@ func (c *conn) serve(now time.Time) {
 func (c *conn) callHandler(now time.Time) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			err = c.l.s.panicked(r)
+			err = c.loop.server.panicked(r)
 		}
 	}()
 	if c.turn.expired {
@@ -121,7 +121,7 @@ func (c *conn) read(now time.Time) (int, error) {
 	} else {
 		room = c.runner().buf[copy(c.runner().buf, left):]
 	}
-	if h, limits := c.h.(engine.ReadLimiter); limits {
+	if h, limits := c.handler.(engine.ReadLimiter); limits {
 		room = room[:min(len(room), h.ReadLimit())]
 	}
 	n, err := rawRead(c.fd, room)
@@ -153,7 +153,7 @@ func (c *conn) receive(now time.Time, p []byte) {
 	c.mu.Lock()
 	c.woken = false
 	c.mu.Unlock()
-	n, park := c.h.Receive(now, p)
+	n, park := c.handler.Receive(now, p)
 	if n < 0 || n > len(p) {
 		panic("engine: handler consumed more than it was given")
 	}
@@ -167,7 +167,7 @@ func (c *conn) receive(now time.Time, p []byte) {
 
 // timeout handles the expired deadline of the handler or of the peer.
 func (c *conn) timeout(now time.Time) {
-	at := c.l.s.nanos(now)
+	at := c.loop.server.nanos(now)
 	c.mu.Lock()
 	due := c.deadline <= at && !c.closing.Load()
 	if due {
@@ -182,11 +182,11 @@ func (c *conn) timeout(now time.Time) {
 		next = min(c.deadline, x.until)
 	}
 	if next != never {
-		c.l.setTimer(c, next)
+		c.loop.setTimer(c, next)
 	}
 	c.mu.Unlock()
 	if due {
-		c.h.Deadline(now)
+		c.handler.Deadline(now)
 	}
 }
 
@@ -200,7 +200,7 @@ func (c *conn) checkPeer(at int64) {
 	case left > 0 && left > c.writeLimit.unsent-writePiece:
 		c.fail(failure("write", syscall.ETIMEDOUT))
 	default:
-		c.writeLimit.unsent, c.writeLimit.until = left, at+int64(c.l.s.opts.WriteTimeout)
+		c.writeLimit.unsent, c.writeLimit.until = left, at+int64(c.loop.server.opts.WriteTimeout)
 	}
 }
 
@@ -214,14 +214,14 @@ func (c *conn) notifyWritable(now time.Time) {
 		if !c.closing.Load() {
 			c.writeLimit = nil
 		}
-		if err := c.l.watch(syscall.EPOLL_CTL_MOD, c, false); err != nil {
+		if err := c.loop.watch(syscall.EPOLL_CTL_MOD, c, false); err != nil {
 			c.fail(failure("epoll_ctl", err))
 		}
 	}
 	c.mu.Unlock()
 	c.out.Unlock()
 	if due {
-		c.h.Writable(now)
+		c.handler.Writable(now)
 	}
 }
 
@@ -258,8 +258,8 @@ func (c *conn) drain(now time.Time) bool {
 		return false
 	}
 	c.mu.Lock()
-	c.writeLimit.until = c.l.s.nanos(now) + c.l.s.linger.Load()
-	c.l.setTimer(c, c.writeLimit.until)
+	c.writeLimit.until = c.loop.server.nanos(now) + c.loop.server.linger.Load()
+	c.loop.setTimer(c, c.writeLimit.until)
 	c.mu.Unlock()
 	return true
 }
@@ -282,13 +282,13 @@ func (c *conn) discard() (more bool) {
 // release closes the descriptor and calls Closed.
 func (c *conn) release(now time.Time) {
 	c.turn.released = true
-	c.l.remove(c)
+	c.loop.remove(c)
 	c.out.Lock()
 	rawClose(c.fd)
 	c.fd = -1
 	c.out.Unlock()
 	_ = c.nc.Close()
 	c.turn.leftover = c.turn.leftover.keep(nil)
-	_ = c.l.s.guard(func() { c.h.Closed(now, c.writeLimit.cause) })
-	c.l.connectionEnded()
+	_ = c.loop.server.guard(func() { c.handler.Closed(now, c.writeLimit.cause) })
+	c.loop.connectionEnded()
 }

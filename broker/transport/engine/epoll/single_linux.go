@@ -40,28 +40,28 @@ type loadMeter struct {
 
 // overloaded records that a single loop that began at began had too much work. It delays the next
 // one.
-func (c *loadMeter) overloaded(on singleLimits, began, now time.Time) {
-	if now.Sub(began) > 16*c.pause {
-		c.pause = 0
+func (m *loadMeter) overloaded(on singleLimits, began, now time.Time) {
+	if now.Sub(began) > 16*m.pause {
+		m.pause = 0
 	}
-	c.pause = max(on.pause, min(2*c.pause, maxPause))
-	c.notBefore = now.Add(c.pause)
+	m.pause = max(on.pause, min(2*m.pause, maxPause))
+	m.notBefore = now.Add(m.pause)
 }
 
 // record adds a turn that began at now, and reports whether a single loop is worthwhile.
-func (c *loadMeter) record(s *server, now time.Time) bool {
+func (m *loadMeter) record(s *server, now time.Time) bool {
 	end := time.Now()
-	c.wakeups++
-	c.busy += end.Sub(now)
-	elapsed := end.Sub(c.since)
+	m.wakeups++
+	m.busy += end.Sub(now)
+	elapsed := end.Sub(m.since)
 	if elapsed < s.limits.window {
 		return false
 	}
 	n := len(s.loops)
-	yes := n > 1 && c.wakeups*n >= s.limits.minWakeups*int(elapsed/time.Millisecond) &&
-		c.busy*time.Duration(n) < elapsed/2 && c.busy < time.Duration(c.wakeups)*s.limits.maxWork &&
-		!end.Before(c.notBefore)
-	c.since, c.wakeups, c.busy = end, 0, 0
+	yes := n > 1 && m.wakeups*n >= s.limits.minWakeups*int(elapsed/time.Millisecond) &&
+		m.busy*time.Duration(n) < elapsed/2 && m.busy < time.Duration(m.wakeups)*s.limits.maxWork &&
+		!end.Before(m.notBefore)
+	m.since, m.wakeups, m.busy = end, 0, 0
 	return yes
 }
 
@@ -72,7 +72,7 @@ func (c *loadMeter) record(s *server, now time.Time) bool {
 // The epoll descriptors of the other loops are registered with that of the first loop, and each
 // also with its gate, which Go's poller watches. One of the two registrations is always disabled.
 type singleLoop struct {
-	s *server
+	server *server
 
 	// Owned by its goroutine.
 	todo        []bool // by loop.index: has work
@@ -98,7 +98,7 @@ type singleLoop struct {
 func (s *server) runSingle() *loop {
 	first := s.loops[0]
 	now := time.Now()
-	d := &singleLoop{s: s, todo: make([]bool, len(s.loops)), start: now, windowStart: now}
+	d := &singleLoop{server: s, todo: make([]bool, len(s.loops)), start: now, windowStart: now}
 	d.join(first)
 	for _, l := range s.loops[1:] {
 		l.joinRequest.Store(d)
@@ -110,19 +110,19 @@ func (s *server) runSingle() *loop {
 }
 
 // join adds l. It returns false if the singleLoop has ended.
-func (d *singleLoop) join(l *loop) bool {
-	d.mu.Lock()
-	if d.ended {
-		d.mu.Unlock()
+func (s *singleLoop) join(l *loop) bool {
+	s.mu.Lock()
+	if s.ended {
+		s.mu.Unlock()
 		return false
 	}
-	d.loops = append(d.loops, l)
+	s.loops = append(s.loops, l)
 	l.mu.Lock()
-	l.single = d
+	l.single = s
 	l.mu.Unlock()
 	l.notifySingle(true)
-	d.mu.Unlock()
-	d.notify(l)
+	s.mu.Unlock()
+	s.notify(l)
 	return true
 }
 
@@ -130,26 +130,26 @@ func (d *singleLoop) join(l *loop) bool {
 func (l *loop) notifySingle(on bool) {
 	_ = rawNotify(l.poller.gate, syscall.EPOLL_CTL_MOD, l.poller.epfd, 0, !on)
 	if l.index > 0 {
-		_ = rawNotify(l.s.loops[0].poller.epfd, syscall.EPOLL_CTL_MOD, l.poller.epfd, wakeSlot-int32(l.index), on)
+		_ = rawNotify(l.server.loops[0].poller.epfd, syscall.EPOLL_CTL_MOD, l.poller.epfd, wakeSlot-int32(l.index), on)
 	}
 }
 
 // notify asks the single loop to serve l soon.
-func (d *singleLoop) notify(l *loop) {
-	d.mu.Lock()
-	d.notified = append(d.notified, l)
-	asleep := d.asleep
-	d.asleep = false
-	d.mu.Unlock()
+func (s *singleLoop) notify(l *loop) {
+	s.mu.Lock()
+	s.notified = append(s.notified, l)
+	asleep := s.asleep
+	s.asleep = false
+	s.mu.Unlock()
 	if asleep {
-		_, _ = rawWrite(d.s.loops[0].poller.evfd, one)
+		_, _ = rawWrite(s.server.loops[0].poller.evfd, one)
 	}
 }
 
 // run serves the loops and returns the one that its goroutine keeps.
-func (d *singleLoop) run(first *loop) *loop {
+func (s *singleLoop) run(first *loop) *loop {
 	for now := time.Now(); ; {
-		wait, kept := d.nextWait(now)
+		wait, kept := s.nextWait(now)
 		if kept != nil {
 			return kept
 		}
@@ -157,131 +157,131 @@ func (d *singleLoop) run(first *loop) *loop {
 		before := now
 		now = time.Now()
 		if wait > 0 {
-			d.wakeups++
-			d.slept += now.Sub(before)
+			s.wakeups++
+			s.slept += now.Sub(before)
 		}
-		d.todo[0] = d.todo[0] || first.poller.n > 0
+		s.todo[0] = s.todo[0] || first.poller.n > 0
 		for _, e := range first.poller.events[:first.poller.n] {
 			if e.Fd < wakeSlot {
-				d.todo[wakeSlot-e.Fd] = true
+				s.todo[wakeSlot-e.Fd] = true
 			}
 		}
-		for i, l := range d.s.loops { // loop 0 comes first: its events are already read
-			if !d.todo[i] {
+		for i, l := range s.server.loops { // loop 0 comes first: its events are already read
+			if !s.todo[i] {
 				continue
 			}
-			if kept := d.turn(l, now); kept != nil {
+			if kept := s.turn(l, now); kept != nil {
 				return kept
 			}
 			now = time.Now()
 		}
-		if d.loopEnded || now.Sub(d.windowStart) >= d.s.limits.window && !d.worthwhile(now) {
-			return d.finish(first)
+		if s.loopEnded || now.Sub(s.windowStart) >= s.server.limits.window && !s.worthwhile(now) {
+			return s.finish(first)
 		}
 	}
 }
 
 // nextWait returns the milliseconds until there is work. Once the single loop has stopped, it returns the
 // loop that the goroutine keeps.
-func (d *singleLoop) nextWait(now time.Time) (wait int, kept *loop) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.ended {
-		return 0, d.current
+func (s *singleLoop) nextWait(now time.Time) (wait int, kept *loop) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ended {
+		return 0, s.current
 	}
-	d.current = nil
-	for _, l := range d.notified {
-		d.todo[l.index] = true
+	s.current = nil
+	for _, l := range s.notified {
+		s.todo[l.index] = true
 	}
-	d.notified = d.notified[:0]
-	at := d.s.nanos(now)
-	until := at + int64(d.s.limits.window)
-	for _, l := range d.loops {
-		if d.todo[l.index] = d.todo[l.index] || l.wakeAt <= at; d.todo[l.index] {
+	s.notified = s.notified[:0]
+	at := s.server.nanos(now)
+	until := at + int64(s.server.limits.window)
+	for _, l := range s.loops {
+		if s.todo[l.index] = s.todo[l.index] || l.wakeAt <= at; s.todo[l.index] {
 			return 0, nil
 		}
 		until = min(until, l.wakeAt)
 	}
-	d.asleep = true
+	s.asleep = true
 	return int((until - at + int64(time.Millisecond) - 1) / int64(time.Millisecond)), nil
 }
 
 // turn serves l once. Once the single loop has stopped, it returns the loop that the goroutine keeps.
-func (d *singleLoop) turn(l *loop, now time.Time) (kept *loop) {
-	d.mu.Lock()
-	if d.ended {
-		defer d.mu.Unlock()
-		return d.current
+func (s *singleLoop) turn(l *loop, now time.Time) (kept *loop) {
+	s.mu.Lock()
+	if s.ended {
+		defer s.mu.Unlock()
+		return s.current
 	}
-	d.asleep, d.current, d.turnStart = false, l, now
-	d.mu.Unlock()
+	s.asleep, s.current, s.turnStart = false, l, now
+	s.mu.Unlock()
 	if l.index > 0 {
 		l.poller.poll(0)
 	}
 	if l.turn(now); l.posted {
-		d.wakeups--       // a single loop saves nothing for workers,
+		s.wakeups--       // a single loop saves nothing for workers,
 		runtime.Gosched() // and would keep their processor while it waits
 	}
-	busy, ended := l.prepareWait(d.s.nanos(now))
-	d.todo[l.index] = busy || l.poller.n == len(l.poller.events) // more events are not reported again
-	d.loopEnded = d.loopEnded || ended
+	busy, ended := l.prepareWait(s.server.nanos(now))
+	s.todo[l.index] = busy || l.poller.n == len(l.poller.events) // more events are not reported again
+	s.loopEnded = s.loopEnded || ended
 	return nil
 }
 
 // worthwhile reports whether the work of the last window suits a single loop.
-func (d *singleLoop) worthwhile(now time.Time) bool {
-	elapsed := now.Sub(d.windowStart)
-	few := 2*d.wakeups < d.s.limits.minWakeups*int(elapsed/time.Millisecond)
-	much := d.slept < elapsed/3 || elapsed-d.slept > 2*time.Duration(d.wakeups)*d.s.limits.maxWork
+func (s *singleLoop) worthwhile(now time.Time) bool {
+	elapsed := now.Sub(s.windowStart)
+	few := 2*s.wakeups < s.server.limits.minWakeups*int(elapsed/time.Millisecond)
+	much := s.slept < elapsed/3 || elapsed-s.slept > 2*time.Duration(s.wakeups)*s.server.limits.maxWork
 	runtime.Gosched() // other goroutines need not wait for the runtime's monitor
-	d.windowStart = time.Now()
-	d.wakeups, d.slept = 0, 0
-	laggedBefore := d.lagged
-	d.lagged = d.windowStart.Sub(now) > maxLag
-	d.overloaded = much || laggedBefore && d.lagged
-	return !few && !d.overloaded
+	s.windowStart = time.Now()
+	s.wakeups, s.slept = 0, 0
+	laggedBefore := s.lagged
+	s.lagged = s.windowStart.Sub(now) > maxLag
+	s.overloaded = much || laggedBefore && s.lagged
+	return !few && !s.overloaded
 }
 
 // finish ends the singleLoop. Its goroutine keeps the first loop, unless watch has ended it before.
-func (d *singleLoop) finish(first *loop) *loop {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if !d.ended {
-		d.end(first, d.overloaded)
+func (s *singleLoop) finish(first *loop) *loop {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.ended {
+		s.end(first, s.overloaded)
 	}
-	return d.current
+	return s.current
 }
 
 // end hands all loops except kept to other goroutines. Called with mu held.
-func (d *singleLoop) end(kept *loop, overloaded bool) {
-	d.ended, d.current = true, kept
+func (s *singleLoop) end(kept *loop, overloaded bool) {
+	s.ended, s.current = true, kept
 	if overloaded {
-		d.s.loops[0].load.overloaded(d.s.limits, d.start, time.Now())
+		s.server.loops[0].load.overloaded(s.server.limits, s.start, time.Now())
 	}
-	for _, l := range d.loops {
+	for _, l := range s.loops {
 		l.mu.Lock()
 		l.single = nil
 		l.mu.Unlock()
 		l.notifySingle(false)
 	}
-	for _, l := range d.loops {
+	for _, l := range s.loops {
 		if l != kept {
-			d.s.free <- l // has room for all loops
+			s.server.free <- l // has room for all loops
 		}
 	}
 }
 
 // watch ends the singleLoop if the turn of one loop takes too long.
-func (d *singleLoop) watch() {
+func (s *singleLoop) watch() {
 	t := time.NewTicker(watchInterval)
 	defer t.Stop()
 	for now := range t.C {
-		d.mu.Lock()
-		if !d.ended && d.current != nil && now.Sub(d.turnStart) > maxTurn {
-			d.end(d.current, true)
+		s.mu.Lock()
+		if !s.ended && s.current != nil && now.Sub(s.turnStart) > maxTurn {
+			s.end(s.current, true)
 		}
-		over := d.ended
-		d.mu.Unlock()
+		over := s.ended
+		s.mu.Unlock()
 		if over {
 			return
 		}

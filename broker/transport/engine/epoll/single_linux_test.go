@@ -48,7 +48,7 @@ func newLed(t *testing.T, on singleLimits) *led {
 		server, client := tcpPair(t)
 		d.Add(server, func(ec engine.Conn) engine.Handler {
 			c := ec.(*conn)
-			i := c.l.index
+			i := c.loop.index
 			d.clients[i], d.conns[i] = client, c
 			return &funcs{receive: func(p []byte) (int, bool) {
 				if f := d.receive[i].Load(); f != nil {
@@ -210,7 +210,7 @@ func TestLead_ManyEvents(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	d := &singleLoop{s: s, todo: make([]bool, 2)}
+	d := &singleLoop{server: s, todo: make([]bool, 2)}
 	for d.todo[1] = true; d.todo[1]; {
 		d.turn(l, time.Now())
 	}

@@ -11,7 +11,7 @@ import (
 type worker struct {
 	runner // owned by its goroutine
 
-	l     *loop
+	loop  *loop
 	group sync.Locker
 	wake  chan struct{} // capacity 1
 
@@ -35,9 +35,9 @@ func (l *loop) delegate(c *conn, group sync.Locker) {
 	defer l.mu.Unlock()
 	w := l.workers[group]
 	if w == nil {
-		w = &worker{runner: runner{s: l.s}, l: l, group: group, wake: make(chan struct{}, 1)}
+		w = &worker{runner: runner{server: l.server}, loop: l, group: group, wake: make(chan struct{}, 1)}
 		l.workers[group] = w
-		l.s.goroutines.Go(w.run)
+		l.server.goroutines.Go(w.run)
 	}
 	w.conns++
 	c.worker = w
@@ -53,7 +53,7 @@ func (w *worker) post(c *conn, events uint32) {
 		w.inbox = append(w.inbox, c)
 	}
 	c.pos.posted |= events | eventQueued
-	w.l.posted = true
+	w.loop.posted = true
 	select {
 	case w.wake <- struct{}{}:
 	default:
@@ -84,8 +84,8 @@ func (w *worker) run() {
 
 // collect schedules the connections of the inbox, and reports whether the worker has no connections left.
 func (w *worker) collect() (ended bool) {
-	w.l.mu.Lock()
-	defer w.l.mu.Unlock()
+	w.loop.mu.Lock()
+	defer w.loop.mu.Unlock()
 	for _, c := range w.inbox {
 		w.record(c, c.pos.posted)
 		c.pos.posted = 0
@@ -98,6 +98,6 @@ func (w *worker) collect() (ended bool) {
 // leave counts the end of a connection. Called with loop.mu held.
 func (w *worker) leave() {
 	if w.conns--; w.conns == 0 {
-		delete(w.l.workers, w.group)
+		delete(w.loop.workers, w.group)
 	}
 }

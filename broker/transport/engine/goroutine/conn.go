@@ -10,9 +10,9 @@ import (
 // conn is one connection and implements engine.Conn. Its reader goroutine runs from start until the handler's
 // Closed has returned, except while the connection is idle.
 type conn struct {
-	s  *server
-	nc engine.NetConn
-	h  engine.Handler // set by start, constant afterwards
+	server  *server
+	nc      engine.NetConn
+	handler engine.Handler // set by start, constant afterwards
 
 	// Owned by the reader.
 	in      inbuf
@@ -48,7 +48,7 @@ var pastDeadline = time.Unix(1, 0)
 // start begins to serve the connection, which the handler may have used before.
 func (c *conn) start(h engine.Handler) {
 	c.mu.Lock()
-	c.h = h
+	c.handler = h
 	if c.writer {
 		go c.write()
 	}
@@ -165,7 +165,7 @@ func (c *conn) wakeSleeper() {
 // sleep waits for wakeReader or until the given time. Zero has no limit. Called by the reader with
 // mu held, which is released meanwhile.
 func (c *conn) sleep(until time.Time) {
-	n := c.s.sleepers.Get().(*sleeper)
+	n := c.server.sleepers.Get().(*sleeper)
 	c.sleeper = n
 	c.mu.Unlock()
 	if until.IsZero() {
@@ -184,5 +184,5 @@ func (c *conn) sleep(until time.Time) {
 	case <-n.wake:
 	default:
 	}
-	c.s.sleepers.Put(n)
+	c.server.sleepers.Put(n)
 }

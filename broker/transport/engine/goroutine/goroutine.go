@@ -62,7 +62,7 @@ type server struct {
 // Add implements engine.Engine. After Close it closes nc and does not call
 // newHandler.
 func (s *server) Add(nc engine.NetConn, newHandler func(engine.Conn) engine.Handler) {
-	c := &conn{s: s, nc: nc, in: inbuf{next: smallRead}}
+	c := &conn{server: s, nc: nc, in: inbuf{next: smallRead}}
 	if !s.add(c) {
 		_ = nc.Close()
 		return

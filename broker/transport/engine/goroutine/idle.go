@@ -20,7 +20,7 @@ func (c *conn) readUntil() time.Time {
 	if !c.idle.allowed {
 		return c.deadline
 	}
-	at := c.idle.lastInput.Add(c.s.opts.IdleAfter)
+	at := c.idle.lastInput.Add(c.server.opts.IdleAfter)
 	if !c.deadline.IsZero() && c.deadline.Before(at) {
 		return c.deadline
 	}
@@ -31,10 +31,10 @@ func (c *conn) readUntil() time.Time {
 // reader must then exit. A read that has timed out leaves no complete record in the layers above the socket,
 // so the next input is seen on the socket. Called with mu held.
 func (c *conn) enterIdle(now time.Time) bool {
-	if !c.idle.allowed || c.readErr != nil || now.Sub(c.idle.lastInput) < c.s.opts.IdleAfter {
+	if !c.idle.allowed || c.readErr != nil || now.Sub(c.idle.lastInput) < c.server.opts.IdleAfter {
 		return false
 	}
-	c.idle.allowed = c.s.watcher.watch(c)
+	c.idle.allowed = c.server.watcher.watch(c)
 	if c.idle.waiting = c.idle.allowed; c.idle.waiting {
 		c.armIdleTimer()
 	}
@@ -70,6 +70,6 @@ func (c *conn) resumeLocked() {
 		c.idle.timer.Stop()
 		c.idle.timer = nil
 	}
-	c.s.watcher.forget(c)
+	c.server.watcher.forget(c)
 	go c.run()
 }

@@ -80,9 +80,9 @@ func TestIdle(t *testing.T) {
 	if err := <-closed; !errors.Is(err, want) {
 		t.Errorf("closed with %v, want %v", err, want)
 	}
-	c.s.watcher.mu.Lock()
-	defer c.s.watcher.mu.Unlock()
-	if n := len(c.s.watcher.conns); n > 0 {
+	c.server.watcher.mu.Lock()
+	defer c.server.watcher.mu.Unlock()
+	if n := len(c.server.watcher.conns); n > 0 {
 		t.Errorf("the watcher still has %d connections", n)
 	}
 }

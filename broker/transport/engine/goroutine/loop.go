@@ -11,7 +11,7 @@ import (
 // run is the reader goroutine.
 func (c *conn) run() {
 	idle := false
-	if err := c.s.guard(func() { idle = c.loop() }); err != nil {
+	if err := c.server.guard(func() { idle = c.loop() }); err != nil {
 		c.mu.Lock()
 		c.fail(err)
 		c.mu.Unlock()
@@ -20,7 +20,7 @@ func (c *conn) run() {
 		return
 	}
 	c.finish()
-	c.s.remove(c)
+	c.server.remove(c)
 }
 
 // step is the next action of the reader.
@@ -46,10 +46,10 @@ func (c *conn) loop() (idle bool) {
 		case stop, pause:
 			return next == pause
 		case deadline:
-			c.h.Deadline(now)
+			c.handler.Deadline(now)
 		case receive:
 			n, park := c.receiveInGroup(now)
-			c.in.consume(&c.s.pools, n)
+			c.in.consume(&c.server.pools, n)
 			if park {
 				c.mu.Lock()
 				c.parked = true
@@ -61,12 +61,12 @@ func (c *conn) loop() (idle bool) {
 
 // receiveInGroup passes the input to the handler, see engine.Grouped.
 func (c *conn) receiveInGroup(now time.Time) (n int, park bool) {
-	if group := engine.GroupOf(c.h); group != nil {
+	if group := engine.GroupOf(c.handler); group != nil {
 		group.Lock()
 		defer group.Unlock()
 		now = time.Now()
 	}
-	return c.h.Receive(now, c.in.bytes())
+	return c.handler.Receive(now, c.in.bytes())
 }
 
 // step returns the next action at now. If there is none, it waits for input or another event and
@@ -144,20 +144,20 @@ func (c *conn) read() (step, time.Time) {
 
 // fill reads once.
 func (c *conn) fill() (int, error) {
-	room := c.in.room(&c.s.pools)
+	room := c.in.room(&c.server.pools)
 	n, err := c.nc.Read(room)
 	c.in.added(n)
 	if n < len(room) {
-		c.in.shrink(&c.s.pools)
+		c.in.shrink(&c.server.pools)
 	}
 	return n, err
 }
 
 // finish waits until the output is sent, closes the connection and calls Closed.
 func (c *conn) finish() {
-	c.in.release(&c.s.pools) // it may be large
+	c.in.release(&c.server.pools) // it may be large
 	c.mu.Lock()
-	for c.lingerUntil = c.s.lingerUntil(); c.writer && !c.writeFailed && time.Now().Before(c.lingerUntil); {
+	for c.lingerUntil = c.server.lingerUntil(); c.writer && !c.writeFailed && time.Now().Before(c.lingerUntil); {
 		c.sleep(c.lingerUntil)
 	}
 	linger := !c.writer && !c.writeFailed && c.lingers
@@ -173,7 +173,7 @@ func (c *conn) finish() {
 	}
 	cause := c.cause
 	c.mu.Unlock()
-	_ = c.s.guard(func() { c.h.Closed(time.Now(), cause) })
+	_ = c.server.guard(func() { c.handler.Closed(time.Now(), cause) })
 }
 
 // drain shuts down output and discards input until the peer closes. If a socket is closed with
@@ -192,8 +192,8 @@ func (c *conn) drain() {
 	if half.CloseWrite() != nil || !engine.Lingers(c.nc) {
 		return
 	}
-	p := c.s.pools.get(firstRead)
-	defer c.s.pools.put(p)
+	p := c.server.pools.get(firstRead)
+	defer c.server.pools.put(p)
 	for {
 		if _, err := c.nc.Read(p[:cap(p)]); err != nil {
 			return

@@ -17,15 +17,15 @@ func (c *conn) Write(p []byte) int {
 	}
 	n := min(len(p), maxSpool-len(c.spool)-c.sending)
 	if need := len(c.spool) + n; need > cap(c.spool) {
-		larger := append(c.s.pools.get(need), c.spool...)
-		c.s.pools.put(c.spool)
+		larger := append(c.server.pools.get(need), c.spool...)
+		c.server.pools.put(c.spool)
 		c.spool = larger
 	}
 	c.spool = append(c.spool, p[:n]...)
 	c.writeBlocked = c.writeBlocked || n < len(p)
 	if !c.writer {
 		c.writer = true
-		if c.h != nil {
+		if c.handler != nil {
 			go c.write()
 		}
 	}
@@ -46,7 +46,7 @@ func (c *conn) Writev(list [][]byte) (taken int) {
 // write is the writer goroutine, which runs while there is output. It calls Writable when the spool
 // is empty.
 func (c *conn) write() {
-	if err := c.s.guard(c.writeSpool); err != nil {
+	if err := c.server.guard(c.writeSpool); err != nil {
 		c.mu.Lock()
 		c.fail(err)
 		c.stopWriter()
@@ -56,7 +56,7 @@ func (c *conn) write() {
 
 // stopWriter ends the writer, which must not use the connection afterwards. Called with mu held.
 func (c *conn) stopWriter() {
-	c.s.pools.put(c.spool)
+	c.server.pools.put(c.spool)
 	c.spool, c.writer = nil, false
 	c.wakeSleeper()
 }
@@ -69,11 +69,11 @@ func (c *conn) writeSpool() {
 		case done:
 			return
 		case p == nil:
-			c.h.Writable(time.Now())
+			c.handler.Writable(time.Now())
 			continue
 		}
 		err := c.send(p)
-		c.s.pools.put(p)
+		c.server.pools.put(p)
 		c.mu.Lock()
 		c.sending = 0
 		if err != nil {
@@ -88,7 +88,7 @@ func (c *conn) send(p []byte) (err error) {
 	for len(p) > 0 && err == nil {
 		piece := p[:min(len(p), writePiece)]
 		p = p[len(piece):]
-		_ = c.nc.SetWriteDeadline(time.Now().Add(c.s.opts.WriteTimeout))
+		_ = c.nc.SetWriteDeadline(time.Now().Add(c.server.opts.WriteTimeout))
 		_, err = c.nc.Write(piece)
 	}
 	_ = c.nc.SetWriteDeadline(time.Time{})

@@ -30,14 +30,14 @@ func logger(to *slog.Logger, ends func() bool, failed func(text string)) *zap.Lo
 type last func(string)
 
 // OnWrite implements zapcore.CheckWriteHook.
-func (f last) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
+func (l last) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
 	text := e.Message
 	for _, f := range fields {
 		if err, ok := f.Interface.(error); ok && err != nil {
 			text += ": " + err.Error()
 		}
 	}
-	f(text)
+	l(text)
 	runtime.Goexit()
 }
 
