@@ -385,6 +385,62 @@ func checkHabits(files []*file) (bad []string) {
 	return bad
 }
 
+// mayHideEffects are the directories that checkHeaders leaves out.
+var mayHideEffects = []string{"cluster/handover", "cluster/gossip", "broker/spool", "broker/plugins/sink", "broker/plugins/bridge", "broker/plugins/workqueue", "broker/plugins/stream"}
+
+// checkHeaders: a change of state is a statement of its own, not part of the header of an if or switch.
+func checkHeaders(files []*file) (bad []string) {
+	for _, f := range files {
+		if f.isTest() || within(f.dir(), mayHideEffects...) {
+			continue
+		}
+		for n := range ast.Preorder(f.ast) {
+			if hidesEffect(header(n)) {
+				bad = append(bad, fmt.Sprintf("%s: move the statement in this header to a line of its own", f.fset.Position(n.Pos())))
+			}
+		}
+	}
+	return bad
+}
+
+// hidesEffect reports whether init, in the header of an if or switch, does more than provide the value that is tested. A header may
+// declare variables, or assign the results of one expression if the last goes to a tested variable that the expression does not read.
+func hidesEffect(init ast.Stmt, tested ast.Node) bool {
+	assign, ok := init.(*ast.AssignStmt)
+	if !ok {
+		return init != nil
+	}
+	if assign.Tok == token.DEFINE {
+		return false
+	}
+	result, ok := assign.Lhs[len(assign.Lhs)-1].(*ast.Ident)
+	return !ok || assign.Tok != token.ASSIGN || len(assign.Rhs) > 1 || !mentions(tested, result.Name) || mentions(assign.Rhs[0], result.Name)
+}
+
+// mentions reports whether an identifier occurs in root.
+func mentions(root ast.Node, name string) bool {
+	for n := range ast.Preorder(root) {
+		if id, ok := n.(*ast.Ident); ok && id.Name == name {
+			return true
+		}
+	}
+	return false
+}
+
+// header returns the initial statement of an if or switch, and the part that tests it. For other nodes both are nil.
+func header(n ast.Node) (init ast.Stmt, tested ast.Node) {
+	switch s := n.(type) {
+	case *ast.IfStmt:
+		return s.Init, s.Cond
+	case *ast.SwitchStmt:
+		if s.Tag != nil {
+			return s.Init, s.Tag
+		}
+		return s.Init, s.Body
+	}
+	return nil, nil
+}
+
 // mayWait are the packages that checkWaits leaves out.
 var mayWait = []string{
 	"broker/brokertest/timetest",                // implements waiting
@@ -586,7 +642,8 @@ func TestArchitecture(t *testing.T) {
 		paths = append(paths, checkPaths(name, string(text))...)
 	}
 	for rule, bad := range map[string][]string{"paths": paths, "layers": checkLayers(files), "boundaries": checkBoundaries(files), "homes": checkHomes(files), "purity": checkPure(files),
-		"documents": checkDocs(files), "comments": checkComments(files), "habits": checkHabits(files), "waits": checkWaits(files), "root": checkRoot(names)} {
+		"documents": checkDocs(files), "comments": checkComments(files), "habits": checkHabits(files), "headers": checkHeaders(files),
+		"waits": checkWaits(files), "root": checkRoot(names)} {
 		for _, b := range bad {
 			t.Errorf("%s: %s", rule, b)
 		}
@@ -655,6 +712,9 @@ func TestRules_CanFail(t *testing.T) {
 		"no package doc":     one(checkDocs, "broker/conn/x.go", "package conn"),
 		"doc without file":   one(checkDocs, "broker/conn/doc.go", "// Package conn is.\npackage conn"),
 		"stale comment":      one(checkComments, "broker/x.go", "package x\n// homeTimeout is long.\nconst coordinatorTimeout = 1"),
+		"count in header":    one(checkHeaders, "broker/x.go", "package x; func f() { if n--; n == 0 {} }"),
+		"swap in header":     one(checkHeaders, "broker/x.go", "package x; func f() { if x, w.x = w.x, nil; x != nil {} }"),
+		"field in header":    one(checkHeaders, "broker/x.go", "package x; func f() { switch s.n = g(); s.n {} }"),
 		"skipped test":       one(checkHabits, "broker/conn/x_test.go", "package conn\nfunc f() { t.Skip() }"),
 		"sleeping helper":    one(checkWaits, "broker/brokertest/x.go", `package brokertest; import "time"; func f() { time.Sleep(1) }`),
 		"root":               func() []string { return checkRoot([]string{"misc"}) },

@@ -95,7 +95,7 @@ type Attempt struct {
 	paced                    bool // needs a turn
 	ended                    bool
 
-	hasTurn, shares bool          // guarded by l.mu; shares = the turn counts in Logins.shared
+	hasTurn, shares bool          // guarded by logins.mu; shares = the turn counts in Logins.shared
 	granted         chan struct{} // closed when a waiting attempt gets its turn
 }
 

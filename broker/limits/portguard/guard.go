@@ -88,7 +88,7 @@ type Entry struct {
 	evicted atomic.Bool
 	cancel  atomic.Pointer[context.CancelFunc] // see Context
 
-	// Guarded by g.mu. An entry is evictable (in both lists), protected, or removed (neither).
+	// Guarded by guard.mu. An entry is evictable (in both lists), protected, or removed (neither).
 	since           time.Time
 	inSource, inAge *list.Element
 	protected       bool
