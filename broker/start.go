@@ -152,7 +152,8 @@ func (b *Broker) openStore(cfg *core.Config, watch *pressure.Watch, alarms *alar
 	o.Sync, o.Log, o.FS = c.Sync, b.log.Area("store"), b.options.System.StoreFS()
 	if cluster := b.program.Cluster; cluster != nil {
 		replicated, disk, err := cluster.OpenStore(b.ctx, o)
-		if b.disk = disk; replicated != nil || err != nil {
+		b.disk = disk
+		if replicated != nil || err != nil {
 			return replicated, err
 		}
 	}

@@ -48,7 +48,8 @@ func prepareNewMember(st store.Store, made time.Time, b *store.Batch) (deleted i
 			return true
 		})
 	}
-	if deleted = len(b.Ops) - before; err == nil {
+	deleted = len(b.Ops) - before
+	if err == nil {
 		err = routes.MarkBackup(st, made, b)
 	}
 	if err != nil {

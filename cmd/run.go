@@ -211,7 +211,8 @@ func (l *commandLine) addSubcommand(s broker.Subcommand) {
 	proc := &broker.Process{Program: p.program, Stdin: p.stdin, Stdout: p.stdout, Stderr: p.stderr}
 	if s.Configured {
 		l.add(l.root, use, s.Summary, func(ctx context.Context, p process, o options) int {
-			if proc.Config = p.configured(o); proc.Config == nil {
+			proc.Config = p.configured(o)
+			if proc.Config == nil {
 				return 1
 			}
 			return s.Run(ctx, proc)

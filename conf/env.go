@@ -40,7 +40,8 @@ func envEntries(env []string) ([]Entry, []Problem) {
 					problems = append(problems, p.at(from))
 				}
 			}
-			if e.Origin = from; e.Key != "" {
+			e.Origin = from
+			if e.Key != "" {
 				entries = append(entries, e)
 			}
 		}

@@ -113,7 +113,8 @@ func (l *leaf) split(text string) []string {
 	}
 	var items []string
 	for item := range strings.SplitSeq(text, l.sep) {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			items = append(items, item)
 		}
 	}

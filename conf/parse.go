@@ -68,7 +68,8 @@ const includeKey = "include "
 func statement(text string) string {
 	line, _, _ := strings.Cut(text, "\n")
 	key, value, _ := strings.Cut(line, "=")
-	if value = strings.TrimLeft(value, " \t"); strings.Contains(key, "#") {
+	value = strings.TrimLeft(value, " \t")
+	if strings.Contains(key, "#") {
 		return line // a comment
 	}
 	_, after, ok := cutQuoted(text[len(line)-len(value):])
@@ -147,7 +148,8 @@ func quoteStart(text, other string) string {
 func parseValue(key, text string) (value string, p Problem) {
 	text = strings.TrimSpace(text)
 	if value, after, ok := cutQuoted(text); ok {
-		if after = strings.TrimSpace(after); after != "" && after[0] != '#' {
+		after = strings.TrimSpace(after)
+		if after != "" && after[0] != '#' {
 			return "", Problem{Token: key, Text: fmt.Sprintf("the value of %q has no closing quote", key), Remedy: "write KEY = 'VALUE', without further quotes"}
 		}
 		return value, p
@@ -169,7 +171,8 @@ func parseValue(key, text string) (value string, p Problem) {
 
 // written returns the value for a text. VerneMQ's files write an empty value as "".
 func written(text string) string {
-	if text = strings.TrimSpace(text); text == `""` {
+	text = strings.TrimSpace(text)
+	if text == `""` {
 		return ""
 	}
 	return text

@@ -53,7 +53,8 @@ func (r *Result) Overridden() []string {
 	file, last := map[string]Entry{}, map[string]Entry{}
 	for _, e := range r.entries {
 		key := r.schema.canonical(e.Key)
-		if last[key] = e; e.Origin.Kind == FromFile {
+		last[key] = e
+		if e.Origin.Kind == FromFile {
 			file[key] = e
 		}
 	}

@@ -130,7 +130,8 @@ func (r *Result) Err() error {
 	more := -1
 	for i := range r.Problems {
 		if r.Problems[i].Severity == Error {
-			if more++; first == nil {
+			more++
+			if first == nil {
 				first = &r.Problems[i]
 			}
 		}

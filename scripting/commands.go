@@ -207,7 +207,8 @@ func (p *plugin) try(host *broker.Host, name, text, events string, asTable bool)
 		return nil, errors.New(strings.TrimSpace(output + strings.ReplaceAll(err.Error(),
 			dir+string(filepath.Separator), "")))
 	}
-	if table.Failed = failed; asTable {
+	table.Failed = failed
+	if asTable {
 		return table, nil
 	}
 	if failed {

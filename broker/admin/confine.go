@@ -74,7 +74,8 @@ func ConfineFlag(name string) func(c *Call, mountpoint string) error {
 	return func(c *Call, mountpoint string) error {
 		size := len(strings.Join(c.Words, " "))
 		for _, o := range c.Options {
-			if size += len(o.Name); o.Name != "after" { // a position, which may be any topic
+			size += len(o.Name)
+			if o.Name != "after" { // a position, which may be any topic
 				size += len(o.Value)
 			}
 			if o.Name == name && o.Set && o.Value != mountpoint {

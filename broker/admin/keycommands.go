@@ -111,7 +111,8 @@ func keyChangeOf(c *Call) (change KeyChange, err error) {
 	}
 	if text, given := c.Args["expires"]; given {
 		var expires time.Time
-		if expires, err = parseExpiry(text); text == "" { // an empty variable in a script must not remove the expiry
+		expires, err = parseExpiry(text)
+		if text == "" { // an empty variable in a script must not remove the expiry
 			err = fmt.Errorf("%w: expires= is empty; write a time, or never", ErrUsage)
 		}
 		change.Expires = &expires

@@ -76,7 +76,8 @@ func (m *mergedStreams) run(ctx context.Context) (err error) {
 			due = true
 		case s := <-m.ends:
 			running--
-			if err = errors.Join(err, m.ended(s)); running == 0 {
+			err = errors.Join(err, m.ended(s))
+			if running == 0 {
 				return err
 			}
 		}

@@ -136,7 +136,8 @@ func (t *Table) sum() {
 // rows.
 func (t *Table) cut() {
 	o := t.Order
-	if t.Order = nil; o == nil {
+	t.Order = nil
+	if o == nil {
 		return
 	}
 	t.Rows = t.Rows[min(o.Offset, len(t.Rows)):]

@@ -36,7 +36,8 @@ func WriteText(w io.Writer, r Result, on Screen) error {
 }
 
 func writeLines(b *bytes.Buffer, s string) {
-	if s = strings.TrimSuffix(s, "\n"); s == "" {
+	s = strings.TrimSuffix(s, "\n")
+	if s == "" {
 		return
 	}
 	for line := range strings.SplitSeq(s, "\n") {

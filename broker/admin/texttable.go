@@ -147,7 +147,8 @@ func wrapLine(line string, width int) (lines []string) {
 // len(line). The first character always fits.
 func overflow(line string, width int) int {
 	for i, r := range line {
-		if width -= text.RuneWidth(r); width < 0 && i > 0 {
+		width -= text.RuneWidth(r)
+		if width < 0 && i > 0 {
 			return i
 		}
 	}

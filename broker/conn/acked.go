@@ -35,7 +35,8 @@ func (in *reader) reportAcks() {
 	}
 	report(time.Time{})
 	clear(list)
-	if in.acked = list[:0]; cap(list) > maxReplies {
+	in.acked = list[:0]
+	if cap(list) > maxReplies {
 		in.acked = nil
 	}
 }

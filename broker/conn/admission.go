@@ -63,7 +63,8 @@ func (in *reader) awaitAdmission(p *packet.Connect) {
 		for !in.conn.gone() {
 			ctx, cancel := context.WithTimeout(context.Background(), admissionPoll)
 			err := in.conn.srv.Admission.Wait(ctx)
-			if cancel(); err == nil {
+			cancel()
+			if err == nil {
 				in.chain = in.conn.listener.Chain() // the records may have enabled plugins
 				in.connect(time.Now(), p)
 				return

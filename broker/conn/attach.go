@@ -419,14 +419,16 @@ func (a *attachment) otherOwner() *registry.Client {
 	if st == nil || !st.Persistent() {
 		return nil
 	}
-	if n.CleanStart = n.Replaces(st.Principal, st.Owned); n.CleanStart {
+	n.CleanStart = n.Replaces(st.Principal, st.Owned)
+	if n.CleanStart {
 		if st.Principal.Username() != "" {
 			a.conn.log(slog.LevelWarn, "starting a new session: the existing one belongs to an earlier user of this name",
 				slog.String("earlier_source", st.Principal.Identity().Source), slog.String("remedy", "user import keeps the sessions of a password file"))
 		}
 		return nil
 	}
-	if a.reassess = st.NameOnly(); n.Continues(st.Principal) && (!st.NameOnly() || st.Grants.Equal(n.Info.Grants())) {
+	a.reassess = st.NameOnly()
+	if n.Continues(st.Principal) && (!st.NameOnly() || st.Grants.Equal(n.Info.Grants())) {
 		return nil
 	}
 	a.reassess, a.unknownOrigins = true, st.NameOnly()

@@ -34,13 +34,15 @@ func (c *Conn) loadBacklog() {
 		case err != nil:
 			return
 		case progress:
-			if tries = 0; c.srv.Store.Busy() { // expired messages are completed as fast as they are read
+			tries = 0
+			if c.srv.Store.Busy() { // expired messages are completed as fast as they are read
 				<-time.After(loadRetryDelay)
 			}
 		case want.before != math.MaxUint64:
 			<-time.After(loadRetryDelay)
 		default:
-			if tries++; tries > loadTries || !want.inflight && want.after >= want.newest {
+			tries++
+			if tries > loadTries || !want.inflight && want.after >= want.newest {
 				tries = 0
 				c.dropMissingBacklog(want)
 			}
@@ -93,7 +95,8 @@ func (c *Conn) readBacklog(want backlogRange) (page []store.Entry, err error) {
 	}
 	slots.used <- struct{}{}
 	defer func() {
-		if c.srv.Pressure.AddReceived(bytes); bytes >= 2*session.LoadBytes && c.srv.Pressure.Allowance() > 0 {
+		c.srv.Pressure.AddReceived(bytes)
+		if bytes >= 2*session.LoadBytes && c.srv.Pressure.Allowance() > 0 {
 			time.AfterFunc(loadPause, release)
 			return
 		}
@@ -143,7 +146,8 @@ func (c *Conn) backlogLoaded(want backlogRange, page []store.Entry, err error) (
 		c.fail(time.Now(), err)
 		return false
 	}
-	if c.lendBuffer(); want.inflight {
+	c.lendBuffer()
+	if want.inflight {
 		c.m.Reloaded(time.Now(), want.after+1, page, &c.buf.own)
 		return true
 	}
@@ -161,7 +165,8 @@ func (c *Conn) dropMissingBacklog(want backlogRange) {
 			n = cl.Session().LoseBacklog()
 		}
 	}
-	if c.unlock(cl); n == 0 {
+	c.unlock(cl)
+	if n == 0 {
 		return
 	}
 	c.srv.Registry.Lost(n)

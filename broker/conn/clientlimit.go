@@ -60,7 +60,8 @@ func (n *newClients) refuses(key mqtt.SessionKey, r *registry.Registry, limit in
 	var all, own int64
 	for _, other := range n.pending {
 		if other != key && r.Get(other) == nil {
-			if all++; other.Mountpoint == key.Mountpoint {
+			all++
+			if other.Mountpoint == key.Mountpoint {
 				own++
 			}
 		}

@@ -28,7 +28,8 @@ type endings struct {
 func (e *endings) add(n int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.n += n; e.n == 0 && e.none != nil {
+	e.n += n
+	if e.n == 0 && e.none != nil {
 		close(e.none)
 		e.none = nil
 	}
@@ -87,7 +88,8 @@ func (c *Conn) closeAfterResponses(now time.Time, err error, bye func()) (after 
 // late. Called with the lock held; the caller calls after without it.
 func (c *Conn) tryClose(now time.Time, late bool) (after func()) {
 	if c.pending != nil && c.pending.ending != nil {
-		if c.write(now); late || !c.responsesPending() && c.m.Pending() == 0 {
+		c.write(now)
+		if late || !c.responsesPending() && c.m.Pending() == 0 {
 			defer c.forgetEnding() // unblocks WaitResponses
 			return c.hangUp(now, c.pending.ending.err, c.pending.ending.bye)
 		}

@@ -43,7 +43,8 @@ func (c *conflicts) record(now time.Time, key mqtt.SessionKey, peer netip.Addr) 
 	if now.Sub(r.last) >= conflictPause {
 		r = conflict{}
 	}
-	if r.last, r.n = now, r.n+1; peer != r.peers[0] {
+	r.last, r.n = now, r.n+1
+	if peer != r.peers[0] {
 		r.peers = [2]netip.Addr{peer, r.peers[0]}
 	}
 	if len(c.of) >= maxConflicts && now.Sub(c.swept) >= time.Second { // many clients may reconnect at once

@@ -223,7 +223,8 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 		if will == nil {
 			in.ignoreWill(p.Will.Topic, v)
 		}
-		if reg.Will = will; mod != nil && mod.Throttle > 0 {
+		reg.Will = will
+		if mod != nil && mod.Throttle > 0 {
 			in.conn.throttle(now, mod.Throttle)
 		}
 	}

@@ -84,7 +84,8 @@ func (c *Conn) arm() {
 // Called with the lock held.
 func (c *Conn) rearm() {
 	c.armed = 0
-	if c.arm(); c.armed == 0 && !c.ended {
+	c.arm()
+	if c.armed == 0 && !c.ended {
 		c.ec.SetDeadline(time.Time{})
 	}
 }

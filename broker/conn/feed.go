@@ -196,7 +196,8 @@ func (s *Server) permitsFilters(ctx context.Context, chain *hook.Chain, q *hook.
 		one.Topics = []hook.Topic{t}
 		var mod *hook.SubscribeResult
 		if v, mod = s.askSubscribe(ctx, chain, &one); v.Decision == hook.OK && mod != nil && mod.Topics != nil {
-			if v = requireUnchanged(v, []hook.Topic{t}, mod); v.Decision == hook.OK {
+			v = requireUnchanged(v, []hook.Topic{t}, mod)
+			if v.Decision == hook.OK {
 				sub.QoS = min(sub.QoS, mod.Topics[0].Subscription.QoS)
 			}
 		}

@@ -107,7 +107,8 @@ func (fs *feedings) bytes() (n int) {
 // finish reports the result of a message to its reader.
 func (fs *feedings) finish(f *feeding, m FeedMessage, r FeedResult) {
 	f.reader.Done(m, r)
-	if f.moved = true; r.Outcome == FeedAcknowledged {
+	f.moved = true
+	if r.Outcome == FeedAcknowledged {
 		fs.srv.Metrics.DeliveriesMade.Inc(1)
 		fs.srv.Metrics.DeliveriesCompleted.Inc(1)
 	}
@@ -121,7 +122,8 @@ func (fs *feedings) land(number uint64, r FeedResult) (fed bool) {
 	}
 	delete(fs.inflight, number)
 	fs.finish(x.from, x.message, r)
-	if x.from.inflight--; x.from.inflight == 0 {
+	x.from.inflight--
+	if x.from.inflight == 0 {
 		x.from.signal()
 	}
 	return true
@@ -331,7 +333,8 @@ func (c *Conn) sendFed(now time.Time, l *feedings, f *feeding) (sent int) {
 	d := mqtt.Delivery{QoS: min(f.sub.QoS, mqtt.AtLeastOnce), SubscriptionID: f.sub.ID}
 	for len(f.waiting) > 0 && c.m.FeedRoom(d.QoS) > 0 {
 		o := f.waiting[0]
-		if f.waiting[0], f.waiting = (fedOffer{}), f.waiting[1:]; len(f.waiting) == 0 {
+		f.waiting[0], f.waiting = (fedOffer{}), f.waiting[1:]
+		if len(f.waiting) == 0 {
 			f.waiting = nil
 		}
 		if f.sub.NoLocal && o.message.Message.Publisher == c.info.Key { // [MQTT-3.8.3-3]
@@ -346,7 +349,8 @@ func (c *Conn) sendFed(now time.Time, l *feedings, f *feeding) (sent int) {
 			l.finish(f, o.message, FeedResult{Outcome: FeedSkipped, Drop: skipped})
 			continue
 		}
-		if sent++; d.QoS == mqtt.AtMostOnce {
+		sent++
+		if d.QoS == mqtt.AtMostOnce {
 			l.finish(f, o.message, FeedResult{})
 			continue
 		}
@@ -375,12 +379,14 @@ func (c *Conn) runFeeding(f *feeding, r FeedReader) {
 		began := time.Now()
 		if r == nil {
 			var v hook.Verdict
-			if r, v = c.reopenFeed(f); r == nil && !warned && f.ctx.Err() == nil {
+			r, v = c.reopenFeed(f)
+			if r == nil && !warned && f.ctx.Err() == nil {
 				c.recordAnswer("subscribe", c.subscriptionOf(f).Filter, "suspended", v)
 				c.log(slog.LevelWarn, "subscription suspended", withReason(v, slog.String("topic", c.subscriptionOf(f).Filter))...)
 			}
 		}
-		if warned = r == nil; r != nil {
+		warned = r == nil
+		if r != nil {
 			c.pullFeed(f, r)
 			c.closeFeed(f, r)
 		}
@@ -456,7 +462,8 @@ func (c *Conn) pullFeed(f *feeding, r FeedReader) {
 		}
 		offers := c.decideFed(f.ctx, page, qos)
 		cl := c.lock()
-		if f.waiting, f.moved = offers, true; f.ctx.Err() != nil {
+		f.waiting, f.moved = offers, true
+		if f.ctx.Err() != nil {
 			for _, o := range offers {
 				r.Done(o.message, FeedResult{Outcome: FeedUnsent})
 			}
@@ -497,7 +504,8 @@ func (c *Conn) decideFed(ctx context.Context, page []FeedMessage, qos mqtt.QoS) 
 		}
 		v, as := c.srv.MayDeliver(context.Background(), chain,
 			&hook.Deliver{Client: c.info, Message: m.Message, QoS: qos, Record: c.recorder(m.Message.Topic)})
-		if offers[i].verdict = (session.Verdict{Drop: v.Decision == hook.Deny, Message: as}); v.Decision == hook.Deny {
+		offers[i].verdict = (session.Verdict{Drop: v.Decision == hook.Deny, Message: as})
+		if v.Decision == hook.Deny {
 			c.recordDeliveryDrop(m.Message.Topic, v)
 		}
 	}

@@ -122,7 +122,8 @@ func (c *Conn) timeWritten(n int) {
 	p, written := c.pending, 0
 	for i := range p.unwritten {
 		u := &p.unwritten[i]
-		if u.bytes -= n; u.bytes <= 0 {
+		u.bytes -= n
+		if u.bytes <= 0 {
 			c.observeDeliveries(u.Arrivals, 1)
 			written++
 		}

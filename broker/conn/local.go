@@ -76,7 +76,8 @@ func (c *Local) Close() {
 	if !c.loggedIn {
 		c.srv.loginInput.Add(-int64(c.held))
 	}
-	if c.held = 0; c.reserved != nil {
+	c.held = 0
+	if c.reserved != nil {
 		c.srv.reservations.release(c.reserved)
 	}
 	if c.srv.Trace.On() {
@@ -132,7 +133,8 @@ func (c *Local) Reserve(ctx context.Context, size, total int) error {
 	}
 	granted := make(chan struct{})
 	c.reserved = &reservation{watch: c.srv.Pressure, wake: func() { close(granted) }, owner: registry.Payer(c.info), cost: int64(total)}
-	if c.srv.reservations.request(c.reserved); c.reserved.granted.Load() {
+	c.srv.reservations.request(c.reserved)
+	if c.reserved.granted.Load() {
 		return nil
 	}
 	select {
@@ -334,7 +336,8 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 	c.srv.Pressure.AddReceived(m.Size())
 	committed := make(chan error, 1)
 	if err := whenCommitted(ctx, c.account(), func() {
-		if deliveries = c.srv.Router.Publish(now, m, &batch); batch.Store.Empty() {
+		deliveries = c.srv.Router.Publish(now, m, &batch)
+		if batch.Store.Empty() {
 			committed <- nil
 			return
 		}

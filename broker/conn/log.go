@@ -100,7 +100,8 @@ func (c *Conn) logEnd(err error) {
 
 // withReason appends the reason of a refusal to log attributes.
 func withReason(v hook.Verdict, more ...slog.Attr) []slog.Attr {
-	if more = append(more, slog.String("reason", v.Reason)); v.File != "" {
+	more = append(more, slog.String("reason", v.Reason))
+	if v.File != "" {
 		more = append(more, slog.String("rule", v.Where()))
 	}
 	return more

@@ -53,7 +53,8 @@ func (l *logins) evict(c *Conn, by *quota.Shares, least int) (worst *Conn) {
 	}
 	n := 0
 	for x, sent := range l.input {
-		if n++; n > evictionSample {
+		n++
+		if n > evictionSample {
 			break
 		}
 		look(x, sent)

@@ -12,7 +12,8 @@ import (
 // requireVerdicts tells the machine on which queued messages plugins decide. Called with the lock held.
 func (c *Conn) requireVerdicts() {
 	chain := c.listener.Chain()
-	if c.m.RequireVerdicts(chain.HasOnDeliver()); chain.HasOnDeliver() && chain.SelectsDeliveries() {
+	c.m.RequireVerdicts(chain.HasOnDeliver())
+	if chain.HasOnDeliver() && chain.SelectsDeliveries() {
 		c.m.SelectVerdicts((*verdictSelector)(c))
 	}
 }

@@ -91,7 +91,8 @@ func (c *Conn) writeThrough(burst *packet.Burst, d mqtt.Delivery) (written int) 
 // countDelivered counts the memory of a delivered message; n is what the output has grown by. Called with the
 // lock held.
 func (c *Conn) countDelivered(n int) {
-	if n = int(c.uncountedOut) + itemBytes + max(0, n); n >= accountingUnit {
+	n = int(c.uncountedOut) + itemBytes + max(0, n)
+	if n >= accountingUnit {
 		c.srv.Pressure.AddReceived(n)
 		n = 0
 	}
@@ -234,7 +235,8 @@ func (c *Conn) writeOnce(behind []byte) int {
 func (c *Conn) writeSocket(behind []byte) (n, offered int) {
 	if behind == nil && !c.m.Shares() {
 		out := c.m.Output()
-		if n = c.ec.Write(out); c.srv.Trace.On() {
+		n = c.ec.Write(out)
+		if c.srv.Trace.On() {
 			c.traceSent(n, out)
 		}
 		return n, len(out)
@@ -248,7 +250,8 @@ func (c *Conn) writeSocket(behind []byte) (n, offered int) {
 		*list = append(*list, behind)
 		offered += len(behind)
 	}
-	if n = c.ec.Writev(*list); c.srv.Trace.On() {
+	n = c.ec.Writev(*list)
+	if c.srv.Trace.On() {
 		c.traceSent(n, *list...)
 	}
 	clear(*list)

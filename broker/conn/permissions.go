@@ -171,7 +171,8 @@ func (c *Conn) resumePermissions(now time.Time, cl *registry.Client, reassess, u
 		st.ResetEndedGrants(unknownOrigins)
 	}
 	st.PruneEnded(now)
-	if c.SyncFilter(cl); st.SubscriptionCount() > 0 || st.Ended() != nil {
+	c.SyncFilter(cl)
+	if st.SubscriptionCount() > 0 || st.Ended() != nil {
 		c.epoch = unchecked
 	}
 	if !reassess || st.NameOnly() {

@@ -206,7 +206,8 @@ func (in *reader) reserve(p []byte) (bool, error) {
 		return true, nil
 	}
 	if typ := packet.Type(p[0] >> 4); typ != packet.TypePublish {
-		if cost *= pressure.Expansion; size > limits.Control {
+		cost *= pressure.Expansion
+		if size > limits.Control {
 			return false, mqtt.Errorf("conn: memory", mqtt.PacketTooLarge, "%s has %d bytes, the limit is %d (1/1024 of memory_limit); send several smaller packets, or raise memory_limit", typ, size, limits.Control)
 		}
 	}
@@ -232,7 +233,8 @@ func (in *reader) releaseAfterCommit() {
 		return
 	}
 	list, all := in.reserved, &in.conn.srv.reservations
-	if in.reserved = nil; in.batch.Store.Empty() {
+	in.reserved = nil
+	if in.batch.Store.Empty() {
 		all.release(list...)
 		return
 	}

@@ -293,7 +293,8 @@ func (c *Conn) deliverNextRetained(now time.Time, p *retainedPage, b *store.Batc
 		w.list[0] = p.job
 		return after
 	}
-	if w.list = w.list[1:]; len(w.list) == 0 {
+	w.list = w.list[1:]
+	if len(w.list) == 0 {
 		c.pending.jobs = nil
 		c.endLive()
 		c.releasePending()

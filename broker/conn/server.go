@@ -209,7 +209,8 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 		key = info.Key
 	}
 	if opened {
-		if s.unlessWillWaits(key, &m, func() { _, flush = s.route(now, info, &m, w, b) }); flush != nil {
+		s.unlessWillWaits(key, &m, func() { _, flush = s.route(now, info, &m, w, b) })
+		if flush != nil {
 			return flush
 		}
 	}

@@ -228,7 +228,8 @@ func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.Reas
 				why = byPlugin[i]
 			}
 			noRoom = cmp.Or(noRoom, feeds.errs[t.Filter])
-			if in.recordDeniedFilter(t, why, noRoom); why != nil && why.Outage == 0 {
+			in.recordDeniedFilter(t, why, noRoom)
+			if why != nil && why.Outage == 0 {
 				if old, _ := cl.Session().Subscription(t.Filter); AsRequested(t.Filter, old).Filter == t.Filter {
 					in.removeSubscription(cl, t.Filter, true, &set)
 				}

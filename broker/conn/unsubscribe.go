@@ -168,7 +168,8 @@ func (c *Conn) beginChange(st *session.State, sent string) *change {
 	x := &change{st: st, sent: sent}
 	x.old, x.had = st.Subscription(sent)
 	x.position, _ = st.FeedPosition(sent)
-	if x.prev = c.ensurePending().changes[sent]; x.prev != nil {
+	x.prev = c.ensurePending().changes[sent]
+	if x.prev != nil {
 		x.prev.next = x
 	}
 	c.setLatestChange(sent, x)
@@ -180,7 +181,8 @@ func (c *Conn) setLatestChange(sent string, x *change) {
 	r := c.ensurePending()
 	switch {
 	case x == nil:
-		if delete(r.changes, sent); len(r.changes) == 0 {
+		delete(r.changes, sent)
+		if len(r.changes) == 0 {
 			r.changes = nil
 			c.releasePending()
 		}

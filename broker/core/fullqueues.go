@@ -35,7 +35,8 @@ func announceFull(ctx context.Context, n *Node) {
 	for due, announced := (<-chan time.Time)(nil), false; ctx.Err() == nil; {
 		began := time.Now()
 		list, found := n.broker.fullSubscriptions(began)
-		if due = nil; found || announced {
+		due = nil
+		if found || announced {
 			request, _ := json.Marshal(list) // strings always encode
 			for _, node := range n.Others() {
 				if _, busy := calling.LoadOrStore(node, true); !busy {

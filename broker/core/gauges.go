@@ -74,7 +74,8 @@ func (t *totals) add(b *Broker) int64 {
 			}
 			if !i.Oldest.IsZero() {
 				age := now.Unix() - i.Oldest.Unix()
-				if t.oldest = max(t.oldest, age); i.Online {
+				t.oldest = max(t.oldest, age)
+				if i.Online {
 					t.addWait(&i, min(age, now.Unix()-i.Started.Unix()))
 				}
 			}

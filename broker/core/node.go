@@ -177,7 +177,8 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 				continue
 			}
 			b.Server.LimitFanout(&m, &batch)
-			if m.ID = 0; !m.Expires.IsZero() {
+			m.ID = 0
+			if !m.Expires.IsZero() {
 				m.Expires = m.Expires.Add(now.Sub(due[i].Due))
 			}
 			b.Pressure.AddReceived(m.Size())

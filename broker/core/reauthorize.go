@@ -123,7 +123,8 @@ func (b *Broker) reauthorizeAs(ctx context.Context, c *registry.Client, info *re
 		if lost {
 			refused = append(refused, sub.Filter)
 		}
-		if sub.ByHook = now != nil && now.ByHook; !had || now != nil && *now == sub {
+		sub.ByHook = now != nil && now.ByHook
+		if !had || now != nil && *now == sub {
 			continue
 		}
 		changed++
@@ -202,7 +203,8 @@ func (b *Broker) checkSubscription(ctx context.Context, client *hook.Client, sen
 	default:
 		granted = mod.Topics[0].Subscription
 	}
-	if granted.Requested, granted.ByHook = sub.Requested, sub.ByHook; sub.Added() {
+	granted.Requested, granted.ByHook = sub.Requested, sub.ByHook
+	if sub.Added() {
 		if !conn.SameFilter(granted, sub) {
 			return nil, hook.Verdict{Decision: hook.Deny, Reason: "no plugin adds this subscription any more"}
 		}
@@ -278,7 +280,8 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 	online, _ := c.Connection().(*conn.Conn)
 	stays := sub != nil && topic.Join(sub.ShareName, sub.Filter) == sent
 	if !stays && (had || refusedTo != nil) {
-		if c.NoteEnded(time.Now(), sent, old, refusedTo != nil); online != nil {
+		c.NoteEnded(time.Now(), sent, old, refusedTo != nil)
+		if online != nil {
 			online.SyncFilter(c)
 		}
 	}
@@ -307,7 +310,8 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 		}
 	}
 	if online != nil {
-		if online.SyncFeed(sent); sub != nil {
+		online.SyncFeed(sent)
+		if sub != nil {
 			online.SyncFeed(topic.Join(sub.ShareName, sub.Filter))
 		}
 	}
@@ -521,7 +525,8 @@ func (b *Broker) revoke(ctx context.Context, c *registry.Client, info *registry.
 			c.RefuseWill(w)
 		} else if p := w.Message.Permit; v.Decision == hook.OK && p != nil {
 			renewed := *p
-			if renewed.ByRules, renewed.Grants = v.ByRules, info.Grants.Encode(); renewed != *p {
+			renewed.ByRules, renewed.Grants = v.ByRules, info.Grants.Encode()
+			if renewed != *p {
 				c.RegrantWill(w, &renewed)
 			}
 		}

@@ -102,7 +102,8 @@ func (s *Services) Set(owner, name string, x Service) error {
 	s.byName[name] = &service{Service: x, owner: owner}
 	err := s.applyLocked()
 	if err != nil {
-		if s.byName[name] = old; old == nil {
+		s.byName[name] = old
+		if old == nil {
 			delete(s.byName, name)
 		}
 		_ = s.applyLocked() // the spools of the other services are open

@@ -129,12 +129,14 @@ func (n *Node) showSpools() admin.Table {
 		}
 		x, dead, state := q.Stats(), spool.Stats{}, "ok"
 		if s, ok := q.(*spool.Spool); ok {
-			if dead = s.DeadLetters().Stats(); s.Full() {
+			dead = s.DeadLetters().Stats()
+			if s.Full() {
 				state = "full"
 			}
 		}
 		if x.MaxBytes == 0 {
-			if state = "unused"; x.Entries+dead.Entries == 0 {
+			state = "unused"
+			if x.Entries+dead.Entries == 0 {
 				continue
 			}
 		}

@@ -25,7 +25,8 @@ func (s *Services) spoolRows() (rows []metric.SpoolRow) {
 				sums[q.Name()] = sum
 			}
 			sum.Entries, sum.Bytes, sum.MaxBytes = sum.Entries+x.Entries, sum.Bytes+x.Bytes, sum.MaxBytes+x.MaxBytes
-			if sum.Add(x.Counters); !x.Oldest.IsZero() && x.Oldest.Before(sum.Oldest) {
+			sum.Add(x.Counters)
+			if !x.Oldest.IsZero() && x.Oldest.Before(sum.Oldest) {
 				sum.Oldest = x.Oldest
 			}
 		}
@@ -56,7 +57,8 @@ func (b *Broker) watchSpools() {
 	w := spoolWatch{alarms: b.Alarms}
 	for {
 		var again <-chan time.Time
-		if w.check(time.Now(), b.Services.Nodes()); len(w.losses) > 0 {
+		w.check(time.Now(), b.Services.Nodes())
+		if len(w.losses) > 0 {
 			again = time.After(spoolInterval)
 		}
 		select {
@@ -93,7 +95,8 @@ func (w *spoolWatch) check(now time.Time, nodes []*Node) {
 				continue
 			}
 			lost := w.losses[q]
-			if dropped[q] = x.DroppedFull + x.DroppedOldest; dropped[q] > w.dropped[q] {
+			dropped[q] = x.DroppedFull + x.DroppedOldest
+			if dropped[q] > w.dropped[q] {
 				lost = now
 			}
 			_, filling := w.raised[alarmKey{alarm.SpoolFilling, name}]

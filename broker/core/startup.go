@@ -183,7 +183,8 @@ func (s *startup) load() error {
 		if x.kept, inner = registry.Read(rec, queue, limits, s.budget); inner != nil {
 			return false
 		}
-		if list = append(list, x); len(list) == loadPageSize {
+		list = append(list, x)
+		if len(list) == loadPageSize {
 			pages <- list
 			list = make([]stored, 0, loadPageSize)
 		}

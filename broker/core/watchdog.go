@@ -201,7 +201,8 @@ func (b *Broker) watch() {
 		default:
 		}
 		w.check(time.Now(), c, v)
-		if firstConnection = nil; len(w.clearSince) == 0 && v.uses[""].n == 0 && v.storeStalled == 0 { // an idle broker needs no checks
+		firstConnection = nil
+		if len(w.clearSince) == 0 && v.uses[""].n == 0 && v.storeStalled == 0 { // an idle broker needs no checks
 			firstConnection = b.Listeners.limits.FirstOpened()
 			tick.Reset(idleInterval)
 			continue
@@ -261,7 +262,8 @@ func (b *Broker) readings() (*AlarmConfig, readings) {
 // connections it does not count the descriptors, which is expensive.
 func descriptorUse(connections int) use {
 	limit, reserve := pressure.Descriptors()
-	if limit -= reserve; limit == 0 || connections < limit/2 {
+	limit -= reserve
+	if limit == 0 || connections < limit/2 {
 		return useOf(connections, limit)
 	}
 	return useOf(pressure.OpenDescriptors(), limit)

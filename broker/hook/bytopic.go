@@ -10,7 +10,8 @@ func (c *Chain) PermitsTopic(client *Client, topic string, t *Counts) bool {
 	}
 	for i := range c.authOnPublish {
 		e, n := &c.authOnPublish[i], t.of(c, i)
-		if n.skipped = !e.wants(topic); n.skipped {
+		n.skipped = !e.wants(topic)
+		if n.skipped {
 			continue
 		}
 		if e.byTopic == nil {

@@ -301,7 +301,8 @@ func (c *Chain) AuthOnRegister(ctx context.Context, r *Register) (final Verdict,
 	answers, onlyBound := NewAnswers(r), r.Tenant && !c.authListed
 	for i := range c.authOnRegister {
 		e := &c.authOnRegister[i]
-		if r.login = (Login{}); onlyBound && e.unbound { // it must not see the passwords of a tenant
+		r.login = (Login{})
+		if onlyBound && e.unbound { // it must not see the passwords of a tenant
 			if e.noUsers == nil || !e.noUsers(r.Client.Key.Mountpoint) {
 				last.note(e.plugin, new(foreignSource(r, e.plugin)))
 			}

@@ -18,7 +18,8 @@ func (e *entry[T]) begin() (began time.Time) {
 	if e.stats == nil {
 		return began
 	}
-	if e.stats.Calls.Inc(1); !e.sampled || e.stats.Calls.Count()%sampleInterval == 1 {
+	e.stats.Calls.Inc(1)
+	if !e.sampled || e.stats.Calls.Count()%sampleInterval == 1 {
 		began = time.Now()
 	}
 	return began

@@ -32,7 +32,8 @@ func eachFor[T any](c *Chain, point string, list []entry[T], m *mqtt.Message, f 
 			defer o.end(o.begin(), &v)
 			defer func() {
 				if r := recover(); r != nil {
-					if v.failed = true; c.onPanic != nil {
+					v.failed = true
+					if c.onPanic != nil {
 						c.onPanic(o.plugin, point, r)
 					}
 				}

@@ -45,7 +45,8 @@ func (l *backlog) forgetSettled() {
 	for _, number := range x.settled {
 		delete(x.gone, number)
 	}
-	if x.settled = nil; len(x.gone) == 0 {
+	x.settled = nil
+	if len(x.gone) == 0 {
 		x.gone = nil
 	}
 }
@@ -88,7 +89,8 @@ func (l *backlog) visible() uint64 {
 		}
 		return list[0].number
 	}
-	if l.corrections.pending, l.corrections.recent = nil, nil; l.corrections.gone == nil {
+	l.corrections.pending, l.corrections.recent = nil, nil
+	if l.corrections.gone == nil {
 		l.corrections = nil
 	}
 	return math.MaxUint64
@@ -187,7 +189,8 @@ func (s *State) TakeBacklog() Backlog {
 	l.Gap = gap
 	if l.Messages > 0 && s.backlog.corrections != nil {
 		x := s.backlog.corrections
-		if l.Before, l.Gone = s.number+1, x.gone; l.Gone == nil { // committed messages may follow a pending one
+		l.Before, l.Gone = s.number+1, x.gone
+		if l.Gone == nil { // committed messages may follow a pending one
 			l.Gone = map[uint64]struct{}{}
 		}
 		for _, it := range x.recent {
@@ -336,7 +339,8 @@ func (s *State) Takes(size int, l queue.Limits) bool {
 // which numbers it lies, both exclusive.
 func (s *State) WantsLoad() (after, before uint64, wants bool) {
 	after, n := s.Unread()
-	if before = s.backlog.visible(); s.HasGap() {
+	before = s.backlog.visible()
+	if s.HasGap() {
 		before = min(before, s.backlog.gap.After+1)
 	}
 	return after, before, n > 0 && !s.AtGap() && s.Queue.Len() < LoadPage && s.Queue.Bytes() < LoadBytes

@@ -182,7 +182,8 @@ func (m *Machine) Accepts() bool {
 
 // Drop tallies a dropped message and completes it in the store, unless Drop.ForOtherMember leaves that to the caller.
 func (m *Machine) Drop(it mqtt.Queued, r mqtt.DropReason, b *store.Batch) {
-	if m.ensureTally().drop(it, r); !(Drop{it, r}).ForOtherMember() {
+	m.ensureTally().drop(it, r)
+	if !(Drop{it, r}).ForOtherMember() {
 		m.st.Complete(it, b)
 	}
 }

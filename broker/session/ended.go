@@ -86,8 +86,10 @@ func decodeEnded(text string) *endedSubscriptions {
 // more. It reports whether the session record must be stored again.
 func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, revoked bool) (changed bool) {
 	e := endedSubscription{Sent: sent, Revoked: true}
-	if s.PruneEnded(now); !revoked {
-		if e = (endedSubscription{sent, sub.QoS, sub.Requested, sub.ByHook, false}); !s.mayHold(sub) {
+	s.PruneEnded(now)
+	if !revoked {
+		e = (endedSubscription{sent, sub.QoS, sub.Requested, sub.ByHook, false})
+		if !s.mayHold(sub) {
 			return false
 		}
 	}

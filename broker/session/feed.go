@@ -111,7 +111,8 @@ func (m *Machine) SendFed(now time.Time, msg, sent *mqtt.Message, d mqtt.Deliver
 func (m *Machine) ForgetFed(fed func(number uint64) bool) {
 	var ids []uint16
 	m.st.window.each(func(f *inflight) {
-		if m.st.window.fed = 0; fed(f.item.Number) {
+		m.st.window.fed = 0
+		if fed(f.item.Number) {
 			ids = append(ids, f.id())
 		}
 	})

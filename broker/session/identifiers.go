@@ -72,7 +72,8 @@ func (s *identifiers) remove(id uint16) {
 	if !has {
 		return
 	}
-	if s.blocks[i].bits &^= 1 << (id % 64); s.blocks[i].bits == 0 {
+	s.blocks[i].bits &^= 1 << (id % 64)
+	if s.blocks[i].bits == 0 {
 		s.blocks = append(s.blocks[:i], s.blocks[i+1:]...)
 	}
 }

@@ -212,14 +212,16 @@ func (s *State) RemoveStored(list []mqtt.Queued, b *store.Batch) (items []mqtt.Q
 			x.gone = map[uint64]struct{}{}
 		}
 		x.gone[it.Number] = struct{}{}
-		if l.count--; it.Number == l.last {
+		l.count--
+		if it.Number == l.last {
 			l.last = 0
 		}
 		l.bytes = max(0, l.bytes-it.Message.Size())
 		s.Complete(it, b)
 		items = append(items, it)
 	}
-	if l.drop = min(l.drop, l.count); l.count == 0 {
+	l.drop = min(l.drop, l.count)
+	if l.count == 0 {
 		l.bytes = 0
 	}
 	return items

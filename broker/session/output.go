@@ -132,7 +132,8 @@ func (o *Output) takeShared(n int) {
 		k := min(n, len(r.p))
 		r.p = r.p[k:]
 		o.refs.size -= k
-		if n -= k; len(r.p) > 0 {
+		n -= k
+		if len(r.p) > 0 {
 			break
 		}
 		gone++
@@ -140,7 +141,8 @@ func (o *Output) takeShared(n int) {
 	o.taken += n
 	left := copy(o.refs.list, o.refs.list[gone:])
 	clear(o.refs.list[left:]) // let go of the payloads
-	if o.refs.list = o.refs.list[:left]; left == 0 {
+	o.refs.list = o.refs.list[:left]
+	if left == 0 {
 		o.refs = nil
 	}
 }

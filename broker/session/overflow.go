@@ -41,13 +41,15 @@ func (s *State) RemoveOldest(b *store.Batch) (it mqtt.Queued, ok bool) {
 // Backlog.After. It returns false if e is not queued, and was only skipped.
 func (s *State) RemoveOldestStored(e *store.Entry, b *store.Batch) bool {
 	l := s.backlog
-	if l.after = e.Number; e.PacketID != 0 || l.count == 0 || l.isGone(e.Number) {
+	l.after = e.Number
+	if e.PacketID != 0 || l.count == 0 || l.isGone(e.Number) {
 		return false
 	}
 	if l.count > 1 || e.Number >= l.last { // as in Loaded
 		l.count--
 	}
-	if l.bytes, l.drop = max(0, l.bytes-e.Message.Size()), max(0, l.drop-1); l.count == 0 {
+	l.bytes, l.drop = max(0, l.bytes-e.Message.Size()), max(0, l.drop-1)
+	if l.count == 0 {
 		l.bytes = 0
 	}
 	s.Complete(e.Queued, b)

@@ -155,7 +155,8 @@ func (m *Machine) resolve(p *packet.Publish) (string, error) {
 // Spec: MQTT 5.0 §3.6, §3.7.2.1, §4.3.3 [MQTT-4.3.3-11].
 func (m *Machine) pubrel(p *packet.Pubrel, b *store.Batch) (Event, error) {
 	slot, known := m.expect(packet.TypePubcomp, p.PacketID), m.st.inbound.has(p.PacketID)
-	if m.st.inbound.remove(p.PacketID); !known {
+	m.st.inbound.remove(p.PacketID)
+	if !known {
 		m.awaiting++ // answered decrements it
 	}
 	switch {

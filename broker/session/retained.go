@@ -56,7 +56,8 @@ func (l *subscriptions) dropCursor(filter string) {
 		return
 	}
 	more.bytes -= c.bytes()
-	if delete(more.extras.cursors, filter); len(more.extras.cursors) == 0 {
+	delete(more.extras.cursors, filter)
+	if len(more.extras.cursors) == 0 {
 		more.extras.cursors, more.extras.missed = nil, false
 		l.releaseExtras()
 	}

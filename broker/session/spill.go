@@ -70,7 +70,8 @@ func (s *State) Spilled() (numbers map[uint64]bool) {
 // one message, so that the caller can count a message of several sessions once.
 func (s *State) Pinned(l queue.Limits, size func(*mqtt.Message) int) (n int) {
 	s.window.each(func(f *inflight) {
-		if n += inflightBytes; f.item.Delivery.Share != nil {
+		n += inflightBytes
+		if f.item.Delivery.Share != nil {
 			n += size(f.item.Message)
 		} else {
 			n += min(f.item.Message.Size(), placeholderBytes+len(f.item.Message.Topic))

@@ -21,7 +21,8 @@ const (
 // Count adds n to a counter. The machine has only 16 bits for each, which is enough for an idle client. If the sum does
 // not fit, Count resets the counter and returns the sum, which the caller keeps elsewhere. Otherwise it returns 0.
 func (m *Machine) Count(c Counter, n int) (carry int) {
-	if n += int(m.counts[c]); n > math.MaxUint16 {
+	n += int(m.counts[c])
+	if n > math.MaxUint16 {
 		m.counts[c] = 0
 		return n
 	}

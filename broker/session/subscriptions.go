@@ -89,8 +89,10 @@ func (l *subscriptions) expand() *several {
 
 func (l *subscriptions) remove(sent string) {
 	l.setRequest(sent, nil)
-	if l.dropCursor(sent); l.more != nil {
-		if l.more.remove(sent); l.more.len() == 0 {
+	l.dropCursor(sent)
+	if l.more != nil {
+		l.more.remove(sent)
+		if l.more.len() == 0 {
 			l.more = nil
 		}
 	} else if l.only.sent == sent {
@@ -132,7 +134,8 @@ func (l *subscriptions) releaseExtras() {
 	if len(more.extras.cursors)+len(more.extras.requests) > 0 {
 		return
 	}
-	if more.extras = nil; len(more.few) == 1 {
+	more.extras = nil
+	if len(more.few) == 1 {
 		l.only, l.more = more.few[0], nil
 	}
 }

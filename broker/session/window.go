@@ -146,7 +146,8 @@ var windowLists queue.Pool[inflight]
 // resize moves the list to one of capacity n, which is 0 or a power of two.
 func (w *window) resize(n int) {
 	old := w.list
-	if w.list = nil; n > 0 {
+	w.list = nil
+	if n > 0 {
 		w.list = append(windowLists.Get(n)[:0], old...)
 	}
 	clear(old[:cap(old)])

@@ -63,7 +63,8 @@ func readFile(fs FS, path string) (*state, int64, error) {
 	}
 	s := in.snapshot.state
 	if in.firstFormat {
-		if size, s.member = 0, ""; s.bytes > 0 {
+		size, s.member = 0, ""
+		if s.bytes > 0 {
 			s.version = standaloneVersion()
 		}
 	}
@@ -76,7 +77,8 @@ func readFrames(r io.Reader, in *decoder) (size int64, err error) {
 		return 0, err
 	}
 	size = int64(binary.BigEndian.Uint64(buf[len(magic):]))
-	if in.firstFormat = string(buf) == string(header(firstMagic, size)); !in.firstFormat && string(buf) != string(header(magic, size)) {
+	in.firstFormat = string(buf) == string(header(firstMagic, size))
+	if !in.firstFormat && string(buf) != string(header(magic, size)) {
 		return 0, errMalformed
 	}
 	for left := size - headerSize; left > 0; {
@@ -85,7 +87,8 @@ func readFrames(r io.Reader, in *decoder) (size int64, err error) {
 			return 0, err
 		}
 		n := int64(binary.BigEndian.Uint32(head[:]))
-		if left -= frameHeader + n; left < 0 {
+		left -= frameHeader + n
+		if left < 0 {
 			return 0, errMalformed
 		}
 		buf = append(buf[:0], make([]byte, n)...)
@@ -143,7 +146,8 @@ func writeFile(fs FS, path string, s *state) (size int64, err error) {
 			e.change(c)
 		}
 	})
-	if err = errors.Join(err, f.Close()); err == nil {
+	err = errors.Join(err, f.Close())
+	if err == nil {
 		err = fs.Rename(path+".new", path)
 	}
 	if err != nil {

@@ -120,7 +120,8 @@ func (s *Sync) Start() {
 			if s.ctx.Err() == nil && !errors.Is(err, errConflict) {
 				s.config.Report(err)
 			}
-			if settled = settled && err == nil; settled && all {
+			settled = settled && err == nil
+			if settled && all {
 				next = beat.After(idlePullInterval)
 			}
 		}
@@ -181,7 +182,8 @@ func (s *Sync) read(ctx context.Context, wait time.Duration) (head, error) {
 		return head{}, fmt.Errorf("%w in etcd: %w", ErrNoQuorum, err)
 	}
 	h := firstHead
-	if _ = json.Unmarshal([]byte(text), &h); h.encode() != text {
+	_ = json.Unmarshal([]byte(text), &h)
+	if h.encode() != text {
 		return head{}, fmt.Errorf("etcd has the invalid value %.200q in the key records; delete that key, and the nodes restore it", text)
 	}
 	return h, nil
@@ -207,7 +209,8 @@ func (s *Sync) observe(h head) error {
 		return nil
 	}
 	return s.replica.modify(func(d *draft) error {
-		if d.commit(h.Version); d.version == h.Version {
+		d.commit(h.Version)
+		if d.version == h.Version {
 			d.member = s.config.Member
 		}
 		return nil
@@ -311,7 +314,8 @@ func (s *Sync) ask(ctx context.Context, wait time.Duration, enough func(late boo
 		}
 		select {
 		case r := <-results:
-			if answers[r.member] = r.err; r.err == nil {
+			answers[r.member] = r.err
+			if r.err == nil {
 				reached++
 			}
 		case <-time.After(stragglerWait - waited%stragglerWait):

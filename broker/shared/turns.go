@@ -22,7 +22,8 @@ func (t *turns) take(ctx context.Context, name string) (release func(), err erro
 	if t.queues == nil {
 		t.queues = map[string][]chan struct{}{}
 	}
-	if t.queues[name] = append(t.queues[name], mine); len(t.queues[name]) == 1 {
+	t.queues[name] = append(t.queues[name], mine)
+	if len(t.queues[name]) == 1 {
 		close(mine)
 	}
 	t.mu.Unlock()
@@ -31,7 +32,8 @@ func (t *turns) take(ctx context.Context, name string) (release func(), err erro
 		defer t.mu.Unlock()
 		i := slices.Index(t.queues[name], mine)
 		queue := slices.Delete(t.queues[name], i, i+1)
-		if t.queues[name] = queue; len(queue) == 0 {
+		t.queues[name] = queue
+		if len(queue) == 0 {
 			delete(t.queues, name)
 		} else if i == 0 {
 			close(queue[0])

@@ -73,7 +73,8 @@ func (c *Collection) run(f func(*Tx) error) (*Tx, change, error) {
 	edits := tx.draft.netEdits(c.name)
 	made := change{collection: c.name, writes: make([]write, len(edits))}
 	for i, e := range edits {
-		if made.writes[i] = (write{record: e.after}); e.after == "" {
+		made.writes[i] = (write{record: e.after})
+		if e.after == "" {
 			made.writes[i] = write{probe(e.before.key()), true}
 		}
 	}

@@ -65,7 +65,8 @@ func (c *Collection) Update(ctx context.Context, f func(tx *Tx) error) (Receipt,
 		}
 		return err
 	})
-	if release(); err != nil {
+	release()
+	if err != nil {
 		return Receipt{}, err
 	}
 	receipt, err := s.announce(context.WithoutCancel(ctx), h, made.patience())

@@ -54,7 +54,8 @@ func AppendPublisher(b []byte, m *mqtt.Message) []byte {
 
 // ParsePublisher reads what AppendPublisher has written into m, whose Retain must be set already. m then refers to s.
 func ParsePublisher(s string, m *mqtt.Message) {
-	if m.Publisher.Mountpoint = s; s == "" {
+	m.Publisher.Mountpoint = s
+	if s == "" {
 		return
 	}
 	mountpoint, suffix, found := strings.Cut(s, ownerMark)
@@ -71,7 +72,8 @@ func ParsePublisher(s string, m *mqtt.Message) {
 	if f.invalid || owner.IsZero() {
 		return
 	}
-	if m.Publisher.Mountpoint, m.Owner = mountpoint, owner; f.rest == "" {
+	m.Publisher.Mountpoint, m.Owner = mountpoint, owner
+	if f.rest == "" {
 		m.KeepOwner = !m.Retain
 		return
 	}
@@ -108,7 +110,8 @@ func appendIdentity(b []byte, id mqtt.Identity) []byte {
 func (f *fields) number() uint64 {
 	digits, rest, found := strings.Cut(f.rest, ":")
 	n, err := strconv.ParseUint(digits, 10, 64)
-	if f.rest = rest; !found || err != nil {
+	f.rest = rest
+	if !found || err != nil {
 		f.invalid = true
 		return 0
 	}

@@ -206,7 +206,8 @@ func (c *Commands) empty(ctx context.Context) error {
 	for round, unmoved := 0, ""; ; round++ {
 		var names []string
 		n.Registry.Each(func(x *registry.Client) bool {
-			if n.Registry.Disconnect(time.Now(), x.Key(), mqtt.UseAnotherServer, false); x.Persistent() {
+			n.Registry.Disconnect(time.Now(), x.Key(), mqtt.UseAnotherServer, false)
+			if x.Persistent() {
 				names = append(names, format.SessionName(x.Key()))
 			}
 			return true

@@ -50,7 +50,8 @@ func (n *node) clusterCommands() []admin.Command {
 	}
 	list := append((*cluster.Cluster)(nil).Commands(nil), n.rebuildCommand())
 	for i := range list {
-		if list[i].Run = noCluster; list[i].Path == "cluster show" {
+		list[i].Run = noCluster
+		if list[i].Path == "cluster show" {
 			list[i].Run = func(context.Context, *admin.Call) (admin.Result, error) {
 				return admin.Table{Columns: []string{"Node", "Running"}, Rows: [][]any{{name, true}}}, nil
 			}
@@ -109,7 +110,8 @@ func (n *node) rebuildCommand() admin.Command {
 			case !c.Bool("yes", false):
 				return admin.Text(strings.TrimSpace(plan + "\n\n" + n.describeRebuild(lost))), nil
 			case err == nil:
-				if err = d.Rebuild(ctx); repl != nil {
+				err = d.Rebuild(ctx)
+				if repl != nil {
 					lost = repl.machine.Lost() // links to silent machines may have closed meanwhile, and etcd has renewed their leases
 				}
 			default:

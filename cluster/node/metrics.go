@@ -26,7 +26,8 @@ func (n *node) memberRows() (rows []metric.MemberRow) {
 			continue
 		}
 		if !is {
-			if s.Wanted = 1; x.Self || x.Linked {
+			s.Wanted = 1
+			if x.Self || x.Linked {
 				s.On, s.Current = x.ID, []membership.Node{x.ID}
 			}
 		}

@@ -141,7 +141,8 @@ func (n *node) OpenStore(ctx context.Context, o pebblestore.Options) (store.Stor
 			"this line, or first remove the node from the cluster with lunemq-admin cluster leave")
 	case !memory && (n.wasReplicated() || n.directory != nil && n.config.Replication.Replicas > 1):
 		st, err := n.openReplicatedStore(ctx, o)
-		if n.notJoined = err; !errors.Is(err, errNotJoined) {
+		n.notJoined = err
+		if !errors.Is(err, errNotJoined) {
 			return st, n.localStore, err
 		}
 	}

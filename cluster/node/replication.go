@@ -52,7 +52,8 @@ func (n *node) openReplicatedStore(ctx context.Context, o pebblestore.Options) (
 	cfg, alarms := n.config, n.parent.Alarms
 	end := n.serveWaiting(ctx)
 	err := n.enrollMachine(ctx)
-	if end(); err != nil {
+	end()
+	if err != nil {
 		return nil, err
 	}
 	id, incarnation := n.directory.Self()
@@ -107,7 +108,8 @@ func (r *replication) awaitStore(ctx context.Context, id membership.Node) (store
 		select {
 		case run := <-r.ownStore:
 			waited.Stop()
-			if n.localStore = run.Store; run.Failed() != nil {
+			n.localStore = run.Store
+			if run.Failed() != nil {
 				n.standalone = true
 				n.log.Warn("this node cannot reach any other machine and serves only clients without persistent sessions; it restarts when one is reachable")
 				return run, nil

@@ -86,7 +86,8 @@ func (t *topology) ifLost(machine string) (impact, text string) {
 		case s.On == "":
 			continue
 		case affected && !t.hasQuorum(left, len(s.Wanted)):
-			if offline = append(offline, node); len(left) == 0 {
+			offline = append(offline, node)
+			if len(left) == 0 {
 				lastReplica = append(lastReplica, node)
 			}
 			continue
@@ -98,7 +99,8 @@ func (t *topology) ifLost(machine string) (impact, text string) {
 	var parts []string
 	add := func(applies bool, effect, text string) {
 		if applies {
-			if parts = append(parts, text); impact == "" {
+			parts = append(parts, text)
+			if impact == "" {
 				impact = effect
 			}
 		}

@@ -46,7 +46,8 @@ func (c *converter) takePlugin(l line, to *section, at *position) {
 		at.plugin = c.loadPlugin(l, path)
 		c.named[name] = at.plugin
 	case "plugin_use":
-		if at.plugin = c.named[l.value]; at.plugin == nil {
+		at.plugin = c.named[l.value]
+		if at.plugin == nil {
 			c.refuse(at.listener, l, "no earlier plugin_load line has this name")
 			return
 		}
@@ -188,7 +189,8 @@ func (c *converter) setDynamicSecurity(s *section, x security) {
 func (c *converter) choosePlugins(name string, x security) {
 	auth, authz := "passwd", "acl"
 	if x.dynamic.present() {
-		if auth, authz = "users", "users"; x.passwords.present() {
+		auth, authz = "users", "users"
+		if x.passwords.present() {
 			auth += ",passwd"
 		}
 		if x.acl.present() {

@@ -123,7 +123,8 @@ func (c *converter) addresses(s *section) (list []string) {
 	case device.present():
 		hosts = c.interfaceHosts(s, device, device.value, host)
 	case c.isLocal(s):
-		if hosts = []string{"127.0.0.1"}; slices.Contains(c.system.Addresses(""), netip.IPv6Loopback()) {
+		hosts = []string{"127.0.0.1"}
+		if slices.Contains(c.system.Addresses(""), netip.IPv6Loopback()) {
 			hosts = append(hosts, "::1")
 		}
 	case host == "":

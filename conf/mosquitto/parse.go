@@ -62,7 +62,8 @@ func (l line) present() bool { return l.number > 0 }
 
 // cutOption returns the name and the value of a line. The name is empty for a comment or an empty line.
 func cutOption(text string) (name, value string) {
-	if text = strings.Trim(text, " \t\r\n\ufeff"); text == "" || text[0] == '#' {
+	text = strings.Trim(text, " \t\r\n\ufeff")
+	if text == "" || text[0] == '#' {
 		return "", ""
 	}
 	if i := strings.IndexAny(text, " \t"); i >= 0 {
@@ -102,7 +103,8 @@ func (c *converter) readFile(path string, main bool) error {
 	l := line{file: path}
 	for raw := range strings.Lines(string(text)) {
 		l.number++
-		if l.name, l.value = cutOption(raw); l.name == "" {
+		l.name, l.value = cutOption(raw)
+		if l.name == "" {
 			continue
 		}
 		o := find(l.name)
@@ -125,7 +127,8 @@ var optionName = regexp.MustCompile(`^[a-z]+[._][a-z0-9_.]*`)
 
 // unknown returns a line with an unknown option for a remark. Other text than a name may be part of a secret.
 func unknown(l line) line {
-	if l.name = optionName.FindString(l.name); l.name == "" {
+	l.name = optionName.FindString(l.name)
+	if l.name == "" {
 		l.name = "this line"
 	}
 	return l
@@ -146,14 +149,16 @@ func (c *converter) normalize(o *option, l *line) bool {
 	case word:
 		l.value = first
 	case boolean:
-		if l.value = words("1", "true", "0", "false")(first); l.value != "true" && l.value != "false" {
+		l.value = words("1", "true", "0", "false")(first)
+		if l.value != "true" && l.value != "false" {
 			c.refuse(s, *l, "the value must be true or false")
 			return false
 		}
 	case integer:
 		digits := leadingNumber.FindString(first)
 		n, _ := strconv.ParseInt(digits, 10, 64) // 0 without digits
-		if l.value = strconv.FormatInt(n, 10); digits != first {
+		l.value = strconv.FormatInt(n, 10)
+		if digits != first {
 			c.warn(*l, "the value is read as "+l.value+", as in Mosquitto; write a plain number")
 		}
 	}

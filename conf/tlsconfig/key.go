@@ -52,7 +52,8 @@ var (
 func decrypted(text []byte, password string) ([]byte, error) {
 	for rest := text; ; {
 		var b *pem.Block
-		if b, rest = pem.Decode(rest); b == nil {
+		b, rest = pem.Decode(rest)
+		if b == nil {
 			return text, nil // X509KeyPair reports a missing key
 		}
 		switch {

@@ -32,7 +32,8 @@ func (c *comparison) start(ctx context.Context, p peer, r row, dir string) (addr
 			if r.nodes > 0 {
 				own.lunemq = slices.Concat(r.lunemq, clusterSettings(i, free))
 			}
-			if errs[i] = os.Mkdir(dir, 0o700); errs[i] != nil {
+			errs[i] = os.Mkdir(dir, 0o700)
+			if errs[i] != nil {
 				return
 			}
 			words, err := p.command(c, own, dir, free[i*portsPerNode:])

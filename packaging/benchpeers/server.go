@@ -82,7 +82,8 @@ func freePorts(n int) (addrs []string, err error) {
 			continue
 		}
 		_ = ln.Close()
-		if addrs = append(addrs, addr); len(addrs) == n {
+		addrs = append(addrs, addr)
+		if len(addrs) == n {
 			return addrs, nil
 		}
 	}

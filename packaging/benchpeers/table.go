@@ -48,7 +48,8 @@ func (c *comparison) table(ctx context.Context, w io.Writer) error {
 func (c *comparison) heading() string {
 	head, rule := "| scenario | measure |", "|---|---|"
 	for i, p := range c.peers {
-		if head, rule = head+" "+p.column+" |", rule+"--:|"; i > 0 {
+		head, rule = head+" "+p.column+" |", rule+"--:|"
+		if i > 0 {
 			head, rule = head+" ratio |", rule+"--:|"
 		}
 	}
@@ -72,7 +73,8 @@ func (c *comparison) line(r row, i int, res results) string {
 				ratio = fmt.Sprintf("%.2f", first/v)
 			}
 		}
-		if cells = append(cells, value); i > 0 {
+		cells = append(cells, value)
+		if i > 0 {
 			cells = append(cells, ratio)
 		}
 	}

@@ -46,7 +46,8 @@ func hooks() (pages []hookPage, err error) {
 			if called := strings.Replace(name, "change_config", "on_config_change", 1); slices.Contains(webhook.HookNames(), called) {
 				p.Webhook = called
 			}
-			if p.Fields = fieldRows("", h.Arguments); h.Modifiers != nil {
+			p.Fields = fieldRows("", h.Arguments)
+			if h.Modifiers != nil {
 				p.Modifiers = fieldRows("", h.Modifiers)
 			}
 			for _, row := range slices.Concat(p.Fields, p.Modifiers) {

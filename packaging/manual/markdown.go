@@ -68,7 +68,8 @@ func text(s string) string {
 
 // sentence is like text, and adds a capital letter and a full stop if they are missing.
 func sentence(s string) string {
-	if s = text(strings.TrimSpace(s)); s == "" {
+	s = text(strings.TrimSpace(s))
+	if s == "" {
 		return ""
 	}
 	if first, _, _ := strings.Cut(s, " "); !strings.ContainsAny(first, ".-=(") && !strings.Contains(s, first+" = ") {

@@ -76,7 +76,8 @@ func (e *core) matchSubscribe(q *hook.Subscribe) (v hook.Verdict, r *hook.Subscr
 		}
 		sent := &q.AsSent().Topics[at]
 		rule, known := e.host.Cache.Subscribe(q.Client.Key, q.Client, sent.Filter, sent.Subscription.QoS)
-		switch granted = granted || rule != nil; {
+		granted = granted || rule != nil
+		switch {
 		case !known:
 			return v, nil, false
 		case rule == nil:
@@ -102,7 +103,8 @@ func (e *core) matchSubscribe(q *hook.Subscribe) (v hook.Verdict, r *hook.Subscr
 	if !granted {
 		return uncached, nil, true
 	}
-	if r = refused.Result(); changed {
+	r = refused.Result()
+	if changed {
 		r = cmp.Or(r, &hook.SubscribeResult{})
 		r.Topics = append(topics, more...)
 	}

@@ -57,7 +57,8 @@ func (st stage) begin(c *call, ctx context.Context, s *Script, k slot, a *about)
 			return false
 		}
 		*c = call{ctx: ctx, engine: st.engine, script: s, version: v, slot: k, client: a.client, began: time.Now()}
-		if c.take(); c.err == errRetired {
+		c.take()
+		if c.err == errRetired {
 			continue
 		}
 		s.stats[k].Calls.Inc(1)
@@ -72,7 +73,8 @@ func (st stage) begin(c *call, ctx context.Context, s *Script, k slot, a *about)
 func (c *call) take() {
 	from, shares := c.version.poolFor(c.slot), c.client.Mountpoint != "" && c.version.onWorkers.Load()
 	if !shares {
-		if c.in = from.ready(); c.in != nil {
+		c.in = from.ready()
+		if c.in != nil {
 			return
 		}
 	}
@@ -204,7 +206,8 @@ func (c *call) answer(v *hook.Verdict) (changed bool) {
 		c.err = err
 		return false
 	case changed:
-		if *v = c.in.Values().Answer.Verdict; v.Decision != hook.Deny {
+		*v = c.in.Values().Answer.Verdict
+		if v.Decision != hook.Deny {
 			return true
 		}
 		if v.Reason == "" {

@@ -101,7 +101,8 @@ func (c *callbacks) prepare(first runner) error {
 
 // conflictError returns the error of a script whose metrics are not accepted. The other script may be about to go.
 func conflictError(script string, err error) error {
-	if err = fmt.Errorf("%s: %w", script, err); errors.Is(err, metric.ErrConflict) {
+	err = fmt.Errorf("%s: %w", script, err)
+	if errors.Is(err, metric.ErrConflict) {
 		return retryableError{err}
 	}
 	return err
@@ -123,7 +124,8 @@ func (c *callbacks) activate(s *Script) error {
 	if err != nil {
 		return conflictError(c.version.name, err)
 	}
-	if c.script = s; !c.version.engine.deps.Inline {
+	c.script = s
+	if !c.version.engine.deps.Inline {
 		go c.run(previous)
 	}
 	return nil
@@ -145,7 +147,8 @@ func (c *callbacks) run(previous <-chan struct{}) {
 		default:
 		}
 		t, due := c.next()
-		if sleep.Stop(); t != nil {
+		sleep.Stop()
+		if t != nil {
 			wait := time.Until(due)
 			if wait <= 0 {
 				c.fire(t)
@@ -189,7 +192,8 @@ func (c *callbacks) fire(t *resources.Timer) {
 	fired := false
 	// A hook may cancel the timer while it waits for the state.
 	err := c.call(onTimer, t.Port, func(in *instance) (any, error) {
-		if fired = true; !c.resources.Fire(t) {
+		fired = true
+		if !c.resources.Fire(t) {
 			return nil, nil
 		}
 		return in.Port().Callback(t)
@@ -212,7 +216,8 @@ func (c *callbacks) next() (*resources.Timer, time.Time) {
 		c.resources.Begin()
 	}
 	if len(c.failing) > 0 {
-		if c.failing = slices.DeleteFunc(c.failing, func(t *resources.Timer) bool { return !c.resources.Failing(t) }); len(c.failing) == 0 {
+		c.failing = slices.DeleteFunc(c.failing, func(t *resources.Timer) bool { return !c.resources.Failing(t) })
+		if len(c.failing) == 0 {
 			c.version.engine.deps.Alarms.Clear(AlarmCallback, c.version.name+" "+onTimer)
 		}
 	}
@@ -238,7 +243,8 @@ func (c *callbacks) end() {
 	for _, name := range callbackNames {
 		c.version.engine.deps.Alarms.Clear(AlarmCallback, c.version.name+" "+name)
 	}
-	if c.resources.Release(); c.retired.Load() {
+	c.resources.Release()
+	if c.retired.Load() {
 		c.retirePools()
 	}
 }
@@ -293,8 +299,10 @@ func (c *callbacks) call(name string, port *resources.Port, find func(*instance)
 	}
 	if err == nil {
 		var callback any
-		if callback, err = find(in); callback == nil {
-			if from.put(in); err == nil {
+		callback, err = find(in)
+		if callback == nil {
+			from.put(in)
+			if err == nil {
 				return nil
 			}
 		} else {

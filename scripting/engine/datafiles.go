@@ -27,7 +27,8 @@ func isData(name string) bool { return slices.Contains(dataExtensions, filepath.
 // copied to all nodes and into backups.
 func checkData(name, text string) error {
 	var jwk struct{ Kty, D string }
-	if _ = json.Unmarshal([]byte(text), &jwk); jwk.Kty != "" && jwk.D != "" || strings.Contains(text, "PRIVATE KEY-----") {
+	_ = json.Unmarshal([]byte(text), &jwk)
+	if jwk.Kty != "" && jwk.D != "" || strings.Contains(text, "PRIVATE KEY-----") {
 		return fmt.Errorf("%s contains a private key; scripts need only the public key", name)
 	}
 	if ext := filepath.Ext(name); ext == ".json" || ext == ".jwk" {

@@ -184,7 +184,8 @@ func (e *Engine) exchangeLocked(name string, text []byte, revert bool, bases ...
 	}
 	now, err := read(p.file)
 	kept, err2 := read(p.previousPath())
-	if err = errors.Join(err, err2); err != nil {
+	err = errors.Join(err, err2)
+	if err != nil {
 		return false, fmt.Errorf("scripting: %w", err)
 	}
 	if err := checkBase(name, now, text, bases); err != nil {

@@ -68,7 +68,8 @@ func deployCommands(running func() (*Engine, error)) []admin.Command {
 				}
 				if bases := baseHashes(c); bases != nil {
 					_, current, err := e.File(c.Arg("path"))
-					if err = cmp.Or(err, checkBase(c.Arg("path"), current, []byte(source), bases)); err != nil {
+					err = cmp.Or(err, checkBase(c.Arg("path"), current, []byte(source), bases))
+					if err != nil {
 						return "", err
 					}
 				}

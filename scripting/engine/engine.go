@@ -294,7 +294,8 @@ func (e *Engine) updateLocked(cfg *Config, s *Script, force bool) error {
 	}
 	if err != nil {
 		known := s.failed != nil && s.failed.Error() == err.Error() && !force
-		if s.failed = err; known {
+		s.failed = err
+		if known {
 			return nil
 		}
 		return err

@@ -92,7 +92,8 @@ func (v *version) recoverLater(k slot) {
 	time.AfterFunc(recoveryTime, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		if a.recovering[k] = false; a.last[k].Load() == last {
+		a.recovering[k] = false
+		if a.last[k].Load() == last {
 			a.score[k].Store(0)
 			v.recoveredLocked(k)
 		}
@@ -156,7 +157,8 @@ func (s *Script) clearLimitsAlarm() {
 	a := &s.limits
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.retired = true; a.timer != nil {
+	a.retired = true
+	if a.timer != nil {
 		a.timer.Stop()
 		a.timer = nil
 		s.alarms.Clear(AlarmLimits, s.name)

@@ -113,7 +113,8 @@ func (p *scriptFile) addRevision(dir string, text []byte, at time.Time) error {
 	err = os.Chtimes(file, at, at)
 	total := int64(len(text))
 	for i, old := range list {
-		if total += old.size; i+1 >= maxVersions || i > 0 && total > maxHistoryBytes {
+		total += old.size
+		if i+1 >= maxVersions || i > 0 && total > maxHistoryBytes {
 			err = errors.Join(err, os.Remove(old.file))
 		}
 	}

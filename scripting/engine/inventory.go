@@ -96,7 +96,8 @@ func (e *Engine) filesInUse() map[string]*listedFile {
 func listDir(dir string) (names []string, complete bool) {
 	left := maxListedFiles
 	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
-		switch left--; {
+		left--
+		switch {
 		case left < 0:
 			return fs.SkipAll
 		case err != nil || name == ".": // a directory that cannot be read has its alarm

@@ -87,7 +87,8 @@ func (c *call) recordEnd(v *hook.Verdict) {
 		return
 	}
 	r.events = append(r.events, recordedCall{c.slot.name(), c.began, c.recorded.fields, verdict})
-	if r.size += len(args); len(r.events) >= r.limit || r.size > maxRecordedBytes {
+	r.size += len(args)
+	if len(r.events) >= r.limit || r.size > maxRecordedBytes {
 		r.end()
 	}
 }

@@ -25,7 +25,8 @@ func (e *Engine) scheduleRetryLocked() {
 		_, ok := s.failed.(retryableError)
 		return ok
 	})
-	if e.retry.Stop(); waits {
+	e.retry.Stop()
+	if waits {
 		e.retry.Reset(retryInterval)
 	}
 }

@@ -69,7 +69,8 @@ func offer(samplers []*sampler, k slot, a about, fill func(*schema.Values)) {
 			continue
 		}
 		values := new(schema.Values)
-		if fill(values); values.Message != nil && len(values.Message.Payload) > maxSampleBytes {
+		fill(values)
+		if values.Message != nil && len(values.Message.Payload) > maxSampleBytes {
 			continue
 		}
 		s.taken[k].Add(1)
@@ -90,7 +91,8 @@ func (e *Engine) changeSamplers(change func([]*sampler) []*sampler) {
 	if old := e.samplers.Load(); old != nil {
 		list = slices.Clone(*old)
 	}
-	if list = change(list); len(list) == 0 {
+	list = change(list)
+	if len(list) == 0 {
 		e.samplers.Store(nil)
 	} else {
 		e.samplers.Store(&list)

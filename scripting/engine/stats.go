@@ -17,7 +17,8 @@ func (e *Engine) stateLocked(s *Script) (v *version, status, problem string) {
 	status = "loaded"
 	if s.failed != nil {
 		problem = s.failed.Error()
-		if status = "failed"; v != nil {
+		status = "failed"
+		if v != nil {
 			status = "old version"
 		}
 	}

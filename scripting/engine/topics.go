@@ -103,7 +103,8 @@ func (e *Engine) topicsLocked() map[string]pointTopics {
 			case s.failsClosed(k): // its filters are not known
 				called = append(called, nil)
 			case v != nil && (v.has[k] || v.has[k|m5]):
-				if called = append(called, v.topics[k]); v.onWorkers.Load() {
+				called = append(called, v.topics[k])
+				if v.onWorkers.Load() {
 					waits = append(waits, v.topics[k])
 				}
 			}

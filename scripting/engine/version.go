@@ -143,7 +143,8 @@ func (e *Engine) newVersion(cfg *Config, name string, f source) (*version, error
 	}
 	v.pool = v.newPool()
 	v.pool.keep = set.keep
-	if v.registerPool = v.pool; !set.keep && !set.single {
+	v.registerPool = v.pool
+	if !set.keep && !set.single {
 		v.registerPool = v.newPool()
 	}
 	advance, forRegister := 1, 0

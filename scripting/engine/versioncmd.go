@@ -119,7 +119,8 @@ func lint(name, text string) admin.Table {
 			t.Rows = append(t.Rows, []any{c.Line, "warning", c.Function + " is not available to scripts; " + c.Remedy})
 		}
 	}
-	if t.Failed = err != nil; t.Failed {
+	t.Failed = err != nil
+	if t.Failed {
 		var line any
 		if syntax, ok := errors.AsType[*sandbox.SyntaxError](err); ok {
 			line = syntax.Line

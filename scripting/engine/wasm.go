@@ -81,13 +81,15 @@ func (p wasmProgram) load(v *version) (runner, properties, error) {
 	}
 	set.heavy = in.Steps() > heavyLoad
 	set.states, err = in.Instances()
-	if set.keep = set.states != 0; err == nil && (set.states < 0 || set.states > maxStates) {
+	set.keep = set.states != 0
+	if err == nil && (set.states < 0 || set.states > maxStates) {
 		err = fmt.Errorf("%s: lunemq_instances returned %d, want a number from 0 to %d", v.name, set.states, maxStates)
 	}
 	if err == nil {
 		err = set.topics.ask(v.name, in)
 	}
-	if in.Reset(); err != nil {
+	in.Reset()
+	if err != nil {
 		in.Close()
 		return nil, set, err
 	}

@@ -128,7 +128,8 @@ func (s *Set) Activate(u Uses) (previous <-chan struct{}, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	x, none := h.scripts[s.name], make(chan struct{})
-	if close(none); x == nil {
+	close(none)
+	if x == nil {
 		x = &script{current: &Set{released: none}, alarms: map[string]*raised{}}
 	}
 	specs := s.specs()

@@ -207,10 +207,12 @@ func (s *Set) Fire(t *Timer) bool {
 	}
 	missed := max(0, s.host.Now().Sub(t.due)/t.Delay)
 	s.host.Stats.TicksSkipped.Inc(int64(missed))
-	if t.due = t.due.Add((missed + 1) * t.Delay); t.Singleton {
+	t.due = t.due.Add((missed + 1) * t.Delay)
+	if t.Singleton {
 		t.due = t.due.Add(t.Delay/2 - t.phase(t.due.Add(t.Delay/2))) // to the nearest multiple: the wall clock may have been adjusted
 	}
-	if heap.Fix(&s.queue, t.index); !here {
+	heap.Fix(&s.queue, t.index)
+	if !here {
 		t.failures = 0
 	}
 	return here
@@ -226,7 +228,8 @@ const failureThreshold = 3
 func (s *Set) Record(t *Timer, ok bool) (began bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if t.failures++; ok {
+	t.failures++
+	if ok {
 		t.failures = 0
 	}
 	return t.failures == failureThreshold
@@ -241,12 +244,14 @@ func (s *Set) Failing(t *Timer) bool {
 
 func (s *Set) scheduleLocked(t *Timer) {
 	now := s.host.Now()
-	if t.due = now.Add(t.Delay); t.Repeat && t.Singleton {
+	t.due = now.Add(t.Delay)
+	if t.Repeat && t.Singleton {
 		t.due = t.due.Add(-t.phase(now))
 	}
 	s.pending[t.ID] = t
 	s.host.Stats.Timers.Add(1)
-	if heap.Push(&s.queue, t); t.index == 0 {
+	heap.Push(&s.queue, t)
+	if t.index == 0 {
 		s.signal()
 	}
 }
@@ -259,7 +264,8 @@ func (s *Set) signal() {
 }
 
 func (s *Set) removeLocked(t *Timer) {
-	if delete(s.pending, t.ID); t.failures >= failureThreshold {
+	delete(s.pending, t.ID)
+	if t.failures >= failureThreshold {
 		s.signal()
 	}
 	if t.Port != nil {

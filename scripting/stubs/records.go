@@ -46,7 +46,8 @@ func records(split bool) (list []record) {
 			key += fmt.Sprintf(" %s %d %s", f.Name, f.Kind, f.record)
 			r.fields = append(r.fields, f)
 		}
-		if r.same = seen[key]; r.same == "" {
+		r.same = seen[key]
+		if r.same == "" {
 			seen[key] = name
 		}
 		if r.same != name && (r.same == "" || doc != "") {

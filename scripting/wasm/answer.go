@@ -58,7 +58,8 @@ func part(memory []byte, at, n uint32) ([]byte, error) {
 // read returns a part of the answer.
 func (m *format) read(at, n uint32) ([]byte, error) {
 	b, err := part(m.memory, at, n)
-	if m.left -= len(b); m.left < 0 {
+	m.left -= len(b)
+	if m.left < 0 {
 		return nil, errRepeated
 	}
 	return b, err

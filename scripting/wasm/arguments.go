@@ -108,7 +108,8 @@ func (a *arguments) field(at int, c *layout.Cell) {
 // text writes a text and a zero byte.
 func (a *arguments) text(s string) (at int) {
 	at = a.used
-	if a.used += len(s) + 1; a.used <= len(a.buffer) {
+	a.used += len(s) + 1
+	if a.used <= len(a.buffer) {
 		copy(a.buffer[at:], s)
 		a.buffer[a.used-1] = 0
 	}

@@ -62,7 +62,8 @@ func (m *memory) Free() { m.bytes = nil }
 const maxMemory = (1<<16 - 1) * pageSize
 
 func (m *memory) begin(l *sandbox.Limits) {
-	if m.limit, m.shared = l.Memory, l.Shared; m.limit == 0 || m.limit > maxMemory {
+	m.limit, m.shared = l.Memory, l.Shared
+	if m.limit == 0 || m.limit > maxMemory {
 		m.limit = maxMemory
 	}
 }

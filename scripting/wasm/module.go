@@ -96,7 +96,8 @@ func compile(name string, binary []byte, o Options, cfg wazero.RuntimeConfig) (*
 	ctx := context.Background()
 	m := &Module{options: o, name: name, runtime: wazero.NewRuntimeWithConfig(ctx, cfg)}
 	_, err = wasi_snapshot_preview1.Instantiate(charging(ctx), m.runtime)
-	if err = errors.Join(err, provideImports(ctx, m.runtime)); err == nil {
+	err = errors.Join(err, provideImports(ctx, m.runtime))
+	if err == nil {
 		if m.compiled, err = m.runtime.CompileModule(ctx, metered); err == nil {
 			err = m.check()
 		}
@@ -211,7 +212,8 @@ func (m *Module) New(l sandbox.Limits, h Host) (*Instance, error) {
 	in := &Instance{module: m, host: &host{port: h.Port}}
 	in.callContext = context.WithValue(context.Background(), hostKey{}, in.host)
 	in.memory.budget = &in.budget
-	if in.memory.begin(&l); m.minMemory > in.memory.limit {
+	in.memory.begin(&l)
+	if m.minMemory > in.memory.limit {
 		return nil, fmt.Errorf("%s needs %d bytes of memory to start, more than script.max_memory", m.name, m.minMemory)
 	}
 	ctx := experimental.WithMemoryAllocator(context.Background(), &in.memory)

@@ -55,7 +55,8 @@ func (o *output) Write(p []byte) (int, error) {
 func (o *output) finishLine() {
 	o.lines = append(o.lines, strings.ToValidUTF8(string(o.line), "\uFFFD"))
 	o.size += len(o.line) + lineSize
-	if o.line = o.line[:0]; o.size > maxOutput {
+	o.line = o.line[:0]
+	if o.size > maxOutput {
 		o.flush()
 	}
 }

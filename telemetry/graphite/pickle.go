@@ -25,7 +25,8 @@ func appendPickle(b []byte, batch []Metric) []byte {
 		b = append(b, 'X')
 		b = binary.LittleEndian.AppendUint32(b, uint32(len(m.Name)))
 		b = append(b, m.Name...)
-		if b = appendInt(b, m.Time); m.Value.float {
+		b = appendInt(b, m.Time)
+		if m.Value.float {
 			b = binary.BigEndian.AppendUint64(append(b, 'G'), m.Value.bits)
 		} else {
 			b = appendInt(b, int64(m.Value.bits))

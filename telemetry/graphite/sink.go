@@ -153,7 +153,8 @@ func (c *carbon) lines(list []Metric, size int) error {
 			return err
 		}
 		b = append(b[:0], b[before:]...)
-		if since += before; size == maxDatagram && since >= burst {
+		since += before
+		if size == maxDatagram && since >= burst {
 			since = 0
 			select {
 			case <-time.After(burstPause):

@@ -54,7 +54,8 @@ func (f *folder) folds(h handler, r slog.Record) bool {
 	}
 	x := f.entries[key]
 	if full := len(f.entries) >= maxFolds; x == nil && (full || f.similar[cause] >= maxSimilar) {
-		if key, cause = cause, ""; full {
+		key, cause = cause, ""
+		if full {
 			key = r.Message
 		}
 		x = f.entries[key]
@@ -78,7 +79,8 @@ func (f *folder) flush(key string) {
 	x := f.entries[key]
 	if x == nil || x.n == 0 {
 		if x != nil && x.cause != "" {
-			if f.similar[x.cause]--; f.similar[x.cause] == 0 {
+			f.similar[x.cause]--
+			if f.similar[x.cause] == 0 {
 				delete(f.similar, x.cause)
 			}
 		}
@@ -138,7 +140,8 @@ func failureKey(r slog.Record) (key, cause string, ok bool) {
 		v := a.Value.String()
 		switch a.Key {
 		case "client_id":
-			if ok = true; strings.HasPrefix(v, "anon-") {
+			ok = true
+			if strings.HasPrefix(v, "anon-") {
 				return true
 			}
 		case "who": // of a command: a program with an old API key may try all day

@@ -43,7 +43,8 @@ func (l *Limit) Log(burst int, every time.Duration, line func(notLogged int64)) 
 // retry logs the last event if it was not logged. It uses the token of the interval that has just passed.
 func (l *Limit) retry() {
 	l.mu.Lock()
-	if l.timer = nil; l.last != nil {
+	l.timer = nil
+	if l.last != nil {
 		l.since = time.Now()
 	}
 	l.mu.Unlock()

@@ -24,7 +24,8 @@ func ParseLevel(name string) (slog.Level, error) {
 	}
 	names := make([]string, len(severities))
 	for i, s := range severities {
-		if names[i] = s.name; s.name == name {
+		names[i] = s.name
+		if s.name == name {
 			return s.level, nil
 		}
 	}

@@ -58,7 +58,8 @@ func (w *lineWriter) writeSimple(r *slog.Record) (done bool, err error) {
 	if ok {
 		b, ok = appendSimpleAttrs(b, r)
 	}
-	if w.line = append(b, '\n'); ok {
+	w.line = append(b, '\n')
+	if ok {
 		_, err = w.to.Write(w.line)
 	}
 	return ok, err
@@ -70,7 +71,8 @@ func appendSimpleAttrs(b []byte, r *slog.Record) (_ []byte, ok bool) {
 	ok = true
 	r.Attrs(func(a slog.Attr) bool {
 		b, ok = appendText(append(b, ' '), a.Key)
-		switch b = append(b, '='); {
+		b = append(b, '=')
+		switch {
 		case ok && a.Value.Kind() == slog.KindString:
 			b, ok = appendText(b, a.Value.String())
 		case ok && a.Value.Kind() == slog.KindBool:

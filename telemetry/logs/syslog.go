@@ -62,7 +62,8 @@ type Sender struct {
 func NewSender(s Syslog) (*Sender, error) {
 	x := &Sender{syslog: s, out: make(chan []byte, syslogQueueSize), stop: make(chan struct{}), done: make(chan struct{})}
 	x.ctx, x.end = context.WithCancel(context.Background())
-	if x.host, _ = os.Hostname(); x.host == "" {
+	x.host, _ = os.Hostname()
+	if x.host == "" {
 		x.host = "-"
 	}
 	if s.Protocol == "tls" {
@@ -107,7 +108,8 @@ func (s *Sender) reportState(err error) {
 		s.syslog.Protocol == "udp" {
 		return
 	}
-	if s.down, s.reportedAt = err != nil, time.Now(); s.down {
+	s.down, s.reportedAt = err != nil, time.Now()
+	if s.down {
 		log.Warn("cannot send to the syslog server: lines are buffered, and dropped when the buffer is full", "host", s.syslog.Host, "port", s.syslog.Port, "protocol", s.syslog.Protocol, "err", err)
 		return
 	}

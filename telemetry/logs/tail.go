@@ -58,7 +58,8 @@ func (t *tail) record(ctx context.Context, format lines, area string, r slog.Rec
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.count++
-		if e.number = t.count; e.Level >= slog.LevelWarn {
+		e.number = t.count
+		if e.Level >= slog.LevelWarn {
 			t.severe.add(e)
 		} else {
 			t.routine.add(e)

@@ -85,7 +85,8 @@ func (w *Writer) put(lines []byte) {
 		w.torn = err != nil
 	}
 	n, err := w.to.Write(lines)
-	if w.lastErr = err; err != nil {
+	w.lastErr = err
+	if err != nil {
 		w.torn = w.torn || n > 0 && lines[n-1] != '\n'
 		w.missed += bytes.Count(lines[n:], []byte("\n"))
 	}
@@ -97,7 +98,8 @@ func (w *Writer) notify() {
 	missed, why := w.missed, w.lastErr
 	news := missed > 0 && w.report != nil && (why == nil || !w.reported)
 	if news {
-		if w.reported = why != nil; why == nil {
+		w.reported = why != nil
+		if why == nil {
 			w.missed = 0
 		}
 	}

@@ -100,7 +100,8 @@ func (c *Custom) checkLocked(owner string, specs []Spec, replace bool) error {
 					"kind, labels and buckets", ErrConflict, h.owner, s.Name, h.spec.Kind, strings.Join(h.spec.Labels, ", "))
 			}
 		}
-		if add(holder{s, owner}); len(names) > maxFamilies {
+		add(holder{s, owner})
+		if len(names) > maxFamilies {
 			return fmt.Errorf("%w: %s would exceed the limit of %d custom metrics; use labels instead of many names", ErrConflict,
 				s.Name, maxFamilies)
 		}
@@ -121,7 +122,8 @@ func (c *Custom) Replace(owner string, specs ...Spec) ([]*Family, error) {
 		if slices.ContainsFunc(specs, func(s Spec) bool { return s.Name == name }) {
 			continue
 		}
-		if f.owners = slices.DeleteFunc(f.owners, func(o string) bool { return o == owner }); len(f.owners) == 0 {
+		f.owners = slices.DeleteFunc(f.owners, func(o string) bool { return o == owner })
+		if len(f.owners) == 0 {
 			f.close()
 			delete(c.families, name)
 		}
@@ -161,7 +163,8 @@ func (c *Custom) declareLocked(owner string, s Spec) *Family {
 		f = nil
 	}
 	if f == nil {
-		if f = (&Family{custom: c, series: map[string]*cell{}}); c.families == nil {
+		f = (&Family{custom: c, series: map[string]*cell{}})
+		if c.families == nil {
 			c.families = map[string]*Family{}
 		}
 		c.families[s.Name] = f

@@ -71,7 +71,8 @@ func (d *Distribution) Decades() iter.Seq2[string, int64] {
 	return func(yield func(string, int64) bool) {
 		seen := int64(0)
 		for i, bound := range bounds {
-			if seen += d.Buckets[i]; slices.Contains(decades[:], bound) && !yield(strconv.FormatInt(bound, 10), seen) {
+			seen += d.Buckets[i]
+			if slices.Contains(decades[:], bound) && !yield(strconv.FormatInt(bound, 10), seen) {
 				return
 			}
 		}

@@ -95,7 +95,8 @@ func (r *Recent) Quantile(q float64) int64 {
 	rank := max(1, int64(math.Ceil(q*float64(total))))
 	if rank < total {
 		for bin, n := range r.counts {
-			if rank -= n; rank <= 0 {
+			rank -= n
+			if rank <= 0 {
 				return min(binMiddle(bin), r.max)
 			}
 		}

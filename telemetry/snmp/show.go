@@ -44,7 +44,8 @@ func refusals(s agent.Stats) (total int64, reasons admin.Lines) {
 		{s.UnsupportedSecLevels, "wrong security level"}, {s.WrongDigests, "wrong authentication passphrase"},
 		{s.DecryptionErrors, "wrong encryption passphrase"}, {s.RateLimited, "too many requests"}, {s.ParseErrors, "not SNMP"},
 	} {
-		if total += int64(x.count); x.count > 0 {
+		total += int64(x.count)
+		if x.count > 0 {
 			reasons = append(reasons, fmt.Sprintf("%s: %d", x.reason, x.count))
 		}
 	}

@@ -29,7 +29,8 @@ type Mountpoint string
 
 // UnmarshalText parses the written form.
 func (m *Mountpoint) UnmarshalText(text []byte) error {
-	if *m = Mountpoint(text); *m == "off" {
+	*m = Mountpoint(text)
+	if *m == "off" {
 		*m = ""
 	}
 	return nil

@@ -72,7 +72,8 @@ func (t *Tree) run(c *Config) {
 		default:
 			timer.Reset(every)
 		}
-		if c = t.rounds(c, w, timer); c == nil {
+		c = t.rounds(c, w, timer)
+		if c == nil {
 			return
 		}
 	}

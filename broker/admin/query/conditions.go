@@ -11,7 +11,8 @@ const maxDepth = 100
 
 // anyOf parses conditions joined by OR.
 func (p *parser) anyOf() (*condition, error) {
-	if p.depth++; p.depth > maxDepth {
+	p.depth++
+	if p.depth > maxDepth {
 		return nil, fmt.Errorf("%w: conditions are nested more than %d deep", admin.ErrUsage, maxDepth)
 	}
 	defer func() { p.depth-- }()

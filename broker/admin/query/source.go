@@ -78,7 +78,8 @@ func (s *Source) field(name string) (int, error) {
 func (s *Source) indexes(names []string) []int {
 	list := make([]int, len(names))
 	for i, name := range names {
-		if list[i] = s.index(name); list[i] < 0 {
+		list[i] = s.index(name)
+		if list[i] < 0 {
 			panic("query: source " + s.Name + " names the field " + name + ", which it does not have")
 		}
 	}

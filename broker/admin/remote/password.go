@@ -29,7 +29,8 @@ func readPassword(stdin io.Reader, prompts io.Writer) (string, error) {
 	f, ok := stdin.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
 		line, _ := bufio.NewReader(stdin).ReadString('\n') // the last line needs no line break
-		if line = strings.TrimRight(line, "\r\n"); line == "" {
+		line = strings.TrimRight(line, "\r\n")
+		if line == "" {
 			return "", errors.New("there is no password on standard input")
 		}
 		return line, nil
@@ -38,7 +39,8 @@ func readPassword(stdin io.Reader, prompts io.Writer) (string, error) {
 	for i, prompt := range []string{"Password: ", "Repeat the password: "} {
 		fmt.Fprint(prompts, prompt)
 		text, err := term.ReadPassword(int(f.Fd()))
-		if fmt.Fprintln(prompts); err != nil {
+		fmt.Fprintln(prompts)
+		if err != nil {
 			return "", err
 		}
 		typed[i] = string(text)

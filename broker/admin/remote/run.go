@@ -108,7 +108,8 @@ func call(o options, words []string, stdout, stderr io.Writer) int {
 		return exitFailed
 	}
 	_, err = io.Copy(out, resp.Body)
-	if err = errors.Join(err, done()); err != nil {
+	err = errors.Join(err, done())
+	if err != nil {
 		fmt.Fprintf(stderr, "%s: the connection closed before the response was complete: %v\n", program(), err)
 		return exitFailed
 	}
@@ -198,7 +199,8 @@ func parseOptions(args []string, stdin io.Reader) (options, []string, error) {
 	}
 	if o.key == "-" && o.url != "" {
 		line, err := bufio.NewReader(stdin).ReadString('\n')
-		if o.key = strings.TrimSpace(line); o.key == "" {
+		o.key = strings.TrimSpace(line)
+		if o.key == "" {
 			return o, nil, fmt.Errorf("--api-key -: no key on standard input: %v", err)
 		}
 	}

@@ -88,7 +88,8 @@ func (o Options) Run(r *http.Request, call *admin.Call) (result admin.Result, er
 func (o Options) record(r *http.Request, a Action) {
 	a.At, a.Caller, a.From, a.Principal = o.Now(), callerOf(r), r.RemoteAddr, principalOf(r)
 	a.Command, a.Result = value.HideURLSecrets(a.Command), value.HideURLSecrets(a.Result)
-	if a.Result, _, _ = strings.Cut(a.Result, "\n"); len(a.Result) > 200 {
+	a.Result, _, _ = strings.Cut(a.Result, "\n")
+	if len(a.Result) > 200 {
 		a.Result = strings.ToValidUTF8(a.Result[:200], "") + "..."
 	}
 	a.Result = strings.Clone(a.Result) // without the other lines, which it would keep in memory

@@ -172,7 +172,8 @@ func (o Options) guard(module string, mode Mode, h http.Handler) http.Handler {
 			case wait > 0:
 				tooMany(w, r, wait, "too many wrong API keys from this address")
 			case known != nil:
-				if protect(known); isProbe(module, r) || o.allow(w, known) {
+				protect(known)
+				if isProbe(module, r) || o.allow(w, known) {
 					h.ServeHTTP(w, known)
 				}
 			case o.allow(w, r):

@@ -22,7 +22,8 @@ const forever = time.Duration(1<<63 - 1)
 
 func (v *Values) addUser() error {
 	u := v.user
-	if v.size += len(u.Key) + len(u.Value); max(len(u.Key), len(u.Value)) > maxProperty || v.size > maxUserProperties {
+	v.size += len(u.Key) + len(u.Value)
+	if max(len(u.Key), len(u.Value)) > maxProperty || v.size > maxUserProperties {
 		return fmt.Errorf("want at most %d bytes in a name or a value, and %d in all", maxProperty, maxUserProperties)
 	}
 	v.Properties.User = append(v.Properties.User, u)
@@ -31,7 +32,8 @@ func (v *Values) addUser() error {
 
 // beginTopic selects the topic i of the SUBSCRIBE: fields that the answer omits keep their values.
 func (v *Values) beginTopic(i int) bool {
-	if v.topic = (hook.Topic{}); i >= len(v.Topics) {
+	v.topic = (hook.Topic{})
+	if i >= len(v.Topics) {
 		return false
 	}
 	v.topic = v.Topics[i]

@@ -224,7 +224,8 @@ func (f *Field) set(v *Values, x Value) error {
 		to.SetBytes([]byte(x.Text))
 		return f.checkText(x)
 	case reflect.Bool:
-		if to.SetBool(x.Number != 0); x.Kind != Boolean {
+		to.SetBool(x.Number != 0)
+		if x.Kind != Boolean {
 			return fmt.Errorf("want true or false, got %s", x)
 		}
 		return nil
@@ -281,7 +282,8 @@ func (f *Field) setAddress(p *netip.AddrPort, x Value) error {
 		return err
 	}
 	ip, err := netip.ParseAddr(x.Text)
-	if *p = netip.AddrPortFrom(ip, p.Port()); x.Text == "" && x.Kind == Text {
+	*p = netip.AddrPortFrom(ip, p.Port())
+	if x.Text == "" && x.Kind == Text {
 		return nil
 	}
 	return err
@@ -290,7 +292,8 @@ func (f *Field) setAddress(p *netip.AddrPort, x Value) error {
 func setReasonCode(p *mqtt.ReasonCode, x Value) error {
 	if x.Kind == Text {
 		code, known := mqtt.ParseReasonCode(x.Text)
-		if *p = code; !known {
+		*p = code
+		if !known {
 			return fmt.Errorf("unknown reason code: %s", x)
 		}
 		return nil

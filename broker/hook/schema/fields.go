@@ -192,7 +192,8 @@ func validName(s string) error { return topic.ValidateName(s, 0) }
 // Lists.
 var (
 	userList = &list{add: (*Values).addUser, get: func(v *Values, i int) bool {
-		if v.user = (mqtt.UserProperty{}); i < len(v.Properties.User) {
+		v.user = (mqtt.UserProperty{})
+		if i < len(v.Properties.User) {
 			v.user = v.Properties.User[i]
 			return true
 		}

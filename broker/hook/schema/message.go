@@ -88,7 +88,8 @@ func (v *Values) setMessageProperties() error {
 // beginChange prepares to read the message properties of an answer, or decodes them for writing.
 func (v *Values) beginChange() any {
 	p := v.Answer.Publish
-	if v.clear(); v.reading {
+	v.clear()
+	if v.reading {
 		return v
 	}
 	if p.Properties != nil {

@@ -169,7 +169,8 @@ func (d *describer) field(name string, v reflect.Value) {
 	if v.IsZero() && name != "code" {
 		return
 	}
-	if d.WriteByte(' '); v.Kind() == reflect.Bool {
+	d.WriteByte(' ')
+	if v.Kind() == reflect.Bool {
 		d.WriteString(name)
 		return
 	}

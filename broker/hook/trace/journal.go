@@ -158,8 +158,11 @@ func (g *group) add(r *Refusal) {
 		if i := slices.Index(g.topics, r.Topic); i >= 0 {
 			g.Topic = g.topics[i]
 			g.topics = slices.Delete(g.topics, i, i+1)
-		} else if g.Topic = strings.Clone(r.Topic); len(g.topics) == maxTopics {
-			g.topics = slices.Delete(g.topics, 0, 1)
+		} else {
+			g.Topic = strings.Clone(r.Topic)
+			if len(g.topics) == maxTopics {
+				g.topics = slices.Delete(g.topics, 0, 1)
+			}
 		}
 		g.topics = append(g.topics, g.Topic)
 	}

@@ -156,7 +156,8 @@ func (t *tracer) sent(now time.Time, c *hook.Client, o *Output) {
 		return
 	}
 	f := t.flow(c, c.Key, o.Version)
-	if f.synced = f.synced || o.Begins; !f.synced {
+	f.synced = f.synced || o.Begins
+	if !f.synced {
 		return
 	}
 	for _, b := range o.Bytes {
@@ -177,11 +178,13 @@ func (t *tracer) sent(now time.Time, c *hook.Client, o *Output) {
 		if x, ok := p.(*packet.Publish); ok && x.Topic == "" && x.HasTopicAlias {
 			e.topic = o.Alias(x.TopicAlias)
 		}
-		if at += n; t.matchesTopic(topicsOf(p, e.topic)...) {
+		at += n
+		if t.matchesTopic(topicsOf(p, e.topic)...) {
 			t.emitLocked(now, func() []byte { return t.show(f, e) })
 		}
 	}
-	if f.part = append(f.part[:0], f.part[at:]...); len(f.part) == 0 && cap(f.part) > 64<<10 {
+	f.part = append(f.part[:0], f.part[at:]...)
+	if len(f.part) == 0 && cap(f.part) > 64<<10 {
 		f.part = nil
 	}
 }
@@ -232,7 +235,8 @@ func (t *tracer) emitLocked(now time.Time, make func() []byte) {
 	if now.Sub(t.since) >= t.interval {
 		t.since, t.seen = now, 0
 	}
-	if t.seen++; t.seen > t.events {
+	t.seen++
+	if t.seen > t.events {
 		t.end(fmt.Errorf("trace stopped: more than %d events in %s; raise --rate-max or select fewer clients or topics", t.events, t.interval))
 		return
 	}

@@ -95,7 +95,8 @@ func cutOff(text string, limit int) string {
 // add appends an action. A full list loses the oldest one of the caller that has the most, in the mountpoint that has the most.
 func (l *auditList) add(x web.Action) {
 	l.actions = append(l.actions, x)
-	if l.slots.Charge(x.Principal, 1); l.slots.Used() <= l.slots.Capacity() {
+	l.slots.Charge(x.Principal, 1)
+	if l.slots.Used() <= l.slots.Capacity() {
 		return
 	}
 	callers := l.slots.Charges()

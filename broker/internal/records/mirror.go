@@ -88,7 +88,8 @@ func (r *Records) Mirror(ctx context.Context, collection string, apply Applier) 
 			case <-changed:
 			case <-retry:
 			}
-			if retry = nil; !m.run() {
+			retry = nil
+			if !m.run() {
 				retry = time.After(mirrorRetry)
 			}
 		}
@@ -130,7 +131,8 @@ func (m *mirror) run() bool {
 	pending, next := map[string]string{}, map[string]string{}
 	for key, value := range r.Collection(m.collection).Scan("") {
 		sum := sha256.Sum256([]byte(value))
-		if next[key] = hex.EncodeToString(sum[:12]); next[key] != m.applied[key] {
+		next[key] = hex.EncodeToString(sum[:12])
+		if next[key] != m.applied[key] {
 			pending[key] = value
 		}
 	}

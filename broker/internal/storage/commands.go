@@ -138,7 +138,8 @@ func (a *Admin) verify(ctx context.Context, d *pebblestore.Store, c *admin.Call)
 	default:
 		err = fmt.Errorf("%w: store verify takes one directory", admin.ErrUsage)
 	}
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return nil, err
 	}
 	if c.Progress != nil {

@@ -94,7 +94,8 @@ func (a *Attempt) Wait(gone func() bool) bool {
 func (l *Logins) queueOf(from netip.Addr) *waitQueue {
 	q := l.queues[from]
 	if q == nil {
-		if q = new(waitQueue); l.queues == nil {
+		q = new(waitQueue)
+		if l.queues == nil {
 			l.queues = map[netip.Addr]*waitQueue{}
 		}
 		l.queues[from] = q
@@ -135,7 +136,8 @@ func (l *Logins) advance(now time.Time, from netip.Addr, q *waitQueue) {
 		q.refill = time.AfterFunc(wait, func() {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			if q.refill = nil; q.order.Len() > 0 { // else the address may have another queue by now
+			q.refill = nil
+			if q.order.Len() > 0 { // else the address may have another queue by now
 				l.advance(time.Now(), from, q)
 			}
 		})
@@ -172,7 +174,8 @@ func (q *waitQueue) remove(place *list.Element) *Attempt {
 	a := place.Value.(*Attempt)
 	turn := q.byUser[a.user]
 	w := turn.Value.(*list.List)
-	if w.Remove(place); w.Len() == 0 {
+	w.Remove(place)
+	if w.Len() == 0 {
 		q.order.Remove(turn)
 		delete(q.byUser, a.user)
 	}

@@ -40,7 +40,8 @@ func (l *Logins) suspect(now time.Time, from netip.Addr, n int) {
 	if n < 0 && s.failures == 0 {
 		return
 	}
-	if s.failures = min(s.failures+n, maxSuspicion); n > 0 {
+	s.failures = min(s.failures+n, maxSuspicion)
+	if n > 0 {
 		s.last = now.Unix()
 	}
 	l.suspects.put(digest(from), s, maxSuspects)

@@ -53,7 +53,8 @@ func (q *Queue[T]) Pop() (x T) {
 	mountpoint := q.turns[0]
 	own := q.items[mountpoint]
 	x, own[0] = own[0], x
-	if q.turns = q.turns[1:]; len(own) > 1 {
+	q.turns = q.turns[1:]
+	if len(own) > 1 {
 		q.items[mountpoint], q.turns = own[1:], append(q.turns, mountpoint)
 	} else {
 		delete(q.items, mountpoint)

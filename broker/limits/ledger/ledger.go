@@ -212,7 +212,8 @@ func (p *Pool) add(who mqtt.Principal, n int64) {
 }
 
 func addTo[K comparable](rows map[K]int64, key K, n int64) {
-	if n += rows[key]; n == 0 {
+	n += rows[key]
+	if n == 0 {
 		delete(rows, key)
 	} else {
 		rows[key] = n

@@ -27,7 +27,8 @@ func (p *Pool) overdraw(mountpoint string, n int64) {
 		}
 		n -= quota.Room(p.tenants[mountpoint]-before, min(limit, plenty)-p.total.Load()+p.overdrawn)
 	}
-	if n = max(n, -before); n != 0 {
+	n = max(n, -before)
+	if n != 0 {
 		addTo(p.overdrafts, mountpoint, n)
 		p.overdrawn += n
 	}

@@ -178,12 +178,14 @@ func (e *Entry) remove() bool {
 	case e.protected:
 		e.protected = false
 		g.protected--
-		if g.byOwner[e.owner]--; g.byOwner[e.owner] == 0 {
+		g.byOwner[e.owner]--
+		if g.byOwner[e.owner] == 0 {
 			delete(g.byOwner, e.owner)
 		}
 	case e.inAge != nil:
 		own := g.sources[e.source]
-		if own.Remove(e.inSource); own.Len() == 0 {
+		own.Remove(e.inSource)
+		if own.Len() == 0 {
 			delete(g.sources, e.source)
 		}
 		g.byAge.Remove(e.inAge)
@@ -253,7 +255,8 @@ func (e *Entry) Context(parent context.Context) context.Context {
 		return parent
 	}
 	ctx, cancel := context.WithCancel(parent)
-	if e.cancel.Store(&cancel); e.Evicted() {
+	e.cancel.Store(&cancel)
+	if e.Evicted() {
 		cancel()
 	}
 	return ctx

@@ -32,7 +32,8 @@ func (q *Queue) add(t task) {
 		}
 		q.keys[t.key] = true
 	}
-	if q.tasks = append(q.tasks, t); !q.running {
+	q.tasks = append(q.tasks, t)
+	if !q.running {
 		q.running = true
 		go func() {
 			for work := q.next(); work != nil; work = q.next() {

@@ -154,7 +154,8 @@ func (t *Trie) build(at int32, list []keyed, depth int) {
 	groups := make([][]keyed, 0, 4)
 	for from, i := 0, 1; i <= len(list); i++ {
 		if c := list[from].key[end]; i == len(list) || list[i].key[end] != c {
-			if groups, from = append(groups, list[from:i]), i; c >= firstToken {
+			groups, from = append(groups, list[from:i]), i
+			if c >= firstToken {
 				n.tokens++
 			}
 		}

@@ -100,7 +100,8 @@ func (g *Grants) Compiled() *CompiledRules {
 	}
 	c, entries := new(CompiledRules), make([]Entry, len(g.Rules))
 	for i, r := range g.Rules {
-		if entries[i] = (Entry{Filter: r.Filter, Kinds: r.kinds(), Rank: int32(i)}); r.Literal {
+		entries[i] = (Entry{Filter: r.Filter, Kinds: r.kinds(), Rank: int32(i)})
+		if r.Literal {
 			entries[i].Syntax = Literal
 		}
 		c.Conditional = c.Conditional || r.QoS != 0 || r.OnlyRetained || r.OnlyUnretained

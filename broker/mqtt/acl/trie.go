@@ -77,7 +77,8 @@ func (t *Trie) Overlapping(q *Query, kind Kinds, filter string) int32 {
 
 // enters counts a step, and reports whether the subtree of n can improve the result.
 func (q *Query) enters(n *node) bool {
-	if q.Steps++; q.MaxSteps != 0 && q.Steps > q.MaxSteps {
+	q.Steps++
+	if q.MaxSteps != 0 && q.Steps > q.MaxSteps {
 		q.best = Exhausted
 	}
 	return n.scope&q.scope != 0 && n.rank < q.best
@@ -87,7 +88,8 @@ func (q *Query) enters(n *node) bool {
 func (t *Trie) cover(q *Query, n *node, rest string) {
 	for ; n != nil && q.enters(n); n = t.textChild(n, rest) {
 		read, ok := q.coverLabel(n.label, rest)
-		if q.Steps += read / bytesPerStep; !ok {
+		q.Steps += read / bytesPerStep
+		if !ok {
 			return
 		}
 		if n.leaf {
@@ -164,7 +166,8 @@ func (t *Trie) accept(q *Query, leaf *node) {
 
 func (q *Query) choose(list []variant) {
 	for ; len(list) > 0; list = list[list[0].run:] {
-		if q.Steps++; list[0].scope&q.scope == 0 {
+		q.Steps++
+		if list[0].scope&q.scope == 0 {
 			continue
 		}
 		run := list[:list[0].run]
@@ -180,7 +183,8 @@ func (t *Trie) overlap(q *Query, n *node, filter string) {
 		return
 	}
 	rest, read, ok := q.overlapLabel(n.label, filter)
-	switch q.Steps += max(read, len(filter)-len(rest)) / bytesPerStep; {
+	q.Steps += max(read, len(filter)-len(rest)) / bytesPerStep
+	switch {
 	case !ok:
 	case n.leaf:
 		t.accept(q, n)

@@ -288,7 +288,8 @@ func (s *Session) take() *packet.Publish {
 	}
 	p := s.backlog[0]
 	s.backlog[0], s.backlog = nil, s.backlog[1:]
-	if signal(s.room); len(s.backlog) > 0 {
+	signal(s.room)
+	if len(s.backlog) > 0 {
 		signal(s.arrived) // for another receiver
 	}
 	return p

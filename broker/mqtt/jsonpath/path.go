@@ -44,7 +44,8 @@ func Parse(text string) (Path, error) {
 				}
 				rest = rest[1:]
 			}
-			if name, rest = cutName(rest); name == "" {
+			name, rest = cutName(rest)
+			if name == "" {
 				return Path{}, fmt.Errorf(`invalid path %q: a name is empty; write \. for a dot in a name`, text)
 			}
 		}
@@ -168,7 +169,8 @@ func (s *search) container(at, depth int, rest []step) (Kind, int) {
 	if depth >= MaxDepth {
 		return kind, tooDeep
 	}
-	if at = SkipSpace(text, at+1); at < len(text) && text[at] == closing {
+	at = SkipSpace(text, at+1)
+	if at < len(text) && text[at] == closing {
 		return kind, at + 1
 	}
 	for i := 0; ; i++ {
@@ -188,10 +190,12 @@ func (s *search) container(at, depth int, rest []step) (Kind, int) {
 		if onPath {
 			below = rest[1:]
 		}
-		if at = s.value(at, depth+1, below, onPath); at < 0 {
+		at = s.value(at, depth+1, below, onPath)
+		if at < 0 {
 			return kind, at
 		}
-		switch at = SkipSpace(text, at); {
+		at = SkipSpace(text, at)
+		switch {
 		case at < len(text) && text[at] == ',':
 			at = SkipSpace(text, at+1)
 		case at < len(text) && text[at] == closing:

@@ -48,16 +48,21 @@ func numberEnd(text string, at int) int {
 	}
 	if at < len(text) && text[at] == '0' {
 		at++
-	} else if at = digitsEnd(text, at); at < 0 {
-		return invalid
+	} else {
+		at = digitsEnd(text, at)
+		if at < 0 {
+			return invalid
+		}
 	}
 	if at < len(text) && text[at] == '.' {
-		if at = digitsEnd(text, at+1); at < 0 {
+		at = digitsEnd(text, at+1)
+		if at < 0 {
 			return invalid
 		}
 	}
 	if at < len(text) && text[at]|0x20 == 'e' {
-		if at++; at < len(text) && (text[at] == '+' || text[at] == '-') {
+		at++
+		if at < len(text) && (text[at] == '+' || text[at] == '-') {
 			at++
 		}
 		return digitsEnd(text, at)
@@ -144,8 +149,10 @@ func unquote(quoted string) string {
 		}
 		n, _ := strconv.ParseUint(rest[1:5], 16, 16)
 		r := rune(n)
-		if rest = rest[5:]; utf16.IsSurrogate(r) {
-			if r = utf16.DecodeRune(r, codeUnit(rest)); r != utf8.RuneError {
+		rest = rest[5:]
+		if utf16.IsSurrogate(r) {
+			r = utf16.DecodeRune(r, codeUnit(rest))
+			if r != utf8.RuneError {
 				rest = rest[6:]
 			}
 		}

@@ -42,7 +42,8 @@ func Single(m *mqtt.Message) *Burst { return &Burst{Template: m, Count: 1} }
 // Add appends a QoS 0 packet. All packets of a burst must have the same topic name.
 func (r *Burst) Add(topic string, payload []byte) {
 	v := mqtt.V311
-	if r.head = 2 + len(topic); r.V5 {
+	r.head = 2 + len(topic)
+	if r.V5 {
 		v, r.head = mqtt.V5, r.head+1
 	}
 	before := len(r.Packets)
@@ -144,7 +145,8 @@ func Topics(p []byte, list []string) (n int) {
 // Cut removes up to n packets from the front of the burst and returns them as a separate burst.
 func (r *Burst) Cut(n int) Burst {
 	first, end := *r, 0
-	if first.Count = min(n, r.Count); first.Count == r.Count {
+	first.Count = min(n, r.Count)
+	if first.Count == r.Count {
 		r.Packets, r.Count, r.size, r.single, r.messages = nil, 0, 0, nil, nil
 		return first
 	}

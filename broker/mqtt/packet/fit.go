@@ -47,10 +47,12 @@ func Fit(p Packet, v mqtt.Version, most int) bool {
 		return false
 	}
 	reason, user, server := x.explanation()
-	if *reason = ""; Size(p, v) <= most {
+	*reason = ""
+	if Size(p, v) <= most {
 		return true
 	}
-	if *user = nil; server != nil && Size(p, v) > most {
+	*user = nil
+	if server != nil && Size(p, v) > most {
 		*server = ""
 	}
 	return Size(p, v) <= most

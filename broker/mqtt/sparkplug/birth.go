@@ -62,10 +62,12 @@ func (r *reader) birth(message []byte, depth int) (b *Birth, excerpt []byte) {
 			d.encoding = appendBytes(d.encoding, metricTemplate, members)
 			b.size += d.members.size
 		}
-		if b.byName[d.name] = d; m[metricAlias].present() {
+		b.byName[d.name] = d
+		if m[metricAlias].present() {
 			b.byAlias[m[metricAlias].n] = d
 		}
-		if b.size += definitionBytes + len(d.name) + len(d.encoding); depth > 0 {
+		b.size += definitionBytes + len(d.name) + len(d.encoding)
+		if depth > 0 {
 			excerpt = appendBytes(excerpt, templateMetric, d.encoding)
 		}
 	}

@@ -25,7 +25,8 @@ func JSON(payload []byte, birth *Birth, limit int) (text []byte, undefined int, 
 	w := writer{limit: limit, index: map[string]int{}}
 	left := 4 * int64(limit) // buffers double
 	w.budget = func(bytes int64) error {
-		if left -= bytes; left < 0 {
+		left -= bytes
+		if left < 0 {
 			return ErrTooLarge
 		}
 		return nil
@@ -219,7 +220,8 @@ func (w *writer) metric(m *record, birth *Birth, prefix string, listed bool, dep
 	name, kind := string(m[metricName].data), dataType(m[metricType].n)
 	var members *Birth
 	if d := birth.find(m); d != nil {
-		if name, members = d.name, d.members; kind == 0 {
+		name, members = d.name, d.members
+		if kind == 0 {
 			kind = d.kind
 		}
 	}
@@ -241,7 +243,8 @@ func (w *writer) metric(m *record, birth *Birth, prefix string, listed bool, dep
 	w.flag("is_null", &m[metricNull])
 	w.key("value")
 	from := len(w.b)
-	if listed = listed && name != ""; listed {
+	listed = listed && name != ""
+	if listed {
 		name = prefix + name
 		w.limit -= len(prefix) // a long prefix is in b only once, but in memory for each member
 	}
@@ -425,7 +428,8 @@ func (w *writer) bytes(data []byte, kind dataType) {
 			}
 		}
 	}
-	if w.close(']'); !whole {
+	w.close(']')
+	if !whole {
 		w.fail(fmt.Errorf("a value of the type %s cannot have %d bytes", kind, len(data)))
 	}
 }

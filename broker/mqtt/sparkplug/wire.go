@@ -142,7 +142,8 @@ func (r *reader) fields(message []byte) iter.Seq[field] {
 				r.fail(errMalformed)
 				return
 			}
-			if f.raw, b = b[:tag+size], b[tag+size:]; !yield(f) {
+			f.raw, b = b[:tag+size], b[tag+size:]
+			if !yield(f) {
 				return
 			}
 		}

@@ -151,7 +151,8 @@ func (a *ACL) PermitsEverything() bool {
 func (a *ACL) AuthOnPublish(_ context.Context, p *hook.Publish) (hook.Verdict, *hook.PublishResult) {
 	r := a.rulesFor(p.Client)
 	v := hook.Verdict{File: r.path}
-	switch v.Line, v.Decision = r.decide(p.AsSent().Message.Topic, write, p.Client); v.Decision {
+	v.Line, v.Decision = r.decide(p.AsSent().Message.Topic, write, p.Client)
+	switch v.Decision {
 	case hook.Next:
 		v.Reason = noWrite
 	case hook.Deny:

@@ -152,7 +152,8 @@ func parseTarget(args map[string]string) (t target, err error) {
 	if err != nil {
 		return t, fmt.Errorf("%s: %w", t.kind, err)
 	}
-	if t.mountpoint, t.scoped = args["mountpoint"]; t.mountpoint == "" || t.mountpoint == admin.DefaultMountpoint {
+	t.mountpoint, t.scoped = args["mountpoint"]
+	if t.mountpoint == "" || t.mountpoint == admin.DefaultMountpoint {
 		t.mountpoint = ""
 	} else if err := checkName(t.mountpoint); err != nil {
 		return t, fmt.Errorf("mountpoint: %w", err)

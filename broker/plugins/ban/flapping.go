@@ -41,14 +41,16 @@ func (t *connects) exceeds(now time.Time, c *hook.Client, limit int, length time
 	}
 	w, known := t.now[key]
 	if !known {
-		if w = t.before[key]; len(t.now) >= maxCounted {
+		w = t.before[key]
+		if len(t.now) >= maxCounted {
 			return false
 		}
 	}
 	if time.Duration(beat.Stamp(now)-w.began) >= length {
 		w = window{began: beat.Stamp(now)}
 	}
-	if w.count++; w.count > limit {
+	w.count++
+	if w.count > limit {
 		t.now[key] = window{}
 		return true
 	}

@@ -42,7 +42,8 @@ func (t *table[K]) edit(key K, f func([]*ban) []*ban) {
 // returns how many it has removed.
 func (x *index) editLocked(t target, drop func(*ban) bool, add *ban) (removed int) {
 	tally := func(b *ban, n int) {
-		if x.count += n; b.automatic() {
+		x.count += n
+		if b.automatic() {
 			x.automatic += n
 		}
 	}
@@ -91,7 +92,8 @@ func (x *index) countLength(p netip.Prefix, n int) {
 	if i < 0 {
 		i, *list = len(*list), append(*list, length{bits: p.Bits()})
 	}
-	if (*list)[i].networks += n; (*list)[i].networks == 0 {
+	(*list)[i].networks += n
+	if (*list)[i].networks == 0 {
 		*list = slices.Delete(*list, i, i+1)
 	}
 }

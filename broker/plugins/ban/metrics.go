@@ -56,7 +56,8 @@ func (r *running) report(ctx context.Context) {
 				}
 				continue
 			}
-			if active++; b.automatic() {
+			active++
+			if b.automatic() {
 				automatic++
 			}
 			if b.until != 0 {

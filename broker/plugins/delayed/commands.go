@@ -95,7 +95,8 @@ func show(ctx context.Context, c *admin.Call, n *broker.Node) (admin.Result, err
 		}
 		return refused == nil && ctx.Err() == nil
 	})
-	if err = cmp.Or(refused, err); err != nil {
+	err = cmp.Or(refused, err)
+	if err != nil {
 		return nil, err
 	}
 	return t, ctx.Err()
@@ -110,7 +111,8 @@ func (p *plugin) cancel(ctx context.Context, c *admin.Call, n *broker.Node) (adm
 		return nil, err
 	}
 	count, err := n.Schedule(name).Delete(ctx, match)
-	if p.cancelled.Inc(int64(count)); err != nil {
+	p.cancelled.Inc(int64(count))
+	if err != nil {
 		return nil, fmt.Errorf("stopped after %d messages: %w", count, err)
 	}
 	t := admin.Table{Columns: deleteColumns, Rows: [][]any{{n.Name(), count}}}

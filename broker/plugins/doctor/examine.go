@@ -25,7 +25,8 @@ func examine(ctx context.Context, program *broker.Program, res *conf.Result) []d
 	out := files(program, res, cfg)
 	connections := 0
 	for _, d := range cfg.Listeners.Declared() {
-		if connections += d.Spec.MaxConnections; d.Spec.MaxConnections == 0 { // unlimited
+		connections += d.Spec.MaxConnections
+		if d.Spec.MaxConnections == 0 { // unlimited
 			connections = math.MinInt / 2
 		}
 		if d.Spec.TLS == nil {

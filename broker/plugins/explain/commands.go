@@ -226,7 +226,8 @@ func (x *explanation) receivers(ctx context.Context, now time.Time, m *mqtt.Mess
 // receiver explains what happens to the delivery to one client.
 func (x *explanation) receiver(ctx context.Context, now time.Time, m *mqtt.Message, c *registry.Client,
 	p *router.Candidate) {
-	if x.shown++; x.limit > 0 && x.shown > x.limit {
+	x.shown++
+	if x.limit > 0 && x.shown > x.limit {
 		x.omitted++
 		return
 	}

@@ -152,7 +152,8 @@ func (x *explanation) connect(ctx context.Context, limits *listener.Limits, p *p
 	}
 	now := time.Now()
 	will, w, _ := x.broker.Server.MayWill(ctx, now, x.chain, x.client, p.Will, 0, x.addCall)
-	if x.addVerdict("will", w); w.Decision != hook.OK {
+	x.addVerdict("will", w)
+	if w.Decision != hook.OK {
 		w.Reason = "the client has no permission to publish its will"
 		return x.addVerdict("connect", w)
 	}
@@ -278,7 +279,8 @@ func (e explainer) explain(c *admin.Call) (*explanation, error) {
 	named, _ := c.Flag("listener")
 	_, hasPassword := c.Flag("password")
 	certificate, hasCertificate := c.Flag("certificate")
-	if x.hypothetical = c.Arg("username") != "" || c.Arg("address") != "" || named != "" || hasPassword || hasCertificate; !x.hypothetical {
+	x.hypothetical = c.Arg("username") != "" || c.Arg("address") != "" || named != "" || hasPassword || hasCertificate
+	if !x.hypothetical {
 		if cl := e.Registry.Get(key); cl != nil {
 			cl.Lock()
 			x.conn, _ = cl.Connection().(*conn.Conn)
@@ -322,7 +324,8 @@ func (e explainer) explain(c *admin.Call) (*explanation, error) {
 		if err != nil {
 			return nil, err
 		}
-		if x.client.Listener = x.listener.At(x.listener.Info.Addr, cert); lis.Proven {
+		x.client.Listener = x.listener.At(x.listener.Info.Addr, cert)
+		if lis.Proven {
 			x.client.Username, x.client.HasUser, x.client.Proven = cert.Subject.CommonName, true, true
 		}
 	}

@@ -39,7 +39,8 @@ func (f *follower) add(now time.Time, second int32, payload []byte) {
 		f.second, f.kept = second, 0
 	}
 	if f.kept < recentPerSecond {
-		if f.kept++; len(f.recent) == maxRecent {
+		f.kept++
+		if len(f.recent) == maxRecent {
 			f.memory.grow(-len(f.recent[0].Data))
 			f.recent = slices.Delete(f.recent, 0, 1)
 		}

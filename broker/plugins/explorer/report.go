@@ -107,7 +107,8 @@ func branches(ctx context.Context, node *broker.Node, q *request) (rows []row) {
 		if !ok {
 			break
 		}
-		if after = &b.Topic; b.Count > 0 || b.Capped {
+		after = &b.Topic
+		if b.Count > 0 || b.Capped {
 			m := retainedOf(b.Message, q.Bytes)
 			if m != nil {
 				m.Publisher, m.ContentType = "", "" // the tree does not show them, and they can be long
@@ -123,7 +124,8 @@ func (p *plugin) report(ctx context.Context, host *broker.Host, q *request) *rep
 	now, r := time.Now(), new(report)
 	s, err := p.use(now, q.Mountpoint)
 	if q.Topic == "" {
-		if r.Rows = branches(ctx, host.Node(ctx), q); err == nil {
+		r.Rows = branches(ctx, host.Node(ctx), q)
+		if err == nil {
 			s.measure(now, q, r)
 		}
 	} else {

@@ -90,7 +90,8 @@ func (s *sampler) observe(now time.Time, topic string, payload []byte) {
 		s.missed = now
 	}
 	s.seen += float64(stride)
-	if s.taken++; s.taken > budget && s.taken%overrun == 0 {
+	s.taken++
+	if s.taken > budget && s.taken%overrun == 0 {
 		s.stride.Store(min(2*s.stride.Load(), maxStride))
 	}
 }
@@ -158,7 +159,8 @@ func (s *sampler) measure(now time.Time, q *request, r *report) {
 			}
 		}
 	}
-	if r.Incomplete = incomplete; !s.thinned.IsZero() && now.Sub(s.thinned) <= (window+1)*time.Second {
+	r.Incomplete = incomplete
+	if !s.thinned.IsZero() && now.Sub(s.thinned) <= (window+1)*time.Second {
 		r.Stride = s.maxWeight
 	}
 	s.bufferMu.Lock()

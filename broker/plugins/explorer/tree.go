@@ -102,7 +102,8 @@ func (t *tree) add(second int32, x *sample) {
 	n, depth, length := &t.root, 0, -1
 	for name := range strings.SplitSeq(x.topic, "/") {
 		n.hasChildren = true
-		if depth, length = depth+1, length+1+len(name); depth > maxDepth || length > maxTopic {
+		depth, length = depth+1, length+1+len(name)
+		if depth > maxDepth || length > maxTopic {
 			n.complete = max(n.complete, second+1)
 			return
 		}
@@ -188,7 +189,8 @@ func (n *node) prune(second int32, all bool) (left int) {
 			n.complete = max(n.complete, second+1)
 		default:
 			kept[name] = child
-			if left++; len(child.children) > 0 {
+			left++
+			if len(child.children) > 0 {
 				left += child.prune(second, all)
 			}
 		}

@@ -197,7 +197,8 @@ func publish(method string) object {
 	parameters := []any{}
 	for _, name := range slices.Sorted(maps.Keys(publishFields)) {
 		p := query(name, "", false)
-		switch p["schema"] = publishFields[name]; name {
+		p["schema"] = publishFields[name]
+		switch name {
 		case "payload":
 			p["schema"] = text
 		case "user_property", "user_properties":

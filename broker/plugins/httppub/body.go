@@ -187,7 +187,8 @@ func (b *requestBody) read(most int) error {
 		}
 		n, err := b.r.Body.Read(b.data[len(b.data):cap(b.data)])
 		b.data = b.data[:len(b.data)+n]
-		if b.whole = err == io.EOF; err != nil && !b.whole {
+		b.whole = err == io.EOF
+		if err != nil && !b.whole {
 			return refuse(http.StatusBadRequest, "reading the body: "+err.Error())
 		}
 	}

@@ -103,7 +103,8 @@ type parameter string
 // UnmarshalText implements encoding.TextUnmarshaler. An unknown name ends the decoding, before many of them take memory.
 func (p *parameter) UnmarshalText(text []byte) error {
 	name := string(text)
-	if *p = parameter(name); !slices.Contains(publishFields, name) && !slices.Contains(userFields, name) {
+	*p = parameter(name)
+	if !slices.Contains(publishFields, name) && !slices.Contains(userFields, name) {
 		return unknownParameter(name)
 	}
 	return nil
@@ -240,7 +241,8 @@ func userProperties(r *http.Request) (list []mqtt.UserProperty, err error) {
 	for _, name := range userFields {
 		texts := append(query[name], r.Header.Values(strings.ReplaceAll(name, "_", "-"))...)
 		for _, text := range append(texts, r.Header.Values(name)...) {
-			if text = strings.TrimSpace(text); strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[") {
+			text = strings.TrimSpace(text)
+			if strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[") {
 				some, err := userObjects(name, []byte(text))
 				if err != nil {
 					return nil, err

@@ -34,7 +34,8 @@ func (a authenticator) AuthOnRegister(ctx context.Context, r *hook.Register) (ho
 		return hook.Verdict{Reason: "the client uses another method of enhanced authentication"}, nil
 	default:
 		var v hook.Verdict
-		if l, v = a.check(ctx, r.Password, r.Client, false); l == nil {
+		l, v = a.check(ctx, r.Password, r.Client, false)
+		if l == nil {
 			return v, nil
 		}
 	}

@@ -90,7 +90,8 @@ func (c *keyCache) loadOnce(ctx context.Context) error {
 	case before == nil:
 		c.keys.Store(c.saved)
 	}
-	if this.err = err; ctx.Err() == nil {
+	this.err = err
+	if ctx.Err() == nil {
 		c.loaded(before, c.keys.Load(), err)
 	}
 	return err

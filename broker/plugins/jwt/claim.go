@@ -160,7 +160,8 @@ var errPatternWork = errors.New("the regular expressions of the token are too la
 // matches reports whether a regular expression matches a part of one of the names.
 func (s *subject) matches(pattern string, names ...string) (bool, error) {
 	const compiling = 50
-	if s.work += parsingWork(pattern); s.work > maxPatternWork {
+	s.work += parsingWork(pattern)
+	if s.work > maxPatternWork {
 		return false, errPatternWork
 	}
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
@@ -171,7 +172,8 @@ func (s *subject) matches(pattern string, names ...string) (bool, error) {
 	for _, name := range names {
 		size += len(name)
 	}
-	if s.work += instructions(parsed) * int64(size); s.work > maxPatternWork {
+	s.work += instructions(parsed) * int64(size)
+	if s.work > maxPatternWork {
 		return false, errPatternWork
 	}
 	re, err := regexp.Compile("()" + pattern) // the group avoids the analysis for one-pass matching, which is not linear
@@ -265,7 +267,8 @@ func (r *claimRule) selectsAny(s *subject, listeners ...string) (bool, error) {
 func (l *ruleList) addTopics(r acl.Rule, s *subject, topics ...string) error {
 	for _, topic := range topics {
 		var err error
-		if topic, r.Literal = strings.CutPrefix(topic, "eq "); r.Literal {
+		topic, r.Literal = strings.CutPrefix(topic, "eq ")
+		if r.Literal {
 			err = l.add(r, topic)
 		} else {
 			err = l.addTemplates([]string{topic}, r, &s.expander, s.placeholder)

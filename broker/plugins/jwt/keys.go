@@ -63,7 +63,8 @@ func (s *keySet) add(id, only string, public any, err error) {
 	if err == nil {
 		algorithms, err = algorithmsOf(public)
 	}
-	if only = canonicalAlgorithm(only); err == nil && only != "" {
+	only = canonicalAlgorithm(only)
+	if err == nil && only != "" {
 		if !slices.Contains(algorithms, only) {
 			err = fmt.Errorf("the algorithm %.20q does not fit its type", only)
 		}

@@ -176,7 +176,8 @@ func (p *plugin) report(name string, l *loader, changed bool, err error) (unsave
 	p.metrics.loads.Inc(1)
 	p.countKeysLocked()
 	unsaved = changed && p.rememberLocked(l.source, l.cache.keys.Load())
-	if l.err = err; err != nil {
+	l.err = err
+	if err != nil {
 		p.metrics.loadErrors.Inc(1)
 		p.host.Alarms.Raise(AlarmKeysUnavailable, "jwt."+name, err.Error())
 		return unsaved

@@ -158,7 +158,8 @@ func get(ctx context.Context, client *http.Client, address string) (text []byte,
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("status %d", response.StatusCode)
 	}
-	if text, err = io.ReadAll(io.LimitReader(response.Body, maxDocument+1)); len(text) > maxDocument {
+	text, err = io.ReadAll(io.LimitReader(response.Body, maxDocument+1))
+	if len(text) > maxDocument {
 		return nil, fmt.Errorf("the answer has more than %d bytes", maxDocument)
 	}
 	return text, err

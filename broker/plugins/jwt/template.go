@@ -42,7 +42,8 @@ var errExpansion = fmt.Errorf("the token expands to more than %d bytes; use fewe
 type expander struct{ used int }
 
 func (x *expander) charge(bytes int) error {
-	if x.used += bytes; x.used > maxExpansion {
+	x.used += bytes
+	if x.used > maxExpansion {
 		return errExpansion
 	}
 	return nil
@@ -57,7 +58,8 @@ func (x *expander) expand(template string, values lookup) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		if count *= len(list); count > maxRules {
+		count *= len(list)
+		if count > maxRules {
 			return nil, fmt.Errorf("%.200q expands to more than %d values", template, maxRules)
 		}
 		parts, end = append(parts, []string{template[end:at[0]]}, list), at[1]

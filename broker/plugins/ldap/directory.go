@@ -71,7 +71,8 @@ func (d *directory) ask(f func(*server) error) error {
 	var failures []string
 	for _, s := range servers {
 		err := f(s)
-		if d.note(s, err); err == nil {
+		d.note(s, err)
+		if err == nil {
 			return nil
 		}
 		failures = append(failures, s.url+": "+err.Error())

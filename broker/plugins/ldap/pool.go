@@ -88,7 +88,8 @@ func (p *pool) try(ctx context.Context, c *connection, request func(*ldaplib.Con
 		p.put(c)
 		return false, nil
 	}
-	if c.close(); err != nil && timedOut {
+	c.close()
+	if err != nil && timedOut {
 		err = fmt.Errorf("no answer within ldap.timeout (%s)", p.config.Timeout)
 	}
 	return timedOut, err
@@ -136,7 +137,8 @@ func (p *pool) take() (c *connection) {
 func (p *pool) put(c *connection) {
 	p.mu.Lock()
 	closed := p.closed
-	if c.used = time.Now(); !closed {
+	c.used = time.Now()
+	if !closed {
 		p.idle = append(p.idle, c)
 	}
 	p.mu.Unlock()

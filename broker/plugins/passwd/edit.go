@@ -53,7 +53,8 @@ func ReadUsers(path string) (*UserFile, error) {
 	}
 	f.info = info
 	text := strings.TrimPrefix(string(data), "\ufeff") // as the broker does
-	if text = strings.TrimSuffix(text, "\n"); text != "" {
+	text = strings.TrimSuffix(text, "\n")
+	if text != "" {
 		f.Lines = strings.Split(text, "\n")
 	}
 	return f, nil

@@ -41,7 +41,8 @@ const (
 func (r *upgrader) configure(path string, on bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.on, r.path = on, path; !on {
+	r.on, r.path = on, path
+	if !on {
 		r.waiting = nil
 	}
 }
@@ -82,7 +83,8 @@ func (r *upgrader) write() {
 	if r.path == path && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)) {
 		r.on = false
 	}
-	if r.timer = nil; r.on && len(r.waiting) > 0 {
+	r.timer = nil
+	if r.on && len(r.waiting) > 0 {
 		r.timer = time.AfterFunc(upgradeInterval, r.write)
 	}
 }
@@ -114,7 +116,8 @@ func replaceHashes(path string, waiting map[string]newHash) error {
 func (r *upgrader) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.on = false; r.timer != nil {
+	r.on = false
+	if r.timer != nil {
 		r.timer.Stop()
 		r.timer = nil
 	}

@@ -164,10 +164,12 @@ func (l *ledger) judge(now time.Time, timeout time.Duration) (problem string) {
 	default:
 		l.row.State = "ok"
 	}
-	if l.slowest = 0; !l.waiting.IsZero() {
+	l.slowest = 0
+	if !l.waiting.IsZero() {
 		l.row.RoundTrip = max(l.row.RoundTrip, now.Sub(l.waiting).Microseconds())
 	}
-	if l.row.Failing = 0; problem != "" {
+	l.row.Failing = 0
+	if problem != "" {
 		l.row.Failing = 1
 	}
 	return problem

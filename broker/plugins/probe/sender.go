@@ -35,7 +35,8 @@ func (p *plugin) setTargets(nodes []string) map[string]*ledger {
 	old := p.ledgers
 	p.ledgers = map[string]*ledger{}
 	for _, node := range nodes {
-		if p.ledgers[node] = old[node]; old[node] == nil {
+		p.ledgers[node] = old[node]
+		if old[node] == nil {
 			p.ledgers[node] = newLedger(node)
 		}
 	}
@@ -79,7 +80,8 @@ func (p *plugin) probe(ctx context.Context, n *broker.Node, target string, l *le
 	done := func(err error) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if l.cause = err; err == nil {
+		l.cause = err
+		if err == nil {
 			p.observe(l.acknowledge(time.Now(), number))
 		}
 	}

@@ -208,7 +208,8 @@ func (c *cache) evict() bool {
 		if has := c.pool.UsedBy(x.memory.Principal()); has > most {
 			victim, most = key, has
 		}
-		if candidates--; candidates == 0 {
+		candidates--
+		if candidates == 0 {
 			break
 		}
 	}

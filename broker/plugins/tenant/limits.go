@@ -87,7 +87,8 @@ func applyArgs(l *tenancy.Limits, c *admin.Call) error {
 		if !given {
 			continue
 		}
-		if *x.field(l) = tenancy.Unlimited; text == x.unset {
+		*x.field(l) = tenancy.Unlimited
+		if text == x.unset {
 			continue
 		}
 		n, err := x.parse(text)

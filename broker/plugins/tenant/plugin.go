@@ -27,7 +27,8 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	host.Shared(collection).Watch(ctx, func(e shared.Event) {
 		update := map[string]*tenancy.Limits{}
 		for c := range e.Changes {
-			if update[c.Key] = nil; !c.Deleted {
+			update[c.Key] = nil
+			if !c.Deleted {
 				limits := decode(c.New)
 				update[c.Key] = &limits
 			}

@@ -61,7 +61,8 @@ func (p *plugin) Reload(context.Context) error {
 	var all, kept []metric.Spec
 	for _, name := range names {
 		r, old := rules[name], p.rules[name]
-		if all = append(all, r.specs(name)...); r.Filter == old.Filter && r.Mountpoint == old.Mountpoint && r.Value == old.Value {
+		all = append(all, r.specs(name)...)
+		if r.Filter == old.Filter && r.Mountpoint == old.Mountpoint && r.Value == old.Value {
 			kept = append(kept, r.specs(name)...)
 		}
 	}

@@ -170,7 +170,8 @@ func (p *plugin) listing(k kind, arg string, rows func(directory, *admin.Call) f
 			if len(more) == 0 {
 				continue
 			}
-			if shown++; limit > 0 && shown > limit {
+			shown++
+			if limit > 0 && shown > limit {
 				t.Note = fmt.Sprintf("there are more %ss; continue with --after=%q, or use --limit=0", k, after)
 				break
 			}

@@ -107,7 +107,8 @@ func (p *plugin) addingRule(deny bool) admin.RunFunc {
 			}
 		}
 		priority := 0
-		if line.Deny = deny; deny {
+		line.Deny = deny
+		if deny {
 			priority = overriding
 		}
 		return e.editRole(c.Arg("role"), func(r *role) error {

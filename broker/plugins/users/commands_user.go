@@ -203,7 +203,8 @@ func (p *plugin) groupCommands() []admin.Command {
 				if err := e.absent(kindGroup, c.Arg("group")); err != nil {
 					return err
 				}
-				if describe(c, &g.texts); c.Bool("anonymous", false) {
+				describe(c, &g.texts)
+				if c.Bool("anonymous", false) {
 					e.editDefaults(func(d *defaults) { d.AnonymousGroup = c.Arg("group") })
 				}
 				return e.putGroup(c.Arg("group"), g)

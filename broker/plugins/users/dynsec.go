@@ -62,7 +62,8 @@ func (s service) Serve(ctx context.Context, c *hook.Client, payload []byte) {
 	s.requesting.Store(c, true)
 	responses := s.answer(ctx, c, payload)
 	for _, r := range responses {
-		if s.requests.Inc(1); r.Error != "" {
+		s.requests.Inc(1)
+		if r.Error != "" {
 			s.failedRequests.Inc(1)
 		}
 	}
@@ -152,7 +153,8 @@ func (s service) run(ctx context.Context, c *hook.Client, name string, o object)
 			err = cmp.Or(d.memory.err, err)
 			d.memory.reset()
 		}
-		if err = cmp.Or(*o.err, err); err != nil {
+		err = cmp.Or(*o.err, err)
+		if err != nil {
 			return response{Command: x.name, Error: errorText(err)}
 		}
 		return response{Command: x.name, Data: data}

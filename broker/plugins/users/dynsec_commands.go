@@ -294,7 +294,8 @@ func listingAll(k kind) func(directory, object) (any, error) {
 		}
 		total, page := 0, []any{}
 		for name, record := range d.all(k) {
-			if total++; total > skip && (count < 0 || len(page) < max(count, 1)) { // Mosquitto gives one entry for 0
+			total++
+			if total > skip && (count < 0 || len(page) < max(count, 1)) { // Mosquitto gives one entry for 0
 				entry, err := present(name, record)
 				if err != nil {
 					return nil, err

@@ -75,7 +75,8 @@ func sameJSON(a, b any) bool {
 // tolerate turns the error of an object into a note, and reports whether it had one.
 func (imp *imported) tolerate(o object, consequence string) bool {
 	err := *o.err
-	if *o.err = nil; err != nil {
+	*o.err = nil
+	if err != nil {
 		imp.note(o.line(), "%v; %s", err, consequence)
 	}
 	return err != nil
@@ -118,7 +119,8 @@ func (imp *imported) notePriority(o object) {
 
 func (imp *imported) readRole(name string, o object) {
 	r := &role{NoWildcards: !o.boolean("allowwildcardsubs", true)}
-	if o.texts(&r.texts); r.NoWildcards {
+	o.texts(&r.texts)
+	if r.NoWildcards {
 		imp.note(o.line(), "role %.80q: allowwildcardsubs applies, as in Mosquitto 2.1; 2.0 ignores it", name)
 	}
 	seen := map[rule]bool{}
@@ -163,7 +165,8 @@ func versionDifference(r rule) string {
 
 func (imp *imported) readClient(name string, o object) {
 	u := new(user)
-	if u.hash = o.hash(); imp.tolerate(o, fmt.Sprintf("client %q has no password", name)) {
+	u.hash = o.hash()
+	if imp.tolerate(o, fmt.Sprintf("client %q has no password", name)) {
 		u.hash = ""
 	}
 	u.Disabled = o.boolean("disabled", false)

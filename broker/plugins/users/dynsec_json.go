@@ -155,7 +155,8 @@ func (o object) texts(t *texts) {
 // clientID sets id if the object has one. label is its name in errors.
 func (o object) clientID(label string, id *string) {
 	if text := o.optional("clientid", label); text != nil {
-		if *id = *text; !printable(*id) {
+		*id = *text
+		if !printable(*id) {
 			o.fail("Client ID not valid UTF-8")
 		}
 	}

@@ -104,7 +104,8 @@ func (x *emqxACL) addRule(term any) error {
 	r := &role{Only: &who, texts: texts{Description: new("from acl.conf, for " + who.String())}}
 	for _, topic := range topics {
 		rules, err := x.rules(access, topic)
-		if err = x.skipAllow(err, "the allow rule is imported without this topic"); err != nil {
+		err = x.skipAllow(err, "the allow rule is imported without this topic")
+		if err != nil {
 			return err
 		}
 		r.Rules = append(r.Rules, rules...)
@@ -133,7 +134,8 @@ var errWho = errors.New(`want all, or a condition such as {username, "NAME"}`)
 
 func (x *emqxACL) selector(term any) (s selector, err error) {
 	t, _ := term.(tuple)
-	switch x.selectors++; {
+	x.selectors++
+	switch {
 	case x.tenant && x.selectors > maxSelectors:
 		return s, fmt.Errorf("the rule has more than %d conditions", maxSelectors)
 	case term == atom("all"):
@@ -217,7 +219,8 @@ func (x *emqxACL) rules(r acl.Rule, term any) ([]rule, error) {
 	} else {
 		text, r.Literal = strings.CutPrefix(text, "eq ")
 	}
-	if r.Deny, r.Filter = x.deny, text; !isText {
+	r.Deny, r.Filter = x.deny, text
+	if !isText {
 		return nil, errors.New(`a topic must be "FILTER" or {eq, "FILTER"}`)
 	}
 	if !r.Literal {

@@ -46,7 +46,8 @@ func readEMQXUsers(path, text string, c *admin.Call) (*imported, error) {
 		return nil, usageError("user-id-type", errors.New("want username or clientid"))
 	}
 	x.merge = mergeEMQXUser
-	if text = strings.TrimPrefix(text, "\ufeff"); strings.HasPrefix(strings.TrimSpace(text), "[") {
+	text = strings.TrimPrefix(text, "\ufeff")
+	if strings.HasPrefix(strings.TrimSpace(text), "[") {
 		return x.imported, x.readJSON(text)
 	}
 	return x.imported, x.readCSV(text)
@@ -75,7 +76,8 @@ func (x emqxUsers) readJSON(text string) error {
 	line := 1
 	for i, element := range list {
 		o, ok := newObject(element)
-		if line = max(line, o.line()); !ok {
+		line = max(line, o.line())
+		if !ok {
 			return x.errorAt(line, fmt.Errorf("entry %d is not an object", i+1))
 		}
 		err := x.add(line, func(name string) string {
@@ -87,7 +89,8 @@ func (x emqxUsers) readJSON(text string) error {
 			}
 			return o.text(name)
 		})
-		if err = cmp.Or(*o.err, err); err != nil {
+		err = cmp.Or(*o.err, err)
+		if err != nil {
 			return x.errorAt(line, err)
 		}
 	}

@@ -27,7 +27,8 @@ func (r *termReader) advance(n int) {
 // more skips spaces and comments, and reports whether anything follows.
 func (r *termReader) more() bool {
 	for {
-		if r.advance(len(r.rest) - len(strings.TrimLeft(r.rest, " \t\r\n\ufeff"))); !strings.HasPrefix(r.rest, "%") {
+		r.advance(len(r.rest) - len(strings.TrimLeft(r.rest, " \t\r\n\ufeff")))
+		if !strings.HasPrefix(r.rest, "%") {
 			return r.rest != ""
 		}
 		comment, _, _ := strings.Cut(r.rest, "\n")
@@ -76,13 +77,15 @@ func (r *termReader) term(depth int) (any, error) {
 		return atom(text), err
 	case r.take("<<"):
 		t, err := r.term(depth + 1)
-		if r.take("/utf8"); err == nil {
+		r.take("/utf8")
+		if err == nil {
 			err = r.expect(">>")
 		}
 		return t, err
 	}
 	word := r.rest[:len(r.rest)-len(strings.TrimLeft(r.rest, "abcdefghijklmnopqrstuvwxyz0123456789_"))]
-	if r.advance(len(word)); word == "" {
+	r.advance(len(word))
+	if word == "" {
 		return nil, fmt.Errorf("want an Erlang term before %.20q", r.rest)
 	}
 	return atom(word), nil
@@ -113,7 +116,8 @@ func (r *termReader) quoted(quote byte) (string, error) {
 			return string(text), nil
 		}
 		if r.rest[i] == '\\' && i+1 < len(r.rest) {
-			if i++; strings.IndexByte("bdefnrstvx^01234567", r.rest[i]) >= 0 {
+			i++
+			if strings.IndexByte("bdefnrstvx^01234567", r.rest[i]) >= 0 {
 				return "", fmt.Errorf(`the escape sequence \%c is not supported; in a regular expression, write \\%[1]c`, r.rest[i])
 			}
 		}

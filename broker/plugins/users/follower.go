@@ -98,7 +98,8 @@ func (f *follower) postpone(mountpoint string, view shared.View, c shared.Change
 	if earlier, ok := b.changes[c.Key]; ok {
 		c.Old, c.Existed = earlier.Old, earlier.Existed
 	}
-	if b.view, b.changes[c.Key] = view, c; c.Deleted && !c.Existed {
+	b.view, b.changes[c.Key] = view, c
+	if c.Deleted && !c.Existed {
 		delete(b.changes, c.Key)
 	}
 	return b.done

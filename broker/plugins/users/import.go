@@ -122,7 +122,8 @@ func (imp *imported) store(e editor, replace bool) error {
 		return !replace && err == nil && stored != record
 	}
 	for _, name := range slices.Sorted(maps.Keys(imp.roles)) {
-		if imp.roles[name].sort(); differs(kindRole, name, encode(imp.roles[name])) {
+		imp.roles[name].sort()
+		if differs(kindRole, name, encode(imp.roles[name])) {
 			return imp.conflict(kindRole, name)
 		}
 		if err := e.putRole(name, imp.roles[name]); err != nil {
@@ -184,7 +185,8 @@ func readPasswords(path, text string) (*imported, error) {
 		x.users[name] = &user{credentials: credentials{hash: hash}, Inherits: passwordFile}
 	}
 	x.merge = func(stored, given *user) (replaces bool) {
-		if stored.Inherits = given.Inherits; stored.hash != given.hash {
+		stored.Inherits = given.Inherits
+		if stored.hash != given.hash {
 			replaces, stored.credentials = stored.hash != "", given.credentials
 		}
 		return replaces
@@ -399,7 +401,8 @@ func (p *plugin) importOnce(ctx context.Context, path string) error {
 	first := false
 	_, err := p.update(ctx, "", func(e editor) error {
 		_, done := e.tx.Get(keyImported)
-		if first = !done; done {
+		first = !done
+		if done {
 			return nil
 		}
 		if readErr != nil {

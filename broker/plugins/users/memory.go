@@ -41,7 +41,8 @@ func (m *workMemory) reserved() int64 { return max(0, m.used-smallWork) }
 // reserve reports whether so many more bytes may be allocated.
 func (m *workMemory) reserve(bytes int64) bool {
 	if m.err == nil {
-		if m.err = admin.Reserve(m.ctx, max(0, m.used+bytes-smallWork)-m.reserved()); m.err == nil {
+		m.err = admin.Reserve(m.ctx, max(0, m.used+bytes-smallWork)-m.reserved())
+		if m.err == nil {
 			m.used += bytes
 		}
 	}

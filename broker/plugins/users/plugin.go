@@ -104,7 +104,8 @@ func (p *plugin) shape() shape {
 // Hooks returns no hooks while the plugin has nothing to decide, so that it costs nothing then.
 func (p *plugin) Hooks() hook.Plugin {
 	host, now := p.host.Load(), p.shape()
-	if p.built.Store(&now); now != p.shape() {
+	p.built.Store(&now)
+	if now != p.shape() {
 		host.HooksChanged()
 	}
 	cfg := host.Config()
@@ -124,7 +125,8 @@ func (p *plugin) Hooks() hook.Plugin {
 			},
 			DryRun: func() any { return dryRun{p} }}
 	}
-	if h.Deleted = p.deleted; now.filters || dynamic {
+	h.Deleted = p.deleted
+	if now.filters || dynamic {
 		h.MayReceive, h.Withholds = p.mayReceive, p.withholds
 	}
 	if dynamic {

@@ -208,7 +208,8 @@ func (p *plugin) startReview(mountpoint string) {
 	r := &p.reviewer
 	r.mu.Lock()
 	x := r.pending[mountpoint]
-	if r.pending[mountpoint] = nil; x == nil {
+	r.pending[mountpoint] = nil
+	if x == nil {
 		delete(r.pending, mountpoint)
 	}
 	r.mu.Unlock()

@@ -142,7 +142,8 @@ func (p *plugin) registerSCRAM(login *scramLogin, r *hook.Register) (hook.Verdic
 	v := p.checkSCRAM(login, r.Client, true)
 	if v.Decision == hook.OK && login.conversation == nil { // explain connect
 		s := p.current.Load()
-		if v.Reason = scramMethod + "; the password is not checked without --password"; r.Password != nil {
+		v.Reason = scramMethod + "; the password is not checked without --password"
+		if r.Password != nil {
 			v = p.checkPassword(s, login.name, decodeUser(s.user(r.Client.Key.Mountpoint, login.name)), r)
 		}
 	}

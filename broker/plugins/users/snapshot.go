@@ -135,10 +135,12 @@ func (s *snapshot) slowest(mountpoint string) *pwhash.Hash {
 func (s *snapshot) countUser(mountpoint, record string, n int) {
 	c, _ := splitUser(record)
 	count := s.counts[mountpoint]
-	if s.users, count.users = s.users+n, count.users+n; c.scram != "" {
+	s.users, count.users = s.users+n, count.users+n
+	if c.scram != "" {
 		count.verifiers += n
 	}
-	if s.counts[mountpoint] = count; count.users == 0 {
+	s.counts[mountpoint] = count
+	if count.users == 0 {
 		delete(s.counts, mountpoint)
 	}
 	if c.hash == "" {
@@ -149,7 +151,8 @@ func (s *snapshot) countUser(mountpoint, record string, n int) {
 	if !known {
 		use.example, _ = pwhash.ParseStored(c.hash) // it was checked before it was stored
 	}
-	if use.users += n; use.users > 0 {
+	use.users += n
+	if use.users > 0 {
 		s.hashes[mountpoint][key] = use
 	} else {
 		delete(s.hashes[mountpoint], key)
@@ -168,13 +171,15 @@ func (s *snapshot) replaceRealms(changed map[string]*realm) {
 	all := map[string]*realm{}
 	maps.Copy(all, s.realms)
 	for mountpoint, r := range changed {
-		if all[mountpoint] = r; len(r.roles)+len(r.groups) == 0 && encode(r.defaults) == encode(defaults{}) {
+		all[mountpoint] = r
+		if len(r.roles)+len(r.groups) == 0 && encode(r.defaults) == encode(defaults{}) {
 			delete(all, mountpoint)
 		}
 	}
 	s.realms, s.roles, s.filtering = all, 0, 0
 	for _, r := range all {
-		if s.roles += len(r.roles); r.filters {
+		s.roles += len(r.roles)
+		if r.filters {
 			s.filtering++
 		}
 	}

@@ -34,7 +34,8 @@ func (h *Hooks) ask(ctx context.Context, name string, fill func(*schema.Values),
 	var f fields
 	var v schema.Values
 	for _, t := range (*h.engine.targets.Load())[name] {
-		if fill(&v); v.Message != nil && !t.Topics.Match(v.Message.Topic) {
+		fill(&v)
+		if v.Message != nil && !t.Topics.Match(v.Message.Topic) {
 			continue
 		}
 		if f == nil {

@@ -102,7 +102,8 @@ func (c *cache) shrinkLocked(n int) {
 func (c *cache) removeLocked(e *cached) {
 	delete(c.entries, e.key)
 	tenant := fair.Tenant(e.memory)
-	if heap.Remove(c.byExpiry[tenant], e.heapIndex); c.byExpiry[tenant].Len() == 0 {
+	heap.Remove(c.byExpiry[tenant], e.heapIndex)
+	if c.byExpiry[tenant].Len() == 0 {
 		delete(c.byExpiry, tenant)
 	}
 	e.memory.Close()

@@ -86,7 +86,8 @@ func (p *endpoint) warn(kind *logs.Limit, text string, attrs ...any) {
 func (p *endpoint) use(used bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.used.Store(used); used {
+	p.used.Store(used)
+	if used {
 		return
 	}
 	p.alarmed = false

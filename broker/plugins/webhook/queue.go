@@ -97,14 +97,16 @@ func (s *senders) fitsLocked(tenant string, size int) bool {
 
 // countLocked adds a notification to the totals, or with -1 subtracts it.
 func (s *senders) countLocked(n notification, sign int) {
-	if s.waiting, s.bytes = s.waiting+sign, s.bytes+sign*n.size; n.tenant == "" {
+	s.waiting, s.bytes = s.waiting+sign, s.bytes+sign*n.size
+	if n.tenant == "" {
 		return
 	}
 	if s.tenants == nil {
 		s.tenants = map[string]backlog{}
 	}
 	own := s.tenants[n.tenant]
-	if s.tenants[n.tenant] = (backlog{own.waiting + sign, own.bytes + sign*n.size}); own.waiting+sign == 0 {
+	s.tenants[n.tenant] = (backlog{own.waiting + sign, own.bytes + sign*n.size})
+	if own.waiting+sign == 0 {
 		delete(s.tenants, n.tenant)
 	}
 }
@@ -125,7 +127,8 @@ func (s *senders) next() (*clientQueue, notification) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ready.Len() == 0 || s.working > s.maxWorkers {
-		if s.working--; s.working == 0 && s.done != nil {
+		s.working--
+		if s.working == 0 && s.done != nil {
 			close(s.done)
 			s.done = nil
 		}
@@ -140,7 +143,8 @@ func (s *senders) sent(q *clientQueue, n notification) {
 	defer s.mu.Unlock()
 	s.countLocked(n, -1)
 	q.list[0] = notification{}
-	if q.list = q.list[1:]; len(q.list) > 0 {
+	q.list = q.list[1:]
+	if len(q.list) > 0 {
 		s.ready.Push(n.tenant, q)
 		return
 	}

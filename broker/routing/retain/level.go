@@ -40,11 +40,14 @@ func (s *Store) NextBranch(now time.Time, mountpoint, prefix string, behind *str
 			return false
 		}
 		b.Children = b.Children || rest != ""
-		if b.Capped = spent >= limit; b.Capped {
+		b.Capped = spent >= limit
+		if b.Capped {
 			return false
 		}
-		if spent += cost(name); !e.expired(now) {
-			if b.Count++; rest == "" {
+		spent += cost(name)
+		if !e.expired(now) {
+			b.Count++
+			if rest == "" {
 				b.Message = Snapshot{*e, mountpoint}.Message()
 			}
 		}

@@ -142,7 +142,8 @@ func (s *Store) scan(cursor Cursor, limit int, dst []*mqtt.Message, in func(*spa
 	next Cursor, more bool) {
 	full, made, spent := len(dst)+max(limit, 1), messageAllocator{}, 0
 	for sp := s.spaceFrom(cursor.mountpoint); sp != nil && !more; sp = s.spaceFrom(sp.mountpoint + "\x00") {
-		if sp.mu.RLock(); !in(sp) {
+		sp.mu.RLock()
+		if !in(sp) {
 			sp.mu.RUnlock()
 			continue
 		}

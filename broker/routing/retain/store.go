@@ -236,7 +236,8 @@ func (s *Store) open(sp *space) {
 // putLocked is Put for callers that hold the lock. before is the origin of a message that is restored, otherwise nil.
 func (s *Store) putLocked(sp *space, m *mqtt.Message, before *origin) (old Snapshot) {
 	s.changed(sp)
-	if s.open(sp); before == nil {
+	s.open(sp)
+	if before == nil {
 		before = sp.origins.of(m, sp.round)
 	}
 	e := sp.byTopic[m.Topic]
@@ -315,7 +316,8 @@ func (s *Store) deleteLocked(sp *space, topic string, only *mqtt.Message) (old S
 		sp.byTopic, sp.most = smaller, n
 	}
 	sp.sorted.Delete(e)
-	if s.count.Add(-1); len(sp.byTopic) == 0 {
+	s.count.Add(-1)
+	if len(sp.byTopic) == 0 {
 		sp.byTopic, sp.sorted, sp.origins = nil, nil, nil
 		s.mu.Lock()
 		i := s.find(sp.mountpoint)

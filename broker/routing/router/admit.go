@@ -125,7 +125,8 @@ func (r *Router) SetFull(node string, full map[string][]mqtt.Share, until time.T
 	if old := f.byName.Load(); old != nil {
 		maps.Copy(next, *old)
 	}
-	if next[node] = (fullNode{subs, until}); len(full) == 0 {
+	next[node] = (fullNode{subs, until})
+	if len(full) == 0 {
 		delete(next, node)
 	}
 	f.byName.Store(&next)

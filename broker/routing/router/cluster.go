@@ -158,7 +158,8 @@ func (r *Router) online(mountpoint string, of mqtt.Share, readiness func(Subscri
 	for i := range g.Members.Len() {
 		if x := g.Members.At(i); x.Options.Flags&subtrie.Remote == 0 {
 			ready := readiness(x.Subscriber)
-			if connected = connected || ready > mqtt.Offline; ready > mqtt.Stalled {
+			connected = connected || ready > mqtt.Offline
+			if ready > mqtt.Stalled {
 				n++
 			}
 		}

@@ -84,13 +84,15 @@ func (rc retainedCommands) deleteMatching(ctx context.Context, mountpoint, filte
 		page, cursor, more = rc.router.retained.Page(time.Now(), mountpoint, filter, cursor, 1000, page[:0])
 		if yes {
 			k, err := rc.drop(page, st)
-			if n += k; err != nil {
+			n += k
+			if err != nil {
 				return nil, fmt.Errorf("deleted %d retained messages, then failed: %w", n, err)
 			}
 			continue
 		}
 		for _, m := range page {
-			if n++; n <= preview {
+			n++
+			if n <= preview {
 				t.Rows = append(t.Rows, []any{m.Topic, len(m.Payload)})
 			}
 		}

@@ -44,7 +44,8 @@ func (r *retainedRow) Exists() bool { return true }
 func Source(r *Router, node string) query.Source {
 	s := query.Source{Name: "retain_srv", Doc: "retained messages", Key: []string{"mountpoint", "topic"}, NodeField: "node"}
 	for _, f := range retainedFields {
-		if s.Fields = append(s.Fields, query.Field{Name: f.name, Kind: f.kind}); f.name != s.NodeField {
+		s.Fields = append(s.Fields, query.Field{Name: f.name, Kind: f.kind})
+		if f.name != s.NodeField {
 			s.All = append(s.All, f.name)
 		}
 	}

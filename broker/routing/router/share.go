@@ -99,7 +99,8 @@ func chooseNode(p Policy, g *subtrie.Group[Subscriber], not Subscriber, best sub
 		case x.Options.ID == onlyStalled:
 			stalled = x
 		default: // at random, in proportion to the members of each node
-			if seen += int(x.Options.ID); rand.IntN(seen) < int(x.Options.ID) {
+			seen += int(x.Options.ID)
+			if rand.IntN(seen) < int(x.Options.ID) {
 				online = x
 			}
 		}

@@ -36,7 +36,8 @@ func (t *Trie[S]) countPattern(mountpoint, filter string, by int) {
 		counts = map[string]int{}
 		t.patterns[mountpoint] = counts
 	}
-	if counts[pattern] += by; counts[pattern] == 0 {
+	counts[pattern] += by
+	if counts[pattern] == 0 {
 		delete(counts, pattern)
 	}
 	if len(counts) == 0 {

@@ -39,7 +39,8 @@ func (c *Client) expireAhead(will *mqtt.Will) bool {
 		return false
 	}
 	rec := c.st.Record()
-	if rec.Expiry = 0; c.away != nil { // the will of a connected client has its own record
+	rec.Expiry = 0
+	if c.away != nil { // the will of a connected client has its own record
 		rec.Offline, rec.Will, rec.WillDue = c.away.left, will, c.away.left
 	}
 	var b store.Batch

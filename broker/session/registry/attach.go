@@ -279,7 +279,8 @@ func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []
 	heirs := r.HandOver(now, c, true, orphans, b)
 	return func() {
 		others()
-		if heirs(); len(left) > 0 {
+		heirs()
+		if len(left) > 0 {
 			c.Flush(now)
 		}
 	}
@@ -413,7 +414,8 @@ func (c *Client) setOffline(since time.Time, expiry time.Duration) {
 	if c.away == nil {
 		c.away = &offlineState{}
 	}
-	if c.away.left = since; expiry != store.Forever {
+	c.away.left = since
+	if expiry != store.Forever {
 		c.away.expires = since.Add(expiry)
 	}
 }

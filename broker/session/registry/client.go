@@ -247,13 +247,15 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 		it.Ticket = b.Ticket()
 	}
 	if x := c.transit(); x != nil {
-		if x.Queued(it); c.arriving() {
+		x.Queued(it)
+		if c.arriving() {
 			return c.pending.arriving.keep(it)
 		}
 	}
 	if c.online && c.conn.Deliver(now, it, admitted, b) {
 		was := c.dirty && (it.Ticket == nil || it.Ticket.Number == c.flushTicket)
-		if c.dirty = true; was {
+		c.dirty = true
+		if was {
 			return outcome{to: dirtyConnection}
 		}
 		if it.Ticket != nil {

@@ -106,11 +106,13 @@ func (r *Registry) batchSubmitted(key mqtt.SessionKey, f *followUp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	u := s.unsubmitted[key]
-	if u.count--; u.count > 0 {
+	u.count--
+	if u.count > 0 {
 		s.unsubmitted[key] = u
 		return
 	}
-	if delete(s.unsubmitted, key); u.done != nil {
+	delete(s.unsubmitted, key)
+	if u.done != nil {
 		close(u.done)
 	}
 }

@@ -106,7 +106,8 @@ func (r *Registry) passOnEnded(c *Client, x *endedBacklog, count func(messages i
 	var polls retry.Backoff
 	for !r.isClosed() {
 		n, err := r.passEndedPage(c, x, disk)
-		switch count(n); {
+		count(n)
+		switch {
 		case err != nil:
 			return false
 		case x.awaited != nil:

@@ -46,7 +46,8 @@ func (c *Client) requestEviction(full mqtt.DropReason) {
 	x.evicting = true
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.clients = append(e.clients, c); !e.running {
+	e.clients = append(e.clients, c)
+	if !e.running {
 		e.running = true
 		go c.reg.runEvictions(e)
 	}
@@ -118,7 +119,8 @@ func (c *Client) oldestStored() (p oldestPage) {
 		if e.Number >= l.Before {
 			return false
 		}
-		if p.entries = append(p.entries, e); e.PacketID == 0 {
+		p.entries = append(p.entries, e)
+		if e.PacketID == 0 {
 			bytes -= int64(e.Message.Size())
 		} else { // it is only skipped
 			p.entries[len(p.entries)-1].Message = nil
@@ -149,7 +151,8 @@ func (c *Client) evictPage(p oldestPage) (drops []session.Drop, done bool) {
 		if !ok {
 			break
 		}
-		if drops = append(drops, session.Drop{Item: it, Reason: why}); it.Message.Retain {
+		drops = append(drops, session.Drop{Item: it, Reason: why})
+		if it.Message.Retain {
 			c.st.MissedRetained()
 		}
 	}

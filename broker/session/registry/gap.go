@@ -49,7 +49,8 @@ func (v Migrations) OpenGap(key mqtt.SessionKey, limits queue.Limits, gap func(l
 	v.r.with(key, func(c *Client) {
 		found = true
 		if g := gap(c.st.Number()); g != nil {
-			if c.setGap(g, 0, 0); c.conn == nil {
+			c.setGap(g, 0, 0)
+			if c.conn == nil {
 				c.offline = unique.Make(limits)
 				c.keepBacklog()
 			}
@@ -107,7 +108,8 @@ func (v Migrations) FillGap(key mqtt.SessionKey, entries []store.Entry, rest *se
 	var filled *Client
 	v.r.with(key, func(c *Client) {
 		if c.st == st && st.HasGap() {
-			if c.setGap(rest, len(entries), bytes); len(groups) > 0 {
+			c.setGap(rest, len(entries), bytes)
+			if len(groups) > 0 {
 				st.NoteShared()
 			}
 			if rest == nil {

@@ -84,7 +84,8 @@ func (c *Client) Stats() (s Stats) {
 	s.Expiry, s.AckTime = c.st.Expiry, c.st.AckTime()
 	if h := c.history; h != nil {
 		s.Counts, s.Dropped, s.KeepAlive = h.counts, h.dropped, time.Duration(h.keepAlive)*time.Second
-		if s.Reason = h.reason; h.reason != "" {
+		s.Reason = h.reason
+		if h.reason != "" {
 			s.Disconnected = time.Unix(int64(h.left), 0)
 		}
 	}
@@ -124,7 +125,8 @@ func (c *Client) OldestMessage() (at time.Time, known bool) {
 			number, found = e.Number, true
 			return false
 		})
-		if c.Lock(); !found { // it is not committed yet, or the store has failed, which raises an alarm
+		c.Lock()
+		if !found { // it is not committed yet, or the store has failed, which raises an alarm
 			number = st.Number()
 		}
 	}
@@ -199,7 +201,8 @@ func (l *disconnectLog) removeLocked(e *list.Element) {
 	d := l.order.Remove(e).(*disconnect)
 	own := l.byTenant[d.tenant]
 	delete(l.byClient, d.key)
-	if own.Remove(d.inTenant); own.Len() == 0 {
+	own.Remove(d.inTenant)
+	if own.Len() == 0 {
 		delete(l.byTenant, d.tenant)
 	}
 }

@@ -88,10 +88,12 @@ func (r *Registry) with(key mqtt.SessionKey, f func(c *Client)) {
 // SetTransit sets the Transit of a client, nil = none. A session that was kept from ending may end then.
 func (v Migrations) SetTransit(key mqtt.SessionKey, x Transit) {
 	v.r.with(key, func(c *Client) {
-		if c.ensurePending().transit = x; x == nil {
+		c.ensurePending().transit = x
+		if x == nil {
 			c.resumePassOn()
 		}
-		if c.releasePending(); c.away != nil {
+		c.releasePending()
+		if c.away != nil {
 			v.r.startTimer(c)
 		}
 	})
@@ -105,7 +107,8 @@ func (v Migrations) Record(key mqtt.SessionKey) (rec *store.Session, last uint64
 			return
 		}
 		rec, last = c.st.Record(), c.st.Number()
-		if rec.Will = c.will; c.away != nil {
+		rec.Will = c.will
+		if c.away != nil {
 			rec.Offline, rec.WillDue = c.away.left, c.away.willDue
 		}
 		for sent, sub := range c.st.Subscriptions() {
@@ -171,7 +174,8 @@ func (v Migrations) Stored(key mqtt.SessionKey, stop <-chan struct{}) (upTo uint
 	for first := true; ; first = false {
 		found := false
 		v.r.with(key, func(c *Client) {
-			if found = true; first {
+			found = true
+			if first {
 				upTo = c.st.Number()
 			}
 			if !c.arriving() {
@@ -380,12 +384,14 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 		wanted := c.arriving() // its subscriptions are only in the store
 		for _, sub := range c.st.Subscriptions() {
 			matches := topic.Match(sub.Filter, m.Topic) && (d.Share == nil || *d.Share == mqtt.Share{Name: sub.ShareName, Filter: sub.Filter})
-			if wanted = wanted || matches; matches && sub.ShareName == "" {
+			wanted = wanted || matches
+			if matches && sub.ShareName == "" {
 				ids = append(ids, sub.ID)
 			}
 		}
 		is, late := counts(wanted)
-		if found = true; !is {
+		found = true
+		if !is {
 			return
 		}
 		if late != nil {
@@ -398,7 +404,8 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 			return
 		}
 		slices.Sort(ids)
-		if ids = slices.Compact(ids); len(ids) == 0 || d.Separate || d.Share != nil {
+		ids = slices.Compact(ids)
+		if len(ids) == 0 || d.Separate || d.Share != nil {
 			ids = []uint32{d.SubscriptionID}
 		}
 		to, d.Separate = c, d.Separate || len(ids) > 1
@@ -408,7 +415,8 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 		}
 	})
 	for i, o := range outcomes {
-		if d.SubscriptionID = ids[i]; to.delivered(now, m, d, b, o) {
+		d.SubscriptionID = ids[i]
+		if to.delivered(now, m, d, b, o) {
 			flush = to
 		}
 	}

@@ -43,14 +43,16 @@ func (r *Registry) CountUsers(isolate bool) (excess map[mqtt.Principal]int64) {
 	defer x.mu.Unlock()
 	queues, sessions := r.room()
 	wasActive := x.active
-	if x.active = isolate || queues >= 0 || sessions >= 0; !x.active && !wasActive {
+	x.active = isolate || queues >= 0 || sessions >= 0
+	if !x.active && !wasActive {
 		return nil
 	}
 	_, limit := r.memory()
 	measures := limit > 0 && (isolate || sessions >= 0)
 	seen := payloadSet{}
 	r.eachLocked(func(c *Client) {
-		if c.Account(); isolate || r.SpillsNow() {
+		c.Account()
+		if isolate || r.SpillsNow() {
 			c.spill()
 		}
 		c.chargeMessages(c.messageBytes())
@@ -99,7 +101,8 @@ func (r *Registry) allowance(party mqtt.Principal, pinned, limit int64) int64 {
 	room := min(limit/pinnedShare, all.RoomIn(mountpoint, x.charged[party]))
 	n := min(pinned, room)
 	all.Charge(party, n-x.charged[party])
-	if x.charged[party] = n; n == 0 {
+	x.charged[party] = n
+	if n == 0 {
 		delete(x.charged, party)
 	}
 	return max(room, limit/minPinnedShare)
@@ -111,7 +114,8 @@ type payloadSet map[*byte]struct{}
 // size adds a payload, and returns its length unless the set had it.
 func (s payloadSet) size(p []byte) int {
 	if before := len(s); len(p) >= sharedPayload {
-		if s[&p[len(p)-1]] = struct{}{}; len(s) == before {
+		s[&p[len(p)-1]] = struct{}{}
+		if len(s) == before {
 			return 0
 		}
 	}

@@ -143,7 +143,8 @@ func (r commands) queueShow(ctx context.Context, c *admin.Call, columns []string
 		}
 		return refused == nil
 	})
-	if err = cmp.Or(refused, err); err == nil && !found {
+	err = cmp.Or(refused, err)
+	if err == nil && !found {
 		err = fmt.Errorf("message %d no longer exists; start again without --after", after)
 	}
 	return t, err
@@ -210,7 +211,8 @@ func (r commands) queueEdit(ctx context.Context, c *admin.Call, done string,
 		if h.Inflight || !is(&h) {
 			return true
 		}
-		if n++; n <= preview {
+		n++
+		if n <= preview {
 			t.Rows = append(t.Rows, describe(&h))
 		}
 		bytes += len(h.Message.Payload)

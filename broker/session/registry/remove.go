@@ -69,7 +69,8 @@ func (c *Client) take(page []QueuedMessage, b *store.Batch) (items []mqtt.Queued
 	chosen := map[id]bool{}
 	var stored []mqtt.Queued
 	for _, h := range page {
-		if chosen[idOf(&h.Queued)] = true; h.Stored { // it may have been loaded since
+		chosen[idOf(&h.Queued)] = true
+		if h.Stored { // it may have been loaded since
 			stored = append(stored, h.Queued)
 		}
 	}
@@ -153,7 +154,8 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*QueuedMessage)
 			m.ID = 0 // else it could be mistaken for a duplicate of a message that was routed to the recipient
 			to.Deliver(now, packet.Single(&m), d, mqtt.Offline, &b)
 		}
-		if n += i; i < len(items) {
+		n += i
+		if i < len(items) {
 			err = errors.Join(err, errFull)
 			for _, it := range c.giveBack(items[i:], &b) { // the session has ended, or the message has QoS 0
 				c.reg.Dropped(c.key, it.Message, mqtt.DropOperator)

@@ -68,7 +68,8 @@ func (s scan) run(ctx context.Context, p *query.Plan, f func(query.Row) bool) (e
 	}
 	n := 0
 	s.registry.Each(func(c *Client) bool {
-		if n++; n%1024 == 0 && ctx.Err() != nil {
+		n++
+		if n%1024 == 0 && ctx.Err() != nil {
 			x.err = ctx.Err()
 			return false
 		}
@@ -100,7 +101,8 @@ func (w *walk) client(c *Client) bool {
 	w.row = row{client: c, node: w.node}
 	w.list = w.list[:0]
 	if w.subs {
-		if w.list = c.appendSubscriptions(w.list); len(w.list) == 0 && w.needSubs {
+		w.list = c.appendSubscriptions(w.list)
+		if len(w.list) == 0 && w.needSubs {
 			return true
 		}
 	}

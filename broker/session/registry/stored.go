@@ -57,7 +57,8 @@ func (r *Registry) readEnded(c *Client, f *followUp, b *store.Batch) {
 	var first []mqtt.Queued
 	if r.Tenants.Of(c.key.Mountpoint) == nil { // a tenant has memory for one page, however many of its sessions end
 		first, _ = r.firstPage(c.key, l) // unreadable messages are counted
-		if f.sort(first); len(first) == 0 || len(first) == l.Messages {
+		f.sort(first)
+		if len(first) == 0 || len(first) == l.Messages {
 			r.countUnread(c.key, l.Messages-len(first))
 			return
 		}
@@ -141,7 +142,8 @@ func (p *passes) take(key passKey) passKind {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	x := p.next[key]
-	if p.next[key] = noPass; x == noPass {
+	p.next[key] = noPass
+	if x == noPass {
 		delete(p.next, key)
 	}
 	return x

@@ -99,7 +99,8 @@ func (r *Registry) stopTimer(c *Client) {
 }
 
 func (t *timers) remove(x *timer) {
-	if t.mu.Lock(); x.index > 0 {
+	t.mu.Lock()
+	if x.index > 0 {
 		heap.Remove(&t.heap, x.index-1)
 	}
 	t.mu.Unlock()

@@ -106,7 +106,8 @@ func (r *chunkReader) block(at int64, b []byte) bool {
 			break // padding
 		}
 		if r.isEndMarker(rest) {
-			if r.result.closed = !r.result.bad; r.result.closed {
+			r.result.closed = !r.result.bad
+			if r.result.closed {
 				r.result.valid = at + int64(i) + middleHead
 			}
 			return false
@@ -117,7 +118,8 @@ func (r *chunkReader) block(at int64, b []byte) bool {
 			i += n
 			continue
 		}
-		if r.partial = false; !r.result.bad {
+		r.partial = false
+		if !r.result.bad {
 			r.result.bad, r.result.valid = true, at+int64(i)
 			if len(rest) >= shortHead {
 				r.result.trailingData = !zeros(rest[min(len(rest), shortHead+int(binary.LittleEndian.Uint16(rest[4:]))):])
@@ -165,7 +167,8 @@ func (r *chunkReader) chunk(head, data []byte) {
 	if !r.partial {
 		return
 	}
-	if r.parts = append(r.parts, data...); last {
+	r.parts = append(r.parts, data...)
+	if last {
 		r.partial = false
 		r.record(r.parts)
 	}

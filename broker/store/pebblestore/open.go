@@ -100,7 +100,8 @@ func (s *Store) begin(exists bool) (err error) {
 	}
 	if !exists { // open it twice: the first log has an older format, in which damage looks like the log's end
 		err := s.db.Close()
-		if s.db = nil; err == nil {
+		s.db = nil
+		if err == nil {
 			s.db, err = s.openDB(true)
 		}
 		if err != nil {

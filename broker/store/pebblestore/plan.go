@@ -171,7 +171,8 @@ func (p *plan) append(s *session, e *store.Entry) error {
 	*x = entry{session: s, at: recordKey{s.sid, kindInline, e.Number}, item: *e, disk: was, fresh: true}
 	x.tracked = e.Delivery.QoS == mqtt.ExactlyOnce
 	x.state = e.PacketID != 0 || e.Released
-	if x.mid = p.refs.refer(&p.ids, e.Message); x.mid != 0 {
+	x.mid = p.refs.refer(&p.ids, e.Message)
+	if x.mid != 0 {
 		x.at.kind = kindShared
 		s.shares = true
 	}
@@ -195,7 +196,8 @@ func (p *plan) find(s *session, number uint64) (*entry, error) {
 	r, found := p.recent[entryID{s.sid, number}]
 	var err error
 	if found {
-		if x.mid, x.tracked = r.mid, r.tracked; x.mid != 0 {
+		x.mid, x.tracked = r.mid, r.tracked
+		if x.mid != 0 {
 			x.at.kind = kindShared
 		}
 	} else {

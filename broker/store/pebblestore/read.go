@@ -23,7 +23,8 @@ func (s *files) withDB(f func() error) error {
 	s.mu.Unlock()
 	defer func() {
 		s.mu.Lock()
-		if s.readers--; s.readers == 0 {
+		s.readers--
+		if s.readers == 0 {
 			s.idle.Broadcast()
 		}
 		s.mu.Unlock()

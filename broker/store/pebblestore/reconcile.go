@@ -41,7 +41,8 @@ func (r *reconciler) set(key, value []byte) { r.added(r.batch.Set(key, value, ni
 func (r *reconciler) remove(key []byte) { r.added(r.batch.Delete(key, nil)) }
 
 func (r *reconciler) added(err error) {
-	if r.err = cmp.Or(r.err, err); r.batch.Len() > salvageBatch {
+	r.err = cmp.Or(r.err, err)
+	if r.batch.Len() > salvageBatch {
 		r.flush()
 	}
 }
@@ -93,7 +94,8 @@ func (r *reconciler) reconcile(inexact bool) error {
 		lastSession = max(lastSession, sid)
 	}
 	for mid, n := range r.refs {
-		if lastMessage = max(lastMessage, mid); n == 0 {
+		lastMessage = max(lastMessage, mid)
+		if n == 0 {
 			r.remove(appendID(nil, tagMessage, mid))
 		} else {
 			r.set(appendID(nil, tagCount, mid), appendCount(nil, n))
@@ -335,7 +337,8 @@ func (r *reconciler) describeHole(h keyRange) string {
 			names = append(names, describeSession(name))
 		}
 	}
-	if slices.Sort(names); len(names) > maxNames {
+	slices.Sort(names)
+	if len(names) > maxNames {
 		names = append(names[:maxNames], fmt.Sprintf("%d more", len(names)-maxNames))
 	}
 	if len(names) > 0 {

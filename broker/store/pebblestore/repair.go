@@ -97,7 +97,8 @@ func check(ctx context.Context, dir string, o Options, probe func(string, Option
 // cloneDir copies the files of a database. Tables never change, so they are linked if possible.
 func cloneDir(fs vfs.FS, from, to string) error {
 	names, err := fs.List(from)
-	if err = errors.Join(err, fs.RemoveAll(to), fs.MkdirAll(to, 0o700)); err != nil {
+	err = errors.Join(err, fs.RemoveAll(to), fs.MkdirAll(to, 0o700))
+	if err != nil {
 		return err
 	}
 	for _, name := range names {
@@ -265,7 +266,8 @@ func Salvage(ctx context.Context, dir string, o Options) (r Report, err error) {
 	if err == nil {
 		err = rebuild(ctx, &r, o, h, x)
 	}
-	if err = cmp.Or(err, h.journal.Close(), fs.RemoveAll(fs.PathJoin(work, sortDir))); err != nil {
+	err = cmp.Or(err, h.journal.Close(), fs.RemoveAll(fs.PathJoin(work, sortDir)))
+	if err != nil {
 		return r, err
 	}
 	s, err := Open(r.Dir, o)
@@ -303,7 +305,8 @@ func rebuild(ctx context.Context, r *Report, o Options, h *history, x findings) 
 		}
 		return cmp.Or(err, m.reconcile(x.inexact))
 	})
-	if err = cmp.Or(s.Close(), err); err != nil {
+	err = cmp.Or(s.Close(), err)
+	if err != nil {
 		return err
 	}
 	r.Damage = x.damage
@@ -366,7 +369,8 @@ func (h *history) add(v version) {
 	key := append(bytes.ReplaceAll(v.key, []byte{nameEscape}, []byte{nameEscape, nameZero}), nameEscape, nameEnd)
 	key = append(binary.BigEndian.AppendUint64(key, ^v.seq), byte(v.kind))
 	h.pending = append(h.pending, Change{Key: key, Value: bytes.Clone(v.value)})
-	if h.bytes += len(key) + len(v.value); h.bytes > salvageBatch {
+	h.bytes += len(key) + len(v.value)
+	if h.bytes > salvageBatch {
 		h.flush()
 	}
 }
@@ -380,7 +384,8 @@ func (h *history) flush() {
 
 // newest calls f with each key that exists after all changes, in ascending order.
 func (h *history) newest(f func(key, value []byte) error) (err error) {
-	if h.flush(); h.err != nil {
+	h.flush()
+	if h.err != nil {
 		return h.err
 	}
 	slices.SortFunc(h.deletions, func(a, b version) int { return bytes.Compare(a.key, b.key) })

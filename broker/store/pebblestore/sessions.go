@@ -309,7 +309,8 @@ func (p *plan) reclaim() error {
 	}
 	sid := p.deleted[0]
 	first := p.reclaimed // ranges with the same start would split into n² fragments, see trim
-	if p.reclaimed = nil; first == nil {
+	p.reclaimed = nil
+	if first == nil {
 		first = recordKey{sid, kindShared, 0}.append(nil)
 	}
 	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: first, UpperBound: recordKey{sid, kindEnd, 0}.append(nil)})

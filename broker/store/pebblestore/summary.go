@@ -87,7 +87,8 @@ func (s *files) ensureSummaries() error {
 		if sid := d.sessionNumber(); name.Mountpoint != store.InternalMountpoint {
 			sids = append(sids, sid)
 		}
-		if err = cmp.Or(err, d.err); err != nil {
+		err = cmp.Or(err, d.err)
+		if err != nil {
 			return false, damaged(k, err)
 		}
 		return true, nil
@@ -215,7 +216,8 @@ func (c *counter) size() (int64, error) {
 // messageSize returns the size of the message with which a record ends.
 func messageSize(key []byte, d *decoder) (int64, error) {
 	var m mqtt.Message
-	if d.messageInto(&m, false); d.end() != nil {
+	d.messageInto(&m, false)
+	if d.end() != nil {
 		return 0, damaged(key, d.err)
 	}
 	return int64(m.Size()), nil
@@ -234,7 +236,8 @@ func (c *counter) count(sid uint64, k kind, first, last uint64, sign int64, sum 
 // countTail adds the tail of a session to its summary.
 func (c *counter) countTail(sid uint64, sum *summary) error {
 	had, first := sum.tail, sum.through+1
-	if sum.tail = false; !had || first == 0 {
+	sum.tail = false
+	if !had || first == 0 {
 		return nil
 	}
 	if err := c.count(sid, kindInline, first, math.MaxUint64, 1, sum); err != nil {

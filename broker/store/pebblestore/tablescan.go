@@ -143,7 +143,8 @@ func (t *tableReader) readSequentially(end []byte) {
 			continue
 		}
 		h := block.Handle{Offset: uint64(start), Length: uint64(i - start)}
-		if allData = allData || t.points(h) != nil; allData {
+		allData = allData || t.points(h) != nil
+		if allData {
 			_ = recovered(func() error { return t.deletionBlock(h) }) // most are other blocks
 		}
 		start, crc = i+block.TrailerLen, 0

@@ -62,7 +62,8 @@ func (p *plan) changes(s *session) *tallyGroup {
 
 // deleteSummary deletes the summary of a session that ends.
 func (p *plan) deleteSummary(s *session) error {
-	if s.tally.off = true; s.tally.written == (summary{}) {
+	s.tally.off = true
+	if s.tally.written == (summary{}) {
 		return nil
 	}
 	p.key = appendID(p.key[:0], tagSummary, s.sid)
@@ -108,13 +109,15 @@ func (p *plan) noteEntry(x *entry) {
 	g := p.changes(x.session)
 	switch {
 	case x.gone:
-		if g.completed = true; x.at.number > t.through && t.tailLen > 0 {
+		g.completed = true
+		if x.at.number > t.through && t.tailLen > 0 {
 			t.tailBytes -= t.tailBytes / t.tailLen
 			t.tailLen--
 		}
 		return
 	case x.fresh:
-		if g.appended = true; t.tailLen == 0 {
+		g.appended = true
+		if t.tailLen == 0 {
 			t.progress = startsNow
 		}
 		t.tailLen++
@@ -185,7 +188,8 @@ func (p *plan) countEntries(c *counter) error {
 // writeSummary ends the group for a session, and stores its summary if that has changed.
 func (p *plan) writeSummary(s *session) error {
 	t := &s.tally
-	if t.group = (tallyGroup{}); t.messages == 0 && !t.tail && !t.identifiers {
+	t.group = (tallyGroup{})
+	if t.messages == 0 && !t.tail && !t.identifiers {
 		t.summary = summary{}
 	}
 	if t.off || t.summary == t.written {

@@ -77,10 +77,12 @@ func (s *files) readLogs(m manifest, synced syncState, batch func([]byte)) (dama
 		} else if !errors.Is(err, iofs.ErrNotExist) {
 			return nil, err
 		}
-		if gaps += before; text == "" {
+		gaps += before
+		if text == "" {
 			continue
 		}
-		if gaps += within; logs[n].at != 0 {
+		gaps += within
+		if logs[n].at != 0 {
 			text += " (commits up to " + time.Unix(logs[n].at, 0).UTC().Format(time.RFC3339) + ")"
 		}
 		damage = append(damage, "the write-ahead log "+text)
@@ -97,7 +99,8 @@ func (s *files) readLogs(m manifest, synced syncState, batch func([]byte)) (dama
 // logDamage describes what a log has lost, or returns "". synced is its length in syncedFile. older
 // is set if a newer log exists.
 func logDamage(name string, x chunkScan, synced int64, older bool) string {
-	switch synced = max(synced, x.declaredSynced); {
+	synced = max(synced, x.declaredSynced)
+	switch {
 	case x.readErr != nil:
 		return fmt.Sprintf("%s cannot be read: %v", name, x.readErr)
 	case x.valid < synced:
@@ -163,7 +166,8 @@ func (s *files) writeSyncedFile(live extent) error {
 		if err := cmp.Or(err, x.readErr); err != nil {
 			return err
 		}
-		if e.size = x.valid; log == 0 {
+		e.size = x.valid
+		if log == 0 {
 			state.manifest = e
 			continue
 		}

@@ -102,7 +102,8 @@ func (t TLS) stamp() filestamp.Stamp { return filestamp.Of(t.CAFile, t.CertFile,
 func (c *certLoader) readLocked() error {
 	c.files = c.opts.stamp()
 	s, err := load(c.opts, c.identity)
-	if c.loadErr = err; err == nil {
+	c.loadErr = err
+	if err == nil {
 		c.state.Store(s)
 	}
 	return err

@@ -151,7 +151,8 @@ type Mountpoint string
 
 // UnmarshalText parses the written form. Empty text means no mountpoint.
 func (m *Mountpoint) UnmarshalText(text []byte) error {
-	if *m = Mountpoint(text); *m == "off" {
+	*m = Mountpoint(text)
+	if *m == "off" {
 		*m = ""
 	}
 	return nil

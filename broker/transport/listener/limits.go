@@ -168,7 +168,8 @@ func (m *Limits) add(ip netip.Addr) Refusal {
 	if why := m.check(ip); why != Admitted {
 		return why
 	}
-	if m.open++; m.open == 1 {
+	m.open++
+	if m.open == 1 {
 		m.notifyFirst()
 	}
 	if ip.IsValid() {
@@ -208,7 +209,8 @@ func (m *Limits) move(from, to netip.Addr) Refusal {
 		}
 		m.byIP[to]++
 	}
-	if m.byIP[from]--; m.byIP[from] <= 0 {
+	m.byIP[from]--
+	if m.byIP[from] <= 0 {
 		delete(m.byIP, from)
 	}
 	return Admitted
@@ -222,7 +224,8 @@ func (m *Limits) remove(ip netip.Addr) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.open--
-	if m.byIP[ip]--; m.byIP[ip] <= 0 {
+	m.byIP[ip]--
+	if m.byIP[ip] <= 0 {
 		delete(m.byIP, ip)
 	}
 }

@@ -24,7 +24,8 @@ const (
 
 // received reserves the memory for n more bytes of input.
 func (e *handshake) received(n int) error {
-	if e.input += n; e.input <= smallHandshake || e.listener.spec.Memory == nil {
+	e.input += n
+	if e.input <= smallHandshake || e.listener.spec.Memory == nil {
 		return nil
 	}
 	if e.hold == nil {

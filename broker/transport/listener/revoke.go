@@ -45,7 +45,8 @@ func (t *certTracker) add(base *countedConn, c clientCerts, s *tlsState) {
 func (t *certTracker) remove(base *countedConn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if delete(t.conns, base); len(t.conns) == 0 && t.timer != nil {
+	delete(t.conns, base)
+	if len(t.conns) == 0 && t.timer != nil {
 		t.timer.Stop()
 		t.timer = nil
 	}
@@ -73,7 +74,8 @@ func (t *certTracker) review() {
 	var conns map[*countedConn]clientCerts
 	t.mu.Lock()
 	s := t.certs.state.Load() // under mu, so that a later change wakes the timer again
-	if t.woken = false; s != t.reviewed {
+	t.woken = false
+	if s != t.reviewed {
 		t.reviewed, conns = s, maps.Clone(t.conns)
 	}
 	t.mu.Unlock()

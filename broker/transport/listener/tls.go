@@ -71,7 +71,8 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	limit := e.peer.Since.Add(s.timeout)
 	from.acquire = func() error {
 		waited, err := e.listener.spec.Gate.acquire(s.timeout, e.cancelled)
-		if from.holdsSlot = err == nil; err == nil {
+		from.holdsSlot = err == nil
+		if err == nil {
 			limit = limit.Add(waited)
 			e.deadline(limit)
 		}
@@ -100,7 +101,8 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	if !s.identity {
 		return nil
 	}
-	if e.peer.Identity = list[0].Subject.CommonName; e.peer.Identity == "" {
+	e.peer.Identity = list[0].Subject.CommonName
+	if e.peer.Identity == "" {
 		return errors.New("tls: the client's certificate has no common name for use_identity_as_username")
 	}
 	return nil

@@ -77,7 +77,8 @@ func (e *handshake) upgrade(o *WebSocket, timeout time.Duration) error {
 		},
 		OnHeader: func(key, value []byte) error {
 			kept := len(r.forwarded) + len(r.names)
-			if r.addHeader(o, string(key), string(value)); len(r.forwarded)+len(r.names) > kept {
+			r.addHeader(o, string(key), string(value))
+			if len(r.forwarded)+len(r.names) > kept {
 				return e.received(len(value))
 			}
 			return nil

@@ -83,7 +83,8 @@ func (w *wsConn) discard() {
 func (w *wsConn) readRaw(p []byte) (int, error) {
 	if len(w.rest) > 0 {
 		n := copy(p, w.rest)
-		if w.rest = w.rest[n:]; len(w.rest) == 0 {
+		w.rest = w.rest[n:]
+		if len(w.rest) == 0 {
 			w.rest = nil
 		}
 		return n, nil

@@ -20,7 +20,8 @@ var browserHeaders = []string{"accept-language", "pragma", "sec-fetch-dest", "se
 
 // AddHeader records one header of the request.
 func (s *Sender) AddHeader(name, value string) {
-	switch name = strings.ToLower(name); {
+	name = strings.ToLower(name)
+	switch {
 	case name == "user-agent":
 		s.agent = true
 		s.browser = s.browser || strings.Contains(value, "Mozilla/") || strings.Contains(value, "Opera/")

@@ -249,7 +249,8 @@ func (m *Members) presence(n membership.Node) {
 		return
 	}
 	m.clearOldIncarnations(n, x.Incarnation)
-	if delete(m.gone, n); gone {
+	delete(m.gone, n)
+	if gone {
 		m.gone[n] = struct{}{}
 	}
 	m.Events.Presence(n)

@@ -59,7 +59,8 @@ func (c *conn) Fill(_ *link.Link, b *link.Batch) {
 	if p.conn != c { // the peer was removed
 		return
 	}
-	if p.dirty = false; opens {
+	p.dirty = false
+	if opens {
 		var body []byte // for each channel: mountpoint | mark of QoS 1 | mark of QoS 2
 		for _, ch := range p.channels {
 			marks := ch.in.Marks()
@@ -82,7 +83,8 @@ func (c *conn) Fill(_ *link.Link, b *link.Batch) {
 		if done+1 < len(p.turns) {
 			room = min(room, turnBytes)
 		}
-		if ch.scheduled = false; w.addTurn(b, now, ch, room) {
+		ch.scheduled = false
+		if w.addTurn(b, now, ch, room) {
 			ch.schedule()
 		}
 	}
@@ -271,7 +273,8 @@ const maxSkew = 500 * time.Millisecond
 // Clock implements link.User.
 func (c *conn) Clock(_ *link.Link, skew, rtt time.Duration) {
 	p, was := c.reader.p, c.reader.skewed
-	if c.reader.skewed = max(skew, -skew)-rtt/2 > maxSkew; !c.reader.skewed {
+	c.reader.skewed = max(skew, -skew)-rtt/2 > maxSkew
+	if !c.reader.skewed {
 		p.node.Alarms.Clear(alarm.ClocksDiffer, p.Node())
 	} else if !was {
 		p.node.Alarms.Raise(alarm.ClocksDiffer, p.Node(), "by "+skew.Round(time.Millisecond).String())

@@ -29,7 +29,8 @@ func (x *pace) receivers(now, woke time.Time, b *router.Batch) {
 	if woke.After(x.since) {
 		x.since, x.waited, x.slow = woke, 0, nil
 	}
-	if x.to = x.to[:0]; x.waited >= paceMost || now.Sub(x.since) > paceFor {
+	x.to = x.to[:0]
+	if x.waited >= paceMost || now.Sub(x.since) > paceFor {
 		x.to, x.slow = nil, nil // else clients would stay in memory that are gone
 		return
 	}

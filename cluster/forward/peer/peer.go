@@ -207,7 +207,8 @@ func (p *Peer) Status() Status {
 		s.Waiting, s.Bytes, s.Logged = s.Waiting+messages, s.Bytes+bytes, s.Logged+logged
 		s.Receiving = s.Receiving || p.conn != nil && (ch.routing || ch.in.Pending())
 	}
-	if s.Heard = time.Unix(0, 0); p.takes && p.conn != nil {
+	s.Heard = time.Unix(0, 0)
+	if p.takes && p.conn != nil {
 		s.Heard = p.conn.link.Heard()
 	} else if !p.changed.IsZero() && p.conn == nil {
 		s.Heard = p.changed.Add(-link.Silence)
@@ -305,7 +306,8 @@ func (p *Peer) Attach(l *link.Link) link.User {
 	p.attached++
 	p.conn, p.changed, c.number = c, now, p.attached
 	for _, ch := range p.channels {
-		if ch.credit = 0; ch.failed && p.node.Store.Refuses(false) == nil { // else they would be delivered again, and still not be stored
+		ch.credit = 0
+		if ch.failed && p.node.Store.Refuses(false) == nil { // else they would be delivered again, and still not be stored
 			ch.failed, ch.held, ch.in = false, nil, stream.NewInbox(ch.in.Marks())
 		}
 	}

@@ -33,7 +33,8 @@ type reader struct {
 // switchTo makes the following frames those of a mountpoint's channel.
 func (r *reader) switchTo(mountpoint string) {
 	r.enqueue()
-	if r.current = r.intakes[mountpoint]; r.current == nil {
+	r.current = r.intakes[mountpoint]
+	if r.current == nil {
 		r.p.mu.Lock()
 		defer r.p.mu.Unlock()
 		r.current = &intake{p: r.p, conn: r.conn, channel: r.p.channelLocked(mountpoint), pace: pace{since: r.began}}

@@ -58,7 +58,8 @@ type numbered struct {
 func (r *intake) route(now time.Time, a arrival) (err error) {
 	p, x, n := r.p, a.received, a.number
 	r.bytes += a.size()
-	if r.batch.NoAck = n.seq == 0; a.burst != nil {
+	r.batch.NoAck = n.seq == 0
+	if a.burst != nil {
 		p.node.Router.ReceiveBurst(now, a.burst, &r.batch)
 		return nil
 	}
@@ -179,7 +180,8 @@ func (r *intake) committed(taken, held []numbered, bytes int64, err error) {
 	if len(held) > 0 {
 		ch.held = slices.DeleteFunc(ch.held, func(list []numbered) bool { return &list[0] == &held[0] })
 	}
-	if ch.failed = ch.failed || err != nil; err == nil {
+	ch.failed = ch.failed || err != nil
+	if err == nil {
 		for _, n := range taken {
 			ch.in.Done(n.class, n.seq)
 		}

@@ -33,7 +33,8 @@ func (r *intake) enqueue(list []arrival) {
 		ch.unrouted = append(ch.unrouted, parcel{intake: r})
 	}
 	last := &ch.unrouted[len(ch.unrouted)-1]
-	if last.arrivals, last.bytes = append(last.arrivals, list...), last.bytes+bytes; !ch.routing {
+	last.arrivals, last.bytes = append(last.arrivals, list...), last.bytes+bytes
+	if !ch.routing {
 		ch.routing = true
 		p.node.Go(func() { p.routeParcels(ch) })
 	}
@@ -101,7 +102,8 @@ func (p *Peer) offer(x received, done func(error)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	ch := p.channelLocked(x.m.Mountpoint)
-	if ch.offers = append(ch.offers, offered{x, time.Now(), done}); !ch.offering {
+	ch.offers = append(ch.offers, offered{x, time.Now(), done})
+	if !ch.offering {
 		ch.offering = true
 		p.node.Go(func() { p.repeatOffers(ch) })
 	}

@@ -104,7 +104,8 @@ func parseMessage(now time.Time, p []byte, last *uint64, topic string) (x receiv
 	if err != nil {
 		return x, err
 	}
-	if x.m.Payload = append([]byte{}, payload...); len(properties) > 0 {
+	x.m.Payload = append([]byte{}, payload...)
+	if len(properties) > 0 {
 		x.m.Properties = bytes.Clone(properties)
 	}
 	return x, nil

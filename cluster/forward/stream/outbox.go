@@ -251,7 +251,8 @@ func (o *Outbox[M]) Tick(now time.Time) (log, dropped []Item[M], next time.Time)
 	if o.moved.After(due) {
 		due = o.moved
 	}
-	if due = due.Add(o.c.SpillAfter); due.After(last) {
+	due = due.Add(o.c.SpillAfter)
+	if due.After(last) {
 		due = last
 	}
 	if due.After(now) {

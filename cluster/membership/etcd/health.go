@@ -33,7 +33,8 @@ func (d *Directory) Health(ctx context.Context) (h Health, ok bool) {
 	quorum, seeds := v.Reachable, 0
 	for _, s := range states {
 		name := string(s.Name)
-		if quorum = quorum || s.HasLeader; s.HasData {
+		quorum = quorum || s.HasLeader
+		if s.HasData {
 			withData = append(withData, name)
 		}
 		m, _ := v.Named(name)

@@ -125,7 +125,8 @@ func (m *Machine) allEmpty(node membership.Node) bool {
 	opened := map[membership.Node]bool{m.config.Self.ID: has}
 	for _, o := range m.remotes {
 		x, reported := o.reports[node]
-		if opened[o.node] = reported; x.changed > 0 {
+		opened[o.node] = reported
+		if x.changed > 0 {
 			return false
 		}
 	}

@@ -264,7 +264,8 @@ func (m *Machine) heal(now time.Time) {
 		all = m.healReplica(node, now) && all
 	}
 	if err := m.logDamage.Load(); err != nil {
-		if m.note(theLog, pebblestore.Describe(*err)); m.mayResetLog(now) {
+		m.note(theLog, pebblestore.Describe(*err))
+		if m.mayResetLog(now) {
 			m.logFailed(*err)
 		}
 	} else {
@@ -317,7 +318,8 @@ func (m *Machine) healReplica(node membership.Node, now time.Time) bool {
 		// Reopened, it can vote until the group can spare it.
 		m.detach(node).group.Close()
 		_ = h.replica.Close()
-		if x.failures++; x.failures > 1 {
+		x.failures++
+		if x.failures > 1 {
 			m.unusable(x, nil)
 		}
 	}
@@ -368,7 +370,8 @@ func (m *Machine) mayResetLog(now time.Time) bool {
 			if !c.Voter {
 				continue
 			}
-			if voters++; c.Node != m.config.Self.ID && slices.Contains(overview[node].Current, c.Node) && m.reaches(node, c.Replica) {
+			voters++
+			if c.Node != m.config.Self.ID && slices.Contains(overview[node].Current, c.Node) && m.reaches(node, c.Replica) {
 				others++
 			}
 		}

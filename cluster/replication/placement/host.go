@@ -35,7 +35,8 @@ func (m *Machine) host(ctx context.Context, node membership.Node, h *localReplic
 		case leads = <-h.lead:
 		case to = <-h.transferTo:
 		case <-alone:
-			if alone = nil; stop == nil && !m.runAlone(ctx, h) {
+			alone = nil
+			if stop == nil && !m.runAlone(ctx, h) {
 				alone = time.After(interval)
 			}
 			continue
@@ -43,7 +44,8 @@ func (m *Machine) host(ctx context.Context, node membership.Node, h *localReplic
 		}
 		if stop != nil {
 			if node == m.config.Self.ID && to == 0 {
-				if run.End(); !leads {
+				run.End()
+				if !leads {
 					m.awaitLeader(ctx, node, h)
 				}
 			}

@@ -259,7 +259,8 @@ func (m *Machine) complete(node membership.Node, wanted []membership.Node, statu
 		}
 		if o := m.remotes[machine]; o != nil && o.reports[node].id != 0 {
 			x := o.reports[node]
-			if c.ID = x.id; x.changed > 0 && raftlog.Generation(x.changed) < raftlog.Generation(status.Changed) {
+			c.ID = x.id
+			if x.changed > 0 && raftlog.Generation(x.changed) < raftlog.Generation(status.Changed) {
 				c.ID = 0 // that machine is about to replace it
 			}
 		}

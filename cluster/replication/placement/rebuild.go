@@ -24,7 +24,8 @@ func (m *Machine) Lost() (list []membership.Node) {
 				voters++
 			}
 			if c.Voter && (c.ID == s.Self.ID || m.reaches(node, c.Replica)) {
-				if reached++; c.Health >= raftlog.RolledBack {
+				reached++
+				if c.Health >= raftlog.RolledBack {
 					rolledBack++
 				}
 			}

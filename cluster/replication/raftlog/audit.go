@@ -147,7 +147,8 @@ func (a *audit) remembers(s stamp) bool {
 
 func (g *group) tickAudit() {
 	a := &g.audit
-	if a.leaderless++; g.leader != 0 {
+	a.leaderless++
+	if g.leader != 0 {
 		a.leaderless = 0
 	}
 	if g.core.beat {
@@ -167,7 +168,8 @@ func (g *group) flushAudit() {
 		a.history[len(a.history)-1].count++
 		a.written, a.dirty = false, true
 	}
-	if a.due = false; a.dirty {
+	a.due = false
+	if a.dirty {
 		g.saveAudit()
 	}
 	g.core.after = append(g.core.after, response{g: g})

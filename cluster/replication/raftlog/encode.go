@@ -134,7 +134,8 @@ func encodeEntry(list []proposal) (entry []byte, n int) {
 	}
 	size := 0
 	for n < len(list) && list[n].begins == nil && list[n].run == first.run {
-		if size += len(list[n].body) + binary.MaxVarintLen32; n > 0 && size > maxEntry {
+		size += len(list[n].body) + binary.MaxVarintLen32
+		if n > 0 && size > maxEntry {
 			break
 		}
 		n++

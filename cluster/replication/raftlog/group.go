@@ -164,7 +164,8 @@ func (g *group) tick() {
 		}
 		return
 	}
-	if g.campaignIn--; g.campaignIn > 0 {
+	g.campaignIn--
+	if g.campaignIn > 0 {
 		return
 	}
 	g.campaignIn = retry + g.core.rand.IntN(retry)
@@ -198,7 +199,8 @@ func (g *group) recordLeader(s *raft.SoftState) {
 	if g.lastLeader != 0 && g.lastLeader != g.log.self {
 		vacated = g.contacts[g.lastLeader].last
 	}
-	if g.leader = s.Lead; g.leader != 0 {
+	g.leader = s.Lead
+	if g.leader != 0 {
 		g.lastLeader = g.leader
 		c := g.contacts[g.leader]
 		g.contacts[g.leader] = contact{c.node, g.core.now}
@@ -240,7 +242,8 @@ func (g *group) apply(m *pb.Message) {
 		}
 	}
 	j.mark = g.at.encode()
-	if j.sync = g.log.sinceSync >= g.core.logBytes/logParts; j.sync {
+	j.sync = g.log.sinceSync >= g.core.logBytes/logParts
+	if j.sync {
 		g.log.sinceSync = 0
 	}
 	g.applying = append(g.applying, m)

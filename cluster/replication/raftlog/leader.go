@@ -75,7 +75,8 @@ func (g *group) submit() {
 			return // the leadership was lost; recordLeader will answer
 		}
 		g.sent = append(g.sent, g.waiting[:n:n])
-		if g.waiting = g.waiting[n:]; len(g.waiting) == 0 {
+		g.waiting = g.waiting[n:]
+		if len(g.waiting) == 0 {
 			g.waiting = nil // or it would hold the bodies in its array
 		}
 	}
@@ -124,7 +125,8 @@ func (g *group) transferNow() {
 			to, most = id, p.Match
 		}
 	}
-	if g.transferAsked = true; to != 0 {
+	g.transferAsked = true
+	if to != 0 {
 		g.node.TransferLeader(to)
 	} else {
 		g.abortTransfer()
@@ -287,7 +289,8 @@ func (g *group) nextChange() *pb.ConfChange {
 			continue
 		}
 		replaced := slices.ContainsFunc(g.wanted, func(w Replica) bool { return w.Node == c.Node })
-		if surplus = step(pb.ConfChangeRemoveNode, c.Replica); replaced || !g.active(c.ID) {
+		surplus = step(pb.ConfChangeRemoveNode, c.Replica)
+		if replaced || !g.active(c.ID) {
 			return surplus
 		}
 	}

@@ -102,7 +102,8 @@ func (k *clock) plan(now time.Time, c *core) time.Time {
 		c.skip(int(missed))
 		k.next = k.next.Add(missed * tick)
 	}
-	if k.planned = c.idleTicks(); k.planned > 0 {
+	k.planned = c.idleTicks()
+	if k.planned > 0 {
 		return k.next.Add(time.Duration(k.planned-1)*tick + k.phase)
 	}
 	k.planned = 1
@@ -246,7 +247,8 @@ func (l *Log) close(g *group, drops bool) {
 	l.turning.Lock() // the replica's last write has ended
 	defer l.turning.Unlock()
 	l.locked(func() error {
-		if drops = drops && l.queues[g] != nil; l.queues[g] != nil {
+		drops = drops && l.queues[g] != nil
+		if l.queues[g] != nil {
 			l.endLocked(g)
 			l.core.remove(g)
 		}

@@ -188,7 +188,8 @@ func (w *worker) write(j job, report func(func() error)) {
 	}
 	var mark []byte
 	if last && err == nil {
-		if mark, w.err = w.machine.Mark(); w.err != nil {
+		mark, w.err = w.machine.Mark()
+		if w.err != nil {
 			return
 		}
 	}

@@ -82,7 +82,8 @@ func (c *Replica) Apply(bodies [][]byte, mark []byte) error {
 	b.PutRecord(markName, mark)
 	done := make(chan error, 1)
 	c.store.Load().Commit(b, func(err error) { done <- err })
-	if b.Reset(); cap(b.Ops) <= maxSpareOps {
+	b.Reset()
+	if cap(b.Ops) <= maxSpareOps {
 		batches.Put(b)
 	}
 	return <-done

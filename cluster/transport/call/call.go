@@ -144,7 +144,8 @@ func (c *Calls) Call(ctx context.Context, to membership.Node, m Method, request 
 			case p.kind == end:
 				return nil
 			}
-			if whole = append(whole, p.data...); p.kind == part {
+			whole = append(whole, p.data...)
+			if p.kind == part {
 				if each != nil {
 					err = each(whole)
 				}

@@ -19,7 +19,8 @@ func ParseRetained(p []byte) (*mqtt.Message, error) {
 	if properties := r.Bytes(); len(properties) > 0 {
 		m.Properties = properties
 	}
-	if m.Payload = r.Rest; r.Bad || len(m.Payload) == 0 {
+	m.Payload = r.Rest
+	if r.Bad || len(m.Payload) == 0 {
 		return nil, ErrMalformed
 	}
 	return m, nil

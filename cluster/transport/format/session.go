@@ -15,7 +15,8 @@ import (
 //	user | expiry | offline since | will due | has a will 1 | [will] | subscriptions: filter, options
 func AppendSession(b []byte, s *store.Session) []byte {
 	b = binary.AppendVarint(AppendBytes(b, s.Username), int64(s.Expiry))
-	if b = AppendFlag(AppendTime(AppendTime(b, s.Offline), s.WillDue), s.Will != nil); s.Will != nil {
+	b = AppendFlag(AppendTime(AppendTime(b, s.Offline), s.WillDue), s.Will != nil)
+	if s.Will != nil {
 		b = AppendWill(b, s.Will)
 	}
 	for i := range s.Subscriptions {
@@ -35,7 +36,8 @@ func (r *Reader) Session(key mqtt.SessionKey) *store.Session {
 	for len(r.Rest) > 0 && !r.Bad {
 		share, filter, err := topic.Split(r.String())
 		sub := r.Subscription()
-		if sub.ShareName, sub.Filter = share, filter; err != nil {
+		sub.ShareName, sub.Filter = share, filter
+		if err != nil {
 			r.Fail()
 		}
 		s.Subscriptions = append(s.Subscriptions, sub)
@@ -50,7 +52,8 @@ const willHasRequest = 1 << 7
 func AppendWill(b []byte, w *mqtt.Will) []byte {
 	b = binary.AppendVarint(binary.AppendVarint(b, int64(w.Expiry)), int64(w.Delay))
 	flagsAt := len(b)
-	if b = AppendMessage(b, w.Message); w.Requested != nil {
+	b = AppendMessage(b, w.Message)
+	if w.Requested != nil {
 		b[flagsAt] |= willHasRequest
 	}
 	return appendRequest(b, w.Requested)
@@ -60,7 +63,8 @@ func AppendWill(b []byte, w *mqtt.Will) []byte {
 func (r *Reader) Will() *mqtt.Will {
 	w := &mqtt.Will{Expiry: time.Duration(r.Varint()), Delay: time.Duration(r.Varint())}
 	hasRequest := len(r.Rest) > 0 && r.Rest[0]&willHasRequest != 0
-	if w.Message = r.Message(); hasRequest {
+	w.Message = r.Message()
+	if hasRequest {
 		w.Requested = r.request()
 	}
 	return w

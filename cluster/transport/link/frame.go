@@ -229,7 +229,8 @@ func (r *reader) next() (f Frame, err error) {
 			continue
 		}
 		f = Frame{Kind: Kind(r.buf[r.start]), Body: r.buf[body:end:end]}
-		if r.start = end; f.Kind == Channel {
+		r.start = end
+		if f.Kind == Channel {
 			clear(r.last[:])
 		}
 		if _, ok := f.Kind.numbered(); ok {
@@ -265,7 +266,8 @@ func (r *reader) fill() error {
 		case err != nil:
 			return err
 		}
-		if empty++; empty == 100 {
+		empty++
+		if empty == 100 {
 			return io.ErrNoProgress
 		}
 	}

@@ -246,7 +246,8 @@ func (k *handshake) route() error {
 	if k.local.route == nil {
 		return nil
 	}
-	if k.held = k.local.route(k.peer.To); k.held == nil {
+	k.held = k.local.route(k.peer.To)
+	if k.held == nil {
 		return Elsewhere
 	}
 	k.local = k.held

@@ -302,7 +302,8 @@ func (im *importer) write(ctx context.Context, st store.Committer) error {
 		for _, e := range t.inbound {
 			w.add(store.Op{Kind: store.PutInbound, Key: key, PacketID: e.packetID}, nil)
 		}
-		if w.commitIfFull(); limits.Messages >= 0 && len(t.entries) > limits.Messages || limits.Bytes > 0 && size > int(limits.Bytes) {
+		w.commitIfFull()
+		if limits.Messages >= 0 && len(t.entries) > limits.Messages || limits.Bytes > 0 && size > int(limits.Bytes) {
 			r.note(LongQueue, key.ClientID)
 		}
 		r.Sessions++

@@ -112,11 +112,13 @@ func Parse(data []byte) (*File, error) {
 		if kind == 0 || kind > recordSession {
 			return nil, &Error{p.offset, fmt.Sprintf("the file is damaged: unknown record type %d", kind)}
 		}
-		if rest = rest[recordHead:]; uint64(length) > uint64(len(rest)) {
+		rest = rest[recordHead:]
+		if uint64(length) > uint64(len(rest)) {
 			return nil, &Error{p.offset, fmt.Sprintf("the file is truncated or damaged: a record needs %d bytes, but only %d are left", length, len(rest))}
 		}
 		p.body = rest[:length]
-		if p.record(kind); p.problem != "" {
+		p.record(kind)
+		if p.problem != "" {
 			return nil, &Error{p.offset, "the file is damaged: " + p.problem}
 		}
 		p.offset += recordHead + int(length)
@@ -169,7 +171,8 @@ func (p *parser) require(ok bool, problem string) {
 }
 
 func (p *parser) take(n uint32) []byte {
-	if p.require(uint64(n) <= uint64(len(p.body)), "the fields of a record exceed its length"); p.problem != "" {
+	p.require(uint64(n) <= uint64(len(p.body)), "the fields of a record exceed its length")
+	if p.problem != "" {
 		return nil
 	}
 	b := p.body[:n:n]
@@ -202,7 +205,8 @@ func (p *parser) qos() mqtt.QoS {
 func (p *parser) time() time.Time {
 	t := p.integer(8)
 	t = min(t, bits.ReverseBytes64(t))
-	if p.require(t < maxTime, "invalid expiry time"); t == 0 {
+	p.require(t < maxTime, "invalid expiry time")
+	if t == 0 {
 		return time.Time{}
 	}
 	return time.Unix(int64(t), 0)
@@ -220,7 +224,8 @@ func (p *parser) properties() []byte {
 		return nil
 	}
 	length, n := binary.Uvarint(p.body)
-	if p.require(n > 0 && length == uint64(len(p.body)-n), "the properties of a record do not match its length"); p.problem != "" {
+	p.require(n > 0 && length == uint64(len(p.body)-n), "the properties of a record do not match its length")
+	if p.problem != "" {
 		return nil
 	}
 	p.take(uint32(n))
@@ -245,7 +250,8 @@ func (p *parser) record(kind uint32) {
 		p.subscription()
 	case recordRetained:
 		m := p.byNumber[p.integer(8)]
-		if p.require(m != nil, "a retained message is missing"); m != nil {
+		p.require(m != nil, "a retained message is missing")
+		if m != nil {
 			m.used = true
 			p.file.retained = append(p.file.retained, m)
 		}

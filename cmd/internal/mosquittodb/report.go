@@ -71,7 +71,8 @@ const maxExamples = 3
 
 func (r *Report) note(reason Reason, example string) {
 	n := &r.Notes[reason]
-	if n.Count++; len(n.Examples) < maxExamples && !slices.Contains(n.Examples, example) {
+	n.Count++
+	if len(n.Examples) < maxExamples && !slices.Contains(n.Examples, example) {
 		n.Examples = append(n.Examples, example)
 	}
 }

@@ -35,7 +35,8 @@ func parallel(limit, n int, f func(i int) error) error {
 				if i >= n {
 					return
 				}
-				if errs[k] = f(i); errs[k] != nil {
+				errs[k] = f(i)
+				if errs[k] != nil {
 					next.Store(int64(n))
 				}
 			}

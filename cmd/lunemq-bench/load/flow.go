@@ -36,7 +36,8 @@ func (p *publisher) room() uint64 {
 // emit appends the next message to dst. at is the time at which it should be sent.
 func (p *publisher) emit(dst []byte, at int64) []byte {
 	if p.traffic.options.qos > 0 {
-		if p.lastID++; p.lastID == 0 {
+		p.lastID++
+		if p.lastID == 0 {
 			p.lastID = 1
 		}
 	}
@@ -70,7 +71,8 @@ func (p *publisher) pump() {
 			now, buf = p.traffic.loop.clock(), buf[:0]
 		}
 	}
-	if p.traffic.scratch = buf; len(buf) > 0 {
+	p.traffic.scratch = buf
+	if len(buf) > 0 {
 		p.traffic.loop.send(p.conn, buf)
 	}
 }

@@ -72,7 +72,8 @@ func (l *loop) add(fd int, c *conn) {
 func (l *loop) serve(from *client.Conn, name string, receive func(c *conn, p []byte) (int, error)) *conn {
 	c := &conn{name: name, receive: receive}
 	fd, err := descriptor(from.Conn)
-	if l.meter.fail(err); err == nil {
+	l.meter.fail(err)
+	if err == nil {
 		l.add(fd, c)
 	}
 	if rest := from.Buffered(); len(rest) > 0 {

@@ -56,7 +56,8 @@ func compile(rules []Rule, publish int) acl.Trie {
 		if i >= publish {
 			e.Kinds = qos * kindSubscribe
 		} else if r.MaxPayload >= 0 {
-			if e.Kinds = qos * kindPublish; !r.NoRetain {
+			e.Kinds = qos * kindPublish
+			if !r.NoRetain {
 				e.Kinds |= qos * kindRetain
 			}
 			if r.MaxPayload < MaxPayload {
@@ -145,7 +146,8 @@ func (c *Cache) Insert(owner *hook.Client, key mqtt.SessionKey, username string,
 		list = list[1:]
 	}
 	s.entries[key] = append(slices.Clip(list), e)
-	if s.recent = append(s.recent, key); len(s.recent) >= 2*sweepEvery {
+	s.recent = append(s.recent, key)
+	if len(s.recent) >= 2*sweepEvery {
 		s.sweepLocked()
 	}
 }

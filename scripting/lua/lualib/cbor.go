@@ -70,7 +70,8 @@ type cborReader struct{ reader }
 // Spec: RFC 8949 §3.
 func (r *cborReader) head() (major, info byte, n uint64) {
 	first := r.take(1)[0]
-	switch major, info = first&^31, first&31; {
+	major, info = first&^31, first&31
+	switch {
 	case info < 24:
 		n = uint64(info)
 	case info < 28:
@@ -213,7 +214,8 @@ func (r *cborReader) bignum(negative bool) lua.LValue {
 		reject("a bignum is not a byte string at byte %d", r.at)
 	}
 	digits := r.string(major, info, n)
-	if r.state.Spend(r.L, 20); len(digits) > maxBignum {
+	r.state.Spend(r.L, 20)
+	if len(digits) > maxBignum {
 		reject("a bignum has %d bytes, more than %d", len(digits), maxBignum)
 	}
 	x := new(big.Int).SetBytes([]byte(digits))
@@ -241,7 +243,8 @@ func (r *cborReader) taggedRecord(tag uint64, depth int) lua.LValue {
 	if tag < tagFirstRecord {
 		major, _, id := r.head()
 		definitions := uint64(1)
-		if n -= 2; tag == tagRecordList { // a value follows them
+		n -= 2
+		if tag == tagRecordList { // a value follows them
 			definitions = n
 		}
 		if major != cborUint || id < tagFirstRecord || id > tagLastRecord || id+definitions > tagLastRecord+1 {

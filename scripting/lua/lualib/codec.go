@@ -137,7 +137,8 @@ func (b *binding) newReader(L *lua.LState) reader {
 
 // enter begins a value.
 func (r *reader) enter(depth int) {
-	if r.state.Spend(r.L, 4); depth > maxDepth {
+	r.state.Spend(r.L, 4)
+	if depth > maxDepth {
 		reject("values are nested more than %d deep at byte %d", maxDepth, r.at)
 	}
 }

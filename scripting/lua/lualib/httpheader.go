@@ -47,7 +47,8 @@ func (c *headConn) keep(on bool) string {
 func doPreservingCase(client *http.Client, r *http.Request) (*http.Response, map[string]string, error) {
 	var conn *headConn // connection of the last request, after redirects; nil for HTTP/2
 	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
-		if conn, _ = info.Conn.(*headConn); conn != nil {
+		conn, _ = info.Conn.(*headConn)
+		if conn != nil {
 			conn.keep(true)
 		}
 	}}

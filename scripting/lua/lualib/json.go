@@ -218,7 +218,8 @@ func (w *jsonWriter) string(v string) {
 			n++
 		}
 		w.text(v[:n])
-		if v = v[n:]; v != "" {
+		v = v[n:]
+		if v != "" {
 			r, size := utf8.DecodeRuneInString(v)
 			w.escape(r)
 			v = v[size:]

@@ -48,7 +48,8 @@ func parseInstance(L *lua.LState, s *sandbox.State, source string) (any, error) 
 				}
 			}
 		case c == '[', c == '{':
-			if size, depth = size+costTable, depth+1; depth > maxDepth {
+			size, depth = size+costTable, depth+1
+			if depth > maxDepth {
 				return nil, fmt.Errorf("the JSON is nested more than %d deep", maxDepth)
 			}
 		case c == ']', c == '}':

@@ -43,7 +43,8 @@ func (j *jsonLib) read(L *lua.LState, text string, exact bool) (lua.LValue, erro
 
 // peek skips white space and returns the next byte, or 0.
 func (r *jsonReader) peek() byte {
-	if r.at = jsonpath.SkipSpace(r.text, r.at); r.at < len(r.text) {
+	r.at = jsonpath.SkipSpace(r.text, r.at)
+	if r.at < len(r.text) {
 		return r.text[r.at]
 	}
 	return 0
@@ -77,7 +78,8 @@ func (r *jsonReader) value(depth int) (lua.LValue, error) {
 
 // elements calls element for what is between an opening bracket and closing.
 func (r *jsonReader) elements(closing byte, element func() error) error {
-	if r.at++; r.peek() == closing {
+	r.at++
+	if r.peek() == closing {
 		r.at++
 		return nil
 	}
@@ -127,7 +129,8 @@ func (r *jsonReader) array(depth int) (lua.LValue, error) {
 	sandbox.MarkArray(t)
 	return t, r.elements(']', func() error {
 		v, err := r.value(depth + 1)
-		if n++; err == nil {
+		n++
+		if err == nil {
 			r.state.Charge(r.L, costItem)
 			t.RawSetInt(n, v) // also nil, so that the table does not become sparse
 		}

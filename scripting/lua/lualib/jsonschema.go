@@ -138,7 +138,8 @@ func (l *schemaLoader) Load(location string) (document any, err error) {
 			return nil, err
 		}
 	}
-	if l.size += len(source); l.cache.size+l.size > maxSchemaBytes {
+	l.size += len(source)
+	if l.cache.size+l.size > maxSchemaBytes {
 		return nil, fmt.Errorf("the script has more than %d bytes of schemas; compile each one once, when the script loads", maxSchemaBytes)
 	}
 	l.cache.state.Spend(l.L, compileSteps*(schemaOverhead+len(source)))
@@ -221,7 +222,8 @@ func (c *compiledSchema) meter(s *jsonschema.Schema) {
 		metered.Name = own.Name
 	}
 	metered.Validate = func(v any) error {
-		if c.charge(s, own != nil, v); own != nil {
+		c.charge(s, own != nil, v)
+		if own != nil {
 			return own.Validate(v)
 		}
 		return nil
@@ -240,7 +242,8 @@ func (c *compiledSchema) charge(s *jsonschema.Schema, hasFormat bool, v any) {
 	}
 	switch v := v.(type) {
 	case string:
-		if steps += len(v) / bytesPerStep; s.Pattern != nil || hasFormat {
+		steps += len(v) / bytesPerStep
+		if s.Pattern != nil || hasFormat {
 			steps += 4 * len(v)
 		}
 	case map[string]any:
@@ -249,12 +252,14 @@ func (c *compiledSchema) charge(s *jsonschema.Schema, hasFormat bool, v any) {
 			steps += (1 + len(name)) * 4 * len(s.PatternProperties)
 		}
 	case []any:
-		if visits += len(v); s.UniqueItems {
+		visits += len(v)
+		if s.UniqueItems {
 			steps += uniqueSteps(v)
 		}
 	}
 	c.state.Spend(c.L, steps+visitSteps*visits)
-	if c.left -= visits; c.describing && c.left < 0 {
+	c.left -= visits
+	if c.describing && c.left < 0 {
 		reject("the value does not match, and is too large to say where")
 	}
 }

@@ -92,7 +92,8 @@ func (b *binding) kvEnsure(L *lua.LState) int {
 	var persistent *bool
 	if v := o.Field("persistent"); v != nil {
 		on, ok := v.(bool)
-		if persistent = &on; !ok {
+		persistent = &on
+		if !ok {
 			L.RaiseError("kv.ensure_table: persistent is %s, want true or false", clip(formValue(v)))
 		}
 	}
@@ -240,7 +241,8 @@ func (b *binding) kvPairs(L *lua.LState) int {
 			if values == nil { // removed meanwhile
 				continue
 			}
-			if L.Push(key); t.replaces() {
+			L.Push(key)
+			if t.replaces() {
 				L.Push(ToLua(L, b.state, values[0]))
 			} else {
 				L.Push(itemsToLua(L, b.state, values, 0))

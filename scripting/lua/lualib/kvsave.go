@@ -45,7 +45,8 @@ func OpenKV(cfg *Config, records Records, report func(error)) (*KV, error) {
 			damaged = fmt.Errorf("record %s: %w", name, err)
 		}
 	})
-	if err = errors.Join(err, damaged); err != nil {
+	err = errors.Join(err, damaged)
+	if err != nil {
 		return nil, fmt.Errorf("scripting: cannot load the persistent tables of kv: %w", err)
 	}
 	s.saver = &kvSaver{records: records, report: report}
@@ -88,7 +89,8 @@ func (k *KV) Save() {
 		rows := t.takeUnsaved()
 		for len(rows) > 0 && failure == nil {
 			n, changes := t.encode(rows)
-			if attempted, failure = true, k.saver.records.SaveRecords(changes); failure == nil {
+			attempted, failure = true, k.saver.records.SaveRecords(changes)
+			if failure == nil {
 				rows = rows[n:]
 			}
 		}

@@ -238,7 +238,8 @@ func (t *kvTable) sweep(most int) (n int) {
 
 // deadline returns when a key expires that is written with ttl, 0 = the default. t.mu must be held.
 func (t *kvTable) deadline(ttl time.Duration) int64 {
-	if ttl = cmp.Or(ttl, t.ttl); ttl == 0 {
+	ttl = cmp.Or(ttl, t.ttl)
+	if ttl == 0 {
 		return 0
 	}
 	return t.store.now() + int64(ttl)
@@ -251,11 +252,13 @@ func (t *kvTable) set(key any, values []any, expires int64) {
 		r = &kvRow{key: key}
 		t.rows[key] = r
 	}
-	if r.values = values; r.expires != expires {
+	r.values = values
+	if r.expires != expires {
 		if r.expires != 0 {
 			heap.Remove(&t.expiring, r.index)
 		}
-		if r.expires = expires; expires != 0 {
+		r.expires = expires
+		if expires != 0 {
 			heap.Push(&t.expiring, r)
 		}
 	}

@@ -58,7 +58,8 @@ func (p *Pools[O, C]) Ensure(name string, o O, open func(O) (C, error)) error {
 
 // dropLocked removes a user of a pool and closes the pool after the last one.
 func (p *Pools[O, C]) dropLocked(one *pool[O, C]) {
-	if one.users--; one.users == 0 {
+	one.users--
+	if one.users == 0 {
 		go one.client.Close() // may wait for connections
 	}
 }

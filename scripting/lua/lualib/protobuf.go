@@ -75,7 +75,8 @@ func (f *Files) proto(name string) (file linker.File, size int, err error) {
 func (b *binding) protoType(L *lua.LState) int {
 	name, message := path.Clean(text(L, 1)), protoreflect.FullName(strings.TrimPrefix(text(L, 2), "."))
 	file, size, err := b.files.proto(name)
-	if b.state.Spend(L, 100+compileSteps*size); err != nil {
+	b.state.Spend(L, 100+compileSteps*size)
+	if err != nil {
 		L.RaiseError("protobuf.type: %s", err.Error())
 	}
 	found, err := linker.ResolverFromFile(file).FindMessageByName(message)
@@ -161,7 +162,8 @@ func (r protoReader) measure(kind protoreflect.MessageDescriptor, data []byte, d
 			data = data[n:]
 			continue
 		case wire == protowire.StartGroupType: // of an unknown field
-			if groups++; depth+groups > maxDepth {
+			groups++
+			if depth+groups > maxDepth {
 				reject("groups are nested more than %d deep", maxDepth)
 			}
 			continue

@@ -137,7 +137,8 @@ func (b *binding) publicKey(L *lua.LState, v lua.LValue, algorithm string) (key 
 			key, err = k.key(algorithm)
 		}
 	case strings.HasPrefix(source, "{"):
-		if b.state.Spend(L, len(source)); json.Unmarshal([]byte(source), &k) != nil {
+		b.state.Spend(L, len(source))
+		if json.Unmarshal([]byte(source), &k) != nil {
 			return nil, errors.New("the key is not a valid JWK")
 		}
 		key, err = k.key(algorithm)
@@ -179,7 +180,8 @@ type jwk struct{ Kty, Crv, Alg, Use, N, E, X, Y string }
 
 func (k *jwk) read(b *binding, L *lua.LState, t *lua.LTable) error {
 	for name, to := range map[string]*string{"kty": &k.Kty, "crv": &k.Crv, "alg": &k.Alg, "use": &k.Use, "n": &k.N, "e": &k.E, "x": &k.X, "y": &k.Y} {
-		if *to = lua.LVAsString(t.RawGetString(name)); len(*to) > maxKeyBytes {
+		*to = lua.LVAsString(t.RawGetString(name))
+		if len(*to) > maxKeyBytes {
 			return fmt.Errorf("the key has more than %d bytes", maxKeyBytes)
 		}
 		b.state.Spend(L, len(*to))

@@ -235,7 +235,8 @@ func (a *account) overdrawn() bool {
 	refund := max(0, limit-a.memory-used)
 	a.refunded += refund
 	a.release()
-	if a.setUsed(used); a.memory < a.mark && !a.reserveShared() {
+	a.setUsed(used)
+	if a.memory < a.mark && !a.reserveShared() {
 		a.setBreach(SharedBreach)
 		return false
 	}

@@ -74,7 +74,8 @@ func (est estimator) text(e ast.Expr) string {
 
 func (est estimator) assign(s ast.Stmt) {
 	set := func(name string, values []ast.Expr, i int) {
-		if delete(est.variables, name); i < len(values) {
+		delete(est.variables, name)
+		if i < len(values) {
 			est.variables[name] = est.exprs[values[i]]
 		}
 	}

@@ -21,7 +21,8 @@ func ParseNumber(text string) (n lua.LNumber, ok bool) {
 	}
 	allowed := "0123456789.eE+-"
 	if len(digits) > 2 && (digits[:2] == "0x" || digits[:2] == "0X") {
-		if allowed = "0123456789abcdefABCDEFxX.pP+-"; !strings.ContainsAny(digits, "pP") {
+		allowed = "0123456789abcdefABCDEFxX.pP+-"
+		if !strings.ContainsAny(digits, "pP") {
 			text += "p0"
 		}
 	}

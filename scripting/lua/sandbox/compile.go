@@ -143,7 +143,8 @@ func chunkOf(p *lua.FunctionProto) *lua.FunctionProto {
 func protected(f func() (*lua.FunctionProto, error)) (p *lua.FunctionProto, err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			if err, _ = r.(error); err == nil {
+			err, _ = r.(error)
+			if err == nil {
 				err = fmt.Errorf("%v", r)
 			}
 		}

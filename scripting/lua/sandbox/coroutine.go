@@ -136,7 +136,8 @@ func (cl coroutineLib) enter(L *lua.LState, th *lua.LState) {
 	if !cl.keeps && cl.journal.resumed(th) {
 		cl.tainted = true
 	}
-	if cl.nested++; cl.nested > maxNested {
+	cl.nested++
+	if cl.nested > maxNested {
 		cl.nested--
 		errorf(L, "more than %d coroutines are resumed inside each other", maxNested)
 	}

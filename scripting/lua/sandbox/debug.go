@@ -45,8 +45,10 @@ func frameAt(L *lua.LState, level int) (f *rawFrame, replaced bool) {
 		if level == 0 {
 			return f, false
 		}
-		if level--; !f.Fn.IsG {
-			if level -= f.TailCall; level < 0 {
+		level--
+		if !f.Fn.IsG {
+			level -= f.TailCall
+			if level < 0 {
 				return nil, true
 			}
 		}

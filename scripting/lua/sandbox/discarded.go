@@ -134,7 +134,8 @@ func (t *tracer) maybe(f func()) {
 func (t *tracer) load(c cell) (v lua.LValue) {
 	if c.table != nil && c.key == nil {
 		for _, item := range Entries(c.table) {
-			if t.steps++; t.steps > maxTraceSteps {
+			t.steps++
+			if t.steps > maxTraceSteps {
 				break
 			}
 			switch item.(type) {
@@ -147,7 +148,8 @@ func (t *tracer) load(c cell) (v lua.LValue) {
 		return v
 	}
 	for i := 0; c.table != nil && i < maxIndexLoop; i++ {
-		if t.read[c] = true; t.assigned[c] {
+		t.read[c] = true
+		if t.assigned[c] {
 			return nil
 		}
 		t.exposed[c] = true
@@ -155,7 +157,8 @@ func (t *tracer) load(c cell) (v lua.LValue) {
 			return v
 		}
 		meta, _ := metatableOf(c.table).(*lua.LTable)
-		if c.table = nil; meta != nil {
+		c.table = nil
+		if meta != nil {
 			c.table, _ = meta.RawGetString("__index").(*lua.LTable)
 		}
 	}
@@ -172,7 +175,8 @@ type tracedCall struct {
 
 func (tc tracedCall) declare(by ast.PositionHolder, values []lua.LValue) {
 	for i, v := range tc.scopes.locals[by] {
-		if tc.locals[v] = nil; i < len(values) {
+		tc.locals[v] = nil
+		if i < len(values) {
 			tc.locals[v] = values[i]
 		}
 	}
@@ -351,11 +355,13 @@ func (tc tracedCall) invoke(x *ast.FuncCallExpr) lua.LValue {
 	callee, args := tc.value(x.Func), []lua.LValue(nil)
 	if x.Receiver != nil {
 		self, _ := tc.value(x.Receiver).(*lua.LTable)
-		if callee = tc.load(cell{self, lua.LString(x.Method)}); self != nil {
+		callee = tc.load(cell{self, lua.LString(x.Method)})
+		if self != nil {
 			args = append(args, self)
 		}
 	}
-	if args = append(args, tc.exprs(x.Args...)...); len(x.Args) == 0 {
+	args = append(args, tc.exprs(x.Args...)...)
+	if len(x.Args) == 0 {
 		tc.call(callee, args)
 		return nil
 	}

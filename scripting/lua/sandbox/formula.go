@@ -99,7 +99,8 @@ func (r *rewriter) formulaCall(f *formula, variables, inside []*variable, origin
 
 // build returns the formula of an expression, or nil.
 func (b *formulaBuilder) build(e ast.Expr) *formula {
-	if b.nodes++; b.nodes > maxFormula {
+	b.nodes++
+	if b.nodes > maxFormula {
 		return nil
 	}
 	switch x := e.(type) {
@@ -130,11 +131,13 @@ func (b *formulaBuilder) build(e ast.Expr) *formula {
 
 // with gives a formula its one or two operands.
 func (b *formulaBuilder) with(f *formula, operands ...ast.Expr) *formula {
-	if f.a = b.build(operands[0]); f.a == nil {
+	f.a = b.build(operands[0])
+	if f.a == nil {
 		return nil
 	}
 	if len(operands) > 1 {
-		if f.b = b.build(operands[1]); f.b == nil {
+		f.b = b.build(operands[1])
+		if f.b == nil {
 			return nil
 		}
 	}

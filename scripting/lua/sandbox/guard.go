@@ -292,7 +292,8 @@ func (lib guardLib) mod(L *lua.LState) int {
 
 // bound checks a bound of a numeric for loop. The second argument is its name.
 func bound(L *lua.LState) int {
-	if checkNumeric(L, 1); L.Get(1).Type() != lua.LTNumber {
+	checkNumeric(L, 1)
+	if L.Get(1).Type() != lua.LTNumber {
 		L.RaiseError("'for' %s must be a number", L.Get(2).String())
 	}
 	L.SetTop(1)

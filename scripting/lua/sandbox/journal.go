@@ -173,7 +173,8 @@ func (s *State) Reset() (ok bool) {
 			s.undo(e.table, e)
 		}
 		clear(j.entries)
-		if j.entries = j.entries[:0]; cap(j.entries) > maxJournal {
+		j.entries = j.entries[:0]
+		if cap(j.entries) > maxJournal {
 			j.entries = nil
 		}
 	}

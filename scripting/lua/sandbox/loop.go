@@ -80,7 +80,8 @@ func (b *formulaBuilder) loop(x *ast.NumberForStmt) (f *formula, inside []*varia
 		}
 		f.body = append(f.body, assignmentFormula{target.arg, value})
 	}
-	if f.size = b.nodes; b.calls == 0 {
+	f.size = b.nodes
+	if b.calls == 0 {
 		return nil, nil
 	}
 	return f, inside

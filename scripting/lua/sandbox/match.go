@@ -125,7 +125,8 @@ func (s stringLib) gmatch(L *lua.LState) int {
 			L.Push(lua.LNil)
 			return 1
 		}
-		if at = to; to == from {
+		at = to
+		if to == from {
 			at++
 		}
 		return m.push(L, from, to)
@@ -225,7 +226,8 @@ func (s stringLib) expand(L *lua.LState, m *matcher, with string, i, e int) stri
 			b.WriteByte(c)
 			continue
 		}
-		if k++; k == len(with) {
+		k++
+		if k == len(with) {
 			errorf(L, "invalid use of '%%' in replacement string")
 		}
 		part := ""

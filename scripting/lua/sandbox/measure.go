@@ -192,7 +192,8 @@ func (s *State) withinLiveLimit() bool {
 	if s.maxLive == 0 {
 		return true
 	}
-	if s.unmeasured += s.Allocated(); s.unmeasured < min(measureInterval, s.maxLive/2) {
+	s.unmeasured += s.Allocated()
+	if s.unmeasured < min(measureInterval, s.maxLive/2) {
 		return true
 	}
 	s.measureKept()

@@ -12,7 +12,8 @@ func (s *State) Outlive(L *lua.LState, held func() []any) {
 		s.Complete(L, s.lazyTables.list[i].table)
 	}
 	s.objects = objectPool{}
-	if s.outliving = held; !s.keeps {
+	s.outliving = held
+	if !s.keeps {
 		s.maxLive = s.account.limits.Memory
 	}
 }

@@ -91,7 +91,8 @@ func (p *packer) number(def int) int {
 	}
 	n := 0
 	for p.at < len(p.format) && digit(p.format[p.at]) {
-		if n = n*10 + int(p.format[p.at]-'0'); n > maxString {
+		n = n*10 + int(p.format[p.at]-'0')
+		if n > maxString {
 			errorf(p.L, "format size too large")
 		}
 		p.at++

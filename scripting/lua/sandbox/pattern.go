@@ -39,7 +39,8 @@ const specials = "^$*+?.([%-"
 // match matches pat[p:] at src[i:] and returns the end of the match, -1 if
 // there is none.
 func (m *matcher) match(i, p int) int {
-	if m.depth++; m.depth > maxRecursion {
+	m.depth++
+	if m.depth > maxRecursion {
 		errorf(m.L, "pattern too complex")
 	}
 	defer func() { m.depth-- }()
@@ -137,7 +138,8 @@ func (m *matcher) quantified(i, p int) (next, end int, done bool) {
 func (m *matcher) greedy(i, p, e int) int {
 	n := 0
 	for i+n < len(m.src) && m.single(m.src[i+n], p, e) {
-		if n++; n&15 == 0 {
+		n++
+		if n&15 == 0 {
 			m.state.Spend(m.L, 16)
 		}
 	}
@@ -205,7 +207,8 @@ func (m *matcher) balanced(i, p int) int {
 		}
 		switch m.src[k] {
 		case shut:
-			if deep--; deep == 0 {
+			deep--
+			if deep == 0 {
 				return k + 1
 			}
 		case open:

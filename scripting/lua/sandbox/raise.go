@@ -33,7 +33,8 @@ func withPosition(L *lua.LState, message lua.LValue, level int) lua.LValue {
 //
 // Source: Lua 5.1 §5.1.
 func assert(L *lua.LState) int {
-	if L.CheckAny(1); L.ToBool(1) {
+	L.CheckAny(1)
+	if L.ToBool(1) {
 		return L.GetTop()
 	}
 	if L.GetTop() < 2 {
@@ -128,7 +129,8 @@ func (s baseLib) nameOf(L *lua.LState, fn *lua.LFunction) (name string) {
 		}
 		n := 0
 		t.ForEach(func(k, v lua.LValue) {
-			if n++; v == lua.LValue(fn) && name == "" {
+			n++
+			if v == lua.LValue(fn) && name == "" {
 				name = strings.TrimPrefix(lib+"."+k.String(), "_G.")
 			}
 		})

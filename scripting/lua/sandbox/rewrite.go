@@ -49,7 +49,8 @@ type depth int
 // deeper increases the depth and panics with errDeep above maxDepth. The returned function
 // decreases it.
 func (d *depth) deeper() func() {
-	if *d++; *d > maxDepth {
+	*d++
+	if *d > maxDepth {
 		panic(errDeep)
 	}
 	return func() { *d-- }
@@ -245,7 +246,8 @@ func (r *rewriter) table(x *ast.TableExpr) ast.Expr {
 			continue
 		}
 		f.Value = r.expr(f.Value)
-		if items++; items <= maxItems {
+		items++
+		if items <= maxItems {
 			continue
 		}
 		place := digits(items, f.Value)

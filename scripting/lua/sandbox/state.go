@@ -319,7 +319,8 @@ func shorten(text string, limit int) string {
 func clean(trace string) string {
 	var out []string
 	for line := range strings.SplitSeq(trace, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line == "stack traceback:" || strings.HasPrefix(line, "[G]") {
+		line = strings.TrimSpace(line)
+		if line == "" || line == "stack traceback:" || strings.HasPrefix(line, "[G]") {
 			continue
 		}
 		out = append(out, line)
@@ -362,7 +363,8 @@ func (s *State) Context() (context.Context, context.CancelFunc) {
 	if s.waiter != nil {
 		s.waiter()
 	}
-	if s.account.expired(); s.account.deadline.IsZero() {
+	s.account.expired()
+	if s.account.deadline.IsZero() {
 		return context.WithCancel(s.account.Context)
 	}
 	return context.WithDeadline(s.account.Context, s.account.deadline)

@@ -246,7 +246,8 @@ func (s *State) putHash(t *lua.LTable, key, value lua.LValue) {
 		r.k2i = map[lua.LValue]int{}
 	}
 	r.k2i[key] = len(r.keys)
-	if r.keys = append(r.keys, key); hasManyRemoved(t) {
+	r.keys = append(r.keys, key)
+	if hasManyRemoved(t) {
 		compact(t)
 	}
 }

@@ -89,7 +89,8 @@ func Add(binary []byte) (out []byte, err error) {
 			later = later[i+1:]
 		}
 		if !done && id >= sectionGlobal && id <= sectionCode {
-			if done = true; id != sectionGlobal { // the module has no global variables
+			done = true
+			if id != sectionGlobal { // the module has no global variables
 				out = section(out, sectionGlobal, m.globals(reader{[]byte{0}}))
 			}
 		}
@@ -157,7 +158,8 @@ func (m *module) functionTypes(in reader) []byte {
 // memory removes the maximum size, so that each request for more memory reaches the host.
 func (m *module) memory(in reader) []byte {
 	n, flags := in.number(), in.byte()
-	if m.hasMemory = true; n != 1 || flags > 1 {
+	m.hasMemory = true
+	if n != 1 || flags > 1 {
 		panic(malformed("it has a shared memory or several memories, which is not supported"))
 	}
 	return appendNumber([]byte{1, 0}, in.number())
@@ -189,7 +191,8 @@ func tables(in reader) {
 	for range in.number() {
 		in.byte()
 		bounded := in.byte()&1 != 0
-		if all += in.number(); bounded {
+		all += in.number()
+		if bounded {
 			in.number()
 		}
 	}
@@ -208,7 +211,8 @@ func (m *module) globals(in reader) []byte {
 	for i := range m.counter {
 		kind := in.byte()
 		if in.byte() == 1 {
-			if m.variables = append(m.variables, i); kind < typeF64 { // vectors and references
+			m.variables = append(m.variables, i)
+			if kind < typeF64 { // vectors and references
 				panic(malformed("it has a global variable that is not a number, which is not supported"))
 			}
 		}
@@ -284,7 +288,8 @@ func (r *reader) bytes(n int) []byte {
 func (r *reader) number() (n int) {
 	for shift := 0; shift < 35; shift += 7 {
 		b := r.byte()
-		if n |= int(b&0x7f) << shift; b < 0x80 {
+		n |= int(b&0x7f) << shift
+		if b < 0x80 {
 			return n
 		}
 	}

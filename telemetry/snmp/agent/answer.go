@@ -79,7 +79,8 @@ func (q *request) each(look func(OID) (OID, Value, bool)) response {
 			return response{status: gosnmp.NoSuchName, index: i + 1, echo: true}
 		}
 		b := VarBind{o, v}
-		if room -= b.size(); room < 0 {
+		room -= b.size()
+		if room < 0 {
 			return q.tooBig()
 		}
 		vars = append(vars, b)
@@ -105,7 +106,8 @@ func (q *request) bulk() response {
 	step := func(i int) (more, full bool) {
 		o, v, ok := q.next(at[i])
 		b := VarBind{o, v}
-		if room -= b.size(); room < 0 {
+		room -= b.size()
+		if room < 0 {
 			return false, true
 		}
 		vars, at[i] = append(vars, b), o

@@ -60,7 +60,8 @@ func (l *limiter[K]) sweep(now time.Time) {
 // source returns the key for limits of a sender: its IPv4 address, or the /64 of its IPv6
 // address, since a host may use all addresses of that.
 func source(a netip.Addr) netip.Addr {
-	if a = a.Unmap(); a.Is6() {
+	a = a.Unmap()
+	if a.Is6() {
 		p, err := a.WithZone("").Prefix(64)
 		if err == nil {
 			return p.Addr()

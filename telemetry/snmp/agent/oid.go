@@ -64,7 +64,8 @@ func (o OID) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
 
 // UnmarshalText reads the written form; empty text is no OID.
 func (o *OID) UnmarshalText(text []byte) (err error) {
-	if *o = nil; len(text) > 0 {
+	*o = nil
+	if len(text) > 0 {
 		*o, err = ParseOID(string(text))
 	}
 	return err

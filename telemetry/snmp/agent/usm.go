@@ -46,7 +46,8 @@ func (s *server) user(d *datagram) []byte {
 	if string(params.EngineID) != s.engine.ID() {
 		return s.report(m, unknownEngineIDs)
 	}
-	if m.user = s.access.user(params.User, d.from); m.user == nil {
+	m.user = s.access.user(params.User, d.from)
+	if m.user == nil {
 		return s.report(m, unknownUserNames)
 	}
 	if m.level < m.user.minLevel || m.level > m.user.maxLevel {

@@ -71,7 +71,8 @@ func ObjectIdentifier(v OID) Value {
 // OctetString of InetAddress for them.
 func IPAddress(v netip.Addr) Value {
 	four := [4]byte{}
-	if v = v.Unmap(); v.Is4() {
+	v = v.Unmap()
+	if v.Is4() {
 		four = v.As4()
 	}
 	return Value{kind: KindIPAddress, text: string(four[:])}

@@ -104,7 +104,8 @@ func (s *udpSender) connect(ctx context.Context, timeout time.Duration) (*gosnmp
 	}
 	var err error
 	for _, source := range append(strings.Fields(s.spec.sources), "") {
-		if g.LocalAddr = source; source != "" {
+		g.LocalAddr = source
+		if source != "" {
 			g.LocalAddr = net.JoinHostPort(source, "0")
 		}
 		g.Transport = "udp" // Connect narrows it to the family of LocalAddr

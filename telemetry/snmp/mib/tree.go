@@ -214,7 +214,8 @@ func (b *builder) addFacts(t *metric.TableRows) {
 			case int64:
 				value = agent.Counter64(uint64(f))
 			case string:
-				if value = text255(f); c.Words != nil {
+				value = text255(f)
+				if c.Words != nil {
 					value = agent.Integer(int32(max(0, slices.Index(c.Words, f))))
 				}
 			}

@@ -96,7 +96,8 @@ func (e EMQX) Convert(user, passwordHash, salt string) (string, error) {
 		if size := digests[e.Algorithm]().Size(); err != nil || len(sum) != size {
 			return "", fmt.Errorf("the hash is not %d bytes in hexadecimal, as those of %s are", size, e.Algorithm)
 		}
-		if e.Iterations = 0; option == "disable" {
+		e.Iterations = 0
+		if option == "disable" {
 			salt = ""
 		}
 	}

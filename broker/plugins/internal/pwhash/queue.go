@@ -90,7 +90,8 @@ func (q *hashQueue) end(user, network string) {
 		return
 	}
 	next := l.waiting[0] // alternate, so that each one gets its turn
-	if l.preferFew = !l.preferFew; l.preferFew {
+	l.preferFew = !l.preferFew
+	if l.preferFew {
 		next = slices.MinFunc(l.waiting, func(a, b waiter) int { return cmp.Or(cmp.Compare(a.few, b.few), cmp.Compare(a.all, b.all)) })
 	}
 	l.waiting = slices.DeleteFunc(l.waiting, func(w waiter) bool { return w.turn == next.turn })

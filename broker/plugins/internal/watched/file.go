@@ -295,7 +295,8 @@ func (f *File[T]) load(s *source, force bool) (parsed *T, read bool, err error) 
 	}
 	now := time.Now()
 	age := now.Sub(info.ModTime())
-	if f.incomplete = !force && s.info != nil && age >= 0 && age < timeResolution; f.incomplete {
+	f.incomplete = !force && s.info != nil && age >= 0 && age < timeResolution
+	if f.incomplete {
 		return nil, false, s.err
 	}
 	text, sum, err := readText(s.path, info.Size())

@@ -119,7 +119,8 @@ func (c *conn) Writev(list [][]byte) (taken int) {
 		}
 		n, err := rawWritev(c.fd, some)
 		taken += n
-		if c.afterWrite(n < want, err); n < want {
+		c.afterWrite(n < want, err)
+		if n < want {
 			break
 		}
 		list = list[len(some):]

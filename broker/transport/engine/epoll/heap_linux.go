@@ -37,7 +37,8 @@ func (t timers) first() int64 {
 
 // set adds c or changes its time.
 func (t *timers) set(c *conn, at int64) {
-	if c.pos.due = at; c.pos.heapIndex == 0 {
+	c.pos.due = at
+	if c.pos.heapIndex == 0 {
 		heap.Push(t, c)
 	} else {
 		heap.Fix(t, int(c.pos.heapIndex)-1)

@@ -197,7 +197,8 @@ func (s *singleLoop) nextWait(now time.Time) (wait int, kept *loop) {
 	at := s.server.nanos(now)
 	until := at + int64(s.server.limits.window)
 	for _, l := range s.loops {
-		if s.todo[l.index] = s.todo[l.index] || l.wakeAt <= at; s.todo[l.index] {
+		s.todo[l.index] = s.todo[l.index] || l.wakeAt <= at
+		if s.todo[l.index] {
 			return 0, nil
 		}
 		until = min(until, l.wakeAt)
@@ -218,7 +219,8 @@ func (s *singleLoop) turn(l *loop, now time.Time) (kept *loop) {
 	if l.index > 0 {
 		l.poller.poll(0)
 	}
-	if l.turn(now); l.posted {
+	l.turn(now)
+	if l.posted {
 		s.wakeups--       // a single loop saves nothing for workers,
 		runtime.Gosched() // and would keep their processor while it waits
 	}

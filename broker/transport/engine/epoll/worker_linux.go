@@ -66,7 +66,8 @@ func (w *worker) run() {
 		buf := readBuffers.Get().(*[bufSize]byte)
 		w.buf = buf[:]
 		for since := time.Now(); ; {
-			if ended = w.collect(); len(w.next) == 0 {
+			ended = w.collect()
+			if len(w.next) == 0 {
 				break
 			}
 			now := time.Now()
@@ -97,7 +98,8 @@ func (w *worker) collect() (ended bool) {
 
 // leave counts the end of a connection. Called with loop.mu held.
 func (w *worker) leave() {
-	if w.conns--; w.conns == 0 {
+	w.conns--
+	if w.conns == 0 {
 		delete(w.loop.workers, w.group)
 	}
 }

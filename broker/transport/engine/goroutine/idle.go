@@ -35,7 +35,8 @@ func (c *conn) enterIdle(now time.Time) bool {
 		return false
 	}
 	c.idle.allowed = c.server.watcher.watch(c)
-	if c.idle.waiting = c.idle.allowed; c.idle.waiting {
+	c.idle.waiting = c.idle.allowed
+	if c.idle.waiting {
 		c.armIdleTimer()
 	}
 	return c.idle.waiting

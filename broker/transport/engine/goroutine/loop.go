@@ -42,7 +42,8 @@ func (c *conn) loop() (idle bool) {
 	c.mu.Unlock()
 	var next step
 	for {
-		switch next, now = c.step(now); next {
+		next, now = c.step(now)
+		switch next {
 		case stop, pause:
 			return next == pause
 		case deadline:

@@ -36,7 +36,8 @@ func (c *conn) Write(p []byte) int {
 func (c *conn) Writev(list [][]byte) (taken int) {
 	for _, p := range list {
 		n := c.Write(p)
-		if taken += n; n < len(p) {
+		taken += n
+		if n < len(p) {
 			break
 		}
 	}
