@@ -560,7 +560,7 @@ function vmq_api.unban(ban) end
 ---@return table|boolean
 function vmq_api.subscriptions(subscriber_id) end
 
----HTTP client. Certificates are verified; up to script.http_max_redirects redirects are followed. Its functions may wait: a script that mentions it has its hooks called on workers.
+---HTTP client. Certificates are verified; up to 5 redirects are followed. Its functions may wait: a script that mentions it has its hooks called on workers.
 ---@class lunemq.lib.http
 http = {}
 

@@ -86,7 +86,7 @@ func TestCache(t *testing.T) {
 		t.Errorf("after a reset: %s", got)
 	}
 	r.e.cache.clear()
-	if f("cleared", true, "a", "1"); r.e.cache.capacity != 100 {
+	if f("cleared", true, "a", "1"); r.e.cache.capacity != maxCached {
 		t.Errorf("the cache holds %d", r.e.cache.capacity)
 	}
 }
