@@ -109,7 +109,8 @@ func KillAtEachCommit(t *testing.T, victim int, then func(t *testing.T, m Killed
 					m.Node(victim).Kill()
 					then(t, m)
 				case <-time.After(100 * time.Millisecond):
-					if left.Store(0); commit < 5 {
+					left.Store(0)
+					if commit < 5 {
 						t.Errorf("the move has only %d commits", commit-1)
 					}
 				}
