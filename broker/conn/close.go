@@ -28,7 +28,8 @@ type endings struct {
 func (e *endings) add(n int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.n += n; e.n == 0 && e.none != nil {
+	e.n += n
+	if e.n == 0 && e.none != nil {
 		close(e.none)
 		e.none = nil
 	}
@@ -59,7 +60,7 @@ func (c *Conn) finish(now time.Time, err error, withWill bool, bye func()) {
 	after := c.closeAfterResponses(now, err, bye)
 	c.spawn(func() {
 		after()
-		c.inTurn(withWill, func() { c.detach(now, withWill) }) // a takeover during the wait publishes the will
+		c.withProcessor(withWill, func() { c.detach(now, withWill) }) // a takeover during the wait publishes the will
 	})
 }
 
@@ -87,7 +88,8 @@ func (c *Conn) closeAfterResponses(now time.Time, err error, bye func()) (after 
 // late. Called with the lock held; the caller calls after without it.
 func (c *Conn) tryClose(now time.Time, late bool) (after func()) {
 	if c.pending != nil && c.pending.ending != nil {
-		if c.write(now); late || !c.responsesPending() && c.m.Pending() == 0 {
+		c.write(now)
+		if late || !c.responsesPending() && c.m.Pending() == 0 {
 			defer c.forgetEnding() // unblocks WaitResponses
 			return c.hangUp(now, c.pending.ending.err, c.pending.ending.bye)
 		}
@@ -107,7 +109,7 @@ func (c *Conn) hangUp(now time.Time, err error, bye func()) (after func()) {
 
 // responsesPending reports whether responses are still to come. Called with the lock held.
 func (c *Conn) responsesPending() bool {
-	return c.m.HasResponses() && (c.receiving || c.busy > 0 || c.uncommitted.answers > 0)
+	return c.m.HasResponses() && (c.running.has(receiving) || c.busy > 0 || c.uncommitted.answers > 0)
 }
 
 // forgetEnding notes that the connection is closed. Called with the lock held.
@@ -140,7 +142,7 @@ func (c *Conn) resumeInput() {
 
 // Idle implements registry.Attachment.
 func (c *Conn) Idle(f func()) bool {
-	if !c.receiving && c.busy == 0 {
+	if !c.running.has(receiving) && c.busy == 0 {
 		return true
 	}
 	w := c.ensurePending()
@@ -151,7 +153,7 @@ func (c *Conn) Idle(f func()) bool {
 // idleCallbacks returns the functions that waited until the connection is idle. The caller calls the result
 // without the lock. Called with the lock held.
 func (c *Conn) idleCallbacks() func() {
-	if c.pending == nil || c.receiving || c.busy > 0 {
+	if c.pending == nil || c.running.has(receiving) || c.busy > 0 {
 		return func() {}
 	}
 	after := func() {}

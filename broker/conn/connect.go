@@ -223,11 +223,12 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 		if will == nil {
 			in.ignoreWill(p.Will.Topic, v)
 		}
-		if reg.Will = will; mod != nil && mod.Throttle > 0 {
+		reg.Will = will
+		if mod != nil && mod.Throttle > 0 {
 			in.conn.throttle(now, mod.Throttle)
 		}
 	}
-	a := &attachment{conn: in.conn, connect: p, mod: mod, reg: reg, params: params, requestedExpiry: asked, received: in.began}
+	a := &attachment{conn: in.conn, connect: p, mod: mod, reg: reg, params: params, requestedExpiry: asked, received: in.arrival.stamp}
 	if mod != nil {
 		a.expires = mod.Expires
 	}

@@ -75,10 +75,10 @@ func (c *Conn) feedings() *feedings {
 	return c.pending.feeds
 }
 
-// find returns the subscription to a filter, or nil. l may be nil.
-func (l *feedings) find(filter string) *feeding {
-	if l != nil {
-		for _, f := range l.active {
+// find returns the subscription to a filter, or nil. fs may be nil.
+func (fs *feedings) find(filter string) *feeding {
+	if fs != nil {
+		for _, f := range fs.active {
 			if f.sub.Filter == filter {
 				return f
 			}
@@ -91,10 +91,10 @@ func (l *feedings) find(filter string) *feeding {
 const feedingBytes = 8 << 10
 
 // bytes estimates the memory that the end of the connection frees. The feeds have reserved the messages in the ledger, and may
-// have read as much again. l may be nil.
-func (l *feedings) bytes() (n int) {
-	if l != nil {
-		for _, f := range l.active {
+// have read as much again. fs may be nil.
+func (fs *feedings) bytes() (n int) {
+	if fs != nil {
+		for _, f := range fs.active {
 			n += feedingBytes
 			for _, o := range f.waiting {
 				n += 2 * o.message.Message.Size()
@@ -105,57 +105,59 @@ func (l *feedings) bytes() (n int) {
 }
 
 // finish reports the result of a message to its reader.
-func (l *feedings) finish(f *feeding, m FeedMessage, r FeedResult) {
+func (fs *feedings) finish(f *feeding, m FeedMessage, r FeedResult) {
 	f.reader.Done(m, r)
-	if f.moved = true; r.Outcome == FeedAcknowledged {
-		l.srv.Metrics.DeliveriesMade.Inc(1)
-		l.srv.Metrics.DeliveriesCompleted.Inc(1)
+	f.moved = true
+	if r.Outcome == FeedAcknowledged {
+		fs.srv.Metrics.DeliveriesMade.Inc(1)
+		fs.srv.Metrics.DeliveriesCompleted.Inc(1)
 	}
 }
 
 // land reports the result of a message in flight.
-func (l *feedings) land(number uint64, r FeedResult) (fed bool) {
-	x, fed := l.inflight[number]
+func (fs *feedings) land(number uint64, r FeedResult) (fed bool) {
+	x, fed := fs.inflight[number]
 	if !fed {
 		return false
 	}
-	delete(l.inflight, number)
-	l.finish(x.from, x.message, r)
-	if x.from.inflight--; x.from.inflight == 0 {
+	delete(fs.inflight, number)
+	fs.finish(x.from, x.message, r)
+	x.from.inflight--
+	if x.from.inflight == 0 {
 		x.from.signal()
 	}
 	return true
 }
 
 // Answered implements session.FeedObserver.
-func (l *feedings) Answered(number uint64, code mqtt.ReasonCode) bool {
+func (fs *feedings) Answered(number uint64, code mqtt.ReasonCode) bool {
 	if code.IsError() {
-		return l.land(number, FeedResult{Outcome: FeedRefused, Code: code})
+		return fs.land(number, FeedResult{Outcome: FeedRefused, Code: code})
 	}
-	return l.land(number, FeedResult{})
+	return fs.land(number, FeedResult{})
 }
 
 // stop ends a subscription. Its messages in flight stay.
-func (l *feedings) stop(f *feeding) {
+func (fs *feedings) stop(f *feeding) {
 	f.cancel()
 	for _, o := range f.waiting {
-		l.finish(f, o.message, FeedResult{Outcome: FeedUnsent})
+		fs.finish(f, o.message, FeedResult{Outcome: FeedUnsent})
 	}
 	f.waiting = nil
 }
 
 // save stores the positions that have changed. A position is stored with its subscription, so it is submitted with the
 // lock held, before any later removal of that subscription.
-func (l *feedings) save() {
+func (fs *feedings) save() {
 	var b store.Batch
-	for _, f := range l.active {
-		if f.moved && f.reader != nil && l.session.SetFeedPosition(f.sub.Filter, f.reader.Position()) {
-			l.session.PutPosition(f.sub.Filter, &b)
+	for _, f := range fs.active {
+		if f.moved && f.reader != nil && fs.session.SetFeedPosition(f.sub.Filter, f.reader.Position()) {
+			fs.session.PutPosition(f.sub.Filter, &b)
 		}
 		f.moved = false
 	}
 	if !b.Empty() {
-		b.Submit(l.srv.Store, l.srv.committed)
+		b.Submit(fs.srv.Store, fs.srv.committed)
 	}
 }
 
@@ -332,7 +334,8 @@ func (c *Conn) sendFed(now time.Time, l *feedings, f *feeding) (sent int) {
 	prefix := feedPrefix(f.sub.Filter)
 	for len(f.waiting) > 0 && c.m.FeedRoom(d.QoS) > 0 {
 		o := f.waiting[0]
-		if f.waiting[0], f.waiting = (fedOffer{}), f.waiting[1:]; len(f.waiting) == 0 {
+		f.waiting[0], f.waiting = (fedOffer{}), f.waiting[1:]
+		if len(f.waiting) == 0 {
 			f.waiting = nil
 		}
 		if f.sub.NoLocal && o.message.Message.Publisher == c.info.Key { // [MQTT-3.8.3-3]
@@ -348,7 +351,8 @@ func (c *Conn) sendFed(now time.Time, l *feedings, f *feeding) (sent int) {
 			l.finish(f, o.message, FeedResult{Outcome: FeedSkipped, Drop: skipped})
 			continue
 		}
-		if sent++; d.QoS == mqtt.AtMostOnce {
+		sent++
+		if d.QoS == mqtt.AtMostOnce {
 			l.finish(f, o.message, FeedResult{})
 			continue
 		}
@@ -377,12 +381,14 @@ func (c *Conn) runFeeding(f *feeding, r FeedReader) {
 		began := time.Now()
 		if r == nil {
 			var v hook.Verdict
-			if r, v = c.reopenFeed(f); r == nil && !warned && f.ctx.Err() == nil {
+			r, v = c.reopenFeed(f)
+			if r == nil && !warned && f.ctx.Err() == nil {
 				c.recordAnswer("subscribe", c.subscriptionOf(f).Filter, "suspended", v)
 				c.log(slog.LevelWarn, "subscription suspended", withReason(v, slog.String("topic", c.subscriptionOf(f).Filter))...)
 			}
 		}
-		if warned = r == nil; r != nil {
+		warned = r == nil
+		if r != nil {
 			c.pullFeed(f, r)
 			c.closeFeed(f, r)
 		}
@@ -458,7 +464,8 @@ func (c *Conn) pullFeed(f *feeding, r FeedReader) {
 		}
 		offers := c.decideFed(f.ctx, page, qos)
 		cl := c.lock()
-		if f.waiting, f.moved = offers, true; f.ctx.Err() != nil {
+		f.waiting, f.moved = offers, true
+		if f.ctx.Err() != nil {
 			for _, o := range offers {
 				r.Done(o.message, FeedResult{Outcome: FeedUnsent})
 			}
@@ -499,7 +506,8 @@ func (c *Conn) decideFed(ctx context.Context, page []FeedMessage, qos mqtt.QoS) 
 		}
 		v, as := c.srv.MayDeliver(context.Background(), chain,
 			&hook.Deliver{Client: c.info, Message: m.Message, QoS: qos, Record: c.recorder(m.Message.Topic)})
-		if offers[i].verdict = (session.Verdict{Drop: v.Decision == hook.Deny, Message: as}); v.Decision == hook.Deny {
+		offers[i].verdict = (session.Verdict{Drop: v.Decision == hook.Deny, Message: as})
+		if v.Decision == hook.Deny {
 			c.recordDeliveryDrop(m.Message.Topic, v)
 		}
 	}

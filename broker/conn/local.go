@@ -76,7 +76,8 @@ func (c *Local) Close() {
 	if !c.loggedIn {
 		c.srv.loginInput.Add(-int64(c.held))
 	}
-	if c.held = 0; c.reserved != nil {
+	c.held = 0
+	if c.reserved != nil {
 		c.srv.reservations.release(c.reserved)
 	}
 	if c.srv.Trace.On() {
@@ -132,7 +133,8 @@ func (c *Local) Reserve(ctx context.Context, size, total int) error {
 	}
 	granted := make(chan struct{})
 	c.reserved = &reservation{watch: c.srv.Pressure, wake: func() { close(granted) }, owner: registry.Payer(c.info), cost: int64(total)}
-	if c.srv.reservations.request(c.reserved); c.reserved.granted.Load() {
+	c.srv.reservations.request(c.reserved)
+	if c.reserved.granted.Load() {
 		return nil
 	}
 	select {
@@ -334,7 +336,8 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 	c.srv.Pressure.AddReceived(m.Size())
 	committed := make(chan error, 1)
 	if err := whenCommitted(ctx, c.account(), func() {
-		if deliveries = c.srv.Router.Publish(now, m, &batch); batch.Store.Empty() {
+		deliveries = c.srv.Router.Publish(now, m, &batch)
+		if batch.Store.Empty() {
 			committed <- nil
 			return
 		}
@@ -402,15 +405,15 @@ type paces struct {
 	swept time.Time
 }
 
-// paceKey includes the user, so that nobody uses up the rate of another user's client identifier.
+// paceKey includes the user, so that no user uses up the rate of another user's client identifier.
 type paceKey struct {
 	client mqtt.SessionKey
 	user   string
 }
 
 type pace struct {
-	rate  rate
-	until time.Time // no message is accepted before
+	window rateWindow
+	until  time.Time // no message is accepted before
 }
 
 // take counts a message of a client that may publish limit per second, 0 = any number. If it must be
@@ -423,8 +426,8 @@ func (p *paces) take(now time.Time, c *hook.Client, limit int) (wait time.Durati
 	}
 	if limit > 0 {
 		x := p.entry(now, c)
-		if x.rate.limit = limit; x.rate.exceeded(now) {
-			x.until = now.Add(x.rate.rest(now))
+		if x.window.add(now, 1) >= limit {
+			x.until = x.window.end()
 		}
 	}
 	return 0
@@ -447,7 +450,7 @@ func (p *paces) entry(now time.Time, c *hook.Client) *pace {
 	if now.Sub(p.swept) >= time.Second {
 		live := map[paceKey]*pace{} // a new map, because maps do not shrink
 		for key, x := range p.of {
-			if now.Before(x.until) || x.rate.rest(now) > 0 {
+			if now.Before(x.until) || now.Before(x.window.end()) {
 				live[key] = x
 			}
 		}
@@ -455,7 +458,7 @@ func (p *paces) entry(now time.Time, c *hook.Client) *pace {
 	}
 	key := paceKey{c.Key, c.Username}
 	if p.of[key] == nil {
-		p.of[key] = &pace{rate: rate{since: now}}
+		p.of[key] = &pace{window: rateWindow{start: now}}
 	}
 	return p.of[key]
 }
@@ -479,11 +482,11 @@ func NewTrusted(s *Server, name string) *Trusted {
 // Publish routes a message without blocking. Like a client that has read CONNACK, it lowers the QoS to
 // max_qos and clears RETAIN if retain_available is off. It returns a *Refusal for a message above the
 // limits on size and topic depth. The caller must not change m afterwards.
-func (c *Trusted) Publish(now time.Time, m *mqtt.Message) error {
-	if err := c.prepare(m); err != nil {
+func (t *Trusted) Publish(now time.Time, m *mqtt.Message) error {
+	if err := t.prepare(m); err != nil {
 		return err
 	}
-	c.endpoint.srv.Inject(now, nil, m, nil)
+	t.endpoint.srv.Inject(now, nil, m, nil)
 	return nil
 }
 
@@ -493,8 +496,8 @@ const busyPause = 2 * time.Millisecond
 // PublishConfirmed is Publish for a caller that needs the guarantee of an acknowledgement. It waits while the node
 // has no lease or the store is busy, and refuses what a client would be refused. Unless it returns an error, it calls
 // done with the result of the commit, perhaps before it returns. done must not block. The gate must be open.
-func (c *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done func(error)) error {
-	s := c.endpoint.srv
+func (t *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done func(error)) error {
+	s := t.endpoint.srv
 	for s.Store.Busy() {
 		select {
 		case <-time.After(busyPause):
@@ -502,7 +505,7 @@ func (c *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done fu
 			return ctx.Err()
 		}
 	}
-	if err := c.prepare(m); err != nil {
+	if err := t.prepare(m); err != nil {
 		return err
 	}
 	batch := router.Batch{NoAck: m.QoS == mqtt.AtMostOnce}
@@ -514,9 +517,9 @@ func (c *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done fu
 		err = s.Unstorable(m.QoS, func() bool { return false }, m, &batch)
 	}
 	if err != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.endpoint.noteUnstored(m, err)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.endpoint.noteUnstored(m, err)
 		return unstored(err)
 	}
 	now := time.Now()
@@ -531,20 +534,20 @@ func (c *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done fu
 }
 
 // prepare applies the limits to a message, and accounts for it.
-func (c *Trusted) prepare(m *mqtt.Message) error {
-	s := c.endpoint.srv
+func (t *Trusted) prepare(m *mqtt.Message) error {
+	s := t.endpoint.srv
 	cfg := s.Settings.Load().Session
 	m.QoS, m.Retain = min(m.QoS, mqtt.QoS(cfg.MaxQoS)), m.Retain && cfg.RetainAvailable
 	if err := checkMessage(cfg, int(cfg.MaxMessageSize), m); err != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		return c.endpoint.invalid("publish", m.Topic, err)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		return t.endpoint.invalid("publish", m.Topic, err)
 	}
-	m.Owner = mqtt.Identity{Mountpoint: m.Mountpoint, Source: mqtt.SourceBroker, Name: c.endpoint.info.Key.ClientID}.Principal()
+	m.Owner = mqtt.Identity{Mountpoint: m.Mountpoint, Source: mqtt.SourceBroker, Name: t.endpoint.info.Key.ClientID}.Principal()
 	if m.Retain || s.diverted(m) {
-		c.mu.Lock()
-		c.endpoint.warnUnretained(m)
-		c.mu.Unlock()
+		t.mu.Lock()
+		t.endpoint.warnUnretained(m)
+		t.mu.Unlock()
 	}
 	s.Pressure.AddReceived(m.Size())
 	return nil

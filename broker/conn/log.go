@@ -100,7 +100,8 @@ func (c *Conn) logEnd(err error) {
 
 // withReason appends the reason of a refusal to log attributes.
 func withReason(v hook.Verdict, more ...slog.Attr) []slog.Attr {
-	if more = append(more, slog.String("reason", v.Reason)); v.File != "" {
+	more = append(more, slog.String("reason", v.Reason))
+	if v.File != "" {
 		more = append(more, slog.String("rule", v.Where()))
 	}
 	return more
@@ -170,7 +171,7 @@ func (e *endpoint) traceReceived(now time.Time, v mqtt.Version, p packet.Packet,
 
 // traceSent traces the first n bytes of output. Called with the lock held.
 func (c *Conn) traceSent(n int, out ...[]byte) {
-	o := trace.Output{Version: max(c.level, c.m.Version()), Begins: !c.midPacket, Alias: c.m.AliasTopic}
+	o := trace.Output{Version: max(c.level, c.m.Version()), Begins: !c.socket.has(midPacket), Alias: c.m.AliasTopic}
 	for _, p := range out {
 		p = p[:min(n, len(p))]
 		o.Bytes = append(o.Bytes, p)

@@ -12,7 +12,8 @@ import (
 // requireVerdicts tells the machine on which queued messages plugins decide. Called with the lock held.
 func (c *Conn) requireVerdicts() {
 	chain := c.listener.Chain()
-	if c.m.RequireVerdicts(chain.HasOnDeliver()); chain.HasOnDeliver() && chain.SelectsDeliveries() {
+	c.m.RequireVerdicts(chain.HasOnDeliver())
+	if chain.HasOnDeliver() && chain.SelectsDeliveries() {
 		c.m.SelectVerdicts((*verdictSelector)(c))
 	}
 }
@@ -35,12 +36,13 @@ func (c *Conn) needsVerdict(topic string) bool {
 // waiting messages. With async, or if a plugin may block, another goroutine asks, at most one per
 // connection. Called with the lock held; the caller calls the result without it.
 func (c *Conn) thenOnDeliver(first func(), async bool) func() {
-	if c.callingOnDeliver || c.ended {
+	if c.running.has(callingOnDeliver) || c.ended {
 		return first
 	}
-	if _, c.callingOnDeliver = c.m.Undecided(); !c.callingOnDeliver {
+	if _, waiting := c.m.Undecided(); !waiting {
 		return first
 	}
+	c.running.add(callingOnDeliver)
 	most := max(verdictPage, queueLength(c.client.Load()))
 	return func() {
 		if first != nil {
@@ -116,7 +118,7 @@ func (c *Conn) nextUndecided() (q session.Undecided, ok bool) {
 		if !c.ended {
 			_, ok = c.m.Undecided()
 		}
-		c.callingOnDeliver = ok
+		c.running.set(callingOnDeliver, ok)
 		c.unlock(cl)
 		if after != nil {
 			after()

@@ -109,16 +109,16 @@ func (c *Conn) plainlyPermitted(st *session.State) bool {
 	if st.SubscriptionCount() > maxInlineChecks || !c.stillAdmitted() {
 		return false
 	}
-	doubtful := func(sent string, sub mqtt.Subscription) bool {
+	needsCheck := func(sent string, sub mqtt.Subscription) bool {
 		return c.srv.feedOf(sub.Filter) != nil || c.srv.Lapsed(c.info, st.Principal, sent, sub)
 	}
 	for sent, sub := range st.Subscriptions() {
-		if doubtful(sent, sub) {
+		if needsCheck(sent, sub) {
 			return false
 		}
 	}
 	for sent, sub := range st.Ended() {
-		if doubtful(sent, sub) {
+		if needsCheck(sent, sub) {
 			return false
 		}
 	}
@@ -168,10 +168,11 @@ func (c *Conn) reauthorize(backoff *retry.Backoff) {
 func (c *Conn) resumePermissions(now time.Time, cl *registry.Client, reassess, unknownOrigins bool) {
 	st := cl.Session()
 	if reassess {
-		st.DoubtEnded(unknownOrigins)
+		st.ResetEndedGrants(unknownOrigins)
 	}
 	st.PruneEnded(now)
-	if c.SyncFilter(cl); st.SubscriptionCount() > 0 || st.Ended() != nil {
+	c.SyncFilter(cl)
+	if st.SubscriptionCount() > 0 || st.Ended() != nil {
 		c.epoch = unchecked
 	}
 	if !reassess || st.NameOnly() {
@@ -263,15 +264,15 @@ func (c *Conn) SyncFilter(cl *registry.Client) {
 // deliveryFilter implements session.Filter.
 type deliveryFilter Conn
 
-func (c *deliveryFilter) MayReceive(topic string) bool { return c.info.MayReceive(topic) }
+func (f *deliveryFilter) MayReceive(topic string) bool { return f.info.MayReceive(topic) }
 
-func (c *deliveryFilter) MaySubscribe(topic string) bool {
+func (f *deliveryFilter) MaySubscribe(topic string) bool {
 	t := hook.Topic{Filter: topic, Subscription: mqtt.Subscription{Filter: topic}}
-	return c.listener.InProcess || c.listener.Chain().RulesOnSubscribe(c.info, t, false) == hook.OK
+	return f.listener.InProcess || f.listener.Chain().RulesOnSubscribe(f.info, t, false) == hook.OK
 }
 
-func (c *deliveryFilter) Subscribes(m *mqtt.Message) bool {
-	return c.srv.Router.Subscribes(c.client.Load(), m)
+func (f *deliveryFilter) Subscribes(m *mqtt.Message) bool {
+	return f.srv.Router.Subscribes(f.client.Load(), m)
 }
 
 // reportDrops counts what the machine has dropped. Refused messages of share groups go to other members instead. Called without

@@ -63,12 +63,12 @@ type openListener struct {
 	chain       atomic.Pointer[hook.Chain] // nil for HTTP
 }
 
-func (d *openListener) close() {
-	if d.web != nil {
-		_ = d.web.Close()
+func (l *openListener) close() {
+	if l.web != nil {
+		_ = l.web.Close()
 		return
 	}
-	d.listener.Close()
+	l.listener.Close()
 }
 
 // Web is an HTTP listener. The function that serves it also closes it.
@@ -82,7 +82,7 @@ type Web struct {
 // openConfigured opens the configured listeners for clients, see Broker.Open. Called with mu held.
 func (ls *Listeners) openConfigured() (ready []string, err error) {
 	l := &ls.config.Load().Listeners
-	ls.gate = listener.NewGate(l.MaxHandshakes)
+	ls.gate = listener.NewGate()
 	for _, declared := range l.Declared() {
 		if declared.Client == nil {
 			continue

@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook/trace"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
@@ -122,7 +123,8 @@ func (b *Broker) reauthorizeAs(ctx context.Context, c *registry.Client, info *re
 		if lost {
 			refused = append(refused, sub.Filter)
 		}
-		if sub.ByHook = now != nil && now.ByHook; !had || now != nil && *now == sub {
+		sub.ByHook = now != nil && now.ByHook
+		if !had || now != nil && *now == sub {
 			continue
 		}
 		changed++
@@ -201,7 +203,8 @@ func (b *Broker) checkSubscription(ctx context.Context, client *hook.Client, sen
 	default:
 		granted = mod.Topics[0].Subscription
 	}
-	if granted.Requested, granted.ByHook = sub.Requested, sub.ByHook; sub.Added() {
+	granted.Requested, granted.ByHook = sub.Requested, sub.ByHook
+	if sub.Added() {
 		if !conn.SameFilter(granted, sub) {
 			return nil, hook.Verdict{Decision: hook.Deny, Reason: "no plugin adds this subscription any more"}
 		}
@@ -277,7 +280,8 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 	online, _ := c.Connection().(*conn.Conn)
 	stays := sub != nil && topic.Join(sub.ShareName, sub.Filter) == sent
 	if !stays && (had || refusedTo != nil) {
-		if c.NoteEnded(time.Now(), sent, old, refusedTo != nil); online != nil {
+		c.NoteEnded(time.Now(), sent, old, refusedTo != nil)
+		if online != nil {
 			online.SyncFilter(c)
 		}
 	}
@@ -306,7 +310,8 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 		}
 	}
 	if online != nil {
-		if online.SyncFeed(sent); sub != nil {
+		online.SyncFeed(sent)
+		if sub != nil {
 			online.SyncFeed(topic.Join(sub.ShareName, sub.Filter))
 		}
 	}
@@ -354,7 +359,7 @@ func (b *Broker) Review(x hook.Revocation, done func()) {
 		b.reviewer(x, done)()
 		if c, ok := x.(hook.Confined); ok {
 			if b.shared != nil && b.shared.Clustered() {
-				b.sleep(recentFor - reviewRepeatDelay) // Failovers keeps it
+				retry.SleepUnless(b.stopping, recentFor-reviewRepeatDelay) // Failovers keeps it
 			}
 			c.Reviewed()
 		}
@@ -391,7 +396,7 @@ func (b *Broker) reviewer(x hook.Revocation, done func()) func() {
 		if done != nil && ctx.Err() == nil {
 			done()
 		}
-		if b.sleep(reviewRepeatDelay) {
+		if retry.SleepUnless(b.stopping, reviewRepeatDelay) {
 			b.reviewAll(ctx, x)
 		}
 	}
@@ -442,16 +447,6 @@ func lockUnless(mu *sync.Mutex, stop <-chan struct{}) (locked bool) {
 	return true
 }
 
-// sleep waits for d, and returns false if the broker stops.
-func (b *Broker) sleep(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-b.stopping:
-		return false
-	}
-}
-
 // reviewAll checks all sessions against a change. Plugins are asked only about affected ones. It returns the
 // number of changed subscriptions and of their clients.
 func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, subscriptions int64) {
@@ -470,7 +465,7 @@ func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, sub
 	began := time.Now()
 	b.Registry.Each(func(c *registry.Client) bool {
 		if time.Since(began) > reviewSlice {
-			if !b.sleep(reviewSlice) {
+			if !retry.SleepUnless(b.stopping, reviewSlice) {
 				return false
 			}
 			began = time.Now()
@@ -530,7 +525,8 @@ func (b *Broker) revoke(ctx context.Context, c *registry.Client, info *registry.
 			c.RefuseWill(w)
 		} else if p := w.Message.Permit; v.Decision == hook.OK && p != nil {
 			renewed := *p
-			if renewed.ByRules, renewed.Grants = v.ByRules, info.Grants.Encode(); renewed != *p {
+			renewed.ByRules, renewed.Grants = v.ByRules, info.Grants.Encode()
+			if renewed != *p {
 				c.RegrantWill(w, &renewed)
 			}
 		}

@@ -86,8 +86,10 @@ func decodeEnded(text string) *endedSubscriptions {
 // more. It reports whether the session record must be stored again.
 func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, revoked bool) (changed bool) {
 	e := endedSubscription{Sent: sent, Revoked: true}
-	if s.PruneEnded(now); !revoked {
-		if e = (endedSubscription{sent, sub.QoS, sub.Requested, sub.ByHook, false}); !s.mayHold(sub) {
+	s.PruneEnded(now)
+	if !revoked {
+		e = (endedSubscription{sent, sub.QoS, sub.Requested, sub.ByHook, false})
+		if !s.mayHold(sub) {
 			return false
 		}
 	}
@@ -119,9 +121,9 @@ func (s *State) InGroup(g mqtt.Share) bool {
 	return is
 }
 
-// DoubtEnded forgets which ended subscriptions a hook has granted, because the session has another user now. incomplete says
+// ResetEndedGrants forgets which ended subscriptions a hook has granted, because the session has another user now. incomplete says
 // that the session may have had others, which it does not know.
-func (s *State) DoubtEnded(incomplete bool) {
+func (s *State) ResetEndedGrants(incomplete bool) {
 	if incomplete {
 		ensure(&s.ended).Overflow = true
 	}

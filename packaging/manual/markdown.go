@@ -20,6 +20,7 @@ func newTemplate(f Facts) *template.Template {
 
 		"settingSections": func() []settingSection { return settingSections(f.Conf) },
 		"setting":         func(name string) (string, error) { return settingLink(f.Conf, name) },
+		"settingName":     func(name string) (string, error) { return settingName(f.Conf, name) },
 		"vernemqDefaults": func() []conf.Setting { return vernemqDefaults(f.Keys) },
 		"commandGroups":   func() []commandGroup { return commandGroups(f.Commands) },
 		"commandUsage":    commandUsage, "flagUsage": flagUsage,
@@ -67,7 +68,8 @@ func text(s string) string {
 
 // sentence is like text, and adds a capital letter and a full stop if they are missing.
 func sentence(s string) string {
-	if s = text(strings.TrimSpace(s)); s == "" {
+	s = text(strings.TrimSpace(s))
+	if s == "" {
 		return ""
 	}
 	if first, _, _ := strings.Cut(s, " "); !strings.ContainsAny(first, ".-=(") && !strings.Contains(s, first+" = ") {

@@ -13,11 +13,11 @@ import (
 // what the rules permit, and the modifiers of a rule apply last.
 
 // consultsCache reports whether auth_cache answers at this stage, and has not done so yet.
-func (st stage) consultsCache() bool { return !st.cached && (st.late || !st.e.cacheIsLate.Load()) }
+func (st stage) consultsCache() bool { return !st.cached && (st.late || !st.engine.cacheIsLate.Load()) }
 
 // cachedPublish decides on a message of a client with rules. rule permits it, or is nil.
 func (st stage) cachedPublish(ctx context.Context, p *hook.Publish, rule *authcache.Rule) (hook.Verdict, *hook.PublishResult) {
-	st.e.deps.Metrics.AuthCacheHits.Inc(1)
+	st.engine.deps.Metrics.AuthCacheHits.Inc(1)
 	if rule == nil {
 		return uncached, nil
 	}
@@ -37,7 +37,7 @@ func (st stage) cachedPublish(ctx context.Context, p *hook.Publish, rule *authca
 // cachedSubscribe decides on a SUBSCRIBE to which matchSubscribe has answered v and r.
 func (st stage) cachedSubscribe(ctx context.Context, q *hook.Subscribe, v hook.Verdict,
 	r *hook.SubscribeResult) (hook.Verdict, *hook.SubscribeResult) {
-	st.e.deps.Metrics.AuthCacheHits.Inc(1)
+	st.engine.deps.Metrics.AuthCacheHits.Inc(1)
 	if v.Decision == hook.Deny {
 		return v, nil
 	}
@@ -49,7 +49,7 @@ func (st stage) cachedSubscribe(ctx context.Context, q *hook.Subscribe, v hook.V
 	case changes == nil:
 		return v, r
 	}
-	v, r, found := st.e.matchSubscribe(q.With(changes)) // scripts may have added filters
+	v, r, found := st.engine.matchSubscribe(q.With(changes)) // scripts may have added filters
 	if !found {
 		return uncached, nil
 	}
@@ -76,7 +76,8 @@ func (e *core) matchSubscribe(q *hook.Subscribe) (v hook.Verdict, r *hook.Subscr
 		}
 		sent := &q.AsSent().Topics[at]
 		rule, known := e.host.Cache.Subscribe(q.Client.Key, q.Client, sent.Filter, sent.Subscription.QoS)
-		switch granted = granted || rule != nil; {
+		granted = granted || rule != nil
+		switch {
 		case !known:
 			return v, nil, false
 		case rule == nil:
@@ -102,7 +103,8 @@ func (e *core) matchSubscribe(q *hook.Subscribe) (v hook.Verdict, r *hook.Subscr
 	if !granted {
 		return uncached, nil, true
 	}
-	if r = refused.Result(); changed {
+	r = refused.Result()
+	if changed {
 		r = cmp.Or(r, &hook.SubscribeResult{})
 		r.Topics = append(topics, more...)
 	}

@@ -47,7 +47,7 @@ type recorded struct {
 
 // record copies the arguments of a call if a recording wants it. The script may change the original.
 func (c *call) record() {
-	r := c.s.recording.Load()
+	r := c.script.recording.Load()
 	if r == nil || r.hook != "" && r.hook != c.slot.name() && r.hook != pointNames[c.slot/2] {
 		return
 	}
@@ -87,7 +87,8 @@ func (c *call) recordEnd(v *hook.Verdict) {
 		return
 	}
 	r.events = append(r.events, recordedCall{c.slot.name(), c.began, c.recorded.fields, verdict})
-	if r.size += len(args); len(r.events) >= r.limit || r.size > maxRecordedBytes {
+	r.size += len(args)
+	if len(r.events) >= r.limit || r.size > maxRecordedBytes {
 		r.end()
 	}
 }

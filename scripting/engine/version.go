@@ -143,7 +143,8 @@ func (e *Engine) newVersion(cfg *Config, name string, f source) (*version, error
 	}
 	v.pool = v.newPool()
 	v.pool.keep = set.keep
-	if v.registerPool = v.pool; !set.keep && !set.single {
+	v.registerPool = v.pool
+	if !set.keep && !set.single {
 		v.registerPool = v.newPool()
 	}
 	advance, forRegister := 1, 0
@@ -185,7 +186,7 @@ func (v *version) newPool() *pool {
 		}
 		return &instance{r}, nil
 	}
-	p := newPool(v.cfg.Load().MaxStates, v.cfg.Load().MaxWaiting, grow)
+	p := newPool(v.cfg.Load().MaxStates, maxWaitingCalls, grow)
 	p.replace = v.engine.observers.inBackground
 	p.failed = func(err error) { v.engine.deps.Log.Error("script error", "script", v.name, "err", err) }
 	return p

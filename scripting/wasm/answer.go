@@ -58,7 +58,8 @@ func part(memory []byte, at, n uint32) ([]byte, error) {
 // read returns a part of the answer.
 func (m *format) read(at, n uint32) ([]byte, error) {
 	b, err := part(m.memory, at, n)
-	if m.left -= len(b); m.left < 0 {
+	m.left -= len(b)
+	if m.left < 0 {
 		return nil, errRepeated
 	}
 	return b, err
@@ -73,11 +74,11 @@ func (m *format) cell(at uint32, members []layout.Cell) (value, error) {
 }
 
 // given reports whether a cell has a value.
-func (x *value) given(k schema.Kind) bool {
+func (v *value) given(k schema.Kind) bool {
 	if k == schema.Integer || k == schema.Boolean {
-		return x.second != 0
+		return v.second != 0
 	}
-	return x.first != 0
+	return v.first != 0
 }
 
 // Members implements schema.Format.

@@ -30,10 +30,10 @@ type folder struct {
 
 // fold is one failure of one client, or of many.
 type fold struct {
-	h     handler
-	last  slog.Record
-	n     int    // times since the last line
-	cause string // "" = many clients share it
+	handler handler
+	last    slog.Record
+	n       int    // times since the last line
+	cause   string // "" = many clients share it
 }
 
 func (f *folder) init() { f.entries, f.similar = map[string]*fold{}, map[string]int{} }
@@ -54,14 +54,15 @@ func (f *folder) folds(h handler, r slog.Record) bool {
 	}
 	x := f.entries[key]
 	if full := len(f.entries) >= maxFolds; x == nil && (full || f.similar[cause] >= maxSimilar) {
-		if key, cause = cause, ""; full {
+		key, cause = cause, ""
+		if full {
 			key = r.Message
 		}
 		x = f.entries[key]
 	}
 	if x != nil {
 		x.n++
-		x.h, x.last = h, r.Clone()
+		x.handler, x.last = h, r.Clone()
 		return true
 	}
 	f.entries[key] = &fold{cause: cause}
@@ -78,7 +79,8 @@ func (f *folder) flush(key string) {
 	x := f.entries[key]
 	if x == nil || x.n == 0 {
 		if x != nil && x.cause != "" {
-			if f.similar[x.cause]--; f.similar[x.cause] == 0 {
+			f.similar[x.cause]--
+			if f.similar[x.cause] == 0 {
 				delete(f.similar, x.cause)
 			}
 		}
@@ -108,11 +110,11 @@ func (f *folder) close() {
 }
 
 // write logs the number of repetitions since the last line.
-func (x *fold) write() {
-	r := x.last
-	if x.cause == "" {
+func (f *fold) write() {
+	r := f.last
+	if f.cause == "" {
 		r = slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
-		x.last.Attrs(func(a slog.Attr) bool {
+		f.last.Attrs(func(a slog.Attr) bool {
 			if !slices.Contains(clientAttrs, a.Key) {
 				r.AddAttrs(a)
 			}
@@ -120,9 +122,9 @@ func (x *fold) write() {
 		})
 		r.AddAttrs(slog.String("clients", "many"))
 	}
-	r.AddAttrs(slog.Int("repeated", x.n), slog.String("last", r.Time.Format(time.TimeOnly)))
+	r.AddAttrs(slog.Int("repeated", f.n), slog.String("last", r.Time.Format(time.TimeOnly)))
 	r.Time = time.Now()
-	_ = x.h.write(context.Background(), r)
+	_ = f.handler.write(context.Background(), r)
 }
 
 // clientAttrs are the attributes that identify a client or operator.
@@ -138,7 +140,8 @@ func failureKey(r slog.Record) (key, cause string, ok bool) {
 		v := a.Value.String()
 		switch a.Key {
 		case "client_id":
-			if ok = true; strings.HasPrefix(v, "anon-") {
+			ok = true
+			if strings.HasPrefix(v, "anon-") {
 				return true
 			}
 		case "who": // of a command: a program with an old API key may try all day

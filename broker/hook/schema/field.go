@@ -45,16 +45,16 @@ type Value struct {
 }
 
 // String describes the value in an error.
-func (x Value) String() string {
-	switch x.Kind {
+func (v Value) String() string {
+	switch v.Kind {
 	case Text:
-		return fmt.Sprintf("the string %.40q", x.Text)
+		return fmt.Sprintf("the string %.40q", v.Text)
 	case Integer:
-		return fmt.Sprint(x.Number)
+		return fmt.Sprint(v.Number)
 	case Boolean:
-		return fmt.Sprint(x.Number != 0)
+		return fmt.Sprint(v.Number != 0)
 	}
-	return x.Text
+	return v.Text
 }
 
 // Field is one argument or modifier, or a member of one. Immutable.
@@ -225,7 +225,8 @@ func (f *Field) set(v *Values, x Value) error {
 		to.SetBytes([]byte(x.Text))
 		return f.checkText(x)
 	case reflect.Bool:
-		if to.SetBool(x.Number != 0); x.Kind != Boolean {
+		to.SetBool(x.Number != 0)
+		if x.Kind != Boolean {
 			return fmt.Errorf("want true or false, got %s", x)
 		}
 		return nil
@@ -282,7 +283,8 @@ func (f *Field) setAddress(p *netip.AddrPort, x Value) error {
 		return err
 	}
 	ip, err := netip.ParseAddr(x.Text)
-	if *p = netip.AddrPortFrom(ip, p.Port()); x.Text == "" && x.Kind == Text {
+	*p = netip.AddrPortFrom(ip, p.Port())
+	if x.Text == "" && x.Kind == Text {
 		return nil
 	}
 	return err
@@ -291,7 +293,8 @@ func (f *Field) setAddress(p *netip.AddrPort, x Value) error {
 func setReasonCode(p *mqtt.ReasonCode, x Value) error {
 	if x.Kind == Text {
 		code, known := mqtt.ParseReasonCode(x.Text)
-		if *p = code; !known {
+		*p = code
+		if !known {
 			return fmt.Errorf("unknown reason code: %s", x)
 		}
 		return nil

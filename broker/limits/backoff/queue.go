@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"net/netip"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // waitQueue has the attempts of one address that are being checked or wait for their turn. User names take
@@ -30,13 +32,13 @@ func (a *Attempt) Start(now time.Time) bool {
 	if a.delay > 0 {
 		return false
 	}
-	a.l.mu.Lock()
-	defer a.l.mu.Unlock()
-	q := a.l.queueOf(a.from)
-	if q.order.Len() == 0 && a.l.hasBudget(now, a.from, q) {
-		a.l.grant(now, a, q)
+	a.logins.mu.Lock()
+	defer a.logins.mu.Unlock()
+	q := a.logins.queueOf(a.from)
+	if q.order.Len() == 0 && a.logins.hasBudget(now, a.from, q) {
+		a.logins.grant(now, a, q)
 	}
-	a.l.advance(now, a.from, q)
+	a.logins.advance(now, a.from, q)
 	return a.hasTurn
 }
 
@@ -46,16 +48,19 @@ func (a *Attempt) Wait(gone func() bool) bool {
 	if a.Start(time.Now()) {
 		return true
 	}
-	for left, step := a.delay, pollInterval; left > 0; left, step = left-step, min(2*step, queuePollInterval) {
+	var polls retry.Backoff
+	for left := a.delay; left > 0; {
 		if gone() {
 			return false
 		}
-		time.Sleep(min(left, step))
+		step := min(left, polls.Next(pollInterval, queuePollInterval))
+		time.Sleep(step)
+		left -= step
 	}
 	if !a.paced {
 		return !gone()
 	}
-	l := a.l
+	l := a.logins
 	l.mu.Lock()
 	q := l.queueOf(a.from)
 	place := q.push(a)
@@ -89,7 +94,8 @@ func (a *Attempt) Wait(gone func() bool) bool {
 func (l *Logins) queueOf(from netip.Addr) *waitQueue {
 	q := l.queues[from]
 	if q == nil {
-		if q = new(waitQueue); l.queues == nil {
+		q = new(waitQueue)
+		if l.queues == nil {
 			l.queues = map[netip.Addr]*waitQueue{}
 		}
 		l.queues[from] = q
@@ -130,7 +136,8 @@ func (l *Logins) advance(now time.Time, from netip.Addr, q *waitQueue) {
 		q.refill = time.AfterFunc(wait, func() {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			if q.refill = nil; q.order.Len() > 0 { // else the address may have another queue by now
+			q.refill = nil
+			if q.order.Len() > 0 { // else the address may have another queue by now
 				l.advance(time.Now(), from, q)
 			}
 		})
@@ -167,7 +174,8 @@ func (q *waitQueue) remove(place *list.Element) *Attempt {
 	a := place.Value.(*Attempt)
 	turn := q.byUser[a.user]
 	w := turn.Value.(*list.List)
-	if w.Remove(place); w.Len() == 0 {
+	w.Remove(place)
+	if w.Len() == 0 {
 		q.order.Remove(turn)
 		delete(q.byUser, a.user)
 	}

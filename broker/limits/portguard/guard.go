@@ -82,13 +82,13 @@ func (g *Guard) SetTotal(n int) {
 
 // Entry is a connection that a Guard tracks. Safe for concurrent use; the methods of nil do nothing.
 type Entry struct {
-	g       *Guard
+	guard   *Guard
 	conn    net.Conn
 	source  netip.Prefix
 	evicted atomic.Bool
 	cancel  atomic.Pointer[context.CancelFunc] // see Context
 
-	// Guarded by g.mu. An entry is evictable (in both lists), protected, or removed (neither).
+	// Guarded by guard.mu. An entry is evictable (in both lists), protected, or removed (neither).
 	since           time.Time
 	inSource, inAge *list.Element
 	protected       bool
@@ -100,7 +100,7 @@ type Entry struct {
 // wait for some milliseconds, which slows a flood down. The caller must call Remove when the
 // connection is closed.
 func (g *Guard) Add(c net.Conn) *Entry {
-	e := &Entry{g: g, conn: c, source: sourceOf(c.RemoteAddr())}
+	e := &Entry{guard: g, conn: c, source: sourceOf(c.RemoteAddr())}
 	fd := Descriptor(c)
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -156,7 +156,7 @@ func (g *Guard) victim() *Entry {
 
 // enlist makes the entry the newest evictable one.
 func (e *Entry) enlist() {
-	g := e.g
+	g := e.guard
 	own := g.sources[e.source]
 	if own == nil {
 		own = list.New()
@@ -170,7 +170,7 @@ func (e *Entry) enlist() {
 
 // remove ends the tracking, and reports whether the entry was tracked.
 func (e *Entry) remove() bool {
-	g := e.g
+	g := e.guard
 	if e.timeout != nil {
 		e.timeout.Stop()
 	}
@@ -178,12 +178,14 @@ func (e *Entry) remove() bool {
 	case e.protected:
 		e.protected = false
 		g.protected--
-		if g.byOwner[e.owner]--; g.byOwner[e.owner] == 0 {
+		g.byOwner[e.owner]--
+		if g.byOwner[e.owner] == 0 {
 			delete(g.byOwner, e.owner)
 		}
 	case e.inAge != nil:
 		own := g.sources[e.source]
-		if own.Remove(e.inSource); own.Len() == 0 {
+		own.Remove(e.inSource)
+		if own.Len() == 0 {
 			delete(g.sources, e.source)
 		}
 		g.byAge.Remove(e.inAge)
@@ -203,7 +205,7 @@ func (e *Entry) ProtectFor(owner string) bool {
 	if e == nil {
 		return true
 	}
-	g := e.g
+	g := e.guard
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	most := g.limits.Protected
@@ -226,8 +228,8 @@ func (e *Entry) Release() {
 	if e == nil {
 		return
 	}
-	e.g.mu.Lock()
-	defer e.g.mu.Unlock()
+	e.guard.mu.Lock()
+	defer e.guard.mu.Unlock()
 	if e.remove() {
 		e.enlist()
 	}
@@ -238,8 +240,8 @@ func (e *Entry) Remove() {
 	if e == nil {
 		return
 	}
-	e.g.mu.Lock()
-	defer e.g.mu.Unlock()
+	e.guard.mu.Lock()
+	defer e.guard.mu.Unlock()
 	e.remove()
 }
 
@@ -253,7 +255,8 @@ func (e *Entry) Context(parent context.Context) context.Context {
 		return parent
 	}
 	ctx, cancel := context.WithCancel(parent)
-	if e.cancel.Store(&cancel); e.Evicted() {
+	e.cancel.Store(&cancel)
+	if e.Evicted() {
 		cancel()
 	}
 	return ctx

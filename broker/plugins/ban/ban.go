@@ -49,7 +49,7 @@ type ban struct {
 	target
 	details
 	until int64 // Unix time; 0 = never
-	// user narrows an automatic ban to the user who has flapped, so that nobody can get another user's client banned.
+	// user narrows an automatic ban to the user who has flapped, so that no user can get another user's client banned.
 	user string
 }
 
@@ -152,7 +152,8 @@ func parseTarget(args map[string]string) (t target, err error) {
 	if err != nil {
 		return t, fmt.Errorf("%s: %w", t.kind, err)
 	}
-	if t.mountpoint, t.scoped = args["mountpoint"]; t.mountpoint == "" || t.mountpoint == admin.DefaultMountpoint {
+	t.mountpoint, t.scoped = args["mountpoint"]
+	if t.mountpoint == "" || t.mountpoint == admin.DefaultMountpoint {
 		t.mountpoint = ""
 	} else if err := checkName(t.mountpoint); err != nil {
 		return t, fmt.Errorf("mountpoint: %w", err)

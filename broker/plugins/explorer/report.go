@@ -34,7 +34,7 @@ type report struct {
 	Notes      []string
 }
 
-// transferBytes estimates the memory that the rows need on their way between two nodes, at each of them.
+// transferBytes estimates the memory that the rows need in transit between two nodes, at each of them.
 func (r *report) transferBytes() (n int64) {
 	const copies, rowBytes = 4, 512
 	for _, x := range r.Rows {
@@ -107,7 +107,8 @@ func branches(ctx context.Context, node *broker.Node, q *request) (rows []row) {
 		if !ok {
 			break
 		}
-		if after = &b.Topic; b.Count > 0 || b.Capped {
+		after = &b.Topic
+		if b.Count > 0 || b.Capped {
 			m := retainedOf(b.Message, q.Bytes)
 			if m != nil {
 				m.Publisher, m.ContentType = "", "" // the tree does not show them, and they can be long
@@ -123,7 +124,8 @@ func (p *plugin) report(ctx context.Context, host *broker.Host, q *request) *rep
 	now, r := time.Now(), new(report)
 	s, err := p.use(now, q.Mountpoint)
 	if q.Topic == "" {
-		if r.Rows = branches(ctx, host.Node(ctx), q); err == nil {
+		r.Rows = branches(ctx, host.Node(ctx), q)
+		if err == nil {
 			s.measure(now, q, r)
 		}
 	} else {
@@ -198,19 +200,19 @@ func combine(rows []row, limit int) (joined []row) {
 }
 
 // add adds the traffic of another node. Retained messages are the same on all nodes, except below $SYS.
-func (x *row) add(y *row) {
-	x.Children, x.Capped, x.Retained = x.Children || y.Children, x.Capped || y.Capped, max(x.Retained, y.Retained)
-	x.Message = cmp.Or(x.Message, y.Message)
-	x.Messages += y.Messages
-	if x.Rate != nil && y.Rate != nil {
-		x.Rate = &rate{x.Rate.Messages + y.Rate.Messages, x.Rate.Bytes + y.Rate.Bytes}
+func (r *row) add(y *row) {
+	r.Children, r.Capped, r.Retained = r.Children || y.Children, r.Capped || y.Capped, max(r.Retained, y.Retained)
+	r.Message = cmp.Or(r.Message, y.Message)
+	r.Messages += y.Messages
+	if r.Rate != nil && y.Rate != nil {
+		r.Rate = &rate{r.Rate.Messages + y.Rate.Messages, r.Rate.Bytes + y.Rate.Bytes}
 	} else {
-		x.Rate = nil
+		r.Rate = nil
 	}
-	if y.Seen.After(x.Seen) {
-		x.Seen = y.Seen
+	if y.Seen.After(r.Seen) {
+		r.Seen = y.Seen
 	}
-	if y.Last != nil && (x.Last == nil || y.Last.At.After(x.Last.At)) {
-		x.Last = y.Last
+	if y.Last != nil && (r.Last == nil || y.Last.At.After(r.Last.At)) {
+		r.Last = y.Last
 	}
 }

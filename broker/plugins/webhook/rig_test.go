@@ -60,7 +60,7 @@ func (b *syncBuffer) String() string {
 
 // defaults is the configuration as conf fills it, without webhooks.
 func defaults() *Config {
-	return &Config{MaxConnections: 100, IdleTimeout: time.Minute, MaxCached: 100, MaxWaiting: 1000, MaxWaitingBytes: 1 << 20, Hooks: map[string]HookConfig{},
+	return &Config{MaxConnections: 100, IdleTimeout: time.Minute, MaxWaiting: 1000, Hooks: map[string]HookConfig{},
 		Security: Security{MinVersion: "tlsv1.2", Verify: true, Depth: 100, UseCRLs: true}}
 }
 
@@ -94,7 +94,7 @@ func (r *rig) start(cfg *Config) {
 		r.t.Fatal(err)
 	}
 	r.t.Cleanup(func() { e.End()() })
-	r.e, r.hooks = e, &Hooks{e: e}
+	r.e, r.hooks = e, &Hooks{engine: e}
 }
 
 func (r *rig) serve(w http.ResponseWriter, q *http.Request) {

@@ -236,7 +236,8 @@ func (s *Store) open(sp *space) {
 // putLocked is Put for callers that hold the lock. before is the origin of a message that is restored, otherwise nil.
 func (s *Store) putLocked(sp *space, m *mqtt.Message, before *origin) (old Snapshot) {
 	s.changed(sp)
-	if s.open(sp); before == nil {
+	s.open(sp)
+	if before == nil {
 		before = sp.origins.of(m, sp.round)
 	}
 	e := sp.byTopic[m.Topic]
@@ -251,7 +252,7 @@ func (s *Store) putLocked(sp *space, m *mqtt.Message, before *origin) (old Snaps
 		old = Snapshot{*e, sp.mountpoint}
 		s.add(sp, e, -1)
 		*e = entryOf(m, before)
-		e.name = old.e.name // byTopic refers to it
+		e.name = old.entry.name // byTopic refers to it
 	}
 	s.add(sp, e, 1)
 	return old
@@ -315,7 +316,8 @@ func (s *Store) deleteLocked(sp *space, topic string, only *mqtt.Message) (old S
 		sp.byTopic, sp.most = smaller, n
 	}
 	sp.sorted.Delete(e)
-	if s.count.Add(-1); len(sp.byTopic) == 0 {
+	s.count.Add(-1)
+	if len(sp.byTopic) == 0 {
 		sp.byTopic, sp.sorted, sp.origins = nil, nil, nil
 		s.mu.Lock()
 		i := s.find(sp.mountpoint)
@@ -369,7 +371,7 @@ func (s *Store) Revert(m *mqtt.Message, old Snapshot) {
 	defer sp.mu.Unlock()
 	s.mu.Lock()
 	for old.Exists() {
-		k := messageID{m.Mountpoint, m.Topic, address(old.e.payload())}
+		k := messageID{m.Mountpoint, m.Topic, address(old.entry.payload())}
 		before, refused := s.reverted[k]
 		if !refused {
 			break
@@ -389,7 +391,7 @@ func (s *Store) Revert(m *mqtt.Message, old Snapshot) {
 		s.reverted[messageID{m.Mountpoint, m.Topic, address(m.Payload)}] = predecessor{Snapshot: old}
 	case len(m.Payload) == 0 && e != nil: // a later message stays
 	case old.Exists():
-		s.putLocked(sp, old.Message(), old.e.origin)
+		s.putLocked(sp, old.Message(), old.entry.origin)
 	default:
 		s.deleteLocked(sp, m.Topic, nil)
 	}

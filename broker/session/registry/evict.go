@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -45,7 +46,8 @@ func (c *Client) requestEviction(full mqtt.DropReason) {
 	x.evicting = true
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.clients = append(e.clients, c); !e.running {
+	e.clients = append(e.clients, c)
+	if !e.running {
 		e.running = true
 		go c.reg.runEvictions(e)
 	}
@@ -62,12 +64,12 @@ func (e *evictions) next(unfinished []*Client) []*Client {
 
 // runEvictions drops one page of each client in turn.
 func (r *Registry) runEvictions(e *evictions) {
-	var wait time.Duration
+	var polls retry.Backoff
 	for round := e.next(nil); len(round) > 0; {
 		var unfinished []*Client
-		wait = min(longer(wait), evictionPause)
+		progress := false
 		for _, c := range round {
-			if !r.pause(0) {
+			if r.isClosed() {
 				return
 			}
 			drops, done := c.evictPage(c.oldestStored())
@@ -75,15 +77,17 @@ func (r *Registry) runEvictions(e *evictions) {
 				r.Dropped(c.key, d.Item.Message, d.Reason)
 			}
 			if len(drops) > 0 {
-				wait = 0
+				progress = true
 				c.Flush(time.Now()) // the queue has another head
 			}
 			if !done {
 				unfinished = append(unfinished, c)
 			}
 		}
-		if len(unfinished) > 0 {
-			r.pause(wait)
+		if progress {
+			polls.Reset()
+		} else if len(unfinished) > 0 {
+			retry.SleepUnless(r.closed, polls.Next(time.Millisecond, evictionPause))
 		}
 		round = e.next(unfinished)
 	}
@@ -115,7 +119,8 @@ func (c *Client) oldestStored() (p oldestPage) {
 		if e.Number >= l.Before {
 			return false
 		}
-		if p.entries = append(p.entries, e); e.PacketID == 0 {
+		p.entries = append(p.entries, e)
+		if e.PacketID == 0 {
 			bytes -= int64(e.Message.Size())
 		} else { // it is only skipped
 			p.entries[len(p.entries)-1].Message = nil
@@ -146,7 +151,8 @@ func (c *Client) evictPage(p oldestPage) (drops []session.Drop, done bool) {
 		if !ok {
 			break
 		}
-		if drops = append(drops, session.Drop{Item: it, Reason: why}); it.Message.Retain {
+		drops = append(drops, session.Drop{Item: it, Reason: why})
+		if it.Message.Retain {
 			c.st.MissedRetained()
 		}
 	}

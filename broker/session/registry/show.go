@@ -29,7 +29,7 @@ func Sources(r *Registry, node string) []query.Source {
 	for i := range list {
 		s := &list[i]
 		s.Fields, s.Key = base.Fields, base.Key
-		x := scan{r: r, node: node, needSubs: s.Name == "subscriptions", needItems: s.Name == "messages"}
+		x := scan{registry: r, node: node, needSubs: s.Name == "subscriptions", needItems: s.Name == "messages"}
 		s.Scan = x.run
 	}
 	return list
@@ -37,7 +37,7 @@ func Sources(r *Registry, node string) []query.Source {
 
 // scan runs queries over the clients.
 type scan struct {
-	r                   *Registry
+	registry            *Registry
 	node                string
 	needSubs, needItems bool // skip sessions without one
 }
@@ -61,14 +61,15 @@ func (s scan) run(ctx context.Context, p *query.Plan, f func(query.Row) bool) (e
 	id, one := p.Exactly(fieldAt("client_id"))
 	mountpoint, there := p.Exactly(fieldAt("mountpoint"))
 	if one && there {
-		if c := s.r.Get(mqtt.SessionKey{Mountpoint: mountpoint, ClientID: id}); c != nil {
+		if c := s.registry.Get(mqtt.SessionKey{Mountpoint: mountpoint, ClientID: id}); c != nil {
 			x.client(c)
 		}
 		return x.err
 	}
 	n := 0
-	s.r.Each(func(c *Client) bool {
-		if n++; n%1024 == 0 && ctx.Err() != nil {
+	s.registry.Each(func(c *Client) bool {
+		n++
+		if n%1024 == 0 && ctx.Err() != nil {
 			x.err = ctx.Err()
 			return false
 		}
@@ -100,7 +101,8 @@ func (w *walk) client(c *Client) bool {
 	w.row = row{client: c, node: w.node}
 	w.list = w.list[:0]
 	if w.subs {
-		if w.list = c.appendSubscriptions(w.list); len(w.list) == 0 && w.needSubs {
+		w.list = c.appendSubscriptions(w.list)
+		if len(w.list) == 0 && w.needSubs {
 			return true
 		}
 	}

@@ -21,7 +21,7 @@ import (
 // what cannot be decoded or refers to something that is gone, and counts references again.
 type reconciler struct {
 	files *files
-	b     *pebble.Batch
+	batch *pebble.Batch
 	err   error // the first database error
 
 	sessions map[uint64]mqtt.SessionKey // by number
@@ -32,25 +32,26 @@ type reconciler struct {
 }
 
 func newReconciler(s *files) *reconciler {
-	return &reconciler{files: s, b: s.db.NewBatch(), sessions: map[uint64]mqtt.SessionKey{}, owners: map[string]bool{},
+	return &reconciler{files: s, batch: s.db.NewBatch(), sessions: map[uint64]mqtt.SessionKey{}, owners: map[string]bool{},
 		deleted: map[uint64]bool{}, refs: map[uint64]uint64{}, lost: map[string]int{}}
 }
 
-func (r *reconciler) set(key, value []byte) { r.added(r.b.Set(key, value, nil)) }
+func (r *reconciler) set(key, value []byte) { r.added(r.batch.Set(key, value, nil)) }
 
-func (r *reconciler) remove(key []byte) { r.added(r.b.Delete(key, nil)) }
+func (r *reconciler) remove(key []byte) { r.added(r.batch.Delete(key, nil)) }
 
 func (r *reconciler) added(err error) {
-	if r.err = cmp.Or(r.err, err); r.b.Len() > salvageBatch {
+	r.err = cmp.Or(r.err, err)
+	if r.batch.Len() > salvageBatch {
 		r.flush()
 	}
 }
 
 func (r *reconciler) flush() {
 	if r.err == nil {
-		r.err = r.b.Commit(pebble.NoSync) // Close syncs it
+		r.err = r.batch.Commit(pebble.NoSync) // Close syncs it
 	}
-	r.b = r.files.db.NewBatch()
+	r.batch = r.files.db.NewBatch()
 }
 
 // lose deletes a record and counts it for the report.
@@ -93,7 +94,8 @@ func (r *reconciler) reconcile(inexact bool) error {
 		lastSession = max(lastSession, sid)
 	}
 	for mid, n := range r.refs {
-		if lastMessage = max(lastMessage, mid); n == 0 {
+		lastMessage = max(lastMessage, mid)
+		if n == 0 {
 			r.remove(appendID(nil, tagMessage, mid))
 		} else {
 			r.set(appendID(nil, tagCount, mid), appendCount(nil, n))
@@ -335,7 +337,8 @@ func (r *reconciler) describeHole(h keyRange) string {
 			names = append(names, describeSession(name))
 		}
 	}
-	if slices.Sort(names); len(names) > maxNames {
+	slices.Sort(names)
+	if len(names) > maxNames {
 		names = append(names[:maxNames], fmt.Sprintf("%d more", len(names)-maxNames))
 	}
 	if len(names) > 0 {

@@ -67,7 +67,7 @@ func CheckJournal(ctx context.Context, dir string, o Options) error {
 func check(ctx context.Context, dir string, o Options, probe func(string, Options) error) (err error) {
 	o.setDefaults()
 	o.SpaceTimeout = time.Nanosecond
-	x, err := (&files{dir: dir, o: o}).survey(ctx, func(version) {})
+	x, err := (&files{dir: dir, options: o}).survey(ctx, func(version) {})
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,8 @@ func check(ctx context.Context, dir string, o Options, probe func(string, Option
 // cloneDir copies the files of a database. Tables never change, so they are linked if possible.
 func cloneDir(fs vfs.FS, from, to string) error {
 	names, err := fs.List(from)
-	if err = errors.Join(err, fs.RemoveAll(to), fs.MkdirAll(to, 0o700)); err != nil {
+	err = errors.Join(err, fs.RemoveAll(to), fs.MkdirAll(to, 0o700))
+	if err != nil {
 		return err
 	}
 	for _, name := range names {
@@ -187,7 +188,7 @@ func (s *files) survey(ctx context.Context, visit func(version)) (x findings, er
 // surveyManifest returns the readable part of the manifest, and whether it is complete. marked means that the
 // version file exists.
 func (s *files) surveyManifest(x *findings, synced syncState, marked bool) (m manifest, trusted bool, err error) {
-	d, err := pebble.Peek(s.dir, s.o.FS)
+	d, err := pebble.Peek(s.dir, s.options.FS)
 	damage := "the manifest is missing"
 	switch {
 	case environmental(err):
@@ -205,7 +206,7 @@ func (s *files) surveyManifest(x *findings, synced syncState, marked bool) (m ma
 
 func (s *files) surveyTable(x *findings, number uint64, bounds keyRange, visit func(version)) error {
 	name := fmt.Sprintf("%06d.sst", number)
-	t, err := scanTable(s.o.FS, s.o.FS.PathJoin(s.dir, name), bounds, visit)
+	t, err := scanTable(s.options.FS, s.options.FS.PathJoin(s.dir, name), bounds, visit)
 	switch {
 	case environmental(err):
 		return err
@@ -261,11 +262,12 @@ func Salvage(ctx context.Context, dir string, o Options) (r Report, err error) {
 		return r, err
 	}
 	r.Dir = fs.PathJoin(work, receivedDir)
-	x, err := (&files{dir: dir, o: o}).survey(ctx, h.add)
+	x, err := (&files{dir: dir, options: o}).survey(ctx, h.add)
 	if err == nil {
 		err = rebuild(ctx, &r, o, h, x)
 	}
-	if err = cmp.Or(err, h.journal.Close(), fs.RemoveAll(fs.PathJoin(work, sortDir))); err != nil {
+	err = cmp.Or(err, h.journal.Close(), fs.RemoveAll(fs.PathJoin(work, sortDir)))
+	if err != nil {
 		return r, err
 	}
 	s, err := Open(r.Dir, o)
@@ -303,7 +305,8 @@ func rebuild(ctx context.Context, r *Report, o Options, h *history, x findings) 
 		}
 		return cmp.Or(err, m.reconcile(x.inexact))
 	})
-	if err = cmp.Or(s.Close(), err); err != nil {
+	err = cmp.Or(s.Close(), err)
+	if err != nil {
 		return err
 	}
 	r.Damage = x.damage
@@ -366,7 +369,8 @@ func (h *history) add(v version) {
 	key := append(bytes.ReplaceAll(v.key, []byte{nameEscape}, []byte{nameEscape, nameZero}), nameEscape, nameEnd)
 	key = append(binary.BigEndian.AppendUint64(key, ^v.seq), byte(v.kind))
 	h.pending = append(h.pending, Change{Key: key, Value: bytes.Clone(v.value)})
-	if h.bytes += len(key) + len(v.value); h.bytes > salvageBatch {
+	h.bytes += len(key) + len(v.value)
+	if h.bytes > salvageBatch {
 		h.flush()
 	}
 }
@@ -380,7 +384,8 @@ func (h *history) flush() {
 
 // newest calls f with each key that exists after all changes, in ascending order.
 func (h *history) newest(f func(key, value []byte) error) (err error) {
-	if h.flush(); h.err != nil {
+	h.flush()
+	if h.err != nil {
 		return h.err
 	}
 	slices.SortFunc(h.deletions, func(a, b version) int { return bytes.Compare(a.key, b.key) })

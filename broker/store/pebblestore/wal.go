@@ -22,7 +22,7 @@ func logName(number uint64) string { return fmt.Sprintf("%06d.log", number) }
 
 // numbered returns the numbers of the files for which is returns true, in ascending order.
 func (s *files) numbered(is func(name string) bool) (numbers []uint64, err error) {
-	names, err := s.o.FS.List(s.dir)
+	names, err := s.options.FS.List(s.dir)
 	for _, name := range names {
 		if n := fileNumber(name); n != 0 && is(name) {
 			numbers = append(numbers, n)
@@ -57,7 +57,7 @@ func (s *files) readLogs(m manifest, synced syncState, batch func([]byte)) (dama
 	for _, n := range slices.Sorted(maps.Keys(logs)) {
 		var before, within uint64 // missing changes
 		begun := false
-		x, err := scanChunks(s.o.FS, s.o.FS.PathJoin(s.dir, logName(n)), n, func(record []byte) {
+		x, err := scanChunks(s.options.FS, s.options.FS.PathJoin(s.dir, logName(n)), n, func(record []byte) {
 			h, ok := batchrepr.ReadHeader(record)
 			if !ok {
 				return
@@ -77,10 +77,12 @@ func (s *files) readLogs(m manifest, synced syncState, batch func([]byte)) (dama
 		} else if !errors.Is(err, iofs.ErrNotExist) {
 			return nil, err
 		}
-		if gaps += before; text == "" {
+		gaps += before
+		if text == "" {
 			continue
 		}
-		if gaps += within; logs[n].at != 0 {
+		gaps += within
+		if logs[n].at != 0 {
 			text += " (commits up to " + time.Unix(logs[n].at, 0).UTC().Format(time.RFC3339) + ")"
 		}
 		damage = append(damage, "the write-ahead log "+text)
@@ -97,7 +99,8 @@ func (s *files) readLogs(m manifest, synced syncState, batch func([]byte)) (dama
 // logDamage describes what a log has lost, or returns "". synced is its length in syncedFile. older
 // is set if a newer log exists.
 func logDamage(name string, x chunkScan, synced int64, older bool) string {
-	switch synced = max(synced, x.declaredSynced); {
+	synced = max(synced, x.declaredSynced)
+	switch {
 	case x.readErr != nil:
 		return fmt.Sprintf("%s cannot be read: %v", name, x.readErr)
 	case x.valid < synced:
@@ -144,7 +147,7 @@ func (s *files) checkFiles(path string) (syncState, error) {
 // That log is copied while it is written. If it is a reused file, the copy can have old content and
 // then later commits, which looks like damage. So a log is cut off where its commits end.
 func (s *files) writeSyncedFile(live extent) error {
-	names, err := s.o.FS.List(s.dir)
+	names, err := s.options.FS.List(s.dir)
 	if err != nil {
 		return err
 	}
@@ -159,11 +162,12 @@ func (s *files) writeSyncedFile(live extent) error {
 		if isLog(name) {
 			log = e.number
 		}
-		x, err := scanChunks(s.o.FS, s.o.FS.PathJoin(s.dir, name), log, func([]byte) {})
+		x, err := scanChunks(s.options.FS, s.options.FS.PathJoin(s.dir, name), log, func([]byte) {})
 		if err := cmp.Or(err, x.readErr); err != nil {
 			return err
 		}
-		if e.size = x.valid; log == 0 {
+		e.size = x.valid
+		if log == 0 {
 			state.manifest = e
 			continue
 		}
@@ -179,12 +183,12 @@ func (s *files) writeSyncedFile(live extent) error {
 			state.setLog(e)
 		}
 	}
-	return writeSynced(s.o.FS, s.o.FS.PathJoin(s.dir, syncedFile), bytes.NewReader(state.encode(new([syncedBytes]byte))))
+	return writeSynced(s.options.FS, s.options.FS.PathJoin(s.dir, syncedFile), bytes.NewReader(state.encode(new([syncedBytes]byte))))
 }
 
 // truncate replaces a file by its first size bytes. It does not sync the directory.
 func (s *files) truncate(name string, size int64) error {
-	fs := s.o.FS
+	fs := s.options.FS
 	path := fs.PathJoin(s.dir, name)
 	f, err := fs.Open(path)
 	if err != nil {

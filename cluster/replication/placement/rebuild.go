@@ -24,7 +24,8 @@ func (m *Machine) Lost() (list []membership.Node) {
 				voters++
 			}
 			if c.Voter && (c.ID == s.Self.ID || m.reaches(node, c.Replica)) {
-				if reached++; c.Health >= raftlog.RolledBack {
+				reached++
+				if c.Health >= raftlog.RolledBack {
 					rolledBack++
 				}
 			}
@@ -76,7 +77,7 @@ func (m *Machine) rebuild() {
 			h := m.detach(node)
 			h.group.Close()
 			if err := h.replica.Close(); err != nil {
-				m.c.Log.Warn("a replica was not closed cleanly", "node", node, "err", err)
+				m.config.Log.Warn("a replica was not closed cleanly", "node", node, "err", err)
 			}
 			m.open(node, m.log.Rebuild)
 		}

@@ -72,7 +72,7 @@ type Config struct {
 
 // Calls are the calls from and to this node. Safe for concurrent use; its lock is a leaf.
 type Calls struct {
-	c Config
+	config Config
 
 	mu       sync.Mutex
 	handlers [methods]Handler
@@ -94,7 +94,7 @@ type piece struct {
 
 // New returns Calls without handlers.
 func New(c Config) *Calls {
-	return &Calls{c: c, calling: map[key]chan piece{}, serving: map[key]*answer{}}
+	return &Calls{config: c, calling: map[key]chan piece{}, serving: map[key]*answer{}}
 }
 
 // Handle sets the handler of a method. Until then calls of it fail.
@@ -106,10 +106,10 @@ func (c *Calls) Handle(m Method, h Handler) {
 
 func (c *Calls) send(k key, kind byte, data []byte) bool {
 	frame := append(binary.AppendUvarint([]byte{kind}, k.id), data...)
-	if k.node == c.c.Self {
+	if k.node == c.config.Self {
 		return c.Receive(k.node, frame) == nil
 	}
-	return c.c.Send(k.node, frame)
+	return c.config.Send(k.node, frame)
 }
 
 // Call calls a method on a node, which may be this one, and waits for the end of the answer. It calls each, if not nil,
@@ -132,7 +132,7 @@ func (c *Calls) Call(ctx context.Context, to membership.Node, m Method, request 
 	for whole := []byte(nil); ; {
 		var err error
 		select {
-		case <-c.c.Context.Done():
+		case <-c.config.Context.Done():
 			return ErrNoLink
 		case <-ctx.Done():
 			err = ctx.Err()
@@ -145,7 +145,8 @@ func (c *Calls) Call(ctx context.Context, to membership.Node, m Method, request 
 			case p.kind == end:
 				return nil
 			}
-			if whole = append(whole, p.data...); p.kind == part {
+			whole = append(whole, p.data...)
+			if p.kind == part {
 				if each != nil {
 					err = each(whole)
 				}
@@ -194,8 +195,8 @@ func (c *Calls) Receive(from membership.Node, frame []byte) error {
 	case a == nil:
 	case kind == cancel:
 		a.cancel()
-	case len(a.underWay) > 0:
-		<-a.underWay
+	case len(a.inFlight) > 0:
+		<-a.inFlight
 	}
 	return nil
 }
@@ -224,7 +225,7 @@ type answer struct {
 	key      key
 	ctx      context.Context
 	cancel   context.CancelFunc
-	underWay chan struct{} // one element for each piece that the caller has not taken
+	inFlight chan struct{} // one element for each piece that the caller has not taken
 }
 
 func (c *Calls) serve(k key, m Method, request []byte) {
@@ -232,13 +233,13 @@ func (c *Calls) serve(k key, m Method, request []byte) {
 		c.send(k, end, nil)
 		return
 	}
-	a := &answer{calls: c, key: k, underWay: make(chan struct{}, window)}
-	a.ctx, a.cancel = context.WithCancel(c.c.Context)
+	a := &answer{calls: c, key: k, inFlight: make(chan struct{}, window)}
+	a.ctx, a.cancel = context.WithCancel(c.config.Context)
 	c.mu.Lock()
 	h := c.handlers[m]
 	c.serving[k] = a
 	c.mu.Unlock()
-	c.c.Go(func() {
+	c.config.Go(func() {
 		defer a.cancel()
 		err := errStarting
 		if h != nil {
@@ -263,7 +264,7 @@ func (c *Calls) serve(k key, m Method, request []byte) {
 func (a *answer) Write(b []byte) (int, error) {
 	for rest := b; ; {
 		select {
-		case a.underWay <- struct{}{}:
+		case a.inFlight <- struct{}{}:
 		case <-a.ctx.Done():
 		}
 		if err := a.ctx.Err(); err != nil {

@@ -20,7 +20,7 @@ var errJSONRange = errors.New("a number in the JSON is too large")
 // call exceeds its memory or instructions.
 type jsonReader struct {
 	L     *lua.LState
-	s     *sandbox.State
+	state *sandbox.State
 	exact bool
 	text  string
 	at    int
@@ -30,10 +30,10 @@ type jsonReader struct {
 
 // read returns the value of a JSON text.
 func (j *jsonLib) read(L *lua.LState, text string, exact bool) (lua.LValue, error) {
-	j.s.Spend(L, len(text)/32)
+	j.state.Spend(L, len(text)/32)
 	spare := j.buffers()
 	defer clear(spare.members[:])
-	r := jsonReader{L: L, s: j.s, exact: exact, text: text, names: &spare.names, open: spare.members[:0]}
+	r := jsonReader{L: L, state: j.state, exact: exact, text: text, names: &spare.names, open: spare.members[:0]}
 	v, err := r.value(0)
 	if err == nil && jsonpath.SkipSpace(text, r.at) != len(text) {
 		err = jsonpath.ErrSyntax
@@ -43,7 +43,8 @@ func (j *jsonLib) read(L *lua.LState, text string, exact bool) (lua.LValue, erro
 
 // peek skips white space and returns the next byte, or 0.
 func (r *jsonReader) peek() byte {
-	if r.at = jsonpath.SkipSpace(r.text, r.at); r.at < len(r.text) {
+	r.at = jsonpath.SkipSpace(r.text, r.at)
+	if r.at < len(r.text) {
 		return r.text[r.at]
 	}
 	return 0
@@ -61,7 +62,7 @@ func (r *jsonReader) token() jsonpath.Value {
 }
 
 func (r *jsonReader) value(depth int) (lua.LValue, error) {
-	r.s.Spend(r.L, 2)
+	r.state.Spend(r.L, 2)
 	c := r.peek()
 	if c != '{' && c != '[' {
 		return r.scalar(r.token())
@@ -77,7 +78,8 @@ func (r *jsonReader) value(depth int) (lua.LValue, error) {
 
 // elements calls element for what is between an opening bracket and closing.
 func (r *jsonReader) elements(closing byte, element func() error) error {
-	if r.at++; r.peek() == closing {
+	r.at++
+	if r.peek() == closing {
 		r.at++
 		return nil
 	}
@@ -108,7 +110,7 @@ func (r *jsonReader) object(depth int) (lua.LValue, error) {
 		r.at++
 		v, err := r.value(depth + 1)
 		if len(r.open) == cap(r.open) {
-			r.s.Charge(r.L, len(r.open)*costMember)
+			r.state.Charge(r.L, len(r.open)*costMember)
 			r.open = append(make([]sandbox.Member, 0, 2*len(r.open)), r.open...)
 		}
 		r.open = append(r.open, sandbox.Member{Name: r.name(name), Value: v})
@@ -117,18 +119,19 @@ func (r *jsonReader) object(depth int) (lua.LValue, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := r.s.NewObject(r.L, r.open[first:])
+	t := r.state.NewObject(r.L, r.open[first:])
 	r.open = r.open[:first]
 	return t, nil
 }
 
 func (r *jsonReader) array(depth int) (lua.LValue, error) {
-	t, n := r.s.NewTable(r.L, 4, 0), 0
+	t, n := r.state.NewTable(r.L, 4, 0), 0
 	sandbox.MarkArray(t)
 	return t, r.elements(']', func() error {
 		v, err := r.value(depth + 1)
-		if n++; err == nil {
-			r.s.Charge(r.L, costItem)
+		n++
+		if err == nil {
+			r.state.Charge(r.L, costItem)
 			t.RawSetInt(n, v) // also nil, so that the table does not become sparse
 		}
 		return err
@@ -159,7 +162,7 @@ func (r *jsonReader) string(token jsonpath.Value) lua.LValue {
 	if len(token.Raw) == len(`"c"`) {
 		return sandbox.Character(token.Raw[1])
 	}
-	r.s.Charge(r.L, len(token.Raw)+costString)
+	r.state.Charge(r.L, len(token.Raw)+costString)
 	return lua.LString(strings.Clone(token.Text()))
 }
 
@@ -180,7 +183,7 @@ func (r *jsonReader) scalar(token jsonpath.Value) (lua.LValue, error) {
 			return nil, errJSONRange
 		}
 		if r.exact && math.Abs(f) >= maxExact {
-			if v, ok := parseInteger(r.L, r.s, token.Raw); ok {
+			if v, ok := parseInteger(r.L, r.state, token.Raw); ok {
 				return v, nil
 			}
 		}

@@ -40,7 +40,7 @@ func (s *State) walk(w *walker) {
 	w.add(s.outlivingValues()...)
 	w.add(s.typeMetas[:]...)
 	for _, l := range s.lazyTables.list[:s.lazyTables.used] {
-		w.add(l.t)
+		w.add(l.table)
 	}
 	s.journal.addTo(w)
 	for len(w.todo) > 0 {
@@ -192,7 +192,8 @@ func (s *State) withinLiveLimit() bool {
 	if s.maxLive == 0 {
 		return true
 	}
-	if s.unmeasured += s.Allocated(); s.unmeasured < min(measureInterval, s.maxLive/2) {
+	s.unmeasured += s.Allocated()
+	if s.unmeasured < min(measureInterval, s.maxLive/2) {
 		return true
 	}
 	s.measureKept()

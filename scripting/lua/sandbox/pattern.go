@@ -17,7 +17,7 @@ const maxRecursion = 200
 // Source: Lua 5.1 Reference Manual §5.4.1; %f and %g are those of 5.2.
 type matcher struct {
 	L     *lua.LState
-	s     *State
+	state *State
 	src   string
 	pat   string
 	depth int
@@ -39,12 +39,13 @@ const specials = "^$*+?.([%-"
 // match matches pat[p:] at src[i:] and returns the end of the match, -1 if
 // there is none.
 func (m *matcher) match(i, p int) int {
-	if m.depth++; m.depth > maxRecursion {
+	m.depth++
+	if m.depth > maxRecursion {
 		errorf(m.L, "pattern too complex")
 	}
 	defer func() { m.depth-- }()
 	for {
-		m.s.Spend(m.L, 1)
+		m.state.Spend(m.L, 1)
 		if p == len(m.pat) {
 			return i
 		}
@@ -137,8 +138,9 @@ func (m *matcher) quantified(i, p int) (next, end int, done bool) {
 func (m *matcher) greedy(i, p, e int) int {
 	n := 0
 	for i+n < len(m.src) && m.single(m.src[i+n], p, e) {
-		if n++; n&15 == 0 {
-			m.s.Spend(m.L, 16)
+		n++
+		if n&15 == 0 {
+			m.state.Spend(m.L, 16)
 		}
 	}
 	for ; n >= 0; n-- {
@@ -201,11 +203,12 @@ func (m *matcher) balanced(i, p int) int {
 	open, shut, deep := m.pat[p], m.pat[p+1], 1
 	for k := i + 1; k < len(m.src); k++ {
 		if k&15 == 0 {
-			m.s.Spend(m.L, 16)
+			m.state.Spend(m.L, 16)
 		}
 		switch m.src[k] {
 		case shut:
-			if deep--; deep == 0 {
+			deep--
+			if deep == 0 {
 				return k + 1
 			}
 		case open:
@@ -241,7 +244,7 @@ func (m *matcher) backReference(i int, c byte) int {
 		errorf(m.L, "invalid capture index")
 	}
 	want := m.capture(k)
-	m.s.Spend(m.L, len(want)/16)
+	m.state.Spend(m.L, len(want)/16)
 	if !strings.HasPrefix(m.src[i:], want) {
 		return -1
 	}
@@ -295,7 +298,7 @@ func (m *matcher) single(c byte, p, e int) bool {
 	case '%':
 		return class(c, m.pat[p+1])
 	case '[':
-		m.s.Spend(m.L, (e-p)/16)
+		m.state.Spend(m.L, (e-p)/16)
 		return m.set(c, p, e-1)
 	}
 	return m.pat[p] == c

@@ -72,7 +72,7 @@ func startNotifier(t *testing.T, r *receiver, dir string, perMin int) (*Notifier
 	n := newNotifier(o, &counters{})
 	n.open = func(targetSpec, *Engine) sender { return r }
 	c := informs("t", "192.0.2.1")
-	c.Notify = perMin
+	n.perMin = perMin
 	n.apply(c, nil)
 	return n, &log
 }
@@ -334,13 +334,13 @@ func TestWire_Moved(t *testing.T) {
 		cfg := config(t, "snmp.target.t="+host+":"+port, "snmp.target.t.community=pst")
 		w := udpSender{spec: newTargetSpec("t", "n", cfg), now: func() time.Time { return now }}
 		for i, wait := range []time.Duration{0, time.Second, time.Hour} {
-			before := w.g
+			before := w.codec
 			now = now.Add(wait)
 			if err := w.send(t.Context(), &event{Notification: numbered(1)}, time.Second); err != nil {
 				t.Fatal(err)
 			}
-			if i > 0 && (w.g != before) != (follows && wait == time.Hour) {
-				t.Errorf("%s after %v: resolved again %v", host, wait, w.g != before)
+			if i > 0 && (w.codec != before) != (follows && wait == time.Hour) {
+				t.Errorf("%s after %v: resolved again %v", host, wait, w.codec != before)
 			}
 		}
 		w.close()
@@ -395,7 +395,7 @@ func TestWire_Silent(t *testing.T) {
 	}
 }
 
-// TestSend_RepeatNumber: an older alarm that snmp.notification_limit held back does not come between the
+// TestSend_RepeatNumber: an older alarm that the rate limit held back does not come between the
 // attempts to send another, which keeps its number.
 func TestSend_RepeatNumber(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
