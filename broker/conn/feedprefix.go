@@ -57,7 +57,8 @@ func (o *fedOffer) prefixed(prefix string) (*mqtt.Message, mqtt.DropReason) {
 	if o.verdict.Message != nil {
 		m = *o.verdict.Message
 	}
-	if m.Topic = prefix + m.Topic; len(m.Topic) > math.MaxUint16 {
+	m.Topic = prefix + m.Topic
+	if len(m.Topic) > math.MaxUint16 {
 		return nil, mqtt.DropTooLarge
 	}
 	return &m, mqtt.DropNone

@@ -154,8 +154,8 @@ func (in *reader) take(now time.Time, p []byte, last *inbound) (n int, stopped b
 			last.event = session.Event{}
 			break
 		}
-		if ev.Repeat {
-			in.conn.noteRepeat(pkt.(*packet.Publish), ev.Topic)
+		if last.event.Repeat {
+			in.conn.noteRepeat(pkt.(*packet.Publish), last.event.Topic)
 		}
 	}
 	return n, false

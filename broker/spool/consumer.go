@@ -168,7 +168,8 @@ func (c *Consumer) Commit() error {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.failing = err != nil; c.failing {
+	c.failing = err != nil
+	if c.failing {
 		return fmt.Errorf("finished messages cannot be removed: %w", err)
 	}
 	through, _ := s.bounds()

@@ -88,7 +88,8 @@ func (l *Lane) read(now time.Time, spans []span, fits func(Entry) bool) (list []
 			if full = l.early || len(list) == releasePage || room <= 0 || scanned == pageEntries || own && !fits(e); full {
 				return false
 			}
-			if done, scanned = e.Number, scanned+1; own {
+			done, scanned = e.Number, scanned+1
+			if own {
 				list, room = append(list, e), room-e.Message.Size()
 			}
 			return e.Number < x.through
@@ -127,7 +128,8 @@ func (s *Schedule) Dispatch(ctx context.Context, release func(*Lane) error, fail
 		var due <-chan time.Time
 		switch {
 		case err != nil:
-			if due, changed = time.After(retryAfter), nil; !failing {
+			due, changed = time.After(retryAfter), nil
+			if !failing {
 				failed("", err)
 			}
 		case !next.IsZero():
@@ -149,7 +151,8 @@ func (s *Schedule) noteOverdue() (bool, error) {
 	first, err := s.head(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stats.Oldest = (time.Time{}); len(first) > 0 && !first[0].Due.After(time.Now()) {
+	s.stats.Oldest = (time.Time{})
+	if len(first) > 0 && !first[0].Due.After(time.Now()) {
 		s.stats.Oldest = first[0].Due
 	}
 	return !s.stats.Oldest.IsZero(), err
@@ -170,7 +173,8 @@ func (d *dispatcher) search(ctx context.Context) (next time.Time, changed <-chan
 	var found []series
 	last, following, count := d.searched, uint64(math.MaxUint64), 0
 	if err := s.scan(last, func(e Entry) bool {
-		if count++; count > pageEntries || e.Due.After(now) {
+		count++
+		if count > pageEntries || e.Due.After(now) {
 			next, following = e.Due, e.Number
 			return false
 		}

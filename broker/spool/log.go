@@ -153,7 +153,8 @@ func (s *Set) ConfigureLog(c *LogConfig) (*Spool, error) {
 	if err != nil {
 		return nil, err
 	}
-	if l.mountpoint = c.Mountpoint; c.MaxBytes == 0 {
+	l.mountpoint = c.Mountpoint
+	if c.MaxBytes == 0 {
 		l.configure(DefaultMaxBytes)
 	} else {
 		l.configure(c.MaxBytes)
@@ -268,7 +269,8 @@ func (p *Partition) expire(through uint64) (int, error) {
 	s.removing.Lock()
 	defer s.removing.Unlock()
 	trimmed, newest := s.bounds()
-	if through = min(through, newest); through <= trimmed {
+	through = min(through, newest)
+	if through <= trimmed {
 		return 0, nil
 	}
 	list, err := s.first(through, math.MaxInt64)
@@ -282,7 +284,8 @@ func (p *Partition) expire(through uint64) (int, error) {
 func (l *Log) Purge(ctx context.Context) (total int, err error) {
 	for _, p := range l.Partitions() {
 		n, err := p.spool.Purge(ctx)
-		if total += n; err != nil {
+		total += n
+		if err != nil {
 			return total, err
 		}
 	}
@@ -349,7 +352,8 @@ type Scanned struct {
 func (p *Partition) Scan(after uint64, take func(Entry) bool) (x Scanned, err error) {
 	s := &p.spool
 	trimmed, newest := s.bounds()
-	if x.Through = max(after, trimmed); trimmed > after {
+	x.Through = max(after, trimmed)
+	if trimmed > after {
 		x.Removed = trimmed
 	}
 	if x.Through >= newest {
@@ -357,10 +361,12 @@ func (p *Partition) Scan(after uint64, take func(Entry) bool) (x Scanned, err er
 	}
 	from, first := x.Through, newest+1
 	err = s.scan(from, func(e Entry) bool {
-		if first = min(first, e.Number); e.Number > newest {
+		first = min(first, e.Number)
+		if e.Number > newest {
 			return false
 		}
-		if x.More = !take(e); !x.More {
+		x.More = !take(e)
+		if !x.More {
 			x.Through = e.Number
 		}
 		return !x.More && e.Number < newest

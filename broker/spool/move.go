@@ -54,7 +54,8 @@ func (s *Set) loadOutbox() error {
 func (s *Set) Seal(on bool) {
 	s.moving.Lock()
 	defer s.moving.Unlock()
-	if s.sealed.Store(on); !on {
+	s.sealed.Store(on)
+	if !on {
 		for _, p := range s.allPartitions() {
 			p.unconfirm()
 		}
@@ -199,7 +200,8 @@ func (s *Set) closeParcel(p *Parcel, unpack bool) error {
 		return nil
 	}
 	if p.delivered != nil {
-		if s.outbox = nil; !unpack {
+		s.outbox = nil
+		if !unpack {
 			p.delivered()
 		}
 		return nil

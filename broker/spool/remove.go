@@ -25,7 +25,8 @@ func (s *Spool) removeSettled(rest []settlement, inOrder bool, b *store.Batch) (
 	var letters []Entry
 	marks := make([]mark, 0, len(rest))
 	take := func(x settlement) {
-		if marks = append(marks, x.mark); x.letter != nil {
+		marks = append(marks, x.mark)
+		if x.letter != nil {
 			letters = append(letters, *x.letter)
 		}
 	}

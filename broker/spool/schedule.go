@@ -62,7 +62,8 @@ func (s *Schedule) configure(c ScheduleConfig, downstream func(*mqtt.Message) er
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.limit.Store(c.MaxBytes)
-	if s.stats.MaxBytes = c.MaxBytes; c.Prefix != "" { // a publisher may still be using the previous prefix
+	s.stats.MaxBytes = c.MaxBytes
+	if c.Prefix != "" { // a publisher may still be using the previous prefix
 		s.config, s.downstream = c, downstream
 	}
 }
@@ -74,7 +75,8 @@ func (s *Schedule) load() error {
 	if len(b) >= 4 {
 		s.counter = binary.BigEndian.Uint32(b)
 	}
-	if s.reserved = s.counter; err != nil {
+	s.reserved = s.counter
+	if err != nil {
 		return err
 	}
 	began := make(chan error, 1) // the reader has its snapshot, which must not include later changes
@@ -124,7 +126,8 @@ func (s *Schedule) parseLocked(now time.Time, m *mqtt.Message) (mqtt.Message, ti
 	}
 	stored := *m
 	stored.KeepOwner = true
-	if stored.Topic = target; !m.Expires.IsZero() {
+	stored.Topic = target
+	if !m.Expires.IsZero() {
 		stored.Expires = m.Expires.Add(due.Sub(now))
 	}
 	return stored, due, nil
@@ -176,7 +179,8 @@ func (s *Schedule) Record(now time.Time, burst *packet.Burst, acked bool, b *sto
 		m, due, err := s.parseLocked(now, burst.Message(i))
 		switch {
 		case err != nil:
-			if s.stats.Refused++; acked { // the configuration has changed since Refuses
+			s.stats.Refused++
+			if acked { // the configuration has changed since Refuses
 				b.AddDependency()(err)
 			}
 		case !acked && s.roomLocked(&m) != nil:
@@ -223,8 +227,10 @@ func (s *Schedule) appendLocked(e Entry, acked bool, b *store.Batch) {
 func (s *Schedule) committed(number uint64, m *mqtt.Message, acked bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.pending--; err != nil {
-		if s.countLocked(m, -1); !acked {
+	s.pending--
+	if err != nil {
+		s.countLocked(m, -1)
+		if !acked {
 			s.stats.DroppedStore++
 		}
 		return
@@ -309,7 +315,8 @@ func (s *Schedule) deletePage(after uint64, match func(*Entry) bool) (n int, las
 		return 0, math.MaxUint64, err
 	}
 	last = list[len(list)-1].Number
-	if list = slices.DeleteFunc(list, func(e Entry) bool { return !match(&e) }); len(list) == 0 {
+	list = slices.DeleteFunc(list, func(e Entry) bool { return !match(&e) })
+	if len(list) == 0 {
 		return 0, last, nil
 	}
 	var b store.Batch

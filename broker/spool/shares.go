@@ -48,7 +48,8 @@ func payer(m *mqtt.Message) mqtt.Principal { return ledger.Payer(m.Mountpoint, m
 func bytesByOwner(list []mark) map[mqtt.Principal]int64 {
 	sums, bytes := map[mqtt.Principal]int64{}, int64(0)
 	for i, m := range list {
-		if bytes += m.size; i+1 == len(list) || list[i+1].owner != m.owner {
+		bytes += m.size
+		if i+1 == len(list) || list[i+1].owner != m.owner {
 			sums[m.owner], bytes = sums[m.owner]+bytes, 0
 		}
 	}
@@ -88,7 +89,8 @@ func (s *Spool) exceedsShareLocked(owner mqtt.Principal, size int64) bool {
 	if !s.fair.Load() || s.dropOldest || owner.IsZero() {
 		return false
 	}
-	if s.chargeLocked(); s.pool.Check(owner, size) == nil {
+	s.chargeLocked()
+	if s.pool.Check(owner, size) == nil {
 		return false
 	}
 	s.shares.refused = mark{owner: owner, size: min(size, s.stats.MaxBytes/2)} // an oversized message does not make the spool full

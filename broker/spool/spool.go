@@ -90,7 +90,8 @@ func (s *Spool) DeadLetters() *Spool { return s.dead }
 // configure sets the limit; 0 = the spool is not configured.
 func (s *Spool) configure(maxBytes, maxEntries int64, dropOldest bool) {
 	s.mu.Lock()
-	if s.limit.Store(maxBytes); maxBytes == Unlimited {
+	s.limit.Store(maxBytes)
+	if maxBytes == Unlimited {
 		s.limit.Store(0)
 	}
 	s.stats.MaxBytes, s.maxEntries, s.dropOldest = maxBytes, maxEntries, dropOldest
@@ -340,7 +341,8 @@ func (s *Spool) Read(after uint64, limit, maxBytes int) ([]Entry, error) {
 // read implements Read. missing is set if it has found nothing although there should be entries.
 func (s *Spool) read(after uint64, limit, maxBytes int) (list []Entry, missing bool, err error) {
 	from, to := s.bounds()
-	if after = max(after, from); after >= to {
+	after = max(after, from)
+	if after >= to {
 		return nil, false, nil
 	}
 	if list, err = s.page(after, to, limit, maxBytes); err != nil {

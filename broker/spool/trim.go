@@ -84,7 +84,8 @@ func (s *Spool) walk(f func(mark) bool) error {
 	after, newest, known := s.trimmed, s.newest, s.marks // only a removal changes these elements
 	s.mu.Unlock()
 	for _, m := range known {
-		if after = m.number; !f(m) {
+		after = m.number
+		if !f(m) {
 			return nil
 		}
 	}
@@ -174,7 +175,8 @@ func (s *Spool) applyLocked(t totals) {
 	if found {
 		n++
 	}
-	if s.marks = s.marks[n:]; t.trimmed >= t.newest {
+	s.marks = s.marks[n:]
+	if t.trimmed >= t.newest {
 		s.marks, s.stats.Oldest = nil, time.Time{}
 		if len(s.pending) == 0 && s.pool.Used() != 0 { // see totalsLocked
 			s.pool.ReleaseAll()
@@ -237,7 +239,8 @@ func (s *Spool) maintainLocked() {
 			err := s.maintain()
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			if s.maintaining = false; err == nil { // otherwise the store reports its failure, and the next entry retries
+			s.maintaining = false
+			if err == nil { // otherwise the store reports its failure, and the next entry retries
 				s.maintainLocked()
 			}
 		})
@@ -261,7 +264,8 @@ func (s *Spool) maintain() (err error) {
 		if list, err = s.first(newest, excess); err != nil {
 			return err
 		}
-		if through = newest; len(list) > 0 {
+		through = newest
+		if len(list) > 0 {
 			through = list[len(list)-1].number
 		}
 	}
@@ -301,7 +305,8 @@ func (s *Spool) Purge(ctx context.Context) (total int, err error) {
 	_, newest := s.bounds()
 	for ctx.Err() == nil {
 		n, err := s.takePage(newest, func([]Entry, *store.Batch) {})
-		if total += n; n == 0 {
+		total += n
+		if n == 0 {
 			return total, err
 		}
 	}
@@ -324,7 +329,8 @@ func (s *Spool) Retry(ctx context.Context) (total int, err error) {
 			return total, err
 		}
 		n, err := s.retryPage(last)
-		if total += n; n == 0 {
+		total += n
+		if n == 0 {
 			return total, err
 		}
 	}

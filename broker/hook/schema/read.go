@@ -80,7 +80,8 @@ func rows[V any](to *[]map[string]any, in Format[V], f *Field, x V) error {
 		if err := scalars(&row, in, f, x); err != nil {
 			return within(fmt.Sprint(len(*to)+1), err)
 		}
-		if cells += 1 + len(row); cells > maxCells {
+		cells += 1 + len(row)
+		if cells > maxCells {
 			return fmt.Errorf("want at most %d rows and values together", maxCells)
 		}
 		*to = append(*to, row)

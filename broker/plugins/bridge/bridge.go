@@ -100,7 +100,8 @@ func (b *bridge) up(private bool) {
 // recovered clears the alarm and the count of short connections.
 func (b *bridge) recovered() {
 	b.status.mu.Lock()
-	if b.status.shortConns = 0; b.status.stableTimer != nil {
+	b.status.shortConns = 0
+	if b.status.stableTimer != nil {
 		b.status.stableTimer.Stop()
 	}
 	b.status.mu.Unlock()
@@ -164,16 +165,19 @@ func (b *bridge) leaveUp(state string) (since time.Time, repeated bool) {
 		s.stableTimer.Stop()
 	}
 	was, lasted := s.state, now.Sub(s.since)
-	if s.state = state; was == down || was == degraded {
+	s.state = state
+	if was == down || was == degraded {
 		return s.since, false
 	}
-	if s.since = now; was != up {
+	s.since = now
+	if was != up {
 		return now, false
 	}
 	if lasted >= stableAfter {
 		s.shortConns = 0
 	}
-	if s.shortConns++; s.shortConns == 1 {
+	s.shortConns++
+	if s.shortConns == 1 {
 		s.firstLoss = now
 	}
 	if s.shortConns < maxShortConns {

@@ -109,7 +109,8 @@ func (s *Bridges) Configure(cfg *Config) error {
 	for _, b := range changed {
 		s.host.Reserve(mqtt.SessionKey{Mountpoint: b.spec.mountpoint(), ClientID: clientPrefix + b.spec.Name})
 		err := s.host.SetService(b.service(), broker.Service{Spools: b.spools(), Run: b.run, Serve: b.serve})
-		if b.unstarted = err != nil; err != nil {
+		b.unstarted = err != nil
+		if err != nil {
 			errs = append(errs, fmt.Errorf("bridge %s: %w", b.spec.Name, err))
 		}
 	}

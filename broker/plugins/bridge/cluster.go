@@ -129,7 +129,8 @@ func (r *runner) takeOver(ctx context.Context, before claim) {
 		if c.Node != before.Node {
 			return
 		}
-		if c.Node = r.node.Name(); c.ClientID == "" {
+		c.Node = r.node.Name()
+		if c.ClientID == "" {
 			c.ClientID = r.configuredClientID()
 		}
 	})

@@ -47,7 +47,8 @@ func (r *runner) relayOnce(ctx context.Context, out *outbox, subs *subscriptions
 		}
 		x.localLimits, x.rejects = limitsOf(own), newRejectQueue(r, &x.acks)
 		x.localLimits.depth, x.localLimits.message = r.set.host.TopicDepth(), r.set.host.MaxMessageSize()
-		if remote.maxPacket = 0; x.localLimits.packet > 0 { // the local topic name may be shorter
+		remote.maxPacket = 0
+		if x.localLimits.packet > 0 { // the local topic name may be shorter
 			remote.maxPacket = x.localLimits.packet + maxHeader
 		}
 	}

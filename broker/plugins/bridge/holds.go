@@ -179,7 +179,8 @@ func (h *hold) backOff(p position, now time.Time, limit time.Duration) time.Dura
 // encode returns the topics for restore. It leaves room for new ones.
 func (s *holds) encode() (b []byte) {
 	for key := range s.byTopic {
-		if b = binary.BigEndian.AppendUint64(b, uint64(key)); len(b) == 8*maxHeldTopics/2 {
+		b = binary.BigEndian.AppendUint64(b, uint64(key))
+		if len(b) == 8*maxHeldTopics/2 {
 			break
 		}
 	}

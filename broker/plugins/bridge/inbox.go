@@ -160,13 +160,15 @@ func (x *inbox) publishDue(ctx context.Context) (list []*attempt) {
 			break
 		}
 		list = append(list, a)
-		if a.entry, a.err = x.consumer.Reread(a.position.number()); a.err != nil {
+		a.entry, a.err = x.consumer.Reread(a.position.number())
+		if a.err != nil {
 			break
 		} else if a.entry == nil {
 			continue
 		}
 		m := *a.entry.Message
-		if size += m.Size(); m.Expired(now) {
+		size += m.Size()
+		if m.Expired(now) {
 			x.r.drop(m.Topic, "it has expired")
 			continue
 		}

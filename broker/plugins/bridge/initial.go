@@ -32,14 +32,16 @@ func (r *runner) queueRetained(ctx context.Context) error {
 			continue
 		}
 		filter := t.Local + t.Pattern
-		if filters = append(filters, filter); slices.Contains(before, filter) || r.imported[filter] {
+		filters = append(filters, filter)
+		if slices.Contains(before, filter) || r.imported[filter] {
 			continue
 		}
 		for m := range r.node.Retained(r.spec.mountpoint(), filter) {
 			if first, _ := matchOut(r.topics, m.Topic); first != t || !r.accept(m) {
 				continue
 			}
-			if page = append(page, m); len(page) == initialPage {
+			page = append(page, m)
+			if len(page) == initialPage {
 				if err := errors.Join(ctx.Err(), initial.Append(page...)); err != nil {
 					return err
 				}

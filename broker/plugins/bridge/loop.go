@@ -86,7 +86,8 @@ func (e *echoes) returned(name string, payload []byte, now time.Time) bool {
 	h := hashOf(name, payload)
 	for _, half := range []map[uint64]int{e.old, e.current} {
 		if half[h] > 0 {
-			if half[h]--; half[h] == 0 {
+			half[h]--
+			if half[h] == 0 {
 				delete(half, h)
 			}
 			return true
@@ -247,7 +248,8 @@ func (r localHooks) AuthOnPublish(context.Context, *hook.Publish) (hook.Verdict,
 // the same share group takes.
 func (b *bridge) accept(m *mqtt.Message) bool {
 	if name, ok := strings.CutPrefix(m.Publisher.ClientID, clientPrefix); ok {
-		if name, _, _ = strings.Cut(name, ":"); name == b.spec.Name {
+		name, _, _ = strings.Cut(name, ":")
+		if name == b.spec.Name {
 			return false
 		}
 	}

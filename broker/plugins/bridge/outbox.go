@@ -173,7 +173,8 @@ func (o *outbox) hasRoom() bool {
 
 func (o *outbox) newItem(src *source, e spool.Entry) *item {
 	it := &item{Entry: e, from: src}
-	if it.pattern, it.topic = matchOut(o.b.topics, e.Message.Topic); it.pattern != nil {
+	it.pattern, it.topic = matchOut(o.b.topics, e.Message.Topic)
+	if it.pattern != nil {
 		it.qos = it.pattern.QoS
 	}
 	return it
@@ -195,7 +196,8 @@ func (o *outbox) fill() error {
 		}
 		for _, e := range page {
 			it := o.newItem(src, e)
-			if o.journal.restore(it); it.id != 0 {
+			o.journal.restore(it)
+			if it.id != 0 {
 				o.ids.assign(it)
 			}
 			if h := o.holds.find(it.topic); h != nil && it.phase == unsent {
@@ -204,7 +206,8 @@ func (o *outbox) fill() error {
 				signal(o.sources.ready)
 				continue
 			}
-			if o.attach(it); it.phase == finished {
+			o.attach(it)
+			if it.phase == finished {
 				o.finished++
 			}
 			o.items, o.bytes = append(o.items, it), o.bytes+e.Message.Size()
@@ -263,7 +266,8 @@ func (o *outbox) nextBatch(now time.Time) (batch []*item) {
 		} else {
 			o.finish(it)
 		}
-		if batch = append(batch, it); alone && it.inFlight {
+		batch = append(batch, it)
+		if alone && it.inFlight {
 			break
 		}
 	}
@@ -460,7 +464,8 @@ func (o *outbox) trim() error {
 		src, n, bytes := o.items[0].from, 0, 0
 		for ; n < len(o.items) && o.items[n].phase == finished && o.items[n].from == src; n++ {
 			if it := o.items[n]; src != nil {
-				if bytes += it.Message.Size(); it.rejected != "" {
+				bytes += it.Message.Size()
+				if it.rejected != "" {
 					src.Reject(it.Entry, it.rejected)
 				} else if !it.kept {
 					src.Ack(it.Entry)

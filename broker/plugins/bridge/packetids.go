@@ -38,7 +38,8 @@ func (p *packetIDs) assign(it *item) {
 	if p.inUse == nil {
 		p.inUse = map[uint16]*item{}
 	}
-	if p.inUse[it.id] = it; it.qos == mqtt.ExactlyOnce && it.id <= maxPacketID {
+	p.inUse[it.id] = it
+	if it.qos == mqtt.ExactlyOnce && it.id <= maxPacketID {
 		p.unused[it.id] = false
 	}
 }

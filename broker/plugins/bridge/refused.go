@@ -97,7 +97,8 @@ func (b *bridge) noteSetAside(topic, why string) {
 // accepted records that the remote broker has accepted an item.
 func (o *outbox) accepted(it *item) {
 	o.clearAlarm()
-	if o.search.accepted(it); it.hold != nil && !it.hold.precedes(it.position()) {
+	o.search.accepted(it)
+	if it.hold != nil && !it.hold.precedes(it.position()) {
 		it.hold.since = time.Time{}
 	}
 }
@@ -135,7 +136,8 @@ func (o *outbox) reload(now time.Time) error {
 		e, err := src.Reread(p.number())
 		if e == nil {
 			h.since = time.Time{}
-			if o.holds.release(h, p, err == nil); err != nil {
+			o.holds.release(h, p, err == nil)
+			if err != nil {
 				return err
 			}
 			continue
@@ -155,7 +157,8 @@ func (o *outbox) saveHolds() error {
 	if err := o.journal.store.SaveState(o.b.holdsKey(), o.holds.encode()); err != nil {
 		return fmt.Errorf("bridge: storing the topics that are set aside: %w", err)
 	}
-	if o.holds.changed = false; len(o.holds.byTopic) == 0 {
+	o.holds.changed = false
+	if len(o.holds.byTopic) == 0 {
 		o.clearAlarm()
 	}
 	return nil

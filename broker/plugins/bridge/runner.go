@@ -35,7 +35,8 @@ func (b *bridge) run(ctx context.Context, n *broker.Node) {
 		return
 	}
 	if b.hasIncoming() { // also on a node that is no longer the active one
-		if r.inbox = newInbox(r); !r.inbox.consumer.Retry(ctx, r.inbox.index) {
+		r.inbox = newInbox(r)
+		if !r.inbox.consumer.Retry(ctx, r.inbox.index) {
 			return
 		}
 		var draining sync.WaitGroup
@@ -87,7 +88,8 @@ func (r *runner) lead(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if r.failed(err); time.Since(began) > r.spec.Restart || out.searching() {
+		r.failed(err)
+		if time.Since(began) > r.spec.Restart || out.searching() {
 			backoff.Reset()
 		}
 		t := time.NewTimer(backoff.Next(initialBackoff, r.spec.Restart))

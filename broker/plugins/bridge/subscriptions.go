@@ -131,7 +131,8 @@ func (s *subscriptions) answered(id uint16, refusal error, now time.Time) {
 		return
 	}
 	r := s.list[i]
-	if r.closes = 0; refusal != nil {
+	r.closes = 0
+	if refusal != nil {
 		s.refuse(r, refusal, now)
 		return
 	}
@@ -161,10 +162,12 @@ func (s *subscriptions) refuse(r *request, why error, now time.Time) {
 // disconnected ends a connection. If a request was pending, the returned error may name it.
 func (s *subscriptions) disconnected(err error, now time.Time) error {
 	r := s.pending
-	if s.pending = nil; r == nil {
+	s.pending = nil
+	if r == nil {
 		return err
 	}
-	if r.closes++; r.closes < maxCloses {
+	r.closes++
+	if r.closes < maxCloses {
 		return err
 	}
 	r.done = r.kind != subscribe

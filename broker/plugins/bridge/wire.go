@@ -142,7 +142,8 @@ func (w *wire) skip(head []byte) (packet.Packet, error) {
 	w.decoded += min(size, len(head))
 	for left := size - len(head); left > 0; {
 		n, err := w.nc.Read(w.in[:min(left, len(w.in))])
-		if left -= n; n == 0 && err != nil {
+		left -= n
+		if n == 0 && err != nil {
 			return nil, withoutSource(err)
 		}
 		w.lastRead.set()
@@ -195,7 +196,8 @@ func (w *wire) flush() error {
 	w.mu.Unlock()
 	if len(p) > 0 {
 		for part := range slices.Chunk(p, maxKeptBuffer) { // so that a slow network is no timeout
-			if _ = w.nc.SetWriteDeadline(time.Now().Add(writeTimeout)); w.closing.Load() {
+			_ = w.nc.SetWriteDeadline(time.Now().Add(writeTimeout))
+			if w.closing.Load() {
 				w.hurry()
 			}
 			if _, err := w.nc.Write(part); err != nil {

@@ -54,7 +54,8 @@ func (b *batch) condemns(x *item) bool {
 }
 
 func (b *batch) fail(x *item, err error, certain bool) {
-	if x.failure, x.certain = err, certain; b.condemns(x) {
+	x.failure, x.certain = err, certain
+	if b.condemns(x) {
 		b.failing = time.Time{}
 	} else if b.failing.IsZero() {
 		b.failing = time.Now()
@@ -82,8 +83,11 @@ func (b *batch) send(ctx context.Context) (err error) {
 		}
 		if x.failure != nil {
 			b.fail(x, x.failure, x.certain)
-		} else if b.failing = (time.Time{}); !x.finished {
-			ready = append(ready, x)
+		} else {
+			b.failing = (time.Time{})
+			if !x.finished {
+				ready = append(ready, x)
+			}
 		}
 		for _, r := range x.rows {
 			if r.Destination != "" {
@@ -94,7 +98,8 @@ func (b *batch) send(ctx context.Context) (err error) {
 			b.items, b.full = b.items[:i+1], true
 		}
 	}
-	if b.failing = (time.Time{}); err == nil {
+	b.failing = (time.Time{})
+	if err == nil {
 		err = b.write(ctx, ready)
 	}
 	for _, x := range b.items {
@@ -120,7 +125,8 @@ func (b *batch) write(ctx context.Context, items []*item) error {
 	sent := false
 	for _, x := range items {
 		invalid := x.rows[0].Invalid
-		switch x.rows = unconfirmed(x.rows); {
+		x.rows = unconfirmed(x.rows)
+		switch {
 		case invalid != nil && (err == nil || isRejection(err)): // otherwise it may have been judged by an outdated schema
 			b.fail(x, invalid, true)
 		case invalid == nil && (err == nil || len(x.rows) == 0):

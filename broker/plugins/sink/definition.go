@@ -49,7 +49,8 @@ func (s *sink) definition() []byte {
 func (s *sink) compareDefinitions(ctx context.Context, n peers) {
 	defer s.status.Alarms.Clear(AlarmDiffers, s.config.Name)
 	for before := ""; ; {
-		if retry.Sleep(ctx, compareInterval); ctx.Err() != nil {
+		retry.Sleep(ctx, compareInterval)
+		if ctx.Err() != nil {
 			return
 		}
 		now := s.difference(ctx, n)

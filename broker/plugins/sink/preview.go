@@ -139,7 +139,8 @@ func (s *sink) preview(ctx context.Context, e *spool.Entry) admin.Table {
 		return t
 	}
 	x := item{entry: e}
-	switch s.prepare(ctx, &x, s.maxExpanded()); {
+	s.prepare(ctx, &x, s.maxExpanded())
+	switch {
 	case x.reason != "":
 		return add("dead letter", x.reason, true)
 	case x.failure != nil && !x.certain:

@@ -216,7 +216,8 @@ func (w *worker) findWitness(ctx context.Context, after uint64) (found bool, err
 			return false, err
 		}
 		err = b.send(ctx)
-		if w.probed = b.lastTried; b.writes > 0 {
+		w.probed = b.lastTried
+		if b.writes > 0 {
 			w.settle(b)
 			return true, err
 		}

@@ -223,7 +223,8 @@ func (m *member) publish(ctx context.Context, entries []spool.Entry) (finished i
 			continue
 		}
 		committed.Add(1)
-		if err = m.send(ctx, message, func(err error) { results[i] = err; committed.Done() }); err == nil {
+		err = m.send(ctx, message, func(err error) { results[i] = err; committed.Done() })
+		if err == nil {
 			continue
 		}
 		committed.Done()

@@ -107,7 +107,8 @@ func (p *plugin) purge(ctx context.Context, c *admin.Call, n *broker.Node) (admi
 	if count > 0 {
 		p.host.Log.Warn("messages of a stream were deleted by an operator", "stream", name, "node", n.Name(), "messages", count)
 	}
-	if p.checkUnused(n, p.configured()); err != nil {
+	p.checkUnused(n, p.configured())
+	if err != nil {
 		return nil, fmt.Errorf("stopped after %d messages: %w", count, err)
 	}
 	return admin.Table{Columns: purgeColumns, Rows: [][]any{{n.Name(), count}}}, nil

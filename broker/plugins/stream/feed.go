@@ -121,7 +121,8 @@ func (f feed) Open(ctx context.Context, n *broker.Node, r *broker.FeedRequest) (
 	client, logged := r.Client.Key, false
 	gap := func() {
 		use.lastError.Record(fmt.Sprintf("messages were deleted before client %q read them; raise max_age or max_bytes", client.ClientID))
-		if use.gaps.Add(1); !logged {
+		use.gaps.Add(1)
+		if !logged {
 			logged = true
 			f.plugin.host.Log.Warn("a reader has missed messages of a stream, because they were deleted before it read them", "stream", s.name,
 				"client_id", client.ClientID, "mountpoint", client.Mountpoint, "remedy", "raise max_age or max_bytes of the stream")

@@ -169,7 +169,8 @@ func (m *merger) endPage(s *source) { m.spent, s.bytes, s.steps = m.spent+s.byte
 
 // reservation returns the bytes to reserve for a page of a size. A small page needs none: it is part of readerBytes.
 func (s *source) reservation(size int64) int64 {
-	if size = max(size, s.needs); s.more && size > smallPage {
+	size = max(size, s.needs)
+	if s.more && size > smallPage {
 		return size
 	}
 	return 0
@@ -205,7 +206,8 @@ func (m *merger) ask(now time.Time) bool {
 		return false
 	}
 	for _, s := range due {
-		if s.asking = true; s.since.IsZero() {
+		s.asking = true
+		if s.since.IsZero() {
 			s.since = now
 		}
 		r, reserved := m.query, s.reservation(size)
@@ -242,7 +244,8 @@ func (m *merger) receive(a answer) error {
 	if !slices.Contains(m.sources, s) { // it has left, and another node has its partitions
 		return nil
 	}
-	if s.asking = false; a.err != nil && s.name == m.node.Name() {
+	s.asking = false
+	if a.err != nil && s.name == m.node.Name() {
 		return fmt.Errorf("stream %s: %w", m.query.Stream, a.err)
 	} else if a.err != nil {
 		s.retry = time.Now().Add(retryInterval)
@@ -292,7 +295,8 @@ func (m *merger) take(now time.Time) {
 			}
 			switch {
 			case len(s.steps) == 0:
-				if m.endPage(s); m.awaits(s, now) {
+				m.endPage(s)
+				if m.awaits(s, now) {
 					limit = min(limit, s.horizon)
 				}
 			case first == nil || s.steps[0].number < first.steps[0].number:

@@ -89,7 +89,8 @@ func (p *plugin) machineRows() (rows []Row) {
 		}
 		r := sums[key.stream]
 		r.Messages, r.Bytes, r.MaxBytes, r.Readers = r.Messages+x.Entries, r.Bytes+x.Bytes, r.MaxBytes+x.MaxBytes, r.Readers+u.readers.Used()
-		if r.addCounters(&u.counted); !x.Oldest.IsZero() {
+		r.addCounters(&u.counted)
+		if !x.Oldest.IsZero() {
 			r.OldestSeconds = max(r.OldestSeconds, int64(now.Sub(x.Oldest)/time.Second))
 		}
 	}
@@ -101,7 +102,8 @@ func (p *plugin) machineRows() (rows []Row) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(sums)) {
 		r := sums[name]
-		if r.addCounters(&p.usageLocked(name, nil).counted); r.Messages > 0 || r.MaxBytes > 0 {
+		r.addCounters(&p.usageLocked(name, nil).counted)
+		if r.Messages > 0 || r.MaxBytes > 0 {
 			rows = append(rows, *r)
 		}
 	}

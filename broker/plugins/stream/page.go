@@ -158,7 +158,8 @@ func scanPage(log *spool.Log, r *request) (*page, error) {
 		if err != nil {
 			return nil, err
 		}
-		if p.Parts, lists = append(p.Parts, x), append(lists, list); more {
+		p.Parts, lists = append(p.Parts, x), append(lists, list)
+		if more {
 			p.More, p.Horizon = true, min(p.Horizon, x.Through)
 		}
 	}
@@ -184,7 +185,8 @@ func scanPage(log *spool.Log, r *request) (*page, error) {
 func (p *page) fit(all []spool.Entry, room int64) {
 	slices.SortFunc(all, func(a, b spool.Entry) int { return cmp.Compare(a.Number, b.Number) })
 	for i := range all {
-		if room -= entryBytes(&all[i]); room < 0 {
+		room -= entryBytes(&all[i])
+		if room < 0 {
 			p.More, p.Horizon = true, min(p.Horizon, all[i-1].Number)
 			return
 		}
@@ -201,7 +203,8 @@ func (p *page) scanPartition(partition *spool.Partition, r *request) (x part, li
 		scanned += m.Size()
 		if (r.Mountpoint == nil || m.Mountpoint == *r.Mountpoint) && (r.Filters == nil || topic.Filters(r.Filters).Match(m.Topic)) {
 			size := entryBytes(&e)
-			if p.Needs = max(p.Needs, size); size > room && (r.Room != 0 || len(list) > 0) {
+			p.Needs = max(p.Needs, size)
+			if size > room && (r.Room != 0 || len(list) > 0) {
 				return false
 			}
 			list, room = append(list, e), room-size
@@ -320,7 +323,8 @@ func fetchPage(ctx context.Context, scans *scanSlots, n *broker.Node, node strin
 	}
 	rest := len(p.entries)
 	for _, x := range p.Parts {
-		if rest -= x.Entries; x.Entries < 0 || rest < 0 {
+		rest -= x.Entries
+		if x.Entries < 0 || rest < 0 {
 			return nil, errMalformed
 		}
 	}

@@ -135,7 +135,8 @@ const (
 func (s *stream) expire(ctx context.Context, log *spool.Log) {
 	for wait := time.Duration(0); retry.Sleep(ctx, wait); {
 		_ = log.Expire(ctx, time.Now().Add(-s.MaxAge)) // the store reports its failure, and the next round tries again
-		if wait = s.MaxAge; !log.Stats().Oldest.IsZero() {
+		wait = s.MaxAge
+		if !log.Stats().Oldest.IsZero() {
 			wait -= time.Since(log.Stats().Oldest)
 		}
 		wait = min(max(wait, minExpiryInterval), maxExpiryInterval)

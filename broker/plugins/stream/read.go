@@ -40,7 +40,8 @@ func (p *plugin) read(ctx context.Context, c *admin.Call, n *broker.Node) (admin
 	known, partial := false, c.Bool("partial", false)
 	var silent []string
 	for _, d := range append(describeOthers(ctx, n, query.Stream, 5*time.Second), p.describe(n, query.Stream)) {
-		if known = known || d.Stored || d.Selection != ""; d.err != nil {
+		known = known || d.Stored || d.Selection != ""
+		if d.err != nil {
 			silent = append(silent, d.node)
 		}
 	}

@@ -62,7 +62,8 @@ func (p *plugin) Reload(context.Context) error {
 	var all, kept []metric.Spec
 	for _, name := range names {
 		r, old := rules[name], p.rules[name]
-		if all = append(all, r.specs(name)...); r.Filter == old.Filter && r.Mountpoint == old.Mountpoint && r.Value == old.Value && r.Pattern == old.Pattern {
+		all = append(all, r.specs(name)...)
+		if r.Filter == old.Filter && r.Mountpoint == old.Mountpoint && r.Value == old.Value && r.Pattern == old.Pattern {
 			kept = append(kept, r.specs(name)...)
 		}
 	}

@@ -123,7 +123,8 @@ func (d *dispatcher) run(ctx context.Context, s *spool.Spool) {
 
 // offerLocked ends the calls of wait.
 func (d *dispatcher) offerLocked() {
-	if d.version++; d.changed != nil {
+	d.version++
+	if d.changed != nil {
 		close(d.changed)
 		d.changed = nil
 	}
@@ -309,7 +310,8 @@ func (d *dispatcher) settleLocked(now time.Time, settings *active, pool uint64, 
 	// one has had its turn.
 	if x.Outcome != unsent && (x.Outcome != skipped || again || len(j.avoid) > pageEntries) {
 		d.consumer.Fail(x.Reason)
-		if j.failures++; j.failures >= settings.MaxAttempts {
+		j.failures++
+		if j.failures >= settings.MaxAttempts {
 			d.finishLocked(j, fmt.Sprintf("attempt %d of %d failed: %s", j.failures, settings.MaxAttempts, x.Reason))
 			return
 		}
@@ -319,7 +321,8 @@ func (d *dispatcher) settleLocked(now time.Time, settings *active, pool uint64, 
 
 // finishLocked has a job removed. With a reason it becomes a dead letter.
 func (d *dispatcher) finishLocked(j *job, reason string) {
-	if delete(d.jobs, j.entry.Number); j.pool == 0 {
+	delete(d.jobs, j.entry.Number)
+	if j.pool == 0 {
 		d.returned = slices.DeleteFunc(d.returned, func(x *job) bool { return x == j })
 		d.offerLocked() // there may be room for new jobs
 	}
@@ -370,7 +373,8 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 			return false
 		}
 		if j.memory == nil {
-			if j.memory = d.memory.Hold(w.User); len(d.jobs) == 0 { // the jobs that wait in other queues must not stop this one
+			j.memory = d.memory.Hold(w.User)
+			if len(d.jobs) == 0 { // the jobs that wait in other queues must not stop this one
 				j.memory.Charge(jobBytes(&j.entry))
 			} else if j.memory.Admit(jobBytes(&j.entry)) != nil {
 				room, w.Room, starved = room-w.Room, 0, true
@@ -414,7 +418,8 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 			if d.fresh, err = d.consumer.Lease(pageEntries, pageBytes); err != nil {
 				return nil, err // the next heartbeat of the pool ends the leases above
 			}
-			if read = true; len(d.fresh) == 0 {
+			read = true
+			if len(d.fresh) == 0 {
 				return a, nil
 			}
 		}
@@ -435,7 +440,8 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 // the job is in memory already, and only finishing it frees that.
 func (d *dispatcher) transfer(j *job, w *want) bool {
 	next, size := d.memory.Hold(w.User), j.memory.Size()
-	if j.memory.Close(); w.Load == 0 || next.Principal() == j.memory.Principal() {
+	j.memory.Close()
+	if w.Load == 0 || next.Principal() == j.memory.Principal() {
 		next.Charge(size)
 	} else if next.Admit(size) != nil {
 		j.memory.Charge(size)

@@ -176,7 +176,8 @@ func (p *pool) nextTake(now time.Time) (_ *source, _ *request, later time.Time) 
 		}
 		if len(wants) > 0 {
 			p.serial++
-			if s.withheld = changes; len(wants) < waiting && early {
+			s.withheld = changes
+			if len(wants) < waiting && early {
 				s.withheld-- // the others have not been considered
 			}
 			return s, &request{Pool: p.id, Definition: settings.definition, Take: &take{p.serial, wants}}, later
@@ -232,7 +233,8 @@ func (p *pool) take(ctx context.Context, s *source, r *request) {
 	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if s.taken = r.Take.Serial; err != nil {
+	s.taken = r.Take.Serial
+	if err != nil {
 		a = &answer{}
 	}
 	if !a.Withheld {

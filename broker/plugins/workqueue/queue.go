@@ -60,7 +60,8 @@ func (q *queue) configure(s Settings) error {
 	if old != nil && old.definition == next.definition {
 		next.valid, next.cancel = old.valid, old.cancel
 	} else {
-		if next.valid, next.cancel = context.WithCancel(q.ctx); old != nil {
+		next.valid, next.cancel = context.WithCancel(q.ctx)
+		if old != nil {
 			defer old.cancel()
 		}
 	}
@@ -181,7 +182,8 @@ func (p *part) compareDefinitions(ctx context.Context) {
 	alarms, name := p.queue.host.Alarms, p.queue.name
 	defer alarms.Clear(AlarmDiffers, name)
 	for before := ""; ; {
-		if retry.Sleep(ctx, compareInterval); ctx.Err() != nil {
+		retry.Sleep(ctx, compareInterval)
+		if ctx.Err() != nil {
 			return
 		}
 		now := p.difference(ctx)

@@ -103,7 +103,8 @@ func (x *subscriber) Next(ctx context.Context, room int) ([]broker.FeedMessage, 
 		forbidden = p.part.queue.forbidden(x.client, x.settings) != ""
 		p.mu.Lock()
 	}
-	if x.asks = 0; forbidden || ctx.Err() != nil || x.settings.valid.Err() != nil {
+	x.asks = 0
+	if forbidden || ctx.Err() != nil || x.settings.valid.Err() != nil {
 		x.stopLocked()
 		return nil, errChanged
 	}

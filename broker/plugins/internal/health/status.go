@@ -49,7 +49,8 @@ type Results struct {
 
 // Add counts the next message: a dead letter by its reason, or with "" one that was sent.
 func (r *Results) Add(reason string) {
-	if r.streak, r.reason = r.streak+1, reason; reason == "" {
+	r.streak, r.reason = r.streak+1, reason
+	if reason == "" {
 		r.Sent, r.streak = r.Sent+1, 0
 	}
 }
@@ -90,7 +91,8 @@ func (s *Status) Set(node, state, err string) {
 		state, err = "failing", fmt.Sprintf("messages become dead letters, %d in a row: %s", n.streak, n.reason)
 	}
 	before := n.State
-	if n.Error = err; state != before {
+	n.Error = err
+	if state != before {
 		n.State, n.Since = state, time.Now()
 	}
 	if all := s.totalLocked(); all.State != "down" {
@@ -125,7 +127,8 @@ func (s *Status) totalLocked() (all Node) {
 	rank := func(state string) int { return slices.Index([]string{"up", "starting", "failing", "down"}, state) }
 	for _, node := range slices.Sorted(maps.Keys(s.nodes)) {
 		n := s.nodes[node]
-		if all.append(n.Results); rank(n.State) > rank(all.State) || n.State == all.State && n.Since.Before(all.Since) {
+		all.append(n.Results)
+		if rank(n.State) > rank(all.State) || n.State == all.State && n.Since.Before(all.Since) {
 			all.State, all.Since, all.Error = n.State, n.Since, n.Error
 		}
 	}

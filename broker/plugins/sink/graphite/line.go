@@ -144,7 +144,8 @@ func (e *encoder) append(b []byte, r *target.Record) ([]byte, error) {
 		if err := r.ClaimPoint(series, f.Name, t); err != nil {
 			return nil, err
 		}
-		if b = append(b, name...); f.Name != "" {
+		b = append(b, name...)
+		if f.Name != "" {
 			b = append(append(b, '.'), f.Name...)
 		}
 		b = append(append(append(b, tags...), ' '), target.FormatFloat(number)...)

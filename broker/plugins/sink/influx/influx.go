@@ -64,7 +64,8 @@ func (s *server) Connect(ctx context.Context) error {
 	if s.lines.victoria && len(s.lines.tags) > victoriaMaxTags {
 		return s.config.Errorf("url", "remove some tags", "the sink has more than %d tags, and VictoriaMetrics would drop the others", victoriaMaxTags)
 	}
-	if s.lines.retention = 0; s.lines.victoria && s.config.MaxAge == 0 {
+	s.lines.retention = 0
+	if s.lines.victoria && s.config.MaxAge == 0 {
 		if r, err = s.client.Get(ctx, "/metrics"); err != nil {
 			return err
 		}

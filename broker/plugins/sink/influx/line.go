@@ -83,7 +83,8 @@ func (e *encoder) append(b []byte, r *target.Record) ([]byte, error) {
 	for i := range e.fields {
 		f := &e.fields[i]
 		v, err := r.Value(f)
-		switch v = v.Decoded(); {
+		v = v.Decoded()
+		switch {
 		case err != nil:
 			return nil, err
 		case v.Kind == target.Missing:
@@ -102,7 +103,8 @@ func (e *encoder) append(b []byte, r *target.Record) ([]byte, error) {
 	if separator == ' ' {
 		return nil, target.ErrNoValue
 	}
-	if b = strconv.AppendInt(append(b, ' '), t.UnixNano(), 10); e.victoria && len(b)-start > victoriaMaxLine {
+	b = strconv.AppendInt(append(b, ' '), t.UnixNano(), 10)
+	if e.victoria && len(b)-start > victoriaMaxLine {
 		return nil, errors.New("the line is longer than 256 kB")
 	}
 	return append(b, '\n'), nil

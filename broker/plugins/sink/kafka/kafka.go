@@ -60,7 +60,8 @@ func (p *producer) Connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if p.client, p.known = client, map[string]bool{}; p.config.Chooses() {
+	p.client, p.known = client, map[string]bool{}
+	if p.config.Chooses() {
 		err = client.Ping(ctx)
 	} else {
 		err = FindTopic(ctx, client, p.topic)

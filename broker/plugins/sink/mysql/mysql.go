@@ -46,7 +46,8 @@ func (d *database) Connect(ctx context.Context) (err error) {
 	for _, host := range hosts {
 		attempt, cancel := context.WithTimeout(ctx, d.config.Timeout/time.Duration(len(hosts)))
 		err = d.open(attempt, host)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			break
 		}
 		err = d.fail(err)
@@ -59,7 +60,8 @@ func (d *database) Connect(ctx context.Context) (err error) {
 		return d.fail(err)
 	}
 	t, err := d.lookup(ctx, tx, d.config.Table)
-	if _ = tx.Rollback(); err != nil {
+	_ = tx.Rollback()
+	if err != nil {
 		return d.fail(err)
 	}
 	d.warnings = append(d.warnings, t.Warnings...)
@@ -158,7 +160,8 @@ func (d *database) insert(ctx context.Context, tx *sql.Tx, p *sqltable.Part) err
 	room := d.maxPacket - len(head) - len(tail) - 16
 	var values, next []byte // each row begins with a comma
 	for _, row := range inKeyOrder(p) {
-		if next = appendRow(append(next[:0], ','), p.Table, row); len(next) > room {
+		next = appendRow(append(next[:0], ','), p.Table, row)
+		if len(next) > room {
 			return &target.Rejection{Err: fmt.Errorf("the row needs %d bytes, which is too much for the server's max_allowed_packet", len(next))}
 		}
 		if len(values) > 0 && len(values)+len(next) > min(room, 2<<20) {

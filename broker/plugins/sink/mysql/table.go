@@ -116,7 +116,8 @@ func newColumn(r map[string]string) sqltable.Column {
 	x.Required = r["Null"] == "NO" && !hasDefault && !x.Generated
 	parts := typeParts.FindStringSubmatch(x.Type)
 	size, _ := strconv.Atoi(parts[2])
-	if x.Scale, _ = strconv.Atoi(parts[3]); parts[3] == "" {
+	x.Scale, _ = strconv.Atoi(parts[3])
+	if parts[3] == "" {
 		x.Scale = sqltable.AnyScale
 	}
 	switch base := parts[1]; base {

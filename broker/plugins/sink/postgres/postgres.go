@@ -64,7 +64,8 @@ func (d *database) connConfig(secure *tls.Config) (*pgconn.Config, error) {
 	if secure != nil {
 		query.Set("sslmode", "require")
 	}
-	if u.User, u.RawQuery = nil, strings.ReplaceAll(query.Encode(), "+", "%20"); user != "" {
+	u.User, u.RawQuery = nil, strings.ReplaceAll(query.Encode(), "+", "%20")
+	if user != "" {
 		u.User = url.User(user)
 	}
 	c, err := pgconn.ParseConfig(u.String())
@@ -86,7 +87,8 @@ func (d *database) connConfig(secure *tls.Config) (*pgconn.Config, error) {
 }
 
 func forHost(c *tls.Config, host string) *tls.Config {
-	if c = c.Clone(); c.ServerName == "" {
+	c = c.Clone()
+	if c.ServerName == "" {
 		c.ServerName = host
 	}
 	return c
@@ -111,7 +113,8 @@ func (d *database) Connect(ctx context.Context) error {
 	if d.conn, err = pgconn.ConnectConfig(ctx, c); err != nil {
 		return d.fail(err)
 	}
-	if d.tables, d.repeats = map[string]*table{}, true; !d.config.Chooses() {
+	d.tables, d.repeats = map[string]*table{}, true
+	if !d.config.Chooses() {
 		if _, err := d.lookup(ctx, d.config.Table); err != nil {
 			return d.fail(err)
 		}

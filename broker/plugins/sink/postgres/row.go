@@ -18,7 +18,8 @@ func encode(arrays [][]byte, p *sqltable.Part) [][]byte {
 	n := len(p.Table.Columns)
 	arrays = append(arrays, make([][]byte, n)...)[:n]
 	for i, a := range arrays {
-		if a = a[:0]; cap(a) > maxBuffer {
+		a = a[:0]
+		if cap(a) > maxBuffer {
 			a = nil
 		}
 		// The dimensions, whether there may be NULLs, the type of the elements, their number, and the first index.

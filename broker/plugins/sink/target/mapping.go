@@ -176,7 +176,8 @@ func (m *Mapping) split(r *Record, hooked []map[string]any, add func(*row) error
 		return nil
 	}
 	v, err := r.get(&m.rows.Source)
-	if v = v.Decoded(); err == nil && v.Kind != JSON {
+	v = v.Decoded()
+	if err == nil && v.Kind != JSON {
 		err = errors.New("the message has no array or object there")
 	}
 	if err != nil {

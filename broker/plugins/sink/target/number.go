@@ -95,7 +95,8 @@ func (d Decimal) round(places int) Decimal {
 
 // numeral returns the text of a value that is used as a number.
 func (v Value) numeral() string {
-	switch v = v.Decoded(); {
+	v = v.Decoded()
+	switch {
 	case v.Kind == Time:
 		return strconv.FormatInt(v.Time.UnixMicro(), 10)
 	case v.Kind == Bool && v.Text == "true":

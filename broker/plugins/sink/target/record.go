@@ -201,7 +201,8 @@ func level(topic string, n int) (string, bool) {
 		n += strings.Count(topic, "/") + 2
 	}
 	for l := range strings.SplitSeq(topic, "/") {
-		if n--; n == 0 {
+		n--
+		if n == 0 {
 			return l, true
 		}
 	}

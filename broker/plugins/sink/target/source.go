@@ -146,7 +146,8 @@ func (s *Source) needsHook() bool { return s.kind == fromHook }
 
 // UnmarshalText parses the written form. An empty text gives the zero value.
 func (s *Source) UnmarshalText(text []byte) (err error) {
-	if *s = (Source{}); len(text) > 0 {
+	*s = (Source{})
+	if len(text) > 0 {
 		*s, err = ParseSource(string(text))
 	}
 	return err
@@ -170,12 +171,14 @@ type Template struct {
 
 // UnmarshalText parses the written form.
 func (t *Template) UnmarshalText(text []byte) error {
-	if *t = (Template{text: string(text)}); len(text) == 0 {
+	*t = (Template{text: string(text)})
+	if len(text) == 0 {
 		return nil
 	}
 	for rest := t.text; ; {
 		literal, after, found := strings.Cut(rest, "{")
-		if t.literals = append(t.literals, literal); !found {
+		t.literals = append(t.literals, literal)
+		if !found {
 			return nil
 		}
 		var name string
@@ -216,7 +219,8 @@ func (t Template) Literals() []string { return t.literals }
 // if the message lacks a value.
 func (t Template) Expand(b []byte, r *Record, add func(b []byte, s Source, text string) []byte) ([]byte, error) {
 	for i, literal := range t.literals {
-		if b = append(b, literal...); i == len(t.sources) {
+		b = append(b, literal...)
+		if i == len(t.sources) {
 			break
 		}
 		v, err := r.get(&t.sources[i])

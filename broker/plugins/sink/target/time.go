@@ -73,7 +73,8 @@ func (v Value) AsTime(arrival time.Time) (time.Time, error) { return new(timeFor
 
 // parse returns a time in the zone in which it was written.
 func (f *timeFormat) parse(v Value, arrival time.Time) (time.Time, error) {
-	switch v = v.Decoded(); {
+	v = v.Decoded()
+	switch {
 	case v.Kind == Time:
 		return v.Time, nil
 	case v.Kind == Missing:

@@ -22,7 +22,8 @@ var publicParameters = []string{"db", "rp", "org", "orgID", "bucket", "precision
 // UnmarshalText parses SCHEME://[USER[:PASSWORD]@]HOST[:PORT][,HOST[:PORT]...][/PATH][?QUERY]. Its errors do not repeat
 // the text, in which a password may be anywhere.
 func (u *URL) UnmarshalText(text []byte) error {
-	if *u = (URL{}); len(text) == 0 {
+	*u = (URL{})
+	if len(text) == 0 {
 		return nil
 	}
 	parsed, hosts := split(string(text))

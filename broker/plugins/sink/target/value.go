@@ -84,7 +84,8 @@ func AppendString(b []byte, s string) []byte {
 
 // AppendJSON appends the value as JSON in one line. The text of the value must be UTF-8.
 func (v Value) AppendJSON(b []byte) []byte {
-	switch v = v.Decoded(); v.Kind {
+	v = v.Decoded()
+	switch v.Kind {
 	case Missing:
 		return append(b, "null"...)
 	case Text:

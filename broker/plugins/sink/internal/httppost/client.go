@@ -142,7 +142,8 @@ func (x *Client) Failure(r *Response) *target.Error {
 	setting, remedy := "url", "see the log of the server"
 	switch {
 	case r.Status == http.StatusUnauthorized || r.Status == http.StatusForbidden:
-		if setting, remedy = "password", "check the credentials, and that they permit writing"; !x.config.Token.IsZero() {
+		setting, remedy = "password", "check the credentials, and that they permit writing"
+		if !x.config.Token.IsZero() {
 			setting = "token"
 		}
 	case r.Status/100 == 3:

@@ -37,8 +37,10 @@ func Convert(c *target.Config, records []*target.Record, lookup func(name string
 		if p == nil {
 			p = new(Part)
 			byName[r.Destination] = p
-			if p.Table, p.unfit = lookup(cmp.Or(r.Destination, c.Table)); p.unfit == nil {
-				if parts = append(parts, p); !c.Chooses() {
+			p.Table, p.unfit = lookup(cmp.Or(r.Destination, c.Table))
+			if p.unfit == nil {
+				parts = append(parts, p)
+				if !c.Chooses() {
 					p.cells = make([]Cell, 0, len(records)*len(p.Table.Columns))
 				}
 			} else if !c.Chooses() || !errors.As(p.unfit, new(*target.Error)) {

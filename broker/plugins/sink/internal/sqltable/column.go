@@ -237,7 +237,8 @@ func (x *Column) time(v target.Value, arrival time.Time) (string, error) {
 		return t.Format(time.DateOnly), nil
 	}
 	cut := t.Nanosecond() % int(math.Pow10(9-min(x.Scale, 6)))
-	switch t = t.UTC().Add(-time.Duration(cut)); {
+	t = t.UTC().Add(-time.Duration(cut))
+	switch {
 	case exact && cut >= 1000:
 		return "", fmt.Errorf("%s would lose a fraction of a second", v.Quoted())
 	case t.Year() < 1 || t.Year() > 9999:

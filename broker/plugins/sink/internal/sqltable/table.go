@@ -66,7 +66,8 @@ func New(c *target.Config, d *Definition) (*Table, error) {
 		return t, t.planUpsert(c, d)
 	}
 	// In a partitioned table the index has further columns, such as the time.
-	if t.Key = t.index(d, func(key []*Column) bool { return slices.ContainsFunc(key, isID) }); t.Key == nil {
+	t.Key = t.index(d, func(key []*Column) bool { return slices.ContainsFunc(key, isID) })
+	if t.Key == nil {
 		t.Warnings = append(t.Warnings, c.Errorf("table", "add the column id "+d.IDType+" PRIMARY KEY",
 			"the table %s has no unique index on a column with the source id, so it keeps the repeats that follow a failure", d.Name))
 	}
@@ -150,7 +151,8 @@ func (t *Table) planUpsert(c *target.Config, d *Definition) error {
 	}
 	t.Order.Required = true
 	for _, x := range t.Key {
-		if x.Required = true; x.Folds {
+		x.Required = true
+		if x.Folds {
 			return c.Errorf("upsert_key", `give it an exact type or collation: COLLATE utf8mb4_bin, or text COLLATE "C" in PostgreSQL`,
 				"the column %s of %s may take different texts for equal, such as a and A, so one key would overwrite another", x.Name, d.Name)
 		}
