@@ -84,7 +84,7 @@ func (b *batch) send(ctx context.Context) (err error) {
 		if x.failure != nil {
 			b.fail(x, x.failure, x.certain)
 		} else {
-			b.failing = (time.Time{})
+			b.failing = time.Time{}
 			if !x.finished {
 				ready = append(ready, x)
 			}
@@ -98,7 +98,7 @@ func (b *batch) send(ctx context.Context) (err error) {
 			b.items, b.full = b.items[:i+1], true
 		}
 	}
-	b.failing = (time.Time{})
+	b.failing = time.Time{}
 	if err == nil {
 		err = b.write(ctx, ready)
 	}

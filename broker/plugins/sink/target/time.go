@@ -39,7 +39,11 @@ func parseTimeFormat(text string) (f timeFormat, err error) {
 	for rest := f.format; rest != ""; {
 		switch {
 		case len(rest) > 1 && rest[0] == '%' && directives[rest[1]] != "" && !strings.Contains(seen, rest[1:2]):
-			f.layout, seen, rest = f.layout+directives[rest[1]], seen+rest[1:2], rest[2:]
+			element := directives[rest[1]]
+			if (rest[1] == 'd' || rest[1] == 'm') && separated(f.layout, rest[2:]) {
+				element = element[1:] // the leading zero is optional
+			}
+			f.layout, seen, rest = f.layout+element, seen+rest[1:2], rest[2:]
 		case strings.Contains(" -/.,:_TZ", rest[:1]):
 			f.layout, rest = f.layout+rest[:1], rest[1:]
 		default:
@@ -53,6 +57,11 @@ func parseTimeFormat(text string) (f timeFormat, err error) {
 		err = fmt.Errorf("the time format %q needs either %%z or a zone; accepted: for example time(%%Y%%m%%d, UTC)", f.format)
 	}
 	return f, err
+}
+
+// separated reports whether no digits adjoin a number that stands between a layout and the rest of a format.
+func separated(layout, rest string) bool {
+	return (layout == "" || strings.ContainsAny(layout[len(layout)-1:], " -/.")) && !strings.HasPrefix(rest, "%")
 }
 
 func parseZone(name string) (*time.Location, error) {
@@ -108,13 +117,20 @@ func (f *timeFormat) parse(v Value, arrival time.Time) (time.Time, error) {
 	return time.Time{}, fmt.Errorf(`%s is ambiguous as a time; declare its unit or format, such as "as time(s)" or "as time(%%Y%%m%%d, UTC)"`, v.Quoted())
 }
 
+// isoLayouts are the calendar forms of ISO 8601, the common ones first.
+var isoLayouts = func() (list []string) {
+	for _, local := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04", "20060102T150405", "20060102T1504"} {
+		list = append(list, local+"Z07:00", local, local+"Z0700", local+"Z07")
+	}
+	return append(list, time.DateOnly)
+}()
+
 func (f *timeFormat) parseISO(v Value) (time.Time, error) {
-	const local = "2006-01-02T15:04:05"
 	text := strings.Replace(v.Text, " ", "T", 1)
-	for _, layout := range []string{time.RFC3339, local, local + "Z0700", local + "Z07", time.DateOnly} {
+	for _, layout := range isoLayouts {
 		switch t, err := time.Parse(layout, text); {
 		case err != nil:
-		case len(layout) > len(local):
+		case strings.Contains(layout, "Z"):
 			return t, nil
 		default:
 			return f.inZone(v, t)
