@@ -245,15 +245,18 @@ func (d *database) forgetChanged(ctx context.Context, parts []*sqltable.Part) (c
 func classify(e *pgconn.PgError) *target.Rejection {
 	switch class := e.Code[:min(2, len(e.Code))]; {
 	case e.Routine == "ExecFindPartition", // a wrong timestamp, or nobody has created today's partition
-		e.Routine == "ExecWithCheckOptions", // row-level security
-		e.Code == "P0001",                   // RAISE in a trigger
-		e.Code == "54000":                   // a value is too large for an index, or transaction identifiers are about to wrap around
+		e.Routine == "ExecWithCheckOptions",                     // row-level security
+		class == "P0",                                           // RAISE, ASSERT or INTO STRICT in a trigger
+		e.Code == "42601", e.Code == "42622", e.Code == "XX000", // types such as ltree and hstore report bad input so
+		e.Code == "54000": // a value is too large for an index, or transaction identifiers are about to wrap around
 		return &target.Rejection{Err: e, Ambiguous: true}
 	case e.Code == "2200H": // a sequence is exhausted
 	case e.Code == "21000": // two keys of an upsert are equal for the index
 		return &target.Rejection{Err: e, Ambiguous: true}
 	case class == "22" || class == "23" || e.Code == "54001": // data exception, constraint violation, nested too deeply
 		return &target.Rejection{Err: e}
+	case e.Routine == "exec_stmt_raise": // RAISE with a code of its own
+		return &target.Rejection{Err: e, Ambiguous: true}
 	}
 	return nil
 }

@@ -43,6 +43,8 @@ func TestIntegration_Postgres(t *testing.T) {
 	t.Run("types", s.types)
 	t.Run("settings", s.settings)
 	t.Run("constraints", s.constraints)
+	t.Run("unusual error codes", s.unusualCodes)
+	t.Run("chosen schema", s.chosenSchema)
 	t.Run("schema changes", s.schemaChanges)
 	t.Run("change during a write", s.concurrentChange)
 	s.sql(t, "CREATE EXTENSION citext")
@@ -94,6 +96,7 @@ func (s server) types(t *testing.T) {
 		{"date", "payload as time(%Y%m%d, Asia/Tokyo)", map[string]string{"20261227": "2026-12-27"}},
 		{"date", "payload", map[string]string{"2026-12-27": "2026-12-27", "01/02/03": "!ISO", "1700000000": "!time of day"}},
 		{"interval", "payload", map[string]string{"90 seconds": "00:01:30", "90": "!no unit"}},
+		{"numeric[]", "payload", map[string]string{`["1e3"]`: "{1000}", "[" + strings.Repeat(`"1e399",`, 100) + "1]": "!too many digits"}},
 		{"mood", "payload", map[string]string{"ok": "ok", "sad": "!invalid input"}},
 		{"int NOT NULL DEFAULT 5", "payload.v", map[string]string{"{}": "5"}},
 		{"int NOT NULL", "payload.v", map[string]string{"{}": "!NOT NULL"}},
@@ -205,5 +208,38 @@ func (s server) concurrentChange(t *testing.T) {
 	x.Accepts(targettest.Record("t", "21.3"))
 	if err, got := alter.Wait(), s.sql(t, "SELECT max(payload) FROM busy"); err != nil || got != "21.3" {
 		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+// unusualCodes: triggers and extensions refuse data with codes outside the classes 22 and 23.
+func (s server) unusualCodes(t *testing.T) {
+	s.sql(t, `CREATE EXTENSION ltree; CREATE EXTENSION hstore; CREATE TABLE watched (payload text, path ltree, pairs hstore);
+		CREATE FUNCTION watch() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+			ASSERT NEW.payload <> 'assert';
+			IF NEW.payload = 'code' THEN RAISE SQLSTATE 'U0001'; END IF;
+			SELECT 'x' INTO STRICT NEW.payload WHERE NEW.payload <> 'strict';
+			RETURN NEW;
+		END $$;
+		CREATE TRIGGER watch BEFORE INSERT ON watched FOR EACH ROW EXECUTE FUNCTION watch()`)
+	x := s.open(t, "table=watched", "field.payload=payload[0]", "field.path=payload[1]", "field.pairs=payload[2]")
+	for _, payload := range []string{`["assert"]`, `["code"]`, `["strict"]`, `["", "a..b"]`, `["", "` + strings.Repeat("a", 2000) + `"]`, `["", "a", "a=>"]`} {
+		err := x.Send(targettest.Record("t", payload))
+		if e, ok := errors.AsType[*target.Rejection](err); !ok || !e.Ambiguous {
+			t.Errorf("%.40s: got %v, want an ambiguous rejection", payload, err)
+		}
+	}
+	x.Accepts(targettest.Record("t", `["", "a.b", "a=>1"]`))
+}
+
+// chosenSchema: a publisher that may use only the topic Acme does not reach the schema acme.
+func (s server) chosenSchema(t *testing.T) {
+	long := strings.Repeat("a", 63)
+	for schema, other := range map[string]string{"acme": "Acme", long: long + "b"} {
+		s.sql(t, "CREATE SCHEMA "+schema+" CREATE TABLE data (topic text)")
+		for _, table := range []string{"{topic}.data", `"{topic}".data`, s.Database + `.{topic}."data"`} {
+			x := s.open(t, "table="+table, "destinations=*")
+			x.Accepts(x.Rows(schema, "")...)
+			x.RefusesRows(x.Rows(other, ""), "does not exist")
+		}
 	}
 }

@@ -31,7 +31,8 @@ const (
 	// guardQuery fails unless the table has the version $2. It follows the INSERT, whose lock keeps the table as it is.
 	guardQuery = `SELECT (CASE WHEN ` + versionOf + ` = $2 THEN '0' ELSE 'the table has changed; LuneMQ will read it again' END)::int`
 
-	tableQuery = `SELECT oid, oid::regclass::text, relpersistence, current_setting('synchronous_commit'), relname, ` + versionOf + `
+	tableQuery = `SELECT oid, oid::regclass::text, relpersistence, current_setting('synchronous_commit'),
+	concat_ws('.', '', current_database(), (SELECT nspname FROM pg_namespace n WHERE n.oid = relnamespace), relname), ` + versionOf + `
 FROM pg_class WHERE oid = to_regclass($1)`
 
 	// columnQuery follows domains and arrays down to the base type b.
@@ -70,8 +71,8 @@ func describe(ctx context.Context, conn *pgconn.PgConn, c *target.Config, name s
 	if err != nil {
 		return nil, err
 	}
-	// The server cuts long names and lowers their case, which must not lead a message to the table of another.
-	if len(found) == 0 || c.Chooses() && name[strings.LastIndexByte(name, '.')+1:] != found[0][4] && !strings.HasSuffix(name, `"`+found[0][4]+`"`) {
+	// The server cuts long names and lowers their case, which must not lead a message to the schema or table of another.
+	if len(found) == 0 || c.Chooses() && !strings.HasSuffix(found[0][4], "."+strings.ReplaceAll(name, `"`, "")) {
 		return nil, c.Errorf("table", "create it, or correct the setting; a name with capitals needs double quotes", "the table %s does not exist", name)
 	}
 	oid, quoted, unlogged, asynchronous := found[0][0], found[0][1], found[0][2] == "u", found[0][3] == "off"

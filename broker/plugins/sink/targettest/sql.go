@@ -26,6 +26,7 @@ type Database struct {
 func (d Database) Run(t *testing.T) {
 	t.Run("widened column", d.widened)
 	t.Run("upsert", d.upsert)
+	t.Run("upsert by date", d.upsertByDate)
 	t.Run("rows and tables", d.rows)
 }
 
@@ -71,6 +72,13 @@ func (d Database) upsert(t *testing.T) {
 	d.Open(t, "table=latest", "upsert_key=topic").Fails(all[0], "no unique index")
 }
 
+func (d Database) upsertByDate(t *testing.T) {
+	d.expect(t, "CREATE TABLE daily (topic $KEY PRIMARY KEY, id $ID, ts date)", "")
+	x := d.Open(t, "table=daily", "upsert_key=topic", "field.ts=payload")
+	x.Accepts(Record("a", time.Now().UTC().Add(14*time.Hour).Format(time.DateOnly))) // today in Kiribati
+	x.Refuses(Record("a", "2999-01-01"), "max_ahead")
+}
+
 func (d Database) rows(t *testing.T) {
 	d.expect(t, "CREATE TABLE part_a (id $ID PRIMARY KEY, v int UNIQUE); CREATE TABLE part_b (id $ID PRIMARY KEY, v int CHECK (v > 0))", "")
 	x := d.Open(t, "table=part_{row_key}", "destinations=part_*", "rows=payload", "field.v=row")
@@ -82,6 +90,9 @@ func (d Database) rows(t *testing.T) {
 	}
 	for payload, want := range map[string]string{`{"a": 5, "b": 0.5}`: "row 2: ", `{"a": 5, "b": 0}`: "part_b", `{"a": 1}`: "duplicate key", `{"A": 5}`: "exist"} {
 		x.RefusesRows(x.Rows("t", payload), want)
+	}
+	for _, n := range []int{59, 200} { // too long for the name of a file, and of a table
+		x.RefusesRows(x.Rows("t", `{"`+strings.Repeat("-", n)+`": 5}`), "sink.test.table")
 	}
 	rows := x.Rows("t", `{"a": "6"}`)
 	if got, err := x.Target.(target.Previewer).Preview(t.Context(), rows); err != nil || len(got) != 1 || !strings.HasSuffix(got[0], " v=6") {

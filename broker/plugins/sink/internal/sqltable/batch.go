@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 )
@@ -79,12 +80,22 @@ func (p *Part) add(c *target.Config, r *target.Record) error {
 	}
 	if x := p.Table.Order; x != nil && c.MaxAhead > 0 { // one wrong clock would block all later values of its key
 		if v, _ := r.Value(&x.Field); v.Kind == target.Time || !x.isNumber() {
-			if t, err := v.AsTime(r.Arrival); err == nil && t.Sub(r.Arrival) > c.MaxAhead {
+			if t, err := earliest(v, r.Arrival); err == nil && t.Sub(r.Arrival) > c.MaxAhead {
 				return x.Field.Errorf("%s is further in the future than %s permits", v.Quoted(), c.Key("max_ahead"))
 			}
 		}
 	}
 	return nil
+}
+
+// earliest is Value.AsTime, but also takes a date without a zone, which begins first at UTC+14.
+func earliest(v target.Value, arrival time.Time) (time.Time, error) {
+	t, err := v.AsTime(arrival)
+	if err != nil {
+		t, err = time.Parse(time.DateOnly, v.Decoded().Text)
+		t = t.Add(-14 * time.Hour)
+	}
+	return t, err
 }
 
 // Describe returns a line for each row, for target.Previewer.

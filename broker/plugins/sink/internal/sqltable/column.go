@@ -112,6 +112,9 @@ func (x *Column) cell(r *target.Record) (Cell, error) {
 	return Cell{Text: text}, nil
 }
 
+// maxGrowth is the factor by which its conversion may enlarge an array. 1e399 has 400 digits.
+const maxGrowth = 8
+
 // array converts each element of a JSON array.
 func (x *Column) array(v target.Value, arrival time.Time) (string, error) {
 	list, _ := jsonpath.Path{}.Get(v.Text)
@@ -140,6 +143,9 @@ func (x *Column) array(v target.Value, arrival time.Time) (string, error) {
 		}
 		if err != nil {
 			return "", err
+		}
+		if len(b) > maxGrowth*len(v.Text)+1024 {
+			return "", fmt.Errorf("%s has too many digits when it is written without exponents", v.Quoted())
 		}
 	}
 	return string(append(b, ']')), nil
