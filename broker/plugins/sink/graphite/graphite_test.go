@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/broker/plugins/sink/targettest"
 )
 
@@ -73,5 +74,18 @@ func TestReconnect(t *testing.T) {
 	}
 	if got := firstLine(); !strings.HasPrefix(got, "new 2 ") {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestRowsInOneSecondAreRefused(t *testing.T) {
+	settings := []string{"url=graphite://127.0.0.1:1", "rows=payload", "time=row as time(ms)"}
+	e, err := newEncoder(targettest.Config(t, settings...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for payload, want := range map[string]int{"[1700000000100, 1700000000900]": 0, "[1700000000900, 1700000001100]": 2} {
+		if got, valid := target.Encode(nil, targettest.Open(t, Driver(), settings...).Rows("t", payload), e.append); valid != want {
+			t.Errorf("%s: got %q, want %d lines", payload, got, want)
+		}
 	}
 }

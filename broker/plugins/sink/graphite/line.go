@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
@@ -141,7 +142,7 @@ func (e *encoder) append(b []byte, r *target.Record) ([]byte, error) {
 		if len(name)+len(f.Name)+len(tags) >= maxName {
 			return nil, errors.New("the name and the tags are longer than 2 kB")
 		}
-		if err := r.ClaimPoint(series, f.Name, t); err != nil {
+		if err := r.ClaimPoint(series, f.Name, t.Truncate(time.Second)); err != nil {
 			return nil, err
 		}
 		b = append(b, name...)

@@ -79,6 +79,10 @@ func (e *encoder) append(b []byte, r *target.Record) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	stored := t
+	if e.victoria {
+		stored = t.Truncate(time.Millisecond)
+	}
 	key, separator := len(b)-start, byte(' ')
 	for i := range e.fields {
 		f := &e.fields[i]
@@ -92,7 +96,7 @@ func (e *encoder) append(b []byte, r *target.Record) ([]byte, error) {
 		case key+len(f.Name) > maxSeriesKey:
 			return nil, errors.New("the measurement and the tags are longer than 64 kB")
 		}
-		if err := r.ClaimPoint(b[start:start+key], f.Name, t); err != nil {
+		if err := r.ClaimPoint(b[start:start+key], f.Name, stored); err != nil {
 			return nil, err
 		}
 		if b, err = e.appendValue(append(escape(append(b, separator), f.Name, ",= "), '='), &f.Source, v); err != nil {
