@@ -87,10 +87,10 @@ func (m *Mapping) CheckHook(fields map[string]any, rows []map[string]any) error 
 	if len(m.config.Fields) == 0 {
 		rows = nil
 	}
-	for _, values := range append(slices.Clip(rows), fields) {
+	for i, values := range append(slices.Clip(rows), fields) {
 		for name := range values {
 			takes := func(f Field) bool {
-				return f.Name == name || f.Source.has(func(s *Source) bool { return s.kind == fromRowPath && s.name == name })
+				return f.Name == name || i < len(rows) && f.Source.has(func(s *Source) bool { return s.kind == fromRowPath && s.name == name })
 			}
 			if !slices.ContainsFunc(m.fields, takes) && !slices.ContainsFunc(m.templates, func(f Field) bool { return takes(Field{Source: f.Source}) }) {
 				return fmt.Errorf("on_sink returned the field %.40q, which the sink does not have; add %s = hook", name, m.config.Key("field.NAME"))

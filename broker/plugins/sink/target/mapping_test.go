@@ -73,6 +73,7 @@ func TestMapping(t *testing.T) {
 		{"field.v=hook as integer", "", []map[string]any{{"v": 1.0}, {"v": "2"}}, `{"v":1}{"v":2}`},
 		{"field.v=hook as integer", "", []map[string]any{{"v": float64(1<<53 + 1)}}, "!exact"},
 		{`pattern=^(\d+):(?P<v>[^:\x00]+)(:.*)?;field.a=match.1;field.b=match.v;field.c=match.3 or "x or y as z"`, "17:2.5\x00", nil, `{"a":17,"b":2.5,"c":"x or y as z"}`},
+		{"hook=on;field.v=row.raw", "", []map[string]any{{"raw": "\xff"}}, `{"v_base64":"/w=="}`},
 		{`pattern=^\d+$`, "x", nil, "!does not match"},
 		{"rows=payload;table=t_{row};destinations=t_a,t_b*", `["a", "b1"]`, nil, "t_a{}t_b1{}"},
 		{"table=t_{payload};destinations=t_a", "c", nil, "!t_c is not in sink.test.destinations"},
@@ -93,5 +94,32 @@ func TestMapping(t *testing.T) {
 		if !matches(string(got), err, tt.want) || err != nil && len(got) > 0 {
 			t.Errorf("%s: got %s, %v; want %s", tt.settings, got, err, tt.want)
 		}
+	}
+}
+
+func TestMisplacedKeywordsAreRefused(t *testing.T) {
+	for text, valid := range map[string]bool{
+		`payload.a as time("%Y%m%d", UTC)`: false, `payload.a as "float"`: false, `payload.a as text or "none"`: false,
+		`payload.a AS float`: false, `payload.a OR payload.b`: false, `payload.a or`: false, `payload.a or as float`: false,
+		`"{payload.a}" or "none"`: false, `"{payload.a}" or topic`: false,
+		`payload.a or "none" as text`: true, `"{payload.a or "none"} as is"`: true, `payload.Motor order`: true,
+	} {
+		if _, err := target.ParseSource(text); (err == nil) != valid {
+			t.Errorf("%s: got %v", text, err)
+		}
+	}
+}
+
+func TestHookValueThatNoFieldTakes(t *testing.T) {
+	m, err := targettest.Config(t, "hook=on", "field.celsius=row.temp").Mapping()
+	if err != nil {
+		t.Fatal(err)
+	}
+	values := map[string]any{"temp": 1.0}
+	if err := m.CheckHook(nil, []map[string]any{values}); err != nil {
+		t.Error(err)
+	}
+	if m.CheckHook(values, nil) == nil {
+		t.Error("fields may have temp, although row.temp does not read them")
 	}
 }

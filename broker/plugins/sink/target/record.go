@@ -138,6 +138,9 @@ func (r *Record) selected(s *Source) (Value, error) {
 		if r.row == nil {
 			return r.inPayload(s.path)
 		}
+		if x, ok := r.row.hook[s.name].(string); ok { // it may be binary, which the JSON of the row has under another name
+			return Value{Kind: Text, Text: x}, nil
+		}
 		if r.row.value.Kind == JSON {
 			v, err := s.path.Get(r.row.value.Text)
 			return fromJSON(v), err

@@ -64,11 +64,21 @@ type Source struct {
 // sourceParts matches SOURCE [or SOURCES] [as TYPE].
 var sourceParts = regexp.MustCompile(`(?s)^((".*"|.*?)(?:\s+or\s+(.+?))?)(?:\s+as\b\s*([^"]*))?$`)
 
+// strayKeyword and textWithFallback match selectors in which "as" or "or" would silently become part of a name or a text.
+var (
+	strayKeyword     = regexp.MustCompile(`(?i)^[^"].*\s(as|or)(\s|$)`)
+	textWithFallback = regexp.MustCompile(`^".*"\s+or\s`)
+)
+
 // ParseSource parses the written form, such as topic.2 or "row.at or payload.at as time(ms)".
 func ParseSource(text string) (Source, error) {
 	parts := sourceParts.FindStringSubmatch(text)
 	s, err := parseSelector(parts[2])
 	s.text, s.selector = text, parts[1]
+	if err == nil && (strayKeyword.MatchString(parts[2]) || textWithFallback.MatchString(s.selector)) {
+		err = fmt.Errorf(`%q has a misplaced "or" or "as"; accepted: SOURCE or SOURCE as TYPE, with both words in lower case, `+
+			`a "text" only as the last source, and no quotes in the type`, text)
+	}
 	if err == nil && parts[3] != "" {
 		s.fallback = new(Source)
 		*s.fallback, err = ParseSource(parts[3])
