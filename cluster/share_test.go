@@ -365,3 +365,35 @@ func TestShare_CleanMemberCrashes(t *testing.T) {
 		}
 	}
 }
+
+// TestShare_CleanMembersEndTogether: a node with two full members stops or leaves. A member on another node gets all their messages.
+func TestShare_CleanMembersEndTogether(t *testing.T) {
+	for _, how := range []string{"stop", "leave"} {
+		scenario.ThreeNodes(t, how, clustertest.Options{Set: []string{"max_online_messages=5"}}, func(t *testing.T, x *clustertest.Nodes) {
+			keeper := packet.Connect{Version: mqtt.V311, ClientID: "keeper"}
+			c, _ := x.Node(1).Connect(keeper)
+			c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+			c.Close()
+			for _, id := range []string{"a", "b"} {
+				member, _ := x.Node(3).Connect(packet.Connect{Version: mqtt.V5, ClientID: id, CleanStart: true, ReceiveMaximum: 1})
+				member.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+			}
+			scenario.Converge(x)
+			jobs := slices.Repeat([]string{"job"}, 12)
+			scenario.PublishEach(t, scenario.Publisher(x, 3), jobs...)
+			if how == "stop" {
+				x.Node(3).Shutdown()
+				x.Node(3).Start()
+			} else if err := x.Node(3).Leave(); err != nil {
+				t.Fatal(err)
+			}
+			scenario.Quiesce()
+			member := x.Node(1).Registry.Get(mqtt.SessionKey{ClientID: keeper.ClientID})
+			member.Lock()
+			defer member.Unlock()
+			if n, _ := member.Session().Queued(); n != len(jobs) {
+				t.Errorf("the persistent member has %d of %d messages", n, len(jobs))
+			}
+		})
+	}
+}

@@ -205,6 +205,7 @@ func (c *Commands) empty(ctx context.Context) error {
 	began, all := time.Now(), n.Registry.Len()
 	for round, unmoved := 0, ""; ; round++ {
 		var names []string
+		n.Registry.WithdrawCleanMembers()
 		n.Registry.Each(func(x *registry.Client) bool {
 			n.Registry.Disconnect(time.Now(), x.Key(), mqtt.UseAnotherServer, false)
 			if x.Persistent() {

@@ -463,6 +463,7 @@ func (r *Registry) Disconnect(now time.Time, key mqtt.SessionKey, code mqtt.Reas
 
 // DisconnectAll closes the connections of all clients.
 func (r *Registry) DisconnectAll(now time.Time, code mqtt.ReasonCode) {
+	r.WithdrawCleanMembers()
 	r.Each(func(c *Client) bool {
 		c.Lock()
 		connected := c.conn != nil

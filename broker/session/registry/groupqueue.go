@@ -51,3 +51,21 @@ func (c *Client) closeGroupQueue(b *store.Batch) {
 		c.reg.deleteEnded(&endedBacklog{name: strings.TrimPrefix(key.ClientID, store.BacklogPrefix)}, b)
 	}
 }
+
+// WithdrawCleanMembers stops routing the messages of share groups to sessions without a record. The caller then disconnects all
+// clients. Otherwise each such member would pass its messages to the next one, until the queue of the last one overflows.
+func (r *Registry) WithdrawCleanMembers() {
+	r.Each(func(c *Client) bool {
+		c.Lock()
+		defer c.Unlock()
+		if c.conn == nil || c.st.Persistent() || c.st.Recorded() {
+			return true
+		}
+		for _, sub := range c.st.Subscriptions() {
+			if sub.ShareName != "" {
+				r.Unsubscribe(c, sub)
+			}
+		}
+		return true
+	})
+}
