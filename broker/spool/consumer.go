@@ -229,6 +229,7 @@ func (c *Consumer) Drain(ctx context.Context, h Handler) bool {
 			return err
 		}
 		if err := h(ctx, batch, c.Reject); err != nil {
+			c.Retry(ctx, c.Commit) // rejected entries would otherwise pile up in memory
 			c.SeekAfter(0)
 			return err
 		}

@@ -118,3 +118,19 @@ func TestConsumer_DrainStopsWhileFenced(t *testing.T) {
 		}
 	})
 }
+
+// TestConsumer_DrainCommitsRejectionsOfFailedBatch: they would otherwise pile up in memory while the target is down.
+func TestConsumer_DrainCommitsRejectionsOfFailedBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, s := open(t, newDisk(), Config{})
+		fill(s, 10, 4)
+		s.NewConsumer(ConsumerConfig{}).Drain(t.Context(), func(_ context.Context, batch []Entry, reject func(Entry, string)) error {
+			if n := s.DeadLetters().Stats().Entries; int(n) != 10-len(batch) {
+				t.Fatalf("%d dead letters, and %d entries left", n, len(batch))
+			}
+			reject(batch[len(batch)-1], "bad")
+			return errors.New("down")
+		})
+		exact(t, s)
+	})
+}
