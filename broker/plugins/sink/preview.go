@@ -33,7 +33,7 @@ var (
 const maxShown = 1000
 
 func (p *plugin) testCommand(host *broker.Host) admin.Command {
-	return admin.Command{Path: "sink test", Args: testArgs, FreeArgs: true, Columns: testColumns, Scope: admin.ScopeSelected, PerNode: true, Secret: true,
+	return admin.Command{Path: "sink test", Args: testArgs, FreeArgs: true, Columns: testColumns, Scope: admin.ScopeSelected, PerNode: true, Secret: true, Changes: true,
 		Doc: "Show the rows that a sink would write for a message, or why it would be a dead letter\n\n" +
 			"Without topic=, it takes the last message that the sink has got on this node, or else a retained\n" +
 			"one. Further arguments such as field.celsius=payload.temp replace settings for this test only.\n" +
