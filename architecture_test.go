@@ -385,7 +385,6 @@ func checkHabits(files []*file) (bad []string) {
 	return bad
 }
 
-
 // checkHeaders: a change of state is a statement of its own, not part of the header of an if or switch.
 func checkHeaders(files []*file) (bad []string) {
 	for _, f := range files {

@@ -99,7 +99,9 @@ var kinds = []kind{
 	{name: "bridges", writers: []string{"broker/plugins/bridge:spool.Config", "broker/plugins/bridge:Shared"},
 		setup: []string{"set --persist plugins.bridge=on bridge.tcp.far=127.0.0.1:9 'bridge.tcp.far.topic.1=far out 1 retain'"},
 		fill:  publishing("far"), show: "spool list name=bridge.far --all=false", want: "precious"},
-	{name: "dead letters", writers: []string{"broker/plugins/source:spool.Config"}, // a source stores nothing else
+	{name: "dead letters", writers: []string{"broker/plugins/source:spool.Config", // a source stores nothing else, and neither does a consumer
+		"broker/plugins/bridge:spool.ConsumerConfig", "broker/plugins/sink:spool.ConsumerConfig",
+		"broker/plugins/source:spool.ConsumerConfig", "broker/plugins/workqueue:spool.ConsumerConfig"},
 		setup: []string{"set --all --persist queue.q.topic=jobs queue.q.max_attempts=1"},
 		fill: func(s *deployment) {
 			c := s.subscribe("$queue/q")
@@ -130,6 +132,8 @@ var kinds = []kind{
 // otherWriters are the uses of storage that are not in kinds, with the reasons.
 var otherWriters = map[string]string{
 	"broker:Shared":                           "only reads",
+	"broker:spool.Config":                     "the mechanism of Host.Consume",
+	"broker:spool.ConsumerConfig":             "the mechanism of Host.Consume",
 	"broker:Collection":                       "the mechanism itself",
 	"broker:Mirror":                           "the mechanism itself",
 	"broker/internal/records:Collection":      "the mechanism itself",
@@ -148,7 +152,7 @@ var otherWriters = map[string]string{
 }
 
 // storageCall matches the ways in which code can store something.
-var storageCall = regexp.MustCompile(`\.(PutRecord|PinRecord|SaveState|SaveRecords|Shared|Collection|Mirror)\(|\.(DataDir)\b|(spool\.\w*Config)\{`)
+var storageCall = regexp.MustCompile(`\.(PutRecord|PinRecord|SaveState|SaveRecords|Shared|Collection|Mirror|Consume)\(|\.(DataDir)\b|(spool\.\w*Config)\{`)
 
 // TestIntegration_BackupKnowsEveryKind fails if a package begins to store something, and the test of backups does not have it. The
 // records of the cluster, and new files, are found by compareStores and checkFiles.
