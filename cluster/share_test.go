@@ -34,7 +34,7 @@ func sharedTakeover(t *testing.T) {
 	const messages = 600
 	first, _ := x.Node(1).Connect(scenario.Persistent("member"))
 	first.Subscribe(1, "$share/g/a")
-	c := &scenario.Receiver{first, map[uint16]bool{}}
+	c := &scenario.Receiver{Client: first, Held: map[uint16]bool{}}
 	x.Together()
 	pub, _ := x.Node(2).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 	done := make(chan struct{})

@@ -38,7 +38,7 @@ func TestCluster_Takeover(t *testing.T) {
 	for i := range 20 {
 		pub.Publish(packet.Publish{Topic: "a/b", QoS: mqtt.QoS(1 + i%2), Payload: []byte(fmt.Sprint(i))})
 	}
-	c := &scenario.Receiver{second, map[uint16]bool{}}
+	c := &scenario.Receiver{Client: second, Held: map[uint16]bool{}}
 	for i := range 5 {
 		if m := c.Take(t); string(m.Payload) != fmt.Sprint(i) {
 			t.Fatalf("got %s, want %d", m.Payload, i)
@@ -79,7 +79,7 @@ func TestCluster_TakeoverUnderLoad(t *testing.T) {
 	const publishers, messages = 3, 300
 	first, _ := x.Node(1).Connect(scenario.Persistent("c"))
 	first.Subscribe(mqtt.ExactlyOnce, "p/+")
-	c := &scenario.Receiver{first, map[uint16]bool{}}
+	c := &scenario.Receiver{Client: first, Held: map[uint16]bool{}}
 	x.Together()
 	var pubs sync.WaitGroup
 	for p := range publishers {
