@@ -156,7 +156,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 		work.fresh = true
 	}
 	if c.will != nil || n.Will != nil {
-		work.willWrite = willWrite{c, c.reservation, true}
+		c.beginWillWrite(&work)
 	}
 	if n.Will != nil && r.fenced() {
 		n.Will.Volatile = true
@@ -208,7 +208,7 @@ type followUp struct {
 	expired     bool
 	expected    bool // the batch counts in shard.unsubmitted
 	will        *mqtt.Will
-	willWrite   willWrite
+	willWriter  *Client // see beginWillWrite; nil = the batch leaves the record of the will alone
 	info        *hook.Client
 	published   func() // flushes the receivers of will; nil = nothing to do
 	dropped     []mqtt.Queued
@@ -353,7 +353,7 @@ func (r *Registry) Detach(now time.Time, c *Client, a Attachment, withWill bool)
 // leave updates the client after the end of its connection. Called with the lock held.
 func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp, b *store.Batch) {
 	if c.will != nil {
-		work.willWrite = willWrite{c, c.reservation, false}
+		c.beginWillWrite(work)
 	}
 	if !withWill {
 		c.setWill(nil, b)

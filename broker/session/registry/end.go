@@ -48,7 +48,7 @@ const manySubscriptions = 1000
 // the lock. Called with the lock held.
 func (r *Registry) endSession(c *Client, f *followUp, b *store.Batch) {
 	stored := c.st.Recorded()
-	if stored || f.willWrite.client != nil {
+	if stored || f.willWriter != nil {
 		r.expectBatch(c.key, f)
 	}
 	if c.st.SubscriptionCount() > manySubscriptions {
@@ -92,8 +92,10 @@ func (r *Registry) expectBatch(key mqtt.SessionKey, f *followUp) {
 
 // batchSubmitted is called once the batch of f is submitted. Further calls do nothing.
 func (r *Registry) batchSubmitted(key mqtt.SessionKey, f *followUp) {
-	f.willWrite.repair()
-	f.willWrite = willWrite{}
+	if c := f.willWriter; c != nil {
+		f.willWriter = nil
+		c.endWillWrite()
+	}
 	if f.held != nil {
 		go r.dropLate(key, f.held)
 		f.held = nil

@@ -107,3 +107,29 @@ func TestWill_ReconnectBeforeDeletion(t *testing.T) {
 		})
 	}
 }
+
+// TestWill_StoredUntilPublished: a connection ends just after its will was submitted. Only the commit that publishes the will deletes it.
+func TestWill_StoredUntilPublished(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, e := newTest()
+		defer r.Close()
+		stored := func(want int) {
+			t.Helper()
+			synctest.Wait()
+			if wills, err := ReadLost(r.Store); len(wills) != want {
+				t.Errorf("%d wills are stored (%v), want %d", len(wills), err, want)
+			}
+		}
+		d := &fakeConn{e: e}
+		var b store.Batch
+		c, _, submitted := r.Attach(time.Now(), Connection{Attachment: d, Info: &hook.Client{Key: mqtt.SessionKey{ClientID: "c"}}, Will: will(0)}, &b)
+		b.Submit(r.Store, func(error) {})
+		r.Publish = func(time.Time, *hook.Client, *mqtt.Will, *store.Batch) func() { // before the commit
+			submitted()
+			stored(1)
+			return func() {}
+		}
+		r.Detach(time.Now(), c, d, true)
+		stored(0)
+	})
+}

@@ -110,6 +110,7 @@ type shard struct {
 	most    int // largest length of clients since it was made
 	// unsubmitted has the clients for which expectBatch was called.
 	unsubmitted map[mqtt.SessionKey]unsubmitted
+	willWrites  map[*Client]willWrites
 }
 
 // New returns an empty registry. The caller calls Close.
@@ -120,6 +121,7 @@ func New(d Deps) *Registry {
 	for i := range r.shard {
 		r.shard[i].clients = map[mqtt.SessionKey]*Client{}
 		r.shard[i].unsubmitted = map[mqtt.SessionKey]unsubmitted{}
+		r.shard[i].willWrites = map[*Client]willWrites{}
 	}
 	return r
 }

@@ -35,28 +35,44 @@ func (c *Client) HasStoredWill() bool {
 // connections.
 func (r *Registry) fenced() bool { return r.Coordinator != nil && r.Store.Refuses(false) != nil }
 
-// willWrite is the state of a client for which a batch has written or deleted the record of the will.
-type willWrite struct {
-	client      *Client // nil = the batch does neither
-	reservation uint64
-	connected   bool
+// willWrites describes the batches that write or delete the record of a client's will, and are not submitted yet.
+type willWrites struct {
+	count   int
+	overlap bool // there were several at a time, so they may be submitted in any order
 }
 
-// repair writes the record again if the connection has changed before the batch was submitted: the batch for that change
-// may have overtaken it. Called without the lock.
-func (x willWrite) repair() {
-	c := x.client
-	if c == nil {
+// beginWillWrite notes that the batch of f writes or deletes the record of the will. Called with the lock held.
+func (c *Client) beginWillWrite(f *followUp) {
+	f.willWriter = c
+	s := c.reg.at(c.key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := s.willWrites[c].count
+	s.willWrites[c] = willWrites{count: n + 1, overlap: n > 0}
+}
+
+// endWillWrite is called once such a batch is submitted. After the last of several that overlap, it writes the record again.
+// Doing so earlier could delete the record ahead of the batch that publishes the will. Called without the lock.
+func (c *Client) endWillWrite() {
+	c.Lock()
+	defer c.Unlock()
+	s := c.reg.at(c.key)
+	s.mu.Lock()
+	w := s.willWrites[c]
+	w.count--
+	if w.count > 0 {
+		s.willWrites[c] = w
+	} else {
+		delete(s.willWrites, c)
+	}
+	s.mu.Unlock()
+	if w.count > 0 || !w.overlap {
 		return
 	}
 	var b store.Batch
-	c.Lock()
-	defer c.Unlock()
-	switch {
-	case x == willWrite{c, c.reservation, c.conn != nil}:
-	case c.conn != nil:
+	if c.conn != nil {
 		c.storeWill(c.will, &b)
-	default:
+	} else {
 		c.storeWill(nil, &b)
 	}
 	c.reg.commit(&b, nil)
@@ -157,12 +173,16 @@ func (r *Registry) PublishLost(now time.Time, lost LostWills) {
 // happens if the client has another connection.
 func (r *Registry) DiscardWill(c *Client, a Attachment) {
 	var b store.Batch
+	var work followUp
 	c.Lock()
-	if c.Attached(a) {
+	if c.Attached(a) && c.will != nil {
+		c.beginWillWrite(&work)
+		r.expectBatch(c.key, &work)
 		c.setWill(nil, &b)
 	}
 	c.Unlock()
 	r.commit(&b, nil)
+	r.batchSubmitted(c.key, &work)
 }
 
 // DropWill removes the will of an offline client, if there is one. It is called after the client has
@@ -172,9 +192,9 @@ func (r *Registry) DropWill(key mqtt.SessionKey) {
 	r.with(key, func(c *Client) {
 		if c.conn == nil && c.will != nil {
 			c.dropDelayedWill(&b)
+			r.commit(&b, nil)
 		}
 	})
-	r.commit(&b, nil)
 }
 
 // delayWill sets when the will of an offline client is due: after its delay, or when the session expires. Called with
@@ -204,8 +224,8 @@ func (c *Client) RefuseWill(w *mqtt.Will) {
 	case is:
 		c.dropDelayedWill(&b)
 	}
+	c.reg.commit(&b, nil) // ahead of the record of the next will
 	c.Unlock()
-	c.reg.commit(&b, nil)
 	if is {
 		c.reg.Dropped(c.key, w.Message, mqtt.DropNoPermission)
 	}
