@@ -195,6 +195,31 @@ func TestShared_Redistribution(t *testing.T) {
 	})
 }
 
+// TestShared_HeirIsFull: an offline member keeps the messages of a session that ends, if the connected ones have no room.
+func TestShared_HeirIsFull(t *testing.T) {
+	b := brokertest.Start(t, brokertest.Options{Set: []string{"max_online_messages=2"}})
+	persistent := packet.Connect{ClientID: "offline", SessionExpiry: 100, HasSessionExpiry: true}
+	offline, _ := b.Connect(persistent)
+	full, _ := b.Connect(packet.Connect{ClientID: "full", ReceiveMaximum: 1})
+	leaves, _ := b.Connect(packet.Connect{ClientID: "leaves"})
+	for _, c := range []*brokertest.Client{offline, full, leaves} {
+		c.Subscribe(mqtt.AtLeastOnce, "$share/g/x")
+	}
+	offline.Send(&packet.Disconnect{})
+	offline.Ended()
+	full.Subscribe(mqtt.AtLeastOnce, "filler")
+	pub, _ := b.Connect(packet.Connect{ClientID: "pub"})
+	for _, topic := range []string{"filler", "filler", "filler", "x"} {
+		pub.Publish(packet.Publish{QoS: 1, Topic: topic})
+	}
+	brokertest.Next[*packet.Publish](leaves)
+	b.Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "leaves"}, mqtt.AdministrativeAction, true)
+	offline, _ = b.Connect(persistent)
+	if p := offline.Take(); p.Topic != "x" {
+		t.Errorf("got a message on %q", p.Topic)
+	}
+}
+
 // TestShared_MemberEndsMeanwhile: the session of the chosen member ends before
 // it takes the message, which then goes to another one (MQTT 5.0 §4.8.2).
 func TestShared_MemberEndsMeanwhile(t *testing.T) {

@@ -245,6 +245,9 @@ func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber,
 			if to, found = r.choose(r.Policy(), &g, from); !found && permanently && r.Policy() == LocalOnly {
 				to, found = r.choose(PreferLocal, &g, from)
 			}
+			if found && permanently && to.Subscriber.Readiness() == mqtt.Full {
+				to = persistentMember(&g, from, to)
+			}
 			// Unless a member is idle, a choice visits all. In a large group it then holds for several messages.
 			if found && g.Members.Len() >= visitsPerMessage {
 				if ready := to.Subscriber.Readiness(); ready < mqtt.Idle {
@@ -270,6 +273,25 @@ func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber,
 		}
 	}
 	return left, flush
+}
+
+// persistentMember returns, in turn, an offline member with a persistent session, or a node that has persistent members, except not.
+// Such a member can keep a message that a full queue would drop. If there is none, it returns full.
+func persistentMember(g *subtrie.Group[Subscriber], not Subscriber, full subtrie.Match[Subscriber]) subtrie.Match[Subscriber] {
+	n := g.Members.Len()
+	start := int(g.Next.Load() % uint64(n))
+	for i := range n {
+		switch x := g.Members.At((start + i) % n); {
+		case x.Subscriber == not:
+		case x.Options.Flags&subtrie.Remote != 0:
+			if x.Options.Flags&subtrie.Persistent != 0 {
+				return x
+			}
+		case x.Subscriber.Readiness() == mqtt.Offline && x.Subscriber.Persistent():
+			return x
+		}
+	}
+	return full
 }
 
 // Waiting calls f for the offline members of a group, whose queued messages an online member can
