@@ -16,14 +16,25 @@ def say(*words):
     sys.stdout.flush()
 
 
+class Client(mqtt.Client):
+    """Repeats a PUBREL as a PUBREL, see findings/paho-python-republishes-after-pubrel.sh."""
+
+    def reconnect(self):
+        with self._out_message_mutex:
+            for m in self._out_messages.values():
+                if m.state == mqtt.mqtt_ms_resend_pubrel:
+                    m.state = mqtt.mqtt_ms_wait_for_pubcomp
+        return super().reconnect()
+
+
 name, port, version, qos, topic = sys.argv[1:]
 if version == "5":
-    c = mqtt.Client(name, protocol=mqtt.MQTTv5)
+    c = Client(name, protocol=mqtt.MQTTv5)
     expiry = Properties(PacketTypes.CONNECT)
     expiry.SessionExpiryInterval = 3600
     how = {"clean_start": False, "properties": expiry}
 else:
-    c, how = mqtt.Client(name, clean_session=False), {}
+    c, how = Client(name, clean_session=False), {}
 subscribed, acked = threading.Event(), threading.Semaphore(0)
 
 
