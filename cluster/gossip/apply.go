@@ -86,6 +86,8 @@ func (t *Table) apply(now time.Time, l Log, s *logState, m *Records, have Seq) {
 			t.change(l, r.Kind, r.Key, func() { t.keep(l, s, r) })
 			if r.Kind&Shared != 0 && r.Op != Withdraw {
 				t.yieldIfSuperseded(r.Kind, r.Key)
+			} else if r.Kind == kindGap {
+				t.adoptGap(l, s, r.Value)
 			}
 		}
 	}

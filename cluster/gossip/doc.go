@@ -26,6 +26,8 @@
 // sent the clock up to which deletions were forgotten, and withdraws its older records that the peer
 // no longer has. Writes of retained messages that the peer never received stay.
 //
+// A value that its writer has sent but not stored is taken over by the nodes that have it (gap.go).
+//
 // Stamps and digests carry the cluster clock ([Clock]), so the wall clocks of the nodes need not agree.
 //
 // Read first: logs.go, then table.go and apply.go.

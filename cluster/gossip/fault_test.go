@@ -363,3 +363,41 @@ func TestLostTail(t *testing.T) {
 		}
 	}
 }
+
+// TestLostTail_Relayed: a value replaces another, and its writer loses it. The only node that has it hears of the writer's next
+// incarnation from a third node. The key must not end up without a value.
+func TestLostTail_Relayed(t *testing.T) {
+	for restarts := 1; restarts <= 2; restarts++ {
+		w := newWorld(1, 3)
+		a, b, c := w.each()[0], w.each()[1], w.each()[2]
+		put := func(h *host, value string) {
+			h.t.Put(true, kindKept, "k", Stamp{Clock: h.t.Clock(w.now), Node: h.id}, []byte(value))
+		}
+		connectOnly := func(x, y *host) {
+			w.cut = map[[2]Node]bool{pair(a.id, b.id): true, pair(a.id, c.id): true, pair(b.id, c.id): true}
+			delete(w.cut, pair(x.id, y.id))
+			for end := w.now.Add(3 * time.Second); w.now.Before(end); {
+				w.step(t)
+			}
+		}
+		put(b, "acknowledged")
+		w.settle(t)
+		stored := clone(a.disk)
+		put(a, "not stored")
+		connectOnly(a, b)
+		for range restarts {
+			w.stop(a, false)
+			a.disk = stored
+			w.start(a)
+			connectOnly(a, c)
+		}
+		connectOnly(b, c)
+		clear(w.cut)
+		w.settle(t)
+		for _, h := range w.each() {
+			if got := h.t.Get(kindKept, "k").Value; string(got) != "not stored" {
+				t.Errorf("%d restarts: node %d has %q", restarts, h.id, got)
+			}
+		}
+	}
+}

@@ -31,7 +31,7 @@ func (l Log) compare(o Log) int {
 	return 1
 }
 
-// Kind is the type of a record. The upper bit is set for kinds with keys that several nodes may write.
+// Kind is the type of a record. The upper bit is set for kinds with keys that several nodes may write. 0x7f is reserved.
 type Kind uint8
 
 // Shared is the bit of kinds whose keys have one value in the whole cluster.

@@ -110,6 +110,7 @@ func New(now time.Time, c Config, st Storage) *Table {
 	if t.ownEnd.Incarnation() >= c.Incarnation {
 		panic(fmt.Sprintf("gossip: incarnation %d, but the log is at %v", c.Incarnation, t.ownEnd))
 	}
+	t.writeGap()
 	return t
 }
 

@@ -183,9 +183,12 @@ func TestMembers_Inherited(t *testing.T) {
 			for _, h := range w.each() {
 				got := map[string]string{}
 				for name, e := range h.seen {
-					got[name] = string(e.Value)
+					if e.Stamp != (Stamp{}) { // not a gap record
+						got[name] = string(e.Value)
+					}
 				}
-				if puts, _ := count(h.t); !maps.Equal(got, want) || puts != len(want) {
+				const gaps = 1 // of the restart
+				if puts, _ := count(h.t); !maps.Equal(got, want) || puts != len(want)+gaps {
 					t.Fatalf("seed %d, %d left: node %d has %v with %d records, want %v", seed, len(w.nodes), h.id, got, puts, want)
 				}
 			}
