@@ -93,7 +93,7 @@ func (s *Store) runCommitter() {
 		for i := range l.batches {
 			if l.batches[i].sync && s.options.Sync {
 				g.sync = true
-				s.pace.changes.Add(1)
+				s.pace.Note(l.ops[l.batches[i].from:l.batches[i].to])
 			}
 			g.done = append(g.done, l.batches[i].done)
 		}
@@ -107,7 +107,7 @@ func (s *Store) runCommitter() {
 		l.reset()
 		spare = l
 		if g.sync {
-			s.pause(s.pace.next(time.Now()))
+			s.pause(s.pace.Next(time.Now()))
 		}
 	}
 }
@@ -148,9 +148,6 @@ func (s *Store) apply(l *commitQueue, g *group) (err error) {
 	}
 	for i := range l.batches {
 		ops := l.ops[l.batches[i].from:l.batches[i].to]
-		if l.batches[i].sync {
-			s.pace.note(ops)
-		}
 		if err := s.plan.batch(ops); err != nil {
 			return err
 		}

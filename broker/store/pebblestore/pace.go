@@ -9,7 +9,7 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// syncPacer decides how long the committer waits after a group that needs a sync.
+// Pacer decides how long a store, local or replicated, waits after a group of batches that needs a sync.
 //
 // Some publishers, such as sensors, do not wait for acknowledgements. A pause then combines more messages in
 // one group, which share its wake-ups, its write and its sync. Other publishers send the next message after an
@@ -17,7 +17,7 @@ import (
 // same with pauses.
 //
 // Safe for concurrent use.
-type syncPacer struct {
+type Pacer struct {
 	changes atomic.Int64 // changes that a caller waits for
 	urgent  atomic.Int64 // beat.Stamp of the last change that carried a message for another node
 
@@ -45,9 +45,9 @@ const (
 	equalRatio = 0.85
 )
 
-// note remembers the time of messages for other nodes. These are sent after the commit, so a pause
-// would delay their receivers.
-func (p *syncPacer) note(ops []store.Op) {
+// Note counts a batch that waits for a sync. Messages for other nodes are sent after the commit, so they end the pauses.
+func (p *Pacer) Note(ops []store.Op) {
+	p.changes.Add(1)
 	for i := range ops {
 		if ops[i].Kind == store.Append && store.IsHandoffQueue(ops[i].Key) {
 			p.urgent.Store(beat.Stamp(time.Now()))
@@ -56,8 +56,8 @@ func (p *syncPacer) note(ops []store.Op) {
 	}
 }
 
-// next returns the pause before the next sync. It is called after each group that needs one.
-func (p *syncPacer) next(now time.Time) time.Duration {
+// Next returns the pause before the next sync. It is called after each group that needs one.
+func (p *Pacer) Next(now time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if beat.Stamp(now)-p.urgent.Load() < int64(minTrialInterval) {
@@ -82,7 +82,7 @@ func (p *syncPacer) next(now time.Time) time.Duration {
 }
 
 // evaluate processes a measurement and decides about the next one.
-func (p *syncPacer) evaluate(now time.Time, took time.Duration, rate float64) {
+func (p *Pacer) evaluate(now time.Time, took time.Duration, rate float64) {
 	trial := p.pauses != p.decided
 	if quiet := took > 2*measureWindow || rate < minPacedRate || rate > maxPacedRate; quiet && !(trial && p.pauses) {
 		p.pauses, p.decided = false, false // too few or too many changes for a comparison

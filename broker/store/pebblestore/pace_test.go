@@ -15,11 +15,11 @@ import (
 // TestPace_OtherNodes: there are no pauses between syncs for messages from other nodes, which wait
 // for the disk.
 func TestPace_OtherNodes(t *testing.T) {
-	var p syncPacer
+	var p Pacer
 	now := time.Now()
 	for i := range 2000 {
-		p.note([]store.Op{{Kind: store.Append, Key: mqtt.SessionKey{Mountpoint: store.InternalMountpoint, ClientID: "m"}}})
-		if p.changes.Add(5); p.next(now.Add(time.Duration(i)*400*time.Microsecond)) > 0 {
+		p.Note([]store.Op{{Kind: store.Append, Key: mqtt.SessionKey{Mountpoint: store.InternalMountpoint, ClientID: "m"}}})
+		if p.changes.Add(5); p.Next(now.Add(time.Duration(i)*400*time.Microsecond)) > 0 {
 			t.Fatalf("a pause after sync %d", i)
 		}
 	}
@@ -42,11 +42,11 @@ func TestPace(t *testing.T) {
 		{"few sensors", 100, 0, 0, 0},
 		{"very many", 100_000, 0, 0, 0},
 	} {
-		var p syncPacer
+		var p Pacer
 		now := time.Unix(0, 0)
 		end, paused, came := now.Add(30*time.Second), time.Duration(0), 0.0
 		for now.Before(end) {
-			wait := p.next(now)
+			wait := p.Next(now)
 			paused += wait
 			step := wait + disk
 			came += float64(x.open) * step.Seconds()

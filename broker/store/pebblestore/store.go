@@ -51,7 +51,7 @@ type Store struct {
 	plan          *plan
 	syncScheduled bool // syncSoon has started a timer that sets syncDue
 
-	pace      syncPacer
+	pace      Pacer
 	finish    finisher
 	failing   chan struct{} // closed when the store fails
 	committed chan struct{} // closed when the committer has ended

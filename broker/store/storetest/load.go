@@ -130,13 +130,13 @@ func loadWhileCommitting(x *fixture) {
 				if err := commit(x.s, true, add(k, 2, message("y")), add(k, 3, message("z")), complete(k, 1)); err != nil {
 					return err
 				}
-				if err := commit(x.s, j%2 == 0, put(key(fmt.Sprint("new", j))), drop(key(fmt.Sprint("c", 2*j+1)))); err != nil {
+				if err := commit(x.s, j < 30, put(key(fmt.Sprint("new", j))), drop(key(fmt.Sprint("c", 2*j+1)))); err != nil {
 					return err
 				}
 			}
 			return nil
 		}
-		for !stop.Load() {
+		for i := 0; i < 1000 && !stop.Load(); i++ { // a store's timers do not fire in a bubble while this loop runs
 			if err := loadsWhole(x.s); err != nil {
 				return err
 			}

@@ -90,7 +90,20 @@ func TestRollback_NoVote(t *testing.T) {
 // TestRollback_CatchingUp: a replica that has elected the newest log after its rollback elects no other until it has
 // caught up with it.
 func TestRollback_CatchingUp(t *testing.T) {
-	w := steady(t)
+	reached := 0
+	for seed := range uint64(10) {
+		if loseLeaderWhileCatchingUp(t, steadyFrom(t, seed)) {
+			reached++
+		}
+	}
+	if reached == 0 {
+		t.Fatal("the replica never took part in the election")
+	}
+}
+
+// loseLeaderWhileCatchingUp returns false if the two other replicas have elected a leader on their own.
+func loseLeaderWhileCatchingUp(t *testing.T, w *world) bool {
+	t.Helper()
 	a, b, c := w.trio()
 	restore := w.backup(c)
 	w.seconds(2)
@@ -115,13 +128,17 @@ func TestRollback_CatchingUp(t *testing.T) {
 		}
 	}
 	if c.groups[0].leader == 0 {
-		t.Fatal("there is no leader")
+		if !a.groups[0].leads && b.groups[0].leader == 0 {
+			t.Fatal("there is no leader")
+		}
+		return false
 	}
 	w.stop(a, false, false)
 	w.seconds(30)
 	if m := w.leader(); m != nil || len(w.wrong) > 0 {
 		t.Fatalf("there is a leader without the acknowledged writes: %v", w.wrong)
 	}
+	return true
 }
 
 // TestRollback_Most: after two of three machines were rolled back, the third leads, and nothing is lost.

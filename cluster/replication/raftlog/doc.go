@@ -32,6 +32,9 @@
 // StateMachine need not sync. It stores a mark with each change, from which the log is replayed after a power failure.
 // The log keeps what the state machine has not synced.
 //
+// Followers learn the commit index with the next append or heartbeat, and apply entries in batches. So their state may be a quarter
+// of a second behind their log. A new leader applies everything before it begins an incarnation.
+//
 // A replica that has lost its log or state does not know what it has promised. It gets a new ID and a snapshot, and
 // does not vote until the leader has made it a voter.
 //

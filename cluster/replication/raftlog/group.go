@@ -81,9 +81,12 @@ func (g *group) handle(r raft.Ready) {
 		case pb.MsgStorageApply:
 			g.apply(m)
 		default:
-			g.send(m)
+			if !g.onlyCommitIndex(m) {
+				g.send(m)
+			}
 		}
 	}
+	g.probing = false
 	if r.SoftState != nil {
 		g.recordLeader(r.SoftState)
 	}
@@ -131,6 +134,7 @@ func (g *group) step(m *pb.Message) {
 	case pb.MsgVoteResp, pb.MsgPreVoteResp, pb.MsgAppResp, pb.MsgHeartbeat:
 	case pb.MsgHeartbeatResp:
 		g.recordResponse(m)
+		g.probing = true
 	case pb.MsgSnap:
 		g.stepSnapshot(m)
 		return
@@ -221,9 +225,10 @@ func (g *group) apply(m *pb.Message) {
 		g.pull.held = append(g.pull.held, m)
 		return
 	}
-	j := job{g: g}
+	j := job{g: g, lazy: !g.leads}
 	for _, e := range m.GetEntries() {
 		if e.GetType() == pb.EntryConfChange {
+			j.lazy = false // raft does not stand for election before it is applied
 			cc := &pb.ConfChange{}
 			if err := proto.Unmarshal(e.GetData(), cc); err != nil {
 				panic(wrap(g.id, err))

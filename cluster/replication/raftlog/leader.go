@@ -29,6 +29,7 @@ type leaderState struct {
 	target        membership.Node // of the transfer; 0 = the replica with the longest log
 	evicted       uint64          // the replica that may be replaced now; 0 = none
 	transferAsked bool            // raft was asked for it; until then entries are under way
+	probing       bool            // a heartbeat was answered in this turn: an empty append may be how raft finds lost entries
 	lastAtBeat    uint64          // the end of the log at the last beat
 	settled       bool            // at that beat it was unchanged, all replicas had it, and none was to be added or removed
 
@@ -83,6 +84,17 @@ func (g *group) submit() {
 	if g.transferring && !g.transferAsked && len(g.waiting)+len(g.sent) == 0 {
 		g.transferNow()
 	}
+}
+
+// onlyCommitIndex reports whether all that a message tells a follower is the commit index. The next append or heartbeat has that too.
+func (g *group) onlyCommitIndex(m *pb.Message) (only bool) {
+	if m.GetType() != pb.MsgApp || len(m.GetEntries()) > 0 || g.probing || !g.caughtUp || g.changing || g.transferring {
+		return false
+	}
+	g.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		only = only || id == m.GetTo() && p.State == tracker.StateReplicate
+	})
+	return only
 }
 
 // resign answers all proposals after the leadership was lost.

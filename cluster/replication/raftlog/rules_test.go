@@ -16,7 +16,13 @@ import (
 // steady returns a world in which both groups have three replicas. Nothing disturbs it.
 func steady(t *testing.T) *world {
 	t.Helper()
-	w := newWorld(1, "")
+	return steadyFrom(t, 1)
+}
+
+// steadyFrom is steady with another seed.
+func steadyFrom(t *testing.T, seed uint64) *world {
+	t.Helper()
+	w := newWorld(seed, "")
 	w.quiet, w.failover = true, 50
 	for _, m := range w.machines {
 		w.stop(m, false, false)
@@ -424,6 +430,9 @@ func TestSnapshot_Overtaken(t *testing.T) {
 	})
 	w.separate(other, false)
 	before, restored := len(m.states[0].bodies), w.covered["restore"]
+	for _, j := range m.jobs[0] { // from before the announcement
+		before += len(j.bodies)
+	}
 	w.until(t, "a snapshot", 100, func() bool {
 		if g.pull != nil && w.covered["restore"] == restored && len(m.states[0].bodies) > before {
 			t.Fatal("an entry is applied during Restore")

@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"time"
 )
 
 // job is work for one state machine. What is set is done in the order of the fields.
@@ -14,6 +15,8 @@ type job struct {
 	bodies  [][]byte
 	results []result
 	sync    bool
+	lazy    bool // it is a follower's, and nothing waits for it
+	merged  int  // earlier jobs whose bodies it has taken over
 	lead    lead
 	read    *part // of a snapshot for another replica; number 0 = it has given up
 	write   *part // of a snapshot for this replica; number 0 = give it up
@@ -93,7 +96,13 @@ func (w *worker) do(j job, report func(func() error)) error {
 		return w.err
 	}
 	if j.mark != nil {
-		report(func() error { j.g.applied(j.sync); return nil })
+		report(func() error {
+			for range j.merged {
+				j.g.applied(false)
+			}
+			j.g.applied(j.sync)
+			return nil
+		})
 	}
 	if j.lead != 0 {
 		w.machine.Lead(j.lead == leadNow)
@@ -231,6 +240,8 @@ type queue struct {
 	mu     sync.Mutex // guards the fields below
 	more   sync.Cond
 	jobs   []job
+	due    bool // the jobs wait no longer
+	bytes  int  // of their bodies
 	closed bool
 	empty  bool // closed, and the last job was taken
 }
@@ -241,15 +252,47 @@ func newQueue(w worker) *queue {
 	return q
 }
 
+// A follower applies entries together, after lazyFor or when there are lazyBytes. They are in its log meanwhile. A message that
+// is stored and acknowledged in that time never reaches its state machine's disk.
+const (
+	lazyFor   = 50 * time.Millisecond
+	lazyBytes = 256 << 10
+)
+
 // add adds a job, unless the last one was taken.
 func (q *queue) add(j job) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.empty {
-		q.jobs = append(q.jobs, j)
+	if q.empty {
+		return false
+	}
+	for _, body := range j.bodies {
+		q.bytes += len(body)
+	}
+	switch {
+	case q.due:
+	case len(q.jobs) == 0 && j.lazy:
+		time.AfterFunc(lazyFor, q.flush)
+	case j.lazy: // as is the one that waits
+		earlier := q.jobs[0]
+		j.bodies, j.merged, q.jobs = append(earlier.bodies, j.bodies...), earlier.merged+1, q.jobs[:0]
+	}
+	q.jobs = append(q.jobs, j)
+	if !j.lazy || j.sync || q.bytes >= lazyBytes {
+		q.due = true
 		q.more.Signal()
 	}
-	return !q.empty
+	return true
+}
+
+// flush ends the wait of lazy jobs.
+func (q *queue) flush() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.jobs) > 0 {
+		q.due = true
+		q.more.Signal()
+	}
 }
 
 // close ends the worker once it has no jobs left.
@@ -264,11 +307,11 @@ func (q *queue) close() {
 func (q *queue) next() []job {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for len(q.jobs) == 0 && !q.closed {
+	for !q.due && !q.closed {
 		q.more.Wait()
 	}
 	jobs := q.jobs
-	q.jobs, q.empty = nil, len(jobs) == 0
+	q.jobs, q.empty, q.due, q.bytes = nil, len(jobs) == 0, false, 0
 	return jobs
 }
 

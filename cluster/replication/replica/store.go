@@ -19,7 +19,7 @@ const (
 	proposalBytes = 1 << 20
 	// waitingBytes is the size of unfinished batches above which the store is busy.
 	waitingBytes = 32 << 20
-	// gatherFor is the time for which changes that nothing waits for are gathered.
+	// gatherFor is the time for which changes that no acknowledgement waits for are gathered.
 	gatherFor = 5 * time.Millisecond
 )
 
@@ -33,6 +33,7 @@ type Store struct {
 	failure atomic.Pointer[error] // why the incarnation has ended
 	failing chan struct{}         // closed when failure is set
 	bytes   atomic.Int64          // of the batches without a result
+	pacer   pebblestore.Pacer
 
 	mu       sync.Mutex // guards the fields below
 	changed  sync.Cond
@@ -89,6 +90,9 @@ func (r *Store) Incarnation() uint32 { return r.log.Number() }
 // Commit implements store.Committer. All errors are store.ErrEnded.
 func (r *Store) Commit(b *store.Batch, done func(error)) {
 	size := b.Size()
+	if b.Sync {
+		r.pacer.Note(b.Ops)
+	}
 	r.mu.Lock()
 	if r.closed {
 		r.mu.Unlock()
@@ -108,7 +112,7 @@ func (r *Store) Commit(b *store.Batch, done func(error)) {
 	p.bytes += size
 	switch {
 	case p.due:
-	case !b.ProgressOnly() || p.bytes >= proposalBytes:
+	case b.Sync || len(b.Ops) == 0 || p.bytes >= proposalBytes:
 		p.due = true
 		r.changed.Broadcast()
 	case len(p.done) == 1:
@@ -128,7 +132,11 @@ func (r *Store) Commit(b *store.Batch, done func(error)) {
 func (r *Store) proposeLoop() {
 	for p := r.next(); p != nil; p = r.next() {
 		p.body = pebblestore.AppendOps(p.body, p.ops)
+		full := p.bytes >= proposalBytes
 		r.log.Propose(p.body, func(err error) { r.finish(p, err) })
+		if pause := r.pacer.Next(time.Now()); pause > 0 && !full {
+			time.Sleep(pause)
+		}
 	}
 }
 
