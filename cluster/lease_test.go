@@ -376,3 +376,47 @@ func TestLease_SubscribeDuringRound(t *testing.T) {
 		}
 	})
 }
+
+// TestLease_SubscribeAgain: a SUBSCRIBE times out after the client has repeated it on its next connection.
+func TestLease_SubscribeAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := scenario.StartReplicated(t, 3, clustertest.Options{})
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
+		silence(x, 3, 1)
+		p := &packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "a", QoS: mqtt.AtLeastOnce}}}
+		c.Send(p)
+		timeout := time.Now().Add(scenario.FailoverAfter)
+		scenario.Sleep(time.Second)
+		c.Close()
+		c, _ = x.Node(1).Connect(scenario.Persistent("c"))
+		scenario.Sleep(time.Until(timeout) - 100*time.Millisecond)
+		c.Send(p)
+		scenario.Sleep(200 * time.Millisecond)
+		x.Heal()
+		brokertest.Await[*packet.Suback](c)
+		scenario.Publish(t, publisherAt(x.Node(2)), mqtt.AtLeastOnce)
+		scenario.Expect(t, c, "x")
+	})
+}
+
+// TestLease_PublishWithSubscribe: a QoS 2 message is delivered once, although a SUBSCRIBE in its commit times out.
+func TestLease_PublishWithSubscribe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := scenario.StartReplicated(t, 3, clustertest.Options{})
+		receiver, _ := x.Node(1).Connect(scenario.Persistent("receiver"))
+		receiver.Subscribe(mqtt.ExactlyOnce, "a")
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
+		silence(x, 3, 1)
+		p := &packet.Publish{Topic: "a", QoS: mqtt.ExactlyOnce, PacketID: 2, Payload: []byte("x")}
+		c.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "b", QoS: mqtt.AtLeastOnce}}}, p)
+		brokertest.Await[*packet.Disconnect](c)
+		x.Heal()
+		scenario.Sleep(scenario.FailoverAfter)
+		c, _ = x.Node(1).Connect(scenario.Persistent("c"))
+		p.Dup = true
+		c.Send(p)
+		brokertest.Await[*packet.Pubrec](c)
+		scenario.Expect(t, receiver, "x")
+		receiver.Quiet()
+	})
+}

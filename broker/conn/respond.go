@@ -126,8 +126,9 @@ func (c *Conn) sendReplies(now time.Time, list []reply, commit error) (sent func
 	if len(list) == 0 {
 		return nil
 	}
+	confirmed, why := unconfirmed(list)
 	var pages []retainedPage
-	for i := range list {
+	for i := range confirmed {
 		if s := &list[i]; len(s.jobs) > 0 && (commit == nil || !s.stored) {
 			pages = append(pages, c.firstRetainedPages(now, s.jobs)...)
 		}
@@ -147,6 +148,10 @@ func (c *Conn) sendReplies(now time.Time, list []reply, commit error) (sent func
 		if err != nil && !c.canRefuse(s, err) {
 			c.freePacketIDs(list[i:])
 			c.fail(now, mqtt.Errorf("conn: store", storeCode(err), "%v", err))
+			break
+		}
+		if err == nil && i == confirmed {
+			c.fail(now, mqtt.Errorf("conn: subscribe", storeCode(why), "%v", why))
 			break
 		}
 		switch s.kind {

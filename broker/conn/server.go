@@ -294,7 +294,7 @@ const queueFullText = "a subscriber's queue is full; try again later"
 
 // committed handles the result of a commit that no client waits for.
 func (s *Server) committed(err error) {
-	if err != nil && !errors.Is(err, store.ErrFenced) && !errors.Is(err, registry.ErrUnconfirmed) { // reported elsewhere
+	if err != nil && !errors.Is(err, store.ErrFenced) { // reported elsewhere
 		s.Log.Error("store: commit failed", "err", err)
 	}
 }

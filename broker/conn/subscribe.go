@@ -128,7 +128,7 @@ func (in *reader) authorizeSubscribe(now time.Time, on executor, slot session.Sl
 		reason: reason, jobs: set.jobs, feedings: set.feedings, made: set.made, stored: len(set.made) > 0})
 	in.finishRemoval(now, &set)
 	if len(granted) > 0 {
-		in.announce(len(set.made) > 0)
+		in.announce(set.made)
 		q.Topics = granted
 		in.chain.OnSubscribe(q)
 	}
@@ -139,11 +139,33 @@ func (in *reader) authorizeSubscribe(now time.Time, on executor, slot session.Sl
 	}
 }
 
-// announce delays SUBACK until other nodes know the subscriptions.
-func (in *reader) announce(persistent bool) {
-	if k := in.conn.srv.Registry.Coordinator; k != nil {
-		k.Announce(in.conn.info.Key, persistent, in.batch.Store.AddDependency())
+// announce delays SUBACK until other nodes know the subscriptions. made are the changes of a stored session. If the nodes do not
+// confirm them, the batch is still committed: the subscriptions stay, and so do the packet identifiers of its QoS 2 messages.
+func (in *reader) announce(made []*change) {
+	k := in.conn.srv.Registry.Coordinator
+	if k == nil {
+		return
 	}
+	done := in.batch.Store.AddDependency()
+	if len(made) == 0 {
+		k.Announce(in.conn.info.Key, false, done)
+		return
+	}
+	k.Announce(in.conn.info.Key, true, func(err error) {
+		made[0].unconfirmed = err
+		done(nil)
+	})
+}
+
+// unconfirmed returns the index of the first reply whose subscriptions other nodes have not confirmed, and why; len(list) and nil if
+// there is none.
+func unconfirmed(list []reply) (int, error) {
+	for i := range list {
+		if made := list[i].made; len(made) > 0 && made[0].unconfirmed != nil {
+			return i, made[0].unconfirmed
+		}
+	}
+	return len(list), nil
 }
 
 // applyVerdicts replaces the topics of q by those of the plugins' answer, with the reason codes of their

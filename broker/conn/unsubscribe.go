@@ -160,6 +160,8 @@ type change struct {
 	had        bool
 	position   []byte  // of old, in a feed
 	prev, next *change // of the same filter, to be committed before and after it
+
+	unconfirmed error // set before the commit ends, see announce
 }
 
 // beginChange records the present subscription to a filter before it changes. Called with the lock
@@ -222,6 +224,10 @@ func (c *Conn) finishChanges(cl *registry.Client, list []reply, err error) {
 // revertChange restores one subscription, unless the session has ended.
 func (c *Conn) revertChange(cl *registry.Client, x *change) {
 	if cl == nil || cl.Session() != x.st {
+		return
+	}
+	if c.srv.Registry.Coordinator != nil && !cl.Attached(c) { // other nodes can delay a result until the next connection has subscribed
+		cl.StoreSubscriptions(x.sent)
 		return
 	}
 	if x.had {
