@@ -212,6 +212,10 @@ macos: ## that everything compiles for macOS, tests included
 	@mkdir -p dist
 	GOOS=darwin GOARCH=arm64 $(GO) vet ./... && GOOS=darwin GOARCH=arm64 $(GO) test -exec true ./... >dist/macos.log || { cat dist/macos.log; false; }
 
+.PHONY: jaeger
+jaeger: ## build Jaeger into dist/tools, for the tests and the guide of tracing; the first time this takes a few minutes
+	$(GO) build -modfile=.ci/jaeger.mod -ldflags '-s -w' -o dist/tools/jaeger github.com/jaegertracing/jaeger/cmd/all-in-one
+
 ACCEPTANCE_PARTS = $(addprefix acceptance-,broker cluster dashboard guides monitoring scripting packages containers release platforms)
 .PHONY: acceptance $(ACCEPTANCE_PARTS)
 acceptance: test-long race-all $(ACCEPTANCE_PARTS) mosquitto-differential fuzz bench-smoke simulate simulate-protocols simulate-bugs faults ## all that is too slow for .ci/run, several hours; CONTRIBUTING.md says which part to run after which change
@@ -237,10 +241,10 @@ acceptance-cluster: build previous previous-standalone ## clusters of real proce
 acceptance-dashboard: dashboard build ## all views of the dashboard in Chromium
 	$(call accept,1,$(IN_DASHBOARD))
 
-acceptance-guides: dashboard build ## the commands of all pages in docs/, the site, and the Go examples
+acceptance-guides: dashboard build jaeger ## the commands of all pages in docs/, the site, and the Go examples
 	$(call accept,2,$(IN_GUIDES))
 
-acceptance-monitoring: build ## every metric and alarm in real receivers; it needs a quiet machine, zabbix-server-pgsql, zabbix-frontend-php, php-pgsql and icinga2-bin
+acceptance-monitoring: build jaeger ## every metric and alarm in real receivers; it needs a quiet machine, zabbix-server-pgsql, zabbix-frontend-php, php-pgsql and icinga2-bin
 	$(call accept,1,$(IN_MONITORING))
 
 acceptance-scripting: build explain ## the kits and examples for WebAssembly, and Lua against lua5.1

@@ -245,7 +245,7 @@ func (b *Broker) reloading() (done func()) {
 
 // reconfigure implements settings.Deps.Changed.
 func (b *Broker) reconfigure(cfg *core.Config) {
-	if b.keys != nil { // not made by Assemble
+	if b.core.Keys != nil { // not made by Assemble
 		b.log.Apply(cfg.Log)
 		b.keys.Apply(keysConfig(cfg.Admin))
 	}

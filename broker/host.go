@@ -11,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
@@ -266,3 +267,9 @@ func (h *Host) Core() *core.Broker { return h.broker.core }
 // Audit adds an action to the audit log, for a plugin that takes commands in another way than as admin commands.
 // x.Command must not contain secrets.
 func (h *Host) Audit(x web.Action) { h.broker.admin.Audit.Record(x) }
+
+// Spans takes the steps of traced messages, for all nodes that run on this machine.
+func (h *Host) Spans() *span.Hub { return h.broker.core.Server.Spans }
+
+// APIKeys returns the API keys, for a plugin that logs operators in.
+func (h *Host) APIKeys() *admin.Keys { return h.broker.keys }

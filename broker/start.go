@@ -98,7 +98,6 @@ func (b *Broker) openDataDir(cfg *core.Config, alarms *alarm.List) error {
 		return err
 	}
 	b.onClose(replica.Close)
-	b.keys = admin.NewKeys(replica, keysConfig(cfg.Admin), rand.Reader)
 	b.prepare(replica, alarms)
 	if cluster := b.program.Cluster; cluster != nil && cluster.ID(b.Config()) != "" {
 		b.records.ExpectCluster()
@@ -112,6 +111,7 @@ func (b *Broker) openDataDir(cfg *core.Config, alarms *alarm.List) error {
 // prepare creates the parts that a broker needs before it has a core.
 func (b *Broker) prepare(replica *shared.Replica, alarms *alarm.List) {
 	b.records = records.New(replica, records.Deps{DataDir: b.config().DataDir, Log: b.log.Logger, Alarms: alarms, Applied: b.plugins.rebuildIfStale})
+	b.keys = admin.NewKeys(replica, keysConfig(b.config().Admin), rand.Reader)
 	b.admin = adminserver.New(adminserver.Deps{Version: b.program.Version, Log: b.log.Logger, Keys: b.keys, Routes: b.program.routes})
 }
 

@@ -76,6 +76,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	p.Dropped = func(m *mqtt.Message, r mqtt.DropReason) { b.Registry.OnDrop(mqtt.SessionKey{}, m, r) }
 	p.WaitingWill = b.Server.WaitingWill
 	p.InTenantTurn, p.ExceedsFanout, p.MemoryPool = b.Server.InTenantTurn, b.Server.ExceedsFanout, b.Node.MemoryPool
+	p.Spans = b.Server.Spans
 	n := local.New(p)
 	c = &Cluster{node: n}
 	if c.table, err = table.Open(n); err != nil {

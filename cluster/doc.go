@@ -60,7 +60,7 @@
 //
 // # Versions
 //
-// Links negotiate a version of the protocol, for rolling upgrades. There is one so far, see link.Newest.
+// Links negotiate a version of the protocol, for rolling upgrades; see link.Newest.
 //
 // # Wills, commits and share groups
 //

@@ -71,6 +71,8 @@ type Command struct {
 	// that is sent to any node, so that it reads and changes nothing else, or returns an error that wraps
 	// ErrForbidden. nil refuses the command to such keys. See ConfineArg and ConfineFlag.
 	Confine func(c *Call, mountpoint string) error
+	// ViewOptions are added to the calls of API keys with the scope view, and override their flags.
+	ViewOptions []Option
 	// Share, if set, makes a change with --all, or on a standalone broker, reach nodes that are away or join later.
 	Share ShareFunc
 	// Run executes the command. It may block, and must return when ctx ends. It is called

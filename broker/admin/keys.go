@@ -54,6 +54,8 @@ type Key struct {
 	Mountpoint string `json:"mountpoint,omitempty"`
 	// Name says who uses the key; "" = none. It is the same for all scopes of a key.
 	Name string `json:"name,omitempty"`
+	// Login is nil unless single sign-on has created the key. All such keys of a person have the same name.
+	Login *Login `json:"login,omitempty"`
 }
 
 // Label returns the ID of the key, followed by its name in parentheses if it has one.
@@ -92,9 +94,10 @@ type Grant struct {
 
 // Keys has the API keys of a node or cluster, with one shared record per key and scope. Safe for concurrent use.
 type Keys struct {
-	records *shared.Collection
-	random  io.Reader
-	config  atomic.Pointer[KeysConfig]
+	records  *shared.Collection
+	random   io.Reader
+	config   atomic.Pointer[KeysConfig]
+	policies atomic.Pointer[[]string] // see AcceptLogins
 }
 
 // NewKeys returns the API keys in a replica. random is crypto/rand.Reader.
@@ -110,13 +113,20 @@ func (k *Keys) Apply(config KeysConfig) { k.config.Store(&config) }
 // Create adds an API key of 32 random bytes, in base64url without padding. It returns the key, of which only the hash
 // is stored. Errors are those of Add.
 func (k *Keys) Create(ctx context.Context, now time.Time, g Grant) (string, shared.Receipt, error) {
-	raw := make([]byte, 32)
-	if _, err := io.ReadFull(k.random, raw); err != nil {
-		return "", shared.Receipt{}, fmt.Errorf("admin: generate API key: %w", err)
+	key, err := k.generate()
+	if err != nil {
+		return "", shared.Receipt{}, err
 	}
-	key := base64.RawURLEncoding.EncodeToString(raw)
 	receipt, err := k.Add(ctx, now, key, g)
 	return key, receipt, err
+}
+
+func (k *Keys) generate() (string, error) {
+	raw := make([]byte, 32)
+	if _, err := io.ReadFull(k.random, raw); err != nil {
+		return "", fmt.Errorf("admin: generate API key: %w", err)
+	}
+	return base64.RawURLEncoding.EncodeToString(raw), nil
 }
 
 // Add adds an API key that the operator has chosen. An error for an invalid argument wraps
@@ -133,6 +143,9 @@ func (k *Keys) Add(ctx context.Context, now time.Time, key string, g Grant) (sha
 			return err
 		}
 		for _, e := range decodeKeys(tx.Scan(hash + "/")) {
+			if e.Login != nil {
+				return errLoginKey
+			}
 			if e.Mountpoint != g.Mountpoint {
 				return fmt.Errorf("%w: this key exists with another mountpoint=; delete it first", ErrUsage)
 			}
@@ -200,6 +213,8 @@ func checkKeyName(tx *shared.Tx, hash, name string) error {
 	switch {
 	case name == "":
 		return nil
+	case isLoginName(name):
+		return fmt.Errorf("%w: names that begin with %q are reserved for single sign-on", ErrUsage, LoginPrefix)
 	case len(name) > maxKeyName || !utf8.ValidString(name) || name != strings.TrimSpace(name) ||
 		strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }):
 		return fmt.Errorf("%w: name= must have at most %d bytes of printable text, without spaces at its ends", ErrUsage, maxKeyName)
@@ -216,7 +231,7 @@ func checkKeyName(tx *shared.Tx, hash, name string) error {
 }
 
 // findKey returns the entries of one API key, which ref names by the key itself, its ID, or else its name. It returns
-// ErrKeyUnknown if there is none.
+// ErrKeyUnknown if there is none. The name of a person stands for all their logins.
 func findKey(records iter.Seq2[string, string], ref string) ([]Key, error) {
 	var found, named []Key
 	hash := hashKey(ref)
@@ -232,7 +247,7 @@ func findKey(records iter.Seq2[string, string], ref string) ([]Key, error) {
 		return found, nil
 	case len(named) == 0:
 		return nil, ErrKeyUnknown
-	case named[0].Hash != named[len(named)-1].Hash: // after an import
+	case named[0].Hash != named[len(named)-1].Hash && !isLoginName(ref): // after an import
 		return nil, fmt.Errorf("%w: several API keys have this name; use the ID that api-key show prints", ErrUsage)
 	}
 	return named, nil
@@ -252,6 +267,9 @@ func (k *Keys) Change(ctx context.Context, now time.Time, ref string, c KeyChang
 		entries, err := findKey(tx.Scan(""), ref)
 		if err != nil {
 			return err
+		}
+		if slices.ContainsFunc(entries, func(e Key) bool { return e.Login != nil }) {
+			return errLoginKey
 		}
 		if c.Scopes != nil {
 			if entries, err = changeScopes(tx, entries, c.Scopes); err != nil {
@@ -334,7 +352,7 @@ func (k *Keys) Check(now time.Time, key, scope string) (mountpoint string, err e
 		switch {
 		case e.Scope != scope:
 			err = ErrKeyScope
-		case e.expired(now):
+		case e.expired(now) || k.revoked(&e):
 			return "", ErrKeyExpired
 		default:
 			return e.Mountpoint, nil

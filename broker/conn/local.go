@@ -305,6 +305,8 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 	}
 	account.Pace(now)
 	m.Mountpoint, m.Publisher, m.Owner = c.info.Key.Mountpoint, c.info.Key, c.info.Principal
+	traced := c.srv.Spans.Start(now, m)
+	defer traced.End()
 	q := &hook.Publish{Client: c.info, Message: m, Record: c.recorder(m.Topic)}
 	v, mod := c.srv.MayPublish(ctx, chain, q)
 	if v.Decision != hook.OK {
@@ -326,6 +328,7 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 	}
 	batch := router.Batch{NoAck: qos == mqtt.AtMostOnce}
 	batch.SetPolicy(c.policy)
+	traced.Authorized(&batch.Store)
 	if err := c.srv.Unstorable(qos, func() bool { return false }, m, &batch); err != nil {
 		c.noteUnstored(m, err)
 		return 0, unstored(err)
@@ -337,6 +340,7 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 	committed := make(chan error, 1)
 	if err := whenCommitted(ctx, c.account(), func() {
 		deliveries = c.srv.Router.Publish(now, m, &batch)
+		traced.Routed(deliveries, &batch.Store)
 		if batch.Store.Empty() {
 			committed <- nil
 			return
@@ -509,6 +513,9 @@ func (t *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done fu
 		return err
 	}
 	batch := router.Batch{NoAck: m.QoS == mqtt.AtMostOnce}
+	traced := s.Spans.Start(time.Now(), m)
+	defer traced.End()
+	traced.Authorized(&batch.Store)
 	var err error
 	if !s.mayAcknowledge(m.QoS) {
 		err = s.Lease.Wait(ctx)
@@ -523,7 +530,8 @@ func (t *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done fu
 		return unstored(err)
 	}
 	now := time.Now()
-	s.Router.Publish(now, m, &batch)
+	deliveries := s.Router.Publish(now, m, &batch)
+	traced.Routed(deliveries, &batch.Store)
 	if batch.Store.Empty() {
 		done(nil)
 	} else {

@@ -118,6 +118,9 @@ func (c *Conn) flushTally(now time.Time) (drops []session.Drop) {
 	if t.Arrivals.Count > 0 {
 		c.timeDeliveries(now, t.Arrivals)
 	}
+	if len(t.Traced) > 0 {
+		c.reportSpans(t.Traced)
+	}
 	if t.Completed > 0 {
 		m.DeliveriesCompleted.Inc(int64(t.Completed))
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
@@ -21,11 +22,12 @@ import (
 //   - Borrowed, at first: it points into the read buffer. Only the event loop may use it, and extend may add further packets.
 //   - Detached: it is a copy, which may be kept, and changed until it is routed.
 type publication struct {
-	slot     session.Slot // of the first response
-	qos      mqtt.QoS     // of the packet; it determines the response, whatever plugins change
-	burst    packet.Burst // its Template is the message
-	borrowed mqtt.Message // the message, until it is detached
-	hookArgs hook.Publish // set by askPlugins
+	slot     session.Slot      // of the first response
+	qos      mqtt.QoS          // of the packet; it determines the response, whatever plugins change
+	burst    packet.Burst      // its Template is the message
+	borrowed mqtt.Message      // the message, until it is detached
+	hookArgs hook.Publish      // set by askPlugins
+	span     *span.Publication // set by sample
 }
 
 // detach copies the message out of the read buffer, unless that has been done, and returns it.
@@ -41,7 +43,7 @@ func (pub *publication) detached() bool { return pub.burst.Packets == nil }
 // a time. Called without the lock.
 func (in *reader) publish(now time.Time, pkt *inbound) (more int) {
 	p, pub := pkt.event.Packet.(*packet.Publish), &in.scratch.publication
-	pub.slot, pub.qos = pkt.event.Slot, p.QoS
+	pub.slot, pub.qos, pub.span = pkt.event.Slot, p.QoS, nil
 	m := &pub.borrowed
 	*m = mqtt.Message{Mountpoint: in.conn.info.Key.Mountpoint, Topic: pkt.event.Topic, Payload: p.Payload,
 		Properties: p.Properties, Publisher: in.conn.info.Key, QoS: p.QoS, Retain: p.Retain, Received: pkt.received,
@@ -79,6 +81,9 @@ func (in *reader) matchAhead(input []byte) {
 // decide authorizes a publication, checks that it can be stored, and routes it. input begins with its packet, unless it
 // is detached.
 func (in *reader) decide(now time.Time, on executor, pub *publication, input []byte) {
+	if t := in.conn.srv.Spans.Tracer(); t != nil {
+		in.sample(t, now, pub)
+	}
 	srv, m := in.conn.srv, pub.burst.Template
 	byTopic := !special(m) && !srv.Trace.On() && (len(m.Properties) == 0 || !srv.exceedsProperties(m)) &&
 		!srv.exceedsPayload(len(m.Payload)) && !in.chain.SelectsPublish(m.Topic) && in.chain.PermitsTopic(in.conn.info, m.Topic, &in.hooks)
@@ -86,8 +91,10 @@ func (in *reader) decide(now time.Time, on executor, pub *publication, input []b
 		m = pub.detach()
 	}
 	if !byTopic && !in.askPlugins(now, pub) {
+		pub.span.End()
 		return
 	}
+	pub.span.Authorized(&in.batch.Store)
 	switch fallback, err := in.checkStorage(on, pub); {
 	case err != nil:
 		in.refuseUnstorable(now, pub.slot, pub.detach(), err)
@@ -103,6 +110,7 @@ func (in *reader) decide(now time.Time, on executor, pub *publication, input []b
 			srv.onPublish(in.chain, &pub.hookArgs)
 		}
 	}
+	pub.span.End()
 	if byTopic {
 		in.hooks.Permitted(pub.burst.Count)
 	}
@@ -149,6 +157,11 @@ func (in *reader) extend(pub *publication, input []byte) {
 	if burst.QoS > mqtt.AtMostOnce {
 		limit = min(limit, maxAckedBurst)
 	}
+	unsampled := 0 // messages before the next one that is traced
+	if t := c.srv.Spans.Tracer(); t != nil {
+		unsampled = 1 + t.Gap()
+		limit = min(limit, unsampled)
+	}
 	cl := c.lock()
 	defer c.unlock(cl)
 	if c.ended || c.inputPaused() {
@@ -159,6 +172,11 @@ func (in *reader) extend(pub *publication, input []byte) {
 	burst.Extend(input, limit, func(id uint16, size int) bool {
 		return size < largeCost && !cfg.ExceedsPayload(size) && !in.chain.BlocksPublish(burst.Template.Topic, size) && c.m.ReceiveAlike(burst.QoS, id, size)
 	})
+	if burst.Count == unsampled {
+		in.sampling = span.Selected
+	} else if unsampled > 0 {
+		in.sampling = span.Skipped
+	}
 	in.received.publish += int64(burst.Count - 1)
 	in.counts.bytesRead += len(burst.Packets) - firstSize
 }
@@ -187,6 +205,9 @@ func (in *reader) route(now time.Time, on executor, pub *publication) {
 	var deliveries int
 	in.conn.withProcessor(on == worker, func() { deliveries = in.conn.srv.Router.PublishBurst(now, &pub.burst, &in.batch) })
 	in.conn.countRouted(pub.burst.Count, deliveries)
+	if pub.span != nil {
+		pub.span.Routed(deliveries, &in.batch.Store)
+	}
 	if pub.qos > mqtt.AtMostOnce {
 		code, stored := mqtt.Success, in.batch.Store.NumPending() > before
 		if stored && pub.qos == mqtt.ExactlyOnce {
@@ -259,6 +280,7 @@ func (e *endpoint) noteUnstored(m *mqtt.Message, err error) {
 	if r := spoolRefusal(err); r != nil {
 		r.Count()
 	}
+	e.srv.Spans.Add(m, span.Span{Step: span.Drop, ClientID: e.info.Key.ClientID, Failure: storeCode(err).String()})
 	e.recordRefusal("publish", m.Topic, storeCode(err), hook.Verdict{Reason: err.Error()})
 	e.logRefusal("publish that requires storage", m.Topic, hook.Verdict{Reason: err.Error()})
 }
@@ -337,6 +359,9 @@ func (e *endpoint) noteDenied(m *mqtt.Message, v hook.Verdict, quiet bool) {
 		mt.MQTTPublishError.For(e.v5()).Inc(1)
 	} else {
 		mt.MQTTPublishAuthError.For(e.v5()).Inc(1)
+	}
+	if m.Trace != nil {
+		e.srv.Spans.Add(m, span.Span{Step: span.Drop, ClientID: e.info.Key.ClientID, Target: v.Where(), Failure: wireCode(packet.TypePuback, v.Code).String()})
 	}
 	e.logRefusal("publish", m.Topic, v)
 }

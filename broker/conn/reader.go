@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
@@ -28,6 +29,9 @@ type reader struct {
 	published int                   // PUBLISH packets since Receive began
 	acked     []hook.Ack            // for on_message_acked, see reportAcks
 	tasks     []func(now time.Time) // for a worker
+
+	// sampling is what extend has drawn for the message behind a burst. It outlives the read, and may apply to another connection.
+	sampling span.Draw
 
 	// The current batch. Packets add to these fields, and endBatch empties them.
 	batch    router.Batch

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/hook/trace"
 	"github.com/lunemq/lunemq/broker/limits/backoff"
 	"github.com/lunemq/lunemq/broker/limits/fair"
@@ -63,6 +64,7 @@ type Server struct {
 	// Lease must be held to acknowledge a message; nil = there are no other nodes.
 	Lease   Lease
 	Trace   trace.Hub // the active traces
+	Spans   *span.Hub // of the machine; may be nil
 	Journal trace.Journal
 	// Chain returns the active global chain, for wills and observers.
 	Chain func() *hook.Chain
@@ -262,7 +264,11 @@ func (s *Server) route(now time.Time, info *hook.Client, m *mqtt.Message, will *
 		s.LimitFanout(m, &routed)
 		m, routed.WillClock, publish = s.Router.AmendWill(now, m), will.Clock, s.Router.PublishViaHandoff
 	}
+	traced := s.Spans.Start(now, m)
+	traced.Authorized(&routed.Store)
 	deliveries = publish(now, m, &routed)
+	traced.Routed(deliveries, &routed.Store)
+	traced.End()
 	*b = routed.Store
 	return deliveries, func() {
 		routed.Flush(now, s.Router)

@@ -16,6 +16,7 @@ import (
 	"github.com/lunemq/lunemq/broker/admin/history"
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
@@ -217,7 +218,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.drops = &dropLog{log: p.Log.With("area", "clients"), peer: b.peerOf}
 	b.Server = &conn.Server{Router: b.Router, Store: p.Store, StoreReader: p.Store, Metrics: b.Metrics, Log: p.Log.With("area", "clients"),
 		Settings: &b.settings, Chain: chain, Pressure: p.Pressure, Tenants: b.Tenants, Reauthorize: b.reauthorizeClient,
-		GrantsChanged: b.grantsChanged, Listeners: func() []*hook.ListenerInfo { return b.Listeners.infos() }}
+		Spans: new(span.Hub), GrantsChanged: b.grantsChanged, Listeners: func() []*hook.ListenerInfo { return b.Listeners.infos() }}
 	b.Registry = registry.New(registry.Deps{
 		Store: p.Store, Metrics: b.Metrics, Chain: chain, Tenants: b.Tenants, Ledger: b.Ledger,
 		Unsubscribe: func(c *registry.Client, sub mqtt.Subscription) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/hook/trace"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/conf/value"
@@ -52,6 +53,9 @@ func (b *Broker) dropped(key mqtt.SessionKey, m *mqtt.Message, r mqtt.DropReason
 	now := time.Now()
 	if b.Server.Trace.On() {
 		b.Server.Trace.Dropped(now, key, m, r)
+	}
+	if m.Trace != nil {
+		b.Server.Spans.Add(m, span.Span{Step: span.Drop, ClientID: key.ClientID, Failure: r.String()})
 	}
 	limit := b.limitReached(key, m, r)
 	if r != mqtt.DropHook { // recorded with its rule where the plugin was called

@@ -35,7 +35,7 @@ func (f *Failovers) New(name string, s store.Store) (*Broker, error) {
 		return nil, err
 	}
 	b.Drained, b.closed = func() { f.remove(b) }, func() { f.handOver(b) }
-	b.Server.Listeners = h.Server.Listeners
+	b.Server.Listeners, b.Server.Spans = h.Server.Listeners, h.Server.Spans
 	b.apply(cfg)
 	if err := b.openNode(h.Services, name, true); err != nil {
 		b.Registry.Close()

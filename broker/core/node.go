@@ -14,6 +14,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/conn"
+	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -58,6 +59,9 @@ func (b *Broker) openNode(s *Services, name string, failedOver bool) error {
 	spools, err := spool.Open(b.Store, b.Ledger, name, s.wake)
 	if err != nil {
 		return err
+	}
+	spools.DroppedTraced = func(m *mqtt.Message, spool, reason string) {
+		b.Server.Spans.Add(m, span.Span{Step: span.Drop, Target: spool, Failure: reason})
 	}
 	n := &Node{broker: b, services: s, name: name, failedOver: failedOver, spools: spools, runs: map[string]*run{},
 		publisher: conn.NewTrusted(b.Server, "service")}

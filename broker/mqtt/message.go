@@ -45,6 +45,7 @@ type Message struct {
 	// Owner has published the message, and is charged for it; zero = not known.
 	Owner  Principal `json:"Principal,omitzero"`
 	Permit *Permit   `json:",omitempty"` // of a client's will or delayed message that is not due yet; otherwise nil
+	Trace  *Trace    `json:",omitempty"` // nil unless the message is sampled, see package span
 }
 
 // Expired reports whether the message's time has passed.

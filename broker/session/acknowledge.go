@@ -19,6 +19,9 @@ func (m *Machine) ObserveAcks(o AckObserver) { m.ensureExtra().acks = o }
 
 // accepted tells the AckObserver that the client has accepted a message.
 func (m *Machine) accepted(f *inflight) {
+	if msg := f.item.Message; msg.Trace != nil {
+		m.ensureTally().trace(Traced{Message: msg})
+	}
 	if m.extra != nil && m.extra.acks != nil {
 		m.extra.acks.Acknowledged(&f.item)
 	}

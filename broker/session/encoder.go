@@ -72,7 +72,7 @@ func (m *Machine) send(p packet.Packet) (sent bool) {
 func (m *Machine) encode(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id uint16, dup bool) bool {
 	o := ensure(&m.out)
 	if !dup && m.maxPacket == 0 && m.aliasMax == 0 && d.SubscriptionID == 0 && len(msg.Properties) == 0 &&
-		msg.Expires.IsZero() {
+		msg.Expires.IsZero() && msg.Trace == nil {
 		o.own = packet.AppendPlain(o.own, m.version, d.QoS, d.Retain, msg.Topic, id, len(msg.Payload))
 		o.add(msg.Payload)
 		m.ensureTally().published(1, msg.Received)
@@ -96,6 +96,9 @@ func (m *Machine) encode(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id 
 		received = 0
 	}
 	m.ensureTally().published(1, received)
+	if msg.Trace != nil {
+		m.tally.trace(Traced{msg, now, dup})
+	}
 	return true
 }
 

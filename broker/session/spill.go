@@ -30,7 +30,7 @@ func Placeholder(it *mqtt.Queued) *mqtt.Message {
 	if it.Delivery.Share != nil || m.Size() <= placeholderBytes {
 		return nil
 	}
-	p := &mqtt.Message{Mountpoint: strings.Clone(m.Mountpoint), QoS: m.QoS, Retain: m.Retain, Expires: m.Expires}
+	p := &mqtt.Message{Mountpoint: strings.Clone(m.Mountpoint), QoS: m.QoS, Retain: m.Retain, Expires: m.Expires, Trace: m.Trace}
 	if len(m.Topic) <= placeholderTopic {
 		p.Topic = strings.Clone(m.Topic)
 	}

@@ -2,6 +2,7 @@ package session
 
 import (
 	"sync"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -17,9 +18,19 @@ type Tally struct {
 	Unknown   [16]uint32 // acknowledgements of an unknown packet identifier, by packet.Type
 	Unknowns  uint32     // sum of Unknown
 	Arrivals  Arrivals
+	Traced    []Traced
 
 	ids []uint32 // scratch memory for the subscription identifiers of a PUBLISH
 }
+
+// Traced is a PUBLISH or an acknowledgement of a message with a mqtt.Trace.
+type Traced struct {
+	Message *mqtt.Message
+	Sent    time.Time // when it was put into the output; zero for an acknowledgement
+	Dup     bool
+}
+
+func (t *Tally) trace(x Traced) { t.Traced = append(t.Traced, x) }
 
 // Arrivals describes the messages with a mqtt.Message.Received that were put into the output, apart from retransmissions.
 type Arrivals struct {

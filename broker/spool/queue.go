@@ -215,6 +215,13 @@ func (q *queue) admitLocked(n int, acked bool, b *store.Batch) bool {
 	return false
 }
 
+// traceDrop reports the drop of a message if it is traced. Such a message is alone in its burst.
+func (q *queue) traceDrop(m *mqtt.Message, reason string) {
+	if m.Trace != nil && q.set.DroppedTraced != nil {
+		q.set.DroppedTraced(m, q.name, reason)
+	}
+}
+
 // scan calls f for the stored entries with a number above after, until it returns false.
 func (q *queue) scan(after uint64, f func(Entry) bool) error {
 	_, err := q.set.store.Queue(q.key, after, func(x store.Entry) bool { return f(entryOf(&x)) })

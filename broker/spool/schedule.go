@@ -173,6 +173,7 @@ func (s *Schedule) Record(now time.Time, burst *packet.Burst, acked bool, b *sto
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.admitLocked(burst.Count, acked, b) {
+		s.traceDrop(burst.Template, "store_unavailable")
 		return 0
 	}
 	for i := range burst.Count {
@@ -185,9 +186,11 @@ func (s *Schedule) Record(now time.Time, burst *packet.Burst, acked bool, b *sto
 			}
 		case !acked && s.roomLocked(&m) != nil:
 			s.stats.DroppedFull++
+			s.traceDrop(burst.Template, "spool_full")
 			s.set.changed()
 		case !acked && s.diskRefusal(m.Mountpoint, payer(&m), int64(m.Size())) != nil:
 			s.stats.DroppedStore++
+			s.traceDrop(burst.Template, "store_unavailable")
 		default:
 			s.appendLocked(Entry{ID: s.ids.next(now), Message: &m, Due: due}, acked, b)
 			b.Sync = b.Sync || m.QoS > mqtt.AtMostOnce

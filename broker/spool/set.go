@@ -37,6 +37,9 @@ type Queue interface {
 
 // Set has the spools of one node. Safe for concurrent use.
 type Set struct {
+	// DroppedTraced, if set before a spool is used, gets the drops of messages that have a mqtt.Trace. It must not block.
+	DroppedTraced func(m *mqtt.Message, spool, reason string)
+
 	store   store.Store
 	ledger  *ledger.Ledger
 	node    string // its name

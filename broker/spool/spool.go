@@ -144,17 +144,20 @@ func (s *Spool) Record(now time.Time, burst *packet.Burst, acked bool, b *store.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.admitLocked(burst.Count, acked, b) {
+		s.traceDrop(burst.Template, "store_unavailable")
 		return 0
 	}
 	for ; n < burst.Count; n++ {
 		m := burst.Message(n)
 		if !acked && (s.fullLocked() || s.exceedsShareLocked(payer(m), int64(m.Size()))) || s.atMaxEntriesLocked() {
 			s.stats.DroppedFull += int64(burst.Count - n)
+			s.traceDrop(m, "spool_full")
 			s.set.changed()
 			break
 		}
 		if !acked && s.checkDiskLocked(m) != nil {
 			s.stats.DroppedStore += int64(burst.Count - n)
+			s.traceDrop(m, "store_unavailable")
 			break
 		}
 		id := s.ids.next(now)

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"encoding/hex"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -13,6 +14,8 @@ import (
 // upgrade. Those keep the suffix as part of the mountpoint, and only fail to apply No Local to such a message.
 const (
 	ownerMark = "\x00p"
+	// A Trace comes before that suffix: traceMark, then hexadecimal digits.
+	traceMark = "\x00t"
 	// Earlier versions wrote hashMark, then 2 bytes of a hash of the user name.
 	hashMark = "\x00o"
 
@@ -26,15 +29,18 @@ func StoresOwner(m *mqtt.Message) bool {
 
 // PublisherLen returns the number of bytes that AppendPublisher appends.
 func PublisherLen(m *mqtt.Message) int {
-	if !StoresOwner(m) {
+	if !StoresOwner(m) && m.Trace == nil {
 		return len(m.Publisher.Mountpoint)
 	}
 	return len(AppendPublisher(make([]byte, 0, 256), m))
 }
 
-// AppendPublisher appends the stored form of m.Publisher.Mountpoint, m.Owner and m.Permit, without a length.
+// AppendPublisher appends the stored form of m.Publisher.Mountpoint, m.Trace, m.Owner and m.Permit, without a length.
 func AppendPublisher(b []byte, m *mqtt.Message) []byte {
 	b = append(b, m.Publisher.Mountpoint...)
+	if m.Trace != nil {
+		b = hex.AppendEncode(append(b, traceMark...), m.Trace.Append(make([]byte, 0, mqtt.TraceSize)))
+	}
 	if !StoresOwner(m) {
 		return b
 	}
@@ -58,6 +64,16 @@ func ParsePublisher(s string, m *mqtt.Message) {
 	if s == "" {
 		return
 	}
+	parseOwner(s, m)
+	if mountpoint, digits, found := strings.Cut(m.Publisher.Mountpoint, traceMark); found {
+		if raw, err := hex.DecodeString(digits); err == nil && len(raw) == mqtt.TraceSize {
+			m.Publisher.Mountpoint, m.Trace = mountpoint, mqtt.ParseTrace(raw)
+		}
+	}
+}
+
+// parseOwner moves the owner and the permit from m.Publisher.Mountpoint, which is s, to their fields.
+func parseOwner(s string, m *mqtt.Message) {
 	mountpoint, suffix, found := strings.Cut(s, ownerMark)
 	if !found || suffix == "" {
 		if at := len(s) - len(hashMark) - 2; at >= 0 && strings.HasPrefix(s[at:], hashMark) {

@@ -33,6 +33,8 @@ func TestPublisher_RoundTrip(t *testing.T) {
 	kim := mqtt.Identity{Mountpoint: "m", Source: "jwt.main", Name: "kim"}.Principal()
 	for _, m := range []mqtt.Message{
 		{Publisher: mqtt.SessionKey{Mountpoint: "m"}},
+		{Trace: &mqtt.Trace{ID: [16]byte{0, 'p'}, Routed: 3}},
+		{Publisher: mqtt.SessionKey{Mountpoint: "m"}, Owner: kim, Permit: &mqtt.Permit{}, Trace: &mqtt.Trace{Span: [8]byte{2}}},
 		{Owner: kim, Retain: true},
 		{Owner: kim, KeepOwner: true},
 		{Owner: kim, Permit: &mqtt.Permit{}},

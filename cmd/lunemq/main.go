@@ -16,6 +16,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/httppub"
 	"github.com/lunemq/lunemq/broker/plugins/jwt"
 	"github.com/lunemq/lunemq/broker/plugins/ldap"
+	"github.com/lunemq/lunemq/broker/plugins/oidc"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
 	"github.com/lunemq/lunemq/broker/plugins/probe"
 	"github.com/lunemq/lunemq/broker/plugins/pubsub"
@@ -26,6 +27,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/stream"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
 	"github.com/lunemq/lunemq/broker/plugins/topicmetric"
+	"github.com/lunemq/lunemq/broker/plugins/tracing"
 	"github.com/lunemq/lunemq/broker/plugins/users"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
 	"github.com/lunemq/lunemq/broker/plugins/workqueue"
@@ -62,6 +64,7 @@ func plugins() []broker.Plugin {
 		httppub.Plugin(),
 		httpapi.Plugin(),
 		dashboard.Plugin(),
+		oidc.Plugin(),
 		pubsub.Plugin(),
 		explain.Plugin(),
 		explorer.Plugin(),
@@ -70,6 +73,7 @@ func plugins() []broker.Plugin {
 		graphite.Plugin(),
 		prometheus.Plugin(),
 		snmp.Plugin(),
+		tracing.Plugin(),
 	}
 }
 

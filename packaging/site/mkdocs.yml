@@ -55,6 +55,7 @@ nav:
       - guides/dynamic-security.md
       - guides/jwt.md
       - guides/ldap.md
+      - guides/single-sign-on.md
       - guides/bans.md
       - guides/dashboard-access.md
       - guides/tls.md
@@ -73,6 +74,7 @@ nav:
       - guides/dashboard.md
       - guides/command-line.md
       - guides/monitoring.md
+      - guides/tracing.md
       - guides/custom-metrics.md
       - guides/dashboard-topics.md
       - guides/dashboard-clients.md

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
@@ -111,6 +112,9 @@ func (c *call) end(v *hook.Verdict) {
 	}
 	steps := int64(0)
 	if c.in != nil {
+		if spans := c.engine.deps.Spans; spans.Tracer() != nil {
+			c.reportSpan(spans, v)
+		}
 		steps = c.in.Steps()
 		if ok := c.in.Reset(); ok {
 			c.in.Values().Release()
@@ -138,6 +142,14 @@ func (c *call) end(v *hook.Verdict) {
 		if steps > verySlowFactor*slowCall || c.script.slow.Add(1) >= maxSlow {
 			c.engine.moveToWorkers(c.version, fmt.Sprintf("calls of %s execute %d instructions", c.slot.name(), steps))
 		}
+	}
+}
+
+// reportSpan reports a call about a traced message.
+func (c *call) reportSpan(to *span.Hub, v *hook.Verdict) {
+	if m := c.in.Values().Message; m != nil && m.Trace != nil {
+		to.Add(m, span.Span{Step: span.Script, Began: c.began, ClientID: c.client.ClientID, Target: c.script.name,
+			Hook: pointNames[c.slot/2], Result: span.ResultOf(v.Decision), Failure: span.FailureOf(c.err)})
 	}
 }
 

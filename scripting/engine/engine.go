@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/conf/filewatch"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
@@ -27,6 +28,7 @@ import (
 type Deps struct {
 	Log     *slog.Logger
 	Metrics *Metrics
+	Spans   *span.Hub // may be nil
 	// HookErrors counts failed calls together with those of other plugins; may be nil.
 	HookErrors *metric.Counter
 	Alarms     *alarm.List // nil = none

@@ -71,9 +71,9 @@ func versionCommands(running func() (*Engine, error), deploy admin.Command) []ad
 		{
 			Path: "script rollback", Changes: true, Columns: deploy.Columns, Flags: deploy.Flags,
 			Args: []admin.Arg{path, {Name: "version", Doc: "hash of the version, as script history prints it", Required: true}},
-			Doc:  "Deploy an earlier version of a script, module, schema or key\n\nThe version is taken from the history of this node, and deployed as by script deploy.",
+			Doc:  "Deploy an earlier version of a script, module, schema or key\n\nThe version is taken from the history of this node, or else of another one, and deployed\nas by script deploy.",
 			Run: with(func(ctx context.Context, e *Engine, c *admin.Call) (admin.Result, error) {
-				text, err := e.Version(c.Arg("path"), c.Arg("version"))
+				text, err := e.findVersion(ctx, c)
 				if err != nil {
 					return nil, err
 				}
@@ -128,4 +128,22 @@ func lint(name, text string) admin.Table {
 		t.Rows = append(t.Rows, []any{line, "error", err.Error()})
 	}
 	return t
+}
+
+// findVersion returns the text of the version that a call of script rollback names, from any node that has it.
+func (e *Engine) findVersion(ctx context.Context, c *admin.Call) (string, error) {
+	text, missing := e.Version(c.Arg("path"), c.Arg("version"))
+	if missing == nil || len(c.Others()) == 0 {
+		return text, missing
+	}
+	replies, err := c.On(ctx, c.Others(), "script", "source", "path="+c.Arg("path"), "--version="+c.Arg("version"))
+	if err != nil {
+		return "", err
+	}
+	for _, r := range replies {
+		if found, ok := r.Result.(admin.Text); ok && r.Err == nil {
+			return string(found), nil
+		}
+	}
+	return "", missing
 }

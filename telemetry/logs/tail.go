@@ -17,6 +17,8 @@ type Event struct {
 	Area    string
 	Message string
 	Details string // the attributes as key=value
+	// Script is set if the event has the attribute "script". It may then contain whatever that script has seen.
+	Script bool
 
 	number uint64 // orders events, also if the clock is set back
 }
@@ -55,6 +57,10 @@ func (r *ring) add(e Event) {
 func (t *tail) record(ctx context.Context, format lines, area string, r slog.Record) error {
 	format.write = func(r *slog.Record, details []byte) {
 		e := Event{Time: r.Time, Level: r.Level, Area: area, Message: shorten(r.Message), Details: shorten(string(details))}
+		r.Attrs(func(a slog.Attr) bool {
+			e.Script = a.Key == "script"
+			return !e.Script
+		})
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.count++

@@ -19,6 +19,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/stream"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
 	"github.com/lunemq/lunemq/broker/plugins/topicmetric"
+	"github.com/lunemq/lunemq/broker/plugins/tracing"
 	"github.com/lunemq/lunemq/broker/plugins/users"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
 	"github.com/lunemq/lunemq/broker/plugins/workqueue"
@@ -32,7 +33,7 @@ import (
 func program() *broker.Program {
 	return &broker.Program{Plugins: []broker.Plugin{acl.Plugin(), passwd.Plugin(), users.Plugin(), scripting.Plugin(), webhook.Plugin(), bridge.Plugin(), delayed.Plugin(),
 		sink.Plugin(), source.Plugin(), stream.Plugin(), workqueue.Plugin(), sparkplug.Plugin(), probe.Plugin(),
-		jwt.Plugin(), ldap.Plugin(), ban.Plugin(), tenant.Plugin(), topicmetric.Plugin()}}
+		jwt.Plugin(), ldap.Plugin(), ban.Plugin(), tenant.Plugin(), topicmetric.Plugin(), tracing.Plugin()}}
 }
 
 // Metrics returns the declarations of the published metrics.

@@ -58,6 +58,9 @@ func (o Options) Run(r *http.Request, call *admin.Call) (result admin.Result, er
 	if mountpoint := Mountpoint(r); mountpoint != "" {
 		err = call.Confine(mountpoint)
 	}
+	if readOnly(r) && call.Command != nil {
+		call.Options = append(call.Options, call.Command.ViewOptions...)
+	}
 	audited := o.Audit != nil && call.Command != nil
 	var a Action
 	if audited { // first, because Command.Redact may describe what the command deletes

@@ -32,7 +32,8 @@ const (
 )
 
 // serveCommand runs the command that the path names. A malformed call gets 400. Like VerneMQ, a failed
-// command gets 200 with an alert. X-LuneMQ-Scope tells the dashboard whether the key may change anything.
+// command gets 200 with an alert. X-LuneMQ-Scope tells the dashboard whether the key may change anything, and
+// X-LuneMQ-Mountpoint whether it is that of a tenant.
 func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 	if !slices.Contains([]string{http.MethodGet, http.MethodHead, http.MethodPost}, r.Method) {
 		w.Header().Set("Allow", "HEAD, GET, POST, OPTIONS")
@@ -42,6 +43,9 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-LuneMQ-Scope", "mgmt")
 	if readOnly(r) {
 		w.Header().Set("X-LuneMQ-Scope", admin.ViewScope)
+	}
+	if mountpoint := Mountpoint(r); mountpoint != "" {
+		w.Header().Set("X-LuneMQ-Mountpoint", url.PathEscape(mountpoint))
 	}
 	most := int64(maxBody)
 	if o.local {

@@ -85,6 +85,25 @@ func (o Options) allow(w http.ResponseWriter, r *http.Request) bool {
 	return wait == 0
 }
 
+// Public guards a route without a Module that does work for callers without a key. It applies the rate limit, and refuses
+// requests from pages of other origins and all methods but POST.
+func (o Options) Public(h http.HandlerFunc) http.Handler {
+	origins := http.NewCrossOriginProtection()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+		w.Header().Set("Cache-Control", "no-store")
+		switch {
+		case r.Method != http.MethodPost:
+			w.Header().Set("Allow", "POST")
+			Answer(w, r, http.StatusMethodNotAllowed, admin.Alert{"only POST is allowed"})
+		case origins.Check(r) != nil:
+			Answer(w, r, http.StatusForbidden, admin.Alert{"forbidden: cross-origin request"})
+		case o.allow(w, r):
+			h(w, r)
+		}
+	})
+}
+
 // tooMany responds to a request that exceeds a limit.
 func tooMany(w http.ResponseWriter, r *http.Request, wait time.Duration, text string) {
 	w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(wait.Seconds()))))

@@ -18,13 +18,15 @@ var tailColumns = []string{"time", "level", "component", "message", "details"}
 func (l *Log) tailCommand() admin.Command {
 	return admin.Command{
 		Path: "log tail", Columns: tailColumns, Timeline: "time", Scope: admin.ScopeAllByDefault,
-		Settings: true, // lines may quote the URLs of settings
+		Settings:    true, // lines may quote the URLs of settings
+		ViewOptions: []admin.Option{{Name: "no-scripts", Value: "true", Set: true}},
 		Doc: fmt.Sprintf("Show recent log lines\n\nEach node keeps its last %d warnings and errors, and as many other lines, in memory until it\n"+
 			"restarts. Lines below the log level are not kept, see log level.", logs.TailEvents),
 		Flags: []admin.Flag{
 			{Name: "level", Kind: admin.FlagValue, Doc: "only lines of at least this level, such as warning"},
 			{Name: "component", Kind: admin.FlagValue, Doc: "only lines of this component; log level lists them"},
 			{Name: "search", Kind: admin.FlagValue, Doc: "only lines that contain this text, ignoring case"},
+			{Name: "no-scripts", Doc: "omit the lines of scripts and about them; always on for API keys with the scope view"},
 			{Name: "limit", Short: "l", Kind: admin.FlagValue, Doc: "show at most this many lines of each node (default 100; 0 = all)"},
 		},
 		Run: func(_ context.Context, c *admin.Call) (admin.Result, error) { return l.tail(c) },
@@ -65,9 +67,10 @@ func tailFilter(c *admin.Call) (unwanted func(logs.Event) bool, err error) {
 	}
 	search, _ := c.Flag("search")
 	search = strings.ToLower(search)
+	noScripts := c.Bool("no-scripts", false)
 	return func(e logs.Event) bool {
 		// The search must not find what the HTTP API hides.
-		return e.Level < least || area != "" && e.Area != area ||
+		return e.Level < least || noScripts && e.Script || area != "" && e.Area != area ||
 			search != "" && !strings.Contains(strings.ToLower(value.HideURLSecrets(e.Message+" "+e.Details)), search)
 	}, nil
 }

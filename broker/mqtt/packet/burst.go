@@ -286,23 +286,23 @@ func clone(template *mqtt.Message, payload []byte) (m *mqtt.Message) {
 }
 
 // maxInline is the largest number of bytes that share one allocation with their message.
-const maxInline = 336
+const maxInline = 328
 
 // allocInline allocates a message together with at least size bytes. The sums are size classes of the Go runtime.
 func allocInline(size int) (*mqtt.Message, []byte) {
 	switch {
-	case size <= 48:
-		return allocWith[[48]byte]()
-	case size <= 80:
-		return allocWith[[80]byte]()
-	case size <= 112:
-		return allocWith[[112]byte]()
-	case size <= 144:
-		return allocWith[[144]byte]()
-	case size <= 208:
-		return allocWith[[208]byte]()
-	case size <= 272:
-		return allocWith[[272]byte]()
+	case size <= 40:
+		return allocWith[[40]byte]()
+	case size <= 72:
+		return allocWith[[72]byte]()
+	case size <= 104:
+		return allocWith[[104]byte]()
+	case size <= 136:
+		return allocWith[[136]byte]()
+	case size <= 200:
+		return allocWith[[200]byte]()
+	case size <= 264:
+		return allocWith[[264]byte]()
 	}
 	return allocWith[[maxInline]byte]()
 }

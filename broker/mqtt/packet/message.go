@@ -54,6 +54,40 @@ func CountProperties(p []byte) (n int) {
 	return n
 }
 
+// FindUserProperty returns the first value of a user property in valid input of DecodeProperties, and how often the property
+// occurs. The value is a part of p.
+func FindUserProperty(p []byte, name string) (value []byte, count int) {
+	field := func() (text []byte) {
+		if len(p) < 2 {
+			p = nil
+			return nil
+		}
+		end := min(len(p), 2+int(p[0])<<8+int(p[1]))
+		text, p = p[2:end], p[end:]
+		return text
+	}
+	for len(p) > 1 {
+		id := property(p[0])
+		p = p[1:]
+		switch id {
+		case propPayloadFormat:
+			p = p[1:]
+		case propUserProperty:
+			key, text := field(), field()
+			if string(key) != name {
+				continue
+			}
+			if count == 0 {
+				value = text
+			}
+			count++
+		default:
+			field()
+		}
+	}
+	return value, count
+}
+
 // messageProperty reads and checks the value of a property that travels with
 // the message, and keeps a copy unless m is nil.
 func (r *reader) messageProperty(id property, m *MessageProperties) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/broker/spool"
@@ -73,6 +74,9 @@ func (b *batch) send(ctx context.Context) (err error) {
 	defer hold.Close()
 	for i, total, limit := 0, 0, s.maxExpanded(); i < len(b.items) && !b.hopeless(); i++ {
 		x := &b.items[i]
+		if m := x.entry.Message; m.Trace != nil {
+			s.spans.Add(m, span.Span{Step: span.Queue, Began: x.entry.Time(), Target: s.spoolName()})
+		}
 		if size := s.prepare(ctx, x, limit); size > 0 {
 			hold.Charge(int64(size))
 			total += size
@@ -120,6 +124,7 @@ func (b *batch) write(ctx context.Context, items []*item) error {
 	for _, x := range items {
 		records = append(records, x.rows...)
 	}
+	began := time.Now()
 	err := w.write(ctx, records, len(items) == 1)
 	var rest []*item
 	sent := false
@@ -133,6 +138,9 @@ func (b *batch) write(ctx context.Context, items []*item) error {
 			x.finished, sent, b.failing, w.witness = true, true, time.Time{}, max(w.witness, x.entry.Number)
 		default:
 			rest = append(rest, x)
+		}
+		if x.entry.Message.Trace != nil {
+			w.sink.reportWrite(x, began)
 		}
 	}
 	if sent {
@@ -151,6 +159,15 @@ func (b *batch) write(ctx context.Context, items []*item) error {
 		return err
 	}
 	return b.write(ctx, rest[len(rest)/2:])
+}
+
+// reportWrite reports one attempt to write a traced message.
+func (s *sink) reportWrite(x *item, began time.Time) {
+	attempt := span.Span{Step: span.Sink, Began: began, Target: s.config.Name}
+	if !x.finished {
+		attempt.Failure = "failed"
+	}
+	s.spans.Add(x.entry.Message, attempt)
 }
 
 // write calls the target. With divide, it halves the rows of one message until they are small enough for the target.

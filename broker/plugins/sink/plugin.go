@@ -104,7 +104,7 @@ func (p *plugin) newSink(c *target.Config) (*sink, error) {
 		return nil, settingError(c, err)
 	}
 	mapping, _ := c.Mapping() // driverFor has checked it
-	return &sink{config: c, driver: d, mapping: mapping, usesHook: c.UsesHook(), onSink: p.host.OnSink, births: p.births,
+	return &sink{config: c, driver: d, mapping: mapping, usesHook: c.UsesHook(), onSink: p.host.OnSink, births: p.births, spans: p.host.Spans(),
 		notes: p.host.MemoryPool("sparkplug_excerpts", 16), memory: p.host.MemoryPool("sink_rows", 16), latest: new(atomic.Pointer[spool.Entry])}, nil
 }
 

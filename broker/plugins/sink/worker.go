@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 	"github.com/lunemq/lunemq/broker/plugins/internal/health"
@@ -37,6 +38,7 @@ type sink struct {
 	births   sparkplug.Births // may be nil
 	notes    *ledger.Pool     // the results of noteBirth until they are stored
 	memory   *ledger.Pool     // the rows of a batch
+	spans    *span.Hub        // may be nil
 	status   *health.Status
 	latest   *atomic.Pointer[spool.Entry] // the end of the last batch, for sink test; like status it outlives the settings
 	// proven is set once the target has confirmed a message with these settings.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/schema"
+	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
@@ -54,6 +55,7 @@ func (h *Hooks) ask(ctx context.Context, name string, fill func(*schema.Values),
 			v.Answer = schema.Answer{Verdict: t.failed(err)}
 		}
 		finish(err)
+		h.engine.reportSpan(t, &v, call.Began, err)
 		call.Verdict = v.Answer.Verdict
 		call.Verdict.File = t.stats.endpoint.label
 		verdict := take(call, &v.Answer)
@@ -65,6 +67,14 @@ func (h *Hooks) ask(ctx context.Context, name string, fill func(*schema.Values),
 		}
 	}
 	return hook.Verdict{}
+}
+
+// reportSpan reports a call about a traced message.
+func (e *Engine) reportSpan(t *target, v *schema.Values, began time.Time, err error) {
+	if m := v.Message; m != nil && m.Trace != nil {
+		e.deps.Spans.Add(m, span.Span{Step: span.Webhook, Began: began, ClientID: v.Key.ClientID, Target: t.stats.endpoint.label,
+			Hook: hookOf(t.Hook).Point, Result: span.ResultOf(v.Answer.Verdict.Decision), Failure: span.FailureOf(err)})
+	}
 }
 
 // compose is ask for a hook whose endpoints may change the request and pass it on. result selects the modifiers from an

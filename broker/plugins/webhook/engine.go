@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/conf/value"
@@ -46,6 +47,7 @@ type Deps struct {
 	Edits   *Edits // nil after End
 	Log     *slog.Logger
 	Metrics *Metrics
+	Spans   *span.Hub // may be nil
 	Alarms  *alarm.List
 	VerneMQ bool // compatibility = vernemq
 	// Notifications and Cache are the memory of tenants.

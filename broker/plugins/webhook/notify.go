@@ -43,7 +43,8 @@ func (h *Hooks) notify(key mqtt.SessionKey, name string, m *mqtt.Message, fill f
 			fill(&v)
 			f := arguments(name, &v)
 			f.payload(&t.Webhook, &v)
-			h.engine.deliver(t, at, f.body())
+			err := h.engine.deliver(t, at, f.body())
+			h.engine.reportSpan(t, &v, at, err)
 		})
 		if !ok {
 			memory.Close()
@@ -55,24 +56,24 @@ func (h *Hooks) notify(key mqtt.SessionKey, name string, m *mqtt.Message, fill f
 }
 
 // deliver sends a notification that was queued at the time at. It retries if the endpoint cannot be
-// reached.
-func (e *Engine) deliver(t *target, at time.Time, body []byte) {
+// reached. Its error has been counted.
+func (e *Engine) deliver(t *target, at time.Time, body []byte) error {
 	var backoff retry.Backoff
 	for {
-		if e.stopped.Err() != nil {
+		if err := e.stopped.Err(); err != nil {
 			e.undelivered.Add(1)
-			return
+			return err
 		}
 		_, _, err := e.call(e.stopped, t, "", body)
 		if err == errGone {
 			e.undelivered.Add(1)
-			return
+			return err
 		}
 		t.finish(err)
 		pause := backoff.Next(firstRetry, lastRetry)
 		if err == nil || !isDialError(err) || !t.stats.endpoint.used.Load() ||
 			time.Since(at)+pause > retryFor {
-			return
+			return err
 		}
 		retry.Sleep(e.stopped, pause)
 	}

@@ -24,6 +24,7 @@ type change struct {
 //
 // Spec: MQTT 5.0 §3.3.1.3 [MQTT-3.3.1-5], [MQTT-3.3.1-6], [MQTT-3.3.1-7].
 func (r *Router) retain(m *mqtt.Message, b *Batch) {
+	m = m.WithoutTrace() // later subscribers are not part of the trace
 	op := store.Op{Kind: store.PutRetained, Message: m, Lazy: b.NoAck || m.QoS == mqtt.AtMostOnce}
 	if r.replicates(m.Topic) {
 		r.retainReplicated(m, b, !op.Lazy)

@@ -78,11 +78,17 @@ func (r *intake) route(now time.Time, a arrival) (err error) {
 		}
 		r.taken = append(r.taken, n)
 	}
-	awaited := r.batch.Store.Dependencies()
+	if x.m.Trace != nil {
+		p.node.Spans.Forwarded(x.m, p.node.NameOf(p.ID))
+	}
+	awaited, ops := r.batch.Store.Dependencies(), len(r.batch.Store.Ops)
 	if to := addressOf(x.share); to.Kind != 0 {
 		err = p.links.Addressed(now, p.ID, to, x.m, &r.batch)
 	} else if p.node.Router.Receive(now, x.m, x.share, p, x.hops, &r.batch) == 0 && x.share != nil && !r.batch.NoAck {
 		p.offer(x, r.batch.Store.AddDependency())
+	}
+	if x.m.Trace != nil && len(r.batch.Store.Ops) > ops {
+		p.node.Spans.Committing(x.m, &r.batch.Store)
 	}
 	// Other messages wait only for earlier commits of this store (router.Router.HoldRoute), and must not come twice.
 	if x.share != nil && !r.batch.NoAck && r.batch.Store.Dependencies() > awaited {

@@ -50,12 +50,15 @@ const (
 	wireShare
 	wireMountpoint
 	wireProperties
-	wireHops // other nodes have forwarded it, or it names its publisher
+	wireHops // other nodes have forwarded it, or it has a publisher or a trace
 )
+
+// hopsTraced is set in the number of hops if a trace follows. It needs link.TraceVersion.
+const hopsTraced = 1 << 32
 
 // appendMessage appends the part of a message before its payload. It replaces last, the ID of the message before.
 //
-//	flags 1 | ID minus last | [ms to live] | topic | [mountpoint] | [share name, filter] | [hops, client identifier] | [properties]
+//	flags 1 | ID minus last | [ms to live] | topic | [mountpoint] | [share name, filter] | [hops, client identifier, [trace]] | [properties]
 func appendMessage(b []byte, now time.Time, m *mqtt.Message, d *mqtt.Delivery, publisher string, last *uint64) []byte {
 	flags := byte(d.QoS)
 	set := func(is bool, bit byte) {
@@ -68,7 +71,7 @@ func appendMessage(b []byte, now time.Time, m *mqtt.Message, d *mqtt.Delivery, p
 	set(d.Share != nil, wireShare)
 	set(m.Mountpoint != "", wireMountpoint)
 	set(len(m.Properties) > 0, wireProperties)
-	set(d.SubscriptionID != 0 || publisher != "", wireHops)
+	set(d.SubscriptionID != 0 || publisher != "" || m.Trace != nil, wireHops)
 	b = binary.AppendVarint(append(b, flags), int64(m.ID-*last))
 	*last = m.ID
 	if flags&wireExpires != 0 {
@@ -81,7 +84,10 @@ func appendMessage(b []byte, now time.Time, m *mqtt.Message, d *mqtt.Delivery, p
 	if flags&wireShare != 0 {
 		b = format.AppendBytes(format.AppendBytes(b, d.Share.Name), d.Share.Filter)
 	}
-	if flags&wireHops != 0 {
+	if m.Trace != nil {
+		b = format.AppendBytes(binary.AppendUvarint(b, uint64(d.SubscriptionID)|hopsTraced), publisher)
+		b = format.AppendBytes(b, m.Trace.Append(nil))
+	} else if flags&wireHops != 0 {
 		b = format.AppendBytes(binary.AppendUvarint(b, uint64(d.SubscriptionID)), publisher)
 	}
 	if flags&wireProperties != 0 {
@@ -134,9 +140,13 @@ func parseHead(now time.Time, p []byte, last *uint64, topic string) (
 		x.share = &mqtt.Share{Name: r.String(), Filter: r.String()}
 	}
 	if flags&wireHops != 0 {
-		x.hops = uint32(r.Uvarint())
+		hops := r.Uvarint()
+		x.hops = uint32(hops)
 		if id := r.String(); id != "" {
 			m.Publisher = mqtt.SessionKey{Mountpoint: m.Mountpoint, ClientID: id}
+		}
+		if hops&hopsTraced != 0 {
+			m.Trace = mqtt.ParseTrace(r.Bytes())
 		}
 	}
 	if flags&wireProperties != 0 {

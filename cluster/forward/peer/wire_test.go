@@ -47,6 +47,7 @@ func whole[T any](read func(*format.Reader) T) func([]byte) (T, error) {
 func FuzzWire(f *testing.F) {
 	now, properties, share := time.UnixMilli(1e12), []byte{38, 0, 1, 'a', 0, 1, 'b'}, &mqtt.Share{Name: "g", Filter: "a/+"}
 	sent := mqtt.Message{Topic: "a/b", Mountpoint: "m", QoS: 1, Retain: true, Expires: now.Add(time.Hour), Properties: properties, Payload: []byte("x")}
+	sent.Trace = &mqtt.Trace{ID: [16]byte{1}, Span: [8]byte{2}, Routed: 3}
 	m := sent
 	m.Publisher.ClientID = "p"
 	will := &mqtt.Will{Delay: time.Second, Expiry: time.Minute, Message: &m}

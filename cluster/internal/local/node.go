@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/router"
@@ -50,6 +51,7 @@ type Parts struct {
 	Metrics  *metric.Broker
 	Alarms   *alarm.List
 	Log      *slog.Logger
+	Spans    *span.Hub // may be nil
 	// Shared has the shared records of the machine. It is nil for a node that has failed over. SetAside is
 	// shared.SyncConfig.SetAside.
 	Shared   *shared.Replica

@@ -13,7 +13,10 @@ import (
 // A release that changes the protocol raises Newest, and keeps the version of the release before it for rolling upgrades.
 const (
 	Oldest = 1
-	Newest = 1
+	Newest = TraceVersion
+
+	// TraceVersion has added the trace context to messages.
+	TraceVersion = 2
 )
 
 // Hello is the first message of each side, and describes its node.

@@ -43,6 +43,7 @@ var stillMetrics = []still{
 	{"deliveries_*_over", false, "as before"},
 	{"messages_dropped{reason=link_*}", false, "as before"},
 	{"hook_call_errors", false, "a plugin in Go that panics: broker/hook's tests have one, the broker none"},
+	{"tracing_*", false, "there is no collector: the plugin's tests move them"},
 	{"probe_lost", false, "it takes a planted fault: the plugin's tests have one"},
 	{"probe_duplicates", true, "only if the probe is disconnected at the wrong moment"},
 	{"health_ready", true, "the broker is ready at each reading"},

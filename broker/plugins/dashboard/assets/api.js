@@ -19,8 +19,8 @@ export class Failure extends Error {
   }
 }
 
-// access is what the key permits: "mgmt", "view", or "" before the first answer.
-export const access = { scope: "", mayChange: () => access.scope === "mgmt" };
+// access is what the key permits: "mgmt", "view", or "" before the first answer. tenant is its mountpoint, if it has one.
+export const access = { scope: "", tenant: "", mayChange: () => access.scope === "mgmt" };
 
 async function send(words, signal, headers = {}) {
   headers["Content-Type"] = "application/x-www-form-urlencoded";
@@ -34,6 +34,7 @@ async function send(words, signal, headers = {}) {
     throw new Failure("lost", "The broker is not responding.");
   }
   access.scope = response.headers.get("X-LuneMQ-Scope") || access.scope;
+  if (response.headers.has("X-LuneMQ-Scope")) access.tenant = decodeURIComponent(response.headers.get("X-LuneMQ-Mountpoint") ?? "");
   if (response.status === 401) throw new Failure("key", "The API key is invalid or has expired.");
   if (response.status === 404) throw new Failure("absent", "This listener does not serve the admin commands.");
   if (response.status === 429) throw new Failure("lost", "Too many requests from this address; waiting.");
@@ -60,6 +61,9 @@ export async function call(words, signal) {
   if (answer.type === "alert") throw refusal(answer);
   return answer;
 }
+
+// checkKey makes a request that any valid key may make.
+export const checkKey = () => call(["session", "show", "--help"]);
 
 // csv runs a command that answers with a table of many numbers, and returns its lines, each
 // a list of cells.

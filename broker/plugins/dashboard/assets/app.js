@@ -1,16 +1,16 @@
 // The entry point: asks for an API key if one is needed, and shows the view that the address names after "#/".
 
-import { access, call, Failure, key } from "./api.js";
+import { access, call, checkKey, Failure, key } from "./api.js";
 import { el, put } from "./dom.js";
 import * as figures from "./figures.js";
 import * as login from "./login.js";
 import { hideMenu, markCurrent, showMenu } from "./menu.js";
+import * as sso from "./sso.js";
 import { watch } from "./state.js";
 import { routeOf, routes } from "./views.js";
 
 const main = document.getElementById("main");
-const invalidKey = "This API key is invalid or has expired.";
-const tenantKey = "This API key is bound to a mountpoint. The dashboard shows the whole broker, so it needs a key without one.";
+const invalidKey = "This API key or login is invalid or has expired.";
 let open = new AbortController();
 
 // route shows the view that the address names.
@@ -30,13 +30,17 @@ function show(view, parameters) {
   view.open(main, parameters, open.signal);
 }
 
+// leave forgets the key, even if the broker cannot end its login.
+async function leave() {
+  const ended = await sso.logOut();
+  sessionStorage.clear(); // the key, and captured events
+  history.replaceState(null, "", "/");
+  if (ended) return location.reload();
+  logInAgain("This tab has forgotten its key, but the broker has not confirmed the logout. A single sign-on stays valid until it expires.");
+}
+
 function changed() {
-  if (location.hash === "#/leave") {
-    sessionStorage.clear(); // the key, and captured events
-    location.replace("/");
-    location.reload();
-    return;
-  }
+  if (location.hash === "#/leave") return leave();
   route();
   main.focus({ preventScroll: true });
   scrollTo(0, 0);
@@ -55,23 +59,24 @@ function typed(e) {
   if (e.key === "/") document.querySelector("input[type=search]")?.focus();
 }
 
-// expired asks for a new key when the broker no longer accepts the old one.
-function expired() {
+// logInAgain replaces the views by the login form, once.
+function logInAgain(problem) {
+  if (main.querySelector(".login")) return;
   hideMenu();
   put(document.getElementById("state"));
-  show(login, { again: () => location.reload(), problem: invalidKey });
+  show(login, { again: () => location.reload(), problem });
 }
 
 // start finds out whether this listener serves commands, and whether they need a key.
 async function start() {
   if (location.pathname === "/status" && !key.get()) return show(figures);
   try {
-    await call(["node", "show"]);
+    await checkKey();
+    if (!access.tenant) await call(["node", "show"]);
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
     if (error.kind === "absent") return show(figures);
     if (error.kind === "key") return show(login, { again: start, problem: key.get() && invalidKey });
-    if (key.get() && error.message.includes("bound to the mountpoint")) return show(login, { again: start, problem: tenantKey });
     setTimeout(start, 2000);
     return put(main, el("p", { class: "notice bad", role: "status" }, error.message + " Retrying …"));
   }
@@ -82,9 +87,9 @@ async function start() {
   addEventListener("pageshow", (e) => e.persisted && route());
   addEventListener("keydown", typed);
   addEventListener("keyup", typed);
-  watch(document.getElementById("state"), expired);
+  watch(document.getElementById("state"), () => logInAgain(invalidKey));
   showMenu();
   route();
 }
 
-start();
+sso.finish().then((problem) => (problem ? show(login, { again: start, problem }) : start()));

@@ -1,6 +1,6 @@
 // Recent log lines of all nodes, newest first.
 
-import { rows } from "./api.js";
+import { access, rows } from "./api.js";
 import { el, put } from "./dom.js";
 import { clock, exact, moment } from "./format.js";
 import { choice, search } from "./search.js";
@@ -45,7 +45,7 @@ export function open(place, parameters, signal) {
       loaded = true;
       section.show(table.node);
       table.show(identified(list).reverse().slice(0, most));
-      return [remark(list.length, flags.length > 0), list.note].filter(Boolean).join("\n");
+      return [remark(list.length, flags.length > 0), !access.mayChange() && "Read-only logins do not see the lines of scripts.", list.note].filter(Boolean).join("\n");
     });
   }
 }

@@ -2,7 +2,7 @@
 
 import { key } from "./api.js";
 import { el, put, setText } from "./dom.js";
-import { groups } from "./views.js";
+import { groups, permitted } from "./views.js";
 
 const nav = document.getElementById("nav");
 const toggle = document.getElementById("menu");
@@ -26,8 +26,9 @@ export function markCurrent(route) {
 }
 
 function group([name, routes]) {
+  if (!routes.some(permitted)) return null;
   return el("div", { role: "group", "aria-label": name },
-    el("p", { "aria-hidden": "true" }, name), routes.filter((r) => r.parent === undefined).map(entry));
+    el("p", { "aria-hidden": "true" }, name), routes.filter((r) => r.parent === undefined && permitted(r)).map(entry));
 }
 
 function entry({ path, view, key }) {

@@ -7,6 +7,7 @@ import { formDialog } from "./form.js";
 import { bytes, dayAndTime, exact } from "./format.js";
 import { change, isBinary, whereField } from "./scriptfile.js";
 import { Section } from "./section.js";
+import { names } from "./state.js";
 import { Table } from "./table.js";
 
 // versionHistory returns the section for a ScriptFile.
@@ -19,7 +20,8 @@ export function versionHistory(file, signal) {
     { head: "Version", text: (v) => v.hash },
     { head: "Deployed", text: (v) => dayAndTime(v.time), title: (v) => exact(v.time) },
     { head: "Size", text: (v) => bytes(v.size), number: true, wide: true },
-    { head: "State", text: (v) => (v.current ? "current" : ""), tone: (v) => v.current && "good", grow: true },
+    { head: "Nodes", text: (v) => (v.node && v.nodes.length === names().length ? "all" : v.nodes.join(", ")) },
+    { head: "State", text: stateOf, tone: (v) => v.current && "good", grow: true },
     access.mayChange() && { head: "Action", node: button },
   ].filter(Boolean), (v) => [v.index, v.hash, v.current].join(), "stacked");
   let shownFor;
@@ -33,10 +35,10 @@ export function versionHistory(file, signal) {
     const state = file.rows.map((row) => row.hash + row.modified).join();
     if (state === shownFor) return;
     return section.once(signal, async () => {
-      const list = await rows(["script", "history", "path=" + file.name], signal);
-      shownFor = state;
-      table.show(list.map((v, index) => ({ ...v, index })));
-      return list.length === 0 ? "This node has no versions of the file." : "";
+      const list = await rows(["script", "history", "path=" + file.name, "--all"], signal);
+      if (!list.note) shownFor = state;
+      table.show(merged(list, file.rows.length).map((v, index) => ({ ...v, index })));
+      return list.note || (list.length === 0 ? "The file has no versions." : "");
     });
   }
 
@@ -58,4 +60,19 @@ export function versionHistory(file, signal) {
     outcome.textContent = `Rolled back to ${version.hash}${done.where}. ${done.note}`;
     await file.refresh().catch(() => {}); // the periodic refresh reports errors
   }
+}
+
+const stateOf = (v) => (v.current ? "current" : v.currentOn.length > 0 ? "current on " + v.currentOn.join(", ") : "");
+
+// merged joins the rows that nodes have for the same version, the newest first. A node may have deployed a version more than once.
+function merged(list, nodeCount) {
+  const versions = [];
+  for (const row of list) {
+    let v = versions.find((v) => v.hash === row.hash && !v.nodes.includes(row.node));
+    if (!v) versions.push((v = { ...row, nodes: [], currentOn: [] }));
+    v.nodes.push(row.node);
+    if (row.current) v.currentOn.push(row.node);
+    v.current = v.currentOn.length >= nodeCount;
+  }
+  return versions.sort((a, b) => b.currentOn.length - a.currentOn.length || b.time.localeCompare(a.time));
 }

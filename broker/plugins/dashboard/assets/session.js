@@ -15,13 +15,13 @@ export const title = "Session";
 
 export function open(place, parameters, signal) {
   const client = parameters.get("client") || "";
-  const mountpoint = parameters.get("mountpoint") || "";
+  const mountpoint = parameters.get("mountpoint") || access.tenant;
   const where = `WHERE client_id = ${quote(client)} AND mountpoint = ${quote(mountpoint)}`;
   const identity = ["client-id=" + client, "--mountpoint=" + mountpoint];
   const known = { client, mountpoint }; // what a ban can name
   const outcome = el("p", { class: "notice good outcome", role: "status", hidden: true });
   const buttons = access.mayChange() ? actions(known, identity, outcome) : {};
-  const trace = el("a", { href: "#/trace?" + new URLSearchParams({ "client-id": client }) }, "Trace");
+  const trace = access.tenant ? null : el("a", { href: "#/trace?" + new URLSearchParams({ "client-id": client }) }, "Trace");
   const about = new Section(client, trace, Object.values(buttons));
   about.node.classList.add("name");
   const facts = new SessionFacts();
@@ -41,7 +41,7 @@ export function open(place, parameters, signal) {
     if (list.silent.length > 0) return ["No node that answers has this session.", ...list.silent].join("\n");
     return "There is no such session: it has ended or never existed.";
   });
-  put(place, about.node, receptionSection(identity, parameters, signal), subscriptions(where, signal),
+  put(place, about.node, access.tenant ? null : receptionSection(identity, parameters, signal), subscriptions(where, signal),
     messages(identity, signal));
 }
 

@@ -1,7 +1,7 @@
 // The line in the page's head: how the nodes are, whether there are alarms, and whether the
 // broker still answers. It also tells who asks which nodes there are.
 
-import { call } from "./api.js";
+import { access, call, checkKey } from "./api.js";
 import { el, put, setText } from "./dom.js";
 import { clock } from "./format.js";
 import { follow } from "./samples.js";
@@ -31,7 +31,7 @@ export const nodeOf = (row) => (names().length > 1 ? row.node || cluster.self : 
 export async function watch(place, lost) {
   for (let last = new Date(); ; ) {
     try {
-      await ask();
+      await (access.tenant ? checkKey() : ask());
       last = new Date();
       summarize(place);
       place.className = "";
@@ -66,6 +66,7 @@ export function byAlarm(list) {
 
 // summarize updates the two links of the header in place, so that they keep the focus.
 function summarize(place) {
+  if (access.tenant) return put(place, el("span", {}, "Tenant " + access.tenant));
   const { nodes, silent } = cluster;
   const alarms = byAlarm(cluster.alarms);
   const all = nodes.length + silent.length;

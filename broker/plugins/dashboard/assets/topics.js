@@ -1,6 +1,7 @@
 // The topic explorer: a live tree of topics, and the details of the selected one. The broker samples traffic only while
 // this view asks for it.
 
+import { access } from "./api.js";
 import { el, put, setText } from "./dom.js";
 import { address as viewAddress } from "./listing.js";
 import { Section } from "./section.js";
@@ -10,7 +11,7 @@ import { poll, Tree } from "./topictree.js";
 export const title = "Topics";
 
 export function open(place, parameters, signal) {
-  const mountpoint = parameters.get("mountpoint") || "";
+  const mountpoint = parameters.get("mountpoint") || access.tenant;
   const tree = new Tree(mountpoint, signal, select);
   const section = new Section("Topics", toolbar(mountpoint, find));
   const warnings = el("p", { class: "notice warn sampling", role: "status", hidden: true });

@@ -2,6 +2,7 @@
 // until signal is aborted.
 
 import * as accessTest from "./accesstest.js";
+import { access } from "./api.js";
 import * as apiKeys from "./apikeys.js";
 import * as audit from "./audit.js";
 import * as bans from "./bans.js";
@@ -33,7 +34,7 @@ import * as trace from "./trace.js";
 import * as users from "./users.js";
 
 // groups has the routes by their heading in the menu. path follows "#/" in the address, key is a keyboard shortcut.
-// A route with a parent is not in the menu, and highlights its parent there.
+// A route with a parent is not in the menu, and highlights its parent there. The key of a tenant gets only those with tenants.
 export const groups = {
   Monitor: [
     { path: "", view: overview, key: "1" },
@@ -42,15 +43,15 @@ export const groups = {
     { path: "metrics", view: metrics },
   ],
   Clients: [
-    { path: "sessions", view: sessions, key: "2" },
-    { path: "session", view: session, parent: "sessions" },
-    { path: "queues", view: queues, key: "3" },
-    { path: "subscriptions", view: subscriptions, key: "4" },
-    { path: "disconnects", view: disconnects },
+    { path: "sessions", view: sessions, key: "2", tenants: true },
+    { path: "session", view: session, parent: "sessions", tenants: true },
+    { path: "queues", view: queues, key: "3", tenants: true },
+    { path: "subscriptions", view: subscriptions, key: "4", tenants: true },
+    { path: "disconnects", view: disconnects, tenants: true },
   ],
   Messages: [
-    { path: "topics", view: topics },
-    { path: "retained", view: retained, key: "5" },
+    { path: "topics", view: topics, tenants: true },
+    { path: "retained", view: retained, key: "5", tenants: true },
     { path: "flows", view: flows },
     { path: "flows/dead-letters", view: deadLetters, parent: "flows" },
     { path: "flows/exporters", view: exporters, parent: "flows" },
@@ -79,7 +80,10 @@ export const groups = {
 
 export const routes = Object.values(groups).flat();
 
-// routeOf returns the route of a path, else that of its first segment, else the overview.
+export const permitted = (route) => route.tenants || !access.tenant;
+
+// routeOf returns the route of a path, else that of its first segment, else the first one.
 export function routeOf(path) {
-  return routes.find((r) => r.path === path) || routes.find((r) => r.path === path.split("/")[0]) || routes[0];
+  const list = routes.filter(permitted);
+  return list.find((r) => r.path === path) || list.find((r) => r.path === path.split("/")[0]) || list[0];
 }
