@@ -1924,6 +1924,26 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.15.4
         type: gauge
         help: "Points and notifications that a target has not received yet. The sum of all rows."
+      - name: lmqTracingSpansExported
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.15.21
+        type: counter
+        help: "Spans that the OpenTelemetry collector has accepted."
+      - name: lmqTracingSpansFailed
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.15.22
+        type: counter
+        help: "Spans in exports that the collector has refused, wholly or in part, or has not answered in time."
+      - name: lmqTracingSpansDropped
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.15.23
+        type: counter
+        help: "Spans discarded because the export queue was full: the collector is down or slow."
+      - name: lmqTracingSpansLimited
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.15.24
+        type: counter
+        help: "Spans discarded because tracing.max_span_rate was reached."
+      - name: lmqTracingTracesSkipped
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.15.25
+        type: counter
+        help: "Traces that were not begun because tracing.max_span_rate was nearly reached; a burst of similar messages counts once."
       - name: lmqExporterAddress
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.15.100.1.3
         type: DisplayString
