@@ -40,7 +40,7 @@ var layers = [][]string{
 	{"broker/admin/alarms", "broker/admin/debug", "broker/admin/diagnose", "broker/admin/history", "broker/admin/query", "broker/admin/remote",
 		"broker/admin/web", "broker/hook/schema", "broker/hook/trace", "broker/mqtt/client", "broker/plugins/internal/pwhash", "broker/plugins/internal/watched",
 		"broker/plugins/internal/health", "broker/plugins/sink/target",
-		"broker/routing/retain", "broker/routing/subtrie", "broker/session", "broker/store/memstore", "broker/store/pebblestore",
+		"broker/routing/retain", "broker/routing/subtrie", "broker/session", "broker/session/lifecycle", "broker/store/memstore", "broker/store/pebblestore",
 		"cluster/handover/ownership", "cluster/membership/etcd", "cluster/transport/format", "scripting/lua/authcache",
 		"telemetry/snmp/mib"},
 	{"broker/plugins/sink/internal/httppost", "broker/plugins/sink/internal/sqltable", "broker/routing/router", "broker/session/registry", "broker/spool", "broker/store/datadir", "cluster/replication/raftlog",

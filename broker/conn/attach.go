@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/session/lifecycle"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -102,15 +103,21 @@ func (a *attachment) reserveSession(now time.Time) {
 		return
 	}
 	var b store.Batch
-	if err := a.conn.srv.Registry.Reserve(&a.reg, &b); err != nil {
+	journal := a.conn.srv.Registry.Lifecycle
+	err := journal.Admit(a.reg.Info)
+	if err == nil {
+		err = a.conn.srv.Registry.Reserve(&a.reg, &b)
+	}
+	if err != nil {
 		a.conn.srv.reportAttach(now, a, err)
 		v := hook.Verdict{Outage: hook.StoreOutage, Reason: err.Error()}
-		if errors.Is(err, registry.ErrRoom) {
+		if errors.Is(err, registry.ErrRoom) || errors.Is(err, lifecycle.ErrBacklog) {
 			v.Outage = hook.MemoryOutage
 		}
 		a.conn.refuse(now, v)
 		return
 	}
+	a.reg.Tracked = journal.Begin(now, a.reg.Info, a.reg.Expiry, &b)
 	if b.Empty() {
 		a.attach(now)
 		return
@@ -127,6 +134,7 @@ func (a *attachment) reserveSession(now time.Time) {
 func (a *attachment) attachReserved(now time.Time, err error) {
 	defer a.conn.resumeInput() // undoes the busy++ of reserveSession
 	if err != nil {
+		a.conn.srv.Registry.Lifecycle.Release(a.reg.Tracked)
 		a.conn.srv.reportAttach(now, a, err)
 		a.conn.refuse(now, hook.Verdict{Outage: hook.StoreOutage, Reason: err.Error()})
 		return
@@ -141,6 +149,7 @@ func (a *attachment) attach(now time.Time) {
 	if a.conn.ended { // timed out or closed meanwhile
 		a.conn.setupMu.Unlock()
 		a.conn.srv.Registry.Cancel(&a.reg)
+		a.conn.srv.Registry.Lifecycle.Release(a.reg.Tracked)
 		a.conn.srv.reportAttach(now, a, errEnded)
 		return
 	}
@@ -261,6 +270,8 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 	default:
 		groups = shares(cl.Session().Subscriptions())
 		cl.Accepted()
+		cl.ReportConnected(now, lifecycle.Request{KeepAlive: uint16(a.conn.m.KeepAlive() / time.Second), CleanStart: a.reg.CleanStart,
+			ReceiveMaximum: a.connect.ReceiveMaximum, UserProperties: a.connect.UserProperties})
 		retained = a.conn.resumeRetained(cl)
 		a.conn.resumeFeeds(cl)
 		a.conn.srv.count(a.conn.listener, 1)

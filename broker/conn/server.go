@@ -272,6 +272,13 @@ func (s *Server) route(now time.Time, info *hook.Client, m *mqtt.Message, will *
 	}
 }
 
+// RouteEvent routes a message about a client like a will, but without a permit. clock is mqtt.Will.Clock. The caller submits b
+// and then calls flush.
+func (s *Server) RouteEvent(now time.Time, m *mqtt.Message, clock uint64, b *store.Batch) (deliveries int, flush func()) {
+	s.Pressure.AddReceived(m.Size())
+	return s.route(now, nil, m, &mqtt.Will{Clock: clock}, b)
+}
+
 // storeCode returns the reason code for a failed commit.
 func storeCode(err error) mqtt.ReasonCode {
 	if r := spoolRefusal(err); r != nil {

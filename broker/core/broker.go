@@ -434,6 +434,7 @@ func (b *Broker) stop(limit time.Duration, end func(now time.Time)) error {
 			b.Drained()
 		}
 		b.finishing.Wait()
+		b.Registry.Lifecycle.Close(limit / 4)
 		b.drops.flush()
 		if b.Cluster != nil {
 			b.Cluster.Close()

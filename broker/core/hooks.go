@@ -90,6 +90,9 @@ func (b *Broker) buildChains(cfg *Config, list []hook.Plugin) error {
 	if chain.FiltersDeliveries() && !before.FiltersDeliveries() {
 		b.Server.FilterQueues()
 	}
+	if chain.ReportsLost() && !before.ReportsLost() {
+		b.Registry.TrackConnected()
+	}
 	b.warnUnreachable(chain)
 	if cfg.Access.AllowAnonymous {
 		b.warnAnonymous(chain, cfg.Access.CheckUsernames)

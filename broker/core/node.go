@@ -19,6 +19,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/retain"
 	"github.com/lunemq/lunemq/broker/routing/router"
+	"github.com/lunemq/lunemq/broker/session/lifecycle"
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -87,14 +88,21 @@ func (n *Node) Ledger() *ledger.Ledger { return n.broker.Ledger }
 
 // MemoryPool returns a pool of Ledger whose limit is memory_limit divided by divisor.
 func (n *Node) MemoryPool(name string, divisor int64) *ledger.Pool {
-	return n.Ledger().Pool(ledger.Budget{Name: name, Resource: ledger.Memory, Limit: func() int64 {
-		_, limit := n.broker.Pressure.Memory()
+	return n.broker.memoryPool(name, divisor)
+}
+
+func (b *Broker) memoryPool(name string, divisor int64) *ledger.Pool {
+	return b.Ledger.Pool(ledger.Budget{Name: name, Resource: ledger.Memory, Limit: func() int64 {
+		_, limit := b.Pressure.Memory()
 		return limit / divisor
 	}})
 }
 
 // RequestMemory returns the pool for admin.Registry.Memory.
 func (n *Node) RequestMemory() *ledger.Pool { return n.MemoryPool("admin_requests", 8) }
+
+// Lifecycle returns the connections and events that Service.Clients sees.
+func (n *Node) Lifecycle() *lifecycle.Journal { return n.broker.Registry.Lifecycle }
 
 // Spool returns a spool or dead-letter spool of this node. It returns nil if none of that name is configured or stored.
 func (n *Node) Spool(name string) *spool.Spool {
@@ -244,6 +252,9 @@ func (n *Node) RetainedMessage(mountpoint, topic string) *mqtt.Message {
 	return nil
 }
 
+// MayRetain reports whether there is room for a retained message. It does not block.
+func (n *Node) MayRetain(m *mqtt.Message) bool { return n.broker.Router.Retained().Refuses(m) == nil }
+
 // NextRetainedBranch walks one level of the tree of retained topics, see retain.Store.NextBranch. It does not block.
 func (n *Node) NextRetainedBranch(mountpoint, prefix string, behind *string, limit int) (b retain.Branch, ok bool) {
 	return n.broker.Router.Retained().NextBranch(time.Now(), mountpoint, prefix, behind, limit)
@@ -314,6 +325,7 @@ func (n *Node) tapLocked() error {
 	}
 	var taps []router.Tap
 	var interceptors []router.Interceptor
+	var clients []lifecycle.Observer
 	var names []string
 	downstream := func(m *mqtt.Message) error { return n.broker.Router.TapRefuses(m, &router.Batch{}) }
 	for _, name := range slices.Sorted(maps.Keys(n.services.byName)) {
@@ -327,6 +339,9 @@ func (n *Node) tapLocked() error {
 			taps = append(taps, router.Tap{Mountpoint: c.Mountpoint, Filters: c.Filters, Accept: c.Accept, To: s})
 		}
 		interceptors = append(interceptors, x.Interceptors...)
+		if x.Clients != nil {
+			clients = append(clients, x.Clients(n))
+		}
 		for _, c := range x.Logs {
 			s, err := n.spools.ConfigureLog(&c)
 			if err != nil {
@@ -346,6 +361,7 @@ func (n *Node) tapLocked() error {
 		}
 	}
 	n.broker.Router.SetTaps(taps, interceptors...)
+	n.Lifecycle().Observe(clients)
 	n.setFeedsLocked()
 	for _, name := range n.configured {
 		if !slices.Contains(names, name) {
@@ -389,6 +405,9 @@ func (n *Node) start(x *service, previous *run) *run {
 			<-previous.done
 		}
 		close(r.began)
+		if x.Clients != nil {
+			n.broker.Registry.TrackConnected()
+		}
 		if x.Run != nil && r.ctx.Err() == nil {
 			x.Run(r.ctx, n)
 		}

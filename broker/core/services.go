@@ -10,6 +10,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/routing/router"
+	"github.com/lunemq/lunemq/broker/session/lifecycle"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
@@ -24,6 +25,9 @@ type Service struct {
 	// Observers and Interceptors are called for as long as the spools are fed.
 	Observers    []Observer
 	Interceptors []router.Interceptor
+	// Clients, if set, returns what turns the client events of a node into messages, for as long as the spools are fed. That
+	// includes the connections that are open when the service is set. It must not block.
+	Clients func(n *Node) lifecycle.Observer
 	// Feeds serve the subscriptions whose topic filter begins with the key, which has the form "$NAME/". When a feed is
 	// replaced or removed, its readers continue until they return an error.
 	Feeds map[string]Feed

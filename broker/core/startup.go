@@ -11,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session/lifecycle"
 	"github.com/lunemq/lunemq/broker/session/queue"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
@@ -38,13 +39,19 @@ type startup struct {
 // fetched is the session of a client that has connected during the startup. Guarded by startup.mu.
 type fetched struct{ done bool }
 
-// prepareStart reads the wills of the previous incarnation, and makes everything else that needs the store
+// prepareStart reads the wills and connections of the previous incarnation, and makes everything else that needs the store
 // wait for Load.
 func (b *Broker) prepareStart() error {
 	wills, err := registry.ReadLost(b.Store)
 	if err != nil {
 		return fmt.Errorf("broker: reading wills from the store: %w", err)
 	}
+	b.Registry.Lifecycle, err = lifecycle.Open(lifecycle.Deps{Store: b.Store, Chain: b.Server.Chain, Memory: b.memoryPool("client_events", 16),
+		InTurn: b.Server.InTenantTurn, Route: b.Server.RouteEvent, Reconnected: b.Registry.Reconnected})
+	if err != nil {
+		return fmt.Errorf("broker: reading connections from the store: %w", err)
+	}
+	b.OnReady(b.Registry.Lifecycle.Start)
 	s := &startup{broker: b, wills: wills, budget: b.Registry.Budget(registry.StartShare), requested: map[mqtt.SessionKey]*fetched{},
 		loading: map[mqtt.SessionKey]struct{}{}}
 	s.changed.L = &s.mu

@@ -105,9 +105,13 @@ type (
 	// OnClientWakeup observes a connection being attached to a session.
 	OnClientWakeup interface{ OnClientWakeup(key mqtt.SessionKey) }
 	// OnClientOffline observes a session that lost its connection and stays.
-	OnClientOffline interface{ OnClientOffline(key mqtt.SessionKey) }
+	OnClientOffline interface {
+		OnClientOffline(key mqtt.SessionKey, d Disconnect)
+	}
 	// OnClientGone observes a session that ended with its connection.
-	OnClientGone interface{ OnClientGone(key mqtt.SessionKey) }
+	OnClientGone interface {
+		OnClientGone(key mqtt.SessionKey, d Disconnect)
+	}
 	// OnSessionExpired observes a session removed after its expiry.
 	OnSessionExpired interface{ OnSessionExpired(key mqtt.SessionKey) }
 	// OnMessageDrop observes a drop.
@@ -185,6 +189,9 @@ type Plugin struct {
 	PermitsAll func() bool
 	// OwnTopics is true if the plugin decides only about topics of its own, so that this warning is not for it.
 	OwnTopics bool
+	// ReportLost has OnClientOffline and OnClientGone called after a crash or failover, too, for each connection that the node
+	// had, unless its client has connected again. Each CONNECT then waits for a commit.
+	ReportLost bool
 	// ChangeRefused is called when a request is refused that the plugin has changed and passed on. It must not block. It
 	// may be nil.
 	ChangeRefused func(point string)

@@ -34,6 +34,8 @@ type Chain struct {
 	wakeup          []entry[OnClientWakeup]
 	offline         []entry[OnClientOffline]
 	gone            []entry[OnClientGone]
+	lostOffline     []entry[OnClientOffline] // of plugins with ReportLost
+	lostGone        []entry[OnClientGone]
 	expired         []entry[OnSessionExpired]
 	acked           []entry[OnMessageAcked]
 	drop            []entry[OnMessageDrop]
@@ -147,6 +149,10 @@ func build(all, auth, authz []Plugin, onPanic func(plugin, point string, v any))
 		add(c, &c.wakeup, "on_client_wakeup", p)
 		add(c, &c.offline, "on_client_offline", p)
 		add(c, &c.gone, "on_client_gone", p)
+		if p.ReportLost {
+			add(c, &c.lostOffline, "on_client_offline", p)
+			add(c, &c.lostGone, "on_client_gone", p)
+		}
 		add(c, &c.expired, "on_session_expired", p)
 		add(c, &c.acked, "on_message_acked", p)
 		add(c, &c.drop, "on_message_drop", p)

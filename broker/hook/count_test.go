@@ -43,7 +43,7 @@ func TestCounts_Observers(t *testing.T) {
 	for range 130 {
 		c.OnPublish(&Publish{})
 	}
-	c.OnClientGone(mqtt.SessionKey{})
+	c.OnClientGone(mqtt.SessionKey{}, Disconnect{})
 	if r := m.Hooks.Row("w", "on_publish"); r.Calls.Count() != 130 || r.Next.Count() != 130 || r.Latency.Count() != 3 {
 		t.Errorf("on_publish: %d calls, %d next, %d timed", r.Calls.Count(), r.Next.Count(), r.Latency.Count())
 	}

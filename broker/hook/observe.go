@@ -93,16 +93,16 @@ func (c *Chain) OnClientWakeup(key mqtt.SessionKey) {
 }
 
 // OnClientOffline reports that a session lost its connection and stays.
-func (c *Chain) OnClientOffline(key mqtt.SessionKey) {
+func (c *Chain) OnClientOffline(key mqtt.SessionKey, d Disconnect) {
 	if c != nil {
-		each(c, "on_client_offline", c.offline, func(h OnClientOffline) { h.OnClientOffline(key) })
+		each(c, "on_client_offline", c.offline, func(h OnClientOffline) { h.OnClientOffline(key, d) })
 	}
 }
 
 // OnClientGone reports that a session ended with its connection.
-func (c *Chain) OnClientGone(key mqtt.SessionKey) {
+func (c *Chain) OnClientGone(key mqtt.SessionKey, d Disconnect) {
 	if c != nil {
-		each(c, "on_client_gone", c.gone, func(h OnClientGone) { h.OnClientGone(key) })
+		each(c, "on_client_gone", c.gone, func(h OnClientGone) { h.OnClientGone(key, d) })
 	}
 }
 

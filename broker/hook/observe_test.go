@@ -30,13 +30,13 @@ func (w *watcher) OnTopicUnsubscribed(mqtt.SessionKey, []string) {
 func (w *watcher) OnOfflineMessage(mqtt.SessionKey, mqtt.Delivery, *mqtt.Message) {
 	w.tell("on_offline_message")
 }
-func (w *watcher) OnClientWakeup(mqtt.SessionKey)   { w.tell("on_client_wakeup") }
-func (w *watcher) OnClientOffline(mqtt.SessionKey)  { w.tell("on_client_offline") }
-func (w *watcher) OnClientGone(mqtt.SessionKey)     { w.tell("on_client_gone") }
-func (w *watcher) OnSessionExpired(mqtt.SessionKey) { w.tell("on_session_expired") }
-func (w *watcher) OnMessageAcked(*Ack)              { w.tell("on_message_acked") }
-func (w *watcher) OnMessageDrop(*Drop)              { w.tell("on_message_drop") }
-func (w *watcher) OnConfigChange(map[string]string) { w.tell("change_config") }
+func (w *watcher) OnClientWakeup(mqtt.SessionKey)              { w.tell("on_client_wakeup") }
+func (w *watcher) OnClientOffline(mqtt.SessionKey, Disconnect) { w.tell("on_client_offline") }
+func (w *watcher) OnClientGone(mqtt.SessionKey, Disconnect)    { w.tell("on_client_gone") }
+func (w *watcher) OnSessionExpired(mqtt.SessionKey)            { w.tell("on_session_expired") }
+func (w *watcher) OnMessageAcked(*Ack)                         { w.tell("on_message_acked") }
+func (w *watcher) OnMessageDrop(*Drop)                         { w.tell("on_message_drop") }
+func (w *watcher) OnConfigChange(map[string]string)            { w.tell("change_config") }
 
 // tellAll calls every observing hook once, in the order of Points.
 func tellAll(c *Chain) {
@@ -48,8 +48,8 @@ func tellAll(c *Chain) {
 	c.OnMessageAcked(&Ack{})
 	c.OnOfflineMessage(key, mqtt.Delivery{}, nil)
 	c.OnClientWakeup(key)
-	c.OnClientOffline(key)
-	c.OnClientGone(key)
+	c.OnClientOffline(key, Disconnect{})
+	c.OnClientGone(key, Disconnect{})
 	c.OnSessionExpired(key)
 	c.OnMessageDrop(&Drop{})
 	c.OnConfigChange(nil)

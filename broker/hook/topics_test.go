@@ -76,7 +76,7 @@ func TestTopics_Observers(t *testing.T) {
 		c.OnMessageAcked(&Ack{Message: m})
 		c.OnOfflineMessage(mqtt.SessionKey{}, mqtt.Delivery{}, m)
 		c.OnMessageDrop(&Drop{Message: m})
-		c.OnClientGone(mqtt.SessionKey{})
+		c.OnClientGone(mqtt.SessionKey{}, Disconnect{})
 		if !slices.Equal(w.told, want) {
 			t.Errorf("%s: got %v, want %v", name, w.told, want)
 		}

@@ -36,6 +36,7 @@ func IsHandoffQueue(key mqtt.SessionKey) bool {
 // Beginnings of the names of other records.
 const (
 	WillPrefix         = "W"        // the will of a connected client, or one that is due and has to wait
+	ConnectionPrefix   = "C"        // a connection whose end has to be reported
 	EndedPrefix        = "E"        // the backlog of a session that has ended, until its share groups have their messages
 	PluginStatePrefix  = "P"        // broker.Host.SaveState
 	PluginRecordPrefix = "K"        // broker.Host.SaveRecords

@@ -264,8 +264,8 @@ func (b *Batch) Sizes(f func(mountpoint string, bytes int)) {
 			m = op.Entry.Message
 		}
 		if m != nil {
-			if mountpoint = m.Mountpoint; mountpoint == InternalMountpoint && strings.HasPrefix(m.Topic, WillPrefix) {
-				mountpoint, _, _ = strings.Cut(m.Topic[len(WillPrefix):], "\x00")
+			if mountpoint = m.Mountpoint; mountpoint == InternalMountpoint && (strings.HasPrefix(m.Topic, WillPrefix) || strings.HasPrefix(m.Topic, ConnectionPrefix)) {
+				mountpoint, _, _ = strings.Cut(m.Topic[1:], "\x00")
 			}
 		} else if op.Session != nil && op.Session.Will != nil {
 			m = op.Session.Will.Message

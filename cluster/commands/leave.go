@@ -266,6 +266,9 @@ func (c *Commands) unfinished() string {
 	if n := c.Wills.Held(); n > 0 {
 		return fmt.Sprintf("the wills of %d clients are not published yet", n)
 	}
+	if n := c.Node.Registry.Lifecycle.Backlog(); n > 0 {
+		return fmt.Sprintf("%d client events are not published yet", n)
+	}
 	if n := c.Node.Registry.EndedBacklogs(); n > 0 {
 		return fmt.Sprintf("%d sessions that have ended are still passing messages to their share groups", n)
 	}

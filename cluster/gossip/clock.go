@@ -10,7 +10,8 @@ import (
 // a time only through Table.ClockAt.
 type Clock uint64
 
-func clockOf(micros int64) Clock {
+// ClockOfMicros returns the first reading of a microsecond of the cluster clock.
+func ClockOfMicros(micros int64) Clock {
 	micros = max(micros, 1)
 	return Clock(micros/1000)<<16 | Clock(micros%1000)<<6
 }
@@ -37,7 +38,7 @@ func (c *clusterClock) synchronize(now time.Time, seen Clock) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.offset += max(0, seen.micros()-c.microsAt(now))
-	c.latest = max(c.latest, seen, clockOf(c.microsAt(now))-1)
+	c.latest = max(c.latest, seen, ClockOfMicros(c.microsAt(now))-1)
 }
 
 // observe makes later readings greater than seen, and returns the latest one.
@@ -53,8 +54,18 @@ func (t *Table) Clock(now time.Time) Clock {
 	c := &t.clock
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.latest = max(c.latest+1, clockOf(c.microsAt(now)))
+	c.latest = max(c.latest+1, ClockOfMicros(c.microsAt(now)))
 	return c.latest
+}
+
+// NextMicros is like Clock for a reading in whole microseconds, which is also greater than after.
+func (t *Table) NextMicros(now time.Time, after int64) int64 {
+	c := &t.clock
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	micros := max(after+1, c.latest.micros()+1, c.microsAt(now))
+	c.latest = ClockOfMicros(micros)
+	return micros
 }
 
 // ClockAt returns the first reading of a moment of this machine, which may come from its wall clock. It is safe for
@@ -63,5 +74,5 @@ func (t *Table) ClockAt(now, moment time.Time) Clock {
 	c := &t.clock
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return clockOf(c.microsAt(now.Add(moment.Sub(now))))
+	return ClockOfMicros(c.microsAt(now.Add(moment.Sub(now))))
 }

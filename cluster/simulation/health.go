@@ -24,6 +24,8 @@ const (
 	TwoSessions    history.Rule = "two-sessions"
 	NotMerged      history.Rule = "not-merged" // two sessions while clients are active
 	Expiry         history.Rule = "session-expiry"
+	WrongPresence  history.Rule = "wrong-presence"
+	EventLost      history.Rule = "event-lost"
 	TenantLimit    history.Rule = "tenant-limit"
 	UserChange     history.Rule = "user-change"
 	Miscounted     history.Rule = "miscounted"

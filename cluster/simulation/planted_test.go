@@ -22,6 +22,13 @@ import (
 	"github.com/lunemq/lunemq/cluster/simulation/history"
 )
 
+var noObservers = planted{broker: func(b *core.Broker) {
+	b.Server.Permits = func(packet.Type) error {
+		b.Registry.Lifecycle.Observe(nil)
+		return nil
+	}
+}}
+
 // plantedBugs have the rule that must notice them in a workload without faults.
 var plantedBugs = map[string]struct {
 	rule     history.Rule
@@ -36,6 +43,8 @@ var plantedBugs = map[string]struct {
 			return nil
 		}
 	}}},
+	"no-presence": {WrongPresence, "presence", noObservers},
+	"no-events":   {EventLost, "presence", noObservers},
 	"no-wills": {history.WillLost, "wills", planted{broker: func(b *core.Broker) {
 		b.Registry.Publish = func(time.Time, *hook.Client, *mqtt.Will, *store.Batch) func() { return func() {} }
 	}}},

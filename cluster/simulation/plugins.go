@@ -10,6 +10,8 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
 	"github.com/lunemq/lunemq/broker/plugins/delayed"
+	"github.com/lunemq/lunemq/broker/plugins/events"
+	"github.com/lunemq/lunemq/broker/plugins/presence"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/broker/plugins/stream"
@@ -24,7 +26,7 @@ func (p *process) plugins() []broker.Plugin {
 	driver := target.Driver{Name: "database", Example: sinkURL, Accepts: func(*target.Config) bool { return true },
 		New: func(*target.Config) (target.Target, error) { return database{p}, nil }}
 	return []broker.Plugin{users.Plugin(), bridge.Plugin(), sink.Plugin(driver), tenant.Plugin(), delayed.Plugin(),
-		workqueue.Plugin(), stream.Plugin(), drops{p}}
+		workqueue.Plugin(), stream.Plugin(), events.Plugin(), presence.Plugin(), drops{p}}
 }
 
 // drops is a plugin that records dropped messages.

@@ -19,6 +19,7 @@ var workloads = map[string]func(*world){
 	"clean":     (*world).cleanSessions,
 	"delayed":   (*world).delayed,
 	"expiry":    (*world).expiry,
+	"presence":  (*world).presence,
 	"queue":     (*world).workQueue,
 	"retained":  (*world).retained,
 	"share":     (*world).shareGroup,
@@ -36,9 +37,10 @@ var workloadSettings = map[string][]string{
 	"bridge": {fmt.Sprintf("bridge.tcp.up=%s:%d", address(remoteNumber), mqttPort), "bridge.tcp.up.client_id=bridge", "plugins.bridge=on",
 		"bridge.tcp.up.username=" + username, "bridge.tcp.up.password=" + password,
 		"bridge.tcp.up.topic.1=t/out out 1", "bridge.tcp.up.topic.2=t/in in 1"},
-	"queue":  {"queue.jobs.topic=t/job", "queue.jobs.max_attempts=1000"},
-	"sink":   {"sink.db.topic=t/row", "sink.db.url=" + sinkURL},
-	"stream": {"stream.log.topic=t/log"},
+	"presence": {"plugins.events=on", "presence.devices.clients=" + devicePrefix + "*"},
+	"queue":    {"queue.jobs.topic=t/job", "queue.jobs.max_attempts=1000"},
+	"sink":     {"sink.db.topic=t/row", "sink.db.url=" + sinkURL},
+	"stream":   {"stream.log.topic=t/log"},
 }
 
 // startClients reports whether all clients have connected and subscribed.

@@ -33,7 +33,7 @@ func TestPlugins_HoldMemoryOnlyThroughTheLedger(t *testing.T) {
 	list := slices.DeleteFunc(plugins(), func(p broker.Plugin) bool { // brokertest adds these
 		return slices.Contains([]string{"acl", "passwd", "explain", "pubsub", "http_pub"}, p.Name())
 	})
-	if unaccounted(t, list, "script.script_dir="+t.TempDir(), "sparkplug.enabled=on", "ban.flapping.max_connects=10") > brokertest.UnaccountedSlack {
+	if unaccounted(t, list, "script.script_dir="+t.TempDir(), "sparkplug.enabled=on", "presence.all.clients=*", "ban.flapping.max_connects=10") > brokertest.UnaccountedSlack {
 		t.Error("a plugin keeps memory for clients without the ledger; reserve it in a Host.MemoryPool, see docs/concepts/ledger.md")
 	}
 }

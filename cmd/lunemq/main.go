@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/dashboard"
 	"github.com/lunemq/lunemq/broker/plugins/delayed"
 	"github.com/lunemq/lunemq/broker/plugins/doctor"
+	"github.com/lunemq/lunemq/broker/plugins/events"
 	"github.com/lunemq/lunemq/broker/plugins/explain"
 	"github.com/lunemq/lunemq/broker/plugins/explorer"
 	"github.com/lunemq/lunemq/broker/plugins/httpapi"
@@ -17,6 +18,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/jwt"
 	"github.com/lunemq/lunemq/broker/plugins/ldap"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
+	"github.com/lunemq/lunemq/broker/plugins/presence"
 	"github.com/lunemq/lunemq/broker/plugins/probe"
 	"github.com/lunemq/lunemq/broker/plugins/pubsub"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
@@ -58,6 +60,8 @@ func plugins() []broker.Plugin {
 		workqueue.Plugin(),
 		sparkplug.Plugin(),
 		stream.Plugin(),
+		events.Plugin(),
+		presence.Plugin(),
 		probe.Plugin(),
 		httppub.Plugin(),
 		httpapi.Plugin(),

@@ -36,7 +36,7 @@ var manPages = []manPage{
 	{"lunemq-webhooks.7", "webhooks of LuneMQ", []string{"guides/webhooks.md", "reference/hooks.md"}},
 	{"lunemq-wasm.7", "WebAssembly plugins for LuneMQ", []string{"guides/webassembly.md"}},
 	{"lunemq-bridge.7", "bridge LuneMQ to other MQTT brokers", []string{"guides/bridges.md"}},
-	{"lunemq-monitoring.7", "monitor LuneMQ with Prometheus, Graphite or SNMP", []string{"guides/monitoring.md", "guides/custom-metrics.md", "reference/metrics.md"}},
+	{"lunemq-monitoring.7", "monitor LuneMQ with Prometheus, Graphite or SNMP", []string{"guides/monitoring.md", "guides/presence.md", "guides/custom-metrics.md", "reference/metrics.md"}},
 	{"lunemq-runbooks.7", "respond to the alarms of LuneMQ", []string{"runbooks.md"}},
 	{"lunemq-troubleshooting.7", "diagnose problems of LuneMQ and repair its store", []string{"guides/troubleshooting.md", "guides/store-repair.md"}},
 	{"lunemq-backup.7", "back up and restore LuneMQ", []string{"guides/backup.md"}},

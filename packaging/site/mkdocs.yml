@@ -95,6 +95,7 @@ nav:
       - guides/kafka-source.md
       - guides/work-queues.md
       - guides/small-devices.md
+      - guides/presence.md
       - guides/sparkplug.md
       - guides/bridges.md
       - guides/http-publish.md

@@ -448,6 +448,7 @@ func (e *Engine) Plugin() hook.Plugin {
 		Topics:         func(point string) func(string) bool { return e.topicMatcher(point, topics[point].called) },
 		BlockingTopics: func(point string) func(string) bool { return topics[point].waits.Matcher() },
 		ByTopic:        func(*hook.Client, string) (hook.Decision, bool) { return hook.Next, !asked && !e.host.Cache.Used() },
+		ReportLost:     mask[onClientOffline].has || mask[onClientGone].has,
 		DryRun:         e.dryRun,
 		ChangeRefused:  e.warnChangeRefused,
 	}

@@ -391,8 +391,8 @@ func TestEvents(t *testing.T) {
 	h.OnSubscribe(&hook.Subscribe{Client: alice})
 	h.OnOfflineMessage(alice.Key, mqtt.Delivery{}, m)
 	h.OnClientWakeup(alice.Key)
-	h.OnClientOffline(alice.Key)
-	h.OnClientGone(alice.Key)
+	h.OnClientOffline(alice.Key, hook.Disconnect{})
+	h.OnClientGone(alice.Key, hook.Disconnect{})
 	h.OnSessionExpired(alice.Key)
 	for _, want := range []string{"on_register alice nil", "on_publish alice t/1", "on_subscribe alice nil", "on_offline_message alice t/1",
 		"on_client_wakeup alice", "on_client_offline alice", "on_client_gone alice", "on_session_expired alice"} {

@@ -53,7 +53,7 @@ func TestObserve_Nested(t *testing.T) {
 	}
 	t.Cleanup(r.Close)
 	b.hooks = (*Hooks)(r.Engine)
-	b.hooks.OnClientOffline(mqtt.SessionKey{ClientID: "bob"})
+	b.hooks.OnClientOffline(mqtt.SessionKey{ClientID: "bob"}, hook.Disconnect{})
 	r.logged("kept seen/bob")
 	r.expect(&hook.Client{Key: mqtt.SessionKey{ClientID: "ann"}, Version: mqtt.V311}, "t", "ok")
 	r.logged("kept seen/ann")

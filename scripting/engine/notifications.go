@@ -172,8 +172,8 @@ func (o *observers) inBackground(f func()) {
 }
 
 // enqueue queues f after earlier notifications about the same client. If the queue is full, or the client's tenant has no
-// memory for the arguments that fill sets, it drops and counts f.
-func (o *observers) enqueue(s *Script, key mqtt.SessionKey, fill func(*schema.Values), f func()) {
+// memory for the arguments that fill sets, it drops and counts f. It calls done after either, unless the engine stops first.
+func (o *observers) enqueue(s *Script, key mqtt.SessionKey, fill func(*schema.Values), done, f func()) {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
 	if o.closed {
@@ -183,12 +183,18 @@ func (o *observers) enqueue(s *Script, key mqtt.SessionKey, fill func(*schema.Va
 	idle, ok := false, false
 	memory := o.engine.deps.Notifications.Hold(key.Mountpoint)
 	if memory == nil || memory.Reserve(schema.NotificationBytes(fill)) == nil {
-		idle, ok = l.put(notification{f, memory})
+		idle, ok = l.put(notification{func() {
+			f()
+			if o.ctx.Err() == nil {
+				done()
+			}
+		}, memory})
 	}
 	if idle {
 		o.done.Go(l.serve)
 	}
 	if !ok {
+		done()
 		memory.Close()
 		o.engine.deps.Metrics.EventsDropped.Inc(1)
 		s.notifications.dropped.add(o.engine.deps.Log, s.name)

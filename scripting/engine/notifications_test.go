@@ -82,7 +82,11 @@ func TestNews_Neighbours(t *testing.T) {
 	for range 50 {
 		(*Hooks)(r.Engine).OnRegister(alice, &hook.Properties{})
 	}
-	(*Hooks)(r.Engine).OnClientGone(alice.Key)
+	atRelease := make(chan string, 1)
+	(*Hooks)(r.Engine).OnClientGone(alice.Key, hook.Disconnect{Holder: func() func() { return func() { atRelease <- r.log.String() } }})
+	if !strings.Contains(<-atRelease, "GONE") || !r.Engine.Plugin().ReportLost {
+		t.Error("a crash would lose the call")
+	}
 	r.logged("GONE alice")
 	if log := r.log.String(); strings.Index(log, "GONE") < strings.LastIndex(log, "CAME") {
 		t.Error("the news of one client was not told in order")

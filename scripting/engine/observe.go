@@ -17,6 +17,11 @@ func (e *Engine) notify(key mqtt.SessionKey, k slot, fill func(*schema.Values)) 
 }
 
 func (e *Engine) notifyWith(ctx context.Context, a about, k slot, fill func(*schema.Values)) {
+	e.notifyHolding(ctx, a, k, hook.Disconnect{}, fill)
+}
+
+// notifyHolding is notifyWith, and holds d while a call waits for a worker.
+func (e *Engine) notifyHolding(ctx context.Context, a about, k slot, d hook.Disconnect, fill func(*schema.Values)) {
 	if samplers := e.samplers.Load(); samplers != nil {
 		offer(*samplers, k, a, fill)
 	}
@@ -26,7 +31,7 @@ func (e *Engine) notifyWith(ctx context.Context, a about, k slot, fill func(*sch
 			continue
 		}
 		if (v.onWorkers.Load() || v.hasSideEffects) && !e.deps.Inline {
-			e.observers.enqueue(s, a.client, fill, func() { e.notifyScript(ctx, s, k, a, fill) })
+			e.observers.enqueue(s, a.client, fill, d.Hold(), func() { e.notifyScript(ctx, s, k, a, fill) })
 			continue
 		}
 		e.notifyScript(ctx, s, k, a, fill)
@@ -122,21 +127,28 @@ func (h *Hooks) session(key mqtt.SessionKey, k slot) {
 	}
 }
 
+func (h *Hooks) disconnected(key mqtt.SessionKey, d hook.Disconnect, k slot) {
+	if d.Reason != hook.NodeLost { // otherwise an entry is that of a new connection
+		h.host.Cache.Drop(key)
+	}
+	if e := h.engine(); e.any(k) {
+		e.notifyHolding(e.observers.ctx, about{client: key}, k, d, func(v *schema.Values) { v.OnDisconnect(key, d) })
+	}
+}
+
 // OnClientWakeup implements hook.OnClientWakeup.
 func (h *Hooks) OnClientWakeup(key mqtt.SessionKey) {
 	h.session(key, onClientWakeup)
 }
 
 // OnClientOffline implements hook.OnClientOffline.
-func (h *Hooks) OnClientOffline(key mqtt.SessionKey) {
-	h.host.Cache.Drop(key)
-	h.session(key, onClientOffline)
+func (h *Hooks) OnClientOffline(key mqtt.SessionKey, d hook.Disconnect) {
+	h.disconnected(key, d, onClientOffline)
 }
 
 // OnClientGone implements hook.OnClientGone.
-func (h *Hooks) OnClientGone(key mqtt.SessionKey) {
-	h.host.Cache.Drop(key)
-	h.session(key, onClientGone)
+func (h *Hooks) OnClientGone(key mqtt.SessionKey, d hook.Disconnect) {
+	h.disconnected(key, d, onClientGone)
 }
 
 // OnSessionExpired implements hook.OnSessionExpired.

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/conf"
@@ -75,7 +76,7 @@ func checkAuth(t *testing.T, name string, d lualib.Database, server dbtest.Backe
 			}
 			// The connection was established and has ended.
 			r.OnClientWakeup(c.Key)
-			r.OnClientGone(c.Key)
+			r.OnClientGone(c.Key, hook.Disconnect{})
 		}
 	}
 	c := client("own", "user", mqtt.V311)
@@ -248,7 +249,7 @@ hooks = {
 		r.expect(r.register(client(`x" EX 1`, "u", v), "pw"), "deny")
 		r.expect(r.publish(client("new", "u", v), &mqtt.Message{Topic: "x"}), "deny")
 		r.OnClientWakeup(c.Key)
-		r.OnClientGone(c.Key)
+		r.OnClientGone(c.Key, hook.Disconnect{})
 	}
 	if strings.Contains(r.log.String(), "failed") {
 		t.Error(r.log.String())

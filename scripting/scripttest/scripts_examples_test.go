@@ -151,8 +151,8 @@ func TestRateLimit(t *testing.T) {
 		}
 		r.expect(r.publish(c, message("a", "")), "deny")
 		r.expect(r.publish(other, message("a", "")), "next")
-		r.OnClientGone(c.Key)
-		r.OnClientGone(other.Key)
+		r.OnClientGone(c.Key, hook.Disconnect{})
+		r.OnClientGone(other.Key, hook.Disconnect{})
 	}
 }
 
@@ -188,9 +188,9 @@ func TestLastSeen(t *testing.T) {
 	key := mqtt.SessionKey{ClientID: "c"}
 	r.OnClientWakeup(key)
 	r.expect(r.broker.take(), `clients/c/last_seen {"online":true,"time":1} qos=1 retain=true`)
-	r.OnClientOffline(key)
+	r.OnClientOffline(key, hook.Disconnect{})
 	r.expect(r.broker.take(), `clients/c/last_seen {"online":false,"time":1} qos=1 retain=true`)
-	r.OnClientGone(mqtt.SessionKey{ClientID: "c/#"})
+	r.OnClientGone(mqtt.SessionKey{ClientID: "c/#"}, hook.Disconnect{})
 	r.expect(r.broker.take(), "")
 }
 

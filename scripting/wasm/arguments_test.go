@@ -176,9 +176,13 @@ func (c comparison) OnOfflineMessage(key mqtt.SessionKey, d mqtt.Delivery, m *mq
 func (c comparison) session(key mqtt.SessionKey) {
 	c.compare(func(v *schema.Values) { v.OnSession(key) })
 }
-func (c comparison) OnClientWakeup(key mqtt.SessionKey)   { c.session(key) }
-func (c comparison) OnClientOffline(key mqtt.SessionKey)  { c.session(key) }
-func (c comparison) OnClientGone(key mqtt.SessionKey)     { c.session(key) }
+func (c comparison) OnClientWakeup(key mqtt.SessionKey) { c.session(key) }
+func (c comparison) OnClientOffline(key mqtt.SessionKey, d hook.Disconnect) {
+	c.compare(func(v *schema.Values) { v.OnDisconnect(key, d) })
+}
+func (c comparison) OnClientGone(key mqtt.SessionKey, d hook.Disconnect) {
+	c.compare(func(v *schema.Values) { v.OnDisconnect(key, d) })
+}
 func (c comparison) OnSessionExpired(key mqtt.SessionKey) { c.session(key) }
 
 // TestRestore: after a failed call the memory is as it was after the start.

@@ -115,7 +115,7 @@ on_unsubscribe = nothing
 on_client_gone, on_client_offline, on_session_expired = nothing, nothing, nothing
 
 -- hooks returns the hooks of an authenticator. The cache forgets a client when
--- it disconnects; VerneMQ requires the hooks that report this.
+-- it disconnects, without a hook.
 function M.hooks(auth_on_register)
   return {
     auth_on_register = auth_on_register,
@@ -124,9 +124,6 @@ function M.hooks(auth_on_register)
     auth_on_register_m5 = auth_on_register,
     auth_on_publish_m5 = refuse,
     auth_on_subscribe_m5 = refuse,
-    on_client_offline = nothing,
-    on_client_gone = nothing,
-    on_session_expired = nothing,
   }
 end
 

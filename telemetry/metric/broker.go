@@ -102,6 +102,7 @@ type Broker struct {
 	Spools          Rows[SpoolRow]
 	Resources       Rows[ResourceRow]
 	SlowSubscribers Rows[SlowSubscriberRow]
+	WatchedClients  Rows[WatchedClientRow]
 	PluginMetrics   Rows[PluginMetricRow] // set by NewCatalogue
 
 	// Store: commits, and the time of its operations in microseconds.

@@ -33,7 +33,8 @@ type Entry struct {
 	// system, 7 store, 8 hooks and files, 9 balance, 10 cluster, 11 bridges, 12 webhooks,
 	// 13 scripts, 14 listeners, 15 exporters, 16 alarms, 17 limits, 18 the node, 19 histograms,
 	// 20 notifications, 21 shared records, 22 tenants, 23 users, 24 JWT, 25 LDAP, 26 bans, 27 spools, 28 delayed
-	// messages, 29 sinks, 30 custom metrics, 31 streams, 32 work queues, 33 Sparkplug, 34 the probe.
+	// messages, 29 sinks, 30 custom metrics, 31 streams, 32 work queues, 33 Sparkplug, 34 the probe,
+	// 35 client events and presence.
 	// Once published it never changes its meaning; a number of a removed metric is never reused.
 	// It is "" for a metric of a plugin that is not in the MIB.
 	OID string

@@ -86,7 +86,7 @@ func compareOIDs(a, b string) int {
 
 var (
 	validName = regexp.MustCompile(`^[a-z][a-z0-9]*(_[a-z0-9]+)*$`)
-	validOID  = regexp.MustCompile(`^([1-9]|1[0-7]|2[1-9]|3[1-4])\.[1-9][0-9]{0,3}$`)
+	validOID  = regexp.MustCompile(`^([1-9]|1[0-7]|2[1-9]|3[1-5])\.[1-9][0-9]{0,3}$`)
 )
 
 func (s *Schema) add(d Definition) (err error) {

@@ -34,6 +34,13 @@ type SlowSubscriberRow struct {
 	Queued, Inflight     int64 // messages
 }
 
+// WatchedClientRow is a client whose absence raises an alarm.
+type WatchedClientRow struct {
+	Mountpoint, ClientID      string
+	State, Reason, Node, Rule string
+	Since                     time.Time
+}
+
 // ResourceRow is the usage of one resource.
 type ResourceRow struct {
 	Name    string

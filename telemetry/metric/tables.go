@@ -79,6 +79,16 @@ var tables = []Table{
 	{Name: "spool", OID: "27.100", Field: "Spools", Index: []Column{
 		{Name: "spool", Field: "Name", Number: 1, Help: "Name of the spool, such as sink.db; that of its dead letters ends in .rejected."},
 	}, Help: "Spools: the stored backlogs of sinks, bridges and delayed messages."},
+	{Name: "watched_client", OID: "35.100", Field: "WatchedClients", FactsOnly: true, Index: []Column{
+		{Name: "mountpoint", Field: "Mountpoint", Number: 1, Help: "Mountpoint of the client."},
+		{Name: "client", Field: "ClientID", Number: 2, Help: "Client identifier."},
+	}, Facts: []Column{
+		{Name: "state", Field: "State", Number: 3, Words: []string{"", "online", "offline", "missing"}, Help: "missing = offline for longer than presence.NAME.alarm_after."},
+		{Name: "since", Field: "Since", Time: true, Number: 4, Help: "When it connected or disconnected."},
+		{Name: "reason", Field: "Reason", Number: 5, Help: "Why it disconnected, empty while it is online."},
+		{Name: "node", Field: "Node", Number: 6, Help: "The node of its last connection."},
+		{Name: "rule", Field: "Rule", Number: 7, Help: "The NAME of presence.NAME."},
+	}, Help: "The clients of the whole cluster that have a presence.NAME.alarm_after. Of more than 2,000, missing and then offline ones are preferred."},
 }
 
 // versionWords are the values of the label mqtt_version.

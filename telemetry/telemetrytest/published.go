@@ -9,9 +9,11 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/ban"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
 	"github.com/lunemq/lunemq/broker/plugins/delayed"
+	"github.com/lunemq/lunemq/broker/plugins/events"
 	"github.com/lunemq/lunemq/broker/plugins/jwt"
 	"github.com/lunemq/lunemq/broker/plugins/ldap"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
+	"github.com/lunemq/lunemq/broker/plugins/presence"
 	"github.com/lunemq/lunemq/broker/plugins/probe"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
 	"github.com/lunemq/lunemq/broker/plugins/source"
@@ -31,7 +33,7 @@ import (
 // program has the plugins with numbers in the MIB. A test of cmd/lunemq checks that none is missing.
 func program() *broker.Program {
 	return &broker.Program{Plugins: []broker.Plugin{acl.Plugin(), passwd.Plugin(), users.Plugin(), scripting.Plugin(), webhook.Plugin(), bridge.Plugin(), delayed.Plugin(),
-		sink.Plugin(), source.Plugin(), stream.Plugin(), workqueue.Plugin(), sparkplug.Plugin(), probe.Plugin(),
+		sink.Plugin(), source.Plugin(), stream.Plugin(), workqueue.Plugin(), sparkplug.Plugin(), probe.Plugin(), events.Plugin(), presence.Plugin(),
 		jwt.Plugin(), ldap.Plugin(), ban.Plugin(), tenant.Plugin(), topicmetric.Plugin()}}
 }
 

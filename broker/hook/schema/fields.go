@@ -48,6 +48,9 @@ var (
 		at: func(v *Values) any { return &v.Retain }}
 	reason = &Field{Name: "reason", Kind: Text, Doc: "why the message was dropped",
 		at: func(v *Values) any { return &v.Reason }}
+	disconnectReason = &Field{Name: "reason", Kind: Text, Since: 2,
+		Doc: "why the connection ended: normal, tcp_closed, keepalive_timeout, kicked, takenover, discarded, node_lost, or the name of a reason code",
+		at:  func(v *Values) any { return &v.Reason }}
 
 	sinkName = &Field{Name: "sink", Kind: Text, Doc: "name of the sink",
 		at: func(v *Values) any { return &v.Sink.Name }}

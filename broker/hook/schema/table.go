@@ -83,8 +83,9 @@ type row struct {
 
 // Arguments of several hooks.
 var (
-	session   = []*Field{mountpoint, clientID}
-	published = []*Field{username, mountpoint, clientID, qos, topicName, payload, retain,
+	session      = []*Field{mountpoint, clientID}
+	disconnected = []*Field{mountpoint, clientID, disconnectReason}
+	published    = []*Field{username, mountpoint, clientID, qos, topicName, payload, retain,
 		only(mqtt.V5, messageProperties)}
 	subscribed = []*Field{username, mountpoint, clientID, topics3, topics5, only(mqtt.V5, properties)}
 )
@@ -134,8 +135,8 @@ var table = map[string]row{
 
 	"on_offline_message": {arguments: []*Field{mountpoint, clientID, qos, topicName, payload, retain}},
 	"on_client_wakeup":   {arguments: session},
-	"on_client_offline":  {arguments: session},
-	"on_client_gone":     {arguments: session},
+	"on_client_offline":  {arguments: disconnected},
+	"on_client_gone":     {arguments: disconnected},
 	"on_session_expired": {arguments: session},
 
 	"on_topic_unsubscribed": {arguments: []*Field{mountpoint, clientID, filters}},

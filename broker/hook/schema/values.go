@@ -23,7 +23,7 @@ type Values struct {
 	Will       *hook.Publish // nil = the message is no will
 	Topics     []hook.Topic
 	Filters    []string // nil = all of the session
-	Reason     string   // why a message was dropped
+	Reason     string   // why a message was dropped, or a connection has ended
 	Changes    map[string]string
 	Sink       hook.Sink // without its message
 
@@ -92,6 +92,12 @@ func (v *Values) ofClient(c *hook.Client) {
 func (v *Values) OnSession(key mqtt.SessionKey) {
 	v.Client, v.Key = nil, key
 	v.prepare()
+}
+
+// OnDisconnect sets the arguments of on_client_offline and on_client_gone.
+func (v *Values) OnDisconnect(key mqtt.SessionKey, d hook.Disconnect) {
+	v.OnSession(key)
+	v.Reason = d.Reason
 }
 
 // AuthOnRegister sets the arguments of that hook.

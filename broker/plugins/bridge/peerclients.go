@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 )
@@ -75,11 +76,11 @@ func (t *peerClients) removeLocked(key mqtt.SessionKey) {
 }
 
 // OnClientGone implements hook.OnClientGone.
-func (s *Bridges) OnClientGone(key mqtt.SessionKey) {
+func (s *Bridges) OnClientGone(key mqtt.SessionKey, _ hook.Disconnect) {
 	s.peerClients.mu.Lock()
 	defer s.peerClients.mu.Unlock()
 	s.peerClients.removeLocked(key)
 }
 
 // OnSessionExpired implements hook.OnSessionExpired.
-func (s *Bridges) OnSessionExpired(key mqtt.SessionKey) { s.OnClientGone(key) }
+func (s *Bridges) OnSessionExpired(key mqtt.SessionKey) { s.OnClientGone(key, hook.Disconnect{}) }

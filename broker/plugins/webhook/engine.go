@@ -301,7 +301,7 @@ func (e *Engine) Plugin() hook.Plugin {
 		}
 	}
 	return hook.Plugin{
-		Name: "webhooks", Hooks: &Hooks{engine: e},
+		Name: "webhooks", Hooks: &Hooks{engine: e}, ReportLost: true,
 		Has:    func(point string) bool { _, has := points[point]; return has },
 		Blocks: func(point string) bool { return points[point] },
 		Topics: func(point string) func(string) bool {

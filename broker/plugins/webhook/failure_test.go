@@ -139,7 +139,7 @@ func TestFailures_Deregistered(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range 10 {
-		r.hooks.OnClientGone(mqtt.SessionKey{ClientID: fmt.Sprint(i)})
+		r.hooks.OnClientGone(mqtt.SessionKey{ClientID: fmt.Sprint(i)}, hook.Disconnect{})
 	}
 	brokertest.Eventually(t, func() bool { return r.alarms.Len() == 1 })
 	if err := r.e.Deregister(w); err != nil {
@@ -221,9 +221,16 @@ func TestClose(t *testing.T) {
 			}
 		}()
 		r.register("on_client_gone", func(w *Webhook) { w.Endpoint = urlOf(t, "http://127.0.0.1:1") })
+		var held atomic.Int32
+		d := hook.Disconnect{Holder: func() func() { held.Add(1); return func() { held.Add(-1) } }}
+		defer func() {
+			if held.Load() != 20 {
+				t.Errorf("%d disconnects are left for the next start, want the 20 unsent ones", held.Load())
+			}
+		}()
 		for i := range 20 {
-			r.hooks.OnClientGone(mqtt.SessionKey{ClientID: fmt.Sprint(i)})
-			r.hooks.OnClientOffline(mqtt.SessionKey{ClientID: "one"})
+			r.hooks.OnClientGone(mqtt.SessionKey{ClientID: fmt.Sprint(i)}, d)
+			r.hooks.OnClientOffline(mqtt.SessionKey{ClientID: "one"}, d)
 		}
 		brokertest.Eventually(t, func() bool { return r.alarms.Len() == 1 })
 		began := time.Now()

@@ -22,6 +22,11 @@ const (
 // notify queues a notification for each endpoint of a hook. m is its message, nil = none. fill sets
 // the arguments and is called later.
 func (h *Hooks) notify(key mqtt.SessionKey, name string, m *mqtt.Message, fill func(*schema.Values)) {
+	h.notifyHolding(key, name, m, hook.Disconnect{}, fill)
+}
+
+// notifyHolding is notify, and holds d until each notification is sent or given up.
+func (h *Hooks) notifyHolding(key mqtt.SessionKey, name string, m *mqtt.Message, d hook.Disconnect, fill func(*schema.Values)) {
 	if h.dryRun {
 		return
 	}
@@ -34,6 +39,7 @@ func (h *Hooks) notify(key mqtt.SessionKey, name string, m *mqtt.Message, fill f
 			size = len(m.Payload)
 		}
 		s.waiting.Add(1)
+		release := d.Hold()
 		memory := h.engine.deps.Notifications.Hold(key.Mountpoint)
 		fits := memory == nil || memory.Reserve(schema.NotificationBytes(fill)) == nil
 		ok := fits && s.endpoint.enqueue(key, fair.Tenant(memory), size, func() {
@@ -44,8 +50,12 @@ func (h *Hooks) notify(key mqtt.SessionKey, name string, m *mqtt.Message, fill f
 			f := arguments(name, &v)
 			f.payload(&t.Webhook, &v)
 			h.engine.deliver(t, at, f.body())
+			if h.engine.stopped.Err() == nil {
+				release()
+			}
 		})
 		if !ok {
+			release()
 			memory.Close()
 			s.waiting.Add(-1)
 			s.dropped.Add(1)
@@ -126,10 +136,14 @@ func (h *Hooks) session(key mqtt.SessionKey, name string) {
 func (h *Hooks) OnClientWakeup(key mqtt.SessionKey) { h.session(key, "on_client_wakeup") }
 
 // OnClientOffline implements hook.OnClientOffline.
-func (h *Hooks) OnClientOffline(key mqtt.SessionKey) { h.session(key, "on_client_offline") }
+func (h *Hooks) OnClientOffline(key mqtt.SessionKey, d hook.Disconnect) {
+	h.notifyHolding(key, "on_client_offline", nil, d, func(v *schema.Values) { v.OnDisconnect(key, d) })
+}
 
 // OnClientGone implements hook.OnClientGone.
-func (h *Hooks) OnClientGone(key mqtt.SessionKey) { h.session(key, "on_client_gone") }
+func (h *Hooks) OnClientGone(key mqtt.SessionKey, d hook.Disconnect) {
+	h.notifyHolding(key, "on_client_gone", nil, d, func(v *schema.Values) { v.OnDisconnect(key, d) })
+}
 
 // OnSessionExpired implements hook.OnSessionExpired.
 func (h *Hooks) OnSessionExpired(key mqtt.SessionKey) { h.session(key, "on_session_expired") }

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -29,10 +30,12 @@ func (r *Router) replicates(topic string) bool {
 
 // NodeLocal reports whether a topic name or filter exists separately on each node of a cluster, so that its messages are
 // neither forwarded nor replicated. That is true of all that begin with $, except for the birth certificates of Sparkplug,
-// and for $cluster/, which is for messages between the plugins of different nodes.
+// client events, presence, and $cluster/, which is for messages between the plugins of different nodes.
 func NodeLocal(topic string) bool {
-	return strings.HasPrefix(topic, "$") && !strings.HasPrefix(topic, "$sparkplug/") && !strings.HasPrefix(topic, "$cluster/")
+	return strings.HasPrefix(topic, "$") && !slices.ContainsFunc(clusterWide, func(prefix string) bool { return strings.HasPrefix(topic, prefix) })
 }
+
+var clusterWide = []string{"$sparkplug/", "$SYS/brokers/", "$SYS/presence/", "$cluster/"}
 
 // retainReplicated is retain for a replicated topic.
 func (r *Router) retainReplicated(m *mqtt.Message, b *Batch, acked bool) {

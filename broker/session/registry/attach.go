@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/session/lifecycle"
 	"github.com/lunemq/lunemq/broker/session/queue"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -25,6 +27,8 @@ type Connection struct {
 	SuppressWills bool   // suppress_lwt_on_session_takeover
 	Owns          bool   // the session belongs to the user of Info alone: session_owner = user
 	Inherits      string // see hook.Login.Inherits
+	// Tracked is the result of lifecycle.Journal.Begin. Attach takes it over.
+	Tracked *lifecycle.Connection
 	// Ready is called, perhaps by Attach, once the previous connections have
 	// processed their packets. New packets must not overtake those.
 	Ready func()
@@ -125,12 +129,14 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	}
 	if n.reservation < c.reservation || !isNew && !n.MayHave(c.st.Principal, c.st.Owned) {
 		c.Unlock()
+		r.Lifecycle.Release(n.Tracked)
 		return nil, false, nil
 	}
 	c.reservation = n.reservation
 	old, tookOver := c.info, c.conn != nil
 	if tookOver {
 		c.evict(now, mqtt.SessionTakenOver, "")
+		c.reportDisconnected(now, n.CleanStart, &work)
 	}
 	ends := !isNew && (n.CleanStart || !c.st.Persistent() || n.Replaces(c.st.Principal, c.st.Owned))
 	switch {
@@ -164,6 +170,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	c.setWill(n.Will, b)
 	waits := n.Ready != nil && c.hasBusy() && c.awaits(both(c.storeAgain, n.Ready))
 	c.conn, c.info, c.offline = n.Attachment, n.Info, unique.Make(n.Offline)
+	c.track(n.Tracked)
 	n.Attachment.Joined(c)
 	c.setExpiry(n.Expiry, b)
 	c.setPayer(Payer(n.Info))
@@ -210,7 +217,9 @@ type followUp struct {
 	will        *mqtt.Will
 	willWriter  *Client // see beginWillWrite; nil = the batch leaves the record of the will alone
 	info        *hook.Client
-	published   func() // flushes the receivers of will; nil = nothing to do
+	disconnect  hook.Disconnect       // zero unless a connection has ended
+	tracked     *lifecycle.Connection // that connection; may be nil
+	published   func()                // flushes the receivers of will; nil = nothing to do
 	dropped     []mqtt.Queued
 	reason      mqtt.DropReason
 	moved       []mqtt.Queued                        // messages of share groups, for other members
@@ -236,11 +245,13 @@ func (r *Registry) finish(key mqtt.SessionKey, f *followUp) {
 			r.Metrics.ClientExpired.Inc(1)
 			ch.OnSessionExpired(key)
 		} else {
-			ch.OnClientGone(key)
+			f.disconnect.Reason = cmp.Or(f.disconnect.Reason, reasonDiscarded)
+			ch.OnClientGone(key, f.disconnect)
 		}
 	} else if f.wentOffline {
-		ch.OnClientOffline(key)
+		ch.OnClientOffline(key, f.disconnect)
 	}
+	r.Lifecycle.Release(f.tracked)
 	if f.fresh {
 		r.Metrics.QueueSetup.Inc(1)
 	}
@@ -345,6 +356,7 @@ func (r *Registry) Detach(now time.Time, c *Client, a Attachment, withWill bool)
 	}
 	c.conn, c.online = nil, false
 	c.awaitIdle(a)
+	c.reportDisconnected(now, false, &work)
 	r.leave(now, c, withWill, &work, &b)
 	c.Unlock()
 	r.commitAndFinish(now, c, &work, &b, nil)
@@ -503,6 +515,7 @@ func (r *Registry) disconnect(now time.Time, key mqtt.SessionKey, only func(*Cli
 	}
 	if c.conn != nil {
 		c.evict(now, code, "")
+		c.reportDisconnected(now, cleanup, &work)
 	}
 	if cleanup {
 		c.st.Expiry = 0

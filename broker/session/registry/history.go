@@ -14,17 +14,20 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/session/lifecycle"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// history has the statistics of a client that has been busy, has lost messages or has disconnected. Idle clients have
+// history has the statistics of a client that has been busy, has lost messages, has disconnected or is tracked. Idle clients have
 // none. Guarded by the client's lock.
 type history struct {
-	counts    [session.Counters]int64 // without those of the connection's machine
-	dropped   int64
-	reason    string // of the last disconnect, "" = none
-	left      uint32 // its Unix time
-	keepAlive uint16 // of that connection, in seconds
+	counts     [session.Counters]int64 // without those of the connection's machine
+	dropped    int64
+	reason     string                // of the last disconnect, "" = none
+	left       uint32                // its Unix time
+	keepAlive  uint16                // of that connection, in seconds
+	unreported bool                  // reason is that of the connection that is ending
+	tracked    *lifecycle.Connection // the present connection; nil = no plugin needs its end
 }
 
 // ensureHistory returns c.history, which it allocates if necessary.
@@ -51,6 +54,7 @@ func (c *Client) Disconnected(now time.Time, of *hook.Client, m *session.Machine
 		h.counts[k] += int64(n)
 	}
 	h.reason, h.left, h.keepAlive = reason, uint32(now.Unix()), uint16(m.KeepAlive()/time.Second)
+	h.unreported = true
 	tenant := ""
 	if c.reg.Tenants.Of(c.key.Mountpoint) != nil {
 		tenant = c.key.Mountpoint

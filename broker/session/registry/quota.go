@@ -37,7 +37,7 @@ var errManyGroups = errors.New("registry: the messages of very many share groups
 
 // footprint returns the bytes that the client has in pools.sessions. Called with the lock held.
 func (c *Client) footprint() int64 {
-	n := c.st.Bytes() + willBytes(c.will)
+	n := c.st.Bytes() + willBytes(c.will) + c.tracked().Bytes()
 	if c.st.Persistent() {
 		n += sessionBytes + int64(len(c.key.ClientID)+len(c.st.Principal.Username())+c.st.Grants.Bytes())
 	}

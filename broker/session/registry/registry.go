@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
+	"github.com/lunemq/lunemq/broker/session/lifecycle"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
@@ -33,6 +34,8 @@ type Deps struct {
 	Subscribe func(c *Client, sub mqtt.Subscription)
 	// HoldRoute is router.Router.HoldRoute. nil = not in a cluster.
 	HoldRoute func(c *Client, sub mqtt.Subscription, b *store.Batch)
+	// Lifecycle is told when connections begin and end; nil = none.
+	Lifecycle *lifecycle.Journal
 	// Coordinator is nil outside a cluster.
 	Coordinator Coordinator
 	// Part returns the part of the packet identifiers with which this node

@@ -36,8 +36,10 @@ func (e *events) add(s string) {
 	e.list = append(e.list, s)
 }
 
-func (e *events) OnClientGone(k mqtt.SessionKey)     { e.add("gone " + k.ClientID) }
-func (e *events) OnClientOffline(k mqtt.SessionKey)  { e.add("offline " + k.ClientID) }
+func (e *events) OnClientGone(k mqtt.SessionKey, _ hook.Disconnect) { e.add("gone " + k.ClientID) }
+func (e *events) OnClientOffline(k mqtt.SessionKey, _ hook.Disconnect) {
+	e.add("offline " + k.ClientID)
+}
 func (e *events) OnSessionExpired(k mqtt.SessionKey) { e.add("expired " + k.ClientID) }
 
 // fakeConn is an attachment that notes its end.

@@ -105,7 +105,7 @@ func (m *Members) disconnectAll() {
 
 // StepAside waits until the store cannot commit any more, and then closes the connections of persistent sessions, which
 // continue on another machine. An idle subscriber would never notice that by itself. It also closes the connections whose
-// wills the next incarnation publishes. It returns when the node stops.
+// wills or ends the next incarnation publishes. It returns when the node stops.
 func (m *Members) StepAside() {
 	n := m.node
 	select {
@@ -118,7 +118,7 @@ func (m *Members) StepAside() {
 	for again := true; again; again = n.Sleep(n.Context, time.Second) { // a registration may have been in progress
 		now := time.Now()
 		n.Registry.Each(func(x *registry.Client) bool {
-			if x.Readiness() > mqtt.Offline && (x.Persistent() || x.HasStoredWill()) {
+			if x.Readiness() > mqtt.Offline && (x.Persistent() || x.HasStoredWill() || x.Tracked()) {
 				n.Registry.Disconnect(now, x.Key(), mqtt.UseAnotherServer, false)
 			}
 			return true

@@ -260,7 +260,7 @@ func (s *Sessions) Ended(key mqtt.SessionKey) {
 }
 
 // takeEnded is a table.Source. It deletes the ownership records of sessions that have ended, unless the client has a
-// new one, or its will is held.
+// new one, or its will or events wait.
 func (s *Sessions) takeEnded() func(time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -270,8 +270,11 @@ func (s *Sessions) takeEnded() func(time.Time) {
 		for _, key := range ended {
 			name := format.SessionName(key)
 			if e := s.Table.Get(table.Session, name); e.Present && e.Node == s.Node.Self &&
-				s.Node.Registry.Get(key) == nil && !s.Wills.Holds(name) {
-				s.Table.Delete(!e.Volatile, table.Session, name, s.following(e.Stamp))
+				s.Node.Registry.Get(key) == nil {
+				waits := s.Node.Registry.Lifecycle.NotifyWhenReported(key) || s.Wills.Holds(name)
+				if !waits {
+					s.Table.Delete(!e.Volatile, table.Session, name, s.following(e.Stamp))
+				}
 			}
 		}
 	}

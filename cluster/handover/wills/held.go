@@ -1,6 +1,7 @@
 package wills
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
+	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
@@ -138,6 +140,13 @@ func (w *Wills) Turn(now time.Time) (more bool) {
 // Close publishes the wills that wait only for holdLeast. The next incarnation has the others.
 func (w *Wills) Close() {
 	for !w.node.Started().IsZero() && w.Turn(time.Now().Add(holdLeast)) {
+	}
+	if w.node.Registry.Lifecycle.HasObservers() { // the last events have only just been published
+		ctx, cancel := context.WithTimeout(w.node.Context, local.Patience)
+		defer cancel()
+		for mountpoint := range w.counts.Range {
+			w.awaitPeers(ctx, mountpoint.(string))
+		}
 	}
 }
 

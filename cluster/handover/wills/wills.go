@@ -206,7 +206,7 @@ func (w *Wills) awaitTurn(done <-chan struct{}) bool {
 	}
 }
 
-// Flush is called before a client continues at another node. It publishes the client's held wills, and waits until the
+// Flush is called before a client continues at another node. It publishes the client's held wills and events, and waits until the
 // reachable nodes have all wills of its mountpoint, for local.Patience at most.
 func (w *Wills) Flush(name string) {
 	w.awaitLease(name)
@@ -215,6 +215,7 @@ func (w *Wills) Flush(name string) {
 	if done := w.node.WaitingWill(key); done != nil {
 		w.awaitTurn(done)
 	}
+	w.node.Registry.Lifecycle.Flush(key, local.Patience)
 	mountpoint := key.Mountpoint
 	c := w.countsOf(mountpoint)
 	waiting, count := c.waiting.Load(), c.published.Load()
@@ -224,6 +225,11 @@ func (w *Wills) Flush(name string) {
 	defer c.flushed.Store(count)
 	ctx, cancel := context.WithTimeout(w.node.Context, local.Patience)
 	defer cancel()
+	w.awaitPeers(ctx, mountpoint)
+}
+
+// awaitPeers waits until the reachable nodes have the messages of a mountpoint that were routed so far, or ctx ends.
+func (w *Wills) awaitPeers(ctx context.Context, mountpoint string) {
 	for _, p := range w.members.Peers() {
 		if s := p.Status(); s.LinkIncarnation == 0 || s.Takes && time.Since(s.Heard) > silentAfter {
 			continue

@@ -43,6 +43,7 @@ var stillMetrics = []still{
 	{"deliveries_*_over", false, "as before"},
 	{"messages_dropped{reason=link_*}", false, "as before"},
 	{"hook_call_errors", false, "a plugin in Go that panics: broker/hook's tests have one, the broker none"},
+	{"events_dropped", false, "it takes a backlog of events: the tests of package lifecycle have one"},
 	{"probe_lost", false, "it takes a planted fault: the plugin's tests have one"},
 	{"probe_duplicates", true, "only if the probe is disconnected at the wrong moment"},
 	{"health_ready", true, "the broker is ready at each reading"},
@@ -294,6 +295,13 @@ func (x *agreeing) probe() {
 	x.expect("counter.probe_received{target=lunemq@127.0.0.1}")
 }
 
+func (x *agreeing) presence() {
+	x.admin(x.t, "set", "plugins.events=on", "presence.p.clients=watched", "presence.p.alarm_after=1")
+	x.client(packet.Connect{ClientID: "watched"}).Close()
+	x.expect("counter.events_published")
+	x.await("gauge.presence_missing", some)
+}
+
 // limits comes near the limits of disk, memory and connections.
 func (x *agreeing) limits() {
 	x.admin(x.t, "set", "global_max_connections=5000", "listener.tcp.one.max_connections=2", "min_free_disk=100%")
@@ -357,7 +365,7 @@ func TestAcceptance_Agreement(t *testing.T) {
 	take()
 	x.client(packet.Connect{ClientID: "stored", HasSessionExpiry: true, SessionExpiry: 10000}).Take()
 	for _, step := range []func(){x.sessions, x.answers, x.refusals, x.drops, x.listeners, x.scripts, x.files, x.webhooks, x.bridges,
-		x.probe, x.jobs, x.custom, x.sinks, x.sources, x.delayed, x.streams, x.sparkplug, x.users, x.tokens, x.bans, x.tenants, x.directory, x.worker} {
+		x.probe, x.presence, x.jobs, x.custom, x.sinks, x.sources, x.delayed, x.streams, x.sparkplug, x.users, x.tokens, x.bans, x.tenants, x.directory, x.worker} {
 		step()
 	}
 	x.expect("counter.exporter_dropped{exporter=graphite,target=away}")

@@ -226,7 +226,7 @@ func TestIntegration_Graphite(t *testing.T) {
 	d.Stop()
 }
 
-var pluginsOff = regexp.MustCompile(`/(script|webhooks?|jwt|ldap|bridge|vmq|sink|stream|workqueue|tenant|sparkplug|probe)$`)
+var pluginsOff = regexp.MustCompile(`/(script|webhooks?|jwt|ldap|bridge|vmq|sink|stream|workqueue|tenant|sparkplug|events|presence|probe)$`)
 
 // gaps counts the series by protocol, the seconds that they lack, and names one.
 func (g *graphiteStack) gaps(from, until int64) (names, missing map[string]int, example string) {

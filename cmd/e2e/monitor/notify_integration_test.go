@@ -23,6 +23,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/jwt"
 	"github.com/lunemq/lunemq/broker/plugins/ldap"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
+	"github.com/lunemq/lunemq/broker/plugins/presence"
 	"github.com/lunemq/lunemq/broker/plugins/probe"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
 	"github.com/lunemq/lunemq/broker/plugins/sink/kafka/kafkatest"
@@ -165,7 +166,12 @@ func causes(x *traffic) map[alarm.Name][2]func() {
 		x.client(packet.Connect{}).Publish(packet.Publish{Topic: "open/old", QoS: 1})
 		x.Admin(x.t, "config", "reset", "stream.old.topic")
 	}
+	loseClient := func() {
+		x.Admin(x.t, "set", "presence.p.clients=watched", "presence.p.alarm_after=1")
+		x.client(packet.Connect{ClientID: "watched"}).Close()
+	}
 	return map[alarm.Name][2]func(){
+		presence.AlarmMissing:         {loseClient, admin("config", "reset", "presence.p.clients", "presence.p.alarm_after")},
 		probe.AlarmFailing:            {admin("set", "probe.enabled=on", "probe.timeout=1", "min_free_disk=100%"), admin("set", "probe.enabled=off", "min_free_disk=1GB")},
 		stream.AlarmUnused:            {removeStream, admin("stream", "purge", "name=old")},
 		alarm.SpoolFilling:            {spool("backlog", "http://127.0.0.1:1/", strings.Repeat("x", 1000)), nil},

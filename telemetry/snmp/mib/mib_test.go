@@ -166,6 +166,9 @@ func busy() (*View, *metric.Catalogue) {
 	at := time.Date(2026, 11, 23, 10, 11, 12, 3e8, time.UTC)
 	b.Members.Set(func() []metric.MemberRow { return []metric.MemberRow{metric.NewMemberRow("a@b", "a@b", 3, 3)} })
 	b.SlowSubscribers.Set(func() []metric.SlowSubscriberRow { return []metric.SlowSubscriberRow{{ClientID: "c"}} })
+	b.WatchedClients.Set(func() []metric.WatchedClientRow {
+		return []metric.WatchedClientRow{{ClientID: "c", State: "online", Since: time.Unix(1, 0)}}
+	})
 	b.Resources.Set(func() []metric.ResourceRow { return []metric.ResourceRow{{Name: "disk"}} })
 	b.Listeners.Set(func() []metric.ListenerRow {
 		return []metric.ListenerRow{{Name: "ssl.x", Kind: "ssl", State: "paused", Connections: 5, CertificateDays: -2, CertificateEnd: at}, {Name: "tcp.y", CertificateDays: metric.None}}

@@ -82,6 +82,7 @@ var areas = []area{
 	{30, "Custom", "metrics that scripts and topic_metric define"},
 	{31, "Streams", "streams"}, {32, "WorkQueues", "work queues"}, {33, "Sparkplug", "Sparkplug B"},
 	{34, "Probe", "the delivery probe"},
+	{35, "Presence", "client events and presence"},
 }
 
 // camel joins words with underscores, hyphens or spaces between them: "Socket"

@@ -17,6 +17,8 @@ const reasons = {
   client_disconnect: "The client sent DISCONNECT",
   connection_closed: "The client or a proxy closed the connection without DISCONNECT",
   connection_lost: "The network connection failed",
+  tcp_closed: "The connection ended without DISCONNECT",
+  node_lost: "Its node crashed or failed over",
   keep_alive_timeout: "Keep alive timeout",
   session_taken_over: "Another connection used the same client identifier",
   administrative_action: "An operator, a script or a time limit closed the connection",

@@ -18,6 +18,7 @@ import * as listeners from "./listeners.js";
 import * as log from "./log.js";
 import * as metrics from "./metrics.js";
 import * as overview from "./overview.js";
+import * as presence from "./presence.js";
 import * as queues from "./queues.js";
 import * as retained from "./retained.js";
 import * as roles from "./roles.js";
@@ -46,6 +47,7 @@ export const groups = {
     { path: "session", view: session, parent: "sessions" },
     { path: "queues", view: queues, key: "3" },
     { path: "subscriptions", view: subscriptions, key: "4" },
+    { path: "presence", view: presence },
     { path: "disconnects", view: disconnects },
   ],
   Messages: [

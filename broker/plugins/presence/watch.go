@@ -1,0 +1,108 @@
+package presence
+
+import (
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"time"
+
+	"github.com/lunemq/lunemq/telemetry/alarm"
+	"github.com/lunemq/lunemq/telemetry/metric"
+)
+
+// AlarmMissing is raised for a rule, by one node of a cluster.
+var AlarmMissing = alarm.New(alarm.Entry{Text: "clients_missing", Number: 115, Severity: alarm.Warning, Subject: "rule",
+	Help:    "Watched clients have been offline for longer than presence.NAME.alarm_after. Clears when all of them are back or forgotten.",
+	Remedy:  "check the power and network of the devices; to forget one, delete its retained message below $SYS/presence/",
+	Command: "presence show --state=missing"})
+
+// Alarms implements broker.AlarmProvider.
+func (*plugin) Alarms() []alarm.Name { return []alarm.Name{AlarmMissing} }
+
+// Metrics implements broker.MetricProvider.
+func (p *plugin) Metrics() []metric.Definition {
+	return []metric.Definition{{Name: "presence_missing", OID: "35.3", Unit: "clients", Instrument: &p.missing,
+		Enabled: func() bool { return len(p.activeRules()) > 0 },
+		Help:    "Watched clients that have been offline for longer than presence.NAME.alarm_after. In a cluster, one node counts them all."}}
+}
+
+const (
+	maxRows     = 2000 // of the SNMP table
+	maxExamples = 5    // clients that an alarm names
+	maxShownID  = 200  // bytes of a client identifier in these
+)
+
+// census counts the watched clients during an audit.
+type census struct {
+	now    time.Time
+	rows   map[string][]metric.WatchedClientRow // by status
+	byRule map[*rule]*tally
+}
+
+type tally struct {
+	watched, offline, missing int // each includes the next
+	examples                  []alarm.Client
+}
+
+func newCensus(now time.Time) *census {
+	return &census{now, map[string][]metric.WatchedClientRow{}, map[*rule]*tally{}}
+}
+
+func (x *census) add(c client) {
+	if c.rule.alarmAfter == 0 {
+		return
+	}
+	status := c.status(x.now)
+	if len(x.rows[status]) < maxRows {
+		x.rows[status] = append(x.rows[status], metric.WatchedClientRow{Mountpoint: c.key.Mountpoint, ClientID: shown(c.key.ClientID),
+			State: status, Reason: c.state.Reason, Node: c.state.Node, Rule: c.rule.name, Since: c.since()})
+	}
+	t := x.byRule[c.rule]
+	if t == nil {
+		t = new(tally)
+		x.byRule[c.rule] = t
+	}
+	t.watched++
+	if status != online {
+		t.offline++
+	}
+	if status == missing {
+		t.missing++
+		if len(t.examples) < maxExamples {
+			t.examples = append(t.examples, alarm.Client{ID: shown(c.key.ClientID), Mountpoint: c.key.Mountpoint})
+		}
+	}
+}
+
+// shown shortens a long client identifier, and keeps it distinct.
+func shown(id string) string {
+	if len(id) <= maxShownID {
+		return id
+	}
+	return fmt.Sprintf("%.40s~%08x", id, crc32.ChecksumIEEE([]byte(id)))
+}
+
+// report updates the table, the metric and the alarms.
+func (p *plugin) report(x *census, leader bool) {
+	rows := slices.Concat(x.rows[missing], x.rows[offline], x.rows[online])
+	p.host.Metrics.WatchedClients.Set(func() []metric.WatchedClientRow { return rows[:min(len(rows), maxRows)] })
+	var raised []string
+	total := 0
+	for r, t := range x.byRule {
+		if leader && t.missing > 0 {
+			// The count is not in the text, whose changes are traps. Devices that vanish together reach the limit one by one, so the
+			// only trap also counts those that have not yet.
+			count := fmt.Sprintf("%d of %d are offline, %d of them for that long", t.offline, t.watched, t.missing)
+			p.host.Alarms.Raise(AlarmMissing, r.name, fmt.Sprintf("watched clients have been offline for more than %s", r.alarmAfter),
+				alarm.Cause{Cost: count, Clients: t.examples})
+			raised, total = append(raised, r.name), total+t.missing
+		}
+	}
+	for _, name := range p.raised {
+		if !slices.Contains(raised, name) {
+			p.host.Alarms.Clear(AlarmMissing, name)
+		}
+	}
+	p.raised = raised
+	p.missing.Update(int64(total))
+}
