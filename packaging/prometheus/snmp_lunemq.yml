@@ -3092,3 +3092,64 @@ modules:
         help: "Name of the node."
         indexes:
           - {labelname: lmqProbeTarget, type: DisplayString}
+      - name: lmqEventsPublished
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.35.1
+        type: counter
+        help: "Client events that were published."
+      - name: lmqEventsDropped
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.35.2
+        type: counter
+        help: "Events about subscriptions that were dropped because too many events were waiting."
+      - name: lmqPresenceMissing
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.35.3
+        type: gauge
+        help: "Watched clients that have been offline for longer than presence.NAME.alarm_after. In a cluster, one node counts them all."
+      - name: lmqWatchedClientState
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.35.100.1.3
+        type: gauge
+        help: "missing = offline for longer than presence.NAME.alarm_after."
+        indexes:
+          - {labelname: lmqWatchedClientMountpoint, type: DisplayString}
+          - {labelname: lmqWatchedClientClient, type: DisplayString}
+      - name: lmqWatchedClientSince
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.35.100.1.4
+        type: DateAndTime
+        help: "When it connected or disconnected."
+        indexes:
+          - {labelname: lmqWatchedClientMountpoint, type: DisplayString}
+          - {labelname: lmqWatchedClientClient, type: DisplayString}
+      - name: lmqWatchedClientReason
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.35.100.1.5
+        type: DisplayString
+        help: "Why it disconnected, empty while it is online."
+        indexes:
+          - {labelname: lmqWatchedClientMountpoint, type: DisplayString}
+          - {labelname: lmqWatchedClientClient, type: DisplayString}
+      - name: lmqWatchedClientNode
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.35.100.1.6
+        type: DisplayString
+        help: "The node of its last connection."
+        indexes:
+          - {labelname: lmqWatchedClientMountpoint, type: DisplayString}
+          - {labelname: lmqWatchedClientClient, type: DisplayString}
+      - name: lmqWatchedClientRule
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.35.100.1.7
+        type: DisplayString
+        help: "The NAME of presence.NAME."
+        indexes:
+          - {labelname: lmqWatchedClientMountpoint, type: DisplayString}
+          - {labelname: lmqWatchedClientClient, type: DisplayString}
+      - name: lmqWatchedClientMountpointName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.35.100.1.101
+        type: DisplayString
+        help: "Mountpoint of the client."
+        indexes:
+          - {labelname: lmqWatchedClientMountpoint, type: DisplayString}
+          - {labelname: lmqWatchedClientClient, type: DisplayString}
+      - name: lmqWatchedClientClientName
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.35.100.1.102
+        type: DisplayString
+        help: "Client identifier."
+        indexes:
+          - {labelname: lmqWatchedClientMountpoint, type: DisplayString}
+          - {labelname: lmqWatchedClientClient, type: DisplayString}

@@ -74,10 +74,12 @@
 ---@class lunemq.on_client_gone
 ---@field mountpoint string mountpoint, usually empty
 ---@field client_id string client identifier
+---@field reason string why the connection ended: normal, tcp_closed, keepalive_timeout, kicked, takenover, discarded, node_lost, or the name of a reason code
 
 ---@class lunemq.on_client_offline
 ---@field mountpoint string mountpoint, usually empty
 ---@field client_id string client identifier
+---@field reason string why the connection ended: normal, tcp_closed, keepalive_timeout, kicked, takenover, discarded, node_lost, or the name of a reason code
 
 ---@class lunemq.on_client_wakeup
 ---@field mountpoint string mountpoint, usually empty

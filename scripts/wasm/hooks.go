@@ -448,10 +448,15 @@ type OnClientWakeup struct {
 }
 
 // OnClientOffline is the arguments of on_client_offline.
-type OnClientOffline = OnClientWakeup
+type OnClientOffline struct {
+	_          structs.HostLayout
+	Mountpoint Text // mountpoint, usually empty
+	ClientID   Text // client identifier
+	Reason     Text // why the connection ended: normal, tcp_closed, keepalive_timeout, kicked, takenover, discarded, node_lost, or the name of a reason code
+}
 
 // OnClientGone is the arguments of on_client_gone.
-type OnClientGone = OnClientWakeup
+type OnClientGone = OnClientOffline
 
 // OnSessionExpired is the arguments of on_session_expired.
 type OnSessionExpired = OnClientWakeup

@@ -330,10 +330,14 @@ typedef struct {
 typedef lunemq_auth_on_register_modifiers_subscriber_id lunemq_on_client_wakeup;
 
 /* The arguments of on_client_offline */
-typedef lunemq_auth_on_register_modifiers_subscriber_id lunemq_on_client_offline;
+typedef struct {
+  lunemq_text mountpoint; /* mountpoint, usually empty */
+  lunemq_text client_id; /* client identifier */
+  lunemq_text reason; /* why the connection ended: normal, tcp_closed, keepalive_timeout, kicked, takenover, discarded, node_lost, or the name of a reason code */
+} lunemq_on_client_offline;
 
 /* The arguments of on_client_gone */
-typedef lunemq_auth_on_register_modifiers_subscriber_id lunemq_on_client_gone;
+typedef lunemq_on_client_offline lunemq_on_client_gone;
 
 /* The arguments of on_session_expired */
 typedef lunemq_auth_on_register_modifiers_subscriber_id lunemq_on_session_expired;

@@ -41,7 +41,7 @@ func (c *Config) CheckConfig(report func(key, text, remedy string)) {
 	}
 }
 
-// givenOption returns an option that has a line in the configuration.
+// givenOption returns the option at whose line a rule without clients is reported.
 func (r *Rule) givenOption() string {
 	switch {
 	case r.AlarmAfter > 0:
@@ -49,7 +49,7 @@ func (r *Rule) givenOption() string {
 	case r.Mountpoint != "":
 		return ".mountpoint"
 	}
-	return ".clients"
+	return ".expire"
 }
 
 // rule is a compiled Rule.

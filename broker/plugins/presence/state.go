@@ -9,6 +9,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/lifecycle"
 )
@@ -49,7 +50,7 @@ func (r *rule) message(n *broker.Node, e *lifecycle.Event) *mqtt.Message {
 		return nil
 	}
 	if e.Connection != nil { // a user with many identifiers fills only its own share
-		m.Owner = e.Connection.Principal
+		m.Owner = ledger.Payer(m.Mountpoint, e.Connection.Principal)
 	} else {
 		m.Owner = old.Owner
 	}

@@ -12,7 +12,7 @@ import (
 
 // AlarmMissing is raised for a rule, by one node of a cluster.
 var AlarmMissing = alarm.New(alarm.Entry{Text: "clients_missing", Number: 115, Severity: alarm.Warning, Subject: "rule",
-	Help:    "Watched clients have been offline for longer than presence.NAME.alarm_after. Clears when all of them are back or forgotten.",
+	Help:    "Watched clients are missing. They have been offline for longer than presence.NAME.alarm_after. Clears when all of them are back or forgotten.",
 	Remedy:  "check the power and network of the devices; to forget one, delete its retained message below $SYS/presence/",
 	Command: "presence show --state=missing"})
 

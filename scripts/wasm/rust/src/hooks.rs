@@ -626,10 +626,18 @@ pub struct OnClientWakeup {
 }
 
 /// The arguments of on_client_offline.
-pub type OnClientOffline = OnClientWakeup;
+#[repr(C)]
+pub struct OnClientOffline {
+    /// mountpoint, usually empty
+    pub mountpoint: Text,
+    /// client identifier
+    pub client_id: Text,
+    /// why the connection ended: normal, tcp_closed, keepalive_timeout, kicked, takenover, discarded, node_lost, or the name of a reason code
+    pub reason: Text,
+}
 
 /// The arguments of on_client_gone.
-pub type OnClientGone = OnClientWakeup;
+pub type OnClientGone = OnClientOffline;
 
 /// The arguments of on_session_expired.
 pub type OnSessionExpired = OnClientWakeup;
