@@ -27,8 +27,8 @@ func (d Disconnect) Hold() (release func()) {
 // ReportsLost reports whether any plugin has a disconnect hook and Plugin.ReportLost.
 func (c *Chain) ReportsLost() bool { return c != nil && len(c.lostOffline)+len(c.lostGone) > 0 }
 
-// OnLost reports a connection of the node's previous incarnation to those plugins. holder is Disconnect.Holder.
-func (c *Chain) OnLost(key mqtt.SessionKey, persistent bool, holder func() (release func())) {
+// ReportLost reports a connection of the node's previous incarnation to those plugins. holder is Disconnect.Holder.
+func (c *Chain) ReportLost(key mqtt.SessionKey, persistent bool, holder func() (release func())) {
 	d := Disconnect{NodeLost, holder}
 	switch {
 	case c == nil:

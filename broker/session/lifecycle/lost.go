@@ -55,7 +55,7 @@ func (j *Journal) reportLost(list []*Connection) {
 				return
 			}
 			if !j.deps.Reconnected(c.Key) && (j.Cluster == nil || !j.Cluster.ConnectedElsewhere(c)) {
-				j.deps.Chain().OnLost(c.Key, c.Expiry > 0, func() func() {
+				j.deps.Chain().ReportLost(c.Key, c.Expiry > 0, func() func() {
 					waiting.Add(1)
 					c.holds.Add(1)
 					return func() {
