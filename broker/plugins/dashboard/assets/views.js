@@ -19,6 +19,7 @@ import * as listeners from "./listeners.js";
 import * as log from "./log.js";
 import * as metrics from "./metrics.js";
 import * as overview from "./overview.js";
+import * as presence from "./presence.js";
 import * as queues from "./queues.js";
 import * as retained from "./retained.js";
 import * as roles from "./roles.js";
@@ -47,6 +48,7 @@ export const groups = {
     { path: "session", view: session, parent: "sessions", tenants: true },
     { path: "queues", view: queues, key: "3", tenants: true },
     { path: "subscriptions", view: subscriptions, key: "4", tenants: true },
+    { path: "presence", view: presence, tenants: true },
     { path: "disconnects", view: disconnects, tenants: true },
   ],
   Messages: [
