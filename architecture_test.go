@@ -106,7 +106,7 @@ var singleHome = map[string]string{
 	"github.com/fsnotify/fsnotify":       "conf/filewatch",
 	"github.com/golang-jwt/jwt":          "broker/plugins/jwt",
 	"github.com/go-ldap/ldap":            "broker/plugins/ldap",
-	"github.com/gobwas/ws":               "broker/transport/listener",
+	"github.com/gobwas/ws":               "broker/transport/listener broker/plugins/bridge",
 	"github.com/pires/go-proxyproto":     "broker/transport/listener",
 	"go.etcd.io/etcd":                    "cluster/membership/etcd",
 	"go.etcd.io/raft":                    "cluster/replication/raftlog",

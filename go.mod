@@ -10,6 +10,7 @@ require (
 	github.com/KimMachineGun/automemlimit v1.0.2 // finds the memory limit of the cgroup, versions 1 and 2
 	github.com/bradfitz/gomemcache v0.0.0-20260422231931-4d751bb6e37c // memcached for Lua scripts, by the author of memcached
 	github.com/cenkalti/backoff/v5 v5.0.3 // pauses between retries
+	github.com/cespare/xxhash/v2 v2.3.0 // a fast hash that is the same on all nodes, for the strategies of share groups
 	github.com/cockroachdb/pebble/v2 v2.1.7 // the store of sessions and messages: synced group commits, range deletion, snapshots, all in Go
 	github.com/coreos/go-systemd/v22 v22.7.0 // watchdog interval and socket activation
 	github.com/cpuguy83/go-md2man/v2 v2.0.7 // converts the Markdown documentation to manual pages; not linked into the programs
@@ -80,7 +81,6 @@ require (
 	github.com/RaduBerinde/axisds v0.1.0 // indirect
 	github.com/RaduBerinde/btreemap v0.0.0-20250419174037-3d62b7205d54 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
-	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/cockroachdb/crlib v0.0.0-20241112164430-1264a2edc35b // indirect
 	github.com/cockroachdb/logtags v0.0.0-20230118201751-21c54148d20b // indirect
 	github.com/cockroachdb/redact v1.1.5 // indirect

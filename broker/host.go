@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -209,6 +210,30 @@ func (h *Host) Subscriptions(key mqtt.SessionKey) ([]mqtt.Subscription, bool) {
 		list = append(list, s)
 	}
 	return list, ok
+}
+
+// RewrittenFilters returns the filters of the subscriptions that plugins have made from some filters of a client of this node, by
+// the filter that it sent. The result is nil if there are none.
+func (h *Host) RewrittenFilters(key mqtt.SessionKey, sent []string) (made map[string]string) {
+	c := h.broker.core.Registry.Get(key)
+	if c == nil {
+		return nil
+	}
+	sent = slices.Sorted(slices.Values(sent))
+	c.Lock()
+	defer c.Unlock()
+	if c.Session() == nil {
+		return nil
+	}
+	for filter, r := range c.Session().Requests() {
+		if _, wanted := slices.BinarySearch(sent, r.Topic); wanted && r.Topic != "" {
+			if made == nil {
+				made = map[string]string{}
+			}
+			made[r.Topic] = filter
+		}
+	}
+	return made
 }
 
 // TopicDepth returns topic_max_depth.

@@ -71,6 +71,13 @@ func (b *Broker) HTTPPublish() http.Handler {
 	return b.publisher.Routes(broker.HTTPListener{})[0].Handler
 }
 
+// HTTPRequest sends a POST with a query to /restmqtt/api/v1/request, without an API key.
+func (b *Broker) HTTPRequest(query, body string) *httptest.ResponseRecorder {
+	w := httptest.NewRecorder()
+	b.publisher.Routes(broker.HTTPListener{})[1].Handler.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/?"+query, strings.NewReader(body)))
+	return w
+}
+
 // Post sends a request to HTTPPublish. header has pairs of names and values.
 func (b *Broker) Post(target, body string, header ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(http.MethodPost, target, strings.NewReader(body))

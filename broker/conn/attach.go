@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,10 @@ type attachment struct {
 	counted                  bool // it was added to Server.newClients
 	// endTurn releases what awaitTurn has taken; it may be nil, and be called again.
 	endTurn func()
+
+	// The results of subscribe.
+	retained []retainJob
+	outage   hook.Outage // the cause of its error; 0 = the store
 }
 
 // reportAttach tells the coordinator the result of an attachment. Only the first call has an effect.
@@ -190,7 +195,7 @@ func (a *attachment) attach(now time.Time) {
 	if b.Empty() {
 		flush()
 		a.conn.srv.reportAttach(now, a, nil) // before CONNACK, the cluster knows where the session is
-		a.accept(now, accepted, nil)
+		a.subscribeAndAccept(now, accepted, nil)
 		return
 	}
 	b.Submit(a.conn.srv.Store, a.conn.afterCommit(func(err error) {
@@ -198,7 +203,7 @@ func (a *attachment) attach(now time.Time) {
 		if err == nil {
 			a.conn.srv.reportAttach(now, a, nil)
 		}
-		a.accept(now, accepted, err)
+		a.subscribeAndAccept(now, accepted, err)
 		a.conn.srv.reportAttach(now, a, err)
 		a.conn.ec.Wake()
 	}))
@@ -252,7 +257,7 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 	}
 	switch {
 	case err != nil:
-		a.conn.leaveUnanswered(now, hook.Verdict{Outage: hook.StoreOutage, Reason: err.Error()})
+		a.conn.leaveUnanswered(now, hook.Verdict{Outage: cmp.Or(a.outage, hook.StoreOutage), Reason: err.Error()})
 	case admission.Decision != hook.OK:
 		a.conn.refuseLocked(now, admission)
 	case tooLarge != nil:
@@ -261,7 +266,7 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 	default:
 		groups = shares(cl.Session().Subscriptions())
 		cl.Accepted()
-		retained = a.conn.resumeRetained(cl)
+		retained = a.conn.resumeRetained(cl, a.retained)
 		a.conn.resumeFeeds(cl)
 		a.conn.srv.count(a.conn.listener, 1)
 		a.conn.login, login = connected, timing{a.received, 1}

@@ -15,9 +15,12 @@ type ClientIDs struct {
 	FromUsername bool   // use_username_as_clientid
 }
 
-// choose checks the client identifier of a CONNECT, and replaces it with the user name if the rules say so.
+// choose checks the client identifier of a CONNECT, and replaces it with the one from the certificate, or with the user name if
+// the rules say so.
 func (ids ClientIDs) choose(p *packet.Connect, c *hook.Client) hook.Verdict {
 	switch {
+	case c.Key.ClientID != "":
+		p.ClientID = c.Key.ClientID
 	case ids.Required && p.ClientID == "":
 		return hook.Verdict{Decision: hook.Deny, Code: mqtt.ClientIdentifierNotValid, Reason: "the client identifier is empty, and allow_zero_length_clientid is off"}
 	case !strings.HasPrefix(p.ClientID, ids.Prefix):

@@ -117,8 +117,8 @@ func (c *Conn) throttled() bool { return c.pending != nil && !c.pending.throttle
 var errEnded = errors.New("conn: closed")
 
 // New returns the handler of a connection that was opened at now. It keeps peer, of which the
-// caller sets Peer, Listener if it differs from the listener's own, and the user name if the
-// listener has proven it.
+// caller sets Peer, Listener if it differs from the listener's own, and the user name and client identifier if the
+// listener has proven them.
 func New(s *Server, d *Listener, ec engine.Conn, peer *hook.Client, now time.Time) *Conn {
 	set := s.Settings.Load()
 	c := &Conn{endpoint: endpoint{srv: s, listener: d, m: session.NewMachine(set.Session, now)}, ec: ec}

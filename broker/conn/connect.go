@@ -188,6 +188,9 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 	cfg := in.conn.srv.Settings.Load().Session
 	params := *in.conn.m.Params()
 	params.Lifetime = in.conn.listener.Lifetime
+	if in.conn.listener.InProcess {
+		params.DeliveryRate = 0
+	}
 	asked := cfg.SessionExpiry(p)
 	reg := registry.Connection{Attachment: in.conn, Info: in.conn.info, CleanStart: p.CleanStart, Expiry: asked,
 		Offline: cfg.OfflineLimits(), Inherits: login.Inherits,

@@ -141,6 +141,7 @@ type optionalState struct {
 	published messageRate     // PUBLISH packets, for max_message_rate
 	read      rateWindow      // bytes, for memory_limit
 	policy    *router.Policy  // for share groups, nil = the router's
+	pins      router.Pins     // for share groups with the strategy sticky
 	excess    *excess         // nil unless memory is short
 	auth      *authentication // nil without enhanced authentication
 	logged    map[string]bool // kinds of refusal already explained in the log

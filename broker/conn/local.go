@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,13 +78,19 @@ func (c *Local) Close() {
 		c.srv.loginInput.Add(-int64(c.held))
 	}
 	c.held = 0
-	if c.reserved != nil {
-		c.srv.reservations.release(c.reserved)
-	}
+	c.EndInput()
 	if c.srv.Trace.On() {
 		c.srv.Trace.Closed(time.Now(), c.info, nil)
 	}
 	c.info.End()
+}
+
+// EndInput releases what Reserve has taken, for a client that stays open after Publish.
+func (c *Local) EndInput() {
+	if c.reserved != nil {
+		c.srv.reservations.release(c.reserved)
+		c.reserved = nil
+	}
 }
 
 // InputLimit returns the size in bytes of the largest packet that the client may send now:
@@ -359,6 +366,49 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 		}
 	}
 	return deliveries, nil
+}
+
+// MayRead asks all enabled plugins whether the client may subscribe to a topic name, for a caller that receives messages for it.
+// It returns the filter to subscribe to, which a plugin may have changed.
+func (c *Local) MayRead(ctx context.Context, name string) (filter string, err error) {
+	if err := topic.ValidateName(name, c.cfg.TopicMaxDepth); err != nil {
+		return "", c.invalid("subscribe", name, err)
+	}
+	chain := c.srv.Chain()
+	q := &hook.Subscribe{Client: c.info, Record: c.recorder(name),
+		Topics: []hook.Topic{{Filter: name, Subscription: mqtt.Subscription{Filter: name, QoS: mqtt.AtLeastOnce}}}}
+	v, mod := c.srv.MaySubscribe(ctx, chain, q)
+	switch refusals := applyVerdicts(q, v, mod); {
+	case refusals != nil && refusals[0] != nil:
+		v = *refusals[0]
+	case len(q.Topics) == 0 || !chain.MayReceive(c.info, q.Topics[0].Filter):
+		v = hook.Verdict{Decision: hook.Deny, Reason: "the client may not receive messages with this topic"}
+	case strings.HasPrefix(q.Topics[0].Filter, "$"): // a share group or a work queue would lose messages to it
+		v = reservedTopic
+	default:
+		return q.Topics[0].Filter, nil
+	}
+	c.recordRefusal("subscribe", name, mqtt.NotAuthorized, v)
+	c.logRefusal("subscribe", name, v)
+	if failed(&v) {
+		return "", &Refusal{Cause: Unavailable, Text: "a plugin failed to authorize the subscription; try again"}
+	}
+	return "", &Refusal{Cause: Forbidden, Text: fmt.Sprintf("subscribing to %.100q is not authorized", name)}
+}
+
+// Deliver returns a message as the client gets it after on_deliver. name was passed to MayRead, and is authorized again, because
+// permissions may have changed since.
+func (c *Local) Deliver(ctx context.Context, name string, m *mqtt.Message) (*mqtt.Message, error) {
+	if _, err := c.MayRead(ctx, name); err != nil {
+		return nil, err
+	}
+	if chain := c.srv.Chain(); c.srv.admits(c.listener, c.info).Decision == hook.OK && chain.MayReceive(c.info, m.Topic) {
+		v, changed := c.srv.MayDeliver(ctx, chain, &hook.Deliver{Client: c.info, Message: m, QoS: m.QoS, Record: c.recorder(m.Topic)})
+		if v.Decision != hook.Deny {
+			return cmp.Or(changed, m), nil
+		}
+	}
+	return nil, &Refusal{Cause: Forbidden, Text: "receiving this message is not authorized"}
 }
 
 // unstored returns the refusal for an error of Server.Unstorable.

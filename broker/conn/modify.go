@@ -35,6 +35,7 @@ func applyRegister(mod *hook.RegisterResult, reg *registry.Connection, p *sessio
 	}
 	set(&p.MaxMessageSize, mod.MaxMessageSize)
 	set(&p.MaxInflight, mod.MaxInflight)
+	set(&p.DeliveryRate, mod.MaxDeliveryRate)
 	set(&p.Lifetime, mod.MaxConnectionLifetime)
 	if !v5 { // 5.0 forbids repeats on a live connection [MQTT-4.4.0-1]
 		set(&p.RetryInterval, mod.RetryInterval)

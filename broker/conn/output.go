@@ -167,6 +167,9 @@ func (c *Conn) flush(now time.Time) (after func()) {
 		}
 	}
 	c.m.Taken(0)
+	if c.m.RateLimited() {
+		c.arm()
+	}
 	c.chargeQueue(c.longQueueBytes())
 	c.caughtUp(now)
 	startRetained := !c.running.has(sendingRetained) && c.wantsRetainJob()

@@ -73,11 +73,15 @@ func (c *Conn) borrowReader() {
 	if c.reader.chain.HasOnMessageAcked() {
 		c.m.ObserveAcks((*ackCollector)(c))
 	}
+	c.reader.batch.Connection = c.reader
 	c.reader.batch.SetPolicy(nil)
 	if c.extra != nil {
 		c.reader.batch.SetPolicy(c.extra.policy)
 	}
 }
+
+// Pins implements router.Batch.Connection.
+func (in *reader) Pins() *router.Pins { return &in.conn.ensureExtra().pins }
 
 // maxReplies is the capacity, in replies and in operations, above which a reader is not reused.
 const maxReplies = 1024

@@ -19,10 +19,9 @@ type retainJob struct {
 	saved  *session.RetainedCursor // what a persistent session keeps of cursor; otherwise nil
 }
 
-// resumeRetained continues with the retained messages that the session's earlier connections did not get. It reports
+// resumeRetained starts jobs, and continues with the retained messages that the session's earlier connections did not get. It reports
 // whether there are any. Called with the lock held.
-func (c *Conn) resumeRetained(cl *registry.Client) bool {
-	var jobs []retainJob
+func (c *Conn) resumeRetained(cl *registry.Client, jobs []retainJob) bool {
 	for sub, saved := range cl.Session().ResumeRetained() {
 		jobs = append(jobs, retainJob{sub, retain.At(c.info.Key.Mountpoint, saved.After, saved.Round), saved})
 	}

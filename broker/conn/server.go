@@ -37,6 +37,7 @@ type Settings struct {
 	ShareConnections  bool          // see MayKeepConnection
 	ConnectTimeout    time.Duration // until CONNECT is complete
 	RefusalMemory     time.Duration // login_refusal_memory
+	AutoSubscribe     []AutoSubscription
 }
 
 // Server is what all connections share. Its fields are set before the first
@@ -119,6 +120,7 @@ type Listener struct {
 	AcceptIdentity atomic.Bool // accept_certificate_identity
 	ClientIDs      ClientIDs
 	InProcess      bool // its clients are within the broker: its chain is asked even where anonymous clients are accepted
+	AutoSubscribe  bool // Settings.AutoSubscribe applies to its clients
 	TLS            bool
 	WebSocket      bool // of its connections, for counting
 	Lifetime       time.Duration

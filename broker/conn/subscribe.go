@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/routing/subtrie"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/registry"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
@@ -214,7 +215,7 @@ func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.Reas
 		if !t.Code.IsError() { // those before it in the packet count too
 			sent := topic.Join(t.Subscription.ShareName, t.Subscription.Filter)
 			if noRoom = cl.MaySubscribe(sent); noRoom == nil {
-				noRoom = in.conn.mayUsePattern(t.Subscription.Filter)
+				noRoom = in.conn.srv.mayUsePattern(in.conn.info.Key.Mountpoint, t.Subscription.Filter)
 			}
 			if noRoom != nil || in.conn.m.Full(sent) {
 				t.Code = mqtt.QuotaExceeded
@@ -266,29 +267,50 @@ func (in *reader) addSubscription(cl *registry.Client, sub mqtt.Subscription, se
 	if st.Recorded() {
 		set.made = append(set.made, in.conn.beginChange(st, sent))
 	}
-	old, _ := st.Subscription(sent)
-	isNew := st.Subscribed(sent, sub)
-	if !isNew && sub.QoS < old.QoS {
-		cl.StoreAhead(old, &in.batch.Store, sent)
+	startFeed := func() bool {
+		fed := in.conn.isFed(cl, sent)
+		if fed {
+			in.conn.addFeeding(cl, sub, set)
+		}
+		return fed
 	}
-	fed := in.conn.isFed(cl, sent)
-	if fed {
-		in.conn.addFeeding(cl, sub, set)
-	}
-	if fed || sub.ShareName != "" || sub.RetainHandling == mqtt.DoNotSendRetained ||
-		sub.RetainHandling == mqtt.SendRetainedIfNew && !isNew {
-		in.conn.srv.Router.Subscribe(in.conn.info.Key.Mountpoint, sub, cl, st.Persistent())
-	} else if from, has := in.conn.srv.Router.SubscribeRetained(in.conn.info.Key.Mountpoint, sub, cl, st.Persistent()); has {
-		job := retainJob{sub: sub, cursor: from}
-		_, round := from.Position()
-		job.saved = st.AwaitRetained(sent, round)
-		set.jobs = append(set.jobs, job) // [MQTT-3.3.1-9] to [MQTT-3.3.1-11]
+	if job, has := in.conn.srv.putSubscription(cl, sub, startFeed, &in.batch.Store); has {
+		set.jobs = append(set.jobs, job)
 		if in.conn.srv.Registry.Coordinator != nil {
 			in.conn.noteLive()
 		}
 	}
+}
+
+// putSubscription puts a subscription into the session, the router and b, and returns the job for its retained messages if it has
+// one. startFeed, which may be nil, is called once the session has it, and reports whether it is of a feed. Called with the lock held.
+func (s *Server) putSubscription(cl *registry.Client, sub mqtt.Subscription, startFeed func() bool, b *store.Batch) (job retainJob, has bool) {
+	st, sent := cl.Session(), topic.Join(sub.ShareName, sub.Filter)
+	old, _ := st.Subscription(sent)
+	isNew := st.Subscribed(sent, sub)
+	if !isNew && sub.QoS < old.QoS {
+		cl.StoreAhead(old, b, sent)
+	}
+	fed := startFeed != nil && startFeed()
+	if fed || !getsRetained(sub, isNew) {
+		s.Router.Subscribe(cl.Key().Mountpoint, sub, cl, st.Persistent())
+	} else {
+		job.cursor, has = s.Router.SubscribeRetained(cl.Key().Mountpoint, sub, cl, st.Persistent())
+	}
+	if has {
+		_, round := job.cursor.Position()
+		job.sub, job.saved = sub, st.AwaitRetained(sent, round)
+	}
 	cl.Account()
-	st.PutSubscription(&in.batch.Store, sent, isNew)
+	st.PutSubscription(b, sent, isNew)
+	return job, has
+}
+
+// getsRetained reports whether a subscription starts with the retained messages.
+//
+// Spec: MQTT 5.0 [MQTT-3.3.1-9] to [MQTT-3.3.1-11].
+func getsRetained(sub mqtt.Subscription, isNew bool) bool {
+	return sub.ShareName == "" && (sub.RetainHandling == mqtt.SendRetained || sub.RetainHandling == mqtt.SendRetainedIfNew && isNew)
 }
 
 // recordDeniedFilter records why a topic is refused. byPlugin is nil if the broker itself refuses it. noRoom is

@@ -247,9 +247,9 @@ const maxTenantPatterns = 128
 var errManyPatterns = fmt.Errorf("conn: the filters of the tenant that have + after level %d already use %d different combinations of levels for it: "+
 	"put + at the same levels as in another filter, or use #", subtrie.ShallowLevels, maxTenantPatterns)
 
-// mayUsePattern returns errManyPatterns if the client's tenant may not have a filter.
-func (c *Conn) mayUsePattern(filter string) error {
-	if c.account() != nil && !c.srv.Router.HasPatternRoom(c.info.Key.Mountpoint, filter, maxTenantPatterns) {
+// mayUsePattern returns errManyPatterns if a mountpoint is a tenant that may not have a filter.
+func (s *Server) mayUsePattern(mountpoint, filter string) error {
+	if s.Tenants.Of(mountpoint) != nil && !s.Router.HasPatternRoom(mountpoint, filter, maxTenantPatterns) {
 		return errManyPatterns
 	}
 	return nil

@@ -207,7 +207,7 @@ func (c *Conn) finishChanges(cl *registry.Client, list []reply, err error) {
 			case x.next == nil:
 				c.setLatestChange(x.sent, x.prev)
 				if err != nil {
-					c.revertChange(cl, x)
+					c.srv.revertChange(cl, x)
 				}
 			case err == nil:
 				x.next.prev = nil
@@ -220,7 +220,7 @@ func (c *Conn) finishChanges(cl *registry.Client, list []reply, err error) {
 }
 
 // revertChange restores one subscription, unless the session has ended.
-func (c *Conn) revertChange(cl *registry.Client, x *change) {
+func (s *Server) revertChange(cl *registry.Client, x *change) {
 	if cl == nil || cl.Session() != x.st {
 		return
 	}
@@ -228,12 +228,14 @@ func (c *Conn) revertChange(cl *registry.Client, x *change) {
 		if x.st.Subscribed(x.sent, x.old) && x.position != nil {
 			x.st.SetFeedPosition(x.sent, x.position)
 		}
-		c.srv.Router.Subscribe(c.info.Key.Mountpoint, x.old, cl, x.st.Persistent())
+		s.Router.Subscribe(cl.Key().Mountpoint, x.old, cl, x.st.Persistent())
 	} else if now, has := x.st.Unsubscribed(x.sent); has {
-		c.srv.Router.Unsubscribe(c.info.Key.Mountpoint, now, cl)
+		s.Router.Unsubscribe(cl.Key().Mountpoint, now, cl)
 	}
 	cl.StoreSubscriptions(x.sent)
-	c.SyncFeed(x.sent)
+	if c, _ := cl.Connection().(*Conn); c != nil {
+		c.SyncFeed(x.sent)
+	}
 	cl.Account()
 }
 

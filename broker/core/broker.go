@@ -286,6 +286,7 @@ func (b *Broker) apply(cfg *Config) {
 	}
 	policy, _ := router.ParsePolicy(cfg.Sessions.SharePolicy)
 	b.Router.SetPolicy(policy)
+	b.Router.SetStrategies(cfg.shareStrategies())
 	whenFull, _ := tenancy.ParseWhenFull(cfg.Sessions.WhenFull)
 	b.Tenants.SetWhenFull(whenFull)
 	sessions := cfg.Sessions.Config
@@ -298,7 +299,8 @@ func (b *Broker) apply(cfg *Config) {
 	b.settings.Store(&conn.Settings{Session: &sessions, AllowAnonymous: cfg.Access.AllowAnonymous, IgnoreRefusedWill: !cfg.Access.RefuseWill,
 		CheckUsernames:   cfg.Access.CheckUsernames,
 		HideBadPassword:  cfg.Compatibility == "mosquitto",
-		ShareConnections: cfg.Listeners.Share, ConnectTimeout: cfg.Listeners.ConnectTimeout, RefusalMemory: cfg.Access.RefusalMemory})
+		ShareConnections: cfg.Listeners.Share, ConnectTimeout: cfg.Listeners.ConnectTimeout, AutoSubscribe: cfg.autoSubscriptions(),
+		RefusalMemory: cfg.Access.RefusalMemory})
 }
 
 // Go runs f in a goroutine that Stop waits for before it closes the store.

@@ -11,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/admin/alarms"
 	"github.com/lunemq/lunemq/broker/admin/query"
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/trace"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/router"
@@ -191,6 +192,17 @@ func (b *Broker) subscriptionCommands() []admin.Command {
 	id := admin.Arg{Name: "client-id", Doc: "client identifier", Required: true}
 	return []admin.Command{
 		{
+			Path: "session subscribe", Confine: admin.ConfineFlag("mountpoint"), Changes: true, Scope: admin.ScopeAny,
+			Doc:  "Subscribe a client to a topic filter\n\nThe session may be offline, and on any node. The client's own permissions and limits apply.\nThe client is not notified.",
+			Args: []admin.Arg{id, {Name: "topic", Doc: "topic filter, with $share/NAME/ for a shared subscription", Required: true}},
+			Flags: []admin.Flag{mountpoint,
+				{Name: "qos", Kind: admin.FlagValue, Doc: "maximum QoS: 0, 1 or 2 (default: 1)"},
+				{Name: "rh", Kind: admin.FlagValue, Doc: "send retained messages: 0 = yes, 1 = only for a new subscription, 2 = no (default: 0)"},
+				{Name: "rap", Kind: admin.FlagBool, Doc: "keep the retain flag of live messages"},
+				{Name: "nl", Kind: admin.FlagBool, Doc: "do not deliver the client's own messages"}},
+			Run: b.subscribeSession,
+		},
+		{
 			Path: "session unsubscribe", Confine: admin.ConfineFlag("mountpoint"), Changes: true, Scope: admin.ScopeAny,
 			Doc:  "Remove a subscription of a client\n\nThe client is not notified. It may subscribe again.",
 			Args: []admin.Arg{id, {Name: "topic", Doc: "topic filter as the client sent it, with $share/NAME/", Required: true}},
@@ -231,6 +243,29 @@ func (b *Broker) subscriptionCommands() []admin.Command {
 			},
 		},
 	}
+}
+
+// subscribeSession implements session subscribe.
+func (b *Broker) subscribeSession(ctx context.Context, c *admin.Call) (admin.Result, error) {
+	qos, badQoS := c.Int("qos", 1, 0)
+	rh, badHandling := c.Int("rh", 0, 0)
+	if badQoS != nil || badHandling != nil || max(qos, rh) > 2 {
+		return nil, fmt.Errorf("%w: --qos and --rh must be 0, 1 or 2", admin.ErrUsage)
+	}
+	key := keyOf(c)
+	cl, info, found := b.Registry.Get(key), registry.Info{}, false
+	if cl != nil {
+		info, found = cl.Info(true)
+	}
+	if !found {
+		return nil, fmt.Errorf("%w: %s", admin.ErrNotFound, key.ClientID)
+	}
+	if b.Server.IsReserved(key) {
+		return nil, fmt.Errorf("%w: the session of %s belongs to the broker", admin.ErrUsage, key.ClientID)
+	}
+	return admin.Done, b.Server.Subscribe(ctx, cl, identity(&info, info.Username), hook.Topic{Filter: c.Arg("topic"),
+		Subscription: mqtt.Subscription{QoS: mqtt.QoS(qos), RetainHandling: mqtt.RetainHandling(rh),
+			RetainAsPublished: c.Bool("rap", false), NoLocal: c.Bool("nl", false)}})
 }
 
 // keyOf returns the session key that a call names.

@@ -2,10 +2,13 @@ package core
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/transport/listener"
 	"github.com/lunemq/lunemq/conf/value"
@@ -33,8 +36,11 @@ type Config struct {
 	Sessions struct {
 		_ struct{} `doc:"Sessions and queues"`
 		session.Config
-		SharePolicy string `key:"shared_subscription_policy" default:"prefer_local" enum:"prefer_local,random,local_only,prefer_online_before_local" reload:"live" doc:"Selects the member of a shared subscription that receives a message. Connected members are preferred. They are chosen round-robin, or at random with the value random."`
-		Overlapping string `key:"overlapping_subscriptions" default:"merge" enum:"merge,each" reload:"restart" doc:"How to deliver a message that matches several subscriptions of one session: merge = one delivery at the highest QoS, plus a separate one for each MQTT 5.0 subscription identifier; each = one delivery per subscription."`
+		SharePolicy   string                           `key:"shared_subscription_policy" default:"prefer_local" enum:"prefer_local,random,local_only,prefer_online_before_local" reload:"live" doc:"Selects the member of a shared subscription that receives a message. Connected members are preferred. They are chosen round-robin, or at random with the value random."`
+		ShareStrategy string                           `key:"shared_subscription_strategy" default:"round_robin" enum:"round_robin,hash_clientid,hash_topic,sticky" reload:"live" doc:"Which messages of a shared subscription go to the same member. round_robin: none, shared_subscription_policy decides. hash_clientid: those of one publisher. hash_topic: those of one topic. sticky: like hash_clientid, but a connected publisher keeps its member when others join. Set the same value on all nodes."`
+		ShareGroups   map[string]ShareGroup            `key:"shared_subscription_group.NAME" reload:"live" doc:"Settings of the shared subscriptions $share/NAME/..., in all mountpoints."`
+		AutoSubscribe map[string]conn.AutoSubscription `key:"auto_subscribe.NAME" reload:"new sessions" doc:"A subscription that the broker makes for clients when they connect."`
+		Overlapping   string                           `key:"overlapping_subscriptions" default:"merge" enum:"merge,each" reload:"restart" doc:"How to deliver a message that matches several subscriptions of one session: merge = one delivery at the highest QoS, plus a separate one for each MQTT 5.0 subscription identifier; each = one delivery per subscription."`
 	}
 
 	Listeners listener.Config
@@ -51,9 +57,36 @@ type Config struct {
 	Log    LogConfig
 }
 
+// ShareGroup is one shared_subscription_group.NAME.
+type ShareGroup struct {
+	Strategy string `key:"strategy" default:"round_robin" enum:"round_robin,hash_clientid,hash_topic,sticky" doc:"Replaces shared_subscription_strategy for the shared subscriptions $share/NAME/..."`
+}
+
+func (c *Config) shareStrategies() router.Strategies {
+	s := router.Strategies{Default: router.Strategy(c.Sessions.ShareStrategy), ByName: map[string]router.Strategy{}}
+	for name, g := range c.Sessions.ShareGroups {
+		s.ByName[name] = router.Strategy(g.Strategy)
+	}
+	return s
+}
+
+// autoSubscriptions returns auto_subscribe.NAME, sorted by name.
+func (c *Config) autoSubscriptions() (list []conn.AutoSubscription) {
+	for _, name := range slices.Sorted(maps.Keys(c.Sessions.AutoSubscribe)) {
+		list = append(list, c.Sessions.AutoSubscribe[name])
+	}
+	return list
+}
+
 // CheckConfig implements conf.Checker. It reports errors that involve several settings.
 func (c *Config) CheckConfig(report func(key, text, remedy string)) {
 	c.Listeners.CheckConfig(report)
+	for _, name := range slices.Sorted(maps.Keys(c.Sessions.AutoSubscribe)) {
+		x, key := c.Sessions.AutoSubscribe[name], "auto_subscribe."+name
+		if err := x.Check(); err != nil {
+			report(key, key+": "+err.Error(), "write a topic filter such as commands/${clientid}/+")
+		}
+	}
 	if c.DataDir == "" {
 		report("data_dir", "data_dir is empty", "set it to the directory for sessions and messages, such as /var/lib/lunemq")
 	}

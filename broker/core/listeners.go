@@ -217,10 +217,11 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 	settings := &conn.Listener{
 		Info:       hook.ListenerInfo{Name: spec.Name, Type: spec.Type, Mountpoint: string(c.Mountpoint), Forward: c.Forward, Chain: &d.chain},
 		Mountpoint: string(c.Mountpoint), Versions: c.Versions, Lifetime: c.Lifetime,
-		Chain:     d.chain.Load,
-		TLS:       spec.TLS != nil,
-		WebSocket: spec.WebSocket != nil,
-		Free:      func() (int, string) { return open.Load().Free() },
+		Chain:         d.chain.Load,
+		TLS:           spec.TLS != nil,
+		WebSocket:     spec.WebSocket != nil,
+		AutoSubscribe: true,
+		Free:          func() (int, string) { return open.Load().Free() },
 	}
 	settings.ClientIDs = conn.ClientIDs{Required: !c.EmptyClientID, Prefix: c.ClientIDPrefix, FromUsername: c.UsernameAsID}
 	settings.Anonymous.Store(c.Anonymous)
@@ -229,7 +230,7 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 	ls.opened.Store(spec.Name, &settings.Info)
 	serve := func(nc engine.NetConn, p listener.Peer) {
 		peer := &hook.Client{Peer: p.Remote, Username: p.Identity, HasUser: p.Identity != "", Proven: p.Identity != "",
-			Listener: settings.At(p.Local, p.Cert)}
+			Key: mqtt.SessionKey{ClientID: p.ClientID}, Listener: settings.At(p.Local, p.Cert)}
 		since := p.Since
 		ls.engine.Add(nc, func(ec engine.Conn) engine.Handler { return conn.New(ls.server, settings, ec, peer, since) })
 	}
@@ -273,6 +274,8 @@ type ClientListener struct {
 	Proven bool
 	// NeedsCertificate is true if it accepts no client without one.
 	NeedsCertificate bool
+	// Certificates has its TLS settings; nil without TLS.
+	Certificates *listener.TLS
 }
 
 // Lookup returns the listener for clients with a name such as "tcp.default", or the first one for "".
@@ -281,7 +284,7 @@ func (ls *Listeners) Lookup(name string) (e ClientListener, found bool) {
 	defer ls.mu.Unlock()
 	for _, d := range ls.all {
 		if d.settings != nil && (name == "" || name == d.name) {
-			return ClientListener{d.settings, d.spec.Identity, d.spec.TLS != nil && d.spec.TLS.Require}, true
+			return ClientListener{d.settings, d.spec.Identity, d.spec.TLS != nil && d.spec.TLS.Require, d.spec.TLS}, true
 		}
 	}
 	return e, false

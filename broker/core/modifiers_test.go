@@ -125,6 +125,20 @@ var registerCases = map[string]struct {
 		w.c.Send(&packet.Publish{Topic: "t"}, &packet.Pingreq{})
 		w.c.Silent(30 * time.Millisecond)
 	}},
+	"MaxDeliveryRate": {hook.RegisterResult{MaxDeliveryRate: ptr(5)}, packet.Connect{Version: 5}, func(w *world) {
+		w.c.Subscribe(0, w.id)
+		began := time.Now()
+		w.publish(2)
+		w.c.Take()
+		w.c.Take()
+		if took := time.Since(began); took < 50*time.Millisecond {
+			w.Errorf("two messages within %s", took)
+		}
+	}},
+	"Subscriptions": {hook.RegisterResult{Subscriptions: []hook.Topic{{Filter: "${clientid}"}}}, packet.Connect{Version: 5}, func(w *world) {
+		w.publish(1)
+		w.c.Take()
+	}},
 	"MaxInflight": {hook.RegisterResult{MaxInflight: ptr(2)}, packet.Connect{Version: 4, CleanStart: true}, func(w *world) {
 		w.c.Subscribe(1, w.id)
 		w.publish(4)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
+	"github.com/lunemq/lunemq/conf/tlsconfig"
 )
 
 // Client describes a client to hooks. There is one per network connection. Immutable once the
@@ -107,7 +108,9 @@ type ListenerInfo struct {
 	Cert       *x509.Certificate
 	// CertFingerprint stands in for Cert when the connection is gone, see Client.Fingerprint.
 	CertFingerprint string
-	Chain           *atomic.Pointer[Chain] // the listener's active chain, for Client.MayReceive; nil = no restriction
+	// CertNames stands in for the names of Cert in a recorded event.
+	CertNames *tlsconfig.Names
+	Chain     *atomic.Pointer[Chain] // the listener's active chain, for Client.MayReceive; nil = no restriction
 }
 
 // Properties are the MQTT 5.0 properties of a packet. The zero value of a field means that the
@@ -165,6 +168,7 @@ type RegisterResult struct {
 	SessionExpiry            *time.Duration
 	MaxMessageSize           *int
 	MaxMessageRate           *int
+	MaxDeliveryRate          *int    // messages per second; 0 = unlimited
 	MaxInflight              *int    // 0 = unlimited; a 5.0 client's own receive maximum is never exceeded
 	ReceiveMaximum           *uint16 // 5.0 only
 	MaxConnectionLifetime    *time.Duration
@@ -175,6 +179,8 @@ type RegisterResult struct {
 	QueueType                *string             // fifo or lifo
 	SharedSubscriptionPolicy *string             // for messages of the client, not for its will
 	UserProperties           []mqtt.UserProperty // to CONNACK
+	// Subscriptions are made before CONNACK, if the client is permitted them. Filter may have the placeholders of auto_subscribe.
+	Subscriptions []Topic
 	// Expires is when the client's credential expires; zero = never. The broker then closes the connection, unless the
 	// client has re-authenticated. A time that has passed refuses the client.
 	Expires time.Time

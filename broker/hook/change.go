@@ -73,7 +73,7 @@ func (reg *Register) With(r *RegisterResult) *Register {
 	return &next
 }
 
-// Merge implements Request. User properties add up, and the earlier of two expiry times applies.
+// Merge implements Request. User properties and subscriptions add up, and the earlier of two expiry times applies.
 func (*Register) Merge(earlier, later *RegisterResult) *RegisterResult {
 	expires := later.Expires
 	if expires.IsZero() || !earlier.Expires.IsZero() && earlier.Expires.Before(expires) {
@@ -87,6 +87,8 @@ func (*Register) Merge(earlier, later *RegisterResult) *RegisterResult {
 		SessionExpiry:            cmp.Or(later.SessionExpiry, earlier.SessionExpiry),
 		MaxMessageSize:           cmp.Or(later.MaxMessageSize, earlier.MaxMessageSize),
 		MaxMessageRate:           cmp.Or(later.MaxMessageRate, earlier.MaxMessageRate),
+		MaxDeliveryRate:          cmp.Or(later.MaxDeliveryRate, earlier.MaxDeliveryRate),
+		Subscriptions:            slices.Concat(earlier.Subscriptions, later.Subscriptions),
 		MaxInflight:              cmp.Or(later.MaxInflight, earlier.MaxInflight),
 		ReceiveMaximum:           cmp.Or(later.ReceiveMaximum, earlier.ReceiveMaximum),
 		MaxConnectionLifetime:    cmp.Or(later.MaxConnectionLifetime, earlier.MaxConnectionLifetime),
@@ -125,6 +127,8 @@ func (*Register) describe(r *RegisterResult) string {
 	addValue(&d, "clean_start=%t", r.CleanStart)
 	addValue(&d, "max_message_size=%d", r.MaxMessageSize)
 	addValue(&d, "max_message_rate=%d", r.MaxMessageRate)
+	addValue(&d, "max_delivery_rate=%d", r.MaxDeliveryRate)
+	d.add(r.Subscriptions != nil, "subscriptions")
 	addValue(&d, "max_inflight_messages=%d", r.MaxInflight)
 	addValue(&d, "max_connection_lifetime=%s", r.MaxConnectionLifetime)
 	addValue(&d, "retry_interval=%s", r.RetryInterval)

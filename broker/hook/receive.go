@@ -6,12 +6,14 @@ func (c *Chain) FiltersDeliveries() bool { return c != nil && len(c.mayReceive) 
 // MayReceive reports whether all plugins that authorize on the client's listener permit it to receive messages
 // with a topic name. It does not block.
 func (c *Client) MayReceive(topic string) bool {
-	if c.Listener == nil || c.Listener.Chain == nil {
-		return true
-	}
-	if chain := c.Listener.Chain.Load(); chain != nil {
-		for _, permits := range chain.mayReceive {
-			if !permits(c, topic) {
+	return c.Listener == nil || c.Listener.Chain == nil || c.Listener.Chain.Load().MayReceive(c, topic)
+}
+
+// MayReceive reports whether Plugin.MayReceive of all plugins reports true.
+func (c *Chain) MayReceive(client *Client, topic string) bool {
+	if c != nil {
+		for _, permits := range c.mayReceive {
+			if !permits(client, topic) {
 				return false
 			}
 		}

@@ -86,6 +86,7 @@ func (m *Machine) defaults(p *packet.Connect) Params {
 		MaxInflight:    c.MaxInflight,
 		ReceiveMaximum: maxID,
 		MaxMessageSize: int(c.MaxMessageSize),
+		DeliveryRate:   c.MaxDeliveryRate,
 		UpgradeQoS:     c.UpgradeQoS,
 		RetryInterval:  c.RetryInterval,
 		Online:         c.queueLimits(c.MaxOnline),

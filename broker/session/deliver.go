@@ -17,7 +17,7 @@ const softOutput = 64 << 10
 // that b stores waits in the queue until b is submitted. If messages need verdicts, each waits for
 // its own. Drops are tallied, and b gets what completes them in the store.
 func (m *Machine) Deliver(now time.Time, it mqtt.Queued, b *store.Batch) {
-	if !m.needsVerdicts && m.st.Queue.Len() == 0 && !m.resume && m.st.backlog.len() == 0 {
+	if !m.needsVerdicts && m.st.Queue.Len() == 0 && !m.resume && m.st.backlog.len() == 0 && !m.RateLimited() {
 		if it.Delivery.QoS == mqtt.AtMostOnce && m.assigning == 0 {
 			if m.out.pending() < int(m.cfg.MaxOutputBytes) {
 				m.emit(now, &it, nil, b)
@@ -80,7 +80,7 @@ func (m *Machine) LastProgress() time.Time { return m.opened.Add(m.st.window.pro
 // TakesBurst reports whether DeliverBurst may be called for a burst of QoS 0: Deliver would send each of its messages at
 // once. A large payload needs Deliver, which shares it, unless this is its only receiver and gets the packet verbatim.
 func (m *Machine) TakesBurst(now time.Time, burst *packet.Burst, d mqtt.Delivery) bool {
-	if m.needsVerdicts || m.assigning > 0 || m.Backlogged() || m.st.Restricted() || burst.Template.Expired(now) {
+	if m.needsVerdicts || m.assigning > 0 || m.Backlogged() || m.st.Restricted() || m.params.DeliveryRate > 0 || burst.Template.Expired(now) {
 		return false
 	}
 	growth := 0 // of a packet, at most
@@ -190,7 +190,7 @@ func (m *Machine) Drop(it mqtt.Queued, r mqtt.DropReason, b *store.Batch) {
 
 // maySend reports whether one more message of that QoS may be sent.
 func (m *Machine) maySend(q mqtt.QoS) bool {
-	return q == mqtt.AtMostOnce || m.hasQuota() && m.st.window.len() < maxID
+	return !m.RateLimited() && (q == mqtt.AtMostOnce || m.hasQuota() && m.st.window.len() < maxID)
 }
 
 // overtakes reports whether a message of that QoS would overtake one that waits until its packet
@@ -255,6 +255,7 @@ func (m *Machine) emit(now time.Time, it *mqtt.Queued, sent *mqtt.Message, b *st
 	if sent != nil {
 		msg = sent
 	}
+	m.countForRate(now)
 	if it.Delivery.QoS == mqtt.AtMostOnce {
 		if !m.encode(now, &it.Delivery, msg, 0, false) {
 			m.ensureTally().drop(*it, mqtt.DropTooLarge)

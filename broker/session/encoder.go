@@ -19,6 +19,7 @@ type extra struct {
 	feeds      FeedObserver    // nil = none
 	expires    time.Duration   // of the client's credential, relative to Machine.opened; 0 = never
 	verdicts   VerdictSelector // nil = all messages
+	rate       deliveryRate
 	nextRetry  time.Time
 	retryMark  uint64 // sequence numbers below were sent before the last retry
 }

@@ -74,9 +74,9 @@ func (m *Machine) FeedRoom(q mqtt.QoS) int {
 	case m.out.pending() >= softOutput || !m.maySend(q):
 		return 0
 	case q == mqtt.AtMostOnce:
-		return unacknowledgedRoom
+		return m.withinRate(unacknowledgedRoom)
 	}
-	return m.params.MaxInflight - int(m.onWire)
+	return m.withinRate(m.params.MaxInflight - int(m.onWire))
 }
 
 // SendFed sends a message of a feed, or its replacement sent if that is not nil. FeedRoom must be positive. It returns
@@ -95,6 +95,7 @@ func (m *Machine) SendFed(now time.Time, msg, sent *mqtt.Message, d mqtt.Deliver
 		return 0, mqtt.DropTooLarge
 	}
 	m.st.NoteArrival(now)
+	m.countForRate(now)
 	it, id := mqtt.Queued{Number: m.st.NextNumber(d.QoS), Message: msg, Delivery: d}, uint16(0)
 	if d.QoS > mqtt.AtMostOnce {
 		f, _ := ensure(&m.st.window).add(&it, stepSent, true)

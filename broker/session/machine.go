@@ -40,6 +40,7 @@ type Params struct {
 	MaxInflight    int // QoS 1 and 2 messages in flight to the client
 	ReceiveMaximum int // 5.0: unacknowledged messages from the client
 	MaxMessageSize int // bytes of a PUBLISH packet, 0 = no own limit
+	DeliveryRate   int // messages per second to the client, 0 = unlimited
 	Online         queue.Limits
 	UpgradeQoS     bool
 	KeepsQueue     bool // the queue of a resumed session is not cut to Online
@@ -207,6 +208,9 @@ func (m *Machine) NextDeadline() time.Time {
 	if m.extra != nil && !m.extra.nextRetry.IsZero() {
 		add(m.extra.nextRetry)
 	}
+	if m.RateLimited() {
+		add(m.opened.Add(m.extra.rate.pausedUntil))
+	}
 	return d
 }
 
@@ -248,6 +252,9 @@ func (m *Machine) Deadline(now time.Time) error {
 	}
 	if m.params.Lifetime > 0 && now.Sub(m.opened) >= m.params.Lifetime {
 		return mqtt.Errorf("session: lifetime", mqtt.AdministrativeAction, "max_connection_lifetime of %s has elapsed", m.params.Lifetime)
+	}
+	if m.RateLimited() && m.Since(now) >= m.extra.rate.pausedUntil {
+		m.extra.rate.pausedUntil = 0
 	}
 	if x := m.extra; x != nil && !x.nextRetry.IsZero() && !now.Before(x.nextRetry) {
 		m.retry(now)

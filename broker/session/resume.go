@@ -19,7 +19,7 @@ func (m *Machine) retransmit(now time.Time, b *store.Batch) {
 		if f.onWire || f.step == stepDone {
 			continue
 		}
-		if !m.hasQuota() || m.out.pending() >= softOutput || f.missing() {
+		if !m.hasQuota() || m.out.pending() >= softOutput || f.missing() || m.RateLimited() {
 			return
 		}
 		if f.step != stepReleased && m.forbidden(&f.item) {
@@ -34,6 +34,7 @@ func (m *Machine) retransmit(now time.Time, b *store.Batch) {
 			f.decided = true
 		}
 		m.putOnWire(now, f)
+		m.countForRate(now)
 		if f.step == stepAssigning { // never sent, and perhaps never stored
 			m.assign(f, b)
 			continue

@@ -16,7 +16,7 @@ func TestPublished_Help(t *testing.T) {
 	const file = "../../broker/admin/remote/commands.jsonl"
 	b, _ := startBroker(t)
 	registry := b.Commands()
-	if *rewrite {
+	if *regenerate {
 		if err := os.WriteFile(file, registry.Manifest(), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -19,12 +19,14 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
 	"github.com/lunemq/lunemq/broker/plugins/probe"
 	"github.com/lunemq/lunemq/broker/plugins/pubsub"
+	"github.com/lunemq/lunemq/broker/plugins/rewrite"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
 	"github.com/lunemq/lunemq/broker/plugins/sink/targets"
 	"github.com/lunemq/lunemq/broker/plugins/source"
 	"github.com/lunemq/lunemq/broker/plugins/sparkplug"
 	"github.com/lunemq/lunemq/broker/plugins/stream"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
+	"github.com/lunemq/lunemq/broker/plugins/timestamp"
 	"github.com/lunemq/lunemq/broker/plugins/topicmetric"
 	"github.com/lunemq/lunemq/broker/plugins/users"
 	"github.com/lunemq/lunemq/broker/plugins/webhook"
@@ -44,6 +46,8 @@ func plugins() []broker.Plugin {
 		acl.Plugin(),
 		passwd.Plugin(),
 		topicmetric.Plugin(),
+		rewrite.Plugin(),
+		timestamp.Plugin(),
 		users.Plugin(),
 		scripting.Plugin(databases.All()...),
 		webhook.Plugin(),

@@ -23,7 +23,7 @@ import (
 	"github.com/lunemq/lunemq/telemetry/shipped"
 )
 
-var rewrite = flag.Bool("rewrite", false, "update the generated files")
+var regenerate = flag.Bool("rewrite", false, "update the generated files")
 
 // startBroker starts a broker with all plugins of the program, and returns it with its admin socket.
 func startBroker(t *testing.T) (b *broker.Broker, socket string) {
@@ -122,7 +122,7 @@ func TestManual(t *testing.T) {
 		}
 		return files
 	}
-	if *rewrite {
+	if *regenerate {
 		if err := shipped.Write("../..", files()); err != nil {
 			t.Fatal(err)
 		}

@@ -82,7 +82,7 @@ func compare(list, lines []string) (added, gone []string) {
 func TestPublished(t *testing.T) {
 	const file = "testdata/published.txt"
 	text, err := os.ReadFile(file)
-	if err != nil && !*rewrite {
+	if err != nil && !*regenerate {
 		t.Fatal(err)
 	}
 	list, f := strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' }), facts(t)
@@ -90,7 +90,7 @@ func TestPublished(t *testing.T) {
 	for _, line := range gone {
 		t.Errorf("%q was published and is gone", line)
 	}
-	if *rewrite {
+	if *regenerate {
 		list = append(list, added...)
 		slices.Sort(list)
 		if err := os.WriteFile(file, []byte(strings.Join(list, "\n")+"\n"), 0o644); err != nil {

@@ -28,9 +28,6 @@ func (c *converter) convertBridges() {
 		if name != head.value && !s.last("remote_clientid", "clientid").present() {
 			c.warn(head, "the bridge is called "+name+" here, which changes its client identifier at the other broker; set remote_clientid to keep its session")
 		}
-		if l := s.last("notifications"); l.value != "false" {
-			c.warn(cmp.Or(l, head), "the bridge publishes no notifications about its state; use lunemq-admin bridge show or the metrics")
-		}
 		c.convertBridge(s, name)
 	}
 }
@@ -42,9 +39,16 @@ func (c *converter) convertBridge(s *section, name string) {
 		key = "bridge.ssl." + name
 	}
 	if l := s.last("address", "addresses"); l.present() {
-		c.set(l, key, c.bridgeAddress(l))
+		list := bridgeAddresses(l)
+		c.set(l, key, list[0])
+		if len(list) > 1 {
+			c.set(l, key+".fallback_addresses", strings.Join(list[1:], ", "))
+		}
 	} else {
 		c.refuse(s, s.last("connection"), "the bridge has no address")
+	}
+	if l := s.last("notifications"); l.value != "false" {
+		c.set(cmp.Or(l, s.last("connection")), key+".notifications", "on")
 	}
 	c.convertTable(s, key+".", tls)
 	c.checkBridgeCAs(s)
@@ -71,17 +75,19 @@ func (c *converter) checkBridgeCAs(s *section) {
 	}
 }
 
-// bridgeAddress returns the first address of a line as HOST:PORT. In Mosquitto the last colon always precedes the port.
-func (c *converter) bridgeAddress(l line) string {
-	list := strings.Fields(l.value)
-	if len(list) > 1 && list[1][0] != '#' {
-		c.warn(l, "a bridge has one address, so only the first is used; for failover, put a load balancer in front of the other brokers")
+// bridgeAddresses returns the addresses of a line as HOST:PORT. In Mosquitto the last colon always precedes the port.
+func bridgeAddresses(l line) (list []string) {
+	for host := range strings.FieldsSeq(l.value) {
+		if list != nil && host[0] == '#' {
+			break
+		}
+		port := "1883"
+		if i := strings.LastIndexByte(host, ':'); i >= 0 {
+			host, port = host[:i], host[i+1:]
+		}
+		list = append(list, net.JoinHostPort(strings.Trim(host, "[]"), port))
 	}
-	host, port := list[0], "1883"
-	if i := strings.LastIndexByte(host, ':'); i >= 0 {
-		host, port = host[:i], host[i+1:]
-	}
-	return net.JoinHostPort(strings.Trim(host, "[]"), port)
+	return list
 }
 
 // bridgeTopic converts "PATTERN [DIRECTION [QOS [LOCAL [REMOTE]]]]". In lunemq.conf, * stands for # and $empty for "".

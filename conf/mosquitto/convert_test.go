@@ -104,10 +104,12 @@ func TestConvert(t *testing.T) {
 		"bridge topics": {bridge + "topic # IN\ntopic s/# both 2 x/ # c\ntopic \"\" in 1 here/x there/y\ntopic a out # c\n", []string{"bridge.tcp.far.topic.1 = * in 0 retain",
 			"bridge.tcp.far.topic.2 = s/* both 2 retain x/ $empty", "bridge.tcp.far.topic.3 = $empty in 1 retain here/x there/y", "bridge.tcp.far.topic.4 = a out 0 retain"}},
 		"bridge without RETAIN": {bridge + "topic a out\nbridge_outgoing_retain false\n", []string{"bridge.tcp.far.topic.1 = a out 0"}},
-		"bridge addresses":      {"connection a.b\naddress ::1:1884 two\n", []string{"bridge.tcp.a_b = [::1]:1884", "main.conf:2 address differs", "main.conf:1 connection differs"}},
+		"bridge addresses":      {"connection a.b\naddress ::1:1884 two\n", []string{"bridge.tcp.a_b = [::1]:1884", "bridge.tcp.a_b.fallback_addresses = two:1883", "bridge.tcp.a_b.notifications = on", "main.conf:1 connection differs"}},
 		"bridge checks the CA":  {bridge + "bridge_cafile /ca\nbridge_insecure true\n", []string{"bridge.ssl.far.verify_hostname = off", "!.insecure"}},
 		"bridge with own CAs":   {bridge + "bridge_capath /own\n", []string{"# bridge.ssl.far = host:8883", "main.conf:5 bridge_capath refused"}},
 		"bridge with a PSK":     {bridge + "bridge_psk 00\n", []string{"# bridge.tcp.far = host:8883"}},
+		"bridge state":          {bridge + "notification_topic s\nnotifications_local_only true\nround_robin true\n", []string{"bridge.tcp.far.notification_topic = s", "bridge.tcp.far.notifications_local_only = on", "bridge.tcp.far.round_robin = on"}},
+		"subject":               {"listener 1\ncertfile c\nkeyfile k\ncafile a\nrequire_certificate true\nuse_subject_as_username true\n", []string{"listener.ssl.port1.identity_field = subject", "listener.ssl.port1.use_identity_as_username = on"}},
 		"bridge option alone":   {"address x\n", []string{"main.conf:1 address refused"}},
 
 		// The options of Mosquitto 2.1, from its manual.

@@ -36,6 +36,7 @@ var around = map[string][2]string{
 	"capath":                   {withTLS + "require_certificate true\n", ""},
 	"connection":               {withListener, "address 10.0.0.2\n"},
 	"use_identity_as_username": {withTLS + "require_certificate true\n", ""},
+	"use_subject_as_username":  {withTLS + "require_certificate true\n", ""},
 	"websockets_origin":        {"listener 9001\nprotocol websockets\n", ""},
 }
 

@@ -215,7 +215,12 @@ func (c *converter) convertListener(s *section, name, address string, x security
 	}
 	switch {
 	case c.checkCertificates(s): // Mosquitto checks no password then
-		c.set(s.last("use_identity_as_username"), key+".allow_anonymous_override", "on")
+		option := identityOption(s)
+		if option == "use_subject_as_username" {
+			c.set(s.last(option), key+".use_identity_as_username", "on")
+			c.set(s.last(option), key+".identity_field", "subject")
+		}
+		c.set(s.last(option), key+".allow_anonymous_override", "on")
 	case x.anonymous.value == "true" && (c.ownSecurity() || !x.anonymous.present()):
 		c.set(x.anonymous, key+".allow_anonymous_override", "on")
 	}
@@ -229,17 +234,25 @@ func (c *converter) convertListener(s *section, name, address string, x security
 	}
 }
 
+// identityOption returns the option that decides whether certificates name the users of a listener.
+func identityOption(s *section) string {
+	if s.is("use_identity_as_username") { // it has priority
+		return "use_identity_as_username"
+	}
+	return "use_subject_as_username"
+}
+
 // checkCertificates reports unsupported uses of client certificates, and returns whether they identify the users.
 func (c *converter) checkCertificates(s *section) (identify bool) {
-	required, identity := s.is("require_certificate"), s.is("use_identity_as_username")
+	required, identity := s.is("require_certificate"), s.is(identityOption(s))
 	switch capath := s.last("capath"); {
 	case !usesTLS(s):
-		if l := s.last("enable_proxy_protocol"); l.present() && (required || identity || s.is("use_subject_as_username")) {
+		if l := s.last("enable_proxy_protocol"); l.present() && (required || identity) {
 			c.refuse(s, l, "LuneMQ cannot require a client certificate in the PROXY header; require it at the proxy, and see proxy_protocol_use_cn_as_username")
 		}
 		return false
 	case identity && !required:
-		c.refuse(s, s.last("use_identity_as_username"), "it needs require_certificate true; without that, Mosquitto refuses all clients")
+		c.refuse(s, s.last(identityOption(s)), "it needs require_certificate true; without that, Mosquitto refuses all clients")
 	case capath.present() && required:
 		c.refuse(s, capath, "concatenate the certificates in this directory into one file, and name it with cafile")
 	case capath.present():

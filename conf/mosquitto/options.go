@@ -62,7 +62,6 @@ const (
 	noEngine     = "LuneMQ reads keys from PEM files, not from OpenSSL engines"
 	localBridge  = "a bridge does not log in to its own broker"
 	notLazy      = "a bridge connects at the start, and reconnects whenever the connection is lost"
-	noNotices    = "a bridge publishes no notifications"
 	allSuites13  = "all three cipher suites of TLS 1.3 are enabled, and cannot be chosen"
 	keepAliveTCP = "a bridge detects a lost connection by keepalive_interval alone"
 )
@@ -182,13 +181,12 @@ var options = []option{
 	{name: "tls_keyform", example: "engine", part: listenerTLS, same: "pem", unsupported: noEngine},
 	{name: "tls_version", example: "tlsv1.3", part: listenerTLS, to: converted(tlsVersions, "tls_version")},
 	{name: "use_identity_as_username", example: "true", part: listenerTLS, syntax: boolean, to: onOff("use_identity_as_username")},
-	{name: "use_subject_as_username", example: "true", part: listenerTLS, syntax: boolean, same: "false",
-		unsupported: "use use_identity_as_username, and write common names in the ACL file"},
+	{name: "use_subject_as_username", example: "true", part: listenerTLS, syntax: boolean},
 	{name: "use_username_as_clientid", example: "true", part: listener, syntax: boolean, to: onOff("use_username_as_clientid")},
 	{name: "websockets_origin", example: "https://example.com", part: listener},
 
 	{name: "address", example: "10.0.0.2:1883", part: bridge},
-	{name: "addresses", example: "10.0.0.2:1883", part: bridge},
+	{name: "addresses", example: "10.0.0.2:1883 10.0.0.3:1883", part: bridge},
 	{name: "bridge_alpn", example: "mqtt", part: bridgeTLS, to: same("alpn")},
 	{name: "bridge_attempt_unsubscribe", example: "false", part: bridge, syntax: boolean, same: "true",
 		differs: "a bridge always removes the subscriptions that it no longer needs"},
@@ -229,16 +227,16 @@ var options = []option{
 	{name: "local_clientid", example: "bridge1", part: bridge, unneeded: localBridge},
 	{name: "local_password", example: "secret", part: bridge, unneeded: localBridge},
 	{name: "local_username", example: "bridge1", part: bridge, differs: localBridge + ", and the ACL file does not apply to it; only its topic lines restrict it"},
-	{name: "notification_topic", example: "bridges/1", part: bridge, differs: noNotices},
+	{name: "notification_topic", example: "bridges/1", part: bridge, to: same("notification_topic")},
 	{name: "notifications", example: "true", part: bridge, syntax: boolean},
-	{name: "notifications_local_only", example: "true", part: bridge, syntax: boolean, unneeded: noNotices},
+	{name: "notifications_local_only", example: "true", part: bridge, syntax: boolean, to: onOff("notifications_local_only")},
 	{name: "password", example: "secret", part: bridge, to: same("password")},
 	{name: "remote_clientid", example: "site1", part: bridge, to: same("client_id")},
 	{name: "remote_password", example: "secret", part: bridge, to: same("password")},
 	{name: "remote_username", example: "site1", part: bridge, to: same("username")},
 	{name: "restart_timeout", example: "10 60", part: bridge, to: converted(longestDelay, "restart_timeout"),
 		differs: "this sets the longest delay; the first attempts to reconnect come sooner"},
-	{name: "round_robin", example: "true", part: bridge, syntax: boolean, unneeded: "a bridge has one address"},
+	{name: "round_robin", example: "true", part: bridge, syntax: boolean, to: onOff("round_robin")},
 	{name: "start_type", example: "lazy", part: bridge, syntax: word, same: "automatic", differs: notLazy},
 	{name: "threshold", example: "10", part: bridge, syntax: integer, unneeded: notLazy},
 	{name: "topic", example: "sales/# out 1 \"\" site1/", part: bridge},

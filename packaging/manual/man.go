@@ -23,7 +23,7 @@ type manPage struct {
 // manPages are all manual pages. Messages, packages and unit files refer to them by name.
 var manPages = []manPage{
 	{"lunemq.8", "MQTT broker with Lua hooks, SNMP and Graphite", []string{"reference/lunemq.md", "guides/systemd.md", "concepts/sessions.md", "concepts/delivery.md",
-		"reference/limits.md", "guides/work-queues.md", "guides/http-publish.md", "guides/delayed-publish.md", "guides/streams.md", "guides/small-devices.md", "concepts/spools.md", "guides/from-vernemq.md", "reference/vernemq-defaults.md", "concepts/versions.md"}},
+		"reference/limits.md", "guides/work-queues.md", "guides/http-publish.md", "guides/delayed-publish.md", "guides/server-subscriptions.md", "guides/share-strategies.md", "guides/rewrite.md", "guides/streams.md", "guides/small-devices.md", "concepts/spools.md", "guides/from-vernemq.md", "reference/vernemq-defaults.md", "concepts/versions.md"}},
 	{"lunemq-admin.8", "administer a running LuneMQ broker", []string{"reference/lunemq-admin.md", "guides/command-line.md", "reference/http-api.md"}},
 	{"lunemq.conf.5", "configuration file of LuneMQ", []string{"reference/settings.md"}},
 	{"lunemq-bench.1", "benchmark an MQTT broker", []string{"guides/benchmark.md"}},

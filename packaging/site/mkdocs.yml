@@ -99,6 +99,9 @@ nav:
       - guides/bridges.md
       - guides/http-publish.md
       - guides/delayed-publish.md
+      - guides/server-subscriptions.md
+      - guides/share-strategies.md
+      - guides/rewrite.md
       - guides/streams.md
       - guides/plugins.md
       - guides/embedding.md

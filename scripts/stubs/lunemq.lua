@@ -36,6 +36,7 @@
 ---@field listener_port? integer port of the listener, with forward_connection_opts
 ---@field listener_type? string mqtt, mqtts, mqttws or mqttwss, with forward_connection_opts
 ---@field properties table<string, any> properties of MQTT 5.0 by name, such as p_user_property
+---@field certificate? table<string, any> names in the certificate of the client, with forward_connection_opts: cn, subject, issuer, and the lists san_dns, san_email, san_uri and san_ip
 
 ---@class lunemq.auth_on_register_m5
 ---@field addr string IP address of the client
@@ -50,6 +51,7 @@
 ---@field listener_port? integer port of the listener, with forward_connection_opts
 ---@field listener_type? string mqtt, mqtts, mqttws or mqttwss, with forward_connection_opts
 ---@field properties table<string, any> properties of MQTT 5.0 by name, such as p_user_property
+---@field certificate? table<string, any> names in the certificate of the client, with forward_connection_opts: cn, subject, issuer, and the lists san_dns, san_email, san_uri and san_ip
 
 ---@class lunemq.auth_on_subscribe
 ---@field username? string user name

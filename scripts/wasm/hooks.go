@@ -7,7 +7,7 @@ package wasm
 import "structs"
 
 // version is the version of the types below.
-const version = 2
+const version = 3
 
 // UserProperty is a part of another type.
 type UserProperty struct {
@@ -79,6 +79,18 @@ func (r *OnAuthModifiers) encode(c *cells) {
 	c.integer(r.ExpireAt)
 }
 
+// AuthOnRegisterCertificate is a part of another type.
+type AuthOnRegisterCertificate struct {
+	_        structs.HostLayout
+	Cn       Text // common name
+	Subject  Text // subject in the form of RFC 2253
+	Issuer   Text // issuer in the form of RFC 2253
+	SanDns   List[Text]
+	SanEmail List[Text]
+	SanUri   List[Text]
+	SanIp    List[Text]
+}
+
 // AuthOnRegister is the arguments of auth_on_register.
 type AuthOnRegister struct {
 	_            structs.HostLayout
@@ -95,6 +107,7 @@ type AuthOnRegister struct {
 	ListenerType Text   // mqtt, mqtts, mqttws or mqttwss, with forward_connection_opts
 	Properties   Object[OnAuthProperties]
 	CleanSession Number // clean session flag
+	Certificate  Object[AuthOnRegisterCertificate]
 }
 
 // AuthOnRegisterModifiersSubscriberID is a part of another type.
@@ -119,6 +132,25 @@ func (r *AuthOnRegisterModifiersProperties) encode(c *cells) {
 	c.integer(r.SessionExpiryInterval)
 }
 
+// NewTopic is a part of another type.
+type NewTopic struct {
+	Topic          *string // topic filter
+	QoS            *int    // 0, 1 or 2; a value from 128 is the reason code that refuses the filter
+	NoLocal        *bool   // do not deliver the client's own messages
+	Rap            *bool   // retain as published: keep the retain flag when forwarding
+	RetainHandling *string // when to send retained messages
+	SubID          *int    // subscription identifier
+}
+
+func (r *NewTopic) encode(c *cells) {
+	c.text(r.Topic)
+	c.integer(r.QoS)
+	c.boolean(r.NoLocal)
+	c.boolean(r.Rap)
+	c.text(r.RetainHandling)
+	c.integer(r.SubID)
+}
+
 // AuthOnRegisterModifiers is what auth_on_register may change.
 type AuthOnRegisterModifiers struct {
 	SubscriberID             *AuthOnRegisterModifiersSubscriberID
@@ -138,6 +170,8 @@ type AuthOnRegisterModifiers struct {
 	CleanSession             *bool // replaces the clean session flag
 	Roles                    []string
 	ExpireAt                 *int // Unix time at which the credential expires and the connection is closed, unless the client re-authenticates
+	MaxDeliveryRate          *int // messages per second that the broker sends to the client; 0 is unlimited
+	Subscriptions            []NewTopic
 }
 
 func (r *AuthOnRegisterModifiers) encode(c *cells) {
@@ -158,6 +192,8 @@ func (r *AuthOnRegisterModifiers) encode(c *cells) {
 	c.boolean(r.CleanSession)
 	c.texts(r.Roles)
 	c.integer(r.ExpireAt)
+	c.integer(r.MaxDeliveryRate)
+	list(c, r.Subscriptions)
 }
 
 // AuthOnRegisterRefusalProperties is a part of another type.
@@ -302,25 +338,6 @@ type AuthOnSubscribe struct {
 	ClientID   Text // client identifier
 	Topics     List[Topic]
 	Properties Object[OnAuthProperties]
-}
-
-// NewTopic is a part of another type.
-type NewTopic struct {
-	Topic          *string // topic filter
-	QoS            *int    // 0, 1 or 2; a value from 128 is the reason code that refuses the filter
-	NoLocal        *bool   // do not deliver the client's own messages
-	Rap            *bool   // retain as published: keep the retain flag when forwarding
-	RetainHandling *string // when to send retained messages
-	SubID          *int    // subscription identifier
-}
-
-func (r *NewTopic) encode(c *cells) {
-	c.text(r.Topic)
-	c.integer(r.QoS)
-	c.boolean(r.NoLocal)
-	c.boolean(r.Rap)
-	c.text(r.RetainHandling)
-	c.integer(r.SubID)
 }
 
 // AuthOnSubscribeModifiersProperties is a part of another type.

@@ -33,7 +33,7 @@ typedef uint64_t lunemq_answer;
 #define LUNEMQ_REFUSE_WITH(refusal) (LUNEMQ_REFUSE | (lunemq_answer)(uintptr_t)(refusal) << 32)
 
 /* Functions that the broker needs. */
-LUNEMQ_HOOK(lunemq_abi) uint32_t lunemq_abi(void) { return 2; }
+LUNEMQ_HOOK(lunemq_abi) uint32_t lunemq_abi(void) { return 3; }
 
 /* The buffer for arguments comes from malloc if the module has one: some versions of it take all memory that exists at
    their first call, also pages that others have added. A module with another allocator of that kind defines
@@ -113,6 +113,16 @@ typedef struct {
   lunemq_number expire_at; /* Unix time at which the credential expires and the connection is closed, unless the client re-authenticates */
 } lunemq_on_auth_modifiers;
 
+typedef struct {
+  lunemq_text cn; /* common name */
+  lunemq_text subject; /* subject in the form of RFC 2253 */
+  lunemq_text issuer; /* issuer in the form of RFC 2253 */
+  const lunemq_text *san_dns; uint32_t san_dns_count;
+  const lunemq_text *san_email; uint32_t san_email_count;
+  const lunemq_text *san_uri; uint32_t san_uri_count;
+  const lunemq_text *san_ip; uint32_t san_ip_count;
+} lunemq_auth_on_register_certificate;
+
 /* The arguments of auth_on_register */
 typedef struct {
   lunemq_text addr; /* IP address of the client */
@@ -128,6 +138,7 @@ typedef struct {
   lunemq_text listener_type; /* mqtt, mqtts, mqttws or mqttwss, with forward_connection_opts */
   const lunemq_on_auth_properties *properties; uint32_t properties_given;
   lunemq_number clean_session; /* clean session flag */
+  const lunemq_auth_on_register_certificate *certificate; uint32_t certificate_given;
 } lunemq_auth_on_register;
 
 typedef struct {
@@ -139,6 +150,15 @@ typedef struct {
   const lunemq_user_property *p_user_property; uint32_t p_user_property_count;
   lunemq_number p_session_expiry_interval; /* seconds for which the session is kept after a disconnect */
 } lunemq_auth_on_register_modifiers_properties;
+
+typedef struct {
+  lunemq_text topic; /* topic filter */
+  lunemq_number qos; /* 0, 1 or 2; a value from 128 is the reason code that refuses the filter */
+  lunemq_number no_local; /* do not deliver the client's own messages */
+  lunemq_number rap; /* retain as published: keep the retain flag when forwarding */
+  lunemq_text retain_handling; /* when to send retained messages */
+  lunemq_number sub_id; /* subscription identifier */
+} lunemq_topic;
 
 /* What auth_on_register may change */
 typedef struct {
@@ -159,6 +179,8 @@ typedef struct {
   lunemq_number clean_session; /* replaces the clean session flag */
   const lunemq_text *roles; uint32_t roles_count;
   lunemq_number expire_at; /* Unix time at which the credential expires and the connection is closed, unless the client re-authenticates */
+  lunemq_number max_delivery_rate; /* messages per second that the broker sends to the client; 0 is unlimited */
+  const lunemq_topic *subscriptions; uint32_t subscriptions_count;
 } lunemq_auth_on_register_modifiers;
 
 typedef struct {
@@ -227,15 +249,6 @@ typedef struct {
 
 /* The arguments of on_publish */
 typedef lunemq_auth_on_publish lunemq_on_publish;
-
-typedef struct {
-  lunemq_text topic; /* topic filter */
-  lunemq_number qos; /* 0, 1 or 2; a value from 128 is the reason code that refuses the filter */
-  lunemq_number no_local; /* do not deliver the client's own messages */
-  lunemq_number rap; /* retain as published: keep the retain flag when forwarding */
-  lunemq_text retain_handling; /* when to send retained messages */
-  lunemq_number sub_id; /* subscription identifier */
-} lunemq_topic;
 
 /* The arguments of auth_on_subscribe */
 typedef struct {

@@ -58,6 +58,31 @@ func (v *Values) addTopic() error {
 	return err
 }
 
+// beginSubscription selects the subscription i of an answer to auth_on_register.
+func (v *Values) beginSubscription(i int) bool {
+	list := v.Answer.Register.Subscriptions
+	v.topic = (hook.Topic{})
+	if i < len(list) {
+		v.topic = list[i]
+	}
+	return i < len(list)
+}
+
+// maxSubscriptions limits those of an answer to auth_on_register, which are made without a pause.
+const maxSubscriptions = 1000
+
+func (v *Values) addSubscription() error {
+	out, t := v.Answer.Register, v.topic
+	if t.Code.IsError() || len(out.Subscriptions) == maxSubscriptions {
+		return fmt.Errorf("want at most %d subscriptions, each with a QoS from 0 to 2", maxSubscriptions)
+	}
+	if err := splitFilter(&t); err != nil {
+		return err
+	}
+	out.Subscriptions = append(out.Subscriptions, t)
+	return topic.ValidateFilter(t.Subscription.Filter, 0)
+}
+
 func splitFilter(t *hook.Topic) (err error) {
 	t.Subscription.ShareName, t.Subscription.Filter, err = topic.Split(t.Filter)
 	return err

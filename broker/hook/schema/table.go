@@ -92,7 +92,7 @@ var (
 var table = map[string]row{
 	"auth_on_register": {
 		arguments: []*Field{addr, port, mountpoint, clientID, username, password, cleanSession, cleanStart,
-			clientCert, listenerAddr, listenerPort, listenerType, only(mqtt.V5, properties)},
+			clientCert, listenerAddr, listenerPort, listenerType, only(mqtt.V5, properties), certificateNames},
 		modifiers: registerModifiers, begin: func(a *Answer) { a.Register = &hook.RegisterResult{} },
 		refusal: refusal(packet.TypeConnack, serverReference),
 	},

@@ -6,6 +6,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/conf/tlsconfig"
 )
 
 // Values are the arguments of one call, which the methods named after hooks fill in, and the answer to it.
@@ -59,6 +60,7 @@ type scratch struct {
 	expiry    *uint32 // seconds
 	willDelay *uint32
 
+	names  *tlsconfig.Names
 	topic  hook.Topic
 	user   mqtt.UserProperty
 	filter string

@@ -332,7 +332,11 @@ func (s *Session) request(ctx context.Context, build func(id uint16) packet.Pack
 
 // Subscribe subscribes to a topic filter, and returns the QoS that the broker has granted. A refusal is a *Refusal.
 func (s *Session) Subscribe(ctx context.Context, filter string, q mqtt.QoS) (mqtt.QoS, error) {
-	f := packet.TopicFilter{Filter: filter, QoS: q, RetainAsPublished: s.version == mqtt.V5}
+	return s.SubscribeWith(ctx, packet.TopicFilter{Filter: filter, QoS: q, RetainAsPublished: s.version == mqtt.V5})
+}
+
+// SubscribeWith is Subscribe with the subscription options of MQTT 5.0.
+func (s *Session) SubscribeWith(ctx context.Context, f packet.TopicFilter) (mqtt.QoS, error) {
 	response, err := s.request(ctx, func(id uint16) packet.Packet {
 		return &packet.Subscribe{PacketID: id, Topics: []packet.TopicFilter{f}}
 	})

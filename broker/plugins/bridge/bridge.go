@@ -26,6 +26,7 @@ type bridge struct {
 	peer      atomic.Pointer[string]         // broker ID of the remote broker, nil = unknown
 	localAddr atomic.Pointer[netip.AddrPort] // of the connection to the remote broker
 	active    atomic.Int32                   // nodes of this machine that are the active one
+	position  atomic.Int32                   // of the address: 0 = Spec.Remote, then Spec.Fallbacks
 	inFlight  atomic.Int64
 	setAside  atomic.Int64 // outgoing messages that wait in holds
 	retryNow  chan struct{}
@@ -94,7 +95,7 @@ func (b *bridge) up(private bool) {
 	if lasts {
 		b.set.alarms.Clear(AlarmDown, b.spec.Name)
 	}
-	b.set.log.Info("bridge connected", "bridge", b.spec.Name, "remote", b.spec.Remote.String(), "private", private)
+	b.set.log.Info("bridge connected", "bridge", b.spec.Name, "remote", b.address().String(), "private", private)
 }
 
 // recovered clears the alarm and the count of short connections.
@@ -137,10 +138,10 @@ func (b *bridge) report(message string, since time.Time, text string, err error)
 	b.status.err = err.Error()
 	b.status.mu.Unlock()
 	if changed {
-		b.set.log.Warn(message, "bridge", b.spec.Name, "remote", b.spec.Remote.String(), "err", err)
+		b.set.log.Warn(message, "bridge", b.spec.Name, "remote", b.address().String(), "err", err)
 	}
 	if time.Since(since) >= b.set.timing.Alarm {
-		b.set.alarms.Raise(AlarmDown, b.spec.Name, "the broker at "+b.spec.Remote.String()+" "+text+err.Error(),
+		b.set.alarms.Raise(AlarmDown, b.spec.Name, "the broker at "+b.address().String()+" "+text+err.Error(),
 			alarm.Cause{Cost: fmt.Sprintf("messages waiting: %d", b.waiting())})
 	}
 }

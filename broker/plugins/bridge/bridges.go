@@ -27,6 +27,7 @@ type Timing struct {
 	Ack      time.Duration // until a missing acknowledgement ends the connection; 30 s
 	Quota    time.Duration // until a message that is refused with "quota exceeded" becomes a dead letter; 1 h
 	Refusal  time.Duration // the same for reason codes that name no cause; 1 min
+	Probe    time.Duration // between probes of the first address; 5 s
 }
 
 // Bridges are all enabled bridges of a machine. Safe for concurrent use.
@@ -71,6 +72,9 @@ func (t Timing) withDefaults() Timing {
 	}
 	if t.Quota == 0 {
 		t.Quota = time.Hour
+	}
+	if t.Probe == 0 {
+		t.Probe = 5 * time.Second
 	}
 	if t.Refusal == 0 {
 		t.Refusal = time.Minute
@@ -200,7 +204,7 @@ func (s *Bridges) Rows() (list []Row) {
 
 func (b *bridge) row() Row {
 	h := b.history
-	row := Row{Name: b.spec.Name, Remote: b.spec.Remote.String(), ClientID: *b.clientID.Load(),
+	row := Row{Name: b.spec.Name, Remote: b.address().String(), ClientID: *b.clientID.Load(),
 		Out0: h.out[0].Load(), Out1: h.out[1].Load(), Out2: h.out[2].Load(),
 		In0: h.in[0].Load(), In1: h.in[1].Load(), In2: h.in[2].Load(),
 		Dropped: h.dropped.Load(), Looped: h.looped.Load(), Errors: h.errors.Load(), InFlight: b.inFlight.Load(), MaxWaiting: -1}

@@ -59,6 +59,7 @@ func (r *runner) runInCluster(ctx context.Context) {
 		c := r.claim()
 		if c.ClientID != "" {
 			r.clientID.Store(&c.ClientID)
+			r.notified = "" // the topic may have changed
 		}
 		term, end := context.WithCancel(ctx)
 		r.set.claims.Watch(term, func(shared.Event) {
@@ -113,6 +114,10 @@ func (r *runner) awaitVacancy(ctx context.Context, active string) bool {
 		}
 		if r.active.Load() == 0 && ctx.Err() == nil {
 			r.mirror(s.State, s.Error)
+			r.position.Store(min(max(0, s.Position), int32(len(r.spec.Fallbacks))))
+			r.notifyMirrored(s.State)
+		} else {
+			r.notified = "" // the active node runs on this machine, and publishes here
 		}
 		if !retry.Sleep(ctx, wait) {
 			return false
@@ -152,7 +157,8 @@ const (
 type nodeStatus struct {
 	State    string `json:"state"`
 	Error    string `json:"error,omitempty"`
-	Outgoing string `json:"outgoing"` // mountpoint and outgoing patterns
+	Position int32  `json:"position,omitempty"` // see bridge.position
+	Outgoing string `json:"outgoing"`           // mountpoint and outgoing patterns
 }
 
 func (b *bridge) askStatus(ctx context.Context, from *broker.Node, node string) (s nodeStatus, err error) {
@@ -169,7 +175,7 @@ func (b *bridge) askStatus(ctx context.Context, from *broker.Node, node string) 
 func (b *bridge) serve(_ context.Context, n *broker.Node, from string, request []byte) ([]byte, error) {
 	switch {
 	case len(request) == 1 && request[0] == statusRequest:
-		s := nodeStatus{Outgoing: b.outgoing()}
+		s := nodeStatus{Outgoing: b.outgoing(), Position: b.position.Load()}
 		s.State, _, s.Error = b.status.get()
 		return json.Marshal(s)
 	case len(request) == 0 || request[0] != handoverRequest:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,6 +54,15 @@ type Options struct {
 	MaxInFlight   int            `key:"max_inflight_messages" default:"auto" words:"auto=0" range:"0..1000" unit:"messages" doc:"Maximum number of messages sent to the remote broker and not acknowledged. auto = 20 with MQTT 3.1 and 3.1.1, and 1000 with 5.0. A lower Receive Maximum of the remote broker always applies."`
 	MaxPacketSize value.ByteSize `key:"max_packet_size" default:"0" range:"0..268435460" unit:"bytes" doc:"Size of the largest packet that the remote broker accepts. Larger messages go to the dead-letter spool. 0 = the limit that it announces, which needs MQTT 5.0."`
 	INet          string         `key:"inet_version" default:"any" enum:"any,inet,inet6" doc:"IP version for the connection: inet = IPv4, inet6 = IPv6."`
+
+	Fallbacks  []value.Address `key:"fallback_addresses" doc:"Further addresses, HOST:PORT, which are tried in order when a connection fails. They may be nodes of one cluster, or separate brokers."`
+	RoundRobin bool            `key:"round_robin" default:"off" doc:"Stay at a fallback address until its connection fails. off: probe the first address every 5 seconds, and return to it."`
+	WebSocket  string          `key:"websocket_path" doc:"Connect over WebSocket with this path, such as /mqtt. If empty, WebSocket is not used."`
+
+	Notify      bool   `key:"notifications" default:"off" doc:"Publish the state of the connection on both brokers, as a retained 1 or 0. On the remote broker, 0 is the bridge's will."`
+	NotifyTopic string `key:"notification_topic" doc:"Topic of the state. If empty, it is $SYS/broker/connection/CLIENT_ID/state."`
+	NotifyLocal bool   `key:"notifications_local_only" default:"off" doc:"Publish the state only on this broker, for a remote broker that refuses the topic or a retained will."`
+
 	// Topics maps numbers, "1" to "100".
 	Topics map[string]Topic `key:"topic.N" doc:"PATTERN [out|in|both] [0|1|2] [retain] [LOCAL REMOTE]: messages to send (out, the default), receive (in) or both, and their QoS. Write * instead of #. LOCAL and REMOTE are topic prefixes on the local and the remote broker, $empty for none. If several patterns match a message, the one with the lowest N applies. With $empty as PATTERN, LOCAL and REMOTE are whole topic names."`
 }
@@ -143,6 +153,21 @@ func (c *Config) CheckConfig(report func(key, text, remedy string)) {
 		}
 		if s.Remote.Path == "" && (s.Remote.Host == "" || s.Remote.Port == 0) {
 			report(key, fmt.Sprintf("%q is not the address of a broker", s.Remote), "write HOST:PORT")
+		}
+		for _, a := range s.Fallbacks {
+			if a.Path == "" && (a.Host == "" || a.Port == 0) {
+				report(key+".fallback_addresses", fmt.Sprintf("%q is not the address of a broker", a), "write HOST:PORT, HOST:PORT")
+			}
+		}
+		if _, err := url.ParseRequestURI(s.WebSocket); s.WebSocket != "" && (err != nil || s.WebSocket[0] != '/') {
+			report(key+".websocket_path", fmt.Sprintf("%q is not a path", s.WebSocket), "write a path such as /mqtt")
+		}
+		if err := topic.ValidateName(s.stateTopic(s.ClientID), 0); s.Notify && err != nil {
+			option := ".notification_topic"
+			if s.NotifyTopic == "" {
+				option = ".client_id"
+			}
+			report(key+option, "the topic of the bridge's state is invalid: "+err.Error(), "set notification_topic to a topic name without + and #")
 		}
 		if s.Password.Reveal() != "" && s.Username == "" {
 			report(key+".password", "MQTT 3 does not allow a password without a user name", "set "+key+".username")

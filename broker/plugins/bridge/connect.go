@@ -27,9 +27,14 @@ func (r *runner) relayOnce(ctx context.Context, out *outbox, subs *subscriptions
 	if err != nil {
 		return err
 	}
+	remote.hasWill = r.spec.notifiesRemote()
+	if err := r.adoptAddress(out); err != nil {
+		remote.disconnect()
+		return err
+	}
 	r.sessionLost = r.sessionLost || r.spec.CleanSession || !ack.SessionPresent && r.spec.Version != int(mqtt.V31)
 	r.resubscribe = r.resubscribe || !ack.SessionPresent
-	x := &relay{b: r.bridge, remote: remote, out: out, subs: subs, keepAlive: r.spec.KeepAlive, acks: ackQueue{send: remote.send},
+	x := &relay{b: r.bridge, notify: r.notify, remote: remote, out: out, subs: subs, keepAlive: r.spec.KeepAlive, acks: ackQueue{send: remote.send},
 		link:    link{send: remote.send, room: remote.room, limits: limitsOf(ack), window: r.window(ack), noEcho: private},
 		answers: make(chan answer, 3*maxInFlight), stop: make(chan struct{}), released: map[uint16]struct{}{}}
 	if ack.HasServerKeepAlive { // [MQTT-3.1.2-21]
@@ -41,7 +46,7 @@ func (r *runner) relayOnce(ctx context.Context, out *outbox, subs *subscriptions
 	remote.maxPacket = maxHeader // without incoming patterns, messages are only acknowledged
 	if r.hasIncoming() {
 		var own *packet.Connack
-		if x.local, own, err = r.connectLocal(r.sessionKey(r.node)); err != nil {
+		if x.local, own, err = r.connectLocal(r.sessionKey(r.node), false); err != nil {
 			remote.disconnect()
 			return err
 		}
@@ -55,6 +60,8 @@ func (r *runner) relayOnce(ctx context.Context, out *outbox, subs *subscriptions
 	subs.connected(!r.resubscribe, private)
 	out.connected(&x.link, !r.sessionLost)
 	r.sessionLost, r.resubscribe = false, false
+	ctx, stop := r.watchFirst(ctx)
+	defer stop()
 	return x.run(ctx)
 }
 
@@ -116,6 +123,9 @@ func (b *bridge) connectPacket() *packet.Connect {
 	if secret := s.Password.Reveal(); secret != "" {
 		p.HasPassword, p.Password = true, []byte(secret)
 	}
+	if s.notifiesRemote() {
+		p.Will = &packet.Will{Topic: b.stateTopic(), Payload: []byte(stateDisconnected), QoS: mqtt.AtLeastOnce, Retain: true}
+	}
 	if p.Version == mqtt.V5 {
 		p.ReceiveMaximum = maxInFlight
 		if !s.CleanSession {
@@ -129,12 +139,12 @@ func (b *bridge) connectPacket() *packet.Connect {
 func (b *bridge) dial(ctx context.Context, open func(ctx context.Context, network, address string) (net.Conn, error)) (*wire, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	s := &b.spec
-	network := s.Remote.Network()
+	s, to := &b.spec, b.address()
+	network := to.Network()
 	if n := map[string]string{"inet": "tcp4", "inet6": "tcp6"}[s.INet]; n != "" && network == "tcp" {
 		network = n
 	}
-	nc, err := open(ctx, network, s.Remote.HostPort())
+	nc, err := open(ctx, network, to.HostPort())
 	if err != nil {
 		return nil, fmt.Errorf("bridge: %w", err)
 	}
@@ -143,7 +153,7 @@ func (b *bridge) dial(ctx context.Context, open func(ctx context.Context, networ
 		b.localAddr.Store(&from)
 	}
 	if s.TLS != nil {
-		cfg, err := s.TLS.config(s.Remote.Host)
+		cfg, err := s.TLS.config(to.Host)
 		if err != nil {
 			_ = nc.Close()
 			return nil, err
@@ -155,11 +165,19 @@ func (b *bridge) dial(ctx context.Context, open func(ctx context.Context, networ
 		}
 		nc = secure
 	}
+	if s.WebSocket != "" {
+		framed, err := upgrade(ctx, nc, to, s.WebSocket)
+		if err != nil {
+			_ = nc.Close()
+			return nil, fmt.Errorf("bridge: WebSocket: %w; check the port and websocket_path", err)
+		}
+		nc = framed
+	}
 	return newWire(nc, mqtt.Version(s.Version)), nil
 }
 
 // connectLocal connects to a persistent session of the local broker.
-func (r *runner) connectLocal(key mqtt.SessionKey) (*wire, *packet.Connack, error) {
+func (r *runner) connectLocal(key mqtt.SessionKey, cleanStart bool) (*wire, *packet.Connack, error) {
 	var hooks any = localHooks{r.bridge}
 	if r.inbox != nil {
 		hooks = struct {
@@ -172,7 +190,7 @@ func (r *runner) connectLocal(key mqtt.SessionKey) (*wire, *packet.Connack, erro
 		return nil, nil, err
 	}
 	w := newWire(nc, mqtt.V5)
-	ack, err := w.connect(&packet.Connect{Version: mqtt.V5, ClientID: key.ClientID, ReceiveMaximum: maxInFlight,
+	ack, err := w.connect(&packet.Connect{Version: mqtt.V5, ClientID: key.ClientID, CleanStart: cleanStart, ReceiveMaximum: maxInFlight,
 		HasSessionExpiry: true, SessionExpiry: neverExpires})
 	if err != nil {
 		_ = nc.Close()

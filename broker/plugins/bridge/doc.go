@@ -12,7 +12,7 @@
 // their spools over to it. A shared record names the active node, so a bridge fails over with that node.
 //
 // QoS 2 messages are delivered exactly once while the remote broker keeps the session and the active node
-// stays the same.
+// and the address stay the same.
 //
 // Spec: MQTT 5.0 §4.3, §4.4.
 // Read first: bridges.go and runner.go, then relay.go and outbox.go.

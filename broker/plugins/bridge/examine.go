@@ -19,7 +19,13 @@ const examineTimeout = 3 * time.Second
 func Examine(ctx context.Context, cfg *Config) []diagnose.Finding {
 	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 	defer cancel()
-	specs := cfg.Specs()
+	var specs []Spec // one for each address
+	for _, s := range cfg.Specs() {
+		specs = append(specs, s)
+		for _, s.Remote = range s.Fallbacks {
+			specs = append(specs, s)
+		}
+	}
 	out := make([]diagnose.Finding, len(specs))
 	var all sync.WaitGroup
 	for i, s := range specs {

@@ -74,7 +74,7 @@ func (r *runner) importSessions(ctx context.Context) error {
 }
 
 func (r *runner) importSession(ctx context.Context, key mqtt.SessionKey, subscriptions []mqtt.Subscription) error {
-	w, _, err := r.connectLocal(key)
+	w, _, err := r.connectLocal(key, false)
 	if err != nil {
 		return err
 	}

@@ -70,7 +70,7 @@ func (o *outbox) refusedForNow(it *item, a packet.Ack, now time.Time) {
 	waited := h.backOff(it.position(), now, o.b.spec.Restart)
 	if waited >= o.b.set.timing.Alarm && !othersPass {
 		o.alarmed = true
-		o.b.set.alarms.Raise(AlarmDown, o.b.spec.Name, "the broker at "+o.b.spec.Remote.String()+" has accepted no message for a while; "+why)
+		o.b.set.alarms.Raise(AlarmDown, o.b.spec.Name, "the broker at "+o.b.address().String()+" has accepted no message for a while; "+why)
 	}
 	if waited >= patience && (othersPass || len(o.holds.byTopic) == 1 || o.holds.full()) { // no other topic can be tried
 		if a.Code == mqtt.QuotaExceeded || !othersPass { // the next message gets the same time

@@ -21,6 +21,7 @@ import (
 // Spec: MQTT 5.0 §4.3, §4.4.
 type relay struct {
 	b           *bridge
+	notify      func(state string) // see runner.notify
 	remote      *wire
 	local       *wire        // nil without incoming patterns
 	rejects     *rejectQueue // likewise
@@ -154,6 +155,9 @@ func (r *relay) loop(ctx context.Context) error {
 				state = degraded
 				r.b.lacksSubscription(missing)
 			}
+			if !sending {
+				r.notify(stateConnected)
+			}
 			sending = true
 		}
 		if sending {
@@ -177,6 +181,9 @@ func (r *relay) loop(ctx context.Context) error {
 		case <-trim:
 			trim, err = nil, r.out.trim()
 		case now := <-tick.C:
+			if sending {
+				r.notify(stateConnected)
+			}
 			if err = r.ping(); err == nil && len(r.answers) == 0 {
 				err = r.out.overdue(now)
 			}
@@ -203,6 +210,9 @@ func (r *relay) handle(a answer, now time.Time) error {
 	case packet.TypeSuback, packet.TypeUnsuback:
 		r.subs.answered(a.ack.PacketID, a.refusal, now)
 	case packet.TypePuback, packet.TypePubrec, packet.TypePubcomp:
+		if a.kind == packet.TypePuback && r.subs.announced(a.ack, now) {
+			return nil
+		}
 		return r.out.acknowledged(a.kind, a.ack, now)
 	}
 	return nil

@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -16,7 +17,10 @@ type runner struct {
 	inbox *inbox // nil without incoming patterns
 	// imported are the local filters whose retained messages were sent through the session that importSession found.
 	imported     map[string]bool
-	noBridgeFlag bool // the remote broker refuses CONNECT with the bridge flag
+	noBridgeFlag bool   // the remote broker refuses CONNECT with the bridge flag
+	notified     string // the last state that notify has published
+	lastAddress  string // see adoptAddress
+	returns      int    // to the first address, since that last accepted the bridge
 
 	// Only one CONNACK reports that the remote session is new. These flags keep that until a connection is used.
 	sessionLost bool // it is certain
@@ -48,6 +52,7 @@ func (b *bridge) run(ctx context.Context, n *broker.Node) {
 		return
 	}
 	r.runInCluster(ctx)
+	r.notifyMirrored(down)
 }
 
 // persist calls f, which uses the store, until it succeeds. It returns false if ctx ends first.
@@ -71,12 +76,14 @@ func (r *runner) lead(ctx context.Context) {
 	defer r.active.Add(-1)
 	defer r.recovered()
 	r.mirror(starting, "")
+	r.notify(stateDisconnected)
+	r.moveTo(0)
 	if err := r.queueRetained(ctx); err != nil && ctx.Err() == nil {
 		// The backlog must be sent all the same: that may be what frees the disk.
 		r.set.log.Warn("bridge could not queue the existing retained messages, and tries again at its next start", "bridge", r.spec.Name, "err", err)
 	}
 	out := newOutbox(r.bridge, r.node, r.spoolsOf(r.node))
-	if !r.persist(ctx, "reading its state", out.load) {
+	if !r.persist(ctx, "reading its state", out.load) || !r.persist(ctx, "reading its state", r.loadAddress) {
 		return
 	}
 	defer out.close()
@@ -85,11 +92,25 @@ func (r *runner) lead(ctx context.Context) {
 	for {
 		began := time.Now()
 		err := r.relayOnce(ctx, out, subs)
+		if !r.set.clustered() || r.claim().Node == r.node.Name() {
+			r.notify(stateDisconnected)
+		}
 		if ctx.Err() != nil {
 			return
 		}
+		if errors.Is(err, errFirstIsBack) {
+			r.returns++
+			r.moveTo(0)
+			r.mirror(starting, "")
+			backoff.Reset()
+			continue
+		}
 		r.failed(err)
-		if time.Since(began) > r.spec.Restart || out.searching() {
+		searching := out.searching()
+		if !searching { // the search for a refused message needs the same broker
+			r.moveTo(r.position.Load() + 1)
+		}
+		if time.Since(began) > r.spec.Restart || searching {
 			backoff.Reset()
 		}
 		t := time.NewTimer(backoff.Next(initialBackoff, r.spec.Restart))

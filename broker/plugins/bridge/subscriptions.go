@@ -21,7 +21,7 @@ type subscriptions struct {
 	sentAt  time.Time
 }
 
-// request is one SUBSCRIBE or UNSUBSCRIBE.
+// request is one SUBSCRIBE or UNSUBSCRIBE, or the PUBLISH of the state.
 type request struct {
 	kind   requestKind
 	filter packet.TopicFilter
@@ -39,7 +39,8 @@ type requestKind uint8
 const (
 	unsubscribe requestKind = iota // from a pattern that was removed
 	subscribe
-	queryID // see idQueryPrefix
+	queryID  // see idQueryPrefix
+	announce // publish stateConnected, with the filter as topic name
 )
 
 // firstRequestID is the packet identifier of the first request. Those of messages are lower.
@@ -70,6 +71,9 @@ func newSubscriptions(b *bridge) *subscriptions {
 		}
 	}
 	add(queryID, packet.TopicFilter{Filter: idQueryPrefix + b.set.brokerID})
+	if b.spec.notifiesRemote() {
+		add(announce, packet.TopicFilter{Filter: b.stateTopic()})
+	}
 	return s
 }
 
@@ -89,7 +93,7 @@ func (s *subscriptions) connected(sessionPresent, private bool) {
 		switch {
 		case r.kind == queryID: // even without incoming topics, because the other side may have a bridge too
 			r.done = v5 || !private || r.closes >= maxCloses
-		case r.kind == subscribe && (v5 || !sessionPresent):
+		case r.kind == subscribe && (v5 || !sessionPresent), r.kind == announce:
 			r.done = false
 		}
 		if r.closes < maxCloses {
@@ -111,6 +115,9 @@ func (s *subscriptions) next(now time.Time, limit mqtt.QoS) packet.Packet {
 			continue
 		}
 		s.pending, s.sentAt = r, now
+		if r.kind == announce {
+			return &packet.Publish{PacketID: r.id, Topic: r.filter.Filter, Payload: []byte(stateConnected), QoS: mqtt.AtLeastOnce, Retain: true}
+		}
 		if r.kind == unsubscribe {
 			return &packet.Unsubscribe{PacketID: r.id, Filters: []string{r.filter.Filter}}
 		}
@@ -146,6 +153,21 @@ func (s *subscriptions) answered(id uint16, refusal error, now time.Time) {
 	}
 }
 
+// announced handles a PUBACK if it is that of the state, and reports whether it is.
+func (s *subscriptions) announced(a packet.Ack, now time.Time) bool {
+	r := s.list[len(s.list)-1]
+	if r.kind != announce || r.id != a.PacketID {
+		return false
+	}
+	if a.Code.IsError() {
+		s.b.logOnce("the remote broker refuses the state of the bridge; "+stateRemedy, r.filter.Filter, withReason(a.Code, a.ReasonString))
+	}
+	s.answered(r.id, nil, now)
+	return true
+}
+
+const stateRemedy = "change notification_topic, or set notifications_local_only"
+
 func (s *subscriptions) refuse(r *request, why error, now time.Time) {
 	if s.pending == r {
 		s.pending = nil
@@ -169,6 +191,11 @@ func (s *subscriptions) disconnected(err error, now time.Time) error {
 	r.closes++
 	if r.closes < maxCloses {
 		return err
+	}
+	if r.kind == announce {
+		r.err = errors.New("the remote broker closes the connection when the bridge publishes its state; " + stateRemedy)
+		r.retryAt = now.Add(r.backoff.Next(time.Second, maxClosedBackoff))
+		return &blamed{err, "the state of the bridge was pending"}
 	}
 	r.done = r.kind != subscribe
 	r.err = fmt.Errorf("the remote broker closes the connection when the bridge subscribes to %s", r.filter.Filter)

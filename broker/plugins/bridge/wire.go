@@ -28,6 +28,7 @@ type wire struct {
 	// maxPacket is the size in bytes above which next does not keep a packet in memory; 0 = any size.
 	maxPacket int
 	skipped   bool // the last PUBLISH was above maxPacket, and lacks its properties and payload
+	hasWill   bool // the peer must publish the will however the connection ends
 
 	mu        sync.Mutex
 	out       []byte // to be written
@@ -279,7 +280,10 @@ func (w *wire) setReason(err error) {
 
 // disconnect sends DISCONNECT and closes the connection. No other goroutine may use it any more.
 func (w *wire) disconnect() {
+	defer func() { _ = w.nc.Close() }()
+	if w.hasWill { // most brokers would discard it after a DISCONNECT
+		return
+	}
 	_ = w.nc.SetWriteDeadline(time.Now().Add(time.Second))
 	_, _ = w.nc.Write((&packet.Disconnect{Code: mqtt.ReasonCode(w.reason.Load())}).Append(nil, w.dec.Version))
-	_ = w.nc.Close()
 }

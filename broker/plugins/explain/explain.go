@@ -325,8 +325,13 @@ func (e explainer) explain(c *admin.Call) (*explanation, error) {
 			return nil, err
 		}
 		x.client.Listener = x.listener.At(x.listener.Info.Addr, cert)
+		username, clientID, err := cmp.Or(lis.Certificates, new(listener.TLS)).Identify(cert, lis.Proven)
+		if err != nil {
+			return nil, err
+		}
+		x.client.Key.ClientID = cmp.Or(clientID, key.ClientID)
 		if lis.Proven {
-			x.client.Username, x.client.HasUser, x.client.Proven = cert.Subject.CommonName, true, true
+			x.client.Username, x.client.HasUser, x.client.Proven = username, true, true
 		}
 	}
 	if a := c.Arg("address"); a != "" {

@@ -170,6 +170,7 @@ var fixedPaths = object{
 	"/metrics": object{"get": object{"operationId": "metrics", "summary": "Metrics of the node for Prometheus", "responses": refused(object{"200": object{
 		"description": "Prometheus' text format.", "content": object{"text/plain": object{"schema": text}}}})}},
 	"/restmqtt/api/v1/publish": object{"post": publish("post"), "put": publish("put")},
+	"/restmqtt/api/v1/request": object{"post": publishAndWait()},
 	"/api/v2/client": v2("get", "v2_client", "Whether a client is connected", "status", []string{"online", "offline", "unknown"},
 		object{"topics": object{"type": "object", "description": "QoS by topic filter", "additionalProperties": object{"type": "integer"}}}, query("topics", "true: include its subscriptions", false)),
 	"/api/v2/disconnect": v2("post", "v2_disconnect", "Disconnect a client", "result", []string{"ok", "not found"}, nil, query("cleanup", "true: delete its session too", false)),
@@ -221,4 +222,19 @@ func publish(method string) object {
 
 func (a api) serveOpenAPI(w http.ResponseWriter, _ *http.Request) {
 	web.WriteJSON(w, http.StatusOK, a.openAPI())
+}
+
+// publishAndWait describes /restmqtt/api/v1/request.
+func publishAndWait() object {
+	o := publish("post")
+	o["operationId"], o["summary"] = "post_restmqtt_request", "Publish a message and wait for the response"
+	o["description"] = "It takes the parameters of /restmqtt/api/v1/publish, of which response_topic is required. It needs http_pub.max_request_timeout."
+	o["parameters"] = append(o["parameters"].([]any), query("timeout", "seconds to wait, or a duration such as 500ms", false))
+	responses := o["responses"].(object)
+	responses["200"] = response("The first response.", object{"type": "object", "required": []string{"result", "response"},
+		"properties": object{"result": text, "response": object{"type": "object",
+			"properties": object{"topic": text, "payload": text, "payload_encoding": text, "content_type": text}}}})
+	responses["404"] = object{"description": "The topic has no subscriber, or the listener does not serve the module http_pub."}
+	responses["504"] = object{"description": "No response has arrived in time."}
+	return o
 }

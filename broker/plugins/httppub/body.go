@@ -34,6 +34,14 @@ const (
 	parsedAtOnce = 2
 )
 
+// close releases the memory and the client of the request.
+func (b *requestBody) close() {
+	b.memory.Close()
+	if b.client != nil {
+		b.client.Close()
+	}
+}
+
 // reserve reserves n bytes in the ledger until the end of the request.
 func (b *requestBody) reserve(n int) error {
 	if err := b.memory.Reserve(int64(n)); err != nil {

@@ -10,12 +10,12 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/hook"
-	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/transport/listener"
 	"github.com/lunemq/lunemq/conf"
@@ -31,6 +31,7 @@ type Config struct {
 	Password   value.Secret        `key:"http_pub.mqtt_auth.password" login:"true" protects:"webhooks.,ldap." reload:"live" doc:"Password for the mode predefined."`
 	ClientID   string              `key:"http_pub.mqtt_auth.client_id" reload:"live" doc:"Client identifier for the mode predefined."`
 	Check      bool                `key:"http_pub.check_anonymous" default:"on" vernemq:"off" risk:"where anonymous clients are accepted, messages published over HTTP may have any topic" when:"allow_anonymous" reload:"live" doc:"Authorize messages published over HTTP even if allow_anonymous = on. off: plugins are skipped, and client_id may be omitted."`
+	MaxTimeout time.Duration       `key:"http_pub.max_request_timeout" default:"off" words:"off=0" unit:"s" range:"0..120" reload:"live" doc:"Longest time that POST /restmqtt/api/v1/request waits for the response to its message. off = that endpoint is disabled, so callers cannot receive messages."`
 	Mountpoint listener.Mountpoint `key:"http_pub.mountpoint" default:"off" reload:"live" doc:"Mountpoint of the messages."`
 }
 
@@ -73,11 +74,13 @@ var statusOf = map[conn.Cause]int{
 // http_pub.* for one listener. The response follows once an acknowledgement could be sent: 200 with
 // the number of deliveries, 400 for an invalid request, 401 or 403 if the client or the message is
 // refused, 413 for a message that is too large, 429 above max_message_rate or a tenant's share of memory, 503 if the broker cannot
-// accept the message at present.
-func (p *plugin) handler(own listener.Publish) http.Handler {
+// accept the message at present. With awaits, it is the handler of /restmqtt/api/v1/request.
+func (p *plugin) handler(own listener.Publish, awaits bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		deliveries, err := publish(p.host, &p.turns, w, r, own)
-		status, answer := http.StatusOK, map[string]any{"result": "ok", "copies": deliveries}
+		body := &requestBody{r: r, turns: &p.turns}
+		defer body.close() // after the response, whose memory it counts too
+		answer, err := p.publish(w, body, own, awaits)
+		status := http.StatusOK
 		if err != nil {
 			no := &refusal{http.StatusServiceUnavailable, err.Error()}
 			if refused := (*conn.Refusal)(nil); errors.As(err, &refused) {
@@ -96,13 +99,17 @@ func (p *plugin) handler(own listener.Publish) http.Handler {
 }
 
 // publish publishes the message of a request. It only translates: the in-process client decides.
-func publish(host *broker.Host, turns *fair.Slots, w http.ResponseWriter, r *http.Request, own listener.Publish) (deliveries int, err error) {
+func (p *plugin) publish(w http.ResponseWriter, body *requestBody, own listener.Publish, awaits bool) (answer map[string]any, err error) {
+	host, r := p.host, body.r
 	if r.Method != http.MethodPost && r.Method != http.MethodPut {
 		w.Header().Set("Allow", "POST, PUT")
-		return 0, refuse(http.StatusMethodNotAllowed, "use POST or PUT")
+		return nil, refuse(http.StatusMethodNotAllowed, "use POST or PUT")
 	}
 	active := host.ActiveConfig()
 	cfg := conf.Section[Config](active).withOverrides(own)
+	if awaits && cfg.MaxTimeout == 0 {
+		return nil, refuse(http.StatusForbidden, "this endpoint is disabled; set http_pub.max_request_timeout")
+	}
 	checked := cfg.Check || !broker.Core(active).Access.AllowAnonymous
 	bound := web.Mountpoint(r)
 	peer := broker.RequestOptions{Kind: "http", Mountpoint: cmp.Or(bound, string(cfg.Mountpoint)), Proven: cfg.Mode == "predefined"}
@@ -112,9 +119,9 @@ func publish(host *broker.Host, turns *fair.Slots, w http.ResponseWriter, r *htt
 	}
 	client, err := host.NewRequest(r.Context(), peer)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	defer client.Close()
+	body.client = client
 	identity := func(as conn.Credentials) conn.Credentials {
 		if peer.Proven {
 			as = conn.Credentials{ClientID: cfg.ClientID, Username: cfg.User, Password: cfg.Password.Reveal()}
@@ -125,44 +132,46 @@ func publish(host *broker.Host, turns *fair.Slots, w http.ResponseWriter, r *htt
 		return as
 	}
 
-	body := &requestBody{r: r, client: client, turns: turns}
-	defer func() { body.memory.Close() }()
 	charge := func(mountpoint string) error {
 		body.memory = host.RequestMemory().Hold(ledger.Mountpoint(mountpoint))
 		return body.reserve(requestBytes + cap(body.data))
 	}
 	if bound != "" {
 		if err := charge(bound); err != nil {
-			return 0, err
+			return nil, err
 		}
 	}
 	first, err := body.credentials(!peer.Proven)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	as := identity(first)
 	if as.ClientID == "" && checked {
-		return 0, body.withHint(refuse(http.StatusBadRequest, "client_id is missing"))
+		return nil, body.withHint(refuse(http.StatusBadRequest, "client_id is missing"))
 	}
 	if err := client.Login(r.Context(), as); err != nil {
-		return 0, body.withHint(err)
+		return nil, body.withHint(err)
 	}
 	if bound != "" && client.Mountpoint() != bound {
-		return 0, refuse(http.StatusForbidden, "the client belongs to another mountpoint than the API key")
+		return nil, refuse(http.StatusForbidden, "the client belongs to another mountpoint than the API key")
 	}
 	if bound == "" && host.Tenants().Of(client.Mountpoint()) != nil { // only now, or a stranger could use up the tenant's share
 		if err := charge(client.Mountpoint()); err != nil {
-			return 0, err
+			return nil, err
 		}
 	}
-	p, err := body.parse()
+	q, err := body.parse()
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	if identity(p.Credentials) != as {
-		return 0, refuse(http.StatusBadRequest, "the client in the body differs from the one that was authenticated; "+credentialsFirst)
+	if identity(q.Credentials) != as {
+		return nil, refuse(http.StatusBadRequest, "the client in the body differs from the one that was authenticated; "+credentialsFirst)
 	}
-	return client.Publish(r.Context(), &p.message)
+	if awaits {
+		return p.request(r.Context(), body, q, cfg.MaxTimeout)
+	}
+	deliveries, err := client.Publish(r.Context(), &q.message)
+	return map[string]any{"result": "ok", "copies": deliveries}, err
 }
 
 // unchecked has the hooks for http_pub.check_anonymous = off. They permit messages without asking the plugins, which

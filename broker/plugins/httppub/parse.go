@@ -26,10 +26,11 @@ import (
 type publishRequest struct {
 	conn.Credentials
 	message mqtt.Message
+	timeout string // see parseTimeout
 }
 
 // publishFields are the names of parameters in the query, in headers and in a JSON object.
-var publishFields = []string{"topic", "qos", "retain", "payload", "encoding", "user", "password", "client_id", "message_expiry_interval", "content_type", "response_topic", "correlation_data"}
+var publishFields = []string{"topic", "qos", "retain", "payload", "encoding", "user", "password", "client_id", "message_expiry_interval", "content_type", "response_topic", "correlation_data", "timeout"}
 
 // headFields returns the parameters in the query and the headers of a request.
 func headFields(r *http.Request) map[string]string {
@@ -181,7 +182,7 @@ func oversized(p *packet.MessageProperties) string {
 
 // makePublish converts parameters to a message.
 func makePublish(fields map[string]string, payload []byte, props *packet.MessageProperties) (*publishRequest, error) {
-	p := &publishRequest{Credentials: credentialsOf(fields)}
+	p := &publishRequest{Credentials: credentialsOf(fields), timeout: fields["timeout"]}
 	m := &p.message
 	m.Topic, m.Payload = fields["topic"], payload
 	if m.Topic == "" {

@@ -27,5 +27,9 @@ func (p *plugin) Start(_ context.Context, host *broker.Host) error {
 func (*plugin) Settings() []any { return []any{&Config{}} }
 
 func (p *plugin) Routes(l broker.HTTPListener) []web.Route {
-	return []web.Route{{Module: "httppub", Pattern: "/restmqtt/api/v1/publish", Handler: p.handler(l.Config.Publish["http_pub"]), Confined: true}}
+	own := l.Config.Publish["http_pub"]
+	return []web.Route{
+		{Module: "httppub", Pattern: "/restmqtt/api/v1/publish", Handler: p.handler(own, false), Confined: true},
+		{Module: "httppub", Pattern: "/restmqtt/api/v1/request", Handler: p.handler(own, true), Confined: true},
+	}
 }

@@ -111,8 +111,11 @@ func TestModifiers_Register(t *testing.T) {
 	r.register("auth_on_register_m5", nil)
 	r.answers(200, `{"result":"ok","modifiers":{"mountpoint":"new","client_id":"d","username":"x","clean_session":false,"max_message_size":1,"max_message_rate":2,
 		"max_inflight_messages":3,"max_connection_lifetime":4,"expire_at":2000000000,"retry_interval":5000,"upgrade_qos":true,"max_online_messages":-1,"max_offline_messages":6,"queue_type":"lifo",
-		"shared_subscription_policy":"random","allow_register":true,"max_drain_time":7,"throttle":null}}`)
+		"max_delivery_rate":8,"subscriptions":[{"topic":"a/+","qos":1}],"shared_subscription_policy":"random","allow_register":true,"max_drain_time":7,"throttle":null}}`)
 	_, m := r.hooks.AuthOnRegister(background, &hook.Register{Client: client(mqtt.V311)})
+	if s := m.Subscriptions; *m.MaxDeliveryRate != 8 || len(s) != 1 || s[0].Filter != "a/+" || s[0].Subscription.QoS != 1 {
+		t.Errorf("got the rate %d and %+v", *m.MaxDeliveryRate, s)
+	}
 	if m.Expires.Unix() != 2000000000 {
 		t.Errorf("expire_at: got %s", m.Expires)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
 )
 
 // properties5 has one property of each kind that a message can have.
@@ -127,6 +128,12 @@ func TestRequests_Bytes(t *testing.T) {
 	r.hooks.AuthOnRegister(background, &hook.Register{Client: c, Password: []byte{0xff}})
 	f("register", `{"mountpoint":"m","client_id":"c","username":null,"peer_addr":"local","peer_port":0,"password":null,"password_base64":"/w==","clean_session":false,
 		"listener_addr":"127.0.0.1","listener_port":8883,"listener_type":"mqtts","client_cert":"/w=="}`)
+	c.Listener.Cert = certtest.NewCA(t, "ca").Issue(t, "door", nil).Cert
+	c.Listener.Cert.Raw = []byte{0xff}
+	r.hooks.AuthOnRegister(background, &hook.Register{Client: c})
+	f("certificate", `{"mountpoint":"m","client_id":"c","username":null,"peer_addr":"local","peer_port":0,"password":null,"clean_session":false,
+		"listener_addr":"127.0.0.1","listener_port":8883,"listener_type":"mqtts","client_cert":"/w==",
+		"certificate":{"cn":"door","subject":"CN=door","issuer":"CN=ca","san_dns":["localhost"],"san_email":[],"san_uri":[],"san_ip":["127.0.0.1"]}}`)
 }
 
 // TestConfig_Hooks: the configuration accepts exactly the existing hooks.

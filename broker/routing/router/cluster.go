@@ -110,20 +110,23 @@ type Route struct {
 	QoS        mqtt.QoS   // highest QoS granted
 	Persistent bool       // a persistent session has such a subscription
 	Online     uint32     // members of the share group that are connected, see Router.Online
+	Roster     Roster
 }
 
-// AddRoute adds or replaces a route to another node.
+// AddRoute adds or replaces a route to another node. Calls of AddRoute and RemoveRoute must not overlap.
 func (r *Router) AddRoute(peer Subscriber, x Route) {
 	o := subtrie.Options{ID: x.Online, QoS: x.QoS, Flags: subtrie.Remote | subtrie.RetainAsPublished}
 	if x.Persistent {
 		o.Flags |= subtrie.Persistent
 	}
 	r.subs.Put(x.Mountpoint, x.Of, o, peer)
+	r.setRoster(peer, x.Mountpoint, x.Of, x.Roster)
 }
 
 // RemoveRoute removes a route to another node.
 func (r *Router) RemoveRoute(peer Subscriber, mountpoint string, of mqtt.Share) {
 	r.subs.Remove(mountpoint, of.Name, of.Filter, peer)
+	r.setRoster(peer, mountpoint, of, "")
 }
 
 // onlyStalled is the value of Route.Online for a node whose connected members are all stalled or have full queues.
@@ -137,16 +140,18 @@ func (r *Router) Online(mountpoint string, of mqtt.Share) uint32 {
 
 // EstimateOnline is Online for a caller that must not wait for the lock of a client. A member that is locked counts as busy.
 func (r *Router) EstimateOnline(mountpoint string, of mqtt.Share) uint32 {
-	return r.online(mountpoint, of, func(s Subscriber) mqtt.Readiness {
-		client, is := s.(interface{ TryReadiness() (mqtt.Readiness, bool) })
-		if !is {
-			return s.Readiness()
-		}
-		if ready, ok := client.TryReadiness(); ok {
-			return ready
-		}
-		return mqtt.Busy
-	})
+	return r.online(mountpoint, of, estimateReadiness)
+}
+
+func estimateReadiness(s Subscriber) mqtt.Readiness {
+	client, is := s.(interface{ TryReadiness() (mqtt.Readiness, bool) })
+	if !is {
+		return s.Readiness()
+	}
+	if ready, ok := client.TryReadiness(); ok {
+		return ready
+	}
+	return mqtt.Busy
 }
 
 func (r *Router) online(mountpoint string, of mqtt.Share, readiness func(Subscriber) mqtt.Readiness) (n uint32) {
@@ -171,7 +176,7 @@ func (r *Router) online(mountpoint string, of mqtt.Share, readiness func(Subscri
 }
 
 // maxHops limits how often a message for a share group is forwarded between nodes, while members migrate.
-// The subscription identifier of a delivery to another node carries the number of hops.
+// The subscription identifier of a delivery to another node carries the number of hops, and a pin.
 const maxHops = 100
 
 // Receive delivers a message from another node to the clients of this one: to one member of share,
@@ -240,6 +245,26 @@ func (r *Router) receiveShared(now time.Time, m *mqtt.Message, share *mqtt.Share
 // another node.
 func (r *Router) forwardShared(now time.Time, m *mqtt.Message, g *subtrie.Group[Subscriber], from Subscriber,
 	hops uint32, b *Batch) int {
+	pinned, hops := pin(hops>>hopBits), hops%(1<<hopBits)
+	to, ok := r.receivingMember(m, g, from, pinned, hops)
+	if !ok {
+		return 0
+	}
+	d := r.shared(m, g, to)
+	if to.Options.Flags&subtrie.Remote != 0 {
+		d.SubscriptionID = uint32(pinned)<<hopBits + hops + 1
+	}
+	return b.deliver(now, packet.Single(m), to.Subscriber, d, mqtt.Offline)
+}
+
+// receivingMember returns the member of a group, or the next node, for a message from another node.
+func (r *Router) receivingMember(m *mqtt.Message, g *subtrie.Group[Subscriber], from Subscriber, pinned pin,
+	hops uint32) (subtrie.Match[Subscriber], bool) {
+	if s := r.Strategy(g.Share.Name); s != RoundRobin {
+		if owner := r.receivedByKey(m, g, keySearch{strategy: s, pinned: pinned, not: from}, hops); owner.standing != absent {
+			return owner.to, true
+		}
+	}
 	// A forwarded message stays at a node with a member, so that it does not run in a
 	// loop while all members are offline.
 	to, ok := r.choose(LocalOnly, g, from)
@@ -249,15 +274,10 @@ func (r *Router) forwardShared(now time.Time, m *mqtt.Message, g *subtrie.Group[
 	if !ok && hops < maxHops { // the last member may have migrated to the sending node
 		to, ok = r.choose(PreferLocal, g, nil)
 	}
-	if !ok {
-		return 0
+	if ok {
+		to = r.permittedMember(m, g, to, from, hops)
 	}
-	to = r.permittedMember(m, g, to, from, hops)
-	d := r.shared(m, g, to)
-	if to.Options.Flags&subtrie.Remote != 0 {
-		d.SubscriptionID = hops + 1
-	}
-	return b.deliver(now, packet.Single(m), to.Subscriber, d, mqtt.Offline)
+	return to, ok
 }
 
 // Barrier waits until all messages that are being routed are delivered. Those with identifiers above lastID

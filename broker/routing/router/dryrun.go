@@ -90,6 +90,9 @@ func (r *Router) dryRunPlain(now time.Time, m *mqtt.Message, b *Batch, gets map[
 func withOwnCursor(g subtrie.Group[Subscriber]) subtrie.Group[Subscriber] {
 	own := new(subtrie.GroupState)
 	own.Next.Store(g.Next.Load())
+	if all := rostersOf(&g); all != nil {
+		own.Rosters.Store(all)
+	}
 	g.GroupState = own
 	return g
 }
@@ -97,7 +100,9 @@ func withOwnCursor(g subtrie.Group[Subscriber]) subtrie.Group[Subscriber] {
 // notChosen returns the members of a group that do not get the message.
 func (b *Batch) notChosen(r *Router, g *subtrie.Group[Subscriber], gets map[Subscriber]bool) (list []Candidate) {
 	why := "another member of the share group " + g.Share.Name + " is next"
-	if b.policyOr(r) == Random {
+	if s := r.Strategy(g.Share.Name); s != RoundRobin {
+		why = "the strategy " + string(s) + " selects another member of the share group " + g.Share.Name
+	} else if b.policyOr(r) == Random {
 		why = "another member of the share group " + g.Share.Name + " was chosen at random; the next message may go to this one"
 	}
 	for i := range g.Members.Len() {

@@ -19,6 +19,8 @@ type Batch struct {
 	OncePerSession bool
 	// WillClock is mqtt.Will.Clock of the will that is being published, otherwise 0.
 	WillClock uint64
+	// Connection keeps the Pins of the publisher; nil if it has no connection.
+	Connection interface{ Pins() *Pins }
 
 	replicated  bool // the Replicator has writes that must be committed before Store
 	changes     []change

@@ -34,15 +34,16 @@ type Subscriber interface {
 
 // Router has the routing table and the retained messages. Safe for concurrent use.
 type Router struct {
-	subs      *subtrie.Trie[Subscriber]
-	retained  *retain.Store
-	metrics   *metric.Broker
-	each      bool // overlapping_subscriptions = each
-	policy    atomic.Uint32
-	filtered  atomic.Bool              // see SetFiltered
-	cluster   *cluster                 // nil without other nodes
-	taps      atomic.Pointer[tapTable] // nil = none
-	fullNodes fullNodes
+	subs       *subtrie.Trie[Subscriber]
+	retained   *retain.Store
+	metrics    *metric.Broker
+	each       bool // overlapping_subscriptions = each
+	policy     atomic.Uint32
+	strategies atomic.Pointer[Strategies] // nil = all groups have RoundRobin
+	filtered   atomic.Bool                // see SetFiltered
+	cluster    *cluster                   // nil without other nodes
+	taps       atomic.Pointer[tapTable]   // nil = none
+	fullNodes  fullNodes
 }
 
 // New returns an empty router. With each, a message that matches several subscriptions of a session

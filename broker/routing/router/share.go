@@ -162,7 +162,11 @@ func (r *Router) sharePart(now time.Time, part packet.Burst, g *subtrie.Group[Su
 		if part.Count > 1 {
 			least = x.Subscriber.Readiness()
 		}
-		n := b.deliver(now, &part, x.Subscriber, r.shared(part.Template, g, x), least)
+		d := r.shared(part.Template, g, x)
+		if x.Options.Flags&subtrie.Remote != 0 {
+			d.SubscriptionID = uint32(b.pins(r.Strategy(g.Share.Name)).get(g.Share)) << hopBits
+		}
+		n := b.deliver(now, &part, x.Subscriber, d, least)
 		part.Cut(n)
 		deliveries += n
 	}
@@ -175,6 +179,11 @@ func (r *Router) member(m *mqtt.Message, g *subtrie.Group[Subscriber], b *Batch)
 		if x, ok = b.admission.members[*g.Share]; ok {
 			g.Next.Add(1)
 			return x, true
+		}
+	}
+	if s := r.Strategy(g.Share.Name); s != RoundRobin {
+		if owner := r.publishedByKey(s, m, g, b); owner.standing != absent {
+			return owner.to, true
 		}
 	}
 	if x, ok = r.choose(b.policyOr(r), g, nil); ok {
@@ -239,7 +248,13 @@ func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber,
 	for _, it := range items {
 		g, found := r.subs.Group(mountpoint, *it.Delivery.Share)
 		var to subtrie.Match[Subscriber]
-		if c := choices[*it.Delivery.Share]; found && c != nil && c.left > 0 && c.to.Subscriber.Readiness() >= c.ready {
+		var owner keyOwner
+		if s := r.Strategy(it.Delivery.Share.Name); found && s != RoundRobin {
+			owner = r.byKey(it.Message, &g, keySearch{strategy: s, not: from})
+		}
+		if owner.standing == taking || owner.standing == disconnected {
+			to, found = owner.to, permanently || owner.standing == taking
+		} else if c := choices[*it.Delivery.Share]; found && c != nil && c.left > 0 && c.to.Subscriber.Readiness() >= c.ready {
 			to, c.left = c.to, c.left-1
 		} else if found {
 			if to, found = r.choose(r.Policy(), &g, from); !found && permanently && r.Policy() == LocalOnly {

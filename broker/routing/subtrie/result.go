@@ -38,6 +38,7 @@ type GroupState struct {
 	Next    atomic.Uint64 // counts the messages for round robin
 	Durable atomic.Bool   // a persistent session has been a member
 	Stored  atomic.Bool   // the messages from before that are stored too
+	Rosters atomic.Value  // the members on other nodes, in a form that the caller chooses
 }
 
 // Result collects the matches of a topic name. Owned by one goroutine. Its slices are reused after

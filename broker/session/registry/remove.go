@@ -168,6 +168,9 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*QueuedMessage)
 	return n, err
 }
 
+// Migrating reports whether the session is migrating to or from this node. The caller holds the lock.
+func (c *Client) Migrating() bool { return c.migratingLocked() }
+
 // migrating is migratingLocked for callers that do not hold the lock.
 func (c *Client) migrating() bool {
 	c.Lock()

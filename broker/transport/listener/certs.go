@@ -25,7 +25,8 @@ type tlsState struct {
 	recordSize int // bytes
 	revoked    revocations
 	trusted    map[string]bool // the CAs of config.ClientCAs, by caKey
-	identity   bool            // the certificate's common name is the user name
+	identity   bool            // use_identity_as_username
+	options    TLS
 }
 
 // certLoader holds a listener's TLS configuration and reloads it when its files change. It checks for changes
@@ -121,7 +122,7 @@ func (t TLS) ReadCertificate() (*x509.Certificate, error) {
 
 // load reads the files of o.
 func load(o TLS, identity bool) (*tlsState, error) {
-	s := &tlsState{timeout: o.HandshakeTimeout, depth: o.Depth, recordSize: cmp.Or(o.RecordSize, maxRecord), identity: identity}
+	s := &tlsState{timeout: o.HandshakeTimeout, depth: o.Depth, recordSize: cmp.Or(o.RecordSize, maxRecord), identity: identity, options: o}
 	var cas []*x509.Certificate
 	var err error
 	if o.CAFile != "" {
@@ -153,6 +154,8 @@ func load(o TLS, identity bool) (*tlsState, error) {
 		return nil, settingError("require_certificate", errors.New("require_certificate = on needs a cafile with the CAs that sign client certificates"))
 	case o.Require:
 		s.config.ClientAuth = tls.RequireAndVerifyClientCert
+	case o.fields.setsClientID():
+		return nil, settingError("clientid_field", errors.New("clientid_field needs require_certificate = on, or a client without a certificate could choose any identifier"))
 	case identity && cas != nil:
 		s.config.ClientAuth = tls.VerifyClientCertIfGiven
 	}

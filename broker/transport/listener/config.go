@@ -1,11 +1,13 @@
 package listener
 
 import (
+	"crypto/x509"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/lunemq/lunemq/conf/tlsconfig"
 	"github.com/lunemq/lunemq/conf/value"
 )
 
@@ -51,7 +53,8 @@ type SSL struct {
 	Client
 	Proxy
 	TLS
-	Identity bool `key:"use_identity_as_username" default:"off" reload:"live" doc:"Use the common name of the client certificate as the user name, instead of the one in CONNECT. Plugins still authenticate the client, unless accept_certificate_identity is on."`
+	Identity bool `key:"use_identity_as_username" default:"off" reload:"live" doc:"Use the common name of the client certificate, or the field that identity_field selects, as the user name, instead of the one in CONNECT. Plugins still authenticate the client, unless accept_certificate_identity is on."`
+	CertificateFields
 }
 
 // WS is one listener.ws.NAME.
@@ -68,7 +71,8 @@ type WSS struct {
 	Client
 	Proxy
 	TLS
-	Identity bool `key:"use_identity_as_username" default:"off" reload:"live" doc:"Use the common name of the client certificate as the user name, instead of the one in CONNECT. Plugins still authenticate the client, unless accept_certificate_identity is on."`
+	Identity bool `key:"use_identity_as_username" default:"off" reload:"live" doc:"Use the common name of the client certificate, or the field that identity_field selects, as the user name, instead of the one in CONNECT. Plugins still authenticate the client, unless accept_certificate_identity is on."`
+	CertificateFields
 	WebSocket
 }
 
@@ -144,6 +148,32 @@ func (h *HTTP) spec(name, kind string) Spec {
 type HTTPS struct {
 	HTTP
 	TLS
+}
+
+// CertificateFields selects the fields of a client certificate that name the client, see tlsconfig.Identity.
+type CertificateFields struct {
+	UsernameField string `key:"identity_field" default:"cn" enum:"cn,subject,san_dns,san_email,san_uri,san_ip" reload:"live" doc:"Field of the client certificate for use_identity_as_username: the common name, the whole subject in the form of RFC 2253, or the first alternative name of a type. A certificate without it is refused."`
+	ClientIDField string `key:"clientid_field" default:"off" enum:"off,cn,subject,san_dns,san_email,san_uri,san_ip" reload:"live" doc:"Field of the client certificate that replaces the client identifier in CONNECT. A certificate without it is refused. It needs require_certificate."`
+}
+
+func (f CertificateFields) setsClientID() bool {
+	return f.ClientIDField != "" && f.ClientIDField != "off"
+}
+
+// Identify returns the names that a certificate gives its client, "" for those that the client chooses. asUsername is
+// use_identity_as_username. It returns an error if the certificate lacks a field.
+func (t *TLS) Identify(cert *x509.Certificate, asUsername bool) (username, clientID string, err error) {
+	if asUsername {
+		if username, err = tlsconfig.Identity(cert, t.fields.UsernameField); err != nil {
+			return "", "", fmt.Errorf("tls: %w for use_identity_as_username", err)
+		}
+	}
+	if t.fields.setsClientID() {
+		if clientID, err = tlsconfig.Identity(cert, t.fields.ClientIDField); err != nil {
+			return "", "", fmt.Errorf("tls: %w for clientid_field", err)
+		}
+	}
+	return username, clientID, nil
 }
 
 // Mountpoint is a prefix of topics. Empty means none and is written "off".

@@ -103,6 +103,8 @@ type Peer struct {
 	// Identity is the user name from the client's certificate or a trusted proxy,
 	// or "".
 	Identity string
+	// ClientID is the client identifier from the certificate, or "".
+	ClientID string
 }
 
 // State is the state of a listener.

@@ -2,6 +2,7 @@ package listener
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -34,6 +35,8 @@ type TLS struct {
 	// HandshakeTimeout starts when the connection is accepted. Waiting for a slot
 	// of Gate does not count.
 	HandshakeTimeout time.Duration `key:"tls_handshake_timeout" default:"5000" mosquitto:"90000" risk:"connections that never finish the handshake are kept for a long time" unit:"ms" range:"1.." reload:"live" doc:"Time limit for the TLS handshake. A wait behind other handshakes is timed separately, with the same limit."`
+
+	fields CertificateFields // zero for HTTPS
 }
 
 // check reports errors that involve several settings. key is the name of the listener's setting.
@@ -98,14 +101,9 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	}
 	e.peer.Cert = list[0]
 	e.listener.certs.tracker.add(e.base, clientCerts{list, chains}, s)
-	if !s.identity {
-		return nil
-	}
-	e.peer.Identity = list[0].Subject.CommonName
-	if e.peer.Identity == "" {
-		return errors.New("tls: the client's certificate has no common name for use_identity_as_username")
-	}
-	return nil
+	username, clientID, err := s.options.Identify(list[0], s.identity)
+	e.peer.Identity, e.peer.ClientID = cmp.Or(username, e.peer.Identity), clientID // a proxy may have named the user
+	return err
 }
 
 // receivedHello waits for a slot of Gate. crypto/tls calls it when the ClientHello is complete, before it
@@ -197,6 +195,7 @@ func (c *handshakeConn) Read(p []byte) (int, error) {
 // Spec returns the options for Open. The caller adds limits and callbacks.
 func (s SSL) Spec(name string) Spec {
 	spec := s.Client.spec("ssl."+name, "mqtts", s.Address)
+	s.TLS.fields = s.CertificateFields
 	spec.TLS, spec.Identity, spec.Proxy = &s.TLS, s.Identity, s.Proxy
 	return spec
 }

@@ -289,6 +289,7 @@ func (s WS) Spec(name string) Spec {
 // Spec returns the options for Open. The caller adds limits and callbacks.
 func (s WSS) Spec(name string) Spec {
 	spec := s.Client.spec("wss."+name, "mqttwss", s.Address)
+	s.TLS.fields = s.CertificateFields
 	spec.TLS, spec.Identity, spec.WebSocket, spec.Proxy = &s.TLS, s.Identity, &s.WebSocket, s.Proxy
 	return spec
 }

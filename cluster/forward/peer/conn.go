@@ -158,7 +158,9 @@ func (w *writer) addMessage(b *link.Batch, now time.Time, x *item) {
 	}
 	m := x.Message.m
 	var publisher string
-	if x.Seq != 0 && w.p.node.NamesPublishers() && m.Publisher.Mountpoint == m.Mountpoint {
+	share := x.Message.d.Share
+	isKey := share != nil && w.p.node.Router.Strategy(share.Name).ByPublisher()
+	if (isKey || x.Seq != 0 && w.p.node.NamesPublishers()) && m.Publisher.Mountpoint == m.Mountpoint {
 		publisher = m.Publisher.ClientID
 	}
 	w.head = appendMessage(w.head[:0], now, m, &x.Message.d, publisher, &w.lastID)

@@ -34,7 +34,7 @@ type Local struct {
 
 // groups are the share groups of a mountpoint. Guarded by Local.mu.
 type groups struct {
-	online     map[string]uint32 // route.online as it was published, by key
+	online     map[string]census // route.online as it was published, by key
 	recounting bool              // recountTenant is running
 }
 
@@ -52,7 +52,13 @@ type subscription struct {
 type route struct {
 	present bool
 	qos     mqtt.QoS
-	online  uint32 // members of a share group that are connected
+	online  census
+}
+
+// census describes the members of a share group on one node.
+type census struct {
+	count  uint32 // router.Route.Online
+	roster router.Roster
 }
 
 // NewLocal returns a Local without subscriptions, as a source of the table.
@@ -108,15 +114,15 @@ func (o *Local) count(mountpoint string, of mqtt.Share, before, now *router.Inte
 		o.counts[name] = c
 		if of.Name != "" {
 			if o.groups[mountpoint] == nil {
-				o.groups[mountpoint] = &groups{online: map[string]uint32{}}
+				o.groups[mountpoint] = &groups{online: map[string]census{}}
 			}
-			o.groups[mountpoint].online[name] = 0
+			o.groups[mountpoint].online[name] = census{}
 		}
 	}
-	old := c.routes(0)
+	old := c.routes(census{})
 	c.add(before, -1)
 	c.add(now, 1)
-	if c.routes(0) != old {
+	if c.routes(census{}) != old || of.Name != "" && o.node.Router.Strategy(of.Name) != router.RoundRobin {
 		o.changed[name] = struct{}{}
 	}
 }
@@ -132,7 +138,7 @@ func (c *counts) add(i *router.Interest, by int32) {
 }
 
 // routes returns the live route and the persistent one.
-func (c *counts) routes(online uint32) (r [2]route) {
+func (c *counts) routes(online census) (r [2]route) {
 	for i := range c {
 		for q, n := range c[i] {
 			if n > 0 {
@@ -173,7 +179,7 @@ func (o *Local) recountTenant(g *groups) {
 	for key, published := range g.online { // a map may change during the iteration
 		o.mu.Unlock()
 		x, _ := parseKey(key)
-		online := o.node.Router.Online(x.Mountpoint, x.Of)
+		online := census{o.node.Router.Online(x.Mountpoint, x.Of), o.node.Router.Roster(x.Mountpoint, x.Of, false)}
 		o.mu.Lock()
 		if online != published && o.counts[key] != nil {
 			o.changed[key] = struct{}{}
@@ -190,12 +196,12 @@ func (o *Local) recountTenant(g *groups) {
 }
 
 // countOnline returns route.online for the record of a share group.
-func (o *Local) countOnline(key string, x router.Route) uint32 {
-	count := o.node.Router.Online
-	if o.node.Registry.Tenants.Of(x.Mountpoint) != nil {
+func (o *Local) countOnline(key string, x router.Route) census {
+	count, tenant := o.node.Router.Online, o.node.Registry.Tenants.Of(x.Mountpoint) != nil
+	if tenant {
 		count = o.node.Router.EstimateOnline // the records of all tenants wait; recountTenant corrects it
 	}
-	online := count(x.Mountpoint, x.Of)
+	online := census{count(x.Mountpoint, x.Of), o.node.Router.Roster(x.Mountpoint, x.Of, tenant)}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.counts[key] != nil {
@@ -222,7 +228,7 @@ func (o *Local) take() func(time.Time) {
 	keys := slices.Sorted(maps.Keys(changed)) // neighbours share the beginning of their names on the link
 	routes := make([][2]route, len(keys))
 	for i, key := range keys {
-		c, online := changed[key], uint32(0)
+		c, online := changed[key], census{}
 		if x, _ := parseKey(key); x.Of.Name != "" {
 			online = o.countOnline(key, x)
 		}
@@ -246,7 +252,7 @@ func (o *Local) take() func(time.Time) {
 
 // write updates the record of a route. Called with the table's lock held.
 func (o *Local) write(k gossip.Kind, key string, r route) {
-	value := binary.AppendUvarint([]byte{byte(r.qos)}, uint64(r.online))
+	value := append(binary.AppendUvarint([]byte{byte(r.qos)}, uint64(r.online.count)), r.online.roster...)
 	switch old := o.table.Of(o.node.Self, k, key); {
 	case r.present && (!old.Present || string(old.Value) != string(value)):
 		o.table.Put(k == table.PersistentRoute, k, key, gossip.Stamp{}, value)
@@ -263,5 +269,6 @@ func parseKey(key string) (x router.Route, ok bool) {
 
 func parseRoute(e gossip.Entry) route {
 	r := format.Read(e.Value)
-	return route{e.Present, min(mqtt.QoS(r.Byte()&3), mqtt.ExactlyOnce), uint32(r.Uvarint())}
+	qos, count := min(mqtt.QoS(r.Byte()&3), mqtt.ExactlyOnce), uint32(r.Uvarint())
+	return route{e.Present, qos, census{count, router.Roster(r.Rest)}}
 }

@@ -95,7 +95,7 @@ func (r *Remote) update(n membership.Node, key string) {
 	if live := parseRoute(r.table.Of(n, table.LiveRoute, key)); live.present && !r.members.IsGone(n) {
 		v = route{true, max(v.qos, live.qos), live.online}
 	}
-	x.QoS, x.Online = v.qos, v.online
+	x.QoS, x.Online, x.Roster = v.qos, v.online.count, v.online.roster
 	if v.present {
 		r.node.Router.AddRoute(p, x)
 	} else {

@@ -8,7 +8,7 @@ import (
 )
 
 // Version is the version of all records. A module states the version that it was built for.
-const Version = 2
+const Version = 3
 
 // CellSize is the size of a cell in bytes.
 const CellSize = 8

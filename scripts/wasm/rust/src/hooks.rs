@@ -4,7 +4,7 @@ use crate::answer::{Cells, Encode};
 use crate::arguments::{Boolean, Bytes, List, Number, Object, Text};
 
 /// The version of the types below.
-pub(crate) const VERSION: u32 = 2;
+pub(crate) const VERSION: u32 = 3;
 
 /// A part of another type.
 #[repr(C)]
@@ -105,6 +105,21 @@ impl Encode for OnAuthModifiers {
     }
 }
 
+/// A part of another type.
+#[repr(C)]
+pub struct AuthOnRegisterCertificate {
+    /// common name
+    pub cn: Text,
+    /// subject in the form of RFC 2253
+    pub subject: Text,
+    /// issuer in the form of RFC 2253
+    pub issuer: Text,
+    pub san_dns: List<Text>,
+    pub san_email: List<Text>,
+    pub san_uri: List<Text>,
+    pub san_ip: List<Text>,
+}
+
 /// The arguments of auth_on_register.
 #[repr(C)]
 pub struct AuthOnRegister {
@@ -133,6 +148,7 @@ pub struct AuthOnRegister {
     pub properties: Object<OnAuthProperties>,
     /// clean session flag
     pub clean_session: Boolean,
+    pub certificate: Object<AuthOnRegisterCertificate>,
 }
 
 /// A part of another type.
@@ -163,6 +179,34 @@ impl Encode for AuthOnRegisterModifiersProperties {
     fn encode(&self, cells: &mut Cells) {
         cells.list(&self.p_user_property);
         cells.number(&self.p_session_expiry_interval);
+    }
+}
+
+/// A part of another type.
+#[derive(Clone, Debug, Default)]
+pub struct NewTopic {
+    /// topic filter
+    pub topic: Option<String>,
+    /// 0, 1 or 2; a value from 128 is the reason code that refuses the filter
+    pub qos: Option<u32>,
+    /// do not deliver the client's own messages
+    pub no_local: Option<bool>,
+    /// retain as published: keep the retain flag when forwarding
+    pub rap: Option<bool>,
+    /// when to send retained messages
+    pub retain_handling: Option<String>,
+    /// subscription identifier
+    pub sub_id: Option<u32>,
+}
+
+impl Encode for NewTopic {
+    fn encode(&self, cells: &mut Cells) {
+        cells.bytes(&self.topic);
+        cells.number(&self.qos);
+        cells.number(&self.no_local);
+        cells.number(&self.rap);
+        cells.bytes(&self.retain_handling);
+        cells.number(&self.sub_id);
     }
 }
 
@@ -200,6 +244,9 @@ pub struct AuthOnRegisterModifiers {
     pub roles: Option<Vec<String>>,
     /// Unix time at which the credential expires and the connection is closed, unless the client re-authenticates, in seconds
     pub expire_at: Option<u32>,
+    /// messages per second that the broker sends to the client; 0 is unlimited
+    pub max_delivery_rate: Option<u32>,
+    pub subscriptions: Option<Vec<NewTopic>>,
 }
 
 impl Encode for AuthOnRegisterModifiers {
@@ -221,6 +268,8 @@ impl Encode for AuthOnRegisterModifiers {
         cells.number(&self.clean_session);
         cells.list(&self.roles);
         cells.number(&self.expire_at);
+        cells.number(&self.max_delivery_rate);
+        cells.list(&self.subscriptions);
     }
 }
 
@@ -426,34 +475,6 @@ pub struct AuthOnSubscribe {
     pub client_id: Text,
     pub topics: List<Topic>,
     pub properties: Object<OnAuthProperties>,
-}
-
-/// A part of another type.
-#[derive(Clone, Debug, Default)]
-pub struct NewTopic {
-    /// topic filter
-    pub topic: Option<String>,
-    /// 0, 1 or 2; a value from 128 is the reason code that refuses the filter
-    pub qos: Option<u32>,
-    /// do not deliver the client's own messages
-    pub no_local: Option<bool>,
-    /// retain as published: keep the retain flag when forwarding
-    pub rap: Option<bool>,
-    /// when to send retained messages
-    pub retain_handling: Option<String>,
-    /// subscription identifier
-    pub sub_id: Option<u32>,
-}
-
-impl Encode for NewTopic {
-    fn encode(&self, cells: &mut Cells) {
-        cells.bytes(&self.topic);
-        cells.number(&self.qos);
-        cells.number(&self.no_local);
-        cells.number(&self.rap);
-        cells.bytes(&self.retain_handling);
-        cells.number(&self.sub_id);
-    }
 }
 
 /// A part of another type.

@@ -1,0 +1,107 @@
+package rewrite
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/topic"
+	"github.com/lunemq/lunemq/conf"
+)
+
+// Plugin returns the plugin rewrite.
+func Plugin() broker.Plugin { return new(plugin) }
+
+type plugin struct{ host *broker.Host }
+
+func (*plugin) Name() string               { return "rewrite" }
+func (*plugin) Stop(context.Context) error { return nil }
+
+func (p *plugin) Start(_ context.Context, host *broker.Host) error {
+	p.host = host
+	return nil
+}
+
+func (*plugin) Settings() []any { return []any{&Config{}, conf.CrossCheck(warnDisabled)} }
+
+// DefaultPriority puts the plugin after scripts, and before the ACLs.
+func (*plugin) DefaultPriority() int { return 2 }
+
+func warnDisabled(cfg *conf.Result, report func(key, text, remedy string)) {
+	var keys []string
+	for name := range conf.Section[Config](cfg).Rules {
+		keys = append(keys, "rewrite."+name+".source_topic")
+	}
+	broker.WarnDisabled(cfg, "rewrite", keys, report)
+}
+
+func (p *plugin) Hooks() hook.Plugin {
+	cfg := conf.Section[Config](p.host.Config())
+	h := &hooks{publish: cfg.compile("publish"), subscribe: cfg.compile("subscribe")}
+	var sources topic.Filters
+	for _, r := range h.publish {
+		sources = append(sources, r.Source)
+	}
+	has := map[string]bool{"auth_on_publish": h.publish != nil, "auth_on_subscribe": h.subscribe != nil}
+	return hook.Plugin{Hooks: h, Late: &hook.Plugin{Hooks: unsubscriber{p.host}}, Has: func(point string) bool { return has[point] },
+		Topics: func(string) func(string) bool { return sources.Matcher() }}
+}
+
+// hooks apply the rules of one configuration. Immutable.
+type hooks struct {
+	publish, subscribe rules
+}
+
+// AuthOnPublish implements hook.AuthOnPublish.
+func (h *hooks) AuthOnPublish(_ context.Context, p *hook.Publish) (hook.Verdict, *hook.PublishResult) {
+	to, err := h.publish.apply(p.Client, p.Message.Topic, false)
+	switch {
+	case err != nil:
+		return hook.Verdict{Decision: hook.Deny, Code: mqtt.TopicNameInvalid, Reason: err.Error()}, nil
+	case to == p.Message.Topic:
+		return hook.Verdict{}, nil
+	}
+	return hook.Verdict{}, &hook.PublishResult{Topic: &to}
+}
+
+// AuthOnSubscribe implements hook.AuthOnSubscribe.
+func (h *hooks) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (_ hook.Verdict, out *hook.SubscribeResult) {
+	for i, t := range q.Topics {
+		if t.Code.IsError() {
+			continue
+		}
+		to, err := h.subscribe.apply(q.Client, t.Subscription.Filter, true)
+		if to == t.Subscription.Filter {
+			continue
+		}
+		if out == nil {
+			out = &hook.SubscribeResult{Topics: slices.Clone(q.Topics), Verdicts: make([]*hook.Verdict, len(q.Topics))}
+		}
+		if err != nil {
+			out.Verdicts[i] = &hook.Verdict{Decision: hook.Deny, Code: mqtt.TopicFilterInvalid, Reason: err.Error()}
+		} else {
+			out.Topics[i].Filter, out.Topics[i].Subscription.Filter = topic.Join(t.Subscription.ShareName, to), to
+		}
+	}
+	return hook.Verdict{}, out
+}
+
+// unsubscriber is asked after scripts, which undo their own rewrites.
+type unsubscriber struct{ host *broker.Host }
+
+// OnUnsubscribe implements hook.OnUnsubscribe. It asks the session and not the rules, because those may have changed since the client
+// subscribed, or may not apply on its listener.
+func (h unsubscriber) OnUnsubscribe(_ context.Context, u *hook.Unsubscribe) (hook.Verdict, []string) {
+	made := h.host.RewrittenFilters(u.Client.Key, u.Filters)
+	if made == nil {
+		return hook.Verdict{}, nil
+	}
+	filters := slices.Clone(u.Filters)
+	for i, f := range filters {
+		filters[i] = cmp.Or(made[f], f)
+	}
+	return hook.Verdict{}, filters
+}
