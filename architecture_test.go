@@ -109,7 +109,7 @@ var singleHome = map[string]string{
 	"github.com/coreos/go-oidc":          "broker/plugins/oidc",
 	"golang.org/x/oauth2":                "broker/plugins/oidc",
 	"go.opentelemetry.io":                "broker/plugins/tracing",
-	"github.com/gobwas/ws":               "broker/transport/listener",
+	"github.com/gobwas/ws":               "broker/transport/listener broker/plugins/bridge",
 	"github.com/pires/go-proxyproto":     "broker/transport/listener",
 	"go.etcd.io/etcd":                    "cluster/membership/etcd",
 	"go.etcd.io/raft":                    "cluster/replication/raftlog",

@@ -209,7 +209,7 @@ func (c *Conn) finishChanges(cl *registry.Client, list []reply, err error) {
 			case x.next == nil:
 				c.setLatestChange(x.sent, x.prev)
 				if err != nil {
-					c.revertChange(cl, x)
+					c.failChange(cl, x)
 				}
 			case err == nil:
 				x.next.prev = nil
@@ -221,25 +221,33 @@ func (c *Conn) finishChanges(cl *registry.Client, list []reply, err error) {
 	}
 }
 
-// revertChange restores one subscription, unless the session has ended.
-func (c *Conn) revertChange(cl *registry.Client, x *change) {
-	if cl == nil || cl.Session() != x.st {
+// failChange reverts a change. In a cluster it keeps that of a former connection: other nodes can delay the result until the next
+// connection has made the same change.
+func (c *Conn) failChange(cl *registry.Client, x *change) {
+	if cl != nil && cl.Session() == x.st && c.srv.Registry.Coordinator != nil && !cl.Attached(c) {
+		cl.StoreSubscriptions(x.sent)
 		return
 	}
-	if c.srv.Registry.Coordinator != nil && !cl.Attached(c) { // other nodes can delay a result until the next connection has subscribed
-		cl.StoreSubscriptions(x.sent)
+	c.srv.revertChange(cl, x)
+}
+
+// revertChange restores one subscription, unless the session has ended.
+func (s *Server) revertChange(cl *registry.Client, x *change) {
+	if cl == nil || cl.Session() != x.st {
 		return
 	}
 	if x.had {
 		if x.st.Subscribed(x.sent, x.old) && x.position != nil {
 			x.st.SetFeedPosition(x.sent, x.position)
 		}
-		c.srv.Router.Subscribe(c.info.Key.Mountpoint, x.old, cl, x.st.Persistent())
+		s.Router.Subscribe(cl.Key().Mountpoint, x.old, cl, x.st.Persistent())
 	} else if now, has := x.st.Unsubscribed(x.sent); has {
-		c.srv.Router.Unsubscribe(c.info.Key.Mountpoint, now, cl)
+		s.Router.Unsubscribe(cl.Key().Mountpoint, now, cl)
 	}
 	cl.StoreSubscriptions(x.sent)
-	c.SyncFeed(x.sent)
+	if c, _ := cl.Connection().(*Conn); c != nil {
+		c.SyncFeed(x.sent)
+	}
 	cl.Account()
 }
 
