@@ -210,3 +210,26 @@ func TestLogin_LeavesAPIKeysAlone(t *testing.T) {
 		t.Errorf("%+v with %d keys, want the API key and 10 logins", got, len(r.keys.List()))
 	}
 }
+
+func TestLogin_NewNameDoesNotEscapeDeletion(t *testing.T) {
+	r := newRig(t)
+	r.finish(r.begin())
+	renamed, other := r.begin(), r.begin()
+	renamed.token["preferred_username"] = "mallory"
+	other.token["preferred_username"], other.token["sub"], other.info["sub"] = "bob", "18", "18"
+	hidden, kept := r.finish(renamed).Key, r.finish(other).Key
+	_, err := r.keys.Delete(t.Context(), "sso:alice", "")
+	if err != nil || hidden == "" || r.grants(hidden, 0) != "" || r.grants(kept, 0) != "mgmt" {
+		t.Errorf("%v; the keys are %v, want only that of bob", err, r.keys.List())
+	}
+}
+
+func TestProvider_ResponsesAreLimited(t *testing.T) {
+	r := newRig(t)
+	a := r.begin()
+	delete(a.token, "groups")
+	a.info["groups"], a.info["padding"] = "admins", strings.Repeat("x", 1<<20)
+	if got := r.finish(a); got.Key != "" {
+		t.Error("a response of more than 1 MiB was read")
+	}
+}

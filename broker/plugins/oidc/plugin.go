@@ -1,10 +1,13 @@
 package oidc
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -161,6 +164,7 @@ func (p *plugin) grant(w http.ResponseWriter, r *http.Request, c *Config, who *p
 		refuse(w, http.StatusForbidden, name+" has no role on this broker. Ask an administrator to add you to a group that a setting oidc.role.NAME lists.")
 		return
 	}
+	name = cmp.Or(p.activeName(c, who), name)
 	key, err := p.host.APIKeys().LogIn(r.Context(), now,
 		admin.Grant{Scopes: []string{role.Scope}, Mountpoint: role.Mountpoint, Name: name, Expires: now.Add(c.Lifetime)},
 		admin.Login{Subject: who.subject, Policy: policy})
@@ -171,6 +175,18 @@ func (p *plugin) grant(w http.ResponseWriter, r *http.Request, c *Config, who *p
 	action.Caller, action.Command, action.Result = "key "+p.host.APIKeys().Label(key), action.Command+" role="+roleName, "ok"
 	p.host.Audit(action)
 	web.WriteJSON(w, http.StatusOK, answer{Key: key})
+}
+
+// activeName returns the name under which a person is logged in already, or "". A new login keeps it, so that a change of the
+// name at the provider does not hide that login from api-key delete.
+func (p *plugin) activeName(c *Config, who *person) string {
+	now, policies := time.Now(), c.policies() // another issuer may have had the same subject
+	for _, k := range p.host.APIKeys().List() {
+		if k.Login != nil && k.Login.Subject == who.subject && now.Before(k.Expires) && slices.Contains(policies, k.Login.Policy) {
+			return strings.TrimPrefix(k.Name, admin.LoginPrefix)
+		}
+	}
+	return ""
 }
 
 // logOut ends the login of the key in X-Api-Key, a header that a foreign page cannot make a browser add.

@@ -51,11 +51,25 @@ func newProvider(c *Config) (*provider, error) {
 		return nil, &value.SettingError{Setting: "oidc.cafile", Err: fmt.Errorf("oidc.%w", err)}
 	}
 	return &provider{c, &http.Client{
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: security, MaxConnsPerHost: 16,
-			IdleConnTimeout: providerTimeout, TLSHandshakeTimeout: providerTimeout},
+		Transport: limitedTransport{&http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: security, MaxConnsPerHost: 16,
+			IdleConnTimeout: providerTimeout, TLSHandshakeTimeout: providerTimeout}},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Timeout:       providerTimeout,
 	}}, nil
+}
+
+// maxResponse limits the body of a response of the provider, in bytes after decompression.
+const maxResponse = 1 << 20
+
+// limitedTransport applies maxResponse. The library reads responses whole, and anyone can cause requests.
+type limitedTransport struct{ next http.RoundTripper }
+
+func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := t.next.RoundTrip(r)
+	if err == nil {
+		response.Body = http.MaxBytesReader(nil, response.Body, maxResponse)
+	}
+	return response, err
 }
 
 func (p *provider) context(ctx context.Context) (context.Context, context.CancelFunc) {

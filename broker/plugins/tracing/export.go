@@ -173,10 +173,22 @@ func attributes(m *mqtt.Message, s *span.Span) []attribute.KeyValue {
 	}
 	add("messaging.client.id", s.ClientID)
 	add("lunemq.mountpoint", m.Mountpoint)
-	add("lunemq.target", s.Target)
+	add("lunemq.target", originOf(s.Target))
 	add("lunemq.result", s.Result)
 	add("error.type", s.Failure)
 	return list
+}
+
+// originOf reduces the URL of a webhook to scheme, host and port, because its path may be a token. Other targets stay as they are.
+func originOf(target string) string {
+	scheme, host, isURL := strings.Cut(target, "://")
+	if !isURL {
+		return target
+	}
+	if end := strings.IndexAny(host, "/?#"); end >= 0 {
+		host = host[:end]
+	}
+	return scheme + "://" + host[strings.LastIndexByte(host, '@')+1:]
 }
 
 // givenIDs is a sdktrace.IDGenerator that returns the mqtt.Trace of which it is the context key. Spans reach the SDK only when

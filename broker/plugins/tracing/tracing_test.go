@@ -267,3 +267,18 @@ func TestSample_NoAllocation(t *testing.T) {
 		t.Errorf("%v allocations for a message that is not traced", n)
 	}
 }
+
+func TestAttributes_OmitTokensInURLs(t *testing.T) {
+	for target, want := range map[string]string{
+		"https://example.com/hooks/token":       "https://example.com",
+		"http://***@example.com:81/a@b?*** (2)": "http://example.com:81",
+		"http://example.com#token":              "http://example.com",
+		"etc/acl:7":                             "etc/acl:7",
+	} {
+		for _, step := range []span.Step{span.Webhook, span.Drop} {
+			if got := attributes(new(mqtt.Message), &span.Span{Step: step, Target: target})[0].Value.AsString(); got != want {
+				t.Errorf("%s %s: got %q, want %q", step, target, got, want)
+			}
+		}
+	}
+}

@@ -3,11 +3,12 @@
 import { key } from "./api.js";
 
 const pending = "lunemq-sso"; // in sessionStorage while the person is at the provider
+const logoutTimeout = 5000; // ms for which the tab keeps its key if the broker does not answer
 
 // post returns the broker's answer and its status. A failure has a problem.
-async function post(step, body, headers) {
+async function post(step, body, headers, signal) {
   try {
-    const response = await fetch("/sso/" + step, { method: "POST", body, headers, credentials: "omit", cache: "no-store" });
+    const response = await fetch("/sso/" + step, { method: "POST", body, headers, signal, credentials: "omit", cache: "no-store" });
     const answer = await response.json().catch(() => ({}));
     const problem = response.ok ? "" : answer.problem ?? answer.alert?.join("\n") ?? `The broker answered with status ${response.status}.`;
     return { ...answer, status: response.status, problem };
@@ -41,8 +42,9 @@ export async function finish() {
   return answer.problem;
 }
 
-// logOut makes the broker delete the key if it is that of a login, and reports whether nothing is left to do.
+// logOut makes the broker delete the key if it is that of a login, and reports whether nothing is left to do. 401 confirms
+// nothing: this node may lack the key or its role, while other nodes accept it.
 export async function logOut() {
-  const { status } = await post("logout", null, { "X-Api-Key": key.get() });
-  return [200, 401, 404].includes(status);
+  const { status } = await post("logout", null, { "X-Api-Key": key.get() }, AbortSignal.timeout(logoutTimeout));
+  return [200, 404].includes(status);
 }
