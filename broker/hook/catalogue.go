@@ -190,7 +190,7 @@ type Plugin struct {
 	// OwnTopics is true if the plugin decides only about topics of its own, so that this warning is not for it.
 	OwnTopics bool
 	// ReportLost has OnClientOffline and OnClientGone called after a crash or failover, too, for each connection that the node
-	// had, unless its client has connected again. Each CONNECT then waits for a commit.
+	// had; see Disconnect.Stale. Each CONNECT then waits for a commit.
 	ReportLost bool
 	// ChangeRefused is called when a request is refused that the plugin has changed and passed on. It must not block. It
 	// may be nil.

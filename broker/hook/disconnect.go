@@ -8,6 +8,11 @@ type Disconnect struct {
 	// discarded; or NodeLost; or else the name of the reason code with which the broker has closed it, such as not_authorized.
 	// It is discarded, too, if a session without a connection is deleted.
 	Reason string
+	// Connection is the number that the connection has in client events. It is 0 if no connection has ended, or the broker
+	// does not track it.
+	Connection uint64
+	// Stale is set with NodeLost if the client is known to have connected again, so the call says nothing about its present state.
+	Stale bool
 	// Holder implements Hold. It may be nil.
 	Holder func() (release func())
 }
@@ -27,9 +32,8 @@ func (d Disconnect) Hold() (release func()) {
 // ReportsLost reports whether any plugin has a disconnect hook and Plugin.ReportLost.
 func (c *Chain) ReportsLost() bool { return c != nil && len(c.lostOffline)+len(c.lostGone) > 0 }
 
-// ReportLost reports a connection of the node's previous incarnation to those plugins. holder is Disconnect.Holder.
-func (c *Chain) ReportLost(key mqtt.SessionKey, persistent bool, holder func() (release func())) {
-	d := Disconnect{NodeLost, holder}
+// ReportLost reports a connection of the node's previous incarnation to those plugins.
+func (c *Chain) ReportLost(key mqtt.SessionKey, persistent bool, d Disconnect) {
 	switch {
 	case c == nil:
 	case persistent:

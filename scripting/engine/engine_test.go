@@ -400,6 +400,20 @@ func TestEvents(t *testing.T) {
 	}
 }
 
+func TestStaleDisconnect_IsNotForVerneMQ(t *testing.T) {
+	for dialect, want := range map[string]bool{"lunemq": true, "vernemq": false} {
+		r := start(t, map[string]string{"a.lua": `compatibility = "` + dialect + `"
+			hooks = {on_client_gone = function(m) log.info("gone " .. m.connection .. " " .. tostring(m.stale)) end}`})
+		h := (*Hooks)(r.Engine)
+		h.OnClientGone(alice.Key, hook.Disconnect{Reason: hook.NodeLost, Connection: 1, Stale: true})
+		h.OnClientGone(alice.Key, hook.Disconnect{Reason: hook.NodeLost, Connection: 2})
+		r.logged("gone 2 false")
+		if got := strings.Contains(r.log.String(), "gone 1 true"); got != want {
+			t.Errorf("%s: called = %v", dialect, got)
+		}
+	}
+}
+
 func BenchmarkAuthOnPublish(b *testing.B) {
 	dir := b.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "a.lua"), []byte(hooked(`return m.client_id == "alice" and m.topic ~= "x"`)), 0o644); err != nil {

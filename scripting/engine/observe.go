@@ -30,6 +30,9 @@ func (e *Engine) notifyHolding(ctx context.Context, a about, k slot, d hook.Disc
 		if v == nil || !v.has[k] || !v.topics[k].Match(a.topic) {
 			continue
 		}
+		if d.Stale && v.dialect.vernemq { // the script would take an online client for offline
+			continue
+		}
 		if (v.onWorkers.Load() || v.hasSideEffects) && !e.deps.Inline {
 			e.observers.enqueue(s, a.client, fill, d.Hold(), func() { e.notifyScript(ctx, s, k, a, fill) })
 			continue

@@ -150,9 +150,9 @@ func (e *Event) call(h *engine.Hooks) (out outcome, err error) {
 	case "on_client_wakeup":
 		h.OnClientWakeup(c.Key)
 	case "on_client_offline":
-		h.OnClientOffline(c.Key, hook.Disconnect{Reason: x.Reason})
+		h.OnClientOffline(c.Key, x.Disconnect())
 	case "on_client_gone":
-		h.OnClientGone(c.Key, hook.Disconnect{Reason: x.Reason})
+		h.OnClientGone(c.Key, x.Disconnect())
 	case "on_session_expired":
 		h.OnSessionExpired(c.Key)
 	}

@@ -190,6 +190,7 @@ func TestLastSeen(t *testing.T) {
 	r.expect(r.broker.take(), `clients/c/last_seen {"online":true,"time":1} qos=1 retain=true`)
 	r.OnClientOffline(key, hook.Disconnect{})
 	r.expect(r.broker.take(), `clients/c/last_seen {"online":false,"time":1} qos=1 retain=true`)
+	r.OnClientGone(key, hook.Disconnect{Stale: true})
 	r.OnClientGone(mqtt.SessionKey{ClientID: "c/#"}, hook.Disconnect{})
 	r.expect(r.broker.take(), "")
 }

@@ -14,7 +14,11 @@ local function tell(m, online)
 end
 
 local function here(m) tell(m, true) end
-local function away(m) tell(m, false) end
+local function away(m)
+  if not m.stale then -- otherwise the client has connected again
+    tell(m, false)
+  end
+end
 
 hooks = {
   on_client_wakeup = here,

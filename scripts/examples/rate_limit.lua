@@ -33,6 +33,9 @@ local function count(m)
 end
 
 local function forget(m)
+  if m.stale then
+    return -- the counter is that of a later connection
+  end
   kv.delete("rate_limit", key(m))
   kv.delete("rate_limit", key(m) .. " minute")
 end

@@ -140,9 +140,9 @@ func tell(h any, name string, c *hook.Client) {
 	case "on_client_wakeup":
 		h.(hook.OnClientWakeup).OnClientWakeup(c.Key)
 	case "on_client_offline":
-		h.(hook.OnClientOffline).OnClientOffline(c.Key, hook.Disconnect{Reason: "normal"})
+		h.(hook.OnClientOffline).OnClientOffline(c.Key, hook.Disconnect{Reason: "normal", Connection: 1 << 52})
 	case "on_client_gone":
-		h.(hook.OnClientGone).OnClientGone(c.Key, hook.Disconnect{Reason: "normal"})
+		h.(hook.OnClientGone).OnClientGone(c.Key, hook.Disconnect{Reason: "normal", Connection: 1 << 52})
 	case "on_session_expired":
 		h.(hook.OnSessionExpired).OnSessionExpired(c.Key)
 	case "on_topic_unsubscribed":

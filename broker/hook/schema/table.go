@@ -84,7 +84,7 @@ type row struct {
 // Arguments of several hooks.
 var (
 	session      = []*Field{mountpoint, clientID}
-	disconnected = []*Field{mountpoint, clientID, disconnectReason}
+	disconnected = []*Field{mountpoint, clientID, disconnectReason, connection, stale}
 	published    = []*Field{username, mountpoint, clientID, qos, topicName, payload, retain,
 		only(mqtt.V5, messageProperties)}
 	subscribed = []*Field{username, mountpoint, clientID, topics3, topics5, only(mqtt.V5, properties)}

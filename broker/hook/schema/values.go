@@ -2,6 +2,7 @@ package schema
 
 import (
 	"crypto/x509"
+	"strconv"
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -24,6 +25,8 @@ type Values struct {
 	Topics     []hook.Topic
 	Filters    []string // nil = all of the session
 	Reason     string   // why a message was dropped, or a connection has ended
+	Connection string   // hook.Disconnect.Connection in decimal; "" = none
+	Stale      bool
 	Changes    map[string]string
 	Sink       hook.Sink // without its message
 
@@ -97,7 +100,16 @@ func (v *Values) OnSession(key mqtt.SessionKey) {
 // OnDisconnect sets the arguments of on_client_offline and on_client_gone.
 func (v *Values) OnDisconnect(key mqtt.SessionKey, d hook.Disconnect) {
 	v.OnSession(key)
-	v.Reason = d.Reason
+	v.Reason, v.Connection, v.Stale = d.Reason, "", d.Stale
+	if d.Connection != 0 {
+		v.Connection = strconv.FormatUint(d.Connection, 10)
+	}
+}
+
+// Disconnect is the reverse of OnDisconnect. A connection that is not a number becomes 0.
+func (v *Values) Disconnect() hook.Disconnect {
+	number, _ := strconv.ParseUint(v.Connection, 10, 64)
+	return hook.Disconnect{Reason: v.Reason, Connection: number, Stale: v.Stale}
 }
 
 // AuthOnRegister sets the arguments of that hook.

@@ -66,8 +66,8 @@ func TestRequests(t *testing.T) {
 		{"on_deliver_m5", `{` + who5 + `,` + message5 + `,` + shown5 + `}`, func() { h.OnDeliver(background, &hook.Deliver{Client: v5, Message: m5, QoS: 1}) }},
 		{"on_offline_message", `{"mountpoint":"m","client_id":"c",` + message5 + `}`, func() { h.OnOfflineMessage(key, mqtt.Delivery{QoS: 1}, m) }},
 		{"on_client_wakeup", `{"mountpoint":"m","client_id":"c"}`, func() { h.OnClientWakeup(key) }},
-		{"on_client_offline", `{"mountpoint":"m","client_id":"c","reason":"normal"}`, func() { h.OnClientOffline(key, hook.Disconnect{Reason: "normal"}) }},
-		{"on_client_gone", `{"mountpoint":"m","client_id":"c","reason":"normal"}`, func() { h.OnClientGone(key, hook.Disconnect{Reason: "normal"}) }},
+		{"on_client_offline", `{"mountpoint":"m","client_id":"c","reason":"normal","stale":false}`, func() { h.OnClientOffline(key, hook.Disconnect{Reason: "normal"}) }},
+		{"on_client_gone", `{"mountpoint":"m","client_id":"c","reason":"normal","stale":false}`, func() { h.OnClientGone(key, hook.Disconnect{Reason: "normal"}) }},
 		{"on_session_expired", `{"mountpoint":"m","client_id":"c"}`, func() { h.OnSessionExpired(key) }},
 		{"on_topic_unsubscribed", `{"mountpoint":"m","client_id":"c","topics":"all_topics"}`, func() { h.OnTopicUnsubscribed(key, nil) }},
 		{"on_message_acked", `{"username":"u","mountpoint":"m","client_id":"c","qos":1,"topic":"a/b","payload":"cA==","retain":false,"properties":{}}`, func() {
@@ -135,4 +135,14 @@ func TestConfig_Hooks(t *testing.T) {
 	if got, want := f.Tag.Get("enum"), strings.Join(HookNames(), ","); got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
+}
+
+func TestStaleDisconnect_IsNotForVerneMQ(t *testing.T) {
+	r := newRig(t, defaults())
+	r.register("on_client_gone", nil)
+	r.e.deps.VerneMQ = true
+	r.hooks.OnClientGone(mqtt.SessionKey{ClientID: "c"}, hook.Disconnect{Reason: hook.NodeLost, Connection: 1, Stale: true})
+	r.e.deps.VerneMQ = false
+	r.hooks.OnClientGone(mqtt.SessionKey{ClientID: "c"}, hook.Disconnect{Reason: hook.NodeLost, Connection: 2, Stale: true})
+	same(t, "on_client_gone", r.next().body, `{"mountpoint":"","client_id":"c","reason":"node_lost","connection":"2","stale":true}`)
 }

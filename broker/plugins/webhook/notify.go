@@ -27,7 +27,7 @@ func (h *Hooks) notify(key mqtt.SessionKey, name string, m *mqtt.Message, fill f
 
 // notifyHolding is notify, and holds d until each notification is sent or given up.
 func (h *Hooks) notifyHolding(key mqtt.SessionKey, name string, m *mqtt.Message, d hook.Disconnect, fill func(*schema.Values)) {
-	if h.dryRun {
+	if h.dryRun || d.Stale && h.engine.deps.VerneMQ { // an endpoint for VerneMQ would take an online client for offline
 		return
 	}
 	for _, t := range (*h.engine.targets.Load())[name] {

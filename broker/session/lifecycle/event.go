@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -78,6 +79,14 @@ func (e *Event) bytes() int64 {
 		n += 32 + len(p.Key) + len(p.Value)
 	}
 	return int64(n) + e.Connection.Bytes()
+}
+
+// payer returns who is charged for an event that waits.
+func (e *Event) payer() mqtt.Principal {
+	if e.Connection == nil {
+		return ledger.Mountpoint(e.Key.Mountpoint)
+	}
+	return ledger.Payer(e.Key.Mountpoint, e.Connection.Principal)
 }
 
 // Observer turns events into messages. Its functions are called concurrently, and must not block.

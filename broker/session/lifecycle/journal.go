@@ -57,6 +57,7 @@ type Journal struct {
 
 	deps      Deps
 	observers atomic.Pointer[[]Observer]
+	calling   atomic.Pointer[lostCall] // the latest
 	ctx       context.Context
 	cancel    context.CancelFunc
 	workers   sync.WaitGroup
@@ -108,7 +109,7 @@ var ErrBacklog = errors.New("too many client events are waiting to be published;
 
 // Admit returns ErrBacklog if there is no memory for the events of a client, which must then be refused. j may be nil.
 func (j *Journal) Admit(of *hook.Client) error {
-	if j != nil && j.selects(of.Key) && j.deps.Memory.Check(ledger.Mountpoint(of.Key.Mountpoint), 1) != nil && !internal(of) {
+	if j != nil && j.selects(of.Key) && j.deps.Memory.Check(ledger.Payer(of.Key.Mountpoint, of.Principal), 1) != nil && !internal(of) {
 		return ErrBacklog
 	}
 	return nil
@@ -189,7 +190,7 @@ func (j *Journal) Disconnected(now time.Time, c *Connection, reason string) hook
 		defer j.mu.Unlock()
 		j.pushLocked(&Event{Kind: Disconnected, Time: now, Key: c.Key, Connection: c, Reason: reason}, nil)
 	}
-	return hook.Disconnect{Reason: reason, Holder: func() func() {
+	return hook.Disconnect{Reason: reason, Connection: c.Number, Holder: func() func() {
 		c.holds.Add(1)
 		return func() { j.Release(c) }
 	}}
@@ -205,15 +206,18 @@ func (j *Journal) Release(c *Connection) {
 }
 
 // Add queues an event of the kind Subscribed or Unsubscribed, and sets its Connection. It returns false if there is no memory
-// for it. These events leave half of the pool to the others.
+// for it. These events leave half of the share of a tenant or user to the others.
 func (j *Journal) Add(e *Event) bool {
-	who := ledger.Mountpoint(e.Key.Mountpoint)
-	if j.deps.Memory.Check(who, e.bytes()+j.deps.Memory.UsedBy(who)) != nil {
+	j.mu.Lock()
+	e.Connection = j.clients[e.Key].connection
+	j.mu.Unlock()
+	who := e.payer()
+	if j.deps.Memory.Check(who, e.bytes()+j.deps.Memory.UsedByParty(who)) != nil {
 		return false
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	e.Connection = j.clients[e.Key].connection
+	e.Connection = j.clients[e.Key].connection // it may have ended meanwhile
 	j.pushLocked(e, e.Connection)
 	return true
 }
@@ -231,7 +235,7 @@ func (j *Journal) Check(key mqtt.SessionKey) {
 // pushLocked queues an event, after which its client has the connection current.
 func (j *Journal) pushLocked(e *Event, current *Connection) {
 	mountpoint := e.Key.Mountpoint
-	j.deps.Memory.Charge(ledger.Mountpoint(mountpoint), e.bytes())
+	j.deps.Memory.Charge(e.payer(), e.bytes())
 	x := j.clients[e.Key]
 	j.clients[e.Key] = client{current, x.pending + 1, x.notify && current == nil}
 	j.backlog++

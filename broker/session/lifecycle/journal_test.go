@@ -38,6 +38,12 @@ type incarnation struct {
 }
 
 func (x incarnation) OnClientGone(key mqtt.SessionKey, d hook.Disconnect) {
+	if key.ClientID == "slow" {
+		timetest.Sleep(time.Second)
+	}
+	if d.Stale {
+		d.Reason += " stale"
+	}
 	x.told <- "hook " + key.ClientID + " " + d.Reason
 }
 
@@ -95,7 +101,8 @@ func TestCrash_ReportsWhatWasNotFinished(t *testing.T) {
 			}
 		}
 		x.crash()
-		const want = "event back node_lost, event open node_lost, event queued node_lost, hook open node_lost, hook queued node_lost"
+		const want = "event back node_lost, event open node_lost, event queued node_lost, " +
+			"hook back node_lost stale, hook open node_lost, hook queued node_lost"
 		if got := strings.Join(open(t, st).crash(), ", "); got != want {
 			t.Errorf("got %s", got)
 		}
@@ -140,6 +147,51 @@ func TestBacklog_RefusesClientsAndLosesNothing(t *testing.T) {
 			t.Errorf("%d of %d events, or memory is left", got, n)
 		}
 	})
+}
+
+func TestBacklog_OfOneUserLeavesRoomForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &disk{Store: memstore.New()}
+		d.full.Store(true)
+		j := open(t, d).journal
+		defer j.Close(0)
+		user := func(name string) *hook.Client {
+			return &hook.Client{Principal: mqtt.Identity{Source: mqtt.SourceCertificate, Name: name}.Principal()}
+		}
+		for greedy := user("greedy"); j.Admit(greedy) == nil; {
+			j.Connected(time.Now(), j.Begin(time.Now(), greedy, 0, new(store.Batch)), Request{})
+		}
+		if err := j.Admit(user("modest")); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestLostCall_PrecedesTheHooksOfANewConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st := memstore.New()
+		x := open(t, st)
+		c := x.connect("slow")
+		x.crash()
+		x = open(t, st)
+		defer x.crash()
+		synctest.Wait()
+		x.journal.AwaitLostCall(c.Key)
+		if len(x.told) != 2 {
+			t.Errorf("%d reports, want the event and the hook", len(x.told))
+		}
+	})
+}
+
+func TestPublish_BoundsTheBytesOfACommit(t *testing.T) {
+	j := open(t, memstore.New()).journal
+	defer j.Close(0)
+	j.deps.Route = func(time.Time, *mqtt.Message, uint64, *store.Batch) (int, func()) { return 1, func() {} }
+	j.Observe([]Observer{{Selects: func(mqtt.SessionKey) bool { return true },
+		Message: func(*Event) *mqtt.Message { return &mqtt.Message{Payload: make([]byte, maxBytes/2)} }}})
+	if n := j.publish("", slices.Repeat([]*Event{{Kind: Subscribed}}, 5)); n != 2 {
+		t.Errorf("%d events in one commit", n)
+	}
 }
 
 func TestTopicLevel_FitsATopicName(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -42,8 +43,7 @@ const (
 	lostPatience = 2 * time.Minute
 )
 
-// reportLost calls the disconnect hooks for lost connections. Like a will, a call is omitted if the client has connected again:
-// it would follow the hooks of the new connection, and say that the client is offline.
+// reportLost calls the disconnect hooks for lost connections.
 func (j *Journal) reportLost(list []*Connection) {
 	if !await(j.ctx, func() bool { return j.Cluster == nil || j.Cluster.CaughtUp() && j.Cluster.HasLease() }) {
 		return
@@ -54,18 +54,44 @@ func (j *Journal) reportLost(list []*Connection) {
 			if j.ctx.Err() != nil || j.fenced() {
 				return
 			}
-			if !j.deps.Reconnected(c.Key) && (j.Cluster == nil || !j.Cluster.ConnectedElsewhere(c)) {
-				j.deps.Chain().ReportLost(c.Key, c.Expiry > 0, func() func() {
-					waiting.Add(1)
-					c.holds.Add(1)
-					return func() {
-						j.Release(c)
-						waiting.Add(-1)
-					}
-				})
-			}
+			j.callHooks(c, &waiting)
 			j.Release(c)
 		}
 		j.awaitFor(lostPatience, func() bool { return waiting.Load() == 0 })
+	}
+}
+
+// lostCall is a call of the disconnect hooks for a lost connection.
+type lostCall struct {
+	key  mqtt.SessionKey
+	done chan struct{}
+}
+
+// callHooks reports a lost connection. waiting counts the calls that plugins have queued.
+func (j *Journal) callHooks(c *Connection, waiting *atomic.Int32) {
+	elsewhere := j.Cluster != nil && j.Cluster.ConnectedElsewhere(c)
+	call := &lostCall{c.Key, make(chan struct{})}
+	j.calling.Store(call)
+	defer close(call.done)
+	d := hook.Disconnect{Reason: hook.NodeLost, Connection: c.Number, Stale: elsewhere || j.deps.Reconnected(c.Key)}
+	d.Holder = func() func() {
+		waiting.Add(1)
+		c.holds.Add(1)
+		return func() {
+			j.Release(c)
+			waiting.Add(-1)
+		}
+	}
+	j.deps.Chain().ReportLost(c.Key, c.Expiry > 0, d)
+}
+
+// AwaitLostCall waits while hooks, which do not block, are being told that a client was lost. A new connection calls it without
+// locks, after Deps.Reconnected has become true and before its own hooks. So a call is either ahead of those, or stale. j may be nil.
+func (j *Journal) AwaitLostCall(key mqtt.SessionKey) {
+	if j == nil {
+		return
+	}
+	if call := j.calling.Load(); call != nil && call.key == key {
+		<-call.done
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/store"
@@ -15,9 +14,10 @@ import (
 const (
 	// linger is the pause after a round of events. Those that arrive meanwhile share their commits.
 	linger = 5 * time.Millisecond
-	// A commit ends after maxEvents or maxDeliveries.
+	// A commit ends after maxEvents, maxDeliveries or maxBytes of messages. JSON can be six times as large as its event.
 	maxEvents     = 500
 	maxDeliveries = 5000
+	maxBytes      = 1 << 20
 )
 
 // Start begins to publish events, and to call hooks for lost connections. It is called once the node is ready.
@@ -161,7 +161,7 @@ func (j *Journal) publish(mountpoint string, events []*Event) (n int) {
 	wait := func() bool { return false }
 	_ = j.deps.InTurn(j.ctx, mountpoint, func() { // it fails only after Close
 		r := round{journal: j, now: time.Now(), batch: store.Batch{Admitted: true}}
-		for ; n < len(events) && r.deliveries < maxDeliveries; n++ {
+		for ; n < len(events) && r.deliveries < maxDeliveries && r.bytes < maxBytes; n++ {
 			e := events[n]
 			r.route(e)
 			switch {
@@ -192,6 +192,7 @@ type round struct {
 	batch      store.Batch
 	flushes    []func()
 	deliveries int
+	bytes      int
 }
 
 func (r *round) route(e *Event) {
@@ -205,6 +206,7 @@ func (r *round) route(e *Event) {
 			continue
 		}
 		if m := o.Message(e); m != nil {
+			r.bytes += len(m.Topic) + len(m.Payload)
 			deliveries, flush := j.deps.Route(r.now, m, clock, &r.batch)
 			r.deliveries, r.flushes = r.deliveries+deliveries, append(r.flushes, flush)
 		}
@@ -216,11 +218,10 @@ func (j *Journal) finish(mountpoint string, events []*Event) {
 	if j.Cluster != nil {
 		j.Cluster.Routed(mountpoint)
 	}
-	var bytes int64
 	var gone []mqtt.SessionKey
 	j.mu.Lock()
 	for _, e := range events {
-		bytes += e.bytes()
+		j.deps.Memory.Release(e.payer(), e.bytes())
 		x := j.clients[e.Key]
 		x.pending--
 		if x.pending > 0 || x.connection != nil {
@@ -234,7 +235,6 @@ func (j *Journal) finish(mountpoint string, events []*Event) {
 	}
 	j.backlog -= len(events)
 	j.mu.Unlock()
-	j.deps.Memory.Charge(ledger.Mountpoint(mountpoint), -bytes)
 	for _, key := range gone {
 		j.Cluster.Reported(key)
 	}

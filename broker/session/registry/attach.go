@@ -196,6 +196,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	if work.will != nil {
 		receivers = both(receivers, r.Publish(now, work.info, work.will, b))
 	}
+	r.Lifecycle.AwaitLostCall(c.key)
 	r.finish(c.key, &work)
 	r.Chain().OnClientWakeup(c.key)
 	if !waits && n.Ready != nil {

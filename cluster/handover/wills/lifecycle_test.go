@@ -3,6 +3,7 @@ package wills_test
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -34,7 +35,7 @@ func (lostClients) AuthOnSubscribe(context.Context, *hook.Subscribe) (hook.Verdi
 
 func (l lostClients) OnClientGone(key mqtt.SessionKey, d hook.Disconnect) {
 	if d.Reason == hook.NodeLost {
-		l <- key.ClientID
+		l <- fmt.Sprint(key.ClientID, " ", d.Stale)
 	}
 }
 
@@ -115,8 +116,8 @@ func TestEvents_OfALostConnectionDoNotHideTheNext(t *testing.T) {
 				t.Fatalf("the state is %s", m.Payload)
 			}
 		}
-		if len(lost) != 1 || <-lost != "away" {
-			t.Error("the hook must be called only for the client that has stayed away")
+		if len(lost) != 2 || <-lost != "c true" || <-lost != "away false" {
+			t.Error("the hook must be called for both clients, and be stale for the one that is back")
 		}
 	})
 }

@@ -177,6 +177,37 @@ var resources = []resource{
 		}
 		return x.fills("sparkplug_births")
 	}, set: []string{"sparkplug.enabled=on", "sink.s.topic=spBv1.0/+/NDATA/+", "sink.s.mountpoint=acme", "sink.s.url=http://127.0.0.1:1/"}},
+	{name: "client events", exhaust: func(x *tenant) bool {
+		var groups, filters []string
+		for i := range 50 { // events take longer to publish than to cause
+			groups = append(groups, fmt.Sprintf("$share/%d/$SYS/brokers/+/clients/busy/+", i))
+		}
+		for i := range 1000 {
+			filters = append(filters, fmt.Sprintf("%0200d", i))
+		}
+		watcher := x.client()
+		x.check(watcher.subscribe(groups...))
+		go watcher.discard()
+		c, err := x.connect(packet.Connect{ClientID: "busy"})
+		x.check(err)
+		return timetest.Until(time.Minute, func() bool {
+			for range 50 {
+				x.check(c.subscribe(filters...))
+			}
+			return x.counted("events_dropped") > 0
+		})
+	}, use: func(x *tenant) error {
+		c, err := x.connect(packet.Connect{ClientID: "watcher"})
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		err = c.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "$SYS/brokers/+/clients/watcher/subscribed"}}})
+		for i := 0; i < 2 && err == nil; i++ { // SUBACK and the event
+			_, err = c.Receive()
+		}
+		return err
+	}, set: []string{"plugins.events=on", "events.publish=connected,disconnected,subscribed"}},
 	{name: "topic samples", exhaust: func(x *tenant) bool {
 		c := x.client()
 		x.check(x.do("topic/tree"))
@@ -487,7 +518,7 @@ func TestAcceptance_Resources(t *testing.T) {
 func (r resource) run(t *testing.T, minFree int64) {
 	dir := t.TempDir()
 	rules, room := filepath.Join(dir, "rules"), freeDisk(t, dir)-minFree
-	if err := os.WriteFile(rules, []byte("pattern #\npattern read $stream/#\npattern read $queue/#\n"), 0o600); err != nil {
+	if err := os.WriteFile(rules, []byte("pattern #\npattern read $stream/#\npattern read $queue/#\npattern read $SYS/brokers/#\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	set := []string{fmt.Sprint("memory_limit=", memoryLimit), fmt.Sprint("min_free_disk=", minFree), "acl.acl_file=" + rules,
