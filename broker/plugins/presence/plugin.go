@@ -49,7 +49,7 @@ func (p *plugin) Reload(context.Context) error {
 	}
 	p.rules.Store(&all)
 	if len(all) == 0 { // this clears the alarms, after the last audit
-		return p.host.SetService(name, broker.Service{Run: func(_ context.Context, n *broker.Node) {
+		return p.host.SetService(name, broker.Service{Clients: all.observer, Run: func(_ context.Context, n *broker.Node) {
 			if !n.FailedOver() {
 				p.report(newCensus(time.Now()), false)
 			}

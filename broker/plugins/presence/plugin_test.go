@@ -54,6 +54,21 @@ func TestState_FollowsMatchingClients(t *testing.T) {
 	})
 }
 
+func TestState_DoesNotStayOnlineWithoutItsRule(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := start(t, "presence.p.clients=d")
+		c := connect(b, "d")
+		if s := settled(b, "d"); !s.Online {
+			t.Fatalf("got %+v", s)
+		}
+		b.Set("presence.p.clients=other")
+		c.Close()
+		if s := settled(b, "d"); s != (State{}) {
+			t.Errorf("got %+v", s)
+		}
+	})
+}
+
 func TestAudit_RepairsStates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := start(t)

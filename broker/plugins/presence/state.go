@@ -41,10 +41,18 @@ func (all rules) observer(n *broker.Node) lifecycle.Observer {
 	}
 }
 
-// message returns the retained message that follows from an event, or nil if the present one stays.
+// message returns the retained message that follows from an event, or nil if the present one stays. r is nil if the client has no
+// rule. A state that a former rule has left is then deleted with its connection, or it would say online for ever.
 func (r *rule) message(n *broker.Node, e *lifecycle.Event) *mqtt.Message {
 	m := &mqtt.Message{Mountpoint: e.Key.Mountpoint, Topic: topicPrefix + lifecycle.TopicLevel(e.Key.ClientID), QoS: mqtt.AtLeastOnce, Retain: true}
 	old := n.RetainedMessage(m.Mountpoint, m.Topic)
+	if r == nil {
+		if parse(old).Connection != e.Connection.Number {
+			return nil
+		}
+		m.Owner = old.Owner
+		return m
+	}
 	s, write := next(n, parse(old), e)
 	if !write {
 		return nil

@@ -92,6 +92,7 @@ func (e *Event) payer() mqtt.Principal {
 // Observer turns events into messages. Its functions are called concurrently, and must not block.
 type Observer struct {
 	// Selects reports whether the observer is interested in a client. It may be called with the client's lock held.
+	// Disconnected may come for other clients too: a predecessor of the observer may have selected them.
 	Selects func(mqtt.SessionKey) bool
 	// Message returns the message to publish for an event, or nil. The events of a mountpoint come one by one, each after
 	// the messages of the previous one were routed. After a crash, Disconnected may come again, or without Connected.

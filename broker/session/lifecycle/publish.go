@@ -202,7 +202,7 @@ func (r *round) route(e *Event) {
 		clock = j.Cluster.ClockOf(e.Connection.Number)
 	}
 	for _, o := range *j.observers.Load() {
-		if !o.Selects(e.Key) {
+		if e.Kind != Disconnected && !o.Selects(e.Key) {
 			continue
 		}
 		if m := o.Message(e); m != nil {
