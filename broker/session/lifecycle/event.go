@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -80,9 +81,18 @@ func (e *Event) bytes() int64 {
 	return int64(n) + e.Connection.Bytes()
 }
 
+// payer returns who is charged for an event that waits.
+func (e *Event) payer() mqtt.Principal {
+	if e.Connection == nil {
+		return ledger.Mountpoint(e.Key.Mountpoint)
+	}
+	return ledger.Payer(e.Key.Mountpoint, e.Connection.Principal)
+}
+
 // Observer turns events into messages. Its functions are called concurrently, and must not block.
 type Observer struct {
 	// Selects reports whether the observer is interested in a client. It may be called with the client's lock held.
+	// Disconnected may come for other clients too: a predecessor of the observer may have selected them.
 	Selects func(mqtt.SessionKey) bool
 	// Message returns the message to publish for an event, or nil. The events of a mountpoint come one by one, each after
 	// the messages of the previous one were routed. After a crash, Disconnected may come again, or without Connected.
