@@ -261,6 +261,8 @@ type Unsubscribe struct {
 	Filters    []string // "$share/..." included
 	Properties Properties
 	Record     Recorder
+
+	sent *Unsubscribe // see AsSent
 }
 
 // Deliver is the argument of OnDeliver. The hook is called just before the message is sent, and

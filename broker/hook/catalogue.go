@@ -188,6 +188,9 @@ type Plugin struct {
 	// ChangeRefused is called when a request is refused that the plugin has changed and passed on. It must not block. It
 	// may be nil.
 	ChangeRefused func(point string)
+	// Prepares is true for a plugin that changes requests and never grants them. So that no grant skips it, it is asked before all
+	// others, also on listeners whose authz_plugins omit it. Its OnUnsubscribe is asked after all others, even if one has accepted.
+	Prepares bool
 	// Late has further hooks of the plugin, which are asked where a plugin of its name without a priority would be. Its Hooks
 	// must be of another type. nil = none.
 	Late *Plugin

@@ -26,6 +26,7 @@ type Chain struct {
 	onDeliver       []entry[OnDeliver]
 	onSink          []entry[OnSink]
 	onUnsubscribe   []entry[OnUnsubscribe]
+	lastUnsubscribe []entry[OnUnsubscribe] // see Plugin.Prepares
 	register        []entry[OnRegister]
 	publish         []entry[OnPublish]
 	subscribe       []entry[OnSubscribe]
@@ -50,15 +51,16 @@ type Chain struct {
 
 // entry is one hook of one plugin.
 type entry[T any] struct {
-	hook    T
-	plugin  string
-	stats   *metric.HookRow                        // nil = its calls are not counted
-	sampled bool                                   // not each call is timed
-	byTopic func(*Client, string) (Decision, bool) // see Plugin.ByTopic
-	topics  func(string) bool                      // see Plugin.Topics; nil = all
-	noUsers func(mountpoint string) bool           // see Plugin.NoUsers
-	rules   bool                                   // see Plugin.Rules
-	unbound bool                                   // see Plugin.Unbound
+	hook     T
+	plugin   string
+	stats    *metric.HookRow                        // nil = its calls are not counted
+	sampled  bool                                   // not each call is timed
+	byTopic  func(*Client, string) (Decision, bool) // see Plugin.ByTopic
+	topics   func(string) bool                      // see Plugin.Topics; nil = all
+	noUsers  func(mountpoint string) bool           // see Plugin.NoUsers
+	rules    bool                                   // see Plugin.Rules
+	unbound  bool                                   // see Plugin.Unbound
+	prepares bool                                   // see Plugin.Prepares
 
 	changeRefused func(string) // see Plugin.ChangeRefused
 	rewriter      *rewriter    // nil = its changes cannot make a later hook block
@@ -119,8 +121,15 @@ func (c *Chain) Plugins() []Plugin {
 	return c.plugins
 }
 
+// preparedBy returns a new list with the plugins of all that have Plugin.Prepares, and then the other ones of list.
+func preparedBy(all, list []Plugin) []Plugin {
+	return append(slices.DeleteFunc(slices.Clone(all), func(p Plugin) bool { return !p.Prepares }),
+		slices.DeleteFunc(slices.Clone(list), func(p Plugin) bool { return p.Prepares })...)
+}
+
 func build(all, auth, authz []Plugin, onPanic func(plugin, point string, v any)) *Chain {
-	c := &Chain{plugins: slices.Clone(all), auth: auth, authz: authz, onPanic: onPanic, blocks: map[string]bool{}}
+	all, authz = preparedBy(all, all), preparedBy(all, authz)
+	c := &Chain{plugins: all, auth: auth, authz: authz, onPanic: onPanic, blocks: map[string]bool{}}
 	for _, p := range auth {
 		add(c, &c.authOnRegister, "auth_on_register", p)
 		add(c, &c.onAuth, "on_auth", p)
@@ -138,7 +147,11 @@ func build(all, auth, authz []Plugin, onPanic func(plugin, point string, v any))
 		}
 		add(c, &c.onDeliver, "on_deliver", p)
 		add(c, &c.onSink, "on_sink", p)
-		add(c, &c.onUnsubscribe, "on_unsubscribe", p)
+		if p.Prepares {
+			add(c, &c.lastUnsubscribe, "on_unsubscribe", p)
+		} else {
+			add(c, &c.onUnsubscribe, "on_unsubscribe", p)
+		}
 		add(c, &c.register, "on_register", p)
 		add(c, &c.publish, "on_publish", p)
 		add(c, &c.subscribe, "on_subscribe", p)
@@ -171,7 +184,7 @@ func add[T any](c *Chain, list *[]entry[T], point string, p Plugin) {
 		return
 	}
 	e := entry[T]{hook: h, plugin: p.Name, sampled: perMessage[point], byTopic: p.ByTopic, topics: p.topics(point), noUsers: p.NoUsers,
-		changeRefused: p.ChangeRefused, rules: p.Rules, unbound: p.Unbound}
+		changeRefused: p.ChangeRefused, rules: p.Rules, unbound: p.Unbound, prepares: p.Prepares}
 	if p.Stats != nil {
 		e.stats = p.Stats(point)
 	}
@@ -468,7 +481,8 @@ func (c *Chain) OnSink(ctx context.Context, s *Sink) (Verdict, *SinkResult) {
 	return Verdict{}, nil
 }
 
-// OnUnsubscribe returns the filters of u with the changes of all plugins up to the first that accepts them.
+// OnUnsubscribe returns the filters of u with the changes of all plugins up to the first that accepts them, and of those with
+// Plugin.Prepares.
 func (c *Chain) OnUnsubscribe(ctx context.Context, u *Unsubscribe) []string {
 	if c == nil {
 		return u.Filters
@@ -483,6 +497,10 @@ func (c *Chain) OnUnsubscribe(ctx context.Context, u *Unsubscribe) []string {
 		if v.Decision == OK {
 			break
 		}
+	}
+	for i := range c.lastUnsubscribe {
+		v, filters := callChanging(ctx, c, &c.lastUnsubscribe[i], "on_unsubscribe", OnUnsubscribe.OnUnsubscribe, answers.Request())
+		answers.keep(&v, filters)
 	}
 	return answers.Request().Filters
 }

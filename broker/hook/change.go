@@ -273,10 +273,13 @@ func (*Deliver) describe(r *DeliverResult) string {
 func (*Deliver) present(r *DeliverResult) bool { return r != nil }
 func (d *Deliver) recorder() Recorder          { return d.Record }
 
+// AsSent returns the request without the changes of earlier hooks.
+func (u *Unsubscribe) AsSent() *Unsubscribe { return cmp.Or(u.sent, u) }
+
 // With implements Request.
 func (u *Unsubscribe) With(filters []string) *Unsubscribe {
 	next := *u
-	next.Filters = filters
+	next.Filters, next.sent = filters, u.AsSent()
 	return &next
 }
 

@@ -11,7 +11,7 @@ import (
 
 // GrantsByHook reports whether a plugin without Plugin.Rules can permit subscriptions.
 func (c *Chain) GrantsByHook() bool {
-	return c != nil && slices.ContainsFunc(c.authOnSubscribe, func(e entry[AuthOnSubscribe]) bool { return !e.rules })
+	return c != nil && slices.ContainsFunc(c.authOnSubscribe, func(e entry[AuthOnSubscribe]) bool { return !e.rules && !e.prepares })
 }
 
 // RulesOnSubscribe returns the first decision of an ACL on an entry of a SUBSCRIBE, or Next. rewritten says that a hook has
@@ -46,6 +46,7 @@ func (c *Chain) RulesOnPermit(client *Client, p *mqtt.Permit) Verdict {
 	q := &Publish{Client: client, Message: &mqtt.Message{Mountpoint: client.Key.Mountpoint, Publisher: client.Key,
 		Topic: p.Request.Topic, QoS: p.Request.QoS, Retain: p.Request.Retain}}
 	var last passed
+	prepared := false
 	for i := range c.authOnPublish {
 		switch e := &c.authOnPublish[i]; {
 		case e.rules:
@@ -54,7 +55,9 @@ func (c *Chain) RulesOnPermit(client *Client, p *mqtt.Permit) Verdict {
 				return v
 			}
 			last.note(e.plugin, &v)
-		case !p.ByRules && (e.topics == nil || e.topics(p.Request.Topic)):
+		case e.prepares: // it grants nothing, but later hooks may have seen another topic
+			prepared = prepared || e.topics == nil || e.topics(p.Request.Topic)
+		case !p.ByRules && (prepared || e.topics == nil || e.topics(p.Request.Topic)):
 			return Accept
 		}
 	}

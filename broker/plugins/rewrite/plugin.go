@@ -27,7 +27,7 @@ func (p *plugin) Start(_ context.Context, host *broker.Host) error {
 
 func (*plugin) Settings() []any { return []any{&Config{}, conf.CrossCheck(warnDisabled)} }
 
-// DefaultPriority puts the plugin after scripts, and before the ACLs.
+// DefaultPriority puts the plugin before timestamp. Both precede all others, see hook.Plugin.Prepares.
 func (*plugin) DefaultPriority() int { return 2 }
 
 func warnDisabled(cfg *conf.Result, report func(key, text, remedy string)) {
@@ -40,18 +40,19 @@ func warnDisabled(cfg *conf.Result, report func(key, text, remedy string)) {
 
 func (p *plugin) Hooks() hook.Plugin {
 	cfg := conf.Section[Config](p.host.Config())
-	h := &hooks{publish: cfg.compile("publish"), subscribe: cfg.compile("subscribe")}
+	h := &hooks{host: p.host, publish: cfg.compile("publish"), subscribe: cfg.compile("subscribe")}
 	var sources topic.Filters
 	for _, r := range h.publish {
 		sources = append(sources, r.Source)
 	}
-	has := map[string]bool{"auth_on_publish": h.publish != nil, "auth_on_subscribe": h.subscribe != nil}
-	return hook.Plugin{Hooks: h, Late: &hook.Plugin{Hooks: unsubscriber{p.host}}, Has: func(point string) bool { return has[point] },
+	has := map[string]bool{"auth_on_publish": h.publish != nil, "auth_on_subscribe": h.subscribe != nil, "on_unsubscribe": true}
+	return hook.Plugin{Hooks: h, Prepares: true, Has: func(point string) bool { return has[point] },
 		Topics: func(string) func(string) bool { return sources.Matcher() }}
 }
 
 // hooks apply the rules of one configuration. Immutable.
 type hooks struct {
+	host               *broker.Host
 	publish, subscribe rules
 }
 
@@ -89,19 +90,20 @@ func (h *hooks) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (_ hook.Ve
 	return hook.Verdict{}, out
 }
 
-// unsubscriber is asked after scripts, which undo their own rewrites.
-type unsubscriber struct{ host *broker.Host }
-
 // OnUnsubscribe implements hook.OnUnsubscribe. It asks the session and not the rules, because those may have changed since the client
-// subscribed, or may not apply on its listener.
-func (h unsubscriber) OnUnsubscribe(_ context.Context, u *hook.Unsubscribe) (hook.Verdict, []string) {
-	made := h.host.RewrittenFilters(u.Client.Key, u.Filters)
+// subscribed, and scripts may have changed their result.
+func (h *hooks) OnUnsubscribe(_ context.Context, u *hook.Unsubscribe) (hook.Verdict, []string) {
+	sent := u.AsSent().Filters
+	if len(sent) != len(u.Filters) { // a script has replaced the list
+		sent = u.Filters
+	}
+	made := h.host.RewrittenFilters(u.Client.Key, sent)
 	if made == nil {
 		return hook.Verdict{}, nil
 	}
 	filters := slices.Clone(u.Filters)
 	for i, f := range filters {
-		filters[i] = cmp.Or(made[f], f)
+		filters[i] = cmp.Or(made[sent[i]], f)
 	}
 	return hook.Verdict{}, filters
 }

@@ -1,11 +1,13 @@
 package rewrite
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
@@ -37,6 +39,38 @@ func TestRewrite(t *testing.T) {
 		c.Publish(packet.Publish{Topic: "old/a"})
 		if p := c.Take(); p.Topic != "newer/a" {
 			t.Error(p.Topic)
+		}
+	})
+}
+
+// granting grants all requests, as a script may.
+type granting struct{}
+
+func (granting) AuthOnPublish(context.Context, *hook.Publish) (hook.Verdict, *hook.PublishResult) {
+	return hook.Accept, nil
+}
+
+func (granting) AuthOnSubscribe(context.Context, *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
+	return hook.Accept, nil
+}
+
+func (granting) OnUnsubscribe(_ context.Context, u *hook.Unsubscribe) (hook.Verdict, []string) {
+	return hook.Accept, []string{"prefix/" + u.Filters[0]}
+}
+
+func TestRewrite_NoGrantSkipsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{Plugin(), brokertest.Hooks("lua", granting{})},
+			Set: []string{"plugins.lua=on", "plugins.lua.priority=1", "plugins.rewrite=on", "rewrite.r.source_topic=old", "rewrite.r.dest_topic=new"}})
+		c, _ := b.Connect(packet.Connect{ClientID: "d"})
+		c.Subscribe(0, "old")
+		c.Publish(packet.Publish{Topic: "old"})
+		if p := c.Take(); p.Topic != "new" {
+			t.Error(p.Topic)
+		}
+		c.Send(&packet.Unsubscribe{PacketID: 9, Filters: []string{"old"}})
+		if ack := brokertest.Next[*packet.Unsuback](c); ack.Codes[0] != mqtt.Success {
+			t.Error(ack.Codes)
 		}
 	})
 }

@@ -52,12 +52,13 @@ func (p *plugin) Start(_ context.Context, host *broker.Host) error {
 
 func (*plugin) Settings() []any { return []any{&Config{}} }
 
-// DefaultPriority puts the plugin after rewrite, and before the ACLs.
+// DefaultPriority puts the plugin after rewrite. Both precede all others, see hook.Plugin.Prepares.
 func (*plugin) DefaultPriority() int { return 3 }
 
 func (p *plugin) Hooks() hook.Plugin {
 	cfg := conf.Section[Config](p.host.Config())
-	return hook.Plugin{Hooks: stamper{cfg}, Topics: func(string) func(string) bool { return topic.Filters(cfg.Topics).Matcher() }}
+	return hook.Plugin{Hooks: stamper{cfg}, Prepares: true,
+		Topics: func(string) func(string) bool { return topic.Filters(cfg.Topics).Matcher() }}
 }
 
 type stamper struct{ cfg *Config }
