@@ -299,13 +299,19 @@ func (r *Registry) fanOut(ctx context.Context, c *Call, nodes []string) []Reply 
 // executeOnOthers runs a call on other nodes after this one has returned ErrNotFound.
 func (r *Registry) executeOnOthers(ctx context.Context, c *Call, nodes []string, here error) (Result, error) {
 	unanswered := ""
+	var failed error
 	for _, a := range r.fanOut(ctx, c, nodes) {
 		switch {
 		case a.Err == nil:
 			return a.Result, nil
 		case a.NoAnswer:
 			unanswered += "; " + a.Err.Error()
+		case !strings.Contains(a.Err.Error(), ErrNotFound.Error()): // errors travel between nodes as text
+			failed = a.Err
 		}
+	}
+	if failed != nil {
+		return nil, failed
 	}
 	if c.Command.Idempotent && unanswered == "" {
 		return Done, nil

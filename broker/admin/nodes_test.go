@@ -114,6 +114,22 @@ func TestMerge_Columns(t *testing.T) {
 	}
 }
 
+func TestScopeAny_ReportsTheErrorOfAnotherNode(t *testing.T) {
+	r, owner := node(t, "a", "one"), NewRegistry()
+	refuse := func(context.Context, *Call) (Result, error) { return nil, errors.New("refused") }
+	if err := owner.Add(Command{Path: "session end", Doc: "d", Scope: ScopeAny, Args: []Arg{{Name: "id"}}, Run: refuse}); err != nil {
+		t.Fatal(err)
+	}
+	r.Join("a", fakeNodes{"b": owner, "c": node(t, "c", "three")})
+	c, err := r.Parse([]string{"session", "end", "id=two"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if res, err := r.Execute(t.Context(), c); err == nil || err.Error() != "b: refused" {
+		t.Errorf("got %v, %v", res, err)
+	}
+}
+
 func TestNodes(t *testing.T) {
 	r := node(t, "a", "one")
 	f := func(want string, words ...string) {
