@@ -23,7 +23,7 @@ func (b *Broker) Commands() []admin.Command {
 	node := b.Config().NodeName.String()
 	all := append(registry.Commands(b.Registry, node), router.Commands(b.Router, node, b.Store)...)
 	all = append(all, query.Command(append(registry.Sources(b.Registry, node), router.Source(b.Router, node))))
-	all = append(all, b.subscriptionCommands()...)
+	all = append(all, b.subscriptionCommands(b)...)
 	all = b.start.afterStart(all)
 	all = append(all, b.nodeCommands()...)
 	all = append(all, b.spoolCommands()...)
@@ -186,8 +186,9 @@ func (b *Broker) nodeShow(name string) admin.Table {
 	}}}
 }
 
-// subscriptionCommands returns the commands that change a client's subscriptions.
-func (b *Broker) subscriptionCommands() []admin.Command {
+// subscriptionCommands returns the commands that change a client's subscriptions. host has the plugins: it is b, unless b has
+// failed over to it.
+func (b *Broker) subscriptionCommands(host *Broker) []admin.Command {
 	mountpoint := admin.Flag{Name: "mountpoint", Short: "m", Kind: admin.FlagValue, Doc: "mountpoint of the client (default: none)"}
 	id := admin.Arg{Name: "client-id", Doc: "client identifier", Required: true}
 	return []admin.Command{
@@ -200,7 +201,9 @@ func (b *Broker) subscriptionCommands() []admin.Command {
 				{Name: "rh", Kind: admin.FlagValue, Doc: "send retained messages: 0 = yes, 1 = only for a new subscription, 2 = no (default: 0)"},
 				{Name: "rap", Kind: admin.FlagBool, Doc: "keep the retain flag of live messages"},
 				{Name: "nl", Kind: admin.FlagBool, Doc: "do not deliver the client's own messages"}},
-			Run: b.subscribeSession,
+			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
+				return b.subscribeSession(ctx, host, c)
+			},
 		},
 		{
 			Path: "session unsubscribe", Confine: admin.ConfineFlag("mountpoint"), Changes: true, Scope: admin.ScopeAny,
@@ -218,7 +221,7 @@ func (b *Broker) subscriptionCommands() []admin.Command {
 					return nil, fmt.Errorf("%w: %s has no subscription to %s", admin.ErrNotFound, key.ClientID, sent)
 				}
 				if c.Bool("plugin", false) {
-					b.chain.Load().OnTopicUnsubscribed(key, []string{sent})
+					host.Chain().OnTopicUnsubscribed(key, []string{sent})
 				}
 				return admin.Done, nil
 			},
@@ -246,7 +249,7 @@ func (b *Broker) subscriptionCommands() []admin.Command {
 }
 
 // subscribeSession implements session subscribe.
-func (b *Broker) subscribeSession(ctx context.Context, c *admin.Call) (admin.Result, error) {
+func (b *Broker) subscribeSession(ctx context.Context, host *Broker, c *admin.Call) (admin.Result, error) {
 	qos, badQoS := c.Int("qos", 1, 0)
 	rh, badHandling := c.Int("rh", 0, 0)
 	if badQoS != nil || badHandling != nil || max(qos, rh) > 2 {
@@ -260,7 +263,7 @@ func (b *Broker) subscribeSession(ctx context.Context, c *admin.Call) (admin.Res
 	if !found {
 		return nil, fmt.Errorf("%w: %s", admin.ErrNotFound, key.ClientID)
 	}
-	if b.Server.IsReserved(key) {
+	if host.Server.IsReserved(key) {
 		return nil, fmt.Errorf("%w: the session of %s belongs to the broker", admin.ErrUsage, key.ClientID)
 	}
 	return admin.Done, b.Server.Subscribe(ctx, cl, identity(&info, info.Username), hook.Topic{Filter: c.Arg("topic"),

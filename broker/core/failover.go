@@ -75,8 +75,9 @@ func (f *Failovers) review(x hook.Revocation) {
 }
 
 // Commands returns the commands about the sessions of b, the failed-over broker of the named node.
-func (*Failovers) Commands(b *Broker, node string) []admin.Command {
-	return append(registry.Commands(b.Registry, node), query.Command(registry.Sources(b.Registry, node)), b.Router.SubscriptionShow(node))
+func (f *Failovers) Commands(b *Broker, node string) []admin.Command {
+	all := append(registry.Commands(b.Registry, node), b.subscriptionCommands(f.host)...)
+	return append(all, query.Command(registry.Sources(b.Registry, node)), b.Router.SubscriptionShow(node))
 }
 
 // remove removes a stopped broker from the host's metrics.

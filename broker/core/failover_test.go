@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/hook"
@@ -56,6 +57,36 @@ func TestFailovers(t *testing.T) {
 	sessions(1)
 	if s, err := disk.Session(mqtt.SessionKey{ClientID: "c"}); err != nil || s == nil {
 		t.Errorf("the store has %+v, %v", s, err)
+	}
+}
+
+func TestFailovers_SubscriptionCommands(t *testing.T) {
+	disk := &fuse{Store: memstore.New()}
+	disk.left.Store(100)
+	other := brokertest.Start(t, brokertest.Options{Store: disk})
+	other.Connect(packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 60})
+	other.Stop()
+
+	host, commands := brokertest.Start(t, brokertest.Options{}), admin.NewRegistry()
+	failover, err := host.Failovers.New("other@host", disk)
+	if err == nil {
+		err = errors.Join(failover.Load(t.Context()), commands.Add(host.Failovers.Commands(failover, "other@host")...))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	failover.SetReady()
+	for _, verb := range []string{"subscribe", "unsubscribe"} { // the second fails without a subscription
+		call, err := commands.Parse([]string{"session", verb, "client-id=c", "topic=a"})
+		if err == nil {
+			_, err = commands.ExecuteLocal(t.Context(), call)
+		}
+		if err != nil {
+			t.Errorf("%s: %v", verb, err)
+		}
+	}
+	if err := failover.Abandon(10 * time.Second); err != nil {
+		t.Error(err)
 	}
 }
 
