@@ -420,3 +420,27 @@ func TestLease_PublishWithSubscribe(t *testing.T) {
 		receiver.Quiet()
 	})
 }
+
+// TestLease_AutoSubscribeAgain: a client gets no CONNACK for an automatic subscription that its last connection has left unconfirmed.
+func TestLease_AutoSubscribeAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := scenario.StartReplicated(t, 3, clustertest.Options{Set: []string{"auto_subscribe.a=a", "auto_subscribe.a.qos=1"}})
+		connect := scenario.Persistent("c")
+		connect.Version = mqtt.V5
+		c, _ := x.Node(1).Connect(connect)
+		c.Send(&packet.Unsubscribe{PacketID: 1, Filters: []string{"a"}})
+		brokertest.Next[*packet.Unsuback](c)
+		scenario.Converge(x)
+		silence(x, 3, 3)
+		began := time.Now()
+		for range 2 {
+			c = brokertest.NewClient(t, x.Node(1).Broker.Dial(), mqtt.V5)
+			c.Send(&connect)
+			scenario.Sleep(100 * time.Millisecond)
+		}
+		brokertest.Await[*packet.Connack](c)
+		if len(x.Node(3).Ready()) == 0 {
+			t.Errorf("CONNACK after %v, while a node without the subscription has a lease", time.Since(began))
+		}
+	})
+}

@@ -120,20 +120,28 @@ func (x *serverSubscribe) authorize(ctx context.Context, asked hook.Topic) (err 
 func (x *serverSubscribe) commit() error {
 	stored := make(chan error, 1)
 	made, persistent, err := x.apply(x.srv.SubscribeErr(), stored)
-	if len(made) == 0 {
+	if err != nil || len(made) == 0 && (x.connecting != nil || x.refused != nil) {
 		return err
 	}
+	announced := make(chan error, 1)
 	if k := x.srv.Registry.Coordinator; k != nil {
-		announced := make(chan error, 1)
 		k.Announce(x.as.Key, persistent, func(err error) { announced <- err })
-		err = <-announced
+	} else {
+		announced <- nil
 	}
-	err = cmp.Or(<-stored, err)
+	if len(made) > 0 {
+		err = <-stored
+	}
 	if err != nil {
 		x.revert(made)
 		return err
 	}
-	return nil
+	// The unconfirmed subscription of a command stays, because the client may have made it too. A repeated command announces it again.
+	err = <-announced
+	if err != nil && x.connecting != nil {
+		x.revert(made)
+	}
+	return err
 }
 
 // notify calls on_subscribe after commit has succeeded, once the client can receive what that hook publishes.
@@ -154,10 +162,13 @@ func (x *serverSubscribe) apply(unavailable error, stored chan<- error) (made []
 	if st == nil || x.connecting != nil && online != x.connecting || x.connecting == nil && st.Principal != x.as.Principal {
 		return nil, false, errSessionGone
 	}
+	if cl.HasBusy() || x.connecting == nil && online != nil && !online.accepted() { // that connection may yet revert its subscriptions
+		return nil, false, errSessionBusy
+	}
 	x.granted = slices.DeleteFunc(x.granted, func(t hook.Topic) bool { return hasSubscription(st, t) })
 	switch {
 	case len(x.granted) == 0:
-		return nil, false, nil
+		return nil, st.Recorded(), nil
 	case unavailable != nil:
 		return nil, false, unavailable
 	case x.busy(online):
@@ -206,7 +217,7 @@ func (x *serverSubscribe) busy(online *Conn) bool {
 	if !x.srv.Gate.Opened() || online != nil && online.pending != nil && (online.pending.routes != routesReady || online.pending.changes != nil) {
 		return true
 	}
-	return x.connecting == nil && (x.client.Migrating() || online != nil && !online.accepted())
+	return x.connecting == nil && x.client.Migrating()
 }
 
 // room returns the limit that a further subscription would exceed. Called with the lock held.
@@ -222,9 +233,6 @@ func (x *serverSubscribe) room(t hook.Topic) error {
 func (x *serverSubscribe) revert(made []*change) {
 	x.client.Lock()
 	defer x.client.Unlock()
-	if c := x.client.Connection(); x.connecting != nil && c != nil && c != x.connecting {
-		return // the next connection has found them, and relies on them
-	}
 	for i, c := range made {
 		if x.client.Session() == c.st && hasSubscription(c.st, x.granted[i]) {
 			x.srv.revertChange(x.client, c)

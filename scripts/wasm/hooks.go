@@ -467,9 +467,11 @@ type OnClientWakeup struct {
 // OnClientOffline is the arguments of on_client_offline.
 type OnClientOffline struct {
 	_          structs.HostLayout
-	Mountpoint Text // mountpoint, usually empty
-	ClientID   Text // client identifier
-	Reason     Text // why the connection ended: normal, tcp_closed, keepalive_timeout, kicked, takenover, discarded, node_lost, or the name of a reason code
+	Mountpoint Text   // mountpoint, usually empty
+	ClientID   Text   // client identifier
+	Reason     Text   // why the connection ended: normal, tcp_closed, keepalive_timeout, kicked, takenover, discarded, node_lost, or the name of a reason code
+	Connection Text   // number of the connection in decimal, as in client events
+	Stale      Number // the call comes late, after node_lost: the client has connected again
 }
 
 // OnClientGone is the arguments of on_client_gone.

@@ -347,6 +347,8 @@ typedef struct {
   lunemq_text mountpoint; /* mountpoint, usually empty */
   lunemq_text client_id; /* client identifier */
   lunemq_text reason; /* why the connection ended: normal, tcp_closed, keepalive_timeout, kicked, takenover, discarded, node_lost, or the name of a reason code */
+  lunemq_text connection; /* number of the connection in decimal, as in client events */
+  lunemq_number stale; /* the call comes late, after node_lost: the client has connected again */
 } lunemq_on_client_offline;
 
 /* The arguments of on_client_gone */

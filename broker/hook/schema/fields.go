@@ -52,10 +52,10 @@ var (
 		Doc: "why the connection ended: normal, tcp_closed, keepalive_timeout, kicked, takenover, discarded, node_lost, or the name of a reason code",
 		at:  func(v *Values) any { return &v.Reason }}
 	// connection is text because WebAssembly's records have 32-bit integers.
-	connection = &Field{Name: "connection", Kind: Text, Optional: true, Since: 2,
+	connection = &Field{Name: "connection", Kind: Text, Optional: true, Since: 3,
 		Doc: "number of the connection in decimal, as in client events",
 		at:  func(v *Values) any { return v.given(v.Connection != "", &v.Connection) }}
-	stale = &Field{Name: "stale", Kind: Boolean, Since: 2,
+	stale = &Field{Name: "stale", Kind: Boolean, Since: 3,
 		Doc: "the call comes late, after node_lost: the client has connected again",
 		at:  func(v *Values) any { return &v.Stale }}
 

@@ -80,8 +80,8 @@ func both(f, g func()) func() {
 	return func() { f(); g() }
 }
 
-// hasBusy reports whether an earlier connection still processes packets. Called with the lock held.
-func (c *Client) hasBusy() bool { return c.pending != nil && len(c.pending.busy) > 0 }
+// HasBusy reports whether an earlier connection still processes packets. Called with the lock held.
+func (c *Client) HasBusy() bool { return c.pending != nil && len(c.pending.busy) > 0 }
 
 // storeAgain stores the session's record once more, after an earlier connection has become idle. That connection may
 // have submitted the batch of its own Attach only now, with a deletion or an older record. Called without the lock.
@@ -107,7 +107,7 @@ func (c *Client) storeRecord() {
 // awaits reports whether a new connection must wait until ready is called. Called with the lock
 // held.
 func (c *Client) awaits(ready func()) bool {
-	if !c.hasBusy() {
+	if !c.HasBusy() {
 		return false
 	}
 	last := &c.pending.busy[len(c.pending.busy)-1]
@@ -168,7 +168,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 		n.Will.Volatile = true
 	}
 	c.setWill(n.Will, b)
-	waits := n.Ready != nil && c.hasBusy() && c.awaits(both(c.storeAgain, n.Ready))
+	waits := n.Ready != nil && c.HasBusy() && c.awaits(both(c.storeAgain, n.Ready))
 	c.conn, c.info, c.offline = n.Attachment, n.Info, unique.Make(n.Offline)
 	c.track(n.Tracked)
 	n.Attachment.Joined(c)

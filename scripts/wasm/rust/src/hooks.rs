@@ -655,6 +655,10 @@ pub struct OnClientOffline {
     pub client_id: Text,
     /// why the connection ended: normal, tcp_closed, keepalive_timeout, kicked, takenover, discarded, node_lost, or the name of a reason code
     pub reason: Text,
+    /// number of the connection in decimal, as in client events
+    pub connection: Text,
+    /// the call comes late, after node_lost: the client has connected again
+    pub stale: Boolean,
 }
 
 /// The arguments of on_client_gone.
