@@ -439,7 +439,7 @@ func TestLease_AutoSubscribeAgain(t *testing.T) {
 			scenario.Sleep(100 * time.Millisecond)
 		}
 		brokertest.Await[*packet.Connack](c)
-		if len(x.Node(3).Ready()) == 0 {
+		if time.Since(began) < scenario.FailoverAfter/2 {
 			t.Errorf("CONNACK after %v, while a node without the subscription has a lease", time.Since(began))
 		}
 	})

@@ -47,7 +47,7 @@ func (b *Broker) prepareStart() error {
 		return fmt.Errorf("broker: reading wills from the store: %w", err)
 	}
 	b.Registry.Lifecycle, err = lifecycle.Open(lifecycle.Deps{Store: b.Store, Chain: b.Server.Chain, Memory: b.memoryPool("client_events", 16),
-		InTurn: b.Server.InTenantTurn, Route: b.Server.RouteEvent, Reconnected: b.Registry.Reconnected})
+		InTurn: b.Server.InTenantTurn, Route: b.Server.RouteEvent, Reconnected: b.Registry.Reconnected, Online: b.Registry.HasConnection})
 	if err != nil {
 		return fmt.Errorf("broker: reading connections from the store: %w", err)
 	}

@@ -11,7 +11,10 @@ type Disconnect struct {
 	// Connection is the number that the connection has in client events. It is 0 if no connection has ended, or the broker
 	// does not track it.
 	Connection uint64
-	// Stale is set with NodeLost if the client is known to have connected again, so the call says nothing about its present state.
+	// Late is set if the call does not come when the connection ends: after NodeLost, or after a stale call.
+	Late bool
+	// Stale is set if the call says nothing about the client's present state: it is late and the client has connected again, or
+	// this node has no lease and cannot tell. In that case a late call follows, unless the client has connected again.
 	Stale bool
 	// Holder implements Hold. It may be nil.
 	Holder func() (release func())

@@ -131,7 +131,7 @@ func (h *Hooks) session(key mqtt.SessionKey, k slot) {
 }
 
 func (h *Hooks) disconnected(key mqtt.SessionKey, d hook.Disconnect, k slot) {
-	if d.Reason != hook.NodeLost { // otherwise an entry is that of a new connection
+	if !d.Late { // otherwise an entry is that of a new connection
 		h.host.Cache.Drop(key)
 	}
 	if e := h.engine(); e.any(k) {

@@ -78,14 +78,14 @@
 ---@field client_id string client identifier
 ---@field reason string why the connection ended: normal, tcp_closed, keepalive_timeout, kicked, takenover, discarded, node_lost, or the name of a reason code
 ---@field connection? string number of the connection in decimal, as in client events
----@field stale boolean the call comes late, after node_lost: the client has connected again
+---@field stale boolean do not mark the client offline: it has connected again after node_lost, or this node is cut off and cannot tell
 
 ---@class lunemq.on_client_offline
 ---@field mountpoint string mountpoint, usually empty
 ---@field client_id string client identifier
 ---@field reason string why the connection ended: normal, tcp_closed, keepalive_timeout, kicked, takenover, discarded, node_lost, or the name of a reason code
 ---@field connection? string number of the connection in decimal, as in client events
----@field stale boolean the call comes late, after node_lost: the client has connected again
+---@field stale boolean do not mark the client offline: it has connected again after node_lost, or this node is cut off and cannot tell
 
 ---@class lunemq.on_client_wakeup
 ---@field mountpoint string mountpoint, usually empty

@@ -471,7 +471,7 @@ type OnClientOffline struct {
 	ClientID   Text   // client identifier
 	Reason     Text   // why the connection ended: normal, tcp_closed, keepalive_timeout, kicked, takenover, discarded, node_lost, or the name of a reason code
 	Connection Text   // number of the connection in decimal, as in client events
-	Stale      Number // the call comes late, after node_lost: the client has connected again
+	Stale      Number // do not mark the client offline: it has connected again after node_lost, or this node is cut off and cannot tell
 }
 
 // OnClientGone is the arguments of on_client_gone.

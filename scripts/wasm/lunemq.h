@@ -348,7 +348,7 @@ typedef struct {
   lunemq_text client_id; /* client identifier */
   lunemq_text reason; /* why the connection ended: normal, tcp_closed, keepalive_timeout, kicked, takenover, discarded, node_lost, or the name of a reason code */
   lunemq_text connection; /* number of the connection in decimal, as in client events */
-  lunemq_number stale; /* the call comes late, after node_lost: the client has connected again */
+  lunemq_number stale; /* do not mark the client offline: it has connected again after node_lost, or this node is cut off and cannot tell */
 } lunemq_on_client_offline;
 
 /* The arguments of on_client_gone */

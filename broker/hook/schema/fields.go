@@ -56,7 +56,7 @@ var (
 		Doc: "number of the connection in decimal, as in client events",
 		at:  func(v *Values) any { return v.given(v.Connection != "", &v.Connection) }}
 	stale = &Field{Name: "stale", Kind: Boolean, Since: 3,
-		Doc: "the call comes late, after node_lost: the client has connected again",
+		Doc: "do not mark the client offline: it has connected again after node_lost, or this node is cut off and cannot tell",
 		at:  func(v *Values) any { return &v.Stale }}
 
 	sinkName = &Field{Name: "sink", Kind: Text, Doc: "name of the sink",

@@ -22,7 +22,7 @@ type plugin struct {
 	host    *broker.Host
 	rules   atomic.Pointer[rules] // nil until there was one
 	missing metric.Gauge
-	raised  []string // subjects of AlarmMissing; owned by the service of the machine's own node
+	raised  map[string]outage // by subject of AlarmMissing; owned by the service of the machine's own node
 }
 
 func (*plugin) Name() string               { return name }

@@ -119,6 +119,13 @@ func TestAlarm_IsOneForManyClients(t *testing.T) {
 		}
 		b.Admin("retain delete topic=$SYS/presence/+ --yes")
 		after(5*time.Second, 2)
+		connect(b, "d-retired").Close()
+		after(time.Minute, 3)
+		for i := range 100 {
+			connect(b, fmt.Sprint("d", i)).Close()
+			after(100*time.Millisecond, 3)
+		}
+		after(time.Minute, 4)
 	})
 }
 

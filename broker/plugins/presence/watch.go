@@ -82,24 +82,42 @@ func shown(id string) string {
 	return fmt.Sprintf("%.40s~%08x", id, crc32.ChecksumIEEE([]byte(id)))
 }
 
+// outage is the state of an alarm.
+type outage struct {
+	known  int    // the fewest offline clients since the last trap
+	growth string // the end of the text
+}
+
+// update changes the text when the outage has doubled, so that one retired device does not hide the loss of the others.
+func (o outage) update(now time.Time, t *tally) outage {
+	switch {
+	case o.known == 0:
+		return outage{known: t.offline}
+	case t.missing >= 2*o.known:
+		return outage{t.offline, "; their number had at least doubled by " + now.UTC().Format(time.RFC3339)}
+	}
+	return outage{min(o.known, t.offline), o.growth}
+}
+
 // report updates the table, the metric and the alarms.
 func (p *plugin) report(x *census, leader bool) {
 	rows := slices.Concat(x.rows[missing], x.rows[offline], x.rows[online])
 	p.host.Metrics.WatchedClients.Set(func() []metric.WatchedClientRow { return rows[:min(len(rows), maxRows)] })
-	var raised []string
+	raised := map[string]outage{}
 	total := 0
 	for r, t := range x.byRule {
 		if leader && t.missing > 0 {
 			// The count is not in the text, whose changes are traps. Devices that vanish together reach the limit one by one, so the
 			// only trap also counts those that have not yet.
 			count := fmt.Sprintf("%d of %d are offline, %d of them for that long", t.offline, t.watched, t.missing)
-			p.host.Alarms.Raise(AlarmMissing, r.name, fmt.Sprintf("watched clients have been offline for more than %s", r.alarmAfter),
+			o := p.raised[r.name].update(x.now, t)
+			p.host.Alarms.Raise(AlarmMissing, r.name, fmt.Sprintf("watched clients have been offline for more than %s%s", r.alarmAfter, o.growth),
 				alarm.Cause{Cost: count, Clients: t.examples})
-			raised, total = append(raised, r.name), total+t.missing
+			raised[r.name], total = o, total+t.missing
 		}
 	}
-	for _, name := range p.raised {
-		if !slices.Contains(raised, name) {
+	for name := range p.raised {
+		if _, still := raised[name]; !still {
 			p.host.Alarms.Clear(AlarmMissing, name)
 		}
 	}

@@ -42,7 +42,7 @@ func (t *tracer) Sample(m *mqtt.Message, d span.Draw) *mqtt.Trace {
 		reserve = reserveSelected
 	case follows && sampled:
 		reserve = reserveParent
-	case !follows && (d == span.Selected || d == span.Undrawn && rand.Float64() < t.ratio) && !strings.HasPrefix(m.Topic, "$SYS/"):
+	case !follows && t.drawn(d) && !strings.HasPrefix(m.Topic, "$SYS/"):
 		reserve = reserveRatio
 	default:
 		return nil
@@ -56,6 +56,14 @@ func (t *tracer) Sample(m *mqtt.Message, d span.Draw) *mqtt.Trace {
 		parent = &mqtt.Trace{ID: [16]byte(append(high[:], low[:]...))}
 	}
 	return parent
+}
+
+// drawn reports whether the ratio selects a message. d may be from an earlier ratio, so 0 and 100 % ignore it.
+func (t *tracer) drawn(d span.Draw) bool {
+	if t.ratio == 0 || t.ratio == 1 {
+		return t.ratio == 1
+	}
+	return d == span.Selected || d == span.Undrawn && rand.Float64() < t.ratio
 }
 
 func (t *tracer) selects(m *mqtt.Message) bool {

@@ -28,7 +28,7 @@ func TestEntry_Fields(t *testing.T) {
 	fields := reflect.ValueOf(full)
 	for i := range fields.NumField() {
 		switch fields.Type().Field(i).Name {
-		case "ID", "Origin", "Received", "KeepOwner", "Permit": // of one way through the cluster
+		case "ID", "Origin", "Received", "KeepOwner", "Permit", "Trace": // of one way through the cluster
 			continue
 		}
 		if fields.Field(i).IsZero() {

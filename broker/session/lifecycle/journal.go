@@ -27,6 +27,8 @@ type Deps struct {
 	Route func(now time.Time, m *mqtt.Message, clock uint64, b *store.Batch) (deliveries int, flush func())
 	// Reconnected reports whether a client has connected to this incarnation, and still has its session.
 	Reconnected func(mqtt.SessionKey) bool
+	// Online reports whether a client is connected to this node.
+	Online func(mqtt.SessionKey) bool
 }
 
 // Cluster orders connections among nodes. Safe for concurrent use.
@@ -61,12 +63,14 @@ type Journal struct {
 	ctx       context.Context
 	cancel    context.CancelFunc
 	workers   sync.WaitGroup
+	late      sync.Mutex // held during a lostCall
 	storing   sync.Mutex // keeps the writes of numberRecord in order; before mu
 
 	mu      sync.Mutex
 	number  uint64 // the greatest so far
 	started bool
 	lost    []*Connection // until Start
+	unsure  []ended       // see postpone; a worker runs unless it is nil
 	clients map[mqtt.SessionKey]client
 	queues  map[string][]*Event // by mountpoint; once started, each has a worker
 	backlog int                 // events that are not committed
@@ -185,12 +189,13 @@ func (j *Journal) Disconnected(now time.Time, c *Connection, reason string) hook
 	if c == nil {
 		return hook.Disconnect{Reason: reason}
 	}
+	stale := j.postpone(c, reason)
 	if c.Observed {
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		j.pushLocked(&Event{Kind: Disconnected, Time: now, Key: c.Key, Connection: c, Reason: reason}, nil)
 	}
-	return hook.Disconnect{Reason: reason, Connection: c.Number, Holder: func() func() {
+	return hook.Disconnect{Reason: reason, Connection: c.Number, Stale: stale, Holder: func() func() {
 		c.holds.Add(1)
 		return func() { j.Release(c) }
 	}}

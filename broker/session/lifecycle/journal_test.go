@@ -53,6 +53,7 @@ func open(t *testing.T, st store.Store) (x incarnation) {
 	j, err := Open(Deps{Store: st, Chain: func() *hook.Chain { return chain },
 		Memory:      new(ledger.Ledger).Pool(ledger.Budget{Name: "events", Resource: ledger.Memory, Limit: func() int64 { return 64 << 10 }}),
 		InTurn:      func(_ context.Context, _ string, f func()) error { f(); return nil },
+		Online:      func(key mqtt.SessionKey) bool { return key.ClientID == "back" },
 		Reconnected: func(key mqtt.SessionKey) bool { return key.ClientID == "back" }})
 	if err != nil {
 		t.Fatal(err)
@@ -198,4 +199,39 @@ func TestTopicLevel_FitsATopicName(t *testing.T) {
 	if got := TopicLevel(strings.Repeat("/", 30_000)); len(got) != 66 {
 		t.Errorf("%d bytes", len(got))
 	}
+}
+
+// cutOff is a cluster in which the client "moved" is at another node.
+type cutOff struct {
+	Cluster
+	lease atomic.Bool
+}
+
+func (*cutOff) NextNumber(after uint64) uint64        { return after + 1 }
+func (c *cutOff) HasLease() bool                      { return c.lease.Load() }
+func (*cutOff) CaughtUp() bool                        { return true }
+func (*cutOff) ConnectedElsewhere(c *Connection) bool { return c.Key.ClientID == "moved" }
+
+func TestHooks_AreStaleWithoutLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st, cluster := memstore.New(), new(cutOff)
+		x := open(t, st)
+		x.journal.Cluster = cluster
+		x.journal.Observe(nil)
+		for _, id := range []string{"moved", "back", "gone"} {
+			c := x.connect(id)
+			x.OnClientGone(c.Key, x.journal.Disconnected(time.Now(), c, "normal"))
+			x.journal.Release(c)
+		}
+		timetest.Sleep(time.Minute)
+		cluster.lease.Store(true)
+		timetest.Sleep(time.Minute)
+		const want = "hook back normal stale, hook gone normal, hook gone normal stale, hook moved normal stale"
+		if got := strings.Join(x.crash(), ", "); got != want {
+			t.Errorf("got %s", got)
+		}
+		if got := open(t, st).crash(); got != nil {
+			t.Errorf("the next start reports %v", got)
+		}
+	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -43,8 +44,55 @@ const (
 	lostPatience = 2 * time.Minute
 )
 
-// reportLost calls the disconnect hooks for lost connections.
-func (j *Journal) reportLost(list []*Connection) {
+// ended is a connection whose hooks are called late.
+type ended struct {
+	*Connection
+	reason string
+}
+
+// maxUnsure limits the connections that wait for a lease. The hooks of further ones are called as if the node had one.
+const maxUnsure = 100_000
+
+// postpone returns true if the node has no lease, so that the client may be at another node for a long time already. Its hooks are then
+// called again when the lease is back, or by the next incarnation.
+func (j *Journal) postpone(c *Connection, reason string) bool {
+	if j.Cluster == nil || reason == hook.NodeLost || c.record == "" || !j.deps.Chain().ReportsLost() || j.Cluster.HasLease() && !j.fenced() {
+		return false
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if !j.started || len(j.unsure) >= maxUnsure {
+		return j.fenced()
+	}
+	c.holds.Add(1)
+	if j.unsure == nil {
+		j.workers.Go(j.reportUnsure)
+	}
+	j.unsure = append(j.unsure, ended{c, reason})
+	return true
+}
+
+// catchUp is the time after a new lease in which a node learns of the connections of the others.
+const catchUp = 2 * time.Second
+
+// reportUnsure makes the calls that postpone has promised.
+func (j *Journal) reportUnsure() {
+	for await(j.ctx, j.Cluster.HasLease) && retry.SleepUnless(j.ctx.Done(), catchUp) {
+		j.mu.Lock()
+		list := j.unsure
+		if len(list) == 0 {
+			j.unsure = nil
+			j.mu.Unlock()
+			return
+		}
+		j.unsure = []ended{}
+		j.mu.Unlock()
+		j.reportLost(list)
+	}
+}
+
+// reportLost calls the disconnect hooks late.
+func (j *Journal) reportLost(list []ended) {
 	if !await(j.ctx, func() bool { return j.Cluster == nil || j.Cluster.CaughtUp() && j.Cluster.HasLease() }) {
 		return
 	}
@@ -54,8 +102,8 @@ func (j *Journal) reportLost(list []*Connection) {
 			if j.ctx.Err() != nil || j.fenced() {
 				return
 			}
-			j.callHooks(c, &waiting)
-			j.Release(c)
+			j.callHooks(c.Connection, c.reason, &waiting)
+			j.Release(c.Connection)
 		}
 		j.awaitFor(lostPatience, func() bool { return waiting.Load() == 0 })
 	}
@@ -68,12 +116,19 @@ type lostCall struct {
 }
 
 // callHooks reports a lost connection. waiting counts the calls that plugins have queued.
-func (j *Journal) callHooks(c *Connection, waiting *atomic.Int32) {
+func (j *Journal) callHooks(c *Connection, reason string, waiting *atomic.Int32) {
+	j.late.Lock()
+	defer j.late.Unlock()
 	elsewhere := j.Cluster != nil && j.Cluster.ConnectedElsewhere(c)
 	call := &lostCall{c.Key, make(chan struct{})}
 	j.calling.Store(call)
 	defer close(call.done)
-	d := hook.Disconnect{Reason: hook.NodeLost, Connection: c.Number, Stale: elsewhere || j.deps.Reconnected(c.Key)}
+	d := hook.Disconnect{Reason: reason, Connection: c.Number, Late: true}
+	if reason == hook.NodeLost {
+		d.Stale = elsewhere || j.deps.Reconnected(c.Key)
+	} else if elsewhere || j.deps.Online(c.Key) { // the hooks have had a stale call
+		return
+	}
 	d.Holder = func() func() {
 		waiting.Add(1)
 		c.holds.Add(1)

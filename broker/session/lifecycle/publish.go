@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/store"
@@ -33,7 +34,11 @@ func (j *Journal) Start() {
 	}
 	if lost := j.lost; lost != nil {
 		j.lost = nil
-		j.workers.Go(func() { j.reportLost(lost) })
+		list := make([]ended, len(lost))
+		for i, c := range lost {
+			list[i] = ended{c, hook.NodeLost}
+		}
+		j.workers.Go(func() { j.reportLost(list) })
 	}
 }
 

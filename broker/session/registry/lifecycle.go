@@ -57,6 +57,12 @@ func (r *Registry) TrackConnected() {
 	})
 }
 
+// HasConnection is lifecycle.Deps.Online.
+func (r *Registry) HasConnection(key mqtt.SessionKey) (has bool) {
+	r.with(key, func(c *Client) { has = c.conn != nil })
+	return has
+}
+
 // Reconnected is lifecycle.Deps.Reconnected.
 func (r *Registry) Reconnected(key mqtt.SessionKey) (is bool) {
 	r.with(key, func(c *Client) { is = c.info != nil })

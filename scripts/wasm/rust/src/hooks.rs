@@ -657,7 +657,7 @@ pub struct OnClientOffline {
     pub reason: Text,
     /// number of the connection in decimal, as in client events
     pub connection: Text,
-    /// the call comes late, after node_lost: the client has connected again
+    /// do not mark the client offline: it has connected again after node_lost, or this node is cut off and cannot tell
     pub stale: Boolean,
 }
 
