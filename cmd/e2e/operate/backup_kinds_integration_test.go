@@ -141,6 +141,7 @@ var otherWriters = map[string]string{
 	"broker/plugins/users:DataDir":            "only reads",
 	"broker/core:DataDir":                     "the setting itself",
 	"broker/core:PinRecord":                   "Node.SaveState, which is not restored",
+	"broker/session/lifecycle:PinRecord":      "open connections, which are not restored",
 	"broker/plugins/bridge:SaveState":         "the state of a session at the remote broker, which has gone on since",
 	"broker/plugins/probe:SaveState":          "a counter for other nodes",
 	"broker/plugins/doctor:DataDir":           "only reads",
