@@ -77,7 +77,7 @@ func (t *Table) records(now time.Time, p *peer, m *Records) {
 
 // apply stores the records of another node's log that follow a number.
 func (t *Table) apply(now time.Time, l Log, s *logState, m *Records, have Seq) {
-	for _, r := range m.Records {
+	for i, r := range m.Records {
 		if r.Seq <= have {
 			continue
 		}
@@ -87,7 +87,7 @@ func (t *Table) apply(now time.Time, l Log, s *logState, m *Records, have Seq) {
 			if r.Kind&Shared != 0 && r.Op != Withdraw {
 				t.yieldIfSuperseded(r.Kind, r.Key)
 			} else if r.Kind == kindGap {
-				t.adoptGap(l, s, r.Value)
+				t.adoptGap(l, s, r.Value, m.Records[i+1:])
 			}
 		}
 	}

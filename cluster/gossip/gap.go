@@ -29,7 +29,8 @@ func (t *Table) writeGap() {
 }
 
 // adoptGap removes the inherited values in a gap of another node's log, and writes those that still win to the own log.
-func (t *Table) adoptGap(l Log, s *logState, gap []byte) {
+// It skips those that their writer has recovered in the records that follow.
+func (t *Table) adoptGap(l Log, s *logState, gap []byte, following []Record) {
 	if len(gap) != 16 || t.c.Inherited == nil {
 		return
 	}
@@ -46,7 +47,17 @@ func (t *Table) adoptGap(l Log, s *logState, gap []byte) {
 		}
 		return r.Seq < before
 	})
+	if len(lost) == 0 {
+		return
+	}
+	recovered := map[recordKey]Stamp{}
+	for _, r := range following {
+		recovered[recordKey{r.Kind, r.Key}] = r.Stamp
+	}
 	for _, r := range lost {
+		if recovered[recordKey{r.Kind, r.Key}] == r.Stamp {
+			continue
+		}
 		t.change(l, r.Kind, r.Key, func() {
 			t.drop(l, s, r)
 			if best, _ := t.best(r.Kind, r.Key); best.Stamp.Compare(r.Stamp) < 0 {
