@@ -192,6 +192,14 @@ func TestReceive_Bounded(t *testing.T) {
 		n := 0
 		list := s.take(1)
 		if acked == 0 { // all that is read without an answer
+			brokertest.Eventually(t, func() bool {
+				list = append(list, s.take(0)...)
+				read := 0
+				for _, x := range list {
+					read += len(x.batch.Ops)
+				}
+				return read >= 1<<20/size/2
+			})
 			cl.Silent(100 * time.Millisecond)
 			list = append(list, s.take(0)...)
 		}

@@ -128,7 +128,7 @@ func readLog(t *testing.T, s *site) {
 		if m.topic == "logger/info" then log.info("logger notes " .. m.payload) end
 	end }`)
 	defer s.admin(t, "script", "undeploy", "path=logger.lua", "--all")
-	s.logIn("view")
+	s.logIn("mgmt") // a read-only login does not see the lines of scripts
 	s.Visit("#/log")
 	s.Sees("tbody", "info")
 	c, _ := s.connect(t, packet.Connect{ClientID: "logger", CleanStart: true})
