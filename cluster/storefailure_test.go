@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -123,6 +124,26 @@ func TestLowDisk_Sender(t *testing.T) {
 	})
 }
 
+// TestLowDisk_WhilePublisherWaits: a QoS 2 message is committed, and the disk runs low while a QoS 1 message of the same batch waits for
+// another node. The QoS 2 message will be delivered, so it must not be refused.
+func TestLowDisk_WhilePublisherWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 2, clustertest.Options{})
+		c, pub := scenario.ConnectPair(x, 1, 2)
+		x.Cut(2, 1)
+		pub.Send(&packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, PacketID: 1, Payload: []byte("x")},
+			&packet.Publish{Topic: "a", QoS: mqtt.ExactlyOnce, PacketID: 2, Payload: []byte("x")})
+		synctest.Wait()
+		x.Node(2).LowDisk(true)
+		if first, second := brokertest.Await[*packet.Puback](pub), brokertest.Await[*packet.Pubrec](pub); first.Code.IsError() || second.Code.IsError() {
+			t.Errorf("got %+v and %+v", first, second)
+		}
+		x.Heal()
+		scenario.Converge(x)
+		scenario.Expect(t, c, "x", "x")
+	})
+}
+
 // TestHandoff_CountsFailedCommit: a delivery that cannot be added to the handoff queue is counted as dropped.
 func TestHandoff_CountsFailedCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -133,9 +154,8 @@ func TestHandoff_CountsFailedCommit(t *testing.T) {
 		pub, _ := n.Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 		scenario.Converge(x)
 		x.Cut(2, 1)
-		pub.Send(&packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, PacketID: 1})
-		synctest.Wait()
 		n.LowDisk(true)
+		pub.Send(&packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, PacketID: 1})
 		scenario.Quiesce()
 		if got, bad := n.Metrics.Dropped(int(mqtt.DropStoreFailed)).Count(), n.Imbalance(); got != 1 || bad != "" {
 			t.Errorf("%d drops; %s", got, bad)

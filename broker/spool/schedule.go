@@ -27,8 +27,10 @@ type ScheduleConfig struct {
 	// stored for TOPIC. With "" the schedule takes no new messages.
 	Prefix string
 	// Due returns the time at which a message is due, before the year 2106. Its error is shown to the publisher. It is
-	// called concurrently and must not block.
+	// called concurrently and must not block. Whether it fails must depend only on the argument.
 	Due func(now time.Time, argument string) (time.Time, error)
+	// CheckDelay, if set, returns the error for a publisher whose delay is too long. It is called like Due.
+	CheckDelay func(time.Duration) error
 }
 
 // Schedule is a queue of messages in the order of the second in which they are due, and within a second in the order
@@ -107,8 +109,9 @@ func (s *Schedule) countLocked(m *mqtt.Message, sign int64) {
 	s.pool.Charge(payer(m), size)
 }
 
-// parseLocked returns m as it is to be stored, and its due time.
-func (s *Schedule) parseLocked(now time.Time, m *mqtt.Message) (mqtt.Message, time.Time, error) {
+// parseLocked returns m as it is to be stored, and its due time. accepted skips the checks whose result may have changed
+// since Refuses.
+func (s *Schedule) parseLocked(now time.Time, m *mqtt.Message, accepted bool) (mqtt.Message, time.Time, error) {
 	argument, target, _ := strings.Cut(strings.TrimPrefix(m.Topic, s.config.Prefix), "/")
 	due, err := s.config.Due(now, argument)
 	switch {
@@ -117,6 +120,8 @@ func (s *Schedule) parseLocked(now time.Time, m *mqtt.Message) (mqtt.Message, ti
 		err = fmt.Errorf("a topic must follow %s%s/", s.config.Prefix, argument)
 	case target[0] == '$':
 		err = errors.New("topic names beginning with $ are reserved for the broker")
+	case !accepted && s.config.CheckDelay != nil:
+		err = s.config.CheckDelay(due.Sub(now))
 	}
 	if err != nil {
 		return mqtt.Message{}, due, &Refusal{mqtt.TopicNameInvalid, err.Error(), &s.queue, err}
@@ -150,7 +155,7 @@ func (s *Schedule) roomLocked(m *mqtt.Message) error {
 // time nobody can be refused, and it is appended above the limit.
 func (s *Schedule) Refuses(m *mqtt.Message) error {
 	s.mu.Lock()
-	stored, _, err := s.parseLocked(time.Now(), m)
+	stored, _, err := s.parseLocked(time.Now(), m, false)
 	if err == nil {
 		err = s.roomLocked(&stored)
 	}
@@ -177,11 +182,11 @@ func (s *Schedule) Record(now time.Time, burst *packet.Burst, acked bool, b *sto
 		return 0
 	}
 	for i := range burst.Count {
-		m, due, err := s.parseLocked(now, burst.Message(i))
+		m, due, err := s.parseLocked(now, burst.Message(i), acked)
 		switch {
 		case err != nil:
 			s.stats.Refused++
-			if acked { // the configuration has changed since Refuses
+			if acked { // the caller has not asked Refuses
 				b.AddDependency()(err)
 			}
 		case !acked && s.roomLocked(&m) != nil:

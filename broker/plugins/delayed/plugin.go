@@ -32,20 +32,27 @@ const prefix = "$delayed/"
 // firstTimestamp is the lowest number that is a Unix time and not a delay.
 const firstTimestamp = 42949670
 
-// due returns the time that the level after prefix stands for.
-func (c *Config) due(now time.Time, level string) (time.Time, error) {
+// dueTime returns the time that the level after prefix stands for.
+func dueTime(now time.Time, level string) (time.Time, error) {
 	n, err := strconv.ParseUint(level, 10, 32)
 	if errors.Is(err, strconv.ErrSyntax) {
 		return now, errors.New("the topic must be " + prefix + "SECONDS/TOPIC, with a whole number of seconds or a Unix time")
 	}
-	due := now.Add(time.Duration(n) * time.Second)
+	if err != nil {
+		return now, errors.New("the delay is longer than delayed.max_delay can be")
+	}
 	if n >= firstTimestamp {
-		due = time.Unix(int64(n), 0)
+		return time.Unix(int64(n), 0), nil
 	}
-	if err != nil || due.Sub(now) > c.MaxDelay {
-		return now, fmt.Errorf("the delay is longer than delayed.max_delay, %d seconds", c.MaxDelay/time.Second)
+	return now.Add(time.Duration(n) * time.Second), nil
+}
+
+// checkDelay implements spool.ScheduleConfig.CheckDelay.
+func (c *Config) checkDelay(d time.Duration) error {
+	if d > c.MaxDelay {
+		return fmt.Errorf("the delay is longer than delayed.max_delay, %d seconds", c.MaxDelay/time.Second)
 	}
-	return due, nil
+	return nil
 }
 
 // Plugin returns the plugin delayed.
@@ -72,7 +79,7 @@ func (p *plugin) Reload(context.Context) error {
 	if *c == p.config {
 		return nil
 	}
-	schedule := spool.ScheduleConfig{Name: name, MaxBytes: int64(c.MaxBytes), Due: c.due}
+	schedule := spool.ScheduleConfig{Name: name, MaxBytes: int64(c.MaxBytes), Due: dueTime, CheckDelay: c.checkDelay}
 	if c.Enabled {
 		schedule.Prefix = prefix
 	}

@@ -20,6 +20,8 @@ func (c *Client) endLocked(f *followUp, b *store.Batch) {
 // holdRoute is Deps.HoldRoute, which may be nil.
 func (c *Client) holdRoute(sub mqtt.Subscription, b *store.Batch) {
 	if c.reg.HoldRoute != nil {
+		// Batches of QoS 2 messages may depend on b. If it were refused after their commits, their publishers would repeat them.
+		b.Admitted = b.Admitted || c.reg.Store.Refuses(true) == nil
 		c.reg.HoldRoute(c, sub, b)
 	}
 }

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,6 +21,7 @@ type outgoing struct {
 	d        mqtt.Delivery
 	awaited  func(error) // releases the publisher; nil = it does not wait
 	released atomic.Bool // awaited was called
+	admitted bool        // the publisher waits, and the disk had space when it began to
 }
 
 type item = stream.Item[*outgoing]
@@ -120,7 +122,7 @@ func (p *Peer) push(ch *channel, now time.Time, x *outgoing, b *store.Batch) str
 	switch v {
 	case stream.Await:
 		if x.d.Persistent || ch.out.Crowded() {
-			x.awaited = b.AddDependency()
+			x.awaited, x.admitted = b.AddDependency(), b.Admitted || p.node.Store.Refuses(true) == nil
 		}
 		p.tickIn(ch, p.node.Config.SpillAfter)
 	case stream.Log:
@@ -265,7 +267,8 @@ func (p *Peer) spill(ch *channel, logs, dropped []item) {
 	if len(logs) == 0 {
 		return
 	}
-	var b store.Batch
+	// The publishers' own batches are committed. A refusal would make them repeat all their messages, also those of QoS 2.
+	b := store.Batch{Admitted: slices.ContainsFunc(logs, func(x item) bool { return x.Message.admitted })}
 	p.mu.Lock()
 	for _, x := range logs {
 		p.log(ch, x.Class, x.Seq, x.Message, &b)
