@@ -2,7 +2,6 @@ package spool
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"maps"
 	"math"
@@ -427,12 +426,6 @@ func (p *Partition) export(to uint64) (*Parcel, error) {
 		defer p.spool.mu.Unlock()
 		p.copy = next
 	}}, nil
-}
-
-// appendParcel appends the Data of a new parcel.
-func appendParcel(b []byte, kind byte, name string, entries []Entry) []byte {
-	b = append(binary.BigEndian.AppendUint64(b, rand.Uint64()), kind)
-	return AppendEntries(append(binary.AppendUvarint(b, uint64(len(name))), name...), entries)
 }
 
 // unconfirm makes the next attempt to leave ask the node that has the copy, which may be gone by then.

@@ -60,9 +60,9 @@ func TestLog_IsCopiedAgainAfterAFailedCommit(t *testing.T) {
 	p, _, err := from.Export(2)
 	check(err)
 	var lost store.Batch
-	check(to.unpack(p.Data, &lost))
+	check(to.unpack(must(parseParcel(p.Data)), &lost))
 	lost.Discard(store.ErrFenced)
-	check(errors.Join(to.Import(1, p.Data, false), from.Delivered(p)))
+	check(errors.Join(to.Import("a", p.Data, false), from.Delivered(p)))
 	want, _ := scanAll(log.own, 0)
 	if got, x := scanAll(copied.Partitions()[1], 0); payloads(got) != "0 1 2" || x.Through != want[2].Number || got[0].ID != want[0].ID {
 		t.Errorf("got %+v", got)
@@ -71,7 +71,7 @@ func TestLog_IsCopiedAgainAfterAFailedCommit(t *testing.T) {
 		t.Errorf("%d entries remain", entries)
 	}
 	from.Seal(false) // the node stays, and next time another one takes its partition
-	if p, _, err := from.Export(3); err != nil || to.Import(1, p.Data, false) != nil || len(p.Data) < 100 || copied.Stats().Entries != 3 {
+	if p, _, err := from.Export(3); err != nil || to.Import("a", p.Data, false) != nil || len(p.Data) < 100 || copied.Stats().Entries != 3 {
 		t.Errorf("%v, %+v", err, copied.Stats())
 	}
 }

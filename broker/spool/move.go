@@ -1,7 +1,7 @@
 package spool
 
 import (
-	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,13 +13,14 @@ import (
 // Entries move to another node in parcels, one at a time:
 //
 //  1. Export takes a page out of a spool, and stores it as a parcel for one node, in one commit.
-//  2. That node calls Import, which appends the entries to its spool of the same name and notes the parcel's ID, in
-//     one commit. It ignores a parcel that it has taken before.
+//  2. That node calls Import, which appends the entries to its spool of the same name and stores a receipt for them, in
+//     one commit. It ignores the entries of its last receipt.
 //  3. Delivered deletes the parcel. If the other node has refused it or is gone for good, TakeBack appends the entries
 //     here again.
 //
 // Step 2 is repeated until it has a result, also after a restart. So an entry is never in two spools, whichever
-// node fails. The partitions of a Log use the same calls, but are copied.
+// node fails. Entries that no other consumer can take meanwhile stay in place until step 3: those of a Log, and of
+// Consumer.Forward.
 
 // movable is the part of a Queue that moves entries.
 type movable interface {
@@ -34,7 +35,7 @@ type movable interface {
 // Parcel is a page of entries on its way to another node. Immutable.
 type Parcel struct {
 	To   uint64 // the node, as the caller of Export names it
-	Data []byte // for Import: ID 8 | kind 1 | length of the name | name | entries
+	Data []byte // for Import: kind 1 | length of the name | name | entries
 
 	delivered func() // of a copy, which is not stored: notes that the other node has it
 }
@@ -120,30 +121,62 @@ func (s *Set) Export(to uint64) (p *Parcel, empty bool, err error) {
 	return nil, empty, nil
 }
 
-// Import appends the entries of a parcel that a node has exported, and waits for the commit. With decline it takes no
+// Import appends the entries of a parcel that the node named from has exported, and waits for the commit. With decline it takes no
 // new parcel. The caller must not change data afterwards.
-func (s *Set) Import(from uint64, data []byte, decline bool) error {
+func (s *Set) Import(from string, data []byte, decline bool) error {
 	s.moving.Lock()
 	defer s.moving.Unlock()
-	if len(data) < 8 {
-		return errMalformed
+	return s.receive(from, data, func(c *contents, b *store.Batch) error {
+		if err := s.Declines(decline); err != nil {
+			return err
+		}
+		if err := s.unpack(c, b); err != nil {
+			return fmt.Errorf("%w: %w", ErrDeclined, err)
+		}
+		return nil
+	})
+}
+
+// Forward is Drain into a spool of another node. send passes a parcel to Spool.Import there, and returns its result. Each entry arrives
+// once and in order, also if an answer is lost or either node fails over.
+func (c *Consumer) Forward(ctx context.Context, send func(ctx context.Context, parcel []byte) error) bool {
+	return c.Drain(ctx, func(ctx context.Context, batch []Entry, _ func(Entry, string)) error {
+		return send(ctx, appendParcel(nil, kindSpool, c.spool.name, batch))
+	})
+}
+
+// Import appends the entries of a parcel of Consumer.Forward, and waits for the commit. from is the name of the other node. The errors
+// are those of Append. The caller must not change data afterwards.
+func (s *Spool) Import(from string, data []byte) error {
+	s.importing.Lock()
+	defer s.importing.Unlock()
+	return s.set.receive(from, data, func(c *contents, b *store.Batch) error { return s.admit(firstMessage(c.entries), c.entries, b) })
+}
+
+// receive commits what add makes of the new entries of a parcel, together with a receipt for all its entries. A repeated call must
+// wait for the first one.
+func (s *Set) receive(from string, data []byte, add func(*contents, *store.Batch) error) error {
+	c, err := parseParcel(data)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrDeclined, err)
 	}
-	name := string(binary.BigEndian.AppendUint64([]byte(inboxRecord), from))
+	name := receiptRecord + from + "\x00" + c.name
 	last, err := s.record(name)
 	if err == nil {
 		err = s.store.Refuses(false) // a store that has failed over may not know the last parcel
 	}
-	if err != nil || bytes.Equal(last, data[:8]) {
+	if err != nil {
 		return err
 	}
-	if err := s.Declines(decline); err != nil {
-		return err
+	receipt := c.deduplicate(last)
+	if len(receipt) > 0 && len(c.entries) == 0 {
+		return nil
 	}
 	var b store.Batch
-	if err := s.unpack(data, &b); err != nil {
-		return fmt.Errorf("%w: %w", ErrDeclined, err)
+	if err := add(c, &b); err != nil {
+		return err
 	}
-	b.PinRecord(name, bytes.Clone(data[:8]))
+	b.PinRecord(name, receipt)
 	return s.commit(&b)
 }
 
@@ -159,30 +192,18 @@ func (s *Set) Declines(decline bool) error {
 	return nil
 }
 
-// unpack adds the entries of a parcel to b.
-func (s *Set) unpack(data []byte, b *store.Batch) error {
-	if len(data) < 10 || data[8] != kindSpool && data[8] != kindSchedule && data[8] != kindLog {
-		return errMalformed
-	}
-	kind, rest := data[8], data[9:]
-	size, n := binary.Uvarint(rest)
-	if n <= 0 || size > uint64(len(rest)-n) {
-		return errMalformed
-	}
-	entries, err := ParseEntries(rest[n+int(size):])
-	if err != nil {
-		return err
-	}
+// unpack adds the entries of a parcel to b, for the queue of the same name and regardless of its limit.
+func (s *Set) unpack(c *contents, b *store.Batch) (err error) {
 	var q interface{ adopt([]Entry, *store.Batch) }
-	if name := string(rest[n : n+int(size)]); kind == kindLog {
-		q, err = s.openPartition(name)
+	if c.kind == kindLog {
+		q, err = s.openPartition(c.name)
 	} else {
-		q, err = s.open(name, kind)
+		q, err = s.open(c.name, c.kind)
 	}
 	if err != nil {
 		return err
 	}
-	q.adopt(entries, b)
+	q.adopt(c.entries, b)
 	b.Admitted = true
 	return nil
 }
@@ -208,7 +229,11 @@ func (s *Set) closeParcel(p *Parcel, unpack bool) error {
 	}
 	b := store.Batch{Indivisible: true}
 	if unpack {
-		if err := s.unpack(p.Data, &b); err != nil {
+		c, err := parseParcel(p.Data)
+		if err == nil {
+			err = s.unpack(c, &b)
+		}
+		if err != nil {
 			return err
 		}
 	}

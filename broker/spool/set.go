@@ -20,10 +20,10 @@ import (
 
 // Names of records, see the package documentation.
 const (
-	kindRecord   = store.SpoolPrefix + "k"
-	stateRecord  = store.SpoolPrefix + "c"
-	outboxRecord = store.SpoolPrefix + "o"
-	inboxRecord  = store.SpoolPrefix + "i"
+	kindRecord    = store.SpoolPrefix + "k"
+	stateRecord   = store.SpoolPrefix + "c"
+	outboxRecord  = store.SpoolPrefix + "o"
+	receiptRecord = store.SpoolPrefix + "i"
 )
 
 // Queue is a *Spool or a *Schedule.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,7 +30,7 @@ type Config struct {
 	// oldest entries.
 	Fair bool
 	// MaxEntries, unless it is 0, makes the spool drop new messages while it has that many, without refusing their
-	// publishers. Append and Adopt return ErrFull then.
+	// publishers. Append and Import return ErrFull then.
 	MaxEntries int64
 	// The spool gets each message of Mountpoint that is published on its node and matches any of Filters, once.
 	Mountpoint string
@@ -49,6 +50,8 @@ const DeadLetterSuffix = ".rejected"
 type Spool struct {
 	queue
 	dead *Spool // nil in a dead-letter spool
+
+	importing sync.Mutex // held during Import
 
 	dropOldest     bool
 	maxEntries     int64
@@ -264,34 +267,41 @@ func (s *Spool) Append(messages ...*mqtt.Message) error {
 		entries[i] = Entry{ID: s.ids.next(now), Message: m}
 	}
 	s.mu.Unlock()
-	return s.appendEntries(entries)
+	return s.appendEntries(nil, entries)
 }
 
-// Adopt is Append for entries of another spool, which keep their IDs. It also fails if the first one exceeds a share of the disk.
-func (s *Spool) Adopt(entries []Entry) error {
-	if len(entries) > 0 {
-		if err := s.Refuses(entries[0].Message); err != nil {
-			return err
-		}
-	}
-	return s.appendEntries(entries)
-}
-
-func (s *Spool) appendEntries(entries []Entry) error {
-	if err := s.Refuses(nil); err != nil {
+// appendEntries is admit with a commit of its own.
+func (s *Spool) appendEntries(payer *mqtt.Message, entries []Entry) error {
+	var b store.Batch
+	if err := s.admit(payer, entries, &b); err != nil {
 		return err
 	}
-	var b store.Batch
-	s.mu.Lock()
-	if s.atMaxEntriesLocked() {
-		s.mu.Unlock()
-		return ErrFull
-	}
-	if s.admitLocked(len(entries), true, &b) {
-		s.adoptLocked(entries, &b)
-	}
-	s.mu.Unlock()
 	return s.set.commit(&b)
+}
+
+// admit adds entries to b, unless the spool is full or unavailable. It also checks the shares of the owner of payer, which may be nil.
+func (s *Spool) admit(payer *mqtt.Message, entries []Entry, b *store.Batch) error {
+	if err := s.Refuses(payer); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.atMaxEntriesLocked():
+		return ErrFull
+	case s.set.sealed.Load():
+		return ErrLeaving
+	}
+	s.adoptLocked(entries, b)
+	return nil
+}
+
+// firstMessage returns the message of the first entry, or nil.
+func firstMessage(entries []Entry) *mqtt.Message {
+	if len(entries) == 0 {
+		return nil
+	}
+	return entries[0].Message
 }
 
 // adopt adds entries of another spool to b, regardless of the limit.

@@ -352,14 +352,14 @@ func TestMove_SurvivesARestartAtEachStep(t *testing.T) {
 	small := Config{MaxBytes: 1000} // room for the dead letter, but not for the entries
 	b, _ := open(t, to, small)
 	first, _, err := a.Export(2)
-	check(errors.Join(err, b.Import(1, first.Data, false)))
+	check(errors.Join(err, b.Import("a", first.Data, false)))
 
 	a, s = open(t, from, Config{})
 	b, arrived := open(t, to, small)
 	if p := a.Outbox(); p == nil || p.To != 2 || s.Stats().Entries != 4 {
 		t.Fatalf("after a restart: parcel %v, %+v", p != nil, s.Stats())
 	}
-	check(b.Import(1, a.Outbox().Data, true)) // it has the parcel, so it must not decline it
+	check(b.Import("a", a.Outbox().Data, true)) // it has the parcel, so it must not decline it
 	late := record(s, time.Now(), "late", true)
 	a.Seal(true)
 	if err := a.commit(record(s, time.Now(), "too late", true)); !errors.Is(err, ErrLeaving) || !errors.Is(s.Refuses(nil), ErrLeaving) {
@@ -373,7 +373,7 @@ func TestMove_SurvivesARestartAtEachStep(t *testing.T) {
 			check(a.commit(late))
 			continue
 		}
-		check(errors.Join(b.Import(1, p.Data, false), a.Delivered(p)))
+		check(errors.Join(b.Import("a", p.Data, false), a.Delivered(p)))
 	}
 	got := all(arrived)
 	if !slices.EqualFunc(got[:len(got)-1], want[1:], func(x, y Entry) bool { return x.ID == y.ID }) || payloads(got[len(got)-1:]) != "late" {
@@ -393,15 +393,57 @@ func TestMove_ADeclinedParcelComesBack(t *testing.T) {
 	fill(s, 3, 1)
 	p, _, err := a.Export(2)
 	check(err)
-	if err := b.Import(1, p.Data, true); !errors.Is(err, ErrDeclined) {
+	if err := b.Import("a", p.Data, true); !errors.Is(err, ErrDeclined) {
 		t.Errorf("got %v", err)
 	}
 	full.fail(store.ErrFenced)
-	if err := b.Import(1, p.Data, false); err == nil || errors.Is(err, ErrDeclined) {
+	if err := b.Import("a", p.Data, false); err == nil || errors.Is(err, ErrDeclined) {
 		t.Errorf("a fenced node cannot know whether it has the parcel: %v", err)
 	}
 	check(errors.Join(a.TakeBack(p), a.TakeBack(p)))
 	if got := payloads(all(s)); got != "0 1 2" || a.Outbox() != nil {
 		t.Errorf("got %q", got)
+	}
+}
+
+// TestForward_AnswerIsLost: both nodes restart before the entries are sent again, together with newer ones.
+func TestForward_AnswerIsLost(t *testing.T) {
+	from, to := newDisk(), newDisk()
+	_, source := open(t, from, Config{})
+	_, target := open(t, to, Config{})
+	fill(source, 2, 1)
+	ctx, cancel := context.WithCancel(t.Context())
+	source.NewConsumer(ConsumerConfig{}).Forward(ctx, func(_ context.Context, parcel []byte) error {
+		check(target.Import("a", parcel))
+		cancel()
+		return ctx.Err()
+	})
+
+	_, source = open(t, from, Config{})
+	_, target = open(t, to, Config{})
+	check(source.Append(message("0")))
+	source.NewConsumer(ConsumerConfig{}).Forward(t.Context(), func(_ context.Context, parcel []byte) error {
+		return errors.Join(target.Import("a", parcel), target.Import("a", parcel))
+	})
+	if got := payloads(all(target)); got != "0 1 0" || source.Stats().Entries != 0 {
+		t.Errorf("%q has arrived, and %d entries are left", got, source.Stats().Entries)
+	}
+	exact(t, target)
+}
+
+// TestSchedule_KeepsWhatItHasAccepted: a reload lowers the longest delay between Refuses and Record. A failure of the batch would make
+// the publisher repeat its other messages, which are committed.
+func TestSchedule_KeepsWhatItHasAccepted(t *testing.T) {
+	set, _ := open(t, newDisk(), Config{})
+	config := ScheduleConfig{Name: "delayed", Prefix: "$d/", Due: func(now time.Time, _ string) (time.Time, error) { return now, nil }}
+	accept := func(*mqtt.Message) error { return nil }
+	s, m := must(set.ConfigureSchedule(config, accept)), &mqtt.Message{Topic: "$d/1/a", QoS: mqtt.ExactlyOnce}
+	check(s.Refuses(m))
+	config.CheckDelay = func(time.Duration) error { return errors.New("too long") }
+	must(set.ConfigureSchedule(config, accept))
+	var b store.Batch
+	s.Record(time.Now(), packet.Single(m), true, &b)
+	if err := set.commit(&b); err != nil || s.Stats().Entries != 1 || s.Refuses(m) == nil {
+		t.Errorf("commit: %v, %+v; the next message: %v", err, s.Stats(), s.Refuses(m))
 	}
 }

@@ -17,7 +17,7 @@ import (
 const maxReason = 1024
 
 // Reject appends messages that are not in the spool to its dead letters, and waits for the one commit. The caller sets
-// Message and Reason of the entries, and Reject their IDs. The errors are those of Adopt.
+// Message and Reason of the entries, and Reject their IDs. The errors are those of Append, or a Refusal for a share of the disk.
 func (s *Spool) Reject(entries []Entry) error {
 	if s.dead == nil {
 		return errNoDeadLetters
@@ -28,7 +28,7 @@ func (s *Spool) Reject(entries []Entry) error {
 		entries[i].ID, entries[i].Reason = s.ids.next(now), e.Reason[:min(len(e.Reason), maxReason)]
 	}
 	s.mu.Unlock()
-	err := s.dead.Adopt(entries)
+	err := s.dead.appendEntries(firstMessage(entries), entries)
 	if err == nil {
 		s.count(Counters{Rejected: int64(len(entries))})
 	}

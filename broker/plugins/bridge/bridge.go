@@ -31,7 +31,6 @@ type bridge struct {
 	setAside  atomic.Int64 // outgoing messages that wait in holds
 	retryNow  chan struct{}
 	echoes    echoes
-	handovers handovers
 	status    status
 
 	loggedAside atomic.Int64 // Unix time, see noteSetAside

@@ -150,7 +150,7 @@ func (r *runner) takeOver(ctx context.Context, before claim) {
 // Requests between the nodes of a bridge. The first byte is the kind.
 const (
 	statusRequest   = 's' // answered with a nodeStatus in JSON
-	handoverRequest = 'h' // followed by entries
+	handoverRequest = 'h' // followed by a parcel
 )
 
 // nodeStatus is what a node knows about a bridge.
@@ -183,11 +183,7 @@ func (b *bridge) serve(_ context.Context, n *broker.Node, from string, request [
 	case b.claim().Node != n.Name():
 		return nil, errors.New("this node is not the active one")
 	}
-	entries, err := spool.ParseEntries(request[1:])
-	if err != nil {
-		return nil, err
-	}
-	return nil, b.handovers.adopt(n.Spool(b.service()), from, entries)
+	return nil, n.Spool(b.service()).Import(from, request[1:])
 }
 
 // outgoing describes what the bridge takes from the local broker.
@@ -199,39 +195,6 @@ func (b *bridge) outgoing() string {
 		}
 	}
 	return strings.Join(list, " ")
-}
-
-// handovers recognizes entries that a node sends again because it has missed the answer. Safe for concurrent use.
-type handovers struct {
-	mu   sync.Mutex                     // held during the commit, so that a repeated request waits for the first one
-	last map[string]map[handedOver]bool // by node: its last request
-}
-
-// handedOver identifies an entry in a spool. A dead letter that is retried has the same ID, but another number.
-type handedOver struct {
-	id     spool.ID
-	number uint64
-}
-
-func (h *handovers) adopt(to *spool.Spool, from string, entries []spool.Entry) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	all := make(map[handedOver]bool, len(entries))
-	fresh := slices.DeleteFunc(entries, func(e spool.Entry) bool {
-		p := handedOver{e.ID, e.Number}
-		all[p] = true
-		return h.last[from][p]
-	})
-	if len(fresh) > 0 {
-		if err := to.Adopt(fresh); err != nil {
-			return err
-		}
-	}
-	if h.last == nil {
-		h.last = map[string]map[handedOver]bool{}
-	}
-	h.last[from] = all
-	return nil
 }
 
 // handOver moves the entries of this node's spools to the active node until ctx ends.
@@ -246,15 +209,15 @@ func (r *runner) handOver(ctx context.Context, active string) {
 		}
 	}})
 	defer sources.close()
-	send := func(ctx context.Context, batch []spool.Entry, _ func(spool.Entry, string)) error {
+	send := func(ctx context.Context, parcel []byte) error {
 		ctx, cancel := context.WithTimeout(ctx, 6*callTimeout)
 		defer cancel()
-		_, err := r.node.Call(ctx, active, r.service(), spool.AppendEntries([]byte{handoverRequest}, batch))
+		_, err := r.node.Call(ctx, active, r.service(), append([]byte{handoverRequest}, parcel...))
 		return err
 	}
 	for ctx.Err() == nil {
 		for _, src := range sources.list {
-			if !src.empty.Load() && src.Drain(ctx, send) {
+			if !src.empty.Load() && src.Forward(ctx, send) {
 				sources.watch(src)
 			}
 		}

@@ -41,7 +41,7 @@ func New(n *local.Node, m *members.Members, calls *call.Calls) *Mover {
 func (x *Mover) receive(_ context.Context, from membership.Node, parcel []byte, w io.Writer) error {
 	err := x.set.Declines(x.leaving.Load())
 	if len(parcel) > 0 {
-		err = x.set.Import(uint64(from), parcel, x.leaving.Load())
+		err = x.set.Import(x.node.NameOf(from), parcel, x.leaving.Load())
 	}
 	if errors.Is(err, spool.ErrDeclined) {
 		_, err = io.WriteString(w, err.Error())
