@@ -22,7 +22,11 @@ func (h *Host) MemoryPool(name string, divisor int64) *ledger.Pool {
 
 // TenantPool is MemoryPool for memory that a setting already limits, so that only tenants need a share.
 func (h *Host) TenantPool(name string, divisor int64) fair.Pool {
-	pool := h.MemoryPool(name, divisor)
+	return h.TenantsOf(h.MemoryPool(name, divisor))
+}
+
+// TenantsOf is TenantPool for any pool of Ledger.
+func (h *Host) TenantsOf(pool *ledger.Pool) fair.Pool {
 	return func(mountpoint string) *ledger.Hold {
 		if h.Tenants().Of(mountpoint) == nil {
 			return nil

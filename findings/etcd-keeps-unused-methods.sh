@@ -31,7 +31,7 @@ func main() { fmt.Println(T(0), backend.$function) }
 END
 	go build -o program 2>log || { cat log >&2; exit 1; }
 	go tool nm program >symbols
-	grep -q NeverCalled symbols && echo "$function: kept" || echo "$function: removed"
+	grep -q " T main.T.NeverCalled$" symbols && echo "$function: kept" || echo "$function: removed"
 done >output
 diff -u - output <<'END'
 NewDefaultBackend: removed

@@ -41,6 +41,8 @@ type plugin struct {
 	stats   resources.Stats
 	engine  atomic.Pointer[engine.Engine] // nil while the plugin is off
 
+	tenants tenantLimits
+
 	host      *broker.Host
 	libraries *lualib.Host     // nil while the plugin is off
 	resources *resources.Host  // it outlives the engine, whose on_stop may still run when the next one starts
@@ -101,17 +103,18 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		p.cache.Resume()
 		libraries.Cache = p.cache
 	}
+	p.tenants.configure(engineConfig(cfg))
 	if p.resources == nil {
 		p.host = host
 		ready := make(chan struct{})
 		host.OnReady(context.Background(), func() { close(ready) })
 		p.resources = &resources.Host{Metrics: &host.Metrics.Custom, Alarms: host.Alarms, Stats: &p.stats, Now: time.Now, Ready: ready,
-			Leader: host.Leader}
+			Leader: host.Leader, Timers: p.tenants.timerPool(host), TimerBytes: p.tenants.timerBytes}
 	}
 	e, err := engine.Start(engineConfig(cfg), engine.Deps{Log: host.Log, Metrics: &p.metrics, Alarms: host.Alarms,
 		Resources: p.resources, HookErrors: &host.Metrics.HookErrors, Host: libraries, CacheDir: compiledDir(cfg),
 		Changed: host.HooksChanged, AwaitChain: host.AwaitHooks, Replaced: host.ForgetRefusals,
-		Spans: host.Spans(), Notifications: host.TenantPool("script_notifications", 16)})
+		Spans: host.Spans(), Notifications: host.TenantPool("script_notifications", 16), Calls: p.tenants.callPool(host)})
 	if err != nil {
 		libraries.Close()
 		return err
@@ -136,6 +139,7 @@ func (p *plugin) Reload(context.Context) error {
 			changed = append(changed, d.Module)
 		}
 	}
+	p.tenants.configure(engineConfig(cfg))
 	return p.engine.Load().Configure(engineConfig(cfg), changed...)
 }
 

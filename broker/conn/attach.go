@@ -38,8 +38,8 @@ type attachment struct {
 	reassess, unknownOrigins bool
 	mustReport               bool // the coordinator waits for the result
 	counted                  bool // it was added to Server.newClients
-	// endTurn releases what awaitTurn has taken; it may be nil, and be called again.
-	endTurn func()
+	// endTurn releases what awaitTurn has taken, and yieldTurn all but the memory. Both may be nil, and be called again.
+	endTurn, yieldTurn func()
 
 	// The results of subscribe.
 	retained []retainJob

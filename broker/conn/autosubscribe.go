@@ -89,8 +89,8 @@ func (a *attachment) acceptLater(templates []hook.Topic, w session.Accepted) {
 				x.notify()
 			}
 		}()
-		if a.endTurn != nil { // other clients need not wait for hooks and nodes
-			a.endTurn()
+		if a.yieldTurn != nil { // other clients need not wait for hooks and nodes
+			a.yieldTurn()
 		}
 		err = a.subscribe(x, templates)
 	})

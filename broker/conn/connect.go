@@ -344,6 +344,11 @@ func (in *reader) callOnAuth(now time.Time, a *hook.Auth, login LoginAttempt) {
 	} else {
 		login.End(&v, in.conn.gone)
 	}
+	if cl := in.conn.client.Load(); v.Decision == hook.OK && a.Again && cl != nil {
+		if err := cl.MayReplaceGrants(r.Grants); err != nil {
+			v = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded, Reason: err.Error()}
+		}
+	}
 	if v.Decision != hook.OK {
 		if !a.Again {
 			in.conn.refuse(now, v)

@@ -50,7 +50,7 @@ func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 	c, began := a.conn, time.Now()
 	size, stored := a.connectBytes()
 	memory := c.srv.registrations.Hold(registry.Payer(c.info))
-	if memory.Admit(int64(registrationBytes+2*size)) != nil { // the input buffer has the packet too
+	if memory.Admit(int64(registrationBytes+2*size+c.info.Grants().Bytes())) != nil { // the input buffer has the packet too
 		account.ConnectionsRefused.Add(1)
 		c.refuse(began, hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage,
 			Reason: "too many clients of the tenant or its user are connecting at once (see ledger show pool=registrations); the client can retry"})
@@ -70,6 +70,7 @@ func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 		releaseLarge()
 	})
 	timeout := time.AfterFunc(registrationTurn, release)
+	a.yieldTurn = release
 	a.endTurn = sync.OnceFunc(func() {
 		timeout.Stop()
 		release()

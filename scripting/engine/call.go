@@ -64,10 +64,22 @@ func (st stage) begin(c *call, ctx context.Context, s *Script, k slot, a *about)
 		}
 		s.stats[k].Calls.Inc(1)
 		if c.err == nil {
-			c.in.Begin(lualib.WithMountpoint(ctx, a.client.Mountpoint), v.withSharedMemory(v.cfg.Load().limits()))
+			v.begin(ctx, c.in, a.client.Mountpoint)
 		}
 		return true
 	}
+}
+
+// begin prepares a state for a call on behalf of a mountpoint.
+func (v *version) begin(ctx context.Context, in *instance, mountpoint string) {
+	limits := v.withSharedMemory(v.cfg.Load().limits())
+	if mountpoint != "" {
+		if share := v.engine.deps.Calls.Hold(mountpoint); share != nil {
+			limits.Shared = limits.Shared.Within(share)
+		}
+	}
+	in.Port().Mountpoint = mountpoint
+	in.Begin(lualib.WithMountpoint(ctx, mountpoint), limits)
 }
 
 // take gets a state, or sets c.err.

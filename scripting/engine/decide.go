@@ -5,6 +5,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/schema"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/scripting/lua/luaconv"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 )
@@ -171,7 +172,7 @@ func (h *Hooks) OnDeliver(ctx context.Context, d *hook.Deliver) (hook.Verdict, *
 
 // OnSink implements hook.OnSink.
 func (h *Hooks) OnSink(ctx context.Context, s *hook.Sink) (v hook.Verdict, r *hook.SinkResult) {
-	q := question{about: about{client: s.Message.Publisher}, slot: onSink}
+	q := question{about: about{client: mqtt.SessionKey{Mountpoint: s.Message.Mountpoint, ClientID: s.Message.Publisher.ClientID}}, slot: onSink}
 	v = h.stage().ask(h.messageContext(ctx, s.Message), &q, func(v *schema.Values) { v.OnSink(s) },
 		func(c hook.Call, a *schema.Answer) hook.Verdict {
 			r = a.Sink

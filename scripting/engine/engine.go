@@ -35,8 +35,8 @@ type Deps struct {
 	Host       *lualib.Host
 	// Resources keeps the metrics, alarms and timers of scripts; nil = nothing exports their metrics.
 	Resources *resources.Host
-	// Notifications is the memory for the queued notifications of tenants.
-	Notifications fair.Pool
+	// Notifications is the memory for the queued notifications of tenants, and Calls that for their calls in progress.
+	Notifications, Calls fair.Pool
 	// Inline makes the engine call observing hooks synchronously, even for scripts that may block. Timers are then
 	// called only by RunTimer.
 	Inline bool

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
@@ -45,6 +46,9 @@ type Host struct {
 	// Ready is closed when callbacks may run. Leader reports whether singleton timers run on this node.
 	Ready  <-chan struct{}
 	Leader func() bool
+	// Timers, if set, is the memory for the timers of tenants. TimerBytes returns the least that one counts there.
+	Timers     fair.Pool
+	TimerBytes func() int64
 
 	mu           sync.Mutex
 	scripts      map[string]*script // by name
@@ -186,6 +190,8 @@ func (s *Set) Released() <-chan struct{} { return s.released }
 // Port is the access of one Lua state or WebAssembly instance to the resources of its version. Only the goroutine that
 // has the state calls its methods. It does not refer to the state, except through the callbacks of timers.
 type Port struct {
+	Mountpoint string // of the current call
+
 	set       *Set
 	first     bool
 	loading   bool

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
 
 // Limits of timers.
@@ -35,13 +37,16 @@ type Schedule struct {
 type Timer struct {
 	Schedule
 	ID int64
+	// Mountpoint is that of the call that has started the timer. Its own calls have the same.
+	Mountpoint string
 	// Port is the state in which a call has started the timer. It is nil for a timer of the top level, which all states have.
 	Port *Port
 	// Restart is set if it is not a timer of the script, but the time to call on_start again.
 	Restart bool
 
-	callback any // if Port is set
-	ordinal  int // otherwise: the index in Port.callbacks
+	callback any          // if Port is set
+	memory   *ledger.Hold // nil outside a tenant
+	ordinal  int          // otherwise: the index in Port.callbacks
 
 	// Guarded by Set.mu.
 	due      time.Time
@@ -49,9 +54,10 @@ type Timer struct {
 	failures int // consecutive ones
 }
 
-// Start starts a timer and returns its identifier, or 0 if the script has too many. The engine gives callback back to the
+// Start starts a timer and returns its identifier, or 0 if the script or the tenant has too many. The engine gives callback back to the
 // state when the timer fires. While the state loads, Start only records the callback, and the timer starts with Set.Begin.
-func (p *Port) Start(when Schedule, callback any) (id int64, err error) {
+// retained is the memory that the callback keeps alive, in bytes.
+func (p *Port) Start(when Schedule, callback any, retained int64) (id int64, err error) {
 	switch {
 	case when.Delay < 0 || when.Delay > MaxDelay:
 		return 0, errors.New("the time must be from 0 to 366 days")
@@ -62,7 +68,7 @@ func (p *Port) Start(when Schedule, callback any) (id int64, err error) {
 	}
 	when.Delay = max(when.Delay, MinDelay)
 	s := p.set
-	t := &Timer{Schedule: when, ID: lastID.Add(1), index: -1}
+	t := &Timer{Schedule: when, ID: lastID.Add(1), Mountpoint: p.Mountpoint, memory: s.host.Timers.Hold(p.Mountpoint), index: -1}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -74,7 +80,7 @@ func (p *Port) Start(when Schedule, callback any) (id int64, err error) {
 			return s.initial[t.ordinal].ID, nil
 		}
 	case s.halted:
-	case len(s.pending) >= s.maxTimers():
+	case len(s.pending) >= s.maxTimers(), t.memory != nil && t.memory.Reserve(max(retained, s.host.TimerBytes())) != nil:
 		s.host.Stats.TimersRefused.Inc(1)
 		return 0, nil
 	default:
@@ -265,6 +271,7 @@ func (s *Set) signal() {
 
 func (s *Set) removeLocked(t *Timer) {
 	delete(s.pending, t.ID)
+	t.memory.Close()
 	if t.failures >= failureThreshold {
 		s.signal()
 	}

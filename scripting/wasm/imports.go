@@ -255,7 +255,7 @@ func (c *hostCall) startTimer(args []uint64) uint64 {
 		c.fail(fmt.Errorf("unknown flags %#x", flags))
 	}
 	delay := time.Duration(min(args[0], uint64(resources.MaxDelay.Milliseconds())+1)) * time.Millisecond
-	id, err := c.port.Start(resources.Schedule{Delay: delay, Repeat: flags&timerRepeat != 0, Singleton: flags&timerSingleton != 0}, args[2])
+	id, err := c.port.Start(resources.Schedule{Delay: delay, Repeat: flags&timerRepeat != 0, Singleton: flags&timerSingleton != 0}, args[2], 0)
 	if err != nil {
 		c.fail(err)
 	}

@@ -2,6 +2,7 @@ package topic
 
 import (
 	"strings"
+	"unicode/utf8"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
@@ -24,7 +25,7 @@ func Split(s string) (share, filter string, err error) {
 	if !ok || filter == "" {
 		return "", "", mqtt.Errorf("topic: share", mqtt.TopicFilterInvalid, "%q has no topic filter", s)
 	}
-	if share == "" || strings.ContainsAny(share, "+#") {
+	if share == "" || strings.ContainsAny(share, "+#\x00") || !utf8.ValidString(share) {
 		return "", "", mqtt.Errorf("topic: share", mqtt.TopicFilterInvalid, "%q has an invalid share name", s)
 	}
 	return share, filter, nil

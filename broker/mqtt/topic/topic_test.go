@@ -95,7 +95,7 @@ func TestSplit(t *testing.T) {
 			t.Errorf("Join = %q, want %q", got, c.in)
 		}
 	}
-	for _, in := range []string{"$share", "$share/", "$share/g", "$share/g/", "$share//a", "$share/+/a", "$share/g#/a"} {
+	for _, in := range []string{"$share", "$share/", "$share/g", "$share/g/", "$share//a", "$share/+/a", "$share/g#/a", "$share/g\x00/a", "$share/\xff/a"} {
 		if _, _, err := Split(in); err == nil {
 			t.Errorf("Split(%q) succeeded", in)
 		}

@@ -74,8 +74,7 @@ func (a authenticator) check(ctx context.Context, text []byte, c *hook.Client, a
 	}
 	providers := slices.DeleteFunc(slices.Clone(a.settings.Load().providers), func(p *provider) bool { return !p.issued(t) })
 	if len(providers) == 0 {
-		issuer, _ := t.claims["iss"].(string)
-		return nil, hook.Verdict{InvalidCredentials: true, Reason: fmt.Sprintf("no jwt.NAME.issuer is %.200q, the issuer of the token", issuer)}
+		return nil, hook.Verdict{InvalidCredentials: true, Reason: fmt.Sprintf("no jwt.NAME.issuer is %.200q, the issuer of the token", t.issuer)}
 	}
 	l, r := a.try(ctx, providers, t, c)
 	switch {

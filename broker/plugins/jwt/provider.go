@@ -61,7 +61,7 @@ func (p *provider) refuse(setting string, err error) *refusal {
 }
 
 // issued reports whether the token claims to be of this provider.
-func (p *provider) issued(t *token) bool { return p.Issuer == "" || t.claims["iss"] == p.Issuer }
+func (p *provider) issued(t *token) bool { return p.Issuer == "" || t.issuer == p.Issuer }
 
 // checkHeader refuses a token that no key of the provider could verify.
 //
@@ -120,12 +120,12 @@ func (p *provider) verifyFresh(ctx context.Context, t *token, dry bool) *refusal
 
 // accept checks the claims of a token whose signature is valid.
 func (p *provider) accept(now time.Time, t *token, c *hook.Client) (*login, *refusal) {
-	l := &login{provider: p, key: c.Key}
+	l, verified := &login{provider: p, key: c.Key}, t.claims()
 	var r *refusal
-	if l.expires, r = p.checkDates(now, t.claims); r != nil {
+	if l.expires, r = p.checkDates(now, verified); r != nil {
 		return nil, r
 	}
-	if r = p.checkConditions(t.claims); r != nil {
+	if r = p.checkConditions(verified); r != nil {
 		return nil, r
 	}
 	for _, name := range []struct {
@@ -136,7 +136,7 @@ func (p *provider) accept(now time.Time, t *token, c *hook.Client) (*login, *ref
 			continue
 		}
 		var err error
-		if *name.to, err = expandName(name.template, t.claims); err != nil {
+		if *name.to, err = expandName(name.template, verified); err != nil {
 			return nil, p.refuse(name.setting, err)
 		}
 	}
@@ -144,7 +144,7 @@ func (p *provider) accept(now time.Time, t *token, c *hook.Client) (*login, *ref
 		l.key.Mountpoint = ""
 	}
 	id := acl.Identity{Mountpoint: l.key.Mountpoint, Username: l.username, ClientID: l.key.ClientID}
-	if l.grants, r = p.grants(&subject{id: id, client: c, claims: t.claims, listeners: sync.OnceValue(p.listeners)}); r != nil {
+	if l.grants, r = p.grants(&subject{id: id, client: c, claims: verified, listeners: sync.OnceValue(p.listeners)}); r != nil {
 		return nil, r
 	}
 	return l, nil

@@ -18,7 +18,8 @@ import (
 type token struct {
 	algorithm, keyID string
 	critical         bool // the header lists extensions that a verifier must understand
-	claims           claims
+	issuer           string
+	payload          string // in base64url; decoded claims can take a hundred times as much memory
 	signed           string
 	signature        []byte
 }
@@ -30,19 +31,26 @@ func parseToken(text []byte) *token {
 	if len(parts) != 3 {
 		return nil
 	}
-	header := decodeObject(parts[0])
-	t := &token{claims: decodeObject(parts[1]), signed: parts[0] + "." + parts[1], signature: decodeMember(parts[2])}
-	algorithm, _ := header["alg"].(string)
-	if algorithm == "" || t.claims == nil {
+	header, payload := decodeObject[json.RawMessage](parts[0]), decodeObject[json.RawMessage](parts[1])
+	algorithm := decodeString(header["alg"])
+	if algorithm == "" || payload == nil {
 		return nil
 	}
-	t.algorithm = canonicalAlgorithm(algorithm)
-	t.keyID, _ = header["kid"].(string)
+	t := &token{algorithm: canonicalAlgorithm(algorithm), keyID: decodeString(header["kid"]), issuer: decodeString(payload["iss"]),
+		payload: parts[1], signed: parts[0] + "." + parts[1], signature: decodeMember(parts[2])}
 	_, t.critical = header["crit"]
 	return t
 }
 
-func decodeObject(part string) (object map[string]any) {
+// claims decodes the payload of a token whose signature is valid.
+func (t *token) claims() claims { return decodeObject[any](t.payload) }
+
+func decodeString(value json.RawMessage) (text string) {
+	_ = json.Unmarshal(value, &text) // a value of another type is like a missing one
+	return text
+}
+
+func decodeObject[T any](part string) (object map[string]T) {
 	d := json.NewDecoder(bytes.NewReader(decodeMember(part)))
 	d.UseNumber() // identifiers may have more digits than a float64
 	if d.Decode(&object) != nil {

@@ -34,10 +34,19 @@ func (h *Hooks) ask(ctx context.Context, name string, fill func(*schema.Values),
 	take func(hook.Call, *schema.Answer) hook.Verdict) hook.Verdict {
 	var f fields
 	var v schema.Values
+	reserved := false
 	for _, t := range (*h.engine.targets.Load())[name] {
 		fill(&v)
 		if v.Message != nil && !t.Topics.Match(v.Message.Topic) {
 			continue
+		}
+		if !reserved {
+			leave, err := h.engine.reserve(ctx, t, v.Key.Mountpoint, fill)
+			if err != nil {
+				return t.failed(errNoMemory)
+			}
+			defer leave()
+			reserved = true
 		}
 		if f == nil {
 			f = arguments(name, &v)
@@ -67,6 +76,22 @@ func (h *Hooks) ask(ctx context.Context, name string, fill func(*schema.Values),
 		}
 	}
 	return hook.Verdict{}
+}
+
+// requestCopies is about how many times the size of its arguments a request needs: as fields, in base64 and as JSON.
+const requestCopies = 5
+
+var errNoMemory = errors.New("the tenant's other requests take its share of memory (see ledger show pool=webhook_decisions)")
+
+// reserve waits until a tenant has memory for a request. Only a hook that authorizes gives up after its timeout, since the failure of
+// another one would skip it.
+func (e *Engine) reserve(ctx context.Context, t *target, mountpoint string, fill func(*schema.Values)) (leave func(), err error) {
+	if mountpoint != "" && authorizes(t.Hook) {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, t.Timeout)
+		defer cancel()
+	}
+	return e.decisions.Enter(ctx, mountpoint, func() int64 { return requestCopies * schema.NotificationBytes(fill) })
 }
 
 // reportSpan reports a call about a traced message.

@@ -50,8 +50,8 @@ type Deps struct {
 	Spans   *span.Hub // may be nil
 	Alarms  *alarm.List
 	VerneMQ bool // compatibility = vernemq
-	// Notifications and Cache are the memory of tenants.
-	Notifications, Cache fair.Pool
+	// Notifications, Decisions and Cache are the memory of tenants.
+	Notifications, Decisions, Cache fair.Pool
 	// Changed is called when the set of hooks has changed. The hook chain must then be built again
 	// from Plugin. It must not block.
 	Changed func()
@@ -68,6 +68,7 @@ type targets map[string][]*target
 
 // Engine sends hooks to endpoints. Safe for concurrent use.
 type Engine struct {
+	decisions   fair.Gate
 	deps        Deps
 	client      atomic.Pointer[http.Client]
 	targets     atomic.Pointer[targets]
@@ -84,7 +85,7 @@ type Engine struct {
 
 // Start starts the webhooks of a configuration. An error is a *value.SettingError for a file.
 func Start(cfg *Config, d Deps) (*Engine, error) {
-	e := &Engine{deps: d, endpoints: map[URL]*endpoint{}}
+	e := &Engine{deps: d, decisions: fair.Gate{Pool: d.Decisions}, endpoints: map[URL]*endpoint{}}
 	e.stopped, e.stop = context.WithCancel(context.Background())
 	e.targets.Store(&targets{})
 	if err := e.Configure(cfg); err != nil {

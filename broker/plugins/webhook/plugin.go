@@ -39,7 +39,8 @@ func (*plugin) Settings() []any {
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	e, err := Start(conf.Section[Config](host.Config()), Deps{Edits: &p.edits, Log: host.Log, Metrics: &p.metrics, Spans: host.Spans(),
 		Notifications: host.TenantPool("webhook_notifications", 16), Cache: host.TenantPool("webhook_cache", 32),
-		Alarms: host.Alarms, Changed: host.HooksChanged, VerneMQ: broker.Core(host.Config()).Compatibility == "vernemq"})
+		Decisions: host.TenantPool("webhook_decisions", 16),
+		Alarms:    host.Alarms, Changed: host.HooksChanged, VerneMQ: broker.Core(host.Config()).Compatibility == "vernemq"})
 	if err == nil {
 		p.host = host
 		p.engine.Store(e)

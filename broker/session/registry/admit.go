@@ -119,7 +119,12 @@ func (c *Client) overQuota(size int, d mqtt.Delivery, reserve bool) mqtt.DropRea
 		if !c.online || c.queued() == 0 { // the session does not keep it
 			return mqtt.DropNone
 		}
-	default:
+	case d.Share != nil && d.Persistent: // it opens the group queue if necessary
+		room, _ = c.reg.room()
+		if room >= 0 && c.storeRoom() < 0 && !c.fitsOnDisk(room) {
+			return mqtt.DropUserFull
+		}
+	case d.Share != nil || c.st.Persistent() || c.st.Recorded():
 		room = c.storeRoom()
 	}
 	if room < 0 && c.reg.maxQueued(c.key.Mountpoint) == tenancy.Unlimited {

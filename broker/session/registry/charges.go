@@ -13,7 +13,7 @@ import (
 // session that has it, although the store keeps one copy.
 type pools struct {
 	count    *ledger.Pool // the sessions of mountpoints other than the default one
-	sessions *ledger.Pool // persistent sessions, all subscriptions, wills and QoS 2 packet identifiers
+	sessions *ledger.Pool // persistent sessions, all subscriptions, wills, grants and QoS 2 packet identifiers
 	queues   *ledger.Pool // messages that are queued or in flight, except those of overflow
 	overflow *ledger.Pool // messages that were taken above a limit, see Client.admit
 	// These two count a part of the same messages again, and only while room is short.
@@ -145,9 +145,9 @@ func (c *Client) messageBytes() int64 {
 	return n
 }
 
-// storeRoom returns the bytes that are left for stored messages, or -1 if that is plenty or the session is not stored.
+// storeRoom returns the bytes that are left for stored messages, or -1 if that is plenty or the session stores none.
 func (c *Client) storeRoom() int64 {
-	if !c.st.Persistent() && !c.st.Recorded() {
+	if !c.st.Persistent() && !c.st.Recorded() && c.st.GroupQueue() == nil {
 		return -1
 	}
 	room, _ := c.reg.room()

@@ -25,13 +25,22 @@ func (c *Client) storedIn(d *mqtt.Delivery) *mqtt.SessionKey {
 }
 
 // StoreForGroups stores the unacknowledged messages of share groups that a session without a record has. It is called when such
-// a group becomes durable.
+// a group becomes durable. They stay in memory if they exceed the user's share of a disk that is nearly full.
 func (c *Client) StoreForGroups() {
 	c.Lock()
 	defer c.Unlock()
-	if !c.dead && !c.st.Recorded() && c.st.GroupQueue() == nil && c.st.HoldsForGroup() {
-		c.openGroupQueue()
+	if c.dead || c.st.Recorded() || c.st.GroupQueue() != nil || !c.st.HoldsForGroup() {
+		return
 	}
+	if room, _ := c.reg.room(); room < 0 || c.fitsOnDisk(room) {
+		c.openGroupQueue()
+		c.chargeMessages(c.messageBytes())
+	}
+}
+
+// fitsOnDisk reports whether the messages of a session that stores none fit into its user's share of room bytes. Called with the lock held.
+func (c *Client) fitsOnDisk(room int64) bool {
+	return c.reg.pools.short.CheckWithin(c.payer, c.messageBytes(), room) == nil
 }
 
 // openGroupQueue creates the session.State.GroupQueue. It has the record of an endedBacklog, which is what it is after a crash.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/session"
 )
 
@@ -37,9 +38,9 @@ var errManyGroups = errors.New("registry: the messages of very many share groups
 
 // footprint returns the bytes that the client has in pools.sessions. Called with the lock held.
 func (c *Client) footprint() int64 {
-	n := c.st.Bytes() + willBytes(c.will) + c.tracked().Bytes()
+	n := c.st.Bytes() + willBytes(c.will) + c.tracked().Bytes() + int64(c.st.Grants.Bytes())
 	if c.st.Persistent() {
-		n += sessionBytes + int64(len(c.key.ClientID)+len(c.st.Principal.Username())+c.st.Grants.Bytes())
+		n += sessionBytes + int64(len(c.key.ClientID)+len(c.st.Principal.Username()))
 	}
 	return n
 }
@@ -110,8 +111,8 @@ func (c *Client) MaySubscribe(sent string) error {
 	return err
 }
 
-// mayConnect returns ErrRoom if the user of a connection has no room for its persistent session or its
-// large will. c is the client that has the identifier, locked, or nil.
+// mayConnect returns ErrRoom if the user of a connection has no room for its persistent session, its
+// large will or its large grants. c is the client that has the identifier, locked, or nil.
 func (r *Registry) mayConnect(n *Connection, c *Client) error {
 	if a := r.Tenants.Of(n.Info.Key.Mountpoint); a != nil && n.Will != nil && a.WaitingWills.Load() >= maxWaitingWills {
 		return ErrRoom
@@ -129,10 +130,23 @@ func (r *Registry) mayConnect(n *Connection, c *Client) error {
 	if size := willBytes(n.Will); size > smallMessage && !(exists && size <= willBytes(c.will)) {
 		more += size
 	}
+	if size := n.Info.Grants().Bytes(); size > smallMessage && !(exists && size <= c.st.Grants.Bytes()) {
+		more += int64(size)
+	}
 	if more == 0 {
 		return nil
 	}
 	return r.mayGrow(Payer(n.Info), more)
+}
+
+// MayReplaceGrants returns ErrRoom if the client's user has no room for larger grants. It takes the lock.
+func (c *Client) MayReplaceGrants(g *acl.Grants) error {
+	c.Lock()
+	defer c.Unlock()
+	if size := g.Bytes(); !c.dead && size > max(smallMessage, c.st.Grants.Bytes()) {
+		return c.reg.mayGrow(c.payer, int64(size-c.st.Grants.Bytes()))
+	}
+	return nil
 }
 
 // mayGrow returns ErrRoom if a principal may not have so many more bytes in pools.sessions.

@@ -5,7 +5,10 @@ package security
 import (
 	"cmp"
 	"compress/zlib"
+	"crypto/hmac"
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -14,6 +17,7 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -42,8 +46,9 @@ const (
 
 // resource is something that the tenant acme tries to use up, with one user or with its API key.
 type resource struct {
-	name string
-	set  []string
+	name   string
+	set    []string
+	script string // in Lua; "" = none
 	// exhaust asks for more than there is, and reports whether it has met a limit.
 	exhaust func(acme *tenant) bool
 	// use is what a client of another tenant must be able to do meanwhile, in addition to tenant.work. It may be nil.
@@ -208,6 +213,25 @@ var resources = []resource{
 		}
 		return err
 	}, set: []string{"plugins.events=on", "events.publish=connected,disconnected,subscribed"}},
+	{name: "script timers", script: `hooks = {on_publish = function(m)
+		local delay = ({soon = 0.01, late = 3600})[m.topic]
+		if delay then timer.after(delay, function() lunemq.publish({topic = "fired", payload = m.payload, qos = 1}) end) end
+	end}`, exhaust: func(x *tenant) bool {
+		c := x.client()
+		for i := range 1200 {
+			x.check(c.publish("late", noise[:largePayload>>(i/100)], false))
+		}
+		return x.fills("script_timers") && x.counted("script_timers_lost") == 0
+	}, use: func(x *tenant) error { return x.echo("fired", "soon") }, set: []string{"script.max_timers=1000"}},
+	{name: "token grants", exhaust: func(x *tenant) bool {
+		var filters []string
+		for i := range 480 {
+			filters = append(filters, fmt.Sprint(i, "/${username}"))
+		}
+		token := signedToken(map[string]any{"sub": strings.Repeat("u", 480), "aud": "mqtt", "exp": time.Now().Unix() + 600, "acl": map[string]any{"sub": filters}})
+		login := func(int) error { _, err := x.connect(packet.Connect{Password: token}); return err }
+		return login(0) == nil && refused(450, login)
+	}, set: []string{"plugins.jwt=on", "jwt.p.secret=" + tokenSecret, "jwt.p.audience=mqtt", "jwt.p.mountpoint=acme"}},
 	{name: "topic samples", exhaust: func(x *tenant) bool {
 		c := x.client()
 		x.check(x.do("topic/tree"))
@@ -317,6 +341,16 @@ var diskResources = []resource{
 	}, use: func(x *tenant) error {
 		return cmp.Or(x.echo("$queue/beta", "jobs/t"), x.once(func(c peer) error { return c.publish("$delayed/3600/t", nil, false) }))
 	}, set: append(deadSink("sink/+"), "sink.s.max_bytes=9GB")},
+	{name: "clean members of a share group", exhaust: func(x *tenant) bool {
+		away, err := x.connect(packet.Connect{SessionExpiry: 3600})
+		x.check(errors.Join(err, away.subscribe("$share/g/t/+"), away.Close()))
+		for range 4 {
+			c := x.client()
+			x.check(c.subscribe("$share/g/t/+"))
+			go c.discard()
+		}
+		return x.flood("stream/", false) && (x.flood("t/", false) || x.dropped())
+	}, set: []string{"stream.acme.max_bytes=9GB"}},
 	{name: "spools and queues", exhaust: func(x *tenant) bool {
 		return x.flood("stream/", false) && x.flood("jobs/", false) && x.fillDisk(func(c peer) { _ = c.Close() })
 	}, set: []string{"stream.acme.max_bytes=9GB"}},
@@ -463,6 +497,36 @@ var floods = []resource{
 		}
 		return !refused(100, func(int) error { return x.do("session/show") })
 	}},
+	{name: "script calls", script: `hooks = {auth_on_publish = function(m) if m.topic == "json" then json.decode(m.payload) end end}`,
+		exhaust: func(x *tenant) bool {
+			payload := []byte("[" + strings.Repeat(`{"a":1},`, 30_000) + "1]")
+			var all sync.WaitGroup
+			for range 95 {
+				c := x.client()
+				all.Go(func() { refused(4, func(int) error { return c.publish("json", payload, false) }) })
+			}
+			all.Wait()
+			return x.counted("script_errors") > 0
+		}},
+	{name: "webhook requests", exhaust: func(x *tenant) bool {
+		var large atomic.Int32
+		endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if n, _ := io.Copy(io.Discard, r.Body); n > int64(len(noise)) {
+				time.Sleep(50 * time.Millisecond)
+				large.Add(1)
+			}
+			_, _ = io.WriteString(w, `{"result":"next"}`)
+		}))
+		x.t.Cleanup(endpoint.Close)
+		x.broker.Admin(x.t, "webhooks", "register", "hook=on_deliver_m5", "endpoint="+endpoint.URL)
+		for range 200 {
+			c := x.client()
+			x.check(c.subscribe("t"))
+			go c.discard()
+		}
+		x.check(x.client().publish("t", noise, false))
+		return timetest.Until(time.Minute, func() bool { return large.Load() == 200 })
+	}, set: []string{"plugins.webhooks=on"}},
 	{name: "request headers", exhaust: func(x *tenant) bool {
 		head := fmt.Sprintf("POST /api/v1/user/import HTTP/1.1\r\nHost: h\r\nX-Api-Key: %s\r\nContent-Length: 1000\r\n", x.key)
 		for i := range 2000 {
@@ -526,6 +590,13 @@ func (r resource) run(t *testing.T, minFree int64) {
 	for _, name := range []string{"acme", "beta"} {
 		set = append(set, strings.Fields(strings.ReplaceAll(`listener.tcp.@=127.0.0.1:0 listener.tcp.@.mountpoint=@
 			stream.@.topic=stream/+ stream.@.mountpoint=@ queue.@.topic=jobs/+ queue.@.mountpoint=@`, "@", name))...)
+	}
+	if r.script != "" {
+		scripts := t.TempDir()
+		if err := os.WriteFile(filepath.Join(scripts, "s.lua"), []byte(r.script), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		set = append(set, "plugins.lua=on", "script.script_dir="+scripts)
 	}
 	d := e2etest.StartProcess(t, dir, append(set, r.set...)...)
 	acme, beta := newTenant(t, d, "acme"), newTenant(t, d, "beta")
@@ -608,6 +679,17 @@ func refused(n int, f func(i int) error) bool {
 		}
 	}
 	return false
+}
+
+const tokenSecret = "0123456789abcdef0123456789abcdef"
+
+// signedToken returns a JSON Web Token.
+func signedToken(claims map[string]any) []byte {
+	encode, mac := base64.RawURLEncoding.EncodeToString, hmac.New(sha256.New, []byte(tokenSecret))
+	payload, _ := json.Marshal(claims)
+	signed := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(payload)
+	mac.Write([]byte(signed))
+	return []byte(signed + "." + encode(mac.Sum(nil)))
 }
 
 func protobuf(field uint64, data string) []byte {
@@ -818,7 +900,10 @@ func (x *tenant) connect(p packet.Connect) (peer, error) {
 	c.Timeout = time.Minute
 	p.Version, p.ClientID, p.CleanStart = mqtt.V5, cmp.Or(p.ClientID, rand.Text()), true
 	p.HasSessionExpiry = p.SessionExpiry > 0
-	p.HasUsername, p.Username, p.HasPassword, p.Password = true, x.user, true, []byte("pw")
+	p.HasPassword = true
+	if p.Password == nil {
+		p.HasUsername, p.Username, p.Password = true, x.user, []byte("pw")
+	}
 	return c, c.exchange(&p)
 }
 

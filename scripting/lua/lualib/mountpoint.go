@@ -1,10 +1,6 @@
 package lualib
 
-import (
-	"context"
-
-	lua "github.com/yuin/gopher-lua"
-)
+import "context"
 
 type mountpointKey struct{}
 
@@ -21,10 +17,4 @@ func WithMountpoint(ctx context.Context, mountpoint string) context.Context {
 func (b *binding) mountpoint() string {
 	name, _ := b.state.Value(mountpointKey{}).(string)
 	return name
-}
-
-// ClientTimer is the callback of a timer that was started by a call with a mountpoint. It must be called with the same.
-type ClientTimer struct {
-	Function   *lua.LFunction
-	Mountpoint string
 }

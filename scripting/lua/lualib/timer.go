@@ -50,16 +50,13 @@ func (b *binding) timerStart(L *lua.LState, what string, repeat bool) int {
 	}
 	b.state.Spend(L, stepsDeclare)
 	b.state.Charge(L, costTimer)
+	retained := int64(costTimer)
 	if b.port.Loading() {
 		b.state.Root(fn)
 	} else {
-		b.state.Outlive(L, b.port.Pending)
+		retained += b.state.Outlive(L, fn, b.port.Pending)
 	}
-	var callback any = fn
-	if mountpoint := b.mountpoint(); mountpoint != "" {
-		callback = ClientTimer{fn, mountpoint}
-	}
-	switch id, err := b.port.Start(when, callback); {
+	switch id, err := b.port.Start(when, fn, retained); {
 	case err != nil:
 		L.RaiseError("%s: %s", what, err.Error())
 	case id == 0:

@@ -18,11 +18,25 @@ type Limits struct {
 
 // Memory is the memory that several calls in progress may use together, beyond the first bytes of
 // each. Safe for concurrent use.
-type Memory struct{ left, size atomic.Int64 }
+type Memory struct {
+	*total
+	share Share // nil = none
+}
+
+type total struct{ left, size atomic.Int64 }
+
+// Share is a further limit for some of the calls that use a Memory, in bytes.
+type Share interface {
+	Reserve(n int64) error
+	Release(n int64)
+}
+
+// Within returns the same memory for calls that must also stay within a share.
+func (m *Memory) Within(share Share) *Memory { return &Memory{m.total, share} }
 
 // NewMemory returns a Memory with a size in bytes.
 func NewMemory(bytes int64) *Memory {
-	m := &Memory{}
+	m := &Memory{total: new(total)}
 	m.Resize(bytes)
 	return m
 }
@@ -35,7 +49,7 @@ func (m *Memory) Used() int64 { return m.size.Load() - m.left.Load() }
 
 // Take reserves n bytes. It returns false if there are not so many left.
 func (m *Memory) Take(n int64) bool {
-	if m.left.Add(-n) >= 0 {
+	if m.left.Add(-n) >= 0 && (m.share == nil || m.share.Reserve(n) == nil) {
 		return true
 	}
 	m.left.Add(n)
@@ -43,7 +57,12 @@ func (m *Memory) Take(n int64) bool {
 }
 
 // Release returns n bytes of Take.
-func (m *Memory) Release(n int64) { m.left.Add(n) }
+func (m *Memory) Release(n int64) {
+	m.left.Add(n)
+	if m.share != nil {
+		m.share.Release(n)
+	}
+}
 
 // Breach is the limit that a call has exceeded.
 type Breach uint8
@@ -82,6 +101,9 @@ func (e *LimitError) Error() string {
 	case MemoryBreach:
 		return fmt.Sprintf("the call used more than %d bytes (script.max_memory)", e.Limits.Memory)
 	case SharedBreach:
+		if e.Limits.Shared.share != nil {
+			return "the tenant's calls in progress together used more than its share (script.max_total_memory; see ledger show pool=script_calls)"
+		}
 		return fmt.Sprintf("all calls in progress together used more than %d bytes (script.max_total_memory)", e.Limits.Shared.size.Load())
 	}
 	return "the call was cancelled"

@@ -16,8 +16,8 @@ type walker struct {
 	size    int64 // bytes
 	values  int64
 	seen    map[lua.LValue]struct{}
-	strings map[*byte]int // length of long strings by address
-	protos  map[*lua.FunctionProto]struct{}
+	strings map[*byte]int                   // length of long strings by address
+	protos  map[*lua.FunctionProto]struct{} // nil = code does not count
 	todo    []lua.LValue
 }
 
@@ -44,14 +44,18 @@ func (s *State) walk(w *walker) {
 	}
 	s.journal.addTo(w)
 	for len(w.todo) > 0 {
-		v := w.todo[len(w.todo)-1]
-		w.todo = w.todo[:len(w.todo)-1]
-		w.visit(v)
+		w.visit(w.pop())
 	}
 	maps.DeleteFunc(s.views, func(meta, _ *lua.LTable) bool {
 		_, used := w.seen[meta]
 		return !used
 	})
+}
+
+func (w *walker) pop() lua.LValue {
+	v := w.todo[len(w.todo)-1]
+	w.todo = w.todo[:len(w.todo)-1]
+	return v
 }
 
 func (w *walker) add(values ...lua.LValue) {
@@ -117,7 +121,7 @@ func (w *walker) function(fn *lua.LFunction) {
 	if fn.Env != nil {
 		w.add(fn.Env)
 	}
-	if !fn.IsG {
+	if !fn.IsG && w.protos != nil {
 		w.proto(fn.Proto)
 	}
 	for i, u := range fn.Upvalues {

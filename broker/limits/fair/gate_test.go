@@ -1,0 +1,38 @@
+package fair
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+)
+
+func TestGate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool := new(ledger.Ledger).Pool(ledger.Budget{Limit: func() int64 { return 100 }})
+		g := Gate{Pool: func(mountpoint string) *ledger.Hold { return pool.Hold(ledger.Mountpoint(mountpoint)) }}
+		for i, step := range []struct {
+			tenant string
+			bytes  int64
+			waits  time.Duration
+			fails  bool
+		}{{"acme", 40, 0, false}, {"acme", 40, 0, false}, {"acme", 40, 2 * time.Second, true}, {"acme", 500, time.Second, false}, {"beta", 1, 0, false}} {
+			began := time.Now()
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			leave, err := g.Enter(ctx, step.tenant, func() int64 { return step.bytes })
+			cancel()
+			if time.Since(began) != step.waits || (err != nil) != step.fails {
+				t.Errorf("call %d: %v after %v", i, err, time.Since(began))
+			}
+			if err == nil {
+				time.AfterFunc(3*time.Second, leave)
+			}
+		}
+		<-time.After(time.Minute)
+		if pool.Used() != 0 {
+			t.Errorf("%d bytes are still charged", pool.Used())
+		}
+	})
+}

@@ -1,0 +1,38 @@
+package scripting
+
+import (
+	"cmp"
+	"math"
+	"sync/atomic"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/scripting/engine"
+)
+
+// tenantLimits gives tenants fair shares of the limits that all calls and timers have together. Safe for concurrent use.
+type tenantLimits struct{ config atomic.Pointer[engine.Config] }
+
+func (l *tenantLimits) configure(c *engine.Config) { l.config.Store(c) }
+
+// callPool returns the pool for calls in progress: script.max_total_memory, but at most an eighth of memory_limit.
+func (l *tenantLimits) callPool(host *broker.Host) fair.Pool {
+	budget := *host.MemoryPool("script_calls", 8).Budget()
+	eighth := budget.Limit
+	budget.Limit = func() int64 { return min(cmp.Or(eighth(), math.MaxInt64), int64(l.config.Load().TotalMemory)) }
+	return host.TenantsOf(host.Ledger().Pool(budget))
+}
+
+// timerPool returns the pool for pending timers.
+func (l *tenantLimits) timerPool(host *broker.Host) fair.Pool {
+	return host.TenantsOf(host.Ledger().Pool(ledger.Budget{Name: "script_timers", Resource: ledger.Memory, Limit: l.timerMemory}))
+}
+
+// timerMemory is half of what a state may retain. Beyond that limit the state would be discarded, with the timers of all tenants.
+func (l *tenantLimits) timerMemory() int64 { return int64(l.config.Load().MaxMemory) / 2 }
+
+// timerBytes is the least charge for a timer, with which a share of the pool is also one of script.max_timers.
+func (l *tenantLimits) timerBytes() int64 {
+	return l.timerMemory()/int64(l.config.Load().MaxTimers) + 1
+}
