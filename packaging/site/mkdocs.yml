@@ -122,6 +122,7 @@ nav:
       - concepts/cluster-guarantees.md
       - concepts/shared-records.md
       - concepts/self-healing.md
+      - concepts/testing.md
       - concepts/simulation.md
       - concepts/memory.md
       - concepts/ledger.md
