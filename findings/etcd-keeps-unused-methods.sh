@@ -11,7 +11,7 @@ trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT
 cd "$work"
 export GOFLAGS='-mod=mod -trimpath' CGO_ENABLED=0 GOWORK=off
 go mod init example 2>/dev/null
-go mod edit -require go.etcd.io/etcd/server/v3@v3.7.3
+go mod edit -require go.etcd.io/etcd/server/v3@v3.7.3 -require google.golang.org/protobuf@v1.36.12
 
 for function in NewDefaultBackend VerifyBackendConsistency; do
 	cat >main.go <<END
