@@ -17,13 +17,24 @@ type Gate struct {
 	slots   chan struct{}
 	waiting *atomic.Int64 // shared with parent
 	parent  *Gate         // see lane
+	// chains is the gate for verifying client certificates. It is separate, so that a handshake that is half done does not wait behind new ones.
+	chains *Gate
 }
 
 // NewGate returns a gate for 4 concurrent handshakes for each CPU.
 func NewGate() *Gate { return newGate(perCPU * runtime.GOMAXPROCS(0)) }
 
 func newGate(n int) *Gate {
-	return &Gate{slots: make(chan struct{}, n), waiting: new(atomic.Int64)}
+	waiting := new(atomic.Int64)
+	return &Gate{slots: make(chan struct{}, n), waiting: waiting, chains: &Gate{slots: make(chan struct{}, max(1, n/perCPU)), waiting: waiting}}
+}
+
+// forChains returns g.chains, or nil if g is nil.
+func (g *Gate) forChains() *Gate {
+	if g == nil {
+		return nil
+	}
+	return g.chains
 }
 
 // lane returns a gate in front of g for one listener. However many of its handshakes wait, few are ahead of those of another.
@@ -31,7 +42,7 @@ func (g *Gate) lane() *Gate {
 	if g == nil {
 		return nil
 	}
-	return &Gate{slots: make(chan struct{}, cap(g.slots)), waiting: g.waiting, parent: g}
+	return &Gate{slots: make(chan struct{}, cap(g.slots)), waiting: g.waiting, parent: g, chains: g.chains.lane()}
 }
 
 // Active returns the number of handshakes that hold a slot.

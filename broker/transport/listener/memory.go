@@ -1,8 +1,11 @@
 package listener
 
 import (
+	"crypto/x509"
 	"fmt"
 	"net/netip"
+	"reflect"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
@@ -20,6 +23,10 @@ const (
 	smallHandshake = 8 << 10
 	// inputCopies is the memory that a handshake needs for each byte of input.
 	inputCopies = 5
+	// maxTLSInput limits the bytes that a client sends in a TLS handshake, and maxChain the memory of its certificates. About ten
+	// ordinary ones fit.
+	maxTLSInput = 64 << 10
+	maxChain    = 64 << 10
 )
 
 // received reserves the memory for n more bytes of input.
@@ -35,4 +42,47 @@ func (e *handshake) received(n int) error {
 		return fmt.Errorf("no memory for a handshake of more than %d bytes (see ledger show pool=handshakes): %w", smallHandshake, err)
 	}
 	return nil
+}
+
+// receivedTLS is received for a TLS handshake.
+func (e *handshake) receivedTLS(n int) error {
+	if e.input+n > maxTLSInput {
+		return fmt.Errorf("the client has sent more than %d bytes in the handshake; it should send fewer certificates", maxTLSInput)
+	}
+	return e.received(n)
+}
+
+// checkChainSize returns an error if a client's certificates, which its connection keeps, need more than maxChain once they are parsed.
+func checkChainSize(chain [][]byte) error {
+	size := 0
+	for _, raw := range chain {
+		c, err := x509.ParseCertificate(raw)
+		if err != nil {
+			return err
+		}
+		size += 2*len(raw) + referencedBytes(reflect.ValueOf(c))
+	}
+	if size > maxChain {
+		return fmt.Errorf("the client's %d certificates need %d bytes of memory, and %d are allowed; it should send fewer, or ones with fewer names", len(chain), size, maxChain)
+	}
+	return nil
+}
+
+// referencedBytes returns the memory behind the pointers and slices in a part of a certificate, without texts and bytes of its encoding.
+func referencedBytes(v reflect.Value) (n int) {
+	switch {
+	case v.Type() == reflect.TypeFor[time.Time]():
+	case v.Kind() == reflect.Pointer && !v.IsNil():
+		n = int(v.Type().Elem().Size()) + referencedBytes(v.Elem())
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			n += referencedBytes(v.Field(i))
+		}
+	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() != reflect.Uint8:
+		n = v.Cap() * int(v.Type().Elem().Size())
+		for i := range v.Len() {
+			n += referencedBytes(v.Index(i))
+		}
+	}
+	return n
 }

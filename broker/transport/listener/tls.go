@@ -72,16 +72,16 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	}
 	from := &handshakeConn{Conn: socket.WithRawCalls(e.conn), unread: header, hello: header, last: make([]byte, 0, alertSize)}
 	limit := e.peer.Since.Add(s.timeout)
-	from.acquire = func() error {
-		waited, err := e.listener.spec.Gate.acquire(s.timeout, e.cancelled)
-		from.holdsSlot = err == nil
+	from.gate, from.received = e.listener.spec.Gate, e.receivedTLS
+	from.acquire = func(g *Gate) error {
+		from.releaseSlot()
+		waited, err := g.acquire(s.timeout, e.cancelled)
 		if err == nil {
-			limit = limit.Add(waited)
+			from.held, limit = g, limit.Add(waited)
 			e.deadline(limit)
 		}
 		return err
 	}
-	from.release, from.received = e.listener.spec.Gate.release, e.received
 	defer from.releaseSlot()
 	c := tls.Server(from, s.config)
 	if err := c.Handshake(); err != nil {
@@ -111,7 +111,7 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 func (s *tlsState) receivedHello(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	from := hello.Conn.(*handshakeConn)
 	from.offer = hello
-	return s.configFor(from), from.acquire()
+	return s.configFor(from), from.acquire(from.gate)
 }
 
 // handshakeConn is a connection during its TLS handshake. It returns bytes that were read before,
@@ -124,12 +124,12 @@ type handshakeConn struct {
 	last   []byte                // the last alertSize bytes read; nil after the handshake
 	chains [][]*x509.Certificate // of the client's certificate, once verified
 
-	received  func(n int) error // counts input; nil after the handshake
-	acquire   func() error      // waits for a slot
-	release   func()            // releases the slot
-	holdsSlot bool              // a slot is held
-	writes    int               // flights written during the handshake
-	retried   bool              // a HelloRetryRequest was sent
+	received func(n int) error // counts input; nil after the handshake
+	gate     *Gate             // of the listener
+	acquire  func(*Gate) error // waits for a slot
+	held     *Gate             // of which a slot is held; nil = none
+	writes   int               // flights written during the handshake
+	retried  bool              // a HelloRetryRequest was sent
 }
 
 // helloRetry is in a ServerHello that asks the client to start again with another curve.
@@ -149,9 +149,9 @@ const recordHeader = 5
 // releaseSlot releases the slot if the connection holds one. The handshake then waits for the
 // client.
 func (c *handshakeConn) releaseSlot() {
-	if c.holdsSlot {
-		c.holdsSlot = false
-		c.release()
+	if c.held != nil {
+		c.held.release()
+		c.held = nil
 	}
 }
 
@@ -180,7 +180,7 @@ func (c *handshakeConn) Read(p []byte) (int, error) {
 		}
 	}
 	if c.retried && err == nil {
-		err = c.acquire()
+		err = c.acquire(c.gate)
 	}
 	if c.hello != nil && c.offer == nil {
 		c.hello = append(c.hello, p[:n]...)

@@ -21,10 +21,15 @@ func (s *tlsState) configFor(from *handshakeConn) *tls.Config {
 	if s.config.ClientAuth == tls.VerifyClientCertIfGiven {
 		c.ClientAuth = tls.RequestClientCert
 	}
+	c.VerifyPeerCertificate = func(raw [][]byte, _ [][]*x509.Certificate) error { return checkChainSize(raw) }
 	c.VerifyConnection = func(cs tls.ConnectionState) (err error) {
-		if len(cs.PeerCertificates) > 0 {
-			from.chains, err = s.verify(cs.PeerCertificates)
+		if len(cs.PeerCertificates) == 0 {
+			return nil
 		}
+		if err := from.acquire(from.gate.forChains()); err != nil { // the client decides how long the verification takes
+			return err
+		}
+		from.chains, err = s.verify(cs.PeerCertificates)
 		return err
 	}
 	return c

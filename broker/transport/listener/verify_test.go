@@ -6,8 +6,12 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
+	"fmt"
+	"net/url"
 	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
 )
@@ -111,4 +115,32 @@ func TestTLS_CRLVersion1(t *testing.T) {
 	}
 	x.refused(x.ca.Client(revoked), "revoked in crlfile")
 	x.admitted(x.ca.Client(x.ca.Issue(t, "valid", nil)))
+}
+
+func TestTLS_SizeOfCertificates(t *testing.T) {
+	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.TLS.Require, s.TLS.Depth = true, 100 })
+	issuer, chain := x.ca, []*certtest.CA{}
+	for i := range 8 {
+		issuer = issuer.Intermediate(t, fmt.Sprint("level ", i))
+		chain = append(chain, issuer)
+	}
+	x.admitted(x.presenting(issuer.Issue(t, "server", func(c *x509.Certificate) {
+		c.DNSNames = slices.Repeat([]string{"mqtt.plant.example.org"}, 100)
+	}).TLS(chain...)))
+	x.refused(x.ca.Client(x.ca.Issue(t, "device", func(c *x509.Certificate) {
+		c.URIs = slices.Repeat([]*url.URL{{Scheme: "urn", Opaque: "a"}}, 500)
+	})), "fewer names")
+}
+
+func TestTLS_VerificationNeedsASlot(t *testing.T) {
+	gate := newGate(1)
+	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.Gate, s.TLS.Require, s.TLS.HandshakeTimeout = gate, true, time.Hour })
+	_, _ = gate.chains.acquire(time.Hour, nil)
+	var releasing sync.WaitGroup
+	releasing.Go(func() {
+		defer gate.chains.release()
+		until(t, func() bool { return gate.Waiting() == 1 && gate.Active() == 0 })
+	})
+	x.admitted(x.ca.Client(x.ca.Issue(t, "device", nil)))
+	releasing.Wait()
 }
