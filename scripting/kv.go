@@ -2,6 +2,7 @@ package scripting
 
 import (
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/telemetry/alarm"
@@ -24,6 +25,10 @@ func (p *plugin) openKV(host *broker.Host) (kv *lualib.KV, err error) {
 				host.Alarms.Clear(AlarmUnsaved, "")
 			}
 		})
+		if err == nil {
+			limit := int64(conf.Section[lualib.Config](host.Config()).KVMaxMemory)
+			p.kv.Tenants = host.TenantsOf(host.Ledger().Pool(ledger.Budget{Name: "script_kv", Resource: ledger.Memory, Limit: func() int64 { return limit }}))
+		}
 	}
 	return p.kv, err
 }

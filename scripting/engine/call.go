@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
+	"github.com/lunemq/lunemq/scripting/resources"
 )
 
 // call is one call of a script's hook. Its methods are called in the order begin, run, end.
@@ -64,21 +65,21 @@ func (st stage) begin(c *call, ctx context.Context, s *Script, k slot, a *about)
 		}
 		s.stats[k].Calls.Inc(1)
 		if c.err == nil {
-			v.begin(ctx, c.in, a.client.Mountpoint)
+			v.begin(ctx, c.in, resources.Caller{Mountpoint: a.client.Mountpoint})
 		}
 		return true
 	}
 }
 
-// begin prepares a state for a call on behalf of a mountpoint.
-func (v *version) begin(ctx context.Context, in *instance, mountpoint string) {
-	limits := v.withSharedMemory(v.cfg.Load().limits())
+// begin prepares a state for a call.
+func (v *version) begin(ctx context.Context, in *instance, by resources.Caller) {
+	mountpoint, limits := by.Mountpoint, v.withSharedMemory(v.cfg.Load().limits())
 	if mountpoint != "" {
 		if share := v.engine.deps.Calls.Hold(mountpoint); share != nil {
 			limits.Shared = limits.Shared.Within(share)
 		}
 	}
-	in.Port().Mountpoint = mountpoint
+	in.Port().Caller = by
 	in.Begin(lualib.WithMountpoint(ctx, mountpoint), limits)
 }
 

@@ -168,7 +168,7 @@ func (c *callbacks) start() {
 		return
 	}
 	var port *resources.Port
-	err := c.call(onStart, "", nil, func(in *instance) (any, error) {
+	err := c.call(onStart, resources.Caller{}, nil, func(in *instance) (any, error) {
 		port = in.Port()
 		return in.Callback(onStart), nil
 	})
@@ -190,7 +190,7 @@ func (c *callbacks) fire(t *resources.Timer) {
 	c.hasTimers.Store(true)
 	fired := false
 	// A hook may cancel the timer while it waits for the state.
-	err := c.call(onTimer, t.Mountpoint, t.Port, func(in *instance) (any, error) {
+	err := c.call(onTimer, t.Caller, t.Port, func(in *instance) (any, error) {
 		fired = true
 		if !c.resources.Fire(t) {
 			return nil, nil
@@ -237,7 +237,7 @@ func (c *callbacks) halt() {
 // end calls on_stop and releases the resources of an activated version.
 func (c *callbacks) end() {
 	if c.started && c.hasStop {
-		_ = c.call(onStop, "", nil, func(in *instance) (any, error) { return in.Callback(onStop), nil }) // it is logged
+		_ = c.call(onStop, resources.Caller{}, nil, func(in *instance) (any, error) { return in.Callback(onStop), nil }) // it is logged
 	}
 	for _, name := range callbackNames {
 		c.version.engine.deps.Alarms.Clear(AlarmCallback, c.version.name+" "+name)
@@ -290,7 +290,7 @@ func (c *callbacks) take(port *resources.Port) (in *instance, from *pool, err er
 
 // call calls the function that find returns for the instance of take, with the limits of a hook. find may return nil for no
 // call. An error has been counted and logged.
-func (c *callbacks) call(name, mountpoint string, port *resources.Port, find func(*instance) (any, error)) error {
+func (c *callbacks) call(name string, by resources.Caller, port *resources.Port, find func(*instance) (any, error)) error {
 	e, v, began := c.version.engine, c.version, time.Now()
 	in, from, err := c.take(port)
 	if err == errGone || err == errRetired { // the timer has gone with its state or its version
@@ -305,7 +305,7 @@ func (c *callbacks) call(name, mountpoint string, port *resources.Port, find fun
 				return nil
 			}
 		} else {
-			v.begin(e.observers.ctx, in, mountpoint)
+			v.begin(e.observers.ctx, in, by)
 			err = in.Invoke(callback)
 			if steps := in.Steps(); steps > verySlowFactor*slowCall && from.keep { // hooks would wait for it on a loop
 				e.moveToWorkers(v, fmt.Sprintf("calls of %s execute %d instructions", name, steps))

@@ -86,9 +86,10 @@ type Set struct {
 	metrics atomic.Pointer[[]*Metric] // by handle; replaced under Host.mu
 
 	mu      sync.Mutex
-	ports   int      // created so far
-	initial []*Timer // started by the top level of the first state
-	queue   timerQueue
+	ports   int              // created so far
+	initial []*Timer         // started by the top level of the first state
+	lanes   map[string]*lane // by mountpoint
+	turns   uint64           // timers that have fired
 	pending map[int64]*Timer
 	halted  bool
 }
@@ -96,7 +97,7 @@ type Set struct {
 // NewSet returns the resources of a version that is about to be loaded. maxTimers returns script.max_timers. lost, which
 // must not block, is called with the number of timers that were dropped with a state.
 func (h *Host) NewSet(script string, maxTimers func() int, lost func(timers int)) *Set {
-	s := &Set{host: h, name: script, maxTimers: maxTimers, lost: lost, wake: make(chan struct{}, 1), released: make(chan struct{}),
+	s := &Set{host: h, name: script, lanes: map[string]*lane{}, maxTimers: maxTimers, lost: lost, wake: make(chan struct{}, 1), released: make(chan struct{}),
 		pending: map[int64]*Timer{}}
 	s.metrics.Store(new([]*Metric))
 	return s
@@ -190,7 +191,7 @@ func (s *Set) Released() <-chan struct{} { return s.released }
 // Port is the access of one Lua state or WebAssembly instance to the resources of its version. Only the goroutine that
 // has the state calls its methods. It does not refer to the state, except through the callbacks of timers.
 type Port struct {
-	Mountpoint string // of the current call
+	Caller Caller // of the current call
 
 	set       *Set
 	first     bool

@@ -33,12 +33,17 @@ type Schedule struct {
 	Singleton bool
 }
 
+// Caller says on whose behalf a call runs.
+type Caller struct {
+	Mountpoint string // of the client, or of the call that has started the timer
+	Retained   int64  // bytes that the timer's callback keeps alive
+}
+
 // Timer is a timer of a script. Its exported fields are immutable.
 type Timer struct {
 	Schedule
-	ID int64
-	// Mountpoint is that of the call that has started the timer. Its own calls have the same.
-	Mountpoint string
+	ID     int64
+	Caller // of its calls
 	// Port is the state in which a call has started the timer. It is nil for a timer of the top level, which all states have.
 	Port *Port
 	// Restart is set if it is not a timer of the script, but the time to call on_start again.
@@ -50,7 +55,7 @@ type Timer struct {
 
 	// Guarded by Set.mu.
 	due      time.Time
-	index    int // in Set.queue, -1 = not queued
+	index    int // in its lane, -1 = not queued
 	failures int // consecutive ones
 }
 
@@ -68,7 +73,7 @@ func (p *Port) Start(when Schedule, callback any, retained int64) (id int64, err
 	}
 	when.Delay = max(when.Delay, MinDelay)
 	s := p.set
-	t := &Timer{Schedule: when, ID: lastID.Add(1), Mountpoint: p.Mountpoint, memory: s.host.Timers.Hold(p.Mountpoint), index: -1}
+	t := &Timer{Schedule: when, ID: lastID.Add(1), Caller: Caller{p.Caller.Mountpoint, retained}, memory: s.host.Timers.Hold(p.Caller.Mountpoint), index: -1}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -188,14 +193,35 @@ func (s *Set) Halt() {
 // timer has been removed.
 func (s *Set) Changed() <-chan struct{} { return s.wake }
 
-// First returns the timer that is due first with its time, or nil.
+// First returns the timer that is due first with its time, or nil. Mountpoints whose timers are overdue take turns.
 func (s *Set) First() (*Timer, time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.queue) == 0 {
+	var first *lane
+	now := s.host.Now()
+	for _, l := range s.lanes {
+		if first == nil || l.precedes(first, now) {
+			first = l
+		}
+	}
+	if first == nil {
 		return nil, time.Time{}
 	}
-	return s.queue[0], s.queue[0].due
+	return first.queue[0], first.queue[0].due
+}
+
+// lane has the scheduled timers of a mountpoint, at least one.
+type lane struct {
+	queue timerQueue
+	turn  uint64 // Set.turns when it began, or when its last timer fired
+}
+
+func (l *lane) precedes(other *lane, now time.Time) bool {
+	heads := timerQueue{l.queue[0], other.queue[0]}
+	if heads[0].due.Before(now) && heads[1].due.Before(now) && l.turn != other.turn {
+		return l.turn < other.turn
+	}
+	return heads.Less(0, 1)
 }
 
 // Fire ends a timer that is due, or schedules its next call. It reports whether the callback must be called: not if the
@@ -207,6 +233,8 @@ func (s *Set) Fire(t *Timer) bool {
 	if t.index < 0 {
 		return false
 	}
+	s.turns++
+	s.lanes[t.Mountpoint].turn = s.turns
 	if !t.Repeat {
 		s.removeLocked(t)
 		return here
@@ -217,7 +245,7 @@ func (s *Set) Fire(t *Timer) bool {
 	if t.Singleton {
 		t.due = t.due.Add(t.Delay/2 - t.phase(t.due.Add(t.Delay/2))) // to the nearest multiple: the wall clock may have been adjusted
 	}
-	heap.Fix(&s.queue, t.index)
+	heap.Fix(&s.lanes[t.Mountpoint].queue, t.index)
 	if !here {
 		t.failures = 0
 	}
@@ -256,7 +284,10 @@ func (s *Set) scheduleLocked(t *Timer) {
 	}
 	s.pending[t.ID] = t
 	s.host.Stats.Timers.Add(1)
-	heap.Push(&s.queue, t)
+	if s.lanes[t.Mountpoint] == nil {
+		s.lanes[t.Mountpoint] = &lane{turn: s.turns}
+	}
+	heap.Push(&s.lanes[t.Mountpoint].queue, t)
 	if t.index == 0 {
 		s.signal()
 	}
@@ -279,8 +310,11 @@ func (s *Set) removeLocked(t *Timer) {
 		delete(t.Port.timers, t)
 	}
 	if t.index >= 0 {
-		heap.Remove(&s.queue, t.index)
+		heap.Remove(&s.lanes[t.Mountpoint].queue, t.index)
 		s.host.Stats.Timers.Add(-1)
+		if len(s.lanes[t.Mountpoint].queue) == 0 {
+			delete(s.lanes, t.Mountpoint)
+		}
 	}
 }
 

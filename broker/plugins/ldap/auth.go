@@ -41,11 +41,15 @@ func (p *plugin) AuthOnRegister(ctx context.Context, r *hook.Register) (v hook.V
 	if len(d.servers) == 0 {
 		return hook.Verdict{Reason: "ldap.url is not set"}, nil
 	}
-	ctx = context.WithoutCancel(ctx) // a client that leaves must not look like a server that fails
-	err := d.ask(func(s *server) (err error) {
-		v, result, err = s.login(ctx, d.config, r.Client.Username, string(r.Password))
-		return err
-	})
+	release, err := d.awaitTurn(ctx, r.Client.Key.Mountpoint)
+	if err == nil {
+		defer release()
+		ctx = context.WithoutCancel(ctx) // a client that leaves must not look like a server that fails
+		err = d.ask(func(s *server) (err error) {
+			v, result, err = s.login(ctx, d.config, r.Client.Username, string(r.Password))
+			return err
+		})
+	}
 	switch {
 	case err != nil:
 		p.metrics.unchecked.Inc(1)

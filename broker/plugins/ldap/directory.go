@@ -11,6 +11,7 @@ import (
 
 	ldaplib "github.com/go-ldap/ldap/v3"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
@@ -19,6 +20,7 @@ type directory struct {
 	config  *Config
 	servers []*server
 	alarms  *alarm.List // nil = none
+	turns   fair.Slots  // see awaitTurn
 
 	mu     sync.Mutex // guards closed and the failure of each server; alarms change under it
 	closed bool
@@ -208,4 +210,18 @@ func policyRefusal(result *ldaplib.SimpleBindResult) string {
 		}
 	}
 	return ""
+}
+
+// awaitTurn keeps the logins of a mountpoint other than the default one from queueing for connections ahead of all others. It returns
+// errBusy after ldap.timeout. Otherwise the caller must call release.
+func (d *directory) awaitTurn(ctx context.Context, mountpoint string) (release func(), err error) {
+	if mountpoint == "" {
+		return func() {}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.config.Timeout)
+	defer cancel()
+	if release, err = d.turns.Take(ctx, mountpoint, 2*d.config.MaxConnections); err != nil { // for searches and binds
+		return nil, errBusy
+	}
+	return release, nil
 }

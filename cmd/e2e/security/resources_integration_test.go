@@ -223,6 +223,11 @@ var resources = []resource{
 		}
 		return x.fills("script_timers") && x.counted("script_timers_lost") == 0
 	}, use: func(x *tenant) error { return x.echo("fired", "soon") }, set: []string{"script.max_timers=1000"}},
+	{name: "script tables", script: `kv.ensure_table({name = "seen"})
+		hooks = {auth_on_publish = function(m) kv.insert("seen", {[m.mountpoint .. m.topic] = m.payload}) end}`, exhaust: func(x *tenant) bool {
+		c := x.client()
+		return refused(5000, func(i int) error { return c.publish(fmt.Sprint(i), noise[:500], false) }) && x.fills("script_kv")
+	}, set: []string{"script.kv_max_memory=1MB"}},
 	{name: "token grants", exhaust: func(x *tenant) bool {
 		var filters []string
 		for i := range 480 {

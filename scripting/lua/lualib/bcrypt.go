@@ -13,6 +13,8 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 	"golang.org/x/crypto/blowfish" //lint:ignore SA1019 bcrypt is defined by it
+
+	"github.com/lunemq/lunemq/broker/limits/fair"
 )
 
 var bcryptModule = Module{
@@ -81,6 +83,7 @@ func (w BcryptWorkers) count() int {
 // It does not use x/crypto/bcrypt, which accepts no salt and cannot be interrupted.
 type hasher struct {
 	slots      chan struct{}
+	turns      fair.Slots   // of mountpoints, in front of slots
 	rounds     int          // binary logarithm
 	nsPerRound atomic.Int64 // recent nanoseconds per round, 0 = not known
 }
@@ -150,12 +153,11 @@ func (h *hasher) hash(ctx context.Context, password, salt string) (string, error
 	if err != nil {
 		return "", err
 	}
-	select {
-	case h.slots <- struct{}{}:
-		defer func() { <-h.slots }()
-	case <-ctx.Done():
-		return "", fmt.Errorf("gave up waiting for one of %d workers: %w; see bcrypt.pool_size", cap(h.slots), ctx.Err())
+	release, err := h.awaitWorker(ctx)
+	if err != nil {
+		return "", fmt.Errorf("gave up waiting for one of %d workers: %w; see bcrypt.pool_size", cap(h.slots), err)
 	}
+	defer release()
 	if err := h.checkDeadline(ctx, rounds); err != nil {
 		return "", err
 	}
@@ -166,6 +168,22 @@ func (h *hasher) hash(ctx context.Context, password, salt string) (string, error
 		return "", err
 	}
 	return salt[:prefixLen+saltLen] + bcrypt64.EncodeToString(sum), nil
+}
+
+// awaitWorker waits for a worker, at which the mountpoints of calls take turns. The caller must call release, unless ctx has ended.
+func (h *hasher) awaitWorker(ctx context.Context) (release func(), err error) {
+	mountpoint, _ := ctx.Value(mountpointKey{}).(string)
+	endTurn, err := h.turns.Take(ctx, mountpoint, 1)
+	if err != nil {
+		return nil, err
+	}
+	defer endTurn()
+	select {
+	case h.slots <- struct{}{}:
+		return func() { <-h.slots }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // maxPassword is the number of bytes of a password that bcrypt uses.

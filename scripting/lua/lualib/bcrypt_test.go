@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -34,4 +35,25 @@ func TestHasher_Late(t *testing.T) {
 	if _, err := h.hash(context.Background(), "x", h.salt()); err != nil {
 		t.Errorf("who may wait for ever gets %v", err)
 	}
+}
+
+func TestBcrypt_MountpointsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &hasher{slots: make(chan struct{}, 1)}
+		work := func(mountpoint string) {
+			release, _ := h.awaitWorker(WithMountpoint(t.Context(), mountpoint))
+			<-time.After(time.Second)
+			release()
+		}
+		for range 20 {
+			go work("acme")
+		}
+		synctest.Wait()
+		began := time.Now()
+		work("beta")
+		if time.Since(began) > 3*time.Second {
+			t.Errorf("the other mountpoint took %v", time.Since(began))
+		}
+		<-time.After(time.Minute)
+	})
 }

@@ -148,9 +148,9 @@ func (b *binding) kvInsert(L *lua.LState, what string, onlyNew bool) int {
 			b.state.Spend(L, len(values))
 		}
 	}
-	ok, err := t.insert(list, onlyNew, ttl)
+	ok, err := t.insert(b.mountpoint(), list, onlyNew, ttl)
 	if err != nil && b.KV.removeExpired() {
-		ok, err = t.insert(list, onlyNew, ttl)
+		ok, err = t.insert(b.mountpoint(), list, onlyNew, ttl)
 	}
 	if err != nil {
 		L.RaiseError("%s: %s", what, err.Error())
@@ -182,9 +182,9 @@ func (b *binding) kvIncr(L *lua.LState) int {
 	if n, ok := key.(float64); ok && math.IsNaN(n) { // it could never be found or removed
 		L.RaiseError("kv.incr: the key is NaN")
 	}
-	sum, err := t.incr(key, by, ttl)
+	sum, err := t.incr(b.mountpoint(), key, by, ttl)
 	if err != nil && b.KV.removeExpired() {
-		sum, err = t.incr(key, by, ttl)
+		sum, err = t.incr(b.mountpoint(), key, by, ttl)
 	}
 	if err != nil {
 		L.RaiseError("kv.incr: %s", err.Error())

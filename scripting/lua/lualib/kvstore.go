@@ -12,11 +12,17 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
 
 // KV has the tables of the library kv. Safe for concurrent use. No other lock is taken while its locks are held,
 // except that a dry run reads the tables of its parent.
 type KV struct {
+	// Tenants, if set before the first call, has the memory of the rows that calls for tenants write.
+	Tenants fair.Pool
+
 	max   int64
 	used  atomic.Int64 // bytes
 	clock func() time.Time
@@ -55,9 +61,10 @@ type kvTable struct {
 // kvRow is a key with its values.
 type kvRow struct {
 	key     any
-	values  []any // at least one; the elements are immutable
-	expires int64 // as KV.now, 0 = never
-	index   int   // in kvTable.expiring, if expires is not 0
+	values  []any        // at least one; the elements are immutable
+	expires int64        // as KV.now, 0 = never
+	index   int          // in kvTable.expiring, if expires is not 0
+	memory  *ledger.Hold // in KV.Tenants; nil = no tenant has written the row since the start
 }
 
 // expiryHeap has the row that expires first at its top. It implements heap.Interface.
@@ -123,6 +130,29 @@ func (k *KV) take(n int64) error {
 		return fmt.Errorf("the tables are full: they hold %d of %d bytes, and %d are to be added; delete something or raise script.kv_max_memory", k.used.Load(), k.max, n)
 	}
 	return nil
+}
+
+// takeFor is take for a call with a mountpoint. It also checks the share of a tenant, which the caller then charges.
+func (k *KV) takeFor(mountpoint string, n int64) error {
+	share := k.Tenants.Hold(mountpoint)
+	defer share.Close()
+	if n > 0 && share.Reserve(n) != nil {
+		return errors.New("the tenant has its share of the tables (see ledger show pool=script_kv); delete something or raise script.kv_max_memory")
+	}
+	return k.take(n)
+}
+
+// charge charges the last value of a row, which is new, to the tenant that has written its first one. t.mu must be held for writing.
+func (t *kvTable) charge(key any, mountpoint string) {
+	r := t.rows[key]
+	if len(r.values) == 1 || r.memory == nil {
+		r.memory.Close()
+		r.memory = t.store.Tenants.Hold(mountpoint)
+		r.memory.Charge(keyCost(key))
+	}
+	if r.memory != nil {
+		r.memory.Charge(kvCost(r.values[len(r.values)-1]))
+	}
 }
 
 func (k *KV) ensure(name, kind string) (*kvTable, error) {
@@ -276,6 +306,7 @@ func (t *kvTable) remove(key any) {
 	}
 	delete(t.rows, key)
 	t.store.used.Add(-r.cost())
+	r.memory.Close()
 	t.changed(key)
 }
 
@@ -309,7 +340,7 @@ func (t *kvTable) keys(wanted func(key any) bool) (list []any) {
 	return list
 }
 
-func (t *kvTable) insert(list []Entry, onlyNew bool, ttl time.Duration) (ok bool, err error) {
+func (t *kvTable) insert(mountpoint string, list []Entry, onlyNew bool, ttl time.Duration) (ok bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.sweep(2 * len(list))
@@ -326,7 +357,7 @@ func (t *kvTable) insert(list []Entry, onlyNew bool, ttl time.Duration) (ok bool
 			cost -= kvCost(old.values[0])
 		}
 	}
-	if err := t.store.take(cost); err != nil {
+	if err := t.store.takeFor(mountpoint, cost); err != nil {
 		return false, err
 	}
 	expires := t.deadline(ttl)
@@ -337,15 +368,16 @@ func (t *kvTable) insert(list []Entry, onlyNew bool, ttl time.Duration) (ok bool
 		}
 		if t.kind == "bag" && slices.ContainsFunc(values, func(v any) bool { return reflect.DeepEqual(v, e.Value) }) {
 			t.store.used.Add(-kvCost(e.Value))
-		} else {
-			values = append(values, e.Value)
+			t.set(e.Key, values, expires)
+			continue
 		}
-		t.set(e.Key, values, expires)
+		t.set(e.Key, append(values, e.Value), expires)
+		t.charge(e.Key, mountpoint)
 	}
 	return true, nil
 }
 
-func (t *kvTable) incr(key any, by float64, ttl time.Duration) (float64, error) {
+func (t *kvTable) incr(mountpoint string, key any, by float64, ttl time.Duration) (float64, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.replaces() {
@@ -353,10 +385,11 @@ func (t *kvTable) incr(key any, by float64, ttl time.Duration) (float64, error) 
 	}
 	old := t.forChange(key)
 	if old == nil {
-		if err := t.store.take(keyCost(key) + kvCost(by)); err != nil {
+		if err := t.store.takeFor(mountpoint, keyCost(key)+kvCost(by)); err != nil {
 			return 0, err
 		}
 		t.set(key, []any{by}, t.deadline(ttl))
+		t.charge(key, mountpoint)
 		return by, nil
 	}
 	n, ok := old.values[0].(float64)
@@ -394,6 +427,7 @@ func (t *kvTable) clear() {
 	defer t.mu.Unlock()
 	for key, r := range t.rows {
 		t.store.used.Add(-r.cost())
+		r.memory.Close()
 		t.changed(key)
 	}
 	t.rows, t.expiring = map[any]*kvRow{}, nil

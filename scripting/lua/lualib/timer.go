@@ -54,7 +54,7 @@ func (b *binding) timerStart(L *lua.LState, what string, repeat bool) int {
 	if b.port.Loading() {
 		b.state.Root(fn)
 	} else {
-		retained += b.state.Outlive(L, fn, b.port.Pending)
+		retained += b.state.Outlive(L, fn, b.port.Caller.Retained, b.port.Pending)
 	}
 	switch id, err := b.port.Start(when, fn, retained); {
 	case err != nil:

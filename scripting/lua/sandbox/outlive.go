@@ -8,8 +8,9 @@ import lua "github.com/yuin/gopher-lua"
 // The argument tables of the current call stay valid, since the functions may refer to them. From now on Reset fails if
 // the state and these functions together retain more than the memory limit of a call.
 //
-// retained estimates the bytes that fn keeps alive: what it refers to, but at most the arguments and allocations of the call.
-func (s *State) Outlive(L *lua.LState, fn *lua.LFunction, held func() []any) (retained int64) {
+// retained estimates the bytes that fn keeps alive: what it refers to, but at most the arguments and allocations of the call, plus
+// inherited, which is that estimate for the function that is being called.
+func (s *State) Outlive(L *lua.LState, fn *lua.LFunction, inherited int64, held func() []any) (retained int64) {
 	var arguments []lua.LValue
 	for i := 0; i < s.lazyTables.used; i++ { // completing a table may add others
 		s.Complete(L, s.lazyTables.list[i].table)
@@ -21,7 +22,7 @@ func (s *State) Outlive(L *lua.LState, fn *lua.LFunction, held func() []any) (re
 		s.maxLive = s.account.limits.Memory
 	}
 	size := s.sizeOf(L, s.account.maxMemory(), arguments...)
-	retained = s.sizeOf(L, size+s.Allocated(), fn)
+	retained = s.sizeOf(L, inherited+size+s.Allocated(), fn)
 	s.unmeasured += min(size, retained) // arguments are not allocations
 	return retained
 }
