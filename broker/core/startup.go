@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,6 +25,7 @@ type startup struct {
 	broker   *Broker
 	gate     conn.Gate
 	restored atomic.Int64 // sessions
+	total    func() int   // counts the stored sessions, once
 	failed   atomic.Pointer[error]
 	wills    registry.LostWills // of the previous incarnation
 	budget   *registry.Budget   // for the messages of all sessions
@@ -33,7 +35,7 @@ type startup struct {
 	over      bool       // the gate is open, or the startup has failed
 	reading   int        // number of fetch calls that read the store
 	requested map[mqtt.SessionKey]*fetched
-	loading   map[mqtt.SessionKey]struct{} // being restored by load
+	loading   []mqtt.SessionKey // being restored by load, in order; a few pages
 }
 
 // fetched is the session of a client that has connected during the startup. Guarded by startup.mu.
@@ -52,8 +54,11 @@ func (b *Broker) prepareStart() error {
 		return fmt.Errorf("broker: reading connections from the store: %w", err)
 	}
 	b.OnReady(b.Registry.Lifecycle.Start)
-	s := &startup{broker: b, wills: wills, budget: b.Registry.Budget(registry.StartShare), requested: map[mqtt.SessionKey]*fetched{},
-		loading: map[mqtt.SessionKey]struct{}{}}
+	s := &startup{broker: b, wills: wills, budget: b.Registry.Budget(registry.StartShare), requested: map[mqtt.SessionKey]*fetched{}}
+	s.total = sync.OnceValue(func() int {
+		n, _ := b.Store.Count() // load reports errors of the store
+		return n
+	})
 	s.changed.L = &s.mu
 	b.start, b.Server.Gate, b.Server.Fetch = s, &s.gate, s.fetch
 	b.Registry.Hold()
@@ -99,7 +104,7 @@ func (b *Broker) Load(ctx context.Context) error {
 func (s *startup) logProgress(end <-chan struct{}) {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
-	for total := -1; ; {
+	for {
 		select {
 		case <-end:
 			return
@@ -110,10 +115,7 @@ func (s *startup) logProgress(end <-chan struct{}) {
 			return
 		default:
 		}
-		if total < 0 {
-			total, _ = s.broker.Store.Count() // load reports errors of the store
-		}
-		s.broker.Log.Info("restoring sessions and retained messages", "restored", s.restored.Load(), "total", total, "retained", s.broker.Router.Retained().Len())
+		s.broker.Log.Info("restoring sessions and retained messages", "restored", s.restored.Load(), "total", s.total(), "retained", s.broker.Router.Retained().Len())
 	}
 }
 
@@ -148,8 +150,14 @@ func (s *startup) end() error {
 	return s.cause()
 }
 
-// loadPageSize is the number of sessions that the reader of the store passes on at a time.
-const loadPageSize = 256
+// loadPageSize is the number of sessions that the reader of the store passes on at a time. loadPages pages circulate.
+const (
+	loadPageSize = 256
+	loadPages    = 8
+)
+
+// presizeAfter is the number of pages from which it pays to count the sessions.
+const presizeAfter = 64
 
 // stored is a session as it was read.
 type stored struct {
@@ -161,7 +169,11 @@ type stored struct {
 // load restores all sessions that fetch has not restored, and the retained messages.
 func (s *startup) load() error {
 	now, limits := time.Now(), s.broker.settings.Load().Session.OfflineLimits()
-	pages, placed := make(chan []stored, 2), make(chan []stored, 2)
+	defer mqtt.LoadPrincipals()()
+	spare, pages, placed := make(chan []stored, loadPages), make(chan []stored, loadPages), make(chan []stored, loadPages)
+	for range loadPages {
+		spare <- nil
+	}
 	var workers sync.WaitGroup
 	workers.Go(func() { // one worker per lock: registry and routing table
 		defer close(placed)
@@ -177,11 +189,12 @@ func (s *startup) load() error {
 			for i := range list {
 				s.subscribe(&list[i])
 			}
-			s.endLoading(list)
+			s.endLoading(len(list))
+			spare <- list[:0]
 		}
 	})
 	var inner error
-	var list []stored
+	list, passed := <-spare, 0
 	err := s.broker.Store.Load(func(rec *store.Session, queue store.QueueReader) bool {
 		if inner = s.cause(); inner != nil || rec.Key.Mountpoint == store.InternalMountpoint || !s.beginLoading(rec.Key) {
 			return inner == nil
@@ -193,7 +206,10 @@ func (s *startup) load() error {
 		list = append(list, x)
 		if len(list) == loadPageSize {
 			pages <- list
-			list = make([]stored, 0, loadPageSize)
+			list, passed = <-spare, passed+1
+			if passed == presizeAfter {
+				workers.Go(func() { s.broker.Registry.Presize(s.total()) })
+			}
 		}
 		return true
 	})
@@ -239,17 +255,15 @@ func (s *startup) beginLoading(key mqtt.SessionKey) bool {
 	if s.requested[key] != nil {
 		return false
 	}
-	s.loading[key] = struct{}{}
+	s.loading = append(s.loading, key)
 	return true
 }
 
-// endLoading marks sessions as loaded.
-func (s *startup) endLoading(list []stored) {
+// endLoading marks the first n of those sessions as loaded.
+func (s *startup) endLoading(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i := range list {
-		delete(s.loading, list[i].rec.Key)
-	}
+	s.loading = slices.Delete(s.loading, 0, n)
 	s.changed.Broadcast()
 }
 
@@ -289,8 +303,7 @@ func (s *startup) ensureRestored(key mqtt.SessionKey) error {
 		if !first {
 			return !x.done
 		}
-		_, passing := s.loading[key]
-		return passing
+		return slices.Contains(s.loading, key)
 	}
 	for !s.over && pendingCommits() {
 		s.changed.Wait()

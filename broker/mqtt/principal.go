@@ -3,8 +3,8 @@ package mqtt
 import (
 	"encoding/json"
 	"fmt"
+	"hash/maphash"
 	"net/netip"
-	"unique"
 )
 
 // Identity has the parts of a Principal.
@@ -29,14 +29,14 @@ const (
 
 // Principal is the result of authentication. Sessions, wills, retained and delayed messages belong to a principal, and
 // resources are charged to it. It is one word, and == compares identities. The zero value is no identity.
-type Principal struct{ handle unique.Handle[Identity] }
+type Principal struct{ identity *Identity }
 
 // Principal returns the principal with this identity. It copies the strings.
 func (id Identity) Principal() Principal {
 	if id == (Identity{}) {
 		return Principal{}
 	}
-	return Principal{unique.Make(id)}
+	return Principal{identities.intern(&id, maphash.Comparable(identities.seed, id))}
 }
 
 // IsZero reports whether p is the zero value.
@@ -47,7 +47,7 @@ func (p Principal) Identity() Identity {
 	if p.IsZero() {
 		return Identity{}
 	}
-	return p.handle.Value()
+	return *p.identity
 }
 
 // Username returns the user name of p, which is "" for an anonymous client.

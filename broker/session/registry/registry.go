@@ -110,7 +110,7 @@ type Registry struct {
 type shard struct {
 	mu      sync.RWMutex
 	clients map[mqtt.SessionKey]*Client
-	most    int // largest length of clients since it was made
+	most    int // largest length of clients since it was made, or the one that it was made for
 	// unsubmitted has the clients for which expectBatch was called.
 	unsubmitted map[mqtt.SessionKey]unsubmitted
 	willWrites  map[*Client]willWrites
@@ -211,9 +211,26 @@ func (r *Registry) forget(c *Client) {
 	defer s.mu.Unlock()
 	delete(s.clients, c.key)
 	if n := len(s.clients); 8*(n+1) < s.most { // Go's maps never shrink
-		smaller := make(map[mqtt.SessionKey]*Client, n)
-		maps.Copy(smaller, s.clients)
-		s.clients, s.most = smaller, n
+		s.resize(n)
+	}
+}
+
+// resize moves the clients to a map with room for n. Called with the lock held.
+func (s *shard) resize(n int) {
+	clients := make(map[mqtt.SessionKey]*Client, n)
+	maps.Copy(clients, s.clients)
+	s.clients, s.most = clients, n
+}
+
+// Presize makes room for a total of n clients, which is cheaper than growing step by step.
+func (r *Registry) Presize(n int) {
+	for i := range r.shard {
+		s := &r.shard[i]
+		s.mu.Lock()
+		if n/shards > 2*s.most {
+			s.resize(n / shards)
+		}
+		s.mu.Unlock()
 	}
 }
 

@@ -63,8 +63,13 @@ func Read(rec *store.Session, read store.QueueReader, limits queue.Limits, budge
 	if k.More == 0 || k.Sent == 0 && !loads {
 		return k, nil
 	}
+	return k.withEntries(rec, read, limits, budget, loads)
+}
+
+// withEntries is the part of Read that reads the queue. loads says whether messages that were not sent are wanted too.
+func (k StoredQueue) withEntries(rec *store.Session, read store.QueueReader, limits queue.Limits, budget *Budget, loads bool) (StoredQueue, error) {
 	waiting, bytes := 0, 0
-	_, err = read(func(e store.Entry) bool {
+	_, err := read(func(e store.Entry) bool {
 		size := e.Message.Size()
 		switch {
 		case e.PacketID != 0:
