@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/session/queue"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -27,9 +28,16 @@ func (c *Conn) loadBacklog() {
 		if !ok {
 			return
 		}
-		page, err := c.readBacklog(want)
+		memory := backlogPages.Get(session.LoadPage)
+		page, err := c.readBacklog(want, memory[:0])
 		progress := c.backlogLoaded(want, page, err)
-		cl.Flush(time.Now())
+		clear(page)
+		backlogPages.Put(memory)
+		if len(page) == session.LoadPage { // the next page is read meanwhile
+			c.spawn(func() { cl.Flush(time.Now()) })
+		} else {
+			cl.Flush(time.Now())
+		}
 		switch {
 		case err != nil:
 			return
@@ -74,8 +82,11 @@ const (
 	confinedLoadRate = 8 << 20
 )
 
-// readBacklog reads one page, and counts its memory.
-func (c *Conn) readBacklog(want backlogRange) (page []store.Entry, err error) {
+// backlogPages has the memory for readBacklog.
+var backlogPages queue.Pool[store.Entry]
+
+// readBacklog reads one page into an empty list, and counts its memory.
+func (c *Conn) readBacklog(want backlogRange, page []store.Entry) (_ []store.Entry, err error) {
 	slots, bytes := &c.srv.loads, 0
 	slots.once.Do(func() { slots.used = make(chan struct{}, maxLoaders) })
 	release := func() { <-slots.used }

@@ -124,7 +124,7 @@ func (s *State) Held() (list []mqtt.Queued) {
 }
 
 // LoadPage is how many messages are read from the store at a time. The next ones are read when
-// fewer are left in memory.
+// at most as many are left in memory.
 const LoadPage = 256
 
 // LoadBytes is the size in bytes (mqtt.Message.Size) at which a page ends early. No further page is read
@@ -343,7 +343,7 @@ func (s *State) WantsLoad() (after, before uint64, wants bool) {
 	if s.HasGap() {
 		before = min(before, s.backlog.gap.After+1)
 	}
-	return after, before, n > 0 && !s.AtGap() && s.Queue.Len() < LoadPage && s.Queue.Bytes() < LoadBytes
+	return after, before, n > 0 && !s.AtGap() && s.Queue.Len() <= LoadPage && s.Queue.Bytes() < LoadBytes
 }
 
 // Loaded takes a page of the backlog into memory, in the order of the store. It drops messages
