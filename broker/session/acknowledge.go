@@ -19,7 +19,7 @@ func (m *Machine) ObserveAcks(o AckObserver) { m.ensureExtra().acks = o }
 
 // accepted tells the AckObserver that the client has accepted a message.
 func (m *Machine) accepted(f *inflight) {
-	if msg := f.item.Message; msg.Trace != nil {
+	if msg := f.item.Message; m.st.window.traced && msg.Trace != nil {
 		m.ensureTally().trace(Traced{Message: msg})
 	}
 	if m.extra != nil && m.extra.acks != nil {
@@ -53,24 +53,26 @@ func (m *Machine) complete(f *inflight, code mqtt.ReasonCode, b *store.Batch) {
 	if f.item.Delivery.QoS == mqtt.AtLeastOnce {
 		m.accepted(f)
 	}
-	it := m.remove(f)
+	if m.st.stored || f.item.Delivery.Share != nil {
+		m.st.Complete(f.item, b)
+	}
+	m.remove(f)
 	m.ensureTally().Completed++
-	m.st.Complete(it, b)
 }
 
 // end drops a message in flight.
 func (m *Machine) end(f *inflight, r mqtt.DropReason, b *store.Batch) {
-	m.Drop(m.remove(f), r, b)
+	it := f.item
+	m.remove(f)
+	m.Drop(it, r, b)
 }
 
 // remove takes a message out of those in flight.
-func (m *Machine) remove(f *inflight) mqtt.Queued {
-	it := f.item
+func (m *Machine) remove(f *inflight) {
 	if f.onWire {
 		m.onWire--
 	}
 	m.st.window.done(f)
-	return it
 }
 
 // pubrec answers the first half of an outgoing QoS 2 message with PUBREL, for a persistent session after

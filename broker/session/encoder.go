@@ -99,6 +99,9 @@ func (m *Machine) encode(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id 
 	m.ensureTally().published(1, received)
 	if msg.Trace != nil {
 		m.tally.trace(Traced{msg, now, dup})
+		if id != 0 {
+			m.st.window.traced = true
+		}
 	}
 	return true
 }

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"math/bits"
 	"sort"
 	"time"
 
@@ -66,6 +67,8 @@ type window struct {
 
 	groupQueue *mqtt.SessionKey // see State.GroupQueue
 
+	regrow   uint8 // logarithm of the capacity that a list begins with after a long one was released
+	traced   bool  // a traced message was sent; otherwise an acknowledgement need not fetch its message from memory
 	timer    ackTimer
 	arrivals *[]arrival // those before State.arrival, the oldest first; nil = none
 }
@@ -107,8 +110,12 @@ func numberID(n uint64) uint16 { return uint16((n-1)%maxID) + 1 }
 // add puts a message in flight under an unused packet identifier. With byNumber this is the one
 // that numberID returns, if no other message has it. The caller keeps live below 65535.
 func (w *window) add(it *mqtt.Queued, s step, byNumber bool) (f *inflight, derived bool) {
-	if byNumber && it.Number > 0 && w.find(numberID(it.Number)) == nil {
-		return w.restore(it, numberID(it.Number), s), true
+	switch id := numberID(it.Number); {
+	case !byNumber || it.Number == 0:
+	case id == seqID(w.next) && w.live > 0 && w.next-w.list[w.head].seq < maxID: // the identifiers have not come full circle
+		return w.push(w.next, it, s), true
+	case w.find(id) == nil:
+		return w.restore(it, id, s), true
 	}
 	for w.find(seqID(w.next)) != nil {
 		w.next++
@@ -130,7 +137,8 @@ func (w *window) push(seq uint64, it *mqtt.Queued, s step) *inflight {
 	w.live++
 	n := len(w.list)
 	if n == cap(w.list) {
-		w.resize(max(1, 2*n))
+		w.resize(max(1<<w.regrow, 2*n))
+		w.regrow = 0
 	}
 	w.list = w.list[:n+1]
 	f := &w.list[n]
@@ -142,6 +150,9 @@ func (w *window) push(seq uint64, it *mqtt.Queued, s step) *inflight {
 
 // windowLists has the memory of windows that have grown or become empty.
 var windowLists queue.Pool[inflight]
+
+// maxRegrow limits window.regrow.
+const maxRegrow = 10
 
 // resize moves the list to one of capacity n, which is 0 or a power of two.
 func (w *window) resize(n int) {
@@ -187,8 +198,10 @@ func (w *window) done(f *inflight) {
 	}
 	switch {
 	case w.head == len(w.list):
+		used := len(w.list)
 		w.list, w.head = w.list[:0], 0
 		if cap(w.list) > 256 {
+			w.regrow = uint8(min(bits.Len(uint(used-1)), maxRegrow))
 			w.resize(0)
 		}
 	case len(w.list) == cap(w.list) && w.live < len(w.list)/2:

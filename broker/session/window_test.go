@@ -177,3 +177,17 @@ func TestResponses_Order(t *testing.T) {
 		t.Error("answered twice")
 	}
 }
+
+// TestWindow_FullCircle: the next identifier in turn may still belong to the oldest message.
+func TestWindow_FullCircle(t *testing.T) {
+	var w window
+	for n := uint64(1); n <= maxID+1; n++ {
+		f, derived := w.add(&mqtt.Queued{Number: n, Message: &mqtt.Message{}}, stepSent, true)
+		if derived != (n <= maxID) || n > 1 && f.id() == 1 {
+			t.Fatalf("message %d has the identifier %d, derived %t", n, f.id(), derived)
+		}
+		if n > 1 {
+			w.done(f)
+		}
+	}
+}

@@ -26,7 +26,7 @@ func (c *Client) Full(m *mqtt.Message, d mqtt.Delivery, others int) mqtt.DropRea
 // Defer reports whether a message that can wait elsewhere, such as a retained one, should: it exceeds a quota of which
 // the client is about to free some. Deferring is then true until it has. The caller holds the lock.
 func (c *Client) Defer(m *mqtt.Message, d mqtt.Delivery) bool {
-	if c.messageBytes() == 0 || c.overQuota(m.Size(), d, false) == mqtt.DropNone {
+	if c.messageBytes() == 0 || c.overQuota(m.Size(), &d, false) == mqtt.DropNone {
 		return false
 	}
 	c.chargeMessages(c.messageBytes())
@@ -48,13 +48,13 @@ func (c *Client) whenFull() tenancy.WhenFull { return c.reg.Tenants.WhenFull(c.k
 //
 // A message above a limit is charged to pools.overflow if older ones will be dropped for it, or if its publisher should
 // have been refused and no longer can be.
-func (c *Client) admit(now time.Time, size int, d mqtt.Delivery) (admitted bool, full mqtt.DropReason) {
+func (c *Client) admit(now time.Time, size int, d *mqtt.Delivery) (admitted bool, full mqtt.DropReason) {
 	if d.QoS == mqtt.AtMostOnce {
 		return false, c.overQuota(size, d, true)
 	}
 	policy := c.whenFull()
 	if admitted = policy != tenancy.DropNew || c.arriving(); admitted {
-		full = c.full(size, d, true)
+		full = c.full(size, *d, true)
 	} else {
 		full = c.overQuota(size, d, true)
 	}
@@ -91,7 +91,7 @@ func (c *Client) full(size int, d mqtt.Delivery, reserve bool) mqtt.DropReason {
 	case !c.queueLimits().Fits(n, bytes, size):
 		own = mqtt.DropQueueFull
 	}
-	if quota := c.overQuota(size, d, reserve && own == mqtt.DropNone); quota != mqtt.DropNone {
+	if quota := c.overQuota(size, &d, reserve && own == mqtt.DropNone); quota != mqtt.DropNone {
 		return quota
 	}
 	return own
@@ -110,10 +110,10 @@ func (c *Client) queueLimits() queue.Limits {
 // While room is short, the tenants and users that have most of it get no more. The long queues of a user stop first, so
 // that they do not cost its other clients messages. Each stops when it is as large as the remaining room. Connected
 // clients that keep up stop last.
-func (c *Client) overQuota(size int, d mqtt.Delivery, reserve bool) mqtt.DropReason {
+func (c *Client) overQuota(size int, d *mqtt.Delivery, reserve bool) mqtt.DropReason {
 	room := int64(-1)
 	switch {
-	case c.st.Confined && c.pins(size, d):
+	case c.st.Confined && c.pins(size, *d):
 		return mqtt.DropUserFull
 	case d.QoS == mqtt.AtMostOnce:
 		if !c.online || c.queued() == 0 { // the session does not keep it

@@ -230,7 +230,7 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 		return outcome{refused, m, mqtt.DropOffline}
 	case !admitted:
 		var full mqtt.DropReason
-		if admitted, full = c.admit(now, m.Size(), d); full != mqtt.DropNone {
+		if admitted, full = c.admit(now, m.Size(), &d); full != mqtt.DropNone {
 			if m.Retain {
 				c.st.MissedRetained()
 			}

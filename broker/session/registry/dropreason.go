@@ -29,7 +29,7 @@ func (c *Client) DropReason(m *mqtt.Message, d mqtt.Delivery) mqtt.DropReason {
 	case c.queued() > 0 && !c.conn.HasRoom(1):
 		return mqtt.DropQueueFull
 	}
-	return c.overQuota(m.Size(), d, false)
+	return c.overQuota(m.Size(), &d, false)
 }
 
 // QueueLimit returns the setting and the value of the limit that a full queue has reached, "" if the

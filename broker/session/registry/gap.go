@@ -153,7 +153,7 @@ func (c *Client) admitLate(now time.Time, m *mqtt.Message, d mqtt.Delivery) mqtt
 	if !c.st.HasGap() { // the session is just arriving
 		return mqtt.DropNone
 	}
-	admitted, full := c.admit(now, m.Size(), d)
+	admitted, full := c.admit(now, m.Size(), &d)
 	if n, bytes := c.st.Queued(); full == mqtt.DropNone && !admitted && !c.queueLimits().Fits(n, bytes, m.Size()) {
 		full = mqtt.DropQueueFull
 	}

@@ -188,7 +188,7 @@ func (c *Client) Room() bool {
 	n, bytes := c.st.Queued()
 	size, d := 2*bytes/max(n, 1), mqtt.Delivery{QoS: mqtt.AtLeastOnce} // the size of the next message is not known
 	if c.online {
-		return c.conn.HasRoom(1) && c.overQuota(size, d, false) == mqtt.DropNone
+		return c.conn.HasRoom(1) && c.overQuota(size, &d, false) == mqtt.DropNone
 	}
 	return c.full(size, d, false) == mqtt.DropNone
 }
