@@ -63,7 +63,6 @@ func (st stage) begin(c *call, ctx context.Context, s *Script, k slot, a *about)
 		if c.err == errRetired {
 			continue
 		}
-		s.stats[k].Calls.Inc(1)
 		if c.err == nil {
 			v.begin(ctx, c.in, resources.Caller{Mountpoint: a.client.Mountpoint})
 		}
@@ -107,6 +106,7 @@ func (c *call) take() {
 func (c *call) end(v *hook.Verdict) {
 	took := time.Since(c.began)
 	st := c.script.stats[c.slot]
+	st.Calls.Inc(1)
 	st.observe(c.began, took)
 	switch {
 	case c.err != nil:

@@ -303,7 +303,7 @@ func (ls *luaState) Run(i int) (d hook.Decision, changed bool, err error) {
 	switch {
 	case hasCode && point != onAuth:
 		err = luaconv.ReadRefusal(&ls.args.Values, form.Hook, t)
-	case (point == authOnRegister || point == authOnPublish || point == onDeliver) && (ls.args.Pass || d == hook.OK) && isEmpty(t):
+	case (point == authOnRegister || point == authOnPublish || point == onDeliver) && (ls.args.Pass || d == hook.OK) && sandbox.IsEmpty(t):
 		return d, false, nil
 	default:
 		err = luaconv.ReadModifiers(&ls.args.Values, form.Hook, t)

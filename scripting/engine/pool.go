@@ -15,14 +15,24 @@ import (
 const maxWaitingCalls = 1000
 
 // instance is a runner in a pool. Owned by the call that has taken it.
-type instance struct{ runner }
+type instance struct {
+	runner
+	from *cell // where ready has found it; may be nil
+}
+
+// cell holds a free state. It fills a cache line.
+type cell struct {
+	atomic.Pointer[instance]
+	_ [56]byte
+}
 
 // pool has the free states of a version. Taking and returning a state needs no lock. Only calls
 // that must wait take mu.
 type pool struct {
-	free    []atomic.Pointer[instance] // its length is the maximum number of states
-	created atomic.Int64               // states that exist or are being created
-	keep    bool                       // states are kept between calls and were all created in advance
+	free    []cell       // its length is the maximum number of states
+	nearby  sync.Pool    // of *cell: those that each processor has used last
+	created atomic.Int64 // states that exist or are being created
+	keep    bool         // states are kept between calls and were all created in advance
 	grow    func() (*instance, error)
 	// replace runs a function that creates a replacement for a discarded state. failed is called if
 	// that fails.
@@ -41,7 +51,7 @@ type pool struct {
 }
 
 func newPool(size, waiting int, grow func() (*instance, error)) *pool {
-	return &pool{free: make([]atomic.Pointer[instance], size), maxWaiting: waiting, grow: grow}
+	return &pool{free: make([]cell, size), maxWaiting: waiting, grow: grow}
 }
 
 // Errors of calls that did not get a state.
@@ -76,10 +86,18 @@ func (p *pool) grab() *instance {
 	return nil
 }
 
-// ready returns a free state, or nil if there is none or the pool is retired.
+// ready returns a free state, or nil if there is none or the pool is retired. It prefers the state that this processor
+// has used last, which is in its cache.
 func (p *pool) ready() *instance {
 	if p.retired.Load() {
 		return nil
+	}
+	if c, ok := p.nearby.Get().(*cell); ok {
+		in := c.Swap(nil)
+		if in != nil {
+			in.from = c
+			return in
+		}
 	}
 	return p.grab()
 }
@@ -207,28 +225,29 @@ func (p *pool) put(in *instance) {
 		in.Close()
 		return
 	}
-	for i := range p.free {
-		if p.free[i].Load() == nil && p.free[i].CompareAndSwap(nil, in) {
-			if p.waiting.Load() > 0 { // a call has begun to wait meanwhile
-				if again := p.grab(); again != nil && !p.handToWaiter(again) {
-					p.putFree(again)
-				}
-			}
-			if p.retired.Load() {
-				p.drain()
-			}
-			return
+	c := p.putFree(in)
+	if !p.keep { // otherwise consecutive calls should find the same variables
+		p.nearby.Put(c)
+	}
+	if p.waiting.Load() > 0 { // a call has begun to wait meanwhile
+		if again := p.grab(); again != nil && !p.handToWaiter(again) {
+			p.putFree(again)
 		}
 	}
-	in.Close() // impossible: there is room for all states
+	if p.retired.Load() {
+		p.drain()
+	}
 }
 
-func (p *pool) putFree(in *instance) {
-	for i := range p.free {
-		if p.free[i].CompareAndSwap(nil, in) {
-			return
-		}
+// putFree stores a state, if possible where it was, and returns the cell. There is one for each state, but other calls may
+// change which is empty.
+func (p *pool) putFree(in *instance) *cell {
+	c := in.from
+	in.from = nil
+	for i := 0; c == nil || c.Load() != nil || !c.CompareAndSwap(nil, in); i++ {
+		c = &p.free[i%len(p.free)]
 	}
+	return c
 }
 
 // handToWaiter gives a state to the first waiting call, if there is one.

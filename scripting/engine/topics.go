@@ -9,6 +9,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
+	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 	"github.com/lunemq/lunemq/scripting/wasm"
 )
 
@@ -49,7 +50,7 @@ func (t *hookTopics) read(global lua.LValue) error {
 		return nil
 	}
 	table, ok := global.(*lua.LTable)
-	if !ok || table.RawGetInt(1) != lua.LNil || isEmpty(table) {
+	if !ok || table.RawGetInt(1) != lua.LNil || sandbox.IsEmpty(table) {
 		return t.readList("", global)
 	}
 	for k, list := table.Next(lua.LNil); k != lua.LNil; k, list = table.Next(k) {
@@ -63,11 +64,6 @@ func (t *hookTopics) read(global lua.LValue) error {
 		}
 	}
 	return nil
-}
-
-func isEmpty(t *lua.LTable) bool {
-	k, _ := t.Next(lua.LNil)
-	return k == lua.LNil
 }
 
 func (t *hookTopics) readList(point string, list lua.LValue) error {

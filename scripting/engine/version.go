@@ -150,7 +150,7 @@ func (e *Engine) newVersion(cfg *Config, name string, f source) (*version, error
 	advance, forRegister := 1, 0
 	if set.keep {
 		advance = set.states
-		v.pool.free = make([]atomic.Pointer[instance], advance)
+		v.pool.free = make([]cell, advance)
 	} else if set.heavy {
 		advance = min(runtime.GOMAXPROCS(0), cfg.MaxStates)
 		if v.registerPool != v.pool {
@@ -158,7 +158,7 @@ func (e *Engine) newVersion(cfg *Config, name string, f source) (*version, error
 		}
 	}
 	v.pool.created.Store(1)
-	v.pool.put(&instance{first})
+	v.pool.put(&instance{runner: first})
 	if err := cmp.Or(v.callbacks.prepare(first), v.pool.prefill(advance-1), v.registerPool.prefill(forRegister)); err != nil {
 		v.retire()
 		return nil, err
@@ -184,7 +184,7 @@ func (v *version) newPool() *pool {
 		if err != nil {
 			return nil, err
 		}
-		return &instance{r}, nil
+		return &instance{runner: r}, nil
 	}
 	p := newPool(v.cfg.Load().MaxStates, maxWaitingCalls, grow)
 	p.replace = v.engine.observers.inBackground

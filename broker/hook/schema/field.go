@@ -207,6 +207,9 @@ func (f *Field) set(v *Values, x Value) error {
 	case **string:
 		*p = new(strings.Clone(x.Text))
 		return f.checkText(x)
+	case **[]byte:
+		*p = new([]byte(x.Text))
+		return f.checkText(x)
 	case **mqtt.QoS:
 		n, err := f.integer(x)
 		*p = new(mqtt.QoS(n))

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"strconv"
 	"strings"
 	"unsafe"
@@ -101,8 +102,36 @@ func (v Value) Float() (f float64, ok bool) {
 	if v.Kind != Number {
 		return 0, false
 	}
+	if f, ok := shortDecimal(v.Raw); ok {
+		return f, true
+	}
 	f, err := strconv.ParseFloat(v.Raw, 64)
 	return f, err == nil
+}
+
+// shortDecimal converts a valid number that has at most 15 digits and no exponent. Its digits and the power of ten are
+// exact as float64, so their quotient is rounded correctly.
+func shortDecimal(text string) (f float64, ok bool) {
+	text, negative := strings.CutPrefix(text, "-")
+	if text == "" || len(text) > 15 {
+		return 0, false
+	}
+	digits, decimals := int64(0), 0
+	for i := range len(text) {
+		switch c := text[i]; {
+		case c-'0' <= 9:
+			digits = 10*digits + int64(c-'0')
+		case c == '.':
+			decimals = len(text) - 1 - i
+		default:
+			return 0, false
+		}
+	}
+	f = float64(digits) / math.Pow10(decimals)
+	if negative {
+		f = -f
+	}
+	return f, true
 }
 
 // Text returns the content of a string, or Raw for other kinds. It may share the memory of the document.

@@ -3,6 +3,9 @@ package jsonpath
 import (
 	"encoding/json"
 	"errors"
+	"math"
+	"math/rand/v2"
+	"strconv"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -61,4 +64,33 @@ func FuzzGet(f *testing.F) {
 			t.Fatalf("%q: got %q, want %q", document, v.Text(), want)
 		}
 	})
+}
+
+func TestFloat_RoundsLikeStrconv(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	texts := []string{"0", "-0", "-0.0", "1e3", "1.5E-2", "999999999999999", "9007199254740993", "0.0000000000001"}
+	for range 50_000 {
+		texts = append(texts, strconv.FormatFloat(random.NormFloat64()*math.Pow10(random.IntN(18)-3), 'f', random.IntN(15), 64))
+	}
+	for _, text := range texts {
+		want, _ := strconv.ParseFloat(text, 64)
+		if got, ok := (Value{Number, text}).Float(); !ok || math.Float64bits(got) != math.Float64bits(want) {
+			t.Fatalf("%s: got %v, %t", text, got, ok)
+		}
+	}
+}
+
+func TestSkipPlain_EachByteAtEachOffset(t *testing.T) {
+	for c := range 256 {
+		for at := range 19 {
+			text, want := []byte(" !#[]~\x7f !#[]~\x7f !#[]"), at
+			text[at] = byte(c)
+			if plain[c] {
+				want = len(text)
+			}
+			if got := SkipPlain(string(text), 0); got != want {
+				t.Fatalf("%q: got %d, want %d", text, got, want)
+			}
+		}
+	}
 }

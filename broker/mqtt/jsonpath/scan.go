@@ -1,6 +1,8 @@
 package jsonpath
 
 import (
+	"encoding/binary"
+	"math/bits"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -90,6 +92,22 @@ var plain = func() (is [256]bool) {
 	return is
 }()
 
+// SkipPlain returns the first offset from at on whose byte is not ASCII, or must be escaped in a string.
+func SkipPlain(text string, at int) int {
+	const ones = 0x0101010101010101
+	for ; at+8 <= len(text); at += 8 {
+		w := binary.LittleEndian.Uint64([]byte(text[at : at+8]))
+		// The first byte that is not plain gets its high bit. A borrow changes only later bytes.
+		if other := (w | (w - ones*' ') | (w ^ ones*'"' - ones) | (w ^ ones*'\\' - ones)) & (ones << 7); other != 0 {
+			return at + bits.TrailingZeros64(other)/8
+		}
+	}
+	for at < len(text) && plain[text[at]] {
+		at++
+	}
+	return at
+}
+
 // The letters of short escape sequences, and the characters that they stand for.
 const (
 	escapeLetters = `"\/bfnrt`
@@ -101,10 +119,8 @@ func stringEnd(text string, at int) (end int, escaped bool) {
 	if at >= len(text) || text[at] != '"' {
 		return invalid, false
 	}
-	for at++; at < len(text); {
+	for at = SkipPlain(text, at+1); at < len(text); at = SkipPlain(text, at) {
 		switch c := text[at]; {
-		case plain[c]:
-			at++
 		case c == '"':
 			return at + 1, escaped
 		case c == '\\' && at+1 < len(text) && strings.IndexByte(escapeLetters, text[at+1]) >= 0:
@@ -120,6 +136,18 @@ func stringEnd(text string, at int) (end int, escaped bool) {
 		}
 	}
 	return invalid, false
+}
+
+// Quoted scans the string at an offset like Scalar, and returns its content, which may share the memory of text.
+func Quoted(text string, at int) (content string, end int) {
+	switch end, escaped := stringEnd(text, at); {
+	case end < 0:
+		return "", end
+	case escaped:
+		return unquote(text[at:end]), end
+	default:
+		return text[at+1 : end-1], end
+	}
 }
 
 // codeUnit returns the value of the \uXXXX at the beginning of text, or -1.

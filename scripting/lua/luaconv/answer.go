@@ -43,7 +43,7 @@ func ReadModifiers(v *schema.Values, h *schema.Hook, t *lua.LTable) error {
 			return errors.New("want {topics = {...}} from a hook for MQTT 5.0, got a bare list of topics")
 		}
 	}
-	if k, _ := t.Next(lua.LNil); k == lua.LNil {
+	if sandbox.IsEmpty(t) {
 		return errors.New("the table is empty; return true to accept without modifiers")
 	}
 	return read(v, format{topics}, h.Modifiers, t) // scripts may return properties as they received them
@@ -116,7 +116,7 @@ func length(t *lua.LTable) (int, error) {
 }
 
 // Members implements schema.Format.
-func (form format) Members(f *schema.Field, v lua.LValue, member func(string, lua.LValue) error) (err error) {
+func (form format) Members(f *schema.Field, v lua.LValue, member func(string, lua.LValue) error) error {
 	t, ok := v.(*lua.LTable)
 	switch {
 	case !ok && f.Kind == schema.Topics:
@@ -128,14 +128,15 @@ func (form format) Members(f *schema.Field, v lua.LValue, member func(string, lu
 	case f.Kind == schema.Topics:
 		return topic(t, member)
 	}
-	k, v := t.Next(lua.LNil)
-	if k == lua.LNil && !form.empty && f.Kind != schema.Scalars {
+	if sandbox.IsEmpty(t) && !form.empty && f.Kind != schema.Scalars {
 		return errors.New("the table is empty")
 	}
-	for ; k != lua.LNil && err == nil; k, v = t.Next(k) {
-		err = member(k.String(), v)
+	for k, v := range sandbox.Entries(t) {
+		if err := member(k.String(), v); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // userProperty parses {k = v}.

@@ -19,9 +19,12 @@ const initialCapacity = 64
 
 // grow ensures capacity for n more bytes.
 func (buf *buffer) grow(n int) {
-	if cap(buf.b)-len(buf.b) >= n {
-		return
+	if cap(buf.b)-len(buf.b) < n {
+		buf.reallocate(n)
 	}
+}
+
+func (buf *buffer) reallocate(n int) {
 	size := max(initialCapacity, 2*cap(buf.b), len(buf.b)+n)
 	buf.state.Charge(buf.L, size)
 	grown := make([]byte, len(buf.b), size)
@@ -33,6 +36,14 @@ func (buf *buffer) grow(n int) {
 func (buf *buffer) text(v string) {
 	buf.grow(len(v))
 	buf.b = append(buf.b, v...)
+}
+
+// byte appends c.
+func (buf *buffer) byte(c byte) {
+	if len(buf.b) == cap(buf.b) {
+		buf.reallocate(1)
+	}
+	buf.b = append(buf.b, c)
 }
 
 // value returns the content as a Lua string.

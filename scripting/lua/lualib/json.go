@@ -211,12 +211,9 @@ const hexDigits = "0123456789abcdef"
 // string writes a quoted string. Bytes that are not UTF-8 become U+FFFD.
 func (w *jsonWriter) string(v string) {
 	w.state.Spend(w.L, len(v)/16)
-	w.text(`"`)
+	w.byte('"')
 	for v != "" {
-		n := 0
-		for n < len(v) && v[n] >= 0x20 && v[n] < utf8.RuneSelf && v[n] != '"' && v[n] != '\\' {
-			n++
-		}
+		n := jsonpath.SkipPlain(v, 0)
 		w.text(v[:n])
 		v = v[n:]
 		if v != "" {
@@ -225,7 +222,7 @@ func (w *jsonWriter) string(v string) {
 			v = v[size:]
 		}
 	}
-	w.text(`"`)
+	w.byte('"')
 }
 
 func (w *jsonWriter) escape(r rune) {
@@ -256,14 +253,14 @@ func (w *jsonWriter) table(t *lua.LTable, depth int) {
 		w.object(t, depth)
 		return
 	}
-	w.text(`[`)
+	w.byte('[')
 	for i := 1; i <= n; i++ {
 		if i > 1 {
-			w.text(`,`)
+			w.byte(',')
 		}
 		w.value(sandbox.Item(t, i), depth+1)
 	}
-	w.text(`]`)
+	w.byte(']')
 }
 
 func (w *jsonWriter) object(t *lua.LTable, depth int) {
@@ -281,14 +278,14 @@ func (w *jsonWriter) object(t *lua.LTable, depth int) {
 	}
 	w.state.Spend(w.L, len(members))
 	slices.SortFunc(members, func(a, b member) int { return strings.Compare(a.name, b.name) })
-	w.text(`{`)
+	w.byte('{')
 	for i, m := range members {
 		if i > 0 {
-			w.text(`,`)
+			w.byte(',')
 		}
 		w.string(m.name)
-		w.text(`:`)
+		w.byte(':')
 		w.value(m.v, depth+1)
 	}
-	w.text(`}`)
+	w.byte('}')
 }

@@ -63,61 +63,60 @@ func (r *jsonReader) token() jsonpath.Value {
 
 func (r *jsonReader) value(depth int) (lua.LValue, error) {
 	r.state.Spend(r.L, 2)
-	c := r.peek()
-	if c != '{' && c != '[' {
+	switch c := r.peek(); {
+	case c == '"':
+		text, err := r.quoted()
+		return r.string(text), err
+	case c != '{' && c != '[':
 		return r.scalar(r.token())
-	}
-	if depth >= jsonpath.MaxDepth {
+	case depth >= jsonpath.MaxDepth:
 		return nil, jsonpath.ErrDepth
-	}
-	if c == '{' {
+	case c == '{':
 		return r.object(depth)
 	}
 	return r.array(depth)
 }
 
-// elements calls element for what is between an opening bracket and closing.
-func (r *jsonReader) elements(closing byte, element func() error) error {
+// quoted scans a string, and returns its content.
+func (r *jsonReader) quoted() (string, error) {
+	text, end := jsonpath.Quoted(r.text, r.at)
+	if end < 0 {
+		return "", jsonpath.ErrSyntax
+	}
+	r.at = end
+	return text, nil
+}
+
+// skip skips white space and then c. It returns false if another byte follows.
+func (r *jsonReader) skip(c byte) bool {
+	if r.peek() != c {
+		return false
+	}
 	r.at++
-	if r.peek() == closing {
-		r.at++
-		return nil
-	}
-	for {
-		if err := element(); err != nil {
-			return err
-		}
-		c := r.peek()
-		r.at++
-		switch c {
-		case closing:
-			return nil
-		case ',':
-		default:
-			return jsonpath.ErrSyntax
-		}
-	}
+	return true
 }
 
 func (r *jsonReader) object(depth int) (lua.LValue, error) {
 	first := len(r.open)
-	err := r.elements('}', func() error {
+	r.at++
+	for more := r.peek() != '}'; more; more = r.skip(',') {
 		r.peek()
-		name := r.token()
-		if name.Kind != jsonpath.String || r.peek() != ':' {
-			return jsonpath.ErrSyntax
+		name, err := r.quoted()
+		if err != nil || !r.skip(':') {
+			return nil, jsonpath.ErrSyntax
 		}
-		r.at++
 		v, err := r.value(depth + 1)
+		if err != nil {
+			return nil, err
+		}
 		if len(r.open) == cap(r.open) {
 			r.state.Charge(r.L, len(r.open)*costMember)
 			r.open = append(make([]sandbox.Member, 0, 2*len(r.open)), r.open...)
 		}
 		r.open = append(r.open, sandbox.Member{Name: r.name(name), Value: v})
-		return err
-	})
-	if err != nil {
-		return nil, err
+	}
+	if !r.skip('}') {
+		return nil, jsonpath.ErrSyntax
 	}
 	t := r.state.NewObject(r.L, r.open[first:])
 	r.open = r.open[:first]
@@ -125,51 +124,55 @@ func (r *jsonReader) object(depth int) (lua.LValue, error) {
 }
 
 func (r *jsonReader) array(depth int) (lua.LValue, error) {
-	t, n := r.state.NewTable(r.L, 4, 0), 0
+	t := r.state.NewTable(r.L, 4, 0)
 	sandbox.MarkArray(t)
-	return t, r.elements(']', func() error {
+	r.at++
+	for n, more := 1, r.peek() != ']'; more; n, more = n+1, r.skip(',') {
 		v, err := r.value(depth + 1)
-		n++
-		if err == nil {
-			r.state.Charge(r.L, costItem)
-			t.RawSetInt(n, v) // also nil, so that the table does not become sparse
+		if err != nil {
+			return nil, err
 		}
-		return err
-	})
+		r.state.Charge(r.L, costItem)
+		t.RawSetInt(n, v) // also nil, so that the table does not become sparse
+	}
+	if !r.skip(']') {
+		return nil, jsonpath.ErrSyntax
+	}
+	return t, nil
 }
 
 // maxCachedName is the maximum length of a cached name in bytes.
 const maxCachedName = 32
 
 // name returns the name of a member. Most payloads have the names of the previous ones.
-func (r *jsonReader) name(token jsonpath.Value) lua.LValue {
-	if len(token.Raw) > maxCachedName {
-		return r.string(token)
+func (r *jsonReader) name(text string) lua.LValue {
+	if len(text) > maxCachedName {
+		return r.string(text)
 	}
-	text, hash := token.Text(), uint(0)
+	hash := uint(0)
 	for i := range len(text) {
 		hash = hash*31 + uint(text[i])
 	}
 	slot := &r.names[hash%uint(len(r.names))]
 	if cached, ok := (*slot).(lua.LString); !ok || string(cached) != text {
-		*slot = r.string(token)
+		*slot = r.string(text)
 	}
 	return *slot
 }
 
 // string returns a copy, which does not keep the payload in memory.
-func (r *jsonReader) string(token jsonpath.Value) lua.LValue {
-	if len(token.Raw) == len(`"c"`) {
-		return sandbox.Character(token.Raw[1])
+func (r *jsonReader) string(text string) lua.LValue {
+	if len(text) == 1 {
+		return sandbox.Character(text[0])
 	}
-	r.state.Charge(r.L, len(token.Raw)+costString)
-	return lua.LString(strings.Clone(token.Text()))
+	r.state.Charge(r.L, len(text)+costString)
+	return lua.LString(strings.Clone(text))
 }
 
 func (r *jsonReader) scalar(token jsonpath.Value) (lua.LValue, error) {
 	switch token.Kind {
 	case jsonpath.String:
-		return r.string(token), nil
+		return r.string(token.Text()), nil
 	case jsonpath.Bool:
 		return lua.LBool(token.Raw == "true"), nil
 	case jsonpath.Null:

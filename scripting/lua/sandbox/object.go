@@ -32,7 +32,7 @@ func (s *State) NewObject(L *lua.LState, members []Member) *lua.LTable {
 		return s.newObject(members)
 	}
 	t := p.list[p.used]
-	if t != nil && slices.EqualFunc(raw(t).keys, members, func(k lua.LValue, m Member) bool { return k == m.Name }) {
+	if t != nil && reuseKeys(raw(t), members) {
 		for _, m := range members {
 			if m.Value != lua.LNil {
 				raw(t).strdict[string(m.Name.(lua.LString))] = m.Value
@@ -44,6 +44,24 @@ func (s *State) NewObject(L *lua.LState, members []Member) *lua.LTable {
 	p.list[p.used] = t
 	p.used++
 	return t
+}
+
+// reuseKeys reports whether the keys of a pooled table begin with the names of the members. If so, it removes the others,
+// which the script has usually added.
+func reuseKeys(r *rawTable, members []Member) bool {
+	if len(r.keys) < len(members) {
+		return false
+	}
+	for i, m := range members {
+		if r.keys[i].(lua.LString) != m.Name.(lua.LString) {
+			return false
+		}
+	}
+	for _, k := range r.keys[len(members):] {
+		delete(r.k2i, k)
+	}
+	r.keys = r.keys[:len(members)]
+	return true
 }
 
 func (s *State) newObject(members []Member) *lua.LTable {

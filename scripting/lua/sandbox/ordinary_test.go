@@ -206,6 +206,27 @@ func TestNewObject_Reused(t *testing.T) {
 	}
 }
 
+func TestNewObject_ReusedAfterAddedField(t *testing.T) {
+	s := loaded(t, `function go(t, name)
+		t[name] = 2
+		local names = "" for k in pairs(t) do names = names .. k end
+		assert(names == "a" .. name, names)
+	end`)
+	s.Freeze()
+	tables := map[*lua.LTable]bool{}
+	for _, name := range []lua.LString{"b", "b", "c", "b"} {
+		s.Begin(context.Background(), roomy)
+		object := s.NewObject(s.L, []Member{{lua.LString("a"), lua.LNumber(1)}})
+		tables[object] = true
+		if _, err := s.Run(s.Global("go").(*lua.LFunction), object, name); err != nil || !s.Reset() {
+			t.Fatalf("adding %s: %v", name, err)
+		}
+	}
+	if len(tables) != 1 {
+		t.Errorf("the calls got %d tables, want 1", len(tables))
+	}
+}
+
 // TestFormula_Loop: a loop that is computed in one step leaves its variables as the interpreter does, also after an error.
 func TestFormula_Loop(t *testing.T) {
 	got, err := run(t, `local p, sum, last = "abc", 0, "none"

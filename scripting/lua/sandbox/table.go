@@ -89,6 +89,12 @@ func Entries(t *lua.LTable) iter.Seq2[lua.LValue, lua.LValue] {
 	}
 }
 
+// IsEmpty reports whether a table has no entries.
+func IsEmpty(t *lua.LTable) bool {
+	r := raw(t)
+	return len(r.strdict)+len(r.dict) == 0 && !slices.ContainsFunc(r.array, func(v lua.LValue) bool { return v != lua.LNil })
+}
+
 // arrayIndex returns a key that gopher-lua looks for in the array part.
 func arrayIndex(key lua.LValue) (int, bool) {
 	n, ok := key.(lua.LNumber)
