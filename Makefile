@@ -8,6 +8,9 @@ export GOFLAGS += -tags=$(TAGS)
 export CGO_ENABLED ?= 0
 VERSION ?= $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null || echo unknown)
 LDFLAGS  = -s -w -X main.version=$(VERSION) -X github.com/lunemq/lunemq/cmd/internal/version.version=$(VERSION)
+# Profile-guided optimization compiles most of this module a second time, so it is off for targets that build only to test.
+OPTIMIZED = build run cluster bench% packages packages-test binaries image image-test release release-test
+export PGO ?= $(if $(filter $(OPTIMIZED),$(MAKECMDGOALS)),on,off)
 TOOLS    = $(GO) tool -modfile=.ci/tools.mod
 # Packages to test at a time: many tests wait, so that twice the processors are busy.
 WAITING  = $(shell expr 2 \* $$(getconf _NPROCESSORS_ONLN))
@@ -47,7 +50,7 @@ build: toolchain ## build lunemq, lunemq-admin and lunemq-bench into dist/
 	@command -v $(NPM) >/dev/null && $(NPM_ONCE) $(MAKE) -s dashboard >/dev/null 2>&1 || \
 	  { rm -f $(BUNDLE); echo 'the dashboard gets a plain script editor; CodeMirror needs Node.js, npm and its registry, and "make dashboard" shows what is missing'; }
 	@echo 'compiling; the first time this takes a few minutes'
-	@$(GO) build -v -ldflags '$(LDFLAGS)' -o dist/ ./cmd/...
+	@$(GO) build -v $$(packaging/pgo/flags) -ldflags '$(LDFLAGS)' -o dist/ ./cmd/...
 
 .PHONY: run
 run: build ## build and start the broker with conf/quickstart.conf
@@ -358,6 +361,10 @@ RUNS ?= 5
 .PHONY: bench-peers
 bench-peers: benchpeers ## this broker and others in turns, RUNS (5) each, as a table; QUICK=1: one short run; ROWS=REGEXP; BEFORE=BINARY: another build
 	$(HEAVY) dist/tools/benchpeers --runs $(RUNS) $(if $(QUICK),--quick) $(if $(PEERS),--peers $(PEERS)) $(if $(BEFORE),--before $(BEFORE)) $(if $(ROWS),--rows '$(ROWS)')
+
+.PHONY: profile
+profile: build ## record the CPU profile with which make build and the packages are optimized; PGO=off builds without it
+	GO=$(GO) $(HEAVY) packaging/pgo/record
 
 .PHONY: bench-smoke
 bench-smoke: benchpeers ## what must not allocate does not, and five rows of bench-peers; fails on the first only

@@ -142,7 +142,7 @@ func realisticRows() []row {
 		{name: "50 pairs at 200/s, QoS 0", command: "pair --varied --pairs 50 --rate 200", measures: paced("≤ 0.8 × before", "")},
 		{name: "connect and disconnect", command: "connect --version 5.0", measures: []measure{{"cpu", "CPU µs per connection", "≤ 0.75 × before"}}},
 		{name: "300 thousand messages of 256 B for an offline client", command: backlog + "300000",
-			measures: []measure{{"resident for the queue", "resident added, MB", "≤ 0.4 × before"}}, lunemq: queue, quick: "--count 10000 --pause 1s"},
+			measures: []measure{{"resident for the queue", "resident added, MB", "≤ 0.4 × before"}, {"rate", "drained, /s", ""}}, lunemq: queue, quick: "--count 10000 --pause 1s"},
 		{name: "3 million messages of 256 B for an offline client", command: backlog + "3000000",
 			measures: []measure{{"resident for the queue", "resident added, MB", "as for 300 thousand"}}, lunemq: queue, quick: "--count 100000 --pause 1s"},
 		{name: "idle cluster of three", command: "idle --count 0 --pause 10s", nodes: 3,
