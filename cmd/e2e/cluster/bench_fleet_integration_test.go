@@ -5,9 +5,11 @@ package cluster
 import (
 	"flag"
 	"fmt"
+	"math"
 	"net"
 	"os/exec"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -21,59 +23,107 @@ import (
 
 var (
 	benchBefore   = flag.String("bench-before", "", "another lunemq, with which TestBenchClusterFleet compares this one")
+	benchParts    = flag.String("bench-parts", "pairs,storm,after,nine,nats", "the optional parts of TestBenchClusterFleet")
 	benchProfiles = flag.String("bench-profiles", "", "directory for a CPU profile of node 2 from each part of TestBenchClusterFleet")
 )
 
 // TestBenchClusterFleet prints what a fleet of devices costs three nodes with three replicas. `make bench-cluster` runs it.
 func TestBenchClusterFleet(t *testing.T) {
-	builds := []string{e2etest.Binary(t, "lunemq")}
-	if *benchBefore != "" {
-		builds = append(builds, *benchBefore)
-	}
+	const this, before, nats = 0, 1, 2
 	var rows []string
-	results := [2]map[string][]float64{{}, {}}
+	results := [...]map[string][]float64{this: {}, before: {}, nats: {}}
+	run := func(column int, work func(f *fleet)) {
+		t.Run(fmt.Sprint("column", column), func(t *testing.T) {
+			work(&fleet{Cluster: e2etest.NewCluster(t), profiled: column == this && *benchProfiles != "", report: func(row string, value float64) {
+				results[column][row] = append(results[column][row], value)
+				if !slices.Contains(rows, row) {
+					rows = append(rows, row)
+				}
+			}})
+		})
+	}
 	for range *benchRounds {
-		for i, build := range builds {
-			t.Run(fmt.Sprint("build", i), func(t *testing.T) {
-				f := &fleet{Cluster: e2etest.NewCluster(t), profiled: i == 0 && *benchProfiles != "", report: func(row string, value float64) {
-					if results[i][row] = append(results[i][row], value); !slices.Contains(rows, row) {
-						rows = append(rows, row)
-					}
-				}}
-				f.run(build)
+		for column, build := range []string{this: e2etest.Binary(t, "lunemq"), before: *benchBefore} {
+			if build != "" {
+				run(column, func(f *fleet) { f.run(build) })
+			}
+			if build != "" && hasPart("nine") {
+				run(column, func(f *fleet) {
+					f.start(build, 9)
+					f.report("new clean client with nine nodes, CPU µs", f.cleanClients("nine", 10_000))
+				})
+			}
+		}
+		if hasPart("nats") {
+			run(nats, func(f *fleet) {
+				f.addresses, f.pids = startNATSCluster(f.T)
+				f.version = mqtt.V311
+				f.steady(newClients)
 			})
 		}
 	}
-	fmt.Println("| work | this build | before | ratio |\n|---|--:|--:|--:|")
+	fmt.Println("| work | this build | before | ratio | NATS |\n|---|--:|--:|--:|--:|")
 	for _, row := range rows {
-		of := func(build int) float64 { return median(results[build][row], func(v float64) float64 { return v }) }
-		if len(results[1][row]) > 0 {
-			fmt.Printf("| %s | %.1f | %.1f | %.2f |\n", row, of(0), of(1), of(0)/of(1))
-		} else {
-			fmt.Printf("| %s | %.1f | | |\n", row, of(0))
+		of := func(column int) float64 {
+			if len(results[column][row]) == 0 {
+				return math.NaN()
+			}
+			return median(results[column][row], func(v float64) float64 { return v })
 		}
+		line := fmt.Sprintf("| %s | %.1f | %.1f | %.2f | %.1f |", row, of(this), of(before), of(this)/of(before), of(nats))
+		fmt.Println(strings.ReplaceAll(line, "NaN ", ""))
 	}
 }
+
+func hasPart(name string) bool { return slices.Contains(strings.Split(*benchParts, ","), name) }
+
+const devices, newClients, stormClients = 1000, 3000, 6000
 
 // fleet is one round of TestBenchClusterFleet with one build.
 type fleet struct {
 	*e2etest.Cluster
 	profiled bool
 	report   func(row string, value float64)
+
+	version mqtt.Version
+	// Of the brokers that run:
+	addresses []string
+	pids      []int
 }
 
-func (f *fleet) run(build string) {
-	const devices, newClients, stormClients = 1000, 3000, 6000
-	f.Replicas, f.Set = 3, []string{"log.console.level=warning"}
+func (f *fleet) start(build string, nodes int) {
+	f.Replicas, f.Set, f.version = 3, []string{"log.console.level=warning"}, mqtt.V5
 	f.Prepare = func(_ int, cmd *exec.Cmd) { cmd.Path = build }
 	f.Start(1, 2, 3)
+	for i := 4; i <= nodes; i++ {
+		f.Start(i)
+	}
 	f.AwaitReplicated()
+	for _, d := range f.Nodes[1 : nodes+1] {
+		f.addresses, f.pids = append(f.addresses, d.Ready["tcp.default"]), append(f.pids, d.Cmd.Process.Pid)
+	}
+}
 
-	cpu := f.measure("clean", func() { f.each(10_000, 50, func(i int) error { return f.connectClean(1+i%3, i) }) })
-	f.report("new clean client, CPU µs", cpu/10_000)
-	cpu = f.measure("persistent", func() {
+// address spreads clients over the brokers.
+func (f *fleet) address(i int) string { return f.addresses[i%len(f.addresses)] }
+
+func (f *fleet) run(build string) {
+	f.start(build, 3)
+	f.steady(10_000)
+	if hasPart("pairs") {
+		f.pairs()
+	}
+	if hasPart("storm") {
+		f.storm(newClients, stormClients)
+	}
+}
+
+// steady reports the rows that need no fault.
+func (f *fleet) steady(cleanClients int) {
+	f.report("new clean client, CPU µs", f.cleanClients("clean", cleanClients))
+	cpu := f.measure("persistent", func() {
 		f.each(newClients, 50, func(i int) error {
-			c, err := f.subscribe(1+i%3, i)
+			c, err := f.subscribe(f.address(i), i)
 			if err != nil {
 				return err
 			}
@@ -81,17 +131,33 @@ func (f *fleet) run(build string) {
 		})
 	})
 	f.report("new persistent client, CPU µs", cpu/newClients)
-	f.telemetry(devices)
-	f.storm(newClients, stormClients)
+	conns := make([]*client.Conn, devices)
+	f.each(devices, 50, func(i int) (err error) {
+		conns[i], err = f.subscribe(f.address(i), i)
+		return err
+	})
+	cpu, p99 := f.telemetry("telemetry", conns)
+	f.each(devices, 50, func(i int) error { return conns[i].Close() })
+	f.report("message of a device, CPU µs", cpu)
+	f.report("its PUBACK, p99 ms", p99.Seconds()*1000)
+}
+
+// cleanClients returns the CPU time for each, in µs.
+func (f *fleet) cleanClients(name string, count int) float64 {
+	return f.measure(name, func() { f.each(count, 50, f.connectClean) }) / float64(count)
+}
+
+// pairs has ten publishers at one node saturate persistent subscribers at another.
+func (f *fleet) pairs() {
+	r := runBench(f.Cluster, fmt.Sprint("--qos 1 --durable --pid ", f.pids[0]), 3, 2)
+	f.report("message of a saturated pair, CPU µs", r.CPU)
 }
 
 // measure returns the CPU time of all nodes during work, in µs.
 func (f *fleet) measure(name string, work func()) float64 {
 	used := func() (sum time.Duration) {
-		for _, d := range f.Nodes {
-			if d != nil {
-				sum += processCPU(f.T, d.Cmd.Process.Pid)
-			}
+		for _, pid := range f.pids {
+			sum += processCPU(f.T, pid)
 		}
 		return sum
 	}
@@ -127,13 +193,13 @@ func (f *fleet) each(count, parallel int, do func(i int) error) {
 	}
 }
 
-func (f *fleet) connectClean(node, i int) error {
-	nc, err := net.Dial("tcp", f.Nodes[node].Ready["tcp.default"])
+func (f *fleet) connectClean(i int) error {
+	nc, err := net.Dial("tcp", f.address(i))
 	if err != nil {
 		return err
 	}
 	defer nc.Close()
-	ack, err := client.New(nc, mqtt.V5).Connect(&packet.Connect{ClientID: fmt.Sprint("clean", i), CleanStart: true})
+	ack, err := client.New(nc, f.version).Connect(&packet.Connect{ClientID: fmt.Sprint("clean", i), CleanStart: true})
 	if err == nil && ack.Code.IsError() {
 		err = fmt.Errorf("refused: %v", ack.Code)
 	}
@@ -141,8 +207,8 @@ func (f *fleet) connectClean(node, i int) error {
 }
 
 // subscribe connects a persistent client, and subscribes it to a topic of its own.
-func (f *fleet) subscribe(node, i int) (*client.Conn, error) {
-	c, _, err := dialPersistent(f.T.Context(), f.Nodes[node].Ready["tcp.default"], i)
+func (f *fleet) subscribe(address string, i int) (*client.Conn, error) {
+	c, _, err := dialVersion(f.T.Context(), address, f.version, i)
 	if err == nil {
 		err = c.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: fmt.Sprint("commands/", i), QoS: 1}}})
 	}
@@ -153,16 +219,12 @@ func (f *fleet) subscribe(node, i int) (*client.Conn, error) {
 }
 
 // telemetry has devices on all nodes send two QoS 1 messages a second each to one persistent subscriber.
-func (f *fleet) telemetry(devices int) {
+// It returns the CPU time for a message in µs, and the 99th percentile of the time until PUBACK.
+func (f *fleet) telemetry(name string, conns []*client.Conn) (float64, time.Duration) {
 	const messages, interval = 8, 500 * time.Millisecond
-	conns := make([]*client.Conn, devices)
-	f.each(devices, 50, func(i int) (err error) {
-		conns[i], err = f.subscribe(1+i%3, i)
-		return err
-	})
-	backend := dialBench(f.T, f.Nodes[2].Ready["tcp.default"], "backend", false).subscribe("telemetry/#")
+	backend := dialBench(f.T, f.addresses[len(f.addresses)-2], "backend", false).subscribe("telemetry/#")
 	waits := make([]time.Duration, devices*messages)
-	cpu := f.measure("telemetry", func() {
+	cpu := f.measure(name, func() {
 		var reading sync.WaitGroup
 		reading.Go(func() { backend.take(len(waits)).flush() })
 		defer reading.Wait()
@@ -179,26 +241,27 @@ func (f *fleet) telemetry(devices int) {
 			return err
 		})
 	})
-	f.each(devices, 50, func(i int) error { return conns[i].Close() })
 	slices.Sort(waits)
-	f.report("message of a device, CPU µs", cpu/float64(len(waits)))
-	f.report("its PUBACK, p99 ms", waits[len(waits)*99/100].Seconds()*1000)
+	return cpu / float64(len(waits)), waits[len(waits)*99/100]
 }
 
 // storm kills a node, whose clients reconnect to the two others. They have the numbers from first on.
 func (f *fleet) storm(first, clients int) {
 	conns := make([]*client.Conn, clients)
 	f.each(clients, 500, func(i int) (err error) {
-		conns[i], err = f.subscribe(1, first+i)
+		conns[i], err = f.subscribe(f.address(0), first+i)
 		return err
 	})
 	f.AwaitReplicated()
 	began := time.Now()
 	f.Kill(1)
-	f.measure("storm", func() {
+	f.addresses, f.pids = f.addresses[1:], f.pids[1:]
+	var served sync.Once
+	cpu := f.measure("storm", func() {
 		f.each(clients, 500, func(i int) error {
 			_ = conns[i].Close()
-			c, ack, err := dialPersistent(f.T.Context(), f.Nodes[2+i%2].Ready["tcp.default"], first+i)
+			c, ack, err := dialPersistent(f.T.Context(), f.address(i), first+i)
+			served.Do(func() { f.report("first CONNACK of a storm, s", time.Since(began).Seconds()) })
 			if conns[i] = c; err == nil && !ack.SessionPresent {
 				return fmt.Errorf("got %+v", ack)
 			}
@@ -206,5 +269,11 @@ func (f *fleet) storm(first, clients int) {
 		})
 		f.report("reconnect storm, s", time.Since(began).Seconds())
 	})
+	f.report("client in that storm, CPU µs", cpu/float64(clients))
+	if hasPart("after") {
+		<-time.After(time.Minute)
+		cpu, _ := f.telemetry("after", conns[:devices])
+		f.report("message of a device a minute later, CPU µs", cpu)
+	}
 	f.each(clients, 50, func(i int) error { return conns[i].Close() })
 }

@@ -51,7 +51,8 @@ func TestBenchReplicas(t *testing.T) {
 	for _, d := range three.Nodes[1:4] {
 		sites[1].pids = append(sites[1].pids, d.Cmd.Process.Pid)
 	}
-	sites[2].url, sites[2].pids = startNATSCluster(t)
+	urls, pids := startNATSCluster(t)
+	sites[2].url, sites[2].pids = urls[0], pids
 	for range *benchRounds {
 		for i := range sites {
 			s := &sites[i]
@@ -199,12 +200,16 @@ func TestPublisherProcess(t *testing.T) {
 
 // dialPersistent connects a client with a persistent session.
 func dialPersistent(ctx context.Context, address string, i int) (*client.Conn, *packet.Connack, error) {
+	return dialVersion(ctx, address, mqtt.V5, i)
+}
+
+func dialVersion(ctx context.Context, address string, v mqtt.Version, i int) (*client.Conn, *packet.Connack, error) {
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 9, byte(i))}, Timeout: 5 * time.Second}
 	nc, err := d.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, nil, err
 	}
-	c := client.New(nc, mqtt.V5)
+	c := client.New(nc, v)
 	c.Timeout = 30 * time.Second
 	ack, err := c.Connect(&packet.Connect{ClientID: fmt.Sprint("c", i), HasSessionExpiry: true, SessionExpiry: 3600, KeepAlive: 600})
 	if err == nil && ack.Code != mqtt.Success {
@@ -246,7 +251,7 @@ func installNATS(t *testing.T) string {
 }
 
 // startNATSCluster starts three servers that store messages as safely as LuneMQ does with three replicas.
-func startNATSCluster(t *testing.T) (url string, pids []int) {
+func startNATSCluster(t *testing.T) (urls []string, pids []int) {
 	t.Helper()
 	dir, server := t.TempDir(), installNATS(t)
 	var ports []string // of each server: clients, its own protocol, other servers
@@ -273,13 +278,12 @@ mqtt { host: 127.0.0.1, port: %s, stream_replicas: 3, max_ack_pending: 65535 }
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
-		pids = append(pids, cmd.Process.Pid)
+		urls, pids = append(urls, "127.0.0.1:"+ports[3*i]), append(pids, cmd.Process.Pid)
 	}
-	url = "127.0.0.1:" + ports[0]
 	for late := time.Now().Add(30 * time.Second); ; <-time.After(time.Second) { // until they have elected their leaders
-		said, err := exec.CommandContext(t.Context(), e2etest.Binary(t, "lunemq-bench"), "drain", "--url", "tcp://"+url, "--count", "10").CombinedOutput()
+		said, err := exec.CommandContext(t.Context(), e2etest.Binary(t, "lunemq-bench"), "drain", "--url", "tcp://"+urls[0], "--count", "10").CombinedOutput()
 		if err == nil {
-			return url, pids
+			return urls, pids
 		}
 		if time.Now().After(late) {
 			t.Fatalf("NATS does not store messages: %v\n%s", err, said)

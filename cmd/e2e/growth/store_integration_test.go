@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ import (
 
 var (
 	storeSizes  = flag.String("growth.sizes", "100000,1000000,5000000", "numbers of sessions, subscriptions and retained messages on one node")
+	before      = flag.String("growth.before", "", "another lunemq, with which TestGrowth_remote compares this one")
 	remoteSizes = flag.String("growth.remote", "100000,1000000", "the same on another node of a cluster")
 )
 
@@ -137,16 +139,21 @@ func TestGrowth_store(t *testing.T) {
 func TestGrowth_remote(t *testing.T) {
 	table := &strings.Builder{}
 	fmt.Fprint(table, "| Stored on the owner | Count | Heap for each on the owner, bytes | On another node | Disk for each on another node, bytes "+
-		"| CPU of its restart, s |\n|---|--:|--:|--:|--:|--:|\n")
-	var base remoteCost
-	t.Run("empty", func(t *testing.T) { base = kinds[0].replicate(t, 0) })
-	for _, k := range kinds {
-		for _, n := range numbers(t, *remoteSizes) {
-			t.Run(fmt.Sprint(k.name, "-", n), func(t *testing.T) {
-				c, count := k.replicate(t, n), float64(n)
-				fmt.Fprintf(table, "| %s | %d | %.0f | %.0f | %.0f | %.2f |\n", k.name, n, (c.owner-base.owner)/count,
-					(c.other-base.other)/count, (c.disk-base.disk)/count, c.restart.Seconds())
-			})
+		"| CPU added to its restart, s |\n|---|--:|--:|--:|--:|--:|\n")
+	for label, build := range map[string]string{"": e2etest.Binary(t, "lunemq"), " (before)": *before} {
+		if build == "" {
+			continue
+		}
+		var base remoteCost
+		t.Run("empty", func(t *testing.T) { base = kinds[0].replicate(t, build, 0) })
+		for _, k := range kinds {
+			for _, n := range numbers(t, *remoteSizes) {
+				t.Run(fmt.Sprint(k.name, "-", n), func(t *testing.T) {
+					c, count := k.replicate(t, build, n), float64(n)
+					fmt.Fprintf(table, "| %s | %d | %.0f | %.0f | %.0f | %.2f |\n", k.name+label, n, (c.owner-base.owner)/count,
+						(c.other-base.other)/count, (c.disk-base.disk)/count, (c.restart - base.restart).Seconds())
+				})
+			}
 		}
 	}
 	fmt.Print(table)
@@ -158,8 +165,9 @@ type remoteCost struct {
 	restart            time.Duration
 }
 
-func (k kind) replicate(t *testing.T, n int) (c remoteCost) {
+func (k kind) replicate(t *testing.T, build string, n int) (c remoteCost) {
 	x := e2etest.NewCluster(t)
+	x.Prepare = func(_ int, cmd *exec.Cmd) { cmd.Path = build }
 	k.fill(t, x.Data(1), 0, n)
 	startCluster(x, 3)
 	converge := func() {
