@@ -3,6 +3,7 @@ package gossip
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -46,9 +47,9 @@ func (t *Table) load(l Log, m Marks) {
 	t.st.After(l, 0, func(r Record) bool {
 		s.count(&r, 1)
 		if r.Op != Put {
-			s.tombs = append(s.tombs, tomb{r.Seq, r.Kind, r.Key})
+			s.tombs = append(s.tombs, tomb{r.Seq, r.Kind, strings.Clone(r.Key)})
 		}
-		t.clock.observe(r.Stamp.Clock)
+		t.clock.latest = max(t.clock.latest, r.Stamp.Clock)
 		if l.Node == t.c.Self {
 			s.Have = max(s.Have, r.Seq)
 		}

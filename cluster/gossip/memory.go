@@ -2,101 +2,107 @@ package gossip
 
 import (
 	"cmp"
+	"hash/maphash"
 	"slices"
 )
 
-// Memory is a Storage without a disk: for logs that belong to one incarnation, and for tests. The zero value is ready.
+// Memory is a Storage without a disk. It packs records into chunks. The keys and values that it returns stay valid, but keep
+// their chunk from being freed: a caller that holds one for long should copy it. The zero value is ready.
 type Memory struct {
-	logs map[Log]*memoryLog
-	// Shared keys have one index for all logs, so that a lookup does not depend on the number of members. Most keys are
-	// in one log, and only in first. Each key of further is also in first.
-	first   map[recordKey]place
-	further map[recordKey][]place
+	logs   map[Log]*memoryLog
+	chunks []*chunk // of all logs, by number; nil = free
+	free   []place  // the starts of free chunks
+	index  index
+	seed   maphash.Seed
 	// fingerprint is the sum of markSum over all logs.
 	fingerprint uint64
 }
 
 // memoryLog holds the records in the order of their numbers. A replaced or removed record leaves a
-// hole. Holes are closed when they are more than half.
+// hole. Holes are closed when they are more than a quarter.
 type memoryLog struct {
-	name     Log
-	marks    Marks
-	records  []Record
-	holes    int
-	unsorted bool              // a log that is sent again has added older records, which After has to sort
-	at       map[recordKey]int // of the keys that are not shared
+	name         Log
+	marks        Marks
+	chunks       []*chunk
+	size, erased int  // bytes in the chunks, and in their holes
+	last         Seq  // of the record that was added last
+	unsorted     bool // a log that is sent again has added older records, which After has to sort
 }
-
-// place is the position of a record. The zero value is none.
-type place struct {
-	log *memoryLog
-	at  int
-}
-
-// hole is the kind of a record that is no longer there; it keeps its number.
-const hole Kind = 0
 
 func (m *Memory) log(l Log) *memoryLog {
 	x := m.logs[l]
 	if x == nil {
 		if m.logs == nil {
-			m.logs, m.first, m.further = map[Log]*memoryLog{}, map[recordKey]place{}, map[recordKey][]place{}
+			m.logs, m.chunks, m.seed = map[Log]*memoryLog{}, []*chunk{nil}, maphash.MakeSeed()
 		}
-		x = &memoryLog{name: l, at: map[recordKey]int{}}
+		x = &memoryLog{name: l}
 		m.logs[l] = x
 	}
 	return x
 }
 
-// has reports whether a place is in this log.
-func (x *memoryLog) has(p place) bool { return p.log == x }
-
-// find returns the position of a key in a log.
-func (m *Memory) find(x *memoryLog, k recordKey) (at int, ok bool) {
-	if k.kind&Shared == 0 {
-		at, ok = x.at[k]
-		return at, ok
+// hash is the same for a shared key in all logs, so that a lookup does not depend on the number of members.
+func (m *Memory) hash(l Log, k Kind, key string) uint64 {
+	if m.logs == nil {
+		return 0
 	}
-	if p := m.first[k]; x.has(p) {
-		return p.at, true
+	if k&Shared != 0 {
+		l.Node = 0
 	}
-	list := m.further[k]
-	if i := slices.IndexFunc(list, x.has); i >= 0 {
-		return list[i].at, true
-	}
-	return 0, false
+	return maphash.String(m.seed, key) ^ mix(uint64(l.Node)<<8|uint64(k))
 }
 
-// index notes the position of a key in a log.
-func (m *Memory) index(x *memoryLog, k recordKey, at int) {
-	if k.kind&Shared == 0 {
-		x.at[k] = at
-	} else if p, ok := m.first[k]; !ok || x.has(p) {
-		m.first[k] = place{x, at}
-	} else {
-		m.further[k] = append(slices.DeleteFunc(m.further[k], x.has), place{x, at})
-	}
+func (m *Memory) locate(p place) (c *chunk, offset int) {
+	return m.chunks[p/chunkSize], int(p % chunkSize)
 }
 
-// unindex undoes index.
-func (m *Memory) unindex(x *memoryLog, k recordKey) {
-	if k.kind&Shared == 0 {
-		delete(x.at, k)
-		return
+// find returns the record of a key in a log and its place, which is 0 if there is none.
+func (m *Memory) find(hash uint64, l Log, k Kind, key string) (r Record, _ place) {
+	for p := range m.index.candidates(hash) {
+		c, at := m.locate(p)
+		c.decode(at, &r)
+		if c.log.name == l && r.Kind == k && r.Key == key {
+			return r, p
+		}
 	}
-	list := m.further[k]
-	if len(list) == 0 {
-		delete(m.first, k)
-		return
+	return Record{}, 0
+}
+
+// append adds a record to the end of a log, but not to the index.
+func (m *Memory) append(x *memoryLog, r *Record) place {
+	if len(x.chunks) == 0 {
+		m.addChunk(x, r.Seq)
 	}
-	if x.has(m.first[k]) {
-		m.first[k], x = list[0], list[0].log
+	c := x.chunks[len(x.chunks)-1]
+	var scratch [128]byte
+	encoded := c.encode(scratch[:0], r)
+	at := len(c.data)
+	if at > 0 && at+len(encoded) > chunkSize {
+		if at < chunkSize*7/8 { // long keys would waste up to half of each chunk
+			c.data = slices.Clone(c.data)
+		}
+		m.addChunk(x, r.Seq)
+		return m.append(x, r)
 	}
-	list = slices.DeleteFunc(list, x.has)
-	if len(list) > 0 {
-		m.further[k] = list
-	} else {
-		delete(m.further, k)
+	c.data, c.stops[at/stopEvery] = append(c.data, encoded...), uint16(at)
+	if len(r.Value) > MaxCopied {
+		c.large = append(c.large, r.Value)
+	}
+	x.size, x.last, x.unsorted = x.size+len(encoded), r.Seq, x.unsorted || r.Seq < x.last
+	return c.start + place(at)
+}
+
+func (m *Memory) addChunk(x *memoryLog, first Seq) {
+	if len(m.free) == 0 {
+		m.free, m.chunks = append(m.free, place(len(m.chunks))*chunkSize), append(m.chunks, nil)
+	}
+	c := &chunk{log: x, start: m.free[len(m.free)-1], first: first, data: make([]byte, 0, chunkSize)}
+	m.free, m.chunks[c.start/chunkSize], x.chunks = m.free[:len(m.free)-1], c, append(x.chunks, c)
+}
+
+func (m *Memory) freeChunks(list []*chunk) {
+	for _, c := range list {
+		m.chunks[c.start/chunkSize], m.free = nil, append(m.free, c.start)
 	}
 }
 
@@ -129,75 +135,78 @@ func markSum(l Log, have Seq) uint64 {
 
 // Get implements Storage.
 func (m *Memory) Get(l Log, k Kind, key string) (Record, bool) {
-	if x := m.logs[l]; x != nil {
-		if i, ok := m.find(x, recordKey{k, key}); ok {
-			return x.records[i], true
-		}
-	}
-	return Record{}, false
+	r, p := m.find(m.hash(l, k, key), l, k, key)
+	return r, p != 0
 }
 
 // Versions implements Storage.
 func (m *Memory) Versions(dst []Version, k Kind, key string) []Version {
-	p, ok := m.first[recordKey{k, key}]
-	if !ok {
-		return dst
-	}
-	dst = append(dst, Version{p.log.name, p.log.records[p.at]})
-	for _, p := range m.further[recordKey{k, key}] {
-		dst = append(dst, Version{p.log.name, p.log.records[p.at]})
+	var r Record
+	for p := range m.index.candidates(m.hash(Log{}, k, key)) {
+		c, at := m.locate(p)
+		c.decode(at, &r)
+		if r.Kind == k && r.Key == key {
+			dst = append(dst, Version{c.log.name, r})
+		}
 	}
 	return dst
 }
 
 // Put implements Storage.
 func (m *Memory) Put(l Log, r Record) {
-	x, k := m.log(l), recordKey{r.Kind, r.Key}
-	if i, had := m.find(x, k); had {
-		x.erase(i)
+	x := m.log(l)
+	hash := m.hash(l, r.Kind, r.Key)
+	if _, old := m.find(hash, l, r.Kind, r.Key); old != 0 {
+		m.index.move(hash, old, m.append(x, &r))
+		m.erase(old)
+	} else {
+		m.index.add(hash, m.append(x, &r))
 	}
-	end := len(x.records)
-	x.unsorted = x.unsorted || end > 0 && x.records[end-1].Seq > r.Seq
-	x.records = append(x.records, r)
-	m.index(x, k, end)
-	m.compactIfSparse(x)
 }
 
-// erase replaces a record by a hole.
-func (x *memoryLog) erase(i int) {
-	x.records[i] = Record{Seq: x.records[i].Seq, Kind: hole}
-	x.holes++
+// Remove implements Storage.
+func (m *Memory) Remove(l Log, k Kind, key string) {
+	hash := m.hash(l, k, key)
+	if _, p := m.find(hash, l, k, key); p != 0 {
+		m.index.remove(hash, p)
+		m.erase(p)
+	}
 }
 
-func (m *Memory) compactIfSparse(x *memoryLog) {
-	if len(x.records) >= 32 && 2*x.holes >= len(x.records) {
+// erase replaces a record that is not in the index by a hole.
+func (m *Memory) erase(p place) {
+	c, at := m.locate(p)
+	c.erase(at)
+	if x := c.log; x.erased >= max(chunkSize, x.size/4) {
 		m.compact(x)
 	}
 }
 
 // compact closes the holes of a log, and sorts it.
 func (m *Memory) compact(x *memoryLog) {
-	x.records = slices.Clip(slices.DeleteFunc(x.records, func(r Record) bool { return r.Kind == hole }))
+	type entry struct {
+		seq Seq
+		at  place
+	}
+	var all []entry
+	old := x.chunks
+	for _, c := range old {
+		c.each(0, func(p place, r Record) bool {
+			all = append(all, entry{r.Seq, p})
+			return true
+		})
+	}
 	if x.unsorted {
-		slices.SortFunc(x.records, func(a, b Record) int { return cmp.Compare(a.Seq, b.Seq) })
+		slices.SortFunc(all, func(a, b entry) int { return cmp.Compare(a.seq, b.seq) })
 	}
-	x.holes, x.unsorted = 0, false
-	for i, r := range x.records {
-		m.index(x, recordKey{r.Kind, r.Key}, i)
+	*x = memoryLog{name: x.name, marks: x.marks}
+	var r Record
+	for _, e := range all {
+		c, at := m.locate(e.at)
+		c.decode(at, &r)
+		m.index.move(m.hash(x.name, r.Kind, r.Key), e.at, m.append(x, &r))
 	}
-}
-
-// Remove implements Storage.
-func (m *Memory) Remove(l Log, k Kind, key string) {
-	x := m.logs[l]
-	if x == nil {
-		return
-	}
-	if i, had := m.find(x, recordKey{k, key}); had {
-		x.erase(i)
-		m.unindex(x, recordKey{k, key})
-		m.compactIfSparse(x)
-	}
+	m.freeChunks(old)
 }
 
 // After implements Storage.
@@ -209,9 +218,9 @@ func (m *Memory) After(l Log, after Seq, f func(Record) bool) {
 	if x.unsorted {
 		m.compact(x)
 	}
-	i, _ := slices.BinarySearchFunc(x.records, after+1, func(r Record, s Seq) int { return cmp.Compare(r.Seq, s) })
-	for _, r := range x.records[i:] {
-		if r.Kind != hole && !f(r) {
+	i, _ := slices.BinarySearchFunc(x.chunks, after+1, func(c *chunk, s Seq) int { return cmp.Compare(c.first, s) })
+	for _, c := range x.chunks[max(0, i-1):] {
+		if !c.each(after, func(_ place, r Record) bool { return f(r) }) {
 			return
 		}
 	}
@@ -223,11 +232,13 @@ func (m *Memory) Clear(l Log) {
 	if x == nil {
 		return
 	}
-	for _, r := range x.records {
-		if r.Kind&Shared != 0 {
-			m.unindex(x, recordKey{r.Kind, r.Key})
-		}
+	for _, c := range x.chunks {
+		c.each(0, func(p place, r Record) bool {
+			m.index.remove(m.hash(l, r.Kind, r.Key), p)
+			return true
+		})
 	}
+	m.freeChunks(x.chunks)
 	m.fingerprint -= markSum(l, x.marks.Have)
 	delete(m.logs, l)
 }

@@ -1,7 +1,10 @@
 package routes
 
 import (
+	"strings"
+
 	"github.com/lunemq/lunemq/cluster/forward/members"
+	"github.com/lunemq/lunemq/cluster/forward/peer"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/internal/local"
@@ -50,8 +53,9 @@ func (r *Remote) apply(changes []gossip.Change) {
 
 // Load adds the stored routes of a new peer.
 func (r *Remote) Load(n membership.Node) {
+	p := r.members.Peer(n)
 	r.table.Each(gossip.Log{Node: n, Durable: true}, table.PersistentRoute, 0, func(x gossip.Record) bool {
-		r.update(n, x.Key)
+		r.set(p, x.Key, parseRoute(gossip.Entry{Present: true, Value: x.Value}), route{})
 		return true
 	})
 	r.Reload(n)
@@ -85,14 +89,21 @@ func (r *Remote) Stale() bool { return len(r.stale) > 0 }
 
 // update gives the router a route of a peer as the table has it.
 func (r *Remote) update(n membership.Node, key string) {
-	p := r.members.Peer(n)
-	x, ok := parseKey(key)
+	var live route
+	if !r.members.IsGone(n) {
+		live = parseRoute(r.table.Of(n, table.LiveRoute, key))
+	}
+	r.set(r.members.Peer(n), key, parseRoute(r.table.Of(n, table.PersistentRoute, key)), live)
+}
+
+// set gives the router the combination of a persistent route v and a live one.
+func (r *Remote) set(p *peer.Peer, key string, v, live route) {
+	x, ok := parseKey(strings.Clone(key)) // see gossip.Memory
 	if p == nil || !ok {
 		return
 	}
-	v := parseRoute(r.table.Of(n, table.PersistentRoute, key))
 	x.Persistent = v.present
-	if live := parseRoute(r.table.Of(n, table.LiveRoute, key)); live.present && !r.members.IsGone(n) {
+	if live.present {
 		v = route{true, max(v.qos, live.qos), live.online}
 	}
 	x.QoS, x.Online, x.Roster = v.qos, v.online.count, v.online.roster

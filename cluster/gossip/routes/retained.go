@@ -237,12 +237,15 @@ func (r *Retained) follow(p place) {
 	}
 	var m *mqtt.Message
 	if has.Present {
+		if len(has.Value) <= gossip.MaxCopied { // the router keeps the message; see gossip.Memory
+			has.Value = bytes.Clone(has.Value)
+		}
 		var err error
 		if m, err = format.ParseRetained(has.Value); err != nil {
 			r.node.Log.Error("cluster: cannot read a retained message from another node", "topic", p.topic, "err", err)
 			return
 		}
-		m.Mountpoint, m.Topic = p.mountpoint, p.topic
+		m.Mountpoint, m.Topic = strings.Clone(p.mountpoint), strings.Clone(p.topic)
 	}
 	r.store(p, m)
 	r.mu.Lock()
