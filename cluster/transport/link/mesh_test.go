@@ -445,3 +445,18 @@ func TestMesh_Yield(t *testing.T) {
 		w.close()
 	})
 }
+
+// TestMesh_FailoverDoesNotYield: neither the detection of a crash nor a node that has failed over waits for the peer to dial.
+func TestMesh_FailoverDoesNotYield(t *testing.T) {
+	for _, row := range []struct {
+		replication bool
+		machine     string
+		want        time.Duration
+	}{{false, "", yield}, {true, "", firstPause}, {false, "other", 0}} {
+		self := &Local{Hello: func() Hello { return Hello{Node: 2, Machine: row.machine} }}
+		p := &peer{mesh: &Mesh{config: Config{Local: self, Machine: row.replication}}, at: Peer{Node: 1}}
+		if got := p.yields(); got != row.want {
+			t.Errorf("%+v: got %v", row, got)
+		}
+	}
+}

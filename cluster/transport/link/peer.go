@@ -118,10 +118,16 @@ func (p *peer) keep() {
 // yields returns how long this node lets the peer dial first. Replacing a link interrupts sessions
 // that are being moved.
 func (p *peer) yields() time.Duration {
-	if p.mesh.config.Local.Hello().Node > p.where().Node {
-		return yield
+	self := p.mesh.config.Local.Hello()
+	switch {
+	case self.Node <= p.where().Node:
+		return 0
+	case p.mesh.config.Machine: // only a refused connection shows that the peer has crashed
+		return firstPause
+	case self.Machine != "" && p.state().Since.IsZero(): // the peer may not know yet where this node has failed over to
+		return 0
 	}
-	return 0
+	return yield
 }
 
 // unreached is why there is no connection to a node.
