@@ -13,17 +13,26 @@ import (
 // Order returns nodes in the order in which they are coordinator of a client: by the
 // greatest hash of both (rendezvous hashing, Thaler and Ravishankar 1998).
 func Order(client string, nodes []gossip.Node) []gossip.Node {
-	weight := make(map[gossip.Node]uint64, len(nodes))
-	for _, n := range nodes {
-		h := fnv.New64a()
-		_, _ = h.Write([]byte(client))
-		v := h.Sum64() ^ uint64(n)*0x9e3779b97f4a7c15
-		v = (v ^ v>>29) * 0xbf58476d1ce4e5b9
-		weight[n] = v ^ v>>32
-	}
-	return slices.SortedFunc(slices.Values(nodes), func(a, b gossip.Node) int {
-		return cmp.Or(cmp.Compare(weight[b], weight[a]), cmp.Compare(a, b))
-	})
+	return slices.SortedFunc(slices.Values(nodes), rankingOf(client).compare)
+}
+
+// ranking is the hash of a client, which orders the nodes.
+type ranking uint64
+
+func rankingOf(client string) ranking {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(client))
+	return ranking(h.Sum64())
+}
+
+func (r ranking) weight(n gossip.Node) uint64 {
+	v := uint64(r) ^ uint64(n)*0x9e3779b97f4a7c15
+	v = (v ^ v>>29) * 0xbf58476d1ce4e5b9
+	return v ^ v>>32
+}
+
+func (r ranking) compare(a, b gossip.Node) int {
+	return cmp.Or(cmp.Compare(r.weight(b), r.weight(a)), cmp.Compare(a, b))
 }
 
 // request is a registration at its coordinator.

@@ -110,14 +110,14 @@ func (r *Registrar) refuse(token any) {
 func (r *Registrar) ask(now time.Time, client string, x *registration) {
 	r.nextID++
 	x.id, x.phase, x.due = r.nextID, atCoordinator, now.Add(coordinatorTimeout)
-	coordinators := Order(client, r.reach)
-	x.coordinator = coordinators[0]
-	for _, n := range coordinators {
-		if !slices.Contains(x.silent, n) {
-			x.coordinator = n
-			break
-		}
+	candidates := r.reach
+	if x.silent != nil {
+		candidates = slices.DeleteFunc(slices.Clone(r.reach), func(n gossip.Node) bool { return slices.Contains(x.silent, n) })
 	}
+	if len(candidates) == 0 {
+		candidates = r.reach
+	}
+	x.coordinator = slices.MinFunc(candidates, rankingOf(client).compare)
 	best, _ := r.c.Known(client)
 	r.send(x.coordinator, Message{Type: Ask, Client: client, ID: x.id, Revision: r.revision, Stamp: best})
 }
@@ -190,7 +190,8 @@ func (r *Registrar) receive(now time.Time, from gossip.Node, m *Message) {
 // granted admits a connection with the greater of the ownership records that the coordinator and this node know.
 func (r *Registrar) granted(m *Message, x *registration) {
 	best, present := m.Stamp, m.Present
-	if s, p := r.c.Known(m.Client); s.Compare(best) >= 0 {
+	// A stamp without a node is no record. Its epoch is that of other clients' forgotten deletions, and may be the greater one.
+	if s, p := r.c.Known(m.Client); s.Compare(best) >= 0 || best.Node == 0 {
 		best, present = s, p
 	}
 	a := &Admit{Client: m.Client, Token: x.token, Epoch: max(m.Epoch, best.Epoch+1)}
@@ -239,6 +240,9 @@ func (r *Registrar) Tick(now time.Time) []Effect {
 
 // Registering reports whether a connection of this node waits for a client.
 func (r *Registrar) Registering(client string) bool { return r.running[client] != nil }
+
+// Running returns the number of such clients.
+func (r *Registrar) Running() int { return len(r.running) }
 
 // Busy reports whether Tick has work.
 func (r *Registrar) Busy() bool { return len(r.running)+len(r.locks) > 0 }

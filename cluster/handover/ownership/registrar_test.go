@@ -61,3 +61,15 @@ func TestLock_Ends(t *testing.T) {
 		t.Errorf("the third turn has epoch %d", got.Epoch)
 	}
 }
+
+// TestGrant_CoordinatorLacksRecord: a coordinator that has not heard of a session does not hide it from a node that has.
+func TestGrant_CoordinatorLacksRecord(t *testing.T) {
+	now, nodes := time.Now(), Order("c", []gossip.Node{1, 2})
+	r := New(Config{Self: nodes[1], Known: func(string) (gossip.Stamp, bool) { return gossip.Stamp{Epoch: 3, Clock: 1, Node: 3}, true }})
+	r.View(now, 1, nodes)
+	ask := r.Connect(now, "c", "token")[0].Send
+	grant := &Message{Type: Grant, Client: "c", ID: ask.Message.ID, Epoch: 8, Stamp: gossip.Stamp{Epoch: 7}}
+	if a := r.Receive(now, ask.To, grant)[0].Admit; a.Owner != 3 || a.Epoch != 8 {
+		t.Errorf("got %+v", a)
+	}
+}
