@@ -52,6 +52,25 @@
 // have not chosen, and authenticate them on another machine. Instead CONNACK waits only for the handover between two nodes. The
 // routes of the other members, and the backlog, follow in the background and in order (package migration).
 //
+// # Cost
+//
+// Every node has the routes and ownership records of all clients, packed in memory (gossip.Memory) and in pages of its store. An
+// acknowledgement waits only for a quorum to store them: the writer and its witnesses (packages lease and sessions). The other nodes
+// keep them in memory, and save them within a second. A mere cache would not do. After a power failure, a quorum must route and
+// refuse correctly without the nodes that are still down, whose stores may have no quorum or no machine with room to run them.
+//
+// Ownership records are not confined to the coordinator. The check of a session's user, wills, client events and the end of
+// duplicates after a partition all read them without waiting for another node.
+//
+// Under load, clients share what costs most, and a quiet node delays nothing:
+//
+//	commits            changes of sessions are proposed together (package replica)
+//	writes to a link   gossip, requests to coordinators, and messages for a node that paces its commits (local.Throttle)
+//	round trips        one round for all claims, and one for all subscriptions
+//
+// In a reconnect storm each session still migrates by itself, but hundreds share each commit, an empty queue is not fetched, and
+// the members switch when the storm is over (package migrator).
+//
 // # Clocks
 //
 // Wall clocks decide only when sessions and messages expire or are due. Subscriptions are ordered by their positions in a

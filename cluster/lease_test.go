@@ -444,3 +444,65 @@ func TestLease_AutoSubscribeAgain(t *testing.T) {
 		}
 	})
 }
+
+// TestLease_BlackoutAtSuback: any quorum knows a subscription from its disks, also without the subscriber's node.
+func TestLease_BlackoutAtSuback(t *testing.T) {
+	for _, back := range [][]int{{2, 3}, {2, 3, 4}, {2, 3, 5}, {2, 4, 5}, {3, 4, 5}} {
+		t.Run(fmt.Sprint(back), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				size := 2*len(back) - 1
+				x := scenario.StartReplicated(t, size, clustertest.Options{})
+				c, _ := x.Node(1).Connect(scenario.Persistent("c"))
+				scenario.Sleep(2*scenario.FailoverAfter + 300*time.Millisecond)
+				c.Subscribe(mqtt.AtLeastOnce, "a")
+				for n := 1; n <= size; n++ {
+					x.Node(n).Stall()
+				}
+				for n := 1; n <= size; n++ {
+					x.Node(n).Kill()
+				}
+				for _, n := range back {
+					x.Node(n).Start()
+				}
+				scenario.Sleep(scenario.FailoverAfter)
+				scenario.Publish(t, publisherAt(x.Node(back[0])), mqtt.AtLeastOnce)
+				x.Node(1).Start()
+				scenario.Converge(x)
+				scenario.Expect(t, scenario.ExpectResumed(t, x.Node(1)), "x")
+			})
+		})
+	}
+}
+
+// TestLease_OnlyWitnessesCommit: a SUBACK needs no commit of the other members, unless these may have been replaced.
+func TestLease_OnlyWitnessesCommit(t *testing.T) {
+	for _, replaced := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var deposed atomic.Uint64
+			x := scenario.StartReplicated(t, 3, clustertest.Options{Replicas: func(_ string, c *cluster.Replication) {
+				c.Tenure = func(n membership.Node) time.Duration {
+					if uint64(n) == deposed.Load() {
+						return 0
+					}
+					return scenario.FailoverAfter
+				}
+			}})
+			c, _ := x.Node(1).Connect(scenario.Persistent("c"))
+			scenario.Sleep(2 * scenario.FailoverAfter)
+			all, other := x.Node(1).Cluster.Members(), 3
+			if all[1].ID > all[2].ID {
+				other = 2
+			}
+			if replaced {
+				deposed.Store(uint64(all[other-1].ID))
+			}
+			x.Node(other).Stall()
+			began := time.Now()
+			subscribeWithin(t, c, "a", scenario.FailoverAfter)
+			if took := time.Since(began); took > time.Second != replaced {
+				t.Errorf("replaced %v: SUBACK after %v", replaced, took)
+			}
+			x.Node(other).Kill()
+		})
+	}
+}

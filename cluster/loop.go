@@ -30,8 +30,12 @@ func (c *Cluster) loop() {
 		n.Tick(now)
 		if !now.Before(nextSecond) {
 			nextSecond = beat.Next(now, time.Second)
+			n.EndIdle()
 			c.local.Recount()
 			watcher.Watch(now)
+			c.table.Lock()
+			c.table.Save()
+			c.table.Unlock()
 		}
 		c.table.Publish()
 		more := c.wills.Turn(now)

@@ -164,7 +164,7 @@ func (a *attachment) attach(now time.Time) {
 	a.conn.setupMu.Unlock()
 	a.reg.Ready = a.conn.resumeAfterWill
 	if await := a.reg.AwaitRoutes; await != nil {
-		a.conn.holdSubscriptions(await)
+		a.conn.holdSubscriptions(await, a.reg.NeedRoutes)
 	}
 	client, present, flush := a.conn.srv.Registry.Attach(now, a.reg, &b)
 	flush = sync.OnceFunc(flush)

@@ -62,18 +62,19 @@ type endpoint struct {
 // pendingWork is the unfinished work of a connection, which most have only for moments. Guarded by the
 // client's lock.
 type pendingWork struct {
-	outbox    *outgoing          // head of the list of batches for the store; nil if empty
-	changes   map[string]*change // the latest uncommitted change, by filter as sent
-	jobs      *retainJobs        // nil = none
-	feeds     *feedings          // nil = none
-	live      map[uint64]uint64  // liveSum by liveKey, see noteLive; nil = not noted
-	idle      []func()           // called once no input of the client is being processed
-	throttled time.Time          // input is paused until this time
-	stuck     time.Time          // when the socket stopped being writable
-	unwritten []unwritten        // oldest first
-	parked    parkedInput
-	input     inputCharge
-	routes    routeState
+	outbox     *outgoing          // head of the list of batches for the store; nil if empty
+	changes    map[string]*change // the latest uncommitted change, by filter as sent
+	jobs       *retainJobs        // nil = none
+	feeds      *feedings          // nil = none
+	live       map[uint64]uint64  // liveSum by liveKey, see noteLive; nil = not noted
+	idle       []func()           // called once no input of the client is being processed
+	throttled  time.Time          // input is paused until this time
+	stuck      time.Time          // when the socket stopped being writable
+	unwritten  []unwritten        // oldest first
+	parked     parkedInput
+	input      inputCharge
+	routes     routeState
+	needRoutes func() // see registry.Connection; nil with routesReady
 	// reservation is that of the next packet of the input; nil = none.
 	reservation *reservation
 	charged     int64   // bytes in Server.queues

@@ -13,16 +13,17 @@ const (
 )
 
 // holdSubscriptions makes these packets wait for a registry.Connection.AwaitRoutes. Called without the lock.
-func (c *Conn) holdSubscriptions(await func(then func())) {
-	set := func(state routeState) {
+func (c *Conn) holdSubscriptions(await func(then func()), need func()) {
+	set := func(state routeState, need func()) {
 		cl := c.lock()
 		defer c.unlock(cl)
 		c.ensurePending().routes = state
+		c.pending.needRoutes = need
 		c.releasePending()
 	}
-	set(routesPending)
+	set(routesPending, need)
 	await(func() {
-		set(routesReady)
+		set(routesReady, nil)
 		c.ec.Wake()
 	})
 }
@@ -34,6 +35,7 @@ func (c *Conn) awaitsRoutes(first byte) bool {
 	}
 	if t := packet.Type(first >> 4); t == packet.TypeSubscribe || t == packet.TypeUnsubscribe {
 		c.pending.routes = routesAwaited
+		c.pending.needRoutes()
 	}
 	return c.pending.routes == routesAwaited
 }

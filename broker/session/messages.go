@@ -89,6 +89,9 @@ func (s *State) ForgetInbound(b *store.Batch) {
 	s.inbound = nil
 }
 
+// HasInbound reports whether the client has yet to release a QoS 2 message.
+func (s *State) HasInbound() bool { return len(s.inbound.all()) > 0 }
+
 // accept remembers an inbound QoS 2 identifier.
 func (s *State) accept(id uint16) {
 	ensure(&s.inbound).add(id)

@@ -52,6 +52,8 @@ type Options struct {
 	Machine string
 	// QueuePage is cluster.Parts.QueuePage. Longer queues are transferred after CONNACK.
 	QueuePage int
+	// StormSize is cluster.Parts.StormSize.
+	StormSize int
 }
 
 // Nodes is a cluster under test.

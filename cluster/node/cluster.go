@@ -25,7 +25,7 @@ func (n *node) Attach(b *core.Broker) (addresses []string, err error) {
 	}
 	switch {
 	case n.replication != nil:
-		p.StoreFailing = n.replication.failing
+		p.StoreFailing, p.Paced = n.replication.failing, n.replication.paced
 	case n.localStore != nil:
 		p.StoreFailing = n.localStore.Failing()
 	}

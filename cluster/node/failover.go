@@ -37,8 +37,9 @@ func (f *failoverNode) Close() {
 	_ = f.directory.Close()
 }
 
-// announceWithin limits how long a failover waits for etcd. If etcd does not answer in time, it is updated later.
-const announceWithin = 2 * time.Second
+// announceWithin limits how long a failover waits for etcd. If etcd does not answer in time, it is updated later. It takes
+// seconds if the failed machine had its leader.
+const announceWithin = 300 * time.Millisecond
 
 // runFailover runs the node of another machine on its replicated store, without listeners for clients.
 func (n *node) runFailover(ctx context.Context, id membership.Node, r *replica.Store) (stop func(), err error) {
@@ -68,7 +69,7 @@ func (n *node) runFailover(ctx context.Context, id membership.Node, r *replica.S
 		return nil, err
 	}
 	p := n.parts(f.directory, member.Name)
-	p.Machine, p.StoreFailing = n.member.Name, r.Failing()
+	p.Machine, p.StoreFailing, p.Paced = n.member.Name, r.Failing(), r.Paced
 	if f.Cluster, err = cluster.New(b, p); err != nil {
 		_ = f.directory.Close()
 		return nil, err

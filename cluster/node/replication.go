@@ -33,6 +33,7 @@ type replication struct {
 	stopped  chan struct{}       // closed when the broker of this machine's node has stopped
 	// failing is closed when the store of this machine's node has lost its quorum; nil if it never had one.
 	failing <-chan struct{}
+	paced   func() bool // of that store; likewise
 }
 
 // wasReplicated reports whether the store of this node had replicas on other machines when it last ran. If so, the local
@@ -117,7 +118,7 @@ func (r *replication) awaitStore(ctx context.Context, id membership.Node) (store
 			if err := n.directory.Become(id, run.Incarnation()); err != nil {
 				return nil, err
 			}
-			n.member.Incarnation, r.failing = run.Incarnation(), run.Failing()
+			n.member.Incarnation, r.failing, r.paced = run.Incarnation(), run.Failing(), run.Paced
 			if !n.wasReplicated() { // else cluster show --wait takes this node for one that needs no replicas
 				r.publish(n.member.Address)
 			}

@@ -124,16 +124,33 @@ func (x injection) brownout() func() {
 	return x.powerLoss()
 }
 
-// blackout cuts the power of all machines at the same moment.
+// blackout cuts the power of all machines at the same moment. Often that is the moment of a SUBACK, and the subscriber's machine
+// returns last, so that the others must know the subscription from their disks.
 func (x injection) blackout() func() {
+	subscriber := 0
+	if slices.Contains(x.plan.Workloads, "subscribe") && x.rand.IntN(3) > 0 {
+		select {
+		case subscriber = <-x.subacks:
+		case <-time.After(3 * burstPeriod):
+		}
+	}
 	var powerOn []func()
+	var last func()
 	for _, x.m = range x.members() {
-		powerOn = append(powerOn, x.powerLoss())
+		if x.m.number == subscriber {
+			last = x.powerLoss()
+		} else {
+			powerOn = append(powerOn, x.powerLoss())
+		}
 	}
 	return func() {
 		for _, i := range x.rand.Perm(len(powerOn)) {
 			powerOn[i]()
 			time.Sleep(upTo(x.rand, time.Second))
+		}
+		if last != nil {
+			time.Sleep(lullAfter)
+			last()
 		}
 	}
 }

@@ -219,6 +219,7 @@ const (
 
 // adjust implements node.Options.Adjust.
 func (p *process) adjust(parts *cluster.Parts) {
+	parts.StormSize = p.machine.w.plan.StormSize
 	parts.QueuePage, parts.Observe = p.machine.w.plan.QueuePage, p.observe
 	dial := parts.Dial
 	parts.Dial = func(ctx context.Context, address string) (net.Conn, error) {

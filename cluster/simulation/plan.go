@@ -22,7 +22,7 @@ type Plan struct {
 	Workloads []string // keys of workloads
 
 	Latency, DiskLatency time.Duration // at most
-	QueuePage            int           // see cluster.Parts
+	QueuePage, StormSize int           // see cluster.Parts
 	Settings             []string      // KEY=VALUE
 	Scheduler            sched.Options
 }
@@ -48,6 +48,7 @@ func NewPlan(seed uint64) Plan {
 	if r.IntN(100) == 0 {
 		p.Nodes = 7
 	}
+	p.StormSize = pick(r, 0, 0, 1)
 	return p
 }
 

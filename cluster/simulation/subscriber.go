@@ -138,6 +138,10 @@ func (s *subscriber) handle(p packet.Packet) {
 			s.granted++
 		}
 		s.ready()
+		select {
+		case s.w.subacks <- s.node:
+		default:
+		}
 	case *packet.Pubrel:
 		delete(s.held, p.PacketID)
 	case *packet.Publish:

@@ -39,6 +39,7 @@ type world struct {
 	// spare is set while the cluster may lose a machine for good, or gain one. That is once in a round.
 	spare    atomic.Bool
 	sinkDown atomic.Int32
+	subacks  chan int // offers the node of each SUBACK to a fault that waits for one
 
 	// Set by the workloads before the first round.
 	routes []route  // what publishers choose from
@@ -77,7 +78,7 @@ func run(p Plan, bug planted) *world {
 		p.DiskLatency = 0
 		p.Workloads = slices.DeleteFunc(p.Workloads, func(name string) bool { return name == "bridge" })
 	}
-	w := &world{plan: p, planted: bug, net: simnet.New(p.Seed, p.Latency), book: memory.NewBook(membership.Term)}
+	w := &world{plan: p, planted: bug, subacks: make(chan int), net: simnet.New(p.Seed, p.Latency), book: memory.NewBook(membership.Term)}
 	w.history.Start = time.Now()
 	w.remote = w.newMachine(remoteNumber)
 	go w.collectGarbage()

@@ -35,6 +35,8 @@ type Connection struct {
 	// AwaitRoutes, if the Coordinator has set it, calls then when messages from other nodes follow the session's subscriptions on this
 	// node. SUBSCRIBE and UNSUBSCRIBE wait for that.
 	AwaitRoutes func(then func())
+	// NeedRoutes is set with it, and called when such a packet waits. It does not block, and takes no client's lock.
+	NeedRoutes func()
 
 	reservation uint64         // order among the connections of the client, 0 = not reserved
 	session     *session.State // the session whose record Reserve has stored,

@@ -168,6 +168,16 @@ func (v Migrations) BeginDeparture(now time.Time, key mqtt.SessionKey, x Transit
 	}
 }
 
+// IsEmpty reports whether a session has neither messages nor inbound packet identifiers, and no removal waits for its commit.
+func (v Migrations) IsEmpty(key mqtt.SessionKey) (is bool) {
+	v.r.with(key, func(c *Client) {
+		queued, _ := c.st.Queued()
+		is = queued+c.st.Inflight() == 0 && !c.st.HasInbound() && !c.arriving() && c.st.Stored(c.st.Number()) &&
+			(c.pending == nil || c.pending.removals.Load() == 0)
+	})
+	return is
+}
+
 // Stored waits until the store has exactly the messages that a session has now, and returns the number of the last one. ok is
 // false if there is no session, or if stop is closed before.
 func (v Migrations) Stored(key mqtt.SessionKey, stop <-chan struct{}) (upTo uint64, ok bool) {

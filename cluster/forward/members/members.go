@@ -77,7 +77,7 @@ func New(links *peer.Links) (*Members, error) {
 // wakeLinks wakes the links that have gossip to send, or wait to send Open. It runs for each frame of gossip from any
 // node, so it must not visit the other links.
 func (m *Members) wakeLinks() {
-	m.table.Notify(func(n membership.Node) { m.Peer(n).Wake() })
+	m.table.Notify(func(n membership.Node) { m.Peer(n).WakeSoon() })
 	m.opening = slices.DeleteFunc(m.opening, func(p *peer.Peer) bool { return !p.Opening() })
 	for _, p := range m.opening {
 		p.Wake()

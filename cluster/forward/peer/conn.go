@@ -18,6 +18,9 @@ import (
 // turnBytes is how much a channel sends in one turn, unless it is alone.
 const turnBytes = 32 << 10
 
+// ackPaced is the body of an acknowledgement from a node that pauses between its commits. Otherwise the body is empty.
+const ackPaced = 1
+
 // conn is one link to a peer. It implements link.User.
 type conn struct {
 	link   *link.Link
@@ -99,7 +102,11 @@ func (w *writer) addTurn(b *link.Batch, now time.Time, ch *channel, room int) (m
 	for k, kind := range [...]link.Kind{link.Ack1, link.Ack2} {
 		if upTo, changed := ch.in.Acknowledge(stream.Class(k)); changed {
 			w.switchTo(b, ch)
-			b.AddNumbered(kind, upTo, nil, nil)
+			w.head = w.head[:0]
+			if paced := w.p.node.Paced; paced != nil && paced() {
+				w.head = append(w.head, ackPaced)
+			}
+			b.AddNumbered(kind, upTo, w.head, nil)
 		}
 	}
 	if ch.owesCredit() {
@@ -130,6 +137,9 @@ func (c *conn) fillGossip(b *link.Batch) (all, opens bool) {
 	defer t.Unlock()
 	add := func() {
 		for _, m := range t.Outgoing(p.ID) {
+			if _, is := m.(*gossip.Digest); is { // the peer forgets deletions by it, and would have to resend its log after a crash
+				t.Save()
+			}
 			b.Add(link.Gossip, gossip.Append(nil, m), nil)
 		}
 		t.ReleaseSent()
@@ -215,6 +225,7 @@ func (c *conn) Receive(_ *link.Link, f link.Frame) error {
 	case link.Ack1, link.Ack2:
 		now, ch := time.Now(), c.reader.intake().channel
 		p.mu.Lock()
+		p.paced = r.Byte() == ackPaced
 		awaited, logged := ch.out.Acknowledged(now, stream.Class(f.Kind-link.Ack1), f.Seq)
 		p.mu.Unlock()
 		p.acknowledged(ch, awaited, logged)

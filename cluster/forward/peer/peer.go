@@ -48,6 +48,7 @@ type Peer struct {
 	origin uint32             // mqtt.Message.Origin of its messages
 	logs   [2]mqtt.SessionKey // the handoff queue in the store, by class
 	pools  pools
+	soon   local.Throttle // of wake
 	// commonMarks are the stored marks without a mountpoint, from a version without channels. A channel begins with them.
 	commonMarks [2][]byte
 
@@ -63,6 +64,7 @@ type Peer struct {
 	added        time.Time
 	changed      time.Time // when the last link began or ended; zero = there was none in this incarnation
 	dirty        bool      // a call of Flush or Fill is pending
+	paced        bool      // the last acknowledgement had ackPaced
 	removed      bool      // the messages of the channels have been passed to Remove
 }
 
@@ -77,6 +79,7 @@ type pools struct {
 func New(links *Links, id membership.Node) (*Peer, error) {
 	n := links.Node
 	p := &Peer{ID: id, links: links, node: n, origin: n.Origin(id), added: time.Now(), byMountpoint: map[string]*channel{}}
+	p.soon.Do = p.wake
 	pool := func(name string, limit int64) *ledger.Pool {
 		return n.Registry.Ledger.Pool(ledger.Budget{Name: name, Resource: ledger.Memory, Limit: func() int64 { return limit }})
 	}
@@ -244,6 +247,13 @@ func (p *Peer) Wake() {
 	}
 }
 
+// WakeSoon is Wake for gossip. Under load that waits up to local.BatchFor, unless a frame or message takes it along.
+func (p *Peer) WakeSoon() {
+	if p != nil {
+		p.soon.Call(local.BatchFor)
+	}
+}
+
 // Opening reports whether there is a link on which this node has not sent Open yet.
 func (p *Peer) Opening() bool {
 	p.mu.Lock()
@@ -253,19 +263,21 @@ func (p *Peer) Opening() bool {
 
 // Send queues a frame behind the gossip for the peer, and reports whether there is a link. A nil peer has none.
 func (p *Peer) Send(kind link.Kind, body []byte) bool {
+	defer p.Wake()
+	return p.Queue(kind, body)
+}
+
+// Queue is Send without Wake.
+func (p *Peer) Queue(kind link.Kind, body []byte) bool {
 	if p == nil {
 		return false
 	}
 	p.mu.Lock()
-	c := p.conn
-	if c != nil {
-		c.frames = append(c.frames, link.Frame{Kind: kind, Body: body})
+	defer p.mu.Unlock()
+	if p.conn != nil {
+		p.conn.frames = append(p.conn.frames, link.Frame{Kind: kind, Body: body})
 	}
-	p.mu.Unlock()
-	if c != nil {
-		c.link.Wake()
-	}
-	return c != nil
+	return p.conn != nil
 }
 
 // After calls f, perhaps before it returns, once the peer has acknowledged all earlier messages or was removed.

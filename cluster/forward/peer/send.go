@@ -73,8 +73,14 @@ func (p *Peer) Deliver(now time.Time, run *packet.Burst, d mqtt.Delivery, _ mqtt
 		all[i] = outgoing{m: run.Message(i), d: d}
 		verdicts = append(verdicts, p.push(ch, now, &all[i], b))
 	}
-	flush, p.dirty = !p.dirty, true
+	waits := p.paced && d.Persistent && d.QoS == mqtt.AtLeastOnce // for the peer's next commit in any case
+	if !waits {
+		flush, p.dirty = !p.dirty, true
+	}
 	p.mu.Unlock()
+	if waits {
+		p.WakeSoon()
+	}
 	p.node.Metrics.RouterMatchesRemote.Inc(int64(run.Count))
 	for i, v := range verdicts {
 		p.countDrop(all[i].m, v)

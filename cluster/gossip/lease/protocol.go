@@ -7,7 +7,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -30,16 +29,18 @@ type message struct {
 	Marks       table.Marks `cbor:"4,keyasint,omitempty"`
 	Have        uint64      `cbor:"5,keyasint,omitempty"`
 	Incarnation uint32      `cbor:"6,keyasint,omitempty"`
+	Cached      bool        `cbor:"7,keyasint,omitempty"`
+	Sole        bool        `cbor:"8,keyasint,omitempty"`
 }
 
 func (q request) marshal() []byte {
-	return wire.Marshal(message{q.op, q.term.Milliseconds(), q.at.revision, q.at.marks, q.have, q.incarnation})
+	return wire.Marshal(message{q.op, q.term.Milliseconds(), q.at.revision, q.at.marks, q.have, q.incarnation, q.cached, q.sole})
 }
 
 func parseRequest(b []byte) (request, error) {
 	var m message
 	err := wire.Unmarshal(b, &m)
-	return request{m.Op, time.Duration(m.TermMillis) * time.Millisecond, position{m.Revision, m.Marks}, m.Have, m.Incarnation}, err
+	return request{m.Op, time.Duration(m.TermMillis) * time.Millisecond, position{m.Revision, m.Marks}, m.Have, m.Incarnation, m.Cached, m.Sole}, err
 }
 
 // Operations. Values are part of the protocol.
@@ -60,6 +61,11 @@ type request struct {
 	// incarnation is that of the caller of opGrant. In an answer it is 0, unless an earlier incarnation of the answering node
 	// may still hold a lease. A confirmation is then valid only for the one that is named.
 	incarnation uint32
+	// cached lets opConfirm answer without a commit.
+	cached bool
+	// sole says in opGrant that the tenure of the caller's predecessors has ended. In the answer to opConfirm it says that of the
+	// holders of all valid grants.
+	sole bool
 }
 
 var errNotLeader = errors.New("a quorum of its replicas does not follow it")
@@ -82,13 +88,14 @@ func (l *Lease) serve(ctx context.Context, from membership.Node, body []byte, w 
 	var a request
 	switch q.op {
 	case opGrant:
-		a.term, err = l.grant(holder{from, q.incarnation}, q.term)
+		a.term, err = l.grant(holder{from, q.incarnation}, q.term, q.sole)
 	case opPublish:
 		l.table.Publish()
 	case opConfirm:
-		err = l.confirm(ctx, from, q.at)
+		err = l.confirm(ctx, from, q)
+		a.sole = l.holdersAreSole()
 	case opRevoke:
-		if err = l.confirm(ctx, from, q.at); err == nil {
+		if err = l.confirm(ctx, from, q); err == nil {
 			err = l.revoke(ctx, q.at)
 		}
 	default:
@@ -106,7 +113,7 @@ func (l *Lease) serve(ctx context.Context, from membership.Node, body []byte, w 
 
 // grant records a grant, and returns its term. The position must be read afterwards: a grant that revoke misses then has
 // its subscriptions.
-func (l *Lease) grant(to holder, term time.Duration) (time.Duration, error) {
+func (l *Lease) grant(to holder, term time.Duration, sole bool) (time.Duration, error) {
 	term = min(term, cmp.Or(l.term, term), l.tenure())
 	if term <= 0 {
 		return 0, errNotLeader
@@ -116,26 +123,28 @@ func (l *Lease) grant(to holder, term time.Duration) (time.Duration, error) {
 	if expiry := time.Now().Add(withDrift(term)); expiry.After(l.granted[to]) {
 		l.granted[to] = expiry
 	}
+	if !sole && l.granted[to].After(l.contested) {
+		l.contested = l.granted[to]
+	}
 	return term, nil
+}
+
+// holdersAreSole reports whether no valid grant of this node went to an incarnation whose predecessor might still have answered.
+func (l *Lease) holdersAreSole() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Since(l.contested) > 0 && time.Since(l.earlier.grantsEnd) > 0
 }
 
 // withDrift returns the time after which a term has ended also on a slower clock.
 func withDrift(term time.Duration) time.Duration { return term + term/16 }
 
-// confirm returns when this node has reached and stored a position of the node from.
-func (l *Lease) confirm(ctx context.Context, from membership.Node, at position) error {
-	if err := l.reach(ctx, from, at); err != nil {
+// confirm returns when this node has reached a position of the node from, and has stored it if that is required.
+func (l *Lease) confirm(ctx context.Context, from membership.Node, q request) error {
+	if err := l.reach(ctx, from, q.at); err != nil || q.cached && l.enabled() && l.tenure() > 0 {
 		return err
 	}
-	stored := make(chan error, 1)
-	b := store.Batch{Sync: true} // follows the commits of the records
-	b.Submit(l.node.Store, func(err error) { stored <- err })
-	select {
-	case err := <-stored:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return l.table.Sync(ctx)
 }
 
 // answer returns this node's position for a request. It has no marks if the caller has just sent its own, or had exactly
@@ -176,18 +185,23 @@ func (l *Lease) positionLocked() position {
 // usually on their way, so it requests them only after a pause.
 func (l *Lease) reach(ctx context.Context, from membership.Node, at position) error {
 	const fetchAfter = 32 * time.Millisecond
-	for pause := time.Millisecond; !l.reached(from, at, pause >= fetchAfter); pause = min(2*pause, fetchAfter) {
-		if !l.node.Sleep(ctx, pause) {
-			return ErrNoQuorum
+	for fetch := false; ctx.Err() == nil; fetch = true {
+		attempt, cancel := context.WithTimeout(ctx, fetchAfter)
+		err := l.table.Until(attempt, func() bool {
+			reached := l.reached(from, at, fetch)
+			fetch = false
+			return reached
+		})
+		cancel()
+		if err == nil {
+			return nil
 		}
 	}
-	return nil
+	return ErrNoQuorum
 }
 
-// reached reports whether this node is at a position. With fetch, it requests what is missing.
+// reached reports whether this node is at a position. With fetch, it requests what is missing. Called with the table's lock held.
 func (l *Lease) reached(from membership.Node, at position, fetch bool) bool {
-	l.table.Lock()
-	defer l.table.Unlock()
 	if l.members.View().Revision < at.revision {
 		return false
 	}

@@ -86,7 +86,7 @@ func (o *Local) Subscribed(key mqtt.SessionKey, sub mqtt.Subscription, before, n
 	if durable && o.Changed != nil {
 		o.Changed(key)
 	}
-	o.node.Wake()
+	o.node.WakeSoon()
 }
 
 // Hold implements router.Announcer.
@@ -241,10 +241,11 @@ func (o *Local) take() func(time.Time) {
 		}
 		for _, x := range subs {
 			key := format.SessionName(x.key) + "\x00" + topic.Join(x.sub.ShareName, x.sub.Filter)
-			if x.present {
-				o.table.Put(true, table.Subscription, key, gossip.Stamp{}, format.AppendSubscription(nil, &x.sub))
-			} else {
+			value := format.AppendSubscription(nil, &x.sub)
+			if !x.present {
 				o.table.Delete(true, table.Subscription, key, gossip.Stamp{})
+			} else if string(o.table.Of(o.node.Self, table.Subscription, key).Value) != string(value) { // a restart repeats them all
+				o.table.Put(true, table.Subscription, key, gossip.Stamp{}, value)
 			}
 		}
 	}

@@ -6,6 +6,12 @@
 // A package that writes records registers a Source, and collects changes under a lock of its own until Publish. So a
 // client never waits for the table. A package that reads records registers a watcher.
 //
+// # Store
+//
+// The store has an earlier state of the whole table, mostly in pages (pages.go). Apply submits changes at once, except the routes,
+// claims and new sessions of other nodes with replicas. Those wait for the next commit of the table, for a second at most. A
+// package that relies on them after a restart calls Sync or Await.
+//
 // # Lock
 //
 // The table's lock also guards the state of packages members, routes, wills and sessions, which changes with the

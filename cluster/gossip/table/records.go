@@ -2,6 +2,7 @@ package table
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -13,13 +14,14 @@ import (
 	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
-// records keeps the logs of gossip in memory, and the durable ones in the broker's store, too. Changes are added to a
-// batch, which the table submits in order. Guarded by the table's lock.
+// records keeps the logs of gossip in memory, and the durable ones in the broker's store, too. Each commit has all
+// changes so far, so the store always has an earlier state of the table. Guarded by the table's lock.
 //
 // The logs of other nodes' current incarnations change with each connection. So they are only written when this node
 // stops.
 //
-//	g NODE KIND KEY    a record: number, what it does, stamp, value
+//	j NODE NUMBER      a page of records
+//	g NODE KIND KEY    a record that is in no page: number, what it does, stamp, value
 //	G NODE             the marks of a log
 //	h NODE NUMBER      a part of the log of an incarnation, as nodes send it to each other
 //	H NODE             its marks
@@ -29,6 +31,16 @@ type records struct {
 	unsent  unsent
 	b       store.Batch
 	started bool // else this incarnation may yet be refused, and must not change the store
+
+	// The changes that are not in b yet:
+	pages map[page]struct{}
+	marks map[membership.Node]gossip.Marks
+	// urgent is set if a change must be submitted ahead of what follows from it, see mayWait.
+	urgent bool
+	// cached reports whether a node's log may be stored late.
+	cached func(membership.Node) bool
+
+	scratch []byte
 }
 
 func recordName(l gossip.Log, k gossip.Kind, key string) string {
@@ -43,7 +55,7 @@ func Stored(st store.Reader) (*gossip.Memory, error) {
 
 // openRecords reads what a store has.
 func openRecords(st store.Reader) (*records, error) {
-	r := &records{}
+	r := &records{pages: map[page]struct{}{}, marks: map[membership.Node]gossip.Marks{}}
 	logs := map[gossip.Log][]gossip.Record{}
 	var bad error
 	read := func(name string, value []byte) bool {
@@ -62,6 +74,10 @@ func openRecords(st store.Reader) (*records, error) {
 			}
 			v.Rest = nil
 			logs[l] = append(logs[l], x)
+			if isPaged(&x) { // another version has drawn the line elsewhere
+				r.b.DropRecord(name)
+				r.pages[pageOf(l, &x)] = struct{}{}
+			}
 		case format.GossipMarks, format.IncarnationMarks:
 			l.Durable = name[:1] == format.GossipMarks
 			m := gossip.Marks{Have: gossip.Seq(v.Uvarint()), Forgot: gossip.Seq(v.Uvarint())}
@@ -76,7 +92,7 @@ func openRecords(st store.Reader) (*records, error) {
 		}
 		bad = v.End()
 		if bad != nil {
-			bad = fmt.Errorf("cluster: the record %q of the store is damaged", name)
+			bad = errDamaged(name)
 		} else if name[:1] == format.IncarnationRecords || name[:1] == format.IncarnationMarks {
 			r.b.DropRecord(name)
 		}
@@ -88,24 +104,71 @@ func openRecords(st store.Reader) (*records, error) {
 			err = st.Records(prefix, read)
 		}
 	}
-	for l, list := range logs {
-		slices.SortFunc(list, func(a, b gossip.Record) int { return int(int64(a.Seq - b.Seq)) })
-		for _, x := range list {
-			r.Memory.Put(l, x)
+	if err != nil || bad != nil {
+		return r, cmp.Or(err, bad)
+	}
+	return r, r.load(st, logs)
+}
+
+func errDamaged(name string) error {
+	return fmt.Errorf("cluster: the record %q of the store is damaged", name)
+}
+
+// load fills the memory with the stored pages and the other records, in the order of their numbers.
+func (r *records) load(st store.Reader, others map[gossip.Log][]gossip.Record) (bad error) {
+	for _, list := range others {
+		slices.SortFunc(list, func(a, b gossip.Record) int { return cmp.Compare(a.Seq, b.Seq) })
+	}
+	putOthers := func(l gossip.Log, upTo gossip.Seq) {
+		for list := others[l]; len(list) > 0 && list[0].Seq <= upTo; list = list[1:] {
+			r.Memory.Put(l, list[0])
+			others[l] = list[1:]
 		}
 	}
-	if err == nil {
-		err = bad
+	err := st.Records(format.GossipPage, func(name string, value []byte) bool {
+		intact := readPage(name, value, func(l gossip.Log, x gossip.Record) {
+			putOthers(l, x.Seq)
+			r.Memory.Put(l, x)
+		})
+		if !intact {
+			bad = errDamaged(name)
+		}
+		return intact
+	})
+	for l := range others {
+		putOthers(l, ^gossip.Seq(0))
 	}
-	return r, err
+	return cmp.Or(err, bad)
 }
 
 // Mark implements gossip.Storage.
 func (r *records) Mark(l gossip.Log, m gossip.Marks) {
 	r.Memory.Mark(l, m)
 	if l.Durable {
-		r.b.PutRecord(format.NodeName(format.GossipMarks, l.Node), appendLogMarks(m))
+		r.marks[l.Node] = m
+		r.urgent = r.urgent || !r.cached(l.Node)
 	}
+}
+
+// completeBatch adds the changed pages and marks to b.
+func (r *records) completeBatch() {
+	for p := range r.pages {
+		r.scratch = r.appendPage(r.scratch[:0], p)
+		if len(r.scratch) == 0 {
+			r.b.DropRecord(p.name())
+		} else {
+			r.b.PutRecord(p.name(), bytes.Clone(r.scratch))
+		}
+	}
+	for n, m := range r.marks {
+		r.b.PutRecord(format.NodeName(format.GossipMarks, n), appendLogMarks(m))
+	}
+	if len(r.pages) > pageSpan { // a cleared map would keep its size, and be slow to walk
+		r.pages = map[page]struct{}{}
+	}
+	clear(r.pages)
+	clear(r.marks)
+	r.urgent = false
 }
 
 func appendLogMarks(m gossip.Marks) []byte {
@@ -127,36 +190,72 @@ func (r *records) saveVolatileLogs(t *gossip.Table, commit func()) {
 	commit()
 }
 
+// mayWait reports whether the change of a key need not be stored before Table.Save. That holds for routes and claims, whose writer
+// has a quorum store them, and for the first ownership record of a session, for which its claim stands. A record that competes
+// with another one has effects on this node's sessions, which must not be stored without it.
+func (r *records) mayWait(l gossip.Log, k gossip.Kind, key string) bool {
+	var few [2]gossip.Version
+	return r.cached(l.Node) && (k&gossip.Shared == 0 || len(r.Versions(few[:0], k, key)) == 0)
+}
+
 // Put implements gossip.Storage.
 func (r *records) Put(l gossip.Log, x gossip.Record) {
-	r.release(l, x.Kind, x.Key)
+	if old, had := r.Get(l, x.Kind, x.Key); had && (isPaged(&old) || isPaged(&x)) {
+		r.release(l, &old)
+	} else if had { // it is overwritten
+		r.meter.charge(&old, -1)
+	}
+	switch {
+	case !l.Durable:
+	case isPaged(&x):
+		r.touch(l, &x)
+	default:
+		v := x.Stamp.Append(append(binary.AppendUvarint(nil, uint64(x.Seq)), byte(x.Op)))
+		r.b.PutRecord(recordName(l, x.Kind, x.Key), append(v, x.Value...))
+	}
 	r.meter.charge(&x, 1)
 	r.unsent.add(l, &x)
 	r.Memory.Put(l, x)
-	if l.Durable {
-		v := x.Stamp.Append(append(binary.AppendUvarint(nil, uint64(x.Seq)), byte(x.Op)))
-		r.b.PutRecord(recordName(l, x.Kind, x.Key), append(v, x.Value...))
+}
+
+// maxUnsaved is the number of changed pages that are stored without a call of Table.Save.
+const maxUnsaved = 256
+
+// touch notes that the page of a record is about to change.
+func (r *records) touch(l gossip.Log, x *gossip.Record) {
+	r.pages[pageOf(l, x)] = struct{}{}
+	r.urgent = r.urgent || len(r.pages) >= maxUnsaved || !r.mayWait(l, x.Kind, x.Key)
+}
+
+// release takes a record that is about to leave the memory out of the ledger and the store.
+func (r *records) release(l gossip.Log, x *gossip.Record) {
+	r.meter.charge(x, -1)
+	switch {
+	case !l.Durable:
+	case isPaged(x):
+		r.touch(l, x)
+	default:
+		r.b.DropRecord(recordName(l, x.Kind, x.Key))
 	}
 }
 
 // Remove implements gossip.Storage.
 func (r *records) Remove(l gossip.Log, k gossip.Kind, key string) {
-	r.release(l, k, key)
-	r.Memory.Remove(l, k, key)
-	if l.Durable {
-		r.b.DropRecord(recordName(l, k, key))
+	if old, had := r.Get(l, k, key); had {
+		r.release(l, &old)
+		r.Memory.Remove(l, k, key)
 	}
 }
 
 // Clear implements gossip.Storage.
 func (r *records) Clear(l gossip.Log) {
+	r.After(l, 0, func(x gossip.Record) bool {
+		r.release(l, &x)
+		return true
+	})
 	if l.Durable {
-		r.After(l, 0, func(x gossip.Record) bool {
-			r.b.DropRecord(recordName(l, x.Kind, x.Key))
-			return true
-		})
+		delete(r.marks, l.Node)
 		r.b.DropRecord(format.NodeName(format.GossipMarks, l.Node))
 	}
-	r.chargeLog(l, -1)
 	r.Memory.Clear(l)
 }

@@ -40,20 +40,10 @@ func (m meter) charge(x *gossip.Record, sign int64) {
 	pool.Charge(ledger.Mountpoint(mountpoint), sign*int64(bytes))
 }
 
-// release subtracts the record that a log has of a key, if any.
-func (r *records) release(l gossip.Log, k gossip.Kind, key string) {
-	if mountpointOf(key) == "" {
-		return
-	}
-	if x, had := r.Get(l, k, key); had {
-		r.meter.charge(&x, -1)
-	}
-}
-
 // chargeLog is meter.charge for all records of a log.
-func (r *records) chargeLog(l gossip.Log, sign int64) {
+func (r *records) chargeLog(l gossip.Log) {
 	r.After(l, 0, func(x gossip.Record) bool {
-		r.meter.charge(&x, sign)
+		r.meter.charge(&x, 1)
 		return true
 	})
 }

@@ -65,11 +65,12 @@ func Open(n *local.Node) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
+	disk.cached = func(writer membership.Node) bool { return writer != n.Self && n.HasReplicas(writer) }
 	if n.MemoryPool != nil {
 		disk.unsent = unsent{n.Self, n.Registry.Tenants, map[gossip.Log][]unsentRecord{}}
 		disk.meter = meter{n.MemoryPool("cluster_records", 2).Replicated(), n.MemoryPool("cluster_tombstones", 8).Replicated()}
 		for l := range disk.Logs() {
-			disk.chargeLog(l, 1)
+			disk.chargeLog(l)
 		}
 	}
 	if n.Replication.Standalone { // the directory has not counted the incarnations on other machines
@@ -100,7 +101,30 @@ func (t *Table) Close() {
 	defer t.Unlock()
 	t.disk.saveVolatileLogs(t.Table, t.commit)
 	t.closed = true
+	t.Save()
+}
+
+// Save submits the changes that Apply has left in memory.
+func (t *Table) Save() {
+	t.disk.urgent = t.disk.urgent || len(t.disk.pages)+len(t.disk.marks) > 0
 	t.commit()
+}
+
+// Sync returns when the present records are in stable storage, or ctx ends. It always commits, so success also shows that this
+// incarnation had no successor at the time of the call. It takes the lock.
+func (t *Table) Sync(ctx context.Context) error {
+	stored := make(chan error, 1)
+	t.Lock()
+	t.Save()
+	t.Unlock()
+	b := store.Batch{Sync: true}
+	b.Submit(t.node.Store, func(err error) { stored <- err })
+	select {
+	case err := <-stored:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // Lock takes the lock.
@@ -136,7 +160,8 @@ func (t *Table) Publish() {
 	t.Apply()
 }
 
-// Apply passes the changes since the last call to the watchers, and submits them to the store.
+// Apply passes the changes since the last call to the watchers, and submits them to the store unless all of them can
+// wait for Save.
 func (t *Table) Apply() {
 	changes := t.Changes()
 	for i := range changes {
@@ -151,7 +176,7 @@ func (t *Table) Apply() {
 		f(changes)
 	}
 	t.commit()
-	t.awaited = slices.DeleteFunc(t.awaited, t.reached)
+	t.awaited = slices.DeleteFunc(t.awaited, (*awaited).end)
 }
 
 // rewrite replaces a record of this node that other nodes have and its disk has lost.
@@ -206,7 +231,8 @@ var errNotStarted = errors.New("cluster: this node stopped before it joined the 
 func (t *Table) commit() {
 	t.ReleaseSent()
 	switch b := &t.disk.b; {
-	case t.disk.started && len(b.Ops)+len(t.waiting) > 0:
+	case t.disk.started && (t.disk.urgent || len(b.Ops)+len(t.waiting) > 0):
+		t.disk.completeBatch()
 		for _, done := range t.waiting {
 			b.Then(done)
 		}
@@ -246,21 +272,19 @@ func (t *Table) Marks(nodes ...membership.Node) Marks {
 	return m
 }
 
-// awaited is a call of Await.
+// awaited is a call of Until.
 type awaited struct {
-	logs map[gossip.Log]gossip.Seq
-	done chan struct{}
+	holds func() bool
+	done  chan struct{}
 }
 
-// reached reports whether this node has the records that a call of Await waits for, and ends the call then.
-func (t *Table) reached(a *awaited) bool {
-	for log, upTo := range a.logs {
-		if t.Keeps(log.Node) && t.Have(log) < upTo {
-			return false
-		}
+// end ends the call if its condition holds, and reports whether it has.
+func (a *awaited) end() bool {
+	holds := a.holds()
+	if holds {
+		close(a.done)
 	}
-	close(a.done)
-	return true
+	return holds
 }
 
 // Await waits until this node has applied and stored the records that the node from has. It takes the lock.
@@ -268,7 +292,7 @@ func (t *Table) Await(ctx context.Context, from membership.Node, m Marks) error 
 	if err := t.Reach(ctx, from, m); err != nil {
 		return err
 	}
-	return t.node.Commit(&store.Batch{})
+	return t.Sync(ctx)
 }
 
 // Reach is Await without the wait for the store.
@@ -293,15 +317,31 @@ func (t *Table) ReachVolatile(ctx context.Context, from membership.Node, upTo go
 }
 
 func (t *Table) reach(ctx context.Context, from membership.Node, logs map[gossip.Log]gossip.Seq) error {
-	a := &awaited{logs, make(chan struct{})}
-	t.Lock()
-	if !t.reached(a) {
+	asked := false
+	return t.Until(ctx, func() bool {
+		complete := true
 		for log, upTo := range logs {
-			t.Fetch(time.Now(), from, log, upTo)
+			missing := t.Keeps(log.Node) && t.Have(log) < upTo
+			if missing && !asked {
+				t.Fetch(time.Now(), from, log, upTo)
+				t.node.Wake()
+			}
+			complete = complete && !missing
 		}
-		t.awaited = append(t.awaited, a)
-		t.node.Wake()
+		asked = true
+		return complete
+	})
+}
+
+// Until waits until a condition holds, or ctx ends. It takes the lock, under which it tests the condition now and after each Apply.
+func (t *Table) Until(ctx context.Context, holds func() bool) error {
+	t.Lock()
+	if holds() {
+		t.Unlock()
+		return nil
 	}
+	a := &awaited{holds, make(chan struct{})}
+	t.awaited = append(t.awaited, a)
 	t.Unlock()
 	select {
 	case <-a.done:

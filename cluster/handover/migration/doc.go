@@ -18,6 +18,8 @@
 //	            <-- Mark, by way of A -- each member
 //	            -- Forget ---------------------------------> forgotten
 //
+// The caller skips Fetch if the Ready says that the queue is empty.
+//
 // An entry is one commit of the store. A has everything until the decision. So a failure loses nothing:
 //
 //	                         before the decision                        after it

@@ -58,6 +58,8 @@ type Payload struct {
 	Sent int64 `cbor:"5,keyasint,omitempty"`
 	// Volatile is, in Announce, the end of the sender's volatile log. That has the routes of a session without expiry.
 	Volatile membership.Seq `cbor:"6,keyasint,omitempty"`
+	// Empty says in Ready that the Queue up to its Number has nothing, so that the caller need not send Fetch.
+	Empty bool `cbor:"7,keyasint,omitempty"`
 }
 
 // Type says what a Message is.

@@ -62,6 +62,13 @@ func (m *Machine) announceAll(s *session) {
 	}
 }
 
+// AnnounceAgain repeats the messages of type Announce for a session, for a caller that has discarded them.
+func (m *Machine) AnnounceAgain(client string) []Effect {
+	s := m.get(client)
+	m.announceAll(s)
+	return m.done(s)
+}
+
 // sendMark sends x as a Mark to the owner, by way of a node.
 func (m *Machine) sendMark(s *session, owner, via Node, x Message) {
 	x.Type = Mark

@@ -72,6 +72,10 @@ func (w *worker) subscribe(msg *migration.Message) {
 	w.cancelArrival()
 	owner, r := format.Read(msg.Payload().Owner), format.Read(msg.Payload().Session)
 	w.session.claim = readOwnership(&owner)
+	w.session.emptyQueue = nil
+	if msg.Payload().Empty {
+		w.session.emptyQueue = &migration.Message{Type: migration.Queue, Client: msg.Client, ID: msg.ID, Number: msg.Number}
+	}
 	rec := r.Session(w.session.key)
 	err := cmp.Or(owner.End(), r.End())
 	if err == nil {

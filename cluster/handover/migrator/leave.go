@@ -38,7 +38,11 @@ func (w *worker) describe(msg *migration.Message, p *migration.Payload) bool {
 		w.session.Ended(false)
 		return false
 	}
-	w.session.locked(func() { w.session.generation, w.session.epoch = c.Generation, epochOf(c) })
+	empty := w.migrations.IsEmpty(w.session.key) // later messages are recorded, and leave passes them on
+	w.session.locked(func() {
+		w.session.generation, w.session.epoch = c.Generation, epochOf(c)
+		p.Empty = empty && w.session.backlog == nil
+	})
 	msg.Number, p.Sent = last, time.Now().UnixMilli()
 	p.Owner, p.Session = appendOwnership(nil, &c), format.AppendSession(nil, rec)
 	return true

@@ -60,6 +60,7 @@ func TestMigration_NewOwnerStops(t *testing.T) {
 		c, _ := x.Node(1).Connect(scenario.Persistent(id))
 		c.Subscribe(mqtt.ExactlyOnce, "a")
 		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+		scenario.PublishEach(t, pub, "queued") // an empty queue needs no copy
 		other, _ := x.Node(2).Connect(scenario.Persistent("other"))
 		other.Subscribe(mqtt.ExactlyOnce, "a")
 		scenario.Converge(x)
@@ -78,7 +79,7 @@ func TestMigration_NewOwnerStops(t *testing.T) {
 			t.Error("the session has left its node")
 		}
 		c, _ = x.Node(1).Connect(scenario.Persistent(id))
-		scenario.Expect(t, c, "x")
+		scenario.Expect(t, c, "queued", "x")
 		other, _ = x.Node(2).Connect(scenario.Persistent("other"))
 		scenario.Expect(t, other)
 	})

@@ -43,6 +43,7 @@ type Migrator struct {
 	mu       sync.Mutex
 	machine  *migration.Machine
 	sessions map[string]*session // those that are migrating, or have migrated recently
+	storms   map[source]*storm
 	windows  map[source]window
 	// remainders has the backlogs that this node stores for sessions that have left, by the ID of the migration.
 	remainders map[uint64]*remainder
@@ -59,7 +60,7 @@ type Migrator struct {
 // New reads what the store has of migrations. It must be called before sessions are restored.
 func New(n *local.Node, tb *table.Table, peers *members.Members, calls *call.Calls) (*Migrator, error) {
 	m := &Migrator{node: n, table: tb, members: peers, calls: calls, sessions: map[string]*session{},
-		windows: map[source]window{}, admitted: map[string]chan struct{}{},
+		storms: map[source]*storm{}, windows: map[source]window{}, admitted: map[string]chan struct{}{},
 		remainders: map[uint64]*remainder{}, orphans: map[string][]*remainder{},
 		copying: map[source]chan struct{}{}, fetching: map[source]chan struct{}{}, appended: uint64(membership.FirstSeq(n.Incarnation))}
 	records, err := readRecords(n)

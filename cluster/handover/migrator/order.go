@@ -29,7 +29,7 @@ func (w *worker) mark(from membership.Node, msg *migration.Message, done func(er
 	receive := func(last uint64) (gap *mqttsession.Gap) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if slices.ContainsFunc(s.steps, func(st step) bool { return st.do == nil && st.Do.Entry() }) { // older records go first
+		if slices.ContainsFunc(s.steps, func(st *step) bool { return st.do == nil && st.Do.Entry() }) { // older records go first
 			s.push(step{do: func(w *worker) { w.mark(from, msg, done) }})
 			return nil
 		}
@@ -112,7 +112,7 @@ func (s *session) warnIfPinned() {
 }
 
 // AfterSwitch calls then, from any goroutine, when the messages of all reachable members come directly to a session that has
-// migrated here, after limit at the latest.
+// migrated here, after limit at the latest. In a storm that counts from when the switch begins, see ResumeSwitch.
 func (m *Migrator) AfterSwitch(client string, limit time.Duration, then func()) {
 	m.mu.Lock()
 	if !m.machine.Switching(client) {
@@ -122,6 +122,10 @@ func (m *Migrator) AfterSwitch(client string, limit time.Duration, then func()) 
 	}
 	defer m.mu.Unlock()
 	s := m.get(client)
+	if s.postponed {
+		s.onResume = append(s.onResume, func() { m.AfterSwitch(client, limit, then) })
+		return
+	}
 	if s.switched == nil {
 		s.switched = make(chan struct{})
 	}

@@ -122,6 +122,10 @@ func (w *worker) fetch(from membership.Node, id uint64) {
 	if w.session.client == nil { // subscribe has failed
 		return
 	}
+	if q := w.session.emptyQueue; q != nil && w.migrations.MayStore(w.session.key, 0) == nil {
+		m.message(from, q)
+		return
+	}
 	last, err := w.copyQueue(from, queueRequest{Client: w.session.name, ID: id, OnlySmall: true})
 	if err != nil && err.Error() == errLarge.Error() {
 		leave := m.awaitTurn(m.copying, w.session.source(from), largeQueues)

@@ -27,7 +27,7 @@ type session struct {
 
 	// Guarded by Migrator.mu:
 	state        migration.State // as of the last event
-	steps        []step
+	steps        []*step
 	turn         turn
 	working      bool  // a goroutine carries out steps
 	wait         *Wait // nil = no connection waits
@@ -46,20 +46,23 @@ type session struct {
 	fetching bool       // a goroutine fetches the backlog
 	staying  *remainder // what stays here if the session leaves by the migration that has last copied the queue
 	// epoch is above the session's generation and its last clean start, as of its last Ready.
-	epoch    gossip.Clock
-	left     time.Time // when the session was last released
-	asked    uint64    // Number of the latest Ask
-	counted  bool      // by local.Node.CountMigrated
-	decided  decisions
-	switched chan struct{} // closed when migration.Machine.Switching ends; nil = not awaited
+	epoch     gossip.Clock
+	left      time.Time // when the session was last released
+	asked     uint64    // Number of the latest Ask
+	counted   bool      // by local.Node.CountMigrated
+	postponed bool      // the members are not asked to switch yet
+	onResume  []func()  // called when they are
+	decided   decisions
+	switched  chan struct{} // closed when migration.Machine.Switching ends; nil = not awaited
 
 	// What steps keep for later ones. Owned by the goroutine that carries out steps:
-	attached bool                // the registry's client has the session as its Transit
-	claim    table.Ownership     // of the old owner, while the session arrives
-	offered  *migration.Backlog  // what the old owner has not copied, until the session is prepared
-	client   *registry.Client    // that arrives
-	former   *registry.Client    // the subscriber for a session that has left,
-	subs     []mqtt.Subscription // and its subscriptions
+	attached   bool                // the registry's client has the session as its Transit
+	claim      table.Ownership     // of the old owner, while the session arrives
+	emptyQueue *migration.Message  // the answer to Fetch, if the Ready implies it
+	offered    *migration.Backlog  // what the old owner has not copied, until the session is prepared
+	client     *registry.Client    // that arrives
+	former     *registry.Client    // the subscriber for a session that has left,
+	subs       []mqtt.Subscription // and its subscriptions
 }
 
 // epochOf returns session.epoch for an ownership record.
@@ -74,14 +77,20 @@ type recordedDelivery struct {
 
 // step is an effect, or other work that has to keep its order with effects.
 type step struct {
-	migration.Effect
-	record []byte // of an entry; nil = it is deleted
-	do     func(w *worker)
+	*migration.Effect        // nil if do is set
+	record            []byte // of an entry; nil = it is deleted
+	do                func(w *worker)
 }
 
 // add adds the step for an effect. Called with the lock held.
 func (s *session) add(e *migration.Effect) {
-	st := step{Effect: *e}
+	if e.Do == migration.Own {
+		s.postponeInStorm()
+	}
+	if s.postponed && e.Do == migration.Send && e.Message.Type == migration.Announce {
+		return
+	}
+	st := step{Effect: new(*e)}
 	st.Message.Paths, st.Record = maps.Clone(e.Message.Paths), migration.Record{}
 	st.Message.Former = slices.Clone(e.Message.Former)
 	if e.Do.Entry() && !e.Record.Idle() {
@@ -102,7 +111,7 @@ func (s *session) add(e *migration.Effect) {
 
 // push adds a step. Called with the lock held.
 func (s *session) push(st step) {
-	s.steps = append(s.steps, st)
+	s.steps = append(s.steps, &st)
 	if !s.working {
 		s.working = true
 		s.migrator.node.Go(s.work)
@@ -164,6 +173,8 @@ func (s *session) worker() *worker {
 	return &worker{migrator: s.migrator, session: s, migrations: s.migrator.node.Registry.Migrations()}
 }
 
+var commitStep = &step{do: func(w *worker) { _ = w.commit() }}
+
 // work carries out steps until there are none. Entries share a commit, unless a step between them needs one.
 func (s *session) work() {
 	for w, m := s.worker(), s.migrator; ; {
@@ -174,12 +185,12 @@ func (s *session) work() {
 			m.mu.Unlock()
 			return
 		}
-		st := step{do: func(w *worker) { _ = w.commit() }}
+		st := commitStep
 		if len(s.steps) > 0 {
 			st, s.steps = s.steps[0], s.steps[1:]
 		}
 		m.mu.Unlock()
-		w.execute(&st)
+		w.execute(st)
 	}
 }
 
@@ -246,7 +257,7 @@ func (w *worker) execute(st *step) {
 	case migration.Subscribe:
 		w.subscribe(&st.Message)
 	case migration.Prepare:
-		w.prepare(&st.Effect)
+		w.prepare(st.Effect)
 	case migration.Drop: // in the same commit, since the session would be taken for this node's after a restart
 		w.cancelArrival()
 	case migration.Own:
@@ -299,9 +310,7 @@ func (w *worker) send(st *step) {
 		w.fetch(st.To, msg.ID)
 		return
 	case msg.Type == migration.Ask:
-		m.table.Lock()
 		msg.Number = uint64(m.table.Clock(time.Now()))
-		m.table.Unlock()
 		w.session.locked(func() {
 			if w.session.wait != nil {
 				p.Waited = time.Since(w.session.wait.began)

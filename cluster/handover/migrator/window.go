@@ -8,7 +8,7 @@ import (
 
 // migrationsPerOwner is how many sessions migrate from one source to this node at a time. Thousands of clients may connect at
 // once. Without a limit, their migrations would all be ahead of each message in stores and on links.
-const migrationsPerOwner = 128
+const migrationsPerOwner = 256
 
 // source stands for the sessions of one mountpoint at another node. Each has its own limits, so no tenant waits for another.
 type source struct {

@@ -4,15 +4,14 @@ import (
 	"testing"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/cluster/handover/migration"
 )
 
 func TestWindow_OfEachMountpoint(t *testing.T) {
 	m := &Migrator{windows: map[source]window{}}
 	begins := func(mountpoint string) bool {
 		s := &session{migrator: m, key: mqtt.SessionKey{Mountpoint: mountpoint}, working: true}
-		var request step
-		request.To = 2
-		s.ask(request)
+		s.ask(step{Effect: &migration.Effect{To: 2}})
 		return len(s.steps) > 0
 	}
 	for range migrationsPerOwner {

@@ -144,7 +144,6 @@ func (r *Recovery) reachesEtcd() bool {
 // succeeded, after cluster.takeover_timeout and a Step at most.
 func (r *Recovery) SyncWithQuorum(orEtcd bool) bool {
 	all, marks := r.node.Directory.View().Members, r.table.Marks(r.node.Self)
-	r.node.Wake() // gossip takes the records there
 	synced := r.answer(r.members.Reachable(), len(all)/2, func(ctx context.Context, n membership.Node) error {
 		var a lineAnswer
 		err := r.calls.Call(ctx, n, call.Line, wire.Marshal(lineRequest{Marks: marks}), func(part []byte) error {
@@ -167,17 +166,30 @@ func (r *Recovery) isQuorum(all []membership.Member, others []membership.Node, o
 	return orEtcd && (!missing || 2*len(nodes) == len(all) && slices.Contains(nodes, first.ID)) && r.reachesEtcd()
 }
 
-// answer asks all nodes at once, and returns those that answer. It does not wait for more than enough of them.
+// hedgeAfter is how long answer waits before it asks more nodes than it needs.
+const hedgeAfter = 25 * time.Millisecond
+
+// answer returns the nodes that answer. It asks enough of them at once, and the others only if one fails or is slow.
 func (r *Recovery) answer(nodes []membership.Node, enough int, ask func(context.Context, membership.Node) error) (answered []membership.Node) {
 	ctx, cancel := context.WithTimeout(r.node.Context, r.node.Config.TakeoverTimeout)
 	defer cancel()
 	var mu sync.Mutex
+	first, askAll := context.WithTimeout(ctx, hedgeAfter)
+	defer askAll()
 	call.Each(nodes, func(n membership.Node) error {
+		if slices.Index(nodes, n) >= enough {
+			<-first.Done()
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		err := ask(ctx, n)
 		mu.Lock()
 		defer mu.Unlock()
 		if err == nil {
 			answered = append(answered, n)
+		} else {
+			askAll()
 		}
 		if len(answered) >= enough {
 			cancel()

@@ -120,7 +120,7 @@ func (s *Sessions) rival(name string) membership.Node {
 func (s *Sessions) withdrawClaim(name string) {
 	if s.Table.Of(s.Node.Self, table.Claim, name).Present {
 		s.Table.Delete(true, table.Claim, name, gossip.Stamp{})
-		s.Node.Wake()
+		s.Node.WakeSoon()
 	}
 }
 

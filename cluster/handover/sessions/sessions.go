@@ -111,12 +111,26 @@ func (s *Sessions) do(effects []ownership.Effect) {
 	for _, e := range effects {
 		switch {
 		case e.Send != nil:
-			s.Members.Peer(e.Send.To).Send(link.Ownership, e.Send.Message.Marshal())
+			s.send(e.Send)
 		case e.Refuse != nil:
 			s.Table.Later(func() { e.Refuse.(*registration).then(false, migrator.ErrNewer) })
 		case e.Admit != nil:
 			s.admit(e.Admit.Token.(*registration), e.Admit)
 		}
+	}
+}
+
+// crowd is the number of registrations at a time from which they share their round trips to a coordinator.
+const crowd = 4
+
+// send sends a message of the registrar. Called with the table's lock held.
+func (s *Sessions) send(x *ownership.Send) {
+	p, t := s.Members.Peer(x.To), x.Message.Type
+	p.Queue(link.Ownership, x.Message.Marshal())
+	if t == ownership.Release || t == ownership.Ask && s.registrar.Running() >= crowd {
+		p.WakeSoon()
+	} else {
+		p.Wake()
 	}
 }
 
@@ -157,6 +171,7 @@ func (s *Sessions) arrived(reg *registration, err error) {
 	case s.Node.HasReplicas(s.Node.Self):
 		s.proceed(reg)
 	default:
+		s.Migrator.ResumeSwitch(reg.name)
 		s.Migrator.AfterSwitch(reg.name, switchWait, func() { s.proceed(reg) })
 	}
 }
@@ -177,6 +192,7 @@ func (s *Sessions) proceed(reg *registration) {
 	}
 	if s.Migrator.Switching(reg.name) {
 		reg.conn.AwaitRoutes = func(then func()) { s.Migrator.AfterSwitch(reg.name, local.Patience, then) }
+		reg.conn.NeedRoutes = func() { s.Migrator.ResumeSwitch(reg.name) }
 	}
 	reg.then(fresh, nil)
 }
@@ -256,7 +272,7 @@ func (s *Sessions) Ended(key mqtt.SessionKey) {
 	s.mu.Lock()
 	s.ended = append(s.ended, key)
 	s.mu.Unlock()
-	s.Node.Wake()
+	s.Node.WakeSoon()
 }
 
 // takeEnded is a table.Source. It deletes the ownership records of sessions that have ended, unless the client has a

@@ -66,6 +66,10 @@ type Parts struct {
 	Limits func() queue.Limits
 	// QueuePage is about how many bytes of a migrating queue are transferred at a time; 0 = 256 KiB.
 	QueuePage int
+	// StormSize is the number of migrations from one node at a time that count as a reconnect storm; 0 = 128.
+	StormSize int
+	// Paced is replica.Store.Paced; nil = never.
+	Paced func() bool
 	// Reserved reports whether a session belongs to a plugin.
 	Reserved func(mqtt.SessionKey) bool
 	// WaitingWill is the method of conn.Server.
@@ -131,6 +135,8 @@ type Node struct {
 
 	cancel  context.CancelFunc
 	wake    chan struct{}
+	idle    chan func() // on which goroutines of Go wait for more work; nil ends one
+	soon    Throttle    // of wake
 	started atomic.Pointer[time.Time]
 	origins atomic.Pointer[[]membership.Node] // by mqtt.Message.Origin; replaced under mu
 	ticks   atomic.Pointer[ticks]
@@ -142,7 +148,8 @@ type Node struct {
 
 // New returns a node that has not started.
 func New(p Parts) *Node {
-	n := &Node{Parts: p, wake: make(chan struct{}, 1)}
+	n := &Node{Parts: p, idle: make(chan func()), wake: make(chan struct{}, 1)}
+	n.soon.Do = n.Wake
 	n.Self, n.Incarnation = p.Directory.Self()
 	n.Context, n.cancel = context.WithCancel(context.Background())
 	n.started.Store(&time.Time{})
@@ -167,14 +174,39 @@ func (n *Node) Stopped() bool { return n.Context.Err() != nil }
 func (n *Node) Go(f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.closed {
-		n.work.Go(f)
+	if n.closed {
+		return
+	}
+	select {
+	case n.idle <- f:
+	default:
+		n.work.Go(func() {
+			for ; f != nil; f = <-n.idle { // a new goroutine would have to grow its stack again
+				f()
+			}
+		})
+	}
+}
+
+// EndIdle ends the goroutines of Go that have no work.
+func (n *Node) EndIdle() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for !n.closed {
+		select {
+		case n.idle <- nil:
+		default:
+			return
+		}
 	}
 }
 
 // Wait waits for the goroutines of Go.
 func (n *Node) Wait() {
 	n.mu.Lock()
+	if !n.closed {
+		close(n.idle)
+	}
 	n.closed = true
 	n.mu.Unlock()
 	n.work.Wait()
@@ -198,6 +230,12 @@ func (n *Node) Wake() {
 	default:
 	}
 }
+
+// BatchFor is how long a busy node collects changes for which no client waits.
+const BatchFor = 5 * time.Millisecond
+
+// WakeSoon is Wake for such changes.
+func (n *Node) WakeSoon() { n.soon.Call(BatchFor) }
 
 // Woken returns the channel on which the loop waits for Wake.
 func (n *Node) Woken() <-chan struct{} { return n.wake }

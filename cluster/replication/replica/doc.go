@@ -16,7 +16,9 @@
 //
 // A Store collects the batches that arrive while two proposals are under way: the cost of a commit is shared by all
 // messages of that time. It also pauses between proposals while that slows no publisher (pebblestore.Pacer), and gathers batches
-// that no acknowledgement waits for. After a proposal has failed, the incarnation has ended, and the store with it: another machine
+// that no acknowledgement waits for. While many clients connect, subscribe or migrate, their changes are proposed every 10 ms.
+//
+// After a proposal has failed, the incarnation has ended, and the store with it: another machine
 // may have more than this one knows.
 //
 // A replica does not sync what it applies. After a power failure it replays the end of the log, which is in stable

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,11 @@ const (
 	waitingBytes = 32 << 20
 	// gatherFor is the time for which changes that no acknowledgement waits for are gathered.
 	gatherFor = 5 * time.Millisecond
+	// Changes of sessions are gathered too, for crowdedFor after crowd of them have waited for a quorum at once.
+	crowd      = 6
+	crowdedFor = 50 * time.Millisecond
+	// crowdedBeat is the time between two proposals for them.
+	crowdedBeat = 10 * time.Millisecond
 )
 
 // Store is a node's store during one incarnation of the node. Its methods are those of the local replica, but for
@@ -33,13 +39,16 @@ type Store struct {
 	failure atomic.Pointer[error] // why the incarnation has ended
 	failing chan struct{}         // closed when failure is set
 	bytes   atomic.Int64          // of the batches without a result
+	paced   atomic.Bool           // see Paced
 	pacer   pebblestore.Pacer
 
-	mu       sync.Mutex // guards the fields below
-	changed  sync.Cond
-	waiting  []*proposal // the last one may get further batches
-	inFlight int
-	closed   bool
+	mu             sync.Mutex // guards the fields below
+	changed        sync.Cond
+	waiting        []*proposal // the last one may get further batches
+	inFlight       int
+	sessionChanges int // see proposal; of those without a result
+	crowdedUntil   time.Time
+	closed         bool
 }
 
 // proposal is a series of batches that become one entry of the log.
@@ -49,6 +58,9 @@ type proposal struct {
 	body  []byte // ops, encoded
 	bytes int
 	due   bool // must not wait for further batches
+	// sessionChanges counts the batches with Sync and without messages: connects, subscriptions and steps of migrations.
+	sessionChanges int
+	gathering      *time.Timer // sets due
 }
 
 // proposals has empty proposals with the capacity of earlier ones.
@@ -90,8 +102,9 @@ func (r *Store) Incarnation() uint32 { return r.log.Number() }
 // Commit implements store.Committer. All errors are store.ErrEnded.
 func (r *Store) Commit(b *store.Batch, done func(error)) {
 	size := b.Size()
-	if b.Sync {
-		r.pacer.Note(b.Ops)
+	messages := b.Sync && hasMessages(b.Ops)
+	if messages {
+		r.noteMessages(b.Ops)
 	}
 	r.mu.Lock()
 	if r.closed {
@@ -110,13 +123,17 @@ func (r *Store) Commit(b *store.Batch, done func(error)) {
 	p.ops = append(p.ops, b.Ops...)
 	p.done = append(p.done, done)
 	p.bytes += size
+	urgent := b.Sync || len(b.Ops) == 0
+	if urgent && !messages {
+		urgent = !r.joinCrowd(p)
+	}
 	switch {
 	case p.due:
-	case b.Sync || len(b.Ops) == 0 || p.bytes >= proposalBytes:
+	case urgent || p.bytes >= proposalBytes:
 		p.due = true
 		r.changed.Broadcast()
 	case len(p.done) == 1:
-		time.AfterFunc(gatherFor, func() {
+		p.gathering = time.AfterFunc(r.gatherTime(), func() {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			if len(r.waiting) > 0 { // only the last one can be gathering
@@ -128,13 +145,100 @@ func (r *Store) Commit(b *store.Batch, done func(error)) {
 	r.mu.Unlock()
 }
 
+// noteMessages tells the pacer of each message in a batch. The number of batches from other nodes depends on Paced.
+func (r *Store) noteMessages(ops []store.Op) {
+	var last *mqtt.Message
+	first := 0
+	for i := range ops {
+		if m := ops[i].Entry.Message; ops[i].Kind == store.Append && m != last {
+			if last != nil {
+				r.pacer.Note(ops[first:i])
+				first = i
+			}
+			last = m
+		}
+	}
+	r.pacer.Note(ops[first:])
+}
+
+// Paced reports whether the store pauses between proposals, because that slows no publisher.
+func (r *Store) Paced() bool { return r.paced.Load() }
+
+// gatherTime returns how long a new proposal waits for further batches. Crowded nodes propose at the same readings of their
+// clocks, so that their groups share syncs and frames. Called with mu held.
+func (r *Store) gatherTime() time.Duration {
+	now := time.Now()
+	if now.Before(r.crowdedUntil) {
+		return now.Truncate(crowdedBeat).Add(crowdedBeat).Sub(now)
+	}
+	return gatherFor
+}
+
+// joinCrowd counts a change of a session, and reports whether many clients make such changes. Called with mu held.
+func (r *Store) joinCrowd(p *proposal) bool {
+	now := time.Now()
+	p.sessionChanges++
+	r.sessionChanges++
+	if r.sessionChanges >= crowd {
+		r.crowdedUntil = now.Add(crowdedFor)
+	}
+	return now.Before(r.crowdedUntil)
+}
+
+// hasMessages reports whether the flow of a client's messages may depend on one of the changes.
+func hasMessages(ops []store.Op) bool {
+	for i := range ops {
+		switch op := &ops[i]; op.Kind {
+		case store.PutSession, store.DeleteSession, store.PutSubscription, store.DeleteSubscription:
+		case store.Append:
+			if !op.Lazy || !store.IsHandoffQueue(op.Key) {
+				return true
+			}
+		default:
+			if !isRecord(op) || isOfPlugin(op.Message.Topic) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func isOfPlugin(record string) bool {
+	return strings.HasPrefix(record, store.SpoolPrefix) || strings.HasPrefix(record, store.PluginStatePrefix) ||
+		strings.HasPrefix(record, store.PluginRecordPrefix)
+}
+
+func isRecord(op *store.Op) bool {
+	return (op.Kind == store.PutRetained || op.Kind == store.DropRetained) && op.Message.Mountpoint == store.InternalMountpoint
+}
+
+// withoutOverwritten keeps only the last change of each record. A proposal is applied as a whole. The result is the end of ops.
+func withoutOverwritten(ops []store.Op) []store.Op {
+	written, first := map[string]bool{}, len(ops)
+	for i := len(ops) - 1; i >= 0; i-- {
+		if op := &ops[i]; isRecord(op) {
+			if written[op.Message.Topic] {
+				continue
+			}
+			written[op.Message.Topic] = true
+		}
+		first--
+		if first != i {
+			ops[first] = ops[i]
+		}
+	}
+	return ops[first:]
+}
+
 // proposeLoop proposes the waiting batches until the incarnation is closed.
 func (r *Store) proposeLoop() {
 	for p := r.next(); p != nil; p = r.next() {
-		p.body = pebblestore.AppendOps(p.body, p.ops)
+		p.body = pebblestore.AppendOps(p.body, withoutOverwritten(p.ops))
 		full := p.bytes >= proposalBytes
 		r.log.Propose(p.body, func(err error) { r.finish(p, err) })
-		if pause := r.pacer.Next(time.Now()); pause > 0 && !full {
+		pause := r.pacer.Next(time.Now())
+		r.paced.Store(pause > 0)
+		if pause > 0 && !full {
 			time.Sleep(pause)
 		}
 	}
@@ -149,6 +253,9 @@ func (r *Store) next() *proposal {
 			p := r.waiting[0]
 			r.waiting = r.waiting[1:]
 			r.inFlight++
+			if p.gathering != nil {
+				p.gathering.Stop()
+			}
 			return p
 		}
 		r.changed.Wait()
@@ -162,6 +269,9 @@ func (r *Store) finish(p *proposal, err error) {
 		err = fmt.Errorf("%w: %w", store.ErrFenced, err)
 		r.fail(err)
 	}
+	r.mu.Lock()
+	r.sessionChanges -= p.sessionChanges
+	r.mu.Unlock()
 	for _, done := range p.done {
 		done(err)
 	}

@@ -157,8 +157,17 @@ func (c *Calls) Call(ctx context.Context, to membership.Node, m Method, request 
 			c.send(k, cancel, nil)
 			return err
 		}
-		c.send(k, taken, nil)
+		if c.inProgress(k) { // the end of a short answer comes with its only part
+			c.send(k, taken, nil)
+		}
 	}
+}
+
+// inProgress reports whether further pieces of an answer may come.
+func (c *Calls) inProgress(k key) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.calling[k] != nil
 }
 
 // Each runs f for all nodes at the same time, and returns its errors in the order of the nodes.
@@ -166,7 +175,11 @@ func Each(nodes []membership.Node, f func(n membership.Node) error) []error {
 	errs := make([]error, len(nodes))
 	var all sync.WaitGroup
 	for i, n := range nodes {
-		all.Go(func() { errs[i] = f(n) })
+		if i == len(nodes)-1 {
+			errs[i] = f(n)
+		} else {
+			all.Go(func() { errs[i] = f(n) })
+		}
 	}
 	all.Wait()
 	return errs
@@ -191,6 +204,9 @@ func (c *Calls) Receive(from membership.Node, frame []byte) error {
 		select {
 		case c.calling[k] <- piece{kind, data}:
 		default: // the call has returned
+		}
+		if kind == end {
+			delete(c.calling, k)
 		}
 	case a == nil:
 	case kind == cancel:

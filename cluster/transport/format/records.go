@@ -10,6 +10,7 @@ import (
 const (
 	Identity           = "i" // table: the member that has written the others
 	GossipRecord       = "g" // table
+	GossipPage         = "j" // table
 	GossipMarks        = "G" // table
 	IncarnationRecords = "h" // table
 	IncarnationMarks   = "H" // table
@@ -28,7 +29,7 @@ const (
 
 // OfMember returns the letters of records that are valid only for the member that wrote them.
 func OfMember() []string {
-	return []string{GossipRecord, GossipMarks, Lease, LinkMark, Peer, Migration, NextOwnership, Former, Segments, Drain}
+	return []string{GossipRecord, GossipPage, GossipMarks, Lease, LinkMark, Peer, Migration, NextOwnership, Former, Segments, Drain}
 }
 
 // NodeName returns the beginning of the name of a record about a node.

@@ -149,7 +149,7 @@ func (f *fleet) cleanClients(name string, count int) float64 {
 
 // pairs has ten publishers at one node saturate persistent subscribers at another.
 func (f *fleet) pairs() {
-	r := runBench(f.Cluster, fmt.Sprint("--qos 1 --durable --pid ", f.pids[0]), 3, 2)
+	r := runBench(f.Cluster, fmt.Sprint("--qos 1 --durable --duration 3s --pid ", f.pids[0]), 3, 2)
 	f.report("message of a saturated pair, CPU µs", r.CPU)
 }
 
