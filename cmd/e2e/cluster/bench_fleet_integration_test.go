@@ -58,7 +58,7 @@ func TestBenchClusterFleet(t *testing.T) {
 			run(nats, func(f *fleet) {
 				f.addresses, f.pids = startNATSCluster(f.T)
 				f.version = mqtt.V311
-				f.steady(newClients)
+				f.connects(newClients)
 			})
 		}
 	}
@@ -109,7 +109,8 @@ func (f *fleet) address(i int) string { return f.addresses[i%len(f.addresses)] }
 
 func (f *fleet) run(build string) {
 	f.start(build, 3)
-	f.steady(10_000)
+	f.connects(10_000)
+	f.messages()
 	if hasPart("pairs") {
 		f.pairs()
 	}
@@ -118,8 +119,8 @@ func (f *fleet) run(build string) {
 	}
 }
 
-// steady reports the rows that need no fault.
-func (f *fleet) steady(cleanClients int) {
+// connects reports the rows about new clients.
+func (f *fleet) connects(cleanClients int) {
 	f.report("new clean client, CPU µs", f.cleanClients("clean", cleanClients))
 	cpu := f.measure("persistent", func() {
 		f.each(newClients, 50, func(i int) error {
@@ -131,6 +132,10 @@ func (f *fleet) steady(cleanClients int) {
 		})
 	})
 	f.report("new persistent client, CPU µs", cpu/newClients)
+}
+
+// messages reports the rows about devices that stay connected.
+func (f *fleet) messages() {
 	conns := make([]*client.Conn, devices)
 	f.each(devices, 50, func(i int) (err error) {
 		conns[i], err = f.subscribe(f.address(i), i)
