@@ -210,16 +210,12 @@ func (s *Store) openDB(exists bool) (db *pebble.DB, err error) {
 	}
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
-		o.Levels[i].BlockSize = blockBytes
 	}
 	o.Experimental.SpanPolicyFunc = s.tableEnd
 	o.Experimental.CompactionScheduler = newScheduler(s.failing)
 	o.EnsureDefaults()
 	return pebble.Open(s.dir, o)
 }
-
-// blockBytes is the unit in which tables are compressed and read. Queues and sessions are mostly read in sequence.
-const blockBytes = 16 << 10
 
 // tableEnd returns the key before which a table must end. Entries and shared messages get tables of their own. Their
 // numbers rise, so a new table of a growing queue overlaps no older one, and is not merged with them. A table

@@ -156,8 +156,7 @@ func TestSalvage_Table(t *testing.T) {
 	}
 	s.Close()
 	table := slices.MaxFunc(paths(t, mem, "store", ".sst"), func(a, b string) int { return len(contents(t, mem, a)) - len(contents(t, mem, b)) })
-	const block = blockBytes/1000 + 1 // messages
-	for name, least := range map[string]int{"bit at start": 200 - block, "bit in middle": 200 - block, "halved": 100 - block, "end cut": 200, "deleted": 0} {
+	for name, least := range map[string]int{"bit at start": 195, "bit in middle": 195, "halved": 95, "end cut": 200, "deleted": 0} {
 		fs := killed(mem)
 		harms[name].to(t, fs, table)
 		s, r := repaired(t, fs)
