@@ -87,7 +87,8 @@ func (r *Registrar) grant(now time.Time, client string, l *lock) {
 	}
 	l.holder, l.queue = l.queue[0], l.queue[1:]
 	current, present := r.c.Known(client)
-	if l.last.Compare(current) > 0 {
+	l.highest = max(l.highest, current.Epoch)
+	if outranks(l.last, current) {
 		current, present = l.last, true
 	}
 	l.highest = max(l.highest, current.Epoch, l.holder.best.Epoch) + 1

@@ -190,17 +190,21 @@ func (r *Registrar) receive(now time.Time, from gossip.Node, m *Message) {
 // granted admits a connection with the greater of the ownership records that the coordinator and this node know.
 func (r *Registrar) granted(m *Message, x *registration) {
 	best, present := m.Stamp, m.Present
-	// A stamp without a node is no record. Its epoch is that of other clients' forgotten deletions, and may be the greater one.
-	if s, p := r.c.Known(m.Client); s.Compare(best) >= 0 || best.Node == 0 {
-		best, present = s, p
+	known, p := r.c.Known(m.Client)
+	if !outranks(best, known) {
+		best, present = known, p
 	}
-	a := &Admit{Client: m.Client, Token: x.token, Epoch: max(m.Epoch, best.Epoch+1)}
+	a := &Admit{Client: m.Client, Token: x.token, Epoch: max(m.Epoch, known.Epoch+1, best.Epoch+1)}
 	if present {
 		a.Owner = best.Node
 	}
 	x.phase = claiming
 	r.out = append(r.out, Effect{Admit: a})
 }
+
+// outranks reports whether a is the stamp of a later ownership record than b. A stamp without a node is no record: its epoch is that of
+// other clients' forgotten deletions, and may be the greater one.
+func outranks(a, b gossip.Stamp) bool { return a.Node != 0 && (b.Node == 0 || a.Compare(b) > 0) }
 
 // Claimed says that the session of an Admit is stored and claimed with a stamp, or,
 // with the zero stamp, that this failed and its connection is being ended.

@@ -73,3 +73,15 @@ func TestGrant_CoordinatorLacksRecord(t *testing.T) {
 		t.Errorf("got %+v", a)
 	}
 }
+
+// TestGrant_OnlyCoordinatorKnows: no node has the record of the last turn yet, and all have forgotten a deletion with a greater epoch.
+func TestGrant_OnlyCoordinatorKnows(t *testing.T) {
+	now := time.Now()
+	r := New(Config{Self: 1, LockTimeout: time.Second, Known: func(string) (gossip.Stamp, bool) { return gossip.Stamp{Epoch: 9}, false }})
+	r.View(now, 1, []gossip.Node{1})
+	r.Receive(now, 2, &Message{Type: Ask, Client: "c", ID: 1, Revision: 1})
+	r.Receive(now, 2, &Message{Type: Release, Client: "c", ID: 1, Stamp: gossip.Stamp{Epoch: 5, Clock: 1, Node: 2}})
+	if a := r.Connect(now, "c", "token")[0].Admit; a.Owner != 2 || a.Epoch <= 9 {
+		t.Errorf("got %+v", a)
+	}
+}
