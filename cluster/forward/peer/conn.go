@@ -36,7 +36,6 @@ type conn struct {
 // writer encodes messages. Owned by the goroutine that writes the link.
 type writer struct {
 	p          *Peer
-	version    uint16    // of the link
 	mountpoint string    // of the last link.Channel
 	lastID     uint64    // of the last message
 	buffers    []*[]byte // of the bursts in the present batch
@@ -46,7 +45,6 @@ type writer struct {
 // Fill implements link.User.
 func (c *conn) Fill(l *link.Link, b *link.Batch) {
 	w, p := &c.writer, c.writer.p
-	w.version = l.Version
 	w.releaseBuffers()
 	p.mu.Lock()
 	frames := len(c.frames) // later ones may depend on gossip that is not in this batch
@@ -169,9 +167,6 @@ func (w *writer) addMessage(b *link.Batch, now time.Time, x *item) {
 		return
 	}
 	m := x.Message.m
-	if w.version < link.TraceVersion {
-		m = m.WithoutTrace()
-	}
 	var publisher string
 	share := x.Message.d.Share
 	isKey := share != nil && w.p.node.Router.Strategy(share.Name).ByPublisher()

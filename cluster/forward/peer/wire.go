@@ -53,7 +53,7 @@ const (
 	wireHops // other nodes have forwarded it, or it has a publisher or a trace
 )
 
-// hopsTraced is set in the number of hops if a trace follows. It needs link.TraceVersion.
+// hopsTraced is set in the number of hops if a trace follows.
 const hopsTraced = 1 << 32
 
 // appendMessage appends the part of a message before its payload. It replaces last, the ID of the message before.
