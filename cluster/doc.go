@@ -54,9 +54,9 @@
 //
 // # Cost
 //
-// Every node has the routes and ownership records of all clients, packed in memory (gossip.Memory) and in pages of its store. An
-// acknowledgement waits only for a quorum to store them: the writer and its witnesses (packages lease and sessions). The other nodes
-// keep them in memory, and save them within a second. A mere cache would not do. After a power failure, a quorum must route and
+// Every node has the routes and ownership records of all clients, packed in memory (gossip.Memory) and in pages of its store. It saves
+// them within a second, or at once for a SUBACK or a claim that waits for it (packages lease and sessions).
+// A mere cache would not do. After a power failure, a quorum must route and
 // refuse correctly without the nodes that are still down, whose stores may have no quorum or no machine with room to run them.
 //
 // Ownership records are not confined to the coordinator. The check of a session's user, wills, client events and the end of

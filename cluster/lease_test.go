@@ -474,35 +474,20 @@ func TestLease_BlackoutAtSuback(t *testing.T) {
 	}
 }
 
-// TestLease_OnlyWitnessesCommit: a SUBACK needs no commit of the other members, unless these may have been replaced.
-func TestLease_OnlyWitnessesCommit(t *testing.T) {
-	for _, replaced := range []bool{false, true} {
+// TestLease_AllMembersCommit: a SUBACK waits for the disk of each member, which may start alone after a power failure.
+func TestLease_AllMembersCommit(t *testing.T) {
+	for stalled := 2; stalled <= 3; stalled++ {
 		synctest.Test(t, func(t *testing.T) {
-			var deposed atomic.Uint64
-			x := scenario.StartReplicated(t, 3, clustertest.Options{Replicas: func(_ string, c *cluster.Replication) {
-				c.Tenure = func(n membership.Node) time.Duration {
-					if uint64(n) == deposed.Load() {
-						return 0
-					}
-					return scenario.FailoverAfter
-				}
-			}})
+			x := scenario.StartReplicated(t, 3, clustertest.Options{})
 			c, _ := x.Node(1).Connect(scenario.Persistent("c"))
 			scenario.Sleep(2 * scenario.FailoverAfter)
-			all, other := x.Node(1).Cluster.Members(), 3
-			if all[1].ID > all[2].ID {
-				other = 2
-			}
-			if replaced {
-				deposed.Store(uint64(all[other-1].ID))
-			}
-			x.Node(other).Stall()
+			x.Node(stalled).Stall()
 			began := time.Now()
 			subscribeWithin(t, c, "a", scenario.FailoverAfter)
-			if took := time.Since(began); took > time.Second != replaced {
-				t.Errorf("replaced %v: SUBACK after %v", replaced, took)
+			if took := time.Since(began); took < time.Second {
+				t.Errorf("node %d is stalled: SUBACK after %v", stalled, took)
 			}
-			x.Node(other).Kill()
+			x.Node(stalled).Kill()
 		})
 	}
 }

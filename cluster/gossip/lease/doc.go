@@ -11,19 +11,11 @@
 // # Subscribers
 //
 // The SUBACK of a persistent session waits for Lease.Propagate. Normally every member confirms at once that it has
-// the subscription. Otherwise a quorum of the members each store it, and then revoke their earlier grants: they
+// stored the subscription. Otherwise a quorum of the members each store it, and then revoke their earlier grants: they
 // wait until the holder has confirmed the subscription, or the grant has expired. Every lease rests on a grant from
 // that quorum, so a node either has the subscription or has no lease. A silent node delays SUBACKs for one term, once.
 //
-// # Witnesses
-//
-// In the normal case only a quorum stores the subscription before the SUBACK: its own node, with the session, and the witnesses. The
-// other members confirm from memory, after the witnesses. If one of them restarts, it needs a new lease, and thus a grant from that
-// quorum, whose position has the subscription.
-//
-// Unlike a commit, an answer from memory does not prove that the member has no successor with an earlier lease. So a member answers
-// that way only within its tenure, and a successor says in its requests whether that tenure may still last. While a node of
-// the quorum has a valid grant for such a request, or cannot know after its own start, all members commit.
+// It is not enough that a quorum stores the subscription while the others have it in memory: a node that starts alone needs no lease.
 //
 // # Restarts and failover
 //

@@ -43,13 +43,12 @@ type Lease struct {
 	stopping   chan struct{}             // closed by Stopping
 	stopOnce   sync.Once
 
-	mu        sync.Mutex
-	renewed   chan struct{}                 // closed and replaced when expiry changes
-	received  map[membership.Node]time.Time // expiry of the latest grant from each node, including this one
-	granted   map[holder]time.Time          // expiry of the grants to other nodes
-	contested time.Time                     // expiry of those that were requested without request.sole
-	pending   []propagation                 // for the next round of propagate
-	running   bool                          // a goroutine starts these rounds
+	mu       sync.Mutex
+	renewed  chan struct{}                 // closed and replaced when expiry changes
+	received map[membership.Node]time.Time // expiry of the latest grant from each node, including this one
+	granted  map[holder]time.Time          // expiry of the grants to other nodes
+	pending  []propagation                 // for the next round of propagate
+	running  bool                          // a goroutine starts these rounds
 
 	lastRound chan struct{} // closed when the latest round has reported its result; owned by that goroutine
 }
@@ -227,8 +226,7 @@ func (l *Lease) renew() {
 		l.node.Go(func() {
 			ctx, cancel := context.WithDeadline(l.node.Context, expiry)
 			defer cancel()
-			a, err := l.call(ctx, n, request{op: opGrant, term: l.term, have: l.fingerprint(), incarnation: l.node.Incarnation,
-				sole: !l.overlaps()})
+			a, err := l.call(ctx, n, request{op: opGrant, term: l.term, have: l.fingerprint(), incarnation: l.node.Incarnation})
 			if err == nil && l.reach(ctx, n, a.at) == nil {
 				l.receive(n, now.Add(a.term))
 			}

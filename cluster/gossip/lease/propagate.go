@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/session/registry"
@@ -133,34 +132,15 @@ func (l *Lease) allConfirm(ctx context.Context, all []membership.Node, at positi
 	if l.overlaps() || slices.ContainsFunc(others, func(n membership.Node) bool { return !l.members.Peer(n).Up() }) {
 		return false
 	}
-	witnesses := len(others)
-	if len(at.marks) == 1 && l.holdersAreSole() { // this node's store does not vouch for the routes of former owners
-		witnesses = min(witnesses, quorum(len(all))-1)
-	}
-	slices.Sort(others) // all nodes choose the same witnesses, which share their commits
-	confirmed, sole := l.confirmAt(ctx, others[:witnesses], request{op: opConfirm, at: at})
-	if confirmed {
-		confirmed, _ = l.confirmAt(ctx, others[witnesses:], request{op: opConfirm, at: at, cached: sole})
-	}
-	return confirmed
-}
-
-// confirmAt is allConfirm for some nodes. sole is set if it is in all answers.
-func (l *Lease) confirmAt(ctx context.Context, nodes []membership.Node, q request) (confirmed, sole bool) {
 	ctx, cancel := context.WithTimeout(ctx, min(l.node.Config.SpillAfter, l.term/16))
 	defer cancel()
-	var contested atomic.Bool
-	errs := call.Each(nodes, func(n membership.Node) error {
-		theirs, err := l.call(ctx, n, q)
-		if !theirs.sole {
-			contested.Store(true)
-		}
-		if theirs.at.revision > q.at.revision || theirs.incarnation != 0 {
+	return errors.Join(call.Each(others, func(n membership.Node) error {
+		theirs, err := l.call(ctx, n, request{op: opConfirm, at: at})
+		if theirs.at.revision > at.revision || theirs.incarnation != 0 {
 			return ErrUnconfirmed
 		}
 		return err
-	})
-	return errors.Join(errs...) == nil, !contested.Load()
+	})...) == nil
 }
 
 // revoke waits until each grant of this node so far, also of earlier incarnations, has expired, or its holder has reached a

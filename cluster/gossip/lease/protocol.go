@@ -29,18 +29,16 @@ type message struct {
 	Marks       table.Marks `cbor:"4,keyasint,omitempty"`
 	Have        uint64      `cbor:"5,keyasint,omitempty"`
 	Incarnation uint32      `cbor:"6,keyasint,omitempty"`
-	Cached      bool        `cbor:"7,keyasint,omitempty"`
-	Sole        bool        `cbor:"8,keyasint,omitempty"`
 }
 
 func (q request) marshal() []byte {
-	return wire.Marshal(message{q.op, q.term.Milliseconds(), q.at.revision, q.at.marks, q.have, q.incarnation, q.cached, q.sole})
+	return wire.Marshal(message{q.op, q.term.Milliseconds(), q.at.revision, q.at.marks, q.have, q.incarnation})
 }
 
 func parseRequest(b []byte) (request, error) {
 	var m message
 	err := wire.Unmarshal(b, &m)
-	return request{m.Op, time.Duration(m.TermMillis) * time.Millisecond, position{m.Revision, m.Marks}, m.Have, m.Incarnation, m.Cached, m.Sole}, err
+	return request{m.Op, time.Duration(m.TermMillis) * time.Millisecond, position{m.Revision, m.Marks}, m.Have, m.Incarnation}, err
 }
 
 // Operations. Values are part of the protocol.
@@ -61,11 +59,6 @@ type request struct {
 	// incarnation is that of the caller of opGrant. In an answer it is 0, unless an earlier incarnation of the answering node
 	// may still hold a lease. A confirmation is then valid only for the one that is named.
 	incarnation uint32
-	// cached lets opConfirm answer without a commit.
-	cached bool
-	// sole says in opGrant that the tenure of the caller's predecessors has ended. In the answer to opConfirm it says that of the
-	// holders of all valid grants.
-	sole bool
 }
 
 var errNotLeader = errors.New("a quorum of its replicas does not follow it")
@@ -88,14 +81,13 @@ func (l *Lease) serve(ctx context.Context, from membership.Node, body []byte, w 
 	var a request
 	switch q.op {
 	case opGrant:
-		a.term, err = l.grant(holder{from, q.incarnation}, q.term, q.sole)
+		a.term, err = l.grant(holder{from, q.incarnation}, q.term)
 	case opPublish:
 		l.table.Publish()
 	case opConfirm:
-		err = l.confirm(ctx, from, q)
-		a.sole = l.holdersAreSole()
+		err = l.confirm(ctx, from, q.at)
 	case opRevoke:
-		if err = l.confirm(ctx, from, q); err == nil {
+		if err = l.confirm(ctx, from, q.at); err == nil {
 			err = l.revoke(ctx, q.at)
 		}
 	default:
@@ -113,7 +105,7 @@ func (l *Lease) serve(ctx context.Context, from membership.Node, body []byte, w 
 
 // grant records a grant, and returns its term. The position must be read afterwards: a grant that revoke misses then has
 // its subscriptions.
-func (l *Lease) grant(to holder, term time.Duration, sole bool) (time.Duration, error) {
+func (l *Lease) grant(to holder, term time.Duration) (time.Duration, error) {
 	term = min(term, cmp.Or(l.term, term), l.tenure())
 	if term <= 0 {
 		return 0, errNotLeader
@@ -123,25 +115,15 @@ func (l *Lease) grant(to holder, term time.Duration, sole bool) (time.Duration, 
 	if expiry := time.Now().Add(withDrift(term)); expiry.After(l.granted[to]) {
 		l.granted[to] = expiry
 	}
-	if !sole && l.granted[to].After(l.contested) {
-		l.contested = l.granted[to]
-	}
 	return term, nil
-}
-
-// holdersAreSole reports whether no valid grant of this node went to an incarnation whose predecessor might still have answered.
-func (l *Lease) holdersAreSole() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return time.Since(l.contested) > 0 && time.Since(l.earlier.grantsEnd) > 0
 }
 
 // withDrift returns the time after which a term has ended also on a slower clock.
 func withDrift(term time.Duration) time.Duration { return term + term/16 }
 
-// confirm returns when this node has reached a position of the node from, and has stored it if that is required.
-func (l *Lease) confirm(ctx context.Context, from membership.Node, q request) error {
-	if err := l.reach(ctx, from, q.at); err != nil || q.cached && l.enabled() && l.tenure() > 0 {
+// confirm returns when this node has reached and stored a position of the node from.
+func (l *Lease) confirm(ctx context.Context, from membership.Node, at position) error {
+	if err := l.reach(ctx, from, at); err != nil {
 		return err
 	}
 	return l.table.Sync(ctx)
