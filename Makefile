@@ -9,7 +9,8 @@ export CGO_ENABLED ?= 0
 VERSION ?= $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null || echo unknown)
 LDFLAGS  = -s -w -X main.version=$(VERSION) -X github.com/lunemq/lunemq/cmd/internal/version.version=$(VERSION)
 # Profile-guided optimization compiles most of this module a second time, so it is off for targets that build only to test.
-OPTIMIZED = build run cluster bench% packages packages-test binaries image image-test release release-test
+OPTIMIZED = build run cluster bench% packages packages-test binaries image image-test release release-test \
+  acceptance $(addprefix acceptance-,packages containers release platforms)
 export PGO ?= $(if $(filter $(OPTIMIZED),$(MAKECMDGOALS)),on,off)
 TOOLS    = $(GO) tool -modfile=.ci/tools.mod
 # Packages to test at a time: many tests wait, so that twice the processors are busy.

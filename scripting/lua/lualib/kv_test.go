@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
 
 func TestKV_Expiry(t *testing.T) {
@@ -133,4 +135,22 @@ func TestKV_Persistence(t *testing.T) {
 			t.Errorf("%d records and %d bytes are left", n, r.KV.used.Load())
 		}
 	})
+}
+
+func TestKV_EachTenantPaysForItsValues(t *testing.T) {
+	k, pool := newKV(1<<20, nil), new(ledger.Ledger).Pool(ledger.Budget{})
+	k.Tenants = func(mountpoint string) *ledger.Hold { return pool.Hold(ledger.Mountpoint(mountpoint)) }
+	bag := k.newTable("t", "duplicate_bag")
+	for _, tenant := range []string{"beta", "acme", "acme"} {
+		if _, err := bag.insert(tenant, []Entry{{"k", "v"}}, false, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if pool.UsedIn("acme")-pool.UsedIn("beta") != kvCost("v") {
+		t.Errorf("charged: %v", pool.Charges())
+	}
+	bag.delete("k")
+	if pool.Used() != 0 {
+		t.Errorf("still charged: %v", pool.Charges())
+	}
 }

@@ -61,10 +61,10 @@ type kvTable struct {
 // kvRow is a key with its values.
 type kvRow struct {
 	key     any
-	values  []any        // at least one; the elements are immutable
-	expires int64        // as KV.now, 0 = never
-	index   int          // in kvTable.expiring, if expires is not 0
-	memory  *ledger.Hold // in KV.Tenants; nil = no tenant has written the row since the start
+	values  []any          // at least one; the elements are immutable
+	expires int64          // as KV.now, 0 = never
+	index   int            // in kvTable.expiring, if expires is not 0
+	holds   []*ledger.Hold // in KV.Tenants, one for each tenant that has written a value since the start
 }
 
 // expiryHeap has the row that expires first at its top. It implements heap.Interface.
@@ -142,17 +142,31 @@ func (k *KV) takeFor(mountpoint string, n int64) error {
 	return k.take(n)
 }
 
-// charge charges the last value of a row, which is new, to the tenant that has written its first one. t.mu must be held for writing.
+// charge charges the last value of a row, which is new, to the tenant that has written it. t.mu must be held for writing.
 func (t *kvTable) charge(key any, mountpoint string) {
 	r := t.rows[key]
-	if len(r.values) == 1 || r.memory == nil {
-		r.memory.Close()
-		r.memory = t.store.Tenants.Hold(mountpoint)
-		r.memory.Charge(keyCost(key))
+	if len(r.values) == 1 {
+		r.release()
 	}
-	if r.memory != nil {
-		r.memory.Charge(kvCost(r.values[len(r.values)-1]))
+	hold := t.store.Tenants.Hold(mountpoint)
+	if hold == nil {
+		return
 	}
+	if i := slices.IndexFunc(r.holds, func(h *ledger.Hold) bool { return fair.Tenant(h) == mountpoint }); i >= 0 {
+		hold = r.holds[i]
+	} else {
+		r.holds = append(r.holds, hold)
+		hold.Charge(keyCost(key))
+	}
+	hold.Charge(kvCost(r.values[len(r.values)-1]))
+}
+
+// release ends the charges of a row.
+func (r *kvRow) release() {
+	for _, h := range r.holds {
+		h.Close()
+	}
+	r.holds = nil
 }
 
 func (k *KV) ensure(name, kind string) (*kvTable, error) {
@@ -306,7 +320,7 @@ func (t *kvTable) remove(key any) {
 	}
 	delete(t.rows, key)
 	t.store.used.Add(-r.cost())
-	r.memory.Close()
+	r.release()
 	t.changed(key)
 }
 
@@ -427,7 +441,7 @@ func (t *kvTable) clear() {
 	defer t.mu.Unlock()
 	for key, r := range t.rows {
 		t.store.used.Add(-r.cost())
-		r.memory.Close()
+		r.release()
 		t.changed(key)
 	}
 	t.rows, t.expiring = map[any]*kvRow{}, nil

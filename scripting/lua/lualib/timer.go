@@ -54,7 +54,10 @@ func (b *binding) timerStart(L *lua.LState, what string, repeat bool) int {
 	if b.port.Loading() {
 		b.state.Root(fn)
 	} else {
-		retained += b.state.Outlive(L, fn, b.port.Caller.Retained, b.port.Pending)
+		b.state.Outlive(L, b.port.Pending)
+		if by := b.port.Caller; by.Mountpoint != "" {
+			retained += b.state.Retained(fn, by.Retained-costTimer)
+		}
 	}
 	switch id, err := b.port.Start(when, fn, retained); {
 	case err != nil:

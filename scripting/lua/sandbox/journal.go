@@ -163,7 +163,7 @@ func (s *State) Reset() (ok bool) {
 	s.lazyTables.reset()
 	s.objects.reset()
 	s.provenance.reset()
-	s.nested, s.lastConcat = 0, nil
+	s.nested, s.lastConcat, s.retention = 0, nil, nil
 	if s.keeps {
 		return !s.tainted && s.withinLiveLimit()
 	}

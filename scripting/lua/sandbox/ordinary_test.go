@@ -200,7 +200,7 @@ func TestNewObject_Reused(t *testing.T) {
 		}
 	}
 	kept := object()
-	s.Outlive(s.L, s.L.NewFunction(func(*lua.LState) int { return 0 }), 0, func() []any { return nil })
+	s.Outlive(s.L, func() []any { return nil })
 	if s.Reset(); kept.RawGetString("a") != lua.LNumber(1) || object() == kept {
 		t.Error("a table that outlives its call was reused")
 	}

@@ -2,15 +2,12 @@ package sandbox
 
 import lua "github.com/yuin/gopher-lua"
 
-// Outlive prepares the State for a function that the current call has created, and that the host will call later. held
+// Outlive prepares the State for functions that the current call has created, and that the host will call later. held
 // returns all such functions that the host still has, each a *lua.LFunction.
 //
 // The argument tables of the current call stay valid, since the functions may refer to them. From now on Reset fails if
 // the state and these functions together retain more than the memory limit of a call.
-//
-// retained estimates the bytes that fn keeps alive: what it refers to, but at most the arguments and allocations of the call, plus
-// inherited, which is that estimate for the function that is being called.
-func (s *State) Outlive(L *lua.LState, fn *lua.LFunction, inherited int64, held func() []any) (retained int64) {
+func (s *State) Outlive(L *lua.LState, held func() []any) {
 	var arguments []lua.LValue
 	for i := 0; i < s.lazyTables.used; i++ { // completing a table may add others
 		s.Complete(L, s.lazyTables.list[i].table)
@@ -21,15 +18,33 @@ func (s *State) Outlive(L *lua.LState, fn *lua.LFunction, inherited int64, held 
 	if !s.keeps {
 		s.maxLive = s.account.limits.Memory
 	}
-	size := s.sizeOf(L, s.account.maxMemory(), arguments...)
-	retained = s.sizeOf(L, inherited+size+s.Allocated(), fn)
-	s.unmeasured += min(size, retained) // arguments are not allocations
-	return retained
+	if s.retention == nil {
+		s.retention = &retention{arguments: s.dataWalker().sizeUpTo(s.account.maxMemory(), arguments...), counted: s.dataWalker()}
+		s.unmeasured += s.retention.arguments // they are not allocations
+	}
 }
 
-// sizeOf returns the memory that values refer to, without code and global variables, or limit if that is less.
-func (s *State) sizeOf(L *lua.LState, limit int64, values ...lua.LValue) int64 {
-	w := walker{seen: map[lua.LValue]struct{}{s.L.G.Global: {}}, strings: map[*byte]int{}}
+// retention is what the functions that outlive one call keep alive.
+type retention struct {
+	arguments int64 // bytes
+	counted   *walker
+}
+
+// Retained estimates the bytes that a function keeps alive after Outlive, beyond those of earlier functions of the call. Together they count
+// for no more than the call's arguments and allocations, or than inherited: the estimate for the function that is being called.
+func (s *State) Retained(fn *lua.LFunction, inherited int64) int64 {
+	w := s.retention.counted
+	before := w.size
+	return max(0, w.sizeUpTo(max(inherited, s.retention.arguments+s.Allocated()), fn)-before)
+}
+
+// dataWalker returns a walker that leaves out code and global variables.
+func (s *State) dataWalker() *walker {
+	return &walker{seen: map[lua.LValue]struct{}{s.L.G.Global: {}}, strings: map[*byte]int{}}
+}
+
+// sizeUpTo visits further values until the walker's size has reached a limit, and returns that size.
+func (w *walker) sizeUpTo(limit int64, values ...lua.LValue) int64 {
 	w.add(values...)
 	for len(w.todo) > 0 && w.size < limit {
 		v := w.pop()
@@ -39,8 +54,8 @@ func (s *State) sizeOf(L *lua.LState, limit int64, values ...lua.LValue) int64 {
 			w.visit(v)
 		}
 	}
-	s.Spend(L, int(w.values/4))
-	return min(w.size, limit)
+	w.size = min(w.size, limit)
+	return w.size
 }
 
 // outlivingValues returns the functions of Outlive.

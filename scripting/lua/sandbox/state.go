@@ -57,6 +57,7 @@ type State struct {
 	unmeasured   int64          // bytes that calls have allocated since kept data were measured
 	lastConcat   []byte         // the last long result of the operator .., with its spare capacity
 	tainted      bool           // Reset cannot restore the state
+	retention    *retention     // nil until the current call uses Outlive
 	nested       int            // number of nested resumed coroutines
 	waiter       Waiter
 	began        time.Time    // start time of os.clock
