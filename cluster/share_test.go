@@ -292,6 +292,25 @@ func TestShare_LastMemberRejoins(t *testing.T) {
 	})
 }
 
+// TestShare_StalledMemberUnsubscribes: the other member also gets what the connection reads from the backlog after its UNSUBSCRIBE.
+func TestShare_StalledMemberUnsubscribes(t *testing.T) {
+	scenario.ThreeNodes(t, "connected", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		offlineMember(x, 1, "c")
+		scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(1000)...)
+		p := scenario.Persistent("c")
+		p.ReceiveMaximum = 1
+		c := scenario.Reconnect(t, x.Node(1), p)
+		brokertest.Next[*packet.Publish](c)
+		offlineMember(x, 1, "other")
+		scenario.Quiesce()
+		c.Send(&packet.Unsubscribe{PacketID: 9, Filters: []string{"$share/g/a"}})
+		scenario.Quiesce()
+		if got := scenario.ReceiveAll(t, scenario.Reconnect(t, x.Node(1), scenario.Persistent("other"))); len(got) != 999 {
+			t.Errorf("got %d messages", len(got))
+		}
+	})
+}
+
 // TestShare_CrashAfterUnsubscribe: a node crashes while it passes on the backlog of a member that has left its group. The other
 // member gets the rest, whatever becomes of the session.
 func TestShare_CrashAfterUnsubscribe(t *testing.T) {

@@ -214,7 +214,7 @@ func (c *Client) mayPassOn(permanently bool) bool {
 func (c *Client) passOn(x *pass) (more bool) {
 	r, share, permanently := c.reg, x.key.share, x.kind == passPermanently
 	l, ok := c.sharedBacklog(permanently)
-	if !ok || r.isClosed() {
+	if !ok && !permanently || r.isClosed() {
 		return false
 	}
 	connected, ready := r.takers(c, share, permanently)
@@ -224,8 +224,14 @@ func (c *Client) passOn(x *pass) (more bool) {
 	}
 	x.polls.Reset()
 	x.wait, l.After = 0, max(l.After, x.after)
-	page, err := r.firstPage(c.key, l)
-	if err != nil || page == nil {
+	var page []mqtt.Queued
+	if ok {
+		page, _ = r.firstPage(c.key, l) // unreadable messages stay in the session
+	}
+	if page == nil {
+		if permanently {
+			c.passLoaded(share)
+		}
 		return false
 	}
 	moved, left, err := c.passPage(page, share, permanently)
@@ -251,6 +257,25 @@ func (r *Registry) takers(from *Client, share mqtt.Share, permanently bool) (con
 		c.Unlock()
 	}
 	return connected, ready
+}
+
+// passLoaded ends a pass for a group that the session has left. It redistributes the messages that the connection has meanwhile read
+// from the backlog, and not sent.
+func (c *Client) passLoaded(share mqtt.Share) {
+	var b store.Batch
+	var unsent []mqtt.Queued
+	c.Lock()
+	if c.mayPassOn(true) && !c.st.InGroup(share) {
+		unsent = c.Removing(c.st.Unsent(&share, &b), &b)
+	}
+	c.Unlock()
+	if len(unsent) > 0 {
+		now := time.Now()
+		flush := c.reg.HandOver(now, c, true, unsent, &b)
+		c.reg.commit(&b, nil)
+		flush()
+		c.Flush(now) // its other messages may be read now
+	}
 }
 
 // passPage redistributes the messages of a share group in a page of the backlog, and waits for the commit. It returns how
