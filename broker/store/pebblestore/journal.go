@@ -68,10 +68,9 @@ func OpenJournal(dir string, o Options, failed func(error)) (*Journal, error) {
 	return j, nil
 }
 
-// open checks the directory and opens the database. Like a Store, a new one is opened twice: its first log has
-// an older format, in which damage looks like the log's end.
+// open checks the directory and opens the database.
 func (j *Journal) open(o Options) error {
-	exists, synced, err := j.files.inspectDB()
+	_, synced, err := j.files.inspectDB()
 	if err == nil {
 		err = j.guard.synced.open(o.FS, j.dir, synced)
 	}
@@ -88,16 +87,8 @@ func (j *Journal) open(o Options) error {
 		CacheSize:          2 * int64(size), MemTableSize: uint64(size), MemTableStopWritesThreshold: o.MemTables,
 		L0CompactionThreshold: tables, L0CompactionFileThreshold: tables, L0StopWritesThreshold: 4 * tables,
 	}
-	config.Experimental.CompactionScheduler = newScheduler(j.failing)
-	config.EnsureDefaults()
-	if j.db, err = pebble.Open(j.dir, config); err != nil || exists {
-		return err
-	}
-	if err := j.db.Close(); err != nil {
-		return err
-	}
-	j.guard.synced.close()
-	return j.open(o)
+	j.db, err = openPebble(j.dir, config, j.failing)
+	return err
 }
 
 func (j *Journal) fail(err error) {

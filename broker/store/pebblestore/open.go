@@ -98,16 +98,6 @@ func (s *Store) begin(exists bool) (err error) {
 	if s.db, err = s.openDB(exists); err != nil {
 		return s.openError(err)
 	}
-	if !exists { // open it twice: the first log has an older format, in which damage looks like the log's end
-		err := s.db.Close()
-		s.db = nil
-		if err == nil {
-			s.db, err = s.openDB(true)
-		}
-		if err != nil {
-			return fmt.Errorf("pebblestore: creating a store in %s: %w", s.dir, err)
-		}
-	}
 	if err := s.load(); err != nil {
 		return s.openError(err)
 	}
@@ -212,9 +202,31 @@ func (s *Store) openDB(exists bool) (db *pebble.DB, err error) {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}
 	o.Experimental.SpanPolicyFunc = s.tableEnd
-	o.Experimental.CompactionScheduler = newScheduler(s.failing)
-	o.EnsureDefaults()
-	return pebble.Open(s.dir, o)
+	return openPebble(s.dir, o, s.failing)
+}
+
+// openPebble opens a database twice, the first time without compactions and statistics. failing is that of newScheduler.
+//
+// The first time creates it or flushes its logs. A flush would start that work in the background, and Pebble does not wait for it
+// if the rest of Open fails: it would use caches that are closed. Also, the first log of a new database has an older format, in
+// which damage looks like the log's end.
+func openPebble(dir string, o *pebble.Options, failing <-chan struct{}) (*pebble.DB, error) {
+	open := func(o *pebble.Options) (*pebble.DB, error) {
+		o.Experimental.CompactionScheduler = newScheduler(failing)
+		o.EnsureDefaults()
+		return pebble.Open(dir, o)
+	}
+	first := o.Clone()
+	first.DisableTableStats, first.DisableAutomaticCompactions = true, true
+	db, err := open(first)
+	if err != nil {
+		return nil, err
+	}
+	if err := db.Close(); err != nil {
+		return nil, err
+	}
+	o.ErrorIfExists, o.ErrorIfNotExists = false, true
+	return open(o)
 }
 
 // tableEnd returns the key before which a table must end. Entries and shared messages get tables of their own. Their

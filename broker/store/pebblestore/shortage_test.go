@@ -60,6 +60,33 @@ func TestShortage(t *testing.T) {
 	}
 }
 
+// TestShortage_Open: a disk that is full at the start gives an error and leaves no work in the background. Nothing is lost.
+func TestShortage_Open(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var full atomic.Bool
+		o := Options{Sync: true, FS: injected(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if full.Load() && op.Kind == errorfs.OpCreate && isLog(op.Path) {
+				return &os.PathError{Op: "open", Path: op.Path, Err: syscall.ENOSPC}
+			}
+			return nil
+		}))}
+		for i := range 20 {
+			s := open(t, "store", o)
+			do(t, s, put(key(i)))
+			if got := records(t, s, tagSession); got != i+1 {
+				t.Fatalf("%d sessions, want %d", got, i+1)
+			}
+			s.Close()
+			full.Store(true)
+			if _, err := Open("store", o); !OutOfSpace(err) {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			full.Store(false)
+		}
+	})
+}
+
 // TestShortage_Close: a store that waits for file descriptors can be closed, and returns an error
 // for the unfinished work.
 func TestShortage_Close(t *testing.T) {
