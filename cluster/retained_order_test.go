@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
@@ -197,6 +198,53 @@ func TestLater_PublishAfterHalt(t *testing.T) {
 		three.Send(&packet.Publish{Topic: "other", Retain: true, Payload: []byte("later")})
 		synctest.Wait()
 		scenario.HealAndExpectRetained(t, x, "other=later state=new")
+	})
+}
+
+// TestLater_RepeatAfterHalt: a node that was halted gets a retained QoS 2 message, and loses the connection before it
+// acknowledges it. The client's repeat is acknowledged, so the message must be retained.
+func TestLater_RepeatAfterHalt(t *testing.T) {
+	for _, then := range []string{"migrates", "crash", "reconnects"} {
+		scenario.ThreeNodes(t, then, clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+			c := scenario.Reconnect(t, x.Node(3), scenario.Persistent("c"))
+			scenario.Retain(t, c, "state", "old")
+			scenario.Converge(x)
+			scenario.Sleep(3 * time.Second)
+			x.Node(3).Cluster.Slept(3 * time.Second)
+			p := packet.Publish{Topic: "state", QoS: mqtt.ExactlyOnce, PacketID: 7, Retain: true, Payload: []byte("new")}
+			c.Send(&p)
+			scenario.Sleep(10 * time.Millisecond)
+			next := x.Node(3)
+			switch then {
+			case "migrates":
+				next = x.Node(2)
+			case "crash":
+				next.Kill()
+				next.Start()
+			}
+			p.Dup = true
+			if code := scenario.Reconnect(t, next, scenario.Persistent("c")).Publish(p); code.IsError() {
+				t.Fatal(code)
+			}
+			scenario.HealAndExpectRetained(t, x, "state=new")
+		})
+	}
+}
+
+// TestLater_OwnMessageAfterHalt: a message from no connection, such as a delayed one, is not out of date because its publisher
+// has connected to another node.
+func TestLater_OwnMessageAfterHalt(t *testing.T) {
+	scenario.ThreeNodes(t, "halted", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		scenario.Converge(x)
+		scenario.Sleep(3 * time.Second)
+		scenario.Reconnect(t, x.Node(2), scenario.Persistent("c"))
+		x.Node(3).Cluster.Slept(3 * time.Second)
+		var b router.Batch
+		n := x.Node(3)
+		n.Router.Publish(time.Now(), &mqtt.Message{Topic: "state", Payload: []byte("due"), QoS: 1, Retain: true,
+			Publisher: mqtt.SessionKey{ClientID: "c"}}, &b)
+		b.Submit(n.Router, n.Broker.Store, func(error) {})
+		scenario.HealAndExpectRetained(t, x, "state=due")
 	})
 }
 

@@ -40,22 +40,52 @@ var errClosedWithoutLease = errors.New("conn: the connection was closed while th
 //
 // Spec: MQTT 5.0 §4.4 [MQTT-4.4.0-2].
 func (in *reader) awaitLease(pub *publication) {
-	m := pub.detach()
+	pub.detach()
 	in.runOnWorker(func(time.Time) {
 		err, now := in.conn.srv.Lease.Wait(context.Background()), time.Now()
-		cl := in.conn.lock()
-		if err == nil && in.conn.ended { // the client may have published newer messages elsewhere
+		if err == nil && in.conn.info.Ended() { // the client may have published newer messages elsewhere
 			err = errClosedWithoutLease
 		}
 		if err != nil {
-			in.conn.m.Forget(pub.slot)
-			in.conn.fail(now, mqtt.Errorf("conn: publish", mqtt.ServerBusy, "%v", err))
-		}
-		in.conn.unlock(cl)
-		if err != nil {
-			in.conn.noteUnstored(m, err)
+			in.abandon(now, pub, err)
 			return
 		}
 		in.decide(now, worker, pub, nil)
 	})
+}
+
+// stampRetained sets the stamp of a retained message. It returns false if awaitStamp must do that.
+func (in *reader) stampRetained(pub *publication) (ok bool) {
+	r := in.conn.srv.Router.Replicator(pub.burst.Template.Topic)
+	if r == nil {
+		return true
+	}
+	pub.stamp, ok = r.Stamp(in.conn.m.Opened())
+	return ok
+}
+
+// awaitStamp parks further input until a retained message has its stamp, and then accepts it. The message has no effect before:
+// if its packet identifier were stored, the client's repeat would be acknowledged although the write may be refused.
+// Called without the lock.
+func (in *reader) awaitStamp(pub *publication, byTopic bool) {
+	c := in.conn
+	in.runOnWorker(func(time.Time) {
+		var err error
+		pub.stamp, err = c.srv.Router.Replicator(pub.burst.Template.Topic).AwaitStamp(c.info.Key, c.info.Ended)
+		if err != nil {
+			in.abandon(time.Now(), pub, err)
+			pub.span.End()
+			return
+		}
+		in.accept(time.Now(), worker, pub, nil, byTopic)
+	})
+}
+
+// abandon closes the connection without routing or acknowledging a detached publication. Called without the lock.
+func (in *reader) abandon(now time.Time, pub *publication, err error) {
+	cl := in.conn.lock()
+	in.conn.m.Forget(pub.slot)
+	in.conn.fail(now, mqtt.Errorf("conn: publish", mqtt.ServerBusy, "%v", err))
+	in.conn.unlock(cl)
+	in.conn.noteUnstored(pub.burst.Template, err)
 }

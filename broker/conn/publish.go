@@ -28,6 +28,7 @@ type publication struct {
 	borrowed mqtt.Message      // the message, until it is detached
 	hookArgs hook.Publish      // set by askPlugins
 	span     *span.Publication // set by sample
+	stamp    router.Stamp      // set by stampRetained
 }
 
 // detach copies the message out of the read buffer, unless that has been done, and returns it.
@@ -43,7 +44,7 @@ func (pub *publication) detached() bool { return pub.burst.Packets == nil }
 // a time. Called without the lock.
 func (in *reader) publish(now time.Time, pkt *inbound) (more int) {
 	p, pub := pkt.event.Packet.(*packet.Publish), &in.scratch.publication
-	pub.slot, pub.qos, pub.span = pkt.event.Slot, p.QoS, nil
+	pub.slot, pub.qos, pub.span, pub.stamp = pkt.event.Slot, p.QoS, nil, router.Stamp{}
 	m := &pub.borrowed
 	*m = mqtt.Message{Mountpoint: in.conn.info.Key.Mountpoint, Topic: pkt.event.Topic, Payload: p.Payload,
 		Properties: p.Properties, Publisher: in.conn.info.Key, QoS: p.QoS, Retain: p.Retain, Received: pkt.received,
@@ -78,8 +79,7 @@ func (in *reader) matchAhead(input []byte) {
 	}
 }
 
-// decide authorizes a publication, checks that it can be stored, and routes it. input begins with its packet, unless it
-// is detached.
+// decide authorizes a publication, and accepts it. input begins with its packet, unless it is detached.
 func (in *reader) decide(now time.Time, on executor, pub *publication, input []byte) {
 	if t := in.conn.srv.Spans.Tracer(); t != nil {
 		in.sample(t, now, pub)
@@ -94,6 +94,16 @@ func (in *reader) decide(now time.Time, on executor, pub *publication, input []b
 		pub.span.End()
 		return
 	}
+	if m.Retain && !in.stampRetained(pub) {
+		in.awaitStamp(pub, byTopic)
+		return
+	}
+	in.accept(now, on, pub, input, byTopic)
+}
+
+// accept routes an authorized publication if it can be stored. byTopic says that no plugin has seen its message.
+func (in *reader) accept(now time.Time, on executor, pub *publication, input []byte, byTopic bool) {
+	srv, m := in.conn.srv, pub.burst.Template
 	pub.span.Authorized(&in.batch.Store)
 	switch fallback, err := in.checkStorage(on, pub); {
 	case err != nil:
@@ -201,7 +211,7 @@ func (in *reader) route(now time.Time, on executor, pub *publication) {
 	if pub.qos == mqtt.ExactlyOnce {
 		in.storePacketID(pub.slot)
 	}
-	in.batch.NoAck = pub.qos == mqtt.AtMostOnce
+	in.batch.NoAck, in.batch.Stamp = pub.qos == mqtt.AtMostOnce, pub.stamp
 	var deliveries int
 	in.conn.withProcessor(on == worker, func() { deliveries = in.conn.srv.Router.PublishBurst(now, &pub.burst, &in.batch) })
 	in.conn.countRouted(pub.burst.Count, deliveries)

@@ -264,7 +264,8 @@ func (s *Server) route(now time.Time, info *hook.Client, m *mqtt.Message, will *
 			return 0, func() {}
 		}
 		s.LimitFanout(m, &routed)
-		m, routed.WillClock, publish = s.Router.AmendWill(now, m), will.Clock, s.Router.PublishViaHandoff
+		m, publish = s.Router.AmendWill(now, m), s.Router.PublishViaHandoff
+		routed.Stamp = router.Stamp{Clock: will.Clock, Will: true}
 	}
 	traced := s.Spans.Start(now, m)
 	traced.Authorized(&routed.Store)

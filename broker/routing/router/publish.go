@@ -17,8 +17,8 @@ type Batch struct {
 	NoAck bool
 	// OncePerSession merges the deliveries for overlapping subscriptions even if they have different identifiers. One of these is kept.
 	OncePerSession bool
-	// WillClock is mqtt.Will.Clock of the will that is being published, otherwise 0.
-	WillClock uint64
+	// Stamp is that of the next message, if it is retained in a cluster.
+	Stamp Stamp
 	// Connection keeps the Pins of the publisher; nil if it has no connection.
 	Connection interface{ Pins() *Pins }
 

@@ -3,6 +3,7 @@ package router
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
@@ -13,14 +14,34 @@ import (
 type Replicator interface {
 	// Write calls change, which modifies the router's retained messages and returns the topic's new message, empty
 	// for a deletion. Every call is a write, even if it leaves this node's message as it was: another node may have
-	// a different one. willClock is Batch.WillClock. stored, if not nil, is called with the result once the write is
-	// in stable storage. A write that fails is not reverted, since other nodes may have received it.
-	Write(change func() *mqtt.Message, willClock uint64, stored func(error))
-	// Flush submits earlier writes to the store. The caller holds no lock.
+	// a different one. stored, if not nil, is called with the result once the write is in stable storage. A write that
+	// fails is not reverted, since other nodes may have received it.
+	Write(change func() *mqtt.Message, at Stamp, stored func(error))
+	// Stamp returns the Stamp for a write that a connection has received; connected is when that was opened. If ok is false,
+	// this node has been stalled and the client may have written newer values at another: use AwaitStamp. It does not block.
+	Stamp(connected time.Time) (at Stamp, ok bool)
+	// AwaitStamp is Stamp after a wait of some seconds at most. It fails if the client has connected to another node, if ended
+	// returns true, or if this node stops. The message must then be neither routed nor acknowledged. The caller holds no lock.
+	AwaitStamp(client mqtt.SessionKey, ended func() bool) (Stamp, error)
+	// Flush submits all earlier writes to the store. The caller holds no lock.
 	Flush()
 	// Expire deletes m if it is still the retained message of its topic, and reports whether it was. The caller
 	// holds no lock.
 	Expire(m *mqtt.Message) bool
+}
+
+// Stamp orders the write of a retained message among those of other nodes. The zero value stands for the present.
+type Stamp struct {
+	Clock uint64 // a reading of the cluster clock, like mqtt.Will.Clock
+	Will  bool   // the write replaces the message that this node has, even if that is later than Clock
+}
+
+// Replicator returns the Replicator of a topic's retained message, or nil if it has none.
+func (r *Router) Replicator(topic string) Replicator {
+	if !r.replicates(topic) {
+		return nil
+	}
+	return r.cluster.retained
 }
 
 // replicates reports whether the Replicator is responsible for a topic's retained message.
@@ -49,7 +70,7 @@ func (r *Router) retainReplicated(m *mqtt.Message, b *Batch, acked bool) {
 		defer joins.Unlock()
 		written, _ := r.replaceRetained(m, func() {}, acked)
 		return written
-	}, b.WillClock, stored)
+	}, b.Stamp, stored)
 }
 
 // deleteReplicated deletes the retained message of m's topic, and reports whether this node had one. b completes when
@@ -58,7 +79,7 @@ func (r *Router) deleteReplicated(m *mqtt.Message, b *store.Batch) (existed bool
 	r.cluster.retained.Write(func() *mqtt.Message {
 		existed = r.retained.Delete(m.Mountpoint, m.Topic).Exists()
 		return &mqtt.Message{Mountpoint: m.Mountpoint, Topic: m.Topic}
-	}, 0, b.AddDependency())
+	}, Stamp{}, b.AddDependency())
 	return existed
 }
 

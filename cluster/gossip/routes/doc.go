@@ -8,6 +8,7 @@
 // Every node has all retained messages. Of two writes to a topic the later one wins (retained.go). Each write of a
 // client is a record with the time at which the node received it, even if it changes nothing there. Nothing else gets
 // a new time: not an expiry, a recovered record, a restored backup (backup.go), or a will that may be out of date.
+// After a halt of this node, the writes of older connections wait before they are routed (halt.go).
 // Topics that begin with $ are each node's own, for routes as well.
 //
 // The package does not know which node has which session.

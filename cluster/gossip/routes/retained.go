@@ -29,27 +29,15 @@ type Retained struct {
 
 	mu      sync.Mutex // held while the router's messages change; after the table's lock
 	pending map[place]*write
-	written bool // since the last call of publish
 }
 
 // write is a write of this node that the table does not have yet.
 type write struct {
 	m      *mqtt.Message // empty for a deletion
 	clock  gossip.Clock
-	will   bool // clock is in the past, and the write also replaces the message that this node has
+	will   bool // the write replaces the message that this node has, whatever its clock
 	stored []func(error)
-	// halted is set if the node received the write just after a halt, to the beginning of that. The client may have sent
-	// it at any time since then. previous is the pending write that it has replaced.
-	halted   time.Time
-	previous *write
 }
-
-// After a halt, writes wait until the node has the records of the others, between these limits. Links that have ended
-// may still look open at first.
-const (
-	settleLeast = local.Patience
-	settleMost  = 10 * time.Second
-)
 
 // place names a retained message.
 type place struct{ mountpoint, topic string }
@@ -76,30 +64,20 @@ func NewRetained(n *local.Node, t *table.Table, m *members.Members) (r *Retained
 }
 
 // Write implements router.Replicator.
-func (r *Retained) Write(change func() *mqtt.Message, willClock uint64, stored func(error)) {
-	now := time.Now()
+func (r *Retained) Write(change func() *mqtt.Message, at router.Stamp, stored func(error)) {
 	r.mu.Lock()
-	w := &write{m: change(), clock: gossip.Clock(willClock), will: willClock != 0}
-	if !w.will {
-		w.clock = r.table.Clock(now)
-		if halted, resumed := r.node.LastHalt(now); now.Sub(resumed) < settleLeast {
-			w.halted = halted
-		}
+	w := &write{m: change(), clock: gossip.Clock(at.Clock), will: at.Will && at.Clock != 0}
+	if w.clock == 0 {
+		w.clock = r.table.Clock(time.Now())
 	}
 	p := place{w.m.Mountpoint, w.m.Topic}
 	if old := r.pending[p]; old != nil {
 		w.clock, w.stored = max(w.clock, old.clock), old.stored
-		if !w.halted.IsZero() {
-			w.previous = old
-			if !old.halted.IsZero() && old.m.Publisher == w.m.Publisher {
-				w.previous = old.previous
-			}
-		}
 	}
 	if stored != nil {
 		w.stored = append(w.stored, stored)
 	}
-	r.pending[p], r.written = w, true
+	r.pending[p] = w
 	r.mu.Unlock()
 	if r.node.Stopped() { // the loop has ended
 		r.Flush()
@@ -130,56 +108,36 @@ func (r *Retained) Expire(m *mqtt.Message) bool {
 }
 
 // Unpublished reports whether the router has changes that the table lacks.
-// Writes that are held back after a halt do not count. Publishing wakes the links, which would ask again without end.
 func (r *Retained) Unpublished() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.written
+	return len(r.pending) > 0
 }
 
-// publish gives the table the pending writes. Called with the table's lock held.
-func (r *Retained) publish(now time.Time) {
-	age := now.Sub(r.node.Resumed(now))
-	settling := !r.node.Stopped() && (age < settleLeast || age < settleMost && !r.members.Current())
+// publish gives the table all pending writes. None may stay behind: a later commit can have the packet identifier or the
+// deletion that keeps its message from being published again. Called with the table's lock held.
+func (r *Retained) publish(time.Time) {
 	var due map[place]*write
 	r.mu.Lock()
-	r.written = false
 	if len(r.pending) > 0 {
 		due, r.pending = r.pending, map[place]*write{}
 	}
-	for p, w := range due {
-		if settling && !w.halted.IsZero() {
-			r.pending[p] = w
-			delete(due, p)
-		}
-	}
 	r.mu.Unlock()
 	for p, w := range due {
-		r.publishWrite(p, w)
-	}
-}
-
-// publishWrite gives the table the last write of a topic that does not come from a superseded connection.
-func (r *Retained) publishWrite(p place, last *write) {
-	for _, stored := range last.stored {
-		r.table.AfterCommit(stored)
-	}
-	w := last
-	for w != nil && !w.halted.IsZero() &&
-		r.table.ConnectedElsewhere(format.SessionName(w.m.Publisher), r.table.ClockAt(time.Now(), w.halted)) {
-		w = w.previous
-	}
-	if w == nil || !r.put(p, w.m, r.stamp(p, w)) || w != last {
-		r.follow(p)
-	}
-}
-
-func (r *Retained) stamp(p place, w *write) gossip.Stamp {
-	stamp := gossip.Stamp{Clock: w.clock, Node: r.node.Self}
-	if w.will {
-		if has := r.table.Get(table.Retained, p.key()).Stamp; has.Clock != 0 && has.Compare(stamp) >= 0 {
-			return has.Next()
+		for _, stored := range w.stored {
+			r.table.AfterCommit(stored)
 		}
+		if !r.put(p, w.m, r.stamp(p, w)) {
+			r.follow(p)
+		}
+	}
+}
+
+// stamp returns the stamp of a write. Writes of this node win in the order in which they were routed.
+func (r *Retained) stamp(p place, w *write) gossip.Stamp {
+	stamp, has := gossip.Stamp{Clock: w.clock, Node: r.node.Self}, r.table.Get(table.Retained, p.key()).Stamp
+	if (w.will || has.Node == r.node.Self) && has.Clock != 0 && has.Compare(stamp) >= 0 {
+		return has.Next()
 	}
 	return stamp
 }
