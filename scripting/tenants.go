@@ -29,7 +29,7 @@ func (l *tenantLimits) timerPool(host *broker.Host) fair.Pool {
 	return host.TenantsOf(host.Ledger().Pool(ledger.Budget{Name: "script_timers", Resource: ledger.Memory, Limit: l.timerMemory}))
 }
 
-// timerMemory is half of what a state may retain. Beyond that limit the state would be discarded, with the timers of all tenants.
+// timerMemory is half of what a state may retain, so that the timers of tenants leave room for the script and its other timers.
 func (l *tenantLimits) timerMemory() int64 { return int64(l.config.Load().MaxMemory) / 2 }
 
 // timerBytes is the least charge for a timer, with which a share of the pool is also one of script.max_timers.

@@ -74,7 +74,9 @@ func (st stage) begin(c *call, ctx context.Context, s *Script, k slot, a *about)
 func (v *version) begin(ctx context.Context, in *instance, by resources.Caller) {
 	mountpoint, limits := by.Mountpoint, v.withSharedMemory(v.cfg.Load().limits())
 	if mountpoint != "" {
-		if share := v.engine.deps.Calls.Hold(mountpoint); share != nil {
+		share := v.engine.deps.Calls.Hold(mountpoint)
+		by.Tenant = share != nil
+		if by.Tenant {
 			limits.Shared = limits.Shared.Within(share)
 		}
 	}

@@ -70,7 +70,7 @@ func newCallbacks(v *version) *callbacks {
 func (c *callbacks) logLost(timers int) {
 	e := c.version.engine
 	e.timerLog.Log(logBurst, logEvery, func(n int64) {
-		e.deps.Log.Warn("timers of a script were dropped: the state that had started them was discarded", "script", c.version.name,
+		e.deps.Log.Warn("timers of a script were dropped: the state that had started them was discarded or full", "script", c.version.name,
 			"timers", timers, "not_logged", n, "remedy", "fix the call that failed or exceeded script.max_memory; timers that the top level starts are never dropped")
 	})
 }
@@ -197,7 +197,7 @@ func (c *callbacks) fire(t *resources.Timer) {
 		}
 		return in.Port().Callback(t)
 	})
-	if !fired {
+	if !fired && err != errTimeout { // after a timeout it stays due: the call of another tenant may have held the state
 		c.resources.Fire(t)
 	}
 	if c.resources.Record(t, err == nil) && c.resources.Failing(t) {

@@ -38,6 +38,12 @@ func startClock(t *testing.T, script string, change ...func(*Config)) *clockRig 
 
 func startClockWith(t *testing.T, name, script string, change ...func(*Config)) *clockRig {
 	t.Helper()
+	return startClockFor(t, Deps{}, name, script, change...)
+}
+
+// startClockFor is startClockWith for an engine with the pools of d.
+func startClockFor(t *testing.T, d Deps, name, script string, change ...func(*Config)) *clockRig {
+	t.Helper()
 	r := &clockRig{rig: &rig{t: t, dir: t.TempDir(), metrics: new(Metrics), alarms: &alarm.List{}}, now: time.Unix(1_000_003, 0), leader: true}
 	r.name = name
 	r.write(name, script)
@@ -49,8 +55,9 @@ func startClockWith(t *testing.T, name, script string, change ...func(*Config)) 
 	host := resources.NewHost(func() time.Time { return r.now }, r.alarms)
 	host.Leader = func() bool { return r.leader }
 	var err error
-	r.Engine, err = Start(cfg, Deps{Log: log, Metrics: r.metrics, Alarms: r.alarms, Inline: true, Resources: host, Now: host.Now,
-		Host: &lualib.Host{Log: log, Cache: authcache.New(), Secrets: luaconv.NewObfuscation("")}})
+	d.Log, d.Metrics, d.Alarms, d.Inline, d.Resources, d.Now = log, r.metrics, r.alarms, true, host, host.Now
+	d.Host = &lualib.Host{Log: log, Cache: authcache.New(), Secrets: luaconv.NewObfuscation("")}
+	r.Engine, err = Start(cfg, d)
 	if err == nil {
 		t.Cleanup(r.Close)
 		err = r.Problem(name)

@@ -334,8 +334,14 @@ func (ls *luaState) Position(i int, err error) sandbox.Position {
 // Steps implements runner.
 func (ls *luaState) Steps() int64 { return ls.state.Steps() }
 
-// Reset implements runner.
-func (ls *luaState) Reset() bool { return ls.state.Reset() }
+// Reset implements runner. The state has the timers and variables of all mountpoints, so a tenant must not get it discarded,
+// neither by exceeding a limit nor by the data of its timers.
+func (ls *luaState) Reset() bool {
+	if ls.port.Caller.Tenant {
+		ls.state.Recover()
+	}
+	return ls.state.Reset() || ls.state.Shed(ls.port.PendingOfTenants(), ls.port.DropTenant)
+}
 
 // Close implements runner.
 func (ls *luaState) Close() {

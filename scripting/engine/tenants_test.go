@@ -1,12 +1,43 @@
 package engine
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/mqtt"
 )
+
+// Clients of two tenants.
+var (
+	acme = &hook.Client{Key: mqtt.SessionKey{Mountpoint: "acme", ClientID: "acme"}, Version: mqtt.V311}
+	beta = &hook.Client{Key: mqtt.SessionKey{Mountpoint: "beta", ClientID: "beta"}, Version: mqtt.V311}
+)
+
+// tenantPool returns a pool in which all mountpoints but the default one are tenants. A limit of 0 is none.
+func tenantPool(limit int64) (*ledger.Pool, fair.Pool) {
+	l := &ledger.Ledger{IsTenant: func(mountpoint string) bool { return mountpoint != "" }}
+	pool := l.Pool(ledger.Budget{Limit: func() int64 { return limit }})
+	return pool, func(mountpoint string) *ledger.Hold {
+		if mountpoint == "" {
+			return nil
+		}
+		return pool.Hold(ledger.Mountpoint(mountpoint))
+	}
+}
+
+// startTenants returns an engine with one state, which all tenants therefore share.
+func startTenants(t *testing.T, d Deps, name, script string) *clockRig {
+	t.Helper()
+	_, d.Calls = tenantPool(0)
+	return startClockFor(t, d, name, script, func(c *Config) {
+		c.MaxStates, c.MaxSteps, c.MaxMemory, c.Timeout = 1, 1_000_000, 8<<20, time.Minute
+	})
+}
 
 func TestNotifications_TenantsTakeTurns(t *testing.T) {
 	var l queue
@@ -53,4 +84,62 @@ func TestPool_TenantLeavesAState(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestTimers_SurviveTheFailedCallOfATenant(t *testing.T) {
+	for name, failure := range map[string]string{
+		"instructions": `while true do end`,
+		"memory":       `local s = "x" while true do s = s .. s end`,
+		"coroutine":    `coroutine.wrap(function() pcall(function() while true do end end) end)()`,
+		"handler":      `local function f() return 1 + f() end while true do xpcall(f, f) end`,
+	} {
+		for keep, want := range map[bool]string{false: "alice 1, beta 1, beta 1", true: "alice 4, beta 5, beta 6"} {
+			t.Run(fmt.Sprint(name, " ", keep), func(t *testing.T) {
+				r := startTenants(t, Deps{}, "a.lua", say+fmt.Sprintf("keep_state, calls = %t, 0\n", keep)+hooked(`
+					if m.topic == "fail" then `+failure+` end
+					calls = calls + 1
+					timer.after(1, function()
+						calls = calls + 1
+						coroutine.wrap(say)(m.client_id .. " " .. calls)
+					end)`))
+				r.expect(alice, "a", "next")
+				r.expect(beta, "a", "next")
+				r.expect(acme, "fail", "deny error")
+				r.expect(acme, "fail", "deny error")
+				r.expect(beta, "a", "next")
+				r.advance(time.Second)
+				r.expectSaid(want)
+			})
+		}
+	}
+}
+
+// The data of a timer can grow after it was charged. The call that finds the state too large may be anybody's.
+func TestTimers_TenantThatFillsTheStateLosesItsOwn(t *testing.T) {
+	r := startTenants(t, Deps{}, "a.lua", say+hooked(`
+		local list = {}
+		if m.topic == "grow" then
+			timer.every(1, function() list[#list + 1] = string.rep("x", 500000) end)
+		else
+			timer.after(60, function() say(m.client_id) end)
+		end`))
+	r.expect(alice, "a", "next")
+	r.expect(beta, "a", "next")
+	r.expect(acme, "grow", "next")
+	r.advance(time.Minute)
+	r.expectSaid("alice, beta")
+	if s := r.deps.Resources.Stats; s.Timers.Value() != 0 || s.TimersLost.Count() != 1 {
+		t.Errorf("%d timers are pending, %d were lost", s.Timers.Value(), s.TimersLost.Count())
+	}
+}
+
+func TestTimers_WaitForABusyState(t *testing.T) {
+	r := startClock(t, say+hooked(`timer.after(1, function() say("fired") end)`))
+	r.expect(alice, "a", "next")
+	v := r.script(r.name).current.Load()
+	busy := v.pool.grab()
+	synctest.Test(t, func(*testing.T) { r.RunTimer(r.name) })
+	v.pool.put(busy)
+	r.advance(time.Second)
+	r.expectSaid("fired")
 }

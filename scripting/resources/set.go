@@ -200,8 +200,10 @@ type Port struct {
 	closed    atomic.Bool
 
 	// Guarded by Set.mu.
-	timers  map[*Timer]struct{} // pending ones that calls in this state have started
-	restart bool                // on_start has started timers in this state
+	timers    map[*Timer]struct{} // pending ones that calls in this state have started
+	restart   bool                // on_start has started timers in this state
+	ofTenants map[string]int      // how many of timers each tenant has
+	revision  int64               // see Revision
 }
 
 // NewPort returns the Port for a new state, which is loading until Loaded is called.
@@ -209,7 +211,7 @@ func (s *Set) NewPort() *Port {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ports++
-	return &Port{set: s, first: s.ports == 1, loading: true, timers: map[*Timer]struct{}{}}
+	return &Port{set: s, first: s.ports == 1, loading: true, timers: map[*Timer]struct{}{}, ofTenants: map[string]int{}}
 }
 
 // Loaded says that the top level of the script has run.

@@ -36,6 +36,7 @@ type Schedule struct {
 // Caller says on whose behalf a call runs.
 type Caller struct {
 	Mountpoint string // of the client, or of the call that has started the timer
+	Tenant     bool   // Mountpoint is a tenant
 	Retained   int64  // bytes that the timer's callback keeps alive
 }
 
@@ -52,6 +53,7 @@ type Timer struct {
 	callback any          // if Port is set
 	memory   *ledger.Hold // nil outside a tenant
 	ordinal  int          // otherwise: the index in Port.callbacks
+	revision int64        // of Port after its start
 
 	// Guarded by Set.mu.
 	due      time.Time
@@ -73,7 +75,8 @@ func (p *Port) Start(when Schedule, callback any, retained int64) (id int64, err
 	}
 	when.Delay = max(when.Delay, MinDelay)
 	s := p.set
-	t := &Timer{Schedule: when, ID: lastID.Add(1), Caller: Caller{p.Caller.Mountpoint, retained}, memory: s.host.Timers.Hold(p.Caller.Mountpoint), index: -1}
+	t := &Timer{Schedule: when, ID: lastID.Add(1), Caller: p.Caller, memory: s.host.Timers.Hold(p.Caller.Mountpoint), index: -1}
+	t.Retained = retained
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -90,7 +93,7 @@ func (p *Port) Start(when Schedule, callback any, retained int64) (id int64, err
 		return 0, nil
 	default:
 		t.Port, t.callback = p, callback
-		p.timers[t] = struct{}{}
+		p.addLocked(t)
 		s.scheduleLocked(t)
 	}
 	return t.ID, nil
@@ -124,42 +127,6 @@ func (p *Port) Callback(t *Timer) (any, error) {
 
 // Initial returns the callbacks of the timers that the top level has started in this state.
 func (p *Port) Initial() []any { return p.callbacks }
-
-// Pending returns the callbacks of the pending timers that calls in this state have started.
-func (p *Port) Pending() (callbacks []any) {
-	p.set.mu.Lock()
-	defer p.set.mu.Unlock()
-	for t := range p.timers {
-		callbacks = append(callbacks, t.callback)
-	}
-	return callbacks
-}
-
-// Started says that on_start has succeeded in this state. If it has started timers, Reset has it called again.
-func (p *Port) Started() {
-	p.set.mu.Lock()
-	defer p.set.mu.Unlock()
-	p.restart = len(p.timers) > 0
-}
-
-// Reset says that the state has lost everything since it was loaded. The timers that its calls have started are dropped.
-func (p *Port) Reset() {
-	s := p.set
-	s.mu.Lock()
-	lost := len(p.timers)
-	for t := range p.timers {
-		s.removeLocked(t)
-	}
-	if p.restart && !s.halted {
-		s.scheduleLocked(&Timer{Schedule: Schedule{Delay: restartDelay}, ID: lastID.Add(1), Restart: true})
-	}
-	p.restart = false
-	s.mu.Unlock()
-	if lost > 0 {
-		s.host.Stats.TimersLost.Add(lost)
-		s.lost(lost)
-	}
-}
 
 // HasInitial reports whether the top level has started timers.
 func (s *Set) HasInitial() bool {
@@ -232,6 +199,9 @@ func (s *Set) Fire(t *Timer) bool {
 	defer s.mu.Unlock()
 	if t.index < 0 {
 		return false
+	}
+	if t.Port != nil {
+		t.Port.revision++
 	}
 	s.turns++
 	s.lanes[t.Mountpoint].turn = s.turns
@@ -307,7 +277,7 @@ func (s *Set) removeLocked(t *Timer) {
 		s.signal()
 	}
 	if t.Port != nil {
-		delete(t.Port.timers, t)
+		t.Port.deleteLocked(t)
 	}
 	if t.index >= 0 {
 		heap.Remove(&s.lanes[t.Mountpoint].queue, t.index)

@@ -83,7 +83,7 @@ func (b Breach) String() string {
 	return [...]string{"none", "time", "instructions", "memory", "cancelled", "shared memory"}[b]
 }
 
-// LimitError is the error of a call that exceeded a limit. The State must be discarded.
+// LimitError is the error of a call that exceeded a limit. The State must be discarded, unless Recover is called.
 type LimitError struct {
 	Breach Breach
 	Limits Limits

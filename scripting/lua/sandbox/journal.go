@@ -165,7 +165,7 @@ func (s *State) Reset() (ok bool) {
 	s.provenance.reset()
 	s.nested, s.lastConcat, s.retention = 0, nil, nil
 	if s.keeps {
-		return !s.tainted && s.withinLiveLimit()
+		return s.intact() && s.withinLiveLimit()
 	}
 	j := &s.journal
 	if len(j.entries) > 0 {
@@ -184,8 +184,11 @@ func (s *State) Reset() (ok bool) {
 	if len(j.snapshots)+len(j.metas)+len(s.views) > 0 || j.envs {
 		s.restoreStructure()
 	}
-	return !s.tainted && s.withinLiveLimit()
+	return s.intact() && s.withinLiveLimit()
 }
+
+// intact reports whether the calls so far have left the State usable, whatever its size.
+func (s *State) intact() bool { return !s.tainted && !s.aborted }
 
 // restoreStructure reverts the changes that few calls make.
 func (s *State) restoreStructure() {

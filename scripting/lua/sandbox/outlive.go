@@ -1,6 +1,13 @@
 package sandbox
 
-import lua "github.com/yuin/gopher-lua"
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	lua "github.com/yuin/gopher-lua"
+)
 
 // Outlive prepares the State for functions that the current call has created, and that the host will call later. held
 // returns all such functions that the host still has, each a *lua.LFunction.
@@ -36,6 +43,37 @@ func (s *State) Retained(fn *lua.LFunction, inherited int64) int64 {
 	w := s.retention.counted
 	before := w.size
 	return max(0, w.sizeUpTo(max(inherited, s.retention.arguments+s.Allocated()), fn)-before)
+}
+
+// Shed saves a State whose Reset has failed because it retains too much, and reports whether it can be used again. groups has
+// some of the functions of Outlive by their owner. Shed calls drop for the owners that retain the most, which must give up
+// their functions. It drops none if all of them together retain too little.
+func (s *State) Shed(groups map[string][]any, drop func(owner string)) (ok bool) {
+	if !s.intact() || len(groups) == 0 {
+		return false
+	}
+	w := walker{seen: map[lua.LValue]struct{}{}, strings: map[*byte]int{}}
+	common := w.sizeUpTo(math.MaxInt64, append([]lua.LValue{s.L.G.Global, s.loaded}, s.roots...)...)
+	sizes := map[string]int64{}
+	for owner, functions := range groups {
+		before := w.size
+		for _, fn := range functions {
+			w.add(fn.(*lua.LFunction))
+		}
+		sizes[owner] = w.sizeUpTo(math.MaxInt64) - before
+	}
+	excess := s.baseline - s.maxLive
+	if w.size-common < excess {
+		return false
+	}
+	for _, owner := range slices.SortedFunc(maps.Keys(sizes), func(a, b string) int { return cmp.Compare(sizes[b], sizes[a]) }) {
+		if excess > 0 {
+			drop(owner)
+			excess -= sizes[owner]
+		}
+	}
+	s.measureKept()
+	return s.baseline <= s.maxLive
 }
 
 // dataWalker returns a walker that leaves out code and global variables.

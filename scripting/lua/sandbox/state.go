@@ -29,7 +29,7 @@ type Options struct {
 // State is a Lua state with its libraries. Owned by one goroutine at a time.
 type State struct {
 	// L is the interpreter's main thread. Libraries get an L of their own, which may be a
-	// coroutine. From returns its State.
+	// coroutine. From returns its State. Recover replaces it.
 	L *lua.LState
 
 	opts         Options
@@ -57,6 +57,7 @@ type State struct {
 	unmeasured   int64          // bytes that calls have allocated since kept data were measured
 	lastConcat   []byte         // the last long result of the operator .., with its spare capacity
 	tainted      bool           // Reset cannot restore the state
+	aborted      bool           // the call has exceeded a limit, or the interpreter has failed; see Recover
 	retention    *retention     // nil until the current call uses Outlive
 	nested       int            // number of nested resumed coroutines
 	waiter       Waiter
@@ -230,14 +231,14 @@ func (s *State) Run2(fn *lua.LFunction, args ...lua.LValue) (first, second lua.L
 	// gopher-lua may panic after a stack overflow.
 	defer func() {
 		if r := recover(); r != nil {
-			s.tainted = true
+			s.aborted = true
 			first, second, err = lua.LNil, lua.LNil, &ScriptError{Message: fmt.Sprintf("the interpreter failed: %v", r)}
 		}
 	}()
 	L := s.L
 	err = L.CallByParam(lua.P{Fn: fn, NRet: 2, Protect: true}, args...)
 	if b := s.account.breach; b != NoBreach {
-		s.tainted = true
+		s.aborted = true
 		e := &LimitError{Breach: b, Limits: s.account.limits}
 		if api := (*lua.ApiError)(nil); errors.As(err, &api) {
 			e.Stack = clean(api.StackTrace)
@@ -252,6 +253,22 @@ func (s *State) Run2(fn *lua.LFunction, args ...lua.LValue) (first, second lua.L
 	first, second = L.Get(-2), L.Get(-1)
 	L.Pop(2)
 	return first, second, nil
+}
+
+// Recover makes a call that has exceeded a limit, or in which the interpreter has failed, count as one that has raised an
+// error. Reset, which must follow, then does not fail because of it. After other calls it does nothing.
+func (s *State) Recover() {
+	if !s.aborted {
+		return
+	}
+	// The stacks of the main thread may be inconsistent. No value depends on them: closures have their own variables.
+	old := s.L
+	old.RemoveContext() // otherwise the new thread gets a context of its own
+	old.Dead = true
+	s.L, _ = old.NewThread()
+	s.L.SetContext(s.account)
+	s.L.G.MainThread, s.L.G.CurrentThread = s.L, s.L
+	s.aborted = false
 }
 
 // ScriptError is an error that was raised in Lua and not caught there.
