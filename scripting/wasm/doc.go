@@ -3,6 +3,7 @@
 //
 // Package layout defines the ABI of arguments and answers; lunemq-wasm(7) describes it for authors.
 // imports.go has the functions that modules import for metrics, alarms and timers.
+// tenants.go keeps the calls for one tenant from taking the memory or the timers of others.
 // Package meter makes modules count their instructions. A module has no access to files, the
 // network or the environment.
 //

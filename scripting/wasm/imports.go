@@ -134,6 +134,9 @@ func (in *Instance) Callback(name string) any {
 
 // Invoke calls a result of Callback, or the callback of a timer. Errors are as for Run.
 func (in *Instance) Invoke(callback any) error {
+	if !in.port.Caller.Tenant { // otherwise an outdated checkpoint would stay until the next call for a tenant
+		in.tenants.dropCheckpoint()
+	}
 	name, exported := callback.(string)
 	if !exported {
 		name, in.stack[0] = exportTimer, callback.(uint64)

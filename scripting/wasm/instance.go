@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"strings"
+	"time"
 
 	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/sys"
@@ -23,16 +25,19 @@ type Instance struct {
 	abi       int // the version of package layout that the module was built for
 	module    *Module
 	raw       api.Module
-	functions []api.Function // by the index of the hook
+	cleanup   runtime.Cleanup // closes raw
+	functions []api.Function  // by the index of the hook
 	reserve   api.Function
 	variables []api.MutableGlobal
 	*host
 	callContext context.Context // has the host, for hostFunctions
 
-	args   arguments
-	values schema.Values
-	broken bool // a call has failed: the memory may be inconsistent
-	stack  [1]uint64
+	args    arguments
+	values  schema.Values
+	broken  bool // a call has failed: the memory may be inconsistent
+	keeps   bool // the module keeps its state, see Instances
+	stack   [1]uint64
+	tenants tenants
 }
 
 // host is what the functions of the host use. It does not refer to the Instance, so that the garbage
@@ -42,14 +47,12 @@ type host struct {
 	memory memory
 	output output
 	port   *resources.Port
+	now    func() time.Time
 	misuse error // why one of hostFunctions has failed the call in progress
 }
 
 // start initialises the module.
 func (in *Instance) start(l sandbox.Limits) error {
-	in.budget.counter = in.raw.ExportedGlobal(meter.Counter).(api.MutableGlobal)
-	in.variables = variablesOf(in.raw)
-	in.bind()
 	in.Begin(context.Background(), l)
 	defer in.memory.end()
 	if f := in.raw.ExportedFunction(exportStart); f != nil {
@@ -76,7 +79,7 @@ func (in *Instance) start(l sandbox.Limits) error {
 		return err
 	}
 	if in.module.initial.Load() == nil {
-		in.module.initial.Store(in.save())
+		in.module.initial.Store(in.save(new(snapshot)))
 	}
 	return nil
 }
@@ -100,6 +103,7 @@ func (in *Instance) Instances() (int, error) {
 		return 0, nil
 	}
 	err := in.call(f, exportInstances)
+	in.keeps = int32(in.stack[0]) != 0
 	return int(int32(in.stack[0])), err
 }
 
@@ -110,6 +114,9 @@ func (in *Instance) Values() *schema.Values { return &in.values }
 func (in *Instance) Begin(ctx context.Context, l sandbox.Limits) {
 	in.budget.begin(ctx, &l)
 	in.memory.begin(&l)
+	if in.port.Caller.Tenant {
+		in.beginForTenant()
+	}
 }
 
 // Run calls a hook with the arguments in Values. changed means that Values.Answer has modifiers, or a
@@ -193,15 +200,25 @@ func (in *Instance) Steps() int64 { return in.budget.steps() / speedOverLua }
 func (in *Instance) Reset() bool {
 	in.memory.end()
 	in.budget.ctx = nil // it may refer to the Instance
-	if in.broken {
-		in.port.Reset()
-		in.broken = !in.restore(in.module.initial.Load())
+	if in.port.Caller.Tenant {
+		in.broken = !in.endForTenant()
+	} else if in.broken {
+		in.broken = !in.restart()
 	}
 	return !in.broken
+}
+
+// restart returns the instance to the state after its start, and drops its timers. It returns false if that is impossible.
+func (in *Instance) restart() bool {
+	in.tenants.dropCheckpoint()
+	in.port.Reset()
+	return in.restore(in.module.initial.Load())
 }
 
 // Close frees the instance.
 func (in *Instance) Close() {
 	in.port.Close()
+	in.tenants.dropCheckpoint()
+	in.tenants.releaseAbove(0)
 	_ = in.raw.Close(context.Background())
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/tetratelabs/wazero/experimental"
 	"github.com/tetratelabs/wazero/imports/wasi_snapshot_preview1"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 	"github.com/lunemq/lunemq/scripting/resources"
 	"github.com/lunemq/lunemq/scripting/wasm/layout"
@@ -47,6 +48,8 @@ type Host struct {
 	Now func() time.Time
 	// Port is the instance's access to metrics, alarms and timers, nil = they have no effect.
 	Port *resources.Port
+	// Tenants, if set, is charged with the memory that calls for tenants leave in the instance. Close must then be called.
+	Tenants fair.Pool
 }
 
 // Module is a compiled module. Safe for concurrent use. The garbage collector frees it after its
@@ -209,33 +212,44 @@ func (m *Module) New(l sandbox.Limits, h Host) (*Instance, error) {
 	if h.Port == nil {
 		h.Port = resources.Detached(m.name).NewPort()
 	}
-	in := &Instance{module: m, host: &host{port: h.Port}}
+	in := &Instance{module: m, host: &host{port: h.Port, now: h.Now}, tenants: tenants{pool: h.Tenants}}
 	in.callContext = context.WithValue(context.Background(), hostKey{}, in.host)
 	in.memory.budget = &in.budget
 	in.memory.begin(&l)
 	if m.minMemory > in.memory.limit {
 		return nil, fmt.Errorf("%s needs %d bytes of memory to start, more than script.max_memory", m.name, m.minMemory)
 	}
-	ctx := experimental.WithMemoryAllocator(context.Background(), &in.memory)
-	// The clock has a resolution of a millisecond, so that no module measures the work of others.
-	wall := func() (int64, int32) {
-		t := h.Now().UnixMilli()
-		return t / 1000, int32(t%1000) * 1e6
-	}
-	cfg := wazero.NewModuleConfig().WithName("").WithStartFunctions().WithRandSource(&random{&in.budget, rand.Reader}).
-		WithStdout(&in.output).WithStderr(&in.output).WithWalltime(wall, resolution).
-		WithNanotime(func() int64 { return h.Now().UnixMilli() * 1e6 }, resolution)
 	in.output.budget, in.output.print = &in.budget, h.Print
-	var err error
-	if in.raw, err = m.runtime.InstantiateModule(ctx, m.compiled, cfg); err != nil {
+	if err := in.instantiate(); err != nil {
 		return nil, fmt.Errorf("%s failed to start: %w", m.name, err)
 	}
-	runtime.AddCleanup(in, func(raw api.Module) { _ = raw.Close(context.Background()) }, in.raw)
 	if err := in.start(l); err != nil {
 		in.Close()
 		return nil, fmt.Errorf("%s failed to initialize: %w", m.name, err)
 	}
 	return in, nil
+}
+
+// instantiate creates the memory and the variables of the instance. It runs no code of the module.
+func (in *Instance) instantiate() error {
+	ctx, now := experimental.WithMemoryAllocator(context.Background(), &in.memory), in.now
+	// The clock has a resolution of a millisecond, so that no module measures the work of others.
+	wall := func() (int64, int32) {
+		t := now().UnixMilli()
+		return t / 1000, int32(t%1000) * 1e6
+	}
+	cfg := wazero.NewModuleConfig().WithName("").WithStartFunctions().WithRandSource(&random{&in.budget, rand.Reader}).
+		WithStdout(&in.output).WithStderr(&in.output).WithWalltime(wall, resolution).
+		WithNanotime(func() int64 { return now().UnixMilli() * 1e6 }, resolution)
+	raw, err := in.module.runtime.InstantiateModule(ctx, in.module.compiled, cfg)
+	if err != nil {
+		return err
+	}
+	in.raw, in.cleanup = raw, runtime.AddCleanup(in, func(raw api.Module) { _ = raw.Close(context.Background()) }, raw)
+	in.budget.counter = raw.ExportedGlobal(meter.Counter).(api.MutableGlobal)
+	in.variables = variablesOf(raw)
+	in.bind()
+	return nil
 }
 
 // resolution is the resolution of the clocks in nanoseconds.

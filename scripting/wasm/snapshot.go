@@ -1,7 +1,7 @@
 package wasm
 
 import (
-	"slices"
+	"context"
 	"strconv"
 
 	"github.com/tetratelabs/wazero/api"
@@ -9,9 +9,9 @@ import (
 	"github.com/lunemq/lunemq/scripting/wasm/meter"
 )
 
-// snapshot is the state of an instance after its start. Instances return to it after a failed call: that
+// snapshot is the state of an instance between two calls. Instances return to one after a failed call: that
 // takes much less time than a new instance, so that a client that causes errors does not slow the broker
-// down. Immutable.
+// down. Module.initial is immutable.
 type snapshot struct {
 	memory    []byte
 	variables []uint64 // in the order of Instance.variables
@@ -33,9 +33,13 @@ func variablesOf(m api.Module) (list []api.MutableGlobal) {
 	}
 }
 
-// save returns the current state of the instance.
-func (in *Instance) save() *snapshot {
-	s := &snapshot{memory: slices.Clone(in.memory.bytes), address: in.args.address, size: in.args.size}
+// save stores the current state of the instance in s, whose buffers it reuses, and returns s.
+func (in *Instance) save(s *snapshot) *snapshot {
+	if len(s.memory) != len(in.memory.bytes) {
+		s.memory = make([]byte, len(in.memory.bytes))
+	}
+	copy(s.memory, in.memory.bytes)
+	s.variables, s.address, s.size = s.variables[:0], in.args.address, in.args.size
 	for _, g := range in.variables {
 		s.variables = append(s.variables, g.Get())
 	}
@@ -58,4 +62,17 @@ func (in *Instance) restore(s *snapshot) bool {
 	stack.Set(meter.MaxStack)
 	in.args.address, in.args.size = s.address, s.size
 	return true
+}
+
+// rebuild is restore into a new memory of the snapshot's size.
+func (in *Instance) rebuild(s *snapshot) bool {
+	in.cleanup.Stop() // it refers to the old memory
+	_ = in.raw.Close(context.Background())
+	in.budget.counter, in.args.buffer = nil, nil
+	in.memory.bytes, in.memory.shared = make([]byte, 0, len(s.memory)), nil
+	if in.instantiate() != nil {
+		return false
+	}
+	_, grown := in.raw.Memory().Grow(uint32((len(s.memory) - len(in.memory.bytes)) / pageSize))
+	return grown && in.restore(s)
 }
