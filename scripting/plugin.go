@@ -102,6 +102,8 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	if p.cache != nil {
 		p.cache.Resume()
 		libraries.Cache = p.cache
+	} else {
+		libraries.Cache.Tenants = host.TenantPool("script_auth_cache", 8)
 	}
 	p.tenants.configure(engineConfig(cfg))
 	if p.resources == nil {

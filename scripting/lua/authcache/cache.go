@@ -5,8 +5,13 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
@@ -25,6 +30,8 @@ type Rule struct {
 	NoRetain   bool
 	// Modify returns the modifiers for a permitted message. nil = none.
 	Modify func(m *mqtt.Message) *hook.PublishResult
+	// ModifyBytes is the length of the texts that Modify keeps.
+	ModifyBytes int
 	// Topics replaces a permitted topic filter. nil = unchanged.
 	Topics []hook.Topic
 }
@@ -35,10 +42,34 @@ type entry struct {
 	// the rules. So a refused or replaced CONNECT cannot change the rules of another connection
 	// with the same client identifier. nil = another hook has inserted the entry; it is valid for
 	// all connections with the identifier.
-	owner *hook.Client
-	id    acl.Identity
-	rules []Rule // by their rank in trie
-	trie  acl.Trie
+	owner  *hook.Client
+	id     acl.Identity
+	rules  []Rule // by their rank in trie
+	trie   acl.Trie
+	memory *ledger.Hold // nil outside a tenant
+}
+
+// Memory of the parts of an entry without their texts, in bytes.
+const (
+	costEntry  = 512
+	costRule   = 224 // with its nodes in the trie
+	costModify = 384
+	costTopic  = 128
+)
+
+// size returns the memory of an entry in bytes.
+func (e *entry) size() int64 {
+	n := costEntry + len(e.id.Mountpoint) + len(e.id.ClientID) + len(e.id.Username)
+	for _, r := range e.rules {
+		n += costRule + 2*len(r.Pattern)
+		if r.Modify != nil {
+			n += costModify + r.ModifyBytes
+		}
+		for _, t := range r.Topics {
+			n += costTopic + len(t.Filter)
+		}
+	}
+	return int64(n)
 }
 
 // The kinds of requests, each shifted by the QoS.
@@ -96,13 +127,16 @@ type shard struct {
 	recent  []mqtt.SessionKey           // keys of the latest inserts, fewer than 2*sweepEvery
 }
 
-// Cache has the ACL rules of clients. Safe for concurrent use. No other lock is taken while its
+// Cache has the ACL rules of clients. Safe for concurrent use. Only those of the ledger are taken while its
 // locks are held.
 type Cache struct {
 	// WildcardsMatchSys is the setting acl.wildcards_match_sys. Set it before the first use.
 	WildcardsMatchSys bool
+	// Tenants, if set before the first use, has the memory of the entries of tenants.
+	Tenants fair.Pool
 
-	parent *Cache // searched if this Cache has no entry; nil = none
+	sweeps rate.Sometimes // of all shards
+	parent *Cache         // searched if this Cache has no entry; nil = none
 	seed   maphash.Seed
 	used   atomic.Bool // something was inserted
 	shards [shards]shard
@@ -110,7 +144,7 @@ type Cache struct {
 
 // New returns an empty Cache.
 func New() *Cache {
-	c := &Cache{seed: maphash.MakeSeed()}
+	c := &Cache{seed: maphash.MakeSeed(), sweeps: rate.Sometimes{Interval: time.Second}}
 	for i := range c.shards {
 		c.shards[i].entries = map[mqtt.SessionKey][]entry{}
 	}
@@ -131,18 +165,46 @@ func (c *Cache) shard(key mqtt.SessionKey) *shard {
 
 // Insert replaces the entry of owner, a connection that is being admitted. With a nil owner the
 // entry is valid for all connections with the client identifier. The rules are copied. key and
-// username, "" for none, are the values of their placeholders.
-func (c *Cache) Insert(owner *hook.Client, key mqtt.SessionKey, username string, publish, subscribe []Rule) {
+// username, "" for none, are the values of their placeholders. If the tenant of key has no room for
+// the entry, Insert returns the error of the ledger, and an earlier entry stays.
+func (c *Cache) Insert(owner *hook.Client, key mqtt.SessionKey, username string, publish, subscribe []Rule) error {
 	rules := slices.Concat(publish, subscribe)
 	e := entry{owner: owner, rules: rules, trie: compile(rules, len(publish)),
 		id: acl.Identity{Mountpoint: key.Mountpoint, Username: username, ClientID: key.ClientID}}
+	e.memory = c.Tenants.Hold(key.Mountpoint)
 	c.used.Store(true)
 	s := c.shard(key)
+	if s.insert(key, e) == nil {
+		return nil
+	}
+	// Entries of refused connections may fill the share, and only inserts that succeed remove them.
+	c.sweeps.Do(func() { c.keep(func(e *entry) bool { return !e.ended() }) })
+	return s.insert(key, e)
+}
+
+// insert adds an entry whose memory is not reserved yet. It needs room only for what it has more than those that it replaces.
+func (s *shard) insert(key mqtt.SessionKey, e entry) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.keepLocked(key, func(e *entry) bool { return e.owner != owner && !e.ended() })
+	stays := func(old *entry) bool { return old.owner != e.owner && !old.ended() }
+	if e.memory != nil {
+		size, replaced := e.size(), int64(0)
+		for _, old := range s.entries[key] {
+			if !stays(&old) {
+				replaced += old.memory.Size()
+			}
+		}
+		if size > replaced {
+			if err := e.memory.Reserve(size - replaced); err != nil {
+				return err
+			}
+		}
+		defer e.memory.Charge(min(size, replaced)) // after they have been released
+	}
+	s.keepLocked(key, stays)
 	list := s.entries[key]
 	if len(list) >= maxEntries {
+		list[0].memory.Close()
 		list = list[1:]
 	}
 	s.entries[key] = append(slices.Clip(list), e)
@@ -150,6 +212,7 @@ func (c *Cache) Insert(owner *hook.Client, key mqtt.SessionKey, username string,
 	if len(s.recent) >= 2*sweepEvery {
 		s.sweepLocked()
 	}
+	return nil
 }
 
 // sweepLocked removes the entries of refused connections from the older half of the latest inserts.
@@ -166,7 +229,13 @@ func (s *shard) keepLocked(key mqtt.SessionKey, f func(*entry) bool) {
 	if !slices.ContainsFunc(old, func(e entry) bool { return !f(&e) }) {
 		return
 	}
-	list := slices.DeleteFunc(slices.Clone(old), func(e entry) bool { return !f(&e) })
+	list := slices.DeleteFunc(slices.Clone(old), func(e entry) bool {
+		if f(&e) {
+			return false
+		}
+		e.memory.Close()
+		return true
+	})
 	if len(list) == 0 {
 		delete(s.entries, key)
 		return
@@ -186,11 +255,16 @@ func (c *Cache) Drop(key mqtt.SessionKey) {
 // Resume removes all entries except those of open connections. The removed entries may be stale,
 // because Drop is not called while the plugin is off.
 func (c *Cache) Resume() {
+	c.keep(func(e *entry) bool { return e.owner != nil && !e.ended() })
+}
+
+// keep removes all entries for which f returns false.
+func (c *Cache) keep(f func(*entry) bool) {
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
 		for key := range s.entries {
-			s.keepLocked(key, func(e *entry) bool { return e.owner != nil && !e.ended() })
+			s.keepLocked(key, f)
 		}
 		s.mu.Unlock()
 	}

@@ -5,8 +5,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/mqtt/acl/acltest"
@@ -179,6 +183,55 @@ func TestInsert_Sweeps(t *testing.T) {
 	if n := c.Len(); n > 2*sweepEvery*shards {
 		t.Errorf("%d entries of refused connections stay", n)
 	}
+}
+
+// charged returns a Cache in which all mountpoints are tenants, and their pool.
+func charged() (*Cache, *ledger.Pool) {
+	l := &ledger.Ledger{IsTenant: func(string) bool { return true }}
+	c, pool := New(), l.Pool(ledger.Budget{Limit: func() int64 { return 100 << 10 }})
+	c.Tenants = func(mountpoint string) *ledger.Hold { return pool.Hold(ledger.Mountpoint(mountpoint)) }
+	return c, pool
+}
+
+func TestInsert_ChargesUntilDrop(t *testing.T) {
+	c, pool := charged()
+	large := []Rule{rule(strings.Repeat("a", 30<<10))}
+	for range 3 { // there is room for one, which replaces the other
+		if err := c.Insert(nil, key, "", large, nil); err != nil || pool.Used() < 60<<10 {
+			t.Fatalf("%v; %d bytes are charged", err, pool.Used())
+		}
+	}
+	if c.Insert(nil, key, "", large, large) == nil {
+		t.Error("an entry beyond the share was inserted")
+	}
+	var owners []*hook.Client
+	for range maxEntries + 1 {
+		owners = append(owners, new(hook.Client))
+		c.Insert(owners[len(owners)-1], key, "", nil, nil)
+		if len(owners) == 1 {
+			c.Drop(key) // the large one
+		}
+	}
+	for _, o := range owners {
+		o.End()
+	}
+	if c.Drop(key); pool.Used() != 0 {
+		t.Errorf("%d bytes are charged after the last connection", pool.Used())
+	}
+}
+
+func TestInsert_RefusedConnectionsMakeRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := charged()
+		for i := range 1000 {
+			refused := new(hook.Client)
+			if err := c.Insert(refused, mqtt.SessionKey{Mountpoint: "mp", ClientID: strconv.Itoa(i)}, "", nil, nil); err != nil {
+				t.Fatalf("connection %d: %v", i, err)
+			}
+			refused.End()
+			timetest.Sleep(10 * time.Millisecond)
+		}
+	})
 }
 
 func TestCovers(t *testing.T) {

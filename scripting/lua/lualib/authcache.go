@@ -71,7 +71,10 @@ func (b *binding) cacheInsert(L *lua.LState) int {
 	}
 	publish := rules(4, "publish_acl", (*rule).publishModifiers)
 	subscribe := rules(5, "subscribe_acl", (*rule).subscribeModifiers)
-	b.Cache.Insert(b.client(), cacheKey(L), strings.Clone(text(L, 3)), publish, subscribe)
+	// An error, because a script that ignored the result false would admit the client without its rules.
+	if err := b.Cache.Insert(b.client(), cacheKey(L), strings.Clone(text(L, 3)), publish, subscribe); err != nil {
+		L.RaiseError("auth_cache.insert: no memory for the rules: %s (see ledger show pool=script_auth_cache); use fewer rules, or raise memory_limit", err.Error())
+	}
 	L.Push(lua.LTrue)
 	return 1
 }
@@ -167,6 +170,7 @@ func (r *rule) publishModifiers(v lua.LValue) {
 		return
 	}
 	out := a.Publish
+	r.ModifyBytes = length(out.Topic) + length(out.Mountpoint) + length(out.Payload) + 2*length(out.Properties)
 	if out.Properties == nil {
 		r.Modify = func(*mqtt.Message) *hook.PublishResult { return out }
 		return
@@ -181,6 +185,14 @@ func (r *rule) publishModifiers(v lua.LValue) {
 		mine.Properties = new(schema.MergeProperties(m.Properties, given))
 		return &mine
 	}
+}
+
+// length returns the length of a modifier, 0 if it is absent.
+func length[T string | []byte](modifier *T) int {
+	if modifier == nil {
+		return 0
+	}
+	return len(*modifier)
 }
 
 func (r *rule) subscribeModifiers(v lua.LValue) {
