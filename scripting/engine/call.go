@@ -77,11 +77,13 @@ func (v *version) begin(ctx context.Context, in *instance, by resources.Caller) 
 		share := v.engine.deps.Calls.Hold(mountpoint)
 		by.Tenant = share != nil
 		if by.Tenant {
-			limits.Shared = limits.Shared.Within(share)
+			ctx, limits.Shared = lualib.WithTenant(ctx, mountpoint), limits.Shared.Within(share)
+		} else {
+			ctx = lualib.WithMountpoint(ctx, mountpoint)
 		}
 	}
 	in.Port().Caller = by
-	in.Begin(lualib.WithMountpoint(ctx, mountpoint), limits)
+	in.Begin(ctx, limits)
 }
 
 // take gets a state, or sets c.err.

@@ -80,7 +80,7 @@ func (b *binding) httpEnsure(L *lua.LState) int {
 	o := ReadOptions(L, b.state, "http.ensure_pool")
 	name, size := o.Pool("pool_http", 10)
 	o.Done()
-	if err := b.http.Ensure(name, httpOptions{size}, newHTTPPool); err != nil {
+	if err := b.http.Ensure(name, size, httpOptions{size}, newHTTPPool); err != nil {
 		L.RaiseError("http.ensure_pool: %s", err.Error())
 	}
 	L.Push(lua.LTrue)
@@ -90,13 +90,18 @@ func (b *binding) httpEnsure(L *lua.LState) int {
 // httpDo sends a request. Invalid arguments raise an error. Errors of the network are logged, and
 // the function returns false.
 func (b *binding) httpDo(L *lua.LState, what, method string) int {
-	pool, release, err := b.http.Use(text(L, 1))
+	ctx, cancel := b.state.Context()
+	defer cancel()
+	pool, release, err := b.http.Use(ctx, text(L, 1))
+	if err != nil && ctx.Err() != nil { // as for a call that has waited in the client's queue
+		b.Log.Warn("an HTTP request of the script failed", "script", b.script, "method", method, "err", b.state.ErrorText(err))
+		L.Push(lua.LFalse)
+		return 1
+	}
 	if err != nil {
 		L.RaiseError("%s: %s", what, err.Error())
 	}
 	defer release()
-	ctx, cancel := b.state.Context()
-	defer cancel()
 	r := b.httpRequest(L, ctx, what, method)
 	answer, names, err := doPreservingCase(pool.client, r)
 	if err != nil {

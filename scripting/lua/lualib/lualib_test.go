@@ -502,15 +502,15 @@ func TestPools(t *testing.T) {
 	opened := 0
 	open := func(int) (*closer, error) { opened++; return &closer{make(chan bool, 1)}, nil }
 	for range 3 {
-		if err := p.Ensure("a", 1, open); err != nil {
+		if err := p.Ensure("a", 1, 1, open); err != nil {
 			t.Fatal(err)
 		}
 	}
-	c, release, err := p.Use("a")
+	c, release, err := p.Use(t.Context(), "a")
 	if err != nil || opened != 1 {
 		t.Fatal(err, opened)
 	}
-	if err := p.Ensure("a", 2, open); err != nil || opened != 2 {
+	if err := p.Ensure("a", 2, 2, open); err != nil || opened != 2 {
 		t.Fatal(err, opened)
 	}
 	select {
@@ -521,7 +521,7 @@ func TestPools(t *testing.T) {
 	release()
 	<-c.closed
 	p.Close()
-	if err := p.Ensure("b", 1, open); err == nil {
+	if err := p.Ensure("b", 1, 1, open); err == nil {
 		t.Error("a pool was made after Close")
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/fair"
 )
 
 // Pools has the connection pools of one library by name. O has the options of a pool, and C is its
@@ -23,14 +25,17 @@ type pool[O comparable, C interface{ Close() }] struct {
 	options O
 	client  C
 	users   int
+	share   int // connections that one tenant may use
+	tenants fair.Slots
 }
 
 // maxPools is the maximum number of pools of one library.
 const maxPools = 1000
 
 // Ensure creates a pool unless it exists with the same options. A pool with other options is
-// replaced, and closed after the last call that uses it. open must not wait for the server.
-func (p *Pools[O, C]) Ensure(name string, o O, open func(O) (C, error)) error {
+// replaced, and closed after the last call that uses it. open must not wait for the server. size is the
+// number of connections that o says.
+func (p *Pools[O, C]) Ensure(name string, size int, o O, open func(O) (C, error)) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old := p.all[name]
@@ -49,7 +54,7 @@ func (p *Pools[O, C]) Ensure(name string, o O, open func(O) (C, error)) error {
 	if p.all == nil {
 		p.all = map[string]*pool[O, C]{}
 	}
-	p.all[name] = &pool[O, C]{o, c, 1}
+	p.all[name] = &pool[O, C]{options: o, client: c, users: 1, share: max(1, size*3/4)}
 	if old != nil {
 		p.dropLocked(old)
 	}
@@ -64,16 +69,38 @@ func (p *Pools[O, C]) dropLocked(one *pool[O, C]) {
 	}
 }
 
-// Use returns a pool. The caller must call release when it no longer uses it.
-func (p *Pools[O, C]) Use(name string) (client C, release func(), err error) {
+// Use returns a pool for one operation. The caller must call release when it no longer uses it. A tenant, see WithTenant, gets three
+// quarters of the connections, and at least one. Its further calls wait here, so they are not ahead of others in the driver's queue.
+func (p *Pools[O, C]) Use(ctx context.Context, name string) (client C, release func(), err error) {
+	one, drop, err := p.find(name)
+	if err != nil {
+		return client, nil, err
+	}
+	tenant := Tenant(ctx)
+	if tenant == "" {
+		return one.client, drop, nil
+	}
+	leave, err := one.tenants.Take(ctx, tenant, one.share)
+	if err != nil {
+		drop()
+		return client, nil, fmt.Errorf("the tenant's %d connections of the pool %q are busy: %w", one.share, clip(name), err)
+	}
+	return one.client, func() {
+		leave()
+		drop()
+	}, nil
+}
+
+// find returns a pool, which stays open until drop is called.
+func (p *Pools[O, C]) find(name string) (one *pool[O, C], drop func(), err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	one := p.all[name]
+	one = p.all[name]
 	if one == nil {
-		return client, nil, fmt.Errorf("unknown pool %q; create it with ensure_pool", clip(name))
+		return nil, nil, fmt.Errorf("unknown pool %q; create it with ensure_pool", clip(name))
 	}
 	one.users++
-	return one.client, func() {
+	return one, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.dropLocked(one)

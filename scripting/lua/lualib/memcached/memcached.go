@@ -145,16 +145,16 @@ func (d *Database) ensure(L *lua.LState, s *sandbox.State) int {
 	name, size := o.Pool("pool_memcached", cfg.PoolSize)
 	want := options{host: o.String("host", cfg.Host), port: o.Int("port", cfg.Port, 1, 65535), size: size}
 	o.Done()
-	if err := d.pools.Ensure(name, want, open); err != nil {
+	if err := d.pools.Ensure(name, size, want, open); err != nil {
 		L.RaiseError("memcached.ensure_pool: %s", err.Error())
 	}
-	c, release, err := d.pools.Use(name)
+	ctx, cancel := s.Context()
+	defer cancel()
+	c, release, err := d.pools.Use(ctx, name)
 	if err != nil {
 		L.RaiseError("memcached.ensure_pool: %s", err.Error())
 	}
 	defer release()
-	ctx, cancel := s.Context()
-	defer cancel()
 	ctx, stop := context.WithTimeout(ctx, pingTimeout)
 	defer stop()
 	if _, err := c.run(ctx, func(c *memcache.Client) (*memcache.Item, error) { return nil, c.Ping() }); err != nil {
@@ -168,13 +168,13 @@ func (d *Database) ensure(L *lua.LState, s *sandbox.State) int {
 // not exist or was not stored. This includes reading an invalid key. Other errors are raised.
 func (d *Database) do(L *lua.LState, s *sandbox.State, name string,
 	op func(*memcache.Client) (*memcache.Item, error)) (item *memcache.Item, found bool) {
-	c, release, err := d.pools.Use(lua.LVAsString(L.Get(1)))
+	ctx, cancel := s.Context()
+	defer cancel()
+	c, release, err := d.pools.Use(ctx, lua.LVAsString(L.Get(1)))
 	if err != nil {
 		L.RaiseError("memcached.%s: %s", name, err.Error())
 	}
 	defer release()
-	ctx, cancel := s.Context()
-	defer cancel()
 	item, err = c.run(ctx, op)
 	switch {
 	case errors.Is(err, memcache.ErrCacheMiss), errors.Is(err, memcache.ErrNotStored),

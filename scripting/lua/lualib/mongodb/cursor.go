@@ -11,6 +11,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
+	"github.com/lunemq/lunemq/broker/limits/quota"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
@@ -24,7 +25,9 @@ const (
 // cursor is an open MongoDB cursor. Owned by the call that uses it.
 type cursor struct {
 	*mongo.Cursor
-	used time.Time
+	used   time.Time
+	pool   string // whose connections it uses
+	tenant string // that has opened it, "" = none
 }
 
 // end closes the cursor in the background.
@@ -44,15 +47,31 @@ type cursors struct {
 }
 
 // add stores a cursor and returns its name.
-func (c *cursors) add(m *mongo.Cursor) (string, error) {
-	now := time.Now()
-	c.sweep(now)
+func (c *cursors) add(one *cursor) (string, error) {
+	one.used = time.Now()
+	c.sweep(one.used)
 	name := "cursor-" + rand.Text()
-	if !c.put(name, &cursor{m, now}) {
-		(&cursor{Cursor: m}).end()
+	if !c.hasRoomFor(one.tenant) || !c.put(name, one) {
+		one.end()
 		return "", errors.New("too many open cursors; close them with mongodb.close")
 	}
 	return name, nil
+}
+
+// hasRoomFor reports whether a tenant is below its share of maxCursors. "" has no share.
+func (c *cursors) hasRoomFor(tenant string) bool {
+	if tenant == "" {
+		return true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	own := int64(0)
+	for _, one := range c.all {
+		if one.tenant == tenant {
+			own++
+		}
+	}
+	return quota.May(own, int64(maxCursors-len(c.all)))
 }
 
 func (c *cursors) put(name string, one *cursor) bool {
@@ -107,6 +126,11 @@ func (d *Database) take(L *lua.LState, s *sandbox.State, what string, n int) int
 			c.end()
 		}
 	}()
+	_, release, err := d.pools.Use(ctx, c.pool)
+	if err != nil {
+		L.RaiseError("mongodb.%s: %s", what, err.Error())
+	}
+	defer release()
 	list := lualib.NewTable(L, s, 0, 0)
 	for i := 1; i <= max(n, 1); i++ {
 		if !c.Next(ctx) {

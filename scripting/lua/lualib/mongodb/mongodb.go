@@ -74,9 +74,13 @@ func (d *Database) Functions(s *sandbox.State) map[string]lua.LGFunction {
 			return true, err
 		}),
 		"find_one": on("find_one", findOne),
-		"find":     on("find", d.find),
-		"next":     func(L *lua.LState) int { return d.take(L, s, "next", 0) },
-		"take":     func(L *lua.LState) int { return d.take(L, s, "take", int(lua.LVAsNumber(L.Get(2)))) },
+		"find": func(L *lua.LState) int {
+			return d.run(L, s, "find", func(ctx context.Context, c *mongo.Collection, args []any) (any, error) {
+				return d.find(ctx, lua.LVAsString(L.Get(1)), c, args)
+			})
+		},
+		"next": func(L *lua.LState) int { return d.take(L, s, "next", 0) },
+		"take": func(L *lua.LState) int { return d.take(L, s, "take", int(lua.LVAsNumber(L.Get(2)))) },
 		"close": func(L *lua.LState) int {
 			if c := d.cursors.remove(lua.LVAsString(L.Get(1))); c != nil {
 				c.end()
@@ -98,7 +102,7 @@ func (d *Database) ensure(L *lua.LState, s *sandbox.State) int {
 	}
 	want.ssl, want.tls = o.TLS(c.SSL, c.TLS)
 	o.Done()
-	if err := d.pools.Ensure(name, want, open); err != nil {
+	if err := d.pools.Ensure(name, size, want, open); err != nil {
 		L.RaiseError("mongodb.ensure_pool: %s", err.Error())
 	}
 	L.Push(lua.LTrue)
@@ -106,7 +110,9 @@ func (d *Database) ensure(L *lua.LState, s *sandbox.State) int {
 }
 
 func (d *Database) run(L *lua.LState, s *sandbox.State, name string, f operation) int {
-	pool, release, err := d.pools.Use(lua.LVAsString(L.Get(1)))
+	ctx, cancel := s.Context()
+	defer cancel()
+	pool, release, err := d.pools.Use(ctx, lua.LVAsString(L.Get(1)))
 	if err != nil {
 		L.RaiseError("mongodb.%s: %s", name, err.Error())
 	}
@@ -115,8 +121,6 @@ func (d *Database) run(L *lua.LState, s *sandbox.State, name string, f operation
 	for i := 3; i <= 4; i++ {
 		args = append(args, toBSON(L, s, lualib.Copy(L, s, fmt.Sprintf("mongodb.%s: argument #%d", name, i), L.Get(i))))
 	}
-	ctx, cancel := s.Context()
-	defer cancel()
 	v, err := f(ctx, pool.db.Collection(lua.LVAsString(L.Get(2))), args)
 	if err != nil {
 		L.RaiseError("mongodb.%s: %s", name, err.Error())
@@ -209,7 +213,7 @@ func findOne(ctx context.Context, c *mongo.Collection, args []any) (any, error) 
 	return doc, err
 }
 
-func (d *Database) find(ctx context.Context, c *mongo.Collection, args []any) (any, error) {
+func (d *Database) find(ctx context.Context, pool string, c *mongo.Collection, args []any) (any, error) {
 	o, err := readSearch(args[1])
 	if err != nil {
 		return nil, err
@@ -225,5 +229,5 @@ func (d *Database) find(ctx context.Context, c *mongo.Collection, args []any) (a
 	if err != nil {
 		return nil, err
 	}
-	return d.cursors.add(found)
+	return d.cursors.add(&cursor{Cursor: found, pool: pool, tenant: lualib.Tenant(ctx)})
 }

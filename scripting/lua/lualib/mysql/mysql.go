@@ -87,7 +87,7 @@ func (d *Database) ensure(L *lua.LState, s *sandbox.State) int {
 	}
 	want.ssl, want.tls = o.TLS(c.server.SSL, c.server.TLS)
 	o.Done()
-	if err := d.pools.Ensure(name, want, open); err != nil {
+	if err := d.pools.Ensure(name, size, want, open); err != nil {
 		L.RaiseError("%s.ensure_pool: %s", d.name, err.Error())
 	}
 	L.Push(lua.LTrue)
@@ -124,7 +124,9 @@ var loginErrors = []uint16{1040, 1044, 1045, 1049, 1203}
 // execute runs one statement. It converts each row to Lua when it arrives, so that the memory limit
 // of the call applies.
 func (d *Database) execute(L *lua.LState, s *sandbox.State) int {
-	pool, release, err := d.pools.Use(lua.LVAsString(L.Get(1)))
+	ctx, cancel := s.Context()
+	defer cancel()
+	pool, release, err := d.pools.Use(ctx, lua.LVAsString(L.Get(1)))
 	if err != nil {
 		L.RaiseError("%s.execute: %s", d.name, err.Error())
 	}
@@ -134,8 +136,6 @@ func (d *Database) execute(L *lua.LState, s *sandbox.State) int {
 		values = append(values, d.value(L, s, i))
 	}
 	s.Charge(L, 2*len(lua.LVAsString(L.Get(2))))
-	ctx, cancel := s.Context()
-	defer cancel()
 	r, err := pool.QueryContext(ctx, lua.LVAsString(L.Get(2)), values...)
 	if refused := (*driver.MySQLError)(nil); errors.As(err, &refused) && !slices.Contains(loginErrors, refused.Number) {
 		return lualib.Refused(L, s, err)

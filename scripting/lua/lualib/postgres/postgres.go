@@ -83,7 +83,7 @@ func (d *Database) ensure(L *lua.LState, s *sandbox.State) int {
 	}
 	want.ssl, want.tls = o.TLS(c.ssl, c.server.TLS)
 	o.Done()
-	if err := d.pools.Ensure(name, want, open); err != nil {
+	if err := d.pools.Ensure(name, size, want, open); err != nil {
 		L.RaiseError("%s.ensure_pool: %s", d.name, err.Error())
 	}
 	L.Push(lua.LTrue)
@@ -116,7 +116,9 @@ func open(o options) (client, error) {
 // execute runs one statement. It converts each row to Lua when it arrives, so that the memory limit
 // of the call applies.
 func (d *Database) execute(L *lua.LState, s *sandbox.State) int {
-	pool, release, err := d.pools.Use(lua.LVAsString(L.Get(1)))
+	ctx, cancel := s.Context()
+	defer cancel()
+	pool, release, err := d.pools.Use(ctx, lua.LVAsString(L.Get(1)))
 	if err != nil {
 		L.RaiseError("%s.execute: %s", d.name, err.Error())
 	}
@@ -126,8 +128,6 @@ func (d *Database) execute(L *lua.LState, s *sandbox.State) int {
 		values = append(values, d.value(L, s, i))
 	}
 	s.Charge(L, 2*len(lua.LVAsString(L.Get(2))))
-	ctx, cancel := s.Context()
-	defer cancel()
 	conn, err := pool.Acquire(ctx)
 	if err != nil {
 		L.RaiseError("%s.execute: %s", d.name, err.Error())

@@ -75,7 +75,7 @@ func (d *Database) ensure(L *lua.LState, s *sandbox.State) int {
 		password: o.Password(c.Password), database: o.Int("database", c.Database, 0, 1000000), size: size,
 	}
 	o.Done()
-	if err := d.pools.Ensure(name, want, open); err != nil {
+	if err := d.pools.Ensure(name, size, want, open); err != nil {
 		L.RaiseError("redis.ensure_pool: %s", err.Error())
 	}
 	L.Push(lua.LTrue)
@@ -145,13 +145,13 @@ func (d *Database) cmd(L *lua.LState, s *sandbox.State) int {
 	if slices.Contains(stateful, name) {
 		L.RaiseError("redis.cmd: %s changes a connection that scripts share", name)
 	}
-	pool, release, err := d.pools.Use(lua.LVAsString(L.Get(1)))
+	ctx, cancel := s.Context()
+	defer cancel()
+	pool, release, err := d.pools.Use(ctx, lua.LVAsString(L.Get(1)))
 	if err != nil {
 		L.RaiseError("redis.cmd: %s", err.Error())
 	}
 	defer release()
-	ctx, cancel := s.Context()
-	defer cancel()
 	v, err := pool.do(ctx, args)
 	var reply redis.Error
 	switch {
