@@ -8,7 +8,8 @@
 //
 // Each version has a pool of Lua states or WebAssembly instances. A call takes one, and a Lua state
 // is restored afterwards unless the script keeps its state. Scripts that may block or are slow run on workers
-// (hook.Plugin.Blocks), all others on the connection's event loop.
+// (hook.Plugin.Blocks), all others on the connection's event loop. Tenants share the states, so a failed call for one of them
+// must leave the timers of the others intact (luaState.Reset, and package wasm).
 //
 // Scripts are asked in turn, each about the request as earlier ones have changed it (decide.go). Those written for VerneMQ
 // keep its rules and its position in the chain (dialect.go).

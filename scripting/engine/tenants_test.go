@@ -6,10 +6,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	lua "github.com/yuin/gopher-lua"
+
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/scripting/lua/lualib"
+	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
 
 // Clients of two tenants.
@@ -142,4 +146,74 @@ func TestTimers_WaitForABusyState(t *testing.T) {
 	v.pool.put(busy)
 	r.advance(time.Second)
 	r.expectSaid("fired")
+}
+
+// stuckDatabase has a pool of four connections, and its commands never give theirs back.
+type stuckDatabase struct {
+	lualib.Database
+	pools lualib.Pools[int, *stuckDatabase]
+	busy  int
+}
+
+func (*stuckDatabase) Close() {}
+
+func (d *stuckDatabase) Functions(s *sandbox.State) map[string]lua.LGFunction {
+	const size = 4
+	_ = d.pools.Ensure("p", size, 0, func(int) (*stuckDatabase, error) { return d, nil })
+	return map[string]lua.LGFunction{"cmd": func(L *lua.LState) int {
+		ctx, cancel := s.Context()
+		defer cancel()
+		if _, _, err := d.pools.Use(ctx, "p"); err != nil || d.busy == size {
+			L.RaiseError("no connection: %v", err)
+		}
+		d.busy++
+		return 0
+	}}
+}
+
+func TestDatabases_TenantLeavesAConnection(t *testing.T) {
+	r := startTenants(t, Deps{}, "a.lua", hooked(""))
+	r.host.Databases = map[string]lualib.Database{"redis": new(stuckDatabase)}
+	if err := r.reload(hooked(`return pcall(redis.cmd, "p", "ping") or false`)); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(*testing.T) {
+		for _, want := range []string{"ok", "ok", "ok", "deny"} {
+			r.expect(acme, "a", want)
+		}
+		r.expect(beta, "a", "ok")
+	})
+}
+
+func TestAlarms_TenantLeavesRoom(t *testing.T) {
+	r := startTenants(t, Deps{}, "a.lua", hooked(`
+		if m.topic == "raise" then for i = 1, 500 do alarm.raise("n" .. i) end end
+		if m.topic == "clear" then for i = 1, 500 do alarm.clear("n" .. i) end end
+		return alarm.raise(m.client_id)`))
+	r.expect(acme, "raise", "deny")
+	r.expect(beta, "a", "ok")
+	r.expect(alice, "clear", "ok")
+	r.expect(acme, "a", "ok")
+}
+
+func TestAuthCache_RulesOfATenantAreCharged(t *testing.T) {
+	r := startTenants(t, Deps{}, "a.lua", `hooks = { auth_on_register = function(c)
+		local modifiers = { payload = string.rep("x", 100000) }
+		return auth_cache.insert(c.mountpoint, c.client_id, nil, { { pattern = "a", modifiers = modifiers } })
+	end }`)
+	pool, tenants := tenantPool(1 << 20)
+	r.host.Cache.Tenants = tenants
+	admitted := func(mountpoint string) (n int) {
+		for i := range 20 {
+			c := &hook.Client{Key: mqtt.SessionKey{Mountpoint: mountpoint, ClientID: fmt.Sprint(i)}, Version: mqtt.V311}
+			if v, _ := (*Hooks)(r.Engine).AuthOnRegister(t.Context(), &hook.Register{Client: c}); v.Decision == hook.OK {
+				n++
+			}
+		}
+		return n
+	}
+	if first, second, operator := admitted("acme"), admitted("beta"), admitted(""); first != 8 || second != 1 || operator != 20 {
+		t.Errorf("%d, %d and %d clients were admitted; %d bytes are charged", first, second, operator, pool.Used())
+	}
+	r.logged("script_auth_cache")
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/quota"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
@@ -41,6 +42,7 @@ type raised struct {
 	kind    alarm.Name
 	text    string
 	changed time.Time
+	tenant  string // whose call has raised it first, "" = none
 }
 
 // alarmName returns a name as it appears in a subject. That leaves such a name unchanged.
@@ -53,7 +55,7 @@ func alarmText(text string) string {
 }
 
 // Raise raises the script's alarm with a name, or updates it. ok is false if the alarm was dropped and counted, because
-// too many are active. Only the active version raises alarms.
+// too many are active, or the caller's tenant has its share of them. Only the active version raises alarms.
 func (p *Port) Raise(name, text string, severity alarm.Severity) (ok bool, err error) {
 	switch {
 	case p.loading:
@@ -63,7 +65,10 @@ func (p *Port) Raise(name, text string, severity alarm.Severity) (ok bool, err e
 	}
 	name = alarmName(name)
 	s, h := p.set, p.set.host
-	next := &raised{AlarmWarning, cmp.Or(alarmText(text), name), h.Now()}
+	next := &raised{kind: AlarmWarning, text: cmp.Or(alarmText(text), name), changed: h.Now()}
+	if p.Caller.Tenant {
+		next.tenant = p.Caller.Mountpoint
+	}
 	if severity == alarm.Critical {
 		next.kind = AlarmCritical
 	}
@@ -75,13 +80,15 @@ func (p *Port) Raise(name, text string, severity alarm.Severity) (ok bool, err e
 	}
 	old := x.alarms[name]
 	switch {
-	case old == nil && h.activeAlarms >= maxAlarms:
+	case old == nil && !h.alarmFitsLocked(next.tenant):
 		h.Stats.AlarmsDropped.Inc(1)
 		return false, nil
 	case old == nil:
-		h.activeAlarms++
+		h.countAlarmLocked(next.tenant, 1)
 	case old.kind == next.kind && (old.text == next.text || next.changed.Sub(old.changed) < textInterval):
 		return true, nil
+	default:
+		next.tenant = old.tenant
 	}
 	x.alarms[name] = next
 	h.Alarms.Raise(next.kind, s.name+" "+name, next.text)
@@ -121,8 +128,25 @@ func (p *Port) Active() []string {
 
 func (h *Host) clearLocked(script string, x *script, name string) {
 	h.Alarms.Clear(x.alarms[name].kind, script+" "+name)
+	h.countAlarmLocked(x.alarms[name].tenant, -1)
 	delete(x.alarms, name)
-	h.activeAlarms--
+}
+
+// alarmFitsLocked reports whether there is room for another alarm, and for a tenant whether it is below its share.
+func (h *Host) alarmFitsLocked(tenant string) bool {
+	free := int64(maxAlarms - h.activeAlarms)
+	return free > 0 && (tenant == "" || quota.May(int64(h.alarmsOf[tenant]), free))
+}
+
+func (h *Host) countAlarmLocked(tenant string, n int) {
+	if h.alarmsOf == nil {
+		h.alarmsOf = map[string]int{}
+	}
+	h.activeAlarms += n
+	h.alarmsOf[tenant] += n
+	if h.alarmsOf[tenant] == 0 {
+		delete(h.alarmsOf, tenant)
+	}
 }
 
 func (h *Host) clearAllLocked(script string, x *script) {

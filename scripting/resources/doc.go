@@ -11,5 +11,5 @@
 //
 // Locks: Host.mu, then Set.mu, then those of metrics and alarms.
 //
-// Read first: set.go, then timer.go.
+// Read first: set.go, then timer.go. pending.go has what happens to timers when their state loses data.
 package resources

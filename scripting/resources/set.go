@@ -53,6 +53,7 @@ type Host struct {
 	mu           sync.Mutex
 	scripts      map[string]*script // by name
 	activeAlarms int
+	alarmsOf     map[string]int // active alarms by tenant
 }
 
 // NewHost returns a Host for scripts that run outside of a broker: it is ready, it is the leader, and nothing exports
