@@ -40,7 +40,11 @@ func (h *Hooks) ask(ctx context.Context, name string, fill func(*schema.Values),
 		if v.Message != nil && !t.Topics.Match(v.Message.Topic) {
 			continue
 		}
+		var a *answer
 		if !reserved {
+			a = h.cachedEarly(t, &v, fill)
+		}
+		if a == nil && !reserved {
 			leave, err := h.engine.reserve(ctx, t, v.Key.Mountpoint, fill)
 			if err != nil {
 				return t.failed(errNoMemory)
@@ -48,11 +52,15 @@ func (h *Hooks) ask(ctx context.Context, name string, fill func(*schema.Values),
 			defer leave()
 			reserved = true
 		}
-		if f == nil {
-			f = arguments(name, &v)
-		}
 		call := hook.Call{Point: hookOf(name).Point, Plugin: "webhooks", Began: time.Now()}
-		a, finish, err := h.answer(ctx, t, f, &v)
+		var err error
+		finish := func(error) {}
+		if a == nil {
+			if f == nil {
+				f = arguments(name, &v)
+			}
+			a, finish, err = h.answer(ctx, t, f, &v)
+		}
 		if errors.Is(err, errDryRun) {
 			return hook.Verdict{Decision: hook.Deny, Undecided: true, File: t.stats.endpoint.label,
 				Reason: "calls " + t.stats.endpoint.label}
@@ -150,13 +158,8 @@ func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Value
 	a *answer, finish func(error), err error) {
 	e, s, cacheable := h.engine, t.stats, t.Hook[:5] == "auth_"
 	finish = func(error) {}
-	if cacheable && s.cached.Load() > 0 {
-		if a = e.cache.get(time.Now(), t.cacheKey(f)); a != nil {
-			if !h.dryRun {
-				s.hits.Add(1)
-			}
-			return a, finish, nil
-		}
+	if a = h.cached(t, f); a != nil { // it may have arrived during the wait for memory
+		return a, finish, nil
 	}
 	if h.dryRun {
 		return nil, finish, errDryRun
@@ -179,6 +182,37 @@ func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Value
 		}
 	}
 	return a, finish, err
+}
+
+// cached returns an answer from the cache, or nil.
+func (h *Hooks) cached(t *target, f fields) *answer {
+	if t.stats.cached.Load() == 0 {
+		return nil
+	}
+	a := h.engine.cache.get(time.Now(), t.cacheKey(f))
+	if a != nil && !h.dryRun {
+		t.stats.hits.Add(1)
+	}
+	return a
+}
+
+// maxEarlyLookup limits the bytes of the arguments, without the payload, for cachedEarly. A cache key takes a multiple of them to compute.
+const maxEarlyLookup = 8 << 10
+
+// cachedEarly is cached for a call that has not reserved memory, so that it need not wait for the tenant's requests. It returns nil for
+// large arguments, and for the default mountpoint, which never waits.
+func (h *Hooks) cachedEarly(t *target, v *schema.Values, fill func(*schema.Values)) *answer {
+	if v.Key.Mountpoint == "" || t.stats.cached.Load() == 0 {
+		return nil
+	}
+	size := schema.NotificationBytes(fill)
+	if v.Message != nil {
+		size -= int64(len(v.Message.Payload))
+	}
+	if size > maxEarlyLookup {
+		return nil
+	}
+	return h.cached(t, arguments(t.Hook, v))
 }
 
 // cacheable reports whether an answer may be cached: it accepts and does not replace the payload,

@@ -1,11 +1,14 @@
 package webhook
 
 import (
+	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
@@ -44,4 +47,38 @@ func TestCache_TenantEvictsItsOwn(t *testing.T) {
 	if c.clear(); pool.Used() != 0 {
 		t.Errorf("%d are still charged", pool.Used())
 	}
+}
+
+func TestCache_AnswersWhileTheTenantsShareIsFull(t *testing.T) {
+	r := newRig(t, defaults())
+	r.header = "max-age=3600"
+	r.register("auth_on_publish", func(w *Webhook) { w.Timeout = time.Hour })
+	pool := new(ledger.Ledger).Pool(ledger.Budget{Limit: func() int64 { return 1 << 20 }})
+	r.e.decisions.Pool = func(mountpoint string) *ledger.Hold { return pool.Hold(ledger.Mountpoint(mountpoint)) }
+	publish := func(ctx context.Context, topic string) hook.Verdict {
+		m := &mqtt.Message{Topic: topic, Payload: make([]byte, 100_000)}
+		v, _ := r.hooks.AuthOnPublish(ctx, &hook.Publish{Client: client(mqtt.V311), Message: m})
+		return v
+	}
+	long := strings.Repeat("x", 10_000)
+	for _, topic := range []string{"cached", long} {
+		publish(background, topic)
+		r.next()
+	}
+	leave, err := r.e.decisions.Enter(background, "m", func() int64 { return 1 << 20 })
+	if err != nil {
+		t.Fatal(err)
+	}
+	impatient, cancel := context.WithCancel(background) // a call fails instead of waiting
+	cancel()
+	if v := publish(impatient, "cached"); v.Decision != hook.OK {
+		t.Errorf("a cached answer has waited: %+v", v)
+	}
+	has(t, "a new request", publish(impatient, "other").Reason, "webhook_decisions")
+	has(t, "large arguments", publish(impatient, long).Reason, "webhook_decisions")
+	leave()
+	if v := publish(background, long); v.Decision != hook.OK || pool.Used() != 0 {
+		t.Errorf("got %+v, and %d bytes are still charged", v, pool.Used())
+	}
+	r.silent()
 }
