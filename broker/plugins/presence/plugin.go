@@ -2,6 +2,7 @@ package presence
 
 import (
 	"context"
+	"maps"
 	"reflect"
 	"sync/atomic"
 	"time"
@@ -22,7 +23,10 @@ type plugin struct {
 	host    *broker.Host
 	rules   atomic.Pointer[rules] // nil until there was one
 	missing metric.Gauge
-	raised  map[string]outage // by subject of AlarmMissing; owned by the service of the machine's own node
+
+	// The service of the machine's own node owns these fields.
+	raised   map[string]outage  // by subject of AlarmMissing
+	censuses map[string]*census // of the last audit of each mountpoint; they outlive a change of rules, so that alarms stay
 }
 
 func (*plugin) Name() string               { return name }
@@ -30,7 +34,7 @@ func (*plugin) Settings() []any            { return []any{&Config{}} }
 func (*plugin) Stop(context.Context) error { return nil }
 
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
-	p.host = host
+	p.host, p.censuses = host, map[string]*census{}
 	p.rules.Store(nil)
 	return p.Reload(ctx)
 }
@@ -51,34 +55,30 @@ func (p *plugin) Reload(context.Context) error {
 	if len(all) == 0 { // this clears the alarms, after the last audit
 		return p.host.SetService(name, broker.Service{Clients: all.observer, Run: func(_ context.Context, n *broker.Node) {
 			if !n.FailedOver() {
-				p.report(newCensus(time.Now()), false)
+				p.report(time.Now(), all, false)
 			}
 		}})
 	}
 	return p.host.SetService(name, broker.Service{Clients: all.observer, Run: func(ctx context.Context, n *broker.Node) {
-		p.run(ctx, &auditor{node: n, rules: all})
+		p.run(ctx, n, all)
 	}})
 }
 
-// An audit begins at each tick, or after pausePerClient for each client if that is longer. So audits take a few percent of one
-// processor at most.
-const (
-	tick           = time.Second
-	pausePerClient = 100 * time.Microsecond
-)
-
-func (p *plugin) run(ctx context.Context, a *auditor) {
-	own, cluster := !a.node.FailedOver(), a.node.Lifecycle().Cluster
-	for pause := time.Duration(0); retry.SleepUnless(ctx.Done(), tick); pause -= tick {
+func (p *plugin) run(ctx context.Context, n *broker.Node, all rules) {
+	own, cluster, audits := !n.FailedOver(), n.Lifecycle().Cluster, newAuditors(n, all)
+	defer audits.close()
+	for retry.SleepUnless(ctx.Done(), tick) {
 		now := time.Now()
-		a.watchLinks(now)
-		if pause > tick || cluster != nil && !cluster.CaughtUp() {
+		audits.watchLinks(now)
+		if cluster != nil && !cluster.CaughtUp() {
 			continue
 		}
-		x, leader := newCensus(now), own && (cluster == nil || p.host.Leader())
-		pause = tick + time.Duration(a.audit(now, leader, x.add))*pausePerClient
+		leader := own && (cluster == nil || p.host.Leader())
+		audits.begin(now, leader)
+		ended := audits.advance()
 		if own {
-			p.report(x, leader)
+			maps.Copy(p.censuses, ended)
+			p.report(now, all, leader)
 		}
 	}
 }

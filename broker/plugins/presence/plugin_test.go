@@ -141,3 +141,47 @@ func TestPatterns(t *testing.T) {
 		}
 	}
 }
+
+// crowd adds offline clients to the mountpoint acme, so many that its audit takes several seconds.
+func crowd(b *brokertest.Broker) {
+	for i := range 40_000 {
+		b.Inject(&mqtt.Message{Mountpoint: "acme", Topic: fmt.Sprint(topicPrefix, i), Retain: true,
+			Payload: fmt.Appendf(nil, `{"clientid":"%d","connection":1}`, i)})
+	}
+}
+
+func TestAudit_MountpointsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := start(t, "presence.a.clients=*", "presence.a.mountpoint=acme", "presence.b.clients=*", "presence.b.mountpoint=beta")
+		crowd(b)
+		for _, x := range []struct {
+			mountpoint string
+			within     time.Duration
+		}{{"beta", 3 * time.Second}, {"beta", 3 * time.Second}, {"acme", 15 * time.Second}} {
+			b.Inject(&mqtt.Message{Mountpoint: x.mountpoint, Topic: topicPrefix + "gone", Retain: true,
+				Payload: []byte(`{"clientid":"gone","online":true,"connection":1,"node":"removed"}`)})
+			timetest.Sleep(x.within)
+			if s := parse(b.Node.RetainedMessage(x.mountpoint, topicPrefix+"gone")); s.Online || s.ClientID != "gone" {
+				t.Errorf("%s, after %v: %+v", x.mountpoint, x.within, s)
+			}
+		}
+	})
+}
+
+func TestAlarm_StaysUntilItsMountpointIsAudited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := start(t, "presence.a.clients=*", "presence.a.mountpoint=acme", "presence.a.alarm_after=30")
+		crowd(b)
+		timetest.Sleep(6 * time.Second)
+		b.Set("presence.b.clients=*") // the audits restart
+		timetest.Sleep(2 * time.Second)
+		if list := b.Alarms.Active(); len(list) != 1 || len(b.Metrics.WatchedClients.All()) != maxRows {
+			t.Errorf("after another rule was added: %v", list)
+		}
+		b.Set("presence.a.mountpoint=beta")
+		timetest.Sleep(2 * time.Second)
+		if list := b.Alarms.Active(); len(list)+len(b.Metrics.WatchedClients.All()) != 0 {
+			t.Errorf("after the mountpoint has lost its rule: %v", list)
+		}
+	})
+}

@@ -3,6 +3,7 @@ package presence
 import (
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"slices"
 	"time"
 
@@ -32,9 +33,8 @@ const (
 	maxShownID  = 200  // bytes of a client identifier in these
 )
 
-// census counts the watched clients during an audit.
+// census counts the watched clients of a mountpoint during an audit.
 type census struct {
-	now    time.Time
 	rows   map[string][]metric.WatchedClientRow // by status
 	byRule map[*rule]*tally
 }
@@ -44,15 +44,15 @@ type tally struct {
 	examples                  []alarm.Client
 }
 
-func newCensus(now time.Time) *census {
-	return &census{now, map[string][]metric.WatchedClientRow{}, map[*rule]*tally{}}
+func newCensus() *census {
+	return &census{map[string][]metric.WatchedClientRow{}, map[*rule]*tally{}}
 }
 
 func (x *census) add(c client) {
 	if c.rule.alarmAfter == 0 {
 		return
 	}
-	status := c.status(x.now)
+	status := c.status(time.Now())
 	if len(x.rows[status]) < maxRows {
 		x.rows[status] = append(x.rows[status], metric.WatchedClientRow{Mountpoint: c.key.Mountpoint, ClientID: shown(c.key.ClientID),
 			State: status, Reason: c.state.Reason, Node: c.state.Node, Rule: c.rule.name, Since: c.since()})
@@ -99,18 +99,35 @@ func (o outage) update(now time.Time, t *tally) outage {
 	return outage{min(o.known, t.offline), o.growth}
 }
 
-// report updates the table, the metric and the alarms.
-func (p *plugin) report(x *census, leader bool) {
-	rows := slices.Concat(x.rows[missing], x.rows[offline], x.rows[online])
-	p.host.Metrics.WatchedClients.Set(func() []metric.WatchedClientRow { return rows[:min(len(rows), maxRows)] })
+// merge returns the first maxRows rows of censuses, by status and mountpoint, and all their tallies.
+func merge(censuses map[string]*census) (rows []metric.WatchedClientRow, byRule map[*rule]*tally) {
+	mountpoints := slices.Sorted(maps.Keys(censuses))
+	for _, status := range []string{missing, offline, online} {
+		for _, mountpoint := range mountpoints {
+			more := censuses[mountpoint].rows[status]
+			rows = append(rows, more[:min(len(more), maxRows-len(rows))]...)
+		}
+	}
+	byRule = map[*rule]*tally{}
+	for _, x := range censuses {
+		maps.Copy(byRule, x.byRule)
+	}
+	return rows, byRule
+}
+
+// report updates the table, the metric and the alarms from the censuses of the mountpoints that have a rule.
+func (p *plugin) report(now time.Time, all rules, leader bool) {
+	maps.DeleteFunc(p.censuses, func(mountpoint string, _ *census) bool { return all[mountpoint] == nil })
+	rows, byRule := merge(p.censuses)
+	p.host.Metrics.WatchedClients.Set(func() []metric.WatchedClientRow { return rows })
 	raised := map[string]outage{}
 	total := 0
-	for r, t := range x.byRule {
+	for r, t := range byRule {
 		if leader && t.missing > 0 {
 			// The count is not in the text, whose changes are traps. Devices that vanish together reach the limit one by one, so the
 			// only trap also counts those that have not yet.
 			count := fmt.Sprintf("%d of %d are offline, %d of them for that long", t.offline, t.watched, t.missing)
-			o := p.raised[r.name].update(x.now, t)
+			o := p.raised[r.name].update(now, t)
 			p.host.Alarms.Raise(AlarmMissing, r.name, fmt.Sprintf("watched clients have been offline for more than %s%s", r.alarmAfter, o.growth),
 				alarm.Cause{Cost: count, Clients: t.examples})
 			raised[r.name], total = o, total+t.missing
