@@ -15,7 +15,7 @@
 //	k NAME   the spool exists, and its kind
 //	c NAME   of a Spool: its totals and largest owners up to some entry, so that a start reads only later ones. Of a Schedule: its counter
 //	o        the parcel that is on its way to another node
-//	i NODE NAME   the receipt for the last parcel from a spool of another node
+//	i NODE NAME   the receipt for the last parcel from a spool or schedule of another node
 //
 // # Order of commits
 //

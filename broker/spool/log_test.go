@@ -75,3 +75,32 @@ func TestLog_IsCopiedAgainAfterAFailedCommit(t *testing.T) {
 		t.Errorf("%v, %+v", err, copied.Stats())
 	}
 }
+
+// TestReceipts_DoNotGrow: a node keeps one receipt for each spool of another node, and none for partitions, whose names are random.
+func TestReceipts_DoNotGrow(t *testing.T) {
+	st := newDisk()
+	to, arrived := open(t, st, Config{})
+	for range 3 { // a new node with the same name joins and leaves
+		from, s := open(t, newDisk(), Config{})
+		fill(s, pageEntries+1, 1)
+		fill(must(from.ConfigureLog(&LogConfig{Name: "log"})), 2, 1)
+		for {
+			p, _, err := from.Export(2)
+			if check(err); p == nil {
+				break
+			}
+			check(errors.Join(to.Import("a", p.Data, false), to.Import("a", p.Data, false), from.Delivered(p)))
+		}
+	}
+	if inSpool, inLog := arrived.Stats().Entries, to.Log("log").Stats().Entries; inSpool != 3*(pageEntries+1) || inLog != 3*2 {
+		t.Errorf("the spool has %d entries, and the log %d", inSpool, inLog)
+	}
+	receipts, bytes := 0, 0
+	check(st.Records(receiptRecord, func(_ string, value []byte) bool {
+		receipts, bytes = receipts+1, bytes+len(value)
+		return true
+	}))
+	if receipts != 1 || bytes != 8 {
+		t.Errorf("%d receipts with %d bytes, want one for the last entry of the spool", receipts, bytes)
+	}
+}

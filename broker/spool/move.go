@@ -21,6 +21,10 @@ import (
 // Step 2 is repeated until it has a result, also after a restart. So an entry is never in two spools, whichever
 // node fails. Entries that no other consumer can take meanwhile stay in place until step 3: those of a Log, and of
 // Consumer.Forward.
+//
+// A receipt replaces the previous one of its node and spool, and has 8 bytes for each entry of one parcel. It is never deleted: a node
+// that was removed can rejoin with its parcel, and a call that has timed out can still arrive. The partitions of a Log, whose names
+// are random, need no receipts.
 
 // movable is the part of a Queue that moves entries.
 type movable interface {
@@ -176,7 +180,11 @@ func (s *Set) receive(from string, data []byte, add func(*contents, *store.Batch
 	if err := add(c, &b); err != nil {
 		return err
 	}
-	b.PinRecord(name, receipt)
+	if c.kind == kindLog { // a partition ignores the entries that it has
+		b.DropRecord(name) // of an earlier version
+	} else {
+		b.PinRecord(name, receipt)
+	}
 	return s.commit(&b)
 }
 

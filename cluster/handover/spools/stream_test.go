@@ -224,7 +224,7 @@ func TestStream_LeaveIsInterrupted(t *testing.T) {
 		var strike atomic.Pointer[func()]
 		x, h := openWithStream(t, 2, clustertest.Options{Disk: func(b *store.Batch) {
 			if slices.ContainsFunc(b.Ops, func(op store.Op) bool {
-				return op.Kind == store.PutRetained && strings.HasPrefix(op.Message.Topic, store.SpoolPrefix+"i")
+				return op.Kind == store.Append && strings.HasPrefix(op.Key.ClientID, store.SpoolPrefix+"stream.")
 			}) {
 				if f := strike.Swap(nil); f != nil {
 					(*f)()
