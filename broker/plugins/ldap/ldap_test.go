@@ -1,15 +1,21 @@
 package ldap
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"os"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/conf"
@@ -67,6 +73,36 @@ func TestSilentServer(t *testing.T) {
 			t.Errorf("%s: the alarm outlives the plugin", set)
 		}
 	}
+}
+
+// Only a few logins of a tenant queue for a connection, so those of another one are not far behind. The rest wait for their turn.
+func TestLogin_TenantsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, d := new(plugin), newDirectory(&Config{URLs: []string{"ldap://x"}, MaxConnections: 1, Timeout: time.Second}, nil)
+		p.directory.Store(d)
+		d.servers[0].searches.slots <- struct{}{} // the only connection is in use
+		ctx, leave := context.WithCancel(t.Context())
+		var logins sync.WaitGroup
+		var acme, beta atomic.Int32
+		login := func(mountpoint string, waiting *atomic.Int32) {
+			waiting.Add(1)
+			logins.Go(func() {
+				defer waiting.Add(-1)
+				p.AuthOnRegister(ctx, &hook.Register{Client: &hook.Client{Key: mqtt.SessionKey{Mountpoint: mountpoint}, Username: "ann"}, Password: []byte("x")})
+			})
+			synctest.Wait()
+		}
+		for range 10 {
+			login("acme", &acme)
+		}
+		login("beta", &beta)
+		leave() // ends the wait for a turn, but not that for a connection
+		synctest.Wait()
+		if acme.Load() != 2 || beta.Load() != 1 {
+			t.Errorf("%d logins of acme and %d of beta queue for the connection, want 2 and 1", acme.Load(), beta.Load())
+		}
+		logins.Wait()
+	})
 }
 
 func TestConfig(t *testing.T) {
