@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
-	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
 // bridge is one enabled bridge, shared by the nodes that run on this machine. Safe for concurrent use.
@@ -32,6 +31,7 @@ type bridge struct {
 	retryNow  chan struct{}
 	echoes    echoes
 	status    status
+	downAlarm downAlarm
 
 	loggedAside atomic.Int64 // Unix time, see noteSetAside
 }
@@ -92,12 +92,12 @@ func (b *bridge) up(private bool) {
 	}
 	b.status.mu.Unlock()
 	if lasts {
-		b.set.alarms.Clear(AlarmDown, b.spec.Name)
+		b.clearAlarm(notUp)
 	}
 	b.set.log.Info("bridge connected", "bridge", b.spec.Name, "remote", b.address().String(), "private", private)
 }
 
-// recovered clears the alarm and the count of short connections.
+// recovered clears the alarm about the connection, and the count of short connections.
 func (b *bridge) recovered() {
 	b.status.mu.Lock()
 	b.status.shortConns = 0
@@ -105,7 +105,7 @@ func (b *bridge) recovered() {
 		b.status.stableTimer.Stop()
 	}
 	b.status.mu.Unlock()
-	b.set.alarms.Clear(AlarmDown, b.spec.Name)
+	b.clearAlarm(notUp)
 }
 
 // failed records that the bridge is down. It raises the alarm if it has been down for
@@ -140,8 +140,8 @@ func (b *bridge) report(message string, since time.Time, text string, err error)
 		b.set.log.Warn(message, "bridge", b.spec.Name, "remote", b.address().String(), "err", err)
 	}
 	if time.Since(since) >= b.set.timing.Alarm {
-		b.set.alarms.Raise(AlarmDown, b.spec.Name, "the broker at "+b.address().String()+" "+text+err.Error(),
-			alarm.Cause{Cost: fmt.Sprintf("messages waiting: %d", b.waiting())})
+		b.setAlarm(notUp, "the broker at "+b.address().String()+" "+text+err.Error(),
+			fmt.Sprintf("messages waiting: %d", b.waiting()))
 	}
 }
 

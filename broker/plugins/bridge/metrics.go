@@ -69,7 +69,7 @@ func (p *plugin) Metrics() []metric.Definition {
 
 // AlarmDown is the alarm bridge_down.
 var AlarmDown = alarm.New(alarm.Entry{Text: "bridge_down", Number: 65, Severity: alarm.Warning, Subject: "bridge",
-	Help:    "A bridge does not work. It has failed to connect, to stay connected, to get one of its subscriptions, or to have any message accepted, for over half a minute. Its messages are queued in its spool. Clears when it is up (after unstable connections, when it has stayed connected for a minute), or when it is removed.",
+	Help:    "A bridge does not work. It has failed to connect, to stay connected, to get one of its subscriptions, or to have any message accepted, for over half a minute. Its messages are queued in its spool. Clears when it is up (after unstable connections, when it has stayed connected for a minute) and its messages are accepted, or when it is removed.",
 	Remedy:  "repair the remote broker or the network to it; the command reconnects immediately",
 	Command: "bridge start name=SUBJECT"})
 

@@ -110,6 +110,7 @@ func (o *outbox) load() error {
 func (o *outbox) close() {
 	_ = o.trim()
 	o.sources.close()
+	o.clearAlarm()
 	o.b.setAside.Store(0)
 }
 

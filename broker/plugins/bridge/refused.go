@@ -69,8 +69,7 @@ func (o *outbox) refusedForNow(it *item, a packet.Ack, now time.Time) {
 	othersPass := o.search.accepts > h.accepts
 	waited := h.backOff(it.position(), now, o.b.spec.Restart)
 	if waited >= o.b.set.timing.Alarm && !othersPass {
-		o.alarmed = true
-		o.b.set.alarms.Raise(AlarmDown, o.b.spec.Name, "the broker at "+o.b.address().String()+" has accepted no message for a while; "+why)
+		o.raiseAlarm(why)
 	}
 	if waited >= patience && (othersPass || len(o.holds.byTopic) == 1 || o.holds.full()) { // no other topic can be tried
 		if a.Code == mqtt.QuotaExceeded || !othersPass { // the next message gets the same time
@@ -103,11 +102,17 @@ func (o *outbox) accepted(it *item) {
 	}
 }
 
-// clearAlarm clears the alarm if refusedForNow has raised it.
+// raiseAlarm raises the alarm because all messages are refused.
+func (o *outbox) raiseAlarm(why string) {
+	o.alarmed = true
+	o.b.setAlarm(allRefused, "the broker at "+o.b.address().String()+" has accepted no message for a while; "+why, "")
+}
+
+// clearAlarm undoes raiseAlarm.
 func (o *outbox) clearAlarm() {
 	if o.alarmed {
 		o.alarmed = false
-		o.b.set.alarms.Clear(AlarmDown, o.b.spec.Name)
+		o.b.clearAlarm(allRefused)
 	}
 }
 

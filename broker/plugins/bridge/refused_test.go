@@ -223,10 +223,17 @@ func TestBridge_AllRefused(t *testing.T) {
 			raised.Store(e.Change != alarm.Cleared)
 		}
 	})
-	local, _ := start(t, brokertest.Options{Alarms: alarms}, remote.addr, "mqtt_version=5", "restart_timeout=1", "topic.1=* out 1")
+	local, p := start(t, brokertest.Options{Alarms: alarms}, remote.addr, "mqtt_version=5", "restart_timeout=1", "topic.1=* out 1")
 	send(t, local, "a=1", "b=1")
 	brokertest.Eventually(t, raised.Load)
 	remote.with(func() { full = false })
+	brokertest.Eventually(t, func() bool { return !raised.Load() })
+
+	p.wait("idle", isIdle)
+	remote.with(func() { full = true })
+	send(t, local, "a=2", "b=2")
+	brokertest.Eventually(t, raised.Load)
+	p.configure() // removes the bridge
 	brokertest.Eventually(t, func() bool { return !raised.Load() })
 }
 

@@ -58,6 +58,27 @@ func TestBridge_Restless(t *testing.T) {
 	})
 }
 
+// TestAlarmDown_StaysWhileOneCauseRemains: a connection does not end refusals, and an accepted message grants no subscription.
+func TestAlarmDown_StaysWhileOneCauseRemains(t *testing.T) {
+	b := testBridge("br")
+	b.set.timing.Alarm = 0
+	o := &outbox{b: b}
+	refuse, degrade := func() { o.raiseAlarm("quota") }, func() { b.lacksSubscription(errors.New("denied")) }
+	for i, step := range []struct {
+		do   func()
+		want string // in the text; "" = no alarm
+	}{
+		{degrade, "denied"}, {refuse, "the broker at"}, {o.clearAlarm, "denied"},
+		{refuse, "the broker at"}, {func() { b.up(true) }, "quota"}, {b.recovered, "quota"},
+		{o.clearAlarm, ""},
+	} {
+		step.do()
+		if list := b.set.alarms.Active(); (len(list) == 0) != (step.want == "") || len(list) > 0 && !strings.Contains(list[0].Text, step.want) {
+			t.Errorf("step %d: got %v, want %q", i, list, step.want)
+		}
+	}
+}
+
 // TestOnRegister: a client is the other end of a bridge's connection only if address, port and
 // client identifier match, since another client may connect from the same address and port.
 func TestOnRegister(t *testing.T) {
