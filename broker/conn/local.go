@@ -537,6 +537,7 @@ func NewTrusted(s *Server, name string) *Trusted {
 // max_qos and clears RETAIN if retain_available is off. It returns a *Refusal for a message above the
 // limits on size and topic depth. The caller must not change m afterwards.
 func (t *Trusted) Publish(now time.Time, m *mqtt.Message) error {
+	m.Owner = mqtt.Principal{} // m may be derived from the message of a client
 	if err := t.prepare(m); err != nil {
 		return err
 	}
@@ -550,6 +551,7 @@ const busyPause = 2 * time.Millisecond
 // PublishConfirmed is Publish for a caller that needs the guarantee of an acknowledgement. It waits while the node
 // has no lease or the store is busy, and refuses what a client would be refused. Unless it returns an error, it calls
 // done with the result of the commit, perhaps before it returns. done must not block. The gate must be open.
+// It keeps m.Owner if that is set.
 func (t *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done func(error)) error {
 	s := t.endpoint.srv
 	for s.Store.Busy() {
@@ -601,7 +603,9 @@ func (t *Trusted) prepare(m *mqtt.Message) error {
 		defer t.mu.Unlock()
 		return t.endpoint.invalid("publish", m.Topic, err)
 	}
-	m.Owner = mqtt.Identity{Mountpoint: m.Mountpoint, Source: mqtt.SourceBroker, Name: t.endpoint.info.Key.ClientID}.Principal()
+	if m.Owner.IsZero() {
+		m.Owner = mqtt.Identity{Mountpoint: m.Mountpoint, Source: mqtt.SourceBroker, Name: t.endpoint.info.Key.ClientID}.Principal()
+	}
 	if m.Retain || s.diverted(m) {
 		t.mu.Lock()
 		t.endpoint.warnUnretained(m)

@@ -128,6 +128,7 @@ func (n *Node) Logs() []*spool.Log { return n.spools.Logs() }
 
 // Publish routes m on this node as a trusted publisher: limits apply, but no ACL and no hook. The caller sets
 // m.Mountpoint and m.Publisher, and must not change m afterwards. Messages of one goroutine keep their order.
+// m.Owner, if set, is charged for it instead of the principal that all services share.
 //
 // It blocks only while the node has no lease or its store is busy. Unless it returns an error, it calls done once, in
 // any goroutine, with nil when a client would get its PUBACK. done must not block. The error is that of ctx,

@@ -176,6 +176,7 @@ func (x *inbox) publishDue(ctx context.Context) (list []*attempt) {
 			a.rejected = reservedName
 			continue
 		}
+		m.Owner = mqtt.Identity{Mountpoint: m.Mountpoint, Source: mqtt.SourceBroker}.Principal() // as for connectLocal, so both have one share
 		commits.Add(1)
 		done := func(err error) {
 			a.err = err
