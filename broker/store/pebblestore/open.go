@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // Reasons why Open refuses a directory.
@@ -205,7 +206,7 @@ func (s *Store) openDB(exists bool) (db *pebble.DB, err error) {
 	return openPebble(s.dir, o, s.failing)
 }
 
-// openPebble opens a database twice, the first time without compactions and statistics. failing is that of newScheduler.
+// openPebble opens a database twice, the first time without compactions, statistics or the removal of logs. failing is that of newScheduler.
 //
 // The first time creates it or flushes its logs. A flush would start that work in the background, and Pebble does not wait for it
 // if the rest of Open fails: it would use caches that are closed. Also, the first log of a new database has an older format, in
@@ -217,7 +218,7 @@ func openPebble(dir string, o *pebble.Options, failing <-chan struct{}) (*pebble
 		return pebble.Open(dir, o)
 	}
 	first := o.Clone()
-	first.DisableTableStats, first.DisableAutomaticCompactions = true, true
+	first.DisableTableStats, first.DisableAutomaticCompactions, first.FS = true, true, keepLogs{o.FS}
 	db, err := open(first)
 	if err != nil {
 		return nil, err
@@ -228,6 +229,21 @@ func openPebble(dir string, o *pebble.Options, failing <-chan struct{}) (*pebble
 	o.ErrorIfExists, o.ErrorIfNotExists = false, true
 	return open(o)
 }
+
+// keepLogs is a file system that removes no log. Pebble removes the logs that Open has flushed before it creates the next one.
+// After a crash or an error in between, the database would look as if it had lost its log.
+type keepLogs struct{ vfs.FS }
+
+// Remove implements vfs.FS.
+func (fs keepLogs) Remove(name string) error {
+	if isLog(name) {
+		return nil
+	}
+	return fs.FS.Remove(name)
+}
+
+// Unwrap implements vfs.FS.
+func (fs keepLogs) Unwrap() vfs.FS { return fs.FS }
 
 // tableEnd returns the key before which a table must end. Entries and shared messages get tables of their own. Their
 // numbers rise, so a new table of a growing queue overlaps no older one, and is not merged with them. A table

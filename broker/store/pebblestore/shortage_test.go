@@ -60,29 +60,34 @@ func TestShortage(t *testing.T) {
 	}
 }
 
-// TestShortage_Open: a disk that is full at the start gives an error and leaves no work in the background. Nothing is lost.
+// TestShortage_Open: a disk that is full at the start after a crash gives an error, and leaves no work in the background.
+// The store opens when there is space again.
 func TestShortage_Open(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var full atomic.Bool
-		o := Options{Sync: true, FS: injected(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
-			if full.Load() && op.Kind == errorfs.OpCreate && isLog(op.Path) {
+		mem := vfs.NewCrashableMem()
+		s := open(t, "store", Options{Sync: true, FS: mem})
+		do(t, s, put(key(0)), add(key(0), 1, message(10)), put(key(1)), add(key(1), 1, message(10)))
+		do(t, s, drop(key(1)))
+		crashed := mem.CrashClone(vfs.CrashCloneCfg{})
+		var readers atomic.Int32
+		full := injected(crashed, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			switch {
+			case op.Kind == errorfs.OpOpen && isTable(op.Path):
+				readers.Add(1)
+			case op.Kind == errorfs.OpCreate && isLog(op.Path):
 				return &os.PathError{Op: "open", Path: op.Path, Err: syscall.ENOSPC}
 			}
 			return nil
-		}))}
-		for i := range 20 {
-			s := open(t, "store", o)
-			do(t, s, put(key(i)))
-			if got := records(t, s, tagSession); got != i+1 {
-				t.Fatalf("%d sessions, want %d", got, i+1)
-			}
-			s.Close()
-			full.Store(true)
-			if _, err := Open("store", o); !OutOfSpace(err) {
-				t.Fatal(err)
-			}
-			synctest.Wait()
-			full.Store(false)
+		}))
+		if _, err := Open("store", Options{Sync: true, FS: full}); !OutOfSpace(err) {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if readers.Load() > 0 {
+			t.Error("tables were read in the background")
+		}
+		if got := length(t, open(t, "store", Options{Sync: true, FS: crashed}), key(0)); got != 1 {
+			t.Errorf("%d entries", got)
 		}
 	})
 }
