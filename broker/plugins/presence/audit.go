@@ -9,7 +9,6 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt"
-	"github.com/lunemq/lunemq/broker/session/lifecycle"
 )
 
 // The audits of all mountpoints together check clientsPerTick clients at each tick, so they take a few percent of one processor at
@@ -79,24 +78,10 @@ func (x *auditors) watchLinks(now time.Time) {
 
 // begin starts an audit of each mountpoint that has none in progress.
 func (x *auditors) begin(now time.Time, leader bool) {
-	open := map[string][]*lifecycle.Connection{}
-	for _, a := range x.all {
-		if a.running == nil {
-			open[a.mountpoint] = nil
-		}
-	}
-	if len(open) == 0 {
-		return
-	}
-	for _, c := range x.node.Lifecycle().Connections() {
-		if list, begins := open[c.Key.Mountpoint]; begins {
-			open[c.Key.Mountpoint] = append(list, c)
-		}
-	}
 	for _, a := range x.all {
 		if a.running == nil {
 			p := &progress{census: newCensus()}
-			p.next, p.stop = iter.Pull(a.audit(now, leader, open[a.mountpoint], p.census.add))
+			p.next, p.stop = iter.Pull(a.audit(now, leader, p.census.add))
 			a.running = p
 			x.turns.Push(a.mountpoint, a)
 		}
@@ -126,10 +111,10 @@ func (x *auditors) advance() map[string]*census {
 //
 // After a partition, subscribers may get older states from the other side. So the states that this node has written meanwhile
 // are published again.
-func (a *auditor) audit(now time.Time, leader bool, connections []*lifecycle.Connection, visit func(client)) iter.Seq[mqtt.SessionKey] {
+func (a *auditor) audit(now time.Time, leader bool, visit func(client)) iter.Seq[mqtt.SessionKey] {
 	journal, self, others := a.node.Lifecycle(), a.node.Name(), a.node.Others()
 	open := map[mqtt.SessionKey]uint64{}
-	for _, c := range connections {
+	for _, c := range journal.Connections(a.mountpoint) {
 		if a.rules.of(c.Key) != nil {
 			open[c.Key] = c.Number
 		}

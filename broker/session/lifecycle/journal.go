@@ -71,7 +71,7 @@ type Journal struct {
 	started bool
 	lost    []*Connection // until Start
 	unsure  []ended       // see postpone; a worker runs unless it is nil
-	clients map[mqtt.SessionKey]client
+	clients clients
 	queues  map[string][]*Event // by mountpoint; once started, each has a worker
 	backlog int                 // events that are not committed
 }
@@ -83,13 +83,32 @@ type client struct {
 	notify     bool // see NotifyWhenReported
 }
 
+// clients has the clients by mountpoint and client identifier.
+type clients map[string]map[string]client
+
+func (all clients) get(key mqtt.SessionKey) client { return all[key.Mountpoint][key.ClientID] }
+
+func (all clients) put(key mqtt.SessionKey, x client) {
+	if all[key.Mountpoint] == nil {
+		all[key.Mountpoint] = map[string]client{}
+	}
+	all[key.Mountpoint][key.ClientID] = x
+}
+
+func (all clients) remove(key mqtt.SessionKey) {
+	delete(all[key.Mountpoint], key.ClientID)
+	if len(all[key.Mountpoint]) == 0 {
+		delete(all, key.Mountpoint)
+	}
+}
+
 // numberRecord has the greatest number that observers have seen.
 const numberRecord = store.ConnectionPrefix
 
 // Open reads the connections that the previous incarnation has left, before clients connect. The error is that of the store.
 // The caller calls Start and Close.
 func Open(d Deps) (*Journal, error) {
-	j := &Journal{deps: d, clients: map[mqtt.SessionKey]client{}, queues: map[string][]*Event{}}
+	j := &Journal{deps: d, clients: clients{}, queues: map[string][]*Event{}}
 	j.ctx, j.cancel = context.WithCancel(context.Background())
 	j.Observe(nil)
 	return j, j.readLost()
@@ -214,7 +233,7 @@ func (j *Journal) Release(c *Connection) {
 // for it. These events leave half of the share of a tenant or user to the others.
 func (j *Journal) Add(e *Event) bool {
 	j.mu.Lock()
-	e.Connection = j.clients[e.Key].connection
+	e.Connection = j.clients.get(e.Key).connection
 	j.mu.Unlock()
 	who := e.payer()
 	if j.deps.Memory.Check(who, e.bytes()+j.deps.Memory.UsedByParty(who)) != nil {
@@ -222,7 +241,7 @@ func (j *Journal) Add(e *Event) bool {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	e.Connection = j.clients[e.Key].connection // it may have ended meanwhile
+	e.Connection = j.clients.get(e.Key).connection // it may have ended meanwhile
 	j.pushLocked(e, e.Connection)
 	return true
 }
@@ -232,7 +251,7 @@ func (j *Journal) Add(e *Event) bool {
 func (j *Journal) Check(key mqtt.SessionKey) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if x := j.clients[key]; x.pending == 0 {
+	if x := j.clients.get(key); x.pending == 0 {
 		j.pushLocked(&Event{Kind: Checked, Time: time.Now(), Key: key, Connection: x.connection}, x.connection)
 	}
 }
@@ -241,8 +260,8 @@ func (j *Journal) Check(key mqtt.SessionKey) {
 func (j *Journal) pushLocked(e *Event, current *Connection) {
 	mountpoint := e.Key.Mountpoint
 	j.deps.Memory.Charge(e.payer(), e.bytes())
-	x := j.clients[e.Key]
-	j.clients[e.Key] = client{current, x.pending + 1, x.notify && current == nil}
+	x := j.clients.get(e.Key)
+	j.clients.put(e.Key, client{current, x.pending + 1, x.notify && current == nil})
 	j.backlog++
 	queue, served := j.queues[mountpoint]
 	j.queues[mountpoint] = append(queue, e)
@@ -251,11 +270,11 @@ func (j *Journal) pushLocked(e *Event, current *Connection) {
 	}
 }
 
-// Connections returns the open connections that observers know of.
-func (j *Journal) Connections() (list []*Connection) {
+// Connections returns the open connections of a mountpoint that observers know of.
+func (j *Journal) Connections(mountpoint string) (list []*Connection) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for _, x := range j.clients {
+	for _, x := range j.clients[mountpoint] {
 		if x.connection != nil {
 			list = append(list, x.connection)
 		}
@@ -267,7 +286,7 @@ func (j *Journal) Connections() (list []*Connection) {
 func (j *Journal) Pending(key mqtt.SessionKey) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.clients[key].pending > 0
+	return j.clients.get(key).pending > 0
 }
 
 // NotifyWhenReported is Pending for a client whose session has ended. After the result true, Cluster.Reported is called when the
@@ -275,10 +294,10 @@ func (j *Journal) Pending(key mqtt.SessionKey) bool {
 func (j *Journal) NotifyWhenReported(key mqtt.SessionKey) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	x := j.clients[key]
+	x := j.clients.get(key)
 	if x.pending > 0 {
 		x.notify = true
-		j.clients[key] = x
+		j.clients.put(key, x)
 	}
 	return x.pending > 0
 }

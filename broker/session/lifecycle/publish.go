@@ -227,13 +227,13 @@ func (j *Journal) finish(mountpoint string, events []*Event) {
 	j.mu.Lock()
 	for _, e := range events {
 		j.deps.Memory.Release(e.payer(), e.bytes())
-		x := j.clients[e.Key]
+		x := j.clients.get(e.Key)
 		x.pending--
 		if x.pending > 0 || x.connection != nil {
-			j.clients[e.Key] = x
+			j.clients.put(e.Key, x)
 			continue
 		}
-		delete(j.clients, e.Key)
+		j.clients.remove(e.Key)
 		if x.notify {
 			gone = append(gone, e.Key)
 		}
