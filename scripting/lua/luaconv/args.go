@@ -136,8 +136,9 @@ func (a *Args) entries(f *schema.Field) *lua.LTable {
 	for i := range n {
 		f.Item(&a.Values, i)
 		if f.Kind == schema.UserProperties {
-			entry := a.table(0, 1)
-			entry.RawSetString(f.Members[0].Get(&a.Values).Text, a.member(f.Members[1]))
+			entry, name := a.table(0, 1), f.Members[0].Get(&a.Values).Text
+			a.state.Take(len(name))
+			entry.RawSetString(name, a.member(f.Members[1]))
 			list.RawSetInt(i+1, entry)
 			continue
 		}

@@ -66,7 +66,7 @@ func (b *binding) changeBan(L *lua.LState, what string, fields []string, change 
 	b.state.Spend(L, 100)
 	if err := change(b.Bans, args); err != nil {
 		L.Push(lua.LFalse)
-		L.Push(lua.LString(err.Error()))
+		L.Push(Text(L, b.state, err.Error()))
 		return 2
 	}
 	L.Push(lua.LTrue)

@@ -35,7 +35,7 @@ func decoded(L *lua.LState, failure lua.LValue, what string, decode func() lua.L
 		case nil:
 		case malformed:
 			L.Push(failure)
-			L.Push(lua.LString(what + ": " + string(problem)))
+			L.Push(Text(L, sandbox.From(L), what+": "+string(problem))) // it may quote the input
 			results = 2
 		default: // an error in Lua, such as an exceeded limit
 			panic(problem)

@@ -138,6 +138,7 @@ func (b *binding) caseInsensitiveMeta(L *lua.LState, names map[string]string) *l
 	meta := NewTable(L, b.state, 0, 1)
 	canonical := NewTable(L, b.state, 0, len(names))
 	for name, written := range names {
+		b.state.Charge(L, len(name))
 		canonical.RawSetString(name, Text(L, b.state, written))
 	}
 	meta.RawSetString("__index", L.NewClosure(func(L *lua.LState) int {

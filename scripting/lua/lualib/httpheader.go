@@ -67,7 +67,7 @@ func doPreservingCase(client *http.Client, r *http.Request) (*http.Response, map
 	for _, line := range slices.Backward(lines) { // in reverse, since later lines may belong to the body
 		name, _, _ := strings.Cut(line, ":")
 		if key := http.CanonicalHeaderKey(name); names[key] != "" {
-			names[key] = name
+			names[key] = strings.Clone(name) // a script that keeps it must not keep the whole head
 		}
 	}
 	return answer, names, nil

@@ -143,6 +143,7 @@ func ToLua(L *lua.LState, s *sandbox.State, v any) lua.LValue {
 	case map[string]any:
 		t := NewTable(L, s, 0, len(x))
 		for k, v := range x {
+			s.Charge(L, len(k))
 			t.RawSetString(k, ToLua(L, s, v))
 		}
 		return t

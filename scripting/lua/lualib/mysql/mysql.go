@@ -197,6 +197,7 @@ func (d *Database) row(L *lua.LState, s *sandbox.State, r *sql.Rows, columns []*
 	t := lualib.NewTable(L, s, 0, len(columns))
 	for i, c := range columns {
 		if values[i] != nil {
+			s.Charge(L, len(c.Name()))
 			t.RawSetString(c.Name(), column(L, s, c.DatabaseTypeName(), values[i]))
 		}
 	}

@@ -181,6 +181,7 @@ func row(L *lua.LState, s *sandbox.State, fields []pgconn.FieldDescription, valu
 	t := lualib.NewTable(L, s, 0, len(fields))
 	for i, f := range fields {
 		if values[i] != nil {
+			s.Charge(L, len(f.Name))
 			t.RawSetString(f.Name, column(L, s, f.DataTypeOID, values[i]))
 		}
 	}
