@@ -13,11 +13,13 @@ import (
 
 // Topics that select an action of tenantModule by their length.
 var (
-	startTimer   = "t"
-	trap         = strings.Repeat("t", 2)
-	grow         = strings.Repeat("t", 3) // by 2 MB
-	exhaust      = strings.Repeat("t", 4)
-	startAndTrap = strings.Repeat("t", 5)
+	startTimer      = "t"
+	trap            = strings.Repeat("t", 2)
+	grow            = strings.Repeat("t", 3) // by 2 MB
+	exhaust         = strings.Repeat("t", 4)
+	startAndTrap    = strings.Repeat("t", 5)
+	startAndGrow    = strings.Repeat("t", 6) // by one page
+	trapUnlessFired = strings.Repeat("t", 7)
 )
 
 // tenantModule returns a module whose timers have their data in its memory: a timer traps if its mark there is missing.
@@ -33,8 +35,10 @@ func tenantModule(instances int) string {
 		[]byte{0x42, 50}, n(0), n(0), load, []byte{0xad, 0x10, 0, 0x1a})
 	more := slices.Concat(n(32), []byte{0x40, 0, 0x1a})
 	body := slices.Concat(on(startTimer, start), on(trap, unreachable), on(grow, more), on(exhaust, slices.Repeat(more, 5)),
-		on(startAndTrap, start, unreachable), wasmtest.Answer(0, 0))
-	check := slices.Concat([]byte{0x20, 0, 0xa7}, n(0), load, []byte{0x4b, 0x04, 0x40, 0x00, 0x0b})
+		on(startAndTrap, start, unreachable), on(startAndGrow, start, n(1), []byte{0x40, 0, 0x1a}),
+		on(trapUnlessFired, n(4), load, []byte{0x45, 0x04, 0x40, 0x00, 0x0b}), wasmtest.Answer(0, 0))
+	// A timer sets the address 4 to 1.
+	check := slices.Concat([]byte{0x20, 0, 0xa7}, n(0), load, []byte{0x4b, 0x04, 0x40, 0x00, 0x0b}, n(4), n(1), store)
 	return string(wasmtest.Module{
 		Imports: []wasmtest.Function{{Name: "lunemq.timer_start", Params: []byte{i64, i32, i64}, Results: []byte{i64}}},
 		Functions: []wasmtest.Function{wasmtest.Hook("auth_on_publish", body...), {Name: "lunemq_timer", Params: []byte{i64}, Body: check},
@@ -102,4 +106,62 @@ func TestWasm_GrowthBeyondTheShareIsFreed(t *testing.T) {
 		t.Errorf("%d bytes are charged", n)
 	}
 	r.expectTimers(1, 0)
+}
+
+func TestWasm_TenantLeavesRoomInAnInstance(t *testing.T) {
+	for instances := range 2 {
+		r := startTenants(t, Deps{}, "a.wasm", tenantModule(instances))
+		r.expect(beta, startTimer, "next")
+		for range 128 { // pages of the instance
+			r.publish(acme, startAndGrow)
+		}
+		r.expect(acme, startAndGrow, "deny error")
+		r.logged("its share of the instance")
+		r.expect(beta, startAndGrow, "next")
+	}
+}
+
+func TestWasm_CheckpointIsChargedToTheTenantThatGrewIt(t *testing.T) {
+	pool, tenants := tenantPool(0)
+	r := startTenants(t, Deps{Instances: tenants}, "a.wasm", tenantModule(0))
+	r.expect(acme, grow, "next")
+	r.expect(acme, startTimer, "next")
+	r.expect(beta, startTimer, "next")
+	if grower, caller := pool.UsedIn("acme"), pool.UsedIn("beta"); grower < 4<<20 || caller != 128<<10 {
+		t.Errorf("%d bytes are charged to the tenant that grew the memory, and %d to the caller", grower, caller)
+	}
+}
+
+// The pages that one tenant has added must not hold the data of another without a charge.
+func TestWasm_TimersAreChargedWithTheirArguments(t *testing.T) {
+	pool, tenants := tenantPool(0)
+	r := startTenants(t, Deps{}, "a.wasm", tenantModule(0))
+	r.deps.Resources.Timers, r.deps.Resources.TimerBytes = tenants, func() int64 { return 1 }
+	publish := func(n int) int64 {
+		for range n {
+			(*Hooks)(r.Engine).AuthOnPublish(t.Context(), &hook.Publish{Client: acme, Message: &mqtt.Message{Topic: startTimer, Payload: make([]byte, 50_000)}})
+		}
+		return pool.UsedIn("acme")
+	}
+	if n := publish(10); n != 10 {
+		t.Errorf("%d bytes are charged although the memory has not grown", n)
+	}
+	r.expect(beta, grow, "next")
+	if n := publish(10); n < 500_000 || n > 550_000 {
+		t.Errorf("%d bytes are charged, want those of the arguments", n)
+	}
+	if n := publish(100); n < 2<<20 || n > 2<<20+120 {
+		t.Errorf("%d bytes are charged, want those by which the memory has grown", n)
+	}
+}
+
+func TestWasm_FailedCallDoesNotUndoATimerOfAnotherTenant(t *testing.T) {
+	r := startTenants(t, Deps{}, "a.wasm", tenantModule(1))
+	r.expect(acme, startTimer, "next")
+	r.advance(20 * time.Millisecond)
+	r.expect(beta, startTimer, "next")
+	r.expect(alice, startTimer, "next")
+	r.advance(30 * time.Millisecond) // the first timer is due
+	r.expect(beta, trap, "deny error")
+	r.expect(acme, trapUnlessFired, "next")
 }

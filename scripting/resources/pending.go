@@ -1,5 +1,11 @@
 package resources
 
+// usage is the number of a tenant's timers in a state, and the sum of their Retained.
+type usage struct {
+	timers   int
+	retained int64
+}
+
 // Pending returns the callbacks of the pending timers that calls in this state have started.
 func (p *Port) Pending() (callbacks []any) {
 	p.set.mu.Lock()
@@ -28,7 +34,14 @@ func (p *Port) PendingOfTenants() map[string][]any {
 func (p *Port) Revision() (revision int64, shared bool) {
 	p.set.mu.Lock()
 	defer p.set.mu.Unlock()
-	return p.revision, len(p.timers) > p.ofTenants[p.Caller.Mountpoint]
+	return p.revision, len(p.timers) > p.ofTenants[p.Caller.Mountpoint].timers
+}
+
+// Retained returns the bytes that the pending timers of the caller's tenant keep alive in this state.
+func (p *Port) Retained() int64 {
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	return p.ofTenants[p.Caller.Mountpoint].retained
 }
 
 // Started says that on_start has succeeded in this state. If it has started timers, Reset has it called again.
@@ -81,7 +94,8 @@ func (p *Port) addLocked(t *Timer) {
 	p.revision++
 	t.revision, p.timers[t] = p.revision, struct{}{}
 	if t.Tenant {
-		p.ofTenants[t.Mountpoint]++
+		u := p.ofTenants[t.Mountpoint]
+		p.ofTenants[t.Mountpoint] = usage{u.timers + 1, u.retained + t.Retained}
 	}
 }
 
@@ -89,8 +103,9 @@ func (p *Port) deleteLocked(t *Timer) {
 	p.revision++
 	delete(p.timers, t)
 	if t.Tenant {
-		p.ofTenants[t.Mountpoint]--
-		if p.ofTenants[t.Mountpoint] == 0 {
+		u := p.ofTenants[t.Mountpoint]
+		p.ofTenants[t.Mountpoint] = usage{u.timers - 1, u.retained - t.Retained}
+		if u.timers == 1 {
 			delete(p.ofTenants, t.Mountpoint)
 		}
 	}

@@ -203,7 +203,7 @@ type Port struct {
 	// Guarded by Set.mu.
 	timers    map[*Timer]struct{} // pending ones that calls in this state have started
 	restart   bool                // on_start has started timers in this state
-	ofTenants map[string]int      // how many of timers each tenant has
+	ofTenants map[string]usage    // what each tenant has of timers
 	revision  int64               // see Revision
 }
 
@@ -212,7 +212,7 @@ func (s *Set) NewPort() *Port {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ports++
-	return &Port{set: s, first: s.ports == 1, loading: true, timers: map[*Timer]struct{}{}, ofTenants: map[string]int{}}
+	return &Port{set: s, first: s.ports == 1, loading: true, timers: map[*Timer]struct{}{}, ofTenants: map[string]usage{}}
 }
 
 // Loaded says that the top level of the script has run.

@@ -134,9 +134,8 @@ func (in *Instance) Callback(name string) any {
 
 // Invoke calls a result of Callback, or the callback of a timer. Errors are as for Run.
 func (in *Instance) Invoke(callback any) error {
-	if !in.port.Caller.Tenant { // otherwise an outdated checkpoint would stay until the next call for a tenant
-		in.tenants.dropCheckpoint()
-	}
+	in.beginCallback()
+	in.unclaimed = in.port.Caller.Retained
 	name, exported := callback.(string)
 	if !exported {
 		name, in.stack[0] = exportTimer, callback.(uint64)
@@ -258,9 +257,13 @@ func (c *hostCall) startTimer(args []uint64) uint64 {
 		c.fail(fmt.Errorf("unknown flags %#x", flags))
 	}
 	delay := time.Duration(min(args[0], uint64(resources.MaxDelay.Milliseconds())+1)) * time.Millisecond
-	id, err := c.port.Start(resources.Schedule{Delay: delay, Repeat: flags&timerRepeat != 0, Singleton: flags&timerSingleton != 0}, args[2], 0)
+	when, retained := resources.Schedule{Delay: delay, Repeat: flags&timerRepeat != 0, Singleton: flags&timerSingleton != 0}, c.retained()
+	id, err := c.port.Start(when, args[2], retained)
 	if err != nil {
 		c.fail(err)
+	}
+	if id != 0 {
+		c.unclaimed -= retained
 	}
 	return uint64(id)
 }

@@ -49,6 +49,9 @@ type host struct {
 	port   *resources.Port
 	now    func() time.Time
 	misuse error // why one of hostFunctions has failed the call in progress
+
+	startSize int   // of the memory after the start, in bytes
+	unclaimed int64 // bytes of the call's arguments that none of its timers is charged with, see retained
 }
 
 // start initialises the module.
@@ -78,6 +81,7 @@ func (in *Instance) start(l sandbox.Limits) error {
 	if err := in.allocate(minBuffer); err != nil {
 		return err
 	}
+	in.startSize = len(in.memory.bytes)
 	if in.module.initial.Load() == nil {
 		in.module.initial.Store(in.save(new(snapshot)))
 	}
@@ -107,6 +111,9 @@ func (in *Instance) Instances() (int, error) {
 	return int(int32(in.stack[0])), err
 }
 
+// Size returns the memory of the instance in bytes.
+func (in *Instance) Size() int64 { return int64(cap(in.memory.bytes)) }
+
 // Values returns the arguments of the next call, and the answer to the last one.
 func (in *Instance) Values() *schema.Values { return &in.values }
 
@@ -120,14 +127,14 @@ func (in *Instance) Begin(ctx context.Context, l sandbox.Limits) {
 }
 
 // Run calls a hook with the arguments in Values. changed means that Values.Answer has modifiers, or a
-// refusal with a reason code. An error is a *sandbox.LimitError or a *sandbox.ScriptError.
+// refusal with a reason code. An error is or wraps a *sandbox.LimitError or a *sandbox.ScriptError.
 func (in *Instance) Run(i int) (d hook.Decision, changed bool, err error) {
 	h := in.module.hooks[i]
 	address, err := in.write(h)
 	if err != nil {
 		return hook.Next, false, err
 	}
-	in.stack[0] = uint64(address)
+	in.stack[0], in.unclaimed = uint64(address), int64(in.args.used)
 	if err := in.call(in.functions[i], in.module.exports[i]); err != nil || h.Modifiers == nil {
 		return hook.Next, false, err
 	}
@@ -174,7 +181,12 @@ func (in *Instance) failed(err error, name string) error {
 	written := in.output.take()
 	stack = strings.Join(append(written, stack), "\n")
 	if in.budget.breach != sandbox.NoBreach {
-		return &sandbox.LimitError{Breach: in.budget.breach, Limits: in.budget.limits, Stack: stack}
+		breach := &sandbox.LimitError{Breach: in.budget.breach, Limits: in.budget.limits, Stack: stack}
+		if breach.Breach == sandbox.MemoryBreach && in.port.Caller.Tenant {
+			breach.Limits.Memory = in.memory.limit
+			return fmt.Errorf("the tenant has reached its share of the instance: %w", breach)
+		}
+		return breach
 	}
 	if exit := (*sys.ExitError)(nil); errors.As(err, &exit) {
 		text = fmt.Sprintf("the module exited with status %d", exit.ExitCode())

@@ -5,20 +5,23 @@ import (
 
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/quota"
 )
 
 // tenants has what calls for tenants have left in an instance. Owned by the caller of the instance.
 type tenants struct {
-	pool       fair.Pool
-	capacity   int // of the memory when the current call began, in bytes
-	growths    []growth
-	checkpoint *checkpoint // nil = none
+	pool           fair.Pool
+	size, capacity int // of the memory when the current call began, in bytes
+	growths        []growth
+	added          map[string]int // the sum of growths by tenant
+	checkpoint     *checkpoint    // nil = none
 }
 
 // growth is the charge for memory that a call has added.
 type growth struct {
-	above int // the capacity before it
-	hold  *ledger.Hold
+	tenant      string
+	above, size int // the size of the memory before it, and its own
+	hold        *ledger.Hold
 }
 
 // checkpoint is the state to which an instance returns if a call for a tenant fails while the instance has timers of others. Their
@@ -26,14 +29,39 @@ type growth struct {
 type checkpoint struct {
 	snapshot
 	revision int64 // of the timers, see resources.Port.Revision
-	hold     *ledger.Hold
+	outdated bool  // a callback has begun since it was made
+	holds    []*ledger.Hold
+}
+
+func (c *checkpoint) release() {
+	for _, h := range c.holds {
+		h.Close()
+	}
+	c.holds = c.holds[:0]
 }
 
 func (t *tenants) dropCheckpoint() {
 	if t.checkpoint != nil {
-		t.checkpoint.hold.Close()
+		t.checkpoint.release()
 		t.checkpoint = nil
 	}
+}
+
+// chargeCheckpoint charges each tenant with the copy of what it has added, and the caller with the rest of size. It ignores shares:
+// a tenant beyond its share still needs its calls.
+func (t *tenants) chargeCheckpoint(caller string, size int) {
+	c := t.checkpoint
+	c.release()
+	charge := func(tenant string, n int) {
+		hold := t.pool.Hold(tenant)
+		hold.Charge(int64(n))
+		c.holds = append(c.holds, hold)
+	}
+	for tenant, n := range t.added {
+		charge(tenant, n)
+		size -= n
+	}
+	charge(caller, size)
 }
 
 // releaseAbove releases the charges for the memory beyond a size in bytes.
@@ -41,15 +69,18 @@ func (t *tenants) releaseAbove(size int) {
 	t.growths = slices.DeleteFunc(t.growths, func(g growth) bool {
 		if g.above >= size {
 			g.hold.Close()
+			t.added[g.tenant] -= g.size
 		}
 		return g.above >= size
 	})
 }
 
-// beginForTenant makes a checkpoint if the call needs one. The last one serves until a timer starts, fires or ends.
+// beginForTenant limits the memory to the tenant's share of the instance, and makes a checkpoint if the call needs one. The last
+// one serves until a timer starts, fires or ends.
 func (in *Instance) beginForTenant() {
-	t := &in.tenants
-	t.capacity = cap(in.memory.bytes)
+	t, m, tenant := &in.tenants, &in.memory, in.port.Caller.Mountpoint
+	t.size, t.capacity = len(m.bytes), cap(m.bytes)
+	m.limit = int64(t.size) + quota.Room(int64(t.added[tenant]), m.limit-int64(t.size))
 	revision, shared := in.port.Revision()
 	switch {
 	case !shared:
@@ -57,14 +88,33 @@ func (in *Instance) beginForTenant() {
 		return
 	case t.checkpoint == nil:
 		t.checkpoint = new(checkpoint)
-	case t.checkpoint.revision == revision:
+	case t.checkpoint.revision == revision && !t.checkpoint.outdated:
 		return
 	}
 	c := t.checkpoint
-	c.hold.Close()
-	c.revision, c.hold = revision, t.pool.Hold(in.port.Caller.Mountpoint)
-	c.hold.Charge(int64(len(in.memory.bytes))) // a tenant beyond its share still needs its calls
+	c.revision, c.outdated = revision, false
+	t.chargeCheckpoint(tenant, t.size)
 	in.save(&c.snapshot)
+}
+
+// beginCallback keeps later calls from returning to a checkpoint from before the callback, whose timer does not fire again.
+func (in *Instance) beginCallback() {
+	switch c := in.tenants.checkpoint; {
+	case !in.port.Caller.Tenant:
+		in.tenants.dropCheckpoint()
+	case c != nil:
+		c.outdated = true // this call may still need it
+	}
+}
+
+// retained estimates the bytes that the module keeps for a timer that the current call starts. The host cannot see its heap, so
+// the arguments of the call count, until the tenant's timers account for all that the memory has grown. Who has grown it does not
+// matter: a tenant can fill the pages that others have added.
+func (h *host) retained() int64 {
+	if !h.port.Caller.Tenant {
+		return 0
+	}
+	return max(0, min(h.unclaimed, int64(len(h.memory.bytes)-h.startSize)-h.port.Retained()))
 }
 
 // endForTenant undoes a call that has failed, or has grown the memory beyond the tenant's share. It returns false if the instance
@@ -88,17 +138,18 @@ func (in *Instance) endForTenant() bool {
 
 // chargeGrowth charges the tenant with the memory that its call has added. It returns false if the instance must not keep that.
 func (in *Instance) chargeGrowth() bool {
-	t := &in.tenants
-	more := int64(cap(in.memory.bytes) - t.capacity)
-	if more <= 0 {
+	t, tenant := &in.tenants, in.port.Caller.Mountpoint
+	size, more := len(in.memory.bytes)-t.size, int64(cap(in.memory.bytes)-t.capacity)
+	if size <= 0 {
 		return true
 	}
-	hold := t.pool.Hold(in.port.Caller.Mountpoint)
+	hold := t.pool.Hold(tenant)
 	if in.keeps { // it has the data of others, and the number of such instances is fixed
 		hold.Charge(more)
 	} else if hold.Reserve(more) != nil {
 		return false
 	}
-	t.growths = append(t.growths, growth{t.capacity, hold})
+	t.growths = append(t.growths, growth{tenant, t.size, size, hold})
+	t.added[tenant] += size
 	return true
 }
