@@ -282,7 +282,7 @@ func (c *callbacks) take(port *resources.Port) (in *instance, from *pool, err er
 	if in, from, err = claim(c.home, timeout, c.pool); err != errGone {
 		return in, from, err
 	}
-	if in, err = c.pool.take(timeout); err == nil {
+	if in, err = c.pool.take("", timeout); err == nil {
 		c.home = in.Port()
 	}
 	return in, c.pool, err

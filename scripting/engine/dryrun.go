@@ -15,7 +15,7 @@ func (e *Engine) dryRun() any {
 	x.deps.Log, x.deps.Metrics, x.deps.Alarms, x.deps.Inline, x.deps.Changed = slog.New(slog.DiscardHandler),
 		new(Metrics), nil, true, nil
 	x.deps.HookErrors = new(metric.Counter)
-	x.deps.Instances = nil // those of a dry run are never closed
+	x.deps.States, x.deps.Instances = nil, nil // those of a dry run are never closed
 	x.observers.init(x)
 	x.cfg.Store(e.cfg.Load())
 	x.mask.Store(e.mask.Load())

@@ -37,8 +37,8 @@ type Deps struct {
 	Resources *resources.Host
 	// Notifications is the memory for the queued notifications of tenants, and Calls that for their calls in progress.
 	Notifications, Calls fair.Pool
-	// Instances is the memory that calls for tenants leave in WebAssembly instances.
-	Instances fair.Pool
+	// States is the memory of the states that calls for tenants create, and Instances what they leave in WebAssembly instances.
+	States, Instances fair.Pool
 	// Inline makes the engine call observing hooks synchronously, even for scripts that may block. Timers are then
 	// called only by RunTimer.
 	Inline bool

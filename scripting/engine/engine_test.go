@@ -265,7 +265,7 @@ func TestDoor(t *testing.T) {
 		func(c *Config) { c.MaxStates, c.Timeout = 2, 20*time.Millisecond })
 	v := r.script("a.lua").current.Load()
 	for range 2 {
-		in, err := v.registerPool.take(time.Second)
+		in, err := v.registerPool.take("", time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -321,7 +321,10 @@ func TestBreach_Aside(t *testing.T) {
 		}
 		replace := v.pool.replace
 		var later []func()
-		v.pool.replace = func(f func()) { later = append(later, f) }
+		v.pool.replace = func(f func()) bool {
+			later = append(later, f)
+			return true
+		}
 		r.expect(alice, "loop", "deny error")
 		if got := made(); got != want-1 || len(later) != 1 || v.pool.created.Load() != want {
 			t.Errorf("%q: %d states are free, %d are to be made", head, got, len(later))

@@ -120,6 +120,7 @@ func (p *luaProgram) load(v *version) (runner, properties, error) {
 	} else {
 		s.Freeze()
 	}
+	set.bytes = s.Size()
 	s.OnWait(v.onWait)
 	return in, set, nil
 }

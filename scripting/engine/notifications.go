@@ -158,17 +158,18 @@ func (o *observers) close(scripts []*Script) {
 }
 
 // inBackground runs f in a goroutine of its own. It creates missing Lua states, which would take too long
-// on a loop.
-func (o *observers) inBackground(f func()) {
+// on a loop. After close it does nothing.
+func (o *observers) inBackground(f func()) (started bool) {
 	if o.engine.deps.Inline {
 		f()
-		return
+		return true
 	}
 	o.mu.RLock()
 	defer o.mu.RUnlock()
 	if !o.closed {
 		o.done.Go(f)
 	}
+	return !o.closed
 }
 
 // enqueue queues f after earlier notifications about the same client. If the queue is full, or the client's tenant has no

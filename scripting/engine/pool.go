@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
 
 // maxWaitingCalls is the number of calls of a script that may wait for a free state. Further calls fail.
@@ -17,7 +18,14 @@ const maxWaitingCalls = 1000
 // instance is a runner in a pool. Owned by the call that has taken it.
 type instance struct {
 	runner
-	from *cell // where ready has found it; may be nil
+	from   *cell        // where ready has found it; may be nil
+	memory *ledger.Hold // of the tenant whose call has created it; may be nil
+}
+
+// Close frees the state and releases its charge.
+func (in *instance) Close() {
+	in.runner.Close()
+	in.memory.Close()
 }
 
 // cell holds a free state. It fills a cache line.
@@ -34,10 +42,14 @@ type pool struct {
 	created atomic.Int64 // states that exist or are being created
 	keep    bool         // states are kept between calls and were all created in advance
 	grow    func() (*instance, error)
-	// replace runs a function that creates a replacement for a discarded state. failed is called if
-	// that fails.
-	replace func(func())
+	// replace runs a function that creates a replacement for a discarded state, and returns false if the engine has
+	// stopped. failed is called if the creation fails.
+	replace func(func()) bool
 	failed  func(error)
+	// A tenant whose call creates a state beyond the first uncharged ones reserves stateBytes in memory.
+	memory     fair.Pool
+	stateBytes int64
+	uncharged  int64
 
 	wish       atomic.Pointer[wish] // see claim
 	retired    atomic.Bool
@@ -102,8 +114,9 @@ func (p *pool) ready() *instance {
 	return p.grab()
 }
 
-// take returns a free state, a new one, or the first that is returned within the given time.
-func (p *pool) take(timeout time.Duration) (*instance, error) {
+// take returns a free state, a new one, or the first that is returned within the given time. tenant is "" for other
+// callers. A tenant that has no room for a new state waits.
+func (p *pool) take(tenant string, timeout time.Duration) (*instance, error) {
 	if p.retired.Load() {
 		return nil, errRetired
 	}
@@ -112,14 +125,44 @@ func (p *pool) take(timeout time.Duration) (*instance, error) {
 	}
 	// With keep all states were created in advance, but a discarded one may be missing.
 	if n := p.created.Add(1); n <= int64(len(p.free)) {
-		in, err := p.grow()
-		if err != nil {
-			p.created.Add(-1)
+		if memory, ok := p.reserve(tenant, n); ok {
+			return p.create(memory)
 		}
-		return in, err
 	}
 	p.created.Add(-1)
-	return p.wait(timeout)
+	return p.wait(tenant, timeout)
+}
+
+// reserve charges a tenant with the nth state, and reports whether it has room for that. memory is nil if the state is not charged.
+func (p *pool) reserve(tenant string, n int64) (memory *ledger.Hold, ok bool) {
+	if tenant == "" || p.keep || n <= p.uncharged {
+		return nil, true
+	}
+	memory = p.memory.Hold(tenant)
+	return memory, memory.Reserve(p.stateBytes) == nil
+}
+
+// create creates a state that is already counted in created and charged to memory. An error reverses both.
+func (p *pool) create(memory *ledger.Hold) (*instance, error) {
+	in, err := p.grow()
+	if err != nil {
+		p.created.Add(-1)
+		memory.Close()
+		return nil, err
+	}
+	in.memory = memory
+	return in, nil
+}
+
+// sizeFor returns the number of states that a tenant can count on: the maximum, or the existing ones if it has no room for another.
+func (p *pool) sizeFor(tenant string) int {
+	n := p.created.Load()
+	memory, ok := p.reserve(tenant, n+1)
+	memory.Close()
+	if ok {
+		return len(p.free)
+	}
+	return min(int(n), len(p.free))
 }
 
 // waitersPerTenant is how many calls of one tenant may be in the queue of a pool.
@@ -129,7 +172,7 @@ const waitersPerTenant = 2
 // delay the calls of others.
 func (p *pool) takeInTurn(tenant string, timeout time.Duration) (*instance, error) {
 	if tenant == "" {
-		return p.take(timeout)
+		return p.take("", timeout)
 	}
 	deadline := time.Now().Add(timeout)
 	ctx, cancel := context.WithDeadline(context.Background(), deadline)
@@ -139,7 +182,7 @@ func (p *pool) takeInTurn(tenant string, timeout time.Duration) (*instance, erro
 		return nil, errTimeout
 	}
 	defer release()
-	return p.take(time.Until(deadline))
+	return p.take(tenant, time.Until(deadline))
 }
 
 // takeShare is takeInTurn for a call that may block. A tenant gets three quarters of the states for those, and at least one. Unless
@@ -148,7 +191,7 @@ func (p *pool) takeShare(tenant string, timeout time.Duration) (in *instance, re
 	deadline := time.Now().Add(timeout)
 	ctx, cancel := context.WithDeadline(context.Background(), deadline)
 	defer cancel()
-	if release, err = p.holders.Take(ctx, tenant, max(1, len(p.free)*3/4)); err != nil {
+	if release, err = p.holders.Take(ctx, tenant, max(1, p.sizeFor(tenant)*3/4)); err != nil {
 		return nil, nil, errTimeout
 	}
 	if in, err = p.takeInTurn(tenant, time.Until(deadline)); err != nil {
@@ -158,7 +201,7 @@ func (p *pool) takeShare(tenant string, timeout time.Duration) (in *instance, re
 	return in, release, nil
 }
 
-func (p *pool) wait(timeout time.Duration) (*instance, error) {
+func (p *pool) wait(tenant string, timeout time.Duration) (*instance, error) {
 	if p.waiting.Add(1) > int64(p.maxWaiting) {
 		p.waiting.Add(-1)
 		return nil, errBusy
@@ -180,7 +223,7 @@ func (p *pool) wait(timeout time.Duration) (*instance, error) {
 	select {
 	case in := <-mine:
 		if in == nil { // a state was discarded: a new one may be created
-			return p.take(timeout)
+			return p.take(tenant, timeout)
 		}
 		return in, nil
 	case <-t.C:
@@ -266,22 +309,26 @@ func (p *pool) handToWaiter(in *instance) bool {
 }
 
 // discard closes a state after an error and lets replace create another one, outside of the
-// caller's loop. If that fails, the next call that needs a state tries again.
+// caller's loop. If that fails, the next call that needs a state tries again. The charge passes to the new state.
 func (p *pool) discard(in *instance) {
-	in.Close()
 	if p.retired.Load() {
+		in.Close()
 		return
 	}
-	p.replace(func() {
-		next, err := p.grow()
+	in.runner.Close()
+	memory := in.memory
+	started := p.replace(func() {
+		next, err := p.create(memory)
 		if err != nil {
-			p.created.Add(-1)
 			p.handToWaiter(nil) // wake a waiting call, which may create a state
 			p.failed(fmt.Errorf("a state was discarded and cannot be replaced: %w", err))
 			return
 		}
 		p.put(next)
 	})
+	if !started {
+		memory.Close()
+	}
 }
 
 // retire closes the free states, and every other state when it is returned. The version is no

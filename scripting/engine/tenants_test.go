@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
+	"github.com/lunemq/lunemq/scripting/wasm/wasmtest"
 )
 
 // Clients of two tenants.
@@ -216,4 +217,59 @@ func TestAuthCache_RulesOfATenantAreCharged(t *testing.T) {
 		t.Errorf("%d, %d and %d clients were admitted; %d bytes are charged", first, second, operator, pool.Used())
 	}
 	r.logged("script_auth_cache")
+}
+
+func TestPool_NewStatesAreCharged(t *testing.T) {
+	const size = 2 << 20 // at least
+	for name, script := range map[string]string{
+		"a.lua":  `big = string.rep("x", 2 * 1024 * 1024) ` + hooked(""),
+		"a.wasm": string(wasmtest.Module{Pages: size >> 16, Functions: []wasmtest.Function{wasmtest.Hook("auth_on_publish", wasmtest.Answer(0, 0)...)}}.Bytes()),
+	} {
+		memory, tenants := tenantPool(4 * size)
+		r := startClockFor(t, Deps{States: tenants}, name, script, func(c *Config) { c.MaxStates = maxStates })
+		p := r.script(name).current.Load().pool
+		var taken []*instance
+		take := func(tenant string) error {
+			in, err := p.take(tenant, 0)
+			if err == nil {
+				taken = append(taken, in)
+			}
+			return err
+		}
+		for range p.uncharged + 10 {
+			_ = take("acme")
+		}
+		charged := int64(len(taken)) - p.uncharged
+		if charged < 1 || charged > 3 || memory.UsedIn("acme") < charged*size {
+			t.Errorf("%s: the tenant has created %d further states, and %d bytes are charged", name, charged, memory.UsedIn("acme"))
+		}
+		before := memory.Used()
+		if err := take(""); err != nil {
+			t.Errorf("%s: default mountpoint: %v", name, err)
+		}
+		for _, in := range taken {
+			p.discard(in)
+		}
+		if n := memory.Used(); n != before {
+			t.Errorf("%s: %d bytes are charged for the replacements, want %d", name, n, before)
+		}
+		r.Close()
+		if n := memory.Used(); n != 0 {
+			t.Errorf("%s: %d bytes are charged after the end", name, n)
+		}
+	}
+}
+
+func TestPool_TenantWithoutRoomLeavesAState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPool(64, 10, func() (*instance, error) { return new(instance), nil })
+		_, p.memory = tenantPool(1)
+		p.stateBytes, p.uncharged = 100, 4
+		_ = p.prefill(4)
+		for i, tenant := range []string{"acme", "acme", "acme", "acme", "beta"} {
+			if _, _, err := p.takeShare(tenant, time.Second); (err != nil) != (i == 3) {
+				t.Errorf("call %d: %v", i, err)
+			}
+		}
+	})
 }

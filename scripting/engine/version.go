@@ -66,16 +66,17 @@ type runner interface {
 
 // version is one revision of a script's file, compiled and initialised. Safe for concurrent use.
 type version struct {
-	engine    *Engine
-	name      string                 // name of the file in errors
-	cfg       atomic.Pointer[Config] // the current configuration, if it does not require loading the script again
-	sum       [32]byte
-	program   program
-	has       [slots]bool
-	topics    hookTopics
-	dialect   dialect
-	usesCache bool // it mentions auth_cache
-	pool      *pool
+	engine     *Engine
+	name       string                 // name of the file in errors
+	cfg        atomic.Pointer[Config] // the current configuration, if it does not require loading the script again
+	sum        [32]byte
+	program    program
+	has        [slots]bool
+	topics     hookTopics
+	dialect    dialect
+	usesCache  bool  // it mentions auth_cache
+	stateBytes int64 // memory of a new state
+	pool       *pool
 	// registerPool has the instances for auth_on_register and on_auth, so that slow registrations do
 	// not use the instances of other calls. It equals pool if the script keeps its state or never
 	// waits.
@@ -108,10 +109,11 @@ type properties struct {
 	has     [slots]bool
 	topics  hookTopics
 	dialect dialect
-	keep    bool // a fixed number of instances keep their state
-	states  int  // that number
-	heavy   bool // creating an instance is expensive
-	single  bool // one pool serves all hooks
+	keep    bool  // a fixed number of instances keep their state
+	states  int   // that number
+	heavy   bool  // creating an instance is expensive
+	single  bool  // one pool serves all hooks
+	bytes   int64 // memory of the instance after loading
 }
 
 // newVersion compiles and initialises a script. Errors contain the line.
@@ -135,7 +137,7 @@ func (e *Engine) newVersion(cfg *Config, name string, f source) (*version, error
 		}
 		return nil, err
 	}
-	v.has, v.topics, v.dialect = set.has, set.topics, set.dialect
+	v.has, v.topics, v.dialect, v.stateBytes = set.has, set.topics, set.dialect, set.bytes
 	v.usesCache = v.program.mentions([]string{"auth_cache"})
 	if set.keep && v.hasSideEffects && (v.has[onDeliver] || v.has[onDeliver|m5]) && v.onWorkers.CompareAndSwap(false, true) {
 		// Called directly, on_deliver would wait for the state of the call that has published the message.
@@ -187,6 +189,8 @@ func (v *version) newPool() *pool {
 		return &instance{runner: r}, nil
 	}
 	p := newPool(v.cfg.Load().MaxStates, maxWaitingCalls, grow)
+	// One for each processor, and one for a hook that a script's own message calls.
+	p.memory, p.stateBytes, p.uncharged = v.engine.deps.States, v.stateBytes, int64(runtime.GOMAXPROCS(0))+1
 	p.replace = v.engine.observers.inBackground
 	p.failed = func(err error) { v.engine.deps.Log.Error("script error", "script", v.name, "err", err) }
 	return p

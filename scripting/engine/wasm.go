@@ -79,7 +79,7 @@ func (p wasmProgram) load(v *version) (runner, properties, error) {
 	if err != nil {
 		return nil, set, err
 	}
-	set.heavy = in.Steps() > heavyLoad
+	set.heavy, set.bytes = in.Steps() > heavyLoad, in.Size()
 	set.states, err = in.Instances()
 	set.keep = set.states != 0
 	if err == nil && (set.states < 0 || set.states > maxStates) {

@@ -166,6 +166,9 @@ func (s *State) held() (bytes, steps int64) {
 	return max(0, w.size-s.baseline), w.values / 4
 }
 
+// Size returns the memory of the State in bytes when it was last measured, which Freeze and Keep do.
+func (s *State) Size() int64 { return s.baseline }
+
 // holding calls f, which may run Lua code, while a library holds n bytes that are not in a Lua value.
 func (s *State) holding(n int, f func()) {
 	a := s.account
