@@ -88,6 +88,31 @@ func (permitAll) AuthOnSubscribe(context.Context, *hook.Subscribe) (hook.Verdict
 	return hook.Accept, nil
 }
 
+// Observe opens a trusted client that passes its messages to a function instead of copying them. Use it for clients
+// whose number a tenant controls: the copies of Connect are not in the ledger.
+//
+// observe must neither block nor change a message, and may still be called just after Close. Receive returns an empty
+// placeholder for each message, and must be called to acknowledge it.
+func (h *Host) Observe(ctx context.Context, mountpoint string, observe func(*mqtt.Message)) (*Client, error) {
+	nc, err := h.broker.core.DialTrusted(h.plugin.Name(), mountpoint, observer{observe: observe})
+	if err != nil {
+		return nil, err
+	}
+	return client.Open(ctx, nc, mqtt.V5, client.Credentials{})
+}
+
+// observer has the hooks of a client of Observe.
+type observer struct {
+	permitAll
+	observe func(*mqtt.Message)
+}
+
+// OnDeliver sends a placeholder, because a refused message would count as dropped.
+func (o observer) OnDeliver(_ context.Context, d *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
+	o.observe(d.Message)
+	return hook.Accept, &hook.DeliverResult{Topic: new("observed"), Payload: new([]byte), Properties: new([]byte)}
+}
+
 // Reserve reserves a client identifier ID, and each ID:SUFFIX, for trusted clients.
 func (h *Host) Reserve(key mqtt.SessionKey) { h.broker.core.Server.Reserve(key) }
 

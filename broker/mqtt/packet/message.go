@@ -88,6 +88,25 @@ func FindUserProperty(p []byte, name string) (value []byte, count int) {
 	return value, count
 }
 
+// FindCorrelationData returns the correlation data in valid input of DecodeProperties, without allocating.
+func FindCorrelationData(p []byte) (data []byte, found bool) {
+	r := reader{p: p, t: TypePublish, where: inMessage}
+	for id, ok := r.nextProperty(); ok; id, ok = r.nextProperty() {
+		switch id {
+		case propCorrelationData:
+			return r.binary(), true
+		case propPayloadFormat:
+			r.u8()
+		case propUserProperty:
+			r.binary()
+			r.binary()
+		default:
+			r.binary()
+		}
+	}
+	return nil, false
+}
+
 // messageProperty reads and checks the value of a property that travels with
 // the message, and keeps a copy unless m is nil.
 func (r *reader) messageProperty(id property, m *MessageProperties) {

@@ -2,14 +2,15 @@ package httppub
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"fmt"
 	"net/http"
+	"sync"
 	"time"
 
-	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
@@ -53,31 +54,36 @@ func (p *plugin) request(ctx context.Context, body *requestBody, q *publishReque
 	}
 	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	response, err := p.exchange(waiting, body.client, m, &props)
+	response, err := p.exchange(waiting, body, m, &props)
 	if err != nil && waiting.Err() != nil {
 		return nil, refuse(http.StatusGatewayTimeout, "no response within "+timeout.String())
 	}
 	if err != nil {
 		return nil, err
 	}
-	response.Mountpoint = body.client.Mountpoint()
+	reserved := response.Size()
 	if response, err = body.client.Deliver(ctx, props.ResponseTopic, response); err != nil {
 		return nil, err
 	}
-	if err := body.hold((1 + encodedFactor) * len(response.Payload)); err != nil {
+	if err := body.hold(max(0, (1+encodedFactor)*response.Size()-reserved)); err != nil {
 		return nil, err
 	}
 	return map[string]any{"result": "ok", "response": describe(response)}, nil
 }
 
 // exchange subscribes, publishes and waits. The subscriber is a session of its own, so that a response reaches it from any node, and
-// the limits on sessions and queues apply.
-func (p *plugin) exchange(ctx context.Context, client *broker.Request, m *mqtt.Message, props *packet.MessageProperties) (*mqtt.Message, error) {
+// the limits on sessions and queues apply. The response shares its bytes with other receivers, and is reserved in body.
+func (p *plugin) exchange(ctx context.Context, body *requestBody, m *mqtt.Message, props *packet.MessageProperties) (*mqtt.Message, error) {
+	client := body.client
 	filter, err := client.MayRead(ctx, props.ResponseTopic)
 	if err != nil {
 		return nil, err
 	}
-	receiver, err := p.host.Connect(ctx, broker.ClientOptions{Trusted: true, Mountpoint: client.Mountpoint()})
+	waiting, stop := context.WithCancel(ctx)
+	defer stop()
+	response := &awaitedResponse{body: body, correlation: props.CorrelationData, arrived: stop}
+	defer response.close()
+	receiver, err := p.host.Observe(ctx, client.Mountpoint(), response.offer)
 	if err != nil {
 		return nil, fmt.Errorf("opening a session for the response: %w", err)
 	}
@@ -93,17 +99,44 @@ func (p *plugin) exchange(ctx context.Context, client *broker.Request, m *mqtt.M
 	if deliveries == 0 {
 		return nil, refuse(http.StatusNotFound, "the topic has no subscriber")
 	}
-	for {
-		response, err := receiver.Receive(ctx)
-		if err != nil {
-			return nil, err
-		}
-		// A client of MQTT 3.x cannot return correlation data.
-		if got, _ := packet.DecodeProperties(response.Properties); !got.HasCorrelationData || bytes.Equal(got.CorrelationData, props.CorrelationData) {
-			return response, nil
-		}
+	for err == nil {
+		_, err = receiver.Receive(waiting)
 	}
+	response.close()
+	if response.message == nil {
+		return nil, cmp.Or(response.err, err)
+	}
+	return response.message, nil
 }
+
+// awaitedResponse keeps the first response to a request. Safe for concurrent use.
+type awaitedResponse struct {
+	body        *requestBody
+	correlation []byte
+	arrived     func()
+
+	once    sync.Once
+	message *mqtt.Message // valid after close; nil = none
+	err     error         // valid after close; why the response was not kept
+}
+
+// offer keeps a message if it is the response, and the request may reserve its memory.
+func (r *awaitedResponse) offer(m *mqtt.Message) {
+	// A client of MQTT 3.x cannot return correlation data.
+	if data, found := packet.FindCorrelationData(m.Properties); found && !bytes.Equal(data, r.correlation) {
+		return
+	}
+	r.once.Do(func() {
+		r.err = r.body.reserve(m.Size())
+		if r.err == nil {
+			r.message = &mqtt.Message{Mountpoint: m.Mountpoint, Topic: m.Topic, Payload: m.Payload, Properties: m.Properties, QoS: min(m.QoS, mqtt.AtLeastOnce)}
+		}
+		r.arrived()
+	})
+}
+
+// close makes offer ignore further messages.
+func (r *awaitedResponse) close() { r.once.Do(func() {}) }
 
 // describe returns the JSON object of a response.
 func describe(m *mqtt.Message) map[string]any {

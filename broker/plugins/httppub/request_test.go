@@ -1,13 +1,17 @@
 package httppub_test
 
 import (
+	"runtime"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
@@ -42,5 +46,40 @@ func TestRequest(t *testing.T) {
 		if n := b.Registry.Len(); n != 1 {
 			t.Errorf("%d sessions remain", n)
 		}
+	})
+}
+
+// TestRequest_OtherMessagesAreNotCopied: the memory for a message on a response topic does not grow with the requests that wait there.
+func TestRequest_OtherMessagesAreNotCopied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const requests, size = 100, 256 << 10
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Set: []string{"http_pub.max_request_timeout=5"}})
+		c, _ := b.Connect(packet.Connect{ClientID: "d"})
+		c.Subscribe(0, "ask")
+		var waiting sync.WaitGroup
+		for range requests {
+			waiting.Go(func() {
+				if w := b.HTTPRequest("client_id=app&topic=ask&response_topic=answer", "x"); !strings.Contains(w.Body.String(), `"payload":"eWVz"`) {
+					t.Errorf("%d %.100s", w.Code, w.Body)
+				}
+			})
+			c.Take()
+		}
+		other := packet.MessageProperties{HasCorrelationData: true, CorrelationData: []byte("other"),
+			UserProperties: slices.Repeat([]mqtt.UserProperty{{Key: "k", Value: strings.Repeat("v", size/8)}}, 8)}
+		large := packet.Publish{Topic: "answer", QoS: 1, Payload: make([]byte, size), Properties: other.Append(nil)}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		c.Publish(large)
+		synctest.Wait()
+		runtime.ReadMemStats(&after)
+		if n := after.TotalAlloc - before.TotalAlloc; n > requests*size/2 {
+			t.Errorf("%d bytes were allocated for a message of %d", n, 2*size)
+		}
+		for range 50 { // more than the in-flight window
+			c.Publish(packet.Publish{Topic: "answer", QoS: 1, Properties: (&packet.MessageProperties{HasCorrelationData: true}).Append(nil)})
+		}
+		c.Publish(packet.Publish{Topic: "answer", QoS: 1, Payload: []byte("yes")})
+		waiting.Wait()
 	})
 }
