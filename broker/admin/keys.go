@@ -121,8 +121,16 @@ func (k *Keys) Create(ctx context.Context, now time.Time, g Grant) (string, shar
 	return key, receipt, err
 }
 
+const generatedKeyBytes = 32
+
+// LooksGenerated reports whether a text has the form of the keys of Create, which cannot be guessed.
+func LooksGenerated(key string) bool {
+	raw, err := base64.RawURLEncoding.Strict().DecodeString(key)
+	return err == nil && len(raw) == generatedKeyBytes
+}
+
 func (k *Keys) generate() (string, error) {
-	raw := make([]byte, 32)
+	raw := make([]byte, generatedKeyBytes)
 	if _, err := io.ReadFull(k.random, raw); err != nil {
 		return "", fmt.Errorf("admin: generate API key: %w", err)
 	}

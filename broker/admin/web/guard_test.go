@@ -142,6 +142,42 @@ func TestLimit_GuessingKeys(t *testing.T) {
 	})
 }
 
+// TestLimit_GeneratedKeys: wrong keys do not delay a generated key that was accepted from the same address, even on a
+// new connection. Wrong keys of the same form get no faster answer.
+func TestLimit_GeneratedKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var n int
+		o := fixture(t, &n)
+		o.Limit = &Limiter{PerSecond: func() int { return 1000 }}
+		generated, _, err := o.Keys.(*admin.Keys).Create(t.Context(), o.Now(), admin.Grant{Scopes: []string{"mgmt"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		h := New(o)
+		try := func(port int, key string) (status int, delayed bool) {
+			r, w, began := httptest.NewRequest("GET", "/api/v1/cluster/show", nil), httptest.NewRecorder(), time.Now()
+			r.RemoteAddr = fmt.Sprint("192.0.2.1:", port)
+			r.Header.Set("X-Api-Key", key)
+			h.ServeHTTP(w, r)
+			return w.Code, time.Since(began) > 0
+		}
+		try(1, generated)
+		for port := 2; port < 40; port++ { // the guesser has a key, and suspends the passes of its connections
+			try(port, "good")
+			try(port, fmt.Sprint("wrong", port))
+		}
+		if status, delayed := try(100, generated); status != http.StatusOK || delayed {
+			t.Errorf("the generated key: status %d, delayed %t", status, delayed)
+		}
+		if status, delayed := try(101, strings.Repeat("A", len(generated))); status != http.StatusUnauthorized || !delayed {
+			t.Errorf("a wrong key: status %d, delayed %t", status, delayed)
+		}
+		if status, delayed := try(102, "good"); status != http.StatusOK || !delayed {
+			t.Errorf("a chosen key: status %d, delayed %t", status, delayed)
+		}
+	})
+}
+
 // TestHost: a web page whose host name resolves to this machine can only read metrics and health
 // checks without a key.
 func TestHost(t *testing.T) {
