@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
@@ -28,13 +29,14 @@ import (
 // except that of a context that has ended.
 type Local struct {
 	endpoint
-	cfg      *session.Config
-	params   session.Params // valid after Login
-	rate     int            // max_message_rate, 0 = unlimited
-	policy   *router.Policy // for share groups, nil = the router's
-	loggedIn bool
-	held     int          // bytes, see Hold
-	reserved *reservation // nil without large input, see Reserve
+	cfg        *session.Config
+	params     session.Params // valid after Login
+	rate       int            // max_message_rate, 0 = unlimited
+	policy     *router.Policy // for share groups, nil = the router's
+	loggedIn   bool
+	held       int          // bytes, see Hold
+	loginInput *ledger.Hold // nil without large input before Login
+	reserved   *reservation // nil without large input, see Reserve
 }
 
 // Refusal is the error for a login or a message of an in-process client that the broker does not
@@ -74,9 +76,7 @@ func NewLocal(s *Server, d *Listener, peer *hook.Client) *Local {
 // Close releases what Hold and Reserve have taken. Plugins then drop what they keep for the client.
 func (c *Local) Close() {
 	c.srv.Pressure.AddHeld(-int64(c.held))
-	if !c.loggedIn {
-		c.srv.loginInput.Add(-int64(c.held))
-	}
+	c.loginInput.Close()
 	c.held = 0
 	c.EndInput()
 	if c.srv.Trace.On() {
@@ -116,10 +116,11 @@ func (c *Local) Hold(n int) error {
 	w.AddHeld(int64(n))
 	most := w.Allowance()
 	full := most > 0 && c.held > most
-	if !c.loggedIn {
-		all := c.srv.loginInput.Add(int64(n))
-		_, limit := w.Memory()
-		full = full || limit > 0 && all > limit/inputShare && c.held >= smallLogin
+	if charge := loginCharge(c.held); charge > 0 && !c.loggedIn && !full {
+		if c.loginInput == nil {
+			c.loginInput = c.srv.loginInput.Hold(c.listener.loginPayer())
+		}
+		full = c.loginInput.Reserve(charge-c.loginInput.Size()) != nil
 	}
 	if !full {
 		return nil
@@ -205,7 +206,7 @@ func (c *Local) Login(ctx context.Context, as Credentials) error {
 		c.srv.Metrics.ClientNotOwner.Inc(1)
 		return c.refuseLogin(v)
 	}
-	c.srv.loginInput.Add(-int64(c.held))
+	c.loginInput.Close()
 	c.loggedIn = true
 	return nil
 }

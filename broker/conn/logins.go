@@ -26,7 +26,7 @@ const (
 )
 
 // logins are the connections of a listener whose clients are not logged in. Safe for concurrent
-// use; its lock is a leaf.
+// use; under its lock only that of Server.loginInput is taken.
 type logins struct {
 	mu    sync.Mutex
 	input map[*Conn]int // bytes received from each connection
@@ -84,9 +84,22 @@ func (l *logins) enter(c *Conn, free int) (worst *Conn) {
 // smallLogin is how many bytes each client may send to log in, whatever others send.
 const smallLogin = 8 << 10
 
-// addInput counts input of a login. If all logins have sent more than most bytes, it returns one to
-// close.
-func (l *logins) addInput(c *Conn, n int, most int64) (worst *Conn) {
+// loginCharge returns the bytes in Server.loginInput for the input of a login. Ordinary logins do not use the pool.
+func loginCharge(sent int) int64 {
+	if sent < smallLogin {
+		return 0
+	}
+	return int64(sent)
+}
+
+// loginPayer returns who is charged in Server.loginInput. Each listener has a share, because a login can only replace
+// those of its own listener.
+func (l *Listener) loginPayer() mqtt.Principal {
+	return mqtt.Identity{Mountpoint: l.Mountpoint, Source: mqtt.SourceAnonymous, Name: l.Info.Name}.Principal()
+}
+
+// addInput counts input of a login. If that exceeds the listener's share, it returns a login to close.
+func (l *logins) addInput(c *Conn, n int) (worst *Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	had, is := l.input[c]
@@ -95,9 +108,11 @@ func (l *logins) addInput(c *Conn, n int, most int64) (worst *Conn) {
 	}
 	l.input[c] = had + n
 	l.bytes.Add(c.info.Network(), int64(n))
-	if c.srv.loginInput.Add(int64(n)) <= most || had+n < smallLogin {
+	more := loginCharge(had+n) - loginCharge(had)
+	if more == 0 || c.srv.loginInput.Reserve(c.listener.loginPayer(), more) == nil {
 		return nil
 	}
+	c.srv.loginInput.Charge(c.listener.loginPayer(), more) // it has been read already
 	return l.evict(c, &l.bytes, smallLogin)
 }
 
@@ -118,7 +133,9 @@ func (l *logins) remove(c *Conn) {
 	l.count.Add(network, -1)
 	if sent > 0 { // rare: most CONNECT packets arrive in one read
 		l.bytes.Add(network, -int64(sent))
-		c.srv.loginInput.Add(-int64(sent))
+	}
+	if n := loginCharge(sent); n > 0 {
+		c.srv.loginInput.Release(c.listener.loginPayer(), n)
 	}
 }
 
@@ -143,15 +160,12 @@ func (l *Listener) enter(c *Conn, now time.Time) {
 	}
 }
 
-// inputShare is the part of memory_limit that all logins together may send: a 16th.
-const inputShare = 16
-
 // accountLoginInput counts input of a client that is not logged in, and closes a login if there is too
 // much. Called without the lock.
 func (in *reader) accountLoginInput(now time.Time, n int) {
 	if _, limit := in.conn.srv.Pressure.Memory(); limit > 0 {
-		if x := in.conn.listener.logins.addInput(in.conn, n, limit/inputShare); x != nil {
-			x.refuseLogin(now, hook.Verdict{Decision: hook.Deny, Outage: hook.InputOutage, Reason: "unauthenticated connections use 1/16 of memory_limit, and this client or its network uses most of that"})
+		if x := in.conn.listener.logins.addInput(in.conn, n); x != nil {
+			x.refuseLogin(now, hook.Verdict{Decision: hook.Deny, Outage: hook.InputOutage, Reason: "the listener's unauthenticated connections use their share of 1/16 of memory_limit, and this client or its network uses most of that"})
 		}
 	}
 }

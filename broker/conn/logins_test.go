@@ -18,7 +18,7 @@ func TestLogins_Crowd(t *testing.T) {
 		}
 		client := idle(s)
 		l.enter(client, 100)
-		l.addInput(client, 60, 1<<20)
+		l.addInput(client, 60)
 		if l.enter(idle(s), 0) == client {
 			gone++
 		}

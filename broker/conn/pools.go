@@ -16,6 +16,8 @@ func (s *Server) ChargeTo(l *ledger.Ledger) {
 	s.queues = l.Pool(ledger.Budget{Name: "queues.long", Resource: ledger.Memory, Limit: s.longQueueLimit, Separate: true})
 	s.connectionMemory = l.Pool(ledger.Budget{Name: "connection_memory", Resource: ledger.Memory, Limit: s.partOfMemory(2)})
 	s.handshakes = l.Pool(ledger.Budget{Name: "handshakes", Resource: ledger.Memory, Limit: s.partOfMemory(16)})
+	// Separate, or clients without credentials could use up a tenant's share of memory.
+	s.loginInput = l.Pool(ledger.Budget{Name: "login_input", Resource: ledger.Memory, Limit: s.partOfMemory(16), Separate: true})
 	// Separate, because a tenant that has reached its share of memory must still be able to replace its connections.
 	s.registrations = l.Pool(ledger.Budget{Name: "registrations", Resource: ledger.Memory, Limit: s.partOfMemory(16), Separate: true})
 	s.reservations.ledger = l

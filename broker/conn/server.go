@@ -95,9 +95,9 @@ type Server struct {
 	connections      *ledger.Pool // by mountpoint, except the default one
 	connectionMemory *ledger.Pool // likewise
 	handshakes       *ledger.Pool
+	loginInput       *ledger.Pool // of clients that are not logged in, see loginCharge
 	registrations    *ledger.Pool // of tenants
 	queues           *ledger.Pool // the memory of long queues; a message counts for each queue that has it
-	loginInput       atomic.Int64 // bytes received from clients that are not logged in
 	conflicts        conflicts
 	paces            paces
 	warnedUsernames  atomic.Bool // the warning about ignored user names has been logged
