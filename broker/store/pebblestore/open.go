@@ -7,6 +7,7 @@ import (
 	iofs "io/fs"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -206,20 +207,25 @@ func (s *Store) openDB(exists bool) (db *pebble.DB, err error) {
 	return openPebble(s.dir, o, s.failing)
 }
 
-// openPebble opens a database twice, the first time without compactions, statistics or the removal of logs. failing is that of newScheduler.
+// openPebble opens a database so that a failure leaves no work in the background and no damage. failing is that of newScheduler.
 //
-// The first time creates it or flushes its logs. A flush would start that work in the background, and Pebble does not wait for it
-// if the rest of Open fails: it would use caches that are closed. Also, the first log of a new database has an older format, in
-// which damage looks like the log's end.
+// Pebble's Open flushes the logs, and can fail after that. It then closes its caches without waiting for the compactions and
+// the collection of statistics that the flush has started. So compactions are held until Open has returned. Statistics cannot be
+// held: the database is first opened without them, after which the flush has nothing to write. That also replaces the first
+// log of a new database, which has an older format in which damage looks like the log's end.
 func openPebble(dir string, o *pebble.Options, failing <-chan struct{}) (*pebble.DB, error) {
-	open := func(o *pebble.Options) (*pebble.DB, error) {
-		o.Experimental.CompactionScheduler = newScheduler(failing)
+	logs := &logKeeper{FS: o.FS}
+	o.FS = logs
+	open := func(o *pebble.Options) (*pebble.DB, *scheduler, error) {
+		s := newScheduler(failing)
+		s.held, o.Experimental.CompactionScheduler = true, s
 		o.EnsureDefaults()
-		return pebble.Open(dir, o)
+		db, err := pebble.Open(dir, o)
+		return db, s, err
 	}
 	first := o.Clone()
-	first.DisableTableStats, first.DisableAutomaticCompactions, first.FS = true, true, keepLogs{o.FS}
-	db, err := open(first)
+	first.DisableTableStats = true
+	db, _, err := open(first)
 	if err != nil {
 		return nil, err
 	}
@@ -227,23 +233,50 @@ func openPebble(dir string, o *pebble.Options, failing <-chan struct{}) (*pebble
 		return nil, err
 	}
 	o.ErrorIfExists, o.ErrorIfNotExists = false, true
-	return open(o)
+	db, compactions, err := open(o)
+	if err != nil {
+		return nil, err
+	}
+	logs.release()
+	compactions.release()
+	return db, nil
 }
 
-// keepLogs is a file system that removes no log. Pebble removes the logs that Open has flushed before it creates the next one.
-// After a crash or an error in between, the database would look as if it had lost its log.
-type keepLogs struct{ vfs.FS }
+// logKeeper is a file system that postpones the removal of logs until release. Pebble removes the logs that Open has flushed before it
+// creates the next one. After a crash or an error in between, the database would look as if it had lost its log. Safe for concurrent use.
+type logKeeper struct {
+	vfs.FS
+	mu       sync.Mutex
+	released bool
+	kept     []string
+}
 
 // Remove implements vfs.FS.
-func (fs keepLogs) Remove(name string) error {
-	if isLog(name) {
+func (k *logKeeper) Remove(name string) error {
+	k.mu.Lock()
+	keeps := !k.released && isLog(name)
+	if keeps {
+		k.kept = append(k.kept, name)
+	}
+	k.mu.Unlock()
+	if keeps {
 		return nil
 	}
-	return fs.FS.Remove(name)
+	return k.FS.Remove(name)
+}
+
+func (k *logKeeper) release() {
+	k.mu.Lock()
+	kept := k.kept
+	k.released, k.kept = true, nil
+	k.mu.Unlock()
+	for _, name := range kept {
+		_ = k.FS.Remove(name) // it may be listed twice; one that stays is removed at the next start
+	}
 }
 
 // Unwrap implements vfs.FS.
-func (fs keepLogs) Unwrap() vfs.FS { return fs.FS }
+func (k *logKeeper) Unwrap() vfs.FS { return k.FS }
 
 // tableEnd returns the key before which a table must end. Entries and shared messages get tables of their own. Their
 // numbers rise, so a new table of a growing queue overlaps no older one, and is not merged with them. A table

@@ -25,6 +25,7 @@ type scheduler struct {
 	running  int       // compactions
 	refused  bool      // a compaction was refused and waits
 	granting bool      // grant is running
+	held     bool      // no compaction starts until release
 	closed   bool
 	again    *time.Timer
 }
@@ -61,7 +62,7 @@ func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	if s.stoppedLocked() {
 		return false, nil
 	}
-	if s.running < s.db.GetAllowedWithoutPermission() {
+	if !s.held && s.running < s.db.GetAllowedWithoutPermission() {
 		s.running++
 		return true, s
 	}
@@ -80,6 +81,14 @@ func (s *scheduler) UpdateGetAllowedWithoutPermission() {
 	}
 }
 
+// release starts the compactions that were refused while the scheduler was held.
+func (s *scheduler) release() {
+	s.mu.Lock()
+	s.held = false
+	s.mu.Unlock()
+	s.grant()
+}
+
 // stoppedLocked reports whether no further compaction may start.
 func (s *scheduler) stoppedLocked() bool {
 	select {
@@ -93,7 +102,7 @@ func (s *scheduler) stoppedLocked() bool {
 // scheduleGrantLocked calls grant after d.
 func (s *scheduler) scheduleGrantLocked(d time.Duration) {
 	switch {
-	case s.stoppedLocked():
+	case s.stoppedLocked() || s.held:
 	case s.again == nil:
 		s.again = time.AfterFunc(d, s.grant)
 	default:

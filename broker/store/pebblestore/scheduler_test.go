@@ -96,3 +96,23 @@ func TestScheduler(t *testing.T) {
 		}
 	})
 }
+
+// TestScheduler_Held: a compaction that is due while the database opens starts only afterwards.
+func TestScheduler_Held(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, s := &database{allowed: 1, waiting: 1}, newScheduler(nil)
+		s.held = true
+		s.Register(2, d)
+		defer s.Unregister()
+		ok, _ := s.TrySchedule()
+		s.UpdateGetAllowedWithoutPermission()
+		synctest.Wait()
+		if ok || d.given != 0 {
+			t.Fatal("a compaction has started")
+		}
+		s.release()
+		if d.given != 1 {
+			t.Errorf("%d compactions after the release", d.given)
+		}
+	})
+}

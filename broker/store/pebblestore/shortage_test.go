@@ -60,36 +60,43 @@ func TestShortage(t *testing.T) {
 	}
 }
 
-// TestShortage_Open: a disk that is full at the start after a crash gives an error, and leaves no work in the background.
-// The store opens when there is space again.
+// TestShortage_Open: a disk that runs full during the start after a crash gives an error, and leaves no work in the background.
+// The store opens when there is space again, and then has only its new log.
 func TestShortage_Open(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewCrashableMem()
-		s := open(t, "store", Options{Sync: true, FS: mem})
-		do(t, s, put(key(0)), add(key(0), 1, message(10)), put(key(1)), add(key(1), 1, message(10)))
-		do(t, s, drop(key(1)))
-		crashed := mem.CrashClone(vfs.CrashCloneCfg{})
-		var readers atomic.Int32
-		full := injected(crashed, errorfs.InjectorFunc(func(op errorfs.Op) error {
-			switch {
-			case op.Kind == errorfs.OpOpen && isTable(op.Path):
-				readers.Add(1)
-			case op.Kind == errorfs.OpCreate && isLog(op.Path):
-				return &os.PathError{Op: "open", Path: op.Path, Err: syscall.ENOSPC}
+	for _, room := range []int32{0, 1} { // for so many logs
+		synctest.Test(t, func(t *testing.T) {
+			mem := vfs.NewCrashableMem()
+			s := open(t, "store", Options{Sync: true, FS: mem})
+			do(t, s, put(key(0)), add(key(0), 1, message(10)), put(key(1)), add(key(1), 1, message(10)))
+			do(t, s, drop(key(1)))
+			crashed := mem.CrashClone(vfs.CrashCloneCfg{})
+			var readers, logs atomic.Int32
+			full := injected(crashed, errorfs.InjectorFunc(func(op errorfs.Op) error {
+				switch {
+				case op.Kind == errorfs.OpOpen && isTable(op.Path):
+					readers.Add(1)
+				case op.Kind == errorfs.OpCreate && isLog(op.Path) && logs.Add(1) > room:
+					return &os.PathError{Op: "open", Path: op.Path, Err: syscall.ENOSPC}
+				}
+				return nil
+			}))
+			if _, err := Open("store", Options{Sync: true, FS: full}); !OutOfSpace(err) {
+				t.Fatal(err)
 			}
-			return nil
-		}))
-		if _, err := Open("store", Options{Sync: true, FS: full}); !OutOfSpace(err) {
-			t.Fatal(err)
-		}
-		synctest.Wait()
-		if readers.Load() > 0 {
-			t.Error("tables were read in the background")
-		}
-		if got := length(t, open(t, "store", Options{Sync: true, FS: crashed}), key(0)); got != 1 {
-			t.Errorf("%d entries", got)
-		}
-	})
+			synctest.Wait()
+			if readers.Load() > 0 {
+				t.Error("tables were read in the background")
+			}
+			s = open(t, "store", Options{Sync: true, FS: crashed})
+			if got := length(t, s, key(0)); got != 1 {
+				t.Errorf("%d entries", got)
+			}
+			synctest.Wait()
+			if list, err := s.numbered(isLog); len(list) != 1 {
+				t.Errorf("logs %v, %v", list, err)
+			}
+		})
+	}
 }
 
 // TestShortage_Close: a store that waits for file descriptors can be closed, and returns an error
