@@ -201,6 +201,27 @@ func TestLater_PublishAfterHalt(t *testing.T) {
 	})
 }
 
+// TestLater_DerivedAfterHalt: the same for a message that is not retained itself, such as a birth of Sparkplug.
+func TestLater_DerivedAfterHalt(t *testing.T) {
+	scenario.ThreeNodes(t, "halted", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		x.Node(3).Router.SetTaps(nil, router.Interceptor{Prefix: "birth", Derive: func(_ string, message func() *mqtt.Message) *mqtt.Message {
+			m := *message()
+			m.Topic, m.Retain = "state", true
+			return &m
+		}})
+		old, _ := x.Node(3).Connect(scenario.CleanStart)
+		scenario.Converge(x)
+		scenario.Isolate(x, 3)
+		began := time.Now()
+		scenario.Sleep(3 * time.Second)
+		scenario.Retain(t, scenario.Reconnect(t, x.Node(2), scenario.CleanStart), "state", "new")
+		x.Node(3).Cluster.Slept(time.Since(began))
+		old.Send(&packet.Publish{Topic: "birth", Payload: []byte("old")})
+		synctest.Wait()
+		scenario.HealAndExpectRetained(t, x, "state=new")
+	})
+}
+
 // TestLater_RepeatAfterHalt: a node that was halted gets a retained QoS 2 message, and loses the connection before it
 // acknowledges it. The client's repeat is acknowledged, so the message must be retained.
 func TestLater_RepeatAfterHalt(t *testing.T) {

@@ -54,24 +54,21 @@ func (in *reader) awaitLease(pub *publication) {
 	})
 }
 
-// stampRetained sets the stamp of a retained message. It returns false if awaitStamp must do that.
+// stampRetained sets the stamp of a message that the router replicates. It returns false if awaitStamp must do that.
 func (in *reader) stampRetained(pub *publication) (ok bool) {
-	r := in.conn.srv.Router.Replicator(pub.burst.Template.Topic)
-	if r == nil {
-		return true
-	}
-	pub.stamp, ok = r.Stamp(in.conn.m.Opened())
+	pub.stamp, ok = in.conn.srv.Router.Replicator().Stamp(in.conn.m.Opened())
 	return ok
 }
 
-// awaitStamp parks further input until a retained message has its stamp, and then accepts it. The message has no effect before:
+// awaitStamp parks further input until such a message has its stamp, and then accepts it. The message has no effect before:
 // if its packet identifier were stored, the client's repeat would be acknowledged although the write may be refused.
 // Called without the lock.
 func (in *reader) awaitStamp(pub *publication, byTopic bool) {
 	c := in.conn
+	pub.detach()
 	in.runOnWorker(func(time.Time) {
 		var err error
-		pub.stamp, err = c.srv.Router.Replicator(pub.burst.Template.Topic).AwaitStamp(c.info.Key, c.info.Ended)
+		pub.stamp, err = c.srv.Router.Replicator().AwaitStamp(c.info.Key, c.info.Ended)
 		if err != nil {
 			in.abandon(time.Now(), pub, err)
 			pub.span.End()

@@ -94,7 +94,7 @@ func (in *reader) decide(now time.Time, on executor, pub *publication, input []b
 		pub.span.End()
 		return
 	}
-	if m.Retain && !in.stampRetained(pub) {
+	if srv.Router.Replicates(m) && !in.stampRetained(pub) {
 		in.awaitStamp(pub, byTopic)
 		return
 	}

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,12 @@ type Interceptor struct {
 	Derive func(topic string, message func() *mqtt.Message) *mqtt.Message
 	// Will returns the payload with which a will is published. m is read-only.
 	Will func(now time.Time, m *mqtt.Message) []byte
+}
+
+// derives reports whether an interceptor may derive a message from one with a topic name.
+func (r *Router) derives(topic string) bool {
+	t := r.taps.Load()
+	return t != nil && slices.ContainsFunc(t.interceptors, func(x Interceptor) bool { return x.Derive != nil && strings.HasPrefix(topic, x.Prefix) })
 }
 
 // derive routes the messages that interceptors derive from those of a burst.

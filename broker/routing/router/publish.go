@@ -17,7 +17,7 @@ type Batch struct {
 	NoAck bool
 	// OncePerSession merges the deliveries for overlapping subscriptions even if they have different identifiers. One of these is kept.
 	OncePerSession bool
-	// Stamp is that of the next message, if it is retained in a cluster.
+	// Stamp is that of the next message and of those derived from it, if they are retained in a cluster.
 	Stamp Stamp
 	// Connection keeps the Pins of the publisher; nil if it has no connection.
 	Connection interface{ Pins() *Pins }

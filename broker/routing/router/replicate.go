@@ -36,13 +36,13 @@ type Stamp struct {
 	Will  bool   // the write replaces the message that this node has, even if that is later than Clock
 }
 
-// Replicator returns the Replicator of a topic's retained message, or nil if it has none.
-func (r *Router) Replicator(topic string) Replicator {
-	if !r.replicates(topic) {
-		return nil
-	}
-	return r.cluster.retained
+// Replicates reports whether routing m may make the Replicator write: m is retained, or an Interceptor may derive such a message.
+func (r *Router) Replicates(m *mqtt.Message) bool {
+	return r.cluster != nil && (m.Retain && !NodeLocal(m.Topic) || r.derives(m.Topic))
 }
+
+// Replicator returns the argument of Join. It must not be called without a cluster.
+func (r *Router) Replicator() Replicator { return r.cluster.retained }
 
 // replicates reports whether the Replicator is responsible for a topic's retained message.
 func (r *Router) replicates(topic string) bool {
