@@ -46,6 +46,7 @@ func TestAcked(t *testing.T) {
 		l.count(acked, 0)
 		sub.Send(&packet.Puback{Ack: ack}, &packet.Puback{Ack: ack})
 		sub.Quiet()
+		l.logs(acked + " " + name + " 1 1") // the end of a commit may flush PINGRESP before the hook is called
 		l.count(acked+" "+name+" 1 1", 1)
 
 		pub.Publish(packet.Publish{Topic: name, QoS: 2, Payload: make([]byte, 100_000)}) // the hook runs on a worker
