@@ -120,13 +120,13 @@ func (p *Port) Update(m *Metric, o Operation, v float64, labels ...string) (ok b
 	if err := m.CheckLabels(len(labels)); err != nil || f == nil {
 		return err == nil, err
 	}
-	switch now := p.set.host.Now(); o {
+	switch now, u := p.set.host.Now(), f.For(p.Caller.tenant()); o {
 	case Add:
-		return f.Add(now, v, labels...), nil
+		return u.Add(now, v, labels...), nil
 	case Assign:
-		return f.Set(now, v, labels...), nil
+		return u.Set(now, v, labels...), nil
 	case Observe:
-		return f.Observe(now, v, labels...), nil
+		return u.Observe(now, v, labels...), nil
 	}
 	return f.Remove(labels...), nil
 }

@@ -40,6 +40,14 @@ type Caller struct {
 	Retained   int64  // bytes that the timer's callback keeps alive
 }
 
+// tenant returns the mountpoint if it is a tenant, otherwise "".
+func (c *Caller) tenant() string {
+	if c.Tenant {
+		return c.Mountpoint
+	}
+	return ""
+}
+
 // Timer is a timer of a script. Its exported fields are immutable.
 type Timer struct {
 	Schedule

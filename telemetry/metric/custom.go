@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/quota"
 )
 
 // maxFamilies is the maximum number of custom metrics.
@@ -27,7 +29,7 @@ var ErrConflict = errors.New("conflicting metrics")
 // Custom has the metrics whose names and labels are only known at run time. All exporters show them.
 //
 // A metric belongs to the owners that have declared it, such as "script a.lua". Owners that declare the same name
-// with the same shape share its series. The zero value is ready. Safe for concurrent use. Locks: mu, then Family.mu.
+// with the same shape share its series. The zero value is ready. Safe for concurrent use. Locks: mu, Family.mu, sharesMu.
 type Custom struct {
 	Series   Gauge   // series in use; that of a histogram counts once for each value that exporters send
 	Overflow Counter // updates dropped because they needed a new series beyond a limit
@@ -42,6 +44,9 @@ type Custom struct {
 
 	mu       sync.Mutex
 	families map[string]*Family
+
+	sharesMu sync.RWMutex     // also held to change Series
+	shares   map[string]int64 // the part of Series that each tenant has created; without zeros
 }
 
 var customEntries = []Entry{
@@ -55,6 +60,55 @@ var customEntries = []Entry{
 func (c *Custom) SetLimit(series int) { c.limit.Store(int64(series)) }
 
 func (c *Custom) maxSeries() int64 { return cmp.Or(c.limit.Load(), defaultLimit) }
+
+// full reports whether n more series would exceed the limit, or a tenant's share of it.
+func (c *Custom) full(tenant string, n int64) bool {
+	c.sharesMu.RLock()
+	defer c.sharesMu.RUnlock()
+	return c.fullLocked(tenant, n)
+}
+
+func (c *Custom) fullLocked(tenant string, n int64) bool {
+	room := c.maxSeries() - c.Series.Value()
+	if tenant != "" {
+		room = quota.Room(c.shares[tenant], room)
+	}
+	return n > room
+}
+
+// reserve counts n more series, unless they do not fit.
+func (c *Custom) reserve(tenant string, n int64) bool {
+	c.sharesMu.Lock()
+	defer c.sharesMu.Unlock()
+	if c.fullLocked(tenant, n) {
+		return false
+	}
+	c.Series.Add(n)
+	addShare(&c.shares, tenant, n)
+	return true
+}
+
+// release reverses reserve.
+func (c *Custom) release(tenant string, n int64) {
+	c.sharesMu.Lock()
+	defer c.sharesMu.Unlock()
+	c.Series.Add(-n)
+	addShare(&c.shares, tenant, -n)
+}
+
+// addShare adds n to the entry of a tenant, unless that is "".
+func addShare(shares *map[string]int64, tenant string, n int64) {
+	n += (*shares)[tenant]
+	switch {
+	case tenant == "":
+	case n == 0:
+		delete(*shares, tenant)
+	case *shares == nil:
+		*shares = map[string]int64{tenant: n}
+	default:
+		(*shares)[tenant] = n
+	}
+}
 
 // Check returns the error that Replace would return, and changes nothing.
 func (c *Custom) Check(owner string, specs ...Spec) error {
@@ -176,7 +230,7 @@ func (c *Custom) declareLocked(owner string, s Spec) *Family {
 	if len(s.Labels) == 0 && s.Kind != KindGauge && s.Expire == 0 { // "nothing yet" is 0, not a missing value
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		_ = f.createLocked("", nil)
+		_ = f.createLocked("", "", nil)
 	}
 	return f
 }

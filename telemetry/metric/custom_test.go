@@ -183,3 +183,28 @@ func TestPrintable_Noncharacters(t *testing.T) {
 		}
 	}
 }
+
+func TestCustom_TenantsHaveShares(t *testing.T) {
+	for name, limits := range map[string][2]int{"of one metric": {100, 1000}, "of all metrics": {1000, 100}} {
+		var c Custom
+		c.SetLimit(limits[1])
+		f := declare(t, &c, "a", Spec{Name: "g", Kind: KindGauge, Labels: []string{"l"}, MaxSeries: limits[0], Expire: time.Minute})
+		fill := func(now time.Time, tenant string) (n int) {
+			for n < 200 && f.For(tenant).Set(now, 1, fmt.Sprint(tenant, n)) {
+				n++
+			}
+			return n
+		}
+		if acme, beta, rest := fill(epoch, "acme"), fill(epoch, "beta"), fill(epoch, ""); acme != 90 || beta != 9 || rest != 1 {
+			t.Errorf("series %s: the tenants get %d and %d, the operator %d", name, acme, beta, rest)
+		}
+		later := epoch.Add(time.Hour)
+		c.Snapshot(later)
+		if n := fill(later, "beta"); n != 90 {
+			t.Errorf("series %s: a tenant gets %d after all have expired", name, n)
+		}
+		if c.Release("a"); len(c.shares) != 0 || c.Series.Value() != 0 {
+			t.Errorf("series %s: %d and the shares %v remain", name, c.Series.Value(), c.shares)
+		}
+	}
+}

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/quota"
 )
 
 // Family is a custom metric with its series. Safe for concurrent use.
@@ -24,11 +26,13 @@ type Family struct {
 
 	mu     sync.RWMutex     // held for reading during an update, so that no update goes to a removed series
 	series map[string]*cell // by key; nil once the metric is removed
+	shares map[string]int64 // number of series by the tenant that has created them; without zeros
 }
 
 // cell holds the value of one series.
 type cell struct {
 	labels  []string
+	tenant  string         // whose update has created it, "" = none
 	bits    atomic.Uint64  // of a float64
 	updated atomic.Int64   // ns since 1970; 0 = never
 	buckets []atomic.Int64 // not cumulative
@@ -36,27 +40,51 @@ type cell struct {
 
 // Add adds to a counter or a gauge. A counter drops a negative v.
 func (f *Family) Add(now time.Time, v float64, labels ...string) bool {
-	if v < 0 && f.spec.Load().Kind == KindCounter {
-		v = math.NaN()
-	}
-	return f.update(now, v, labels, func(c *cell) bool { return c.add(v) })
+	return f.For("").Add(now, v, labels...)
 }
 
 // Set sets a gauge.
 func (f *Family) Set(now time.Time, v float64, labels ...string) bool {
+	return f.For("").Set(now, v, labels...)
+}
+
+// Observe counts a value in a histogram.
+func (f *Family) Observe(now time.Time, v float64, labels ...string) bool {
+	return f.For("").Observe(now, v, labels...)
+}
+
+// Updater updates a Family on behalf of a tenant, which gets a fair share of Spec.MaxSeries and of the limit for all metrics.
+type Updater struct {
+	family *Family
+	tenant string
+}
+
+// For returns the Updater for a tenant. "" is none, and has no share.
+func (f *Family) For(tenant string) Updater { return Updater{f, tenant} }
+
+// Add is like Family.Add.
+func (u Updater) Add(now time.Time, v float64, labels ...string) bool {
+	if v < 0 && u.family.spec.Load().Kind == KindCounter {
+		v = math.NaN()
+	}
+	return u.update(now, v, labels, func(c *cell) bool { return c.add(v) })
+}
+
+// Set is like Family.Set.
+func (u Updater) Set(now time.Time, v float64, labels ...string) bool {
 	if v == 0 {
 		v = 0 // exporters would show a negative zero as -0
 	}
-	return f.update(now, v, labels, func(c *cell) bool {
+	return u.update(now, v, labels, func(c *cell) bool {
 		c.bits.Store(math.Float64bits(v))
 		return true
 	})
 }
 
-// Observe counts a value in a histogram.
-func (f *Family) Observe(now time.Time, v float64, labels ...string) bool {
-	i, _ := slices.BinarySearch(f.spec.Load().Buckets, v)
-	return f.update(now, v, labels, func(c *cell) bool {
+// Observe is like Family.Observe.
+func (u Updater) Observe(now time.Time, v float64, labels ...string) bool {
+	i, _ := slices.BinarySearch(u.family.spec.Load().Buckets, v)
+	return u.update(now, v, labels, func(c *cell) bool {
 		ok := c.add(v)
 		if ok {
 			c.buckets[i].Add(1)
@@ -87,7 +115,8 @@ func appendKey(key []byte, labels []string) []byte {
 	return key
 }
 
-func (f *Family) update(now time.Time, v float64, labels []string, apply func(*cell) bool) bool {
+func (u Updater) update(now time.Time, v float64, labels []string, apply func(*cell) bool) bool {
+	f := u.family
 	if !finite(v) || len(labels) != len(f.spec.Load().Labels) {
 		f.custom.Invalid.Inc(1)
 		return false
@@ -95,19 +124,19 @@ func (f *Family) update(now time.Time, v float64, labels []string, apply func(*c
 	key := appendKey(make([]byte, 0, 256), labels)
 	f.mu.RLock()
 	c := f.series[string(key)]
-	if c != nil || f.series == nil || f.fullLocked() {
+	if c != nil || f.series == nil || f.fullLocked(u.tenant) || f.custom.full(u.tenant, f.spec.Load().weight()) {
 		defer f.mu.RUnlock()
 	} else {
 		f.mu.RUnlock()
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		own := string(key)
-		c = f.createLocked(own, strings.Split(own, "\x00")[:len(labels)])
+		c = f.createLocked(u.tenant, own, strings.Split(own, "\x00")[:len(labels)])
 	}
 	switch {
 	case f.series == nil:
 	case c == nil:
-		f.overflowLocked(now)
+		f.overflowLocked(now, u.tenant)
 	case apply(c):
 		c.updated.Store(now.UnixNano())
 		return true
@@ -117,34 +146,42 @@ func (f *Family) update(now time.Time, v float64, labels []string, apply func(*c
 	return false
 }
 
-// fullLocked reports whether a new series would exceed a limit.
-func (f *Family) fullLocked() bool {
-	s := f.spec.Load()
-	return len(f.series) >= s.MaxSeries || f.custom.Series.Value()+s.weight() > f.custom.maxSeries()
+// fullLocked reports whether a new series would exceed Spec.MaxSeries, or a tenant's share of it.
+func (f *Family) fullLocked(tenant string) bool {
+	free := int64(f.spec.Load().MaxSeries - len(f.series))
+	return free <= 0 || tenant != "" && !quota.May(f.shares[tenant], free)
 }
 
 // createLocked returns the series with a key, and creates it if necessary. It returns nil if that is impossible.
-func (f *Family) createLocked(key string, labels []string) *cell {
+func (f *Family) createLocked(tenant, key string, labels []string) *cell {
 	s := f.spec.Load()
-	if c := f.series[key]; c != nil || f.series == nil || len(f.series) >= s.MaxSeries {
+	if c := f.series[key]; c != nil || f.series == nil || f.fullLocked(tenant) {
 		return c
 	}
-	if f.custom.Series.n.Add(s.weight()) > f.custom.maxSeries() {
-		f.custom.Series.Add(-s.weight())
+	if !f.custom.reserve(tenant, s.weight()) {
 		return nil
 	}
-	c := &cell{labels: labels}
+	c := &cell{labels: labels, tenant: tenant}
 	if s.Kind == KindHistogram {
 		c.buckets = make([]atomic.Int64, len(s.Buckets)+1)
 	}
 	f.series[key] = c
+	addShare(&f.shares, tenant, 1)
 	return c
 }
 
+// removeLocked removes an existing series.
+func (f *Family) removeLocked(key string) {
+	tenant := f.series[key].tenant
+	delete(f.series, key)
+	addShare(&f.shares, tenant, -1)
+	f.custom.release(tenant, f.spec.Load().weight())
+}
+
 // overflowLocked counts an update that needed a new series.
-func (f *Family) overflowLocked(now time.Time) {
+func (f *Family) overflowLocked(now time.Time, tenant string) {
 	f.custom.Overflow.Inc(1)
-	f.ownLimit.Store(len(f.series) >= f.spec.Load().MaxSeries)
+	f.ownLimit.Store(f.fullLocked(tenant))
 	if last := f.overflow.Swap(now.UnixNano()); now.UnixNano()-last >= int64(overflowMemory) && f.custom.OnOverflow != nil {
 		f.custom.OnOverflow()
 	}
@@ -176,8 +213,7 @@ func (f *Family) Remove(labels ...string) bool {
 	defer f.mu.Unlock()
 	_, ok := f.series[key]
 	if ok {
-		delete(f.series, key)
-		f.custom.Series.Add(-f.spec.Load().weight())
+		f.removeLocked(key)
 	}
 	return ok
 }
@@ -196,8 +232,7 @@ func (f *Family) expire(now time.Time) {
 	defer f.mu.Unlock()
 	for key, c := range f.series {
 		if c.expired(now, s.Expire) {
-			delete(f.series, key)
-			f.custom.Series.Add(-s.weight())
+			f.removeLocked(key)
 			f.custom.Expired.Inc(1)
 		}
 	}
@@ -207,7 +242,9 @@ func (f *Family) expire(now time.Time) {
 func (f *Family) close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.custom.Series.Add(-int64(len(f.series)) * f.spec.Load().weight())
+	for key := range f.series {
+		f.removeLocked(key)
+	}
 	f.series = nil
 }
 
