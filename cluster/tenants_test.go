@@ -389,6 +389,50 @@ func TestTenants_HangingUpDoesNotAbandonACommand(t *testing.T) {
 	})
 }
 
+// TestTenants_AnswersAreChargedInTransit: an answer needs room on the node that encodes it and on the one that decodes it.
+func TestTenants_AnswersAreChargedInTransit(t *testing.T) {
+	table := admin.Table{Columns: []string{"a"}, Rows: slices.Repeat([][]any{{1}}, 10_000)}
+	plenty, tight := 2*admin.TransferBytes(table), admin.TransferBytes(table)/2
+	for name, limits := range map[string][2]int64{"": {plenty, plenty}, "caller": {tight, plenty}, "callee": {plenty, tight}} {
+		synctest.Test(t, func(t *testing.T) {
+			x, _, _ := twoTenants(t)
+			pool := func(i int) *ledger.Pool {
+				return new(ledger.Ledger).Pool(ledger.Budget{Limit: func() int64 { return limits[i] }})
+			}
+			caller, callee := pool(0), admin.NewRegistry()
+			callee.Memory = pool(1)
+			if err := callee.Add(admin.Command{Path: "list", Doc: "List", Flags: []admin.Flag{{Name: "mountpoint", Kind: admin.FlagValue, Doc: "m"}},
+				Confine: admin.ConfineFlag("mountpoint"),
+				Run:     func(context.Context, *admin.Call) (admin.Result, error) { return table, nil }}); err != nil {
+				t.Fatal(err)
+			}
+			x.Node(2).Cluster.Serve(func(ctx context.Context, words []string) (admin.Result, error) {
+				call, err := callee.Parse(words)
+				if err != nil {
+					return nil, err
+				}
+				res, err := callee.ExecuteForwarded(ctx, call)
+				synctest.Wait()
+				if err == nil && callee.Memory.Used() == 0 {
+					t.Error("the answer is not charged while it is sent")
+				}
+				return res, err
+			})
+			nodes := x.Node(1).Cluster.Nodes()
+			ctx := admin.WithMemory(t.Context(), caller.Hold(ledger.Mountpoint("acme")))
+			res, err := nodes.Run(ctx, nodes.Others()[0], []string{"list", "--mountpoint=acme"})
+			alert, refused := res.(admin.Alert)
+			if err != nil || refused != (name != "") || refused && !strings.Contains(alert[0], admin.ErrNoMemory.Error()) {
+				t.Errorf("without room at %q: got %.100v, %v", name, res, err)
+			}
+			synctest.Wait()
+			if n := caller.Used() + callee.Memory.Used(); n != 0 {
+				t.Errorf("%d bytes stay charged", n)
+			}
+		})
+	}
+}
+
 func TestTenants_ShareGlobalMaxClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, _, _ := twoTenants(t, "global_max_clients=30")

@@ -54,13 +54,36 @@ func reserveRows(ctx context.Context, rows [][]any) error {
 	if Memory(ctx) == nil {
 		return nil
 	}
-	var bytes int64
+	return Reserve(ctx, rowBytes(rows))
+}
+
+func rowBytes(rows [][]any) (bytes int64) {
 	for _, row := range rows {
 		for _, v := range row {
 			bytes += CellBytes + int64(len(cell(v)))
 		}
 	}
-	return Reserve(ctx, bytes)
+	return bytes
+}
+
+// TransferBytes estimates the memory in which a result is encoded for another node, and that in which that node decodes it.
+func TransferBytes(r Result) int64 {
+	const copies = 3
+	var bytes int64
+	switch r := r.(type) {
+	case Table:
+		bytes = rowBytes(r.Rows)
+		if r.Order != nil {
+			bytes += rowBytes(r.Order.Keys)
+		}
+	case Text:
+		bytes = int64(len(r))
+	case Alert:
+		for _, line := range r {
+			bytes += int64(len(line))
+		}
+	}
+	return copies * bytes
 }
 
 // EscapedLen returns an upper bound for the bytes of a text in JSON and in a text table.
@@ -153,6 +176,9 @@ func (c *Call) parsedBytes() (bytes int64) {
 // forwardedMemory returns the hold for a call of another node. That does not say who has asked, so a call that a tenant's key could
 // have made is charged to its mountpoint.
 func (r *Registry) forwardedMemory(c *Call) *ledger.Hold {
+	if c.help {
+		return nil
+	}
 	flag, _ := c.Flag("mountpoint")
 	mountpoint := cmp.Or(c.Arg("mountpoint"), flag)
 	if c.Command.Confine == nil || mountpoint == "" {

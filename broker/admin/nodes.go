@@ -14,7 +14,7 @@ import (
 type Nodes interface {
 	// Others returns the sorted names of all other members, including unreachable ones.
 	Others() []string
-	// Run runs a command on another node only (Registry.ExecuteLocal) and returns its result. If the command
+	// Run runs a command on another node only (Registry.ExecuteForwarded) and returns its result. If the command
 	// fails there, the result is an Alert. An error means that the node did not answer. Run may block until
 	// ctx ends, and is called concurrently.
 	Run(ctx context.Context, node string, words []string) (Result, error)
@@ -76,10 +76,10 @@ func (r *Registry) Join(self string, nodes Nodes) { r.self, r.nodes = self, node
 // Execute runs a parsed call on the nodes of the command's scope, or returns the help. The result
 // names nodes that did not answer.
 func (r *Registry) Execute(ctx context.Context, c *Call) (Result, error) {
-	if Memory(ctx) == nil {
-		ctx = WithMemory(ctx, nil) // see ExecuteLocal
-	} else if err := Reserve(ctx, c.parsedBytes()); err != nil {
-		return nil, err
+	if Memory(ctx) != nil {
+		if err := Reserve(ctx, c.parsedBytes()); err != nil {
+			return nil, err
+		}
 	}
 	res, err := r.execute(ctx, c)
 	if t, is := res.(Table); is {
@@ -125,12 +125,29 @@ func (r *Registry) ExecuteLocal(ctx context.Context, c *Call) (Result, error) {
 	if c.help {
 		return r.Help(c.Words)
 	}
-	if ctx.Value(memoryKey{}) == nil { // it has not passed Execute on this node
-		hold := r.forwardedMemory(c)
-		defer hold.Close()
-		ctx = WithMemory(ctx, hold)
-	}
 	return c.Command.Run(ctx, c)
+}
+
+// ExecuteForwarded is ExecuteLocal for the call of another node. Its memory, which includes that for encoding the result, stays
+// reserved until ctx ends. So the caller cancels ctx when it has sent the answer.
+func (r *Registry) ExecuteForwarded(ctx context.Context, c *Call) (Result, error) {
+	hold := r.forwardedMemory(c)
+	if hold == nil {
+		return r.ExecuteLocal(ctx, c)
+	}
+	defer func() { context.AfterFunc(ctx, hold.Close) }() // only once the command cannot reserve more
+	charged := WithMemory(ctx, hold)
+	res, err := r.ExecuteLocal(charged, c)
+	switch {
+	case err != nil:
+	case c.Changes():
+		hold.Charge(TransferBytes(res))
+	default:
+		if err := Reserve(charged, TransferBytes(res)); err != nil {
+			return nil, err
+		}
+	}
+	return res, err
 }
 
 // Others returns the names of the other nodes, or nil if there are none.

@@ -15,7 +15,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
-// Execute runs an administration command on this node for another one.
+// Execute runs an administration command on this node for another one. ctx ends when the answer has been sent, or after a minute.
 type Execute func(ctx context.Context, words []string) (admin.Result, error)
 
 // ErrFailedOver is the answer of a failed-over node to a command about its machine, such as node show or
@@ -89,13 +89,15 @@ func (c *Commands) Run(ctx context.Context, node string, words []string) (admin.
 		ctx, cancel = context.WithDeadline(context.WithoutCancel(ctx), deadline)
 		defer cancel()
 	}
-	var answer []byte
-	switch err := c.Calls.Call(ctx, m.ID, call.Command, wire.Marshal(request{words}), func(part []byte) error {
-		answer = part
-		return nil
-	}); {
+	a := &arriving{ctx: ctx}
+	defer a.release()
+	err := c.Calls.CallInPieces(ctx, m.ID, call.Command, wire.Marshal(request{words}), a.add)
+	if err == nil {
+		err = a.reserveDecoding()
+	}
+	switch {
 	case err == nil:
-		return parseResult(answer)
+		return parseResult(a.answer)
 	case unanswered(err):
 		return nil, err
 	case errors.Is(err, ctx.Err()):
@@ -104,6 +106,41 @@ func (c *Commands) Run(ctx context.Context, node string, words []string) (admin.
 		return admin.Alert{err.Error()}, nil
 	}
 }
+
+// arriving is the answer of another node. It is charged to the request until it is decoded.
+type arriving struct {
+	ctx      context.Context
+	answer   []byte
+	reserved int64
+}
+
+// shortAnswer is the length in bytes up to which an answer needs no reservation, so that the result of a change always arrives.
+const shortAnswer = 8 << 10
+
+func (a *arriving) reserve(bytes int64) error {
+	if len(a.answer) <= shortAnswer {
+		return nil
+	}
+	err := admin.Reserve(a.ctx, bytes)
+	if err == nil {
+		a.reserved += bytes
+	}
+	return err
+}
+
+func (a *arriving) add(piece []byte, _ bool) error {
+	a.answer = append(a.answer, piece...)
+	return a.reserve(int64(len(piece)))
+}
+
+func (a *arriving) reserveDecoding() error {
+	if admin.Memory(a.ctx) == nil {
+		return nil
+	}
+	return a.reserve(max(0, transferBytes(a.answer)-a.reserved))
+}
+
+func (a *arriving) release() { admin.Memory(a.ctx).Release(a.reserved) }
 
 // Follow implements admin.Nodes.
 func (c *Commands) Follow(ctx context.Context, node string, words []string, w io.Writer) error {

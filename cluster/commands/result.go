@@ -29,6 +29,20 @@ type result struct {
 	Note    string   `cbor:"6,keyasint,omitempty"`
 	Failed  bool     `cbor:"7,keyasint,omitempty"`
 	Order   *order   `cbor:"8,keyasint,omitempty"`
+
+	resultSize
+}
+
+// resultSize is the part of a result that can be decoded without memory.
+type resultSize struct {
+	Bytes int64 `cbor:"9,keyasint,omitempty"` // see admin.TransferBytes
+}
+
+// transferBytes returns resultSize.Bytes of an answer, or 0 if it is malformed.
+func transferBytes(answer []byte) int64 {
+	var size resultSize
+	_ = wire.Unmarshal(answer, &size) // parseResult reports the error
+	return size.Bytes
 }
 
 // order is an admin.Order.
@@ -117,7 +131,7 @@ func mapCells[From, To any](rows [][]From, f func(From) To) (out [][]To) {
 
 // marshalResult encodes the result of a command.
 func marshalResult(r admin.Result) []byte {
-	x := result{Type: r.Type()}
+	x := result{Type: r.Type(), resultSize: resultSize{admin.TransferBytes(r)}}
 	switch r := r.(type) {
 	case admin.Text:
 		x.Text = string(r)

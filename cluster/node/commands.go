@@ -34,7 +34,7 @@ func (n *node) connectRegistry(r *admin.Registry) {
 		if err != nil {
 			return nil, err
 		}
-		return r.ExecuteLocal(ctx, call)
+		return r.ExecuteForwarded(ctx, call)
 	})
 }
 

@@ -105,13 +105,13 @@ func (n *node) serveFailoverCommands(b *core.Broker, f *failoverNode, name strin
 	registry.Join(name, f.Nodes())
 	f.Serve(func(ctx context.Context, words []string) (admin.Result, error) {
 		if call, err := registry.Parse(words); err == nil {
-			return registry.ExecuteLocal(ctx, call)
+			return registry.ExecuteForwarded(ctx, call)
 		}
 		switch call, err := n.commands.Parse(words); {
 		case err != nil:
 			return nil, err
 		case call.Command.PerNode:
-			return n.commands.ExecuteLocal(core.WithNode(ctx, b.Node), call)
+			return n.commands.ExecuteForwarded(core.WithNode(ctx, b.Node), call)
 		case call.Command.Scope == admin.ScopeAny:
 			return nil, admin.ErrNotFound
 		}

@@ -115,6 +115,22 @@ func (c *Calls) send(k key, kind byte, data []byte) bool {
 // Call calls a method on a node, which may be this one, and waits for the end of the answer. It calls each, if not nil,
 // for every part, which each may keep. It returns ErrNoLink, or the error of ctx, each, or the handler.
 func (c *Calls) Call(ctx context.Context, to membership.Node, m Method, request []byte, each func([]byte) error) error {
+	var whole []byte
+	return c.CallInPieces(ctx, to, m, request, func(piece []byte, last bool) (err error) {
+		whole = append(whole, piece...)
+		if last {
+			if each != nil {
+				err = each(whole)
+			}
+			whole = nil
+		}
+		return err
+	})
+}
+
+// CallInPieces is Call for a caller that limits the memory of the answer. It calls each for every piece of at most 32 kB; last marks
+// the end of a part.
+func (c *Calls) CallInPieces(ctx context.Context, to membership.Node, m Method, request []byte, each func(piece []byte, last bool) error) error {
 	pieces := make(chan piece, window+1)
 	c.mu.Lock()
 	c.last++
@@ -129,7 +145,7 @@ func (c *Calls) Call(ctx context.Context, to membership.Node, m Method, request 
 	if !c.send(k, begin, append([]byte{byte(m)}, request...)) {
 		return ErrNoLink
 	}
-	for whole := []byte(nil); ; {
+	for {
 		var err error
 		select {
 		case <-c.config.Context.Done():
@@ -145,13 +161,7 @@ func (c *Calls) Call(ctx context.Context, to membership.Node, m Method, request 
 			case p.kind == end:
 				return nil
 			}
-			whole = append(whole, p.data...)
-			if p.kind == part {
-				if each != nil {
-					err = each(whole)
-				}
-				whole = nil
-			}
+			err = each(p.data, p.kind == part)
 		}
 		if err != nil {
 			c.send(k, cancel, nil)
