@@ -122,9 +122,20 @@ func (o *Local) count(mountpoint string, of mqtt.Share, before, now *router.Inte
 	old := c.routes(census{})
 	c.add(before, -1)
 	c.add(now, 1)
-	if c.routes(census{}) != old || of.Name != "" && o.node.Router.Strategy(of.Name) != router.RoundRobin {
+	if c.routes(census{}) != old || of.Name != "" && c.total() <= promptRoster && o.node.Router.Strategy(of.Name) != router.RoundRobin {
 		o.changed[name] = struct{}{}
 	}
+}
+
+// promptRoster is the number of a group's members on this node up to which its roster is published after each change. A larger
+// one waits for Recount, or the traffic would grow with the square of the members.
+const promptRoster = 32
+
+func (c *counts) total() (n int32) {
+	for _, byQoS := range c {
+		n += byQoS[0] + byQoS[1] + byQoS[2]
+	}
+	return n
 }
 
 func (c *counts) add(i *router.Interest, by int32) {

@@ -80,3 +80,18 @@ func TestRetained_Local(t *testing.T) {
 		}
 	}
 }
+
+// TestOwn_LargeRosterWaits: each member that joins a large group must not cause a record with all of them.
+func TestOwn_LargeRosterWaits(t *testing.T) {
+	n, tab := open(t)
+	n.Router.SetStrategies(router.Strategies{Default: router.HashTopic})
+	o, rewrites := NewLocal(n, tab), 0
+	for i := range 10 * promptRoster {
+		o.Subscribed(mqtt.SessionKey{ClientID: fmt.Sprint(i)}, mqtt.Subscription{ShareName: "g", Filter: "t"}, nil, &router.Interest{})
+		rewrites += len(o.changed)
+		clear(o.changed)
+	}
+	if rewrites != promptRoster {
+		t.Errorf("%d records were written, want %d", rewrites, promptRoster)
+	}
+}
