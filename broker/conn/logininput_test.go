@@ -1,6 +1,7 @@
 package conn_test
 
 import (
+	"io"
 	"testing"
 	"testing/synctest"
 
@@ -76,5 +77,38 @@ func TestLoginInput_FairShares(t *testing.T) {
 			t.Error("the connection of another mountpoint was closed")
 		}
 		_ = c.Close()
+	})
+}
+
+// TestPendingConnections_FairShares: connections that stop before the end of a small CONNECT stay within their tenant's share.
+func TestPendingConnections_FairShares(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 16 << 20
+		small := packet.Connect{Version: mqtt.V311, ClientID: "c", HasUsername: true, Username: "u", HasPassword: true, Password: make([]byte, 8000)}
+		text := small.Append(nil, mqtt.V311)
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Pressure: pressure.NewFixed(0, limit),
+			Set: []string{"listener.tcp.default.mountpoint=acme"}})
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
+		var open []io.Closer
+		for range limit / 3 / len(text) {
+			c := b.Dial()
+			open = append(open, c)
+			_, _ = c.Write(text[:len(text)-1]) // fails if the broker closes this one
+			synctest.Wait()
+		}
+		if held := (b.Metrics.SocketOpen.Count() - b.Metrics.SocketClose.Count()) * int64(len(text)); held > limit/4 {
+			t.Errorf("the connections hold %d bytes", held)
+		}
+		hold, fits := conn.ListenerMemory{Server: b.Server, Listener: &conn.Listener{Mountpoint: "beta"}}.Admit()
+		if hold.Close(); !fits {
+			t.Error("another tenant has no room")
+		}
+		for _, c := range open {
+			_ = c.Close()
+		}
+		synctest.Wait()
+		if n := b.Ledger.Pool(ledger.Budget{Name: "pending_connections"}).Used(); n != 0 {
+			t.Errorf("%d bytes stay charged", n)
+		}
 	})
 }

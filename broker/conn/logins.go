@@ -26,10 +26,11 @@ const (
 )
 
 // logins are the connections of a listener whose clients are not logged in. Safe for concurrent
-// use; under its lock only that of Server.loginInput is taken.
+// use; under its lock only those of the ledger are taken.
 type logins struct {
 	mu    sync.Mutex
-	input map[*Conn]int // bytes received from each connection
+	input map[*Conn]int          // bytes received from each connection
+	holds map[*Conn]*ledger.Hold // of ListenerMemory.Admit, for a tenant
 	// count and bytes are the totals by network.
 	count, bytes quota.Shares
 }
@@ -65,13 +66,16 @@ func (l *logins) evict(c *Conn, by *quota.Shares, least int) (worst *Conn) {
 	return worst
 }
 
-// enter adds a connection. If there are too many logins for the free connections, it returns one to
-// close.
-func (l *logins) enter(c *Conn, free int) (worst *Conn) {
+// enter adds a connection and takes over its hold, which may be nil. If there are too many logins for the free connections, it
+// returns one to close.
+func (l *logins) enter(c *Conn, hold *ledger.Hold, free int) (worst *Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.input == nil {
-		l.input = map[*Conn]int{}
+		l.input, l.holds = map[*Conn]int{}, map[*Conn]*ledger.Hold{}
+	}
+	if hold != nil {
+		l.holds[c] = hold
 	}
 	if !quota.May(int64(len(l.input)), int64(free)+1) {
 		worst = l.evict(nil, &l.count, 0)
@@ -92,7 +96,7 @@ func loginCharge(sent int) int64 {
 	return int64(sent)
 }
 
-// loginPayer returns who is charged in Server.loginInput. Each listener has a share, because a login can only replace
+// loginPayer returns who is charged for connections that are not logged in. Each listener has a share, because a login can only replace
 // those of its own listener.
 func (l *Listener) loginPayer() mqtt.Principal {
 	return mqtt.Identity{Mountpoint: l.Mountpoint, Source: mqtt.SourceAnonymous, Name: l.Info.Name}.Principal()
@@ -129,6 +133,8 @@ func (l *logins) remove(c *Conn) {
 		return
 	}
 	delete(l.input, c)
+	l.holds[c].Close()
+	delete(l.holds, c)
 	network := c.info.Network()
 	l.count.Add(network, -1)
 	if sent > 0 { // rare: most CONNECT packets arrive in one read
@@ -152,10 +158,11 @@ func (l *Listener) enter(c *Conn, now time.Time) {
 	if l.Free != nil && !quota.May(l.logins.len(), 1) { // a few logins are always permitted
 		free, limit = l.Free()
 	}
-	if l.Mountpoint != "" && l.logins.len() >= int64(ListenerMemory{c.srv, l}.MaxHandshakes()) {
+	hold, fits := ListenerMemory{c.srv, l}.Admit()
+	if !fits {
 		free, limit = 0, "the tenant's share of memory_limit"
 	}
-	if x := l.logins.enter(c, free); x != nil {
+	if x := l.logins.enter(c, hold, free); x != nil {
 		x.refuseLogin(now, hook.Verdict{Decision: hook.Deny, Outage: hook.ConnectionsOutage, Reason: limit + " is nearly reached, and most of the connections from the client's network are not logged in"})
 	}
 }

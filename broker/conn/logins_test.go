@@ -14,12 +14,12 @@ func TestLogins_Crowd(t *testing.T) {
 	for range 200 {
 		var l logins
 		for range 15 {
-			l.enter(idle(s), 100)
+			l.enter(idle(s), nil, 100)
 		}
 		client := idle(s)
-		l.enter(client, 100)
+		l.enter(client, nil, 100)
 		l.addInput(client, 60)
-		if l.enter(idle(s), 0) == client {
+		if l.enter(idle(s), nil, 0) == client {
 			gone++
 		}
 	}

@@ -1,7 +1,6 @@
 package conn
 
 import (
-	"math"
 	"net/netip"
 
 	"github.com/lunemq/lunemq/broker/hook"
@@ -18,6 +17,7 @@ func (s *Server) ChargeTo(l *ledger.Ledger) {
 	s.handshakes = l.Pool(ledger.Budget{Name: "handshakes", Resource: ledger.Memory, Limit: s.partOfMemory(16)})
 	// Separate, or clients without credentials could use up a tenant's share of memory.
 	s.loginInput = l.Pool(ledger.Budget{Name: "login_input", Resource: ledger.Memory, Limit: s.partOfMemory(16), Separate: true})
+	s.pending = l.Pool(ledger.Budget{Name: "pending_connections", Resource: ledger.Memory, Limit: s.partOfMemory(4), Separate: true})
 	// Separate, because a tenant that has reached its share of memory must still be able to replace its connections.
 	s.registrations = l.Pool(ledger.Budget{Name: "registrations", Resource: ledger.Memory, Limit: s.partOfMemory(16), Separate: true})
 	s.reservations.ledger = l
@@ -65,12 +65,17 @@ type ListenerMemory struct {
 	Listener *Listener
 }
 
-// MaxHandshakes gives a tenant's listener an eighth of memory_limit. The same number applies to its unfinished logins.
-func (m ListenerMemory) MaxHandshakes() int {
-	if _, limit := m.Server.Pressure.Memory(); limit > 0 && m.Server.Tenants.Of(m.Listener.Mountpoint) != nil {
-		return int(limit / 8 / m.Listener.connectionBytes())
+// Admit charges an unfinished handshake or login to a tenant's listener, with the input that it may always send.
+func (m ListenerMemory) Admit() (hold *ledger.Hold, fits bool) {
+	if m.Listener.Mountpoint == "" || m.Server.Tenants.Of(m.Listener.Mountpoint) == nil {
+		return nil, true
 	}
-	return math.MaxInt
+	hold, size := m.Server.pending.Hold(m.Listener.loginPayer()), m.Listener.connectionBytes()+smallLogin
+	if hold.Reserve(size) == nil {
+		return hold, true
+	}
+	hold.Charge(size) // it replaces another one
+	return hold, false
 }
 
 // HandshakeHold charges the client's network in the mountpoint of the listener.

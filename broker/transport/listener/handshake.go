@@ -26,6 +26,7 @@ type handshake struct {
 	limit Refusal      // result of setRemote
 	input int          // bytes so far
 	hold  *ledger.Hold // nil while they are few
+	place *ledger.Hold // of Memory.Admit; may be nil
 
 	mu    sync.Mutex // guards ended, reason and the connection's deadlines; no other lock is taken under it
 	ended bool
@@ -74,7 +75,11 @@ func (l *Listener) admit(c net.Conn) {
 		return
 	}
 	e := &handshake{listener: l, base: base, conn: base, peer: p, settings: now, cancelled: make(chan struct{})}
-	excess := l.excessHandshakeLocked()
+	fits := true
+	if l.spec.Memory != nil {
+		e.place, fits = l.spec.Memory.Admit()
+	}
+	excess := l.excessHandshakeLocked(fits)
 	l.pending[e] = struct{}{}
 	l.mu.Unlock()
 	if excess != nil {
@@ -85,11 +90,14 @@ func (l *Listener) admit(c net.Conn) {
 }
 
 // excessHandshakeLocked returns one of the pending handshakes if together they hold too many of the
-// free connections or too much memory, otherwise nil. A client that completes its handshake is unlikely to be chosen.
-func (l *Listener) excessHandshakeLocked() *handshake {
+// free connections, or a new one does not fit into memory. Otherwise, and if they are few, it returns nil. A client that completes
+// its handshake is unlikely to be chosen.
+func (l *Listener) excessHandshakeLocked(fits bool) *handshake {
 	free, _ := l.freeLocked()
-	fits := l.spec.Memory == nil || len(l.pending) < l.spec.Memory.MaxHandshakes()
-	if l.guard != nil || fits && quota.May(int64(len(l.pending)), int64(free)+1) {
+	if !fits {
+		free = 0
+	}
+	if l.guard != nil || quota.May(int64(len(l.pending)), int64(free)+1) {
 		return nil
 	}
 	for e := range l.pending {
@@ -110,6 +118,7 @@ func (e *handshake) run() {
 	defer e.listener.handshakes.Done()
 	err := e.unwrap()
 	e.hold.Close()
+	e.place.Close()
 	e.listener.mu.Lock()
 	delete(e.listener.pending, e)
 	e.listener.mu.Unlock()

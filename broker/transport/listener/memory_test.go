@@ -18,7 +18,7 @@ import (
 
 type fixedMemory struct{ pool *ledger.Pool }
 
-func (fixedMemory) MaxHandshakes() int { return 1 }
+func (fixedMemory) Admit() (*ledger.Hold, bool) { return nil, false }
 func (m fixedMemory) HandshakeHold(netip.Addr) *ledger.Hold {
 	return m.pool.Hold(ledger.Mountpoint(""))
 }
@@ -38,12 +38,19 @@ func TestMemory_LimitsHandshakes(t *testing.T) {
 	}
 	first := start(record)
 	until(t, func() bool { return pool.Used() > 0 })
-	second := start(nil)
-	_ = first.SetDeadline(time.Now().Add(patience))
-	_, _ = io.Copy(io.Discard, first)
-	until(t, func() bool { return x.Active() == 1 && pool.Used() == 0 })
-	_, _ = second.Write(bytes.Repeat(record, 3))
+	_, _ = first.Write(bytes.Repeat(record, 2))
 	until(t, func() bool { return x.Active() == 0 && pool.Used() == 0 })
+
+	const started, kept = 30, 9
+	closed := make(chan struct{}, started)
+	for range started {
+		c := start(nil)
+		go func() {
+			_, _ = io.Copy(io.Discard, c)
+			closed <- struct{}{}
+		}()
+	}
+	until(t, func() bool { return len(closed) == started-kept && x.Active() == kept })
 }
 
 func TestGate_ListenersTakeTurns(t *testing.T) {
