@@ -61,7 +61,8 @@ type Parts struct {
 	// ParseListeners parses lines of the configuration, for the command listener start.
 	ParseListeners func(lines ...string) (*listener.Config, error)
 
-	tenants *tenancy.Accounts // of the host; nil = new ones
+	tenants    *tenancy.Accounts // of the host; nil = new ones
+	failedOver bool
 }
 
 // Broker is a running broker. Safe for concurrent use.
@@ -200,14 +201,15 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.Failovers.host = b
 	b.Tenants = p.tenants
 	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil }, DiskRoom: p.Pressure.DiskRoom}
+	clustered := func() bool { return p.failedOver || p.Shared != nil && p.Shared.Clustered() }
 	b.Ledger.LimitTenants(func() int64 {
 		_, limit := p.Pressure.Memory()
-		if p.Shared != nil && p.Shared.Clustered() {
+		if clustered() {
 			limit -= min(clusterBytes, limit/3)
 		}
 		return limit
 	})
-	if p.Shared != nil && p.Shared.Clustered() {
+	if clustered() {
 		b.Ledger.LimitReplicated()
 	}
 	if chain == nil {

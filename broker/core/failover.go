@@ -28,7 +28,7 @@ type Failovers struct {
 func (f *Failovers) New(name string, s store.Store) (*Broker, error) {
 	h := f.host
 	p := Parts{Version: h.Version, Log: h.Log, Keys: h.Keys, Pressure: h.Pressure, Alarms: h.Alarms,
-		tenants: h.Tenants, Store: s, Engine: goroutine.New(goroutine.Options{})}
+		tenants: h.Tenants, failedOver: true, Store: s, Engine: goroutine.New(goroutine.Options{})}
 	cfg := h.Config()
 	b, err := compose(cfg, p, h.Metrics, h.chain.Load)
 	if err != nil {

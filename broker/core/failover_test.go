@@ -38,6 +38,9 @@ func TestFailovers(t *testing.T) {
 	if err := failover.Load(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	if failover.Ledger.ReplicatedMemory() == nil {
+		t.Error("the node has the ledger of a standalone broker")
+	}
 	later := time.Now()
 	sessions := func(want int64) {
 		t.Helper()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
@@ -41,13 +42,30 @@ func (f *failoverNode) Close() {
 // seconds if the failed machine had its leader.
 const announceWithin = 300 * time.Millisecond
 
+// refusalMemory is longer than the time in which all machines with a replica are offered a node.
+const refusalMemory = time.Minute
+
+// memoryRefusals has the time at which this machine has last refused each node for lack of memory. The zero value is ready. Safe for
+// concurrent use.
+type memoryRefusals struct{ last sync.Map }
+
+// refuses reports whether this machine should not run a node. With much memory in use it lets the other machines try first, but takes a
+// node that comes back: tenants within their shares can cause that level on all machines.
+func (r *memoryRefusals) refuses(now time.Time, id membership.Node, level pressure.Level) bool {
+	if level < pressure.High {
+		return false
+	}
+	last, refused := r.last.Swap(id, now)
+	return level >= pressure.Full || !refused || now.Sub(last.(time.Time)) > refusalMemory
+}
+
 // runFailover runs the node of another machine on its replicated store, without listeners for clients.
 func (n *node) runFailover(ctx context.Context, id membership.Node, r *replica.Store) (stop func(), err error) {
 	member, is := n.directory.View().Member(id)
 	switch {
 	case !is:
 		return nil, fmt.Errorf("%w: %s", membership.ErrUnknown, id)
-	case n.broker.Pressure.Level() >= pressure.High:
+	case n.refusals.refuses(time.Now(), id, n.broker.Pressure.Level()):
 		return nil, errors.New("this machine has too little memory left: see memory_limit")
 	}
 	b, err := n.broker.Failovers.New(member.Name, r)

@@ -42,7 +42,8 @@ func New(o Options) broker.Cluster { return &node{options: o} }
 // node is the node that belongs to this process. It implements broker.Cluster, whose methods fill in the fields
 // during the start, and core.Cluster.
 type node struct {
-	options Options
+	options  Options
+	refusals memoryRefusals
 
 	// Set by Open.
 	parent    *broker.Parent
