@@ -21,6 +21,9 @@ import (
 
 // connect checks a CONNECT and asks the plugins about the client. Called without the lock.
 func (in *reader) connect(now time.Time, p *packet.Connect) {
+	if !in.conn.chargeConnect(now, p) {
+		return
+	}
 	if !in.conn.srv.Admission.Opened() {
 		in.awaitAdmission(p)
 		return

@@ -1,9 +1,12 @@
 package conn_test
 
 import (
+	"context"
+	"fmt"
 	"io"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/conn"
@@ -80,35 +83,67 @@ func TestLoginInput_FairShares(t *testing.T) {
 	})
 }
 
-// TestPendingConnections_FairShares: connections that stop before the end of a small CONNECT stay within their tenant's share.
+// TestPendingConnections_FairShares: logins that stall in a small CONNECT, or wait after wrong passwords, stay within their listener's share.
 func TestPendingConnections_FairShares(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const limit = 16 << 20
-		small := packet.Connect{Version: mqtt.V311, ClientID: "c", HasUsername: true, Username: "u", HasPassword: true, Password: make([]byte, 8000)}
-		text := small.Append(nil, mqtt.V311)
-		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Pressure: pressure.NewFixed(0, limit),
-			Set: []string{"listener.tcp.default.mountpoint=acme"}})
-		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
-		var open []io.Closer
-		for range limit / 3 / len(text) {
-			c := b.Dial()
-			open = append(open, c)
-			_, _ = c.Write(text[:len(text)-1]) // fails if the broker closes this one
-			synctest.Wait()
-		}
-		if held := (b.Metrics.SocketOpen.Count() - b.Metrics.SocketClose.Count()) * int64(len(text)); held > limit/4 {
-			t.Errorf("the connections hold %d bytes", held)
-		}
-		hold, fits := conn.ListenerMemory{Server: b.Server, Listener: &conn.Listener{Mountpoint: "beta"}}.Admit()
-		if hold.Close(); !fits {
-			t.Error("another tenant has no room")
-		}
-		for _, c := range open {
-			_ = c.Close()
-		}
-		synctest.Wait()
-		if n := b.Ledger.Pool(ledger.Budget{Name: "pending_connections"}).Used(); n != 0 {
-			t.Errorf("%d bytes stay charged", n)
-		}
-	})
+	const limit, logins = 64 << 20, 1000
+	login := func(i int, p packet.Connect) []byte {
+		p.Version, p.ClientID, p.HasUsername, p.Username, p.HasPassword = mqtt.V5, fmt.Sprint(i), true, "u", true
+		p.Password = fmt.Append(p.Password, i)
+		return p.Append(nil, mqtt.V5)
+	}
+	for name, x := range map[string]struct {
+		mountpoint string
+		input      func(i int) []byte
+		bytes      int64 // that each needs at least
+	}{
+		"stalled": {"acme", func(i int) []byte { return login(i, packet.Connect{Password: make([]byte, 8050)})[:8000] }, 8000},
+		"waiting": {"acme", func(i int) []byte {
+			return login(i, packet.Connect{UserProperties: make([]mqtt.UserProperty, 1500)})
+		}, 1500 * 32},
+		"at a listener for all": {"", func(i int) []byte { return login(i, packet.Connect{}) }, 16 << 10},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := brokertest.Options{Network: brokertest.Pipes(), Pressure: pressure.NewFixed(0, limit), Set: []string{"allow_anonymous=off"}}
+				if x.mountpoint != "" {
+					o.Set = append(o.Set, "listener.tcp.default.mountpoint="+x.mountpoint)
+				}
+				b := brokertest.Start(t, o)
+				b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
+				if err := b.SetHooks([]hook.Plugin{{Name: "deny", Hooks: wrongPassword{}}}); err != nil {
+					t.Fatal(err)
+				}
+				var open []io.Closer
+				for i := range logins {
+					c := b.Dial()
+					open = append(open, c)
+					_, _ = c.Write(x.input(i)) // fails if the broker closes this one
+					go io.Copy(io.Discard, c)
+					synctest.Wait()
+				}
+				share := b.Ledger.TenantMemory().Capacity() / 4
+				if held := (b.Metrics.SocketOpen.Count() - b.Metrics.SocketClose.Count()) * x.bytes; held > share || held < share/4 {
+					t.Errorf("the connections hold %d bytes of %d", held, share)
+				}
+				hold, fits := conn.ListenerMemory{Server: b.Server, Listener: &conn.Listener{Mountpoint: "beta"}}.Admit()
+				hold.Close()
+				if !fits {
+					t.Error("another tenant has no room")
+				}
+				for _, c := range open {
+					_ = c.Close()
+				}
+				<-time.After(time.Minute)
+				if n := b.Ledger.Pool(ledger.Budget{Name: "pending_connections"}).Used(); n != 0 {
+					t.Errorf("%d bytes stay charged", n)
+				}
+			})
+		})
+	}
+}
+
+type wrongPassword struct{}
+
+func (wrongPassword) AuthOnRegister(context.Context, *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	return hook.Verdict{Decision: hook.Deny, InvalidCredentials: true}, nil
 }

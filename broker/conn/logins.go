@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/quota"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session/registry"
 )
 
@@ -28,11 +30,17 @@ const (
 // logins are the connections of a listener whose clients are not logged in. Safe for concurrent
 // use; under its lock only those of the ledger are taken.
 type logins struct {
-	mu    sync.Mutex
-	input map[*Conn]int          // bytes received from each connection
-	holds map[*Conn]*ledger.Hold // of ListenerMemory.Admit, for a tenant
+	mu      sync.Mutex
+	input   map[*Conn]int // bytes received from each connection
+	charged map[*Conn]chargedLogin
 	// count and bytes are the totals by network.
 	count, bytes quota.Shares
+}
+
+// chargedLogin is a login that ListenerMemory.Admit has charged.
+type chargedLogin struct {
+	hold    *ledger.Hold
+	removed chan struct{} // closed when the charge ends; nil until its CONNECT has arrived
 }
 
 // evictionSample is how many logins are compared to find one to close.
@@ -72,10 +80,10 @@ func (l *logins) enter(c *Conn, hold *ledger.Hold, free int) (worst *Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.input == nil {
-		l.input, l.holds = map[*Conn]int{}, map[*Conn]*ledger.Hold{}
+		l.input, l.charged = map[*Conn]int{}, map[*Conn]chargedLogin{}
 	}
 	if hold != nil {
-		l.holds[c] = hold
+		l.charged[c] = chargedLogin{hold: hold}
 	}
 	if !quota.May(int64(len(l.input)), int64(free)+1) {
 		worst = l.evict(nil, &l.count, 0)
@@ -83,6 +91,35 @@ func (l *logins) enter(c *Conn, hold *ledger.Hold, free int) (worst *Conn) {
 	l.input[c] = 0
 	l.count.Add(c.info.Network(), 1)
 	return worst
+}
+
+// addConnect adds the memory of a decoded CONNECT to a charged login, once. It returns the logins to close for that, which may include c.
+func (l *logins) addConnect(c *Conn, bytes int64) (worst []*Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	x, is := l.charged[c]
+	if !is || x.removed != nil {
+		return nil
+	}
+	l.charged[c] = chargedLogin{x.hold, make(chan struct{})}
+	for x.hold.Reserve(bytes) != nil {
+		if quota.May(int64(len(l.input)-1), 1) { // a few logins are always permitted
+			x.hold.Charge(bytes)
+			break
+		}
+		worst = append(worst, l.evict(nil, &l.count, 0))
+		if _, is := l.charged[c]; !is {
+			break
+		}
+	}
+	return worst
+}
+
+// removal returns the channel that is closed when a login is no longer charged, or nil.
+func (l *logins) removal(c *Conn) <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.charged[c].removed
 }
 
 // smallLogin is how many bytes each client may send to log in, whatever others send.
@@ -133,8 +170,13 @@ func (l *logins) remove(c *Conn) {
 		return
 	}
 	delete(l.input, c)
-	l.holds[c].Close()
-	delete(l.holds, c)
+	if x, is := l.charged[c]; is {
+		delete(l.charged, c)
+		x.hold.Close()
+		if x.removed != nil {
+			close(x.removed)
+		}
+	}
 	network := c.info.Network()
 	l.count.Add(network, -1)
 	if sent > 0 { // rare: most CONNECT packets arrive in one read
@@ -160,11 +202,33 @@ func (l *Listener) enter(c *Conn, now time.Time) {
 	}
 	hold, fits := ListenerMemory{c.srv, l}.Admit()
 	if !fits {
-		free, limit = 0, "the tenant's share of memory_limit"
+		free, limit = 0, pendingLimit
 	}
 	if x := l.logins.enter(c, hold, free); x != nil {
-		x.refuseLogin(now, hook.Verdict{Decision: hook.Deny, Outage: hook.ConnectionsOutage, Reason: limit + " is nearly reached, and most of the connections from the client's network are not logged in"})
+		x.refuseLogin(now, tooManyLogins(limit))
 	}
+}
+
+// pendingLimit names the limit of ListenerMemory.Admit.
+const pendingLimit = "the listener's share of memory_limit (see ledger show pool=pending_connections)"
+
+func tooManyLogins(limit string) hook.Verdict {
+	return hook.Verdict{Decision: hook.Deny, Outage: hook.ConnectionsOutage,
+		Reason: limit + " is nearly reached, and most of the connections from the client's network are not logged in"}
+}
+
+// chargeConnect charges what a CONNECT holds while it waits for a decision, and closes logins if that is too much. It returns false
+// if c is one of them. Called without the lock.
+func (c *Conn) chargeConnect(now time.Time, p *packet.Connect) bool {
+	if len(c.srv.Tenants.All()) == 0 {
+		return true
+	}
+	size, _ := connectBytes(p)
+	worst := c.listener.logins.addConnect(c, int64(registrationBytes+size))
+	for _, x := range worst {
+		x.refuseLogin(now, tooManyLogins(pendingLimit))
+	}
+	return !slices.Contains(worst, c)
 }
 
 // accountLoginInput counts input of a client that is not logged in, and closes a login if there is too
@@ -396,7 +460,7 @@ func (in *reader) afterBackoff(now time.Time, a LoginAttempt, blocks bool, check
 		return
 	}
 	in.runOnWorker(func(time.Time) {
-		if a.Wait(in.conn.gone) {
+		if a.attempt.WaitUnless(in.conn.listener.logins.removal(in.conn), in.conn.gone) {
 			defer a.End(nil, nil)
 			check(time.Now())
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
 
-// ChargeTo opens the server's pools in a ledger. It must be called before the first connection.
+// ChargeTo opens the server's pools in a ledger. It must be called after Ledger.LimitTenants, and before the first connection.
 func (s *Server) ChargeTo(l *ledger.Ledger) {
 	s.ledger = l
 	s.connections = l.Pool(ledger.Budget{Name: "tenant_connections", Resource: ledger.Slots, Migrates: true,
@@ -17,7 +17,8 @@ func (s *Server) ChargeTo(l *ledger.Ledger) {
 	s.handshakes = l.Pool(ledger.Budget{Name: "handshakes", Resource: ledger.Memory, Limit: s.partOfMemory(16)})
 	// Separate, or clients without credentials could use up a tenant's share of memory.
 	s.loginInput = l.Pool(ledger.Budget{Name: "login_input", Resource: ledger.Memory, Limit: s.partOfMemory(16), Separate: true})
-	s.pending = l.Pool(ledger.Budget{Name: "pending_connections", Resource: ledger.Memory, Limit: s.partOfMemory(4), Separate: true})
+	s.pending = l.Pool(ledger.Budget{Name: "pending_connections", Resource: ledger.Memory, Separate: true,
+		Limit: func() int64 { return l.TenantMemory().Capacity() / 4 }})
 	// Separate, because a tenant that has reached its share of memory must still be able to replace its connections.
 	s.registrations = l.Pool(ledger.Budget{Name: "registrations", Resource: ledger.Memory, Limit: s.partOfMemory(16), Separate: true})
 	s.reservations.ledger = l
@@ -65,9 +66,10 @@ type ListenerMemory struct {
 	Listener *Listener
 }
 
-// Admit charges an unfinished handshake or login to a tenant's listener, with the input that it may always send.
+// Admit charges an unfinished handshake or login to the listener, with the input that it may always send. That applies to all
+// listeners of a broker with tenants, because a plugin can move a client to any mountpoint.
 func (m ListenerMemory) Admit() (hold *ledger.Hold, fits bool) {
-	if m.Listener.Mountpoint == "" || m.Server.Tenants.Of(m.Listener.Mountpoint) == nil {
+	if len(m.Server.Tenants.All()) == 0 {
 		return nil, true
 	}
 	hold, size := m.Server.pending.Hold(m.Listener.loginPayer()), m.Listener.connectionBytes()+smallLogin

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session/registry"
 )
 
@@ -22,16 +23,16 @@ const (
 	registrationTurn = 500 * time.Millisecond
 )
 
-// connectBytes returns about the memory of the decoded CONNECT, and the part of it that may be stored.
-func (a *attachment) connectBytes() (all, stored int) {
-	p := a.connect
+// connectBytes returns about the memory of a decoded CONNECT, and the part of it that may be stored.
+func connectBytes(p *packet.Connect) (all, stored int) {
 	stored = len(p.ClientID) + len(p.Username)
 	if w := p.Will; w != nil {
 		stored += len(w.Topic) + len(w.Payload) + len(w.Properties)
 	}
 	all = stored + len(p.Password) + len(p.AuthMethod) + len(p.AuthData)
+	all += 32 * cap(p.UserProperties)
 	for _, u := range p.UserProperties {
-		all += 32 + len(u.Key) + len(u.Value)
+		all += len(u.Key) + len(u.Value)
 	}
 	return all, stored
 }
@@ -48,7 +49,7 @@ func (a *attachment) coordinateInTurn(time.Time) {
 // awaitTurn waits for a place in Account.Registering. If it returns false, the connection has ended or is about to.
 func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 	c, began := a.conn, time.Now()
-	size, stored := a.connectBytes()
+	size, stored := connectBytes(a.connect)
 	memory := c.srv.registrations.Hold(registry.Payer(c.info))
 	if memory.Admit(int64(registrationBytes+2*size+c.info.Grants().Bytes())) != nil { // the input buffer has the packet too
 		account.ConnectionsRefused.Add(1)

@@ -44,7 +44,10 @@ func (a *Attempt) Start(now time.Time) bool {
 
 // Wait blocks until the password may be checked. It returns false, and End is not needed, once gone
 // reports that the client has left.
-func (a *Attempt) Wait(gone func() bool) bool {
+func (a *Attempt) Wait(gone func() bool) bool { return a.WaitUnless(nil, gone) }
+
+// WaitUnless is like Wait, but also returns false as soon as cancel, which may be nil, is closed.
+func (a *Attempt) WaitUnless(cancel <-chan struct{}, gone func() bool) bool {
 	if a.Start(time.Now()) {
 		return true
 	}
@@ -54,8 +57,12 @@ func (a *Attempt) Wait(gone func() bool) bool {
 			return false
 		}
 		step := min(left, polls.Next(pollInterval, queuePollInterval))
-		time.Sleep(step)
-		left -= step
+		select {
+		case <-time.After(step):
+			left -= step
+		case <-cancel:
+			return false
+		}
 	}
 	if !a.paced {
 		return !gone()
@@ -78,6 +85,7 @@ func (a *Attempt) Wait(gone func() bool) bool {
 			if !gone() {
 				continue
 			}
+		case <-cancel:
 		}
 		l.mu.Lock()
 		defer l.mu.Unlock()

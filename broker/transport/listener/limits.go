@@ -23,7 +23,7 @@ const (
 
 // String returns the setting or resource that set the limit.
 func (r Refusal) String() string {
-	return [...]string{"admitted", "global_max_connections", "max_connections_per_ip", "file descriptors (RLIMIT_NOFILE)", "max_connections or a tenant's share of memory_limit (nearly reached by unfinished handshakes)",
+	return [...]string{"admitted", "global_max_connections", "max_connections_per_ip", "file descriptors (RLIMIT_NOFILE)", "max_connections or the listener's share of memory_limit (nearly reached by unfinished handshakes)",
 		"of idle and unauthenticated HTTP connections"}[r]
 }
 
