@@ -103,6 +103,10 @@ func (l *logins) addConnect(c *Conn, bytes int64) (worst []*Conn) {
 	}
 	l.charged[c] = chargedLogin{x.hold, make(chan struct{})}
 	for x.hold.Reserve(bytes) != nil {
+		if bytes > registrationBytes+smallLogin { // it would replace many
+			l.remove(c)
+			return []*Conn{c}
+		}
 		if quota.May(int64(len(l.input)-1), 1) { // a few logins are always permitted
 			x.hold.Charge(bytes)
 			break

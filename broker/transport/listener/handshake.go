@@ -20,6 +20,7 @@ type handshake struct {
 	base      *countedConn
 	conn      net.Conn // the innermost layer so far
 	peer      Peer
+	since     time.Time // of peer, which the goroutine changes
 	settings  *settings
 	cancelled chan struct{} // closed by cancel
 
@@ -74,13 +75,15 @@ func (l *Listener) admit(c net.Conn) {
 		l.accept(base, p)
 		return
 	}
-	e := &handshake{listener: l, base: base, conn: base, peer: p, settings: now, cancelled: make(chan struct{})}
+	e := &handshake{listener: l, base: base, conn: base, peer: p, since: p.Since, settings: now, cancelled: make(chan struct{})}
 	fits := true
 	if l.spec.Memory != nil {
 		e.place, fits = l.spec.Memory.Admit()
 	}
-	excess := l.excessHandshakeLocked(fits)
-	l.pending[e] = struct{}{}
+	excess := l.excessHandshakeLocked(e, fits)
+	if excess != e {
+		l.pending[e] = struct{}{}
+	}
 	l.mu.Unlock()
 	if excess != nil {
 		excess.cancel(TooManyHandshakes)
@@ -89,18 +92,22 @@ func (l *Listener) admit(c net.Conn) {
 	go e.run()
 }
 
-// excessHandshakeLocked returns one of the pending handshakes if together they hold too many of the
-// free connections, or a new one does not fit into memory. Otherwise, and if they are few, it returns nil. A client that completes
-// its handshake is unlikely to be chosen.
-func (l *Listener) excessHandshakeLocked(fits bool) *handshake {
+// handshakeGrace is how long a handshake keeps its memory against new ones. Otherwise none might finish in a storm.
+const handshakeGrace = time.Second
+
+// excessHandshakeLocked returns the handshake to cancel if the pending ones hold too many of the free connections, or next does not
+// fit into memory. Otherwise, and if they are few, it returns nil. A client that completes its handshake is unlikely to be chosen.
+func (l *Listener) excessHandshakeLocked(next *handshake, fits bool) *handshake {
 	free, _ := l.freeLocked()
-	if !fits {
-		free = 0
-	}
-	if l.guard != nil || quota.May(int64(len(l.pending)), int64(free)+1) {
+	n := int64(len(l.pending))
+	hasConnection := quota.May(n, int64(free)+1)
+	if l.guard != nil || hasConnection && (fits || quota.May(n, 1)) {
 		return nil
 	}
 	for e := range l.pending {
+		if hasConnection && next.since.Sub(e.since) < handshakeGrace {
+			return next
+		}
 		delete(l.pending, e)
 		return e
 	}

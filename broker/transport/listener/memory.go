@@ -12,7 +12,8 @@ import (
 
 // Memory limits what the unfinished handshakes of a listener hold. Safe for concurrent use; its methods do not block.
 type Memory interface {
-	// Admit charges a new handshake until hold, which may be nil, is closed. Unless it fits, it replaces one at random.
+	// Admit charges a new handshake until hold, which may be nil, is closed. Unless it fits, it replaces one that is
+	// slow, or is cancelled.
 	Admit() (hold *ledger.Hold, fits bool)
 	// HandshakeHold returns an empty charge for a handshake with unusually much input.
 	HandshakeHold(peer netip.Addr) *ledger.Hold

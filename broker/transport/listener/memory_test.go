@@ -3,7 +3,6 @@ package listener
 import (
 	"bytes"
 	"errors"
-	"io"
 	"net"
 	"net/netip"
 	"testing"
@@ -40,17 +39,34 @@ func TestMemory_LimitsHandshakes(t *testing.T) {
 	until(t, func() bool { return pool.Used() > 0 })
 	_, _ = first.Write(bytes.Repeat(record, 2))
 	until(t, func() bool { return x.Active() == 0 && pool.Used() == 0 })
+}
 
-	const started, kept = 30, 9
-	closed := make(chan struct{}, started)
-	for range started {
-		c := start(nil)
-		go func() {
-			_, _ = io.Copy(io.Discard, c)
-			closed <- struct{}{}
-		}()
+func TestMemory_NewHandshakeReplacesOnlySlowOne(t *testing.T) {
+	x := newSecured(t, func(*Spec, *certtest.CA) {})
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	defer clear(x.pending)
+	began := time.Now()
+	excess := func(after time.Duration, fits bool) (e *handshake, isNew bool) {
+		next := &handshake{since: began.Add(after)}
+		e = x.excessHandshakeLocked(next, fits)
+		return e, e == next
 	}
-	until(t, func() bool { return len(closed) == started-kept && x.Active() == kept })
+	for range 9 {
+		if e, _ := excess(0, false); e != nil {
+			t.Fatalf("%d handshakes are too many", len(x.pending))
+		}
+		x.pending[&handshake{since: began}] = struct{}{}
+	}
+	if e, _ := excess(handshakeGrace, true); e != nil {
+		t.Error("one is cancelled although there is room")
+	}
+	if _, isNew := excess(handshakeGrace/2, false); !isNew {
+		t.Error("the new one is not cancelled")
+	}
+	if e, isNew := excess(handshakeGrace, false); e == nil || isNew {
+		t.Error("no slow one is cancelled")
+	}
 }
 
 func TestGate_ListenersTakeTurns(t *testing.T) {
