@@ -239,27 +239,14 @@ var operations = map[string]func(a, b float64) float64{
 // operators maps arithmetic operators to the names of their metamethods.
 var operators = map[string]string{"+": "add", "-": "sub", "*": "mul", "/": "div", "^": "pow", "%": "mod"}
 
-// modulo returns a % b, exactly for whole numbers.
+// modulo returns a % b. Beyond 2^53 it has the rounding errors of Lua 5.1, unless b is a power of two.
 //
 // Source: Lua 5.1 §2.5.1.
 func modulo(a, b float64) float64 {
-	if x, y := uint32(a), uint32(b); float64(x) == a && float64(y) == b && y != 0 { // math.Mod is a slow loop
+	if x, y := uint32(a), uint32(b); float64(x) == a && float64(y) == b && y != 0 {
 		return float64(x % y)
 	}
-	if x, y := int64(a), int64(b); math.Abs(a) < 1<<62 && float64(x) == a && y > 0 && y < 1<<62 && float64(y) == b {
-		return float64((x%y + y) % y)
-	}
-	if a != math.Trunc(a) || b != math.Trunc(b) || math.IsInf(b, 0) {
-		return a - math.Floor(a/b)*b
-	}
-	v := math.Mod(a, b)
-	if v == 0 {
-		return 0 // not -0
-	}
-	if b > 0 && v < 0 || b < 0 && v > 0 {
-		v += b
-	}
-	return v
+	return a - float64(math.Floor(a/b)*b) // the conversion prevents a fused multiply-add
 }
 
 // rewriteArithmetic returns the replacement of an arithmetic expression whose operands were rewritten.

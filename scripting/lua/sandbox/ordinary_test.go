@@ -123,6 +123,7 @@ func TestOrdinary(t *testing.T) {
 		`local i = debug.getinfo(1) assert(i.what == "main" and i.short_src == "test.lua" and i.currentline == 1 and not debug.getinfo(9))`,
 		`setmetatable({}, {__newindex = function() assert(debug.getinfo(2).what == "main") end}).x = 1`,
 		`assert(io.type(io.stderr) == "file" and io.stderr:write("a"):write("b") and not io.type({}))`,
+		`for _, a in ipairs{-7, 2^53 + 2, 2^61 + 2^10, -1e65} do for _, b in ipairs{3, -3, 2^32} do assert(a % b == a - math.floor(a / b) * b) end end`,
 		`getmetatable("").__mod = string.format assert("<%d>" % 1 == "<1>")`,
 	} {
 		if _, err := run(t, source); err != nil {
