@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -239,6 +240,7 @@ func agree(t *testing.T) *agreement {
 		}
 		c.Send(&packet.Disconnect{})
 		c.Close()
+		brokertest.Eventually(t, func() bool { return !l.Registry.Get(key).Online() })
 		a.receivers = append(a.receivers, &receiver{id, func() int {
 			i, _ := l.Registry.Get(key).Info(false)
 			return i.Queued
