@@ -82,7 +82,7 @@ func (l *Listener) admit(c net.Conn) {
 	}
 	excess := l.excessHandshakeLocked(e, fits)
 	if excess != e {
-		l.pending[e] = struct{}{}
+		l.pending.add(e, p.Remote.Addr())
 	}
 	l.mu.Unlock()
 	if excess != nil {
@@ -92,26 +92,21 @@ func (l *Listener) admit(c net.Conn) {
 	go e.run()
 }
 
-// handshakeGrace is how long a handshake keeps its memory against new ones. Otherwise none might finish in a storm.
-const handshakeGrace = time.Second
-
 // excessHandshakeLocked returns the handshake to cancel if the pending ones hold too many of the free connections, or next does not
 // fit into memory. Otherwise, and if they are few, it returns nil. A client that completes its handshake is unlikely to be chosen.
 func (l *Listener) excessHandshakeLocked(next *handshake, fits bool) *handshake {
 	free, _ := l.freeLocked()
-	n := int64(len(l.pending))
+	n := int64(len(l.pending.network))
 	hasConnection := quota.May(n, int64(free)+1)
 	if l.guard != nil || hasConnection && (fits || quota.May(n, 1)) {
 		return nil
 	}
-	for e := range l.pending {
-		if hasConnection && next.since.Sub(e.since) < handshakeGrace {
-			return next
-		}
-		delete(l.pending, e)
-		return e
+	worst := l.pending.worst()
+	if hasConnection && !l.pending.yields(worst, next) {
+		return next
 	}
-	return nil
+	l.pending.remove(worst)
+	return worst
 }
 
 func (l *Listener) refuse(peer netip.AddrPort, why Refusal) {
@@ -127,7 +122,7 @@ func (e *handshake) run() {
 	e.hold.Close()
 	e.place.Close()
 	e.listener.mu.Lock()
-	delete(e.listener.pending, e)
+	e.listener.pending.remove(e)
 	e.listener.mu.Unlock()
 	if err == nil && e.deadline(time.Time{}) {
 		e.listener.accept(e.conn, e.peer)
@@ -213,6 +208,11 @@ func (e *handshake) setRemote(to netip.AddrPort) Refusal {
 		e.base.ip = to.Addr()
 	}
 	e.peer.Remote = to
+	e.listener.mu.Lock()
+	defer e.listener.mu.Unlock()
+	if e.listener.pending.remove(e) {
+		e.listener.pending.add(e, to.Addr())
+	}
 	return e.limit
 }
 

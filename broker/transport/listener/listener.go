@@ -142,7 +142,7 @@ type Listener struct {
 	active    int // open connections, without lingering ones
 	lingering int // lingering connections
 	total     uint64
-	pending   map[*handshake]struct{}
+	pending   pendingHandshakes
 	stop      chan struct{} // closed to end the acceptor
 	done      chan struct{} // closed when the acceptor has ended
 }
@@ -159,8 +159,7 @@ func Open(s Spec, accept func(c net.Conn, p Peer)) (*Listener, error) {
 
 func open(s Spec, accept func(net.Conn, Peer), listen func(value.Address) (net.Listener, error)) (*Listener, error) {
 	s.Gate = s.Gate.lane()
-	l := &Listener{spec: s, accept: accept, listen: listen, bound: s.Address, max: s.MaxConnections,
-		state: Paused, pending: map[*handshake]struct{}{}}
+	l := &Listener{spec: s, accept: accept, listen: listen, bound: s.Address, max: s.MaxConnections, state: Paused}
 	l.changed = sync.NewCond(&l.mu)
 	l.live.Store(newSettings(s))
 	if s.Guard != nil {
@@ -276,7 +275,7 @@ func (l *Listener) Close() {
 	defer l.control.Unlock()
 	l.stopListening(Closed)
 	l.mu.Lock()
-	entries := slices.Collect(maps.Keys(l.pending))
+	entries := slices.Collect(maps.Keys(l.pending.network))
 	l.mu.Unlock()
 	for _, e := range entries {
 		e.cancel(Admitted)

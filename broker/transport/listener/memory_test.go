@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,31 +42,47 @@ func TestMemory_LimitsHandshakes(t *testing.T) {
 	until(t, func() bool { return x.Active() == 0 && pool.Used() == 0 })
 }
 
-func TestMemory_NewHandshakeReplacesOnlySlowOne(t *testing.T) {
-	x := newSecured(t, func(*Spec, *certtest.CA) {})
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	defer clear(x.pending)
+func TestMemory_WhichHandshakeIsCancelled(t *testing.T) {
 	began := time.Now()
-	excess := func(after time.Duration, fits bool) (e *handshake, isNew bool) {
-		next := &handshake{since: began.Add(after)}
-		e = x.excessHandshakeLocked(next, fits)
-		return e, e == next
+	from := func(host int, after time.Duration) *handshake {
+		return &handshake{since: began.Add(after), peer: Peer{Remote: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(host)}), 1)}}
 	}
-	for range 9 {
-		if e, _ := excess(0, false); e != nil {
-			t.Fatalf("%d handshakes are too many", len(x.pending))
+	const none, theNew = -1, -2
+	flood, storm := []int{1, 1, 1, 1, 1, 1, 1, 1, 2}, []int{1, 2, 3, 4, 5, 6, 7, 8, 9}
+	for name, x := range map[string]struct {
+		pending []int // hosts, oldest first
+		next    *handshake
+		fits    bool
+		want    int // index in pending
+	}{
+		"they are few":               {flood[1:], from(1, time.Hour), false, none},
+		"there is room":              {flood, from(1, time.Hour), true, none},
+		"a storm of many networks":   {storm, from(10, handshakeGrace/2), false, theNew},
+		"a slow one":                 {storm, from(10, handshakeGrace), false, 0},
+		"a flood does not renew":     {flood, from(1, handshakeGrace/2), false, theNew},
+		"a flood keeps nobody out":   {flood, from(3, handshakeGrace/2), false, 0},
+		"a flood replaces no others": {append([]int{3}, flood...), from(1, time.Hour), false, 1},
+	} {
+		l := &Listener{max: 1000}
+		var all []*handshake
+		for i, host := range x.pending {
+			all = append(all, from(host, time.Duration(i)))
+			l.pending.add(all[i], all[i].peer.Remote.Addr())
 		}
-		x.pending[&handshake{since: began}] = struct{}{}
-	}
-	if e, _ := excess(handshakeGrace, true); e != nil {
-		t.Error("one is cancelled although there is room")
-	}
-	if _, isNew := excess(handshakeGrace/2, false); !isNew {
-		t.Error("the new one is not cancelled")
-	}
-	if e, isNew := excess(handshakeGrace, false); e == nil || isNew {
-		t.Error("no slow one is cancelled")
+		e := l.excessHandshakeLocked(x.next, x.fits)
+		got := slices.Index(all, e)
+		if e == x.next {
+			got = theNew
+		}
+		if got != x.want {
+			t.Errorf("%s: got %d, want %d", name, got, x.want)
+		}
+		for _, e := range all {
+			l.pending.remove(e)
+		}
+		if len(l.pending.count) > 0 {
+			t.Errorf("%s: %v are still counted", name, l.pending.count)
+		}
 	}
 }
 
