@@ -147,3 +147,46 @@ type wrongPassword struct{}
 func (wrongPassword) AuthOnRegister(context.Context, *hook.Register) (hook.Verdict, *hook.RegisterResult) {
 	return hook.Verdict{Decision: hook.Deny, InvalidCredentials: true}, nil
 }
+
+// fullOfLogins returns a broker for the tenant acme, and a function that opens more connections than may wait to log in.
+func fullOfLogins(t *testing.T) (b *brokertest.Broker, flood func()) {
+	b = brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Pressure: pressure.NewFixed(0, 64<<20),
+		Set: []string{"listener.tcp.default.mountpoint=acme"}})
+	b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+	return b, func() {
+		for range 5000 {
+			c := b.Dial()
+			t.Cleanup(func() { _ = c.Close() })
+		}
+		synctest.Wait()
+	}
+}
+
+func TestPendingConnections_LargeConnectReplacesNone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, flood := fullOfLogins(t)
+		flood()
+		closed := b.Metrics.SocketClose.Count()
+		if _, ack := b.TryConnect(packet.Connect{ClientID: "large", UserProperties: make([]mqtt.UserProperty, 1500)}); ack != nil {
+			t.Errorf("got %v", ack)
+		}
+		synctest.Wait()
+		if n := b.Metrics.SocketClose.Count() - closed; n > 2 { // itself, and one when it was accepted
+			t.Errorf("%d connections were closed", n)
+		}
+		b.Connect(packet.Connect{ClientID: "small"})
+	})
+}
+
+func TestPendingConnections_AuthenticatedClientIsNotReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, flood := fullOfLogins(t)
+		turns := b.Tenants.Of("acme").Registering
+		for range cap(turns) {
+			turns.Lock()
+			time.AfterFunc(2*time.Second, turns.Unlock)
+		}
+		time.AfterFunc(time.Second, flood)
+		b.Connect(packet.Connect{ClientID: "waits"})
+	})
+}

@@ -94,18 +94,19 @@ func (l *logins) enter(c *Conn, hold *ledger.Hold, free int) (worst *Conn) {
 }
 
 // addConnect adds the memory of a decoded CONNECT to a charged login, once. It returns the logins to close for that, which may include c.
-func (l *logins) addConnect(c *Conn, bytes int64) (worst []*Conn) {
+// fits is false for a large CONNECT without room, which would replace many; c has then been removed.
+func (l *logins) addConnect(c *Conn, bytes int64) (worst []*Conn, fits bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	x, is := l.charged[c]
 	if !is || x.removed != nil {
-		return nil
+		return nil, true
 	}
 	l.charged[c] = chargedLogin{x.hold, make(chan struct{})}
 	for x.hold.Reserve(bytes) != nil {
-		if bytes > registrationBytes+smallLogin { // it would replace many
+		if bytes > registrationBytes+smallLogin {
 			l.remove(c)
-			return []*Conn{c}
+			return nil, false
 		}
 		if quota.May(int64(len(l.input)-1), 1) { // a few logins are always permitted
 			x.hold.Charge(bytes)
@@ -116,7 +117,7 @@ func (l *logins) addConnect(c *Conn, bytes int64) (worst []*Conn) {
 			break
 		}
 	}
-	return worst
+	return worst, true
 }
 
 // removal returns the channel that is closed when a login is no longer charged, or nil.
@@ -228,7 +229,12 @@ func (c *Conn) chargeConnect(now time.Time, p *packet.Connect) bool {
 		return true
 	}
 	size, _ := connectBytes(p)
-	worst := c.listener.logins.addConnect(c, int64(registrationBytes+size))
+	worst, fits := c.listener.logins.addConnect(c, int64(registrationBytes+size))
+	if !fits {
+		c.refuseLogin(now, hook.Verdict{Decision: hook.Deny, Outage: hook.ConnectionsOutage,
+			Reason: pendingLimit + " is nearly reached, and has no room for a CONNECT of more than 8 kB; the client can retry"})
+		return false
+	}
 	for _, x := range worst {
 		x.refuseLogin(now, tooManyLogins(pendingLimit))
 	}

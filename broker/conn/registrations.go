@@ -57,7 +57,8 @@ func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 			Reason: "too many clients of the tenant or its user are connecting at once (see ledger show pool=registrations); the client can retry"})
 		return false
 	}
-	c.listener.logins.leave(c)                                                        // it is authenticated and charged here, so a storm of logins must not replace it
+	// The client is authenticated and charged here, so a storm of logins must not replace it.
+	c.listener.logins.leave(c)
 	gaveUp := func() bool { return time.Since(began) > registrationTurn && c.gone() } // some clients never wait for CONNACK
 	releaseLarge := func() {}
 	if stored > smallConnect {
