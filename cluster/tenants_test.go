@@ -425,6 +425,9 @@ func TestTenants_AnswersAreChargedInTransit(t *testing.T) {
 			if err != nil || refused != (name != "") || refused && !strings.Contains(alert[0], admin.ErrNoMemory.Error()) {
 				t.Errorf("without room at %q: got %.100v, %v", name, res, err)
 			}
+			if refused && strings.Contains(alert[0], "has run") != (name == "caller") {
+				t.Errorf("without room at %q: %v", name, alert)
+			}
 			synctest.Wait()
 			if n := caller.Used() + callee.Memory.Used(); n != 0 {
 				t.Errorf("%d bytes stay charged", n)

@@ -102,6 +102,8 @@ func (c *Commands) Run(ctx context.Context, node string, words []string) (admin.
 		return nil, err
 	case errors.Is(err, ctx.Err()):
 		return nil, errors.New("it did not respond in time")
+	case errors.Is(err, admin.ErrNoMemory):
+		return admin.Alert{"the command has run, but its answer is lost: " + err.Error()}, nil
 	default:
 		return admin.Alert{err.Error()}, nil
 	}
