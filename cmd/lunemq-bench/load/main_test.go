@@ -175,3 +175,13 @@ load                               12 k acknowledged per second
 		t.Errorf("got\n%swant\n%s", out.String(), want)
 	}
 }
+
+func TestReport_NoUsageWithoutPID(t *testing.T) {
+	var out bytes.Buffer
+	if code := Run("test", []string{"drain", "--count", "50", "--pause", "1ms", "--url", broker(t)}, &out, &out); code != exitOK {
+		t.Fatalf("exit %d\n%s", code, out.Bytes())
+	}
+	if text := out.String(); strings.Contains(text, "CPU") || strings.Contains(text, "resident") || !strings.Contains(text, "delivered") {
+		t.Error(text)
+	}
+}

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"strings"
 )
 
 // Report has the results of one run by name. It is what --json prints.
@@ -36,6 +38,13 @@ func newReport(m *meter, p period, lat histogram) Report {
 		}
 	}
 	return r
+}
+
+// omitUsage removes the results that need the broker's process.
+func (r Report) omitUsage() {
+	maps.DeleteFunc(r, func(name string, _ float64) bool {
+		return strings.HasPrefix(name, "resident") || strings.Contains(name, "CPU") || name == "wake-ups" || name == "traffic alone"
+	})
 }
 
 // messages adds the numbers of messages that were sent, delivered, lost, duplicated and reordered.

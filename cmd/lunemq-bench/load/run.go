@@ -118,6 +118,9 @@ func (s scenario) command() *cobra.Command {
 		}
 		r, err := s.run(o)
 		if err == nil {
+			if len(o.brokers.pids) == 0 {
+				r.omitUsage()
+			}
 			err = r.print(cmd.OutOrStdout(), o.json)
 		}
 		return failed(err)
