@@ -58,7 +58,7 @@ const mergeWithin = 2 * time.Second
 
 // recover waits until the cluster is healthy.
 func (w *world) recover() bool {
-	if !w.await(NotHealthy, w.unhealthy) || !w.awaitWithin(mergeWithin, TwoSessions, w.duplicateSession) {
+	if !w.await(NotHealthy, w.unhealthy) || !w.awaitWithin(mergeWithin, TwoSessions, func() error { return w.duplicateSession(true) }) {
 		return false
 	}
 	w.history.Add(history.Event{Kind: history.Healed})
@@ -105,7 +105,7 @@ func (w *world) watchSessions() {
 	for ; !w.over.Load(); time.Sleep(burstPeriod * 3 / 5) { // not always in a burst, when sessions migrate
 		var now duplicate
 		if w.faulty.Load() == 0 && w.linked() {
-			errors.As(w.duplicateSession(), &now)
+			errors.As(w.duplicateSession(false), &now)
 		}
 		if now != seen {
 			seen, since = now, time.Now()
@@ -135,12 +135,16 @@ func (w *world) linked() bool {
 	})
 }
 
-// duplicateSession returns an error for the first client, by identifier, that has two sessions.
-func (w *world) duplicateSession() error {
+// duplicateSession returns an error for the first client, by identifier, that has two sessions. drafts also counts the copy of a
+// session that is migrating, which takes seconds with small pages.
+func (w *world) duplicateSession(drafts bool) error {
 	owners, sessions := map[mqtt.SessionKey]int{}, map[mqtt.SessionKey]*registry.Client{}
 	var twice []duplicate
 	err := w.each(func(m *machine, b *broker.Broker, _ *cluster.Cluster) error {
 		b.Core().Registry.Each(func(c *registry.Client) bool {
+			if !drafts && c.Readiness() == mqtt.Arriving {
+				return true
+			}
 			if other := owners[c.Key()]; other != 0 {
 				twice = append(twice, duplicate{fmt.Sprintf("%s has sessions on nodes %d and %d", c.Key().ClientID, other, m.number),
 					[2]*registry.Client{sessions[c.Key()], c}})
@@ -172,7 +176,7 @@ func (w *world) undrained() error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(w.unhealthy(), w.duplicateSession())
+	return errors.Join(w.unhealthy(), w.duplicateSession(true))
 }
 
 // migrating returns an error while a node still forwards messages to a session, or keeps a part of its backlog.
