@@ -325,15 +325,11 @@ func (m *Migrator) Addressed(now time.Time, from membership.Node, to peer.Addres
 		return err
 	}
 	isMark := control.Type == migration.Mark || control.Type == migration.Return
-	switch owner := m.table.Lookup(control.Client).Node; {
+	switch {
 	case control.Type == migration.Fetched:
 		m.fetched(control, &b.Store)
 		return nil
-	case m.knows(control.Client):
-	case isMark: // this node passes on nothing more, and the owner must not wait for it
-		m.sendDurably(owner, control, &b.Store)
-		return nil
-	case control.Type == migration.Released && owner == from:
+	case control.Type == migration.Released && m.table.Lookup(control.Client).Node == from && !m.knows(control.Client):
 		m.dismiss(from, control, &b.Store)
 		return nil
 	}

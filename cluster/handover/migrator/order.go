@@ -25,7 +25,10 @@ func (m *Migrator) receiveMark(from membership.Node, msg *migration.Message, don
 // none until its queue and the order of commits agree with it.
 func (w *worker) mark(from membership.Node, msg *migration.Message, done func(error)) {
 	m, s := w.migrator, w.session
-	_ = w.commit() // settle reports an error
+	_ = w.commit()        // settle reports an error
+	if !m.knows(s.name) { // this node passes on nothing more, and the owner must not wait for it
+		m.sendDurably(m.table.Lookup(s.name).Node, msg, &w.batch)
+	}
 	receive := func(last uint64) (gap *mqttsession.Gap) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
