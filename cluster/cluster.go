@@ -109,7 +109,10 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	parts := sessions.Parts{Node: n, Table: c.table, Members: c.members, Calls: c.calls, Migrator: c.migrator,
 		Recovery: c.recovery, Wills: c.wills, Lease: c.lease}
 	c.spools = spools.New(n, c.members, c.calls)
-	c.sessions, c.commands = sessions.New(parts), commands.New(parts, c.spools)
+	if c.sessions, err = sessions.New(parts); err != nil {
+		return nil, err
+	}
+	c.commands = commands.New(parts, c.spools)
 	links.Addressed, links.Hold, links.Unpublished = c.migrator.Addressed, c.migrator.Hold, c.retained.Unpublished
 	c.wills.TakenOver, c.migrator.FlushWills = c.sessions.TakenOver, c.wills.Flush
 	c.migrator.RoutesStale = c.remote.Stale
@@ -154,6 +157,7 @@ func (c *Cluster) link(n membership.Node, open bool) {
 
 // reach is members.Events.Reach.
 func (c *Cluster) reach() {
+	c.migrator.SetRevision(c.members.View().Revision)
 	c.sessions.Reach()
 	c.lease.Wake()
 	c.records.Wake()

@@ -86,6 +86,8 @@
 //	share groups                    their messages have one delivery, with number 0: it counts by any way
 //	full disk at the new owner      the caller calls Cancel instead of passing on the Queue
 //	full disk at the old owner      its decision only deletes
+//	node joins the cluster          migrations that are not decided restart; the new owner must know all members that the
+//	                                old one knows (Payload.Revision)
 //	node leaves the cluster         the others call Connect for its sessions, without a client; it leaves when it has
 //	                                neither a session nor a Record
 //	owner does not answer           the caller ends the migration with Cancel, or with Discard for a clean start; a node

@@ -96,10 +96,15 @@ func (m *Machine) each(f func(s *session)) (out []Effect) {
 }
 
 // Members says which nodes belong to the cluster, this one included. A node that joins must not serve clients
-// before it has the subscriptions of all others; one that leaves must have no Record with Next.
+// before it has the subscriptions of the others, and all but one of them know it; one that leaves must have no Record with Next.
 func (m *Machine) Members(nodes []Node) []Effect {
+	joined := slices.ContainsFunc(nodes, m.gone)
 	m.members = slices.Clone(nodes)
 	return m.each(func(s *session) {
+		if joined && s.leaving.from != 0 { // the next owner may not know the new member, see Payload.Revision
+			m.restart(s, s.leaving)
+			s.leaving = request{}
+		}
 		if s.Next != 0 && m.gone(s.Next) {
 			m.forget(s)
 		}

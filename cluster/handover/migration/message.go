@@ -60,6 +60,9 @@ type Payload struct {
 	Volatile membership.Seq `cbor:"6,keyasint,omitempty"`
 	// Empty says in Ready that the Queue up to its Number has nothing, so that the caller need not send Fetch.
 	Empty bool `cbor:"7,keyasint,omitempty"`
+	// Revision is, in Ready, that of the sender's membership. The receiver must reach it before it handles the message, or it
+	// would not wait for the Mark of a new member.
+	Revision int64 `cbor:"8,keyasint,omitempty"`
 }
 
 // Type says what a Message is.

@@ -43,7 +43,7 @@ func (w *worker) describe(msg *migration.Message, p *migration.Payload) bool {
 		w.session.generation, w.session.epoch = c.Generation, epochOf(c)
 		p.Empty = empty && w.session.backlog == nil
 	})
-	msg.Number, p.Sent = last, time.Now().UnixMilli()
+	msg.Number, p.Sent, p.Revision = last, time.Now().UnixMilli(), w.migrator.node.Directory.View().Revision
 	p.Owner, p.Session = appendOwnership(nil, &c), format.AppendSession(nil, rec)
 	return true
 }

@@ -38,6 +38,7 @@ type Migrator struct {
 	members  *members.Members
 	calls    *call.Calls
 	stopping atomic.Bool
+	revision atomic.Int64 // of the membership that the state machine has
 	holds    atomic.Int64 // sessions that were replaced, and still take messages
 
 	mu       sync.Mutex
@@ -117,6 +118,13 @@ func (m *Migrator) Stays(client string) bool {
 	return m.machine.Owns(client) && !m.machine.State(client).Wanted
 }
 
+// Left reports whether a session has migrated to another node, and its messages still come here.
+func (m *Migrator) Left(client string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.machine.State(client).Left
+}
+
 // Yielding reports whether another node has asked for a client's session.
 func (m *Migrator) Yielding(client string) bool {
 	m.mu.Lock()
@@ -167,6 +175,9 @@ func (m *Migrator) applyEffects(client string, effects []migration.Effect) {
 func (m *Migrator) Members(nodes []membership.Node) {
 	m.event("", func(machine *migration.Machine) []migration.Effect { return machine.Members(nodes) })
 }
+
+// SetRevision is called with the revision of the membership, after Members has been called for it.
+func (m *Migrator) SetRevision(revision int64) { m.revision.Store(revision) }
 
 // Link is called when a link has opened or ended.
 func (m *Migrator) Link(n membership.Node, open bool) {
@@ -314,20 +325,25 @@ func (w *Wait) Refuse(err error) {
 	}
 }
 
-// Receive takes a frame of kind link.Migration. The message waits until this node's table has reached its marks.
+// Receive takes a frame of kind link.Migration. The message waits until this node has reached its marks and its revision.
 func (m *Migrator) Receive(from membership.Node, frame []byte) error {
 	msg, err := migration.ParseMessage(frame)
 	if err != nil {
 		return err
 	}
 	marks := table.Marks(msg.Payload().Marks)
-	if len(marks) == 0 {
+	if len(marks) == 0 && m.revision.Load() >= msg.Payload().Revision {
 		m.message(from, msg)
 		return nil
 	}
 	m.node.Go(func() {
 		ctx, cancel := context.WithTimeout(m.node.Context, time.Minute) // the next link repeats it
 		defer cancel()
+		for m.revision.Load() < msg.Payload().Revision {
+			if !m.node.Sleep(ctx, retryFetch) {
+				return
+			}
+		}
 		err := m.table.Await(ctx, from, marks)
 		if msg.Type != migration.Announce || err == nil && m.awaitLiveRoutes(ctx, from, msg.Payload().Volatile) {
 			m.message(from, msg)

@@ -42,6 +42,7 @@ type Sessions struct {
 	registrar *ownership.Registrar
 	admitted  map[*registry.Connection]*registration // until Registered
 	early     []*registration                        // that came before opened was closed
+	joining   *joining                               // nil once this node has joined
 	opening   bool
 	proposed  []*registration // whose claims wait for the next round
 	proposing bool            // runRounds runs
@@ -72,8 +73,12 @@ type registration struct {
 }
 
 // New returns Sessions as a source and watcher of the table.
-func New(p Parts) *Sessions {
-	s := &Sessions{Parts: p, opened: make(chan struct{}), admitted: map[*registry.Connection]*registration{}}
+func New(p Parts) (*Sessions, error) {
+	joining, err := readJoining(p.Node.Store)
+	if err != nil {
+		return nil, err
+	}
+	s := &Sessions{Parts: p, joining: joining, opened: make(chan struct{}), admitted: map[*registry.Connection]*registration{}}
 	s.registrar = ownership.New(ownership.Config{Self: p.Node.Self, LockTimeout: 5*time.Second + p.Node.Replication.Failover,
 		Known: func(name string) (gossip.Stamp, bool) {
 			c := p.Table.Ownership(name)
@@ -83,7 +88,7 @@ func New(p Parts) *Sessions {
 	p.Table.Watch(s.watch)
 	p.Calls.Handle(call.Take, s.serveTake)
 	p.Calls.Handle(call.WillWaits, s.serveWillWaits)
-	return s
+	return s, nil
 }
 
 // Register implements registry.Coordinator.
@@ -276,7 +281,7 @@ func (s *Sessions) Ended(key mqtt.SessionKey) {
 }
 
 // takeEnded is a table.Source. It deletes the ownership records of sessions that have ended, unless the client has a
-// new one, or its will or events wait.
+// new one, or its will or events wait. The record of a session that has migrated stays until the new owner replaces it.
 func (s *Sessions) takeEnded() func(time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -286,7 +291,7 @@ func (s *Sessions) takeEnded() func(time.Time) {
 		for _, key := range ended {
 			name := format.SessionName(key)
 			if e := s.Table.Get(table.Session, name); e.Present && e.Node == s.Node.Self &&
-				s.Node.Registry.Get(key) == nil {
+				s.Node.Registry.Get(key) == nil && !s.Migrator.Left(name) {
 				waits := s.Node.Registry.Lifecycle.NotifyWhenReported(key) || s.Wills.Holds(name)
 				if !waits {
 					s.Table.Delete(!e.Volatile, table.Session, name, s.following(e.Stamp))

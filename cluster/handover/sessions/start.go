@@ -24,11 +24,11 @@ func (s *Sessions) isOpen() bool {
 	}
 }
 
-// Open lets clients register once this node has the records of the others, and its store is replicated. Otherwise a
-// client could resume a session that was replaced, miss retained messages, or lose messages with one disk.
+// Open lets clients register once the others know this node, it has their records, and its store is replicated. Otherwise a
+// client could resume a session that was replaced, miss retained messages, or lose messages.
 // Called with the table's lock held, until Opened is closed.
 func (s *Sessions) Open(now time.Time) {
-	if s.opening || s.Node.Started().IsZero() || s.catchingUp(now) {
+	if s.opening || s.Node.Started().IsZero() || !s.joined(now) || s.catchingUp(now) {
 		return
 	}
 	s.opening = true

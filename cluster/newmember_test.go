@@ -1,0 +1,100 @@
+package cluster_test
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
+)
+
+// withSpare returns a cluster whose last node has left, and joins as a new member when it is started.
+func withSpare(t *testing.T, size int, o clustertest.Options) *clustertest.Nodes {
+	x := clustertest.Open(t, size, o)
+	if err := x.Node(size).Leave(); err != nil {
+		t.Fatal(err)
+	}
+	scenario.Converge(x)
+	return x
+}
+
+// TestNewMember_WaitsForTheOthers: two members that are cut off from etcd could move a session without the new node.
+func TestNewMember_WaitsForTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log brokertest.Output
+		x := withSpare(t, 5, clustertest.Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
+		x.Node(3).Blind(true)
+		x.Node(4).Blind(true)
+		x.Node(5).Start()
+		scenario.Sleep(30 * time.Second)
+		if !strings.Contains(log.String(), "serves no clients until it has reached all other members but one") {
+			t.Error("the node does not log why it waits")
+		}
+		c := scenario.SendConnect(t, x.Node(5), scenario.CleanStart)
+		c.Silent(time.Second)
+		x.Node(3).Blind(false)
+		scenario.Sleep(5 * time.Second)
+		brokertest.Await[*packet.Connack](c)
+
+		x.Node(3).Kill()
+		x.Node(5).Kill()
+		x.Node(5).Start()
+		scenario.Sleep(5 * time.Second)
+		x.Node(5).Connect(scenario.CleanStart) // it is no longer new
+	})
+}
+
+// TestNewMember_UnknownToNextOwner: a session does not migrate to a node that would not wait for the messages of a new member.
+func TestNewMember_UnknownToNextOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := withSpare(t, 4, clustertest.Options{})
+		id := scenario.CoordinatedBy(x.Node(3), x.Node(1), x.Node(2))
+		c, _ := x.Node(1).Connect(scenario.Persistent(id))
+		c.Subscribe(mqtt.ExactlyOnce, "a")
+		c.Close()
+		scenario.Converge(x)
+		x.Node(3).Blind(true)
+		x.Node(4).Start()
+		scenario.Sleep(5 * time.Second)
+		pub := scenario.Publisher(x, 4)
+		scenario.CutLink(x, 4, 1)
+		scenario.PublishEach(t, pub, "queued for the old owner")
+		early := scenario.SendConnect(t, x.Node(3), scenario.Persistent(id))
+		scenario.Sleep(20 * time.Second)
+		early.Close()
+		x.Node(3).Blind(false)
+		x.Heal()
+		scenario.Sleep(10 * time.Second)
+		c, _ = x.Node(3).Connect(scenario.Persistent(id))
+		scenario.Expect(t, c, "queued for the old owner")
+	})
+}
+
+// TestMigration_KeepsOwnershipRecord: the old owner publishes a will, and looks whether the session has ended only after it has left.
+func TestMigration_KeepsOwnershipRecord(t *testing.T) {
+	scenario.FourNodes(t, func(t *testing.T, x *clustertest.Nodes, at *scenario.Trap) {
+		_, pub := scenario.ConnectPair(x, 1, 4)
+		at.OnRelease("c", func() { x.Cut(1, 2) })
+		scenario.SendConnect(t, x.Node(2), scenario.Persistent("c"))
+		scenario.Sleep(time.Second)
+		if at.Armed() {
+			t.Fatal("the session was not released")
+		}
+		x.Node(1).Registry.Coordinator.Ended(mqtt.SessionKey{ClientID: "c"})
+		scenario.Sleep(time.Second)
+		if x.Node(3).Registry.Coordinator.Owner(mqtt.SessionKey{ClientID: "c"}) == "" {
+			t.Error("the other nodes take the session for ended")
+		}
+		scenario.PublishEach(t, pub, "meanwhile")
+		x.Heal()
+		scenario.Sleep(20 * time.Second)
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(3)), "meanwhile")
+		scenario.ExpectAtRest(t, x, 4)
+	})
+}
