@@ -122,7 +122,7 @@ func (s *Sessions) watch(changes []gossip.Change) {
 		stamp := s.following(change.Now.Stamp)
 		if s.Table.Get(table.Session, change.Key).Stamp.Compare(change.Now.Stamp) >= 0 {
 			continue
-		} else if s.Migrator.Owns(change.Key) {
+		} else if s.Migrator.Owns(change.Key) || s.Migrator.Left(change.Key) { // the new owner may not have claimed it yet
 			s.Table.Put(true, table.Session, change.Key, stamp, change.Now.Value)
 		} else {
 			s.Table.Delete(true, table.Session, change.Key, stamp)
