@@ -61,10 +61,10 @@ func (m *Message) ExpiryInterval(now time.Time) uint32 {
 	return uint32(min(max(1, (m.Expires.Sub(now)+time.Second/2)/time.Second), math.MaxUint32))
 }
 
-// Size is the number of bytes the message accounts for in queues: topic,
-// payload, properties and a fixed overhead for its structures.
+// Size is the number of bytes the message accounts for in queues: topic, payload, properties, ExcessNameBytes and a
+// fixed overhead for its structures. Charges are released by it, so it is the same after the message has been stored.
 func (m *Message) Size() int {
-	n := len(m.Topic) + len(m.Payload) + len(m.Properties) + messageOverhead
+	n := len(m.Topic) + len(m.Payload) + len(m.Properties) + m.ExcessNameBytes() + messageOverhead
 	if m.Permit != nil {
 		n += len(m.Permit.Grants)
 	}
@@ -72,6 +72,28 @@ func (m *Message) Size() int {
 }
 
 const messageOverhead = 128
+
+// NameAllowance is how many bytes of names are stored with a message without being charged. Ordinary names stay within it.
+const NameAllowance = 256
+
+// ExcessNameBytes returns by how much the names that are stored with the message exceed NameAllowance: its mountpoint,
+// publisher, owner and permit.
+func (m *Message) ExcessNameBytes() int {
+	n := len(m.Mountpoint) + len(m.Publisher.Mountpoint) + len(m.Publisher.ClientID)
+	if m.StoresOwner() {
+		id := m.Owner.identity
+		n += len(id.Mountpoint) + len(id.Source) + len(id.Name)
+		if p := m.Permit; p != nil {
+			n += len(p.Request.Topic) + len(p.ClientID) + len(p.Listener) + len(p.Certificate)
+		}
+	}
+	return max(0, n-NameAllowance)
+}
+
+// StoresOwner reports whether Owner and Permit are stored with the message.
+func (m *Message) StoresOwner() bool {
+	return (m.Retain || m.KeepOwner || m.Permit != nil) && !m.Owner.IsZero()
+}
 
 // Delivery describes how a message is sent to one receiver, as its subscriptions determine.
 //

@@ -24,3 +24,12 @@ func TestMessage_ExpiryInterval(t *testing.T) {
 		}
 	}
 }
+
+func TestMessage_OrdinaryNamesAreFree(t *testing.T) {
+	const id = "0b0e7c5e-54c1-4f0b-9d3c-6a1f6f1e2a77"
+	m := Message{Mountpoint: "acme", Topic: "t", Publisher: SessionKey{"acme", id}, Owner: Identity{"acme", "users", id, 1}.Principal(),
+		Permit: &Permit{Request: Request{Topic: "devices/" + id}, ClientID: id, Listener: "ssl.default", Certificate: id + id}}
+	if got := m.Size(); got != 129 {
+		t.Errorf("got %d bytes", got)
+	}
+}

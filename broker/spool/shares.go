@@ -37,7 +37,7 @@ const largeShare = 32
 
 // owner returns who is charged for the entry, which is the same after it has been stored.
 func (e *Entry) owner() mqtt.Principal {
-	if store.StoresOwner(e.Message) {
+	if e.Message.StoresOwner() {
 		return payer(e.Message)
 	}
 	return mqtt.Principal{}
@@ -107,7 +107,7 @@ func (s *Spool) checkDiskLocked(m *mqtt.Message) error {
 		return nil // at its limit it does not grow
 	}
 	x := diskClaim{mountpoint: m.Mountpoint, size: int64(m.Size())}
-	if s.fair.Load() && !m.Owner.IsZero() || store.StoresOwner(m) {
+	if s.fair.Load() && !m.Owner.IsZero() || m.StoresOwner() {
 		x.owner = payer(m)
 	}
 	s.chargeLocked()

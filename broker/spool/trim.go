@@ -146,7 +146,7 @@ func (s *Spool) findOldest() error {
 	return s.scan(from, func(e Entry) bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.stats.Oldest, s.shares.oldestOwned = e.Time(), store.StoresOwner(e.Message)
+		s.stats.Oldest, s.shares.oldestOwned = e.Time(), e.Message.StoresOwner()
 		return false
 	})
 }

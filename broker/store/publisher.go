@@ -22,14 +22,9 @@ const (
 	permitByRules = 1 << 3 // above the bits of RequestFlags
 )
 
-// StoresOwner reports whether AppendPublisher includes the owner of m.
-func StoresOwner(m *mqtt.Message) bool {
-	return (m.Retain || m.KeepOwner || m.Permit != nil) && !m.Owner.IsZero()
-}
-
 // PublisherLen returns the number of bytes that AppendPublisher appends.
 func PublisherLen(m *mqtt.Message) int {
-	if !StoresOwner(m) && m.Trace == nil {
+	if !m.StoresOwner() && m.Trace == nil {
 		return len(m.Publisher.Mountpoint)
 	}
 	return len(AppendPublisher(make([]byte, 0, 256), m))
@@ -41,7 +36,7 @@ func AppendPublisher(b []byte, m *mqtt.Message) []byte {
 	if m.Trace != nil {
 		b = hex.AppendEncode(append(b, traceMark...), m.Trace.Append(make([]byte, 0, mqtt.TraceSize)))
 	}
-	if !StoresOwner(m) {
+	if !m.StoresOwner() {
 		return b
 	}
 	id := m.Owner.Identity()

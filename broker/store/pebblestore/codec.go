@@ -169,7 +169,7 @@ func appendMessage(b []byte, m *mqtt.Message) []byte {
 	if !m.Expires.IsZero() {
 		flags |= msgExpires
 	}
-	if m.Publisher != (mqtt.SessionKey{}) || store.StoresOwner(m) || m.Trace != nil {
+	if m.Publisher != (mqtt.SessionKey{}) || m.StoresOwner() || m.Trace != nil {
 		flags |= msgPublisher
 	}
 	if m.ID != 0 {

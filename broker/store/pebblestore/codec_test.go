@@ -2,7 +2,9 @@ package pebblestore
 
 import (
 	"bytes"
+	"net/netip"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -105,6 +107,28 @@ func TestDecode_Strict(t *testing.T) {
 		}
 		if v[0]++; f(v) == nil {
 			t.Errorf("record %d decodes with version %d", i, v[0])
+		}
+	}
+}
+
+// TestMessage_SizeCoversStoredForm: no field lets a publisher store more than it is charged for, and a message is released at
+// the size at which it was charged.
+func TestMessage_SizeCoversStoredForm(t *testing.T) {
+	const uncharged = 512 // mqtt.NameAllowance, and fields of a fixed length
+	long := strings.Repeat("x", 65535)
+	owner := mqtt.Identity{Mountpoint: long, Source: long, Name: long, Generation: 1<<64 - 1}.Principal()
+	permit := &mqtt.Permit{Request: mqtt.Request{Topic: long, QoS: 2, Retain: true}, ClientID: long, Listener: long,
+		Address: netip.MustParseAddr("1111:2222:3333:4444:5555:6666:7777:8888"), Grants: long, Certificate: long, ByRules: true}
+	for name, m := range map[string]mqtt.Message{"plain": {}, "retained": {Retain: true}, "spooled": {KeepOwner: true}, "delayed": {Permit: permit}} {
+		m.Mountpoint, m.Topic, m.Payload, m.Properties = long, long, []byte(long), []byte(long)
+		m.Publisher, m.Owner = mqtt.SessionKey{Mountpoint: long, ClientID: long}, owner
+		m.ID, m.Expires, m.Trace = 1, time.Unix(1<<40, 999_999_999), new(mqtt.Trace)
+		stored := appendMessage(nil, &m)
+		if n := len(stored) - m.Size(); n < 0 || n > uncharged {
+			t.Errorf("%s: %d bytes are stored, and %d charged", name, len(stored), m.Size())
+		}
+		if d := view(stored); d.message().Size() != m.Size() {
+			t.Errorf("%s: the size changes in the store", name)
 		}
 	}
 }

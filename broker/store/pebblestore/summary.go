@@ -284,8 +284,8 @@ func (c *counter) complete(sid uint64, sum summary) (s store.Summary, filled boo
 	if err == nil {
 		err = c.countTail(sid, &sum)
 	}
-	if sum.messages > 0 {
-		s.Messages, s.Bytes, s.Last = int(sum.messages), int(min(sum.bytes, math.MaxInt)), sum.through
+	if sum.messages > 0 { // earlier builds have added messages with long names at a smaller size than they are subtracted
+		s.Messages, s.Bytes, s.Last = int(sum.messages), int(min(max(0, sum.bytes), math.MaxInt)), sum.through
 	}
 	return s, s.Messages > 0 || len(s.Inbound) > 0, err
 }
