@@ -40,6 +40,7 @@ type properties struct {
 	properties []byte
 	expires    time.Time
 	mountpoint string // of the publisher, if foreign
+	names      int32  // mqtt.Message.ExcessNameBytes
 	foreign    bool   // the publisher's mountpoint is not the message's
 }
 
@@ -56,8 +57,9 @@ func (s *origins) of(m *mqtt.Message, round uint64) *origin {
 	if m.Retain {
 		f.flags |= flagRetain
 	}
-	if foreign := m.Publisher.Mountpoint != m.Mountpoint; foreign || len(m.Properties) > 0 || !m.Expires.IsZero() {
-		f.properties = &properties{properties: m.Properties, expires: m.Expires, foreign: foreign}
+	if needsProperties(m) {
+		foreign := m.Publisher.Mountpoint != m.Mountpoint
+		f.properties = &properties{properties: m.Properties, expires: m.Expires, names: int32(m.ExcessNameBytes()), foreign: foreign}
 		if foreign {
 			f.properties.mountpoint = m.Publisher.Mountpoint
 		}
@@ -68,6 +70,11 @@ func (s *origins) of(m *mqtt.Message, round uint64) *origin {
 		*place = keep(f)
 	}
 	return *place
+}
+
+// needsProperties reports whether m has any of the fields of properties.
+func needsProperties(m *mqtt.Message) bool {
+	return len(m.Properties) > 0 || !m.Expires.IsZero() || m.Publisher.Mountpoint != m.Mountpoint || m.ExcessNameBytes() > 0
 }
 
 func keep(f origin) *origin { return &f }
@@ -131,7 +138,7 @@ const overhead = int64(unsafe.Sizeof(entry{})) + 56
 func (e *entry) bytes() int64 {
 	n := overhead + int64(e.nameLen) + int64(e.dataLen)
 	if r := e.origin.properties; r != nil {
-		n += propertiesOverhead + int64(len(r.properties))
+		n += propertiesOverhead + int64(len(r.properties)) + int64(r.names)
 	}
 	return n
 }

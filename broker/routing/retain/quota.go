@@ -100,8 +100,8 @@ func (s *Store) refusesLocked(sp *space, m *mqtt.Message) error {
 // sizeOf returns the bytes that m needs when stored.
 func sizeOf(m *mqtt.Message) int64 {
 	n := overhead + int64(len(m.Topic)+len(m.Payload)+len(m.Properties))
-	if len(m.Properties) > 0 || !m.Expires.IsZero() || m.Publisher.Mountpoint != m.Mountpoint {
-		n += propertiesOverhead
+	if needsProperties(m) {
+		n += propertiesOverhead + int64(m.ExcessNameBytes())
 	}
 	return n
 }

@@ -2,6 +2,7 @@ package retain
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
@@ -107,6 +108,20 @@ func TestRoom_TenantLeavesMemoryAndDisk(t *testing.T) {
 		}
 		if s.Bytes() > limit*9/10 || !publish("beta", 0, 5000) {
 			t.Errorf("%s: the tenant has %d bytes", resource, s.Bytes())
+		}
+	}
+}
+
+func TestRoom_LongNamesAreCharged(t *testing.T) {
+	long := strings.Repeat("x", 10_000)
+	for _, m := range []mqtt.Message{{Owner: mqtt.Identity{Name: long}.Principal()}, {Publisher: mqtt.SessionKey{ClientID: long}}} {
+		s := New()
+		m.Topic, m.Payload, m.Retain = "t", []byte("x"), true
+		if s.Publish(&m, func() {}, false); s.Bytes() < int64(len(long)-mqtt.NameAllowance) || s.Bytes() != sizeOf(&m) {
+			t.Errorf("%d bytes are charged, and %d were checked", s.Bytes(), sizeOf(&m))
+		}
+		if s.Publish(&mqtt.Message{Topic: "t", Retain: true}, func() {}, false); s.Bytes() != 0 {
+			t.Errorf("%d bytes stay charged", s.Bytes())
 		}
 	}
 }
