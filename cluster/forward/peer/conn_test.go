@@ -1,11 +1,14 @@
 package peer
 
 import (
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership/memory"
 	"github.com/lunemq/lunemq/cluster/transport/link"
@@ -30,6 +33,18 @@ func TestAddBurst(t *testing.T) {
 	w.addBurst(&b, time.Time{}, &outgoing{m: run.Template, burst: &keptBurst{Burst: run}})
 	if n := room - b.Room(); n > len(run.Packets)+10 || w.lastID != 7+count-1 {
 		t.Errorf("%d bytes for %d messages, the last is %d", n, count, w.lastID)
+	}
+}
+
+// TestPass_ChargesLongAddress: the client identifier of the receiver is stored with each message that is passed to it.
+func TestPass_ChargesLongAddress(t *testing.T) {
+	p := newPeer()
+	p.node.Config, p.byMountpoint = &local.Config{SpillLimit: 1 << 20}, map[string]*channel{}
+	p.pools.handoff = new(ledger.Ledger).Pool(ledger.Budget{Name: "handoff"})
+	to := Address{Kind: Passed, Session: "\x00" + strings.Repeat("x", 10_000)}
+	p.Pass(time.Now(), to, &mqtt.Message{Topic: "a"}, mqtt.Delivery{QoS: mqtt.AtLeastOnce}, new(store.Batch))
+	if n := p.pools.handoff.Used(); n < int64(len(to.Session)-mqtt.NameAllowance) {
+		t.Errorf("%d bytes are charged", n)
 	}
 }
 

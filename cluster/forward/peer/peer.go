@@ -127,7 +127,7 @@ func (p *Peer) restore() (err error) {
 		if _, err := st.Queue(p.logs[k], 0, func(e store.Entry) bool {
 			x := of(channelName(e.Message, e.Delivery.Share))
 			x.items = append(x.items, item{Seq: membership.Seq(e.Number), Class: stream.Class(k),
-				Size: e.Message.Size(), Message: &outgoing{m: e.Message, d: e.Delivery}})
+				Size: e.Message.Size() + addressOf(e.Delivery.Share).excessBytes(), Message: &outgoing{m: e.Message, d: e.Delivery}})
 			return true
 		}); err != nil {
 			return err

@@ -164,11 +164,11 @@ func (p *Peer) DeliverViaHandoff(now time.Time, m *mqtt.Message, d mqtt.Delivery
 // arrive in order.
 func (p *Peer) Pass(now time.Time, to Address, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
 	p.node.Metrics.DeliveriesMade.Inc(1)
-	size := m.Size()
+	d = mqtt.Delivery{QoS: d.QoS, Retain: d.Retain, Persistent: true, Share: to.share()}
+	size := m.Size() + to.excessBytes()
 	if to.Kind == Control {
 		size = 0
 	}
-	d = mqtt.Delivery{QoS: d.QoS, Retain: d.Retain, Persistent: true, Share: to.share()}
 	p.pushLogged(now, &outgoing{m: m, d: d}, stream.QoS2, size, b)
 }
 

@@ -28,6 +28,9 @@ func (a Address) share() *mqtt.Share {
 	return &mqtt.Share{Name: string([]byte{0, a.Kind}) + a.Note, Filter: a.Session}
 }
 
+// excessBytes returns what is charged for the address in addition to each message that is stored with it.
+func (a Address) excessBytes() int { return max(0, len(a.Session)+len(a.Note)-mqtt.NameAllowance) }
+
 func addressOf(s *mqtt.Share) Address {
 	if s == nil || len(s.Name) < 2 || s.Name[0] != 0 {
 		return Address{}
