@@ -462,7 +462,7 @@ func (s *Server) MayRetain(m *mqtt.Message) error {
 	switch err := s.Router.Retained().Refuses(m); {
 	case errors.Is(err, ledger.ErrTenantLimit):
 		return tenantRetainedError(m.Mountpoint)
-	case errors.Is(err, ledger.ErrDiskShare):
+	case errors.Is(err, ledger.ErrDiskShare), errors.Is(err, ledger.ErrDiskMargin):
 		return retainedShareError{err}
 	case err != nil:
 		return errRetained

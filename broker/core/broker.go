@@ -200,7 +200,8 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.config.Store(cfg)
 	b.Failovers.host = b
 	b.Tenants = p.tenants
-	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil }, DiskRoom: p.Pressure.DiskRoom}
+	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil },
+		DiskRoom: p.Pressure.DiskRoom, ShortDisk: p.Pressure.ShortDisk}
 	clustered := func() bool { return p.failedOver || p.Shared != nil && p.Shared.Clustered() }
 	b.Ledger.LimitTenants(func() int64 {
 		_, limit := p.Pressure.Memory()

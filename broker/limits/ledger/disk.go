@@ -50,7 +50,8 @@ func (l *Ledger) CountOnDiskFor(mountpoint string, p *Pool) {
 func (l *Ledger) DiskIsShort() bool { return l.DiskRoom != nil && l.DiskRoom(true) >= 0 }
 
 // CheckDisk returns ErrDiskShare if n more bytes would exceed the share of DiskRoom of a payer in a mountpoint, or that of
-// its tenant. The zero principal stands for all that has no owner in the mountpoint, and has the share of one user.
+// its tenant. The zero principal stands for all that has no owner in the mountpoint, and has the share of one user. It returns
+// ErrDiskMargin as Pool.CheckMargin does, for all these pools together.
 func (l *Ledger) CheckDisk(mountpoint string, who mqtt.Principal, n int64) error {
 	if n <= 0 || !l.DiskIsShort() {
 		return nil
@@ -74,6 +75,9 @@ func (l *Ledger) CheckDisk(mountpoint string, who mqtt.Principal, n int64) error
 	}
 	if n > quota.Room(own, room) {
 		return ErrDiskShare
+	}
+	if tenant {
+		return l.checkMargin(all, n)
 	}
 	return nil
 }

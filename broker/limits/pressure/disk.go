@@ -90,6 +90,9 @@ func (s *space) checkLow() (changed bool) {
 }
 
 func (w *Watch) sampleDisk() {
+	if w.disk == nil { // of NewFixed
+		return
+	}
 	w.sampling.Lock()
 	defer w.sampling.Unlock()
 	cfg, d := w.cfg.Load(), &w.space
@@ -155,6 +158,15 @@ func (w *Watch) DiskRoom(tenant bool) int64 {
 		return w.MinDisk() / 100
 	}
 	return room
+}
+
+// ShortDisk returns the free bytes and min_free_disk while less than twice that is free. Otherwise, and without a store on
+// disk, both are 0.
+func (w *Watch) ShortDisk() (free, minFree int64) {
+	if w == nil || !w.space.scarce.Load() || w.space.reserve.Load() == 0 {
+		return 0, 0
+	}
+	return w.space.left(), w.MinDisk()
 }
 
 // setScarce records whether the disk is nearly full.

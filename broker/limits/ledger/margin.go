@@ -1,0 +1,56 @@
+package ledger
+
+import (
+	"errors"
+
+	"github.com/lunemq/lunemq/broker/limits/quota"
+)
+
+// Shares of the disk alone do not protect min_free_disk. The disk also has the replicas of other nodes, whose ledgers each
+// grant nine tenths of what is left, and logs and compactions need more than is charged. So a margin above min_free_disk is
+// kept for tenants that hold little. It depends on the measured free space, whoever has used the rest.
+//
+// These are divisors of min_free_disk.
+const (
+	diskMargin    = 2
+	smallOnDisk   = 64 // what a tenant may hold within the margin
+	transitMargin = 4  // the part of the margin that is closed to data in transit too
+)
+
+// ErrDiskMargin is the error of Pool.CheckMargin.
+var ErrDiskMargin = errors.New("free disk space is near min_free_disk, and the rest is kept for tenants that store little: " +
+	"free some space, or remove data of this tenant (see ledger show)")
+
+// CheckMargin returns ErrDiskMargin if a tenant may not store n more bytes of what this pool counts: it would hold more than
+// a little, and more than its share of the disk space above the margin. Other mountpoints are never refused.
+func (p *Pool) CheckMargin(mountpoint string, n int64) error {
+	if _, minFree := p.ledger.shortDisk(); minFree == 0 || !p.ledger.isTenant(mountpoint) {
+		return nil
+	}
+	return p.ledger.checkMargin(p.UsedIn(mountpoint), n)
+}
+
+// CheckMarginInTransit is CheckMargin for data that is about to be deleted again, such as a message for a subscriber that
+// keeps up. Any tenant may use the upper half of the margin for that.
+func (p *Pool) CheckMarginInTransit(mountpoint string, n int64) error {
+	if free, minFree := p.ledger.shortDisk(); free-n >= minFree+minFree/transitMargin {
+		return nil
+	}
+	return p.CheckMargin(mountpoint, n)
+}
+
+// checkMargin is CheckMargin for a tenant that has so many bytes.
+func (l *Ledger) checkMargin(has, n int64) error {
+	free, minFree := l.shortDisk()
+	if n <= 0 || minFree == 0 || has+n <= minFree/smallOnDisk || n <= quota.Room(has, free-minFree-minFree/diskMargin) {
+		return nil
+	}
+	return ErrDiskMargin
+}
+
+func (l *Ledger) shortDisk() (free, minFree int64) {
+	if l.ShortDisk == nil {
+		return 0, 0
+	}
+	return l.ShortDisk()
+}
