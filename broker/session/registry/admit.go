@@ -136,6 +136,8 @@ func (c *Client) overQuota(size int, d *mqtt.Delivery, reserve bool) mqtt.DropRe
 	more := int64(size) + x.overflow
 	switch {
 	case room < 0:
+	case c.entersDiskMargin(has, more):
+		return mqtt.DropUserFull
 	case long:
 		if has >= room {
 			return mqtt.DropUserFull
@@ -164,6 +166,14 @@ func (c *Client) overQuota(size int, d *mqtt.Delivery, reserve bool) mqtt.DropRe
 		c.chargeMessages(x.queues)
 	}
 	return mqtt.DropNone
+}
+
+// entersDiskMargin reports whether more bytes for a session that has so many would take disk space that is kept for other tenants.
+func (c *Client) entersDiskMargin(has, more int64) bool {
+	if c.online && has <= granule {
+		return c.reg.pools.queues.CheckMarginInTransit(c.key.Mountpoint, more) != nil
+	}
+	return c.reg.pools.queues.CheckMargin(c.key.Mountpoint, more) != nil
 }
 
 // makesRoom reports whether the oldest messages of the queue are to be dropped for one that exceeds a limit, and suffice.

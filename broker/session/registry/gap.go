@@ -178,6 +178,9 @@ func (v Migrations) MayStore(key mqtt.SessionKey, bytes int) (err error) {
 	}
 	r.with(key, func(c *Client) { err = r.pools.queues.CheckWithin(c.payer, int64(bytes), room/migrationRoom) })
 	if err == nil {
+		err = r.pools.queues.CheckMargin(key.Mountpoint, int64(bytes))
+	}
+	if err == nil {
 		return nil
 	}
 	return fmt.Errorf("disk space is short, and the queue of the session does not fit on this node: %w; connect to the node that has it, or free disk space", err)

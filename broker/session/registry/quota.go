@@ -92,7 +92,7 @@ func (clusterShareError) Is(target error) bool { return target == ErrRoom }
 // MaySubscribe returns an error, usually ErrRoom, if the client's user has no room for a subscription to a filter as sent.
 // An existing subscription can always be replaced. The caller holds the lock.
 func (c *Client) MaySubscribe(sent string) error {
-	err := c.reg.mayGrow(c.payer, session.SubscriptionBytes(sent))
+	err := c.reg.mayGrow(c.payer, session.SubscriptionBytes(sent), c.st.Persistent() || c.st.Recorded())
 	if shares := c.reg.ClusterShares; err == nil && shares != nil {
 		err = shares.MayAddRecord(c.key.Mountpoint)
 	}
@@ -111,7 +111,7 @@ func (c *Client) MaySubscribe(sent string) error {
 	return err
 }
 
-// mayConnect returns ErrRoom if the user of a connection has no room for its persistent session, its
+// mayConnect returns an error of mayGrow if the user of a connection has no room for its persistent session, its
 // large will or its large grants. c is the client that has the identifier, locked, or nil.
 func (r *Registry) mayConnect(n *Connection, c *Client) error {
 	if a := r.Tenants.Of(n.Info.Key.Mountpoint); a != nil && n.Will != nil && a.WaitingWills.Load() >= maxWaitingWills {
@@ -136,23 +136,27 @@ func (r *Registry) mayConnect(n *Connection, c *Client) error {
 	if more == 0 {
 		return nil
 	}
-	return r.mayGrow(Payer(n.Info), more)
+	return r.mayGrow(Payer(n.Info), more, n.Expiry > 0 || n.Will != nil)
 }
 
-// MayReplaceGrants returns ErrRoom if the client's user has no room for larger grants. It takes the lock.
+// MayReplaceGrants returns an error, usually ErrRoom, if the client's user has no room for larger grants. It takes the lock.
 func (c *Client) MayReplaceGrants(g *acl.Grants) error {
 	c.Lock()
 	defer c.Unlock()
 	if size := g.Bytes(); !c.dead && size > max(smallMessage, c.st.Grants.Bytes()) {
-		return c.reg.mayGrow(c.payer, int64(size-c.st.Grants.Bytes()))
+		return c.reg.mayGrow(c.payer, int64(size-c.st.Grants.Bytes()), c.st.Persistent() || c.will != nil)
 	}
 	return nil
 }
 
-// mayGrow returns ErrRoom if a principal may not have so many more bytes in pools.sessions.
-func (r *Registry) mayGrow(payer mqtt.Principal, more int64) error {
+// mayGrow returns ErrRoom if a principal may not have so many more bytes in pools.sessions. If they are stored,
+// it may also return ledger.ErrDiskMargin.
+func (r *Registry) mayGrow(payer mqtt.Principal, more int64, stored bool) error {
 	if r.pools.sessions.Check(payer, more) != nil {
 		return ErrRoom
+	}
+	if stored {
+		return r.pools.sessions.CheckMargin(payer.Identity().Mountpoint, more)
 	}
 	return nil
 }

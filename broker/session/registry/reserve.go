@@ -7,8 +7,8 @@ import (
 )
 
 // Reserve prepares Attach if the client is connected: the current connection may only be ended once the
-// store has accepted the new session record. It returns an error if the store will refuse the record, or
-// ErrRoom. The caller commits b, and then calls Attach or Cancel. If the commit fails, nothing has changed.
+// store has accepted the new session record. It returns an error if the store will refuse the record, ErrRoom or
+// ledger.ErrDiskMargin. The caller commits b, and then calls Attach or Cancel. If the commit fails, nothing has changed.
 func (r *Registry) Reserve(n *Connection, b *store.Batch) error {
 	c := r.Get(n.Info.Key)
 	if c == nil {

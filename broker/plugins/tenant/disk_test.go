@@ -1,0 +1,115 @@
+package tenant_test
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/tenant"
+)
+
+const (
+	minFreeDisk = 64 << 20
+	smallOnDisk = minFreeDisk / 64
+	largeItem   = 60_000
+)
+
+// inDiskMargin runs f with a broker whose disk something else has filled to the upper half of the margin. Its clients belong to
+// the mountpoint acme, once as a tenant and once not. want is how many large items of one kind it may store, out of 30.
+func inDiskMargin(t *testing.T, limits string, f func(t *testing.T, b *brokertest.Broker, want int)) {
+	for _, want := range []int{smallOnDisk / (largeItem + 1000), 30} {
+		synctest.Test(t, func(t *testing.T) {
+			w := pressure.NewFixed(0, 0)
+			w.Reserve(minFreeDisk)
+			w.SetDisk(minFreeDisk*3/2-1, minFreeDisk)
+			b := brokertest.Start(t, brokertest.Options{Network: &pipes{make(chan net.Conn), make(chan struct{})}, Pressure: w,
+				Plugins: []broker.Plugin{tenant.Plugin()}, Set: []string{"listener.tcp.default.mountpoint=acme"}})
+			if want < 30 {
+				says(t, b, "tenant add mountpoint=acme "+limits, "Done")
+			}
+			f(t, b, want)
+		})
+	}
+}
+
+func expectAccepted(t *testing.T, want int, add func(i int) bool) {
+	t.Helper()
+	got := 0
+	for i := range 30 {
+		if add(i) {
+			got++
+		}
+	}
+	if got != want {
+		t.Errorf("%d are accepted, want %d", got, want)
+	}
+}
+
+func TestDiskMargin_Queues(t *testing.T) {
+	for _, choice := range []string{"drop_new", "refuse"} {
+		inDiskMargin(t, "queue_when_full="+choice, func(t *testing.T, b *brokertest.Broker, want int) {
+			away, _ := b.Connect(persistent("s"))
+			away.Subscribe(mqtt.AtLeastOnce, "a")
+			away.Close()
+			live, _ := b.Connect(persistent("s2"))
+			live.Subscribe(mqtt.AtLeastOnce, "b")
+			p, _ := b.Connect(clean("p"))
+			m, dropped := packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, largeItem)}, b.Metrics.Dropped(int(mqtt.DropUserFull))
+			expectAccepted(t, want, func(int) bool {
+				before := dropped.Count()
+				code := p.Publish(m)
+				if choice == "refuse" {
+					return code == mqtt.Success
+				}
+				return dropped.Count() == before
+			})
+			m.Topic = "b"
+			if code := p.Publish(m); code != mqtt.Success || len(drain(live)) != largeItem {
+				t.Errorf("a subscriber that keeps up is not served: %v", code)
+			}
+		})
+	}
+}
+
+func TestDiskMargin_Retained(t *testing.T) {
+	inDiskMargin(t, "", func(t *testing.T, b *brokertest.Broker, want int) {
+		p, _ := b.Connect(clean("p"))
+		expectAccepted(t, want, func(i int) bool {
+			return !p.Publish(packet.Publish{Topic: fmt.Sprint(i), QoS: mqtt.AtLeastOnce, Retain: true, Payload: make([]byte, largeItem)}).IsError()
+		})
+	})
+}
+
+func TestDiskMargin_Wills(t *testing.T) {
+	inDiskMargin(t, "", func(t *testing.T, b *brokertest.Broker, want int) {
+		connects := func(i int) bool {
+			login := persistent(fmt.Sprint(i))
+			login.Will = &packet.Will{Topic: "w", Payload: make([]byte, largeItem), Delay: 3600}
+			c, ack := b.TryConnect(login)
+			c.Close()
+			synctest.Wait()
+			return ack != nil && !ack.Code.IsError()
+		}
+		if expectAccepted(t, want, connects); !connects(0) {
+			t.Error("a session cannot be resumed")
+		}
+	})
+}
+
+func TestDiskMargin_Subscriptions(t *testing.T) {
+	inDiskMargin(t, "", func(t *testing.T, b *brokertest.Broker, want int) {
+		subscribes := func(login packet.Connect) func(int) bool {
+			c, _ := b.Connect(login)
+			return func(i int) bool { return !c.Subscribe(0, fmt.Sprint(i, strings.Repeat("x", largeItem/2)))[0].IsError() }
+		}
+		expectAccepted(t, want, subscribes(persistent("s")))
+		expectAccepted(t, 30, subscribes(clean("s2"))) // they are not stored
+	})
+}
