@@ -124,6 +124,9 @@ func (m *RecordMeter) fits(growth map[string]int64) error {
 			return fmt.Errorf("the mountpoint %q has %d bytes in the pool %s, and no room for %d more: %w; delete some records, or raise memory_limit",
 				mountpoint, pool.UsedBy(who), pool.Budget().Name, bytes, err)
 		}
+		if err := pool.CheckMargin(mountpoint, bytes); err != nil {
+			return fmt.Errorf("the mountpoint %q has %d bytes in the pool %s: %w", mountpoint, pool.UsedBy(who), pool.Budget().Name, err)
+		}
 	}
 	return nil
 }

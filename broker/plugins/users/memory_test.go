@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 )
 
 func TestFullShare_RefusesOnlyTheTenant(t *testing.T) {
@@ -28,6 +29,25 @@ func TestFullShare_RefusesOnlyTheTenant(t *testing.T) {
 		t.Errorf("the tenant's change: %v", err)
 	}
 	r.do("role add role=locked mountpoint=acme", "role deny role=locked topic=# mountpoint=acme")
+}
+
+func TestDiskMargin_RefusesOnlyALargeTenant(t *testing.T) {
+	const minFree = 64 << 20
+	w := pressure.NewFixed(0, 1<<30)
+	w.Reserve(minFree)
+	w.SetDisk(minFree*5/4, minFree)
+	r := start(t, brokertest.Options{Pressure: w})
+	host := r.plugin.host.Load()
+	host.Tenants().Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
+	host.MemoryPool(pluginName, 8).Charge(ledger.Mountpoint("acme"), 2<<20)
+	for mountpoint, want := range map[string]error{"acme": ledger.ErrDiskMargin, "beta": nil} {
+		hold := host.RequestMemory().Hold(ledger.Mountpoint(mountpoint))
+		_, err := r.plugin.update(admin.WithMemory(t.Context(), hold), mountpoint, func(e editor) error { return e.putUser("ann", new(user)) })
+		if hold.Close(); !errors.Is(err, want) {
+			t.Errorf("%s: %v", mountpoint, err)
+		}
+	}
+	r.do("role add role=locked mountpoint=acme") // the operator
 }
 
 func TestLargeUser_IsRefusedButCanBeDisabled(t *testing.T) {
