@@ -126,6 +126,13 @@ var resources = []resource{
 		c := x.client()
 		return refused(1000, func(i int) error { return c.publish(fmt.Sprint("t/", i), noise[:largePayload], true) })
 	}, set: []string{"max_retained_memory=25%"}},
+	{name: "retained messages with a long user name", restart: true, exhaust: func(x *tenant) bool {
+		long := *x
+		long.user = strings.Repeat("n", 7000)
+		x.check(x.do("user/import", "source", password(x.t, long.user, "pw", 101)))
+		c := long.client()
+		return refused(300, func(i int) error { return c.publish(fmt.Sprint("t/", i), noise[:1], true) })
+	}, set: []string{"max_retained_memory=2MB"}},
 	{name: "delayed messages", restart: true, exhaust: func(x *tenant) bool {
 		for range 4 { // more users give a tenant no more
 			if x = x.anotherUser(); !x.fill("$delayed/3600/t") {
