@@ -54,6 +54,7 @@ func (in *reader) publish(now time.Time, pkt *inbound) (more int) {
 	}
 	pub.burst.Begin(m, p, pkt.input[:pkt.size], in.dec.Version)
 	switch {
+	case m.QoS == mqtt.ExactlyOnce && !in.chargePacketID(now, pub):
 	case !in.conn.srv.mayAcknowledge(m.QoS):
 		in.awaitLease(pub)
 	case in.chain.BlocksPublish(in.conn.srv.hookTopic(m.Topic), len(m.Payload)):
@@ -64,6 +65,23 @@ func (in *reader) publish(now time.Time, pkt *inbound) (more int) {
 		in.decide(now, eventLoop, pub, pkt.input)
 	}
 	return max(0, len(pub.burst.Packets)-pkt.size)
+}
+
+// errUnreleased refuses a QoS 2 message whose packet identifier finds no room.
+var errUnreleased = errors.New("the client has many QoS 2 messages that it has not released")
+
+// chargePacketID charges the identifier of a QoS 2 message to the session. Without room it refuses the message, and returns false.
+func (in *reader) chargePacketID(now time.Time, pub *publication) bool {
+	var err error
+	cl := in.conn.lock()
+	if !in.conn.ended {
+		err = cl.ChargeInbound()
+	}
+	in.conn.unlock(cl)
+	if err != nil {
+		in.refuseUnstorable(now, pub.slot, pub.detach(), fmt.Errorf("%w: %w", errUnreleased, err))
+	}
+	return err == nil
 }
 
 // matchAhead finds the subscriptions for the packets that input begins with together, unless an earlier call has.

@@ -178,7 +178,10 @@ func (c *Conn) deliverRetained(now time.Time, cl *registry.Client, p *retainedPa
 	}
 	p.job.cursor = p.next
 	last, _ := p.next.Position()
-	cl.Session().AdvanceRetained(sub.Filter, p.job.saved, last, p.more, b)
+	// Without room for a longer position, the next connection repeats the messages since the saved one.
+	if saved := p.job.saved; saved == nil || !p.more || cl.MayGrow(int64(len(last)-len(saved.After))) == nil {
+		cl.Session().AdvanceRetained(sub.Filter, saved, last, p.more, b)
+	}
 	c.srv.Metrics.DeliveriesMade.Inc(int64(n))
 	c.srv.Metrics.QueueMessageIn.Inc(int64(n))
 	return after

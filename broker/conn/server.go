@@ -294,7 +294,7 @@ func storeCode(err error) mqtt.ReasonCode {
 	if r := spoolRefusal(err); r != nil {
 		return r.Code
 	}
-	if errors.Is(err, store.ErrFull) || errors.Is(err, errRetained) || errors.Is(err, errFanout) || queueFull(err) {
+	if errors.Is(err, store.ErrFull) || errors.Is(err, errRetained) || errors.Is(err, errFanout) || errors.Is(err, errUnreleased) || queueFull(err) {
 		return mqtt.QuotaExceeded
 	}
 	return mqtt.ImplementationSpecificError

@@ -1,9 +1,12 @@
 package session
 
+import "slices"
+
 // identifiers is a set of packet identifiers. Clients assign them sequentially, so those in use are close
 // together, and 64 share one block. Owned by the holder of the client's lock; nil is empty.
 type identifiers struct {
 	blocks []block // by first, none of them empty
+	count  int
 }
 
 // block has a bit for each identifier from 64 times first.
@@ -12,8 +15,29 @@ type block struct {
 	first uint16
 }
 
-// blockBytes is the size of a block.
-const blockBytes = 16
+const (
+	blockBytes = 16
+	// storedIDBytes is about what the store needs for an identifier.
+	storedIDBytes = 16
+	// fewBlocks and fewIDs suffice for the window of an ordinary client.
+	fewBlocks, fewIDs = 4, 32
+)
+
+// bytes returns the size of the set in memory, and also in the store if stored is set.
+func (s *identifiers) bytes(stored bool) (n int64) {
+	if s == nil || s.count == 0 {
+		return 0
+	}
+	if stored {
+		n = int64(s.count) * storedIDBytes
+	}
+	return n + int64(cap(s.blocks))*blockBytes
+}
+
+// many reports whether the set is larger than that of an ordinary client.
+func (s *identifiers) many(stored bool) bool {
+	return s != nil && (len(s.blocks) > fewBlocks || stored && s.count > fewIDs)
+}
 
 // at returns the index of the block of an identifier, or where it belongs.
 func (s *identifiers) at(id uint16) (i int, has bool) {
@@ -60,20 +84,25 @@ func (s *identifiers) add(id uint16) {
 		copy(s.blocks[i+1:], s.blocks[i:])
 		s.blocks[i] = block{first: id / 64}
 	}
-	s.blocks[i].bits |= 1 << (id % 64)
+	if bit := uint64(1) << (id % 64); s.blocks[i].bits&bit == 0 {
+		s.blocks[i].bits |= bit
+		s.count++
+	}
 }
 
 // remove removes an identifier, if it is present.
 func (s *identifiers) remove(id uint16) {
-	if s == nil {
+	if !s.has(id) {
 		return
 	}
-	i, has := s.at(id)
-	if !has {
-		return
-	}
+	i, _ := s.at(id)
 	s.blocks[i].bits &^= 1 << (id % 64)
-	if s.blocks[i].bits == 0 {
-		s.blocks = append(s.blocks[:i], s.blocks[i+1:]...)
+	s.count--
+	if s.blocks[i].bits != 0 {
+		return
+	}
+	s.blocks = slices.Delete(s.blocks, i, i+1)
+	if cap(s.blocks) > max(2*fewBlocks, 4*len(s.blocks)) {
+		s.blocks = append([]block(nil), s.blocks...) // slices.Clone would keep the array of an empty one
 	}
 }

@@ -36,3 +36,19 @@ func TestIdentifiers_Model(t *testing.T) {
 		}
 	}
 }
+
+func TestIdentifiers_Shrink(t *testing.T) {
+	var s identifiers
+	for i := range uint16(1000) {
+		s.add(64 * i)
+	}
+	if n := s.bytes(true); n < 1000*(blockBytes+storedIDBytes) || !s.many(false) {
+		t.Errorf("they count %d bytes", n)
+	}
+	for i := range uint16(1000) {
+		s.remove(64 * i)
+	}
+	if cap(s.blocks) > 2*fewBlocks || s.bytes(true) != 0 {
+		t.Errorf("%d blocks and %d bytes stay", cap(s.blocks), s.bytes(true))
+	}
+}

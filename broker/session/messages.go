@@ -90,7 +90,7 @@ func (s *State) ForgetInbound(b *store.Batch) {
 }
 
 // HasInbound reports whether the client has yet to release a QoS 2 message.
-func (s *State) HasInbound() bool { return len(s.inbound.all()) > 0 }
+func (s *State) HasInbound() bool { return s.inbound != nil && s.inbound.count > 0 }
 
 // accept remembers an inbound QoS 2 identifier.
 func (s *State) accept(id uint16) {

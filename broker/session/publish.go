@@ -54,7 +54,7 @@ func (m *Machine) publish(p *packet.Publish, b *store.Batch) (Event, error) {
 // nothing has changed, and the packet must be passed to Receive.
 func (m *Machine) ReceiveAlike(q mqtt.QoS, id uint16, size int) bool {
 	if size > m.connectedLimit() || q > mqtt.AtMostOnce && int(m.awaiting) >= m.params.ReceiveMaximum ||
-		q == mqtt.ExactlyOnce && (m.st.stored || m.st.inbound.has(id)) {
+		q == mqtt.ExactlyOnce && (m.st.stored || m.st.ManyInbound() || m.st.inbound.has(id)) {
 		return false
 	}
 	m.admit(q, id)

@@ -73,15 +73,14 @@ func (s *State) TakeSubscriptions() iter.Seq2[string, mqtt.Subscription] {
 // SubscriptionCount returns how many subscriptions the session has.
 func (s *State) SubscriptionCount() int { return s.subscriptions.len() }
 
-// Bytes returns the approximate memory of the subscriptions and of the inbound QoS 2 packet identifiers,
+// Bytes returns the approximate size of the subscriptions and of the inbound QoS 2 packet identifiers,
 // in bytes. It takes constant time.
 func (s *State) Bytes() int64 {
-	n := s.subscriptions.bytes() + s.ended.bytes()
-	if s.inbound != nil {
-		n += int64(len(s.inbound.blocks)) * blockBytes
-	}
-	return n
+	return s.subscriptions.bytes() + s.ended.bytes() + s.inbound.bytes(s.stored)
 }
+
+// ManyInbound reports whether the client has more unreleased QoS 2 messages than an ordinary one. Further ones need room.
+func (s *State) ManyInbound() bool { return s.inbound.many(s.stored) }
 
 // Subscription returns the subscription to a filter as the client sent it.
 func (s *State) Subscription(sent string) (sub mqtt.Subscription, had bool) {

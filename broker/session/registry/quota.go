@@ -92,7 +92,7 @@ func (clusterShareError) Is(target error) bool { return target == ErrRoom }
 // MaySubscribe returns an error, usually ErrRoom, if the client's user has no room for a subscription to a filter as sent.
 // An existing subscription can always be replaced. The caller holds the lock.
 func (c *Client) MaySubscribe(sent string) error {
-	err := c.reg.mayGrow(c.payer, session.SubscriptionBytes(sent), c.st.Persistent() || c.st.Recorded())
+	err := c.MayGrow(session.SubscriptionBytes(sent))
 	if shares := c.reg.ClusterShares; err == nil && shares != nil {
 		err = shares.MayAddRecord(c.key.Mountpoint)
 	}
@@ -107,6 +107,29 @@ func (c *Client) MaySubscribe(sent string) error {
 		if _, replaces := c.st.Subscription(sent); replaces {
 			return nil
 		}
+	}
+	return err
+}
+
+// MayGrow returns an error, usually ErrRoom, if the client's user has no room for so many more bytes in its session. The caller
+// holds the lock, and calls Account once it has added them.
+func (c *Client) MayGrow(bytes int64) error {
+	if bytes <= 0 {
+		return nil
+	}
+	return c.reg.mayGrow(c.payer, bytes, c.st.Persistent() || c.st.Recorded())
+}
+
+// ChargeInbound charges the packet identifiers of unreleased QoS 2 messages if they are many, or returns the error of MayGrow.
+// Their charge shrinks with the next Account. The caller holds the lock.
+func (c *Client) ChargeInbound() error {
+	if c.dead || !c.st.ManyInbound() {
+		return nil
+	}
+	n := c.footprint()
+	err := c.MayGrow(n - c.charged)
+	if err == nil && n > c.charged {
+		c.charge(n)
 	}
 	return err
 }
