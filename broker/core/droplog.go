@@ -133,5 +133,5 @@ var whyDropped = [mqtt.DropReasons]string{
 	mqtt.DropLinkFull:       "the queue to the client's node has reached cluster.spill_limit",
 	mqtt.DropTenantFull:     "the queues of the client's tenant have reached its max_queued_bytes",
 	mqtt.DropUserFull: "the client's queue has reached its fair share of memory_limit; or " +
-		"min_free_disk (or memory_limit, without a store on disk) is nearly reached and the sessions of this user or its tenant hold most of the queued messages; or memory is low and they hold a quarter of memory_limit in shared subscriptions or lifo queues",
+		"min_free_disk (or memory_limit, without a store on disk) is nearly reached and the sessions of this user or its tenant hold much, compared with the room that is left; or memory is low and they hold a quarter of memory_limit in shared subscriptions or lifo queues",
 }

@@ -13,9 +13,13 @@ import (
 // These are divisors of min_free_disk.
 const (
 	diskMargin    = 2
-	smallOnDisk   = 64 // what a tenant may hold within the margin
+	smallOnDisk   = 64 // what a tenant may always hold within the margin
 	transitMargin = 4  // the part of the margin that is closed to data in transit too
 )
+
+// modestOnDisk is the divisor of the space above min_free_disk that a tenant may hold within the margin, if that is more than
+// smallOnDisk. Otherwise whoever fills the disk to the margin would stop the tenants that have a hundredth as much.
+const modestOnDisk = 4
 
 // ErrDiskMargin is the error of Pool.CheckMargin.
 var ErrDiskMargin = errors.New("free disk space is near min_free_disk, and the rest is kept for tenants that store little: " +
@@ -42,7 +46,8 @@ func (p *Pool) CheckMarginInTransit(mountpoint string, n int64) error {
 // checkMargin is CheckMargin for a tenant that has so many bytes.
 func (l *Ledger) checkMargin(has, n int64) error {
 	free, minFree := l.shortDisk()
-	if n <= 0 || minFree == 0 || has+n <= minFree/smallOnDisk || n <= quota.Room(has, free-minFree-minFree/diskMargin) {
+	little := max(minFree/smallOnDisk, (free-minFree)/modestOnDisk)
+	if n <= 0 || minFree == 0 || has+n <= little || n <= quota.Room(has, free-minFree-minFree/diskMargin) {
 		return nil
 	}
 	return ErrDiskMargin

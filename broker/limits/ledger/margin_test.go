@@ -9,7 +9,7 @@ import (
 func TestMargin_NodesShareADisk(t *testing.T) {
 	const minFree, step = 64_000, 10
 	for mountpoint, want := range map[string]struct{ least, most int64 }{
-		"acme":  {minFree*3/2 - 3*minFree/smallOnDisk, minFree * 3 / 2},
+		"acme":  {minFree * 5 / 4, minFree * 3 / 2},
 		"plain": {minFree, minFree + 1000},
 	} {
 		free := int64(2 * minFree)
@@ -43,6 +43,7 @@ func TestMargin_Zones(t *testing.T) {
 		{"upper half", "acme", 90_000, 50_000, ErrDiskMargin, nil},
 		{"lower half", "acme", 70_000, 50_000, ErrDiskMargin, ErrDiskMargin},
 		{"small tenant", "acme", 70_000, 900, nil, nil},
+		{"modest tenant", "acme", 80_000, 3000, nil, nil},
 		{"no tenant", "plain", 70_000, 50_000, nil, nil},
 	} {
 		p := newPool(0, -1)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -16,13 +17,13 @@ import (
 )
 
 const (
-	minFreeDisk = 64 << 20
-	smallOnDisk = minFreeDisk / 64
+	minFreeDisk = 8 << 20
+	smallOnDisk = minFreeDisk / 8 // a quarter of the space above minFreeDisk
 	largeItem   = 60_000
 )
 
 // inDiskMargin runs f with a broker whose disk something else has filled to the upper half of the margin. Its clients belong to
-// the mountpoint acme, once as a tenant and once not. want is how many large items of one kind it may store, out of 30.
+// the mountpoint acme, once as a tenant and once not. want is how many large items of one kind it may store at most, out of 30.
 func inDiskMargin(t *testing.T, limits string, f func(t *testing.T, b *brokertest.Broker, want int)) {
 	for _, want := range []int{smallOnDisk / (largeItem + 1000), 30} {
 		synctest.Test(t, func(t *testing.T) {
@@ -47,8 +48,12 @@ func expectAccepted(t *testing.T, want int, add func(i int) bool) {
 			got++
 		}
 	}
-	if got != want {
-		t.Errorf("%d are accepted, want %d", got, want)
+	least := want
+	if want < 30 {
+		least = want / 3 // each write reduces the free space, and so the allowance
+	}
+	if got < least || got > want {
+		t.Errorf("%d are accepted, want %d to %d", got, least, want)
 	}
 }
 
@@ -111,5 +116,61 @@ func TestDiskMargin_Subscriptions(t *testing.T) {
 		}
 		expectAccepted(t, want, subscribes(persistent("s")))
 		expectAccepted(t, 30, subscribes(clean("s2"))) // they are not stored
+	})
+}
+
+// fullOfSessions uses up the tenant's room for sessions, with subscriptions of another client.
+func fullOfSessions(b *brokertest.Broker) {
+	c, _ := b.Connect(persistent("filler"))
+	for size := largeItem / 2; size > 0; size /= 4 {
+		for i := 0; !c.Subscribe(0, fmt.Sprint(size, "/", i, strings.Repeat("x", size)))[0].IsError(); i++ {
+		}
+	}
+}
+
+func TestDiskMargin_UnreleasedMessages(t *testing.T) {
+	inDiskMargin(t, "", func(t *testing.T, b *brokertest.Broker, want int) {
+		c, _ := b.Connect(persistent("p"))
+		limited, accepted := want < 30, 0
+		if limited {
+			fullOfSessions(b)
+		}
+		for id := range uint16(100) {
+			c.Send(&packet.Publish{Topic: "a", QoS: mqtt.ExactlyOnce, PacketID: id + 1})
+			if code := brokertest.Await[*packet.Pubrec](c).Code; code != mqtt.QuotaExceeded {
+				accepted++
+			}
+		}
+		if limited && accepted != 32 || !limited && accepted != 100 {
+			t.Errorf("%d are accepted", accepted)
+		}
+		c.Send(&packet.Pubrel{Ack: packet.Ack{PacketID: 1}})
+		brokertest.Await[*packet.Pubcomp](c)
+		if code := c.Publish(packet.Publish{Topic: "a", QoS: mqtt.ExactlyOnce, PacketID: 1}); code.IsError() {
+			t.Errorf("after a release: %v", code)
+		}
+	})
+}
+
+// TestDiskMargin_RetainedCursor: renewing a subscription needs no room, but its position among the retained messages does.
+func TestDiskMargin_RetainedCursor(t *testing.T) {
+	inDiskMargin(t, "", func(t *testing.T, b *brokertest.Broker, want int) {
+		if want == 30 {
+			return
+		}
+		c, _ := b.Connect(persistent("s"))
+		c.Subscribe(mqtt.AtLeastOnce, "r/#")
+		p, _ := b.Connect(clean("p"))
+		for i := range 400 {
+			p.Publish(packet.Publish{Topic: fmt.Sprint("r/", i, strings.Repeat("x", 2000)), QoS: mqtt.AtLeastOnce, Retain: true, Payload: []byte("x")})
+		}
+		fullOfSessions(b)
+		sessions := b.Ledger.Pool(ledger.Budget{Name: "sessions"})
+		before := sessions.Used()
+		c.Subscribe(mqtt.AtLeastOnce, "r/#")
+		synctest.Wait()
+		if grown := sessions.Used() - before; grown <= 0 || grown > 1000 {
+			t.Errorf("the session has grown by %d bytes", grown)
+		}
 	})
 }
