@@ -122,14 +122,15 @@ func (s *scheduler) grant() {
 	}
 	s.granting = true
 	for !s.stoppedLocked() && s.running < s.db.GetAllowedWithoutPermission() {
-		s.running++ // reserved; released if none starts
+		s.running++       // reserved; released if none starts
+		s.refused = false // TrySchedule may set it again before the lock is back, and pebble then does not ask again
 		s.mu.Unlock()
 		waiting, _ := s.db.GetWaitingCompaction()
 		accepted := waiting && s.db.Schedule(s)
 		s.mu.Lock()
+		s.refused = s.refused || waiting
 		if !accepted {
 			s.running--
-			s.refused = waiting
 			break
 		}
 	}

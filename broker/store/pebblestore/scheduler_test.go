@@ -116,3 +116,37 @@ func TestScheduler_Held(t *testing.T) {
 		}
 	})
 }
+
+// flushingDatabase picks a compaction just after it has answered that none waits.
+type flushingDatabase struct {
+	*database
+	flush func()
+}
+
+func (d flushingDatabase) GetWaitingCompaction() (bool, pebble.WaitingCompaction) {
+	defer d.flush()
+	return d.database.GetWaitingCompaction()
+}
+
+// TestScheduler_RefusedWhileGranting: pebble asks only once for a compaction. If that one is forgotten, none runs again, and commits stop.
+func TestScheduler_RefusedWhileGranting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, s := &database{allowed: 1}, newScheduler(nil)
+		s.Register(1, flushingDatabase{d, sync.OnceFunc(func() {
+			if granted, _ := s.TrySchedule(); granted {
+				t.Error("the place was not reserved")
+			}
+			d.set(func() { d.waiting++ })
+		})})
+		defer s.Unregister()
+		s.TrySchedule()
+		s.TrySchedule() // refused, and no longer needed when the first one is done
+		s.Done()
+		<-time.After(2 * recheckInterval)
+		d.set(func() {
+			if d.given != 1 {
+				t.Errorf("%d compactions have started, want 1", d.given)
+			}
+		})
+	})
+}
