@@ -18,18 +18,19 @@ import (
 
 const (
 	minFreeDisk = 8 << 20
+	freeDisk    = minFreeDisk*3/2 - 1
 	smallOnDisk = minFreeDisk / 8 // a quarter of the space above minFreeDisk
 	largeItem   = 60_000
 )
 
 // inDiskMargin runs f with a broker whose disk something else has filled to the upper half of the margin. Its clients belong to
-// the mountpoint acme, once as a tenant and once not. want is how many large items of one kind it may store at most, out of 30.
+// the mountpoint acme, once as a tenant and once not. want is how many large items of one kind it may store, out of 30.
 func inDiskMargin(t *testing.T, limits string, f func(t *testing.T, b *brokertest.Broker, want int)) {
 	for _, want := range []int{smallOnDisk / (largeItem + 1000), 30} {
 		synctest.Test(t, func(t *testing.T) {
 			w := pressure.NewFixed(0, 0)
 			w.Reserve(minFreeDisk)
-			w.SetDisk(minFreeDisk*3/2-1, minFreeDisk)
+			w.SetDisk(freeDisk, minFreeDisk)
 			b := brokertest.Start(t, brokertest.Options{Network: &pipes{make(chan net.Conn), make(chan struct{})}, Pressure: w,
 				Plugins: []broker.Plugin{tenant.Plugin()}, Set: []string{"listener.tcp.default.mountpoint=acme"}})
 			if want < 30 {
@@ -40,20 +41,17 @@ func inDiskMargin(t *testing.T, limits string, f func(t *testing.T, b *brokertes
 	}
 }
 
-func expectAccepted(t *testing.T, want int, add func(i int) bool) {
+func expectAccepted(t *testing.T, b *brokertest.Broker, want int, add func(i int) bool) {
 	t.Helper()
 	got := 0
 	for i := range 30 {
+		b.Pressure.SetDisk(freeDisk, minFreeDisk) // writes have reduced the estimate
 		if add(i) {
 			got++
 		}
 	}
-	least := want
-	if want < 30 {
-		least = want / 3 // each write reduces the free space, and so the allowance
-	}
-	if got < least || got > want {
-		t.Errorf("%d are accepted, want %d to %d", got, least, want)
+	if got != want {
+		t.Errorf("%d are accepted, want %d", got, want)
 	}
 }
 
@@ -67,7 +65,7 @@ func TestDiskMargin_Queues(t *testing.T) {
 			live.Subscribe(mqtt.AtLeastOnce, "b")
 			p, _ := b.Connect(clean("p"))
 			m, dropped := packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, largeItem)}, b.Metrics.Dropped(int(mqtt.DropUserFull))
-			expectAccepted(t, want, func(int) bool {
+			expectAccepted(t, b, want, func(int) bool {
 				before := dropped.Count()
 				code := p.Publish(m)
 				if choice == "refuse" {
@@ -86,7 +84,7 @@ func TestDiskMargin_Queues(t *testing.T) {
 func TestDiskMargin_Retained(t *testing.T) {
 	inDiskMargin(t, "", func(t *testing.T, b *brokertest.Broker, want int) {
 		p, _ := b.Connect(clean("p"))
-		expectAccepted(t, want, func(i int) bool {
+		expectAccepted(t, b, want, func(i int) bool {
 			return !p.Publish(packet.Publish{Topic: fmt.Sprint(i), QoS: mqtt.AtLeastOnce, Retain: true, Payload: make([]byte, largeItem)}).IsError()
 		})
 	})
@@ -102,7 +100,7 @@ func TestDiskMargin_Wills(t *testing.T) {
 			synctest.Wait()
 			return ack != nil && !ack.Code.IsError()
 		}
-		if expectAccepted(t, want, connects); !connects(0) {
+		if expectAccepted(t, b, want, connects); !connects(0) {
 			t.Error("a session cannot be resumed")
 		}
 	})
@@ -114,8 +112,8 @@ func TestDiskMargin_Subscriptions(t *testing.T) {
 			c, _ := b.Connect(login)
 			return func(i int) bool { return !c.Subscribe(0, fmt.Sprint(i, strings.Repeat("x", largeItem/2)))[0].IsError() }
 		}
-		expectAccepted(t, want, subscribes(persistent("s")))
-		expectAccepted(t, 30, subscribes(clean("s2"))) // they are not stored
+		expectAccepted(t, b, want, subscribes(persistent("s")))
+		expectAccepted(t, b, 30, subscribes(clean("s2"))) // they are not stored
 	})
 }
 
