@@ -161,7 +161,7 @@ type totals struct {
 func (s *Spool) totalsLocked(through uint64, list []mark) totals {
 	t := totals{max(s.trimmed, through), s.newest, s.stats.Entries - int64(len(list)), s.stats.Bytes}
 	for _, m := range list {
-		t.bytes -= m.size
+		t.bytes = max(0, t.bytes-m.size) // earlier builds have counted messages with long names as smaller
 	}
 	if t.trimmed >= t.newest { // store repair may have given up entries that are still counted
 		t.entries, t.bytes = 0, 0
