@@ -18,12 +18,12 @@ type joining struct {
 	warned bool
 }
 
-// readJoining returns nil if an earlier incarnation has joined.
+// readJoining returns nil if this node has joined already.
 func readJoining(s store.Store) (*joining, error) {
-	switch value, err := store.ReadRecord(s, format.Joined); {
+	switch value, err := store.ReadRecord(s, format.Joining); {
 	case err != nil:
 		return nil, fmt.Errorf("cluster: reading from the store whether this node has joined: %w", err)
-	case value != nil:
+	case value == nil:
 		return nil, nil
 	}
 	return &joining{linked: map[membership.Node]bool{}}, nil
@@ -37,8 +37,12 @@ func (s *Sessions) joined(now time.Time) bool {
 	if j == nil {
 		return true
 	}
+	view := s.Node.Directory.View()
+	if _, member := view.Member(s.Node.Self); !member { // it has started alone, and joins later
+		return true
+	}
 	var unaware []string
-	for _, m := range s.Members.View().Members {
+	for _, m := range view.Members {
 		if m.ID == s.Node.Self || s.Members.Peer(m.ID).Up() {
 			j.linked[m.ID] = true
 		}
@@ -47,7 +51,7 @@ func (s *Sessions) joined(now time.Time) bool {
 		}
 	}
 	if len(unaware) > 1 {
-		if !j.warned && now.Sub(s.Node.Started()) >= warnJoiningAfter {
+		if !j.warned && !s.opening && now.Sub(s.Node.Started()) >= warnJoiningAfter {
 			j.warned = true
 			s.Node.Log.Warn("cluster: this node is new, and serves no clients until it has reached all other members but one",
 				"unreachable", unaware, "remedy", "start them or repair the network, or remove them with cluster leave")
@@ -56,7 +60,7 @@ func (s *Sessions) joined(now time.Time) bool {
 	}
 	s.joining = nil
 	b := store.Batch{Sync: true, Admitted: true}
-	b.PinRecord(format.Joined, []byte{1})
+	b.DropRecord(format.Joining)
 	b.Submit(s.Node.Store, s.Node.Committed)
 	return true
 }

@@ -26,9 +26,9 @@ func (s *Sessions) isOpen() bool {
 
 // Open lets clients register once the others know this node, it has their records, and its store is replicated. Otherwise a
 // client could resume a session that was replaced, miss retained messages, or lose messages.
-// Called with the table's lock held, until Opened is closed.
+// Called with the table's lock held.
 func (s *Sessions) Open(now time.Time) {
-	if s.opening || s.Node.Started().IsZero() || !s.joined(now) || s.catchingUp(now) {
+	if s.Node.Started().IsZero() || !s.joined(now) || s.opening || s.catchingUp(now) {
 		return
 	}
 	s.opening = true

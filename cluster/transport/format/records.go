@@ -19,7 +19,7 @@ const (
 	Lease              = "l" // lease: what the next incarnation has to wait for
 	LinkMark           = "m" // peer: up to which number another node's messages are stored
 	Peer               = "p" // peer: the store has a handoff queue for a node
-	Joined             = "J" // sessions: the other members have learned of this one
+	Joining            = "J" // table: the other members may not know this one yet; package sessions deletes it
 	Migration          = "t" // migrator: a migration.Record
 	Draft              = "T" // migrator: the session is on its way here, and incomplete
 	NextOwnership      = "v" // migrator: the ownership record of a session that is on its way here
@@ -30,7 +30,7 @@ const (
 
 // OfMember returns the letters of records that are valid only for the member that wrote them.
 func OfMember() []string {
-	return []string{GossipRecord, GossipPage, GossipMarks, Lease, LinkMark, Peer, Joined, Migration, NextOwnership, Former, Segments, Drain}
+	return []string{GossipRecord, GossipPage, GossipMarks, Lease, LinkMark, Peer, Migration, NextOwnership, Former, Segments, Drain}
 }
 
 // NodeName returns the beginning of the name of a record about a node.
