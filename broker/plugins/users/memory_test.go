@@ -39,7 +39,7 @@ func TestDiskMargin_RefusesOnlyALargeTenant(t *testing.T) {
 	r := start(t, brokertest.Options{Pressure: w})
 	host := r.plugin.host.Load()
 	host.Tenants().Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
-	host.MemoryPool(pluginName, 8).Charge(ledger.Mountpoint("acme"), 2<<20)
+	host.MemoryPool(pluginName, 8).Charge(ledger.Mountpoint("acme"), 8<<20)
 	for mountpoint, want := range map[string]error{"acme": ledger.ErrDiskMargin, "beta": nil} {
 		hold := host.RequestMemory().Hold(ledger.Mountpoint(mountpoint))
 		_, err := r.plugin.update(admin.WithMemory(t.Context(), hold), mountpoint, func(e editor) error { return e.putUser("ann", new(user)) })
