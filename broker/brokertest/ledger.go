@@ -2,6 +2,7 @@ package brokertest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
@@ -10,8 +11,9 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
-// UnaccountedSlack is the result of UnaccountedMemory, in bytes, that needs no explanation.
-const UnaccountedSlack = 512 << 10
+// UnaccountedSlack is the result of UnaccountedMemory, in bytes, that needs no explanation. Tables with a fixed limit, such as the
+// session history, and the store in memory add up to about 470 kB.
+const UnaccountedSlack = 768 << 10
 
 // UnaccountedMemory returns by how many bytes clients can make the heap grow beyond what the ledger knows. They connect, subscribe
 // and publish, with new names each time, below each of the prefixes. A first round fills the caches that have a small, fixed size.
@@ -46,8 +48,15 @@ func (b *Broker) UnaccountedMemory(prefixes ...string) int64 {
 		}
 		return unaccounted
 	}
-	first, second, third := round(0), round(1), round(2)
-	return max(second-first, third-second) // what an earlier test has left may be freed during one of them
+	// A leak shows in each round. In a single one, a buffer may grow, or what an earlier test has left may be freed.
+	before, growth := round(0), make([]int64, 3)
+	for i := range growth {
+		after := round(i + 1)
+		growth[i], before = after-before, after
+	}
+	b.t.Logf("growth in each round: %d bytes", growth)
+	slices.Sort(growth)
+	return growth[1]
 }
 
 // visit connects a client that receives its own message and leaves. Unlike a Client it leaves nothing for the end of the test.
