@@ -156,12 +156,13 @@ func TestDiskMargin_RetainedCursor(t *testing.T) {
 		if want == 30 {
 			return
 		}
-		c, _ := b.Connect(persistent("s"))
-		c.Subscribe(mqtt.AtLeastOnce, "r/#")
 		p, _ := b.Connect(clean("p"))
 		for i := range 400 {
 			p.Publish(packet.Publish{Topic: fmt.Sprint("r/", i, strings.Repeat("x", 2000)), QoS: mqtt.AtLeastOnce, Retain: true, Payload: []byte("x")})
 		}
+		c, _ := b.Connect(persistent("s"))
+		c.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "r/#", QoS: mqtt.AtLeastOnce, RetainHandling: 2}}})
+		brokertest.Await[*packet.Suback](c)
 		fullOfSessions(b)
 		sessions := b.Ledger.Pool(ledger.Budget{Name: "sessions"})
 		before := sessions.Used()
