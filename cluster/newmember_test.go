@@ -98,3 +98,39 @@ func TestMigration_KeepsOwnershipRecord(t *testing.T) {
 		scenario.ExpectAtRest(t, x, 4)
 	})
 }
+
+// TestNewMember_UnknownToPresentOwner: a node is cut off just after it has taken a session, and the old owner fails over. A member
+// that joins then must still learn the session's new routes, because the owner accepts no message of it by way of the old one.
+func TestNewMember_UnknownToPresentOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var at scenario.Trap
+		x := withSpare(t, 5, clustertest.Options{Failover: 15 * time.Second, FailoverAfter: 5 * time.Second, Disk: at.Disk})
+		scenario.Sleep(5 * time.Second)
+		id := scenario.CoordinatedBy(x.Node(3), x.Node(1))
+		c, _ := x.Node(1).Connect(scenario.Persistent(id))
+		c.Subscribe(mqtt.ExactlyOnce, "a")
+		c.Close()
+		scenario.Converge(x)
+		scenario.CutLink(x, 3, 2)
+		scenario.CutLink(x, 3, 4)
+		x.Node(3).Blind(true)
+		scenario.Sleep(2300 * time.Millisecond) // between two of the saves that follow each second
+		released := make(chan struct{})
+		at.OnRelease(id, func() { scenario.CutLink(x, 3, 1); close(released) })
+		early := scenario.SendConnect(t, x.Node(3), scenario.Persistent(id))
+		<-released
+		synctest.Wait()
+		x.Node(1).Kill()
+		early.Close()
+		x.Node(1).Start()
+		x.Node(5).Start()
+		scenario.Sleep(10 * time.Second)
+		scenario.PublishEach(t, scenario.Publisher(x, 5), "from the new member")
+		x.Heal()
+		scenario.Sleep(20 * time.Second)
+		x.Node(3).Blind(false)
+		scenario.Sleep(20 * time.Second)
+		c, _ = x.Node(3).Connect(scenario.Persistent(id))
+		scenario.Expect(t, c, "from the new member")
+	})
+}

@@ -295,6 +295,15 @@ func (t *Table) Await(ctx context.Context, from membership.Node, m Marks) error 
 	return t.Sync(ctx)
 }
 
+// SubmitAhead is Await for a caller that commits next. It only submits the records: commits are ordered.
+func (t *Table) SubmitAhead(ctx context.Context, from membership.Node, m Marks) error {
+	err := t.Reach(ctx, from, m)
+	t.Lock()
+	defer t.Unlock()
+	t.Save()
+	return err
+}
+
 // Reach is Await without the wait for the store.
 func (t *Table) Reach(ctx context.Context, from membership.Node, m Marks) error {
 	logs := make(map[gossip.Log]gossip.Seq, len(m))

@@ -62,6 +62,7 @@
 // # What the caller has to do
 //
 //   - Complete the effects of a client in their order. Commit a logged message with the entry before it.
+//   - Store the new owner's subscriptions ahead of the decision. A member that joins later has no path, and may reach only A.
 //   - Answer Announce when the sender's subscriptions and ownership record are stored here. Read the number
 //     with local.Node.Line. Numbers grow, also over restarts.
 //   - Give each delivery for a session that is or was here to Machine.Take, and a forwarded one also to Machine.Late.

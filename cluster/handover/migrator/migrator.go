@@ -344,7 +344,11 @@ func (m *Migrator) Receive(from membership.Node, frame []byte) error {
 				return
 			}
 		}
-		err := m.table.Await(ctx, from, marks)
+		await := m.table.Await
+		if msg.Type == migration.Release { // its only effect is a commit
+			await = m.table.SubmitAhead
+		}
+		err := await(ctx, from, marks)
 		if msg.Type != migration.Announce || err == nil && m.awaitLiveRoutes(ctx, from, msg.Payload().Volatile) {
 			m.message(from, msg)
 		}

@@ -337,6 +337,9 @@ func (w *worker) send(st *step) {
 		if c.Stamp.Node != 0 { // the other node may not know this ownership record yet
 			p.Marks = m.table.Marks(c.Stamp.Node)
 		}
+	case msg.Type == migration.Release: // a member that joins learns the new routes from either of the two nodes
+		m.table.Publish()
+		p.Marks = m.table.Marks(m.node.Self)
 	case msg.Type == migration.Announce && st.To != m.node.Self:
 		m.table.Publish()
 		p.Marks, p.Volatile = m.table.Marks(m.node.Self), m.table.VolatileMark()

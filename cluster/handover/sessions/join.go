@@ -14,7 +14,7 @@ const warnJoiningAfter = 5 * time.Second
 
 // joining is the state of a new member until the others are known to have learned of it. Guarded by the table's lock.
 type joining struct {
-	linked map[membership.Node]bool // the members that have accepted a link at some time
+	linked map[membership.Node]bool // the members whose records this node has received at some time
 	warned bool
 }
 
@@ -31,7 +31,7 @@ func readJoining(s store.Store) (*joining, error) {
 
 // joined reports whether at most one member may be unaware of this node. Two that are cut off from etcd could move a session between
 // them, and its old owner would then drop this node's messages. One alone cannot: a migration to it waits until it knows all members
-// that the old owner knows. Called with the table's lock held.
+// that the old owner knows, and of a session that it has taken earlier, the old owner has the new routes. Called with the table's lock held.
 func (s *Sessions) joined(now time.Time) bool {
 	j := s.joining
 	if j == nil {
@@ -43,7 +43,7 @@ func (s *Sessions) joined(now time.Time) bool {
 	}
 	var unaware []string
 	for _, m := range view.Members {
-		if m.ID == s.Node.Self || s.Members.Peer(m.ID).Up() {
+		if m.ID == s.Node.Self || s.Members.Peer(m.ID).Up() && s.Table.Current(m.ID) {
 			j.linked[m.ID] = true
 		}
 		if !j.linked[m.ID] {
