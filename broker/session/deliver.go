@@ -85,7 +85,7 @@ func (m *Machine) TakesBurst(now time.Time, burst *packet.Burst, d mqtt.Delivery
 	}
 	growth := 0 // of a packet, at most
 	if !m.Verbatim(burst, d) {
-		growth = len(burst.Template.Topic) + maxHeaderGrowth
+		growth = len(burst.Template.Topic) + len(burst.Template.Properties) + maxHeaderGrowth
 	}
 	return (!burst.Shared && growth == 0 || burst.Largest+growth < shareFrom) && m.accepts(burst.Largest+growth) &&
 		m.out.pending()+len(burst.Packets)+growth*burst.Count <= int(m.cfg.MaxOutputBytes)

@@ -72,10 +72,11 @@ func (m *Machine) send(p packet.Packet) (sent bool) {
 // packet of that size.
 func (m *Machine) encode(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id uint16, dup bool) bool {
 	o := ensure(&m.out)
-	if !dup && m.maxPacket == 0 && m.aliasMax == 0 && d.SubscriptionID == 0 && len(msg.Properties) == 0 &&
+	large := len(msg.Topic)+len(msg.Properties)+len(msg.Payload) >= shareFrom
+	if !large && !dup && m.maxPacket == 0 && m.aliasMax == 0 && d.SubscriptionID == 0 && len(msg.Properties) == 0 &&
 		msg.Expires.IsZero() && msg.Trace == nil {
 		o.own = packet.AppendPlain(o.own, m.version, d.QoS, d.Retain, msg.Topic, id, len(msg.Payload))
-		o.add(msg.Payload)
+		o.own = append(o.own, msg.Payload...)
 		m.ensureTally().published(1, msg.Received)
 		return true
 	}
@@ -87,11 +88,11 @@ func (m *Machine) encode(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id 
 	if m.aliasMax > 0 {
 		m.alias(p)
 	}
-	o.own = p.AppendHeader(o.own, m.version)
-	if m.version == mqtt.V5 {
-		o.add(p.Properties)
+	if large {
+		o.addPublish(p, m.version)
+	} else {
+		o.own = p.Append(o.own, m.version)
 	}
-	o.add(p.Payload)
 	received := msg.Received
 	if dup {
 		received = 0
@@ -154,6 +155,9 @@ func (m *Machine) acknowledge(t packet.Type, id uint16, code mqtt.ReasonCode) {
 	m.ensureTally().Sent[t]++
 }
 
+// longestAliased is the length in bytes of the longest topic name that gets an alias. Each receiver keeps a copy of it.
+const longestAliased = 1 << 10
+
 // alias replaces the topic name of a packet by a topic alias that the client knows, or
 // adds a new alias. The first topics get the aliases and keep them.
 //
@@ -164,7 +168,7 @@ func (m *Machine) alias(p *packet.Publish) {
 		p.HasTopicAlias, p.TopicAlias, p.Topic = true, a, ""
 		return
 	}
-	if len(x.aliasOut) >= int(m.aliasMax) {
+	if len(x.aliasOut) >= int(m.aliasMax) || len(p.Topic) > longestAliased {
 		return
 	}
 	if x.aliasOut == nil {

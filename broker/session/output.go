@@ -1,5 +1,10 @@
 package session
 
+import (
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+)
+
 // Output holds encoded packets that are not written yet: bytes of its own, and payloads between
 // them that all receivers of a message share. A large message to many slow clients is therefore in
 // memory once. Owned by the machine that it is lent to; the zero value and nil are empty.
@@ -21,9 +26,12 @@ type reference struct {
 	p  []byte // the part that is not written yet
 }
 
-// shareFrom is the minimum size in bytes of a referenced payload. Copying a smaller one costs less than a
-// separate segment.
-const shareFrom = 4 << 10
+// The topic name, properties and payload of a message are referenced if they have shareFrom bytes together, except for those below
+// leastShared. Copying less is cheaper than separate segments.
+const (
+	shareFrom   = 4 << 10
+	leastShared = 256
+)
 
 // NewOutput returns an output with a capacity of n bytes.
 func NewOutput(n int) *Output { return &Output{own: make([]byte, 0, n)} }
@@ -49,15 +57,34 @@ func (o *Output) pending() int {
 
 // add appends bytes that do not change any more.
 func (o *Output) add(p []byte) {
-	if len(p) < shareFrom {
+	if len(p) < leastShared {
 		o.own = append(o.own, p...)
-		return
+	} else {
+		o.insert(len(o.own), p)
 	}
+}
+
+// insert references such bytes at a position in own, which is behind all earlier references.
+func (o *Output) insert(at int, p []byte) {
 	if o.refs == nil {
 		o.refs = new(shared)
 	}
-	o.refs.list = append(o.refs.list, reference{len(o.own), p})
+	o.refs.list = append(o.refs.list, reference{at, p})
 	o.refs.size += len(p)
+}
+
+// addPublish appends a packet of at least shareFrom bytes.
+func (o *Output) addPublish(p *packet.Publish, v mqtt.Version) {
+	if len(p.Topic) < leastShared {
+		o.own = p.AppendHeader(o.own, v)
+	} else if header, topic, at := p.AppendAroundTopic(o.own, v); topic != nil {
+		o.own = header
+		o.insert(at, topic)
+	}
+	if v == mqtt.V5 {
+		o.add(p.Properties)
+	}
+	o.add(p.Payload)
 }
 
 // first returns the bytes that come first, up to the next boundary between own and shared ones.

@@ -4,7 +4,12 @@ import (
 	"bytes"
 	"math/rand"
 	"slices"
+	"strings"
 	"testing"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
 // TestOutput_Model: whatever is added and taken in whatever pieces, what comes
@@ -16,7 +21,7 @@ func TestOutput_Model(t *testing.T) {
 		var twin []byte
 		o.own = make([]byte, 0, r.Intn(100)+1)
 		for range r.Intn(60) {
-			p := make([]byte, []int{1, 7, 300, shareFrom - 1, shareFrom, 3 * shareFrom}[r.Intn(6)])
+			p := make([]byte, []int{1, 7, leastShared - 1, leastShared, shareFrom, 3 * shareFrom}[r.Intn(6)])
 			r.Read(p)
 			o.add(p)
 			twin = append(twin, p...)
@@ -52,5 +57,24 @@ func TestOutput_Shared(t *testing.T) {
 	o.add(p)
 	if list := o.segments(make([][]byte, 0, 4)); len(list) != 2 || &list[1][0] != &p[0] || cap(o.own) > 64 {
 		t.Errorf("%d segments, %d bytes of its own", len(list), cap(o.own))
+	}
+}
+
+// TestOutput_LargePublish: a receiver has a copy of no long part of a large message.
+func TestOutput_LargePublish(t *testing.T) {
+	for _, size := range [][3]int{{65000, 0, 0}, {2000, 2000, 2000}, {1, 10, 5000}, {300, 0, 4000}} {
+		for _, v := range []mqtt.Version{mqtt.V311, mqtt.V5} {
+			msg := &mqtt.Message{Topic: strings.Repeat("t", size[0]), Properties: bytes.Repeat([]byte{1}, size[1]), Payload: bytes.Repeat([]byte{2}, size[2])}
+			m := &Machine{version: v}
+			var want []byte
+			for id := range uint16(2) {
+				m.encode(time.Time{}, &mqtt.Delivery{QoS: mqtt.AtLeastOnce}, msg, 1+id, false)
+				p := packet.Publish{QoS: mqtt.AtLeastOnce, PacketID: 1 + id, Topic: msg.Topic, Properties: msg.Properties, Payload: msg.Payload}
+				want = p.Append(want, v)
+			}
+			if got := bytes.Join(m.Segments(make([][]byte, 0, 16)), nil); !bytes.Equal(got, want) || m.Held() > leastShared {
+				t.Errorf("sizes %v, version %v: %d of %d bytes, equal: %t; %d are copies", size, v, len(got), len(want), bytes.Equal(got, want), m.Held())
+			}
+		}
 	}
 }

@@ -1,6 +1,10 @@
 package packet
 
-import "github.com/lunemq/lunemq/broker/mqtt"
+import (
+	"unsafe"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
 
 // Publish carries an application message. Owned by the caller; one returned by
 // Decoder.Decode belongs to the Decoder and points into the bytes it was
@@ -162,9 +166,26 @@ func (p *Publish) lengths(v mqtt.Version) (remaining, properties int) {
 //
 // Spec: MQTT 5.0 §3.3.2.
 func (p *Publish) AppendHeader(dst []byte, v mqtt.Version) []byte {
+	dst, _ = p.appendHeader(dst, v, true)
+	return dst
+}
+
+// AppendAroundTopic is AppendHeader for a caller that also shares the topic name. It leaves out the bytes of the name, and returns them
+// with their position in the result. They are those of the string, and must not be changed.
+func (p *Publish) AppendAroundTopic(dst []byte, v mqtt.Version) (header, topic []byte, at int) {
+	header, at = p.appendHeader(dst, v, false)
+	if len(header) == len(dst) {
+		return dst, nil, at
+	}
+	name := cut(p.Topic)
+	return header, unsafe.Slice(unsafe.StringData(name), len(name)), at
+}
+
+// appendHeader also returns the position of the topic name.
+func (p *Publish) appendHeader(dst []byte, v mqtt.Version, withTopic bool) (header []byte, at int) {
 	remaining, properties := p.lengths(v)
 	if remaining > MaxRemaining {
-		return dst
+		return dst, len(dst)
 	}
 	flags := byte(p.QoS&3) << 1
 	if p.Dup && p.QoS > 0 { // [MQTT-3.3.1-2]
@@ -175,12 +196,17 @@ func (p *Publish) AppendHeader(dst []byte, v mqtt.Version) []byte {
 	}
 	w := begin(dst, TypePublish, flags)
 	w.varint(uint32(remaining))
-	w.text(p.Topic)
+	topic := cut(p.Topic)
+	w.u16(uint16(len(topic)))
+	at = len(w.dst)
+	if withTopic {
+		w.dst = append(w.dst, topic...)
+	}
 	if p.QoS > 0 {
 		w.u16(p.PacketID)
 	}
 	if v < mqtt.V5 {
-		return w.dst
+		return w.dst, at
 	}
 	w.varint(uint32(properties))
 	w.prop16(propTopicAlias, p.TopicAlias, p.HasTopicAlias)
@@ -189,7 +215,7 @@ func (p *Publish) AppendHeader(dst []byte, v mqtt.Version) []byte {
 		w.u8(byte(propSubscriptionID))
 		w.varint(id)
 	}
-	return w.dst
+	return w.dst, at
 }
 
 // Append appends the whole packet: AppendHeader, Properties for 5.0, Payload.

@@ -390,6 +390,16 @@ var floods = []resource{
 		}
 		return x.counted("connections_shed") > 0
 	}},
+	{name: "long topics for many receivers", exhaust: func(x *tenant) bool {
+		for range 5000 {
+			x.check(x.client().subscribe("t/#"))
+		}
+		c := x.client()
+		for range 3 {
+			_ = c.publish(fmt.Sprintf("t/%065000d", 0), nil, false) // it may be shed
+		}
+		return true
+	}},
 	{name: "long topics in flight", restart: true, exhaust: func(x *tenant) bool {
 		var subscribers []peer
 		for range 50 {
