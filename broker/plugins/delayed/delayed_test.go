@@ -264,3 +264,24 @@ func TestShowAndDelete(t *testing.T) {
 		}
 	})
 }
+
+// TestRetainedLimitAppliesWhenDue: the check at the arrival reserves nothing.
+func TestRetainedLimitAppliesWhenDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := start(t, brokertest.Options{Set: []string{"max_retained_memory=1MB"}})
+		sub, pub := connect(b, "sub"), connect(b, "pub")
+		sub.Subscribe(mqtt.AtLeastOnce, "#")
+		for i := range 30 {
+			p := packet.Publish{Topic: fmt.Sprint(prefix, "1/", i), QoS: mqtt.AtLeastOnce, Retain: true, Payload: make([]byte, 100_000)}
+			if code := pub.Publish(p); code.IsError() {
+				t.Fatal(code)
+			}
+		}
+		for range 30 {
+			sub.Take()
+		}
+		if refused := b.Metrics.RetainRefused.Count(); refused < 20 || refused > 25 {
+			t.Errorf("%d of 30 are not retained", refused)
+		}
+	})
+}

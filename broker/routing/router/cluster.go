@@ -85,9 +85,10 @@ type HandoffSubscriber interface {
 }
 
 // PublishViaHandoff is Publish for a message that no client sends again after a crash, such as a will:
-// deliveries to other nodes are also stored in their handoff queues, as part of the batch.
+// deliveries to other nodes are also stored in their handoff queues, as part of the batch. It is retained only if there is room now.
 func (r *Router) PublishViaHandoff(now time.Time, m *mqtt.Message, b *Batch) (deliveries int) {
 	burst := packet.Single(m)
+	b.unchecked = true
 	b.onDelivery = func(s Subscriber, d mqtt.Delivery) {
 		if x, ok := s.(HandoffSubscriber); ok && d.QoS > mqtt.AtMostOnce {
 			r.metrics.RouterMatchesRemote.Inc(1)
@@ -96,7 +97,7 @@ func (r *Router) PublishViaHandoff(now time.Time, m *mqtt.Message, b *Batch) (de
 			b.AddFlush(s)
 		}
 	}
-	defer func() { b.onDelivery = nil }()
+	defer func() { b.onDelivery, b.unchecked = nil, false }()
 	deliveries = r.PublishBurst(now, burst, b)
 	b.replicated = b.replicated || m.Retain && r.replicates(m.Topic)
 	b.flushReplicated(r)

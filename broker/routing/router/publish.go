@@ -23,6 +23,7 @@ type Batch struct {
 	Connection interface{ Pins() *Pins }
 
 	replicated  bool // the Replicator has writes that must be committed before Store
+	unchecked   bool // the limits of retained messages were not checked for the next messages
 	changes     []change
 	flushList   []Subscriber
 	result      subtrie.Result[Subscriber]

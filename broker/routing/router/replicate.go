@@ -68,7 +68,7 @@ func (r *Router) retainReplicated(m *mqtt.Message, b *Batch, acked bool) {
 	r.match(m, b) // not within Write, for which all mountpoints wait
 	r.cluster.retained.Write(func() *mqtt.Message {
 		defer joins.Unlock()
-		written, _ := r.replaceRetained(m, func() {}, acked)
+		written, _ := r.replaceRetained(m, func() {}, acked && !b.unchecked)
 		return written
 	}, b.Stamp, stored)
 }

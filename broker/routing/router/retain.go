@@ -30,7 +30,7 @@ func (r *Router) retain(m *mqtt.Message, b *Batch) {
 		r.retainReplicated(m, b, !op.Lazy)
 		return
 	}
-	m, old := r.replaceRetained(m, func() { r.match(m, b) }, !op.Lazy) // searches again only if a subscription has changed
+	m, old := r.replaceRetained(m, func() { r.match(m, b) }, !op.Lazy && !b.unchecked) // searches again only if a subscription has changed
 	if len(m.Payload) == 0 {
 		if !old.Exists() {
 			return
@@ -45,9 +45,9 @@ func (r *Router) retain(m *mqtt.Message, b *Batch) {
 }
 
 // replaceRetained changes the retained message in memory. It returns m, or an empty message if there is no room
-// for m, and the previous message. match is that of retain.Store.Publish.
-func (r *Router) replaceRetained(m *mqtt.Message, match func(), acked bool) (*mqtt.Message, retain.Snapshot) {
-	old, kept := r.retained.Publish(m, match, acked)
+// for m, and the previous message. match and promised are those of retain.Store.Publish.
+func (r *Router) replaceRetained(m *mqtt.Message, match func(), promised bool) (*mqtt.Message, retain.Snapshot) {
+	old, kept := r.retained.Publish(m, match, promised)
 	if !kept && len(m.Payload) > 0 {
 		r.metrics.RetainRefused.Inc(1)
 		m = &mqtt.Message{Mountpoint: m.Mountpoint, Topic: m.Topic, Publisher: m.Publisher, QoS: m.QoS,
