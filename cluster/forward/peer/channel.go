@@ -2,6 +2,7 @@ package peer
 
 import (
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
@@ -21,6 +22,8 @@ type channel struct {
 	peer       *Peer  // immutable
 	mountpoint string // immutable
 	scheduled  bool   // it is in Peer.turns
+	// marking is held from when marks are added to a batch until it is submitted. It is taken before the peer's lock.
+	marking sync.Mutex
 
 	out       *stream.Outbox[*outgoing]
 	inTransit int64 // bytes sent on the present link for which no credit has come; 0 for the default mountpoint
@@ -28,9 +31,10 @@ type channel struct {
 	ticking   bool // a call of tick is pending
 
 	in       *stream.Inbox
-	credit   int64        // bytes from the present link that are done, and not granted again yet
-	failed   bool         // a commit of received messages has failed: they are to come again
-	held     [][]numbered // by batch, received messages that are below the stored mark, but not stored yet
+	credit   int64             // bytes from the present link that are done, and not granted again yet
+	failed   bool              // a commit of received messages has failed: they are to come again
+	held     [][]numbered      // by batch, received messages that are below the stored mark, but not stored yet
+	marked   [2]membership.Seq // by class, the last mark that was submitted
 	unrouted []parcel
 	routing  bool // routeParcels runs
 	offers   []offered
@@ -63,6 +67,7 @@ func (p *Peer) addChannel(mountpoint string, stored *storedChannel) *channel {
 		Log: p.pools.handoff.Hold(payer)}
 	if mountpoint != "" {
 		limits.Queue = p.pools.unsent.Hold(payer)
+		limits.Overhead = func(x any) int { return x.(*outgoing).overhead() }
 	}
 	var marks [2]membership.Seq
 	var missing [2][]membership.Seq

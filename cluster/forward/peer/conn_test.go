@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unsafe"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -70,5 +71,19 @@ func TestClock(t *testing.T) {
 		if got := p.node.Alarms.Active(); len(got) != x.want || x.want > 0 && (got[0].Name != alarm.ClocksDiffer || got[0].Subject != p.Node()) {
 			t.Errorf("%+v: got %+v", x, got)
 		}
+	}
+}
+
+// TestHandoff_ChargesMemoryOfEntries: after a restart, each delivery of a tenant has its own structures and names in memory.
+func TestHandoff_ChargesMemoryOfEntries(t *testing.T) {
+	p := newPeer()
+	p.node.Config, p.byMountpoint = &local.Config{SpillLimit: 1 << 20}, map[string]*channel{}
+	l := new(ledger.Ledger)
+	p.pools.handoff, p.pools.unsent = l.Pool(ledger.Budget{Name: "handoff"}), l.Pool(ledger.Budget{Name: "unsent"})
+	m, share := &mqtt.Message{Mountpoint: "acme", Topic: "a"}, &mqtt.Share{Name: strings.Repeat("g", 240), Filter: "a"}
+	p.DeliverViaHandoff(time.Now(), m, mqtt.Delivery{QoS: mqtt.AtLeastOnce, Share: share}, new(store.Batch))
+	least := unsafe.Sizeof(item{}) + unsafe.Sizeof(outgoing{}) + unsafe.Sizeof(*m) + unsafe.Sizeof(*share) + 240
+	if n := p.pools.handoff.Used(); n < int64(least) {
+		t.Errorf("%d bytes are charged, want %d or more", n, least)
 	}
 }

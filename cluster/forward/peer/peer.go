@@ -320,7 +320,8 @@ func (p *Peer) Attach(l *link.Link) link.User {
 	for _, ch := range p.channels {
 		ch.credit = 0
 		if ch.failed && p.node.Store.Refuses(false) == nil { // else they would be delivered again, and still not be stored
-			ch.failed, ch.held, ch.in = false, nil, stream.NewInbox(ch.in.Marks())
+			ch.failed, ch.held, ch.marked = false, nil, ch.in.Marks()
+			ch.in = stream.NewInbox(ch.marked)
 		}
 	}
 	return c

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/forward/stream"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
@@ -23,10 +24,11 @@ type intake struct {
 	channel *channel
 
 	// Of the present batch:
-	batch router.Batch
-	taken []numbered
-	held  []numbered // those of taken that also wait for something else than the commit
-	bytes int64
+	batch  router.Batch
+	taken  []numbered
+	held   []numbered // those of taken that also wait for something else than the commit
+	offers []offered  // those of held that have found no member
+	bytes  int64
 
 	pace pace
 	// deferred is set, by class, once a message could not be stored. It and all later ones stay with the sender.
@@ -85,7 +87,7 @@ func (r *intake) route(now time.Time, a arrival) (err error) {
 	if to := addressOf(x.share); to.Kind != 0 {
 		err = p.links.Addressed(now, p.ID, to, x.m, &r.batch)
 	} else if p.node.Router.Receive(now, x.m, x.share, p, x.hops, &r.batch) == 0 && x.share != nil && !r.batch.NoAck {
-		p.offer(x, r.batch.Store.AddDependency())
+		r.offers = append(r.offers, offered{x, n, now, r.batch.Store.AddDependency()})
 	}
 	if x.m.Trace != nil && len(r.batch.Store.Ops) > ops {
 		p.node.Spans.Committing(x.m, &r.batch.Store)
@@ -156,23 +158,23 @@ func (r *intake) commit() {
 	if st := &r.batch.Store; st.Empty() {
 		done(nil)
 	} else {
-		var marks [2]membership.Seq
-		for _, n := range taken {
-			marks[n.class] = n.seq
-		}
+		ch.marking.Lock()
+		var changed [2]bool
 		p.mu.Lock()
 		if len(held) > 0 {
 			ch.held = append(ch.held, held)
 		}
-		for k, seq := range marks {
-			if seq > 0 {
-				st.PinRecord(markName(p.ID, k, ch.mountpoint), appendMark(nil, stream.Class(k), seq, ch.held))
-			}
+		for _, n := range taken {
+			ch.marked[n.class], changed[n.class] = n.seq, true
 		}
+		ch.saveMarks(changed, st)
 		p.mu.Unlock()
 		st.Admitted = len(taken) > 0
 		r.batch.Submit(p.node.Router, p.node.Store, done)
+		ch.marking.Unlock()
 		st.Reset()
+		p.offer(ch, r.offers)
+		r.offers = nil
 	}
 	r.pace.receivers(now, p.node.Resumed(now), &r.batch)
 	r.batch.Flush(now, p.node.Router)
@@ -208,13 +210,31 @@ func (r *intake) committed(taken, held []numbered, bytes int64, err error) {
 	}
 }
 
+// saveMarks adds the marks of some classes to b. Called with both locks held.
+func (ch *channel) saveMarks(classes [2]bool, b *store.Batch) {
+	for k, is := range classes {
+		if is {
+			b.PinRecord(markName(ch.peer.ID, k, ch.mountpoint), appendMark(nil, stream.Class(k), ch.marked[k], ch.held))
+		}
+	}
+}
+
+// release removes a message from those that must come again after a restart. Called with the peer's lock held.
+func (ch *channel) release(n numbered) {
+	for _, list := range ch.held {
+		if i := slices.Index(list, n); i >= 0 {
+			list[i].seq = 0
+		}
+	}
+}
+
 // appendMark appends the record of the number up to which a peer's messages are here. Behind it are the numbers of held
 // messages, which must come again after a restart. Each has 8 bytes.
 func appendMark(b []byte, k stream.Class, upTo membership.Seq, held [][]numbered) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(upTo))
 	for _, list := range held {
 		for _, n := range list {
-			if n.class == k {
+			if n.class == k && n.seq != 0 {
 				b = binary.BigEndian.AppendUint64(b, uint64(n.seq))
 			}
 		}

@@ -26,6 +26,18 @@ type outgoing struct {
 
 type item = stream.Item[*outgoing]
 
+// entryBytes is about the memory of an item, its outgoing and its message, beyond what mqtt.Message.Size counts for structures.
+const entryBytes = 400
+
+// overhead returns the memory of a delivery in the handoff queue beyond the size of its message. After a restart no two share anything.
+func (x *outgoing) overhead() int {
+	n := entryBytes + len(x.m.Mountpoint) + len(x.m.Publisher.Mountpoint) + len(x.m.Publisher.ClientID)
+	if s := x.d.Share; s != nil {
+		n += len(s.Name) + len(s.Filter)
+	}
+	return n
+}
+
 // release lets the publisher continue. Further calls do nothing.
 func (x *outgoing) release(err error) {
 	if x.awaited != nil && !x.released.Swap(true) {

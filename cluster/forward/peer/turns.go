@@ -91,18 +91,23 @@ const offerEvery = 20 * time.Millisecond
 // offered is a message for a share group of which no member is known here.
 type offered struct {
 	received
-	since time.Time
-	done  func(error)
+	number numbered
+	since  time.Time
+	done   func(error)
 }
 
-// offer gives a message to a member of its share group once one is known here, and then calls done. The last member may
+// offer gives messages to members of their share groups once these are known here, and then calls done. The last member may
 // be between two nodes. After a second the group counts as ended. The window of the channel bounds these messages.
-func (p *Peer) offer(x received, done func(error)) {
-	p.pools.unrouted.Charge(ledger.Mountpoint(x.m.Mountpoint), int64(x.m.Size()))
+func (p *Peer) offer(ch *channel, list []offered) {
+	if len(list) == 0 {
+		return
+	}
+	for _, x := range list {
+		p.pools.unrouted.Charge(ledger.Mountpoint(x.m.Mountpoint), int64(x.m.Size()))
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	ch := p.channelLocked(x.m.Mountpoint)
-	ch.offers = append(ch.offers, offered{x, time.Now(), done})
+	ch.offers = append(ch.offers, list...)
 	if !ch.offering {
 		ch.offering = true
 		p.node.Go(func() { p.repeatOffers(ch) })
@@ -121,7 +126,7 @@ func (p *Peer) repeatOffers(ch *channel) {
 			return
 		}
 		for page := range slices.Chunk(list, maxBatch) {
-			if p.node.InTenantTurn(p.node.Context, ch.mountpoint, func() { p.tryOffers(page) }) != nil {
+			if p.node.InTenantTurn(p.node.Context, ch.mountpoint, func() { p.tryOffers(ch, page) }) != nil {
 				return
 			}
 		}
@@ -130,17 +135,21 @@ func (p *Peer) repeatOffers(ch *channel) {
 }
 
 // tryOffers routes offers in one batch, and clears those that have ended.
-func (p *Peer) tryOffers(list []offered) {
+func (p *Peer) tryOffers(ch *channel, list []offered) {
 	var b router.Batch
 	var ended []func(error)
+	var stored []numbered // with b, so that a retransmission would be a duplicate
 	now := time.Now()
 	for i, x := range list {
+		awaited := b.Store.Dependencies()
 		if p.node.Router.Receive(now, x.m, x.share, p, x.hops, &b) == 0 {
 			if now.Sub(x.since) < local.Patience {
 				continue
 			}
 			p.node.Metrics.DeliveriesMade.Inc(1)
 			p.node.Drop(x.m, mqtt.DropSessionEnded)
+		} else if b.Store.Dependencies() == awaited {
+			stored = append(stored, x.number)
 		}
 		p.pools.unrouted.Release(ledger.Mountpoint(x.m.Mountpoint), int64(x.m.Size()))
 		ended, list[i] = append(ended, x.done), offered{}
@@ -149,10 +158,20 @@ func (p *Peer) tryOffers(list []offered) {
 		return
 	}
 	b.Store.Admitted = true
+	ch.marking.Lock()
+	var changed [2]bool
+	p.mu.Lock()
+	for _, n := range stored {
+		ch.release(n)
+		changed[n.class] = !ch.failed // else the mark is above messages that are not stored
+	}
+	ch.saveMarks(changed, &b.Store)
+	p.mu.Unlock()
 	b.Submit(p.node.Router, p.node.Store, func(err error) {
 		for _, done := range ended {
 			done(err)
 		}
 	})
+	ch.marking.Unlock()
 	b.Flush(now, p.node.Router)
 }

@@ -26,6 +26,8 @@ type Config struct {
 	QueueLimit int64         // bytes of QoS 0 that wait for the link; 0 = 16 MiB
 	// Log and Queue are charged with the same bytes, and may refuse them earlier. They may be nil.
 	Log, Queue *ledger.Hold
+	// Overhead, if set, returns further bytes with which Log is charged for a message. It must always return the same for it.
+	Overhead func(message any) int
 	// Numbers has the last number of each class, for outboxes that share a log and a lock; nil = the outbox has its own.
 	Numbers *[2]membership.Seq
 }
@@ -100,7 +102,7 @@ func NewOutbox[M any](c Config, incarnation uint32, restored []Item[M]) *Outbox[
 		o.next[k] = max(o.next[k], membership.FirstSeq(incarnation))
 	}
 	for _, x := range restored {
-		c.Log.Charge(int64(x.Size))
+		c.Log.Charge(o.charge(&x))
 		o.enter(&x, logged)
 		o.add(x)
 	}
@@ -122,8 +124,16 @@ func (o *Outbox[M]) enter(x *Item[M], s state) {
 }
 
 // reserveLog reserves room in the log, and reports whether there was any.
-func (o *Outbox[M]) reserveLog(size int) bool {
-	return size == 0 || o.logSize+int64(size) <= o.c.SpillLimit && o.c.Log.Reserve(int64(size)) == nil
+func (o *Outbox[M]) reserveLog(x *Item[M]) bool {
+	return x.Size == 0 || o.logSize+int64(x.Size) <= o.c.SpillLimit && o.c.Log.Reserve(o.charge(x)) == nil
+}
+
+// charge returns the bytes of an item in Config.Log.
+func (o *Outbox[M]) charge(x *Item[M]) int64 {
+	if x.Size == 0 || o.c.Overhead == nil {
+		return int64(x.Size)
+	}
+	return int64(x.Size + o.c.Overhead(x.Message))
 }
 
 // gone notes that an item is no longer there.
@@ -133,7 +143,7 @@ func (o *Outbox[M]) gone(x *Item[M]) {
 		return
 	}
 	o.logSize -= int64(x.Size)
-	o.c.Log.Release(int64(x.Size))
+	o.c.Log.Release(o.charge(x))
 	if x.Class == QoS1 {
 		o.spilled--
 	}
@@ -166,7 +176,7 @@ func (o *Outbox[M]) PushLogged(now time.Time, m M, k Class, size int) (membershi
 func (o *Outbox[M]) number(x Item[M], logs bool) (membership.Seq, Verdict) {
 	v := Await
 	if logs {
-		if !o.reserveLog(x.Size) {
+		if !o.reserveLog(&x) {
 			return 0, DropFull
 		}
 		v = Log
@@ -224,7 +234,7 @@ func (o *Outbox[M]) spill() (log, dropped []Item[M]) {
 	o.sent[QoS1] -= o.items[QoS1].remove(o.sent[QoS1], func(x *Item[M]) bool {
 		switch {
 		case x.state != awaiting:
-		case !o.reserveLog(x.Size):
+		case !o.reserveLog(x):
 			o.gone(x)
 			dropped = append(dropped, *x)
 			return false
