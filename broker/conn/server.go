@@ -341,10 +341,6 @@ func (a *internTable[T]) of(v T) *T {
 //
 // Spec: MQTT 5.0 §4.8.2.
 func (s *Server) collect(now time.Time, mountpoint string, share mqtt.Share) {
-	type task struct {
-		s     *Server
-		share mqtt.Share
-	}
 	s.Router.StoreHeld(mountpoint, share, func(x router.Subscriber) {
 		if member, ok := x.(*registry.Client); ok {
 			member.StoreForGroups()
@@ -355,30 +351,15 @@ func (s *Server) collect(now time.Time, mountpoint string, share mqtt.Share) {
 		began := time.Now()
 		complete = true
 		s.Router.Waiting(mountpoint, share, func(x router.Subscriber) {
-			if complete = a == nil || time.Since(began) < tenantSlice; complete {
-				s.collectFrom(now, x, share)
+			member, local := x.(*registry.Client)
+			if complete = a == nil || time.Since(began) < tenantSlice; complete && local {
+				member.GiveToConnected(now, share)
 			}
 		})
 	})
 	if !complete {
-		a.Later(task{s, share}, func() {
-			s.Router.Waiting(mountpoint, share, func(x router.Subscriber) { s.collectFrom(time.Now(), x, share) })
-		})
+		s.Registry.Collect(mountpoint, share)
 	}
-}
-
-func (s *Server) collectFrom(now time.Time, x router.Subscriber, share mqtt.Share) {
-	member, ok := x.(*registry.Client)
-	if !ok {
-		return
-	}
-	var b store.Batch
-	flush := s.Registry.HandOver(now, member, false, member.TakeUnsent(&share, &b), &b)
-	if !b.Empty() {
-		b.Submit(s.Store, s.committed)
-	}
-	flush()
-	member.PassOn(share, false)
 }
 
 // shares returns the share groups among subscriptions.

@@ -5,8 +5,11 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session"
@@ -183,5 +186,75 @@ func TestOnDisk_ShareGroupPaced(t *testing.T) {
 	}
 	if len(seen) != count {
 		t.Errorf("got %d different messages, want %d", len(seen), count)
+	}
+}
+
+// TestOnDisk_ShareGroupRejoined: a member that leaves its group and joins it again takes the rest of its own backlog.
+func TestOnDisk_ShareGroupRejoined(t *testing.T) {
+	const filter, count = "$share/g/t", 8 * session.LoadPage
+	for name, leave := range map[string]func(*brokertest.Broker) *brokertest.Client{
+		"clean start": func(b *brokertest.Broker) *brokertest.Client {
+			p := persistentClient("first")
+			p.CleanStart = true
+			c, _ := b.Connect(p)
+			return c
+		},
+		"unsubscribe": func(b *brokertest.Broker) *brokertest.Client {
+			p := persistentClient("first")
+			p.ReceiveMaximum = 1
+			c, _ := b.Connect(p)
+			brokertest.Next[*packet.Publish](c)
+			c.Send(&packet.Unsubscribe{PacketID: 9, Filters: []string{filter}})
+			brokertest.Next[*packet.Unsuback](c)
+			return c
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := brokertest.Start(t, brokertest.Options{})
+				first, _ := b.Connect(persistentClient("first"))
+				first.Subscribe(mqtt.AtLeastOnce, filter)
+				first.Close()
+				awaitOffline(t, b, "first")
+				injectNumbered(b, 0, count, 0)
+				slow, _ := b.Connect(packet.Connect{ClientID: "slow", CleanStart: true, ReceiveMaximum: 1})
+				slow.Subscribe(mqtt.AtLeastOnce, filter)
+				synctest.Wait()
+				first = leave(b)
+				first.Subscribe(mqtt.AtLeastOnce, filter)
+				synctest.Wait()
+				slow.Close()
+				timetest.Sleep(10 * time.Second)
+				first.Close()
+				awaitOffline(t, b, "first")
+				first, _ = b.Connect(persistentClient("first"))
+				seen := map[string]bool{}
+				for len(seen) < count {
+					seen[string(first.Take().Payload)] = true
+				}
+			})
+		})
+	}
+}
+
+// TestShared_OfflineMemberWithRoom: of the offline members, one that can keep a message gets it.
+func TestShared_OfflineMemberWithRoom(t *testing.T) {
+	b := brokertest.Start(t, brokertest.Options{Set: []string{"max_offline_messages=10"}})
+	for id, q := range map[string]mqtt.QoS{"QoS 0": mqtt.AtMostOnce, "full": mqtt.AtLeastOnce, "keeps": mqtt.AtLeastOnce} {
+		c, _ := b.Connect(persistentClient(id))
+		c.Subscribe(q, "$share/g/t")
+		c.Subscribe(q, id)
+		c.Close()
+		awaitOffline(t, b, id)
+	}
+	pub, _ := b.Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+	for _, topic := range []string{"full", "t"} {
+		for range 10 {
+			pub.Publish(packet.Publish{Topic: topic, QoS: mqtt.AtLeastOnce})
+		}
+	}
+	c, _ := b.Connect(persistentClient("keeps"))
+	for range 10 {
+		c.Take()
 	}
 }

@@ -114,14 +114,20 @@ type Route struct {
 	Roster     Roster
 }
 
-// AddRoute adds or replaces a route to another node. Calls of AddRoute and RemoveRoute must not overlap.
-func (r *Router) AddRoute(peer Subscriber, x Route) {
+// AddRoute adds or replaces a route to another node. It reports whether members of a share group have begun to take messages there.
+// Calls of AddRoute and RemoveRoute must not overlap.
+func (r *Router) AddRoute(peer Subscriber, x Route) (began bool) {
 	o := subtrie.Options{ID: x.Online, QoS: x.QoS, Flags: subtrie.Remote | subtrie.RetainAsPublished}
 	if x.Persistent {
 		o.Flags |= subtrie.Persistent
 	}
+	if x.Online != 0 && x.Online != onlyStalled {
+		old, _ := r.subs.Get(x.Mountpoint, x.Of, peer)
+		began = old.ID == 0 || old.ID == onlyStalled
+	}
 	r.subs.Put(x.Mountpoint, x.Of, o, peer)
 	r.setRoster(peer, x.Mountpoint, x.Of, x.Roster)
+	return began
 }
 
 // RemoveRoute removes a route to another node.
@@ -246,39 +252,43 @@ func (r *Router) receiveShared(now time.Time, m *mqtt.Message, share *mqtt.Share
 // another node.
 func (r *Router) forwardShared(now time.Time, m *mqtt.Message, g *subtrie.Group[Subscriber], from Subscriber,
 	hops uint32, b *Batch) int {
-	pinned, hops := pin(hops>>hopBits), hops%(1<<hopBits)
-	to, ok := r.receivingMember(m, g, from, pinned, hops)
+	q := search{m: m, not: from, passedOn: hops&passedOnFlag != 0}
+	to, ok := r.receivingMember(q, g, pin((hops&^passedOnFlag)>>hopBits), hops%(1<<hopBits))
 	if !ok {
 		return 0
 	}
 	d := r.shared(m, g, to)
 	if to.Options.Flags&subtrie.Remote != 0 {
-		d.SubscriptionID = uint32(pinned)<<hopBits + hops + 1
+		d.SubscriptionID = hops + 1
 	}
 	return b.deliver(now, packet.Single(m), to.Subscriber, d, mqtt.Offline)
 }
 
-// receivingMember returns the member of a group, or the next node, for a message from another node.
-func (r *Router) receivingMember(m *mqtt.Message, g *subtrie.Group[Subscriber], from Subscriber, pinned pin,
-	hops uint32) (subtrie.Match[Subscriber], bool) {
+// receivingMember returns the member of a group, or the next node, for a message from the node q.not.
+func (r *Router) receivingMember(q search, g *subtrie.Group[Subscriber], pinned pin, hops uint32) (subtrie.Match[Subscriber], bool) {
+	from := q.not
 	if s := r.Strategy(g.Share.Name); s != RoundRobin {
-		if owner := r.receivedByKey(m, g, keySearch{strategy: s, pinned: pinned, not: from}, hops); owner.standing != absent {
+		if owner := r.receivedByKey(q.m, g, keySearch{strategy: s, pinned: pinned, not: from}, hops); owner.standing != absent {
 			return owner.to, true
 		}
 	}
 	// A forwarded message stays at a node with a member, so that it does not run in a
 	// loop while all members are offline.
-	to, ok := r.choose(LocalOnly, g, from)
-	if hops == 0 || !ok && hops < maxHops {
-		to, ok = r.choose(PreferLocal, g, from)
+	q.policy = LocalOnly
+	to, top := r.choose(q, g)
+	q.policy = PreferLocal
+	if hops == 0 || top == noMember && hops < maxHops {
+		to, top = r.choose(q, g)
 	}
-	if !ok && hops < maxHops { // the last member may have migrated to the sending node
-		to, ok = r.choose(PreferLocal, g, nil)
+	// The last member may have migrated to the sending node, or one there may have room.
+	if top == noMember && hops < maxHops || top == wouldDrop && q.passedOn && hops < min(maxHops, 2*otherNodes(g)) {
+		q.not = nil
+		to, top = r.choose(q, g)
 	}
-	if ok {
-		to = r.permittedMember(m, g, to, from, hops)
+	if top == noMember {
+		return to, false
 	}
-	return to, ok
+	return r.permittedMember(q.m, g, to, from, hops), true
 }
 
 // Barrier waits until all messages that are being routed are delivered. Those with identifiers above lastID

@@ -32,92 +32,135 @@ func ParsePolicy(s string) (Policy, bool) {
 	return Policy(max(0, i)), i >= 0
 }
 
-// choose returns the member that gets the next message, except not. It prefers, in this order, members that
-// are online with few outstanding messages, with more, stalled, with a full queue, offline with a persistent
-// session, and those whose session is migrating to this node.
-func (r *Router) choose(p Policy, g *subtrie.Group[Subscriber], not Subscriber) (best subtrie.Match[Subscriber], ok bool) {
+// search describes the message for which a member of a group is chosen.
+type search struct {
+	policy Policy
+	m      *mqtt.Message
+	not    Subscriber // is never chosen; may be nil
+	// passedOn is set if another member has had the message. It has no publisher that a full queue could slow down or refuse.
+	passedOn bool
+}
+
+// rank is how well a member suits a message: its mqtt.Readiness, or one of the lower values below.
+type rank int
+
+const (
+	noMember rank = iota - 2
+	wouldDrop
+
+	offline = rank(mqtt.Offline)
+	full    = rank(mqtt.Full)
+	stalled = rank(mqtt.Stalled)
+	idle    = rank(mqtt.Idle)
+)
+
+// rank returns the rank of a member, or of the best member of another node. It does not check whether an offline one has room
+// if the best member so far, top, is at least as good.
+func (r *Router) rank(q *search, g *subtrie.Group[Subscriber], x subtrie.Match[Subscriber], top rank) rank {
+	ready, remote := rank(x.Subscriber.Readiness()), x.Options.Flags&subtrie.Remote != 0
+	switch {
+	case !remote:
+	case ready > offline && x.Options.ID == onlyStalled:
+		ready = full
+	case ready > offline && x.Options.ID != 0:
+		return ready
+	case x.Options.Flags&subtrie.Persistent != 0:
+		return offline
+	default:
+		return noMember
+	}
+	if ready == full && q.passedOn || ready == offline && top < offline && !r.keeps(q.m, g, x) {
+		return wouldDrop
+	}
+	return ready
+}
+
+// keeps reports whether an offline member would queue a message.
+func (r *Router) keeps(m *mqtt.Message, g *subtrie.Group[Subscriber], x subtrie.Match[Subscriber]) bool {
+	queue, is := x.Subscriber.(Queue)
+	d := r.shared(m, g, x)
+	return !is || m.QoS == mqtt.AtMostOnce || d.QoS > mqtt.AtMostOnce && queue.Full(m, d, 0) == mqtt.DropNone
+}
+
+// choose returns the member that gets a message. It prefers, in this order, members that are online with few outstanding messages, with
+// more, stalled, with a full queue, offline with room, migrating to this node, and offline without room. A message that is passed on goes
+// to a full queue last.
+func (r *Router) choose(q search, g *subtrie.Group[Subscriber]) (best subtrie.Match[Subscriber], top rank) {
 	n := g.Members.Len()
 	start := 0
-	if p == Random {
+	if q.policy == Random {
 		start = rand.IntN(n)
 	} else {
 		start = int(g.Next.Add(1) % uint64(n))
 	}
-	top, hasRemote := -1, false
+	top, hasRemote := noMember, false
 	for i := range n {
 		x := g.Members.At((start + i) % n)
-		if x.Subscriber == not {
+		if x.Subscriber == q.not {
 			continue
 		}
 		if x.Options.Flags&subtrie.Remote != 0 {
 			hasRemote = true
 			continue
 		}
-		if ready := int(x.Subscriber.Readiness()); ready > top {
-			best, ok, top = x, true, ready
-			if ready == int(mqtt.Idle) && (p != Random || r.cluster == nil) { // else other nodes get their part
+		if ready := r.rank(&q, g, x, top); ready > top {
+			best, top = x, ready
+			if ready == idle && (q.policy != Random || r.cluster == nil) { // else other nodes get their part
 				break
 			}
 		}
 	}
-	if hasRemote && p != LocalOnly {
-		return chooseNode(p, g, not, best, top, start)
+	if hasRemote && q.policy != LocalOnly {
+		return r.chooseNode(&q, g, best, top, start)
 	}
-	return best, ok
+	return best, top
 }
 
-// chooseNode chooses between the best local member, whose readiness is top (-1 = none), and other
-// nodes with members.
+// chooseNode chooses between the best local member, whose rank is top, and other nodes with members.
 //
 //	prefer_local                online here, online elsewhere, offline here
 //	prefer_online_before_local  online here, online elsewhere, offline elsewhere, offline here
 //	random                      in proportion to the online members of each node
 //
-// Members that are stalled or have a full queue come after all other online members, and before offline ones.
-func chooseNode(p Policy, g *subtrie.Group[Subscriber], not Subscriber, best subtrie.Match[Subscriber], top,
-	start int) (subtrie.Match[Subscriber], bool) {
-	if p != Random && top > int(mqtt.Stalled) {
-		return best, true
+// Members that are stalled or have a full queue come after all other online members. Other nodes do not tell the two apart.
+func (r *Router) chooseNode(q *search, g *subtrie.Group[Subscriber], best subtrie.Match[Subscriber], top rank,
+	start int) (subtrie.Match[Subscriber], rank) {
+	if q.policy != Random && top > stalled {
+		return best, top
 	}
-	var online, stalled, offline subtrie.Match[Subscriber]
-	seen, here := 0, 0
+	var online, other subtrie.Match[Subscriber]
+	seen, here, otherRank := 0, 0, noMember
 	n := g.Members.Len()
 	for i := range n {
 		x := g.Members.At((start + i) % n)
-		if x.Subscriber == not {
+		if x.Subscriber == q.not {
 			continue
 		}
-		switch {
+		switch ready := r.rank(q, g, x, offline); {
 		case x.Options.Flags&subtrie.Remote == 0:
-			if x.Subscriber.Readiness() > mqtt.Stalled {
+			if ready > stalled {
 				here++
 			}
-		case x.Options.ID == 0 || x.Subscriber.Readiness() <= mqtt.Offline:
-			if offline.Subscriber == nil && x.Options.Flags&subtrie.Persistent != 0 {
-				offline = x
-			}
-		case x.Options.ID == onlyStalled:
-			stalled = x
-		default: // at random, in proportion to the members of each node
+		case ready > stalled: // at random, in proportion to the members of each node
 			seen += int(x.Options.ID)
 			if rand.IntN(seen) < int(x.Options.ID) {
 				online = x
 			}
+		case ready > otherRank, ready == wouldDrop && ready == otherRank && x.Options.Flags&subtrie.Persistent != 0:
+			other, otherRank = x, ready
 		}
 	}
 	switch {
-	case p == Random && here > 0 && rand.IntN(seen+here) < here:
-		return best, true
+	case q.policy == Random && here > 0 && rand.IntN(seen+here) < here:
+		return best, top
 	case online.Subscriber != nil:
-		return online, true
-	case top > int(mqtt.Offline):
-		return best, true
-	case stalled.Subscriber != nil:
-		return stalled, true
-	case offline.Subscriber != nil && (top < int(mqtt.Offline) || p == PreferOnlineBeforeLocal):
-		return offline, true
+		return online, rank(mqtt.Busy)
+	case otherRank > top,
+		otherRank == top && top == wouldDrop, // that node may also have an offline member
+		otherRank == top && top == offline && q.policy == PreferOnlineBeforeLocal:
+		return other, otherRank
 	}
-	return best, top >= 0
+	return best, top
 }
 
 // maxConsecutive limits consecutive messages of a burst for one member of a share group.
@@ -186,10 +229,11 @@ func (r *Router) member(m *mqtt.Message, g *subtrie.Group[Subscriber], b *Batch)
 			return owner.to, true
 		}
 	}
-	if x, ok = r.choose(b.policyOr(r), g, nil); ok {
-		x = r.permittedMember(m, g, x, nil, firstHop(b.policyOr(r)))
+	x, top := r.choose(search{policy: b.policyOr(r), m: m}, g)
+	if top == noMember {
+		return x, false
 	}
-	return x, ok
+	return r.permittedMember(m, g, x, nil, firstHop(b.policyOr(r))), true
 }
 
 // shared returns the delivery for the chosen member.
@@ -240,13 +284,14 @@ const visitsPerMessage = 32
 func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber, permanently bool,
 	items []mqtt.Queued, b *store.Batch) (left []mqtt.Queued, flush []Subscriber) {
 	type choice struct {
-		to    subtrie.Match[Subscriber]
-		ready mqtt.Readiness
-		left  int
+		to   subtrie.Match[Subscriber]
+		rank rank
+		left int
 	}
 	choices := map[mqtt.Share]*choice{}
 	for _, it := range items {
 		g, found := r.subs.Group(mountpoint, *it.Delivery.Share)
+		q := search{policy: r.Policy(), m: it.Message, not: from, passedOn: true}
 		var to subtrie.Match[Subscriber]
 		var owner keyOwner
 		if s := r.Strategy(it.Delivery.Share.Name); found && s != RoundRobin {
@@ -254,20 +299,18 @@ func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber,
 		}
 		if owner.standing == taking || owner.standing == disconnected {
 			to, found = owner.to, permanently || owner.standing == taking
-		} else if c := choices[*it.Delivery.Share]; found && c != nil && c.left > 0 && c.to.Subscriber.Readiness() >= c.ready {
+		} else if c := choices[*it.Delivery.Share]; found && c != nil && c.left > 0 && r.rank(&q, &g, c.to, noMember) >= c.rank {
 			to, c.left = c.to, c.left-1
 		} else if found {
-			if to, found = r.choose(r.Policy(), &g, from); !found && permanently && r.Policy() == LocalOnly {
-				to, found = r.choose(PreferLocal, &g, from)
+			var top rank
+			if to, top = r.choose(q, &g); top <= wouldDrop && permanently && q.policy == LocalOnly {
+				q.policy = PreferLocal
+				to, top = r.choose(q, &g)
 			}
-			if found && permanently && to.Subscriber.Readiness() == mqtt.Full {
-				to = persistentMember(&g, from, to)
-			}
+			found = top != noMember
 			// Unless a member is idle, a choice visits all. In a large group it then holds for several messages.
-			if found && g.Members.Len() >= visitsPerMessage {
-				if ready := to.Subscriber.Readiness(); ready < mqtt.Idle {
-					choices[*it.Delivery.Share] = &choice{to, ready, g.Members.Len() / visitsPerMessage}
-				}
+			if found && top < idle && g.Members.Len() >= visitsPerMessage {
+				choices[*it.Delivery.Share] = &choice{to, top, g.Members.Len() / visitsPerMessage}
 			}
 		}
 		if found {
@@ -275,38 +318,20 @@ func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber,
 			s, restricted := to.Subscriber.(Restricted)
 			found = !r.filtered.Load() || !restricted || s.MayReceive(it.Message.Topic)
 		}
-		if !found || !permanently && to.Subscriber.Readiness() <= mqtt.Full {
+		if !found || !permanently && owner.standing != taking && r.rank(&q, &g, to, offline) <= full {
 			left = append(left, it)
 			continue
 		}
 		d := r.shared(it.Message, &g, to)
 		if node, ok := to.Subscriber.(HandoffSubscriber); ok && d.QoS > mqtt.AtMostOnce { // no publisher would send it again
 			r.metrics.RouterMatchesRemote.Inc(1)
+			d.SubscriptionID = passedOnFlag
 			node.DeliverViaHandoff(now, it.Message, d, b)
 		} else if _, dirty := to.Subscriber.Deliver(now, packet.Single(it.Message), d, mqtt.Offline, b); dirty {
 			flush = append(flush, to.Subscriber)
 		}
 	}
 	return left, flush
-}
-
-// persistentMember returns, in turn, an offline member with a persistent session, or a node that has persistent members, except not.
-// Such a member can keep a message that a full queue would drop. If there is none, it returns full.
-func persistentMember(g *subtrie.Group[Subscriber], not Subscriber, full subtrie.Match[Subscriber]) subtrie.Match[Subscriber] {
-	n := g.Members.Len()
-	start := int(g.Next.Load() % uint64(n))
-	for i := range n {
-		switch x := g.Members.At((start + i) % n); {
-		case x.Subscriber == not:
-		case x.Options.Flags&subtrie.Remote != 0:
-			if x.Options.Flags&subtrie.Persistent != 0 {
-				return x
-			}
-		case x.Subscriber.Readiness() == mqtt.Offline && x.Subscriber.Persistent():
-			return x
-		}
-	}
-	return full
 }
 
 // Waiting calls f for the offline members of a group, whose queued messages an online member can

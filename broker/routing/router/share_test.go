@@ -26,8 +26,8 @@ func TestChoose_LargeGroup(t *testing.T) {
 	g, _ := r.subs.Group("", mqtt.Share{Name: "g", Filter: "t"})
 	for p, name := range policyNames {
 		calls = 0
-		if _, ok := r.choose(Policy(p), &g, nil); !ok || calls != 1 {
-			t.Errorf("%s: found a member: %v, after visiting %d", name, ok, calls)
+		if _, top := r.choose(search{policy: Policy(p), m: &mqtt.Message{}}, &g); top == noMember || calls != 1 {
+			t.Errorf("%s: found a member of rank %d after visiting %d", name, top, calls)
 		}
 	}
 }

@@ -134,6 +134,9 @@ type pin uint32
 
 const hopBits = 7
 
+// passedOnFlag is search.passedOn in the subscription identifier of a delivery to another node, above the pin.
+const passedOnFlag = 1 << 28
+
 func pinOf(member uint64) pin { return pin(member%(1<<20)) + 1 }
 
 // Pins are the members that Sticky has chosen for one connection. The zero value is ready. Owned by one goroutine.

@@ -133,17 +133,6 @@ func (c *Client) giveBack(items []mqtt.Queued, b *store.Batch) (lost []mqtt.Queu
 	return c.st.GiveBack(items, b)
 }
 
-// TakeUnsent removes and returns the unsent messages of a share group from the queue of an offline
-// client, for a connected member.
-func (c *Client) TakeUnsent(of *mqtt.Share, b *store.Batch) []mqtt.Queued {
-	c.Lock()
-	defer c.Unlock()
-	if c.dead || c.online || c.migratingLocked() { // they migrate with the session
-		return nil
-	}
-	return c.Removing(c.st.Unsent(of, b), b)
-}
-
 // Persistent reports whether QoS 1 and 2 messages for the client must be stored.
 func (c *Client) Persistent() bool {
 	c.Lock()

@@ -88,7 +88,7 @@ func (r *Registry) resumeEnded() {
 			return true
 		}
 		if _, running := r.ended.LoadOrStore(name, struct{}{}); !running {
-			go r.passOnEnded(r.Migrations().Former(x.Session, nil), x, func(n int) { r.Metrics.DeliveriesRestored.Inc(int64(n)) })
+			go r.passOnEnded(x, func(n int) { r.Metrics.DeliveriesRestored.Inc(int64(n)) })
 		}
 		return true
 	})
@@ -96,7 +96,8 @@ func (r *Registry) resumeEnded() {
 
 // passOnEnded drops or redistributes the messages of a backlog, and deletes it. It calls count with the length of each page. It
 // returns false if the next incarnation has to continue instead. No page is in memory while it waits for a share group.
-func (r *Registry) passOnEnded(c *Client, x *endedBacklog, count func(messages int)) bool {
+func (r *Registry) passOnEnded(x *endedBacklog, count func(messages int)) bool {
+	c := r.Migrations().Former(x.Session, nil) // not the client itself: its next session may be a member
 	payer := ledger.Payer(x.Session.Mountpoint, x.payer)
 	memory, disk := r.pools.sessions.Hold(payer), r.pools.queues.Hold(payer)
 	defer memory.Close()
@@ -131,7 +132,7 @@ func (r *Registry) passEndedPage(c *Client, x *endedBacklog, disk *ledger.Hold) 
 		defer a.Ending.Unlock()
 	}
 	full := func(share *mqtt.Share) bool {
-		connected, ready := r.takers(c, *share, true)
+		connected, ready := r.allTakers(x.Session.Mountpoint, *share, true)
 		return connected && !ready
 	}
 	if r.isClosed() {
@@ -147,11 +148,14 @@ func (r *Registry) passEndedPage(c *Client, x *endedBacklog, disk *ledger.Hold) 
 	}
 	var f followUp
 	f.sort(page)
-	for i, it := range f.moved {
-		if share := it.Delivery.Share; (i == 0 || *share != *f.moved[i-1].Delivery.Share) && full(share) {
+	checked := map[mqtt.Share]bool{}
+	for _, it := range f.moved {
+		share := it.Delivery.Share
+		if !checked[*share] && full(share) {
 			x.awaited = share
 			return 0, nil
 		}
+		checked[*share] = true
 	}
 	for _, it := range f.dropped {
 		r.Dropped(c.key, it.Message, mqtt.DropSessionEnded)

@@ -67,7 +67,7 @@ func (x *leftGroups) step() {
 		return
 	}
 	c.Lock()
-	if c.st != x.st || !c.mayPassOn(true) {
+	if c.st != x.st || c.dead || c.migratingLocked() {
 		c.Unlock()
 		x.schedule()
 		return

@@ -60,6 +60,9 @@ type Deps struct {
 		b *store.Batch) (left []mqtt.Queued, flush func())
 	// Members returns the clients of this node that are members of a share group. Called without any lock; nil = none.
 	Members func(mountpoint string, share mqtt.Share) []*Client
+	// RemoteTakers is Registry.Takers for the members on other nodes. It may wait for a second. Called without any lock; nil = not
+	// in a cluster.
+	RemoteTakers func(mountpoint string, share mqtt.Share, permanently bool) (connected, ready bool)
 	// HighMemory reports whether the messages in flight of offline clients should be kept only in
 	// the store; nil = never.
 	HighMemory func() bool

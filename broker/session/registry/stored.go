@@ -67,7 +67,7 @@ func (r *Registry) readEnded(c *Client, f *followUp, b *store.Batch) {
 	b.Then(func(err error) { stored <- err })
 	f.finished = func() {
 		left := l.Messages - len(first)
-		if <-stored == nil && r.passOnEnded(c, x, func(n int) { left -= n }) {
+		if <-stored == nil && r.passOnEnded(x, func(n int) { left -= n }) {
 			r.countUnread(c.key, left)
 		} else {
 			r.Metrics.DeliveriesHandedOver.Inc(int64(left))
@@ -155,7 +155,7 @@ func (p *passes) take(key passKey) passKind {
 //
 // Spec: MQTT 5.0 §4.8.2.
 func (c *Client) PassOn(share mqtt.Share, permanently bool) {
-	if _, ok := c.sharedBacklog(permanently); !ok {
+	if _, ok := c.sharedBacklog(share, permanently); !ok {
 		return
 	}
 	p, key, x := &c.reg.passes, passKey{c, share}, passToConnected
@@ -194,30 +194,40 @@ func (x *pass) schedule() {
 }
 
 // sharedBacklog returns the client's backlog, and whether passOn may take messages from it.
-func (c *Client) sharedBacklog(permanently bool) (l session.Backlog, ok bool) {
+func (c *Client) sharedBacklog(share mqtt.Share, permanently bool) (l session.Backlog, ok bool) {
 	c.Lock()
 	defer c.Unlock()
-	if !c.mayPassOn(permanently) {
+	if !c.mayPassOn(share, permanently) {
 		return l, false
 	}
 	l = c.st.Backlog()
 	return l, l.Shared && l.Messages > 0
 }
 
-// mayPassOn reports whether messages of share groups may leave the session. Called with the lock held.
-func (c *Client) mayPassOn(permanently bool) bool {
-	return !c.dead && !c.migratingLocked() && (permanently || c.conn == nil)
+// mayPassOn reports whether the messages of a share group may leave the session: permanently as long as it is no member, and otherwise
+// while it is offline. Called with the lock held.
+func (c *Client) mayPassOn(share mqtt.Share, permanently bool) bool {
+	switch {
+	case c.dead || c.migratingLocked():
+		return false
+	case permanently:
+		return !c.st.InGroup(share)
+	}
+	return c.conn == nil
 }
 
 // passOn handles the next page for PassOn, and reports whether more may follow. The page leaves the session in the commit
 // that stores it for the other members.
 func (c *Client) passOn(x *pass) (more bool) {
 	r, share, permanently := c.reg, x.key.share, x.kind == passPermanently
-	l, ok := c.sharedBacklog(permanently)
+	l, ok := c.sharedBacklog(share, permanently)
 	if !ok && !permanently || r.isClosed() {
 		return false
 	}
-	connected, ready := r.takers(c, share, permanently)
+	var connected, ready bool
+	if ok {
+		connected, ready = r.allTakers(c.key.Mountpoint, share, permanently)
+	}
 	if connected && !ready {
 		x.wait = nextPoll(&x.polls)
 		return true
@@ -241,15 +251,25 @@ func (c *Client) passOn(x *pass) (more bool) {
 	return err == nil && (moved > 0 || left == 0 || connected)
 }
 
-// takers reports whether a share group has another member that is connected to this node, and whether one of these has
-// less than a page queued. For messages that must leave permanently, a member that stores them only needs room.
-func (r *Registry) takers(from *Client, share mqtt.Share, permanently bool) (connected, ready bool) {
+// allTakers is Takers for the whole cluster.
+func (r *Registry) allTakers(mountpoint string, share mqtt.Share, permanently bool) (connected, ready bool) {
+	connected, ready = r.Takers(mountpoint, share, permanently)
+	if ready || r.RemoteTakers == nil {
+		return connected, ready
+	}
+	elsewhere, ready := r.RemoteTakers(mountpoint, share, permanently)
+	return connected || elsewhere, ready
+}
+
+// Takers reports whether a share group has a member that is connected to this node, and whether one of these has less than a page
+// queued. For messages that must leave their member permanently, one that stores them only needs room. Called without any lock.
+func (r *Registry) Takers(mountpoint string, share mqtt.Share, permanently bool) (connected, ready bool) {
 	if r.Members == nil {
 		return false, false
 	}
-	for _, c := range r.Members(from.key.Mountpoint, share) {
+	for _, c := range r.Members(mountpoint, share) {
 		c.Lock()
-		if c != from && c.online && !c.dead {
+		if c.online && !c.dead {
 			n, bytes := c.st.Queued()
 			short := n < session.LoadPage && bytes < session.LoadBytes || permanently && c.st.Recorded()
 			connected, ready = true, ready || n == 0 || short && c.conn.HasRoom(1)
@@ -259,13 +279,45 @@ func (r *Registry) takers(from *Client, share mqtt.Share, permanently bool) (con
 	return connected, ready
 }
 
+// Collect gives the messages of a share group's offline members to connected ones, in the background. It does not block.
+//
+// Spec: MQTT 5.0 §4.8.2.
+func (r *Registry) Collect(mountpoint string, share mqtt.Share) {
+	type task struct {
+		r     *Registry
+		share mqtt.Share
+	}
+	r.Tenants.Of(mountpoint).Later(task{r, share}, func() {
+		for _, c := range r.Members(mountpoint, share) {
+			c.GiveToConnected(time.Now(), share)
+		}
+	})
+}
+
+// GiveToConnected is Collect for one member. Its messages in memory have left when it returns. Called without any lock.
+func (c *Client) GiveToConnected(now time.Time, share mqtt.Share) {
+	var b store.Batch
+	var unsent []mqtt.Queued
+	c.Lock()
+	if !c.dead && !c.online && !c.migratingLocked() { // else they migrate with the session
+		unsent = c.Removing(c.st.Unsent(&share, &b), &b)
+	}
+	c.Unlock()
+	flush := c.reg.HandOver(now, c, false, unsent, &b)
+	if !b.Empty() {
+		c.reg.commit(&b, nil)
+	}
+	flush()
+	c.PassOn(share, false)
+}
+
 // passLoaded ends a pass for a group that the session has left. It redistributes the messages that the connection has meanwhile read
 // from the backlog, and not sent.
 func (c *Client) passLoaded(share mqtt.Share) {
 	var b store.Batch
 	var unsent []mqtt.Queued
 	c.Lock()
-	if c.mayPassOn(true) && !c.st.InGroup(share) {
+	if c.mayPassOn(share, true) {
 		unsent = c.Removing(c.st.Unsent(&share, &b), &b)
 	}
 	c.Unlock()
@@ -289,7 +341,7 @@ func (c *Client) passPage(page []mqtt.Queued, share mqtt.Share, permanently bool
 	}
 	var b store.Batch
 	c.Lock()
-	if !c.mayPassOn(permanently) {
+	if !c.mayPassOn(share, permanently) {
 		items = nil
 	} else {
 		items = c.Removing(c.st.RemoveStored(items, &b), &b)

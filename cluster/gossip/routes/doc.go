@@ -5,6 +5,9 @@
 // are removed when their node is gone. Routes of persistent sessions stay, and messages for them wait in the handoff
 // queue.
 //
+// The route of a share group also counts its connected members. That is up to a second old, so a node that passes a backlog
+// to them asks before each page (takers.go).
+//
 // Every node has all retained messages. Of two writes to a topic the later one wins (retained.go). Each write of a
 // client is a record with the time at which the node received it, even if it changes nothing there. Nothing else gets
 // a new time: not an expiry, a recovered record, a restored backup (backup.go), or a will that may be out of date.

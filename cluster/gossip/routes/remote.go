@@ -107,9 +107,9 @@ func (r *Remote) set(p *peer.Peer, key string, v, live route) {
 		v = route{true, max(v.qos, live.qos), live.online}
 	}
 	x.QoS, x.Online, x.Roster = v.qos, v.online.count, v.online.roster
-	if v.present {
-		r.node.Router.AddRoute(p, x)
-	} else {
+	if !v.present {
 		r.node.Router.RemoveRoute(p, x.Mountpoint, x.Of)
+	} else if r.node.Router.AddRoute(p, x) && p.Up() {
+		r.node.Registry.Collect(x.Mountpoint, x.Of)
 	}
 }

@@ -31,6 +31,7 @@ const (
 	Backlog                 // migrator
 	WillWaits               // sessions
 	Lease                   // lease
+	Takers                  // routes
 	methods
 )
 

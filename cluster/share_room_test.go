@@ -1,0 +1,119 @@
+package cluster_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
+)
+
+// slowMember connects a member without a persistent session that has one message in flight at a time.
+func slowMember(x *clustertest.Nodes, node int, id string) *brokertest.Client {
+	c, _ := x.Node(node).Connect(packet.Connect{ClientID: id, CleanStart: true, ReceiveMaximum: 1})
+	c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+	return c
+}
+
+// fillQueue fills the queue of a slowMember, with max_online_messages = 5.
+func fillQueue(x *clustertest.Nodes, node int, c *brokertest.Client) {
+	c.Subscribe(mqtt.AtLeastOnce, "filler")
+	pub := scenario.Publisher(x, node)
+	for range 6 {
+		pub.Publish(packet.Publish{Topic: "filler", QoS: mqtt.AtLeastOnce})
+	}
+}
+
+func endSession(n *clustertest.Node, id string) {
+	n.Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: id}, mqtt.AdministrativeAction, true)
+}
+
+func expectInAnyOrder(t *testing.T, c *brokertest.Client, count int) {
+	t.Helper()
+	got := scenario.ReceiveAll(t, c)
+	if slices.Sort(got); !slices.Equal(got, scenario.Distinct(scenario.Numbers(count))) {
+		t.Errorf("got %d messages, %d different ones, want %d", len(got), len(scenario.Distinct(got)), count)
+	}
+}
+
+// TestShare_FullMemberElsewhere: the messages of a member that goes away are not dropped for a full queue on another node while an offline
+// member has room, whether or not the other nodes know of that queue already.
+func TestShare_FullMemberElsewhere(t *testing.T) {
+	o := clustertest.Options{Set: []string{"max_online_messages=5"}}
+	for _, known := range []time.Duration{0, 3 * time.Second} {
+		start := func(t *testing.T, x *clustertest.Nodes, p packet.Connect) *brokertest.Client {
+			p.ReceiveMaximum = 1
+			c, _ := x.Node(1).Connect(p)
+			c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+			scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(5)...)
+			other := slowMember(x, 2, "full")
+			scenario.Sleep(1500 * time.Millisecond)
+			fillQueue(x, 2, other)
+			scenario.Sleep(known)
+			return c
+		}
+		scenario.ThreeNodes(t, fmt.Sprint("disconnect after ", known), o, func(t *testing.T, x *clustertest.Nodes) {
+			start(t, x, scenario.Persistent("c")).Close()
+			scenario.Quiesce()
+			expectInAnyOrder(t, scenario.Reconnect(t, x.Node(1), scenario.Persistent("c")), 5)
+		})
+		for heir := 1; heir <= 3; heir++ {
+			scenario.ThreeNodes(t, fmt.Sprint("end after ", known, ", heir at node ", heir), o, func(t *testing.T, x *clustertest.Nodes) {
+				offlineMember(x, heir, "heir")
+				start(t, x, scenario.CleanStart).Close()
+				scenario.Quiesce()
+				expectInAnyOrder(t, scenario.Reconnect(t, x.Node(heir), scenario.Persistent("heir")), 5)
+			})
+		}
+	}
+}
+
+// TestShare_BacklogIsPaced: a member on another node gets a backlog that is longer than its queue may be, as fast as it takes it.
+func TestShare_BacklogIsPaced(t *testing.T) {
+	const count = 8 * session.LoadPage
+	o := clustertest.Options{Set: []string{fmt.Sprint("max_online_messages=", 3*session.LoadPage)}}
+	for name, ends := range map[string]bool{"offline": false, "ended": true} {
+		scenario.ThreeNodes(t, name, o, func(t *testing.T, x *clustertest.Nodes) {
+			offlineMember(x, 1, "c")
+			scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(count)...)
+			other := slowMember(x, 2, "other")
+			if ends {
+				endSession(x.Node(1), "c")
+			}
+			scenario.Sleep(10 * time.Second)
+			expectInAnyOrder(t, other, count)
+		})
+	}
+}
+
+// TestShare_NextMemberCrashes: a message has waited for the next member of its group, and that node crashes before the sender has its
+// acknowledgement.
+func TestShare_NextMemberCrashes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 2)
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
+		c.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
+		pub := scenario.Publisher(x, 2)
+		scenario.Converge(x)
+		x.Cut(1, 2)
+		c.Send(&packet.Unsubscribe{PacketID: 9, Filters: []string{"$share/g/a"}})
+		brokertest.Next[*packet.Unsuback](c)
+		scenario.PublishEach(t, pub, "once")
+		synctest.Wait()
+		c.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
+		c.Take()
+		synctest.Wait()
+		x.Node(1).Kill()
+		x.Heal()
+		x.Node(1).Start()
+		scenario.Converge(x)
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(1)))
+	})
+}
