@@ -272,7 +272,10 @@ func (c *Commands) unfinished() string {
 	if n := c.Node.Registry.EndedBacklogs(); n > 0 {
 		return fmt.Sprintf("%d sessions that have ended are still passing messages to their share groups", n)
 	}
-	list := c.Members.List()
+	if c.Recovery.RemovalPending() {
+		return "the messages that were queued for a removed node are still being passed on"
+	}
+	list := c.Members.List() // after the above, which add to the handoff queues
 	for _, m := range list {
 		switch {
 		case m.Waiting > 0 && !m.Linked:

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -31,7 +32,8 @@ type Recovery struct {
 	calls    *call.Calls
 	migrator *migrator.Migrator
 
-	removed map[membership.Node]*removal // guarded by the table's lock
+	removed  map[membership.Node]*removal // guarded by the table's lock
+	emptying atomic.Int64                 // handoff queues of removed nodes that are being emptied
 
 	mu       sync.Mutex // a leaf; guards what follows, and the drains
 	probes   map[membership.Node]*probe

@@ -145,13 +145,26 @@ func (r *Recovery) Removing(p *peer.Peer) {
 	})
 }
 
+// RemovalPending reports whether this node still has the handoff queue for a node that is no member.
+func (r *Recovery) RemovalPending() bool {
+	view := r.node.Directory.View()
+	for n := range r.members.Peers() {
+		if _, is := view.Member(n); !is {
+			return true
+		}
+	}
+	return r.emptying.Load() > 0 // it grows before the peer is deleted
+}
+
 // Removed is members.Events.Removed. It passes the messages in the handoff queue to the sessions that have a new owner,
 // and keeps those for the others as orphans.
 func (r *Recovery) Removed(p *peer.Peer) {
 	subs, groups, lines := r.removed[p.ID].subs, r.removed[p.ID].groups, r.removed[p.ID].lines
 	delete(r.removed, p.ID)
 	var found subtrie.Result[string]
+	r.emptying.Add(1)
 	r.node.Go(func() {
+		defer r.emptying.Add(-1)
 		p.Remove(func(m *mqtt.Message, to peer.Address, b *router.Batch) {
 			found.Reset()
 			if to.Kind != 0 {
