@@ -214,6 +214,7 @@ func (c *Commands) empty(ctx context.Context) error {
 			return true
 		})
 		c.Recovery.Reassign(ctx, names, round)
+		c.Recovery.PassOrphans(ctx)
 		why := c.unfinished()
 		if why == "" {
 			why = c.flush(ctx)
@@ -274,6 +275,9 @@ func (c *Commands) unfinished() string {
 	}
 	if c.Recovery.RemovalPending() {
 		return "the messages that were queued for a removed node are still being passed on"
+	}
+	if c.Migrator.HasOrphans() {
+		return "no other node has taken the messages for the sessions of a removed node yet"
 	}
 	list := c.Members.List() // after the above, which add to the handoff queues
 	for _, m := range list {

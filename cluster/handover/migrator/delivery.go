@@ -114,7 +114,7 @@ func flushAfter(b *store.Batch, c *registry.Client) {
 // forwardHeader describes a message that is forwarded for one session. It is the Note of a peer.Address, which is empty for a
 // message that an operator has moved:
 //
-//	generation | origin | number | earlier owner | its migration | flags 1 | [share name, filter] | subscription identifier
+//	generation | origin | number | earlier owner | its migration | flags 1 | [share name, filter] | subscription identifier | [orphaned]
 type forwardHeader struct {
 	migration.Delivery
 	generation gossip.Clock // of the session that the message was sent to
@@ -123,6 +123,7 @@ type forwardHeader struct {
 	separate   bool            // see mqtt.Delivery.Separate
 	share      *mqtt.Share     // the group whose other members get the message if the session ends
 	id         uint32          // subscription identifier
+	orphaned   int64           // remainder.Orphaned, of an orphan from a node that leaves; else 0
 	from       membership.Node // the node that has sent it, if any; not part of the note
 }
 
@@ -131,6 +132,7 @@ const (
 	noteSalvaged = 1 << iota
 	noteShared
 	noteSeparate
+	noteOrphaned
 )
 
 // of returns p for a delivery that the session was to get.
@@ -158,12 +160,19 @@ func (p *forwardHeader) note() string {
 	if p.separate {
 		flags |= noteSeparate
 	}
+	if p.orphaned != 0 {
+		flags |= noteOrphaned
+	}
 	if p.share == nil {
 		b = append(b, flags)
 	} else {
 		b = format.AppendBytes(format.AppendBytes(append(b, flags|noteShared), p.share.Name), p.share.Filter)
 	}
-	return string(binary.AppendUvarint(b, uint64(p.id)))
+	b = binary.AppendUvarint(b, uint64(p.id))
+	if p.orphaned != 0 {
+		b = binary.AppendUvarint(b, uint64(p.orphaned))
+	}
+	return string(b)
 }
 
 func parseForwardHeader(note string) (p forwardHeader) {
@@ -176,6 +185,9 @@ func parseForwardHeader(note string) (p forwardHeader) {
 		p.share = &mqtt.Share{Name: r.String(), Filter: r.String()}
 	}
 	p.separate, p.id = flags&noteSeparate != 0, uint32(r.Uvarint())
+	if flags&noteOrphaned != 0 {
+		p.orphaned = int64(r.Uvarint())
+	}
 	if !r.Complete() {
 		return forwardHeader{operator: true}
 	}
@@ -315,6 +327,9 @@ func (m *Migrator) Addressed(now time.Time, from membership.Node, to peer.Addres
 	if to.Kind == peer.Passed {
 		d, p := mqtt.Delivery{QoS: msg.QoS, Retain: msg.Retain}, parseForwardHeader(to.Note)
 		p.from = from
+		if p.orphaned != 0 && m.keepPassed(to.Session, p, msg, &b.Store) {
+			return nil
+		}
 		if c := m.deliver(now, to.Session, p, msg, d, &b.Store); c != nil {
 			b.AddFlush(c)
 		}

@@ -50,6 +50,8 @@ type Migrator struct {
 	remainders map[uint64]*remainder
 	// orphans has the messages for the sessions of removed nodes, by session.
 	orphans map[string][]*remainder
+	// releasing is the number of remainders that were taken from orphans, and are being forwarded.
+	releasing int
 	// appended is the number of the last entry that was appended to any of these.
 	appended uint64
 	// fetching limits the pages of backlogs that are requested from each source at a time, and copying the large queues.

@@ -1,6 +1,8 @@
 package migrator
 
 import (
+	"cmp"
+	"context"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -10,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster/forward/peer"
 	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
@@ -19,6 +22,16 @@ import (
 // The session's node was removed from the cluster, and may rejoin with it. So orphans are forwarded when the session has an owner
 // again, and dropped after cluster.forget_after.
 func (m *Migrator) KeepOrphan(client string, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
+	return m.keepOrphan(client, 0, msg, d, b)
+}
+
+// keepPassed is KeepOrphan for a message with a forwardHeader.
+func (m *Migrator) keepPassed(client string, p forwardHeader, msg *mqtt.Message, b *store.Batch) bool {
+	return m.keepOrphan(client, p.orphaned, msg, mqtt.Delivery{QoS: msg.QoS, Retain: msg.Retain, Share: p.share, SubscriptionID: p.id}, b)
+}
+
+// keepOrphan implements KeepOrphan. since is remainder.Orphaned of the node that has kept the message so far, 0 = none.
+func (m *Migrator) keepOrphan(client string, since int64, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
 	if d.Share != nil && m.hasOtherMember(client, *d.Share) {
 		return false
 	}
@@ -30,8 +43,8 @@ func (m *Migrator) KeepOrphan(client string, msg *mqtt.Message, d mqtt.Delivery,
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	list := m.orphans[client]
-	if len(list) == 0 || list[len(list)-1].restored {
-		list = append(list, &remainder{Client: client, ID: rand.Uint64(), UpTo: math.MaxUint64, Orphaned: time.Now().Unix()})
+	if len(list) == 0 || list[len(list)-1].restored || since != 0 && since != list[len(list)-1].Orphaned {
+		list = append(list, &remainder{Client: client, ID: rand.Uint64(), UpTo: math.MaxUint64, Orphaned: cmp.Or(since, time.Now().Unix())})
 		m.orphans[client] = list
 	}
 	m.appendTo(list[len(list)-1], msg, d, b)
@@ -49,15 +62,75 @@ func (m *Migrator) releaseOrphans(client string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, o := range m.orphans[client] {
+		m.releasing++
 		m.node.Go(func() {
 			for {
 				if m.forward(o) == nil || !m.node.Sleep(m.node.Context, retryStore) {
-					return
+					break
 				}
 			}
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			m.releasing--
 		})
 	}
 	delete(m.orphans, client)
+}
+
+// HasOrphans reports whether this node stores orphans, including those that it is forwarding.
+func (m *Migrator) HasOrphans() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.orphans)+m.releasing > 0
+}
+
+// PassOrphans moves the orphans to the handoff queue for a peer, which keeps them for the rest of their time. After an
+// error, those that have not moved stay here. Called without a lock.
+func (m *Migrator) PassOrphans(ctx context.Context, to *peer.Peer) error {
+	m.mu.Lock()
+	clients := slices.Sorted(maps.Keys(m.orphans))
+	m.mu.Unlock()
+	for _, client := range clients {
+		m.mu.Lock()
+		list := m.orphans[client]
+		delete(m.orphans, client)
+		m.mu.Unlock()
+		for i, o := range list {
+			if err := m.passOrphans(ctx, o, to); err != nil {
+				m.mu.Lock()
+				m.orphans[client] = slices.Concat(list[i:], m.orphans[client]) // Sweep notices a new owner
+				m.mu.Unlock()
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// passOrphans is PassOrphans for one remainder, which it deletes.
+func (m *Migrator) passOrphans(ctx context.Context, o *remainder, to *peer.Peer) error {
+	if err := m.awaitAppends(o); err != nil {
+		return err
+	}
+	return m.eachPage(o.key(), 0, o.UpTo, func(p *page) error {
+		for !(recipient{m, to, o.Client}).Room() && m.node.Sleep(ctx, retryFetch) {
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		b := store.Batch{Admitted: true} // it removes as much as it adds
+		for _, e := range p.Entries {
+			e.Delivery.Separate = e.Delivery.SubscriptionID != 0 // as in forward
+			header := forwardHeader{salvaged: true, orphaned: o.Orphaned}.of(e.Delivery)
+			m.pass(time.Now(), to.ID, o.Client, header, e.Message, e.Delivery, &b)
+		}
+		if p.Through == o.UpTo {
+			o.delete(&b)
+		} else {
+			o.trim(p.Through, &b)
+		}
+		return m.node.Commit(&b)
+	})
 }
 
 // Sweep releases the orphans that have waited for cluster.forget_after, and those whose release a restart has

@@ -54,6 +54,12 @@ func (r *remainder) trim(upTo uint64, b *store.Batch) {
 	b.Add(store.Op{Kind: store.Trim, Lazy: true, Key: r.key(), Entry: store.Entry{Queued: mqtt.Queued{Number: upTo}}})
 }
 
+// delete adds the deletion of the queue and its record to b.
+func (r *remainder) delete(b *store.Batch) {
+	b.Add(store.Op{Kind: store.DeleteSession, Lazy: true, Key: r.key()})
+	b.DropRecord(r.key().ClientID)
+}
+
 // appendTo adds a further message of a remainder to b. Called with the lock held.
 func (m *Migrator) appendTo(r *remainder, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
 	if !r.created {
@@ -325,8 +331,7 @@ func (m *Migrator) forward(r *remainder) error {
 			return err
 		}
 	}
-	b.Add(store.Op{Kind: store.DeleteSession, Lazy: true, Key: r.key()})
-	b.DropRecord(r.key().ClientID)
+	r.delete(&b)
 	if err := m.node.Commit(&b); err != nil {
 		return err
 	}

@@ -194,7 +194,7 @@ func (m *Migrator) Redirect(to peer.Address, msg *mqtt.Message, b *router.Batch)
 	if to.Kind == peer.Passed {
 		p := parseForwardHeader(to.Note)
 		p.By, p.salvaged = migration.Former{}, !p.operator
-		if m.KeepOrphan(to.Session, msg, mqtt.Delivery{QoS: msg.QoS, Retain: msg.Retain, Share: p.share, SubscriptionID: p.id}, &b.Store) {
+		if m.keepPassed(to.Session, p, msg, &b.Store) {
 			return
 		}
 		flushAfter(&b.Store,

@@ -34,6 +34,7 @@ type Recovery struct {
 
 	removed  map[membership.Node]*removal // guarded by the table's lock
 	emptying atomic.Int64                 // handoff queues of removed nodes that are being emptied
+	passing  chan struct{}                // capacity 1; full while PassOrphans runs
 
 	mu       sync.Mutex // a leaf; guards what follows, and the drains
 	probes   map[membership.Node]*probe
@@ -45,11 +46,12 @@ type Recovery struct {
 func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls, migrator *migrator.Migrator) *Recovery {
 	r := &Recovery{node: n, table: t, members: m, calls: calls, migrator: migrator,
 		removed: map[membership.Node]*removal{}, probes: map[membership.Node]*probe{},
-		drains: map[*drain]struct{}{}, flushing: map[membership.Node]bool{}}
+		drains: map[*drain]struct{}{}, flushing: map[membership.Node]bool{}, passing: make(chan struct{}, 1)}
 	migrator.Drain = r.addDrain
 	calls.Handle(call.Reach, r.serveReach)
 	calls.Handle(call.Line, r.serveLine)
 	calls.Handle(call.Fork, r.serveFork)
+	calls.Handle(call.Orphans, r.serveOrphans)
 	return r
 }
 
@@ -251,6 +253,11 @@ func (r *Recovery) serveLine(ctx context.Context, from membership.Node, request 
 	}
 	if err := r.table.Await(ctx, from, q.Marks); err != nil {
 		return err
+	}
+	if q.Flush {
+		if err := r.awaitPassing(ctx); err != nil {
+			return err
+		}
 	}
 	_, err := w.Write(wire.Marshal(lineAnswer{Marks: r.table.Marks(r.nodes()...), Line: r.node.Line()}))
 	if p := r.members.Peer(from); q.Flush && p != nil && err == nil {

@@ -32,6 +32,7 @@ const (
 	WillWaits               // sessions
 	Lease                   // lease
 	Takers                  // routes
+	Orphans                 // recovery
 	methods
 )
 
