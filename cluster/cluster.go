@@ -112,7 +112,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	if c.sessions, err = sessions.New(parts); err != nil {
 		return nil, err
 	}
-	c.commands = commands.New(parts, c.spools)
+	c.commands = commands.New(parts, c.sessions, c.spools)
 	links.Addressed, links.Hold, links.Unpublished = c.migrator.Addressed, c.migrator.Hold, c.retained.Unpublished
 	c.wills.TakenOver, c.migrator.FlushWills = c.sessions.TakenOver, c.wills.Flush
 	c.migrator.RoutesStale = c.remote.Stale

@@ -1,15 +1,22 @@
 package cluster_test
 
 import (
+	"context"
+	"errors"
+	"io"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
+	"github.com/lunemq/lunemq/cluster/membership"
 )
 
 func must(t *testing.T, err error) {
@@ -98,5 +105,93 @@ func TestLeave_AfterRemoval(t *testing.T) {
 		must(t, x.Node(3).TakeOut(x.Node(1)))
 		must(t, x.Node(3).Leave())
 		scenario.Expect(t, member, "x")
+	})
+}
+
+// slowAuth holds the next CONNECT for each element of hold, until that is closed.
+type slowAuth struct{ hold chan chan struct{} }
+
+func (a slowAuth) AuthOnRegister(context.Context, *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	select {
+	case release := <-a.hold:
+		<-release
+	default:
+	}
+	return hook.Accept, nil
+}
+
+// slowEtcd calls before between the last check of a leave and the removal of the member.
+type slowEtcd struct {
+	membership.Directory
+	before func() error
+}
+
+func (d slowEtcd) Leave(ctx context.Context, id membership.Node) error {
+	if err := d.before(); err != nil {
+		return err
+	}
+	return d.Directory.Leave(ctx, id)
+}
+
+func beforeStrike(n *clustertest.Node, f func() error) {
+	synctest.Wait()
+	p := n.Cluster.Parts()
+	p.Directory = slowEtcd{p.Directory, f}
+}
+
+// TestLeave_LateConnect: a CONNECT that was in authentication during the last check does not bring its session to the node.
+func TestLeave_LateConnect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		auth, release := slowAuth{make(chan chan struct{}, 1)}, make(chan struct{})
+		x := clustertest.Open(t, 3, clustertest.Options{Set: []string{"plugins.slow=on", "allow_anonymous=off"},
+			Plugins: func() []broker.Plugin { return []broker.Plugin{brokertest.Hooks("slow", auth)} }})
+		c, pub := scenario.ConnectPair(x, 1, 2)
+		c.Close()
+		scenario.PublishEach(t, pub, "queued")
+		auth.hold <- release
+		late := scenario.SendConnect(t, x.Node(3), scenario.Persistent("c"))
+		beforeStrike(x.Node(3), func() error {
+			close(release)
+			if p, err := late.Receive(); !errors.Is(err, io.EOF) {
+				t.Errorf("the connection is not closed: %+v, %v", p, err)
+			}
+			scenario.Sleep(time.Second)
+			return nil
+		})
+		must(t, x.Node(3).Leave())
+		scenario.Converge(x)
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(2)), "queued")
+	})
+}
+
+// TestLeave_LatePublish: after its last check, a node acknowledges no message of a publisher without a connection. It does
+// again if it stays.
+func TestLeave_LatePublish(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 3)
+		c, _ := scenario.ConnectPair(x, 1, 2)
+		n := x.Node(3)
+		publish := func(text string) error {
+			done := make(chan error, 1)
+			m := &mqtt.Message{Topic: "a", QoS: mqtt.ExactlyOnce, Payload: []byte(text)}
+			if err := n.Node.Publish(t.Context(), m, func(err error) { done <- err }); err != nil {
+				return err
+			}
+			return <-done
+		}
+		failure := errors.New("etcd has failed")
+		beforeStrike(n, func() error { return failure })
+		if err := n.Leave(); !errors.Is(err, failure) {
+			t.Fatalf("got %v", err)
+		}
+		must(t, publish("stays"))
+		failure = nil
+		must(t, n.Admin("cluster", "leave", "node="+n.Name))
+		synctest.Wait()
+		if publish("has left") == nil {
+			t.Error("a node that has left acknowledges a message")
+		}
+		n.Shutdown()
+		scenario.Expect(t, c, "stays")
 	})
 }

@@ -17,13 +17,14 @@ import (
 // Commands are those of one node. It implements admin.Nodes. Safe for concurrent use.
 type Commands struct {
 	sessions.Parts
+	sessions  *sessions.Sessions
 	spools    *spools.Mover
 	departing chan struct{} // capacity 1; full while this node leaves
 }
 
 // New returns the commands of a node.
-func New(p sessions.Parts, mover *spools.Mover) *Commands {
-	return &Commands{p, mover, make(chan struct{}, 1)}
+func New(p sessions.Parts, s *sessions.Sessions, mover *spools.Mover) *Commands {
+	return &Commands{p, s, mover, make(chan struct{}, 1)}
 }
 
 // List returns the commands about the cluster. stop ends this process once its node has left.

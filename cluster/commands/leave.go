@@ -217,6 +217,7 @@ func (c *Commands) empty(ctx context.Context) error {
 		c.Recovery.PassOrphans(ctx)
 		why := c.unfinished()
 		if why == "" {
+			c.Members.Seal() // not earlier, because plugins may publish while the clients go
 			why = c.flush(ctx)
 		}
 		if why == "" {
@@ -264,6 +265,9 @@ func (c *Commands) flush(ctx context.Context) string {
 // unfinished says what the other nodes still need of this one, "" = nothing.
 func (c *Commands) unfinished() string {
 	const remedy = "which is unreachable: start it, or if it is lost permanently, remove it with cluster leave node=%[1]s"
+	if n := c.sessions.Registering(); n > 0 { // first, because they add to all that follows
+		return fmt.Sprintf("%d clients are still connecting", n)
+	}
 	if n := c.Wills.Held(); n > 0 {
 		return fmt.Sprintf("the wills of %d clients are not published yet", n)
 	}

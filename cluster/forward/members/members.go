@@ -51,6 +51,7 @@ type Members struct {
 	parting  bool                         // a peer is no member
 	opening  []*peer.Peer                 // whose links may not have sent Open yet
 	leaving  bool                         // this node leaves
+	sealed   bool                         // see Seal
 }
 
 // New returns Members without peers. It sets links.Opened.

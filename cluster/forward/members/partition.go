@@ -15,6 +15,7 @@ type split struct {
 	missing string // name of a member that cannot be reached, "" = none
 	quorum  bool   // this node reaches etcd's quorum
 	leaving bool   // this node leaves the cluster
+	sealed  bool   // see Seal
 }
 
 // Errors for which clients are refused.
@@ -29,7 +30,7 @@ func (m *Members) Permits(t packet.Type) error {
 	if s == nil {
 		return nil
 	}
-	if s.leaving && t == packet.TypeConnect {
+	if s.leaving && t == packet.TypeConnect || s.sealed && t == packet.TypePublish {
 		return ErrLeaves
 	}
 	if !s.quorum && c.Partition == "quorum" && t == packet.TypeConnect {
@@ -59,8 +60,18 @@ func (m *Members) Permits(t packet.Type) error {
 func (m *Members) SetLeaving(is bool) {
 	m.table.Lock()
 	defer m.table.Unlock()
-	m.leaving = is
+	m.leaving, m.sealed = is, false
 	m.reach()
+}
+
+// Seal has a node that leaves refuse publishers too, until the next SetLeaving. It takes the lock.
+func (m *Members) Seal() {
+	m.table.Lock()
+	defer m.table.Unlock()
+	if !m.sealed {
+		m.sealed = true
+		m.reach()
+	}
 }
 
 // Leaving reports whether this node leaves. It needs no lock.
@@ -72,7 +83,7 @@ func (m *Members) Leaving() bool {
 // reach follows a change of the nodes that can be reached.
 func (m *Members) reach() {
 	m.Events.Reach()
-	n, s := m.node, &split{quorum: m.view.Lease, leaving: m.leaving}
+	n, s := m.node, &split{quorum: m.view.Lease, leaving: m.leaving, sealed: m.sealed}
 	for _, x := range m.view.Members {
 		if p := m.Peer(x.ID); p != nil && !p.Up() {
 			s.missing = x.Name

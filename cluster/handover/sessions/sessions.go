@@ -150,7 +150,7 @@ func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 	owner := s.Migrator.Owner(c)
 	reg.volatile = c.Volatile
 	switch {
-	case s.Node.Stopped():
+	case s.Node.Stopped() || s.Members.Leaving():
 		s.Table.Later(func() { s.arrived(reg, members.ErrLeaves) })
 		return
 	case reg.conn == nil && owner != reg.from: // its client has taken it meanwhile
@@ -251,6 +251,13 @@ func (s *Sessions) release(reg *registration, admitted bool) {
 		stamp = c.Stamp
 	}
 	s.do(s.registrar.Claimed(time.Now(), reg.name, stamp))
+}
+
+// Registering returns the number of clients whose connections or reassigned sessions are being registered.
+func (s *Sessions) Registering() int {
+	s.Table.Lock()
+	defer s.Table.Unlock()
+	return s.registrar.Running()
 }
 
 // Owner implements registry.Coordinator.
