@@ -108,7 +108,9 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	c.recovery = recovery.New(n, c.table, c.members, c.calls, c.migrator)
 	parts := sessions.Parts{Node: n, Table: c.table, Members: c.members, Calls: c.calls, Migrator: c.migrator,
 		Recovery: c.recovery, Wills: c.wills, Lease: c.lease}
-	c.spools = spools.New(n, c.members, c.calls)
+	if c.spools, err = spools.New(n, c.members, c.calls); err != nil {
+		return nil, err
+	}
 	if c.sessions, err = sessions.New(parts); err != nil {
 		return nil, err
 	}
@@ -197,12 +199,12 @@ func (c *Cluster) Run() (opened <-chan struct{}) {
 	}
 	c.retained.Reconcile()
 	c.table.Publish()
+	c.spools.Start()
 	c.node.Start(time.Now())
 	c.node.Go(c.loop)
 	c.node.Go(c.members.StepAside)
 	c.node.Go(c.lease.Run)
 	c.records.Start()
-	c.node.Go(c.spools.Finish)
 	return c.sessions.Opened()
 }
 

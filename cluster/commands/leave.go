@@ -292,6 +292,10 @@ func (c *Commands) unfinished() string {
 			return fmt.Sprintf("%d messages are in transit to %s", m.Waiting, m.Name)
 		case m.Receiving:
 			return "messages of " + m.Name + " are still in transit to other nodes"
+		case c.spools.Unconfirmed(m.ID) && !m.Linked:
+			return fmt.Sprintf("a move of spools to this node is not confirmed by %[1]s, "+remedy, m.Name)
+		case c.spools.Unconfirmed(m.ID):
+			return "a move of spools to this node is not confirmed by " + m.Name
 		}
 	}
 	if moving, _ := c.Migrator.Count(); moving+c.Recovery.Drains()+c.Node.Registry.Len() == 0 {

@@ -225,20 +225,25 @@ func TestSpool_MovesWhenItsNodeLeavesUnderLoad(t *testing.T) {
 	})
 }
 
+// onReceipt returns a clustertest.Options.Disk that calls strike once, when a node commits a parcel.
+func onReceipt(strike *atomic.Pointer[func()]) func(*store.Batch) {
+	return func(b *store.Batch) {
+		if slices.ContainsFunc(b.Ops, func(op store.Op) bool {
+			return op.Kind == store.PutRetained && strings.HasPrefix(op.Message.Topic, store.SpoolPrefix+"i")
+		}) {
+			if f := strike.Swap(nil); f != nil {
+				(*f)()
+			}
+		}
+	}
+}
+
 // TestSpool_MoveIsInterrupted: the other node has committed a parcel, but its answer is lost.
 func TestSpool_MoveIsInterrupted(t *testing.T) {
 	for _, fault := range []string{"link", "sender"} {
 		synctest.Test(t, func(t *testing.T) {
 			var strike atomic.Pointer[func()]
-			x, db := openWithSink(t, 2, clustertest.Options{Disk: func(b *store.Batch) {
-				if slices.ContainsFunc(b.Ops, func(op store.Op) bool {
-					return op.Kind == store.PutRetained && strings.HasPrefix(op.Message.Topic, store.SpoolPrefix+"i")
-				}) {
-					if f := strike.Swap(nil); f != nil {
-						(*f)()
-					}
-				}
-			}})
+			x, db := openWithSink(t, 2, clustertest.Options{Disk: onReceipt(&strike)})
 			n := x.Node(2)
 			db.down.Store(true)
 			for i := range 50 {
@@ -262,6 +267,50 @@ func TestSpool_MoveIsInterrupted(t *testing.T) {
 			if db.check(t, 0); !slices.Contains(db.acked, "after") || n.Control().Spools().Outbox() != nil {
 				t.Errorf("%s: the node has not resumed", fault)
 			}
+		})
+	}
+}
+
+// TestSpool_ReceiverLeaves: the sender of a parcel crashes before the answer. The receiver does not leave until the sender
+// knows the result, or that would take the parcel back. Afterwards the sender need not be up.
+func TestSpool_ReceiverLeaves(t *testing.T) {
+	for _, how := range []string{"at once", "after a restart", "sender is down again"} {
+		t.Run(how, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var strike atomic.Pointer[func()]
+				x, db := openWithSink(t, 3, clustertest.Options{Disk: onReceipt(&strike)})
+				sender, receiver := x.Node(3), x.Node(1)
+				db.publish(sender.Node, "$delayed/60/a", "delayed", 0)
+				x.Node(2).LowDisk(true) // so that it declines
+				strike.Store(new(sender.Unplug))
+				if err := sender.Admin("cluster", "leave", "node="+sender.Name, "--timeout=2"); err == nil {
+					t.Fatal("the sender has left")
+				}
+				sender.Kill()
+				x.Node(2).LowDisk(false)
+				if how == "after a restart" {
+					receiver.Kill()
+					receiver.Start()
+				}
+				scenario.Converge(x)
+				err := receiver.Leave()
+				if err == nil || !strings.Contains(err.Error(), sender.Name) {
+					t.Errorf("got %v, want an error that names the sender", err)
+				}
+				sender.Start()
+				scenario.Converge(x)
+				if how == "sender is down again" {
+					scenario.Sleep(5 * time.Second)
+					sender.Kill()
+				}
+				if err != nil {
+					if err := receiver.Leave(); err != nil {
+						t.Fatal(err)
+					}
+				}
+				scenario.Sleep(time.Minute)
+				db.check(t, 0)
+			})
 		})
 	}
 }

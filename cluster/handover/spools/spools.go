@@ -24,16 +24,37 @@ type Mover struct {
 	set     *spool.Set
 	leaving atomic.Bool
 
-	sending sync.Mutex // held while a parcel is sent, so that it is not taken back meanwhile
+	sending sync.Mutex    // held while a parcel is sent, so that it is not taken back meanwhile
+	sentTo  atomic.Uint64 // the node that may have the parcel in the outbox, 0 = none
+
+	mu      sync.Mutex // guards what follows, and the senders
+	senders map[membership.Node]*sender
 }
 
 // New returns the mover of a node, and connects its services with the other nodes.
-func New(n *local.Node, m *members.Members, calls *call.Calls) *Mover {
-	x := &Mover{node: n, members: m, calls: calls, set: n.Services.Spools()}
+func New(n *local.Node, m *members.Members, calls *call.Calls) (*Mover, error) {
+	x := &Mover{node: n, members: m, calls: calls, set: n.Services.Spools(), senders: map[membership.Node]*sender{}}
+	if err := x.readSenders(); err != nil {
+		return nil, err
+	}
+	if p := x.set.Outbox(); p != nil {
+		x.sentTo.Store(p.To)
+	}
+	calls.Handle(call.Outbox, x.serveOutbox)
 	calls.Handle(call.Parcel, x.receive)
 	calls.Handle(call.Service, x.serve)
 	n.Services.Connect(x)
-	return x
+	return x, nil
+}
+
+// Start continues the moves that an earlier incarnation has taken part in. It is called once, before links open.
+func (x *Mover) Start() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for n, s := range x.senders {
+		x.node.Go(func() { x.settle(n, s) })
+	}
+	x.node.Go(x.finish)
 }
 
 // receive handles call.Parcel. The answer is empty, or the reason why this node declines the parcel. An empty parcel
@@ -41,7 +62,7 @@ func New(n *local.Node, m *members.Members, calls *call.Calls) *Mover {
 func (x *Mover) receive(_ context.Context, from membership.Node, parcel []byte, w io.Writer) error {
 	err := x.set.Declines(x.leaving.Load())
 	if len(parcel) > 0 {
-		err = x.set.Import(x.node.NameOf(from), parcel, x.leaving.Load())
+		err = x.importFrom(from, parcel)
 	}
 	if errors.Is(err, spool.ErrDeclined) {
 		_, err = io.WriteString(w, err.Error())
@@ -52,8 +73,8 @@ func (x *Mover) receive(_ context.Context, from membership.Node, parcel []byte, 
 // retryAfter is the time between two attempts to finish an interrupted move.
 const retryAfter = time.Second
 
-// Finish sends the parcel of an interrupted move, if there is one, until it has a result or the node stops.
-func (x *Mover) Finish() {
+// finish sends the parcel of an interrupted move, if there is one, until it has a result or the node stops.
+func (x *Mover) finish() {
 	for p := x.set.Outbox(); p != nil && p == x.set.Outbox(); {
 		if _, err := x.send(x.node.Context, p); err == nil || !x.node.Sleep(x.node.Context, retryAfter) {
 			return
@@ -69,6 +90,7 @@ func (x *Mover) send(ctx context.Context, p *spool.Parcel) (declined string, err
 	if x.set.Outbox() != p {
 		return "", nil
 	}
+	x.sentTo.Store(p.To)
 	to := membership.Node(p.To)
 	if _, is := x.node.Directory.View().Member(to); !is || to == x.node.Self {
 		declined = "not another member of the cluster"
@@ -76,9 +98,14 @@ func (x *Mover) send(ctx context.Context, p *spool.Parcel) (declined string, err
 		return "", err
 	}
 	if declined != "" {
-		return declined, x.set.TakeBack(p)
+		err = x.set.TakeBack(p)
+	} else {
+		err = x.set.Delivered(p)
 	}
-	return "", x.set.Delivered(p)
+	if err == nil {
+		x.sentTo.Store(0)
+	}
+	return declined, err
 }
 
 // offer calls receive on a node.
@@ -107,7 +134,7 @@ func (x *Mover) Abort() {
 	x.leaving.Store(false)
 	x.set.Seal(false)
 	x.node.Services.Resume()
-	x.node.Go(x.Finish)
+	x.node.Go(x.finish)
 }
 
 // Remaining returns the number of entries on this node.

@@ -33,6 +33,7 @@ const (
 	Lease                   // lease
 	Takers                  // routes
 	Orphans                 // recovery
+	Outbox                  // spools
 	methods
 )
 
