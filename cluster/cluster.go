@@ -121,7 +121,8 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	c.local.Changed = c.migrator.Subscribed
 	c.table.Watch(func([]gossip.Change) { c.open() })
 	c.members.Events = members.Events{Added: c.remote.Load, Presence: c.remote.Reload, Members: c.migrator.Members,
-		Reach: c.reach, Link: c.link, Leaving: c.recovery.Leaving, Removing: c.recovery.Removing, Removed: c.removed}
+		Reach: c.reach, Link: c.link, Leaving: c.recovery.Leaving, Removing: c.recovery.Removing, Removed: c.removed,
+		Opened: func(n membership.Node) { c.remote.Opened(n, c.local.Groups()) }}
 	if err = c.members.Load(); err != nil {
 		return nil, err
 	}

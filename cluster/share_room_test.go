@@ -117,3 +117,45 @@ func TestShare_NextMemberCrashes(t *testing.T) {
 		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(1)))
 	})
 }
+
+// TestShare_MemberConnectsDuringPartition: a member gets the messages of an offline one once their nodes reach each other.
+func TestShare_MemberConnectsDuringPartition(t *testing.T) {
+	scenario.ThreeNodes(t, "healed", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		offlineMember(x, 1, "c")
+		scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(5)...)
+		scenario.CutLink(x, 1, 2)
+		other := slowMember(x, 2, "other")
+		scenario.Sleep(5 * time.Second)
+		x.Heal()
+		scenario.Sleep(10 * time.Second)
+		expectInAnyOrder(t, other, 5)
+	})
+}
+
+// TestShare_HandoffQueueIsShort: messages stay with offline members rather than exceed cluster.spill_limit on their way to a connected one.
+func TestShare_HandoffQueueIsShort(t *testing.T) {
+	const members, count = 8, 80
+	scenario.ThreeNodes(t, "1MB", clustertest.Options{Set: []string{"cluster.spill_limit=1MB"}}, func(t *testing.T, x *clustertest.Nodes) {
+		for i := range members {
+			offlineMember(x, 1, fmt.Sprint("offline", i))
+		}
+		pub := scenario.Publisher(x, 1)
+		for range count {
+			pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, 20_000)})
+		}
+		x.Cut(1, 2) // no acknowledgement empties the queue
+		other, _ := x.Node(2).Connect(packet.Connect{ClientID: scenario.CoordinatedBy(x.Node(2)), CleanStart: true})
+		other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		scenario.Quiesce()
+		x.Heal()
+		scenario.Sleep(10 * time.Second)
+		got := scenario.ReceiveAll(t, other)
+		for i := range members {
+			endSession(x.Node(1), fmt.Sprint("offline", i))
+			got = append(got, scenario.ReceiveAll(t, other)...)
+		}
+		if len(got) != count {
+			t.Errorf("got %d of %d", len(got), count)
+		}
+	})
+}

@@ -211,7 +211,7 @@ func TestOnDisk_ShareGroupRejoined(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := brokertest.Start(t, brokertest.Options{})
+				b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes()})
 				first, _ := b.Connect(persistentClient("first"))
 				first.Subscribe(mqtt.AtLeastOnce, filter)
 				first.Close()

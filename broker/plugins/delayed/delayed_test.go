@@ -268,7 +268,8 @@ func TestShowAndDelete(t *testing.T) {
 // TestRetainedLimitAppliesWhenDue: the check at the arrival reserves nothing.
 func TestRetainedLimitAppliesWhenDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := start(t, brokertest.Options{Set: []string{"max_retained_memory=1MB"}})
+		b := start(t, brokertest.Options{})
+		b.Router.Retained().Limit(func() int64 { return 1 << 20 })
 		sub, pub := connect(b, "sub"), connect(b, "pub")
 		sub.Subscribe(mqtt.AtLeastOnce, "#")
 		for i := range 30 {

@@ -82,6 +82,8 @@ type HandoffSubscriber interface {
 	// DeliverViaHandoff adds the delivery to b, after earlier ones of the same QoS. A QoS 2 delivery is sent
 	// once b is committed. It does not block.
 	DeliverViaHandoff(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch)
+	// HasRoom reports whether the handoff queue is far from its limit for a mountpoint.
+	HasRoom(mountpoint string) bool
 }
 
 // PublishViaHandoff is Publish for a message that no client sends again after a crash, such as a will:
@@ -260,6 +262,12 @@ func (r *Router) forwardShared(now time.Time, m *mqtt.Message, g *subtrie.Group[
 	d := r.shared(m, g, to)
 	if to.Options.Flags&subtrie.Remote != 0 {
 		d.SubscriptionID = hops + 1
+	}
+	// It may come back, and the acknowledgements of its hops would then wait for each other.
+	if node, is := to.Subscriber.(HandoffSubscriber); is && q.passedOn && d.QoS > mqtt.AtMostOnce {
+		r.metrics.RouterMatchesRemote.Inc(1)
+		node.DeliverViaHandoff(now, m, d, &b.Store)
+		return 1
 	}
 	return b.deliver(now, packet.Single(m), to.Subscriber, d, mqtt.Offline)
 }

@@ -318,12 +318,16 @@ func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber,
 			s, restricted := to.Subscriber.(Restricted)
 			found = !r.filtered.Load() || !restricted || s.MayReceive(it.Message.Topic)
 		}
-		if !found || !permanently && owner.standing != taking && r.rank(&q, &g, to, offline) <= full {
+		node, remote := to.Subscriber.(HandoffSubscriber)
+		if found && !permanently { // the message is safe where it is
+			found = (owner.standing == taking || r.rank(&q, &g, to, offline) > full) && (!remote || node.HasRoom(mountpoint))
+		}
+		if !found {
 			left = append(left, it)
 			continue
 		}
 		d := r.shared(it.Message, &g, to)
-		if node, ok := to.Subscriber.(HandoffSubscriber); ok && d.QoS > mqtt.AtMostOnce { // no publisher would send it again
+		if remote && d.QoS > mqtt.AtMostOnce { // no publisher would send it again
 			r.metrics.RouterMatchesRemote.Inc(1)
 			d.SubscriptionID = passedOnFlag
 			node.DeliverViaHandoff(now, it.Message, d, b)

@@ -32,6 +32,8 @@ type Events struct {
 	Leaving func(n membership.Node) bool
 	// Removing is called after that, while the table still has the peer's records. Removed follows without them.
 	Removing, Removed func(p *peer.Peer)
+	// Opened is called when a peer begins to take messages.
+	Opened func(membership.Node)
 }
 
 // Members are the other nodes. Callers hold the table's lock, unless a method says otherwise.
@@ -63,6 +65,7 @@ func New(links *peer.Links) (*Members, error) {
 	links.Opened = func(p *peer.Peer) {
 		m.presence(p.ID)
 		m.reach()
+		m.Events.Opened(p.ID)
 	}
 	m.table.Watch(func([]gossip.Change) { m.wakeLinks() })
 	self := &link.Local{Trust: n.Trust, Hello: func() link.Hello {

@@ -375,10 +375,12 @@ func (p *Peer) Remove(take func(m *mqtt.Message, to Address, b *router.Batch), k
 				continue
 			}
 			p.node.Metrics.DeliveriesHandedOver.Inc(1)
-			if keep(&m, x.Message.d, &b.Store) {
+			d := x.Message.d
+			d.SubscriptionID = 0 // it has the number of hops
+			if keep(&m, d, &b.Store) {
 				continue
 			}
-			shared := []mqtt.Queued{{Message: &m, Delivery: x.Message.d}}
+			shared := []mqtt.Queued{{Message: &m, Delivery: d}}
 			flushes = append(flushes, p.node.Registry.Migrations().PassOnShared(now, mqtt.SessionKey{Mountpoint: m.Mountpoint}, shared, &b.Store))
 		}
 		b.Submit(p.node.Router, p.node.Store, p.node.Committed)

@@ -160,6 +160,16 @@ func (c *counts) routes(online census) (r [2]route) {
 	return r
 }
 
+// Groups returns the keys of the routes for share groups.
+func (o *Local) Groups() (keys []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, g := range o.groups {
+		keys = slices.AppendSeq(keys, maps.Keys(g.online))
+	}
+	return keys
+}
+
 // Recount has the connected members of all share groups counted again.
 func (o *Local) Recount() {
 	o.mu.Lock()

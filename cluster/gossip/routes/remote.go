@@ -70,6 +70,17 @@ func (r *Remote) Reload(n membership.Node) {
 	r.Turn()
 }
 
+// Opened is called when a peer begins to take messages, with the result of Local.Groups. Its connected members get what waits for
+// offline ones here.
+func (r *Remote) Opened(n membership.Node, groups []string) {
+	for _, key := range groups {
+		live, persistent := parseRoute(r.table.Of(n, table.LiveRoute, key)), parseRoute(r.table.Of(n, table.PersistentRoute, key))
+		if x, _ := parseKey(key); live.online.count != 0 || persistent.online.count != 0 {
+			r.node.Registry.Collect(x.Mountpoint, x.Of)
+		}
+	}
+}
+
 // Turn updates some stale routes, and wakes the loop if there are more.
 func (r *Remote) Turn() {
 	n := min(len(r.stale), routesPerTurn)

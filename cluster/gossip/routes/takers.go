@@ -43,8 +43,10 @@ func NewTakers(n *local.Node, calls *call.Calls) *Takers {
 
 // Ask is registry.Deps.RemoteTakers.
 func (t *Takers) Ask(mountpoint string, share mqtt.Share, permanently bool) (connected, ready bool) {
-	if !permanently && t.node.Router.Policy() == router.LocalOnly {
-		return false, false
+	if t.node.Router.Policy() == router.LocalOnly {
+		if here, _ := t.node.Registry.Takers(mountpoint, share, permanently); here || !permanently {
+			return false, false
+		}
 	}
 	ctx, cancel := context.WithTimeout(t.node.Context, local.Patience)
 	defer cancel()
@@ -60,6 +62,9 @@ func (t *Takers) Ask(mountpoint string, share mqtt.Share, permanently bool) (con
 			mu.Lock()
 			defer mu.Unlock()
 			connected, ready = connected || a.Connected, ready || a.Ready
+			if ready {
+				cancel()
+			}
 		})
 	})
 	all.Wait()
