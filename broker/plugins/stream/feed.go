@@ -42,6 +42,7 @@ type subscription struct {
 	stream  *stream
 	start   uint64 // see parseTime
 	filters []string
+	whole   *topicChange // see request.Whole
 }
 
 func (f feed) parse(r *broker.FeedRequest, now time.Time) (subscription, error) {
@@ -59,7 +60,7 @@ func (f feed) parse(r *broker.FeedRequest, now time.Time) (subscription, error) 
 			start, hasStart = p.Value, true
 		}
 	}
-	sub := subscription{stream: s, start: latest, filters: s.Topics}
+	sub := subscription{stream: s, start: latest, filters: s.Topics, whole: &s.change}
 	if hasStart {
 		var err error
 		if sub.start, err = parseTime(start, now); err != nil {
@@ -72,7 +73,7 @@ func (f feed) parse(r *broker.FeedRequest, now time.Time) (subscription, error) 
 	if hasFilter && filter == "" {
 		return invalid("the topic filter after %s%s/ is empty", feedPrefix, name)
 	} else if hasFilter {
-		sub.filters = []string{filter}
+		sub.filters, sub.whole = []string{filter}, nil
 	}
 	return sub, nil
 }
@@ -103,7 +104,8 @@ func (f feed) Open(ctx context.Context, n *broker.Node, r *broker.FeedRequest) (
 		}
 		return nil, &broker.FeedError{Code: mqtt.QuotaExceeded, Reason: reason}
 	}
-	query := request{Stream: s.name, Mountpoint: &s.Mountpoint, Filters: sub.filters, Wait: true, Reader: r.Client.Principal}
+	query := request{Stream: s.name, Mountpoint: &s.Mountpoint, Filters: sub.filters, Wait: true, Reader: r.Client.Principal, Whole: sub.whole}
+	query.stopsAt = f.plugin.stopsAt(&query)
 	memory, err := f.plugin.host.ReserveFeedReader(r.Client.Principal, readerBytes(n, &query)+int64(len(r.Position)))
 	if err != nil {
 		slot.Close()

@@ -37,6 +37,35 @@ type request struct {
 	// Room is the memory that the reader has for the page, see entryBytes. Earlier versions send none, and get at least one entry.
 	Room   int64          `json:",omitempty"`
 	Reader mqtt.Principal `json:",omitzero"`
+	// Whole is set for a subscription without FILTER. Filters are then the topics of the stream on the reader's node.
+	Whole *topicChange `json:",omitempty"`
+
+	// stopsAt, if set, reports whether the position must stay before a message that Filters do not match. See plugin.stopsAt.
+	stopsAt func(*mqtt.Message) bool
+}
+
+// topicChange is how a stream got its topics on a machine.
+type topicChange struct {
+	At     uint64   `json:",omitempty"` // nanoseconds since 1970
+	Former []string `json:",omitempty"` // the topics until then; nil after a start
+}
+
+// stopsAt returns request.stopsAt. During a rolling reload, this machine may store a topic that the reader's node has yet to add.
+// The reader is not authorized for it until then, and would never get a message that its position has passed. So it waits,
+// unless its node has removed the topic since this machine got its topics.
+func (p *plugin) stopsAt(r *request) func(*mqtt.Message) bool {
+	if r.Whole == nil {
+		return nil
+	}
+	name, theirs := r.Stream, *r.Whole
+	return func(m *mqtt.Message) bool {
+		s := p.storing(name) // for each message, because a reload may happen during a request
+		if s == nil || s.Mountpoint != m.Mountpoint || !topic.Filters(s.Topics).Match(m.Topic) {
+			return false
+		}
+		removed := theirs.At > s.change.At && len(theirs.Former) > 0 && topic.Filters(theirs.Former).Match(m.Topic)
+		return !removed
+	}
 }
 
 // page is what a node has behind a position.
@@ -49,6 +78,7 @@ type page struct {
 	Needs int64 `json:",omitempty"`
 
 	entries []spool.Entry // those of each part, one part after the other
+	stopped bool          // a part ends early because of request.stopsAt
 }
 
 // part is the share of one partition in a page. It has the selected entries above From and up to Through.
@@ -139,8 +169,13 @@ func readPage(ctx context.Context, scans *scanSlots, log *spool.Log, r *request)
 		if timeout == nil {
 			timeout = time.After(longPoll)
 		}
+		var recheck <-chan time.Time
+		if p.stopped { // a reload here may remove the topic
+			recheck = time.After(retryInterval)
+		}
 		select {
 		case <-changed:
+		case <-recheck:
 		case <-timeout:
 			return p, nil
 		case <-ctx.Done():
@@ -201,13 +236,18 @@ func (p *page) scanPartition(partition *spool.Partition, r *request) (x part, li
 		}
 		m := e.Message
 		scanned += m.Size()
-		if (r.Mountpoint == nil || m.Mountpoint == *r.Mountpoint) && (r.Filters == nil || topic.Filters(r.Filters).Match(m.Topic)) {
+		switch {
+		case r.Mountpoint != nil && m.Mountpoint != *r.Mountpoint:
+		case r.Filters == nil || topic.Filters(r.Filters).Match(m.Topic):
 			size := entryBytes(&e)
 			p.Needs = max(p.Needs, size)
 			if size > room && (r.Room != 0 || len(list) > 0) {
 				return false
 			}
 			list, room = append(list, e), room-size
+		case r.stopsAt != nil && r.stopsAt(m):
+			ended, p.stopped = true, true
+			return false
 		}
 		return true
 	})
@@ -287,6 +327,7 @@ func (p *plugin) serve(ctx context.Context, n *broker.Node, _ string, body []byt
 			}
 		}
 	}
+	r.stopsAt = p.stopsAt(&r)
 	x, err := readPage(ctx, p.scans, n.Log(logPrefix+r.Stream), &r)
 	if err != nil {
 		return nil, err

@@ -34,13 +34,15 @@ type plugin struct {
 
 	mu      sync.Mutex         // a leaf
 	streams map[string]*stream // by name; immutable; nil while the plugin is stopped
+	pending map[string]*stream // those that Reload is applying, or nil
 	usage   map[usageKey]*usage
 }
 
 // stream is a configured stream. Immutable.
 type stream struct {
 	Settings
-	name string
+	name   string
+	change topicChange
 	// ctx ends when the stream is removed or selects other messages. Its readers are then authorized again.
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -66,13 +68,19 @@ func (p *plugin) Reload(context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		s := &stream{Settings: settings[name], name: name}
 		if before := old[name]; before != nil && before.selection() == s.selection() {
-			s.ctx, s.cancel = before.ctx, before.cancel
+			s.ctx, s.cancel, s.change = before.ctx, before.cancel, before.change
 		} else {
 			s.ctx, s.cancel = context.WithCancel(context.Background())
+			s.change.At = nanos(time.Now())
+			if before != nil {
+				s.change.Former = before.Topics
+			}
 		}
 		next[name] = s
 		logs = append(logs, spool.LogConfig{Name: logPrefix + name, MaxBytes: int64(s.MaxBytes), Mountpoint: s.Mountpoint, Filters: s.Topics})
 	}
+	p.setPending(next)
+	defer p.setPending(nil)
 	err := p.host.SetService(service, broker.Service{Logs: logs, Feeds: map[string]broker.Feed{feedPrefix: feed{p}}, Serve: p.serve,
 		Run: func(ctx context.Context, n *broker.Node) { p.run(ctx, n, next) }})
 	if err != nil {
@@ -110,6 +118,22 @@ func (p *plugin) configured() map[string]*stream {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.streams
+}
+
+func (p *plugin) setPending(streams map[string]*stream) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.pending = streams
+}
+
+// storing returns the newest settings of a stream, or nil. Its log uses them a moment before they are configured.
+func (p *plugin) storing(name string) *stream {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if s := p.pending[name]; s != nil {
+		return s
+	}
+	return p.streams[name]
 }
 
 // run applies max_age on a node and checks for alarms, until ctx ends.

@@ -358,3 +358,81 @@ func TestStream_ReadersShareScarceMemory(t *testing.T) {
 		}
 	})
 }
+
+// publishTo stores a message at a node for each topic, with the topic as its payload.
+func publishTo(t *testing.T, n *clustertest.Node, topics ...string) {
+	t.Helper()
+	pub, _ := n.Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+	defer pub.Close()
+	for _, name := range topics {
+		if code := pub.Publish(packet.Publish{Topic: name, Payload: []byte(name), QoS: mqtt.AtLeastOnce}); code.IsError() {
+			t.Fatalf("%s: %v", name, code)
+		}
+	}
+}
+
+func expectTexts(t *testing.T, c *brokertest.Client, want ...string) {
+	t.Helper()
+	for _, text := range want {
+		if got := takeTexts(c, 1)[0]; got != text {
+			t.Fatalf("got %s, want %s of %q", got, text, want)
+		}
+	}
+}
+
+// reloadTopics sets the topics of the stream on each node in turn.
+func reloadTopics(topics string, nodes ...*clustertest.Node) {
+	for _, n := range nodes {
+		scenario.Sleep(time.Second)
+		n.Set("stream.s.topic=" + topics)
+		scenario.Sleep(time.Second)
+	}
+}
+
+func TestStream_RollingReloadAddsTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _ := openWithStream(t, 2, clustertest.Options{})
+		c, filtered := follow(x.Node(1), "c", "earliest"), follow(x.Node(1), "filtered", "earliest/a")
+		for range 2 { // the second time, node 1 has removed the topic before
+			reloadTopics("a,b", x.Node(2))
+			publishTo(t, x.Node(2), "a", "b", "a")
+			expectTexts(t, filtered, "a", "a")
+			publishTo(t, x.Node(1), "a")
+			expectTexts(t, filtered, "a")
+			expectTexts(t, c, "a", "a")
+			scenario.Sleep(40 * time.Second)
+			reloadTopics("a,b", x.Node(1))
+			expectTexts(t, c, "b", "a")
+			reloadTopics("a", x.Node(1), x.Node(2))
+		}
+		c.Silent(3 * time.Second)
+	})
+}
+
+func TestStream_RollingReloadRemovesTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _ := openWithStream(t, 3, clustertest.Options{})
+		reloadTopics("a,b", x.Node(1), x.Node(2))
+		reloadTopics("a", x.Node(1))
+		c, unaware := follow(x.Node(1), "c", "earliest"), follow(x.Node(3), "unaware", "earliest")
+		publishTo(t, x.Node(2), "b", "a")
+		expectTexts(t, c, "a")
+		reloadTopics("a", x.Node(2))
+		expectTexts(t, unaware, "a")
+		expectTexts(t, follow(x.Node(2), "late", "earliest"), "a")
+	})
+}
+
+func TestStream_NodeRestartsBeforeItAddsTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _ := openWithStream(t, 2, clustertest.Options{})
+		reloadTopics("a,b", x.Node(2))
+		publishTo(t, x.Node(2), "b", "a")
+		x.Node(1).Stop()
+		x.Node(1).Start()
+		scenario.Converge(x)
+		c := follow(x.Node(1), "c", "earliest")
+		reloadTopics("a,b", x.Node(1))
+		expectTexts(t, c, "b", "a")
+	})
+}
