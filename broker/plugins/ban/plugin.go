@@ -68,7 +68,7 @@ func (*plugin) Settings() []any {
 
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	r := &running{host: host, metrics: &p.metrics, records: host.Shared(collection), added: make(chan struct{}, 1),
-		changed: make(chan struct{}, 1), scripted: scriptQueue{ready: make(chan struct{}, 1)}}
+		changed: make(chan struct{}, 1), scripted: scriptQueue{ready: make(chan struct{}, 1), written: map[target][]state{}}}
 	r.config.Store(conf.Section[Config](host.Config()))
 	r.meter = host.MeterRecords(ctx, collection, 32, recordCost)
 	r.records.Watch(ctx, r.apply)

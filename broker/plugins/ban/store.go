@@ -2,7 +2,9 @@ package ban
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"sync"
 	"time"
@@ -52,12 +54,34 @@ type scriptQueue struct {
 	mu      sync.Mutex
 	changes []scriptChange
 	ready   chan struct{}
+	// written has the states that commits of this queue may have given to targets that still have changes in it. The
+	// goroutine of store owns it.
+	written map[target][]state
 }
 
 // scriptChange adds a ban or, if that is nil, deletes those for a target.
 type scriptChange struct {
 	target target
 	ban    *ban
+	seen   state // of the target on this node, when the change was queued
+}
+
+// state is the stored bans of a target, in the order of their keys.
+type state []ban
+
+func stateOf(records iter.Seq2[string, string]) (s state) {
+	for key, value := range records {
+		if b := parseRecord(key, value); b != nil {
+			s = append(s, *b)
+		}
+	}
+	return s
+}
+
+// equal compares the active bans, so that the purge of an expired one is no change.
+func (s state) equal(other state, now time.Time) bool {
+	expired := func(b ban) bool { return !b.active(now) }
+	return slices.Equal(slices.DeleteFunc(slices.Clone(s), expired), slices.DeleteFunc(slices.Clone(other), expired))
 }
 
 const maxQueued = 10_000
@@ -69,7 +93,7 @@ func (p *plugin) Ban(args map[string]string) error {
 	if err != nil {
 		return err
 	}
-	return p.enqueue(scriptChange{b.target, b})
+	return p.enqueue(scriptChange{target: b.target, ban: b})
 }
 
 // Unban deletes a ban for a script, as the command ban delete does. It does not wait for that.
@@ -92,6 +116,7 @@ func (p *plugin) enqueue(c scriptChange) error {
 	if len(q.changes) >= maxQueued {
 		return fmt.Errorf("%d earlier changes of bans are not stored yet", maxQueued)
 	}
+	c.seen = stateOf(r.records.Scan(c.target.prefix()))
 	q.changes = append(q.changes, c)
 	if c.ban != nil {
 		r.enforce(c.ban)
@@ -103,6 +128,38 @@ func (p *plugin) enqueue(c scriptChange) error {
 	return nil
 }
 
+// write applies changes, and returns the new state of each target that it has written. It leaves out expired bans, and
+// the changes whose target another writer has changed since they were queued. superseded counts the latter.
+func (q *scriptQueue) write(tx *shared.Tx, batch []scriptChange, now time.Time) (written map[target]state, superseded int) {
+	stored, written := map[target]state{}, map[target]state{}
+	for _, c := range batch {
+		if _, known := stored[c.target]; !known {
+			stored[c.target] = stateOf(tx.Scan(c.target.prefix()))
+		}
+		isStored := func(s state) bool { return s.equal(stored[c.target], now) }
+		switch {
+		case !isStored(c.seen) && !slices.ContainsFunc(q.written[c.target], isStored):
+			superseded++
+		case c.ban == nil:
+			erase(tx, c.target, now)
+			written[c.target] = nil
+		case c.ban.active(now):
+			put(tx, c.ban)
+			written[c.target] = state{*c.ban}
+		}
+	}
+	return written, superseded
+}
+
+// remember adds the result of write to q.written.
+func (q *scriptQueue) remember(written map[target]state) {
+	for t, s := range written {
+		if !slices.ContainsFunc(q.written[t], func(known state) bool { return slices.Equal(known, s) }) {
+			q.written[t] = append(q.written[t], s)
+		}
+	}
+}
+
 // storeScripted stores the queued changes in one commit. After an error they stay queued.
 func (r *running) storeScripted(ctx context.Context) error {
 	q := &r.scripted
@@ -112,23 +169,31 @@ func (r *running) storeScripted(ctx context.Context) error {
 	if len(batch) == 0 {
 		return nil
 	}
+	var written map[target]state
+	var superseded int
 	_, err := r.records.Update(ctx, func(tx *shared.Tx) error {
-		for _, c := range batch {
-			if c.ban != nil {
-				put(tx, c.ban)
-			} else {
-				erase(tx, c.target, time.Now())
-			}
-		}
+		written, superseded = q.write(tx, batch, time.Now())
 		return nil
 	})
+	if errors.Is(err, shared.ErrUnknownOutcome) {
+		q.remember(written)
+	}
 	if err != nil {
 		return err
+	}
+	if superseded > 0 {
+		r.host.Log.Info("bans or unbans of scripts were discarded, because their targets were changed before they could be stored", "count", superseded)
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.changes = slices.Clone(q.changes[len(batch):])
-	for _, c := range batch { // a ban that a later change of the batch has replaced never became a record
+	clear(q.written)
+	for _, c := range q.changes { // it may have been queued before the commit
+		if s, ok := written[c.target]; ok {
+			q.written[c.target] = []state{s}
+		}
+	}
+	for _, c := range batch { // a ban that was left out, or replaced within the batch, never became a record
 		if c.ban != nil {
 			r.bans.remove(c.target, func(b *ban) bool {
 				key, _ := b.record()

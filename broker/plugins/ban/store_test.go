@@ -1,0 +1,99 @@
+package ban
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
+)
+
+func openCluster(t *testing.T, latency time.Duration) (x *clustertest.Nodes, plugins []*plugin) {
+	x = clustertest.Open(t, 3, clustertest.Options{Latency: latency, Plugins: func() []broker.Plugin {
+		plugins = append(plugins, new(plugin))
+		return []broker.Plugin{plugins[len(plugins)-1]}
+	}})
+	scenario.Converge(x)
+	return x, plugins
+}
+
+// script makes the change "ban [ARGUMENTS]" or "unban" for the client x.
+func script(t *testing.T, p *plugin, line string) {
+	t.Helper()
+	verb, rest, _ := strings.Cut(line, " ")
+	change := p.Ban
+	if verb == "unban" {
+		change = p.Unban
+	}
+	if err := change(arguments("client-id=x " + rest)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// expectReasons checks the reasons of the active bans on each node.
+func expectReasons(t *testing.T, plugins []*plugin, want ...string) {
+	t.Helper()
+	for i, p := range plugins {
+		var got []string
+		for _, b := range p.run.Load().bans.all() {
+			if b.active(time.Now()) {
+				got = append(got, b.Reason)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("node %d has %q, want %q", i+1, got, want)
+		}
+	}
+}
+
+func TestScripts_QueuedChangeKeepsLaterOne(t *testing.T) {
+	const add = "ban add client-id=x "
+	for name, c := range map[string]struct {
+		before, script, meanwhile string
+		want                      []string
+	}{
+		"ban, then add":    {"", "ban duration=1h", add + "reason=later", []string{"later"}},
+		"ban, then delete": {add, "ban duration=1h", "ban delete client-id=x", nil},
+		"unban, then add":  {add, "unban", add + "reason=later", []string{"later"}},
+		"expired ban":      {add + "reason=first", "ban duration=1min", "", []string{"first"}},
+		"ban":              {add, "ban duration=1h reason=script", "", []string{"script"}},
+		"ban, then purge":  {add + "duration=1min", "ban reason=script", "", []string{"script"}},
+		"unban":            {add, "unban", "", nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				x, plugins := openCluster(t, 0)
+				if c.before != "" {
+					run(t, x.Node(1).Broker, c.before, "Banned")
+				}
+				scenario.Isolate(x, 3)
+				script(t, plugins[2], c.script)
+				scenario.Sleep(20 * time.Second)
+				if c.meanwhile != "" {
+					x.Node(1).Broker.Admin(c.meanwhile)
+				}
+				scenario.Sleep(time.Minute)
+				plugins[0].run.Load().purge(t.Context(), time.Now())
+				x.Heal()
+				scenario.Sleep(time.Minute)
+				expectReasons(t, plugins, c.want...)
+			})
+		})
+	}
+}
+
+func TestScripts_ChangeDuringOwnCommitIsStored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, plugins := openCluster(t, 5*time.Millisecond)
+		for _, line := range []string{"ban duration=1h", "unban", "ban reason=last"} {
+			script(t, plugins[2], line)
+			synctest.Wait()
+		}
+		scenario.Sleep(time.Minute)
+		expectReasons(t, plugins, "last")
+	})
+}
