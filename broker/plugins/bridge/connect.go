@@ -43,7 +43,7 @@ func (r *runner) relayOnce(ctx context.Context, out *outbox, subs *subscriptions
 	if own, limit := int(r.spec.MaxPacketSize), &x.link.limits.packet; own > 0 && (*limit == 0 || own < *limit) {
 		*limit = own
 	}
-	remote.maxPacket = maxHeader // without incoming patterns, messages are only acknowledged
+	remote.maxPacket = maxHeader // without incoming patterns, no message is stored
 	if r.hasIncoming() {
 		var own *packet.Connack
 		if x.local, own, err = r.connectLocal(r.sessionKey(r.node), false); err != nil {

@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -32,23 +33,31 @@ func (r *relay) publishLocal(p *packet.Publish) error {
 		return nil
 	}
 	t, name := matchIn(r.b.topics, p.Topic)
+	if name == "" && p.QoS > mqtt.AtMostOnce && r.rejects == nil {
+		// Without incoming patterns there is no spool for it. Unacknowledged, it stays in the remote session.
+		r.b.logOnce("bridge is leaving incoming messages unacknowledged", p.Topic, noIncoming)
+		r.b.status.last.Record("an incoming message stays at the remote broker: " + noIncoming)
+		return nil
+	}
 	q := *p
 	q.Topic, q.SubscriptionIDs = name, nil
-	if t != nil {
-		q.Retain = p.Retain && t.Retain && r.localLimits.retain
-		q.Properties = r.b.addMark(p.Properties)
+	if name == "" {
+		q.Topic = unmatchedPrefix + p.Topic
+	} else {
+		q.Retain = p.Retain && t.Retain
 	}
+	q.Retain, q.Properties = q.Retain && r.localLimits.retain, r.b.addMark(p.Properties)
 	why := ""
 	switch {
-	case t == nil || name == "":
-		why = "its topic no longer matches an incoming pattern"
-	case topic.ValidateName(name, 0) != nil:
+	case name == "" && p.QoS == mqtt.AtMostOnce:
+		why = unmatched
+	case topic.ValidateName(q.Topic, 0) != nil:
 		why = "its topic name is too long with the prefix"
 	case r.remote.skipped:
 		why = "it exceeds max_packet_size, and is too large for a dead letter"
 	case p.QoS == mqtt.AtMostOnce && !r.local.room():
 		why = "the remote broker sends faster than messages can be routed"
-	case r.b.hasMark(p.Properties) || (r.b.echoed(t, r.link.noEcho) || r.b.isLoopback()) &&
+	case r.b.hasMark(p.Properties) || (t != nil && r.b.echoed(t, r.link.noEcho) || r.b.isLoopback()) &&
 		r.b.echoes.returned(p.Topic, p.Payload, time.Now()):
 		r.b.history.looped.Add(1)
 		r.acks.discarded(p)
@@ -75,11 +84,21 @@ func (r *relay) publishLocal(p *packet.Publish) error {
 	return nil
 }
 
-const reservedName = "its topic name is reserved for this broker; give the pattern a local prefix"
+// Reasons why an incoming message is not published.
+const (
+	reservedName = "its topic name is reserved for this broker; give the pattern a local prefix"
+	unmatched    = "its topic matches no incoming pattern"
+	noIncoming   = "the bridge has no incoming pattern"
+)
+
+// unmatchedPrefix precedes the remote topic name in a dead letter that has no local one. A retry applies the patterns again.
+const unmatchedPrefix = "$lunemq-unmatched/"
 
 // undeliverable returns why the local broker would refuse a message, or "".
 func (r *relay) undeliverable(received, local *packet.Publish) string {
 	switch l := r.localLimits; {
+	case strings.HasPrefix(local.Topic, unmatchedPrefix):
+		return unmatched
 	case isBrokerTopic(local.Topic):
 		return reservedName
 	case topic.ValidateName(local.Topic, l.depth) != nil:

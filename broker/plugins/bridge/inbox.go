@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"strings"
 	"sync"
 	"time"
 
@@ -171,6 +172,14 @@ func (x *inbox) publishDue(ctx context.Context) (list []*attempt) {
 		if m.Expired(now) {
 			x.r.drop(m.Topic, "it has expired")
 			continue
+		}
+		if remote, is := strings.CutPrefix(m.Topic, unmatchedPrefix); is {
+			t, name := matchIn(x.r.topics, remote)
+			if name == "" {
+				a.rejected = unmatched
+				continue
+			}
+			m.Topic, m.Retain = name, m.Retain && t.Retain
 		}
 		if isBrokerTopic(m.Topic) { // a dead letter that is retried
 			a.rejected = reservedName
