@@ -159,6 +159,8 @@ type nodeStatus struct {
 	Error    string `json:"error,omitempty"`
 	Position int32  `json:"position,omitempty"` // see bridge.position
 	Outgoing string `json:"outgoing"`           // mountpoint and outgoing patterns
+	// Incoming has the incoming patterns. Earlier versions send none.
+	Incoming *string `json:"incoming,omitempty"`
 }
 
 func (b *bridge) askStatus(ctx context.Context, from *broker.Node, node string) (s nodeStatus, err error) {
@@ -175,7 +177,7 @@ func (b *bridge) askStatus(ctx context.Context, from *broker.Node, node string) 
 func (b *bridge) serve(_ context.Context, n *broker.Node, from string, request []byte) ([]byte, error) {
 	switch {
 	case len(request) == 1 && request[0] == statusRequest:
-		s := nodeStatus{Outgoing: b.outgoing(), Position: b.position.Load()}
+		s := nodeStatus{Outgoing: b.outgoing(), Incoming: new(b.incoming()), Position: b.position.Load()}
 		s.State, _, s.Error = b.status.get()
 		return json.Marshal(s)
 	case len(request) == 0 || request[0] != handoverRequest:
@@ -192,6 +194,17 @@ func (b *bridge) outgoing() string {
 	for i := range b.topics {
 		if t := &b.topics[i]; t.Out {
 			list = append(list, t.Local+t.Pattern)
+		}
+	}
+	return strings.Join(list, " ")
+}
+
+// incoming describes what the bridge takes from the remote broker, and where it publishes that.
+func (b *bridge) incoming() string {
+	var list []string
+	for i := range b.topics {
+		if t := &b.topics[i]; t.In {
+			list = append(list, t.remote(), t.Local+t.Pattern)
 		}
 	}
 	return strings.Join(list, " ")
@@ -228,16 +241,22 @@ func (r *runner) handOver(ctx context.Context, active string) {
 	}
 }
 
-// compareSettings raises an alarm while a node does not queue the messages that the active node expects.
+// differs reports whether another node queues other messages than this one, or would receive others as the active one.
+func (r *runner) differs(ctx context.Context, other string) bool {
+	s, err := r.askStatus(ctx, r.node, other)
+	if err != nil { // a node without the bridge never becomes the active one
+		return errors.Is(err, broker.ErrNoService) && r.hasOutgoing()
+	}
+	return s.Outgoing != r.outgoing() || s.Incoming != nil && *s.Incoming != r.incoming()
+}
+
+// compareSettings raises an alarm while a node differs from the active one.
 func (r *runner) compareSettings(ctx context.Context) {
 	defer r.set.alarms.Clear(AlarmIncomplete, r.spec.Name)
-	if !r.hasOutgoing() {
-		return
-	}
 	for since := time.Now(); retry.Sleep(ctx, max(r.set.timing.Alarm/3, pollInterval/5)); {
 		var differ []string
 		for _, other := range r.node.Others() {
-			if s, err := r.askStatus(ctx, r.node, other); errors.Is(err, broker.ErrNoService) || err == nil && s.Outgoing != r.outgoing() {
+			if r.differs(ctx, other) {
 				differ = append(differ, other)
 			}
 		}
@@ -245,8 +264,8 @@ func (r *runner) compareSettings(ctx context.Context) {
 			since = time.Now()
 			r.set.alarms.Clear(AlarmIncomplete, r.spec.Name)
 		} else if time.Since(since) >= r.set.timing.Alarm {
-			r.set.alarms.Raise(AlarmIncomplete, r.spec.Name, "the bridge is missing, or has other outgoing patterns, on "+
-				strings.Join(differ, ", ")+"; messages that are published there may not be forwarded")
+			r.set.alarms.Raise(AlarmIncomplete, r.spec.Name, "the bridge is missing, or has other patterns, on "+
+				strings.Join(differ, ", ")+"; some messages may not be forwarded")
 		}
 	}
 }

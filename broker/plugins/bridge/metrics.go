@@ -75,7 +75,7 @@ var AlarmDown = alarm.New(alarm.Entry{Text: "bridge_down", Number: 65, Severity:
 
 // AlarmIncomplete is the alarm bridge_incomplete.
 var AlarmIncomplete = alarm.New(alarm.Entry{Text: "bridge_incomplete", Number: 66, Severity: alarm.Warning, Subject: "bridge",
-	Help:    "The nodes of a cluster disagree about a bridge. One lacks it, or has other outgoing patterns than the active node. Each node queues the messages that are published on it, so some are not forwarded. Clears when the nodes agree.",
+	Help:    "The nodes of a cluster disagree about a bridge. One lacks it, or has other patterns than the active node. Each node queues the messages that are published on it, and any node can become the active one, so some messages are not forwarded. Clears when the nodes agree.",
 	Remedy:  "give the bridge the same settings on all nodes",
 	Command: "bridge show"})
 
