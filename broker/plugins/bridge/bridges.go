@@ -3,6 +3,7 @@ package bridge
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -128,7 +129,8 @@ func (s *Bridges) Close() {
 	s.host.OpenTopics(nil)
 }
 
-// forget deletes the local session of a removed bridge. The last node that had the bridge deletes its claim too.
+// forget deletes the local session of a removed bridge. The last node that had the bridge resets its claim too. The
+// client identifier stays, because the session at the remote broker does.
 func (s *Bridges) forget(b *bridge) {
 	b.history.running.Lock() // a run that is still connecting would create the session again
 	defer b.history.running.Unlock()
@@ -146,10 +148,17 @@ func (s *Bridges) forget(b *bridge) {
 	}
 	// A claim that remains only keeps a bridge of the same name from sending the retained messages again.
 	_, _ = s.claims.Update(ctx, func(tx *shared.Tx) error {
-		if s.find(b.spec.Name) == nil {
-			tx.Delete(b.spec.Name)
+		if s.find(b.spec.Name) != nil {
+			return nil
 		}
-		return nil
+		id := parseClaim(tx.Get(b.spec.Name)).ClientID
+		if id == "" {
+			tx.Delete(b.spec.Name)
+			return nil
+		}
+		value, err := json.Marshal(claim{ClientID: id, Setting: b.spec.ClientID})
+		tx.Put(b.spec.Name, string(value))
+		return err
 	})
 }
 

@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,6 +24,8 @@ type claim struct {
 	// ClientID is that of the session at the remote broker. It is kept when the active node changes, so that the
 	// new one receives what waits in that session.
 	ClientID string `json:"client_id,omitempty"`
+	// Setting is client_id as it was when the bridge was removed. "" once a node is active again.
+	Setting string `json:"setting,omitempty"`
 	// Retained are the local filters whose retained messages have been queued.
 	Retained []string `json:"retained,omitempty"`
 }
@@ -90,7 +93,8 @@ func (r *runner) applyClientID(ctx context.Context) error {
 	if err != nil || r.node.FailedOver() || string(before) == r.spec.ClientID {
 		return err
 	}
-	if before != nil {
+	previous := cmp.Or(string(before), r.claim().Setting) // a node may be new to a bridge that is added again
+	if previous != "" && previous != r.spec.ClientID {
 		if err := r.updateClaim(ctx, func(c *claim) { c.ClientID = r.configuredClientID() }); err != nil {
 			return err
 		}
@@ -134,7 +138,7 @@ func (r *runner) takeOver(ctx context.Context, before claim) {
 		if c.Node != before.Node {
 			return
 		}
-		c.Node = r.node.Name()
+		c.Node, c.Setting = r.node.Name(), ""
 		if c.ClientID == "" {
 			c.ClientID = r.configuredClientID()
 		}

@@ -49,3 +49,30 @@ func TestCluster_AlarmForOtherIncomingPatterns(t *testing.T) {
 		}
 	})
 }
+
+// The nodes of a test have one host name, so different settings stand in for client_id = auto.
+func TestCluster_ClientIDOfBridgeThatIsAddedAgain(t *testing.T) {
+	for name, c := range map[string]struct {
+		node          int
+		setting, want string
+	}{
+		"unchanged":              {2, "two", "one"},
+		"changed":                {2, "new", "new"},
+		"unchanged, on new node": {3, "two", "one"},
+		"changed, on new node":   {3, "new", "new"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				_, p := openCluster(t)
+				p[1].apply("topic.1=x in 1", "client_id=one")
+				p[2].apply("topic.1=x in 1", "client_id=two")
+				p[1].apply()
+				p[2].apply()
+				p[c.node].apply("topic.1=x in 1", "client_id="+c.setting)
+				if r := p[c.node].Rows()[0]; r.ClientID != c.want || r.Active == "" {
+					t.Errorf("%q connects as %s, want %s", r.Active, r.ClientID, c.want)
+				}
+			})
+		})
+	}
+}
