@@ -1,9 +1,11 @@
 package bridge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
+	"strings"
 	"sync"
 	"time"
 
@@ -58,14 +60,14 @@ func (r *runner) watchFirst(ctx context.Context) (_ context.Context, stop func()
 	}
 }
 
-// adoptAddress is called after CONNACK. If the last connection had another address, this may be another broker, with an older
-// session of the bridge. A packet identifier then names different messages on the two sides, and one with QoS 2 would be taken for a
+// sessionAt names the bridge's session at an address.
+func (b *bridge) sessionAt(address string) string { return address + "\x00" + *b.clientID.Load() }
+
+// adoptAddress is called after CONNACK. If the last connection had another address or client identifier, this may be another session,
+// new or old. A packet identifier then names different messages on the two sides, and one with QoS 2 would be taken for a
 // repetition and lost. So both directions forget their identifiers.
 func (r *runner) adoptAddress(out *outbox) error {
-	current := "" // the first address is not stored
-	if r.position.Load() > 0 {
-		current = r.address().String()
-	}
+	current := r.sessionAt(r.address().String())
 	if r.lastAddress == current {
 		return nil
 	}
@@ -89,11 +91,17 @@ func (r *runner) adoptAddress(out *outbox) error {
 
 func (b *bridge) addressKey() string { return b.service() + "/address" }
 
-// loadAddress reads what adoptAddress has stored.
+// loadAddress reads what adoptAddress has stored. Earlier versions stored no client identifier, and nothing for the first address.
+// The current settings complete such a record at once, so that a later change is noticed even if no connection succeeds until then.
 func (r *runner) loadAddress() error {
 	last, err := r.node.LoadState(r.addressKey())
 	r.lastAddress = string(last)
-	return err
+	if err != nil || strings.Contains(r.lastAddress, "\x00") {
+		return err
+	}
+	r.lastAddress = r.sessionAt(cmp.Or(r.lastAddress, r.spec.Remote.String()))
+	_ = r.node.SaveState(r.addressKey(), []byte(r.lastAddress)) // the backlog must be sent all the same; the next start tries again
+	return nil
 }
 
 // forgetIdentifiers makes the unfinished messages start again, under identifiers that are released first (see packetIDs).

@@ -11,8 +11,8 @@
 // In a cluster one node, the active one, is connected to the remote broker. The other nodes hand the entries of
 // their spools over to it. A shared record names the active node, so a bridge fails over with that node.
 //
-// QoS 2 messages are delivered exactly once while the remote broker keeps the session and the active node
-// and the address stay the same.
+// QoS 2 messages are delivered exactly once while the remote broker keeps the session and the active node,
+// the address and the client identifier stay the same.
 //
 // Spec: MQTT 5.0 §4.3, §4.4.
 // Read first: bridges.go and runner.go, then relay.go and outbox.go.
