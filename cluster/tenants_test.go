@@ -502,3 +502,24 @@ func TestTenants_MigrationNeedsDiskShare(t *testing.T) {
 		}
 	})
 }
+
+// TestTenants_LeaveWaitsForAWaitingWill: the will of a client without a persistent session waits for its tenant's turn.
+func TestTenants_LeaveWaitsForAWaitingWill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, _ := twoTenants(t)
+		wide, _ := x.Node(1).Connect(packet.Connect{ClientID: "acme-wide", CleanStart: true})
+		for _, name := range scenario.Numbers(100) {
+			wide.Subscribe(0, "$share/"+name+"/a")
+		}
+		x.Node(1).Connect(packet.Connect{ClientID: "acme-device", CleanStart: true, Will: &packet.Will{Topic: "a", QoS: 1, Payload: []byte("offline")}})
+		scenario.Converge(x)
+		account := x.Node(1).Tenants.Of("acme")
+		account.WaitingWills.Add(1)
+		account.Publishing.Lock()
+		time.AfterFunc(3100*time.Millisecond, account.Publishing.Unlock)
+		if err := x.Node(1).Leave(); err != nil {
+			t.Fatal(err)
+		}
+		scenario.Expect(t, acme.sub, "offline")
+	})
+}

@@ -32,6 +32,7 @@ type attachment struct {
 	// authData is that of the last step of enhanced authentication.
 	authData    []byte
 	expires     time.Time // of the client's credential; zero = never
+	resumed     bool      // the session existed before, even if CONNACK does not say so
 	sessionLost bool      // the client has also used a second session, during a partition
 	// reassess is set if the session does not say what hooks have granted to this client, and unknownOrigins if it may also
 	// have messages of ended subscriptions that it does not know, from a client with other permissions.
@@ -196,6 +197,7 @@ func (a *attachment) attach(now time.Time) {
 		a.conn.detach(now, true)
 		return
 	}
+	a.resumed = present
 	accepted := a.connack(present && !a.sessionLost)
 	if chain := a.conn.listener.Chain(); chain.HasOnRegister() {
 		props := connectProperties(a.connect)
@@ -260,7 +262,7 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 	}
 	if err != nil || tooLarge != nil || admission.Decision != hook.OK {
 		// The client does not connect: it has no session, and its will was not accepted.
-		if !w.SessionPresent {
+		if !a.resumed {
 			cl.Session().Expiry = 0
 		}
 	}

@@ -196,7 +196,7 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 	}
 	asked := cfg.SessionExpiry(p)
 	reg := registry.Connection{Attachment: in.conn, Info: in.conn.info, CleanStart: p.CleanStart, Expiry: asked,
-		Offline: cfg.OfflineLimits(), Inherits: login.Inherits,
+		Offline: cfg.OfflineLimits(), Inherits: login.Inherits, Began: time.Now(),
 		SuppressWills: cfg.SuppressTakeover, Owns: cfg.OwnedByUser() && !in.conn.listener.InProcess}
 	if mod != nil {
 		applyRegister(mod, &reg, &params, p)

@@ -27,6 +27,8 @@ type Connection struct {
 	SuppressWills bool   // suppress_lwt_on_session_takeover
 	Owns          bool   // the session belongs to the user of Info alone: session_owner = user
 	Inherits      string // see hook.Login.Inherits
+	// Began is when the client asked for its session. A delayed will that was due by then is published. It may be zero.
+	Began time.Time
 	// Tracked is the result of lifecycle.Journal.Begin. Attach takes it over.
 	Tracked *lifecycle.Connection
 	// Ready is called, perhaps by Attach, once the previous connections have
@@ -146,6 +148,10 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	case tookOver && n.SuppressWills:
 	case tookOver && (c.will.Delay == 0 || ends), !tookOver && ends:
 		work.will, work.info = c.will, old // [MQTT-3.1.2-8], §3.1.2.5: or the session ends
+	case !tookOver && c.away != nil && c.away.willDue.Before(n.Began): // its timer was held
+		work.will, work.info = c.will, old
+	default:
+		c.displaceWill(now)
 	}
 	if ends {
 		c.endLocked(&work, b)
@@ -367,11 +373,12 @@ func (r *Registry) Detach(now time.Time, c *Client, a Attachment, withWill bool)
 
 // leave updates the client after the end of its connection. Called with the lock held.
 func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp, b *store.Batch) {
-	if c.will != nil {
+	earlier := c.takeDisplacedWill(now)
+	if c.will != nil || earlier != nil {
 		c.beginWillWrite(work)
 	}
 	if !withWill {
-		c.setWill(nil, b)
+		c.setWill(earlier, b)
 	}
 	if c.will != nil && (c.will.Delay == 0 || !c.st.Persistent()) {
 		work.will, work.info = c.will, c.info

@@ -117,7 +117,10 @@ func (c *Client) Attached(a Attachment) bool { return c.conn == a && !c.dead }
 
 // Accepted starts deliveries to the current connection. It is called after CONNACK is sent. The caller
 // holds the lock.
-func (c *Client) Accepted() { c.online = true }
+func (c *Client) Accepted() {
+	c.online = true
+	c.takeDisplacedWill(time.Time{})
+}
 
 // giveBack returns messages of share groups to the session. It returns those that the session no
 // longer takes.

@@ -4,13 +4,14 @@ import "sync/atomic"
 
 // pendingWork holds state that most clients need only briefly. Guarded by the client's lock.
 type pendingWork struct {
-	passed    []func()  // flushes of clients that got messages after the session's end
-	busy      []busy    // previous connections that are not idle yet
-	transit   Transit   // nil = all deliveries are accepted
-	left      bool      // another node has the session; transit forwards messages
-	withdrawn bool      // the session is about to end, and its subscriptions must stay out of the routing table
-	ending    bool      // the session has ended before its routes were held, and that may not be committed
-	arriving  *arriving // the older part of the queue is still being transferred
+	passed    []func()       // flushes of clients that got messages after the session's end
+	busy      []busy         // previous connections that are not idle yet
+	transit   Transit        // nil = all deliveries are accepted
+	left      bool           // another node has the session; transit forwards messages
+	withdrawn bool           // the session is about to end, and its subscriptions must stay out of the routing table
+	ending    bool           // the session has ended before its routes were held, and that may not be committed
+	arriving  *arriving      // the older part of the queue is still being transferred
+	displaced *displacedWill // until the connection is accepted
 
 	removals atomic.Int32 // batches of Removing that are not committed; their callbacks do not take the lock
 }
@@ -26,7 +27,7 @@ func (c *Client) ensurePending() *pendingWork {
 // releasePending drops c.pending if it is empty.
 func (c *Client) releasePending() {
 	if x := c.pending; x != nil && len(x.passed)+len(x.busy) == 0 && x.transit == nil && x.arriving == nil && !x.withdrawn && !x.ending &&
-		x.removals.Load() == 0 {
+		x.displaced == nil && x.removals.Load() == 0 {
 		c.pending = nil
 	}
 }

@@ -206,6 +206,38 @@ func (c *Client) delayWill(now time.Time) {
 	}
 }
 
+// displacedWill is the delayed will of the previous connection. The next one cancels it only once it is accepted.
+//
+// Spec: MQTT 5.0 §3.1.3.2.2.
+type displacedWill struct {
+	will *mqtt.Will
+	due  time.Time
+}
+
+// displaceWill keeps the client's delayed will, which a new connection is about to replace. Called with the lock held.
+func (c *Client) displaceWill(now time.Time) {
+	x := c.ensurePending()
+	switch {
+	case x.displaced != nil: // the previous connection was not accepted either
+	case c.away != nil && !c.away.willDue.IsZero():
+		x.displaced = &displacedWill{c.will, c.away.willDue}
+	default:
+		x.displaced = &displacedWill{c.will, now.Add(c.will.Delay)}
+	}
+}
+
+// takeDisplacedWill removes that will, and returns it with the rest of its delay, or nil. Called with the lock held.
+func (c *Client) takeDisplacedWill(now time.Time) *mqtt.Will {
+	if c.pending == nil || c.pending.displaced == nil {
+		return nil
+	}
+	w := *c.pending.displaced.will
+	w.Delay = max(0, c.pending.displaced.due.Sub(now))
+	c.pending.displaced = nil
+	c.releasePending()
+	return &w
+}
+
 // dropDelayedWill removes the will of an offline client. Called with the lock held.
 func (c *Client) dropDelayedWill(b *store.Batch) {
 	c.setWill(nil, nil)

@@ -322,6 +322,30 @@ func TestRecovery_BothSides(t *testing.T) {
 	}
 }
 
+// TestRecovery_RefusedAfterFork: a session for which CONNACK would say Session Present 0 survives a connection that is refused.
+func TestRecovery_RefusedAfterFork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 3)
+		scenario.Isolate(x, 3)
+		scenario.ExpectNewSession(t, x.Node(2), "a").Close()
+		scenario.Sleep(8 * time.Second)
+		scenario.Fork(t, x, 3, "a")
+		for range 2 { // so this record has the greater epoch
+			scenario.ExpectResumed(t, x.Node(3))
+		}
+		c := scenario.ExpectResumed(t, x.Node(2))
+		x.Heal()
+		c.Ended()
+		scenario.Converge(x)
+		scenario.PublishEach(t, scenario.Publisher(x, 1), "kept")
+		refused := scenario.Persistent("c")
+		refused.MaximumPacketSize = 4 // no CONNACK fits
+		scenario.SendConnect(t, x.Node(2), refused)
+		scenario.Quiesce()
+		scenario.Expect(t, scenario.Reconnect(t, x.Node(2), scenario.Persistent("c")), "kept")
+	})
+}
+
 // TestRecovery_MemberCutOff: a member learns of a new generation only from the earlier owner. None of its messages is
 // lost, also for a share group. Those that it sends while its line is drawn may come twice.
 func TestRecovery_MemberCutOff(t *testing.T) {

@@ -88,11 +88,14 @@ func (w *Wills) Holds(name string) bool {
 	return w.held.byName[name] != nil || w.node.WaitingWill(format.ParseSession(name)) != nil
 }
 
-// Held returns the number of clients whose wills are held.
-func (w *Wills) Held() int {
+// Held returns the number of clients whose wills are held, or wait for their tenant's turn.
+func (w *Wills) Held() (n int) {
+	for _, c := range w.counts.Range {
+		n += int(c.(*counts).waiting.Load())
+	}
 	w.table.Lock()
 	defer w.table.Unlock()
-	return len(w.held.byName)
+	return n + len(w.held.byName)
 }
 
 // watch notes connections to other nodes, whose ownership records may be forgotten before the will is released.

@@ -517,3 +517,46 @@ func TestWill_BeforeFirstLease(t *testing.T) {
 		scenario.Quiesce()
 	})
 }
+
+// TestWill_DueWhileItsNodeIsDown: a connection that comes after the delay does not cancel the will, although no timer has published it yet.
+func TestWill_DueWhileItsNodeIsDown(t *testing.T) {
+	for _, node := range []int{2, 3} {
+		synctest.Test(t, func(t *testing.T) {
+			x := scenario.StartReplicated(t, 3, clustertest.Options{})
+			watcher, n := scenario.WillSubscriber(x), x.Node(3)
+			c, _ := n.Connect(scenario.WithWill(8))
+			c.Close()
+			scenario.Converge(x)
+			n.Kill()
+			scenario.Sleep(10 * time.Second)
+			n.Start()
+			n.Registry.Suspend(time.Now().Add(time.Minute))
+			scenario.SendConnect(t, x.Node(node), scenario.Persistent("c"))
+			scenario.Expect(t, watcher, "gone")
+		})
+	}
+}
+
+// TestWill_RefusedWithItsSession: a connection that is refused after it has got its session cancels no delayed will, and does not postpone it.
+func TestWill_RefusedWithItsSession(t *testing.T) {
+	for _, node := range []int{2, 3} {
+		for _, connected := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				x := clustertest.Start(t, 3)
+				watcher := scenario.WillSubscriber(x)
+				c, _ := x.Node(3).Connect(scenario.WithWill(60))
+				if !connected {
+					c.Close()
+				}
+				refused := scenario.WithWill(0)
+				refused.Will.Payload, refused.MaximumPacketSize = []byte("never"), 4 // no CONNACK fits
+				for range 2 {
+					scenario.SendConnect(t, x.Node(node), refused)
+					watcher.Silent(25 * time.Second)
+				}
+				scenario.Sleep(10 * time.Second)
+				scenario.Expect(t, watcher, "gone")
+			})
+		}
+	}
+}
