@@ -84,6 +84,12 @@ func (s state) equal(other state, now time.Time) bool {
 	return slices.Equal(slices.DeleteFunc(slices.Clone(s), expired), slices.DeleteFunc(slices.Clone(other), expired))
 }
 
+// extendedBy reports whether there are active bans, and b, which may be nil, outlasts them all.
+func (s state) extendedBy(b *ban, now time.Time) bool {
+	return b != nil && slices.ContainsFunc(s, func(x ban) bool { return x.active(now) }) &&
+		!slices.ContainsFunc(s, func(x ban) bool { return x.until == 0 || b.until != 0 && b.until <= x.until })
+}
+
 const maxQueued = 10_000
 
 // Ban adds a ban for a script. args are those of the command ban add. It does not block: the ban applies on this node at
@@ -129,7 +135,7 @@ func (p *plugin) enqueue(c scriptChange) error {
 }
 
 // write applies changes, and returns the new state of each target that it has written. It leaves out expired bans, and
-// the changes whose target another writer has changed since they were queued. superseded counts the latter.
+// the changes whose target another writer has changed since they were queued, unless they extend its ban. superseded counts the latter.
 func (q *scriptQueue) write(tx *shared.Tx, batch []scriptChange, now time.Time) (written map[target]state, superseded int) {
 	stored, written := map[target]state{}, map[target]state{}
 	for _, c := range batch {
@@ -138,7 +144,7 @@ func (q *scriptQueue) write(tx *shared.Tx, batch []scriptChange, now time.Time) 
 		}
 		isStored := func(s state) bool { return s.equal(stored[c.target], now) }
 		switch {
-		case !isStored(c.seen) && !slices.ContainsFunc(q.written[c.target], isStored):
+		case !isStored(c.seen) && !slices.ContainsFunc(q.written[c.target], isStored) && !stored[c.target].extendedBy(c.ban, now):
 			superseded++
 		case c.ban == nil:
 			erase(tx, c.target, now)

@@ -56,13 +56,14 @@ func TestScripts_QueuedChangeKeepsLaterOne(t *testing.T) {
 		before, script, meanwhile string
 		want                      []string
 	}{
-		"ban, then add":    {"", "ban duration=1h", add + "reason=later", []string{"later"}},
-		"ban, then delete": {add, "ban duration=1h", "ban delete client-id=x", nil},
-		"unban, then add":  {add, "unban", add + "reason=later", []string{"later"}},
-		"expired ban":      {add + "reason=first", "ban duration=1min", "", []string{"first"}},
-		"ban":              {add, "ban duration=1h reason=script", "", []string{"script"}},
-		"ban, then purge":  {add + "duration=1min", "ban reason=script", "", []string{"script"}},
-		"unban":            {add, "unban", "", nil},
+		"ban, then add":     {"", "ban duration=1h", add + "reason=later", []string{"later"}},
+		"ban, then delete":  {add, "ban duration=1h", "ban delete client-id=x", nil},
+		"ban, then shorter": {"", "ban reason=script", add + "duration=1h", []string{"script"}},
+		"unban, then add":   {add, "unban", add + "reason=later", []string{"later"}},
+		"expired ban":       {add + "reason=first", "ban duration=1min", "", []string{"first"}},
+		"ban":               {add, "ban duration=1h reason=script", "", []string{"script"}},
+		"ban, then purge":   {add + "duration=1min", "ban reason=script", "", []string{"script"}},
+		"unban":             {add, "unban", "", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
