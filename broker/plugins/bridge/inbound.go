@@ -41,7 +41,7 @@ func (r *relay) publishLocal(p *packet.Publish) error {
 	}
 	q := *p
 	q.Topic, q.SubscriptionIDs = name, nil
-	if name == "" {
+	if name == "" || strings.HasPrefix(name, unmatchedPrefix) { // a retry must not take the rest of such a name for a remote one
 		q.Topic = unmatchedPrefix + p.Topic
 	} else {
 		q.Retain = p.Retain && t.Retain

@@ -161,6 +161,9 @@ func readPage(ctx context.Context, scans *scanSlots, log *spool.Log, r *request)
 		changed := log.Changed()
 		p, err := scans.scan(ctx, log, r)
 		if err != nil || !r.Wait || p.More || len(p.entries) > 0 || slices.ContainsFunc(p.Parts, func(x part) bool { return x.Removed || x.Thinned != 0 }) {
+			if err == nil && r.Wait && p.stopped && !p.More && len(p.entries) == 0 { // the next request has the same answer
+				retry.Sleep(ctx, retryInterval)
+			}
 			return p, err
 		}
 		for _, x := range p.Parts {
