@@ -264,7 +264,7 @@ func (r *Router) forwardShared(now time.Time, m *mqtt.Message, g *subtrie.Group[
 		d.SubscriptionID = hops + 1
 	}
 	// It may come back, and the acknowledgements of its hops would then wait for each other.
-	if node, is := to.Subscriber.(HandoffSubscriber); is && q.passedOn && d.QoS > mqtt.AtMostOnce {
+	if node, is := to.Subscriber.(HandoffSubscriber); is && q.passedOn && d.QoS > mqtt.AtMostOnce && node.HasRoom(m.Mountpoint) {
 		r.metrics.RouterMatchesRemote.Inc(1)
 		node.DeliverViaHandoff(now, m, d, &b.Store)
 		return 1
