@@ -507,7 +507,7 @@ func TestTenants_MigrationNeedsDiskShare(t *testing.T) {
 func TestTenants_LeaveWaitsForAWaitingWill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, acme, _ := twoTenants(t)
-		wide, _ := x.Node(1).Connect(packet.Connect{ClientID: "acme-wide", CleanStart: true})
+		wide, _ := x.Node(2).Connect(packet.Connect{ClientID: "acme-wide", CleanStart: true})
 		for _, name := range scenario.Numbers(100) {
 			wide.Subscribe(0, "$share/"+name+"/a")
 		}
