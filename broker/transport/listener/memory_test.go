@@ -2,7 +2,9 @@ package listener
 
 import (
 	"bytes"
+	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 	"net/netip"
 	"slices"
@@ -123,4 +125,24 @@ func TestFrames_LimitsThoseWithoutData(t *testing.T) {
 			t.Error("a flood of pings is accepted")
 		}
 	})
+}
+
+// TestTLS_LimitsInputWithoutData: application data of any length passes. Other input ends the connection after more than a record.
+func TestTLS_LimitsInputWithoutData(t *testing.T) {
+	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.TLS.CAFile = "" })
+	data := make([]byte, 1<<20)
+	client := tls.Client(dial(t, x.Listener), x.ca.Client())
+	go func() { _, _ = client.Write(data) }()
+	a := next(t, x.arrivals)
+	defer a.Close()
+	if !readFull(t, a.Conn, make([]byte, len(data)), string(data)) {
+		t.Error("the data has not arrived")
+	}
+
+	near, far := net.Pipe()
+	defer near.Close()
+	go func() { _, _ = far.Write(data) }()
+	if n, err := io.Copy(io.Discard, &handshakeConn{Conn: near}); !errors.Is(err, errNoData) || n > 2*maxWithoutData {
+		t.Errorf("%v after %d bytes", err, n)
+	}
 }

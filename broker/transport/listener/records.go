@@ -2,6 +2,7 @@ package listener
 
 import (
 	"crypto/tls"
+	"fmt"
 	"sync"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -61,15 +62,34 @@ func requestedRecordSize(records []byte, version uint16) int {
 	return size
 }
 
-// smallRecords is a TLS connection whose records carry at most size bytes. Safe for concurrent use.
-type smallRecords struct {
+// tlsConn is a TLS connection whose records carry at most size bytes. Safe for concurrent use, with one Read at a time.
+type tlsConn struct {
 	*tls.Conn
-	size int
-	mu   sync.Mutex // held during Write, so that concurrent WebSocket frames do not interleave
+	below *handshakeConn
+	size  int
+	mu    sync.Mutex // held during Write, so that concurrent WebSocket frames do not interleave
+}
+
+// maxWithoutData is how many bytes a client may send after the handshake without any application data: more than the largest record.
+// crypto/tls would buffer up to 256 kB of a handshake message.
+const maxWithoutData = 24 << 10
+
+var errNoData = fmt.Errorf("tls: the client has sent more than %d bytes without application data", maxWithoutData)
+
+// Read fails with errNoData.
+func (c *tlsConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.below.withoutData = 0
+	}
+	return n, err
 }
 
 // Write sends p in as many records as needed.
-func (c *smallRecords) Write(p []byte) (n int, err error) {
+func (c *tlsConn) Write(p []byte) (n int, err error) {
+	if c.size >= maxRecord {
+		return c.Conn.Write(p)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for n < len(p) && err == nil {

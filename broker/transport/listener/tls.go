@@ -89,10 +89,7 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	}
 	from.releaseSlot()
 	state, chains := c.ConnectionState(), from.chains
-	e.conn = c
-	if size := min(s.recordSize, requestedRecordSize(from.hello, state.Version)); size < maxRecord {
-		e.conn = &smallRecords{Conn: c, size: size}
-	}
+	e.conn = &tlsConn{Conn: c, below: from, size: min(s.recordSize, requestedRecordSize(from.hello, state.Version))}
 	*from = handshakeConn{Conn: from.Conn} // the rest would use memory for the life of the connection
 	e.peer.Since = time.Now()
 	list := state.PeerCertificates
@@ -130,6 +127,8 @@ type handshakeConn struct {
 	held     *Gate             // of which a slot is held; nil = none
 	writes   int               // flights written during the handshake
 	retried  bool              // a HelloRetryRequest was sent
+
+	withoutData int32 // after the handshake, the bytes read since the last application data
 }
 
 // helloRetry is in a ServerHello that asks the client to start again with another curve.
@@ -173,8 +172,13 @@ func (c *handshakeConn) Read(p []byte) (int, error) {
 		c.unread = c.unread[n:]
 		return n, nil
 	}
+	if c.withoutData > maxWithoutData {
+		return 0, errNoData
+	}
 	n, err := c.Conn.Read(p)
-	if c.received != nil && err == nil {
+	if c.received == nil {
+		c.withoutData += int32(n)
+	} else if err == nil {
 		if err = c.received(n); err != nil {
 			return 0, err
 		}

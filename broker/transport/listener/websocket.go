@@ -38,6 +38,7 @@ type RequestLimits struct {
 const (
 	maxHeaders    = 100
 	maxHeaderName = 256 // bytes
+	maxPadding    = 64  // blanks before a value, and carriage returns, in one line
 )
 
 // anyPath in WebSocket.Paths accepts all paths.
@@ -161,6 +162,7 @@ type request struct {
 
 	lineNumber int  // of the current line; 0 is the request line
 	length     int  // bytes of the line, or of its header value
+	padding    int  // bytes of the line that length leaves out
 	inValue    bool // after a header's colon
 	done       bool
 	wrote      bool
@@ -223,18 +225,20 @@ func (r *request) scan(b byte) error {
 		r.word = r.word[:0]
 		r.done = r.lineNumber > 0 && r.length == 0 && !r.inValue
 		r.lineNumber++
-		r.length, r.inValue = 0, false
+		r.length, r.padding, r.inValue = 0, 0, false
 		if r.lineNumber > maxHeaders {
 			return errTooLong{http.StatusRequestHeaderFieldsTooLarge}
 		}
 		return nil
-	case b == '\r':
+	case b == '\r', r.inValue && r.length == 0 && (b == ' ' || b == '\t'):
+		r.padding++
+		if r.padding > maxPadding {
+			return errTooLong{http.StatusRequestHeaderFieldsTooLarge}
+		}
 		return nil
 	case b == ':' && r.lineNumber > 0 && !r.inValue:
 		r.webSocket = r.webSocket || strings.EqualFold(string(r.word), keyHeader)
 		r.inValue, r.length = true, 0
-		return nil
-	case r.inValue && r.length == 0 && (b == ' ' || b == '\t'):
 		return nil
 	}
 	if len(r.word) < len(keyHeader) {

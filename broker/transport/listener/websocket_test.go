@@ -155,6 +155,9 @@ func TestWebSocket_BadRequests(t *testing.T) {
 	x.refused(head("/mqtt", offer, "Cookie: "+strings.Repeat("x", 301)), http.StatusRequestHeaderFieldsTooLarge, "Too Large")
 	x.refused(head("/mqtt", offer, strings.Repeat("x", 300)+": 1"), http.StatusRequestHeaderFieldsTooLarge, "Too Large")
 	x.refused(head("/mqtt", offer, strings.Repeat("A: b\r\n", 100)), http.StatusRequestHeaderFieldsTooLarge, "Too Large")
+	for _, padding := range []string{" ", "\r"} {
+		x.refused(head("/mqtt", offer, "A:"+strings.Repeat(padding, 100)+"b"), http.StatusRequestHeaderFieldsTooLarge, "Too Large")
+	}
 	c, _ := x.upgraded("Cookie: " + strings.Repeat("x", 300))
 	if c.resp.StatusCode != 101 {
 		t.Error(c.resp.Status)
