@@ -109,7 +109,7 @@ func (p *pair) all() {
 		seen++
 		s := origins{seed: maphash.MakeSeed()}
 		e := entryOf(m, s.of(m, 1))
-		bytes += e.bytes() + headroom(m.Mountpoint, len(m.Payload))
+		bytes += e.bytes() + headroom(m.Mountpoint, len(m.Payload)) + originCharge(m.Mountpoint, m.Publisher.ClientID)
 		if m.Expired(epoch) {
 			expired++
 		}

@@ -1,6 +1,8 @@
 package retain
 
 import (
+	"unsafe"
+
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
@@ -54,9 +56,21 @@ func (s *Store) Usage(mountpoint string) (messages int, bytes int64) {
 // growthLocked returns the bytes that m needs beyond the message that it replaces.
 func (s *Store) growthLocked(sp *space, m *mqtt.Message) int64 {
 	if e := sp.byTopic[m.Topic]; e != nil {
-		return sizeOf(m) - max(e.bytes(), overhead+int64(len(m.Topic))+smallPayload)
+		return sizeOf(m) - max(e.bytes(), overhead+int64(len(m.Topic))+smallPayload) +
+			originCharge(m.Mountpoint, m.Publisher.ClientID) - originCharge(m.Mountpoint, e.origin.client)
 	}
-	return sizeOf(m) + headroom(m.Mountpoint, len(m.Payload))
+	return sizeOf(m) + headroom(m.Mountpoint, len(m.Payload)) + originCharge(m.Mountpoint, m.Publisher.ClientID)
+}
+
+// usualClientID is the length in bytes up to which client identifiers are charged alike, so that one client can replace the message of another.
+const usualClientID = 48
+
+// originCharge returns what is charged for the origin of a message. Messages often share one, but a tenant could prevent that.
+func originCharge(mountpoint, client string) int64 {
+	if mountpoint == "" {
+		return 0
+	}
+	return int64(unsafe.Sizeof(origin{})) + int64(max(usualClientID, len(client)))
 }
 
 // smallPayload is the size in bytes up to which a payload can always replace another one. A
@@ -91,7 +105,7 @@ func (s *Store) refusesLocked(sp *space, m *mqtt.Message) error {
 			return err
 		}
 	}
-	if s.pool.Check(payer, sizeOf(m)+smallPayload) == nil { // saves the lookup of the topic
+	if s.pool.Check(payer, sizeOf(m)+smallPayload+originCharge(m.Mountpoint, m.Publisher.ClientID)) == nil { // saves the lookup of the topic
 		return nil
 	}
 	return s.pool.Check(payer, s.growthLocked(sp, m))

@@ -260,7 +260,8 @@ func (s *Store) putLocked(sp *space, m *mqtt.Message, before *origin) (old Snaps
 
 // add counts an entry (by = 1) or removes it from the counts (by = -1).
 func (s *Store) add(sp *space, e *entry, by int) {
-	s.pool.Charge(ledger.Payer(sp.mountpoint, e.origin.owner), (e.bytes()+headroom(sp.mountpoint, int(e.dataLen)))*int64(by))
+	bytes := e.bytes() + headroom(sp.mountpoint, int(e.dataLen)) + originCharge(sp.mountpoint, e.origin.client)
+	s.pool.Charge(ledger.Payer(sp.mountpoint, e.origin.owner), bytes*int64(by))
 	if e.expires() {
 		sp.expiring += by
 	}

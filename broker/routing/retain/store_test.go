@@ -431,3 +431,16 @@ func TestPage_YieldsToWriters(t *testing.T) {
 		t.Error("a writer waits for a whole page")
 	}
 }
+
+// TestStore_ChargesOriginsOfTenants: each message has another publisher, with a long client identifier.
+func TestStore_ChargesOriginsOfTenants(t *testing.T) {
+	before := heap()
+	s := New()
+	for i := range 20_000 {
+		s.Put(&mqtt.Message{Mountpoint: "acme", Topic: fmt.Sprint(i), Payload: []byte("x"),
+			Publisher: mqtt.SessionKey{Mountpoint: "acme", ClientID: fmt.Sprintf("%0200d", i)}})
+	}
+	if used := heap() - before; s.Bytes() < used*9/10 {
+		t.Errorf("%d bytes are charged, and the heap grew by %d", s.Bytes(), used)
+	}
+}
