@@ -87,7 +87,7 @@ func (m *Machine) TakesBurst(now time.Time, burst *packet.Burst, d mqtt.Delivery
 	if !m.Verbatim(burst, d) {
 		growth = len(burst.Template.Topic) + len(burst.Template.Properties) + maxHeaderGrowth
 	}
-	return (!burst.Shared && growth == 0 || burst.Largest+growth < shareFrom) && m.accepts(burst.Largest+growth) &&
+	return (!burst.Shared && growth == 0 || !m.refersTo(burst.Template.Mountpoint, burst.Largest+growth)) && m.accepts(burst.Largest+growth) &&
 		m.out.pending()+len(burst.Packets)+growth*burst.Count <= int(m.cfg.MaxOutputBytes)
 }
 
@@ -106,7 +106,7 @@ func (m *Machine) DeliverBurst(now time.Time, burst *packet.Burst, d mqtt.Delive
 		msg := *burst.Template
 		for _, payload := range burst.Payloads() {
 			msg.Payload = payload
-			m.encode(now, &d, &msg, 0, false)
+			m.encodeAs(now, &d, &msg, 0, false, false) // the payload is in the publisher's read buffer
 		}
 		return
 	}

@@ -71,9 +71,19 @@ func (m *Machine) send(p packet.Packet) (sent bool) {
 // encode appends the PUBLISH of one message. It returns false if the client does not accept a
 // packet of that size.
 func (m *Machine) encode(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id uint16, dup bool) bool {
+	return m.encodeAs(now, d, msg, id, dup, m.refersTo(msg.Mountpoint, len(msg.Topic)+len(msg.Properties)+len(msg.Payload)))
+}
+
+// refersTo reports whether the output references a message of a size in bytes, instead of copying it. Outside the default mountpoint
+// one client can be sent a message many times over before its tenant's memory is measured, so fewer are copied there.
+func (m *Machine) refersTo(mountpoint string, size int) bool {
+	return size >= shareFrom || mountpoint != "" && size >= leastShared && m.out.pending() >= mostCopied
+}
+
+// encodeAs is encode with the result of refersTo.
+func (m *Machine) encodeAs(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id uint16, dup, refers bool) bool {
 	o := ensure(&m.out)
-	large := len(msg.Topic)+len(msg.Properties)+len(msg.Payload) >= shareFrom
-	if !large && !dup && m.maxPacket == 0 && m.aliasMax == 0 && d.SubscriptionID == 0 && len(msg.Properties) == 0 &&
+	if !refers && !dup && m.maxPacket == 0 && m.aliasMax == 0 && d.SubscriptionID == 0 && len(msg.Properties) == 0 &&
 		msg.Expires.IsZero() && msg.Trace == nil {
 		o.own = packet.AppendPlain(o.own, m.version, d.QoS, d.Retain, msg.Topic, id, len(msg.Payload))
 		o.own = append(o.own, msg.Payload...)
@@ -88,7 +98,7 @@ func (m *Machine) encode(now time.Time, d *mqtt.Delivery, msg *mqtt.Message, id 
 	if m.aliasMax > 0 {
 		m.alias(p)
 	}
-	if large {
+	if refers {
 		o.addPublish(p, m.version)
 	} else {
 		o.own = p.Append(o.own, m.version)

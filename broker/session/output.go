@@ -31,6 +31,7 @@ type reference struct {
 const (
 	shareFrom   = 4 << 10
 	leastShared = 256
+	mostCopied  = 8 << 10 // see Machine.refersTo
 )
 
 // NewOutput returns an output with a capacity of n bytes.
@@ -73,7 +74,7 @@ func (o *Output) insert(at int, p []byte) {
 	o.refs.size += len(p)
 }
 
-// addPublish appends a packet of at least shareFrom bytes.
+// addPublish appends a packet whose parts do not change any more.
 func (o *Output) addPublish(p *packet.Publish, v mqtt.Version) {
 	if len(p.Topic) < leastShared {
 		o.own = p.AppendHeader(o.own, v)

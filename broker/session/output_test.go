@@ -78,3 +78,14 @@ func TestOutput_LargePublish(t *testing.T) {
 		}
 	}
 }
+
+// TestOutput_RepeatedMessage: a client of a tenant that gets a message for many subscriptions has only a few copies of it.
+func TestOutput_RepeatedMessage(t *testing.T) {
+	m, msg := &Machine{version: mqtt.V5}, &mqtt.Message{Mountpoint: "acme", Topic: "t", Payload: make([]byte, shareFrom-100)}
+	for id := range uint32(64) {
+		m.encode(time.Time{}, &mqtt.Delivery{SubscriptionID: 1 + id}, msg, 0, false)
+	}
+	if m.Pending() < 64*len(msg.Payload) || m.Held() > 3*mostCopied {
+		t.Errorf("%d of %d bytes are copies", m.Held(), m.Pending())
+	}
+}
