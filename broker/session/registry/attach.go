@@ -137,20 +137,22 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 		return nil, false, nil
 	}
 	c.reservation = n.reservation
-	old, tookOver := c.info, c.conn != nil
+	old, tookOver, wasAccepted := c.info, c.conn != nil, c.online
 	if tookOver {
 		c.evict(now, mqtt.SessionTakenOver, "")
 		c.reportDisconnected(now, n.CleanStart, &work)
 	}
 	ends := !isNew && (n.CleanStart || !c.st.Persistent() || n.Replaces(c.st.Principal, c.st.Owned))
 	switch {
+	case ends && c.pending != nil && c.pending.displaced != nil: // the last connection that was accepted has left it
+		work.will = c.takeDisplacedWill(now)
 	case c.will == nil:
 	case tookOver && n.SuppressWills:
 	case tookOver && (c.will.Delay == 0 || ends), !tookOver && ends:
 		work.will, work.info = c.will, old // [MQTT-3.1.2-8], §3.1.2.5: or the session ends
 	case !tookOver && c.away != nil && c.away.willDue.Before(n.Began): // its timer was held
 		work.will, work.info = c.will, old
-	default:
+	case !tookOver || wasAccepted:
 		c.displaceWill(now)
 	}
 	if ends {
@@ -377,7 +379,7 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 	if c.will != nil || earlier != nil {
 		c.beginWillWrite(work)
 	}
-	if !withWill {
+	if !withWill || earlier != nil {
 		c.setWill(earlier, b)
 	}
 	if c.will != nil && (c.will.Delay == 0 || !c.st.Persistent()) {

@@ -216,14 +216,11 @@ type displacedWill struct {
 
 // displaceWill keeps the client's delayed will, which a new connection is about to replace. Called with the lock held.
 func (c *Client) displaceWill(now time.Time) {
-	x := c.ensurePending()
-	switch {
-	case x.displaced != nil: // the previous connection was not accepted either
-	case c.away != nil && !c.away.willDue.IsZero():
-		x.displaced = &displacedWill{c.will, c.away.willDue}
-	default:
-		x.displaced = &displacedWill{c.will, now.Add(c.will.Delay)}
+	due := now.Add(c.will.Delay)
+	if c.away != nil {
+		due = c.away.willDue
 	}
+	c.ensurePending().displaced = &displacedWill{c.will, due}
 }
 
 // takeDisplacedWill removes that will, and returns it with the rest of its delay, or nil. Called with the lock held.
