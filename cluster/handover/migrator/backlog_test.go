@@ -3,6 +3,7 @@ package migrator_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -308,6 +309,17 @@ func TestBacklog_SessionEnds(t *testing.T) {
 	}
 }
 
+// addOfflineMember has the session "other" at node 3 join the share group. A connected member would take the backlog at once.
+func (x *transit) addOfflineMember(q mqtt.QoS) {
+	other, _ := x.Node(3).Connect(scenario.Persistent("other"))
+	other.Close()
+	scenario.Converge(x.Nodes)
+	if got := x.Node(3).Broker.Admin(fmt.Sprintf("session subscribe client-id=other topic=$share/g/a --qos=%d", q)); !strings.Contains(got, "Done") {
+		x.t.Fatal(got)
+	}
+	scenario.Converge(x.Nodes)
+}
+
 // TestBacklog_ShareGroup: if a member's session ends while its backlog is in transit, another member gets the messages.
 func TestBacklog_ShareGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -318,10 +330,7 @@ func TestBacklog_ShareGroup(t *testing.T) {
 		x.pub, _ = x.Node(4).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 		scenario.Converge(x.Nodes)
 		x.publish(backlogSize)
-		other, _ := x.Node(3).Connect(scenario.Persistent("other"))
-		other.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
-		other.Close()
-		scenario.Converge(x.Nodes)
+		x.addOfflineMember(mqtt.ExactlyOnce)
 		x.Slow(10 * time.Millisecond)
 		x.Node(2).Connect(packet.Connect{ClientID: "c", CleanStart: true})
 		x.c.Client, _ = x.Node(3).Connect(scenario.Persistent("other"))
@@ -347,10 +356,7 @@ func TestBacklog_ShareGroupPageInCommit(t *testing.T) {
 			x.pub, _ = x.Node(4).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 			scenario.Converge(x.Nodes)
 			x.publish(backlogSize)
-			other, _ := x.Node(3).Connect(scenario.Persistent("other"))
-			other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
-			other.Close()
-			scenario.Converge(x.Nodes)
+			x.addOfflineMember(mqtt.AtLeastOnce)
 			armed.Store(true)
 			x.move(2)
 			x.c.Close()
@@ -539,13 +545,10 @@ func TestBacklog_ShareGroupMemberStays(t *testing.T) {
 		x.pub, _ = x.Node(4).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 		scenario.Converge(x.Nodes)
 		x.publish(backlogSize)
-		other, _ := x.Node(3).Connect(scenario.Persistent("other"))
-		other.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
-		other.Close()
-		scenario.Converge(x.Nodes)
+		x.addOfflineMember(mqtt.ExactlyOnce)
 		x.move(2)
 		got := scenario.ReceiveAll(t, x.c.Client)
-		other, _ = x.Node(3).Connect(scenario.Persistent("other"))
+		other, _ := x.Node(3).Connect(scenario.Persistent("other"))
 		got = append(got, scenario.ReceiveAll(t, other)...)
 		if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(x.sent))) {
 			t.Errorf("got %d messages: %q", len(got), got)
@@ -662,10 +665,7 @@ func TestBacklog_ReleasedTwice(t *testing.T) {
 		x.pub, _ = x.Node(4).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
 		scenario.Converge(x.Nodes)
 		x.publish(backlogSize)
-		other, _ := x.Node(3).Connect(scenario.Persistent("other"))
-		other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
-		other.Close()
-		scenario.Converge(x.Nodes)
+		x.addOfflineMember(mqtt.AtLeastOnce)
 		ends.Store(true)
 		crashes.Store(true)
 		x.move(2)
