@@ -46,7 +46,7 @@ var layers = [][]string{
 	{"broker/plugins/sink/internal/httppost", "broker/plugins/sink/internal/sqltable", "broker/routing/router", "broker/session/registry", "broker/spool", "broker/store/datadir", "cluster/replication/raftlog",
 		"cmd/lunemq-bench/load", "scripting/lua/luaconv", "scripting/wasm/layout"},
 	{"broker/conn", "broker/plugins/sink/*", "cmd/internal/mosquittodb", "cluster/internal/local", "cluster/replication/replica", "scripting/lua/lualib", "scripting/wasm"},
-	{"broker/core", "broker/plugins/sink/targets", "cluster/gossip/table", "cluster/replication/placement", "scripting/engine", "scripting/lua/lualib/memcached",
+	{"broker/core", "broker/plugins/sink/targets", "cluster/gossip/table", "cluster/handover/transfer", "cluster/replication/placement", "scripting/engine", "scripting/lua/lualib/memcached",
 		"scripting/lua/lualib/mongodb", "scripting/lua/lualib/mysql", "scripting/lua/lualib/postgres", "scripting/lua/lualib/redis"},
 	{"broker/internal/*"},
 	{"broker/internal/settings"},

@@ -24,6 +24,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/handover/recovery"
 	"github.com/lunemq/lunemq/cluster/handover/sessions"
 	"github.com/lunemq/lunemq/cluster/handover/spools"
+	"github.com/lunemq/lunemq/cluster/handover/transfer"
 	"github.com/lunemq/lunemq/cluster/handover/wills"
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -102,13 +103,14 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 		return nil, err
 	}
 	c.wills = wills.New(n, c.table, c.members, c.lease, c.retained)
-	if c.migrator, err = migrator.New(n, c.table, c.members, c.calls); err != nil {
+	transfers := transfer.New(n, c.calls, c.members.Linked)
+	if c.migrator, err = migrator.New(n, c.table, c.members, c.calls, transfers); err != nil {
 		return nil, err
 	}
 	c.recovery = recovery.New(n, c.table, c.members, c.calls, c.migrator)
 	parts := sessions.Parts{Node: n, Table: c.table, Members: c.members, Calls: c.calls, Migrator: c.migrator,
 		Recovery: c.recovery, Wills: c.wills, Lease: c.lease}
-	if c.spools, err = spools.New(n, c.members, c.calls); err != nil {
+	if c.spools, err = spools.New(n, c.members, c.calls, transfers); err != nil {
 		return nil, err
 	}
 	if c.sessions, err = sessions.New(parts); err != nil {

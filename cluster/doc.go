@@ -25,7 +25,8 @@
 //	handover/migrator      session migration
 //	handover/migration *   its protocol
 //	handover/recovery      unreachable and removed owners; fenced sessions
-//	handover/spools        the spools of a node that leaves; calls between services
+//	handover/spools        spools that move to another node; calls between services
+//	handover/transfer      how a queue moves, for migrator and spools
 //	handover/wills         when this node publishes the wills of its clients
 //	records                shared records between machines; etcd orders their changes (broker/shared)
 //	commands               administration

@@ -50,6 +50,8 @@ type Peers = interface {
 	// Call runs Control.Serve on one of them. served is false if the service does not run there. An error that wraps
 	// admin.ErrUnreachable means that there was no answer.
 	Call(ctx context.Context, node, service string, request []byte) (answer []byte, served bool, err error)
+	// Forward implements Node.Forward.
+	Forward(ctx context.Context, from *spool.Spool, node, into string) error
 }
 
 // ErrNoService is the error of Node.Call if the service does not run on the other node. The request had no effect.
@@ -72,8 +74,10 @@ func (b *Broker) openNode(s *Services, name string, failedOver bool) error {
 	}
 	b.Node, b.Services = n, s
 	b.OnReady(func() {
-		if p := spools.Outbox(); p != nil && b.Cluster == nil { // of a node that was in a cluster
-			b.Go(func() { _ = spools.TakeBack(p) }) // the store reports its failure
+		if b.Cluster == nil {
+			for _, p := range spools.Parcels() { // of a node that was in a cluster
+				b.Go(func() { _ = spools.TakeBack(p) }) // the store reports its failure
+			}
 		}
 		// A node that has started without its replicas cannot record any progress.
 		n.update(func() { n.ready = !errors.Is(b.Store.Refuses(false), store.ErrFenced) })
@@ -309,6 +313,19 @@ func (n *Node) Call(ctx context.Context, node, service string, request []byte) (
 		return nil, ErrNoService
 	}
 	return answer, err
+}
+
+// Forward moves the oldest entries of a spool, about 2 MB at most, to the end of the spool named into on another node. The limits of that
+// spool apply. It is called from Service.Run, for one spool at a time, instead of consuming it.
+//
+// Each entry arrives once and in order, also if either node fails. After an error, some entries may have left the spool and not
+// arrived yet. They are sent in the background, or return to the end of this node's spool named into if the other node is removed.
+func (n *Node) Forward(ctx context.Context, from *spool.Spool, node, into string) error {
+	p := n.peers.Load()
+	if p == nil {
+		return fmt.Errorf("%w: this node has no cluster", admin.ErrUnreachable)
+	}
+	return (*p).Forward(ctx, from, node, into)
 }
 
 // CallBytes returns about the memory that a call with a request or answer of a size needs on each of the two nodes: a goroutine,

@@ -14,8 +14,7 @@
 //
 //	k NAME   the spool exists, and its kind
 //	c NAME   of a Spool: its totals and largest owners up to some entry, so that a start reads only later ones. Of a Schedule: its counter
-//	o        the parcel that is on its way to another node
-//	i NODE NAME   the receipt for the last parcel from a spool or schedule of another node
+//	o ID     a parcel that is on its way to another node
 //
 // # Order of commits
 //
@@ -24,7 +23,7 @@
 //
 // # Locks
 //
-// In this order: Consumer.committing, Consumer.mu, Spool.importing, Set.moving, Schedule.releasing, queue.removing, Set.mu, queue.mu. Publishers take only
+// In this order: Consumer.committing, Consumer.mu, Set.moving, Schedule.releasing, queue.removing, Set.mu, queue.mu. Publishers take only
 // the last, which is not held while the store is read or a commit is awaited.
 //
 // Read first: spool.go and consumer.go, then trim.go, schedule.go, dispatch.go, move.go and log.go.

@@ -132,16 +132,6 @@ var errMalformed = errors.New("spool: malformed entries")
 
 // ParseEntries reads the result of AppendEntries. The messages refer to b, which must not change afterwards.
 func ParseEntries(b []byte) ([]Entry, error) {
-	var batch store.Batch
-	if err := pebblestore.ReadOps(b, &batch); err != nil {
-		return nil, fmt.Errorf("%w: %w", errMalformed, err)
-	}
-	entries := make([]Entry, len(batch.Ops))
-	for i := range batch.Ops {
-		if batch.Ops[i].Kind != store.Append {
-			return nil, errMalformed
-		}
-		entries[i] = entryOf(&batch.Ops[i].Entry)
-	}
-	return entries, nil
+	stored, err := parseStored(b)
+	return entriesOf(stored), err
 }

@@ -398,15 +398,15 @@ func (p *Partition) uncopied() (entries, bytes int64) {
 
 // export returns the parcel with the next entries for a node, or nil if it needs none. The parcel is not stored: the
 // partition keeps the entries, and the other node ignores those that it has.
-func (p *Partition) export(to uint64) (*Parcel, error) {
+func (p *Partition) export(a Address) (*Parcel, error) {
 	if entries, _ := p.uncopied(); entries == 0 {
 		return nil, nil
 	}
 	p.spool.mu.Lock()
 	next := p.copy
 	p.spool.mu.Unlock()
-	if next.to != to {
-		next = copyProgress{to: to}
+	if next.to != a.To {
+		next = copyProgress{to: a.To}
 	}
 	var page []Entry
 	size := 0
@@ -420,12 +420,14 @@ func (p *Partition) export(to uint64) (*Parcel, error) {
 	if err != nil {
 		return nil, err
 	}
-	next = copyProgress{to, x.Through, next.entries + int64(len(page)), next.bytes + int64(size), true}
-	return &Parcel{To: to, Data: appendParcel(nil, kindLog, p.spool.name, page), delivered: func() {
+	next = copyProgress{a.To, x.Through, next.entries + int64(len(page)), next.bytes + int64(size), true}
+	parcel := newParcel(a, target(kindLog, p.spool.name), page)
+	parcel.delivered = func() {
 		p.spool.mu.Lock()
 		defer p.spool.mu.Unlock()
 		p.copy = next
-	}}, nil
+	}
+	return parcel, nil
 }
 
 // unconfirm makes the next attempt to leave ask the node that has the copy, which may be gone by then.

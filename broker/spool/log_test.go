@@ -57,12 +57,11 @@ func TestLog_IsCopiedAgainAfterAFailedCommit(t *testing.T) {
 	fill(s, 3, 1)
 	st := newDisk()
 	to, _, copied := openLog(t, st, "b")
-	p, _, err := from.Export(2)
-	check(err)
+	p := must(from.Export(Address{To: 2}))
 	var lost store.Batch
-	check(to.unpack(must(parseParcel(p.Data)), &lost))
+	must(to.openTarget(p.Target)).adopt(entriesOf(p.Entries), &lost)
 	lost.Discard(store.ErrFenced)
-	check(errors.Join(to.Import("a", p.Data, false), from.Delivered(p)))
+	check(errors.Join(receive(to, p), from.Delivered(p)))
 	want, _ := scanAll(log.own, 0)
 	if got, x := scanAll(copied.Partitions()[1], 0); payloads(got) != "0 1 2" || x.Through != want[2].Number || got[0].ID != want[0].ID {
 		t.Errorf("got %+v", got)
@@ -71,36 +70,7 @@ func TestLog_IsCopiedAgainAfterAFailedCommit(t *testing.T) {
 		t.Errorf("%d entries remain", entries)
 	}
 	from.Seal(false) // the node stays, and next time another one takes its partition
-	if p, _, err := from.Export(3); err != nil || to.Import("a", p.Data, false) != nil || len(p.Data) < 100 || copied.Stats().Entries != 3 {
+	if p, err := from.Export(Address{To: 3}); err != nil || receive(to, p) != nil || len(p.Entries) != 3 || copied.Stats().Entries != 3 {
 		t.Errorf("%v, %+v", err, copied.Stats())
-	}
-}
-
-// TestReceipts_DoNotGrow: a node keeps one receipt for each spool of another node, and none for partitions, whose names are random.
-func TestReceipts_DoNotGrow(t *testing.T) {
-	st := newDisk()
-	to, arrived := open(t, st, Config{})
-	for range 3 { // a new node with the same name joins and leaves
-		from, s := open(t, newDisk(), Config{})
-		fill(s, pageEntries+1, 1)
-		fill(must(from.ConfigureLog(&LogConfig{Name: "log"})), 2, 1)
-		for {
-			p, _, err := from.Export(2)
-			if check(err); p == nil {
-				break
-			}
-			check(errors.Join(to.Import("a", p.Data, false), to.Import("a", p.Data, false), from.Delivered(p)))
-		}
-	}
-	if inSpool, inLog := arrived.Stats().Entries, to.Log("log").Stats().Entries; inSpool != 3*(pageEntries+1) || inLog != 3*2 {
-		t.Errorf("the spool has %d entries, and the log %d", inSpool, inLog)
-	}
-	receipts, bytes := 0, 0
-	check(st.Records(receiptRecord, func(_ string, value []byte) bool {
-		receipts, bytes = receipts+1, bytes+len(value)
-		return true
-	}))
-	if receipts != 1 || bytes != 8 {
-		t.Errorf("%d receipts with %d bytes, want one for the last entry of the spool", receipts, bytes)
 	}
 }

@@ -1,30 +1,23 @@
 package spool
 
 import (
-	"context"
-	"encoding/binary"
+	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// Entries move to another node in parcels, one at a time:
+// Entries move to another node in parcels. Each step is one commit:
 //
-//  1. Export takes a page out of a spool, and stores it as a parcel for one node, in one commit.
-//  2. That node calls Import, which appends the entries to its spool of the same name and stores a receipt for them, in
-//     one commit. It ignores the entries of its last receipt.
-//  3. Delivered deletes the parcel. If the other node has refused it or is gone for good, TakeBack appends the entries
-//     here again.
+//  1. Export takes a page out of a spool, and stores it as a parcel for one node.
+//  2. That node calls Import, which appends the entries to one of its spools.
+//  3. Delivered deletes the parcel. If the other node will never have it, TakeBack appends the entries here again.
 //
-// Step 2 is repeated until it has a result, also after a restart. So an entry is never in two spools, whichever
-// node fails. Entries that no other consumer can take meanwhile stay in place until step 3: those of a Log, and of
-// Consumer.Forward.
-//
-// A receipt replaces the previous one of its node and spool, and has 8 bytes for each entry of one parcel. It is never deleted: a node
-// that was removed can rejoin with its parcel, and a call that has timed out can still arrive. The partitions of a Log, whose names
-// are random, need no receipts.
+// The caller makes step 2 happen once, and learns its result, whichever node fails (package cluster/handover/spools). So an entry is
+// never in two spools. A Log is copied instead: its parcels are not stored, and Import ignores the entries that a partition has.
 
 // movable is the part of a Queue that moves entries.
 type movable interface {
@@ -32,27 +25,25 @@ type movable interface {
 	export(f func([]Entry, *store.Batch)) (int, error)
 	// adopt adds entries of another node to a batch, regardless of the limit.
 	adopt([]Entry, *store.Batch)
+	// empty reports whether there is no committed entry.
+	empty() (bool, error)
 	// settled reports whether all appends have a result.
 	settled() bool
 }
 
-// Parcel is a page of entries on its way to another node. Immutable.
-type Parcel struct {
-	To   uint64 // the node, as the caller of Export names it
-	Data []byte // for Import: kind 1 | length of the name | name | entries
-
-	delivered func() // of a copy, which is not stored: notes that the other node has it
-}
-
-// ErrDeclined is wrapped by the errors of Import after which it is certain that the node does not have the parcel.
+// ErrDeclined is wrapped by the errors of Accepts and Import if the node is leaving or short of disk space, or uses the name for another kind.
+// A spool that is merely full returns other errors.
 var ErrDeclined = errors.New("declined")
 
-func (s *Set) loadOutbox() error {
-	b, err := s.record(outboxRecord)
-	if len(b) > 8 {
-		s.outbox = &Parcel{To: binary.BigEndian.Uint64(b), Data: b[8:]}
-	}
-	return err
+func (s *Set) loadParcels() (err error) {
+	failed := s.store.Records(parcelRecord, func(name string, value []byte) bool {
+		var p *Parcel
+		if p, err = parseParcel(name, bytes.Clone(value)); err == nil {
+			s.parcels = append(s.parcels, p)
+		}
+		return err == nil
+	})
+	return errors.Join(failed, err)
 }
 
 // Seal makes all spools refuse new messages, or with false take them again.
@@ -67,7 +58,7 @@ func (s *Set) Seal(on bool) {
 	}
 }
 
-// Backlog returns the totals of all spools, and of what no other node has of the logs.
+// Backlog returns the totals of all spools, and of what no other node has of the logs. entries includes the stored parcels.
 func (s *Set) Backlog() (entries, bytes int64) {
 	for _, q := range s.All() {
 		x := q.Stats()
@@ -77,178 +68,192 @@ func (s *Set) Backlog() (entries, bytes int64) {
 		n, size := p.uncopied()
 		entries, bytes = entries+n, bytes+size
 	}
+	for _, p := range s.Parcels() {
+		entries += int64(len(p.Entries))
+	}
 	return entries, bytes
 }
 
-// Outbox returns the parcel that is on its way, or nil.
-func (s *Set) Outbox() *Parcel {
-	s.moving.Lock()
-	defer s.moving.Unlock()
-	return s.outbox
+// Parcels returns the stored parcels, including those from before a restart.
+func (s *Set) Parcels() []*Parcel {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.parcels)
 }
 
-// Export returns the parcel that is on its way, or else makes one for a node. It returns nil if there are no committed
-// entries. empty is then set if the set is sealed and no more can appear. No consumer may run.
-func (s *Set) Export(to uint64) (p *Parcel, empty bool, err error) {
+// Empty reports whether Export has nothing. final is then set if the set is sealed and no entries can appear, except by TakeBack.
+func (s *Set) Empty() (empty, final bool, err error) {
 	s.moving.Lock()
 	defer s.moving.Unlock()
-	if s.outbox != nil {
-		return s.outbox, false, nil
-	}
 	all, partitions := s.All(), s.allPartitions()
-	empty = s.sealed.Load() && !slices.ContainsFunc(all, func(q Queue) bool { return !q.settled() }) &&
+	final = s.sealed.Load() && !slices.ContainsFunc(all, func(q Queue) bool { return !q.settled() }) &&
 		!slices.ContainsFunc(partitions, func(p *Partition) bool { return !p.spool.settled() })
-	for _, kind := range [...]byte{kindSchedule, kindSpool} { // delayed messages are the more urgent
-		for _, q := range all {
-			if _, is := q.(*Schedule); is != (kind == kindSchedule) {
-				continue
-			}
-			n, err := q.export(func(entries []Entry, b *store.Batch) {
-				record := appendParcel(binary.BigEndian.AppendUint64(nil, to), kind, q.Name(), entries)
-				b.PinRecord(outboxRecord, record)
-				b.Then(func(err error) { // export waits for the commit
-					if err == nil {
-						s.outbox = &Parcel{To: to, Data: record[8:]}
-					}
-				})
-			})
-			if n > 0 || err != nil {
-				return s.outbox, false, err
-			}
+	for _, q := range all {
+		if empty, err := q.empty(); !empty || err != nil {
+			return false, false, err
 		}
 	}
 	for _, p := range partitions {
-		if s.outbox, err = p.export(to); s.outbox != nil || err != nil {
-			return s.outbox, false, err
+		if entries, _ := p.uncopied(); entries > 0 {
+			return false, false, nil
 		}
 	}
-	return nil, empty, nil
+	return true, final, nil
 }
 
-// Import appends the entries of a parcel that the node named from has exported, and waits for the commit. With decline it takes no
-// new parcel. The caller must not change data afterwards.
-func (s *Set) Import(from string, data []byte, decline bool) error {
+// Export makes a parcel of any spool, schedule or log, for the one of the same name on another node. It returns nil if there are no
+// committed entries. A transfer has one parcel at a time. No consumer may run.
+func (s *Set) Export(a Address) (*Parcel, error) {
 	s.moving.Lock()
 	defer s.moving.Unlock()
-	return s.receive(from, data, func(c *contents, b *store.Batch) error {
-		if err := s.Declines(decline); err != nil {
-			return err
+	for _, kind := range [...]byte{kindSchedule, kindSpool} { // delayed messages are the more urgent
+		for _, q := range s.All() {
+			if _, is := q.(*Schedule); is != (kind == kindSchedule) {
+				continue
+			}
+			if p, err := s.export(a, target(kind, q.Name()), q.export); p != nil || err != nil {
+				return p, err
+			}
 		}
-		if err := s.unpack(c, b); err != nil {
-			return fmt.Errorf("%w: %w", ErrDeclined, err)
+	}
+	for _, x := range s.allPartitions() {
+		if p, err := x.export(a); p != nil || err != nil {
+			return p, err
 		}
-		return nil
-	})
-}
-
-// Forward is Drain into a spool of another node. send passes a parcel to Spool.Import there, and returns its result. Each entry arrives
-// once and in order, also if an answer is lost or either node fails over.
-func (c *Consumer) Forward(ctx context.Context, send func(ctx context.Context, parcel []byte) error) bool {
-	return c.Drain(ctx, func(ctx context.Context, batch []Entry, _ func(Entry, string)) error {
-		return send(ctx, appendParcel(nil, kindSpool, c.spool.name, batch))
-	})
-}
-
-// Import appends the entries of a parcel of Consumer.Forward, and waits for the commit. from is the name of the other node. The errors
-// are those of Append. The caller must not change data afterwards.
-func (s *Spool) Import(from string, data []byte) error {
-	s.importing.Lock()
-	defer s.importing.Unlock()
-	return s.set.receive(from, data, func(c *contents, b *store.Batch) error { return s.admit(firstMessage(c.entries), c.entries, b) })
-}
-
-// receive commits what add makes of the new entries of a parcel, together with a receipt for all its entries. A repeated call must
-// wait for the first one.
-func (s *Set) receive(from string, data []byte, add func(*contents, *store.Batch) error) error {
-	c, err := parseParcel(data)
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrDeclined, err)
 	}
-	name := receiptRecord + from + "\x00" + c.name
-	last, err := s.record(name)
-	if err == nil {
-		err = s.store.Refuses(false) // a store that has failed over may not know the last parcel
+	return nil, nil
+}
+
+// Export is Set.Export for the oldest entries of this spool, as many as a Handler gets, and a Target from Forwarded. They count as
+// consumed.
+func (s *Spool) Export(a Address, t Target) (*Parcel, error) {
+	p, err := s.set.export(a, t, func(f func([]Entry, *store.Batch)) (int, error) {
+		return s.takePage(math.MaxUint64, batchEntries, batchBytes, f)
+	})
+	if p != nil {
+		s.count(Counters{Consumed: int64(len(p.Entries))})
 	}
+	return p, err
+}
+
+// export makes a parcel of the entries that take removes, see movable.export. If that is committed, it returns no error.
+func (s *Set) export(a Address, t Target, take func(func([]Entry, *store.Batch)) (int, error)) (stored *Parcel, err error) {
+	_, err = take(func(entries []Entry, b *store.Batch) {
+		p := pack(a, t, entries, b)
+		b.Then(func(err error) { // take waits for the commit
+			if err == nil {
+				stored = p
+			}
+		})
+	})
+	if stored == nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.parcels = append(s.parcels, stored)
+	return stored, nil
+}
+
+// Accepts returns the error with which Import would now refuse a parcel for t, or nil. "" stands for any target.
+func (s *Set) Accepts(t Target, force bool) error {
+	q, err := s.admit(t, nil, force)
+	if err == nil && t.IsForwarded() && !force {
+		err = q.(*Spool).repeatDiskRefusal()
+	}
+	return err
+}
+
+// Import appends the entries of another node's parcel in the commit of b, and waits for that. The limits of a spool apply only to a
+// Target from Forwarded, and not with force; their errors are those of Append. The caller must not change the entries afterwards.
+func (s *Set) Import(t Target, stored []store.Entry, force bool, b *store.Batch) error {
+	if t == "" {
+		return errMalformed
+	}
+	if !t.IsForwarded() { // forwarded parcels come all the time, and must not wait for those of other spools
+		s.moving.Lock()
+		defer s.moving.Unlock()
+	}
+	entries := entriesOf(stored)
+	q, err := s.admit(t, entries, force)
 	if err != nil {
 		return err
 	}
-	receipt := c.deduplicate(last)
-	if len(receipt) > 0 && len(c.entries) == 0 {
-		return nil
+	q.adopt(entries, b)
+	if t.IsForwarded() && s.sealed.Load() { // Empty may have run before adopt
+		b.Discard(ErrLeaving)
+		return fmt.Errorf("%w: %w", ErrDeclined, ErrLeaving)
 	}
-	var b store.Batch
-	if err := add(c, &b); err != nil {
-		return err
-	}
-	if c.kind == kindLog { // a partition ignores the entries that it has
-		b.DropRecord(name) // of an earlier version
-	} else {
-		b.PinRecord(name, receipt)
-	}
-	return s.commit(&b)
+	b.Admitted = true
+	return s.commit(b)
 }
 
-// Declines returns the error with which Import would decline a new parcel now, or nil.
-func (s *Set) Declines(decline bool) error {
-	err := s.store.Refuses(true)
-	if decline || s.sealed.Load() {
+// admit returns the queue for a parcel, unless this node refuses it.
+func (s *Set) admit(t Target, entries []Entry, force bool) (q adopter, err error) {
+	err = s.store.Refuses(true)
+	if s.sealed.Load() {
 		err = ErrLeaving
 	}
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrDeclined, err)
-	}
-	return nil
-}
-
-// unpack adds the entries of a parcel to b, for the queue of the same name and regardless of its limit.
-func (s *Set) unpack(c *contents, b *store.Batch) (err error) {
-	var q interface{ adopt([]Entry, *store.Batch) }
-	if c.kind == kindLog {
-		q, err = s.openPartition(c.name)
-	} else {
-		q, err = s.open(c.name, c.kind)
+	if err == nil && t != "" {
+		q, err = s.openTarget(t)
 	}
 	if err != nil {
-		return err
+		return nil, fmt.Errorf("%w: %w", ErrDeclined, err)
 	}
-	q.adopt(c.entries, b)
-	b.Admitted = true
-	return nil
+	if t.IsForwarded() && !force {
+		return q, q.(*Spool).room(firstMessage(entries))
+	}
+	return q, nil
 }
 
-// Delivered deletes a parcel that the other node has imported.
-func (s *Set) Delivered(p *Parcel) error { return s.closeParcel(p, false) }
+// adopter is a Queue or a Partition.
+type adopter interface{ adopt([]Entry, *store.Batch) }
 
-// TakeBack returns the entries of a parcel to the end of their spool.
-func (s *Set) TakeBack(p *Parcel) error { return s.closeParcel(p, true) }
+func (s *Set) openTarget(t Target) (adopter, error) {
+	switch t[0] {
+	case kindSpool, kindForwarded:
+		return s.open(t.Name(), kindSpool)
+	case kindSchedule:
+		return s.open(t.Name(), kindSchedule)
+	case kindLog:
+		return s.openPartition(t.Name())
+	}
+	return nil, errMalformed
+}
 
-func (s *Set) closeParcel(p *Parcel, unpack bool) error {
+// Delivered deletes a parcel that the other node has imported. After it or TakeBack has succeeded, neither may be called again.
+func (s *Set) Delivered(p *Parcel) error {
+	if p.record == "" {
+		p.delivered()
+		return nil
+	}
+	return s.deleteParcel(p, &store.Batch{})
+}
+
+// TakeBack returns the entries of a parcel to the end of this node's queue with the name of its Target.
+func (s *Set) TakeBack(p *Parcel) error {
+	if p.record == "" {
+		return nil
+	}
 	s.moving.Lock()
 	defer s.moving.Unlock()
-	if s.outbox != p {
-		return nil
-	}
-	if p.delivered != nil {
-		s.outbox = nil
-		if !unpack {
-			p.delivered()
-		}
-		return nil
-	}
-	b := store.Batch{Indivisible: true}
-	if unpack {
-		c, err := parseParcel(p.Data)
-		if err == nil {
-			err = s.unpack(c, &b)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	b.DropRecord(outboxRecord)
-	if err := s.commit(&b); err != nil {
+	q, err := s.openTarget(p.Target)
+	if err != nil {
 		return err
 	}
-	s.outbox = nil
+	b := store.Batch{Admitted: true}
+	q.adopt(entriesOf(p.Entries), &b)
+	return s.deleteParcel(p, &b)
+}
+
+func (s *Set) deleteParcel(p *Parcel, b *store.Batch) error {
+	b.Indivisible = true
+	b.DropRecord(p.record)
+	if err := s.commit(b); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.parcels = slices.DeleteFunc(s.parcels, func(x *Parcel) bool { return x == p })
 	return nil
 }

@@ -2,56 +2,111 @@ package spool
 
 import (
 	"encoding/binary"
-	"slices"
+	"fmt"
 
-	"github.com/cespare/xxhash/v2"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/broker/store/pebblestore"
 )
 
-// contents are a decoded Parcel.Data.
-type contents struct {
-	kind    byte
-	name    string // of the queue that the entries come from
-	entries []Entry
+// Address is the place of a parcel in a transfer to another node. The caller of Export assigns it.
+type Address struct {
+	To       uint64 // the node
+	Transfer uint64
+	Number   uint64 // within the transfer
 }
 
-// appendParcel appends the Data of a parcel.
-func appendParcel(b []byte, kind byte, name string, entries []Entry) []byte {
-	b = binary.AppendUvarint(append(b, kind), uint64(len(name)))
-	return AppendEntries(append(b, name...), entries)
+// Target names the queue that gets the entries of a parcel: its kind in one byte, and its name.
+type Target string
+
+// kindForwarded is the kind of a Target from Forwarded.
+const kindForwarded byte = 4
+
+func target(kind byte, name string) Target { return Target(append([]byte{kind}, name...)) }
+
+// Forwarded returns the Target of Spool.Export for the name of a spool.
+func Forwarded(name string) Target { return target(kindForwarded, name) }
+
+// IsForwarded reports whether t is from Forwarded.
+func (t Target) IsForwarded() bool { return t != "" && t[0] == kindForwarded }
+
+// Name returns the name of the queue.
+func (t Target) Name() string { return string(t[min(1, len(t)):]) }
+
+// Parcel is a page of entries on its way to another node. Immutable.
+//
+// Its record is: To 8 | Number 8 | kind 1 | length of the name | name | entries.
+type Parcel struct {
+	Address
+	Target  Target
+	Entries []store.Entry // in their stored form
+
+	record    string // its name; "" for a copy of a part of a Partition, which is not stored
+	delivered func() // of such a copy: notes that the other node has it
 }
 
-// parseParcel is the inverse of appendParcel. The messages refer to data.
-func parseParcel(data []byte) (*contents, error) {
-	if len(data) == 0 || data[0] != kindSpool && data[0] != kindSchedule && data[0] != kindLog {
+func newParcel(a Address, t Target, entries []Entry) *Parcel {
+	p := &Parcel{Address: a, Target: t, Entries: make([]store.Entry, len(entries))}
+	messages := make([]mqtt.Message, len(entries))
+	for i := range entries {
+		p.Entries[i] = entries[i].op(mqtt.SessionKey{}, &messages[i]).Entry
+	}
+	return p
+}
+
+// pack returns the parcel for entries that b removes from their queue, and adds its record to b.
+func pack(a Address, t Target, entries []Entry, b *store.Batch) *Parcel {
+	p := newParcel(a, t, entries)
+	p.record = string(binary.BigEndian.AppendUint64([]byte(parcelRecord), a.Transfer))
+	value := append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, a.To), a.Number), t[0])
+	value = append(binary.AppendUvarint(value, uint64(len(t.Name()))), t.Name()...)
+	b.PinRecord(p.record, AppendEntries(value, entries))
+	return p
+}
+
+// parseParcel reads a record of pack. The messages refer to value.
+func parseParcel(record string, value []byte) (*Parcel, error) {
+	const header = 8 + 8 + 1
+	if len(value) < header {
 		return nil, errMalformed
 	}
-	rest := data[1:]
+	p := &Parcel{Address: Address{To: binary.BigEndian.Uint64(value), Number: binary.BigEndian.Uint64(value[8:])}, record: record}
+	if id := record[len(parcelRecord):]; len(id) == 8 { // absent in the store of an earlier version
+		p.Transfer = binary.BigEndian.Uint64([]byte(id))
+	}
+	kind, rest := value[header-1], value[header:]
 	size, n := binary.Uvarint(rest)
 	if n <= 0 || size > uint64(len(rest)-n) {
 		return nil, errMalformed
 	}
-	entries, err := ParseEntries(rest[n+int(size):])
-	return &contents{data[0], string(rest[n : n+int(size)]), entries}, err
+	end := n + int(size)
+	p.Target = target(kind, string(rest[n:end]))
+	var err error
+	p.Entries, err = parseStored(rest[end:])
+	return p, err
 }
 
-// deduplicate removes the entries that the last receipt names. It returns the next receipt: the fingerprints of all entries, 8 bytes each.
-func (c *contents) deduplicate(last []byte) (receipt []byte) {
-	known := make(map[uint64]bool, len(last)/8)
-	for ; len(last) >= 8; last = last[8:] {
-		known[binary.BigEndian.Uint64(last)] = true
+// parseStored reads the result of AppendEntries in the stored form. The messages refer to b.
+func parseStored(b []byte) ([]store.Entry, error) {
+	var batch store.Batch
+	if err := pebblestore.ReadOps(b, &batch); err != nil {
+		return nil, fmt.Errorf("%w: %w", errMalformed, err)
 	}
-	for i := range c.entries {
-		receipt = binary.BigEndian.AppendUint64(receipt, c.entries[i].fingerprint())
+	list := make([]store.Entry, len(batch.Ops))
+	for i := range batch.Ops {
+		if batch.Ops[i].Kind != store.Append {
+			return nil, errMalformed
+		}
+		list[i] = batch.Ops[i].Entry
 	}
-	c.entries = slices.DeleteFunc(c.entries, func(e Entry) bool { return known[e.fingerprint()] })
-	return receipt
+	return list, nil
 }
 
-// fingerprint identifies an entry in its spool. A dead letter that is retried has the same ID, but another number.
-func (e *Entry) fingerprint() uint64 {
-	var b [24]byte
-	for i, n := range [...]uint64{e.ID.Time, e.ID.Origin, e.Number} {
-		binary.BigEndian.PutUint64(b[8*i:], n)
+// entriesOf applies entryOf to a list.
+func entriesOf(stored []store.Entry) []Entry {
+	entries := make([]Entry, len(stored))
+	for i := range stored {
+		entries[i] = entryOf(&stored[i])
 	}
-	return xxhash.Sum64(b[:])
+	return entries
 }

@@ -354,6 +354,12 @@ func (s *Schedule) export(f func([]Entry, *store.Batch)) (int, error) {
 	return len(list), s.set.commit(&b)
 }
 
+// empty implements movable.
+func (s *Schedule) empty() (bool, error) {
+	first, err := s.head(1)
+	return len(first) == 0, err
+}
+
 // settled implements movable.
 func (s *Schedule) settled() bool {
 	s.mu.Lock()

@@ -20,10 +20,9 @@ import (
 
 // Names of records, see the package documentation.
 const (
-	kindRecord    = store.SpoolPrefix + "k"
-	stateRecord   = store.SpoolPrefix + "c"
-	outboxRecord  = store.SpoolPrefix + "o"
-	receiptRecord = store.SpoolPrefix + "i"
+	kindRecord   = store.SpoolPrefix + "k"
+	stateRecord  = store.SpoolPrefix + "c"
+	parcelRecord = store.SpoolPrefix + "o"
 )
 
 // Queue is a *Spool or a *Schedule.
@@ -47,12 +46,12 @@ type Set struct {
 	sealed  atomic.Bool
 	closed  atomic.Bool
 
-	moving sync.Mutex // held while entries are taken from or given to another node; guards outbox
-	outbox *Parcel
+	moving sync.Mutex // held while entries are taken from or given to another node
 
-	mu     sync.Mutex
-	queues map[string]Queue
-	logs   map[string]*Log
+	mu      sync.Mutex
+	queues  map[string]Queue
+	logs    map[string]*Log
+	parcels []*Parcel // those that are stored
 
 	spawning sync.Mutex // a leaf
 	work     sync.WaitGroup
@@ -77,7 +76,7 @@ func Open(st store.Store, l *ledger.Ledger, node string, changed func()) (*Set, 
 		}
 	}
 	if err == nil {
-		err = s.loadOutbox()
+		err = s.loadParcels()
 	}
 	if err != nil {
 		s.Close()

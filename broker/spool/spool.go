@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,7 +29,7 @@ type Config struct {
 	// oldest entries.
 	Fair bool
 	// MaxEntries, unless it is 0, makes the spool drop new messages while it has that many, without refusing their
-	// publishers. Append and Import return ErrFull then.
+	// publishers. Append and Set.Import return ErrFull then.
 	MaxEntries int64
 	// The spool gets each message of Mountpoint that is published on its node and matches any of Filters, once.
 	Mountpoint string
@@ -50,8 +49,6 @@ const DeadLetterSuffix = ".rejected"
 type Spool struct {
 	queue
 	dead *Spool // nil in a dead-letter spool
-
-	importing sync.Mutex // held during Import
 
 	dropOldest     bool
 	maxEntries     int64
@@ -107,12 +104,22 @@ func (s *Spool) configure(maxBytes, maxEntries int64, dropOldest bool) {
 
 // Full reports whether the spool refuses publishers because of its limit, or of their share of it or of the disk.
 func (s *Spool) Full() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if x := s.shares.refusedDisk; x.size > 0 && s.stats.MaxBytes > 0 && s.diskRefusal(x.mountpoint, x.owner, x.size) != nil {
+	if s.repeatDiskRefusal() != nil {
 		return true
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	return s.fullLocked() || s.exceedsShareLocked(s.shares.refused.owner, s.shares.refused.size)
+}
+
+// repeatDiskRefusal returns the last refusal for a share of the disk if its reason persists.
+func (s *Spool) repeatDiskRefusal() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if x := s.shares.refusedDisk; x.size > 0 && s.stats.MaxBytes > 0 {
+		return s.diskRefusal(x.mountpoint, x.owner, x.size)
+	}
+	return nil
 }
 
 func (s *Spool) fullLocked() bool {
@@ -270,29 +277,34 @@ func (s *Spool) Append(messages ...*mqtt.Message) error {
 	return s.appendEntries(nil, entries)
 }
 
-// appendEntries is admit with a commit of its own.
+// appendEntries commits entries, unless the spool is full or unavailable. payer is that of room.
 func (s *Spool) appendEntries(payer *mqtt.Message, entries []Entry) error {
-	var b store.Batch
-	if err := s.admit(payer, entries, &b); err != nil {
+	if err := s.room(payer); err != nil {
 		return err
+	}
+	var b store.Batch
+	s.mu.Lock()
+	sealed := s.set.sealed.Load()
+	if !sealed {
+		s.adoptLocked(entries, &b)
+	}
+	s.mu.Unlock()
+	if sealed {
+		return ErrLeaving
 	}
 	return s.set.commit(&b)
 }
 
-// admit adds entries to b, unless the spool is full or unavailable. It also checks the shares of the owner of payer, which may be nil.
-func (s *Spool) admit(payer *mqtt.Message, entries []Entry, b *store.Batch) error {
+// room is Refuses for entries that do not come from the router. It checks the shares of the owner of payer, which may be nil.
+func (s *Spool) room(payer *mqtt.Message) error {
 	if err := s.Refuses(payer); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
-	case s.atMaxEntriesLocked():
+	if s.atMaxEntriesLocked() {
 		return ErrFull
-	case s.set.sealed.Load():
-		return ErrLeaving
 	}
-	s.adoptLocked(entries, b)
 	return nil
 }
 

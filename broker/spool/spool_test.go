@@ -343,6 +343,9 @@ func TestConcurrent_EachEntryOnceAndInOrder(t *testing.T) {
 	exact(t, s)
 }
 
+// receive imports a parcel of another set.
+func receive(s *Set, p *Parcel) error { return s.Import(p.Target, p.Entries, false, &store.Batch{}) }
+
 func TestMove_SurvivesARestartAtEachStep(t *testing.T) {
 	from, to := newDisk(), newDisk()
 	a, s := open(t, from, Config{})
@@ -351,29 +354,31 @@ func TestMove_SurvivesARestartAtEachStep(t *testing.T) {
 	check(trim(s, want[0].Number, rejection{want[0], "bad"}))
 	small := Config{MaxBytes: 1000} // room for the dead letter, but not for the entries
 	b, _ := open(t, to, small)
-	first, _, err := a.Export(2)
-	check(errors.Join(err, b.Import("a", first.Data, false)))
+	address := must(a.Export(Address{To: 2, Transfer: 3, Number: 4})).Address
+
+	a, s = open(t, from, Config{})
+	if list := a.Parcels(); len(list) != 1 || list[0].Address != address || s.Stats().Entries != 4 {
+		t.Fatalf("after a restart: %d parcels, %+v", len(list), s.Stats())
+	}
+	check(receive(b, a.Parcels()[0]))
 
 	a, s = open(t, from, Config{})
 	b, arrived := open(t, to, small)
-	if p := a.Outbox(); p == nil || p.To != 2 || s.Stats().Entries != 4 {
-		t.Fatalf("after a restart: parcel %v, %+v", p != nil, s.Stats())
-	}
-	check(b.Import("a", a.Outbox().Data, true)) // it has the parcel, so it must not decline it
+	check(a.Delivered(a.Parcels()[0]))
 	late := record(s, time.Now(), "late", true)
 	a.Seal(true)
 	if err := a.commit(record(s, time.Now(), "too late", true)); !errors.Is(err, ErrLeaving) || !errors.Is(s.Refuses(nil), ErrLeaving) {
 		t.Errorf("a sealed spool: %v", err)
 	}
 	for {
-		p, empty, err := a.Export(2)
-		if check(err); empty {
+		empty, final, err := a.Empty()
+		if check(err); final {
 			break
-		} else if p == nil {
+		} else if empty {
 			check(a.commit(late))
-			continue
 		}
-		check(errors.Join(b.Import("a", p.Data, false), a.Delivered(p)))
+		p := must(a.Export(address))
+		check(errors.Join(receive(b, p), a.Delivered(p)))
 	}
 	got := all(arrived)
 	if !slices.EqualFunc(got[:len(got)-1], want[1:], func(x, y Entry) bool { return x.ID == y.ID }) || payloads(got[len(got)-1:]) != "late" {
@@ -391,44 +396,55 @@ func TestMove_ADeclinedParcelComesBack(t *testing.T) {
 	a, s := open(t, newDisk(), Config{})
 	b, _ := open(t, full, Config{})
 	fill(s, 3, 1)
-	p, _, err := a.Export(2)
-	check(err)
-	if err := b.Import("a", p.Data, true); !errors.Is(err, ErrDeclined) {
-		t.Errorf("got %v", err)
+	p := must(a.Export(Address{To: 2}))
+	full.fail(store.ErrFull)
+	if err := receive(b, p); !errors.Is(err, ErrDeclined) {
+		t.Errorf("a full disk: %v", err)
 	}
-	full.fail(store.ErrFenced)
-	if err := b.Import("a", p.Data, false); err == nil || errors.Is(err, ErrDeclined) {
-		t.Errorf("a fenced node cannot know whether it has the parcel: %v", err)
+	full.fail(nil)
+	if b.Seal(true); !errors.Is(receive(b, p), ErrDeclined) || !errors.Is(b.Accepts("", true), ErrDeclined) {
+		t.Error("a sealed set does not decline")
 	}
-	check(errors.Join(a.TakeBack(p), a.TakeBack(p)))
-	if got := payloads(all(s)); got != "0 1 2" || a.Outbox() != nil {
+	check(a.TakeBack(p))
+	if got := payloads(all(s)); got != "0 1 2" || len(a.Parcels()) != 0 {
 		t.Errorf("got %q", got)
 	}
 }
 
-// TestForward_AnswerIsLost: both nodes restart before the entries are sent again, together with newer ones.
-func TestForward_AnswerIsLost(t *testing.T) {
-	from, to := newDisk(), newDisk()
-	_, source := open(t, from, Config{})
-	_, target := open(t, to, Config{})
-	fill(source, 2, 1)
-	ctx, cancel := context.WithCancel(t.Context())
-	source.NewConsumer(ConsumerConfig{}).Forward(ctx, func(_ context.Context, parcel []byte) error {
-		check(target.Import("a", parcel))
-		cancel()
-		return ctx.Err()
-	})
-
-	_, source = open(t, from, Config{})
-	_, target = open(t, to, Config{})
-	check(source.Append(message("0")))
-	source.NewConsumer(ConsumerConfig{}).Forward(t.Context(), func(_ context.Context, parcel []byte) error {
-		return errors.Join(target.Import("a", parcel), target.Import("a", parcel))
-	})
-	if got := payloads(all(target)); got != "0 1 0" || source.Stats().Entries != 0 {
-		t.Errorf("%q has arrived, and %d entries are left", got, source.Stats().Entries)
+func TestMove_ForwardedParcelKeepsTheLimits(t *testing.T) {
+	from, source := open(t, newDisk(), Config{})
+	to, target := open(t, newDisk(), Config{MaxEntries: 1})
+	fill(source, batchEntries+1, 1)
+	first, second := must(source.Export(Address{Transfer: 1}, Forwarded("s"))), must(source.Export(Address{Transfer: 2}, Forwarded("s")))
+	if entries, _ := from.Backlog(); entries != batchEntries+1 || source.Stats().Entries != 0 {
+		t.Errorf("the backlog has %d entries, and the spool %+v", entries, source.Stats())
 	}
+	check(receive(to, first))
+	for _, err := range []error{to.Accepts(second.Target, false), receive(to, second)} {
+		if !errors.Is(err, ErrFull) || errors.Is(err, ErrDeclined) {
+			t.Errorf("a full spool: %v", err)
+		}
+	}
+	check(to.Import(second.Target, second.Entries, true, &store.Batch{}))
+	if got := target.Stats().Entries; got != batchEntries+1 {
+		t.Errorf("%d entries have arrived", got)
+	}
+	exact(t, source)
 	exact(t, target)
+}
+
+// TestMove_ParcelOfAnEarlierVersion: the name of its record has no transfer, and a random ID stands in the place of the number.
+func TestMove_ParcelOfAnEarlierVersion(t *testing.T) {
+	st := newDisk()
+	set, _ := open(t, st, Config{})
+	var b store.Batch
+	b.PinRecord(parcelRecord, AppendEntries(append(make([]byte, 16), kindSpool, 1, 's'), []Entry{{Number: 1, Message: message("old")}}))
+	check(set.commit(&b))
+	set, s := open(t, st, Config{})
+	check(set.TakeBack(set.Parcels()[0]))
+	if set, _ = open(t, st, Config{}); payloads(all(s)) != "old" || len(set.Parcels()) != 0 {
+		t.Errorf("got %q, and %d parcels remain", payloads(all(s)), len(set.Parcels()))
+	}
 }
 
 // TestSchedule_KeepsWhatItHasAccepted: a reload lowers the longest delay between Refuses and Record. A failure of the batch would make

@@ -279,11 +279,12 @@ func (s *Spool) maintain() (err error) {
 	return nil
 }
 
-// takePage removes the first entries up to a number, and returns how many. f may add changes to the same commit.
-func (s *Spool) takePage(through uint64, f func([]Entry, *store.Batch)) (int, error) {
+// takePage removes the first entries up to a number, within the limits of Read, and returns how many. f may add changes to the
+// same commit.
+func (s *Spool) takePage(through uint64, limit, maxBytes int, f func([]Entry, *store.Batch)) (int, error) {
 	s.removing.Lock()
 	defer s.removing.Unlock()
-	entries, err := s.readRemoving(0, pageEntries, pageBytes)
+	entries, err := s.readRemoving(0, limit, maxBytes)
 	entries = slices.DeleteFunc(entries, func(e Entry) bool { return e.Number > through })
 	if len(entries) == 0 {
 		return 0, err
@@ -304,7 +305,7 @@ func (s *Spool) takePage(through uint64, f func([]Entry, *store.Batch)) (int, er
 func (s *Spool) Purge(ctx context.Context) (total int, err error) {
 	_, newest := s.bounds()
 	for ctx.Err() == nil {
-		n, err := s.takePage(newest, func([]Entry, *store.Batch) {})
+		n, err := s.takePage(newest, pageEntries, pageBytes, func([]Entry, *store.Batch) {})
 		total += n
 		if n == 0 {
 			return total, err
@@ -340,7 +341,7 @@ func (s *Spool) Retry(ctx context.Context) (total int, err error) {
 func (s *Spool) retryPage(through uint64) (int, error) {
 	s.set.moving.Lock() // a node that leaves must find each entry in one of the two spools
 	defer s.set.moving.Unlock()
-	return s.dead.takePage(through, func(entries []Entry, b *store.Batch) {
+	return s.dead.takePage(through, pageEntries, pageBytes, func(entries []Entry, b *store.Batch) {
 		for i := range entries {
 			entries[i].Reason = ""
 		}
@@ -350,7 +351,13 @@ func (s *Spool) retryPage(through uint64) (int, error) {
 
 // export implements movable.
 func (s *Spool) export(f func([]Entry, *store.Batch)) (int, error) {
-	return s.takePage(math.MaxUint64, f)
+	return s.takePage(math.MaxUint64, pageEntries, pageBytes, f)
+}
+
+// empty implements movable.
+func (s *Spool) empty() (bool, error) {
+	first, err := s.Read(0, 1, 1)
+	return len(first) == 0, err
 }
 
 // settled implements movable.

@@ -151,10 +151,10 @@ func (r *runner) takeOver(ctx context.Context, before claim) {
 	}
 }
 
-// Requests between the nodes of a bridge. The first byte is the kind.
+// Requests between the nodes of a bridge, one byte each.
 const (
-	statusRequest   = 's' // answered with a nodeStatus in JSON
-	handoverRequest = 'h' // followed by a parcel
+	statusRequest = 's' // answered with a nodeStatus in JSON
+	activeRequest = 'a' // answered with an error unless the node is the active one
 )
 
 // nodeStatus is what a node knows about a bridge.
@@ -178,18 +178,18 @@ func (b *bridge) askStatus(ctx context.Context, from *broker.Node, node string) 
 }
 
 // serve implements broker.Service.Serve.
-func (b *bridge) serve(_ context.Context, n *broker.Node, from string, request []byte) ([]byte, error) {
+func (b *bridge) serve(_ context.Context, n *broker.Node, _ string, request []byte) ([]byte, error) {
 	switch {
 	case len(request) == 1 && request[0] == statusRequest:
 		s := nodeStatus{Outgoing: b.outgoing(), Incoming: new(b.incoming()), Position: b.position.Load()}
 		s.State, _, s.Error = b.status.get()
 		return json.Marshal(s)
-	case len(request) == 0 || request[0] != handoverRequest:
+	case len(request) != 1 || request[0] != activeRequest:
 		return nil, errors.New("bridge: unknown request")
 	case b.claim().Node != n.Name():
 		return nil, errors.New("this node is not the active one")
 	}
-	return nil, n.Spool(b.service()).Import(from, request[1:])
+	return nil, nil
 }
 
 // outgoing describes what the bridge takes from the local broker.
@@ -226,17 +226,26 @@ func (r *runner) handOver(ctx context.Context, active string) {
 		}
 	}})
 	defer sources.close()
-	send := func(ctx context.Context, parcel []byte) error {
+	forward := func(src *source) error {
 		ctx, cancel := context.WithTimeout(ctx, 6*callTimeout)
 		defer cancel()
-		_, err := r.node.Call(ctx, active, r.service(), append([]byte{handoverRequest}, parcel...))
-		return err
+		// Two nodes that disagree about the claim must not pass messages back and forth.
+		if _, err := r.node.Call(ctx, active, r.service(), []byte{activeRequest}); err != nil {
+			return err
+		}
+		return r.node.Forward(ctx, src.Spool(), active, r.service())
 	}
 	for ctx.Err() == nil {
 		for _, src := range sources.list {
-			if !src.empty.Load() && src.Forward(ctx, send) {
-				sources.watch(src)
+			if src.empty.Load() {
+				continue
 			}
+			for src.More() {
+				if !src.Retry(ctx, func() error { return forward(src) }) {
+					return
+				}
+			}
+			sources.watch(src)
 		}
 		select {
 		case <-ctx.Done():

@@ -2,6 +2,7 @@ package workqueue
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/core"
+	"github.com/lunemq/lunemq/broker/spool"
 )
 
 // link implements core.Peers for two brokers. While it is cut, calls hang.
@@ -20,6 +22,10 @@ type link struct {
 }
 
 func (l link) Others() []string { return []string{l.to.Node.Name()} }
+
+func (link) Forward(context.Context, *spool.Spool, string, string) error {
+	return errors.ErrUnsupported
+}
 
 func (l link) Call(ctx context.Context, _, service string, request []byte) (answer []byte, served bool, err error) {
 	if timetest.Sleep(time.Millisecond); !l.cut.Load() {

@@ -9,15 +9,13 @@ import (
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
+	"github.com/lunemq/lunemq/cluster/handover/transfer"
 	"github.com/lunemq/lunemq/cluster/membership"
-	"github.com/lunemq/lunemq/cluster/transport/call"
 	"github.com/lunemq/lunemq/cluster/transport/format"
 	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
 const (
-	// pagesPerHolder is how many pages this node fetches from another one at a time, for all its sessions.
-	pagesPerHolder = 4
 	// retryFetch is the pause after a page could not be fetched, retryStore after it could not be stored.
 	retryFetch = 100 * time.Millisecond
 	retryStore = time.Second
@@ -252,24 +250,25 @@ func (s *session) fetchPage(backlog *migration.Backlog, failing *outage) time.Du
 	if failing.holder != first.Holder {
 		*failing = outage{holder: first.Holder, since: time.Now()}
 	}
-	leave := m.awaitTurn(m.fetching, s.source(first.Holder.Node), pagesPerHolder)
-	p, err := m.requestPage(s.name, &first)
 	pause := retryFetch
-	if err == nil {
+	q := transfer.Request{Kind: transfer.Backlog, ID: first.Holder.ID, After: first.From, UpTo: first.To}
+	err := m.transfers.Fetch(n.Context, s.lane(first.Holder.Node), q, func(p *transfer.Page) error {
+		if uint64(len(p.Entries)) > first.UpTo-first.After {
+			return errors.New("the node has answered with more messages than the backlog has")
+		}
 		for i := range p.Entries {
 			p.Entries[i].Number = first.After + 1 + uint64(i)
 		}
-		bytes := p.Entries.size()
+		bytes := p.Entries.Size()
 		next, done := backlog.Advance(p.Through, len(p.Entries), bytes)
 		pause = retryStore
 		if first.Holder.Node != n.Self {
-			err = n.Registry.Migrations().MayStore(s.key, bytes)
+			if err := n.Registry.Migrations().MayStore(s.key, bytes); err != nil {
+				return err
+			}
 		}
-		if err == nil {
-			err = s.fill(backlog, next, p.Entries, done)
-		}
-	}
-	leave()
+		return s.fill(backlog, next, p.Entries, done)
+	})
 	if err == nil {
 		*failing = outage{}
 		return 0
@@ -300,32 +299,4 @@ func (s *session) fetchPage(backlog *migration.Backlog, failing *outage) time.Du
 func (m *Migrator) removed(n membership.Node) bool {
 	_, is := m.node.Directory.View().Member(n)
 	return !is && n != m.node.Self && m.members.Peer(n) == nil
-}
-
-// awaitTurn waits until fewer than limit transfers of a kind run from a node. The caller calls leave when it has stored the data.
-func (m *Migrator) awaitTurn(all map[source]chan struct{}, holder source, limit int) (leave func()) {
-	m.mu.Lock()
-	turns := all[holder]
-	if turns == nil {
-		turns = make(chan struct{}, limit)
-		all[holder] = turns
-	}
-	m.mu.Unlock()
-	turns <- struct{}{}
-	return func() { <-turns }
-}
-
-// requestPage returns the first page of a segment, with the holder's numbers.
-func (m *Migrator) requestPage(client string, s *migration.Segment) (p page, err error) {
-	if s.Holder.Node != m.node.Self && !m.members.Linked(s.Holder.Node) {
-		return p, call.ErrNoLink
-	}
-	request := wire.Marshal(backlogRequest{Client: client, ID: s.Holder.ID, After: s.From, UpTo: s.To})
-	err = m.calls.Call(m.node.Context, s.Holder.Node, call.Backlog, request, func(part []byte) error {
-		return wire.Unmarshal(part, &p)
-	})
-	if err == nil && (p.Through <= s.From || p.Through > s.To || uint64(len(p.Entries)) > s.UpTo-s.After) {
-		err = errors.New("the node has answered with another part of the backlog")
-	}
-	return p, err
 }

@@ -7,9 +7,8 @@
 //	storm.go     what waits while very many do
 //	leave.go     steps of the old owner
 //	arrive.go    steps of the new owner
-//	page.go      the pages in which queues are read and sent
 //	queue.go     the copy of a queue
-//	backlog.go   the owner fetches the rest of a long queue after CONNACK
+//	backlog.go   the owner fetches the rest of a long queue after CONNACK (package transfer)
 //	remainder.go an earlier owner stores that rest
 //	delivery.go  which deliveries of messages count, and which are passed on
 //	order.go     members switch to the new owner, and their messages keep their order

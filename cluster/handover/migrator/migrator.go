@@ -13,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
+	"github.com/lunemq/lunemq/cluster/handover/transfer"
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
@@ -33,19 +34,21 @@ type Migrator struct {
 	// here, old has only the generation. Set before Start.
 	Drain func(client string, old table.Facts, subs []mqtt.Subscription, withdraw func())
 
-	node     *local.Node
-	table    *table.Table
-	members  *members.Members
-	calls    *call.Calls
-	stopping atomic.Bool
-	revision atomic.Int64 // of the membership that the state machine has
-	holds    atomic.Int64 // sessions that were replaced, and still take messages
+	node      *local.Node
+	table     *table.Table
+	members   *members.Members
+	calls     *call.Calls
+	transfers *transfer.Transfers
+	copying   transfer.Turns // of large queues
+	stopping  atomic.Bool
+	revision  atomic.Int64 // of the membership that the state machine has
+	holds     atomic.Int64 // sessions that were replaced, and still take messages
 
 	mu       sync.Mutex
 	machine  *migration.Machine
 	sessions map[string]*session // those that are migrating, or have migrated recently
-	storms   map[source]*storm
-	windows  map[source]window
+	storms   map[transfer.Lane]*storm
+	windows  map[transfer.Lane]window
 	// remainders has the backlogs that this node stores for sessions that have left, by the ID of the migration.
 	remainders map[uint64]*remainder
 	// orphans has the messages for the sessions of removed nodes, by session.
@@ -54,18 +57,16 @@ type Migrator struct {
 	releasing int
 	// appended is the number of the last entry that was appended to any of these.
 	appended uint64
-	// fetching limits the pages of backlogs that are requested from each source at a time, and copying the large queues.
-	fetching, copying map[source]chan struct{}
 	// admitted has the clients between the answer of Connect and Attached, which closes the channel.
 	admitted map[string]chan struct{}
 }
 
 // New reads what the store has of migrations. It must be called before sessions are restored.
-func New(n *local.Node, tb *table.Table, peers *members.Members, calls *call.Calls) (*Migrator, error) {
-	m := &Migrator{node: n, table: tb, members: peers, calls: calls, sessions: map[string]*session{},
-		storms: map[source]*storm{}, windows: map[source]window{}, admitted: map[string]chan struct{}{},
+func New(n *local.Node, tb *table.Table, peers *members.Members, calls *call.Calls, transfers *transfer.Transfers) (*Migrator, error) {
+	m := &Migrator{node: n, table: tb, members: peers, calls: calls, transfers: transfers, sessions: map[string]*session{},
+		storms: map[transfer.Lane]*storm{}, windows: map[transfer.Lane]window{}, admitted: map[string]chan struct{}{},
 		remainders: map[uint64]*remainder{}, orphans: map[string][]*remainder{},
-		copying: map[source]chan struct{}{}, fetching: map[source]chan struct{}{}, appended: uint64(membership.FirstSeq(n.Incarnation))}
+		appended: uint64(membership.FirstSeq(n.Incarnation))}
 	records, err := readRecords(n)
 	if err != nil {
 		return nil, err
@@ -78,7 +79,8 @@ func New(n *local.Node, tb *table.Table, peers *members.Members, calls *call.Cal
 		return nil, err
 	}
 	tb.Watch(m.watch)
-	calls.Handle(call.Backlog, m.serveBacklog)
+	transfers.Hold(transfer.Backlog, m.servePage)
+	calls.Handle(call.Wanted, m.serveWanted)
 	calls.Handle(call.Queue, m.sendQueue)
 	return m, nil
 }
@@ -296,7 +298,7 @@ func (w *Wait) Progress() Progress {
 	s, m := w.session, w.session.migrator
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return Progress{s.wait != w, s.state.From, m.windows[s.source(s.state.From)].answered, s.state.Pinned}
+	return Progress{s.wait != w, s.state.From, m.windows[s.lane(s.state.From)].answered, s.state.Pinned}
 }
 
 // Follow asks the node of a newer ownership record, if the node that was asked is unreachable. That node may have failed
@@ -390,7 +392,7 @@ func (m *Migrator) message(from membership.Node, msg *migration.Message) {
 		return
 	}
 	m.event(msg.Client, func(machine *migration.Machine) []migration.Effect {
-		owner := source{from, format.ParseSession(msg.Client).Mountpoint}
+		owner := transfer.Lane{Node: from, Mountpoint: format.ParseSession(msg.Client).Mountpoint}
 		if w, asked := m.windows[owner]; asked && (msg.Type == migration.Ready || msg.Type == migration.Moved) {
 			w.answered = time.Now()
 			m.windows[owner] = w

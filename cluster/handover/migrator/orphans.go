@@ -13,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/forward/peer"
+	"github.com/lunemq/lunemq/cluster/handover/transfer"
 	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
@@ -112,7 +113,7 @@ func (m *Migrator) passOrphans(ctx context.Context, o *remainder, to *peer.Peer)
 	if err := m.awaitAppends(o); err != nil {
 		return err
 	}
-	return m.eachPage(o.key(), 0, o.UpTo, func(p *page) error {
+	return m.transfers.Each(o.key(), 0, o.UpTo, func(p *transfer.Page) error {
 		for !(recipient{m, to, o.Client}).Room() && m.node.Sleep(ctx, retryFetch) {
 		}
 		if err := ctx.Err(); err != nil {

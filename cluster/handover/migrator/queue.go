@@ -7,6 +7,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
+	"github.com/lunemq/lunemq/cluster/handover/transfer"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
 	"github.com/lunemq/lunemq/cluster/transport/format"
@@ -15,7 +16,7 @@ import (
 
 var errNotLeaving = errors.New("the session is no longer migrating there")
 
-// A queue is small if copying it needs up to smallQueue bytes of memory. Of the others, largeQueues are copied from a source at a time.
+// A queue is small if copying it needs up to smallQueue bytes of memory. Of the others, largeQueues are copied in a lane at a time.
 const (
 	smallQueue  = 64 << 10
 	largeQueues = 4
@@ -36,8 +37,8 @@ type queueRequest struct {
 
 // queuePage is one part of the answer to call.Queue.
 type queuePage struct {
-	Last uint64 `cbor:"1,keyasint,omitempty"` // number of the last message of the whole queue
-	Page page   `cbor:"2,keyasint"`
+	Last uint64        `cbor:"1,keyasint,omitempty"` // number of the last message of the whole queue
+	Page transfer.Page `cbor:"2,keyasint"`
 	// Backlog has the parts of the queue that are not in the answer. Each page has the same.
 	Backlog *migration.Backlog `cbor:"3,keyasint,omitempty"`
 }
@@ -78,13 +79,13 @@ func (m *Migrator) sendQueue(ctx context.Context, from membership.Node, request 
 		return err
 	}
 	r.After = r.UpTo
-	if !all.LIFO && all.Bytes > m.pageSize() {
-		head, err := m.readPage(key, all.Sent, r.UpTo) // behind the messages in flight
+	if !all.LIFO && all.Bytes > m.transfers.PageSize() {
+		head, err := m.transfers.Read(key, all.Sent, r.UpTo) // behind the messages in flight
 		if err != nil {
 			return err
 		}
 		r.After = head.Through
-		all.Messages, all.Bytes = all.Messages-len(head.Entries), all.Bytes-head.Entries.size()
+		all.Messages, all.Bytes = all.Messages-len(head.Entries), all.Bytes-head.Entries.Size()
 	}
 	if r.After < r.UpTo {
 		backlog = backlog.Split(migration.Former{Node: m.node.Self, ID: id}, r.After, r.UpTo, all.Messages, all.Bytes)
@@ -99,7 +100,7 @@ func (m *Migrator) sendQueue(ctx context.Context, from membership.Node, request 
 		}
 	}
 	sent := false
-	send := func(p *page) error {
+	send := func(p *transfer.Page) error {
 		if q.OnlySmall && !sent && len(p.Inbound)*inboundBytes > smallQueue {
 			return errLarge
 		}
@@ -108,12 +109,12 @@ func (m *Migrator) sendQueue(ctx context.Context, from membership.Node, request 
 		return err
 	}
 	if r.After == r.UpTo {
-		return m.eachPage(key, 0, all.Last, send)
+		return m.transfers.Each(key, 0, all.Last, send)
 	}
-	if err := m.eachPage(key, 0, r.After, send); err != nil || r.UpTo == all.Last {
+	if err := m.transfers.Each(key, 0, r.After, send); err != nil || r.UpTo == all.Last {
 		return err
 	}
-	return m.eachPage(key, r.UpTo, all.Last, send)
+	return m.transfers.Each(key, r.UpTo, all.Last, send)
 }
 
 // fetch copies the queue of a session that comes here.
@@ -128,7 +129,7 @@ func (w *worker) fetch(from membership.Node, id uint64) {
 	}
 	last, err := w.copyQueue(from, queueRequest{Client: w.session.name, ID: id, OnlySmall: true})
 	if err != nil && err.Error() == errLarge.Error() {
-		leave := m.awaitTurn(m.copying, w.session.source(from), largeQueues)
+		leave := m.copying.Await(w.session.lane(from), largeQueues)
 		last, err = w.copyQueue(from, queueRequest{Client: w.session.name, ID: id})
 		leave()
 	}
@@ -154,9 +155,9 @@ func (w *worker) copyQueue(from membership.Node, q queueRequest) (last uint64, e
 }
 
 // storePage commits a page to the draft of the session.
-func (w *worker) storePage(p *page) error {
+func (w *worker) storePage(p *transfer.Page) error {
 	key := w.session.key
-	if err := w.migrations.MayStore(key, p.Entries.size()); err != nil {
+	if err := w.migrations.MayStore(key, p.Entries.Size()); err != nil {
 		return err
 	}
 	for i, id := range p.Inbound {

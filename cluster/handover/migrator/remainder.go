@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
+	"github.com/lunemq/lunemq/cluster/handover/transfer"
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
@@ -128,28 +129,8 @@ func (w *worker) leaveBacklog(id uint64) {
 	w.batch.Then(func(error) { m.node.Go(func() { m.keep(r) }) }) // it may be released already
 }
 
-// backlogRequest is the request of call.Backlog. The answer is a page.
-type backlogRequest struct {
-	Client string `cbor:"1,keyasint,omitempty"`
-	ID     uint64 `cbor:"2,keyasint,omitempty"` // of the migration that has left the remainder
-	// The caller has stored the entries up to After, and wants the next page of those up to UpTo.
-	After uint64 `cbor:"3,keyasint,omitempty"`
-	UpTo  uint64 `cbor:"4,keyasint,omitempty"`
-	// Check is set if the holder is the caller. The answer is errWanted if the node may fetch the entries.
-	Check bool `cbor:"5,keyasint,omitempty"`
-}
-
-var errWanted = errors.New("the backlog is wanted")
-
-// serveBacklog handles call.Backlog. A remainder that is released or unknown is empty: its entries are forwarded.
-func (m *Migrator) serveBacklog(_ context.Context, _ membership.Node, request []byte, w io.Writer) error {
-	var q backlogRequest
-	if err := wire.Unmarshal(request, &q); err != nil {
-		return err
-	}
-	if q.Check {
-		return m.checkWanted(&q)
-	}
+// servePage is the transfer.Holder of remainders. One that is released or unknown is empty: its entries are forwarded.
+func (m *Migrator) servePage(_ membership.Node, q transfer.Request) (*transfer.Page, error) {
 	var b store.Batch
 	m.mu.Lock()
 	r := m.remainders[q.ID]
@@ -161,25 +142,34 @@ func (m *Migrator) serveBacklog(_ context.Context, _ membership.Node, request []
 	}
 	m.mu.Unlock()
 	if err := m.node.Commit(&b); err != nil { // also if b is empty: this incarnation may have been replaced
-		return err
+		return nil, err
 	}
-	p := &page{Through: q.UpTo}
-	if r != nil {
-		err := m.awaitAppends(r)
-		if err == nil {
-			p, err = m.readPage(r.key(), q.After, q.UpTo)
-		}
-		if err != nil {
-			return err
-		}
-		p.Inbound = nil // the session has taken them along
+	if r == nil {
+		return &transfer.Page{Through: q.UpTo}, nil
 	}
-	_, err := w.Write(wire.Marshal(p))
-	return err
+	if err := m.awaitAppends(r); err != nil {
+		return nil, err
+	}
+	p, err := m.transfers.Read(r.key(), q.After, q.UpTo)
+	p.Inbound = nil // the session has taken them along
+	return p, err
 }
 
-// checkWanted returns errWanted if a session of this node lists a remainder, or is migrating and may take the list along.
-func (m *Migrator) checkWanted(q *backlogRequest) error {
+// wantedRequest is the request of call.Wanted, which the holder of a remainder sends.
+type wantedRequest struct {
+	Client string `cbor:"1,keyasint,omitempty"`
+	ID     uint64 `cbor:"2,keyasint,omitempty"` // of the migration that has left the remainder
+}
+
+var errWanted = errors.New("the backlog is wanted")
+
+// serveWanted handles call.Wanted. The answer is errWanted if a session of this node lists the remainder, or is migrating and may take
+// the list along.
+func (m *Migrator) serveWanted(_ context.Context, _ membership.Node, request []byte, _ io.Writer) error {
+	var q wantedRequest
+	if err := wire.Unmarshal(request, &q); err != nil {
+		return err
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	lists := func(segment migration.Segment) bool { return segment.Holder.ID == q.ID }
@@ -276,9 +266,9 @@ func (m *Migrator) orphaned(r *remainder) bool {
 	}
 	ctx, cancel := context.WithTimeout(m.node.Context, orphanInterval)
 	defer cancel()
-	request := wire.Marshal(backlogRequest{Client: r.Client, ID: r.ID, Check: true})
+	request := wire.Marshal(wantedRequest{Client: r.Client, ID: r.ID})
 	return view.Reachable && errors.Join(call.Each(nodes, func(n membership.Node) error {
-		return m.calls.Call(ctx, n, call.Backlog, request, nil)
+		return m.calls.Call(ctx, n, call.Wanted, request, nil)
 	})...) == nil
 }
 
@@ -297,7 +287,7 @@ func (m *Migrator) forward(r *remainder) error {
 		if ended && !m.node.Sleep(m.node.Context, local.Patience) {
 			return m.node.Context.Err()
 		}
-		err := m.eachPage(r.key(), after, r.UpTo, func(p *page) error {
+		err := m.transfers.Each(r.key(), after, r.UpTo, func(p *transfer.Page) error {
 			if err := m.awaitRoom(r.Client); err != nil {
 				return err
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
+	"github.com/lunemq/lunemq/cluster/handover/transfer"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
@@ -135,7 +136,7 @@ func (w *worker) surrender(old table.Facts) {
 		if !ok {
 			return
 		}
-		err := m.eachPage(w.session.key, after, upTo, func(p *page) error {
+		err := m.transfers.Each(w.session.key, after, upTo, func(p *transfer.Page) error {
 			for _, e := range p.Entries {
 				w.batch.Add(store.Op{Kind: store.Complete, Key: w.session.key, Entry: e})
 				if !e.Released {

@@ -3,12 +3,14 @@ package migrator
 import (
 	"cmp"
 	"time"
+
+	"github.com/lunemq/lunemq/cluster/handover/transfer"
 )
 
 // In a reconnect storm, the clients that wait for CONNACK go first. The members switch to the new owners afterwards, which is a
 // third of the work. Until then their messages come by way of the old owner, which must have replicas.
 const (
-	// defaultStormSize is the number of migrations from one source at a time that make a storm.
+	// defaultStormSize is the number of migrations in one lane at a time that make a storm.
 	defaultStormSize = 128
 	// stormOver is the time without an eighth of so many after which the storm has ended.
 	stormOver = 250 * time.Millisecond
@@ -18,7 +20,7 @@ const (
 	switchInterval = 50 * time.Millisecond
 )
 
-// storm has the postponed switches of one source. Guarded by Migrator.mu.
+// storm has the postponed switches of one lane. Guarded by Migrator.mu.
 type storm struct {
 	seen    time.Time
 	waiting []postponement // oldest first
@@ -31,9 +33,9 @@ type postponement struct {
 
 // postponeInStorm postpones the switch to a session that has just arrived, if there is a storm. Called with the lock held.
 func (s *session) postponeInStorm() {
-	m, from, now := s.migrator, s.source(s.turn.owner), time.Now()
+	m, from, now := s.migrator, s.lane(s.turn.owner), time.Now()
 	x, running, size := m.storms[from], m.windows[from].running, cmp.Or(m.node.StormSize, defaultStormSize)
-	if x == nil && running >= size && m.node.HasReplicas(from.node) {
+	if x == nil && running >= size && m.node.HasReplicas(from.Node) {
 		x = &storm{}
 		m.storms[from] = x
 		m.node.Go(func() { m.resumeSwitches(from) })
@@ -70,7 +72,7 @@ func (s *session) resumeSwitch() {
 }
 
 // resumeSwitches runs until no switch of a storm is postponed.
-func (m *Migrator) resumeSwitches(from source) {
+func (m *Migrator) resumeSwitches(from transfer.Lane) {
 	for more := true; more && m.node.Sleep(m.node.Context, switchInterval); {
 		m.mu.Lock()
 		x := m.storms[from]

@@ -5,10 +5,11 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
+	"github.com/lunemq/lunemq/cluster/handover/transfer"
 )
 
 func TestWindow_OfEachMountpoint(t *testing.T) {
-	m := &Migrator{windows: map[source]window{}}
+	m := &Migrator{windows: map[transfer.Lane]window{}}
 	begins := func(mountpoint string) bool {
 		s := &session{migrator: m, key: mqtt.SessionKey{Mountpoint: mountpoint}, working: true}
 		s.ask(step{Effect: &migration.Effect{To: 2}})

@@ -22,6 +22,7 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
+	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
 // database is the target of a sink on all nodes, for the topic a.
@@ -225,11 +226,11 @@ func TestSpool_MovesWhenItsNodeLeavesUnderLoad(t *testing.T) {
 	})
 }
 
-// onReceipt returns a clustertest.Options.Disk that calls strike once, when a node commits a parcel.
-func onReceipt(strike *atomic.Pointer[func()]) func(*store.Batch) {
+// onImport returns a clustertest.Options.Disk that calls strike once, when a node commits a parcel.
+func onImport(strike *atomic.Pointer[func()]) func(*store.Batch) {
 	return func(b *store.Batch) {
 		if slices.ContainsFunc(b.Ops, func(op store.Op) bool {
-			return op.Kind == store.PutRetained && strings.HasPrefix(op.Message.Topic, store.SpoolPrefix+"i")
+			return op.Kind == store.PutRetained && strings.HasPrefix(op.Message.Topic, format.Cursor)
 		}) {
 			if f := strike.Swap(nil); f != nil {
 				(*f)()
@@ -243,7 +244,7 @@ func TestSpool_MoveIsInterrupted(t *testing.T) {
 	for _, fault := range []string{"link", "sender"} {
 		synctest.Test(t, func(t *testing.T) {
 			var strike atomic.Pointer[func()]
-			x, db := openWithSink(t, 2, clustertest.Options{Disk: onReceipt(&strike)})
+			x, db := openWithSink(t, 2, clustertest.Options{Disk: onImport(&strike)})
 			n := x.Node(2)
 			db.down.Store(true)
 			for i := range 50 {
@@ -264,7 +265,7 @@ func TestSpool_MoveIsInterrupted(t *testing.T) {
 			}
 			scenario.Converge(x)
 			db.publish(n.Node, "a", "after", 0)
-			if db.check(t, 0); !slices.Contains(db.acked, "after") || n.Control().Spools().Outbox() != nil {
+			if db.check(t, 0); !slices.Contains(db.acked, "after") || len(n.Control().Spools().Parcels()) > 0 {
 				t.Errorf("%s: the node has not resumed", fault)
 			}
 		})
@@ -278,7 +279,7 @@ func TestSpool_ReceiverLeaves(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var strike atomic.Pointer[func()]
-				x, db := openWithSink(t, 3, clustertest.Options{Disk: onReceipt(&strike)})
+				x, db := openWithSink(t, 3, clustertest.Options{Disk: onImport(&strike)})
 				sender, receiver := x.Node(3), x.Node(1)
 				db.publish(sender.Node, "$delayed/60/a", "delayed", 0)
 				x.Node(2).LowDisk(true) // so that it declines

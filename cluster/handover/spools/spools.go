@@ -4,120 +4,77 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/cluster/forward/members"
+	"github.com/lunemq/lunemq/cluster/handover/transfer"
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
 )
 
-// Mover moves the spools of this node, and takes those of others. Safe for concurrent use.
+// Mover moves the entries of this node's spools, and takes those of others. Safe for concurrent use.
 type Mover struct {
-	node    *local.Node
-	members *members.Members
-	calls   *call.Calls
-	set     *spool.Set
-	leaving atomic.Bool
+	node      *local.Node
+	members   *members.Members
+	calls     *call.Calls
+	transfers *transfer.Transfers
+	set       *spool.Set
+	leaving   atomic.Bool
 
-	sending sync.Mutex    // held while a parcel is sent, so that it is not taken back meanwhile
-	sentTo  atomic.Uint64 // the node that may have the parcel in the outbox, 0 = none
-
-	mu      sync.Mutex // guards what follows, and the senders
-	senders map[membership.Node]*sender
+	mu       sync.Mutex         // guards what follows
+	outboxes map[uint64]*outbox // transfers from this node, by ID
+	cursors  map[uint64]*cursor // transfers to it
 }
 
 // New returns the mover of a node, and connects its services with the other nodes.
-func New(n *local.Node, m *members.Members, calls *call.Calls) (*Mover, error) {
-	x := &Mover{node: n, members: m, calls: calls, set: n.Services.Spools(), senders: map[membership.Node]*sender{}}
-	if err := x.readSenders(); err != nil {
+func New(n *local.Node, m *members.Members, calls *call.Calls, transfers *transfer.Transfers) (*Mover, error) {
+	x := &Mover{node: n, members: m, calls: calls, transfers: transfers, set: n.Services.Spools(),
+		outboxes: map[uint64]*outbox{}, cursors: map[uint64]*cursor{}}
+	if err := x.readCursors(); err != nil {
 		return nil, err
 	}
-	if p := x.set.Outbox(); p != nil {
-		x.sentTo.Store(p.To)
+	for _, p := range x.set.Parcels() {
+		x.addOutbox(p.Transfer, membership.Node(p.To), p.Target).parcel = p
 	}
-	calls.Handle(call.Outbox, x.serveOutbox)
-	calls.Handle(call.Parcel, x.receive)
+	transfers.Hold(transfer.Outbox, x.servePage)
+	calls.Handle(call.Offer, x.serveOffer)
 	calls.Handle(call.Service, x.serve)
 	n.Services.Connect(x)
 	return x, nil
 }
 
-// Start continues the moves that an earlier incarnation has taken part in. It is called once, before links open.
+// Start continues the transfers that an earlier incarnation has taken part in. It is called once, before links open.
 func (x *Mover) Start() {
+	for _, o := range x.unfinished() {
+		x.node.Go(func() { x.keepFinishing(o) })
+	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for n, s := range x.senders {
-		x.node.Go(func() { x.settle(n, s) })
+	for _, c := range x.cursors {
+		c.settling = true
+		x.node.Go(func() { x.settle(c) })
 	}
-	x.node.Go(x.finish)
 }
 
-// receive handles call.Parcel. The answer is empty, or the reason why this node declines the parcel. An empty parcel
-// only asks for that.
-func (x *Mover) receive(_ context.Context, from membership.Node, parcel []byte, w io.Writer) error {
-	err := x.set.Declines(x.leaving.Load())
-	if len(parcel) > 0 {
-		err = x.importFrom(from, parcel)
+// Forward moves the oldest entries of a spool to one of another node, see core.Node.Forward.
+func (x *Mover) Forward(ctx context.Context, from *spool.Spool, node, into string) error {
+	m, found := x.node.Directory.View().Named(node)
+	if !found {
+		return fmt.Errorf("%s is not a member of the cluster", node)
 	}
-	if errors.Is(err, spool.ErrDeclined) {
-		_, err = io.WriteString(w, err.Error())
-	}
-	return err
-}
-
-// retryAfter is the time between two attempts to finish an interrupted move.
-const retryAfter = time.Second
-
-// finish sends the parcel of an interrupted move, if there is one, until it has a result or the node stops.
-func (x *Mover) finish() {
-	for p := x.set.Outbox(); p != nil && p == x.set.Outbox(); {
-		if _, err := x.send(x.node.Context, p); err == nil || !x.node.Sleep(x.node.Context, retryAfter) {
-			return
+	t := spool.Forwarded(into)
+	for _, o := range x.unfinished() {
+		if o.to == m.ID && o.target == t { // it has the older entries
+			if err := x.finish(ctx, o); err != nil {
+				return err
+			}
 		}
 	}
-}
-
-// send sends a parcel to its node. If that declines it or is no longer a member, send takes it back and says why. After
-// an error the parcel is still on its way.
-func (x *Mover) send(ctx context.Context, p *spool.Parcel) (declined string, err error) {
-	x.sending.Lock()
-	defer x.sending.Unlock()
-	if x.set.Outbox() != p {
-		return "", nil
-	}
-	x.sentTo.Store(p.To)
-	to := membership.Node(p.To)
-	if _, is := x.node.Directory.View().Member(to); !is || to == x.node.Self {
-		declined = "not another member of the cluster"
-	} else if declined, err = x.offer(ctx, to, p.Data); err != nil {
-		return "", err
-	}
-	if declined != "" {
-		err = x.set.TakeBack(p)
-	} else {
-		err = x.set.Delivered(p)
-	}
-	if err == nil {
-		x.sentTo.Store(0)
-	}
-	return declined, err
-}
-
-// offer calls receive on a node.
-func (x *Mover) offer(ctx context.Context, to membership.Node, parcel []byte) (declined string, err error) {
-	if !x.members.Linked(to) {
-		return "", call.ErrNoLink
-	}
-	err = x.calls.Call(ctx, to, call.Parcel, parcel, func(part []byte) error {
-		declined = string(part)
-		return nil
-	})
-	return declined, err
+	_, err := x.send(ctx, m.ID, t, func(a spool.Address) (*spool.Parcel, error) { return from.Export(a, t) })
+	return err
 }
 
 // Begin ends the services of this node, which is about to leave. The caller calls Abort if it stays.
@@ -134,7 +91,6 @@ func (x *Mover) Abort() {
 	x.leaving.Store(false)
 	x.set.Seal(false)
 	x.node.Services.Resume()
-	x.node.Go(x.finish)
 }
 
 // Remaining returns the number of entries on this node.
@@ -149,51 +105,44 @@ const sealBelow = 8 << 20
 // Move moves all spools, after Begin. It returns what remains to be done, "" = nothing: then the spools are empty and
 // refuse new messages.
 func (x *Mover) Move(ctx context.Context) (remains string) {
-	to := x.node.Self // until a node is needed; Export then only confirms that there is nothing to move
-	for ctx.Err() == nil {
-		entries, bytes := x.set.Backlog()
-		if entries > 0 && to == x.node.Self {
-			var err error
-			if to, err = x.choose(ctx); err != nil {
-				return x.remains(err.Error())
-			}
+	for _, o := range x.unfinished() {
+		if err := x.finish(ctx, o); err != nil {
+			return x.unconfirmedBy(o.to, err)
 		}
-		if bytes < sealBelow {
+	}
+	targets, refusal := x.targets(), "no other node is reachable"
+	for accepted := false; ctx.Err() == nil; {
+		if entries, bytes := x.set.Backlog(); entries == 0 || accepted && bytes < sealBelow {
 			x.set.Seal(true)
 		}
-		p, empty, err := x.set.Export(uint64(to))
-		switch {
+		switch empty, final, err := x.set.Empty(); {
 		case err != nil:
 			return x.remains(err.Error())
-		case empty:
+		case final:
 			return ""
-		case p == nil:
+		case empty:
 			return "messages are still being stored in its spools"
+		case len(targets) == 0:
+			return x.remains(refusal)
 		}
-		switch declined, err := x.send(ctx, p); {
-		case ctx.Err() != nil:
-		case err != nil:
-			return x.remains(fmt.Sprintf("%s has not confirmed the last of them: %v", x.node.NameOf(membership.Node(p.To)), err))
-		case declined != "":
-			return x.remains(x.node.NameOf(membership.Node(p.To)) + ": " + declined)
+		switch finished, err := x.send(ctx, targets[0], "", x.set.Export); {
+		case err == nil || ctx.Err() != nil:
+			accepted = true
+		case !finished:
+			return x.unconfirmedBy(targets[0], err)
+		default:
+			targets, refusal = targets[1:], fmt.Sprintf("%s: %v", x.node.NameOf(targets[0]), err)
 		}
 	}
 	return x.remains("the time was too short, see --timeout")
 }
 
-// choose returns a node that takes parcels. It asks first, because a parcel that comes back loses its place in the order.
-func (x *Mover) choose(ctx context.Context) (membership.Node, error) {
-	err := errors.New("no other node is reachable")
-	for _, n := range x.targets() {
-		var declined string
-		if declined, err = x.offer(ctx, n, nil); err == nil && declined == "" {
-			return n, nil
-		} else if err == nil {
-			err = errors.New(declined)
-		}
-		err = fmt.Errorf("%s: %w", x.node.NameOf(n), err)
+func (x *Mover) unconfirmedBy(n membership.Node, err error) string {
+	why := fmt.Sprintf("%s has not confirmed the last of them: %v", x.node.NameOf(n), err)
+	if errors.Is(err, call.ErrNoLink) {
+		why += "; start it, or if it is lost permanently, remove it with cluster leave node=" + x.node.NameOf(n)
 	}
-	return 0, err
+	return x.remains(why)
 }
 
 func (x *Mover) remains(why string) string {

@@ -102,6 +102,7 @@ type Services interface {
 type Peers = interface {
 	Others() []string
 	Call(ctx context.Context, node, service string, request []byte) (answer []byte, served bool, err error)
+	Forward(ctx context.Context, from *spool.Spool, node, into string) error
 }
 
 // Replication describes the replicas of the nodes' stores. Immutable.

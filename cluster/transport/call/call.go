@@ -26,14 +26,14 @@ const (
 	Command                 // commands
 	Follow                  // commands
 	Records                 // records
-	Parcel                  // spools
+	Offer                   // spools
 	Service                 // spools
-	Backlog                 // migrator
+	Wanted                  // migrator
 	WillWaits               // sessions
 	Lease                   // lease
 	Takers                  // routes
 	Orphans                 // recovery
-	Outbox                  // spools
+	Page                    // transfer
 	methods
 )
 

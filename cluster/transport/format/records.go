@@ -26,12 +26,12 @@ const (
 	Former             = "u" // migrator: the subscriptions of a session that has left
 	Segments           = "s" // migrator: the parts of a session's queue that earlier owners still store
 	Drain              = "x" // recovery: the subscriptions of a session that was replaced
-	Sender             = "o" // spools: a node may not know that its last parcel has arrived here
+	Cursor             = "c" // spools: a parcel has arrived here, and its holder may not know that
 )
 
 // OfMember returns the letters of records that are valid only for the member that wrote them.
 func OfMember() []string {
-	return []string{GossipRecord, GossipPage, GossipMarks, Lease, LinkMark, Peer, Migration, NextOwnership, Former, Segments, Drain, Sender}
+	return []string{GossipRecord, GossipPage, GossipMarks, Lease, LinkMark, Peer, Migration, NextOwnership, Former, Segments, Drain, Cursor}
 }
 
 // NodeName returns the beginning of the name of a record about a node.

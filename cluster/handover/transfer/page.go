@@ -1,4 +1,4 @@
-package migrator
+package transfer
 
 import (
 	"cmp"
@@ -12,24 +12,27 @@ import (
 // defaultPageSize is about how many bytes of a queue are read and committed at a time, see local.Parts.QueuePage.
 const defaultPageSize = 256 << 10
 
-func (m *Migrator) pageSize() int { return cmp.Or(m.node.QueuePage, defaultPageSize) }
+// PageSize returns about how many bytes a page of Read has.
+func (t *Transfers) PageSize() int { return cmp.Or(t.node.QueuePage, defaultPageSize) }
 
-// page is the unit in which a queue is read, sent to another node and committed there.
-type page struct {
-	Entries entries `cbor:"1,keyasint,omitempty"`
+// Page is the unit in which a queue is read, sent to another node and committed there.
+type Page struct {
+	Entries Entries `cbor:"1,keyasint,omitempty"`
 	Through uint64  `cbor:"2,keyasint,omitempty"` // the page has all entries up to this number
 	// Inbound has the packet identifiers of QoS 2 messages from the client, only in the last page.
 	Inbound []uint16 `cbor:"3,keyasint,omitempty"`
+	// Spool is the spool.Target of the entries of an Outbox.
+	Spool string `cbor:"4,keyasint,omitempty"`
 }
 
-// readPage returns the first page of a queue's entries above the number after and up to upTo.
-func (m *Migrator) readPage(key mqtt.SessionKey, after, upTo uint64) (*page, error) {
-	p, size := &page{Through: upTo}, 0
-	inbound, err := m.node.Store.Queue(key, after, func(e store.Entry) bool {
+// Read returns the first page of a stored queue's entries above the number after and up to upTo.
+func (t *Transfers) Read(key mqtt.SessionKey, after, upTo uint64) (*Page, error) {
+	p, size := &Page{Through: upTo}, 0
+	inbound, err := t.node.Store.Queue(key, after, func(e store.Entry) bool {
 		switch {
 		case e.Number > upTo:
 			return false
-		case size >= m.pageSize():
+		case size >= t.PageSize():
 			p.Through = e.Number - 1
 			return false
 		}
@@ -42,10 +45,10 @@ func (m *Migrator) readPage(key mqtt.SessionKey, after, upTo uint64) (*page, err
 	return p, err
 }
 
-// eachPage calls f with all pages of such a range. There is at least one.
-func (m *Migrator) eachPage(key mqtt.SessionKey, after, upTo uint64, f func(p *page) error) error {
+// Each calls f with all pages of such a range. There is at least one.
+func (t *Transfers) Each(key mqtt.SessionKey, after, upTo uint64, f func(p *Page) error) error {
 	for {
-		p, err := m.readPage(key, after, upTo)
+		p, err := t.Read(key, after, upTo)
 		if err != nil {
 			return err
 		}
@@ -56,11 +59,11 @@ func (m *Migrator) eachPage(key mqtt.SessionKey, after, upTo uint64, f func(p *p
 	}
 }
 
-// entries are the messages of a page.
-type entries []store.Entry
+// Entries are the messages of a page.
+type Entries []store.Entry
 
-// size returns the sum of their mqtt.Message.Size.
-func (list entries) size() (bytes int) {
+// Size returns the sum of their mqtt.Message.Size.
+func (list Entries) Size() (bytes int) {
 	for i := range list {
 		bytes += list[i].Message.Size()
 	}
@@ -68,7 +71,7 @@ func (list entries) size() (bytes int) {
 }
 
 // MarshalCBOR encodes the entries as an array of byte strings, see format.AppendEntry.
-func (list entries) MarshalCBOR() ([]byte, error) {
+func (list Entries) MarshalCBOR() ([]byte, error) {
 	encoded := make([][]byte, len(list))
 	for i := range list {
 		encoded[i] = format.AppendEntry(nil, &list[i])
@@ -77,12 +80,12 @@ func (list entries) MarshalCBOR() ([]byte, error) {
 }
 
 // UnmarshalCBOR is the inverse of MarshalCBOR.
-func (list *entries) UnmarshalCBOR(data []byte) error {
+func (list *Entries) UnmarshalCBOR(data []byte) error {
 	var encoded [][]byte
 	if err := wire.Unmarshal(data, &encoded); err != nil {
 		return err
 	}
-	*list = make(entries, len(encoded))
+	*list = make(Entries, len(encoded))
 	for i := range encoded {
 		r := format.Read(encoded[i])
 		(*list)[i] = r.Entry()
