@@ -141,8 +141,46 @@ func TestTLS_LimitsInputWithoutData(t *testing.T) {
 
 	near, far := net.Pipe()
 	defer near.Close()
-	go func() { _, _ = far.Write(data) }()
+	go func() { _, _ = far.Write(bytes.Repeat([]byte{0xFF}, len(data))) }()
 	if n, err := io.Copy(io.Discard, &handshakeConn{Conn: near}); !errors.Is(err, errNoData) || n > 2*maxWithoutData {
 		t.Errorf("%v after %d bytes", err, n)
 	}
+}
+
+// TestTLS_LimitsRecordsWithoutData: any number of small records with data passes, however they are cut. Those between them are limited.
+func TestTLS_LimitsRecordsWithoutData(t *testing.T) {
+	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.TLS.CAFile = "" })
+	data := make([]byte, 5000)
+	client := tls.Client(dial(t, x.Listener), x.ca.Client())
+	go func() {
+		for i := range data {
+			_, _ = client.Write(data[i : i+1])
+		}
+	}()
+	a := next(t, x.arrivals)
+	defer a.Close()
+	if !readFull(t, a.Conn, make([]byte, len(data)), string(data)) {
+		t.Error("the data has not arrived")
+	}
+
+	synctest.Test(t, func(t *testing.T) {
+		var in input
+		send := func(others int) error {
+			for range others {
+				for piece := range slices.Chunk(bytes.Repeat([]byte{23, 3, 3, 0, 2, 0, 0}, 2), 3) {
+					in.count(piece)
+				}
+				in.delivered()
+			}
+			return in.check()
+		}
+		for range 3 {
+			if time.Sleep(time.Second); send(maxOtherRecords) != nil {
+				t.Fatal("input within the limit is refused")
+			}
+		}
+		if err := send(1); !errors.Is(err, errOtherRecords) {
+			t.Errorf("above the limit: %v", err)
+		}
+	})
 }

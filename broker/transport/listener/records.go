@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"sync"
+	"time"
 
 	"golang.org/x/crypto/cryptobyte"
 )
@@ -70,17 +71,77 @@ type tlsConn struct {
 	mu    sync.Mutex // held during Write, so that concurrent WebSocket frames do not interleave
 }
 
-// maxWithoutData is how many bytes a client may send after the handshake without any application data: more than the largest record.
-// crypto/tls would buffer up to 256 kB of a handshake message.
-const maxWithoutData = 24 << 10
+// Limits of what a client sends after the handshake.
+const (
+	// maxWithoutData is how many bytes may come without any application data: more than the largest record. crypto/tls would buffer up to
+	// 256 kB of a handshake message.
+	maxWithoutData = 24 << 10
+	// maxOtherRecords is how many records without application data may come in a second. Each key update derives keys, outside any limit of
+	// a tenant.
+	maxOtherRecords = 20
+)
 
-var errNoData = fmt.Errorf("tls: the client has sent more than %d bytes without application data", maxWithoutData)
+var (
+	errNoData       = fmt.Errorf("tls: the client has sent more than %d bytes without application data", maxWithoutData)
+	errOtherRecords = fmt.Errorf("tls: the client has sent more than %d records without application data in a second", maxOtherRecords)
+)
 
-// Read fails with errNoData.
+// input follows the encrypted records of a client, to enforce these limits.
+type input struct {
+	second  int64 // since 1970, in which others were counted
+	others  int32 // records without application data
+	bytes   int32 // since the last application data
+	records int32 // that are complete, and have not yielded data
+	// Of the present record:
+	header uint8  // bytes that have come of its header
+	length uint16 // bytes of its body that are missing, once the header is complete
+}
+
+// count is called with all bytes that crypto/tls reads.
+func (in *input) count(p []byte) {
+	in.bytes += int32(len(p))
+	for len(p) > 0 {
+		if in.header < recordHeader { // it ends with the length
+			in.header, in.length, p = in.header+1, in.length<<8|uint16(p[0]), p[1:]
+		} else {
+			n := min(len(p), int(in.length))
+			in.length, p = in.length-uint16(n), p[n:]
+		}
+		if in.header == recordHeader && in.length == 0 {
+			in.header = 0
+			in.records++
+		}
+	}
+}
+
+// forget exempts the input so far, which is part of the handshake.
+func (in *input) forget() { in.bytes, in.records = 0, 0 }
+
+// delivered is called when crypto/tls has returned application data. That is from one record.
+func (in *input) delivered() { in.bytes, in.records = 0, max(0, in.records-1) }
+
+// check returns errNoData, errOtherRecords or nil. It is called when crypto/tls reads, and so has processed all complete records.
+func (in *input) check() error {
+	if in.records > 0 {
+		if now := time.Now().Unix(); now != in.second {
+			in.second, in.others = now, 0
+		}
+		in.others, in.records = in.others+in.records, 0
+	}
+	switch {
+	case in.bytes > maxWithoutData:
+		return errNoData
+	case in.others > maxOtherRecords:
+		return errOtherRecords
+	}
+	return nil
+}
+
+// Read fails with errNoData or errOtherRecords.
 func (c *tlsConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 {
-		c.below.withoutData = 0
+		c.below.input.delivered()
 	}
 	return n, err
 }

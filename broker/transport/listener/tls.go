@@ -128,7 +128,7 @@ type handshakeConn struct {
 	writes   int               // flights written during the handshake
 	retried  bool              // a HelloRetryRequest was sent
 
-	withoutData int32 // after the handshake, the bytes read since the last application data
+	input input
 }
 
 // helloRetry is in a ServerHello that asks the client to start again with another curve.
@@ -170,15 +170,17 @@ func (c *handshakeConn) Read(p []byte) (int, error) {
 	if len(c.unread) > 0 {
 		n := copy(p, c.unread)
 		c.unread = c.unread[n:]
+		c.input.count(p[:n])
 		return n, nil
 	}
-	if c.withoutData > maxWithoutData {
-		return 0, errNoData
+	if c.received != nil {
+		c.input.forget()
+	} else if err := c.input.check(); err != nil {
+		return 0, err
 	}
 	n, err := c.Conn.Read(p)
-	if c.received == nil {
-		c.withoutData += int32(n)
-	} else if err == nil {
+	c.input.count(p[:n])
+	if c.received != nil && err == nil {
 		if err = c.received(n); err != nil {
 			return 0, err
 		}
