@@ -316,16 +316,23 @@ func (s *Schedule) Delete(ctx context.Context, match func(*Entry) bool) (total i
 
 // deletePage is Delete for the page that follows a number. last is where the next one begins.
 func (s *Schedule) deletePage(after uint64, match func(*Entry) bool) (n int, last uint64, err error) {
-	s.releasing.Lock()
-	defer s.releasing.Unlock()
+	other := func(e Entry) bool { return !match(&e) }
 	list, err := s.page(after, math.MaxUint64, pageEntries, pageBytes)
 	if err != nil || len(list) == 0 {
 		return 0, math.MaxUint64, err
 	}
 	last = list[len(list)-1].Number
-	list = slices.DeleteFunc(list, func(e Entry) bool { return !match(&e) })
-	if len(list) == 0 {
+	if list = slices.DeleteFunc(list, other); len(list) == 0 { // a search alone holds up no lane
 		return 0, last, nil
+	}
+	s.releasing.Lock()
+	defer s.releasing.Unlock()
+	list, err = s.page(list[0].Number-1, last, pageEntries, pageBytes) // some may have been released, and others added
+	if len(list) > 0 {
+		last = list[len(list)-1].Number
+	}
+	if list = slices.DeleteFunc(list, other); err != nil || len(list) == 0 {
+		return 0, last, err
 	}
 	var b store.Batch
 	s.removeInto(list, &b)
