@@ -184,8 +184,11 @@ func (h *Host) RecheckAdmission() (disconnected int) {
 }
 
 // ForgetRefusals makes the broker ask the plugins again about logins that it has just refused, see
-// login_refusal_memory. A plugin calls it when it has learned of new users or keys. Review and reloads do the same.
-func (h *Host) ForgetRefusals() { h.broker.core.Server.ForgetRefusals() }
+// login_refusal_memory. A plugin calls it when it has learned of new users or keys. Review and reloads do the same. With mountpoints, it
+// affects only the listeners of those.
+func (h *Host) ForgetRefusals(mountpoints ...string) {
+	h.broker.core.Server.ForgetRefusals(mountpoints...)
+}
 
 // Reauthorize calls auth_on_subscribe for each subscription of a client, and removes those that are refused. It
 // returns immediately.

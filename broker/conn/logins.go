@@ -436,8 +436,9 @@ func (a LoginAttempt) register(ctx context.Context, e *endpoint, chain *hook.Cha
 	return v, mod
 }
 
-// ForgetRefusals empties the memory of refused logins, so that the plugins are asked about each one again.
-func (s *Server) ForgetRefusals() { s.refusals.Clear() }
+// ForgetRefusals empties the memory of refused logins, so that the plugins are asked about each one again. With mountpoints, it affects only
+// the listeners of those.
+func (s *Server) ForgetRefusals(mountpoints ...string) { s.refusals.Clear(mountpoints...) }
 
 // End records the verdict; nil means that there is none. gone reports whether the client has left. Only
 // the first call has an effect, so a deferred End(nil, nil) covers panics.

@@ -354,7 +354,11 @@ const (
 // plugin permits it. It returns immediately. Once the broker is ready and all sessions have been checked,
 // it calls done, which may be nil.
 func (b *Broker) Review(x hook.Revocation, done func()) {
-	b.Server.ForgetRefusals() // the change may also have added users
+	var mountpoints []string
+	if c, ok := x.(hook.Confined); ok {
+		mountpoints = []string{c.Mountpoint()}
+	}
+	b.Server.ForgetRefusals(mountpoints...) // the change may also have added users
 	b.finishing.Go(func() {
 		b.reviewer(x, done)()
 		if c, ok := x.(hook.Confined); ok {

@@ -27,13 +27,16 @@ type Refusals[V any] struct {
 	mu       sync.Mutex
 	refused  recent[*refusal[V]] // by Check.exact and by Check.anyClient
 	accepted recent[struct{}]    // by Check.anyClient
-	cleared  uint64              // calls of Clear
+	// Calls of Clear are numbered. These are the latest one, the last one for all mountpoints, and later ones for some.
+	clears, cleared uint64
+	clearedIn       map[string]uint64
 }
 
 type refusal[V any] struct {
 	answer  V
 	at      time.Time // of the last check
 	count   int
+	cleared uint64 // that of its Check
 	clients uint64 // a bit for each client identifier, by its digest
 }
 
@@ -49,14 +52,23 @@ const (
 type Check[V any] struct {
 	refusals         *Refusals[V]
 	exact, anyClient uint64 // digests, with and without the client identifier
-	cleared          uint64
+	mountpoint       string
+	cleared          uint64 // the last call of Clear for it, at the time of Recall
+}
+
+// refusal returns what is remembered under a digest, or nil. Called with the lock held.
+func (c *Check[V]) refusal(key uint64) *refusal[V] {
+	if x, _ := c.refusals.refused.get(key); x != nil && x.cleared == c.cleared {
+		return x
+	}
+	return nil
 }
 
 // Begin returns the check for a login.
 func (r *Refusals[V]) Begin(x Credentials) Check[V] {
 	id := x.ClientID
 	x.ClientID = ""
-	c := Check[V]{refusals: r, anyClient: digest(x)}
+	c := Check[V]{refusals: r, mountpoint: x.Mountpoint, anyClient: digest(x)}
 	c.exact = digest([2]uint64{c.anyClient, digest(id)})
 	return c
 }
@@ -66,11 +78,11 @@ func (c *Check[V]) Recall(now time.Time, memory time.Duration) (answer V, refuse
 	r := c.refusals
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c.cleared = r.cleared
-	if x, _ := r.refused.get(c.exact); x != nil && x.count >= repeatAfter && now.Sub(x.at) < memory {
+	c.cleared = max(r.cleared, r.clearedIn[c.mountpoint])
+	if x := c.refusal(c.exact); x != nil && x.count >= repeatAfter && now.Sub(x.at) < memory {
 		return x.answer, true
 	}
-	if x, _ := r.refused.get(c.anyClient); x != nil && bits.OnesCount64(x.clients) >= repeatAfterClients && now.Sub(x.at) < memory {
+	if x := c.refusal(c.anyClient); x != nil && bits.OnesCount64(x.clients) >= repeatAfterClients && now.Sub(x.at) < memory {
 		if _, accepted := r.accepted.get(c.anyClient); !accepted {
 			return x.answer, true
 		}
@@ -83,13 +95,13 @@ func (c *Check[V]) Refused(now time.Time, memory time.Duration, answer V) {
 	r := c.refusals
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if c.cleared != r.cleared {
+	if c.cleared != max(r.cleared, r.clearedIn[c.mountpoint]) {
 		return
 	}
 	for _, key := range [...]uint64{c.exact, c.anyClient} {
-		x, _ := r.refused.get(key)
+		x := c.refusal(key)
 		if x == nil || now.Sub(x.at) > streak*memory {
-			x = new(refusal[V])
+			x = &refusal[V]{cleared: c.cleared}
 		}
 		x.answer, x.at, x.count, x.clients = answer, now, x.count+1, x.clients|1<<(c.exact%64)
 		r.refused.put(key, x, maxRefusals)
@@ -106,10 +118,19 @@ func (c *Check[V]) Accepted() {
 	r.accepted.put(c.anyClient, struct{}{}, maxRefusals)
 }
 
-// Clear forgets all logins.
-func (r *Refusals[V]) Clear() {
+// Clear forgets the refusals in some mountpoints, or without any all logins.
+func (r *Refusals[V]) Clear(mountpoints ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.refused, r.accepted = recent[*refusal[V]]{}, recent[struct{}]{}
-	r.cleared++
+	r.clears++
+	if len(mountpoints) == 0 {
+		r.refused, r.accepted, r.cleared, r.clearedIn = recent[*refusal[V]]{}, recent[struct{}]{}, r.clears, nil
+		return
+	}
+	if r.clearedIn == nil {
+		r.clearedIn = map[string]uint64{}
+	}
+	for _, m := range mountpoints {
+		r.clearedIn[m] = r.clears
+	}
 }

@@ -91,4 +91,11 @@ func TestRefusals(t *testing.T) {
 	if _, kept := r.refused.get(slow.exact); kept || !retry(0) {
 		t.Error("a refusal from before Clear is remembered")
 	}
+	count(repeatAfter, retry)
+	if r.Clear("another"); retry(0) {
+		t.Error("Clear for one mountpoint affects another")
+	}
+	if r.Clear(""); count(100, retry) != repeatAfter {
+		t.Error("Clear for a mountpoint does not affect it")
+	}
 }

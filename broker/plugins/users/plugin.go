@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -74,7 +76,9 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		p.roleCount.Update(int64(after.roles))
 		if !e.Initial {
 			p.syncHooks()
-			host.ForgetRefusals()
+			if changed := changedMountpoints(e.Changes); len(changed) > 0 {
+				host.ForgetRefusals(changed...)
+			}
 			p.reviewChanges(before, after, e.Changes, !broker.Core(host.ActiveConfig()).Access.CheckUsernames)
 		}
 	})
@@ -85,6 +89,16 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	return nil
 }
 
+// changedMountpoints returns the mountpoints of changed records.
+func changedMountpoints(changes iter.Seq[shared.Change]) []string {
+	set := map[string]bool{}
+	for c := range changes {
+		_, mountpoint, _ := parseKey(c.Key)
+		set[mountpoint] = true
+	}
+	return slices.Collect(maps.Keys(set))
+}
+
 func (p *plugin) Stop(context.Context) error {
 	p.running.Store(false)
 	return nil
@@ -92,13 +106,16 @@ func (p *plugin) Stop(context.Context) error {
 
 // shape is what the hooks depend on besides the configuration.
 type shape struct {
-	stored  bool // there are users or roles
-	filters bool // messages may be kept from subscribers
+	stored bool // there are users or roles
+	// filters is set if messages may be kept from subscribers. It stays set, because each time all queues are checked, and a tenant could
+	// repeat that.
+	filters bool
 }
 
 func (p *plugin) shape() shape {
-	s := p.current.Load()
-	return shape{stored: s.users+len(s.realms)+len(s.lagging) > 0 || p.importing.Load() != nil, filters: s.filtering > 0}
+	s, built := p.current.Load(), p.built.Load()
+	return shape{stored: s.users+len(s.realms)+len(s.lagging) > 0 || p.importing.Load() != nil,
+		filters: s.filtering > 0 || built != nil && built.filters}
 }
 
 // Hooks returns no hooks while the plugin has nothing to decide, so that it costs nothing then.
