@@ -203,7 +203,7 @@ func (o *Local) recountTenant(g *groups) {
 		online := census{o.node.Router.Online(x.Mountpoint, x.Of), o.node.Router.Roster(x.Mountpoint, x.Of, false)}
 		o.mu.Lock()
 		if online != published && o.counts[key] != nil {
-			o.changed[key] = struct{}{}
+			g.online[key], o.changed[key] = online, struct{}{}
 			marked++
 			if marked == maxRecounted {
 				break
@@ -216,13 +216,25 @@ func (o *Local) recountTenant(g *groups) {
 	}
 }
 
+// largeRoster is the size in bytes, for about 64 members, from which only recountTenant updates the roster of a tenant's group.
+const largeRoster = 576
+
 // countOnline returns route.online for the record of a share group.
-func (o *Local) countOnline(key string, x router.Route) census {
-	count, tenant := o.node.Router.Online, o.node.Registry.Tenants.Of(x.Mountpoint) != nil
-	if tenant {
-		count = o.node.Router.EstimateOnline // the records of all tenants wait; recountTenant corrects it
+func (o *Local) countOnline(key string, x router.Route) (online census) {
+	r := o.node.Router
+	if o.node.Registry.Tenants.Of(x.Mountpoint) == nil {
+		online = census{r.Online(x.Mountpoint, x.Of), r.Roster(x.Mountpoint, x.Of, false)}
+	} else { // the records of all tenants wait; recountTenant corrects this
+		o.mu.Lock()
+		if g := o.groups[x.Mountpoint]; g != nil {
+			online = g.online[key]
+		}
+		o.mu.Unlock()
+		online.count = r.EstimateOnline(x.Mountpoint, x.Of)
+		if len(online.roster) < largeRoster {
+			online.roster = r.Roster(x.Mountpoint, x.Of, true)
+		}
 	}
-	online := census{count(x.Mountpoint, x.Of), o.node.Router.Roster(x.Mountpoint, x.Of, tenant)}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.counts[key] != nil {
