@@ -282,9 +282,9 @@ func (s *State) Push(it mqtt.Queued, l queue.Limits) (dropped mqtt.Queued, ok bo
 
 // PushOffline is Push for a QoS 1 or 2 message of a session without a connection. The message is only in the store
 // afterwards. Exceptions are a queue with lifo, and one page of messages for share groups, which other members can then
-// take at once.
+// take at once, unless the session is Confined.
 func (s *State) PushOffline(it mqtt.Queued, l queue.Limits) (dropped mqtt.Queued, ok bool) {
-	resident := l.LIFO || it.Delivery.Share != nil && s.Queue.Len() < LoadPage && s.Queue.Bytes() < LoadBytes
+	resident := l.LIFO || it.Delivery.Share != nil && !s.Confined && s.Queue.Len() < LoadPage && s.Queue.Bytes() < LoadBytes
 	if s.backlog.len() > 0 || s.stored && !resident {
 		return it, s.appendBacklog(&it, l, false)
 	}

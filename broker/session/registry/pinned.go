@@ -146,9 +146,9 @@ func (c *Client) OverAllowance() bool {
 	return parties != nil && (*parties)[c.reg.Ledger.Party(c.payer)]
 }
 
-// confine sets whether the session is confined, by the last count. A client that keeps up is spared until memory is short.
+// confine sets whether the session is confined, by the last count. A connected client that keeps up is spared until memory is short.
 func (c *Client) confine() {
-	c.st.Confined = c.OverAllowance() && (c.messageBytes() > granule || c.reg.memoryShort())
+	c.st.Confined = c.OverAllowance() && (c.conn == nil || c.messageBytes() > granule || c.reg.memoryShort())
 }
 
 // pins reports whether a confined session must refuse a message, because it cannot wait in the store.

@@ -27,6 +27,7 @@ func (r *intake) enqueue(list []arrival) {
 		bytes += list[i].size()
 	}
 	p.pools.unrouted.Charge(ledger.Mountpoint(ch.mountpoint), bytes)
+	p.node.AddReceived(int(bytes))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if n := len(ch.unrouted); n == 0 || ch.unrouted[n-1].intake != r {

@@ -62,6 +62,8 @@ type Parts struct {
 	InTenantTurn  func(ctx context.Context, mountpoint string, route func()) error
 	ExceedsFanout func(m *mqtt.Message, b *router.Batch) bool
 	MemoryPool    func(name string, divisor int64) *ledger.Pool
+	// AddReceived is the method of pressure.Watch.
+	AddReceived func(bytes int)
 	// Limits returns the limits of an offline client's queue.
 	Limits func() queue.Limits
 	// QueuePage is about how many bytes of a migrating queue are transferred at a time; 0 = 256 KiB.
