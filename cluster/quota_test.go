@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
+	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
 // TestRefuse_AcrossNodes: a full queue takes the message that is on its way, and then other nodes refuse publishers until
@@ -103,6 +105,62 @@ func TestQuota_AbsentNode(t *testing.T) {
 		scenario.Quiesce()
 		if a, b := len(scenario.ReceiveAll(t, c)), len(scenario.ReceiveAll(t, other)); a != 4 || b != 4 {
 			t.Errorf("the sessions got %d and %d of 4 messages", a, b)
+		}
+	})
+}
+
+// TestQuota_QueuesThatMigrate: a tenant fills its quota on one node again and again, and brings the queues to another.
+func TestQuota_QueuesThatMigrate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := withTenant(t, 2, tenancy.DropNew)
+		pub := scenario.Publisher(x, 1)
+		for i, id := range scenario.Numbers(4) {
+			c, _ := x.Node(1).Connect(scenario.Persistent(id))
+			c.Subscribe(mqtt.AtLeastOnce, id)
+			c.Close()
+			scenario.Converge(x)
+			for range 4 {
+				pub.Publish(packet.Publish{Topic: id, QoS: mqtt.AtLeastOnce, Payload: make([]byte, quotaPayload)})
+			}
+			if _, ack := x.Node(2).TryConnect(scenario.Persistent(id)); (ack == nil) != (i == 3) {
+				t.Errorf("queue %d: got %+v", i, ack)
+			}
+			scenario.Converge(x)
+		}
+		if err := x.Node(1).Leave(); err != nil {
+			t.Fatal(err)
+		}
+		if got := len(scenario.ReceiveAll(t, scenario.Reconnect(t, x.Node(2), scenario.Persistent("3")))); got != 4 {
+			t.Errorf("%d messages have arrived", got)
+		}
+	})
+}
+
+// TestQuota_BacklogThatStays: messages that wait for the new owner of their session count where they are stored.
+func TestQuota_BacklogThatStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var trap scenario.Trap
+		x := clustertest.Open(t, 2, clustertest.Options{Set: []string{"listener.tcp.default.mountpoint=acme"}, Disk: trap.Disk})
+		c, pub := scenario.ConnectPair(x, 1, 1)
+		c.Close()
+		scenario.PublishEach(t, pub, slices.Repeat([]string{string(make([]byte, quotaPayload))}, 10)...)
+		trap.OnRecord(format.Segments, func() { x.Node(2).LowDisk(true) })
+		c = scenario.ExpectResumed(t, x.Node(2))
+		expect := func(least, most int64) {
+			t.Helper()
+			scenario.Sleep(5 * time.Second)
+			if n := poolOf(x.Node(1), "queues").UsedIn("acme") / quotaPayload; n < least || n > most {
+				t.Errorf("%d messages are charged, want %d to %d", n, least, most)
+			}
+		}
+		expect(4, 8)
+		x.Node(1).Kill()
+		x.Node(1).Start()
+		expect(4, 8)
+		x.Node(2).LowDisk(false)
+		expect(0, 0)
+		if got := len(scenario.ReceiveAll(t, c)); got != 10 {
+			t.Errorf("%d messages have arrived", got)
 		}
 	})
 }

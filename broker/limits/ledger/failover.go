@@ -38,3 +38,12 @@ func (p *Pool) raised(mountpoint string, limit int64) int64 {
 	nodes := 1 + max(p.ledger.absent.Load(), p.inherited[mountpoint])
 	return min(limit, plenty/nodes) * nodes
 }
+
+// FarAboveLimit reports whether a tenant has more than twice its Budget.TenantLimit, in a pool with Budget.Migrates. That limit includes those
+// of absent nodes.
+func (p *Pool) FarAboveLimit(mountpoint string) bool {
+	limit := p.Budget().TenantLimit(mountpoint)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return limit > 0 && p.tenants[mountpoint]/2 > p.raised(mountpoint, limit)
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 	"unique"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/queue"
@@ -162,6 +163,27 @@ func (c *Client) admitLate(now time.Time, m *mqtt.Message, d mqtt.Delivery) mqtt
 		c.reg.Metrics.DeliveriesTakenOver.Inc(1)
 	}
 	return full
+}
+
+// HoldQueue returns an empty charge for messages of a session that stay in the store after it has left. Without the session, it is
+// that of its mountpoint.
+func (v Migrations) HoldQueue(key mqtt.SessionKey) *ledger.Hold {
+	var payer mqtt.Principal
+	v.r.with(key, func(c *Client) { payer = c.payer })
+	return v.r.pools.queues.Hold(ledger.Payer(key.Mountpoint, payer))
+}
+
+// ErrAboveQuota is the error of MayBringQueue.
+var ErrAboveQuota = errors.New("the tenant has more than twice its max_queued_bytes on this node, so no further queues migrate here; " +
+	"connect to the node that has the session, or raise the limit")
+
+// MayBringQueue returns ErrAboveQuota if a client must not bring a queue with messages to this node. Its tenant could otherwise fill
+// its quota on another node again and again.
+func (v Migrations) MayBringQueue(key mqtt.SessionKey) error {
+	if !v.r.Ledger.NodesAreAbsent() && v.r.pools.queues.FarAboveLimit(key.Mountpoint) {
+		return ErrAboveQuota
+	}
+	return nil
 }
 
 // migrationRoom divides the free disk space for MayStore. Replicas and logs multiply what is copied, and a migration can wait.

@@ -249,14 +249,16 @@ type Wait struct {
 	session  *session
 	then     func(error)
 	began    time.Time
+	resumes  bool
 	named    membership.Node // the owner that Connect or Follow has last asked
 	followed gossip.Stamp    // of the last ownership record that absent has followed
 }
 
 // Connect brings the session of a client here. owner is the node that has claimed it, 0 = none. then is called once,
 // from any goroutine. Without an error the registry has the session, if there is one, and keeps it until Attached. The
-// result is nil if then has been called already. A client has one Wait at a time.
-func (m *Migrator) Connect(client string, owner membership.Node, then func(error)) *Wait {
+// result is nil if then has been called already. A client has one Wait at a time. resumes is set for a connection without clean start, to
+// which the quota of its tenant applies.
+func (m *Migrator) Connect(client string, owner membership.Node, resumes bool, then func(error)) *Wait {
 	m.mu.Lock()
 	if m.sessions[client] == nil && (owner == 0 || owner == m.node.Self) {
 		m.admitted[client] = make(chan struct{})
@@ -266,7 +268,7 @@ func (m *Migrator) Connect(client string, owner membership.Node, then func(error
 	}
 	defer m.mu.Unlock()
 	s := m.get(client)
-	s.wait = &Wait{session: s, then: then, began: time.Now(), named: owner}
+	s.wait = &Wait{session: s, then: then, began: time.Now(), resumes: resumes, named: owner}
 	m.applyEffects(client, m.machine.Connect(client, owner))
 	return s.wait
 }

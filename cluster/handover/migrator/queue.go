@@ -88,6 +88,7 @@ func (m *Migrator) sendQueue(ctx context.Context, from membership.Node, request 
 		all.Messages, all.Bytes = all.Messages-len(head.Entries), all.Bytes-head.Entries.Size()
 	}
 	if r.After < r.UpTo {
+		r.Bytes, r.charge = int64(max(0, all.Bytes)), m.node.Registry.Migrations().HoldQueue(key)
 		backlog = backlog.Split(migration.Former{Node: m.node.Self, ID: id}, r.After, r.UpTo, all.Messages, all.Bytes)
 		s.locked(func() {
 			ok = m.machine.State(client).ID == id
@@ -123,8 +124,14 @@ func (w *worker) fetch(from membership.Node, id uint64) {
 	if w.session.client == nil { // subscribe has failed
 		return
 	}
-	if q := w.session.emptyQueue; q != nil && w.migrations.MayStore(w.session.key, 0) == nil {
+	if q := w.session.emptyQueue; q != nil {
 		m.message(from, q)
+		return
+	}
+	var resumes bool
+	w.session.locked(func() { resumes = w.session.wait != nil && w.session.wait.resumes })
+	if err := w.migrations.MayBringQueue(w.session.key); err != nil && resumes {
+		w.fail(err)
 		return
 	}
 	last, err := w.copyQueue(from, queueRequest{Client: w.session.name, ID: id, OnlySmall: true})

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/gossip"
@@ -30,6 +31,9 @@ type remainder struct {
 	UpTo uint64 `cbor:"4,keyasint,omitempty"`
 	// Orphaned is when the first entry of orphans was stored, in seconds since 1970; 0 for a backlog.
 	Orphaned int64 `cbor:"8,keyasint,omitempty"`
+	// Bytes is the size that the backlog had at first. What is left of it stays charged to its tenant, also after a restart.
+	Bytes  int64        `cbor:"9,keyasint,omitempty"`
+	charge *ledger.Hold // nil unless it is a backlog
 
 	// Guarded by Migrator.mu:
 	After uint64 `cbor:"5,keyasint,omitempty"`
@@ -39,9 +43,10 @@ type remainder struct {
 	unwanted int  // checks in a row in which no node wanted the entries
 	// claimed is the greatest number that a Fetched has named, even if its commit is still in progress.
 	claimed  uint64
-	pending  int  // appended entries that are not committed
-	created  bool // the queue and its record are committed
-	restored bool // an earlier incarnation has created it
+	served   struct{ through, bytes uint64 } // the last page, until it is confirmed
+	pending  int                             // appended entries that are not committed
+	created  bool                            // the queue and its record are committed
+	restored bool                            // an earlier incarnation has created it
 
 	wake chan struct{} // has an element when Released was set
 }
@@ -103,6 +108,8 @@ func (m *Migrator) readRemainders() error {
 			m.orphans[r.Client] = append(m.orphans[r.Client], r)
 		} else {
 			m.remainders[r.ID] = r
+			r.charge = m.node.Registry.Migrations().HoldQueue(format.ParseSession(r.Client))
+			r.charge.Charge(r.Bytes)
 		}
 		return err
 	})
@@ -126,6 +133,7 @@ func (w *worker) leaveBacklog(id uint64) {
 	w.batch.PinRecord(r.key().ClientID, wire.Marshal(r))
 	w.migrator.node.Report(local.Event{Kind: local.BacklogKept, Session: s.key})
 	m.remainders[id] = r
+	r.charge.Charge(r.Bytes)
 	w.batch.Then(func(error) { m.node.Go(func() { m.keep(r) }) }) // it may be released already
 }
 
@@ -137,6 +145,10 @@ func (m *Migrator) servePage(_ membership.Node, q transfer.Request) (*transfer.P
 	if r != nil && !r.Released {
 		r.After, r.unwanted = max(r.After, q.After), 0
 		r.trim(q.After, &b)
+		if r.served.through <= q.After {
+			r.charge.Release(min(int64(r.served.bytes), r.charge.Size()))
+			r.served.bytes = 0
+		}
 	} else {
 		r = nil
 	}
@@ -152,6 +164,9 @@ func (m *Migrator) servePage(_ membership.Node, q transfer.Request) (*transfer.P
 	}
 	p, err := m.transfers.Read(r.key(), q.After, q.UpTo)
 	p.Inbound = nil // the session has taken them along
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	r.served.through, r.served.bytes = p.Through, uint64(p.Entries.Size())
 	return p, err
 }
 
@@ -280,6 +295,7 @@ func (m *Migrator) forward(r *remainder) error {
 	}
 	m.mu.Lock()
 	after, ended := r.After, r.Ended
+	r.charge.Close() // first, so that the receivers have the room
 	m.mu.Unlock()
 	var b store.Batch
 	if after < r.UpTo {

@@ -159,7 +159,8 @@ func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 	}
 	s.Table.Later(func() {
 		s.Wills.Release(reg.name)
-		if w := s.Migrator.Connect(reg.name, owner, func(err error) { s.arrived(reg, err) }); w != nil {
+		resumes := reg.conn != nil && !reg.conn.CleanStart
+		if w := s.Migrator.Connect(reg.name, owner, resumes, func(err error) { s.arrived(reg, err) }); w != nil {
 			s.await(reg, w, c.Volatile || reg.conn != nil && reg.conn.CleanStart)
 		}
 	})
