@@ -322,7 +322,8 @@ func (s *Schedule) deletePage(after uint64, match func(*Entry) bool) (n int, las
 		return 0, math.MaxUint64, err
 	}
 	last = list[len(list)-1].Number
-	if list = slices.DeleteFunc(list, other); len(list) == 0 { // a search alone holds up no lane
+	list = slices.DeleteFunc(list, other)
+	if len(list) == 0 { // a search alone holds up no lane
 		return 0, last, nil
 	}
 	s.releasing.Lock()
@@ -331,7 +332,8 @@ func (s *Schedule) deletePage(after uint64, match func(*Entry) bool) (n int, las
 	if len(list) > 0 {
 		last = list[len(list)-1].Number
 	}
-	if list = slices.DeleteFunc(list, other); err != nil || len(list) == 0 {
+	list = slices.DeleteFunc(list, other)
+	if err != nil || len(list) == 0 {
 		return 0, last, err
 	}
 	var b store.Batch
