@@ -88,7 +88,8 @@ lint: ## format, vet and linters, also of the files with the tag integration
 
 .PHONY: deadcode
 deadcode: ## fail for functions that no program and no test can reach; it needs several GB of memory
-	@dead=$$($(HEAVY) $(TOOLS) deadcode -test -tags integration,$(TAGS) ./...) && test -z "$$dead" || { echo "$$dead"; exit 1; }
+	@dead=$$($(HEAVY) $(TOOLS) deadcode -test -tags integration,$(TAGS) ./...) && \
+	  ! echo "$$dead" | grep -v -e '^$$' -e 'func: Example' # an example without output is compiled, but not run
 
 .PHONY: lint-workflows
 lint-workflows: ## check the GitHub Actions workflow; it needs actionlint
