@@ -28,6 +28,7 @@ func (p *pacedReceivers) Postpone(s interface{ Flush(now time.Time) }, _ bool) b
 }
 
 // DelayFlush implements registry.Pacer. It is a leaky bucket: each write moves c.writesPaid ahead by one interval.
+// That takes two bytes of each connection, where a rate.Limiter would take 80.
 func (c *Conn) DelayFlush(now time.Time) bool {
 	if c.ended || c.socket.has(unwritable) { // there would be no write
 		return false

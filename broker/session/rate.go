@@ -2,7 +2,8 @@ package session
 
 import "time"
 
-// deliveryRate is the state of Params.DeliveryRate. Times are relative to Machine.opened.
+// deliveryRate is the state of Params.DeliveryRate. Times are relative to Machine.opened. It is no rate.Limiter because it runs
+// for each message; see BenchmarkPace in package tenancy, which has the same algorithm.
 type deliveryRate struct {
 	paidUntil   time.Duration // when the messages sent so far would have left at exactly that rate
 	pausedUntil time.Duration // 0 = messages may be sent; reset by Machine.Deadline

@@ -40,10 +40,11 @@ func (r *runner) moveTo(position int32) {
 // CONNECT, which would take over the session if both addresses lead to one cluster.
 func (r *runner) watchFirst(ctx context.Context) (_ context.Context, stop func()) {
 	if r.position.Load() == 0 || r.spec.RoundRobin {
-		r.returns = 0
+		r.returns.Reset()
+		r.probeEvery = 0
 		return ctx, func() {}
 	}
-	interval := min(r.set.timing.Probe<<min(r.returns, 16), maxProbeInterval)
+	interval := cmp.Or(r.probeEvery, r.set.timing.Probe)
 	ctx, cancel := context.WithCancelCause(ctx)
 	var probing sync.WaitGroup
 	probing.Go(func() {

@@ -17,10 +17,11 @@ type runner struct {
 	inbox *inbox // nil without incoming patterns
 	// imported are the local filters whose retained messages were sent through the session that importSession found.
 	imported     map[string]bool
-	noBridgeFlag bool   // the remote broker refuses CONNECT with the bridge flag
-	notified     string // the last state that notify has published
-	lastAddress  string // see adoptAddress
-	returns      int    // to the first address, since that last accepted the bridge
+	noBridgeFlag bool          // the remote broker refuses CONNECT with the bridge flag
+	notified     string        // the last state that notify has published
+	lastAddress  string        // see adoptAddress
+	returns      retry.Backoff // to the first address, since that last accepted the bridge
+	probeEvery   time.Duration // its last result; 0 = none
 
 	// Only one CONNACK reports that the remote session is new. These flags keep that until a connection is used.
 	sessionLost bool // it is certain
@@ -99,7 +100,7 @@ func (r *runner) lead(ctx context.Context) {
 			return
 		}
 		if errors.Is(err, errFirstIsBack) {
-			r.returns++
+			r.probeEvery = r.returns.Next(2*r.set.timing.Probe, maxProbeInterval)
 			r.moveTo(0)
 			r.mirror(starting, "")
 			backoff.Reset()

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
 	mqttsession "github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
@@ -137,6 +138,7 @@ func (s *session) release(holder migration.Former, upTo uint64, ended bool, b *s
 func (s *session) fetchBacklog() {
 	m := s.migrator
 	var failing outage
+	var polls retry.Backoff
 	for pause := time.Duration(0); pause == 0 && !m.node.Stopped() || m.node.Sleep(m.node.Context, pause); {
 		var backlog *migration.Backlog
 		var waits bool
@@ -150,8 +152,9 @@ func (s *session) fetchBacklog() {
 		case backlog == nil:
 			return
 		case waits:
-			pause = min(pause+pause/2+time.Millisecond, retryFetch)
+			pause = polls.Next(time.Millisecond, retryFetch)
 		default:
+			polls.Reset()
 			pause = s.fetchPage(backlog, &failing)
 		}
 	}

@@ -9,7 +9,8 @@ import (
 const throttleBurst = 50
 
 // Throttle combines the calls of a function while they come faster than one in each interval. So work is batched under load, and
-// not delayed otherwise. Safe for concurrent use; its lock is a leaf.
+// not delayed otherwise. Unlike a rate.Limiter it has no queue of calls: one runs for all that wait.
+// Safe for concurrent use; its lock is a leaf.
 type Throttle struct {
 	Do func() // must not block
 
