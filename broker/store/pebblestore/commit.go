@@ -13,6 +13,7 @@ import (
 // batch is a store.Batch that waits for the committer.
 type batch struct {
 	from, to int // its changes in commitQueue.ops
+	size     int // store.Batch.Size
 	sync     bool
 	done     func(error)
 }
@@ -29,8 +30,32 @@ type commitQueue struct {
 func (q *commitQueue) add(b *store.Batch, done func(error), size int) {
 	from := len(q.ops)
 	q.ops = append(q.ops, b.Ops...)
-	q.batches = append(q.batches, batch{from, len(q.ops), b.Sync, done})
+	q.batches = append(q.batches, batch{from, len(q.ops), size, b.Sync, done})
 	q.bytes += size
+}
+
+// maxGroup is the size in bytes after which a group ends. Batches that wait may share a message, which each of them writes again. So a group
+// could need far more memory than they do.
+const maxGroup = 16 << 20
+
+// limit moves the batches beyond maxGroup to an empty queue.
+func (q *commitQueue) limit(rest *commitQueue) {
+	if q.bytes <= maxGroup {
+		return
+	}
+	n, bytes := 0, 0
+	for ; bytes < maxGroup; n++ {
+		bytes += q.batches[n].size
+	}
+	end := q.batches[n-1].to
+	for _, b := range q.batches[n:] {
+		b.from, b.to = b.from-end, b.to-end
+		rest.batches = append(rest.batches, b)
+	}
+	rest.ops, rest.bytes, rest.due = append(rest.ops, q.ops[end:]...), q.bytes-bytes, len(rest.batches) > 0
+	clear(q.ops[end:])
+	clear(q.batches[n:])
+	q.ops, q.batches, q.bytes = q.ops[:end], q.batches[:n], bytes
 }
 
 // maxSpareOps is the largest capacity of ops that an empty commitQueue keeps.
@@ -89,6 +114,7 @@ func (s *Store) runCommitter() {
 			return
 		}
 		l, g := s.waiting, &group{sync: s.syncDue.Swap(false)}
+		l.limit(spare)
 		s.syncScheduled = s.syncScheduled && !g.sync
 		for i := range l.batches {
 			if l.batches[i].sync && s.options.Sync {
@@ -98,7 +124,7 @@ func (s *Store) runCommitter() {
 			g.done = append(g.done, l.batches[i].done)
 		}
 		s.waiting, s.current = spare, g
-		s.busy.Store(false)
+		s.busy.Store(spare.bytes > s.options.MaxWaiting)
 		s.mu.Unlock()
 		if err := s.apply(l, g); err != nil {
 			s.fail(fmt.Errorf("pebblestore: %s: %w", s.dir, err))

@@ -50,7 +50,7 @@
 //
 // # Commits
 //
-// One goroutine, the committer, owns all numbers and counts. It takes all waiting batches as one
+// One goroutine, the committer, owns all numbers and counts. It takes the waiting batches, up to 16 MB, as one
 // group, computes their joint effect, and applies it as one write. A message that was appended and
 // completed in the same group is not written at all. A second goroutine, the finisher, waits for
 // the disk and calls the done functions in the order of Commit. Meanwhile the committer works on

@@ -2,6 +2,7 @@ package pebblestore
 
 import (
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 	"weak"
@@ -35,4 +36,23 @@ func TestDecoder_MessagePartsAreSeparate(t *testing.T) {
 		t.Error("the payload keeps the properties in memory")
 	}
 	runtime.KeepAlive(payload)
+}
+
+func TestCommitQueue_LimitsAGroup(t *testing.T) {
+	var q, rest commitQueue
+	for i := range uint64(5) {
+		q.add(&store.Batch{Ops: []store.Op{put(key(0)), add(key(0), i, nil)}}, nil, maxGroup/2)
+	}
+	for _, want := range [][]uint64{{0, 1}, {2, 3}, {4}} {
+		q.limit(&rest)
+		var got []uint64
+		for _, b := range q.batches {
+			got = append(got, q.ops[b.from:b.to][1].Entry.Number)
+		}
+		if !slices.Equal(got, want) || rest.due != (len(want) == 2) {
+			t.Errorf("got the batches %v, want %v; the rest is due: %t", got, want, rest.due)
+		}
+		q.reset()
+		q, rest = rest, q
+	}
 }
