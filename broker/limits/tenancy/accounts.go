@@ -68,7 +68,8 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 		}
 		if all[mountpoint] == nil {
 			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0)), Publishing: make(Semaphore, 1), Loading: make(Semaphore, 2),
-				Redistributing: make(Semaphore, 1), Ending: make(Semaphore, 1), Reviewing: make(Semaphore, 1), Reauthorizing: make(Semaphore, 8),
+				Redistributing: make(Semaphore, 1), HandingOver: make(Semaphore, 1), Ending: make(Semaphore, 1),
+				Reviewing: make(Semaphore, 1), Reauthorizing: make(Semaphore, 8),
 				Registering: make(Semaphore, 64)}
 		}
 		if old := all[mountpoint].limits.Swap(l); old != nil && old.MessageRate != l.MessageRate {
@@ -100,7 +101,9 @@ type Account struct {
 	Loading Semaphore
 	// Redistributing is held while many messages of share groups are given to other members.
 	Redistributing Semaphore
-	// Ending is held while a page of the backlog of an ended session is in memory. It is taken before Redistributing.
+	// HandingOver is held while such messages wait for Uncommitted.
+	HandingOver Semaphore
+	// Ending is held while a page of the backlog of an ended session is in memory. It is taken before the two above.
 	Ending Semaphore
 	// Reviewing is held while the tenant's sessions are compared with a change of its users or roles.
 	Reviewing Semaphore

@@ -274,60 +274,6 @@ func (r *Registry) finish(key mqtt.SessionKey, f *followUp) {
 	}
 }
 
-// HandOver redistributes messages of share groups that c will not deliver. b removes them from c and is not
-// submitted yet. Messages that no other member takes return to their place in the queue of c. If permanently is
-// set or the session has ended meanwhile, offline members take them, too, and the rest is dropped. The caller calls flush
-// once b is submitted. Called without any lock.
-//
-// Spec: MQTT 5.0 §4.8.2.
-func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []mqtt.Queued,
-	b *store.Batch) (flush func()) {
-	if len(items) == 0 {
-		return func() {}
-	}
-	if permanently {
-		return r.HandOverOrDrop(now, c, items, mqtt.DropSessionEnded, b)
-	}
-	b.Admitted = true // b removes as much as it adds, and would not be retried
-	left, others := r.redistribute(now, c, false, items, b)
-	var orphans []mqtt.Queued
-	for _, it := range c.giveBack(left, b) {
-		if it.Delivery.QoS == mqtt.AtMostOnce {
-			r.Dropped(c.key, it.Message, mqtt.DropOffline)
-		} else {
-			orphans = append(orphans, it)
-		}
-	}
-	heirs := r.HandOver(now, c, true, orphans, b)
-	return func() {
-		others()
-		heirs()
-		if len(left) > 0 {
-			c.Flush(now)
-		}
-	}
-}
-
-// HandOverOrDrop is a permanent HandOver, with the reason for the messages that no other member takes.
-func (r *Registry) HandOverOrDrop(now time.Time, c *Client, items []mqtt.Queued, why mqtt.DropReason, b *store.Batch) (flush func()) {
-	b.Admitted = true // b removes as much as it adds, and would not be retried
-	left, flush := r.redistribute(now, c, true, items, b)
-	for _, it := range left {
-		r.Dropped(c.key, it.Message, why)
-	}
-	return flush
-}
-
-// redistribute calls Deps.Redistribute, for one session of a tenant at a time. A single message does not wait, because it may be
-// part of such a call (deliverEnded).
-func (r *Registry) redistribute(now time.Time, c *Client, permanently bool, items []mqtt.Queued, b *store.Batch) (left []mqtt.Queued, flush func()) {
-	if a := r.Tenants.Of(c.key.Mountpoint); a != nil && len(items) > 1 {
-		a.Redistributing.Lock()
-		defer a.Redistributing.Unlock()
-	}
-	return r.Redistribute(now, c, permanently, items, b)
-}
-
 // commitAndFinish does the work in f that changes b: subscriptions, share groups, the will. Then it commits b and calls
 // finish. done, if not nil, is called with the result of the commit. Called without any lock.
 func (r *Registry) commitAndFinish(now time.Time, c *Client, f *followUp, b *store.Batch, done func(error)) {

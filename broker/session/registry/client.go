@@ -289,7 +289,7 @@ func (c *Client) deliverEnded(now time.Time, m *mqtt.Message, d mqtt.Delivery, b
 		c.reg.Unsubscribe(c, mqtt.Subscription{ShareName: d.Share.Name, Filter: d.Share.Filter})
 		c.Unlock()
 	}
-	others := c.reg.HandOver(now, c, true, []mqtt.Queued{{Message: m, Delivery: d}}, b)
+	others := c.reg.handOver(now, c, true, []mqtt.Queued{{Message: m, Delivery: d}}, b)
 	c.Lock()
 	c.ensurePending().passed = append(c.ensurePending().passed, others)
 	c.Unlock()
@@ -362,15 +362,17 @@ func (c *Client) flush(now time.Time, paced bool) (after func(), passed []func()
 // redistributeUnsent gives messages of share groups that arrived just before the client went offline to other
 // members.
 func (c *Client) redistributeUnsent(now time.Time) {
-	var work followUp
+	var unsent []mqtt.Queued
 	var b store.Batch
 	c.Lock()
 	if !c.online && !c.dead && !c.migratingLocked() {
-		work.moved = c.Removing(c.st.Unsent(nil, &b), &b)
+		unsent = c.Removing(c.st.Unsent(nil, &b), &b)
 	}
 	c.Unlock()
-	if len(work.moved) > 0 {
-		c.reg.commitAndFinish(now, c, &work, &b, nil)
+	if len(unsent) > 0 {
+		flush := c.reg.handOver(now, c, false, unsent, &b)
+		c.reg.commit(&b, nil)
+		flush()
 	}
 }
 

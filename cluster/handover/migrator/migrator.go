@@ -34,15 +34,16 @@ type Migrator struct {
 	// here, old has only the generation. Set before Start.
 	Drain func(client string, old table.Facts, subs []mqtt.Subscription, withdraw func())
 
-	node      *local.Node
-	table     *table.Table
-	members   *members.Members
-	calls     *call.Calls
-	transfers *transfer.Transfers
-	copying   transfer.Turns // of large queues
-	stopping  atomic.Bool
-	revision  atomic.Int64 // of the membership that the state machine has
-	holds     atomic.Int64 // sessions that were replaced, and still take messages
+	node       *local.Node
+	table      *table.Table
+	members    *members.Members
+	calls      *call.Calls
+	transfers  *transfer.Transfers
+	copying    transfer.Turns // of large queues
+	forwarding transfer.Turns // of a tenant's remainders
+	stopping   atomic.Bool
+	revision   atomic.Int64 // of the membership that the state machine has
+	holds      atomic.Int64 // sessions that were replaced, and still take messages
 
 	mu       sync.Mutex
 	machine  *migration.Machine

@@ -303,6 +303,9 @@ func (m *Migrator) forward(r *remainder) error {
 		if ended && !m.node.Sleep(m.node.Context, local.Patience) {
 			return m.node.Context.Err()
 		}
+		if mountpoint := format.ParseSession(r.Client).Mountpoint; m.node.Registry.Tenants.Of(mountpoint) != nil {
+			defer m.forwarding.Await(transfer.Lane{Node: m.node.Self, Mountpoint: mountpoint}, largeQueues)()
+		}
 		err := m.transfers.Each(r.key(), after, r.UpTo, func(p *transfer.Page) error {
 			if err := m.awaitRoom(r.Client); err != nil {
 				return err

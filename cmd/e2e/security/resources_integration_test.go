@@ -483,6 +483,18 @@ var floods = []resource{
 		x.check(c.Send(&packet.Unsubscribe{PacketID: 2, Filters: filters[1:]}))
 		return !refused(100, func(int) error { return x.work() }) // meanwhile the backlog is searched for each group
 	}},
+	{name: "a large message that share groups pass on", exhaust: func(x *tenant) bool {
+		var groups []string
+		for i := range 500 {
+			groups = append(groups, fmt.Sprintf("$share/%d/t", i))
+			c, err := x.connect(packet.Connect{ClientID: fmt.Sprint(i), SessionExpiry: 3600})
+			x.check(cmp.Or(err, c.subscribe(groups[i]), c.Close()))
+		}
+		x.check(x.client().publish("t", noise, false))
+		heir, err := x.connect(packet.Connect{ClientID: "heir", SessionExpiry: 3600})
+		x.check(cmp.Or(err, heir.subscribe(groups...)))
+		return !refused(100, func(int) error { return x.work() }) // meanwhile each group stores its own copy
+	}},
 	{name: "members that may not receive", exhaust: func(x *tenant) bool {
 		publisher := x.anotherUser()
 		x.check(cmp.Or(x.do("role/add", "role", "deaf"), x.do("role/deny", "role", "deaf", "topic", "t/secret"),
