@@ -352,7 +352,7 @@ func (s *Server) collect(now time.Time, mountpoint string, share mqtt.Share) {
 		complete = true
 		s.Router.Waiting(mountpoint, share, func(x router.Subscriber) {
 			member, local := x.(*registry.Client)
-			if complete = a == nil || time.Since(began) < tenantSlice; complete && local {
+			if complete = a == nil || time.Since(began) < tenantSlice && !a.FarBehind(); complete && local {
 				member.GiveToConnected(now, share)
 			}
 		})

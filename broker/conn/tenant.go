@@ -207,7 +207,9 @@ func whenCommitted(ctx context.Context, a *tenancy.Account, publish func()) erro
 func (c *Conn) awaitsTenantCommits(now time.Time, first byte) bool {
 	t := packet.Type(first >> 4)
 	commits := t == packet.TypePublish || t == packet.TypeSubscribe || t == packet.TypeUnsubscribe
-	if !commits || !c.accepted() || !overcommitted(c.account(), 0) {
+	frees := t == packet.TypePuback || t == packet.TypePubcomp // the next message may be refused, and stored for another member
+	waits := commits && overcommitted(c.account(), 0) || frees && c.account().FarBehind()
+	if !waits || !c.accepted() {
 		return false
 	}
 	c.ensurePending().throttled = now.Add(rand.N(commitPause) + time.Millisecond) // at random, so that each gets its chance

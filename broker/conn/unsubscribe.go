@@ -134,7 +134,7 @@ func (in *reader) removeSubscription(cl *registry.Client, sent string, revoked b
 // lock held.
 func (in *reader) takeUnsent(cl *registry.Client, set *changeSet) {
 	if len(set.groups) > 0 && cl.Session() == set.session {
-		set.unsent = set.session.UnsentOf(set.groups, &in.batch.Store)
+		set.unsent = cl.Removing(set.session.UnsentOf(set.groups, &in.batch.Store), &in.batch.Store)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -272,6 +273,70 @@ func TestMemory_OfflineMessagesSpill(t *testing.T) {
 	}
 }
 
+// TestMemory_ShareGroupMessagesSpill: those of an offline member leave memory too. They reach it when it returns, or another member when
+// its session ends, except one with QoS 2 that was sent.
+func TestMemory_ShareGroupMessagesSpill(t *testing.T) {
+	const limit, size, inflight = 4 << 20, 200 << 10, 6
+	payload := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, size) }
+	for _, c := range []struct {
+		restart, ends bool
+		count         int
+	}{{false, false, 9}, {true, false, 9}, {false, true, 9}, {true, true, 9}, {false, true, inflight}} {
+		dir := t.TempDir()
+		b := startLimited(t, dir, limit)
+		login := persistent("u", "sub")
+		login.ReceiveMaximum = inflight
+		sub, _ := b.Connect(login)
+		sub.Subscribe(mqtt.ExactlyOnce, "$share/g/t")
+		pub, _ := b.Connect(transient("u", "pub"))
+		var want []int
+		for i := range c.count {
+			pub.Publish(packet.Publish{QoS: mqtt.QoS(1 + i%2), Topic: "t", Payload: payload(i)})
+			if i < inflight {
+				brokertest.Next[*packet.Publish](sub)
+			}
+			if !c.ends || i >= inflight || i%2 == 0 {
+				want = append(want, i)
+			}
+		}
+		hangUp(t, b, sub, "sub")
+		most := 2000
+		if c.restart {
+			b.Stop()
+			b, most = startLimited(t, dir, limit), most+limit/registry.StartShare
+		}
+		brokertest.Eventually(t, func() bool {
+			if !c.restart {
+				b.Registry.SpillAll()
+			}
+			return messageBytes(b, "sub") <= most
+		})
+		login.ReceiveMaximum = 1
+		if c.ends {
+			login.ClientID = "heir"
+		}
+		sub, _ = b.Connect(login)
+		if c.ends {
+			sub.Subscribe(mqtt.ExactlyOnce, "$share/g/t")
+			b.Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "sub"}, mqtt.AdministrativeAction, true)
+		}
+		var got []int
+		for range want {
+			p := sub.Take()
+			if len(p.Payload) != size || p.Topic != "t" {
+				t.Fatalf("%+v: %d bytes for %q", c, len(p.Payload), p.Topic)
+			}
+			got = append(got, int(p.Payload[0]))
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("%+v: got %v, want %v", c, got, want)
+		}
+		sub.Quiet()
+		b.Balanced()
+		b.Stop()
+	}
+}
+
 // TestMemory_FanOutAfterRestart: a large message for many sessions is in memory once.
 func TestMemory_FanOutAfterRestart(t *testing.T) {
 	dir := t.TempDir()
@@ -294,11 +359,11 @@ func TestMemory_FanOutAfterRestart(t *testing.T) {
 	}
 }
 
-// TestMemory_PinnedMessages: the first messages for share groups are not spilled. While memory is short, a user
+// TestMemory_PinnedMessages: the messages of a queue with lifo are not spilled. While memory is short, a user
 // that pins much of it gets no further ones.
 func TestMemory_PinnedMessages(t *testing.T) {
 	const limit = 4 << 20
-	b := startLimited(t, t.TempDir(), limit)
+	b := startLimited(t, t.TempDir(), limit, "queue_type=lifo")
 	for _, user := range []string{"much", "little"} {
 		c, _ := b.Connect(persistent(user, user))
 		c.Subscribe(mqtt.AtLeastOnce, "$share/g/"+user)
@@ -308,7 +373,7 @@ func TestMemory_PinnedMessages(t *testing.T) {
 	publish := func(name string, size int) {
 		pub.Publish(packet.Publish{QoS: 1, Topic: name, Payload: make([]byte, size)})
 	}
-	for i := range 6 { // each session pins one page
+	for i := range 6 {
 		id := fmt.Sprint("much", i)
 		c, _ := b.Connect(persistent("much", id))
 		c.Subscribe(mqtt.AtLeastOnce, "$share/g/"+id)

@@ -159,6 +159,30 @@ type Backlog struct {
 	Inflight      bool                // entries that are in flight with QoS 1 count too
 	Gone          map[uint64]struct{} // see Removed
 	Gap           *Gap                // a page of it may be in the store already; the other node still has that page
+	// Spilled has the ascending numbers of further entries, wherever they are: messages in flight that return to their share groups.
+	Spilled []uint64 `json:",omitempty"`
+}
+
+// Start returns the number after which its first entry in the store is.
+func (l Backlog) Start() uint64 {
+	if len(l.Spilled) > 0 {
+		return min(l.After, l.Spilled[0]-1)
+	}
+	return l.After
+}
+
+// Has reports whether an entry of the store with a number below Before is one of its messages.
+func (l Backlog) Has(e *store.Entry) bool {
+	if _, found := slices.BinarySearch(l.Spilled, e.Number); found {
+		return true
+	}
+	return e.Number > l.After && (e.PacketID == 0 || l.Inflight && e.Delivery.QoS == mqtt.AtLeastOnce) && !l.Removed(e.Number)
+}
+
+// Advance leaves out the entries up to a number.
+func (l *Backlog) Advance(through uint64) {
+	done, _ := slices.BinarySearch(l.Spilled, through+1)
+	l.After, l.Spilled = max(l.After, through), l.Spilled[done:]
 }
 
 // Removed reports whether an entry of the store has left the backlog. It is for the result of TakeBacklog.
@@ -179,7 +203,7 @@ func (s *State) Backlog() Backlog {
 
 // TakeBacklog is Backlog for a session that ends. The session forgets the messages. The newest ones, which cannot
 // be read from the store yet, return to the queue in memory instead if the client is connected or they are for share groups.
-// The result includes the messages behind a Gap.
+// The result includes the messages behind a Gap, and those in flight that must be read for other members.
 func (s *State) TakeBacklog() Backlog {
 	var gap *Gap
 	if s.HasGap() {
@@ -202,6 +226,12 @@ func (s *State) TakeBacklog() Backlog {
 		}
 	}
 	s.LoseBacklog()
+	if spilled := s.takeSpilled(); spilled != nil {
+		if l.Before == 0 { // there is no backlog
+			l.After, l.Before = s.number, s.number+1
+		}
+		l.Messages, l.Shared, l.Spilled = l.Messages+len(spilled), true, spilled
+	}
 	return l
 }
 
@@ -213,20 +243,28 @@ func (s *State) Bound(l queue.Limits) queue.Limits {
 	return l
 }
 
-// Spill removes the queued messages from memory that are also in the store. With queue_type = lifo
-// and for share groups it does nothing.
-func (s *State) Spill(l queue.Limits) {
+// Spill removes the queued messages from memory that are also in the store. With queue_type = lifo it does nothing, and unless
+// shared is set, neither if there is a message for a share group.
+func (s *State) Spill(l queue.Limits, shared bool) {
 	if s.backlog.visible() != math.MaxUint64 {
 		x := s.backlog.corrections
 		x.recent = slices.DeleteFunc(x.recent, func(it mqtt.Queued) bool { return it.Delivery.Share == nil })
 	}
-	if !s.stored || l.LIFO || s.Queue.Len() == 0 || s.Queue.AtMostOnce() > 0 || s.queuesShared() {
+	if !s.stored || l.LIFO || s.Queue.Len() == 0 || s.Queue.AtMostOnce() > 0 {
+		return
+	}
+	hasShared := s.queuesShared()
+	if hasShared && !shared {
 		return
 	}
 	var uncommitted []pending
+	var recent []mqtt.Queued
 	s.Queue.Each(func(it mqtt.Queued) bool {
 		if it.Ticket.Pending() {
 			uncommitted = append(uncommitted, pending{number: it.Number, ticket: it.Ticket})
+			if it.Delivery.Share != nil {
+				recent = append(recent, it)
+			}
 		}
 		return true
 	})
@@ -236,9 +274,10 @@ func (s *State) Spill(l queue.Limits) {
 		rest.last = s.Queue.Next(true).Number
 	}
 	rest.count, rest.bytes, rest.after = n, bytes, s.Queue.Next(false).Number-1
+	rest.shared = rest.shared || hasShared
 	if uncommitted != nil {
 		x := ensure(&rest.corrections)
-		x.pending = append(uncommitted, x.pending...)
+		x.pending, x.recent = append(uncommitted, x.pending...), append(recent, x.recent...)
 	}
 	s.Queue = nil
 }

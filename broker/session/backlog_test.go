@@ -217,7 +217,7 @@ func TestBacklog_OfflineMemberEnds(t *testing.T) {
 		st.PushOffline(it, queue.Limits{Messages: -1})
 	}
 	late.Done()
-	st.Spill(queue.Limits{Messages: -1})
+	st.Spill(queue.Limits{Messages: -1}, false)
 	unread, moved := st.TakeBacklog(), 0
 	st.End(func(it mqtt.Queued) { t.Errorf("message %d is dropped", it.Number) }, func(mqtt.Queued) { moved++ })
 	if unread.Messages != 1 || moved != 2 {

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -23,11 +24,10 @@ const placeholderTopic = 256
 const inflightBytes = 256
 
 // Placeholder returns the message that stands for a stored message in flight: it has no payload, no
-// properties, and no topic if that is long. It returns nil if the message stays in memory, because it is small or another member of
-// its share group may need it.
+// properties, and no topic if that is long. It returns nil if the message is so small that it stays in memory.
 func Placeholder(it *mqtt.Queued) *mqtt.Message {
 	m := it.Message
-	if it.Delivery.Share != nil || m.Size() <= placeholderBytes {
+	if m.Size() <= placeholderBytes {
 		return nil
 	}
 	p := &mqtt.Message{Mountpoint: strings.Clone(m.Mountpoint), QoS: m.QoS, Retain: m.Retain, Expires: m.Expires, Trace: m.Trace}
@@ -70,20 +70,30 @@ func (s *State) Spilled() (numbers map[uint64]bool) {
 // one message, so that the caller can count a message of several sessions once.
 func (s *State) Pinned(l queue.Limits, size func(*mqtt.Message) int) (n int) {
 	s.window.each(func(f *inflight) {
-		n += inflightBytes
-		if f.item.Delivery.Share != nil {
-			n += size(f.item.Message)
-		} else {
-			n += min(f.item.Message.Size(), placeholderBytes+len(f.item.Message.Topic))
-		}
+		n += inflightBytes + min(f.item.Message.Size(), placeholderBytes+len(f.item.Message.Topic))
 	})
-	if l.LIFO || s.queuesShared() {
+	if l.LIFO {
 		s.Queue.Each(func(it mqtt.Queued) bool {
 			n += size(it.Message)
 			return true
 		})
 	}
 	return n
+}
+
+// takeSpilled removes the placeholders of messages that return to their share groups, and returns their numbers in ascending order.
+func (s *State) takeSpilled() (numbers []uint64) {
+	var ids []uint16
+	s.window.each(func(f *inflight) {
+		if f.spilled && f.returnsToGroup() {
+			ids, numbers = append(ids, f.id()), append(numbers, f.item.Number)
+		}
+	})
+	for _, id := range ids {
+		s.window.done(s.window.find(id))
+	}
+	slices.Sort(numbers)
+	return numbers
 }
 
 // queuesShared reports whether the queue has a message for a share group in memory.

@@ -148,10 +148,13 @@ func (s *State) Restore(r *store.Session, entries []store.Entry, inbound []uint1
 			ensure(&s.window).restore(&e.Queued, e.PacketID, stepReleased).spilled = e.Spilled
 		case e.PacketID != 0:
 			ensure(&s.window).restore(&e.Queued, e.PacketID, stepSent).spilled = e.Spilled
-		case e.Number < sent && e.Delivery.QoS == mqtt.AtLeastOnce && !used[id]:
+		case e.Number < sent && e.Delivery.QoS == mqtt.AtLeastOnce && (!used[id] || e.Spilled):
+			for n := sent; used[id] && n < sent+maxID; n++ { // a placeholder cannot be queued
+				id = numberID(n)
+			}
 			used[id] = true
 			after = e.Number
-			ensure(&s.window).restore(&e.Queued, id, stepSent)
+			ensure(&s.window).restore(&e.Queued, id, stepSent).spilled = e.Spilled
 		default:
 			after = e.Number
 			ensure(&s.Queue).Push(e.Queued, queue.Limits{Messages: -1})

@@ -101,8 +101,9 @@ type Account struct {
 	Loading Semaphore
 	// Redistributing is held while many messages of share groups are given to other members.
 	Redistributing Semaphore
-	// HandingOver is held while such messages wait for Uncommitted.
+	// HandingOver is held while such messages wait while the tenant is FarBehind. Stalled is set if that has lasted too long.
 	HandingOver Semaphore
+	Stalled     atomic.Bool
 	// Ending is held while a page of the backlog of an ended session is in memory. It is taken before the two above.
 	Ending Semaphore
 	// Reviewing is held while the tenant's sessions are compared with a change of its users or roles.
@@ -121,6 +122,12 @@ type Account struct {
 	timed     atomic.Int64 // running calls of IfTimeLeft
 	later     Queue
 }
+
+// farBehind is twice the bytes of Uncommitted at which publishers pause.
+const farBehind = 8 << 20
+
+// FarBehind reports whether so much is Uncommitted that also work which only moves messages must wait. It is false for nil.
+func (a *Account) FarBehind() bool { return a != nil && a.Uncommitted.Load() >= farBehind }
 
 var noLimits = NoLimits()
 

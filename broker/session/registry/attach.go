@@ -202,6 +202,9 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	r.stopTimer(c)
 	c.Unlock()
 	r.readEnded(c, &work, b)
+	if len(work.moved) > 0 { // the session has ended
+		c.awaitCommits()
+	}
 	receivers := r.HandOver(now, c, true, work.moved, b)
 	if work.will != nil {
 		receivers = both(receivers, r.Publish(now, work.info, work.will, b))
@@ -240,6 +243,7 @@ type followUp struct {
 	payer       mqtt.Principal                       // of these
 	finished    func()                               // started by finish, see readEnded; may be nil
 	groups      []mqtt.Share                         // whose messages in the backlog go to other members
+	postponed   bool                                 // so do those in memory
 	held        []mqtt.Queued                        // messages of the session that has ended, see dropLate
 }
 
@@ -285,6 +289,9 @@ func (r *Registry) commitAndFinish(now time.Time, c *Client, f *followUp, b *sto
 		}
 	}
 	r.readEnded(c, f, b)
+	if f.ended && len(f.moved) > 0 { // the next session waits for b, see expectBatch
+		c.awaitCommits()
+	}
 	flush := r.HandOver(now, c, f.ended, f.moved, b)
 	if f.will != nil {
 		f.published = r.Publish(now, f.info, f.will, b)
@@ -293,7 +300,11 @@ func (r *Registry) commitAndFinish(now time.Time, c *Client, f *followUp, b *sto
 	r.batchSubmitted(c.key, f)
 	flush()
 	for _, group := range f.groups {
-		c.PassOn(group, false)
+		if f.postponed {
+			c.giveLater(group)
+		} else {
+			c.PassOn(group, false)
+		}
 	}
 	r.finish(c.key, f)
 }
@@ -337,15 +348,14 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 		return
 	}
 	work.wentOffline, work.reason = true, mqtt.DropQueueFull
-	work.moved = c.Removing(c.st.Unsent(nil, b), b)
+	work.postponed = r.Tenants.Of(c.key.Mountpoint).FarBehind() && c.st.HoldsForGroup() // b must not wait: it has the session's record
+	if !work.postponed {
+		work.moved = c.Removing(c.st.Unsent(nil, b), b)
+	}
 	c.dropQoS0()
 	c.keepBacklog()
-	if l := c.st.Backlog(); l.Shared {
-		for _, sub := range c.st.Subscriptions() {
-			if sub.ShareName != "" {
-				work.groups = append(work.groups, mqtt.Share{Name: sub.ShareName, Filter: sub.Filter})
-			}
-		}
+	if l := c.st.Backlog(); l.Shared || work.postponed {
+		work.groups = c.groups()
 	} else if l.Messages == 0 && c.whenFull() == tenancy.DropNew { // with a backlog, the newest messages are not in memory
 		c.st.Queue.Trim(c.limits(), func(it mqtt.Queued) {
 			c.st.Complete(it, b)
@@ -358,9 +368,7 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 		c.delayWill(now)
 	}
 	c.st.PutIdentifiers(b)
-	if len(work.moved) == 0 { // otherwise they may return to their places
-		c.st.Spill(c.limits())
-	}
+	c.spillQueue(false)
 	if r.SpillsNow() {
 		c.st.SpillInflight()
 	}

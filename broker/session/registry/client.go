@@ -170,8 +170,16 @@ func (c *Client) Spill() {
 // spill is Spill for callers that hold the lock.
 func (c *Client) spill() {
 	if !c.dead && c.conn == nil {
-		c.st.Spill(c.limits())
+		c.spillQueue(true)
 		c.st.SpillInflight()
+	}
+}
+
+// spillQueue calls session.State.Spill, unless messages are being removed. The backlog would seem to have those, and they may also
+// return to their places. Called with the lock held.
+func (c *Client) spillQueue(shared bool) {
+	if c.pending == nil || c.pending.removals.Load() == 0 {
+		c.st.Spill(c.limits(), shared)
 	}
 }
 
@@ -289,7 +297,7 @@ func (c *Client) deliverEnded(now time.Time, m *mqtt.Message, d mqtt.Delivery, b
 		c.reg.Unsubscribe(c, mqtt.Subscription{ShareName: d.Share.Name, Filter: d.Share.Filter})
 		c.Unlock()
 	}
-	others := c.reg.handOver(now, c, true, []mqtt.Queued{{Message: m, Delivery: d}}, b)
+	others := c.reg.HandOver(now, c, true, []mqtt.Queued{{Message: m, Delivery: d}}, b)
 	c.Lock()
 	c.ensurePending().passed = append(c.ensurePending().passed, others)
 	c.Unlock()
@@ -363,14 +371,21 @@ func (c *Client) flush(now time.Time, paced bool) (after func(), passed []func()
 // members.
 func (c *Client) redistributeUnsent(now time.Time) {
 	var unsent []mqtt.Queued
+	var groups []mqtt.Share
 	var b store.Batch
 	c.Lock()
 	if !c.online && !c.dead && !c.migratingLocked() {
 		unsent = c.Removing(c.st.Unsent(nil, &b), &b)
+		if c.st.Backlog().Shared { // they may have been spilled
+			groups = c.groups()
+		}
 	}
 	c.Unlock()
+	for _, group := range groups {
+		c.PassOn(group, false)
+	}
 	if len(unsent) > 0 {
-		flush := c.reg.handOver(now, c, false, unsent, &b)
+		flush := c.reg.HandOver(now, c, false, unsent, &b)
 		c.reg.commit(&b, nil)
 		flush()
 	}

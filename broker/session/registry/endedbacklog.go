@@ -39,11 +39,12 @@ func (x *endedBacklog) queue() mqtt.SessionKey {
 // trim adds the deletion of all messages up to the end of a page to b.
 func (x *endedBacklog) trim(page []mqtt.Queued, b *store.Batch) {
 	if len(page) > 0 {
-		x.Backlog.After = page[len(page)-1].Number
+		through := page[len(page)-1].Number
+		x.Backlog.Advance(through)
 		for _, it := range page {
 			x.Bytes = max(0, x.Bytes-int64(it.Message.Size()))
 		}
-		b.Add(store.Op{Kind: store.Trim, Key: x.queue(), Entry: store.Entry{Queued: mqtt.Queued{Number: x.Backlog.After}}})
+		b.Add(store.Op{Kind: store.Trim, Key: x.queue(), Entry: store.Entry{Queued: mqtt.Queued{Number: through}}})
 	}
 }
 

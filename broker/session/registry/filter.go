@@ -48,21 +48,8 @@ func (c *Client) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, re
 }
 
 // Refused gives messages of share groups that the client may not receive to other members, see session.Drop.ForOtherMember.
-// It does not wait. Called without any lock.
+// Called without any lock.
 func (c *Client) Refused(now time.Time, items []mqtt.Queued) {
-	if !overcommitted(c.reg.Tenants.Of(c.key.Mountpoint)) {
-		c.passOnRefused(now, items)
-		return
-	}
-	go func() {
-		c.reg.awaitCommits(c, items)
-		if !c.reg.isClosed() { // else they are still in the store
-			c.passOnRefused(time.Now(), items)
-		}
-	}()
-}
-
-func (c *Client) passOnRefused(now time.Time, items []mqtt.Queued) {
 	var b store.Batch
 	c.Lock()
 	for _, it := range items {
@@ -71,7 +58,7 @@ func (c *Client) passOnRefused(now time.Time, items []mqtt.Queued) {
 		}
 	}
 	c.Unlock()
-	flush := c.reg.handOverOrDrop(now, c, items, mqtt.DropNoPermission, &b)
+	flush := c.reg.HandOverOrDrop(now, c, items, mqtt.DropNoPermission, &b)
 	c.reg.commit(&b, nil)
 	flush()
 }

@@ -135,7 +135,7 @@ func (v Migrations) FillGap(key mqtt.SessionKey, entries []store.Entry, rest *se
 // Spec: MQTT 5.0 §4.8.2.
 func (v Migrations) PassOnShared(now time.Time, key mqtt.SessionKey, items []mqtt.Queued, b *store.Batch) (flush func()) {
 	v.r.Metrics.DeliveriesTakenOver.Inc(int64(len(items)))
-	return v.r.handOver(now, v.Former(key, nil), true, items, b)
+	return v.r.HandOver(now, v.Former(key, nil), true, items, b)
 }
 
 // setGap is session.State.SetGap with the metrics. Called with the lock held.

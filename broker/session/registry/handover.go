@@ -3,7 +3,6 @@ package registry
 import (
 	"time"
 
-	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/store"
@@ -12,21 +11,15 @@ import (
 // HandOver redistributes messages of share groups that c will not deliver. b removes them from c and is not
 // submitted yet. Messages that no other member takes return to their place in the queue of c. If permanently is
 // set or the session has ended meanwhile, offline members take them, too, and the rest is dropped. The caller calls flush
-// once b is submitted. Called without any lock. For a tenant it may wait for earlier commits.
+// once b is submitted. Called without any lock.
 //
 // Spec: MQTT 5.0 §4.8.2.
 func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []mqtt.Queued, b *store.Batch) (flush func()) {
-	r.awaitCommits(c, items)
-	return r.handOver(now, c, permanently, items, b)
-}
-
-// handOver is HandOver without the wait, for goroutines that route or flush the messages of anybody.
-func (r *Registry) handOver(now time.Time, c *Client, permanently bool, items []mqtt.Queued, b *store.Batch) (flush func()) {
 	if len(items) == 0 {
 		return func() {}
 	}
 	if permanently {
-		return r.handOverOrDrop(now, c, items, mqtt.DropSessionEnded, b)
+		return r.HandOverOrDrop(now, c, items, mqtt.DropSessionEnded, b)
 	}
 	b.Admitted = true // b would not be retried
 	left, others := r.redistribute(now, c, false, items, b)
@@ -38,7 +31,7 @@ func (r *Registry) handOver(now time.Time, c *Client, permanently bool, items []
 			orphans = append(orphans, it)
 		}
 	}
-	heirs := r.handOver(now, c, true, orphans, b)
+	heirs := r.HandOver(now, c, true, orphans, b)
 	return func() {
 		others()
 		heirs()
@@ -50,11 +43,6 @@ func (r *Registry) handOver(now time.Time, c *Client, permanently bool, items []
 
 // HandOverOrDrop is a permanent HandOver, with the reason for the messages that no other member takes.
 func (r *Registry) HandOverOrDrop(now time.Time, c *Client, items []mqtt.Queued, why mqtt.DropReason, b *store.Batch) (flush func()) {
-	r.awaitCommits(c, items)
-	return r.handOverOrDrop(now, c, items, why, b)
-}
-
-func (r *Registry) handOverOrDrop(now time.Time, c *Client, items []mqtt.Queued, why mqtt.DropReason, b *store.Batch) (flush func()) {
 	b.Admitted = true // b would not be retried
 	left, flush := r.redistribute(now, c, true, items, b)
 	for _, it := range left {
@@ -73,31 +61,42 @@ func (r *Registry) redistribute(now time.Time, c *Client, permanently bool, item
 	return r.Redistribute(now, c, permanently, items, b)
 }
 
-// A message that many share groups have is stored once, but each of them writes its own copy when it passes the message on. So that
-// waits while the tenant has handOverUpTo bytes of tenancy.Account.Uncommitted, which is more than stops its publishers.
-const (
-	handOverUpTo = 8 << 20
-	// longestHandOverWait limits the wait of each, because the bytes may be those of a link that has stalled.
-	longestHandOverWait = time.Second
-)
+// A message that many share groups have is stored once, but each of them writes its own copy when it passes the message on. So callers of
+// HandOver that do not wait for their own commits wait while the tenant is tenancy.Account.FarBehind.
+//
+// longestHandOverWait limits that, because the bytes may be those of a link that has stalled. Nobody waits again until the tenant has caught up.
+const longestHandOverWait = 5 * time.Second
 
-// overcommitted reports whether a HandOver of an account, which may be nil, must wait.
-func overcommitted(a *tenancy.Account) bool { return a != nil && a.Uncommitted.Load() >= handOverUpTo }
-
-// awaitCommits is the wait of HandOver.
-func (r *Registry) awaitCommits(c *Client, items []mqtt.Queued) {
-	if len(items) == 0 {
+// awaitCommits is that wait. The caller holds no batch that a later one of the client could overtake. Called without any lock.
+func (c *Client) awaitCommits() {
+	a := c.reg.Tenants.Of(c.key.Mountpoint)
+	if a == nil {
 		return
 	}
-	a := r.Tenants.Of(c.key.Mountpoint)
-	if !overcommitted(a) {
-		return
+	if a.FarBehind() {
+		a.HandingOver.Lock()
+		defer a.HandingOver.Unlock()
 	}
-	a.HandingOver.Lock()
-	defer a.HandingOver.Unlock()
-	for began := time.Now(); overcommitted(a) && time.Since(began) < longestHandOverWait; {
-		if !retry.SleepUnless(r.closed, time.Millisecond) {
+	for began := time.Now(); a.FarBehind(); {
+		if a.Stalled.Load() || time.Since(began) >= longestHandOverWait || !retry.SleepUnless(c.reg.closed, time.Millisecond) {
+			a.Stalled.Store(true)
 			return
 		}
 	}
+	a.Stalled.Store(false)
+}
+
+// groups returns the share groups of the session. Called with the lock held.
+func (c *Client) groups() (list []mqtt.Share) {
+	for _, sub := range c.st.Subscriptions() {
+		if sub.ShareName != "" {
+			list = append(list, mqtt.Share{Name: sub.ShareName, Filter: sub.Filter})
+		}
+	}
+	return list
+}
+
+// giveLater calls GiveToConnected in the background.
+func (c *Client) giveLater(share mqtt.Share) {
+	c.reg.Tenants.Of(c.key.Mountpoint).Later(passKey{c, share}, func() { c.GiveToConnected(time.Now(), share) })
 }

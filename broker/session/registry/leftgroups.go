@@ -48,6 +48,7 @@ func (x *leftGroups) step() {
 	waits := !ended && (r.timers.stopped(time.Now()) || c.migratingLocked())
 	if !ended {
 		l = c.st.Backlog()
+		c.st.Each(x.note) // they may be spilled before the last step
 	}
 	c.Unlock()
 	switch {
@@ -66,6 +67,7 @@ func (x *leftGroups) step() {
 		x.schedule()
 		return
 	}
+	c.awaitCommits()
 	c.Lock()
 	if c.st != x.st || c.dead || c.migratingLocked() {
 		c.Unlock()

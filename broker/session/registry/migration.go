@@ -49,9 +49,9 @@ func (c *Client) migratingLocked() bool {
 }
 
 // Removing is called with the lock held when b takes messages out of the session. A migration copies the queue from the store, so it
-// waits for that commit. Removing returns items.
+// waits for that commit, and so does spill. Removing returns items.
 func (c *Client) Removing(items []mqtt.Queued, b *store.Batch) []mqtt.Queued {
-	if len(items) > 0 && c.reg.Coordinator != nil {
+	if len(items) > 0 && (c.reg.Coordinator != nil || c.st.Recorded()) {
 		x := c.ensurePending()
 		x.removals.Add(1)
 		b.Then(func(error) { x.removals.Add(-1) })

@@ -156,5 +156,5 @@ func (c *Client) pins(size int, d mqtt.Delivery) bool {
 	if !c.st.Persistent() || d.QoS == mqtt.AtMostOnce {
 		return c.online && c.messageBytes() > granule
 	}
-	return (d.Share != nil || c.limits().LIFO) && (!c.online || size > smallMessage || c.queued() > 0) && c.reg.memoryShort()
+	return c.limits().LIFO && (!c.online || size > smallMessage || c.queued() > 0) && c.reg.memoryShort()
 }

@@ -50,8 +50,8 @@ func (b *Budget) take(m *mqtt.Message) bool {
 	return false
 }
 
-// Read returns the queue of a session that a store.Loader has returned. It loads the messages that may have been in
-// flight. Of the others it loads only what session.State.PushOffline keeps in memory, within the budget. For most sessions
+// Read returns the queue of a session that a store.Loader has returned. Within the budget, it loads the messages that may
+// have been in flight, and of the others what session.State.PushOffline keeps in memory. For most sessions
 // it therefore reads nothing.
 func Read(rec *store.Session, read store.QueueReader, limits queue.Limits, budget *Budget) (k StoredQueue, err error) {
 	sum := rec.Queue
@@ -70,15 +70,15 @@ func Read(rec *store.Session, read store.QueueReader, limits queue.Limits, budge
 func (k StoredQueue) withEntries(rec *store.Session, read store.QueueReader, limits queue.Limits, budget *Budget, loads bool) (StoredQueue, error) {
 	waiting, bytes := 0, 0
 	_, err := read(func(e store.Entry) bool {
-		size := e.Message.Size()
+		size, sent := e.Message.Size(), e.Number < k.Sent && rec.Offline.IsZero() // even without an identifier
 		switch {
-		case e.PacketID != 0:
+		case e.PacketID != 0 || sent && e.Delivery.QoS == mqtt.AtLeastOnce && !limits.LIFO:
 			if !budget.take(e.Message) {
 				if p := session.Placeholder(&e.Queued); p != nil {
 					e.Message, e.Spilled = p, true
 				}
 			}
-		case e.Number < k.Sent && rec.Offline.IsZero(): // it was sent, too
+		case sent && !limits.LIFO:
 		case loads && (limits.LIFO || waiting < session.LoadPage && bytes < session.LoadBytes) && budget.take(e.Message):
 			waiting, bytes = waiting+1, bytes+size
 		default:

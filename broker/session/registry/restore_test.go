@@ -53,6 +53,37 @@ func TestRead_Sent(t *testing.T) {
 	}
 }
 
+// TestRead_SentBeyondTheBudget: after a crash, messages that were sent without a stored identifier get placeholders too.
+func TestRead_SentBeyondTheBudget(t *testing.T) {
+	sizes := []int{1000, 5000, 10, 5000}
+	read := func(f func(store.Entry) bool) ([]uint16, error) {
+		for i, size := range sizes {
+			e := store.Entry{Queued: mqtt.Queued{Number: uint64(i + 1), Message: &mqtt.Message{Payload: make([]byte, size)},
+				Delivery: mqtt.Delivery{QoS: mqtt.AtLeastOnce}}}
+			if i == len(sizes)-1 {
+				e.PacketID = 2 // which the second would have
+			}
+			if !f(e) {
+				break
+			}
+		}
+		return nil, nil
+	}
+	sum, _ := store.Summarize(read)
+	budget := new(Budget)
+	budget.left.Store(2000)
+	k, err := Read(&store.Session{Queue: sum}, read, queue.Limits{}, budget)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, _ := newTest()
+	defer r.Close()
+	c := r.Restore(time.Now(), &store.Session{Key: mqtt.SessionKey{ClientID: "c"}, Expiry: store.Forever}, k, queue.Limits{Messages: -1})
+	if got := c.st.Spilled(); c.st.Inflight() != len(sizes) || len(got) != 2 || !got[2] || !got[4] {
+		t.Errorf("%d messages are in flight, with placeholders for %v", c.st.Inflight(), got)
+	}
+}
+
 // assignLog is a store that notes the entries which get a packet identifier.
 type assignLog struct {
 	store.Store

@@ -15,11 +15,11 @@ import (
 func (r *Registry) pages(key mqtt.SessionKey, l session.Backlog, f func(page []mqtt.Queued) bool) error {
 	var page []mqtt.Queued
 	bytes, left := 0, l.Messages
-	_, err := r.Store.Queue(key, l.After, func(e store.Entry) bool {
+	_, err := r.Store.Queue(key, l.Start(), func(e store.Entry) bool {
 		if e.Number >= l.Before {
 			return false
 		}
-		if e.PacketID != 0 && !(l.Inflight && e.Delivery.QoS == mqtt.AtLeastOnce) || l.Removed(e.Number) {
+		if !l.Has(&e) {
 			return true
 		}
 		page, bytes, left = append(page, e.Queued), bytes+e.Message.Size(), left-1
@@ -296,6 +296,7 @@ func (r *Registry) Collect(mountpoint string, share mqtt.Share) {
 
 // GiveToConnected is Collect for one member. Its messages in memory have left when it returns. Called without any lock.
 func (c *Client) GiveToConnected(now time.Time, share mqtt.Share) {
+	c.awaitCommits()
 	var b store.Batch
 	var unsent []mqtt.Queued
 	c.Lock()
@@ -314,6 +315,7 @@ func (c *Client) GiveToConnected(now time.Time, share mqtt.Share) {
 // passLoaded ends a pass for a group that the session has left. It redistributes the messages that the connection has meanwhile read
 // from the backlog, and not sent.
 func (c *Client) passLoaded(share mqtt.Share) {
+	c.awaitCommits()
 	var b store.Batch
 	var unsent []mqtt.Queued
 	c.Lock()
