@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -284,7 +285,15 @@ func TestAcceptance_QueuesAcrossVersions(t *testing.T) {
 		}
 		s.queue(t, d.Ready["tcp.default"], 1200)
 		queued += 1200
-		if expectQueued(t, d, queued); i%2 == 0 {
+		found := 0
+		for _, row := range d.Admin(t, "session", "show", "--queue_size") { // the previous version has no metric for it
+			n, _ := strconv.Atoi(strings.Trim(row, "| "))
+			found += n
+		}
+		if found != queued {
+			t.Fatalf("start %d: %d messages are queued, want %d", i, found, queued)
+		}
+		if i%2 == 0 {
 			d.Kill()
 		} else {
 			d.Stop()

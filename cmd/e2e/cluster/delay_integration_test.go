@@ -18,9 +18,10 @@ import (
 // proxied makes all links of a cluster that has not started yet use proxies, one for each node.
 func proxied(t *testing.T, x *e2etest.Cluster) (proxies [4]*toxiproxy.Proxy) {
 	t.Helper()
+	linkOf := func(i int) string { return x.Hosts[i] + ":44053" } // fixed, because a new node is not ready until it reaches others
 	server := toxiproxy.NewServer(toxiproxy.NewMetricsContainer(nil), zerolog.Nop())
 	for i := 1; i <= 3; i++ {
-		p := toxiproxy.NewProxy(server, fmt.Sprint("node", i), "127.0.0.1:0", "")
+		p := toxiproxy.NewProxy(server, fmt.Sprint("node", i), "127.0.0.1:0", linkOf(i))
 		if err := p.Start(); err != nil {
 			t.Fatal(err)
 		}
@@ -28,7 +29,7 @@ func proxied(t *testing.T, x *e2etest.Cluster) (proxies [4]*toxiproxy.Proxy) {
 		proxies[i] = p
 	}
 	x.Prepare = func(i int, cmd *exec.Cmd) {
-		cmd.Args = append(cmd.Args, "--set", "cluster.advertise="+proxies[i].Listen)
+		cmd.Args = append(cmd.Args, "--set", "cluster.advertise="+proxies[i].Listen, "--set", "listener.link.default="+linkOf(i))
 	}
 	return proxies
 }
@@ -40,11 +41,6 @@ func TestAcceptance_ClusterDelay(t *testing.T) {
 	x := e2etest.NewCluster(t)
 	proxies := proxied(t, x)
 	x.Start(1, 2, 3)
-	for i, p := range proxies[1:] {
-		if err := p.Update(&toxiproxy.Proxy{Listen: p.Listen, Upstream: x.Nodes[i+1].Ready["link.default"], Enabled: true}); err != nil {
-			t.Fatal(err)
-		}
-	}
 	x.AwaitConverged()
 	for _, p := range proxies[1:] {
 		for _, stream := range []string{"upstream", "downstream"} {

@@ -25,8 +25,8 @@ func awaitMissing(x *e2etest.Cluster, node, others int) {
 	})
 }
 
-// TestAcceptance_ClusterPartition: one node is separated from the others. Both sides continue,
-// each with its own session of a client that connects to both. When the cluster is complete again,
+// TestAcceptance_ClusterPartition: one node is separated from the others. Both sides continue, but only
+// the greater one begins persistent sessions. A client connects to both. When the cluster is complete again,
 // all nodes have the same data, and the client has one session.
 func TestAcceptance_ClusterPartition(t *testing.T) {
 	t.Parallel() // it mostly waits
@@ -49,8 +49,13 @@ func TestAcceptance_ClusterPartition(t *testing.T) {
 	awaitMissing(x, 3, 2)
 	missed := time.Since(began)
 	expectUnavailable(x, 2, subs[1])
+	expectUnavailable(x, 3, &e2etest.Subscriber{ID: "new"})
 	for i := 1; i <= 3; i++ { // both sides take new clients, subscriptions and retained messages
-		c, ack := x.Connect(i, packet.Connect{ClientID: "both", HasSessionExpiry: true, SessionExpiry: 3600})
+		expiry := uint32(3600)
+		if i == 3 {
+			expiry = 0
+		}
+		c, ack := x.Connect(i, packet.Connect{ClientID: "both", HasSessionExpiry: true, SessionExpiry: expiry})
 		if ack.Code.IsError() {
 			t.Errorf("node %d refuses a client: %v", i, ack.Code)
 		}

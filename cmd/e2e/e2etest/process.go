@@ -141,9 +141,13 @@ func StartWith(t *testing.T, dir string, prepare func(*exec.Cmd), args ...string
 	return d
 }
 
+// longestStart is when AwaitReady gives up, so that the test fails with the log instead of hanging.
+const longestStart = 5 * time.Minute
+
 // AwaitReady waits for the next ready line: that of the start, or that of a process that has restarted itself.
 func (d *Process) AwaitReady() {
 	d.t.Helper()
+	defer time.AfterFunc(longestStart, func() { _ = d.Cmd.Process.Kill() }).Stop()
 	line, err := d.out.ReadString('\n')
 	if err != nil {
 		d.t.Fatalf("no ready line: %v\n%s", err, d.Log)
