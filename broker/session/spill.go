@@ -37,17 +37,25 @@ func Placeholder(it *mqtt.Queued) *mqtt.Message {
 	return p
 }
 
-// SpillInflight replaces the messages in flight that the store has by placeholders. The session must
-// have no connection.
+// Blank returns a placeholder that says nothing about a message, so that it can stand for all those of a session, however small.
+func Blank(mountpoint string) *mqtt.Message { return &mqtt.Message{Mountpoint: mountpoint} }
+
+// SpillInflight replaces the messages in flight that the store has by placeholders, or by one Blank if the session is Confined. The
+// session must have no connection.
 func (s *State) SpillInflight() {
 	if !s.stored {
 		return
 	}
+	var blank *mqtt.Message
+	if s.Confined && s.window.len() > 0 {
+		blank = Blank(s.Key.Mountpoint)
+	}
 	s.window.each(func(f *inflight) {
-		if f.spilled || f.item.Ticket.Pending() {
-			return
+		p := blank
+		if p == nil && !f.spilled {
+			p = Placeholder(&f.item)
 		}
-		if p := Placeholder(&f.item); p != nil {
+		if p != nil && !f.item.Ticket.Pending() {
 			f.item.Message, f.sent, f.spilled, f.decided = p, nil, true, false
 		}
 	})

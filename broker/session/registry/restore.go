@@ -68,15 +68,13 @@ func Read(rec *store.Session, read store.QueueReader, limits queue.Limits, budge
 
 // withEntries is the part of Read that reads the queue. loads says whether messages that were not sent are wanted too.
 func (k StoredQueue) withEntries(rec *store.Session, read store.QueueReader, limits queue.Limits, budget *Budget, loads bool) (StoredQueue, error) {
-	waiting, bytes := 0, 0
+	waiting, bytes, blank := 0, 0, session.Blank(rec.Key.Mountpoint)
 	_, err := read(func(e store.Entry) bool {
 		size, sent := e.Message.Size(), e.Number < k.Sent && rec.Offline.IsZero() // even without an identifier
 		switch {
 		case e.PacketID != 0 || sent && e.Delivery.QoS == mqtt.AtLeastOnce && !limits.LIFO:
 			if !budget.take(e.Message) {
-				if p := session.Placeholder(&e.Queued); p != nil {
-					e.Message, e.Spilled = p, true
-				}
+				e.Message, e.Spilled = blank, true
 			}
 		case sent && !limits.LIFO:
 		case loads && (limits.LIFO || waiting < session.LoadPage && bytes < session.LoadBytes) && budget.take(e.Message):

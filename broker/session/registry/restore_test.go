@@ -53,7 +53,8 @@ func TestRead_Sent(t *testing.T) {
 	}
 }
 
-// TestRead_SentBeyondTheBudget: after a crash, messages that were sent without a stored identifier get placeholders too.
+// TestRead_SentBeyondTheBudget: after a crash, messages that were sent without a stored identifier get placeholders too, also
+// small ones.
 func TestRead_SentBeyondTheBudget(t *testing.T) {
 	sizes := []int{1000, 5000, 10, 5000}
 	read := func(f func(store.Entry) bool) ([]uint16, error) {
@@ -71,7 +72,7 @@ func TestRead_SentBeyondTheBudget(t *testing.T) {
 	}
 	sum, _ := store.Summarize(read)
 	budget := new(Budget)
-	budget.left.Store(2000)
+	budget.left.Store(1200)
 	k, err := Read(&store.Session{Queue: sum}, read, queue.Limits{}, budget)
 	if err != nil {
 		t.Fatal(err)
@@ -79,7 +80,7 @@ func TestRead_SentBeyondTheBudget(t *testing.T) {
 	r, _ := newTest()
 	defer r.Close()
 	c := r.Restore(time.Now(), &store.Session{Key: mqtt.SessionKey{ClientID: "c"}, Expiry: store.Forever}, k, queue.Limits{Messages: -1})
-	if got := c.st.Spilled(); c.st.Inflight() != len(sizes) || len(got) != 2 || !got[2] || !got[4] {
+	if got := c.st.Spilled(); c.st.Inflight() != len(sizes) || len(got) != 3 || got[1] {
 		t.Errorf("%d messages are in flight, with placeholders for %v", c.st.Inflight(), got)
 	}
 }
