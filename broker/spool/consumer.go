@@ -144,7 +144,8 @@ func (c *Consumer) settle(x settlement) {
 }
 
 // Commit removes the settled entries and stores the rejected ones as dead letters, atomically. It waits for the disk, and works
-// if that is nearly full. Entries that were purged, dropped or moved meanwhile are ignored.
+// if that is nearly full. Only a tenant's many dead letters then stay settled, with an error. Entries that were purged, dropped or
+// moved meanwhile are ignored.
 //
 // After an error, such as store.ErrFenced, the entries stay settled. Another machine may have continued with the spool, so the
 // caller must deliver no further entries until a repeated call succeeds.
@@ -152,12 +153,17 @@ func (c *Consumer) Commit() error {
 	c.committing.Lock()
 	defer c.committing.Unlock()
 	c.mu.Lock()
+	noRoom := c.spool.roomForLetters(c.settled)
+	var list []settlement
 	for i := range c.settled {
-		c.settled[i].submitted = true
+		x := &c.settled[i]
+		x.submitted = x.letter == nil || noRoom == nil
+		if x.submitted {
+			list = append(list, *x)
+		}
 	}
-	list := slices.Clone(c.settled)
 	c.mu.Unlock()
-	if len(list) == 0 {
+	if len(list) == 0 && noRoom == nil {
 		return nil
 	}
 
@@ -169,12 +175,30 @@ func (c *Consumer) Commit() error {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.failing = err != nil
-	if c.failing {
+	c.failing = err != nil || noRoom != nil
+	if err != nil {
 		return fmt.Errorf("finished messages cannot be removed: %w", err)
 	}
 	through, _ := s.bounds()
 	c.settled = slices.DeleteFunc(c.settled, func(x settlement) bool { return x.number <= through || x.submitted && !c.config.InOrder })
+	return noRoom
+}
+
+// roomForLetters returns an error if the dead letters among settled entries would use the margin of the disk.
+func (s *Spool) roomForLetters(settled []settlement) error {
+	var mountpoint string
+	var bytes int64
+	for _, x := range settled {
+		if x.letter != nil {
+			mountpoint, bytes = x.letter.Message.Mountpoint, bytes+x.size
+		}
+	}
+	if bytes == 0 || s.dead == nil {
+		return nil
+	}
+	if err := s.set.ledger.CheckMove(mountpoint, s.dead.Stats().Bytes, bytes); err != nil {
+		return fmt.Errorf("rejected messages wait to become dead letters: %w", err)
+	}
 	return nil
 }
 

@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -133,4 +135,28 @@ func TestConsumer_DrainCommitsRejectionsOfFailedBatch(t *testing.T) {
 		})
 		exact(t, s)
 	})
+}
+
+// TestConsumer_DeadLettersKeepOutOfTheMargin: they wait in their spool, while acknowledged entries are removed.
+func TestConsumer_DeadLettersKeepOutOfTheMargin(t *testing.T) {
+	set, s := open(t, newDisk(), Config{})
+	for range 2 {
+		check(s.Append(&mqtt.Message{Mountpoint: "acme", Topic: "t", Payload: make([]byte, 1000)}))
+	}
+	free := int64(1100)
+	set.ledger.IsTenant = func(string) bool { return true }
+	set.ledger.ShortDisk = func() (int64, int64) { return free, 1000 }
+	c := s.NewConsumer(ConsumerConfig{})
+	list := must(c.Lease(2, 1<<20))
+	c.Reject(list[0], "bad")
+	c.Ack(list[1])
+	for range 2 {
+		if err := c.Commit(); !errors.Is(err, ledger.ErrDiskMargin) || !c.Stalled() || s.Stats().Entries != 1 {
+			t.Errorf("got %v, and %d entries are left", err, s.Stats().Entries)
+		}
+	}
+	free = 10_000
+	if err := c.Commit(); err != nil || c.Stalled() || s.Stats().Entries != 0 || s.DeadLetters().Stats().Entries != 1 {
+		t.Errorf("with room: %v, %+v", err, s.Stats())
+	}
 }

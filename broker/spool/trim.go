@@ -124,7 +124,7 @@ func (s *Spool) commitRemoval(through uint64, list []mark, b *store.Batch) error
 	b.PinRecord(stateRecord+s.name, s.appendSharesLocked(s.totalsLocked(through, list).encode(), freed))
 	s.unsaved, s.trimming = 0, max(s.trimming, through)
 	s.mu.Unlock()
-	b.Admitted = true // what it appends takes no more space than what it removes
+	b.Admitted = true // after a compaction, what it appends takes no more space than what it removes
 	if err := s.set.commit(b); err != nil {
 		return fmt.Errorf("spool %s: %w", s.name, err)
 	}

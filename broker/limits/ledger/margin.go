@@ -43,6 +43,15 @@ func (p *Pool) CheckMarginInTransit(mountpoint string, n int64) error {
 	return p.CheckMargin(mountpoint, n)
 }
 
+// CheckMove is CheckMarginInTransit for n bytes that move to a place where the tenant has so many. Their old place stays occupied until
+// a compaction.
+func (l *Ledger) CheckMove(mountpoint string, has, n int64) error {
+	if free, minFree := l.shortDisk(); free-n >= minFree+minFree/transitMargin || !l.isTenant(mountpoint) {
+		return nil
+	}
+	return l.checkMargin(has, n)
+}
+
 // checkMargin is CheckMargin for a tenant that has so many bytes.
 func (l *Ledger) checkMargin(has, n int64) error {
 	free, minFree := l.shortDisk()
