@@ -50,7 +50,13 @@ func TestAcceptance_ShippedConf(t *testing.T) {
 				` -x AES -X $(cut -d: -f2 snmp.priv) ` + x.Hosts[1] + `:1161 1.3.6.1.2.1.1.1.0 | grep -i lunemq`)
 		},
 		"Graphite": (*installation).receiveGraphite,
-		"Cluster":  func(x *installation) { x.Nodes[1].Admin(x.T, "cluster", "show", "--wait=60") },
+		"Delivery probe": func(x *installation) {
+			received := regexp.MustCompile(`probe_received = [1-9]`)
+			x.Until("a probe has arrived", func() bool {
+				return slices.ContainsFunc(x.Nodes[1].Admin(x.T, "metrics", "show"), received.MatchString)
+			})
+		},
+		"Cluster": func(x *installation) { x.Nodes[1].Admin(x.T, "cluster", "show", "--wait=60") },
 	}
 	text, err := os.ReadFile(e2etest.Path("conf/lunemq.conf"))
 	if err != nil {
@@ -178,7 +184,7 @@ func (x *installation) receiveGraphite() {
 	}
 	defer c.Close()
 	_ = c.SetDeadline(deadline)
-	if line, err := bufio.NewReader(c).ReadString('\n'); !strings.HasPrefix(line, "lunemq.node1.") {
+	if line, err := bufio.NewReader(c).ReadString('\n'); !strings.HasPrefix(line, "lunemq.") || strings.Contains(line, "{node}") {
 		x.T.Errorf("carbon received %q, %v", line, err)
 	}
 }

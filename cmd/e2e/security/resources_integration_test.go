@@ -492,7 +492,8 @@ var floods = []resource{
 		}
 		x.check(x.client().publish("t", noise, false))
 		heir, err := x.connect(packet.Connect{ClientID: "heir", SessionExpiry: 3600})
-		x.check(cmp.Or(err, heir.subscribe(groups...)))
+		x.check(cmp.Or(err, heir.Send(subscribePacket(groups...))))
+		go heir.discard()
 		return !refused(100, func(int) error { return x.work() }) // meanwhile each group stores its own copy
 	}},
 	{name: "members that may not receive", exhaust: func(x *tenant) bool {
@@ -968,12 +969,14 @@ func (c peer) publish(topic string, payload []byte, retain bool) error {
 	return c.exchange(&packet.Publish{Topic: topic, Payload: payload, Retain: retain, QoS: 1, PacketID: 1})
 }
 
-func (c peer) subscribe(filters ...string) error {
+func (c peer) subscribe(filters ...string) error { return c.exchange(subscribePacket(filters...)) }
+
+func subscribePacket(filters ...string) *packet.Subscribe {
 	p := &packet.Subscribe{PacketID: 1}
 	for _, f := range filters {
 		p.Topics = append(p.Topics, packet.TopicFilter{Filter: f, QoS: 1})
 	}
-	return c.exchange(p)
+	return p
 }
 
 // discard reads everything and acknowledges nothing.
