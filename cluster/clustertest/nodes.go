@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -71,6 +72,9 @@ type Nodes struct {
 
 // Node is one of them.
 type Node struct {
+	// AssumesQuorum is the result of cluster.Parts.AssumesQuorum.
+	AssumesQuorum atomic.Bool
+
 	*brokertest.Broker
 	Cluster *cluster.Cluster
 	Name    string

@@ -92,6 +92,7 @@ func (n *Node) dialClient() (net.Conn, error) {
 
 // adjust implements node.Options.Adjust. It describes the store of the test.
 func (n *Node) adjust(p *cluster.Parts) {
+	p.AssumesQuorum = n.AssumesQuorum.Load
 	o := &n.nodes.o
 	p.StormSize = o.StormSize
 	p.QueuePage, p.Machine, p.StoreFailing = o.QueuePage, cmp.Or(n.Machine, o.Machine), n.power.ended

@@ -126,8 +126,8 @@ func Isolate(x *clustertest.Nodes, n int) {
 	synctest.Wait()
 }
 
-// AsSurvivor runs f while etcd takes all other nodes for dead. Without replicas, a node then creates sessions on its own. That is
-// the only way to a second session, apart from a node that rejoins.
+// AsSurvivor runs f while etcd takes all other nodes for dead. The node creates sessions on its own meanwhile, as one half of a
+// cluster without replicas does. That is the only way to a second session, apart from a node that rejoins.
 func AsSurvivor(x *clustertest.Nodes, node int, f func()) {
 	blind := func(is bool) {
 		for i := range x.Node(node).Cluster.Members() {
@@ -136,7 +136,9 @@ func AsSurvivor(x *clustertest.Nodes, node int, f func()) {
 		Sleep(12 * time.Second)
 	}
 	blind(true)
+	x.Node(node).AssumesQuorum.Store(true)
 	f()
+	x.Node(node).AssumesQuorum.Store(false)
 	blind(false)
 }
 

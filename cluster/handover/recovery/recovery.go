@@ -158,16 +158,16 @@ func (r *Recovery) SyncWithQuorum(orEtcd bool) bool {
 	return r.isQuorum(all, synced, orEtcd)
 }
 
-// isQuorum reports whether this node and some others are more than half of all members. With orEtcd and a quorum of etcd, fewer
-// suffice: all that run, or one half with the first member by name.
+// isQuorum reports whether this node and some others are more than half of all members. With orEtcd and a quorum of etcd, one half
+// suffices if it has the first member by name, or all that run. Fewer never do, since the others may be a quorum that is cut off from etcd.
 func (r *Recovery) isQuorum(all []membership.Member, others []membership.Node, orEtcd bool) bool {
-	if len(others) >= len(all)/2 {
+	if len(others) >= len(all)/2 || r.node.AssumesQuorum != nil && r.node.AssumesQuorum() {
 		return true
 	}
 	nodes := append(others, r.node.Self)
 	first := slices.MinFunc(all, func(a, b membership.Member) int { return strings.Compare(a.Name, b.Name) })
 	missing := slices.ContainsFunc(all, func(m membership.Member) bool { return m.Alive && !slices.Contains(nodes, m.ID) })
-	return orEtcd && (!missing || 2*len(nodes) == len(all) && slices.Contains(nodes, first.ID)) && r.reachesEtcd()
+	return orEtcd && 2*len(nodes) == len(all) && (!missing || slices.Contains(nodes, first.ID)) && r.reachesEtcd()
 }
 
 // hedgeAfter is how long answer waits before it asks more nodes than it needs.

@@ -121,3 +121,17 @@ func TestCreate_CleanStartInMinority(t *testing.T) {
 		scenario.ExpectResumed(t, x.Node(2))
 	})
 }
+
+// TestCreate_MinorityHasEtcd: etcd takes the others for dead, but they are a quorum that has only lost etcd.
+func TestCreate_MinorityHasEtcd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 3)
+		scenario.Converge(x)
+		scenario.Isolate(x, 3)
+		x.Node(1).Blind(true)
+		x.Node(2).Blind(true)
+		scenario.Sleep(12 * time.Second)
+		scenario.ExpectUnavailable(t, x.Node(3), scenario.Persistent("c"))
+		scenario.ExpectNewSession(t, x.Node(1))
+	})
+}

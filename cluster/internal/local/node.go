@@ -70,6 +70,8 @@ type Parts struct {
 	QueuePage int
 	// StormSize is the number of migrations from one node at a time that count as a reconnect storm; 0 = 128.
 	StormSize int
+	// AssumesQuorum, if set, reports whether this node acts as if it had a quorum. Tests create second sessions that way.
+	AssumesQuorum func() bool
 	// Paced is replica.Store.Paced; nil = never.
 	Paced func() bool
 	// Reserved reports whether a session belongs to a plugin.
