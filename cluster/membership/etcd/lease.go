@@ -230,7 +230,7 @@ func (d *Directory) Close() error {
 	return nil
 }
 
-// stop ends the goroutines and the embedded member. With revoke it tries once to revoke the lease.
+// stop ends the goroutines and the embedded member. With revoke it tries once to revoke the lease, unless that member has no leader.
 func (d *Directory) stop(revoke bool) {
 	d.closing.Do(func() {
 		d.cancel()
@@ -242,7 +242,7 @@ func (d *Directory) stop(revoke bool) {
 		d.contact.down, d.contact.last = true, time.Now()
 		d.mu.Unlock()
 		if c := <-d.etcd.slot; c != nil {
-			if revoke && lease != 0 {
+			if revoke && lease != 0 && (d.member == nil || !d.member.Leaderless()) {
 				ctx, cancel := context.WithTimeout(context.Background(), d.etcd.timeout)
 				_, _ = c.Revoke(ctx, lease)
 				cancel()

@@ -69,7 +69,7 @@ type rebuildRequest struct{ done chan error }
 const (
 	leaderless = 5 * time.Second  // without a leader, before the member asks whether the other nodes have one
 	closing    = 30 * time.Second // for closing etcd
-	exiting    = 4 * time.Second  // the same at the end of the process
+	exiting    = 3 * time.Second  // the same at the end of the process; a container has ten seconds in all
 	handover   = 2 * time.Second  // for a leader to find a successor, which may have been stopped too
 )
 
@@ -261,6 +261,13 @@ func (m *Member) backOff(err error) {
 	m.setStatusAt(slog.LevelWarn, text)
 	m.c.Alarms.Raise(alarm.EtcdMemberDown, "", "it "+text)
 	retry.Sleep(m.ctx, 2*time.Second)
+}
+
+// Leaderless reports whether the member runs and knows of no leader, so that no request can succeed.
+func (m *Member) Leaderless() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.etcd != nil && m.etcd.Server.Leader() == 0
 }
 
 // stopTimeout returns how long stop waits for etcd.
