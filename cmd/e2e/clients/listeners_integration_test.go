@@ -57,7 +57,7 @@ func TestIntegration_MosquittoTLS(t *testing.T) {
 			}
 		}
 	}
-	if !d.HasLogged("user=alice") {
+	if !d.Logs("user=alice") {
 		t.Error("the certificate's name is not the username")
 	}
 	without := exec.Command(e2etest.Tool(t, "mosquitto_pub"), "-h", "127.0.0.1", "-p", port, "--cafile", d.ca.CertFile, "-t", "a", "-m", "x")
@@ -129,7 +129,7 @@ func TestIntegration_Paho5TLS(t *testing.T) {
 	for range 30 {
 		receive(t, got)
 	}
-	if !d.HasLogged("user=alice") || d.HasLogged("user=mallory") {
+	if !d.Logs("user=alice") || d.HasLogged("user=mallory") {
 		t.Error("the certificate's name is not the username")
 	}
 	d.Stop()

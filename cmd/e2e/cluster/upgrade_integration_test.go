@@ -64,7 +64,7 @@ func TestAcceptance_ClusterUpgrade(t *testing.T) {
 		x.Seen.Acked.Load(), down, took)
 	x.CheckOneSession(subs)
 	for i := 1; i <= 3; i++ {
-		if !x.Nodes[i].HasLogged(fmt.Sprint("version=", link.Newest)) {
+		if !x.Nodes[i].Logs(fmt.Sprint("version=", link.Newest)) {
 			t.Errorf("node %d speaks no new version with anybody:\n%s", i, x.Nodes[i].Log)
 		}
 	}

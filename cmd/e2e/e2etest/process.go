@@ -23,6 +23,7 @@ import (
 	paho "github.com/eclipse/paho.mqtt.golang"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 )
 
 // Admin runs lunemq-admin.
@@ -209,8 +210,13 @@ func Tool(t *testing.T, name string) string {
 	return path
 }
 
-// HasLogged reports whether the log contains a text.
+// HasLogged reports whether the log contains a text. A running process buffers its log, see Logs.
 func (d *Process) HasLogged(text string) bool { return strings.Contains(d.Log.String(), text) }
+
+// Logs is HasLogged for a running process. It waits up to brokertest.Patience for the text.
+func (d *Process) Logs(text string) bool {
+	return timetest.Until(brokertest.Patience, func() bool { return d.HasLogged(text) })
+}
 
 // Background starts a command whose whole process group the test's end stops.
 func Background(t *testing.T, cmd *exec.Cmd, to io.Writer) {

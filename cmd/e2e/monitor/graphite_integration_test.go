@@ -272,7 +272,7 @@ func (g *graphiteStack) complete(d *e2etest.Process, from, until int64) {
 	if missing["tcp"] > 0 || missing["pickle"] > 0 || missing["udp"] > plain {
 		g.t.Fatal("points are missing")
 	}
-	if !d.HasLogged("graphite: connected") || !d.HasLogged("graphite: not connected") {
+	if !d.Logs("graphite: connected") || !d.Logs("graphite: not connected") {
 		g.t.Errorf("the log does not tell of the outage:\n%s", d.Log)
 	}
 	sent := g.render("lunemq.tcp.mqtt.publish.received", until-1, until)

@@ -123,7 +123,7 @@ func TestIntegration_VerneMQSite(t *testing.T) {
 	if line := e2etest.NextLine(t, lines); line != "delivered" {
 		t.Errorf("got %q", line)
 	}
-	if !d.HasLogged("script.sql_errors is false, as in VerneMQ") {
+	if !d.Logs("script.sql_errors is false, as in VerneMQ") {
 		t.Errorf("the log does not name keys with a safer value:\n%s", d.Log)
 	}
 	d.Stop()
