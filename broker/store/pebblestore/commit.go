@@ -168,6 +168,9 @@ func (s *Store) apply(l *commitQueue, g *group) (err error) {
 			err = fmt.Errorf("fatal database error: %v", r)
 		}
 	}()
+	if err := s.flushTrimmed(); err != nil {
+		return err
+	}
 	defer s.plan.release()
 	if err := s.plan.begin(); err != nil {
 		return err

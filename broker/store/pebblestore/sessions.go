@@ -294,7 +294,7 @@ func (p *plan) deleteSession(key mqtt.SessionKey, s *session) error {
 			return err
 		}
 	}
-	return p.b.DeleteRange(recordKey{s.sid, 0, 0}.append(nil), recordKey{s.sid, kindShared, 0}.append(nil), nil)
+	return p.deleteRange(recordKey{s.sid, 0, 0}.append(nil), recordKey{s.sid, kindShared, 0}.append(nil))
 }
 
 // reclaimLimit is the maximum number of references that one group releases for a deleted
@@ -338,7 +338,7 @@ func (p *plan) reclaim() error {
 		return err
 	}
 	if n > 0 {
-		if err := p.b.DeleteRange(first, append(last, 0), nil); err != nil {
+		if err := p.deleteRange(first, append(last, 0)); err != nil {
 			return err
 		}
 	}

@@ -353,3 +353,17 @@ func TestShortage_ReusedLog(t *testing.T) {
 		f.Close()
 	})
 }
+
+// TestTrim_IdleStoreFlushes: an idle store flushes once after a range deletion, so that compactions can free the space.
+func TestTrim_IdleStoreFlushes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, "store", Options{Sync: true, FS: vfs.NewMem()})
+		do(t, s, put(key(0)), add(key(0), 1, message(10)))
+		do(t, s, drop(key(0)))
+		before := s.db.Metrics().Flush.Count
+		<-time.After(10 * clockEvery)
+		if n := s.db.Metrics().Flush.Count - before; n != 1 {
+			t.Errorf("%d flushes", n)
+		}
+	})
+}

@@ -118,7 +118,7 @@ func (p *plan) subscription(s *session, op *store.Op) error {
 // deleteSubscriptions deletes all subscriptions of a session. name is the key of its record.
 func (p *plan) deleteSubscriptions(name []byte) error {
 	p.owner = appendOwner(p.owner[:0], name)
-	return p.b.DeleteRange(p.owner, ownerEnd(p.owner), nil)
+	return p.deleteRange(p.owner, ownerEnd(p.owner))
 }
 
 // ownerEnd returns the smallest key after all keys that begin with owner.

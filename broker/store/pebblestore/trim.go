@@ -4,14 +4,28 @@ import (
 	"bytes"
 	"maps"
 	"sync"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// flushAfterTrim is the time after a range deletion at which the memtable is flushed. An idle store would otherwise
-// keep the deleted entries on the disk.
-const flushAfterTrim = time.Minute
+// deleteRange adds a range deletion to the group.
+func (p *plan) deleteRange(from, to []byte) error {
+	p.trimmed = true
+	return p.b.DeleteRange(from, to, nil)
+}
+
+// flushTrimmed flushes the memtable at the first time stamp after a range deletion. An idle store would otherwise keep the deleted
+// entries on the disk. Called by the committer.
+//
+// The database has an option for this. But its timer may fire during Close, where an error of the log would end the process.
+func (s *Store) flushTrimmed() error {
+	if !s.plan.trimmed || !s.due() {
+		return nil
+	}
+	s.plan.trimmed = false
+	_, err := s.db.AsyncFlush()
+	return err
+}
 
 // trimEnds has the end of the last range deletion of each session that was trimmed. Only spools and backlogs in transit
 // are, so they are few. Safe for concurrent use. The zero value is ready.
@@ -84,7 +98,7 @@ func (p *plan) trim(s *session, through uint64) error {
 	from, to := bounds(kindInline)
 	s.trimmed, p.changes(s).trimmed = through, true
 	p.trimEnds.set(s.sid, to)
-	return p.b.DeleteRange(from, to, nil)
+	return p.deleteRange(from, to)
 }
 
 // completeRange completes each entry of a session that has a record between two keys.

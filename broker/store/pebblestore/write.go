@@ -91,7 +91,7 @@ func (p *plan) deletions() error {
 		}
 		if n >= minRun {
 			end := recordKey{first.sid, first.kind, first.number + uint64(n)}
-			if err := p.b.DeleteRange(first.append(nil), end.append(nil), nil); err != nil {
+			if err := p.deleteRange(first.append(nil), end.append(nil)); err != nil {
 				return err
 			}
 		} else {
