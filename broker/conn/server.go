@@ -25,6 +25,7 @@ import (
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/broker/tasks"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
@@ -107,7 +108,7 @@ type Server struct {
 	refusals         backoff.Refusals[hook.Verdict]
 	params           internTable[session.Params]
 	endings          endings
-	tasks            sync.WaitGroup // workers, loaders, and what follows the end of a connection
+	tasks            tasks.Group // workers, loaders, and what follows the end of a connection
 }
 
 // Wait waits until the goroutines of all connections have ended. Call it after the engine is closed

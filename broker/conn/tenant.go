@@ -162,7 +162,7 @@ func (c *Conn) afterCommit(done func(error)) func(error) {
 		return done
 	}
 	return func(err error) {
-		c.srv.tasks.Add(1)
+		c.srv.tasks.Add()
 		a.Results.Go(func() {
 			defer c.srv.tasks.Done()
 			done(err)

@@ -46,7 +46,7 @@ func (s *Server) queueWill(key mqtt.SessionKey, m *mqtt.Message, publish func(co
 		if a != nil { // it may have been deleted meanwhile
 			a.WaitingWills.Add(size)
 		}
-		s.tasks.Add(1)
+		s.tasks.Add()
 		task := func() {
 			defer s.tasks.Done()
 			if earlier != nil {

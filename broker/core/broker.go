@@ -27,6 +27,7 @@ import (
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/broker/tasks"
 	"github.com/lunemq/lunemq/broker/transport/engine"
 	"github.com/lunemq/lunemq/broker/transport/engine/epoll"
 	"github.com/lunemq/lunemq/broker/transport/engine/goroutine"
@@ -109,10 +110,10 @@ type Broker struct {
 	ready      atomic.Bool
 	stage      atomic.Pointer[string] // reason while not ready; nil = "starting"
 	onReady    readyCallbacks
-	serving    chan struct{}  // closed by SetReady
-	stopping   chan struct{}  // closed by Stop and Abandon after the last connection
-	background sync.WaitGroup // goroutines that end when stopping is closed
-	finishing  sync.WaitGroup // goroutines that Go has started
+	serving    chan struct{} // closed by SetReady
+	stopping   chan struct{} // closed by Stop and Abandon after the last connection
+	background tasks.Group   // goroutines that end when stopping is closed
+	finishing  tasks.Group   // goroutines that Go has started
 }
 
 // Cluster provides statistics about the other nodes. Safe for concurrent use.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/tasks"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
@@ -25,7 +26,7 @@ func Plugin() broker.Plugin { return &plugin{queues: map[string]*queue{}} }
 type plugin struct {
 	host  *broker.Host // for Start and Reload
 	rows  metric.Rows[Row]
-	pools sync.WaitGroup
+	pools tasks.Group
 
 	mu     sync.Mutex // guards queues; no other lock is taken while it is held
 	queues map[string]*queue

@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/spool"
+	"github.com/lunemq/lunemq/broker/tasks"
 )
 
 // spoolName returns the name of a queue's spool and service, which is also the prefix of its settings.
@@ -36,7 +37,7 @@ type queue struct {
 	log      *slog.Logger
 	ctx      context.Context // ends when it is removed
 	cancel   context.CancelFunc
-	pools    *sync.WaitGroup // the goroutines of the pools of all queues
+	pools    *tasks.Group // the goroutines of the pools of all queues
 	settings atomic.Pointer[active]
 	counts   struct{ completed, expired atomic.Int64 }
 	// unconfigured is set while the service lacks the settings. Only Reload uses it.

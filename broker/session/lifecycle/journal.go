@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/broker/tasks"
 )
 
 // Deps are the dependencies of a Journal.
@@ -62,7 +63,7 @@ type Journal struct {
 	calling   atomic.Pointer[lostCall] // the latest
 	ctx       context.Context
 	cancel    context.CancelFunc
-	workers   sync.WaitGroup
+	workers   tasks.Group
 	late      sync.Mutex // held during a lostCall
 	storing   sync.Mutex // keeps the writes of numberRecord in order; before mu
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/portguard"
+	"github.com/lunemq/lunemq/broker/tasks"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
 
@@ -64,7 +65,7 @@ type Mesh struct {
 	judge  func(*Hello) error
 	ctx    context.Context
 	cancel context.CancelFunc
-	work   sync.WaitGroup
+	work   tasks.Group
 
 	mu    sync.Mutex
 	peers map[membership.Node]*peer

@@ -30,7 +30,7 @@ func (p *Port) find(t Target) *Mesh {
 	defer p.mu.Unlock()
 	m := p.meshes[t]
 	if m != nil {
-		m.work.Add(1)
+		m.work.Add()
 	}
 	return m
 }
