@@ -71,7 +71,7 @@ func (b *Broker) spoolCommands() []admin.Command {
 					}
 					return nil, fmt.Errorf("%w: id= selects a dead letter; use it with name=NAME.rejected", admin.ErrUsage)
 				}
-				count, err := q.Purge(ctx)
+				count, err := n.purgeSpool(ctx, q)
 				if count > 0 {
 					b.Log.Warn("messages of a spool were deleted by an operator", "spool", q.Name(), "node", n.name, "messages", count)
 				}
@@ -101,6 +101,44 @@ func (b *Broker) withSpool(columns []string, run func(context.Context, *admin.Ca
 	}
 }
 
+// purgeSpool deletes the entries of a spool, including those that wait for another node, and returns their number.
+func (n *Node) purgeSpool(ctx context.Context, q spool.Queue) (total int, err error) {
+	// Entries may go either way meanwhile: into a parcel, and back.
+	for _, purge := range []func() (int, error){
+		func() (int, error) { return n.spools.PurgeParcels(q.Name()) },
+		func() (int, error) { return q.Purge(ctx) },
+		func() (int, error) { return n.spools.PurgeParcels(q.Name()) },
+	} {
+		count, err := purge()
+		total += count
+		if err != nil {
+			return total, err
+		}
+	}
+	return total, nil
+}
+
+// leaving returns the entries of a spool that wait for another node to confirm them.
+func (n *Node) leaving(q spool.Queue) (list []spool.Entry) {
+	for _, p := range n.spools.ParcelsFor(q.Name()) {
+		list = append(list, p.Content()...)
+	}
+	return list
+}
+
+// spoolStats returns the statistics of a spool, including these entries.
+func (n *Node) spoolStats(q spool.Queue) spool.Stats {
+	x := q.Stats()
+	_, ordered := q.(*spool.Spool)
+	for _, e := range n.leaving(q) {
+		x.Entries, x.Bytes = x.Entries+1, x.Bytes+int64(e.Message.Size())
+		if ordered && (x.Oldest.IsZero() || e.Time().Before(x.Oldest)) {
+			x.Oldest = e.Time()
+		}
+	}
+	return x
+}
+
 // changeDeadLetter applies f to the dead letter of the argument id. In a cluster only one node has it.
 func (n *Node) changeDeadLetter(ctx context.Context, c *admin.Call, f func(context.Context, spool.ID) (int, error)) (admin.Result, error) {
 	id, err := spool.ParseID(c.Arg("id"))
@@ -128,9 +166,9 @@ func (n *Node) showSpools() admin.Table {
 		if strings.HasSuffix(q.Name(), spool.DeadLetterSuffix) {
 			continue
 		}
-		x, dead, state := q.Stats(), spool.Stats{}, "ok"
+		x, dead, state := n.spoolStats(q), spool.Stats{}, "ok"
 		if s, ok := q.(*spool.Spool); ok {
-			dead = s.DeadLetters().Stats()
+			dead = n.spoolStats(s.DeadLetters())
 			if s.Full() {
 				state = "full"
 			}
@@ -170,13 +208,13 @@ func listSpool(ctx context.Context, c *admin.Call, n *Node, q spool.Queue) (admi
 		return nil, err
 	}
 	t, search := admin.Table{Columns: spoolEntryColumns}, c.Search()
-	err = eachEntry(ctx, q, func(e spool.Entry) bool {
+	err = n.eachEntry(ctx, q, func(e spool.Entry) bool {
 		if m := e.Message; search.Matches(m.Topic, m.Publisher.ClientID, e.Reason) {
 			t.Rows = append(t.Rows, n.entryRow(e, strings.ToValidUTF8(string(m.Payload[:min(len(m.Payload), shownPayload)]), "\uFFFD")))
 		}
 		return len(t.Rows) < limit
 	})
-	if more := q.Stats().Entries - int64(len(t.Rows)); more > 0 && search == "" {
+	if more := n.spoolStats(q).Entries - int64(len(t.Rows)); more > 0 && search == "" {
 		t.Note = fmt.Sprintf("%d more messages are not shown", more)
 	} else if more > 0 && len(t.Rows) == limit {
 		t.Note = "more messages may match"
@@ -190,7 +228,7 @@ func showSpoolEntry(ctx context.Context, c *admin.Call, n *Node, q spool.Queue) 
 		return nil, fmt.Errorf("%w: id=: %w", admin.ErrUsage, err)
 	}
 	t := admin.Table{Columns: spoolFullColumns}
-	err = eachEntry(ctx, q, func(e spool.Entry) bool {
+	err = n.eachEntry(ctx, q, func(e spool.Entry) bool {
 		if e.ID != id {
 			return true
 		}
@@ -205,7 +243,12 @@ func showSpoolEntry(ctx context.Context, c *admin.Call, n *Node, q spool.Queue) 
 	return t, err
 }
 
-func eachEntry(ctx context.Context, q spool.Queue, f func(spool.Entry) bool) error {
+func (n *Node) eachEntry(ctx context.Context, q spool.Queue, f func(spool.Entry) bool) error {
+	for _, e := range n.leaving(q) {
+		if !f(e) {
+			return nil
+		}
+	}
 	switch s := q.(type) {
 	case *spool.Schedule:
 		return s.Each(f)

@@ -81,6 +81,25 @@ func (s *Set) Parcels() []*Parcel {
 	return slices.Clone(s.parcels)
 }
 
+// ParcelsFor returns the stored parcels for the queue of a name on other nodes. They return to that queue here if they are taken back.
+func (s *Set) ParcelsFor(name string) []*Parcel {
+	return slices.DeleteFunc(s.Parcels(), func(p *Parcel) bool { return p.Target.Name() != name })
+}
+
+// PurgeParcels deletes those parcels, and returns the number of their entries, also after an error. The other node may have
+// imported one already.
+func (s *Set) PurgeParcels(name string) (entries int, err error) {
+	s.moving.Lock()
+	defer s.moving.Unlock()
+	for _, p := range s.ParcelsFor(name) {
+		if err := s.deleteParcel(p, &store.Batch{}); err != nil {
+			return entries, err
+		}
+		entries += len(p.Entries)
+	}
+	return entries, nil
+}
+
 // Empty reports whether Export has nothing. final is then set if the set is sealed and no entries can appear, except by TakeBack.
 func (s *Set) Empty() (empty, final bool, err error) {
 	s.moving.Lock()
@@ -237,6 +256,9 @@ func (s *Set) TakeBack(p *Parcel) error {
 	}
 	s.moving.Lock()
 	defer s.moving.Unlock()
+	if p.Deleted() {
+		return nil
+	}
 	q, err := s.openTarget(p.Target)
 	if err != nil {
 		return err
@@ -254,6 +276,7 @@ func (s *Set) deleteParcel(p *Parcel, b *store.Batch) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	p.deleted.Store(true)
 	s.parcels = slices.DeleteFunc(s.parcels, func(x *Parcel) bool { return x == p })
 	return nil
 }

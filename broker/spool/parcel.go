@@ -3,6 +3,7 @@ package spool
 import (
 	"encoding/binary"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
@@ -33,7 +34,7 @@ func (t Target) IsForwarded() bool { return t != "" && t[0] == kindForwarded }
 // Name returns the name of the queue.
 func (t Target) Name() string { return string(t[min(1, len(t)):]) }
 
-// Parcel is a page of entries on its way to another node. Immutable.
+// Parcel is a page of entries on its way to another node. Immutable, except for Deleted.
 //
 // Its record is: To 8 | Number 8 | kind 1 | length of the name | name | entries.
 type Parcel struct {
@@ -43,7 +44,14 @@ type Parcel struct {
 
 	record    string // its name; "" for a copy of a part of a Partition, which is not stored
 	delivered func() // of such a copy: notes that the other node has it
+	deleted   atomic.Bool
 }
+
+// Deleted reports whether the parcel is no longer stored. An operator may have purged it, and it must not be sent then.
+func (p *Parcel) Deleted() bool { return p.deleted.Load() }
+
+// Content returns the entries of the parcel.
+func (p *Parcel) Content() []Entry { return entriesOf(p.Entries) }
 
 func newParcel(a Address, t Target, entries []Entry) *Parcel {
 	p := &Parcel{Address: a, Target: t, Entries: make([]store.Entry, len(entries))}

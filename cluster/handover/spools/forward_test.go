@@ -192,6 +192,38 @@ func TestForward_ReceiverIsRemoved(t *testing.T) {
 	})
 }
 
+// TestForward_OperatorPurges: the spool commands include a parcel that waits for its node.
+func TestForward_OperatorPurges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r *relay
+		var struck atomic.Bool
+		r = openRelay(t, 2, 0, clustertest.Options{Disk: func(b *store.Batch) {
+			if isStep(b) && !struck.Swap(true) {
+				scenario.CutLink(r.Nodes, 1, 2)
+			}
+		}})
+		r.fill(t, 2, perParcel)
+		r.to.Store(&r.Node(1).Name)
+		scenario.Sleep(time.Second)
+		for _, step := range [][2]string{
+			{"spool show", fmt.Sprintf("| in | ok | %d |", perParcel)},
+			{"spool list name=in", "| 1 | 2 |"},
+			{"spool purge name=in", fmt.Sprintf("| %d |", perParcel)},
+		} {
+			if got := r.Node(2).Broker.Admin(step[0] + " --all=false"); !strings.Contains(strings.Join(strings.Fields(got), " "), step[1]) {
+				t.Errorf("%s: %.500s", step[0], got)
+			}
+		}
+		r.Heal()
+		scenario.Converge(r.Nodes)
+		scenario.Sleep(5 * time.Second)
+		if got := r.arrived(t, 1); len(got) > 0 {
+			t.Errorf("got %q", got)
+		}
+		r.expectFinished(t, 1, 2)
+	})
+}
+
 // TestForward_HolderRejoins: it has not learned that its parcel has arrived, and comes back as another member.
 func TestForward_HolderRejoins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -41,9 +41,12 @@ type outbox struct {
 	parcel *spool.Parcel // that one, until it is confirmed or taken back
 }
 
-// lock is not a sync.Mutex, because simulated time stands still while a goroutine waits for one.
+// lock also forgets a parcel that was purged. It is not a sync.Mutex, because simulated time stands still while a goroutine waits for one.
 func (o *outbox) lock() (unlock func()) {
 	o.locked <- struct{}{}
+	if o.parcel != nil && o.parcel.Deleted() {
+		o.parcel = nil
+	}
 	return func() { <-o.locked }
 }
 
