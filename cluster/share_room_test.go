@@ -75,6 +75,30 @@ func TestShare_FullMemberElsewhere(t *testing.T) {
 	}
 }
 
+// TestShare_MemberGetsRoom: the messages that have stayed with an offline member follow when a connected one has room again.
+func TestShare_MemberGetsRoom(t *testing.T) {
+	for node := 1; node <= 2; node++ {
+		scenario.ThreeNodes(t, fmt.Sprint("node ", node), clustertest.Options{Set: []string{"max_online_messages=5"}}, func(t *testing.T, x *clustertest.Nodes) {
+			p := scenario.Persistent("c")
+			p.ReceiveMaximum = 1
+			c, _ := x.Node(1).Connect(p)
+			c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+			scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(5)...)
+			other := slowMember(x, node, "full")
+			scenario.Sleep(1500 * time.Millisecond)
+			fillQueue(x, node, other)
+			scenario.Sleep(3 * time.Second)
+			c.Close()
+			scenario.Sleep(time.Minute)
+			for range 6 {
+				other.Take()
+			}
+			scenario.Sleep(5 * time.Second)
+			scenario.Expect(t, other, scenario.Numbers(5)[1:]...) // the first was sent
+		})
+	}
+}
+
 // TestShare_BacklogIsPaced: a member on another node gets a backlog that is longer than its queue may be, as fast as it takes it.
 func TestShare_BacklogIsPaced(t *testing.T) {
 	const count = 8 * session.LoadPage

@@ -28,6 +28,7 @@ type attachment struct {
 	reg             registry.Connection
 	params          session.Params
 	requestedExpiry time.Duration // session expiry interval of the CONNECT
+	grantedExpiry   time.Duration // that of the CONNACK; reg has a longer one after keepExpiry
 	received        int64         // beat.Stamp of the CONNECT
 	// authData is that of the last step of enhanced authentication.
 	authData    []byte
@@ -83,6 +84,7 @@ func (a *attachment) coordinate(now time.Time) {
 	cl := a.conn.lock()
 	a.conn.busy++
 	a.conn.unlock(cl)
+	a.reg.Gone = a.conn.gone
 	k.Register(now, &a.reg, func(lost bool, err error) {
 		a.conn.spawn(func() {
 			defer a.conn.resumeInput()
@@ -108,6 +110,7 @@ func (a *attachment) reserveSession(now time.Time) {
 	if !a.withinMaxClients(now) {
 		return
 	}
+	a.keepExpiry()
 	var b store.Batch
 	journal := a.conn.srv.Registry.Lifecycle
 	err := journal.Admit(a.reg.Info)
@@ -123,7 +126,7 @@ func (a *attachment) reserveSession(now time.Time) {
 		a.conn.refuse(now, v)
 		return
 	}
-	a.reg.Tracked = journal.Begin(now, a.reg.Info, a.reg.Expiry, &b)
+	a.reg.Tracked = journal.Begin(now, a.reg.Info, a.grantedExpiry, &b)
 	if b.Empty() {
 		a.attach(now)
 		return
@@ -223,7 +226,7 @@ func (a *attachment) attach(now time.Time) {
 
 // connack returns the content of CONNACK.
 func (a *attachment) connack(present bool) session.Accepted {
-	w := session.Accepted{SessionPresent: present, SessionExpiry: a.reg.Expiry, Asked: a.requestedExpiry,
+	w := session.Accepted{SessionPresent: present, SessionExpiry: a.grantedExpiry, Asked: a.requestedExpiry,
 		KeepAlive: a.connect.KeepAlive, AuthData: a.authData, Shared: true}
 	if a.conn.assignedID {
 		w.AssignedID = a.connect.ClientID
@@ -272,8 +275,7 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 	case admission.Decision != hook.OK:
 		a.conn.refuseLocked(now, admission)
 	case tooLarge != nil:
-		a.conn.logFail(tooLarge)
-		a.conn.finish(now, tooLarge, false, func() { a.conn.m.Fail(tooLarge) })
+		a.conn.failLocked(now, tooLarge)
 	default:
 		groups = shares(cl.Session().Subscriptions())
 		cl.Accepted()
@@ -339,6 +341,10 @@ func (s *Server) MayUseSession(n *registry.Connection) hook.Verdict {
 //
 // Spec: MQTT 5.0 §5.4.2.
 func (a *attachment) resume(now time.Time) {
+	if a.conn.srv.Registry.Get(a.reg.Info.Key) != nil && a.refuseEarly(now) {
+		a.conn.srv.reportAttach(now, a, errEnded)
+		return
+	}
 	owner := a.otherOwner()
 	if owner == nil {
 		a.reserveSession(now)
@@ -367,6 +373,31 @@ func (a *attachment) resume(now time.Time) {
 		}
 		a.reserveSession(time.Now())
 	})
+}
+
+// refuseEarly refuses a client that accept would refuse, before it has changed an existing session. It reports whether it did.
+func (a *attachment) refuseEarly(now time.Time) bool {
+	c := a.conn
+	admission := c.srv.admits(c.listener, c.info)
+	defer c.unlock(c.lock())
+	c.m.SetParams(c.srv.params.of(a.params))
+	tooLarge := c.m.CheckAccept(a.connack(true))
+	switch {
+	case c.ended:
+	case admission.Decision != hook.OK:
+		c.refuseLocked(now, admission)
+	case tooLarge != nil:
+		c.failLocked(now, tooLarge)
+	default:
+		return false
+	}
+	return true
+}
+
+// failLocked answers CONNECT with an error of the protocol. Called with the lock held.
+func (c *Conn) failLocked(now time.Time, err *mqtt.Error) {
+	c.logFail(err)
+	c.finish(now, err, false, func() { c.m.Fail(err) })
 }
 
 // mayInherit decides whether the client may have the subscriptions and messages of another user's session. The requests

@@ -67,11 +67,22 @@ func (a *attachment) templates() (list []hook.Topic) {
 	return list
 }
 
+// keepExpiry lets a session keep a longer expiry until its automatic subscriptions are made. A client that is not accepted
+// for want of one could otherwise end the session.
+func (a *attachment) keepExpiry() {
+	if a.reg.CleanStart || len(a.templates()) == 0 {
+		return
+	}
+	if cl := a.conn.srv.Registry.Get(a.reg.Info.Key); cl != nil {
+		a.reg.Expiry = max(a.reg.Expiry, cl.Expiry())
+	}
+}
+
 // subscribeAndAccept is accept after the subscriptions that the server makes. If a failure prevents one, the client gets no
 // CONNACK and tries again, because it could not learn that it lacks a subscription.
 func (a *attachment) subscribeAndAccept(now time.Time, w session.Accepted, err error) {
 	list := a.templates()
-	if err != nil || len(list) == 0 {
+	if err != nil || len(list) == 0 && a.reg.Expiry == a.grantedExpiry {
 		a.accept(now, w, err)
 		return
 	}
@@ -93,6 +104,9 @@ func (a *attachment) acceptLater(templates []hook.Topic, w session.Accepted) {
 			a.yieldTurn()
 		}
 		err = a.subscribe(x, templates)
+		if err == nil && a.reg.Expiry != a.grantedExpiry {
+			err = x.client.ShortenExpiry(a.conn, a.grantedExpiry)
+		}
 	})
 }
 

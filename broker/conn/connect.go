@@ -234,7 +234,8 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 			in.conn.throttle(now, mod.Throttle)
 		}
 	}
-	a := &attachment{conn: in.conn, connect: p, mod: mod, reg: reg, params: params, requestedExpiry: asked, received: in.arrival.stamp}
+	a := &attachment{conn: in.conn, connect: p, mod: mod, reg: reg, params: params, requestedExpiry: asked, grantedExpiry: reg.Expiry,
+		received: in.arrival.stamp}
 	if mod != nil {
 		a.expires = mod.Expires
 	}

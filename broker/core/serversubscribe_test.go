@@ -76,6 +76,41 @@ func TestAutoSubscribe_ByHook(t *testing.T) {
 	})
 }
 
+// TestRefusedConnect_KeepsSession: a client that asks for a shorter expiry gets it only if it is accepted.
+func TestRefusedConnect_KeepsSession(t *testing.T) {
+	for name, refused := range map[string]packet.Connect{
+		"no automatic subscription": {ClientID: "unlucky"},
+		"CONNACK is too large":      {ClientID: "unlucky", MaximumPacketSize: 4},
+		"clean start":               {ClientID: "unlucky", MaximumPacketSize: 4, CleanStart: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{brokertest.Hooks("h", subscribingHook{})}})
+				persistent := packet.Connect{ClientID: "unlucky", HasSessionExpiry: true, SessionExpiry: 100}
+				c, _ := b.Connect(persistent)
+				c.Subscribe(mqtt.AtLeastOnce, "a")
+				c.Close()
+				synctest.Wait()
+				pub, _ := b.Connect(packet.Connect{ClientID: "pub"})
+				pub.Publish(packet.Publish{Topic: "a", QoS: 1})
+				b.Set("plugins.h=on", "plugins.h.priority=1", "allow_anonymous=off")
+				if _, ack := b.TryConnect(refused); ack != nil && !ack.Code.IsError() {
+					t.Fatalf("got %+v", ack)
+				}
+				synctest.Wait()
+				b.Set("plugins.h=off", "allow_anonymous=on", "auto_subscribe.a=b")
+				c, _ = b.Connect(packet.Connect{ClientID: "unlucky"})
+				takeTopic(t, c, "a")
+				c.Close()
+				synctest.Wait()
+				if _, ack := b.Connect(persistent); ack.SessionPresent {
+					t.Error("the session has outlived a connection without expiry")
+				}
+			})
+		})
+	}
+}
+
 func TestSessionSubscribe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), ACL: "topic a/#", Set: []string{"max_subscriptions_per_client=2"}})

@@ -164,12 +164,9 @@ type Accepted struct {
 //
 // Spec: MQTT 5.0 §3.2, §4.4 [MQTT-4.4.0-1], [MQTT-4.4.0-2].
 func (m *Machine) Accept(now time.Time, st *State, a Accepted, b *store.Batch) *mqtt.Error {
-	ack := packet.Connack{SessionPresent: a.SessionPresent, UserProperties: a.UserProperties}
-	if m.version == mqtt.V5 {
-		m.announce(&ack, a)
-	}
+	ack := m.connack(a)
 	if !m.send(&ack) {
-		return mqtt.Errorf("session: accept", mqtt.PacketTooLarge, "CONNACK has %d bytes, the client's maximum packet size is %d", packet.Size(&ack, m.version), m.maxPacket)
+		return m.CheckAccept(a)
 	}
 	m.st, m.phase = st, Connected
 	m.ensureTally().code(packet.TypeConnack, mqtt.Success)
@@ -185,6 +182,26 @@ func (m *Machine) Accept(now time.Time, st *State, a Accepted, b *store.Batch) *
 		m.trim(b)
 	}
 	return nil
+}
+
+// CheckAccept returns the error that Accept would return. It changes nothing.
+func (m *Machine) CheckAccept(a Accepted) *mqtt.Error {
+	if m.maxPacket == 0 {
+		return nil
+	}
+	ack := m.connack(a)
+	if packet.Fit(&ack, m.version, int(m.maxPacket)) {
+		return nil
+	}
+	return mqtt.Errorf("session: accept", mqtt.PacketTooLarge, "CONNACK has %d bytes, the client's maximum packet size is %d", packet.Size(&ack, m.version), m.maxPacket)
+}
+
+func (m *Machine) connack(a Accepted) packet.Connack {
+	ack := packet.Connack{SessionPresent: a.SessionPresent, UserProperties: a.UserProperties}
+	if m.version == mqtt.V5 {
+		m.announce(&ack, a)
+	}
+	return ack
 }
 
 // announce fills the properties of CONNACK. Values that are the standard's default are left out.

@@ -103,6 +103,15 @@ func (s *State) Unsent(of *mqtt.Share, b *store.Batch) []mqtt.Queued {
 	return s.unsent(func(g *mqtt.Share) bool { return of == nil || *g == *of }, b)
 }
 
+// HasUnsent reports whether the queue has a message for a share group in memory.
+func (s *State) HasUnsent(of mqtt.Share) (found bool) {
+	s.Queue.Each(func(it mqtt.Queued) bool {
+		found = it.Delivery.Share != nil && *it.Delivery.Share == of
+		return !found
+	})
+	return found
+}
+
 // UnsentOf is Unsent for several groups.
 func (s *State) UnsentOf(groups []mqtt.Share, b *store.Batch) []mqtt.Queued {
 	set := make(map[mqtt.Share]bool, len(groups))

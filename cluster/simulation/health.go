@@ -58,7 +58,9 @@ const mergeWithin = 2 * time.Second
 
 // recover waits until the cluster is healthy.
 func (w *world) recover() bool {
-	if !w.await(NotHealthy, w.unhealthy) || !w.awaitWithin(mergeWithin, TwoSessions, func() error { return w.duplicateSession(true) }) {
+	if !w.await(NotHealthy, w.unhealthy) ||
+		!w.awaitWithin(mergeWithin, TwoSessions, func() error { return w.duplicateSession(false) }) ||
+		!w.await(MigrationStuck, func() error { return w.duplicateSession(true) }) {
 		return false
 	}
 	w.history.Add(history.Event{Kind: history.Healed})

@@ -34,6 +34,8 @@ type Connection struct {
 	// Ready is called, perhaps by Attach, once the previous connections have
 	// processed their packets. New packets must not overtake those.
 	Ready func()
+	// Gone is set for the Coordinator. It reports whether the client has closed the connection. Called without any lock.
+	Gone func() bool
 	// AwaitRoutes, if the Coordinator has set it, calls then when messages from other nodes follow the session's subscriptions on this
 	// node. SUBSCRIBE and UNSUBSCRIBE wait for that.
 	AwaitRoutes func(then func())
@@ -354,9 +356,11 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 	}
 	c.dropQoS0()
 	c.keepBacklog()
-	if l := c.st.Backlog(); l.Shared || work.postponed {
+	l := c.st.Backlog()
+	if l.Shared || work.postponed || len(work.moved) > 0 { // the other members may lack room now
 		work.groups = c.groups()
-	} else if l.Messages == 0 && c.whenFull() == tenancy.DropNew { // with a backlog, the newest messages are not in memory
+	}
+	if !l.Shared && !work.postponed && l.Messages == 0 && c.whenFull() == tenancy.DropNew { // with a backlog, the newest messages are not in memory
 		c.st.Queue.Trim(c.limits(), func(it mqtt.Queued) {
 			c.st.Complete(it, b)
 			work.dropped = append(work.dropped, it)
@@ -475,7 +479,7 @@ func (r *Registry) disconnect(now time.Time, key mqtt.SessionKey, only func(*Cli
 	var work followUp
 	var b store.Batch
 	c.Lock()
-	if c.dead || c.conn == nil && !cleanup || only != nil && !only(c) {
+	if c.dead || c.conn == nil && !cleanup || c.arriving() || only != nil && !only(c) {
 		c.Unlock()
 		return false
 	}

@@ -376,18 +376,18 @@ func (c *Client) redistributeUnsent(now time.Time) {
 	c.Lock()
 	if !c.online && !c.dead && !c.migratingLocked() {
 		unsent = c.Removing(c.st.Unsent(nil, &b), &b)
-		if c.st.Backlog().Shared { // they may have been spilled
+		if c.st.Backlog().Shared || len(unsent) > 0 { // they may have been spilled, or find no room
 			groups = c.groups()
 		}
 	}
 	c.Unlock()
-	for _, group := range groups {
-		c.PassOn(group, false)
-	}
 	if len(unsent) > 0 {
 		flush := c.reg.HandOver(now, c, false, unsent, &b)
 		c.reg.commit(&b, nil)
 		flush()
+	}
+	for _, group := range groups {
+		c.PassOn(group, false)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // commands implements the commands about sessions and their queues.
@@ -116,7 +117,11 @@ func (r commands) disconnectBatch(ctx context.Context, c *admin.Call) (admin.Res
 func (r commands) end(ctx context.Context, keys []mqtt.SessionKey, cleanup bool) (missing []string, err error) {
 	stored := make(chan error, len(keys))
 	for _, key := range keys {
-		if !r.reg.disconnect(time.Now(), key, nil, mqtt.AdministrativeAction, cleanup, func(err error) { stored <- err }) {
+		found, err := r.endAtRest(ctx, key, cleanup, func(err error) { stored <- err })
+		if err != nil {
+			return nil, err
+		}
+		if !found {
 			missing = append(missing, key.ClientID)
 		}
 	}
@@ -131,4 +136,26 @@ func (r commands) end(ctx context.Context, keys []mqtt.SessionKey, cleanup bool)
 		}
 	}
 	return missing, nil
+}
+
+// migrationWait is how long a session's deletion waits for its migration.
+const migrationWait = 3 * time.Second
+
+// endAtRest calls Registry.disconnect. With cleanup it waits while the session migrates, because the other node's copy would survive.
+func (r commands) endAtRest(ctx context.Context, key mqtt.SessionKey, cleanup bool, done func(error)) (found bool, err error) {
+	atRest := func(c *Client) bool { return !cleanup || !c.migratingLocked() }
+	var polls retry.Backoff
+	for began, waited := time.Now(), false; ; waited = true {
+		if r.reg.disconnect(time.Now(), key, atRest, mqtt.AdministrativeAction, cleanup, done) {
+			return true, nil
+		}
+		switch here := r.reg.Get(key) != nil; {
+		case !cleanup || !here && !waited:
+			return false, nil
+		case !here || time.Since(began) >= migrationWait:
+			return false, errMigrating
+		case !retry.Sleep(ctx, nextPoll(&polls)):
+			return false, ctx.Err()
+		}
+	}
 }

@@ -15,7 +15,7 @@ import (
 // editPage is the number of messages that are removed or moved in one commit, unless they reach session.LoadBytes first.
 const editPage = 1000
 
-// errMigrating is the error of queue commands while the session migrates to another node.
+// errMigrating is the error of commands while the session migrates to another node.
 var errMigrating = errors.New("the session is migrating between nodes; try again in a moment")
 
 // edit calls f for pages of the queued messages for which is returns true. Messages in flight stay.

@@ -57,6 +57,32 @@ func (r *Registry) Cancel(n *Connection) {
 	r.commit(&b, nil)
 }
 
+// Expiry returns the session expiry interval, 0 if the session has ended.
+func (c *Client) Expiry() time.Duration {
+	c.Lock()
+	defer c.Unlock()
+	if c.dead {
+		return 0
+	}
+	return c.st.Expiry
+}
+
+// ShortenExpiry sets a shorter session expiry interval than Attach has, and waits for the commit. Nothing happens if the client has
+// another connection than a.
+func (c *Client) ShortenExpiry(a Attachment, expiry time.Duration) error {
+	var b store.Batch
+	done := make(chan error, 1)
+	c.Lock()
+	if c.Attached(a) {
+		c.setExpiry(expiry, &b)
+		c.st.PutRecord(&b, true)
+		c.Account()
+	}
+	c.reg.commit(&b, func(err error) { done <- err }) // ahead of the record of the next connection
+	c.Unlock()
+	return <-done
+}
+
 // setExpiry sets the session expiry interval. Other nodes are told if the session becomes persistent or
 // stops being persistent. Called with the lock held.
 func (c *Client) setExpiry(expiry time.Duration, b *store.Batch) {

@@ -150,12 +150,12 @@ func (p *passes) take(key passKey) passKind {
 }
 
 // PassOn gives the messages of a share group in the client's backlog to other members, in the background. It continues
-// what HandOver does for the messages in memory. Connected members get them as fast as they take them. Unless
+// what HandOver does for the messages in memory, also for those that found no room. Connected members get them as fast as they take them. Unless
 // permanently is set, only these get messages, and only while the client is offline. Called without any lock.
 //
 // Spec: MQTT 5.0 §4.8.2.
 func (c *Client) PassOn(share mqtt.Share, permanently bool) {
-	if _, ok := c.sharedBacklog(share, permanently); !ok {
+	if _, ok := c.sharedBacklog(share, permanently); !ok && (permanently || !c.keepsUnsent(share)) {
 		return
 	}
 	p, key, x := &c.reg.passes, passKey{c, share}, passToConnected
@@ -204,6 +204,13 @@ func (c *Client) sharedBacklog(share mqtt.Share, permanently bool) (l session.Ba
 	return l, l.Shared && l.Messages > 0
 }
 
+// keepsUnsent reports whether an offline client has messages in memory that other members of a share group may take.
+func (c *Client) keepsUnsent(share mqtt.Share) bool {
+	c.Lock()
+	defer c.Unlock()
+	return c.mayPassOn(share, false) && c.st.HasUnsent(share)
+}
+
 // mayPassOn reports whether the messages of a share group may leave the session: permanently as long as it is no member, and otherwise
 // while it is offline. Called with the lock held.
 func (c *Client) mayPassOn(share mqtt.Share, permanently bool) bool {
@@ -221,12 +228,20 @@ func (c *Client) mayPassOn(share mqtt.Share, permanently bool) bool {
 func (c *Client) passOn(x *pass) (more bool) {
 	r, share, permanently := c.reg, x.key.share, x.kind == passPermanently
 	l, ok := c.sharedBacklog(share, permanently)
-	if !ok && !permanently || r.isClosed() {
+	resident := !permanently && c.keepsUnsent(share)
+	if !ok && !permanently && !resident || r.isClosed() {
 		return false
 	}
 	var connected, ready bool
-	if ok {
+	if ok || resident {
 		connected, ready = r.allTakers(c.key.Mountpoint, share, permanently)
+	}
+	if resident && ready {
+		if c.giveUnsent(time.Now(), share) {
+			x.wait = 0
+			return true
+		}
+		connected, ready = r.allTakers(c.key.Mountpoint, share, permanently) // the members may just have become full
 	}
 	if connected && !ready {
 		x.wait = nextPoll(&x.polls)
@@ -296,6 +311,13 @@ func (r *Registry) Collect(mountpoint string, share mqtt.Share) {
 
 // GiveToConnected is Collect for one member. Its messages in memory have left when it returns. Called without any lock.
 func (c *Client) GiveToConnected(now time.Time, share mqtt.Share) {
+	c.giveUnsent(now, share)
+	c.PassOn(share, false)
+}
+
+// giveUnsent gives an offline client's messages in memory to the connected members of their share group, as far as these have room. It
+// reports whether any has left.
+func (c *Client) giveUnsent(now time.Time, share mqtt.Share) (moved bool) {
 	c.awaitCommits()
 	var b store.Batch
 	var unsent []mqtt.Queued
@@ -305,11 +327,22 @@ func (c *Client) GiveToConnected(now time.Time, share mqtt.Share) {
 	}
 	c.Unlock()
 	flush := c.reg.HandOver(now, c, false, unsent, &b)
+	moved = c.removed(&b) > 0
 	if !b.Empty() {
 		c.reg.commit(&b, nil)
 	}
 	flush()
-	c.PassOn(share, false)
+	return moved
+}
+
+// removed returns the number of messages that a batch removes from the client's stored session.
+func (c *Client) removed(b *store.Batch) (n int) {
+	for i := range b.Ops {
+		if op := &b.Ops[i]; op.Kind == store.Complete && op.Key == c.key {
+			n++
+		}
+	}
+	return n
 }
 
 // passLoaded ends a pass for a group that the session has left. It redistributes the messages that the connection has meanwhile read
@@ -353,11 +386,7 @@ func (c *Client) passPage(page []mqtt.Queued, share mqtt.Share, permanently bool
 		return 0, 0, nil
 	}
 	flush := c.reg.HandOver(time.Now(), c, permanently, items, &b)
-	for i := range b.Ops {
-		if op := &b.Ops[i]; op.Kind == store.Complete && op.Key == c.key {
-			moved++
-		}
-	}
+	moved = c.removed(&b)
 	err = c.commitRemoval(&b, items)
 	flush()
 	return moved, len(items) - moved, err

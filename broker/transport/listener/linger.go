@@ -55,6 +55,9 @@ func (c *countedConn) Linger() bool {
 }
 
 // NetConn returns the underlying connection.
+func (c *countedConn) NetConn() net.Conn { return c.stream }
+
+// NetConn returns the underlying connection.
 func (c *handshakeConn) NetConn() net.Conn { return c.Conn }
 
 // NetConn returns the underlying connection, which carries WebSocket frames.

@@ -294,6 +294,7 @@ type Progress struct {
 	// Answered is when that node last answered about any session. It may have thousands to move before this one.
 	Answered time.Time
 	Pinned   bool // see migration.State
+	Copying  bool // likewise
 }
 
 // Progress returns how far the migration is.
@@ -301,7 +302,7 @@ func (w *Wait) Progress() Progress {
 	s, m := w.session, w.session.migrator
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return Progress{s.wait != w, s.state.From, m.windows[s.lane(s.state.From)].answered, s.state.Pinned}
+	return Progress{s.wait != w, s.state.From, m.windows[s.lane(s.state.From)].answered, s.state.Pinned, s.state.Copying}
 }
 
 // Follow asks the node of a newer ownership record, if the node that was asked is unreachable. That node may have failed

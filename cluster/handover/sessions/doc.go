@@ -20,7 +20,7 @@
 //	the owner has replicas           the client waits for the failover; if that is late, its connection is closed
 //	it has none                      the client is refused until the owner is back or removed
 //
-// A refusal is a CONNACK with Server unavailable.
+// A refusal is a CONNACK with Server unavailable. No migration begins for a client that has given up.
 //
 // Spec: MQTT 5.0 §3.1.4.
 //

@@ -158,6 +158,10 @@ func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 		return
 	}
 	s.Table.Later(func() {
+		if owner != 0 && owner != s.Node.Self && reg.abandoned() {
+			s.arrived(reg, errGone)
+			return
+		}
 		s.Wills.Release(reg.name)
 		resumes := reg.conn != nil && !reg.conn.CleanStart
 		if w := s.Migrator.Connect(reg.name, owner, resumes, func(err error) { s.arrived(reg, err) }); w != nil {

@@ -23,6 +23,17 @@ import (
 // longestWait is how long a registration waits for an owner that answers. Its client has given up by then.
 const longestWait = 5 * time.Minute
 
+// leastWait is how long a registration continues although its client has closed the connection. Some clients publish without waiting
+// for CONNACK.
+const leastWait = time.Second
+
+var errGone = errors.New("cluster: the client has closed the connection while it waited for its session")
+
+// abandoned reports whether the client has given up. A migration for it would only delay its next connection.
+func (reg *registration) abandoned() bool {
+	return reg.conn != nil && reg.conn.Gone != nil && time.Since(reg.began) > leastWait && reg.conn.Gone()
+}
+
 // await decides what happens if the owner of a session does not answer, see the package's documentation. discards says
 // that the client needs nothing of the session.
 func (s *Sessions) await(reg *registration, w *migrator.Wait, discards bool) {
@@ -34,6 +45,8 @@ func (s *Sessions) await(reg *registration, w *migrator.Wait, discards bool) {
 	_, member := s.Node.Directory.View().Member(p.Owner)
 	switch left := time.Until(s.deadline(reg, p, discards)); {
 	case p.Over:
+	case !p.Copying && reg.abandoned(): // a copy continues, because the client may come back to this node
+		w.Refuse(errGone)
 	case time.Since(reg.began) > longestWait:
 		w.Refuse(errors.New("cluster: the session of this client was not migrated in time; the client can retry"))
 	case !discards && s.Node.Store.Refuses(false) != nil: // this node is cut off from its replicas

@@ -1,6 +1,7 @@
 package wills_test
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -10,7 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -537,19 +540,39 @@ func TestWill_DueWhileItsNodeIsDown(t *testing.T) {
 	}
 }
 
+// failingSubscription gives each client an automatic subscription that cannot be authorized, while it is set.
+type failingSubscription struct{ atomic.Bool }
+
+func (f *failingSubscription) AuthOnRegister(context.Context, *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	if f.Load() {
+		return hook.Accept, &hook.RegisterResult{Subscriptions: []hook.Topic{{Filter: "auto"}}}
+	}
+	return hook.Accept, nil
+}
+
+func (f *failingSubscription) AuthOnSubscribe(context.Context, *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
+	if f.Load() {
+		return hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage}, nil
+	}
+	return hook.Accept, nil
+}
+
 // TestWill_RefusedWithItsSession: a connection that is refused after it has got its session cancels no delayed will, and does not postpone it.
 func TestWill_RefusedWithItsSession(t *testing.T) {
 	for _, node := range []int{2, 3} {
 		for _, connected := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				x := clustertest.Start(t, 3)
+				failing := new(failingSubscription)
+				x := clustertest.Open(t, 3, clustertest.Options{Set: []string{"plugins.h=on", "plugins.h.priority=1", "allow_anonymous=off"},
+					Plugins: func() []broker.Plugin { return []broker.Plugin{brokertest.Hooks("h", failing)} }})
 				watcher := scenario.WillSubscriber(x)
 				c, _ := x.Node(3).Connect(scenario.WithWill(60))
 				if !connected {
 					c.Close()
 				}
 				refused := scenario.WithWill(0)
-				refused.Will.Payload, refused.MaximumPacketSize = []byte("never"), 4 // no CONNACK fits
+				refused.Will.Payload = []byte("never")
+				failing.Store(true)
 				for range 2 {
 					scenario.SendConnect(t, x.Node(node), refused)
 					watcher.Silent(25 * time.Second)

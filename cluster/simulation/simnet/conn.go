@@ -114,6 +114,14 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 	}
 }
 
+// HungUp reports whether the end of the input has arrived, also behind unread data.
+func (c *Conn) HungUp() bool {
+	c.host.net.mu.Lock()
+	defer c.host.net.mu.Unlock()
+	n := len(c.input)
+	return n > 0 && c.input[n-1].end != nil && c.input[n-1].arrived()
+}
+
 // take moves data that has arrived to p.
 func (c *Conn) take(p []byte) (n int) {
 	for len(c.input) > 0 && n < len(p) && c.input[0].end == nil && c.input[0].arrived() {

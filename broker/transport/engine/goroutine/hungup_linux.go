@@ -3,12 +3,13 @@ package goroutine
 import (
 	"encoding/binary"
 	"syscall"
+
+	"github.com/lunemq/lunemq/broker/transport/engine"
 )
 
-// HungUp implements engine.Conn. The system knows that the peer has closed before all input is
-// read.
-func (c *conn) HungUp() bool {
-	sc := socketOf(c.nc)
+// socketHungUp reports whether the peer has closed. The system knows that before all input is read.
+func socketHungUp(nc engine.NetConn) bool {
+	sc := socketOf(nc)
 	if sc == nil {
 		return false
 	}

@@ -2,5 +2,7 @@
 
 package goroutine
 
-// HungUp implements engine.Conn. On this system a close is noticed only after all input is read.
-func (c *conn) HungUp() bool { return false }
+import "github.com/lunemq/lunemq/broker/transport/engine"
+
+// socketHungUp returns false. On this system a close is noticed only after all input is read.
+func socketHungUp(engine.NetConn) bool { return false }

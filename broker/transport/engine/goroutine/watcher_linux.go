@@ -2,7 +2,6 @@ package goroutine
 
 import (
 	"errors"
-	"net"
 	"os"
 	"sync"
 	"syscall"
@@ -21,15 +20,8 @@ type watcher struct {
 
 // socketOf returns the socket below nc, or nil.
 func socketOf(nc engine.NetConn) syscall.Conn {
-	var c any = nc
-	for {
-		around, is := c.(interface{ NetConn() net.Conn })
-		if !is {
-			s, _ := c.(syscall.Conn)
-			return s
-		}
-		c = around.NetConn()
-	}
+	s, _ := innermost(nc).(syscall.Conn)
+	return s
 }
 
 // watchable reports whether watch can wait for input of nc.

@@ -1,0 +1,61 @@
+package sessions_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
+)
+
+// TestMigration_ClientGivesUp: the session does not follow a connection that was closed while it waited.
+func TestMigration_ClientGivesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 3, clustertest.Options{Latency: time.Millisecond, Failover: 10 * time.Second, FailoverAfter: 5 * time.Second})
+		scenario.ConnectPair(x, 1, 3)
+		x.Node(1).Kill()
+		c := scenario.SendConnect(t, x.Node(2), scenario.Persistent("c"))
+		scenario.Sleep(2 * time.Second)
+		c.Close()
+		scenario.Sleep(2 * time.Second)
+		x.Node(1).Start()
+		scenario.Converge(x)
+		scenario.Sleep(5 * time.Second)
+		if x.Node(2).Registry.Get(mqtt.SessionKey{ClientID: "c"}) != nil {
+			t.Error("the session has migrated")
+		}
+		scenario.ExpectResumed(t, x.Node(2))
+	})
+}
+
+// TestMigration_SessionIsDeleted: a deletion that is reported as done leaves no session, at whichever moment of a migration it comes.
+func TestMigration_SessionIsDeleted(t *testing.T) {
+	for node := 1; node <= 2; node++ {
+		for delay := 10 * time.Millisecond; delay < 300*time.Millisecond; delay += 20 * time.Millisecond {
+			synctest.Test(t, func(t *testing.T) {
+				x := clustertest.Open(t, 2, clustertest.Options{Latency: 20 * time.Millisecond, DiskLatency: 10 * time.Millisecond})
+				c, pub := scenario.ConnectPair(x, 1, 1)
+				c.Close()
+				scenario.Quiesce()
+				scenario.Publish(t, pub, mqtt.AtLeastOnce)
+				scenario.SendConnect(t, x.Node(2), scenario.Persistent("c"))
+				scenario.Sleep(delay)
+				key := mqtt.SessionKey{ClientID: "c"}
+				had := x.Node(node).Registry.Get(key) != nil
+				answer := x.Node(node).Broker.Admin("session disconnect client-id=c --cleanup")
+				scenario.Sleep(5 * time.Second)
+				scenario.Converge(x)
+				rec, _ := x.Node(2).Registry.Migrations().Record(key) // the client may have begun a new session
+				if done := strings.Contains(answer, "Done"); done && had && rec != nil && len(rec.Subscriptions) > 0 {
+					t.Errorf("node %d after %v: the session has survived", node, delay)
+				} else if !done && !strings.Contains(answer, "try again") {
+					t.Errorf("node %d after %v: %s", node, delay, answer)
+				}
+				scenario.ExpectAtRest(t, x, 2)
+			})
+		}
+	}
+}
