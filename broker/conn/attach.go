@@ -73,6 +73,9 @@ func (a *attachment) coordinate(now time.Time) {
 		a.resume(now)
 		return
 	}
+	if a.refuseEarly(now) { // it would close a connection on another node
+		return
+	}
 	if v := a.conn.srv.mayFetchSession(&a.reg); v.Decision != hook.OK {
 		a.conn.refuse(now, v)
 		return
@@ -341,7 +344,7 @@ func (s *Server) MayUseSession(n *registry.Connection) hook.Verdict {
 //
 // Spec: MQTT 5.0 §5.4.2.
 func (a *attachment) resume(now time.Time) {
-	if a.conn.srv.Registry.Get(a.reg.Info.Key) != nil && a.refuseEarly(now) {
+	if a.refuseEarly(now) {
 		a.conn.srv.reportAttach(now, a, errEnded)
 		return
 	}

@@ -75,6 +75,7 @@ func (a *attachment) keepExpiry() {
 	}
 	if cl := a.conn.srv.Registry.Get(a.reg.Info.Key); cl != nil {
 		a.reg.Expiry = max(a.reg.Expiry, cl.Expiry())
+		a.reg.Provisional = a.reg.Expiry > 0 && a.grantedExpiry == 0
 	}
 }
 
@@ -106,6 +107,9 @@ func (a *attachment) acceptLater(templates []hook.Topic, w session.Accepted) {
 		err = a.subscribe(x, templates)
 		if err == nil && a.reg.Expiry != a.grantedExpiry {
 			err = x.client.ShortenExpiry(a.conn, a.grantedExpiry)
+		}
+		if err == nil && a.reg.BecameVolatile != nil {
+			a.reg.BecameVolatile()
 		}
 	})
 }

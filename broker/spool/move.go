@@ -269,6 +269,11 @@ func (s *Set) TakeBack(p *Parcel) error {
 }
 
 func (s *Set) deleteParcel(p *Parcel, b *store.Batch) error {
+	p.deleting <- struct{}{}
+	defer func() { <-p.deleting }()
+	if p.Deleted() {
+		return nil
+	}
 	b.Indivisible = true
 	b.DropRecord(p.record)
 	if err := s.commit(b); err != nil {

@@ -45,6 +45,7 @@ type Parcel struct {
 	record    string // its name; "" for a copy of a part of a Partition, which is not stored
 	delivered func() // of such a copy: notes that the other node has it
 	deleted   atomic.Bool
+	deleting  chan struct{} // has an element during the commit that deletes the record, whose name the next parcel reuses
 }
 
 // Deleted reports whether the parcel is no longer stored. An operator may have purged it, and it must not be sent then.
@@ -54,7 +55,7 @@ func (p *Parcel) Deleted() bool { return p.deleted.Load() }
 func (p *Parcel) Content() []Entry { return entriesOf(p.Entries) }
 
 func newParcel(a Address, t Target, entries []Entry) *Parcel {
-	p := &Parcel{Address: a, Target: t, Entries: make([]store.Entry, len(entries))}
+	p := &Parcel{Address: a, Target: t, Entries: make([]store.Entry, len(entries)), deleting: make(chan struct{}, 1)}
 	messages := make([]mqtt.Message, len(entries))
 	for i := range entries {
 		p.Entries[i] = entries[i].op(mqtt.SessionKey{}, &messages[i]).Entry
@@ -78,7 +79,8 @@ func parseParcel(record string, value []byte) (*Parcel, error) {
 	if len(value) < header {
 		return nil, errMalformed
 	}
-	p := &Parcel{Address: Address{To: binary.BigEndian.Uint64(value), Number: binary.BigEndian.Uint64(value[8:])}, record: record}
+	p := &Parcel{Address: Address{To: binary.BigEndian.Uint64(value), Number: binary.BigEndian.Uint64(value[8:])}, record: record,
+		deleting: make(chan struct{}, 1)}
 	if id := record[len(parcelRecord):]; len(id) == 8 { // absent in the store of an earlier version
 		p.Transfer = binary.BigEndian.Uint64([]byte(id))
 	}

@@ -34,6 +34,10 @@ type Connection struct {
 	// Ready is called, perhaps by Attach, once the previous connections have
 	// processed their packets. New packets must not overtake those.
 	Ready func()
+	// Provisional is set if the session will end with the connection once that is accepted, see Client.ShortenExpiry. The Coordinator may
+	// then set BecameVolatile, which is called without any lock after that commit.
+	Provisional    bool
+	BecameVolatile func()
 	// Gone is set for the Coordinator. It reports whether the client has closed the connection. Called without any lock.
 	Gone func() bool
 	// AwaitRoutes, if the Coordinator has set it, calls then when messages from other nodes follow the session's subscriptions on this

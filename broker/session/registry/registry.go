@@ -121,7 +121,8 @@ type shard struct {
 
 // New returns an empty registry. The caller calls Close.
 func New(d Deps) *Registry {
-	r := &Registry{Deps: d, seed: maphash.MakeSeed(), closed: make(chan struct{}), passes: passes{next: map[passKey]passKind{}}}
+	r := &Registry{Deps: d, seed: maphash.MakeSeed(), closed: make(chan struct{}),
+		passes: passes{next: map[passKey]passKind{}, full: map[groupKey]time.Time{}}}
 	r.openPools()
 	r.fullQueues.added = make(chan struct{}, 1)
 	for i := range r.shard {

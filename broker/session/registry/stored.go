@@ -112,6 +112,33 @@ func (r *Registry) isClosed() bool {
 type passes struct {
 	mu   sync.Mutex // a leaf
 	next map[passKey]passKind
+	full map[groupKey]time.Time // when a pass has last found the members of a group without room
+}
+
+type groupKey struct {
+	mountpoint  string
+	share       mqtt.Share
+	permanently bool
+}
+
+// takers is allTakers for a pass. A group may have thousands of passes, so one that has waited accepts the recent finding of another.
+func (r *Registry) takers(x *pass) (connected, ready bool) {
+	p, key := &r.passes, groupKey{x.key.from.key.Mountpoint, x.key.share, x.kind == passPermanently}
+	p.mu.Lock()
+	at, found := p.full[key]
+	p.mu.Unlock()
+	if found && time.Since(at) < x.wait/2 {
+		return true, false
+	}
+	connected, ready = r.allTakers(key.mountpoint, key.share, key.permanently)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if connected && !ready {
+		p.full[key] = time.Now()
+	} else {
+		delete(p.full, key)
+	}
+	return connected, ready
 }
 
 type passKey struct {
@@ -145,6 +172,8 @@ func (p *passes) take(key passKey) passKind {
 	p.next[key] = noPass
 	if x == noPass {
 		delete(p.next, key)
+		delete(p.full, groupKey{key.from.key.Mountpoint, key.share, false})
+		delete(p.full, groupKey{key.from.key.Mountpoint, key.share, true})
 	}
 	return x
 }
@@ -234,14 +263,15 @@ func (c *Client) passOn(x *pass) (more bool) {
 	}
 	var connected, ready bool
 	if ok || resident {
-		connected, ready = r.allTakers(c.key.Mountpoint, share, permanently)
+		connected, ready = r.takers(x)
 	}
 	if resident && ready {
 		if c.giveUnsent(time.Now(), share) {
+			x.polls.Reset()
 			x.wait = 0
 			return true
 		}
-		connected, ready = r.allTakers(c.key.Mountpoint, share, permanently) // the members may just have become full
+		connected, ready = r.takers(x) // the members may just have become full
 	}
 	if connected && !ready {
 		x.wait = nextPoll(&x.polls)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
@@ -58,4 +59,34 @@ func TestMigration_SessionIsDeleted(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestRefused_ChangesNothing: a client for which no CONNACK fits neither closes the connection on another node, nor fences its session.
+func TestRefused_ChangesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 3)
+		c, _ := scenario.ConnectPair(x, 1, 3)
+		refused := scenario.Persistent("c")
+		refused.CleanStart, refused.MaximumPacketSize = true, 4
+		scenario.SendConnect(t, x.Node(2), refused)
+		c.Silent(time.Second)
+		x.Node(1).Kill()
+		scenario.SendConnect(t, x.Node(2), refused)
+		scenario.Sleep(time.Minute)
+		x.Node(1).Start()
+		scenario.Converge(x)
+		scenario.ExpectResumed(t, x.Node(2))
+	})
+}
+
+// TestResume_WithoutExpiry: such a session ends with its node, although it stays persistent until its automatic subscriptions are made.
+func TestResume_WithoutExpiry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 3, "auto_subscribe.a=auto")
+		scenario.ConnectPair(x, 1, 3)
+		scenario.Reconnect(t, x.Node(1), packet.Connect{ClientID: "c"})
+		scenario.Converge(x)
+		x.Node(1).Kill()
+		scenario.ExpectNewSession(t, x.Node(2))
+	})
 }

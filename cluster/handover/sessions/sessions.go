@@ -241,6 +241,18 @@ func (s *Sessions) claim(reg *registration) {
 	} else if s.Node.Registry.Get(n.Info.Key) == nil { // the session has ended already
 		s.Ended(n.Info.Key)
 	}
+	if n.Provisional {
+		n.BecameVolatile = func() { s.makeVolatile(reg.name, now) }
+	}
+}
+
+// makeVolatile records that a session ends with its connection, unless the client has connected again since that claim.
+func (s *Sessions) makeVolatile(name string, connected gossip.Clock) {
+	s.Table.Lock()
+	defer s.Table.Unlock()
+	if c := s.Table.Ownership(name); c.Node == s.Node.Self && c.Connected == connected && !s.TakenOver(name) && !s.Migrator.Left(name) {
+		s.Table.PutOwnership(name, c.Stamp.Epoch+1, false, &c.Facts)
+	}
 }
 
 // release ends a registration, so that the next one of the client can begin.
