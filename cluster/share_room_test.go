@@ -99,6 +99,36 @@ func TestShare_MemberGetsRoom(t *testing.T) {
 	}
 }
 
+// TestShare_CleanMemberIsCutOff: new messages, and those of a member that ends, wait for the link to the only other member.
+func TestShare_CleanMemberIsCutOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 3)
+		pub, ending := scenario.Publisher(x, 1), slowMember(x, 1, "ending")
+		scenario.PublishEach(t, pub, scenario.Numbers(6)[:3]...)
+		c := slowMember(x, 2, "c")
+		scenario.Sleep(2 * time.Second)
+		scenario.CutLink(x, 1, 2)
+		scenario.Sleep(2 * time.Second)
+		ending.Close()
+		scenario.Sleep(time.Second)
+		scenario.PublishEach(t, pub, scenario.Numbers(6)[3:]...)
+		scenario.Sleep(5 * time.Second)
+		x.Heal()
+		scenario.Converge(x)
+		expectInAnyOrder(t, c, 6)
+	})
+}
+
+// TestShare_FirstCleanMember: it gets the messages that are published right after its SUBACK.
+func TestShare_FirstCleanMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 2)
+		pub, c := scenario.Publisher(x, 1), slowMember(x, 2, "c")
+		scenario.PublishEach(t, pub, scenario.Numbers(3)...)
+		expectInAnyOrder(t, c, 3)
+	})
+}
+
 // TestShare_BacklogIsPaced: a member on another node gets a backlog that is longer than its queue may be, as fast as it takes it.
 func TestShare_BacklogIsPaced(t *testing.T) {
 	const count = 8 * session.LoadPage

@@ -45,8 +45,9 @@ type search struct {
 type rank int
 
 const (
-	noMember rank = iota - 2
+	noMember rank = iota - 3
 	wouldDrop
+	cutOff // a node without a link, whose members end with their connections; the message waits in its handoff queue
 
 	offline = rank(mqtt.Offline)
 	full    = rank(mqtt.Full)
@@ -66,6 +67,8 @@ func (r *Router) rank(q *search, g *subtrie.Group[Subscriber], x subtrie.Match[S
 		return ready
 	case x.Options.Flags&subtrie.Persistent != 0:
 		return offline
+	case ready <= offline && q.m.QoS > mqtt.AtMostOnce:
+		return cutOff
 	default:
 		return noMember
 	}
@@ -83,7 +86,7 @@ func (r *Router) keeps(m *mqtt.Message, g *subtrie.Group[Subscriber], x subtrie.
 }
 
 // choose returns the member that gets a message. It prefers, in this order, members that are online with few outstanding messages, with
-// more, stalled, with a full queue, offline with room, migrating to this node, and offline without room. A message that is passed on goes
+// more, stalled, with a full queue, offline with room, migrating to this node, cut off, and offline without room. A message that is passed on goes
 // to a full queue last.
 func (r *Router) choose(q search, g *subtrie.Group[Subscriber]) (best subtrie.Match[Subscriber], top rank) {
 	n := g.Members.Len()
