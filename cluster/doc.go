@@ -41,7 +41,7 @@
 // within seconds, which to the other nodes is a restart. Without them its clients are refused until it is back. So are
 // those of an owner that only other nodes reach.
 //
-// Two things end a session without its owner, and both need a quorum. A clean start fences it with an ownership record of
+// Two things end a session without its owner, and both need a quorum. A clean start fences it: a quorum commits a deletion with
 // a much greater epoch. The removal of the owner from etcd deletes its records. An owner without replicas needs no quorum
 // to serve the sessions that it has.
 //

@@ -41,8 +41,12 @@ type drain struct {
 // addDrain is migrator.Migrator.Drain.
 func (r *Recovery) addDrain(name string, old table.Facts, subs []mqtt.Subscription, withdraw func()) {
 	now := r.table.Lookup(name)
+	began := max(now.Generation, now.Cleared)
+	if now.Node == 0 { // a fence, whose new session may be about to begin
+		began = now.Time()
+	}
 	d := &drain{r: r, record: string(binary.BigEndian.AppendUint64(nil, rand.Uint64())) + name, name: name,
-		generation: old.Generation, subs: subs, forked: old.Connected > max(now.Generation, now.Cleared)}
+		generation: old.Generation, subs: subs, forked: old.Connected > began}
 	value := format.AppendFlag(binary.AppendUvarint(nil, uint64(d.generation)), d.forked)
 	var b store.Batch
 	b.PinRecord(format.Drain+d.record, format.AppendSession(value, &store.Session{Subscriptions: subs}))

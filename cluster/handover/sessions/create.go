@@ -17,10 +17,10 @@ import (
 var errNoQuorum = errors.New("a new persistent session needs a quorum of the nodes; see cluster show")
 
 // creates reports whether a connection that was admitted would begin a persistent session that another node might have, or
-// be about to begin. A clean start that fences a session has had its quorum.
+// be about to begin.
 func (s *Sessions) creates(reg *registration) bool {
 	key := reg.conn.Info.Key
-	if reg.conn.Expiry == 0 || reg.discarded && !reg.volatile || len(s.Node.Directory.View().Members) < 2 || s.Node.Reserved(key) {
+	if reg.conn.Expiry == 0 || len(s.Node.Directory.View().Members) < 2 || s.Node.Reserved(key) {
 		return false
 	}
 	c := s.Node.Registry.Get(key)
@@ -35,6 +35,22 @@ func (s *Sessions) propose(reg *registration) {
 	}
 	s.Table.Lock()
 	defer s.Table.Unlock()
+	s.joinRound(reg)
+}
+
+// fence deletes a persistent session whose owner does not answer, and has a quorum commit that. The deletion is in the durable log,
+// because the new session, and its record, may end with this incarnation.
+func (s *Sessions) fence(reg *registration) {
+	s.Table.Lock()
+	defer s.Table.Unlock()
+	epoch := max(reg.epoch, s.Table.Ownership(reg.name).Stamp.Epoch+1)
+	s.Table.Delete(true, table.Session, reg.name, s.Table.Stamp(epoch+table.GenerationStep))
+	reg.fenced = true
+	s.joinRound(reg)
+}
+
+// joinRound writes the claim of a registration, and adds that to the next round. Called with the table's lock held.
+func (s *Sessions) joinRound(reg *registration) {
 	s.Table.Put(true, table.Claim, reg.name, gossip.Stamp{}, nil)
 	s.proposed = append(s.proposed, reg)
 	if !s.proposing {
@@ -71,7 +87,7 @@ func (s *Sessions) decide(reg *registration, confirmed bool) {
 	if confirmed && !exists && rival != 0 && reg.conn.CleanStart && !s.Members.Peer(rival).Up() {
 		reg.discarded, rival = true, 0 // this fences the session, if that node has stored one
 	}
-	if confirmed && !exists && rival == 0 {
+	if confirmed && !exists && rival == 0 || reg.fenced { // a quorum has answered before the fence, which cannot be undone
 		s.Table.Later(func() { s.proceed(reg) })
 		return
 	}

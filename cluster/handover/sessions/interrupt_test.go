@@ -90,3 +90,27 @@ func TestResume_WithoutExpiry(t *testing.T) {
 		scenario.ExpectNewSession(t, x.Node(2))
 	})
 }
+
+// TestFence_OutlivesItsNode: the old session stays deleted if the node of the clean start crashes, whichever session has replaced it.
+func TestFence_OutlivesItsNode(t *testing.T) {
+	for _, expiry := range []uint32{0, 100} {
+		synctest.Test(t, func(t *testing.T) {
+			x := clustertest.Open(t, 3, clustertest.Options{Latency: time.Millisecond})
+			_, pub := scenario.ConnectPair(x, 1, 3)
+			x.Node(1).Kill()
+			scenario.Sleep(time.Second)
+			scenario.Reconnect(t, x.Node(2), packet.Connect{ClientID: "c", CleanStart: true, HasSessionExpiry: true, SessionExpiry: expiry})
+			x.Node(2).Kill()
+			x.Node(2).Start()
+			scenario.Sleep(5 * time.Second)
+			x.Node(1).Start()
+			scenario.Converge(x)
+			c, ack := x.Node(3).Connect(scenario.Persistent("c"))
+			if ack.SessionPresent != (expiry > 0) {
+				t.Errorf("expiry %d: session present is %t", expiry, ack.SessionPresent)
+			}
+			pub.Publish(packet.Publish{Topic: "a", QoS: 1})
+			c.Silent(time.Second)
+		})
+	}
+}

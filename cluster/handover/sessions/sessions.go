@@ -70,6 +70,8 @@ type registration struct {
 	cut time.Time
 	// discarded is set if the client begins a new session without the consent of the owner.
 	discarded bool
+	// fenced is set once the deletion of the old session is written.
+	fenced bool
 }
 
 // New returns Sessions as a source and watcher of the table.
@@ -176,6 +178,8 @@ func (s *Sessions) arrived(reg *registration, err error) {
 	case err != nil || reg.conn == nil:
 		s.release(reg, err == nil)
 		reg.then(false, err)
+	case reg.discarded && !reg.volatile:
+		s.fence(reg)
 	case s.creates(reg):
 		s.propose(reg)
 	case s.Node.HasReplicas(s.Node.Self):
