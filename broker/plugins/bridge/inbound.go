@@ -99,6 +99,10 @@ func (r *relay) undeliverable(received, local *packet.Publish) string {
 	switch l := r.localLimits; {
 	case strings.HasPrefix(local.Topic, unmatchedPrefix):
 		return unmatched
+	case r.remote.invalid != nil:
+		return "its properties were left out, because they are invalid: " + r.remote.invalid.Error()
+	case local.QoS > l.qos:
+		return "its QoS is above max_qos"
 	case isBrokerTopic(local.Topic):
 		return reservedName
 	case topic.ValidateName(local.Topic, l.depth) != nil:

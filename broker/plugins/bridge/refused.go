@@ -61,8 +61,8 @@ func (o *outbox) refusedForNow(it *item, a packet.Ack, now time.Time) {
 		o.setAside(it)
 		return
 	}
-	patience := o.b.set.timing.Refusal
-	if a.Code == mqtt.QuotaExceeded {
+	patience, awaitsQuota := o.b.set.timing.Refusal, a.Code == mqtt.QuotaExceeded && !o.nearlyFull(it.from)
+	if awaitsQuota {
 		patience = o.b.set.timing.Quota
 	}
 	// If nothing else is accepted, the remote broker has an outage, and the messages are not to blame.
@@ -72,7 +72,7 @@ func (o *outbox) refusedForNow(it *item, a packet.Ack, now time.Time) {
 		o.raiseAlarm(why)
 	}
 	if waited >= patience && (othersPass || len(o.holds.byTopic) == 1 || o.holds.full()) { // no other topic can be tried
-		if a.Code == mqtt.QuotaExceeded || !othersPass { // the next message gets the same time
+		if awaitsQuota || !othersPass { // the next message gets the same time
 			h.since = time.Time{}
 		}
 		o.reject(it, why)
@@ -81,6 +81,12 @@ func (o *outbox) refusedForNow(it *item, a packet.Ack, now time.Time) {
 	h.accepts = o.search.accepts
 	o.b.noteSetAside(it.Message.Topic, why)
 	o.setAside(it)
+}
+
+// nearlyFull reports whether a spool has reached three quarters of a limit. A topic that waits for long would then block all others.
+func (o *outbox) nearlyFull(src *source) bool {
+	x, most := src.Spool().Stats(), int64(o.b.spec.Buffered)
+	return x.MaxBytes > 0 && x.Bytes >= x.MaxBytes/4*3 || most > 0 && x.Entries >= most/4*3
 }
 
 // noteSetAside counts a refusal after which a topic waits, and logs one each minute.

@@ -2,13 +2,16 @@ package bridge_test
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
 	"github.com/lunemq/lunemq/broker/store/memstore"
@@ -254,4 +257,52 @@ func TestBridge_UndeliverableIncomingIsDeadLetter(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 	p.wait("one dead letter", func(r bridge.Row) bool { return r.DeadLetters == 1 && r.SetAside == 0 })
+}
+
+// TestBridge_QuotaDoesNotFillSpool: a topic that waits for its quota makes room before the spool refuses the publishers of others.
+func TestBridge_QuotaDoesNotFillSpool(t *testing.T) {
+	t.Parallel()
+	remote := startFussy(t, mqtt.V5, func(_ *fussy, p packet.Packet) reaction {
+		if m, ok := p.(*packet.Publish); ok && m.Topic == "odd" {
+			return noQuota
+		}
+		return accept
+	})
+	p := newPlugin(t, remote.addr, "mqtt_version=5", "restart_timeout=1", "topic.1=* out 1", "max_bytes=100KB")
+	p.timing.Refusal = time.Millisecond
+	local := startWith(t, brokertest.Options{}, p)
+	send(t, local, "odd=10000", "good=1")
+	if r := p.wait("one set aside", func(r bridge.Row) bool { return r.SetAside == 1 && len(remote.arrivals("good")) == 1 }); r.DeadLetters > 0 {
+		t.Errorf("%+v", r)
+	}
+	send(t, local, append(series("odd", 10001, 10007), "good=2")...)
+	p.wait("room", func(r bridge.Row) bool { return r.DeadLetters > 0 && r.SetAside < 8 })
+}
+
+// TestBridge_InvalidIncomingIsDeadLetter: messages that the local broker would take for a protocol error do not end the connection.
+func TestBridge_InvalidIncomingIsDeadLetter(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	local, p := start(t, brokertest.Options{Set: []string{"max_qos=1"}}, l.Addr().String(), "topic.1=# in 2", "mqtt_version=5", "restart_timeout=86400")
+	sub := subscriber(local, "#")
+	c, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	remote := client.New(c, 0)
+	_, _ = remote.Receive() // CONNECT
+	_ = remote.Send(&packet.Connack{})
+	wildcardResponseTopic := []byte{0x08, 0, 1, '#'}
+	for i, m := range []packet.Publish{{Topic: "a", QoS: 2}, {Topic: "b", QoS: 1, Properties: wildcardResponseTopic}, {Topic: "good", QoS: 1}} {
+		m.PacketID = uint16(i + 1)
+		_ = remote.Send(&m)
+	}
+	if got := sub.Take().Topic; got != "good" {
+		t.Errorf("got %s", got)
+	}
+	p.wait("two dead letters", func(r bridge.Row) bool { return r.DeadLetters == 2 && r.Dropped == 0 })
 }

@@ -27,8 +27,9 @@ type wire struct {
 	reason          atomic.Uint32 // a reason code, see setReason
 	// maxPacket is the size in bytes above which next does not keep a packet in memory; 0 = any size.
 	maxPacket int
-	skipped   bool // the last PUBLISH was above maxPacket, and lacks its properties and payload
-	hasWill   bool // the peer must publish the will however the connection ends
+	skipped   bool  // the last PUBLISH was above maxPacket, and lacks its properties and payload
+	invalid   error // why the last PUBLISH lacks its properties; nil = it has them
+	hasWill   bool  // the peer must publish the will however the connection ends
 
 	mu        sync.Mutex
 	out       []byte // to be written
@@ -69,12 +70,16 @@ func (i *instant) since() time.Duration {
 
 // next returns the next packet. It is valid until the next call.
 func (w *wire) next() (packet.Packet, error) {
-	for w.skipped = false; ; {
+	for w.skipped, w.invalid = false, nil; ; {
 		if head := w.in[w.decoded:w.filled]; w.maxPacket > 0 && len(head) >= maxHeader && packet.Length(head) > w.maxPacket {
 			return w.skip(head)
 		}
 		p, n, err := w.decode(w.in[w.decoded:w.filled])
 		if err != nil {
+			p, n = w.withoutProperties(w.in[w.decoded:w.filled])
+			w.invalid = err
+		}
+		if err != nil && n == 0 {
 			return nil, err
 		}
 		if n > 0 {
@@ -125,6 +130,30 @@ func (w *wire) decode(in []byte) (packet.Packet, int, error) {
 
 // maxHeader is the largest size of a PUBLISH up to its packet identifier, in bytes.
 const maxHeader = 5 + 2 + 65535 + 2
+
+// withoutProperties decodes a complete PUBLISH without its properties, or returns 0 bytes. Brokers pass on properties that they have not
+// checked, such as a Response Topic with a wildcard. As a protocol error, that would end every connection at the same message.
+func (w *wire) withoutProperties(in []byte) (packet.Packet, int) {
+	length, k := binary.Uvarint(in[1:])
+	if w.dec.Version != mqtt.V5 || packet.Type(in[0]>>4) != packet.TypePublish || k <= 0 || length < 2 || length > uint64(len(in)-1-k) {
+		return nil, 0
+	}
+	body := in[1+k:][:length]
+	at := 2 + int(binary.BigEndian.Uint16(body))
+	if in[0]>>1&3 > 0 {
+		at += 2 // the packet identifier
+	}
+	size, n := binary.Uvarint(body[min(at, len(body)):])
+	if n <= 0 || size > uint64(len(body)-at-n) {
+		return nil, 0
+	}
+	rest := slices.Concat(body[:at], []byte{0}, body[at+n+int(size):])
+	p, _, err := w.dec.Decode(append(binary.AppendUvarint(in[:1:1], uint64(len(rest))), rest...))
+	if err != nil {
+		return nil, 0
+	}
+	return p, 1 + k + len(body)
+}
 
 // skip discards the packet that begins with head, which has at least maxHeader bytes. It returns a
 // PUBLISH without properties and payload, so that it can be acknowledged, or an error for other types.
