@@ -112,6 +112,7 @@ type Broker struct {
 	onReady    readyCallbacks
 	serving    chan struct{} // closed by SetReady
 	stopping   chan struct{} // closed by Stop and Abandon after the last connection
+	replica    store.Store   // of a node that has failed over: Store without its guards and meters
 	background tasks.Group   // goroutines that end when stopping is closed
 	finishing  tasks.Group   // goroutines that Go has started
 }

@@ -34,6 +34,7 @@ func (f *Failovers) New(name string, s store.Store) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
+	b.replica = s
 	b.Drained, b.closed = func() { f.remove(b) }, func() { f.handOver(b) }
 	b.Server.Listeners, b.Server.Spans = h.Server.Listeners, h.Server.Spans
 	b.apply(cfg)
@@ -78,6 +79,15 @@ func (f *Failovers) review(x hook.Revocation) {
 func (f *Failovers) Commands(b *Broker, node string) []admin.Command {
 	all := append(registry.Commands(b.Registry, node), b.subscriptionCommands(f.host)...)
 	return append(all, query.Command(registry.Sources(b.Registry, node)), b.Router.SubscriptionShow(node))
+}
+
+// Stores returns the stores of the nodes that have failed over to this machine, by the name of the node.
+func (f *Failovers) Stores() map[string]store.Store {
+	stores := map[string]store.Store{}
+	for _, b := range f.all() {
+		stores[b.Node.name] = b.replica
+	}
+	return stores
 }
 
 // remove removes a stopped broker from the host's metrics.

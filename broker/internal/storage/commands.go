@@ -6,13 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
+	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/shared"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/datadir"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/conf"
@@ -25,6 +29,8 @@ type Admin struct {
 	Shared        *shared.Replica
 	DataDir       string
 	Node, Version string // recorded in backups
+	// FailedOver returns the stores of the nodes that have failed over to this machine, by name. It may be nil.
+	FailedOver func() map[string]store.Store
 
 	verifying sync.Mutex // guards the directory that store verify uses
 }
@@ -85,7 +91,46 @@ func (a *Admin) backup(_ context.Context, d *pebblestore.Store, c *admin.Call) (
 		return nil, fmt.Errorf("cannot create the backup directory: %w", err)
 	}
 	defer c.ReportEvery(time.Second, func() string { return fmt.Sprintf("%d MB written", sizeOf(dir)>>20) })()
-	err = d.Backup(filepath.Join(dir, datadir.Store))
+	text, err := a.backupFailedOver(dir)
+	if err == nil {
+		err = a.write(dir, a.Node, d)
+	}
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	return admin.Text(text + "Done; lunemq restore " + dir + " restores it"), nil
+}
+
+// backupSource is a store on disk.
+type backupSource interface{ Backup(dir string) error }
+
+// backupFailedOver writes a backup of each node that has failed over to this machine, into a folder of dir. No other machine could. It
+// returns a line about each.
+func (a *Admin) backupFailedOver(dir string) (text string, err error) {
+	if a.FailedOver == nil {
+		return "", nil
+	}
+	stores := a.FailedOver()
+	for _, node := range slices.Sorted(maps.Keys(stores)) {
+		d, onDisk := stores[node].(backupSource)
+		if !onDisk {
+			continue
+		}
+		sub := filepath.Join(dir, "node-"+url.PathEscape(node))
+		if err = os.Mkdir(sub, 0o700); err == nil {
+			err = a.write(sub, node, d)
+		}
+		if err != nil {
+			return "", fmt.Errorf("%s, which has failed over to this machine: %w", node, err)
+		}
+		text += fmt.Sprintf("%s has failed over to this machine; its backup is %s\n", node, sub)
+	}
+	return text, nil
+}
+
+// write fills the directory of a node's backup.
+func (a *Admin) write(dir, node string, d backupSource) error {
+	err := d.Backup(filepath.Join(dir, datadir.Store))
 	if err == nil {
 		err = a.Shared.Backup(filepath.Join(dir, datadir.Shared))
 	}
@@ -95,16 +140,13 @@ func (a *Admin) backup(_ context.Context, d *pebblestore.Store, c *admin.Call) (
 		}
 	}
 	if err == nil {
-		text, _ := json.Marshal(datadir.BackupInfo{Node: a.Node, Version: a.Version, Made: time.Now().UTC().Truncate(time.Second)})
+		text, _ := json.Marshal(datadir.BackupInfo{Node: node, Version: a.Version, Made: time.Now().UTC().Truncate(time.Second)})
 		err = atomicfile.Write(filepath.Join(dir, datadir.BackupFile), append(text, '\n'), 0o600) // also syncs dir
 	}
 	if err == nil {
 		err = atomicfile.SyncDir(filepath.Dir(dir))
 	}
-	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
-	}
-	return admin.Text("Done; lunemq restore " + dir + " restores it"), nil
+	return err
 }
 
 // sizeOf returns the bytes in the files below dir, as far as they can be read.

@@ -238,3 +238,35 @@ func TestAcceptance_BackupRestoresEverything(t *testing.T) {
 	}
 	s.restoresEverything()
 }
+
+// TestAcceptance_BackupOfFailedOverNode: the machine that runs a node also backs it up, and that backup restores its session.
+func TestAcceptance_BackupOfFailedOverNode(t *testing.T) {
+	x := e2etest.NewCluster(t)
+	x.Replicas = 0
+	x.Start(1, 2, 3)
+	x.AwaitConverged()
+	x.AwaitReplicated()
+	login := packet.Connect{Version: mqtt.V5, ClientID: "c", HasSessionExpiry: true, SessionExpiry: 3600}
+	c, _ := x.Connect(3, login)
+	c.Subscribe(mqtt.AtLeastOnce, "a")
+	c.Publish(packet.Publish{Topic: "a", QoS: 1, Payload: []byte("kept")})
+	x.Kill(3)
+	var found []string
+	x.Until("a backup of node 3", func() bool {
+		for node := 1; node <= 2 && len(found) == 0; node++ {
+			dir := filepath.Join(t.TempDir(), "backup")
+			if _, err := x.Admin(node, "store", "backup", dir); err == nil {
+				found, _ = filepath.Glob(filepath.Join(dir, "node-*"))
+			}
+		}
+		return len(found) > 0
+	})
+	dir := t.TempDir()
+	if out, status := e2etest.Command("restore", found[0], "--conf", os.DevNull, "--set", "data_dir="+filepath.Join(dir, "data")); status != 0 {
+		t.Fatal(out)
+	}
+	c, _ = brokertest.Connect(t, e2etest.StartProcess(t, dir).Ready["tcp.default"], login)
+	if got := string(c.Take().Payload); got != "kept" {
+		t.Errorf("got %q", got)
+	}
+}
