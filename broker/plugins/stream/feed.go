@@ -139,15 +139,19 @@ func (f feed) Open(ctx context.Context, n *broker.Node, r *broker.FeedRequest) (
 
 // end returns the position behind the last message of a stream. It asks the nodes, because their clocks may differ.
 func (p *plugin) end(ctx context.Context, n *broker.Node, name string, now time.Time) position {
-	at := newPosition(nanos(now.Add(-clockSkew)), now)
+	at, earliest, margin := newPosition(0, now), nanos(now), uint64(clockSkew)
 	for _, d := range append(describeOthers(ctx, n, name, patience), p.describe(n, name)) {
 		if d.err != nil {
-			at.Start = nanos(now)
+			margin = 0
+		}
+		if d.Now != 0 {
+			earliest = min(earliest, d.Now)
 		}
 		for id, number := range d.Last {
 			at.advance(id, number)
 		}
 	}
+	at.Start = earliest - min(earliest, margin)
 	return at
 }
 

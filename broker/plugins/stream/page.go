@@ -263,13 +263,14 @@ type description struct {
 	Selection string            `json:",omitempty"` // Settings.selection; "" if the stream is not configured
 	Stored    bool              `json:",omitempty"` // it has messages
 	Last      map[uint64]uint64 `json:",omitempty"` // the last number of each partition
+	Now       uint64            `json:",omitempty"` // the node's wall clock, in nanoseconds since 1970
 
 	node string
 	err  error // why the node has not answered
 }
 
 func (p *plugin) describe(n *broker.Node, name string) description {
-	d := description{node: n.Name(), Last: map[uint64]uint64{}}
+	d := description{node: n.Name(), Last: map[uint64]uint64{}, Now: nanos(time.Now())}
 	if s := p.configured()[name]; s != nil {
 		d.Selection = s.selection()
 	}

@@ -41,6 +41,11 @@ func (p *plugin) read(ctx context.Context, c *admin.Call, n *broker.Node) (admin
 	var silent []string
 	for _, d := range append(describeOthers(ctx, n, query.Stream, 5*time.Second), p.describe(n, query.Stream)) {
 		known = known || d.Stored || d.Selection != ""
+		for _, last := range d.Last {
+			if cmp.Or(c.Arg("to"), "latest") == "latest" { // the clock of that node may be ahead, or have been
+				query.Before = max(query.Before, last+1)
+			}
+		}
 		if d.err != nil {
 			silent = append(silent, d.node)
 		}

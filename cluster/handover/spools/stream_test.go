@@ -321,6 +321,9 @@ func TestStream_ClocksDiffer(t *testing.T) {
 		scenario.Converge(x)
 		h.fill("m", 4, 0, x.Node(2), x.Node(1))
 		h.check(c)
+		if lines, err := export(t, x.Node(1), func() {}); lines != 5 || err != nil {
+			t.Errorf("stream read has %d of 5 messages: %v", lines, err)
+		}
 	})
 }
 
