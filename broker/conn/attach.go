@@ -142,9 +142,9 @@ func (a *attachment) reserveSession(now time.Time) {
 	}))
 }
 
-// attachReserved attaches the client after the commit of reserveSession.
+// attachReserved attaches the client after the commit of reserveSession, or of a fence.
 func (a *attachment) attachReserved(now time.Time, err error) {
-	defer a.conn.resumeInput() // undoes the busy++ of reserveSession
+	defer a.conn.resumeInput() // undoes the busy++ before that commit
 	if err != nil {
 		a.conn.srv.Registry.Lifecycle.Release(a.reg.Tracked)
 		a.conn.srv.reportAttach(now, a, err)
@@ -163,6 +163,13 @@ func (a *attachment) attach(now time.Time) {
 		a.conn.srv.Registry.Cancel(&a.reg)
 		a.conn.srv.Registry.Lifecycle.Release(a.reg.Tracked)
 		a.conn.srv.reportAttach(now, a, errEnded)
+		return
+	}
+	if fence := a.reg.Fence; fence != nil {
+		a.reg.Fence = nil
+		a.conn.busy++
+		a.conn.setupMu.Unlock()
+		fence(func() { a.conn.spawn(func() { a.attachReserved(time.Now(), nil) }) })
 		return
 	}
 	a.conn.m.SetParams(a.conn.srv.params.of(a.params))

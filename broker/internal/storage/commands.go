@@ -135,7 +135,7 @@ func (a *Admin) write(dir, node string, d backupSource) error {
 		err = a.Shared.Backup(filepath.Join(dir, datadir.Shared))
 	}
 	for _, name := range []string{datadir.SettingsApplied, conf.RuntimeFile} {
-		if err == nil {
+		if err == nil && node == a.Node { // they belong to the machine
 			err = datadir.CopyFile(filepath.Join(a.DataDir, name), filepath.Join(dir, name))
 		}
 	}

@@ -17,10 +17,10 @@ import (
 var errNoQuorum = errors.New("a new persistent session needs a quorum of the nodes; see cluster show")
 
 // creates reports whether a connection that was admitted would begin a persistent session that another node might have, or
-// be about to begin.
+// be about to begin. A clean start that fences a session has a round of its own.
 func (s *Sessions) creates(reg *registration) bool {
 	key := reg.conn.Info.Key
-	if reg.conn.Expiry == 0 || len(s.Node.Directory.View().Members) < 2 || s.Node.Reserved(key) {
+	if reg.conn.Expiry == 0 || reg.discarded && !reg.volatile || len(s.Node.Directory.View().Members) < 2 || s.Node.Reserved(key) {
 		return false
 	}
 	c := s.Node.Registry.Get(key)
@@ -40,12 +40,16 @@ func (s *Sessions) propose(reg *registration) {
 
 // fence deletes a persistent session whose owner does not answer, and has a quorum commit that. The deletion is in the durable log,
 // because the new session, and its record, may end with this incarnation.
-func (s *Sessions) fence(reg *registration) {
+func (s *Sessions) fence(reg *registration, then func()) {
+	if s.Node.Store.Refuses(false) != nil { // only a session that ends with its connection is accepted then
+		then()
+		return
+	}
 	s.Table.Lock()
 	defer s.Table.Unlock()
 	epoch := max(reg.epoch, s.Table.Ownership(reg.name).Stamp.Epoch+1)
 	s.Table.Delete(true, table.Session, reg.name, s.Table.Stamp(epoch+table.GenerationStep))
-	reg.fenced = true
+	reg.fenced = then
 	s.joinRound(reg)
 }
 
@@ -82,12 +86,16 @@ func (s *Sessions) runRounds() {
 // decide continues a registration after the round of its claim. Any two quorums share a node, so of two nodes that claim a
 // session, at least one now has the other's claim or ownership record. Called with the table's lock held.
 func (s *Sessions) decide(reg *registration, confirmed bool) {
+	if reg.fenced != nil { // a quorum has answered before, and the fence cannot be undone
+		s.Table.Later(reg.fenced)
+		return
+	}
 	c, rival := s.Table.Ownership(reg.name), s.rival(reg.name)
 	exists := c.Node != 0 && c.Node != s.Node.Self && c.Stamp != reg.known
 	if confirmed && !exists && rival != 0 && reg.conn.CleanStart && !s.Members.Peer(rival).Up() {
 		reg.discarded, rival = true, 0 // this fences the session, if that node has stored one
 	}
-	if confirmed && !exists && rival == 0 || reg.fenced { // a quorum has answered before the fence, which cannot be undone
+	if confirmed && !exists && rival == 0 {
 		s.Table.Later(func() { s.proceed(reg) })
 		return
 	}

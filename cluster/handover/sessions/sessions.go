@@ -70,8 +70,8 @@ type registration struct {
 	cut time.Time
 	// discarded is set if the client begins a new session without the consent of the owner.
 	discarded bool
-	// fenced is set once the deletion of the old session is written.
-	fenced bool
+	// fenced is called after the round that commits the deletion of the old session; nil = there is none.
+	fenced func()
 }
 
 // New returns Sessions as a source and watcher of the table.
@@ -178,8 +178,6 @@ func (s *Sessions) arrived(reg *registration, err error) {
 	case err != nil || reg.conn == nil:
 		s.release(reg, err == nil)
 		reg.then(false, err)
-	case reg.discarded && !reg.volatile:
-		s.fence(reg)
 	case s.creates(reg):
 		s.propose(reg)
 	case s.Node.HasReplicas(s.Node.Self):
@@ -207,6 +205,9 @@ func (s *Sessions) proceed(reg *registration) {
 	if s.Migrator.Switching(reg.name) {
 		reg.conn.AwaitRoutes = func(then func()) { s.Migrator.AfterSwitch(reg.name, local.Patience, then) }
 		reg.conn.NeedRoutes = func() { s.Migrator.ResumeSwitch(reg.name) }
+	}
+	if reg.discarded && !reg.volatile {
+		reg.conn.Fence = func(then func()) { s.fence(reg, then) }
 	}
 	reg.then(fresh, nil)
 }

@@ -91,7 +91,7 @@ func (s *Sessions) reconcile() {
 			name := format.SessionName(client.Key())
 			switch c := s.Table.Ownership(name); {
 			case c.Node == s.Node.Self || !s.Migrator.Stays(name):
-			case c.Node != 0 && (!c.Volatile || s.Members.Peer(c.Node).Up()):
+			case c.Node != 0 && (!c.Volatile || s.Members.Peer(c.Node).Up()), s.wasSurrendering(name, c):
 				s.Migrator.Abandon(name, table.Facts{})
 			default:
 				stamp := s.Table.Stamp(c.Stamp.Epoch + 1)
@@ -102,6 +102,13 @@ func (s *Sessions) reconcile() {
 		s.Table.Apply()
 		s.Table.Unlock()
 	}
+}
+
+// wasSurrendering reports whether the last incarnation had begun to give up a stored session that another node has deleted. A session
+// that has begun here since has a record or a claim. Called with the table's lock held.
+func (s *Sessions) wasSurrendering(name string, c table.Ownership) bool {
+	deleted := c.Node == 0 && c.Stamp.Node != 0 && c.Stamp.Node != s.Node.Self
+	return deleted && !s.Table.Of(s.Node.Self, table.Claim, name).Present && s.Recovery.Draining(name)
 }
 
 // watch renews or deletes ownership records of this node that other nodes have and its disk has lost.
