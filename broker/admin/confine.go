@@ -30,6 +30,15 @@ const confinedAtOnce = 2
 // ExecuteFor is Execute for a call that is confined to a mountpoint, or for any call with "". It waits while other calls of
 // that mountpoint run, so that a tenant cannot take all processors.
 func (r *Registry) ExecuteFor(ctx context.Context, mountpoint string, c *Call) (Result, error) {
+	return inTurn(ctx, r, mountpoint, func() (Result, error) { return r.Execute(ctx, c) })
+}
+
+// ParseFor is Parse with the wait of ExecuteFor.
+func (r *Registry) ParseFor(ctx context.Context, mountpoint string, tokens []string) (*Call, error) {
+	return inTurn(ctx, r, mountpoint, func() (*Call, error) { return r.Parse(tokens) })
+}
+
+func inTurn[T any](ctx context.Context, r *Registry, mountpoint string, f func() (T, error)) (result T, err error) {
 	if mountpoint != "" {
 		entry, _ := r.running.LoadOrStore(mountpoint, make(chan struct{}, confinedAtOnce))
 		slots := entry.(chan struct{})
@@ -37,10 +46,10 @@ func (r *Registry) ExecuteFor(ctx context.Context, mountpoint string, c *Call) (
 		case slots <- struct{}{}:
 			defer func() { <-slots }()
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return result, ctx.Err()
 		}
 	}
-	return r.Execute(ctx, c)
+	return f()
 }
 
 // OtherMountpoint returns the error for a request that names another mountpoint than that of its API key.

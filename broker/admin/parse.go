@@ -110,7 +110,7 @@ func (r *Registry) unknownCommand(words, rest []string) error {
 		}
 		return fmt.Errorf("%w: no command given; see --help", ErrUsage)
 	}
-	for n := len(words) - 1; n >= 0; n-- {
+	for n := min(len(words)-1, r.longest); n >= 0; n-- {
 		next := r.next(words[:n])
 		if slices.Contains(next, words[n]) {
 			return fmt.Errorf("%w: %q needs a subcommand: %s", ErrUsage, strings.Join(words, " "),

@@ -92,6 +92,18 @@ func TestParse_Accepts(t *testing.T) {
 	}
 }
 
+// TestParse_ManyWords: the work does not grow with the words behind the longest path.
+func TestParse_ManyWords(t *testing.T) {
+	r := testRegistry(t)
+	work := func(words int) float64 {
+		line := strings.Fields(strings.Repeat("x ", words))
+		return testing.AllocsPerRun(1, func() { _, _ = r.Parse(line) })
+	}
+	if few, many := work(20), work(2000); many > 2*few {
+		t.Errorf("%v allocations for 20 words, %v for 2000", few, many)
+	}
+}
+
 func TestParse_Refuses(t *testing.T) {
 	r := testRegistry(t)
 	for line, want := range map[string]string{

@@ -27,6 +27,7 @@ type Registry struct {
 	self  string // name of this node
 	nodes Nodes  // nil = no cluster
 
+	longest int      // words of a path
 	running sync.Map // semaphores by mountpoint, see ExecuteFor
 }
 
@@ -51,7 +52,7 @@ func (r *Registry) Add(commands ...Command) error {
 		if _, taken := r.commands[c.Path]; taken {
 			return fmt.Errorf("admin: command %q is declared twice", c.Path)
 		}
-		r.commands[c.Path] = &c
+		r.commands[c.Path], r.longest = &c, max(r.longest, len(strings.Fields(c.Path)))
 		i, _ := slices.BinarySearch(r.paths, c.Path)
 		r.paths = slices.Insert(r.paths, i, c.Path)
 	}
@@ -91,7 +92,7 @@ func (r *Registry) Commands() []*Command {
 // Find returns the command with the longest path that is a prefix of words, and the remaining
 // words. It returns nil if there is none.
 func (r *Registry) Find(words []string) (*Command, []string) {
-	for n := len(words); n > 0; n-- {
+	for n := min(len(words), r.longest); n > 0; n-- {
 		if c := r.commands[strings.Join(words[:n], " ")]; c != nil {
 			return c, words[n:]
 		}

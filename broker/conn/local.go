@@ -321,8 +321,7 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 		return 0, c.refusePublish(m, v)
 	}
 	if service, _ := chain.Service(m.Topic); service != nil {
-		service.Serve(ctx, c.info, m.Payload)
-		return 0, nil
+		return 0, c.srv.callService(ctx, service, c.info, m.Payload)
 	}
 	if mod != nil {
 		mod.Apply(now, m)

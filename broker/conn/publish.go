@@ -212,7 +212,9 @@ func (in *reader) extend(pub *publication, input []byte) {
 // serve passes an authorized request to a service on a worker, and then acknowledges it.
 func (in *reader) serve(slot session.Slot, service hook.Service, m *mqtt.Message) {
 	in.runOnWorker(func(now time.Time) {
-		service.Serve(context.Background(), in.conn.info, m.Payload)
+		if in.conn.srv.callService(context.Background(), service, in.conn.info, m.Payload) != nil {
+			return
+		}
 		if m.QoS == mqtt.ExactlyOnce {
 			in.storePacketID(slot)
 		}
@@ -221,6 +223,26 @@ func (in *reader) serve(slot session.Slot, service hook.Service, m *mqtt.Message
 		}
 		in.paceMessages(now)
 	})
+}
+
+// servicesAtOnce is the number of requests that services handle at a time for a mountpoint other than the default one.
+const servicesAtOnce = 2
+
+// callService passes a request to a service in the turn of the client's mountpoint. It returns an error if ctx or the connection has ended
+// before.
+func (s *Server) callService(ctx context.Context, service hook.Service, c *hook.Client, payload []byte) error {
+	if c.Key.Mountpoint != "" {
+		release, err := s.serviceCalls.Take(ctx, c.Key.Mountpoint, servicesAtOnce)
+		if err != nil {
+			return err
+		}
+		defer release()
+		if c.Ended() {
+			return errEnded
+		}
+	}
+	service.Serve(ctx, c, payload)
+	return nil
 }
 
 // route delivers the messages of pub, and adds their responses to the batch.

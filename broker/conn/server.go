@@ -91,6 +91,7 @@ type Server struct {
 	reservations     reservations
 	newClients       newClients
 	largeConnects    fair.Slots
+	serviceCalls     fair.Slots
 	loads            loadSlots
 	ledger           *ledger.Ledger
 	connections      *ledger.Pool // by mountpoint, except the default one

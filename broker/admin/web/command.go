@@ -59,7 +59,7 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 	}
 	var call *admin.Call
 	if err == nil {
-		call, err = o.Registry.Parse(tokens)
+		call, err = o.Registry.ParseFor(r.Context(), Mountpoint(r), tokens)
 	}
 	if err != nil {
 		Answer(w, r, http.StatusBadRequest, AlertOf(r, err.Error()))

@@ -14,7 +14,7 @@ import (
 
 // command runs a command for a request of the module api2.
 func (a api) command(r *http.Request, words ...string) (admin.Result, error) {
-	call, err := a.Registry.Parse(words)
+	call, err := a.Registry.ParseFor(r.Context(), web.Mountpoint(r), words)
 	if err != nil {
 		return nil, err
 	}

@@ -375,6 +375,18 @@ func deadSink(filter string) []string {
 
 // floods need thousands of connections or much time.
 var floods = []resource{
+	{name: "dynamic security passwords", exhaust: func(x *tenant) bool {
+		const topic = "$CONTROL/dynamic-security/v1"
+		x.check(x.do("user/import", "source", "user "+x.user+"\ntopic "+topic+"/#\n"))
+		request := []byte(`{"commands":[` + strings.Repeat(`{"command":"setClientPassword","username":"nobody","password":"x"},`, 2) + `{}]}`)
+		var all sync.WaitGroup
+		for range 1000 {
+			c := x.client()
+			all.Go(func() { _ = c.publish(topic, request, false) }) // it may wait for too long
+		}
+		all.Wait()
+		return true
+	}, use: addRole, set: []string{"users.dynamic_security=on"}},
 	{name: "many short queues", exhaust: func(x *tenant) bool {
 		x.stall(1500, packet.Connect{}, largePayload, mqtt.AtLeastOnce)
 		return x.counted("connections_shed") > 0
