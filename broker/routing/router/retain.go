@@ -107,7 +107,12 @@ func (r *Router) needsStore(m *mqtt.Message, b *Batch) bool {
 func (r *Router) ReceiveNeedsStore(m *mqtt.Message, share *mqtt.Share, b *Batch) bool {
 	if share != nil {
 		g, ok := r.subs.Group(m.Mountpoint, *share)
-		return ok && r.storesForGroup(m, &g)
+		for k := 0; ok && k < g.Members.Len(); k++ { // also for another node: it may have to wait in the handoff queue
+			if r.shared(m, &g, g.Members.At(k)).QoS > mqtt.AtMostOnce {
+				return true
+			}
+		}
+		return false
 	}
 	r.matchLocal(m, b)
 	return slices.ContainsFunc(b.result.Plain, func(x subtrie.Match[Subscriber]) bool { return stores(m, x) })

@@ -321,7 +321,7 @@ func (p *Peer) Attach(l *link.Link) link.User {
 		ch.credit = 0
 		if ch.failed && p.node.Store.Refuses(false) == nil { // else they would be delivered again, and still not be stored
 			ch.failed, ch.held, ch.marked = false, nil, ch.in.Marks()
-			ch.in = stream.NewInbox(ch.marked)
+			ch.in.Rewind()
 		}
 	}
 	return c

@@ -214,7 +214,12 @@ func (r *intake) committed(taken, held []numbered, bytes int64, err error) {
 func (ch *channel) saveMarks(classes [2]bool, b *store.Batch) {
 	for k, is := range classes {
 		if is {
-			b.PinRecord(markName(ch.peer.ID, k, ch.mountpoint), appendMark(nil, stream.Class(k), ch.marked[k], ch.held))
+			upTo, missing := ch.in.Stored(stream.Class(k), ch.marked[k])
+			value := appendMark(nil, stream.Class(k), upTo, ch.held)
+			for _, seq := range missing {
+				value = binary.BigEndian.AppendUint64(value, uint64(seq))
+			}
+			b.PinRecord(markName(ch.peer.ID, k, ch.mountpoint), value)
 		}
 	}
 }

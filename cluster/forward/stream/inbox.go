@@ -50,6 +50,17 @@ func (b *Inbox) Lacks(k Class, missing []membership.Seq) {
 	}
 }
 
+// Stored returns what the next incarnation is to know once the messages of a class up to mark are stored: the number up to which they are
+// here, and those above mark that are missing. An earlier incarnation may have stored later ones.
+func (b *Inbox) Stored(k Class, mark membership.Seq) (upTo membership.Seq, missing []membership.Seq) {
+	h := &b.before[k]
+	i, _ := slices.BinarySearch(h.missing, mark+1)
+	return max(mark, h.upTo), h.missing[i:]
+}
+
+// Rewind makes the messages that are not done new again, after their commit has failed.
+func (b *Inbox) Rewind() { *b = Inbox{received: b.done, done: b.done, acked: b.done, before: b.before} }
+
 // Marks returns the numbers up to which all messages are done, to be sent to the peer when the link
 // opens.
 func (b *Inbox) Marks() [2]membership.Seq {
