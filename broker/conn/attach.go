@@ -169,7 +169,7 @@ func (a *attachment) attach(now time.Time) {
 		a.reg.Fence = nil
 		a.conn.busy++
 		a.conn.setupMu.Unlock()
-		fence(func() { a.conn.spawn(func() { a.attachReserved(time.Now(), nil) }) })
+		fence(func(err error) { a.conn.spawn(func() { a.attachReserved(time.Now(), err) }) })
 		return
 	}
 	a.conn.m.SetParams(a.conn.srv.params.of(a.params))

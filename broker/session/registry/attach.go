@@ -39,8 +39,8 @@ type Connection struct {
 	Provisional    bool
 	BecameVolatile func()
 	// Fence, if the Coordinator has set it, is called before Attach, once nothing refuses the client. It ends the session on an
-	// unreachable node, and calls then from any goroutine.
-	Fence func(then func())
+	// unreachable node, and calls then from any goroutine. An error refuses the client.
+	Fence func(then func(error))
 	// Gone is set for the Coordinator. It reports whether the client has closed the connection. Called without any lock.
 	Gone func() bool
 	// AwaitRoutes, if the Coordinator has set it, calls then when messages from other nodes follow the session's subscriptions on this

@@ -40,16 +40,16 @@ func (s *Sessions) propose(reg *registration) {
 
 // fence deletes a persistent session whose owner does not answer, and has a quorum commit that. The deletion is in the durable log,
 // because the new session, and its record, may end with this incarnation.
-func (s *Sessions) fence(reg *registration, then func()) {
-	if s.Node.Store.Refuses(false) != nil { // only a session that ends with its connection is accepted then
-		then()
+func (s *Sessions) fence(reg *registration, then func(error)) {
+	if err := s.Node.Store.Refuses(false); err != nil {
+		then(err)
 		return
 	}
 	s.Table.Lock()
 	defer s.Table.Unlock()
 	epoch := max(reg.epoch, s.Table.Ownership(reg.name).Stamp.Epoch+1)
 	s.Table.Delete(true, table.Session, reg.name, s.Table.Stamp(epoch+table.GenerationStep))
-	reg.fenced = then
+	reg.fenced = func() { then(nil) }
 	s.joinRound(reg)
 }
 

@@ -207,7 +207,7 @@ func (s *Sessions) proceed(reg *registration) {
 		reg.conn.NeedRoutes = func() { s.Migrator.ResumeSwitch(reg.name) }
 	}
 	if reg.discarded && !reg.volatile {
-		reg.conn.Fence = func(then func()) { s.fence(reg, then) }
+		reg.conn.Fence = func(then func(error)) { s.fence(reg, then) }
 	}
 	reg.then(fresh, nil)
 }
