@@ -1,10 +1,12 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 )
@@ -27,29 +29,34 @@ func (c *Call) Confine(mountpoint string) error {
 // confinedAtOnce is the number of calls that the API keys of one mountpoint may run at a time.
 const confinedAtOnce = 2
 
-// ExecuteFor is Execute for a call that is confined to a mountpoint, or for any call with "". It waits while other calls of
-// that mountpoint run, so that a tenant cannot take all processors.
-func (r *Registry) ExecuteFor(ctx context.Context, mountpoint string, c *Call) (Result, error) {
-	return inTurn(ctx, r, mountpoint, func() (Result, error) { return r.Execute(ctx, c) })
+// InTurn calls f, which works for the API keys of a mountpoint, or for any caller with "". It waits while other such calls
+// run, so that a tenant cannot take all processors. It returns the error of ctx if that ends first.
+func (r *Registry) InTurn(ctx context.Context, mountpoint string, f func()) error {
+	return r.running.do(ctx, mountpoint, f)
 }
 
-// ParseFor is Parse with the wait of ExecuteFor.
-func (r *Registry) ParseFor(ctx context.Context, mountpoint string, tokens []string) (*Call, error) {
-	return inTurn(ctx, r, mountpoint, func() (*Call, error) { return r.Parse(tokens) })
+// ParseFor is Parse in the turn of a mountpoint.
+func (r *Registry) ParseFor(ctx context.Context, mountpoint string, tokens []string) (c *Call, err error) {
+	late := r.InTurn(ctx, mountpoint, func() { c, err = r.Parse(tokens) })
+	return c, cmp.Or(late, err)
 }
 
-func inTurn[T any](ctx context.Context, r *Registry, mountpoint string, f func() (T, error)) (result T, err error) {
+// turns has a semaphore for each mountpoint.
+type turns struct{ semaphores sync.Map }
+
+func (t *turns) do(ctx context.Context, mountpoint string, f func()) error {
 	if mountpoint != "" {
-		entry, _ := r.running.LoadOrStore(mountpoint, make(chan struct{}, confinedAtOnce))
+		entry, _ := t.semaphores.LoadOrStore(mountpoint, make(chan struct{}, confinedAtOnce))
 		slots := entry.(chan struct{})
 		select {
 		case slots <- struct{}{}:
 			defer func() { <-slots }()
 		case <-ctx.Done():
-			return result, ctx.Err()
+			return ctx.Err()
 		}
 	}
-	return f()
+	f()
+	return nil
 }
 
 // OtherMountpoint returns the error for a request that names another mountpoint than that of its API key.

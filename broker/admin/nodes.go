@@ -137,7 +137,14 @@ func (r *Registry) ExecuteForwarded(ctx context.Context, c *Call) (Result, error
 	}
 	defer func() { context.AfterFunc(ctx, hold.Close) }() // only once the command cannot reserve more
 	charged := WithMemory(ctx, hold)
-	res, err := r.ExecuteLocal(charged, c)
+	var res Result
+	var err error
+	run := func() { res, err = r.ExecuteLocal(charged, c) }
+	if c.Changes() { // an operator's change must not wait for a tenant's searches
+		run()
+	} else if err := r.forwarded.do(ctx, hold.Principal().Identity().Mountpoint, run); err != nil {
+		return nil, err
+	}
 	switch {
 	case err != nil:
 	case c.Changes():

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
@@ -27,8 +26,9 @@ type Registry struct {
 	self  string // name of this node
 	nodes Nodes  // nil = no cluster
 
-	longest int      // words of a path
-	running sync.Map // semaphores by mountpoint, see ExecuteFor
+	longest int // words of a path
+	// Calls of other nodes have their own turns, because those may hold a turn of running there.
+	running, forwarded turns
 }
 
 // NewRegistry returns an empty registry.

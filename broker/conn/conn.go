@@ -173,7 +173,7 @@ func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
 		}
 	}()
 	stopped := false // Wake is called when input may resume, perhaps before the park
-	sliceEnd := c.sliceEnd()
+	sliceEnd, work := c.sliceEnd(), int64(workerBytes)
 	for {
 		var pkt inbound
 		var taken int
@@ -187,6 +187,9 @@ func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
 		}
 		pkt.input, pkt.received = p[n-pkt.size:], c.reader.timePacket(now, n)
 		n += c.reader.handle(now, &pkt)
+		if len(c.reader.tasks) > 0 {
+			work = workCost(pkt.input)
+		}
 		if n < len(p) && !sliceEnd.IsZero() && time.Until(sliceEnd) < 0 {
 			stopped = true
 			break
@@ -199,7 +202,7 @@ func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
 	c.reader.endBatch(now, later)
 	park, idle := c.endReceive(now, n, arrived, stopped)
 	completed = true
-	c.reader.startWork()
+	c.reader.startWork(work)
 	idle()
 	return n, park
 }

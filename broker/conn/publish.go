@@ -213,6 +213,8 @@ func (in *reader) extend(pub *publication, input []byte) {
 func (in *reader) serve(slot session.Slot, service hook.Service, m *mqtt.Message) {
 	in.runOnWorker(func(now time.Time) {
 		if in.conn.srv.callService(context.Background(), service, in.conn.info, m.Payload) != nil {
+			defer in.conn.unlock(in.conn.lock())
+			in.conn.m.Forget(slot) // or the retransmission of a QoS 2 request would pass for a repeat
 			return
 		}
 		if m.QoS == mqtt.ExactlyOnce {

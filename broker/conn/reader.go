@@ -7,6 +7,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/span"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
@@ -109,7 +110,7 @@ func (in *reader) take(now time.Time, p []byte, last *inbound) (n int, stopped b
 	cl := in.conn.lock()
 	defer in.conn.unlock(cl)
 	for n < len(p) && !in.conn.ended && last.event.Kind == session.None {
-		if in.conn.inputPaused() || in.awaitsGate(p[n]) || in.batchFull() || in.conn.awaitsTenantCommits(now, p[n]) ||
+		if in.conn.inputPaused() || in.awaitsGate(p[n]) || in.batchFull() || in.conn.awaitsTenant(now, p[n]) ||
 			in.conn.awaitsRoutes(p[n]) {
 			return n, true
 		}
@@ -219,13 +220,25 @@ func (in *reader) acks(now time.Time, p []byte) int {
 	return len(list) / list.Len() * n
 }
 
-// startWork starts a worker if there are tasks. The reader then belongs to the worker.
-func (in *reader) startWork() {
-	if len(in.tasks) > 0 {
+// startWork starts a worker if there are tasks. The reader then belongs to the worker. cost is its workCost.
+func (in *reader) startWork(cost int64) {
+	if len(in.tasks) == 0 {
+		in.release()
+		return
+	}
+	var a *tenancy.Account
+	if in.conn.client.Load() != nil { // logins have pools of their own
+		a = in.conn.account()
+	}
+	if a == nil {
 		in.conn.srv.tasks.Go(in.runTasks)
 		return
 	}
-	in.release()
+	a.Working.Add(cost)
+	in.conn.srv.tasks.Go(func() {
+		defer a.Working.Add(-cost)
+		in.runTasks()
+	})
 }
 
 // runTasks is the worker. It releases the reader, and resumes input.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/backoff"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -203,17 +204,54 @@ func whenCommitted(ctx context.Context, a *tenancy.Account, publish func()) erro
 	return nil
 }
 
-// awaitsTenantCommits reports whether the packet with this first byte must wait for the tenant's batches. Called with the lock held.
-func (c *Conn) awaitsTenantCommits(now time.Time, first byte) bool {
+// awaitsTenant reports whether the packet with this first byte must wait for the tenant's batches or workers. Called with the lock held.
+func (c *Conn) awaitsTenant(now time.Time, first byte) bool {
+	a, pause := c.account(), commitPause
+	if a == nil {
+		return false
+	}
 	t := packet.Type(first >> 4)
 	commits := t == packet.TypePublish || t == packet.TypeSubscribe || t == packet.TypeUnsubscribe
 	frees := t == packet.TypePuback || t == packet.TypePubcomp // the next message may be refused, and stored for another member
-	waits := commits && overcommitted(c.account(), 0) || frees && c.account().FarBehind()
+	waits := commits && overcommitted(a, 0) || frees && a.FarBehind()
+	if !waits && (commits || t == packet.TypeAuth) && c.srv.overworked(a) && c.reservation() == nil {
+		waits, pause = true, workPause
+	}
 	if !waits || !c.accepted() {
 		return false
 	}
-	c.ensurePending().throttled = now.Add(rand.N(commitPause) + time.Millisecond) // at random, so that each gets its chance
+	c.ensurePending().throttled = now.Add(rand.N(pause) + time.Millisecond) // at random, so that each gets its chance
 	return true
+}
+
+// A packet may wait on a worker for a hook, a turn or a lease. So a tenant's clients pause while its workers hold leastWork bytes, and a
+// workShare of memory_limit.
+const (
+	leastWork   = 8 << 20
+	workShare   = 32
+	workPause   = 200 * time.Millisecond
+	workerBytes = 8 << 10 // its stack and reader
+)
+
+func (s *Server) overworked(a *tenancy.Account) bool {
+	working := a.Working.Load()
+	if working < leastWork {
+		return false
+	}
+	_, limit := s.Pressure.Memory()
+	return limit > 0 && working >= limit/workShare
+}
+
+// workCost returns the memory of a worker for the packet that p begins with. A large packet has a reservation instead.
+func workCost(p []byte) int64 {
+	cost := int64(packet.Length(p))
+	if packet.Type(p[0]>>4) != packet.TypePublish {
+		cost *= pressure.Expansion
+	}
+	if cost >= largeCost {
+		return workerBytes
+	}
+	return workerBytes + cost
 }
 
 // The stored deliveries of a message are one commit, for which each needs about deliveryBytes of memory. A tenant's message gets

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -55,6 +56,11 @@ func callerOf(r *http.Request) string {
 // Run runs a command and records it in the audit log. It confines the call to the mountpoint of the request's API key,
 // or returns an error that wraps admin.ErrForbidden.
 func (o Options) Run(r *http.Request, call *admin.Call) (result admin.Result, err error) {
+	late := o.Registry.InTurn(r.Context(), Mountpoint(r), func() { result, err = o.run(r, call) })
+	return result, cmp.Or(late, err)
+}
+
+func (o Options) run(r *http.Request, call *admin.Call) (result admin.Result, err error) {
 	if mountpoint := Mountpoint(r); mountpoint != "" {
 		err = call.Confine(mountpoint)
 	}
@@ -67,7 +73,7 @@ func (o Options) Run(r *http.Request, call *admin.Call) (result admin.Result, er
 		a = Action{Command: call.String(), Changes: call.Changes()}
 	}
 	if err == nil {
-		result, err = o.Registry.ExecuteFor(r.Context(), Mountpoint(r), call)
+		result, err = o.Registry.Execute(r.Context(), call)
 	}
 	if !audited {
 		return result, err

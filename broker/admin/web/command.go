@@ -90,9 +90,9 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 	case errors.Is(err, admin.ErrForbidden):
 		answer(w, r, http.StatusForbidden, AlertOf(r, err.Error()))
 	case errors.Is(err, admin.ErrUsage):
-		answer(w, r, http.StatusBadRequest, AlertOf(r, value.HideURLSecrets(err.Error())))
+		answer(w, r, http.StatusBadRequest, admin.Alert{value.HideURLSecrets(AlertOf(r, err.Error())[0])})
 	case err != nil:
-		answer(w, r, http.StatusOK, AlertOf(r, value.HideURLSecrets(err.Error())))
+		answer(w, r, http.StatusOK, admin.Alert{value.HideURLSecrets(AlertOf(r, err.Error())[0])})
 	default:
 		if s, ok := result.(admin.Stream); ok {
 			o.stream(w, r, s, call.Format)

@@ -89,6 +89,8 @@ type Account struct {
 	Uncommitted atomic.Int64
 	// ParkedInput is the number of bytes that paused connections have read, but not processed.
 	ParkedInput atomic.Int64
+	// Working is the memory of the workers that handle packets of its clients, in bytes.
+	Working atomic.Int64
 	// Publishing is held while a publisher without a connection waits for those, and routes its message.
 	Publishing Semaphore
 	// WaitingWills is the memory of the wills that wait for Publishing, in bytes.

@@ -3,12 +3,14 @@ package jwt
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -22,6 +24,7 @@ type settings struct {
 type authenticator struct {
 	settings *atomic.Pointer[settings]
 	metrics  *metrics
+	turns    *fair.Slots
 	dry      bool // it contacts no provider
 }
 
@@ -68,7 +71,8 @@ func (a authenticator) OnAuth(ctx context.Context, q *hook.Auth) (hook.Verdict, 
 
 // check returns the login for a token, or nil and the verdict. again is set if the client is connected already.
 func (a authenticator) check(ctx context.Context, text []byte, c *hook.Client, again bool) (*login, hook.Verdict) {
-	t := parseToken(text)
+	var t *token
+	a.inTurn(c, func() { t = parseToken(text) })
 	if t == nil {
 		return nil, hook.Verdict{Reason: "the client sent no JSON Web Token"}
 	}
@@ -115,7 +119,7 @@ func (a authenticator) try(ctx context.Context, providers []*provider, t *token,
 	}
 	accepts := func(p *provider) bool {
 		var r *refusal
-		l, r = p.accept(time.Now(), t, c)
+		a.inTurn(c, func() { l, r = p.accept(time.Now(), t, c) })
 		return passed(r)
 	}
 	var unknown []*provider
@@ -123,7 +127,9 @@ func (a authenticator) try(ctx context.Context, providers []*provider, t *token,
 		if !passed(p.checkHeader(t)) {
 			continue
 		}
-		if valid, _ := p.verifyCached(t); !valid {
+		var valid bool
+		a.inTurn(c, func() { valid, _ = p.verifyCached(t) })
+		if !valid {
 			unknown = append(unknown, p)
 		} else if accepts(p) {
 			return l, nil
@@ -138,6 +144,15 @@ func (a authenticator) try(ctx context.Context, providers []*provider, t *token,
 		}
 	}
 	return nil, worst
+}
+
+// inTurn calls f, which must not block. A mountpoint other than the default one gets half of the processors for that.
+func (a authenticator) inTurn(c *hook.Client, f func()) {
+	if c.Key.Mountpoint != "" {
+		release, _ := a.turns.Take(context.Background(), c.Key.Mountpoint, max(1, runtime.GOMAXPROCS(0)/2)) // only the context could fail
+		defer release()
+	}
+	f()
 }
 
 // verdict accepts the client, and tells the operator what the token has given it.

@@ -13,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/conf"
 )
 
@@ -220,10 +221,13 @@ func (p *plugin) save() {
 }
 
 func (p *plugin) Hooks() hook.Plugin {
-	return hook.Plugin{Hooks: authenticator{settings: &p.settings, metrics: &p.metrics},
+	turns := new(fair.Slots)
+	return hook.Plugin{Hooks: authenticator{settings: &p.settings, metrics: &p.metrics, turns: turns},
 		Blocks:  func(string) bool { return true }, // a signature takes up to milliseconds, and an unknown key a request
 		NoUsers: func(string) bool { return len(p.settings.Load().providers) == 0 },
-		DryRun:  func() any { return authenticator{settings: &p.settings, metrics: new(metrics), dry: true} }}
+		DryRun: func() any {
+			return authenticator{settings: &p.settings, metrics: new(metrics), turns: turns, dry: true}
+		}}
 }
 
 var columns = []string{"provider", "source", "keys", "unusable", "loaded", "error"}

@@ -70,6 +70,9 @@ type scramLogin struct {
 	verifier     string // that the proof is checked against
 }
 
+// maxFirstMessage is the size in bytes of the longest first message. An exchange keeps three copies of it until the client answers.
+const maxFirstMessage = 1 << 10
+
 // OnAuth performs the two steps of SCRAM-SHA-256. The server's nonce is new each time, so a client may repeat its own.
 func (p *plugin) OnAuth(ctx context.Context, a *hook.Auth) (hook.Verdict, *hook.AuthResult) {
 	if login, ok := a.State.(*scramLogin); ok {
@@ -83,6 +86,10 @@ func (p *plugin) OnAuth(ctx context.Context, a *hook.Auth) (hook.Verdict, *hook.
 	s, login := p.current.Load(), new(scramLogin)
 	if s.counts[a.Client.Key.Mountpoint].verifiers == 0 {
 		return noVerifiers, nil
+	}
+	if len(a.Data) > maxFirstMessage {
+		return hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized,
+			Reason: fmt.Sprintf("the first message of SCRAM has %d bytes, the limit is %d; use a shorter nonce", len(a.Data), maxFirstMessage)}, nil
 	}
 	server, err := scram.SHA256.NewServer(func(name string) (scram.StoredCredentials, error) {
 		c, _ := splitUser(s.user(a.Client.Key.Mountpoint, name))

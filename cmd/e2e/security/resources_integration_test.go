@@ -375,6 +375,20 @@ func deadSink(filter string) []string {
 
 // floods need thousands of connections or much time.
 var floods = []resource{
+	{name: "packets that wait for a turn", exhaust: func(x *tenant) bool {
+		const topic = "$CONTROL/dynamic-security/v1"
+		x.check(x.do("user/import", "source", "user "+x.user+"\ntopic "+topic+"/#\n"))
+		slow := []byte(`{"commands":[` + strings.Repeat(`{"command":"setClientPassword","username":"nobody","password":"x"},`, 1000) + `{}]}`)
+		for i := range 1500 {
+			payload := slow
+			if i >= 2 {
+				payload = noise[:250<<10]
+			}
+			c := x.client()
+			go func() { _ = c.publish(topic, payload, false) }() // it ends with the broker
+		}
+		return x.do("session/show", "--limit", "1") == nil
+	}, set: []string{"users.dynamic_security=on"}},
 	{name: "dynamic security passwords", exhaust: func(x *tenant) bool {
 		const topic = "$CONTROL/dynamic-security/v1"
 		x.check(x.do("user/import", "source", "user "+x.user+"\ntopic "+topic+"/#\n"))
