@@ -47,7 +47,10 @@ func (t *Table) forget(now time.Time, l Log, s *logState) {
 			continue // there is a newer record of the key
 		}
 		if r.Op == Delete && x.kind&Shared != 0 && t.older(now, l, &r) {
-			break
+			t.yieldIfSuperseded(x.kind, x.key)
+			if t.older(now, l, &r) {
+				break
+			}
 		}
 		t.forgetOne(now, l, s, r)
 	}

@@ -201,11 +201,22 @@ func (t *Table) yield(k Kind, key string, best Log) {
 	}
 }
 
-// yieldIfSuperseded withdraws the own values of a key if another node has a greater stamp.
+// yieldIfSuperseded withdraws the own values of a key if another node has a greater stamp. If they are retained, forget
+// calls it again.
 func (t *Table) yieldIfSuperseded(k Kind, key string) {
-	if e, best := t.best(k, key); e.Node != t.c.Self {
+	if e, best := t.best(k, key); e.Node != t.c.Self && !t.retained(k, key) {
 		t.yield(k, key, best)
 	}
+}
+
+// retained reports whether a deletion has superseded an own value that Config.Retains keeps.
+func (t *Table) retained(k Kind, key string) bool {
+	own, has := t.st.Get(Log{t.c.Self, true}, k, key)
+	if !has || own.Op != Put || t.c.Retains == nil {
+		return false
+	}
+	deleted := slices.ContainsFunc(t.versions(k, key), func(o Version) bool { return o.Op == Delete && o.Stamp.Compare(own.Stamp) > 0 })
+	return deleted && t.c.Retains(k, key)
 }
 
 // Get returns the state of a shared key. A deleted key keeps its stamp until the deletion is

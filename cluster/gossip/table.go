@@ -21,6 +21,9 @@ type Config struct {
 	// Inherited reports whether the records of a shared kind stay after their writer has left the
 	// cluster; nil = no kind does.
 	Inherited func(Kind) bool
+	// Retains reports whether this node still stores what its durable value of a shared key stands for. Another node's deletion
+	// is then not forgotten, so that it is still there after a crash. It may be nil.
+	Retains func(k Kind, key string) bool
 }
 
 // Entry is the state of a key.

@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
+	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
 // The kinds of records. Values are part of the protocol. A name is that of format.SessionName.
@@ -78,7 +79,10 @@ func Open(n *local.Node) (*Table, error) {
 	}
 	c := gossip.Config{Self: n.Self, Incarnation: n.Incarnation, Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		ForgetAfter: n.Config.ForgetAfter,
-		Inherited:   func(k gossip.Kind) bool { return k == Retained }}
+		Inherited:   func(k gossip.Kind) bool { return k == Retained },
+		Retains: func(k gossip.Kind, key string) bool {
+			return k == Session && n.Registry.Get(format.ParseSession(key)) != nil
+		}}
 	return &Table{Table: gossip.New(time.Now(), c, disk), node: n, disk: disk, withdrawn: map[string]withdrawn{}}, nil
 }
 

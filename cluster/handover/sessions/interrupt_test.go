@@ -133,19 +133,22 @@ func TestFence_ClientIsRefused(t *testing.T) {
 
 // TestFence_OldOwnerCrashes: it has only begun to give up its session, and the one of the clean start has ended.
 func TestFence_OldOwnerCrashes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var at scenario.Trap
-		x := clustertest.Open(t, 3, clustertest.Options{Disk: at.Disk, Latency: time.Millisecond, DiskLatency: 5 * time.Millisecond})
-		scenario.ConnectPair(x, 1, 3)
-		x.Node(1).Kill()
-		scenario.Sleep(time.Second)
-		scenario.Reconnect(t, x.Node(2), packet.Connect{ClientID: "c", CleanStart: true}).Close()
-		at.OnDrain(func() { time.AfterFunc(time.Millisecond, x.Node(1).Unplug) })
-		x.Node(1).Start()
-		scenario.Sleep(5 * time.Second)
-		x.Node(1).Kill()
-		x.Node(1).Start()
-		scenario.Converge(x)
-		scenario.ExpectNewSession(t, x.Node(1))
-	})
+	for _, after := range []time.Duration{time.Millisecond, 6 * time.Millisecond, 11 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			var at scenario.Trap
+			x := clustertest.Open(t, 3, clustertest.Options{Disk: at.Disk, Latency: time.Millisecond, DiskLatency: 5 * time.Millisecond})
+			scenario.ConnectPair(x, 1, 3)
+			x.Node(1).Kill()
+			scenario.Sleep(time.Second)
+			scenario.Reconnect(t, x.Node(2), packet.Connect{ClientID: "c", CleanStart: true}).Close()
+			at.OnDrain(func() { time.AfterFunc(after, x.Node(1).Unplug) })
+			x.Node(1).Start()
+			scenario.Sleep(5 * time.Second)
+			x.Node(1).Kill()
+			x.Node(1).Start()
+			scenario.Converge(x)
+			scenario.ExpectNewSession(t, x.Node(1))
+			scenario.Converge(x)
+		})
+	}
 }

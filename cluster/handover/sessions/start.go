@@ -91,8 +91,10 @@ func (s *Sessions) reconcile() {
 			name := format.SessionName(client.Key())
 			switch c := s.Table.Ownership(name); {
 			case c.Node == s.Node.Self || !s.Migrator.Stays(name):
-			case c.Node != 0 && (!c.Volatile || s.Members.Peer(c.Node).Up()), s.wasSurrendering(name, c):
+			case c.Node != 0 && (!c.Volatile || s.Members.Peer(c.Node).Up()):
 				s.Migrator.Abandon(name, table.Facts{})
+			case s.wasFenced(name, c):
+				s.Migrator.Abandon(name, table.OwnershipOf(s.Table.Of(s.Node.Self, table.Session, name)).Facts)
 			default:
 				stamp := s.Table.Stamp(c.Stamp.Epoch + 1)
 				f := table.Facts{Generation: stamp.Clock, User: users[i]}
@@ -104,11 +106,11 @@ func (s *Sessions) reconcile() {
 	}
 }
 
-// wasSurrendering reports whether the last incarnation had begun to give up a stored session that another node has deleted. A session
-// that has begun here since has a record or a claim. Called with the table's lock held.
-func (s *Sessions) wasSurrendering(name string, c table.Ownership) bool {
-	deleted := c.Node == 0 && c.Stamp.Node != 0 && c.Stamp.Node != s.Node.Self
-	return deleted && !s.Table.Of(s.Node.Self, table.Claim, name).Present && s.Recovery.Draining(name)
+// wasFenced reports whether another node has deleted a stored session, which the last incarnation had not given up yet. Its record has
+// stayed then (gossip.Config.Retains). A session that has begun here since has a later record, or a claim. Called with the table's lock held.
+func (s *Sessions) wasFenced(name string, c table.Ownership) bool {
+	has := func(k gossip.Kind) bool { return s.Table.Of(s.Node.Self, k, name).Present }
+	return c.Node == 0 && has(table.Session) && !has(table.Claim)
 }
 
 // watch renews or deletes ownership records of this node that other nodes have and its disk has lost.
