@@ -192,7 +192,7 @@ func (b *bridge) peerClient() (mqtt.SessionKey, bool) {
 		if *brokerID == b.set.brokerID {
 			return mqtt.SessionKey{Mountpoint: b.spec.mountpoint(), ClientID: *b.clientID.Load()}, true
 		}
-		return b.set.peerClients.of(*brokerID)
+		return b.set.peerClients.of(*brokerID, b.spec.mountpoint())
 	}
 	return mqtt.SessionKey{}, false
 }

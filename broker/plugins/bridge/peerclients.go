@@ -45,6 +45,7 @@ const maxBrokerID = 64
 
 // add stores the client of a broker, unless that would replace a proven one by an unproven one.
 func (t *peerClients) add(brokerID string, c peerClient) {
+	brokerID = inMountpoint(brokerID, c.key.Mountpoint)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	old := t.byBrokerID[brokerID]
@@ -60,7 +61,8 @@ func (t *peerClients) add(brokerID string, c peerClient) {
 }
 
 // of returns the client of a broker.
-func (t *peerClients) of(brokerID string) (key mqtt.SessionKey, ok bool) {
+func (t *peerClients) of(brokerID, mountpoint string) (key mqtt.SessionKey, ok bool) {
+	brokerID = inMountpoint(brokerID, mountpoint)
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	c, ok := t.byBrokerID[brokerID]
@@ -84,3 +86,11 @@ func (s *Bridges) OnClientGone(key mqtt.SessionKey, _ hook.Disconnect) {
 
 // OnSessionExpired implements hook.OnSessionExpired.
 func (s *Bridges) OnSessionExpired(key mqtt.SessionKey) { s.OnClientGone(key, hook.Disconnect{}) }
+
+// inMountpoint returns the key of a broker. Any client can name one, and must not affect the bridges of other mountpoints by that.
+func inMountpoint(brokerID, mountpoint string) string {
+	if mountpoint == "" {
+		return brokerID
+	}
+	return brokerID + "\x00" + mountpoint
+}

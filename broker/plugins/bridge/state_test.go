@@ -92,3 +92,14 @@ func TestOnRegister(t *testing.T) {
 		}
 	}
 }
+
+// TestPeerClients_OtherMountpoint: a tenant's client cannot pass for the remote broker of another mountpoint's bridge.
+func TestPeerClients_OtherMountpoint(t *testing.T) {
+	var peers peerClients
+	peers.add("remote", peerClient{key: mqtt.SessionKey{Mountpoint: "acme", ClientID: "sensor"}})
+	for mountpoint, want := range map[string]bool{"acme": true, "beta": false, "": false} {
+		if _, known := peers.of("remote", mountpoint); known != want {
+			t.Errorf("mountpoint %q: known is %t", mountpoint, known)
+		}
+	}
+}
