@@ -140,9 +140,11 @@ func (r *Registry) ExecuteForwarded(ctx context.Context, c *Call) (Result, error
 	var res Result
 	var err error
 	run := func() { res, err = r.ExecuteLocal(charged, c) }
-	if c.Changes() { // an operator's change must not wait for a tenant's searches
-		run()
-	} else if err := r.forwarded.do(ctx, hold.Principal().Identity().Mountpoint, run); err != nil {
+	turn := &r.forwarded
+	if c.Changes() {
+		turn = &r.forwardedChanges
+	}
+	if err := turn.do(ctx, hold.Principal().Identity().Mountpoint, run); err != nil {
 		return nil, err
 	}
 	switch {

@@ -28,7 +28,8 @@ type Registry struct {
 
 	longest int // words of a path
 	// Calls of other nodes have their own turns, because those may hold a turn of running there.
-	running, forwarded turns
+	// An operator's changes must not wait for a tenant's searches there.
+	running, forwarded, forwardedChanges turns
 }
 
 // NewRegistry returns an empty registry.

@@ -38,6 +38,9 @@ type job struct {
 	avoid map[uint64]time.Time
 }
 
+// avoidBytes is the memory of an entry of job.avoid.
+const avoidBytes = 80
+
 // jobBytes returns the memory of a job with its lease or its delivery.
 func jobBytes(e *spool.Entry) int64 { return int64(e.Message.Size()) + 384 }
 
@@ -292,8 +295,12 @@ func (d *dispatcher) settleLocked(now time.Time, settings *active, pool uint64, 
 		return
 	}
 	_, again := j.avoid[j.subscriber]
-	if j.avoid == nil && (x.Outcome == skipped || x.Outcome == timedOut) {
-		j.avoid = map[uint64]time.Time{}
+	noRoom := false
+	if !again && (x.Outcome == skipped || x.Outcome == timedOut) {
+		if j.avoid == nil {
+			j.avoid = map[uint64]time.Time{}
+		}
+		noRoom = j.memory.Admit(avoidBytes) != nil // then max_attempts bounds the entries
 	}
 	switch x.Outcome {
 	case refused:
@@ -308,7 +315,7 @@ func (d *dispatcher) settleLocked(now time.Time, settings *active, pool uint64, 
 	signal(d.wake)
 	// The first skip by each subscriber is free, so that a few of them cannot use up the attempts before a suitable
 	// one has had its turn.
-	if x.Outcome != unsent && (x.Outcome != skipped || again || len(j.avoid) > pageEntries) {
+	if x.Outcome != unsent && (x.Outcome != skipped || again || noRoom || len(j.avoid) > pageEntries) {
 		d.consumer.Fail(x.Reason)
 		j.failures++
 		if j.failures >= settings.MaxAttempts {
