@@ -31,6 +31,7 @@ func (t *Table) Tick(now time.Time) time.Time {
 	}
 	t.next = beat.Next(now, digestEvery)
 	t.Clock(now) // for the digest
+	t.yieldRetained()
 	complete := t.complete(now)
 	for _, l := range slices.SortedFunc(maps.Keys(t.logs), Log.compare) {
 		s := t.logs[l]

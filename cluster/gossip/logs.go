@@ -201,11 +201,24 @@ func (t *Table) yield(k Kind, key string, best Log) {
 	}
 }
 
-// yieldIfSuperseded withdraws the own values of a key if another node has a greater stamp. If they are retained, forget
-// calls it again.
+// yieldIfSuperseded withdraws the own values of a key if another node has a greater stamp. If they are retained, Tick
+// calls it again, and after a restart forget does.
 func (t *Table) yieldIfSuperseded(k Kind, key string) {
-	if e, best := t.best(k, key); e.Node != t.c.Self && !t.retained(k, key) {
+	switch e, best := t.best(k, key); {
+	case e.Node == t.c.Self:
+	case t.retained(k, key):
+		t.retaining[string([]byte{byte(k)})+key] = tomb{kind: k, key: key}
+	default:
 		t.yield(k, key, best)
+	}
+}
+
+// yieldRetained calls yieldIfSuperseded for the values that were retained.
+func (t *Table) yieldRetained() {
+	for _, name := range slices.Sorted(maps.Keys(t.retaining)) {
+		x := t.retaining[name]
+		delete(t.retaining, name)
+		t.yieldIfSuperseded(x.kind, x.key)
 	}
 }
 

@@ -53,12 +53,13 @@ type Change struct {
 // Table is a node's part of the replicated table: its logs, and the protocol that keeps them equal to
 // those of its peers. Owned by the holder of one lock. Methods wait only for the Storage.
 type Table struct {
-	c       Config
-	st      Storage
-	clock   clusterClock
-	logs    map[Log]*logState // this node's logs and its replicas of the others
-	changes []Change          // since the last call of Changes
-	scratch []Version         // see versions
+	c         Config
+	st        Storage
+	clock     clusterClock
+	logs      map[Log]*logState // this node's logs and its replicas of the others
+	changes   []Change          // since the last call of Changes
+	scratch   []Version         // see versions
+	retaining map[string]tomb   // the keys for yieldRetained, by kind and key
 
 	// Since the last call of Notify:
 	written bool              // an own log has grown
@@ -84,14 +85,15 @@ func New(now time.Time, c Config, st Storage) *Table {
 	}
 	c.ForgetAfter, c.Page = cmp.Or(c.ForgetAfter, 24*time.Hour), cmp.Or(c.Page, 64<<10)
 	t := &Table{
-		c:       c,
-		st:      st,
-		clock:   clusterClock{start: now, offset: now.UnixMicro()},
-		logs:    map[Log]*logState{},
-		members: map[Node]*member{},
-		peers:   map[Node]*peer{},
-		touched: map[Node]struct{}{},
-		next:    now.Add(digestEvery),
+		c:         c,
+		st:        st,
+		clock:     clusterClock{start: now, offset: now.UnixMicro()},
+		logs:      map[Log]*logState{},
+		members:   map[Node]*member{},
+		peers:     map[Node]*peer{},
+		touched:   map[Node]struct{}{},
+		next:      now.Add(digestEvery),
+		retaining: map[string]tomb{},
 	}
 	for l, m := range st.Logs() {
 		if !l.Durable && l.Node == c.Self {

@@ -115,6 +115,18 @@ func (r *Recovery) Drains() int {
 	return len(r.drains)
 }
 
+// Draining reports whether a session has a drain. Its time grows with their number.
+func (r *Recovery) Draining(name string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for d := range r.drains {
+		if d.name == name {
+			return true
+		}
+	}
+	return false
+}
+
 // Turn asks the members for what the drains still wait for, and ends those that are done. It does not block.
 func (r *Recovery) Turn() {
 	if r.Drains() == 0 {

@@ -107,10 +107,14 @@ func (s *Sessions) reconcile() {
 }
 
 // wasFenced reports whether another node has deleted a stored session, which the last incarnation had not given up yet. Its record has
-// stayed then (gossip.Config.Retains). A session that has begun here since has a later record, or a claim. Called with the table's lock held.
+// stayed then (gossip.Config.Retains), or it has a drain. A session that has begun here since has a later record, or a claim. Called with the
+// table's lock held.
 func (s *Sessions) wasFenced(name string, c table.Ownership) bool {
 	has := func(k gossip.Kind) bool { return s.Table.Of(s.Node.Self, k, name).Present }
-	return c.Node == 0 && has(table.Session) && !has(table.Claim)
+	if c.Node != 0 || has(table.Claim) {
+		return false
+	}
+	return has(table.Session) || c.Stamp.Node != 0 && c.Stamp.Node != s.Node.Self && s.Recovery.Draining(name)
 }
 
 // watch renews or deletes ownership records of this node that other nodes have and its disk has lost.
