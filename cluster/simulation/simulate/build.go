@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"os/exec"
@@ -125,10 +127,10 @@ func (b *builder) goCommand(verb string, args ...string) error {
 	return err
 }
 
-// output returns the standard output of a command. Its error has the standard error.
+// output returns the standard output of a command. Its error has the standard error, which also goes to cmd.Stderr if that is set.
 func output(cmd *exec.Cmd) (string, error) {
 	var stderr strings.Builder
-	cmd.Stderr = &stderr
+	cmd.Stderr = io.MultiWriter(&stderr, cmp.Or(cmd.Stderr, io.Discard))
 	out, err := cmd.Output()
 	if err != nil {
 		err = fmt.Errorf("%s: %w\n%s", filepath.Base(cmd.Path), err, stderr.String())

@@ -62,6 +62,9 @@ func (r runner) once(seed int) (res history.Result) {
 	if r.replays {
 		cmd.Env = append(cmd.Env, "GOGC=off")
 	}
+	if r.single() {
+		cmd.Stderr = os.Stderr // for println
+	}
 	out, err := output(cmd)
 	if err == nil {
 		err = json.Unmarshal([]byte(out), &res)
