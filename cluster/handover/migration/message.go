@@ -61,7 +61,7 @@ type Payload struct {
 	// Empty says in Ready that the Queue up to its Number has nothing, so that the caller need not send Fetch.
 	Empty bool `cbor:"7,keyasint,omitempty"`
 	// Revision is, in Ready, that of the sender's membership. The receiver must reach it before it handles the message, or it
-	// would not wait for the Mark of a new member.
+	// would not wait for the Mark of a new member. In Announce it is needed if the receiver does not know the earlier owner.
 	Revision int64 `cbor:"8,keyasint,omitempty"`
 }
 

@@ -339,18 +339,22 @@ func (m *Migrator) Receive(from membership.Node, frame []byte) error {
 	if err != nil {
 		return err
 	}
-	marks := table.Marks(msg.Payload().Marks)
-	if len(marks) == 0 && m.revision.Load() >= msg.Payload().Revision {
+	marks, revision := table.Marks(msg.Payload().Marks), msg.Payload().Revision
+	if msg.Type == migration.Announce && (msg.Node == m.node.Self || m.members.Peer(msg.Node) != nil) {
+		revision = 0 // the Mark can be sent
+	}
+	if len(marks) == 0 && m.revision.Load() >= revision {
 		m.message(from, msg)
 		return nil
 	}
 	m.node.Go(func() {
+		if msg.Type == migration.Announce && !m.awaitRevision(m.node.Context, revision) { // nothing would repeat it
+			return
+		}
 		ctx, cancel := context.WithTimeout(m.node.Context, time.Minute) // the next link repeats it
 		defer cancel()
-		for m.revision.Load() < msg.Payload().Revision {
-			if !m.node.Sleep(ctx, retryFetch) {
-				return
-			}
+		if !m.awaitRevision(ctx, revision) {
+			return
 		}
 		await := m.table.Await
 		if msg.Type == migration.Release { // its only effect is a commit
@@ -362,6 +366,16 @@ func (m *Migrator) Receive(from membership.Node, frame []byte) error {
 		}
 	})
 	return nil
+}
+
+// awaitRevision waits until this node knows the members of a revision. It returns false if ctx ends first.
+func (m *Migrator) awaitRevision(ctx context.Context, revision int64) bool {
+	for m.revision.Load() < revision {
+		if !m.node.Sleep(ctx, retryFetch) {
+			return false
+		}
+	}
+	return true
 }
 
 // awaitLiveRoutes waits until the router has the live routes of a node, up to a position in its volatile log. It returns false

@@ -229,3 +229,22 @@ func TestOrder_LiveRouteIsLate(t *testing.T) {
 		})
 	}
 }
+
+// TestOrder_EarlierOwnerIsUnknown: a member that is cut off from etcd switches once it has learned of the node that the session has left.
+func TestOrder_EarlierOwnerIsUnknown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 4)
+		if err := x.Node(4).Leave(); err != nil {
+			t.Fatal(err)
+		}
+		scenario.Sleep(time.Second)
+		x.Node(3).Blind(true)
+		x.Node(4).Start()
+		scenario.ExpectNewSession(t, x.Node(4))
+		scenario.ExpectResumed(t, x.Node(1))
+		scenario.Sleep(2 * time.Minute)
+		x.Node(3).Blind(false)
+		scenario.Converge(x)
+		scenario.ExpectAtRest(t, x, 4)
+	})
+}

@@ -342,7 +342,7 @@ func (w *worker) send(st *step) {
 		p.Marks = m.table.Marks(m.node.Self)
 	case msg.Type == migration.Announce && st.To != m.node.Self:
 		m.table.Publish()
-		p.Marks, p.Volatile = m.table.Marks(m.node.Self), m.table.VolatileMark()
+		p.Marks, p.Volatile, p.Revision = m.table.Marks(m.node.Self), m.table.VolatileMark(), m.revision.Load()
 	}
 	if st.To == m.node.Self {
 		m.message(st.To, msg)
