@@ -401,3 +401,41 @@ func TestLostTail_Relayed(t *testing.T) {
 		}
 	}
 }
+
+// TestLostTail_Withdrawal: a writer has seen the deletion of its value, but not stored that. Its next incarnation first meets a node that
+// has seen neither. The deletion must last until that incarnation has it.
+func TestLostTail_Withdrawal(t *testing.T) {
+	for _, seed := range []uint64{9, 63, 156, 224} { // in which a tick comes before the replicas are merged
+		w := newWorld(seed, 4)
+		all := w.each()
+		a, b, c, d := all[0], all[1], all[2], all[3]
+		partition := func(span time.Duration, sides ...[]*host) {
+			for _, x := range all {
+				for _, y := range all {
+					w.cut[pair(x.id, y.id)] = !slices.ContainsFunc(sides, func(s []*host) bool { return slices.Contains(s, x) && slices.Contains(s, y) })
+				}
+			}
+			for end := w.now.Add(span); w.now.Before(end); {
+				w.step(t)
+			}
+		}
+		a.t.Put(true, kindKept, "k", Stamp{Clock: a.t.Clock(w.now), Node: a.id}, []byte("deleted"))
+		w.settle(t)
+		stored := clone(a.disk)
+		b.t.Delete(true, kindKept, "k", b.t.Get(kindKept, "k").Stamp.Next())
+		partition(4*time.Second, []*host{a, b, d})
+		w.stop(a, false)
+		a.disk = stored
+		w.start(a)
+		partition(2*time.Second, []*host{a, c}, []*host{b, d})
+		partition(time.Duration(1+w.rand.IntN(8))*time.Second, []*host{b, c, d})
+		clear(w.cut)
+		w.settle(t)
+		for _, h := range all {
+			if e := h.t.Get(kindKept, "k"); e.Present {
+				t.Errorf("seed %d: node %d has %q", seed, h.id, e.Value)
+				break
+			}
+		}
+	}
+}

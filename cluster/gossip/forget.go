@@ -12,16 +12,33 @@ func (t *Table) exempt(now time.Time, n Node, m *member) bool {
 }
 
 // complete reports whether this node has every log as far as its writer has announced it. Only then
-// can no older record of a key still arrive.
+// can no older record of a key still arrive. The marks of a member must be those of the last incarnation that any node knows of,
+// because an earlier one may have announced what it never stored.
 func (t *Table) complete(now time.Time) bool {
 	for n, m := range t.members {
+		if t.exempt(now, n, m) {
+			continue
+		}
 		for _, l := range [...]Log{{n, false}, {n, true}} {
-			if t.Have(l) < m.marks[l] && !t.exempt(now, n, m) {
+			if t.Have(l) < m.marks[l] {
 				return false
 			}
 		}
+		own := Log{n, true}
+		if m.marks[own].Incarnation() < t.lastIncarnation(own) {
+			return false
+		}
 	}
 	return true
+}
+
+// lastIncarnation returns the greatest incarnation up to which this node or a member has a log.
+func (t *Table) lastIncarnation(l Log) uint32 {
+	last := t.Have(l)
+	for _, m := range t.members {
+		last = max(last, m.marks[l])
+	}
+	return last.Incarnation()
 }
 
 // forget removes the deletions and withdrawals of a log that every member is
