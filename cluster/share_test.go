@@ -239,8 +239,9 @@ func TestShare_CrashBetweenPages(t *testing.T) {
 	for name, owner := range map[string]int{"backlog": 1, "handoff queue": 3} {
 		var node *clustertest.Node
 		var pages atomic.Int32
+		var armed atomic.Bool
 		o := clustertest.Options{Disk: func(b *store.Batch) {
-			if hasOp(b, store.Append, "other") && pages.Add(1) == 2 {
+			if armed.Load() && hasOp(b, store.Append, "other") && pages.Add(1) == 2 {
 				node.Stall()
 			}
 		}}
@@ -249,7 +250,13 @@ func TestShare_CrashBetweenPages(t *testing.T) {
 			offlineMember(x, owner, "c")
 			x.Node(3).Kill()
 			scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(1000)...)
-			offlineMember(x, 1, "other")
+			slow := scenario.Persistent("other")
+			slow.ReceiveMaximum = 1 // so that it takes at most one page while it is connected
+			other, _ := node.Connect(slow)
+			other.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
+			other.Close()
+			scenario.Converge(x)
+			armed.Store(true)
 			if owner == 1 {
 				node.Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "c"}, mqtt.AdministrativeAction, true)
 			} else {
