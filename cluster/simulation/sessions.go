@@ -42,7 +42,7 @@ func (c *client) leaveWill() {
 	returns, takesOver := c.rand.IntN(3) > 0, c.rand.IntN(4) > 0
 	will := &packet.Will{Topic: "t/will", QoS: mqtt.ExactlyOnce, Payload: w.newMessage(), Delay: pick[uint32](c.rand, 0, 0, 0, 2)}
 	if returns && will.Delay > 0 {
-		will.Delay, takesOver = 3600, false
+		will.Delay, takesOver = uint32(4*maxSkew.Seconds()), false // a clock that is set ahead must not end it
 	}
 	if _, err := c.connect(packet.Connect{Will: will}, patience); err != nil {
 		return
