@@ -77,6 +77,15 @@ var (
 	ErrUnknown = errors.New("membership: no such member")
 )
 
+// Register names a short text that all members share.
+type Register string
+
+// The registers. Their names are keys in etcd.
+const (
+	Records    Register = "records"    // the version of the shared records; see package broker/shared
+	Tiebreaker Register = "tiebreaker" // which half of the members is a quorum; see package recovery
+)
+
 // Directory is one node's access to the book, the common list of members. Safe for concurrent use.
 // Methods with a context wait for the directory and return ErrUnreachable if it does not answer in
 // time. The other methods never wait.
@@ -101,12 +110,12 @@ type Directory interface {
 	// Leave removes a member and its lease from the book. A node that removes itself gets no error
 	// from Lost, and has a new number at its next start. Errors: ErrUnknown, ErrNeeded.
 	Leave(ctx context.Context, id Node) error
-	// Head returns a short text that all members share: the version of the shared records, "" at first. Head and SwapHead
-	// are linearizable unless the directory loses its data. Afterwards View is at least as recent as the text.
-	Head(ctx context.Context) (string, error)
-	// SwapHead sets that text to next, which must not be "", if it is old. It returns a text that it had afterwards,
+	// Read returns the value of a register, "" at first. Read and Swap are linearizable unless the directory loses its
+	// data. Afterwards View is at least as recent as the value.
+	Read(ctx context.Context, r Register) (string, error)
+	// Swap sets a register to next, which must not be "", if its value is old. It returns a value that it had afterwards,
 	// perhaps that of a later swap. After an error the swap may still happen.
-	SwapHead(ctx context.Context, old, next string) (string, error)
+	Swap(ctx context.Context, r Register, old, next string) (string, error)
 	// View returns the present view.
 	View() *View
 	// Changed returns a channel that is closed when View returns another view.

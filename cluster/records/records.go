@@ -41,7 +41,7 @@ func New(n *local.Node, m *members.Members, calls *call.Calls) *Records {
 		return nil
 	}
 	r := &Records{node: n, members: m, calls: calls}
-	r.sync = n.Shared.Join(shared.SyncConfig{Network: network{r}, Register: n.Directory, Name: n.Name, Member: n.Self.String(),
+	r.sync = n.Shared.Join(shared.SyncConfig{Network: network{r}, Register: register{n.Directory}, Name: n.Name, Member: n.Self.String(),
 		Log: n.Log, SetAside: n.SetAside, Report: r.report})
 	calls.Handle(call.Records, func(ctx context.Context, from membership.Node, request []byte, w io.Writer) error {
 		return r.sync.Serve(ctx, n.NameOf(from), request, w)
@@ -129,4 +129,15 @@ func (n network) Call(ctx context.Context, member string, request []byte, each f
 		return call.ErrNoLink
 	}
 	return n.calls.Call(ctx, m.ID, call.Records, request, each)
+}
+
+// register implements shared.Register.
+type register struct{ directory membership.Directory }
+
+func (r register) Head(ctx context.Context) (string, error) {
+	return r.directory.Read(ctx, membership.Records)
+}
+
+func (r register) SwapHead(ctx context.Context, old, next string) (string, error) {
+	return r.directory.Swap(ctx, membership.Records, old, next)
 }

@@ -126,8 +126,8 @@ func Isolate(x *clustertest.Nodes, n int) {
 	synctest.Wait()
 }
 
-// AsSurvivor runs f while etcd takes all other nodes for dead. The node creates sessions on its own meanwhile, as one half of a
-// cluster without replicas does. That is the only way to a second session, apart from a node that rejoins.
+// AsSurvivor runs f while etcd takes all other nodes for dead. The node creates sessions without a quorum meanwhile.
+// Outside of tests, only a node that rejoins brings a second session.
 func AsSurvivor(x *clustertest.Nodes, node int, f func()) {
 	blind := func(is bool) {
 		for i := range x.Node(node).Cluster.Members() {

@@ -1,11 +1,19 @@
 // Package recovery deals with sessions that their owner cannot hand over. It finds out which nodes reach an owner, and
-// whether this node has a quorum (recovery.go). Package sessions decides by that what a client gets.
+// whether this node has a quorum (quorum.go). Package sessions decides by that what a client gets.
+//
+// # Quorums
+//
+// Any two quorums must share a node, or each could create the same session. Without replicas, exactly half of the members are a
+// quorum too, so that one of two nodes can continue. A register in etcd breaks the tie (tiebreaker.go). A node adds itself to it
+// before it relies on a half, and removes itself when a majority has its records. A half must include all nodes in the register.
+//
+// Source: Pâris, "Voting with Witnesses", 1986.
 //
 // # Two generations
 //
 // A session that is created without the consent of an earlier owner is a new generation. That happens if a clean start
 // fences the session of an unreachable node, and if a node does not know that the client has a session: it is on the disk
-// of a node that rejoins, or that has created it without a quorum of the members (see Recovery.SyncWithQuorum).
+// of a node that rejoins.
 //
 // The node with the lesser ownership record ends the client's connection and passes its queue on
 // (migrator.Migrator.Abandon). A drain keeps the subscriptions until every member has sent what it had for that node

@@ -127,8 +127,10 @@ func (r *Recovery) Draining(name string) bool {
 	return false
 }
 
-// Turn asks the members for what the drains still wait for, and ends those that are done. It does not block.
+// Turn asks the members for what the drains still wait for, and ends those that are done. It also releases the tiebreaker
+// when that is possible. It does not block.
 func (r *Recovery) Turn() {
+	r.startRelease()
 	if r.Drains() == 0 {
 		return
 	}

@@ -36,6 +36,9 @@ type Recovery struct {
 	emptying atomic.Int64                 // handoff queues of removed nodes that are being emptied
 	passing  chan struct{}                // capacity 1; full while PassOrphans runs
 
+	mayHold   atomic.Bool // the tiebreaker may name this node
+	releasing atomic.Bool // releaseTiebreaker runs
+
 	mu       sync.Mutex // a leaf; guards what follows, and the drains
 	probes   map[membership.Node]*probe
 	drains   map[*drain]struct{}
@@ -47,6 +50,7 @@ func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls, m
 	r := &Recovery{node: n, table: t, members: m, calls: calls, migrator: migrator,
 		removed: map[membership.Node]*removal{}, probes: map[membership.Node]*probe{},
 		drains: map[*drain]struct{}{}, flushing: map[membership.Node]bool{}, passing: make(chan struct{}, 1)}
+	r.mayHold.Store(true) // an earlier incarnation may have taken it
 	migrator.Drain = r.addDrain
 	calls.Handle(call.Reach, r.serveReach)
 	calls.Handle(call.Line, r.serveLine)
@@ -125,83 +129,6 @@ func (r *Recovery) serveReach(ctx context.Context, _ membership.Node, request []
 
 // LinkCut reports whether a node answers other nodes, but not this one. It takes up to Step.
 func (r *Recovery) LinkCut(n membership.Node) bool { return r.Probe(n) == Indirect }
-
-// HasQuorum reports whether a quorum answers this node, see isQuorum. It does not ask the node silent, and takes up to
-// cluster.takeover_timeout and a Step.
-func (r *Recovery) HasQuorum(silent membership.Node, orEtcd bool) bool {
-	all := r.node.Directory.View().Members
-	ping := func(ctx context.Context, n membership.Node) error { return r.calls.Call(ctx, n, call.Ping, nil, nil) }
-	return r.isQuorum(all, r.answer(r.others(silent), len(all)/2, ping), orEtcd)
-}
-
-func (r *Recovery) reachesEtcd() bool {
-	if !r.node.Directory.View().Reachable {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(r.node.Context, r.Step())
-	defer cancel()
-	_, err := r.node.Directory.Head(ctx)
-	return err == nil
-}
-
-// SyncWithQuorum has a quorum of the members commit the records of this node, and then fetches theirs. It reports whether that has
-// succeeded, after cluster.takeover_timeout and a Step at most.
-func (r *Recovery) SyncWithQuorum(orEtcd bool) bool {
-	all, marks := r.node.Directory.View().Members, r.table.Marks(r.node.Self)
-	synced := r.answer(r.members.Reachable(), len(all)/2, func(ctx context.Context, n membership.Node) error {
-		var a lineAnswer
-		err := r.calls.Call(ctx, n, call.Line, wire.Marshal(lineRequest{Marks: marks}), func(part []byte) error {
-			return wire.Unmarshal(part, &a)
-		})
-		return errors.Join(err, r.table.Reach(ctx, n, a.Marks))
-	})
-	return r.isQuorum(all, synced, orEtcd)
-}
-
-// isQuorum reports whether this node and some others are more than half of all members. With orEtcd and a quorum of etcd, one half
-// suffices if it has the first member by name, or all that run. Fewer never do, since the others may be a quorum that is cut off from etcd.
-func (r *Recovery) isQuorum(all []membership.Member, others []membership.Node, orEtcd bool) bool {
-	if len(others) >= len(all)/2 || r.node.AssumesQuorum != nil && r.node.AssumesQuorum() {
-		return true
-	}
-	nodes := append(others, r.node.Self)
-	first := slices.MinFunc(all, func(a, b membership.Member) int { return strings.Compare(a.Name, b.Name) })
-	missing := slices.ContainsFunc(all, func(m membership.Member) bool { return m.Alive && !slices.Contains(nodes, m.ID) })
-	return orEtcd && 2*len(nodes) == len(all) && (!missing || slices.Contains(nodes, first.ID)) && r.reachesEtcd()
-}
-
-// hedgeAfter is how long answer waits before it asks more nodes than it needs.
-const hedgeAfter = 25 * time.Millisecond
-
-// answer returns the nodes that answer. It asks enough of them at once, and the others only if one fails or is slow.
-func (r *Recovery) answer(nodes []membership.Node, enough int, ask func(context.Context, membership.Node) error) (answered []membership.Node) {
-	ctx, cancel := context.WithTimeout(r.node.Context, r.node.Config.TakeoverTimeout)
-	defer cancel()
-	var mu sync.Mutex
-	first, askAll := context.WithTimeout(ctx, hedgeAfter)
-	defer askAll()
-	call.Each(nodes, func(n membership.Node) error {
-		if slices.Index(nodes, n) >= enough {
-			<-first.Done()
-		}
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		err := ask(ctx, n)
-		mu.Lock()
-		defer mu.Unlock()
-		if err == nil {
-			answered = append(answered, n)
-		} else {
-			askAll()
-		}
-		if len(answered) >= enough {
-			cancel()
-		}
-		return err
-	})
-	return answered
-}
 
 // line asks a member for the number above which its messages follow the records up to marks. It also waits
 // until this node has acknowledged the member's earlier messages.

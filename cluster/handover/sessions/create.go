@@ -1,7 +1,6 @@
 package sessions
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -13,8 +12,6 @@ import (
 	"github.com/lunemq/lunemq/cluster/handover/ownership"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
-
-var errNoQuorum = errors.New("a new persistent session needs a quorum of the nodes; see cluster show")
 
 // creates reports whether a connection that was admitted would begin a persistent session that another node might have, or
 // be about to begin. A clean start that fences a session has a round of its own.
@@ -74,10 +71,10 @@ func (s *Sessions) runRounds() {
 		if len(list) == 0 {
 			return
 		}
-		confirmed := s.Recovery.SyncWithQuorum(!s.Lease.Required())
+		err := s.Recovery.SyncWithQuorum(!s.Lease.Required())
 		s.Table.Lock()
 		for _, reg := range list {
-			s.decide(reg, confirmed)
+			s.decide(reg, err)
 		}
 		s.Table.Unlock()
 	}
@@ -85,12 +82,13 @@ func (s *Sessions) runRounds() {
 
 // decide continues a registration after the round of its claim. Any two quorums share a node, so of two nodes that claim a
 // session, at least one now has the other's claim or ownership record. Called with the table's lock held.
-func (s *Sessions) decide(reg *registration, confirmed bool) {
+func (s *Sessions) decide(reg *registration, noQuorum error) {
 	if reg.fenced != nil { // a quorum has answered before, and the fence cannot be undone
 		s.Table.Later(reg.fenced)
 		return
 	}
 	c, rival := s.Table.Ownership(reg.name), s.rival(reg.name)
+	confirmed := noQuorum == nil
 	exists := c.Node != 0 && c.Node != s.Node.Self && c.Stamp != reg.known
 	if confirmed && !exists && rival != 0 && reg.conn.CleanStart && !s.Members.Peer(rival).Up() {
 		reg.discarded, rival = true, 0 // this fences the session, if that node has stored one
@@ -118,9 +116,9 @@ func (s *Sessions) decide(reg *registration, confirmed bool) {
 	case rival != 0:
 		err = s.unreachable(rival, "it was creating the session")
 	case s.Lease.Required():
-		err = fmt.Errorf("cluster: %w", errNoQuorum)
+		err = fmt.Errorf("cluster: cannot create a persistent session: %w; see cluster show", noQuorum)
 	default:
-		err = fmt.Errorf("cluster: %w, or may be: %w", registry.ErrUnreachable, errNoQuorum)
+		err = fmt.Errorf("cluster: %w, or may be: %w; see cluster show", registry.ErrUnreachable, noQuorum)
 	}
 	s.Table.Later(func() { s.refuseAdmitted(reg, err) })
 }

@@ -75,19 +75,74 @@ func TestCreate_AtOnce(t *testing.T) {
 	})
 }
 
-// TestCreate_TwoNodes: etcd and the names break the tie.
-func TestCreate_TwoNodes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Start(t, 2)
-		scenario.CutLink(x, 1, 2)
-		scenario.ExpectUnavailable(t, x.Node(2), scenario.Persistent("c"))
-		scenario.ExpectNewSession(t, x.Node(1))
-		x.Node(1).Blind(true)
-		scenario.Sleep(12 * time.Second)
-		scenario.ExpectUnavailable(t, x.Node(1), scenario.Persistent("other"))
-		scenario.ExpectResumed(t, x.Node(1))
-		scenario.Reconnect(t, x.Node(2), scenario.Persistent("other"))
-	})
+// TestCreate_Halves: one half of a cluster without replicas creates sessions. The other does not until it has learned of them,
+// even if etcd takes the first for dead.
+func TestCreate_Halves(t *testing.T) {
+	for _, size := range []int{2, 4} {
+		synctest.Test(t, func(t *testing.T) {
+			x := clustertest.Start(t, size)
+			split := func() {
+				for a := 1; a <= size/2; a++ {
+					for b := size/2 + 1; b <= size; b++ {
+						scenario.CutLink(x, a, b)
+					}
+				}
+			}
+			blindFirstHalf := func(is bool) {
+				for n := 1; n <= size/2; n++ {
+					x.Node(n).Blind(is)
+				}
+				scenario.Sleep(12 * time.Second)
+			}
+			first, last := x.Node(1), x.Node(size)
+			split()
+			scenario.ExpectNewSession(t, first)
+			scenario.Reconnect(t, x.Node(size/2), scenario.Persistent("second"))
+			scenario.ExpectUnavailable(t, last, scenario.Persistent("c"))
+
+			blindFirstHalf(true)
+			scenario.ExpectUnavailable(t, last, scenario.Persistent("c"))
+			scenario.ExpectUnavailable(t, first, scenario.Persistent("third"))
+			scenario.ExpectResumed(t, first)
+
+			x.Heal()
+			blindFirstHalf(false)
+			split()
+			scenario.Reconnect(t, last, scenario.Persistent("third"))
+			scenario.ExpectUnavailable(t, last, scenario.Persistent("c"))
+			scenario.ExpectUnavailable(t, first, scenario.Persistent("third"))
+		})
+	}
+}
+
+// TestCreate_TwoNodesRunInTurn: a node that has missed new sessions creates none, until it has met their node or that is removed.
+func TestCreate_TwoNodesRunInTurn(t *testing.T) {
+	for name, remedy := range map[string]func(*testing.T, *clustertest.Nodes){
+		"returns": func(_ *testing.T, x *clustertest.Nodes) {
+			x.Node(2).Start()
+			scenario.Converge(x)
+			x.Node(2).Kill()
+		},
+		"is removed": func(t *testing.T, x *clustertest.Nodes) {
+			if err := x.Node(1).TakeOut(x.Node(2)); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				x := clustertest.Start(t, 2)
+				x.Node(1).Stop()
+				scenario.ExpectNewSession(t, x.Node(2))
+				x.Node(2).Kill()
+				x.Node(1).Start()
+				scenario.Sleep(time.Minute)
+				scenario.ExpectUnavailable(t, x.Node(1), scenario.Persistent("c"))
+				remedy(t, x)
+				scenario.Reconnect(t, x.Node(1), scenario.Persistent("other"))
+			})
+		})
+	}
 }
 
 // TestCreate_CleanStartFencesClaim: the claim of a dead node does not refuse a clean start.

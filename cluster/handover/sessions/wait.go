@@ -62,7 +62,7 @@ func (s *Sessions) await(reg *registration, w *migrator.Wait, discards bool) {
 			case !discards:
 				err = s.refusal(reg, p)
 			case s.willWaits(reg, p.Owner):
-			case reg.volatile || s.Recovery.HasQuorum(p.Owner, !s.Lease.Required()):
+			case reg.volatile || s.Recovery.CheckQuorum(p.Owner, !s.Lease.Required()) == nil:
 				w.Discard(p.Owner, func() { reg.discarded = true })
 			case s.Recovery.Probe(p.Owner) != recovery.Direct:
 				err = s.unreachable(p.Owner, "a clean start needs that node or a quorum")

@@ -11,6 +11,7 @@
 //	PREFIX/CLUSTER/alive/NODE      runs; held by a lease
 //	PREFIX/CLUSTER/substitutes     nodes that run a member of the embedded etcd in place of configured ones
 //	PREFIX/CLUSTER/records         the version of the shared records, see package broker/shared
+//	PREFIX/CLUSTER/tiebreaker      which half of the members is a quorum, see package recovery
 //
 // A change of the members raises the book's revision in the same transaction. Each node reads all keys
 // at once, after an event of its watch and every quarter of a lease. No view depends on a complete

@@ -72,7 +72,7 @@ func (d *Directory) watch() {
 				if r.Err() != nil {
 					break
 				}
-				if len(r.Events) != 1 || string(r.Events[0].Kv.Key) != d.keys.records { // that key is no part of the view
+				if len(r.Events) != 1 || !d.keys.isRegister(string(r.Events[0].Kv.Key)) { // registers are no part of the view
 					poke(d.reread)
 				}
 			}

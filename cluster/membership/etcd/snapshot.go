@@ -15,16 +15,22 @@ import (
 )
 
 // keys are the keys and prefixes of one cluster in etcd.
-type keys struct{ all, book, members, alive, substitutes, records string }
+type keys struct{ all, book, members, alive, substitutes string }
 
 func keysOf(prefix, cluster string) keys {
 	all := strings.TrimRight(prefix, "/") + "/" + cluster + "/"
 	return keys{all: all, book: all + "book", members: all + "members/", alive: all + "alive/",
-		substitutes: all + "substitutes", records: all + "records"}
+		substitutes: all + "substitutes"}
 }
 
 func (k *keys) member(id membership.Node) string { return k.members + id.String() }
 func (k *keys) lease(id membership.Node) string  { return k.alive + id.String() }
+
+func (k *keys) register(r membership.Register) string { return k.all + string(r) }
+
+func (k *keys) isRegister(key string) bool {
+	return key == k.register(membership.Records) || key == k.register(membership.Tiebreaker)
+}
 
 // life is the value of the key of a member that runs.
 type life struct {
@@ -40,17 +46,18 @@ type snapshot struct {
 	book        *book
 	alive       map[membership.Node]life
 	substitutes substitutes
-	records     string
-	mod         map[string]int64 // revision of etcd that wrote each key; absent = 0
+	registers   map[string]string // by key
+	mod         map[string]int64  // revision of etcd that wrote each key; absent = 0
 }
 
 // parse decodes etcd's keys. An unreadable value is an error and changes nothing: a later version of
 // the broker may have written it.
 func (k *keys) parse(kvs []*mvccpb.KeyValue) (*snapshot, error) {
 	s := &snapshot{
-		book:  &book{Members: map[membership.Node]record{}},
-		alive: map[membership.Node]life{},
-		mod:   map[string]int64{},
+		book:      &book{Members: map[membership.Node]record{}},
+		alive:     map[membership.Node]life{},
+		registers: map[string]string{},
+		mod:       map[string]int64{},
 	}
 	for _, kv := range kvs {
 		key := string(kv.Key)
@@ -59,8 +66,8 @@ func (k *keys) parse(kvs []*mvccpb.KeyValue) (*snapshot, error) {
 		var id membership.Node
 		if key == k.book {
 			err = json.Unmarshal(kv.Value, &s.book.head)
-		} else if key == k.records {
-			s.records = string(kv.Value)
+		} else if k.isRegister(key) {
+			s.registers[key] = string(kv.Value)
 		} else if key == k.substitutes {
 			err = json.Unmarshal(kv.Value, &s.substitutes)
 		} else if name, ok := strings.CutPrefix(key, k.members); ok {

@@ -34,7 +34,7 @@ var cases = []part{
 	{"RenamedWhileCut", renamedWhileCut},
 	{"RemovedWhileCut", removedWhileCut},
 	{"FencedWhileCut", fencedWhileCut},
-	{"Head", swappingHead},
+	{"Registers", swapping},
 }
 
 func joining(x *bench) {
@@ -342,23 +342,25 @@ func failover(x *bench) {
 	x.sees(b, ida, false)
 }
 
-func swappingHead(x *bench) {
+func swapping(x *bench) {
 	a, _ := x.up("a")
 	b, idb := x.up("b")
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	for _, step := range [][3]string{{"0", "1", ""}, {"", "1", "1"}, {"", "2", "1"}, {"1", "2", "2"}, {"1", "3", "2"}} {
-		swapped, err := b.SwapHead(ctx, step[0], step[1])
-		x.want(err, nil)
-		read, err := a.Head(ctx)
-		x.want(err, nil)
-		if _, known := a.View().Member(idb); swapped != step[2] || read != step[2] || !known {
-			x.Fatalf("swap %q: it returns %q, another node reads %q and knows the writer: %v", step, swapped, read, known)
+	for _, r := range []membership.Register{membership.Records, membership.Tiebreaker} {
+		for _, step := range [][3]string{{"0", "1", ""}, {"", "1", "1"}, {"", "2", "1"}, {"1", "2", "2"}, {"1", "3", "2"}} {
+			swapped, err := b.Swap(ctx, r, step[0], step[1])
+			x.want(err, nil)
+			read, err := a.Read(ctx, r)
+			x.want(err, nil)
+			if _, known := a.View().Member(idb); swapped != step[2] || read != step[2] || !known {
+				x.Fatalf("swap %q: it returns %q, another node reads %q and knows the writer: %v", step, swapped, read, known)
+			}
 		}
 	}
 	x.w.Cut("a", true)
 	x.want(within(short, func(ctx context.Context) error {
-		_, err := a.Head(ctx)
+		_, err := a.Read(ctx, membership.Records)
 		return err
 	}), membership.ErrUnreachable)
 	x.w.Cut("a", false)

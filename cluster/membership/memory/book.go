@@ -15,14 +15,14 @@ import (
 type Book struct {
 	term time.Duration
 
-	mu       sync.Mutex
-	revision int64
-	head     string
-	leases   int64 // granted so far
-	members  map[membership.Node]*entry
-	disks    map[string]*disk
-	cut      map[string]bool
-	open     map[*Directory]bool
+	mu        sync.Mutex
+	revision  int64
+	registers map[membership.Register]string
+	leases    int64 // granted so far
+	members   map[membership.Node]*entry
+	disks     map[string]*disk
+	cut       map[string]bool
+	open      map[*Directory]bool
 }
 
 // entry is a member.
@@ -44,7 +44,7 @@ type disk struct {
 // book for term; 0 = only by Expire.
 func NewBook(term time.Duration) *Book {
 	return &Book{term: term, members: map[membership.Node]*entry{}, disks: map[string]*disk{},
-		cut: map[string]bool{}, open: map[*Directory]bool{}}
+		cut: map[string]bool{}, open: map[*Directory]bool{}, registers: map[membership.Register]string{}}
 }
 
 // Open starts the node with that name, with the state of its earlier incarnations.

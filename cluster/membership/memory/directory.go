@@ -219,25 +219,25 @@ func (d *Directory) Leave(ctx context.Context, id membership.Node) error {
 	return nil
 }
 
-// Head implements membership.Directory.
-func (d *Directory) Head(ctx context.Context) (string, error) {
+// Read implements membership.Directory.
+func (d *Directory) Read(ctx context.Context, r membership.Register) (string, error) {
 	if err := d.reach(ctx); err != nil {
 		return "", err
 	}
 	defer d.book.mu.Unlock()
-	return d.book.head, nil
+	return d.book.registers[r], nil
 }
 
-// SwapHead implements membership.Directory.
-func (d *Directory) SwapHead(ctx context.Context, old, next string) (string, error) {
+// Swap implements membership.Directory.
+func (d *Directory) Swap(ctx context.Context, r membership.Register, old, next string) (string, error) {
 	if err := d.reach(ctx); err != nil {
 		return "", err
 	}
 	defer d.book.mu.Unlock()
-	if d.book.head == old {
-		d.book.head = next
+	if d.book.registers[r] == old {
+		d.book.registers[r] = next
 	}
-	return d.book.head, nil
+	return d.book.registers[r], nil
 }
 
 // show makes a view the current one if it differs.

@@ -4,23 +4,25 @@ import (
 	"context"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/lunemq/lunemq/cluster/membership"
 )
 
-// Head implements membership.Directory.
-func (d *Directory) Head(ctx context.Context) (text string, err error) {
+// Read implements membership.Directory.
+func (d *Directory) Read(ctx context.Context, register membership.Register) (text string, err error) {
 	err = d.call(ctx, func(ctx context.Context, c *clientv3.Client) error {
 		s, err := d.read(ctx, c)
 		if err == nil {
-			text = s.records
+			text = s.registers[d.keys.register(register)]
 		}
 		return err
 	})
 	return text, err
 }
 
-// SwapHead implements membership.Directory.
-func (d *Directory) SwapHead(ctx context.Context, old, next string) (text string, err error) {
-	key := d.keys.records
+// Swap implements membership.Directory.
+func (d *Directory) Swap(ctx context.Context, register membership.Register, old, next string) (text string, err error) {
+	key := d.keys.register(register)
 	same := clientv3.Compare(clientv3.Value(key), "=", old)
 	if old == "" { // a missing key equals no value
 		same = clientv3.Compare(clientv3.ModRevision(key), "=", 0)
