@@ -81,6 +81,21 @@ func TestTenants_ShareTheHandoffQueue(t *testing.T) {
 	})
 }
 
+func TestTenants_HandoffQueueKeepsTheDiskMargin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, beta := twoTenants(t)
+		x.Node(2).Kill()
+		scenario.Quiesce()
+		x.Node(1).Ledger.ShortDisk = func() (free, minFree int64) { return 5_000_000, 4_000_000 }
+		payload := strings.Repeat("x", 20_000)
+		scenario.PublishEach(t, acme.pub, slices.Repeat([]string{payload}, 60)...)
+		scenario.PublishEach(t, beta.pub, payload)
+		if pool := poolOf(x.Node(1), "handoff."+x.Node(2).Name); pool.UsedIn("acme") > 250_000 || pool.UsedIn("beta") == 0 {
+			t.Errorf("the tenants have %d and %d bytes", pool.UsedIn("acme"), pool.UsedIn("beta"))
+		}
+	})
+}
+
 // TestTenants_PausedAtTheReceiver: forwarded messages wait for their tenant's commits, mostly at the sender. Another tenant's
 // messages and sessions pass them. They arrive once and in order, also if the link ends meanwhile.
 func TestTenants_PausedAtTheReceiver(t *testing.T) {

@@ -68,6 +68,7 @@ func (p *Peer) addChannel(mountpoint string, stored *storedChannel) *channel {
 	if mountpoint != "" {
 		limits.Queue = p.pools.unsent.Hold(payer)
 		limits.Overhead = func(x any) int { return x.(*outgoing).overhead() }
+		limits.Fits = func(x any, bytes int64) bool { return p.fitsOnDisk(mountpoint, x.(*outgoing), bytes) }
 	}
 	var marks [2]membership.Seq
 	var missing [2][]membership.Seq
@@ -88,6 +89,12 @@ func (p *Peer) addChannel(mountpoint string, stored *storedChannel) *channel {
 	}
 	p.byMountpoint[mountpoint], p.channels = ch, append(p.channels, ch)
 	return ch
+}
+
+// fitsOnDisk reports whether a delivery for the handoff queue respects the margin above min_free_disk. An addressed one only moves
+// what is stored already. Below min_free_disk the store refuses the publisher, who then keeps the message.
+func (p *Peer) fitsOnDisk(mountpoint string, x *outgoing, bytes int64) bool {
+	return p.pools.handoff.CheckMargin(mountpoint, bytes) == nil || addressOf(x.d.Share).Kind != 0 || p.node.Store.Refuses(true) != nil
 }
 
 // schedule gives the channel a turn on the link, because it may have something to send.

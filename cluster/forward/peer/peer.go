@@ -225,7 +225,8 @@ func (p *Peer) Status() Status {
 // HasRoom reports whether a mountpoint has used at most half of what it can have of the handoff queue.
 func (p *Peer) HasRoom(mountpoint string) bool {
 	payer := ledger.Mountpoint(mountpoint)
-	return p.pools.handoff.Check(payer, max(leastWindow, p.pools.handoff.UsedBy(payer))) == nil
+	more := max(leastWindow, p.pools.handoff.UsedBy(payer))
+	return p.pools.handoff.Check(payer, more) == nil && p.pools.handoff.CheckMargin(mountpoint, more) == nil
 }
 
 // Flush implements router.Subscriber.

@@ -28,6 +28,8 @@ type Config struct {
 	Log, Queue *ledger.Hold
 	// Overhead, if set, returns further bytes with which Log is charged for a message. It must always return the same for it.
 	Overhead func(message any) int
+	// Fits, if set, reports whether the disk has room for a message with so many bytes in Log.
+	Fits func(message any, bytes int64) bool
 	// Numbers has the last number of each class, for outboxes that share a log and a lock; nil = the outbox has its own.
 	Numbers *[2]membership.Seq
 }
@@ -125,7 +127,11 @@ func (o *Outbox[M]) enter(x *Item[M], s state) {
 
 // reserveLog reserves room in the log, and reports whether there was any.
 func (o *Outbox[M]) reserveLog(x *Item[M]) bool {
-	return x.Size == 0 || o.logSize+int64(x.Size) <= o.c.SpillLimit && o.c.Log.Reserve(o.charge(x)) == nil
+	if x.Size == 0 {
+		return true
+	}
+	bytes := o.charge(x)
+	return o.logSize+int64(x.Size) <= o.c.SpillLimit && (o.c.Fits == nil || o.c.Fits(x.Message, bytes)) && o.c.Log.Reserve(bytes) == nil
 }
 
 // charge returns the bytes of an item in Config.Log.
