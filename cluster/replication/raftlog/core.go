@@ -31,6 +31,7 @@ type core struct {
 	beat     bool                    // this tick is the one in auditEvery at which audits and the heartbeats of idle groups are sent
 	nextBeat int                     // tick of the next one
 	low      bool                    // the disk has little space
+	short    bool                    // see Options.Short
 	refused  map[membership.Node]int // tick of the first refused connection since the last frame
 	after    []response              // to be delivered once this turn's writes are on disk
 	out      output

@@ -32,6 +32,7 @@ func recentLimit(cache int64) int {
 const (
 	logParts = 16
 	maxParts = 16 * logParts // while a replica that is catching up needs the oldest
+	fewParts = 1             // instead of logParts, while disk space is short
 )
 
 // disk reads the database of the logs.
@@ -175,10 +176,10 @@ func (es *entries) endPart(index, term uint64) {
 	es.parts = append(es.parts, [2]uint64{index, term})
 }
 
-// cut deletes the oldest parts if there are too many. Replicas that are catching up need the entries behind needed.
-func (es *entries) cut(needed uint64) {
+// cut deletes the oldest parts if there are more than keep. Replicas that are catching up need the entries behind needed.
+func (es *entries) cut(keep int, needed uint64) {
 	before := es.start
-	for len(es.parts) > maxParts || len(es.parts) > logParts && es.parts[0][0] <= needed {
+	for len(es.parts) > maxParts || len(es.parts) > keep && es.parts[0][0] <= needed {
 		es.start, es.startTerm, es.parts = es.parts[0][0], es.parts[0][1], es.parts[1:]
 	}
 	if es.start == before {

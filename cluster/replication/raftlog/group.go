@@ -147,13 +147,22 @@ func (g *group) step(m *pb.Message) {
 	_ = g.node.Step(m) // an error means that the message is not for this replica now
 }
 
+// cutLog deletes the parts of the log that are not kept for other replicas.
+func (g *group) cutLog() {
+	keep := logParts
+	if g.core.short {
+		keep = fewParts
+	}
+	g.log.cut(keep, g.needed())
+}
+
 // tick advances the time. Raft's own clock runs only while this replica leads. Followers decide here when to stand for
 // election, with a random source that a test can repeat.
 func (g *group) tick() {
 	g.tickSnapshots()
 	g.tickAudit()
-	if g.core.low {
-		g.log.cut(g.needed())
+	if g.core.low || g.core.short {
+		g.cutLog()
 	}
 	if g.leads {
 		g.tickHeartbeat()
@@ -311,6 +320,6 @@ func (g *group) applied(synced bool) {
 	if synced { // the state may be further than the log after a snapshot
 		last := list[len(list)-1]
 		g.log.endPart(last.GetIndex(), last.GetTerm())
-		g.log.cut(g.needed())
+		g.cutLog()
 	}
 }

@@ -36,6 +36,9 @@ type Options struct {
 	// Low reports whether the disk has little space. The logs then keep no more than LogBytes, and replicas take no
 	// snapshots. It must not block. nil = there is always enough.
 	Low func() bool
+	// Short reports whether the disk is close to Low, or beyond. The logs then keep only a sixteenth of LogBytes for replicas that
+	// are away. It must not block. nil = never.
+	Short func() bool
 	// Failed, if set, is called once if the disk or a state machine has failed. This machine then
 	// neither votes nor appends. A damaged state machine stops only its replica: see Status.Stopped.
 	// Failed must not wait for Log.Close or Group.Drop.
@@ -89,9 +92,10 @@ func newClock(now time.Time) clock {
 }
 
 // advance makes the planned ticks that are due.
-func (k *clock) advance(now time.Time, c *core, low func() bool) {
+func (k *clock) advance(now time.Time, c *core, o *Options) {
 	for ; k.planned > 0 && !now.Before(k.next); k.planned-- {
-		c.tick(low())
+		c.short = o.Short != nil && o.Short()
+		c.tick(o.Low())
 		k.next = k.next.Add(tick)
 	}
 }
@@ -280,7 +284,7 @@ func (l *Log) Refused(n membership.Node) {
 // input changes the core, and wakes the loop.
 func (l *Log) input(f func() error) {
 	l.locked(func() error {
-		l.clock.advance(time.Now(), l.core, l.o.Low)
+		l.clock.advance(time.Now(), l.core, &l.o)
 		return f()
 	})
 	select {
@@ -332,7 +336,7 @@ func (l *Log) run() {
 			return
 		case <-t.C:
 			armed = time.Time{}
-			l.locked(func() error { l.clock.advance(time.Now(), l.core, l.o.Low); return nil })
+			l.locked(func() error { l.clock.advance(time.Now(), l.core, &l.o); return nil })
 		case err := <-l.broken:
 			l.fail(err)
 		case <-l.wake:

@@ -597,7 +597,7 @@ func TestClock_Stall(t *testing.T) {
 			now = at
 		}
 		now = now.Add(late)
-		k.advance(now, c, func() bool { return false })
+		k.advance(now, c, &Options{Low: func() bool { return false }})
 	}
 	for late := time.Duration(0); late < 10*time.Second; late += 730 * time.Millisecond {
 		before := c.now

@@ -716,3 +716,12 @@ func TestCut(t *testing.T) {
 	w.idle, leader.low = true, true
 	w.until(t, "it is cut", 20, func() bool { return len(leader.groups[0].log.parts) <= logParts })
 }
+
+// TestCut_ShortDisk: a log gives way before the disk is so low that the store refuses messages.
+func TestCut_ShortDisk(t *testing.T) {
+	w := steady(t)
+	m := w.follower()
+	w.until(t, "a full log", 2000, func() bool { return len(m.groups[0].log.parts) == logParts })
+	w.idle, m.short = true, true
+	w.until(t, "it is cut", 20, func() bool { return len(m.groups[0].log.parts) <= fewParts })
+}

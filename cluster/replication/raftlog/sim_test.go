@@ -135,6 +135,7 @@ type machine struct {
 	busy    int // steps until the writes are on disk; 0 = no turn is under way
 	early   []func()
 	hangs   bool // its state machines do not return
+	short   bool // see Options.Short
 	low     bool // its disk has little space,
 	full    bool // or none
 }
@@ -503,6 +504,7 @@ func (w *world) simulate(steps int) {
 						m.core.refuse(other.node)
 					}
 				}
+				m.core.short = m.short || m.low
 				m.core.tick(m.low)
 				for i, g := range m.groups {
 					if h := g.health(g.log.self); h != Healthy && w.fault == "" && !w.spoiled {
