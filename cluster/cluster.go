@@ -197,6 +197,7 @@ func (c *Cluster) part() (part, parts int) {
 // node. The channel is closed when clients can register.
 func (c *Cluster) Run() (opened <-chan struct{}) {
 	c.table.Start()
+	c.local.Reconcile() // first, so that pending migrations take back what they still need
 	if err := errors.Join(c.recovery.Start(), c.migrator.Start()); err != nil {
 		c.node.Log.Error("cluster: cannot read the session migrations that were pending when this node stopped", "err", err)
 	}

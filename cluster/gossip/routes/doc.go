@@ -3,7 +3,7 @@
 // A route is the combined interest of a node's clients in a filter or share group. It makes that node a subscriber of
 // the router, so that a message crosses a link once, however many clients want it. Routes of sessions without expiry
 // are removed when their node is gone. Routes of persistent sessions stay, and messages for them wait in the handoff
-// queue.
+// queue. If a tenant removes many subscriptions at once, their records follow in turns (removals.go).
 //
 // The route of a share group also counts its connected members. That is up to a second old, so a node that passes a backlog
 // to them asks before each page (takers.go).

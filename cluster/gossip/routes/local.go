@@ -30,6 +30,8 @@ type Local struct {
 	groups  map[string]*groups  // by mountpoint
 	changed map[string]struct{} // keys of records that are out of date
 	subs    []subscription      // changes of persistent sessions, in order
+
+	removals map[string]*removals // by mountpoint
 }
 
 // groups are the share groups of a mountpoint. Guarded by Local.mu.
@@ -43,7 +45,7 @@ type counts [2][3]int32
 
 // subscription is a change of a persistent session.
 type subscription struct {
-	key     mqtt.SessionKey
+	key     string // of its record
 	sub     mqtt.Subscription
 	present bool
 }
@@ -64,7 +66,7 @@ type census struct {
 // NewLocal returns a Local without subscriptions, as a source of the table.
 func NewLocal(n *local.Node, t *table.Table) *Local {
 	o := &Local{node: n, table: t, counts: map[string]*counts{}, groups: map[string]*groups{},
-		changed: map[string]struct{}{}}
+		changed: map[string]struct{}{}, removals: map[string]*removals{}}
 	t.AddSource(o.take)
 	return o
 }
@@ -80,7 +82,13 @@ func (o *Local) Subscribed(key mqtt.SessionKey, sub mqtt.Subscription, before, n
 	durable := present || before != nil && before.Persistent
 	if durable {
 		sub.Retained = nil // other nodes would keep an outdated position
-		o.subs = append(o.subs, subscription{key, sub, present})
+		x := removal{key: format.SessionName(key) + "\x00" + topic.Join(sub.ShareName, sub.Filter)}
+		if r := o.removals[key.Mountpoint]; r != nil {
+			r.remove(x)
+		}
+		if present || !o.postpone(key.Mountpoint, x) {
+			o.subs = append(o.subs, subscription{x.key, sub, present})
+		}
 	}
 	o.mu.Unlock()
 	if durable && o.Changed != nil {
@@ -110,21 +118,29 @@ func (o *Local) count(mountpoint string, of mqtt.Share, before, now *router.Inte
 	name := mountpoint + "\x00" + of.Name + "\x00" + of.Filter
 	c := o.counts[name]
 	if c == nil {
-		c = &counts{}
-		o.counts[name] = c
-		if of.Name != "" {
-			if o.groups[mountpoint] == nil {
-				o.groups[mountpoint] = &groups{online: map[string]census{}}
-			}
-			o.groups[mountpoint].online[name] = census{}
-		}
+		c = o.addCounts(name, mountpoint, of)
 	}
 	old := c.routes(census{})
 	c.add(before, -1)
 	c.add(now, 1)
 	if c.routes(census{}) != old || of.Name != "" && c.total() <= promptRoster && o.node.Router.Strategy(of.Name) != router.RoundRobin {
-		o.changed[name] = struct{}{}
+		if !covers(before, now) || !o.postpone(mountpoint, removal{key: name, route: true}) {
+			o.changed[name] = struct{}{}
+		}
 	}
+}
+
+// addCounts adds a route without subscriptions. Called with the lock held.
+func (o *Local) addCounts(key, mountpoint string, of mqtt.Share) *counts {
+	c := &counts{}
+	o.counts[key] = c
+	if of.Name != "" {
+		if o.groups[mountpoint] == nil {
+			o.groups[mountpoint] = &groups{online: map[string]census{}}
+		}
+		o.groups[mountpoint].online[key] = census{}
+	}
+	return c
 }
 
 // promptRoster is the number of a group's members on this node up to which its roster is published after each change. A larger
@@ -273,8 +289,7 @@ func (o *Local) take() func(time.Time) {
 			o.write(table.PersistentRoute, key, routes[i][1])
 		}
 		for _, x := range subs {
-			key := format.SessionName(x.key) + "\x00" + topic.Join(x.sub.ShareName, x.sub.Filter)
-			value := format.AppendSubscription(nil, &x.sub)
+			key, value := x.key, format.AppendSubscription(nil, &x.sub)
 			if !x.present {
 				o.table.Delete(true, table.Subscription, key, gossip.Stamp{})
 			} else if string(o.table.Of(o.node.Self, table.Subscription, key).Value) != string(value) { // a restart repeats them all

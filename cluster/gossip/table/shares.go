@@ -35,9 +35,19 @@ func (m meter) charge(x *gossip.Record, sign int64) {
 	case x.Op != gossip.Put:
 		pool = m.tombstones
 	case x.Kind == LiveRoute || x.Kind == PersistentRoute:
-		bytes += len(x.Key) + levelBytes*(1+strings.Count(x.Key, "/"))
+		bytes = int(RouteBytes(x.Key)) + len(x.Value)
 	}
 	pool.Charge(ledger.Mountpoint(mountpoint), sign*int64(bytes))
+}
+
+// RouteBytes returns the memory of a route without its value, in the table and in the router.
+func RouteBytes(key string) int64 {
+	return int64(recordBytes + 2*len(key) + levelBytes*(1+strings.Count(key, "/")))
+}
+
+// HoldTombstones returns an empty Hold for deletions that are not in the table yet. It needs no lock.
+func (t *Table) HoldTombstones(mountpoint string) *ledger.Hold {
+	return t.disk.meter.tombstones.Hold(ledger.Mountpoint(mountpoint))
 }
 
 // chargeLog is meter.charge for all records of a log.
