@@ -6,9 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/lunemq/lunemq/broker/limits/fair"
 )
 
 // ErrForbidden is wrapped by errors for calls that the API key does not permit. The HTTP status is then 403.
@@ -32,7 +33,7 @@ const confinedAtOnce = 2
 // InTurn calls f, which works for the API keys of a mountpoint, or for any caller with "". It waits while other such calls
 // run, so that a tenant cannot take all processors. It returns the error of ctx if that ends first.
 func (r *Registry) InTurn(ctx context.Context, mountpoint string, f func()) error {
-	return r.running.do(ctx, mountpoint, f)
+	return inSlot(ctx, &r.running, mountpoint, f)
 }
 
 // ParseFor is Parse in the turn of a mountpoint.
@@ -41,19 +42,14 @@ func (r *Registry) ParseFor(ctx context.Context, mountpoint string, tokens []str
 	return c, cmp.Or(late, err)
 }
 
-// turns has a semaphore for each mountpoint.
-type turns struct{ semaphores sync.Map }
-
-func (t *turns) do(ctx context.Context, mountpoint string, f func()) error {
+// inSlot calls f with one of a mountpoint's slots. The default mountpoint needs none.
+func inSlot(ctx context.Context, slots *fair.Slots, mountpoint string, f func()) error {
 	if mountpoint != "" {
-		entry, _ := t.semaphores.LoadOrStore(mountpoint, make(chan struct{}, confinedAtOnce))
-		slots := entry.(chan struct{})
-		select {
-		case slots <- struct{}{}:
-			defer func() { <-slots }()
-		case <-ctx.Done():
-			return ctx.Err()
+		release, err := slots.Take(ctx, mountpoint, confinedAtOnce)
+		if err != nil {
+			return err
 		}
+		defer release()
 	}
 	f()
 	return nil

@@ -144,7 +144,7 @@ func (r *Registry) ExecuteForwarded(ctx context.Context, c *Call) (Result, error
 	if c.Changes() {
 		turn = &r.forwardedChanges
 	}
-	if err := turn.do(ctx, hold.Principal().Identity().Mountpoint, run); err != nil {
+	if err := inSlot(ctx, turn, hold.Principal().Identity().Mountpoint, run); err != nil {
 		return nil, err
 	}
 	switch {

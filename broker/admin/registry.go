@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
 
@@ -29,7 +30,7 @@ type Registry struct {
 	longest int // words of a path
 	// Calls of other nodes have their own turns, because those may hold a turn of running there.
 	// An operator's changes must not wait for a tenant's searches there.
-	running, forwarded, forwardedChanges turns
+	running, forwarded, forwardedChanges fair.Slots
 }
 
 // NewRegistry returns an empty registry.
