@@ -132,6 +132,17 @@ func (v Migrations) Resubscribe(key mqtt.SessionKey) {
 	})
 }
 
+// ResubscribeTo is Resubscribe for those of some filters that the session still has.
+func (v Migrations) ResubscribeTo(key mqtt.SessionKey, filters []mqtt.Subscription) {
+	v.r.with(key, func(c *Client) {
+		for _, x := range filters {
+			if sub, has := c.st.Subscription(topic.Join(x.ShareName, x.Filter)); has && (c.pending == nil || !c.pending.withdrawn) {
+				v.r.Subscribe(c, sub)
+			}
+		}
+	})
+}
+
 // Withdraw takes the subscriptions of a session out of the routing table. The caller ends the session with EndDeparture.
 func (v Migrations) Withdraw(key mqtt.SessionKey) {
 	v.r.with(key, func(c *Client) {

@@ -86,7 +86,7 @@ func (w *worker) subscribe(msg *migration.Message) {
 		w.fail(err)
 		return
 	}
-	w.route(w.session.client, slices.DeleteFunc(rec.Subscriptions, isShared), true)
+	w.inTurns(slices.DeleteFunc(rec.Subscriptions, isShared), func(part []mqtt.Subscription) { w.route(w.session.client, part, true) })
 }
 
 // rebase converts the times of a session to this machine's wall clock, which is ahead of the old owner's by skew. Less
@@ -175,7 +175,9 @@ func (w *worker) endArrival() error {
 		return err
 	}
 	w.session.client = nil
-	w.migrations.Resubscribe(w.session.key)
+	if rec, _ := w.migrations.Record(w.session.key); rec != nil {
+		w.inTurns(rec.Subscriptions, func(part []mqtt.Subscription) { w.migrations.ResubscribeTo(w.session.key, part) })
+	}
 	return nil
 }
 

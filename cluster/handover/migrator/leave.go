@@ -105,7 +105,7 @@ func (w *worker) resubscribe(body []byte) {
 	for _, sub := range subs {
 		kept[mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}] = true
 	}
-	w.route(w.session.former, subs, true)
+	w.inTurns(subs, func(part []mqtt.Subscription) { w.route(w.session.former, part, true) })
 	w.route(w.session.former, slices.DeleteFunc(w.session.subs, func(sub mqtt.Subscription) bool {
 		return kept[mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}]
 	}), false)

@@ -393,3 +393,20 @@ func (w *worker) route(c *registry.Client, subs []mqtt.Subscription, add bool) {
 		}
 	}
 }
+
+// subscriptionsPerTurn is how many subscriptions of a tenant's session are published at a time.
+const subscriptionsPerTurn = 64
+
+// inTurns calls add with parts of subs. Their records precede the messages of all tenants on a link, so a tenant's large session
+// pauses for them as its SUBSCRIBE packets did.
+func (w *worker) inTurns(subs []mqtt.Subscription, add func([]mqtt.Subscription)) {
+	n, mountpoint := w.migrator.node, w.session.key.Mountpoint
+	for len(subs) > subscriptionsPerTurn && n.Registry.Tenants.Of(mountpoint) != nil && !n.Stopped() {
+		_ = n.InTenantTurn(n.Context, mountpoint, func() { // it fails only if the node has stopped
+			add(subs[:subscriptionsPerTurn])
+			w.migrator.table.Publish()
+			subs = subs[subscriptionsPerTurn:]
+		})
+	}
+	add(subs)
+}

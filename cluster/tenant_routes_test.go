@@ -5,7 +5,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
@@ -44,6 +46,35 @@ func TestTenants_RemovalsTakeTurns(t *testing.T) {
 			if n := poolOf(x.Node(2), "cluster_tombstones").Used(); n != 0 {
 				t.Errorf("%d bytes stay charged", n)
 			}
+		})
+	}
+}
+
+// TestTenants_MigrationTakesTurns: the subscriptions of a large session that migrates wait while its tenant's earlier changes do.
+func TestTenants_MigrationTakesTurns(t *testing.T) {
+	for _, prefix := range []string{"", "$share/g/"} {
+		synctest.Test(t, func(t *testing.T) {
+			x, acme, _ := twoTenants(t)
+			filters, want := scenario.Numbers(200), scenario.Numbers(200)
+			for i := range filters {
+				filters[i] = prefix + filters[i]
+			}
+			acme.sub.Subscribe(mqtt.AtLeastOnce, filters...)
+			account := x.Node(1).Tenants.Of("acme")
+			account.Uncommitted.Add(8 << 20)
+			c := scenario.SendConnect(t, x.Node(1), scenario.Persistent("acme-c"))
+			if scenario.Sleep(time.Second); x.Node(2).Cluster.Migrating() == 0 {
+				t.Errorf("%q: the migration has not waited", prefix)
+			}
+			account.Uncommitted.Add(-8 << 20)
+			if !brokertest.Next[*packet.Connack](c).SessionPresent {
+				t.Fatal("the session was not found")
+			}
+			scenario.Converge(x)
+			for _, topic := range want {
+				acme.pub.Publish(packet.Publish{Topic: topic, QoS: mqtt.AtLeastOnce, Payload: []byte(topic)})
+			}
+			scenario.Expect(t, c, want...)
 		})
 	}
 }
