@@ -267,6 +267,9 @@ func (c *Cluster) Hash() uint64 {
 // Links returns how many nodes take messages from this one.
 func (c *Cluster) Links() int { return len(c.members.Reachable()) }
 
+// Settled reports whether this node has completed its part in the last change of the members, and holds no tiebreaker.
+func (c *Cluster) Settled() bool { return c.recovery.Settled() }
+
 // Members returns all nodes of the cluster, by name.
 func (c *Cluster) Members() []members.Member { return c.members.List() }
 

@@ -118,6 +118,7 @@ func Open(t testing.TB, n int, o Options) *Nodes {
 			if err := <-node.started; err != nil {
 				t.Fatal(err)
 			}
+			brokertest.Eventually(t, node.Cluster.Settled)
 		}
 	}
 	return x

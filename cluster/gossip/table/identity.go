@@ -41,6 +41,7 @@ func renew(c *local.Node) error {
 		}
 	}
 	b.PutRecord(format.Joining, []byte{1})
+	b.PutRecord(format.Learner, []byte{1})
 	b.PutRecord(format.Identity, binary.BigEndian.AppendUint64(nil, uint64(c.Self)))
 	if err := c.Commit(&b); !errors.Is(err, store.ErrFenced) {
 		return err

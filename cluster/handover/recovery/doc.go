@@ -4,8 +4,12 @@
 // # Quorums
 //
 // Any two quorums must share a node, or each could create the same session. Without replicas, exactly half of the members are a
-// quorum too, so that one of two nodes can continue. A register in etcd breaks the tie (tiebreaker.go). A node adds itself to it
-// before it relies on a half, and removes itself when a majority has its records. A half must include all nodes in the register.
+// quorum too, so that one of two nodes can continue. A register in etcd breaks the tie (tiebreaker.go). A node takes it
+// before it relies on a half, and releases it when a majority has its records. A half must include all holders.
+//
+// A change of the members makes holders of all, since a removal can turn a minority into a half. A new member could turn a half
+// into a majority, so it begins as a learner, which counts in no quorum (learner.go). It is promoted when it has the records of
+// more than half of the members that count, or if those that it does not reach were no holders when it joined.
 //
 // Source: Pâris, "Voting with Witnesses", 1986.
 //

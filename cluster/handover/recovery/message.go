@@ -19,8 +19,9 @@ type lineRequest struct {
 
 // lineAnswer is the answer to call.Line.
 type lineAnswer struct {
-	Line  uint64      `cbor:"1,keyasint,omitempty"` // see local.Node.Line
-	Marks table.Marks `cbor:"2,keyasint,omitempty"` // the records that the member has
+	Line    uint64      `cbor:"1,keyasint,omitempty"` // see local.Node.Line
+	Marks   table.Marks `cbor:"2,keyasint,omitempty"` // the records that the member has
+	Learner bool        `cbor:"3,keyasint,omitempty"` // it counts in no quorum yet
 }
 
 // forkRequest is the request of call.Fork.

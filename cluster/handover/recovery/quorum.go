@@ -15,10 +15,14 @@ import (
 // ErrNoQuorum is wrapped by the errors of CheckQuorum and SyncWithQuorum.
 var ErrNoQuorum = errors.New("no quorum of the nodes responds")
 
-// CheckQuorum returns nil if a quorum answers this node. With orHalf, so does the half of the members that could take the
-// tiebreaker. It does not ask the node silent, and takes up to cluster.takeover_timeout and a Step.
+// CheckQuorum returns nil if a quorum answers this node. With orHalf, half of the members suffice if this node gets the
+// tiebreaker: a fence cannot be undone if it loses the tie later. It does not ask the node silent, and waits
+// cluster.takeover_timeout for any other.
 func (r *Recovery) CheckQuorum(silent membership.Node, orHalf bool) error {
 	view := r.node.Directory.View()
+	if err := r.promote(view); err != nil {
+		return err
+	}
 	others := r.answer(r.others(silent), len(view.Members)/2, func(ctx context.Context, n membership.Node) error {
 		return r.calls.Call(ctx, n, call.Ping, nil, nil)
 	})
@@ -27,14 +31,20 @@ func (r *Recovery) CheckQuorum(silent membership.Node, orHalf bool) error {
 	} else if !orHalf {
 		return ErrNoQuorum
 	}
-	_, err := r.checkHalf(view, others)
-	return err
+	t, err := r.checkHalf(view, others)
+	if err != nil || t.Released[r.node.Self] != view.Revision { // a holder need not write
+		return err
+	}
+	return r.takeTiebreaker(view, others)
 }
 
 // SyncWithQuorum has a quorum of the members commit the records of this node, and then fetches theirs. With orHalf, half of the
 // members suffice if this node gets the tiebreaker. It waits cluster.takeover_timeout for a silent node.
 func (r *Recovery) SyncWithQuorum(orHalf bool) error {
 	view := r.node.Directory.View()
+	if err := r.promote(view); err != nil {
+		return err
+	}
 	others := r.sync(r.members.Reachable(), len(view.Members)/2)
 	if r.isMajority(view, others) {
 		return nil
@@ -55,14 +65,28 @@ func (r *Recovery) isMajority(view *membership.View, others []membership.Node) b
 	return len(others) >= len(view.Members)/2 || r.node.AssumesQuorum != nil && r.node.AssumesQuorum()
 }
 
-// sync has enough of the nodes commit the records of this one, and fetches theirs. It returns those with which that has succeeded.
+// sync has enough of the nodes commit the records of this one, and fetches theirs. It returns those with which that has
+// succeeded, without learners.
 func (r *Recovery) sync(nodes []membership.Node, enough int) []membership.Node {
-	request := wire.Marshal(lineRequest{Marks: r.table.Marks(r.node.Self)})
+	request := r.syncRequest()
 	return r.answer(nodes, enough, func(ctx context.Context, n membership.Node) error {
-		var a lineAnswer
-		err := r.calls.Call(ctx, n, call.Line, request, func(part []byte) error { return wire.Unmarshal(part, &a) })
-		return errors.Join(err, r.table.Reach(ctx, n, a.Marks))
+		learner, err := r.exchange(ctx, n, request)
+		if learner {
+			return ErrNoQuorum
+		}
+		return err
 	})
+}
+
+func (r *Recovery) syncRequest() []byte {
+	return wire.Marshal(lineRequest{Marks: r.table.Marks(r.node.Self)})
+}
+
+// exchange sends a syncRequest to a node, and fetches its records.
+func (r *Recovery) exchange(ctx context.Context, n membership.Node, request []byte) (learner bool, err error) {
+	var a lineAnswer
+	err = r.calls.Call(ctx, n, call.Line, request, func(part []byte) error { return wire.Unmarshal(part, &a) })
+	return a.Learner, errors.Join(err, r.table.Reach(ctx, n, a.Marks))
 }
 
 // hedgeAfter is how long answer waits before it asks more nodes than it needs.

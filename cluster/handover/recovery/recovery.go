@@ -13,6 +13,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/forward/members"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
@@ -36,8 +37,10 @@ type Recovery struct {
 	emptying atomic.Int64                 // handoff queues of removed nodes that are being emptied
 	passing  chan struct{}                // capacity 1; full while PassOrphans runs
 
-	mayHold   atomic.Bool // the tiebreaker may name this node
-	releasing atomic.Bool // releaseTiebreaker runs
+	learner     atomic.Bool  // this node is new, and counts in no quorum yet
+	released    atomic.Int64 // the revision at which this node has released the tiebreaker, or is doing so; 0 = unknown
+	releasing   atomic.Bool  // the work of startRelease runs
+	lastRelease attempt      // used only by Turn
 
 	mu       sync.Mutex // a leaf; guards what follows, and the drains
 	probes   map[membership.Node]*probe
@@ -50,7 +53,8 @@ func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls, m
 	r := &Recovery{node: n, table: t, members: m, calls: calls, migrator: migrator,
 		removed: map[membership.Node]*removal{}, probes: map[membership.Node]*probe{},
 		drains: map[*drain]struct{}{}, flushing: map[membership.Node]bool{}, passing: make(chan struct{}, 1)}
-	r.mayHold.Store(true) // an earlier incarnation may have taken it
+	learner, err := store.ReadRecord(n.Store, format.Learner)
+	r.learner.Store(learner != nil || err != nil) // a second promotion does no harm
 	migrator.Drain = r.addDrain
 	calls.Handle(call.Reach, r.serveReach)
 	calls.Handle(call.Line, r.serveLine)
@@ -186,7 +190,7 @@ func (r *Recovery) serveLine(ctx context.Context, from membership.Node, request 
 			return err
 		}
 	}
-	_, err := w.Write(wire.Marshal(lineAnswer{Marks: r.table.Marks(r.nodes()...), Line: r.node.Line()}))
+	_, err := w.Write(wire.Marshal(lineAnswer{Learner: r.learner.Load(), Marks: r.table.Marks(r.nodes()...), Line: r.node.Line()}))
 	if p := r.members.Peer(from); q.Flush && p != nil && err == nil {
 		done := make(chan struct{})
 		p.After(func() { close(done) })

@@ -190,3 +190,23 @@ func TestCreate_MinorityHasEtcd(t *testing.T) {
 		scenario.ExpectNewSession(t, x.Node(1))
 	})
 }
+
+// TestCreate_FenceLosesTie: both halves begin a session at once, one of them by a clean start. Only one gets the tiebreaker.
+func TestCreate_FenceLosesTie(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 4, clustertest.Options{Latency: 5 * time.Millisecond, DiskLatency: 50 * time.Millisecond})
+		scenario.ExpectNewSession(t, x.Node(1)).Close()
+		scenario.Converge(x)
+		for _, link := range [][2]int{{1, 3}, {1, 4}, {2, 3}, {2, 4}} {
+			scenario.CutLink(x, link[0], link[1])
+		}
+		scenario.Quiesce()
+		p := scenario.Persistent("c")
+		p.CleanStart = true
+		other := scenario.SendConnect(t, x.Node(1), scenario.Persistent("other"))
+		_, ack := x.Node(3).TryConnect(p)
+		if brokertest.Next[*packet.Connack](other).Code == mqtt.Success && ack != nil && ack.Code == mqtt.Success {
+			t.Error("both halves have created a session")
+		}
+	})
+}

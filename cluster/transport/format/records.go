@@ -20,6 +20,7 @@ const (
 	LinkMark           = "m" // peer: up to which number another node's messages are stored
 	Peer               = "p" // peer: the store has a handoff queue for a node
 	Joining            = "J" // table: the other members may not know this one yet; package sessions deletes it
+	Learner            = "L" // table: this member counts in no quorum yet; package recovery deletes it
 	Migration          = "t" // migrator: a migration.Record
 	Draft              = "T" // migrator: the session is on its way here, and incomplete
 	NextOwnership      = "v" // migrator: the ownership record of a session that is on its way here
