@@ -47,7 +47,8 @@
 //
 // A persistent session begins when a quorum has committed its node's claim, and knows of no other (package sessions). It changes
 // its owner by one commit of the old one. So a partition yields no second session. Only a disk that the cluster had given up can
-// bring one: that of a node that rejoins. Package recovery then passes its messages on.
+// bring one: that of a node that rejoins, or that was away while those that knew of its session left.
+// Package recovery then passes its messages on.
 //
 // Connections are not proxied to the owner. That would cost for as long as they last, end them with a node that their clients
 // have not chosen, and authenticate them on another machine. Instead CONNACK waits only for the handover between two nodes. The

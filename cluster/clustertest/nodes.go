@@ -220,11 +220,11 @@ func (n *Node) Leave() error {
 	return err
 }
 
-// TakeOut takes a node that does not run out of the cluster. It rejoins when it starts again, as after lunemq rejoin.
-func (n *Node) TakeOut(other *Node) error {
+// TakeOut takes a node that does not run out of the cluster, with flags of cluster leave. It rejoins when it starts again, as after lunemq rejoin.
+func (n *Node) TakeOut(other *Node, flags ...string) error {
 	err := errors.New("not tried")
 	for range 100 {
-		if err = n.Admin("cluster", "leave", "node="+other.Name); err == nil {
+		if err = n.Admin(append([]string{"cluster", "leave", "node=" + other.Name}, flags...)...); err == nil {
 			break
 		}
 		<-time.After(10 * time.Millisecond) // its link may be about to end

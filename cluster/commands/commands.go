@@ -60,7 +60,7 @@ func (c *Commands) List(stop func()) []admin.Command {
 			Args: []admin.Arg{{Name: "node", Doc: "nodename of the node"}},
 			Flags: []admin.Flag{node,
 				{Name: "kill_sessions", Short: "k", Kind: admin.FlagBool, Doc: "disconnect connected clients; without this flag, a node that has any refuses to leave"},
-				{Name: "yes", Short: "y", Kind: admin.FlagBool, Doc: "leave even if the embedded etcd loses its quorum, or if messages queued on a failed node with replicas are lost; without this flag, the error says what to do first"},
+				{Name: "yes", Short: "y", Kind: admin.FlagBool, Doc: "leave even if the embedded etcd loses its quorum, if a second node is unreachable, or if messages queued on a failed node with replicas are lost; without this flag, the error says what to do first"},
 				{Name: "summary-interval", Short: "i", Kind: admin.FlagValue, Doc: "seconds between updates of the progress on a terminal (default 1)"},
 				{Name: "timeout", Short: "t", Kind: admin.FlagValue, Doc: "time limit for migrating the sessions and spools, in seconds (default 60)"}},
 			Run: func(ctx context.Context, x *admin.Call) (admin.Result, error) {

@@ -86,11 +86,30 @@ func (c *Commands) takeOut(ctx context.Context, x *admin.Call, m membership.Memb
 	case c.Node.HasReplicas(m.ID) && !force:
 		return nil, fmt.Errorf("%s has replicas on other machines and is not running anywhere: wait for its failover (cluster show says what it needs); with --yes it leaves, its sessions end, and messages queued for its clients or in its spools are lost", m.Name)
 	}
+	if err := c.catchUpWithout(ctx, m); err != nil && !force {
+		return nil, err
+	}
 	count := len(c.Members.Sessions(m.ID))
 	if err := strike(ctx, c.Node.Directory, m.ID); err != nil {
 		return nil, err
 	}
 	return admin.Text(fmt.Sprintf("Done. Persistent sessions that have ended with %s: %d. Their clients get new sessions and must subscribe again. Messages that were queued for them are delivered only if it rejoins (lunemq rejoin on its machine).", m.Name, count)), nil
+}
+
+// catchUpWithout fetches the records of all members but a dead one. That may be the only member that a quorum shares with those
+// that know where a session is.
+func (c *Commands) catchUpWithout(ctx context.Context, dead membership.Member) error {
+	var others []membership.Node
+	for _, m := range c.Node.Directory.View().Members {
+		if m.ID != dead.ID && m.ID != c.Node.Self {
+			others = append(others, m.ID)
+		}
+	}
+	if silent := c.Recovery.CatchUp(ctx, others); len(silent) > 0 {
+		return fmt.Errorf("%[1]s does not answer either, and its clients could get second sessions if %[2]s were removed now: "+
+			"start %[1]s or repair its link first; if it is lost too, use --yes", c.Node.NameOf(silent[0]), dead.Name)
+	}
+	return nil
 }
 
 // leaves reports whether a node leaves the cluster within a lease. Its link may end before its answer arrives.

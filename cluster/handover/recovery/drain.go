@@ -183,7 +183,7 @@ func (r *Recovery) flush(n membership.Node, nodes []membership.Node, list []*dra
 	complete := func(d *drain) bool { return len(silent) < 2 || !slices.Contains(silent, owners[d]) }
 	err := call.ErrNoLink
 	if slices.ContainsFunc(list, complete) { // else the calls would cost commits for as long as the links are down
-		silent = r.catchUp(ctx, nodes)
+		silent = r.CatchUp(ctx, nodes)
 		err = r.line(ctx, n, r.table.Marks(nodes...), func(line uint64) {
 			each(func(d *drain) {
 				if _, known := d.lines[n]; !known && complete(d) {

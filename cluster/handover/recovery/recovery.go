@@ -147,8 +147,8 @@ func (r *Recovery) line(ctx context.Context, n membership.Node, marks table.Mark
 	})
 }
 
-// catchUp fetches the records that some members have now. It returns the members that have not answered in time.
-func (r *Recovery) catchUp(ctx context.Context, nodes []membership.Node) (silent []membership.Node) {
+// CatchUp fetches the records that some members have now. It returns the members that have not answered in time.
+func (r *Recovery) CatchUp(ctx context.Context, nodes []membership.Node) (silent []membership.Node) {
 	ctx, cancel := context.WithTimeout(ctx, r.Step())
 	defer cancel()
 	errs := call.Each(nodes, func(n membership.Node) error {

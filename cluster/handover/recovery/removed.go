@@ -98,7 +98,7 @@ func (r *Recovery) awaitSuccessors(x *removal) {
 		}
 	}
 	call.Each(joined, func(n membership.Node) error {
-		current := func() bool { return r.catchUp(ctx, []membership.Node{n}) == nil }
+		current := func() bool { return r.CatchUp(ctx, []membership.Node{n}) == nil }
 		// A node takes no sessions before it has claimed its own.
 		open := func() bool { return r.calls.Call(ctx, n, call.Take, wire.Marshal(TakeRequest{}), nil) == nil }
 		for !r.members.Linked(n) || !current() {

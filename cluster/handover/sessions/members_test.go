@@ -1,6 +1,7 @@
 package sessions_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,7 +38,7 @@ func removeWitness(t *testing.T, x *clustertest.Nodes) {
 	scenario.Isolate(x, 3)
 	scenario.ExpectNewSession(t, x.Node(1))
 	x.Node(2).Kill()
-	if err := x.Node(3).TakeOut(x.Node(2)); err != nil {
+	if err := x.Node(3).TakeOut(x.Node(2), "--yes"); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -100,5 +101,33 @@ func TestCreate_ThirdNodeJoinsSurvivor(t *testing.T) {
 		x.Node(3).Start()
 		scenario.Sleep(5 * time.Second)
 		scenario.Reconnect(t, x.Node(3), scenario.Persistent("other"))
+	})
+}
+
+// TestCreate_RemovalDuringPartition: a session has migrated within a minority. The majority knows only its former owner, so
+// that is not removed before the partition ends.
+func TestCreate_RemovalDuringPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 5)
+		scenario.ExpectNewSession(t, x.Node(1))
+		scenario.Converge(x)
+		for n := 3; n <= 5; n++ {
+			scenario.CutLink(x, 1, n)
+			scenario.CutLink(x, 2, n)
+		}
+		scenario.Quiesce()
+		scenario.ExpectResumed(t, x.Node(2))
+		x.Node(1).Kill()
+		if err := x.Node(5).TakeOut(x.Node(1)); err == nil || !strings.Contains(err.Error(), x.Node(2).Name+" does not answer") {
+			t.Errorf("got %v", err)
+		}
+		scenario.Sleep(15 * time.Second)
+		scenario.ExpectUnavailable(t, x.Node(5), scenario.Persistent("c"))
+		x.Heal()
+		scenario.Converge(x)
+		if err := x.Node(5).TakeOut(x.Node(1)); err != nil {
+			t.Fatal(err)
+		}
+		scenario.ExpectResumed(t, x.Node(5))
 	})
 }
