@@ -4,18 +4,23 @@ package cluster
 
 import (
 	"crypto/x509"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"net"
 	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 
+	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
@@ -104,6 +109,51 @@ func TestAcceptance_ClusterEtcd(t *testing.T) {
 	took := x.CheckHistory()
 	t.Logf("%d messages of QoS 2 acknowledged; the longest wait of a publisher %v; all had arrived %v after the last message", x.Seen.Acked.Load(), longest, took)
 	x.CheckOneSession(subs)
+}
+
+// TestAcceptance_Tiebreaker: two nodes with an external etcd run in turn. The one that has missed a new session does not create
+// it again, and can continue alone once the two have met.
+func TestAcceptance_Tiebreaker(t *testing.T) {
+	t.Parallel() // it mostly waits
+	x := e2etest.NewCluster(t)
+	host := strings.TrimSuffix(x.Hosts[1], ".1") + ".9"
+	startEtcd(t, filepath.Join(x.Dir, "etcd"), host)
+	x.Set = []string{"cluster.etcd.mode=external", "cluster.etcd.peers=", "cluster.etcd.endpoints=http://" + host + ":2379"}
+	expect := func(node int, id string, code mqtt.ReasonCode, present bool) {
+		t.Helper()
+		c := brokertest.NewClient(t, x.Dial(node), mqtt.V5)
+		defer c.Close()
+		c.Send(&packet.Connect{Version: mqtt.V5, ClientID: id, HasSessionExpiry: true, SessionExpiry: 3600})
+		if ack := brokertest.Next[*packet.Connack](c); ack.Code != code || ack.SessionPresent != present {
+			t.Fatalf("%s at node %d: got %v, session present %t", id, node, ack.Code, ack.SessionPresent)
+		}
+	}
+	etcd, err := clientv3.NewFromURL(host + ":2379")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer etcd.Close()
+	released := func() bool {
+		r, err := etcd.Get(t.Context(), "/lunemq/lunemq/tiebreaker")
+		var value struct{ Released map[string]int64 }
+		if err != nil || len(r.Kvs) == 0 || json.Unmarshal(r.Kvs[0].Value, &value) != nil {
+			return false
+		}
+		revisions := slices.Collect(maps.Values(value.Released))
+		return len(revisions) == 2 && revisions[0] == revisions[1]
+	}
+	x.Start(1, 2)
+	x.Until("no node holds the tiebreaker", released)
+	x.Kill(1)
+	expect(2, "c", mqtt.Success, false)
+	x.Kill(2)
+	x.Start(1)
+	expect(1, "c", mqtt.ServerUnavailable, false)
+	x.Start(2)
+	x.Until("node 2 has released the tiebreaker", released)
+	expect(1, "c", mqtt.Success, true)
+	x.Kill(2)
+	expect(1, "other", mqtt.Success, false)
 }
 
 // TestAcceptance_ClusterCertificates: nodes authenticate each other by certificates, and read new
