@@ -9,6 +9,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/router"
+	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store/memstore"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/internal/local"
@@ -19,7 +20,7 @@ import (
 
 func open(t *testing.T) (*local.Node, *table.Table) {
 	n := local.New(local.Parts{Config: &local.Config{}, Directory: memory.NewBook(0).Open("n"), Store: memstore.New(),
-		Router: router.New(metric.NewBroker(), false, nil)})
+		Router: router.New(metric.NewBroker(), false, nil), Registry: &registry.Registry{}})
 	tab, err := table.Open(n)
 	if err != nil {
 		t.Fatal(err)
