@@ -295,6 +295,8 @@ type Progress struct {
 	Answered time.Time
 	Pinned   bool // see migration.State
 	Copying  bool // likewise
+	// HoldsShared says that Discard could lose messages for share groups, until Owner has answered.
+	HoldsShared bool
 }
 
 // Progress returns how far the migration is.
@@ -302,7 +304,7 @@ func (w *Wait) Progress() Progress {
 	s, m := w.session, w.session.migrator
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return Progress{s.wait != w, s.state.From, m.windows[s.lane(s.state.From)].answered, s.state.Pinned, s.state.Copying}
+	return Progress{s.wait != w, s.state.From, m.windows[s.lane(s.state.From)].answered, s.state.Pinned, s.state.Copying, s.holdsShared()}
 }
 
 // Follow asks the node of a newer ownership record, if the node that was asked is unreachable. That node may have failed

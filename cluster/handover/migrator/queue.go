@@ -177,6 +177,14 @@ func (w *worker) storePage(p *transfer.Page) error {
 	}
 	for _, e := range p.Entries {
 		w.batch.Add(store.Op{Kind: store.Append, Key: key, Entry: e})
+		w.noteCopied(e)
 	}
 	return w.commit()
+}
+
+// noteCopied is called for each entry of the copy of a queue.
+func (w *worker) noteCopied(e store.Entry) {
+	if e.Delivery.Share != nil {
+		w.session.locked(func() { w.session.copiedShared = true })
+	}
 }

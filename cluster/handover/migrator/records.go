@@ -124,6 +124,11 @@ func (w *worker) resume(unclaimed bool) {
 	w.route(w.session.former, w.session.subs, true)
 	switch {
 	case state.Prepared:
+		_, err := m.node.Store.Queue(w.session.key, 0, func(e store.Entry) bool {
+			w.noteCopied(e)
+			return true
+		})
+		w.report(err)
 		rec, _ := w.migrations.Record(w.session.key)
 		w.session.client = w.migrations.ResumeArrival(w.session.key, reserved, w.session)
 		if w.session.client != nil {

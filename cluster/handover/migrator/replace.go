@@ -15,12 +15,12 @@ import (
 )
 
 // Discard ends the wait without a session and without the consent of the owner, for a client that needs nothing of its
-// session. It calls done before. It does nothing if another node is asked by now.
+// session. It calls done before. It does nothing if another node is asked by now, or with Progress.HoldsShared.
 func (w *Wait) Discard(owner membership.Node, done func()) {
 	s, m := w.session, w.session.migrator
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if s.wait != w || s.state.From != owner {
+	if s.wait != w || s.state.From != owner || s.holdsShared() {
 		return
 	}
 	if s.state.Left {

@@ -32,6 +32,7 @@ type session struct {
 	working      bool  // a goroutine carries out steps
 	wait         *Wait // nil = no connection waits
 	arriving     bool  // the registry's session is on its way here
+	copiedShared bool  // the last copy of its queue to this node has messages for share groups
 	reportedBusy bool  // the registry was told that the session is busy
 	subscribed   bool  // a step for changed subscriptions is pending
 	failed       bool  // a commit of a step has failed
@@ -160,6 +161,10 @@ func (s *session) follow() {
 func (s *session) busy() bool {
 	return s.state.Wanted || s.state.Left || s.replacing > 0 || s.wait != nil || s.migrator.admitted[s.name] != nil
 }
+
+// holdsShared reports whether the copy of an arriving session may be the only one of messages for share groups. Only the old
+// owner knows whether it has deleted its own, so they can be neither dropped nor passed on. Called with the lock held.
+func (s *session) holdsShared() bool { return s.state.Prepared && s.copiedShared }
 
 // worker carries out the steps of a session, one after the other.
 type worker struct {

@@ -20,6 +20,9 @@
 //	the owner has replicas           the client waits for the failover; if that is late, its connection is closed
 //	it has none                      the client is refused until the owner is back or removed
 //
+// A clean start fences no session whose messages for share groups may be only in the copy of an undecided migration. It waits
+// like a client that resumes.
+//
 // A refusal is a CONNACK with Server unavailable. No migration begins for a client that has given up.
 //
 // Spec: MQTT 5.0 §3.1.4.

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest"
@@ -149,6 +150,34 @@ func TestFence_OldOwnerCrashes(t *testing.T) {
 			scenario.Converge(x)
 			scenario.ExpectNewSession(t, x.Node(1))
 			scenario.Converge(x)
+		})
+	}
+}
+
+// TestFence_CopyHasSharedMessages: the old owner falls silent as it deletes its queue. A clean start must not delete the other
+// copy, whose messages belong to a share group.
+func TestFence_CopyHasSharedMessages(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var at scenario.Trap
+			x := clustertest.Open(t, 3, clustertest.Options{Disk: at.Disk, Latency: time.Millisecond})
+			c := scenario.ExpectNewSession(t, x.Node(1), "$share/g/a")
+			scenario.Publish(t, scenario.Publisher(x, 3), mqtt.AtLeastOnce)
+			brokertest.Next[*packet.Publish](c) // and does not acknowledge it
+			other := scenario.Reconnect(t, x.Node(3), scenario.Persistent("other"))
+			other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+
+			at.OnRelease("c", func() { x.Cut(1, 2) })
+			x.Node(2).TryConnect(scenario.CleanStart)
+			if restarts {
+				x.Node(2).Kill()
+				x.Node(2).Start()
+				x.Node(2).TryConnect(scenario.CleanStart)
+			}
+			x.Heal()
+			scenario.Sleep(15 * time.Second)
+			scenario.Reconnect(t, x.Node(2), scenario.CleanStart)
+			scenario.Expect(t, other, "x")
 		})
 	}
 }

@@ -34,13 +34,14 @@ func (reg *registration) abandoned() bool {
 	return reg.conn != nil && reg.conn.Gone != nil && time.Since(reg.began) > leastWait && reg.conn.Gone()
 }
 
-// await decides what happens if the owner of a session does not answer, see the package's documentation. discards says
+// await decides what happens if the owner of a session does not answer, see the package's documentation. startsEmpty says
 // that the client needs nothing of the session.
-func (s *Sessions) await(reg *registration, w *migrator.Wait, discards bool) {
+func (s *Sessions) await(reg *registration, w *migrator.Wait, startsEmpty bool) {
 	w.Follow()
 	p := w.Progress()
+	discards := startsEmpty && !p.HoldsShared
 	again := func(d time.Duration) {
-		time.AfterFunc(d, func() { s.Node.Go(func() { s.await(reg, w, discards) }) })
+		time.AfterFunc(d, func() { s.Node.Go(func() { s.await(reg, w, startsEmpty) }) })
 	}
 	_, member := s.Node.Directory.View().Member(p.Owner)
 	switch left := time.Until(s.deadline(reg, p, discards)); {
