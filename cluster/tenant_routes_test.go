@@ -60,11 +60,15 @@ func TestTenants_MigrationTakesTurns(t *testing.T) {
 				filters[i] = prefix + filters[i]
 			}
 			acme.sub.Subscribe(mqtt.AtLeastOnce, filters...)
-			account := x.Node(1).Tenants.Of("acme")
+			records, account := poolOf(x.Node(2), "cluster_records"), x.Node(1).Tenants.Of("acme")
+			before := records.UsedIn("acme")
 			account.Uncommitted.Add(8 << 20)
 			c := scenario.SendConnect(t, x.Node(1), scenario.Persistent("acme-c"))
 			if scenario.Sleep(time.Second); x.Node(2).Cluster.Migrating() == 0 {
 				t.Errorf("%q: the migration has not waited", prefix)
+			}
+			if now := records.UsedIn("acme"); now > before*5/4 {
+				t.Errorf("%q: the records have grown from %d to %d bytes", prefix, before, now)
 			}
 			account.Uncommitted.Add(-8 << 20)
 			if !brokertest.Next[*packet.Connack](c).SessionPresent {
