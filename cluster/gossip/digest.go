@@ -41,6 +41,7 @@ func (t *Table) Tick(now time.Time) time.Time {
 		if complete {
 			t.forget(now, l, s)
 		}
+		s.lastTombs = len(s.tombs)
 	}
 	if nodes := slices.Sorted(maps.Keys(t.peers)); len(nodes) > 0 {
 		p := t.peers[nodes[t.c.Rand.IntN(len(nodes))]]

@@ -41,6 +41,10 @@ func (t *Table) lastIncarnation(l Log) uint32 {
 	return last.Incarnation()
 }
 
+// forgetPerTick is by how many tombstones a log shrinks at most in one Tick. Millions can become due at once when a member
+// returns, and the caller holds a lock that each CONNECT needs.
+const forgetPerTick = 1 << 15
+
 // forget removes the deletions and withdrawals of a log that every member is
 // known to hold. The table must be complete.
 func (t *Table) forget(now time.Time, l Log, s *logState) {
@@ -57,7 +61,7 @@ func (t *Table) forget(now time.Time, l Log, s *logState) {
 		}
 	}
 	n := 0
-	for ; n < len(s.tombs) && s.tombs[n].seq <= passed; n++ {
+	for stay := max(0, s.lastTombs-forgetPerTick); n < len(s.tombs)-stay && s.tombs[n].seq <= passed; n++ {
 		x := s.tombs[n]
 		r, ok := t.st.Get(l, x.kind, x.key)
 		if !ok || r.Seq != x.seq {

@@ -3,6 +3,7 @@ package gossip
 import (
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 )
@@ -66,4 +67,28 @@ func TestGrowth_RepeatedDeletion(t *testing.T) {
 	if _, tombs := count(table); tombs == 0 || tombs > 100 {
 		t.Errorf("%d tombstones", tombs)
 	}
+}
+
+// TestGrowth_ForgettingIsPaced: tombstones that have added up are forgotten in parts, and faster than new ones come.
+func TestGrowth_ForgettingIsPaced(t *testing.T) {
+	now, keys := time.Unix(1e9, 0), 0
+	table := New(now, Config{Self: 1, Incarnation: 1, Rand: rand.New(rand.NewPCG(1, 2)), ForgetAfter: time.Hour}, &Memory{})
+	step := func(deletions, want int) {
+		t.Helper()
+		for range deletions {
+			keys++
+			table.Delete(true, 1, strconv.Itoa(keys), Stamp{})
+		}
+		now = table.Tick(now)
+		if _, tombs := count(table); tombs != want {
+			t.Fatalf("%d tombstones, want %d", tombs, want)
+		}
+	}
+	table.Members(now, []Node{1, 2})
+	now = table.Tick(now)
+	step(3*forgetPerTick, 3*forgetPerTick)
+	table.Members(now, []Node{1})
+	step(0, 2*forgetPerTick)
+	step(2*forgetPerTick, forgetPerTick)
+	step(0, 0)
 }

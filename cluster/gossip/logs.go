@@ -15,6 +15,8 @@ type logState struct {
 	tombs  []tomb // deletions and withdrawals, by number
 	pruned int    // length of tombs after the last call of pruneTombs
 	reset  *reset // set while the log is sent from its beginning
+	// lastTombs is the length of tombs after the last Tick.
+	lastTombs int
 	// behind is Have + 1 at the writer's last digest, so that 0 is none.
 	behind Seq
 	asked  time.Time
@@ -55,6 +57,7 @@ func (t *Table) load(l Log, m Marks) {
 		}
 		return true
 	})
+	s.lastTombs = len(s.tombs)
 }
 
 func (t *Table) log(l Log) *logState {
