@@ -72,7 +72,7 @@ func (r *running) report(ctx context.Context) {
 		}
 		var expiry <-chan time.Time
 		if next != math.MaxInt64 {
-			expiry = time.After(time.Until(time.Unix(next, 0)))
+			expiry = time.After(min(time.Until(time.Unix(next, 0)), time.Minute)) // timers do not follow changes of the clock
 		}
 		select {
 		case <-ctx.Done():

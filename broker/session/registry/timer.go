@@ -106,13 +106,17 @@ func (t *timers) remove(x *timer) {
 	t.mu.Unlock()
 }
 
+// clockCheck is the longest time between two looks at the heap. The due times of restored sessions are dates, and a Go timer does
+// not notice that the clock is set.
+const clockCheck = time.Minute
+
 // scheduleWake sets the wake-up time to the first entry of the heap. Called with timers.mu held.
 func (r *Registry) scheduleWake() {
 	t := &r.timers
 	if t.closed || t.held || len(t.heap) == 0 {
 		return
 	}
-	d := max(0, time.Until(t.heap[0].due), time.Until(t.notBefore))
+	d := min(max(0, time.Until(t.heap[0].due), time.Until(t.notBefore)), clockCheck)
 	if t.wake == nil {
 		t.wake = time.AfterFunc(d, r.runDue)
 		return
