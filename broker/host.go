@@ -197,7 +197,7 @@ func (h *Host) Reauthorize(username string, key mqtt.SessionKey) {
 }
 
 // Disconnect closes the connection of a client of this node, and with cleanup also deletes its session. It reports
-// whether the client exists.
+// whether it has done so. A session on its way to or from another node is not found.
 func (h *Host) Disconnect(key mqtt.SessionKey, cleanup bool) bool {
 	return h.broker.core.Registry.Disconnect(time.Now(), key, mqtt.AdministrativeAction, cleanup)
 }

@@ -445,7 +445,7 @@ func (r *Registry) commit(b *store.Batch, done func(error)) {
 }
 
 // Disconnect closes the client's connection, if there is one, and with cleanup ends its session. It
-// reports whether there was a connection or session to end.
+// reports whether there was a connection or session to end. An offline session that is migrating does not count.
 func (r *Registry) Disconnect(now time.Time, key mqtt.SessionKey, code mqtt.ReasonCode, cleanup bool) bool {
 	return r.disconnect(now, key, nil, code, cleanup, nil)
 }
@@ -486,7 +486,7 @@ func (r *Registry) disconnect(now time.Time, key mqtt.SessionKey, only func(*Cli
 	var work followUp
 	var b store.Batch
 	c.Lock()
-	if c.dead || c.conn == nil && !cleanup || c.arriving() || only != nil && !only(c) {
+	if c.dead || c.conn == nil && (!cleanup || c.migratingLocked()) || only != nil && !only(c) {
 		c.Unlock()
 		return false
 	}

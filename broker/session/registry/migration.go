@@ -21,7 +21,7 @@ type Transit interface {
 	AcceptsDelivery(m *mqtt.Message, d mqtt.Delivery) bool
 	// Queued is called for each message that the session has taken.
 	Queued(it mqtt.Queued)
-	// Busy reports whether a client waits for the session, here or at another node. It must not end meanwhile.
+	// Busy reports whether the session is changing its owner, or a client waits for it at any node. It must not end meanwhile.
 	Busy() bool
 	// Ended is called when the session has ended. fresh is set if the client has started a new one.
 	Ended(fresh bool)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
@@ -150,5 +151,53 @@ func TestMigration_PassesOnOnlyWhatCounts(t *testing.T) {
 		if n := logged.Load(); n > 1 {
 			t.Errorf("link logs have taken %d entries for one message", n)
 		}
+	})
+}
+
+// TestMigration_ExpiresOnArrival: the client has given up, and its session is overdue when it arrives. All nodes forget it.
+func TestMigration_ExpiresOnArrival(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var at scenario.Trap
+		x := clustertest.Open(t, 3, clustertest.Options{Disk: at.Disk, Latency: time.Millisecond})
+		p := scenario.Persistent("c")
+		p.SessionExpiry = 1
+		c, _ := x.Node(1).Connect(p)
+		c.Subscribe(mqtt.AtLeastOnce, "a")
+		scenario.Converge(x)
+		// The expiry timer must not act while the new owner publishes the subscriptions.
+		r := x.Node(2).Broker.Registry
+		subscribe, busy := r.Subscribe, make(chan bool, 1)
+		r.Subscribe = func(c *registry.Client, sub mqtt.Subscription) {
+			busy <- c.Migrating()
+			subscribe(c, sub)
+		}
+		at.OnRelease("c", func() { x.Cut(1, 2) })
+		if _, ack := x.Node(2).Connect(p); ack.Code != mqtt.ServerUnavailable {
+			t.Fatalf("got %+v", ack)
+		}
+		x.Heal()
+		if !<-busy {
+			t.Error("the session can end before its new owner has claimed it")
+		}
+		scenario.ExpectAtRest(t, x, 3)
+		if r.Get(mqtt.SessionKey{ClientID: "c"}) != nil {
+			t.Error("the session has not expired")
+		}
+	})
+}
+
+// TestMigration_PluginDeletesSession: a deletion that the other node's copy could survive is not reported as done.
+func TestMigration_PluginDeletesSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var at scenario.Trap
+		x := clustertest.Open(t, 3, clustertest.Options{Failover: scenario.ShortFailover, Disk: at.Disk})
+		scenario.ConnectPair(x, 1, 3)
+		at.OnPrepare("c", func() {
+			if x.Node(1).Broker.Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "c"}, mqtt.AdministrativeAction, true) {
+				t.Error("the session was deleted")
+			}
+		})
+		scenario.ExpectResumed(t, x.Node(2))
+		scenario.ExpectAtRest(t, x, 3)
 	})
 }

@@ -157,9 +157,10 @@ func (s *session) follow() {
 	}
 }
 
-// busy reports whether a client waits for the session, or it has left. Called with the lock held.
+// busy reports whether the session must not end: a client waits for it, it has left, or this node has yet to claim it.
+// Called with the lock held.
 func (s *session) busy() bool {
-	return s.state.Wanted || s.state.Left || s.replacing > 0 || s.wait != nil || s.migrator.admitted[s.name] != nil
+	return s.frozen() || s.wait != nil || s.migrator.admitted[s.name] != nil
 }
 
 // holdsShared reports whether the copy of an arriving session may be the only one of messages for share groups. Only the old
