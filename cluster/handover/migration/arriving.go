@@ -64,6 +64,12 @@ func (m *Machine) Redirect(client string, owner Node) []Effect {
 	return m.done(s)
 }
 
+// Asks reports whether a migration to this node is still wanted.
+func (m *Machine) Asks(client string, id uint64) bool {
+	s := m.sessions[client]
+	return s != nil && s.Arrival != nil && s.Arrival.ID == id
+}
+
 // ask begins a migration, or restarts it.
 func (m *Machine) ask(s *session, owner, asked Node) {
 	m.drop(s)
@@ -80,9 +86,12 @@ func (m *Machine) ask(s *session, owner, asked Node) {
 }
 
 // answered takes what the old owner answers.
-func (m *Machine) answered(s *session, x *Message) {
+func (m *Machine) answered(s *session, from Node, x *Message) {
 	a := s.Arrival
 	if a == nil || a.ID != x.ID {
+		if x.Type == Ready { // the first Cancel may have had no link, and the owner would hold the session for ever
+			m.send(s, from, Message{Type: Cancel, ID: x.ID})
+		}
 		return
 	}
 	switch x.Type {

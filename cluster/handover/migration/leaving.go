@@ -46,7 +46,7 @@ func (m *Machine) Receive(from Node, x *Message) []Effect {
 			m.save(s, Save)
 		}
 	default:
-		m.answered(s, x)
+		m.answered(s, from, x)
 	}
 	return m.done(s)
 }

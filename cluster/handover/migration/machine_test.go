@@ -40,6 +40,9 @@ func TestStale(t *testing.T) {
 	if got := m.Receive(2, &Message{Type: Forget, Client: "c", ID: 5}); len(got) != 0 {
 		t.Errorf("Forget: got %+v", got)
 	}
+	if e := find(m.Receive(2, &Message{Type: Ready, Client: "c", ID: 5}), Send, Cancel); e == nil || e.To != 2 || e.Message.ID != 5 {
+		t.Errorf("Ready: got %+v, want Cancel", e)
+	}
 }
 
 // TestAsk_Undecided: a node that does not know yet whether it gets the session has other nodes wait. The latest of them

@@ -13,56 +13,77 @@ import (
 	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
-// answer ends the wait of the client's connection, after the commit.
-func (w *worker) answer(err error) {
+// describeAsk sets the payload and Number of an Ask. It returns false if the migration has ended while the step waited: the
+// Ask would close a newer connection of the client.
+func (w *worker) describeAsk(msg *migration.Message, p *migration.Payload) (wanted bool) {
+	msg.Number = uint64(w.migrator.table.Clock(time.Now()))
+	w.session.locked(func() {
+		wanted = w.migrator.machine.Asks(msg.Client, msg.ID)
+		if w.session.wait != nil {
+			p.Waited = time.Since(w.session.wait.began)
+		}
+	})
+	return wanted
+}
+
+// answer ends a wait after the commit, unless it is nil or has ended. What was decided for one connection does not hold for
+// the client's next one.
+func (w *worker) answer(wait *Wait, err error) {
 	if failed := w.commit(); err == nil {
 		err = failed
 	}
-	var wait *Wait
+	var waits bool
 	w.session.locked(func() {
-		wait, w.session.wait = w.session.wait, nil
-		if wait != nil && err == nil {
+		waits = wait != nil && wait == w.session.wait
+		if waits {
+			w.session.wait = nil
+		}
+		if waits && err == nil {
 			w.migrator.admitted[w.session.name] = make(chan struct{})
 		}
 	})
-	if wait != nil {
+	if waits {
 		wait.then(err)
 	}
 }
 
 // admit gives the client its session. If that was replaced meanwhile, it asks for the replacement.
-func (w *worker) admit() {
+func (w *worker) admit(wait *Wait) {
 	var replaced bool
 	w.session.locked(func() { replaced = w.session.replacing > 0 })
 	if replaced {
-		w.absent(w.migrator.node.Self)
+		w.absent(wait, w.migrator.node.Self)
 	} else {
-		w.answer(nil)
+		w.answer(wait, nil)
 	}
 }
 
 // fail ends a migration that this node cannot complete, and refuses the client.
 func (w *worker) fail(err error) {
-	w.migrator.event(w.session.name, func(machine *migration.Machine) []migration.Effect { return machine.Cancel(w.session.name) })
-	w.answer(err)
+	var wait *Wait
+	w.migrator.event(w.session.name, func(machine *migration.Machine) []migration.Effect {
+		wait = w.session.wait
+		return machine.Cancel(w.session.name)
+	})
+	w.answer(wait, err)
 }
 
 // absent asks the next node, if one has claimed a session that the last one does not know. Else there is no session.
 // Each ownership record is followed once: its node may name the last one again.
-func (w *worker) absent(asked membership.Node) {
+func (w *worker) absent(wait *Wait, asked membership.Node) {
 	m, again := w.migrator, false
 	c := m.table.Lookup(w.session.name)
 	if owner := m.Owner(c); owner != 0 && owner != asked {
 		w.session.locked(func() {
-			again = w.session.wait != nil && w.session.wait.followed != c.Stamp
+			again = wait != nil && wait == w.session.wait && wait.followed != c.Stamp
 			if again {
-				w.session.wait.followed = c.Stamp
+				wait.followed = c.Stamp
 				m.applyEffects(w.session.name, m.machine.Connect(w.session.name, owner))
 			}
 		})
 	}
 	if !again {
-		w.answer(nil)
+		w.answer(wait, nil)
 	}
 }
 
@@ -156,7 +177,7 @@ func (w *worker) own() {
 	w.migrator.node.Log.Debug("cluster: a session has migrated to this node", "client_id", w.session.key.ClientID)
 	w.forgetDecisions()
 	if err := w.endArrival(); err != nil {
-		w.answer(err)
+		w.fail(err)
 		return
 	}
 	w.openBacklog()

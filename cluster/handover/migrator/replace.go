@@ -32,7 +32,7 @@ func (w *Wait) Discard(owner membership.Node, done func()) {
 		x.cancelArrival()
 		done()
 		x.session.locked(func() { s.replacing-- })
-		x.answer(nil)
+		x.answer(w, nil)
 	}})
 	m.applyEffects(s.name, m.machine.Discard(s.name))
 }

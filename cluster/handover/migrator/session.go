@@ -81,6 +81,7 @@ type step struct {
 	*migration.Effect        // nil if do is set
 	record            []byte // of an entry; nil = it is deleted
 	do                func(w *worker)
+	wait              *Wait // that of the session when the step was added
 }
 
 // add adds the step for an effect. Called with the lock held.
@@ -112,6 +113,7 @@ func (s *session) add(e *migration.Effect) {
 
 // push adds a step. Called with the lock held.
 func (s *session) push(st step) {
+	st.wait = s.wait
 	s.steps = append(s.steps, &st)
 	if !s.working {
 		s.working = true
@@ -269,11 +271,11 @@ func (w *worker) execute(st *step) {
 	case migration.Own:
 		w.own()
 	case migration.Admit:
-		w.admit()
+		w.admit(st.wait)
 	case migration.Refuse:
-		w.answer(ErrNewer)
+		w.answer(st.wait, ErrNewer)
 	case migration.Absent:
-		w.absent(st.To)
+		w.absent(st.wait, st.To)
 	case migration.Timer:
 		m, name := w.migrator, w.session.name
 		time.AfterFunc(time.Second, func() {
@@ -316,12 +318,9 @@ func (w *worker) send(st *step) {
 		w.fetch(st.To, msg.ID)
 		return
 	case msg.Type == migration.Ask:
-		msg.Number = uint64(m.table.Clock(time.Now()))
-		w.session.locked(func() {
-			if w.session.wait != nil {
-				p.Waited = time.Since(w.session.wait.began)
-			}
-		})
+		if !w.describeAsk(msg, &p) {
+			return
+		}
 	case msg.Type == migration.Ready:
 		m.FlushWills(w.session.name)
 		if !w.describe(msg, &p) {
