@@ -13,14 +13,17 @@ import (
 	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
-// describeAsk sets the payload and Number of an Ask. It returns false if the migration has ended while the step waited: the
-// Ask would close a newer connection of the client.
+// describeAsk sets the payload and Number of an Ask. It returns false if no connection waits for that migration any
+// longer: the Ask would close a newer connection of the client.
 func (w *worker) describeAsk(msg *migration.Message, p *migration.Payload) (wanted bool) {
 	msg.Number = uint64(w.migrator.table.Clock(time.Now()))
 	w.session.locked(func() {
 		wanted = w.migrator.machine.Asks(msg.Client, msg.ID)
 		if w.session.wait != nil {
 			p.Waited = time.Since(w.session.wait.began)
+		} else if wanted { // a prepared migration has restarted without its client
+			wanted = false
+			w.migrator.applyEffects(msg.Client, w.migrator.machine.Cancel(msg.Client))
 		}
 	})
 	return wanted

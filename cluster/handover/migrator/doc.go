@@ -20,7 +20,7 @@
 //
 // Migrator.mu guards the state machine. It may be taken while the lock of a client or of the table is held, never the
 // other way round. One goroutine for each session carries out its effects in order, without a lock. So the state
-// machine may be ahead of what has been done, by several connections if the disk stalls. A step answers only the connection
+// machine may be ahead of what has been done, by several connections if the disk stalls. A step admits only the connection
 // for which it was added.
 //
 // # Store

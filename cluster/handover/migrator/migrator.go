@@ -251,6 +251,7 @@ type Wait struct {
 	then     func(error)
 	began    time.Time
 	resumes  bool
+	bypassed bool
 	named    membership.Node // the owner that Connect or Follow has last asked
 	followed gossip.Stamp    // of the last ownership record that absent has followed
 }

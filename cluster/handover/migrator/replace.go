@@ -1,6 +1,7 @@
 package migrator
 
 import (
+	"errors"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -12,29 +13,73 @@ import (
 	"github.com/lunemq/lunemq/cluster/handover/migration"
 	"github.com/lunemq/lunemq/cluster/handover/transfer"
 	"github.com/lunemq/lunemq/cluster/membership"
+	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
-// Discard ends the wait without a session and without the consent of the owner, for a client that needs nothing of its
+// Bypass ends the wait without a session and without the consent of the owner, for a client that needs nothing of its
 // session. It calls done before. It does nothing if another node is asked by now, or with Progress.HoldsShared.
-func (w *Wait) Discard(owner membership.Node, done func()) {
+//
+// The client may still be refused. So unless the session is volatile, this node keeps its copy and its forwarding until Discard.
+func (w *Wait) Bypass(owner membership.Node, volatile bool, done func()) {
 	s, m := w.session, w.session.migrator
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if s.wait != w || s.state.From != owner || s.holdsShared() {
+	if s.wait != w || w.bypassed || s.state.From != owner || s.holdsShared() {
 		return
 	}
+	w.bypassed = true
+	if volatile {
+		s.discard()
+	} else {
+		m.applyEffects(s.name, m.machine.Cancel(s.name))
+	}
+	s.push(step{do: func(x *worker) {
+		done()
+		x.answer(w, nil)
+	}})
+}
+
+var errArrived = errors.New("cluster: the session has changed its owner during a clean start; the client can retry")
+
+// Discard deletes what this node has of a session after Wait.Bypass. wait blocks until that is done, or the node stops.
+// Discard fails, and changes nothing, if the session has arrived meanwhile.
+//
+// The caller holds the table's lock, and writes the fence before it releases that. The fence is committed first.
+func (m *Migrator) Discard(client string) (wait func(), err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := m.get(client)
+	if m.machine.Owns(client) || s.replacing > 0 {
+		return nil, errArrived
+	}
+	done := make(chan struct{})
+	s.push(step{do: func(*worker) { m.table.Publish() }})
+	s.discard()
+	s.push(step{do: func(w *worker) {
+		_ = w.commit()
+		close(done)
+	}})
+	return func() {
+		select {
+		case <-done:
+		case <-m.node.Context.Done():
+		}
+	}, nil
+}
+
+// discard adds the steps that end the forwarding for a session, and delete its copy. Called with the lock held.
+func (s *session) discard() {
 	if s.state.Left {
 		s.abandonFormer()
 	}
 	s.state.Copying = false // so that follow does not cancel the arrival
 	s.replacing++
-	s.push(step{do: func(x *worker) {
-		x.cancelArrival()
-		done()
-		x.session.locked(func() { s.replacing-- })
-		x.answer(w, nil)
+	s.push(step{do: func(w *worker) {
+		w.setRecord(format.Migration, nil) // with the copy, or a restart would wait for a session that is not in the store
+		w.cancelArrival()
+		s.locked(func() { s.replacing-- })
 	}})
-	m.applyEffects(s.name, m.machine.Discard(s.name))
+	s.migrator.applyEffects(s.name, s.migrator.machine.Discard(s.name))
 }
 
 // watch finds sessions that are here, or were, and that another node has replaced. Called with the table's lock held.

@@ -44,9 +44,20 @@ func (s *Sessions) fence(reg *registration, then func(error)) {
 	}
 	s.Table.Lock()
 	defer s.Table.Unlock()
+	awaitDiscard := func() {}
+	if reg.bypassed {
+		var err error
+		if awaitDiscard, err = s.Migrator.Discard(reg.name); err != nil {
+			s.Table.Later(func() { then(err) })
+			return
+		}
+	}
 	epoch := max(reg.epoch, s.Table.Ownership(reg.name).Stamp.Epoch+1)
 	s.Table.Delete(true, table.Session, reg.name, s.Table.Stamp(epoch+table.GenerationStep))
-	reg.fenced = func() { then(nil) }
+	reg.fenced = func(noQuorum error) {
+		awaitDiscard()
+		then(noQuorum)
+	}
 	s.joinRound(reg)
 }
 
@@ -83,8 +94,8 @@ func (s *Sessions) runRounds() {
 // decide continues a registration after the round of its claim. Any two quorums share a node, so of two nodes that claim a
 // session, at least one now has the other's claim or ownership record. Called with the table's lock held.
 func (s *Sessions) decide(reg *registration, noQuorum error) {
-	if reg.fenced != nil { // a quorum has answered before, and the fence cannot be undone
-		s.Table.Later(reg.fenced)
+	if reg.fenced != nil { // a fence cannot be undone, so without a quorum the client gets no CONNACK at all
+		go reg.fenced(noQuorum)
 		return
 	}
 	c, rival := s.Table.Ownership(reg.name), s.rival(reg.name)

@@ -70,8 +70,10 @@ type registration struct {
 	cut time.Time
 	// discarded is set if the client begins a new session without the consent of the owner.
 	discarded bool
-	// fenced is called after the round that commits the deletion of the old session; nil = there is none.
-	fenced func()
+	// bypassed is set if that is because the owner has not answered, see migrator.Wait.Bypass.
+	bypassed bool
+	// fenced gets the result of the round that commits the deletion of the old session; nil = there is none.
+	fenced func(error)
 }
 
 // New returns Sessions as a source and watcher of the table.
@@ -145,7 +147,7 @@ func (s *Sessions) send(x *ownership.Send) {
 func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 	reg.epoch = a.Epoch
 	c := s.Table.Ownership(reg.name)
-	reg.known, reg.discarded = c.Stamp, false
+	reg.known, reg.discarded, reg.bypassed = c.Stamp, false, false
 	if c.Node != a.Owner { // the coordinator knows a later ownership record
 		c = table.Ownership{Node: a.Owner}
 	}

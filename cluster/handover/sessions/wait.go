@@ -64,7 +64,7 @@ func (s *Sessions) await(reg *registration, w *migrator.Wait, startsEmpty bool) 
 				err = s.refusal(reg, p)
 			case s.willWaits(reg, p.Owner):
 			case reg.volatile || s.Recovery.CheckQuorum(p.Owner, !s.Lease.Required()) == nil:
-				w.Discard(p.Owner, func() { reg.discarded = true })
+				w.Bypass(p.Owner, reg.volatile, func() { reg.discarded, reg.bypassed = true, true })
 			case s.Recovery.Probe(p.Owner) != recovery.Direct:
 				err = s.unreachable(p.Owner, "a clean start needs that node or a quorum")
 			}

@@ -1,0 +1,181 @@
+package migrator_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
+)
+
+func withAndWithoutLeases(t *testing.T, f func(t *testing.T, x *clustertest.Nodes, at *scenario.Trap), set ...string) {
+	for _, d := range []time.Duration{0, 5 * time.Second} {
+		t.Run(fmt.Sprint("leases=", d > 0), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var at scenario.Trap
+				x := clustertest.Open(t, 3, clustertest.Options{Disk: at.Disk, Latency: time.Millisecond, Failover: d, FailoverAfter: d, Set: set})
+				scenario.Sleep(d)
+				f(t, x, &at)
+			})
+		})
+	}
+}
+
+func expectRefusal(t *testing.T, n *clustertest.Node, p packet.Connect) {
+	t.Helper()
+	if _, ack := n.TryConnect(p); ack != nil && !ack.Code.IsError() {
+		t.Fatalf("got %+v", ack)
+	}
+}
+
+// TestRefused_MigrationDoesNotRestart: a prepared migration whose client was refused does not close its next connection.
+func TestRefused_MigrationDoesNotRestart(t *testing.T) {
+	withAndWithoutLeases(t, func(t *testing.T, x *clustertest.Nodes, at *scenario.Trap) {
+		_, pub := scenario.ConnectPair(x, 1, 3)
+		at.OnPrepare("c", func() { scenario.CutLink(x, 1, 2) })
+		expectRefusal(t, x.Node(2), scenario.Persistent("c"))
+		c := scenario.ExpectResumed(t, x.Node(1))
+		scenario.Sleep(time.Minute)
+		x.Heal()
+		scenario.Converge(x)
+		scenario.PublishEach(t, pub, "x")
+		scenario.Expect(t, c, "x")
+		scenario.ExpectAtRest(t, x, 3)
+	})
+}
+
+// noRoom refuses a client after the cluster has admitted it.
+type noRoom struct{}
+
+func (noRoom) MayAddRecord(string) error        { return nil }
+func (noRoom) MayConnect(mqtt.SessionKey) error { return errors.New("no room") }
+
+// TestRefused_CleanStartKeepsCopy: the copy of a session that its silent owner has released is the only one.
+func TestRefused_CleanStartKeepsCopy(t *testing.T) {
+	for _, clean := range []bool{false, true} {
+		t.Run(fmt.Sprint("clean=", clean), func(t *testing.T) {
+			withAndWithoutLeases(t, func(t *testing.T, x *clustertest.Nodes, at *scenario.Trap) {
+				c, pub := scenario.ConnectPair(x, 1, 2)
+				c.Close()
+				scenario.Quiesce()
+				scenario.PublishEach(t, pub, "x")
+				scenario.Quiesce()
+				at.OnRelease("c", func() { x.Cut(1, 2) })
+				p := scenario.Persistent("c")
+				p.CleanStart = clean
+				x.Node(2).Registry.ClusterShares = noRoom{}
+				expectRefusal(t, x.Node(2), p)
+				x.Heal()
+				scenario.Sleep(15 * time.Second)
+				scenario.Converge(x)
+				scenario.Expect(t, scenario.ExpectResumed(t, x.Node(3)), "x")
+			})
+		})
+	}
+}
+
+// TestRefused_CleanStartKeepsForwarding: an earlier owner still forwards the messages of the session that has survived.
+func TestRefused_CleanStartKeepsForwarding(t *testing.T) {
+	for _, clean := range []bool{false, true} {
+		t.Run(fmt.Sprint("clean=", clean), func(t *testing.T) {
+			withAndWithoutLeases(t, func(t *testing.T, x *clustertest.Nodes, at *scenario.Trap) {
+				_, pub := scenario.ConnectPair(x, 1, 3)
+				scenario.CutLink(x, 2, 3) // node 3 cannot switch
+				scenario.ExpectResumed(t, x.Node(2))
+				scenario.Quiesce()
+				x.Node(2).Kill()
+				x.Heal()
+				scenario.Publisher(x, 1) // node 1 is full
+				scenario.Quiesce()
+				if clean {
+					expectRefusal(t, x.Node(1), scenario.CleanStart)
+				}
+				scenario.Sleep(10 * time.Second)
+				scenario.PublishEach(t, pub, "down")
+				scenario.CutLink(x, 2, 3)
+				x.Node(2).Start()
+				scenario.Sleep(15 * time.Second)
+				scenario.PublishEach(t, pub, "cut")
+				x.Heal()
+				scenario.Converge(x)
+				scenario.Sleep(time.Minute)
+				c := scenario.ExpectResumed(t, x.Node(2))
+				scenario.PublishEach(t, pub, "x")
+				scenario.Expect(t, c, "down", "cut", "x")
+				scenario.ExpectAtRest(t, x, 3)
+			}, "global_max_clients=1")
+		})
+	}
+}
+
+// TestCleanStart_CrashWhileCopyIsDeleted: the node treats the client's next session as its own.
+func TestCleanStart_CrashWhileCopyIsDeleted(t *testing.T) {
+	withAndWithoutLeases(t, func(t *testing.T, x *clustertest.Nodes, at *scenario.Trap) {
+		scenario.ConnectPair(x, 1, 3)
+		off := make(chan struct{})
+		at.OnRelease("c", func() {
+			x.Cut(1, 2)
+			at.OnPrepare("c", func() { x.Node(2).Unplug(); close(off) }) // the commit of cancelArrival is the last
+		})
+		scenario.SendConnect(t, x.Node(2), scenario.CleanStart)
+		<-off
+		x.Node(2).Kill()
+		x.Heal()
+		x.Node(2).Start()
+		scenario.Sleep(15 * time.Second)
+		scenario.Converge(x)
+		c := scenario.Reconnect(t, x.Node(2), scenario.Persistent("c"))
+		c.Subscribe(mqtt.ExactlyOnce, "a")
+		scenario.Converge(x)
+		scenario.ExpectResumed(t, x.Node(3))
+		scenario.Sleep(time.Minute)
+		if x.Node(2).Registry.Get(mqtt.SessionKey{ClientID: "c"}) != nil {
+			t.Error("two sessions")
+		}
+		scenario.ExpectAtRest(t, x, 3)
+	})
+}
+
+// TestCleanStart_QuorumIsLost: whenever the link is cut, no old session returns after a clean start was accepted.
+func TestCleanStart_QuorumIsLost(t *testing.T) {
+	for d := 2500 * time.Microsecond; d < 4500*time.Microsecond; d += 200 * time.Microsecond {
+		t.Run(d.String(), func(t *testing.T) {
+			withAndWithoutLeases(t, func(t *testing.T, x *clustertest.Nodes, at *scenario.Trap) {
+				_, pub := scenario.ConnectPair(x, 1, 3)
+				x.Node(1).Kill()
+				scenario.Sleep(time.Second)
+				time.AfterFunc(d, func() { scenario.CutLink(x, 2, 3) })
+				p := scenario.Persistent("c")
+				p.CleanStart = true
+				c, ack := x.Node(2).TryConnect(p)
+				accepted := ack != nil && !ack.Code.IsError()
+				if accepted {
+					c.Close()
+				}
+				scenario.Sleep(10 * time.Millisecond)
+				scenario.CutLink(x, 1, 2)
+				x.Node(1).Start()
+				scenario.Sleep(15 * time.Second)
+				c, ack = x.Node(3).TryConnect(scenario.Persistent("c"))
+				if ack == nil || !ack.SessionPresent {
+					return
+				}
+				if accepted {
+					t.Error("the old session is back")
+				}
+				c.Subscribe(mqtt.ExactlyOnce, "a")
+				c.Close()
+				scenario.Quiesce()
+				scenario.PublishEach(t, pub, "x")
+				x.Heal()
+				scenario.Sleep(15 * time.Second)
+				scenario.Expect(t, scenario.Reconnect(t, x.Node(3), scenario.Persistent("c")), "x")
+			})
+		})
+	}
+}
