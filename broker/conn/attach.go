@@ -138,17 +138,17 @@ func (a *attachment) reserveSession(now time.Time) {
 	a.conn.busy++
 	a.conn.unlock(cl)
 	b.Submit(a.conn.srv.Store, a.conn.afterCommit(func(err error) {
-		a.conn.spawn(func() { a.attachReserved(time.Now(), err) })
+		a.conn.spawn(func() { a.attachReserved(time.Now(), hook.StoreOutage, err) })
 	}))
 }
 
-// attachReserved attaches the client after the commit of reserveSession, or of a fence.
-func (a *attachment) attachReserved(now time.Time, err error) {
+// attachReserved attaches the client after the commit of reserveSession, or of a fence. outage is the cause of err.
+func (a *attachment) attachReserved(now time.Time, outage hook.Outage, err error) {
 	defer a.conn.resumeInput() // undoes the busy++ before that commit
 	if err != nil {
 		a.conn.srv.Registry.Lifecycle.Release(a.reg.Tracked)
 		a.conn.srv.reportAttach(now, a, err)
-		a.conn.refuse(now, hook.Verdict{Outage: hook.StoreOutage, Reason: err.Error()})
+		a.conn.refuse(now, hook.Verdict{Outage: outage, Reason: err.Error()})
 		return
 	}
 	a.attach(now)
@@ -169,7 +169,7 @@ func (a *attachment) attach(now time.Time) {
 		a.reg.Fence = nil
 		a.conn.busy++
 		a.conn.setupMu.Unlock()
-		fence(func(err error) { a.conn.spawn(func() { a.attachReserved(time.Now(), err) }) })
+		fence(func(err error) { a.conn.spawn(func() { a.attachReserved(time.Now(), hook.ClusterOutage, err) }) })
 		return
 	}
 	a.conn.m.SetParams(a.conn.srv.params.of(a.params))

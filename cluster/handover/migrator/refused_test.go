@@ -149,7 +149,7 @@ func TestCleanStart_QuorumIsLost(t *testing.T) {
 				_, pub := scenario.ConnectPair(x, 1, 3)
 				x.Node(1).Kill()
 				scenario.Sleep(time.Second)
-				time.AfterFunc(d, func() { scenario.CutLink(x, 2, 3) })
+				go after(d, func() { scenario.CutLink(x, 2, 3) })
 				p := scenario.Persistent("c")
 				p.CleanStart = true
 				c, ack := x.Node(2).TryConnect(p)

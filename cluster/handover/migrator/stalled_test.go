@@ -9,6 +9,11 @@ import (
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
+func after(d time.Duration, f func()) {
+	scenario.Sleep(d)
+	f()
+}
+
 // stallAtCopy runs a test with the session "c" on node 1. When node 2 begins to copy it, its link to node 1 is cut, and its
 // disk stalls until resume is called.
 func stallAtCopy(t *testing.T, test func(t *testing.T, x *clustertest.Nodes, resume func())) {
@@ -49,7 +54,7 @@ func TestStalled_ObsoleteCleanStart(t *testing.T) {
 		scenario.Sleep(4 * time.Second)
 		first.Close()
 		scenario.Quiesce()
-		time.AfterFunc(time.Second, resume)
+		go after(time.Second, resume)
 		scenario.ExpectUnavailable(t, x.Node(2), scenario.Persistent("c"))
 		x.Heal()
 		scenario.Converge(x)
