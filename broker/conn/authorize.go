@@ -327,6 +327,9 @@ func (s *Server) MayPublish(ctx context.Context, chain *hook.Chain,
 	if s.exceedsProperties(q.Message) {
 		return manyProperties, nil
 	}
+	if s.exceedsRetainedTopic(q.Message) {
+		return longRetainedTopic, nil
+	}
 	if s.exceedsPayload(len(q.Message.Payload)) {
 		return largePayload, nil
 	}

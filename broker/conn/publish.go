@@ -103,7 +103,7 @@ func (in *reader) decide(now time.Time, on executor, pub *publication, input []b
 		in.sample(t, now, pub)
 	}
 	srv, m := in.conn.srv, pub.burst.Template
-	byTopic := !special(m) && !srv.Trace.On() && (len(m.Properties) == 0 || !srv.exceedsProperties(m)) &&
+	byTopic := !special(m) && !srv.Trace.On() && (len(m.Properties) == 0 || !srv.exceedsProperties(m)) && (!m.Retain || !srv.exceedsRetainedTopic(m)) &&
 		!srv.exceedsPayload(len(m.Payload)) && !in.chain.SelectsPublish(m.Topic) && in.chain.PermitsTopic(in.conn.info, m.Topic, &in.hooks)
 	if !byTopic || m.Retain {
 		m = pub.detach()

@@ -307,6 +307,14 @@ func (s *Server) exceedsProperties(m *mqtt.Message) bool {
 	return len(m.Properties) > maxTenantProperties && s.Tenants.Of(m.Mountpoint) != nil && packet.CountProperties(m.Properties) > maxTenantProperties
 }
 
+var longRetainedTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
+	Reason: fmt.Sprintf("the topic of a tenant's retained message may have %d bytes", registry.MaxTenantTopic)}
+
+// exceedsRetainedTopic reports whether a message must be refused with longRetainedTopic.
+func (s *Server) exceedsRetainedTopic(m *mqtt.Message) bool {
+	return m.Retain && len(m.Topic) > registry.MaxTenantTopic && s.Tenants.Of(m.Mountpoint) != nil
+}
+
 // tenantPasses is backoff.Logins.MaxPasses for a tenant.
 const tenantPasses = 100_000
 

@@ -32,6 +32,12 @@ const (
 // their user holds much of it.
 var ErrRoom = errors.New("registry: max_session_memory or memory_limit is nearly reached, and the sessions of this user or its tenant hold most of it: remove sessions or subscriptions of the user, or raise the limit")
 
+// MaxTenantTopic is the length in bytes of a tenant's topic filters and retained topics. They are keys in the stores of all nodes,
+// whose indexes and manifests repeat them.
+const MaxTenantTopic = 2 << 10
+
+var errLongFilter = fmt.Errorf("registry: a topic filter of a tenant may have %d bytes: use a shorter one", MaxTenantTopic)
+
 var errLongShare = fmt.Errorf("registry: a shared subscription of a tenant may have %d bytes: use a shorter share name or filter", maxTenantShare)
 
 var errManyGroups = errors.New("registry: the messages of very many share groups of the tenant are being passed to other members: subscribe again later")
@@ -97,7 +103,10 @@ func (c *Client) MaySubscribe(sent string) error {
 		err = shares.MayAddRecord(c.key.Mountpoint)
 	}
 	switch a := c.reg.Tenants.Of(c.key.Mountpoint); {
-	case a == nil || !strings.HasPrefix(sent, "$share/"):
+	case a == nil:
+	case len(sent) > MaxTenantTopic:
+		err = errLongFilter
+	case !strings.HasPrefix(sent, "$share/"):
 	case len(sent) > maxTenantShare:
 		err = errLongShare
 	case a.WaitingTasks() >= maxWaitingGroups:

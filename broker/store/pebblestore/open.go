@@ -207,6 +207,9 @@ func (s *Store) openDB(exists bool) (db *pebble.DB, err error) {
 	return openPebble(s.dir, o, s.failing)
 }
 
+// manifestBytes is the size at which a manifest is rewritten. Two are kept, so Pebble's default of 128 MB could use up min_free_disk.
+const manifestBytes = 8 << 20
+
 // openPebble opens a database so that a failure leaves no work in the background and no damage. failing is that of newScheduler.
 //
 // Pebble's Open flushes the logs, and can fail after that. It then closes its caches without waiting for the compactions and
@@ -215,7 +218,7 @@ func (s *Store) openDB(exists bool) (db *pebble.DB, err error) {
 // log of a new database, which has an older format in which damage looks like the log's end.
 func openPebble(dir string, o *pebble.Options, failing <-chan struct{}) (*pebble.DB, error) {
 	logs := &logKeeper{FS: o.FS}
-	o.FS = logs
+	o.FS, o.MaxManifestFileSize = logs, manifestBytes
 	open := func(o *pebble.Options) (*pebble.DB, *scheduler, error) {
 		s := newScheduler(failing)
 		s.held, o.Experimental.CompactionScheduler = true, s

@@ -84,7 +84,13 @@ var resources = []resource{
 	}, use: func(x *tenant) error { return x.echo(strings.Repeat("+/", 20)+"t", strings.Repeat("a/", 20)+"t") }},
 	{name: "subscriptions", exhaust: func(x *tenant) bool {
 		c := x.client()
-		return refused(5000, func(i int) error { return c.subscribe(fmt.Sprintf("%030000d", i)) })
+		return c.fillSubscriptions()
+	}},
+	{name: "long keys in the store", exhaust: func(x *tenant) bool {
+		c, longest := x.client(), strings.Repeat("x", 2048)
+		x.check(errors.Join(c.publish(longest, nil, true), c.publish(longest+"x", nil, false), c.subscribe(longest)))
+		_, will := x.connect(packet.Connect{Will: &packet.Will{Topic: longest + "x", Retain: true}})
+		return c.subscribe(longest+"x") != nil && c.publish(longest+"x", nil, true) != nil && will != nil
 	}},
 	{name: "long queues", exhaust: func(x *tenant) bool {
 		var burst []packet.Packet
@@ -606,7 +612,7 @@ var floods = []resource{
 		for round := range 2 {
 			x = x.anotherUser()
 			c := x.client()
-			refused(1000, func(i int) error { return c.subscribe(fmt.Sprintf("%030000d", i)) })
+			c.fillSubscriptions()
 			if round == 0 {
 				x.stall(20, packet.Connect{}, largePayload, mqtt.AtLeastOnce)
 			}
@@ -996,6 +1002,12 @@ func (c peer) publish(topic string, payload []byte, retain bool) error {
 }
 
 func (c peer) subscribe(filters ...string) error { return c.exchange(subscribePacket(filters...)) }
+
+// fillSubscriptions reports whether a long filter is refused, after others were accepted.
+func (c peer) fillSubscriptions() bool {
+	subscribe := func(i int) error { return c.subscribe(fmt.Sprintf("%02000d", i)) }
+	return subscribe(0) == nil && refused(75_000, subscribe)
+}
 
 func subscribePacket(filters ...string) *packet.Subscribe {
 	p := &packet.Subscribe{PacketID: 1}
