@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/shrink"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/registry"
@@ -31,6 +32,7 @@ type feedings struct {
 	active   []*feeding
 	turn     int                    // index of the subscription that sends first
 	inflight map[uint64]fedInflight // by session number, also of subscriptions that have ended
+	peak     int                    // of inflight, see shrink.Delete
 	saving   bool                   // a timer is going to store the positions
 }
 
@@ -120,7 +122,7 @@ func (fs *feedings) land(number uint64, r FeedResult) (fed bool) {
 	if !fed {
 		return false
 	}
-	delete(fs.inflight, number)
+	shrink.Delete(&fs.inflight, &fs.peak, number)
 	fs.finish(x.from, x.message, r)
 	x.from.inflight--
 	if x.from.inflight == 0 {

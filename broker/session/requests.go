@@ -1,6 +1,9 @@
 package session
 
-import "github.com/lunemq/lunemq/broker/mqtt"
+import (
+	"github.com/lunemq/lunemq/broker/limits/shrink"
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
 
 // RequestBytes returns the approximate memory of a request, which may be nil.
 func RequestBytes(r *mqtt.Request) int64 {
@@ -31,7 +34,7 @@ func (l *subscriptions) setRequest(filter string, r *mqtt.Request) {
 	more.bytes += RequestBytes(r) - RequestBytes(old)
 	switch extras := ensure(&more.extras); {
 	case r == nil:
-		delete(extras.requests, filter)
+		shrink.Delete(&extras.requests, &extras.peakRequests, filter)
 		l.releaseExtras()
 	case extras.requests == nil:
 		extras.requests = map[string]*mqtt.Request{filter: r}

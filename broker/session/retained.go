@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lunemq/lunemq/broker/limits/shrink"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -56,7 +57,7 @@ func (l *subscriptions) dropCursor(filter string) {
 		return
 	}
 	more.bytes -= c.bytes()
-	delete(more.extras.cursors, filter)
+	shrink.Delete(&more.extras.cursors, &more.extras.peakCursors, filter)
 	if len(more.extras.cursors) == 0 {
 		more.extras.cursors, more.extras.missed = nil, false
 		l.releaseExtras()

@@ -126,6 +126,8 @@ type subscriptionExtras struct {
 	cursors  map[string]*RetainedCursor // nil = none
 	requests map[string]*mqtt.Request   // see mqtt.Subscription.Requested
 	missed   bool                       // see MissedRetained
+
+	peakCursors, peakRequests int // see shrink.Delete
 }
 
 // releaseExtras frees the extras if they have become empty.
@@ -259,6 +261,7 @@ func (l *several) remove(sent string) {
 	had := l.len()
 	if l.many != nil {
 		l.many.remove(sent)
+		l.shrink()
 	}
 	if i := l.index(sent); i >= 0 {
 		last := len(l.few) - 1
@@ -267,6 +270,17 @@ func (l *several) remove(sent string) {
 	}
 	if l.len() < had {
 		l.bytes -= SubscriptionBytes(sent)
+	}
+}
+
+// shrink replaces a hash table that is mostly empty.
+func (l *several) shrink() {
+	if old := l.many; 8*old.n < len(old.slots) {
+		l.many = nil
+		l.grow(old.n)
+		for i := range old.n {
+			l.set(old.at(i).sent, old.at(i).options)
+		}
 	}
 }
 

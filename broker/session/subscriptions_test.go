@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"runtime"
 	"testing"
 
 	"github.com/lunemq/lunemq/broker/brokertest/longtest"
@@ -62,5 +63,34 @@ func TestSubscriptions_Model(t *testing.T) {
 	}
 	if !reflect.DeepEqual(st, &State{}) {
 		t.Errorf("%+v is left of a session without subscriptions", st)
+	}
+}
+
+func liveHeap() int64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.GC() // for pools
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
+
+// TestSubscriptions_Shrink: the last of many subscriptions keeps no memory of the others.
+func TestSubscriptions_Shrink(t *testing.T) {
+	const count = 50_000
+	var l subscriptions
+	before := liveHeap()
+	for i := range count {
+		l.put(fmt.Sprint(i), options{})
+		l.setCursor(fmt.Sprint(i), &RetainedCursor{})
+		l.setRequest(fmt.Sprint(i), &mqtt.Request{})
+	}
+	for i := 1; i < count; i++ {
+		l.remove(fmt.Sprint(i))
+	}
+	if kept := liveHeap() - before; kept > 200<<10 {
+		t.Errorf("%d bytes are kept", kept)
+	}
+	if sub, had := l.get("0"); !had || sub.Requested == nil || l.cursor("0") == nil {
+		t.Errorf("got %+v, %v", sub, had)
 	}
 }

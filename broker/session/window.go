@@ -134,18 +134,41 @@ func (w *window) restore(it *mqtt.Queued, id uint16, s step) *inflight {
 
 func (w *window) push(seq uint64, it *mqtt.Queued, s step) *inflight {
 	w.next = seq + 1
+	if len(w.list) == cap(w.list) {
+		w.makeRoom()
+	}
 	w.live++
 	n := len(w.list)
-	if n == cap(w.list) {
-		w.resize(max(1<<w.regrow, 2*n))
-		w.regrow = 0
-	}
 	w.list = w.list[:n+1]
 	f := &w.list[n]
 	f.seq, f.item, f.sent, f.step, f.onWire, f.decided, f.spilled = seq, *it, nil, s, false, false, false
 	f.size = int32(it.Message.Size())
 	w.bytes += int(f.size)
 	return f
+}
+
+// makeRoom sweeps or doubles a list that is full.
+func (w *window) makeRoom() {
+	if n := len(w.list); w.live < n/2 {
+		w.sweep()
+	} else {
+		w.resize(max(1<<w.regrow, 2*n))
+		w.regrow = 0
+	}
+}
+
+// shrink frees the capacity of a list that is mostly unused. Pointers into the window are invalid afterwards.
+func (w *window) shrink() {
+	if w != nil && w.live < cap(w.list)/4 {
+		w.sweep()
+		w.resize(1 << bits.Len(uint(w.live)))
+	}
+}
+
+// Shrink frees the capacity that a past burst has left in the queue and among the messages in flight. The ledger does not count it.
+func (s *State) Shrink() {
+	s.window.shrink()
+	s.Queue.Shrink()
 }
 
 // windowLists has the memory of windows that have grown or become empty.
@@ -204,8 +227,8 @@ func (w *window) done(f *inflight) {
 			w.regrow = uint8(min(bits.Len(uint(used-1)), maxRegrow))
 			w.resize(0)
 		}
-	case len(w.list) == cap(w.list) && w.live < len(w.list)/2:
-		w.sweep()
+	case cap(w.list) > 1<<maxRegrow && w.live < cap(w.list)/8:
+		w.shrink()
 	}
 }
 

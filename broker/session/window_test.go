@@ -191,3 +191,33 @@ func TestWindow_FullCircle(t *testing.T) {
 		}
 	}
 }
+
+// TestWindow_Capacity: one message that stays in flight keeps no room for those that were acknowledged.
+func TestWindow_Capacity(t *testing.T) {
+	w, it := new(window), &mqtt.Queued{Message: &mqtt.Message{}}
+	w.add(it, stepSent, false)
+	batch := func(n int) {
+		var ids []uint16
+		for range n {
+			f, _ := w.add(it, stepSent, false)
+			ids = append(ids, f.id())
+		}
+		for _, id := range ids {
+			w.done(w.find(id))
+		}
+	}
+	expect := func(when string, most int) {
+		t.Helper()
+		if cap(w.list) > most || w.len() != 1 || w.find(1) == nil {
+			t.Errorf("%s: %d messages in flight, and room for %d", when, w.len(), cap(w.list))
+		}
+	}
+	for range 10_000 {
+		batch(10)
+	}
+	expect("after small batches", 32)
+	batch(60_000)
+	expect("after a large one", 1<<maxRegrow)
+	(&State{window: w}).Shrink()
+	expect("after Shrink", 2)
+}

@@ -222,7 +222,8 @@ func (r *Burst) Message(i int) *mqtt.Message {
 }
 
 // Consecutive messages of a burst are allocated in blocks, which are freed as a whole. A block has at most
-// blockMessages messages with blockBytes bytes of payload, or one larger message.
+// blockMessages messages with blockBytes bytes of payload, or one larger message. Outside the default mountpoint it has
+// one message, because a tenant is charged only for those that it keeps.
 const (
 	blockMessages = 16
 	blockBytes    = 4 << 10
@@ -234,9 +235,12 @@ func (r *Burst) copyMessages() []*mqtt.Message {
 	template := *r.Template
 	template.Topic, template.Properties, template.ID = strings.Clone(template.Topic), bytes.Clone(template.Properties), r.ID
 	var payloads [blockMessages][]byte
-	n, size := 0, 0
+	n, size, most := 0, 0, blockMessages
+	if template.Mountpoint != "" {
+		most = 1
+	}
 	for _, p := range r.Payloads() {
-		if n == blockMessages || n > 0 && size+len(p) > blockBytes {
+		if n == most || n > 0 && size+len(p) > blockBytes {
 			list = appendBlock(list, &template, payloads[:n], size)
 			n, size = 0, 0
 		}

@@ -3,9 +3,11 @@ package packet
 import (
 	"bytes"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"weak"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
@@ -263,5 +265,18 @@ func TestTopics(t *testing.T) {
 	var list [4]string
 	if a, b := Topics(same, list[:]), Topics(alias, list[:]); a != 1 || b != 0 {
 		t.Errorf("%d topics of the same name, %d behind an alias; want 1 and 0", a, b)
+	}
+}
+
+// TestBurst_TenantKeepsNoNeighbour: a small message of a tenant does not keep the next one in memory.
+func TestBurst_TenantKeepsNoNeighbour(t *testing.T) {
+	r := &Burst{Template: &mqtt.Message{Mountpoint: "acme", Topic: "t"}}
+	r.Add("t", []byte("x"))
+	r.Add("t", make([]byte, 4000))
+	small, large := r.Message(0), weak.Make(&r.Message(1).Payload[0])
+	*r = Burst{}
+	runtime.GC()
+	if large.Value() != nil || string(small.Payload) != "x" {
+		t.Errorf("the message %q keeps its neighbour", small.Payload)
 	}
 }

@@ -2,7 +2,6 @@ package retain
 
 import (
 	"hash/maphash"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"github.com/google/btree"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/shrink"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -52,7 +52,7 @@ type space struct {
 	byTopic  map[string]*entry     // nil without messages, like the next two
 	sorted   *btree.BTreeG[*entry] // by compare
 	origins  *origins
-	most     int // largest length of byTopic since it was made
+	peak     int // of byTopic, see shrink.Delete
 	expiring int // messages with an expiry time
 
 	// round increases with the first change after a Join. So messages stored after a Join
@@ -245,7 +245,6 @@ func (s *Store) putLocked(sp *space, m *mqtt.Message, before *origin) (old Snaps
 		e = new(entry)
 		*e = entryOf(m, before)
 		sp.byTopic[m.Topic] = e
-		sp.most = max(sp.most, len(sp.byTopic))
 		sp.sorted.ReplaceOrInsert(e)
 		s.count.Add(1)
 	} else {
@@ -310,12 +309,7 @@ func (s *Store) deleteLocked(sp *space, topic string, only *mqtt.Message) (old S
 	}
 	s.changed(sp)
 	s.add(sp, e, -1)
-	delete(sp.byTopic, topic)
-	if n := len(sp.byTopic); 8*n < sp.most { // Go's maps never shrink
-		smaller := make(map[string]*entry, n)
-		maps.Copy(smaller, sp.byTopic)
-		sp.byTopic, sp.most = smaller, n
-	}
+	shrink.Delete(&sp.byTopic, &sp.peak, topic)
 	sp.sorted.Delete(e)
 	s.count.Add(-1)
 	if len(sp.byTopic) == 0 {

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
 // TestNode_Label stores labels of all lengths around the longest that fits into a node, while the
@@ -42,4 +44,42 @@ func TestMatch_Abreast(t *testing.T) {
 	p.match("", "level0/level1/level2/level3/level4/level5")
 	p.match("", "level0/level1/level2/level3/level4")
 	p.match("", "level0/x/level2/level3/x/level5")
+}
+
+// TestRemove_KeepsNoPrefixes: a filter needs no more memory because its prefixes were subscribed for a while.
+func TestRemove_KeepsNoPrefixes(t *testing.T) {
+	const filters, levels = 50, 100
+	heap := func() int {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	for _, order := range []string{"extended", "shortened", "short levels"} {
+		trie, before, length := New[int](), heap(), 0
+		for i := range filters {
+			level := "/" + strings.Repeat("l", mergeLen/2)
+			if order == "short levels" {
+				level = "/l"
+			}
+			prefix := func(k int) string { return fmt.Sprint(i, strings.Repeat(level, k)) }
+			put := func(filter string) { trie.Put("", mqtt.Share{Filter: filter}, Options{}, 1) }
+			for k := 0; order == "extended" && k < levels; k++ {
+				put(prefix(k))
+			}
+			whole := prefix(levels) + "/" + strings.Repeat("x", mergeLen)
+			put(whole)
+			length += len(whole)
+			for k := range levels {
+				if order == "shortened" {
+					k = levels - k
+				}
+				put(prefix(k))
+				trie.Remove("", "", prefix(k), 1)
+			}
+		}
+		if kept := heap() - before; kept > 3*length+100<<10 || trie.Len() != filters {
+			t.Errorf("%s: %d filters of %d bytes keep %d", order, trie.Len(), length, kept)
+		}
+	}
 }

@@ -18,8 +18,8 @@ import (
 // label, and no subs. Every other node without subs has at least two children, unless joining it
 // with its only child would give too long a label (mergeLen).
 //
-// A long label may share the memory of a filter. Every filter through this node is at least as long
-// as the label.
+// The long label of a node with subs may share the memory of its filter. Other nodes own theirs, or each
+// would keep a removed filter in memory.
 type node[S comparable] struct {
 	content[S]
 	text text
@@ -177,6 +177,9 @@ func (t *Trie[S]) split(c *node[S], k int) *node[S] {
 		t.below(top).hash.Store(c.subs.Load())
 		return top
 	}
+	if len(tail) > shortLen && c.subs.Load() == nil {
+		tail = strings.Clone(tail)
+	}
 	t.attach(top, t.relabel(c, tail))
 	return top
 }
@@ -245,8 +248,16 @@ func (t *Trie[S]) removeEmpty() {
 			t.mem -= n.bytes()
 		case empty:
 			t.detach(t.steps[i-1].node, n)
-		case only == nil || i == 0 || len(n.label())+1+len(label) > mergeLen:
+		case i == 0:
 			return
+		case only == nil || len(n.label())+1+len(label) > mergeLen:
+			if i == len(t.steps)-1 && len(n.label()) > shortLen {
+				t.mem -= n.bytes()
+				t.steps[i].at.setNode(t.relabel(n, strings.Clone(n.label())))
+			}
+			if only == nil { // otherwise its parent may merge with it
+				return
+			}
 		default:
 			t.mem -= n.bytes()
 			if label != "#" {

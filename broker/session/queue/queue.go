@@ -1,6 +1,10 @@
 package queue
 
-import "github.com/lunemq/lunemq/broker/mqtt"
+import (
+	"math/bits"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
 
 // Limits bound a queue. A queue over a lowered limit keeps what it has until
 // Trim.
@@ -235,6 +239,13 @@ func (q *Queue) removed(qos mqtt.QoS, size int) {
 		q.head = 0
 	case len(q.ring) > 16*minRing && q.count < len(q.ring)/8:
 		q.resize(len(q.ring) / 4)
+	}
+}
+
+// Shrink frees most of the unused capacity.
+func (q *Queue) Shrink() {
+	if q != nil && len(q.ring) > minRing && q.count < len(q.ring)/4 {
+		q.resize(max(minRing, 1<<bits.Len(uint(q.count))))
 	}
 }
 

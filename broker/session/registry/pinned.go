@@ -54,6 +54,7 @@ func (r *Registry) CountUsers(isolate bool) (excess map[mqtt.Principal]int64) {
 		c.Account()
 		if isolate || r.SpillsNow() {
 			c.spill()
+			c.st.Shrink()
 		}
 		c.chargeMessages(c.messageBytes())
 		n := 0
