@@ -28,7 +28,7 @@ type Facts struct {
 	// Generation is the time at which the session was created without the consent of an earlier owner, because there
 	// was none or it was fenced. Sessions of different generations share only the client identifier.
 	Generation gossip.Clock
-	// Cleared is the time of the last clean start in this generation, 0 = there was none.
+	// Cleared is the time of the last clean start in this generation, or else Ownership.Fenced of the record before it.
 	Cleared gossip.Clock
 	// Connected is the time at which the client last connected.
 	Connected gossip.Clock
@@ -78,6 +78,18 @@ func (c *Ownership) Time() gossip.Clock {
 		return c.Stamp.Clock
 	}
 	return c.Connected
+}
+
+// Fenced returns a time before which all generations have ended, if a clean start has ever fenced one, and otherwise 0.
+// The next generation inherits it, because the fenced owner may still be away.
+func (c *Ownership) Fenced() gossip.Clock {
+	switch {
+	case c.Stamp.Epoch < GenerationStep:
+		return 0
+	case c.Node == 0:
+		return c.Stamp.Clock
+	}
+	return c.Cleared
 }
 
 // ConnectedElsewhere reports whether a client has connected to another node after a time.

@@ -210,3 +210,31 @@ func TestCreate_FenceLosesTie(t *testing.T) {
 		}
 	})
 }
+
+// TestCreate_AfterFence: a fenced session passes nothing on, also if the session of the clean start has ended since.
+func TestCreate_AfterFence(t *testing.T) {
+	for _, end := range []string{"disconnect", "takeover", "crash"} {
+		t.Run(end, func(t *testing.T) {
+			withAndWithoutReplicas(t, func(t *testing.T, x *clustertest.Nodes) {
+				_, pub := scenario.ConnectPair(x, 1, 3)
+				x.Node(1).Kill()
+				scenario.Sleep(10 * time.Second)
+				scenario.PublishEach(t, pub, "old")
+				c := scenario.Reconnect(t, x.Node(2), scenario.CleanStart)
+				switch end {
+				case "disconnect":
+					c.Close()
+				case "crash":
+					x.Node(2).Kill()
+					x.Node(2).Start()
+				}
+				scenario.Sleep(10 * time.Second)
+				c = scenario.ExpectNewSession(t, x.Node(3), "a")
+				scenario.PublishEach(t, pub, "x")
+				x.Node(1).Start()
+				scenario.Sleep(15 * time.Second)
+				scenario.Expect(t, c, "x")
+			})
+		})
+	}
+}
