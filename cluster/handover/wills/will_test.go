@@ -583,3 +583,24 @@ func TestWill_RefusedWithItsSession(t *testing.T) {
 		}
 	}
 }
+
+// TestWill_CommittedBeforeNextConnection: after that connection's CONNACK, a restart would discard the will.
+func TestWill_CommittedBeforeNextConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 3, clustertest.Options{Log: slog.New(slog.DiscardHandler)})
+		scenario.WillSubscriber(x).Close()
+		p := scenario.CleanStart
+		p.Will = scenario.WithWill(0).Will
+		c := scenario.Reconnect(t, x.Node(1), p)
+		scenario.Converge(x)
+		x.Node(1).Stall()
+		defer x.Node(1).Kill()
+		c.Close()
+		synctest.Wait()
+		began := time.Now()
+		scenario.Reconnect(t, x.Node(2), scenario.CleanStart)
+		if d := time.Since(began); d < time.Second {
+			t.Errorf("accepted after %v, before the will was committed or its node had timed out", d)
+		}
+	})
+}

@@ -207,7 +207,8 @@ func (w *Wills) awaitTurn(done <-chan struct{}) bool {
 }
 
 // Flush is called before a client continues at another node. It publishes the client's held wills and events, and waits until the
-// reachable nodes have all wills of its mountpoint, for local.Patience at most.
+// reachable nodes have all wills of its mountpoint, for local.Patience at most. It also waits for their commit: after a crash, this
+// node would discard the will of a client that has connected elsewhere.
 func (w *Wills) Flush(name string) {
 	w.awaitLease(name)
 	w.Release(name)
@@ -226,6 +227,7 @@ func (w *Wills) Flush(name string) {
 	ctx, cancel := context.WithTimeout(w.node.Context, local.Patience)
 	defer cancel()
 	w.awaitPeers(ctx, mountpoint)
+	w.node.Committed(w.node.Commit(&store.Batch{}))
 }
 
 // awaitPeers waits until the reachable nodes have the messages of a mountpoint that were routed so far, or ctx ends.
