@@ -41,9 +41,9 @@
 // within seconds, which to the other nodes is a restart. Without them its clients are refused until it is back. So are
 // those of an owner that only other nodes reach.
 //
-// Two things end a session without its owner, and both need a quorum. A clean start fences it: a quorum commits a deletion with
-// a much greater epoch. The removal of the owner from etcd deletes its records. An owner without replicas needs no quorum
-// to serve the sessions that it has.
+// Two things end a session without its owner, and both need a quorum. A clean start fences it: a quorum commits its announcement,
+// and then a deletion with a much greater epoch. The removal of the owner from etcd deletes its records. An owner without replicas needs no
+// quorum to serve the sessions that it has.
 //
 // A persistent session begins when a quorum has committed its node's claim, and knows of no other (package sessions). It changes
 // its owner by one commit of the old one. So a partition yields no second session. Only a disk that the cluster had given up can

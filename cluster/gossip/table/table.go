@@ -21,7 +21,7 @@ import (
 //	LiveRoute        volatile  mountpoint 0 share 0 filter  QoS, members online; for sessions without expiry
 //	PersistentRoute  durable   the same                     the same, for persistent sessions
 //	Subscription     durable   name 0 filter                options; read if the session's node is removed
-//	Claim            durable   name                         none; the node is creating that session
+//	Claim            durable   name                         none: the node is creating that session; or the epoch of its fence
 //	Retained         durable   mountpoint 0 topic           the message
 //	Session          both      name                         see Ownership
 const (

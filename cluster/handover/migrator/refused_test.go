@@ -143,7 +143,7 @@ func TestCleanStart_CrashWhileCopyIsDeleted(t *testing.T) {
 
 // TestCleanStart_QuorumIsLost: whenever the link is cut, no old session returns after a clean start was accepted.
 func TestCleanStart_QuorumIsLost(t *testing.T) {
-	for d := 2500 * time.Microsecond; d < 4500*time.Microsecond; d += 200 * time.Microsecond {
+	for d := 2500 * time.Microsecond; d < 7000*time.Microsecond; d += 300 * time.Microsecond {
 		t.Run(d.String(), func(t *testing.T) {
 			withAndWithoutLeases(t, func(t *testing.T, x *clustertest.Nodes, at *scenario.Trap) {
 				_, pub := scenario.ConnectPair(x, 1, 3)
@@ -175,6 +175,48 @@ func TestCleanStart_QuorumIsLost(t *testing.T) {
 				x.Heal()
 				scenario.Sleep(15 * time.Second)
 				scenario.Expect(t, scenario.Reconnect(t, x.Node(3), scenario.Persistent("c")), "x")
+			})
+		})
+	}
+}
+
+// TestCleanStart_QuorumIsLostAtFormerOwner: whenever the link is cut, a session that is resumed or begun afterwards gets its messages.
+func TestCleanStart_QuorumIsLostAtFormerOwner(t *testing.T) {
+	for d := 2800 * time.Microsecond; d < 7000*time.Microsecond; d += 300 * time.Microsecond {
+		t.Run(d.String(), func(t *testing.T) {
+			withAndWithoutLeases(t, func(t *testing.T, x *clustertest.Nodes, _ *scenario.Trap) {
+				_, pub := scenario.ConnectPair(x, 1, 3)
+				scenario.CutLink(x, 2, 3) // node 3 cannot switch
+				scenario.ExpectResumed(t, x.Node(2))
+				scenario.Quiesce()
+				x.Node(2).Kill()
+				x.Heal()
+				scenario.Quiesce()
+				go after(d, func() { scenario.CutLink(x, 1, 3) })
+				x.Node(1).TryConnect(scenario.CleanStart)
+				scenario.Sleep(10 * time.Millisecond)
+				scenario.CutLink(x, 1, 2)
+				x.Node(2).Start()
+				scenario.Sleep(15 * time.Second)
+				p := scenario.Persistent("c")
+				c, ack := x.Node(2).TryConnect(p)
+				if ack == nil || !ack.SessionPresent {
+					p.CleanStart = true
+					c = scenario.Reconnect(t, x.Node(2), p)
+					c.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "a", QoS: mqtt.ExactlyOnce}}})
+					_, _ = c.Receive() // there is no SUBACK while a former owner is unreachable, but the subscription stays
+				}
+				c.Close()
+				scenario.Quiesce()
+				scenario.PublishEach(t, pub, "x")
+				x.Heal()
+				scenario.CutLink(x, 1, 2)
+				scenario.Sleep(15 * time.Second)
+				scenario.PublishEach(t, pub, "y")
+				x.Heal()
+				scenario.Sleep(15 * time.Second)
+				scenario.Expect(t, scenario.ExpectResumed(t, x.Node(2)), "x", "y")
+				scenario.ExpectAtRest(t, x, 3)
 			})
 		})
 	}

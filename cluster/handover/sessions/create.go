@@ -1,6 +1,7 @@
 package sessions
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -32,16 +33,51 @@ func (s *Sessions) propose(reg *registration) {
 	}
 	s.Table.Lock()
 	defer s.Table.Unlock()
-	s.joinRound(reg)
+	s.joinRound(reg, nil)
 }
 
-// fence deletes a persistent session whose owner does not answer, and has a quorum commit that. The deletion is in the durable log,
-// because the new session, and its record, may end with this incarnation.
+// fence ends a persistent session whose owner does not answer, in two rounds. The deletion cannot be undone, and its round may find
+// no quorum. So a quorum first commits a claim that announces it, and the client cannot resume the session until that is decided.
 func (s *Sessions) fence(reg *registration, then func(error)) {
 	if err := s.Node.Store.Refuses(false); err != nil {
 		then(err)
 		return
 	}
+	s.Table.Lock()
+	defer s.Table.Unlock()
+	reg.fenced = func(noQuorum error) {
+		if noQuorum != nil {
+			then(noQuorum)
+		} else {
+			s.writeFence(reg, then)
+		}
+	}
+	s.joinRound(reg, binary.AppendUvarint(nil, s.fenceEpoch(reg)))
+}
+
+// fenceEpoch returns the epoch of the deletion that fences a session. Called with the table's lock held.
+func (s *Sessions) fenceEpoch(reg *registration) uint64 {
+	return max(reg.epoch, s.Table.Ownership(reg.name).Stamp.Epoch+1) + table.GenerationStep
+}
+
+// pendingFence returns another member that has announced a fence above an ownership record, or 0, and the epoch of that fence.
+// Called with the table's lock held.
+func (s *Sessions) pendingFence(name string, c table.Ownership) (by membership.Node, epoch uint64) {
+	if c.Node == 0 || c.Volatile {
+		return 0, 0
+	}
+	for _, m := range s.Members.View().Members {
+		announced, _ := binary.Uvarint(s.Table.Of(m.ID, table.Claim, name).Value)
+		if m.ID != s.Node.Self && m.ID != c.Node && announced > max(epoch, c.Stamp.Epoch) {
+			by, epoch = m.ID, announced
+		}
+	}
+	return by, epoch
+}
+
+// writeFence is the second round of fence. The deletion is in the durable log, because the new session, and its record, may end
+// with this incarnation.
+func (s *Sessions) writeFence(reg *registration, then func(error)) {
 	s.Table.Lock()
 	defer s.Table.Unlock()
 	awaitDiscard := func() {}
@@ -52,18 +88,17 @@ func (s *Sessions) fence(reg *registration, then func(error)) {
 			return
 		}
 	}
-	epoch := max(reg.epoch, s.Table.Ownership(reg.name).Stamp.Epoch+1)
-	s.Table.Delete(true, table.Session, reg.name, s.Table.Stamp(epoch+table.GenerationStep))
+	s.Table.Delete(true, table.Session, reg.name, s.Table.Stamp(s.fenceEpoch(reg)))
 	reg.fenced = func(noQuorum error) {
 		awaitDiscard()
 		then(noQuorum)
 	}
-	s.joinRound(reg)
+	s.joinRound(reg, nil)
 }
 
 // joinRound writes the claim of a registration, and adds that to the next round. Called with the table's lock held.
-func (s *Sessions) joinRound(reg *registration) {
-	s.Table.Put(true, table.Claim, reg.name, gossip.Stamp{}, nil)
+func (s *Sessions) joinRound(reg *registration, claim []byte) {
+	s.Table.Put(true, table.Claim, reg.name, gossip.Stamp{}, claim)
 	s.proposed = append(s.proposed, reg)
 	if !s.proposing {
 		s.proposing = true
@@ -94,7 +129,7 @@ func (s *Sessions) runRounds() {
 // decide continues a registration after the round of its claim. Any two quorums share a node, so of two nodes that claim a
 // session, at least one now has the other's claim or ownership record. Called with the table's lock held.
 func (s *Sessions) decide(reg *registration, noQuorum error) {
-	if reg.fenced != nil { // a fence cannot be undone, so without a quorum the client gets no CONNACK at all
+	if reg.fenced != nil {
 		go reg.fenced(noQuorum)
 		return
 	}

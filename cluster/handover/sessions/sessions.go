@@ -72,7 +72,9 @@ type registration struct {
 	discarded bool
 	// bypassed is set if that is because the owner has not answered, see migrator.Wait.Bypass.
 	bypassed bool
-	// fenced gets the result of the round that commits the deletion of the old session; nil = there is none.
+	// overrules is set for a clean start above the pending fence of another node, which may be draining the old generation.
+	overrules bool
+	// fenced gets the result of a round of fence; nil = there is none.
 	fenced func(error)
 }
 
@@ -148,6 +150,7 @@ func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 	reg.epoch = a.Epoch
 	c := s.Table.Ownership(reg.name)
 	reg.known, reg.discarded, reg.bypassed = c.Stamp, false, false
+	fencer, fence := s.pendingFence(reg.name, c)
 	if c.Node != a.Owner { // the coordinator knows a later ownership record
 		c = table.Ownership{Node: a.Owner}
 	}
@@ -160,6 +163,12 @@ func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 	case reg.conn == nil && owner != reg.from: // its client has taken it meanwhile
 		s.Table.Later(func() { s.arrived(reg, migrator.ErrNewer) })
 		return
+	case fencer == 0 || reg.conn == nil:
+	case !reg.conn.CleanStart:
+		s.Table.Later(func() { s.arrived(reg, s.unreachable(fencer, "a clean start there may have ended the session")) })
+		return
+	default: // the fence must not end the new session
+		reg.epoch, reg.overrules = max(reg.epoch, fence+table.GenerationStep), true
 	}
 	s.Table.Later(func() {
 		if owner != 0 && owner != s.Node.Self && reg.abandoned() {
@@ -236,7 +245,7 @@ func (s *Sessions) claim(reg *registration) {
 		reg.epoch += table.GenerationStep
 		s.Node.Metrics.SessionsReplaced.Inc(1)
 	}
-	if c.Node != s.Node.Self || reg.discarded {
+	if c.Node != s.Node.Self || reg.discarded || reg.overrules {
 		c = table.Ownership{Facts: table.Facts{Generation: now, Cleared: c.Fenced()}}
 	}
 	c.Connected, c.NotPresent, c.User = now, false, n.Owner().Encode()

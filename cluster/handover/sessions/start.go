@@ -98,6 +98,9 @@ func (s *Sessions) reconcile() {
 			default:
 				stamp := s.Table.Stamp(c.Stamp.Epoch + 1)
 				f := table.Facts{Generation: stamp.Clock, User: users[i]}
+				if s.Table.Of(s.Node.Self, table.Claim, name).Present { // it was being created, see claim
+					f.Cleared = c.Fenced()
+				}
 				s.Table.Put(true, table.Session, name, stamp, f.Append(nil))
 			}
 		}
