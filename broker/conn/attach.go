@@ -59,6 +59,10 @@ func (s *Server) reportAttach(now time.Time, a *attachment, err error) {
 
 // coordinate migrates the client's session from other nodes, unless it belongs to another user.
 func (a *attachment) coordinate(now time.Time) {
+	if key := a.reg.Info.Key; len(key.ClientID) > registry.MaxTenantKey && a.conn.srv.Tenants.Of(key.Mountpoint) != nil {
+		a.conn.refuse(now, longClientID)
+		return
+	}
 	k := a.conn.srv.Registry.Coordinator
 	if k == nil && a.conn.srv.Registry.Get(a.reg.Info.Key) == nil { // there is no session
 		a.reserveSession(now)

@@ -20,6 +20,8 @@ const (
 	feedOpenTimeout = 5 * time.Second
 	// feedRetry is the least time between two calls of Feed.Open for a subscription.
 	feedRetry = time.Second
+	// feedRefusals is after how many failed calls a connection pauses for feedRetry. It may have thousands of suspended subscriptions.
+	feedRefusals = 8
 	// positionDelay is how long a changed position may wait until it is stored. It bounds the commits of a fast reader,
 	// and the messages that are repeated after a crash.
 	positionDelay = 100 * time.Millisecond
@@ -34,9 +36,12 @@ type feedings struct {
 	inflight map[uint64]fedInflight // by session number, also of subscriptions that have ended
 	peak     int                    // of inflight, see shrink.Delete
 	saving   bool                   // a timer is going to store the positions
+
+	reopening bool        // reopenFeeds runs
+	retry     *time.Timer // starts it again; nil = never needed
 }
 
-// feeding is one subscription to a feed, which has a goroutine. Guarded by the client's lock.
+// feeding is one subscription to a feed, which has a goroutine unless it is suspended. Guarded by the client's lock.
 type feeding struct {
 	sub    mqtt.Subscription
 	ctx    context.Context // ends with the subscription or the connection
@@ -49,6 +54,10 @@ type feeding struct {
 	moved    bool       // the position may have changed since it was stored
 	waiting  []fedOffer // not sent yet
 	inflight int
+
+	suspended bool      // it waits for reopenFeeds
+	warned    bool      // that was logged; owned by reopenFeeds
+	retryAt   time.Time // of its next Feed.Open at the earliest
 }
 
 // fedOffer is a message with the verdict of on_deliver.
@@ -89,15 +98,20 @@ func (fs *feedings) find(filter string) *feeding {
 	return nil
 }
 
-// feedingBytes is the memory of a feeding with its goroutine.
-const feedingBytes = 8 << 10
+// The memory of a feeding, and what its goroutine adds.
+const (
+	suspendedBytes = 512
+	feedingBytes   = 8 << 10
+)
 
 // bytes estimates the memory that the end of the connection frees. The feeds have reserved the messages in the ledger, and may
 // have read as much again. fs may be nil.
 func (fs *feedings) bytes() (n int) {
 	if fs != nil {
 		for _, f := range fs.active {
-			n += feedingBytes
+			if !f.suspended {
+				n += feedingBytes
+			}
 			for _, o := range f.waiting {
 				n += 2 * o.message.Message.Size()
 			}
@@ -225,7 +239,7 @@ func (c *Conn) addFeeding(cl *registry.Client, sub mqtt.Subscription, set *chang
 	}
 }
 
-// startFeeding starts the goroutine of a subscription, unless the connection has ended. Without a reader, that opens one.
+// startFeeding starts a subscription, unless the connection has ended. Without a reader, it is suspended until one is open.
 // Called with the lock held.
 func (c *Conn) startFeeding(cl *registry.Client, sub mqtt.Subscription, r FeedReader) *feeding {
 	if c.ended {
@@ -238,7 +252,12 @@ func (c *Conn) startFeeding(cl *registry.Client, sub mqtt.Subscription, r FeedRe
 	f := &feeding{sub: sub, reader: r, wake: make(chan struct{}, 1)}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	c.pending.feeds.active = append(c.pending.feeds.active, f)
-	c.spawn(func() { c.runFeeding(f, r) })
+	if r == nil {
+		c.suspend(f)
+	} else {
+		f.retryAt = time.Now().Add(feedRetry)
+		c.spawn(func() { c.runFeeding(f, r) })
+	}
 	return f
 }
 
@@ -290,6 +309,9 @@ func (c *Conn) endFeeds() {
 	}
 	for _, f := range l.active {
 		l.stop(f)
+	}
+	if l.retry != nil {
+		l.retry.Stop()
 	}
 	l.save()
 	c.pending.feeds = nil
@@ -377,28 +399,13 @@ func (c *Conn) savePositions() {
 	}
 }
 
-// runFeeding is the goroutine of a subscription. r is its first reader, or nil.
+// runFeeding is the goroutine of a subscription while it has a reader, for which its feed has reserved memory.
 func (c *Conn) runFeeding(f *feeding, r FeedReader) {
-	for warned := false; ; r = nil {
-		began := time.Now()
-		if r == nil {
-			var v hook.Verdict
-			r, v = c.reopenFeed(f)
-			if r == nil && !warned && f.ctx.Err() == nil {
-				c.recordAnswer("subscribe", c.subscriptionOf(f).Filter, "suspended", v)
-				c.log(slog.LevelWarn, "subscription suspended", withReason(v, slog.String("topic", c.subscriptionOf(f).Filter))...)
-			}
-		}
-		warned = r == nil
-		if r != nil {
-			c.pullFeed(f, r)
-			c.closeFeed(f, r)
-		}
-		select {
-		case <-f.ctx.Done():
-			return
-		case <-time.After(feedRetry - time.Since(began)):
-		}
+	c.pullFeed(f, r)
+	c.closeFeed(f, r)
+	defer c.unlock(c.lock())
+	if f.ctx.Err() == nil {
+		c.suspend(f)
 	}
 }
 
@@ -408,46 +415,6 @@ func (c *Conn) subscriptionOf(f *feeding) mqtt.Subscription {
 	sub := f.sub
 	sub.QoS = min(sub.QoS, mqtt.AtLeastOnce)
 	return sub
-}
-
-// reopenFeed authorizes an existing subscription and opens a reader at its position, or returns why it cannot. The
-// definition of the feed may have changed since the subscription was made.
-func (c *Conn) reopenFeed(f *feeding) (FeedReader, hook.Verdict) {
-	request := &FeedRequest{Client: c.info, Subscription: c.subscriptionOf(f), Resumed: true}
-	cl := c.lock()
-	if f.ctx.Err() == nil {
-		request.Position, _ = cl.Session().FeedPosition(f.sub.Filter)
-	}
-	c.unlock(cl)
-	feed := c.srv.feedOf(request.Subscription.Filter)
-	if feed == nil || f.ctx.Err() != nil {
-		return nil, hook.Verdict{Reason: "no plugin serves this topic filter"}
-	}
-	filters, err := feed.Resolve(request)
-	if err != nil {
-		return nil, feedRefusal(err)
-	}
-	q := &hook.Subscribe{Client: c.info, Again: true}
-	if v := c.srv.permitsFilters(f.ctx, c.listener.Chain(), q, filters, &request.Subscription); v.Decision != hook.OK {
-		if v.Outage == 0 && f.ctx.Err() == nil {
-			c.srv.GrantsChanged(c.info.Key) // removes the subscription
-		}
-		return nil, v
-	}
-	ctx, cancel := context.WithTimeout(f.ctx, feedOpenTimeout)
-	defer cancel()
-	r, err := feed.Open(ctx, request)
-	if err != nil {
-		return nil, feedRefusal(err)
-	}
-	if now, _ := feed.Resolve(request); !slices.Equal(now, filters) {
-		r.Close()
-		return nil, hook.Verdict{Reason: "its definition has just changed"}
-	}
-	cl = c.lock()
-	defer c.unlock(cl)
-	f.reader, f.moved = r, true
-	return r, hook.Accept
 }
 
 // pullFeed hands the messages of a reader to the connection, until the reader fails or the subscription ends.

@@ -275,7 +275,8 @@ func connectionMemory(cl *registry.Client, now time.Time) (c *Conn, bytes int, s
 	if c == nil {
 		return nil, 0, false
 	}
-	bytes = c.Buffered(func(p []byte) int { return len(p) }) + cl.ConnectionMemory() + c.feedings().bytes()
+	length := func(p []byte) int { return len(p) }
+	bytes = c.Buffered(length) + cl.Session().ReplacementBytes(length) + cl.ConnectionMemory() + c.feedings().bytes()
 	cl.Session().Each(func(it mqtt.Queued) { bytes += registry.EntryBytes + it.Message.Size() })
 	return c, bytes, c.socket.has(unwritable) && now.Sub(c.pending.stuck) >= stallTimeout
 }
@@ -285,6 +286,9 @@ func (c *Conn) Buffered(size func([]byte) int) int {
 	n := c.m.Held() + c.m.SharedBytes(size) + c.m.NameBytes() + int(c.unread.Load())
 	if c.pending != nil {
 		n += liveBytes * len(c.pending.live)
+	}
+	if fs := c.feedings(); fs != nil {
+		n += suspendedBytes * len(fs.active)
 	}
 	if c.pending != nil && c.pending.jobs != nil {
 		for i := range c.pending.jobs.list {

@@ -3,8 +3,10 @@ package conn
 import (
 	"context"
 	"hash/maphash"
+	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/shrink"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/retain"
 	"github.com/lunemq/lunemq/broker/session"
@@ -216,6 +218,7 @@ func (c *Conn) finishRetained(now time.Time, after []func()) {
 // retainJobs are the subscriptions that wait for retained messages; never empty.
 type retainJobs struct {
 	list   []retainJob
+	peak   int // see shrink.Pop
 	merged int // how many the last merge left
 }
 
@@ -249,8 +252,7 @@ func (c *Conn) addRetainJobs(cl *registry.Client, more []retainJob) {
 			kept = append(kept, j)
 		}
 	}
-	clear(w.list[len(kept):])
-	w.list, w.merged = kept, len(kept)
+	w.list, w.merged = slices.Clone(kept), len(kept)
 }
 
 // nextRetainJob returns the next job, if there is one and the client takes messages.
@@ -295,7 +297,7 @@ func (c *Conn) deliverNextRetained(now time.Time, p *retainedPage, b *store.Batc
 		w.list[0] = p.job
 		return after
 	}
-	w.list = w.list[1:]
+	shrink.Pop(&w.list, &w.peak)
 	if len(w.list) == 0 {
 		c.pending.jobs = nil
 		c.endLive()

@@ -307,12 +307,15 @@ func (s *Server) exceedsProperties(m *mqtt.Message) bool {
 	return len(m.Properties) > maxTenantProperties && s.Tenants.Of(m.Mountpoint) != nil && packet.CountProperties(m.Properties) > maxTenantProperties
 }
 
+var longClientID = hook.Verdict{Decision: hook.Deny, Code: mqtt.ClientIdentifierNotValid,
+	Reason: fmt.Sprintf("a client identifier of a tenant may have %d bytes", registry.MaxTenantKey)}
+
 var longRetainedTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
-	Reason: fmt.Sprintf("the topic of a tenant's retained message may have %d bytes", registry.MaxTenantTopic)}
+	Reason: fmt.Sprintf("the topic of a tenant's retained message may have %d bytes", registry.MaxTenantKey)}
 
 // exceedsRetainedTopic reports whether a message must be refused with longRetainedTopic.
 func (s *Server) exceedsRetainedTopic(m *mqtt.Message) bool {
-	return m.Retain && len(m.Topic) > registry.MaxTenantTopic && s.Tenants.Of(m.Mountpoint) != nil
+	return m.Retain && len(m.Topic) > registry.MaxTenantKey && s.Tenants.Of(m.Mountpoint) != nil
 }
 
 // tenantPasses is backoff.Logins.MaxPasses for a tenant.

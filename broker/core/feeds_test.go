@@ -9,10 +9,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -21,9 +23,10 @@ import (
 
 // testFeed serves $feed/TOPIC with the pages that the test gives it. Its position is the last acknowledged number.
 type testFeed struct {
-	pages  chan []broker.FeedMessage // nil makes Next fail
-	events chan string
-	full   atomic.Bool
+	pages   chan []broker.FeedMessage // nil makes Next fail
+	events  chan string
+	full    atomic.Bool
+	refused atomic.Int64
 }
 
 func (f *testFeed) Resolve(r *broker.FeedRequest) ([]string, error) {
@@ -36,6 +39,7 @@ func (f *testFeed) Resolve(r *broker.FeedRequest) ([]string, error) {
 
 func (f *testFeed) Open(_ context.Context, _ *broker.Node, r *broker.FeedRequest) (broker.FeedReader, error) {
 	if f.full.Load() {
+		f.refused.Add(1)
 		return nil, &broker.FeedError{Code: mqtt.QuotaExceeded, Reason: "too many readers"}
 	}
 	f.events <- fmt.Sprintf("open %q", r.Position)
@@ -92,9 +96,13 @@ func (f *testFeed) expect(t *testing.T, events ...string) {
 }
 
 func startWithFeed(t *testing.T, st store.Store, acl string) (*brokertest.Broker, *testFeed) {
+	return startWithFeedOn(t, nil, st, acl)
+}
+
+func startWithFeedOn(t *testing.T, network brokertest.Network, st store.Store, acl string) (*brokertest.Broker, *testFeed) {
 	f := &testFeed{pages: make(chan []broker.FeedMessage, 8), events: make(chan string, 64)}
 	plugin := brokertest.Services(map[string]broker.Service{"x": {Feeds: map[string]broker.Feed{"$feed/": f}}})
-	return brokertest.Start(t, brokertest.Options{Store: st, ACL: acl, Plugins: []broker.Plugin{plugin}}), f
+	return brokertest.Start(t, brokertest.Options{Network: network, Store: st, ACL: acl, Plugins: []broker.Plugin{plugin}}), f
 }
 
 func TestFeed_ReportsEachMessageAndKeepsOnlyThePosition(t *testing.T) {
@@ -158,4 +166,32 @@ func TestFeed_RefusesWithReasonCodes(t *testing.T) {
 	if out := b.Admin("explain last"); !strings.Contains(out, "too many readers") || !strings.Contains(out, "needs permission for b") {
 		t.Error(out)
 	}
+}
+
+// TestFeed_SuspendedSubscriptionsTakeTurns: the number of attempts does not grow with them, and all continue once there is room.
+func TestFeed_SuspendedSubscriptionsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const count = 60
+		b, f := startWithFeedOn(t, brokertest.Pipes(), nil, "")
+		connect := packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 60}
+		c, _ := b.Connect(connect)
+		for i := range count {
+			c.Subscribe(mqtt.AtLeastOnce, fmt.Sprint("$feed/", i))
+			f.expect(t, `open ""`)
+		}
+		c.Close()
+		f.expect(t, slices.Repeat([]string{"close"}, count)...)
+		f.full.Store(true)
+		b.Connect(connect)
+		timetest.Sleep(5 * time.Second)
+		if n := f.refused.Load(); n == 0 || n > count {
+			t.Errorf("%d attempts in five seconds", n)
+		}
+		f.full.Store(false)
+		timetest.Sleep(time.Second)
+		if n := len(f.events); n != count {
+			t.Errorf("%d of %d subscriptions continue", n, count)
+		}
+		f.expect(t, slices.Repeat([]string{`open ""`}, count)...)
+	})
 }

@@ -221,3 +221,16 @@ func TestWindow_Capacity(t *testing.T) {
 	(&State{window: w}).Shrink()
 	expect("after Shrink", 2)
 }
+
+// TestReplacementBytes: a copy with another topic counts, and its payload only if that is a copy too.
+func TestReplacementBytes(t *testing.T) {
+	st, m := State{window: new(window)}, &mqtt.Message{Topic: "t", Payload: make([]byte, 1000)}
+	renamed, changed := &mqtt.Message{Topic: "prefix/t", Payload: m.Payload}, &mqtt.Message{Payload: make([]byte, 500)}
+	for _, sent := range []*mqtt.Message{nil, renamed, changed} {
+		f, _ := st.window.add(&mqtt.Queued{Message: m}, stepSent, false)
+		f.sent = sent
+	}
+	if got, want := st.ReplacementBytes(func(p []byte) int { return len(p) }), renamed.Size()-1000+changed.Size(); got != want {
+		t.Errorf("got %d, want %d", got, want)
+	}
+}

@@ -14,3 +14,16 @@ func Delete[K comparable, V any](m *map[K]V, peak *int, key K) {
 		*m, *peak = smaller, n
 	}
 }
+
+// Pop removes and returns the first element of a list, which must have one. It replaces the list by a copy once that fills less
+// than a quarter of its array. Pop maintains peak, which starts at 0. The amortized cost is constant.
+func Pop[E any](list *[]E, peak *int) E {
+	const smallest = 16
+	first := (*list)[0]
+	clear((*list)[:1])
+	*list, *peak = (*list)[1:], max(*peak, cap(*list))
+	if *peak > smallest && 4*len(*list) < *peak {
+		*list, *peak = append([]E(nil), *list...), 0
+	}
+	return first
+}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/shrink"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/spool"
 )
@@ -26,6 +27,8 @@ const (
 	clockSkew = time.Minute
 	// maxTenantFilter is the length of a tenant's FILTER in bytes. It is part of each request to another node.
 	maxTenantFilter = 1 << 10
+	// maxStart is the length of START in bytes. With $topic it is part of each message.
+	maxStart = 64
 )
 
 // readerBytes returns the memory of an idle reader: its goroutine, and a request with a small page for each node.
@@ -59,6 +62,9 @@ func (f feed) parse(r *broker.FeedRequest, now time.Time) (subscription, error) 
 		if p.Key == offsetProperty && !hasStart {
 			start, hasStart = p.Value, true
 		}
+	}
+	if len(start) > maxStart {
+		return invalid("START may have %d bytes", maxStart)
 	}
 	sub := subscription{stream: s, start: latest, filters: s.Topics, whole: &s.change}
 	if hasStart {
@@ -170,6 +176,7 @@ type reader struct {
 	mu       sync.Mutex
 	finished position   // the client needs nothing up to here again
 	open     []openStep // the steps behind finished, in order
+	peak     int        // see shrink.Pop
 	first    uint64     // FeedMessage.Number of open[0]
 	answered uint64     // the highest FeedMessage.Number that the client has answered, plus 1
 
@@ -292,9 +299,10 @@ func (r *reader) Done(m broker.FeedMessage, result broker.FeedResult) {
 // advanceLocked moves the position over the steps that are done, up to the first one that is not.
 func (r *reader) advanceLocked() {
 	crowded := len(r.open) >= maxOpen
-	for ; len(r.open) > 0 && r.open[0].message == nil; r.open, r.first = r.open[1:], r.first+1 {
-		r.finished.Last[r.open[0].partition] = r.open[0].number
-		r.merger.memory.Release(r.open[0].frees)
+	for ; len(r.open) > 0 && r.open[0].message == nil; r.first++ {
+		done := shrink.Pop(&r.open, &r.peak)
+		r.finished.Last[done.partition] = done.number
+		r.merger.memory.Release(done.frees)
 	}
 	if crowded {
 		select {

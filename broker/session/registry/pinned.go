@@ -134,7 +134,7 @@ func (c *Client) pinned(seen payloadSet, connections bool) (n int) {
 	switch {
 	case connections && c.online:
 		c.st.Each(func(it mqtt.Queued) { n += EntryBytes + seen.messageSize(it.Message) })
-		return n + c.conn.Buffered(seen.size)
+		return n + c.st.ReplacementBytes(seen.size) + c.conn.Buffered(seen.size)
 	case c.st.Persistent():
 		return c.st.Pinned(c.limits(), seen.messageSize)
 	}

@@ -32,11 +32,11 @@ const (
 // their user holds much of it.
 var ErrRoom = errors.New("registry: max_session_memory or memory_limit is nearly reached, and the sessions of this user or its tenant hold most of it: remove sessions or subscriptions of the user, or raise the limit")
 
-// MaxTenantTopic is the length in bytes of a tenant's topic filters and retained topics. They are keys in the stores of all nodes,
-// whose indexes and manifests repeat them.
-const MaxTenantTopic = 2 << 10
+// MaxTenantKey is the length in bytes of a tenant's client identifiers, topic filters and retained topics. They are keys in the
+// stores of all nodes, whose indexes and manifests repeat them.
+const MaxTenantKey = 2 << 10
 
-var errLongFilter = fmt.Errorf("registry: a topic filter of a tenant may have %d bytes: use a shorter one", MaxTenantTopic)
+var errLongFilter = fmt.Errorf("registry: a topic filter of a tenant may have %d bytes: use a shorter one", MaxTenantKey)
 
 var errLongShare = fmt.Errorf("registry: a shared subscription of a tenant may have %d bytes: use a shorter share name or filter", maxTenantShare)
 
@@ -104,7 +104,7 @@ func (c *Client) MaySubscribe(sent string) error {
 	}
 	switch a := c.reg.Tenants.Of(c.key.Mountpoint); {
 	case a == nil:
-	case len(sent) > MaxTenantTopic:
+	case len(sent) > MaxTenantKey:
 		err = errLongFilter
 	case !strings.HasPrefix(sent, "$share/"):
 	case len(sent) > maxTenantShare:

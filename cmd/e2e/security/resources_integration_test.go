@@ -90,8 +90,9 @@ var resources = []resource{
 		c, longest := x.client(), strings.Repeat("x", 2048)
 		x.check(errors.Join(c.publish(longest, nil, true), c.publish(longest+"x", nil, false), c.subscribe(longest)))
 		_, will := x.connect(packet.Connect{Will: &packet.Will{Topic: longest + "x", Retain: true}})
-		return c.subscribe(longest+"x") != nil && c.publish(longest+"x", nil, true) != nil && will != nil
-	}},
+		_, id := x.connect(packet.Connect{ClientID: longest + "x"})
+		return c.subscribe(longest+"x") != nil && c.publish(longest+"x", nil, true) != nil && will != nil && id != nil
+	}, set: []string{"max_client_id_size=65535"}},
 	{name: "long queues", exhaust: func(x *tenant) bool {
 		var burst []packet.Packet
 		for i := range 5 {
