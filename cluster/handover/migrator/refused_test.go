@@ -221,3 +221,32 @@ func TestCleanStart_QuorumIsLostAtFormerOwner(t *testing.T) {
 		})
 	}
 }
+
+// TestCleanStart_AtBothEndsOfCutLink: of a fence and a clean start at the owner, one session remains.
+func TestCleanStart_AtBothEndsOfCutLink(t *testing.T) {
+	for d := time.Duration(0); d < 6*time.Millisecond; d += 700 * time.Microsecond {
+		t.Run(d.String(), func(t *testing.T) {
+			withAndWithoutLeases(t, func(t *testing.T, x *clustertest.Nodes, _ *scenario.Trap) {
+				p := scenario.Persistent(scenario.CoordinatedBy(x.Node(1), x.Node(2)))
+				p.CleanStart = true
+				scenario.Reconnect(t, x.Node(1), p).Close()
+				scenario.Converge(x)
+				scenario.CutLink(x, 1, 2)
+				scenario.Sleep(15 * time.Second)
+				go x.Node(2).TryConnect(p)
+				scenario.Sleep(d)
+				for range 2 {
+					x.Node(1).TryConnect(p)
+				}
+				scenario.Quiesce()
+				x.Heal()
+				scenario.Sleep(15 * time.Second)
+				scenario.ExpectAtRest(t, x, 3)
+				has := func(n int) bool { return x.Node(n).Registry.Get(mqtt.SessionKey{ClientID: p.ClientID}) != nil }
+				if has(1) == has(2) {
+					t.Errorf("a session on node 1: %v; on node 2: %v", has(1), has(2))
+				}
+			})
+		})
+	}
+}

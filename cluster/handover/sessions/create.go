@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/forward/members"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
+	"github.com/lunemq/lunemq/cluster/handover/migrator"
 	"github.com/lunemq/lunemq/cluster/handover/ownership"
 	"github.com/lunemq/lunemq/cluster/membership"
 )
@@ -52,13 +53,12 @@ func (s *Sessions) fence(reg *registration, then func(error)) {
 			s.writeFence(reg, then)
 		}
 	}
-	s.joinRound(reg, binary.AppendUvarint(nil, s.fenceEpoch(reg)))
+	reg.epoch = max(reg.epoch, s.Table.Ownership(reg.name).Stamp.Epoch+1)
+	s.joinRound(reg, binary.AppendUvarint(nil, reg.fenceEpoch()))
 }
 
-// fenceEpoch returns the epoch of the deletion that fences a session. Called with the table's lock held.
-func (s *Sessions) fenceEpoch(reg *registration) uint64 {
-	return max(reg.epoch, s.Table.Ownership(reg.name).Stamp.Epoch+1) + table.GenerationStep
-}
+// fenceEpoch returns the epoch of the announcement, of the deletion, and of the new session.
+func (reg *registration) fenceEpoch() uint64 { return reg.epoch + table.GenerationStep }
 
 // pendingFence returns another member that has announced a fence above an ownership record, or 0, and the epoch of that fence.
 // Called with the table's lock held.
@@ -80,6 +80,10 @@ func (s *Sessions) pendingFence(name string, c table.Ownership) (by membership.N
 func (s *Sessions) writeFence(reg *registration, then func(error)) {
 	s.Table.Lock()
 	defer s.Table.Unlock()
+	if s.Table.Ownership(reg.name).Stamp.Epoch >= reg.fenceEpoch() { // another clean start has overruled the announcement
+		s.Table.Later(func() { then(migrator.ErrNewer) })
+		return
+	}
 	awaitDiscard := func() {}
 	if reg.bypassed {
 		var err error
@@ -88,7 +92,7 @@ func (s *Sessions) writeFence(reg *registration, then func(error)) {
 			return
 		}
 	}
-	s.Table.Delete(true, table.Session, reg.name, s.Table.Stamp(s.fenceEpoch(reg)))
+	s.Table.Delete(true, table.Session, reg.name, s.Table.Stamp(reg.fenceEpoch()))
 	reg.fenced = func(noQuorum error) {
 		awaitDiscard()
 		then(noQuorum)

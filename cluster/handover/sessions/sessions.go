@@ -242,7 +242,7 @@ func (s *Sessions) claim(reg *registration) {
 	n, now := reg.conn, s.Table.Clock(time.Now())
 	c := s.Table.Ownership(reg.name)
 	if reg.discarded && !c.Volatile {
-		reg.epoch += table.GenerationStep
+		reg.epoch = reg.fenceEpoch()
 		s.Node.Metrics.SessionsReplaced.Inc(1)
 	}
 	if c.Node != s.Node.Self || reg.discarded || reg.overrules {
