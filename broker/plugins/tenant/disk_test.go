@@ -3,6 +3,7 @@ package tenant_test
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -110,7 +111,13 @@ func TestDiskMargin_Subscriptions(t *testing.T) {
 	inDiskMargin(t, "", func(t *testing.T, b *brokertest.Broker, want int) {
 		subscribes := func(login packet.Connect) func(int) bool {
 			c, _ := b.Connect(login)
-			return func(i int) bool { return !c.Subscribe(0, fmt.Sprint(i, strings.Repeat("x", largeItem/2)))[0].IsError() }
+			return func(i int) bool {
+				var filters []string
+				for k := range largeItem / 2000 { // each is charged about 2000 bytes
+					filters = append(filters, fmt.Sprintf("%03d/%0896d", i, k))
+				}
+				return !slices.ContainsFunc(c.Subscribe(0, filters...), mqtt.ReasonCode.IsError)
+			}
 		}
 		expectAccepted(t, b, want, subscribes(persistent("s")))
 		expectAccepted(t, b, 30, subscribes(clean("s2"))) // they are not stored
