@@ -183,7 +183,7 @@ func TestFeed_SuspendedSubscriptionsTakeTurns(t *testing.T) {
 		f.expect(t, slices.Repeat([]string{"close"}, count)...)
 		f.full.Store(true)
 		b.Connect(connect)
-		timetest.Sleep(5 * time.Second)
+		timetest.Sleep(5500 * time.Millisecond) // between two rounds of attempts
 		if n := f.refused.Load(); n == 0 || n > count {
 			t.Errorf("%d attempts in five seconds", n)
 		}
