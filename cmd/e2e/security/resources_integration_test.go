@@ -614,8 +614,8 @@ var floods = []resource{
 			x = x.anotherUser()
 			c := x.client()
 			c.fillSubscriptions()
-			if round == 0 {
-				x.stall(20, packet.Connect{}, largePayload, mqtt.AtLeastOnce)
+			if round == 0 { // this user has no room for further subscriptions
+				x.anotherUser().stall(20, packet.Connect{}, largePayload, mqtt.AtLeastOnce)
 			}
 			c = x.client()
 			refused(1000, func(i int) error { return c.publish(fmt.Sprint(x.user, "/", i), noise[:largePayload], true) })
