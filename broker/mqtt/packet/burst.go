@@ -222,8 +222,8 @@ func (r *Burst) Message(i int) *mqtt.Message {
 }
 
 // Consecutive messages of a burst are allocated in blocks, which are freed as a whole. A block has at most
-// blockMessages messages with blockBytes bytes of payload, or one larger message. Outside the default mountpoint it has
-// one message, because a tenant is charged only for those that it keeps.
+// blockMessages messages with blockBytes bytes of payload, or one larger message. Outside the default mountpoint there
+// are no blocks, because a tenant is charged only for the messages that it keeps.
 const (
 	blockMessages = 16
 	blockBytes    = 4 << 10
@@ -234,13 +234,19 @@ func (r *Burst) copyMessages() []*mqtt.Message {
 	list := make([]*mqtt.Message, 0, r.Count)
 	template := *r.Template
 	template.Topic, template.Properties, template.ID = strings.Clone(template.Topic), bytes.Clone(template.Properties), r.ID
-	var payloads [blockMessages][]byte
-	n, size, most := 0, 0, blockMessages
 	if template.Mountpoint != "" {
-		most = 1
+		for _, p := range r.Payloads() {
+			list = append(list, withPayload(&template, p))
+			if template.ID != 0 {
+				template.ID++
+			}
+		}
+		return list
 	}
+	var payloads [blockMessages][]byte
+	n, size := 0, 0
 	for _, p := range r.Payloads() {
-		if n == most || n > 0 && size+len(p) > blockBytes {
+		if n == blockMessages || n > 0 && size+len(p) > blockBytes {
 			list = appendBlock(list, &template, payloads[:n], size)
 			n, size = 0, 0
 		}
@@ -265,6 +271,20 @@ func appendBlock(list []*mqtt.Message, template *mqtt.Message, payloads [][]byte
 		}
 	}
 	return list
+}
+
+// withPayload returns a copy of template with a copy of payload, in one allocation if that is small.
+func withPayload(template *mqtt.Message, payload []byte) (m *mqtt.Message) {
+	var data []byte
+	if template.Retain || len(payload) > maxInline { // retained messages keep only their bytes
+		m, data = new(mqtt.Message), make([]byte, len(payload))
+	} else {
+		m, data = allocInline(len(payload))
+	}
+	*m = *template
+	n := copy(data, payload)
+	m.Payload = data[:n:n]
+	return m
 }
 
 // clone returns a copy of template with another payload. It owns its topic name, payload and properties.
