@@ -88,3 +88,10 @@ func (m *Meter) fits(growth map[string]int64) error {
 	}
 	return nil
 }
+
+// Full reports whether the records of a mountpoint alone reach the limit of their pool. Only writes without Check get that far.
+func (m *Meter) Full(mountpoint string) bool {
+	pool, who := m.account(mountpoint)
+	limit := pool.Capacity()
+	return limit > 0 && pool.UsedBy(who) >= limit
+}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/shared"
@@ -41,6 +43,7 @@ type running struct {
 	metrics *metrics
 	records *shared.Collection
 	meter   *broker.RecordMeter
+	queued  fair.Pool // the places in scripted
 	config  atomic.Pointer[Config]
 
 	bans     index
@@ -71,6 +74,9 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		changed: make(chan struct{}, 1), scripted: scriptQueue{ready: make(chan struct{}, 1), written: map[target][]state{}}}
 	r.config.Store(conf.Section[Config](host.Config()))
 	r.meter = host.MeterRecords(ctx, collection, 32, recordCost)
+	places := host.Ledger().Pool(ledger.Budget{Name: "bans_queued", Resource: ledger.Slots, Limit: func() int64 { return maxQueued }})
+	places.ReleaseAll() // of changes that the last run has not stored
+	r.queued = host.TenantsOf(places)
 	r.records.Watch(ctx, r.apply)
 	r.tasks.Go(func() { r.disconnectBanned(ctx) })
 	r.tasks.Go(func() { r.report(ctx) })

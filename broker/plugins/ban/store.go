@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/shared"
 )
@@ -63,7 +64,8 @@ type scriptQueue struct {
 type scriptChange struct {
 	target target
 	ban    *ban
-	seen   state // of the target on this node, when the change was queued
+	seen   state        // of the target on this node, when the change was queued
+	place  *ledger.Hold // nil outside a tenant
 }
 
 // state is the stored bans of a target, in the order of their keys.
@@ -90,7 +92,11 @@ func (s state) extendedBy(b *ban, now time.Time) bool {
 		!slices.ContainsFunc(s, func(x ban) bool { return x.until == 0 || b.until != 0 && b.until <= x.until })
 }
 
-const maxQueued = 10_000
+// The queue has maxQueued places. The change of a tenant takes one more for each placeBytes.
+const (
+	maxQueued  = 10_000
+	placeBytes = 1 << 10
+)
 
 // Ban adds a ban for a script. args are those of the command ban add. It does not block: the ban applies on this node at
 // once, and on the others when it is stored.
@@ -122,6 +128,9 @@ func (p *plugin) enqueue(c scriptChange) error {
 	if len(q.changes) >= maxQueued {
 		return fmt.Errorf("%d earlier changes of bans are not stored yet", maxQueued)
 	}
+	if err := r.reserve(&c); err != nil {
+		return err
+	}
 	c.seen = stateOf(r.records.Scan(c.target.prefix()))
 	q.changes = append(q.changes, c)
 	if c.ban != nil {
@@ -131,6 +140,26 @@ func (p *plugin) enqueue(c scriptChange) error {
 		r.lift(c.target)
 	}
 	signal(q.ready)
+	return nil
+}
+
+// reserve charges a change to its tenant until it is stored. A tenant's scripted bans may fill the whole pool, which its API key cannot,
+// so that it cannot prevent one with bans of its own.
+func (r *running) reserve(c *scriptChange) error {
+	mountpoint, bytes := c.target.mountpoint, int64(len(c.target.value))
+	c.place = r.queued.Hold(mountpoint)
+	if c.place == nil {
+		return nil
+	}
+	if c.ban != nil {
+		if r.meter.Full(mountpoint) {
+			return fmt.Errorf("the bans of the tenant %q fill their memory: delete some, or raise memory_limit", mountpoint)
+		}
+		_, bytes = recordCost(c.ban.record())
+	}
+	if err := c.place.Reserve(1 + bytes/placeBytes); err != nil {
+		return fmt.Errorf("earlier changes of bans for the tenant %q are not stored yet: %w", mountpoint, err)
+	}
 	return nil
 }
 
@@ -200,6 +229,7 @@ func (r *running) storeScripted(ctx context.Context) error {
 		}
 	}
 	for _, c := range batch { // a ban that was left out, or replaced within the batch, never became a record
+		c.place.Close()
 		if c.ban != nil {
 			r.bans.remove(c.target, func(b *ban) bool {
 				key, _ := b.record()

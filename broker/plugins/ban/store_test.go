@@ -8,6 +8,10 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
@@ -96,5 +100,32 @@ func TestScripts_ChangeDuringOwnCommitIsStored(t *testing.T) {
 		}
 		scenario.Sleep(time.Minute)
 		expectReasons(t, plugins, "last")
+	})
+}
+
+func TestScripts_TenantHasAShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := new(plugin)
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{p}, Pressure: pressure.NewFixed(0, 1<<30)})
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
+		host := p.run.Load().host
+		stored := host.MemoryPool(collection, 32)
+		queued := host.Ledger().Pool(ledger.Budget{Name: "bans_queued", Resource: ledger.Slots, Limit: func() int64 { return maxQueued }})
+		for _, c := range []struct {
+			pool    *ledger.Pool
+			used    int64
+			refused bool
+		}{{stored, stored.Capacity() * 9 / 10, false}, {stored, stored.Capacity(), true}, {queued, maxQueued * 9 / 10, true}} {
+			c.pool.Charge(ledger.Mountpoint("acme"), c.used)
+			if err := p.Ban(arguments("client-id=x mountpoint=acme")); (err != nil) != c.refused {
+				t.Errorf("with %d in %s: got %v", c.used, c.pool.Budget().Name, err)
+			}
+			script(t, p, "ban mountpoint=beta")
+			c.pool.Release(ledger.Mountpoint("acme"), c.used)
+		}
+		scenario.Sleep(5 * time.Second)
+		if n := queued.Used(); n != 0 {
+			t.Errorf("%d places stay charged", n)
+		}
 	})
 }
